@@ -46,8 +46,7 @@ bool topic_name_collides(const char *a, const char *b)
 bool topic_name_is_internal(const char *name)
 {
 	static const char *const names[] = { "__cluster_metadata", "__consumer_offsets",
-					     "__transaction_state", TRANSACTION_DATA_TOPIC,
-					     PRODUCER_SHARDS_TOPIC };
+					     "__transaction_state" };
 
 	for (size_t i = 0; i < ARRAY_CNT(names); i++) {
 		if (topic_name_collides(name, names[i]))

@@ -12,7 +12,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* The internal topic that holds the batches of large Kafka transactions until they end. */
+/* The usual name of the internal topic that holds the batches of large Kafka transactions until
+ * they end. A user's topic may have this name or the next one: see metadata/metadata_roles.c. */
 #define TRANSACTION_DATA_TOPIC "__topicfs_transaction_data"
 /* The internal topic that stores the resumable producers once they are spread over the brokers. */
 #define PRODUCER_SHARDS_TOPIC "__topicfs_producers"
@@ -31,7 +32,7 @@ MUST_CHECK int topic_name_check_len(const char *name, size_t len);
 /*
  * Whether only the broker may make a topic of that name: those in which it keeps its own records
  * (__consumer_offsets, say), and what clashes with them. Other names that begin with "__" are
- * anybody's.
+ * anybody's. Replaying the metadata log depends on this list, so never extend it.
  */
 bool topic_name_is_internal(const char *name);
 

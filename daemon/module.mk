@@ -6,7 +6,7 @@ daemon/config_USES := metadata net/address.h bucket/core/settings.h
 
 # The metadata log on disk, and the code that drives Raft.
 FOLDERS += daemon/metalog
-daemon/metalog_SRC := metalog.c quorum.c
+daemon/metalog_SRC := metalog.c metalog_deleted.c quorum.c
 daemon/metalog_USES := store raft metadata
 
 # The broker's interface for the next five modules: shared services, topic table and callbacks.
@@ -86,10 +86,10 @@ daemon/kafka/admin_USES := $(daemon/kafka_USES) daemon/kafka
 
 # Assembles the modules; topics, cluster/control, metrics and subjects.
 FOLDERS += daemon/broker
-daemon/broker_SRC := broker.c broker_host.c broker_propose.c broker_settings.c broker_text.c \
-	broker_topics.c control.c control_create.c control_elect.c control_jobs.c counters.c \
-	metrics.c schema_cache.c schema_legacy.c schemas.c schemas_config.c schemas_register.c \
-	values.c broker_bucket.c control_trim.c follower.c
+daemon/broker_SRC := broker.c broker_host.c broker_propose.c broker_settings.c broker_sweep.c \
+	broker_text.c broker_topics.c control.c control_create.c control_elect.c control_jobs.c \
+	counters.c metrics.c schema_cache.c schema_legacy.c schemas.c schemas_config.c \
+	schemas_register.c values.c broker_bucket.c control_trim.c follower.c
 daemon/broker_USES := record protocol store net metadata schema replication fusefs daemon/config \
 	daemon/metalog daemon/host daemon/coordinator daemon/producers daemon/transactions \
 	bucket/client daemon/cluster daemon/kafka daemon/tier tier daemon/access

@@ -290,10 +290,24 @@ static void put_changes(struct metadata_topic *t, const struct metadata_cmd *cmd
 	}
 }
 
-static struct metadata_topic *move_create(struct metadata *md, const struct metadata_cmd *cmd)
+static void remove_topic(struct metadata *md, struct metadata_topic *t)
+{
+	metadata_tier_on_delete(md, t);
+	catalog_remove(&md->topics, &t->entry);
+	metadata_free_topic(t);
+}
+
+static struct metadata_topic *move_create(struct metadata *md, const struct metadata_cmd *cmd,
+					  struct metadata_result *ret)
 {
 	struct metadata_topic *t = metadata_alloc(1, sizeof(*t));
+	struct metadata_topic *displaced = metadata_displaced(md, cmd);
 
+	if (displaced) {
+		memcpy(ret->displaced_id, displaced->id, 16);
+		metadata_count_partitions(md, displaced, false);
+		remove_topic(md, displaced);
+	}
 	snprintf(t->name, sizeof(t->name), "%s", cmd->name);
 	memcpy(t->id, cmd->topic_id, 16);
 	t->partition_cnt = cmd->partition_cnt;
@@ -303,6 +317,7 @@ static struct metadata_topic *move_create(struct metadata *md, const struct meta
 	t->created_ms = t->config_ms = t->perms_ms = cmd->time_ms;
 	metadata_link_topic(md, t);
 	put_changes(t, cmd);
+	metadata_classify(md, t, cmd);
 	return t;
 }
 
@@ -340,7 +355,7 @@ static void move_topic(struct metadata *md, const struct metadata_cmd *cmd,
 	if (t)
 		metadata_count_partitions(md, t, false);
 	else
-		t = move_create(md, cmd);
+		t = move_create(md, cmd, ret);
 	if (cmd->kind == METADATA_CONFIG) {
 		put_changes(t, cmd);
 		t->config_ms = cmd->time_ms;
@@ -353,13 +368,10 @@ static void move_topic(struct metadata *md, const struct metadata_cmd *cmd,
 	metadata_tier_on_config(md, t, ret->old_partition_cnt);
 	ret->partition_cnt = t->partition_cnt;
 	snprintf(ret->topic, sizeof(ret->topic), "%s", t->name);
-	if (cmd->kind != METADATA_DELETE) {
+	if (cmd->kind == METADATA_DELETE)
+		remove_topic(md, t);
+	else
 		metadata_count_partitions(md, t, true);
-		return;
-	}
-	metadata_tier_on_delete(md, t);
-	catalog_remove(&md->topics, &t->entry);
-	metadata_free_topic(t);
 }
 
 static void move_group(struct metadata *md, const struct metadata_cmd *cmd,

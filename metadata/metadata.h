@@ -9,9 +9,9 @@
  *
  * Invariants: names are Kafka's; no two topics' names differ in "." and "_" only; no two topics
  * have one id, nor two groups; num.partitions never falls; an applied index never repeats. Topics
- * of the broker's own (topic_name_is_internal()) are made by a command of their own, and only they
- * are compacted; nothing changes or deletes them. What is in a group, its members and offsets, is
- * not here: a group made again under its old name has another id, and so inherits nothing.
+ * of the broker's own (metadata_topic.is_internal) are made by a command of their own, and only
+ * they are compacted; nothing changes or deletes them. What is in a group, its members and offsets,
+ * is not here: a group made again under its old name has another id, and so inherits nothing.
  *
  * Clusters. The first METADATA_JOIN makes the state one of a cluster: from then on it also says who
  * keeps and leads each partition.
@@ -65,12 +65,16 @@ struct metadata_partition {
 	uint32_t version; /* rises with each change of anything here, and when a replica starts */
 };
 
+/* The internal topics whose usual name a user may have taken. See metadata_roles.c. */
+enum topic_role { ROLE_TRANSACTION_DATA, ROLE_PRODUCER_SHARDS, ROLE_NONE };
+
 struct metadata_topic {
 	char name[TOPIC_NAME_MAX + 1];
 	uint8_t id[16];
 	uint32_t partition_cnt;
 	uint32_t uid, gid;
 	uint16_t mode;				 /* 0 to 07777 */
+	bool is_internal;			 /* false for the audit topic */
 	int64_t created_ms, config_ms, perms_ms; /* the latter two: created_ms until changed */
 	struct topic_config own;		 /* what was set; see topic_config_merge() */
 	struct metadata_partition *partitions;	 /* partition_cnt; NULL: this is no cluster */
@@ -170,8 +174,10 @@ struct metadata_result {
 	char group[GROUP_NAME_MAX + 1]; /* likewise */
 	uint32_t partition_cnt;		/* now; of a deleted topic: when it was deleted */
 	uint32_t old_partition_cnt;	/* before; 0 for a new topic */
-	uint32_t partition;		/* LEAD ELECT TIER: the only one that has changed */
-	enum tier_action tier_action;	/* TIER */
+	/* CREATE_INTERNAL: the user's topic that it has removed from the state, or zeros. */
+	uint8_t displaced_id[16];
+	uint32_t partition;	      /* LEAD ELECT TIER: the only one that has changed */
+	enum tier_action tier_action; /* TIER */
 	/* Partitions of any topic may have changed: their versions say which. Where it is false,
 	 * only those of the topic above may. */
 	bool placements;
@@ -193,9 +199,16 @@ void metadata_apply(struct metadata *md, uint64_t index, uint64_t term, const vo
 /*
  * What metadata_apply() would say of this command now, without the memory of repeats: so that
  * refusals need no entry in the log. 0 or a negative errno with a sentence.
+ *
+ * The result must never change for a command and a state that a release could produce, or replaying
+ * that release's log would give another state. New rules belong in metadata_check_proposal().
  */
 MUST_CHECK int metadata_check(const struct metadata *md, const struct metadata_cmd *cmd,
 			      char ret_sentence[SENTENCE_MAX]);
+/* Whether a new command may enter the log: metadata_check(), and the rules that were added later.
+ */
+MUST_CHECK int metadata_check_proposal(const struct metadata *md, const struct metadata_cmd *cmd,
+				       char ret_message[SENTENCE_MAX]);
 
 const uint8_t *metadata_cluster_id(const struct metadata *md);
 uint64_t metadata_applied_index(const struct metadata *md);
@@ -214,6 +227,18 @@ const struct metadata_topic *metadata_topic_at(const struct metadata *md, uint32
 /* The idx of the first topic whose name is behind the given one (which need not exist): where a
  * listing that was interrupted there goes on. */
 uint32_t metadata_topic_after(const struct metadata *md, const char *name);
+/* The name of the internal topic that has the role, or "" if it does not exist yet. */
+const char *metadata_role_topic(const struct metadata *md, enum topic_role role);
+/* The role whose usual name clashes with this name. */
+enum topic_role metadata_role_of_name(const char *name);
+/* The role of the topic that the command creates. */
+enum topic_role metadata_role_of_command(const struct metadata_cmd *cmd);
+/* Sets the name in a CREATE_INTERNAL command that has its topic ID. */
+void metadata_choose_name(const struct metadata *md, enum topic_role role,
+			  struct metadata_cmd *cmd);
+/* Whether the command creates a role's topic with a suffix, which needs this wire version. */
+#define WIRE_SUFFIXES 9U
+bool metadata_has_suffix(const struct metadata_cmd *cmd);
 /* The same for groups. */
 const struct metadata_group *metadata_find_group(const struct metadata *md, const char *name);
 const struct metadata_group *metadata_find_group_id(const struct metadata *md,

@@ -45,7 +45,7 @@ static bool is_user_change(const struct metadata *md, const struct metadata_cmd 
 		return false;
 	case METADATA_CONFIG:
 		t = metadata_catalog_topic(md, cmd->topic_id);
-		return t && !topic_name_is_internal(t->name);
+		return t && !t->is_internal;
 	case METADATA_LEAD:
 		return cmd->actor.is_known;
 	case METADATA_ASSIGN:

@@ -92,8 +92,9 @@ static int check_create(const struct metadata *md, const struct metadata_cmd *cm
 			char ret_sentence[SENTENCE_MAX])
 {
 	const struct metadata_topic *clash;
-	bool is_internal =
-		topic_name_is_internal(cmd->name) || metadata_creates_audit_topic(md, cmd);
+	enum topic_role role = metadata_role_of_command(cmd);
+	bool is_internal = topic_name_is_internal(cmd->name) || role != ROLE_NONE ||
+			   metadata_creates_audit_topic(md, cmd);
 	int err = metadata_check_name(cmd->name, ret_sentence);
 
 	if (err)
@@ -104,7 +105,11 @@ static int check_create(const struct metadata *md, const struct metadata_cmd *cm
 	}
 	if (!is_internal && cmd->kind == METADATA_CREATE_INTERNAL)
 		return sentence_refuse(ret_sentence, "\"%s\" is not an internal topic", cmd->name);
-	clash = metadata_clash(md, cmd->name);
+	if (role != ROLE_NONE && *metadata_role_topic(md, role)) {
+		sentence_refuse(ret_sentence, "topic %s exists", metadata_role_topic(md, role));
+		return -EEXIST;
+	}
+	clash = metadata_displaced(md, cmd) ? NULL : metadata_clash(md, cmd->name);
 	if (clash && !strcmp(clash->name, cmd->name)) {
 		sentence_refuse(ret_sentence, "topic %s exists", cmd->name);
 		return -EEXIST;
@@ -191,7 +196,7 @@ static bool adds_shards(const struct metadata *md, const struct metadata_topic *
 	const struct metadata_topic *offsets = metadata_find_topic(md, OFFSETS_TOPIC);
 
 	return (md->balance.wants_shards || md->is_spread) && offsets &&
-	       !strcmp(t->name, TRANSACTION_DATA_TOPIC) && cmd->kind == METADATA_CONFIG &&
+	       metadata_has_role(md, t, ROLE_TRANSACTION_DATA) && cmd->kind == METADATA_CONFIG &&
 	       cmd->change_cnt == 1 && !cmd->assign_cnt &&
 	       cmd->changes[0].setting == TOPIC_NUM_PARTITIONS && !cmd->changes[0].reset &&
 	       cmd->changes[0].num == offsets->partition_cnt;
@@ -207,7 +212,7 @@ static int check_topic(const struct metadata *md, const struct metadata_cmd *cmd
 		sentence_refuse(ret_sentence, "the topic no longer exists");
 		return -ENOENT;
 	}
-	if (topic_name_is_internal(t->name) && !adds_shards(md, t, cmd)) {
+	if (t->is_internal && !adds_shards(md, t, cmd)) {
 		sentence_refuse(ret_sentence, "topic %s is internal and cannot be changed",
 				t->name);
 		return -EPERM;
@@ -381,4 +386,16 @@ int metadata_check(const struct metadata *md, const struct metadata_cmd *cmd,
 	default:
 		return sentence_refuse(ret_sentence, "no such command");
 	}
+}
+
+int metadata_check_proposal(const struct metadata *md, const struct metadata_cmd *cmd,
+			    char ret_message[SENTENCE_MAX])
+{
+	int err = metadata_check_reserved(md, cmd, ret_message);
+
+	if (!err)
+		err = metadata_check(md, cmd, ret_message);
+	if (!err && cmd->kind == METADATA_ADD)
+		err = metadata_check_broker_cnt(md, cmd, ret_message);
+	return err;
 }

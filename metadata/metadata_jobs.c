@@ -325,11 +325,24 @@ static int check_remaining_brokers(const struct metadata *md, uint32_t node,
 	return 0;
 }
 
+int metadata_check_broker_cnt(const struct metadata *md, const struct metadata_cmd *cmd,
+			      char ret_sentence[SENTENCE_MAX])
+{
+	unsigned other_cnt = 0;
+
+	for (uint32_t i = 0; i < md->broker_cnt; i++)
+		other_cnt +=
+			md->brokers[i].node != cmd->node && md->brokers[i].duty != DUTY_REMOVED;
+	if (other_cnt >= BROKERS_MAX)
+		return REFUSE(-ENOSPC, "the cluster has reached the limit of %u brokers",
+			      BROKERS_MAX);
+	return 0;
+}
+
 static int check_add(const struct metadata *md, const struct metadata_cmd *cmd,
 		     char ret_sentence[SENTENCE_MAX])
 {
 	const struct metadata_broker *b = metadata_broker(md, cmd->node);
-	unsigned other_cnt = 0;
 
 	if (!cmd->node || !*cmd->address)
 		return sentence_refuse(ret_sentence, "a broker requires a node ID and an address");
@@ -343,11 +356,10 @@ static int check_add(const struct metadata *md, const struct metadata_cmd *cmd,
 		    !strcmp(other->address, cmd->address))
 			return REFUSE(-EEXIST, "%s is already the address of broker %u",
 				      cmd->address, other->node);
-		other_cnt += other->node != cmd->node && other->duty != DUTY_REMOVED;
 	}
-	if (other_cnt >= BROKERS_MAX)
-		return REFUSE(-ENOSPC, "the cluster has reached the limit of %u brokers",
-			      BROKERS_MAX);
+	/* Release 29e0ce5 had no such limit, and its commands have no actor. */
+	if (cmd->actor.is_known && metadata_check_broker_cnt(md, cmd, ret_sentence))
+		return -ENOSPC;
 	if (!b && md->broker_cnt == METADATA_BROKER_MAX)
 		return REFUSE(-ENOSPC, "the cluster has used %d node IDs; reuse a removed one",
 			      METADATA_BROKER_MAX);

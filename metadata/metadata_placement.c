@@ -69,9 +69,9 @@ bool metadata_is_spread(const struct metadata *md)
 
 bool metadata_has_one_leader(const struct metadata *md, const struct metadata_topic *t)
 {
-	return topic_name_is_internal(t->name) && strcmp(t->name, PRODUCER_SHARDS_TOPIC) != 0 &&
+	return t->is_internal && !metadata_has_role(md, t, ROLE_PRODUCER_SHARDS) &&
 	       !(md->is_spread && !strcmp(t->name, OFFSETS_TOPIC)) &&
-	       !(t->partition_cnt > 1 && !strcmp(t->name, TRANSACTION_DATA_TOPIC));
+	       !(t->partition_cnt > 1 && metadata_has_role(md, t, ROLE_TRANSACTION_DATA));
 }
 
 uint32_t metadata_take_turn(struct metadata *md, const struct metadata_topic *t)

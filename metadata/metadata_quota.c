@@ -7,7 +7,7 @@
 
 void metadata_count_partitions(struct metadata *md, const struct metadata_topic *t, bool is_added)
 {
-	if (!topic_name_is_internal(t->name))
+	if (!t->is_internal)
 		(is_added ? tally_add : tally_subtract)(&md->partitions, t->uid, t->partition_cnt);
 }
 
@@ -23,7 +23,8 @@ int metadata_check_quota(const struct metadata *md, const struct metadata_topic 
 	uint32_t uid = !t || (is_perms && cmd->perms_mask & METADATA_UID) ? cmd->uid : t->uid;
 	uint64_t cnt = t ? t->partition_cnt : cmd->partition_cnt, owned, limit;
 
-	if (cmd->kind == METADATA_DELETE || topic_name_is_internal(t ? t->name : cmd->name))
+	if (cmd->kind == METADATA_DELETE || (t && t->is_internal) ||
+	    topic_name_is_internal(cmd->name) || metadata_role_of_command(cmd) != ROLE_NONE)
 		return 0;
 	for (unsigned i = 0; !is_perms && i < cmd->change_cnt; i++)
 		if (cmd->changes[i].setting == TOPIC_NUM_PARTITIONS)

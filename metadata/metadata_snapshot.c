@@ -96,7 +96,7 @@ static void put_topic(struct buf *out, const struct metadata_topic *t)
 	buf_put_le16(out, t->mode);
 	buf_put_le64(out, (uint64_t)t->created_ms);
 	buf_put_le64(out, (uint64_t)t->config_ms);
-	buf_put_le64(out, (uint64_t)t->perms_ms);
+	buf_put_le64(out, (uint64_t)metadata_stored_perms_ms(t));
 	buf_put_u8(out, (uint8_t)cnt);
 	for (unsigned i = 0; i < TOPIC_SETTING_CNT; i++) {
 		struct topic_change c;
@@ -421,6 +421,7 @@ static int get_topic(struct cursor *c, struct metadata *md)
 		return err;
 	}
 	metadata_link_topic(md, t);
+	metadata_classify(md, t, NULL);
 	metadata_count_partitions(md, t, true);
 	return 0;
 }

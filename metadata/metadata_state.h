@@ -61,6 +61,22 @@ static inline struct metadata_topic *metadata_catalog_topic(const struct metadat
 	return e ? CONTAINER_OF(e, struct metadata_topic, entry) : NULL;
 }
 
+/* metadata_roles.c */
+/* Marks a new topic as internal if it is. cmd has created it, or is NULL for a snapshot's topic. */
+void metadata_classify(struct metadata *md, struct metadata_topic *t,
+		       const struct metadata_cmd *cmd);
+/* Whether t is the internal topic that has the role. */
+bool metadata_has_role(const struct metadata *md, const struct metadata_topic *t,
+		       enum topic_role role);
+/* The user's topic that applying the command removes, or NULL. */
+struct metadata_topic *metadata_displaced(const struct metadata *md,
+					  const struct metadata_cmd *cmd);
+/* The perms_ms that a snapshot stores. */
+int64_t metadata_stored_perms_ms(const struct metadata_topic *t);
+/* The part of metadata_check_proposal() that reserves the usual names. */
+MUST_CHECK int metadata_check_reserved(const struct metadata *md, const struct metadata_cmd *cmd,
+				       char ret_message[SENTENCE_MAX]);
+
 /* metadata_audit.c */
 bool metadata_creates_audit_topic(const struct metadata *md, const struct metadata_cmd *cmd);
 /* Checks an AUDIT command, and for any command the audit topic's protection and the outbox. */
@@ -241,6 +257,9 @@ MUST_CHECK int metadata_check_job(const struct metadata *md, const struct metada
 MUST_CHECK int metadata_check_spread(const struct metadata *md, const struct metadata_cmd *cmd,
 				     char ret_sentence[SENTENCE_MAX]);
 void metadata_spread(struct metadata *md, const struct metadata_cmd *cmd);
+/* Fails with -ENOSPC if an ADD would exceed BROKERS_MAX. */
+MUST_CHECK int metadata_check_broker_cnt(const struct metadata *md, const struct metadata_cmd *cmd,
+					 char ret_sentence[SENTENCE_MAX]);
 void metadata_move_job(struct metadata *md, const struct metadata_cmd *cmd);
 /* Checks the assignments of a CONFIG or CREATE_SET whose other parts are valid. */
 MUST_CHECK int metadata_check_assignments(const struct metadata *md, const struct metadata_cmd *cmd,

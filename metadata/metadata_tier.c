@@ -342,7 +342,7 @@ static int get_topic(struct cursor *c, const struct metadata *md, struct metadat
 {
 	if (!get_flag(c))
 		return t->own.remote_storage ? -EBADMSG : 0;
-	if (!md->tiering.generation || topic_name_is_internal(t->name) ||
+	if (!md->tiering.generation || t->is_internal ||
 	    cur_left(c) / TIER_EXTENT_LEN < t->partition_cnt)
 		return -EBADMSG;
 	t->remote = metadata_alloc(t->partition_cnt, sizeof(*t->remote));

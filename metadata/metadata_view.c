@@ -16,6 +16,7 @@ void metadata_make_view(struct metadata *md)
 {
 	uint8_t id[16];
 
+	memset(md->access.role_topics, 0, sizeof(md->access.role_topics));
 	for (uint32_t i = md->topics.cnt; i-- > 0;) {
 		struct metadata_topic *t = metadata_topic(md, md->topics.entries[i]->id);
 

@@ -224,13 +224,28 @@ void store_kick(struct store *s);
  */
 MUST_CHECK int store_delete(struct store *s, const char *topic, const uint8_t topic_id[16],
 			    uint32_t partition);
-/* Removes directories "TOPIC-N" whose id is no topic of the metadata any more, and "….gone" ones.
- * known says whether an id is still a topic's. At start-up, after the metadata were replayed. */
-typedef bool store_known_fn(void *ctx, const uint8_t topic_id[16], uint32_t partition);
-/* The id of the topic that has this name now; false: there is none. */
-typedef bool store_named_fn(void *ctx, const char *topic, uint8_t ret_id[16]);
-MUST_CHECK int store_sweep(struct store *s, store_known_fn *known, store_named_fn *named,
-			   void *ctx);
+/* Makes a later store_delete() rename the directory to "….stray" and keep it. Returns whether the
+ * directory exists. */
+bool store_spare(struct store *s, const char *topic, const uint8_t topic_id[16],
+		 uint32_t partition);
+
+struct store_sweeper {
+	void *ctx;
+	/* Whether this broker hosts the partition. */
+	bool (*is_known)(void *ctx, const uint8_t topic_id[16], uint32_t partition);
+	/* The ID of the topic that has this name now; false: there is none. */
+	bool (*is_named)(void *ctx, const char *topic, uint8_t ret_id[16]);
+	/* Whether there is a durable record that a partition which is not known was deleted. */
+	bool (*is_deleted)(void *ctx, const uint8_t topic_id[16], uint32_t partition);
+	void (*on_unknown)(void *ctx, const char *dir);
+};
+
+/*
+ * Call at startup, after the metadata was replayed. Removes the directories of deleted partitions,
+ * and reports those that are neither known nor deleted. Such a directory stays as it is, until a
+ * partition needs its name. It is then renamed to "….stray".
+ */
+MUST_CHECK int store_sweep(struct store *s, const struct store_sweeper *sweeper);
 
 /* What is being cleaned goes on at mono_ms, where it is not to wait longer anyway. */
 void store_rest_cleaning(struct store *s, int64_t mono_ms);

@@ -90,7 +90,10 @@ static void topic_changed(struct broker *b, const struct metadata_result *res)
 	const struct metadata_topic *mt =
 		metadata_find_topic_id(metalog_state(b->host.meta), res->topic_id);
 	struct be_topic *t = host_topic_by_id(&b->host, res->topic_id);
+	struct be_topic *displaced = host_topic_by_id(&b->host, res->displaced_id);
 
+	if (displaced)
+		broker_topic_set_aside(b, displaced);
 	if (creates_topic(res->kind))
 		t = broker_topic_add(b, mt);
 	else if (res->kind == METADATA_CONFIG || res->kind == METADATA_PERMS)
@@ -520,32 +523,6 @@ int64_t broker_tick(struct broker *b)
 	return MIN(due, store_deadline(b->host.store));
 }
 
-static bool is_known(void *ctx, const uint8_t topic_id[16], uint32_t partition)
-{
-	struct broker *b = ctx;
-	struct be_topic *t = host_topic_by_id(&b->host, topic_id);
-
-	if (!memcmp(topic_id, metalog_topic_id, 16))
-		return true;
-	/* Metadata that say nothing at all do not say that a topic is gone. */
-	if (!metadata_applied_index(metalog_state(b->host.meta))) {
-		b->orphans++;
-		return true;
-	}
-	/* In a cluster others may have taken it over while this broker was away. */
-	return t && partition < t->part_cnt && !t->parts[partition]->is_elsewhere;
-}
-
-static bool is_named(void *ctx, const char *topic, uint8_t ret_id[16])
-{
-	const struct broker *b = ctx;
-	const struct metadata_topic *mt = metadata_find_topic(metalog_state(b->host.meta), topic);
-
-	if (mt)
-		memcpy(ret_id, mt->id, 16);
-	return mt;
-}
-
 static int register_broker(struct broker *b, char *sentence)
 {
 	struct metadata *md = metalog_state(b->host.meta);
@@ -601,11 +578,6 @@ static bool goes_on(struct broker *b)
 	b->host.incarnation = self->incarnation;
 	b->host.ready = true;
 	return true;
-}
-
-int broker_sweep(struct broker *b)
-{
-	return store_sweep(b->host.store, is_known, is_named, b);
 }
 
 int broker_take_up(struct broker *b, char *sentence)

@@ -55,12 +55,13 @@ struct broker {
 	uint64_t open_serial; /* the topic's */
 	int64_t open_due_us;  /* mono: when the next of them are opened */
 	uint32_t open_partition;
-	uint32_t orphans;	/* partitions on disk that the metadata does not list */
-	bool is_old_copy;	/* its directory: see quorum_is_old_copy() */
-	bool leaves;		/* the next broker is to take over the mount */
-	bool has_failed_reload; /* this process runs because the new binary did not start */
-	struct list notes;	/* broker_notes, until there is a mount */
-	int64_t request_us;	/* mono: when the last request came */
+	uint32_t orphans;	  /* partitions on disk that the metadata does not list */
+	uint32_t unknown_dir_cnt; /* the directories that broker_sweep.c has reported */
+	bool is_old_copy;	  /* its directory: see quorum_is_old_copy() */
+	bool leaves;		  /* the next broker is to take over the mount */
+	bool has_failed_reload;	  /* this process runs because the new binary did not start */
+	struct list notes;	  /* broker_notes, until there is a mount */
+	int64_t request_us;	  /* mono: when the last request came */
 	int64_t started_ms;
 	struct audit_writer audit;
 	struct list trims; /* control_trim.c */
@@ -112,6 +113,9 @@ void broker_note(struct broker *b, int err, uint32_t uid, const char *path, cons
 MUST_CHECK int broker_sweep(struct broker *b);
 MUST_CHECK int broker_topic_create(void *ctx, const char *name, const struct be_caller *c,
 				   uint32_t mode, struct completion *token, struct be_why *why);
+
+/* Removes a topic that has left the metadata without being deleted, and keeps its files. */
+void broker_topic_set_aside(struct broker *b, struct be_topic *t);
 
 int64_t broker_now_ms(void); /* CLOCK_REALTIME */
 

@@ -155,6 +155,8 @@ static unsigned version_needed(const struct metadata_cmd *cmd)
 	/* An older broker would reject a subject name with an escaped slash. */
 	if (cmd->kind == METADATA_SUBJECT_CREATE && strstr(cmd->name, "%2F"))
 		return wire_since(METADATA_SCHEMA_REGISTER);
+	if (metadata_has_suffix(cmd))
+		return WIRE_SUFFIXES;
 	/* This follows a start, so it must not wait for a broker that was added later. */
 	if (cmd->kind == METADATA_BALANCE && cmd->action == BALANCE_CANCEL)
 		return WIRE_OLDEST;
@@ -225,5 +227,5 @@ int broker_check(struct broker *b, struct metadata_cmd *cmd, char ret_message[SE
 {
 	int r = prepare(b, cmd, ret_message);
 
-	return r ? r : metadata_check(metalog_state(b->host.meta), cmd, ret_message);
+	return r ? r : metadata_check_proposal(metalog_state(b->host.meta), cmd, ret_message);
 }

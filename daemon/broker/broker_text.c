@@ -8,6 +8,8 @@
 #include "daemon/tier/tiering.h"
 #include "replication/part_replica.h"
 
+#include "base/name.h"
+
 #include <errno.h>
 #include <unistd.h>
 
@@ -97,6 +99,10 @@ static int put_status(struct broker *b, struct be_topic *t, const char *prefix, 
 		if (part_state(p) != PART_ONLINE)
 			buf_printf(out, " state=%s", part_state_name(part_state(p)));
 		tiering_status(b->host.tiering, p, !is_placed || knows_ends(p), out);
+		/* The name says whether any other topic is internal. */
+		if (mt && mt->is_internal != (topic_name_is_internal(t->name) ||
+					      metadata_role_of_name(t->name) != ROLE_NONE))
+			buf_printf(out, " internal=%s", mt->is_internal ? "true" : "false");
 		/* Keys may contain spaces, so they end the line. */
 		for (uint32_t k = 0; k < t->hot_key_cnt; k++)
 			buf_printf(out, "%s%s", k ? "," : " unordered=", t->hot_keys[k]);

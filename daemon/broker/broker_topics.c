@@ -84,7 +84,7 @@ void broker_topic_config(struct broker *b, const struct metadata_topic *mt,
 {
 	/* A default that is meant for users' records must not break groups and transactions. */
 	const struct topic_config *defaults =
-		topic_name_is_internal(mt->name) ? &b->topic_defaults : &b->host.topic_defaults;
+		mt->is_internal ? &b->topic_defaults : &b->host.topic_defaults;
 
 	topic_config_merge(&mt->own, defaults, mt->partition_cnt, ret);
 	/* See add_default_policy() in broker_propose.c. */
@@ -145,7 +145,7 @@ struct be_topic *broker_topic_add(struct broker *b, const struct metadata_topic 
 
 	snprintf(t->name, sizeof(t->name), "%s", mt->name);
 	t->is_audit = metadata_is_audit_topic(metalog_state(b->host.meta), mt->id);
-	t->internal = t->is_audit || topic_name_is_internal(mt->name);
+	t->internal = t->is_audit || mt->is_internal;
 	t->all = b->host.parts;
 	t->log_config = fund_calloc(1, sizeof(*t->log_config));
 	memcpy(t->id, mt->id, 16);
@@ -196,8 +196,12 @@ void broker_topics_replaced(struct broker *b)
 	for (size_t i = b->host.topics.cnt; i-- > 0;) {
 		struct be_topic *t = b->host.topics.v[i].what;
 
-		if (t && !t->deleted && !metadata_find_topic_id(md, t->id))
+		if (!t || t->deleted || metadata_find_topic_id(md, t->id))
+			continue;
+		if (metalog_is_deleted(b->host.meta, t->id))
 			broker_topic_remove(b, t);
+		else
+			broker_topic_set_aside(b, t);
 	}
 	for (uint32_t i = 0; (mt = metadata_topic_at(md, i)); i++) {
 		struct be_topic *t = host_topic_by_id(&b->host, mt->id);

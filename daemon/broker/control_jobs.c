@@ -105,7 +105,7 @@ int control_job(struct broker *b, const struct control_job *job, struct completi
 	if (job->kind == METADATA_SPREAD)
 		return spread(b, job->uid, token, why);
 	snprintf(cmd.address, sizeof(cmd.address), "%s", job->address);
-	r = metadata_check(md, &cmd, message);
+	r = metadata_check_proposal(md, &cmd, message);
 	if (r)
 		return REJECT(why, r, "%s", message);
 	if (job->kind == METADATA_REMOVE && !cluster_can_spare(md, job->node))

@@ -255,6 +255,9 @@ void broker_metrics(struct broker *b, struct buf *out)
 		       b->host.fs->handle_cnt);
 	put_socket(b, out);
 	put_store(b, out);
+	metrics_number(out, "topicfs_unknown_directories", "gauge", "",
+		       "Partition directories that the metadata does not explain.",
+		       b->unknown_dir_cnt);
 	if (b->host.groups)
 		coordinator_metrics(b->host.groups, out);
 	producers_metrics(b->host.producers, out);

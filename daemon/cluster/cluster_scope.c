@@ -76,20 +76,26 @@ static bool restrict_partition(struct cluster *c, const struct id_scope *scope,
 static bool take_over_creation(struct cluster *c, struct metadata_cmd *cmd)
 {
 	const struct be_topic *offsets = host_topic_find(c->host, OFFSETS_TOPIC);
+	const struct metadata *md = metalog_state(c->host->meta);
+	enum topic_role role = metadata_role_of_command(cmd);
 	struct metadata_cmd own;
-	uint32_t cnt = 0;
+	uint32_t cnt = 0, oldest;
 
 	if (!strcmp(cmd->name, OFFSETS_TOPIC))
 		cnt = (uint32_t)c->o->config.offsets_partitions;
 	else if (!strcmp(cmd->name, PRODUCERS_TOPIC))
 		cnt = 1;
-	else if (!strcmp(cmd->name, PRODUCER_SHARDS_TOPIC) && offsets &&
-		 metadata_is_spread(metalog_state(c->host->meta)))
+	else if (role == ROLE_PRODUCER_SHARDS && offsets && metadata_is_spread(md))
 		cnt = offsets->part_cnt;
 	if (!cnt)
 		return false;
 	host_state_topic(c->host, cmd->name, cnt, &own);
 	memcpy(own.topic_id, cmd->topic_id, 16);
+	if (role != ROLE_NONE)
+		metadata_choose_name(md, role, &own);
+	if (metadata_has_suffix(&own) && MIN(c->host->ops->wire_version(c->host, &oldest),
+					     c->host->ops->mounts_version(c->host)) < WIRE_SUFFIXES)
+		return false;
 	own.origin = cmd->origin;
 	*cmd = own;
 	return true;

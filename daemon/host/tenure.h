@@ -13,7 +13,7 @@
 struct tenure;
 
 struct tenure_ops {
-	const char *topic;
+	const char *topic;	   /* NULL: the owner sets tenure.topic */
 	const char *object, *role; /* for the log */
 	/* The time between an unload and the next load. */
 	int64_t pause_ms;
@@ -30,11 +30,11 @@ struct tenure {
 	bool syncs_first; /* load() needs the first partition synced on all in-sync replicas */
 	int64_t term;	  /* the sum of the leader epochs while it is held, or -1 */
 	int64_t began_ms; /* monotonic; the first attempt of the current load */
+	struct be_topic *topic; /* NULL: not found yet. An internal topic is never deleted. */
 
 	/* Private. */
-	struct be_topic *topic; /* NULL: not found yet. An internal topic is never deleted. */
-	int64_t retry_ms;	/* monotonic; no load starts before this time */
-	uint64_t since;		/* parts_since() at began_ms; 0: no load has been attempted */
+	int64_t retry_ms; /* monotonic; no load starts before this time */
+	uint64_t since;	  /* parts_since() at began_ms; 0: no load has been attempted */
 };
 
 void tenure_init(struct tenure *t, struct host *host, const struct tenure_ops *ops, uint32_t first,
@@ -47,6 +47,12 @@ void tenure_step(struct tenure *t);
 void tenure_resign(struct tenure *t);
 /* The broker that holds the tenure, or 0 if there is none at the moment. */
 uint32_t tenure_node(const struct tenure *t);
+
+/* The name of its topic, which need not exist yet. */
+static inline const char *tenure_topic_name(const struct tenure *t)
+{
+	return t->topic ? t->topic->name : t->ops->topic;
+}
 
 /* Also true during load(), and false during unload(). */
 static inline bool tenure_is_held(const struct tenure *t)

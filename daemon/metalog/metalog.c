@@ -225,6 +225,7 @@ void metalog_free(struct metalog *m)
 	LIST_FOREACH_SAFE(pos, tmp, &m->syncs)
 		free(LIST_ENTRY(pos, struct sync, link));
 	quorum_free(m);
+	buf_fini(&m->deleted);
 	metadata_free(m->md);
 	free(m);
 }
@@ -280,7 +281,7 @@ int metalog_propose(struct metalog *m, const struct metadata_cmd *cmd, int64_t n
 	struct plog_appended done;
 	struct record rec = { .key_len = RECORD_NULL, .timestamp_ms = now_ms };
 	struct pending *p;
-	int r = metadata_check(m->md, cmd, sentence);
+	int r = metadata_check_proposal(m->md, cmd, sentence);
 
 	/* Once it is stable it is carried out, and that takes memory. */
 	if (!r)

@@ -47,6 +47,9 @@ uint64_t metalog_term(const struct metalog *m);
  */
 MUST_CHECK int metalog_propose(struct metalog *m, const struct metadata_cmd *cmd, int64_t now_ms,
 			       struct completion *token, char *sentence);
+/* Whether the log, or a snapshot received since startup, records that the topic was deleted. The
+ * topic must not be in the state. This may block to read the log. */
+bool metalog_is_deleted(struct metalog *m, const uint8_t topic_id[16]);
 /* Commands that wait to be stable. */
 bool metalog_is_idle(const struct metalog *m);
 

@@ -18,7 +18,9 @@ struct metalog {
 	struct list syncs; /* outstanding metalog_sync() calls */
 	metalog_applied_fn *fn;
 	void *ctx;
-	struct quorum *quorum; /* owned; NULL on a standalone broker */
+	struct buf deleted;	/* sorted IDs of deleted topics (metalog_deleted.c) */
+	uint64_t scanned_index; /* `deleted` covers the log up to this index */
+	struct quorum *quorum;	/* owned; NULL on a standalone broker */
 };
 
 /* Syncs the log. Then it applies the commands up to index `position`, or in a cluster passes
@@ -26,6 +28,8 @@ struct metalog {
 int metalog_sync(struct metalog *m, int64_t now_ms, uint64_t position);
 /* Takes a snapshot if enough has changed since the last one, and deletes what is obsolete. */
 void metalog_snapshot(struct metalog *m);
+/* Call before the controller's snapshot `md` replaces the state and the log. */
+void metalog_note_deleted(struct metalog *m, const struct metadata *md);
 void metalog_snapshot_path(uint64_t index, uint64_t term, char *path, size_t len);
 
 #endif

@@ -600,8 +600,10 @@ static int install(struct metalog *m, const struct raft_message *piece)
 	}
 	metalog_snapshot_path(index, term, path, sizeof(path));
 	r = store_write_file(m->store, path, q->in.data, q->in.len);
-	if (!r)
+	if (!r) {
+		metalog_note_deleted(m, md);
 		r = store_restart_log(m->store, m->log, (int64_t)index, m->log->end_pos);
+	}
 	if (r) {
 		metadata_free(md);
 		return r;

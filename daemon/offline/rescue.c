@@ -79,6 +79,7 @@ static void print_replicas(const struct metadata_partition *p)
 /* Opens a log and notes its last epoch and newest timestamp. *ret_end is 0 if it does not exist. */
 static int inspect_log(struct rescue *r, struct offline_dir *d, int64_t *ret_end)
 {
+	const struct metadata_topic *t = metadata_find_topic(metalog_state(r->meta), d->topic);
 	int32_t epoch = -1;
 	int err;
 
@@ -89,7 +90,7 @@ static int inspect_log(struct rescue *r, struct offline_dir *d, int64_t *ret_end
 	*ret_end = d->plog->next_offset;
 	err = d->err ? d->err : plog_epoch_before(d->plog, d->plog->next_offset, &epoch);
 	r->term = MAX(r->term, (uint64_t)MAX(epoch, 0));
-	if (!topic_name_is_internal(d->topic))
+	if (t ? !t->is_internal : !topic_name_is_internal(d->topic))
 		r->newest_ms = MAX(r->newest_ms, d->plog->max_ts_ms);
 	plog_close_idle(d->plog);
 	plog_close_idle(d->plog);

@@ -248,7 +248,7 @@ static int open_one(void *ctx, struct be_topic *t, const char *name, bool writes
 	if (r)
 		return r;
 	/* __transaction_state is created for the first writer. */
-	if (writes && !host_topic_find(ctx, all->tenure.ops->topic))
+	if (writes && !host_topic_find(ctx, tenure_topic_name(&all->tenure)))
 		return -EINPROGRESS;
 	if (!p)
 		p = producers_add(all, t, name, t->part_cnt);

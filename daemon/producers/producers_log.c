@@ -20,7 +20,7 @@ static int find_home(struct producers *all)
 	struct be_why why;
 
 	if (!all->home) {
-		struct be_topic *t = host_topic_find(all->host, all->tenure.ops->topic);
+		struct be_topic *t = host_topic_find(all->host, tenure_topic_name(&all->tenure));
 
 		if (!t)
 			return -ENOENT;
@@ -245,8 +245,8 @@ int producers_load(struct producers *all, char *sentence)
 	}
 	part_may_block(all->host->parts, was);
 	if (r)
-		snprintf(sentence, SENTENCE_MAX, "%s cannot be read: %s", all->tenure.ops->topic,
-			 log_errno_name(r));
+		snprintf(sentence, SENTENCE_MAX, "%s cannot be read: %s",
+			 tenure_topic_name(&all->tenure), log_errno_name(r));
 	return r;
 }
 

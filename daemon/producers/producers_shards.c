@@ -43,7 +43,8 @@ static int32_t epoch_of(const struct metadata_topic *mt, uint32_t partition)
 int32_t producers_term(void *ctx, const struct be_partition *p)
 {
 	const struct metadata *md = metalog_state(((struct host *)ctx)->meta);
-	const struct metadata_topic *mt = metadata_find_topic(md, PRODUCER_SHARDS_TOPIC);
+	const struct metadata_topic *mt =
+		metadata_find_topic(md, metadata_role_topic(md, ROLE_PRODUCER_SHARDS));
 	const struct be_topic *t = p->topic;
 
 	if (!mt)
@@ -85,8 +86,7 @@ static const struct tenure_ops first_ops = { .topic = PRODUCERS_TOPIC,
 					     .pause_ms = PLACE_MS,
 					     .load = load,
 					     .unload = unload };
-static const struct tenure_ops spread_ops = { .topic = PRODUCER_SHARDS_TOPIC,
-					      .object = "producers",
+static const struct tenure_ops spread_ops = { .object = "producers",
 					      .role = "producer coordinator",
 					      .pause_ms = PLACE_MS,
 					      .load = load,
@@ -122,6 +122,8 @@ static int propose_topic(struct host *host, const char *name, uint32_t partition
 
 	host_state_topic(host, name, partition_cnt, &cmd);
 	r = disk_random(host->disk, cmd.topic_id, 16);
+	if (metadata_role_of_name(name) == ROLE_PRODUCER_SHARDS)
+		metadata_choose_name(metalog_state(host->meta), ROLE_PRODUCER_SHARDS, &cmd);
 	return r ? r : host_propose(host, &cmd, NULL, NULL);
 }
 
@@ -195,7 +197,9 @@ uint32_t producers_node(void *ctx, uint32_t shard, bool is_asked)
 /* Replaces the first shard if __topicfs_producers exists. Open files may still refer to it. */
 static int spread(struct producer_shards *shards)
 {
-	const struct be_topic *t = host_topic_find(shards->host, PRODUCER_SHARDS_TOPIC);
+	struct be_topic *t =
+		host_topic_find(shards->host, metadata_role_topic(metalog_state(shards->host->meta),
+								  ROLE_PRODUCER_SHARDS));
 	struct producers *v;
 
 	if (!t)
@@ -204,8 +208,10 @@ static int spread(struct producer_shards *shards)
 	if (!v)
 		return -ENOMEM;
 	ASSERT(t->part_cnt > 1);
-	for (uint32_t i = 0; i < t->part_cnt; i++)
+	for (uint32_t i = 0; i < t->part_cnt; i++) {
 		shard_init(&v[i], shards, &spread_ops, i);
+		v[i].tenure.topic = t;
+	}
 	shards->v = v;
 	shards->cnt = t->part_cnt;
 	tenure_resign(&shards->first.tenure);

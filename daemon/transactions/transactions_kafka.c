@@ -92,7 +92,6 @@ static int create_data_topic(struct host *host, uint32_t partition_cnt, struct c
 {
 	struct metadata_cmd cmd = {
 		.kind = METADATA_CREATE_INTERNAL,
-		.name = TRANSACTION_DATA_TOPIC,
 		.partition_cnt = partition_cnt,
 		.uid = host->fs->uid,
 		.gid = host->fs->gid,
@@ -105,6 +104,7 @@ static int create_data_topic(struct host *host, uint32_t partition_cnt, struct c
 	};
 	int r = disk_random(host->disk, cmd.topic_id, 16);
 
+	metadata_choose_name(metalog_state(host->meta), ROLE_TRANSACTION_DATA, &cmd);
 	return r ? r : host_propose(host, &cmd, token, NULL);
 }
 

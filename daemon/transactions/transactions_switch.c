@@ -298,7 +298,9 @@ static void propose(struct txn_shards *shards, struct metadata_cmd *cmd)
 /* Returns true if the data topic is missing or has a partition for each shard. */
 static bool grow_data_topic(struct txn_shards *shards, uint32_t cnt)
 {
-	const struct be_topic *data = host_topic_find(shards->host, TRANSACTION_DATA_TOPIC);
+	const struct be_topic *data =
+		host_topic_find(shards->host, metadata_role_topic(metalog_state(shards->host->meta),
+								  ROLE_TRANSACTION_DATA));
 	struct metadata_cmd cmd;
 
 	if (!data || data->part_cnt >= cnt)

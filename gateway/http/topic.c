@@ -47,7 +47,7 @@ bool call_topic_get(struct request *q, struct answer *a)
 
 /* Totals over one topic's lines in cluster/partitions. */
 struct sum {
-	struct word topic;
+	struct word topic, internal;
 	uint64_t partitions, replicas, under_replicated, offline, stale, records, appended, bytes;
 	bool is_tiered;
 	uint64_t local_bytes, remote_bytes, upload_lag_bytes;
@@ -62,13 +62,21 @@ static uint64_t list_cnt(struct word list)
 	return cnt;
 }
 
+static bool is_internal(const struct sum *s, const char *name)
+{
+	if (s->internal.len)
+		return word_is(s->internal, "true");
+	return topic_name_is_internal(name) || !strcmp(name, TRANSACTION_DATA_TOPIC) ||
+	       !strcmp(name, PRODUCER_SHARDS_TOPIC);
+}
+
 /* Checks the user's permission through `check`, unless that is NULL. */
 static void put_sum(const struct sum *s, const struct mount *check, struct buf *out)
 {
 	char name[TOPIC_NAME_MAX + 1];
 
 	snprintf(name, sizeof(name), "%.*s", (int)s->topic.len, s->topic.text);
-	if (!s->partitions || topic_name_is_internal(name))
+	if (!s->partitions || is_internal(s, name))
 		return;
 	buf_put_str(out, out->data[out->len - 1] == '[' ? "" : ",");
 	buf_printf(out, "{\"topic\":\"%s\",\"num_partitions\":%llu", name,
@@ -129,7 +137,8 @@ bool call_topic_list(struct request *q, struct answer *a)
 
 		if (topic.len != sum.topic.len || memcmp(topic.text, sum.topic.text, topic.len)) {
 			put_sum(&sum, check, out);
-			sum = (struct sum){ .topic = topic };
+			sum = (struct sum){ .topic = topic,
+					    .internal = text_status_value(line, "internal") };
 		}
 		sum.partitions++;
 		sum.replicas = replicas;

@@ -26,6 +26,9 @@ struct access {
 	bool is_used;
 	/* The tables that the last command has changed, with one bit each. Not in a snapshot. */
 	unsigned changed;
+	/* The names of the internal topics that have a role (enum topic_role), or NULL. Borrowed
+	 * from the metadata. */
+	const char *role_topics[2];
 };
 
 struct access_table_ops {

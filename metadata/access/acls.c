@@ -492,14 +492,20 @@ static uint32_t pattern_bits(struct subject *s, const struct pattern *p)
 	return bits | bits_of(p, s->by_uid) | (s->user ? bits_of(p, s->by_name) : 0);
 }
 
-static bool is_internal(const char *topic)
+static bool is_internal(const struct access *a, const char *topic)
 {
-	return after(topic, "__") && (topic_name_is_internal(topic) || after(topic, AUDIT_TOPIC));
+	if (!after(topic, "__"))
+		return false;
+	for (unsigned i = 0; i < ARRAY_CNT(a->role_topics); i++)
+		if (a->role_topics[i] && !strcmp(a->role_topics[i], topic))
+			return true;
+	return topic_name_is_internal(topic) || after(topic, AUDIT_TOPIC);
 }
 
-static uint32_t resource_bits(const struct acls *t, struct subject *s, enum acl_resource type,
+static uint32_t resource_bits(const struct access *a, struct subject *s, enum acl_resource type,
 			      const char *name)
 {
+	const struct acls *t = a->tables[ACCESS_ACLS];
 	size_t len = strnlen(name, TOPIC_NAME_MAX);
 	uint32_t bits = pattern_bits(s, find_pattern(t, type, false, "*", 1));
 
@@ -507,7 +513,7 @@ static uint32_t resource_bits(const struct acls *t, struct subject *s, enum acl_
 		if (t->prefix_cnts[i])
 			bits |= pattern_bits(s, find_pattern(t, type, true, name, i));
 	/* Internal topics hold data of all users, so only a literal rule can open one. */
-	if (type == ACL_TOPIC && is_internal(name))
+	if (type == ACL_TOPIC && is_internal(a, name))
 		bits &= DENY_BITS;
 	return bits | pattern_bits(s, find_pattern(t, type, false, name, len));
 }
@@ -529,10 +535,10 @@ static uint32_t implying(enum acl_resource type, enum acl_op op)
 }
 
 /* Returns false if no rule applies. */
-static bool decide_by_rules(const struct acls *t, struct subject *s, enum acl_resource type,
+static bool decide_by_rules(const struct access *a, struct subject *s, enum acl_resource type,
 			    const char *name, enum acl_op op, enum acl_verdict *ret)
 {
-	uint32_t bits = resource_bits(t, s, type, name);
+	uint32_t bits = resource_bits(a, s, type, name);
 	/* Whatever a user may not describe is also out of reach for every other operation. */
 	uint32_t denying = 1U << ACL_ALL | 1U << op | (type != ACL_CLUSTER) << ACL_DESCRIBE;
 
@@ -545,7 +551,6 @@ static bool decide_by_rules(const struct acls *t, struct subject *s, enum acl_re
 enum acl_verdict acls_decide(const struct access *a, const struct identity *who,
 			     const struct acl_object *on, enum acl_op op, unsigned want)
 {
-	const struct acls *t = a->tables[ACCESS_ACLS];
 	struct identity as = *who;
 	enum acl_verdict verdict;
 	struct subject s;
@@ -556,11 +561,11 @@ enum acl_verdict acls_decide(const struct access *a, const struct identity *who,
 	s.user = access_user_find_uid(a, who->uid);
 	*s.by_uid = '\0';
 	if (on->type && acls_cnt(a) && (on->type != ACL_CLUSTER || who->uid != on->uid)) {
-		if (decide_by_rules(t, &s, on->type, on->name, op, &verdict))
+		if (decide_by_rules(a, &s, on->type, on->name, op, &verdict))
 			return verdict;
 		/* As in Kafka, `create` on the cluster is the default for all topics. */
 		if (on->type == ACL_TOPIC && op == ACL_CREATE &&
-		    decide_by_rules(t, &s, ACL_CLUSTER, ACL_CLUSTER_NAME, op, &verdict))
+		    decide_by_rules(a, &s, ACL_CLUSTER, ACL_CLUSTER_NAME, op, &verdict))
 			return verdict;
 	}
 	if (want & MAY_OWN && who->uid != on->uid)

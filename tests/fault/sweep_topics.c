@@ -90,14 +90,28 @@ static bool is_named(void *ctx, const char *topic, uint8_t ret_id[16])
 {
 	struct run *r = ctx;
 	const struct metadata_topic *t = metadata_find_topic(metalog_state(r->meta), topic);
+	bool is_metalog = !strcmp(topic, METALOG_TOPIC);
 
-	if (t)
-		memcpy(ret_id, t->id, 16);
-	return t;
+	if (t || is_metalog)
+		memcpy(ret_id, t ? t->id : metalog_topic_id, 16);
+	return t || is_metalog;
+}
+
+static bool is_deleted(void *ctx, const uint8_t id[16], uint32_t partition)
+{
+	struct run *r = ctx;
+
+	return metalog_is_deleted(r->meta, id);
+}
+
+static void on_unknown(void *ctx, const char *dir)
+{
+	fail_msg("%s is unknown", dir);
 }
 
 static int run_open(struct run *r)
 {
+	const struct store_sweeper sweeper = { r, is_known, is_named, is_deleted, on_unknown };
 	struct store_config sc = { .journal_bytes = 1024 * 1024, .dirty_bytes_max = 8192 };
 	struct store_open_report rep;
 	char sentence[SENTENCE_MAX];
@@ -114,7 +128,7 @@ static int run_open(struct run *r)
 	if (err)
 		r->meta = NULL;
 	if (!err)
-		err = store_sweep(r->store, is_known, is_named, r);
+		err = store_sweep(r->store, &sweeper);
 	if (!err)
 		store_tick(r->store, NOW_MS, r->mono_ms);
 	return err;

@@ -287,8 +287,7 @@ static void describe_topic(struct admin_job *job, struct admin_item *item, struc
 	if (item->error)
 		return;
 	mt = metadata_find_topic_id(md, t->id);
-	layout = (struct layout){ mt->partition_cnt, metadata_factor(md, mt), 1,
-				  topic_name_is_internal(mt->name) };
+	layout = (struct layout){ mt->partition_cnt, metadata_factor(md, mt), 1, mt->is_internal };
 	/* An own min.insync.replicas hides the majority of the replicas that have been in sync. */
 	if (mt->partitions)
 		layout.majority = mt->own.set >> TOPIC_MIN_INSYNC_REPLICAS & 1

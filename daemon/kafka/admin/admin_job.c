@@ -246,7 +246,7 @@ const struct metadata_topic *admin_own_topic(struct admin_job *job, struct admin
 
 	if (!t)
 		return NULL;
-	if (topic_name_is_internal(t->name))
+	if (t->is_internal)
 		admin_fail(item, ERROR_TOPIC_AUTHORIZATION_FAILED,
 			   "this topic is internal; only the broker can change it");
 	else

@@ -252,7 +252,7 @@ bool settings_is_kafkas(enum topic_setting setting)
 void settings_init(struct settings *s, const struct host *host, const struct metadata_topic *t)
 {
 	*s = (struct settings){ .defaults = host->topic_defaults, .own = t ? t->own.set : 0 };
-	if (t && topic_name_is_internal(t->name))
+	if (t && t->is_internal)
 		config_topic_defaults(&host->options->config, &s->defaults);
 	for (unsigned i = 0; t && i < TOPIC_SETTING_CNT; i++)
 		topic_config_get(&t->own, i, &s->values[i]);

@@ -52,9 +52,9 @@ static void test_every_byte(void **state)
 static void test_internal_topics(void **state)
 {
 	static const char *const internal[] = { "__consumer_offsets", "__consumer.offsets",
-						"__cluster_metadata", "__transaction_state",
-						"__topicfs_producers" };
+						"__cluster_metadata", "__transaction_state" };
 	static const char *const others[] = { "",
+					      "__topicfs_producers",
 					      "__",
 					      "__consumer_offset",
 					      "__consumer_offsets2",

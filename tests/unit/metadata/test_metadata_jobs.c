@@ -149,14 +149,23 @@ static void test_what_cannot_be_assigned(void **state)
 
 static void test_the_number_of_brokers_is_limited(void **state)
 {
+	struct metadata_cmd add = { .kind = METADATA_ADD, .node = 999, .address = "a:1" };
 	struct metadata *md = four();
+	char message[SENTENCE_MAX];
 
 	for (uint32_t node = 5; node <= BROKERS_MAX; node++)
 		assert_int_equal(tell(md, METADATA_ADD, node), 0);
-	is_refused(tell(md, METADATA_ADD, 999), -ENOSPC,
-		   "the cluster has reached the limit of 256 brokers");
+	assert_int_equal(metadata_check_proposal(md, &add, message), -ENOSPC);
+	assert_string_equal(message, "the cluster has reached the limit of 256 brokers");
 	assert_int_equal(tell(md, METADATA_REMOVE, 5), 0);
-	assert_int_equal(tell(md, METADATA_ADD, 999), 0);
+	assert_int_equal(metadata_check_proposal(md, &add, message), 0);
+	assert_int_equal(apply(md, &add), 0);
+	/* Release 29e0ce5 could commit more, and its commands have no actor. */
+	assert_int_equal(tell(md, METADATA_ADD, 1000), 0);
+	add = (struct metadata_cmd){
+		.kind = METADATA_ADD, .node = 1001, .address = "b:1", .actor.is_known = true
+	};
+	assert_int_equal(apply(md, &add), -ENOSPC);
 	metadata_free(md);
 }
 

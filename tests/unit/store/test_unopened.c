@@ -294,7 +294,9 @@ static void test_directories_are_not_looked_into_after_a_clean_stop(void **state
 	close_ok(f);
 	open_ok(f);
 	before = simdisk_call_cnt(f->sim);
-	assert_int_equal(store_sweep(f->s, knows_all, is_orders, NULL), 0);
+	assert_int_equal(store_sweep(f->s, &(struct store_sweeper){ .is_known = knows_all,
+								    .is_named = is_orders }),
+			 0);
 	assert_true(simdisk_call_cnt(f->sim) - before < 10);
 }
 

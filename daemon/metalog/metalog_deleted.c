@@ -1,0 +1,83 @@
+/*
+ * Finds the records of deleted topics. A broker removes a topic's files only if it has such a
+ * record, so a topic that is missing from the state for any other reason keeps its files.
+ *
+ * There are two kinds of record. One is an applied DELETE command in the log. The other is a
+ * snapshot from the controller that lacks a topic of this broker's earlier state or log. A record
+ * that cannot be read or remembered counts as missing, which only leaves files behind.
+ */
+#include "daemon/metalog/metalog_impl.h"
+
+#include <stdlib.h>
+
+static int compare_ids(const void *a, const void *b)
+{
+	return memcmp(a, b, 16);
+}
+
+static void sort_ids(struct buf *ids)
+{
+	if (ids->len)
+		qsort(ids->data, ids->len / 16, 16, compare_ids);
+}
+
+/* Release a5058bed leaves a user's topic with a reserved name out of its snapshots. */
+static void note_if_missing(struct metalog *m, const struct metadata *newer, const uint8_t id[16],
+			    const char *name)
+{
+	if (!metadata_find_topic_id(newer, id) && metadata_role_of_name(name) == ROLE_NONE)
+		buf_put(&m->deleted, id, 16);
+}
+
+/* `newer` is the controller's snapshot, or NULL. */
+static void note_command(struct metalog *m, const struct record *rec, const struct metadata *newer)
+{
+	bool is_applied = (uint64_t)rec->offset < metadata_applied_index(m->md);
+	struct metadata_cmd cmd;
+
+	if (metadata_cmd_decode(rec->value, rec->value_len, &cmd))
+		return;
+	if (cmd.kind == METADATA_DELETE && is_applied &&
+	    !metadata_find_topic_id(m->md, cmd.topic_id))
+		buf_put(&m->deleted, cmd.topic_id, 16);
+	if ((cmd.kind == METADATA_CREATE || cmd.kind == METADATA_CREATE_SET) && newer &&
+	    !is_applied)
+		note_if_missing(m, newer, cmd.topic_id, cmd.name);
+}
+
+static void scan(struct metalog *m, int64_t end, const struct metadata *newer)
+{
+	int64_t off = MAX((int64_t)m->scanned_index, m->log->start_offset);
+	struct disk *disk = m->log->disk;
+	bool nowait = disk->nowait;
+	const struct batch *b;
+
+	disk->nowait = false;
+	while (off < MIN(end, m->log->next_offset) && !plog_batch(m->log, off, &b)) {
+		for (uint32_t i = 0; i < b->head.cnt; i++)
+			if (b->recs[i].offset >= off)
+				note_command(m, &b->recs[i], newer);
+		off = b->head.base_offset + b->head.cnt;
+	}
+	disk->nowait = nowait;
+	m->scanned_index = metadata_applied_index(m->md);
+	sort_ids(&m->deleted);
+}
+
+void metalog_note_deleted(struct metalog *m, const struct metadata *md)
+{
+	const struct metadata_topic *t;
+
+	for (uint32_t i = 0; (t = metadata_topic_at(m->md, i)); i++)
+		note_if_missing(m, md, t->id, t->name);
+	scan(m, INT64_MAX, md);
+	m->scanned_index = metadata_applied_index(md);
+}
+
+bool metalog_is_deleted(struct metalog *m, const uint8_t topic_id[16])
+{
+	if (m->scanned_index < metadata_applied_index(m->md))
+		scan(m, (int64_t)metadata_applied_index(m->md), NULL);
+	return m->deleted.len &&
+	       bsearch(topic_id, m->deleted.data, m->deleted.len / 16, 16, compare_ids);
+}
