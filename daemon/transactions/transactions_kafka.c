@@ -426,7 +426,8 @@ int transactions_begin(struct transactions *all, const struct txn_client *c)
 }
 
 /* The producer's session was started through the files, by a gateway of an earlier version. It
- * cannot continue, but the outcome of its last commit is known. */
+ * cannot continue, but the outcome of its last commit is known. An abort refers to a later
+ * transaction that could not begin, because clients never abort after they have sent a commit. */
 static int end_file_session(struct transactions *all, struct txn_id *id, const struct txn_client *c,
 			    bool commits)
 {
@@ -436,9 +437,7 @@ static int end_file_session(struct transactions *all, struct txn_id *id, const s
 		txn_end(all, id->session);
 	if (id->commit_cnt)
 		return -EBUSY;
-	if (id->committed != id->session_cnt)
-		return -ESRCH;
-	return commits ? 0 : -EPROTO;
+	return commits && id->committed == id->session_cnt ? 0 : -ESRCH;
 }
 
 static int commit(struct transactions *all, struct txn_id *id, struct completion *token)
