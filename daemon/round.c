@@ -5,6 +5,7 @@
 #include "daemon/tier/tiering.h"
 #include "daemon/transactions/transactions.h"
 #include "fusefs/socket/service.h"
+#include "replication/part_cursor.h"
 
 void round_tick(struct round *r)
 {
@@ -24,6 +25,22 @@ bool round_has_more(const struct round *r)
 	       files_have_more(r->fs);
 }
 
+/* Work may have begun to wait since the last tick. */
+static void lower_deadline(struct round *r, int64_t mono_ms)
+{
+	struct broker *b = r->broker;
+
+	r->deadline_ms = MIN(r->deadline_ms, kafka_tick(&b->front, mono_ms));
+	r->deadline_ms = MIN(r->deadline_ms, streams_tick(&b->streams, mono_ms));
+	r->deadline_ms = MIN(r->deadline_ms, forwarder_tick(&b->front, mono_ms));
+	r->deadline_ms = MIN(r->deadline_ms, transactions_deadline(b->host.transactions));
+	r->deadline_ms = MIN(r->deadline_ms, tiering_deadline(b->host.tiering));
+	r->deadline_ms = MIN(r->deadline_ms, limiter_deadline_ms(&b->host.limiter));
+	r->deadline_ms = MIN(r->deadline_ms, audit_writer_deadline(&b->audit));
+	r->deadline_ms = MIN(r->deadline_ms, queues_deadline(b->host.groups));
+	r->deadline_ms = MIN(r->deadline_ms, parts_cursors_deadline(b->host.parts));
+}
+
 int round_turn(struct round *r, unsigned *ret_cnt)
 {
 	struct broker *b = r->broker;
@@ -33,6 +50,7 @@ int round_turn(struct round *r, unsigned *ret_cnt)
 
 	*ret_cnt = 0;
 	broker_clock(b);
+	parts_cursors_clock(b->host.parts, b->host.mono_us / 1000);
 	b->host.disk->round++; /* what was due holds no descriptor */
 	store_update_space(b->host.store);
 	while (*ret_cnt < ROUND_BURST && (err = r->next_request(r->ctx)) != 0) {
@@ -60,6 +78,9 @@ int round_turn(struct round *r, unsigned *ret_cnt)
 		if (err)
 			return err;
 	}
+	/* Their owners continue in this round, at the latest in its tick. */
+	if (parts_cursors_step(b->host.parts))
+		r->deadline_ms = 0;
 	if (b->host.groups) {
 		coordinator_step(b->host.groups);
 		queues_step(b->host.groups);
@@ -80,14 +101,6 @@ int round_turn(struct round *r, unsigned *ret_cnt)
 	mono_ms = b->host.mono_us / 1000;
 	if (mono_ms >= r->deadline_ms || (*ret_cnt && mono_ms != r->ticked_ms))
 		round_tick(r);
-	/* A fetch may have begun to wait in this round. */
-	r->deadline_ms = MIN(r->deadline_ms, kafka_tick(&b->front, mono_ms));
-	r->deadline_ms = MIN(r->deadline_ms, streams_tick(&b->streams, mono_ms));
-	r->deadline_ms = MIN(r->deadline_ms, forwarder_tick(&b->front, mono_ms));
-	r->deadline_ms = MIN(r->deadline_ms, transactions_deadline(b->host.transactions));
-	r->deadline_ms = MIN(r->deadline_ms, tiering_deadline(b->host.tiering));
-	r->deadline_ms = MIN(r->deadline_ms, limiter_deadline_ms(&b->host.limiter));
-	r->deadline_ms = MIN(r->deadline_ms, audit_writer_deadline(&b->audit));
-	r->deadline_ms = MIN(r->deadline_ms, queues_deadline(b->host.groups));
+	lower_deadline(r, mono_ms);
 	return 0;
 }

@@ -1,4 +1,5 @@
 /* Opens and closes partitions, and keeps the requests that wait for data; see part.h. */
+#include "replication/part_cursor.h"
 #include "replication/part_replica.h"
 #include "replication/part_tier.h"
 #include "replication/part_tier_log.h"
@@ -56,6 +57,9 @@ int parts_new(struct store *s, struct disk *d, const struct part_events *events,
 	list_init(&all->trimmings);
 	list_init(&all->fars);
 	list_init(&all->deferred);
+	list_init(&all->cursor_loads);
+	list_init(&all->cursor_pauses);
+	all->cursor_due_ms = INT64_MAX;
 	all->round = 1;
 	buf_init(&all->batches);
 	buf_init(&all->kept);
@@ -93,6 +97,7 @@ void parts_free(struct parts *all)
 	/* The disk has stopped, so these reads and the save will never complete. */
 	LIST_FOREACH_SAFE(pos, tmp, &all->reads)
 		free(LIST_ENTRY(pos, struct part_read, link));
+	parts_cursors_free(all);
 	part_kept_drop(all);
 	parts_trim_free(all);
 	LIST_FOREACH_SAFE(pos, tmp, &all->retired)

@@ -561,7 +561,8 @@ MUST_CHECK int part_cut(struct be_partition *p, uint64_t from, int64_t from_off,
 			struct batch_cut *ret);
 
 /* Decodes the batch that contains `offset`, or the next one. The result is borrowed until the next
- * read of any partition. */
+ * read of any partition. -ENODATA before the view's end proves that no record is left up to that
+ * end. Code outside the mount reads through a cursor instead (part_cursor.h). */
 MUST_CHECK int part_batch(struct be_partition *p, int64_t offset, const struct batch **ret);
 struct part_record {
 	int64_t offset, timestamp_ms;
@@ -580,9 +581,6 @@ int64_t part_rewrite_cnt(const struct be_partition *p);
  * and the intact parts of the batch in between. See plog_pass_damage(). */
 MUST_CHECK int part_pass_damage(struct be_partition *p, int64_t offset, int64_t *ret_from,
 				int64_t *ret_next, const struct batch **ret);
-/* Iterates over a log, skipping corruption. Like part_batch(), but a corrupt batch yields its
- * intact parts or NULL. Advances *offset past the batch. */
-MUST_CHECK int part_next_batch(struct be_partition *p, int64_t *offset, const struct batch **ret);
 /* Detects truncation. The caller saw the record before `offset` in this leader epoch or an older
  * one. *ret_from is the offset from which a newer leader has replaced the log since then, or
  * INT64_MAX. Fails with -ENODATA unless the partition is replicated and read locally. */

@@ -95,6 +95,9 @@ struct parts {
 	uint64_t far_leaders;	      /* parts_far_leaders() */
 	uint64_t look_id;	      /* ID of the last remote read request */
 	unsigned looking_cnt; /* for part_remote_serve.c: pending requests from other brokers */
+	/* For part_cursor.c. The times are monotonic. */
+	struct list cursor_loads, cursor_pauses;
+	int64_t cursor_ms, cursor_due_ms;
 	/* For part_tier.c. */
 	struct bucket *bucket;	  /* borrowed; NULL if none is configured */
 	struct tier_cache *cache; /* owned; NULL until a partition has an extent */

@@ -559,20 +559,6 @@ int part_pass_damage(struct be_partition *p, int64_t offset, int64_t *ret_from, 
 	return plog_pass_damage(p->log, offset, ret_from, ret_next, ret);
 }
 
-int part_next_batch(struct be_partition *p, int64_t *offset, const struct batch **ret)
-{
-	int64_t from, next = 0;
-	int r = part_batch(p, *offset, ret);
-
-	if (r == -EIO)
-		r = part_pass_damage(p, *offset, &from, &next, ret);
-	else if (!r)
-		next = (*ret)->head.base_offset + (*ret)->head.cnt;
-	if (!r)
-		*offset = next;
-	return r;
-}
-
 int32_t part_epoch(const struct be_partition *p)
 {
 	return p->log ? p->log->leader_epoch : -1;

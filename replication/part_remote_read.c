@@ -166,15 +166,21 @@ static bool covers(const struct question *q, const struct look *l)
 	return at >= q->look.v[0] && at < q->look.v[0] + MAX(q->look.v[1], 1);
 }
 
+/* An error counts only if no later request has succeeded or is pending. */
 static struct question *find(const struct part_far *far, const struct look *l)
 {
+	struct question *found = NULL;
+
 	LIST_FOREACH(pos, &far->requests) {
 		struct question *q = LIST_ENTRY(pos, struct question, link);
 
-		if (covers(q, l) && is_fresh(far, q))
-			return q;
+		if (!covers(q, l) || !is_fresh(far, q))
+			continue;
+		found = q;
+		if (!q->is_done || !q->answer.err || !has_data(q))
+			break;
 	}
-	return NULL;
+	return found;
 }
 
 static void explain_timeout(struct part_far *far)
@@ -473,6 +479,17 @@ static int take_data(struct question *q, const void *data, size_t len)
 	return q->to > q->from ? 0 : -EBADMSG;
 }
 
+/* The replica has no record from the requested offset to the end of its view. That is a gap only
+ * as far as its view reaches. Returns false if it reaches less far than the view here. */
+static bool take_gap(struct part_far *far, struct question *q, const struct look_answer *a)
+{
+	q->from = q->look.v[0];
+	q->to = a->view.end;
+	if (q->to > q->from)
+		q->answer.err = 0;
+	return q->to > q->from || q->from >= far->view.end;
+}
+
 static void take_response(struct part_far *far, struct question *q, const struct look_answer *a,
 			  const void *data, size_t len)
 {
@@ -497,6 +514,10 @@ static void take_response(struct part_far *far, struct question *q, const struct
 		buf_reset(&q->data);
 	all->far_bytes += q->data.len;
 	take_view(far, a, q->round);
+	if (a->err == -ENODATA && q->look.what == LOOK_BATCHES && !take_gap(far, q, a)) {
+		q->due_ms = all->mono_ms + REDIRECT_RETRY_MS;
+		return;
+	}
 	finish(far, q);
 	if (q->is_cold)
 		all->events.on_risen(all->events.ctx, far->part, true);
@@ -716,7 +737,12 @@ int part_far_batch(struct be_partition *p, int64_t off, const struct batch **ret
 		if (far->has_view && off < far->view.start)
 			return -ESTALE;
 		r = ask(far, &l, &q);
-		if (!r)
+		/* The view has risen past the offset since that response. */
+		if (r == -ENODATA && far->has_view) {
+			request_free(far, q);
+			r = ask(far, &l, &q);
+		}
+		if (!r && q->data.len)
 			r = find_batch(far, q, off);
 		off = r ? off : q->to;
 	}

@@ -2,6 +2,7 @@
 
 #include "base/metrics.h"
 #include "base/name.h"
+#include "replication/part_cursor.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -115,17 +116,23 @@ static uint64_t seq_of(const struct record *r)
 static int find_missing(struct audit_writer *w, struct be_partition *p, uint32_t *ret_idx)
 {
 	const struct part_view *view = part_view(p);
-	const struct batch *b = NULL;
-	bool could_block = part_may_block(w->host->parts, true);
-	int r = view->start < view->end ? part_batch(p, view->end - 1, &b) : 0;
+	struct part_cursor cursor;
+	struct part_reading got;
+	enum part_result result;
+	bool could_block;
 
-	part_may_block(w->host->parts, could_block);
 	*ret_idx = 0;
+	if (view->start == view->end)
+		return 0;
+	part_cursor_init(&cursor, 0, NULL);
+	could_block = part_may_block(w->host->parts, true);
+	result = part_cursor_get(&cursor, p, view->end - 1, &got);
+	part_may_block(w->host->parts, could_block);
 	/* If the last record is corrupt, a duplicate is better than a loss. */
-	if (r || !b || !b->head.cnt)
-		return r == -EIO ? 0 : r;
-	*ret_idx = audit_outbox_resume(&state_of(w)->outbox, seq_of(&b->recs[b->head.cnt - 1]),
-				       b->recs[b->head.cnt - 1].timestamp_ms);
+	if (result != READ_RECORDS)
+		return result == READ_DAMAGED ? 0 : got.err;
+	*ret_idx =
+		audit_outbox_resume(&state_of(w)->outbox, seq_of(got.recs), got.recs->timestamp_ms);
 	return 0;
 }
 

@@ -5,6 +5,7 @@
  */
 #include "daemon/broker/control.h"
 #include "daemon/cluster/cluster.h"
+#include "daemon/transactions/transactions.h"
 #include "fusefs/restart/relay.h"
 #include "net/net.h"
 
@@ -36,6 +37,7 @@ struct control {
 	struct kafka_place kafka;
 	bool has_kafka;
 	bool starts_audit;
+	char skipped[TOPIC_NAME_MAX + 1]; /* the transactional ID of skip-corrupt */
 };
 
 #define REJECT(c, err, ...) (snprintf((c)->why->text, sizeof((c)->why->text), __VA_ARGS__), (err))
@@ -190,6 +192,17 @@ static int audit(struct control *c, char **args)
 		return REJECT(c, -EINVAL, "usage: audit start");
 	c->starts_audit = true;
 	return check_cluster(c, ACL_ALTER);
+}
+
+static int skip_corrupt(struct control *c, char **args)
+{
+	int err = check_cluster(c, ACL_ALTER);
+
+	if (!err && *c->skipped)
+		return REJECT(c, -EINVAL, "one write can have only one skip-corrupt line");
+	snprintf(c->skipped, sizeof(c->skipped), "%s", args[0]);
+	return err ? err
+		   : transactions_skip_corrupt(&c->b->host, args[0], c->caller->uid, false, c->why);
 }
 
 static int check_offset(struct control *c, struct be_partition *p, const char *word, int64_t *ret)
@@ -349,6 +362,7 @@ static const struct control_command {
 	{ "reload", 0, "reload", reload },
 	{ "reload-result", 0, "reload-result", reload_result },
 	{ "remove", 1, "remove ID", remove_broker },
+	{ "skip-corrupt", 1, "skip-corrupt ID", skip_corrupt },
 	{ "spread", 0, "spread", spread },
 	{ "unique", 0, "unique", reject_unique },
 };
@@ -357,7 +371,7 @@ static const struct control_command {
 
 static int reject_unknown(struct control *c, const char *name)
 {
-	char known[320] = "";
+	char known[336] = "";
 	size_t len = 0;
 
 	for (unsigned i = 0; i < ARRAY_CNT(commands); i++)
@@ -445,6 +459,13 @@ static int start_audit(struct control *c, struct completion *token)
 	return broker_propose(c->b, &cmd, token, c->why);
 }
 
+static int skip_batches(struct control *c)
+{
+	if (c->elect_cnt || c->job.kind || c->trim_cnt || c->starts_audit)
+		return REJECT(c, -EINVAL, "skip-corrupt must be the only command in its write");
+	return transactions_skip_corrupt(&c->b->host, c->skipped, c->caller->uid, true, c->why);
+}
+
 int control_write(void *ctx, const struct be_caller *caller, const char *text, size_t len,
 		  struct completion *token, struct be_why *why)
 {
@@ -462,6 +483,8 @@ int control_write(void *ctx, const struct be_caller *caller, const char *text, s
 		return control_create(ctx, caller, text, len, token, why);
 	buf_init(&c.job.assigns);
 	err = do_lines(&c, text, len);
+	if (!err && *c.skipped)
+		err = skip_batches(&c);
 	if (!err && c.starts_audit)
 		err = start_audit(&c, token);
 	/* Without a cluster, this broker already leads every partition. */

@@ -11,6 +11,7 @@
 
 #include "base/log.h"
 #include "base/metrics.h"
+#include "replication/part_cursor.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -132,6 +133,16 @@ static void put_histogram(struct buf *out, const char *name, const char *help,
 		   (double)h->sum_us / 1e6);
 }
 
+static void put_stalled_reads(const struct parts *parts, struct buf *out)
+{
+	metrics_family(out, "topicfs_reads_stalled", "gauge", "",
+		       "Reads of queues, transactions and dead letters that cannot continue.");
+	buf_printf(out, "topicfs_reads_stalled{cause=\"corrupt\"} %u\n",
+		   parts_cursors_stalled(parts, READ_DAMAGED));
+	buf_printf(out, "topicfs_reads_stalled{cause=\"unavailable\"} %u\n",
+		   parts_cursors_stalled(parts, READ_UNAVAILABLE));
+}
+
 static void put_refusals(struct broker *b, struct buf *out)
 {
 	metrics_family(out, "topicfs_refusals", "counter", "",
@@ -242,6 +253,7 @@ void broker_metrics(struct broker *b, struct buf *out)
 	put_histogram(out, "topicfs_fsync_seconds", "Latency of fsync requests.",
 		      &b->host.parts->syncs);
 	put_refusals(b, out);
+	put_stalled_reads(b->host.parts, out);
 	metrics_family(out, "topicfs_requests", "counter", "", "File system requests, by kind.");
 	buf_printf(out, "topicfs_requests_total{kind=\"lookup\"} %llu\n",
 		   (unsigned long long)b->host.fs->lookups);

@@ -11,6 +11,7 @@
 #include "groups/group_record.h"
 #include "groups/request.h"
 #include "protocol/group_file.h"
+#include "replication/part_cursor.h"
 
 /* Dead letters under way in one broker: each waits for two syncs, and holds up one partition. */
 #define LETTER_CNT_MAX 1024U
@@ -99,11 +100,11 @@ struct letter {
 	uint32_t partition;
 	struct group_intent intent;
 	enum letter_step step;
-	bool is_due;	  /* no sync is under way that it waits for: the loop goes on with it */
-	bool is_late;	  /* it has failed behind the letter, which was said */
-	uint64_t since;	  /* parts_since(): when a pending letter was resumed */
-	int64_t searched; /* where an interrupted search for the dead-letter record resumes */
-	char *reason;	  /* owned; any bytes without a NUL */
+	bool is_due;  /* no sync is under way that it waits for: the loop goes on with it */
+	bool is_late; /* it has failed behind the letter, which was said */
+	/* They read the original record, and search for the dead-letter record. */
+	struct part_cursor source, search;
+	char *reason;		  /* owned; any bytes without a NUL */
 	struct completion *token; /* of a write to `reject` that waits; NULL: none */
 };
 

@@ -104,6 +104,8 @@ static int wait_stable(struct coordinator *c, struct letter *l, struct be_partit
 void letter_free(struct coordinator *c, struct letter *l)
 {
 	list_remove(&l->link);
+	part_cursor_cancel(&l->source);
+	part_cursor_cancel(&l->search);
 	host_topic_unref(c->host, l->from);
 	host_topic_unref(c->host, l->to);
 	free(l->reason);
@@ -145,7 +147,8 @@ void letters_forget(struct coordinator *c, struct coord_group *g, bool has_moved
 		token = l->token;
 		l->token = NULL;
 		l->g = NULL; /* its sync comes back to it */
-		if (l->is_due)
+		if (l->is_due || part_cursor_is_waiting(&l->source) ||
+		    part_cursor_is_waiting(&l->search))
 			letter_free(c, l);
 		if (token)
 			complete(token, has_moved ? -EHOSTUNREACH : -ESTALE,
@@ -199,21 +202,18 @@ static uint32_t deliveries_of(const struct coordinator *c, const struct coord_gr
 	return o ? group_deliveries(o, l->intent.offset) : 0;
 }
 
-/* Finds the record. -ENODATA: it is not there (any more). */
-static int find_record(struct be_partition *p, int64_t off, struct record *ret)
+/* Fails with -ENODATA if the record no longer exists. */
+static int find_record(struct part_cursor *cursor, struct be_partition *p, int64_t off,
+		       struct record *ret, struct be_why *why)
 {
-	const struct batch *b;
-	int r = part_batch(p, off, &b);
+	struct part_reading got;
 
-	if (r)
-		return r == -ESTALE ? -ENODATA : r;
-	for (uint32_t i = 0; i < b->head.cnt; i++) {
-		if (b->recs[i].offset == off) {
-			*ret = b->recs[i];
-			return 0;
-		}
+	if (part_cursor_get(cursor, p, off, &got) == READ_RECORDS) {
+		*ret = *got.recs;
+		return 0;
 	}
-	return -ENODATA;
+	snprintf(why->text, sizeof(why->text), "%s", got.why.text);
+	return got.err ? got.err : -ENODATA;
 }
 
 /* Of this letter alone, and the same for whoever goes on with its intent. */
@@ -239,12 +239,10 @@ static int store_letter(struct coordinator *c, struct letter *l, struct be_why *
 	struct part_appended done;
 	struct record rec, letter;
 	struct buf headers, copy;
-	int r = part_open_now(from, why);
+	int r = part_open_to_append(to, why);
 
 	if (!r)
-		r = part_open_now(to, why);
-	if (!r)
-		r = find_record(from, l->intent.offset, &rec);
+		r = find_record(&l->source, from, l->intent.offset, &rec, why);
 	if (r)
 		return r;
 	buf_init(&headers);
@@ -416,29 +414,29 @@ static bool is_letter_about(const struct record *rec, const struct be_topic *fro
 	return found == 7;
 }
 
-/* From the intent's place on. */
-static int look_for_letter(struct be_partition *to, struct letter *l, bool *ret)
+/* Returns READ_RECORDS if the log has the dead-letter record, and READ_END if it does not. A
+ * corrupt copy that cannot be repaired does not count. */
+static enum part_result look_for_letter(struct letter *l, struct part_reading *got)
 {
-	const struct group_intent *i = &l->intent;
-	int64_t off = MAX(MAX(i->dlq_offset, l->searched), part_view(to)->start);
-	const struct batch *b;
+	enum part_result result;
 
-	*ret = false;
-	while (off < part_view(to)->end && !*ret) {
-		int r = part_batch(to, off, &b);
+	while ((result = part_cursor_next(&l->search, got)) != READ_END && !got->err)
+		for (uint32_t k = 0; result == READ_RECORDS && k < got->cnt; k++)
+			if (is_letter_about(&got->recs[k], l->from, l->partition, l->intent.offset))
+				return READ_RECORDS;
+	return result;
+}
 
-		/* Downloaded records may have left the cache by the next attempt. */
-		l->searched = r == -EAGAIN || r == -EHOSTUNREACH ? off : 0;
-		if (r)
-			return r == -ENODATA ? 0 : r;
-		for (uint32_t k = 0; k < b->head.cnt; k++) {
-			if (b->recs[k].offset >= off &&
-			    is_letter_about(&b->recs[k], l->from, l->partition, i->offset))
-				*ret = true;
-		}
-		off = b->head.base_offset + b->head.cnt;
-	}
-	return 0;
+/* The outcome of the append is unknown, so the dead-letter topic is searched from the intent's
+ * offset on. */
+static void begin_search(struct letter *l)
+{
+	l->step = LETTER_LOOKS;
+	part_cursor_seek(&l->source, l->from->parts[l->partition], l->intent.offset, INT64_MAX);
+	part_cursor_seek(&l->search, l->to->parts[l->intent.dlq_partition], l->intent.dlq_offset,
+			 INT64_MAX);
+	part_cursor_refresh(&l->source);
+	part_cursor_refresh(&l->search);
 }
 
 /* Whether there is still a letter to be written for the intent. */
@@ -452,57 +450,45 @@ static bool is_moot(const struct coordinator *c, const struct coord_group *g,
 	       (g->queue && !c->hooks->find_dead(g->queue, p, i->offset));
 }
 
-/* What came of a letter that somebody has begun. It is over, or goes on; false: this broker does
- * not have what tells that yet. *ret_err: why it cannot be told. */
+/* Returns false. */
+static bool report_wait(const struct letter *l, const struct part_reading *got)
+{
+	if (got->is_new)
+		LOG_AT(LOG_WARN, l->g->be.name, got->err,
+		       "dead-lettering %s %u %lld has to wait: %s", l->from->name, l->partition,
+		       (long long)l->intent.offset, got->why.text);
+	return false;
+}
+
+/* Finds the outcome of a letter that was begun earlier, and ends or continues it. Returns false if
+ * a cursor has to wait. Sets *ret_err if the letter has ended with an error. */
 static bool look(struct coordinator *c, struct letter *l, int *ret_err)
 {
 	struct be_partition *p = l->from->parts[l->partition];
-	struct be_partition *to = l->to->parts[l->intent.dlq_partition];
-	struct be_why why = { 0 };
-	bool is_there = false;
-	int r = part_open_since(p, l->since, &why);
+	struct part_reading got;
+	enum part_result result;
 
 	*ret_err = 0;
-	/* Where it cannot be opened a later start may have it again. */
-	if (r && r != -EAGAIN && r != -EHOSTUNREACH) {
-		letter_free(c, l);
-		return true;
-	}
-	if (!r)
-		r = part_open_since(to, l->since, &why);
-	/* Nobody has answered: it is asked again. */
-	if (r == -EHOSTUNREACH)
-		l->since = parts_since(c->host->parts);
-	if (r == -EAGAIN || r == -EHOSTUNREACH || part_may_lack(p) || part_may_lack(to))
-		return false;
-	if (!r && is_moot(c, l->g, p, &l->intent)) {
+	if (part_cursor_open(&l->source, &got) != READ_END)
+		return report_wait(l, &got);
+	if (is_moot(c, l->g, p, &l->intent)) {
 		*ret_err = coord_drop_intent(c, l->g, l->from->id, l->partition);
 		letter_free(c, l);
 		return true;
 	}
-	if (!r)
-		r = look_for_letter(to, l, &is_there);
-	if (r == -EAGAIN || r == -EHOSTUNREACH)
-		return false;
-	if (!r && !is_there) {
-		*ret_err = write_intent(c, l, &why);
+	result = look_for_letter(l, &got);
+	if (result == READ_END) {
+		*ret_err = write_intent(c, l, &got.why);
 		return true;
 	}
-	if (!r) {
-		LOG_AT(LOG_INFO, l->g->be.name, 0,
-		       "%s %u %lld was already dead-lettered when the broker stopped",
-		       l->from->name, l->partition, (long long)l->intent.offset);
-		r = commit_letter(c, l->g, p, l->intent.offset);
-	}
-	*ret_err = r;
+	if (result != READ_RECORDS)
+		return report_wait(l, &got);
+	LOG_AT(LOG_INFO, l->g->be.name, 0,
+	       "%s %u %lld was already dead-lettered when the broker stopped", l->from->name,
+	       l->partition, (long long)l->intent.offset);
+	*ret_err = commit_letter(c, l->g, p, l->intent.offset);
 	letter_free(c, l);
 	return true;
-}
-
-static void look_later(struct coordinator *c, struct letter *l)
-{
-	l->is_due = true;
-	c->deadline_ms = MIN(c->deadline_ms, c->host->mono_us / 1000 + LATE_RETRY_MS);
 }
 
 /* What its step waited for is stable, or is tried again. */
@@ -519,10 +505,8 @@ static void letter_step(struct coordinator *c, struct letter *l)
 	if (l->step == LETTER_LOOKS) {
 		struct coord_group *g = l->g;
 
-		if (!look(c, l, &r)) {
-			look_later(c, l);
+		if (!look(c, l, &r))
 			return;
-		}
 		if (r)
 			LOG_AT(LOG_WARN, g->be.name, r,
 			       "dead-lettering a record will be retried at the next startup");
@@ -533,9 +517,9 @@ static void letter_step(struct coordinator *c, struct letter *l)
 		/* Others may have appended meanwhile: the letter stands here or behind. */
 		r = store_letter(c, l, &why);
 		if (r == -EAGAIN) {
-			/* Of another broker's, and asked for. */
-			l->is_due = true;
-			c->deadline_ms = MIN(c->deadline_ms, c->host->mono_us / 1000 + 1);
+			l->is_due = !part_cursor_is_waiting(&l->source);
+			if (l->is_due)
+				c->deadline_ms = MIN(c->deadline_ms, c->host->mono_us / 1000 + 1);
 			return;
 		}
 		if (r) {
@@ -573,8 +557,7 @@ static void on_synced(struct completion *token, int err, const struct be_why *wh
 	if (err && l->g) {
 		waits = l->token;
 		l->token = NULL;
-		l->step = LETTER_LOOKS;
-		l->since = parts_since(c->host->parts);
+		begin_search(l);
 	}
 	letter_step(c, l);
 	if (waits)
@@ -601,6 +584,16 @@ static uint32_t partition_for(const struct be_topic *to, const struct record *re
 	return hash_partition(rec->key, rec->key_len, to->part_cnt);
 }
 
+static void on_source_due(struct part_cursor *cursor)
+{
+	CONTAINER_OF(cursor, struct letter, source)->is_due = true;
+}
+
+static void on_search_due(struct part_cursor *cursor)
+{
+	CONTAINER_OF(cursor, struct letter, search)->is_due = true;
+}
+
 static struct letter *letter_new(struct coordinator *c, struct coord_group *g,
 				 struct be_topic *from, uint32_t partition, struct be_topic *to,
 				 const char *reason, size_t reason_len)
@@ -619,7 +612,8 @@ static struct letter *letter_new(struct coordinator *c, struct coord_group *g,
 	from->refs++;
 	to->refs++;
 	l->partition = partition;
-	l->since = parts_since(c->host->parts);
+	part_cursor_init(&l->source, CURSOR_TO_COMMITTED, on_source_due);
+	part_cursor_init(&l->search, CURSOR_TO_COMMITTED | CURSOR_PASSES_DAMAGE, on_search_due);
 	list_put(&c->letters, &l->link);
 	c->letter_cnt++;
 	return l;
@@ -630,6 +624,7 @@ int letter_begin(struct coordinator *c, struct coord_group *g, struct be_partiti
 		 struct be_why *why)
 {
 	struct be_topic *to = NULL;
+	struct part_cursor cursor;
 	struct record rec;
 	uint32_t to_part;
 	struct letter *l;
@@ -644,10 +639,11 @@ int letter_begin(struct coordinator *c, struct coord_group *g, struct be_partiti
 	}
 	if (!r && c->letter_cnt >= LETTER_CNT_MAX)
 		r = -EBUSY;
+	part_cursor_init(&cursor, 0, NULL);
 	if (!r)
 		r = part_open_now(p, why);
 	if (!r)
-		r = find_record(p, off, &rec);
+		r = find_record(&cursor, p, off, &rec, why);
 	if (r)
 		return r;
 	to_part = partition_for(to, &rec, p->number);
@@ -687,7 +683,6 @@ int letter_resume(struct coordinator *c, struct coord_group *g, struct be_topic 
 	if (!l)
 		return -ENOMEM;
 	l->intent = *i;
-	if (!look(c, l, &r))
-		look_later(c, l);
-	return r;
+	begin_search(l);
+	return look(c, l, &r) ? r : 0;
 }

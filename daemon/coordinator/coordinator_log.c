@@ -492,65 +492,45 @@ static int load_record(struct loader *l, struct be_partition *home, const struct
 	return -EBADMSG;
 }
 
-/* Damage is passed over: what can be known of it is taken, and told. */
-static int pass_damage(struct loader *l, struct be_partition *p, int64_t *off)
+/* Loads the records of one read. Corruption that no replica can repair is reported, and the keys
+ * and tombstones in it are used if they are intact. */
+static int load_reading(struct loader *l, struct be_partition *p, enum part_result result,
+			const struct part_reading *got)
 {
-	const struct batch *b;
-	int64_t from, next;
-	int r = part_pass_damage(p, *off, &from, &next, &b);
+	bool is_damaged = result == READ_DAMAGED;
+	int r = got->err;
 
-	if (r)
-		return r;
-	coord_damage_found(l->c, &l->damage, p, from, next);
-	for (uint32_t i = 0; !r && b && i < b->head.cnt; i++) {
-		if (b->recs[i].offset >= *off)
-			r = load_record(l, p, &b->recs[i], b->recs[i].value_len != RECORD_NULL);
-	}
-	for (uint32_t i = 0; !b && i < l->c->group_cnt; i++) {
+	if (!r && is_damaged)
+		coord_damage_found(l->c, &l->damage, p, got->from, got->to);
+	for (uint32_t i = 0; !r && i < got->cnt; i++)
+		r = load_record(l, p, &got->recs[i],
+				is_damaged && got->recs[i].value_len != RECORD_NULL);
+	for (uint32_t i = 0; !r && is_damaged && !got->batch && i < l->c->group_cnt; i++) {
 		if (home_of(p->topic, l->c->groups[i]) == p)
 			coord_damage_any(&l->damage, l->c->groups[i]);
-	}
-	*off = next;
-	return r;
-}
-
-static int load_batch(struct loader *l, struct be_partition *p, int64_t *off)
-{
-	const struct batch *b;
-	int r = part_batch(p, *off, &b);
-
-	/* What the device did not give once it gives perhaps when it is asked again. */
-	if (r == -EIO)
-		r = part_batch(p, *off, &b);
-	if (r == -EIO)
-		return pass_damage(l, p, off);
-	for (uint32_t i = 0; !r && i < b->head.cnt; i++) {
-		if (b->recs[i].offset < *off)
-			continue;
-		r = load_record(l, p, &b->recs[i], false);
-		if (!r)
-			*off = b->recs[i].offset + 1;
 	}
 	return r;
 }
 
 static int load_partition(struct loader *l, struct be_partition *p, char *sentence)
 {
-	struct be_why why = { 0 };
-	int r = part_open_now(p, &why);
-	int64_t off = r ? 0 : part_view(p)->start;
+	struct part_cursor cursor;
+	struct part_reading got;
+	enum part_result result;
+	int r = part_open_now(p, &got.why);
 
-	if (r)
-		snprintf(sentence, SENTENCE_MAX, "%.300s", why.text);
-	while (!r && off < part_view(p)->end) {
-		r = load_batch(l, p, &off);
-		if (r == -ENODATA)
-			return 0;
-		if (r)
-			snprintf(sentence, SENTENCE_MAX,
-				 OFFSETS_TOPIC " partition %u at offset %lld: %.200s", p->number,
-				 (long long)off, log_errno_name(r));
+	if (r) {
+		snprintf(sentence, SENTENCE_MAX, "%.300s", got.why.text);
+		return r;
 	}
+	part_cursor_init(&cursor, CURSOR_PASSES_DAMAGE, NULL);
+	part_cursor_seek(&cursor, p, 0, INT64_MAX);
+	while (!r && (result = part_cursor_next(&cursor, &got)) != READ_END)
+		r = load_reading(l, p, result, &got);
+	if (r)
+		snprintf(sentence, SENTENCE_MAX,
+			 OFFSETS_TOPIC " partition %u at offset %lld: %.200s", p->number,
+			 (long long)got.from, got.err ? got.why.text : log_errno_name(r));
 	return r;
 }
 

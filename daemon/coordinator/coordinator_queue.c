@@ -256,7 +256,7 @@ void queues_on_risen(struct be_partition *p)
 	for (struct coord_feed *f = p->topic->queues; f; f = f->next) {
 		if (!f->queue->is_loaded || p->number >= f->part_cnt)
 			continue;
-		f->parts[p->number]->retry_ms = 0;
+		part_cursor_resume(&f->parts[p->number]->scan);
 		part_wake_up(f->parts[p->number]);
 	}
 }
@@ -452,7 +452,6 @@ static void init(struct coordinator *c)
 	list_init(&all->dead);
 	list_init(&all->calling);
 	list_init(&all->confirming);
-	list_init(&all->fetches);
 	all->timed_ms = all->changed_ms = all->dead_ms = all->calling_ms = INT64_MAX;
 	c->queues = all;
 }
@@ -468,7 +467,6 @@ static void fini(struct coordinator *c)
 		queue_fail_rejects(q, -EINPROGRESS, "");
 		queue_free(q, -ENOTCONN, "");
 	}
-	fetches_free(all);
 	buf_fini(&all->orphans);
 	for (unsigned i = 0; i < ARRAY_CNT(all->scratch); i++)
 		buf_fini(&all->scratch[i]);

@@ -31,13 +31,6 @@
 /* The scan looks for this many ready records in a topic, and for at least 32 in a partition. */
 #define FEED_READY_MAX 8192U
 
-/* A read that a partition waits for. */
-struct coord_fetch {
-	struct completion done;
-	struct list link;	 /* coord_queues.fetches */
-	struct coord_part *part; /* NULL if it was freed */
-};
-
 /* The subjects of the notes in `errors`. Each has its own rate limit. */
 enum queue_note {
 	NOTE_HEADER,
@@ -46,6 +39,7 @@ enum queue_note {
 	NOTE_EXPIRY,
 	NOTE_LETTER,
 	NOTE_STORE,
+	NOTE_READ,
 	NOTE_CNT
 };
 
@@ -60,10 +54,9 @@ struct coord_part {
 	bool has_more;	 /* the last scan has stopped before the end of the log */
 	bool is_checked; /* the log had the records below q.top in the epoch `checked_epoch` */
 	int32_t checked_epoch;
-	struct coord_fetch *fetch; /* the read that it waits for, or NULL */
-	unsigned fetch_cnt;	   /* fetches without progress */
-	int64_t retry_ms;	   /* monotonic; when to scan again after an error, or 0 */
-	int64_t letter_ms;	   /* monotonic; no dead letter starts earlier */
+	struct part_cursor scan, get; /* for the scan, and for the records to deliver */
+	bool is_loading;	      /* either of them was, at the last part_changed() */
+	int64_t letter_ms;	      /* monotonic; no dead letter starts earlier */
 	uint64_t stored_letter_cnt;
 	bool is_full; /* reaching the look-ahead limit was reported */
 };
@@ -86,12 +79,13 @@ struct coord_feed {
 	struct list todo;  /* partitions to scan */
 	struct list timed; /* partitions with a deadline */
 	int64_t deadline_ms;
-	uint32_t fetch_cnt;
+	uint32_t loading_cnt; /* of its partitions */
 	struct list readers;  /* workers whose reads wait, in turn */
 	struct list watchers; /* workers that poll, or wait for the scan */
 	bool has_had_worker;
-	struct coord_notice loss;  /* reported before any record */
-	struct coord_notice fault; /* reported if no record is available */
+	struct coord_notice loss;	     /* reported before any record */
+	struct coord_notice fault;	     /* reported if no record is available */
+	const struct coord_part *fault_part; /* its next successful read withdraws the fault */
 };
 
 /* A mount that has streams, or may have leases to reclaim. */
@@ -157,7 +151,6 @@ struct coord_queues {
 	struct list busy, timed;	    /* feeds */
 	struct list changed, dead, calling; /* queues */
 	struct list confirming;		    /* workers */
-	struct list fetches;
 	/* Monotonic deadlines for the lists. */
 	int64_t timed_ms, changed_ms, dead_ms, calling_ms;
 	struct buf scratch[3];
@@ -182,7 +175,7 @@ static inline uint32_t feed_ready_max(const struct coord_feed *f)
 /* Whether the feed has found all records that it can deliver now. */
 static inline bool feed_is_settled(const struct coord_feed *f)
 {
-	return list_is_empty(&f->todo) && !f->fetch_cnt;
+	return list_is_empty(&f->todo) && !f->loading_cnt;
 }
 
 /* Adds the node to the list or removes it. A node that is in the list keeps its place. */
@@ -238,13 +231,10 @@ int part_check_end(struct coord_part *part);
 void part_check_start(struct coord_part *part);
 /* Scans the feed's partitions for a bounded time. */
 void feed_scan(struct coord_feed *f);
-/* Handles the error of a read. After -EAGAIN the partition waits for the data. */
-void part_on_error(struct coord_part *part, int err, const char *text);
-/* Reads a record. Fails with -ENODATA if it no longer exists, or as part_batch() does. */
-MUST_CHECK int part_get(struct coord_part *part, int64_t off, struct be_delivery *ret);
+/* Reads a record, and reports a failure. The partition is woken when it can be read again. */
+enum part_result part_get(struct coord_part *part, int64_t off, struct part_reading *ret);
 /* Handles the deadlines of the feed's partitions. */
 void feed_tick(struct coord_feed *f);
-void fetches_free(struct coord_queues *all);
 
 /* ---- coordinator_queue_log.c ---- */
 

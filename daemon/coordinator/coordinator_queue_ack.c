@@ -323,7 +323,7 @@ static void begin_letter(struct coord_part *part)
 	const struct queue_entry *e = queue_next_dead(&part->q);
 	int64_t off = e->off, mono_ms = queue_now(q->c).mono_ms;
 	struct be_why why = { 0 };
-	struct be_delivery unused;
+	struct part_reading got;
 	const char *reason;
 	char text[64];
 	int r = queue_store(q, NULL);
@@ -332,23 +332,24 @@ static void begin_letter(struct coord_part *part)
 	reason = e->reason							   ? e->reason
 		 : q->set.max_deliveries && e->deliveries >= q->set.max_deliveries ? text
 										   : "rejected";
-	if (!r)
-		r = part_get(part, off, &unused);
+	if (!r && part_get(part, off, &got) == READ_GAP) {
+		queue_on_letter(&part->q, off, false);
+		part_changed(part);
+		part->letter_ms = mono_ms;
+		return;
+	}
+	if (!r && got.err) {
+		r = got.err;
+		why = got.why;
+	}
 	if (!r)
 		r = letter_begin(q->c, q->g, part->p, off, reason, strlen(reason), NULL, &why);
 	if (r == -EINPROGRESS)
 		return;
-	if (r == -ENODATA || r == -ESTALE) {
-		queue_on_letter(&part->q, off, false);
-		part_changed(part);
-		part->letter_ms = mono_ms;
-	} else if (r == -EAGAIN || r == -EBUSY || r == -EHOSTUNREACH) {
-		if (r == -EAGAIN)
-			part_on_error(part, r, "");
+	if (r == -EAGAIN || r == -EBUSY || r == -EHOSTUNREACH)
 		part->letter_ms = mono_ms + LATE_RETRY_MS;
-	} else {
+	else
 		fail_letter(part, off, r, why.text);
-	}
 }
 
 void queue_step_letters(struct coord_queue *q)

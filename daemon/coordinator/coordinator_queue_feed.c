@@ -32,6 +32,16 @@ void part_begin(struct coord_part *part)
 	part_wake_up(part);
 }
 
+static void on_scan_due(struct part_cursor *c)
+{
+	part_wake_up(CONTAINER_OF(c, struct coord_part, scan));
+}
+
+static void on_get_due(struct part_cursor *c)
+{
+	part_changed(CONTAINER_OF(c, struct coord_part, get));
+}
+
 static struct coord_part *part_new(struct coord_feed *f, struct be_partition *p)
 {
 	struct coord_part *part = fund_calloc(1, sizeof(*part));
@@ -39,6 +49,8 @@ static struct coord_part *part_new(struct coord_feed *f, struct be_partition *p)
 	queue_init(&part->q, &f->queue->set);
 	part->feed = f;
 	part->p = p;
+	part_cursor_init(&part->scan, 0, on_scan_due);
+	part_cursor_init(&part->get, 0, on_get_due);
 	list_init(&part->of_ready);
 	list_init(&part->of_todo);
 	list_init(&part->of_timed);
@@ -90,8 +102,8 @@ void feed_free(struct coord_feed *f)
 	for (uint32_t i = 0; i < f->part_cnt; i++) {
 		struct coord_part *part = f->parts[i];
 
-		if (part->fetch)
-			part->fetch->part = NULL;
+		part_cursor_cancel(&part->scan);
+		part_cursor_cancel(&part->get);
 		list_remove(&part->of_changed);
 		list_remove(&part->of_dead);
 		queue_fini(&part->q);
@@ -126,8 +138,7 @@ static void schedule_tick(struct coord_part *part)
 {
 	struct coord_feed *f = part->feed;
 	struct coord_queues *all = f->queue->c->queues;
-	int64_t due_ms = MIN(queue_deadline(&part->q, queue_now(f->queue->c)),
-			     part->retry_ms ? part->retry_ms : INT64_MAX);
+	int64_t due_ms = queue_deadline(&part->q, queue_now(f->queue->c));
 
 	list_set(&f->timed, &part->of_timed, due_ms < INT64_MAX);
 	if (due_ms == INT64_MAX)
@@ -148,9 +159,14 @@ void part_changed(struct coord_part *part)
 {
 	struct coord_feed *f = part->feed;
 	struct coord_queue *q = f->queue;
-	bool can_read = !part->fetch && !part->retry_ms && !q->is_restoring;
+	bool can_read = !part_cursor_is_waiting(&part->scan) && !q->is_restoring;
 
-	list_set(&f->ready, &part->of_ready, !part->fetch && queue_leasable(&part->q));
+	f->loading_cnt -= part->is_loading;
+	part->is_loading =
+		part_cursor_is_loading(&part->scan) || part_cursor_is_loading(&part->get);
+	f->loading_cnt += part->is_loading;
+	list_set(&f->ready, &part->of_ready,
+		 !part_cursor_is_loading(&part->get) && queue_leasable(&part->q));
 	list_set(&f->todo, &part->of_todo, can_read && (part->is_woken || needs_scan(part)));
 	if (queue_has_changes(&part->q)) {
 		list_set(&q->changed, &part->of_changed, true);

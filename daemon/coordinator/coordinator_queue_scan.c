@@ -9,7 +9,6 @@
 
 #include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 /* The records that one call scans: about a millisecond of work. */
 #define SCAN_RECORDS_MAX 16384
@@ -17,105 +16,39 @@
 #define SCAN_VISIT_COST 16
 #define DELIVER_AT "deliver-at"
 
-/* ---- Waiting for data ---- */
+/* ---- Failed reads ---- */
 
-static void on_fetched(struct completion *token, int err, const struct be_why *why)
-{
-	struct coord_fetch *fetch = CONTAINER_OF(token, struct coord_fetch, done);
-	struct coord_part *part = fetch->part;
-
-	list_remove(&fetch->link);
-	free(fetch);
-	if (!part)
-		return;
-	part->fetch = NULL;
-	part->feed->fetch_cnt--;
-	part_wake_up(part);
-}
-
-void fetches_free(struct coord_queues *all)
-{
-	LIST_FOREACH_SAFE(pos, tmp, &all->fetches)
-		free(LIST_ENTRY(pos, struct coord_fetch, link));
-	list_init(&all->fetches);
-}
-
-/* Returns false if the data cannot be loaded in the background. */
-static bool start_fetch(struct coord_part *part)
-{
-	struct coordinator *c = part->feed->queue->c;
-	struct coord_fetch *fetch = part->fetch ? NULL : malloc(sizeof(*fetch));
-
-	if (!fetch)
-		return part->fetch;
-	*fetch = (struct coord_fetch){ .done.done = on_fetched, .part = part };
-	if (part_fetch(c->host->parts, &fetch->done) != -EINPROGRESS) {
-		free(fetch);
-		return false;
-	}
-	list_put(&c->queues->fetches, &fetch->link);
-	part->fetch = fetch;
-	part->feed->fetch_cnt++;
-	return true;
-}
-
-void part_on_error(struct coord_part *part, int err, const char *text)
+/* Workers wait for a partition that cannot be reached, and get every other error. */
+static void report(struct coord_part *part, enum part_result result, const struct part_reading *got)
 {
 	struct coord_feed *f = part->feed;
-	int64_t mono_ms = queue_now(f->queue->c).mono_ms;
 
-	if (err == -EAGAIN && start_fetch(part)) {
-		part->fetch_cnt++;
-	} else if (err == -EAGAIN) {
-		part->fetch_cnt = WARM_TRIES_MAX;
-		part->retry_ms = mono_ms + 1;
-	} else if (err == -EHOSTUNREACH || err == -ENODATA || err == -ESTALE) {
-		part->retry_ms = mono_ms + RETRY_MS;
-	} else {
-		part->retry_ms = mono_ms + QUEUE_FAULT_MS;
-		f->fault.err = err;
-		snprintf(f->fault.why.text, sizeof(f->fault.why.text), "partition %u: %.350s",
-			 part->p->number, *text ? text : fs_log_fault(part->p, err));
-	}
-	part_changed(part);
+	if (result == READ_RECORDS && f->fault_part == part)
+		f->fault.err = 0;
+	if (result != READ_UNAVAILABLE && result != READ_DAMAGED)
+		return;
+	if (got->is_new)
+		queue_note(f->queue, NOTE_READ, got->err,
+			   "cannot read %s %u at offset %lld, and will retry: %s", f->topic->name,
+			   part->p->number, (long long)got->from, got->why.text);
+	if (got->err == -EHOSTUNREACH)
+		return;
+	f->fault.err = got->err;
+	f->fault_part = part;
+	snprintf(f->fault.why.text, sizeof(f->fault.why.text), "partition %u: %.350s",
+		 part->p->number, got->why.text);
 }
 
-/* Returns the previous setting of part_may_block(). */
-static bool begin_reads(const struct coord_part *part)
+enum part_result part_get(struct coord_part *part, int64_t off, struct part_reading *ret)
 {
-	return part_may_block(part->p->topic->all, part->fetch_cnt >= WARM_TRIES_MAX);
-}
+	bool was = part_may_block(part->p->topic->all, false);
+	enum part_result result = part_cursor_get(&part->get, part->p, off, ret);
 
-/* The view of a remote partition stays current once it is known, because the queue watches it. */
-static int open_log(struct be_partition *p, struct be_why *why)
-{
-	if (p->far && !p->is_dormant && part_has_ends(p))
-		return part_open_now(p, why);
-	return part_open(p, why);
-}
-
-int part_get(struct coord_part *part, int64_t off, struct be_delivery *ret)
-{
-	bool was = begin_reads(part);
-	const struct batch *b = NULL;
-	struct be_why why;
-	int r = open_log(part->p, &why);
-
-	if (!r)
-		r = part_batch(part->p, off, &b);
 	part_may_block(part->p->topic->all, was);
-	/* A view can end before the record for a moment after a leader change. */
-	if (r == -ENODATA && off >= part_view(part->p)->end)
-		return -EHOSTUNREACH;
-	if (r)
-		return r;
-	part->fetch_cnt = 0;
-	if (off < b->head.base_offset)
-		return -ENODATA;
-	ret->part = part->p;
-	ret->rec = &b->recs[off - b->head.base_offset];
-	ret->leader_epoch = b->head.leader_epoch;
-	return 0;
+	report(part, result, ret);
+	if (ret->err)
+		part_changed(part);
+	return result;
 }
 
 /* ---- The ends of the log ---- */
@@ -280,34 +213,35 @@ static bool wants_records(const struct coord_part *part, int64_t budget)
 	       !queue_is_full(&part->q);
 }
 
-/* Scans records of one batch, before `end`. */
-static int scan_batch(struct coord_part *part, int64_t end, int64_t *budget)
+/* Scans records of one batch, or a gap, before `end`. */
+static enum part_result scan_batch(struct coord_part *part, int64_t end, int64_t *budget,
+				   struct part_reading *got)
 {
 	struct queue *q = &part->q;
 	int64_t off = queue_scan_next(q);
-	const struct batch *b;
-	int r = part_batch(part->p, off, &b);
+	enum part_result result;
 
+	part_cursor_seek(&part->scan, part->p, off, end);
+	result = part_cursor_next(&part->scan, got);
 	/* A new leader may have replaced earlier records, too. The check reads other batches. */
-	if (!r && part->is_checked && b->head.leader_epoch > q->epoch) {
-		r = part_check_end(part);
-		if (r || queue_scan_next(q) != off)
-			return r;
-		r = part_batch(part->p, off, &b);
+	if (got->cnt && part->is_checked && got->batch->head.leader_epoch > q->epoch) {
+		int r = part_check_end(part);
+
+		if (r)
+			return part_cursor_fail(&part->scan, r, got);
+		if (queue_scan_next(q) != off)
+			return result;
+		part_cursor_seek(&part->scan, part->p, off, end);
+		result = part_cursor_next(&part->scan, got);
 	}
-	if (r == -ENODATA || (!r && b->head.base_offset >= end)) {
-		queue_scan_gap(q, end);
-		return 0;
-	}
-	if (r)
-		return r;
-	part->fetch_cnt = 0;
-	for (int64_t i = MAX(off - b->head.base_offset, 0);
-	     i < b->head.cnt && b->recs[i].offset < end && wants_records(part, *budget);
-	     i++, --*budget)
-		if (b->recs[i].offset >= q->scan)
-			scan_record(part, &b->recs[i], b->head.leader_epoch);
-	return 0;
+	/* part_check_start() has reported the records that retention deleted. */
+	ASSERT(!got->is_deleted);
+	if (result == READ_GAP)
+		queue_scan_gap(q, got->to);
+	for (uint32_t i = 0; i < got->cnt && wants_records(part, *budget); i++, --*budget)
+		if (got->recs[i].offset >= q->scan)
+			scan_record(part, &got->recs[i], got->batch->head.leader_epoch);
+	return result;
 }
 
 static bool must_check_end(struct coord_part *part)
@@ -316,34 +250,50 @@ static bool must_check_end(struct coord_part *part)
 	       part_view(part->p)->end < part->q.top;
 }
 
-static int scan_part(struct coord_part *part, int64_t *budget, struct be_why *why)
+/* A local log is opened only if it has records to scan, or if its ends are not known. */
+static bool must_open(struct coord_part *part)
 {
+	struct be_partition *p = part->p;
+
+	return p->far || !part_has_ends(p) ||
+	       (part->has_start && queue_scan_next(&part->q) < part_view(p)->end);
+}
+
+static enum part_result scan_part(struct coord_part *part, int64_t *budget,
+				  struct part_reading *got)
+{
+	enum part_result result = READ_END;
 	struct be_partition *p = part->p;
 	struct queue *q = &part->q;
 	int64_t end;
 	int r = 0;
 
 	part->has_more = false;
+	part_cursor_seek(&part->scan, p, queue_scan_next(q), INT64_MAX);
 	if (part_is_away(p))
-		return 0;
-	if (p->far || !part_has_ends(p))
-		r = open_log(p, why);
-	if (r || (!part->has_start && !find_start(part)))
-		return r;
-	if (!p->far && queue_scan_next(q) < part_view(p)->end)
-		r = part_open(p, why);
-	if (!r && must_check_end(part))
+		return READ_END;
+	if (must_open(part))
+		result = part_cursor_open(&part->scan, got);
+	if (result != READ_END || (!part->has_start && !find_start(part)))
+		return result;
+	if (must_open(part))
+		result = part_cursor_open(&part->scan, got);
+	if (result != READ_END)
+		return result;
+	if (must_check_end(part))
 		r = part_check_end(part);
 	if (r && r != -ENODATA)
-		return r;
+		return part_cursor_fail(&part->scan, r, got);
 	part_check_start(part);
 	/* Until the check succeeds, the top must stay as it is. */
 	end = MIN(part_view(p)->end, part->is_checked ? QUEUE_OFFSET_MAX : q->top);
-	r = !p->far && queue_scan_next(q) < end ? part_open(p, why) : 0;
-	while (!r && queue_scan_next(q) < end && wants_records(part, *budget))
-		r = scan_batch(part, end, budget);
+	while (!part_result_is_stuck(result) && queue_scan_next(q) < end &&
+	       wants_records(part, *budget))
+		result = scan_batch(part, end, budget, got);
 	part->has_more = queue_scan_next(q) < end;
-	return r || part->has_more || end == part_view(p)->end ? r : -ENODATA;
+	if (part_result_is_stuck(result) || part->has_more || end == part_view(p)->end)
+		return result;
+	return part_cursor_fail(&part->scan, -ENODATA, got);
 }
 
 static void report_limit(struct coord_part *part)
@@ -362,21 +312,16 @@ void feed_scan(struct coord_feed *f)
 {
 	for (int64_t budget = SCAN_RECORDS_MAX; budget > 0 && !list_is_empty(&f->todo);) {
 		struct coord_part *part = LIST_ENTRY(f->todo.next, struct coord_part, of_todo);
-		bool was = begin_reads(part);
-		struct be_why why;
-		int r;
+		bool was = part_may_block(f->topic->all, part_cursor_must_block(&part->scan));
+		struct part_reading got;
 
-		*why.text = '\0';
 		part->is_woken = false;
-		r = scan_part(part, &budget, &why);
+		report(part, scan_part(part, &budget, &got), &got);
 		part_may_block(f->topic->all, was);
 		budget -= SCAN_VISIT_COST;
 		list_remove(&part->of_todo);
 		report_limit(part);
-		if (r)
-			part_on_error(part, r, why.text);
-		else
-			part_changed(part);
+		part_changed(part);
 	}
 }
 
@@ -390,10 +335,6 @@ void feed_tick(struct coord_feed *f)
 		struct coord_part *part = LIST_ENTRY(pos, struct coord_part, of_timed);
 		uint32_t expired = queue_tick(&part->q, now);
 
-		if (part->retry_ms && part->retry_ms <= now.mono_ms) {
-			part->retry_ms = 0;
-			part->is_woken = true;
-		}
 		if (expired)
 			queue_note(q, NOTE_EXPIRY, -ETIME,
 				   "%u leases of %s %u have expired without an acknowledgment",

@@ -306,22 +306,17 @@ struct taking {
 	uint32_t cnt, limit;
 };
 
-static void skip_unreadable(struct coord_part *part, int err)
+/* Makes the queue move on from the next record, unless that is being loaded. */
+static void skip_unreadable(struct coord_part *part, const struct part_reading *got)
 {
 	struct queue_time now = queue_now(part->feed->queue->c);
-	int64_t start = part->q.start;
 
-	if (err == -ENODATA) {
-		queue_drop(&part->q);
-		return;
-	}
-	if (err == -ESTALE)
+	if (got->is_deleted)
 		part_check_start(part);
-	if (part->q.start != start)
-		return;
-	part_on_error(part, err, "");
-	if (!part->fetch)
-		queue_postpone(&part->q, now.wall_ms + part->retry_ms - now.mono_ms);
+	else if (!got->err)
+		queue_drop(&part->q);
+	else if (!part_cursor_is_loading(&part->get))
+		queue_postpone(&part->q, now.wall_ms + MAX(part->get.due_ms - now.mono_ms, 1));
 }
 
 /* Returns the error of render(), or 0. */
@@ -331,15 +326,18 @@ static int take_from(struct taking *k, struct coord_part *part)
 	struct be_delivery d = { .token = k->lease.token };
 	int r = 0;
 
-	while (!r && k->cnt < k->limit && !part->fetch &&
+	while (!r && k->cnt < k->limit && !part_cursor_is_loading(&part->get) &&
 	       queue_peek(&part->q, &off, &d.deliveries)) {
-		int err = part_get(part, off, &d);
+		struct part_reading got;
 		struct queue_entry *e;
 
-		if (err) {
-			skip_unreadable(part, err);
+		if (part_get(part, off, &got) != READ_RECORDS) {
+			skip_unreadable(part, &got);
 			continue;
 		}
+		d.part = part->p;
+		d.rec = got.recs;
+		d.leader_epoch = got.batch->head.leader_epoch;
 		r = k->t->render(k->t, &d, &k->lease.mark);
 		if (r)
 			break;

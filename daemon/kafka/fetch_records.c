@@ -3,6 +3,7 @@
 
 #include "daemon/kafka/intake.h"
 #include "record/record_wire.h"
+#include "replication/part_cursor.h"
 
 #include <endian.h>
 #include <errno.h>
@@ -133,33 +134,36 @@ int fetch_records(const struct fetch *f, struct be_partition *p, int64_t offset,
 			       .offset = offset,
 			       .end = part_view(p)->end,
 			       .done = { .epoch = -1, .next = offset } };
+	struct part_cursor cursor;
 	int r = 0;
 
+	part_cursor_init(&cursor, 0, NULL);
 	/* Growing the buffer in steps would copy the records again. */
 	if (x.end - x.offset > BACKLOG_CNT)
 		buf_reserve(out, MIN(max, (size_t)FETCH_RENDERED_MAX));
 	while (x.offset < x.end && !buf_err(out)) {
 		size_t before = out->len;
 		struct word original = find_original(&x, f, p);
-		const struct batch *b;
+		struct part_reading got;
 
 		if (original.len) {
 			if (put_original(&x, original, part_epoch(p)))
 				continue;
 			break;
 		}
-		r = part_batch(p, x.offset, &b);
+		part_cursor_seek(&cursor, p, x.offset, x.end);
+		if (part_cursor_next(&cursor, &got) == READ_GAP && !got.is_deleted) {
+			x.offset = got.to;
+			continue;
+		}
+		r = got.is_deleted ? -ESTALE : got.err;
 		/* Stop before a batch that will probably not fit, because the next fetch would have
 		 * to decode it again. */
-		if (r || !put_batch(&x, b) || out->len + (out->len - before) > x.limit)
+		if (r || !put_batch(&x, got.batch) || out->len + (out->len - before) > x.limit)
 			break;
 	}
 	wire_end(&x.writer);
-	/* Without compaction, a remote replica that has no records here is only behind. The client
-	 * must retry instead of skipping them. */
-	if (r == -ENODATA && p->far && !p->topic->wants_keys)
-		r = -EHOSTUNREACH;
-	if (r == -ENODATA && out->len == x.start)
+	if (x.offset > offset && x.offset >= x.end && out->len == x.start)
 		put_gap(&x, p);
 	x.done.is_limited = x.offset < x.end;
 	*ret = x.done;

@@ -633,8 +633,7 @@ static void expire(struct producers *all, int64_t now_ms, int64_t mono_ms)
 
 int64_t producers_maintain(struct producers *all, int64_t now_ms, int64_t mono_ms)
 {
-	int64_t due_ms = producers_retry_scans(all, mono_ms);
-
+	producers_retry_scans(all);
 	/* No timer is needed for this, because appends cause ticks. */
 	if (mono_ms >= all->advance_ms)
 		advance_idle(all, mono_ms);
@@ -642,6 +641,5 @@ int64_t producers_maintain(struct producers *all, int64_t now_ms, int64_t mono_m
 		producers_write_dirty(all);
 	if (mono_ms >= all->expiry_ms)
 		expire(all, now_ms, mono_ms);
-	due_ms = MIN(due_ms, all->expiry_ms);
-	return list_is_empty(&all->dirty) ? due_ms : MIN(due_ms, all->write_ms);
+	return list_is_empty(&all->dirty) ? all->expiry_ms : MIN(all->expiry_ms, all->write_ms);
 }

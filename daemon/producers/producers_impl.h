@@ -5,6 +5,7 @@
 #include "daemon/host/tenure.h"
 #include "daemon/producers/producer.h"
 #include "daemon/producers/producers.h"
+#include "replication/part_cursor.h"
 
 /* How far a producer's record may lag in time. This bounds the log scan after a crash. */
 #define PRODUCERS_WRITE_MS 5000
@@ -52,9 +53,10 @@ struct producer_step {
 	struct producer *p;	   /* the writer; NULL: the step scans a partition */
 	struct be_partition *part; /* the partition that is appended to or scanned */
 	size_t len;		   /* bytes of lines; 0: the step writes the producer's record */
-	int64_t end;	 /* scan once the local view reaches this; -1: the leader has not replied */
-	int32_t term;	 /* all->term when the step began */
-	bool has_shares; /* it appends shares, so several completions may be pending */
+	int64_t end; /* scan once the local view reaches this; -1: the leader has not replied */
+	struct part_cursor cursor; /* of the scan */
+	int32_t term;		   /* all->term when the step began */
+	bool has_shares;	   /* it appends shares, so several completions may be pending */
 	unsigned pending;
 	int err;
 	struct be_why why;
@@ -100,6 +102,7 @@ struct producer_import {
 	uint32_t cnt;		     /* of shards that are importing */
 	struct be_partition *source; /* of __transaction_state */
 	struct completion fenced;
+	struct part_cursor cursor; /* valid while cnt is not 0 */
 	bool is_fencing, is_fenced;
 	uint64_t since; /* parts_since() at the fence */
 	int64_t end;	/* the source has no acknowledged record from this offset on */
@@ -189,7 +192,8 @@ MUST_CHECK int producers_check_json(struct producers *all, const struct producer
 MUST_CHECK int producers_take_json(struct producers *all, struct producer *p, const char *data,
 				   size_t len, struct be_why *why);
 /* Scans the partition's log to resolve each share whose state is unknown. */
-MUST_CHECK int producers_find_shares(struct producers *all, struct be_partition *part);
+MUST_CHECK int producers_find_shares(struct producers *all, struct be_partition *part,
+				     struct part_cursor *cursor);
 /* Appends the pending lines to their partitions. Returns 0 if none are left, and may return
  * -EINPROGRESS or -EAGAIN. */
 MUST_CHECK int producers_flush_shares(struct producers *all, struct producer *p,
@@ -220,8 +224,8 @@ int producers_step_begun(struct producer_step *s, int r);
 MUST_CHECK int producers_begin_scan(struct producers *all, struct be_partition *part);
 /* Fails the pending log scans of a deleted topic. */
 void producers_end_steps(struct producers *all, const struct be_topic *t);
-/* Runs the log scans whose partitions have caught up. Returns the time of the next check. */
-int64_t producers_retry_scans(struct producers *all, int64_t mono_ms);
+/* Runs the log scans whose partitions have caught up. */
+void producers_retry_scans(struct producers *all);
 void producers_free_steps(struct producers *all);
 
 /* producers_log.c */
@@ -233,8 +237,9 @@ void producers_write_dirty(struct producers *all);
 /* Loads the shard's producers from their records. */
 MUST_CHECK int producers_load(struct producers *all, char *sentence);
 /* Recovers the producers' positions by scanning the log past their checkpoints. Returns -EAGAIN
- * while the log is being fetched. */
-MUST_CHECK int producers_scan(struct producers *all, struct be_partition *part);
+ * while the log is being fetched. A single broker needs no cursor that waits, and passes NULL. */
+MUST_CHECK int producers_scan(struct producers *all, struct be_partition *part,
+			      struct part_cursor *cursor);
 /* Whether the resent bytes [pos, pos + len) differ from the stored ones. Only recent data is
  * compared. */
 bool producers_differ(struct producer *p, uint64_t pos, const char *data, size_t len);

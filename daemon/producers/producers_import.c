@@ -21,19 +21,26 @@
 #define POLL_MS 2
 #define RETRY_MS 1000
 
+static void on_due(struct part_cursor *cursor)
+{
+	CONTAINER_OF(cursor, struct producer_import, cursor)->due_ms = 0;
+}
+
 void producers_import_begin(struct producers *all)
 {
 	PRE(!all->is_importing);
 	all->is_importing = true;
 	all->import_off = 0;
 	all->import_epoch = part_leader_epoch(all->home);
-	all->shards->import.cnt++;
+	if (!all->shards->import.cnt++)
+		part_cursor_init(&all->shards->import.cursor, CURSOR_PASSES_DAMAGE, on_due);
 }
 
 static void end_import(struct producers *all)
 {
 	all->is_importing = false;
-	all->shards->import.cnt--;
+	if (!--all->shards->import.cnt)
+		part_cursor_cancel(&all->shards->import.cursor);
 }
 
 /* Another leader may have finished the import, and its newer records must not be overwritten. */
@@ -105,22 +112,19 @@ static int copy_record(struct producer_shards *shards, struct record rec)
 /* Copies from *off, and advances it. Returns 0 at the end, or after STEP_BATCHES batches. */
 static int copy(struct producer_shards *shards, int64_t *off)
 {
-	const struct producer_import *m = &shards->import;
+	struct producer_import *m = &shards->import;
 	int r = 0;
 
+	part_cursor_seek(&m->cursor, m->source, *off, m->end);
 	for (unsigned n = 0; !r && n < STEP_BATCHES && *off < m->end; n++) {
-		int64_t next = MAX(*off, part_view(m->source)->start);
-		const struct batch *b = NULL;
+		struct part_reading got;
+		enum part_result result = part_cursor_next(&m->cursor, &got);
 
-		r = part_next_batch(m->source, &next, &b);
-		if (r == -ENODATA) {
-			*off = m->end;
-			return 0;
-		}
-		for (uint32_t i = 0; !r && b && i < b->head.cnt; i++)
-			r = copy_record(shards, b->recs[i]);
+		r = got.err;
+		for (uint32_t i = 0; !r && result == READ_RECORDS && i < got.cnt; i++)
+			r = copy_record(shards, got.recs[i]);
 		if (!r)
-			*off = next;
+			*off = got.to;
 	}
 	return r;
 }
@@ -184,6 +188,8 @@ void producers_import_step(struct producer_shards *shards)
 		return;
 	r = advance(shards);
 	m->due_ms = mono_ms + (!r ? 0 : r == -EAGAIN ? POLL_MS : RETRY_MS);
+	if (r == -EAGAIN && m->cnt && part_cursor_is_waiting(&m->cursor))
+		m->due_ms = INT64_MAX;
 	if (r && r != -EAGAIN)
 		LOG_AT(LOG_WARN, "producers", r,
 		       "cannot copy the producers from " PRODUCERS_TOPIC "; retrying");

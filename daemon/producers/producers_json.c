@@ -255,18 +255,18 @@ static int32_t sequence_of(const struct producer *p)
 	return producer_sequence(p->s.at.pos + lines_len(p) - 1);
 }
 
-static int find_share(const struct producer *p, struct be_partition *part, struct producer_share *s)
+static int find_share(const struct producer *p, struct be_partition *part,
+		      struct part_cursor *cursor, struct producer_share *s)
 {
-	int64_t end = part_view(part)->end, off = MAX(s->from, part_recovery_start(part));
+	struct part_reading got;
 
-	while (off < end) {
-		const struct batch *b;
-		int r = part_next_batch(part, &off, &b);
+	part_cursor_seek(cursor, part, MAX(s->from, part_recovery_start(part)),
+			 part_view(part)->end);
+	while (part_cursor_next(cursor, &got) != READ_END) {
+		const struct batch *b = got.batch;
 
-		if (r == -ENODATA)
-			break;
-		if (r)
-			return r;
+		if (got.err)
+			return got.err;
 		if (b && b->head.producer_id == p->s.number &&
 		    b->head.base_sequence == sequence_of(p)) {
 			s->state = SHARE_STORED;
@@ -277,7 +277,8 @@ static int find_share(const struct producer *p, struct be_partition *part, struc
 	return 0;
 }
 
-int producers_find_shares(struct producers *all, struct be_partition *part)
+int producers_find_shares(struct producers *all, struct be_partition *part,
+			  struct part_cursor *cursor)
 {
 	int r = 0;
 
@@ -289,7 +290,7 @@ int producers_find_shares(struct producers *all, struct be_partition *part)
 		for (uint32_t k = 0; !r && p->topic == part->topic && k < p->share_cnt; k++) {
 			if (p->shares[k].partition == part->number &&
 			    p->shares[k].state == SHARE_UNKNOWN)
-				r = find_share(p, part, &p->shares[k]);
+				r = find_share(p, part, cursor, &p->shares[k]);
 		}
 	}
 	return r;
@@ -383,8 +384,10 @@ static int send_shares(struct producers *all, struct producer *p, struct be_why 
 
 int producers_flush_shares(struct producers *all, struct producer *p, struct be_why *why)
 {
+	struct part_cursor cursor;
 	int r = 0;
 
+	part_cursor_init(&cursor, CURSOR_PASSES_DAMAGE, NULL);
 	for (uint32_t i = 0; !r && i < p->share_cnt; i++) {
 		struct be_partition *part = p->topic->parts[p->shares[i].partition];
 
@@ -393,7 +396,7 @@ int producers_flush_shares(struct producers *all, struct producer *p, struct be_
 		r = part_open(part, why);
 		if (!r)
 			r = all->host->cluster ? producers_begin_scan(all, part)
-					       : producers_find_shares(all, part);
+					       : producers_find_shares(all, part, &cursor);
 	}
 	if (r)
 		return r;

@@ -171,52 +171,37 @@ static int load_record(struct producers *all, const struct record *rec)
 	return buf_err(&p->tail);
 }
 
-/* Skips a corrupt range. Older records of the same producers then remain in effect. */
-static int skip_corruption(struct producers *all, int64_t *off)
+/* Older records of the same producers remain in effect. */
+static void report_corruption(struct producers *all, const struct part_reading *got)
 {
-	const struct batch *b;
 	char path[TOPIC_NAME_MAX + 32];
-	int64_t from, next;
-	int r = part_pass_damage(all->home, *off, &from, &next, &b);
 
-	if (r)
-		return r;
 	snprintf(path, sizeof(path), "topics/%s/%u", all->home->topic->name, all->home->number);
 	host_tell(all->host, -EIO, 0, path,
 		  "corrupt from offset %lld to %lld: producers recorded in that range are "
 		  "recovered from their partitions' logs",
-		  (long long)from, (long long)next);
-	*off = next;
-	return 0;
+		  (long long)got->from, (long long)got->to);
 }
 
 static int load_all(struct producers *all)
 {
-	const struct part_view *view = part_view(all->home);
-	int64_t off = view->start, end = view->end;
+	struct part_cursor cursor;
+	struct part_reading got;
+	enum part_result result;
 	bool is_corrupt = false;
 	int r = 0;
 
 	all->is_imported = false;
-	while (!r && off < end) {
-		const struct batch *b;
-
-		r = part_batch(all->home, off, &b);
-		if (r == -ENODATA) {
-			r = 0;
-			break;
-		}
-		if (r == -EIO) {
+	part_cursor_init(&cursor, CURSOR_PASSES_DAMAGE, NULL);
+	part_cursor_seek(&cursor, all->home, 0, part_view(all->home)->end);
+	while (!r && (result = part_cursor_next(&cursor, &got)) != READ_END) {
+		r = got.err;
+		if (!r && result == READ_DAMAGED) {
 			is_corrupt = true;
-			r = skip_corruption(all, &off);
-			continue;
+			report_corruption(all, &got);
 		}
-		for (uint32_t i = 0; !r && i < b->head.cnt; i++) {
-			if (b->recs[i].offset >= off)
-				r = load_record(all, &b->recs[i]);
-		}
-		if (!r)
-			off = b->head.base_offset + b->head.cnt;
+		for (uint32_t i = 0; !r && result == READ_RECORDS && i < got.cnt; i++)
+			r = load_record(all, &got.recs[i]);
 	}
 	if (r || !is_corrupt || all->is_imported || all == &all->shards->first)
 		return r;
@@ -241,7 +226,7 @@ int producers_load(struct producers *all, char *sentence)
 
 		/* One scan covers all producers of a partition. */
 		if (part->is_open && !all->v[i]->seen_pos)
-			r = producers_scan(all, part);
+			r = producers_scan(all, part, NULL);
 	}
 	part_may_block(all->host->parts, was);
 	if (r)
@@ -318,19 +303,20 @@ static void save_progress(const struct in_log *l, int64_t off)
 		l->v[i].p->s.at.end = MAX(l->v[i].p->s.at.end, off);
 }
 
-static int read_log(struct be_partition *part, struct in_log *l)
+static int read_log(struct be_partition *part, struct part_cursor *cursor, struct in_log *l)
 {
-	int64_t end = part_view(part)->end, off = MAX(l->off, part_recovery_start(part));
+	struct part_reading got;
 
-	while (off < end) {
-		const struct batch *b;
+	part_cursor_seek(cursor, part, MAX(l->off, part_recovery_start(part)),
+			 part_view(part)->end);
+	while (part_cursor_next(cursor, &got) != READ_END) {
+		const struct batch *b = got.batch;
 		struct producer *p;
-		int r = part_next_batch(part, &off, &b);
 
-		if (r == -EAGAIN)
-			save_progress(l, off);
-		if (r)
-			return r == -ENODATA ? 0 : r;
+		if (got.err) {
+			save_progress(l, cursor->offset);
+			return got.err;
+		}
 		p = b && b->head.producer_id >= 0 ? find_number(l, b->head.producer_id) : NULL;
 		if (!p || b->head.base_offset < p->s.at.end)
 			continue;
@@ -355,21 +341,24 @@ static void settle(struct producers *all, struct producer *p)
 	producers_mark_current(p);
 }
 
-int producers_scan(struct producers *all, struct be_partition *part)
+int producers_scan(struct producers *all, struct be_partition *part, struct part_cursor *cursor)
 {
 	struct in_log l = { 0 };
+	struct part_cursor own;
 	bool was;
 	int r;
 
+	part_cursor_init(&own, CURSOR_PASSES_DAMAGE, NULL);
+	cursor = cursor ? cursor : &own;
 	was = part_may_block(all->host->parts, true);
 	r = collect(all, part, &l);
 	if (!r && l.cnt)
-		r = read_log(part, &l);
+		r = read_log(part, cursor, &l);
 	for (uint32_t i = 0; !r && i < l.cnt; i++)
 		settle(all, l.v[i].p);
 	free(l.v);
 	if (!r)
-		r = producers_find_shares(all, part);
+		r = producers_find_shares(all, part, cursor);
 	part_may_block(all->host->parts, was);
 	return r;
 }
@@ -394,7 +383,7 @@ int producers_on_opened(struct producer_shards *shards, struct be_partition *par
 	if (!all || !all->cnt || part->topic->internal)
 		return 0;
 	if (!all->host->cluster)
-		return producers_scan(all, part);
+		return producers_scan(all, part, NULL);
 	detect_loss(all, part);
 	return 0;
 }
@@ -423,12 +412,16 @@ static bool log_differs(const struct producer *p, uint64_t pos, const char *data
 	struct be_partition *part = p->be.part;
 	int64_t off = p->s.at.end, start = part_view(part)->start;
 	uint64_t at = p->s.at.pos;
+	struct part_cursor cursor;
 
+	part_cursor_init(&cursor, 0, NULL);
 	for (unsigned n = 0; n < COMPARE_BATCHES && at > pos && off > start; n++) {
+		struct part_reading got;
 		const struct batch *b;
 
-		if (part_batch(part, off - 1, &b))
+		if (part_cursor_get(&cursor, part, off - 1, &got) != READ_RECORDS)
 			return false;
+		b = got.batch;
 		off = b->head.base_offset;
 		if (b->head.producer_id != p->s.number)
 			continue;

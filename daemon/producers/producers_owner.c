@@ -20,9 +20,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* How often to check whether the local view of a log has caught up with its leader. */
-#define SCAN_RETRY_MS 2
-
 /* ---- The coordinator role ---- */
 
 int producers_own(const struct producers *all, struct be_why *why)
@@ -38,6 +35,11 @@ int producers_own(const struct producers *all, struct be_why *why)
 
 static void on_step_done(struct completion *token, int err, const struct be_why *why);
 
+/* producers_retry_scans() finds the steps whose cursors no longer wait. */
+static void on_scan_due(struct part_cursor *cursor)
+{
+}
+
 struct producer_step *producers_step_new(struct producers *all, struct producer *p,
 					 struct be_partition *part)
 {
@@ -52,6 +54,7 @@ struct producer_step *producers_step_new(struct producers *all, struct producer 
 	s->end = -1;
 	s->term = all->term;
 	s->pending = 1;
+	part_cursor_init(&s->cursor, CURSOR_PASSES_DAMAGE, on_scan_due);
 	buf_init(&s->waiting);
 	list_init(&s->link);
 	list_put(&all->steps, &s->link);
@@ -74,6 +77,7 @@ static void step_free(struct producer_step *s)
 			s->p->step = NULL;
 		producers_release(all, s->p);
 	}
+	part_cursor_cancel(&s->cursor);
 	list_remove(&s->link);
 	buf_fini(&s->waiting);
 	free(s);
@@ -170,10 +174,16 @@ int producers_step_begun(struct producer_step *s, int r)
 
 /* ---- Log scans ---- */
 
-/* Returns -EAGAIN until the local view reaches s->end. */
+/* Returns -EAGAIN while the cursor waits for the records before s->end. */
 static int try_scan(struct producer_step *s)
 {
-	return part_view(s->part)->end < s->end ? -EAGAIN : producers_scan(s->all, s->part);
+	struct part_reading got;
+
+	if (part_view(s->part)->end >= s->end)
+		return producers_scan(s->all, s->part, &s->cursor);
+	part_cursor_seek(&s->cursor, s->part, part_view(s->part)->end, s->end);
+	part_cursor_fail(&s->cursor, -ENODATA, &got);
+	return got.err;
 }
 
 static struct producer_step *find_scan(const struct producers *all, const struct be_partition *part)
@@ -382,27 +392,23 @@ static void end_all(struct list *ended)
 	}
 }
 
-int64_t producers_retry_scans(struct producers *all, int64_t mono_ms)
+void producers_retry_scans(struct producers *all)
 {
-	int64_t due_ms = INT64_MAX;
 	struct list ended;
 
 	list_init(&ended);
 	LIST_FOREACH_SAFE(pos, tmp, &all->steps) {
 		struct producer_step *s = LIST_ENTRY(pos, struct producer_step, link);
 
-		if (s->end < 0)
+		if (s->end < 0 || part_cursor_is_waiting(&s->cursor))
 			continue;
 		s->err = try_scan(s);
-		if (s->err == -EAGAIN) {
-			due_ms = mono_ms + SCAN_RETRY_MS;
+		if (s->err == -EAGAIN)
 			continue;
-		}
 		list_remove(pos);
 		list_put(&ended, pos);
 	}
 	end_all(&ended);
-	return due_ms;
 }
 
 void producers_end_steps(struct producers *all, const struct be_topic *t)

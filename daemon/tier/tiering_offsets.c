@@ -2,6 +2,7 @@
 
 #include "base/name.h"
 #include "groups/group_record.h"
+#include "replication/part_cursor.h"
 #include "tier/snapshot.h"
 
 #include <search.h>
@@ -69,25 +70,24 @@ static int apply(struct offsets_copy *c, const struct record *rec)
 /* Reads one batch. The coordinator reports corruption, and the copy skips it. */
 static int read_batch(struct offsets_copy *c, struct be_partition *p, uint32_t *work)
 {
-	int64_t next = c->next[c->idx];
-	const struct batch *b = NULL;
-	int r = part_next_batch(p, &next, &b);
+	struct part_cursor cursor;
+	struct part_reading got;
+	int r;
 
-	if (r == -ENODATA) {
-		c->next[c->idx] = c->end;
-		return 0;
-	}
-	for (uint32_t i = 0; !r && b && i < b->head.cnt; i++) {
-		const struct record *rec = &b->recs[i];
+	part_cursor_init(&cursor, CURSOR_PASSES_DAMAGE, NULL);
+	part_cursor_seek(&cursor, p, c->next[c->idx], c->end);
+	part_cursor_next(&cursor, &got);
+	r = got.err;
+	for (uint32_t i = 0; !r && i < got.cnt; i++) {
+		const struct record *rec = &got.recs[i];
 
-		if (rec->offset >= c->next[c->idx] && is_durable_state(rec) &&
-		    (rec->value || rec->value_len == RECORD_NULL))
+		if (is_durable_state(rec) && (rec->value || rec->value_len == RECORD_NULL))
 			r = apply(c, rec);
 	}
 	if (r)
 		return r;
-	*work += b ? b->head.cnt : 1;
-	c->next[c->idx] = next;
+	*work += MAX(got.cnt, 1U);
+	c->next[c->idx] = got.to;
 	return 0;
 }
 
@@ -107,7 +107,6 @@ static int read_partition(struct offsets_copy *c, struct be_partition *p, uint32
 		return -ERANGE;
 	if (!c->end)
 		c->end = part_view(p)->end;
-	*next = MAX(*next, part_view(p)->start);
 	while (!r && *next < c->end)
 		r = *work < WORK_MAX ? read_batch(c, p, work) : -EINPROGRESS;
 	if (r)

@@ -66,6 +66,10 @@ int64_t transactions_deadline(const struct txn_shards *shards);
 void transactions_metrics(const struct txn_shards *shards, struct buf *out);
 /* The uncommitted bytes of the transactional ids that a user owns. Accepts NULL. */
 uint64_t transactions_user_bytes(const struct txn_shards *shards, uint32_t uid);
+/* Lets the id's stopped commit continue without its unreadable batches. If `applies` is false, only
+ * checks that there is such a commit on this broker. */
+MUST_CHECK int transactions_skip_corrupt(struct host *host, const char *name, uint32_t uid,
+					 bool applies, struct be_why *why);
 /* Fills in the mount's table of transaction operations. */
 void transactions_backend(struct transaction_backend *ret);
 

@@ -220,24 +220,28 @@ static bool is_in(const struct batch *b, int64_t number, uint32_t idx)
 	return b && b->head.producer_id == number && b->head.base_sequence == (int32_t)idx;
 }
 
+int txn_search(struct part_cursor *cursor, int64_t number, uint32_t idx, bool *ret)
+{
+	struct part_reading got;
+
+	*ret = false;
+	while (!*ret && part_cursor_next(cursor, &got) != READ_END) {
+		if (got.err)
+			return got.err;
+		*ret = is_in(got.batch, number, idx);
+	}
+	return 0;
+}
+
 int txn_find_batch(struct be_partition *p, int64_t from, int64_t number, uint32_t idx, bool *ret)
 {
-	int64_t off = from;
+	struct part_cursor cursor;
+
 	/* If the log starts past `from`, whatever was appended there has since been deleted. */
-	bool found = part_recovery_start(p) > from;
-
-	while (!found && off < part_view(p)->end) {
-		const struct batch *b;
-		int r = part_next_batch(p, &off, &b);
-
-		if (r == -ENODATA)
-			break;
-		if (r)
-			return r;
-		found = is_in(b, number, idx);
-	}
-	*ret = found;
-	return 0;
+	*ret = part_recovery_start(p) > from;
+	part_cursor_init(&cursor, CURSOR_PASSES_DAMAGE, NULL);
+	part_cursor_seek(&cursor, p, from, INT64_MAX);
+	return *ret ? 0 : txn_search(&cursor, number, idx, ret);
 }
 
 bool txn_was_committed(void *ctx, struct be_transaction *t, const struct be_commit *c)

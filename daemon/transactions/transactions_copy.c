@@ -5,13 +5,13 @@
  * The batches of a partition are appended in *chunks*, one at a time, with the producer's own
  * sequence numbers and the transaction's sender. Every coordinator forms the same chunks, so the
  * partition leader drops a chunk that is sent twice. A leader forgets idle senders, so after a
- * restart, a failover or an unknown outcome the log is first searched for the stored chunks.
+ * restart, a failover or an unknown outcome the log is first searched for the stored batches.
+ * transactions_verify.c handles staged batches that cannot be read.
  *
  * Each call does at most one slice of work. The decision is removed when all chunks are durable.
  */
 #include "daemon/transactions/transactions_stage.h"
 
-#include "base/hash.h"
 #include "base/log.h"
 #include "base/name.h"
 #include "base/sequence.h"
@@ -20,15 +20,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* The bytes that are copied or searched before the event loop continues. */
-#define SLICE_BYTES (4 * MIB)
-/* Each read counts as at least this many bytes. */
-#define READ_COST 1024U
 /* The most batches in a chunk, which bounds the reads for one append. */
 #define CHUNK_BATCHES_MAX 1024U
 /* No further chunk of a transaction is sent while this many bytes are unacknowledged. */
 #define IN_FLIGHT_BYTES (8 * MIB)
-/* The delay before a failed step is retried, and before a pending read is. */
+/* The delay before a failed step is retried, and before an append that was not ready is. */
 #define RETRY_MS 100
 #define POLL_MS 1
 /* How often to check for progress that triggers a step anyway. */
@@ -112,23 +108,10 @@ int transactions_await_commit(struct transactions *all, const char *name, struct
 	LIST_FOREACH(pos, &all->kafka.commits) {
 		struct txn_stage *st = LIST_ENTRY(pos, struct txn_stage, link);
 
-		if (!id || st->id != id)
-			continue;
-		if (buf_reserve(&st->waiting, sizeof(uint64_t))) {
-			st->waiting.err = 0;
-			return -ENOMEM;
-		}
-		buf_put_le64(&st->waiting, completion_id(token));
-		return -EINPROGRESS;
+		if (id && st->id == id)
+			return st->is_stopped ? -EBUSY : stage_await(st, token);
 	}
 	return 0;
-}
-
-void stage_wake(struct txn_stage *st, int err)
-{
-	for (size_t i = 0; i < st->waiting.len; i += sizeof(uint64_t))
-		complete(completion_of(le64_load(st->waiting.data + i)), err, NULL);
-	buf_reset(&st->waiting);
 }
 
 /* ---- Offsets ---- */
@@ -178,8 +161,12 @@ static uint32_t chunk_cnt(const struct txn_lane *l, uint32_t first)
 	uint32_t cnt = 1;
 
 	for (; first + cnt < l->cnt && cnt < CHUNK_BATCHES_MAX; cnt++) {
-		len += l->batches[first + cnt].len;
-		if (len > TXN_BATCH_BYTES)
+		const struct staged_batch *sb = &l->batches[first + cnt];
+
+		len += sb->len;
+		/* Sequence numbers are skipped only if corruption has destroyed a STAGE record. */
+		if (len > TXN_BATCH_BYTES ||
+		    sequence_diff(sb->sequence, sb[-1].sequence) != (int32_t)sb[-1].cnt)
 			break;
 	}
 	return cnt;
@@ -188,7 +175,11 @@ static uint32_t chunk_cnt(const struct txn_lane *l, uint32_t first)
 static void mark_in_doubt(struct txn_lane *l)
 {
 	l->is_in_doubt = true;
-	l->since = parts_since(l->stage->all->host->parts);
+	if (!l->part || !l->cnt)
+		return;
+	part_cursor_seek(&l->search, l->part, MAX(l->search.offset, l->batches[0].offset),
+			 INT64_MAX);
+	part_cursor_refresh(&l->search);
 }
 
 static void drop_chunk(struct txn_stage *st)
@@ -237,102 +228,67 @@ static void await_stored(struct txn_lane *l, uint32_t cnt, size_t len)
 		on_stored(&l->stored, r, NULL);
 }
 
-/* Advances copied_cnt past the chunks that the log has. Returns -EINPROGRESS if the slice is used
- * up, and -EAGAIN if the local view is not current yet. */
+/* Batches are appended in order, so a stored one also proves all earlier ones. */
+static void count_stored(struct txn_lane *l, const struct batch_head *h)
+{
+	while (h->producer_id == l->stage->sender && l->copied_cnt < l->cnt &&
+	       sequence_diff(l->batches[l->copied_cnt].sequence, (uint32_t)h->base_sequence) <
+		       (int32_t)h->cnt)
+		l->copied_cnt++;
+}
+
+/* A chunk is stored completely or not at all, but compaction may have removed its last records. */
+static void count_compacted(struct txn_lane *l)
+{
+	uint32_t end = 0;
+
+	while (end < l->copied_cnt)
+		end += chunk_cnt(l, end);
+	l->copied_cnt = end;
+}
+
+/* Advances copied_cnt past the batches that the log has. Returns -EINPROGRESS if the slice is used
+ * up. After an error, the cursor waits. */
 static int search(struct txn_lane *l, int64_t *budget)
 {
-	struct be_partition *p = l->part;
-	struct be_why why;
-	int r = part_open_since(p, l->since, &why);
+	enum part_result result = READ_RECORDS;
+	struct part_reading got;
 
-	if (!r && part_may_lack(p))
-		r = -EAGAIN;
-	if (!r)
-		l->searched = MAX(l->searched, MAX(l->batches[0].offset, part_view(p)->start));
-	while (!r && l->copied_cnt < l->cnt && l->searched < part_view(p)->end) {
-		const struct batch *b;
-
+	while (result != READ_END && l->copied_cnt < l->cnt) {
 		if (*budget <= 0)
 			return -EINPROGRESS;
-		r = part_next_batch(p, &l->searched, &b);
-		if (r || !b)
-			continue;
-		*budget -= READ_COST + (int64_t)b->head.plain_len;
-		while (b->head.producer_id == l->stage->sender && l->copied_cnt < l->cnt &&
-		       sequence_diff((uint32_t)b->head.base_sequence,
-				     l->batches[l->copied_cnt].sequence) >= 0)
-			l->copied_cnt += chunk_cnt(l, l->copied_cnt);
+		result = part_cursor_next(&l->search, &got);
+		if (got.err)
+			return got.err;
+		*budget -= STAGE_READ_COST + (got.batch ? got.batch->head.plain_len : 0);
+		l->has_gaps |= result == READ_GAP && !got.is_deleted;
+		if (got.batch)
+			count_stored(l, &got.batch->head);
 	}
-	if (r == -EHOSTUNREACH)
-		mark_in_doubt(l);
-	if (r && r != -ENODATA)
-		return r;
-	l->is_in_doubt = false;
-	l->end = part_view(p)->end;
+	if (l->has_gaps)
+		count_compacted(l);
+	l->is_in_doubt = l->has_gaps = false;
+	l->end = part_view(l->part)->end;
 	if (l->copied_cnt)
 		await_stored(l, 0, 0);
 	return 0;
 }
 
-/* Appends a batch's entries to st->chunk. Fails with -EBADMSG if the log has something else. */
-static int read_batch(struct txn_stage *st, const struct staged_batch *sb)
-{
-	uint32_t partition = sb->is_home ? 0 : data_partition(sb->at);
-	struct be_partition *log = txn_data_log(st->all, partition);
-	int64_t at = sb->at - data_base(partition);
-	struct stage_record staged;
-	const struct record *rec;
-	const struct batch *b;
-	struct be_why why;
-	int r = sb->is_home ? txn_home(st->all, &log) : log ? part_open_now(log, &why) : -EBADMSG;
-
-	if (!r)
-		r = part_batch(log, at, &b);
-	if (r)
-		return r;
-	rec = &b->recs[0];
-	if (rec->offset != at || rec->value_len == RECORD_NULL)
-		return -EBADMSG;
-	staged = (struct stage_record){ .entries = rec->value, .len = rec->value_len };
-	if (sb->is_home && stage_record_decode(rec->value, rec->value_len, &staged))
-		return -EBADMSG;
-	if (!staged.entries || staged.len != sb->len ||
-	    hash_xxh3(staged.entries, staged.len) != sb->hash)
-		return -EBADMSG;
-	buf_put(&st->chunk, staged.entries, staged.len);
-	return buf_err(&st->chunk);
-}
-
-/* Whether a read error means that staged records are gone for good. That takes corruption that no
- * replica repairs, or the loss of acknowledged records on all replicas. */
-static bool is_lost(struct txn_stage *st, int err)
-{
-	const struct be_partition *data = txn_data_log(
-		st->all, st->data_end ? data_partition(st->data_from) : st->all->shard);
-
-	if (err != -EBADMSG && err != -EIO && err != -ESTALE && err != -ENODATA)
-		return false;
-	if (data && part_may_lack(data))
-		st->unreadable_ms = 0;
-	if (!st->unreadable_ms)
-		st->unreadable_ms = now_of(st);
-	return now_of(st) - st->unreadable_ms >= st->all->host->options->config.request_timeout_ms;
-}
-
-/* Fills st->chunk with the lane's next cnt batches. It resumes after -EAGAIN. */
-static int read_chunk(struct txn_lane *l, uint32_t cnt, int64_t *budget)
+/* Fills st->chunk with the lane's next batches. It resumes after -EAGAIN. If unreadable batches are
+ * skipped, the chunk ends before one. */
+static int read_chunk(struct txn_lane *l, int64_t *budget, struct be_why *why)
 {
 	struct txn_stage *st = l->stage;
 
-	for (; st->chunk_cnt < cnt; st->chunk_cnt++) {
-		const struct staged_batch *sb = &l->batches[l->copied_cnt + st->chunk_cnt];
-		int r = read_batch(st, sb);
+	for (uint32_t cnt = chunk_cnt(l, l->copied_cnt); st->chunk_cnt < cnt; st->chunk_cnt++) {
+		struct word entries;
+		int r = stage_read(st, &l->batches[l->copied_cnt + st->chunk_cnt], &entries, why);
 
 		if (r)
-			return r;
-		*budget -= READ_COST + (int64_t)sb->len;
+			return r == -EIO && st->skips && st->chunk_cnt ? 0 : r;
+		buf_put(&st->chunk, entries.text, entries.len);
+		*budget -= STAGE_READ_COST + (int64_t)entries.len;
 	}
-	st->unreadable_ms = 0;
 	return 0;
 }
 
@@ -346,12 +302,14 @@ static int send_chunk(struct txn_lane *l)
 	struct be_why why = { 0 };
 	struct part_appended done;
 	struct cursor entries;
-	struct record *recs;
+	struct record *recs = NULL;
 	uint32_t cnt = 0;
 	int r;
 
 	/* Nothing is visible before the decision is durable, and nothing is sent blindly twice. */
 	PRE(st->is_durable && !l->is_sent && !l->is_in_doubt);
+	/* Only an operator can accept the delivery of a part of the transaction. */
+	PRE(st->skips || (!st->missing_cnt && !st->is_stopped));
 	for (uint32_t i = 0; i < st->chunk_cnt; i++) {
 		const struct staged_batch *sb = &l->batches[l->copied_cnt + i];
 
@@ -361,7 +319,9 @@ static int send_chunk(struct txn_lane *l)
 			numbers.codec = sb->codec;
 	}
 	cur_init(&entries, st->chunk.data, st->chunk.len);
-	r = txn_records(&entries, cnt, &recs);
+	r = buf_err(&st->chunk);
+	if (!r)
+		r = txn_records(&entries, cnt, &recs);
 	if (!r)
 		r = part_open_to_append(l->part, &why);
 	if (!r)
@@ -374,24 +334,37 @@ static int send_chunk(struct txn_lane *l)
 	return 0;
 }
 
-/* Copies the lane's next chunk. After -EAGAIN or -ENODATA, st->chunk may hold its start. */
+static void skip_batch(struct txn_lane *l, const struct be_why *why)
+{
+	struct txn_stage *st = l->stage;
+
+	PRE(st->skips && !st->chunk_cnt);
+	host_tell(st->all->host, -EIO, st->uid, "transactions",
+		  "transaction %.100s has skipped %u unreadable records for %.100s-%u: %.200s",
+		  st->name, l->batches[l->copied_cnt].cnt, l->part->topic->name, l->partition,
+		  why->text);
+	l->copied_cnt++;
+	part_cursor_resume(&st->cursor);
+}
+
+/* Copies the lane's next chunk. After -EAGAIN, st->chunk may hold its start. */
 static int copy_chunk(struct txn_lane *l, int64_t *budget)
 {
 	struct txn_stage *st = l->stage;
-	uint32_t cnt = chunk_cnt(l, l->copied_cnt);
-	int r = read_chunk(l, cnt, budget);
+	struct be_why why;
+	int r = read_chunk(l, budget, &why);
 
-	if (r && is_lost(st, r)) {
-		host_tell(st->all->host, -EIO, 0, "topics/" TRANSACTION_DATA_TOPIC "/0",
-			  "transaction %s is committed, but %u of its batches for %s-%u cannot be "
-			  "read and are skipped",
-			  st->name, cnt, l->part->topic->name, l->partition);
-		l->copied_cnt += cnt;
+	if (r == -EIO && st->skips) {
+		skip_batch(l, &why);
 		r = 0;
+	} else if (r == -EIO) {
+		l->verified_cnt = 0;
+		stage_stop(st, why.text);
 	} else if (!r) {
+		part_cursor_resume(&st->cursor);
 		r = send_chunk(l);
 	}
-	if (r != -EAGAIN && r != -ENODATA)
+	if (r != -EAGAIN)
 		drop_chunk(st);
 	return r;
 }
@@ -412,14 +385,22 @@ static bool is_copied(const struct txn_lane *l)
 static void schedule_retry(struct txn_lane *l, int err)
 {
 	struct txn_stage *st = l->stage;
-	bool is_pending = err == -EAGAIN || err == -ENODATA;
 
-	l->due_ms = now_of(st) + (is_pending ? POLL_MS : RETRY_MS);
-	if (is_pending || st->is_late)
+	if (!part_cursor_is_waiting(&l->search) && !part_cursor_is_waiting(&st->cursor))
+		l->due_ms = now_of(st) + (err == -EAGAIN ? POLL_MS : RETRY_MS);
+	if (err == -EAGAIN || st->is_late || st->is_stopped)
 		return;
 	st->is_late = true;
 	LOG_AT(LOG_WARN, st->name, err, "committed, but not fully written to %s; retrying",
 	       l->cnt ? l->part->topic->name : "the offsets of a group");
+}
+
+static bool is_due(const struct txn_lane *l)
+{
+	const struct txn_stage *st = l->stage;
+
+	return now_of(st) >= l->due_ms && !l->is_sent && !st->is_stopped &&
+	       !part_cursor_is_waiting(l->is_in_doubt ? &l->search : &st->cursor);
 }
 
 /* Does what the lane can do now. */
@@ -432,8 +413,8 @@ static void advance_lane(struct txn_lane *l, int64_t *budget)
 		return;
 	if (l->partition == LANE_OF_GROUP)
 		r = put_offsets(l);
-	while (!r && l->cnt && !is_copied(l) && !l->is_sent && now_of(st) >= l->due_ms &&
-	       *budget > 0 && st->in_flight < IN_FLIGHT_BYTES)
+	while (!r && l->cnt && !is_copied(l) && is_due(l) && *budget > 0 &&
+	       st->in_flight < IN_FLIGHT_BYTES)
 		r = l->is_in_doubt ? search(l, budget) : copy_chunk(l, budget);
 	if (r && r != -EINPROGRESS)
 		schedule_retry(l, r);
@@ -449,7 +430,8 @@ static bool advance_lanes(struct txn_stage *st, int64_t *budget)
 
 		advance_lane(l, budget);
 		if (!is_copied(l) && (st->chunk_cnt || *budget <= 0)) {
-			st->due_ms = l->due_ms;
+			if (!part_cursor_is_waiting(&st->cursor))
+				st->due_ms = l->due_ms;
 			return false;
 		}
 		drop_chunk(st);
@@ -459,6 +441,46 @@ static bool advance_lanes(struct txn_stage *st, int64_t *budget)
 		st->turn = (st->turn + 1) % st->lane_cnt;
 	}
 	return is_done;
+}
+
+/* An unreadable batch stops the commit, unless the partition already has it. */
+static int verify_lane(struct txn_lane *l, int64_t *budget)
+{
+	struct be_why why;
+	int r = lane_verify(l, budget, &why);
+
+	if (r == -EIO && l->is_in_doubt && !l->is_sent && !part_cursor_is_waiting(&l->search) &&
+	    !search(l, budget))
+		r = lane_verify(l, budget, &why);
+	if (r == -EIO && !l->is_in_doubt)
+		stage_stop(l->stage, why.text);
+	else if (r && r != -EINPROGRESS)
+		schedule_retry(l, r);
+	return r;
+}
+
+/* Whether every batch that remains to be copied was readable. */
+static bool is_verified(struct txn_stage *st, int64_t *budget)
+{
+	int r = 0;
+
+	if (st->skips)
+		return true;
+	if (st->missing_cnt) {
+		stage_stop(st, "the coordinator's log is corrupt");
+		return false;
+	}
+	if (!st->is_stopped && !st->is_resumed)
+		return true;
+	if (now_of(st) < st->stopped_ms || part_cursor_is_waiting(&st->cursor))
+		return false;
+	for (uint32_t i = 0; !r && i < st->lane_cnt; i++)
+		r = verify_lane(st->lanes[i], budget);
+	if (*budget <= 0)
+		st->due_ms = 0;
+	if (!r)
+		stage_restart(st);
+	return !r;
 }
 
 static void finish(struct txn_stage *st)
@@ -517,7 +539,7 @@ static int64_t advance(struct txn_stage *st, int64_t *budget)
 	if (!st->is_durable || !is_next(st))
 		return now_ms + FALLBACK_MS;
 	st->due_ms = now_ms + FALLBACK_MS;
-	if (!advance_lanes(st, budget) || !commit_holds(st))
+	if (!is_verified(st, budget) || !advance_lanes(st, budget) || !commit_holds(st))
 		return MAX(st->due_ms, now_ms);
 	finish(st);
 	return INT64_MAX;
@@ -562,7 +584,7 @@ int64_t stages_copy(struct transactions *all, int64_t mono_ms)
 
 	LIST_FOREACH_SAFE(pos, tmp, &k->commits) {
 		/* Each has its own slice, so that a large commit does not delay small ones. */
-		int64_t budget = SLICE_BYTES, next_ms;
+		int64_t budget = STAGE_SLICE_BYTES, next_ms;
 		bool was = part_may_block(all->host->parts, true);
 
 		next_ms = advance(LIST_ENTRY(pos, struct txn_stage, link), &budget);
@@ -580,15 +602,21 @@ int64_t stages_copy(struct transactions *all, int64_t mono_ms)
 	return due_ms;
 }
 
+void stage_inherit(struct txn_stage *st)
+{
+	st->is_resumed = true;
+	for (uint32_t i = 0; i < st->lane_cnt; i++)
+		mark_in_doubt(st->lanes[i]);
+}
+
 int stage_resume(struct txn_stage *st, const struct stage_head *h)
 {
 	struct cursor groups = h->groups;
 	int r = 0;
 
 	begin_commit(st, h, 0);
-	st->is_durable = st->is_resumed = true;
-	for (uint32_t i = 0; i < st->lane_cnt; i++)
-		mark_in_doubt(st->lanes[i]);
+	st->is_durable = true;
+	stage_inherit(st);
 	/* No offset may be reported or committed before these are. */
 	while (!r && cur_left(&groups)) {
 		struct txn_lane *l = stage_lane(st, cur_get(&groups, 16), LANE_OF_GROUP);

@@ -35,6 +35,7 @@
 #include "daemon/transactions/transactions_kafka.h"
 #include "daemon/transactions/transactions_sequence.h"
 #include "groups/group_record.h"
+#include "replication/part_cursor.h"
 
 /* Once a transaction's batch reaches this size, further records start a new batch. */
 #define TXN_BATCH_BYTES MIB
@@ -119,7 +120,7 @@ struct txn_part {
 	bool is_sent;	  /* the append is in flight */
 	bool is_in_doubt; /* a previous coordinator or an unacknowledged append may have stored it
 			   */
-	uint64_t since;	  /* parts_since() when is_in_doubt was set */
+	struct part_cursor search; /* valid if `search.part` is set */
 };
 
 struct txn_id;
@@ -185,6 +186,7 @@ struct txn_intent {
 	struct txn_id *id;	       /* NULL once the id's state shows the commit */
 	char name[TOPIC_NAME_MAX + 1]; /* the transactional id */
 	struct completion *token;
+	bool is_corrupt;  /* while the log is loaded: only its keys are readable */
 	bool is_late;	  /* an append has failed, and that was logged */
 	int64_t due_ms;	  /* monotonic; the time of the next check */
 	int64_t done_ms;  /* monotonic; when the last part was appended; 0: not yet */
@@ -392,7 +394,9 @@ void txn_put_slot(struct transactions *all, uint32_t slot);
 void txn_remove_stable(struct transactions *all);
 /* Retries failed appends, and removes the intents whose parts are all durable. */
 void txn_remove_done(struct transactions *all, int64_t mono_ms);
-/* Sets *ret to whether the log has or once had the batch. Fails with -EIO or another errno. */
+/* Sets *ret to whether the batch is at or after the cursor. Fails with the error of a read. */
+MUST_CHECK int txn_search(struct part_cursor *cursor, int64_t number, uint32_t idx, bool *ret);
+/* The same in a local log, which may also have had the batch once. */
 MUST_CHECK int txn_find_batch(struct be_partition *p, int64_t from, int64_t number, uint32_t idx,
 			      bool *ret);
 
@@ -406,7 +410,16 @@ MUST_CHECK int txn_write_id_with(struct transactions *all, struct txn_id *id,
 				 const struct record *more);
 MUST_CHECK int txn_load(struct transactions *all, char *sentence);
 typedef int txn_visit_fn(void *ctx, const struct txn_key *k, const struct record *rec);
-/* Visits the transaction records of a log. Sets *ret_corrupt_end after a corrupt range. */
+/* Whether only the key of a visited record is known. */
+static inline bool txn_is_corrupt(const struct record *rec)
+{
+	return !rec->value && rec->value_len != RECORD_NULL;
+}
+#define TXN_CORRUPT_COMMIT_TEXT                                                                    \
+	"the record of a commit is corrupt: if the broker stopped during that commit, some of "    \
+	"its partitions may lack their records"
+/* Visits the transaction records of a log, and the keys of corrupt ones. Sets *ret_corrupt_end
+ * after a corrupt range. Fails with -EIO if another replica may repair that range. */
 MUST_CHECK int txn_scan(const struct transactions *all, struct be_partition *home,
 			txn_visit_fn *visit, void *ctx, int64_t *ret_corrupt_end);
 struct txn_intent *txn_find_intent(const struct transactions *all, uint32_t slot);

@@ -442,7 +442,7 @@ static int end_file_session(struct transactions *all, struct txn_id *id, const s
 
 static int commit(struct transactions *all, struct txn_id *id, struct completion *token)
 {
-	const struct txn_stage *st = id->producer->stage;
+	struct txn_stage *st = id->producer->stage;
 	struct be_partition *data = txn_data_log(all, 0);
 	struct be_why why;
 	int r = 0;
@@ -461,6 +461,8 @@ static int commit(struct transactions *all, struct txn_id *id, struct completion
 		if (!r && st->data_end > data->log->synced.next_offset)
 			r = part_wait_internal(data, PART_STABLE, token);
 	}
+	if (!r)
+		r = stage_verify(st, token);
 	if (r)
 		return r;
 	return st->cnt ? stage_commit(all, id) : set_phase(all, id, PHASE_COMMITTED);

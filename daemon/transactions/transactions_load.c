@@ -99,6 +99,8 @@ static int load_id(struct transactions *all, const char *name, const struct reco
 			id->be.deleted = true;
 		return 0;
 	}
+	if (txn_is_corrupt(rec))
+		return 0;
 	cur_init(&c, rec->value, rec->value_len);
 	if (cur_get_u8(&c) != RECORD_VERSION)
 		return c.err ? c.err : -EPROTONOSUPPORT;
@@ -176,6 +178,35 @@ struct txn_intent *txn_find_intent(const struct transactions *all, uint32_t slot
 	return NULL;
 }
 
+static struct txn_intent *add_intent(struct transactions *all, uint32_t slot)
+{
+	struct txn_intent *i = calloc(1, sizeof(*i));
+
+	if (!i || txn_take_slot(all, slot)) {
+		free(i);
+		return NULL;
+	}
+	i->all = all;
+	i->slot = slot;
+	list_init(&i->parts);
+	list_put(&all->intents, &i->link);
+	return i;
+}
+
+/* A commit cannot be completed from a corrupt intent. If the intent was never removed, the outcome
+ * is unknown. */
+static void drop_corrupt_intents(struct transactions *all)
+{
+	LIST_FOREACH_SAFE(pos, tmp, &all->intents) {
+		struct txn_intent *i = LIST_ENTRY(pos, struct txn_intent, link);
+
+		if (!i->is_corrupt)
+			continue;
+		host_tell(all->host, -EIO, 0, "transactions", TXN_CORRUPT_COMMIT_TEXT);
+		txn_intent_free(all, i);
+	}
+}
+
 static int load_head(struct transactions *all, uint32_t slot, const struct record *rec)
 {
 	struct txn_intent *i = txn_find_intent(all, slot);
@@ -188,6 +219,12 @@ static int load_head(struct transactions *all, uint32_t slot, const struct recor
 		txn_intent_free(all, i);
 	if (rec->value_len == RECORD_NULL)
 		return 0;
+	i = add_intent(all, slot);
+	if (!i)
+		return -ENOMEM;
+	i->is_corrupt = txn_is_corrupt(rec);
+	if (i->is_corrupt)
+		return 0;
 	cur_init(&c, rec->value, rec->value_len);
 	if (cur_get_u8(&c) != RECORD_VERSION)
 		return c.err ? c.err : -EPROTONOSUPPORT;
@@ -196,18 +233,9 @@ static int load_head(struct transactions *all, uint32_t slot, const struct recor
 	len = cur_left(&c);
 	if (c.err || len > TOPIC_NAME_MAX)
 		return -EBADMSG;
-	i = calloc(1, sizeof(*i));
-	if (!i || txn_take_slot(all, slot)) {
-		free(i);
-		return -ENOMEM;
-	}
-	i->all = all;
-	i->slot = slot;
 	i->loaded_at = rec->offset;
 	memcpy(i->name, cur_get(&c, len), len);
 	id = txn_find(all, i->name);
-	list_init(&i->parts);
-	list_put(&all->intents, &i->link);
 	if (id) {
 		id->done_session = session;
 		id->done_turn = turn;
@@ -230,6 +258,9 @@ static int load_part(struct transactions *all, const struct txn_key *k, const st
 		}
 		return 0;
 	}
+	i->is_corrupt |= txn_is_corrupt(rec);
+	if (i->is_corrupt)
+		return 0;
 	p = calloc(1, sizeof(*p));
 	if (!p)
 		return -ENOMEM;
@@ -270,30 +301,23 @@ static int visit_record(const struct transactions *all, const struct record *rec
 	return visit(ctx, &k, rec);
 }
 
-/* Skips corrupt ranges silently, because producers_open() has already reported them. */
+/* The loaders of producers and groups have already reported the corrupt ranges. */
 int txn_scan(const struct transactions *all, struct be_partition *home, txn_visit_fn *visit,
 	     void *ctx, int64_t *ret_corrupt_end)
 {
-	int64_t off = part_view(home)->start, from, next;
+	struct part_cursor cursor;
+	struct part_reading got;
+	enum part_result result;
 	int r = 0;
 
-	while (!r && off < part_view(home)->end) {
-		const struct batch *b;
-
-		r = part_batch(home, off, &b);
-		if (r == -ENODATA)
-			return 0;
-		if (r == -EIO) {
-			r = part_pass_damage(home, off, &from, &next, &b);
-			off = *ret_corrupt_end = next;
-			continue;
-		}
-		for (uint32_t i = 0; !r && i < b->head.cnt; i++) {
-			if (b->recs[i].offset >= off)
-				r = visit_record(all, &b->recs[i], visit, ctx);
-		}
-		if (!r)
-			off = b->head.base_offset + b->head.cnt;
+	part_cursor_init(&cursor, CURSOR_PASSES_DAMAGE, NULL);
+	part_cursor_seek(&cursor, home, 0, INT64_MAX);
+	while (!r && (result = part_cursor_next(&cursor, &got)) != READ_END) {
+		r = got.err;
+		for (uint32_t i = 0; !r && i < got.cnt; i++)
+			r = visit_record(all, &got.recs[i], visit, ctx);
+		if (!r && result == READ_DAMAGED)
+			*ret_corrupt_end = got.to;
 	}
 	return r;
 }
@@ -370,6 +394,7 @@ int txn_read(struct transactions *all, struct be_partition *home)
 {
 	int r = txn_scan(all, home, load_record, all, &all->kafka.corrupt_end);
 
+	drop_corrupt_intents(all);
 	if (!r)
 		r = number_ids(all);
 	for (uint32_t i = 0; !r && i < all->id_cnt; i++) {

@@ -160,12 +160,21 @@ static int64_t sender_of(const struct txn_head *h, uint32_t idx)
 	return (int64_t)(((uint64_t)h->number + idx) & INT64_MAX);
 }
 
+/* The search continues in txn_look(), which runs in every round. */
+static void on_search_due(struct part_cursor *cursor)
+{
+}
+
 /* Requires a search of the log before the part is resent, because a new leader may have forgotten
  * its sender number. */
-static void mark_in_doubt(const struct transactions *all, struct txn_part *p)
+static void mark_in_doubt(struct txn_part *p)
 {
 	p->is_in_doubt = true;
-	p->since = parts_since(all->host->parts);
+	if (!p->search.part)
+		part_cursor_init(&p->search, CURSOR_TO_COMMITTED | CURSOR_PASSES_DAMAGE,
+				 on_search_due);
+	part_cursor_seek(&p->search, p->part, 0, INT64_MAX);
+	part_cursor_refresh(&p->search);
 }
 
 static void on_committed(struct completion *token, int err, const struct be_why *why)
@@ -180,7 +189,7 @@ static void on_committed(struct completion *token, int err, const struct be_why 
 	if (!err || err == -ESTALE) {
 		p->end = 0;
 	} else {
-		mark_in_doubt(all, p);
+		mark_in_doubt(p);
 		i->due_ms = all->host->mono_us / 1000 + RETRY_MS;
 	}
 	if (i->is_gone && !i->pending)
@@ -201,30 +210,24 @@ static int sync_part(struct txn_part *p)
 		p->is_sent = true;
 		p->intent->pending++;
 	} else {
-		mark_in_doubt(p->intent->all, p);
+		mark_in_doubt(p);
 	}
 	return r;
 }
 
-/* Searches the log for the part. Returns -EAGAIN if the local view is not current yet, and
- * the result of sync_part() if the log has the part. */
-static int search_part(const struct transactions *all, struct txn_part *p)
+/* Searches the log for the part. Returns -EINPROGRESS while the cursor waits, and the result of
+ * sync_part() if the log has the part. */
+static int search_part(struct txn_part *p)
 {
 	struct cursor entries;
 	bool is_there = false;
 	struct txn_head h;
-	struct be_why why;
 	int r = txn_head_decode(p->value.data, p->value.len, &h, &entries);
 
-	if (!r)
-		r = part_open_since(p->part, p->since, &why);
-	if (r == -EHOSTUNREACH)
-		mark_in_doubt(all, p);
-	if (!r && part_may_lack(p->part))
-		r = -EAGAIN;
-	if (!r)
-		r = txn_find_batch(p->part, MAX(h.from, part_view(p->part)->start),
-				   sender_of(&h, p->idx), 0, &is_there);
+	if (r || part_cursor_is_waiting(&p->search))
+		return r ? r : -EINPROGRESS;
+	part_cursor_seek(&p->search, p->part, MAX(h.from, p->search.offset), INT64_MAX);
+	r = txn_search(&p->search, sender_of(&h, p->idx), 0, &is_there);
 	if (r)
 		return r;
 	p->is_in_doubt = false;
@@ -300,7 +303,7 @@ static int append(struct transactions *all, struct txn_part *p)
 		p->end = 0;
 		return 0;
 	}
-	return p->is_in_doubt ? search_part(all, p) : send_records(p);
+	return p->is_in_doubt ? search_part(p) : send_records(p);
 }
 
 /* ---- Intents ---- */
@@ -410,6 +413,8 @@ static void leave(struct transactions *all, struct txn_intent *i)
 	LIST_FOREACH(pos, &i->parts) {
 		struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
 
+		if (p->search.part)
+			part_cursor_cancel(&p->search);
 		if (p->group && !p->hold && p->end < 0)
 			coordinator_hold_offsets(all->host->groups, p->group, false);
 	}
@@ -477,7 +482,7 @@ static int take_part(struct transactions *all, struct txn_part *p)
 	if (h.partition >= p->topic->part_cnt)
 		return -EBADMSG;
 	p->part = p->topic->parts[h.partition];
-	mark_in_doubt(all, p);
+	mark_in_doubt(p);
 	return 0;
 }
 

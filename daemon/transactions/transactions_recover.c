@@ -96,7 +96,7 @@ static int load_batch(struct txn_stage *st, uint32_t idx, const struct record *r
 
 	if (idx <= cnt)
 		forget(&v[idx - 1]);
-	if (rec->value_len == RECORD_NULL)
+	if (rec->value_len == RECORD_NULL || txn_is_corrupt(rec))
 		return 0;
 	if (idx > STAGE_RECORDS_MAX)
 		return -EBADMSG;
@@ -131,7 +131,9 @@ int txn_load_stage(struct transactions *all, const struct txn_key *k, const stru
 		return r ? r : load_batch(st, k->idx, rec);
 	buf_reset(&st->head);
 	st->head_at = rec->offset;
-	if (rec->value_len == RECORD_NULL)
+	st->has_corrupt_head = txn_is_corrupt(rec);
+	st->corrupt_before = all->kafka.corrupt_end;
+	if (rec->value_len == RECORD_NULL || st->has_corrupt_head)
 		return 0;
 	/* Keep the list in the order of the decisions. */
 	list_remove(&st->link);
@@ -190,15 +192,15 @@ static int restore_hold(struct txn_lane *l, const struct stage_record *rec)
 	return r;
 }
 
-/* Builds the lanes. *ret_cnt is the number of records that were found. */
-static int restore_lanes(struct txn_stage *st, struct txn_producer *open, uint32_t *ret_cnt)
+/* Builds the lanes from the records up to index `last`, and counts those that are missing. */
+static int restore_lanes(struct txn_stage *st, struct txn_producer *open, uint32_t last)
 {
 	size_t cnt;
 	const struct loaded_record *v = records_of(st, &cnt);
 	int r = 0;
 
-	*ret_cnt = 0;
-	for (size_t i = 0; !r && i < cnt; i++) {
+	st->missing_cnt = last;
+	for (size_t i = 0; !r && i < MIN(cnt, last); i++) {
 		struct txn_lane *l;
 
 		if (v[i].at < 0)
@@ -208,7 +210,7 @@ static int restore_lanes(struct txn_stage *st, struct txn_producer *open, uint32
 		if (r)
 			break;
 		lane_put(l, &v[i].rec, v[i].at);
-		++*ret_cnt;
+		st->missing_cnt--;
 		if (v[i].rec.kind == TXN_HELD)
 			r = restore_hold(l, &v[i].rec);
 		else if (open && l->part)
@@ -219,21 +221,37 @@ static int restore_lanes(struct txn_stage *st, struct txn_producer *open, uint32
 
 static int restore_commit(struct txn_stage *st)
 {
+	size_t cnt;
+	const struct loaded_record *v = records_of(st, &cnt);
 	struct stage_head h;
-	uint32_t cnt;
 	int r = stage_head_decode(st->head.data, st->head.len, &h);
 
 	if (!r)
-		r = restore_lanes(st, NULL, &cnt);
+		r = restore_lanes(st, NULL, h.cnt);
 	if (r)
 		return r;
-	if (cnt != h.cnt)
-		host_tell(st->all->host, -EIO, 0, "transactions",
-			  "transaction %s is committed, but corruption has destroyed %u of its "
-			  "batches",
-			  h.name, h.cnt - cnt);
+	for (size_t i = h.cnt; i < cnt; i++)
+		st->skips |= v[i].at >= 0 && stage_record_is_skip(&v[i].rec);
+	st->cnt = MAX(st->cnt, h.cnt);
 	stage_set_id(st, txn_find(st->all, h.name));
 	return stage_resume(st, &h);
+}
+
+/* The key of a corrupt decision shows that the transaction is committed, and the id's older record
+ * has the rest. The decision is written again. */
+static int restore_decision(struct txn_stage *st)
+{
+	struct txn_producer *p = st->id->producer;
+	int r;
+
+	/* Earlier corruption may hide the last batch. Counting one more stops the commit. */
+	st->cnt += st->corrupt_before > p->changed_end;
+	r = restore_lanes(st, p, st->cnt);
+	if (!r)
+		r = stage_commit(st->all, st->id);
+	if (!r)
+		stage_inherit(st);
+	return r;
 }
 
 /* An open transaction continues only if it still has every batch that was acknowledged. */
@@ -243,8 +261,7 @@ static int restore_open(struct txn_stage *st)
 	const struct host *host = all->host;
 	struct txn_producer *p = st->id->producer;
 	struct txn_status s = p->s;
-	uint32_t cnt;
-	int r = restore_lanes(st, p, &cnt);
+	int r = restore_lanes(st, p, st->cnt);
 
 	if (r)
 		return r;
@@ -252,7 +269,7 @@ static int restore_open(struct txn_stage *st)
 	 * a transaction whose producer is waiting to commit. */
 	st->due_ms = host->mono_us / 1000 + s.timeout_ms;
 	all->kafka.timeout_ms = MIN(all->kafka.timeout_ms, st->due_ms);
-	if (cnt != st->cnt)
+	if (st->missing_cnt)
 		return txn_producer_fail(all, st->id, "the coordinator's log is corrupt");
 	if (host->cluster || !memcmp(s.boot_id, store_boot_id(host->store), 16))
 		return 0;
@@ -280,7 +297,8 @@ static int attach_ids(struct transactions *all)
 		if (r)
 			return r;
 		/* Corruption may hide the transaction's last batches, or its end. */
-		if (st->id || st->head.len || all->kafka.corrupt_end > p->changed_end) {
+		if (st->id || st->head.len ||
+		    (all->kafka.corrupt_end > p->changed_end && !st->has_corrupt_head)) {
 			LOG_AT(LOG_WARN, id->be.name, 0,
 			       "transaction aborted: the coordinator's log is corrupt");
 			p->s.phase = PHASE_FAILED;
@@ -315,10 +333,12 @@ static int restore(struct txn_stage *st)
 	while (cnt && v[cnt - 1].at < 0)
 		cnt--;
 	st->cnt = (uint32_t)cnt;
+	if (st->has_corrupt_head && !st->id)
+		host_tell(st->all->host, -EIO, 0, "transactions", TXN_CORRUPT_COMMIT_TEXT);
 	if (st->head.len)
 		r = restore_commit(st);
 	else if (st->id)
-		r = restore_open(st);
+		r = st->has_corrupt_head ? restore_decision(st) : restore_open(st);
 	else
 		stage_discard(st);
 	end_loading(st);
@@ -375,6 +395,7 @@ static void abandon(struct transactions *all, struct list *stages, bool is_shutd
 			st->pending = 0;
 		else
 			stage_wake(st, -EHOSTUNREACH);
+		part_cursor_cancel(&st->cursor);
 		if (!st->pending) {
 			stage_free(st);
 			continue;

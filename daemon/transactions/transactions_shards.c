@@ -2,7 +2,7 @@
  * The shards of the transactional ids on this broker. A shard follows the tenure of the groups'
  * shard with the same number, and keeps its records in the same partition of __consumer_offsets.
  */
-#include "daemon/transactions/transactions_impl.h"
+#include "daemon/transactions/transactions_stage.h"
 
 #include "base/metrics.h"
 
@@ -200,7 +200,7 @@ bool txn_quota_allows(const struct txn_shards *shards, uint32_t uid, uint64_t mo
 void transactions_metrics(const struct txn_shards *shards, struct buf *out)
 {
 	const struct transactions *all;
-	uint64_t open = 0, id_cnt = 0;
+	uint64_t open = 0, id_cnt = 0, stopped = 0;
 
 	EACH_SHARD(all, shards)
 	{
@@ -209,6 +209,8 @@ void transactions_metrics(const struct txn_shards *shards, struct buf *out)
 			open++;
 		LIST_FOREACH(pos, &all->kafka.open)
 			open++;
+		LIST_FOREACH(pos, &all->kafka.commits)
+			stopped += LIST_ENTRY(pos, struct txn_stage, link)->is_stopped;
 	}
 	if (!id_cnt)
 		return;
@@ -222,6 +224,8 @@ void transactions_metrics(const struct txn_shards *shards, struct buf *out)
 		       "Transactions that were committed.", shards->commits);
 	metrics_number(out, "topicfs_transactions_dropped", "counter", "",
 		       "Transactions that were aborted for any reason.", shards->drops);
+	metrics_number(out, "topicfs_transactions_stopped", "gauge", "",
+		       "Commits that are stopped because staged data is unreadable.", stopped);
 	if (shards->host->cluster)
 		metrics_number(out, "topicfs_transactional_ids", "gauge", "",
 			       "Transactional IDs that this broker coordinates.", id_cnt);

@@ -57,6 +57,38 @@ int txn_write_marker(struct transactions *all)
 
 /* ---- Stages and lanes ---- */
 
+int stage_await(struct txn_stage *st, struct completion *token)
+{
+	if (buf_reserve(&st->waiting, sizeof(uint64_t))) {
+		st->waiting.err = 0;
+		return -ENOMEM;
+	}
+	buf_put_le64(&st->waiting, completion_id(token));
+	return -EINPROGRESS;
+}
+
+void stage_wake(struct txn_stage *st, int err)
+{
+	for (size_t i = 0; i < st->waiting.len; i += sizeof(uint64_t))
+		complete(completion_of(le64_load(st->waiting.data + i)), err, NULL);
+	buf_reset(&st->waiting);
+}
+
+/* Before the decision, the request that verifies the batches continues. */
+static void on_stage_due(struct part_cursor *cursor)
+{
+	struct txn_stage *st = CONTAINER_OF(cursor, struct txn_stage, cursor);
+
+	if (!*st->name)
+		stage_wake(st, 0);
+	st->all->kafka.due_ms = 0;
+}
+
+static void on_search_due(struct part_cursor *cursor)
+{
+	CONTAINER_OF(cursor, struct txn_lane, search)->stage->all->kafka.due_ms = 0;
+}
+
 struct txn_stage *stage_new(struct transactions *all, uint32_t slot)
 {
 	struct txn_stage *st = calloc(1, sizeof(*st));
@@ -68,6 +100,7 @@ struct txn_stage *stage_new(struct transactions *all, uint32_t slot)
 	st->all = all;
 	st->slot = slot;
 	st->data_from = INT64_MAX;
+	part_cursor_init(&st->cursor, CURSOR_TO_COMMITTED, on_stage_due);
 	list_put(&all->kafka.open, &st->link);
 	return st;
 }
@@ -77,9 +110,11 @@ static void free_lanes(struct txn_stage *st)
 	struct host *host = st->all->host;
 
 	PRE(!st->pending);
+	part_cursor_cancel(&st->cursor);
 	for (uint32_t i = 0; i < st->lane_cnt; i++) {
 		struct txn_lane *l = st->lanes[i];
 
+		part_cursor_cancel(&l->search);
 		coordinator_settle_offsets(host->groups, &l->offsets);
 		if (l->group)
 			coordinator_unref(host->groups, l->group);
@@ -104,6 +139,7 @@ void stage_discard(struct txn_stage *st)
 {
 	struct txn_kafka *k = &st->all->kafka;
 
+	stage_wake(st, 0);
 	free_lanes(st);
 	k->may_trim |= st->data_end > 0;
 	st->id = NULL;
@@ -161,6 +197,7 @@ static struct txn_lane *lane_new(struct txn_stage *st, const uint8_t id[16], uin
 	memcpy(l->id, id, 16);
 	l->partition = partition;
 	l->from = INT64_MAX;
+	part_cursor_init(&l->search, CURSOR_TO_COMMITTED | CURSOR_PASSES_DAMAGE, on_search_due);
 	list_init(&l->offsets.link);
 	list_init(&l->holds);
 	if (t && partition < t->part_cnt) {

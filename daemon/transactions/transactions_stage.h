@@ -19,6 +19,9 @@
  *   STAGE 0  the decision to commit: u8 version (1), i64 sender, u32 number of STAGE n records,
  *            u8 name length, the name, and for each group: 16 id, i64 the end of its log
  *
+ * After the decision, an operator can add a *skip record*. It is the STAGE record after the last
+ * one that the decision counts, and has one offset of one byte for a group whose id is zero.
+ *
  * Entries are encoded as in a PART record. A small transaction keeps them in the home log. Beyond
  * that, the entries of each batch are the value of one record in the *data log*, which is not
  * compacted and is trimmed when no transaction refers to its start. A slot is reused after all its
@@ -43,6 +46,10 @@
 /* The highest index of a STAGE record. Each one is charged at least this much memory. */
 #define STAGE_RECORD_COST 64U
 #define STAGE_RECORDS_MAX (STAGE_MEMORY_MAX / STAGE_RECORD_COST)
+/* The bytes that a commit verifies, searches or copies before the event loop continues. Each read
+ * counts as at least STAGE_READ_COST bytes. */
+#define STAGE_SLICE_BYTES (4 * MIB)
+#define STAGE_READ_COST 1024U
 /* The partition of a lane that holds a group's offsets. */
 #define LANE_OF_GROUP UINT32_MAX
 #define SLOT_OF_SHARD UINT32_MAX
@@ -128,14 +135,15 @@ struct txn_lane {
 	/* A partition. `part` is NULL if the topic was deleted, and otherwise holds a ref. */
 	struct staged_batch *batches;
 	uint32_t cnt, cap, record_cnt;
+	uint32_t verified_cnt;	       /* batches that this coordinator has found readable */
 	uint32_t copied_cnt, sent_cnt; /* batches that are stored, and that are in flight */
 	size_t sent_len;
 	bool is_sent; /* `stored` will complete */
 	struct completion stored;
-	bool is_in_doubt; /* more batches may be stored than copied_cnt says */
-	int64_t searched; /* the log was searched up to this offset */
-	uint64_t since;	  /* parts_since() when is_in_doubt was set */
-	int64_t due_ms;	  /* monotonic; the next attempt */
+	bool is_in_doubt;	   /* more batches may be stored than copied_cnt says */
+	struct part_cursor search; /* for those batches */
+	bool has_gaps;		   /* the search has found that records were removed from the log */
+	int64_t due_ms;		   /* monotonic; the next attempt */
 	/* A group. `group` is NULL if it was deleted, and otherwise holds a ref. */
 	struct be_group *group;
 	struct pending_offsets offsets;
@@ -162,7 +170,7 @@ struct txn_stage {
 	char name[TOPIC_NAME_MAX + 1];
 	int64_t sender;
 	int64_t end; /* of the decision in the home log */
-	bool is_durable, is_late;
+	bool is_durable, is_late, is_delayed;
 	bool is_resumed;  /* it was decided by an earlier process or coordinator */
 	bool is_gone;	  /* freed as soon as no append is in flight */
 	unsigned pending; /* appends in flight */
@@ -172,11 +180,20 @@ struct txn_stage {
 	uint32_t turn;	    /* the lane that is served next */
 	struct buf chunk;   /* the entries of that lane's next chunk_cnt batches */
 	uint32_t chunk_cnt;
-	int64_t unreadable_ms; /* monotonic; since when reads fail; 0: they do not */
+
+	/* Unreadable batches (transactions_verify.c). */
+	struct part_cursor cursor; /* reads the staged batches */
+	bool may_repair;	   /* another replica may have the last unreadable batch */
+	uint32_t missing_cnt;	   /* STAGE records that were unreadable when the log was loaded */
+	bool is_stopped;
+	int64_t stopped_ms; /* monotonic; the next attempt of a stopped commit */
+	bool skips;	    /* an operator has chosen to commit the readable batches only */
 
 	/* While the log is loaded: struct loaded_record by index, and the decision. */
 	struct buf loaded, head;
 	int64_t head_at;
+	bool has_corrupt_head;	/* only the key of the decision is readable */
+	int64_t corrupt_before; /* the end of the last corrupt range before that decision */
 };
 
 /* Identifies a batch in a producer's sequence table, also across restarts. */
@@ -219,6 +236,10 @@ void stage_set_id(struct txn_stage *st, struct txn_id *id);
 /* Releases the lanes, and schedules the removal of the stage's records. */
 void stage_discard(struct txn_stage *st);
 void stage_free(struct txn_stage *st);
+/* Makes a request wait for the stage. Returns -EINPROGRESS or -ENOMEM. */
+MUST_CHECK int stage_await(struct txn_stage *st, struct completion *token);
+/* Completes those requests. */
+void stage_wake(struct txn_stage *st, int err);
 /* Finds or adds a lane. Returns NULL if out of memory. */
 struct txn_lane *stage_lane(struct txn_stage *st, const uint8_t id[16], uint32_t partition);
 /* Makes room in the lane, so that lane_put() cannot fail. */
@@ -239,14 +260,31 @@ int64_t stages_collect(struct transactions *all, int64_t mono_ms);
 /* While the log is loaded: whether the stage has a decision. If so, sets st->name. */
 bool txn_name_decision(struct txn_stage *st);
 
+/* transactions_verify.c */
+/* Reads a batch's entries, which are borrowed until the next read. Fails with -EIO if they are
+ * corrupt or missing. After -EAGAIN, st->cursor waits. Other errors mean that the log is
+ * unavailable. */
+MUST_CHECK int stage_read(struct txn_stage *st, const struct staged_batch *sb, struct word *ret,
+			  struct be_why *why);
+/* Reads the batches that are neither verified nor copied. Returns -EINPROGRESS if the budget is
+ * used up, or fails like stage_read(). */
+MUST_CHECK int lane_verify(struct txn_lane *l, int64_t *budget, struct be_why *why);
+/* Verifies an open transaction. After -EINPROGRESS, call again when the token is completed. Fails
+ * with -EBUSY if a batch may become readable later, and with -ECONNABORTED if it cannot. */
+MUST_CHECK int stage_verify(struct txn_stage *st, struct completion *token);
+bool stage_record_is_skip(const struct stage_record *r);
+/* Stop a decided commit, and let it continue. */
+void stage_stop(struct txn_stage *st, const char *cause);
+void stage_restart(struct txn_stage *st);
+
 /* transactions_copy.c */
 /* Persists the decision to commit the id's open transaction. */
 MUST_CHECK int stage_commit(struct transactions *all, struct txn_id *id);
+/* Notes that an earlier coordinator may have copied some of the batches. */
+void stage_inherit(struct txn_stage *st);
 /* Continues a commit that was loaded from the log. */
 MUST_CHECK int stage_resume(struct txn_stage *st, const struct stage_head *h);
 /* Copies one slice of the decided transactions. Returns when to call again. */
 int64_t stages_copy(struct transactions *all, int64_t mono_ms);
-/* Completes the requests that wait for the commit. */
-void stage_wake(struct txn_stage *st, int err);
 
 #endif

@@ -2,6 +2,7 @@
  * Reads from the bucket. Partition 0 keeps its whole log. Partition 1 has the same records, and has
  * evicted the oldest ones. Every call of part.h must give the same result for both.
  */
+#include "replication/part_cursor.h"
 #include "replication/part_replica.h"
 #include "replication/part_tier.h"
 #include "store/copy.h"
@@ -456,6 +457,19 @@ static void play(struct fixture *f, uint64_t seed)
 	end(&w);
 }
 
+static int next_batch(struct be_partition *p, int64_t *offset, const struct batch **ret)
+{
+	struct part_cursor cursor;
+	struct part_reading got;
+
+	part_cursor_init(&cursor, CURSOR_PASSES_DAMAGE, NULL);
+	part_cursor_seek(&cursor, p, *offset, INT64_MAX);
+	part_cursor_next(&cursor, &got);
+	*offset = cursor.offset;
+	*ret = got.batch;
+	return got.err;
+}
+
 static void test_both_tiers_read_like_one_log(void **state)
 {
 	const char *first = getenv("TOPICFS_SEED");
@@ -551,7 +565,7 @@ static void test_outage_skips_nothing(void **state)
 		assert_int_equal(AWAIT(&w, part_bytes(w.tiered, 0, 1, &bytes, &pos)),
 				 -EHOSTUNREACH);
 		assert_non_null(strstr(part_error(w.tiered, -EHOSTUNREACH), "bucket"));
-		assert_int_equal(AWAIT(&w, part_next_batch(w.tiered, &off, &b)), -EHOSTUNREACH);
+		assert_int_equal(AWAIT(&w, next_batch(w.tiered, &off, &b)), -EHOSTUNREACH);
 		assert_int_equal(AWAIT(&w, part_offset_of_time(w.tiered, 0, &off)), -EHOSTUNREACH);
 		assert_int_equal(off, 0);
 		turn(&w, 2000);
@@ -591,7 +605,7 @@ static void test_corrupt_or_missing_object_is_named(void **state)
 	expect_fault(&w, "corrupt", range);
 	simbucket_remove(w.store, range);
 	expect_fault(&w, "missing", range);
-	assert_int_equal(AWAIT(&w, part_next_batch(w.tiered, &off, &b)), 0);
+	assert_int_equal(AWAIT(&w, next_batch(w.tiered, &off, &b)), 0);
 	assert_null(b);
 	assert_int_equal(off, w.root.v[0].span.end);
 
@@ -644,7 +658,7 @@ static void test_many_readers_progress_within_the_bound(void **state)
 	for (unsigned i = 0; i < READERS; i++)
 		next[i] = w.extent.end / READERS * i;
 	for (unsigned i = 0; i < READERS * BATCHES; i++)
-		assert_int_equal(AWAIT(&w, part_next_batch(w.tiered, &next[i % READERS], &b)), 0);
+		assert_int_equal(AWAIT(&w, next_batch(w.tiered, &next[i % READERS], &b)), 0);
 	assert_in_range(w.peak_bytes, 128 * KIB, 272 * KIB);
 	assert_in_range(gets_of(&w), READERS, READERS * BATCHES / 2);
 	end(&w);

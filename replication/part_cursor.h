@@ -1,0 +1,117 @@
+/*
+ * A cursor reads the records of a partition in order, wherever they are: in the local log, on
+ * another broker or in the bucket. Queues, transactions, producers, dead letters and Fetch read
+ * through cursors, so only part_cursor.c interprets the errors of a read.
+ *
+ * A cursor with a `wake` function also waits. After a read that could not advance, it loads the
+ * missing data or pauses, and calls `wake` when the next attempt is due. It remembers when the read
+ * began, so that the next attempt accepts the response of another broker.
+ *
+ * A cursor without that function belongs to a request or a load that is retried as a whole. After
+ * READ_NOT_YET, its owner waits with part_fetch().
+ *
+ * A read blocks on the disk if part_may_block() allows that, or if loading in the background has
+ * not helped.
+ */
+#ifndef TOPICFS_REPLICATION_PART_CURSOR_H
+#define TOPICFS_REPLICATION_PART_CURSOR_H
+
+#include "replication/part.h"
+
+enum part_result {
+	READ_RECORDS,
+	READ_GAP,	  /* a replica has shown that these offsets have no records */
+	READ_END,	  /* the cursor has reached its stop, or the end of the log */
+	READ_NOT_YET,	  /* the records are being loaded, or the view is catching up */
+	READ_UNAVAILABLE, /* no replica or object store responds, or the broker lacks a resource */
+	READ_DAMAGED,	  /* the records exist, but are corrupt */
+};
+
+/* For a cursor without CURSOR_PASSES_DAMAGE: whether the read has to be repeated. */
+static inline bool part_result_is_stuck(enum part_result result)
+{
+	return result >= READ_NOT_YET;
+}
+
+/* The details of a result. The cursor has advanced from `from` to `to`. */
+struct part_reading {
+	int64_t from, to;
+	/* The records in that range, and their batch. Both are borrowed until the next read of any
+	 * partition. Of a damaged batch, only the head, keys, headers and tombstones are valid, and
+	 * `batch` is NULL if not even those are known. */
+	const struct batch *batch;
+	const struct record *recs;
+	uint32_t cnt;
+	bool is_deleted; /* the gap is before the log start; otherwise compaction has left it */
+	/* Nonzero if the cursor is stuck: -EAGAIN for READ_NOT_YET, and -EIO for READ_DAMAGED. */
+	int err;
+	bool is_new; /* the first READ_UNAVAILABLE or READ_DAMAGED since the cursor last advanced */
+	struct be_why why;
+};
+
+enum part_cursor_flags {
+	/* READ_END proves that the log has no further record that was committed before the read
+	 * began. Otherwise it only means the end of the view. */
+	CURSOR_TO_COMMITTED = 1,
+	/* READ_DAMAGED advances past the corruption if no other replica can repair it. */
+	CURSOR_PASSES_DAMAGE = 2,
+};
+
+struct cursor_load;
+
+struct part_cursor {
+	struct be_partition *part;
+	int64_t offset; /* the next one to read */
+	int64_t stop;	/* INT64_MAX: the end of the log */
+	int64_t due_ms; /* monotonic; the end of the pause */
+
+	/* Private. */
+	void (*wake)(struct part_cursor *c);
+	struct list link;	  /* in the list of pauses */
+	struct cursor_load *load; /* the load in flight, or NULL */
+	uint64_t since;		  /* parts_since() when the read began; 0: it has not */
+	int64_t behind_ms;	  /* monotonic; since when the view lags; -1: it does not */
+	uint8_t flags, miss_cnt;
+	uint8_t stall; /* READ_UNAVAILABLE or READ_DAMAGED until it advances; otherwise 0 */
+};
+
+/* `wake` may be NULL. Otherwise the cursor must not be moved, and needs part_cursor_cancel() before
+ * it is freed. */
+void part_cursor_init(struct part_cursor *c, unsigned flags, void (*wake)(struct part_cursor *c));
+/* Sets the range to read. If `stop` is past the view, the cursor waits for the view. */
+void part_cursor_seek(struct part_cursor *c, struct be_partition *p, int64_t offset, int64_t stop);
+/* Starts a new read: responses to earlier remote requests no longer count. */
+void part_cursor_refresh(struct part_cursor *c);
+/* Reads the next batch or gap. */
+enum part_result part_cursor_next(struct part_cursor *c, struct part_reading *ret);
+/* Reads the record at one offset. */
+enum part_result part_cursor_get(struct part_cursor *c, struct be_partition *p, int64_t offset,
+				 struct part_reading *ret);
+/* Makes part_view() valid, and with CURSOR_TO_COMMITTED also current. READ_END is success. */
+enum part_result part_cursor_open(struct part_cursor *c, struct part_reading *ret);
+/* Handles the error of another call of part.h on the cursor's partition like that of a read. */
+enum part_result part_cursor_fail(struct part_cursor *c, int err, struct part_reading *ret);
+
+/* Whether `wake` will be called. A read during a pause is allowed. */
+bool part_cursor_is_waiting(const struct part_cursor *c);
+bool part_cursor_is_loading(const struct part_cursor *c);
+/* Whether the next attempt has to block on the disk. */
+bool part_cursor_must_block(const struct part_cursor *c);
+/* Ends the pause without a call of `wake`. */
+void part_cursor_resume(struct part_cursor *c);
+/* Ends any wait without a call of `wake`. */
+void part_cursor_cancel(struct part_cursor *c);
+
+/* Whether another replica may still repair corruption in the partition. */
+bool part_may_repair(const struct be_partition *p);
+
+/* Call both in every round. The step wakes the cursors that are due, and returns whether there
+ * were any. */
+void parts_cursors_clock(struct parts *all, int64_t mono_ms);
+bool parts_cursors_step(struct parts *all);
+int64_t parts_cursors_deadline(const struct parts *all);
+/* The number of cursors that pause after this result. */
+unsigned parts_cursors_stalled(const struct parts *all, enum part_result result);
+void parts_cursors_free(struct parts *all);
+
+#endif
