@@ -140,7 +140,8 @@ struct be_worker {
 	/* The last take, until it is confirmed. */
 	uint64_t token;
 	char taker[GROUP_NAME_MAX + 1]; /* the holder, for `receive` */
-	bool must_store;
+	uint32_t lease_cnt;		/* of the take */
+	bool must_store, has_waited;
 	int64_t stored_end; /* the records before this one must be replicated; -1: not stored yet */
 	struct coord_notice notice;
 };

@@ -220,6 +220,7 @@ static int set_request(struct be_worker *w, const char *text, size_t len, struct
 	}
 	undo_take(w);
 	w->token = 0;
+	list_remove(&w->of_confirming);
 	leave_feed(w);
 	receive_request_fini(&w->request);
 	w->request = req;
@@ -376,6 +377,8 @@ static int take_records(struct be_worker *w, struct be_take *t)
 	/* With order=key, a new coordinator must not find the key's previous record unfinished. */
 	w->must_store = k.accepts || q->set.max_deliveries || q->set.is_ordered;
 	w->stored_end = -1;
+	w->lease_cnt = k.accepts ? 0 : k.cnt;
+	w->has_waited = false;
 	if (!w->member)
 		memcpy(w->taker, w->request.holder, sizeof(w->taker));
 	list_remove(&w->of_readers);
@@ -426,6 +429,31 @@ static bool is_confirmed(const struct be_worker *w)
 	return !home || part_is_copied(home, w->stored_end);
 }
 
+/* Stops the clocks of the take's leases, or starts them from the beginning. Returns false if a
+ * lease has ended. */
+static bool set_clocks(struct be_worker *w, bool run)
+{
+	struct queue_holder *h = w->member ? &w->leases : holder_find(w->queue, w->taker, false);
+	int64_t mono_ms = queue_now(w->queue->c).mono_ms;
+	uint32_t left = w->lease_cnt;
+
+	/* The newest leases are last. */
+	for (struct list *pos = h ? h->leases.prev : NULL; h && left && pos != &h->leases;
+	     pos = pos->prev) {
+		struct queue_entry *e = LIST_ENTRY(pos, struct queue_entry, of_holder);
+
+		if (e->lease.token != w->token)
+			continue;
+		left--;
+		if (!e->lease.duration_ms)
+			continue;
+		queue_renew(e, -1, run ? mono_ms : INT64_MAX);
+		part_changed(part_of_entry(e));
+	}
+	return !left;
+}
+
+/* A lease does not run while its delivery waits for the replicas. */
 static int confirm(void *ctx, struct be_worker *w, struct be_why *why)
 {
 	struct coord_queue *q = w->queue;
@@ -448,10 +476,18 @@ static int confirm(void *ctx, struct be_worker *w, struct be_why *why)
 		w->stored_end = w->must_store ? part_written(q->g->home) : q->head_end;
 	}
 	list_set(&q->c->queues->confirming, &w->of_confirming, !is_confirmed(w));
-	if (!is_confirmed(w))
+	if (!is_confirmed(w)) {
+		set_clocks(w, false);
+		w->has_waited = true;
 		return -EINPROGRESS;
+	}
+	/* The reader may have returned late. It must not receive a record that it no longer holds.
+	 */
+	r = w->has_waited && !set_clocks(w, true) ? -ENOMSG : 0;
+	if (r)
+		undo_take(w);
 	w->token = 0;
-	return 0;
+	return r;
 }
 
 bool workers_confirm(struct coordinator *c, bool wakes)
@@ -467,6 +503,7 @@ bool workers_confirm(struct coordinator *c, bool wakes)
 		if (!wakes)
 			break;
 		list_remove(pos);
+		set_clocks(w, true);
 		worker_wake(w);
 	}
 	return has_any;
