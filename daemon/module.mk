@@ -19,7 +19,8 @@ daemon/host_USES := protocol/place.h tier/bucket.h replication fusefs daemon/con
 FOLDERS += daemon/access
 daemon/access_SRC := access_file.c accounts.c acl_file.c audit_writer.c mount_commands.c \
 	quota_file.c user_draft.c user_file.c user_text.c
-daemon/access_USES := metadata fusefs daemon/host daemon/transactions net/digest.h
+daemon/access_USES := metadata fusefs daemon/host daemon/transactions net/digest.h \
+	replication/part_cursor.h
 
 # The group coordinator: offsets, members, dead letters and queues.
 FOLDERS += daemon/coordinator
@@ -31,7 +32,8 @@ daemon/coordinator_SRC := coordinator.c coordinator_access.c coordinator_acks.c 
 	coordinator_queue_feed.c coordinator_queue_log.c coordinator_queue_mounts.c \
 	coordinator_queue_scan.c coordinator_queue_text.c coordinator_queue_worker.c \
 	coordinator_text.c hold_message.c
-daemon/coordinator_USES := record groups metadata replication/part.h fusefs daemon/host protocol
+daemon/coordinator_USES := record groups metadata replication/part.h replication/part_cursor.h \
+	fusefs daemon/host protocol
 
 # Resumable producers.
 FOLDERS += daemon/producers
@@ -113,7 +115,7 @@ daemon/commands_USES := record io/beside.h net daemon/config gateway/client
 # The process: main, the event loop and the supervisor.
 FOLDERS += daemon
 daemon_SRC := covered.c gateway_process.c listener.c loop.c mount.c notify.c round.c supervisor.c
-daemon_USES := protocol io bucket/client net fusefs daemon gateway/client
+daemon_USES := protocol io bucket/client net fusefs daemon gateway/client replication/part_cursor.h
 daemon_TESTS := test_cluster.c test_config.c test_covered.c test_environment.c \
 	test_metalog.c test_mount_scope.c test_mounts.c test_options.c test_originals.c \
 	test_producer.c test_quorum.c test_quorum_snapshot.c test_transactions.c \

@@ -14,6 +14,7 @@
  * While a local reader waits for records or polls the view, one *watch* request for changes of the
  * view is always in flight.
  */
+#include "replication/part_remote_batch.h"
 #include "replication/part_replica.h"
 #include "store/copy.h"
 
@@ -74,14 +75,7 @@ struct part_far {
 	int64_t watch_ms;  /* when to send the next watch */
 	int64_t viewed_ms; /* when the view was last used */
 	unsigned watch_tries;
-	uint64_t work;
-	/* The most recently decoded batch, and the request whose data it borrows. */
-	const struct question *decoded;
-	struct copy_reader reader;
-	struct batch batch;
-	struct record *recs;
-	uint32_t *value_pos;
-	uint32_t cap;
+	struct remote_batch decoded;
 };
 
 const struct part_far part_far_placeholder;
@@ -117,8 +111,8 @@ static void request_free(struct part_far *far, struct question *q)
 
 	if (all->far_missing == q)
 		all->far_missing = NULL;
-	if (far->decoded == q)
-		far->decoded = NULL;
+	if (far->decoded.source == &q->data)
+		far->decoded.source = NULL;
 	all->far_bytes -= q->data.len;
 	waiters_free(&q->waiters);
 	list_remove(&q->link);
@@ -331,11 +325,7 @@ static void watch(struct part_far *far)
 static void deactivate(struct part_far *far)
 {
 	list_remove(&far->link);
-	free(far->recs);
-	free(far->value_pos);
-	far->recs = NULL;
-	far->value_pos = NULL;
-	far->cap = 0;
+	remote_batch_release(&far->decoded);
 }
 
 void part_far_step(struct parts *all)
@@ -608,7 +598,7 @@ const char *part_far_fault(const struct be_partition *p)
 
 uint64_t part_far_work(const struct be_partition *p)
 {
-	return p->far->work;
+	return p->far->decoded.work;
 }
 
 int part_far_look(struct be_partition *p, enum look_what what, const int64_t v[5], int64_t ret[3])
@@ -665,64 +655,6 @@ int part_far_bytes(struct be_partition *p, uint64_t pos, size_t max_len, struct 
 	return 0;
 }
 
-static int reserve(struct part_far *far, uint32_t cnt)
-{
-	if (cnt <= far->cap)
-		return 0;
-	free(far->recs);
-	free(far->value_pos);
-	far->cap = 0;
-	far->recs = calloc(cnt, sizeof(*far->recs));
-	far->value_pos = calloc((size_t)cnt + 1, sizeof(*far->value_pos));
-	if (!far->recs || !far->value_pos)
-		return -ENOMEM;
-	far->cap = cnt;
-	return 0;
-}
-
-/* Decodes the reader's current batch, omitting the records from `end` on. */
-static int decode(struct part_far *far, int64_t end)
-{
-	const struct batch_head *h = &far->reader.head;
-	int r = reserve(far, h->cnt);
-
-	if (!r)
-		r = copy_reader_records(&far->reader, far->recs, far->value_pos);
-	if (r)
-		return r == -EBADMSG ? -EIO : r;
-	far->work += h->cnt + h->data_len / 64;
-	far->batch = (struct batch){ .head = *h, .recs = far->recs, .value_pos = far->value_pos };
-	far->batch.head.cnt = (uint32_t)MIN((int64_t)h->cnt, end - h->base_offset);
-	return 0;
-}
-
-/* Finds the batch in q that contains off, or the next one. Returns 1, or 0 if q has none. */
-static int find_batch(struct part_far *far, const struct question *q, int64_t off)
-{
-	struct copy_reader *r = &far->reader;
-	const struct batch_head *h = &far->batch.head;
-	bool is_same = far->decoded == q && off >= h->base_offset;
-	int err = 0;
-
-	if (is_same && off < h->base_offset + h->cnt)
-		return 1;
-	far->decoded = NULL;
-	if (!is_same)
-		err = copy_reader_init(r, q->data.data, q->data.len);
-	while (!err) {
-		err = copy_reader_next(r);
-		if (!err || (err > 0 && r->head.base_offset >= q->to))
-			return 0;
-		if (err > 0)
-			err = r->head.base_offset + r->head.cnt > off;
-	}
-	err = err > 0 ? decode(far, q->to) : -EIO;
-	if (err)
-		return err;
-	far->decoded = q;
-	return 1;
-}
-
 int part_far_batch(struct be_partition *p, int64_t off, const struct batch **ret)
 {
 	int r = part_wake(p);
@@ -743,13 +675,13 @@ int part_far_batch(struct be_partition *p, int64_t off, const struct batch **ret
 			r = ask(far, &l, &q);
 		}
 		if (!r && q->data.len)
-			r = find_batch(far, q, off);
+			r = remote_batch_find(&far->decoded, &q->data, off, q->to);
 		off = r ? off : q->to;
 	}
 	if (r < 0)
 		return r;
-	*ret = &far->batch;
-	return far->batch.head.base_offset < far->view.end ? 0 : -ENODATA;
+	*ret = &far->decoded.batch;
+	return far->decoded.batch.head.base_offset < far->view.end ? 0 : -ENODATA;
 }
 
 int32_t part_far_epoch(const struct be_partition *p)
@@ -817,8 +749,7 @@ void part_far_free(struct be_partition *p)
 		request_free(far, q);
 	}
 	list_remove(&far->link);
-	free(far->recs);
-	free(far->value_pos);
+	remote_batch_release(&far->decoded);
 	free(far);
 	p->far = NULL;
 }

@@ -147,7 +147,8 @@ def ignores_copied_batches(name: str) -> None:
 
 def rewrites_a_corrupt_decision(name: str) -> None:
     with interrupted_commit(name, SMALL) as p:
-        assert_eq(1, flip(DATA + "/__transaction_state-0", bytes([len(name)]) + name.encode() + b"\n"))
+        decision_end = bytes([len(name)]) + name.encode() + b"\n"
+        assert_eq(1, flip(DATA + "/__transaction_state-0", decision_end))
     assert_finished(p, name, SMALL)
 
 
