@@ -64,7 +64,9 @@ struct broker {
 	int64_t request_us;	  /* mono: when the last request came */
 	int64_t started_ms;
 	struct audit_writer audit;
-	struct list trims; /* control_trim.c */
+	/* Pending deletions of records and elections. Each is one allocation with its link first.
+	 */
+	struct list trims;
 	struct counters counters;
 	struct kafka_front front;
 	struct streams streams;	 /* the connections to the socket */

@@ -309,8 +309,7 @@ static void shard_is_reassigned(struct program *p)
 			 shard, first + 1, (first + 1) % c->cnt + 1, (first + 2) % c->cnt + 1);
 		MUST(p, !control(p, line));
 		UNTIL(p, script_copy(c, PRODUCER_SHARDS_TOPIC, shard, first) == IN_SYNC);
-		/* The election fails if it races with a change of the ISR. */
-		UNTIL(p, !control(p, "elect " PRODUCER_SHARDS_TOPIC "\n"));
+		MUST(p, !control(p, "elect " PRODUCER_SHARDS_TOPIC "\n"));
 		UNTIL(p, coordinator_of(c, "s0") == first &&
 				 (!step || !script_copy(c, PRODUCER_SHARDS_TOPIC, shard, own)));
 		await_progress(p);
