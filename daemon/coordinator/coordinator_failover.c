@@ -118,6 +118,8 @@ static void unload_group(struct coordinator *c, struct coord_group *g)
 		m->expelled = true;
 		m->fenced = false;
 		m->why = "the group coordinator has moved to another broker";
+		if (m->is_stream && c->host->fs)
+			fs_on_member_moved(c->host->fs, m->owner);
 	}
 	list_remove(&g->link);
 	group_free(g->core);

@@ -203,46 +203,12 @@ bool remote_open_there(struct remote *r, struct remote_file *f, fuse_req_t req)
 	return true;
 }
 
-/* Whether the result depends on which group member the calling process is. */
-static bool is_of_member(const struct remote_req *a)
-{
-	if (a->head.opcode == FUSE_LOOKUP)
-		return !strcmp(a->name, "self");
-	if (opens(a))
-		return a->f && a->f->h->kind == NODE_MEMBER;
-	return a->head.opcode == FUSE_WRITE && group_is_control(a->f->h->kind);
-}
-
-/* A process commits, seeks or rejects as a group member, so its streams must first be open on the
- * coordinator. Starts those opens, and returns whether the request must wait for them. */
-static bool waits_for_member(struct remote *r, const struct remote_req *a)
-{
-	bool waits = false;
-
-	if (!r->has_absent || !is_of_member(a))
-		return false;
-	r->has_absent = false;
-	LIST_FOREACH(pos, &r->files) {
-		struct remote_file *f = LIST_ENTRY(pos, struct remote_file, link);
-
-		if ((f->fh && !f->is_opening) || f->is_refused || f->h->kind != NODE_STREAM)
-			continue;
-		r->has_absent = true;
-		if (f->who.pid != a->head.pid)
-			continue;
-		waits = true;
-		if (!f->is_opening)
-			(void)remote_open_there(r, f, NULL);
-	}
-	return waits;
-}
-
 /* Whether the request can be sent. If its file is not open on the coordinator, starts the open. */
 static bool can_send(struct remote *r, const struct remote_req *a)
 {
 	struct remote_file *f = a->f;
 
-	if (waits_for_member(r, a))
+	if (remote_waits_for_member(r, a))
 		return false;
 	if (!f || opens(a))
 		return true;

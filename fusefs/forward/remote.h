@@ -58,8 +58,7 @@ bool remote_takes_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t s
 		       unsigned flags, struct parked *p);
 /* Whether a lookup must be forwarded, because only the coordinator knows whether the file exists or
  * how large it is. */
-bool remote_knows_name(const struct fs *fs, fuse_req_t req, const struct where *dir,
-		       const char *name);
+bool remote_knows_name(struct fs *fs, fuse_req_t req, const struct where *dir, const char *name);
 void remote_look_up(struct fs *fs, fuse_req_t req, fuse_ino_t dirid, const struct where *dir,
 		    const char *name);
 /* Whether a directory listing must be forwarded. */

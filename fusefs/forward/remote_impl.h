@@ -116,6 +116,7 @@ struct remote_req *remote_ask(struct remote *r, fuse_req_t req, struct remote_fi
 void remote_producer_opened(struct remote_file *f, const uint8_t *extra, size_t len);
 void remote_producer_wrote(struct remote_file *f, const struct remote_req *a, const void *body);
 /* Hands over the local files of workers whose queues this broker no longer coordinates. */
+struct remote_file *remote_file_of(struct fs *fs, fuse_req_t req, struct handle *h, uint64_t off);
 void remote_take_lost(struct fs *fs);
 /* remote_workers.c */
 /* Returns the length of a reply without its trailer. */
@@ -151,6 +152,10 @@ const char *remote_cut_text(const struct handle *h);
 void remote_on_name(struct remote *r, const struct remote_req *a, fuse_req_t req, const void *body);
 void remote_on_attr(struct remote *r, const struct remote_req *a, fuse_req_t req, const void *body);
 /* Opens the file on the coordinator. Returns false if out of memory. */
+/* Starts forwarding the caller's local streams of the group if their coordinator has left. Returns
+ * whether the caller has a forwarded stream of the group. */
+bool remote_adopt_streams(struct fs *fs, fuse_req_t req, const struct be_group *g);
+bool remote_waits_for_member(struct remote *r, const struct remote_req *a);
 bool remote_open_there(struct remote *r, struct remote_file *f, fuse_req_t req);
 /* For a request that no broker has accepted: the message to fail it with, or NULL to keep
  * waiting. */

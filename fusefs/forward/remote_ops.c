@@ -96,7 +96,7 @@ static void attach(struct fs *fs, struct handle *h, struct remote_file *f)
 {
 	handle_set_ops(fs, h, &remote_file_ops, f);
 	h->mode = READ_REMOTE;
-	h->has_lost_worker = false;
+	h->has_lost_worker = h->has_moved_member = false;
 }
 
 /* The files under groups/ that the coordinator serves. */
@@ -121,25 +121,6 @@ static bool is_remote_kind(enum node_kind kind)
 	}
 }
 
-/* Whether the calling process has a forwarded stream of this group. */
-static bool is_member_there(const struct fs *fs, fuse_req_t req, const struct be_group *g)
-{
-	struct remote_key key = { REMOTE_FOR_GROUPS, g ? g->hash : 0 };
-	const struct remote *r = fs->remote && !fs_is_guest(fs) ? remote_of(fs, key) : NULL;
-	struct fuse_in_header who = { 0 };
-
-	if (!r || list_is_empty(&r->files))
-		return false;
-	remote_set_who(req, &who);
-	LIST_FOREACH(pos, &r->files) {
-		const struct remote_file *f = LIST_ENTRY(pos, struct remote_file, link);
-
-		if (f->h->kind == NODE_STREAM && f->h->group == g && f->who.pid == who.pid)
-			return true;
-	}
-	return false;
-}
-
 bool remote_takes(struct fs *fs, fuse_req_t req, struct handle *h)
 {
 	/* The guest's own mount reclaims the leases. */
@@ -150,14 +131,14 @@ bool remote_takes(struct fs *fs, fuse_req_t req, struct handle *h)
 		return true;
 	if (!is_remote_kind(h->kind) || h->mode == READ_TEXT)
 		return false;
-	return remote_is_away(fs, h->group) ||
-	       ((group_is_control(h->kind) || h->kind == NODE_MEMBER) &&
-		is_member_there(fs, req, h->group));
+	return ((group_is_control(h->kind) || h->kind == NODE_MEMBER) &&
+		remote_adopt_streams(fs, req, h->group)) ||
+	       remote_is_away(fs, h->group);
 }
 
 /* Returns the file's forwarding state. A file that was opened locally is handed over first. req
  * may be NULL for a worker's file. */
-static struct remote_file *file_of(struct fs *fs, fuse_req_t req, struct handle *h, uint64_t off)
+struct remote_file *remote_file_of(struct fs *fs, fuse_req_t req, struct handle *h, uint64_t off)
 {
 	uint32_t flags = h->can_read && h->can_write ? O_RDWR : h->can_write ? O_WRONLY : O_RDONLY;
 	struct handover state = { .next = off, .base = off };
@@ -178,6 +159,8 @@ static struct remote_file *file_of(struct fs *fs, fuse_req_t req, struct handle 
 		put_thread(&f->caller, state.opener.pid);
 	} else {
 		remote_set_who(req, &f->who);
+		if (h->kind == NODE_STREAM)
+			put_thread(&f->caller, fuse_req_ctx(req)->pid);
 	}
 	f->next = state.next;
 	f->base = state.base;
@@ -195,7 +178,7 @@ void remote_take_lost(struct fs *fs)
 		struct handle *h = LIST_ENTRY(pos, struct handle, link);
 
 		if (h->has_lost_worker && !h->is_guests_worker)
-			file_of(fs, NULL, h, 0);
+			remote_file_of(fs, NULL, h, 0);
 	}
 }
 
@@ -236,7 +219,7 @@ const char *remote_cut_text(const struct handle *h)
 void remote_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
 		 unsigned flags)
 {
-	struct remote_file *f = file_of(fs, req, h, off);
+	struct remote_file *f = remote_file_of(fs, req, h, off);
 	struct fuse_read_in in = { .offset = off, .size = (uint32_t)size, .flags = flags };
 
 	if (!f) {
@@ -301,7 +284,7 @@ static void remote_write(struct fs *fs, fuse_req_t req, struct handle *h,
 	struct fuse_write_in in = { .offset = wr->off,
 				    .size = (uint32_t)wr->len,
 				    .flags = (uint32_t)wr->flags };
-	struct remote_file *f = file_of(fs, req, h, 0);
+	struct remote_file *f = remote_file_of(fs, req, h, 0);
 	struct remote_req *a;
 
 	if (!f) {
@@ -327,7 +310,7 @@ static void remote_lseek(struct fs *fs, fuse_req_t req, struct handle *h, uint64
 
 static void remote_fsync(struct fs *fs, fuse_req_t req, struct handle *h)
 {
-	struct remote_file *f = file_of(fs, req, h, 0);
+	struct remote_file *f = remote_file_of(fs, req, h, 0);
 	struct fuse_fsync_in in = { 0 };
 
 	if (f)
@@ -339,7 +322,7 @@ static void remote_fsync(struct fs *fs, fuse_req_t req, struct handle *h)
 static void remote_poll(struct fs *fs, fuse_req_t req, struct handle *h, struct fuse_pollhandle *ph)
 {
 	struct fuse_poll_in in = { .kh = h->fh, .flags = ph ? FUSE_POLL_SCHEDULE_NOTIFY : 0 };
-	struct remote_file *f = file_of(fs, req, h, 0);
+	struct remote_file *f = remote_file_of(fs, req, h, 0);
 
 	if (ph && h->poll)
 		fuse_pollhandle_destroy(h->poll);
@@ -621,8 +604,7 @@ static bool has_ids(const struct fs *fs, enum node_kind dir)
 	       fs->topics->find(fs->topics->ctx, "__consumer_offsets");
 }
 
-bool remote_knows_name(const struct fs *fs, fuse_req_t req, const struct where *dir,
-		       const char *name)
+bool remote_knows_name(struct fs *fs, fuse_req_t req, const struct where *dir, const char *name)
 {
 	if (is_for_producers(fs, dir->kind))
 		return !where_is_gone(dir);
@@ -630,8 +612,10 @@ bool remote_knows_name(const struct fs *fs, fuse_req_t req, const struct where *
 		return true;
 	if (!dir->group || dir->group->deleted)
 		return false;
+	if (dir->kind == NODE_MEMBERS && remote_adopt_streams(fs, req, dir->group))
+		return true;
 	if (!remote_is_away(fs, dir->group))
-		return dir->kind == NODE_MEMBERS && is_member_there(fs, req, dir->group);
+		return false;
 	return dir->kind == NODE_MEMBERS || dir->kind == NODE_OFFSETS_TOPIC ||
 	       (dir->kind == NODE_GROUP && (!strcmp(name, "state") || !strcmp(name, "lag")));
 }
@@ -646,6 +630,8 @@ void remote_attr(struct fs *fs, fuse_req_t req, fuse_ino_t ino, const struct whe
 {
 	struct fuse_getattr_in in = { 0 };
 
+	if (w->kind == NODE_MEMBER)
+		remote_adopt_streams(fs, req, w->group);
 	forward_path(fs, req, FUSE_GETATTR, w, ino, NULL, &in, sizeof(in));
 }
 

@@ -459,8 +459,10 @@ static int serve(struct take *t)
 					    handle_tgid(h, fuse_req_ctx(t->req)->pid), &t->why);
 
 	/* It may have joined anew: nothing that it held before is its own. */
-	if (r == -ESTALE)
+	if (r == -ESTALE) {
 		lose_all(t->fs, s);
+		h->has_moved_member = false;
+	}
 	if (r)
 		return r;
 	if (t->off > h->frontier || t->off < start)
