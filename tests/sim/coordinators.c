@@ -14,6 +14,51 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+static int control(struct program *p, unsigned broker, const char *text)
+{
+	struct open_file own = program_put_aside(p);
+	struct fleet_broker *mount = p->b;
+	int r = program_open_at(p, &p->c->fleet.v[broker], NODE_CLUSTER, "control", O_WRONLY);
+
+	MUST(p, !r);
+	r = program_write(p, text, strlen(text));
+	program_close(p);
+	p->b = mount;
+	program_take_up(p, &own);
+	return r;
+}
+
+/* Reorders the replicas of a partition in a cluster of three brokers. */
+static void prefer(struct program *p, const char *topic, unsigned partition, unsigned first,
+		   unsigned second)
+{
+	char text[80];
+
+	snprintf(text, sizeof(text), "reassign %s %u %u,%u,%u\n", topic, partition, first + 1,
+		 second + 1, script_another(p->c, first, second) + 1);
+	MUST(p, !control(p, first, text));
+}
+
+/* Moves a partition to that broker and the two after it, and makes that broker its leader. */
+static void lead_with(struct program *p, const char *topic, unsigned partition, unsigned leader)
+{
+	struct simcluster *c = p->c;
+	char text[80];
+
+	snprintf(text, sizeof(text), "reassign %s %u %u,%u,%u\n", topic, partition, leader + 1,
+		 (leader + 1) % c->cnt + 1, (leader + 2) % c->cnt + 1);
+	MUST(p, !control(p, leader, text));
+	UNTIL(p, script_copy(c, topic, partition, leader) == IN_SYNC && simcluster_is_whole(c));
+	snprintf(text, sizeof(text), "elect %s\n", topic);
+	MUST(p, !control(p, leader, text));
+	UNTIL(p, script_leader(c, topic, partition) == leader);
+}
+
+static bool is_spread(struct simcluster *c)
+{
+	return metadata_is_spread(script_metadata(c));
+}
+
 /* Rejects the second record and ignores the result. */
 static void reject_second(struct program *p)
 {
@@ -68,14 +113,16 @@ static void letter_of_the_coordinator_before(struct program *p)
 	script_make_topic(p, "in", 3);
 	MUST(p, !program_make(p, program_mount(p), NODE_GROUPS, "g"));
 	script_make_topic(p, "g.dlq", 1);
+	own = script_coordinator(c);
+	/* The leader of the dead-letter topic must have no other role. */
+	for (to = 0; script_copy(c, "__consumer_offsets", c->home, to);)
+		to++;
+	lead_with(p, "g.dlq", 0, to);
+	for (unsigned i = 0; i < 3; i++)
+		if (script_leader(c, "in", i) == to)
+			lead_with(p, "in", i, (to + 1) % c->cnt);
 	script_put(p, "in/0", "one\ntwo\nthree\n");
 	script_put(p, "in/1", "other\n");
-	own = script_coordinator(c);
-	to = script_leader(c, "g.dlq", 0);
-	/* The leader of the dead-letter topic must have no other role. */
-	MUST(p, !script_copy(c, "__consumer_offsets", c->home, to));
-	for (unsigned i = 0; i < 3; i++)
-		MUST(p, script_leader(c, "in", i) != to);
 	script_cut(c, own, to, true);
 	rejects = simcluster_program(c, reject_second, script_another(c, own, to));
 	program_sleep(p, 50000);
@@ -273,8 +320,18 @@ static unsigned make_lagging_topic(struct program *p)
 	return leader;
 }
 
+static bool has_committed(struct program *p, unsigned broker, const char *expected)
+{
+	char text[20];
+
+	p->b = &p->c->fleet.v[broker];
+	p->life = p->b->lives;
+	return !program_look(p, NODE_GROUPS, "g/offsets/in/0", 0, text, sizeof(text)) &&
+	       !strcmp(text, expected);
+}
+
 /* A coordinator whose replica is behind serves the group from a current one. After a restart it
- * does not take the groups back before it has caught up. */
+ * does not take the groups back before it has caught up, unless they are spread. */
 static void coordinator_with_a_lagging_replica(struct program *p)
 {
 	struct simcluster *c = p->c;
@@ -311,19 +368,15 @@ static void coordinator_with_a_lagging_replica(struct program *p)
 	UNTIL(p, script_coordinator(c) != own);
 	script_start(p, own);
 	UNTIL(p, script_copy(c, "__consumer_offsets", c->home, own) == IN_SYNC);
-	WHILE_MS(p, 8000, script_coordinator(c) != own);
+	if (is_spread(c)) {
+		UNTIL(p, script_coordinator(c) == own);
+		MUST(p, script_copy(c, "in", 0, own) == OLD_COPY);
+		MUST(p, has_committed(p, own, "3\n"));
+	} else {
+		WHILE_MS(p, 8000, script_coordinator(c) != own);
+	}
 	script_isolate(c, own, false);
 	UNTIL(p, script_coordinator(c) == own);
-}
-
-static bool has_committed(struct program *p, unsigned broker, const char *expected)
-{
-	char text[20];
-
-	p->b = &p->c->fleet.v[broker];
-	p->life = p->b->lives;
-	return !program_look(p, NODE_GROUPS, "g/offsets/in/0", 0, text, sizeof(text)) &&
-	       !strcmp(text, expected);
 }
 
 /* The broker stops replicating topics, but can still write the internal ones. */
@@ -356,6 +409,9 @@ static void old_watermark_of_a_new_leader(struct program *p)
 	simcluster_kill(c, first, false);
 	simcluster_kill(c, leader, false);
 	script_start(p, leader);
+	/* A shard returns only to its preferred leader. */
+	if (is_spread(c))
+		prefer(p, "__consumer_offsets", c->home, next, leader);
 	UNTIL(p, script_coordinator(c) == next && script_leader(c, "in", 0) == leader);
 	UNTIL(p, has_committed(p, next, "3\n") || has_committed(p, next, "0\n"));
 	WHILE_MS(p, 50, has_committed(p, next, "3\n"));
@@ -376,9 +432,12 @@ static void lost_tail_and_a_lagging_replica(struct program *p)
 	MUST(p, !program_config(p, program_mount(p), "in", "min.insync.replicas=1\n"));
 	MUST(p, !program_make(p, program_mount(p), NODE_GROUPS, "g"));
 	first = script_coordinator(c);
+	if (script_leader(c, "in", 0) == first)
+		lead_with(p, "in", 0, (first + 1) % 3);
 	leader = script_leader(c, "in", 0);
 	next = script_another(c, first, leader);
-	MUST(p, first != leader);
+	if (is_spread(c))
+		prefer(p, "__consumer_offsets", c->home, first, next);
 	reach_disk_reserve(p, first);
 	reach_disk_reserve(p, next);
 	MUST(p, !program_open(p, &c->fleet.v[leader], "in", "0", O_WRONLY));
@@ -397,6 +456,93 @@ static void lost_tail_and_a_lagging_replica(struct program *p)
 	UNTIL(p, has_committed(p, next, "0\n"));
 	simcluster_fill(c, first, false);
 	script_start(p, first);
+}
+
+/* Sends the requests that the kernel sends for `cat members/self`. */
+static void expect_own_member(struct program *p)
+{
+	struct open_file stream = program_put_aside(p);
+
+	MUST(p, !program_open_at(p, p->b, NODE_GROUPS, "g/members/self", O_RDONLY));
+	program_sleep(p, (int64_t)program_rnd(p, 3000));
+	MUST(p, program_size(p) >= 0);
+	MUST(p, program_read(p, 0) > 0);
+	program_close(p);
+	program_take_up(p, &stream);
+}
+
+static void watch_own_member(struct program *p)
+{
+	MUST(p,
+	     !program_open_at(p, &p->c->fleet.v[p->number], NODE_GROUPS, "g/topics/in", O_RDONLY));
+	while (is_busy)
+		expect_own_member(p);
+	program_close(p);
+}
+
+/* A process with an open stream is a member wherever the coordinator moves, even if it does not
+ * read. That includes a process on the coordinator's own mount. */
+static void member_while_the_coordinator_moves(struct program *p)
+{
+	struct simcluster *c = p->c;
+	struct program *members[3];
+	unsigned own;
+
+	script_make_topic(p, "in", 3);
+	MUST(p, !program_make(p, program_mount(p), NODE_GROUPS, "g"));
+	own = script_coordinator(c);
+	MUST(p, !program_open_at(p, &c->fleet.v[own], NODE_GROUPS, "g/topics/in", O_RDONLY));
+	expect_own_member(p);
+	script_isolate(c, own, true);
+	UNTIL(p, script_coordinator(c) < c->cnt && script_coordinator(c) != own);
+	script_isolate(c, own, false);
+	UNTIL(p, script_coordinator(c) == own && simcluster_is_whole(c));
+	expect_own_member(p);
+	is_busy = true;
+	for (unsigned i = 0; i < 3; i++)
+		members[i] = simcluster_program(c, watch_own_member, i);
+	script_spread(p, "g");
+	for (unsigned i = 0; i < 6; i++)
+		lead_with(p, "__consumer_offsets", c->home, (script_coordinator(c) + 1) % 3);
+	is_busy = false;
+	UNTIL(p, members[0]->is_done && members[1]->is_done && members[2]->is_done);
+	expect_own_member(p);
+	program_close(p);
+}
+
+static void elect_in(struct program *p)
+{
+	MUST(p, !control(p, p->number, "elect in\n"));
+}
+
+/* The partitions change while `elect` is in flight. It succeeds, and has then elected the preferred
+ * leader of every partition. */
+static void elect_while_partitions_change(struct program *p)
+{
+	struct simcluster *c = p->c;
+
+	script_make_topic(p, "in", 2);
+	for (unsigned round = 0; round < 4; round++) {
+		unsigned changed = round % 2, far = 0, first[2];
+		struct program *elects;
+
+		while (simcluster_is_controller(&c->fleet.v[far]))
+			far++;
+		for (unsigned i = 0; i < 2; i++) {
+			first[i] = (script_leader(c, "in", i) + 1) % 3;
+			prefer(p, "in", i, first[i], (first[i] + 1) % 3);
+		}
+		/* The commands are lost, and are sent again after the next change. */
+		script_isolate(c, far, true);
+		elects = simcluster_program(c, elect_in, far);
+		program_sleep(p, 1000);
+		script_isolate(c, far, false);
+		MUST(p, !elects->is_done);
+		prefer(p, "in", changed, first[changed], (first[changed] + 2) % 3);
+		UNTIL(p, elects->is_done);
+		for (unsigned i = 0; i < 2; i++)
+			MUST(p, script_leader(c, "in", i) == first[i]);
+	}
 }
 
 /* Commits as the Kafka gateway does. Returns 0 or a negative errno. */
@@ -539,16 +685,18 @@ static void groups_in_a_snapshot(struct program *p)
 #name "@" id, name, brokers                                                        \
 	}
 static const struct script all[] = {
-	SCRIPT(letter_of_the_coordinator_before, 5),
+	BOTH(letter_of_the_coordinator_before, 5, "g"),
 	BOTH(commit_at_the_last_coordinator, 3, "g"),
 	BOTH(partition_that_is_away, 5, "g"),
 	BOTH(lost_end_that_nobody_tells, 5, "g"),
-	SCRIPT(coordinator_with_a_lagging_replica, 5),
-	SCRIPT(old_watermark_of_a_new_leader, 3),
-	SCRIPT(groups_in_a_snapshot, 3),
+	BOTH(coordinator_with_a_lagging_replica, 5, "g"),
+	BOTH(old_watermark_of_a_new_leader, 3, "g"),
+	SCRIPT(member_while_the_coordinator_moves, 3),
+	SCRIPT(elect_while_partitions_change, 3),
+	BOTH(groups_in_a_snapshot, 3, "g"),
 	BOTH(past_the_end_and_a_lost_tail, 5, "g"),
 	SCRIPT(kafka_commits_during_an_upgrade, 3),
-	SCRIPT(lost_tail_and_a_lagging_replica, 3),
+	BOTH(lost_tail_and_a_lagging_replica, 3, "g"),
 };
 
 int main(int argc, char **argv)

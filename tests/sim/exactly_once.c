@@ -16,6 +16,8 @@
 #define CLIENTS 3U
 /* The most clock reads that an idle broker may make in 300 ms. */
 #define LOOKS_MAX 600U
+/* After a spread, a waiting commit is retried every 2 ms, with about ten clock reads each time. */
+#define RETRY_LOOKS 1500U
 
 /* ---- Clients and helpers ---- */
 
@@ -194,7 +196,8 @@ static void offset_asked_for_while_a_commit_waits(struct program *p)
 	looks_at = p->c->fleet.v[own].looks;
 	program_sleep(p, 300000);
 	MUST(p, clients[0].state == ASKED && !looks->is_done);
-	MUST(p, p->c->fleet.v[own].looks - looks_at < LOOKS_MAX);
+	MUST(p, p->c->fleet.v[own].looks - looks_at <
+			LOOKS_MAX + (metadata_is_spread(script_metadata(p->c)) ? RETRY_LOOKS : 0));
 	script_isolate(p->c, own, false);
 	MUST(p, !result(p, 0));
 	leave(p, 0);
@@ -211,6 +214,9 @@ static void delayed_commit_and_a_later_transaction(struct program *p)
 	found(p);
 	own = script_coordinator(c);
 	far = script_another(c, own, own);
+	/* The coordinator would lose its session if it did not hear the controller. */
+	if (simcluster_is_controller(&c->fleet.v[far]))
+		far = script_another(c, own, far);
 	enter(p, 0, far);
 	MUST(p, !tell(p, 0, NULL, "begin") && !tell(p, 0, path_of(0), "one\n"));
 	script_cut(c, far, own, true);
@@ -739,8 +745,8 @@ static void write_that_overlaps_a_log_elsewhere(struct program *p)
 #name "@" id, name, brokers                                                        \
 	}
 static const struct script all[] = {
-	SCRIPT(offset_asked_for_while_a_commit_waits, 3),
-	SCRIPT(delayed_commit_and_a_later_transaction, 3),
+	BOTH(offset_asked_for_while_a_commit_waits, 3, "x"),
+	BOTH(delayed_commit_and_a_later_transaction, 3, "x"),
 	BOTH(repeated_commit_and_a_later_transaction, 3, "x"),
 	BOTH(coordinator_that_forgets_the_beginning, 3, "x"),
 	BOTH(coordinator_that_changes_in_the_middle, 5, "x"),
@@ -754,9 +760,9 @@ static const struct script all[] = {
 	BOTH(kafka_commit_at_a_deposed_coordinator, 3, "k"),
 	BOTH(kafka_coordinator_crashes_while_it_copies, 5, "k"),
 	BOTH(kafka_epoch_is_exhausted, 3, "k"),
-	SCRIPT(producer_that_expires_in_the_middle_of_a_retry, 3),
-	SCRIPT(producer_whose_brokers_lose_their_power, 3),
-	SCRIPT(write_that_overlaps_a_log_elsewhere, 5),
+	BOTH(producer_that_expires_in_the_middle_of_a_retry, 3, "x"),
+	BOTH(producer_whose_brokers_lose_their_power, 3, "x"),
+	BOTH(write_that_overlaps_a_log_elsewhere, 5, "x"),
 };
 
 int main(int argc, char **argv)
