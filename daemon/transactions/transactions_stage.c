@@ -8,7 +8,6 @@
 #include "daemon/transactions/transactions_stage.h"
 
 #include "base/hash.h"
-#include "base/name.h"
 #include "base/sequence.h"
 
 #include <errno.h>
@@ -26,7 +25,9 @@
 
 struct be_partition *txn_data_log(struct transactions *all, uint32_t partition)
 {
-	struct be_topic *t = host_topic_find(all->host, TRANSACTION_DATA_TOPIC);
+	const struct metadata *md = metalog_state(all->host->meta);
+	struct be_topic *t =
+		host_topic_find(all->host, metadata_role_topic(md, ROLE_TRANSACTION_DATA));
 
 	return t && partition < t->part_cnt ? t->parts[partition] : NULL;
 }
