@@ -42,16 +42,21 @@ void call_sasl_handshake(struct call *q)
 		out_str(q, scram_name(m));
 }
 
-/* The message is: authorization ID, NUL, user name, NUL, password. */
+/* The message is: authorization ID, NUL, user name, NUL, password. As in Kafka, the
+ * authorization ID is empty or the user name. */
 static enum login_result take_plain(struct client *c, struct word sent)
 {
 	const char *end = sent.text + sent.len, *name = memchr(sent.text, 0, sent.len);
 	const char *secret = name ? memchr(name + 1, 0, (size_t)(end - name - 1)) : NULL;
+	struct word user;
 
 	if (!secret)
 		return LOGIN_FAILED;
-	return logins_by_secret(c->kafka->logins, &c->login,
-				(struct word){ name + 1, (size_t)(secret - name - 1) },
+	user = (struct word){ name + 1, (size_t)(secret - name - 1) };
+	if (name > sent.text &&
+	    word_compare((struct word){ sent.text, (size_t)(name - sent.text) }, user))
+		return LOGIN_FAILED;
+	return logins_by_secret(c->kafka->logins, &c->login, user,
 				(struct word){ secret + 1, (size_t)(end - secret - 1) });
 }
 

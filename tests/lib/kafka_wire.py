@@ -97,9 +97,9 @@ class Connection:
         self.responses.close()
         self.socket.close()
 
-    def log_in(self, user: str, token: str) -> int:
+    def log_in(self, user: str, token: str, acts_as: str = "") -> int:
         self.ask(17, 1, short(b"PLAIN"))
-        return error_at(self.ask(36, 0, sized(f"\0{user}\0{token}".encode())), 0)
+        return error_at(self.ask(36, 0, sized(f"{acts_as}\0{user}\0{token}".encode())), 0)
 
     def send(self, key: int, version: int, body: bytes) -> None:
         self.socket.sendall(sized(pack("hhi", key, version, 77) + short(b"c") + body))
