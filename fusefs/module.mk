@@ -10,7 +10,7 @@ fusefs_TESTS := test_errors.c test_lock.c test_range_index.c test_slots.c test_v
 # The permission checks of the mount and the socket.
 FOLDERS += fusefs/permission
 fusefs/permission_SRC := permission.c recheck.c target.c
-fusefs/permission_USES := record replication/part.h fusefs
+fusefs/permission_USES := record replication/part.h fusefs protocol/group_file.h
 
 # Files that accept records and schemas.
 FOLDERS += fusefs/write

@@ -85,6 +85,18 @@ static bool refuse_revoked(fuse_req_t req, struct handle *h)
 	return r;
 }
 
+static bool refuse_group_change(fuse_req_t req, struct handle *h, const char *data, size_t len)
+{
+	struct be_why why;
+	int r = h->kind == NODE_GROUP_KAFKA && len
+			? permission_check_group_change(req, h, (uint8_t)*data, &why)
+			: 0;
+
+	if (r)
+		fs_refuse_handle(req, r, h, "%s", why.text);
+	return r;
+}
+
 static const char *gone_text(const struct be_group *g)
 {
 	return g && g->deleted ? "the group was deleted" : "the topic was deleted";
@@ -331,7 +343,8 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t le
 	const struct file_ops *ops;
 	struct where w;
 
-	if (!h || refuse_lost(req, h) || refuse_revoked(req, h))
+	if (!h || refuse_lost(req, h) || refuse_revoked(req, h) ||
+	    refuse_group_change(req, h, data, len))
 		return;
 	if (fi->writepage) {
 		fs_refuse_handle(req, -EPERM, h,

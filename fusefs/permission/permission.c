@@ -3,6 +3,7 @@
 #include "fusefs/backend_access.h"
 #include "fusefs/forward/guest.h"
 #include "fusefs/session.h"
+#include "protocol/group_file.h"
 
 #include <fcntl.h>
 #include <linux/capability.h>
@@ -160,6 +161,11 @@ static void choose_write(struct check *k)
 	    !acl_is_allowed(judge(k, &t->on, t->write, MAY_WRITE)) &&
 	    acl_is_allowed(judge(k, &t->on, ACL_ALTER, MAY_WRITE)))
 		t->write = ACL_ALTER;
+	/* `delete` permits deleting offsets. See permission_check_group_change(). */
+	if (k->w.kind == NODE_GROUP_KAFKA && k->caller.uid &&
+	    !acl_is_allowed(judge(k, &t->on, t->write, MAY_WRITE)) &&
+	    judge(k, &t->on, ACL_DELETE, MAY_WRITE) == ACL_ALLOWED_BY_RULE)
+		t->write = ACL_DELETE;
 }
 
 static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
@@ -228,6 +234,23 @@ int permission_recheck(fuse_req_t req, struct handle *h, struct be_why *why)
 		return permission_recheck_on(req, h, &k.target.on, op_of(&k, h), why);
 	h->access_generation = fs->access_generation;
 	return 0;
+}
+
+int permission_check_group_change(fuse_req_t req, struct handle *h, uint8_t kind,
+				  struct be_why *why)
+{
+	struct check k;
+
+	PRE(h->kind == NODE_GROUP_KAFKA);
+	fs_caller(req, &k.caller);
+	if (!begin_handle(&k, fs_of(req), h))
+		return 0;
+	if (kind != GROUP_CHANGE_DELETE)
+		return permission_recheck_on(req, h, &k.target.on, ACL_READ, why);
+	require(&k, &k.target.on, ACL_DELETE, 0);
+	if (k.err)
+		*why = k.why;
+	return k.err;
 }
 
 /* ---- Attributes ---- */

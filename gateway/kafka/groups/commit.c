@@ -401,7 +401,8 @@ static int protect_subscribed(struct call *q, struct commit *c)
 static int delete_offsets(struct call *q, struct commit *c)
 {
 	struct stored s = { 0 };
-	int error = c->group.id.len ? authorize(q, c) : ERROR_INVALID_GROUP_ID;
+	int error = c->group.id.len && *c->group.name ? stored_authorize_deletion(q, c->group.name)
+						      : ERROR_INVALID_GROUP_ID;
 
 	if (!error)
 		error = stored_read(q, c->group.name, GROUP_FILE_MEMBERS, &s);

@@ -72,6 +72,19 @@ static int write_change(const struct mount *m, const char *group, const struct b
 	return r.err ? r.err : ENOTCONN;
 }
 
+int stored_authorize_deletion(const struct call *q, const char *group)
+{
+	struct buf nothing = { 0 };
+	int err;
+
+	if (!client_of(q)->user)
+		return ERROR_NONE;
+	buf_put_u8(&nothing, GROUP_CHANGE_DELETE);
+	err = write_change(&client_of(q)->kafka->mount, group, &nothing);
+	buf_fini(&nothing);
+	return err == EACCES || err == EPERM ? ERROR_GROUP_AUTHORIZATION_FAILED : ERROR_NONE;
+}
+
 static bool is_bucket_mount(const struct mount *m)
 {
 	struct refusal r = { 0 };

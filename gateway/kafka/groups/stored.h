@@ -33,6 +33,9 @@ bool stored_create(const struct mount *m, const char *group, struct refusal *r);
 /* Applies one change. A commit creates a missing group. Returns 0 or a positive errno, and ENOENT
  * only if the group is not available. */
 int stored_change(const struct call *q, const struct group_ref *g, const struct buf *change);
+/* Returns Kafka's error if the client may not delete the group's offsets. It tries an empty
+ * deletion, and leaves any other failure to the real one. */
+int stored_authorize_deletion(const struct call *q, const char *group);
 /* Records the kind of group that a member has joined. A failure affects only how the group is
  * listed and described, and the next member tries again. */
 void stored_label(const struct call *q, const struct group_ref *g, bool is_consumer,

@@ -386,7 +386,7 @@ void call_share_delete_offsets(struct call *q)
 	int error = in_offsets(q, &o);
 
 	if (!error)
-		error = login_authorize_group(q, o.group.name, W_OK);
+		error = stored_authorize_deletion(q, o.group.name);
 	if (!error)
 		error = share_group_read(q, o.group.name, NULL, &o.why);
 	if (!error)
