@@ -65,6 +65,7 @@
  * invariant.
  */
 #include "base/hash.h"
+#include "metadata/access/removed.h"
 #include "metadata/metadata_state.h"
 
 #include <errno.h>
@@ -81,6 +82,7 @@
 #define SNAPSHOT_VERSION_SPREAD 10
 #define SNAPSHOT_VERSION_TIERING 11
 #define SNAPSHOT_VERSION_ACCESS 12
+#define SNAPSHOT_VERSION_REMOVED_USERS 13
 #define SNAPSHOT_HEAD_LEN 16
 #define SNAPSHOT_SUM_LEN 8
 
@@ -265,6 +267,8 @@ static int get_tail(struct cursor *c, uint32_t version, struct metadata *md)
 
 static uint32_t version_of(const struct metadata *md)
 {
+	if (removed_user_at(&md->access, 0))
+		return SNAPSHOT_VERSION_REMOVED_USERS;
 	if (md->audit.is_on)
 		return SNAPSHOT_VERSION_ACCESS;
 	if (metadata_has_tiering(md))
@@ -677,7 +681,7 @@ static int open_envelope(const uint8_t *data, size_t len, uint32_t *ret_version,
 	payload_len = cur_get_le64(&c);
 	if (c.err || magic != SNAPSHOT_MAGIC || !version)
 		return -EBADMSG;
-	if (version > SNAPSHOT_VERSION_ACCESS)
+	if (version > SNAPSHOT_VERSION_REMOVED_USERS)
 		return -EPROTONOSUPPORT;
 	if (len < SNAPSHOT_HEAD_LEN + SNAPSHOT_SUM_LEN ||
 	    payload_len != len - SNAPSHOT_HEAD_LEN - SNAPSHOT_SUM_LEN ||

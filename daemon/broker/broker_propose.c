@@ -5,6 +5,7 @@
 #include "daemon/broker/broker.h"
 #include "daemon/cluster/cluster.h"
 #include "daemon/cluster/wire.h"
+#include "metadata/access/removed.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -157,6 +158,8 @@ static unsigned version_needed(const struct metadata_cmd *cmd)
 		return wire_since(METADATA_SCHEMA_REGISTER);
 	if (metadata_has_suffix(cmd))
 		return WIRE_SUFFIXES;
+	if (cmd->kind == METADATA_ACCESS && removed_users_are_changed(cmd->access, cmd->access_len))
+		return WIRE_REMOVED_USERS;
 	/* This follows a start, so it must not wait for a broker that was added later. */
 	if (cmd->kind == METADATA_BALANCE && cmd->action == BALANCE_CANCEL)
 		return WIRE_OLDEST;

@@ -2,6 +2,7 @@
 
 #include "metadata/access/acls.h"
 #include "metadata/access/quotas.h"
+#include "metadata/access/removed.h"
 #include "metadata/access/users.h"
 
 #include <errno.h>
@@ -12,6 +13,7 @@ const struct access_table_ops *access_ops(unsigned table)
 		[ACCESS_USERS] = &access_users_ops,
 		[ACCESS_ACLS] = &acls_ops,
 		[ACCESS_QUOTAS] = &quotas_ops,
+		[ACCESS_REMOVED] = &removed_users_ops,
 	};
 
 	return table < ACCESS_TABLE_CNT ? all[table] : NULL;
@@ -92,9 +94,15 @@ void access_apply(struct access *a, const void *sections, size_t len)
 	struct cursor c, changes;
 	unsigned table;
 
+	/* A user is copied before it is removed. */
+	cur_init(&c, sections, len);
+	while (access_next_section(&c, &table, &changes))
+		if (table == ACCESS_REMOVED)
+			removed_users_ops.apply(a, changes);
 	cur_init(&c, sections, len);
 	for (a->changed = 0; access_next_section(&c, &table, &changes); a->changed |= 1U << table)
-		access_ops(table)->apply(a, changes);
+		if (table != ACCESS_REMOVED)
+			access_ops(table)->apply(a, changes);
 	a->is_used = true;
 }
 

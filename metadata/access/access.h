@@ -17,8 +17,8 @@
 #include "base/sentence.h"
 #include "base/word.h"
 
-/* Commands and snapshots store these numbers. */
-enum access_table { ACCESS_USERS, ACCESS_ACLS, ACCESS_QUOTAS, ACCESS_TABLE_CNT };
+/* Commands and snapshots store these numbers. The table of removed users has no file. */
+enum access_table { ACCESS_USERS, ACCESS_ACLS, ACCESS_QUOTAS, ACCESS_REMOVED, ACCESS_TABLE_CNT };
 
 /* A zeroed struct is empty. */
 struct access {

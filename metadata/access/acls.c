@@ -7,6 +7,7 @@
 
 #include "base/fund.h"
 #include "base/name.h"
+#include "metadata/access/removed.h"
 #include "metadata/access/users.h"
 #include "metadata/catalog.h"
 
@@ -548,17 +549,16 @@ static bool decide_by_rules(const struct access *a, struct subject *s, enum acl_
 	return *ret == ACL_DENIED_BY_RULE || bits & implying(type, op);
 }
 
-enum acl_verdict acls_decide(const struct access *a, const struct identity *who,
-			     const struct acl_object *on, enum acl_op op, unsigned want)
+static enum acl_verdict decide_as(const struct access *a, const struct identity *who,
+				  const struct access_user *user, const struct acl_object *on,
+				  enum acl_op op, unsigned want)
 {
 	struct identity as = *who;
 	enum acl_verdict verdict;
 	struct subject s;
 
-	if (!who->uid)
-		return ACL_ALLOWED_BY_MODE;
 	s.who = who;
-	s.user = access_user_find_uid(a, who->uid);
+	s.user = user;
 	*s.by_uid = '\0';
 	if (on->type && acls_cnt(a) && (on->type != ACL_CLUSTER || who->uid != on->uid)) {
 		if (decide_by_rules(a, &s, on->type, on->name, op, &verdict))
@@ -575,6 +575,28 @@ enum acl_verdict acls_decide(const struct access *a, const struct identity *who,
 	return identity_may(&as, on->uid, on->gid, on->mode, want & ~(unsigned)MAY_OWN)
 		       ? ACL_ALLOWED_BY_MODE
 		       : ACL_DENIED_BY_MODE;
+}
+
+enum acl_verdict acls_decide(const struct access *a, const struct identity *who,
+			     const struct acl_object *on, enum acl_op op, unsigned want)
+{
+	const struct access_user *removed;
+	enum acl_verdict verdict;
+
+	if (!who->uid)
+		return ACL_ALLOWED_BY_MODE;
+	verdict = decide_as(a, who, access_user_find_uid(a, who->uid), on, op, want);
+	/* A removed user keeps its deny rules, and any denial that its groups have caused. */
+	for (uint32_t i = 0;
+	     acl_is_allowed(verdict) && (removed = removed_user_find(a, who->uid, i)); i++) {
+		enum acl_verdict former = decide_as(a, who, removed, on, op, want);
+
+		if (former == ACL_DENIED_BY_RULE ||
+		    (!acl_is_allowed(former) &&
+		     acl_is_allowed(decide_as(a, who, NULL, on, op, want))))
+			verdict = former;
+	}
+	return verdict;
 }
 
 static bool find_team(const struct subject *s, const struct pattern *p, uint32_t *ret)

@@ -2,6 +2,7 @@
 
 #include "base/fund.h"
 #include "base/utf8.h"
+#include "metadata/access/removed.h"
 #include "metadata/access/users.h"
 
 #include <errno.h>
@@ -189,10 +190,10 @@ static struct word print_uid(uint32_t uid, char room[10])
 	return (struct word){ at, (size_t)(room + 10 - at) };
 }
 
-struct quota_limit quotas_limit(const struct access *a, uint32_t uid, struct word client_id,
-				enum quota_key key)
+static struct quota_limit limit_as(const struct access *a, uint32_t uid,
+				   const struct access_user *user, struct word client_id,
+				   enum quota_key key)
 {
-	const struct access_user *user = access_user_find_uid(a, uid);
 	char digits[10];
 	const struct quota_name users[] = { { QUOTA_NAMED, word_of(user ? user->name : NULL) },
 					    { QUOTA_NAMED, print_uid(uid, digits) },
@@ -224,6 +225,23 @@ struct quota_limit quotas_limit(const struct access *a, uint32_t uid, struct wor
 						     .is_shared = is_shared };
 	}
 	return (struct quota_limit){ .value = QUOTA_UNLIMITED };
+}
+
+struct quota_limit quotas_limit(const struct access *a, uint32_t uid, struct word client_id,
+				enum quota_key key)
+{
+	struct quota_limit limit = limit_as(a, uid, access_user_find_uid(a, uid), client_id, key);
+	const struct access_user *removed;
+
+	/* A removed user counts only if its name is the reason for a lower limit. */
+	for (uint32_t i = 0; (removed = removed_user_find(a, uid, i)); i++) {
+		struct quota_limit former = limit_as(a, uid, removed, client_id, key);
+
+		if (former.value < limit.value &&
+		    former.value < limit_as(a, uid, NULL, client_id, key).value)
+			limit = former;
+	}
+	return limit;
 }
 
 /* ---- The table's operations ---- */

@@ -6,6 +6,7 @@
 #include "metadata/access/scope.h"
 
 #include "metadata/access/acls.h"
+#include "metadata/access/removed.h"
 #include "metadata/access/users.h"
 
 #include <stdlib.h>
@@ -80,7 +81,7 @@ static bool allows_stranger(const struct search *s)
 		const struct id_range *r = &s->scope->uids.v[i];
 
 		for (uint32_t uid = r->first; left && uid <= r->last; uid++) {
-			if (access_user_find_uid(s->a, uid))
+			if (access_user_find_uid(s->a, uid) || removed_user_find(s->a, uid, 0))
 				continue;
 			if (allows_uid(s, uid))
 				return true;
@@ -98,6 +99,9 @@ static bool allows_any(const struct search *s)
 		if (allows_uid(s, le32_load(s->uids.data + pos)))
 			return true;
 	for (uint32_t i = 0; (user = access_user_at(s->a, i)); i++)
+		if (allows_uid(s, user->uid))
+			return true;
+	for (uint32_t i = 0; (user = removed_user_at(s->a, i)); i++)
 		if (allows_uid(s, user->uid))
 			return true;
 	return allows_stranger(s);

@@ -6,6 +6,7 @@
 #include "metadata/access/users.h"
 
 #include "base/fund.h"
+#include "metadata/access/removed.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -436,6 +437,19 @@ static int check(const struct access *a, struct cursor changes, char ret_message
 	return r;
 }
 
+/* A user that is only adopted has no groups, so it does not replace a removed one. */
+static void forget_removed(struct access *a, struct cursor changes)
+{
+	struct user_change c;
+
+	while (user_change_next(&changes, &c)) {
+		const struct access_user *u = access_user_find(a, c.name);
+
+		if (c.type == USER_PUT && u)
+			removed_users_forget(a, u->uid);
+	}
+}
+
 static void apply(struct access *a, struct cursor changes)
 {
 	char message[SENTENCE_MAX];
@@ -458,6 +472,8 @@ static void apply(struct access *a, struct cursor changes)
 	for (uint32_t i = 0; i < d.copies.users.cnt; i++)
 		set_put(&t->set, user_of(d.copies.users.entries[i]));
 	d.copies.users.cnt = 0;
+	if (!d.is_snapshot)
+		forget_removed(a, changes);
 	draft_fini(&d);
 }
 
