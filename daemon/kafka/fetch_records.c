@@ -12,6 +12,8 @@
 #define MERGED_BYTES (256U * KIB)
 /* More unread records than this will probably fill the space for their partition. */
 #define BACKLOG_CNT 1000
+/* The type of a control record. */
+#define MARKER_COMMIT 1
 
 struct rendering {
 	struct wire_writer writer;
@@ -104,22 +106,24 @@ static bool put_original(struct rendering *x, struct word batch, int32_t epoch)
 	return true;
 }
 
-/* Compaction has removed the last records. As in Kafka, an empty batch that ends at the last offset
- * moves the consumer to the end of the log. */
+/* Compaction has removed the last records. A commit marker at the last offset moves the consumer to
+ * the end of the log. An empty batch would not change the position of a librdkafka consumer. */
 static void put_gap(struct rendering *x, struct be_partition *p)
 {
-	struct buf *out = x->writer.out;
-	size_t start = out->len;
+	/* The key has a version and a type. The value has a version and a coordinator epoch. */
+	static const uint8_t key[4] = { [3] = MARKER_COMMIT }, value[6];
+	struct wire_writer w = { .out = x->writer.out,
+				 .leader_epoch = part_epoch(p),
+				 .attributes = WIRE_CONTROL | WIRE_TRANSACTIONAL };
 
-	x->done.epoch = part_epoch(p);
-	wire_put_head(out, &(struct wire_batch){ .base_offset = x->end - 1,
-						 .leader_epoch = x->done.epoch,
-						 .base_ts_ms = -1,
-						 .max_ts_ms = -1,
-						 .producer_id = -1,
-						 .producer_epoch = -1,
-						 .base_sequence = -1 });
-	wire_seal(out, start);
+	wire_put_record(&w, &(struct record){ .offset = x->end - 1,
+					      .timestamp_ms = -1,
+					      .key = key,
+					      .key_len = sizeof(key),
+					      .value = value,
+					      .value_len = sizeof(value) });
+	wire_end(&w);
+	x->done.epoch = w.leader_epoch;
 	x->offset = x->done.next = x->end;
 }
 

@@ -40,6 +40,14 @@ struct cleaner {
 	struct cleaner_stats stats;
 };
 
+/* Replicas are compared by their last record, and some clients wait for the record before the end
+ * offset. Like Kafka, a single broker removes it only if max.compaction.lag.ms asks for that. */
+static bool keeps_last_record(const struct plog *p)
+{
+	return p->watermark != INT64_MAX || !p->config.max_clean_lag_ms ||
+	       p->config.max_clean_lag_ms == INT64_MAX;
+}
+
 int cleaner_new(struct plog *p, int64_t end, int64_t now_ms, uint32_t slots_max,
 		struct cleaner **ret)
 {
@@ -64,7 +72,7 @@ int cleaner_new(struct plog *p, int64_t end, int64_t now_ms, uint32_t slots_max,
 	c->map.seed = seed;
 	c->rule.map = &c->map;
 	c->rule.drop_keyless = p->config.drops_keyless;
-	c->rule.last_offset = p->watermark == INT64_MAX ? -1 : p->next_offset - 1;
+	c->rule.last_offset = keeps_last_record(p) ? p->next_offset - 1 : -1;
 	*ret = c;
 	return 0;
 }

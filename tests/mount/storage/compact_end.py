@@ -38,6 +38,12 @@ with Broker("--set", "log.cleaner.backoff.ms=20", "--set", "log.retention.check.
            b'{"key":"goes","value":null}\n')
     wait_until(lambda: len(records("t/0.json")) == 1, 30)
 
+    # Without max.compaction.lag.ms, the last record outlives the other tombstones.
+    make_topic("idle", 1, "cleanup.policy=compact", "delete.retention.ms=10", "segment.ms=20")
+    append("idle/0.json", b'{"key":"a","value":null}\n{"key":"b","value":null}\n')
+    wait_until(lambda: len(records("idle/0.json")) < 2, 30)
+    assert_eq(["b"], [record["key"] for record in records("idle/0.json")])
+
     for name in "0", "0@0..", "all", "0.msg", "0@-1..":
         assert_eq(b"1", read("t/" + name).strip(), name)
     for name in "0@0", "0@0.json", "0@0.msg", "all@earliest", "all@earliest.batch":
@@ -95,6 +101,7 @@ with Broker("--set", "log.cleaner.backoff.ms=20", "--set", "log.retention.check.
         assert_eq(b"1", consumer.poll(20).value())
         end = consumer.poll(20)
         assert_eq((KafkaError._PARTITION_EOF, 3), (end.error().code(), end.offset()))
+        assert_eq(3, consumer.position([TopicPartition("t", 0)])[0].offset)
         append("t/by-key/later", b"4\n")
         assert_eq(3, consumer.poll(20).offset())
         consumer.close()

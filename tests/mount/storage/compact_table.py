@@ -59,7 +59,9 @@ with Broker("--set", "log.cleaner.backoff.ms=20") as broker:
         assert seen.pop(key, None) is None, key
         del want[key]
     assert_eq(want, seen)
-    wait_until(lambda: count("t") == len(want), 60, "tombstones go")
+    wait_until(lambda: count("t") == len(want) + 2, 60, "only the last tombstones stay")
+    write("t", want)
+    wait_until(lambda: count("t") == len(want), 60, "they are removed after later records")
     assert_eq(want, table("t"))
     broker.restart()
     assert_eq(want, table("t"))

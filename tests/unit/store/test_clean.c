@@ -576,6 +576,8 @@ static void test_tombstones_go_alone(void **state)
 	struct bench *b = *state;
 	struct cleaner_stats st;
 
+	/* Otherwise the last record stays. */
+	b->log.config.max_clean_lag_ms = HOUR;
 	put(b, 1, "a=1 b=1");
 	roll(b);
 	put(b, 2, "a c=1");
