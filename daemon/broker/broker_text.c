@@ -131,6 +131,8 @@ static void put_controller(struct broker *b, struct buf *out)
 	if (lagging)
 		buf_printf(out, " lagging=%u", lagging);
 	follower_put_status(b->follower, out);
+	if (!b->host.parts->is_rejoining && cluster_lacks_coordinator(&b->host))
+		buf_put_str(out, " coordinators=unreachable");
 	buf_put_u8(out, '\n');
 }
 

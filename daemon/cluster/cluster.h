@@ -66,6 +66,14 @@ bool cluster_is_live(void *ctx, uint32_t node);
 /* Whether a broker has been unreachable for request.timeout.ms, or is unreachable while there is no
  * quorum to replace it. */
 bool cluster_is_lost(const struct host *host, uint32_t node);
+/* Whether this broker has no quorum and hears no majority of the voters. The other brokers may then
+ * have a quorum without it. During a failover of the controller, a majority is still heard. */
+bool cluster_is_isolated(const struct host *host);
+/* Whether this broker is isolated, and cannot commit an append to the partition because it does not
+ * hear the leader or an in-sync replica. */
+bool cluster_is_cut_off(const struct host *host, const struct be_partition *p);
+/* Whether that is so for a partition of the group coordinators. */
+bool cluster_lacks_coordinator(struct host *host);
 /* The controller's node ID; 0: there is no quorum as far as this broker knows. */
 uint32_t cluster_controller(const struct cluster *c);
 

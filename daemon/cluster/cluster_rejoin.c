@@ -54,16 +54,60 @@ uint32_t cluster_controller(const struct cluster *c)
 	return c->host->parts->has_no_quorum ? 0 : quorum_controller(c->host->meta);
 }
 
-static bool reaches_majority(const struct cluster *c)
+/* A connection stays open if the peer hangs. A client-only mount gets no heartbeats. */
+static bool is_heard(const struct cluster *c, uint32_t node)
+{
+	const struct peer *p = cluster_peer(c, node);
+
+	return cluster_is_reachable(c, node) &&
+	       (!p || p->via || is_mount(c) ||
+		c->mono_ms - p->heard_ms < c->o->config.session_timeout_ms);
+}
+
+static bool holds_for_majority(const struct cluster *c,
+			       bool (*holds)(const struct cluster *c, uint32_t node))
 {
 	const struct raft_members *m = raft_members(quorum_raft(c->host->meta));
 	unsigned voters = 0, reached = 0;
 
 	for (unsigned i = 0; i < m->cnt; i++) {
 		voters += m->v[i].votes;
-		reached += m->v[i].votes && cluster_is_reachable(c, quorum_node(m->v[i].id));
+		reached += m->v[i].votes && holds(c, quorum_node(m->v[i].id));
 	}
 	return reached * 2 > voters;
+}
+
+bool cluster_is_isolated(const struct host *host)
+{
+	return host->cluster && host->parts->has_no_quorum &&
+	       !holds_for_majority(host->cluster, is_heard);
+}
+
+bool cluster_is_cut_off(const struct host *host, const struct be_partition *p)
+{
+	const struct metadata_partition *mp;
+	const struct metadata_topic *t;
+
+	if (!cluster_is_isolated(host))
+		return false;
+	t = metadata_find_topic_id(metalog_state(host->meta), p->topic->id);
+	if (!t || !t->partitions || p->number >= t->partition_cnt)
+		return false;
+	mp = &t->partitions[p->number];
+	for (unsigned i = 0; i < mp->replica_cnt; i++)
+		if (mp->in_sync >> i & 1 && !is_heard(host->cluster, mp->replicas[i]))
+			return true;
+	return !mp->leader;
+}
+
+bool cluster_lacks_coordinator(struct host *host)
+{
+	const struct be_topic *t = host_topic_find(host, OFFSETS_TOPIC);
+
+	for (uint32_t i = 0; t && i < t->part_cnt; i++)
+		if (cluster_is_cut_off(host, t->parts[i]))
+			return true;
+	return !t && cluster_is_isolated(host);
 }
 
 /* A connected majority gets the time that an election can take. */
@@ -71,8 +115,8 @@ static bool has_waited(const struct cluster *c)
 {
 	if (cluster_controller(c))
 		return false;
-	return c->host->parts->has_no_quorum ||
-	       (!reaches_majority(c) && c->mono_ms - c->controller_ms >= CONNECT_MS);
+	return c->host->parts->has_no_quorum || (!holds_for_majority(c, cluster_is_reachable) &&
+						 c->mono_ms - c->controller_ms >= CONNECT_MS);
 }
 
 bool cluster_start_without_quorum(struct cluster *c)

@@ -64,6 +64,9 @@ struct host_ops {
 	const struct id_scope *(*scope)(const struct host *host);
 	bool (*is_lost)(const struct host *host, uint32_t node);
 	bool (*schemas_are_short)(const struct host *host);
+	/* See cluster_is_isolated() and cluster_is_cut_off(). */
+	bool (*is_isolated)(const struct host *host);
+	bool (*is_cut_off)(const struct host *host, const struct be_partition *p);
 	/* The addresses of a broker's Kafka gateway, and whether that broker is down. */
 	const struct kafka_place *(*gateway)(const struct host *host, uint32_t node,
 					     bool *ret_is_down);

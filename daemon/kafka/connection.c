@@ -83,6 +83,45 @@ bool connection_wait_turn(struct request *r)
 	return true;
 }
 
+/* When the request began to wait for something that it did not ask for. Clients do not repeat an
+ * administrative request safely, so such a request waits for its timeout. */
+static int64_t stalled_since_ms(const struct request *r)
+{
+	switch (r->q.key) {
+	case API_FETCH:
+		return r->connection->fetch ? r->connection->fetch->deadline_ms : r->started_ms;
+	case API_PRODUCE:
+	case API_LIST_OFFSETS:
+	case API_METADATA:
+	case API_OFFSET_FOR_LEADER_EPOCH:
+	case API_INIT_PRODUCER_ID:
+	case API_ADD_PARTITIONS_TO_TXN:
+	case API_ADD_OFFSETS_TO_TXN:
+	case API_END_TXN:
+	case API_TXN_OFFSET_COMMIT:
+		return r->started_ms;
+	default:
+		return INT64_MAX;
+	}
+}
+
+/* A closed connection tells the client that the outcome is unknown, and makes it refresh its
+ * metadata. The requests still run to their end. */
+void connections_tick(struct kafka_front *front, int64_t mono_ms)
+{
+	const struct host *host = front->host;
+
+	if (list_is_empty(&front->requests) || !host->ops->is_isolated(host))
+		return;
+	LIST_FOREACH(pos, &front->requests) {
+		const struct request *r = LIST_ENTRY(pos, struct request, all_link);
+
+		if (r->connection && !r->is_finished &&
+		    stalled_since_ms(r) <= mono_ms - host->options->config.session_timeout_ms)
+			stream_hang_up(r->connection->stream);
+	}
+}
+
 static void on_turn(struct limiter_waiter *w, bool has_turn)
 {
 	struct connection *c = CONTAINER_OF(w, struct connection, turn);
@@ -124,6 +163,7 @@ static void on_request(struct socket_stream *s, const uint8_t *data, size_t len)
 		stream_hang_up(s);
 		return;
 	}
+	r->started_ms = r->host->mono_us / 1000;
 	list_put(&c->requests, &r->link);
 	c->request_cnt++;
 	c->front->direct_cnt += stream_is_lent(s);

@@ -18,7 +18,7 @@ struct connection {
 	char *place, *address, *listener; /* owned; as in struct socket_hello */
 	uint16_t umask;
 	bool reads_ahead;
-	bool was_redirected; /* a read has got NOT_LEADER since the last Metadata request */
+	unsigned stale_cnt;  /* Metadata requests since this broker became isolated */
 	struct fetch *fetch; /* owned; NULL before the first Fetch */
 	struct buf failures; /* produce.c */
 	/* The next request, which stays in the stream while it is over its byte rate. */
@@ -28,6 +28,8 @@ struct connection {
 };
 
 void connection_service(struct kafka_front *front, struct stream_service *ret);
+/* On an isolated broker, closes the connections whose requests wait for other brokers. */
+void connections_tick(struct kafka_front *front, int64_t mono_ms);
 /* If an earlier request of the connection has no response yet, delays r's next step until it has,
  * and returns true. */
 bool connection_wait_turn(struct request *r);

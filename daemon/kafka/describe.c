@@ -12,6 +12,8 @@
 
 /* The most partitions in a DescribeTopicPartitions response; the same as Kafka's default. */
 #define PAGE_MAX 2000
+/* The usual Metadata responses per connection on an isolated broker. A client starts with fewer. */
+#define STALE_RESPONSES 3U
 /* In place of the authorized operations, if the client did not ask for them. */
 #define NO_OPERATIONS INT32_MIN
 /* DescribeCluster's endpoint types. There are no separate controllers. */
@@ -102,24 +104,16 @@ static void out_brokers(struct call *q, const struct gateways *all)
 	}
 }
 
-/*
- * A rejoining
- * broker has only the metadata that it saved before it restarted. Without a quorum the metadata is
- * good enough for reading old records, but it would send a client that has just got NOT_LEADER
- * straight back here.
- */
+/* A rejoining broker has only the metadata that it saved before it restarted. */
 bool describe_get_gateways(struct request *r, struct gateways *ret)
 {
 	struct connection *c = r->connection;
 	struct host *host = r->host;
 
-	if (!c || parts_are_rejoining(host->parts) ||
-	    (c->was_redirected && host->cluster && !host->ops->controller(host)) ||
-	    gateways_get(c, ret)) {
+	if (!c || parts_are_rejoining(host->parts) || gateways_get(c, ret)) {
 		r->q.in.err = -ENOTCONN;
 		return false;
 	}
-	c->was_redirected = false;
 	return true;
 }
 
@@ -207,7 +201,8 @@ static void out_partition(struct request *r, const struct gateways *all,
 						 .in_sync = 1,
 						 .leader = (uint32_t)all->self };
 	const struct metadata_partition *mp = placed && !all->is_alone ? placed : &self;
-	bool is_offline = (placed && !placed->leader) || part_is_offline(p);
+	bool is_offline = (placed && !placed->leader) || part_is_offline(p) ||
+			  (all->hides_leaders && r->host->ops->is_cut_off(r->host, p));
 	int32_t leader = gateways_has(all, mp->leader) ? (int32_t)mp->leader : all->self;
 	struct call *q = &r->q;
 
@@ -373,6 +368,28 @@ static bool is_over_quota(const struct request *r)
 	       limit;
 }
 
+/*
+ * An isolated broker cannot tell whether the others are down or have a quorum without it. Its
+ * metadata lets a client read committed records, but sends a client whose requests fail straight
+ * back here. Such a client keeps asking. It is first told that the partitions have no leader, so
+ * that it has no reason to reconnect at once, and its next request closes the connection. It then
+ * tries the other brokers. Returns false to close the connection.
+ */
+static bool count_stale_response(struct request *r, struct gateways *all)
+{
+	struct connection *c = r->connection;
+
+	if (!r->host->ops->is_isolated(r->host))
+		c->stale_cnt = 0;
+	else if (r->front->has_silent_rejection)
+		c->stale_cnt = MAX(c->stale_cnt, STALE_RESPONSES) + 1;
+	else
+		c->stale_cnt++;
+	r->front->has_silent_rejection = false;
+	all->hides_leaders = c->stale_cnt > STALE_RESPONSES;
+	return c->stale_cnt <= STALE_RESPONSES + 1;
+}
+
 void describe_metadata(struct request *r)
 {
 	struct call *q = &r->q;
@@ -391,9 +408,14 @@ void describe_metadata(struct request *r)
 	v.has_operations = q->version >= 8 && in_i8(q);
 	if (q->in.err || !describe_get_gateways(r, &v.all))
 		return;
+	if (!count_stale_response(r, &v.all)) {
+		q->in.err = -ENOTCONN;
+		gateways_fini(&v.all);
+		return;
+	}
 	v.is_over_quota = creates && is_over_quota(r);
 	/* r->state marks the second run. */
-	if (creates && !r->state)
+	if (creates && !r->state && !r->host->ops->is_isolated(r->host))
 		create_topics(r, topics);
 	if (request_is_waiting(r)) {
 		r->state = r;

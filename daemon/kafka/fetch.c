@@ -430,8 +430,6 @@ static void on_sent(struct pass *x)
 		next = next_entry(f, e);
 		e->sent_start = e->error ? -1 : e->start;
 		e->sent_end = e->error ? -1 : e->end;
-		if (e->error == ERROR_NOT_LEADER)
-			x->request->connection->was_redirected = true;
 		if (!e->read_bytes)
 			continue;
 		if (e->held)

@@ -74,6 +74,7 @@ int64_t kafka_tick(struct kafka_front *front, int64_t mono_ms)
 {
 	int64_t due_ms = originals_tick(&front->originals, mono_ms);
 
+	connections_tick(front, mono_ms);
 	while (front->waiting_cnt && front->waiting[0]->deadline_ms <= mono_ms)
 		fetch_wake(front->waiting[0]);
 	return front->waiting_cnt ? MIN(due_ms, front->waiting[0]->deadline_ms) : due_ms;

@@ -31,6 +31,7 @@ struct gateways {
 	uint32_t cnt;
 	int32_t self;
 	bool is_alone;
+	bool hides_leaders; /* of the partitions from which this broker is cut off */
 };
 
 /* The gateways as the connection's client sees them. Fails with -ENOMEM. */

@@ -55,8 +55,6 @@ static int open_partition(struct request *r, struct be_partition *p, enum part_s
 		return err == -EAGAIN ? AGAIN : request_error(err);
 	if (part_state(p) <= worst)
 		return request_barrier(r, p) ? AGAIN : ERROR_NONE;
-	if (r->connection)
-		r->connection->was_redirected = true;
 	return ERROR_NOT_LEADER;
 }
 

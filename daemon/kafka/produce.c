@@ -284,6 +284,13 @@ static bool find_partition(struct append *a, const struct be_topic *t, int error
 		a->partition = NULL;
 		return true;
 	}
+	if (request_is_cut_off(a->request, p)) {
+		a->partition = p;
+		reject(a, ERROR_NOT_LEADER, -EHOSTUNREACH,
+		       &(const struct be_why){ .text = "this broker is cut off from the cluster" });
+		a->partition = NULL;
+		return true;
+	}
 	*why.text = 0;
 	/* An append needs no view of a remote log. */
 	err = p->far ? 0 : request_open(a->request, p, &why);

@@ -78,6 +78,11 @@ void producer_id_init(struct request *r)
 	in_i32(&r->q); /* the transaction timeout */
 	if (r->q.in.err)
 		return;
+	/* After an error, the client would ask this broker again. */
+	if (!ids->left && r->host->ops->is_isolated(r->host)) {
+		r->q.in.err = -ENOTCONN;
+		return;
+	}
 	if (!ids->left && !ids->is_reserving)
 		reserve(r->host, ids);
 	if (!ids->is_reserving) {

@@ -341,6 +341,18 @@ struct be_partition *topic_partition(const struct be_topic *t, int32_t number)
 	return number >= 0 && (uint32_t)number < t->part_cnt ? t->parts[number] : NULL;
 }
 
+bool request_is_cut_off(struct request *r, const struct be_partition *p)
+{
+	if (!r->host->ops->is_cut_off(r->host, p))
+		return false;
+	/* Such a client learns of the failure only if its connection closes. */
+	if (r->is_silent && r->connection) {
+		r->front->has_silent_rejection = true;
+		stream_hang_up(r->connection->stream);
+	}
+	return true;
+}
+
 int32_t request_leader_epoch(const struct request *r, const struct be_partition *p)
 {
 	return p->replica ? part_leader_epoch(p) : r->host->parts->leader_epoch;

@@ -60,6 +60,7 @@ struct request {
 
 	/* For the owner. */
 	struct list link;
+	int64_t started_ms; /* monotonic */
 	bool is_finished, waits_for_turn;
 	bool is_rejected; /* finished without a response; the connection must be closed */
 
@@ -144,6 +145,8 @@ int request_topic(const struct request *r, const struct topic_key *key, enum acl
 		  unsigned want, struct be_topic **ret);
 /* Returns NULL if there is no such partition. */
 struct be_partition *topic_partition(const struct be_topic *t, int32_t number);
+/* Call before a write. Returns true if this broker is isolated and could not commit it. */
+bool request_is_cut_off(struct request *r, const struct be_partition *p);
 /* The leader epoch that Metadata reports. */
 int32_t request_leader_epoch(const struct request *r, const struct be_partition *p);
 

@@ -224,6 +224,15 @@ static void on_forwarded(struct request *r)
 		amend(r);
 }
 
+/* Whether this broker cannot commit a change of the job's coordinator. */
+static bool is_cut_off(struct request *r, const struct transact_job *job)
+{
+	const struct be_topic *t =
+		r->host->ops->is_isolated(r->host) ? host_topic_find(r->host, OFFSETS_TOPIC) : NULL;
+
+	return t && job->shard < t->part_cnt && request_is_cut_off(r, t->parts[job->shard]);
+}
+
 static void route(struct request *r)
 {
 	const struct forward_origin *origin = forward_origin(r);
@@ -238,7 +247,9 @@ static void route(struct request *r)
 	r->is_changing = true;
 	if (origin)
 		job->since = origin->moment;
-	if (is_local || origin || !r->host->cluster) {
+	if (!origin && is_cut_off(r, job)) {
+		respond(r, -ETIMEDOUT);
+	} else if (is_local || origin || !r->host->cluster) {
 		run(r);
 	} else if (r->bytes.len > FORWARD_BYTES_MAX) {
 		respond(r, -EMSGSIZE);

@@ -55,6 +55,15 @@ enum call_place call_place(const struct call *q)
 	return handler_of(q) ? CALL_WORKER : CALL_BROKER;
 }
 
+bool call_is_cut_off(const struct kafka *k, int16_t key)
+{
+	return k->is_cut_off &&
+	       (key == API_JOIN_GROUP || key == API_SYNC_GROUP || key == API_HEARTBEAT ||
+		key == API_LEAVE_GROUP || key == API_OFFSET_COMMIT || key == API_OFFSET_FETCH ||
+		key == API_TXN_OFFSET_COMMIT || key == API_CONSUMER_GROUP_HEARTBEAT ||
+		key == API_SHARE_GROUP_HEARTBEAT);
+}
+
 bool call_do(struct call *q, const void *data, size_t len)
 {
 	call_handler *handler;

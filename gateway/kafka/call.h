@@ -25,11 +25,12 @@ struct users;
 struct kafka {
 	struct mount mount;
 	struct listeners listeners;
-	char place[512];       /* HOST:PORT that identifies this gateway to other gateways */
-	atomic_bool is_placed; /* whether `place` may be advertised to clients */
-	atomic_int node;       /* the broker that this gateway is registered with; 0: none */
-	struct users *users;   /* NULL: no logins, so requests run as the process's user */
-	struct logins *logins; /* NULL if `users` is */
+	char place[512];	/* HOST:PORT that identifies this gateway to other gateways */
+	atomic_bool is_placed;	/* whether `place` may be advertised to clients */
+	atomic_int node;	/* the broker that this gateway is registered with; 0: none */
+	atomic_bool is_cut_off; /* its broker is isolated, and cannot serve the groups */
+	struct users *users;	/* NULL: no logins, so requests run as the process's user */
+	struct logins *logins;	/* NULL if `users` is */
 	struct groups *groups;
 	struct subscribers *subscribers;
 	struct share_members *share_members;
@@ -51,7 +52,8 @@ struct client {
 	int fd; /* a handler that waits polls it, to notice that the client has left */
 	bool has_share_sessions; /* it has opened one; see share_sessions_end() */
 	bool is_known;		 /* the last authentication on the connection succeeded */
-	bool expects_token;	 /* the next frame is for login_take_token() */
+	bool was_sent_away; /* FindCoordinator has named another gateway, because of is_cut_off */
+	bool expects_token; /* the next frame is for login_take_token() */
 	/* The connection's user. NULL before the first login, or if the gateway requires none. */
 	const struct user *user;
 	/* login.required is set after a SASL login, or once a request has run as `user`. Until
@@ -106,6 +108,9 @@ enum call_place {
 
 /* Returns the component that serves a supported request. q is at the start of the body. */
 enum call_place call_place(const struct call *q);
+/* Whether a request of a group's member must close the connection, because the gateway is cut off.
+ * The client then looks for the coordinator again, as it does if a broker has died. */
+bool call_is_cut_off(const struct kafka *k, int16_t key);
 /* Handles one request of the gateway. data excludes the length prefix. Returns false if the
  * connection must be closed. */
 MUST_CHECK bool call_do(struct call *q, const void *data, size_t len);

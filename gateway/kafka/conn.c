@@ -19,7 +19,7 @@ struct conn {
 	struct client client;
 	struct link link;
 	struct watch watch;
-	struct timer idle;
+	struct timer idle, stall; /* stall runs while a worker serves a request */
 	struct splitter splitter;
 	struct frames in, out; /* requests that have not started, and unsent responses */
 	struct uplink uplink;
@@ -114,6 +114,7 @@ static void close_conn(struct conn *c)
 	end_input(c);
 	uplink_close(&c->uplink);
 	list_remove(&c->idle.link);
+	list_remove(&c->stall.link);
 	loop_watch(c->loop, &c->watch, 0);
 	link_fini(&c->link);
 	close(c->watch.fd);
@@ -190,6 +191,7 @@ static void on_worked(struct job *job)
 	struct conn *c = CONTAINER_OF(job, struct conn, job);
 
 	c->is_working = c->is_logging_in = false;
+	list_remove(&c->stall.link);
 	take_result(c);
 	step(c);
 }
@@ -217,6 +219,27 @@ static void start_own(struct conn *c, enum call_place place)
 	c->is_logging_in = c->is_working && place == CALL_LOGIN;
 	if (!c->is_working)
 		take_result(c);
+	else if (place == CALL_WORKER)
+		loop_set_timer(c->loop, &c->stall, TIMER_WATCH);
+}
+
+/* The worker may wait for a broker that is no longer reachable, or that cannot commit. */
+static void on_stall(struct timer *t)
+{
+	struct conn *c = CONTAINER_OF(t, struct conn, stall);
+	const struct kafka *k = c->all->kafka;
+	int16_t key = c->request->key;
+	bool may_wait = key == API_FIND_COORDINATOR || key == API_SHARE_FETCH ||
+			key == API_SHARE_ACKNOWLEDGE;
+
+	if (!call_is_cut_off(k, key) && !(k->is_cut_off && may_wait)) {
+		loop_set_timer(c->loop, t, TIMER_WATCH);
+		return;
+	}
+	/* The socket is closed when the worker has finished. */
+	shutdown(c->watch.fd, SHUT_RDWR);
+	end_input(c);
+	step(c);
 }
 
 /* ---- The quota of connections ---- */
@@ -323,6 +346,9 @@ static bool dispatch(struct conn *c)
 		c->client.login.required = c->client.user;
 	if (needs_login && login_is_missing(&c->client)) {
 		q.in.err = -EACCES;
+		reject(c, &q);
+	} else if (call_is_cut_off(c->all->kafka, q.key)) {
+		q.in.err = -ENOTCONN;
 		reject(c, &q);
 	} else if (place == CALL_BROKER) {
 		start_relayed(c, &q);
@@ -570,6 +596,8 @@ static void conn_init(struct conn *c, const struct gateway_listener *l, int fd)
 	c->watch = (struct watch){ .fd = fd, .on_event = on_event };
 	c->idle.on_due = on_idle;
 	list_init(&c->idle.link);
+	c->stall.on_due = on_stall;
+	list_init(&c->stall.link);
 	frames_init(&c->in);
 	frames_init(&c->out);
 	frames_init(&c->unapproved);

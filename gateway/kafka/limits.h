@@ -57,6 +57,8 @@
 #define KAFKA_UNPACKED_MAX (MESSAGE_MAX_LIMIT + MIB)
 /* How often the gateway registers its address and maintains its groups. */
 #define KAFKA_TEND_MS 2000
+/* How often it checks whether its broker is cut off from the group coordinators. */
+#define KAFKA_WATCH_MS 1000
 /* Heartbeat interval and session timeout of KIP-848 members. The timeout is Kafka's
  * group.consumer.session.timeout.ms. */
 #define KAFKA_BEAT_MS 1000

@@ -12,6 +12,7 @@
 
 static const int64_t delays_ms[TIMER_KIND_CNT] = {
 	[TIMER_RETRY] = KAFKA_RETRY_MS,
+	[TIMER_WATCH] = KAFKA_WATCH_MS,
 	[TIMER_IDLE] = KAFKA_IDLE_S * 1000LL,
 };
 

@@ -129,11 +129,22 @@ static void *maintain(void *arg)
 	return NULL;
 }
 
+/* This has its own thread, because maintain() may wait for an unreachable coordinator. */
+static void *watch(void *arg)
+{
+	struct kafka *k = arg;
+	struct pollfd end = { k->quit_fd, POLLIN, 0 };
+
+	while (!poll(&end, 1, KAFKA_WATCH_MS))
+		nodes_watch(k);
+	return NULL;
+}
+
 static int run(struct kafka *k, const struct program_options *o)
 {
 	char why[512];
 	struct server *s = server_start(k, o, why, sizeof(why));
-	pthread_t maintainer;
+	pthread_t maintainer, watcher;
 
 	if (!s) {
 		fprintf(stderr, "topicfs kafka: %s\n", why);
@@ -141,7 +152,8 @@ static int run(struct kafka *k, const struct program_options *o)
 	}
 	name_place(k);
 	nodes_tell(k, false);
-	if (pthread_create(&maintainer, NULL, maintain, k)) {
+	if (pthread_create(&maintainer, NULL, maintain, k) ||
+	    pthread_create(&watcher, NULL, watch, k)) {
 		fprintf(stderr, "topicfs kafka: out of memory\n");
 		return 1;
 	}
@@ -151,6 +163,7 @@ static int run(struct kafka *k, const struct program_options *o)
 	alarm(STOP_S);
 	groups_end(k->groups);
 	pthread_join(maintainer, NULL);
+	pthread_join(watcher, NULL);
 	nodes_tell(k, true);
 	server_stop(s);
 	return 0;

@@ -68,7 +68,7 @@ struct word nodes_address(const struct nodes *all, const struct node *n, const s
 }
 
 /* Rendezvous hashing: if a gateway joins or leaves, only its own groups move. */
-struct node nodes_choose(const struct nodes *all, struct word key)
+static struct node choose(const struct nodes *all, struct word key, bool is_cut_off)
 {
 	struct node n, best = { 0 };
 	uint64_t most = 0;
@@ -76,12 +76,22 @@ struct node nodes_choose(const struct nodes *all, struct word key)
 	for (size_t pos = 0; nodes_next(all, &pos, &n);) {
 		uint64_t h = place_weight(key, n.id);
 
-		if (n.is_down || h < most)
+		if ((is_cut_off ? n.id == all->self : n.is_down) || h < most)
 			continue;
 		most = h;
 		best = n;
 	}
 	return best;
+}
+
+struct node nodes_choose(const struct nodes *all, struct word key)
+{
+	return choose(all, key, false);
+}
+
+struct node nodes_choose_other(const struct nodes *all, struct word key)
+{
+	return choose(all, key, true);
 }
 
 /* Lists only this gateway, at the address that the client used. */
@@ -95,9 +105,7 @@ static void only_self(struct call *q, struct nodes *ret)
 	buf_printf(&ret->text, "%d %s -\n", ret->self, place);
 }
 
-/* Whether a client must ask another broker. A rejoining broker has only the metadata that it saved
- * before it restarted. */
-static bool is_outdated(const struct kafka *k)
+static bool controller_has(const struct kafka *k, const char *name, const char *value)
 {
 	struct refusal r = { 0 };
 	struct buf text;
@@ -107,9 +115,28 @@ static bool is_outdated(const struct kafka *k)
 
 	buf_init(&text);
 	if (mount_read(&k->mount, &text, &r, "cluster/controller") && text_line(&text, &pos, &line))
-		ret = word_is(text_value(line, "state"), "rejoining");
+		ret = word_is(text_value(line, name), value);
 	buf_fini(&text);
 	return ret;
+}
+
+/* Whether a client must ask another broker. A rejoining broker has only the metadata that it saved
+ * before it restarted. */
+static bool is_outdated(const struct kafka *k)
+{
+	return controller_has(k, "state", "rejoining");
+}
+
+void nodes_watch(struct kafka *k)
+{
+	bool is_cut_off = controller_has(k, "coordinators", "unreachable") || is_outdated(k);
+
+	if (atomic_exchange(&k->is_cut_off, is_cut_off) != is_cut_off)
+		fprintf(stderr, "topicfs kafka: %s\n",
+			is_cut_off
+				? "the broker is cut off from the cluster; sending the members of "
+				  "groups to other gateways"
+				: "serving the members of groups again");
 }
 
 /* Returns false if the list cannot be read, or if this gateway's broker has restarted and the

@@ -43,6 +43,12 @@ struct word nodes_address(const struct nodes *all, const struct node *n, const s
 /* Chooses the coordinator for a transactional ID, or for a group that has no members yet. */
 struct node nodes_choose(const struct nodes *all, struct word key);
 
+/* The gateway that the others choose if they consider this one down. Its ID is 0 if there is none.
+ */
+struct node nodes_choose_other(const struct nodes *all, struct word key);
+
+/* Updates k->is_cut_off. */
+void nodes_watch(struct kafka *k);
 /* Registers this gateway's address or, if `ends` is set, announces its shutdown. Not
  * thread-safe. */
 void nodes_tell(struct kafka *k, bool ends);

@@ -179,6 +179,7 @@ static bool exists(const struct exchange *x, const struct share_part *p)
  * name topics, and a name may now belong to another ID. */
 static void resolve_topics(struct exchange *x)
 {
+	const bool is_cut_off = client_of(x->q)->kafka->is_cut_off;
 	struct buf refs = { 0 };
 	bool good;
 
@@ -187,13 +188,13 @@ static void resolve_topics(struct exchange *x)
 		if (!topic_id_is_zero(p->key.id))
 			topic_refs_add(&refs, word_of(""), p->key.id);
 	}
-	good = topic_refs_resolve(client_of(x->q), &refs, TOPIC_BY_ID);
+	good = !is_cut_off && topic_refs_resolve(client_of(x->q), &refs, TOPIC_BY_ID);
 	for (struct share_part *p = exchange_begin(x); p != exchange_end(x); p++) {
 		const struct topic_ref *found = good ? topic_refs_find_id(&refs, p->key.id) : NULL;
 
 		if (found)
 			*ref_of(x, p) = *found;
-		if (!exists(x, p))
+		if (is_cut_off || !exists(x, p))
 			p->error = !good		     ? ERROR_NOT_LEADER
 				   : ref_of(x, p)->is_denied ? ERROR_TOPIC_AUTHORIZATION_FAILED
 				   : *ref_of(x, p)->name     ? ERROR_UNKNOWN_TOPIC_OR_PARTITION
