@@ -266,6 +266,7 @@ static int open_store(struct server *s, const struct broker_options *o,
 		.clean_check_ms = o->config.clean_check_ms,
 		.clean_map_bytes = (uint64_t)o->config.clean_map_bytes,
 		.scrub_ms = o->config.scrub_ms,
+		.stall_ms = o->config.replica_lag_ms,
 		.producer_expiration_ms = o->config.producer_expiration_ms,
 		.clean_copies_ms = 2 * o->config.request_timeout_ms,
 		/* In a cluster each life has a number of its own, which the checkpoint tells. */

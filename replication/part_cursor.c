@@ -1,5 +1,6 @@
 /* Classifies the results of reads, and waits for the next attempt; see part_cursor.h. */
 #include "replication/part_cursor.h"
+#include "replication/part_fitness.h"
 #include "replication/part_replica.h"
 
 #include "base/log.h"
@@ -267,7 +268,7 @@ bool part_may_repair(const struct be_partition *p)
 {
 	struct replica_set scratch;
 
-	return p->replica && part_set(p, &scratch)->cnt > 1;
+	return p->replica && part_set(p, &scratch)->cnt > 1 && !part_is_beyond_repair(p);
 }
 
 /* A remote view that is known stays current, because it is watched while it is used. */

@@ -1,4 +1,5 @@
 #include "replication/part_replica.h"
+#include "replication/part_fitness.h"
 
 #include "base/log.h"
 #include "replication/part_tier_log.h"
@@ -159,7 +160,11 @@ static int last_epoch(struct part_replica *pr, int32_t *ret)
 	int r = plog_epoch_before(log, log->next_offset, ret);
 
 	part_may_block(all_of(pr), was);
-	return r;
+	if (r != -EIO || pr->r.watermark < log->next_offset || !part_is_beyond_repair(pr->part))
+		return r;
+	/* The epoch is lost for good. A committed log needs no comparison (store/plog_epoch.c). */
+	*ret = -1;
+	return 0;
 }
 
 /* Whether enough replicas are in sync. If not, the leader's high watermark may be too low. */
@@ -195,6 +200,22 @@ static void send_fetch(struct part_replica *pr)
 	all->events.ask(all->events.ctx, pr->part, pr->r.set.leader, &f);
 }
 
+void part_replica_on_cut(struct part_replica *pr)
+{
+	struct plog *log = pr->part->log;
+
+	all_of(pr)->copies.truncations++;
+	pr->end_cnt = 0;
+	remember_end(pr);
+	report_log(pr);
+	if (pr->seen <= log->next_offset)
+		return;
+	pr->seen = log->watermark = log->next_offset;
+	pr->seen_pos = log->end_pos;
+	pr->was_settled = false;
+	all_of(pr)->has_unsaved = true;
+}
+
 static int truncate_log(struct part_replica *pr, int64_t to)
 {
 	struct parts *all = all_of(pr);
@@ -207,20 +228,12 @@ static int truncate_log(struct part_replica *pr, int64_t to)
 	r = store_cut(all->store, log, to, &to);
 	if (r)
 		return r;
-	all->copies.truncations++;
 	LOG_AT(LOG_INFO, log->dir, 0,
 	       "truncated from offset %lld to %lld: the log diverged from the leader of epoch %d",
 	       (long long)end, (long long)log->next_offset, pr->r.set.epoch);
-	pr->end_cnt = 0;
-	remember_end(pr);
-	report_log(pr);
 	/* All in-sync replicas lost these records, although readers may have seen them. */
-	if (pr->seen > log->next_offset) {
-		pr->seen = log->next_offset;
-		pr->seen_pos = log->end_pos;
-		pr->was_settled = false;
-		all->has_unsaved = pr->part->may_have_lost = true;
-	}
+	pr->part->may_have_lost |= pr->seen > log->next_offset;
+	part_replica_on_cut(pr);
 	POST(log->next_offset < end && pr->r.watermark <= log->next_offset);
 	return 0;
 }
@@ -283,13 +296,14 @@ static int apply_response(struct part_replica *pr, const struct replica_answer *
 	size_t senders_len = sequences_encoded_len(data, len);
 	int r = last_epoch(pr, &last);
 
-	if (!r && a->is_cut)
-		r = plog_epoch_end(log, a->cut_epoch, &epoch, &own_end);
 	if (r)
 		return r;
+	r = a->is_cut ? plog_epoch_end(log, a->cut_epoch, &epoch, &own_end) : 0;
 	to = replica_on_answer(&pr->r, a, last, own_end);
 	if (to < 0)
 		return -EALREADY;
+	if (r)
+		return r == -EIO ? part_cut_damaged(pr, a->cut_epoch, a->cut_end) : r;
 	r = part_tier_check_follower(pr->part, a->start);
 	if (r < 0)
 		return r;
@@ -300,8 +314,10 @@ static int apply_response(struct part_replica *pr, const struct replica_answer *
 	if (to > log->next_offset || to < log->start_offset ||
 	    (a->is_cut && to == a->start && log->start_offset < to))
 		return restart_log(pr, a, data, senders_len);
-	if (to < log->next_offset)
-		return truncate_log(pr, to);
+	if (to < log->next_offset) {
+		r = truncate_log(pr, to);
+		return r == -EIO && log->is_damaged ? part_cut_damaged(pr, INT32_MAX, to) : r;
+	}
 	if (len > senders_len) {
 		r = senders_len ? store_import_sequences(all->store, log, data, senders_len) : 0;
 		if (!r)
@@ -412,6 +428,7 @@ void part_replica_step(struct part_replica *pr)
 	if (!pr->part->log || !replica_leads(&pr->r))
 		list_remove(&pr->late);
 	part_far_tend(pr->part);
+	part_reopen_step(pr);
 	if (!pr->part->log || all_of(pr)->is_rejoining) {
 		part_sure_look(pr, false);
 		part_look_step(pr);
@@ -560,13 +577,14 @@ void part_replica_opened(struct be_partition *p)
 		if (replica_leads(&pr->r))
 			pr->r.set.leader = 0;
 	}
+	part_repair_on_opened(pr);
 	if (replica_leads(&pr->r))
 		part_tier_take_over(p);
 	pr->end_cnt = 0;
 	report_log(pr);
 	pr->asked_ms = INT64_MIN;
 	log->leader_epoch = pr->r.set.epoch;
-	pr->seen = log->start_offset;
+	pr->seen = log->watermark = log->start_offset;
 	pr->seen_pos = log->start_pos;
 	replica_on_watermark(&pr->r, part_kept_find(p));
 	part_feed_begin(pr);
@@ -703,6 +721,7 @@ int part_replica_apply(struct part_replica *pr, uint64_t incarnation, const stru
 	if (p->topic->tiering)
 		all->events.on_role(all->events.ctx, p);
 	update_blank(pr);
+	part_repair_on_set(pr);
 	p->may_have_lost |= replica_set_may_lose(&old, s);
 	report_change(pr, &old);
 	pr->asked_ms = INT64_MIN;

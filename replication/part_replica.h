@@ -42,6 +42,17 @@ struct log_end {
 	uint64_t pos;
 };
 
+/* The state of part_repair.c. It starts over when the replica is fit again. */
+struct replica_repair {
+	unsigned turn, tries;	    /* the next replica to ask; the requests for `asked` */
+	unsigned refused;	    /* bits by index in the set: the replicas that lack `asked` */
+	uint32_t source;	    /* the broker that has responded to the last request, or 0 */
+	int64_t asked, asked_ms;    /* the offset and time of the last request */
+	int64_t retry_ms, pause_ms; /* the end (0: none) and length of the pause after a failure */
+	uint64_t lost_incarnation;  /* the registration that has asked to be marked */
+	bool open_has_failed;
+};
+
 struct part_replica {
 	struct be_partition *part; /* NULL: deleted, and in all->retired */
 	uint64_t serial;	   /* unique in this process */
@@ -87,8 +98,8 @@ struct part_replica {
 	unsigned unsure_since; /* parts.tended_cnt when it was last current or made progress */
 	bool is_given_up;      /* the read barrier has timed out */
 	struct list lookings;  /* for part_remote_serve.c: pending remote reads */
-	unsigned mend_turn, mend_tries; /* for part_repair.c: next peer; attempts at one offset */
-	int64_t mend_ms;
+	struct replica_repair repair;
+	uint8_t announced; /* the last enum part_unfit that the broker has reported */
 	/* part_source.c: the end of the newest committed write that this mount acknowledged, and
 	 * the leader epoch at that time. */
 	int64_t acked_end;
@@ -152,6 +163,8 @@ bool part_replica_may_retry(struct part_replica *pr);
 void part_replica_show(struct part_replica *pr);
 /* Call after the log was opened. */
 void part_replica_opened(struct be_partition *p);
+/* Call after the log was truncated. */
+void part_replica_on_cut(struct part_replica *pr);
 /* Call after the leader has appended to the local log. */
 void part_replica_appended(struct be_partition *p);
 /* Returns NULL if out of memory. */
@@ -207,9 +220,15 @@ void part_source_on_acked(struct part_replica *pr, int64_t end);
 void part_trim_step(struct parts *all);
 void parts_trim_free(struct parts *all);
 
-/* part_repair.c: requests corrupt batches from another replica. */
+/* part_repair.c */
+/* Advances the repair of an open log, if it is corrupt. */
 void part_mend_step(struct part_replica *pr);
-bool part_mend_is_due(const struct part_replica *pr);
+/* Opens the log again, if opening it has failed. */
+void part_reopen_step(struct part_replica *pr);
+void part_repair_on_opened(struct part_replica *pr);
+void part_repair_on_set(struct part_replica *pr);
+/* Truncates a follower's log as store_cut_damaged() does. Returns -EAGAIN until that is safe. */
+MUST_CHECK int part_cut_damaged(struct part_replica *pr, int32_t epoch, int64_t offset);
 
 /* part_watermarks.c */
 void part_kept_load(struct parts *all);

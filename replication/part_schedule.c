@@ -7,6 +7,7 @@
  *
  * A replica that is in none of these lists is *idle*. It sends no messages.
  */
+#include "replication/part_fitness.h"
 #include "replication/part_replica.h"
 #include "tier/cache.h"
 
@@ -31,13 +32,12 @@ static bool is_idle(const struct part_replica *pr)
 {
 	const struct be_partition *p = pr->part;
 
-	if (has_requests(pr))
+	if (has_requests(pr) || part_unfit(p) || pr->announced)
 		return false;
 	if (!p->log)
 		return true;
 	if (p->topic->all->is_rejoining || pr->r.is_full || replica_wants_sync(&pr->r) ||
-	    part_mend_is_due(pr) || pr->seen < pr->r.watermark ||
-	    pr->was_settled != part_is_settled(p))
+	    pr->seen < pr->r.watermark || pr->was_settled != part_is_settled(p))
 		return false;
 	return replica_leads(&pr->r) ? part_feed_is_idle(pr) : part_follow_is_idle(pr);
 }

@@ -229,20 +229,40 @@ static int restart(struct store *s, struct part *part, int64_t offset, uint64_t 
 	return ckpt_write_now(s);
 }
 
-static int truncate_log(struct store *s, struct part *part, int64_t offset)
+static int truncate_to(struct store *s, struct part *part, const struct plog_point *at)
 {
 	struct plog *p = part->plog;
+
+	/* The cut falls in the batch that contains the log start, so no record remains. */
+	if (at->next_offset < p->start_offset)
+		return truncate_end(s, p, restart(s, part, p->start_offset, p->start_pos));
+	return truncate_end(s, p, truncate_at(s, part, at, at->next_offset));
+}
+
+static int truncate_log(struct store *s, struct part *part, int64_t offset)
+{
 	struct plog_point at;
 	int err = truncate_begin(s, part);
 
 	if (!err)
-		err = plog_find_end(p, offset, &at);
-	if (err)
-		return err;
-	/* The cut falls in the batch that contains the log start, so no record remains. */
-	if (at.next_offset < p->start_offset)
-		return truncate_end(s, p, restart(s, part, p->start_offset, p->start_pos));
-	return truncate_end(s, p, truncate_at(s, part, &at, at.next_offset));
+		err = plog_find_end(part->plog, offset, &at);
+	return err ? err : truncate_to(s, part, &at);
+}
+
+int store_cut_damaged(struct store *s, struct plog *p, int32_t epoch, int64_t offset)
+{
+	bool nowait = s->disk->nowait;
+	struct plog_point at;
+	int err;
+
+	s->disk->nowait = false;
+	err = truncate_begin(s, store_part_of(p));
+	if (!err)
+		err = plog_find_intact_end(p, epoch, offset, &at);
+	if (!err)
+		err = truncate_to(s, store_part_of(p), &at);
+	s->disk->nowait = nowait;
+	return err;
 }
 
 int store_cut(struct store *s, struct plog *p, int64_t offset, int64_t *ret_end)

@@ -73,6 +73,10 @@ MUST_CHECK int plog_epoch_end(struct plog *p, int32_t epoch, int32_t *ret_epoch,
  * a batch or a gap, that is the end of the previous batch. The only side effect is that pending
  * batch metadata is written. Fails with -ESTALE below the log start, -EIO or -ENOMEM. */
 MUST_CHECK int plog_find_end(struct plog *p, int64_t offset, struct plog_point *ret);
+/* Finds the end of the last batch that has intact metadata, has at most this leader epoch, and ends
+ * at or before `offset`. next_offset is -1 if there is none. Reads whole .meta files. */
+MUST_CHECK int plog_find_intact_end(struct plog *p, int32_t epoch, int64_t offset,
+				    struct plog_point *ret);
 /*
  * Truncates the log durably to `at`. A segment_base of -1 removes all segments. The caller must
  * first ensure that nothing past that point is recorded as durable or can be replayed from the
@@ -85,14 +89,6 @@ MUST_CHECK int plog_truncate(struct plog *p, const struct plog_point *at);
  * export. Fails with -EBADMSG if the export is corrupt, -ERANGE if the two batches differ or the
  * segment is compressed, or a disk error. */
 MUST_CHECK int plog_mend(struct plog *p, int64_t offset, const void *data, size_t len);
-/* Returns the offset from which another replica should send records to repair this log, or -1 if
- * none are needed now. Also starts the rewrite of a corrupt segment, if one is due. */
-int64_t store_lacks(struct store *s, struct plog *p);
-/* Repairs the log with an export that starts at the offset from store_lacks(). A repair of values
- * uses only the first batch and syncs it in the background. After the last such repair, the segment
- * is scrubbed again. Fails like plog_mend(). */
-MUST_CHECK int store_mend(struct store *s, struct plog *p, int64_t offset, const void *data,
-			  size_t len);
 
 /* Calls plog_export() on a log of the store. */
 MUST_CHECK int store_export(struct store *s, struct plog *p, int64_t offset, size_t max_bytes,
@@ -114,6 +110,8 @@ MUST_CHECK int store_import(struct store *s, struct plog *p, int64_t now_ms, con
  * many requests are in flight; retry after the next tick. Blocks for a few syncs.
  */
 MUST_CHECK int store_cut(struct store *s, struct plog *p, int64_t offset, int64_t *ret_end);
+/* Like store_cut(), at the point of plog_find_intact_end(). */
+MUST_CHECK int store_cut_damaged(struct store *s, struct plog *p, int32_t epoch, int64_t offset);
 /* Empties the log and continues it at the given offset and position, as if retention had deleted
  * all earlier records. Durability and errors are as for store_cut(). */
 MUST_CHECK int store_restart_log(struct store *s, struct plog *p, int64_t offset, uint64_t pos);

@@ -9,6 +9,7 @@
  * so that only the requests for this log wait for it.
  */
 #include "base/log.h"
+#include "store/log/plog_impl.h"
 #include "store/store_impl.h"
 
 #include <errno.h>
@@ -283,6 +284,8 @@ static int opening_take(struct store *s, struct opening *o)
 		snprintf(s->open_fault, sizeof(s->open_fault), "%s", p->fault);
 		return o->err;
 	}
+	if (!o->report.damaged)
+		plog_forget_suspects(p);
 	if (p->cache_owned) {
 		if (o->report.damaged)
 			damage_take(batch_cache_damage(s->cache), batch_cache_damage(p->cache));

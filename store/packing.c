@@ -213,6 +213,7 @@ static int step_check(struct store *s, struct packing *k)
 		LOG_AT(LOG_ERROR, k->p->dir, -EIO,
 		       "segment %lld is not compressed: it does not match its checksums",
 		       (long long)k->seg->base_offset);
+		k->seg->is_suspect = k->p->is_damaged = true;
 		return stays_plain(k);
 	}
 	segment_path(k->seg, SEGMENT_PACKING, from);

@@ -38,6 +38,7 @@ static int scan_from(struct plog *p, struct segment *seg, int64_t offset, struct
 {
 	const struct index *x = &seg->index;
 	uint64_t from = FORMAT_HEAD_LEN;
+	uint32_t idx = 0;
 	int r = segment_load(seg);
 
 	if (!r && !plog_cache(p))
@@ -50,15 +51,15 @@ static int scan_from(struct plog *p, struct segment *seg, int64_t offset, struct
 	} else if (!r) {
 		r = segment_index(seg, seg->meta_len);
 		if (!r && x->cnt && offset > seg->base_offset)
-			from = x->entries[index_find_offset(x,
-							    (uint32_t)MIN(offset - seg->base_offset,
-									  (int64_t)UINT32_MAX))]
-				       .meta_pos;
+			idx = index_find_offset(
+				x, (uint32_t)MIN(offset - seg->base_offset, (int64_t)UINT32_MAX));
+		/* The first entry may follow corrupt batch metadata, which must be noticed. */
+		if (idx)
+			from = x->entries[idx].meta_pos;
 	}
 	if (r)
 		return r;
 	meta_scan_init(ret, seg, &p->cache->meta, from, seg->meta_len);
-	ret->strict = true;
 	return 0;
 }
 
@@ -75,13 +76,21 @@ static int scan_next(struct meta_scan *s, struct batch_head *ret)
 int plog_batch_head(struct plog *p, struct segment *seg, int64_t offset, struct meta_scan *ret_scan,
 		    struct batch_head *ret)
 {
+	uint64_t data_end = 0;
 	int r = scan_from(p, seg, offset, ret_scan);
 
 	if (r)
 		return r;
-	do
-		r = scan_next(ret_scan, ret);
-	while (r > 0 && ret->base_offset + ret->cnt <= offset);
+	/* Corruption in earlier batches does not matter. */
+	while ((r = meta_scan_next(ret_scan, ret)) > 0 && ret->base_offset + ret->cnt <= offset)
+		data_end = ret->data_pos + ret->data_len;
+	ret_scan->strict = true;
+	if (r >= 0 && ret_scan->gap && (!r || ret->base_offset > offset))
+		return -EIO;
+	/* In a compacted segment, this would otherwise pass for a gap. */
+	if (!r && data_end < seg->data_len)
+		return plog_set_fault(p, seg, SEGMENT_META, seg->meta_len,
+				      "batch metadata is missing after this position");
 	return r;
 }
 

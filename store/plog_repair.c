@@ -49,5 +49,8 @@ int plog_mend(struct plog *p, int64_t offset, const void *data, size_t len)
 	fd = segment_fd(seg, SEGMENT_DATA);
 	r = fd < 0 ? fd : disk_write(p->disk, fd, values, own.data_len, own.data_pos);
 	seg->write_seq++;
+	/* The file may have been truncated. */
+	if (!r)
+		seg->data_len = MAX(seg->data_len, own.data_pos + own.data_len);
 	return r;
 }

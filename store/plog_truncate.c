@@ -76,6 +76,47 @@ int plog_find_end(struct plog *p, int64_t offset, struct plog_point *ret)
 	return 0;
 }
 
+/* Moves *at to the end of the segment's last intact batch within the limits, if there is one. */
+static int find_last_intact(struct segment *seg, int32_t epoch, int64_t offset,
+			    struct plog_point *at)
+{
+	int r = segment_load(seg);
+	struct batch_head h;
+	struct meta_scan s;
+	int64_t max_ts_ms;
+
+	if (r || seg->bad_head)
+		return r;
+	r = segment_fd(seg, SEGMENT_DATA);
+	if (r < 0)
+		return r == -EIO ? 0 : r;
+	max_ts_ms = seg->prev_max_ts_ms;
+	meta_scan_init(&s, seg, &seg->plog->cache->meta, FORMAT_HEAD_LEN, seg->meta_len);
+	while ((r = meta_scan_next(&s, &h)) > 0 && h.leader_epoch <= epoch &&
+	       h.base_offset + h.cnt <= offset) {
+		max_ts_ms = MAX(max_ts_ms, h.max_ts_ms);
+		*at = (struct plog_point){ .segment_base = seg->base_offset,
+					   .meta_len = h.meta_pos + h.total_len,
+					   .data_len = h.data_pos + h.data_len,
+					   .next_offset = h.base_offset + h.cnt,
+					   .end_pos = h.plain_pos + h.plain_len,
+					   .max_ts_ms = max_ts_ms };
+	}
+	return MIN(r, 0);
+}
+
+int plog_find_intact_end(struct plog *p, int32_t epoch, int64_t offset, struct plog_point *ret)
+{
+	struct plog_point at = { .segment_base = -1, .next_offset = -1 };
+	int r = plog_cache(p) ? 0 : -ENOMEM;
+
+	for (uint32_t i = p->seg_cnt; !r && at.segment_base < 0 && i-- > 0;)
+		r = find_last_intact(p->segs[i], epoch, offset, &at);
+	if (!r)
+		*ret = at;
+	return r;
+}
+
 /* Whether any segment from idx - 1 onward is compacted. If so, recovery would mistake a missing
  * segment for a compaction gap. */
 static int has_cleaned(struct plog *p, uint32_t idx, bool *ret)
@@ -110,9 +151,11 @@ static int remove_last(struct plog *p, bool in_order)
 static int truncate_last(struct plog *p, const struct plog_point *at)
 {
 	struct segment *seg = plog_active(p);
-	int r = seg->is_packed ? segment_unpack(seg, at->data_len) : 0;
+	bool is_whole = at->data_len == seg->data_len;
+	int r = seg->is_packed && !is_whole ? segment_unpack(seg, at->data_len) : 0;
 
-	if (!r)
+	seg->was_cut = true;
+	if (!r && !seg->is_packed)
 		r = disk_truncate(p->disk, seg->data_fd, at->data_len);
 	if (!r)
 		r = disk_truncate(p->disk, seg->meta_fd, at->meta_len);

@@ -11,18 +11,22 @@
  *
  * The other replica may be more or less compacted than this one. The new segment therefore gets the
  * next generation, which permits gaps. In a compacted log it is also marked for another compaction.
+ *
+ * A segment's range includes any missing segments that follow it. If their records do not fit, the
+ * rest of the range becomes a placeholder (repair_schedule.h), which is repaired next.
  */
 #include "base/log.h"
 #include "store/copy.h"
 #include "store/log/plog_impl.h"
 #include "store/log/rewrite.h"
+#include "store/repair_schedule.h"
 #include "store/store_impl.h"
 
 #include <errno.h>
 #include <stdlib.h>
 
 /* How long to wait for records. Every other broker is asked more than once within this time. */
-#define WAIT_MS 20000
+#define WAIT_MS 10000
 #define POLL_MS 1000
 
 enum repair_state { M_BEGIN, M_COPY, M_WAIT, M_SYNC, M_DIR };
@@ -39,7 +43,8 @@ struct mending {
 	struct record *recs;
 	uint32_t recs_cap;
 	bool is_meta_lost; /* the rest of the old batch metadata is unreadable */
-	bool has_skipped;  /* corrupt values were skipped after `next` */
+	bool is_refused;   /* no replica has the records at `next` */
+	bool has_skipped;  /* corruption was skipped after `next` */
 	uint64_t bad_end;  /* end of the last corrupt frame */
 	int64_t next;	   /* all earlier offsets are written or compacted away */
 	uint64_t pos;	   /* position in the partition file after the last batch written */
@@ -62,7 +67,6 @@ bool mending_find(struct plog *p, int64_t *ret_end)
 {
 	const struct segment *seg = find_broken(p);
 
-	p->has_broken = seg != NULL;
 	if (!seg)
 		return false;
 	*ret_end = p->segs[plog_seg_of_offset(p, seg->base_offset) + 1]->base_offset;
@@ -73,13 +77,17 @@ bool mending_find(struct plog *p, int64_t *ret_end)
 int mending_new(struct plog *p, struct mending **ret)
 {
 	struct segment *seg = find_broken(p);
-	struct mending *m = seg ? calloc(1, sizeof(*m)) : NULL;
+	struct mending *m;
 
+	/* The segment for which the log was prepared may have been deleted meanwhile. */
+	if (!seg || seg->base_offset >= store_part_of(p)->clean_base)
+		return -ENOENT;
+	m = calloc(1, sizeof(*m));
 	if (!m)
-		return seg ? -ENOMEM : -ENOENT;
+		return -ENOMEM;
 	m->p = p;
 	m->seg = seg;
-	/* Make one attempt. Scrubbing finds any remaining corruption again. */
+	/* Make one attempt. store_retry_repair() starts the next. */
 	seg->is_broken = false;
 	segment_ref(seg);
 	buf_init(&m->meta);
@@ -105,7 +113,14 @@ void mending_free(struct mending *m)
 
 int64_t mending_lacks(const struct mending *m)
 {
-	return m->state == M_WAIT ? m->next : -1;
+	return m->state == M_WAIT && !m->is_refused ? m->next : -1;
+}
+
+void mending_refuse(struct store *s, struct mending *m)
+{
+	PRE(m->state == M_WAIT);
+	m->is_refused = m->seg->is_lost = true;
+	s->clean.due_ms = s->mono_ms;
 }
 
 bool mending_is_committed(const struct mending *m)
@@ -124,6 +139,12 @@ static int reconstruct_head(struct mending *m, uint32_t idx, struct segment_head
 	h->prev_max_ts_ms = -1;
 	if (!r && prev)
 		r = segment_index(prev, prev->meta_len);
+	/* If the previous segment lacks its end, those records would become a hole in this one. */
+	if (!r && prev && prev->damage &&
+	    prev->base_offset + prev->index.next.offset != m->seg->base_offset) {
+		m->seg->is_lost = prev->is_lost;
+		r = -ENODATA;
+	}
 	if (!r && prev) {
 		h->base_pos = prev->base_pos + prev->index.next.plain_pos;
 		h->prev_max_ts_ms = MAX(prev->prev_max_ts_ms, prev->index.next.max_ts_ms);
@@ -145,7 +166,9 @@ static int step_begin(struct mending *m)
 		return r;
 	h.base_pos = seg->base_pos;
 	h.prev_max_ts_ms = seg->prev_max_ts_ms;
-	r = segment_load(p->segs[idx + 1]);
+	r = repair_save_placeholders(p);
+	if (!r)
+		r = segment_load(p->segs[idx + 1]);
 	if (!r && m->is_meta_lost)
 		r = reconstruct_head(m, idx, &h);
 	if (r)
@@ -167,6 +190,8 @@ static int put(struct mending *m, const uint8_t *desc, const uint8_t *values,
 
 	if (h->base_offset < m->next || h->plain_pos < m->pos)
 		return -ERANGE;
+	if (h->plain_pos + h->plain_len - m->w.seg->base_pos > UINT32_MAX)
+		return -EOVERFLOW;
 	if (h->cnt > m->recs_cap) {
 		struct record *recs = realloc(m->recs, h->cnt * sizeof(*recs));
 
@@ -250,8 +275,10 @@ static int copy_batch(struct mending *m, uint64_t *left)
 	}
 	if (r < 0)
 		return r;
+	/* The scan does not report the gap again if this batch is retried. */
+	m->has_skipped |= m->scan.gap;
 	/* A gap means lost records after corruption, or in a segment that was never compacted. */
-	is_torn = m->is_meta_lost || m->scan.gap || !m->seg->generation || m->has_skipped;
+	is_torn = m->is_meta_lost || !m->seg->generation || m->has_skipped;
 	if (!r)
 		return copy_end(m, is_torn || m->data_end != m->seg->data_len);
 	r = read_values(m, &h);
@@ -323,7 +350,7 @@ int mending_step(struct store *s, struct mending *m, struct disk_req *ret_req, b
 		r = step_copy(m);
 		break;
 	case M_WAIT:
-		if (s->mono_ms - m->since_ms >= WAIT_MS)
+		if (m->is_refused || s->mono_ms - m->since_ms >= WAIT_MS)
 			return -ENODATA;
 		s->clean.due_ms = s->mono_ms + POLL_MS;
 		break;
@@ -344,6 +371,47 @@ int mending_step(struct store *s, struct mending *m, struct disk_req *ret_req, b
 	return r;
 }
 
+/* Whether a batch of the range's tail must go into another segment. */
+static bool is_overflow(const struct mending *m, const struct batch_head *h)
+{
+	const struct clean_out *out = &m->w.out;
+	uint64_t len = out->meta_pos + out->data_pos + h->total_len + h->data_len;
+
+	return len > plog_segment_max(m->p) ||
+	       h->plain_pos + h->plain_len - m->w.seg->base_pos > UINT32_MAX ||
+	       h->base_offset + h->cnt - m->seg->base_offset > UINT32_MAX;
+}
+
+/* Ends the segment's range at m->next. The placeholder must be durable before the new segment is,
+ * or the missing records would look like a gap left by compaction. */
+static int split(struct mending *m)
+{
+	int r = repair_add_placeholder(m->p, m->next);
+	struct segment *rest;
+
+	if (r)
+		return r;
+	rest = m->p->segs[plog_seg_of_offset(m->p, m->next)];
+	rest->base_pos = m->pos;
+	rest->damage = 1;
+	rest->is_broken = true;
+	rest->is_suspect = false;
+	m->until = m->rule.drop_from = m->next;
+	return repair_save_placeholders(m->p);
+}
+
+static int put_fetched(struct mending *m, const struct copy_reader *r)
+{
+	const struct batch_head *h = &r->head;
+
+	/* An export from the bucket can start before the requested offset. */
+	if (h->base_offset + h->cnt <= m->next)
+		return 0;
+	if (m->until == m->rule.drop_from && m->w.out.data_pos && is_overflow(m, h))
+		return split(m);
+	return put(m, r->descs + r->at - h->total_len, r->values + r->values_at - h->data_len, h);
+}
+
 int mending_put(struct store *s, struct mending *m, const void *data, size_t len)
 {
 	struct copy_reader r;
@@ -353,12 +421,11 @@ int mending_put(struct store *s, struct mending *m, const void *data, size_t len
 	if (err)
 		return err;
 	/* This is the response to an earlier request. */
-	if (r.from != m->next)
+	if (r.from > m->next || r.next <= m->next)
 		return -ERANGE;
 	while (!err && m->next < m->until && (err = copy_reader_next(&r)) > 0 &&
 	       r.head.base_offset < m->until)
-		err = put(m, r.descs + r.at - r.head.total_len,
-			  r.values + r.values_at - r.head.data_len, &r.head);
+		err = put_fetched(m, &r);
 	if (err >= 0)
 		err = rewrite_flush(&m->w);
 	if (err)

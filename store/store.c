@@ -121,6 +121,7 @@ int store_submit(struct store *s, struct disk_req *req, void *ctx)
 
 	req->owner = STORE_OWNER;
 	req->ctx = ctx;
+	req->seen_ms = 0;
 	list_init(&req->link);
 	err = disk_submit(s->disk, req);
 	if (!err)

@@ -41,6 +41,7 @@ struct store_config {
 	uint64_t dirty_bytes_max;   /* from here on unsynced bytes are written out */
 	int64_t clean_check_ms;	    /* how often compacted logs are looked at; 0: 15 s */
 	uint64_t clean_map_bytes;   /* memory for the keys of one; 0: 24 MiB */
+	int64_t stall_ms;	    /* a longer sync is a stall (stall.h); 0: none is */
 	int64_t scrub_ms;	    /* log.scrub.interval.ms; 0: never */
 	/* Of a log that is kept on several brokers a segment is cleaned no sooner after it was
 	 * closed: until then whoever wrote may repeat it, and must find it. */
@@ -183,6 +184,7 @@ enum store_event_kind {
 	STORE_SPACE,	    /* the reserve was reached, or is free again: sentence */
 	STORE_CLOCK,	    /* the clock jumped: sentence */
 	STORE_DAMAGED,	    /* a file of the data directory: file, sentence */
+	STORE_STALL,	    /* a stall has begun (err) or ended: sentence */
 	STORE_OPENED,	    /* token; plog and err as store_plog() gives them; sentence */
 };
 

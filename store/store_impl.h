@@ -262,7 +262,7 @@ struct store {
 	struct {
 		struct scrub *scrub;   /* owned; NULL: between two segments */
 		struct segment *seg;   /* held meanwhile */
-		struct segment *again; /* has its turn next: it was mended; held; or NULL */
+		struct segment *again; /* has its turn next: it is suspect; held; or NULL */
 		bool was_packed;
 		struct disk_req req;
 		bool is_busy, has_begun;
@@ -276,6 +276,11 @@ struct store {
 		struct disk_req req;
 		bool is_unsubmitted; /* the disk's queue was full */
 	} sequences;
+
+	struct {
+		int64_t due_ms; /* mono: the next check */
+		bool is_stalled;
+	} stall;
 
 	struct list notes, free_notes;
 	unsigned reqs_under_way;
@@ -506,6 +511,8 @@ MUST_CHECK int mending_step(struct store *s, struct mending *m, struct disk_req 
 bool mending_is_committed(const struct mending *m);
 /* The offset from which on another copy is to give records; -1: none now. */
 int64_t mending_lacks(const struct mending *m);
+/* No replica has those records. The next step fails. */
+void mending_refuse(struct store *s, struct mending *m);
 /* Takes an export from there on. -EBADMSG, -ERANGE: it is none; errors of the disk. */
 MUST_CHECK int mending_put(struct store *s, struct mending *m, const void *data, size_t len);
 /* For a stop: ends what was begun, or removes it. Blocking; no request is under way. */

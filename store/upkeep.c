@@ -3,6 +3,7 @@
  */
 #include "base/clock.h"
 #include "base/log.h"
+#include "store/stall.h"
 #include "store/store_impl.h"
 
 #include <errno.h>
@@ -467,6 +468,7 @@ void store_tick(struct store *s, int64_t now_ms, int64_t mono_ms)
 	write_out(s);
 	clean_tick(s);
 	scrub_tick(s);
+	stall_tick(s);
 	sequences_job_tick(s);
 	asks_step(s);
 	ring_step(s);
@@ -480,7 +482,7 @@ int64_t store_deadline(const struct store *s)
 {
 	int64_t due = MIN(MIN(s->retention_due_ms, s->idle_due_ms), clean_deadline(s));
 
-	due = MIN(due, scrub_deadline(s));
+	due = MIN(due, MIN(scrub_deadline(s), stall_deadline(s)));
 	if (!s->ticked || s->ring == RING_WANTED || s->gone_ready)
 		return s->mono_ms;
 	if (!list_is_empty(&s->owing)) {

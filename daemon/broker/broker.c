@@ -443,6 +443,10 @@ int broker_step(struct broker *b)
 		case STORE_DAMAGED:
 			broker_note(b, ev.err, 0, ev.file, ev.sentence);
 			break;
+		case STORE_STALL:
+			if (ev.err)
+				broker_note(b, ev.err, 0, "metrics", ev.sentence);
+			break;
 		case STORE_START_RAISED:
 			tiering_on_raised(b->host.tiering, ev.plog);
 			break;

@@ -12,6 +12,7 @@
 #include "base/log.h"
 #include "base/metrics.h"
 #include "replication/part_cursor.h"
+#include "store/stall.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -169,6 +170,9 @@ static void put_store(struct broker *b, struct buf *out)
 		       "Disk space kept free by rejecting writes.", st.reserve_bytes);
 	metrics_number(out, "topicfs_disk_full", "gauge", "", "1 while writes fail with ENOSPC.",
 		       st.full);
+	metrics_number(out, "topicfs_disk_stalled", "gauge", "",
+		       "1 while a sync has taken longer than replica.lag.time.max.ms.",
+		       store_is_stalled(b->host.store));
 	metrics_number(out, "topicfs_journal_bytes", "gauge", "bytes", "Size of the journal.",
 		       st.journal_bytes);
 	metrics_number(out, "topicfs_journal_used_bytes", "gauge", "bytes",

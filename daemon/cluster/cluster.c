@@ -186,8 +186,11 @@ void cluster_free(struct cluster *c)
 	if (!c)
 		return;
 	net_free(c->net);
-	for (unsigned i = 0; i < c->peer_cnt; i++)
+	for (unsigned i = 0; i < c->peer_cnt; i++) {
 		buf_fini(&c->peers[i].links);
+		buf_fini(&c->peers[i].fitness.replicas);
+	}
+	buf_fini(&c->fitness.replicas);
 	plan_end(&c->rebalance.planning);
 	plan_end(&c->dry_run.planning);
 	buf_fini(&c->dry_run.text);
@@ -325,7 +328,9 @@ static void dispatch(struct cluster *c, struct peer *p, const struct wire_messag
 	case WIRE_KAFKA:
 	case WIRE_LINKS:
 	case WIRE_RELAY:
+		break;
 	case WIRE_UNFIT:
+		fitness_on_message(c, p, m);
 		break;
 	case WIRE_RAFT:
 		on_raft(c, p, &m->raft);
@@ -725,6 +730,7 @@ int cluster_step(struct cluster *c)
 	feed_step(c);
 	mounts_step(c);
 	parts_replica_step(host->parts, host->mono_us);
+	fitness_step(c);
 	groups_step(c);
 	parts_propose(c);
 	if (c->mono_ms - c->routed_ms >= tend_ms(c) || c->mono_ms >= links_deadline(c)) {

@@ -1,7 +1,7 @@
 /*
- * The controller's duties. It ends the sessions of unresponsive brokers, rebalances leaders, and
- * broadcasts the index that all brokers have applied. The metadata derives the effects on
- * partitions (metadata/metadata_replica.c).
+ * The controller's duties. It ends the sessions of unresponsive brokers, replaces unfit leaders,
+ * rebalances leaders, and broadcasts the index that all brokers have applied. The metadata derives
+ * the effects on partitions (metadata/metadata_replica.c).
  */
 #include "daemon/cluster/cluster_impl.h"
 #include "replication/part_replica.h"
@@ -10,6 +10,7 @@
 #include "base/name.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <stdlib.h>
 
 /* A proposal that has not taken effect after this long is repeated. */
@@ -159,13 +160,19 @@ static unsigned bit_of(const struct metadata_partition *mp, uint32_t node)
 	return 0;
 }
 
-/* If the leader is leaving, its successor need not have been up for PREFER_MS. */
-static bool can_lead(struct cluster *c, const struct metadata_partition *mp, uint32_t node)
+/* If the leader is leaving or unfit, its successor need not have been up for PREFER_MS. */
+static bool can_lead(struct cluster *c, const struct metadata_topic *mt, uint32_t number,
+		     uint32_t node)
 {
+	const struct metadata_partition *mp = &mt->partitions[number];
 	const struct metadata_broker *b = metadata_find_broker(metalog_state(c->host->meta), node);
 	bool is_steady_now = is_steady(c, b);
 
-	if (!b->is_live || !(bit_of(mp, node) & mp->in_sync & ~(mp->marked | mp->leaving)))
+	if (!b->is_live || !(bit_of(mp, node) & mp->in_sync & ~mp->marked))
+		return false;
+	if (cluster_unfit(c, mp->leader, mt->id, number))
+		return true;
+	if (bit_of(mp, node) & mp->leaving)
 		return false;
 	/* The result will change without a change of the metadata. */
 	if (!is_steady_now)
@@ -182,8 +189,12 @@ static bool prefer(struct cluster *c, const struct metadata_topic *mt, uint32_t 
 	const struct metadata_partition *mp = &mt->partitions[number];
 	struct metadata_cmd cmd;
 
-	if (!node || !mp->leader || mp->leader == node || !can_lead(c, mp, node))
+	if (!node || !mp->leader || mp->leader == node)
 		return false;
+	if (cluster_unfit(c, mp->leader, mt->id, number))
+		LOG_AT(LOG_INFO, mt->name, 0,
+		       "broker %u is unfit to lead partition %u: electing broker %u", mp->leader,
+		       number, node);
 	cmd = (struct metadata_cmd){
 		.kind = METADATA_LEAD, .partition = number, .version = mp->version, .node = node
 	};
@@ -208,28 +219,65 @@ static bool is_catching_up(const struct metadata *md, uint32_t node)
 	return false;
 }
 
+/* How badly the node's replicas in [first, end) are suited to lead. A corrupt replica still serves
+ * most requests. */
+static unsigned unfitness(const struct cluster *c, const struct metadata_topic *mt, uint32_t first,
+			  uint32_t end, uint32_t node)
+{
+	enum part_unfit worst = PART_FIT;
+
+	for (uint32_t k = first; c->has_unfit && k < end; k++)
+		worst = MAX(worst, cluster_unfit(c, node, mt->id, k));
+	return MIN(worst, PART_UNOPENED);
+}
+
+/* Whether the node is an in-sync replica of all partitions, and can lead them now. The unfit leader
+ * of one partition loses the others too. *ret_led is the number that the node leads already. */
+static bool can_lead_all(struct cluster *c, const struct metadata_topic *mt, uint32_t node,
+			 bool is_urgent, uint32_t *ret_led)
+{
+	const struct metadata_broker *b = metadata_find_broker(metalog_state(c->host->meta), node);
+
+	*ret_led = 0;
+	for (uint32_t k = 0; k < mt->partition_cnt; k++) {
+		const struct metadata_partition *mp = &mt->partitions[k];
+
+		if (is_urgent ? !b->is_live || !(bit_of(mp, node) & mp->in_sync & ~mp->marked)
+			      : !can_lead(c, mt, k, node))
+			return false;
+		*ret_led += mp->leader == node;
+	}
+	return true;
+}
+
 /*
- * For a topic that must have one leader, and so for the groups until they are spread: the first
- * one that can lead them all. A broker that is catching up would have to read for every group
- * through other brokers, so it takes over only if no other one can. 0: there is none.
+ * For a topic that must have one leader, and so for the groups until they are spread: the first of
+ * the fittest ones that can lead them all. A broker that is catching up would have to read for
+ * every group through other brokers, so it takes over only if no other one can. 0: there is none.
  */
 static uint32_t common_leader(struct cluster *c, const struct metadata_topic *mt)
 {
 	const struct metadata_partition *first = &mt->partitions[0];
-	uint32_t fallback = 0;
+	unsigned current = unfitness(c, mt, 0, mt->partition_cnt, first->leader);
+	unsigned best_rank = UINT_MAX;
+	uint32_t best = 0, led;
+	/* A less fit broker takes over only from one that cannot lead them all. */
+	bool may_stay = first->leader && can_lead_all(c, mt, first->leader, true, &led);
 
-	for (unsigned i = 0; i < first->replica_cnt; i++) {
-		uint32_t node = first->replicas[i], k = 0, led = 0;
+	for (unsigned i = 0; best_rank && i < first->replica_cnt; i++) {
+		uint32_t node = first->replicas[i];
+		unsigned own = unfitness(c, mt, 0, mt->partition_cnt, node), rank;
 
-		while (k < mt->partition_cnt && can_lead(c, &mt->partitions[k], node))
-			led += mt->partitions[k++].leader == node;
-		if (k < mt->partition_cnt)
+		if ((own > current && may_stay) || !can_lead_all(c, mt, node, own < current, &led))
 			continue;
-		if (led == k || !is_catching_up(metalog_state(c->host->meta), node))
-			return node;
-		fallback = fallback ? fallback : node;
+		rank = 2 * own + (led < mt->partition_cnt &&
+				  (own || is_catching_up(metalog_state(c->host->meta), node)));
+		if (rank < best_rank) {
+			best = node;
+			best_rank = rank;
+		}
 	}
-	return fallback;
+	return best;
 }
 
 /* The node that should lead a partition; 0: any. An internal topic always returns to its preferred
@@ -245,6 +293,28 @@ static uint32_t wanted_leader(const struct cluster *c, const struct metadata_top
 	if (!is_automatic && (!mp->leaving || !(bit_of(mp, mp->leader) & mp->leaving)))
 		return 0;
 	return metadata_preferred(mp);
+}
+
+/* The node that a partition with its own leader should move to now; 0: none. */
+static uint32_t next_leader(struct cluster *c, const struct metadata_topic *mt, uint32_t number)
+{
+	const struct metadata_partition *mp = &mt->partitions[number];
+	unsigned least = unfitness(c, mt, number, number + 1, mp->leader);
+	uint32_t node = wanted_leader(c, mt, number);
+
+	if (node && mp->leader && node != mp->leader && !cluster_unfit(c, node, mt->id, number) &&
+	    can_lead(c, mt, number, node))
+		return node;
+	node = 0;
+	for (unsigned i = 0; least && i < mp->replica_cnt; i++) {
+		unsigned own = unfitness(c, mt, number, number + 1, mp->replicas[i]);
+
+		if (own < least && can_lead(c, mt, number, mp->replicas[i])) {
+			node = mp->replicas[i];
+			least = own;
+		}
+	}
+	return node;
 }
 
 /* Proposes at most ELECTIONS_MAX elections, and the next ones when those are applied. */
@@ -267,7 +337,7 @@ static void rebalance_leaders(struct cluster *c)
 
 		for (uint32_t k = 0; mt->partitions && k < mt->partition_cnt && cnt < ELECTIONS_MAX;
 		     k++)
-			cnt += prefer(c, mt, k, is_common ? common : wanted_leader(c, mt, k));
+			cnt += prefer(c, mt, k, is_common ? common : next_leader(c, mt, k));
 	}
 	c->has_more_elections = cnt == ELECTIONS_MAX;
 }

@@ -9,6 +9,7 @@
 #include "daemon/cluster/wire.h"
 #include "metadata/balance.h"
 #include "net/net.h"
+#include "replication/part_fitness.h"
 
 /* The limit on one broker's peers: other brokers plus connected client-only mounts. */
 #define CLUSTER_MAX (BROKERS_MAX + 512U)
@@ -60,6 +61,13 @@ struct rebalance {
 	bool hosts_matter, has_logged_hosts;
 };
 
+/* The replicas of one broker that are unfit to lead. */
+struct fitness {
+	enum part_unfit of_all; /* a reason that applies to all of them */
+	struct buf replicas;	/* sorted entries of cluster_fitness.c */
+	int64_t sent_ms;	/* when the broker last reported this */
+};
+
 struct peer {
 	uint32_t node;
 	char address[ADDRESS_LEN];
@@ -85,6 +93,7 @@ struct peer {
 	struct kafka_place kafka;
 	uint64_t registered;   /* its latest known registration */
 	int64_t registered_ms; /* when that was first seen */
+	struct fitness fitness;
 	/* cluster_throttle.c: the moves to it, and those of partitions that this broker leads */
 	uint32_t move_cnt, led_move_cnt;
 	struct throttle throttle;
@@ -149,6 +158,12 @@ struct cluster {
 	uint64_t moves_counted_index;
 	int64_t moves_counted_ms;
 	struct dry_run dry_run;
+	/* cluster_fitness.c */
+	struct fitness fitness;
+	bool has_unfit;	       /* on any broker */
+	unsigned fitness_cnt;  /* parts.tended_cnt at the last check */
+	uint64_t damage_cnt;   /* store_stats.damaged at the last check */
+	int64_t unfit_sent_ms; /* when `fitness` was last broadcast */
 	/* Controller only. */
 	struct rebalance rebalance;
 	bool leads;
@@ -272,6 +287,15 @@ void links_on_heartbeat(const struct cluster *c, struct peer *p, const struct wi
 struct peer *links_on_relay(struct cluster *c, const struct peer *p, const struct wire_message *m);
 /* Sends c->out and the data through p->via. */
 void links_send(struct cluster *c, const struct peer *p, const void *data, size_t len);
+
+/* cluster_fitness.c */
+/* Why that broker's replica should not lead, as far as this broker knows. */
+enum part_unfit cluster_unfit(const struct cluster *c, uint32_t node, const uint8_t topic_id[16],
+			      uint32_t partition);
+void fitness_on_message(struct cluster *c, struct peer *p, const struct wire_message *m);
+/* Call after parts_replica_step(). */
+void fitness_step(struct cluster *c);
+void fitness_metrics(const struct cluster *c, struct buf *out);
 
 /* cluster_controller.c */
 void lead_step(struct cluster *c);

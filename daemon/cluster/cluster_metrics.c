@@ -199,6 +199,7 @@ static void put_certs(struct cluster *c, struct buf *out)
 void cluster_metrics(struct cluster *c, struct buf *out)
 {
 	put_partitions(c, out);
+	fitness_metrics(c, out);
 	put_brokers(c, out);
 	put_metadata(c, out);
 	put_rejected(c, out);

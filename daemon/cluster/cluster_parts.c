@@ -151,6 +151,8 @@ static void send_repair_response(void *ctx, struct be_partition *p, uint32_t nod
 	struct cluster *c = cluster_of(ctx);
 	struct wire_partition part;
 
+	if (len == PART_REFUSAL_LEN && cluster_peer_version(c, node) < WIRE_UNFIT_SINCE)
+		return;
 	put_partition(p, &part);
 	wire_put_mend(&c->out, &part);
 	cluster_send_with(c, node, batches, len);

@@ -347,6 +347,15 @@ bool replica_on_fetch(struct replica *r, int64_t now_ms, const struct replica_fe
 	return true;
 }
 
+void replica_on_stuck(struct replica *r, uint32_t node)
+{
+	int i = find_member(&r->set, node);
+
+	PRE(replica_leads(r));
+	if (i >= 0 && node != r->self && !reached_goal(&r->peers[i]))
+		r->peers[i].is_late = true;
+}
+
 bool replica_is_fed(const struct replica *r, const struct replica_fetch *f)
 {
 	int i = find_member(&r->set, f->node);

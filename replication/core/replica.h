@@ -185,6 +185,8 @@ bool replica_is_beside(const struct replica *r, const struct replica_fetch *f);
 bool replica_propose(struct replica *r, int64_t now_ms, struct replica_proposal *ret);
 /* When to call replica_propose() again. INT64_MAX: not before the next event. */
 int64_t replica_deadline(const struct replica *r);
+/* Reports that a follower cannot make progress. If it is behind, it counts as lagging at once. */
+void replica_on_stuck(struct replica *r, uint32_t node);
 /* Records that a client waits for all in-sync replicas to sync up to `end`. */
 void replica_want_stable(struct replica *r, int64_t end);
 

@@ -73,6 +73,7 @@ struct disk_req {
 	int64_t res;	  /* set when reaped: >= 0, or a negative errno */
 	unsigned owner;	  /* set by the submitter: the recipient */
 	void *ctx;	  /* the submitter's */
+	int64_t seen_ms;  /* the submitter's: when it was first seen in flight, or 0 */
 	struct list link; /* the disk's while under way */
 	struct disk_req *next; /* the disk's, of one that was put back */
 	/* Private to disk.c: the entry in disk.in_flight, and whether reaping closes fd and fd2. */

@@ -33,7 +33,6 @@ void plog_init(struct plog *p, struct disk *d, struct debt_table *debts, const c
 		.max_ts_ms = -1,
 		.watermark = INT64_MAX,
 		.cleaned_offset = -1,
-		.met_base = -1,
 		.last_epoch_end = -1,
 		.exported = { { .offset = -1 }, { .offset = -1 } },
 		.debt_idx = -1,
@@ -64,6 +63,7 @@ void plog_fini(struct plog *p)
 	hash_run_free(p->debt_hash);
 	p->debt_hash = NULL;
 	free(p->fault_mem);
+	buf_fini(&p->missing);
 	free(p->lacks);
 	p->lacks = NULL;
 	p->lack_cnt = 0;

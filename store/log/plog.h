@@ -31,6 +31,7 @@
 #ifndef TOPICFS_STORE_PLOG_H
 #define TOPICFS_STORE_PLOG_H
 
+#include "base/buf.h"
 #include "base/hash.h"
 #include "base/list.h"
 #include "record/batch.h"
@@ -61,6 +62,9 @@ struct plog_config {
 	int64_t min_dirty_ratio, min_clean_lag_ms, max_clean_lag_ms;
 	/* Compaction stops at plog.uploaded_end, so that the backup gets every tombstone. */
 	bool awaits_upload;
+	/* Other brokers can repair the log, so an unknown header version is treated as corruption.
+	 */
+	bool is_in_cluster;
 };
 
 /* A place in the log between two appends: everything before it is meant. Of a log without segments
@@ -149,9 +153,8 @@ struct plog {
 	 */
 	int64_t *lacks; /* owned */
 	uint32_t lack_cnt;
-	bool has_broken; /* segments may be segment->is_broken */
-	/* Base offset of the segment in which damage was met last, by anybody; -1: none. */
-	int64_t met_base;
+	bool is_damaged;    /* corruption was found, and store_lacks() has not seen it repaired */
+	struct buf missing; /* the base offsets of segments that a fault has reported as missing */
 	struct list store_link, debt_link; /* store.c's */
 	void *owner;			   /* the broker's: the partition that this log is of */
 };

@@ -87,7 +87,11 @@ bool plog_is_hollow(struct segment *seg);
 MUST_CHECK int data_hash(struct segment *seg, struct batch_cache *c, uint64_t pos, uint64_t len,
 			 uint64_t *ret_hash);
 
-/* Notes a fault; returns -EIO. */
+/* Notes that the segment with this base offset should exist. */
+void plog_note_missing(struct plog *p, int64_t base);
+/* Recovery detects a torn tail by faults that are not corruption. This takes them back. */
+void plog_forget_suspects(struct plog *p);
+/* Notes a fault; returns -EIO. A segment without references stands for a missing one. */
 int plog_set_fault(struct plog *p, const struct segment *seg, enum segment_file file, uint64_t pos,
 		   const char *what);
 

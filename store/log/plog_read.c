@@ -233,7 +233,7 @@ int segment_extent(struct segment *seg, uint64_t end_pos, uint64_t pos, size_t m
 	if (r < 0)
 		return r;
 	if (!x->cnt) {
-		if (seg->generation) {
+		if (seg->generation && !seg->data_len) {
 			*ret_next = end_pos;
 			return -ENXIO;
 		}

@@ -182,6 +182,38 @@ int data_hash(struct segment *seg, struct batch_cache *c, uint64_t pos, uint64_t
 	return 0;
 }
 
+void plog_note_missing(struct plog *p, int64_t base)
+{
+	for (size_t at = 0; at < p->missing.len; at += 8)
+		if ((int64_t)le64_load(p->missing.data + at) == base)
+			return;
+	/* Without memory, the next read reports it again. */
+	buf_put_le64(&p->missing, (uint64_t)base);
+	p->missing.err = 0;
+	p->is_damaged = true;
+}
+
+static void note_suspect(struct plog *p, const struct segment *seg)
+{
+	struct segment *own = p->seg_cnt ? p->segs[plog_seg_of_offset(p, seg->base_offset)] : NULL;
+
+	if (!seg->refs) {
+		plog_note_missing(p, seg->base_offset);
+	} else if (own == seg && !own->damage && !own->is_suspect) {
+		segment_distrust(own);
+		own->is_suspect = true;
+		p->is_damaged = true;
+	}
+}
+
+void plog_forget_suspects(struct plog *p)
+{
+	for (uint32_t i = 0; i < p->seg_cnt; i++)
+		p->segs[i]->is_suspect = false;
+	buf_fini(&p->missing);
+	p->is_damaged = false;
+}
+
 int plog_set_fault(struct plog *p, const struct segment *seg, enum segment_file file, uint64_t pos,
 		   const char *what)
 {
@@ -194,7 +226,7 @@ int plog_set_fault(struct plog *p, const struct segment *seg, enum segment_file 
 	if (p->fault_mem)
 		snprintf(p->fault_mem, FAULT_LEN, "%.150s at %" PRIu64 ": %s", path, pos, what);
 	p->fault = p->fault_mem ? p->fault_mem : what;
-	p->met_base = seg->base_offset;
+	note_suspect(p, seg);
 	if (c)
 		damage_put(&c->damage, hash_xxh3_seed(path, strlen(path), pos), p->dir, p->fault);
 	return -EIO;

@@ -15,7 +15,9 @@ struct scrub {
 	struct disk *disk; /* the disk of the thread that owns the real log */
 	struct meta_scan scan;
 	uint64_t data_end;
-	uint64_t bad_end; /* end of the last corrupt frame */
+	int64_t next_offset; /* after the last intact batch */
+	int64_t end_offset;  /* where the batches must end unless they were compacted */
+	uint64_t bad_end;    /* end of the last corrupt frame */
 	struct scrub_found found;
 	char dir[]; /* log.dir */
 };
@@ -25,6 +27,7 @@ int scrub_new(const struct segment *seg, struct scrub **ret)
 	const struct plog *p = seg->plog;
 	size_t dir_len = strlen(p->dir) + 1;
 	struct scrub *s = calloc(1, sizeof(*s) + dir_len);
+	uint32_t next = plog_seg_of_offset(p, seg->base_offset) + 1;
 	struct segment *n;
 
 	if (!s)
@@ -43,6 +46,16 @@ int scrub_new(const struct segment *seg, struct scrub **ret)
 		return -ENOMEM;
 	}
 	n->is_packed = seg->is_packed;
+	s->next_offset = MAX(seg->base_offset, p->start_offset);
+	s->end_offset = next < p->seg_cnt ? p->segs[next]->base_offset : p->next_offset;
+	/* Appends continue during the scrub. */
+	if (next == p->seg_cnt) {
+		PRE(seg->sized && !plog_owes(p));
+		n->sized = true;
+		n->meta_len = seg->meta_len;
+		n->data_len = seg->data_len;
+		n->packed_len = seg->packed_len;
+	}
 	s->seg = n;
 	*ret = s;
 	return 0;
@@ -133,9 +146,12 @@ static int check_next(struct scrub *s, bool *ret_more)
 	*ret_more = r > 0;
 	if (r > 0) {
 		s->found.bytes += h.total_len + h.data_len;
+		s->next_offset = MAX(s->next_offset, h.base_offset + h.cnt);
 		return check_values(s, &h);
 	}
-	if (!r && !s->found.damage && s->data_end != s->seg->data_len) {
+	if (!r && !s->found.damage &&
+	    (s->data_end != s->seg->data_len ||
+	     (!s->seg->generation && s->next_offset < s->end_offset))) {
 		plog_set_fault(&s->log, s->seg, SEGMENT_META, s->seg->meta_len,
 			       "batch metadata is missing after this position");
 		s->found.damage++;

@@ -1,5 +1,5 @@
 /*
- * Scrubs a closed segment: rereads it and verifies the checksums of its batch metadata and values.
+ * Scrubs a segment: rereads it and verifies the checksums of its batch metadata and values.
  *
  * Scrubbing blocks on the device, so it runs in a helper thread (DISK_OP_CALL). It uses a private
  * log that contains only this segment, and shares no state with the event loop.
@@ -24,7 +24,7 @@ struct scrub_found {
 	int64_t lacks[SCRUB_LACKS_MAX]; /* offsets of batches with corrupt values */
 };
 
-/* Prepares to scrub the files of a closed segment. Fails with -ENOMEM. */
+/* Prepares to scrub a segment of a log, the active one up to its current end. -ENOMEM. */
 MUST_CHECK int scrub_new(const struct segment *seg, struct scrub **ret);
 /* Prepares to verify the compressed file fd, which is to replace the values of a loaded segment.
  * Takes ownership of fd on success. Fails with -ENOMEM. */

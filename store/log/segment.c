@@ -318,7 +318,7 @@ int segment_load_ours(struct segment *seg)
 	if (seg->loaded && !seg->bad_head)
 		return lengths(seg);
 	r = read_head(seg, &h);
-	if (r == -EPROTONOSUPPORT)
+	if (r == -EPROTONOSUPPORT && !seg->plog->config.is_in_cluster)
 		return plog_set_fault(seg->plog, seg, SEGMENT_META, 0, bad_head_is(r));
 	if (r == -ESTALE)
 		return r;
@@ -670,13 +670,18 @@ int segment_set_verified(struct segment *seg, uint32_t granule)
 	return 0;
 }
 
-void segment_index_drop(struct segment *seg)
+void segment_distrust(struct segment *seg)
 {
-	index_fini(&seg->index);
 	free(seg->verified);
 	seg->verified = NULL;
 	seg->verified_cap = 0;
 	seg->tail_meta = seg->tail_plain = 0;
+}
+
+void segment_index_drop(struct segment *seg)
+{
+	index_fini(&seg->index);
+	segment_distrust(seg);
 	seg->index_tried = false;
 }
 

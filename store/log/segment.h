@@ -53,6 +53,10 @@ struct segment {
 	bool is_packed;	    /* its values are in .data.zst, which data_fd is of */
 	bool stays_plain;   /* they did not shrink, or do not hold */
 	bool is_broken;	    /* it is to be written anew, from another copy of the log */
+	bool is_suspect;    /* a fault was reported in it, and it has not been scrubbed since */
+	bool was_patched;   /* values were repaired in place since it was last found intact */
+	bool is_lost;	    /* every other replica has refused a part that its rewrite needs */
+	bool was_cut;	    /* truncated since its last scrub began */
 	uint32_t damage;    /* places, as it was read again last */
 	uint32_t round;	    /* of the disk, when a descriptor was asked for last */
 	uint32_t generation;
@@ -156,6 +160,8 @@ void segment_index_wake(struct segment *seg);
 void segment_index_batch(struct segment *seg, const struct batch_head *h);
 /* Writes out what of the index is in memory only. */
 MUST_CHECK int segment_index_flush(struct segment *seg);
+/* Makes readers verify the bytes again. */
+void segment_distrust(struct segment *seg);
 /* Forgets index and verification. */
 void segment_index_drop(struct segment *seg);
 

@@ -2,6 +2,7 @@
 
 #include "store/copy.h"
 #include "store/log/segment.h"
+#include "store/repair_schedule.h"
 
 #define INTERVAL_MS 10000
 
@@ -206,8 +207,10 @@ static void test_another_copy_mends_what_is_lacking(void **state)
 	assert_int_equal(store_mend(f->s, p, 0, other.data, 50), -EBADMSG);
 	assert_int_equal(store_mend(f->s, p, 0, other.data, other.len), 0);
 	assert_int_equal(p->lack_cnt, 0);
-	for (unsigned i = 0; i < 10; i++)
+	for (unsigned i = 0; i < 10; i++) {
+		assert_int_equal(store_lacks(f->s, p), -1);
 		tick(f, 100);
+	}
 	assert_int_equal(plog_damaged(p), 0);
 	assert_int_equal(plog_batch(p, 0, &b), 0);
 	buf_fini(&other);
@@ -247,7 +250,7 @@ static void mend_from(struct fixture *f, struct plog *p, struct plog *other)
 	int64_t next;
 
 	buf_init(&b);
-	for (unsigned i = 0; i < 2000 && (p->lack_cnt || p->has_broken); i++) {
+	for (unsigned i = 0; i < 2000 && p->is_damaged; i++) {
 		int64_t offset = store_lacks(f->s, p);
 		int r = 0;
 
@@ -261,7 +264,7 @@ static void mend_from(struct fixture *f, struct plog *p, struct plog *other)
 		assert_int_equal(r, 0);
 		tick(f, 10);
 	}
-	assert_true(!p->has_broken || simdisk_is_stopped(f->sim));
+	assert_true(!p->is_damaged || simdisk_is_stopped(f->sim));
 	buf_fini(&b);
 }
 
@@ -334,10 +337,6 @@ static void test_damage_that_a_reader_meets_is_mended_soon(void **state)
 		simdisk_flip(f->sim, path, 300, 1);
 		assert_int_equal(plog_batch(p, p->segs[i]->base_offset + (i == 1 ? 5 : 0), &b),
 				 -EIO);
-		for (unsigned n = 0; n < 20 && !p->lack_cnt && !p->has_broken; n++) {
-			assert_int_equal(store_lacks(f->s, p), -1);
-			tick(f, 200);
-		}
 		mend_from(f, p, other);
 		all_is_there(p);
 	}
@@ -375,7 +374,7 @@ static void test_a_stop_while_a_segment_is_mended(void **state)
 			 (long long)p->segs[1]->base_offset);
 		simdisk_flip(f->sim, path, FORMAT_HEAD_LEN + 50, 1);
 		pass(f);
-		assert_true(p->has_broken);
+		assert_true(p->segs[1]->is_broken);
 		simdisk_stop_after(f->sim, n);
 		mend_from(f, p, other);
 		is_stopped = simdisk_is_stopped(f->sim);

@@ -1,0 +1,61 @@
+#include "store/stall.h"
+
+#include "store/store_impl.h"
+
+/* The interval between checks while requests are in flight. */
+#define CHECK_MS 200
+/* A healthy disk can take this long, whatever the configured limit is. */
+#define STALL_MIN_MS 1000
+
+/* A call, such as the recovery of a log, takes as long as its input requires. */
+static bool is_sync(const struct disk_req *req)
+{
+	return req->owner == STORE_OWNER &&
+	       (req->op == DISK_OP_WRITE || req->op == DISK_OP_FDATASYNC ||
+		req->op == DISK_OP_SYNC_SEGMENT || req->op == DISK_OP_WRITE_SYNC);
+}
+
+/* The store's clock can be old when a request is submitted, so its age counts from this check. */
+static int64_t longest_wait_ms(const struct store *s)
+{
+	int64_t since_ms = s->mono_ms;
+
+	for (struct disk_req *req = s->disk->in_flight; req; req = req->flight_next) {
+		if (!is_sync(req))
+			continue;
+		if (!req->seen_ms)
+			req->seen_ms = s->mono_ms;
+		since_ms = MIN(since_ms, req->seen_ms);
+	}
+	return s->mono_ms - since_ms;
+}
+
+void stall_tick(struct store *s)
+{
+	int64_t wait_ms;
+	bool is_stalled;
+
+	if (s->mono_ms < stall_deadline(s))
+		return;
+	s->stall.due_ms = s->mono_ms + CHECK_MS;
+	wait_ms = longest_wait_ms(s);
+	is_stalled = wait_ms >= MAX(s->config.stall_ms, (int64_t)STALL_MIN_MS);
+	if (is_stalled && !s->stall.is_stalled)
+		store_tell(s, STORE_STALL, NULL, -ETIMEDOUT,
+			   "the disk is stalled: a sync has not completed for %lld ms",
+			   (long long)wait_ms);
+	else if (!is_stalled && s->stall.is_stalled)
+		store_tell(s, STORE_STALL, NULL, 0, "the disk completes syncs again");
+	s->stall.is_stalled = is_stalled;
+}
+
+int64_t stall_deadline(const struct store *s)
+{
+	return s->config.stall_ms && (s->reqs_under_way || s->stall.is_stalled) ? s->stall.due_ms
+										: INT64_MAX;
+}
+
+bool store_is_stalled(const struct store *s)
+{
+	return s->stall.is_stalled;
+}
