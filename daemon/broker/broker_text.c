@@ -4,7 +4,7 @@
 #include "daemon/broker/control.h"
 #include "daemon/broker/follower.h"
 #include "daemon/broker/schemas.h"
-#include "daemon/cluster/cluster.h"
+#include "daemon/cluster/cluster_fitness.h"
 #include "daemon/tier/tiering.h"
 #include "replication/part_replica.h"
 
@@ -103,6 +103,8 @@ static int put_status(struct broker *b, struct be_topic *t, const char *prefix, 
 		if (mt && mt->is_internal != (topic_name_is_internal(t->name) ||
 					      metadata_role_of_name(t->name) != ROLE_NONE))
 			buf_printf(out, " internal=%s", mt->is_internal ? "true" : "false");
+		if (is_placed)
+			cluster_put_unfit(b->host.cluster, mt, i, out);
 		/* Keys may contain spaces, so they end the line. */
 		for (uint32_t k = 0; k < t->hot_key_cnt; k++)
 			buf_printf(out, "%s%s", k ? "," : " unordered=", t->hot_keys[k]);
