@@ -60,6 +60,8 @@ void simdisk_drain(struct simdisk *d);
 void simdisk_set_lazy(struct simdisk *d, unsigned one_in);
 /* The next cnt syncs of a segment in place take until simdisk_let_go(). */
 void simdisk_hold_syncs(struct simdisk *d, unsigned cnt);
+/* The same for all requests that write or sync. Blocking calls still return. */
+void simdisk_hang(struct simdisk *d);
 void simdisk_let_go(struct simdisk *d);
 /* Bytes that can still be stored. */
 void simdisk_set_free(struct simdisk *d, uint64_t bytes);

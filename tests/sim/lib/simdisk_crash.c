@@ -22,8 +22,14 @@ void simdisk_hold_syncs(struct simdisk *d, unsigned cnt)
 	d->hold_cnt = cnt;
 }
 
+void simdisk_hang(struct simdisk *d)
+{
+	d->hangs = true;
+}
+
 void simdisk_let_go(struct simdisk *d)
 {
+	d->hangs = false;
 	d->hold_cnt = 0;
 	LIST_FOREACH_SAFE(l, tmp, &d->held) {
 		list_remove(l);

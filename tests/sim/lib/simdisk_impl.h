@@ -63,6 +63,7 @@ struct simdisk {
 	uint8_t boot_id[16];
 	struct buf *trace;
 	struct list pending, held;
+	bool hangs;	   /* simdisk_hang() */
 	unsigned hold_cnt; /* syncs that are still to be held */
 };
 
