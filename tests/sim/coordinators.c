@@ -480,6 +480,22 @@ static void watch_own_member(struct program *p)
 	program_close(p);
 }
 
+/* The stream and members/self are both opened on the coordinator's own mount. */
+static void stat_after_a_move(struct program *p)
+{
+	unsigned own = script_coordinator(p->c);
+	struct open_file stream;
+
+	MUST(p, !program_open_at(p, &p->c->fleet.v[own], NODE_GROUPS, "g/topics/in", O_RDONLY));
+	stream = program_put_aside(p);
+	MUST(p, !program_open_at(p, p->b, NODE_GROUPS, "g/members/self", O_RDONLY));
+	lead_with(p, "__consumer_offsets", p->c->home, (own + 1) % 3);
+	MUST(p, program_size(p) >= 0);
+	program_close(p);
+	program_take_up(p, &stream);
+	program_close(p);
+}
+
 /* A process with an open stream is a member wherever the coordinator moves, even if it does not
  * read. That includes a process on the coordinator's own mount. */
 static void member_while_the_coordinator_moves(struct program *p)
@@ -508,6 +524,7 @@ static void member_while_the_coordinator_moves(struct program *p)
 	UNTIL(p, members[0]->is_done && members[1]->is_done && members[2]->is_done);
 	expect_own_member(p);
 	program_close(p);
+	stat_after_a_move(p);
 }
 
 static void elect_in(struct program *p)
