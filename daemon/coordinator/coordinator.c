@@ -539,7 +539,8 @@ void coordinator_on_topic_refused(struct coordinator *c, const struct metadata_r
 		coord_wake(c, g);
 	}
 	coord_retry_rejects(c);
-	if (res->kind != METADATA_CREATE_INTERNAL)
+	/* A second broker's attempt to create any internal topic says nothing about new groups. */
+	if (res->kind != METADATA_CREATE_INTERNAL || res->err == -EEXIST)
 		return;
 	c->making_offsets = false;
 	while (!list_is_empty(&c->new_groups)) {
