@@ -286,8 +286,7 @@ static uint32_t wanted_leader(const struct cluster *c, const struct metadata_top
 			      uint32_t number)
 {
 	const struct metadata_partition *mp = &mt->partitions[number];
-	bool is_automatic = c->o->config.auto_leader_rebalance ||
-			    topic_name_is_internal(mt->name) ||
+	bool is_automatic = c->o->config.auto_leader_rebalance || mt->is_internal ||
 			    metadata_balance(metalog_state(c->host->meta))->run;
 
 	if (!is_automatic && (!mp->leaving || !(bit_of(mp, mp->leader) & mp->leaving)))
