@@ -37,7 +37,8 @@ static int load(struct be_partition *p)
 	/* Brokers resend their pending appends to a new leader, however long the failover took. */
 	for (unsigned i = 0; i < p->sequences->cnt; i++)
 		if (!p->sequences->v[i]->is_client)
-			p->sequences->v[i]->used_ms = store_steady_ms(p->topic->all->store);
+			p->sequences->v[i]->used_ms =
+				p->topic->all->events.now_ms(p->topic->all->events.ctx);
 	p->has_sequences = true;
 	return 0;
 }

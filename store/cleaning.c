@@ -250,6 +250,8 @@ void clean_raised(struct store *s, struct part *part)
 	case CLEAN_RECORDS:
 		err = cleaner_new(p, part->clean_base, store_steady_ms(s), slots_max(s),
 				  &s->clean.cleaner);
+		if (!err)
+			cleaner_set_stamp(s->clean.cleaner, s->now_ms);
 		break;
 	case CLEAN_PACK:
 		err = packing_new(p, part->clean_base, &s->clean.packing);

@@ -6,9 +6,14 @@
  * therefore has its own clock, store_steady_ms(). It follows the wall clock, except that a forward
  * jump takes effect only after the wall clock has been steady for STORE_STEADY_MS. Until then, time
  * continues from its value before the jump. A backward jump takes effect immediately, because it
- * deletes nothing.
+ * deletes nothing. In a cluster, this clock also never runs ahead of the other brokers' clocks.
  *
- * At startup there is no monotonic time to compare with. The store therefore saves this clock in
+ * A clock that is behind would make new records look old, to the other brokers or after its
+ * correction. Timestamps therefore come from store_stamp_ms(), which has a *floor*. The floor is
+ * the time of the other brokers, or else the time that continues from before the backward jump.
+ * docs/decisions/clocks.md has the reasons.
+ *
+ * At startup there is no monotonic time to compare with. The store therefore saves the floor in
  * the modification time of meta.properties, which nothing else changes. If the wall clock at
  * startup is more than STORE_STEADY_MS ahead of the saved time, that is treated as a jump.
  *
@@ -25,6 +30,7 @@
 
 /* How often the time is saved in meta.properties. It must not lag by STORE_STEADY_MS. */
 #define SAVE_EVERY_MS (STORE_STEADY_MS / 4)
+#define RESUME_SPREAD_MS 60000
 
 /* ---- The clock ---- */
 
@@ -40,6 +46,10 @@ void steady_open(struct store *s)
 	int64_t told_ms = changed_ms(s, "meta.properties");
 	int64_t last_ms = changed_ms(s, "checkpoint");
 
+	s->steady.saved_ms = told_ms;
+	/* Several IDs start from the time, so two runs must not continue from the same one. */
+	if (told_ms - s->now_ms >= STORE_CLOCK_JUMP_MS)
+		s->steady.saved_ms += MAX(s->now_ms, 0) % RESUME_SPREAD_MS;
 	if (told_ms <= 0 || s->now_ms - told_ms < STORE_STEADY_MS)
 		return;
 	if (last_ms - told_ms >= STORE_STEADY_MS && s->now_ms - last_ms >= STORE_STEADY_MS)
@@ -53,7 +63,7 @@ void steady_open(struct store *s)
 
 static void steady_save(struct store *s)
 {
-	s->steady.told_ms = store_steady_ms(s);
+	s->steady.told_ms = s->mono_ms + s->steady.floor_skew_ms;
 	disk_set_mtime(s->disk, "meta.properties", s->steady.told_ms);
 }
 
@@ -62,6 +72,37 @@ static void steady_begin(struct store *s)
 	s->steady.is_held = s->steady.told_ms > 0;
 	s->steady.skew_ms = s->steady.is_held ? s->steady.told_ms - s->mono_ms : s->skew_ms;
 	s->steady.since_ms = s->mono_ms;
+	s->steady.floor_skew_ms = s->steady.saved_ms - s->mono_ms;
+}
+
+/* Without other clocks, the floor falls only by a small step that has lasted for an hour. */
+static void move_floor(struct store *s)
+{
+	const struct store_clocks *others = &s->steady.others;
+	int64_t skew_ms = store_steady_ms(s) - s->mono_ms;
+	int64_t fall_ms = s->steady.floor_skew_ms - skew_ms;
+
+	if (others->state == CLOCKS_KNOWN)
+		s->steady.floor_skew_ms = MAX(skew_ms, others->low_skew_ms);
+	else if (fall_ms < STORE_CLOCK_JUMP_MS ||
+		 (fall_ms < STORE_STEADY_MS && s->mono_ms - s->steady.since_ms >= STORE_STEADY_MS))
+		s->steady.floor_skew_ms = skew_ms;
+}
+
+static void report_error(struct store *s)
+{
+	int64_t error_ms = store_clock_error_ms(s);
+	const char *source = s->steady.others.state == CLOCKS_KNOWN ? "the other brokers' clocks"
+								    : "an earlier reading";
+
+	if (error_ms && !s->steady.is_wrong)
+		store_tell(s, STORE_CLOCK, NULL, -ETIME, "the clock is %lld s %s %s; %s",
+			   llabs(error_ms) / 1000, error_ms < 0 ? "behind" : "ahead of", source,
+			   error_ms < 0 ? "timestamps use the later time"
+					: "expiry uses the earlier time");
+	else if (!error_ms && s->steady.is_wrong)
+		LOG_AT(LOG_INFO, "store", 0, "the clock is no longer known to be wrong");
+	s->steady.is_wrong = error_ms;
 }
 
 void steady_tick(struct store *s, int64_t jump_ms)
@@ -83,7 +124,10 @@ void steady_tick(struct store *s, int64_t jump_ms)
 		s->steady.is_held = false;
 	if (!s->steady.is_held)
 		s->steady.skew_ms = s->skew_ms;
-	if (llabs(store_steady_ms(s) - s->steady.told_ms) >= SAVE_EVERY_MS)
+	move_floor(s);
+	s->now_ms = MAX(s->now_ms, s->now_ms - store_clock_error_ms(s));
+	report_error(s);
+	if (llabs(s->mono_ms + s->steady.floor_skew_ms - s->steady.told_ms) >= SAVE_EVERY_MS)
 		steady_save(s);
 }
 
@@ -95,7 +139,44 @@ void steady_close(struct store *s)
 
 int64_t store_steady_ms(const struct store *s)
 {
+	const struct store_clocks *others = &s->steady.others;
+
+	if (others->state == CLOCKS_AWAITED)
+		return 0;
+	if (others->state == CLOCKS_KNOWN &&
+	    s->steady.skew_ms - others->high_skew_ms >= STORE_CLOCK_JUMP_MS)
+		return s->mono_ms + others->high_skew_ms;
 	return s->mono_ms + s->steady.skew_ms;
+}
+
+void store_set_clocks(struct store *s, const struct store_clocks *others)
+{
+	s->steady.others = *others;
+}
+
+static int64_t floor_skew_ms(const struct store *s)
+{
+	return s->steady.others.state == CLOCKS_KNOWN ? s->steady.others.low_skew_ms
+						      : s->steady.floor_skew_ms;
+}
+
+int64_t store_stamp_ms(const struct store *s, int64_t now_ms, int64_t mono_ms)
+{
+	int64_t floor_ms = s->ticked ? mono_ms + floor_skew_ms(s) : s->steady.saved_ms;
+
+	return floor_ms - now_ms >= STORE_CLOCK_JUMP_MS ? floor_ms : now_ms;
+}
+
+int64_t store_clock_error_ms(const struct store *s)
+{
+	const struct store_clocks *others = &s->steady.others;
+
+	if (floor_skew_ms(s) - s->skew_ms >= STORE_CLOCK_JUMP_MS)
+		return s->skew_ms - floor_skew_ms(s);
+	if (others->state == CLOCKS_KNOWN &&
+	    s->skew_ms - others->high_skew_ms >= STORE_CLOCK_JUMP_MS)
+		return s->skew_ms - others->high_skew_ms;
+	return 0;
 }
 
 /* ---- Logging deletions ---- */

@@ -215,6 +215,20 @@ int64_t store_deadline(const struct store *s);
 /* The time by which things expire, from the first tick on: the wall clock, except that a jump
  * forward counts only after an hour without another. */
 int64_t store_steady_ms(const struct store *s);
+
+/* The wall clocks of the other brokers, each as its difference from mono_ms. */
+struct store_clocks {
+	enum { CLOCKS_NONE, CLOCKS_AWAITED, CLOCKS_KNOWN } state;
+	int64_t low_skew_ms, high_skew_ms; /* their lower and upper median */
+};
+
+/* Nothing expires by a later time than the upper median, or while the clocks are awaited. */
+void store_set_clocks(struct store *s, const struct store_clocks *others);
+/* The time to record in anything that expires: now_ms, unless the wall clock is known to be behind.
+ */
+int64_t store_stamp_ms(const struct store *s, int64_t now_ms, int64_t mono_ms);
+/* How far the wall clock was known to be ahead at the last tick. Negative: it was behind. */
+int64_t store_clock_error_ms(const struct store *s);
 /* After a batch of requests has been handled, before the loop sleeps or goes on: starts the journal
  * write for all that wait. Cheap where nothing waits. */
 void store_kick(struct store *s);

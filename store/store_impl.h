@@ -288,10 +288,14 @@ struct store {
 	int64_t now_ms, mono_ms, skew_ms; /* as of the last tick; skew_ms = now - mono */
 	bool ticked;
 	struct {
-		bool is_held;	  /* the wall clock is ahead, and does not count yet */
-		int64_t skew_ms;  /* of the clock that counts; to mono_ms */
-		int64_t since_ms; /* mono: the last jump */
-		int64_t told_ms;  /* what meta.properties was told last; 0: nothing to go by */
+		bool is_held;	       /* the wall clock is ahead, and does not count yet */
+		int64_t skew_ms;       /* of the clock that counts; to mono_ms */
+		int64_t since_ms;      /* mono: the last jump */
+		int64_t told_ms;       /* what meta.properties was told last; 0: nothing to go by */
+		int64_t saved_ms;      /* the time of meta.properties at startup */
+		int64_t floor_skew_ms; /* the true time is at least mono_ms plus this */
+		bool is_wrong;	       /* that the wall clock is wrong has been reported */
+		struct store_clocks others;
 	} steady;
 	struct list asks;   /* starts that are to be raised */
 	struct buf removed; /* what retention has deleted and not told yet */

@@ -29,8 +29,9 @@ int64_t broker_now_ms(void)
 
 void broker_clock(struct broker *b)
 {
-	b->host.now_ms = broker_now_ms();
 	b->host.mono_us = host_mono_us();
+	b->host.wall_ms = broker_now_ms();
+	b->host.now_ms = store_stamp_ms(b->host.store, b->host.wall_ms, b->host.mono_us / 1000);
 	b->host.limiter.now_us = b->host.mono_us;
 }
 
@@ -303,7 +304,7 @@ static int64_t stamp(void *ctx)
 {
 	struct broker *b = ctx;
 
-	b->host.now_ms = broker_now_ms();
+	b->host.now_ms = store_stamp_ms(b->host.store, broker_now_ms(), b->host.mono_us / 1000);
 	return b->host.now_ms;
 }
 
@@ -450,8 +451,11 @@ int broker_step(struct broker *b)
 		case STORE_START_RAISED:
 			tiering_on_raised(b->host.tiering, ev.plog);
 			break;
-		case STORE_SPACE:
 		case STORE_CLOCK:
+			if (ev.err)
+				broker_note(b, ev.err, 0, "clock", ev.sentence);
+			break;
+		case STORE_SPACE:
 		case STORE_NONE:
 			break;
 		}
@@ -506,7 +510,7 @@ int64_t broker_tick(struct broker *b)
 	int64_t spent_us, due;
 
 	stopwatch_learn(&b->host.parts->clock, b->host.mono_us);
-	store_tick(b->host.store, b->host.now_ms, mono);
+	store_tick(b->host.store, b->host.wall_ms, mono);
 	spent_us = host_mono_us() - began_us;
 	if (b->host.mono_us - b->request_us < OPEN_QUIET_US)
 		store_rest_cleaning(b->host.store, mono + 1 + CLEAN_REST_BUSY * spent_us / 1000);

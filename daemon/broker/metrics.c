@@ -271,6 +271,9 @@ void broker_metrics(struct broker *b, struct buf *out)
 		       b->host.fs->handle_cnt);
 	put_socket(b, out);
 	put_store(b, out);
+	metrics_number(out, "topicfs_clock_error_seconds", "gauge", "",
+		       "How far the wall clock is known to be wrong.",
+		       (uint64_t)llabs(store_clock_error_ms(b->host.store)) / 1000);
 	metrics_number(out, "topicfs_unknown_directories", "gauge", "",
 		       "Partition directories that the metadata does not explain.",
 		       b->unknown_dir_cnt);

@@ -261,6 +261,12 @@ static void end_removed(struct cluster *c)
 	       "this broker was removed from the cluster and is shutting down");
 }
 
+static void on_proposed(struct cluster *c, const struct peer *p, const struct wire_message *m)
+{
+	if (!members_is_duplicate(c, p))
+		quorum_on_proposed(c->host->meta, m->data, m->len);
+}
+
 static void on_raft(struct cluster *c, struct peer *p, const struct raft_message *m)
 {
 	bool is_report = m->kind == RAFT_APPENDED || m->kind == RAFT_SNAPSHOT_ACK;
@@ -336,7 +342,7 @@ static void dispatch(struct cluster *c, struct peer *p, const struct wire_messag
 		on_raft(c, p, &m->raft);
 		break;
 	case WIRE_PROPOSE:
-		quorum_on_proposed(meta, m->data, m->len);
+		on_proposed(c, p, m);
 		break;
 	case WIRE_SESSION:
 		p->session = m->session;
@@ -560,7 +566,7 @@ void cluster_serve(struct cluster *c, struct host *host, struct quorum_options *
 	*ret = (struct quorum_options){ .node = c->self.node,
 					.founds = c->founds,
 					.incarnation =
-						MAX((uint64_t)host->now_ms, c->self.incarnation),
+						MAX((uint64_t)host->wall_ms, c->self.incarnation),
 					.election_ms = MAX(session_ms / 3, 50),
 					.heartbeat_ms = MAX(session_ms / 20, 10),
 					.timeout_ms = c->o->config.request_timeout_ms,
@@ -572,7 +578,7 @@ void cluster_serve(struct cluster *c, struct host *host, struct quorum_options *
 					.insync_changed = parts_on_insync,
 					.heard = places_on_heard };
 	if (disk_random(host->disk, &ret->seed, sizeof(ret->seed)))
-		ret->seed = (uint64_t)host->now_ms;
+		ret->seed = (uint64_t)host->wall_ms;
 	host->parts->self = c->self.node;
 	/* The sender ID is unique among all runs of all brokers, even after a directory is
 	 * wiped. */

@@ -104,8 +104,11 @@ struct peer {
 	uint32_t via;		  /* the broker that relays messages to it; 0: none */
 	int64_t direct_ms;	  /* when via was last 0 */
 	int64_t beat_ms;	  /* when it was last sent a heartbeat */
-	bool hears_us;		  /* according to its last heartbeat */
-	bool is_relayed;	  /* via has been set for long enough to be reported */
+	int64_t skew_ms;	  /* its wall clock minus mono_ms; valid if has_clock */
+	int64_t back_ms;	  /* if is_back: since when its heartbeats show an earlier clock */
+	bool has_clock, is_back;
+	bool hears_us;	 /* according to its last heartbeat */
+	bool is_relayed; /* via has been set for long enough to be reported */
 };
 
 /* A cached permission of a restricted mount on a topic. */
@@ -250,6 +253,10 @@ void feed_step(struct cluster *c);
 /* cluster_members.c */
 /* Whether the peer is a broker of this cluster, and so may get the metadata and register. */
 bool members_admit(struct cluster *c, const struct peer *p);
+/* Whether the peer's node ID belongs to another broker, which may be down, and if so notifies the
+ * peer. That is the case if both the data directory and the address differ. With the same address,
+ * it is the same broker on a new disk. */
+bool members_is_duplicate(struct cluster *c, const struct peer *p);
 /* On the controller: takes one step toward the wanted Raft membership. */
 void members_step(struct cluster *c);
 

@@ -10,10 +10,15 @@
  * Routing affects progress only. A change of route can lose and reorder messages, which every
  * protocol between brokers tolerates. It never duplicates one: a sender counts the rejections of an
  * append to learn that none of its attempts is still in flight (part_append_send.c).
+ *
+ * A heartbeat also has the sender's wall clock, which protects expiry (store/retention.c).
  */
 #include "daemon/cluster/cluster_impl.h"
 
 #include "base/log.h"
+
+#include <stdlib.h>
+#include <time.h>
 
 #define HEARTBEAT_MAX_MS 300
 /* A link is broken after this many heartbeat intervals of silence. */
@@ -21,6 +26,10 @@
 /* In a larger cluster, two brokers without a vote exchange heartbeats less often. Each broker then
  * sends about as many as in a cluster of this size. */
 #define SMALL_CLUSTER 16U
+/* A delayed heartbeat looks like a clock that went back. A step back of more than CLOCK_STEP_MS
+ * counts once the heartbeats of CLOCK_CONFIRM_MS have shown it. */
+#define CLOCK_STEP_MS 500
+#define CLOCK_CONFIRM_MS 3000
 
 static int64_t heartbeat_ms(const struct cluster *c)
 {
@@ -101,15 +110,74 @@ static void log_route(struct cluster *c, struct peer *p)
 	p->is_relayed = is_relayed;
 }
 
+/* The uncorrected clock. Otherwise one wrong clock could come back as a second vote. */
+static int64_t wall_ms(void)
+{
+	struct timespec ts;
+
+	clock_gettime(CLOCK_REALTIME, &ts);
+	return MAX(ts.tv_sec * 1000LL + ts.tv_nsec / 1000000, 0LL);
+}
+
+static void take_clock(const struct cluster *c, struct peer *p, int64_t skew_ms)
+{
+	bool is_back = p->has_clock && p->skew_ms - skew_ms > CLOCK_STEP_MS;
+
+	if (is_back && !p->is_back)
+		p->back_ms = c->mono_ms;
+	p->is_back = is_back && c->mono_ms - p->back_ms < CLOCK_CONFIRM_MS;
+	if (!p->is_back)
+		p->skew_ms = skew_ms;
+	p->has_clock = true;
+}
+
+static int compare_skews(const void *a, const void *b)
+{
+	const int64_t *x = a, *y = b;
+
+	return (*x > *y) - (*x < *y);
+}
+
+/* The last clock of a broker that is down still counts, because it advances with mono_ms. */
+static void share_clocks(const struct cluster *c)
+{
+	const struct metadata *md = metalog_state(c->host->meta);
+	struct store_clocks others = { CLOCKS_NONE };
+	int64_t skews[METADATA_BROKER_MAX];
+	unsigned cnt = 0, other_cnt = 0;
+	uint32_t node;
+
+	for (unsigned i = 0; i < c->peer_cnt && cnt < ARRAY_CNT(skews); i++) {
+		const struct peer *p = &c->peers[i];
+		const struct metadata_broker *b = metadata_find_broker(md, p->node);
+
+		if (net_is_mount(p->node) || (b && b->duty == DUTY_REMOVED))
+			continue;
+		other_cnt += b && b->duty == DUTY_KEEPS;
+		if (p->has_clock)
+			skews[cnt++] = p->skew_ms;
+	}
+	qsort(skews, cnt, sizeof(*skews), compare_skews);
+	if (cnt)
+		others =
+			(struct store_clocks){ CLOCKS_KNOWN, skews[(cnt - 1) / 2], skews[cnt / 2] };
+	else if (other_cnt && cluster_version(c, &node) >= WIRE_CLOCK_SINCE)
+		others.state = CLOCKS_AWAITED;
+	store_set_clocks(c->host->store, &others);
+}
+
 /* has_changed: also those that are not due. */
 static void send_heartbeats(struct cluster *c, bool has_changed)
 {
 	struct buf links;
+	size_t old_len;
 
 	buf_init(&links);
 	for (unsigned i = 0; i < c->peer_cnt; i++)
 		if (c->peers[i].link != WIRE_LINK_NONE)
 			wire_put_link(&links, c->peers[i].node, c->peers[i].link);
+	old_len = links.len;
+	wire_put_clock(&links, wall_ms());
 	for (unsigned i = 0; i < c->peer_cnt && !buf_err(&links); i++) {
 		struct peer *p = &c->peers[i];
 
@@ -119,10 +187,13 @@ static void send_heartbeats(struct cluster *c, bool has_changed)
 			continue;
 		p->beat_ms = c->mono_ms;
 		wire_put_links(&c->out);
-		cluster_send_direct(c, p->node, links.data, links.len);
+		cluster_send_direct(c, p->node, links.data,
+				    cluster_peer_version(c, p->node) >= WIRE_CLOCK_SINCE ? links.len
+											 : old_len);
 	}
 	buf_fini(&links);
 	c->heartbeat_ms = c->mono_ms;
+	share_clocks(c);
 }
 
 void links_step(struct cluster *c)
@@ -160,6 +231,15 @@ int64_t links_deadline(const struct cluster *c)
 
 void links_on_heartbeat(const struct cluster *c, struct peer *p, const struct wire_message *m)
 {
+	int64_t clock_ms;
+
+	if (wire_find_clock(m->data, m->len, &clock_ms)) {
+		bool is_first = !p->has_clock;
+
+		take_clock(c, p, clock_ms - host_mono_us() / 1000);
+		if (is_first && c->host && c->host->meta)
+			share_clocks(c);
+	}
 	/* Without memory the peer appears to have no links. */
 	buf_reset(&p->links);
 	buf_put(&p->links, m->data, m->len);

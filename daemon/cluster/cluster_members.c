@@ -21,15 +21,14 @@ static unsigned voters(const struct raft_members *m)
 	return cnt;
 }
 
-/* Whether the peer's node ID belongs to another broker, which may be down, and if so notifies the
- * peer. That is the case if both the data directory and the address differ. With the same address,
- * it is the same broker on a new disk. */
-static bool is_duplicate_node(struct cluster *c, const struct peer *p)
+bool members_is_duplicate(struct cluster *c, const struct peer *p)
 {
 	const struct metadata_broker *b =
 		metadata_find_broker(metalog_state(c->host->meta), p->node);
+	/* The address that the peer has announced replaces p->address only in places_step(). */
+	bool has_announced = b && p->other_for && p->other_for == b->incarnation;
 
-	if (!b || !*b->address || !strcmp(b->address, p->address) ||
+	if (!b || !*b->address || !strcmp(b->address, has_announced ? p->other : p->address) ||
 	    cluster_is_none(b->directory_id) || !memcmp(b->directory_id, p->self.directory_id, 16))
 		return false;
 	wire_put_peer(&c->out, p->node);
@@ -50,7 +49,7 @@ bool members_admit(struct cluster *c, const struct peer *p)
 {
 	return !net_is_mount(p->node) && belongs(c, p) &&
 	       !memcmp(p->self.cluster_id, store_cluster_id(c->store), 16) &&
-	       !is_duplicate_node(c, p);
+	       !members_is_duplicate(c, p);
 }
 
 bool cluster_can_spare(const struct metadata *md, uint32_t node)

@@ -541,10 +541,37 @@ enum wire_link wire_find_link(const void *data, size_t len, uint32_t node)
 		uint32_t other = cur_get_le32(&c);
 		uint8_t link = cur_get_u8(&c);
 
+		if (!other)
+			break;
 		if (other == node && !c.err && link <= WIRE_LINK_WORKS)
 			return (enum wire_link)link;
 	}
 	return WIRE_LINK_NONE;
+}
+
+/* A link to node 0 ends the list. */
+void wire_put_clock(struct buf *b, int64_t wall_ms)
+{
+	wire_put_link(b, 0, WIRE_LINK_NONE);
+	buf_put_le64(b, (uint64_t)wall_ms);
+}
+
+bool wire_find_clock(const void *data, size_t len, int64_t *ret_ms)
+{
+	struct cursor c;
+	uint32_t node;
+	uint64_t ms;
+
+	cur_init(&c, data, len);
+	do {
+		node = cur_get_le32(&c);
+		cur_get_u8(&c);
+	} while (node && !c.err);
+	ms = cur_get_le64(&c);
+	if (c.err || ms > INT64_MAX / 4)
+		return false;
+	*ret_ms = (int64_t)ms;
+	return true;
 }
 
 void wire_put_relay(struct buf *b, const struct wire_relay *r)

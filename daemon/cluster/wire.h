@@ -61,6 +61,8 @@ enum wire_kind {
 	WIRE_UNFIT,	 /* to all peers: the sender's replicas that should not lead */
 };
 
+/* From this version on, WIRE_LINKS ends with the sender's wall clock. */
+#define WIRE_CLOCK_SINCE 9U
 /* The version that introduced WIRE_UNFIT. */
 #define WIRE_UNFIT_SINCE 9U
 /* The version that introduced WIRE_ASK_SIZES and WIRE_SIZES. */
@@ -188,6 +190,9 @@ void wire_put_links(struct buf *b);
 void wire_put_link(struct buf *b, uint32_t node, enum wire_link link);
 /* Looks up a node in the data of WIRE_LINKS. */
 enum wire_link wire_find_link(const void *data, size_t len, uint32_t node);
+/* Appends the clock after the last link. */
+void wire_put_clock(struct buf *b, int64_t wall_ms);
+bool wire_find_clock(const void *data, size_t len, int64_t *ret_ms);
 /* The message follows. */
 void wire_put_relay(struct buf *b, const struct wire_relay *r);
 /* The data follows. */

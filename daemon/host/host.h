@@ -120,6 +120,7 @@ struct host {
 	struct limiter limiter;
 	/* The clocks, read once per round of the loop: a read costs a tenth of an append. */
 	int64_t now_ms, mono_us;
+	int64_t wall_ms; /* now_ms without the correction of store_stamp_ms() */
 };
 
 /* Reads CLOCK_MONOTONIC. */

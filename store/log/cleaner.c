@@ -16,7 +16,7 @@ struct cleaner {
 	struct plog *p;
 	enum cleaner_state state;
 	int64_t next, end; /* base offset from which on segments are to be looked at; and the end */
-	int64_t now_ms;
+	int64_t now_ms, stamp_ms;
 	struct clean_map map;
 	uint32_t slots_max;
 	int64_t first_dirty; /* base offset of the first segment in the map */
@@ -48,6 +48,11 @@ static bool keeps_last_record(const struct plog *p)
 	       p->config.max_clean_lag_ms == INT64_MAX;
 }
 
+void cleaner_set_stamp(struct cleaner *c, int64_t stamp_ms)
+{
+	c->stamp_ms = stamp_ms;
+}
+
 int cleaner_new(struct plog *p, int64_t end, int64_t now_ms, uint32_t slots_max,
 		struct cleaner **ret)
 {
@@ -59,7 +64,7 @@ int cleaner_new(struct plog *p, int64_t end, int64_t now_ms, uint32_t slots_max,
 		return -ENOMEM;
 	c->p = p;
 	c->end = end;
-	c->now_ms = now_ms;
+	c->now_ms = c->stamp_ms = now_ms;
 	c->slots_max = slots_max;
 	buf_init(&c->meta);
 	buf_init(&c->values);
@@ -350,7 +355,7 @@ static int write_begin(struct cleaner *c)
 	if (clean_is_dirty(seg->generation, seg->created_ms))
 		h.created_ms = is_partly		    ? CLEAN_PARTLY
 			       : lies_behind_damage(c, seg) ? CLEAN_NEVER_WHOLE
-							    : c->now_ms;
+							    : c->stamp_ms;
 	c->state = K_WRITE;
 	c->scanning = false;
 	r = rewrite_begin(&c->w, seg, &h);

@@ -401,6 +401,8 @@ static void test_an_unused_log_loses_its_tombstones(void **state)
 
 	config.segment_ms = 500;
 	config.min_dirty_ratio = 1000000;
+	/* Otherwise the last record stays. */
+	config.max_clean_lag_ms = 3600000;
 	open_ok(f);
 	p = plog_ok(f, 0, &config);
 	for (uint8_t key = 0; key < KEYS; key++)
@@ -421,6 +423,31 @@ static void test_an_unused_log_loses_its_tombstones(void **state)
 		tick(f, 50);
 	assert_int_equal(plog_walk(p, 0, take_none, NULL, &next), 0);
 	assert_int_equal(f->failed, 0);
+}
+
+static void test_tombstones_age_from_the_true_time(void **state)
+{
+	struct record rec = { .key = (uint8_t *)"k",
+			      .key_len = 1,
+			      .value_len = RECORD_NULL,
+			      .timestamp_ms = RECORD_NO_TIMESTAMP };
+	struct fixture *f = *state;
+	struct plog_config config = COMPACT;
+	struct plog_appended a;
+	struct plog *p;
+
+	config.delete_retention_ms = 60000;
+	open_ok(f);
+	store_set_clocks(f->s, &(struct store_clocks){ .state = CLOCKS_AWAITED });
+	p = plog_ok(f, 0, &config);
+	put(f, p, 0);
+	assert_int_equal(store_append_records(f->s, p, NOW, &rec, 1, NULL, &a), 0);
+	assert_int_equal(plog_roll(p, NOW), 0);
+	for (unsigned i = 0; i < 30 && !cleaned(f); i++)
+		tick(f, 10);
+	assert_int_equal(cleaned(f), 1);
+	assert_false(clean_drops_tombstones(p->segs[0]->generation, p->segs[0]->created_ms,
+					    NOW + 50000, config.delete_retention_ms));
 }
 
 /* What is young, or may be sent again by who wrote it. */
@@ -526,6 +553,7 @@ int main(void)
 		cmocka_unit_test(test_without_room_for_the_values_name_it_waits),
 		CLEAN_CASE(test_damage_in_one_log_keeps_no_other_from_it),
 		CLEAN_CASE(test_an_unused_log_loses_its_tombstones),
+		CLEAN_CASE(test_tombstones_age_from_the_true_time),
 		cmocka_unit_test(test_what_is_not_cleaned_yet),
 		CLEAN_CASE(test_offsets_far_apart_in_one_segment),
 	};

@@ -205,6 +205,62 @@ static void test_who_asks_for_the_start_of_a_deleted_log_is_answered(void **stat
 	close_ok(f);
 }
 
+/* The time of a new record if the wall clock is skew_ms ahead, relative to the true time. */
+static int64_t stamp_error(struct fixture *f, int64_t skew_ms)
+{
+	return store_stamp_ms(f->s, NOW + f->mono_ms + skew_ms, f->mono_ms) - NOW - f->mono_ms;
+}
+
+static void test_timestamps_do_not_follow_a_clock_that_went_back(void **state)
+{
+	struct fixture *f = *state;
+
+	start(f, 0);
+	assert_int_equal(stamp_error(f, -30 * DAY), 0);
+	for (unsigned i = 0; i < 3; i++) {
+		pass(f, DAY, -30 * DAY);
+		assert_int_equal(stamp_error(f, -30 * DAY), 0);
+	}
+	assert_int_equal(store_clock_error_ms(f->s), -30 * DAY);
+	close_ok(f);
+	start(f, -30 * DAY);
+	assert_in_range(stamp_error(f, -30 * DAY) + 10, 0, MINUTE);
+	pass(f, MINUTE, 0);
+	pass(f, 61 * MINUTE, 0);
+	assert_int_equal(store_clock_error_ms(f->s), 0);
+	/* A clock that was ahead for a moment does not raise the floor. */
+	pass(f, MINUTE, 8 * DAY);
+	pass(f, MINUTE, 0);
+	assert_int_equal(stamp_error(f, 0), 0);
+	/* A small correction is accepted after an hour. */
+	pass(f, 61 * MINUTE, 0);
+	pass(f, MINUTE, -MINUTE);
+	assert_int_equal(stamp_error(f, -MINUTE), 0);
+	pass(f, 61 * MINUTE, -MINUTE);
+	assert_int_equal(stamp_error(f, -MINUTE), -MINUTE);
+	close_ok(f);
+}
+
+static void test_other_clocks_outvote_one_that_stays_ahead(void **state)
+{
+	struct fixture *f = *state;
+	struct plog *p;
+
+	start(f, 0);
+	p = fill(f);
+	store_set_clocks(f->s, &(struct store_clocks){ .state = CLOCKS_AWAITED });
+	for (unsigned i = 0; i < 3; i++)
+		pass(f, 61 * MINUTE, 30 * DAY);
+	store_set_clocks(f->s, &(struct store_clocks){ CLOCKS_KNOWN, NOW, NOW });
+	pass(f, 6 * DAY, 30 * DAY);
+	assert_int_equal(p->start_offset, 0);
+	pass(f, 2 * DAY, 30 * DAY);
+	assert_int_equal(p->start_offset, 100);
+	pass(f, MINUTE, 0);
+	assert_int_equal(stamp_error(f, 0), 0);
+	close_ok(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -214,6 +270,8 @@ int main(void)
 		CASE(test_size_counts_whatever_the_clock_says),
 		CASE(test_a_start_with_a_clock_that_is_ahead_waits),
 		CASE(test_short_lives_far_apart_agree_on_the_time),
+		CASE(test_timestamps_do_not_follow_a_clock_that_went_back),
+		CASE(test_other_clocks_outvote_one_that_stays_ahead),
 		CASE(test_starts_that_are_asked_for_at_once_are_raised_in_turn),
 		CASE(test_who_asks_for_the_start_of_a_deleted_log_is_answered),
 	};

@@ -1,0 +1,120 @@
+/*
+ * One broker of three has a wrong wall clock, and no replica may delete a record early. Each broker
+ * takes its turn, so the wrong clock is that of a leader, a follower and the writer's mount.
+ *
+ *   clocks NAME [SEED]      prints the history of one script
+ */
+#include "tests/sim/lib/simcluster.h"
+
+#include "daemon/cluster/cluster_impl.h"
+
+#include <stdio.h>
+
+#define MINUTE_US 60000000LL
+#define MONTH_US (30LL * 24 * 60 * MINUTE_US)
+#define BROKERS 3U
+
+static const struct plog *log_of(struct simcluster *c, const char *topic, unsigned part, unsigned i)
+{
+	const struct cluster *cl = simnet_owner(c->fleet.net, i);
+	const struct be_topic *t = cl ? host_topic_find(cl->host, topic) : NULL;
+
+	return t && part < t->part_cnt ? t->parts[part]->log : NULL;
+}
+
+/* Whether every replica has exactly the records from start to 1. */
+static bool starts_at(struct simcluster *c, const char *topic, int64_t start)
+{
+	for (unsigned n = 0; n < BROKERS * BROKERS; n++) {
+		const struct plog *log = log_of(c, topic, n / BROKERS, n % BROKERS);
+
+		if (!log || log->start_offset != start || log->next_offset != 1)
+			return false;
+	}
+	return true;
+}
+
+static void restart(struct program *p, unsigned i)
+{
+	simcluster_kill(p->c, i, false);
+	p->c->fleet.v[i].options.config.retention_check_ms = 100;
+	p->c->versions[i] = WIRE_CLOCK_SINCE;
+	script_start(p, i);
+	program_sleep(p, 1000000);
+}
+
+static void put(struct program *p, const char *topic, const char *file, const char *text)
+{
+	char path[64];
+
+	snprintf(path, sizeof(path), "%s/%s", topic, file);
+	script_put(p, path, text);
+}
+
+static void check_retention(struct program *p, unsigned turn)
+{
+	char topic[16];
+
+	snprintf(topic, sizeof(topic), "aged%u", turn);
+	script_make_topic(p, topic, BROKERS);
+	put(p, topic, "config", "retention.ms=5000\n");
+	if (turn % 2)
+		put(p, topic, "config", "message.timestamp.type=LogAppendTime\n");
+	for (unsigned part = 0; part < BROKERS; part++)
+		put(p, topic, (char[]){ (char)('0' + part), '\0' }, "precious\n");
+	UNTIL(p, starts_at(p->c, topic, 0));
+	program_sleep(p, 4000000);
+	MUST(p, starts_at(p->c, topic, 0));
+	/* Retention still works, unless the leader has stamped a later time. After its own turn, a
+	 * broker may hold back expiry for an hour. */
+	for (unsigned part = 0; turn < BROKERS - 1 && part < BROKERS; part++)
+		UNTIL(p, p->c->fleet.v[script_leader(p->c, topic, part)].m.ahead_us > 0 ||
+				 log_of(p->c, topic, part, BROKERS - 1)->start_offset == 1);
+}
+
+static void take_turns(struct program *p, int64_t wrong_us, bool is_at_startup)
+{
+	for (unsigned i = 0; i < BROKERS; i++)
+		restart(p, i);
+	for (unsigned i = 0; i < BROKERS; i++) {
+		p->c->fleet.v[i].m.ahead_us = wrong_us;
+		if (is_at_startup)
+			restart(p, i);
+		check_retention(p, i);
+		p->c->fleet.v[i].m.ahead_us = 0;
+		program_sleep(p, 4000000);
+	}
+}
+
+static void clock_jumps_back(struct program *p)
+{
+	take_turns(p, -MONTH_US, false);
+}
+
+static void clock_jumps_forward(struct program *p)
+{
+	take_turns(p, MONTH_US, false);
+}
+
+static void clock_is_behind_at_startup(struct program *p)
+{
+	take_turns(p, -MONTH_US, true);
+}
+
+/* A broker cannot tell such a small error from its own downtime. */
+static void clock_is_ahead_at_startup(struct program *p)
+{
+	take_turns(p, 30 * MINUTE_US, true);
+}
+
+int main(int argc, char **argv)
+{
+	static const struct script all[] = {
+		{ "clock_jumps_back", clock_jumps_back, BROKERS },
+		{ "clock_jumps_forward", clock_jumps_forward, BROKERS },
+		{ "clock_is_behind_at_startup", clock_is_behind_at_startup, BROKERS },
+		{ "clock_is_ahead_at_startup", clock_is_ahead_at_startup, BROKERS },
+	};
+
+	return script_main(argc, argv, all, ARRAY_CNT(all), NULL);
+}
