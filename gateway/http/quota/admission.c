@@ -11,7 +11,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-/* A user's quotas are looked up once in each period of this length. */
+/* A user's quotas are looked up once in each period of this length, except for reads. */
 #define PERIOD_MS 250
 #define KEYS_MASK 0xffULL
 #define CHECKED_KEYS (1U << QUOTA_PRODUCE | 1U << QUOTA_CONSUME | 1U << QUOTA_CONNECTIONS)
@@ -63,13 +63,15 @@ void admission_free(struct admission *a)
 	free(a);
 }
 
-static unsigned keys_of(struct admission *a, const struct mount *m, uint32_t uid)
+/* A read that is admitted although the budget is overdrawn waits in the broker until that is paid
+ * for. Reads come in batches, so they can afford to look for a new quota each time. */
+static unsigned keys_of(struct admission *a, const struct mount *m, uint32_t uid, bool reads)
 {
 	_Atomic uint64_t *slot = &a->known[uid % ARRAY_CNT(a->known)];
 	uint64_t tag = (uint64_t)uid << 32 | (uint32_t)(wait_now_ms() / PERIOD_MS) << 8;
 	uint64_t entry = atomic_load_explicit(slot, memory_order_relaxed);
 
-	if ((entry & ~KEYS_MASK) != tag) {
+	if ((entry & ~KEYS_MASK) != tag || (reads && !(entry >> QUOTA_CONSUME & 1))) {
 		entry = tag | (usage_keys(m) & CHECKED_KEYS);
 		atomic_store_explicit(slot, entry, memory_order_relaxed);
 	}
@@ -142,7 +144,7 @@ bool admission_check(struct admission *a, struct request *q, const struct route 
 		     bool *ret_closes)
 {
 	uint32_t uid = q->user ? q->user->uid : a->own_uid;
-	unsigned keys = keys_of(a, &q->http->mount, uid);
+	unsigned keys = keys_of(a, &q->http->mount, uid, rate_of(route) == QUOTA_CONSUME);
 	struct seat *s = keys ? get_seat(a) : pthread_getspecific(a->seat);
 	struct refusal r;
 
