@@ -85,12 +85,14 @@ $(KUBERNETES) $(S3_SERVERS):
 setup-containers: setup-test
 	@tools/setup containers
 
-# The release that a cluster is upgraded from, built from this repository's history.
-RELEASE := build/release/29e0ce5/build/topicfs
+# The releases that a cluster is upgraded from, built from this repository's history. They are not
+# optimized, which takes a third of the time.
+RELEASES := $(patsubst %,build/release/%/build/topicfs,29e0ce5 a5058bed)
 build/release/%/build/topicfs:
 	@rm -rf build/release/$* && mkdir -p build/release/$*
 	@git archive -o build/release/$*.tar $* && tar -xf build/release/$*.tar -C build/release/$*
-	@$(MAKE) --no-print-directory -s -C build/release/$* SAN= COV= all
+	@$(MAKE) --no-print-directory -s -j$$(nproc) -C build/release/$* SAN= COV= \
+		CFLAGS='-std=gnu17 -fno-strict-aliasing -w' all
 
 .PHONY: screenshots
 screenshots: setup-test ## regenerate the console screenshots in docs/pictures
@@ -113,8 +115,15 @@ test_LAYERS := mount mount-refused mount-follower mount-remote mount-socket gold
 
 .PHONY: test
 test: $(REGISTRY) $(PROMTOOL)
-test: setup-test $(RUFF) $(AXE) $(KAFKA) ## run the fixed set of tests that CI runs; [SEED=1]
+test: setup-test $(RUFF) $(AXE) $(KAFKA) ## run the fixed set of tests; [SEED=1]
 	@$(SUITE) --short $(if $(SEED),--seed '$(SEED)') $(test_LAYERS)
+
+.PHONY: test-slow slow-tools
+slow-tools: setup-test $(RELEASES) $(KAFKA) $(AXE) $(REGISTRY) $(PROMTOOL)
+slow-tools: $(DATA_TOOLS) $(S3_SERVERS)
+test-slow: slow-tools ## run the mount cases that `make test` leaves out, and the upgrades; [SEED=1]
+	@$(SUITE) --omitted $(if $(SEED),--seed '$(SEED)') mount mount-follower mount-remote \
+		mount-socket
 
 .PHONY: check
 check: setup-test $(RUFF) ## run tidy, unit tests and a few mount cases, in under a minute
@@ -165,11 +174,15 @@ check-containers: image ## test the image, the compose files and the Helm chart,
 		tests/lib/run --layer containers --topicfs $(B)/topicfs --keep build/test-logs \
 			--case "$$case" tests/mount/cases_long || exit; done
 
+# What the parts of tests/lib/long need.
+.PHONY: long-clients long-java long-containers
+long-clients: $(RUFF) $(KAFKA) $(AXE) $(REGISTRY)
+long-java: $(KAFKA_JAVA) $(RELEASES)
+long-containers: $(KUBERNETES) setup-containers image
+
 .PHONY: check-long
-check-long: $(RELEASE) $(KAFKA) $(KAFKA_JAVA) $(AXE) $(RUFF) $(REGISTRY) $(PROMTOOL)
-check-long: $(DATA_TOOLS) check-formats $(KUBERNETES) $(S3_SERVERS) setup-containers image
-check-long: setup-test ## run every test with a new seed, for hours; [SEED=n] repeats a run
-	@$(SUITE) --long $(if $(SEED),--seed '$(SEED)') $(test_LAYERS) mount-long
+check-long: ## run the parts of the long run that have not passed yet, or [PART=name]; [SEED=n]
+	@tests/lib/long --make '$(MAKE)' $(if $(SEED),--seed '$(SEED)') $(PART)
 
 .PHONY: fuzz
 fuzz: setup-test ## run each fuzzer, or only [CASE=name], for [SECONDS=60]
@@ -197,7 +210,7 @@ golden-files: $(B)/tests/golden/make_golden
 		echo 'the golden files differ; see docs/disk-format.md'; done
 
 .PHONY: broken
-broken: setup-test ## inject known bugs and check that the tests catch them
+broken: slow-tools ## inject known bugs and check that the tests catch them
 	@tools/need tests/broken/run 'there are no broken variants to try'
 	@tests/broken/run
 

@@ -1,5 +1,5 @@
 """Runs Apache Kafka on loopback, to test and benchmark topicfs against it. It is available after
-`make check-long` has installed it (build/kafka-java)."""
+`make long-java` has installed it (build/kafka-java)."""
 import contextlib
 import os
 import socket

@@ -87,7 +87,7 @@ def check_reload(first: str, second: str, status: int) -> None:
 
 
 if not os.path.exists(OLD):
-    skip("make check-long builds release 29e0ce5")
+    skip("make test-slow builds release 29e0ce5")
 if os.geteuid():
     skip("needs root")
 os.chmod(CASE_DIR, 0o755)

@@ -10,7 +10,7 @@ from load import Load
 
 OLD = os.environ["SOURCE"] + "/build/release/29e0ce5/build/topicfs"
 if not os.path.exists(OLD):
-    skip("make check-long builds release 29e0ce5")
+    skip("make test-slow builds release 29e0ce5")
 
 
 def install(node, binary):

@@ -39,7 +39,7 @@ def wait_in_sync() -> None:
 
 
 if not os.path.exists(OLD):
-    skip("make check-long builds release 29e0ce5")
+    skip("make test-slow builds release 29e0ce5")
 cluster = Cluster("--set", "offsets.topic.num.partitions=3")
 one, three = cluster[1], cluster[3]
 for each in cluster:

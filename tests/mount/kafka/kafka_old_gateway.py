@@ -18,7 +18,7 @@ def send(value: bytes) -> None:
 
 
 if not os.path.exists(OLD):
-    skip("make check-long builds release 29e0ce5")
+    skip("make test-slow builds release 29e0ce5")
 with Broker():
     make_topic("t")
     with Kafka(binary=OLD) as old:

@@ -6,7 +6,7 @@ from three import *
 
 OLD = os.environ["SOURCE"] + "/build/release/29e0ce5/build/topicfs"
 if not os.path.exists(OLD):
-    skip("make check-long builds release 29e0ce5")
+    skip("make test-slow builds release 29e0ce5")
 CONFIG = "groups/q/config"
 
 

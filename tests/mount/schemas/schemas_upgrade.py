@@ -10,7 +10,7 @@ from three import Cluster, Mount, Node
 
 OLD = os.environ["SOURCE"] + "/build/release/29e0ce5/build/topicfs"
 if not os.path.exists(OLD):
-    skip("make check-long builds release 29e0ce5")
+    skip("make test-slow builds release 29e0ce5")
 MONEY = '{"type":"record","name":"Money","fields":[]}'
 NEW = {
     "refers/1": 'reference subject=money version=1 name=Money\n["null","Money"]',

@@ -5,7 +5,7 @@ from three import *
 
 OLD = os.environ["SOURCE"] + "/build/release/29e0ce5/build/topicfs"
 if not os.path.exists(OLD):
-    skip("make check-long builds release 29e0ce5")
+    skip("make test-slow builds release 29e0ce5")
 STORE = f"{CASE_DIR}/store"
 OPTIONS = ("--set", f"remote.storage.url=file://{STORE}")
 CONFIG, ENABLE = "topics/orders/config", b"remote.storage.enable=true\nlocal.retention.bytes=0\n"
