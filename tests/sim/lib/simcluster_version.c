@@ -9,7 +9,7 @@
 
 #include <errno.h>
 
-#define NEWER 7U
+#define NEWER 9U
 
 unsigned __wrap_wire_newest(void);
 unsigned __wrap_wire_since(enum metadata_kind kind);
