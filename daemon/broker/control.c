@@ -371,13 +371,13 @@ static const struct control_command {
 
 static int reject_unknown(struct control *c, const char *name)
 {
-	char known[336] = "";
+	char known[352] = "";
 	size_t len = 0;
 
 	for (unsigned i = 0; i < ARRAY_CNT(commands); i++)
 		len += (size_t)snprintf(known + len, sizeof(known) - len, "%s%s", i ? ", " : "",
 					commands[i].usage);
-	return REJECT(c, -EINVAL, "unknown command \"%.40s\"; the commands are: %s", name, known);
+	return REJECT(c, -EINVAL, "unknown command \"%.20s\"; use: %s", name, known);
 }
 
 /* Whether the command concerns only this process, so that a bucket mount accepts it. */
