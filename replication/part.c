@@ -1,5 +1,4 @@
 /* Opens and closes partitions, and keeps the requests that wait for data; see part.h. */
-#include "replication/part_cursor.h"
 #include "replication/part_replica.h"
 #include "replication/part_tier.h"
 #include "replication/part_tier_log.h"
@@ -69,12 +68,6 @@ int parts_new(struct store *s, struct disk *d, const struct part_events *events,
 	return 0;
 }
 
-void waiters_free(struct list *waiters)
-{
-	LIST_FOREACH_SAFE(pos, tmp, waiters)
-		free(LIST_ENTRY(pos, struct part_waiter, link));
-}
-
 /* The caller has unlinked the opening, or is discarding the whole list. */
 static void opening_free(struct opening *o)
 {
@@ -97,7 +90,8 @@ void parts_free(struct parts *all)
 	/* The disk has stopped, so these reads and the save will never complete. */
 	LIST_FOREACH_SAFE(pos, tmp, &all->reads)
 		free(LIST_ENTRY(pos, struct part_read, link));
-	parts_cursors_free(all);
+	LIST_FOREACH_SAFE(pos, tmp, &all->cursor_loads)
+		free(LIST_ENTRY(pos, struct cursor_load, link));
 	part_kept_drop(all);
 	parts_trim_free(all);
 	LIST_FOREACH_SAFE(pos, tmp, &all->retired)
@@ -540,18 +534,6 @@ bool part_has_ends(struct be_partition *p)
 		}
 	}
 	return p->is_open || p->has_ends;
-}
-
-int waiter_put(struct list *waiters, struct completion *token)
-{
-	struct part_waiter *w = malloc(sizeof(*w));
-
-	if (!w)
-		return 0;
-	w->token = token;
-	list_init(&w->link);
-	list_put(waiters, &w->link);
-	return -EINPROGRESS;
 }
 
 int parts_take_turn(struct parts *all, struct completion *token)

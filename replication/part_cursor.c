@@ -17,13 +17,6 @@
 /* Pages can be evicted while others are loaded. After this many misses a read blocks. */
 #define MISSES_MAX 3U
 
-/* It can outlive its cursor. */
-struct cursor_load {
-	struct completion done;
-	struct list link;	    /* all->cursor_loads */
-	struct part_cursor *cursor; /* NULL if it was canceled */
-};
-
 static struct parts *all_of(const struct part_cursor *c)
 {
 	return c->part->topic->all;
@@ -167,12 +160,6 @@ unsigned parts_cursors_stalled(const struct parts *all, enum part_result result)
 	LIST_FOREACH(pos, &all->cursor_pauses)
 		cnt += LIST_ENTRY(pos, struct part_cursor, link)->stall == result;
 	return cnt;
-}
-
-void parts_cursors_free(struct parts *all)
-{
-	LIST_FOREACH_SAFE(pos, tmp, &all->cursor_loads)
-		free(LIST_ENTRY(pos, struct cursor_load, link));
 }
 
 /* ---- Results ---- */

@@ -112,6 +112,5 @@ bool parts_cursors_step(struct parts *all);
 int64_t parts_cursors_deadline(const struct parts *all);
 /* The number of cursors that pause after this result. */
 unsigned parts_cursors_stalled(const struct parts *all, enum part_result result);
-void parts_cursors_free(struct parts *all);
 
 #endif

@@ -13,12 +13,20 @@
 struct kept_save; /* part_watermarks.c */
 struct question;  /* part_remote_read.c */
 struct bucket;
+struct part_cursor;
 struct tier_cache;
 
 /* A request that waits for its token to be completed. */
 struct part_waiter {
 	struct list link;
 	struct completion *token;
+};
+
+/* A load that a cursor waits for. It can outlive the cursor. */
+struct cursor_load {
+	struct completion done;
+	struct list link;	    /* all->cursor_loads */
+	struct part_cursor *cursor; /* NULL if it was canceled */
 };
 
 /* Describes the contents of parts.batches. Serial 0 means that they cannot be reused. */

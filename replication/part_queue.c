@@ -1,5 +1,8 @@
-/* Puts replicas into the lists that part_schedule.c processes. */
+/* Puts replicas and waiting requests into the lists that later rounds process. */
 #include "replication/part_replica.h"
+
+#include <errno.h>
+#include <stdlib.h>
 
 /* The retries of all replicas per periodic check. More would add to the overload that has delayed
  * the responses. */
@@ -60,4 +63,22 @@ bool part_may_block(struct parts *all, bool may)
 
 	all->disk->nowait = !may;
 	return was;
+}
+
+int waiter_put(struct list *waiters, struct completion *token)
+{
+	struct part_waiter *w = malloc(sizeof(*w));
+
+	if (!w)
+		return 0;
+	w->token = token;
+	list_init(&w->link);
+	list_put(waiters, &w->link);
+	return -EINPROGRESS;
+}
+
+void waiters_free(struct list *waiters)
+{
+	LIST_FOREACH_SAFE(pos, tmp, waiters)
+		free(LIST_ENTRY(pos, struct part_waiter, link));
 }

@@ -103,3 +103,8 @@ void store_part_unlink(struct store *s, struct part *part)
 	s->part_cnt--;
 	s->unmade_cnt -= part->unmade;
 }
+
+struct part *store_part_of(struct plog *p)
+{
+	return CONTAINER_OF(p, struct plog_box, plog)->part;
+}

@@ -110,32 +110,6 @@ static bool admit(void *ctx, const struct net_self *peer, char ret_sentence[SENT
 	return false;
 }
 
-void cluster_send_direct(struct cluster *c, uint32_t node, const void *data, size_t len)
-{
-	struct iovec iov[] = { { .iov_base = c->out.data, .iov_len = c->out.len },
-			       { .iov_base = (void *)(uintptr_t)data, .iov_len = len } };
-
-	/* A lost message is retried by its protocol. */
-	if (!buf_err(&c->out))
-		net_send(c->net, node, iov, len ? 2 : 1);
-	buf_reset(&c->out);
-}
-
-void cluster_send_with(struct cluster *c, uint32_t node, const void *data, size_t len)
-{
-	const struct peer *p = cluster_peer(c, node);
-
-	if (p && p->via)
-		links_send(c, p, data, len);
-	else
-		cluster_send_direct(c, node, data, len);
-}
-
-void cluster_send(struct cluster *c, uint32_t node)
-{
-	cluster_send_with(c, node, NULL, 0);
-}
-
 /* ---- Startup ---- */
 
 void cluster_introduce(struct cluster *c)

@@ -292,8 +292,6 @@ int64_t links_deadline(const struct cluster *c);
 void links_on_heartbeat(const struct cluster *c, struct peer *p, const struct wire_message *m);
 /* Forwards a message for another broker. If it is for this one, returns its original sender. */
 struct peer *links_on_relay(struct cluster *c, const struct peer *p, const struct wire_message *m);
-/* Sends c->out and the data through p->via. */
-void links_send(struct cluster *c, const struct peer *p, const void *data, size_t len);
 
 /* cluster_fitness.c */
 /* Why that broker's replica should not lead, as far as this broker knows. */

@@ -261,20 +261,3 @@ struct peer *links_on_relay(struct cluster *c, const struct peer *p, const struc
 	}
 	return NULL;
 }
-
-void links_send(struct cluster *c, const struct peer *p, const void *data, size_t len)
-{
-	struct buf head;
-
-	buf_init(&head);
-	wire_put_relay(&head, &(struct wire_relay){ .from = c->self.node, .to = p->node });
-	if (!buf_err(&head) && !buf_err(&c->out)) {
-		struct iovec iov[] = { { .iov_base = head.data, .iov_len = head.len },
-				       { .iov_base = c->out.data, .iov_len = c->out.len },
-				       { .iov_base = (void *)(uintptr_t)data, .iov_len = len } };
-
-		net_send(c->net, p->via, iov, len ? 3 : 2);
-	}
-	buf_fini(&head);
-	buf_reset(&c->out);
-}

@@ -1,0 +1,58 @@
+/* Queues the events that the store reports to its owner. */
+#include "base/fund.h"
+#include "base/log.h"
+#include "store/store_impl.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+int store_note_new(struct store *s, enum store_event_kind kind, uint64_t token,
+		   struct store_note **ret)
+{
+	struct store_note *n;
+
+	if (list_is_empty(&s->free_notes)) {
+		n = fund_malloc(sizeof(*n));
+		if (!n)
+			return -ENOMEM;
+		list_init(&n->link);
+	} else {
+		n = LIST_ENTRY(s->free_notes.next, struct store_note, link);
+		list_remove(&n->link);
+	}
+	n->kind = kind;
+	n->token = token;
+	n->plog = NULL;
+	n->file = "";
+	n->err = 0;
+	n->asks = 0;
+	n->sentence = NULL;
+	*ret = n;
+	return 0;
+}
+
+/* Queues an event. If there is no memory for it, it is only logged. */
+void store_tell(struct store *s, enum store_event_kind kind, struct plog *p, int err,
+		const char *fmt, ...)
+{
+	struct store_note *n;
+	char *text = NULL;
+	va_list args;
+
+	va_start(args, fmt);
+	if (vasprintf(&text, fmt, args) < 0)
+		text = NULL;
+	va_end(args);
+	if (text && *text)
+		LOG_AT(kind == STORE_FAILED ? LOG_ERROR : LOG_WARN, p ? p->dir : "store", err, "%s",
+		       text);
+	if (store_note_new(s, kind, 0, &n)) {
+		free(text);
+		return;
+	}
+	n->plog = p;
+	n->err = err;
+	n->sentence = text;
+	list_put(&s->notes, &n->link);
+}
