@@ -179,14 +179,21 @@ static void mutate(struct program *p, struct buf *b, size_t from)
 static int send_one(struct program *p, struct simsocket *s, unsigned kind, unsigned mutation_cnt)
 {
 	struct call *q = simsocket_begin(s, requests[kind].key, requests[kind].version), response;
-	size_t body = q->out->len;
+	size_t body = q->out->len, validate_only;
 	int r;
 
 	for (const char *field = requests[kind].form; *field; field++)
 		out_field(q, *field);
+	validate_only = q->out->len - 1;
 	out_tags(q);
 	for (unsigned i = 0; i < mutation_cnt; i++)
 		mutate(p, q->out, body);
+	/* Two mutations can make a valid request for thousands of partitions. The simulated disk
+	 * would take hours to create them. */
+	if (mutation_cnt > 1 && validate_only < q->out->len &&
+	    (requests[kind].key == API_CREATE_PARTITIONS ||
+	     requests[kind].key == API_CREATE_TOPICS))
+		q->out->data[validate_only] = 1;
 	simsocket_send(s);
 	r = simsocket_receive(s, mutation_cnt ? TIMEOUT_US : CLUSTER_HEAL_US, &response);
 	if (!r && !mutation_cnt && !strcmp(requests[kind].form, "xm")) {
