@@ -315,8 +315,12 @@ static void test_a_clock_jump_is_told_once(void **state)
 	store_tick(f->s, NOW - 3600000, 1200);
 	store_tick(f->s, NOW - 3599900, 1300);
 	events(f);
-	assert_int_equal(f->clock, 1);
+	/* One event is for the jump, and one for the clock that is now known to be behind. */
+	assert_int_equal(f->clock, 2);
 	assert_non_null(strstr(f->sentence, "clock"));
+	store_tick(f->s, NOW - 3599800, 1400);
+	events(f);
+	assert_int_equal(f->clock, 2);
 }
 
 /* Who says "never" by the largest interval is not looked after in every tick. */
