@@ -18,20 +18,22 @@ import os
 import subprocess
 import sys
 
-from load_clients import FINISH_S, PARTITIONS, SHIPPED, SHIPPED_LINE, TABLE, TABLE_PARTITIONS
+from load_clients import (FINISH_S, PARTITIONS, QUEUE, SHIPPED, SHIPPED_LINE, TABLE,
+                          TABLE_PARTITIONS)
 from t import CASE_DIR, assert_eq, fail, pause, wait_until
 
 PROGRESS_S = 120
-SUCCESSES = (b"acked ", b"committed ", b"read ", b"shipped ")
+SUCCESSES = (b"acked ", b"committed ", b"read ", b"shipped ", b"accepted ")
 
 
 class Client:
-    def __init__(self, role, name, target):
+    def __init__(self, role, name, target, login=""):
         self.role, self.name, self.journal = role, name, f"{CASE_DIR}/journal.{name}"
         with open(self.journal, "w", encoding="ascii"):
             self.process = subprocess.Popen(
                 [sys.executable, os.environ["LIB"] + "/load_clients.py", role, name, target,
-                 self.journal], stdin=subprocess.DEVNULL, cwd=CASE_DIR)
+                 self.journal], stdin=subprocess.DEVNULL, cwd=CASE_DIR,
+                env=os.environ | {"LOAD_LOGIN": login})
 
     def events(self):
         with open(self.journal, encoding="ascii") as f:
@@ -49,15 +51,16 @@ class Client:
 
 
 class Load:
-    def __init__(self, gateways, mounts, settings="segment.bytes=1048576\n"):
-        """`settings` has lines for the config file of each topic."""
-        self.mount, self.gateways = mounts[0], ",".join(gateways)
+    def __init__(self, gateways, mounts, settings="segment.bytes=1048576\n", login=""):
+        """`settings` has lines for the config file of each topic. `login` is the USER:PASSWORD of
+        the Kafka clients."""
+        self.mount, self.gateways, self.login = mounts[0], ",".join(gateways), login
         for name, cnt in PARTITIONS.items():
             os.mkdir(f"{self.mount}/topics/{name}")
             with open(f"{self.mount}/topics/{name}/config", "w", encoding="ascii") as f:
                 f.write(f"num.partitions={cnt}\n{settings}")
         counts = {"idempotent": 4, "transactional": 2, "assigned": 1, "member": 2}
-        self.clients = [Client(role, f"{role}{i}", self.gateways)
+        self.clients = [Client(role, f"{role}{i}", self.gateways, login)
                         for role, cnt in counts.items() for i in range(cnt)]
         self.clients += [Client("writer", f"writer{i}", m) for i, m in enumerate(mounts)]
         for i, mount in enumerate(mounts):
@@ -101,7 +104,14 @@ class Load:
 
     def add_consumer(self):
         """Starts another consumer, which must read all records from the start."""
-        self.clients.append(Client("assigned", "assigned-later", self.gateways))
+        self.clients.append(Client("assigned", "assigned-later", self.gateways, self.login))
+
+    def add_queue(self, mounts):
+        """Creates a queue for the transactional records, and starts a worker on each mount."""
+        os.mkdir(f"{self.mount}/groups/{QUEUE}")
+        with open(f"{self.mount}/groups/{QUEUE}/config", "a", encoding="ascii") as f:
+            f.write("mode=queue\ncommit=manual\nmax.poll.records=50\nredelivery.backoff.ms=0\n")
+        self.clients += [Client("worker", f"worker{i}", m) for i, m in enumerate(mounts)]
 
     def add_table(self):
         """Creates a compacted topic with two replicas, and starts a producer that updates it."""
@@ -109,7 +119,7 @@ class Load:
             f.write(f"create {TABLE} num.partitions={TABLE_PARTITIONS} replication.factor=2 "
                     "min.insync.replicas=2 cleanup.policy=compact segment.bytes=16384 "
                     "min.cleanable.dirty.ratio=0.01 delete.retention.ms=2000\n")
-        self.clients.append(Client("updater", "updater0", self.gateways))
+        self.clients.append(Client("updater", "updater0", self.gateways, self.login))
 
     def check_table(self, mount):
         """Each key has the last value that was acknowledged. Call it after finish()."""
@@ -141,8 +151,12 @@ class Load:
         for team in (*([c] for c in self.of("assigned")), self.of("member")):
             wait_until(lambda team=team: self.has_read_ends(team), PROGRESS_S,
                        f"{team[0].name} reaches the end")
-        for client in self.of("assigned", "member"):
+        if self.of("worker"):
+            wait_until(self.is_queue_empty, PROGRESS_S, "the queue is empty")
+        for client in self.of("assigned", "member", "worker"):
             client.finish()
+        if self.of("worker"):
+            self.check_queue()
         self.check_order()
         acked = sum(self.check_acks(c) for c in self.of("idempotent", "writer"))
         outcomes = self.check_transactions()
@@ -156,6 +170,23 @@ class Load:
         pause(0.5)
         ends = {(name, str(p), str(len(log) - 1)) for (name, p), log in self.logs.items() if log}
         return ends <= {tuple(e[1:4]) for c in team for e in c.events() if tuple(e[1:4]) in ends}
+
+    def is_queue_empty(self):
+        pause(0.1)
+        with open(f"{self.mount}/groups/{QUEUE}/lag", encoding="ascii") as f:
+            starts = {(row[0], int(row[1])): row[2] for row in map(str.split, f.readlines()[1:])}
+        return all(starts.get(where) == str(len(log)) for where, log in self.logs.items()
+                   if where[0] == "txn" and log)
+
+    def check_queue(self):
+        """Each record was leased, and at most one worker was told that it has accepted it."""
+        counts = {"leased": collections.Counter(), "accepted": collections.Counter()}
+        for kind, *record in (e for c in self.of("worker") for e in c.events()):
+            counts[kind][tuple(record)] += 1
+        records = {(str(p), str(offset), value) for (name, p), log in self.logs.items()
+                   if name == "txn" for offset, value in enumerate(log)}
+        assert_eq(set(), records ^ counts["leased"].keys(), "records that the queue lost or added")
+        assert_eq([], [r for r, cnt in counts["accepted"].items() if cnt > 1], "accepted twice")
 
     def check_order(self):
         """The records of each client have rising numbers in every partition."""

@@ -1,12 +1,14 @@
 """The client processes of tests/lib/load.py: `load_clients.py ROLE NAME TARGET JOURNAL`.
 
 Each client appends its results to its journal, one event per line, and finishes its work at
-SIGTERM. TARGET is a list of gateways, or a mount for the roles `writer` and `shipper`.
+SIGTERM. TARGET is a list of gateways, or a mount for the roles `writer`, `shipper` and `worker`.
+Kafka clients log in if LOAD_LOGIN is USER:PASSWORD.
 """
 import contextlib
 import json
 import os
 import random
+import select
 import signal
 import sys
 import time
@@ -20,9 +22,13 @@ PARTITIONS = {"plain": 100, "txn": 8}
 SHIPPED = "shipped-{}"
 SHIPPED_LINE = b"%09d\n"
 TABLE, TABLE_PARTITIONS = "table", 4
+QUEUE = "jobs"
 FINISH_S = 180
 COMMON = {"reconnect.backoff.ms": 50, "reconnect.backoff.max.ms": 500,
           "topic.metadata.refresh.interval.ms": 5000, "log_level": 2}
+if os.environ.get("LOAD_LOGIN"):
+    COMMON |= {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "SCRAM-SHA-256"}
+    COMMON["sasl.username"], COMMON["sasl.password"] = os.environ["LOAD_LOGIN"].split(":")
 stopping = []
 
 
@@ -192,9 +198,32 @@ def shipper(name, mount):
         time.sleep(0.02)
 
 
+def accept(mount, records):
+    for r in records:
+        note("leased", r["partition"], r["offset"], r["value"])
+    with open(f"{mount}/groups/{QUEUE}/ack", "wb", buffering=0) as ack:
+        ack.write("".join(f"accept txn {r['partition']} {r['offset']} lease={r['lease']}\n"
+                          for r in records).encode())
+    for r in records:
+        note("accepted", r["partition"], r["offset"], r["value"])
+
+
+def worker(name, mount):
+    """Accepts the records of the topic txn from a queue. It reopens its stream after an error."""
+    while not stopping:
+        with (contextlib.suppress(OSError),
+              open(f"{mount}/groups/{QUEUE}/topics/txn.json", "rb", buffering=0) as stream):
+            os.set_blocking(stream.fileno(), False)
+            while not stopping:
+                if select.select([stream], [], [], 0.2)[0] and (text := stream.read(1 << 19)):
+                    accept(mount, [json.loads(line) for line in text.splitlines()])
+                    time.sleep(0.02)
+        time.sleep(0.02)
+
+
 if __name__ == "__main__":
     signal.signal(signal.SIGTERM, lambda *_: stopping.append(True))
     roles = {f.__name__: f for f in (idempotent, updater, transactional, assigned, member, writer,
-                                     shipper)}
+                                     shipper, worker)}
     with open(sys.argv[4], "a", buffering=1, encoding="ascii") as journal:
         roles[sys.argv[1]](sys.argv[2], sys.argv[3])

@@ -18,6 +18,14 @@ NODES = (1, 2, 3)
 PORTS = range(12000, 32000)  # below the ephemeral port range
 
 
+def release(commit: str) -> str:
+    """Returns the binary of an earlier release. Skips the case if it has not been built."""
+    path = f"{os.environ['SOURCE']}/build/release/{commit}/build/topicfs"
+    if not os.path.exists(path):
+        skip(f"make test-slow builds release {commit}")
+    return path
+
+
 def is_free(port: int) -> bool:
     try:
         socket.create_server(("127.0.0.1", port)).close()
@@ -98,6 +106,28 @@ class Node:
     def stop(self) -> None:
         self.process.terminate()
         assert_eq(0, self.process.wait(STOP_S), f"status of broker {self.number}")
+
+    def install(self, binary: str) -> None:
+        """Replaces this node's programs, as a package does. The next start or reload uses them."""
+        directory = f"{CASE_DIR}/bin{self.number}"
+        os.makedirs(directory, exist_ok=True)
+        for suffix in ("", "-bucket"):
+            if os.path.exists(binary + suffix):
+                shutil.copy(binary + suffix, f"{directory}/new")
+                os.rename(f"{directory}/new", f"{directory}/topicfs{suffix}")
+        self.argv[0] = f"{directory}/topicfs"
+
+    def assert_runs_installed(self) -> None:
+        assert_eq(os.stat(self.argv[0]).st_ino, os.stat(f"/proc/{self.pid}/exe").st_ino,
+                  f"inode of the program of {self.number}")
+
+    def restart(self, kills: bool = False) -> None:
+        (self.kill if kills else self.stop)()
+        self.start()
+        self.wait_ready()
+
+    def reload(self) -> None:
+        run(TOPICFS, "reload", self.mnt, cwd="/", limit_s=60)
 
     def wipe(self) -> None:
         shutil.rmtree(self.data)

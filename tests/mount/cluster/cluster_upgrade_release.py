@@ -8,17 +8,7 @@ from three import *
 from clients import *
 from load import Load
 
-OLD = os.environ["SOURCE"] + "/build/release/29e0ce5/build/topicfs"
-if not os.path.exists(OLD):
-    skip("make test-slow builds release 29e0ce5")
-
-
-def install(node, binary):
-    """Replaces the file, as a package does."""
-    path = f"{CASE_DIR}/topicfs{node.number}"
-    shutil.copy(binary, path + ".new")
-    os.rename(path + ".new", path)
-    node.argv[0] = path
+OLD = release("29e0ce5")
 
 
 def start_gateway(node, binary):
@@ -31,15 +21,9 @@ def settle():
     load.wait_for_progress()
 
 
-def restart(node, stop):
-    stop()
-    node.start()
-    node.wait_ready()
-
-
 def reload(node):
     with opened(node.path("topics/idle/0"), os.O_RDONLY) as fd:
-        run(TOPICFS, "reload", node.mnt, cwd="/", limit_s=60)
+        node.reload()
         assert_eq(b"0\n", os.read(fd, 2), "a file stays open through the upgrade")
 
 
@@ -58,7 +42,7 @@ gateways = {}
 # The old gateway splits the last batch into several appends.
 idle_batches = [numbered(0, 2), batch_of([b"x" * 100000] * 30, 7, 0, 2, compression=1)]
 for each in (*cluster, mount):
-    install(each, OLD)
+    each.install(OLD)
 with cluster, mount, contextlib.ExitStack() as stack:
     stack.callback(lambda: [gateway.kill() for gateway in gateways.values()])
     for each in cluster:
@@ -70,20 +54,20 @@ with cluster, mount, contextlib.ExitStack() as stack:
         cluster[1].append(f"groups/idle{number}/commit", b"idle 0 %d\n" % (number % 32))
     load = stack.enter_context(Load(addresses.values(), [n.mnt for n in (*cluster, mount)]))
     settle()
-    upgrades = (lambda n: restart(n, n.stop), lambda n: restart(n, n.kill), reload)
+    upgrades = (Node.restart, lambda node: node.restart(kills=True), reload)
     for each, upgrade in zip(cluster, upgrades):
         assert_eq(2, max(wire_versions()))
-        install(each, TOPICFS)
+        each.install(TOPICFS)
         # The released gateway reports a commit that its broker's restart interrupts as aborted.
         with load.unreliable_aborts():
             upgrade(each)
-        assert_eq(os.stat(each.argv[0]).st_ino, os.stat(f"/proc/{each.pid}/exe").st_ino)
+        each.assert_runs_installed()
         settle()
     assert_eq(1, len({part["replicas"] for part in cluster[1].status("__consumer_offsets")}),
               "an old client-only mount delays the switch")
     assert_errno("ENOTSUP", cluster[1].append, "cluster/control", b"spread\n")
-    install(mount, TOPICFS)
-    restart(mount, mount.stop)
+    mount.install(TOPICFS)
+    mount.restart()
     wait_until(lambda: min(wire_versions()) > 2, 30, "the new wire version is in use")
     wait_until(lambda: coordinator_cnt() == 3, 60, "every broker coordinates groups")
     settle()
