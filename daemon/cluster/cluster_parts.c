@@ -135,11 +135,29 @@ static void send_trim(void *ctx, struct be_partition *p, uint32_t node, int64_t 
 	cluster_send(c, node);
 }
 
+/* An older broker also supplies records past its high watermark. If it is out of sync, those may
+ * differ from the committed ones. Only a corrupt value has a local checksum that would show it. */
+static bool is_repair_source(const struct cluster *c, const struct be_partition *p, uint32_t node)
+{
+	if (cluster_peer_version(c, node) >= WIRE_UNFIT_SINCE || !p->replica || !p->log ||
+	    p->log->lack_cnt)
+		return true;
+	for (unsigned i = 0; i < p->replica->r.set.cnt; i++)
+		if (p->replica->r.set.v[i].node == node && p->replica->r.set.v[i].in_sync)
+			return true;
+	LOG_AT(LOG_WARN, p->log->dir, 0,
+	       "broker %u is not used for the repair until it is in sync or has wire version %u",
+	       node, WIRE_UNFIT_SINCE);
+	return false;
+}
+
 static void send_repair_request(void *ctx, struct be_partition *p, uint32_t node, int64_t offset)
 {
 	struct cluster *c = cluster_of(ctx);
 	struct wire_partition part;
 
+	if (!is_repair_source(c, p, node))
+		return;
 	put_partition(p, &part);
 	wire_put_lack(&c->out, &part, offset);
 	cluster_send(c, node);
@@ -243,7 +261,7 @@ void parts_on_message(struct cluster *c, uint32_t node, const struct wire_messag
 		part_on_seen(p, &m->seen, m->data, m->len);
 	else if (m->kind == WIRE_LACK)
 		part_on_lack(p, node, m->lack);
-	else if (m->kind == WIRE_MEND)
+	else if (m->kind == WIRE_MEND && is_repair_source(c, p, node))
 		part_on_mend(p, node, m->data, m->len);
 	else if (m->kind == WIRE_MOVE)
 		part_on_move(p, m->move.bytes, m->move.of_bytes);
