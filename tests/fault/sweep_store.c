@@ -139,6 +139,7 @@ static void run_events(struct run *r)
 			break;
 		case STORE_SPACE:
 		case STORE_CLOCK:
+		case STORE_STALL:
 		case STORE_DAMAGED:
 		case STORE_OPENED:
 			break;
