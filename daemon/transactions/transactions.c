@@ -252,7 +252,12 @@ static int remove_id(void *ctx, struct be_transaction *t, const struct be_caller
 			"the transactional id is in use: a Kafka producer has an open transaction");
 		return -EBUSY;
 	}
-	if (!id || id->session || id->commit_cnt) {
+	if (id && id->commit_cnt) {
+		snprintf(why->text, sizeof(why->text),
+			 "the transactional id is in use: its last commit is not complete");
+		return -EBUSY;
+	}
+	if (!id || id->session) {
 		snprintf(why->text, sizeof(why->text),
 			 "the transactional id is in use: a process has its control file open");
 		return -EBUSY;

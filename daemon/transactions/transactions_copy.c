@@ -467,7 +467,7 @@ static bool is_verified(struct txn_stage *st, int64_t *budget)
 	if (st->skips)
 		return true;
 	if (st->missing_cnt) {
-		stage_stop(st, "the coordinator's log is corrupt");
+		stage_stop(st, NULL);
 		return false;
 	}
 	if (!st->is_stopped && !st->is_resumed)
@@ -577,10 +577,48 @@ static int64_t retire(struct txn_stage *st)
 	return INT64_MAX;
 }
 
+/* A transaction whose decision may be lost was committed if any partition has a batch of it. */
+static void resolve_doubt(struct txn_stage *st)
+{
+	int64_t budget = STAGE_SLICE_BYTES;
+	struct transactions *all = st->all;
+	bool is_committed = false, is_open = true;
+	struct txn_id *id = st->id;
+
+	for (uint32_t i = 0; i < st->lane_cnt && !is_committed; i++) {
+		struct txn_lane *l = st->lanes[i];
+		bool is_known = !l->cnt || !l->part || l->part->topic->deleted || !l->is_in_doubt ||
+				(!part_cursor_is_waiting(&l->search) && !search(l, &budget));
+
+		is_committed = l->copied_cnt;
+		is_open &= is_known;
+	}
+	if (is_committed
+		    ? stage_commit(all, id)
+		    : !is_open || txn_producer_fail(all, id, "the coordinator's log is corrupt"))
+		return;
+	st->is_in_doubt = false;
+	id->commit_cnt--;
+	all->kafka.doubt_cnt--;
+	txn_wake(all);
+}
+
+/* Returns the time of the next step. */
+static int64_t resolve_doubts(struct transactions *all, int64_t mono_ms)
+{
+	bool was = part_may_block(all->host->parts, true);
+
+	LIST_FOREACH_SAFE(pos, tmp, &all->kafka.open)
+		if (LIST_ENTRY(pos, struct txn_stage, link)->is_in_doubt)
+			resolve_doubt(LIST_ENTRY(pos, struct txn_stage, link));
+	part_may_block(all->host->parts, was);
+	return all->kafka.doubt_cnt ? mono_ms + FALLBACK_MS : INT64_MAX;
+}
+
 int64_t stages_copy(struct transactions *all, int64_t mono_ms)
 {
 	struct txn_kafka *k = &all->kafka;
-	int64_t due_ms = INT64_MAX;
+	int64_t due_ms = k->doubt_cnt ? resolve_doubts(all, mono_ms) : INT64_MAX;
 
 	LIST_FOREACH_SAFE(pos, tmp, &k->commits) {
 		/* Each has its own slice, so that a large commit does not delay small ones. */

@@ -207,6 +207,13 @@ struct txn_waiter {
 	bool is_there;
 };
 
+/* The corrupt ranges that a scan has passed so far. */
+struct txn_corruption {
+	int64_t from, end;    /* the last one */
+	int64_t previous_end; /* of the one before it */
+	int64_t keyless_end;  /* of the last one whose keys are unknown too */
+};
+
 /* The transactions of Kafka producers (transactions_stage.h). */
 struct txn_kafka {
 	/* struct txn_stage, in the order of its life. `abandoned` are those of an earlier term as
@@ -218,9 +225,10 @@ struct txn_kafka {
 	bool may_trim, is_trimming;
 	int64_t trim_to;
 	struct completion trimmed;
-	/* While the log is loaded: the stages by slot, and the end of the last corrupt range. */
+	uint32_t doubt_cnt; /* open stages whose decision may be lost */
+	/* While the log is loaded: the stages by slot, and the corrupt ranges. */
 	struct buf loading;
-	int64_t corrupt_end;
+	struct txn_corruption corrupt;
 };
 
 /* The progress of transactions_switch.c on the broker that makes the switch. */
@@ -418,10 +426,10 @@ static inline bool txn_is_corrupt(const struct record *rec)
 #define TXN_CORRUPT_COMMIT_TEXT                                                                    \
 	"the record of a commit is corrupt: if the broker stopped during that commit, some of "    \
 	"its partitions may lack their records"
-/* Visits the transaction records of a log, and the keys of corrupt ones. Sets *ret_corrupt_end
- * after a corrupt range. Fails with -EIO if another replica may repair that range. */
+/* Visits the transaction records of a log, and the keys of corrupt ones. Updates *corrupt after
+ * each corrupt range. Fails with -EIO if another replica may repair that range. */
 MUST_CHECK int txn_scan(const struct transactions *all, struct be_partition *home,
-			txn_visit_fn *visit, void *ctx, int64_t *ret_corrupt_end);
+			txn_visit_fn *visit, void *ctx, struct txn_corruption *corrupt);
 struct txn_intent *txn_find_intent(const struct transactions *all, uint32_t slot);
 /* Loads the ids and intents from the log. */
 MUST_CHECK int txn_read(struct transactions *all, struct be_partition *home);

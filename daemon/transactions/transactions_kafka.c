@@ -362,6 +362,8 @@ static int find_client(struct transactions *all, const struct txn_client *c, str
 		return r ? r : -ESRCH;
 	if (!id->producer)
 		return c->producer < (int64_t)id->session_cnt ? -EIDRM : -ESRCH;
+	if (id->producer->stage && id->producer->stage->is_in_doubt)
+		return -EBUSY;
 	return c->producer == id->producer->s.producer && c->epoch == id->producer->s.epoch
 		       ? 0
 		       : -EIDRM;

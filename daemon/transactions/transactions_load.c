@@ -303,7 +303,7 @@ static int visit_record(const struct transactions *all, const struct record *rec
 
 /* The loaders of producers and groups have already reported the corrupt ranges. */
 int txn_scan(const struct transactions *all, struct be_partition *home, txn_visit_fn *visit,
-	     void *ctx, int64_t *ret_corrupt_end)
+	     void *ctx, struct txn_corruption *corrupt)
 {
 	struct part_cursor cursor;
 	struct part_reading got;
@@ -317,7 +317,9 @@ int txn_scan(const struct transactions *all, struct be_partition *home, txn_visi
 		for (uint32_t i = 0; !r && i < got.cnt; i++)
 			r = visit_record(all, &got.recs[i], visit, ctx);
 		if (!r && result == READ_DAMAGED)
-			*ret_corrupt_end = got.to;
+			*corrupt = (struct txn_corruption){ got.from, got.to, corrupt->end,
+							    got.batch ? corrupt->keyless_end
+								      : got.to };
 	}
 	return r;
 }
@@ -392,9 +394,15 @@ static int finish_all(struct transactions *all, struct be_partition *home)
 
 int txn_read(struct transactions *all, struct be_partition *home)
 {
-	int r = txn_scan(all, home, load_record, all, &all->kafka.corrupt_end);
+	int r = txn_scan(all, home, load_record, all, &all->kafka.corrupt);
 
 	drop_corrupt_intents(all);
+	if (!r && all->kafka.corrupt.keyless_end)
+		host_tell(
+			all->host, -EIO, 0, "transactions",
+			"%s-%u has lost records before offset %lld: if the broker stopped during a "
+			"commit that was recorded there, that transaction may be incomplete",
+			home->topic->name, home->number, (long long)all->kafka.corrupt.keyless_end);
 	if (!r)
 		r = number_ids(all);
 	for (uint32_t i = 0; !r && i < all->id_cnt; i++) {

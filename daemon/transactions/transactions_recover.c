@@ -132,7 +132,7 @@ int txn_load_stage(struct transactions *all, const struct txn_key *k, const stru
 	buf_reset(&st->head);
 	st->head_at = rec->offset;
 	st->has_corrupt_head = txn_is_corrupt(rec);
-	st->corrupt_before = all->kafka.corrupt_end;
+	st->corrupt_before = all->kafka.corrupt.end;
 	if (rec->value_len == RECORD_NULL || st->has_corrupt_head)
 		return 0;
 	/* Keep the list in the order of the decisions. */
@@ -254,6 +254,26 @@ static int restore_decision(struct txn_stage *st)
 	return r;
 }
 
+/* Corruption may have hidden the decision, so the partitions must show whether there was one. */
+static int restore_in_doubt(struct txn_stage *st)
+{
+	const struct txn_corruption *corrupt = &st->all->kafka.corrupt;
+	struct txn_producer *p = st->id->producer;
+	int r;
+
+	/* A decision takes two offsets. Any further corruption may hide the last batch. */
+	st->cnt += corrupt->end - corrupt->from != 2 || corrupt->previous_end > p->changed_end;
+	r = restore_lanes(st, p, st->cnt);
+	if (r)
+		return r;
+	st->sender = p->s.sender;
+	st->due_ms = INT64_MAX;
+	st->id->commit_cnt++;
+	st->all->kafka.doubt_cnt++;
+	stage_inherit(st);
+	return 0;
+}
+
 /* An open transaction continues only if it still has every batch that was acknowledged. */
 static int restore_open(struct txn_stage *st)
 {
@@ -297,8 +317,11 @@ static int attach_ids(struct transactions *all)
 		if (r)
 			return r;
 		/* Corruption may hide the transaction's last batches, or its end. */
+		st->is_in_doubt |= !st->id && !st->head.len && !st->has_corrupt_head &&
+				   all->kafka.corrupt.keyless_end > p->changed_end;
 		if (st->id || st->head.len ||
-		    (all->kafka.corrupt_end > p->changed_end && !st->has_corrupt_head)) {
+		    (all->kafka.corrupt.end > p->changed_end && !st->has_corrupt_head &&
+		     !st->is_in_doubt)) {
 			LOG_AT(LOG_WARN, id->be.name, 0,
 			       "transaction aborted: the coordinator's log is corrupt");
 			p->s.phase = PHASE_FAILED;
@@ -333,12 +356,16 @@ static int restore(struct txn_stage *st)
 	while (cnt && v[cnt - 1].at < 0)
 		cnt--;
 	st->cnt = (uint32_t)cnt;
+	for (size_t i = 0; i < cnt; i++)
+		st->loaded_cnt += v[i].at >= 0;
 	if (st->has_corrupt_head && !st->id)
 		host_tell(st->all->host, -EIO, 0, "transactions", TXN_CORRUPT_COMMIT_TEXT);
 	if (st->head.len)
 		r = restore_commit(st);
+	else if (st->id && st->has_corrupt_head)
+		r = restore_decision(st);
 	else if (st->id)
-		r = st->has_corrupt_head ? restore_decision(st) : restore_open(st);
+		r = st->is_in_doubt ? restore_in_doubt(st) : restore_open(st);
 	else
 		stage_discard(st);
 	end_loading(st);
@@ -418,7 +445,8 @@ void txn_kafka_clear(struct transactions *all, bool is_shutdown)
 	abandon(all, &k->copied, is_shutdown);
 	abandon(all, &k->discarded, is_shutdown);
 	buf_fini(&k->loading);
-	k->corrupt_end = 0;
+	k->corrupt = (struct txn_corruption){ 0 };
+	k->doubt_cnt = 0;
 	k->may_trim = false;
 	if (!is_shutdown)
 		return;

@@ -185,6 +185,8 @@ struct txn_stage {
 	struct part_cursor cursor; /* reads the staged batches */
 	bool may_repair;	   /* another replica may have the last unreadable batch */
 	uint32_t missing_cnt;	   /* STAGE records that were unreadable when the log was loaded */
+	uint32_t loaded_cnt;	   /* those that were readable */
+	bool is_in_doubt;	   /* it looks open, but corruption may have hidden its decision */
 	bool is_stopped;
 	int64_t stopped_ms; /* monotonic; the next attempt of a stopped commit */
 	bool skips;	    /* an operator has chosen to commit the readable batches only */
@@ -273,7 +275,7 @@ MUST_CHECK int lane_verify(struct txn_lane *l, int64_t *budget, struct be_why *w
  * with -EBUSY if a batch may become readable later, and with -ECONNABORTED if it cannot. */
 MUST_CHECK int stage_verify(struct txn_stage *st, struct completion *token);
 bool stage_record_is_skip(const struct stage_record *r);
-/* Stop a decided commit, and let it continue. */
+/* Stop a decided commit, and let it continue. A NULL cause stands for missing STAGE records. */
 void stage_stop(struct txn_stage *st, const char *cause);
 void stage_restart(struct txn_stage *st);
 

@@ -144,7 +144,7 @@ static int find_owners(struct copies *c)
 		if (!p || p->s.phase != PHASE_OPEN)
 			continue;
 		/* The copy would hide the corruption. The next load aborts this transaction. */
-		if (all->kafka.corrupt_end > p->changed_end)
+		if (all->kafka.corrupt.end > p->changed_end)
 			return -EIO;
 		if (p->s.slot / 64 < all->slot_words)
 			c->owners[p->s.slot] = all->ids[i]->be.name;
@@ -182,20 +182,20 @@ static int copy(struct transactions *all, const struct be_topic *t)
 {
 	bool was = part_may_block(all->host->parts, true);
 	struct copies c = { .all = all };
-	int64_t corrupt_end;
+	struct txn_corruption corrupt = { 0 };
 	int r = 0;
 
 	all->is_away = false;
 	for (uint32_t i = 1; !r && i < t->part_cnt; i++) {
 		c.log = t->parts[i];
-		r = txn_scan(all, c.log, collect_tombstone, &c, &corrupt_end);
+		r = txn_scan(all, c.log, collect_tombstone, &c, &corrupt);
 	}
 	if (!r)
 		r = txn_read(all, t->parts[0]);
 	if (!r)
 		r = find_owners(&c);
 	if (!r)
-		r = txn_scan(all, t->parts[0], collect_copy, &c, &corrupt_end);
+		r = txn_scan(all, t->parts[0], collect_copy, &c, &corrupt);
 	if (!r)
 		r = append_copies(t, &c.records);
 	for (uint32_t i = 0; !r && i < t->part_cnt; i++)

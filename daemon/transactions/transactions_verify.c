@@ -13,6 +13,7 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 /* The delay before a stopped commit reads the batch again. */
 #define STOPPED_RETRY_MS 1000
@@ -123,6 +124,8 @@ int stage_verify(struct txn_stage *st, struct completion *token)
 void stage_stop(struct txn_stage *st, const char *cause)
 {
 	struct host *host = st->all->host;
+	char text[TOPIC_NAME_MAX + 32];
+	struct be_partition *home;
 
 	PRE(st->is_durable && !st->skips);
 	st->stopped_ms = host->mono_us / 1000 + STOPPED_RETRY_MS;
@@ -130,11 +133,15 @@ void stage_stop(struct txn_stage *st, const char *cause)
 	if (st->is_stopped)
 		return;
 	st->is_stopped = true;
+	if (!cause && !txn_home(st->all, &home)) {
+		snprintf(text, sizeof(text), "%s-%u is corrupt", home->topic->name, home->number);
+		cause = text;
+	}
 	host_tell(
 		host, -EIO, st->uid, "transactions",
 		"the commit of transaction %.100s is stopped until its staged data is repaired, or "
 		"until skip-corrupt is written to cluster/control on broker %u: %.240s",
-		st->name, host->options->node, cause);
+		st->name, host->options->node, cause ? cause : "");
 }
 
 void stage_restart(struct txn_stage *st)
@@ -174,6 +181,44 @@ static int write_skip(struct txn_stage *st)
 	return r;
 }
 
+struct recount {
+	const struct txn_stage *stage;
+	bool *is_readable; /* by index, from 1 */
+};
+
+static int recount(void *ctx, const struct txn_key *k, const struct record *rec)
+{
+	const struct recount *c = ctx;
+
+	if (k->type == TXN_KEY_STAGE && k->slot == c->stage->slot && k->idx <= c->stage->cnt)
+		c->is_readable[k->idx] = rec->value_len != RECORD_NULL && !txn_is_corrupt(rec);
+	return 0;
+}
+
+/* Records that were missing at the load are not read again, so a skip would drop them even if they
+ * have been restored since. */
+static int check_still_missing(const struct txn_stage *st, struct be_why *why)
+{
+	struct recount c = { st, calloc((size_t)st->cnt + 1, sizeof(bool)) };
+	bool was = part_may_block(st->all->host->parts, true);
+	struct txn_corruption corrupt = { 0 };
+	struct be_partition *home;
+	uint32_t cnt = 0;
+	int r = c.is_readable ? txn_home(st->all, &home) : -ENOMEM;
+
+	if (!r)
+		r = txn_scan(st->all, home, recount, &c, &corrupt);
+	part_may_block(st->all->host->parts, was);
+	for (uint32_t i = 1; !r && i <= st->cnt; i++)
+		cnt += c.is_readable[i];
+	free(c.is_readable);
+	if (r || cnt <= st->loaded_cnt)
+		return r;
+	snprintf(why->text, sizeof(why->text),
+		 "staged batches are readable again: reload or restart this broker instead");
+	return -EBUSY;
+}
+
 int transactions_skip_corrupt(struct host *host, const char *name, uint32_t uid, bool applies,
 			      struct be_why *why)
 {
@@ -194,11 +239,14 @@ int transactions_skip_corrupt(struct host *host, const char *name, uint32_t uid,
 		if (!st->is_stopped || strcmp(st->name, name) != 0)
 			continue;
 		has_any = true;
-		if (!applies)
-			break;
-		r = write_skip(st);
+		if (applies)
+			r = write_skip(st);
+		else
+			r = st->missing_cnt ? check_still_missing(st, why) : 0;
 		if (r)
 			return r;
+		if (!applies)
+			continue;
 		host_tell(host, -EIO, st->uid, "transactions",
 			  "user %u has let transaction %s commit without its unreadable batches",
 			  uid, name);

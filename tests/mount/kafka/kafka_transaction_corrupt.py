@@ -5,6 +5,7 @@
 import contextlib
 import glob
 import json
+import os
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -111,11 +112,12 @@ def stops_until_restored(name: str, padding: int) -> None:
     with interrupted_commit(name, padding) as p:
         assert_eq(1, flip(DATA, value(name + "credit", 10, 0)))
     assert_stopped(p, name)
-    p.via.close()
-    broker.stop()
     assert_eq(1, unflip(DATA, value(name + "credit", 10, 0)))
-    broker.start()
-    p.via = Connection(gateway.port)
+    if padding == SMALL:
+        assert_errno("EBUSY", skip_corrupt, name)
+        p.via.close()
+        broker.restart()
+        p.via = Connection(gateway.port)
     assert_finished(p, name, padding)
 
 
@@ -152,6 +154,34 @@ def rewrites_a_corrupt_decision(name: str) -> None:
     assert_finished(p, name, SMALL)
 
 
+def flip_last_keys() -> None:
+    """Corrupts the metadata of the last batch in the coordinator's log."""
+    *_, path = sorted(glob.glob(glob.escape(DATA) + "/__transaction_state-0/*.meta"))
+    with open(path, "r+b") as f:
+        f.seek(-20, os.SEEK_END)
+        byte = f.read(1)[0]
+        f.seek(-20, os.SEEK_END)
+        f.write(bytes([byte ^ 1]))
+
+
+def finds_a_lost_decision(name: str) -> None:
+    with interrupted_commit(name, SMALL) as p:
+        flip_last_keys()
+    assert_finished(p, name, SMALL)
+
+
+def aborts_without_a_decision(name: str) -> None:
+    p = stage(name, SMALL)
+    p.via.close()
+    broker.stop()
+    flip_last_keys()
+    broker.start()
+    p.via = Connection(gateway.port)
+    assert_eq(ABORTABLE, settled(p.commit_v4))
+    assert_eq([b"", b""], [read(name + "/0"), read(name + "/1")])
+    p.via.close()
+
+
 allow_log("ERROR")
 with (
     Broker("--set", "request.timeout.ms=400") as broker,
@@ -165,3 +195,5 @@ with (
     rewrites_a_corrupt_decision("decided")
     skips_only_the_corrupt_batch("f", SMALL)
     skips_only_the_corrupt_batch("g", LARGE)
+    finds_a_lost_decision("h")
+    aborts_without_a_decision("i")
