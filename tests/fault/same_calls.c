@@ -119,6 +119,10 @@ static int t_stat(struct disk *d, const char *path, struct disk_stat *ret)
 	struct tracer *t = tr(d);
 	int err = t->under->ops->stat(t->under, path, ret);
 
+	/* The real disk dates its files by the real clock, which the store would take for its own.
+	 */
+	if (!err)
+		ret->mtime_ms = MIN(ret->mtime_ms, NOW_MS);
 	return (int)note(t, "stat", path, err || ret->is_dir ? 0 : ret->size, 0, err);
 }
 
