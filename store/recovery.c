@@ -222,7 +222,7 @@ struct put_back {
 	struct store_open_report *rep;
 	bool second; /* pass */
 	struct {
-		struct part *part;
+		const char *dir; /* in a partition's recover_dir */
 		int64_t base;
 		bool is_data;
 		int fd;
@@ -247,7 +247,7 @@ static int put_back_sync(struct put_back *pb)
 }
 
 /* The file that an entry names. */
-static int put_back_fd(struct put_back *pb, struct part *part, const struct journal_entry *e,
+static int put_back_fd(struct put_back *pb, const char *dir, const struct journal_entry *e,
 		       int *ret_fd)
 {
 	int err;
@@ -255,7 +255,7 @@ static int put_back_fd(struct put_back *pb, struct part *part, const struct jour
 	for (unsigned k = 0; k < pb->file_cnt; k++) {
 		unsigned i = (pb->hit + k) % pb->file_cnt;
 
-		if (pb->files[i].part == part && pb->files[i].base == e->segment_base &&
+		if (pb->files[i].dir == dir && pb->files[i].base == e->segment_base &&
 		    pb->files[i].is_data == e->is_data) {
 			pb->hit = i;
 			*ret_fd = pb->files[i].fd;
@@ -267,13 +267,13 @@ static int put_back_fd(struct put_back *pb, struct part *part, const struct jour
 		if (err)
 			return err;
 	}
-	snprintf(pb->path, sizeof(pb->path), "%s/%020lld.%s", part->recover_dir,
-		 (long long)e->segment_base, e->is_data ? "data" : "meta");
+	snprintf(pb->path, sizeof(pb->path), "%s/%020lld.%s", dir, (long long)e->segment_base,
+		 e->is_data ? "data" : "meta");
 	err = disk_open(pb->s->disk, pb->path, 0, ret_fd);
 	if (err)
 		return err;
 	pb->hit = pb->file_cnt++;
-	pb->files[pb->hit].part = part;
+	pb->files[pb->hit].dir = dir;
 	pb->files[pb->hit].base = e->segment_base;
 	pb->files[pb->hit].is_data = e->is_data;
 	pb->files[pb->hit].fd = *ret_fd;
@@ -296,35 +296,40 @@ static int check_on_device(struct disk *d, int fd, const struct journal_entry *e
 	return r;
 }
 
+static int put_back_in(struct put_back *pb, const char *dir, const struct journal_entry *e)
+{
+	int fd, err = put_back_fd(pb, dir, e, &fd);
+
+	if (err)
+		return store_is_missing(err) ? -ENOENT : err;
+	err = disk_write(pb->s->disk, fd, e->bytes, e->len, e->pos);
+	return disk_is_full(err) ? check_on_device(pb->s->disk, fd, e, err) : err;
+}
+
 static int put_back_bytes(struct put_back *pb, struct part *part, const struct journal_entry *e)
 {
-	int fd, err;
+	bool is_found = false;
 
 	/* The partition was deleted since. */
 	if (!part->recover_dir)
 		return 0;
-	err = put_back_fd(pb, part, e, &fd);
-	if (store_is_missing(err))
-		err = -ENOENT;
-	if (err == -ENOENT && e->segment_base < part->e.start_offset)
-		return 0;
-	if (err == -ENOENT) {
+	for (const char *dir = part->recover_dir; *dir; dir += strlen(dir) + 1) {
+		int err = put_back_in(pb, dir, e);
+
+		if (err && err != -ENOENT)
+			return err;
+		is_found |= !err;
+	}
+	if (is_found) {
+		pb->rep->put_back_entries++;
+		pb->rep->put_back_bytes += e->len;
+	} else if (e->segment_base >= part->e.start_offset) {
 		pb->rep->damaged++;
 		LOG_AT(LOG_ERROR, part->recover_dir, 0,
 		       "the journal refers to segment %lld, which is missing",
 		       (long long)e->segment_base);
-		return 0;
 	}
-	if (err)
-		return err;
-	err = disk_write(pb->s->disk, fd, e->bytes, e->len, e->pos);
-	if (disk_is_full(err))
-		err = check_on_device(pb->s->disk, fd, e, err);
-	if (!err) {
-		pb->rep->put_back_entries++;
-		pb->rep->put_back_bytes += e->len;
-	}
-	return err;
+	return 0;
 }
 
 /* First pass: points, and from where on each partition has segments (in raise_offset). Second:
@@ -350,6 +355,24 @@ static int put_back_entry(void *ctx, const struct journal_entry *e)
 	return 0;
 }
 
+/* An operator's copy of a directory has the same ID. The topics' names are not known yet, so the
+ * journal is replayed into every directory with that ID. */
+static int add_recover_dir(struct part *part, const char *name)
+{
+	size_t len = 0, name_len = strlen(name) + 1;
+	char *dirs;
+
+	while (part->recover_dir && part->recover_dir[len])
+		len += strlen(part->recover_dir + len) + 1;
+	dirs = realloc(part->recover_dir, len + name_len + 1);
+	if (!dirs)
+		return -ENOMEM;
+	memcpy(dirs + len, name, name_len);
+	dirs[len + name_len] = '\0';
+	part->recover_dir = dirs;
+	return 0;
+}
+
 static int find_dir(void *ctx, const char *name)
 {
 	struct store *s = ctx;
@@ -366,10 +389,7 @@ static int find_dir(void *ctx, const char *name)
 	if (err)
 		return err;
 	part = store_part_find(s, id, partition);
-	if (!part || part->recover_dir)
-		return 0;
-	part->recover_dir = strdup(name);
-	return part->recover_dir ? 0 : -ENOMEM;
+	return part ? add_recover_dir(part, name) : 0;
 }
 
 /* The points of the ring become floors; the marks of the passes go. */

@@ -300,6 +300,59 @@ static void test_directories_are_not_looked_into_after_a_clean_stop(void **state
 	assert_true(simdisk_call_cnt(f->sim) - before < 10);
 }
 
+static void copy_first_segment(struct fixture *f, const char *dir)
+{
+	static const char *const suffixes[] = { "meta", "data" };
+
+	for (unsigned i = 0; i < ARRAY_CNT(suffixes); i++) {
+		char path[64], bytes[8192];
+		struct disk_stat st;
+		int fd;
+
+		snprintf(path, sizeof(path), "orders-0/%020d.%s", 0, suffixes[i]);
+		assert_int_equal(disk_stat(f->d, path, &st), 0);
+		st.size = MIN((size_t)st.size, sizeof(bytes));
+		assert_int_equal(disk_open(f->d, path, DISK_RDONLY, &fd), 0);
+		assert_int_equal(disk_read_full(f->d, fd, bytes, st.size, 0), 0);
+		assert_int_equal(disk_close(f->d, fd), 0);
+		snprintf(path, sizeof(path), "%s/%020d.%s", dir, 0, suffixes[i]);
+		assert_int_equal(disk_open(f->d, path, DISK_CREATE, &fd), 0);
+		assert_int_equal(disk_write(f->d, fd, bytes, st.size, 0), 0);
+		assert_int_equal(disk_fsync(f->d, fd), 0);
+		assert_int_equal(disk_close(f->d, fd), 0);
+	}
+	assert_int_equal(disk_sync_dir(f->d, dir), 0);
+	assert_int_equal(disk_sync_dir(f->d, "."), 0);
+}
+
+/* One of the copies is listed before the partition's own directory. */
+static void test_a_copied_directory_does_not_divert_the_journal(void **state)
+{
+	struct fixture *f = *state;
+	struct plog *p;
+
+	open_ok(f);
+	assert_int_equal(disk_mkdir(f->d, "backup-0"), 0);
+	assert_int_equal(append(f, plog_ok(f, 0, &PLOG), "line\n"), 0);
+	assert_int_equal(disk_mkdir(f->d, "saved-0"), 0);
+	close_ok(f);
+	copy_first_segment(f, "backup-0");
+	copy_first_segment(f, "saved-0");
+	open_ok(f);
+	tick(f, 1);
+	p = plog_ok(f, 0, &PLOG);
+	for (unsigned i = 0; i < 3; i++) {
+		assert_int_equal(append(f, p, "line\n"), 0);
+		assert_int_equal(store_fsync(f->s, p, NOW, i), -EINPROGRESS);
+		pump(f);
+	}
+	bury(f);
+	simdisk_set_fate(f->sim, SIMDISK_LOSE);
+	simdisk_crash(f->sim, 1);
+	open_ok(f);
+	assert_int_equal(plog_ok(f, 0, &PLOG)->next_offset, 4);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -312,6 +365,7 @@ int main(void)
 		CASE(test_an_unused_partition_is_read_without_room),
 		CASE(test_an_unused_partition_is_deleted_with_its_directory),
 		CASE(test_directories_are_not_looked_into_after_a_clean_stop),
+		CASE(test_a_copied_directory_does_not_divert_the_journal),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
