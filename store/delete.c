@@ -42,100 +42,174 @@ static void part_delete(struct store *s, struct part *part)
 	asks_step(s);
 }
 
-/* An entry of store.unswept: a directory that still has its name and belongs to no partition. */
-struct unswept {
+/* The partition whose records a directory holds. The ID is zero if it has only foreign files. */
+struct owner {
 	uint8_t topic_id[16];
 	uint32_t partition;
+};
+
+/* An entry of store.unswept: a directory that still has its name and belongs to no partition. */
+struct unswept {
+	struct owner owner;
+	char dir[TOPIC_DIR_MAX];
 	bool is_spared; /* it must not be removed */
 };
 
-static const struct unswept *find_unswept(const struct store *s, const uint8_t topic_id[16],
-					  uint32_t partition)
+static struct owner owner_of(const uint8_t topic_id[16], uint32_t partition)
+{
+	struct owner o = { .partition = partition };
+
+	memcpy(o.topic_id, topic_id, 16);
+	return o;
+}
+
+static bool is_owner(const struct owner *o, const uint8_t topic_id[16], uint32_t partition)
+{
+	return o->partition == partition && !memcmp(o->topic_id, topic_id, 16);
+}
+
+static bool has_suffix(const char *name, const char *suffix)
+{
+	size_t len = strlen(name), suffix_len = strlen(suffix);
+
+	return len > suffix_len && !strcmp(name + len - suffix_len, suffix);
+}
+
+/* Ends the listing at the first segment. */
+static int look_for_foreign(void *ctx, const char *name)
+{
+	bool *is_foreign = ctx;
+
+	if (strspn(name, "0123456789") == 20)
+		return has_suffix(name, ".meta");
+	*is_foreign |= strncmp(name, "partition.metadata", 18) && strncmp(name, "sequences", 9);
+	return 0;
+}
+
+/* Fails with -ENOENT if the directory has neither an ID nor files of another program. */
+static int get_owner(struct store *s, const char *dir, uint32_t partition, struct owner *ret)
+{
+	struct owner o = { .partition = partition };
+	int err = store_get_owner(s, dir, o.topic_id, &o.partition);
+	bool is_foreign = false;
+
+	if (err == -ENOENT && !disk_list(s->disk, dir, look_for_foreign, &is_foreign) && is_foreign)
+		err = 0;
+	if (!err)
+		*ret = o;
+	return err;
+}
+
+/* If dir is NULL, any directory of this owner matches. */
+static const struct unswept *find_unswept(const struct store *s, const char *dir,
+					  const struct owner *o)
 {
 	const struct unswept *all = (const void *)s->unswept.data;
 
 	for (size_t i = 0; i < s->unswept.len / sizeof(*all); i++)
-		if (all[i].partition == partition && !memcmp(all[i].topic_id, topic_id, 16))
+		if (is_owner(&all[i].owner, o->topic_id, o->partition) &&
+		    (!dir || !strcmp(all[i].dir, dir)))
 			return &all[i];
 	return NULL;
 }
 
-static bool is_spared(const struct store *s, const uint8_t topic_id[16], uint32_t partition)
+static bool is_spared(const struct store *s, const char *dir, const struct owner *o)
 {
-	const struct unswept *u = find_unswept(s, topic_id, partition);
+	const struct unswept *u = find_unswept(s, dir, o);
 
 	/* An entry may be missing if there was no memory for it. */
 	return u ? u->is_spared : buf_err(&s->unswept);
 }
 
-static int dir_rename_gone(struct store *s, const char *dir, const uint8_t topic_id[16],
-			   uint32_t partition)
+static int dir_rename(struct store *s, const char *dir, const struct owner *o, bool keeps)
 {
-	char gone[TOPIC_DIR_MAX + 32], hex[33];
-	int err;
+	char to[TOPIC_DIR_MAX + 48], hex[33];
+	struct disk_stat st;
+	int len, err;
 
-	store_hex(topic_id, hex);
+	store_hex(o->topic_id, hex);
 	/* Eight digits of the id: the name must fit into NAME_MAX, however long the topic's is. */
 	hex[8] = '\0';
-	snprintf(gone, sizeof(gone), "%.220s.%s-%u.%s", dir, hex, partition,
-		 is_spared(s, topic_id, partition) ? "stray" : "gone");
-	err = disk_rename(s->disk, dir, gone);
+	len = snprintf(to, sizeof(to), "%.220s.%s-%u", dir, hex, o->partition);
+	snprintf(to + len, sizeof(to) - (size_t)len, ".%s", keeps ? "stray" : "gone");
+	for (unsigned n = 2; keeps && !disk_stat(s->disk, to, &st); n++)
+		snprintf(to + len, sizeof(to) - (size_t)len, ".%u.stray", n);
+	err = disk_rename(s->disk, dir, to);
 	if (!err)
 		s->gone_wanted = true;
+	if (!err && keeps)
+		LOG_AT(LOG_WARN, dir, 0,
+		       "this directory belongs to no partition; it was renamed to %s", to);
 	return err == -ENOENT ? 0 : err;
 }
 
-static void put_unswept(struct store *s, const uint8_t topic_id[16], uint32_t partition,
-			bool spares)
+static void put_unswept(struct store *s, const char *dir, const struct owner *o, bool spares)
 {
-	struct unswept u = { .partition = partition, .is_spared = spares };
-	struct buf *ids = &s->unswept;
+	struct unswept u = { .owner = *o, .is_spared = spares };
 
-	memcpy(u.topic_id, topic_id, 16);
-	buf_put(ids, &u, sizeof(u));
-	if (buf_err(ids))
+	snprintf(u.dir, sizeof(u.dir), "%s", dir);
+	buf_put(&s->unswept, &u, sizeof(u));
+	if (buf_err(&s->unswept))
 		LOG_AT(LOG_WARN, "delete", -ENOMEM,
 		       "the remaining files will be removed at the next startup");
 }
 
-int store_move_deleted(struct store *s, const char *dir, const uint8_t topic_id[16],
-		       uint32_t partition)
+static bool is_in_use(const struct store *s, const char *dir, const struct owner *o)
 {
-	if (!find_unswept(s, topic_id, partition))
-		return -ESTALE;
-	if (is_spared(s, topic_id, partition))
-		LOG_AT(LOG_WARN, dir, 0,
-		       "a new partition needs the name of this unknown directory, "
-		       "so it gets the suffix .stray");
-	return dir_rename_gone(s, dir, topic_id, partition);
+	const struct part *part = store_part_find(s, o->topic_id, o->partition);
+
+	return part && part->plog && !strcmp(part->plog->dir, dir);
+}
+
+int store_claim_dir(struct store *s, const char *dir, const uint8_t topic_id[16],
+		    uint32_t partition, bool may_move, bool *ret_moved)
+{
+	static const uint8_t no_id[16];
+	const struct part *part = store_part_find(s, topic_id, partition);
+	bool has_records = part && part->e.point.next_offset > 0;
+	const struct unswept *u;
+	struct owner o;
+	int err = get_owner(s, dir, partition, &o);
+
+	if (err || is_owner(&o, topic_id, partition))
+		return err;
+	u = find_unswept(s, dir, &o);
+	/* A directory that the sweep has not seen is moved only for a partition without records.
+	 * Otherwise it may be the partition's own, damaged directory. */
+	if (!may_move || (!u && (!s->is_swept || has_records || is_in_use(s, dir, &o))))
+		return is_owner(&o, no_id, partition) ? -ENOENT : -ESTALE;
+	err = dir_rename(s, dir, &o, !u || u->is_spared);
+	*ret_moved = !err;
+	return err;
 }
 
 bool store_spare(struct store *s, const char *topic, const uint8_t topic_id[16], uint32_t partition)
 {
+	struct owner o = owner_of(topic_id, partition);
 	char dir[TOPIC_DIR_MAX];
 	uint8_t id[16];
 
-	put_unswept(s, topic_id, partition, true);
 	snprintf(dir, sizeof(dir), "%s-%u", topic, partition);
+	put_unswept(s, dir, &o, true);
 	return !store_get_partition_id(s, dir, id) && !memcmp(id, topic_id, 16);
 }
 
 int store_delete_dir(struct store *s, const char *dir, const uint8_t topic_id[16],
 		     uint32_t partition, struct part *part)
 {
-	uint8_t id[16];
-	int err = store_get_partition_id(s, dir, id);
+	struct owner own = owner_of(topic_id, partition), found = { .partition = partition };
+	int err = store_get_owner(s, dir, found.topic_id, &found.partition);
 
 	/* One that is open was looked at then; a full disk may have kept it from being told. */
 	if (err == -ENOENT && part && part->plog)
-		err = dir_rename_gone(s, dir, topic_id, partition);
+		err = dir_rename(s, dir, &own, is_spared(s, dir, &own));
 	else if (err == -ENOENT)
 		err = 0;
-	else if (!err && !memcmp(id, topic_id, 16))
-		err = dir_rename_gone(s, dir, topic_id, partition);
+	else if (!err && is_owner(&found, topic_id, partition))
+		err = dir_rename(s, dir, &own, is_spared(s, dir, &own));
 	/* Nobody asks for it again: whoever makes the topic anew moves what stays, or a start. */
 	if (err)
-		put_unswept(s, topic_id, partition, false);
+		put_unswept(s, dir, &own, false);
 	if (part)
 		part_delete(s, part);
 	gone_step(s);
@@ -169,25 +243,17 @@ static bool is_kept(const struct sweep *sw, const uint8_t id[16], uint32_t parti
 	       sw->by->is_known(sw->by->ctx, id, partition);
 }
 
-static int sweep_deleted(struct store *s, const char *name, const uint8_t id[16],
-			 uint32_t partition)
+static int sweep_deleted(struct store *s, const char *name, const struct owner *o)
 {
-	int err = dir_rename_gone(s, name, id, partition);
+	int err = dir_rename(s, name, o, is_spared(s, name, o));
 
 	/* A full disk keeps nobody from starting. */
 	if (!disk_is_full(err))
 		return err;
 	LOG_AT(LOG_WARN, name, err,
 	       "belongs to a deleted topic; it will be removed at a later startup");
-	put_unswept(s, id, partition, false);
+	put_unswept(s, name, o, false);
 	return 0;
-}
-
-static bool has_suffix(const char *name, const char *suffix)
-{
-	size_t len = strlen(name), suffix_len = strlen(suffix);
-
-	return len > suffix_len && !strcmp(name + len - suffix_len, suffix);
 }
 
 static int sweep_name(void *ctx, const char *name)
@@ -195,7 +261,9 @@ static int sweep_name(void *ctx, const char *name)
 	struct sweep *sw = ctx;
 	const struct store_sweeper *by = sw->by;
 	char topic[TOPIC_NAME_MAX + 1];
-	uint8_t id[16], named_id[16];
+	const struct unswept *u;
+	uint8_t named_id[16];
+	struct owner o;
 	uint32_t partition;
 	bool is_named;
 	int err;
@@ -209,18 +277,20 @@ static int sweep_name(void *ctx, const char *name)
 	is_named = by->is_named(by->ctx, topic, named_id);
 	if (is_named && is_kept(sw, named_id, partition))
 		return 0;
-	err = store_get_partition_id(sw->s, name, id);
-	/* A directory without an ID holds no records. */
+	err = get_owner(sw->s, name, partition, &o);
 	if (err)
 		return err == -ENOENT || err == -ENOTDIR ? 0 : err;
-	if (by->is_known(by->ctx, id, partition)) {
-		if (is_named && !memcmp(id, named_id, 16))
+	u = find_unswept(sw->s, name, &o);
+	if (by->is_known(by->ctx, o.topic_id, o.partition)) {
+		if (is_named && is_owner(&o, named_id, partition))
 			return 0;
-	} else if (by->is_deleted(by->ctx, id, partition)) {
-		return sweep_deleted(sw->s, name, id, partition);
-	} else {
-		put_unswept(sw->s, id, partition, true);
+	} else if (o.partition == partition &&
+		   ((u && !u->is_spared) ||
+		    by->is_deleted(by->ctx, topic, o.topic_id, partition))) {
+		return sweep_deleted(sw->s, name, &o);
 	}
+	if (!u)
+		put_unswept(sw->s, name, &o, true);
 	by->on_unknown(by->ctx, name);
 	return 0;
 }
@@ -232,12 +302,14 @@ int store_sweep(struct store *s, const struct store_sweeper *sweeper)
 
 	LIST_FOREACH_SAFE(node, tmp, &s->parts) {
 		struct part *part = LIST_ENTRY(node, struct part, all);
+		struct owner o = owner_of(part->e.topic_id, part->e.partition);
 
 		if (!part->plog && !part->opening &&
 		    !sweeper->is_known(sweeper->ctx, part->e.topic_id, part->e.partition) &&
-		    !is_spared(s, part->e.topic_id, part->e.partition))
+		    !is_spared(s, NULL, &o))
 			part_delete(s, part);
 	}
+	s->is_swept = true;
 	gone_step(s);
 	return err;
 }

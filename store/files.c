@@ -324,7 +324,7 @@ static int first_meta(void *ctx, const char *name)
 	return 0;
 }
 
-static int id_of_segments(struct store *s, const char *dir, uint8_t ret[16])
+static int id_of_segments(struct store *s, const char *dir, uint8_t ret[16], uint32_t *partition)
 {
 	char first[32] = "", path[SEGMENT_PATH_MAX];
 	uint8_t head[FORMAT_HEAD_LEN];
@@ -343,8 +343,10 @@ static int id_of_segments(struct store *s, const char *dir, uint8_t ret[16])
 	err = disk_read_full(s->disk, fd, head, sizeof(head), 0);
 	if (!err)
 		err = format_get_head(head, sizeof(head), &h);
-	if (!err)
+	if (!err) {
 		memcpy(ret, h.topic_id, 16);
+		*partition = h.partition;
+	}
 	close_err = disk_close(s->disk, fd);
 	if (err == -EBADMSG || err == -EPROTONOSUPPORT)
 		return -ENOENT;
@@ -353,9 +355,16 @@ static int id_of_segments(struct store *s, const char *dir, uint8_t ret[16])
 
 int store_get_partition_id(struct store *s, const char *dir, uint8_t ret[16])
 {
+	uint32_t partition = 0;
+
+	return store_get_owner(s, dir, ret, &partition);
+}
+
+int store_get_owner(struct store *s, const char *dir, uint8_t ret[16], uint32_t *partition)
+{
 	char path[SEGMENT_PATH_MAX];
 	struct buf b;
-	int err = id_of_segments(s, dir, ret);
+	int err = id_of_segments(s, dir, ret, partition);
 
 	if (err != -ENOENT)
 		return err;

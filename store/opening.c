@@ -115,7 +115,6 @@ static int dir_get(struct store *s, const char *dir, const uint8_t topic_id[16],
 	struct part *part = store_part_find(s, topic_id, partition);
 	struct disk_stat st = { 0 };
 	bool unmade = false;
-	uint8_t id[16];
 	int err = disk_stat(s->disk, dir, &st);
 
 	*ret_made = false;
@@ -126,15 +125,11 @@ static int dir_get(struct store *s, const char *dir, const uint8_t topic_id[16],
 		unmade = disk_is_full(err) && (!part || (!part->e.flags && !part->e.start_offset));
 		err = unmade ? 0 : err;
 	} else if (!err) {
-		err = store_get_partition_id(s, dir, id);
-		if (err == -ENOENT) {
+		err = store_claim_dir(s, dir, topic_id, partition, create, ret_made);
+		if (*ret_made)
+			err = dir_make(s, dir, topic_id);
+		else if (err == -ENOENT)
 			err = dir_repair(s, dir, topic_id);
-		} else if (!err && memcmp(id, topic_id, 16)) {
-			err = create ? store_move_deleted(s, dir, id, partition) : -ESTALE;
-			*ret_made = !err;
-			if (!err)
-				err = dir_make(s, dir, topic_id);
-		}
 	}
 	if (!err)
 		err = store_part_get(s, topic_id, partition, ret);

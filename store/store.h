@@ -251,8 +251,10 @@ struct store_sweeper {
 	bool (*is_known)(void *ctx, const uint8_t topic_id[16], uint32_t partition);
 	/* The ID of the topic that has this name now; false: there is none. */
 	bool (*is_named)(void *ctx, const char *topic, uint8_t ret_id[16]);
-	/* Whether there is a durable record that a partition which is not known was deleted. */
-	bool (*is_deleted)(void *ctx, const uint8_t topic_id[16], uint32_t partition);
+	/* Whether there is a durable record that a partition which is not known was deleted, and
+	 * that its topic had this name. */
+	bool (*is_deleted)(void *ctx, const char *topic, const uint8_t topic_id[16],
+			   uint32_t partition);
 	void (*on_unknown)(void *ctx, const char *dir);
 };
 

@@ -132,7 +132,7 @@ struct part {
 	bool touched;		   /* appended to in this life */
 	bool unmade;		   /* open and empty; its directory comes with the first append */
 	bool deleted;		   /* in store->gone: freed when nothing is on its way */
-	char *recover_dir;	   /* owned; during the putting back only */
+	char *recover_dir;	   /* owned; during replay only: names, ended by an empty one */
 	int debt_slot;		   /* of the life before, not opened since: the first; -1: none */
 	struct opening *opening;   /* owned; a helper thread recovers it; or NULL */
 	struct list opening_link;  /* in store->opening meanwhile */
@@ -308,8 +308,9 @@ struct store {
 	uint64_t dirty_total;
 	bool gone_wanted, gone_syncing; /* "….gone" renames that are not synced yet; being synced */
 	char open_fault[SENTENCE_MAX]; /* of store_open_fault() */
-	struct buf unswept; /* ids of deleted topics, a directory of which keeps its name */
-	bool gone_ready;    /* there are directories to be removed */
+	struct buf unswept;	       /* the directories that belong to no partition (delete.c) */
+	bool is_swept;
+	bool gone_ready; /* there are directories to be removed */
 	struct disk_req gone_req;
 	struct buf
 		gone_names; /* of those directories, each with its NUL, as one listing saw them */
@@ -370,16 +371,19 @@ bool store_marker_fits(const struct buf *marker, uint64_t incarnation, const uin
 bool store_is_partition_dir(const char *name, uint32_t *ret_partition);
 /* 1: the data directory has directories of partitions; 0: none. */
 MUST_CHECK int store_has_partitions(struct store *s);
-/* What a deleted topic has left under a name that another has now, since it could not be
- * renamed. -ESTALE: it is nothing of that kind. */
-MUST_CHECK int store_move_deleted(struct store *s, const char *dir, const uint8_t topic_id[16],
-				  uint32_t partition);
+/* Renames the directory if it belongs to something other than this partition, and sets *ret_moved.
+ * Fails with -ESTALE if it must stay, and with -ENOENT if it has no ID and can be adopted. */
+MUST_CHECK int store_claim_dir(struct store *s, const char *dir, const uint8_t topic_id[16],
+			       uint32_t partition, bool may_move, bool *ret_moved);
 MUST_CHECK int store_put_partition_id(struct store *s, const char *dir, const uint8_t id[16]);
 /* The same where the file says something else: it is not synced, so a crash may leave a part. */
 MUST_CHECK int store_mend_partition_id(struct store *s, const char *dir, const uint8_t id[16]);
 /* The topic id of a directory: from the head of a segment, else from its own file. -ENOENT: it
  * has none. */
 MUST_CHECK int store_get_partition_id(struct store *s, const char *dir, uint8_t ret[16]);
+/* Like store_get_partition_id(). If a segment names its partition, that replaces *partition. */
+MUST_CHECK int store_get_owner(struct store *s, const char *dir, uint8_t ret[16],
+			       uint32_t *partition);
 
 /* recovery.c */
 MUST_CHECK int store_lock(struct store *s, struct store_open_report *rep);

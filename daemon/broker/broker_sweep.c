@@ -1,7 +1,7 @@
 /*
  * Compares the partition directories with the metadata. A directory is deleted only if the metadata
- * records that its topic was deleted or that its replica has moved. Any other unknown directory is
- * reported and kept.
+ * records that its topic was deleted or that its replica has moved, and only if it has that
+ * partition's own name. Any other unknown directory is reported and kept.
  */
 #include "daemon/broker/broker.h"
 
@@ -36,7 +36,7 @@ static bool is_named(void *ctx, const char *topic, uint8_t ret_id[16])
 }
 
 /* The directories of a bucket mount are only a cache. */
-static bool is_deleted(void *ctx, const uint8_t topic_id[16], uint32_t partition)
+static bool is_deleted(void *ctx, const char *topic, const uint8_t topic_id[16], uint32_t partition)
 {
 	struct broker *b = ctx;
 	const struct be_topic *t = host_topic_by_id(&b->host, topic_id);
@@ -44,8 +44,10 @@ static bool is_deleted(void *ctx, const uint8_t topic_id[16], uint32_t partition
 	if (b->host.options->bucket)
 		return true;
 	if (t)
-		return partition < t->part_cnt && t->parts[partition]->is_elsewhere;
-	return metalog_is_deleted(b->host.meta, topic_id);
+		return !strcmp(t->name, topic) && partition < t->part_cnt &&
+		       t->parts[partition]->is_elsewhere;
+	return metalog_is_deleted(b->host.meta, topic_id) &&
+	       metalog_had_name(b->host.meta, topic_id, topic);
 }
 
 static void on_unknown(void *ctx, const char *dir)
@@ -73,8 +75,8 @@ int broker_sweep(struct broker *b)
 void broker_topic_set_aside(struct broker *b, struct be_topic *t)
 {
 	for (uint32_t i = 0; i < t->part_cnt; i++)
-		if (!is_deleted(b, t->id, i) && store_spare(b->host.store, t->name, t->id, i) &&
-		    b->host.ready)
+		if (!is_deleted(b, t->name, t->id, i) &&
+		    store_spare(b->host.store, t->name, t->id, i) && b->host.ready)
 			on_unknown(b, t->name);
 	broker_topic_remove(b, t);
 }

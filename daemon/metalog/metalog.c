@@ -226,6 +226,7 @@ void metalog_free(struct metalog *m)
 		free(LIST_ENTRY(pos, struct sync, link));
 	quorum_free(m);
 	buf_fini(&m->deleted);
+	buf_fini(&m->names);
 	metadata_free(m->md);
 	free(m);
 }

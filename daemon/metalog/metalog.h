@@ -50,6 +50,8 @@ MUST_CHECK int metalog_propose(struct metalog *m, const struct metadata_cmd *cmd
 /* Whether the log, or a snapshot received since startup, records that the topic was deleted. The
  * topic must not be in the state. This may block to read the log. */
 bool metalog_is_deleted(struct metalog *m, const uint8_t topic_id[16]);
+/* Whether a topic for which metalog_is_deleted() is true is known to have had this name. */
+bool metalog_had_name(const struct metalog *m, const uint8_t topic_id[16], const char *name);
 /* Commands that wait to be stable. */
 bool metalog_is_idle(const struct metalog *m);
 

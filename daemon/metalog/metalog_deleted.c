@@ -8,25 +8,43 @@
  */
 #include "daemon/metalog/metalog_impl.h"
 
+#include "base/hash.h"
+
 #include <stdlib.h>
+
+/* An entry of metalog.names. A DELETE command has only the topic's ID. */
+struct topic_name {
+	uint8_t id[16];
+	uint64_t hash;
+};
 
 static int compare_ids(const void *a, const void *b)
 {
 	return memcmp(a, b, 16);
 }
 
-static void sort_ids(struct buf *ids)
+static void sort_by_id(struct buf *entries, size_t entry_len)
 {
-	if (ids->len)
-		qsort(ids->data, ids->len / 16, 16, compare_ids);
+	if (entries->len)
+		qsort(entries->data, entries->len / entry_len, entry_len, compare_ids);
+}
+
+static void note_name(struct metalog *m, const uint8_t id[16], const char *name)
+{
+	struct topic_name n = { .hash = hash_xxh3(name, strlen(name)) };
+
+	memcpy(n.id, id, 16);
+	buf_put(&m->names, &n, sizeof(n));
 }
 
 /* Release a5058bed leaves a user's topic with a reserved name out of its snapshots. */
 static void note_if_missing(struct metalog *m, const struct metadata *newer, const uint8_t id[16],
 			    const char *name)
 {
-	if (!metadata_find_topic_id(newer, id) && metadata_role_of_name(name) == ROLE_NONE)
-		buf_put(&m->deleted, id, 16);
+	if (metadata_find_topic_id(newer, id) || metadata_role_of_name(name) != ROLE_NONE)
+		return;
+	buf_put(&m->deleted, id, 16);
+	note_name(m, id, name);
 }
 
 /* `newer` is the controller's snapshot, or NULL. */
@@ -40,8 +58,11 @@ static void note_command(struct metalog *m, const struct record *rec, const stru
 	if (cmd.kind == METADATA_DELETE && is_applied &&
 	    !metadata_find_topic_id(m->md, cmd.topic_id))
 		buf_put(&m->deleted, cmd.topic_id, 16);
-	if ((cmd.kind == METADATA_CREATE || cmd.kind == METADATA_CREATE_SET) && newer &&
-	    !is_applied)
+	if (cmd.kind != METADATA_CREATE && cmd.kind != METADATA_CREATE_SET)
+		return;
+	if (is_applied)
+		note_name(m, cmd.topic_id, cmd.name);
+	else if (newer)
 		note_if_missing(m, newer, cmd.topic_id, cmd.name);
 }
 
@@ -61,7 +82,8 @@ static void scan(struct metalog *m, int64_t end, const struct metadata *newer)
 	}
 	disk->nowait = nowait;
 	m->scanned_index = metadata_applied_index(m->md);
-	sort_ids(&m->deleted);
+	sort_by_id(&m->deleted, 16);
+	sort_by_id(&m->names, sizeof(struct topic_name));
 }
 
 void metalog_note_deleted(struct metalog *m, const struct metadata *md)
@@ -80,4 +102,13 @@ bool metalog_is_deleted(struct metalog *m, const uint8_t topic_id[16])
 		scan(m, (int64_t)metadata_applied_index(m->md), NULL);
 	return m->deleted.len &&
 	       bsearch(topic_id, m->deleted.data, m->deleted.len / 16, 16, compare_ids);
+}
+
+bool metalog_had_name(const struct metalog *m, const uint8_t topic_id[16], const char *name)
+{
+	size_t cnt = m->names.len / sizeof(struct topic_name);
+	const struct topic_name *n =
+		cnt ? bsearch(topic_id, m->names.data, cnt, sizeof(*n), compare_ids) : NULL;
+
+	return n && n->hash == hash_xxh3(name, strlen(name));
 }

@@ -19,6 +19,7 @@ struct metalog {
 	metalog_applied_fn *fn;
 	void *ctx;
 	struct buf deleted;	/* sorted IDs of deleted topics (metalog_deleted.c) */
+	struct buf names;	/* sorted by topic ID (metalog_deleted.c) */
 	uint64_t scanned_index; /* `deleted` covers the log up to this index */
 	struct quorum *quorum;	/* owned; NULL on a standalone broker */
 };

@@ -97,11 +97,11 @@ static bool is_named(void *ctx, const char *topic, uint8_t ret_id[16])
 	return t || is_metalog;
 }
 
-static bool is_deleted(void *ctx, const uint8_t id[16], uint32_t partition)
+static bool is_deleted(void *ctx, const char *topic, const uint8_t id[16], uint32_t partition)
 {
 	struct run *r = ctx;
 
-	return metalog_is_deleted(r->meta, id);
+	return metalog_is_deleted(r->meta, id) && metalog_had_name(r->meta, id, topic);
 }
 
 static void on_unknown(void *ctx, const char *dir)

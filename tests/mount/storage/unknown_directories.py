@@ -29,7 +29,71 @@ def assert_reported(*names: str) -> None:
         assert f"\ntopicfs_unknown_directories {len(names)}\n" in metrics.read()
 
 
-expect_log("foreign-0.*belongs to no partition")
+def assert_replaced(name: str, partition: int, stray: str) -> None:
+    """The partition works, and the files that had its name are in the directory `stray`."""
+    append(f"{name}/{partition}", b"new\n")
+    assert_eq(b"new\n", read(f"{name}/{partition}"))
+    (path,) = glob.glob(f"{DATA}/{name}-{partition}.{stray}/*.data")
+    with open(path, "rb") as f:
+        assert_eq(b"precious\n", f.read())
+
+
+def make_notes(name: str) -> None:
+    os.mkdir(f"{DATA}/{name}")
+    with open(f"{DATA}/{name}/notes.data", "wb") as f:
+        f.write(b"precious\n")
+
+
+def copies_outlive_their_topic() -> None:
+    with Broker() as broker:
+        make_topic("t")
+        append("t/0", b"precious\n")
+        broker.stop()
+        for name in ("saved-0", "t-1", "t-7"):
+            shutil.copytree(DATA + "/t-0", f"{DATA}/{name}")
+        make_notes("notes-1")
+        broker.start()
+        append("t/config", b"num.partitions=2\n")
+        os.rmdir(topic("t"))
+        broker.restart()
+        # A listing of the new partition may have renamed t-1.
+        assert_reported("saved-0", "t-1", "t-7", "notes-1")
+        assert_eq([b"precious\n"] * 2, [stored("saved"), stored("t", 7)])
+        make_topic("saved")
+        assert_replaced("saved", 0, "*-0.stray")
+    shutil.rmtree(DATA)
+
+
+def new_partitions_get_their_names() -> None:
+    with Broker() as broker:
+        make_topic("t")
+        append("t/0", b"precious\n")
+        broker.stop()
+        for name in ("copy-0", "t-1", "backup"):
+            shutil.copytree(DATA + "/t-0", f"{DATA}/{name}")
+        make_notes("later-0")
+        broker.start()
+        for name in ("copy", "later"):
+            make_topic(name)
+        append("t/config", b"num.partitions=2\n")
+        assert_replaced("copy", 0, "????????-0.stray")
+        assert_replaced("t", 1, "????????-0.stray")
+        assert_replaced("later", 0, "00000000-0.stray")
+        # The same again, with directories that appear while the broker runs.
+        for name in ("copy", "later"):
+            os.rmdir(topic(name))
+        os.rename(DATA + "/backup", DATA + "/copy-0")
+        make_notes("later-0")
+        for name in ("copy", "later"):
+            make_topic(name)
+            assert_replaced(name, 0, "????????-0.2.stray")
+        assert_eq(b"precious\n", read("t/0"))
+    shutil.rmtree(DATA)
+
+
+expect_log("belongs to no partition")
+copies_outlive_their_topic()
+new_partitions_get_their_names()
 with Broker():
     make_topic("foreign")
     append("foreign/0", b"precious\n")
