@@ -137,8 +137,9 @@ static int put_commit(struct coordinator *c, struct coord_group *g, const struct
 
 /* With auto.offset.reset=latest, a partition without an entry counts as new and is read from its
  * start. A deleted offset therefore becomes an entry of -1. */
-static int put_deletion(struct coordinator *c, struct coord_group *g, struct cursor *in,
-			struct pending *p, struct be_why *why)
+static int put_deletion(struct coordinator *c, struct coord_group *g,
+			const struct be_caller *caller, struct cursor *in, struct pending *p,
+			struct be_why *why)
 {
 	struct be_partition *part = NULL;
 	struct group_entry e;
@@ -146,6 +147,8 @@ static int put_deletion(struct coordinator *c, struct coord_group *g, struct cur
 
 	if (r)
 		return r;
+	if (access_offsets(c, caller, part->topic, &p->checked, why))
+		return -EKEYREJECTED;
 	if (group_wants(g->core, part->topic->name))
 		return refuse(why, -EBUSY, "a member of the group subscribes to the topic");
 	if (!group_offset_find(g->core, part->topic->id, part->number))
@@ -177,7 +180,7 @@ static int change_offsets(struct coordinator *c, struct coord_group *g,
 	int r = 0;
 
 	while (!r && cur_left(in))
-		r = deletes ? put_deletion(c, g, in, &p, why)
+		r = deletes ? put_deletion(c, g, caller, in, &p, why)
 			    : put_commit(c, g, caller, in, &p, why);
 	if (!r)
 		r = pending_store(c, g, &p, why);

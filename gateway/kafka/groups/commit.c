@@ -393,7 +393,8 @@ static int protect_subscribed(struct call *q, struct commit *c)
 		if (!is_known || buf_err(&topics) ||
 		    topic_refs_find(&topics, c->list.topics[i].name))
 			offset_list_fail(&c->list, &c->list.topics[i],
-					 ERROR_GROUP_SUBSCRIBED_TO_TOPIC);
+					 stored_deletion_error(q, c->list.topics[i].name,
+							       ERROR_GROUP_SUBSCRIBED_TO_TOPIC));
 	buf_fini(&topics);
 	return error;
 }

@@ -85,6 +85,17 @@ int stored_authorize_deletion(const struct call *q, const char *group)
 	return err == EACCES || err == EPERM ? ERROR_GROUP_AUTHORIZATION_FAILED : ERROR_NONE;
 }
 
+int stored_deletion_error(const struct call *q, struct word topic, int error)
+{
+	struct refusal r = { 0 };
+	char name[TOPIC_TEXT_LEN];
+
+	if (!client_of(q)->user || !topic_name_of(topic, name) ||
+	    mount_permits(&client_of(q)->kafka->mount, R_OK, &r, "topics/%s/0", name))
+		return error;
+	return r.err == EACCES ? ERROR_TOPIC_AUTHORIZATION_FAILED : error;
+}
+
 static bool is_bucket_mount(const struct mount *m)
 {
 	struct refusal r = { 0 };

@@ -36,6 +36,9 @@ int stored_change(const struct call *q, const struct group_ref *g, const struct 
 /* Returns Kafka's error if the client may not delete the group's offsets. It tries an empty
  * deletion, and leaves any other failure to the real one. */
 int stored_authorize_deletion(const struct call *q, const char *group);
+/* Returns the error for a topic whose offsets cannot be deleted. As in Kafka, a client that may not
+ * read the topic gets TOPIC_AUTHORIZATION_FAILED instead of `error`. */
+int stored_deletion_error(const struct call *q, struct word topic, int error);
 /* Records the kind of group that a member has joined. A failure affects only how the group is
  * listed and described, and the next member tries again. */
 void stored_label(const struct call *q, const struct group_ref *g, bool is_consumer,

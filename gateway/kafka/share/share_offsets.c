@@ -232,6 +232,8 @@ static int change_error(int err)
 	case EINVAL:
 	case ERANGE:
 		return ERROR_OFFSET_OUT_OF_RANGE;
+	case EKEYREJECTED:
+		return ERROR_TOPIC_AUTHORIZATION_FAILED;
 	case EACCES:
 	case EPERM:
 		return ERROR_GROUP_AUTHORIZATION_FAILED;
@@ -357,8 +359,10 @@ static int delete_topic(const struct call *q, struct offsets *o, struct word top
 
 	o->why = (struct refusal){ 0 };
 	if (!is_of_topic(o, idx, topic)) {
-		refuse(&o->why, ENOENT, "the group has no offsets for this topic");
-		return ERROR_UNKNOWN_TOPIC_OR_PARTITION;
+		error = stored_deletion_error(q, topic, ERROR_UNKNOWN_TOPIC_OR_PARTITION);
+		if (error == ERROR_UNKNOWN_TOPIC_OR_PARTITION)
+			refuse(&o->why, ENOENT, "the group has no offsets for this topic");
+		return error;
 	}
 	while (!error && is_of_topic(o, idx, topic)) {
 		size_t begin = idx;

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# `delete` or `read` on a group permits deleting its offsets, unless `delete` is denied. A
-# SASL/PLAIN login cannot act as another user.
+# `delete` or `read` on a group permits deleting its offsets, unless `delete` is denied or the
+# topic is denied. A SASL/PLAIN login cannot act as another user.
 import os
 
 from clients import Kafka
@@ -18,7 +18,7 @@ from t import (
     skip,
 )
 
-DENIED, LOGIN_FAILED = 30, 58
+UNKNOWN_TOPIC, TOPIC_DENIED, DENIED, LOGIN_FAILED = 3, 29, 30, 58
 EXPECTED = {
     "": DENIED,
     "allow delete": 0,
@@ -37,13 +37,40 @@ def make_group(name: str, rules: str, config: bytes) -> None:
         append("../cluster/acls", f"{effect} User:1001 {op} group {name}\n".encode())
 
 
-def has_offset(group: str) -> bool:
-    path = f"../groups/{group}/offsets/t/0"
+def has_offset(group: str, topic: str = "t") -> bool:
+    path = f"../groups/{group}/offsets/{topic}/0"
     return os.path.exists(f"{MNT}/topics/{path}") and read(path) == b"1\n"
+
+
+def forget(client: ShareClient, group: str, *topics: str) -> list[int]:
+    got = client.call("DeleteShareGroupOffsets", 0, GroupId=group,
+                      Topics=[{"Name": name} for name in topics])
+    return [t["ErrorCode"] for t in got["Topics"]]
 
 
 def write_label(group: str) -> None:
     append(f"../groups/{group}/kafka-offsets", b"\3\0\0\0\0\0")
+
+
+def check_topic_rule(client: ShareClient, op: str) -> None:
+    """The topic `private` has no rule, and only its mode keeps the user out."""
+    name, group, queue = f"no-{op}", f"g-{op}", f"q-{op}"
+    make_topic(name)
+    append(name + "/0", b"x\n")
+    append("../cluster/acls", f"deny User:1001 {op} topic {name}\n".encode())
+    make_group(group, "allow all", b"auto.offset.reset=earliest\n")
+    make_group(queue, "allow all", b"mode=queue\n")
+    assert_eq([TOPIC_DENIED, UNKNOWN_TOPIC], forget(client, queue, name, "missing"))
+    for each in (group, queue):
+        append(f"../groups/{each}/seek", f"{name} 0 1\nprivate 0 1\n".encode())
+    assert_eq([TOPIC_DENIED], client.delete_offsets(group, name, 0))
+    assert_eq([0], client.delete_offsets(group, "private", 0))
+    assert_eq([TOPIC_DENIED, 0], forget(client, queue, name, "private"))
+    for file in ("seek", "commit"):
+        as_user(1001, assert_errno, "EACCES", append, f"../groups/{group}/{file}",
+                f"{name} 0 0\n".encode())
+    for each in (group, queue):
+        assert_eq([True, False], [has_offset(each, name), has_offset(each, "private")])
 
 
 if os.geteuid():
@@ -69,6 +96,11 @@ with Broker("--set", "mount.kernel.permissions=false"), Kafka("--tokens", "token
     assert_eq([DENIED], client.commit("g1", "t", (0, 1, -1, "")))
     as_user(1001, assert_errno, "EACCES", write_label, "g1")
     assert_eq([0], client.commit("g4", "t", (0, 0, -1, "")))
+
+    make_topic("private")
+    append("private/0", b"x\n")
+    for denied in ("read", "describe", "all"):
+        check_topic_rule(client, denied)
 
     for acts_as, error in (("1001", 0), ("root", LOGIN_FAILED), ("100", LOGIN_FAILED)):
         assert_eq(error, ShareClient(kafka.port).log_in("1001", "1001-token", acts_as))
