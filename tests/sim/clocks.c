@@ -1,6 +1,7 @@
 /*
- * One broker of three has a wrong wall clock, and no replica may delete a record early. Each broker
- * takes its turn, so the wrong clock is that of a leader, a follower and the writer's mount.
+ * One broker of three has a wrong wall clock, and no record or committed offset may expire early.
+ * Each broker takes its turn, so the wrong clock is that of a leader, a follower, a coordinator and
+ * the writer's mount.
  *
  *   clocks NAME [SEED]      prints the history of one script
  */
@@ -38,6 +39,8 @@ static void restart(struct program *p, unsigned i)
 {
 	simcluster_kill(p->c, i, false);
 	p->c->fleet.v[i].options.config.retention_check_ms = 100;
+	p->c->fleet.v[i].options.config.offsets_retention_minutes = 1;
+	p->c->fleet.v[i].options.config.offsets_retention_check_ms = 100;
 	p->c->versions[i] = WIRE_CLOCK_SINCE;
 	script_start(p, i);
 	program_sleep(p, 1000000);
@@ -107,6 +110,90 @@ static void clock_is_ahead_at_startup(struct program *p)
 	take_turns(p, 30 * MINUTE_US, true);
 }
 
+/* Whether the object store has exactly the records from start to 1 of each partition. */
+static bool is_tiered_from(struct simcluster *c, int64_t start)
+{
+	const struct metadata_topic *mt = metadata_find_topic(script_metadata(c), "tiered");
+
+	for (unsigned part = 0; part < BROKERS; part++)
+		if (!mt->remote || mt->remote[part].extent.start != start ||
+		    mt->remote[part].extent.end != 1)
+			return false;
+	return true;
+}
+
+/* Each broker leads one partition, so one turn is enough. */
+static void check_tiered(struct program *p, int64_t wrong_us)
+{
+	unsigned wrong;
+
+	fleet_use_store(&p->c->fleet);
+	for (unsigned i = 0; i < BROKERS; i++)
+		restart(p, i);
+	UNTIL(p, simcluster_is_whole(p->c));
+	script_make_topic(p, "tiered", BROKERS);
+	put(p, "tiered", "config",
+	    "remote.storage.enable=true\nremote.upload.interval.ms=200\nretention.ms=10000\n");
+	wrong = script_leader(p->c, "tiered", 0);
+	/* A clock that is behind is wrong during the writes. One that is ahead would stamp the
+	 * records, which then stay for a month, so it jumps after the writes. */
+	p->c->fleet.v[wrong].m.ahead_us = MIN(wrong_us, 0);
+	for (unsigned part = 0; part < BROKERS; part++)
+		put(p, "tiered", (char[]){ (char)('0' + part), '\0' }, "precious\n");
+	UNTIL(p, is_tiered_from(p->c, 0));
+	p->c->fleet.v[wrong].m.ahead_us = wrong_us;
+	WHILE_MS(p, 3000, is_tiered_from(p->c, 0));
+	/* The next leader judges the timestamps by a right clock. */
+	simcluster_kill(p->c, wrong, false);
+	WHILE_MS(p, 4000, is_tiered_from(p->c, 0));
+	UNTIL(p, is_tiered_from(p->c, 1));
+	p->c->fleet.v[wrong].m.ahead_us = 0;
+	script_start(p, wrong);
+}
+
+static void tiered_records_outlast_a_clock_that_is_behind(struct program *p)
+{
+	check_tiered(p, -MONTH_US);
+}
+
+static void tiered_records_outlast_a_clock_that_is_ahead(struct program *p)
+{
+	check_tiered(p, MONTH_US);
+}
+
+static bool has_offset(struct program *p)
+{
+	char text[32];
+
+	return !program_look(p, NODE_GROUPS, "g/offsets/in/0", 0, text, sizeof(text)) &&
+	       !strcmp(text, "1\n");
+}
+
+/* The coordinator's clock is behind during the commit, and later ahead. */
+static void offsets_outlast_a_wrong_clock(struct program *p)
+{
+	int64_t *ahead_us;
+
+	for (unsigned i = 0; i < BROKERS; i++)
+		restart(p, i);
+	UNTIL(p, simcluster_is_whole(p->c));
+	script_make_topic(p, "in", 1);
+	put(p, "in", "0", "record\n");
+	MUST(p, !program_make(p, program_mount(p), NODE_GROUPS, "g"));
+	UNTIL(p, script_coordinator(p->c) < BROKERS);
+	ahead_us = &p->c->fleet.v[script_coordinator(p->c)].m.ahead_us;
+	*ahead_us = -MONTH_US;
+	UNTIL(p, program_tell(p, NODE_GROUPS, "g/seek", "in 0 1\n") >= 0);
+	program_sleep(p, 4000000);
+	*ahead_us = 0;
+	program_sleep(p, 4000000);
+	MUST(p, has_offset(p));
+	*ahead_us = MONTH_US;
+	program_sleep(p, 10000000);
+	MUST(p, has_offset(p));
+	*ahead_us = 0;
+}
+
 int main(int argc, char **argv)
 {
 	static const struct script all[] = {
@@ -114,6 +201,11 @@ int main(int argc, char **argv)
 		{ "clock_jumps_forward", clock_jumps_forward, BROKERS },
 		{ "clock_is_behind_at_startup", clock_is_behind_at_startup, BROKERS },
 		{ "clock_is_ahead_at_startup", clock_is_ahead_at_startup, BROKERS },
+		{ "tiered_records_outlast_a_clock_that_is_behind",
+		  tiered_records_outlast_a_clock_that_is_behind, BROKERS },
+		{ "tiered_records_outlast_a_clock_that_is_ahead",
+		  tiered_records_outlast_a_clock_that_is_ahead, BROKERS },
+		{ "offsets_outlast_a_wrong_clock", offsets_outlast_a_wrong_clock, BROKERS },
 	};
 
 	return script_main(argc, argv, all, ARRAY_CNT(all), NULL);

@@ -4,12 +4,14 @@ sim_TESTS := $(addprefix tests/sim/, model_plog.c model_groups.c model_raft.c mo
 # Several whole brokers.
 cluster_TESTS := $(addprefix tests/sim/, cluster.c cluster_net.c cluster_fleet.c known.c growth.c \
 	exactly_once.c coordinators.c producer_shards.c steps.c links.c idle.c kafka/mutations.c \
-	transaction_shards.c tier/tiered.c queue/queue_workers.c access/audit.c clocks.c repair.c)
+	transaction_shards.c tier/tiered.c queue/queue_workers.c access/audit.c clocks.c repair.c \
+	access/removed_users.c)
 sim_TESTS += $(cluster_TESTS)
 # The cluster tests that run simulated programs.
 simprograms_TESTS := $(addprefix tests/sim/, cluster.c known.c growth.c exactly_once.c \
 	coordinators.c producer_shards.c steps.c links.c idle.c kafka/mutations.c \
-	transaction_shards.c tier/tiered.c queue/queue_workers.c access/audit.c clocks.c repair.c)
+	transaction_shards.c tier/tiered.c queue/queue_workers.c access/audit.c clocks.c repair.c \
+	access/removed_users.c)
 
 # The simulated disk.
 testlib_SRC += $(addprefix tests/sim/lib/, simdisk.c simdisk_crash.c simdisk_file.c)
