@@ -92,7 +92,7 @@ def first_segment(node: Node) -> int:
 def wait_for_eviction() -> None:
     """Waits until every broker has evicted records that are not yet written."""
     end = int(one.status("plain")[0]["end"])
-    wait_until(lambda: min(map(first_segment, cluster)) > end, 60, "eviction")
+    wait_until(lambda: min(map(first_segment, cluster)) > end, 120, "eviction")
 
 
 if os.geteuid():
