@@ -8,7 +8,7 @@
  *    8  u64 XXH3-64 of bytes 16 to the end of the last entry
  *   16  u64 sequence (the valid slot of the higher one counts)
  *   24  u64 incarnation: rises at every start      32  u8[16] boot id of that start
- *   48  u32 entry count     52  u32 zero
+ *   48  u32 entry count     52  u32 marker epoch (log/marker.h); older releases write zero
  *   56  u64 seed of the journal's ring that is in use (0: none): without it something is missing
  *   64  entries of CHECKPOINT_ENTRY_LEN bytes:
  *         0  u8[16] topic id         16  u32 partition      20  u32 flags
@@ -36,7 +36,7 @@ enum checkpoint_flags {
 struct checkpoint_head {
 	uint64_t sequence, incarnation;
 	uint8_t boot_id[16];
-	uint32_t cnt;
+	uint32_t cnt, marker_epoch;
 	uint64_t ring_seed;
 };
 

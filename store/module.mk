@@ -6,9 +6,9 @@ store/disk_SRC := disk.c overlay.c
 # One partition's log: segments, indexes, compaction and compression.
 FOLDERS += store/log
 PURE += store/log
-store/log_SRC := clean.c cleaner.c damage.c debt.c index.c pack.c plog.c plog_clean.c plog_find.c \
-	plog_open.c plog_owed.c plog_read.c plog_retain.c plog_scan.c plog_time.c rewrite.c \
-	scrub.c segment.c segment_pack.c
+store/log_SRC := clean.c cleaner.c damage.c debt.c index.c marker.c pack.c plog.c plog_clean.c \
+	plog_find.c plog_open.c plog_owed.c plog_read.c plog_retain.c plog_scan.c plog_time.c \
+	rewrite.c scrub.c segment.c segment_pack.c
 store/log_USES := record store/disk
 store/log_LIBS := -lzstd
 
@@ -22,6 +22,7 @@ store_SRC := checkpoint.c cleaning.c copy.c delete.c files.c journal.c journalin
 	events.c placeholder.c settle.c unopened.c upkeep.c
 store_USES := record store/disk store/log
 store_TESTS := test_checkpoint.c test_clean.c test_clean_damage.c test_cleaning.c test_copy.c \
-	test_cut.c test_debt.c test_index.c test_journal.c test_opening.c test_owed.c test_pack.c \
-	test_plog.c test_plog_damage.c test_plog_time.c test_retention.c test_scrub.c \
-	test_sequences.c test_sequences_log.c test_store.c test_store_end.c test_unopened.c
+	test_cut.c test_debt.c test_index.c test_journal.c test_marker.c test_opening.c \
+	test_owed.c test_pack.c test_plog.c test_plog_damage.c test_plog_time.c test_retention.c \
+	test_scrub.c test_sequences.c test_sequences_log.c test_store.c test_store_end.c \
+	test_unopened.c

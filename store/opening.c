@@ -169,6 +169,7 @@ static int opening_new(struct store *s, struct part *part, const char *dir, bool
 	box->part = part;
 	memcpy(box->dir, dir, dir_len);
 	plog_init(&box->plog, s->disk, NULL, box->dir, part->e.topic_id, part->e.partition, config);
+	box->plog.marker_epoch = s->marker_epoch;
 	list_init(&box->plog.debt_link);
 	list_init(&box->plog.store_link);
 	*o = (struct opening){

@@ -4,6 +4,7 @@
  * .meta. Recovery can therefore find the end of the log after a crash at any point.
  */
 #include "store/copy.h"
+#include "store/log/marker.h"
 #include "store/log/plog_impl.h"
 
 #include <errno.h>
@@ -137,8 +138,10 @@ static int has_cleaned(struct plog *p, uint32_t idx, bool *ret)
 static int remove_last(struct plog *p, bool in_order)
 {
 	struct segment *seg = plog_active(p);
-	int r = segment_unlink(seg);
+	int r = marker_remove(seg);
 
+	if (!r)
+		r = segment_unlink(seg);
 	if (!r && in_order)
 		r = disk_sync_dir(p->disk, p->dir);
 	if (r)

@@ -192,6 +192,7 @@ static int load_checkpoint(struct store *s, const struct buf *marker, struct sto
 		s->ckpt_slot_len = checkpoint_is_whole(b.len) ? b.len / 2 : 0;
 		s->ckpt_sequence = h.sequence;
 		s->incarnation = h.incarnation;
+		s->marker_epoch = h.marker_epoch;
 		/* A marker of another life came here with a copy, or a start went no further. */
 		if (s->clean_start && !store_marker_fits(marker, h.incarnation, h.boot_id)) {
 			s->clean_start = false;
@@ -634,6 +635,9 @@ int store_recover(struct store *s, struct store_open_report *rep)
 	if (!err)
 		err = load_checkpoint(s, &marker, rep);
 	buf_fini(&marker);
+	/* The directory is new, or an older release has written the checkpoint. */
+	if (!s->marker_epoch)
+		s->marker_epoch = (uint32_t)(s->ckpt_sequence % UINT32_MAX) + 1;
 	if (!err)
 		err = kept_resume(s, &goes_on);
 	if (goes_on) {

@@ -17,6 +17,7 @@
  */
 #include "base/log.h"
 #include "store/copy.h"
+#include "store/log/marker.h"
 #include "store/log/plog_impl.h"
 #include "store/log/rewrite.h"
 #include "store/repair_schedule.h"
@@ -386,7 +387,7 @@ static bool is_overflow(const struct mending *m, const struct batch_head *h)
  * or the missing records would look like a gap left by compaction. */
 static int split(struct mending *m)
 {
-	int r = repair_add_placeholder(m->p, m->next);
+	int r = plog_add_placeholder(m->p, m->next);
 	struct segment *rest;
 
 	if (r)
@@ -397,7 +398,8 @@ static int split(struct mending *m)
 	rest->is_broken = true;
 	rest->is_suspect = false;
 	m->until = m->rule.drop_from = m->next;
-	return repair_save_placeholders(m->p);
+	r = repair_save_placeholders(m->p);
+	return r ? r : marker_create(rest);
 }
 
 static int put_fetched(struct mending *m, const struct copy_reader *r)

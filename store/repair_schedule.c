@@ -18,8 +18,7 @@ static int add_missing(struct plog *p, int64_t base)
 		seg->is_suspect |= !seg->damage;
 		return 0;
 	}
-	return base >= p->start_offset && base < p->next_offset ? repair_add_placeholder(p, base)
-								: 0;
+	return base >= p->start_offset && base < p->next_offset ? plog_add_placeholder(p, base) : 0;
 }
 
 void store_find_missing(struct store *s, struct plog *p)

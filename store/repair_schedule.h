@@ -47,8 +47,6 @@ void store_retry_repair(struct plog *p);
 /* Scrubs this closed segment next, unless another one is waiting for that. */
 void scrub_soon(struct store *s, struct segment *seg);
 void repair_on_scrubbed(struct segment *seg, const struct scrub_found *found);
-/* Inserts a suspect placeholder, in memory only. No segment may have this base offset. */
-MUST_CHECK int repair_add_placeholder(struct plog *p, int64_t base);
 /* Creates an empty .meta for each closed segment that has none, durably. After a rewritten segment,
  * a missing one would pass for a gap. The checkpoint must be past them, or recovery would take one
  * for a torn tail. Blocking. */

@@ -212,6 +212,7 @@ struct store {
 
 	int ckpt_fd;
 	uint64_t ckpt_sequence, incarnation;
+	uint32_t marker_epoch; /* see log/marker.h */
 	size_t ckpt_slot_len;
 	unsigned ckpt_file; /* rises when the file is replaced */
 	struct buf ckpt_buf;

@@ -317,6 +317,7 @@ static int ckpt_encode(struct store *s, struct buf *b)
 {
 	struct checkpoint_head h = { .sequence = s->ckpt_sequence + 1,
 				     .incarnation = s->incarnation,
+				     .marker_epoch = s->marker_epoch,
 				     .ring_seed = s->ring_seed };
 
 	memcpy(h.boot_id, s->boot_id, 16);

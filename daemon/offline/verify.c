@@ -8,6 +8,7 @@
 #include "daemon/offline/verify.h"
 
 #include "daemon/config/commands.h"
+#include "store/log/marker.h"
 #include "store/texts.h"
 
 #include <errno.h>
@@ -129,7 +130,7 @@ static int on_dir_name(void *ctx, const char *name)
 	const char *dot = strrchr(name, '.');
 	int64_t base;
 
-	if (is_one_of(name, KNOWN, ARRAY_CNT(KNOWN)))
+	if (is_one_of(name, KNOWN, ARRAY_CNT(KNOWN)) || marker_is_name(name))
 		return 0;
 	if (offline_get_base(name, &base) && (is_one_of(name + 20, SUFFIXES, ARRAY_CNT(SUFFIXES)) ||
 					      (dot && !strcmp(dot, ".checkpoint"))))

@@ -5,6 +5,7 @@
 #include "daemon/offline/verify.h"
 #include "daemon/offline/walk.h"
 #include "store/log/index.h"
+#include "store/log/segment.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -339,6 +340,24 @@ static void check_ends(struct check *c, int64_t first, bool any)
 			     (long long)p->next_offset, (long long)(any ? c->next_offset : 0));
 }
 
+/* Reports the segments that only a marker knows of. They are the placeholders without any file. */
+static void check_missing(struct check *c, const int64_t *bases, size_t cnt)
+{
+	const struct plog *p = c->dir->plog;
+	size_t at = 0;
+
+	for (uint32_t i = 0; p && i < p->seg_cnt; i++) {
+		int64_t base = p->segs[i]->base_offset;
+
+		while (at < cnt && bases[at] < base)
+			at++;
+		if (at < cnt && bases[at] == base)
+			continue;
+		walk_path(c->dir->name, base, "meta", c->meta);
+		verify_fault(c->v, c->meta, 0, "the segment is missing");
+	}
+}
+
 int verify_partition(struct verify *v, const struct offline_dir *d)
 {
 	struct check *c = calloc(1, sizeof(*c));
@@ -355,6 +374,8 @@ int verify_partition(struct verify *v, const struct offline_dir *d)
 	r = offline_bases(v->o.disk, d->name, &bases, &cnt);
 	for (size_t i = 0; i < cnt && !r; i++)
 		r = check_segment(c, bases[i]);
+	if (!r)
+		check_missing(c, bases, cnt);
 	if (!r)
 		check_ends(c, cnt ? bases[0] : 0, cnt > 0);
 	free(bases);

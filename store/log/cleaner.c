@@ -2,6 +2,7 @@
 
 #include "base/hash.h"
 #include "store/log/clean.h"
+#include "store/log/marker.h"
 #include "store/log/plog_impl.h"
 #include "store/log/rewrite.h"
 
@@ -500,7 +501,8 @@ static int step_replace(struct cleaner *c)
 	c->stats.bytes_before += bytes;
 	c->stats.bytes_after += c->seg->meta_len + c->seg->data_len;
 	c->stats.records_gone += c->gone;
-	if (is_needed(c))
+	/* The sync before K_EMPTY makes the removal of the marker durable. */
+	if (is_needed(c) || marker_remove(c->seg))
 		go_on(c, c->seg->base_offset + 1, K_LOOK);
 	else
 		c->state = K_EMPTY;

@@ -1,5 +1,6 @@
 #include "store/log/plog.h"
 
+#include "store/log/marker.h"
 #include "store/log/plog_impl.h"
 
 #include <errno.h>
@@ -113,7 +114,10 @@ static int remove_leftover(struct plog *p)
 	seg = segment_new(p, p->leftover_base);
 	if (!seg)
 		return -ENOMEM;
-	r = segment_unlink(seg);
+	seg->is_marked = p->seg_cnt && plog_active(p)->generation;
+	r = marker_remove(seg);
+	if (!r)
+		r = segment_unlink(seg);
 	segment_unref(seg);
 	if (!r)
 		p->leftover_base = -1;
@@ -234,10 +238,12 @@ static int create_segment(struct plog *p, struct segment *seg, int64_t created_m
 	int r = segment_create(seg, p->end_pos, p->max_ts_ms, created_ms);
 
 	if (!r && old && old->generation) {
-		r = settle_cleaned(p, seg);
+		r = marker_create(seg);
+		if (!r)
+			r = settle_cleaned(p, seg);
 		if (r) {
 			segment_close(seg, true);
-			seg->leftover = segment_unlink(seg) != 0;
+			seg->leftover = marker_remove(seg) || segment_unlink(seg);
 		}
 	}
 	if (r && seg->leftover)

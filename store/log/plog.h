@@ -99,6 +99,7 @@ struct plog {
 	const char *dir;	  /* "orders-0", below the data directory; borrowed */
 	uint8_t topic_id[16];
 	uint32_t partition;
+	uint32_t marker_epoch; /* see marker.h; set before plog_open() */
 	int32_t leader_epoch;
 	/* Of lines, and of the broker's own records; id -1: nobody's. Lines that are described late
 	 * have no epoch, and their base sequences count bytes, modulo 2^31. */

@@ -7,6 +7,7 @@
  * BASE.meta.new means nothing. Where .meta is missing or damaged, all is left as it is: it is not
  * known whose values these are.
  */
+#include "store/log/marker.h"
 #include "store/log/plog_impl.h"
 
 #include <errno.h>
@@ -37,6 +38,7 @@ void plog_replace_segment(struct plog *p, struct segment *old, struct segment *s
 
 	PRE(idx + 1 < p->seg_cnt && seg->generation > old->generation);
 	p->segs[idx] = seg;
+	seg->is_marked = old->is_marked;
 	p->rewrite_cnt++;
 	plog_retire(p, old, plog_seg_end(p, idx));
 }
@@ -228,6 +230,11 @@ int plog_settle_lone_meta(struct plog *p, int64_t base, bool *ret_settled)
 		r = segment_load(p->segs[idx + 1]);
 	if (r || !idx || idx + 1 == p->seg_cnt || !seg->generation ||
 	    !p->segs[idx - 1]->generation || seg->meta_len != FORMAT_HEAD_LEN)
+		return r;
+	/* The markers have not been listed yet. */
+	seg->is_marked = true;
+	r = marker_remove(seg);
+	if (r)
 		return r;
 	plog_remove_empty(p, seg);
 	*ret_settled = true;

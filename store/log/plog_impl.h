@@ -89,6 +89,9 @@ MUST_CHECK int data_hash(struct segment *seg, struct batch_cache *c, uint64_t po
 
 /* Notes that the segment with this base offset should exist. */
 void plog_note_missing(struct plog *p, int64_t base);
+/* Inserts a suspect placeholder for a missing segment, in memory only. It has a corrupt header and
+ * no contents, so reads of its range fail. No segment may have this base offset. */
+MUST_CHECK int plog_add_placeholder(struct plog *p, int64_t base);
 /* Recovery detects a torn tail by faults that are not corruption. This takes them back. */
 void plog_forget_suspects(struct plog *p);
 /* Notes a fault; returns -EIO. A segment without references stands for a missing one. */

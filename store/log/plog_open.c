@@ -10,6 +10,7 @@
  * is owed, written over what stands there; .meta. Each step leaves a state from which the next
  * start comes to the same end.
  */
+#include "store/log/marker.h"
 #include "store/log/plog_impl.h"
 
 #include <errno.h>
@@ -25,6 +26,7 @@ struct names {
 	struct name *v;
 	uint32_t cnt, cap;
 	bool was_cleaned; /* a stop left something of cleaning */
+	bool has_markers;
 };
 
 /* A file system stamps its files with the kernel's last tick, up to 10 ms ago; and the write comes
@@ -65,8 +67,8 @@ static int on_name(void *ctx, const char *name)
 	uint32_t generation;
 
 	n->was_cleaned |= plog_is_cleaning_name(name, &base, &generation);
+	n->has_markers |= marker_is_name(name);
 	base = 0;
-
 	for (unsigned i = 0; i < 20; i++) {
 		int digit = name[i] - '0';
 
@@ -596,12 +598,9 @@ static int on_lone_file(struct recovery *r, int64_t base, bool lacks_meta)
 	int rc = lacks_meta ? plog_settle_lone_data(r->p, base, &is_settled)
 			    : plog_settle_lone_meta(r->p, base, &is_settled);
 
-	if (rc)
+	r->dir_changed |= is_settled;
+	if (rc || is_settled)
 		return rc;
-	if (is_settled) {
-		r->dir_changed = true;
-		return 0;
-	}
 	r->report->damaged = true;
 	plog_set_fault(r->p, &seg, lacks_meta ? SEGMENT_META : SEGMENT_DATA, 0,
 		       "the file is missing");
@@ -715,10 +714,9 @@ static int open_from(struct plog *p, struct names *n, const struct plog_point *f
 	int rc = read_names(p, n);
 	struct segment *last;
 
-	if (rc)
-		return rc;
 	/* Whose log it is comes first. */
-	rc = make_segments(p, n);
+	if (!rc)
+		rc = make_segments(p, n);
 	last = plog_active(p);
 	if (!rc && last)
 		rc = segment_load_ours(last);
@@ -761,7 +759,7 @@ static int open_again(struct plog *p, struct names *names, struct recovery *r, b
 		drop_segments(p);
 		rc = open_from(p, names, r->floor, clean, r);
 	} while (p->set_aside);
-	return rc;
+	return rc ? rc : marker_recover(p, names->has_markers, r->report);
 }
 
 int plog_open(struct plog *p, int64_t start_offset, uint64_t start_pos,

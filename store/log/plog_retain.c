@@ -1,6 +1,7 @@
 /*
  * What goes: segments by retention, descriptors and memory of what nobody uses.
  */
+#include "store/log/marker.h"
 #include "store/log/plog_impl.h"
 
 #include <errno.h>
@@ -153,6 +154,8 @@ static int drop_first(struct plog *p, uint64_t end_pos)
 		list_put(&p->gone, &seg->gone_link);
 	}
 	r = segment_unlink(seg);
+	if (!r)
+		r = marker_remove(seg);
 	segment_unref(seg);
 	return r;
 }

@@ -193,6 +193,35 @@ void plog_note_missing(struct plog *p, int64_t base)
 	p->is_damaged = true;
 }
 
+int plog_add_placeholder(struct plog *p, int64_t base)
+{
+	uint32_t idx =
+		p->seg_cnt && base > p->segs[0]->base_offset ? plog_seg_of_offset(p, base) + 1 : 0;
+	struct segment *prev = idx ? p->segs[idx - 1] : NULL, **segs, *seg;
+	int r = prev ? segment_load(prev) : 0;
+
+	PRE(base < p->next_offset && (!prev || prev->base_offset < base));
+	if (r)
+		return r;
+	segs = realloc(p->segs, (p->seg_cnt + 1) * sizeof(struct segment *));
+	if (!segs)
+		return -ENOMEM;
+	p->segs = segs;
+	p->seg_cap = p->seg_cnt + 1;
+	seg = segment_new(p, base);
+	if (!seg)
+		return -ENOMEM;
+	seg->loaded = seg->sized = seg->bad_head = seg->is_suspect = true;
+	seg->base_pos = prev ? prev->base_pos + prev->data_len : p->start_pos;
+	/* A compacted segment extends further than its values are long. */
+	if (prev && prev->generation && !segment_index(prev, prev->meta_len))
+		seg->base_pos = MAX(seg->base_pos, prev->base_pos + prev->index.next.plain_pos);
+	memmove(segs + idx + 1, segs + idx, (p->seg_cnt++ - idx) * sizeof(struct segment *));
+	segs[idx] = seg;
+	p->is_damaged = true;
+	return 0;
+}
+
 static void note_suspect(struct plog *p, const struct segment *seg)
 {
 	struct segment *own = p->seg_cnt ? p->segs[plog_seg_of_offset(p, seg->base_offset)] : NULL;

@@ -1,5 +1,6 @@
 #include "store/log/rewrite.h"
 
+#include "store/log/marker.h"
 #include "store/log/plog_impl.h"
 
 #include <errno.h>
@@ -62,7 +63,9 @@ int rewrite_begin(struct rewrite *w, const struct segment *old, const struct seg
 	int r;
 
 	PRE(!w->seg && old->generation < UINT32_MAX);
-	r = make_segment(w, old, as);
+	r = marker_create(w->p->segs[plog_seg_of_offset(w->p, old->base_offset) + 1]);
+	if (!r)
+		r = make_segment(w, old, as);
 	if (r)
 		return r;
 	n = w->seg;

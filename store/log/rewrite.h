@@ -3,7 +3,8 @@
  * they are complete and durable. The caller supplies the content and performs the syncs between the
  * steps:
  *
- *   rewrite_begin    creates BASE.data.N and BASE.meta.new; N is the next generation
+ *   rewrite_begin    creates BASE.data.N and BASE.meta.new; N is the next generation.
+ *                    It also marks the next segment (marker.h)
  *   rewrite_flush    writes to them
  *   (sync both files and the directory)                <- crash: the next startup deletes them
  *   rewrite_commit   renames BASE.meta.new to BASE.meta

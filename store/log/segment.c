@@ -585,7 +585,8 @@ int segment_index(struct segment *seg, uint64_t meta_end)
 		return r;
 	if (seg->bad_head)
 		return plog_set_fault(seg->plog, seg, SEGMENT_META, 0,
-				      "the header does not match its checksum");
+				      seg->meta_len ? "the header does not match its checksum"
+						    : "the file is missing or empty");
 	if (!c)
 		return -ENOMEM;
 	r = x->loaded ? 0 : index_load(seg);

@@ -57,6 +57,7 @@ struct segment {
 	bool was_patched;   /* values were repaired in place since it was last found intact */
 	bool is_lost;	    /* every other replica has refused a part that its rewrite needs */
 	bool was_cut;	    /* truncated since its last scrub began */
+	bool is_marked;	    /* it may have a marker (marker.h) */
 	uint32_t damage;    /* places, as it was read again last */
 	uint32_t round;	    /* of the disk, when a descriptor was asked for last */
 	uint32_t generation;

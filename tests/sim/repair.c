@@ -39,6 +39,10 @@ static const struct place {
 	{ "tiered", "remote.storage.enable=true\nremote.upload.interval.ms=3000\n", .segment = 1 },
 	{ "active_of_compacted", "cleanup.policy=compact\nmin.cleanable.dirty.ratio=0\n", -1,
 	  .is_compacted = true },
+	{ "first_of_compacted", "cleanup.policy=compact\nmin.cleanable.dirty.ratio=0\n", 0,
+	  .is_compacted = true },
+	{ "last_compacted", "cleanup.policy=compact\nmin.cleanable.dirty.ratio=0\n", -2,
+	  .is_compacted = true },
 };
 
 /* READ and KILL: a reader, or the opening of the log, after a clean or an unclean stop. */
@@ -267,8 +271,7 @@ static void repair_one(struct program *p)
 	EVENTUALLY(p, leader(c) == victim);
 }
 
-/* A follower's fetch finds only damage that the leader's open files show. A segment that is missing
- * after a compacted one cannot be told from records that compaction has removed. */
+/* A follower's fetch finds only damage that the leader's open files show. */
 static bool is_detectable(const struct repair_case *rc)
 {
 	enum action action = rc->kind->action;
@@ -280,8 +283,7 @@ static bool is_detectable(const struct repair_case *rc)
 		return rc->kind->pos < 0 || rc->kind->pos > FORMAT_HEAD_LEN;
 	if (rc->finder == FETCH)
 		return action == FLIP || action == TRUNCATE;
-	return action != REMOVE_SEGMENTS || !rc->place->is_compacted ||
-	       (rc->place->segment < 0 && rc->kind->pos == 1);
+	return true;
 }
 
 /* ---- Scripts ---- */
@@ -294,6 +296,22 @@ static void script_begin(struct program *p, unsigned *ret_leader, unsigned *ret_
 	*ret_leader = leader(p->c);
 	*ret_other = script_another(p->c, *ret_leader, *ret_leader);
 	*ret_third = script_another(p->c, *ret_leader, *ret_other);
+}
+
+/* A repair gives a segment of an uncompacted topic a generation, which permits gaps. */
+static void a_segment_after_a_repaired_one_is_missing(struct program *p)
+{
+	unsigned a, b, third;
+
+	script_begin(p, &a, &b, &third);
+	for (int segment = 0; segment < 3; segment++) {
+		struct files f = simdamage_files(log_of(p->c, a));
+
+		stop(p, a);
+		simdamage_apply(p->c, a, &f, segment, simdamage_kind("no_segment"));
+		start(p, a);
+		await_all_repaired(p);
+	}
 }
 
 static void lose_request(void *ctx, struct be_partition *p, uint32_t node, int64_t offset)
@@ -723,6 +741,7 @@ static void play(void **state)
 
 static const struct repair_case scripts[] = {
 	SCRIPT(an_unrepaired_replica_does_not_lead),
+	SCRIPT(a_segment_after_a_repaired_one_is_missing),
 	SCRIPT(two_replicas_repair_each_other),
 	SCRIPT(repair_waits_for_the_intact_replica, .finder = SCRUB),
 	SCRIPT(no_replica_has_the_batch, .finder = SCRUB, .seed_cnt = 3),

@@ -39,3 +39,17 @@ echo hello >"$DATA/orders-0/hello"
 told '^note: hello: is not a topicfs file' 0
 mv "$DATA/orders-0" "$DATA/orders-0.x.gone"
 told '^note: orders-0.x.gone: ' 1
+
+# The loss of a whole segment after a compacted one is not a gap.
+start_broker --set log.cleaner.backoff.ms=50
+make_topic keys 1 cleanup.policy=compact segment.bytes=1024 min.cleanable.dirty.ratio=0
+for key in 0 1 2 3; do
+	printf '{"key":"%s","value":"%0600d"}\n' "$key" 0 >>"$T/keys/0.json"
+done
+wait_until grep -q ' cleaned=3' "$T/keys/status"
+stop_broker
+rm -r whole
+cp -a "$DATA" whole
+told ' no fault$' 0
+rm "$DATA"/keys-0/00000000000000000001.*
+told '^fault: keys-0/00000000000000000001.meta: .*the segment is missing' 1

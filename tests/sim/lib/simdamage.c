@@ -67,22 +67,27 @@ static void remove_segments(struct disk *d, const struct files *f, unsigned from
 	}
 }
 
+static int take_name(void *ctx, const char *name)
+{
+	snprintf(ctx, PATH_LEN, "%s", name);
+	return 1;
+}
+
 static void remove_directory(struct disk *d, const struct files *f)
 {
-	char path[PATH_LEN];
+	char name[PATH_LEN], path[2 * PATH_LEN];
 
-	remove_segments(d, f, 0, f->cnt);
-	snprintf(path, sizeof(path), "%s/partition.metadata", f->dir);
-	simdamage_unlink(d, path);
-	snprintf(path, sizeof(path), "%s/sequences", f->dir);
-	simdamage_unlink(d, path);
+	while (disk_list(d, f->dir, take_name, name) == 1) {
+		snprintf(path, sizeof(path), "%s/%s", f->dir, name);
+		assert_int_equal(disk_unlink(d, path), 0);
+	}
 	assert_int_equal(disk_rmdir(d, f->dir), 0);
 }
 
 void simdamage_apply(struct simcluster *c, unsigned i, const struct files *f, int segment,
 		     const struct damage_kind *kind)
 {
-	unsigned idx = segment < 0 ? f->cnt - 1 : (unsigned)segment, first;
+	unsigned idx = (unsigned)segment + (segment < 0 ? f->cnt : 0), first;
 	struct simdisk *sim = c->fleet.v[i].sim;
 	struct disk *d = simdisk_disk(sim);
 	char path[PATH_LEN];

@@ -223,7 +223,9 @@ static void test_a_stop_at_any_moment_is_a_clean_one(void **state)
 		p = plog_ok(f, 0, &COMPACT);
 		check_newest(p, 200);
 		assert_int_equal(disk_list(f->d, "orders-0", count_name, &names), 0);
-		/* Four files a segment at most, and partition.metadata. */
+		/* At most four files and a marker per segment, and partition.metadata. */
+		for (uint32_t i = 1; i < p->seg_cnt; i++)
+			names -= p->segs[i]->is_marked;
 		assert_true(names <= 1 + 4 * p->seg_cnt);
 		assert_int_equal(teardown((void **)&f), 0);
 		assert_true(ticks < 1000);
