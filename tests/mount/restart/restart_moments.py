@@ -57,6 +57,17 @@ def a_life(told, life):
         told.asked_topic = None
 
 
+def read_churn():
+    """Retention may overtake the read once for each segment that it still has to delete."""
+    def attempt():
+        try:
+            return [read("churn/0")]
+        except OSError as e:
+            assert_eq(errno.ESTALE, e.errno)
+            return None
+    return wait_until(attempt)[0]
+
+
 def check(told):
     """What was asked last may be there or not; it is settled now."""
     held = read("keep/0")
@@ -68,7 +79,7 @@ def check(told):
     told.asked = None
     offsets = [r["offset"] for r in records("keep/0.json")]
     assert_eq(list(range(len(told.lines))), offsets, "offsets of topics/keep/0")
-    churned = [int(line[:6]) for line in read("churn/0").splitlines()]
+    churned = [int(line[:6]) for line in read_churn().splitlines()]
     if churned:
         assert churned[-1] >= told.churned - 1, f"{churned[-1]} is the last of {told.churned}"
         assert_eq(list(range(churned[0], churned[-1] + 1)), churned, "topics/churn/0")
