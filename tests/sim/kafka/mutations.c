@@ -175,25 +175,33 @@ static void mutate(struct program *p, struct buf *b, size_t from)
 	}
 }
 
+/* A mutation can make a valid request for thousands of partitions, which would take the simulated
+ * disk hours. This reduces such a count to its lowest byte. Larger counts must be rejected. */
+static void limit_partitions(struct buf *b, size_t pos)
+{
+	if (pos + 4 <= b->len && !b->data[pos] && b->data[pos + 1] <= PARTITION_CNT_MAX >> 16)
+		b->data[pos + 1] = b->data[pos + 2] = 0;
+}
+
 /* Returns the result of simsocket_receive(). */
 static int send_one(struct program *p, struct simsocket *s, unsigned kind, unsigned mutation_cnt)
 {
 	struct call *q = simsocket_begin(s, requests[kind].key, requests[kind].version), response;
-	size_t body = q->out->len, validate_only;
+	size_t body = q->out->len, cnt_pos = 0;
+	bool creates = requests[kind].key == API_CREATE_PARTITIONS ||
+		       requests[kind].key == API_CREATE_TOPICS;
 	int r;
 
-	for (const char *field = requests[kind].form; *field; field++)
+	for (const char *field = requests[kind].form; *field; field++) {
+		if (creates && !cnt_pos && strchr("13N", *field))
+			cnt_pos = q->out->len;
 		out_field(q, *field);
-	validate_only = q->out->len - 1;
+	}
 	out_tags(q);
 	for (unsigned i = 0; i < mutation_cnt; i++)
 		mutate(p, q->out, body);
-	/* Two mutations can make a valid request for thousands of partitions. The simulated disk
-	 * would take hours to create them. */
-	if (mutation_cnt > 1 && validate_only < q->out->len &&
-	    (requests[kind].key == API_CREATE_PARTITIONS ||
-	     requests[kind].key == API_CREATE_TOPICS))
-		q->out->data[validate_only] = 1;
+	if (creates)
+		limit_partitions(q->out, cnt_pos);
 	simsocket_send(s);
 	r = simsocket_receive(s, mutation_cnt ? TIMEOUT_US : CLUSTER_HEAL_US, &response);
 	if (!r && !mutation_cnt && !strcmp(requests[kind].form, "xm")) {
