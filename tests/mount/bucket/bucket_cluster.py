@@ -57,6 +57,8 @@ def check(cluster, proxy, client):
     nodes[1].stop()
     nodes[1].start()
     nodes[1].wait_ready()
+    # Until then it reads through the leader, which has the objects in its cache.
+    cluster.wait_in_sync("t")
     assert_errno("EHOSTUNREACH", nodes[1].read, "topics/t/0")
     assert all(has_locally(node, "outage") for node in nodes)
     proxy.is_down = False
