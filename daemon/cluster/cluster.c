@@ -237,7 +237,7 @@ static void end_removed(struct cluster *c)
 
 static void on_proposed(struct cluster *c, const struct peer *p, const struct wire_message *m)
 {
-	if (!members_is_duplicate(c, p))
+	if (members_has_founder(c) && !members_is_duplicate(c, p))
 		quorum_on_proposed(c->host->meta, m->data, m->len);
 }
 

@@ -251,6 +251,9 @@ uint32_t feed_route(const struct cluster *c, const struct raft_message *m);
 void feed_step(struct cluster *c);
 
 /* cluster_members.c */
+/* Whether the first broker has registered. It gets all existing partitions, so it must be the one
+ * that has their records. Until then, no other broker may propose a command or join the quorum. */
+bool members_has_founder(const struct cluster *c);
 /* Whether the peer is a broker of this cluster, and so may get the metadata and register. */
 bool members_admit(struct cluster *c, const struct peer *p);
 /* Whether the peer's node ID belongs to another broker, which may be down, and if so notifies the

@@ -45,9 +45,14 @@ static bool belongs(const struct cluster *c, const struct peer *p)
 	return b ? b->duty != DUTY_REMOVED : p->is_listed;
 }
 
+bool members_has_founder(const struct cluster *c)
+{
+	return metadata_is_cluster(metalog_state(c->host->meta));
+}
+
 bool members_admit(struct cluster *c, const struct peer *p)
 {
-	return !net_is_mount(p->node) && belongs(c, p) &&
+	return members_has_founder(c) && !net_is_mount(p->node) && belongs(c, p) &&
 	       !memcmp(p->self.cluster_id, store_cluster_id(c->store), 16) &&
 	       !members_is_duplicate(c, p);
 }
