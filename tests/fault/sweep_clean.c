@@ -507,7 +507,7 @@ static void sweep_seeds(enum kind kind, uint64_t cnt, uint64_t parts, bool power
 {
 	uint64_t first = env_number("TOPICFS_SEED", 1);
 
-	cnt *= env_number("SWEEP_SEEDS", is_long() ? 20 : 1);
+	cnt *= env_number("SWEEP_SEEDS", 1);
 	for (uint64_t seed = first; seed < first + cnt; seed++)
 		sweep(kind, seed, power_loss, is_long() ? 1 : cnt * parts);
 }

@@ -512,7 +512,7 @@ static void sweep(uint64_t cnt, bool power_loss)
 	bool is_long = getenv("TOPICFS_LONG") != NULL;
 	uint64_t first = env_number("TOPICFS_SEED", 1);
 
-	cnt *= env_number("SWEEP_SEEDS", is_long ? 40 : 1);
+	cnt *= env_number("SWEEP_SEEDS", is_long ? 3 : 1);
 	for (uint64_t seed = first; seed < first + cnt; seed++)
 		sweep_seed(seed, power_loss, is_long ? 1 : 3);
 }

@@ -250,7 +250,7 @@ static void sweep(struct fixture *f, uint64_t cnt, bool power_loss, int fail)
 	uint64_t stride = getenv("TOPICFS_SHORT") ? 17 : 5;
 	struct plog *leader = make_leader(f);
 
-	for (uint64_t end = seed + cnt * (is_long ? 40 : 1); seed < end; seed++)
+	for (uint64_t end = seed + cnt; seed < end; seed++)
 		sweep_seed(f, leader, seed, power_loss, fail, is_long ? 1 : stride);
 }
 

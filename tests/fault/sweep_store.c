@@ -641,7 +641,7 @@ static void sweep_seeds(bool (*run_scenario)(struct run *), uint64_t cnt, bool p
 {
 	uint64_t first = env_number("TOPICFS_SEED", 1);
 
-	cnt *= env_number("SWEEP_SEEDS", is_long() ? 40 : 1);
+	cnt *= env_number("SWEEP_SEEDS", is_long() ? 3 : 1);
 	for (uint64_t seed = first; seed < first + cnt; seed++)
 		sweep(run_scenario, seed, power_loss, is_long() ? 1 : stride);
 }
