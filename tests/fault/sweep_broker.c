@@ -20,7 +20,7 @@
  * is ENOMEM, the broker serves on.
  *
  * `make test` looks at as many cases as fit into its time, drawn by a seed that is printed;
- * TOPICFS_LONG at all of them.
+ * TOPICFS_LONG at all of them, except in the growing checkpoint.
  */
 #include "tests/sim/lib/simsweep.h"
 

@@ -174,6 +174,9 @@ static uint64_t env_number(const char *name, uint64_t otherwise)
 	return text ? strtoull(text, NULL, 10) : otherwise;
 }
 
+/* This covers every call, except in the growing checkpoint, which would take hours. */
+#define LONG_FACTOR 50
+
 /* Which calls of a scenario are looked at: `cases` of them, or all. */
 struct draw {
 	uint64_t seed, n, calls, stride;
@@ -185,8 +188,9 @@ static struct draw draw_begin(const struct scenario *s, const char *name, uint64
 	struct draw d = { .seed = env_number("TOPICFS_SEED", (uint64_t)getpid()) };
 
 	d.calls = count(s, d.seed, memory);
+	cases *= getenv("TOPICFS_LONG") ? LONG_FACTOR : 1;
 	cases = part_if_short(MIN(cases, MAX(d.calls, 1U)));
-	d.stride = getenv("TOPICFS_LONG") ? 1 : MAX(d.calls / cases, 1U);
+	d.stride = MAX(d.calls / cases, 1U);
 	d.n = d.seed % d.stride;
 	printf("# %s: seed %llu, every %lluth of %llu %s\n", name, (unsigned long long)d.seed,
 	       (unsigned long long)d.stride, (unsigned long long)d.calls,

@@ -149,7 +149,8 @@ struct scenario {
 };
 
 /* Stops the scenario at its n-th call, by a kill and by each kind of power loss: `cases` of them,
- * drawn by a seed that is printed, a third as many with TOPICFS_SHORT, or all with TOPICFS_LONG. */
+ * drawn by a seed that is printed, a third as many with TOPICFS_SHORT, or 50 times as many with
+ * TOPICFS_LONG. */
 void sweep_stops(const struct scenario *s, const char *name, uint64_t cases);
 /* Stops it at each of its calls, by a power loss that takes all that is not synced. */
 void sweep_losses(const struct scenario *s, const char *name);
