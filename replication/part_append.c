@@ -4,6 +4,7 @@
  */
 #include "replication/part_replica.h"
 
+#include "base/assert.h"
 #include "base/hash.h"
 #include "base/log.h"
 #include "replication/part_tier_log.h"
@@ -145,6 +146,8 @@ static int append_records(struct be_partition *p, const struct record *recs, uin
 	histogram_put(&all->appends, stopwatch_us(&all->clock, start));
 	if (r)
 		return r;
+	/* The append is acknowledged at once, with consecutive offsets. */
+	POST(!p->replica && done.base_offset + cnt == p->log->next_offset);
 	p->records_in += cnt;
 	for (uint32_t i = 0; i < cnt; i++)
 		p->bytes_in += recs[i].value_len == RECORD_NULL ? 0 : recs[i].value_len;
@@ -220,6 +223,8 @@ int part_append_own(struct be_partition *p, const struct record *recs, uint32_t 
 	r = store_append_internal(all->store, p->log, all->events.now_ms(all->events.ctx), recs,
 				  cnt, &done);
 	all->disk->nowait = nowait;
+	/* Callers wait for part_written() to become durable. */
+	POST(r || done.base_offset + cnt == p->log->next_offset);
 	if (disk_is_full(r) && p->replica)
 		part_replica_on_full(p->replica);
 	if (!r)

@@ -4,6 +4,8 @@
  */
 #include "replication/part_replica.h"
 
+#include "base/assert.h"
+
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -178,6 +180,8 @@ static int append_locally(struct part_replica *pr, struct pending_append *s, str
 	s->head.oldest = oldest(pr, s);
 	s->tries++;
 	r = part_lead_take(pr, &s->head, s->data.data, s->data.len, &s->done, &s->end, why);
+	/* An append with an end offset is acknowledged, and one without is repeated. */
+	POST(r ? s->end < 0 : s->end >= 0);
 	if (!part_lead_must_confirm(r) || part_lead_is_confirmed(all_of(pr), s->confirmation))
 		return r;
 	if (!s->confirmation)

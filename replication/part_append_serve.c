@@ -4,6 +4,7 @@
  */
 #include "replication/part_replica.h"
 
+#include "base/assert.h"
 #include "base/hash.h"
 #include "base/log.h"
 
@@ -170,6 +171,10 @@ static int store(struct part_replica *pr, const struct append_head *h, const voi
 	struct plog_appended done;
 	int r = h->is_denied ? -EACCES : part_replica_check(pr->part, why);
 
+	/* A log that lacks uploaded records would reuse their offsets. */
+	PRE(!pr->part->must_resume);
+	/* append_lines() cannot skip the records that are already stored. */
+	ERGO(h->is_lines, !stored->cnt);
 	if (h->is_denied)
 		snprintf(why->text, sizeof(why->text), SCOPE_DENIED_TEXT);
 	if (!r)

@@ -5,6 +5,7 @@
  */
 #include "replication/part_impl.h"
 
+#include "base/assert.h"
 #include "replication/core/senders.h"
 #include "store/sequences_log.h"
 
@@ -216,6 +217,8 @@ int part_once_look(struct be_partition *p, const struct append_head *h, struct p
 						   : check_sender(p, h, ret, why);
 	part_may_block(p->topic->all, was);
 	POST(r || (ret->cnt <= h->cnt && ret->end <= p->log->next_offset));
+	/* Only an idempotent producer's batch can be completed after a part of it was stored. */
+	ERGO(!r && ret->cnt && ret->cnt < h->cnt, h->origin == APPEND_IDEMPOTENT);
 	return r;
 }
 

@@ -1,6 +1,7 @@
 #include "replication/part_replica.h"
 #include "replication/part_fitness.h"
 
+#include "base/assert.h"
 #include "base/log.h"
 #include "replication/part_tier_log.h"
 #include "store/copy.h"
@@ -272,6 +273,8 @@ int part_replica_raise_start(struct part_replica *pr, int64_t to)
 	struct store_start start = { .log = pr->part->log, .offset = MIN(to, pr->r.watermark) };
 	int r;
 
+	/* A tiered replica deletes records only after it has checked its own store. */
+	PRE(!pr->part->topic->tiering);
 	if (start.offset <= MAX(start.log->start_offset, pr->raised_start))
 		return 0;
 	r = find_pos(pr, start.offset, &start.pos);
@@ -319,6 +322,8 @@ static int apply_response(struct part_replica *pr, const struct replica_answer *
 		return r == -EIO && log->is_damaged ? part_cut_damaged(pr, INT32_MAX, to) : r;
 	}
 	if (len > senders_len) {
+		/* A loaded sequence table would miss these batches, and accept their retries. */
+		ASSERT(!pr->part->has_sequences);
 		r = senders_len ? store_import_sequences(all->store, log, data, senders_len) : 0;
 		if (!r)
 			r = store_import(all->store, log, all->events.now_ms(all->events.ctx),

@@ -1,5 +1,6 @@
 #include "replication/part_tier_log.h"
 
+#include "base/assert.h"
 #include "base/log.h"
 #include "replication/part_replica.h"
 #include "store/copy.h"
@@ -102,6 +103,8 @@ static int restart(struct be_partition *p, int64_t offset, uint64_t pos)
 	struct plog *log = p->log;
 	int r = 0;
 
+	/* Appends are rejected while must_resume is set, so no new record is discarded. */
+	PRE(p->must_resume);
 	part_once_forget(p);
 	if (tier_extent_has_manifest(e) && offset == e->end)
 		log->max_ts_ms = MAX(log->max_ts_ms, e->max_ts_ms);
@@ -236,8 +239,11 @@ int part_evict(struct be_partition *p, int64_t offset)
 {
 	struct store_start start = { .log = p->log, .offset = offset };
 	bool was = part_may_block(p->topic->all, true);
-	int r = plog_offset_to_pos(p->log, offset, &start.pos);
+	int r;
 
+	/* A new leader may still replace the records above the high watermark. */
+	PRE(offset <= p->log->watermark && offset <= p->log->next_offset);
+	r = plog_offset_to_pos(p->log, offset, &start.pos);
 	part_may_block(p->topic->all, was);
 	if (!r)
 		r = store_raise_starts(p->topic->all->store, &start, 1, completion_id(NULL));

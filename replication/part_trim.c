@@ -5,6 +5,7 @@
  */
 #include "replication/part_replica.h"
 
+#include "base/assert.h"
 #include "base/log.h"
 
 #include <errno.h>
@@ -139,6 +140,7 @@ static int trim_locally(struct parts *all, const struct part_trim *v, unsigned c
 	for (unsigned i = 0; !r && i < cnt; i++) {
 		struct plog *log = v[i].part->log;
 
+		PRE(!v[i].part->replica);
 		starts[i].log = log;
 		starts[i].offset = v[i].offset;
 		r = plog_offset_to_pos(log, v[i].offset, &starts[i].pos);

@@ -19,6 +19,7 @@
  */
 #include "daemon/coordinator/coordinator_impl.h"
 
+#include "base/assert.h"
 #include "base/hash.h"
 #include "groups/queue.h"
 
@@ -241,6 +242,8 @@ static int store_letter(struct coordinator *c, struct letter *l, struct be_why *
 	struct buf headers, copy;
 	int r = part_open_to_append(to, why);
 
+	/* In any other step, the dead letter may already be stored. */
+	PRE(l->step == LETTER_INTENT);
 	if (!r)
 		r = find_record(&l->source, from, l->intent.offset, &rec, why);
 	if (r)
@@ -535,6 +538,8 @@ static void letter_step(struct coordinator *c, struct letter *l)
 		if (r == -EINPROGRESS)
 			return;
 	}
+	/* The offset is committed only after the dead letter is durable. */
+	ERGO(!r, l->step == LETTER_STORED);
 	if (!r)
 		r = commit_letter(c, l->g, l->from->parts[l->partition], l->intent.offset);
 	if (r)
@@ -630,6 +635,8 @@ int letter_begin(struct coordinator *c, struct coord_group *g, struct be_partiti
 	struct letter *l;
 	int r = letter_topic(c, g, p->topic, &to, why);
 
+	/* A partition has one intent, which a second dead letter would overwrite. */
+	PRE(!letter_is_under_way(c, g, p));
 	/* The queue would deliver the copy, and reject it again. */
 	if (!r && g->queue && to == p->topic) {
 		snprintf(why->text, sizeof(why->text),

@@ -7,6 +7,7 @@
  */
 #include "daemon/coordinator/coordinator_queue.h"
 
+#include "base/assert.h"
 #include "fusefs/session.h"
 
 #include <errno.h>
@@ -328,6 +329,8 @@ static void begin_letter(struct coord_part *part)
 	char text[64];
 	int r = queue_store(q, NULL);
 
+	/* No worker may process a record while it is dead-lettered. */
+	PRE(e->state == QUEUE_DEAD && !e->holder);
 	snprintf(text, sizeof(text), "delivered %u times without a commit", e->deliveries);
 	reason = e->reason							   ? e->reason
 		 : q->set.max_deliveries && e->deliveries >= q->set.max_deliveries ? text

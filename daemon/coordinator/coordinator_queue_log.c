@@ -4,6 +4,8 @@
  */
 #include "daemon/coordinator/coordinator_queue.h"
 
+#include "base/assert.h"
+
 #include <errno.h>
 #include <stdlib.h>
 
@@ -80,6 +82,8 @@ static int write_all(struct writer *w)
 		r = coord_write_batch(w->c, w->g, (const void *)w->offsets->data, offset_cnt,
 				      n ? recs + done : NULL, n);
 	}
+	/* The caller marks every change as stored. */
+	POST(r || (size_t)(pos - w->bytes->data) == w->bytes->len);
 	return r;
 }
 

@@ -11,6 +11,7 @@
  */
 #include "daemon/coordinator/coordinator_queue.h"
 
+#include "base/assert.h"
 #include "base/fund.h"
 #include "fusefs/forward/remote.h"
 
@@ -53,6 +54,8 @@ void mount_put(struct coord_queue *q, struct coord_mount *m)
 {
 	if (m->stream_cnt || m->is_awaited)
 		return;
+	/* The next coordinator does not ask this mount for its leases. */
+	ASSERT(!m->detached.cnt && !m->may_restore);
 	list_remove(&m->link);
 	free(m);
 	change_head(q);

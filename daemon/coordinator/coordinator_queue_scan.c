@@ -4,6 +4,7 @@
  */
 #include "daemon/coordinator/coordinator_queue.h"
 
+#include "base/assert.h"
 #include "base/hash.h"
 #include "record/json_time.h"
 
@@ -236,6 +237,9 @@ static enum part_result scan_batch(struct coord_part *part, int64_t end, int64_t
 	}
 	/* part_check_start() has reported the records that retention deleted. */
 	ASSERT(!got->is_deleted);
+	/* The queue counts every offset that the scan skips as done. */
+	ERGO(got->cnt, got->recs->offset == off);
+	ERGO(result == READ_GAP, got->from == off && got->to <= end);
 	if (result == READ_GAP)
 		queue_scan_gap(q, got->to);
 	for (uint32_t i = 0; i < got->cnt && wants_records(part, *budget); i++, --*budget)
@@ -315,6 +319,8 @@ void feed_scan(struct coord_feed *f)
 		bool was = part_may_block(f->topic->all, part_cursor_must_block(&part->scan));
 		struct part_reading got;
 
+		/* The scan takes a lease that has not been reclaimed for a failed delivery. */
+		ASSERT(!f->queue->is_restoring);
 		part->is_woken = false;
 		report(part, scan_part(part, &budget, &got), &got);
 		part_may_block(f->topic->all, was);

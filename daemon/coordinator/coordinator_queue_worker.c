@@ -3,6 +3,7 @@
  */
 #include "daemon/coordinator/coordinator_queue.h"
 
+#include "base/assert.h"
 #include "base/fund.h"
 #include "fusefs/session.h"
 
@@ -136,6 +137,7 @@ static void end_leases(struct be_worker *w, bool may_return)
 	}
 	holder_release(q->c, &w->leases, -1);
 	if (w->mount) {
+		ASSERT(w->mount->stream_cnt);
 		w->mount->stream_cnt--;
 		mount_put(q, w->mount);
 	}
@@ -148,6 +150,8 @@ static void close_worker(void *ctx, struct be_worker *w, bool may_return)
 {
 	if (w->queue)
 		end_leases(w, may_return);
+	/* A lease without a holder would never be released. */
+	ASSERT(!w->leases.cnt);
 	leave_feed(w);
 	list_remove(&w->link);
 	list_remove(&w->of_confirming);
@@ -336,6 +340,7 @@ static int take_from(struct taking *k, struct coord_part *part)
 			skip_unreadable(part, &got);
 			continue;
 		}
+		ASSERT(got.cnt == 1 && got.recs->offset == off);
 		d.part = part->p;
 		d.rec = got.recs;
 		d.leader_epoch = got.batch->head.leader_epoch;
@@ -343,6 +348,8 @@ static int take_from(struct taking *k, struct coord_part *part)
 		if (r)
 			break;
 		e = queue_lease(&part->q, k->holder, &k->lease, mono_ms);
+		/* The acknowledgment of this lease finishes the record that was rendered. */
+		ASSERT(e->off == off && off >= part->q.start);
 		if (k->accepts)
 			queue_accept(e);
 		part->p->records_out++;
@@ -367,6 +374,8 @@ static int take_records(struct be_worker *w, struct be_take *t)
 	struct coord_part *part;
 	int r = 0;
 
+	/* A mount may still reclaim the lease of any record. */
+	PRE(!q->is_restoring);
 	if (!w->member && (w->request.lease_ms || !set->lease_ms))
 		k.lease.duration_ms = w->request.lease_ms ? w->request.lease_ms : RECEIVE_LEASE_MS;
 	while (!r && k.cnt < k.limit && !(k.cnt && w->member) && (part = worker_next_part(w)))

@@ -1,6 +1,7 @@
 /* Renders the records of one partition for a Fetch response. */
 #include "daemon/kafka/fetch.h"
 
+#include "base/assert.h"
 #include "daemon/kafka/intake.h"
 #include "record/record_wire.h"
 #include "replication/part_cursor.h"
@@ -49,6 +50,9 @@ static bool put_batch(struct rendering *x, const struct batch *b)
 	struct wire_writer *w = &x->writer;
 	int64_t cnt = MIN((int64_t)b->head.cnt, x->end - b->head.base_offset);
 
+	/* The batch continues the response without skipping or repeating a record. */
+	PRE(b->head.base_offset <= x->offset && x->offset < b->head.base_offset + cnt);
+	PRE(x->done.next <= x->offset);
 	begin_batch(x, &b->head);
 	for (int64_t i = MAX(x->offset - b->head.base_offset, 0); i < cnt; i++) {
 		const struct wire_writer before = *w;
@@ -169,6 +173,8 @@ int fetch_records(const struct fetch *f, struct be_partition *p, int64_t offset,
 	wire_end(&x.writer);
 	if (x.offset > offset && x.offset >= x.end && out->len == x.start)
 		put_gap(&x, p);
+	/* A consumer receives only committed records. */
+	ERGO(x.done.cnt, offset < x.done.next && x.done.next <= x.end);
 	x.done.is_limited = x.offset < x.end;
 	*ret = x.done;
 	return out->len == x.start ? r : 0;

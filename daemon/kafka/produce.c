@@ -8,6 +8,7 @@
  */
 #include "daemon/kafka/produce.h"
 
+#include "base/assert.h"
 #include "base/sequence.h"
 #include "daemon/kafka/connection.h"
 #include "daemon/kafka/intake.h"
@@ -114,6 +115,8 @@ static void conclude(struct request *r)
 	struct job *job = r->state;
 	bool has_failed = false;
 
+	/* The response acknowledges the batches, so no append may still wait for replicas. */
+	PRE(r->is_submitted && !request_is_waiting(r));
 	for (uint32_t i = 0; i < job->produce.cnt; i++)
 		has_failed =
 			has_failed || (job->appends[i].sender >= 0 && job->appends[i].part->error);
@@ -228,6 +231,8 @@ static void submit_one(struct append *a, struct intake *in, int16_t acks)
 	struct be_why why;
 	int error, err;
 
+	/* The client resends a batch that is reported as failed. */
+	PRE(!a->part->error && p->number == (uint32_t)a->part->partition);
 	*why.text = 0;
 	in->head.cnt = 0;
 	error = intake_decode(in, r, p->topic, batch, false, &why);
@@ -253,6 +258,8 @@ static void submit(struct request *r)
 	struct job *job = r->state;
 	struct intake in = { 0 };
 
+	/* A second run would duplicate the batches that are not idempotent. */
+	PRE(!r->is_submitted);
 	r->is_changing = r->is_submitted = true;
 	for (uint32_t i = 0; i < job->produce.cnt; i++)
 		if (job->appends[i].partition)

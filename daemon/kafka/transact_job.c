@@ -1,5 +1,6 @@
 #include "daemon/kafka/transact_job.h"
 
+#include "base/assert.h"
 #include "daemon/coordinator/coordinator.h"
 #include "daemon/kafka/connection.h"
 
@@ -142,6 +143,8 @@ static void on_confirmed(struct request *r)
 {
 	const struct transact_job *job = r->state;
 
+	/* The response must wait until the coordinator's log is durable. */
+	PRE(!request_is_waiting(r));
 	respond(r, r->err ? -ETIMEDOUT : job->err);
 }
 

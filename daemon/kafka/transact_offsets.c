@@ -2,6 +2,7 @@
  * TxnOffsetCommit. The gateway has checked the member of the Kafka group. It passes that member's
  * name and generation in the broker's group as the client ID.
  */
+#include "base/assert.h"
 #include "daemon/coordinator/coordinator.h"
 #include "daemon/coordinator/hold_message.h"
 #include "daemon/kafka/transact.h"
@@ -267,6 +268,8 @@ static int run_offsets(struct request *r, struct transact_job *job)
 	if (o->waits)
 		return -EINPROGRESS;
 	request_rewind(r);
+	/* The offsets are collected once, so each result belongs to the right partition. */
+	ASSERT(!o->cnt && !o->errors.len);
 	walk(r, collect);
 	if (buf_err(&o->errors) || buf_err(&o->entries))
 		return -ENOMEM;
@@ -282,6 +285,7 @@ static int result_of(struct request *r, const struct offset_entry *e, size_t idx
 
 	if (o->job.err)
 		return transact_error(r, o->job.err);
+	ASSERT(o->error || idx < o->errors.len);
 	return o->error ? o->error : o->errors.data[idx];
 }
 

@@ -5,6 +5,7 @@
  *   submit    stages each batch, or starts its upload
  *   conclude  stages the batches that were uploaded
  */
+#include "base/assert.h"
 #include "daemon/kafka/intake.h"
 #include "daemon/kafka/produce.h"
 #include "daemon/kafka/transact.h"
@@ -111,6 +112,8 @@ static void submit_one(struct request *r, struct produce_job *p, uint32_t idx, s
 		       &why);
 		return;
 	}
+	/* A batch that is reported as failed must not join the transaction. */
+	ASSERT(!part->error && !s->is_uploading);
 	s->upload.codec = (uint8_t)(in->head.attributes & WIRE_COMPRESSION);
 	s->upload.sequence = (uint32_t)in->head.base_sequence;
 	s->upload.cnt = in->head.cnt;
@@ -143,6 +146,8 @@ static void end_upload(struct host *host, struct staging *s)
 
 static void conclude(struct request *r, struct produce_job *p)
 {
+	/* A transaction refers only to uploads that are durable. */
+	PRE(!request_is_waiting(r));
 	for (uint32_t i = 0; i < p->produce.cnt; i++) {
 		struct staging *s = &p->stagings[i];
 		struct be_why why = { 0 };
@@ -178,6 +183,8 @@ static void respond_produce(struct request *r, struct transact_job *job)
 {
 	struct produce_job *p = CONTAINER_OF(job, struct produce_job, job);
 
+	/* A partition without an error counts as staged. */
+	PRE(job->err || p->is_submitted);
 	for (uint32_t i = 0; job->err && i < p->produce.cnt; i++) {
 		p->produce.parts[i].offset = -1;
 		produce_fail(&p->produce.parts[i], transact_error(r, job->err),

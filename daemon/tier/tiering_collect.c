@@ -18,6 +18,7 @@
  */
 #include "daemon/tier/tiering_impl.h"
 
+#include "base/assert.h"
 #include "base/clock.h"
 #include "tier/snapshot.h"
 
@@ -303,6 +304,9 @@ static void on_response(struct bucket_req *req)
 static void request(struct tier_collector *c, enum bucket_op op,
 		    void (*next)(struct tier_collector *c))
 {
+	PRE(!c->is_requesting);
+	/* Without the floor's roots, every object would seem to be unreferenced. */
+	ERGO(op == BUCKET_DELETE, c->owned_cnt && may_sweep(c));
 	c->state = SWEEP_VISITING;
 	c->read_cnt += op != BUCKET_DELETE;
 	c->on_response = next;
@@ -472,6 +476,10 @@ static void visit(struct tier_collector *c)
 
 		if (is_old && !mark_partition(c))
 			return;
+		/* The marks are complete, and belong to the partition of this key. */
+		ERGO(is_old && c->root, c->is_marked || c->root->manifest.name.kind == TIER_NONE);
+		ERGO(is_old && c->root, c->root->partition == c->key.partition &&
+						!memcmp(c->root->topic_id, c->key.topic_id, 16));
 		c->key_pos += strlen(text) + 1;
 		snprintf(c->after, sizeof(c->after), "%s", text);
 		if (is_old ? !find(&c->marks, &c->key.name, sizeof(c->key.name), by_name)

@@ -1,6 +1,8 @@
 /* Runs jobs: their slots, their asynchronous operations, and their failures. */
 #include "daemon/tier/tiering_impl.h"
 
+#include "base/assert.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -31,6 +33,8 @@ void job_start(struct tiering *all, struct tier_part *tp, const struct tier_job_
 	struct list *queue = &all->queues[kind->lane];
 	struct tier_job *j;
 
+	/* Each job relies on being the only one that changes the replica or its extent. */
+	PRE(!tp->job && tp->part->log);
 	if (!job_has_slot(all, kind->lane)) {
 		/* Appends and users wait for these, so they go first. */
 		if (kind == &job_resume || kind == &job_trim) {
@@ -96,6 +100,7 @@ void job_end(struct tier_job *j, int err)
 	struct be_topic *t = j->part->topic;
 	struct tier_part *tp = j->tp;
 
+	ERGO(tp, tp->job == j);
 	all->has_orphans |= j->has_objects;
 	if (tp) {
 		if (err && err != -ECANCELED && !tp->is_reported)
@@ -186,6 +191,9 @@ static void on_response(struct bucket_req *req)
 
 void job_request(struct tier_job *j, enum bucket_op op, void (*next)(struct tier_job *j))
 {
+	/* Only the collector deletes objects. */
+	PRE(op == BUCKET_GET || op == BUCKET_PUT);
+	PRE(!j->is_requesting);
 	if (!j->all->host->bucket) {
 		snprintf(j->why.text, sizeof(j->why.text),
 			 "remote.storage.url is not set on this broker");
@@ -323,6 +331,9 @@ void job_propose(struct tier_job *j, struct tier_change *change, void (*next)(st
 {
 	struct metadata_cmd cmd = { .kind = METADATA_TIER, .partition = j->part->number };
 
+	/* A command must not name an object whose PUT has not succeeded yet. */
+	PRE(!j->is_requesting);
+	ERGO(change->action == TIER_UPLOAD, j->has_objects);
 	change->epoch = j->epoch;
 	cmd.tier = *change;
 	memcpy(cmd.topic_id, j->part->topic->id, 16);

@@ -1,6 +1,7 @@
 /* The jobs that write no object: eviction, resuming a log, and two metadata commands. */
 #include "daemon/tier/tiering_impl.h"
 
+#include "base/assert.h"
 #include "daemon/producers/producers.h"
 #include "daemon/transactions/transactions.h"
 #include "replication/part_tier_log.h"
@@ -37,6 +38,8 @@ static void evict(struct tier_job *j)
 	int r;
 
 	to = tier_evictable_end(j->all, tp, to);
+	/* The store has every record that is evicted. */
+	ERGO(to, to <= part_remote(j->part)->end);
 	r = to ? part_evict(j->part, to) : 0;
 	if (!r)
 		tp->raised_to = MAX(tp->raised_to, to);
@@ -56,6 +59,7 @@ static void begin_evict(struct tier_job *j)
 {
 	struct eviction *e = CONTAINER_OF(j, struct eviction, in.job);
 
+	PRE(!j->part->must_resume);
 	e->to = tier_evictable_end(j->all, j->tp, j->tp->evict_to);
 	reader_get_root(&e->in, save_producers);
 }

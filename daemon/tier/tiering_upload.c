@@ -14,6 +14,7 @@
  */
 #include "daemon/tier/tiering_impl.h"
 
+#include "base/assert.h"
 #include "replication/part_tier_log.h"
 #include "store/copy.h"
 #include "store/sequences_log.h"
@@ -91,6 +92,10 @@ static void put_manifests(struct tier_job *j)
 				      .previous_end = j->remote.extent.end };
 	struct tier_object *o = &u->update.v[u->put_cnt];
 
+	/* Deleted records stay deleted, and the uploaded end covers only stored ranges. */
+	PRE(u->update.extent.start >= j->remote.extent.start);
+	ERGO(j->kind != &job_prune,
+	     u->update.extent.end == MAX(u->builder.range.span.end, u->update.extent.start));
 	if (u->put_cnt++ == u->update.cnt)
 		job_propose(j, &change, on_committed);
 	else
@@ -180,6 +185,11 @@ static void on_range_put(struct tier_job *j)
 	struct tier_span span = u->builder.range.span;
 	int r;
 
+	/* Records past the target may not be durable. */
+	ASSERT(span.start < span.end && span.end <= u->target);
+	/* The range leaves no gap and no overlap, and its sequence table covers it. */
+	ERGO(j->kind == &job_upload, span.start == j->remote.extent.end);
+	ASSERT(u->senders.offset >= span.end);
 	if (!u->in.root.cnt)
 		u->oldest = (struct tier_oldest){ span.end, span.max_ts_ms, span.bytes };
 	r = tier_manifest_append(&u->in.root, &u->builder.range);
@@ -367,6 +377,10 @@ static void begin(struct tier_job *j)
 	struct upload *u = upload_of(j);
 	struct be_partition *p = j->part;
 
+	/* Only a leader whose log continues the extent may change the manifest. */
+	PRE(!p->must_resume && (!p->replica || part_is_led(p)));
+	/* A replacement drops all ranges, so the local log must have their records. */
+	ERGO(j->kind == &job_replace, p->log->start_offset <= j->remote.extent.start);
 	u->began_ms = tier_now(j->all);
 	u->target = tier_committed_end(p);
 	u->rewrite_cnt = p->log->rewrite_cnt;
