@@ -167,6 +167,7 @@ void unpark(struct fs *fs, struct parked *p)
 	relay_unpark(fs, p->relay_place);
 	free(p->message);
 	free(p->why);
+	gathered_fini(&p->gathered);
 	list_remove(&p->turn.link);
 	list_remove(&p->wait.link);
 	list_remove(&p->link);

@@ -22,6 +22,7 @@
 #include "fusefs/backend.h"
 #include "fusefs/errors.h"
 #include "fusefs/lock.h"
+#include "fusefs/read/gathered.h"
 #include "fusefs/read/range_index.h"
 #include "fusefs/slots.h"
 #include "fusefs/view.h"
@@ -256,6 +257,7 @@ struct parked {
 	enum part_until until; /* ... how safe all is to be that was appended */
 	unsigned tries;
 	uint64_t since; /* PARK_WARM: parts_begin() */
+	struct gathered gathered;
 	int err;
 	uint32_t relay_place;
 	struct limiter_waiter turn; /* PARK_REDO: throttle.h */

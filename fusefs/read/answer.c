@@ -19,7 +19,8 @@ int answer_add(struct answer *a, struct be_partition *part, uint64_t pos, size_t
 
 	if (a->cnt == ANSWER_EXTENT_CNT_MAX)
 		return -E2BIG;
-	r = part_bytes(part, pos, max, e, ret_next);
+	r = a->earlier ? gathered_bytes(a->earlier, part, pos, max, e, ret_next)
+		       : part_bytes(part, pos, max, e, ret_next);
 	if (r)
 		return r;
 	a->hole_len[a->cnt++] = 0;

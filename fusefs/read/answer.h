@@ -15,6 +15,7 @@ struct answer {
 	size_t hole_len[ANSWER_EXTENT_CNT_MAX]; /* where nonzero, a hole instead of an extent */
 	unsigned cnt;
 	size_t len;
+	struct gathered *earlier; /* borrowed; set if a read that must be complete is retried */
 };
 
 /* Adds what stands at position pos of the plain file, at most max bytes. As part_bytes(); -E2BIG

@@ -555,7 +555,7 @@ static void read_plain(struct fs *fs, fuse_req_t req, struct handle *h, size_t s
 		       unsigned flags, struct parked *p)
 {
 	struct bytes *by = h->priv;
-	struct answer a = { 0 };
+	struct answer a = { .earlier = p ? gathered_rewind(&p->gathered, size) : NULL };
 	uint64_t plain = off;
 	int r;
 

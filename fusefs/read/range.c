@@ -254,7 +254,7 @@ static void read_bytes(const struct request *q, size_t len)
 	struct range *r = q->h->range;
 	const uint64_t pos = r->s.base_pos + q->off;
 	struct segment *old = r->held;
-	struct answer a = { 0 };
+	struct answer a = { .earlier = q->p ? gathered_rewind(&q->p->gathered, len) : NULL };
 	uint64_t next;
 	bool is_copied;
 	int err = 0;
