@@ -71,6 +71,7 @@ class Load:
             self.clients.append(Client("shipper", f"shipper{i}", mount))
         self.logs = {}
         self.unreliable = set()
+        self.unreliable_offsets = set()
 
     def __enter__(self):
         return self
@@ -101,6 +102,13 @@ class Load:
         ended = tags("committed", "aborted", "fatal")
         yield
         self.unreliable |= tags("begun") - ended
+
+    def distrust_offsets(self, writer):
+        """The offsets that this writer and the idempotent producers have received so far may be
+        wrong. Their records must still be stored exactly once."""
+        self.unreliable_offsets |= {e[1] for c in self.clients
+                                    if c.name == writer or c.role == "idempotent"
+                                    for e in c.events()}
 
     def add_consumer(self):
         """Starts another consumer, which must read all records from the start."""
@@ -211,7 +219,7 @@ class Load:
             if kind != "acked":
                 continue
             log = self.logs["plain", int(partition)]
-            offset = -1 if rest[0] == "None" else int(rest[0])
+            offset = -1 if rest[0] == "None" or value in self.unreliable_offsets else int(rest[0])
             cnt += offset >= 0
             # librdkafka reports no offset if it infers delivery from a later batch.
             if not (value in log if offset < 0 else log[offset:offset + 1] == [value]):

@@ -2,7 +2,8 @@
 
 Each client appends its results to its journal, one event per line, and finishes its work at
 SIGTERM. TARGET is a list of gateways, or a mount for the roles `writer`, `shipper` and `worker`.
-Kafka clients log in if LOAD_LOGIN is USER:PASSWORD.
+Kafka clients log in if LOAD_LOGIN is USER:PASSWORD. If LOAD_PACED is set, they slow down with the
+cluster instead of saturating it.
 """
 import contextlib
 import json
@@ -29,6 +30,9 @@ COMMON = {"reconnect.backoff.ms": 50, "reconnect.backoff.max.ms": 500,
 if os.environ.get("LOAD_LOGIN"):
     COMMON |= {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "SCRAM-SHA-256"}
     COMMON["sasl.username"], COMMON["sasl.password"] = os.environ["LOAD_LOGIN"].split(":")
+# A gateway of release 29e0ce5 commits one partition at a time. If commits arrive faster than that,
+# heartbeats and offset fetches time out behind them, and the group never recovers.
+BACKLOG, COMMIT_MS = (30, 5000) if os.environ.get("LOAD_PACED") else (2000, 500)
 stopping = []
 
 
@@ -50,7 +54,7 @@ def idempotent(name, servers):
         "compression.type": ("none", "zstd", "lz4", "gzip")[number % 4]})
     counts = [0] * PARTITIONS["plain"]
     while not stopping:
-        for _ in range(random.randrange(20) if len(producer) < 2000 else 0):
+        for _ in range(random.randrange(20) if len(producer) < BACKLOG else 0):
             # A few busy partitions keep five requests in flight.
             p = random.randrange(random.choice((3, len(counts))))
             producer.produce("plain", f"{name}/{counts[p]}".encode(), partition=p,
@@ -164,7 +168,8 @@ def assigned(name, servers):
 def member(name, servers):
     consumer = Consumer(COMMON | {"bootstrap.servers": servers, "group.id": "load",
                                   "auto.offset.reset": "earliest", "session.timeout.ms": 15000,
-                                  "heartbeat.interval.ms": 1000, "auto.commit.interval.ms": 500})
+                                  "heartbeat.interval.ms": 1000,
+                                  "auto.commit.interval.ms": COMMIT_MS})
     consumer.subscribe(list(PARTITIONS), on_assign=lambda *_: note("assigned"))
     consume(consumer)
 

@@ -99,6 +99,7 @@ if os.geteuid():
     skip("needs root")
 os.chmod(CASE_DIR, 0o755)
 os.mkdir(STORE)
+os.environ["LOAD_PACED"] = "1"
 cluster = Cluster(*OPTIONS)
 one = cluster[1]
 mount = Mount("client", [node.port for node in cluster], *OPTIONS[:2])

@@ -35,6 +35,7 @@ def coordinator_cnt():
     return len({part["leader"] for part in cluster[1].status("__consumer_offsets")})
 
 
+os.environ["LOAD_PACED"] = "1"
 cluster = Cluster()
 mount = Mount("client", [node.port for node in cluster])
 addresses = {node: f"127.0.0.1:{port}" for node, port in zip(cluster, free_ports(3))}
@@ -63,6 +64,8 @@ with cluster, mount, contextlib.ExitStack() as stack:
             upgrade(each)
         each.assert_runs_installed()
         settle()
+        # A released broker that is deposed during a write reports the offset of its own attempt.
+        load.distrust_offsets(f"writer{each.number - 1}")
     assert_eq(1, len({part["replicas"] for part in cluster[1].status("__consumer_offsets")}),
               "an old client-only mount delays the switch")
     assert_errno("ENOTSUP", cluster[1].append, "cluster/control", b"spread\n")
