@@ -99,9 +99,10 @@ def assert_stopped(p: Transactional, name: str) -> None:
 
 
 def assert_finished(p: Transactional, name: str, padding: int, without: int = -1) -> None:
-    assert_eq(0, settled(p.commit))
+    """The commit must finish before the producer repeats its request."""
     state = Path(MNT, "transactions", name, "state")
     wait_until(lambda: json.loads(state.read_bytes())["state"] == "none")
+    assert_eq(0, settled(p.commit))
     assert lines(name + "debit", padding) == read(name + "/0")
     assert FIRST + lines(name + "credit", padding, without) == read(name + "/1")
     assert_eq(0, stopped_cnt())
@@ -187,6 +188,8 @@ with (
     Broker("--set", "request.timeout.ms=400") as broker,
     Kafka("--data", DATA, mount=None) as gateway,
 ):
+    # This runs first, because the tombstones of an earlier commit could follow the decision.
+    finds_a_lost_decision("h")
     aborts_before_the_decision("a", SMALL)
     aborts_before_the_decision("b", LARGE)
     stops_until_restored("c", SMALL)
@@ -195,5 +198,4 @@ with (
     rewrites_a_corrupt_decision("decided")
     skips_only_the_corrupt_batch("f", SMALL)
     skips_only_the_corrupt_batch("g", LARGE)
-    finds_a_lost_decision("h")
     aborts_without_a_decision("i")
