@@ -32,6 +32,12 @@ simprograms_SRC := $(addprefix tests/sim/lib/, simcluster.c simcluster_check.c s
 # Kafka clients.
 simprograms_SRC += $(addprefix tests/sim/kafka/, simkafka.c simsocket.c simtransact.c \
 	simtransact_client.c)
+# Scripts that each check one rule.
+rule_scripts := $(addprefix tests/sim/rules/, tier_rules.c queue_rules.c transaction_rules.c)
+sim_TESTS += $(rule_scripts)
+cluster_TESTS += $(rule_scripts)
+simprograms_TESTS += $(rule_scripts)
+simprograms_SRC += tests/sim/rules/simrules.c
 # Shared by the fault-injection tests of a whole broker.
 simsweep_SRC := tests/sim/lib/simsweep.c
 # The environment of a group, the rest of the log model, and the controller of the replica model.

@@ -126,6 +126,41 @@ static void test_rule_5_delayed_records_are_not_stored_and_hold_up_no_other(void
 	assert_int_equal(queue_leasable(&q), 1);
 }
 
+static bool reclaim(uint64_t token, bool may_restore)
+{
+	const struct queue_claim claim = { .deliveries = 1, .lease.token = token };
+
+	return queue_reclaim(&q, &holder, &claim, may_restore, 0);
+}
+
+static void test_the_higher_token_wins_between_two_claims(void **state)
+{
+	assert_true(reclaim(5, true));
+	assert_true(reclaim(7, true));
+	assert_false(reclaim(6, true));
+	assert_int_equal(queue_find(&q, 0)->lease.token, 7);
+}
+
+static void test_a_claim_after_the_roll_call_is_refused(void **state)
+{
+	assert_false(reclaim(5, false));
+	assert_int_equal(holder.cnt, 0);
+}
+
+static void test_a_rejection_is_stored(void **state)
+{
+	struct queue_entry *e = lease_new(0);
+
+	assert_int_equal(store(), 0);
+	queue_reject(e, "bad", 3);
+	assert_int_equal(store(), 1);
+	queue_fini(&q);
+	queue_init(&q, &settings);
+	assert_int_equal(queue_load(&q, 0, out.data, out.len), 0);
+	queue_begin(&q, 0, -1);
+	assert_true(queue_is_dead(&q, 0));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -135,6 +170,9 @@ int main(void)
 		TEST(test_the_other_records_have_their_bytes),
 		TEST(test_rule_4_a_stuck_record_keeps_the_state_small),
 		TEST(test_rule_5_delayed_records_are_not_stored_and_hold_up_no_other),
+		TEST(test_the_higher_token_wins_between_two_claims),
+		TEST(test_a_claim_after_the_roll_call_is_refused),
+		TEST(test_a_rejection_is_stored),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

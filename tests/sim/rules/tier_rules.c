@@ -1,0 +1,263 @@
+/*
+ * Scripts for the rules of tiered storage that random faults rarely exercise. The topic "t" evicts
+ * its records as soon as they are uploaded.
+ */
+#include "tests/sim/rules/simrules.h"
+
+#include "store/sequences_log.h"
+#include "tier/manifest.h"
+
+#include <errno.h>
+#include <fcntl.h>
+
+#define TIERED "remote.storage.enable=true\nremote.upload.interval.ms=10\nlocal.retention.ms=1\n"
+
+static const struct plog *log_at(struct program *p, unsigned i)
+{
+	return rules_log(p, "t", i);
+}
+
+static const struct metadata_topic *topic(struct program *p)
+{
+	return metadata_find_topic(script_metadata(p->c), "t");
+}
+
+static int64_t uploaded_end(struct program *p)
+{
+	return topic(p)->remote->extent.end;
+}
+
+static void manifest_key(struct program *p, char ret[BUCKET_KEY_MAX + 1])
+{
+	struct tier_owner owner = { .topic = "t" };
+
+	memcpy(owner.topic_id, topic(p)->id, sizeof(owner.topic_id));
+	tier_key_format(&owner, &topic(p)->remote->extent.manifest.name, ret);
+}
+
+static void make_tiered(struct program *p, const char *name)
+{
+	script_make_topic(p, name, 1);
+	MUST(p, !program_config(p, program_mount(p), name, TIERED));
+}
+
+static void append(struct program *p, unsigned i, const char *text)
+{
+	MUST(p, !program_open(p, &p->c->fleet.v[i], "t", "0", O_WRONLY));
+	MUST(p, !program_write(p, text, strlen(text)) && !program_close(p));
+}
+
+static bool contains(struct program *p, unsigned i, const char *name, const char *text)
+{
+	bool is_equal;
+
+	MUST(p, !program_open(p, &p->c->fleet.v[i], name, "0", O_RDONLY));
+	is_equal = program_read(p, 0) == (int)strlen(text) && !memcmp(p->data, text, strlen(text));
+	program_close(p);
+	return is_equal;
+}
+
+/* Deleting a tiered topic raises the generation, which leads to a sweep. */
+static void sweep(struct program *p)
+{
+	make_tiered(p, "other");
+	MUST(p, !program_rmdir(p, program_mount(p), "other"));
+	program_sleep(p, SETTLE_US);
+}
+
+/* ---- A standalone broker ---- */
+
+static void uploaded_records_are_synced(struct program *p)
+{
+	MUST(p, !program_config(p, p->b, "t", "local.retention.ms=-2\n"));
+	append(p, 0, "a\n");
+	UNTIL(p, uploaded_end(p) == 1);
+	MUST(p, log_at(p, 0)->synced.next_offset == 1);
+}
+
+/* Commits one record to each of two topics. The sync of the intent is held back. */
+static void commit_slowly(struct program *p)
+{
+	struct fleet_broker *b = program_mount(p);
+
+	script_make_topic(p, "plain", 1);
+	MUST(p, !program_make(p, b, NODE_TRANSACTIONS, "x"));
+	MUST(p, !program_open_at(p, b, NODE_TRANSACTIONS, "x/control", O_RDWR));
+	MUST(p, !program_write(p, "begin\n", 6));
+	MUST(p, !program_tell(p, NODE_TRANSACTIONS, "x/topics/t/0", "x\n"));
+	MUST(p, !program_tell(p, NODE_TRANSACTIONS, "x/topics/plain/0", "x\n"));
+	simdisk_hold_syncs(b->sim, 1);
+	MUST(p, program_write(p, "commit\n", 7) == -ENOTCONN);
+}
+
+/* Another record is uploaded between the intent and the transaction's record. If it were evicted,
+ * recovery would assume that the transaction's record had been appended and deleted. */
+static void eviction_waits_for_a_commit(struct program *p)
+{
+	simcluster_program(p->c, commit_slowly, 0);
+	program_sleep(p, SETTLE_US);
+	append(p, 0, "a\n");
+	UNTIL(p, uploaded_end(p) == 1);
+	program_sleep(p, SETTLE_US);
+	/* The broker does not run again before it is killed. */
+	simdisk_let_go(p->b->sim);
+	rules_restart(p, 0, false);
+	MUST(p, contains(p, 0, "plain", "x\n") && contains(p, 0, "t", "a\nx\n"));
+	UNTIL(p, log_at(p, 0)->start_offset == 2);
+}
+
+/* Recovery cannot count the evicted bytes, so the producer would send them again. */
+static void eviction_saves_the_producers(struct program *p)
+{
+	MUST(p, !program_open_at(p, p->b, NODE_TOPICS, "t/producers/a", O_WRONLY));
+	MUST(p, program_write_at(p, "a\n", 2, 0) == 2);
+	UNTIL(p, log_at(p, 0)->start_offset == 1);
+	rules_restart(p, 0, true);
+	MUST(p, !program_open_at(p, p->b, NODE_TOPICS, "t/producers/a", O_RDONLY));
+	MUST(p, program_size(p) == 2 && !program_close(p));
+}
+
+static void retention_keeps_its_bytes(struct program *p)
+{
+	append(p, 0, "a\n");
+	program_sleep(p, SETTLE_US);
+	append(p, 0, "b\n");
+	program_sleep(p, SETTLE_US);
+	MUST(p, !program_config(p, p->b, "t", "retention.bytes=1\n"));
+	program_sleep(p, SETTLE_US);
+	MUST(p, topic(p)->remote->extent.start == 1 && uploaded_end(p) == 2);
+}
+
+/* A sweep overtakes the first attempt. The next sweep finds the range of the second attempt. */
+static void a_sweep_spares_a_reserved_upload(struct program *p)
+{
+	struct simbucket *store = p->c->fleet.store;
+
+	append(p, 0, "a\n");
+	for (unsigned attempt = 0; attempt < 2; attempt++) {
+		simbucket_hold(store, BUCKET_PUT, "manifest");
+		UNTIL(p, simbucket_held_cnt(store));
+		sweep(p);
+		MUST(p, !uploaded_end(p) && !topic(p)->remote->reserved == !attempt);
+		simbucket_release(store);
+	}
+	UNTIL(p, log_at(p, 0)->start_offset == 1);
+	MUST(p, contains(p, 0, "t", "a\n"));
+}
+
+static void a_sweep_spares_the_ranges_of_a_corrupt_manifest(struct program *p)
+{
+	char key[BUCKET_KEY_MAX + 1];
+
+	append(p, 0, "a\n");
+	UNTIL(p, log_at(p, 0)->start_offset == 1);
+	manifest_key(p, key);
+	simbucket_flip(p->c->fleet.store, key, 20, 1);
+	sweep(p);
+	simbucket_flip(p->c->fleet.store, key, 20, 1);
+	MUST(p, contains(p, 0, "t", "a\n"));
+}
+
+/* ---- A cluster ---- */
+
+static void a_replica_with_another_store_evicts_nothing(struct program *p)
+{
+	struct simcluster *c = p->c;
+	unsigned leader = script_leader(c, "t", 0), odd = script_another(c, leader, leader);
+	struct simbucket *empty = simbucket_new(1, &c->fleet.now_us);
+
+	c->fleet.v[odd].store = empty;
+	rules_restart(p, odd, false);
+	program_sleep(p, SETTLE_US);
+	UNTIL(p, script_copy(c, "t", 0, odd) == IN_SYNC);
+	append(p, leader, "a\n");
+	UNTIL(p, log_at(p, leader)->start_offset == 1 && script_end_of(c, "t", 0, odd) == 1);
+	WHILE_MS(p, SETTLE_US / 1000, log_at(p, odd)->start_offset == 0);
+	simcluster_kill(c, odd, false);
+	simbucket_free(empty);
+}
+
+static void reconnect_soon(struct program *p)
+{
+	program_sleep(p, 100000);
+	script_isolate(p->c, p->number, false);
+}
+
+/* An isolated broker cannot know whether retention has deleted the object. */
+static void a_missing_object_needs_current_metadata(struct program *p)
+{
+	const struct program *isolation;
+	char key[BUCKET_KEY_MAX + 1];
+
+	append(p, 0, "a\n");
+	program_sleep(p, SETTLE_US);
+	manifest_key(p, key);
+	simbucket_remove(p->c->fleet.store, key);
+	MUST(p, !program_open(p, p->b, "t", "0", O_RDONLY));
+	script_isolate(p->c, 0, true);
+	isolation = simcluster_program(p->c, reconnect_soon, 0);
+	MUST(p, program_read(p, 0) == -EIO && isolation->is_done);
+}
+
+/* The number of senders in the sequence table on a broker's disk. */
+static unsigned sender_cnt(struct program *p, unsigned i)
+{
+	struct sequences table = { 0 };
+	size_t len = 0;
+	const uint8_t *data = simdisk_bytes(p->c->fleet.v[i].sim, "t-0/" SEQUENCES_FILE, &len);
+	unsigned cnt = data && !sequences_decode(data, len, topic(p)->id, &table) ? table.cnt : 0;
+
+	sequences_fini(&table);
+	return cnt;
+}
+
+/* An unclean election chooses a replica that has another record at an uploaded offset. It must
+ * continue with the records and the senders of both ranges. */
+static void a_diverged_leader_continues_from_the_store(struct program *p)
+{
+	struct simcluster *c = p->c;
+	unsigned old = script_leader(c, "t", 0), second = topic(p)->partitions->replicas[1] - 1,
+		 third = topic(p)->partitions->replicas[2] - 1;
+
+	MUST(p, !program_config(p, p->b, "t", "acks=1\nlocal.retention.ms=-2\n"));
+	append(p, third, "a\n");
+	UNTIL(p, uploaded_end(p) == 1);
+	script_isolate(c, old, true);
+	append(p, old, "x\n");
+	simcluster_kill(c, old, false);
+	append(p, second, "b\n");
+	UNTIL(p, uploaded_end(p) == 2 && script_copy(c, "t", 0, old) == OLD_COPY);
+	simcluster_kill(c, second, false);
+	simcluster_kill(c, third, false);
+	script_isolate(c, old, false);
+	script_start(p, old);
+	UNTIL(p, c->fleet.v[old].is_mounted && script_leader(c, "t", 0) == c->cnt);
+	MUST(p, !program_open_at(p, &c->fleet.v[old], NODE_CLUSTER, "control", O_WRONLY));
+	UNTIL(p, !program_write(p, "elect t\n", 8));
+	program_close(p);
+	program_sleep(p, SETTLE_US);
+	MUST(p, contains(p, old, "t", "a\nb\n"));
+	MUST(p, sender_cnt(p, old) == 2);
+}
+
+static void set_up(struct program *p)
+{
+	make_tiered(p, "t");
+}
+
+static const struct script all[] = {
+	RULE(uploaded_records_are_synced, 1),
+	RULE(eviction_waits_for_a_commit, 1),
+	RULE(eviction_saves_the_producers, 1),
+	RULE(retention_keeps_its_bytes, 1),
+	RULE(a_sweep_spares_a_reserved_upload, 1),
+	RULE(a_sweep_spares_the_ranges_of_a_corrupt_manifest, 1),
+	RULE(a_replica_with_another_store_evicts_nothing, 3),
+	RULE(a_missing_object_needs_current_metadata, 3),
+	RULE(a_diverged_leader_continues_from_the_store, 5),
+};
+
+int main(int argc, char **argv)
+{
+	return rules_main(argc, argv, all, ARRAY_CNT(all), set_up);
+}

@@ -1,0 +1,174 @@
+/* Scripts that check what is durable at each step of a Kafka transaction. */
+#include "tests/sim/kafka/simtransact.h"
+#include "tests/sim/rules/simrules.h"
+
+#include "store/log/plog.h"
+
+#include <errno.h>
+#include <fcntl.h>
+
+#define HOME_LOG "__consumer_offsets"
+#define DATA_LOG "__topicfs_transaction_data"
+/* A batch with such a key is staged in the data log. */
+#define LARGE_KEY_LEN 300000
+
+static struct transact_client client;
+
+/* Opens a transaction, with a connection to its coordinator. */
+static void set_up(struct program *p)
+{
+	client = (struct transact_client){
+		.program = p, .id = "k", .producer = -1, .epoch = -1, .timeout_us = 200000
+	};
+	script_make_topic(p, TRANSACT_TOPIC, 1);
+	UNTIL(p, !transact_retries(&client, transact_init(&client)));
+	program_sleep(p, SETTLE_US);
+	transact_disconnect(&client);
+	client.broker = &p->c->fleet.v[p->c->cnt > 1 ? script_coordinator(p->c) : 0];
+	MUST(p, !transact_begin(&client));
+}
+
+static void stage(uint32_t sequence, uint32_t key_len)
+{
+	struct transact_batch b = { .cnt = 1, .sequence = sequence, .key_len = key_len };
+
+	MUST(client.program, !transact_send(&client, &b, 1));
+}
+
+/* The number of records that the coordinator's mount shows. */
+static int64_t record_cnt(struct program *p)
+{
+	int64_t size;
+
+	MUST(p, !program_open(p, client.broker, TRANSACT_TOPIC, "0", O_RDONLY));
+	size = program_size(p);
+	program_close(p);
+	return size / (int64_t)strlen("0000 000\n");
+}
+
+static void restart(struct program *p, bool loses_power)
+{
+	transact_disconnect(&client);
+	rules_restart(p, 0, loses_power);
+}
+
+/* Whether the topic has records, and every broker has synced them. */
+static bool is_synced(struct program *p, const char *topic)
+{
+	int64_t end = rules_log(p, topic, script_leader(p->c, topic, 0))->next_offset;
+
+	for (unsigned i = 0; i < p->c->cnt; i++)
+		if (rules_log(p, topic, i)->synced.next_offset < end)
+			return false;
+	return end > 0;
+}
+
+static void each_response_follows_a_sync(struct program *p)
+{
+	MUST(p, is_synced(p, HOME_LOG));
+	stage(0, 0);
+	MUST(p, is_synced(p, HOME_LOG));
+	stage(1, LARGE_KEY_LEN);
+	MUST(p, is_synced(p, HOME_LOG) && is_synced(p, DATA_LOG));
+	MUST(p, !transact_finish(&client, true));
+	MUST(p, is_synced(p, TRANSACT_TOPIC));
+}
+
+/* In a cluster, the disk that hangs is a follower's. */
+static void no_record_precedes_the_decision(struct program *p)
+{
+	struct simdisk *disk = p->c->fleet.v[(client.broker->idx + 1) % p->c->cnt].sim;
+
+	stage(0, 0);
+	simdisk_hang(disk);
+	MUST(p, transact_finish(&client, true) == -ETIMEDOUT);
+	MUST(p, rules_log(p, TRANSACT_TOPIC, client.broker->idx)->next_offset == 0);
+	simdisk_let_go(disk);
+	program_sleep(p, SETTLE_US);
+	MUST(p, record_cnt(p) == 1);
+}
+
+static void an_open_transaction_survives_a_trim_and_a_crash(struct program *p)
+{
+	stage(0, LARGE_KEY_LEN);
+	MUST(p, !transact_finish(&client, false) && !transact_begin(&client));
+	stage(1, LARGE_KEY_LEN);
+	program_sleep(p, 3000000);
+	MUST(p, rules_log(p, DATA_LOG, 0)->start_offset == 1);
+	restart(p, false);
+	stage(2, 0);
+	MUST(p, !transact_finish(&client, true) && record_cnt(p) == 2);
+}
+
+static void a_power_loss_aborts_an_open_transaction(struct program *p)
+{
+	stage(0, 0);
+	restart(p, true);
+	MUST(p, transact_finish(&client, true) > 0);
+	MUST(p, !transact_finish(&client, false) && record_cnt(p) == 0);
+}
+
+/* The next transaction syncs the coordinator's log, but not the partition. */
+static void a_commit_survives_a_power_loss(struct program *p)
+{
+	stage(0, LARGE_KEY_LEN);
+	MUST(p, !transact_finish(&client, true));
+	program_sleep(p, 750000);
+	MUST(p, !transact_begin(&client));
+	MUST(p, rules_log(p, TRANSACT_TOPIC, 0)->synced.next_offset == 0);
+	restart(p, true);
+	MUST(p, record_cnt(p) == 1);
+}
+
+/* Sends TxnOffsetCommit for the group "g". A generation of -1 claims no membership. */
+static int stage_offset(int32_t generation)
+{
+	struct call *q = simsocket_begin(client.socket, API_TXN_OFFSET_COMMIT, 3), response;
+
+	out_str(q, client.id);
+	out_str(q, "g");
+	out_i64(q, client.producer);
+	out_i16(q, client.epoch);
+	out_i32(q, generation);
+	out_str(q, ""); /* the member and instance IDs */
+	out_str(q, NULL);
+	out_cnt(q, 1);
+	out_str(q, TRANSACT_TOPIC);
+	out_cnt(q, 1);
+	out_i32(q, 0); /* the partition, offset, leader epoch and metadata */
+	out_i64(q, 0);
+	out_i32(q, -1);
+	out_str(q, "");
+	for (unsigned level = 0; level < 3; level++)
+		out_tags(q);
+	simsocket_send(client.socket);
+	MUST(client.program, !simsocket_receive(client.socket, client.timeout_us, &response));
+	/* Three empty lists of tags follow the error code. */
+	cur_get(&response.in, cur_left(&response.in) - 5);
+	return in_i16(&response);
+}
+
+static void an_unknown_member_stages_no_offset(struct program *p)
+{
+	script_put(p, TRANSACT_TOPIC "/0", "a\n");
+	MUST(p, !program_make(p, p->b, NODE_GROUPS, "g"));
+	MUST(p, !program_open_at(p, p->b, NODE_GROUPS, "g/topics/" TRANSACT_TOPIC, O_RDONLY));
+	MUST(p, program_read(p, 0) == 2);
+	MUST(p, stage_offset(1) == ERROR_UNKNOWN_MEMBER_ID);
+	MUST(p, stage_offset(-1) == ERROR_NONE);
+}
+
+static const struct script all[] = {
+	RULE(each_response_follows_a_sync, 3),
+	RULE(no_record_precedes_the_decision, 3),
+	RULE(no_record_precedes_the_decision, 1),
+	RULE(an_open_transaction_survives_a_trim_and_a_crash, 1),
+	RULE(a_power_loss_aborts_an_open_transaction, 1),
+	RULE(a_commit_survives_a_power_loss, 1),
+	RULE(an_unknown_member_stages_no_offset, 1),
+};
+
+int main(int argc, char **argv)
+{
+	return rules_main(argc, argv, all, ARRAY_CNT(all), set_up);
+}
