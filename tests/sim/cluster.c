@@ -7,6 +7,7 @@
  *   cluster 1 SEED      prints the history of that seed
  */
 #include "tests/lib/seeds.h"
+#include "tests/sim/faults/simfaults.h"
 #include "tests/sim/kafka/simkafka.h"
 #include "tests/sim/kafka/simtransact.h"
 #include "tests/sim/lib/simshippers.h"
@@ -40,162 +41,9 @@ static bool never(struct simcluster *c)
 	return false;
 }
 
-/* ---- Faults ---- */
-
-/* Whether the victim's disk may lose data, which requires that all other disks are complete. */
-static bool may_lose(struct simcluster *c, unsigned victim)
-{
-	for (unsigned i = 0; i < c->cnt; i++) {
-		if (c->has_lost[i] && simcluster_is_recovered(c, &c->fleet.v[i]))
-			c->has_lost[i] = false;
-		if (i != victim && (c->has_lost[i] || c->is_flipped[i]))
-			return false;
-	}
-	return true;
-}
-
-static void cut_some(struct simcluster *c, bool heals)
-{
-	unsigned one = (unsigned)fleet_rnd(&c->fleet, c->cnt);
-	bool to = fleet_rnd(&c->fleet, 3) != 0, from = !to || fleet_rnd(&c->fleet, 3) != 0;
-	uint64_t others = fleet_rnd(&c->fleet, 2) ? UINT64_MAX : fleet_rnd(&c->fleet, 1U << c->cnt);
-
-	simcluster_note(c, "fault", "broker %u is %s", one + 1,
-			heals	     ? "connected again"
-			: to && from ? "cut off"
-			: to	     ? "not heard any more"
-				     : "deaf");
-	c->is_cut |= !heals;
-	for (unsigned i = 0; i < c->cnt; i++) {
-		if (i == one || (!heals && !(others >> i & 1)))
-			continue;
-		if (to || heals)
-			simnet_cut(c->fleet.net, one, i, !heals);
-		if (from || heals)
-			simnet_cut(c->fleet.net, i, one, !heals);
-	}
-}
-
-static void stop_one(struct simcluster *c, unsigned i)
-{
-	struct fleet_broker *b = &c->fleet.v[i];
-	bool loses = may_lose(c, i);
-
-	switch (fleet_rnd(&c->fleet, 6)) {
-	case 0:
-		simcluster_end(c, i);
-		return;
-	case 1:
-	case 2:
-		if (loses && c->cnt > 1) {
-			simcluster_kill(c, i, true);
-			c->has_lost[i] = true;
-			c->seen.lost_power++;
-			if (!fleet_rnd(&c->fleet, 3))
-				simcluster_wipe(c, i);
-			return;
-		}
-		break;
-	case 3:
-		simcluster_note(c, "fault", "broker %u dies amid its disk calls", i + 1);
-		c->is_wanted[i] = false;
-		fleet_stop_after(b, 1 + fleet_rnd(&c->fleet, 100), false);
-		c->seen.killed++;
-		return;
-	default:
-		break;
-	}
-	simcluster_kill(c, i, false);
-	c->seen.killed++;
-}
-
-static void hold_one(struct simcluster *c, unsigned i)
-{
-	int64_t for_us = 20000 + (int64_t)fleet_rnd(&c->fleet, 4000000);
-	unsigned looks = (unsigned)fleet_rnd(&c->fleet, 200);
-
-	simcluster_note(c, "fault", "broker %u is held for %lld ms", i + 1,
-			(long long)for_us / 1000);
-	fleet_hold(&c->fleet.v[i], looks, for_us);
-	c->seen.held++;
-}
-
-/* Makes a disk slow or full, or restores it. */
-static void spoil_disk(struct simcluster *c, unsigned i)
-{
-	struct fleet_broker *b = &c->fleet.v[i];
-	unsigned times = 1U << fleet_rnd(&c->fleet, 12);
-
-	if (b->slowness > 1 || c->full_until_us[i] == INT64_MAX) {
-		simcluster_fill(c, i, false);
-		fleet_slow_disk(b, 1);
-	} else if (fleet_rnd(&c->fleet, 2)) {
-		simcluster_fill(c, i, true);
-	} else {
-		simcluster_note(c, "fault", "the disk of broker %u takes %u times as long", i + 1,
-				times);
-		fleet_slow_disk(b, times);
-		c->seen.slowed++;
-	}
-}
-
-/* Moves a broker's clock up to three minutes ahead or two hours back. */
-static void jump_clock(struct simcluster *c, unsigned i)
-{
-	bool is_back = fleet_rnd(&c->fleet, 2);
-	int64_t by_us = (int64_t)fleet_rnd(&c->fleet, is_back ? 7200000000 : 180000000);
-
-	by_us = is_back ? -by_us : by_us;
-	simcluster_note(c, "fault", "the clock of broker %u jumps by %lld ms", i + 1,
-			(long long)by_us / 1000);
-	c->fleet.v[i].m.ahead_us += by_us;
-	c->seen.jumped++;
-}
-
 static void trouble(struct program *p)
 {
-	struct simcluster *c = p->c;
-	int64_t until_us = c->fleet.now_us + FAULTS_US;
-	int64_t dark_us = c->seed % DARK_EACH == 9 ? c->fleet.now_us + FAULTS_US / 2 : INT64_MAX;
-
-	while (c->fleet.now_us < until_us) {
-		unsigned i = (unsigned)program_rnd(p, c->cnt);
-
-		if (c->fleet.now_us > dark_us) {
-			simcluster_blackout(c);
-			dark_us = INT64_MAX;
-		}
-
-		program_sleep(p, (int64_t)program_rnd(p, 900000));
-		if (!program_rnd(p, 4))
-			spoil_disk(c, i);
-		if (!program_rnd(p, 8))
-			jump_clock(c, i);
-		if (c->is_told[i]) {
-			simcluster_replace(c, i);
-			continue;
-		}
-		if (!c->fleet.v[i].is_up) {
-			if (c->seed % DARK_EACH != 9 && may_lose(c, i) && !program_rnd(p, 8))
-				simcluster_flip(c, i);
-			simcluster_start(c, i);
-			continue;
-		}
-		switch (program_rnd(p, 6)) {
-		case 0:
-		case 1:
-			cut_some(c, false);
-			break;
-		case 2:
-			cut_some(c, true);
-			break;
-		case 3:
-			hold_one(c, i);
-			break;
-		default:
-			stop_one(c, i);
-		}
-	}
+	simfaults_inject(p, FAULTS_US, p->c->seed % DARK_EACH == 9);
 }
 
 /* ---- One seed ---- */

@@ -29,6 +29,8 @@ simprograms_SRC := $(addprefix tests/sim/lib/, simcluster.c simcluster_check.c s
 	simcluster_program.c simcluster_producer.c simcluster_version.c simconsumers.c \
 	simconsumers_program.c simworkers.c simworkers_program.c simscript.c simshippers.c \
 	simdamage.c)
+# Random faults, the workers of a queue, and the checks of tiered storage.
+simprograms_SRC += $(addprefix tests/sim/, faults/simfaults.c queue/simqueue.c tier/simtier.c)
 # Kafka clients.
 simprograms_SRC += $(addprefix tests/sim/kafka/, simkafka.c simsocket.c simtransact.c \
 	simtransact_client.c)

@@ -130,17 +130,6 @@ struct producer {
 	uint32_t sequences[TRANSACT_PARTS];
 };
 
-/* Repeats the request until it succeeds. No other result is correct. */
-#define SUCCEED(k, request)                                                                        \
-	do {                                                                                       \
-		int result;                                                                        \
-                                                                                                   \
-		while (transact_retries(k, result = (request)))                                    \
-			(k)->program->c->seen.kafka_retried++;                                     \
-		if (result)                                                                        \
-			simcluster_fail((k)->program->c, "%s fails with %d", #request, result);    \
-	} while (0)
-
 /* As a new process, or as a client that raises its own epoch. */
 static void start(struct producer *m, bool is_new)
 {
@@ -152,7 +141,7 @@ static void start(struct producer *m, bool is_new)
 		k->producer = -1;
 		k->epoch = -1;
 	}
-	SUCCEED(k, transact_init(k));
+	TRANSACT_RETRY(k, transact_init(k));
 	MUST(k->program, k->epoch > epoch);
 	memset(m->sequences, 0, sizeof(m->sequences));
 }
@@ -177,7 +166,7 @@ static void send_batches(struct producer *m, unsigned number, bool is_large)
 		t->sent[partition] += v[i].cnt;
 		m->sequences[partition] += v[i].cnt;
 	}
-	SUCCEED(k, transact_send(k, v, cnt));
+	TRANSACT_RETRY(k, transact_send(k, v, cnt));
 	for (unsigned i = 0; i < cnt; i++)
 		if (!v[i].first_idx)
 			t->offsets[v[i].partition] = v[i].offset;
@@ -185,7 +174,7 @@ static void send_batches(struct producer *m, unsigned number, bool is_large)
 		return;
 	again = v[0];
 	transact_disconnect(k);
-	SUCCEED(k, transact_send(k, &again, 1));
+	TRANSACT_RETRY(k, transact_send(k, &again, 1));
 	MUST(p, again.offset == v[0].offset);
 }
 
@@ -198,7 +187,7 @@ static void end_transaction(struct producer *m, unsigned number)
 	if (how < 3) {
 		settle(p->c, number, OUTCOME_ABORTED);
 		if (how)
-			SUCCEED(k, transact_finish(k, false));
+			TRANSACT_RETRY(k, transact_finish(k, false));
 		else
 			start(m, program_rnd(p, 2));
 		return;
@@ -218,7 +207,7 @@ static void end_transaction(struct producer *m, unsigned number)
 	for (unsigned i = 0; i < (how == 4 ? 2U : 1U); i++) {
 		if (how < 6)
 			transact_disconnect(k);
-		SUCCEED(k, transact_finish(k, true));
+		TRANSACT_RETRY(k, transact_finish(k, true));
 		settle(p->c, number, OUTCOME_COMMITTED);
 	}
 }
@@ -234,14 +223,14 @@ static void run_transaction(struct producer *m)
 	ASSERT(number < TRANSACTIONS_MAX);
 	all->large_cnt += is_large;
 	all->v[number].producer = p->number;
-	SUCCEED(k, transact_begin(k));
+	TRANSACT_RETRY(k, transact_begin(k));
 	for (uint64_t i = is_large ? LARGE_ROUNDS : program_rnd(p, 3); i; i--) {
 		send_batches(m, number, is_large);
 		program_sleep(p, (int64_t)program_rnd(p, 100000));
 	}
 	all->v[number].has_offsets = program_rnd(p, 2);
 	if (all->v[number].has_offsets)
-		SUCCEED(k, transact_offsets(k, groups[p->number], number));
+		TRANSACT_RETRY(k, transact_offsets(k, groups[p->number], number));
 	end_transaction(m, number);
 }
 
@@ -324,6 +313,14 @@ static bool is_data_trimmed(struct simcluster *c)
 	return true;
 }
 
+void transact_await_trim(struct program *p)
+{
+	for (unsigned i = 0; !is_data_trimmed(p->c); i++) {
+		MUST(p, i < 100);
+		program_sleep(p, 100000);
+	}
+}
+
 void transactors_check(struct program *p)
 {
 	const struct transactors *all = p->c->transactors;
@@ -341,8 +338,5 @@ void transactors_check(struct program *p)
 					p->c, "partition %u has %u of %u records of transaction %u",
 					i, t->seen[i], t->sent[i], n);
 	}
-	for (unsigned i = 0; !is_data_trimmed(p->c); i++) {
-		MUST(p, i < 100);
-		program_sleep(p, 100000);
-	}
+	transact_await_trim(p);
 }

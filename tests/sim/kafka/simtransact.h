@@ -22,6 +22,7 @@
 struct transact_client {
 	struct program *program;
 	const char *id;
+	const char *topic; /* NULL: TRANSACT_TOPIC */
 	int64_t producer;
 	int16_t epoch;
 	struct simsocket *socket;
@@ -33,7 +34,8 @@ struct transact_client {
 struct transact_batch {
 	unsigned partition, transaction, first_idx, cnt;
 	uint32_t sequence, key_len;
-	int64_t offset; /* from the response */
+	const uint8_t *keys; /* the keys of all records, in sequence; NULL: zeros */
+	int64_t offset;	     /* from the response */
 };
 
 /* Each of these sends one request, or several batches at once, and waits for the response. */
@@ -47,12 +49,25 @@ void transact_disconnect(struct transact_client *k);
 /* Whether a client sends the request again. If so, this disconnects and backs off. */
 bool transact_retries(struct transact_client *k, int result);
 
+/* Repeats the request until it succeeds. No other result is correct. */
+#define TRANSACT_RETRY(k, request)                                                                 \
+	do {                                                                                       \
+		int result;                                                                        \
+                                                                                                   \
+		while (transact_retries(k, result = (request)))                                    \
+			(k)->program->c->seen.kafka_retried++;                                     \
+		if (result)                                                                        \
+			simcluster_fail((k)->program->c, "%s fails with %d", #request, result);    \
+	} while (0)
+
 /* ---- simtransact.c: the workload ---- */
 
 /* Creates the topic and starts the programs. */
 void transactors_begin(struct simcluster *c);
 /* A program that checks the final contents on all mounts. */
 void transactors_check(struct program *p);
+/* Fails unless the staged data of all transactions is deleted soon. */
+void transact_await_trim(struct program *p);
 /* Committed records may be appended again, at other offsets. */
 void transactors_on_blackout(struct simcluster *c);
 void transactors_fini(struct simcluster *c);

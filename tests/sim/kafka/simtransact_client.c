@@ -53,10 +53,10 @@ static void out_producer(struct call *q, const struct transact_client *k)
 }
 
 /* Starts an array with one topic and one partition. */
-static void out_partition(struct call *q, unsigned partition)
+static void out_partition(struct call *q, const struct transact_client *k, unsigned partition)
 {
 	out_cnt(q, 1);
-	out_str(q, TRANSACT_TOPIC);
+	out_str(q, k->topic ? k->topic : TRANSACT_TOPIC);
 	out_cnt(q, 1);
 	out_i32(q, (int32_t)partition);
 }
@@ -108,7 +108,7 @@ int transact_begin(struct transact_client *k)
 	struct call *q = begin_request(k, API_ADD_PARTITIONS_TO_TXN, 3), response;
 
 	out_producer(q, k);
-	out_partition(q, 0);
+	out_partition(q, k, 0);
 	out_tags(q);
 	return exchange(k, q, "AddPartitionsToTxn", &response);
 }
@@ -121,7 +121,7 @@ int transact_offsets(struct transact_client *k, const char *group, unsigned tran
 	snprintf(metadata, sizeof(metadata), "%u", transaction);
 	out_str(q, group);
 	out_producer(q, k);
-	out_partition(q, 0);
+	out_partition(q, k, 0);
 	out_i64(q, 0);
 	out_i32(q, -1);
 	out_str(q, metadata);
@@ -148,6 +148,8 @@ static void encode(const struct transact_client *k, const struct transact_batch 
 		int len = snprintf(value, sizeof(value), "%04u %03u", b->transaction,
 				   b->first_idx + i);
 
+		if (b->keys)
+			memcpy(key, b->keys + (size_t)i * b->key_len, b->key_len);
 		wire_put_record(&w, &(struct record){ .value = (const uint8_t *)value,
 						      .value_len = (uint32_t)len,
 						      .key = key,
@@ -175,7 +177,7 @@ int transact_send(struct transact_client *k, struct transact_batch *v, unsigned 
 		encode(k, &v[i], &batch);
 		out_i16(q, -1);
 		out_i32(q, 30000);
-		out_partition(q, v[i].partition);
+		out_partition(q, k, v[i].partition);
 		out_bytes(q, batch.data, batch.len);
 		buf_fini(&batch);
 		simsocket_send(k->socket);

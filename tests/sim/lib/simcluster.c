@@ -154,6 +154,7 @@ static bool next(void *ctx)
 		p->asking = ASKING_SENT;
 		p->unique = b->m.unique + 1;
 		b->m.pid = 1000 + p->idx;
+		b->m.uid = p->uid;
 		simmount_send(&b->m, p->op, p->node, p->body, p->body_len, p->more, p->more_len);
 		return true;
 	}
@@ -432,6 +433,7 @@ struct program *simcluster_program(struct simcluster *c, void (*fn)(struct progr
 	}
 	p->fn = fn;
 	p->number = number;
+	p->uid = 0;
 	p->is_done = false;
 	p->due_us = c->fleet.now_us;
 	p->asking = ASKING_NOTHING;

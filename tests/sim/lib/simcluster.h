@@ -17,7 +17,7 @@
 
 #include "daemon/broker/broker.h"
 
-#define CLUSTER_PROGRAMS 15
+#define CLUSTER_PROGRAMS 40
 #define CLUSTER_TOPICS 2	     /* single-partition topics that retain every record */
 #define CLUSTER_SHORT CLUSTER_TOPICS /* index of one more topic, with short retention */
 #define CLUSTER_ALL (CLUSTER_TOPICS + 1)
@@ -71,7 +71,8 @@ struct program {
 	unsigned number; /* chosen by the caller of simcluster_program() */
 	struct {
 		unsigned topic, mount, number;
-	} order; /* arguments of script_append() */
+	} order;      /* arguments of script_append() */
+	uint32_t uid; /* the user and group of its requests; initially root */
 	bool is_done;
 	int64_t due_us; /* when the program resumes */
 	/* The mount of the program's open file. */
@@ -136,8 +137,10 @@ struct simcluster {
 	uint8_t versions[FLEET_MAX];
 	/* A bit has flipped on the broker's disk; the broker has logged the corruption. */
 	bool is_flipped[FLEET_MAX], is_told[FLEET_MAX];
-	bool is_dark; /* after a blackout, visible records may be lost */
-	/* With tiered storage: a program that runs after the other checks. The disks then need not
+	bool is_damaged[FLEET_MAX]; /* its files were damaged, so it may log errors */
+	bool has_own_topics;	    /* the test writes to further topics, which must recover too */
+	bool is_dark;		    /* after a blackout, visible records may be lost */
+	/* A program that runs after the other checks. With an object store, the disks then need not
 	 * have every record. */
 	void (*last_check)(struct program *p);
 	struct consumers *consumers;	 /* simconsumers.h; NULL if there is no group */
@@ -255,6 +258,8 @@ int program_look(struct program *p, uint64_t dir, const char *path, uint64_t pos
 		 size_t len);
 /* Like program_look(), but writes text in one write. */
 int program_tell(struct program *p, uint64_t dir, const char *path, const char *text);
+/* Writes text to a file in cluster/ in one write, on any mount. */
+int program_administer(struct program *p, const char *file, const char *text);
 
 /* Programs that run until c->stops is set: */
 
@@ -290,6 +295,8 @@ bool simcluster_are_mounted(struct simcluster *c);
 void simcluster_spreader(struct program *p);
 /* Creates the test topics. Call it after starting the brokers. */
 void simcluster_found(struct simcluster *c);
+/* Ends all faults, and starts the brokers that are down. */
+void simcluster_heal(struct simcluster *c);
 /*
  * Stops the faults, waits for the cluster to recover, and checks that every acknowledged record is
  * on every replica. Then it stops the brokers.

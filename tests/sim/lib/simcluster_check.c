@@ -100,7 +100,7 @@ static bool votes(const struct metadata *md, const struct host *b, uint32_t node
 /* Whether programs write to topics other than the CLUSTER_TOPICS. */
 static bool has_others(const struct simcluster *c)
 {
-	return c->transactors || c->consumers || c->shippers;
+	return c->transactors || c->consumers || c->shippers || c->has_own_topics;
 }
 
 /* Whether the node is in sync in all topics, including dead-letter and internal topics. */
@@ -354,7 +354,7 @@ void simcluster_on_log(struct simcluster *c, enum log_level level, const char *t
 		c->again_us[i] = c->fleet.now_us + AGAIN_US;
 	else if (level == LOG_ERROR && c->is_flipped[i] && !c->is_told[i])
 		c->is_told[i] = ++c->seen.told;
-	else if (level == LOG_ERROR && !c->is_told[i] &&
+	else if (level == LOG_ERROR && !c->is_told[i] && !c->is_damaged[i] &&
 		 !strstr(text, "cannot be opened: ESTALE") &&
 		 c->full_until_us[i] <= c->fleet.now_us &&
 		 !(c->full_until_us[i] && strstr(text, "ENOSPC")))
@@ -541,6 +541,7 @@ static void compare_ends(struct simcluster *c, unsigned topic, const struct buf 
 
 static void check_values(struct simcluster *c, unsigned topic)
 {
+	bool may_evict = c->last_check && *c->fleet.v[0].options.config.bucket.url;
 	struct buf all, own;
 
 	buf_init(&all);
@@ -551,7 +552,7 @@ static void check_values(struct simcluster *c, unsigned topic)
 		if (member_of(&c->known.parts[topic], i + 1) < 0)
 			continue;
 		get_values(c, i, topic, &own);
-		if (topic < CLUSTER_TOPICS && own.len != all.len && !c->last_check)
+		if (topic < CLUSTER_TOPICS && own.len != all.len && !may_evict)
 			simcluster_fail(c, "disk %u has %zu of %zu bytes of %s", i + 1, own.len,
 					all.len, simcluster_topic(topic));
 		if (all.len)

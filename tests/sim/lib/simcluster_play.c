@@ -97,7 +97,7 @@ static bool are_ended(struct simcluster *c)
 	return true;
 }
 
-static void heal(struct simcluster *c)
+void simcluster_heal(struct simcluster *c)
 {
 	simcluster_note(c, "fault", "no more of them");
 	simnet_set_faults(c->fleet.net, &(struct simnet_faults){ 0 });
@@ -184,7 +184,7 @@ static void check_all_kept(struct simcluster *c)
 
 void simcluster_finish(struct simcluster *c)
 {
-	heal(c);
+	simcluster_heal(c);
 	simcluster_must(c, have_room, "time does not pass");
 	simcluster_must(c, simcluster_is_whole, "the cluster is not whole again");
 	if (c->consumers)

@@ -55,6 +55,18 @@ int program_tell(struct program *p, uint64_t dir, const char *path, const char *
 	return r;
 }
 
+int program_administer(struct program *p, const char *file, const char *text)
+{
+	struct fleet_broker *b = program_mount(p);
+	int r = b ? program_open_at(p, b, NODE_CLUSTER, file, O_WRONLY) : -ENOTCONN;
+
+	if (r)
+		return r;
+	r = program_write(p, text, strlen(text));
+	program_close(p);
+	return r;
+}
+
 /* ---- Writers and readers ---- */
 
 /* Whether the open file has the line at or after record `from`. A read error counts as true. */

@@ -144,6 +144,7 @@ uint64_t simmount_send(struct simmount *m, uint32_t op, uint64_t node, const voi
 	uint64_t unique = m->unique;
 
 	ASSERT(all);
+	h.uid = h.gid = m->uid;
 	h.len = (uint32_t)b.size;
 	h.pid = m->pid ? m->pid : (uint32_t)getpid();
 	memcpy(all, &h, sizeof(h));

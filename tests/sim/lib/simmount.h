@@ -27,6 +27,7 @@ struct simmount {
 	struct simdisk *sim; /* borrowed; NULL: the disk is none of those, and never stops */
 	uint64_t rnd;	     /* of the times between calls */
 	uint32_t pid;	     /* who makes the next request; 0: this process */
+	uint32_t uid;	     /* the user and group of the next request */
 	bool awake;	     /* sleeps end at once, so that little time passes */
 	/* Asked for each request that the broker would read. Sends one and returns true, or says
 	 * that there is none for now. Not asked when the disk has stopped. */

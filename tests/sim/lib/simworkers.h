@@ -66,6 +66,8 @@ void workers_begin(struct simcluster *c);
 void workers_check(struct program *p);
 /* Unsynced input may be lost, and committed output may be appended again at other offsets. */
 void workers_on_blackout(struct simcluster *c);
+/* Whether a commit's error guarantees that the transaction is not and will not be committed. */
+bool work_is_refused(struct program *p, int r);
 void workers_describe(const struct simcluster *c);
 
 /* ---- simworkers.c: the model. Each function fails the test on a violation. ---- */

@@ -78,8 +78,7 @@ static int write_offset(struct program *p, const struct work *w)
 	return program_tell(p, NODE_TRANSACTIONS, path, text);
 }
 
-/* Whether the error guarantees that the transaction is not and will not be committed. */
-static bool is_refused(struct program *p, int r)
+bool work_is_refused(struct program *p, int r)
 {
 	switch (r) {
 	case -ECONNABORTED:
@@ -169,7 +168,7 @@ static bool commit(struct program *p, struct work *w)
 	if (!r) {
 		work_settle(p->c, w, FATE_COMMITTED);
 		consumed_commit(p->c, w->partition, w->to, seeks);
-	} else if (is_refused(p, r)) {
+	} else if (work_is_refused(p, r)) {
 		work_settle(p->c, w, FATE_DROPPED);
 	} else {
 		p->c->seen.unsure++;

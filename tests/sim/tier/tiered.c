@@ -10,15 +10,15 @@
  *   tiered 1 SEED      prints the history of that seed
  */
 #include "tests/lib/seeds.h"
+#include "tests/sim/faults/simfaults.h"
 #include "tests/sim/kafka/simkafka.h"
 #include "tests/sim/kafka/simtransact.h"
 #include "tests/sim/lib/simshippers.h"
 #include "tests/sim/lib/simworkers.h"
+#include "tests/sim/tier/simtier.h"
 
 #include "daemon/cluster/cluster_impl.h"
 #include "store/sequences_log.h"
-#include "tier/manifest.h"
-#include "tier/snapshot.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -28,260 +28,19 @@
 #define SEEDS (getenv("TOPICFS_SHORT") ? 5 : 45) /* five seeds use every workload */
 #define BROKERS 5U
 #define FAULTS_US 6000000
-#define SNAPSHOT_RETENTION_MS 600
-#define SETTINGS                                                                                   \
-	"remote.storage.enable=true\nremote.upload.interval.ms=200\nlocal.retention.bytes=1000\n"
 
 static struct tiered {
 	struct simcluster c;
 	bool is_calm; /* the faults are over */
-	unsigned named_cnt;
-	uint64_t checked_index, checked_deletes, snapshot_index;
-	int64_t wall_ms;
 } * t;
-
-/* ---- Invariants ---- */
-
-struct walk {
-	struct tier_owner owner;
-	unsigned cnt;
-};
-
-static const struct buf *named_object(struct walk *w, const struct tier_name *name)
-{
-	char key[BUCKET_KEY_MAX + 1];
-	const struct buf *object;
-
-	tier_key_format(&w->owner, name, key);
-	object = simbucket_find(t->c.fleet.store, key);
-	if (!object)
-		simcluster_fail(&t->c,
-				"a committed manifest or a snapshot names %s, which is missing",
-				key);
-	return object;
-}
-
-static int count_entry(void *walk, const struct tier_entry *e)
-{
-	struct walk *w = walk;
-
-	w->cnt++;
-	return !named_object(w, &e->ref.name);
-}
-
-/* Returns the number of objects that the partition consists of. Fails if one is missing. */
-static unsigned check_objects(const struct metadata_topic *mt, uint32_t partition)
-{
-	const struct tier_ref *ref = &mt->remote[partition].extent.manifest;
-	struct walk w = { .owner = { .topic = mt->name, .partition = partition }, .cnt = 1 };
-	struct tier_manifest root = { 0 };
-	struct tier_pages pages = { 0 };
-	const struct buf *b;
-	int64_t offset = 0;
-	int r;
-
-	if (ref->name.kind == TIER_NONE)
-		return 0;
-	memcpy(w.owner.topic_id, mt->id, 16);
-	b = named_object(&w, &ref->name);
-	r = tier_manifest_decode(tier_seed(&w.owner), ref, b->data, b->len, &root);
-	while (!r && (r = tier_manifest_walk(&root, &pages, &offset, count_entry, &w)) == -EAGAIN) {
-		b = named_object(&w, &pages.missing.ref.name);
-		r = tier_pages_put(&pages, tier_seed(&w.owner), b->data, b->len);
-	}
-	ASSERT(!r);
-	tier_manifest_fini(&root);
-	tier_pages_fini(&pages);
-	return w.cnt;
-}
-
-static struct host *host_at(unsigned i)
-{
-	const struct cluster *cl = simnet_owner(t->c.fleet.net, i);
-
-	return cl && cl->host && cl->host->meta && cl->host->ready && !t->c.fleet.v[i].is_dead
-		       ? cl->host
-		       : NULL;
-}
-
-static const struct plog *log_at(unsigned i, unsigned topic)
-{
-	struct be_topic *own =
-		host_at(i) ? host_topic_find(host_at(i), simcluster_topic(topic)) : NULL;
-
-	return own ? own->parts[0]->log : NULL;
-}
-
-/* Returns the newest metadata, or NULL if no running broker has it. */
-static const struct metadata *newest(void)
-{
-	for (unsigned i = 0; i < BROKERS; i++)
-		if (host_at(i) &&
-		    metadata_applied_index(metalog_state(host_at(i)->meta)) >= t->c.known.index)
-			return metalog_state(host_at(i)->meta);
-	return NULL;
-}
-
-static const struct tier_extent *extent_of(unsigned topic)
-{
-	static const struct tier_extent none;
-	const struct metadata_topic *mt =
-		newest() ? metadata_find_topic(newest(), simcluster_topic(topic)) : NULL;
-
-	return mt && mt->remote ? &mt->remote->extent : &none;
-}
-
-static void check_tiers(unsigned topic)
-{
-	const struct tier_extent *e = extent_of(topic);
-
-	if (e->start)
-		simcluster_fail(&t->c, "%s has lost the records before offset %lld",
-				simcluster_topic(topic), (long long)e->start);
-	for (unsigned i = 0; i < BROKERS; i++)
-		if (log_at(i, topic) && log_at(i, topic)->start_offset > e->end)
-			simcluster_fail(&t->c,
-					"broker %u has evicted records of %s before their upload",
-					i + 1, simcluster_topic(topic));
-}
-
-static unsigned check_metadata(const struct metadata *md)
-{
-	const struct metadata_topic *mt;
-	unsigned cnt = 0;
-
-	for (uint32_t i = 0; (mt = metadata_topic_at(md, i)); i++)
-		for (uint32_t k = 0; mt->remote && k < mt->partition_cnt; k++)
-			cnt += check_objects(mt, k);
-	return cnt;
-}
-
-/* Returns false if the store has no snapshot after this key. */
-static bool next_snapshot(const char *after, struct tier_snapshot_name *ret)
-{
-	const char *key = simbucket_next(t->c.fleet.store, after);
-
-	return key && !tier_snapshot_parse(key, ret);
-}
-
-/* A snapshot can be restored until it has been superseded for the retention time. */
-static void check_snapshots(int64_t now_ms)
-{
-	char key[BUCKET_KEY_MAX + 1] = TIER_SNAPSHOT_PREFIX;
-	struct tier_snapshot_name name, next;
-
-	while (next_snapshot(key, &name)) {
-		struct tier_snapshot snapshot;
-		const struct buf *object;
-		struct metadata *md;
-
-		tier_snapshot_key(&name, key);
-		t->snapshot_index = name.index;
-		if (next_snapshot(key, &next) && next.time_ms + SNAPSHOT_RETENTION_MS <= now_ms)
-			continue;
-		object = simbucket_find(t->c.fleet.store, key);
-		ASSERT(!tier_snapshot_decode(object->data, object->len, &snapshot));
-		ASSERT(!metadata_decode(snapshot.metadata, snapshot.metadata_len, &md));
-		check_metadata(md);
-		metadata_free(md);
-	}
-}
-
-static int64_t wall_ms(void)
-{
-	int64_t ms = 0;
-
-	for (unsigned i = 0; i < BROKERS; i++)
-		ms = MAX(ms, host_at(i) ? host_at(i)->now_ms : 0);
-	return t->wall_ms = MAX(t->wall_ms, ms);
-}
-
-static void check(void)
-{
-	uint64_t deletes = simbucket_request_cnt(t->c.fleet.store, BUCKET_DELETE);
-	const struct metadata *md = newest();
-
-	for (unsigned topic = 0; md && topic < CLUSTER_TOPICS; topic++)
-		check_tiers(topic);
-	if (!md || (t->checked_index == t->c.known.index && t->checked_deletes == deletes))
-		return;
-	t->checked_index = t->c.known.index;
-	t->checked_deletes = deletes;
-	t->named_cnt = check_metadata(md);
-	check_snapshots(wall_ms());
-}
 
 static void checker(struct program *p)
 {
 	for (; !t->is_calm; program_sleep(p, 20000))
-		check();
-}
-
-static bool is_collected(void)
-{
-	check();
-	return newest() && !metadata_tiering(newest())->deleted_cnt &&
-	       simbucket_object_cnt(t->c.fleet.store, "/topics/") == t->named_cnt;
-}
-
-static bool is_evicted(void)
-{
-	for (unsigned topic = 0; topic < CLUSTER_TOPICS; topic++)
-		for (unsigned i = 0; i < BROKERS; i++) {
-			const struct plog *log = log_at(i, topic);
-
-			if (log && (log->next_offset != extent_of(topic)->end ||
-				    (log->seg_cnt > 2 && plog_bytes(log) > 3000)))
-				return false;
-		}
-	return true;
-}
-
-static uint64_t request_cnt(void)
-{
-	return simbucket_request_cnt(t->c.fleet.store, BUCKET_OP_CNT);
-}
-
-static void await(struct program *p, bool (*done)(void), const char *what)
-{
-	for (int64_t until_us = p->c->fleet.now_us + CLUSTER_HEAL_US / 2; !done();
-	     program_sleep(p, 20000))
-		if (p->c->fleet.now_us > until_us)
-			simcluster_fail(p->c, "%s", what);
-}
-
-/* Everything is uploaded, no orphan survives, and then there are no more requests. */
-static void check_end(struct program *p)
-{
-	uint64_t cnt;
-
-	await(p, is_evicted, "records are not uploaded, or not evicted");
-	await(p, is_collected, "an orphan or a deleted topic survives the sweep");
-	for (unsigned i = 0; i == 0 || cnt != request_cnt(); i++) {
-		if (i == 3)
-			simcluster_fail(p->c, "an idle cluster makes requests");
-		cnt = request_cnt();
-		program_sleep(p, 6000000);
-	}
-	MUST(p, is_collected());
-	check_snapshots(wall_ms());
-	MUST(p, t->snapshot_index == metadata_applied_index(newest()));
-	MUST(p, simbucket_object_cnt(t->c.fleet.store, TIER_SNAPSHOT_PREFIX) == 1);
+		simtier_check();
 }
 
 /* ---- Faults ---- */
-
-static int tell(struct program *p, const char *text)
-{
-	struct fleet_broker *b = program_mount(p);
-	int r = b ? program_open_at(p, b, NODE_CLUSTER, "control", O_WRONLY) : -ENOTCONN;
-
-	if (r)
-		return r;
-	r = program_write(p, text, strlen(text));
-	program_close(p);
-	return r;
-}
 
 /* Moves partitions, and deletes and recreates a tiered topic. */
 static void administrator(struct program *p)
@@ -295,7 +54,7 @@ static void administrator(struct program *p)
 			 simcluster_topic((unsigned)program_rnd(p, CLUSTER_TOPICS)), first + 1,
 			 (first + 1) % BROKERS + 1, (first + 2) % BROKERS + 1);
 		if (b && !program_mkdir(p, b, "again") &&
-		    !program_config(p, b, "again", SETTINGS) &&
+		    !program_config(p, b, "again", SIMTIER_SETTINGS) &&
 		    !program_open(p, b, "again", "0", O_WRONLY)) {
 			program_write(p, "a record\n", 9);
 			program_close(p);
@@ -305,19 +64,8 @@ static void administrator(struct program *p)
 		if (b)
 			program_rmdir(p, b, "again");
 		if (!program_rnd(p, 3))
-			tell(p, text);
+			program_administer(p, "control", text);
 	}
-}
-
-/* Whether the victim's disk may lose data, which requires that all other disks are complete. */
-static bool may_lose(struct simcluster *c, unsigned victim)
-{
-	for (unsigned i = 0; i < c->cnt; i++) {
-		c->has_lost[i] &= !simcluster_is_recovered(c, &c->fleet.v[i]);
-		if (i != victim && c->has_lost[i])
-			return false;
-	}
-	return true;
 }
 
 static void hurt(struct program *p, unsigned i, int64_t for_us)
@@ -336,7 +84,7 @@ static void hurt(struct program *p, unsigned i, int64_t for_us)
 		program_sleep(p, for_us);
 		script_isolate(c, i, false);
 	} else {
-		bool loses = kind > 3 && may_lose(c, i);
+		bool loses = kind > 3 && simfaults_may_lose(c, i);
 
 		simcluster_kill(c, i, loses);
 		c->has_lost[i] |= loses;
@@ -382,7 +130,7 @@ static bool has_senders(unsigned i, int64_t offset)
 	struct sequences table = { 0 };
 	size_t len;
 	const uint8_t *data = simdisk_bytes(t->c.fleet.v[i].sim, "kept-a-0/" SEQUENCES_FILE, &len);
-	bool has = data && !sequences_decode(data, len, log_at(i, 0)->topic_id, &table) &&
+	bool has = data && !sequences_decode(data, len, simtier_log(i, 0)->topic_id, &table) &&
 		   table.cnt && table.v[0]->end == offset;
 
 	sequences_fini(&table);
@@ -399,13 +147,13 @@ static void unclean_election(struct program *p)
 	write_records(p, first, 1, 3);
 	simcluster_kill(c, last, false);
 	write_records(p, first, 4, 3);
-	UNTIL(p, extent_of(0)->end == 6 && c->known.parts[0].in_sync == 3);
+	UNTIL(p, simtier_extent(0)->end == 6 && c->known.parts[0].in_sync == 3);
 	simcluster_kill(c, first, false);
 	simcluster_kill(c, second, false);
 	script_start(p, last);
 	UNTIL(p, c->fleet.v[last].is_mounted && !c->known.parts[0].leader);
 	while (c->known.parts[0].leader != last + 1) {
-		tell(p, "elect kept-a");
+		program_administer(p, "control", "elect kept-a");
 		program_sleep(p, 100000);
 	}
 	UNTIL(p, script_end(c, 0, last) == 6 && has_senders(last, 6));
@@ -428,12 +176,12 @@ static void deposed_leader(struct program *p)
 	write_records(p, leader, 1, 3);
 	UNTIL(p, simbucket_held_cnt(c->fleet.store));
 	script_isolate(c, leader, true);
-	UNTIL(p, extent_of(0)->end == 3);
-	await(p, is_collected, "the first sweep does not finish");
+	UNTIL(p, simtier_extent(0)->end == 3);
+	simtier_await(p, simtier_is_collected, "the first sweep does not finish");
 	simbucket_release(c->fleet.store);
 	script_isolate(c, leader, false);
 	UNTIL(p, simbucket_object_cnt(c->fleet.store, epoch));
-	await(p, is_collected, "a late PUT is not collected");
+	simtier_await(p, simtier_is_collected, "a late PUT is not collected");
 }
 
 /* Every broker loses power while records are being uploaded. They were synced first. */
@@ -442,9 +190,9 @@ static void blackout(struct program *p)
 	struct simcluster *c = p->c;
 
 	write_records(p, 0, 1, 3);
-	UNTIL(p, extent_of(0)->end == 3);
+	UNTIL(p, simtier_extent(0)->end == 3);
 	for (unsigned i = 0; i < BROKERS; i++)
-		MUST(p, !log_at(i, 0) || log_at(i, 0)->synced.next_offset == 3);
+		MUST(p, !simtier_log(i, 0) || simtier_log(i, 0)->synced.next_offset == 3);
 	for (unsigned i = 0; i < BROKERS; i++)
 		simcluster_kill(c, i, true);
 	for (unsigned i = 0; i < BROKERS; i++)
@@ -460,8 +208,8 @@ static void enable_tiering(struct program *p)
 					     "ship",   WORKED_TOPIC, TRANSACT_TOPIC };
 
 	for (unsigned i = 0; i < ARRAY_CNT(names); i++)
-		if (newest() && metadata_find_topic(newest(), names[i]))
-			MUST(p, !program_config(p, program_mount(p), names[i], SETTINGS));
+		if (simtier_metadata() && metadata_find_topic(simtier_metadata(), names[i]))
+			MUST(p, !program_config(p, program_mount(p), names[i], SIMTIER_SETTINGS));
 }
 
 static bool is_calm(struct simcluster *c)
@@ -505,8 +253,8 @@ static void run_seed(uint64_t seed)
 	ASSERT(t);
 	c = &t->c;
 	simcluster_init(c, seed, BROKERS, prints);
-	c->last_check = check_end;
-	fleet_use_store(&c->fleet);
+	c->last_check = simtier_check_end;
+	simtier_init(c);
 	if (seed % 5 == 2)
 		shippers_init(c, true);
 	if (seed % 5 == 3)
@@ -515,8 +263,6 @@ static void run_seed(uint64_t seed)
 		c->fleet.v[i].options.config.session_timeout_ms = SCRIPT_SESSION_MS;
 		c->fleet.v[i].options.config.segment_bytes = 1024;
 		c->fleet.v[i].options.config.retention_check_ms = 100;
-		c->fleet.v[i].options.config.snapshot_interval_ms = 200;
-		c->fleet.v[i].options.config.snapshot_retention_ms = SNAPSHOT_RETENTION_MS;
 		simcluster_start(c, i);
 	}
 	simcluster_must(c, simcluster_are_mounted, "a broker does not start");
