@@ -266,13 +266,19 @@ bool txn_was_committed(void *ctx, struct be_transaction *t, const struct be_comm
 
 /* ---- Intents ---- */
 
-int txn_take_slot(struct transactions *all, uint32_t slot)
+static uint64_t *slot_bits(struct txn_slots *s, enum txn_key_type type)
+{
+	PRE(type == TXN_KEY_PART || type == TXN_KEY_STAGE);
+	return type == TXN_KEY_PART ? &s->intents : &s->stages;
+}
+
+int txn_take_slot(struct transactions *all, enum txn_key_type type, uint32_t slot)
 {
 	uint32_t word = slot / 64;
 
 	if (word >= all->slot_words) {
 		uint32_t cnt = MAX(word + 1, all->slot_words * 2);
-		uint64_t *v = realloc(all->slots, cnt * sizeof(*v));
+		struct txn_slots *v = realloc(all->slots, cnt * sizeof(*v));
 
 		if (!v)
 			return -ENOMEM;
@@ -280,21 +286,24 @@ int txn_take_slot(struct transactions *all, uint32_t slot)
 		all->slots = v;
 		all->slot_words = cnt;
 	}
-	all->slots[word] |= 1ULL << slot % 64;
+	*slot_bits(&all->slots[word], type) |= 1ULL << slot % 64;
 	return 0;
 }
 
-void txn_put_slot(struct transactions *all, uint32_t slot)
+void txn_put_slot(struct transactions *all, enum txn_key_type type, uint32_t slot)
 {
 	if (slot / 64 < all->slot_words)
-		all->slots[slot / 64] &= ~(1ULL << slot % 64);
+		*slot_bits(&all->slots[slot / 64], type) &= ~(1ULL << slot % 64);
 }
 
 uint32_t txn_free_slot(const struct transactions *all)
 {
-	for (uint32_t i = 0; i < all->slot_words; i++)
-		if (~all->slots[i])
-			return i * 64 + (uint32_t)__builtin_ctzll(~all->slots[i]);
+	for (uint32_t i = 0; i < all->slot_words; i++) {
+		uint64_t unused = ~(all->slots[i].intents | all->slots[i].stages);
+
+		if (unused)
+			return i * 64 + (uint32_t)__builtin_ctzll(unused);
+	}
 	return all->slot_words * 64;
 }
 
@@ -302,7 +311,7 @@ void txn_intent_free(struct transactions *all, struct txn_intent *i)
 {
 	LIST_FOREACH_SAFE(pos, tmp, &i->parts)
 		txn_part_free(all, LIST_ENTRY(pos, struct txn_part, link));
-	txn_put_slot(all, i->slot);
+	txn_put_slot(all, TXN_KEY_PART, i->slot);
 	if (i->session)
 		txn_unref(all->host, &i->session->be);
 	list_remove(&i->link);
@@ -552,7 +561,7 @@ static struct txn_intent *intent_new(struct transactions *all, struct txn_sessio
 	list_init(&i->link);
 	list_init(&i->parts);
 	i->slot = txn_free_slot(all);
-	if (txn_take_slot(all, i->slot)) {
+	if (txn_take_slot(all, TXN_KEY_PART, i->slot)) {
 		free(i);
 		return NULL;
 	}

@@ -43,6 +43,12 @@
 
 enum txn_key_type { TXN_KEY_ID = 2, TXN_KEY_PART, TXN_KEY_STAGE };
 
+/* Bitmaps of 64 slots. A new intent or stage takes a slot that is free in both. Loading the log
+ * also replays a slot's earlier users, so an intent and a stage can then have the same slot. */
+struct txn_slots {
+	uint64_t intents, stages;
+};
+
 struct txn_key {
 	enum txn_key_type type;
 	char name[TOPIC_NAME_MAX + 1];
@@ -260,7 +266,7 @@ struct transactions {
 	struct serials serials; /* ids, and sessions that were looked up by ID@N */
 	struct list open;	/* sessions with an open transaction */
 	struct list intents;
-	uint64_t *slots; /* owned; a bitmap of the slots in use */
+	struct txn_slots *slots; /* owned; the slots in use */
 	uint32_t slot_words;
 	int64_t expiry_ms;  /* monotonic; the next expiry scan; 0: none has run yet */
 	struct buf waiting; /* tokens (u64) of requests that wait for a commit */
@@ -396,8 +402,8 @@ void txn_answer_late(struct transactions *all, struct txn_intent *i);
 MUST_CHECK int txn_remove_all(struct transactions *all, struct txn_intent *i);
 void txn_intent_free(struct transactions *all, struct txn_intent *i);
 uint32_t txn_free_slot(const struct transactions *all);
-MUST_CHECK int txn_take_slot(struct transactions *all, uint32_t slot);
-void txn_put_slot(struct transactions *all, uint32_t slot);
+MUST_CHECK int txn_take_slot(struct transactions *all, enum txn_key_type type, uint32_t slot);
+void txn_put_slot(struct transactions *all, enum txn_key_type type, uint32_t slot);
 /* As transactions_step(). */
 void txn_remove_stable(struct transactions *all);
 /* Retries failed appends, and removes the intents whose parts are all durable. */

@@ -182,7 +182,7 @@ static struct txn_intent *add_intent(struct transactions *all, uint32_t slot)
 {
 	struct txn_intent *i = calloc(1, sizeof(*i));
 
-	if (!i || txn_take_slot(all, slot)) {
+	if (!i || txn_take_slot(all, TXN_KEY_PART, slot)) {
 		free(i);
 		return NULL;
 	}

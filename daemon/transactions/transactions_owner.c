@@ -445,7 +445,7 @@ void txn_give_up(struct transactions *all)
 	txn_kafka_clear(all, false);
 	txn_clear(all);
 	for (uint32_t i = 0; i < all->slot_words; i++)
-		all->slots[i] = 0;
+		all->slots[i] = (struct txn_slots){ 0 };
 	complete_waiters(all, NULL);
 	txn_wake(all);
 }

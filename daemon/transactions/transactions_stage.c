@@ -94,7 +94,7 @@ struct txn_stage *stage_new(struct transactions *all, uint32_t slot)
 {
 	struct txn_stage *st = calloc(1, sizeof(*st));
 
-	if (!st || txn_take_slot(all, slot)) {
+	if (!st || txn_take_slot(all, TXN_KEY_STAGE, slot)) {
 		free(st);
 		return NULL;
 	}
@@ -151,7 +151,7 @@ void stage_discard(struct txn_stage *st)
 void stage_free(struct txn_stage *st)
 {
 	free_lanes(st);
-	txn_put_slot(st->all, st->slot);
+	txn_put_slot(st->all, TXN_KEY_STAGE, st->slot);
 	list_remove(&st->link);
 	buf_fini(&st->waiting);
 	buf_fini(&st->loaded);

@@ -268,6 +268,45 @@ static void serials_and_producer_ids_stay_unique(struct program *p)
 	}
 }
 
+static void fail_over(struct program *p)
+{
+	unsigned old = script_coordinator(p->c);
+
+	simcluster_kill(p->c, old, false);
+	UNTIL(p, script_coordinator(p->c) != old);
+	script_start(p, old);
+	UNTIL(p, simcluster_is_whole(p->c));
+}
+
+/* Both kinds of transactions have used the first slot. Loading the end of the mount's commit must
+ * not free that slot, or the next transaction would overwrite the staged batch. */
+static void a_loaded_transaction_keeps_its_slot(struct program *p)
+{
+	struct transact_client first, second;
+
+	script_make_topic(p, TRANSACT_TOPIC, TRANSACT_PARTS);
+	start(p, &first, "small");
+	start(p, &second, "large");
+	stage(&first, 0, 0, 0);
+	SUCCEED(&first, transact_finish(&first, true));
+	program_sleep(p, 3000000);
+	MUST(p, !program_make(p, program_mount(p), NODE_TRANSACTIONS, "x"));
+	MUST(p, !program_open_at(p, p->b, NODE_TRANSACTIONS, "x/control", O_RDWR));
+	MUST(p, !say(p, "begin"));
+	MUST(p, !program_tell(p, NODE_TRANSACTIONS, "x/topics/" TRANSACT_TOPIC "/3", "one\n"));
+	MUST(p, !say(p, "commit") && !program_close(p));
+	program_sleep(p, 3000000);
+	stage(&first, 0, 1, 0);
+	fail_over(p);
+	stage(&second, 1, 0, 0);
+	fail_over(p);
+	SUCCEED(&first, transact_finish(&first, true));
+	SUCCEED(&second, transact_finish(&second, true));
+	UNTIL(p, end_of(p->c, 0) == 2 && end_of(p->c, 1) == 1);
+	transact_disconnect(&first);
+	transact_disconnect(&second);
+}
+
 #define SCRIPT(name)                                                                               \
 	{                                                                                          \
 #name, name, 3                                                                     \
@@ -278,6 +317,7 @@ static const struct script all[] = {
 	SCRIPT(unfinished_commits_survive_the_switch),
 	SCRIPT(copies_of_a_failed_switch_are_removed),
 	SCRIPT(serials_and_producer_ids_stay_unique),
+	SCRIPT(a_loaded_transaction_keeps_its_slot),
 };
 
 int main(int argc, char **argv)
