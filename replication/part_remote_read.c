@@ -271,6 +271,9 @@ static void send_out(struct part_far *far, struct look *l, unsigned *tries)
 
 static void give_up(struct part_far *far, struct question *q)
 {
+	/* Without a round, the error would also apply to every later caller. */
+	if (!q->round)
+		q->round = all_of(far)->round;
 	q->answer.err = -EHOSTUNREACH;
 	far->fail_fast_ms = all_of(far)->mono_ms + FAIL_FAST_MS;
 	finish(far, q);

@@ -180,6 +180,24 @@ static void a_dormant_partition_gets_a_replica(struct program *p)
 	wait_dormant(p, outsider);
 }
 
+/* If the broker is paused at the right moment, a remote read times out before it is sent. */
+static void a_timeout_is_not_cached(struct program *p)
+{
+	unsigned outsider = make_remote_topic(p), failed_cnt = 0;
+	struct fleet_broker *b = &p->c->fleet.v[outsider];
+
+	partition_on(p->c, outsider)->topic->all->timeout_ms = 200;
+	MUST(p, !program_open(p, b, "few", "0", O_RDONLY));
+	for (unsigned looks = 1; looks < 12; looks++) {
+		fleet_hold(b, looks, 250000);
+		failed_cnt += program_size(p) < 0;
+		program_sleep(p, 1500000);
+		MUST(p, program_size(p) == 4);
+	}
+	MUST(p, failed_cnt);
+	program_close(p);
+}
+
 int main(int argc, char **argv)
 {
 	static const struct script all[] = {
@@ -189,6 +207,7 @@ int main(int argc, char **argv)
 		{ "an_unused_partition_becomes_dormant", an_unused_partition_becomes_dormant, 4 },
 		{ "a_writer_keeps_its_sequence_numbers", a_writer_keeps_its_sequence_numbers, 4 },
 		{ "a_dormant_partition_gets_a_replica", a_dormant_partition_gets_a_replica, 4 },
+		{ "a_timeout_is_not_cached", a_timeout_is_not_cached, 4 },
 	};
 
 	return script_main(argc, argv, all, ARRAY_CNT(all), NULL);
