@@ -309,7 +309,9 @@ int64_t tier_cache_tick(struct tier_cache *c, int64_t mono_ms)
 
 void tier_cache_give_up(struct tier_cache *c)
 {
-	c->has_given_up = c->is_due = true;
+	/* A shutdown calls this in every round, and ends only after a round without work. */
+	c->is_due |= !c->has_given_up;
+	c->has_given_up = true;
 }
 
 size_t tier_cache_bytes(const struct tier_cache *c)

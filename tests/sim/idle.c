@@ -198,6 +198,31 @@ static void a_timeout_is_not_cached(struct program *p)
 	program_close(p);
 }
 
+static void create_without_quorum(struct program *p)
+{
+	program_mkdir(p, &p->c->fleet.v[0], "late");
+}
+
+/* The shutdown waits for a change of the metadata, and abandons the store's reads in each round. */
+static void a_shutdown_does_not_spin(struct program *p)
+{
+	struct simcluster *c = p->c;
+	struct fleet_broker *b = &c->fleet.v[0];
+	uint64_t looks;
+
+	simcluster_kill(c, 0, false);
+	fleet_use_store(&c->fleet);
+	script_start(p, 0);
+	UNTIL(p, simcluster_is_whole(c));
+	script_isolate(c, 0, true);
+	simcluster_program(c, create_without_quorum, 0);
+	program_sleep(p, 10000);
+	looks = b->looks;
+	simcluster_end(c, 0);
+	UNTIL(p, !b->is_up);
+	MUST(p, b->looks - looks < 100000);
+}
+
 int main(int argc, char **argv)
 {
 	static const struct script all[] = {
@@ -208,6 +233,7 @@ int main(int argc, char **argv)
 		{ "a_writer_keeps_its_sequence_numbers", a_writer_keeps_its_sequence_numbers, 4 },
 		{ "a_dormant_partition_gets_a_replica", a_dormant_partition_gets_a_replica, 4 },
 		{ "a_timeout_is_not_cached", a_timeout_is_not_cached, 4 },
+		{ "a_shutdown_does_not_spin", a_shutdown_does_not_spin, 3 },
 	};
 
 	return script_main(argc, argv, all, ARRAY_CNT(all), NULL);
