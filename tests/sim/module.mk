@@ -5,14 +5,14 @@ sim_TESTS := $(addprefix tests/sim/, model_plog.c model_groups.c model_raft.c mo
 cluster_TESTS := $(addprefix tests/sim/, cluster.c cluster_net.c cluster_fleet.c known.c growth.c \
 	exactly_once.c coordinators.c producer_shards.c steps.c links.c idle.c kafka/mutations.c \
 	transaction_shards.c tier/tiered.c queue/queue_workers.c access/audit.c clocks.c repair.c \
-	access/removed_users.c)
+	access/removed_users.c mixed/mixed.c)
 cluster_TESTS += tests/sim/founding.c
 sim_TESTS += $(cluster_TESTS)
 # The cluster tests that run simulated programs.
 simprograms_TESTS := $(addprefix tests/sim/, cluster.c known.c growth.c exactly_once.c \
 	coordinators.c producer_shards.c steps.c links.c idle.c kafka/mutations.c \
 	transaction_shards.c tier/tiered.c queue/queue_workers.c access/audit.c clocks.c repair.c \
-	access/removed_users.c)
+	access/removed_users.c mixed/mixed.c)
 simprograms_TESTS += tests/sim/founding.c
 
 # The simulated disk.
@@ -46,5 +46,6 @@ simsweep_SRC := tests/sim/lib/simsweep.c
 simgroup_SRC := $(addprefix tests/sim/lib/, simgroup.c simgroup_client.c)
 model_SRC := $(addprefix tests/sim/, model_clean.c model_journal.c)
 replica_SRC := tests/sim/model_controller.c
+mixed_SRC := $(addprefix tests/sim/mixed/, ledger.c readers.c replicas.c tenants.c writers.c)
 other_SRC += $(simworld_SRC) $(simcluster_SRC) $(simprograms_SRC) $(simsweep_SRC) \
-	$(simgroup_SRC) $(model_SRC) $(replica_SRC)
+	$(simgroup_SRC) $(model_SRC) $(replica_SRC) $(mixed_SRC)

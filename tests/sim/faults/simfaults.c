@@ -102,6 +102,8 @@ static void jump_clock(struct simcluster *c, unsigned i)
 	bool is_back = fleet_rnd(&c->fleet, 2);
 	int64_t by_us = (int64_t)fleet_rnd(&c->fleet, is_back ? 7200000000 : 180000000);
 
+	if (c->max_jump_us)
+		by_us %= c->max_jump_us;
 	by_us = is_back ? -by_us : by_us;
 	simcluster_note(c, "fault", "the clock of broker %u jumps by %lld ms", i + 1,
 			(long long)by_us / 1000);

@@ -138,6 +138,7 @@ struct simcluster {
 	/* A bit has flipped on the broker's disk; the broker has logged the corruption. */
 	bool is_flipped[FLEET_MAX], is_told[FLEET_MAX];
 	bool is_damaged[FLEET_MAX]; /* its files were damaged, so it may log errors */
+	int64_t max_jump_us;	    /* limits the jumps of clocks; 0: no limit */
 	bool has_own_topics;	    /* the test writes to further topics, which must recover too */
 	bool is_dark;		    /* after a blackout, visible records may be lost */
 	/* A program that runs after the other checks. With an object store, the disks then need not

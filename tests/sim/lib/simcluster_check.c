@@ -483,7 +483,7 @@ void simcluster_end_blackout(struct simcluster *c)
 
 /* ---- Disks ---- */
 
-#define SEGMENT_MAX 512
+#define SEGMENT_MAX 2048
 
 struct segments {
 	char names[SEGMENT_MAX][32];
@@ -495,7 +495,8 @@ static int take_name(void *ctx, const char *name)
 	struct segments *s = ctx;
 	unsigned at = s->cnt;
 
-	if (!strstr(name, ".data"))
+	/* A longer name is that of a damaged file, which the broker has set aside. */
+	if (!strstr(name, ".data") || strcmp(strstr(name, ".data"), ".data") != 0)
 		return 0;
 	ASSERT(s->cnt < SEGMENT_MAX && strlen(name) < sizeof(s->names[0]));
 	for (; at && strcmp(s->names[at - 1], name) > 0; at--)

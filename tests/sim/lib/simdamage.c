@@ -51,7 +51,7 @@ void simdamage_unlink(struct disk *d, const char *path)
 {
 	int r = disk_unlink(d, path);
 
-	ASSERT(!r || r == -ENOENT);
+	ASSERT(!r || r == -ENOENT || r == -EISDIR);
 }
 
 static void remove_segments(struct disk *d, const struct files *f, unsigned from, unsigned to)
@@ -84,6 +84,29 @@ static void remove_directory(struct disk *d, const struct files *f)
 	assert_int_equal(disk_rmdir(d, f->dir), 0);
 }
 
+/* Returns the length of the file to damage, or 0 if it is missing. */
+static size_t find_file(struct simdisk *sim, const struct files *f, unsigned idx,
+			const struct damage_kind *kind, char ret_path[PATH_LEN])
+{
+	size_t len = 0;
+
+	path_of(f, idx, kind->suffix, ret_path);
+	if (!simdisk_bytes(sim, ret_path, &len) && !strcmp(kind->suffix, "data")) {
+		path_of(f, idx, "data.zst", ret_path);
+		simdisk_bytes(sim, ret_path, &len);
+	}
+	return len;
+}
+
+bool simdamage_is_possible(struct simcluster *c, unsigned i, const struct files *f, unsigned idx,
+			   const struct damage_kind *kind)
+{
+	char path[PATH_LEN];
+
+	return (int64_t)find_file(c->fleet.v[i].sim, f, idx, kind, path) >
+	       MAX(kind->pos, -kind->pos);
+}
+
 void simdamage_apply(struct simcluster *c, unsigned i, const struct files *f, int segment,
 		     const struct damage_kind *kind)
 {
@@ -91,14 +114,9 @@ void simdamage_apply(struct simcluster *c, unsigned i, const struct files *f, in
 	struct simdisk *sim = c->fleet.v[i].sim;
 	struct disk *d = simdisk_disk(sim);
 	char path[PATH_LEN];
-	size_t len = 0, pos;
+	size_t len = find_file(sim, f, idx, kind, path), pos;
 	int fd;
 
-	path_of(f, idx, kind->suffix, path);
-	if (!simdisk_bytes(sim, path, &len) && !strcmp(kind->suffix, "data")) {
-		path_of(f, idx, "data.zst", path);
-		simdisk_bytes(sim, path, &len);
-	}
 	pos = (size_t)(kind->pos < 0 ? (int64_t)len + kind->pos : kind->pos);
 	simcluster_note(c, "fault", "%s in %s of broker %u", kind->name, path, i + 1);
 	/* Errors in the log of this broker are expected from now on. */

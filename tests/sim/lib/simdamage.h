@@ -28,10 +28,13 @@ struct files {
 
 struct files simdamage_files(const struct plog *log);
 const struct damage_kind *simdamage_kind(const char *name);
+/* Whether the segment's file exists, and is long enough for this damage. */
+bool simdamage_is_possible(struct simcluster *c, unsigned i, const struct files *f, unsigned idx,
+			   const struct damage_kind *kind);
 /* Damages a segment of broker i. A negative index selects the active segment. */
 void simdamage_apply(struct simcluster *c, unsigned i, const struct files *f, int segment,
 		     const struct damage_kind *kind);
-/* The file need not exist. */
+/* The file need not exist, and earlier damage may have replaced it with a directory. */
 void simdamage_unlink(struct disk *d, const char *path);
 
 #endif

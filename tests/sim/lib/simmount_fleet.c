@@ -148,6 +148,7 @@ static int64_t due_us(struct fleet_broker *b)
 static void enter(struct fleet_broker *b)
 {
 	struct fleet *f = b->fleet;
+	uint64_t looks = b->looks;
 
 	b->m.now_us = MAX(b->m.now_us, f->now_us);
 	simmount_switch(&b->m);
@@ -155,8 +156,10 @@ static void enter(struct fleet_broker *b)
 	co_enter(b->co);
 	f->running = NULL;
 	simmount_switch(NULL);
-	if (!is_gone(b))
-		f->now_us = MAX(f->now_us, b->m.now_us);
+	if (is_gone(b))
+		return;
+	f->now_us = MAX(f->now_us, b->m.now_us);
+	b->max_burst = MAX(b->max_burst, b->looks - looks);
 }
 
 bool fleet_step(struct fleet *f, int64_t until_us)

@@ -45,12 +45,13 @@ struct fleet_broker {
 	bool has_requests; /* next() may have requests, so the mount is readable */
 	int status;	   /* exit status of the last run that was not killed */
 	unsigned lives;
-	uint64_t looks;	   /* total clock reads, as a measure of its activity */
-	int64_t until_us;  /* when its poll(2) times out */
-	int64_t held_us;   /* it is paused until then */
-	int64_t disk_us;   /* when the pending disk requests complete; 0 if none */
-	unsigned slowness; /* disk latency multiplier; 0 for normal speed */
-	uint32_t hold_at;  /* it is paused after this clock read; 0 for never */
+	uint64_t looks;	    /* total clock reads, as a measure of its activity */
+	uint64_t max_burst; /* the most clock reads between two calls of poll(2) */
+	int64_t until_us;   /* when its poll(2) times out */
+	int64_t held_us;    /* it is paused until then */
+	int64_t disk_us;    /* when the pending disk requests complete; 0 if none */
+	unsigned slowness;  /* disk latency multiplier; 0 for normal speed */
+	uint32_t hold_at;   /* it is paused after this clock read; 0 for never */
 	int64_t hold_for_us;
 	const struct pollfd *fds;
 	nfds_t fd_cnt;

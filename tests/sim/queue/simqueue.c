@@ -34,13 +34,17 @@ static void watch_sessions(struct program *p)
 			model.is_cut_off[i] |= !has_session(model.workers[i]);
 }
 
+bool simqueue_is_leased(const struct job *job)
+{
+	const struct program *p = job->holder;
+
+	return p && p->b->is_up && p->b->lives == job->holder_life && !model.is_cut_off[p->number];
+}
+
 /* Whether the worker can have a live lease with this token. */
 static bool may_hold(const struct program *p, const struct job *job, uint64_t token)
 {
-	const struct program *other = job->holder == p ? NULL : job->holder;
-
-	if (other && other->b->is_up && other->b->lives == job->holder_life &&
-	    !model.is_cut_off[other->number])
+	if (job->holder != p && simqueue_is_leased(job))
 		return false;
 	return !job->is_done && token >= job->token;
 }
@@ -108,7 +112,8 @@ static bool acknowledge(struct program *p, struct lease l, const char *verb)
 		job->end_cnt--;
 	}
 	job->is_done |= r >= 0 && (accepts || rejects);
-	job->is_rejected |= r >= 0 && rejects;
+	job->is_rejected |=
+		r >= 0 && rejects && !(model.options.may_be_gone && model.options.may_be_gone(l));
 	return r >= 0;
 }
 

@@ -39,6 +39,8 @@ struct simqueue_options {
 	bool (*is_in_order)(struct lease l);
 	/* Whether retention may have deleted the record, which ends its lease. NULL: never. */
 	bool (*may_be_deleted)(struct lease l);
+	/* Whether the record may have left the log, so that it cannot become a dead letter. */
+	bool (*may_be_gone)(struct lease l);
 };
 
 /* Only one queue exists at a time. */
@@ -48,6 +50,8 @@ void simqueue_start(struct simcluster *c);
 void simqueue_stop(struct program *p);
 /* Checks the delivery of the NUL-terminated record in p->data. */
 struct lease simqueue_receive(struct program *p);
+/* Whether a worker that is not cut off holds the job. */
+bool simqueue_is_leased(const struct job *job);
 /* Writes one line to `ack`. */
 int simqueue_ack(struct program *p, struct lease l, const char *verb);
 
