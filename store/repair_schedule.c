@@ -136,7 +136,12 @@ static bool take_lacks(struct plog *p, const struct scrub_found *found)
 	return true;
 }
 
-void repair_on_scrubbed(struct segment *seg, const struct scrub_found *found)
+static bool is_rewriting(const struct store *s, const struct plog *p)
+{
+	return s->clean.part && s->clean.part->plog == p && s->clean.job == CLEAN_MEND;
+}
+
+void repair_on_scrubbed(const struct store *s, struct segment *seg, const struct scrub_found *found)
 {
 	struct plog *p = seg->plog;
 	uint32_t idx = plog_seg_of_offset(p, seg->base_offset);
@@ -145,7 +150,7 @@ void repair_on_scrubbed(struct segment *seg, const struct scrub_found *found)
 	if (found->damage && seg->damage && !seg->is_suspect)
 		return;
 	/* The result is incomplete for the active segment, and outdated during another repair. */
-	if (seg == plog_active(p) || p->lack_cnt) {
+	if (seg == plog_active(p) || p->lack_cnt || is_rewriting(s, p)) {
 		seg->is_suspect |= found->damage > 0;
 		p->is_damaged |= found->damage > 0;
 		return;
@@ -230,11 +235,6 @@ bool store_is_beyond_repair(const struct plog *p)
 		has_lost |= seg->is_lost;
 	}
 	return has_lost && !p->missing.len;
-}
-
-static bool is_rewriting(const struct store *s, const struct plog *p)
-{
-	return s->clean.part && s->clean.part->plog == p && s->clean.job == CLEAN_MEND;
 }
 
 static bool has_work(const struct store *s, const struct plog *p)

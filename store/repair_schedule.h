@@ -46,7 +46,8 @@ void store_retry_repair(struct plog *p);
 
 /* Scrubs this closed segment next, unless another one is waiting for that. */
 void scrub_soon(struct store *s, struct segment *seg);
-void repair_on_scrubbed(struct segment *seg, const struct scrub_found *found);
+void repair_on_scrubbed(const struct store *s, struct segment *seg,
+			const struct scrub_found *found);
 /* Creates an empty .meta for each closed segment that has none, durably. After a rewritten segment,
  * a missing one would pass for a gap. The checkpoint must be past them, or recovery would take one
  * for a torn tail. Blocking. */

@@ -149,7 +149,7 @@ static void scrub_continue(struct store *s)
 		if (found.damage)
 			segment_distrust(s->scrub.seg);
 		if (is_replicated(s->scrub.seg->plog))
-			repair_on_scrubbed(s->scrub.seg, &found);
+			repair_on_scrubbed(s, s->scrub.seg, &found);
 		else
 			s->scrub.seg->damage = found.damage;
 		scrub_tell(s->scrub.scrub, batch_cache_damage(s->cache));

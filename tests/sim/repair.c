@@ -87,23 +87,10 @@ static unsigned leader(struct simcluster *c)
 	return script_leader(c, "t", 0);
 }
 
-static int read_file(struct program *p, unsigned i, uint64_t dir, const char *path, struct buf *out)
-{
-	int r = program_open_at(p, &p->c->fleet.v[i], dir, path, O_RDONLY);
-
-	buf_reset(out);
-	if (r)
-		return r;
-	while ((r = program_read(p, out->len)) > 0)
-		buf_put(out, p->data, (size_t)r);
-	program_close(p);
-	return r;
-}
-
 static bool shows(struct program *p, unsigned i, uint64_t dir, const char *path, const char *text)
 {
 	struct buf b = { 0 };
-	bool is_found = !read_file(p, i, dir, path, &b) && b.len &&
+	bool is_found = !script_cat(p, i, dir, path, &b) && b.len &&
 			memmem(b.data, b.len, text, strlen(text));
 
 	buf_fini(&b);
@@ -122,7 +109,7 @@ static bool is_unfit(struct program *p, unsigned mount, unsigned i, const char *
 static bool reads_all(struct program *p, unsigned i)
 {
 	struct buf b = { 0 };
-	int r = read_file(p, i, NODE_TOPICS, "t/0@0..", &b);
+	int r = script_cat(p, i, NODE_TOPICS, "t/0@0..", &b);
 	size_t same = 0;
 
 	while (same < MIN(b.len, expected.len) && b.data[same] == expected.data[same])
@@ -132,11 +119,6 @@ static bool reads_all(struct program *p, unsigned i)
 				i + 1, b.len, expected.len, same);
 	buf_fini(&b);
 	return !r;
-}
-
-static bool has_logged(const struct simcluster *c, const char *text)
-{
-	return memmem(c->history.data, c->history.len, text, strlen(text));
 }
 
 /* ---- Writing and damaging ---- */
@@ -194,7 +176,7 @@ static void fill(struct program *p, const struct place *place)
 	buf_fini(&text);
 	for (unsigned i = 0; i < BROKERS; i++)
 		EVENTUALLY(p, is_prepared(p->c, i, place));
-	MUST(p, !read_file(p, mount, NODE_TOPICS, "t/0@0..", &expected));
+	MUST(p, !script_cat(p, mount, NODE_TOPICS, "t/0@0..", &expected));
 }
 
 static void stop(struct program *p, unsigned i)
@@ -259,7 +241,7 @@ static void repair_one(struct program *p)
 	if (now->finder != SCRUB)
 		start(p, now->finder == FETCH ? third : victim);
 	if (now->finder == SCRUB)
-		EVENTUALLY(p, has_logged(c, "t-0: repaired") || has_logged(c, "t-0: the end of"));
+		EVENTUALLY(p, script_saw(c, "t-0: repaired") || script_saw(c, "t-0: the end of"));
 	if (now->finder == FETCH)
 		EVENTUALLY(p, script_copy(c, "t", 0, third) == IN_SYNC);
 	await_all_repaired(p);
@@ -347,6 +329,26 @@ static void an_unrepaired_replica_does_not_lead(struct program *p)
 	EVENTUALLY(p, leader(c) == a);
 }
 
+/* A corrupt value can be repaired in place, but only after the rewrite that is in progress. */
+static void a_scrub_finds_damage_during_a_rewrite(struct program *p)
+{
+	struct part_events *events, saved;
+	unsigned a, b, third;
+	struct files f;
+
+	script_begin(p, &a, &b, &third);
+	f = simdamage_files(log_of(p->c, b));
+	events = &part_of(p->c, b, "t", 0)->topic->all->events;
+	saved = *events;
+	events->lack = lose_request;
+	simdamage_apply(p->c, b, &f, 0, simdamage_kind("first_metadata"));
+	EVENTUALLY(p, part_of(p->c, b, "t", 0)->replica->repair.tries);
+	simdamage_apply(p->c, b, &f, 2, simdamage_kind("value"));
+	EVENTUALLY(p, log_of(p->c, b)->segs[2]->damage || log_of(p->c, b)->segs[2]->is_suspect);
+	*events = saved;
+	await_all_repaired(p);
+}
+
 /* Each record is intact on only one of the two live replicas. */
 static void two_replicas_repair_each_other(struct program *p)
 {
@@ -388,7 +390,7 @@ static void repair_waits_for_the_intact_replica(struct program *p)
 	for (unsigned k = 0; k < 2; k++)
 		simdamage_apply(c, k ? b : a, &f[k], 1, simdamage_kind("first_metadata"));
 	EVENTUALLY(p, is_unfit(p, a, a, "damaged") && is_unfit(p, a, b, "damaged"));
-	EVENTUALLY(p, has_logged(c, "cannot be repaired now"));
+	EVENTUALLY(p, script_saw(c, "cannot be repaired now"));
 	MUST(p, script_end_of(c, "t", 0, a) == end && script_end_of(c, "t", 0, b) == end);
 	/* Neither is a better leader, so the leadership stays where it is. */
 	end = part_leader_epoch(part_of(c, a, "t", 0));
@@ -468,7 +470,7 @@ static void a_diverged_tail_is_corrupt(struct program *p)
 	script_isolate(c, a, false);
 	start(p, a);
 	await_all_repaired(p);
-	MUST(p, has_logged(c, "the end of the log is corrupt"));
+	MUST(p, script_saw(c, "the end of the log is corrupt"));
 }
 
 static bool is_writing;
@@ -518,7 +520,7 @@ static void damage_under_load(struct program *p)
 	for (uint64_t crashes = program_rnd(p, 3); crashes; crashes--) {
 		struct buf ignored = { 0 };
 
-		read_file(p, a, NODE_TOPICS, "t/0@0..", &ignored);
+		script_cat(p, a, NODE_TOPICS, "t/0@0..", &ignored);
 		buf_fini(&ignored);
 		program_sleep(p, (int64_t)program_rnd(p, program_rnd(p, 2) ? 5000 : 500000));
 		simcluster_kill(c, a, program_rnd(p, 2));
@@ -558,9 +560,9 @@ static void committed_offsets_are_repaired(struct program *p)
 	stop(p, a);
 	simdamage_apply(c, a, &f, -1, simdamage_kind("last_value"));
 	start(p, a);
-	EVENTUALLY(p, has_logged(c, ": repaired") && script_coordinator(c) == a);
+	EVENTUALLY(p, script_saw(c, ": repaired") && script_coordinator(c) == a);
 	EVENTUALLY(p, shows(p, b, NODE_GROUPS, "g/offsets/t/0", "7\n"));
-	MUST(p, !has_logged(c, "skipping the records"));
+	MUST(p, !script_saw(c, "skipping the records"));
 }
 
 /* The coordinator skips a commit that no replica has, and the group can commit again. */
@@ -742,6 +744,7 @@ static void play(void **state)
 static const struct repair_case scripts[] = {
 	SCRIPT(an_unrepaired_replica_does_not_lead),
 	SCRIPT(a_segment_after_a_repaired_one_is_missing),
+	SCRIPT(a_scrub_finds_damage_during_a_rewrite, .finder = SCRUB),
 	SCRIPT(two_replicas_repair_each_other),
 	SCRIPT(repair_waits_for_the_intact_replica, .finder = SCRUB),
 	SCRIPT(no_replica_has_the_batch, .finder = SCRUB, .seed_cnt = 3),

@@ -375,6 +375,12 @@ enum script_copy script_copy(struct simcluster *c, const char *topic, unsigned p
 void script_make_topic(struct program *p, const char *name, unsigned partitions);
 /* Appends text to a file below topics/, on any mount. */
 void script_put(struct program *p, const char *path, const char *text);
+/* Reads a whole file of mount i into out. */
+int script_cat(struct program *p, unsigned i, uint64_t dir, const char *path, struct buf *out);
+/* Whether the history, which includes the brokers' logs, contains the text. */
+bool script_saw(const struct simcluster *c, const char *text);
+/* Restarts the brokers with the model object store. */
+void script_use_store(struct program *p);
 /* Returns a broker other than a and b. */
 unsigned script_another(const struct simcluster *c, unsigned a, unsigned b);
 

@@ -164,6 +164,34 @@ void script_put(struct program *p, const char *path, const char *text)
 	program_close(p);
 }
 
+int script_cat(struct program *p, unsigned i, uint64_t dir, const char *path, struct buf *out)
+{
+	int r = program_open_at(p, &p->c->fleet.v[i], dir, path, O_RDONLY);
+
+	buf_reset(out);
+	if (r)
+		return r;
+	while ((r = program_read(p, out->len)) > 0)
+		buf_put(out, p->data, (size_t)r);
+	program_close(p);
+	return r;
+}
+
+bool script_saw(const struct simcluster *c, const char *text)
+{
+	return memmem(c->history.data, c->history.len, text, strlen(text));
+}
+
+void script_use_store(struct program *p)
+{
+	fleet_use_store(&p->c->fleet);
+	for (unsigned i = 0; i < p->c->cnt; i++) {
+		simcluster_kill(p->c, i, false);
+		script_start(p, i);
+		UNTIL(p, simcluster_is_whole(p->c));
+	}
+}
+
 unsigned script_another(const struct simcluster *c, unsigned a, unsigned b)
 {
 	unsigned i = 0;
