@@ -198,24 +198,23 @@ static void a_timeout_is_not_cached(struct program *p)
 	program_close(p);
 }
 
-static void create_without_quorum(struct program *p)
+static void keep_asking(struct program *p)
 {
-	program_mkdir(p, &p->c->fleet.v[0], "late");
+	MUST(p, !program_open_at(p, &p->c->fleet.v[0], NODE_ROOT, "README", O_RDONLY));
+	while (program_size(p) >= 0)
+		;
 }
 
-/* The shutdown waits for a change of the metadata, and abandons the store's reads in each round. */
+/* A request makes the shutdown take a second round. Each round abandons the store's reads. */
 static void a_shutdown_does_not_spin(struct program *p)
 {
 	struct simcluster *c = p->c;
 	struct fleet_broker *b = &c->fleet.v[0];
 	uint64_t looks;
 
-	simcluster_kill(c, 0, false);
-	fleet_use_store(&c->fleet);
-	script_start(p, 0);
-	UNTIL(p, simcluster_is_whole(c));
-	script_isolate(c, 0, true);
-	simcluster_program(c, create_without_quorum, 0);
+	script_use_store(p);
+	MUST(p, !program_config(p, b, simcluster_topic(T), "remote.storage.enable=true\n"));
+	simcluster_program(c, keep_asking, 0);
 	program_sleep(p, 10000);
 	looks = b->looks;
 	simcluster_end(c, 0);
