@@ -265,7 +265,9 @@ static uint32_t parts_of(const struct handle *h, uint32_t *ret_end)
 
 static void wait_part(struct parked *p, struct be_partition *part)
 {
-	int r = part->is_open ? part_wait(part, p->until, &p->done) : 0;
+	/* A transaction buffers its records, so any pending append is another writer's. */
+	bool is_buffered = p->h->transaction && p->until != PART_STABLE;
+	int r = part->is_open && !is_buffered ? part_wait(part, p->until, &p->done) : 0;
 
 	if (r == -EINPROGRESS)
 		p->pending++;

@@ -307,6 +307,32 @@ static void a_loaded_transaction_keeps_its_slot(struct program *p)
 	transact_disconnect(&second);
 }
 
+/* A write to a transaction only fills a buffer. It must not share the fate of another writer's
+ * append to the same partition. */
+static void a_buffered_write_waits_for_no_append(struct program *p)
+{
+	struct simcluster *c = p->c;
+	struct open_file control;
+	unsigned own, topic;
+	char path[40];
+
+	MUST(p, !program_make(p, program_mount(p), NODE_TRANSACTIONS, "x"));
+	own = script_coordinator(c);
+	topic = c->known.parts[0].leader == own + 1;
+	MUST(p, !program_open_at(p, &c->fleet.v[own], NODE_TRANSACTIONS, "x/control", O_RDWR));
+	MUST(p, !say(p, "begin"));
+	control = program_put_aside(p);
+	snprintf(path, sizeof(path), "x/topics/%s/0", simcluster_topic(topic));
+	MUST(p, !program_open_at(p, p->b, NODE_TRANSACTIONS, path, O_WRONLY));
+	fleet_hold(&c->fleet.v[c->known.parts[topic].leader - 1], 0, 300000);
+	script_append(c, topic, own, 1);
+	program_sleep(p, 10000);
+	MUST(p, !say(p, "one\n") && c->fleet.now_us - p->asked_us < 100000);
+	MUST(p, script_told(c, 1) == TOLD_ASKED && !program_close(p));
+	program_take_up(p, &control);
+	MUST(p, !say(p, "abort") && !program_close(p));
+}
+
 #define SCRIPT(name)                                                                               \
 	{                                                                                          \
 #name, name, 3                                                                     \
@@ -318,6 +344,7 @@ static const struct script all[] = {
 	SCRIPT(copies_of_a_failed_switch_are_removed),
 	SCRIPT(serials_and_producer_ids_stay_unique),
 	SCRIPT(a_loaded_transaction_keeps_its_slot),
+	SCRIPT(a_buffered_write_waits_for_no_append),
 };
 
 int main(int argc, char **argv)
