@@ -95,6 +95,8 @@ int part_check_end(struct coord_part *part)
 	int64_t lost = INT64_MAX;
 	int r = part->q.top ? find_loss(part, &lost) : 0;
 
+	/* The queue does not know the epochs of deleted records, which the log may still have. */
+	lost = MAX(lost, part_view(part->p)->start);
 	part->is_checked = !r;
 	part->checked_epoch = part_leader_epoch(part->p);
 	if (r || lost >= part->q.top)

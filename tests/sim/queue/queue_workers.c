@@ -190,7 +190,49 @@ static void a_deposed_coordinator_renews_nothing(struct program *p)
 	program_close(p);
 }
 
+static void delete_records(struct program *p)
+{
+	MUST(p, !program_administer(p, "control", "delete-records in 0 20062\n"));
+}
+
+/* The deletion passes the queue's look-ahead, and ends in a newer leader epoch. The local log of a
+ * tiered partition still has the deleted records for a moment. */
+static void deleted_records_are_not_a_lost_tail(struct program *p)
+{
+	struct simcluster *c = p->c;
+	char lines[20000 + 1] = "";
+	struct fleet_broker *b;
+	unsigned leader;
+	int len;
+
+	script_use_store(p);
+	set_up(p, "mode=queue\n");
+	MUST(p, !program_config(p, p->b, "in",
+				"remote.storage.enable=true\nremote.upload.interval.ms=200\n"));
+	memset(lines, '\n', sizeof(lines) - 1);
+	script_put(p, "in/0", lines);
+	leader = script_leader(c, "in", 0);
+	restart(p, leader, 2000000);
+	UNTIL(p, simcluster_is_whole(c));
+	program_sleep(p, 12000000);
+	script_put(p, "in/0", "1\n2\n");
+	script_put(p, "in/0", "3\n");
+	program_sleep(p, 1000000);
+	b = &c->fleet.v[script_coordinator(c)];
+	MUST(p, !program_open_at(p, b, NODE_GROUPS, "g/topics/in", O_RDONLY));
+	len = program_read(p, 0);
+	MUST(p, len > 0);
+	fleet_slow_disk(b, 20);
+	simcluster_program(c, delete_records, 0);
+	UNTIL(p, part_view(host_topic_find(b->m.fs->be.ctx, "in")->parts[0])->start);
+	MUST(p, program_read(p, (unsigned)len) == -ESTALE);
+	MUST(p, program_read(p, (unsigned)len) == 2 && *p->data == '3');
+	MUST(p, !script_saw(c, "has lost its records"));
+	program_close(p);
+}
+
 static const struct script all[] = {
+	{ "deleted_records_are_not_a_lost_tail", deleted_records_are_not_a_lost_tail, 3 },
 	{ "a_deposed_coordinator_renews_nothing", a_deposed_coordinator_renews_nothing, 3 },
 	{ "leases_survive_failovers", leases_survive_failovers, 3 },
 	{ "keys_stay_in_order", keys_stay_in_order, 5 },
