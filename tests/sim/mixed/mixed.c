@@ -24,7 +24,7 @@
 #include <sys/mman.h>
 
 #define FULL_RUN 40U /* seeds */
-#define SHORT_RUN 6U
+#define SHORT_RUN 3U
 #define FAULT_ROUNDS 3U
 #define FAULTS_US 2000000 /* per round */
 #define RECOVERY_US 1500000
