@@ -250,7 +250,8 @@ static int skip_segment(struct plog *p, uint32_t idx, struct copy_head *h)
 	int r = idx + 1 < p->seg_cnt ? segment_load(p->segs[idx + 1]) : 0;
 
 	h->next = idx + 1 < p->seg_cnt ? p->segs[idx + 1]->base_offset : p->next_offset;
-	h->next_pos = plog_seg_end(p, idx);
+	/* A log start in a gap has the position of the next record, even in a later segment. */
+	h->next_pos = MAX(plog_seg_end(p, idx), p->start_pos);
 	return r;
 }
 

@@ -337,6 +337,31 @@ static void test_a_log_goes_on_behind_a_gap(void **state)
 	check_reopened(t);
 }
 
+/* The log start has the position of the next record, which is past the end of its own segment. */
+static void test_a_start_in_a_gap_across_segments(void **state)
+{
+	static const char *const keys[] = { "first", "gone", "gone", "second", "gone", "last" };
+	struct pair *t = *state;
+	uint64_t pos;
+
+	make_compact(t);
+	for (unsigned i = 0; i < ARRAY_CNT(keys); i++) {
+		put_key(t->from, t->a, keys[i], "value");
+		if (i == 1 || i == 4)
+			assert_int_equal(plog_roll(t->a, NOW), 0);
+	}
+	t->a->config.segment_bytes = 1; /* so that no segments are merged */
+	clean_at(t->a, NOW);
+	assert_int_equal(plog_offset_to_pos(t->a, 1, &pos), 0);
+	assert_true(pos > plog_seg_end(t->a, 0));
+	assert_int_equal(plog_raise_start(t->a, 1, pos), 0);
+	assert_int_equal(store_restart_log(t->to->s, t->b, 1, pos), 0);
+	copy_all(t, 0);
+	check_same(t->a, t->b);
+	reopen(t->to, &t->b, &t->config, true);
+	check_same(t->a, t->b);
+}
+
 static void test_a_gap_at_the_end_is_there_after_a_stop(void **state)
 {
 	struct pair *t = *state;
@@ -528,6 +553,7 @@ int main(void)
 		PAIR(test_gaps_are_the_same),
 		PAIR(test_epochs_of_records_that_are_gone),
 		PAIR(test_a_log_goes_on_behind_a_gap),
+		PAIR(test_a_start_in_a_gap_across_segments),
 		PAIR(test_a_gap_at_the_end_is_there_after_a_stop),
 		PAIR(test_a_segment_is_renewed_during_its_sync),
 		PAIR(test_what_does_not_follow_on_is_refused),
