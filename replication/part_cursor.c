@@ -226,6 +226,8 @@ static enum part_result await_view(struct part_cursor *c, struct part_reading *r
 			 c->part->topic->name, c->part->number);
 		return stall(c, -EHOSTUNREACH, ret);
 	}
+	/* A remote view from this time proves nothing later, so the next attempt asks again. */
+	c->since = 0;
 	pause_for(c, MIN(all->cursor_ms - c->behind_ms + 1, BEHIND_MS));
 	ret->err = -EAGAIN;
 	return READ_NOT_YET;

@@ -8,6 +8,7 @@
 #include "tests/sim/lib/simcluster.h"
 
 #include "daemon/cluster/cluster_impl.h"
+#include "replication/part_cursor.h"
 #include "replication/part_replica.h"
 
 #include <fcntl.h>
@@ -198,6 +199,45 @@ static void a_timeout_is_not_cached(struct program *p)
 	program_close(p);
 }
 
+static struct part_events real_events;
+
+static void lose_watches(void *ctx, struct be_partition *part, uint32_t node, const struct look *l)
+{
+	if (l->what != LOOK_VIEW || l->v[0] < 0)
+		real_events.look(ctx, part, node, l);
+}
+
+static void ignore_wake(struct part_cursor *cursor)
+{
+}
+
+/* A view from the time when too few replicas were in sync does not show the committed end. */
+static void a_waiting_cursor_renews_its_view(struct program *p)
+{
+	struct simcluster *c = p->c;
+	unsigned outsider = make_remote_topic(p), leader = script_leader(c, "few", 0);
+	unsigned follower = script_another(c, outsider, leader);
+	struct be_partition *part = partition_on(c, outsider);
+	struct part_cursor cursor;
+	struct part_reading got;
+
+	MUST(p, !program_config(p, &c->fleet.v[leader], "few", "min.insync.replicas=3\n"));
+	real_events = part->topic->all->events;
+	part->topic->all->events.look = lose_watches;
+	simcluster_kill(c, follower, false);
+	UNTIL(p, part_may_lack(part));
+	part_cursor_init(&cursor, CURSOR_TO_COMMITTED, ignore_wake);
+	part_cursor_seek(&cursor, part, 0, INT64_MAX);
+	UNTIL(p, part_cursor_open(&cursor, &got) == READ_NOT_YET && cursor.behind_ms >= 0);
+	script_start(p, follower);
+	UNTIL(p, !part_may_lack(part) && simcluster_is_whole(c));
+	MUST(p, !program_tell(p, NODE_TOPICS, "few/0", "two\n"));
+	UNTIL(p, part_cursor_open(&cursor, &got) == READ_END);
+	MUST(p, part_view(part)->end == 2);
+	part_cursor_cancel(&cursor);
+	part->topic->all->events = real_events;
+}
+
 static void keep_asking(struct program *p)
 {
 	MUST(p, !program_open_at(p, &p->c->fleet.v[0], NODE_ROOT, "README", O_RDONLY));
@@ -232,6 +272,7 @@ int main(int argc, char **argv)
 		{ "a_writer_keeps_its_sequence_numbers", a_writer_keeps_its_sequence_numbers, 4 },
 		{ "a_dormant_partition_gets_a_replica", a_dormant_partition_gets_a_replica, 4 },
 		{ "a_timeout_is_not_cached", a_timeout_is_not_cached, 4 },
+		{ "a_waiting_cursor_renews_its_view", a_waiting_cursor_renews_its_view, 4 },
 		{ "a_shutdown_does_not_spin", a_shutdown_does_not_spin, 3 },
 	};
 
