@@ -30,6 +30,7 @@
 #define RECOVERY_US 1500000
 #define SCRUB_MS 3000
 #define IDLE_S 2U
+#define IDLE_TRIES 8U /* the internal topics may still be compacted at first */
 /* The limits per idle broker and second. They leave room for heartbeats and periodic checks. */
 #define IDLE_CLOCK_READS 2000U
 #define IDLE_MESSAGES 180U
@@ -263,7 +264,7 @@ static void check_end(struct program *p)
 	if (mix_has(MIX_TIERING))
 		simtier_check_end(p);
 	for (unsigned i = 0; !is_idle(p); i++)
-		if (i == 4)
+		if (i == IDLE_TRIES)
 			simcluster_fail(p->c, "the cluster does not become idle");
 }
 
