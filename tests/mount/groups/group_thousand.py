@@ -46,9 +46,10 @@ with Broker():
             got += len(os.read(ready, 100))
         wait_until(lambda: all(state(f"g{i}")["state"] == "Stable"
                                for i in range(0, GROUPS, 37)), 60)
+        # In a cluster, the coordinators are being spread, and members join each new one.
         for i in range(0, GROUPS, 37):
-            assert_eq([[p] for p in range(MEMBERS)],
-                      sorted(m["t"] for m in shares(f"g{i}").values()))
+            wait_until(lambda: sorted(m.get("t", []) for m in shares(f"g{i}").values())
+                       == [[p] for p in range(MEMBERS)], 60, f"one partition per member of g{i}")
         for p in range(MEMBERS):
             append(f"t/{p}", b"one\ntwo\n")
         children[0].kill()
