@@ -103,6 +103,10 @@ void world_grow(struct world *w, unsigned k, unsigned part, int64_t by)
 		if (!q->id || q->topic != k || (q->part != -1 && q->part != (int)part))
 			continue;
 		assert_true(p->cnt < WORLD_RECORDS);
+		/* A later round of the shutdown must not expect this tail again. */
+		for (unsigned c = 0; w->ending && c < WORLD_CLIENTS; c++)
+			if (w->clients[c].tail.id == q->id)
+				w->clients[c].tail.id = 0;
 		p->ids[p->cnt] = q->id;
 		p->batches[p->cnt++] = w->next_batch;
 		q->id = 0;
