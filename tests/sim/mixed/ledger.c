@@ -4,8 +4,9 @@
 #include <stdlib.h>
 
 #define SHARED_KEYS 7U
-/* Retention keeps at least this many records, because none takes more than 150 bytes. */
-#define RETAINED_CNT (LEDGER_RETENTION_BYTES / 150)
+/* The most bytes that a record takes in a segment, and in an uploaded range of its own. */
+#define LOCAL_RECORD_BYTES 150
+#define REMOTE_RECORD_BYTES 1000
 
 static _Noreturn void fail_record(const struct ledger_record *r, const char *what)
 {
@@ -113,8 +114,11 @@ static int max_end(unsigned partition)
 
 bool ledger_may_be_deleted(unsigned partition, int off)
 {
-	return mix_has(MIX_RETENTION) && (off < mix_now()->parts[partition].requested_start ||
-					  off < max_end(partition) - RETAINED_CNT);
+	int record_bytes = mix_has(MIX_TIERING) ? REMOTE_RECORD_BYTES : LOCAL_RECORD_BYTES;
+
+	return mix_has(MIX_RETENTION) &&
+	       (off < mix_now()->parts[partition].requested_start ||
+		off < max_end(partition) - LEDGER_RETENTION_BYTES / record_bytes);
 }
 
 static int min_off(const struct ledger_record *r)

@@ -267,4 +267,11 @@ void mix_await_replicas(struct program *p)
 		resume_compaction(&p->c->fleet.v[i]);
 	for (int64_t until_us = p->c->fleet.now_us + CLUSTER_HEAL_US / 2; has_work(p->c, until_us);)
 		program_sleep(p, 100000);
+	/* Only delete-records and compaction can leave less than the limit in the store. */
+	for (unsigned i = 0; find_topic(LEDGER)->remote && i < LEDGER_PARTS; i++) {
+		const struct tier_extent *e = &find_topic(LEDGER)->remote[i].extent;
+
+		MUST(p, e->start <= mix_now()->parts[i].requested_start ||
+				mix_has(MIX_COMPACTION) || e->bytes >= LEDGER_RETENTION_BYTES);
+	}
 }
