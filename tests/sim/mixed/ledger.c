@@ -173,7 +173,7 @@ void ledger_check(void)
 	for (unsigned i = 0; i < m->batch_cnt; i++)
 		for (unsigned k = 0; k < m->batches[i].cnt; k++)
 			check_record(&m->batches[i].records[k]);
-	/* The end offset also reveals losses and duplicates among the records that nobody saw. */
+	/* The end offset also reveals losses and duplicates among the unseen records. */
 	for (unsigned i = 0; i < LEDGER_PARTS; i++)
 		if (m->parts[i].end < count_records(i, FATE_COMMITTED) ||
 		    m->parts[i].end > max_end(i))
