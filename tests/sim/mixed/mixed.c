@@ -24,7 +24,7 @@
 #include <sys/mman.h>
 
 #define FULL_RUN 40U /* seeds */
-#define SHORT_RUN 3U
+#define SHORT_RUN 1U /* seed 1 has every feature */
 #define FAULT_ROUNDS 3U
 #define FAULTS_US 2000000 /* per round */
 #define RECOVERY_US 1500000
@@ -295,7 +295,7 @@ static void run_seed(uint64_t seed)
 	ASSERT(m);
 	c = &m->c;
 	for (unsigned f = 0; f < MIX_FEATURE_CNT; f++)
-		m->chosen |= (unsigned)(fleet_rnd(&dice, 5) < 3) << f;
+		m->chosen |= (unsigned)(fleet_rnd(&dice, 5) < 3 || seed == 1) << f;
 	min_cnt = m->chosen & (1U << MIX_MOVES | 1U << MIX_UNHOSTED) ? 4 : 3;
 	simcluster_init(c, seed, fleet_rnd(&dice, 3) ? min_cnt : 5, prints);
 	for (enum feature f = 0; f < MIX_FEATURE_CNT; f++)
