@@ -134,13 +134,13 @@ def advertised(address):
 
 
 def runs(common):
-    """Yields each scenario with each of its combinations of versions."""
+    """Yields each scenario and its APIs with each of its combinations of versions."""
     newest = {api: versions[-1] for api, versions in common.items()}
     for function, apis in SCENARIOS:
         levels = {tuple(min(max(level, common[api][0]), newest[api]) for api in apis)
                   for level in range(max(newest.values()) + 1)}
         for level in sorted(levels):
-            yield function, newest | dict(zip(apis, level))
+            yield function, apis, newest | dict(zip(apis, level))
 
 
 def play(address, function, versions, run):
@@ -154,11 +154,15 @@ def play(address, function, versions, run):
     return side.responses
 
 
-def compare(ours, kafkas, common):
+def compare(ours, plain, authorizing, common):
     """Returns the (API, version) pairs that were compared, and the differences. A difference maps
-    "API label: path" and the two values to the versions that have it."""
+    "API label: path" and the two values to the versions that have it.
+
+    `plain` and `authorizing` are two Kafka brokers. Only the ACL requests go to the one with an
+    authorizer, because it fails ShareAcknowledge for an unknown topic with an internal error."""
     compared, differences = set(), collections.defaultdict(set)
-    for run, (function, versions) in enumerate(runs(common)):
+    for run, (function, apis, versions) in enumerate(runs(common)):
+        kafkas = authorizing if "CreateAcls" in apis else plain
         sides = [play(address, function, versions, run) for address in (ours, kafkas)]
         for api, label in sides[0] | sides[1]:
             compared.add((api, versions[api]))

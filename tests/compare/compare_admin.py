@@ -56,8 +56,7 @@ def metadata(s):
         describe("unknown ID", {"Name": None, "TopicId": UNKNOWN_ID})
 
 
-@scenario("DescribeTopicPartitions", "DescribeLogDirs", "DescribeCluster", "DescribeAcls",
-          "DescribeQuorum")
+@scenario("DescribeTopicPartitions", "DescribeLogDirs", "DescribeCluster", "DescribeQuorum")
 def descriptions(s):
     first, second = s.topic("a", 3, records=1)[0], s.topic("b")[0]
     names = [{"Name": name} for name in (second, first, s.name("none"))]
@@ -74,8 +73,6 @@ def descriptions(s):
     s.ask("plain", "DescribeCluster")
     s.ask("operations", "DescribeCluster", IncludeClusterAuthorizedOperations=True)
     s.ask("controllers", "DescribeCluster", EndpointType=2)
-    s.ask("all", "DescribeAcls", ResourceTypeFilter=1, ResourceNameFilter=None, Operation=1,
-          PrincipalFilter=None, HostFilter=None, PermissionType=1)
     for label, topic in (("metadata", "__cluster_metadata"), ("other topic", first)):
         s.ask(label, "DescribeQuorum", Topics=[{"TopicName": topic, "Partitions": [{}]}])
 
@@ -368,3 +365,31 @@ def quotas(s):
     describe("unknown match", ("user", 9, None))
     describe("exact without a name", ("user", 0, None))
     alter("remove", [user], (rate, None))
+
+
+@scenario("CreateAcls", "DescribeAcls", "DeleteAcls")
+def acls(s):
+    everything, match, literal, prefixed = range(1, 5)
+    read, write, deny, allow = 3, 4, 2, 3
+    name = s.name("t")
+    rule = {"ResourceType": TOPIC, "ResourceName": name, "ResourcePatternType": prefixed,
+            "Principal": "User:*", "Host": "*", "Operation": read, "PermissionType": allow}
+    exact = {"ResourceTypeFilter": TOPIC, "ResourceNameFilter": name, "PatternTypeFilter": prefixed,
+             "PrincipalFilter": None, "HostFilter": None, "Operation": read,
+             "PermissionType": allow}
+
+    for label, fields in (("valid", {}), ("repeated", {}), ("empty name", {"ResourceName": ""}),
+                          ("no principal type", {"Principal": "anna"})):
+        s.ask(label, "CreateAcls", Creations=[rule | fields])
+    wait_until(lambda: s.do("DescribeAcls", **exact)["Resources"])
+    for label, fields in (("exact", {}), ("literal", {"PatternTypeFilter": literal}),
+                          ("any pattern", {"PatternTypeFilter": everything}),
+                          ("match", {"PatternTypeFilter": match, "ResourceNameFilter": name + "x"}),
+                          ("other operation", {"Operation": write}),
+                          ("other principal", {"PrincipalFilter": "User:anna"})):
+        s.ask(label, "DescribeAcls", **exact | fields)
+    s.ask("no match", "DeleteAcls", Filters=[exact | {"PermissionType": deny}])
+    s.ask("valid", "DeleteAcls", Filters=[exact])
+    wait_until(lambda: not s.do("DescribeAcls", **exact)["Resources"])
+    s.ask("all", "DescribeAcls", ResourceTypeFilter=1, ResourceNameFilter=None, Operation=1,
+          PrincipalFilter=None, HostFilter=None, PermissionType=1)

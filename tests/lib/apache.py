@@ -20,9 +20,13 @@ share.coordinator.state.topic.num.partitions=1
 group.initial.rebalance.delay.ms=0
 log.dirs={dir}/logs
 """
+# Enables ACLs, and exempts clients without a login from them.
+AUTHORIZER = """authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
+super.users=User:ANONYMOUS
+"""
 
 
-def start_cluster(directories, jars, *heap, preexec=None):
+def start_cluster(directories, jars, *heap, preexec=None, settings=""):
     """Starts one broker for each data directory, which it creates. Returns each broker's process
     and address. Kafka may not be ready yet, so clients must wait for it."""
     with contextlib.ExitStack() as stack:
@@ -36,7 +40,7 @@ def start_cluster(directories, jars, *heap, preexec=None):
         os.makedirs(directory)
         with open(directory + "/properties", "w", encoding="utf-8") as f:
             f.write(PROPERTIES.format(node=i + 1, voters=voters, port=port, controller=controller,
-                                      dir=directory))
+                                      dir=directory) + settings)
         subprocess.run([*classes, "kafka.tools.StorageTool", "format", "-t",
                         "MkU3OEVBNTcwNTJENDM2Qk", "-c", directory + "/properties"],
                        check=True, timeout=120, **quiet)
@@ -45,6 +49,6 @@ def start_cluster(directories, jars, *heap, preexec=None):
             for directory, (port, _) in zip(directories, ports, strict=True)]
 
 
-def start(directory, jars, *heap, preexec=None):
+def start(directory, jars, *heap, preexec=None, settings=""):
     """Like start_cluster(), for a single broker."""
-    return start_cluster([directory], jars, *heap, preexec=preexec)[0]
+    return start_cluster([directory], jars, *heap, preexec=preexec, settings=settings)[0]

@@ -21,25 +21,32 @@ def intended():
         return [re.compile(line) for line in f.read().splitlines() if line and line[0] != "#"]
 
 
-def is_serving(address):
+def is_serving(process, address):
     assert process.poll() is None, "Kafka has exited"
     with contextlib.suppress(OSError):
         return compare.advertised(address)
 
 
-process, reference = apache.start(CASE_DIR + "/apache", os.environ["SOURCE"] + "/build/kafka-java",
-                                  "-Xmx512m")
-try:
-    with Broker(), Kafka() as kafka:
-        wait_until(lambda: is_serving(reference), limit_s=120)
-        # Kafka 4 has removed Produce 0 to 2.
-        common = {api: [v for v in versions
-                        if within(definitions()[api + "Request"]["validVersions"], v)]
-                  for api, versions in compare.advertised(kafka.address).items()}
-        compared, differences = compare.compare(kafka.address, reference, common)
-finally:
-    process.kill()
-    process.wait()
+@contextlib.contextmanager
+def reference(name, settings=""):
+    process, address = apache.start(
+        f"{CASE_DIR}/{name}", os.environ["SOURCE"] + "/build/kafka-java", "-Xmx512m",
+        "-XX:TieredStopAtLevel=1", settings=settings)
+    try:
+        wait_until(lambda: is_serving(process, address), limit_s=120)
+        yield address
+    finally:
+        process.kill()
+        process.wait()
+
+
+with (reference("plain") as plain, reference("authorizing", apache.AUTHORIZER) as authorizing,
+      Broker(), Kafka() as kafka):
+    # Kafka 4 has removed Produce 0 to 2.
+    common = {api: [v for v in versions
+                    if within(definitions()[api + "Request"]["validVersions"], v)]
+              for api, versions in compare.advertised(kafka.address).items()}
+    compared, differences = compare.compare(kafka.address, plain, authorizing, common)
 
 patterns, used, unintended = intended(), set(), 0
 for (place, ours, kafkas), versions in differences.items():
