@@ -11,6 +11,7 @@
 #include "daemon/covered.h"
 #include "daemon/listener.h"
 #include "daemon/notify.h"
+#include "daemon/offline/standalone.h"
 #include "daemon/producers/producers.h"
 #include "daemon/round.h"
 #include "daemon/supervisor.h"
@@ -285,6 +286,9 @@ static int open_store(struct server *s, const struct broker_options *o,
 		LOG_AT(LOG_ERROR, s->data, r, "the data directory cannot be opened");
 		return r;
 	}
+	r = *o->listen ? standalone_check_growth(s->disk, s->data, o->log_level) : 0;
+	if (r)
+		return r;
 	r = store_open(s->disk, &config, broker_now_ms(), &s->store, report);
 	if (r)
 		LOG_AT(LOG_ERROR, s->data, r, "%s",

@@ -38,6 +38,10 @@ void transactions_step(struct txn_shards *shards);
 /* On a standalone broker: the first offset that the recovery of an unfinished commit would search
  * in this partition, or INT64_MAX. */
 int64_t transactions_first_needed(const struct txn_shards *shards, const struct be_partition *p);
+/* On a standalone broker: whether a record with this key exists only while its transaction is
+ * unfinished. These are staged records and the heads of intents. */
+#define TRANSACTIONS_SLOT_KEY_LEN 10
+bool transactions_is_slot_key(const void *key, size_t len);
 
 uint32_t transactions_shard_of(const struct host *host, const char *name);
 /* A shard, by its number or by one of its ids. NULL if this broker has never coordinated it. */

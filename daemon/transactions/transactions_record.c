@@ -52,6 +52,14 @@ int txn_key_decode(const void *data, size_t len, struct txn_key *ret)
 	return 0;
 }
 
+bool transactions_is_slot_key(const void *key, size_t len)
+{
+	struct txn_key k;
+
+	return len == TRANSACTIONS_SLOT_KEY_LEN && !txn_key_decode(key, len, &k) &&
+	       (k.type == TXN_KEY_STAGE || (k.type == TXN_KEY_PART && !k.idx));
+}
+
 /* ---- Parts ---- */
 
 void txn_head_put(struct buf *b, const struct txn_head *h)
