@@ -174,7 +174,8 @@ static int drop_local_replica(struct be_partition *p)
 	r = log ? store_forget_log(t->all->store, log) : 0;
 	if (r)
 		LOG_AT(LOG_WARN, t->name, r,
-		       "the journal still contains records of the deleted replica of partition %u",
+		       "the journal or checkpoint still refers to the deleted replica of "
+		       "partition %u",
 		       p->number);
 	r = store_delete(t->all->store, t->name, t->id, p->number);
 	if (r)

@@ -295,9 +295,37 @@ static int empty_log(struct store *s, struct plog *p, int64_t offset, uint64_t p
 	return err;
 }
 
+/* The checkpoint entry outlives the directory until the next checkpoint, so it must not name a
+ * segment. The files stay, because deleting a large log here would block the broker. */
+static int forget_segments(struct store *s, struct part *part)
+{
+	const struct plog *p = part->plog;
+	struct plog_point start = { .segment_base = -1, .max_ts_ms = -1 };
+	int err;
+
+	store_kick(s);
+	sequences_job_cancel(s, part);
+	err = store_wait(s, is_idle, part);
+	if (err || s->failed)
+		return s->failed ? -EIO : err;
+	/* A pending fsync may have written a journal entry during the wait. */
+	if (is_in_journal(s, part))
+		return empty_log(s, part->plog, 0, 0);
+	start.next_offset = p->start_offset;
+	start.end_pos = p->start_pos;
+	err = forget_end(s, part, &start);
+	if (err)
+		store_fail(s, err, "deleting", p->dir);
+	return err ? -EIO : 0;
+}
+
 int store_forget_log(struct store *s, struct plog *p)
 {
-	return is_in_journal(s, store_part_of(p)) ? empty_log(s, p, 0, 0) : 0;
+	struct part *part = store_part_of(p);
+
+	if (is_in_journal(s, part))
+		return empty_log(s, p, 0, 0);
+	return p->next_offset ? forget_segments(s, part) : 0;
 }
 
 int store_restart_log(struct store *s, struct plog *p, int64_t offset, uint64_t pos)

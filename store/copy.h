@@ -118,7 +118,8 @@ MUST_CHECK int store_restart_log(struct store *s, struct plog *p, int64_t offset
 /* The same for a log that has never had a segment. It writes nothing, so it is not durable. */
 void store_move_empty_log(struct store *s, struct plog *p, int64_t offset, uint64_t pos);
 /* Call this before deleting a replica that may later be recreated, so that its journal entries are
- * not replayed into the new log. Fails like store_cut(). */
+ * not replayed into the new log, and recovery does not expect its segments. Fails like
+ * store_cut(). */
 MUST_CHECK int store_forget_log(struct store *s, struct plog *p);
 
 /* Durably sets the cluster id of a data directory that joins a cluster. Fails with -ENOTEMPTY

@@ -2,6 +2,7 @@
  * What the store tells of logs that are not open: whenever it tells their ends, opening them finds
  * the same; and what was synced, or a clean stop has seen, is told.
  */
+#include "store/copy.h"
 #include "tests/lib/store_fixture.h"
 
 #include <sys/uio.h>
@@ -353,6 +354,27 @@ static void test_a_copied_directory_does_not_divert_the_journal(void **state)
 	assert_int_equal(plog_ok(f, 0, &PLOG)->next_offset, 4);
 }
 
+/* Partition 0 is deleted completely. The power fails before partition 1 is renamed. */
+static void test_a_moved_replica_returns_after_a_power_loss(void **state)
+{
+	struct fixture *f = *state;
+
+	open_ok(f);
+	for (uint32_t i = 0; i < 2000; i++)
+		assert_int_equal(append(f, plog_ok(f, i % 2, &PLOG), "line\n"), 0);
+	close_ok(f);
+	open_ok(f);
+	for (uint32_t i = 0; i < 2; i++)
+		assert_int_equal(store_forget_log(f->s, plog_ok(f, i, &PLOG)), 0);
+	assert_int_equal(store_delete(f->s, "orders", ID, 0), 0);
+	pump(f);
+	simdisk_crash(f->sim, 1);
+	bury(f);
+	open_ok(f);
+	assert_int_equal(plog_ok(f, 0, &PLOG)->next_offset, 0);
+	assert_int_equal(plog_ok(f, 1, &PLOG)->next_offset, 1000);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -366,6 +388,7 @@ int main(void)
 		CASE(test_an_unused_partition_is_deleted_with_its_directory),
 		CASE(test_directories_are_not_looked_into_after_a_clean_stop),
 		CASE(test_a_copied_directory_does_not_divert_the_journal),
+		CASE(test_a_moved_replica_returns_after_a_power_loss),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
