@@ -130,7 +130,7 @@ static int dir_rename(struct store *s, const char *dir, const struct owner *o, b
 	store_hex(o->topic_id, hex);
 	/* Eight digits of the id: the name must fit into NAME_MAX, however long the topic's is. */
 	hex[8] = '\0';
-	len = snprintf(to, sizeof(to), "%.220s.%s-%u", dir, hex, o->partition);
+	len = snprintf(to, sizeof(to), "%.*s.%s-%u", TEXTS_DIR_STEM_MAX, dir, hex, o->partition);
 	snprintf(to + len, sizeof(to) - (size_t)len, ".%s", keeps ? "stray" : "gone");
 	for (unsigned n = 2; keeps && !disk_stat(s->disk, to, &st); n++)
 		snprintf(to + len, sizeof(to) - (size_t)len, ".%u.stray", n);
@@ -268,9 +268,9 @@ static int sweep_name(void *ctx, const char *name)
 	bool is_named;
 	int err;
 
-	if (has_suffix(name, ".gone"))
+	if (texts_is_gone_dir(name))
 		sw->s->gone_ready = true;
-	if (has_suffix(name, ".stray"))
+	else if (has_suffix(name, ".stray") || has_suffix(name, ".gone"))
 		by->on_unknown(by->ctx, name);
 	if (!texts_get_dir(name, topic, &partition))
 		return 0;

@@ -214,3 +214,22 @@ bool texts_get_dir(const char *name, char ret_topic[TOPIC_NAME_MAX + 1], uint32_
 	*ret_partition = (uint32_t)n;
 	return true;
 }
+
+bool texts_is_gone_dir(const char *name)
+{
+	char stem[TEXTS_DIR_STEM_MAX + sizeof(".12345678-4294967295")], word[TOPIC_NAME_MAX + 1];
+	const char *suffix = strrchr(name, '.');
+	uint32_t partition, named;
+	char *dot;
+
+	if (!suffix || strcmp(suffix, ".gone") != 0 || (size_t)(suffix - name) >= sizeof(stem))
+		return false;
+	snprintf(stem, sizeof(stem), "%.*s", (int)(suffix - name), name);
+	dot = strrchr(stem, '.');
+	if (!dot || !texts_get_dir(dot + 1, word, &partition) ||
+	    strspn(word, "0123456789abcdef") != 8 || word[8])
+		return false;
+	*dot = '\0';
+	return dot - stem == TEXTS_DIR_STEM_MAX ||
+	       (texts_get_dir(stem, word, &named) && named == partition);
+}

@@ -18,6 +18,8 @@
 #include "base/limits.h"
 
 #define TEXTS_ID_LEN 22U
+/* A directory name is truncated to this length before it gets a suffix. */
+#define TEXTS_DIR_STEM_MAX 220
 /* Room for any of them. */
 #define TEXTS_MAX 192U
 
@@ -36,6 +38,9 @@ MUST_CHECK int texts_get_id(const char *text, size_t len, uint8_t ret[16]);
 
 /* Splits the name of a partition's directory, "orders-0". False: it is none. */
 bool texts_get_dir(const char *name, char ret_topic[TOPIC_NAME_MAX + 1], uint32_t *ret_partition);
+/* Whether the store gives this name to a directory that it deletes: "orders-0.1a2b3c4d-0.gone".
+ * The rename is the durable record of the deletion. All releases use this form. */
+bool texts_is_gone_dir(const char *name);
 
 /* Each returns the length; ret ends in a NUL beyond it. */
 size_t texts_put_meta(const struct meta_text *m, char ret[TEXTS_MAX]);

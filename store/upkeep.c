@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "store/stall.h"
 #include "store/store_impl.h"
+#include "store/texts.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -552,7 +553,7 @@ static int gone_name(void *ctx, const char *name)
 	struct store *s = ctx;
 	size_t len = strlen(name);
 
-	if (len <= 5 || strcmp(name + len - 5, ".gone") || len >= TOPIC_DIR_MAX + 32)
+	if (!texts_is_gone_dir(name))
 		return 0;
 	buf_put(&s->gone_names, name, len + 1);
 	return buf_err(&s->gone_names);

@@ -109,10 +109,9 @@ static int on_top_name(void *ctx, const char *name)
 	};
 	struct names *n = ctx;
 	char topic[TOPIC_NAME_MAX + 1];
-	size_t len = strlen(name);
 	uint32_t partition;
 
-	if (len > 5 && !strcmp(name + len - 5, ".gone"))
+	if (texts_is_gone_dir(name))
 		verify_note(n->v, name, "is being deleted; deletion resumes at the next startup");
 	else if (!is_one_of(name, KNOWN, ARRAY_CNT(KNOWN)) &&
 		 !texts_get_dir(name, topic, &partition))

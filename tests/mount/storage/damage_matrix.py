@@ -40,7 +40,7 @@ SMALL = {
     "debts": {"whole": (*DAMAGED, *ODD_FILE), "refused": ("immutable",)},
     "clean-shutdown": {"whole": (*DAMAGED, *ODD_FILE), "refused": ("immutable",)},
     "clean-shutdown.new": {"whole": (*DAMAGED, *ODD_FILE), "refused": ("immutable",)},
-    "x-0.x.gone": {"whole": ODD_FILE},
+    "x-0.0102abcd-0.gone": {"whole": ODD_FILE},
     "__cluster_metadata-0/SNAPSHOT": {"whole": ("gone", "immutable"),
                                       "told": ("empty", "bit", "cut", *ODD_FILE)},
     "__cluster_metadata-0/SNAPSHOT.new": {"whole": ODD_FILE},

@@ -37,8 +37,8 @@ told ': no fault$' 0
 echo hello >"$DATA/hello"
 echo hello >"$DATA/orders-0/hello"
 told '^note: hello: is not a topicfs file' 0
-mv "$DATA/orders-0" "$DATA/orders-0.x.gone"
-told '^note: orders-0.x.gone: ' 1
+mv "$DATA/orders-0" "$DATA/orders-0.0102abcd-0.gone"
+told '^note: orders-0.0102abcd-0.gone: ' 1
 
 # The loss of a whole segment after a compacted one is not a gap.
 start_broker --set log.cleaner.backoff.ms=50

@@ -375,6 +375,39 @@ static void test_a_moved_replica_returns_after_a_power_loss(void **state)
 	assert_int_equal(plog_ok(f, 1, &PLOG)->next_offset, 1000);
 }
 
+static void count_unknown(void *ctx, const char *dir)
+{
+	++*(unsigned *)ctx;
+}
+
+static void test_startup_removes_only_renamed_directories(void **state)
+{
+	struct fixture *f = *state;
+	char truncated[256];
+	const char *const renamed[] = { "t-0.0102abcd-0.gone", "a.b-12.0102abcd-12.gone",
+					truncated };
+	const char *const foreign[] = { "notes.gone", "orders-0.gone", "t-0.original-0.gone",
+					"t-0.20260101-1.gone", "notes.20260101-1.gone" };
+	unsigned unknown_cnt = 0;
+	const struct store_sweeper sweeper = { .ctx = &unknown_cnt, .on_unknown = count_unknown };
+	struct disk_stat st;
+
+	snprintf(truncated, sizeof(truncated), "%0220d.0102abcd-7.gone", 0);
+	open_ok(f);
+	for (unsigned i = 0; i < ARRAY_CNT(renamed); i++)
+		assert_int_equal(disk_mkdir(f->d, renamed[i]), 0);
+	for (unsigned i = 0; i < ARRAY_CNT(foreign); i++)
+		assert_int_equal(disk_mkdir(f->d, foreign[i]), 0);
+	assert_int_equal(store_sweep(f->s, &sweeper), 0);
+	for (unsigned i = 0; i < 5; i++)
+		tick(f, 100);
+	for (unsigned i = 0; i < ARRAY_CNT(renamed); i++)
+		assert_int_equal(disk_stat(f->d, renamed[i], &st), -ENOENT);
+	for (unsigned i = 0; i < ARRAY_CNT(foreign); i++)
+		assert_int_equal(disk_stat(f->d, foreign[i], &st), 0);
+	assert_int_equal(unknown_cnt, ARRAY_CNT(foreign));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -389,6 +422,7 @@ int main(void)
 		CASE(test_directories_are_not_looked_into_after_a_clean_stop),
 		CASE(test_a_copied_directory_does_not_divert_the_journal),
 		CASE(test_a_moved_replica_returns_after_a_power_loss),
+		CASE(test_startup_removes_only_renamed_directories),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
