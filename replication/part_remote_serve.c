@@ -190,11 +190,15 @@ static void respond(struct be_partition *p, struct remote_read *k, struct look_a
 	remote_read_free(all, k);
 }
 
-/* Whether this replica has every record that the requester knows of. */
+/* Whether this replica has every record that the requester knows of. The requester takes the view
+ * for the committed end, and its metadata may not show that a follower has lost records. */
 static bool can_serve(struct be_partition *p, const struct look *l)
 {
-	return p->log && !p->far && !p->topic->all->is_rejoining &&
-	       (part_is_led(p) || (part_is_sure(p->replica) && part_view(p)->end >= l->end));
+	if (!p->log || p->far || p->topic->all->is_rejoining)
+		return false;
+	if (!replica_leads(&p->replica->r) && (part_may_lack(p) || part_state(p) >= PART_STALE))
+		return false;
+	return part_is_led(p) || (part_is_sure(p->replica) && part_view(p)->end >= l->end);
 }
 
 static bool has_news(const struct parts *all, struct be_partition *p, const struct remote_read *k)

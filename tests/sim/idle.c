@@ -238,6 +238,43 @@ static void a_waiting_cursor_renews_its_view(struct program *p)
 	part->topic->all->events = real_events;
 }
 
+static uint32_t asked_node;
+
+static void ask_one_node(void *ctx, struct be_partition *part, uint32_t node, const struct look *l)
+{
+	real_events.look(ctx, part, asked_node, l);
+}
+
+/* The requester's metadata may be older or newer than the view, so the follower must decide. */
+static void a_wiped_follower_serves_no_view(struct program *p)
+{
+	struct simcluster *c = p->c;
+	unsigned outsider = make_remote_topic(p), leader = script_leader(c, "few", 0);
+	unsigned follower = script_another(c, outsider, leader);
+	struct be_partition *part = partition_on(c, outsider);
+
+	MUST(p, !program_config(p, &c->fleet.v[leader], "few", "min.insync.replicas=3\n"));
+	real_events = part->topic->all->events;
+	part->topic->all->events.look = ask_one_node;
+	asked_node = follower + 1;
+	simcluster_kill(c, follower, false);
+	simcluster_wipe(c, follower);
+	script_cut(c, leader, follower, true);
+	script_cut(c, follower, leader, true);
+	script_start(p, follower);
+	UNTIL(p, c->fleet.v[follower].is_mounted);
+	/* Without another replica to ask, the follower falls back to its own empty log. */
+	for (unsigned i = 0; i < c->cnt; i++)
+		if (i != follower && i != outsider) {
+			script_cut(c, i, follower, true);
+			script_cut(c, follower, i, true);
+		}
+	WHILE_MS(p, 8000, part_view(part)->end == 1 || !part_has_ends(part));
+	script_isolate(c, follower, false);
+	UNTIL(p, part_view(part)->end == 1);
+	part->topic->all->events = real_events;
+}
+
 static void keep_asking(struct program *p)
 {
 	MUST(p, !program_open_at(p, &p->c->fleet.v[0], NODE_ROOT, "README", O_RDONLY));
@@ -273,6 +310,7 @@ int main(int argc, char **argv)
 		{ "a_dormant_partition_gets_a_replica", a_dormant_partition_gets_a_replica, 4 },
 		{ "a_timeout_is_not_cached", a_timeout_is_not_cached, 4 },
 		{ "a_waiting_cursor_renews_its_view", a_waiting_cursor_renews_its_view, 4 },
+		{ "a_wiped_follower_serves_no_view", a_wiped_follower_serves_no_view, 4 },
 		{ "a_shutdown_does_not_spin", a_shutdown_does_not_spin, 3 },
 	};
 
