@@ -12,6 +12,7 @@ void round_tick(struct round *r)
 	r->deadline_ms = broker_tick(r->broker);
 	r->deadline_ms = MIN(r->deadline_ms, queues_deadline(r->broker->host.groups));
 	r->deadline_ms = MIN(r->deadline_ms, limiter_deadline_ms(&r->broker->host.limiter));
+	r->deadline_ms = MIN(r->deadline_ms, parts_cursors_deadline(r->broker->host.parts));
 	/* What came of it is for the next round, which is not to wait for a request. */
 	if (store_has_event(r->broker->host.store))
 		r->deadline_ms = r->broker->host.mono_us / 1000;

@@ -275,6 +275,37 @@ static void a_wiped_follower_serves_no_view(struct program *p)
 	part->topic->all->events = real_events;
 }
 
+struct timed_cursor {
+	struct part_cursor cursor;
+	unsigned wake_cnt;
+	int64_t late_ms;
+};
+
+static void pause_again(struct part_cursor *cursor)
+{
+	struct timed_cursor *t = CONTAINER_OF(cursor, struct timed_cursor, cursor);
+	struct part_reading got;
+
+	/* The first pause starts outside the broker's loop, so it is not measured. */
+	if (t->wake_cnt++ > 1)
+		t->late_ms = MAX(t->late_ms, cursor->part->topic->all->cursor_ms - cursor->due_ms);
+	if (part_cursor_fail(cursor, -ENODATA, &got) != READ_NOT_YET)
+		t->late_ms = INT64_MAX;
+}
+
+static void a_paused_cursor_wakes_on_time(struct program *p)
+{
+	struct be_partition *part = partition_on(p->c, make_remote_topic(p));
+	struct timed_cursor t = { 0 };
+
+	part_cursor_init(&t.cursor, 0, pause_again);
+	part_cursor_seek(&t.cursor, part, 0, INT64_MAX);
+	pause_again(&t.cursor);
+	UNTIL(p, t.wake_cnt > 12);
+	part_cursor_cancel(&t.cursor);
+	MUST(p, t.late_ms <= 2);
+}
+
 static void keep_asking(struct program *p)
 {
 	MUST(p, !program_open_at(p, &p->c->fleet.v[0], NODE_ROOT, "README", O_RDONLY));
@@ -311,6 +342,7 @@ int main(int argc, char **argv)
 		{ "a_timeout_is_not_cached", a_timeout_is_not_cached, 4 },
 		{ "a_waiting_cursor_renews_its_view", a_waiting_cursor_renews_its_view, 4 },
 		{ "a_wiped_follower_serves_no_view", a_wiped_follower_serves_no_view, 4 },
+		{ "a_paused_cursor_wakes_on_time", a_paused_cursor_wakes_on_time, 4 },
 		{ "a_shutdown_does_not_spin", a_shutdown_does_not_spin, 3 },
 	};
 
