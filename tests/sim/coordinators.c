@@ -77,7 +77,6 @@ static void consume(struct program *p)
 	struct fleet_broker *b = &p->c->fleet.v[p->number];
 	size_t len = 0;
 
-	memset(given, 0, sizeof(given));
 	while (!strstr(given, "three\n")) {
 		int r = 0;
 
@@ -96,6 +95,13 @@ static void consume(struct program *p)
 		len += (size_t)r;
 	}
 	program_close(p);
+}
+
+/* The script looks at `given` before the program runs, so an earlier result must not remain. */
+static struct program *start_consumer(struct simcluster *c, unsigned broker)
+{
+	memset(given, 0, sizeof(given));
+	return simcluster_program(c, consume, broker);
 }
 
 /*
@@ -130,7 +136,7 @@ static void letter_of_the_coordinator_before(struct program *p)
 	simcluster_kill(c, own, false);
 	UNTIL(p, script_coordinator(c) < c->cnt && script_coordinator(c) != own);
 	script_isolate(c, to, true);
-	simcluster_program(c, consume, script_another(c, own, to));
+	start_consumer(c, script_another(c, own, to));
 	UNTIL(p, !strcmp(given, "other\n"));
 	WHILE_MS(p, 50, !strcmp(given, "other\n"));
 	script_isolate(c, to, false);
@@ -242,7 +248,7 @@ static void partition_that_is_away(struct program *p)
 	script_put(p, "in/1", "other\n");
 	simcluster_kill(c, away, false);
 	UNTIL(p, script_leader(c, "in", 0) == c->cnt);
-	simcluster_program(c, consume, own);
+	start_consumer(c, own);
 	UNTIL(p, !strcmp(given, "other\n"));
 	script_start(p, away);
 	UNTIL(p, !strcmp(given, "other\nthree\n"));
@@ -357,7 +363,7 @@ static void coordinator_with_a_lagging_replica(struct program *p)
 	MUST(p, !program_write(p, "one\ntwo\nthree\n", 14));
 	program_close(p);
 	MUST(p, script_copy(c, "in", 0, own) == OLD_COPY && script_coordinator(c) == own);
-	simcluster_program(c, consume, own);
+	start_consumer(c, own);
 	UNTIL(p, !strcmp(given, "one\ntwo\nthree\n"));
 	p->number = own;
 	commit_three(p);
