@@ -11,6 +11,8 @@ with Cluster("--set", "broker.session.timeout.ms=1500") as cluster:
     one, two, three = cluster
     for name in ("topics/t", "topics/deleted", "groups/g"):
         os.mkdir(one.path(name))
+    # The quorum can return with only one in-sync replica, which must accept the blocked write.
+    one.append("topics/t/config", b"min.insync.replicas=1\n")
     cluster.wait_in_sync("t")
     cluster.wait_in_sync("__consumer_offsets")
     one.append("topics/t/0", OLD)

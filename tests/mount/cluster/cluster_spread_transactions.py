@@ -86,6 +86,16 @@ def resume_sessions_after_reload(node):
         os.close(fd)
 
 
+def is_removed(node, name):
+    """close() does not wait for the coordinator, so another mount's request can overtake it."""
+    try:
+        os.rmdir(node.path(f"transactions/{name}"))
+    except OSError as e:
+        assert_eq(errno.EBUSY, e.errno)
+        return False
+    return True
+
+
 def describe(via):
     got = via.call(admin.DescribeTransactionsRequest, 0, transactional_ids=[*KAFKA, "none"])
     return [(t.transactional_id, t.error_code, t.transaction_state, t.producer_id, t.producer_epoch)
@@ -168,7 +178,7 @@ with Cluster(nodes=FIVE, listed=FIVE) as cluster, \
     for control in controls.values():
         os.close(control)
     for name in FILES:
-        os.rmdir(cluster[2].path(f"transactions/{name}"))
+        wait_until(lambda: is_removed(cluster[2], name), what="the session has ended")
     assert_eq(len(IDLE + KAFKA), len(os.listdir(cluster[2].path("transactions"))))
     for consumer in consumers:
         consumer.close()
