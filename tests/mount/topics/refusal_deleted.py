@@ -10,6 +10,20 @@ def limit(pid, count):
     resource.prlimit(pid, resource.RLIMIT_NOFILE, (count, most))
 
 
+def is_deleted(name):
+    """If the broker opens a log in the background meanwhile, it closes the metadata log to get a
+    descriptor. The deletion is then rejected, until another change has reopened that log."""
+    try:
+        os.rmdir(topic(name))
+        return True
+    except OSError as e:
+        assert_eq(errno.EMFILE, e.errno)
+    limit(broker.pid, 4096)
+    os.chmod(topic(name), os.stat(topic(name)).st_mode & 0o777 ^ 1)
+    limit(broker.pid, 3)
+    return False
+
+
 allow_log("EMFILE")
 with Broker() as broker:
     for name, parts in (("written", 1), ("unopened", 2), ("again", 3)):
@@ -24,7 +38,7 @@ with Broker() as broker:
     for turn in (b"one\n", b"two\n"):
         limit(broker.pid, 3)
         for name in ("written", "unopened", "again"):
-            os.rmdir(topic(name))
+            wait_until(lambda: is_deleted(name))
             assert name not in os.listdir(topic(""))
         limit(broker.pid, 4096)
         for name, parts in (("written", 2), ("unopened", 1), ("again", 3)):
