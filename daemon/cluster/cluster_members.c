@@ -47,7 +47,9 @@ static bool belongs(const struct cluster *c, const struct peer *p)
 
 bool members_has_founder(const struct cluster *c)
 {
-	return metadata_is_cluster(metalog_state(c->host->meta));
+	/* A restarted controller knows its quorum before it has applied the metadata. */
+	return metadata_is_cluster(metalog_state(c->host->meta)) ||
+	       raft_members(quorum_raft(c->host->meta))->cnt > 1;
 }
 
 bool members_admit(struct cluster *c, const struct peer *p)
