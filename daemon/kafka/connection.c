@@ -248,6 +248,7 @@ static int on_open(void *ctx, struct socket_stream *s, const struct socket_hello
 				  .address = strdup(hello->address),
 				  .listener = strdup(hello->listener),
 				  .umask = hello->umask,
+				  .seen.epoch = -1,
 				  .reads_ahead = hello->reads_ahead };
 	list_init(&c->requests);
 	list_init(&c->turn.link);

@@ -21,6 +21,9 @@ struct connection {
 	unsigned stale_cnt;  /* Metadata requests since this broker became isolated */
 	struct fetch *fetch; /* owned; NULL before the first Fetch */
 	struct buf failures; /* produce.c */
+	/* See forward_seen(). */
+	struct txn_moment seen;
+	uint32_t seen_tag;
 	/* The next request, which stays in the stream while it is over its byte rate. */
 	struct allowance allowance;
 	struct limiter_waiter turn;

@@ -71,6 +71,25 @@ static int get_moment(const struct host *host, uint32_t tag, struct txn_moment *
 	return transactions_now(transactions_at(host->transactions, forward_shard(tag)), ret);
 }
 
+struct txn_moment forward_seen(const struct request *r, uint32_t tag)
+{
+	const struct connection *c = r->connection;
+
+	return c && c->seen_tag == tag ? c->seen : (struct txn_moment){ .epoch = -1 };
+}
+
+void forward_set_seen(const struct request *r, uint32_t tag, struct txn_moment moment)
+{
+	int16_t key = r->q.key;
+
+	/* A client may send EndTxn while other requests are in flight. */
+	if (!r->connection || (key != API_ADD_PARTITIONS_TO_TXN && key != API_ADD_OFFSETS_TO_TXN &&
+			       key != API_END_TXN))
+		return;
+	r->connection->seen = moment;
+	r->connection->seen_tag = tag;
+}
+
 /* ---- The sender ---- */
 
 static void finish(struct forward *f, enum forward_result result)
@@ -92,6 +111,8 @@ static void renew(struct forward *f)
 	f->id = ++all->last_id;
 	f->moment = f->query ? (struct txn_moment){ .epoch = FORWARD_QUERY_EPOCH }
 			     : all->known[forward_shard(f->tag)];
+	if (f->request->q.key == API_END_TXN)
+		f->moment = forward_seen(f->request, f->tag);
 	f->due_ms = 0;
 }
 
@@ -240,6 +261,7 @@ static void on_response(struct forward *f, const struct forwarded *head, const v
 	if (r->q.key != API_DESCRIBE_QUORUM)
 		r->front->forwarder.known[forward_shard(f->tag)] =
 			(struct txn_moment){ head->epoch, head->offset };
+	forward_set_seen(r, f->tag, (struct txn_moment){ head->epoch, head->offset });
 	if (head->kind == FORWARDED_OUTDATED) {
 		renew(f);
 		return;

@@ -9,7 +9,8 @@
  * the last *moment* of the coordinator's history that the sender knew while its client was still
  * waiting. If the transactional id has changed since then, the coordinator responds with its
  * current moment, and the sender tries again only if the client is still there. Batches need no
- * such check, because they have sequence numbers.
+ * such check, because they have sequence numbers. EndTxn can also be delayed before it reaches the
+ * sender, so it carries the moment of forward_seen().
  *
  * A moment belongs to one shard. A request therefore has a *tag* in the highest bits of the
  * moment's offset: the shard plus 1 once the coordinators are spread, and otherwise 0.
@@ -90,6 +91,12 @@ static inline uint32_t forward_shard(uint32_t tag)
 {
 	return tag ? tag - 1 : 0;
 }
+
+/* The moment of the coordinator's last response on the request's connection. A client waits for
+ * that response, so it has sent this request later. The epoch is -1 if there was none. */
+struct txn_moment forward_seen(const struct request *r, uint32_t tag);
+/* Records the moment of the coordinator's response to the request. */
+void forward_set_seen(const struct request *r, uint32_t tag, struct txn_moment moment);
 
 /* Delays the request's next step until f->result is set. The tag is 0 for DescribeQuorum. */
 void forward_start(struct forward *f, struct request *r, uint32_t tag);

@@ -129,10 +129,21 @@ static void amend(struct request *r)
 		job->amend(r);
 }
 
+/* Returns NULL if this broker and the tag disagree on whether the coordinators are spread. */
+static struct transactions *shard_of(const struct request *r, const struct transact_job *job)
+{
+	if (!forward_is_current(r->host, job->tag))
+		return NULL;
+	return transactions_at(r->host->transactions, job->shard);
+}
+
 static void respond(struct request *r, int err)
 {
 	struct transact_job *job = r->state;
+	struct txn_moment now;
 
+	if (!transactions_now(shard_of(r, job), &now))
+		forward_set_seen(r, job->tag, now);
 	job->err = err;
 	request_rewind(r);
 	job->ops->respond(r, job);
@@ -181,14 +192,6 @@ static void turn_away(struct request *r, enum forwarded_kind verdict)
 		respond(r, verdict == FORWARDED_OUTDATED ? -EBUSY : -EHOSTUNREACH);
 }
 
-/* Returns NULL if this broker and the tag disagree on whether the coordinators are spread. */
-static struct transactions *shard_of(const struct request *r, const struct transact_job *job)
-{
-	if (!forward_is_current(r->host, job->tag))
-		return NULL;
-	return transactions_at(r->host->transactions, job->shard);
-}
-
 static void run(struct request *r)
 {
 	struct transact_job *job = r->state;
@@ -198,6 +201,10 @@ static void run(struct request *r)
 	job->all = all;
 	if (transactions_now(all, &began)) {
 		turn_away(r, FORWARDED_ELSEWHERE);
+		return;
+	}
+	if (r->q.key == API_END_TXN && transactions_doubt_end(all, &job->client, &job->seen)) {
+		respond(r, -EBUSY);
 		return;
 	}
 	if (r->q.key != API_PRODUCE &&
@@ -250,6 +257,7 @@ static void route(struct request *r)
 	r->is_changing = true;
 	if (origin)
 		job->since = origin->moment;
+	job->seen = origin ? origin->moment : forward_seen(r, job->tag);
 	if (!origin && is_cut_off(r, job)) {
 		respond(r, -ETIMEDOUT);
 	} else if (is_local || origin || !r->host->cluster) {

@@ -46,7 +46,7 @@ struct transact_job {
 	/* Private. */
 	uint32_t tag;
 	struct buf merged; /* the response of the earlier shards; empty: none */
-	struct txn_moment since;
+	struct txn_moment since, seen;
 	struct forward forward;
 };
 

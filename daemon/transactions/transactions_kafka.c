@@ -209,6 +209,8 @@ int txn_set_status(struct transactions *all, struct txn_id *id, const struct txn
 		stage_discard(p->stage);
 	all->shards->commits += p->stage && s->phase == PHASE_COMMITTED;
 	all->shards->drops += p->stage && s->phase != PHASE_COMMITTED;
+	if (s->phase != PHASE_FAILED)
+		p->begun_end = 0;
 	p->stage = NULL;
 	id->be.bytes = 0;
 	return 0;
@@ -397,11 +399,13 @@ int transactions_begin(struct transactions *all, const struct txn_client *c)
 	struct txn_status s;
 	struct txn_stage *st;
 	struct txn_id *id;
+	bool is_first;
 	int r = find_client(all, c, &id);
 
 	if (r || id->producer->stage)
 		return r;
 	s = id->producer->s;
+	is_first = s.phase == PHASE_READY;
 	if (s.phase == PHASE_FAILED || id->commit_cnt)
 		return id->commit_cnt ? -EBUSY : -ECONNABORTED;
 	if (s.phase != PHASE_COMMITTED) {
@@ -424,7 +428,22 @@ int transactions_begin(struct transactions *all, const struct txn_client *c)
 	st->due_ms = all->host->mono_us / 1000 + s.timeout_ms;
 	all->kafka.timeout_ms = MIN(all->kafka.timeout_ms, st->due_ms);
 	id->producer->stage = st;
+	/* The epoch already fences the requests of the transactions before its first one. */
+	id->producer->begun_end = is_first ? 0 : id->producer->changed_end;
 	return 0;
+}
+
+bool transactions_doubt_end(struct transactions *all, const struct txn_client *c,
+			    const struct txn_moment *seen)
+{
+	struct txn_id *id = txn_find(all, c->name);
+	const struct txn_producer *p = id ? id->producer : NULL;
+	struct txn_moment now;
+
+	if (!p || !p->begun_end || seen->epoch < 0 || transactions_now(all, &now))
+		return false;
+	return (seen->epoch != now.epoch || seen->offset < p->begun_end) &&
+	       !find_client(all, c, &id);
 }
 
 /* The producer's session was started through the files, by a gateway of an earlier version. It

@@ -47,6 +47,10 @@ MUST_CHECK int transactions_now(struct transactions *all, struct txn_moment *ret
 /* Whether the id's state may have changed after that moment. */
 bool transactions_changed_since(struct transactions *all, const char *name,
 				const struct txn_moment *since);
+/* Whether the client must repeat its EndTxn, which may have been sent for an earlier transaction.
+ * The request is known to have been sent after the moment `seen`, unless its epoch is -1. */
+bool transactions_doubt_end(struct transactions *all, const struct txn_client *c,
+			    const struct txn_moment *seen);
 /* Waits until the state that the caller has seen since `began` survives a crash or failover, and
  * until it is certain that this broker was the coordinator then. If name is NULL, a single broker
  * does not sync. Returns 0, -EINPROGRESS or an error. */

@@ -93,6 +93,7 @@ struct txn_producer {
 	struct txn_sequences sequences;
 	struct txn_stage *stage; /* set exactly in PHASE_OPEN */
 	int64_t changed_end;	 /* the end of the home log after its last change, except batches */
+	int64_t begun_end;	 /* for transactions_doubt_end(); 0: no request is doubted */
 	char *text; /* owned; the transactional ID if it differs from the name, otherwise NULL */
 	uint16_t text_len;
 };
@@ -264,8 +265,8 @@ bool txn_name_decision(struct txn_stage *st);
 
 /* transactions_verify.c */
 /* Reads a batch's entries, which are borrowed until the next read. Fails with -EIO if they are
- * corrupt or missing. After -EAGAIN, st->cursor waits. Other errors mean that the log is
- * unavailable. */
+ * corrupt or missing, and before the decision with -EBUSY if they are not replicated yet. After
+ * -EAGAIN, st->cursor waits. Other errors mean that the log is unavailable. */
 MUST_CHECK int stage_read(struct txn_stage *st, const struct staged_batch *sb, struct word *ret,
 			  struct be_why *why);
 /* Reads the batches that are neither verified nor copied. Returns -EINPROGRESS if the budget is

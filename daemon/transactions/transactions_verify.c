@@ -50,6 +50,8 @@ int stage_read(struct txn_stage *st, const struct staged_batch *sb, struct word 
 		return 0;
 	if (result == READ_NOT_YET)
 		return got.err;
+	if (result == READ_END && !st->is_durable && part_is_led(log) && at < part_written(log))
+		return -EBUSY;
 	snprintf(why->text, sizeof(why->text), "%.64s-%u, offset %lld: %.280s", log->topic->name,
 		 log->number, (long long)at, got.err ? got.why.text : "the record is missing");
 	if (result == READ_UNAVAILABLE)
@@ -108,6 +110,8 @@ int stage_verify(struct txn_stage *st, struct completion *token)
 		return parts_take_turn(parts, token);
 	if (r == -EAGAIN)
 		return stage_await(st, token);
+	if (r == -EBUSY)
+		return r;
 	if (r == -EIO && !st->may_repair)
 		return abort_unreadable(st, &why);
 	if (r && !st->is_delayed)

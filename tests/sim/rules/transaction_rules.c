@@ -158,7 +158,46 @@ static void an_unknown_member_stages_no_offset(struct program *p)
 	MUST(p, stage_offset(-1) == ERROR_NONE);
 }
 
+/* The client gives up a connection whose EndTxn arrives only during its next transaction. */
+static void a_delayed_end_leaves_the_next_transaction_open(struct program *p)
+{
+	for (unsigned i = 0; i < 2 * p->c->cnt; i++) {
+		bool commits = i & 1;
+		struct transact_client delayed = client;
+
+		delayed.socket = NULL;
+		delayed.broker = &p->c->fleet.v[i / 2];
+		MUST(p, !transact_begin(&delayed));
+		MUST(p, !transact_finish(&client, commits) && !transact_begin(&client));
+		stage(2 * i, 0);
+		MUST(p, transact_finish(&delayed, commits) == ERROR_CONCURRENT_TRANSACTIONS);
+		stage(2 * i + 1, 0);
+		MUST(p, record_cnt(p) == 2 * (int64_t)i);
+		/* A client that still uses the connection repeats its request. */
+		MUST(p, !transact_finish(&delayed, true) && record_cnt(p) == 2 * (int64_t)i + 2);
+		transact_disconnect(&delayed);
+		MUST(p, !transact_begin(&client));
+	}
+}
+
+/* The simulation fails if a broker logs an error. */
+static void an_unreplicated_batch_is_not_reported_as_missing(struct program *p)
+{
+	struct transact_batch b = { .cnt = 1 };
+
+	fleet_hold(&p->c->fleet.v[(client.broker->idx + 1) % p->c->cnt], 0, 500000);
+	MUST(p, transact_send(&client, &b, 1) == -ETIMEDOUT);
+	transact_disconnect(&client);
+	MUST(p, transact_finish(&client, true) == -ETIMEDOUT);
+	transact_disconnect(&client);
+	program_sleep(p, SETTLE_US);
+	MUST(p, !transact_finish(&client, true) && record_cnt(p) == 1);
+}
+
 static const struct script all[] = {
+	RULE(a_delayed_end_leaves_the_next_transaction_open, 1),
+	RULE(a_delayed_end_leaves_the_next_transaction_open, 3),
+	RULE(an_unreplicated_batch_is_not_reported_as_missing, 3),
 	RULE(each_response_follows_a_sync, 3),
 	RULE(no_record_precedes_the_decision, 3),
 	RULE(no_record_precedes_the_decision, 1),
