@@ -54,9 +54,13 @@ def check_gateways():
         assert_eq("line 7", got["messages"][0]["value"])
         refused(503, web.post("topics/a/messages", {"messages": [{"value": "x"}]}), "read-only")
         assert_eq(LINES, kafka.kcat("-C", "-e", "-t", "a", "-o", "beginning"))
-        for idempotent in "false", "true":
-            kafka.kcat("-P", "-t", "a", "-X", f"enable.idempotence={idempotent}", stdin=b"x\n",
-                       status=1)
+        kafka.kcat("-P", "-t", "a", stdin=b"x\n", status=1)
+        # After a fatal error, kcat exits with 0 unless it has also seen the delivery report.
+        done = subprocess.run(["kcat", "-b", kafka.address, "-P", "-t", "a", "-X",
+                               "enable.idempotence=true"], input=b"x\n", capture_output=True,
+                              timeout=40, check=False)
+        assert b"Fatal error: Broker: Cluster authorization failed" in done.stderr, done
+        assert has_records("a", 1000)
         with subprocess.Popen(["timeout", "20", "kcat", "-b", kafka.address, "-G", "g", "a"],
                               stderr=subprocess.PIPE) as member:
             assert any(b"Group authorization failed" in line for line in member.stderr)
