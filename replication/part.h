@@ -70,11 +70,11 @@ struct be_topic {
 	uint32_t min_insync_replicas;
 	int64_t ts_before_max_ms, ts_after_max_ms; /* message.timestamp.*.max.ms */
 	int64_t retention_ms; /* over both tiers; -1 if records do not expire */
-	bool log_append_time; /* message.timestamp.type */
 	char **hot_keys;      /* hot_key_cnt entries */
 	uint32_t hot_key_cnt;
-	bool wants_keys; /* cleanup.policy is compact: records without a key are rejected */
-	char *schema;	 /* owned; the subject that values are validated against, or NULL */
+	bool log_append_time; /* message.timestamp.type */
+	bool wants_keys;      /* cleanup.policy is compact: records without a key are rejected */
+	char *schema;	      /* owned; the subject that values are validated against, or NULL */
 	struct plog_config *log_config; /* owned; private to part.c */
 	struct tier_topic *tiering; /* daemon/tier's; NULL if tiered storage was never enabled */
 	bool internal;		    /* only the broker may write, change or delete this topic */

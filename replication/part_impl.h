@@ -41,7 +41,6 @@ struct parts {
 	struct store *store; /* borrowed */
 	struct disk *disk;   /* borrowed */
 	struct part_events events;
-	int32_t leader_epoch;
 	struct list openings;
 	struct list unasked; /* openings of part_open_soon() that have not begun */
 	/* The cause of the last -EAGAIN: a log is being recovered, the request must yield to
@@ -49,15 +48,17 @@ struct parts {
 	 * range. */
 	struct opening *missing;
 	bool is_turn, is_held;
+	bool is_opening_blocked;  /* the first queued opening waits for a running one */
 	unsigned opens_left;	  /* logs that may be opened before yielding */
 	unsigned prefetches_left; /* queued logs that this round may still open */
-	bool is_opening_blocked;  /* the first queued opening waits for a running one */
-	struct list turns, held;  /* lists of struct part_waiter */
-	struct list reads;	  /* disk reads in flight for part_fetch() */
+	int32_t leader_epoch;
+	struct list turns, held; /* lists of struct part_waiter */
+	struct list reads;	 /* disk reads in flight for part_fetch() */
 	struct stopwatch clock;
 	struct histogram appends, syncs;
 	/* For part_replica.c. */
 	uint32_t self; /* the node ID of this broker */
+	unsigned tended_cnt;
 	struct list replicas;
 	struct list hosted;   /* those of them that have a local log, open or not */
 	struct list unhosted; /* those that become dormant when they are no longer used */
@@ -77,7 +78,6 @@ struct parts {
 	struct buf batches;	 /* batches being sent to another broker */
 	struct part_exported exported;
 	int64_t lag_ms, timeout_ms, mono_ms, mono_us, tended_ms;
-	unsigned tended_cnt;
 	struct {
 		uint64_t in_bytes, out_bytes; /* of batches, from and to other brokers */
 		uint64_t shrinks, expands;    /* ISR changes made as the leader */
@@ -87,8 +87,8 @@ struct parts {
 	int64_t sender;		/* sender ID of this run; see replication/core/senders.h */
 	struct part_sent again; /* if set, the sender and sequence of the next append */
 	int32_t term;		/* owner term if `again` is a resumable producer's; otherwise -1 */
-	struct list trimmings;	/* for part_trim.c */
 	unsigned waiting_cnt;	/* writers that wait for other brokers */
+	struct list trimmings;	/* for part_trim.c */
 	/* For part_append_serve.c. Leadership confirmations are numbered from 1. */
 	struct {
 		uint64_t wanted, proposed, done;

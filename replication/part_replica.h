@@ -62,10 +62,11 @@ struct part_replica {
 	struct list due;	   /* all->replicas_due, or all->replicas_queued if is_queued */
 	struct list tended;	   /* all->replicas_tended */
 	bool is_hosted, is_queued;
+	bool has_invited;	    /* the current followers were prompted to fetch */
+	uint8_t announced;	    /* the last enum part_unfit that the broker has reported */
 	struct list changed;	    /* all->replicas_changed */
 	int64_t full_ms;	    /* when the disk was last found to be full */
 	struct follower *followers; /* owned; indexed like replica.set.v; NULL unless it leads */
-	bool has_invited;	    /* the current followers were prompted to fetch */
 	struct list late;	    /* all->late: a high watermark update is being delayed */
 	int64_t late_us;	    /* when that delay began */
 	/* Follower: the time of the last fetch (INT64_MIN: fetch now), and of the last log end
@@ -99,7 +100,6 @@ struct part_replica {
 	bool is_given_up;      /* the read barrier has timed out */
 	struct list lookings;  /* for part_remote_serve.c: pending remote reads */
 	struct replica_repair repair;
-	uint8_t announced; /* the last enum part_unfit that the broker has reported */
 	/* part_source.c: the end of the newest committed write that this mount acknowledged, and
 	 * the leader epoch at that time. */
 	int64_t acked_end;

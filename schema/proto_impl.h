@@ -73,9 +73,9 @@ enum proto_type {
 struct proto_type_info {
 	const char *name; /* NULL if the type has no keyword */
 	enum proto_wire wire;
-	int64_t min;
-	uint64_t max;		/* 0 unless it is an integer type or an enum */
 	enum proto_type family; /* types of one family can replace each other */
+	int64_t min;
+	uint64_t max; /* 0 unless it is an integer type or an enum */
 };
 extern const struct proto_type_info proto_types[PB_SINT64 + 1];
 

@@ -54,11 +54,11 @@ struct tier_collector {
 	int64_t wanted_ms;		/* when to raise the generation; 0: not needed */
 	char floor[BUCKET_KEY_MAX + 1]; /* the snapshot's key; empty: not known yet */
 	bool is_floor_new;		/* no sweep has completed with it */
-	int64_t rested_ms;		/* the end of the pause */
 	bool is_reported;		/* the last sweep has failed, and that is in `errors` */
+	bool is_requesting;
+	int64_t rested_ms; /* the end of the pause */
 	struct completion done;
 	struct bucket_req req;
-	bool is_requesting;
 	void (*on_response)(struct tier_collector *c);
 
 	/* The current sweep. It deletes only objects below this generation. */

@@ -43,16 +43,16 @@ struct tier_part {
 	int64_t retry_ms;     /* the end of the backoff after a failed job */
 	enum tier_lane failed_lane;
 	unsigned failure_cnt;
-	bool is_reported;   /* the current failure is in `errors` */
 	int64_t pending_ms; /* since when there are records to upload; 0: there are none */
 	bool is_overdue;    /* those records are of unknown age */
 	int64_t checked_ms; /* the last check of the retention limits; 0: check at once */
 	bool has_grown;	    /* since that check */
 	int64_t expiry_ms;  /* when a time limit is reached next, as of that check */
 	int64_t trim_to;    /* the log start that a user or retention asks for */
-	bool must_prune;    /* retention removes the oldest range */
 	int64_t evict_to;   /* the local start that local retention asks for */
 	int64_t raised_to;  /* the local start, including a raise in flight */
+	bool is_reported;   /* the current failure is in `errors` */
+	bool must_prune;    /* retention removes the oldest range */
 	bool must_reserve;  /* a sweep has overtaken the last upload */
 };
 

@@ -139,8 +139,8 @@ struct txn_lane {
 	uint32_t verified_cnt;	       /* batches that this coordinator has found readable */
 	uint32_t copied_cnt, sent_cnt; /* batches that are stored, and that are in flight */
 	size_t sent_len;
-	bool is_sent; /* `stored` will complete */
 	struct completion stored;
+	bool is_sent;		   /* `stored` will complete */
 	bool is_in_doubt;	   /* more batches may be stored than copied_cnt says */
 	struct part_cursor search; /* for those batches */
 	bool has_gaps;		   /* the search has found that records were removed from the log */
@@ -179,18 +179,18 @@ struct txn_stage {
 	int64_t since_ms, done_ms;
 	struct buf waiting; /* tokens (u64) */
 	uint32_t turn;	    /* the lane that is served next */
-	struct buf chunk;   /* the entries of that lane's next chunk_cnt batches */
 	uint32_t chunk_cnt;
+	struct buf chunk; /* the entries of that lane's next chunk_cnt batches */
 
 	/* Unreadable batches (transactions_verify.c). */
 	struct part_cursor cursor; /* reads the staged batches */
-	bool may_repair;	   /* another replica may have the last unreadable batch */
 	uint32_t missing_cnt;	   /* STAGE records that were unreadable when the log was loaded */
 	uint32_t loaded_cnt;	   /* those that were readable */
+	bool may_repair;	   /* another replica may have the last unreadable batch */
 	bool is_in_doubt;	   /* it looks open, but corruption may have hidden its decision */
 	bool is_stopped;
-	int64_t stopped_ms; /* monotonic; the next attempt of a stopped commit */
 	bool skips;	    /* an operator has chosen to commit the readable batches only */
+	int64_t stopped_ms; /* monotonic; the next attempt of a stopped commit */
 
 	/* While the log is loaded: struct loaded_record by index, and the decision. */
 	struct buf loaded, head;
