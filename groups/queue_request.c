@@ -211,7 +211,7 @@ static int parse_receive(struct slice line, unsigned number, struct receive_requ
 	int err = take_options(&line, number, names, CNT, RECEIVE_FORM, v, ret_sentence);
 
 	if (!err && !v[TOPIC].p)
-		err = refuse(ret_sentence, number, "topic= is missing; expected " RECEIVE_FORM);
+		return refuse(ret_sentence, number, "topic= is missing; expected " RECEIVE_FORM);
 	if (!err)
 		err = take_topic(&v[TOPIC], number, RECEIVE_FORM, r->topic, ret_sentence);
 	if (!err)

@@ -84,6 +84,7 @@ bool stream_is_lent(const struct socket_stream *s)
 
 static void set_loan(struct socket_stream *s, enum stream_loan loan)
 {
+	PRE(s->service);
 	s->loan = loan;
 	s->has_client = s->has_client && loan != LOAN_NONE;
 	s->service->on_loan(s);
@@ -285,6 +286,7 @@ static size_t dispatch(struct socket_stream *s, const uint8_t *data, size_t len)
 		if (s->service && s->service->delays &&
 		    s->service->delays(s, data + pos + 4, whole - 4))
 			break;
+		ASSERT(s->service || !s->loan);
 		if (s->loan && !s->service->accepts(data + pos + 4, whole - 4)) {
 			stream_end_loan(s);
 			break;

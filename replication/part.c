@@ -277,6 +277,7 @@ int part_open_log(struct be_partition *p, struct be_why *why)
 		if (r != -EINPROGRESS && r != -EAGAIN) {
 			list_remove(&p->opening->link);
 			opening_free(p->opening);
+			ASSERT(!p->opening);
 			return r;
 		}
 		p->opening->has_begun = r == -EINPROGRESS;

@@ -31,7 +31,10 @@ struct space {
 
 static int reject(struct compile *c, uint32_t at, const char *what)
 {
-	return sources_reject(c->a->sources, at, what, c->message);
+	int r = sources_reject(c->a->sources, at, what, c->message);
+
+	ASSERT(r < 0);
+	return r;
 }
 
 static struct avro_type *add_type(struct compile *c, enum avro_kind kind, uint32_t at)

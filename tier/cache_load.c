@@ -44,6 +44,7 @@ void tier_item_stop(struct tier_cache *c, struct tier_item *it)
 	if (!l)
 		return;
 	if (l->is_submitted) {
+		ASSERT(c->o.bucket);
 		bucket_cancel(c->o.bucket, &l->get);
 		c->get_cnt--;
 	}

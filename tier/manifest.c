@@ -283,6 +283,7 @@ int tier_manifest_append(struct tier_manifest *root, const struct tier_entry *ra
 	if (!e.blocks)
 		return -ENOMEM;
 	memcpy(e.blocks, range->blocks, e.block_cnt * sizeof(*e.blocks));
+	ASSERT(root->v);
 	root->v[root->cnt++] = e;
 	return 0;
 }

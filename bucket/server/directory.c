@@ -354,6 +354,7 @@ int directory_perform(struct directory *d, struct job *j)
 	static const char *const verbs[BUCKET_OP_CNT] = { "read", "write", "delete", "list" };
 	int root = open(d->root, O_RDONLY | O_DIRECTORY | O_CLOEXEC), r = -EINVAL;
 
+	PRE(j->request.op < BUCKET_OP_CNT);
 	if (root < 0 && errno == ENOENT)
 		return job_fail(j, -ENXIO, "the directory %s does not exist; create or mount it",
 				d->root);

@@ -259,7 +259,7 @@ bool mount_may_propose(const struct metadata *md, uint32_t broker_uid, const str
 	case METADATA_OVERRIDES:
 		return may_administer(&p, ACL_ALTER_CONFIGS);
 	case METADATA_ACCESS:
-		return may_change_access(&p);
+		return p.uid && may_change_access(&p);
 	case METADATA_AUDIT:
 		return may_audit(&p);
 	default:

@@ -121,7 +121,7 @@ int control_elect(struct broker *b, uint32_t uid, const struct be_topic *t,
 	if (!e)
 		return -ENOMEM;
 	*e = (struct election){ .b = b, .uid = uid, .token = token };
-	find_ballots(b, t, e);
+	cnt = find_ballots(b, t, e);
 	for (size_t i = 0; i < cnt && !e->err; i++)
 		propose(&e->v[i]);
 	if (e->pending_cnt) {

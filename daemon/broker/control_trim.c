@@ -83,7 +83,8 @@ int control_trim(struct broker *b, uint32_t uid, const struct part_trim *v, unsi
 	*t = (struct pending_trim){
 		.b = b, .recorded.done = on_recorded, .token = token, .cnt = cnt
 	};
-	memcpy(t->v, v, cnt * sizeof(*v));
+	for (unsigned i = 0; i < cnt; i++)
+		t->v[i] = v[i];
 	r = propose_records(t, uid, why);
 	if (r != -EINPROGRESS) {
 		free(t);

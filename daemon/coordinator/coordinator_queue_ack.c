@@ -47,12 +47,13 @@ static int parse_line(struct acks *a)
 {
 	char message[REQUEST_SENTENCE_LEN];
 	struct reject_line l;
-	int r = a->file == BE_GROUP_ACK ? ack_line_next(&a->lines, &a->line, message)
-					: reject_line_next(&a->lines, &l, message);
+	bool is_ack = a->file == BE_GROUP_ACK;
+	int r = is_ack ? ack_line_next(&a->lines, &a->line, message)
+		       : reject_line_next(&a->lines, &l, message);
 
 	if (r < 0)
 		snprintf(a->why->text, sizeof(a->why->text), "%s", message);
-	if (r <= 0 || a->file == BE_GROUP_ACK)
+	if (r <= 0 || is_ack)
 		return r;
 	a->line = (struct ack_line){ .verb = ACK_REJECT,
 				     .partition = l.partition,

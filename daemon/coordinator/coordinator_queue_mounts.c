@@ -91,6 +91,7 @@ static void stop_waiting(struct coord_queue *q, struct coord_mount *m)
 	m->is_awaited = m->may_restore = false;
 	mount_put(q, m);
 	LIST_FOREACH(pos, &q->mounts) {
+		// NOLINTNEXTLINE(clang-analyzer-unix.Malloc): a freed mount is unlinked.
 		awaits_any |= LIST_ENTRY(pos, struct coord_mount, link)->is_awaited;
 		may_restore |= LIST_ENTRY(pos, struct coord_mount, link)->may_restore;
 	}

@@ -13,6 +13,7 @@
 
 static void request_free(struct request *r)
 {
+	// NOLINTNEXTLINE(clang-analyzer-unix.Malloc): a freed request is unlinked.
 	if (r->on_free)
 		r->on_free(r);
 	list_remove(&r->all_link);
@@ -140,6 +141,7 @@ bool kafka_step(struct kafka_front *front)
 		struct request *r = LIST_ENTRY(front->runnable.next, struct request, run_link);
 
 		list_remove(&r->run_link);
+		ASSERT(r->next && front->runnable.next != &r->run_link);
 		run(r, r->next);
 		r->err = 0;
 		is_any_unfinished = is_any_unfinished || !r->is_finished;

@@ -69,13 +69,14 @@ struct list *producers_near(const struct producers *all, const struct be_partiti
 static int grow(struct producers *all)
 {
 	uint32_t cap = all->cap ? all->cap * 2 : 64;
-	struct list *buckets = calloc(cap / BUCKET_LOAD, sizeof(*buckets));
+	struct list *buckets = reallocarray(NULL, cap / BUCKET_LOAD, sizeof(*buckets));
 	struct producer **v = buckets ? realloc(all->v, cap * sizeof(struct producer *)) : NULL;
 
 	if (!v) {
 		free(buckets);
 		return -ENOMEM;
 	}
+	ASSERT(cap / BUCKET_LOAD);
 	free(all->buckets);
 	all->buckets = buckets;
 	all->v = v;

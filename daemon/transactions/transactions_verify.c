@@ -68,7 +68,7 @@ int lane_verify(struct txn_lane *l, int64_t *budget, struct be_why *why)
 		return 0;
 	for (l->verified_cnt = MAX(l->verified_cnt, l->copied_cnt); l->verified_cnt < l->cnt;
 	     l->verified_cnt++) {
-		struct word entries;
+		struct word entries = { 0 };
 		int r = *budget > 0
 				? stage_read(l->stage, &l->batches[l->verified_cnt], &entries, why)
 				: -EINPROGRESS;

@@ -179,9 +179,10 @@ static void finish(struct guest *g, struct task *t, const struct fuse_out_header
 		   const void *body, size_t len)
 {
 	const char *sentence = g->fs->remark;
+	bool is_open = t->opcode == FUSE_OPEN;
 	int err = head->error;
 
-	if (t->opcode == FUSE_OPEN && !err && !remember_file(g, t, le64_load(body)))
+	if (is_open && !err && !remember_file(g, t, le64_load(body)))
 		err = -ENOMEM;
 	/* The client did not cause this error, so the guest must retry on the next coordinator. */
 	else if ((err == -EINTR && g->is_ending) || (err && !is_here(g->fs, g->session)))
@@ -196,7 +197,7 @@ static void finish(struct guest *g, struct task *t, const struct fuse_out_header
 	buf_put_str(&t->answer, sentence);
 	*g->fs->remark = '\0';
 	buf_put(&t->answer, body, err ? 0 : len);
-	if (t->opcode == FUSE_OPEN && !err)
+	if (is_open && !err)
 		describe_file(slots_find(&g->fs->files, le64_load(body)), &t->answer);
 	if ((t->opcode == FUSE_READ || t->opcode == FUSE_WRITE) && !err)
 		put_trailer(slots_find(&g->fs->files, t->fh), &t->answer);

@@ -441,7 +441,7 @@ void remote_step(struct fs *fs, int64_t mono_ms)
 		r->mono_ms = mono_ms;
 		if (node != r->node)
 			remote_begin_session(r, node);
-		if (mono_ms - r->checked_ms >= CHECK_MS)
+		else if (mono_ms - r->checked_ms >= CHECK_MS)
 			check_all(r);
 		if (r->is_called && node)
 			remote_answer_roll_call(r);

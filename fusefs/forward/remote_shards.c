@@ -139,7 +139,7 @@ static void spread(struct remote *first)
 
 	if (first->shard_cnt == cnt)
 		return;
-	PRE(first->shard_cnt == 1 && cnt <= GROUP_SHARDS_MAX);
+	PRE(first->shard_cnt == 1 && cnt > 1 && cnt <= GROUP_SHARDS_MAX);
 	/* If out of memory, requests wait for the next attempt. */
 	first->shards = calloc(cnt - 1, sizeof(*first->shards));
 	if (!first->shards)

@@ -125,6 +125,7 @@ static bool begin(struct check *k, fuse_req_t req, fuse_ino_t ino)
 	k->err = 0;
 	if (guest_is_trusted(k->fs) || !node_find(k->fs, ino, &k->w)) {
 		k->w.kind = NODE_NONE;
+		k->caller.uid = UINT32_MAX; /* no user */
 		return false;
 	}
 	fs_caller(req, &k->caller);

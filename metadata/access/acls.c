@@ -240,6 +240,7 @@ static bool next_change(struct cursor *c, struct acl_rule *ret, bool *ret_is_rem
 
 	if (!cur_left(c))
 		return false;
+	*ret = (struct acl_rule){ 0 };
 	flags = cur_get_u8(c);
 	*ret_is_removal = flags & CHANGE_REMOVAL;
 	ret->is_deny = flags & CHANGE_DENY;

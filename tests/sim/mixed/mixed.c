@@ -243,6 +243,7 @@ static bool is_idle(struct program *p)
 	struct activity before = measure(p->c), a;
 	uint64_t scale = (uint64_t)IDLE_S * p->c->cnt;
 
+	PRE(scale);
 	program_sleep(p, IDLE_S * 1000000LL);
 	a = measure(p->c);
 	a.clock_reads = (a.clock_reads - before.clock_reads) / scale;

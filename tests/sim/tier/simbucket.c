@@ -187,6 +187,7 @@ static void catch_up(struct simbucket *s)
 	for (;;) {
 		struct flight *first = NULL;
 
+		// NOLINTNEXTLINE(clang-analyzer-unix.Malloc): a freed flight is unlinked.
 		LIST_FOREACH_SAFE(pos, tmp, &s->flights) {
 			struct flight *f = LIST_ENTRY(pos, struct flight, link);
 
