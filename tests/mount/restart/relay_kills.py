@@ -75,12 +75,14 @@ def follow(file):
 
 def follow_json(file, ends):
     """Returns [partition, offset, value] for each record of one partition or of all."""
-    got = bytearray()
+    found, partial = [], b""
     with opened(topic("t/" + file), os.O_RDONLY) as fd:
-        while got.count(b'"value":"end"') < ends or not got.endswith(b"\n"):
-            got += os.read(fd, 5000)
-    found = map(json.loads, got.splitlines())
-    return [(r["partition"], r["offset"], r["value"]) for r in found]
+        while ends > 0 or partial:
+            *lines, partial = (partial + os.read(fd, 5000)).split(b"\n")
+            for r in map(json.loads, lines):
+                found.append((r["partition"], r["offset"], r["value"]))
+                ends -= r["value"] == "end"
+    return found
 
 
 def work(who, file):
