@@ -8,7 +8,7 @@
 
 #include <errno.h>
 
-/* Validates and returns the first batch of an export, and its values. */
+/* Validates and returns the first batch of an export, and its values. -ERANGE if it has none. */
 static int first_batch(const uint8_t *data, size_t len, struct batch_head *ret,
 		       const uint8_t **ret_values)
 {
@@ -18,6 +18,8 @@ static int first_batch(const uint8_t *data, size_t len, struct batch_head *ret,
 
 	if (descs_len > len - MIN(len, COPY_HEAD_LEN))
 		return -EBADMSG;
+	if (!descs_len)
+		return -ERANGE;
 	left = len - COPY_HEAD_LEN - descs_len;
 	r = format_get_batch(desc, descs_len, 0, ret);
 	if (r || ret->total_len > descs_len || ret->data_len > left)

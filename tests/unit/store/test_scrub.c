@@ -1,5 +1,6 @@
 #include "tests/lib/store_fixture.h"
 
+#include "base/hash.h"
 #include "store/copy.h"
 #include "store/log/segment.h"
 #include "store/repair_schedule.h"
@@ -215,6 +216,28 @@ static void test_another_copy_mends_what_is_lacking(void **state)
 	assert_int_equal(plog_batch(p, 0, &b), 0);
 	buf_fini(&other);
 	buf_fini(&wrong);
+}
+
+static void test_a_repair_skips_a_batch_that_the_other_replica_has_compacted(void **state)
+{
+	struct fixture *f = *state;
+	struct plog *p = fill(f, &CLOSED);
+	struct buf gap = { 0 };
+	int64_t next;
+
+	/* Turn the export of the first batch into that of a compacted range without batches. */
+	assert_int_equal(plog_export(p, 0, 0, &gap, &next), 0);
+	le32_store(gap.data, 0);
+	le64_store(gap.data + 32, NOW);
+	le32_store(gap.data + 4, (uint32_t)hash_xxh3(gap.data + 8, COPY_HEAD_LEN - 8));
+	p->watermark = p->next_offset;
+	simdisk_flip(f->sim, "orders-0/00000000000000000000.data", 20, 1);
+	pass(f);
+	assert_int_equal(p->lack_cnt, 1);
+	assert_int_equal(store_mend(f->s, p, 0, gap.data, COPY_HEAD_LEN), -ERANGE);
+	assert_int_equal(p->lack_cnt, 0);
+	assert_true(p->segs[0]->is_suspect);
+	buf_fini(&gap);
 }
 
 struct walked {
@@ -437,6 +460,7 @@ int main(void)
 		SCRUB_CASE(test_a_stop_while_it_is_read),
 		SCRUB_CASE(test_a_stop_while_it_is_compressed),
 		SCRUB_CASE(test_another_copy_mends_what_is_lacking),
+		SCRUB_CASE(test_a_repair_skips_a_batch_that_the_other_replica_has_compacted),
 		SCRUB_CASE(test_damage_that_a_reader_meets_is_mended_soon),
 		SCRUB_CASE(test_a_stop_while_a_segment_is_mended),
 		SCRUB_CASE(test_another_copy_mends_a_description),
