@@ -145,8 +145,22 @@ static void finish_mkdir(struct fs *fs, struct parked *p, int err, const struct 
 	unpark(fs, p);
 }
 
-/* Replies when the change is durable. */
-static void wait_durable(fuse_req_t req, const char *name, bool is_mkdir)
+static void finish_unchanged(struct fs *fs, struct parked *p, int err, const struct be_why *why)
+{
+	fuse_req_t req = p->req;
+
+	p->req = NULL;
+	fs_refuse(req, p->err, &(struct where){ .kind = NODE_TRANSACTIONS }, p->name, "%s",
+		  p->err == -EEXIST ? "the transactional id already exists"
+				    : "no such transactional id");
+	unpark(fs, p);
+}
+
+/*
+ * Replies with 0, -EEXIST or -ENOENT when the state of the ID is durable. These errors must wait
+ * too, because a mount that has resent its request takes them as proof of its own change.
+ */
+static void wait_durable(fuse_req_t req, const char *name, bool is_mkdir, int result)
 {
 	struct fs *fs = fs_of(req);
 	struct parked *p = park(fs, req, PARK_CHANGE, NULL);
@@ -155,7 +169,8 @@ static void wait_durable(fuse_req_t req, const char *name, bool is_mkdir)
 
 	if (!p)
 		return;
-	p->finish = is_mkdir ? finish_mkdir : NULL;
+	p->finish = result ? finish_unchanged : is_mkdir ? finish_mkdir : NULL;
+	p->err = result;
 	p->nodeid = NODE_TRANSACTIONS;
 	snprintf(p->name, sizeof(p->name), "%s", name);
 	r = fs->transactions->sync(fs->transactions->ctx, name, token);
@@ -180,7 +195,9 @@ void transaction_mkdir(fuse_req_t req, const char *name, mode_t mode)
 	if (r == -EINPROGRESS)
 		fs_redo_after(req, fs->producers->begin, fs->producers->ctx);
 	else if (!r || (r == -EEXIST && is_replay(fs)))
-		wait_durable(req, name, true);
+		wait_durable(req, name, true, 0);
+	else if (r == -EEXIST && fs_is_guest(fs))
+		wait_durable(req, name, true, r);
 	else
 		fs_refuse(req, r, &dir, name, "%s",
 			  *why.text ? why.text : "cannot create the transactional id");
@@ -205,9 +222,9 @@ void transaction_rmdir(fuse_req_t req, const char *name)
 		r = fs->transactions->delete (fs->transactions->ctx, t, &c, &why);
 	else if (is_replay(fs))
 		r = 0;
-	if (r)
+	if (!r || (r == -ENOENT && fs_is_guest(fs)))
+		wait_durable(req, name, false, r);
+	else
 		fs_refuse(req, r, &dir, name, "%s",
 			  *why.text ? why.text : "no such transactional id");
-	else
-		wait_durable(req, name, false);
 }

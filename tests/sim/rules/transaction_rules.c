@@ -194,7 +194,35 @@ static void an_unreplicated_batch_is_not_reported_as_missing(struct program *p)
 	MUST(p, !transact_finish(&client, true) && record_cnt(p) == 1);
 }
 
+static int change_id(struct program *p, bool removes)
+{
+	return (removes ? program_remove : program_make)(p, client.broker, NODE_TRANSACTIONS, "x");
+}
+
+static void change_id_first(struct program *p)
+{
+	MUST(p, !change_id(p, p->number));
+}
+
+/* A mount that has resent its request takes EEXIST or ENOENT as proof of its own change. */
+static void a_repeated_change_of_an_id_waits_for_the_first(struct program *p)
+{
+	unsigned own = client.broker->idx, held = (own + 1) % p->c->cnt;
+
+	for (unsigned removes = 0; removes < 2; removes++) {
+		int64_t end = rules_log(p, HOME_LOG, own)->next_offset;
+
+		fleet_hold(&p->c->fleet.v[held], 0, 300000);
+		simcluster_program(p->c, change_id_first, removes);
+		UNTIL(p, rules_log(p, HOME_LOG, own)->next_offset > end);
+		MUST(p, change_id(p, removes) == (removes ? -ENOENT : -EEXIST));
+		MUST(p, rules_log(p, HOME_LOG, own)->watermark > end);
+		program_sleep(p, SETTLE_US);
+	}
+}
+
 static const struct script all[] = {
+	RULE(a_repeated_change_of_an_id_waits_for_the_first, 3),
 	RULE(a_delayed_end_leaves_the_next_transaction_open, 1),
 	RULE(a_delayed_end_leaves_the_next_transaction_open, 3),
 	RULE(an_unreplicated_batch_is_not_reported_as_missing, 3),
