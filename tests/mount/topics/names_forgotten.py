@@ -4,6 +4,7 @@
 from t import *
 
 IDLE_MAX = 16384  # IDLE_NODES_MAX
+references = []
 
 
 def look_up(first, cnt):
@@ -16,6 +17,8 @@ def delete_open(cnt):
     for _ in range(cnt):
         make_topic("gone", 200)
         with opened(topic("gone/7"), os.O_RDONLY) as fd:
+            # Without this reference, the kernel may forget the name when the file is closed.
+            references.append(os.open(f"/proc/self/fd/{fd}", os.O_PATH))
             os.rmdir(topic("gone"))
             assert_errno("ESTALE", os.read, fd, 100)
 
@@ -44,3 +47,5 @@ with Broker() as broker:
         assert_eq(b"one\ntwo\n", read("t/0@0.."))
     delete_open(50)
     assert_flat(delete_open, 100, most_kib=1024)
+    for reference in references:
+        os.close(reference)
