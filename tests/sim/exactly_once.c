@@ -546,6 +546,8 @@ static void kafka_commit_delayed_into_the_next_transaction(struct program *p)
 
 	use_broker(&k, far);
 	stage_one(&k, 0);
+	/* On a new connection, only the check of forwarded requests protects the transaction. */
+	use_broker(&k, far);
 	script_cut(p->c, far, own, true);
 	MUST(p, transact_finish(&k, true) == -ETIMEDOUT);
 	use_broker(&k, own);
@@ -567,6 +569,8 @@ static void kafka_commit_at_a_deposed_coordinator(struct program *p)
 	stage_one(&k, 0);
 	MUST(p, !transact_finish(&k, true));
 	program_sleep(p, 100000);
+	/* A broker that has noticed its isolation would reject the commit for that reason. */
+	p->c->fleet.v[own].options.config.session_timeout_ms = CLUSTER_HEAL_US / 1000;
 	script_isolate(p->c, own, true);
 	use_broker(&k, other);
 	stage_one(&k, 1);
@@ -575,6 +579,7 @@ static void kafka_commit_at_a_deposed_coordinator(struct program *p)
 	use_broker(&k, other);
 	UNTIL(p, !transact_retries(&k, transact_finish(&k, true)));
 	MUST(p, script_end_of(p->c, TRANSACT_TOPIC, 0, other) == 2);
+	p->c->fleet.v[own].options.config.session_timeout_ms = SCRIPT_SESSION_MS;
 	script_isolate(p->c, own, false);
 	transact_disconnect(&k);
 }

@@ -175,6 +175,8 @@ static void kip_207_ends_that_go_back(struct program *p)
 	UNTIL(p, leader(c) == B && !in_sync(c, A));
 	MUST(p, script_watermark(c, T, B) == 1);
 	simcluster_kill(c, C, false);
+	/* Without its saved high watermark, C depends on what B reports. */
+	MUST(p, !disk_unlink(simdisk_disk(c->fleet.v[C].sim), "watermarks"));
 	script_start(p, C);
 	WHILE_MS(p, 200, !c->fleet.v[C].is_mounted || script_watermark(c, T, C) == 2);
 	script_cut(c, d, B, false);

@@ -35,7 +35,8 @@ simprograms_SRC += $(addprefix tests/sim/, faults/simfaults.c queue/simqueue.c t
 simprograms_SRC += $(addprefix tests/sim/kafka/, simkafka.c simsocket.c simtransact.c \
 	simtransact_client.c)
 # Scripts that each check one rule.
-rule_scripts := $(addprefix tests/sim/rules/, tier_rules.c queue_rules.c transaction_rules.c)
+rule_scripts := $(addprefix tests/sim/rules/, tier_rules.c queue_rules.c transaction_rules.c \
+	sequence_rules.c)
 sim_TESTS += $(rule_scripts)
 cluster_TESTS += $(rule_scripts)
 simprograms_TESTS += $(rule_scripts)

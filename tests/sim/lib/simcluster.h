@@ -357,6 +357,8 @@ void script_start(struct program *p, unsigned i);
 /* Starts a program that appends the record. script_told() returns the result so far. */
 void script_append(struct simcluster *c, unsigned topic, unsigned mount, unsigned number);
 enum told script_told(const struct simcluster *c, unsigned number);
+/* Appends an idempotent producer's record to topic 0. Returns its offset or a negative errno. */
+int64_t script_produce(struct program *p, unsigned mount, uint32_t sequence);
 /* Checks that mount i shows cnt records, and that they match what other readers have seen. */
 void script_read(struct program *p, unsigned topic, unsigned i, int64_t cnt);
 /* Returns the newest metadata that any broker has. */

@@ -52,16 +52,15 @@ static void encode(const struct program *p, const struct model_producer *m, uint
 }
 
 /* One attempt. Returns the acknowledged offset or a negative errno. */
-static int64_t attempt(struct program *p, const struct model_producer *m, uint32_t sequence)
+static int64_t attempt(struct program *p, struct fleet_broker *b, const struct model_producer *m)
 {
-	struct fleet_broker *b = program_mount(p);
 	struct buf batch = { 0 };
 	const char *at;
 	int64_t r;
 
 	if (!b || program_open(p, b, simcluster_topic(m->topic), "0.batch", O_RDWR))
 		return -ENOENT;
-	encode(p, m, sequence, &batch);
+	encode(p, m, m->sequence, &batch);
 	r = program_write(p, (const char *)batch.data, batch.len);
 	buf_fini(&batch);
 	if (!r) {
@@ -71,6 +70,13 @@ static int64_t attempt(struct program *p, const struct model_producer *m, uint32
 	}
 	program_close(p);
 	return r;
+}
+
+int64_t script_produce(struct program *p, unsigned mount, uint32_t sequence)
+{
+	struct model_producer m = { .sequence = sequence, .number = sequence + 1, .cnt = 1 };
+
+	return attempt(p, &p->c->fleet.v[mount], &m);
 }
 
 static bool is_sequence_error(int64_t r)
@@ -90,7 +96,7 @@ static bool deliver(struct program *p, struct model_producer *m)
 		bool was_dark = p->c->is_dark;
 
 		program_sleep(p, 1000 + (int64_t)program_rnd(p, 30000));
-		r = attempt(p, m, m->sequence);
+		r = attempt(p, program_mount(p), m);
 		/* An acknowledgement from just before a blackout promises nothing afterwards. */
 		if (p->c->is_dark && !was_dark)
 			r = -ENOTCONN;
@@ -113,7 +119,7 @@ static bool deliver(struct program *p, struct model_producer *m)
 static void repeat(struct program *p, const struct model_producer *m)
 {
 	const struct writing *w = &p->c->writings[p->number][m->number];
-	int64_t r = attempt(p, m, m->sequence);
+	int64_t r = attempt(p, program_mount(p), m);
 
 	if (!m->has_seen_blackout && !p->c->is_dark &&
 	    (is_sequence_error(r) || (r >= 0 && r + 1 != w->acked)))
