@@ -568,7 +568,9 @@ static void kafka_commit_at_a_deposed_coordinator(struct program *p)
 
 	stage_one(&k, 0);
 	MUST(p, !transact_finish(&k, true));
-	program_sleep(p, 100000);
+	/* The retry makes the commit's cleanup durable, so nothing is left to wait for. */
+	program_sleep(p, 3000000);
+	MUST(p, !transact_finish(&k, true));
 	/* A broker that has noticed its isolation would reject the commit for that reason. */
 	p->c->fleet.v[own].options.config.session_timeout_ms = CLUSTER_HEAL_US / 1000;
 	script_isolate(p->c, own, true);
