@@ -71,7 +71,7 @@ struct server {
 	struct session *session;   /* NULL: there is no mount */
 	struct listener *listener; /* NULL: there is no socket */
 	bool may_have_input;	   /* on the socket's connections */
-	bool is_serving;
+	bool is_serving, is_stopping;
 	struct cluster *cluster; /* NULL: this broker is alone */
 	int signal_fd;
 	struct round round;
@@ -490,8 +490,10 @@ static int start(struct server *s, const struct broker_options *o)
 static int next_request(void *ctx)
 {
 	struct server *s = ctx;
+	int r = s->session ? session_step(s->session) : 0;
 
-	return s->session ? session_step(s->session) : 0;
+	/* An error ends the round, and a shutdown needs whole rounds after the mount is gone. */
+	return r == -ENODEV && s->is_stopping ? 0 : r;
 }
 
 /* An unused socket costs the mount's requests no system call. */
@@ -643,43 +645,35 @@ static int serve(struct server *s)
 	return r == -ENODEV ? 0 : r;
 }
 
-static bool something_waits(const struct server *s)
-{
-	if (!metalog_is_idle(s->broker.host.meta) || parts_is_keeping(s->broker.host.parts) ||
-	    !list_is_empty(&s->fs.changes) || has_connections(s))
-		return true;
-	LIST_FOREACH(pos, &s->fs.handles) {
-		if (!list_is_empty(&LIST_ENTRY(pos, struct handle, link)->parked))
-			return true;
-	}
-	return false;
-}
-
 /* A clean end: nothing new comes in, what was accepted is finished, what waits is answered. */
 static int stop(struct server *s)
 {
 	int64_t until = host_mono_us() / 1000 + STOP_MS;
 	struct pollfd pfd = { .fd = io_disk_event_fd(s->disk), .events = POLLIN };
+	const char *unfinished;
 	unsigned cnt;
 	int r = 0;
 
+	s->is_stopping = true;
 	if (s->session)
 		session_detach(s->session);
 	drain_socket(s);
 	tiering_stop(s->broker.host.tiering);
 	while (!r && host_mono_us() / 1000 < until) {
 		r = round_turn(&s->round, &cnt);
-		if (r == -ENODEV)
-			r = 0;
 		fs_shutdown(&s->fs);
 		parts_give_up(s->broker.host.parts);
 		if (cnt)
 			continue;
-		if (!something_waits(s))
-			break;
+		if (!round_unfinished(&s->round))
+			return r;
 		if (poll(&pfd, 1, 10) > 0)
 			io_disk_ack(s->disk);
 	}
+	unfinished = round_unfinished(&s->round);
+	if (!r)
+		LOG_AT(LOG_WARN, "broker", 0, "shutdown stops waiting for %s after %d ms",
+		       unfinished ? unfinished : "new requests", STOP_MS);
 	return r;
 }
 

@@ -42,6 +42,25 @@ static void lower_deadline(struct round *r, int64_t mono_ms)
 	r->deadline_ms = MIN(r->deadline_ms, parts_cursors_deadline(b->host.parts));
 }
 
+const char *round_unfinished(const struct round *r)
+{
+	const struct broker *b = r->broker;
+
+	if (!metalog_is_idle(b->host.meta))
+		return "a metadata change";
+	if (parts_is_keeping(b->host.parts))
+		return "the high watermark file";
+	if (!list_is_empty(&b->streams.all))
+		return "a connection on the socket";
+	if (!list_is_empty(&r->fs->changes))
+		return "a request";
+	LIST_FOREACH(pos, &r->fs->handles) {
+		if (!list_is_empty(&LIST_ENTRY(pos, struct handle, link)->parked))
+			return "a request on an open file";
+	}
+	return NULL;
+}
+
 int round_turn(struct round *r, unsigned *ret_cnt)
 {
 	struct broker *b = r->broker;

@@ -29,6 +29,8 @@ struct round {
 void round_tick(struct round *r);
 /* Whether the next round has work to do without any new input. */
 bool round_has_more(const struct round *r);
+/* Describes work that a shutdown should wait for, or returns NULL if there is none. */
+const char *round_unfinished(const struct round *r);
 /* Runs one round. *ret_cnt counts its events, except for the socket's requests. Returns 0, -ENODEV
  * or -ECONNABORTED if the mount has ended (session_step()), or -EIO if the process must stop. */
 MUST_CHECK int round_turn(struct round *r, unsigned *ret_cnt);

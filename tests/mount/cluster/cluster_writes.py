@@ -61,13 +61,9 @@ with Cluster() as cluster:
     assert two.read("topics/t/0").endswith(b"\ntaken\n")
     assert b"refused" not in two.read("topics/t/0")
 
-    # Shutdown waits for metadata changes in flight, such as broker 2 rejoining these ISRs.
-    for i in range(12):
-        cluster.wait_in_sync(f"new{i}")
     # All brokers stop together, so no quorum is left to approve their shutdown.
-    began = time.monotonic()
     for node in cluster:
         node.process.terminate()
     for node in cluster:
         assert_eq(0, node.process.wait(STOP_S))
-    assert time.monotonic() - began < 2.5, f"their end took {time.monotonic() - began:.1f} s"
+        assert_eq([], re.findall("shutdown stops waiting.*", node.said()), f"broker {node.number}")
