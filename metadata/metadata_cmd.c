@@ -200,10 +200,17 @@ static bool can_assign(enum metadata_kind kind)
 	return kind == METADATA_CONFIG || kind == METADATA_CREATE_SET;
 }
 
+static bool has_settings(enum metadata_kind kind)
+{
+	return can_assign(kind) || kind == METADATA_CREATE_INTERNAL;
+}
+
 bool metadata_cmd_is_extended(const struct metadata_cmd *cmd)
 {
-	if (!can_assign(cmd->kind) && cmd->kind != METADATA_CREATE_INTERNAL)
+	if (!has_settings(cmd->kind))
 		return cmd->kind == METADATA_OVERRIDES;
+	if (cmd->needs_majority)
+		return true;
 	for (unsigned i = 0; i < cmd->change_cnt; i++)
 		if (topic_change_is_extended(&cmd->changes[i]))
 			return true;
@@ -212,6 +219,8 @@ bool metadata_cmd_is_extended(const struct metadata_cmd *cmd)
 
 static uint8_t version_of(const struct metadata_cmd *cmd)
 {
+	if (cmd->needs_majority && has_settings(cmd->kind))
+		return METADATA_CMD_VERSION_MAJORITY;
 	if (cmd->needs_live && can_assign(cmd->kind))
 		return METADATA_CMD_VERSION_LIVE;
 	return metadata_cmd_is_extended(cmd) ? METADATA_CMD_VERSION_EXTENDED : METADATA_CMD_VERSION;
@@ -566,7 +575,7 @@ int metadata_cmd_decode(const void *data, size_t len, struct metadata_cmd *ret)
 	version &= (uint8_t)~METADATA_CMD_HAS_ACTOR;
 	if (c.err)
 		return -EBADMSG;
-	if (!version || version > METADATA_CMD_VERSION_LIVE || cmd.kind < METADATA_NOOP ||
+	if (!version || version > METADATA_CMD_VERSION_MAJORITY || cmd.kind < METADATA_NOOP ||
 	    cmd.kind > METADATA_KIND_LAST)
 		return -EPROTONOSUPPORT;
 	if (has_id(cmd.kind))
@@ -574,6 +583,7 @@ int metadata_cmd_decode(const void *data, size_t len, struct metadata_cmd *ret)
 	err = get_payload(&c, &cmd);
 	if (err)
 		return err;
+	cmd.needs_majority = version == METADATA_CMD_VERSION_MAJORITY;
 	if (version >= METADATA_CMD_VERSION_EXTENDED && can_assign(cmd.kind)) {
 		cmd.needs_live = version == METADATA_CMD_VERSION_LIVE;
 		cmd.basis = cur_get_le64(&c);

@@ -57,7 +57,8 @@
  * A command has version 2 if it is *extended*, which means that a broker before wire version 5
  * would reject or misread it. An extended CONFIG or CREATE_SET ends with u64 basis, and with a
  * count and assignments as in ASSIGN. Version 3 is a CONFIG or CREATE_SET with the layout of
- * version 2 and with needs_live set.
+ * version 2 and with needs_live set. Version 4 has needs_majority set instead, and may also be a
+ * CREATE_INTERNAL.
  *
  * A change is str8 setting, u8 reset, i64 value, u16 length and text.
  *
@@ -80,6 +81,7 @@
 #define METADATA_CMD_VERSION 1
 #define METADATA_CMD_VERSION_EXTENDED 2
 #define METADATA_CMD_VERSION_LIVE 3
+#define METADATA_CMD_VERSION_MAJORITY 4
 #define METADATA_CMD_HAS_ACTOR 128
 /* Of addresses and racks; a length byte. */
 #define METADATA_STR_MAX 255
@@ -241,6 +243,8 @@ struct metadata_cmd {
 	/* CONFIG and CREATE_SET: each new partition gets a replica on a broker that has a session.
 	 * Brokers before wire version 6 ignore sessions, and so must a replay of their log. */
 	bool needs_live;
+	/* The same for a majority of the replicas, also in CREATE_INTERNAL. Wire version 9. */
+	bool needs_majority;
 
 	/* BALANCE. Its action BALANCE_MOVE has assignments. */
 	enum balance_action action;

@@ -285,7 +285,7 @@ void metadata_spread(struct metadata *md, const struct metadata_cmd *cmd)
 		struct metadata_partition chosen = { 0 };
 		unsigned cnt = t->partitions[i].replica_cnt;
 
-		metadata_choose_replicas(md, t, &chosen);
+		metadata_choose_replicas(md, t, &chosen, 0);
 		memcpy(a.topic_id, t->id, 16);
 		for (unsigned k = 0; k < chosen.replica_cnt; k++) {
 			a.nodes[k] = chosen.replicas[k];

@@ -128,28 +128,43 @@ uint32_t metadata_next_broker(struct metadata *md, const struct metadata_topic *
 	return best->node;
 }
 
+static unsigned live_keeper_cnt(const struct metadata *md)
+{
+	unsigned cnt = 0;
+
+	for (uint32_t i = 0; i < md->broker_cnt; i++)
+		cnt += md->brokers[i].duty == DUTY_KEEPS && md->brokers[i].is_live;
+	return cnt;
+}
+
 /* The first replica rotates over all brokers. The order of the other replicas changes with each
  * rotation, so that a failed broker's leaderships are spread over several brokers. */
 void metadata_choose_replicas(struct metadata *md, const struct metadata_topic *t,
-			      struct metadata_partition *p)
+			      struct metadata_partition *p, unsigned live_min)
 {
 	uint32_t cnt = metadata_keeper_cnt(md), turn = metadata_take_turn(md, t);
 	unsigned factor = metadata_factor(md, t);
+	unsigned down_left = factor - MIN(live_min, live_keeper_cnt(md));
 	uint32_t first, round, step = 1;
 
-	PRE(cnt);
+	PRE(cnt && live_min <= factor && !(live_min && metadata_has_one_leader(md, t)));
+	while (!down_left && !eligible_at(md, turn)->is_live)
+		turn = metadata_take_turn(md, t);
 	first = turn % cnt;
 	round = turn / cnt;
 	if (*eligible_at(md, first)->rack || md->balance.spreads_hosts)
 		step = metadata_stride(MAX(cnt - 1, 1U));
 	p->replicas[p->replica_cnt++] = eligible_at(md, first)->node;
+	down_left -= !eligible_at(md, first)->is_live;
 	/* Later passes also accept racks and hosts that are already used. */
 	for (unsigned worst = 0; worst < IS_LEAVING; worst++)
 		for (uint32_t i = 0; i + 1 < cnt && p->replica_cnt < factor; i++) {
 			uint32_t distance = 1 + (round + i * step) % (cnt - 1);
 			const struct metadata_broker *b = eligible_at(md, first + distance);
 
-			if (penalty(md, p, b) <= worst)
-				p->replicas[p->replica_cnt++] = b->node;
+			if (penalty(md, p, b) > worst || (!b->is_live && !down_left))
+				continue;
+			p->replicas[p->replica_cnt++] = b->node;
+			down_left -= !b->is_live;
 		}
 }

@@ -261,25 +261,27 @@ void metadata_settle(struct metadata *md, const struct metadata_topic *t,
 
 /* Each attempt starts at the next broker. */
 static void choose(struct metadata *md, const struct metadata_topic *t,
-		   struct metadata_partition *p, bool needs_live)
+		   struct metadata_partition *p, const struct metadata_cmd *cmd)
 {
-	uint32_t tries = needs_live ? metadata_keeper_cnt(md) : 1;
+	uint32_t tries = cmd && cmd->needs_live ? metadata_keeper_cnt(md) : 1;
+	bool needs_majority = cmd && cmd->needs_majority && !metadata_has_one_leader(md, t);
+	unsigned live_min = needs_majority ? metadata_factor(md, t) / 2 + 1 : 0;
 
 	do {
 		p->replica_cnt = 0;
-		metadata_choose_replicas(md, t, p);
+		metadata_choose_replicas(md, t, p, live_min);
 	} while (--tries && !live(md, p, all_of(p)));
 }
 
 /* `a` is NULL if the replicas are to be chosen here. */
 static void place(struct metadata *md, const struct metadata_topic *t, struct metadata_partition *p,
-		  const struct metadata_assign *a, bool needs_live)
+		  const struct metadata_assign *a, const struct metadata_cmd *cmd)
 {
 	*p = (struct metadata_partition){ .version = 1 };
 	for (unsigned i = 0; a && i < FACTOR_MAX && a->nodes[i]; i++)
 		p->replicas[p->replica_cnt++] = a->nodes[i];
 	if (!a)
-		choose(md, t, p, needs_live);
+		choose(md, t, p, cmd);
 	p->in_sync = live(md, p, all_of(p));
 	if (p->in_sync)
 		p->leader = p->replicas[__builtin_ctz(p->in_sync)];
@@ -306,7 +308,7 @@ void metadata_place(struct metadata *md, struct metadata_topic *t, uint32_t old_
 		}
 		if (is_assigned)
 			metadata_get_assign(cmd, i - old_cnt, &a);
-		place(md, t, &t->partitions[i], is_assigned ? &a : NULL, cmd && cmd->needs_live);
+		place(md, t, &t->partitions[i], is_assigned ? &a : NULL, cmd);
 	}
 }
 

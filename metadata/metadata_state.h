@@ -246,9 +246,10 @@ uint32_t metadata_take_turn(struct metadata *md, const struct metadata_topic *t)
  * one that is leaving. */
 uint32_t metadata_next_broker(struct metadata *md, const struct metadata_topic *t,
 			      const struct metadata_partition *p);
-/* The replicas of a new partition. */
+/* The replicas of a new partition. At least live_min of them get a broker that has a session, as
+ * far as there are such brokers. live_min must be 0 if the topic has one leader. */
 void metadata_choose_replicas(struct metadata *md, const struct metadata_topic *t,
-			      struct metadata_partition *p);
+			      struct metadata_partition *p, unsigned live_min);
 
 /* ---- What people want: metadata_jobs.c ---- */
 

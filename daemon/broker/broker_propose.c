@@ -14,6 +14,8 @@
 #define WIRE_EXTENDED 5U
 /* The wire version that introduced metadata_cmd.needs_live. */
 #define WIRE_NEEDS_LIVE 6U
+/* The wire version that introduced metadata_cmd.needs_majority. */
+#define WIRE_NEEDS_MAJORITY 9U
 
 /* The state machine cannot know a broker's settings, so the default becomes the topic's own. */
 static void add_default_factor(const struct broker *b, struct metadata_cmd *cmd)
@@ -117,18 +119,21 @@ static void drop_refinements(struct metadata_cmd *cmd)
 			cmd->changes[i].text_len = 0;
 }
 
-/* Whether the command adds partitions, and so many brokers are down that all replicas of one could
- * be placed on them. Other commands stay readable for older brokers, which allows a downgrade. */
-static bool may_start_offline(const struct metadata *md, const struct metadata_cmd *cmd)
+/* Restricts the placement of new partitions if so many brokers are down that they could get half of
+ * the replicas of one. Other commands stay readable for older brokers, which allows a downgrade. */
+static void avoid_down_brokers(const struct metadata *md, struct metadata_cmd *cmd,
+			       unsigned wire_version)
 {
 	const struct metadata_topic *old = metadata_find_topic_id(md, cmd->topic_id);
 	struct metadata_topic t = old ? *old : (struct metadata_topic){ 0 };
-	bool adds = cmd->kind == METADATA_CREATE || cmd->kind == METADATA_CREATE_SET;
+	bool adds = cmd->kind == METADATA_CREATE || cmd->kind == METADATA_CREATE_SET ||
+		    cmd->kind == METADATA_CREATE_INTERNAL;
 	const struct metadata_broker *b;
-	unsigned down_cnt = 0;
+	unsigned down_cnt = 0, factor;
 
+	cmd->needs_live = cmd->needs_majority = false;
 	if ((!adds && cmd->kind != METADATA_CONFIG) || cmd->assign_cnt)
-		return false;
+		return;
 	for (unsigned i = 0; i < cmd->change_cnt; i++) {
 		const struct topic_change *c = &cmd->changes[i];
 
@@ -140,7 +145,15 @@ static bool may_start_offline(const struct metadata *md, const struct metadata_c
 	}
 	for (uint32_t i = 0; (b = metadata_broker_at(md, i)); i++)
 		down_cnt += b->duty == DUTY_KEEPS && !b->is_live;
-	return adds && down_cnt && down_cnt >= metadata_factor(md, &t);
+	if (!adds || !down_cnt)
+		return;
+	factor = metadata_factor(md, &t);
+	if (wire_version >= WIRE_NEEDS_MAJORITY && factor > 1)
+		cmd->needs_majority = 2 * down_cnt >= factor;
+	else if (wire_version >= WIRE_NEEDS_LIVE && cmd->kind != METADATA_CREATE_INTERNAL)
+		cmd->needs_live = down_cnt >= factor;
+	if ((cmd->needs_live || cmd->needs_majority) && cmd->kind == METADATA_CREATE)
+		cmd->kind = METADATA_CREATE_SET;
 }
 
 bool broker_can_propose(const struct broker *b, enum metadata_kind kind)
@@ -197,10 +210,7 @@ static int prepare(struct broker *b, struct metadata_cmd *cmd, char ret_message[
 	mounts = cluster_mounts_version(b->host.cluster);
 	if (MIN(brokers, mounts) < WIRE_EXTENDED)
 		drop_refinements(cmd);
-	cmd->needs_live = MIN(brokers, mounts) >= WIRE_NEEDS_LIVE &&
-			  may_start_offline(metalog_state(b->host.meta), cmd);
-	if (cmd->needs_live && cmd->kind == METADATA_CREATE)
-		cmd->kind = METADATA_CREATE_SET;
+	avoid_down_brokers(metalog_state(b->host.meta), cmd, MIN(brokers, mounts));
 	since = version_needed(cmd);
 	if (since > brokers)
 		sentence_refuse(ret_message,

@@ -309,7 +309,7 @@ static void test_answers_are_bounded_and_old_numbers_refused(void **state)
 static void test_what_is_no_command_changes_nothing(void **state)
 {
 	struct metadata *md = fresh();
-	uint8_t raw[64] = { METADATA_CMD_VERSION_LIVE + 1, METADATA_NOOP };
+	uint8_t raw[64] = { METADATA_CMD_VERSION_MAJORITY + 1, METADATA_NOOP };
 
 	metadata_apply(md, 1, 1, raw, sizeof(raw), &result);
 	assert_int_equal(result.err, -EPROTONOSUPPORT);
