@@ -243,7 +243,8 @@ struct metadata_cmd {
 	/* CONFIG and CREATE_SET: each new partition gets a replica on a broker that has a session.
 	 * Brokers before wire version 6 ignore sessions, and so must a replay of their log. */
 	bool needs_live;
-	/* The same for a majority of the replicas, also in CREATE_INTERNAL. Wire version 9. */
+	/* The same for a majority of the replicas, also in CREATE_INTERNAL. The replicas on brokers
+	 * without a session count toward the default min.insync.replicas. Wire version 9. */
 	bool needs_majority;
 
 	/* BALANCE. Its action BALANCE_MOVE has assignments. */

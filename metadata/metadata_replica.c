@@ -288,6 +288,12 @@ static void place(struct metadata *md, const struct metadata_topic *t, struct me
 	else
 		p->in_sync = all_of(p);
 	p->joined = p->in_sync;
+	/* Too few live replicas must not acknowledge records alone. The others miss nothing yet. */
+	if (cmd && cmd->needs_majority) {
+		p->joined = all_of(p);
+		if (cnt_of(p->in_sync) < min_insync(t, p))
+			p->in_sync = all_of(p);
+	}
 	/* A standalone broker stamped records with its term, and epochs must never decrease. */
 	p->epoch = (int32_t)md->applied_term;
 }

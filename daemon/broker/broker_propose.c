@@ -132,7 +132,7 @@ static void avoid_down_brokers(const struct metadata *md, struct metadata_cmd *c
 	unsigned down_cnt = 0, factor;
 
 	cmd->needs_live = cmd->needs_majority = false;
-	if ((!adds && cmd->kind != METADATA_CONFIG) || cmd->assign_cnt)
+	if (!adds && cmd->kind != METADATA_CONFIG)
 		return;
 	for (unsigned i = 0; i < cmd->change_cnt; i++) {
 		const struct topic_change *c = &cmd->changes[i];
@@ -151,7 +151,7 @@ static void avoid_down_brokers(const struct metadata *md, struct metadata_cmd *c
 	if (wire_version >= WIRE_NEEDS_MAJORITY && factor > 1)
 		cmd->needs_majority = 2 * down_cnt >= factor;
 	else if (wire_version >= WIRE_NEEDS_LIVE && cmd->kind != METADATA_CREATE_INTERNAL)
-		cmd->needs_live = down_cnt >= factor;
+		cmd->needs_live = down_cnt >= factor && !cmd->assign_cnt;
 	if ((cmd->needs_live || cmd->needs_majority) && cmd->kind == METADATA_CREATE)
 		cmd->kind = METADATA_CREATE_SET;
 }

@@ -1,4 +1,5 @@
 /* Tests how each cluster event changes the replicas and the leader of a partition. */
+#include "metadata/metadata_state.h"
 #include "tests/lib/metadata_brokers.h"
 
 /* ---- From one broker to several ---- */
@@ -473,6 +474,56 @@ static void test_the_quorum_is_in_the_snapshot(void **state)
 	metadata_free(md);
 }
 
+static void create_with_majority(struct metadata *md, const char *name, uint32_t partition_cnt)
+{
+	struct metadata_cmd cmd = { .kind = METADATA_CREATE_SET,
+				    .partition_cnt = partition_cnt,
+				    .needs_majority = true };
+
+	snprintf((char *)cmd.topic_id, 16, "%s", name);
+	snprintf(cmd.name, sizeof(cmd.name), "%s", name);
+	assert_int_equal(apply(md, &cmd), 0);
+}
+
+static void test_a_majority_of_new_replicas_is_live_despite_racks(void **state)
+{
+	struct metadata *md = no_cluster();
+
+	for (uint32_t node = 1; node <= NODE_CNT; node++) {
+		struct metadata_cmd cmd = join_cmd(node, "disk");
+
+		snprintf(cmd.rack, sizeof(cmd.rack), "rack%u", MIN(node, 3U));
+		assert_int_equal(apply(md, &cmd), 0);
+	}
+	goes_down(md, 1);
+	goes_down(md, 2);
+	create_with_majority(md, "t", 12);
+	for (uint32_t i = 0; i < 12; i++) {
+		const struct metadata_partition *p = partition(md, "t", i);
+
+		assert_int_equal(p->replica_cnt, 3);
+		assert_false(metadata_replica(p, 1) && metadata_replica(p, 2));
+	}
+	metadata_free(md);
+}
+
+static void test_a_new_partition_with_a_live_minority_is_read_only(void **state)
+{
+	struct metadata *md = three();
+
+	goes_down(md, 2);
+	goes_down(md, 3);
+	create_with_majority(md, "u", 1);
+	assert_int_equal(partition(md, "u", 0)->leader, 1);
+	assert_int_equal(metadata_min_insync(metadata_find_topic(md, "u"), 0), 2);
+	assert_int_equal(__builtin_popcount(partition(md, "u", 0)->in_sync), 3);
+	/* Every replica of an empty partition is complete, so any of them can lead. */
+	goes_down(md, 1);
+	joins(md, 2);
+	assert_int_equal(partition(md, "u", 0)->leader, 2);
+	metadata_free(md);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -483,6 +534,8 @@ int main(void)
 		cmocka_unit_test(test_more_than_half_of_the_finished_replicas_must_be_in_sync),
 		cmocka_unit_test(test_leaders_and_replicas_are_spread),
 		cmocka_unit_test(test_dead_brokers_get_replicas_that_are_not_in_sync),
+		cmocka_unit_test(test_a_majority_of_new_replicas_is_live_despite_racks),
+		cmocka_unit_test(test_a_new_partition_with_a_live_minority_is_read_only),
 		cmocka_unit_test(test_the_factor_can_be_changed),
 		cmocka_unit_test(test_replicas_that_are_needed_stay_until_others_are_in_sync),
 		cmocka_unit_test(test_leadership_moves_when_a_session_ends),
