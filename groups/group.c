@@ -270,6 +270,8 @@ void group_find_deadline(struct group *g)
 void group_set_liveness(struct group *g, int64_t now_ms, struct group_member *m,
 			enum group_liveness l)
 {
+	if (m->is_managed)
+		return;
 	m->liveness = l;
 	m->since_ms = now_ms;
 	if (l == GROUP_WAITS)
@@ -358,6 +360,11 @@ void group_tick(struct group *g, int64_t now_ms)
 void group_post(struct group *g, struct group_member *m, enum group_event_kind kind,
 		const char *why)
 {
+	if (m->is_managed) {
+		if (kind != GROUP_EVENT_ASSIGNED)
+			group_member_free(g, m);
+		return;
+	}
 	if (m->event == GROUP_EVENT_NONE)
 		list_put(&g->events, &m->event_node);
 	m->event = kind;
@@ -397,8 +404,9 @@ static void view(const struct group *g, const struct group_member *m, struct gro
 		.session_timeout_ms = session_timeout(g, m),
 		.rebalance_timeout_ms = group_rebalance_timeout(g, m),
 		.max_poll_interval_ms = poll_interval(g, m),
-		.generation = m->is_stream ? g->written_generation : m->line_gen,
-		.owner = m->owner,
+		.generation = m->is_stream || m->is_managed ? g->written_generation : m->line_gen,
+		.owner = m->is_managed ? NULL : m->owner,
+		.is_managed = m->is_managed,
 	};
 }
 

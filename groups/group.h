@@ -184,6 +184,17 @@ MUST_CHECK int group_return(struct group *g, int64_t now_ms, const char *id, voi
 /* Its file was closed, or its process died: a static one stays GROUP_AWAY, others leave at once. */
 void group_leave(struct group *g, int64_t now_ms, uint32_t slot);
 
+/*
+ * Makes a member *managed*, right after it has joined or was loaded. A managed member is a Kafka
+ * client. It has no deadline, gets no events and shows no owner, so its manager must look it up by
+ * its id. It keeps a leaving partition from group_on_given() until group_on_seek().
+ */
+void group_manage(struct group *g, uint32_t slot);
+/* Removes a managed or absent member at once, even a static one. */
+void group_remove(struct group *g, uint32_t slot);
+/* Gives a managed member a partition that it already reads, unless that is unknown or held. */
+void group_grant(struct group *g, uint32_t slot, const uint8_t topic_id[16], uint32_t partition);
+
 /* ---- Signs of life ---- */
 
 void group_on_wait(struct group *g, int64_t now_ms, uint32_t slot);	 /* its read waits */
@@ -291,7 +302,8 @@ struct group_member_view {
 	enum group_liveness liveness;
 	int64_t session_timeout_ms, rebalance_timeout_ms, max_poll_interval_ms;
 	uint64_t generation; /* given to it last; a stream: the group's */
-	void *owner;	     /* NULL: GROUP_AWAY */
+	void *owner;	     /* NULL: GROUP_AWAY, or managed */
+	bool is_managed;
 };
 /* In the order of joining: the one behind `slot`, GROUP_NONE: the first; false: there is none. */
 bool group_member_next(const struct group *g, uint32_t slot, struct group_member_view *ret);

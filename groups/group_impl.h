@@ -94,7 +94,7 @@ struct group_member {
 	enum group_event_kind event;
 	const char *why;
 	bool is_gone; /* nobody: only its event is kept */
-	bool is_stream;
+	bool is_stream, is_managed;
 	bool is_changed; /* what it holds is not what it was last told */
 	uint32_t slot, uid;
 	uint32_t idx; /* scratch: among the members of an assignment */

@@ -455,6 +455,7 @@ void group_leave(struct group *g, int64_t now_ms, uint32_t slot)
 	if (m->instance) {
 		forget_given(g, m);
 		m->owner = NULL;
+		m->is_managed = false;
 		group_set_liveness(g, now_ms, m, GROUP_AWAY);
 		return;
 	}

@@ -54,7 +54,7 @@ bool group_part_is_done(const struct group *g, const struct group_part *p)
 
 	if (!m->owner || p->held_gen > g->written_generation)
 		return true;
-	if (m->is_stream)
+	if (m->is_stream || m->is_managed)
 		return p->dealt >= p->given;
 	return m->line_gen < p->held_gen || (p->is_leaving && m->line_dealt_gen >= p->leave_gen);
 }

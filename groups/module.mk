@@ -1,8 +1,8 @@
 # The state machines of a consumer group and of a queue, and the assignors.
 FOLDERS += groups
 PURE += groups
-groups_SRC := assign.c assign_flow.c assign_sticky.c group.c group_members.c group_offsets.c \
-	group_record.c group_settle.c group_shares.c group_subs.c group_table.c queue.c \
-	queue_chunks.c queue_keys.c queue_record.c queue_request.c request.c
+groups_SRC := assign.c assign_flow.c assign_sticky.c group.c group_managed.c group_members.c \
+	group_offsets.c group_record.c group_settle.c group_shares.c group_subs.c group_table.c \
+	queue.c queue_chunks.c queue_keys.c queue_record.c queue_request.c request.c
 groups_TESTS := test_assign.c test_assign_sticky.c test_group.c test_group_members.c \
 	test_group_offsets.c test_group_record.c test_queue.c test_request.c

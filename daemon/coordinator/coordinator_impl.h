@@ -302,6 +302,8 @@ MUST_CHECK int coord_write_nulls(struct coordinator *c, struct coord_group *g,
 				 const uint8_t *topic_id, bool all);
 MUST_CHECK int coord_load(struct coordinator *c, const struct tenure *shard, bool clean,
 			  char *sentence);
+/* Removes the loaded members that have not returned, except static ones. */
+void coord_drop_absent(struct coordinator *c, struct coord_group *g);
 /* __consumer_offsets, for who needs a coordinator and has no group. */
 void coord_make_topic(struct coordinator *c);
 /* Before its offsets are told: -EAGAIN while a transaction is committing some. */

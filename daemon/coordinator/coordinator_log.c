@@ -355,8 +355,7 @@ static int load_state(struct coordinator *c, struct coord_group *g, const struct
 
 	if (rec->value_len == RECORD_NULL)
 		return 0;
-	if (!c->host->cluster && c->host->options->relay && c->host->options->relay->device >= 0)
-		group_keep_members(g->core);
+	group_keep_members(g->core);
 	r = group_state_load(g->core, rec->value, rec->value_len, c->host->mono_us / 1000);
 	/* Members that the stop took were there until now; else it was empty since it was written.
 	 */
@@ -605,6 +604,27 @@ static void raise_generation(const struct coordinator *c, struct coord_group *g)
 	group_raise(g->core, MAX(beyond, c->host->incarnation * GENERATIONS_PER_LIFE));
 }
 
+void coord_drop_absent(struct coordinator *c, struct coord_group *g)
+{
+	struct group_member_view v;
+	uint32_t slot = GROUP_NONE;
+
+	while (group_member_next(g->core, slot, &v)) {
+		if (v.liveness != GROUP_AWAY || v.instance) {
+			slot = v.slot;
+			continue;
+		}
+		group_leave(g->core, c->host->mono_us / 1000, v.slot);
+		coord_touch(c, g);
+	}
+}
+
+/* Whether the members' files have outlived the previous broker process. */
+static bool keeps_files(const struct host *host)
+{
+	return !host->cluster && host->options->relay && host->options->relay->device >= 0;
+}
+
 int coord_load(struct coordinator *c, const struct tenure *shard, bool clean, char *sentence)
 {
 	struct be_topic *t = host_topic_find(c->host, OFFSETS_TOPIC);
@@ -622,6 +642,8 @@ int coord_load(struct coordinator *c, const struct tenure *shard, bool clean, ch
 
 		if (coord_shard(c, g) != shard)
 			continue;
+		if (!keeps_files(c->host))
+			coord_drop_absent(c, g);
 		r = drop_orphans(c, g);
 		if (!r)
 			r = coord_lower_offsets(c, g);

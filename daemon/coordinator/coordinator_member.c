@@ -227,20 +227,8 @@ static void all_resumed(void *ctx)
 {
 	struct coordinator *c = coordinator_of(ctx);
 
-	for (uint32_t i = 0; i < c->group_cnt; i++) {
-		struct coord_group *g = c->groups[i];
-		struct group_member_view v;
-		uint32_t slot = GROUP_NONE;
-
-		while (group_member_next(g->core, slot, &v)) {
-			if (v.owner || v.instance) {
-				slot = v.slot;
-				continue;
-			}
-			group_leave(g->core, mono_ms(c), v.slot);
-			coord_touch(c, g);
-		}
-	}
+	for (uint32_t i = 0; i < c->group_cnt; i++)
+		coord_drop_absent(c, c->groups[i]);
 }
 
 /* A first write to `join`. Takes the request on success. */
