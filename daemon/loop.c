@@ -13,6 +13,7 @@
 #include "daemon/notify.h"
 #include "daemon/offline/standalone.h"
 #include "daemon/producers/producers.h"
+#include "daemon/queue/queues.h"
 #include "daemon/round.h"
 #include "daemon/supervisor.h"
 #include "daemon/tier/tiering.h"

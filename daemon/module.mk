@@ -9,7 +9,7 @@ FOLDERS += daemon/metalog
 daemon/metalog_SRC := metalog.c metalog_deleted.c quorum.c
 daemon/metalog_USES := store raft metadata
 
-# The broker's interface for the next five modules: shared services, topic table and callbacks.
+# The broker's interface for the next six modules: shared services, topic table and callbacks.
 FOLDERS += daemon/host
 daemon/host_SRC := host.c host_access.c host_elect.c host_topics.c tenure.c
 daemon/host_USES := protocol/place.h tier/bucket.h replication fusefs daemon/config daemon/metalog \
@@ -22,18 +22,21 @@ daemon/access_SRC := access_file.c accounts.c acl_file.c audit_writer.c mount_co
 daemon/access_USES := metadata fusefs daemon/host daemon/transactions net/digest.h \
 	replication/part_cursor.h
 
-# The group coordinator: offsets, members, dead letters and queues.
+# The group coordinator: offsets, members and dead letters.
 FOLDERS += daemon/coordinator
 daemon/coordinator_SRC := coordinator.c coordinator_access.c coordinator_acks.c \
 	coordinator_begin.c coordinator_damage.c coordinator_failover.c coordinator_holds.c \
 	coordinator_letter.c coordinator_log.c coordinator_lower.c coordinator_member.c \
 	coordinator_metrics.c coordinator_offset.c coordinator_pending.c coordinator_report.c \
-	coordinator_kafka.c coordinator_mode.c coordinator_queue.c coordinator_queue_ack.c \
-	coordinator_queue_feed.c coordinator_queue_log.c coordinator_queue_mounts.c \
-	coordinator_queue_scan.c coordinator_queue_text.c coordinator_queue_worker.c \
-	coordinator_text.c hold_message.c
+	coordinator_kafka.c coordinator_mode.c coordinator_text.c hold_message.c
 daemon/coordinator_USES := record groups metadata replication/part.h replication/part_cursor.h \
 	fusefs daemon/host protocol
+
+# Work queues: leases, acknowledgments and their stored state.
+FOLDERS += daemon/queue
+daemon/queue_SRC := queues.c queues_ack.c queues_feed.c queues_log.c queues_mounts.c \
+	queues_scan.c queues_text.c queues_worker.c
+daemon/queue_USES := $(daemon/coordinator_USES) daemon/coordinator
 
 # Resumable producers.
 FOLDERS += daemon/producers
@@ -95,7 +98,7 @@ daemon/broker_SRC := broker.c broker_host.c broker_propose.c broker_settings.c b
 	schemas_register.c values.c broker_bucket.c control_trim.c follower.c
 daemon/broker_USES := record protocol store net metadata schema replication fusefs daemon/config \
 	daemon/metalog daemon/host daemon/coordinator daemon/producers daemon/transactions \
-	bucket/client daemon/cluster daemon/kafka daemon/tier tier daemon/access
+	bucket/client daemon/cluster daemon/kafka daemon/tier tier daemon/access daemon/queue
 
 # restore, and the verification of an object store.
 FOLDERS += daemon/backup

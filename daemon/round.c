@@ -2,6 +2,7 @@
 #include "bucket/client/client.h"
 #include "daemon/cluster/cluster.h"
 #include "daemon/coordinator/coordinator.h"
+#include "daemon/queue/queues.h"
 #include "daemon/tier/tiering.h"
 #include "daemon/transactions/transactions.h"
 #include "fusefs/socket/service.h"

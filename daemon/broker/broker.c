@@ -5,6 +5,7 @@
 #include "daemon/cluster/cluster.h"
 #include "daemon/coordinator/coordinator.h"
 #include "daemon/producers/producers.h"
+#include "daemon/queue/queues.h"
 #include "daemon/tier/tiering.h"
 #include "daemon/transactions/transactions.h"
 #include "fusefs/restart/relay.h"

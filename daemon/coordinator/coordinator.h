@@ -33,7 +33,6 @@ struct coordinator;
 struct group_label;
 struct hold_message;
 struct plog_producer;
-struct queue_backend;
 struct queue_hooks;
 
 /*
@@ -97,19 +96,6 @@ void coordinator_hold_offsets(struct coordinator *c, struct be_group *g, bool ho
 MUST_CHECK int coordinator_offsets_log(struct coordinator *c, const uint8_t group_id[16],
 				       struct be_partition **ret);
 void coordinator_unref(struct coordinator *c, struct be_group *g);
-
-/* ---- Queues (coordinator_queue.h) ---- */
-
-/* For coordinator_open(). */
-extern const struct queue_hooks queue_hooks;
-void queues_backend(struct queue_backend *ret);
-/* The partition may have new records. */
-void queues_on_risen(struct be_partition *p);
-/* Call in each round. The deadline is on the monotonic clock, and accepts NULL. */
-void queues_step(struct coordinator *c);
-int64_t queues_deadline(struct coordinator *c);
-/* Writes the acknowledgments that were deferred. Accepts NULL. */
-void queues_store(struct coordinator *c);
 
 /* ---- Kafka clients (coordinator_kafka.c) ---- */
 

@@ -126,7 +126,7 @@ struct coord_wait {
 
 struct queue_entry;
 
-/* The calls from the coordinator to its queues, which build on it (coordinator_queue.h). */
+/* The calls from the coordinator to its queues, which build on it (daemon/queue). */
 struct queue_hooks {
 	void (*init)(struct coordinator *c);
 	void (*fini)(struct coordinator *c);

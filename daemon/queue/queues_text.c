@@ -1,7 +1,7 @@
 /*
  * A queue's parts of `lag`, `state`, `members/` and `metrics`. Each partition takes constant time.
  */
-#include "daemon/coordinator/coordinator_queue.h"
+#include "daemon/queue/queues_impl.h"
 
 #include "base/metrics.h"
 
@@ -33,7 +33,7 @@ static bool get_row(struct coord_part *part, struct row *ret)
 	if (part_state(part->p) >= PART_STALE || !coord_knows_ends(part->p, &start, &end))
 		return false;
 	if (!q->is_restoring)
-		part_check_start(part);
+		qpart_check_start(part);
 	*ret = (struct row){ .part = part,
 			     .letter_cnt = (int64_t)part->q.letter_cnt,
 			     .is_full = part->is_full };
@@ -123,7 +123,7 @@ static void put_worker_leases(const struct be_worker *w, struct buf *out)
 			   "%s{\"topic\":\"%s\",\"partition\":%u,\"offset\":%lld,\"deliveries\":%u,"
 			   "\"lease\":\"%016llx\"}",
 			   pos == w->leases.leases.next ? "" : ",", w->request.topic,
-			   part_of_entry(e)->p->number, (long long)e->off, e->deliveries,
+			   qpart_of_entry(e)->p->number, (long long)e->off, e->deliveries,
 			   (unsigned long long)e->lease.token);
 	}
 }

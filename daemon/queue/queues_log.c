@@ -2,7 +2,7 @@
  * Writes the state of queues to __consumer_offsets, and loads it. The start of a partition is an
  * ordinary committed offset.
  */
-#include "daemon/coordinator/coordinator_queue.h"
+#include "daemon/queue/queues_impl.h"
 
 #include "base/assert.h"
 

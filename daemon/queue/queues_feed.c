@@ -1,7 +1,7 @@
 /*
  * A queue's topics, partitions and named holders, and the lists that schedule their work.
  */
-#include "daemon/coordinator/coordinator_queue.h"
+#include "daemon/queue/queues_impl.h"
 
 #include "base/fund.h"
 
@@ -21,7 +21,7 @@ struct coord_feed *feed_find(const struct coord_queue *q, const struct be_topic 
 	return f;
 }
 
-void part_begin(struct coord_part *part)
+void qpart_begin(struct coord_part *part)
 {
 	const struct group_offset *o =
 		group_offset_find(part->feed->queue->g->core, part->p->topic->id, part->p->number);
@@ -29,20 +29,20 @@ void part_begin(struct coord_part *part)
 	part->has_start = o && o->offset >= 0 && !o->is_past_end && o->offset < QUEUE_OFFSET_MAX;
 	queue_begin(&part->q, part->has_start ? o->offset : 0,
 		    part->has_start ? o->leader_epoch : -1);
-	part_wake_up(part);
+	qpart_wake_up(part);
 }
 
 static void on_scan_due(struct part_cursor *c)
 {
-	part_wake_up(CONTAINER_OF(c, struct coord_part, scan));
+	qpart_wake_up(CONTAINER_OF(c, struct coord_part, scan));
 }
 
 static void on_get_due(struct part_cursor *c)
 {
-	part_changed(CONTAINER_OF(c, struct coord_part, get));
+	qpart_changed(CONTAINER_OF(c, struct coord_part, get));
 }
 
-static struct coord_part *part_new(struct coord_feed *f, struct be_partition *p)
+static struct coord_part *qpart_new(struct coord_feed *f, struct be_partition *p)
 {
 	struct coord_part *part = fund_calloc(1, sizeof(*part));
 
@@ -57,7 +57,7 @@ static struct coord_part *part_new(struct coord_feed *f, struct be_partition *p)
 	list_init(&part->of_changed);
 	list_init(&part->of_dead);
 	if (f->queue->is_loaded)
-		part_begin(part);
+		qpart_begin(part);
 	return part;
 }
 
@@ -90,7 +90,7 @@ struct coord_feed *feed_get(struct coord_queue *q, struct be_topic *t)
 	if (f->part_cnt < t->part_cnt)
 		f->parts = fund_realloc(f->parts, t->part_cnt, sizeof(struct coord_part *));
 	for (; f->part_cnt < t->part_cnt; f->part_cnt++)
-		f->parts[f->part_cnt] = part_new(f, t->parts[f->part_cnt]);
+		f->parts[f->part_cnt] = qpart_new(f, t->parts[f->part_cnt]);
 	return f;
 }
 
@@ -155,7 +155,7 @@ static bool needs_scan(struct coord_part *part)
 	       part->has_more;
 }
 
-void part_changed(struct coord_part *part)
+void qpart_changed(struct coord_part *part)
 {
 	struct coord_feed *f = part->feed;
 	struct coord_queue *q = f->queue;
@@ -180,10 +180,10 @@ void part_changed(struct coord_part *part)
 	feed_touch(f);
 }
 
-void part_wake_up(struct coord_part *part)
+void qpart_wake_up(struct coord_part *part)
 {
 	part->is_woken = true;
-	part_changed(part);
+	qpart_changed(part);
 }
 
 void queue_wake_letters(struct coord_queue *q, int64_t mono_ms)
@@ -344,9 +344,9 @@ void holder_release(struct coordinator *c, struct queue_holder *h, int64_t delay
 {
 	LIST_FOREACH_SAFE(pos, tmp, &h->leases) {
 		struct queue_entry *e = LIST_ENTRY(pos, struct queue_entry, of_holder);
-		struct coord_part *part = part_of_entry(e);
+		struct coord_part *part = qpart_of_entry(e);
 
 		queue_release(e, delay_ms, c->host->now_ms);
-		part_changed(part);
+		qpart_changed(part);
 	}
 }

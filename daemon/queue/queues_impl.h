@@ -1,21 +1,20 @@
 /*
- * The coordinator's side of work queues (docs/decisions/queues.md).
+ * Types and functions that the files of daemon/queue share.
  *
  *   coord_queue   a group with mode=queue, while this broker coordinates it
  *   coord_feed    one topic of a queue, with the workers that wait for it
  *   coord_part    one partition of a feed, with its state machine (groups/queue.h)
  *   be_worker     an open stream or `receive`
  *
- * Call part_changed() after each change of a state machine. It puts the partition on the lists that
- * tell queues_step() what to do: scan, store, wake workers, or write a dead letter.
- *
- * These files build on the rest of the coordinator, which calls them only through queue_hooks.
+ * Call qpart_changed() after each change of a state machine. It puts the partition on the lists
+ * that tell queues_step() what to do: scan, store, wake workers, or write a dead letter.
  */
-#ifndef TOPICFS_DAEMON_COORDINATOR_QUEUE_H
-#define TOPICFS_DAEMON_COORDINATOR_QUEUE_H
+#ifndef TOPICFS_DAEMON_QUEUES_IMPL_H
+#define TOPICFS_DAEMON_QUEUES_IMPL_H
 
 #include "base/identity.h"
 #include "daemon/coordinator/coordinator_impl.h"
+#include "daemon/queue/queues.h"
 #include "fusefs/backend_queues.h"
 #include "groups/queue_record.h"
 #include "groups/queue_request.h"
@@ -55,7 +54,7 @@ struct coord_part {
 	bool is_checked; /* the log had the records below q.top in the epoch `checked_epoch` */
 	int32_t checked_epoch;
 	struct part_cursor scan, get; /* for the scan, and for the records to deliver */
-	bool is_loading;	      /* either of them was, at the last part_changed() */
+	bool is_loading;	      /* either of them was, at the last qpart_changed() */
 	int64_t letter_ms;	      /* monotonic; no dead letter starts earlier */
 	uint64_t stored_letter_cnt;
 	bool is_full; /* reaching the look-ahead limit was reported */
@@ -158,7 +157,7 @@ struct coord_queues {
 	struct buf orphans; /* during a load: records that belong to no queue */
 };
 
-static inline struct coord_part *part_of_entry(const struct queue_entry *e)
+static inline struct coord_part *qpart_of_entry(const struct queue_entry *e)
 {
 	return CONTAINER_OF(e->queue, struct coord_part, q);
 }
@@ -188,20 +187,20 @@ static inline void list_set(struct list *head, struct list *node, bool is_in)
 		list_put(head, node);
 }
 
-/* ---- coordinator_queue_feed.c ---- */
+/* ---- queues_feed.c ---- */
 
 struct coord_feed *feed_find(const struct coord_queue *q, const struct be_topic *t);
 /* Creates the feed, or adds the topic's new partitions to it. */
 struct coord_feed *feed_get(struct coord_queue *q, struct be_topic *t);
 /* Starts a partition from the group's committed offset. */
-void part_begin(struct coord_part *part);
+void qpart_begin(struct coord_part *part);
 /* The feed must have no workers. */
 void feed_free(struct coord_feed *f);
 /* Schedules a step for the feed. */
 void feed_touch(struct coord_feed *f);
-void part_changed(struct coord_part *part);
+void qpart_changed(struct coord_part *part);
 /* The log has changed, so the partition is scanned again. */
-void part_wake_up(struct coord_part *part);
+void qpart_wake_up(struct coord_part *part);
 /* Schedules storing the queue's changes. */
 void queue_touch(struct coord_queue *q);
 /* Adds a line to `errors` for the group's owner, unless one was added recently. */
@@ -223,21 +222,21 @@ struct queue_holder *holder_find(struct coord_queue *q, const char *name, bool c
 /* Fails all leases of the holder. A negative delay selects the backoff. */
 void holder_release(struct coordinator *c, struct queue_holder *h, int64_t delay_ms);
 
-/* ---- coordinator_queue_scan.c ---- */
+/* ---- queues_scan.c ---- */
 
 /* Drops the state of records that the log has lost. Returns -ENODATA if that is not known yet, or
  * the error of a read. */
-int part_check_end(struct coord_part *part);
+int qpart_check_end(struct coord_part *part);
 /* Applies retention. */
-void part_check_start(struct coord_part *part);
+void qpart_check_start(struct coord_part *part);
 /* Scans the feed's partitions for a bounded time. */
 void feed_scan(struct coord_feed *f);
 /* Reads a record, and reports a failure. The partition is woken when it can be read again. */
-enum part_result part_get(struct coord_part *part, int64_t off, struct part_reading *ret);
+enum part_result qpart_get(struct coord_part *part, int64_t off, struct part_reading *ret);
 /* Handles the deadlines of the feed's partitions. */
 void feed_tick(struct coord_feed *f);
 
-/* ---- coordinator_queue_log.c ---- */
+/* ---- queues_log.c ---- */
 
 /* Writes all changes. If `ended` is not NULL, its intent ends in the same batch. */
 MUST_CHECK int queue_store(struct coord_queue *q, const struct coord_part *ended);
@@ -251,7 +250,7 @@ MUST_CHECK int queue_load_record(struct coordinator *c, struct coord_queue *q,
 /* Writes tombstones for the loaded records that belong to no queue. */
 MUST_CHECK int queues_erase_orphans(struct coordinator *c);
 
-/* ---- coordinator_queue_mounts.c ---- */
+/* ---- queues_mounts.c ---- */
 
 struct coord_mount *mount_get(struct coord_queue *q, uint32_t node);
 /* Forgets the mount if it has no streams and is not awaited. */
@@ -264,7 +263,7 @@ void queue_end_restore(struct coord_queue *q);
 void mounts_call(struct coordinator *c);
 void mounts_on_reclaimed(void *ctx, uint32_t node, uint32_t shard);
 
-/* ---- coordinator_queue_ack.c ---- */
+/* ---- queues_ack.c ---- */
 
 /* Handles a write to `ack` or `reject`, like coord_write(). */
 MUST_CHECK int queue_write_ack(struct coord_queue *q, enum be_group_file file,
@@ -274,7 +273,7 @@ MUST_CHECK int queue_write_ack(struct coord_queue *q, enum be_group_file file,
 void queue_step_letters(struct coord_queue *q);
 void queue_fail_rejects(struct coord_queue *q, int err, const char *text);
 
-/* ---- coordinator_queue_worker.c ---- */
+/* ---- queues_worker.c ---- */
 
 void queue_workers_backend(struct queue_backend *ret);
 /* Connects the worker to its topic, if that exists. The next read reports a failure. */
@@ -284,7 +283,7 @@ void worker_detach(struct be_worker *w, int err, const char *text);
 /* Wakes the workers whose takes are replicated now. Returns whether there are any. */
 bool workers_confirm(struct coordinator *c, bool wakes);
 
-/* ---- coordinator_queue_text.c: see struct queue_hooks ---- */
+/* ---- queues_text.c: see struct queue_hooks ---- */
 
 void queue_put_lag(struct coord_queue *q, struct be_partition *p, struct buf *out);
 int64_t queue_lag(struct coord_queue *q, struct be_partition *p, int64_t otherwise);

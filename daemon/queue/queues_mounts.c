@@ -9,7 +9,7 @@
  * A mount counts as dead once the cluster has not listed it for broker.session.timeout.ms. That is
  * safe even if it is wrong, because a claim that arrives later is refused.
  */
-#include "daemon/coordinator/coordinator_queue.h"
+#include "daemon/queue/queues_impl.h"
 
 #include "base/assert.h"
 #include "base/fund.h"
@@ -78,7 +78,7 @@ void queue_end_restore(struct coord_queue *q)
 		struct coord_feed *f = LIST_ENTRY(pos, struct coord_feed, link);
 
 		for (uint32_t i = 0; i < f->part_cnt; i++)
-			part_wake_up(f->parts[i]);
+			qpart_wake_up(f->parts[i]);
 	}
 }
 

@@ -1,7 +1,7 @@
 /*
  * The workers of a queue: open streams and open `receive` files.
  */
-#include "daemon/coordinator/coordinator_queue.h"
+#include "daemon/queue/queues_impl.h"
 
 #include "base/assert.h"
 #include "base/fund.h"
@@ -44,7 +44,7 @@ static int worker_attach(struct be_worker *w, struct be_why *why)
 	}
 	w->feed = f = feed_get(q, t);
 	for (uint32_t i = 0; !f->has_had_worker && i < f->part_cnt; i++)
-		part_wake_up(f->parts[i]);
+		qpart_wake_up(f->parts[i]);
 	f->has_had_worker = true;
 	return 0;
 }
@@ -117,12 +117,12 @@ static void undo_take(struct be_worker *w)
 		return;
 	LIST_FOREACH_SAFE(pos, tmp, &h->leases) {
 		struct queue_entry *e = LIST_ENTRY(pos, struct queue_entry, of_holder);
-		struct coord_part *part = part_of_entry(e);
+		struct coord_part *part = qpart_of_entry(e);
 
 		if (e->lease.token != w->token)
 			continue;
 		queue_return(e);
-		part_changed(part);
+		qpart_changed(part);
 	}
 }
 
@@ -267,12 +267,12 @@ static void on_read(void *ctx, struct be_worker *w, int32_t tgid, uint64_t pos)
 		return;
 	LIST_FOREACH_SAFE(link, tmp, &w->leases.leases) {
 		struct queue_entry *e = LIST_ENTRY(link, struct queue_entry, of_holder);
-		struct coord_part *part = part_of_entry(e);
+		struct coord_part *part = qpart_of_entry(e);
 
 		if (e->lease.mark > pos || e->lease.token == w->token)
 			break;
 		queue_accept(e);
-		part_changed(part);
+		qpart_changed(part);
 	}
 }
 
@@ -280,12 +280,12 @@ static void rewind_stream(void *ctx, struct be_worker *w, uint64_t pos)
 {
 	LIST_FOREACH_SAFE(link, tmp, &w->leases.leases) {
 		struct queue_entry *e = LIST_ENTRY(link, struct queue_entry, of_holder);
-		struct coord_part *part = part_of_entry(e);
+		struct coord_part *part = qpart_of_entry(e);
 
 		if (e->lease.mark <= pos)
 			continue;
 		queue_return(e);
-		part_changed(part);
+		qpart_changed(part);
 	}
 }
 
@@ -317,7 +317,7 @@ static void skip_unreadable(struct coord_part *part, const struct part_reading *
 	struct queue_time now = queue_now(part->feed->queue->c);
 
 	if (got->is_deleted)
-		part_check_start(part);
+		qpart_check_start(part);
 	else if (!got->err)
 		queue_drop(&part->q);
 	else if (!part_cursor_is_loading(&part->get))
@@ -336,7 +336,7 @@ static int take_from(struct taking *k, struct coord_part *part)
 		struct part_reading got;
 		struct queue_entry *e;
 
-		if (part_get(part, off, &got) != READ_RECORDS) {
+		if (qpart_get(part, off, &got) != READ_RECORDS) {
 			skip_unreadable(part, &got);
 			continue;
 		}
@@ -356,7 +356,7 @@ static int take_from(struct taking *k, struct coord_part *part)
 		k->cnt++;
 	}
 	list_remove(&part->of_ready);
-	part_changed(part);
+	qpart_changed(part);
 	return r;
 }
 
@@ -457,7 +457,7 @@ static bool set_clocks(struct be_worker *w, bool run)
 		if (!e->lease.duration_ms)
 			continue;
 		queue_renew(e, -1, run ? mono_ms : INT64_MAX);
-		part_changed(part_of_entry(e));
+		qpart_changed(qpart_of_entry(e));
 	}
 	return !left;
 }
@@ -560,7 +560,7 @@ static void save(void *ctx, const struct be_worker *w, struct buf *out)
 		struct queue_claim claim;
 
 		queue_claim_of(e, &claim);
-		queue_claim_encode(part_of_entry(e)->p->number, &claim, out);
+		queue_claim_encode(qpart_of_entry(e)->p->number, &claim, out);
 	}
 }
 
@@ -593,7 +593,7 @@ static int reclaim(void *ctx, struct be_worker *w, const void *data, size_t len)
 		if (partition < f->part_cnt &&
 		    queue_reclaim(&f->parts[partition]->q, &w->leases, &claim, may_restore,
 				  queue_now(w->queue->c).mono_ms))
-			part_changed(f->parts[partition]);
+			qpart_changed(f->parts[partition]);
 	}
 	return 0;
 }

@@ -2,7 +2,7 @@
  * Reads the logs for a queue. The scan runs in the background, a slice per round, and never blocks.
  * A partition whose data is missing waits for it, while the others continue.
  */
-#include "daemon/coordinator/coordinator_queue.h"
+#include "daemon/queue/queues_impl.h"
 
 #include "base/assert.h"
 #include "base/hash.h"
@@ -40,7 +40,7 @@ static void report(struct coord_part *part, enum part_result result, const struc
 		 part->p->number, got->why.text);
 }
 
-enum part_result part_get(struct coord_part *part, int64_t off, struct part_reading *ret)
+enum part_result qpart_get(struct coord_part *part, int64_t off, struct part_reading *ret)
 {
 	bool was = part_may_block(part->p->topic->all, false);
 	enum part_result result = part_cursor_get(&part->get, part->p, off, ret);
@@ -48,7 +48,7 @@ enum part_result part_get(struct coord_part *part, int64_t off, struct part_read
 	part_may_block(part->p->topic->all, was);
 	report(part, result, ret);
 	if (ret->err)
-		part_changed(part);
+		qpart_changed(part);
 	return result;
 }
 
@@ -90,7 +90,7 @@ static int find_loss(struct coord_part *part, int64_t *ret)
 	return r == -ENODATA ? 0 : r;
 }
 
-int part_check_end(struct coord_part *part)
+int qpart_check_end(struct coord_part *part)
 {
 	int64_t lost = INT64_MAX;
 	int r = part->q.top ? find_loss(part, &lost) : 0;
@@ -105,11 +105,11 @@ int part_check_end(struct coord_part *part)
 	       "%s %u has lost its records from offset %lld on; the queue forgets them",
 	       part->p->topic->name, part->p->number, (long long)lost);
 	queue_on_truncated(&part->q, lost);
-	part_wake_up(part);
+	qpart_wake_up(part);
 	return 0;
 }
 
-void part_check_start(struct coord_part *part)
+void qpart_check_start(struct coord_part *part)
 {
 	struct coord_feed *f = part->feed;
 	int64_t start = part_view(part->p)->start, lost;
@@ -117,7 +117,7 @@ void part_check_start(struct coord_part *part)
 	if (!part->has_start || start <= part->q.start)
 		return;
 	lost = queue_on_deleted(&part->q, start);
-	part_wake_up(part);
+	qpart_wake_up(part);
 	if (!lost)
 		return;
 	f->loss.err = -ESTALE;
@@ -228,7 +228,7 @@ static enum part_result scan_batch(struct coord_part *part, int64_t end, int64_t
 	result = part_cursor_next(&part->scan, got);
 	/* A new leader may have replaced earlier records, too. The check reads other batches. */
 	if (got->cnt && part->is_checked && got->batch->head.leader_epoch > q->epoch) {
-		int r = part_check_end(part);
+		int r = qpart_check_end(part);
 
 		if (r)
 			return part_cursor_fail(&part->scan, r, got);
@@ -237,7 +237,7 @@ static enum part_result scan_batch(struct coord_part *part, int64_t end, int64_t
 		part_cursor_seek(&part->scan, part->p, off, end);
 		result = part_cursor_next(&part->scan, got);
 	}
-	/* part_check_start() has reported the records that retention deleted. */
+	/* qpart_check_start() has reported the records that retention deleted. */
 	ASSERT(!got->is_deleted);
 	/* The queue counts every offset that the scan skips as done. */
 	ERGO(got->cnt, got->recs->offset == off);
@@ -287,10 +287,10 @@ static enum part_result scan_part(struct coord_part *part, int64_t *budget,
 	if (result != READ_END)
 		return result;
 	if (must_check_end(part))
-		r = part_check_end(part);
+		r = qpart_check_end(part);
 	if (r && r != -ENODATA)
 		return part_cursor_fail(&part->scan, r, got);
-	part_check_start(part);
+	qpart_check_start(part);
 	/* Until the check succeeds, the top must stay as it is. */
 	end = MIN(part_view(p)->end, part->is_checked ? QUEUE_OFFSET_MAX : q->top);
 	while (!part_result_is_stuck(result) && queue_scan_next(q) < end &&
@@ -329,7 +329,7 @@ void feed_scan(struct coord_feed *f)
 		budget -= SCAN_VISIT_COST;
 		list_remove(&part->of_todo);
 		report_limit(part);
-		part_changed(part);
+		qpart_changed(part);
 	}
 }
 
@@ -347,7 +347,7 @@ void feed_tick(struct coord_feed *f)
 			queue_note(q, NOTE_EXPIRY, -ETIME,
 				   "%u leases of %s %u have expired without an acknowledgment",
 				   expired, f->topic->name, part->p->number);
-		part_changed(part);
+		qpart_changed(part);
 	}
 	list_set(&q->c->queues->timed, &f->of_timed, !list_is_empty(&f->timed));
 }

@@ -5,7 +5,7 @@
  * that no coordinator delivers it again. coordinator_letter.c then moves the dead records of a
  * partition to the dead-letter topic, one at a time.
  */
-#include "daemon/coordinator/coordinator_queue.h"
+#include "daemon/queue/queues_impl.h"
 
 #include "base/assert.h"
 #include "fusefs/session.h"
@@ -196,7 +196,7 @@ static void apply_line(struct acks *a)
 	if (l->verb == ACK_RENEW && a->q->c->host->cluster)
 		a->q->is_head_changed = true;
 	if (a->part)
-		part_changed(a->part);
+		qpart_changed(a->part);
 }
 
 /* A malformed line is reported even if an earlier lease has ended. */
@@ -336,9 +336,9 @@ static void begin_letter(struct coord_part *part)
 	reason = e->reason							   ? e->reason
 		 : q->set.max_deliveries && e->deliveries >= q->set.max_deliveries ? text
 										   : "rejected";
-	if (!r && part_get(part, off, &got) == READ_GAP) {
+	if (!r && qpart_get(part, off, &got) == READ_GAP) {
 		queue_on_letter(&part->q, off, false);
-		part_changed(part);
+		qpart_changed(part);
 		part->letter_ms = mono_ms;
 		return;
 	}

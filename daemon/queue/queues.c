@@ -1,7 +1,7 @@
 /*
  * Creates and ends queues, runs their background work, and receives the coordinator's events.
  */
-#include "daemon/coordinator/coordinator_queue.h"
+#include "daemon/queue/queues_impl.h"
 
 #include "base/fund.h"
 #include "fusefs/restart/relay.h"
@@ -28,7 +28,7 @@ static void apply_settings(struct coord_queue *q)
 			if (was_ordered != q->set.is_ordered)
 				queue_rescan(&f->parts[i]->q);
 			f->parts[i]->letter_ms = 0;
-			part_wake_up(f->parts[i]);
+			qpart_wake_up(f->parts[i]);
 		}
 	}
 	queue_wake_letters(q, 0);
@@ -174,7 +174,7 @@ static void check_end_now(struct coord_part *part)
 	bool was = part_may_block(all, true);
 
 	if (!part->p->far && part_has_ends(part->p))
-		part_check_end(part);
+		qpart_check_end(part);
 	part_may_block(all, was);
 }
 
@@ -193,7 +193,7 @@ static void begin(struct coord_queue *q)
 		struct coord_feed *f = LIST_ENTRY(pos, struct coord_feed, link);
 
 		for (uint32_t i = 0; i < f->part_cnt; i++) {
-			part_begin(f->parts[i]);
+			qpart_begin(f->parts[i]);
 			check_end_now(f->parts[i]);
 		}
 	}
@@ -257,7 +257,7 @@ void queues_on_risen(struct be_partition *p)
 		if (!f->queue->is_loaded || p->number >= f->part_cnt)
 			continue;
 		part_cursor_resume(&f->parts[p->number]->scan);
-		part_wake_up(f->parts[p->number]);
+		qpart_wake_up(f->parts[p->number]);
 	}
 }
 
@@ -272,7 +272,7 @@ static void on_opened(struct be_partition *p)
 		check_end_now(part);
 		if (part->q.top < top)
 			flush(f->queue);
-		part_wake_up(part);
+		qpart_wake_up(part);
 	}
 }
 
@@ -300,7 +300,7 @@ static void on_moved(struct coord_queue *q, struct be_partition *p, bool is_seek
 	} else {
 		queue_on_truncated(&part->q, o->offset);
 	}
-	part_wake_up(part);
+	qpart_wake_up(part);
 	queue_wake_letters(q, 0);
 }
 
@@ -346,7 +346,7 @@ static int on_letter(struct coord_queue *q, struct be_partition *p, int64_t off)
 	struct coord_part *part = feed_get(q, p->topic)->parts[p->number];
 
 	queue_on_letter(&part->q, off, true);
-	part_changed(part);
+	qpart_changed(part);
 	return queue_store(q, part);
 }
 
