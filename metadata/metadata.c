@@ -396,6 +396,11 @@ static void move_group(struct metadata *md, const struct metadata_cmd *cmd,
 	metadata_free_group(g);
 }
 
+bool metadata_has_new_gateways(const struct metadata *md)
+{
+	return md->has_new_gateways;
+}
+
 /* Moves the state by a checked command and tells about the topic or group. */
 static void move(struct metadata *md, const struct metadata_cmd *cmd, struct metadata_result *ret)
 {
@@ -403,6 +408,8 @@ static void move(struct metadata *md, const struct metadata_cmd *cmd, struct met
 		return;
 	if (cmd->kind == METADATA_BROKER)
 		metadata_register(md, cmd);
+	else if (cmd->kind == METADATA_NEW_GATEWAYS)
+		md->has_new_gateways = true;
 	else if (cmd->kind == METADATA_OVERRIDES)
 		metadata_move_overrides(md, cmd);
 	else if (cmd->kind == METADATA_BALANCE)

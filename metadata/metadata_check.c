@@ -344,6 +344,8 @@ int metadata_check(const struct metadata *md, const struct metadata_cmd *cmd,
 		return metadata_check_overrides(md, cmd, ret_sentence);
 	if (cmd->kind == METADATA_ACCESS)
 		return access_check(&md->access, cmd->access, cmd->access_len, ret_sentence);
+	if (cmd->kind == METADATA_NEW_GATEWAYS)
+		return 0;
 	if (cmd->kind == METADATA_TIER)
 		return metadata_check_tier(md, cmd, ret_sentence);
 	if (!md->is_cluster && cmd->kind >= METADATA_DOWN && cmd->kind != METADATA_MEMBERS)

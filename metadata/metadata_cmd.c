@@ -109,6 +109,7 @@ static bool has_id(enum metadata_kind kind)
 {
 	switch (kind) {
 	case METADATA_NOOP:
+	case METADATA_NEW_GATEWAYS:
 	case METADATA_BROKER:
 	case METADATA_JOIN:
 	case METADATA_DOWN:
@@ -261,6 +262,7 @@ static void put_payload(struct buf *out, const struct metadata_cmd *cmd)
 {
 	switch (cmd->kind) {
 	case METADATA_NOOP:
+	case METADATA_NEW_GATEWAYS:
 	case METADATA_DELETE:
 	case METADATA_GROUP_DELETE:
 		break;
@@ -488,6 +490,7 @@ static int get_payload(struct cursor *c, struct metadata_cmd *cmd)
 {
 	switch (cmd->kind) {
 	case METADATA_NOOP:
+	case METADATA_NEW_GATEWAYS:
 	case METADATA_DELETE:
 	case METADATA_GROUP_DELETE:
 		return 0;
@@ -522,8 +525,7 @@ static int get_payload(struct cursor *c, struct metadata_cmd *cmd)
 		return 0;
 	case METADATA_INSYNC:
 		return get_insync(c, cmd);
-	case METADATA_LEAD:
-	case METADATA_ELECT:
+	case METADATA_LEAD ... METADATA_ELECT:
 	case METADATA_SPREAD:
 		cmd->partition = cur_get_le32(c);
 		cmd->version = cur_get_le32(c);

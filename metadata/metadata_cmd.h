@@ -51,6 +51,7 @@
  *   TIER      16 topic id or zeros, then as metadata_tier.h describes
  *   ACCESS    u32 length, sections as in access/access.h
  *   AUDIT     as in audit/audit.h
+ *   NEW_GATEWAYS  nothing
  *
  * A reference is str8 name, str8 subject, u32 version, u32 id.
  *
@@ -131,7 +132,8 @@ enum metadata_kind {
 	METADATA_TIER,	 /* tiered storage: metadata_tier.h */
 	METADATA_ACCESS, /* users, ACLs and quotas */
 	METADATA_AUDIT,
-	METADATA_KIND_LAST = METADATA_AUDIT,
+	METADATA_NEW_GATEWAYS, /* see metadata_has_new_gateways() */
+	METADATA_KIND_LAST = METADATA_NEW_GATEWAYS,
 };
 
 enum balance_action {

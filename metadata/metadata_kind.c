@@ -43,6 +43,7 @@ const char *metadata_kind_name(enum metadata_kind kind)
 		[METADATA_TIER] = "tier",
 		[METADATA_ACCESS] = "access",
 		[METADATA_AUDIT] = "audit",
+		[METADATA_NEW_GATEWAYS] = "new-gateways",
 	};
 
 	static_assert(ARRAY_CNT(names) == METADATA_KIND_LAST + 1, "each kind has a name");

@@ -57,6 +57,9 @@
  *   or quota: all of version 11, then u32 length and the sections that access/access.h describes,
  *   then the section that audit/audit.h describes
  *
+ *   of version 13, which is written if a user was removed or the gateways are new: all of version
+ *   11, then u8 flags (1: the additions of version 12 follow, 2: the gateways are new)
+ *
  * A single broker goes on writing version 2. Version 1 had no groups, and ended with the
  * forwarders; it is still read.
  *
@@ -82,7 +85,9 @@
 #define SNAPSHOT_VERSION_SPREAD 10
 #define SNAPSHOT_VERSION_TIERING 11
 #define SNAPSHOT_VERSION_ACCESS 12
-#define SNAPSHOT_VERSION_REMOVED_USERS 13
+#define SNAPSHOT_VERSION_FLAGS 13
+#define FLAG_ACCESS 1U
+#define FLAG_NEW_GATEWAYS 2U
 #define SNAPSHOT_HEAD_LEN 16
 #define SNAPSHOT_SUM_LEN 8
 
@@ -234,8 +239,21 @@ static void put_tail(struct buf *out, uint32_t version, const struct metadata *m
 		metadata_put_balance(out, md);
 	if (version >= SNAPSHOT_VERSION_TIERING)
 		metadata_put_tiering(out, md);
-	if (version >= SNAPSHOT_VERSION_ACCESS)
+	if (version >= SNAPSHOT_VERSION_FLAGS)
+		buf_put_u8(out, (md->audit.is_on ? FLAG_ACCESS : 0) |
+					(md->has_new_gateways ? FLAG_NEW_GATEWAYS : 0));
+	if (md->audit.is_on)
 		put_access(out, md);
+}
+
+static int get_flagged(struct cursor *c, uint32_t version, struct metadata *md)
+{
+	uint8_t flags = version >= SNAPSHOT_VERSION_FLAGS ? cur_get_u8(c) : FLAG_ACCESS;
+
+	if (flags > (FLAG_ACCESS | FLAG_NEW_GATEWAYS))
+		return -EBADMSG;
+	md->has_new_gateways = flags & FLAG_NEW_GATEWAYS;
+	return flags & FLAG_ACCESS ? get_access(c, md) : 0;
 }
 
 static int get_tail(struct cursor *c, uint32_t version, struct metadata *md)
@@ -262,13 +280,13 @@ static int get_tail(struct cursor *c, uint32_t version, struct metadata *md)
 		err = metadata_get_balance(c, md);
 	if (!err && version >= SNAPSHOT_VERSION_TIERING)
 		err = metadata_get_tiering(c, md);
-	return !err && version >= SNAPSHOT_VERSION_ACCESS ? get_access(c, md) : err;
+	return !err && version >= SNAPSHOT_VERSION_ACCESS ? get_flagged(c, version, md) : err;
 }
 
 static uint32_t version_of(const struct metadata *md)
 {
-	if (removed_user_at(&md->access, 0))
-		return SNAPSHOT_VERSION_REMOVED_USERS;
+	if (removed_user_at(&md->access, 0) || md->has_new_gateways)
+		return SNAPSHOT_VERSION_FLAGS;
 	if (md->audit.is_on)
 		return SNAPSHOT_VERSION_ACCESS;
 	if (metadata_has_tiering(md))
@@ -681,7 +699,7 @@ static int open_envelope(const uint8_t *data, size_t len, uint32_t *ret_version,
 	payload_len = cur_get_le64(&c);
 	if (c.err || magic != SNAPSHOT_MAGIC || !version)
 		return -EBADMSG;
-	if (version > SNAPSHOT_VERSION_REMOVED_USERS)
+	if (version > SNAPSHOT_VERSION_FLAGS)
 		return -EPROTONOSUPPORT;
 	if (len < SNAPSHOT_HEAD_LEN + SNAPSHOT_SUM_LEN ||
 	    payload_len != len - SNAPSHOT_HEAD_LEN - SNAPSHOT_SUM_LEN ||

@@ -46,6 +46,7 @@ struct metadata {
 	struct access access;
 	struct tally partitions; /* by owner, without the internal topics */
 	struct audit_state audit;
+	bool has_new_gateways;
 	bool is_cluster;
 	bool is_spread; /* metadata_is_spread() */
 	uint32_t turn; /* of a cluster: rises with each replica that is placed, so that all get some

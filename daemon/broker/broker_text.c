@@ -127,8 +127,9 @@ static void put_controller(struct broker *b, struct buf *out)
 	struct cluster *c = b->host.cluster;
 	unsigned lagging = c ? cluster_lagging_cnt(c) : 0;
 
-	buf_printf(out, "id=%u term=%llu%s", c ? cluster_controller(c) : b->host.options->node,
+	buf_printf(out, "id=%u term=%llu%s%s", c ? cluster_controller(c) : b->host.options->node,
 		   (unsigned long long)metalog_term(b->host.meta),
+		   metadata_has_new_gateways(metalog_state(b->host.meta)) ? " gateways=new" : "",
 		   b->host.parts->is_rejoining ? " state=rejoining" : "");
 	if (lagging)
 		buf_printf(out, " lagging=%u", lagging);

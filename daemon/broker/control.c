@@ -23,6 +23,7 @@
 #define TRIMS_MAX 1024U
 /* Maximum reassign lines per write. Together they form a single metadata command. */
 #define ASSIGNS_MAX 1024U
+#define OLD_GATEWAY_TEXT "the Kafka gateway is too old for transaction.version 2; upgrade it"
 
 struct control {
 	struct broker *b;
@@ -37,6 +38,7 @@ struct control {
 	struct kafka_place kafka;
 	bool has_kafka;
 	bool starts_audit;
+	bool raises_features;
 	char skipped[TOPIC_NAME_MAX + 1]; /* the transactional ID of skip-corrupt */
 };
 
@@ -278,6 +280,9 @@ static int kafka(struct control *c, char **args)
 	if (group_name_check(args[0]) || (!is_none && !strchr(args[0], ':')))
 		return REJECT(c, -EINVAL, "invalid address \"%.100s\"; expected HOST:PORT",
 			      args[0]);
+	if (args[1] && (is_none || strcmp(args[1], "new") != 0))
+		return REJECT(c, -EINVAL, "usage: kafka HOST:PORT [new]|none");
+	c->kafka.is_new = args[1];
 	snprintf(c->kafka.address, sizeof(c->kafka.address), "%s", is_none ? "" : args[0]);
 	*c->kafka.listeners = '\0';
 	c->has_kafka = true;
@@ -299,9 +304,17 @@ static int listeners(struct control *c, char **args)
 	return 0;
 }
 
+static bool has_old_gateway(const struct host *host)
+{
+	const struct kafka_place *own = kafka_place_get(&host->kafka, host->mono_us / 1000);
+
+	return *own->address && !own->is_new;
+}
+
 static void apply_kafka(struct control *c)
 {
 	struct broker *b = c->b;
+	bool was_old = has_old_gateway(&b->host);
 
 	if (!c->has_kafka)
 		return;
@@ -309,6 +322,38 @@ static void apply_kafka(struct control *c)
 	b->host.kafka.told_ms = b->host.mono_us / 1000;
 	if (b->host.cluster)
 		cluster_tell_kafka(b->host.cluster);
+	if (was_old || !has_old_gateway(&b->host) ||
+	    !metadata_has_new_gateways(metalog_state(b->host.meta)))
+		return;
+	LOG_AT(LOG_WARN, c->kafka.address, 0, OLD_GATEWAY_TEXT);
+	broker_note(b, -EPROTONOSUPPORT, c->caller->uid, "cluster/control", OLD_GATEWAY_TEXT);
+}
+
+static int features(struct control *c, char **args)
+{
+	(void)args;
+	/* It does not know the versions of the other client-only mounts. */
+	if (net_is_mount(c->b->host.options->node))
+		return REJECT(c, -EOPNOTSUPP, "features must be written on a broker's mount");
+	c->raises_features = true;
+	return check_cluster(c, ACL_CLUSTER_ACTION);
+}
+
+/* New gateways repeat the command throughout an upgrade, so it is no error if it comes early. */
+static int raise_features(struct control *c, struct completion *token)
+{
+	struct metadata_cmd cmd = { .kind = METADATA_NEW_GATEWAYS };
+	const struct host *host = &c->b->host;
+
+	if (c->elect_cnt || c->job.kind || c->trim_cnt || c->starts_audit || *c->skipped)
+		return REJECT(c, -EINVAL, "features must be the only command in its write");
+	if (metadata_has_new_gateways(metalog_state(host->meta)) || c->b->follower ||
+	    !broker_can_propose(c->b, cmd.kind) || has_old_gateway(host))
+		return 0;
+	if (host->cluster &&
+	    (!cluster_controller(host->cluster) || cluster_may_have_old_gateway(host->cluster)))
+		return 0;
+	return broker_propose(c->b, &cmd, token, c->why);
 }
 
 /* Fails if this process was started because a reload has failed. */
@@ -355,7 +400,8 @@ static const struct control_command {
 	{ "delete-records", 3, "delete-records TOPIC PARTITION OFFSET|latest", delete_records },
 	{ "drain", 1, "drain ID", drain },
 	{ "elect", 1, "elect TOPIC|all", elect },
-	{ "kafka", 1, "kafka HOST:PORT|none", kafka },
+	{ "features", 0, "features", features },
+	{ "kafka", 2, "kafka HOST:PORT [new]|none", kafka },
 	{ "listeners", 1, "listeners LIST", listeners },
 	{ "reassign", 3, "reassign TOPIC PARTITION ID,...", reassign },
 	{ "rebalance", 1, "rebalance [dry-run|cancel]", rebalance },
@@ -384,7 +430,14 @@ static int reject_unknown(struct control *c, const char *name)
 static bool is_local(const struct control_command *cmd)
 {
 	return cmd->check == kafka || cmd->check == listeners || cmd->check == reload ||
-	       cmd->check == reload_result;
+	       cmd->check == reload_result || cmd->check == features;
+}
+
+static bool accepts_args(const struct control_command *cmd, unsigned cnt)
+{
+	bool last_is_optional = cmd->check == rebalance || cmd->check == kafka;
+
+	return cnt == cmd->arg_cnt || (last_is_optional && cnt + 1 == cmd->arg_cnt);
 }
 
 static int do_line(struct control *c, char *line)
@@ -402,7 +455,7 @@ static int do_line(struct control *c, char *line)
 			continue;
 		if (c->b->follower && !is_local(&commands[i]))
 			return REJECT(c, -EROFS, READ_ONLY_TEXT);
-		if (cnt != commands[i].arg_cnt + 1 && (cnt > 1 || commands[i].check != rebalance))
+		if (!accepts_args(&commands[i], cnt - 1))
 			return REJECT(c, -EINVAL, "usage: %s", commands[i].usage);
 		return commands[i].check(c, words + 1);
 	}
@@ -483,6 +536,8 @@ int control_write(void *ctx, const struct be_caller *caller, const char *text, s
 		return control_create(ctx, caller, text, len, token, why);
 	buf_init(&c.job.assigns);
 	err = do_lines(&c, text, len);
+	if (!err && c.raises_features)
+		err = raise_features(&c, token);
 	if (!err && *c.skipped)
 		err = skip_batches(&c);
 	if (!err && c.starts_audit)

@@ -107,6 +107,8 @@ void kafka_place_put(const struct kafka_place *p, struct buf *out);
 const struct kafka_place *cluster_gateway(struct cluster *c, uint32_t node, bool *ret_is_down);
 /* Announces the address of this broker's Kafka gateway to all peers. */
 void cluster_tell_kafka(struct cluster *c);
+/* Whether another broker has registered a gateway of an older release, or that is unknown. */
+bool cluster_may_have_old_gateway(const struct cluster *c);
 /* Appends the lines of cluster/brokers. */
 void cluster_brokers(struct cluster *c, struct buf *out);
 /* The partitions that are under-replicated because this broker's replica is out of sync. It does

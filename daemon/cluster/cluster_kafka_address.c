@@ -2,10 +2,18 @@
  * The addresses of the brokers' Kafka gateways. `topicfs kafka` announces its address to its
  * broker, which forwards it to the peers at once. Announcements expire, so a gateway's exit need
  * not be detected.
+ *
+ * A new gateway cannot serve a group whose coordinator is an older broker. Such a broker is
+ * therefore told that the gateway has ended. Its own gateway then still lists the new one, but
+ * never chooses it as a coordinator.
  */
 #include "daemon/cluster/cluster_impl.h"
 
 #include <stdio.h>
+
+/* From this wire version on, the announcement of a new gateway starts with NEW_MARK. */
+#define WIRE_NEW_GATEWAYS 9U
+#define NEW_MARK '\1'
 
 static bool is_valid(const struct kafka_place *p, int64_t mono_ms)
 {
@@ -23,9 +31,15 @@ void kafka_place_put(const struct kafka_place *p, struct buf *out)
 static void announce(struct cluster *c, uint32_t node)
 {
 	const struct kafka_place *own = &c->host->kafka;
+	bool knows_new = cluster_peer_version(c, node) >= WIRE_NEW_GATEWAYS;
+	struct word place = word_of(own->address);
 
 	wire_put_kafka(&c->out);
-	buf_put(&c->out, own->address, strlen(own->address));
+	if (own->is_new && knows_new)
+		buf_put_u8(&c->out, NEW_MARK);
+	buf_put(&c->out, place.text, place.len);
+	if (own->is_new && !knows_new && !place_take_ended(&place))
+		buf_put_str(&c->out, PLACE_ENDED);
 	if (*own->listeners && cluster_peer_version(c, node) >= WIRE_LISTENERS_SINCE)
 		buf_printf(&c->out, " %s", own->listeners);
 	cluster_send(c, node);
@@ -45,14 +59,39 @@ void cluster_tell_kafka_to(struct cluster *c, uint32_t node)
 
 void cluster_hear_kafka(struct cluster *c, struct peer *p, const struct wire_message *m)
 {
-	const char *text = m->len ? (const char *)m->data : "";
-	const char *space = memchr(text, ' ', m->len);
-	size_t len = space ? (size_t)(space - text) : m->len;
-	struct word list = space ? (struct word){ space + 1, m->len - len - 1 } : word_of("");
+	bool is_new = m->len && *(const char *)m->data == NEW_MARK;
+	const char *text = m->len ? (const char *)m->data + is_new : "";
+	size_t text_len = m->len - is_new;
+	const char *space = memchr(text, ' ', text_len);
+	size_t len = space ? (size_t)(space - text) : text_len;
+	struct word list = space ? (struct word){ space + 1, text_len - len - 1 } : word_of("");
 
 	snprintf(p->kafka.address, sizeof(p->kafka.address), "%.*s",
 		 (int)MIN(len, sizeof(p->kafka.address) - 1), text);
 	snprintf(p->kafka.listeners, sizeof(p->kafka.listeners), "%.*s",
 		 place_is_list(list) ? (int)list.len : 0, list.text);
 	p->kafka.told_ms = c->mono_ms;
+	p->kafka.is_new = is_new;
+}
+
+/* After a reload, a broker knows nothing of its gateway until that registers again. A cluster
+ * without topics has no clients to disturb, so it does not wait for that. */
+bool cluster_may_have_old_gateway(const struct cluster *c)
+{
+	const struct metadata *md = metalog_state(c->host->meta);
+	const struct metadata_broker *b;
+
+	for (uint32_t i = 0; (b = metadata_broker_at(md, i)); i++) {
+		const struct peer *p = cluster_peer(c, b->node);
+
+		if (b->node == c->self.node || b->duty == DUTY_REMOVED)
+			continue;
+		if (!p || !p->is_met)
+			return true;
+		if (is_valid(&p->kafka, c->mono_ms)
+			    ? !p->kafka.is_new
+			    : metadata_topic_cnt(md) && c->mono_ms - p->met_ms < KAFKA_PLACE_MS)
+			return true;
+	}
+	return false;
 }

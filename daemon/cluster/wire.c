@@ -11,6 +11,8 @@ unsigned wire_newest(void)
 
 unsigned wire_since(enum metadata_kind kind)
 {
+	if (kind >= METADATA_NEW_GATEWAYS)
+		return 9;
 	if (kind >= METADATA_ACCESS)
 		return 8;
 	if (kind >= METADATA_TIER)

@@ -32,6 +32,7 @@ struct kafka_place {
 	char address[METADATA_STR_MAX + 1];
 	char listeners[PLACE_LIST_MAX + 1]; /* a list as in protocol/place.h, or "" */
 	int64_t told_ms;		    /* monotonic time of the last announcement; 0: never */
+	bool is_new;			    /* the gateway is newer than release a5058bed */
 };
 /* How long an announcement is valid. */
 #define KAFKA_PLACE_MS 10000

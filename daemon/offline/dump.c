@@ -408,6 +408,7 @@ static void put_payload(struct buf *b, const struct metadata_cmd *c)
 {
 	switch (c->kind) {
 	case METADATA_NOOP:
+	case METADATA_NEW_GATEWAYS:
 		break;
 	case METADATA_BROKER:
 	case METADATA_JOIN:

@@ -25,12 +25,14 @@ struct users;
 struct kafka {
 	struct mount mount;
 	struct listeners listeners;
-	char place[512];	/* HOST:PORT that identifies this gateway to other gateways */
-	atomic_bool is_placed;	/* whether `place` may be advertised to clients */
-	atomic_int node;	/* the broker that this gateway is registered with; 0: none */
-	atomic_bool is_cut_off; /* its broker is isolated, and cannot serve the groups */
-	struct users *users;	/* NULL: no logins, so requests run as the process's user */
-	struct logins *logins;	/* NULL if `users` is */
+	char place[512];	      /* HOST:PORT that identifies this gateway to other gateways */
+	atomic_bool is_placed;	      /* whether `place` may be advertised to clients */
+	atomic_int node;	      /* the broker that this gateway is registered with; 0: none */
+	atomic_bool is_cut_off;	      /* its broker is isolated, and cannot serve the groups */
+	atomic_bool has_new_gateways; /* as metadata_has_new_gateways(), up to a second later */
+	bool is_denied; /* the broker does not accept this gateway's commands; for nodes_tell() */
+	struct users *users;   /* NULL: no logins, so requests run as the process's user */
+	struct logins *logins; /* NULL if `users` is */
 	struct groups *groups;
 	struct subscribers *subscribers;
 	struct share_members *share_members;

@@ -127,10 +127,18 @@ static bool is_outdated(const struct kafka *k)
 	return controller_has(k, "state", "rejoining");
 }
 
+static bool has_new_gateways(struct kafka *k)
+{
+	if (!k->has_new_gateways && controller_has(k, "gateways", "new"))
+		k->has_new_gateways = true;
+	return k->has_new_gateways;
+}
+
 void nodes_watch(struct kafka *k)
 {
 	bool is_cut_off = controller_has(k, "coordinators", "unreachable") || is_outdated(k);
 
+	has_new_gateways(k);
 	if (atomic_exchange(&k->is_cut_off, is_cut_off) != is_cut_off)
 		fprintf(stderr, "topicfs kafka: %s\n",
 			is_cut_off
@@ -230,26 +238,58 @@ static int32_t read_self(struct kafka *k, bool *ret_is_taken)
 	return id;
 }
 
-void nodes_tell(struct kafka *k, bool ends)
+/* Writes to cluster/control, and frees the lines. */
+static int control(struct kafka *k, struct buf *lines)
 {
 	struct refusal r = { 0 };
+	int err = buf_err(lines);
+
+	if (!err && !mount_write(&k->mount, lines, &r, "cluster/control"))
+		err = -r.err;
+	buf_fini(lines);
+	k->is_denied |= err == -EACCES || err == -EPERM || err == -EOPNOTSUPP;
+	return err;
+}
+
+static int write_place(struct kafka *k, bool ends, const char *suffix)
+{
 	char list[PLACE_LIST_MAX + 1];
-	struct buf line;
+	struct buf lines = { 0 };
+
+	buf_printf(&lines, "kafka %s%s%s\n", k->place, ends ? PLACE_ENDED : "", suffix);
+	if (listeners_print(&k->listeners, list) && *list)
+		buf_printf(&lines, "listeners %s\n", list);
+	return control(k, &lines);
+}
+
+static void register_place(struct kafka *k, bool ends)
+{
 	bool is_taken;
 	int32_t self = read_self(k, &is_taken);
+	int err;
 
 	/* The gateway that registered last keeps the broker's slot until it exits. */
 	if (!k->is_placed || (!self && (ends || is_taken)))
 		return;
-	buf_init(&line);
-	buf_printf(&line, "kafka %s%s\n", k->place, ends ? PLACE_ENDED : "");
-	if (listeners_print(&k->listeners, list) && *list)
-		buf_printf(&line, "listeners %s\n", list);
-	if (!buf_err(&line) && mount_write(&k->mount, &line, &r, "cluster/control")) {
+	err = write_place(k, ends, " new");
+	if (err == -EINVAL) /* The broker has not been upgraded yet. */
+		err = write_place(k, ends, "");
+	if (!err) {
 		k->node = ends ? 0 : read_self(k, &is_taken);
-	} else if (r.err == EACCES || r.err == EPERM || r.err == EINVAL || r.err == EOPNOTSUPP) {
+	} else if (k->is_denied || err == -EINVAL) {
 		k->is_placed = false;
 		k->node = 0;
 	}
-	buf_fini(&line);
+}
+
+void nodes_tell(struct kafka *k, bool ends)
+{
+	struct buf line = { 0 };
+
+	register_place(k, ends);
+	if (ends || has_new_gateways(k) || k->is_denied)
+		return;
+	buf_put_str(&line, "features\n");
+	if (!control(k, &line))
+		has_new_gateways(k);
 }

@@ -47,7 +47,7 @@ struct node nodes_choose(const struct nodes *all, struct word key);
  */
 struct node nodes_choose_other(const struct nodes *all, struct word key);
 
-/* Updates k->is_cut_off. */
+/* Updates k->is_cut_off and k->has_new_gateways. */
 void nodes_watch(struct kafka *k);
 /* Registers this gateway's address or, if `ends` is set, announces its shutdown. Not
  * thread-safe. */
