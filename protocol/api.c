@@ -23,7 +23,7 @@ static const struct api apis[] = {
 	{ API_LIST_GROUPS, 0, 5, 3, false },
 	{ API_SASL_HANDSHAKE, 0, 1, NEVER, false },
 	{ API_VERSIONS, 0, VERSIONS_MAX, 3, false },
-	{ API_CREATE_TOPICS, 2, 7, 5, true },
+	{ API_CREATE_TOPICS, 0, 7, 5, true },
 	{ API_DELETE_TOPICS, 1, 6, 4, true },
 	{ API_DELETE_RECORDS, 0, 2, 2, false },
 	{ API_INIT_PRODUCER_ID, 0, 5, 2, true },

@@ -264,7 +264,10 @@ static void out_created(struct call *q, const struct admin_item *item)
 	out_text(q, item->key.name);
 	if (q->version >= 7)
 		buf_put(q->out, item->error ? no_id : item->key.id, sizeof(no_id));
-	admin_out_result(q, item);
+	if (q->version >= 1)
+		admin_out_result(q, item);
+	else
+		out_error(q, item->error);
 	if (q->version >= 5 && item->error) {
 		out_i32(q, -1); /* no partitions, replicas or settings */
 		out_i16(q, -1);
@@ -352,7 +355,8 @@ static void respond(struct admin_job *job)
 {
 	struct call *q = &job->r->q;
 
-	out_i32(q, 0); /* throttle time */
+	if (q->key != API_CREATE_TOPICS || q->version >= 2)
+		out_i32(q, 0); /* throttle time */
 	out_cnt(q, job->topic_cnt);
 	for (const struct admin_item *item = job->items; item < job->items + job->cnt; item++) {
 		if (item->is_repeat)
@@ -376,7 +380,8 @@ static void start(struct admin_job *job)
 	struct call *q = &job->r->q;
 
 	in_i32(q); /* the timeout */
-	job->validate_only = q->key != API_DELETE_TOPICS && in_i8(q);
+	if (q->key == API_CREATE_PARTITIONS || (q->key == API_CREATE_TOPICS && q->version >= 1))
+		job->validate_only = in_i8(q);
 	reject_repeats(job);
 	admin_start(job);
 }

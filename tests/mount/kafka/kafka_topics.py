@@ -9,7 +9,7 @@ from kafka_administration import (
     BAD_ASSIGNMENT, BAD_CONFIG, BAD_FACTOR, BAD_PARTITIONS, BAD_REQUEST, CLUSTER_DENIED, EXISTS,
     INVALID_TOPIC, NOT_MOVING, NOT_NEEDED, OWN, PREFERRED, TOPIC_DENIED, UNKNOWN_ID, UNKNOWN_TOPIC,
     Administrator, new_topic)
-from kafka_wire import array
+from kafka_wire import array, pack
 from t import CASE_DIR, Broker, assert_eq, assert_errno, read, skip, topic
 
 REJECTED = (
@@ -78,6 +78,19 @@ def check_deletion(client, user, topic_id):
     assert_eq([], names())
 
 
+def check_first_versions(client):
+    """Version 1 adds the dry run and the error message. Neither has a throttle time."""
+    name = short(b"old")
+    request = array(name + pack("ih", 2, 1) + array() + array()) + pack("i", 30000)
+    assert_eq(array(name + pack("hh", 0, -1)), client.ask(19, 1, request + b"\1"))
+    assert_eq([], names())
+    assert_eq(array(name + pack("h", 0)), client.ask(19, 0, request))
+    assert_eq(array(name + pack("h", EXISTS)), client.ask(19, 0, request))
+    assert_eq(0, client.delete("old"))
+    assert_eq(array(name + pack("hh", 0, -1)), client.ask(19, 1, request + b"\0"))
+    assert_eq(0, client.delete("old"))
+
+
 def check_many(client):
     many = [f"t{i}" for i in range(300)]
     assert_eq({0}, {t.error_code for t in client.create_all(*map(new_topic, many), version=4)})
@@ -99,6 +112,7 @@ with Broker("--set", "auto.create.topics.enable=false"), Kafka("--tokens", "toke
     check_growth(root)
     check_replicas(root, nobody)
     check_deletion(root, nobody, created)
+    check_first_versions(root)
     check_many(root)
 
 # A default that cannot be met is an error, and is never lowered silently.
