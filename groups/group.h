@@ -342,6 +342,7 @@ struct group_offset {
 	uint32_t run_cnt;
 	int64_t failed_ms;    /* since when these have failed; 0: they have not. Not written */
 	int64_t log_offset;   /* where a start has found it. Not written */
+	uint64_t order;	      /* the last TxnOffsetCommit that it supersedes; 0: none */
 	const char *metadata; /* owned by the group; "" */
 	uint32_t metadata_len;
 	/* Only a Kafka client's commit sets the fields below. */

@@ -10,7 +10,7 @@
 #define QUEUE_VERSION 3
 #define NO_STRATEGY 0xff
 
-enum offset_flag { OFFSET_NEGATIVE = 1, OFFSET_PAST_END = 2 };
+enum offset_flag { OFFSET_NEGATIVE = 1, OFFSET_PAST_END = 2, OFFSET_ORDERED = 4 };
 
 enum member_flag { MEMBER_STREAM = 1, MEMBER_STATIC = 2, MEMBER_PATTERN = 4, MEMBER_FLAGS = 7 };
 
@@ -94,8 +94,8 @@ static int begin_value(struct cursor *c, const void *data, size_t len)
 
 void group_offset_encode(const struct group_offset *o, struct buf *out)
 {
-	uint8_t flags =
-		(o->negative_offset ? OFFSET_NEGATIVE : 0) | (o->is_past_end ? OFFSET_PAST_END : 0);
+	uint8_t flags = (o->negative_offset ? OFFSET_NEGATIVE : 0) |
+			(o->is_past_end ? OFFSET_PAST_END : 0) | (o->order ? OFFSET_ORDERED : 0);
 
 	PRE(o->metadata_len <= UINT16_MAX);
 	ERGO(o->negative_offset, o->offset == -1);
@@ -103,6 +103,8 @@ void group_offset_encode(const struct group_offset *o, struct buf *out)
 		buf_put_u8(out, KAFKA_VERSION);
 		buf_put_u8(out, flags);
 		buf_put_le32(out, (uint32_t)(o->has_client_epoch ? o->client_epoch : -1));
+		if (o->order)
+			buf_put_le64(out, o->order);
 	} else {
 		buf_put_u8(out, RECORD_VERSION);
 	}
@@ -156,10 +158,15 @@ static int decode_commit(struct cursor *c, struct group_offset *o)
 
 	if (c->err)
 		return -EBADMSG;
+	o->order = 0;
 	if (version == KAFKA_VERSION) {
 		flags = cur_get_u8(c);
 		epoch = (int32_t)cur_get_le32(c);
-		if (flags > OFFSET_PAST_END || (!flags && epoch == -1))
+		if (flags & OFFSET_ORDERED)
+			o->order = cur_get_le64(c);
+		if (o->order)
+			flags ^= OFFSET_ORDERED;
+		if (flags > OFFSET_PAST_END || (!flags && epoch == -1 && !o->order))
 			return -EBADMSG;
 	} else if (version != RECORD_VERSION) {
 		return -EPROTONOSUPPORT;

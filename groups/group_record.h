@@ -17,7 +17,8 @@
  *
  * An OFFSET value has version 2 if, and only if, it needs one of these fields, which then follow
  * the version: u8 flags (1: the offset is a negative one that a client committed, 2: it was past
- * the end of the log), i32 the leader epoch that the client sent (-1: none).
+ * the end of the log, 4: it has an order), i32 the leader epoch that the client sent (-1: none),
+ * and with flag 4 the u64 order, which is not 0.
  *
  * The key of a LABEL has version 2 and only the group id. Its value is u8 version (1) and a label
  * of protocol/group_file.h.

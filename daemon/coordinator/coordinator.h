@@ -105,6 +105,7 @@ struct kafka_commit {
 	int32_t leader_epoch;
 	bool is_past_end; /* the offset is known to be past the end of the log */
 	struct word metadata;
+	uint64_t order; /* from coordinator_order_offsets(); 0: none */
 };
 
 /* Reduces the commit to what every broker can read. During an upgrade, that drops the leader epoch,
@@ -125,8 +126,7 @@ struct pending_offsets {
 
 /* Takes no reference. Returns NULL if there is no such group. */
 struct be_group *coordinator_group_by_id(struct coordinator *c, const uint8_t id[16]);
-/* Appends one entry for coordinator_put_offsets(). If the highest bit of the length is set, an i32
- * leader epoch and a u8 is_past_end precede the metadata. */
+/* Appends one entry for coordinator_put_offsets(). docs/disk-format.md has its layout. */
 void coordinator_encode_offset(const struct be_topic *t, uint32_t partition,
 			       const struct kafka_commit *k, struct buf *out);
 /* Checks the sender of a transactional commit. `words` are "member=NAME generation=N", or empty if
@@ -134,6 +134,12 @@ void coordinator_encode_offset(const struct be_topic *t, uint32_t partition,
  * Fails with -ESRCH for an unknown member, -ESTALE if the words are outdated, or -EHOSTUNREACH. */
 MUST_CHECK int coordinator_check_member(struct coordinator *c, struct be_group *g,
 					struct word words, bool claims_to_be_member);
+/* Appends a copy of the entries that is ordered after all of the group's commits so far. */
+void coordinator_order_offsets(const struct coordinator *c, struct be_group *g, const void *entries,
+			       size_t len, struct buf *out);
+/* Adds cnt entries that were just stored or loaded. g is NULL if the group was deleted. */
+void coordinator_add_offsets(struct be_group *g, struct pending_offsets *p, const void *entries,
+			     size_t len, uint32_t cnt);
 /* Until coordinator_settle_offsets(), the group's state lists the partitions as pending, and a
  * member that is assigned one of them waits for its position. The caller holds a reference. */
 void coordinator_announce_offsets(struct be_group *g, struct pending_offsets *p);

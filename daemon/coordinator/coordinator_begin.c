@@ -76,6 +76,17 @@ int coord_lag(const struct coord_group *g, struct be_partition *p, bool is_begun
 	return r == -EAGAIN ? r : 0;
 }
 
+/* An offset that the broker chooses does not supersede that of an open transaction. */
+static struct group_offset reset_to(const struct coordinator *c, const struct coord_group *g,
+				    struct be_partition *p, int64_t offset)
+{
+	const struct group_offset *now = group_offset_find(g->core, p->topic->id, p->number);
+	struct group_offset o = coord_commit(c, g, p, offset);
+
+	o.order = now ? now->order : 0;
+	return o;
+}
+
 /* ---- latest ---- */
 
 /* Returns a commit of the partition's end offset, or of -1 if the end is not known. */
@@ -85,7 +96,7 @@ static struct group_offset at_end(struct coordinator *c, struct coord_group *g,
 	int64_t start, end;
 
 	if (coord_knows_ends(p, &start, &end))
-		return coord_commit(c, g, p, end);
+		return reset_to(c, g, p, end);
 	c->may_begin = true;
 	return coord_commit(c, g, p, -1);
 }
@@ -281,7 +292,7 @@ static void resumes(void *ctx, struct be_member *m, struct be_partition *p, stru
 		if (!needs_reset(c, m->g, t->parts[i], &start) ||
 		    (t->parts[i] != p && is_read_by_another(m, t->parts[i])))
 			continue;
-		offsets[cnt++] = coord_commit(c, m->g, t->parts[i], start);
+		offsets[cnt++] = reset_to(c, m->g, t->parts[i], start);
 		others += t->parts[i] != p;
 	}
 	if (!r && cnt)

@@ -93,7 +93,6 @@ static int hold_new(struct coordinator *c, struct coord_group *g, uint64_t token
 				  .token = token,
 				  .instance = instance,
 				  .blocks = blocks,
-				  .offsets.cnt = cnt,
 				  .ask_ms = now_of(c) + ASK_MIN_MS,
 				  .interval_ms = ASK_MIN_MS };
 	list_init(&h->offsets.link);
@@ -102,7 +101,7 @@ static int hold_new(struct coordinator *c, struct coord_group *g, uint64_t token
 		coordinator_hold_offsets(c, &g->be, true);
 	else
 		coordinator_announce_offsets(&g->be, &h->offsets);
-	buf_put(&h->offsets.entries, cur_get(value, len), len);
+	coordinator_add_offsets(&g->be, &h->offsets, cur_get(value, len), len, cnt);
 	if (buf_err(&h->offsets.entries)) {
 		hold_free(c, h);
 		return -ENOMEM;
@@ -202,7 +201,7 @@ static int validate(struct coordinator *c, struct hold_request *q, struct buf *e
 	/* Without the label, Kafka clients only see another name or type in listings. */
 	if (m->flags & HOLD_SETS_LABEL)
 		(void)!coordinator_set_label(c, g, &(struct group_label){ .id = m->label });
-	buf_put(entries, m->data.text, m->data.len);
+	coordinator_order_offsets(c, g, m->data.text, m->data.len, entries);
 	return coordinator_check_member(c, g, m->words, m->flags & HOLD_IS_MEMBER);
 }
 

@@ -50,7 +50,8 @@ struct coord_group {
 	bool asked_for_dlq;	   /* the topic of its letters is being made */
 	struct letter_failed failed;
 	uint64_t commits, letters;
-	unsigned held; /* commits of transactions that are under way, and have offsets of it */
+	uint64_t order; /* of the last TxnOffsetCommit; see coordinator_pending.c */
+	unsigned held;	/* commits of transactions that are under way, and have offsets of it */
 	struct list pending;	   /* struct pending_offsets */
 	struct buf label;	   /* the value of its LABEL record, or empty */
 	struct coord_queue *queue; /* owned; set for a queue that this broker coordinates */

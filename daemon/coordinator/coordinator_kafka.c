@@ -67,6 +67,7 @@ int coord_put_kafka_commit(struct coordinator *c, struct coord_group *g, struct 
 		return r;
 	o = pending_find(p, part);
 	o->negative_offset = MIN(k->offset, 0);
+	o->order = k->order ?: g->order;
 	o->is_past_end = k->is_past_end;
 	o->has_client_epoch = k->leader_epoch != -1;
 	o->client_epoch = o->has_client_epoch ? k->leader_epoch : 0;
@@ -121,7 +122,7 @@ static int put_commit(struct coordinator *c, struct coord_group *g, const struct
 	p->waits |= r == -EAGAIN;
 	if (r)
 		return r == -EAGAIN ? 0 : r;
-	k = (struct kafka_commit){ e.offset, e.leader_epoch, e.offset > end, e.metadata };
+	k = (struct kafka_commit){ e.offset, e.leader_epoch, e.offset > end, e.metadata, 0 };
 	if (k.is_past_end && part_may_lack(part))
 		return refuse(why, -EALREADY, "the end of the partition is not known");
 	who = coord_who_of(coord_member_of(g, caller->tgid, part));

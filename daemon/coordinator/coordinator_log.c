@@ -283,6 +283,7 @@ struct group_offset coord_commit(const struct coordinator *c, const struct coord
 				  .metadata = "" };
 
 	memcpy(o.topic_id, p->topic->id, 16);
+	o.order = offset >= 0 ? g->order : now ? now->order : 0;
 	/* Who moves back wants the records again, and not as letters. */
 	if (!now || now->offset > offset)
 		return o;
@@ -341,6 +342,7 @@ static int load_offset(struct coordinator *c, struct coord_group *g, const struc
 	memcpy(o.topic_id, k->topic_id, 16);
 	o.partition = k->partition;
 	o.log_offset = rec->offset;
+	g->order = MAX(g->order, o.order);
 	c->has_kafka_records |= o.has_client_epoch || o.is_past_end || o.negative_offset;
 	r = group_offset_put(g->core, &o);
 	/* Whoever it was delivered to is gone with the broker of then. */

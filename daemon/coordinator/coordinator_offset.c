@@ -700,11 +700,14 @@ int coordinator_offsets_log(struct coordinator *c, const uint8_t group_id[16],
 	return g ? coord_home(c, g, ret) : 0;
 }
 
-/* Whether the group has gone on since, or was moved back. */
-static bool is_passed(const struct coord_group *g, const struct be_partition *p, int64_t from)
+/* Whether the group already has this commit, or a later one. */
+static bool is_passed(const struct coord_group *g, const struct be_partition *p, uint64_t order,
+		      int64_t from)
 {
 	const struct group_offset *now = group_offset_find(g->core, p->topic->id, p->number);
 
+	if (order)
+		return now && now->order >= order;
 	return group_offset_is_committed(now) && now->log_offset >= from;
 }
 
@@ -724,7 +727,8 @@ static int decode(struct coordinator *c, struct coord_group *g, struct cursor *c
 		if (!id)
 			return cur->err;
 		t = host_topic_by_id(c->host, id);
-		if (!t || partition >= t->part_cnt || is_passed(g, t->parts[partition], from))
+		if (!t || partition >= t->part_cnt ||
+		    is_passed(g, t->parts[partition], k.order, from))
 			continue;
 		/* A log that has lost its end goes on there. In a cluster more may be there than is
 		 * known here. */
@@ -732,7 +736,7 @@ static int decode(struct coordinator *c, struct coord_group *g, struct cursor *c
 			c->may_be_ahead = true;
 		else if (!k.is_past_end && coord_knows_ends(t->parts[partition], &start, &end) &&
 			 k.offset > end)
-			k = (struct kafka_commit){ end, -1, false, k.metadata };
+			k = (struct kafka_commit){ end, -1, false, k.metadata, k.order };
 		r = coord_put_kafka_commit(c, g, p, t->parts[partition], &k);
 		if (!r)
 			r = coord_begin_by_hand(c, g, t);

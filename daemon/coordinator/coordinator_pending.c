@@ -4,6 +4,12 @@
  * Membership is checked when the offsets join the transaction, and not at its commit, which must
  * succeed even after a restart. The next owner of a partition therefore must not start from the
  * committed offset until that transaction has ended.
+ *
+ * Of two commits, the one that arrives later wins, whenever their transactions end. A group numbers
+ * its TxnOffsetCommit requests, and each offset is stored with such a number, its *order*. Any
+ * other commit takes the latest number, and a rewrite by the broker keeps the stored one. A
+ * transaction's offset only replaces an offset of a lower order. A new coordinator continues from
+ * the highest order that it loads.
  */
 #include "daemon/coordinator/coordinator_impl.h"
 
@@ -21,21 +27,33 @@ struct be_group *coordinator_group_by_id(struct coordinator *c, const uint8_t id
 
 /* In the length of an entry's metadata. */
 #define HAS_KAFKA_FIELDS 0x80000000U
+#define HAS_ORDER 0x40000000U
+/* The first wire version whose brokers read orders. */
+#define ORDER_WIRE_VERSION 9U
 
-void coordinator_encode_offset(const struct be_topic *t, uint32_t partition,
-			       const struct kafka_commit *k, struct buf *out)
+static void encode_offset(const uint8_t topic_id[16], uint32_t partition,
+			  const struct kafka_commit *k, struct buf *out)
 {
 	bool has_fields = k->leader_epoch != -1 || k->is_past_end;
 
-	buf_put(out, t->id, 16);
+	buf_put(out, topic_id, 16);
 	buf_put_le32(out, partition);
 	buf_put_le64(out, (uint64_t)k->offset);
-	buf_put_le32(out, (uint32_t)k->metadata.len | (has_fields ? HAS_KAFKA_FIELDS : 0));
+	buf_put_le32(out, (uint32_t)k->metadata.len | (has_fields ? HAS_KAFKA_FIELDS : 0) |
+				  (k->order ? HAS_ORDER : 0));
 	if (has_fields) {
 		buf_put_le32(out, (uint32_t)k->leader_epoch);
 		buf_put_u8(out, k->is_past_end);
 	}
+	if (k->order)
+		buf_put_le64(out, k->order);
 	buf_put(out, k->metadata.text, k->metadata.len);
+}
+
+void coordinator_encode_offset(const struct be_topic *t, uint32_t partition,
+			       const struct kafka_commit *k, struct buf *out)
+{
+	encode_offset(t->id, partition, k, out);
 }
 
 const uint8_t *coord_decode_offset(struct cursor *entries, uint32_t *ret_partition,
@@ -52,7 +70,9 @@ const uint8_t *coord_decode_offset(struct cursor *entries, uint32_t *ret_partiti
 		ret->leader_epoch = (int32_t)cur_get_le32(entries);
 		ret->is_past_end = cur_get_u8(entries) && ret->offset > 0;
 	}
-	ret->metadata.len = len & ~HAS_KAFKA_FIELDS;
+	if (len & HAS_ORDER)
+		ret->order = cur_get_le64(entries);
+	ret->metadata.len = len & ~(HAS_KAFKA_FIELDS | HAS_ORDER);
 	ret->metadata.text = cur_get(entries, ret->metadata.len);
 	return entries->err ? NULL : id;
 }
@@ -83,6 +103,47 @@ int coordinator_check_member(struct coordinator *c, struct be_group *bg, struct 
 void coordinator_announce_offsets(struct be_group *g, struct pending_offsets *p)
 {
 	list_put(&coord_group_of(g)->pending, &p->link);
+}
+
+/* A group that has an order proves that the cluster was upgraded. */
+static bool may_order(const struct host *host, const struct coord_group *g)
+{
+	uint32_t node;
+
+	return !host->cluster || g->order ||
+	       MIN(host->ops->wire_version(host, &node), host->ops->mounts_version(host)) >=
+		       ORDER_WIRE_VERSION;
+}
+
+void coordinator_order_offsets(const struct coordinator *c, struct be_group *bg,
+			       const void *entries, size_t len, struct buf *out)
+{
+	const struct coord_group *g = coord_group_of(bg);
+	uint64_t order = may_order(c->host, g) ? g->order + 1 : 0;
+	struct kafka_commit k;
+	const uint8_t *id;
+	uint32_t partition;
+	struct cursor in;
+
+	cur_init(&in, entries, len);
+	while ((id = coord_decode_offset(&in, &partition, &k))) {
+		k.order = order;
+		encode_offset(id, partition, &k, out);
+	}
+}
+
+void coordinator_add_offsets(struct be_group *g, struct pending_offsets *p, const void *entries,
+			     size_t len, uint32_t cnt)
+{
+	struct kafka_commit first;
+	uint32_t partition;
+	struct cursor in;
+
+	buf_put(&p->entries, entries, len);
+	p->cnt += cnt;
+	cur_init(&in, entries, len);
+	if (g && coord_decode_offset(&in, &partition, &first))
+		coord_group_of(g)->order = MAX(coord_group_of(g)->order, first.order);
 }
 
 void coordinator_settle_offsets(struct coordinator *c, struct pending_offsets *p)

@@ -290,8 +290,7 @@ void lane_put(struct txn_lane *l, const struct stage_record *r, int64_t at)
 	if (r->kind == TXN_HELD)
 		return;
 	if (r->kind == TXN_OFFSETS) {
-		buf_put(&l->offsets.entries, r->entries, r->len);
-		l->offsets.cnt += r->cnt;
+		coordinator_add_offsets(l->group, &l->offsets, r->entries, r->len, r->cnt);
 		charge(st, r->len);
 		return;
 	}
@@ -393,9 +392,14 @@ int transactions_stage_offsets(struct transactions *all, const struct txn_client
 			       struct be_group *g, const struct buf *entries, uint32_t cnt)
 {
 	struct stage_record rec = { .kind = TXN_OFFSETS, .cnt = cnt };
+	struct buf ordered = { 0 };
 	struct txn_lane *l;
+	int r;
 
-	return stage_for_group(all, c, g->id, &rec, entries, &l);
+	coordinator_order_offsets(all->host->groups, g, entries->data, entries->len, &ordered);
+	r = buf_err(&ordered) ?: stage_for_group(all, c, g->id, &rec, &ordered, &l);
+	buf_fini(&ordered);
+	return r;
 }
 
 int transactions_hold_offsets(struct transactions *all, const struct txn_client *c,

@@ -168,6 +168,8 @@ static void test_kafka_commits_have_version_2(void **state_)
 		uint8_t start[15];
 	} cases[] = {
 		{ { .offset = 5, .has_client_epoch = true }, "\2\0\0\0\0\0\5" },
+		{ { .offset = 5, .order = 7 }, "\2\4\xff\xff\xff\xff\7" },
+		{ { .offset = 5, .order = 7, .is_past_end = true }, "\2\6\xff\xff\xff\xff\7" },
 		{ { .offset = 5, .is_past_end = true }, "\2\2\xff\xff\xff\xff\5" },
 		{ { .offset = -1, .negative_offset = INT64_MIN },
 		  "\2\1\xff\xff\xff\xff\0\0\0\0\0\0\0\x80" },
@@ -191,6 +193,7 @@ static void test_kafka_commits_have_version_2(void **state_)
 		assert_int_equal(group_offset_decode(out.data, out.len, &again), 0);
 		assert_int_equal(again.offset, o.offset);
 		assert_int_equal(again.negative_offset, o.negative_offset);
+		assert_int_equal(again.order, o.order);
 		assert_int_equal(again.is_past_end, o.is_past_end);
 		assert_int_equal(again.has_client_epoch, o.has_client_epoch);
 		assert_int_equal(again.client_epoch, o.client_epoch);
