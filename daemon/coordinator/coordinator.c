@@ -476,7 +476,7 @@ void coord_retry_rejects(struct coordinator *c)
 
 static void topic_gone(struct coordinator *c, struct coord_group *g, struct be_topic *t)
 {
-	int r = coord_write_nulls(c, g, t->id, false);
+	int r = coord_write_nulls(c, g, t, false);
 	const struct group_offset *o;
 
 	if (r && r != -ENOENT)

@@ -300,7 +300,7 @@ MUST_CHECK int coord_write_label(struct coordinator *c, struct coord_group *g,
 				 const struct buf *value);
 /* Nulls for offsets (all of the group, or those of one topic) and, `all`, for its state. */
 MUST_CHECK int coord_write_nulls(struct coordinator *c, struct coord_group *g,
-				 const uint8_t *topic_id, bool all);
+				 const struct be_topic *t, bool all);
 MUST_CHECK int coord_load(struct coordinator *c, const struct tenure *shard, bool clean,
 			  char *sentence);
 /* Removes the loaded members that have not returned, except static ones. */

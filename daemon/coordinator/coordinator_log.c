@@ -2,6 +2,7 @@
  * Groups in __consumer_offsets: what is written, and what a start reads back.
  */
 #include "daemon/coordinator/coordinator_impl.h"
+#include "daemon/coordinator/offsets_view.h"
 #include "fusefs/restart/relay.h"
 
 #include <errno.h>
@@ -144,6 +145,7 @@ int coord_write_batch(struct coordinator *c, struct coord_group *g,
 		group_offset_encode(&offsets[i], &c->scratch);
 	}
 	c->value_pos[cnt] = c->scratch.len;
+	offsets_view_name_commits(g, cnt, &c->scratch);
 	r = buf_err(&c->scratch);
 	if (r)
 		return r;
@@ -154,6 +156,8 @@ int coord_write_batch(struct coordinator *c, struct coord_group *g,
 
 		c->recs[n] = record_of(c, key, key_len, c->scratch.data + c->value_pos[n],
 				       c->value_pos[n + 1] - c->value_pos[n]);
+		c->recs[n].headers = c->scratch.data + c->value_pos[cnt];
+		c->recs[n].headers_len = (uint32_t)(c->scratch.len - c->value_pos[cnt]);
 	}
 	for (uint32_t i = 0; i < other_cnt; i++)
 		c->recs[n++] = others[i];
@@ -210,6 +214,23 @@ static int write_null(struct coordinator *c, struct coord_group *g, enum group_k
 	return coord_append(c, g, &rec, 1);
 }
 
+/* Writes a tombstone that Kafka clients see: that of an offset, or for a NULL topic_id that of the
+ * group's state. t is NULL if the topic's name is no longer known. */
+static int write_named_null(struct coordinator *c, struct coord_group *g, const struct be_topic *t,
+			    const uint8_t *topic_id, uint32_t partition)
+{
+	uint8_t key[GROUP_KEY_LEN_MAX];
+	size_t key_len =
+		put_key(g, topic_id ? GROUP_KEY_OFFSET : GROUP_KEY_STATE, topic_id, partition, key);
+	struct record rec = record_of(c, key, key_len, NULL, 0);
+
+	buf_reset(&c->scratch);
+	offsets_view_name_tombstone(g, t ? t->name : NULL, &c->scratch);
+	rec.headers = c->scratch.data;
+	rec.headers_len = (uint32_t)c->scratch.len;
+	return buf_err(&c->scratch) ?: coord_append(c, g, &rec, 1);
+}
+
 int coord_drop_intent(struct coordinator *c, struct coord_group *g, const uint8_t topic_id[16],
 		      uint32_t partition)
 {
@@ -219,7 +240,7 @@ int coord_drop_intent(struct coordinator *c, struct coord_group *g, const uint8_
 int coord_write_null(struct coordinator *c, struct coord_group *g, const uint8_t topic_id[16],
 		     uint32_t partition)
 {
-	return write_null(c, g, GROUP_KEY_OFFSET, topic_id, partition);
+	return write_named_null(c, g, host_topic_by_id(c->host, topic_id), topic_id, partition);
 }
 
 int coord_write_label(struct coordinator *c, struct coord_group *g, const struct buf *value)
@@ -231,7 +252,7 @@ int coord_write_label(struct coordinator *c, struct coord_group *g, const struct
 	return coord_append(c, g, &rec, 1);
 }
 
-int coord_write_nulls(struct coordinator *c, struct coord_group *g, const uint8_t *topic_id,
+int coord_write_nulls(struct coordinator *c, struct coord_group *g, const struct be_topic *t,
 		      bool all)
 {
 	const struct group_offset *o;
@@ -241,11 +262,13 @@ int coord_write_nulls(struct coordinator *c, struct coord_group *g, const uint8_
 	if (coord_is_away(c, g))
 		return 0;
 	for (uint32_t i = 0; !r && (o = group_offset_at(g->core, i)); i++) {
-		if (!topic_id || !memcmp(o->topic_id, topic_id, 16))
-			r = write_null(c, g, GROUP_KEY_OFFSET, o->topic_id, o->partition);
+		if (!t)
+			r = coord_write_null(c, g, o->topic_id, o->partition);
+		else if (!memcmp(o->topic_id, t->id, 16))
+			r = write_named_null(c, g, t, t->id, o->partition);
 	}
-	if (!r && all && group_generation(g->core))
-		r = write_null(c, g, GROUP_KEY_STATE, NULL, 0);
+	if (!r && all && (group_generation(g->core) || group_offset_cnt(g->core) || g->label.len))
+		r = write_named_null(c, g, NULL, NULL, 0);
 	if (!r && all && g->label.len)
 		r = write_null(c, g, GROUP_KEY_LABEL, NULL, 0);
 	return r;

@@ -2,6 +2,7 @@
 #include "daemon/kafka/fetch.h"
 
 #include "base/assert.h"
+#include "daemon/coordinator/offsets_view.h"
 #include "daemon/kafka/intake.h"
 #include "record/record_wire.h"
 #include "replication/part_cursor.h"
@@ -13,6 +14,8 @@
 #define MERGED_BYTES (256U * KIB)
 /* More unread records than this will probably fill the space for their partition. */
 #define BACKLOG_CNT 1000
+/* One call omits about this many bytes of __consumer_offsets at most, which bounds its time. */
+#define OMITTED_MAX (256U * KIB)
 /* The type of a control record. */
 #define MARKER_COMMIT 1
 
@@ -23,6 +26,11 @@ struct rendering {
 	uint16_t codec;
 	int64_t offset, end;
 	struct fetched done;
+	/* Only for __consumer_offsets. */
+	struct host *translator;
+	struct buf translated;
+	size_t omitted_len;
+	int64_t omitted_ms; /* the timestamp of the last omitted record */
 };
 
 /* All records of a Kafka batch have one leader epoch. With LogAppendTime they also have one
@@ -44,10 +52,50 @@ static void begin_batch(struct rendering *x, const struct batch_head *h)
 	w->attributes = attributes;
 }
 
+/* Returns false if it does not fit. */
+static inline bool put_record(struct rendering *x, const struct record *rec)
+{
+	struct wire_writer *w = &x->writer;
+	const struct wire_writer before = *w;
+	size_t len = w->out->len;
+
+	wire_put_record(w, rec);
+	if (w->out->len > x->limit && (x->done.cnt || !x->takes_first)) {
+		*w = before;
+		w->out->len = len;
+		return false;
+	}
+	x->done.cnt++;
+	x->done.next = rec->offset + 1;
+	x->done.epoch = w->leader_epoch;
+	return true;
+}
+
+static bool put_translated(struct rendering *x, const struct record *stored)
+{
+	struct record rec;
+
+	if (offsets_view_translate(x->translator, stored, &x->translated, &rec))
+		return put_record(x, &rec);
+	x->omitted_len += wire_record_max(stored);
+	x->omitted_ms = stored->timestamp_ms;
+	return !buf_err(&x->translated);
+}
+
+/* Moves the consumer past the last omitted records. A control record would not do, because Burrow
+ * and kminion wait until they receive a record with the last offset. */
+static void put_placeholder(struct rendering *x)
+{
+	struct record rec = offsets_view_placeholder(MIN(x->offset, x->end) - 1, x->omitted_ms);
+
+	if (rec.offset >= x->done.next && !put_record(x, &rec))
+		x->offset = x->done.next;
+	wire_end(&x->writer);
+}
+
 /* Returns false if a record did not fit. */
 static bool put_batch(struct rendering *x, const struct batch *b)
 {
-	struct wire_writer *w = &x->writer;
 	int64_t cnt = MIN((int64_t)b->head.cnt, x->end - b->head.base_offset);
 
 	/* The batch continues the response without skipping or repeating a record. */
@@ -55,18 +103,8 @@ static bool put_batch(struct rendering *x, const struct batch *b)
 	PRE(x->done.next <= x->offset);
 	begin_batch(x, &b->head);
 	for (int64_t i = MAX(x->offset - b->head.base_offset, 0); i < cnt; i++) {
-		const struct wire_writer before = *w;
-		size_t len = w->out->len;
-
-		wire_put_record(w, &b->recs[i]);
-		if (w->out->len > x->limit && (x->done.cnt || !x->takes_first)) {
-			*w = before;
-			w->out->len = len;
+		if (!(x->translator ? put_translated(x, &b->recs[i]) : put_record(x, &b->recs[i])))
 			return false;
-		}
-		x->done.cnt++;
-		x->done.next = b->recs[i].offset + 1;
-		x->done.epoch = b->head.leader_epoch;
 	}
 	x->offset = b->head.base_offset + b->head.cnt;
 	return true;
@@ -145,11 +183,15 @@ int fetch_records(const struct fetch *f, struct be_partition *p, int64_t offset,
 	struct part_cursor cursor;
 	int r = 0;
 
+	if (p->topic->internal && !strcmp(p->topic->name, OFFSETS_TOPIC)) {
+		x.translator = f->front->host;
+		x.writer.leader_epoch = part_epoch(p);
+	}
 	part_cursor_init(&cursor, 0, NULL);
 	/* Growing the buffer in steps would copy the records again. */
 	if (x.end - x.offset > BACKLOG_CNT)
 		buf_reserve(out, MIN(max, (size_t)FETCH_RENDERED_MAX));
-	while (x.offset < x.end && !buf_err(out)) {
+	while (x.offset < x.end && x.omitted_len < OMITTED_MAX && !buf_err(out)) {
 		size_t before = out->len;
 		struct word original = find_original(&x, f, p);
 		struct part_reading got;
@@ -171,6 +213,10 @@ int fetch_records(const struct fetch *f, struct be_partition *p, int64_t offset,
 			break;
 	}
 	wire_end(&x.writer);
+	if (x.translator)
+		put_placeholder(&x);
+	r = r ?: buf_err(&x.translated);
+	buf_fini(&x.translated);
 	if (x.offset > offset && x.offset >= x.end && out->len == x.start)
 		put_gap(&x, p);
 	/* A consumer receives only committed records. */
