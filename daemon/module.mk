@@ -29,7 +29,7 @@ daemon/coordinator_SRC := coordinator.c coordinator_access.c coordinator_acks.c 
 	coordinator_letter.c coordinator_log.c coordinator_lower.c coordinator_member.c \
 	coordinator_metrics.c coordinator_offset.c coordinator_pending.c coordinator_report.c \
 	coordinator_kafka.c coordinator_mode.c coordinator_text.c hold_message.c \
-	offsets_view.c
+	offsets_view.c coordinator_clients.c coordinator_roster.c coordinator_sender.c
 daemon/coordinator_USES := record groups metadata replication/part.h replication/part_cursor.h \
 	fusefs daemon/host protocol
 
@@ -90,6 +90,12 @@ daemon/kafka/admin_SRC := admin_acls.c admin_alter.c admin_describe.c admin_feat
 	admin_job.c admin_quotas.c admin_replicas.c admin_topics.c admin_users.c describe_dirs.c \
 	settings.c
 daemon/kafka/admin_USES := $(daemon/kafka_USES) daemon/kafka
+
+# The Kafka requests about groups, their members and their offsets.
+FOLDERS += daemon/kafka/groups
+daemon/kafka/groups_SRC := classic.c commit.c committed.c describe.c find.c group_job.c \
+	heartbeat.c list.c summary.c
+daemon/kafka/groups_USES := $(daemon/kafka_USES) daemon/kafka
 
 # Assembles the modules; topics, cluster/control, metrics and subjects.
 FOLDERS += daemon/broker

@@ -68,16 +68,8 @@ gateway/kafka_USES := record protocol gateway/client gateway/security gateway/ka
 gateway/kafka_LIBS := -lpthread
 gateway/kafka_TESTS := test_error.c
 
-# Its consumer groups: members, offsets and their administration.
-FOLDERS += gateway/kafka/groups
-gateway/kafka/groups_SRC := claim.c commit.c committed.c consumer_protocol.c \
-	coordinator.c describe.c group.c groups.c heartbeat.c member.c offset_list.c stored.c \
-	subscriber.c subscription.c
-gateway/kafka/groups_USES := record protocol gateway/client gateway/kafka
-gateway/kafka/groups_TESTS := test_kafka_group.c test_subscriber.c
-
 # Its share groups, which are the queues of the mount.
 FOLDERS += gateway/kafka/share
 gateway/kafka/share_SRC := acknowledge.c acquire.c session.c share_configs.c share_fetch.c \
-	share_group.c share_member.c share_offsets.c
+	share_group.c share_offsets.c
 gateway/kafka/share_USES := record protocol gateway/client gateway/kafka

@@ -6,3 +6,11 @@ groups_SRC := assign.c assign_flow.c assign_sticky.c group.c group_managed.c gro
 	queue.c queue_chunks.c queue_keys.c queue_record.c queue_request.c request.c
 groups_TESTS := test_assign.c test_assign_sticky.c test_group.c test_group_members.c \
 	test_group_offsets.c test_group_record.c test_queue.c test_request.c
+
+# The members of a group that are Kafka clients.
+FOLDERS += groups/kafka
+PURE += groups/kafka
+groups/kafka_SRC := roster.c roster_classic.c roster_consumer.c roster_core.c roster_lists.c \
+	roster_record.c roster_step.c
+groups/kafka_USES := groups protocol
+groups/kafka_TESTS := test_roster.c

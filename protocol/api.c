@@ -12,15 +12,15 @@ static const struct api apis[] = {
 	{ API_FETCH, 4, 18, 12, true },
 	{ API_LIST_OFFSETS, 1, 11, 6, true },
 	{ API_METADATA, 0, 13, 9, true },
-	{ API_OFFSET_COMMIT, 2, 10, 8, false },
-	{ API_OFFSET_FETCH, 1, 10, 6, false },
-	{ API_FIND_COORDINATOR, 0, 6, 3, false },
-	{ API_JOIN_GROUP, 0, 9, 6, false },
-	{ API_HEARTBEAT, 0, 4, 4, false },
-	{ API_LEAVE_GROUP, 0, 5, 4, false },
-	{ API_SYNC_GROUP, 0, 5, 4, false },
-	{ API_DESCRIBE_GROUPS, 0, 6, 5, false },
-	{ API_LIST_GROUPS, 0, 5, 3, false },
+	{ API_OFFSET_COMMIT, 2, 10, 8, true },
+	{ API_OFFSET_FETCH, 1, 10, 6, true },
+	{ API_FIND_COORDINATOR, 0, 6, 3, true },
+	{ API_JOIN_GROUP, 0, 9, 6, true },
+	{ API_HEARTBEAT, 0, 4, 4, true },
+	{ API_LEAVE_GROUP, 0, 5, 4, true },
+	{ API_SYNC_GROUP, 0, 5, 4, true },
+	{ API_DESCRIBE_GROUPS, 0, 6, 5, true },
+	{ API_LIST_GROUPS, 0, 5, 3, true },
 	{ API_SASL_HANDSHAKE, 0, 1, NEVER, false },
 	{ API_VERSIONS, 0, VERSIONS_MAX, 3, false },
 	{ API_CREATE_TOPICS, 0, 7, 5, true },
@@ -41,12 +41,12 @@ static const struct api apis[] = {
 	{ API_DESCRIBE_LOG_DIRS, 1, 5, 2, true },
 	{ API_SASL_AUTHENTICATE, 0, 2, 2, false },
 	{ API_CREATE_PARTITIONS, 0, 3, 2, true },
-	{ API_DELETE_GROUPS, 0, 2, 2, false },
+	{ API_DELETE_GROUPS, 0, 2, 2, true },
 	{ API_ELECT_LEADERS, 0, 2, 2, true },
 	{ API_INCREMENTAL_ALTER_CONFIGS, 0, 1, 1, true },
 	{ API_ALTER_PARTITION_REASSIGNMENTS, 0, 1, 0, true },
 	{ API_LIST_PARTITION_REASSIGNMENTS, 0, 0, 0, true },
-	{ API_OFFSET_DELETE, 0, 0, NEVER, false },
+	{ API_OFFSET_DELETE, 0, 0, NEVER, true },
 	{ API_DESCRIBE_CLIENT_QUOTAS, 0, 1, 1, true },
 	{ API_ALTER_CLIENT_QUOTAS, 0, 1, 1, true },
 	{ API_DESCRIBE_USER_SCRAM_CREDENTIALS, 0, 0, 0, true },
@@ -58,12 +58,12 @@ static const struct api apis[] = {
 	{ API_UNREGISTER_BROKER, 0, 0, 0, false },
 	{ API_DESCRIBE_TRANSACTIONS, 0, 0, 0, true },
 	{ API_LIST_TRANSACTIONS, 0, 2, 0, true },
-	{ API_CONSUMER_GROUP_HEARTBEAT, 0, 1, 0, false },
-	{ API_CONSUMER_GROUP_DESCRIBE, 0, 1, 0, false },
+	{ API_CONSUMER_GROUP_HEARTBEAT, 0, 1, 0, true },
+	{ API_CONSUMER_GROUP_DESCRIBE, 0, 1, 0, true },
 	{ API_LIST_CONFIG_RESOURCES, 0, 1, 0, true },
 	{ API_DESCRIBE_TOPIC_PARTITIONS, 0, 0, 0, true },
-	{ API_SHARE_GROUP_HEARTBEAT, 1, 1, 0, false },
-	{ API_SHARE_GROUP_DESCRIBE, 1, 1, 0, false },
+	{ API_SHARE_GROUP_HEARTBEAT, 1, 1, 0, true },
+	{ API_SHARE_GROUP_DESCRIBE, 1, 1, 0, true },
 	{ API_SHARE_FETCH, 1, 2, 0, false },
 	{ API_SHARE_ACKNOWLEDGE, 1, 2, 0, false },
 	{ API_DESCRIBE_SHARE_GROUP_OFFSETS, 0, 1, 0, false },
@@ -146,6 +146,21 @@ void api_put_versions(struct call *q)
 	out_varint(q, sizeof(int64_t));
 	out_i64(q, 0);
 	put_features(q, TAG_FINALIZED);
+}
+
+bool api_is_from_member(int16_t key)
+{
+	return key == API_JOIN_GROUP || key == API_SYNC_GROUP || key == API_HEARTBEAT ||
+	       key == API_LEAVE_GROUP || key == API_OFFSET_COMMIT || key == API_OFFSET_FETCH ||
+	       key == API_CONSUMER_GROUP_HEARTBEAT || key == API_SHARE_GROUP_HEARTBEAT;
+}
+
+bool api_is_about_groups(int16_t key)
+{
+	return api_is_from_member(key) || key == API_FIND_COORDINATOR ||
+	       key == API_DESCRIBE_GROUPS || key == API_CONSUMER_GROUP_DESCRIBE ||
+	       key == API_SHARE_GROUP_DESCRIBE || key == API_LIST_GROUPS ||
+	       key == API_DELETE_GROUPS || key == API_OFFSET_DELETE;
 }
 
 static const struct api *find_api(int16_t key, int16_t version)

@@ -80,6 +80,9 @@ struct api {
  * to q->out unless that is NULL. Returns NULL if the request is malformed or unsupported. Any
  * version of ApiVersions is accepted. */
 const struct api *api_begin(struct call *q, const void *data, size_t len);
+/* Whether a group's members send the request. api_is_about_groups() adds those of its tools. */
+bool api_is_from_member(int16_t key);
+bool api_is_about_groups(int16_t key);
 /* Writes the body of the ApiVersions response. */
 void api_put_versions(struct call *q);
 /* The level of one of Kafka's features, or -1 if topicfs does not have it. */

@@ -1,7 +1,8 @@
 /*
- * The binary formats of groups/G/kafka-group and groups/G/kafka-offsets. The Kafka gateway uses
- * these two unlisted files for everything that the group's text files cannot express. Numbers are
- * little-endian. str8 and str16 are a length of one or two bytes, followed by the bytes.
+ * The binary formats of groups/G/kafka-group and groups/G/kafka-offsets. Gateways of release
+ * a5058bed serve their groups through these two unlisted files. Later ones use them only to
+ * administer share groups. Numbers are little-endian. str8 and str16 are a length of one or two
+ * bytes, followed by the bytes.
  *
  * A write to either file is one change, which is applied as a whole or not at all:
  *
@@ -109,29 +110,7 @@ void report_put_topic(const struct report_topic *t, struct buf *out);
 void report_put_offset(const struct report_offset *o, struct buf *out);
 void report_put_member(const struct report_member *m, struct buf *out);
 void report_put_share(const struct report_share *s, struct buf *out);
-
-/* A decoded report. A zeroed one is empty. */
-struct report {
-	struct report_head head;
-	bool has_label;
-	struct group_label label;
-	const struct report_topic *topics;
-	const struct report_offset *offsets; /* sorted by topic, partition and is_pending */
-	const struct report_member *members; /* in the order of joining */
-	const struct report_share *shares;   /* sorted by all fields */
-	size_t topic_cnt, offset_cnt, member_cnt, share_cnt;
-	struct buf arrays[4]; /* private */
-};
-
-/* Fails with -EBADMSG or -ENOMEM. Call report_fini() in either case. */
-MUST_CHECK int report_decode(const void *data, size_t len, struct report *ret);
-void report_fini(struct report *r);
-/* These two return NULL if there is no such item. */
-const struct report_topic *report_find_topic(const struct report *r, struct word name);
-const struct report_offset *report_find_offset(const struct report *r, const struct report_topic *t,
-					       uint32_t partition, bool is_pending);
-/* Returns the number of the member's shares with that role, and the first of them. */
-size_t report_find_shares(const struct report *r, uint32_t slot, enum report_role role,
-			  const struct report_share **ret);
+/* Whether a report of kafka-offsets shows no members, no label and no offsets. */
+bool report_is_unused(const void *data, size_t len);
 
 #endif

@@ -1,4 +1,5 @@
 # Kafka's request encoding, and the protocol of the broker's socket.
 FOLDERS += protocol
 PURE += protocol
-protocol_SRC := api.c call.c error.c files.c group_file.c place.c socket.c stream.c
+protocol_SRC := api.c call.c error.c files.c group_file.c group_settings.c offset_list.c \
+	place.c socket.c stream.c

@@ -49,8 +49,10 @@ void socket_put_hello(struct buf *out, const struct socket_hello *hello)
 	out_i16(&q, (int16_t)hello->umask);
 	out_str(&q, hello->place);
 	out_str(&q, hello->address);
-	if (*hello->listener)
+	if (*hello->listener || *hello->peer)
 		out_str(&q, hello->listener);
+	if (*hello->peer)
+		out_str(&q, hello->peer);
 	socket_frame_end(out, start);
 }
 
@@ -109,6 +111,8 @@ int socket_get_hello(const void *data, size_t len, struct socket_hello *ret)
 	in_address(&q, ret->address);
 	if (!q.in.err && cur_left(&q.in))
 		in_address(&q, ret->listener);
+	if (!q.in.err && cur_left(&q.in))
+		in_address(&q, ret->peer);
 	if (!r && (q.in.err || cur_left(&q.in)))
 		r = -EBADMSG;
 	if (r)

@@ -99,9 +99,10 @@ struct socket_hello {
 	/* SOCKET_KAFKA: HOST:PORT with which the gateway registers through cluster/control, or ""
 	 * if it does not register, and HOST:PORT at which this client reached the gateway. */
 	char place[SOCKET_ADDRESS_LEN], address[SOCKET_ADDRESS_LEN];
-	/* SOCKET_KAFKA: the name of the listener that the client used. An empty name is not sent,
-	 * because older brokers do not know this field. */
+	/* SOCKET_KAFKA: the name of the listener that the client used. It may be omitted. */
 	char listener[SOCKET_ADDRESS_LEN];
+	/* SOCKET_KAFKA: the client's IP address, for describing groups. Older gateways omit it. */
+	char peer[SOCKET_ADDRESS_LEN];
 };
 
 /* Appends a length prefix and returns its position. socket_frame_end() fills it in. */

@@ -123,6 +123,7 @@ const struct host_ops broker_host_ops = {
 	.scope = scope,
 	.forward = cluster_forward,
 	.on_forwarded = on_forwarded,
+	.is_older = cluster_is_older,
 	.is_lost = cluster_is_lost,
 	.is_isolated = cluster_is_isolated,
 	.is_cut_off = cluster_is_cut_off,

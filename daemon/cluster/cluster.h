@@ -83,6 +83,8 @@ unsigned cluster_version(const struct cluster *c, uint32_t *ret_node);
 /* The oldest wire version among the connected client-only mounts, which also apply the metadata
  * log. Without such mounts it is this broker's version. */
 unsigned cluster_mounts_version(const struct cluster *c);
+/* Whether the peer is known to lack that wire version. */
+bool cluster_is_older(const struct host *host, uint32_t node, unsigned wire_version);
 /* The users that this client-only mount may act for, or NULL if it is unrestricted. */
 const struct id_scope *cluster_scope(const struct cluster *c);
 /* Sets a peer's address. Fails with -EINVAL if the address is invalid or not allowed. */

@@ -52,6 +52,7 @@ struct config {
 	/* Of __consumer_offsets, when it is made; and how long offsets of empty groups are kept. */
 	int64_t offsets_partitions, offsets_segment_bytes;
 	int64_t offsets_retention_minutes, offsets_retention_check_ms;
+	int64_t initial_rebalance_delay_ms;
 	int64_t producer_expiration_ms;
 	int64_t transaction_timeout_ms, transaction_bytes;
 	int64_t transactional_id_expiration_ms;

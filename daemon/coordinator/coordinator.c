@@ -3,7 +3,6 @@
 
 #include "base/clock.h"
 #include "base/fund.h"
-#include "base/hash.h"
 #include "base/name.h"
 
 #include <errno.h>
@@ -66,6 +65,7 @@ static void group_free_all(struct coordinator *c, struct coord_group *g)
 		member_free(LIST_ENTRY(pos, struct be_member, link));
 	list_remove(&g->link);
 	serials_remove(&c->by_serial, g->be.serial);
+	coord_roster_fini(g);
 	group_free(g->core);
 	buf_fini(&g->label);
 	free(g);
@@ -100,6 +100,7 @@ static void refresh(struct coord_group *g, const struct metadata_group *mg)
 	g->be.max_poll_records = set.max_poll_records;
 	g->be.counts_deliveries = set.max_deliveries > 0;
 	g->be.is_queue = set.is_queue;
+	g->kafka.roster.is_stale = true;
 }
 
 /* What the metadata say is there has to be had: without memory the process stops. */
@@ -119,11 +120,12 @@ static struct coord_group *add(struct coordinator *c, const struct metadata_grou
 	c->group_cnt++;
 	snprintf(g->be.name, sizeof(g->be.name), "%s", mg->name);
 	memcpy(g->be.id, mg->id, 16);
-	g->be.hash = hash_murmur2(mg->name, strlen(mg->name)) & 0x7fffffffU;
+	g->be.hash = coordinator_hash(mg->name);
 	g->be.serial = serials_add_id(&c->by_serial, g->be.id, g);
 	group_config_merge(&mg->own, &config);
 	coord_settings_of(&config, &set);
 	g->core = group_new(mg->name, mg->id, &set);
+	coord_roster_init(c, g);
 	list_init(&g->members);
 	list_init(&g->pending);
 	list_init(&g->link);
@@ -149,6 +151,7 @@ static void remove_group(struct coordinator *c, struct coord_group *g)
 	coord_kept_forget(c, g, -ESTALE);
 	g->be.deleted = true;
 	group_on_deleted(g->core);
+	coord_roster_wake(g);
 	coord_on_events(c, g);
 	if (c->host->fs)
 		fs_on_group_deleted(c->host->fs, &g->be);
@@ -560,16 +563,14 @@ void coord_touch(struct coordinator *c, struct coord_group *g)
 		list_put(&c->unsettled, &g->link);
 }
 
-int coord_settle(struct coordinator *c, struct coord_group *g)
+static int settle_core(struct coordinator *c, struct coord_group *g)
 {
 	bool had_members = group_state(g->core) != GROUP_EMPTY;
 	int r;
 
-	if (g->be.deleted)
-		return -ESTALE;
-	if (coord_is_away(c, g))
-		return -EHOSTUNREACH;
 	coord_tell_topics(c, g);
+	coord_roster_check_access(c, g);
+	g->kafka.roster.is_stale |= group_is_unsettled(g->core);
 	r = group_is_unsettled(g->core) ? group_settle(g->core, c->host->mono_us / 1000) : 0;
 	if (had_members && !group_member_cnt(g->core))
 		g->emptied_ms = c->host->now_ms;
@@ -578,12 +579,31 @@ int coord_settle(struct coordinator *c, struct coord_group *g)
 		if (!r)
 			group_on_written(g->core);
 	}
+	return r;
+}
+
+int coord_settle(struct coordinator *c, struct coord_group *g)
+{
+	struct roster *roster = &g->kafka.roster;
+	int r;
+
+	if (g->be.deleted)
+		return -ESTALE;
+	if (coord_is_away(c, g))
+		return -EHOSTUNREACH;
+	do
+		r = settle_core(c, g) ?: roster_update(roster, c->host->mono_us / 1000);
+	while (!r && group_is_unsettled(g->core));
+	if (!r)
+		r = coord_roster_store(c, g);
+	if (roster->has_results)
+		coord_roster_wake(g);
 	if (!r && g->queue)
 		r = c->hooks->store(g->queue);
 	if (!r)
 		list_remove(&g->link);
 	coord_on_events(c, g);
-	g->deadline_ms = group_deadline_ms(g->core);
+	g->deadline_ms = MIN(group_deadline_ms(g->core), roster->due_ms);
 	if (r)
 		g->deadline_ms = MIN(g->deadline_ms, c->host->mono_us / 1000 + RETRY_MS);
 	c->deadline_ms = MIN(c->deadline_ms, g->deadline_ms);
@@ -666,6 +686,7 @@ int64_t coordinator_tick(struct coordinator *c, int64_t now_ms, int64_t mono_ms)
 
 			if (g->deadline_ms <= mono_ms) {
 				group_tick(g->core, mono_ms);
+				coord_roster_tick(g, mono_ms);
 				coord_touch(c, g);
 				g->deadline_ms = group_deadline_ms(g->core);
 			}

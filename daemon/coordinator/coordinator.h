@@ -129,11 +129,10 @@ struct be_group *coordinator_group_by_id(struct coordinator *c, const uint8_t id
 /* Appends one entry for coordinator_put_offsets(). docs/disk-format.md has its layout. */
 void coordinator_encode_offset(const struct be_topic *t, uint32_t partition,
 			       const struct kafka_commit *k, struct buf *out);
-/* Checks the sender of a transactional commit. `words` are "member=NAME generation=N", or empty if
- * the sender is not a member. claims_to_be_member is then true if the sender claims membership.
- * Fails with -ESRCH for an unknown member, -ESTALE if the words are outdated, or -EHOSTUNREACH. */
+/* Checks the sender of a transactional commit of those entries (coordinator_sender.c). Fails with
+ * -EHOSTUNREACH, or with an errno that sender_error() translates. */
 MUST_CHECK int coordinator_check_member(struct coordinator *c, struct be_group *g,
-					struct word words, bool claims_to_be_member);
+					struct word words, bool is_member, struct word entries);
 /* Appends a copy of the entries that is ordered after all of the group's commits so far. */
 void coordinator_order_offsets(const struct coordinator *c, struct be_group *g, const void *entries,
 			       size_t len, struct buf *out);

@@ -137,7 +137,8 @@ void access_on_topic(struct coordinator *c, struct coord_group *g, const struct 
 		if (m->slot != GROUP_NONE && group_subscribes(g->core, m->slot, t->name))
 			tell(c, m, t);
 	}
-	if (group_is_unsettled(g->core))
+	g->kafka.roster.needs_access |= g->kafka.roster.cnt && group_wants(g->core, t->name);
+	if (group_is_unsettled(g->core) || g->kafka.roster.needs_access)
 		coord_touch(c, g);
 }
 
@@ -149,6 +150,7 @@ void access_on_rules(struct coordinator *c, struct coord_group *g)
 		if (m->slot != GROUP_NONE)
 			access_on_member(c, m);
 	}
-	if (group_is_unsettled(g->core))
+	g->kafka.roster.needs_access |= g->kafka.roster.cnt > 0;
+	if (group_is_unsettled(g->core) || g->kafka.roster.needs_access)
 		coord_touch(c, g);
 }

@@ -122,8 +122,11 @@ static void unload_group(struct coordinator *c, struct coord_group *g)
 			fs_on_member_moved(c->host->fs, m->owner);
 	}
 	list_remove(&g->link);
+	coord_roster_wake(g);
+	coord_roster_fini(g);
 	group_free(g->core);
 	g->core = group_new(g->be.name, g->be.id, &set);
+	coord_roster_init(c, g);
 	buf_fini(&g->label);
 	g->home = NULL;
 	g->deadline_ms = g->retry_ms = INT64_MAX;

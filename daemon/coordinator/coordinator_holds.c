@@ -202,7 +202,7 @@ static int validate(struct coordinator *c, struct hold_request *q, struct buf *e
 	if (m->flags & HOLD_SETS_LABEL)
 		(void)!coordinator_set_label(c, g, &(struct group_label){ .id = m->label });
 	coordinator_order_offsets(c, g, m->data.text, m->data.len, entries);
-	return coordinator_check_member(c, g, m->words, m->flags & HOLD_IS_MEMBER);
+	return coordinator_check_member(c, g, m->words, m->flags & HOLD_IS_MEMBER, m->data);
 }
 
 static int add_hold(struct coordinator *c, struct hold_request *q, struct buf *value)

@@ -5,7 +5,7 @@
 #define TOPICFS_DAEMON_COORDINATOR_IMPL_H
 
 #include "base/log.h"
-#include "daemon/coordinator/coordinator.h"
+#include "daemon/coordinator/coordinator_roster.h"
 #include "daemon/host/tenure.h"
 #include "groups/group.h"
 #include "groups/group_record.h"
@@ -38,9 +38,17 @@ struct letter_failed {
 	int64_t offset;
 };
 
+struct coord_roster {
+	struct roster roster;
+	struct list waiters;	  /* struct roster_waiter */
+	uint64_t version, synced; /* count its records; 0: there is none */
+	struct buf loaded;	  /* the newest record, during a load */
+};
+
 struct coord_group {
 	struct be_group be; /* first: the mount's pointer leads here */
 	struct group *core;
+	struct coord_roster kafka;
 	struct be_partition *home; /* of __consumer_offsets; NULL: not found yet */
 	struct list members;	   /* be_members */
 	struct list link;	   /* coordinator's `unsettled`, or alone */
@@ -343,6 +351,23 @@ MUST_CHECK int coord_write_kafka(struct coordinator *c, struct coord_group *g,
 bool coord_label(const struct coord_group *g, struct group_label *ret);
 MUST_CHECK int coord_load_label(struct coord_group *g, const struct record *rec);
 
+/* coordinator_roster.c */
+void coord_roster_init(struct coordinator *c, struct coord_group *g);
+/* Drops the waiters without completing them. */
+void coord_roster_fini(struct coord_group *g);
+void coord_roster_wake(struct coord_group *g);
+/* Returns the group id if the record is a roster, and otherwise NULL. */
+const uint8_t *coord_roster_key(const struct record *rec);
+/* A load reads each such record, and finally loads the last one. */
+MUST_CHECK int coord_roster_read(struct coord_group *g, const struct record *rec, bool is_lost);
+MUST_CHECK int coord_roster_load(struct coordinator *c, struct coord_group *g);
+/* Tells the core which topics the members may read, if that may have changed. */
+void coord_roster_check_access(struct coordinator *c, struct coord_group *g);
+MUST_CHECK int coord_roster_store(struct coordinator *c, struct coord_group *g);
+/* Removes the record of a deleted group. */
+MUST_CHECK int coord_roster_bury(struct coordinator *c, struct coord_group *g);
+void coord_roster_tick(struct coord_group *g, int64_t now_ms);
+
 /* coordinator_report.c */
 /* Appends the contents of kafka-offsets, or else of kafka-group. */
 void coord_report(struct coordinator *c, const struct coord_group *g, bool has_offsets,
@@ -484,6 +509,8 @@ void coord_texts_backend(struct group_backend *ret);
  * once; they stand in buf, which sticks an error. */
 struct be_topic **coord_topics(struct coordinator *c, const struct coord_group *g, struct buf *buf,
 			       uint32_t *ret_cnt);
+/* Finds the ends of those topics, which may lower offsets. Returns 0 or -EAGAIN. */
+MUST_CHECK int coord_know_ends(struct coordinator *c, struct coord_group *g);
 const char *coord_strategy_name(enum assign_strategy s);
 /* The line of the present generation, for `join`. */
 void coord_line(struct coordinator *c, struct be_member *m, struct buf *out);

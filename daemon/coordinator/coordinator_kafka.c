@@ -1,5 +1,6 @@
 /*
- * The files through which the Kafka gateway changes and reads a group (protocol/group_file.h).
+ * The commits and labels of Kafka clients. Older gateways send them through the files of
+ * protocol/group_file.h.
  *
  * Kafka stores whatever a client commits, so these commits skip the checks that `commit` makes on
  * offsets and metadata. Whether an offset is past the end of its log is decided here, once, and is
@@ -16,6 +17,8 @@
 /* The first wire version whose brokers read labels, and offset records of version 2. */
 #define KAFKA_RECORDS_WIRE_VERSION 5U
 #define LABEL_VERSION 1
+/* The offsets in one batch. With the longest metadata, they have a quarter of the largest batch. */
+#define BATCH_OFFSETS_MAX 4096U
 
 /* A broker that has been down since this one started has no known version. A record of the new kind
  * proves that it was upgraded. */
@@ -126,6 +129,9 @@ static int put_commit(struct coordinator *c, struct coord_group *g, const struct
 	if (k.is_past_end && part_may_lack(part))
 		return refuse(why, -EALREADY, "the end of the partition is not known");
 	who = coord_who_of(coord_member_of(g, caller->tgid, part));
+	/* The gateway has not noticed that it has lost the group. */
+	if (g->kafka.roster.cnt && group_exclusive(g->core))
+		who.kind = GROUP_BY_EXPELLED;
 	r = group_check_commit(g->core, &who, part->topic->id, part->number, e.offset, why->text);
 	c->fenced += r != 0;
 	if (r)
@@ -173,6 +179,22 @@ static int drop_if_unused(struct coordinator *c, struct coord_group *g, const st
 	return 0;
 }
 
+/* Stores the changes unless r is an error, and empties p. */
+static int store_changes(struct coordinator *c, struct coord_group *g, struct pending *p,
+			 bool deletes, int r, struct be_why *why)
+{
+	if (!r)
+		r = pending_store(c, g, p, why);
+	for (uint32_t i = 0; deletes && !r && i < p->cnt; i++)
+		if (!i || p->parts[i]->topic != p->parts[i - 1]->topic)
+			r = drop_if_unused(c, g, p->parts[i]->topic);
+	for (uint32_t i = 0; g->queue && !r && i < p->cnt; i++)
+		c->hooks->on_moved(g->queue, p->parts[i], true);
+	pending_fini(p);
+	*p = (struct pending){ 0 };
+	return r || !g->queue ? r : c->hooks->store(g->queue);
+}
+
 static int change_offsets(struct coordinator *c, struct coord_group *g,
 			  const struct be_caller *caller, bool deletes, struct cursor *in,
 			  struct be_why *why)
@@ -183,15 +205,53 @@ static int change_offsets(struct coordinator *c, struct coord_group *g,
 	while (!r && cur_left(in))
 		r = deletes ? put_deletion(c, g, caller, in, &p, why)
 			    : put_commit(c, g, caller, in, &p, why);
-	if (!r)
-		r = pending_store(c, g, &p, why);
-	for (uint32_t i = 0; deletes && !r && i < p.cnt; i++)
-		if (!i || p.parts[i]->topic != p.parts[i - 1]->topic)
-			r = drop_if_unused(c, g, p.parts[i]->topic);
-	for (uint32_t i = 0; g->queue && !r && i < p.cnt; i++)
-		c->hooks->on_moved(g->queue, p.parts[i], true);
-	pending_fini(&p);
-	return r || !g->queue ? r : c->hooks->store(g->queue);
+	return store_changes(c, g, &p, deletes, r, why);
+}
+
+static int apply_changes(struct coordinator *c, struct coord_group *g, bool deletes,
+			 const struct offset_change *v, size_t cnt)
+{
+	struct pending p = { 0 };
+	struct be_why why;
+	int r = 0;
+
+	for (size_t i = 0; !r && i < cnt; i++) {
+		struct be_partition *part = v[i].part;
+
+		if (part && !deletes)
+			r = coord_put_kafka_commit(c, g, &p, part, &v[i].commit);
+		else if (part && group_offset_find(g->core, part->topic->id, part->number))
+			r = pending_put(c, g, &p, part, -1, NULL);
+		/* An offset whose log end was in doubt is checked when the log has settled. */
+		c->may_be_ahead |= part && !v[i].commit.is_past_end &&
+				   v[i].commit.offset > part_view(part)->end;
+		if (p.cnt == BATCH_OFFSETS_MAX)
+			r = store_changes(c, g, &p, deletes, r, &why);
+	}
+	return store_changes(c, g, &p, deletes, r, &why);
+}
+
+int coordinator_commit(struct coordinator *c, struct be_group *g, const struct offset_change *v,
+		       size_t cnt)
+{
+	return apply_changes(c, coord_group_of(g), false, v, cnt);
+}
+
+int coordinator_delete_offsets(struct coordinator *c, struct be_group *g,
+			       const struct offset_change *v, size_t cnt)
+{
+	return apply_changes(c, coord_group_of(g), true, v, cnt);
+}
+
+bool coordinator_is_unused(struct be_group *bg)
+{
+	const struct coord_group *g = coord_group_of(bg);
+	const struct group_offset *o;
+
+	for (uint32_t i = 0; (o = group_offset_at(g->core, i)); i++)
+		if (group_offset_is_committed(o))
+			return false;
+	return !g->label.len && !group_member_cnt(g->core) && list_is_empty(&g->pending);
 }
 
 /* ---- Labels ---- */

@@ -271,7 +271,7 @@ int coord_write_nulls(struct coordinator *c, struct coord_group *g, const struct
 		r = write_named_null(c, g, NULL, NULL, 0);
 	if (!r && all && g->label.len)
 		r = write_null(c, g, GROUP_KEY_LABEL, NULL, 0);
-	return r;
+	return !r && all ? coord_roster_bury(c, g) : r;
 }
 
 int32_t coord_epoch_before(struct be_partition *p, int64_t offset)
@@ -451,6 +451,8 @@ static int bury(struct loader *l)
 			r = write_null(l->c, &gh->g, GROUP_KEY_STATE, NULL, 0);
 		if (!r && gh->g.label.len)
 			r = write_null(l->c, &gh->g, GROUP_KEY_LABEL, NULL, 0);
+		if (!r)
+			r = coord_roster_bury(l->c, &gh->g);
 	}
 	return r;
 }
@@ -462,8 +464,18 @@ static void ghosts_free(struct loader *l)
 
 		group_free(gh->g.core);
 		buf_fini(&gh->g.label);
+		buf_fini(&gh->g.kafka.loaded);
 		free(gh);
 	}
+}
+
+static int load_roster(struct loader *l, struct be_partition *home, const struct record *rec,
+		       bool is_lost)
+{
+	struct coord_group *g = group_of_id(l->c, coord_roster_key(rec));
+	struct ghost *gh = g ? NULL : ghost_of(l, home, coord_roster_key(rec));
+
+	return g || gh ? coord_roster_read(g ?: &gh->g, rec, is_lost) : -ENOMEM;
 }
 
 /* is_lost: its key alone is there. */
@@ -475,6 +487,8 @@ static int load_record(struct loader *l, struct be_partition *home, const struct
 	struct group_key k;
 	int r;
 
+	if (coord_roster_key(rec))
+		return load_roster(l, home, rec, is_lost);
 	if (coord_is_hold(rec))
 		return is_lost ? 0 : coord_load_hold(l->c, rec);
 	if (rec->key_len == RECORD_NULL || group_key_is_other(rec->key, rec->key_len))
@@ -530,8 +544,11 @@ static int load_reading(struct loader *l, struct be_partition *p, enum part_resu
 		r = load_record(l, p, &got->recs[i],
 				is_damaged && got->recs[i].value_len != RECORD_NULL);
 	for (uint32_t i = 0; !r && is_damaged && !got->batch && i < l->c->group_cnt; i++) {
-		if (home_of(p->topic, l->c->groups[i]) == p)
-			coord_damage_any(&l->damage, l->c->groups[i]);
+		if (home_of(p->topic, l->c->groups[i]) != p)
+			continue;
+		coord_damage_any(&l->damage, l->c->groups[i]);
+		/* A later roster may be lost, so the members must join again. */
+		buf_reset(&l->c->groups[i]->kafka.loaded);
 	}
 	return r;
 }
@@ -667,6 +684,9 @@ int coord_load(struct coordinator *c, const struct tenure *shard, bool clean, ch
 
 		if (coord_shard(c, g) != shard)
 			continue;
+		r = coord_roster_load(c, g);
+		if (r)
+			break;
 		if (!keeps_files(c->host))
 			coord_drop_absent(c, g);
 		r = drop_orphans(c, g);

@@ -77,29 +77,6 @@ const uint8_t *coord_decode_offset(struct cursor *entries, uint32_t *ret_partiti
 	return entries->err ? NULL : id;
 }
 
-int coordinator_check_member(struct coordinator *c, struct be_group *bg, struct word words,
-			     bool claims_to_be_member)
-{
-	static const char member[] = "member=", generation[] = " generation=";
-	struct group_who who = { .kind = GROUP_BY_WORDS };
-	char text[GROUP_NAME_MAX + 64], sentence[GROUP_SENTENCE_LEN], *end;
-	struct coord_group *g = coord_group_of(bg);
-	int r = coord_settle(c, g);
-
-	if (r)
-		return -EHOSTUNREACH;
-	if (bg->is_queue)
-		return -ESRCH;
-	snprintf(text, sizeof(text), "%.*s", (int)words.len, words.len ? words.text : "");
-	end = strstr(text, generation);
-	if (!end || strncmp(text, member, strlen(member)) != 0)
-		return claims_to_be_member && group_member_cnt(g->core) ? -ESRCH : 0;
-	*end = '\0';
-	who.member_id = text + strlen(member);
-	who.generation = strtoull(end + strlen(generation), NULL, 10);
-	return group_check_commit(g->core, &who, bg->id, 0, 0, sentence);
-}
-
 void coordinator_announce_offsets(struct be_group *g, struct pending_offsets *p)
 {
 	list_put(&coord_group_of(g)->pending, &p->link);

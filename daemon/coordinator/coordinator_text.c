@@ -317,7 +317,7 @@ static bool is_of_older_epoch(const struct coord_group *g, const struct be_parti
 }
 
 /* Committed offsets are not told before they are known to be no further than the logs' ends. */
-static int know_ends(struct coordinator *c, struct coord_group *g)
+int coord_know_ends(struct coordinator *c, struct coord_group *g)
 {
 	struct be_topic **topics;
 	struct buf buf;
@@ -363,7 +363,7 @@ static int text(void *ctx, enum be_text what, struct be_group *bg, struct buf *o
 		put_config(c, g, out);
 		break;
 	case BE_TEXT_GROUP_STATE:
-		r = know_ends(c, g);
+		r = coord_know_ends(c, g);
 		if (!r)
 			put_state(c, g, out);
 		break;
@@ -376,7 +376,7 @@ static int text(void *ctx, enum be_text what, struct be_group *bg, struct buf *o
 	case BE_TEXT_GROUP_KAFKA_OFFSETS:
 		r = coord_wait_held(c, g);
 		if (!r)
-			r = know_ends(c, g);
+			r = coord_know_ends(c, g);
 		if (!r)
 			coord_report(c, g, true, out);
 		break;

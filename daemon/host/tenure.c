@@ -71,6 +71,7 @@ static void take_over(struct tenure *t, int64_t term)
 		t->since = parts_since(parts);
 	}
 	t->term = term;
+	t->load_cnt++;
 	since = parts_begin(parts, t->since);
 	r = t->ops->load(t, message);
 	parts_begin(parts, since);

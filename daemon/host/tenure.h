@@ -29,6 +29,7 @@ struct tenure {
 	uint32_t first, stride; /* its partitions are first, first + stride, ... */
 	bool syncs_first; /* load() needs the first partition synced on all in-sync replicas */
 	int64_t term;	  /* the sum of the leader epochs while it is held, or -1 */
+	int64_t load_cnt; /* attempts so far; the state can be loaded twice in one term */
 	int64_t began_ms; /* monotonic; the first attempt of the current load */
 	struct be_topic *topic; /* NULL: not found yet. An internal topic is never deleted. */
 

@@ -93,6 +93,7 @@ static int64_t stalled_since_ms(const struct request *r)
 	case API_PRODUCE:
 	case API_LIST_OFFSETS:
 	case API_METADATA:
+	case API_FIND_COORDINATOR:
 	case API_OFFSET_FOR_LEADER_EPOCH:
 	case API_INIT_PRODUCER_ID:
 	case API_ADD_PARTITIONS_TO_TXN:
@@ -101,7 +102,7 @@ static int64_t stalled_since_ms(const struct request *r)
 	case API_TXN_OFFSET_COMMIT:
 		return r->started_ms;
 	default:
-		return INT64_MAX;
+		return api_is_from_member(r->q.key) ? r->started_ms : INT64_MAX;
 	}
 }
 
@@ -226,6 +227,7 @@ static void on_close(struct socket_stream *s)
 	free(c->place);
 	free(c->address);
 	free(c->listener);
+	free(c->peer);
 	free(c);
 }
 
@@ -247,13 +249,14 @@ static int on_open(void *ctx, struct socket_stream *s, const struct socket_hello
 				  .place = strdup(hello->place),
 				  .address = strdup(hello->address),
 				  .listener = strdup(hello->listener),
+				  .peer = strdup(hello->peer),
 				  .umask = hello->umask,
 				  .seen.epoch = -1,
 				  .reads_ahead = hello->reads_ahead };
 	list_init(&c->requests);
 	list_init(&c->turn.link);
 	s->session = c;
-	if (c->place && c->address && c->listener)
+	if (c->place && c->address && c->listener && c->peer)
 		return 0;
 	on_close(s);
 	return -ENOMEM;

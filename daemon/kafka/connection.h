@@ -15,9 +15,10 @@ struct connection {
 	struct socket_stream *stream;
 	struct list requests; /* without a response so far, oldest first */
 	unsigned request_cnt;
-	char *place, *address, *listener; /* owned; as in struct socket_hello */
+	char *place, *address, *listener, *peer; /* owned; as in struct socket_hello */
 	uint16_t umask;
 	bool reads_ahead;
+	bool was_sent_away;  /* FindCoordinator has named another gateway, as this one is cut off */
 	unsigned stale_cnt;  /* Metadata requests since this broker became isolated */
 	struct fetch *fetch; /* owned; NULL before the first Fetch */
 	struct buf failures; /* produce.c */

@@ -1,6 +1,6 @@
 #include "daemon/kafka/forward.h"
 
-#include "daemon/coordinator/coordinator.h"
+#include "daemon/coordinator/coordinator_roster.h"
 #include "daemon/kafka/connection.h"
 #include "daemon/kafka/front.h"
 #include "daemon/metalog/quorum.h"
@@ -15,6 +15,8 @@
 /* The first wire version in which brokers run the administration requests of other brokers. */
 #define ADMIN_WIRE_VERSION 5U
 #define TAG_SHIFT 50
+/* A process starts its request IDs at its wall clock in milliseconds, shifted by this much. */
+#define ID_SHIFT 20
 
 /* A request from another broker. */
 struct guest {
@@ -50,6 +52,13 @@ static bool is_admin(int16_t key)
 {
 	return key == API_DESCRIBE_QUORUM || key == API_DESCRIBE_PRODUCERS ||
 	       key == API_DESCRIBE_TRANSACTIONS || key == API_LIST_TRANSACTIONS;
+}
+
+static unsigned wire_version_of(int16_t key)
+{
+	if (api_is_about_groups(key))
+		return ROSTER_WIRE_VERSION;
+	return is_admin(key) ? ADMIN_WIRE_VERSION : 0;
 }
 
 uint32_t forward_tag(const struct host *host, uint32_t shard)
@@ -107,7 +116,7 @@ static void renew(struct forward *f)
 
 	/* Responses for the previous process may still arrive. */
 	if (!all->last_id)
-		all->last_id = (uint64_t)f->request->host->now_ms << 20;
+		all->last_id = (uint64_t)f->request->host->now_ms << ID_SHIFT;
 	f->id = ++all->last_id;
 	f->moment = f->query ? (struct txn_moment){ .epoch = FORWARD_QUERY_EPOCH }
 			     : all->known[forward_shard(f->tag)];
@@ -128,8 +137,7 @@ static bool send_request(const struct forward *f)
 					.group_cnt = r->who.group_cnt,
 					.groups = (const uint8_t *)r->who.groups,
 					.umask = r->connection->umask,
-					.wire_version =
-						is_admin(r->q.key) ? ADMIN_WIRE_VERSION : 0 };
+					.wire_version = wire_version_of(r->q.key) };
 
 	if (f->query)
 		return send_message(r->front, f->node, &head, f->query->request.data,
@@ -175,10 +183,16 @@ static struct destination destination_of(const struct request *r, uint32_t tag)
 static void advance(struct forward *f, int64_t mono_ms)
 {
 	struct host *host = f->request->host;
-	struct destination to =
-		f->query ? leader_of(f->request, f->query) : destination_of(f->request, f->tag);
+	int16_t key = f->request->q.key;
+	struct destination to = f->query && !api_is_about_groups(key)
+					? leader_of(f->request, f->query)
+					: destination_of(f->request, f->tag);
 	uint32_t node = to.node;
 
+	/* These wait for other members, and the coordinator limits that wait. */
+	if (node && (key == API_JOIN_GROUP || key == API_SYNC_GROUP) &&
+	    !host->ops->is_lost(host, node))
+		f->since_ms = mono_ms;
 	/* Without a quorum, another broker serves the client better. */
 	if (!f->request->connection || (!node && !parts_have_quorum(host->parts)) ||
 	    mono_ms - f->since_ms >= host->options->config.request_timeout_ms) {
@@ -196,7 +210,8 @@ static void advance(struct forward *f, int64_t mono_ms)
 	if (!node || node == host->options->node || mono_ms < f->due_ms)
 		return;
 	f->due_ms = mono_ms + RESEND_MS;
-	if (!send_request(f))
+	f->is_unsupported = !send_request(f);
+	if (f->is_unsupported)
 		finish(f, FORWARD_FAILED);
 }
 
@@ -222,6 +237,13 @@ void forward_ask_leader(struct forward *f, struct request *r, struct forward_que
 {
 	buf_reset(&query->response);
 	start(f, r, 0, query);
+}
+
+void forward_ask_coordinator(struct forward *f, struct request *r, uint32_t tag,
+			     struct forward_query *query)
+{
+	buf_reset(&query->response);
+	start(f, r, tag, query);
 }
 
 void forward_fini(struct forward *f)
@@ -251,6 +273,12 @@ static void on_response(struct forward *f, const struct forwarded *head, const v
 
 	if (head->kind == FORWARDED_ELSEWHERE) {
 		f->due_ms = MIN(f->due_ms, r->host->mono_us / 1000 + POLL_MS);
+		return;
+	}
+	/* It is sent at once, or the next request would overtake it again. */
+	if (f->query && head->kind == FORWARDED_OUTDATED) {
+		renew(f);
+		advance(f, r->host->mono_us / 1000);
 		return;
 	}
 	if (f->query) {
@@ -317,7 +345,8 @@ static bool is_forwardable(const void *data, size_t len)
 	if (q.key == API_INIT_PRODUCER_ID)
 		return in_text(&q).text;
 	return q.key == API_ADD_PARTITIONS_TO_TXN || q.key == API_ADD_OFFSETS_TO_TXN ||
-	       q.key == API_END_TXN || q.key == API_TXN_OFFSET_COMMIT || is_admin(q.key);
+	       q.key == API_END_TXN || q.key == API_TXN_OFFSET_COMMIT || is_admin(q.key) ||
+	       api_is_about_groups(q.key);
 }
 
 static bool is_running(const struct forwarder *all, uint32_t node, uint64_t id)
@@ -328,6 +357,17 @@ static bool is_running(const struct forwarder *all, uint32_t node, uint64_t id)
 		if (g->node == node && g->id == id)
 			return true;
 	}
+	return false;
+}
+
+/* A much lower ID is from another process, whose clock may have been set back. */
+static bool is_overtaken(struct forwarder *all, uint32_t node, uint64_t id)
+{
+	struct forward_sender *last = &all->newest[node % FORWARD_SENDERS];
+
+	if (last->node == node && id < last->id && last->id - id < 1U << ID_SHIFT)
+		return true;
+	*last = (struct forward_sender){ node, id };
 	return false;
 }
 
@@ -356,6 +396,7 @@ static void on_request(struct kafka_front *front, uint32_t node, const struct fo
 					     .tag = (uint32_t)((uint64_t)head->offset >> TAG_SHIFT),
 					     .umask = head->umask,
 					     .verdict = FORWARDED_RESPONSE } };
+		g->origin.is_overtaken = is_overtaken(&front->forwarder, node, head->id);
 		r = request_start(front, &g->owner, NULL, &who, data, len);
 	}
 	identity_fini(&who);

@@ -1,6 +1,7 @@
 /*
  * Forwards transactional requests to the coordinator, and runs them there. In the same way,
- * DescribeQuorum goes to the controller, and a *query* goes to the leader of a partition.
+ * DescribeQuorum goes to the controller, and a *query* goes to the leader of a partition or to the
+ * coordinator of a group.
  *
  * A connection has one forwarded request at a time, which keeps its batches in order. A request is
  * resent until it gets a response, also to a new coordinator.
@@ -11,6 +12,8 @@
  * current moment, and the sender tries again only if the client is still there. Batches need no
  * such check, because they have sequence numbers. EndTxn can also be delayed before it reaches the
  * sender, so it carries the moment of forward_seen().
+ *
+ * An item about a group is outdated in the same way if a later one from its sender has arrived.
  *
  * A moment belongs to one shard. A request therefore has a *tag* in the highest bits of the
  * moment's offset: the shard plus 1 once the coordinators are spread, and otherwise 0.
@@ -28,10 +31,17 @@ struct request;
 /* The longest request that can be forwarded. It leaves room for the user's groups in a message. */
 #define FORWARD_BYTES_MAX (MESSAGE_MAX_LIMIT + 3U * 1024U * 1024U)
 
+/* More senders than this share the slots of forwarder.newest. */
+#define FORWARD_SENDERS 256U
+
 struct forwarder {
 	struct list sent;			   /* struct forward */
 	struct list guests;			   /* requests from other brokers */
 	struct txn_moment known[GROUP_SHARDS_MAX]; /* by shard */
+	struct forward_sender {
+		uint32_t node;
+		uint64_t id;
+	} newest[FORWARD_SENDERS]; /* their newest requests */
 	uint64_t last_id;
 	bool has_output; /* messages were queued after the network's turn */
 };
@@ -42,7 +52,7 @@ enum forward_result {
 	FORWARD_FAILED,	  /* the outcome is unknown */
 };
 
-/* A read-only request that a handler has composed, and that is not its client's. */
+/* A request that a handler has composed. It must be harmless to repeat. */
 struct forward_query {
 	uint8_t topic_id[16];
 	uint32_t partition;
@@ -55,6 +65,7 @@ struct forward_query {
 
 struct forward {
 	enum forward_result result;
+	bool is_unsupported; /* FORWARD_FAILED, because the destination is an older broker */
 
 	/* Private. */
 	struct list link;
@@ -72,6 +83,7 @@ struct forward_origin {
 	struct txn_moment moment;
 	uint32_t tag;
 	uint16_t umask;
+	bool is_overtaken;	     /* by a later request from the same sender */
 	enum forwarded_kind verdict; /* the handler may replace FORWARDED_RESPONSE */
 };
 
@@ -102,6 +114,9 @@ void forward_set_seen(const struct request *r, uint32_t tag, struct txn_moment m
 void forward_start(struct forward *f, struct request *r, uint32_t tag);
 /* The same for a query, which is borrowed until then. The result is never FORWARD_LOCAL. */
 void forward_ask_leader(struct forward *f, struct request *r, struct forward_query *query);
+/* The same for an item of groups/group_job.h. The query's partition is unused. */
+void forward_ask_coordinator(struct forward *f, struct request *r, uint32_t tag,
+			     struct forward_query *query);
 /* Accepts a zeroed struct. */
 void forward_fini(struct forward *f);
 /* Returns NULL unless another broker has forwarded the request. */

@@ -3,6 +3,7 @@
 #include "daemon/kafka/admin.h"
 #include "daemon/kafka/connection.h"
 #include "daemon/kafka/fetch.h"
+#include "daemon/kafka/groups.h"
 #include "daemon/kafka/handlers.h"
 #include "daemon/kafka/produce.h"
 #include "daemon/kafka/transact.h"
@@ -20,6 +21,21 @@ static request_step *const handlers[API_KEY_CNT] = {
 	[API_ADD_OFFSETS_TO_TXN] = transact_add_offsets,
 	[API_END_TXN] = transact_end,
 	[API_TXN_OFFSET_COMMIT] = transact_commit_offsets,
+	[API_FIND_COORDINATOR] = groups_find_coordinator,
+	[API_JOIN_GROUP] = groups_join,
+	[API_SYNC_GROUP] = groups_sync,
+	[API_HEARTBEAT] = groups_heartbeat,
+	[API_LEAVE_GROUP] = groups_leave,
+	[API_CONSUMER_GROUP_HEARTBEAT] = groups_beat,
+	[API_SHARE_GROUP_HEARTBEAT] = groups_beat,
+	[API_OFFSET_COMMIT] = groups_commit,
+	[API_OFFSET_FETCH] = groups_fetch_offsets,
+	[API_OFFSET_DELETE] = groups_delete_offsets,
+	[API_DESCRIBE_GROUPS] = groups_describe,
+	[API_CONSUMER_GROUP_DESCRIBE] = groups_describe,
+	[API_SHARE_GROUP_DESCRIBE] = groups_describe,
+	[API_LIST_GROUPS] = groups_list,
+	[API_DELETE_GROUPS] = groups_delete,
 	[API_CREATE_TOPICS] = admin_create_topics,
 	[API_DELETE_TOPICS] = admin_delete_topics,
 	[API_CREATE_PARTITIONS] = admin_create_partitions,

@@ -223,6 +223,26 @@ void request_rewind(struct request *r)
 	r->response.len = r->header_len;
 }
 
+void request_set_client_id(struct request *r, struct word id)
+{
+	/* The client ID follows the API key, the version and the correlation ID. */
+	const size_t id_pos = 8, rest_pos = id_pos + 2 + r->q.client_id.len;
+
+	PRE(!r->copy.len && id.text && id.len <= INT16_MAX);
+	buf_put(&r->copy, r->bytes.text, id_pos);
+	out_text(&(struct call){ .out = &r->copy }, id);
+	buf_put(&r->copy, r->bytes.text + rest_pos, r->bytes.len - rest_pos);
+	if (buf_err(&r->copy)) {
+		r->q.in.err = -ENOMEM;
+		return;
+	}
+	r->body_pos += id.len - r->q.client_id.len;
+	r->bytes = (struct word){ (const char *)r->copy.data, r->copy.len };
+	r->q.client_id = (struct word){ r->bytes.text + id_pos + 2, id.len };
+	cur_init(&r->q.in, r->bytes.text, r->bytes.len);
+	request_rewind(r);
+}
+
 void request_restart(struct request *r)
 {
 	request_keep(r);
@@ -268,6 +288,27 @@ bool request_barrier(struct request *r, const struct be_partition *p)
 					     &r->token)) != -EINPROGRESS)
 		r->q.in.err = -ENOMEM;
 	return true;
+}
+
+/* Whether the offset is past the end that this broker knows, or it knows none. */
+static bool may_be_past_end(struct be_partition *p, int64_t offset)
+{
+	return offset > 0 && (!part_has_ends(p) || offset > part_view(p)->end);
+}
+
+bool request_find_end(struct request *r, struct be_partition *p, int64_t offset)
+{
+	struct be_why why;
+
+	return may_be_past_end(p, offset) && !part_is_offline(p) &&
+	       (request_open(r, p, &why) == -EAGAIN || request_barrier(r, p));
+}
+
+/* If the end is in doubt, the offset counts as inside the log. Should it be lowered later, records
+ * are delivered again, but none is skipped. */
+bool is_past_end(struct be_partition *p, int64_t offset)
+{
+	return may_be_past_end(p, offset) && part_has_ends(p) && !part_may_lack(p);
 }
 
 /* ---- Topics ---- */

@@ -107,6 +107,8 @@ void request_resume(struct request *r);
 /* Copies the request, so that r->bytes and r->q.in stay valid in later steps. Pointers that were
  * taken from them before still point to the original. On failure, sets r->q.in.err. */
 void request_keep(struct request *r);
+/* Like request_keep(), but the copy has another client ID. It also rewinds the request. */
+void request_set_client_id(struct request *r, struct word id);
 /* Rewinds r->q to the start of the request's body and of the response's body. */
 void request_rewind(struct request *r);
 /* Runs the handler again from the start, after the outstanding tokens have been completed. */
@@ -122,6 +124,10 @@ bool request_barrier(struct request *r, const struct be_partition *p);
 /* After -EAGAIN from a partition: loads the missing data and then runs `next`. A NULL `next` means
  * request_restart(). */
 void request_load(struct request *r, request_step *next);
+/* Starts to find the current end of the partition, if a committed offset may be past it. Returns
+ * true if the request must wait for that. Otherwise is_past_end() has the answer. */
+bool request_find_end(struct request *r, struct be_partition *p, int64_t offset);
+bool is_past_end(struct be_partition *p, int64_t offset);
 
 /* ---- Topics ---- */
 

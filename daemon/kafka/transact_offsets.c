@@ -1,13 +1,9 @@
-/*
- * TxnOffsetCommit. The gateway has checked the member of the Kafka group. It passes that member's
- * name and generation in the broker's group as the client ID.
- */
+/* TxnOffsetCommit. The group's coordinator checks the member (coordinator_sender.c). */
 #include "base/assert.h"
-#include "daemon/coordinator/coordinator.h"
+#include "daemon/coordinator/coordinator_roster.h"
 #include "daemon/coordinator/hold_message.h"
 #include "daemon/kafka/transact.h"
 #include "daemon/kafka/transact_job.h"
-#include "fusefs/caller.h"
 #include "groups/request.h"
 #include "protocol/group_file.h"
 
@@ -18,6 +14,7 @@ struct offsets_job {
 	char group[TOPIC_TEXT_LEN]; /* empty if the name is invalid */
 	struct word group_id;	    /* empty if it equals the name */
 	bool is_member;
+	struct roster_request sender;
 	enum { GROUP_UNCHANGED, GROUP_CREATED, GROUP_CONFIGURED, GROUP_LABELED } progress;
 	bool waits;	   /* for the end of a partition */
 	int error;	   /* for all partitions */
@@ -53,9 +50,10 @@ static void walk(struct request *r, visit_fn *visit)
 		o->group_id.len = 0;
 	transact_in_producer(r, &o->job);
 	if (q->version >= 3) {
-		o->is_member = in_i32(q) >= 0;
-		in_text(q); /* the member and instance IDs */
-		in_text(q);
+		o->sender.epoch = in_i32(q);
+		o->sender.text[MEMBER_ID] = in_text(q);
+		o->sender.text[MEMBER_INSTANCE] = in_text(q);
+		o->is_member = o->sender.epoch >= 0;
 	}
 	topic_cnt = in_cnt(q);
 	out_i32(q, 0); /* throttle time */
@@ -95,33 +93,15 @@ static int check_entry(const struct request *r, const struct offset_entry *e, st
 							    : ERROR_NONE;
 }
 
-/* Whether the offset is past the end that this broker knows, or it knows none. */
-static bool may_be_past_end(struct be_partition *p, int64_t offset)
-{
-	return offset > 0 && (!part_has_ends(p) || offset > part_view(p)->end);
-}
-
 /* Starts to find the current end of the entry's partition, if its offset may be past it. */
 static int find_end(struct request *r, const struct offset_entry *e, size_t idx)
 {
 	struct offsets_job *o = r->state;
-	struct be_partition *p;
 	struct be_topic *t;
-	struct be_why why;
 
-	if (check_entry(r, e, &t))
-		return ERROR_NONE;
-	p = topic_partition(t, e->partition);
-	if (may_be_past_end(p, e->commit.offset) && !part_is_offline(p))
-		o->waits |= request_open(r, p, &why) == -EAGAIN || request_barrier(r, p);
+	if (!check_entry(r, e, &t))
+		o->waits |= request_find_end(r, topic_partition(t, e->partition), e->commit.offset);
 	return ERROR_NONE;
-}
-
-/* If the end is in doubt, the offset counts as inside the log. Should it be lowered later, records
- * are delivered again, but none is skipped. */
-static bool is_past_end(struct be_partition *p, int64_t offset)
-{
-	return may_be_past_end(p, offset) && part_has_ends(p) && !part_may_lack(p);
 }
 
 static int collect(struct request *r, const struct offset_entry *e, size_t idx)
@@ -149,46 +129,24 @@ static int collect(struct request *r, const struct offset_entry *e, size_t idx)
 	return error;
 }
 
-static int configure_group(struct request *r, const struct group_backend *groups,
-			   struct be_group *g)
-{
-	static const char config[] = "commit=manual\n";
-	/* The permission check finds the user's groups through this registration. */
-	struct caller known = { 0 };
-	struct be_caller caller = { .uid = r->who.uid, .gid = r->who.gid };
-	struct be_why why;
-	int err = identity_copy(&r->who, &known.who);
-
-	if (err)
-		return err;
-	caller_register(&known);
-	caller.pid = known.tid;
-	err = groups->config(r->host, g, &caller, config, strlen(config), request_token(r), &why);
-	caller_fini(&known);
-	return err;
-}
-
 /* A missing group is created with commit=manual, so that reading its files commits nothing. Returns
  * -EINPROGRESS until that is done. */
 static int find_group(struct request *r, struct offsets_job *o, struct be_group **ret)
 {
-	const struct be_caller caller = { .uid = r->who.uid, .gid = r->who.gid };
-	struct group_backend groups;
-	struct be_why why;
+	struct coordinator *c = r->host->groups;
 	int err = 0;
 
-	coordinator_backend(&groups);
-	*ret = groups.find(r->host, o->group);
+	*ret = coordinator_find(c, o->group);
 	if (!*ret && o->progress == GROUP_UNCHANGED) {
 		if (!request_permits(r, ACL_NEW(ACL_GROUP, o->group), ACL_READ, 0) ||
 		    !request_permits(r, ACL_NEW(ACL_GROUP, o->group), ACL_CREATE, 0))
 			return 0;
 		o->progress = GROUP_CREATED;
-		err = groups.create(r->host, o->group, &caller, 0777U & ~(uint32_t)o->job.umask,
-				    request_token(r), &why);
+		err = coordinator_create_as(c, &r->who, o->group, o->job.umask, request_token(r));
 	} else if (*ret && o->progress == GROUP_CREATED && !r->err) {
 		o->progress = GROUP_CONFIGURED;
-		err = configure_group(r, &groups, *ret);
+		err = coordinator_configure_as(c, &r->who, *ret, word_of("commit=manual\n"),
+					       request_token(r));
 	} else if (*ret && o->progress == GROUP_CONFIGURED) {
 		o->progress = GROUP_LABELED;
 		/* Without the label, Kafka clients only see another name or type in listings. */
@@ -208,9 +166,9 @@ static int reject(struct offsets_job *o, int error)
 
 static int check_membership(const struct request *r, struct offsets_job *o, int err)
 {
-	if (err != -ESRCH && err != -ESTALE)
+	if (!sender_error(err))
 		return err;
-	return r->q.version < 3 ? -ECONNABORTED : reject(o, ERROR_UNKNOWN_MEMBER_ID);
+	return r->q.version < 3 ? -ECONNABORTED : reject(o, sender_error(err));
 }
 
 /* The group's coordinator checks the member. */
@@ -259,10 +217,6 @@ static int run_offsets(struct request *r, struct transact_job *job)
 		return err;
 	if (!g || !request_permits(r, ACL_OBJECT(ACL_GROUP, g), ACL_READ, MAY_WRITE | MAY_SEARCH))
 		return reject(o, ERROR_GROUP_AUTHORIZATION_FAILED);
-	if (!uses_holds)
-		err = coordinator_check_member(r->host->groups, g, r->q.client_id, o->is_member);
-	if (err)
-		return check_membership(r, o, err);
 	o->waits = false;
 	walk(r, find_end);
 	if (o->waits)
@@ -275,6 +229,11 @@ static int run_offsets(struct request *r, struct transact_job *job)
 		return -ENOMEM;
 	if (o->cnt && uses_holds)
 		return hold_offsets(r, o, g);
+	if (!uses_holds)
+		err = coordinator_check_member(r->host->groups, g, r->q.client_id, o->is_member,
+					       word_of_buf(&o->entries));
+	if (err)
+		return check_membership(r, o, err);
 	return o->cnt ? transactions_stage_offsets(job->all, &job->client, g, &o->entries, o->cnt)
 		      : 0;
 }
@@ -303,14 +262,40 @@ static void offsets_fini(struct request *r, struct transact_job *job)
 	buf_fini(&o->entries);
 }
 
+/* Returns false if the group's coordinator is an older broker, whose gateways have the members. */
+static bool name_sender(struct request *r, const struct offsets_job *o)
+{
+	struct host *host = r->host;
+	uint32_t shard = coordinator_hash(o->group) % coordinator_shard_cnt(host->groups);
+	struct buf words = { 0 };
+
+	if (host->groups &&
+	    host->ops->is_older(host, coordinator_node(host, shard, false), ROSTER_WIRE_VERSION))
+		return false;
+	sender_put_words(&o->sender, &words);
+	r->q.in.err = words.len > INT16_MAX ? -EMSGSIZE : buf_err(&words);
+	if (!r->q.in.err)
+		request_set_client_id(r, word_of_buf(&words));
+	buf_fini(&words);
+	return true;
+}
+
 void transact_commit_offsets(struct request *r)
 {
 	static const struct transact_ops ops = { .run = run_offsets,
 						 .respond = respond_offsets,
 						 .fini = offsets_fini };
+	struct offsets_job *o = transact_job_new(r, sizeof(*o), &ops);
 
-	if (!transact_job_new(r, sizeof(struct offsets_job), &ops))
+	if (!o)
 		return;
 	walk(r, NULL);
+	if (o->is_member && !r->q.in.err && !forward_origin(r) &&
+	    !sender_is_words(r->q.client_id) && !name_sender(r, o)) {
+		reject(o, ERROR_NOT_COORDINATOR);
+		request_rewind(r);
+		walk(r, result_of);
+		return;
+	}
 	transact_start(r);
 }

@@ -5,27 +5,11 @@
 #include <stdio.h>
 
 static call_handler *const handlers[API_KEY_CNT] = {
-	[API_OFFSET_COMMIT] = call_offset_commit,
-	[API_OFFSET_FETCH] = call_offset_fetch,
-	[API_FIND_COORDINATOR] = call_find_coordinator,
-	[API_JOIN_GROUP] = call_join_group,
-	[API_HEARTBEAT] = call_heartbeat,
-	[API_LEAVE_GROUP] = call_leave_group,
-	[API_SYNC_GROUP] = call_sync_group,
-	[API_DESCRIBE_GROUPS] = call_describe_groups,
-	[API_LIST_GROUPS] = call_list_groups,
 	[API_SASL_HANDSHAKE] = call_sasl_handshake,
 	[API_VERSIONS] = api_put_versions,
 	[API_DELETE_RECORDS] = call_delete_records,
-	[API_TXN_OFFSET_COMMIT] = call_commit_in_transaction,
 	[API_SASL_AUTHENTICATE] = call_sasl_authenticate,
-	[API_DELETE_GROUPS] = call_delete_groups,
-	[API_OFFSET_DELETE] = call_offset_delete,
 	[API_UNREGISTER_BROKER] = call_unregister_broker,
-	[API_CONSUMER_GROUP_HEARTBEAT] = call_consumer_heartbeat,
-	[API_CONSUMER_GROUP_DESCRIBE] = call_consumer_describe,
-	[API_SHARE_GROUP_HEARTBEAT] = call_share_heartbeat,
-	[API_SHARE_GROUP_DESCRIBE] = call_share_describe,
 	[API_SHARE_FETCH] = call_share_fetch,
 	[API_SHARE_ACKNOWLEDGE] = call_share_fetch,
 	[API_DESCRIBE_SHARE_GROUP_OFFSETS] = call_share_describe_offsets,
@@ -57,11 +41,7 @@ enum call_place call_place(const struct call *q)
 
 bool call_is_cut_off(const struct kafka *k, int16_t key)
 {
-	return k->is_cut_off &&
-	       (key == API_JOIN_GROUP || key == API_SYNC_GROUP || key == API_HEARTBEAT ||
-		key == API_LEAVE_GROUP || key == API_OFFSET_COMMIT || key == API_OFFSET_FETCH ||
-		key == API_TXN_OFFSET_COMMIT || key == API_CONSUMER_GROUP_HEARTBEAT ||
-		key == API_SHARE_GROUP_HEARTBEAT);
+	return k->is_cut_off && (api_is_from_member(key) || key == API_TXN_OFFSET_COMMIT);
 }
 
 bool call_do(struct call *q, const void *data, size_t len)

@@ -13,11 +13,8 @@
 
 #include <stdatomic.h>
 
-struct groups;
 struct route;
-struct share_members;
 struct share_sessions;
-struct subscribers;
 struct user;
 struct users;
 
@@ -33,9 +30,6 @@ struct kafka {
 	bool is_denied; /* the broker does not accept this gateway's commands; for nodes_tell() */
 	struct users *users;   /* NULL: no logins, so requests run as the process's user */
 	struct logins *logins; /* NULL if `users` is */
-	struct groups *groups;
-	struct subscribers *subscribers;
-	struct share_members *share_members;
 	struct share_sessions *share_sessions;
 	struct route *route;
 	bool takes_certificates; /* --client-ca */
@@ -54,8 +48,7 @@ struct client {
 	int fd; /* a handler that waits polls it, to notice that the client has left */
 	bool has_share_sessions; /* it has opened one; see share_sessions_end() */
 	bool is_known;		 /* the last authentication on the connection succeeded */
-	bool was_sent_away; /* FindCoordinator has named another gateway, because of is_cut_off */
-	bool expects_token; /* the next frame is for login_take_token() */
+	bool expects_token;	 /* the next frame is for login_take_token() */
 	/* The connection's user. NULL before the first login, or if the gateway requires none. */
 	const struct user *user;
 	/* login.required is set after a SASL login, or once a request has run as `user`. Until
@@ -63,10 +56,6 @@ struct client {
 	struct login login;
 	enum { SASL_PLAIN, SASL_SCRAM_FIRST, SASL_SCRAM_FINAL } sasl; /* the next message */
 	struct scram scram;
-	/* Set by a handler that has replaced its output with a request frame for the broker. The
-	 * handler then runs again, and clears this to replace the broker's response with its own.
-	 */
-	bool is_approved;
 };
 
 static inline struct client *client_of(const struct call *q)
@@ -93,12 +82,8 @@ int login_authorize_group(const struct call *q, const char *group, int mode);
 
 /* ---- The handlers ---- */
 typedef void call_handler(struct call *q);
-call_handler call_find_coordinator, call_join_group, call_sync_group, call_heartbeat,
-	call_leave_group, call_sasl_handshake, call_sasl_authenticate, call_offset_commit,
-	call_offset_fetch, call_delete_records, call_describe_groups, call_list_groups,
-	call_delete_groups, call_offset_delete, call_consumer_describe, call_consumer_heartbeat,
-	call_unregister_broker, call_commit_in_transaction, call_share_heartbeat,
-	call_share_describe, call_share_fetch, call_share_describe_offsets,
+call_handler call_sasl_handshake, call_sasl_authenticate, call_delete_records,
+	call_unregister_broker, call_share_fetch, call_share_describe_offsets,
 	call_share_alter_offsets, call_share_delete_offsets, call_share_configs;
 
 enum call_place {

@@ -28,8 +28,6 @@ struct conn {
 	/* The request that a handler is serving, and its result. A worker owns both until it posts
 	 * the job back. */
 	struct frame *request, *result;
-	/* While the broker serves a request that a handler has approved, its response goes here. */
-	struct frames unapproved;
 	bool is_working;    /* a worker has the job */
 	bool is_logging_in; /* the job is a login, so the worker owns the client's login state */
 	bool is_blocked;    /* waits until the socket is writable */
@@ -86,7 +84,6 @@ static void free_if_unused(struct conn *c)
 	if (c->is_working || c->uplink.state == UPLINK_LOCATING)
 		return;
 	frames_clear(&c->out);
-	frames_clear(&c->unapproved);
 	frame_free(c->request);
 	relay_clear(&c->uplink.relay);
 	c->job.run = on_free;
@@ -163,25 +160,11 @@ static void serve(struct conn *c)
 
 static void take_result(struct conn *c)
 {
-	struct frame *result = c->result;
-
-	c->result = NULL;
-	if (result && !c->client.is_approved) {
-		frames_put(&c->out, result);
-	} else if (result && c->unapproved.cnt) {
-		frames_put(&c->out, frames_take(&c->unapproved));
-		frame_free(result);
-	} else if (result) {
-		result->key = c->request->key;
-		c->uplink.out = &c->unapproved;
-		frames_put(&c->uplink.relay.unsent, result);
-		return;
-	} else {
+	if (c->result)
+		frames_put(&c->out, c->result);
+	else
 		end_input(c);
-	}
-	c->client.is_approved = false;
-	c->uplink.out = &c->out;
-	frames_clear(&c->unapproved);
+	c->result = NULL;
 	frame_free(c->request);
 	c->request = NULL;
 }
@@ -229,10 +212,8 @@ static void on_stall(struct timer *t)
 	struct conn *c = CONTAINER_OF(t, struct conn, stall);
 	const struct kafka *k = c->all->kafka;
 	int16_t key = c->request->key;
-	bool may_wait = key == API_FIND_COORDINATOR || key == API_SHARE_FETCH ||
-			key == API_SHARE_ACKNOWLEDGE;
 
-	if (!call_is_cut_off(k, key) && !(k->is_cut_off && may_wait)) {
+	if (!k->is_cut_off || (key != API_SHARE_FETCH && key != API_SHARE_ACKNOWLEDGE)) {
 		loop_set_timer(c->loop, t, TIMER_WATCH);
 		return;
 	}
@@ -264,7 +245,7 @@ static void look_up_quota(struct job *job)
 	loop_post(c->loop, job);
 }
 
-/* The broker counts a connection by its uplink, which the requests of a group never open. If the
+/* The broker counts a connection by its uplink, which share fetches never open. If the
  * user has a quota, such a request therefore waits until the broker has accepted the uplink. */
 static bool is_admitted(struct conn *c)
 {
@@ -286,7 +267,7 @@ static bool changes_metadata(int16_t key)
 	       key == API_CREATE_PARTITIONS || key == API_ALTER_CONFIGS ||
 	       key == API_INCREMENTAL_ALTER_CONFIGS || key == API_ELECT_LEADERS ||
 	       key == API_ALTER_PARTITION_REASSIGNMENTS || key == API_ALTER_CLIENT_QUOTAS ||
-	       key == API_ALTER_USER_SCRAM_CREDENTIALS;
+	       key == API_ALTER_USER_SCRAM_CREDENTIALS || key == API_DELETE_GROUPS;
 }
 
 static void start_relayed(struct conn *c, struct call *q)
@@ -462,8 +443,6 @@ static void step(struct conn *c)
 
 		if (c->uplink.state == UPLINK_FAILED)
 			end_input(c);
-		if (c->unapproved.cnt && !c->is_working)
-			start_own(c, CALL_WORKER);
 		while (dispatch(c))
 			;
 		uplink_flush(&c->uplink);
@@ -600,7 +579,6 @@ static void conn_init(struct conn *c, const struct gateway_listener *l, int fd)
 	list_init(&c->stall.link);
 	frames_init(&c->in);
 	frames_init(&c->out);
-	frames_init(&c->unapproved);
 	c->uplink = (struct uplink){ .client = &c->client,
 				     .loop = c->loop,
 				     .workers = c->all->workers,

@@ -35,9 +35,8 @@
 #define KAFKA_SPARE_FILES 128U
 /* Event loops. One broker thread cannot keep more of them busy. */
 #define KAFKA_LOOPS_MAX 16U
-/* Worker threads. A JoinGroup occupies one until all members of its group have joined, and a
- * ShareFetch while it waits for records. */
-#define KAFKA_WORKERS_MAX (2U * KAFKA_MEMBERS_MAX + KAFKA_SHARE_SESSIONS_MAX)
+/* Worker threads. A ShareFetch occupies one while it waits for records. */
+#define KAFKA_WORKERS_MAX (3U * KAFKA_SHARE_SESSIONS_MAX)
 #define KAFKA_WORKERS_IDLE_MAX 8U
 #define KAFKA_WORKER_IDLE_S 10
 #define KAFKA_STACK_BYTES (256U * 1024U)
@@ -55,21 +54,11 @@
 #define KAFKA_IDLE_S 600
 /* Decompressed size of one batch: the largest record plus its framing. */
 #define KAFKA_UNPACKED_MAX (MESSAGE_MAX_LIMIT + MIB)
-/* How often the gateway registers its address and maintains its groups. */
+/* How often the gateway registers its address. */
 #define KAFKA_TEND_MS 2000
 /* How often it checks whether its broker is cut off from the group coordinators. */
 #define KAFKA_WATCH_MS 1000
-/* Heartbeat interval and session timeout of KIP-848 members. The timeout is Kafka's
- * group.consumer.session.timeout.ms. */
-#define KAFKA_BEAT_MS 1000
-#define KAFKA_SESSION_MS 45000
-/* Members per group. The group leader receives the list of all members. */
-#define KAFKA_MEMBERS_MAX 4096U
-/* Member IDs that clients have got from JoinGroup, and have not joined with yet. If there are more,
- * the client of the oldest one asks for another. */
-#define KAFKA_NEW_MEMBERS_MAX (2U * KAFKA_MEMBERS_MAX)
-/* The topics, and the partitions, of one group in a request about offsets. The broker has the same
- * limit for its own requests. */
+/* The topics, and the partitions, of one request. The broker has the same limit for its own. */
 #define KAFKA_OFFSETS_MAX 131072U
 /* Share sessions of one gateway. Each can occupy a worker thread. Kafka's default is 2,000. */
 #define KAFKA_SHARE_SESSIONS_MAX 4096U

@@ -6,8 +6,6 @@
  */
 #include "gateway/client/address.h"
 #include "gateway/client/program.h"
-#include "gateway/kafka/groups/claim.h"
-#include "gateway/kafka/groups/subscriber.h"
 #include "gateway/kafka/limits.h"
 #include "gateway/kafka/nodes.h"
 #include "gateway/kafka/route.h"
@@ -122,14 +120,11 @@ static void *maintain(void *arg)
 		if (round % (KAFKA_TRIM_MS / KAFKA_TEND_MS) == 0)
 			malloc_trim(0);
 		nodes_tell(k, false);
-		claims_tend(k);
-		subscribers_tend(k);
-		share_members_tend(k);
 	}
 	return NULL;
 }
 
-/* This has its own thread, because maintain() may wait for an unreachable coordinator. */
+/* This has its own thread, because maintain() may wait for an unreachable controller. */
 static void *watch(void *arg)
 {
 	struct kafka *k = arg;
@@ -159,9 +154,8 @@ static int run(struct kafka *k, const struct program_options *o)
 	}
 	print_ready(&k->listeners);
 	server_accept(s);
-	/* Wake all waiting requests. If a call on the mount hangs, the alarm kills the process. */
+	/* If a call on the mount hangs, the alarm kills the process. */
 	alarm(STOP_S);
-	groups_end(k->groups);
 	pthread_join(maintainer, NULL);
 	pthread_join(watcher, NULL);
 	nodes_tell(k, true);
@@ -193,21 +187,14 @@ int main(int argc, char **argv)
 	umask(k.umask);
 	k.listeners = o.listeners;
 	k.quit_fd = catch_signals();
-	k.groups = groups_new();
-	k.subscribers = subscribers_new();
-	k.share_members = share_members_new();
 	k.share_sessions = share_sessions_new();
 	k.route = route_new();
 	k.lends = o.has_flag && !o.tls_cert;
-	if (k.quit_fd < 0 || !k.groups || !k.subscribers || !k.share_members || !k.share_sessions ||
-	    !k.route) {
+	if (k.quit_fd < 0 || !k.share_sessions || !k.route) {
 		fprintf(stderr, "topicfs kafka: out of memory\n");
 		return 1;
 	}
 	status = run(&k, &o);
-	groups_free(k.groups);
-	subscribers_free(k.subscribers);
-	share_members_free(k.share_members);
 	share_sessions_free(k.share_sessions);
 	route_free(k.route);
 	secrets_stop(secrets);

@@ -111,6 +111,7 @@ int route_greet(const struct client *c, const struct dial *d, int fd, bool is_in
 		snprintf(hello.place, sizeof(hello.place), "%s", c->kafka->place);
 	client_print_address(c, hello.address);
 	snprintf(hello.listener, sizeof(hello.listener), "%s", c->listener);
+	snprintf(hello.peer, sizeof(hello.peer), "%s", c->peer);
 	socket_put_hello(&out, &hello);
 	r = buf_err(&out);
 	for (size_t pos = 0; !r && pos < out.len;) {

@@ -6,8 +6,6 @@
  */
 #include "gateway/kafka/call.h"
 
-#include "gateway/kafka/groups/groups.h"
-#include "gateway/kafka/groups/subscriber.h"
 #include "gateway/kafka/relay/batches.h"
 #include "gateway/kafka/route.h"
 #include "gateway/kafka/share/exchange.h"
@@ -42,10 +40,7 @@ static void open_session(struct client *c, const uint8_t *data, size_t len)
 
 static void serve(const uint8_t *data, size_t len)
 {
-	struct kafka k = { .groups = groups_new(),
-			   .subscribers = subscribers_new(),
-			   .share_members = share_members_new(),
-			   .share_sessions = share_sessions_new() };
+	struct kafka k = { .share_sessions = share_sessions_new() };
 	struct client c = { .kafka = &k, .peer = "127.0.0.1", .listener = "", .host = "localhost" };
 	struct buf out = { 0 };
 	struct call q = { .ctx = &c, .out = &out };
@@ -54,20 +49,15 @@ static void serve(const uint8_t *data, size_t len)
 		quit_fd = eventfd(1, 0);
 	k.quit_fd = quit_fd;
 	k.route = route_new();
-	CHECK(k.route && k.groups && k.subscribers && quit_fd >= 0 &&
-	      mount_init(&k.mount, "/nonexistent"));
-	CHECK(k.share_members && k.share_sessions);
-	groups_end(k.groups);
+	CHECK(k.route && quit_fd >= 0 && mount_init(&k.mount, "/nonexistent"));
+	CHECK(k.share_sessions);
 	open_session(&c, data, len);
-	if (call_do(&q, data, len) && !c.is_approved) {
+	if (call_do(&q, data, len)) {
 		CHECK(out.len >= 4 && len >= 10);
 		CHECK(!memcmp(out.data, data + 4, 4));
 	}
 	buf_fini(&out);
 	route_free(k.route);
-	groups_free(k.groups);
-	subscribers_free(k.subscribers);
-	share_members_free(k.share_members);
 	share_sessions_end(&c);
 	share_sessions_free(k.share_sessions);
 }

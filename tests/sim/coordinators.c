@@ -7,6 +7,7 @@
 #include "tests/sim/lib/simcluster.h"
 
 #include "protocol/group_file.h"
+#include "tests/sim/kafka/simsocket.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -590,20 +591,17 @@ static int commit_for_kafka(struct program *p, unsigned broker, const char *grou
 static bool kafka_fetches(struct program *p, unsigned broker, const char *group, int64_t offset,
 			  int32_t leader_epoch)
 {
-	struct report report = { 0 };
-	char path[64];
+	struct simsocket *s = simsocket_open(p, &p->c->fleet.v[broker]);
+	struct call *q = simsocket_begin(s, API_OFFSET_FETCH, 5), a;
 	bool is_so;
-	int len;
 
-	snprintf(path, sizeof(path), "%s/" GROUP_FILE_OFFSETS, group);
-	len = program_open_at(p, &p->c->fleet.v[broker], NODE_GROUPS, path, O_RDONLY);
-	if (!len)
-		len = program_read(p, 0);
-	is_so = len > 0 && !report_decode(p->data, (size_t)len, &report) &&
-		report.offset_cnt == 1 && report.offsets->offset == offset &&
-		report.offsets->leader_epoch == leader_epoch;
-	report_fini(&report);
-	program_close(p);
+	out_str(q, group);
+	out_cnt(q, -1);
+	simsocket_send(s);
+	is_so = !simsocket_receive(s, CLUSTER_HEAL_US, &a) && !in_i32(&a) && in_cnt(&a) == 1 &&
+		word_is(in_text(&a), "in") && in_cnt(&a) == 1 && !in_i32(&a) &&
+		in_i64(&a) == offset && in_i32(&a) == leader_epoch;
+	simsocket_close(s);
 	return is_so;
 }
 

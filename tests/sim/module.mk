@@ -41,6 +41,11 @@ sim_TESTS += $(rule_scripts)
 cluster_TESTS += $(rule_scripts)
 simprograms_TESTS += $(rule_scripts)
 simprograms_SRC += tests/sim/rules/simrules.c
+# The members of Kafka groups.
+sim_TESTS += tests/sim/kafka/members.c
+cluster_TESTS += tests/sim/kafka/members.c
+simprograms_TESTS += tests/sim/kafka/members.c
+simprograms_SRC += tests/sim/kafka/simmembers.c
 # Shared by the fault-injection tests of a whole broker.
 simsweep_SRC := tests/sim/lib/simsweep.c
 # The environment of a group, the rest of the log model, and the controller of the replica model.

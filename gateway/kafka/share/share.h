@@ -1,7 +1,7 @@
 /*
  * Kafka's share groups (KIP-932). A share group is a queue of the mount, and the queue owns all
- * leases. The gateway keeps only members, which exist for the tools, and sessions, which remember
- * the partitions that a client fetches. If it loses either, the client starts a new one.
+ * leases. The gateway keeps only sessions, which remember the partitions that a client fetches. If
+ * it loses one, the client starts another.
  *
  * This header has what the rest of the gateway needs.
  */
@@ -9,13 +9,6 @@
 #define TOPICFS_KAFKA_SHARE_H
 
 #include "gateway/kafka/call.h"
-
-struct share_members *share_members_new(void);
-/* Accepts NULL. */
-void share_members_free(struct share_members *all);
-/* Removes members that have timed out, or whose group now maps to another gateway. */
-void share_members_tend(const struct kafka *k);
-bool share_members_has_group(struct share_members *all, const char *group);
 
 struct share_sessions *share_sessions_new(void);
 /* Accepts NULL. */

@@ -1,47 +1,39 @@
 #include "gateway/kafka/share/share_group.h"
 
-#include "base/name.h"
-#include "gateway/kafka/limits.h"
-
 #include <errno.h>
-#include <stdio.h>
-#include <unistd.h>
 
-#define QUOTE(number) #number
-#define TEXT_OF(number) QUOTE(number)
-
-static const struct share_setting settings[] = {
-	{ "share.record.lock.duration.ms", "lease.ms", TEXT_OF(SHARE_LEASE_MS), INT32_MAX,
-	  "How long a record stays leased to a consumer." },
-	{ "share.auto.offset.reset", "auto.offset.reset", "latest", 0,
-	  "Where the group starts in a partition that has no start offset: earliest or latest." },
-	{ "share.delivery.count.limit", "max.deliveries", "5", INT16_MAX,
-	  "The deliveries after which a record goes to the dead-letter topic." },
-	{ "share.partition.max.record.locks", "max.leases", "2000", 1000000,
-	  "The most records of one partition that are leased at a time." },
-	{ "share.heartbeat.interval.ms", NULL, TEXT_OF(KAFKA_BEAT_MS), INT32_MAX,
-	  "How often a member sends a heartbeat." },
-	{ "share.session.timeout.ms", NULL, TEXT_OF(KAFKA_SESSION_MS), INT32_MAX,
-	  "How long a member stays in the group without a heartbeat." },
-	{ "share.isolation.level", NULL, "read_committed", 0,
-	  "Consumers receive only committed records." },
-};
-
-const struct share_setting *share_setting_at(unsigned idx)
+void in_group(struct call *q, struct group_ref *ret)
 {
-	return idx < ARRAY_CNT(settings) ? &settings[idx] : NULL;
+	ret->id = in_text(q);
+	if (!group_name_of(ret->id, ret->name))
+		*ret->name = '\0';
+}
+
+int share_group_change(const struct call *q, const char *group, const struct buf *change)
+{
+	struct refusal r = { 0 };
+
+	if (buf_err(change))
+		return ENOMEM;
+	if (mount_write(&client_of(q)->kafka->mount, change, &r, "groups/%s/" GROUP_FILE_OFFSETS,
+			group))
+		return 0;
+	return r.err ? r.err : ENOTCONN;
 }
 
 struct word share_setting_get(const struct share_setting *s, const struct buf *config)
 {
 	struct word value = s->name ? text_setting(config, s->name) : word_of("");
 
-	return !value.len || (s == settings && word_is(value, "0")) ? word_of(s->standard) : value;
+	return !value.len || (s == share_setting_at(0) && word_is(value, "0"))
+		       ? word_of(s->standard)
+		       : value;
 }
 
 int32_t share_lease_ms(const struct buf *config)
 {
-	return (int32_t)MIN(word_uint(share_setting_get(settings, config)), (uint64_t)INT32_MAX);
+	return (int32_t)MIN(word_uint(share_setting_get(share_setting_at(0), config)),
+			    (uint64_t)INT32_MAX);
 }
 
 void out_share_error(struct call *q, int error, const struct refusal *r)
@@ -79,20 +71,16 @@ int share_group_read(const struct call *q, const char *group, struct buf *ret_co
 /* A group is created in two steps, so a concurrent or interrupted attempt leaves an unused one. */
 static int check_unused(const struct call *q, const char *group, struct refusal *r)
 {
-	struct stored members, offsets = { 0 };
-	int error = stored_read(q, group, GROUP_FILE_MEMBERS, &members);
-	bool is_used;
+	struct buf report = { 0 };
+	int error = ERROR_NONE;
 
-	if (!error)
-		error = stored_read(q, group, GROUP_FILE_OFFSETS, &offsets);
-	is_used =
-		members.report.has_label || members.report.member_cnt || offsets.report.offset_cnt;
-	stored_fini(&members);
-	stored_fini(&offsets);
-	if (error)
-		return error == ERROR_GROUP_ID_NOT_FOUND ? ERROR_NONE : error;
-	/* It may have become a queue, and been used, in the meantime. */
-	return is_used ? share_group_read(q, group, NULL, r) : ERROR_NONE;
+	if (!mount_read(&client_of(q)->kafka->mount, &report, r, "groups/%s/" GROUP_FILE_OFFSETS,
+			group))
+		error = r->err == ENOENT ? ERROR_NONE : error_of_group(r->err);
+	else if (!report_is_unused(report.data, report.len))
+		error = share_group_read(q, group, NULL, r); /* it may have become a queue since */
+	buf_fini(&report);
+	return error;
 }
 
 int share_group_check(const struct call *q, const char *group, struct refusal *r)
@@ -102,19 +90,28 @@ int share_group_check(const struct call *q, const char *group, struct refusal *r
 	return error == ERROR_GROUP_ID_NOT_FOUND ? check_unused(q, group, r) : error;
 }
 
-/* Kafka delivers a released record again at once, so there is no backoff. */
-static void put_defaults(const char *group, struct buf *out)
+static bool is_bucket_mount(const struct mount *m)
 {
-	char dlq[TOPIC_TEXT_LEN + sizeof(".dlq")], topic[TOPIC_TEXT_LEN];
+	struct refusal r = { 0 };
+	struct buf text = { 0 };
+	struct word line;
+	size_t pos = 0;
+	bool ret = mount_read(m, &text, &r, "cluster/controller") &&
+		   text_line(&text, &pos, &line) && text_value(line, "snapshot").len;
 
-	buf_put_str(out, "mode=queue\nredelivery.backoff.ms=0\n");
-	for (const struct share_setting *s = settings; s->name; s++)
-		buf_printf(out, "%s=%s\n", s->name, s->standard);
-	snprintf(dlq, sizeof(dlq), "%s.dlq", group);
-	if (topic_name_of(word_of(dlq), topic))
-		return;
-	name_escape(group, strlen(group), topic);
-	buf_printf(out, "dlq=%s.dlq\n", topic);
+	buf_fini(&text);
+	return ret;
+}
+
+/* A failure affects only how the group is listed. */
+static void set_label(const struct call *q, const struct group_ref *g)
+{
+	struct buf change = { 0 };
+
+	buf_put_u8(&change, GROUP_CHANGE_LABEL);
+	group_label_put(&(struct group_label){ .id = g->id }, &change);
+	share_group_change(q, g->name, &change);
+	buf_fini(&change);
 }
 
 static int make_queue(const struct call *q, const struct group_ref *g, struct refusal *r)
@@ -123,13 +120,14 @@ static int make_queue(const struct call *q, const struct group_ref *g, struct re
 	struct buf text = { 0 };
 	bool good;
 
-	if (!stored_create(m, g->name, r) && r->err != EEXIST)
-		return error_of_group(r->err);
-	put_defaults(g->name, &text);
+	/* A bucket mount stays read-only, so its clients must not retry. */
+	if (!mount_mkdir(m, r, "groups/%s", g->name) && r->err != EEXIST)
+		return error_of_group(r->err == EROFS && is_bucket_mount(m) ? EPERM : r->err);
+	share_put_defaults(g->name, &text);
 	good = !buf_err(&text) && mount_write(m, &text, r, "groups/%s/config", g->name);
 	buf_fini(&text);
 	if (good && !word_is(g->id, g->name))
-		stored_label(q, g, false, word_of(""));
+		set_label(q, g);
 	if (good)
 		return ERROR_NONE;
 	/* The cluster is not upgraded yet, or the broker does not know the settings. */

@@ -1,22 +1,21 @@
-/* The queue that stores a share group, and Kafka's names for its settings. */
+/* The queue that stores a share group. */
 #ifndef TOPICFS_KAFKA_SHARE_GROUP_H
 #define TOPICFS_KAFKA_SHARE_GROUP_H
 
-#include "gateway/kafka/groups/stored.h"
+#include "gateway/kafka/call.h"
+#include "protocol/group_file.h"
+#include "protocol/group_settings.h"
 
-/* The duration of a lease in a queue with lease.ms=0. */
-#define SHARE_LEASE_MS 30000
-
-struct share_setting {
-	const char *kafka_name;
-	const char *name;     /* in `config`; NULL if the value is fixed */
-	const char *standard; /* Kafka's default, or the fixed value */
-	int32_t max;	      /* of a number, whose minimum is 1; 0 for a text */
-	const char *help;
+/* A group in a request. */
+struct group_ref {
+	struct word id;
+	char name[TOPIC_TEXT_LEN]; /* in the mount; empty if the ID is invalid */
 };
 
-/* Returns NULL past the end. */
-const struct share_setting *share_setting_at(unsigned idx);
+void in_group(struct call *q, struct group_ref *ret);
+/* Applies a change of protocol/group_file.h. Returns 0 or a positive errno. */
+int share_group_change(const struct call *q, const char *group, const struct buf *change);
+
 /* The value in a queue's `config`, from which the result may borrow. */
 struct word share_setting_get(const struct share_setting *s, const struct buf *config);
 int32_t share_lease_ms(const struct buf *config);

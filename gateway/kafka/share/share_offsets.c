@@ -2,12 +2,14 @@
  * Describe-, Alter- and DeleteShareGroupOffsets. A queue's start offsets are its committed offsets,
  * so these requests use `lag`, `seek` and the deletion of offsets.
  */
-#include "gateway/kafka/groups/offset_list.h"
 #include "gateway/kafka/limits.h"
 #include "gateway/kafka/share/share.h"
 #include "gateway/kafka/share/share_group.h"
+#include "gateway/kafka/topic_id.h"
+#include "protocol/offset_list.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -245,16 +247,18 @@ static int change_error(int err)
 
 static int check_empty(const struct call *q, struct offsets *o)
 {
-	struct stored s;
-	int error = stored_read(q, o->group.name, GROUP_FILE_MEMBERS, &s);
+	struct buf names = { 0 };
+	int error = ERROR_NONE;
+	char path[TOPIC_TEXT_LEN + sizeof("groups//members")];
 
-	if (!error &&
-	    (s.report.member_cnt ||
-	     share_members_has_group(client_of(q)->kafka->share_members, o->group.name))) {
+	snprintf(path, sizeof(path), "groups/%s/members", o->group.name);
+	if (!mount_list(&client_of(q)->kafka->mount, &names, &o->why, path)) {
+		error = error_of_group(o->why.err);
+	} else if (names.len) {
 		refuse(&o->why, EBUSY, "Group %s has members.", o->group.name);
 		error = ERROR_NON_EMPTY_GROUP;
 	}
-	stored_fini(&s);
+	buf_fini(&names);
 	return error;
 }
 
@@ -351,6 +355,27 @@ void call_share_alter_offsets(struct call *q)
 	offsets_fini(&o);
 }
 
+/* Tries an empty deletion, and leaves any other failure than a denial to the real one. */
+static int authorize_deletion(const struct call *q, const char *group)
+{
+	uint8_t kind = GROUP_CHANGE_DELETE;
+	int err = share_group_change(q, group, &(struct buf){ .data = &kind, .len = 1 });
+
+	return err == EACCES || err == EPERM ? ERROR_GROUP_AUTHORIZATION_FAILED : ERROR_NONE;
+}
+
+/* As in Kafka, a client that may not read the topic gets TOPIC_AUTHORIZATION_FAILED instead. */
+static int deletion_error(const struct call *q, struct word topic, int error)
+{
+	struct refusal r = { 0 };
+	char name[TOPIC_TEXT_LEN];
+
+	if (!client_of(q)->user || !topic_name_of(topic, name) ||
+	    mount_permits(&client_of(q)->kafka->mount, R_OK, &r, "topics/%s/0", name))
+		return error;
+	return r.err == EACCES ? ERROR_TOPIC_AUTHORIZATION_FAILED : error;
+}
+
 static int delete_topic(const struct call *q, struct offsets *o, struct word topic)
 {
 	size_t first = find_start(o, topic, 0), idx = first;
@@ -359,7 +384,7 @@ static int delete_topic(const struct call *q, struct offsets *o, struct word top
 
 	o->why = (struct refusal){ 0 };
 	if (!is_of_topic(o, idx, topic)) {
-		error = stored_deletion_error(q, topic, ERROR_UNKNOWN_TOPIC_OR_PARTITION);
+		error = deletion_error(q, topic, ERROR_UNKNOWN_TOPIC_OR_PARTITION);
 		if (error == ERROR_UNKNOWN_TOPIC_OR_PARTITION)
 			refuse(&o->why, ENOENT, "the group has no offsets for this topic");
 		return error;
@@ -376,7 +401,7 @@ static int delete_topic(const struct call *q, struct offsets *o, struct word top
 						       .partition =
 							       (uint32_t)start_at(o, idx)->number },
 				&change);
-		err = stored_change(q, &o->group, &change);
+		err = share_group_change(q, o->group.name, &change);
 		if (err)
 			error = begin == first ? change_error(err) : ERROR_REQUEST_TIMED_OUT;
 	}
@@ -390,7 +415,7 @@ void call_share_delete_offsets(struct call *q)
 	int error = in_offsets(q, &o);
 
 	if (!error)
-		error = stored_authorize_deletion(q, o.group.name);
+		error = authorize_deletion(q, o.group.name);
 	if (!error)
 		error = share_group_read(q, o.group.name, NULL, &o.why);
 	if (!error)

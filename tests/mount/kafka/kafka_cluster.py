@@ -7,7 +7,7 @@ from clients import *
 
 import confluent_kafka
 
-NOT_COORDINATOR, UNKNOWN_MEMBER_ID = 16, 25
+UNKNOWN_MEMBER_ID = 25
 
 
 def consumer(kafka, group_id="g", **settings):
@@ -155,8 +155,7 @@ with Cluster() as cluster, contextlib.ExitStack() as stack:
     # The members' gateway stops. A producer that sends offsets for them must look up the new
     # coordinator. librdkafka 2.16 would wait forever for a broker that is no longer advertised.
     place = holder(cluster[1])
-    assert_eq({k.address: UNKNOWN_MEMBER_ID if k.address == place else NOT_COORDINATOR
-               for k in kafka.values()}, {k.address: refusal(k) for k in kafka.values()})
+    assert_eq({UNKNOWN_MEMBER_ID}, {refusal(k) for k in kafka.values()})
     gone, = [k for k in kafka.values() if k.address == place]
     copier = producer(kafka, place)
     assert sends_offsets(copier, members[0])

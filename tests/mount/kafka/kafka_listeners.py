@@ -11,7 +11,6 @@ from three import *
 import confluent_kafka
 from confluent_kafka.admin import AdminClient, ConfigResource
 
-COORDINATOR_NOT_AVAILABLE = 15
 GROUPS = [f"group{i}" for i in range(30)]
 # Broker 1 also has a listener without a name, and broker 3 lacks EXTRA.
 BASES = {"INTERNAL": 9090, "HOST": 10090, "EXTRA": 11090}
@@ -89,8 +88,7 @@ def check_endpoints(listener, nodes):
             assert compact(host.encode()) + struct.pack(">i", int(other)) in described, described
         for name in GROUPS:
             n = coordinator(UNNAMED, name)[0]
-            assert_eq((n, wanted[n]) if n in nodes else COORDINATOR_NOT_AVAILABLE,
-                      coordinator(port, name))
+            assert coordinator(port, name) in ([(n, wanted[n])] if n in nodes else wanted.items())
             assert coordinator(port, name, b"\1") in wanted.items()
 
 

@@ -59,33 +59,22 @@ def check_recreated(kafka):
 
 
 def check_reload(kafka):
-    """On the socket, a reload revokes partitions. No member resumes until all have committed."""
-    revoked, lost = [], []
-
-    def on_revoke(c, _):
-        revoked.append(c)
-        if c in uncommitted:
-            uncommitted.remove(c)
-            c.commit(asynchronous=False)
-
-    uncommitted = []
+    """On the socket, a reload revokes nothing, so uncommitted records do not come again."""
+    revoked = []
     make_topic("r", 2)
-    callbacks = {"on_revoke": on_revoke, "on_lost": lambda c, _: lost.append(c)}
+    callbacks = dict.fromkeys(("on_revoke", "on_lost"), lambda c, _: revoked.append(c))
     both = [consumer(kafka, ["r"], callbacks, group_id="r") for _ in range(2)]
     wait_until(lambda: sorted(held(both)) == [[0], [1]], 60, "each has a partition")
     for i in range(2):
         append(f"r/{i}", b"%d\n" % i)
     assert_eq([0, 1], take(both, 2, commits=False))
-    uncommitted += both
+    members = state("r")["members"]
     revoked.clear()
     run(TOPICFS, "reload", DATA)
-    wait_until(lambda: held(both[:1]) == [[]], 60, "the first has released its partition")
-    assert_eq((both[:1], []), (revoked, lost))
-    assert_eq([], state("r")["members"])
     for i in range(2, 4):
         append(f"r/{i % 2}", b"%d\n" % i)
     assert_eq([2, 3], take(both, 2))
-    assert_eq([], lost)
+    assert_eq(([], members), (revoked, state("r")["members"]))
     for c in both:
         c.close()
 

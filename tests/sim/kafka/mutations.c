@@ -47,7 +47,8 @@ static void out_batch(struct call *q, bool is_transactional)
  * a transactional id or a group, n a null string, P the producer's id and epoch, u a zero topic id,
  * r and R a plain and a transactional batch, and Q the metadata log. V and 2 are the bytes 1 and
  * 2, N is the 32-bit value -1, and E is the name of a setting. U, K and D are the entity type,
- * the key and the value of a quota. S is the iterations, salt and salted password of SCRAM.
+ * the key and the value of a quota. S is the iterations, salt and salted password of SCRAM. z is an
+ * empty string. U, K and E also serve as the names of groups.
  */
 static const struct {
 	enum api_key key;
@@ -75,6 +76,28 @@ static const struct {
 	{ API_ADD_OFFSETS_TO_TXN, 3, "xPx" },
 	{ API_TXN_OFFSET_COMMIT, 2, "xxP[T[iqix]]" },
 	{ API_END_TXN, 3, "xPb" },
+	{ API_FIND_COORDINATOR, 2, "xb" },
+	{ API_FIND_COORDINATOR, 6, "b[x" },
+	{ API_JOIN_GROUP, 5, "Ummznx[xr" },
+	{ API_JOIN_GROUP, 9, "Ummznx[xr]n" },
+	{ API_SYNC_GROUP, 5, "K1xnxx[xr]" },
+	{ API_HEARTBEAT, 4, "K1xn" },
+	{ API_LEAVE_GROUP, 1, "Kx" },
+	{ API_LEAVE_GROUP, 5, "K[xnn]" },
+	{ API_CONSUMER_GROUP_HEARTBEAT, 1, "Kxinnm[Txne" },
+	{ API_CONSUMER_GROUP_HEARTBEAT, 0, "Kx3nnNnn[u[i]" },
+	{ API_SHARE_GROUP_HEARTBEAT, 1, "Exin[T" },
+	{ API_OFFSET_COMMIT, 2, "xNzq[T[iqx" },
+	{ API_OFFSET_COMMIT, 10, "K3xn[u[iqix]]" },
+	{ API_TXN_OFFSET_COMMIT, 3, "xKP3xn[T[iqix]]" },
+	{ API_OFFSET_FETCH, 1, "x[T[i" },
+	{ API_OFFSET_FETCH, 9, "[xnNn]V" },
+	{ API_OFFSET_DELETE, 0, "x[T[i" },
+	{ API_DESCRIBE_GROUPS, 6, "[KV" },
+	{ API_CONSUMER_GROUP_DESCRIBE, 1, "[KV" },
+	{ API_SHARE_GROUP_DESCRIBE, 1, "[EV" },
+	{ API_LIST_GROUPS, 5, "e[x" },
+	{ API_DELETE_GROUPS, 2, "[U" },
 	{ API_DESCRIBE_TOPIC_PARTITIONS, 0, "[T]1bTi]" },
 	{ API_DESCRIBE_TOPIC_PARTITIONS, 0, "embxi]" },
 	{ API_CREATE_TOPICS, 7, "[x1he[Ex]]mV" },
@@ -145,6 +168,8 @@ static void out_field(struct call *q, char field)
 		out_i64(q, 0x4130000000000000); /* 1048576.0 */
 	else if (field == 'S')
 		out_scram(q);
+	else if (field == 'z')
+		out_str(q, "");
 	else if (field == 'Q')
 		out_str(q, "__cluster_metadata");
 	else if (field != 'a')

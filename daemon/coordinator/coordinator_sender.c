@@ -1,0 +1,135 @@
+/*
+ * Checks the member that has sent a TxnOffsetCommit.
+ *
+ * The request passes through the transaction's coordinator, which may be an older broker. That
+ * passes on only the client ID, so the member travels there, as *words*. An older gateway writes
+ * "member=NAME generation=N" for a member of the core. For a member of the roster, the broker that
+ * has the client's connection writes ROSTER_WORDS, the epoch, the member ID and the instance ID.
+ */
+#include "daemon/coordinator/coordinator_impl.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define MEMBER_WORD "member="
+#define GENERATION_WORD " generation="
+/* To an older coordinator, this is a member that does not exist. */
+#define ROSTER_WORDS MEMBER_WORD GENERATION_WORD "0 "
+
+static const struct {
+	int err, error;
+} results[] = {
+	{ -ESRCH, ERROR_UNKNOWN_MEMBER_ID },  { -ESTALE, ERROR_UNKNOWN_MEMBER_ID },
+	{ -EBADE, ERROR_ILLEGAL_GENERATION }, { -ENOTUNIQ, ERROR_FENCED_INSTANCE_ID },
+	{ -EREMOTE, ERROR_NOT_COORDINATOR },
+};
+
+int sender_error(int err)
+{
+	for (size_t i = 0; i < ARRAY_CNT(results); i++)
+		if (results[i].err == err)
+			return results[i].error;
+	return ERROR_NONE;
+}
+
+/* Producers abort after ILLEGAL_GENERATION. They do not know STALE_MEMBER_EPOCH, and would retry
+ * an unknown topic until they time out. */
+static int errno_of(int error)
+{
+	for (size_t i = 0; i < ARRAY_CNT(results); i++)
+		if (results[i].error == error)
+			return results[i].err;
+	return error ? -EBADE : 0;
+}
+
+static bool starts_with(struct word w, const char *prefix)
+{
+	return w.len >= strlen(prefix) && !memcmp(w.text, prefix, strlen(prefix));
+}
+
+bool sender_is_words(struct word text)
+{
+	return starts_with(text, MEMBER_WORD) &&
+	       memmem(text.text, text.len, GENERATION_WORD, strlen(GENERATION_WORD));
+}
+
+void sender_put_words(const struct roster_request *q, struct buf *out)
+{
+	struct call words = { .is_flexible = true, .out = out };
+
+	buf_put_str(out, ROSTER_WORDS);
+	out_i32(&words, q->epoch);
+	out_text(&words, q->text[MEMBER_ID]);
+	out_text(&words, q->text[MEMBER_INSTANCE]);
+}
+
+static int check_roster(struct coordinator *c, struct coord_group *g, struct word words,
+			struct word entries)
+{
+	struct roster_request q = { .now_ms = c->host->mono_us / 1000 };
+	struct call in = { .is_flexible = true };
+	struct roster_member *m = NULL;
+	struct kafka_commit unused;
+	uint32_t partition;
+	const uint8_t *id;
+	int error;
+
+	cur_init(&in.in, words.text + strlen(ROSTER_WORDS), words.len - strlen(ROSTER_WORDS));
+	q.epoch = in_i32(&in);
+	q.text[MEMBER_ID] = in_text(&in);
+	q.text[MEMBER_INSTANCE] = in_text(&in);
+	error = roster_check_commit(&g->kafka.roster, &q, true, &m);
+	cur_init(&in.in, entries.text, entries.len);
+	while (!error && (id = coord_decode_offset(&in.in, &partition, &unused))) {
+		const struct be_topic *t = host_topic_by_id(c->host, id);
+
+		/* Either this broker or the transaction's coordinator has older metadata. */
+		if (!t)
+			return -EREMOTE;
+		error = roster_check_offset(m, q.epoch, t->name, id, partition);
+	}
+	if (error == ERROR_UNKNOWN_TOPIC_ID) {
+		roster_on_recreated(&g->kafka.roster, &q);
+		coord_touch(c, g);
+	}
+	return errno_of(error);
+}
+
+static int check_core(const struct coord_group *g, struct word words)
+{
+	char text[GROUP_NAME_MAX + 64], message[GROUP_SENTENCE_LEN], *end;
+	struct group_who who = { .kind = GROUP_BY_WORDS, .member_id = text + strlen(MEMBER_WORD) };
+	struct group_member_view v;
+
+	snprintf(text, sizeof(text), "%.*s", (int)words.len, words.text);
+	end = strstr(text, GENERATION_WORD);
+	if (!end)
+		return -ESRCH;
+	*end = '\0';
+	who.generation = strtoull(end + strlen(GENERATION_WORD), NULL, 10);
+	/* A gateway that has lost the group sends the name of its successor. */
+	if (group_member_find(g->core, who.member_id, &v) && v.is_managed)
+		return -ESRCH;
+	return group_check_commit(g->core, &who, g->be.id, 0, 0, message);
+}
+
+int coordinator_check_member(struct coordinator *c, struct be_group *bg, struct word words,
+			     bool is_member, struct word entries)
+{
+	struct coord_group *g = coord_group_of(bg);
+	int r = -ESRCH;
+
+	if (coord_settle(c, g))
+		return -EHOSTUNREACH;
+	if (bg->is_queue)
+		return -ESRCH;
+	if (!is_member)
+		return 0;
+	if (starts_with(words, ROSTER_WORDS))
+		r = check_roster(c, g, words, entries);
+	else if (sender_is_words(words))
+		r = check_core(g, words);
+	c->fenced += r != 0;
+	return r;
+}

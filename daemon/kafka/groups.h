@@ -1,0 +1,11 @@
+/* The handlers of the requests about groups, which are in groups/. */
+#ifndef TOPICFS_DAEMON_KAFKA_GROUPS_H
+#define TOPICFS_DAEMON_KAFKA_GROUPS_H
+
+#include "daemon/kafka/request.h"
+
+request_step groups_find_coordinator, groups_join, groups_sync, groups_heartbeat, groups_leave,
+	groups_beat, groups_commit, groups_fetch_offsets, groups_delete_offsets, groups_describe,
+	groups_list, groups_delete;
+
+#endif

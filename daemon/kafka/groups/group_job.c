@@ -1,0 +1,456 @@
+#include "daemon/kafka/groups/group_job.h"
+
+#include "daemon/kafka/connection.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+static void route(struct request *r);
+
+static void job_free(struct request *r)
+{
+	struct group_job *j = r->state;
+
+	forward_fini(&j->forward);
+	list_remove(&j->waiter.link);
+	buf_fini(&j->query.request);
+	buf_fini(&j->query.response);
+	buf_fini(&j->found);
+	free(j);
+}
+
+/* ---- The steps of an item ---- */
+
+/* Other requests are harmless to repeat, so a reload passes them on to the next process. */
+static bool changes_offsets(int16_t key)
+{
+	return key == API_OFFSET_COMMIT || key == API_OFFSET_DELETE || key == API_DELETE_GROUPS;
+}
+
+static void call_serve(struct group_job *j)
+{
+	j->q.in.pos = j->item_pos;
+	j->group = NULL;
+	j->roster = NULL;
+	j->is_waiting = false;
+	buf_reset(j->q.out);
+	j->serve(j);
+}
+
+static void finish(struct group_job *j)
+{
+	j->r->q.in.err = j->q.in.err ?: buf_err(j->q.out);
+	if (!j->r->q.in.err)
+		j->done(j);
+}
+
+static void fail(struct group_job *j, int error)
+{
+	j->error = error;
+	call_serve(j);
+	finish(j);
+}
+
+static void time_out(struct group_job *j)
+{
+	fail(j, j->q.key == API_OFFSET_COMMIT ? ERROR_REQUEST_TIMED_OUT
+					      : ERROR_COORDINATOR_NOT_AVAILABLE);
+}
+
+/* -1 unless this broker is the item's coordinator. */
+static int64_t term_of(const struct group_job *j)
+{
+	const struct host *host = j->r->host;
+
+	if (!host->groups || !forward_is_current(host, j->tag))
+		return -1;
+	return coordinator_term(host->groups, j->shard);
+}
+
+static void turn_away(struct group_job *j)
+{
+	struct forward_origin *origin = forward_origin(j->r);
+
+	if (origin)
+		origin->verdict = FORWARDED_ELSEWHERE;
+	else
+		request_then(j->r, route);
+}
+
+static void on_confirmed(struct request *r)
+{
+	struct group_job *j = r->state;
+
+	if (term_of(j) != j->term)
+		turn_away(j);
+	else if (r->err || !coordinator_redeem(r->host->groups, &j->receipt))
+		time_out(j);
+	else
+		finish(j);
+}
+
+static void run(struct request *r)
+{
+	struct group_job *j = r->state;
+	int err = 0;
+
+	if (term_of(j) != j->term) {
+		turn_away(j);
+		return;
+	}
+	call_serve(j);
+	if (j->is_waiting && !j->q.in.err) {
+		request_then(r, run);
+		return;
+	}
+	if (j->group)
+		err = request_count(r,
+				    coordinator_confirm(r->host->groups, j->group, j->has_offsets,
+							request_token(r), &j->receipt));
+	if (err == -EINPROGRESS)
+		request_then(r, on_confirmed);
+	else if (err)
+		time_out(j);
+	else
+		finish(j);
+}
+
+static void on_forwarded(struct request *r)
+{
+	struct group_job *j = r->state;
+
+	if (j->forward.result == FORWARD_ANSWERED)
+		finish(j);
+	else if (j->forward.result == FORWARD_LOCAL)
+		route(r);
+	else if (j->forward.is_unsupported)
+		fail(j, ERROR_NOT_COORDINATOR);
+	else
+		time_out(j);
+}
+
+static void route(struct request *r)
+{
+	struct group_job *j = r->state;
+
+	j->shard = j->hash % coordinator_shard_cnt(r->host->groups);
+	j->tag = forward_tag(r->host, j->shard);
+	j->term = term_of(j);
+	j->has_begun = j->has_created = j->has_offsets = false;
+	j->error = r->err = 0;
+	/* A client that has left may have sent a later request on another connection. */
+	if (!r->connection || (j->term < 0 && !r->host->cluster)) {
+		time_out(j);
+	} else if (j->term >= 0) {
+		run(r);
+	} else if (j->query.request.len > FORWARD_BYTES_MAX) {
+		fail(j, j->q.key == API_OFFSET_COMMIT ? ERROR_INVALID_COMMIT_OFFSET_SIZE
+						      : ERROR_INVALID_REQUEST);
+	} else {
+		forward_ask_coordinator(&j->forward, r, j->tag, &j->query);
+		request_then(r, on_forwarded);
+	}
+}
+
+/* ---- Splitting requests ---- */
+
+static uint64_t applied_index(const struct host *host)
+{
+	return metadata_applied_index(metalog_state(host->meta));
+}
+
+/* Returns the index of the metadata that the sender had applied. */
+static uint64_t open_item(struct group_job *j, struct word bytes)
+{
+	uint64_t index;
+
+	j->q = j->r->q;
+	j->q.out = &j->query.response;
+	cur_init(&j->q.in, bytes.text, bytes.len);
+	cur_get(&j->q.in, j->r->body_pos);
+	index = (uint64_t)in_i64(&j->q);
+	in_id(&j->q, j->nonce);
+	j->flag = in_i8(&j->q);
+	j->client_host = in_text(&j->q);
+	j->place = in_text(&j->q);
+	j->item_pos = j->q.in.pos;
+	if (!j->client_host.text || !j->place.text)
+		j->q.in.err = -EBADMSG;
+	return index;
+}
+
+void group_job_send_to(struct group_job *j, uint32_t shard, struct word item, group_step *done)
+{
+	struct request *r = j->r;
+	const struct connection *c = r->connection;
+	struct call q = { .is_flexible = r->q.is_flexible, .out = &j->query.request };
+
+	if (!c)
+		r->q.in.err = -ENOTCONN;
+	if (r->q.in.err)
+		return;
+	buf_reset(q.out);
+	buf_put(q.out, r->bytes.text, r->body_pos);
+	out_i64(&q, (int64_t)applied_index(r->host));
+	buf_put(q.out, j->nonce, sizeof(j->nonce));
+	out_i8(&q, j->flag ? 1 : 0);
+	out_str(&q, c->peer);
+	out_str(&q, *c->place ? c->place : c->address);
+	buf_put(q.out, item.text, item.len);
+	r->q.in.err = buf_err(q.out);
+	if (r->q.in.err)
+		return;
+	open_item(j, word_of_buf(q.out));
+	j->hash = shard;
+	j->done = done;
+	route(r);
+}
+
+void group_job_send(struct group_job *j, struct word group_id, struct word item, group_step *done)
+{
+	char name[TOPIC_TEXT_LEN];
+
+	group_job_send_to(j, group_name_of(group_id, name) ? coordinator_hash(name) : 0, item,
+			  done);
+}
+
+static void put_result(struct group_job *j)
+{
+	struct request *r = j->r;
+
+	buf_put(&r->response, j->q.out->data, j->q.out->len);
+	/* A small request can name one large group many times. */
+	if (r->response.len > (forward_origin(r) ? FORWARD_BYTES_MAX : SOCKET_FRAME_MAX))
+		r->q.in.err = -EMSGSIZE;
+}
+
+static void accept_item(struct group_job *j, struct forward_origin *origin)
+{
+	uint64_t index = open_item(j, j->r->bytes);
+
+	j->tag = origin->tag;
+	j->shard = forward_shard(j->tag);
+	j->umask = origin->umask;
+	j->term = term_of(j);
+	j->done = put_result;
+	/* The client may rely on a topic or a rule that the sender already knows. */
+	if (j->term < 0 || index > applied_index(j->r->host))
+		turn_away(j);
+	else if (origin->is_overtaken)
+		origin->verdict = FORWARDED_OUTDATED;
+	else
+		run(j->r);
+}
+
+struct group_job *group_job_new(struct request *r, group_step *serve)
+{
+	struct group_job *j = malloc(sizeof(*j));
+
+	request_keep(r);
+	if (!j || r->q.in.err) {
+		free(j);
+		r->q.in.err = -ENOMEM;
+		return NULL;
+	}
+	*j = (struct group_job){ .r = r, .serve = serve, .waiter.token = request_token(r) };
+	list_init(&j->waiter.link);
+	r->state = j;
+	r->on_free = job_free;
+	r->is_changing = changes_offsets(r->q.key);
+	if (forward_origin(r)) {
+		accept_item(j, forward_origin(r));
+		return NULL;
+	}
+	j->umask = r->connection->umask;
+	if (r->q.key == API_JOIN_GROUP ||
+	    (r->q.key == API_CONSUMER_GROUP_HEARTBEAT && !r->q.version))
+		r->q.in.err = disk_random(r->host->disk, j->nonce, sizeof(j->nonce));
+	return j;
+}
+
+static struct word rest_of(const struct cursor *c)
+{
+	return (struct word){ (const char *)c->data + c->pos, cur_left(c) };
+}
+
+void group_job_one(struct request *r, group_step *serve)
+{
+	struct group_job *j = group_job_new(r, serve);
+	struct word item = rest_of(&r->q.in);
+
+	if (j)
+		group_job_send(j, in_text(&r->q), item, put_result);
+}
+
+static void send_next(struct request *r);
+
+static void on_item(struct group_job *j)
+{
+	put_result(j);
+	request_then(j->r, send_next);
+}
+
+static void send_next(struct request *r)
+{
+	struct group_job *j = r->state;
+	struct word item = rest_of(&r->q.in), id;
+
+	if (j->left_cnt-- <= 0) {
+		out_tags(&r->q);
+		return;
+	}
+	id = in_text(&r->q);
+	if (j->skip)
+		j->skip(&r->q);
+	item.len -= cur_left(&r->q.in);
+	group_job_send(j, id, item, on_item);
+}
+
+void group_job_each(struct request *r, group_step *serve, void (*skip)(struct call *q),
+		    bool has_flag)
+{
+	struct group_job *j = group_job_new(r, serve);
+	struct call ahead;
+
+	if (!j)
+		return;
+	j->skip = skip;
+	j->left_cnt = in_cnt(&r->q);
+	ahead = r->q;
+	for (int32_t i = 0; i < j->left_cnt && !ahead.in.err; i++) {
+		in_text(&ahead);
+		if (skip)
+			skip(&ahead);
+	}
+	j->flag = has_flag && in_i8(&ahead);
+	r->q.in.err = j->left_cnt > (int32_t)REQUEST_PARTITIONS_MAX ? -EMSGSIZE : ahead.in.err;
+	if (r->q.key != API_DESCRIBE_GROUPS || r->q.version >= 1)
+		out_i32(&r->q, 0); /* throttle time */
+	out_cnt(&r->q, MAX(j->left_cnt, 0));
+	send_next(r);
+}
+
+/* ---- Serving items ---- */
+
+int group_error(int err)
+{
+	if (err == -EACCES || err == -EPERM)
+		return ERROR_GROUP_AUTHORIZATION_FAILED;
+	return err ? ERROR_COORDINATOR_NOT_AVAILABLE : ERROR_NONE;
+}
+
+int group_job_wait(struct group_job *j)
+{
+	j->is_waiting = true;
+	return ERROR_WAIT;
+}
+
+int group_job_wait_for_roster(struct group_job *j)
+{
+	request_suspend(j->r);
+	coordinator_await_roster(j->group, &j->waiter);
+	return group_job_wait(j);
+}
+
+static int create(struct group_job *j)
+{
+	struct request *r = j->r;
+	int err;
+
+	if (j->has_created)
+		return group_error(r->err ?: -ENOENT);
+	if (!request_permits(r, ACL_NEW(ACL_GROUP, j->name), ACL_CREATE, 0))
+		return ERROR_GROUP_AUTHORIZATION_FAILED;
+	j->has_created = true;
+	err = request_count(r, coordinator_create_as(r->host->groups, &r->who, j->name, j->umask,
+						     request_token(r)));
+	if (!err || err == -EINPROGRESS || err == -EEXIST)
+		return group_job_wait(j);
+	/* A bucket mount stays read-only, so its clients must not retry. */
+	return group_error(err == -EROFS && !r->host->cluster ? -EPERM : err);
+}
+
+int group_job_open(struct group_job *j, struct word id, enum group_access access)
+{
+	bool is_use = access >= GROUP_TO_USE, has_name = group_name_of(id, j->name);
+	enum acl_op op = is_use ? ACL_READ : ACL_DESCRIBE;
+	struct request *r = j->r;
+	struct be_group *g;
+
+	j->id = id;
+	if (j->q.in.err || !has_name)
+		return ERROR_INVALID_GROUP_ID;
+	if (j->error)
+		return j->error;
+	g = coordinator_find(r->host->groups, j->name);
+	if (access != GROUP_TO_FIND &&
+	    !(g ? request_permits(r, ACL_OBJECT(ACL_GROUP, g), op,
+				  (is_use ? MAY_WRITE : MAY_READ) | MAY_SEARCH)
+		: request_permits(r, ACL_NEW(ACL_GROUP, j->name), op, 0)))
+		return ERROR_GROUP_AUTHORIZATION_FAILED;
+	if (!g)
+		return access == GROUP_TO_CREATE ? create(j) : ERROR_GROUP_ID_NOT_FOUND;
+	if (coordinator_settle(r->host->groups, g))
+		return ERROR_COORDINATOR_NOT_AVAILABLE;
+	j->group = g;
+	j->roster = coordinator_roster(g);
+	return ERROR_NONE;
+}
+
+int group_job_settle(struct group_job *j, int error)
+{
+	return group_error(coordinator_settle(j->r->host->groups, j->group)) ?: error;
+}
+
+void group_job_label(struct group_job *j, bool is_consumer, struct word protocol_type)
+{
+	struct group_label label = { .is_consumer = is_consumer, .protocol_type = protocol_type };
+
+	if (!word_is(j->id, j->name))
+		label.id = j->id;
+	(void)!coordinator_set_label(j->r->host->groups, j->group, &label);
+}
+
+struct roster_request group_job_request(const struct group_job *j)
+{
+	const struct host *host = j->r->host;
+
+	return (struct roster_request){
+		.now_ms = host->mono_us / 1000,
+		.who = &j->r->who,
+		.text[MEMBER_CLIENT_ID] = j->q.client_id.text ? j->q.client_id : word_of(""),
+		.text[MEMBER_HOST] = j->client_host,
+		.rebalance_ms = -1,
+		.strategy = -1,
+		.place = j->place,
+		.delay_ms = host->options->config.initial_rebalance_delay_ms,
+	};
+}
+
+struct word group_job_member_id(const struct group_job *j, char ret[MEMBER_ID_LEN])
+{
+	struct word client = j->q.client_id;
+
+	snprintf(ret, MEMBER_ID_LEN, "%.*s-%016llx%016llx", (int)MIN(client.len, 200U),
+		 client.text ?: "", (unsigned long long)le64_load(j->nonce),
+		 (unsigned long long)le64_load(j->nonce + 8));
+	return word_of(ret);
+}
+
+void out_all_partitions(struct group_job *j, struct word topics, unsigned by)
+{
+	struct buf shares = { 0 };
+
+	for (const char *name; (name = topics_next(&topics));) {
+		const struct be_topic *t = host_topic_find(j->r->host, name);
+
+		for (uint32_t i = 0; t && i < t->part_cnt; i++)
+			buf_put(&shares,
+				&(struct group_share){
+					.topic = t->name, .topic_id = t->id, .partition = i },
+				sizeof(struct group_share));
+	}
+	out_shares(&j->q, &shares, by);
+	buf_fini(&shares);
+}

@@ -1,0 +1,108 @@
+/*
+ * The steps that all requests about groups share. Any broker accepts such a request, and splits it
+ * into *items*, usually one for each group. The items take these steps one after the other:
+ *
+ *   route     forwards the item, unless this broker is its coordinator
+ *   serve     decodes the item and writes its result; it is repeated after it has waited
+ *   confirm   waits until the result survives a failover
+ *
+ * If the coordinator changes, the item starts again, so the client notices only a delay. If the
+ * item fails at any step, `serve` runs once more to write the error. docs/wire-format.md has the
+ * format of a forwarded item.
+ */
+#ifndef TOPICFS_DAEMON_KAFKA_GROUP_JOB_H
+#define TOPICFS_DAEMON_KAFKA_GROUP_JOB_H
+
+#include "daemon/coordinator/coordinator_roster.h"
+#include "daemon/kafka/forward.h"
+#include "daemon/kafka/groups.h"
+
+/* Not one of Kafka's errors: the result is discarded, and `serve` runs again. */
+#define ERROR_WAIT (-2)
+
+struct group_job;
+typedef void group_step(struct group_job *j);
+
+struct group_job {
+	struct request *r;
+	struct call q; /* the item and its result */
+	struct word client_host, place;
+	bool flag; /* the field that follows a request's array of groups */
+	int error; /* set if the item has failed outside `serve` */
+	uint32_t shard;
+
+	/* From group_job_open(), for one run of `serve`. */
+	struct word id;
+	char name[TOPIC_TEXT_LEN];
+	struct be_group *group; /* NULL if it does not exist */
+	struct roster *roster;
+
+	/* For `serve`. They are cleared when an item starts. */
+	bool has_begun, has_created;
+	bool has_offsets; /* the result depends on the group's offsets */
+
+	/* For the code that splits the request. */
+	void (*skip)(struct call *q);
+	int32_t left_cnt, found_cnt;
+	int8_t key_type;
+	struct buf found;
+
+	/* Private. */
+	group_step *serve, *done;
+	bool is_waiting;
+	uint8_t nonce[16];
+	size_t item_pos;
+	uint32_t hash, tag;
+	uint16_t umask;
+	int64_t term;
+	struct roster_receipt receipt;
+	struct roster_waiter waiter;
+	struct forward_query query;
+	struct forward forward;
+};
+
+/* ---- Splitting requests ---- */
+
+/* Returns NULL if there is nothing to split, because the request is a forwarded item or has failed.
+ */
+struct group_job *group_job_new(struct request *r, group_step *serve);
+/* Runs an item on the coordinator of a group or a shard. `done` then finds the result in j->q.out.
+ */
+void group_job_send(struct group_job *j, struct word group_id, struct word item, group_step *done);
+void group_job_send_to(struct group_job *j, uint32_t shard, struct word item, group_step *done);
+/* Handles a request that starts with the ID of its only group. */
+void group_job_one(struct request *r, group_step *serve);
+/* Handles a request with an array of items that start with group IDs. `skip`, which may be NULL,
+ * reads the rest of an item. */
+void group_job_each(struct request *r, group_step *serve, void (*skip)(struct call *q),
+		    bool has_flag);
+
+/* ---- Serving items. These return Kafka error codes. ---- */
+
+enum group_access {
+	GROUP_TO_FIND, /* needs no permission */
+	GROUP_TO_DESCRIBE,
+	GROUP_TO_USE,
+	GROUP_TO_CREATE, /* like GROUP_TO_USE, and creates a missing group */
+};
+
+/* Call after the whole item is decoded. Returns GROUP_ID_NOT_FOUND for a missing group. */
+int group_job_open(struct group_job *j, struct word id, enum group_access access);
+/* Call between the two phases of a change of the roster. `error` is that of the first. */
+int group_job_settle(struct group_job *j, int error);
+/* Returns ERROR_WAIT. `serve` runs again when the request's tokens are completed. */
+int group_job_wait(struct group_job *j);
+/* The same, until the roster has new results. */
+int group_job_wait_for_roster(struct group_job *j);
+/* Records the kind of group. A failure affects only how the group is listed. */
+void group_job_label(struct group_job *j, bool is_consumer, struct word protocol_type);
+/* A request for the roster, with the fields that are not in the item. */
+struct roster_request group_job_request(const struct group_job *j);
+/* A new member ID, which is the same each time that the item is served. */
+struct word group_job_member_id(const struct group_job *j, char ret[MEMBER_ID_LEN]);
+/* The error for an errno of the coordinator. */
+int group_error(int err);
+/* Writes the partitions of a share member's topics. */
+void out_all_partitions(struct group_job *j, struct word topics, unsigned by);
+
+#endif

@@ -1,0 +1,46 @@
+#include "protocol/group_settings.h"
+
+#include "base/name.h"
+#include "protocol/call.h"
+
+#include <stdio.h>
+
+#define QUOTE(number) #number
+#define TEXT_OF(number) QUOTE(number)
+
+static const struct share_setting settings[] = {
+	{ "share.record.lock.duration.ms", "lease.ms", TEXT_OF(SHARE_LEASE_MS), INT32_MAX,
+	  "How long a record stays leased to a consumer." },
+	{ "share.auto.offset.reset", "auto.offset.reset", "latest", 0,
+	  "Where the group starts in a partition that has no start offset: earliest or latest." },
+	{ "share.delivery.count.limit", "max.deliveries", "5", INT16_MAX,
+	  "The deliveries after which a record goes to the dead-letter topic." },
+	{ "share.partition.max.record.locks", "max.leases", "2000", 1000000,
+	  "The most records of one partition that are leased at a time." },
+	{ "share.heartbeat.interval.ms", NULL, TEXT_OF(GROUP_BEAT_MS), INT32_MAX,
+	  "How often a member sends a heartbeat." },
+	{ "share.session.timeout.ms", NULL, TEXT_OF(GROUP_SESSION_MS), INT32_MAX,
+	  "How long a member stays in the group without a heartbeat." },
+	{ "share.isolation.level", NULL, "read_committed", 0,
+	  "Consumers receive only committed records." },
+};
+
+const struct share_setting *share_setting_at(unsigned idx)
+{
+	return idx < ARRAY_CNT(settings) ? &settings[idx] : NULL;
+}
+
+/* Kafka delivers a released record again at once, so there is no backoff. */
+void share_put_defaults(const char *group, struct buf *out)
+{
+	char dlq[TOPIC_TEXT_LEN + sizeof(".dlq")], topic[TOPIC_TEXT_LEN];
+
+	buf_put_str(out, "mode=queue\nredelivery.backoff.ms=0\n");
+	for (const struct share_setting *s = settings; s->name; s++)
+		buf_printf(out, "%s=%s\n", s->name, s->standard);
+	snprintf(dlq, sizeof(dlq), "%s.dlq", group);
+	if (topic_name_of(word_of(dlq), topic))
+		return;
+	name_escape(group, strlen(group), topic);
+	buf_printf(out, "dlq=%s.dlq\n", topic);
+}
