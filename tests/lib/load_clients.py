@@ -31,8 +31,10 @@ if os.environ.get("LOAD_LOGIN"):
     COMMON |= {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "SCRAM-SHA-256"}
     COMMON["sasl.username"], COMMON["sasl.password"] = os.environ["LOAD_LOGIN"].split(":")
 # A gateway of release 29e0ce5 commits one partition at a time. If commits arrive faster than that,
-# heartbeats and offset fetches time out behind them, and the group never recovers.
-BACKLOG, COMMIT_MS = (30, 5000) if os.environ.get("LOAD_PACED") else (2000, 500)
+# heartbeats and offset fetches time out behind them, and the group never recovers. A paced member
+# therefore commits single partitions, and waits for each response.
+IS_PACED = bool(os.environ.get("LOAD_PACED"))
+BACKLOG = 30 if IS_PACED else 2000
 stopping = []
 
 
@@ -145,14 +147,18 @@ def transactional(name, servers):
         time.sleep(0.02)
 
 
-def consume(consumer):
+def consume(consumer, commits=False):
     while not stopping:
+        m = None
         for m in consumer.consume(500, 0.2):
             if m.error():
                 print(m.error(), flush=True)
             else:
                 note("read", m.topic(), m.partition(), m.offset(), m.value().decode(),
                      m.leader_epoch())
+        if commits and m and not m.error():
+            with contextlib.suppress(KafkaException):
+                consumer.commit(m, asynchronous=False)
     consumer.close()
 
 
@@ -169,9 +175,10 @@ def member(name, servers):
     consumer = Consumer(COMMON | {"bootstrap.servers": servers, "group.id": "load",
                                   "auto.offset.reset": "earliest", "session.timeout.ms": 15000,
                                   "heartbeat.interval.ms": 1000,
-                                  "auto.commit.interval.ms": COMMIT_MS})
+                                  "enable.auto.commit": not IS_PACED,
+                                  "auto.commit.interval.ms": 500})
     consumer.subscribe(list(PARTITIONS), on_assign=lambda *_: note("assigned"))
-    consume(consumer)
+    consume(consumer, commits=IS_PACED)
 
 
 def writer(name, mount):
