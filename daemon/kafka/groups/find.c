@@ -4,7 +4,7 @@
  * group's coordinator is asked where the members are:
  *
  *   item    the group ID
- *   result  bool: the roster has members; the place of the older gateway that has them, or null
+ *   result  i8 kind of the roster's members or -1, the older gateway that has members or null
  */
 #include "daemon/kafka/groups/group_job.h"
 
@@ -90,7 +90,7 @@ static void serve(struct group_job *j)
 
 	if (is_found)
 		roster_is_elsewhere(j->roster, &holder);
-	out_i8(&j->q, is_found && j->roster->cnt ? 1 : 0);
+	out_i8(&j->q, (int8_t)(is_found && j->roster->cnt ? (int)j->roster->kind : -1));
 	out_text(&j->q, holder);
 }
 
@@ -104,17 +104,21 @@ static void on_asked(struct group_job *j)
 	struct gateway g = { 0 };
 	enum choice choice;
 	struct gateways all;
+	int8_t kind;
 
 	cur_init(&result.in, j->q.out->data, j->q.out->len);
-	choice = in_i8(&result) ? CHOOSE_NEW : CHOOSE_ANY;
+	kind = in_i8(&result);
 	holder = in_text(&result);
 	if (!describe_get_gateways(r, &all))
 		return;
+	choice = kind < 0 ? CHOOSE_ANY : CHOOSE_NEW;
+	if (j->error == ERROR_NOT_COORDINATOR ||
+	    (kind != ROSTER_CLASSIC && group_job_defers_to_old(j)))
+		choice = CHOOSE_OLD;
 	if (holder.len && place_is_address(holder))
 		g = find_holder(r->host, &all, holder);
 	else if (group_name_of(key, j->name))
-		g = choose(&all, word_of(j->name),
-			   j->error == ERROR_NOT_COORDINATOR ? CHOOSE_OLD : choice);
+		g = choose(&all, word_of(j->name), choice);
 	out_found(&r->q, key, ERROR_NONE, g);
 	gateways_fini(&all);
 	request_then(r, find_next);

@@ -130,8 +130,7 @@ static int check_topics(const struct group_job *j, struct beat *b, struct word t
 
 		if (error != ERROR_TOPIC_AUTHORIZATION_FAILED && (!t || topic_is_consumable(t)))
 			continue;
-		snprintf(b->w.message, sizeof(b->w.message),
-			 "Topic authorization failed: the member may not read %s", name);
+		snprintf(b->w.message, sizeof(b->w.message), "the member may not read %s", name);
 		return ERROR_TOPIC_AUTHORIZATION_FAILED;
 	}
 	return ERROR_NONE;

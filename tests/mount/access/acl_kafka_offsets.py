@@ -64,6 +64,9 @@ def check_topic_rule(client: ShareClient, op: str) -> None:
     for each in (group, queue):
         append(f"../groups/{each}/seek", f"{name} 0 1\nprivate 0 1\n".encode())
     assert_eq([TOPIC_DENIED], client.delete_offsets(group, name, 0))
+    assert_eq([TOPIC_DENIED], client.commit(group, name, (0, 1, -1, "")))
+    assert_eq(TOPIC_DENIED, client.call("ConsumerGroupHeartbeat", 1, GroupId=group, MemberId="m",
+                                        SubscribedTopicNames=["t", name])["ErrorCode"])
     assert_eq([0], client.delete_offsets(group, "private", 0))
     assert_eq([TOPIC_DENIED, 0], forget(client, queue, name, "private"))
     for file in ("seek", "commit"):
