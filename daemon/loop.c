@@ -594,7 +594,8 @@ static bool leaves(struct server *s)
 		s->leave_ms = mono_ms(s) + LEAVE_MS;
 		drain_socket(s);
 	}
-	return (store_is_idle(s->store) && !has_connections(s)) || mono_ms(s) >= s->leave_ms;
+	return (round_hand_over(&s->round) && store_is_idle(s->store) && !has_connections(s)) ||
+	       mono_ms(s) >= s->leave_ms;
 }
 
 static int serve(struct server *s)
@@ -666,7 +667,7 @@ static int stop(struct server *s)
 		parts_give_up(s->broker.host.parts);
 		if (cnt)
 			continue;
-		if (!round_unfinished(&s->round))
+		if (round_hand_over(&s->round) && !round_unfinished(&s->round))
 			return r;
 		if (poll(&pfd, 1, 10) > 0)
 			io_disk_ack(s->disk);

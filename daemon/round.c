@@ -5,8 +5,12 @@
 #include "daemon/queue/queues.h"
 #include "daemon/tier/tiering.h"
 #include "daemon/transactions/transactions.h"
+#include "fusefs/forward/remote.h"
 #include "fusefs/socket/service.h"
 #include "replication/part_cursor.h"
+
+/* If other brokers do not respond for this long, they see a restart as they would see a crash. */
+#define HAND_OVER_MS 500
 
 void round_tick(struct round *r)
 {
@@ -41,6 +45,20 @@ static void lower_deadline(struct round *r, int64_t mono_ms)
 	r->deadline_ms = MIN(r->deadline_ms, audit_writer_deadline(&b->audit));
 	r->deadline_ms = MIN(r->deadline_ms, queues_deadline(b->host.groups));
 	r->deadline_ms = MIN(r->deadline_ms, parts_cursors_deadline(b->host.parts));
+}
+
+bool round_hand_over(struct round *r)
+{
+	struct host *host = &r->broker->host;
+	int64_t mono_ms = host->mono_us / 1000;
+
+	if (!host->cluster || !host->groups)
+		return true;
+	if (!r->hand_over_ms)
+		r->hand_over_ms = mono_ms + HAND_OVER_MS;
+	return (queues_drain(host->groups) && coordinator_is_replicated(host->groups) &&
+		!fs_has_more(r->fs) && !remote_is_closing(r->fs)) ||
+	       mono_ms >= r->hand_over_ms;
 }
 
 const char *round_unfinished(const struct round *r)

@@ -22,7 +22,8 @@ struct round {
 	void *ctx;
 	/* On the monotonic clock: when the next tick is due, when the last was. */
 	int64_t deadline_ms, ticked_ms;
-	bool has_kafka_work; /* a Kafka request may have started work after cluster_step() */
+	bool has_kafka_work;  /* a Kafka request may have started work after cluster_step() */
+	int64_t hand_over_ms; /* when round_hand_over() stops waiting; 0: it was not called */
 };
 
 /* Does what is due, and learns when something is due next. */
@@ -34,5 +35,8 @@ const char *round_unfinished(const struct round *r);
 /* Runs one round. *ret_cnt counts its events, except for the socket's requests. Returns 0, -ENODEV
  * or -ECONNABORTED if the mount has ended (session_step()), or -EIO if the process must stop. */
 MUST_CHECK int round_turn(struct round *r, unsigned *ret_cnt);
+/* Call between rounds before a planned restart, until it returns true. The other brokers then know
+ * the current members and leases. */
+bool round_hand_over(struct round *r);
 
 #endif

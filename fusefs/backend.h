@@ -17,9 +17,11 @@
 
 struct be_caller {
 	uint32_t uid, gid;
-	int32_t pid;   /* the thread's, as FUSE tells it */
-	int32_t tgid;  /* its process; 0: not asked for */
-	uint32_t node; /* the broker or client-only mount that it uses; set only for queues */
+	int32_t pid;	 /* the thread's, as FUSE tells it */
+	int32_t tgid;	 /* its process; 0: not asked for */
+	uint32_t node;	 /* the broker or client-only mount that it uses; set only for members */
+	bool can_resume; /* that node keeps the state of the member's file */
+	bool is_socket;	 /* so does a client of the node's socket */
 };
 
 /* A consumer group (docs/consumer-groups.md). As with topics: a pointer stays good while the holder

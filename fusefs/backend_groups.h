@@ -28,6 +28,20 @@ enum be_group_file {
 	BE_GROUP_ACK
 };
 
+/* Why the file of a member or a worker is closed. */
+enum be_close {
+	BE_CLOSE_FINAL,
+	BE_CLOSE_SESSION, /* its mount's forwarding session has ended, so the mount may reopen it */
+	BE_CLOSE_RESTART, /* it is open on the socket of a broker that restarts */
+};
+
+/* With this and the member ID, a file continues as the same member on another coordinator. */
+struct be_claim {
+	uint64_t token;	     /* 0: the member cannot be resumed */
+	uint64_t stamp;	     /* the file knows the assignments and seeks up to this one */
+	uint64_t generation; /* of the last line of `join` */
+};
+
 /* The saved state of `join`: the first request, the last request ("" if there was only one), and
  * the last assignment line that was returned. */
 struct be_joined {
@@ -119,7 +133,29 @@ struct group_backend {
 			     struct be_member **ret);
 	void (*members_resumed)(void *ctx);
 	/* The file was closed (RELEASE). Frees m. */
-	void (*member_close)(void *ctx, struct be_member *m);
+	void (*member_close)(void *ctx, struct be_member *m, enum be_close how);
+	/* The member's mount shuts down. The member leaves, although its file is still open. */
+	void (*member_quit)(void *ctx, struct be_member *m);
+	/* Returns the ID under which the member has last joined, even if it was removed since. */
+	const char *(*member_claim)(void *ctx, const struct be_member *m, struct be_claim *ret);
+	/* Reattaches a file from another coordinator or session: a stream of `topic`, or `join`
+	 * with `was`. If the group no longer has the member, member_refuses() is true, and the next
+	 * read joins again. */
+	int (*member_reclaim)(void *ctx, struct be_group *g, const char *id,
+			      const struct be_claim *claim, const char *topic,
+			      const struct be_joined *was, const struct be_caller *c, void *owner,
+			      struct be_member **ret, struct be_why *why);
+	/* Gets the caller that has joined. Appends its name and groups as remote_put_caller() does.
+	 */
+	void (*member_caller)(void *ctx, const struct be_member *m, struct buf *out,
+			      struct be_caller *ret);
+	/* Whether the member has had p without a seek or an interruption since that stamp. */
+	bool (*member_has_kept)(void *ctx, const struct be_member *m, const struct be_partition *p,
+				uint64_t stamp);
+	/* The node has answered a roll call: it has reopened all its files of the shard. */
+	void (*members_reclaimed)(void *ctx, uint32_t node, uint32_t shard);
+	/* The leader epoch of the record before off, or -1. */
+	int32_t (*epoch_before)(struct be_partition *p, int64_t off);
 	/*
 	 * Call when process tgid starts a read. Counts as a heartbeat, and brings the group's
 	 * assignment up to date. Returns -ESTALE with why if the group was deleted, if the member

@@ -40,15 +40,14 @@ enum be_wait {
 /* Every call takes group_backend.ctx. */
 struct queue_backend {
 	/* Creates the worker of a stream. It borrows the member until close(). `owner` is passed to
-	 * fs_on_member() and fs_on_worker_lost(). */
+	 * fs_on_member() and fs_on_coordinator_lost(). */
 	int (*open)(void *ctx, struct be_member *m, const struct be_caller *c, void *owner,
 		    struct be_worker **ret, struct be_why *why);
 	/* Handles a write to `receive`, and creates *w if it is NULL. Can return -EAGAIN. */
 	int (*request)(void *ctx, struct be_group *g, const char *text, size_t len,
 		       const struct be_caller *c, void *owner, struct be_worker **w,
 		       struct be_receive *ret, struct be_why *why);
-	/* may_return: the file is still open on its mount, which will reclaim the leases. */
-	void (*close)(void *ctx, struct be_worker *w, bool may_return);
+	void (*close)(void *ctx, struct be_worker *w, enum be_close how);
 
 	/* Process `tgid` starts to read a stream at this position. */
 	void (*on_read)(void *ctx, struct be_worker *w, int32_t tgid, uint64_t pos);

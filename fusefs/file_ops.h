@@ -29,6 +29,7 @@ struct handover {
 	uint64_t base;		 /* the position that is 0 for the new coordinator */
 	bool is_torn;		 /* the last read ended inside a record */
 	struct buf *join;	 /* receives the last request that was written to `join` */
+	bool has_claim;		 /* the saved bytes are the state of a member that can be resumed */
 	struct be_caller opener; /* set by a worker's file */
 };
 
@@ -93,6 +94,8 @@ struct file_ops {
 	void (*describe)(const struct handle *h, struct buf *out);
 	/* Appends the trailer of a reply to its READ or WRITE (forward/remote_workers.c). */
 	void (*put_trailer)(struct handle *h, struct buf *out);
+	/* Appends the state of a member's file (groups/member_state.h), if it can be resumed. */
+	void (*put_state)(struct fs *fs, const struct handle *h, struct buf *out);
 	/* The coordinator has moved. Adjusts *state from the open file, or from the bytes that the
 	 * previous process saved. */
 	void (*hand_over)(const struct handle *h, struct handover *state);

@@ -278,18 +278,11 @@ void fs_on_member(struct fs *fs, void *owner)
 	fs_wake_handle(fs, owner);
 }
 
-void fs_on_member_moved(struct fs *fs, void *owner)
+void fs_on_coordinator_lost(struct fs *fs, void *owner)
 {
 	struct handle *h = owner;
 
-	h->has_moved_member = fs->has_moved_members = true;
-}
-
-void fs_on_worker_lost(struct fs *fs, void *owner)
-{
-	struct handle *h = owner;
-
-	h->has_lost_worker = fs->has_lost_workers = true;
+	h->has_lost_member = fs->has_lost_members = true;
 }
 
 bool fs_has_more(const struct fs *fs)

@@ -209,9 +209,11 @@ struct handle {
 	struct list waiting;	  /* reads and poll handles that wait for this member */
 	int32_t tid, tgid;	  /* the thread that was asked about last, and its process */
 
-	bool is_guests_worker; /* READ_QUEUE: another mount has opened it */
-	bool has_moved_member; /* a local stream: the coordinator has left since its last read */
-	bool has_lost_worker;  /* READ_QUEUE: this broker has stopped coordinating the queue */
+	/* For the files of members and workers (groups/member_state.h). */
+	bool is_guests_member;		/* another mount has opened it */
+	bool sends_state, is_state_new; /* that mount keeps its state; the state has changed */
+	bool is_socket_member;		/* a client of a socket keeps its state */
+	bool has_lost_member;		/* this broker has stopped coordinating its group */
 
 	int32_t last_reader; /* thread; 0: none yet */
 	int32_t last_tgid;   /* its process, once it was asked for */
@@ -318,10 +320,9 @@ struct fs {
 	/* What was last said in `errors`, until its request is answered: for guest.c. */
 	char remark[512];
 	int remark_err;
-	struct remote *remote;	/* remote.h: REMOTE_FOR_CNT of them; NULL: there is no cluster */
-	bool has_moved_members; /* some handle may have has_moved_member */
-	bool has_lost_workers;	/* some handle has_lost_worker; for remote_step() */
-	struct list guests;	/* guest.c */
+	struct remote *remote; /* remote.h: REMOTE_FOR_CNT of them; NULL: there is no cluster */
+	bool has_lost_members; /* some handle has_lost_member; for remote_step() */
+	struct list guests;    /* guest.c */
 	struct files *socket_files;	/* socket/service.h; NULL: the service is not offered */
 	struct fuse_session *socket_se; /* the session of its clients */
 	struct list known;		/* remote_ids.c: transactional ids, known_cnt of them */
@@ -475,10 +476,8 @@ void fs_on_member(struct fs *fs, void *owner);
 /* The process that owns the stream has sought: what lies behind the position of its next read is
  * void, and partition p goes on at off there. */
 void fs_on_member_seek(struct fs *fs, void *owner, struct be_partition *p, int64_t off);
-/* This broker has stopped coordinating the group of the stream. */
-void fs_on_member_moved(struct fs *fs, void *owner);
-/* The worker's file has to be reopened on the next coordinator. */
-void fs_on_worker_lost(struct fs *fs, void *owner);
+/* The file of a member or a worker has to be reopened on the next coordinator. */
+void fs_on_coordinator_lost(struct fs *fs, void *owner);
 /* The group is gone: waiting reads of its files are answered. */
 void fs_on_group_deleted(struct fs *fs, struct be_group *g);
 /* Errors are refused later with this text where the log itself has a sentence. */

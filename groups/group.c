@@ -407,6 +407,9 @@ static void view(const struct group *g, const struct group_member *m, struct gro
 		.generation = m->is_stream || m->is_managed ? g->written_generation : m->line_gen,
 		.owner = m->is_managed ? NULL : m->owner,
 		.is_managed = m->is_managed,
+		.mount = m->mount,
+		.stamp = m->stamp,
+		.ticket = m->ticket,
 	};
 }
 

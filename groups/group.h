@@ -84,6 +84,13 @@ enum group_liveness {
 	GROUP_AWAY, /* a static member that closed, or whose broker died: session.timeout.ms */
 };
 
+/* Identifies the open file of a member that can outlive its coordinator. */
+struct group_mount {
+	uint64_t token; /* differs for each join; 0: the member has no such file */
+	uint32_t node;	/* the broker or client-only mount that has the file open */
+	bool is_socket; /* a client of that node's socket reopens the file after a restart */
+};
+
 /* Who wants to join, and with what. Everything is borrowed. */
 struct group_join {
 	bool is_stream;			     /* opened topics/T; else through `join` */
@@ -98,6 +105,7 @@ struct group_join {
 	/* -1: the group's setting. */
 	int64_t session_timeout_ms, rebalance_timeout_ms, max_poll_interval_ms;
 	void *owner; /* the coordinator's, not NULL while connected */
+	struct group_mount mount;
 };
 
 /*
@@ -195,6 +203,17 @@ void group_remove(struct group *g, uint32_t slot);
 /* Gives a managed member a partition that it already reads, unless that is unknown or held. */
 void group_grant(struct group *g, uint32_t slot, const uint8_t topic_id[16], uint32_t partition);
 
+/* ---- Members whose files outlive the coordinator (docs/decisions/resumed-members.md) ---- */
+
+/* Makes a member with a mount *awaited*. It has no owner, but keeps even its leaving partitions
+ * until group_return(), group_leave() or a timeout. The view shows the nonzero ticket until then.
+ */
+void group_await(struct group *g, int64_t now_ms, uint32_t slot, uint64_t ticket);
+/* After group_return(): the member's file has seen this stamp and the line of this generation. */
+void group_on_resumed(struct group *g, uint32_t slot, uint64_t stamp, uint64_t generation);
+/* Like group_raise(), but the generation stays until the assignment changes. */
+void group_raise_next(struct group *g, uint64_t beyond);
+
 /* ---- Signs of life ---- */
 
 void group_on_wait(struct group *g, int64_t now_ms, uint32_t slot);	 /* its read waits */
@@ -217,9 +236,10 @@ struct group_share {
 	uint32_t partition;
 	uint32_t holder, target; /* slots or GROUP_NONE */
 	bool leaving;
-	int64_t given; /* behind the last record that the holder was given since it holds this; -1:
-			  none */
-	int64_t dealt; /* behind the last record that it has dealt with; -1: none */
+	uint64_t stamp; /* its holder's, when it was assigned or sought */
+	int64_t given;	/* behind the last record that the holder was given since it holds this; -1:
+			   none */
+	int64_t dealt;	/* behind the last record that it has dealt with; -1: none */
 };
 /* The shares of a member (also those that leave), in the order of topic names and partitions: fills
  * up to max, returns how many there are. What is not written yet is not held. */
@@ -304,6 +324,9 @@ struct group_member_view {
 	uint64_t generation; /* given to it last; a stream: the group's */
 	void *owner;	     /* NULL: GROUP_AWAY, or managed */
 	bool is_managed;
+	struct group_mount mount;
+	uint64_t stamp;	 /* rises when a partition is assigned to the member or sought */
+	uint64_t ticket; /* see group_await() */
 };
 /* In the order of joining: the one behind `slot`, GROUP_NONE: the first; false: there is none. */
 bool group_member_next(const struct group *g, uint32_t slot, struct group_member_view *ret);

@@ -54,6 +54,7 @@ struct group_part {
 	uint32_t holder, target; /* slots or GROUP_NONE */
 	bool is_leaving;
 	int64_t given, dealt;
+	uint64_t stamp;
 	int64_t leave_ms;   /* since when it leaves */
 	uint64_t leave_gen; /* the generation that first shows it gone from its holder */
 	uint64_t held_gen;  /* the generation that first shows it at its holder */
@@ -104,6 +105,8 @@ struct group_member {
 	enum group_liveness liveness;
 	int64_t since_ms; /* of the last sign of life */
 	uint64_t line_gen, line_dealt_gen;
+	struct group_mount mount;
+	uint64_t stamp, ticket; /* see struct group_member_view */
 	void *owner;
 	struct group_sub *sub; /* a reference; NULL once gone */
 	/* Of its topics those that it may not read, by address; owned array. */
@@ -128,6 +131,7 @@ struct group {
 	uint64_t generation;	     /* as it stands */
 	uint64_t written_generation; /* as it was written and told */
 	uint64_t member_no;	     /* of the last "m-N" */
+	uint64_t generation_floor;   /* the next generation is higher */
 	uint64_t rebalance_cnt;
 	bool needs_assign; /* members, subscriptions, topics or the strategy changed */
 	bool is_due;	   /* something can perhaps be handed over */

@@ -57,6 +57,7 @@ struct group_member *group_member_new(const struct group_join *j, const char *id
 	m->rebalance_timeout_ms = j->rebalance_timeout_ms;
 	m->max_poll_interval_ms = j->max_poll_interval_ms;
 	m->owner = j->owner;
+	m->mount = j->mount;
 	m->slot = GROUP_NONE;
 	list_init(&m->node);
 	list_init(&m->event_node);
@@ -295,6 +296,7 @@ static void take_over(struct group *g, struct group_member *m, struct group_memb
 		struct group_part *p = LIST_ENTRY(pos, struct group_part, node);
 
 		p->holder = m->slot;
+		p->stamp = 0;
 		list_remove(&p->node);
 		list_put(&m->parts, &p->node);
 	}
@@ -303,7 +305,7 @@ static void take_over(struct group *g, struct group_member *m, struct group_memb
 	list_remove(&m->node);
 	list_put(&old->node, &m->node);
 	/* Two processes with one id that was chosen: only another generation tells them apart. */
-	if (old->owner && !strcmp(old->id, m->id))
+	if ((old->owner || old->ticket) && !strcmp(old->id, m->id))
 		g->is_moved = true;
 	/* What the old one might not read the new one may, until something else is said. */
 	if (m->sub != old->sub || old->denied_cnt)
@@ -394,9 +396,37 @@ int group_return(struct group *g, int64_t now_ms, const char *id, void *owner, u
 	if (!m || m->owner)
 		return -ENOENT;
 	m->owner = owner;
+	m->ticket = 0;
 	group_set_liveness(g, now_ms, m, GROUP_BUSY);
 	*ret_slot = m->slot;
 	return 0;
+}
+
+void group_await(struct group *g, int64_t now_ms, uint32_t slot, uint64_t ticket)
+{
+	struct group_member *m = group_slot(g, slot);
+
+	PRE(m && m->mount.token && ticket);
+	list_remove(&m->event_node);
+	m->event = GROUP_EVENT_NONE;
+	m->owner = NULL;
+	m->ticket = ticket;
+	/* The last response may be lost, so only the file knows what was delivered. */
+	LIST_FOREACH(pos, &m->parts)
+		group_part_forget(g, LIST_ENTRY(pos, struct group_part, node));
+	group_set_liveness(g, now_ms, m, GROUP_AWAY);
+}
+
+void group_on_resumed(struct group *g, uint32_t slot, uint64_t stamp, uint64_t generation)
+{
+	struct group_member *m = group_slot(g, slot);
+
+	PRE(m && m->owner);
+	m->stamp = MAX(m->stamp, stamp);
+	m->line_gen = MIN(generation, g->written_generation);
+	/* A crash has lost that generation. The member needs a higher one. */
+	g->is_moved |= generation > g->written_generation;
+	g->is_due = true;
 }
 
 int group_resubscribe(struct group *g, int64_t now_ms, uint32_t slot, const struct group_join *j,
@@ -455,6 +485,9 @@ void group_leave(struct group *g, int64_t now_ms, uint32_t slot)
 	if (m->instance) {
 		forget_given(g, m);
 		m->owner = NULL;
+		g->is_changed |= m->mount.token != 0;
+		m->mount = (struct group_mount){ 0 };
+		m->ticket = 0;
 		m->is_managed = false;
 		group_set_liveness(g, now_ms, m, GROUP_AWAY);
 		return;

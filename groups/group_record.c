@@ -12,7 +12,13 @@
 
 enum offset_flag { OFFSET_NEGATIVE = 1, OFFSET_PAST_END = 2, OFFSET_ORDERED = 4 };
 
-enum member_flag { MEMBER_STREAM = 1, MEMBER_STATIC = 2, MEMBER_PATTERN = 4, MEMBER_FLAGS = 7 };
+enum member_flag {
+	MEMBER_STREAM = 1,
+	MEMBER_STATIC = 2,
+	MEMBER_PATTERN = 4,
+	MEMBER_MOUNT = 8,
+	MEMBER_FLAGS = 15
+};
 
 /* ---- Keys ---- */
 
@@ -268,7 +274,8 @@ static void put_member(const struct group_member *m, struct buf *out)
 	uint32_t cnt = 0;
 
 	buf_put_u8(out, (m->is_stream ? MEMBER_STREAM : 0) | (m->instance ? MEMBER_STATIC : 0) |
-				(m->sub->pattern ? MEMBER_PATTERN : 0));
+				(m->sub->pattern ? MEMBER_PATTERN : 0) |
+				(m->mount.token ? MEMBER_MOUNT : 0));
 	buf_put_le32(out, m->uid);
 	buf_put_u8(out, m->strategy < 0 ? NO_STRATEGY : (uint8_t)m->strategy);
 	buf_put_le64(out, (uint64_t)m->session_timeout_ms);
@@ -279,6 +286,12 @@ static void put_member(const struct group_member *m, struct buf *out)
 	put_str8(out, m->client_id);
 	put_str8(out, m->client_host);
 	put_sub(m->sub, out);
+	if (m->mount.token) {
+		buf_put_le64(out, m->mount.token);
+		buf_put_le32(out, m->mount.node);
+		buf_put_u8(out, m->mount.is_socket);
+		buf_put_le64(out, m->stamp);
+	}
 	at = out->len;
 	buf_put_le32(out, 0);
 	LIST_FOREACH(pos, &m->parts) {
@@ -287,6 +300,8 @@ static void put_member(const struct group_member *m, struct buf *out)
 		buf_put_le16(out, (uint16_t)p->topic->idx);
 		buf_put_le32(out, p->partition);
 		buf_put_u8(out, p->is_leaving);
+		if (m->mount.token)
+			buf_put_le64(out, p->stamp);
 		cnt++;
 	}
 	if (!out->err)
@@ -329,6 +344,8 @@ void group_state_encode(const struct group *g, uint32_t broker, uint64_t incarna
  */
 struct loader {
 	bool keeps_members;
+	bool has_mount; /* the current member */
+	uint64_t stamp; /* of that member */
 	struct cursor c;
 	struct group *g;
 	int64_t now_ms;
@@ -434,6 +451,18 @@ static int load_sub(struct loader *l, bool by_pattern, struct group_join *j)
 	return 0;
 }
 
+static int load_mount(struct loader *l, struct group_mount *ret)
+{
+	uint8_t is_socket;
+
+	ret->token = cur_get_le64(&l->c);
+	ret->node = cur_get_le32(&l->c);
+	is_socket = cur_get_u8(&l->c);
+	ret->is_socket = is_socket;
+	l->stamp = cur_get_le64(&l->c);
+	return l->c.err || !ret->token || is_socket > 1 ? -EBADMSG : 0;
+}
+
 static int load_head(struct loader *l, struct group_join *j, struct member_texts *t)
 {
 	uint8_t flags = cur_get_u8(&l->c), strategy;
@@ -451,6 +480,9 @@ static int load_head(struct loader *l, struct group_join *j, struct member_texts
 	get_str8(&l->c, GROUP_NAME_MAX, t->client_id);
 	get_str8(&l->c, GROUP_NAME_MAX, t->client_host);
 	r = load_sub(l, flags & MEMBER_PATTERN, j);
+	l->has_mount = flags & MEMBER_MOUNT;
+	if (!r && l->has_mount)
+		r = load_mount(l, &j->mount);
 	if (r)
 		return r;
 	if (flags & ~MEMBER_FLAGS || j->strategy > (int)ASSIGN_COOPERATIVE_STICKY || !*t->id ||
@@ -510,9 +542,11 @@ static int load_share(struct loader *l, struct group_member *m, struct group_par
 {
 	uint32_t topic = cur_get_le16(&l->c), partition = cur_get_le32(&l->c), bit;
 	uint8_t is_leaving = cur_get_u8(&l->c);
+	uint64_t stamp = l->has_mount ? cur_get_le64(&l->c) : 0;
 	struct group_part *p;
 
-	if (topic >= l->topic_cnt || partition >= l->topics[topic]->part_cnt || is_leaving > 1)
+	if (l->c.err || topic >= l->topic_cnt || partition >= l->topics[topic]->part_cnt ||
+	    is_leaving > 1)
 		return -EBADMSG;
 	p = &l->topics[topic]->parts[partition];
 	if (*prev && ((*prev)->topic == p->topic ? (*prev)->partition >= partition
@@ -525,6 +559,7 @@ static int load_share(struct loader *l, struct group_member *m, struct group_par
 	*prev = p;
 	if (m)
 		hold(l->g, p, m);
+	p->stamp = stamp;
 	/* What was leaving was on its way to a target that the record does not name: the next
 	 * assignment decides, and nobody waits for a process that is gone. */
 	l->held_cnt += m && !is_leaving;
@@ -542,6 +577,8 @@ static int load_shares(struct loader *l, struct group_member *m)
 		return -EBADMSG;
 	for (uint32_t i = 0; i < cnt && !r; i++)
 		r = load_share(l, m, &prev);
+	if (m && l->has_mount)
+		m->stamp = l->stamp;
 	return r;
 }
 

@@ -293,7 +293,8 @@ int group_settle(struct group *g, int64_t now_ms)
 	if (g->is_moved)
 		order_parts(g);
 	group_topics_drop(g);
-	g->generation += g->is_moved;
+	if (g->is_moved)
+		g->generation = MAX(g->generation, g->generation_floor) + 1;
 	g->is_unwritten |= g->is_moved || g->is_changed;
 	g->needs_assign = g->is_due = g->is_moved = g->is_changed = false;
 	group_find_deadline(g);
@@ -312,6 +313,11 @@ void group_raise(struct group *g, uint64_t beyond)
 		return;
 	g->generation = beyond;
 	g->is_moved = true;
+}
+
+void group_raise_next(struct group *g, uint64_t beyond)
+{
+	g->generation_floor = beyond;
 }
 
 void group_on_written(struct group *g)

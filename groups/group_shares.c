@@ -19,6 +19,7 @@ void group_part_take(struct group *g, struct group_part *p, struct group_member 
 	list_put(&m->parts, &p->node);
 	p->holder = m->slot;
 	p->held_gen = g->generation + 1;
+	p->stamp = ++m->stamp;
 	m->is_changed = true;
 	g->is_moved = true;
 }
@@ -52,6 +53,8 @@ bool group_part_is_done(const struct group *g, const struct group_part *p)
 {
 	const struct group_member *m = g->slots[p->holder];
 
+	if (m->ticket && p->held_gen <= g->written_generation)
+		return false;
 	if (!m->owner || p->held_gen > g->written_generation)
 		return true;
 	if (m->is_stream || m->is_managed)
@@ -281,6 +284,7 @@ static void show(const struct group_part *p, struct group_share *ret)
 		.holder = p->holder,
 		.target = p->target,
 		.leaving = p->is_leaving,
+		.stamp = p->stamp,
 		.given = p->given,
 		.dealt = p->dealt,
 	};
@@ -355,8 +359,11 @@ void group_on_seek(struct group *g, uint32_t slot, const uint8_t topic_id[16], u
 {
 	struct group_part *p = held(g, slot, topic_id, partition);
 
-	if (p)
-		set_progress(g, p, -1, -1);
+	if (!p)
+		return;
+	set_progress(g, p, -1, -1);
+	p->stamp = ++g->slots[slot]->stamp;
+	g->is_changed |= g->slots[slot]->is_stream && g->slots[slot]->mount.token;
 }
 
 void group_on_line_given(struct group *g, uint32_t slot)

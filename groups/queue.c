@@ -331,7 +331,7 @@ struct queue_entry *queue_lease(struct queue *q, struct queue_holder *h,
 	PRE(e->state == QUEUE_WAITING);
 	e->deliveries += e->deliveries < UINT32_MAX;
 	grant(e, h, lease, mono_ms);
-	if (q->set->max_deliveries)
+	if (q->set->max_deliveries || h->name)
 		store(e);
 	return e;
 }
@@ -384,6 +384,8 @@ void queue_return(struct queue_entry *e)
 void queue_renew(struct queue_entry *e, int64_t duration_ms, int64_t mono_ms)
 {
 	PRE(e->holder);
+	if (duration_ms >= 0 && duration_ms != e->lease.duration_ms && e->holder->name)
+		store(e);
 	if (duration_ms >= 0)
 		e->lease.duration_ms = duration_ms;
 	e->expiry_ms = e->lease.duration_ms ? clock_add(mono_ms, e->lease.duration_ms) : INT64_MAX;
@@ -400,11 +402,35 @@ void queue_reject(struct queue_entry *e, const char *reason, size_t reason_len)
 
 void queue_holder_move(struct queue_holder *from, struct queue_holder *to)
 {
-	LIST_FOREACH(pos, &from->leases)
-		LIST_ENTRY(pos, struct queue_entry, of_holder)->holder = to;
+	LIST_FOREACH(pos, &from->leases) {
+		struct queue_entry *e = LIST_ENTRY(pos, struct queue_entry, of_holder);
+
+		e->holder = to;
+		if (to->name)
+			store(e);
+	}
 	list_put_all(&to->leases, &from->leases);
 	to->cnt += from->cnt;
 	from->cnt = 0;
+}
+
+struct queue_entry *queue_next_stored(const struct queue *q, int64_t off)
+{
+	struct queue_entry *e = entry_next(q, off);
+
+	while (e && !e->holder_name)
+		e = entry_next(q, e->off + 1);
+	return e;
+}
+
+void queue_restore(struct queue_entry *e, struct queue_holder *h, int64_t mono_ms)
+{
+	PRE(e->holder_name && !e->is_known);
+	free(e->holder_name);
+	e->holder_name = NULL;
+	e->is_known = true;
+	take_key(e);
+	grant(e, h, &e->lease, mono_ms);
 }
 
 void queue_claim_of(const struct queue_entry *e, struct queue_claim *ret)

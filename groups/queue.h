@@ -16,7 +16,8 @@
  *
  * The stored state is `start` and the *chunks* (queue_record.h). They say which records are done,
  * and how often the others were delivered. Everything else is rebuilt by scanning the log, except
- * for the leases, which their holders reclaim before the first scan.
+ * for the leases. A chunk has those of named holders, and other holders reclaim theirs before the
+ * first scan.
  *
  * Due times use the wall clock, and leases the monotonic clock. Memory comes from base/fund.h.
  */
@@ -49,7 +50,8 @@ struct queue_time {
 struct queue_holder {
 	struct list leases; /* queue_entry.of_holder, the oldest first */
 	uint32_t cnt;
-	void *owner; /* for the caller */
+	void *owner;	  /* for the caller */
+	const char *name; /* borrowed; if set, the leases are stored under this name */
 };
 
 /* The stored format uses these values. */
@@ -79,8 +81,9 @@ struct queue_entry {
 	struct queue_lease lease;
 	int64_t expiry_ms;
 	struct list of_holder;
-	struct list link; /* queue.leases or queue.dead */
-	char *reason;	  /* DEAD: owned; NULL if it is not known or no deliveries are left */
+	struct list link;  /* queue.leases or queue.dead */
+	char *reason;	   /* DEAD: owned; NULL if it is not known or no deliveries are left */
+	char *holder_name; /* owned; set from the load of a stored lease until queue_restore() */
 };
 
 /* A record in a heap. `key` is the hash of its key, or 0 if it has none. */
@@ -195,6 +198,11 @@ void queue_claim_of(const struct queue_entry *e, struct queue_claim *ret);
  */
 bool queue_reclaim(struct queue *q, struct queue_holder *h, const struct queue_claim *claim,
 		   bool may_restore, int64_t mono_ms);
+
+/* The first entry at or after `off` whose stored lease needs queue_restore(), or NULL. */
+struct queue_entry *queue_next_stored(const struct queue *q, int64_t off);
+/* Gives a stored lease to its holder for its full duration. Call before the first scan. */
+void queue_restore(struct queue_entry *e, struct queue_holder *h, int64_t mono_ms);
 
 /* ---- Time ---- */
 

@@ -83,6 +83,7 @@ void chunks_remove(struct queue *q, uint32_t idx)
 		note_removed(q, c->base);
 	for (uint32_t i = 0; i < c->entry_cnt; i++) {
 		free(c->entries[i]->reason);
+		free(c->entries[i]->holder_name);
 		free(c->entries[i]);
 	}
 	free(c->entries);
@@ -190,6 +191,7 @@ void entry_free(struct queue_entry *e)
 	if (e->is_counted)
 		touch(q, c);
 	free(e->reason);
+	free(e->holder_name);
 	free(e);
 	remove_if_empty(q, idx);
 }

@@ -1,11 +1,28 @@
 #include "groups/queue_record.h"
 #include "groups/queue_impl.h"
 
+#include "base/fund.h"
 #include "base/limits.h"
 
 #include <errno.h>
 
 #define VERSION 1
+
+/* The bits of an entry's state byte. */
+enum {
+	ENTRY_STATE = 0x0f,
+	ENTRY_STORED = 0x10, /* its lease is stored */
+	ENTRY_LEASE =
+		0x20, /* the lease follows; otherwise it is the last one in the chunk so far */
+	ENTRY_KEY = 0x40,
+};
+
+struct stored_lease {
+	struct queue_lease lease;
+	int64_t since_ms;
+	const char *name;
+	uint8_t name_len;
+};
 
 static int begin_value(struct cursor *c, const void *data, size_t len)
 {
@@ -26,25 +43,46 @@ static bool has_stored_state(const struct queue_chunk *c)
 	return c->run_from < c->base || chunk_done_cnt(c);
 }
 
+/* *last is the last entry whose lease was encoded, or NULL. */
+static void encode_entry(const struct queue_entry *e, const struct queue_entry **last,
+			 struct buf *out)
+{
+	const char *name = e->holder ? e->holder->name : NULL;
+	bool has_key = name && e->key;
+	bool has_lease = name && (!*last || (*last)->lease.token != e->lease.token ||
+				  (*last)->lease.duration_ms != e->lease.duration_ms);
+
+	buf_put_le16(out, (uint16_t)(e->off % QUEUE_CHUNK_LEN));
+	buf_put_u8(out, (uint8_t)(e->state | (name ? ENTRY_STORED : 0) |
+				  (has_lease ? ENTRY_LEASE : 0) | (has_key ? ENTRY_KEY : 0)));
+	buf_put_le32(out, e->deliveries);
+	if (e->state == QUEUE_WAITING)
+		buf_put_le64(out, (uint64_t)e->due_ms);
+	if (has_key)
+		buf_put_le64(out, e->key);
+	if (!has_lease)
+		return;
+	buf_put_le64(out, e->lease.token);
+	buf_put_le32(out, (uint32_t)e->lease.duration_ms);
+	buf_put_le64(out, (uint64_t)e->since_ms);
+	buf_put_u8(out, (uint8_t)strlen(name));
+	buf_put_str(out, name);
+	*last = e;
+}
+
 static void encode_chunk(const struct queue *q, const struct queue_chunk *c, struct buf *out)
 {
+	const struct queue_entry *last = NULL;
+
 	buf_put_u8(out, VERSION);
 	buf_put_le64(out, (uint64_t)q->top);
 	buf_put_le32(out, (uint32_t)q->epoch);
 	buf_put_le64(out, (uint64_t)c->run_from);
 	for (unsigned i = 0; i < CHUNK_WORDS; i++)
 		buf_put_le64(out, c->done[i]);
-	for (uint32_t i = 0; i < c->entry_cnt; i++) {
-		const struct queue_entry *e = c->entries[i];
-
-		if (!e->is_counted)
-			continue;
-		buf_put_le16(out, (uint16_t)(e->off - c->base));
-		buf_put_u8(out, (uint8_t)e->state);
-		buf_put_le32(out, e->deliveries);
-		if (e->state == QUEUE_WAITING)
-			buf_put_le64(out, (uint64_t)e->due_ms);
-	}
+	for (uint32_t i = 0; i < c->entry_cnt; i++)
+		if (c->entries[i]->is_counted)
+			encode_entry(c->entries[i], &last, out);
 }
 
 /* Decodes the fields before the entries. ret->base is set. */
@@ -64,18 +102,38 @@ static int decode_head(struct cursor *cur, struct queue_chunk *ret)
 	return 0;
 }
 
+/* Updates *l if the entry has a new lease. Returns whether the flags and the lease are valid. */
+static bool decode_lease(struct cursor *cur, uint8_t flags, struct stored_lease *l)
+{
+	if (flags <= QUEUE_DEAD)
+		return true;
+	if (flags & ENTRY_LEASE) {
+		l->lease.token = cur_get_le64(cur);
+		l->lease.duration_ms = cur_get_le32(cur);
+		l->since_ms = (int64_t)cur_get_le64(cur);
+		l->name_len = cur_get_u8(cur);
+		l->name = cur_get(cur, l->name_len);
+	}
+	return (flags & ~(ENTRY_LEASE | ENTRY_KEY)) == (ENTRY_STORED | QUEUE_LEASED) &&
+	       l->lease.token;
+}
+
 /* Creates the entries in q, or only checks them if q is NULL. */
 static int decode_entries(struct cursor cur, const struct queue_chunk *c, struct queue *q)
 {
+	struct stored_lease l = { 0 };
+
 	for (int64_t last = -1; cur_left(&cur);) {
 		int64_t idx = cur_get_le16(&cur);
-		uint8_t state = cur_get_u8(&cur);
+		uint8_t flags = cur_get_u8(&cur), state = flags & ENTRY_STATE;
 		uint32_t deliveries = cur_get_le32(&cur);
 		int64_t due_ms = state == QUEUE_WAITING ? (int64_t)cur_get_le64(&cur) : 0;
+		uint64_t key = flags & ENTRY_KEY ? cur_get_le64(&cur) : 0;
 		struct queue_entry *e;
 
-		if (cur.err || idx <= last || idx >= QUEUE_CHUNK_LEN || c->base + idx >= c->top ||
-		    chunk_has_bit(c, idx) || state > QUEUE_DEAD || due_ms < 0)
+		if (!decode_lease(&cur, flags, &l) || cur.err || idx <= last ||
+		    idx >= QUEUE_CHUNK_LEN || c->base + idx >= c->top || chunk_has_bit(c, idx) ||
+		    due_ms < 0)
 			return -EBADMSG;
 		last = idx;
 		if (!q)
@@ -85,6 +143,12 @@ static int decode_entries(struct cursor cur, const struct queue_chunk *c, struct
 		e->deliveries = deliveries;
 		e->due_ms = due_ms;
 		e->is_counted = true;
+		if (!(flags & ENTRY_STORED))
+			continue;
+		e->lease = l.lease;
+		e->since_ms = l.since_ms;
+		e->key = key;
+		e->holder_name = fund_strndup(l.name_len ? l.name : "", l.name_len);
 	}
 	return 0;
 }

@@ -68,8 +68,11 @@ void files_put_request(struct buf *out, const struct files_request *q)
 
 static bool is_valid(const struct files_request *q)
 {
+	bool has_data = q->op == FILES_PUT || q->op == FILES_WRITE ||
+			(q->op == FILES_OPEN && q->size == FILES_RESUMABLE);
+
 	return !q->name[FILES_NAME_LEN - 1] && q->size <= FILES_DATA_MAX &&
-	       q->data.len <= (q->op == FILES_PUT || q->op == FILES_WRITE ? FILES_DATA_MAX : 0) &&
+	       q->data.len <= (has_data ? FILES_DATA_MAX : 0) &&
 	       (q->pos == FILES_POS_CURRENT || q->pos <= INT64_MAX - FILES_DATA_MAX) &&
 	       q->path.len < (files_op_has_path(q->op) ? FILES_PATH_LEN : 1) &&
 	       (!q->path.len || !memchr(q->path.text, 0, q->path.len));

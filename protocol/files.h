@@ -32,6 +32,12 @@
 /* As `flags` of FILES_WRITE: the write counts against the quota of `uid`, as if that user had made
  * it on a shared descriptor. It is ignored unless the peer is root or the broker's user. */
 #define FILES_AS_UID 1U
+/* As `flags` of a FILES_READ of size 0: returns the state of a `join` file, or nothing if its
+ * member cannot be resumed. */
+#define FILES_GET_STATE 1U
+/* As `size` of the FILES_OPEN of a `join` file: after a restart of the broker, the client opens the
+ * file again with its last state as `data`, and continues as the same member. */
+#define FILES_RESUMABLE 1U
 
 /* An ioctl on any file of a mount. It returns the caller's thread ID as /errors shows it, which is
  * 0 if the caller is outside the broker's PID namespace. Older brokers fail with ENOTTY. */

@@ -4,6 +4,9 @@
  * Each of the --jobs threads is a worker with its own stream, so a record is leased only when a
  * thread is free for it. A worker acknowledges every record explicitly before it reads again. If it
  * cannot, it closes the stream instead, because the next read could accept a failed record.
+ *
+ * A stream on the socket ends when its broker restarts. Its lease then gets a duration, so the main
+ * thread renews it until the job has ended.
  */
 #include "daemon/commands/work_job.h"
 #include "daemon/config/commands.h"
@@ -25,6 +28,7 @@
 
 #define READ_LEN (32 * KIB)
 #define RETRY_MS 200
+#define RENEW_MS 5000
 
 struct work {
 	const struct work_options *options;
@@ -32,6 +36,7 @@ struct work {
 	int stop_fd;  /* readable once no more jobs may start */
 	int ended_fd; /* counts the workers that have ended */
 	atomic_bool is_stopped, has_failed;
+	bool renews; /* it uses the socket, and the queue sets no lease.ms */
 };
 
 struct worker {
@@ -40,7 +45,9 @@ struct worker {
 	struct mount_file *stream, *ack;
 	struct buf lines, arena, text;
 	struct refusal refusal;
-	int reported_err; /* the transient error that it has printed last, or -1 */
+	int reported_err;     /* the transient error that it has printed last, or -1 */
+	pthread_mutex_t lock; /* guards `renewal` */
+	struct buf renewal;   /* the line for `ack`; empty unless a job is running */
 };
 
 static void stop(struct work *all)
@@ -122,6 +129,38 @@ static bool run(struct worker *w, const struct work_job *job)
 	return !status;
 }
 
+static void put_ack(struct buf *out, const char *verb, const struct work_job *job,
+		    struct word lease)
+{
+	buf_reset(out);
+	buf_printf(out, "%s %s %u %lld lease=%.*s\n", verb, job->topic, job->partition,
+		   (long long)job->record.offset, (int)lease.len, lease.text);
+}
+
+/* If this fails, the job's acknowledgment reports that the lease has ended. */
+static void renew(struct worker *w)
+{
+	struct refusal r = { 0 };
+
+	pthread_mutex_lock(&w->lock);
+	if (w->renewal.len && mount_file_has_ended(w->stream))
+		mount_write(&w->work->mount, &w->renewal, &r, "groups/%s/ack",
+			    w->work->options->group);
+	pthread_mutex_unlock(&w->lock);
+}
+
+static bool acknowledge(struct worker *w)
+{
+	ssize_t r =
+		mount_file_write(w->ack, w->text.data, w->text.len, MOUNT_POS_CURRENT, &w->refusal);
+
+	if (r != -ENOTCONN || !w->work->mount.is_socket)
+		return r >= 0;
+	w->refusal = (struct refusal){ 0 };
+	return mount_write(&w->work->mount, &w->text, &w->refusal, "groups/%s/ack",
+			   w->work->options->group);
+}
+
 /* Returns false if the stream must be closed. */
 static bool process(struct worker *w, struct word line)
 {
@@ -132,14 +171,17 @@ static bool process(struct worker *w, struct word line)
 
 	if (!parse(w, line, &job, &lease))
 		return false;
+	pthread_mutex_lock(&w->lock);
+	put_ack(&w->renewal, "renew", &job, lease);
+	pthread_mutex_unlock(&w->lock);
 	verb = run(w, &job) ? "accept" : "release";
-	buf_reset(&w->text);
-	buf_printf(&w->text, "%s %s %u %lld lease=%.*s\n", verb, o->topic, job.partition,
-		   (long long)job.record.offset, (int)lease.len, lease.text);
+	pthread_mutex_lock(&w->lock);
+	buf_fini(&w->renewal);
+	pthread_mutex_unlock(&w->lock);
+	put_ack(&w->text, verb, &job, lease);
 	if (buf_err(&w->text))
 		return refuse(&w->refusal, ENOMEM, "out of memory");
-	if (mount_file_write(w->ack, w->text.data, w->text.len, MOUNT_POS_CURRENT, &w->refusal) >=
-	    0)
+	if (acknowledge(w))
 		return true;
 	report(&job, "not acknowledged, so it may run again: ", w->refusal.detail);
 	return w->refusal.err == ESTALE;
@@ -250,6 +292,7 @@ static bool check_queue(struct work *all, struct refusal *r)
 	if (good && !work_job_can_run(o->argv[0]))
 		good = refuse(r, ENOENT, "cannot run %s: there is no such executable file",
 			      o->argv[0]);
+	all->renews = good && all->mount.is_socket && !word_uint(text_setting(&config, "lease.ms"));
 	buf_fini(&config);
 	return good &&
 	       (mount_permits(&all->mount, R_OK, r, "topics/%s/all", o->topic) ||
@@ -257,16 +300,18 @@ static bool check_queue(struct work *all, struct refusal *r)
 }
 
 /* The first signal lets the running jobs finish, and the second one does not. */
-static void supervise(struct work *all, int signal_fd, uint64_t cnt)
+static void supervise(struct work *all, int signal_fd, struct worker *workers, uint32_t worker_cnt)
 {
 	struct pollfd p[] = { { all->ended_fd, POLLIN, 0 }, { signal_fd, POLLIN, 0 } };
 	struct signalfd_siginfo info;
 	bool is_signaled = false;
 	eventfd_t ended;
 
-	while (cnt) {
-		if (poll(p, ARRAY_CNT(p), -1) < 0)
+	for (uint64_t cnt = worker_cnt; cnt;) {
+		if (poll(p, ARRAY_CNT(p), all->renews ? RENEW_MS : -1) < 0)
 			continue;
+		for (uint32_t i = 0; all->renews && i < worker_cnt; i++)
+			renew(&workers[i]);
 		if (p[0].revents && !eventfd_read(all->ended_fd, &ended))
 			cnt -= ended;
 		if (!p[1].revents || read(signal_fd, &info, sizeof(info)) < 0)
@@ -302,13 +347,15 @@ int cmd_work(const struct work_options *options)
 	signal_fd = signalfd(-1, &signals, SFD_CLOEXEC);
 	workers = calloc(options->job_cnt, sizeof(*workers));
 	for (; workers && signal_fd >= 0 && cnt < options->job_cnt; cnt++) {
-		workers[cnt] = (struct worker){ .work = &all, .reported_err = -1 };
+		workers[cnt] = (struct worker){ .work = &all,
+						.reported_err = -1,
+						.lock = PTHREAD_MUTEX_INITIALIZER };
 		if (pthread_create(&workers[cnt].thread, NULL, work, &workers[cnt]))
 			break;
 	}
 	if (cnt < options->job_cnt)
 		fail(&all, "not enough resources for that many jobs");
-	supervise(&all, signal_fd, cnt);
+	supervise(&all, signal_fd, workers, cnt);
 	while (cnt)
 		pthread_join(workers[--cnt].thread, NULL);
 	free(workers);

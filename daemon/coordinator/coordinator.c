@@ -681,6 +681,7 @@ int64_t coordinator_tick(struct coordinator *c, int64_t now_ms, int64_t mono_ms)
 	}
 	if (mono_ms >= c->deadline_ms) {
 		c->deadline_ms = INT64_MAX;
+		coord_call_members(c);
 		for (uint32_t i = 0; i < c->group_cnt; i++) {
 			struct coord_group *g = c->groups[i];
 
@@ -782,6 +783,7 @@ void coordinator_free(struct coordinator *c)
 	free(c->groups);
 	free(c->shards);
 	buf_fini(&c->scratch);
+	buf_fini(&c->awaited);
 	free(c->recs);
 	free(c->keys);
 	free(c->value_pos);

@@ -158,6 +158,8 @@ void coordinator_on_access(struct coordinator *c, const struct be_topic *t);
 MUST_CHECK int coordinator_on_opened(struct coordinator *c, struct be_partition *p);
 /* A topic could not be made after all. */
 void coordinator_on_topic_refused(struct coordinator *c, const struct metadata_result *res);
+/* Whether the next coordinators would find everything that this one has written. */
+bool coordinator_is_replicated(const struct coordinator *c);
 /* Who waited until other brokers have what was written is answered. */
 void coordinator_tell_kept(struct coordinator *c);
 /* The end of a round: what changed is settled, written and told. Cheap where nothing did. */

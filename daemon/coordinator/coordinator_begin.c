@@ -325,43 +325,8 @@ static void drained(void *ctx, struct be_member *m, struct be_partition *p, int6
 		       p->topic->name, p->number);
 }
 
-static int rejoin(void *ctx, struct be_group *bg, const char *id, const struct be_joined *was,
-		  const struct be_caller *caller, void *owner, struct be_member **ret)
-{
-	struct join_request first = { 0 }, last = { 0 };
-	char message[REQUEST_SENTENCE_LEN];
-	struct be_member *m;
-	struct buf line;
-	int r = join_request_parse(was->first, was->first_len, &first, message);
-
-	if (!r && was->last_len)
-		r = join_request_parse(was->last, was->last_len, &last, message);
-	if (!r)
-		r = coord_return(ctx, bg, id, NULL, caller, owner, &m);
-	if (r) {
-		join_request_fini(&first);
-		join_request_fini(&last);
-		return r;
-	}
-	m->first = first;
-	m->request = last;
-	/* Fields that the last request omitted keep their values from the first. */
-	if (!last.member)
-		m->request.member = m->first.member;
-	m->request.instance = m->first.instance;
-	/* Do not resend an assignment line that the member has already read. */
-	buf_init(&line);
-	coord_line(coordinator_of(ctx), m, &line);
-	if (line.len == was->line_len && line.len && !memcmp(line.data, was->line, line.len))
-		group_on_line_given(m->g->core, m->slot);
-	buf_fini(&line);
-	*ret = m;
-	return 0;
-}
-
 void coord_begin_backend(struct group_backend *ret)
 {
-	ret->member_rejoin = rejoin;
 	ret->member_position = position;
 	ret->member_resumes = resumes;
 	ret->member_drained = drained;

@@ -5,7 +5,7 @@
  * one shard, which needs all partitions of __consumer_offsets. Once the groups are spread, each
  * partition is a shard. Groups are metadata, so any broker can create, configure and delete them,
  * but only the coordinator serves their members. After a leader change, the new coordinator loads
- * the shard as it does at startup, and the old one expels its members.
+ * the shard as it does at startup, and the members' mounts reopen their files there.
  */
 #include "daemon/coordinator/coordinator_impl.h"
 
@@ -118,8 +118,8 @@ static void unload_group(struct coordinator *c, struct coord_group *g)
 		m->expelled = true;
 		m->fenced = false;
 		m->why = "the group coordinator has moved to another broker";
-		if (m->is_stream && c->host->fs)
-			fs_on_member_moved(c->host->fs, m->owner);
+		if (c->host->fs)
+			fs_on_coordinator_lost(c->host->fs, m->owner);
 	}
 	list_remove(&g->link);
 	coord_roster_wake(g);

@@ -30,6 +30,9 @@
  * everybody's JSON counts. */
 #define GENERATIONS_PER_LIFE (UINT64_C(1) << 20)
 
+/* A roll call is repeated this often, because messages can be lost. */
+#define ROLL_CALL_MS 50
+
 /* A letter that could not be stored: whoever is given the record next is told. */
 struct letter_failed {
 	int err; /* 0: none */
@@ -71,9 +74,12 @@ struct be_member {
 	void *owner;	  /* the mount's */
 	uint32_t slot;	  /* GROUP_NONE: it is no member (expelled, fenced) */
 	bool is_stream;
-	bool expelled;	/* ESTALE is due, then it joins anew */
-	bool fenced;	/* ESTALE until it asks again */
-	bool is_barred; /* a stream whose topic may not be read */
+	bool expelled;	 /* ESTALE is due, then it joins anew */
+	bool fenced;	 /* ESTALE until it asks again */
+	bool is_barred;	 /* a stream whose topic may not be read */
+	bool was_absent; /* it was expelled while its file was away, and rejoins without ESTALE */
+	char id[GROUP_NAME_MAX + 1]; /* of its last join */
+	struct be_claim claim;	     /* without the stamp */
 	const char *why;
 	struct be_caller caller;
 	uint32_t *gids; /* supplementary groups; owned */
@@ -197,6 +203,10 @@ struct coordinator {
 	bool may_begin;		/* the same, when members were to begin at their ends */
 	bool has_kafka_records; /* it has loaded a record that needs wire version 5 */
 	bool letters_short;	/* a member waits since too many letters are under way */
+	/* For coordinator_resume.c. */
+	struct buf awaited;
+	int64_t roll_call_ms;
+	uint64_t last_token;
 	/* A batch under construction; owned. */
 	struct buf scratch;
 	struct record *recs;
@@ -432,10 +442,12 @@ void access_on_topic(struct coordinator *c, struct coord_group *g, const struct 
 void coord_members_backend(struct group_backend *ret);
 void coord_on_events(struct coordinator *c, struct coord_group *g);
 void member_free(struct be_member *m);
-/* A member that the process before has had, by its id: group_backend.member_resume. topic NULL: it
- * has `join` open. */
-MUST_CHECK int coord_return(void *ctx, struct be_group *bg, const char *id, const char *topic,
-			    const struct be_caller *caller, void *owner, struct be_member **ret);
+MUST_CHECK int coord_member_new(struct coord_group *g, const struct be_caller *caller, void *owner,
+				struct be_member **ret);
+/* Joins or subscribes as the member has last asked. */
+int coord_repeat_join(struct coordinator *c, struct be_member *m, struct be_why *why);
+/* Updates m->shares, without the partitions of deleted topics. */
+void coord_tell_shares(struct coordinator *c, struct be_member *m);
 /* The stream of the caller's process. Of several the one that holds p, where p is not NULL and one
  * does. NULL: none. */
 struct be_member *coord_member_of(struct coord_group *g, int32_t tgid,
@@ -443,6 +455,21 @@ struct be_member *coord_member_of(struct coord_group *g, int32_t tgid,
 /* The same, where what it opened `join` for counts, too. */
 struct be_member *coord_own_member(struct coord_group *g, int32_t tgid,
 				   const struct be_partition *p);
+
+/* coordinator_resume.c */
+void coord_resume_backend(struct group_backend *ret);
+/* Whether every node can read stored leases, and members with mounts. */
+bool coord_can_resume(const struct coordinator *c);
+/* Sets j->mount for a new member, and removes an awaited member whose ID it asks for. */
+void coord_prepare_join(struct coordinator *c, const struct be_member *m, struct group_join *j);
+/* After a load: awaits the members whose files may still be open. Returns whether there are any. */
+bool coord_await_members(struct coordinator *c, struct coord_group *g);
+/* Sends a roll call for the group's shard, unless `sent` has it. Returns whether the node is alive.
+ */
+bool coord_call_mount(struct coordinator *c, const struct coord_group *g, uint32_t node,
+		      struct buf *sent);
+/* Repeats the roll call if that is due, and removes the members of dead mounts. */
+void coord_call_members(struct coordinator *c);
 
 /* coordinator_begin.c */
 void coord_begin_backend(struct group_backend *ret);

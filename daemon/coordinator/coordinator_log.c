@@ -639,11 +639,15 @@ static int load_all(struct loader *l, struct be_topic *t, const struct tenure *s
  * life of the broker has a range of them, as its incarnation is stable before anybody is told
  * anything.
  */
-static void raise_generation(const struct coordinator *c, struct coord_group *g)
+static void raise_generation(const struct coordinator *c, struct coord_group *g, bool is_deferred)
 {
 	uint64_t beyond = group_generation(g->core) + GENERATIONS_PER_LIFE;
 
-	group_raise(g->core, MAX(beyond, c->host->incarnation * GENERATIONS_PER_LIFE));
+	beyond = MAX(beyond, c->host->incarnation * GENERATIONS_PER_LIFE);
+	if (is_deferred)
+		group_raise_next(g->core, beyond);
+	else
+		group_raise(g->core, beyond);
 }
 
 void coord_drop_absent(struct coordinator *c, struct coord_group *g)
@@ -652,7 +656,7 @@ void coord_drop_absent(struct coordinator *c, struct coord_group *g)
 	uint32_t slot = GROUP_NONE;
 
 	while (group_member_next(g->core, slot, &v)) {
-		if (v.liveness != GROUP_AWAY || v.instance) {
+		if (v.liveness != GROUP_AWAY || v.instance || v.ticket) {
 			slot = v.slot;
 			continue;
 		}
@@ -681,19 +685,21 @@ int coord_load(struct coordinator *c, const struct tenure *shard, bool clean, ch
 	r = c->hooks->on_loaded(c, shard, load_all(&l, t, shard, sentence));
 	for (uint32_t i = 0; !r && i < c->group_cnt; i++) {
 		struct coord_group *g = c->groups[i];
+		bool awaits;
 
 		if (coord_shard(c, g) != shard)
 			continue;
 		r = coord_roster_load(c, g);
 		if (r)
 			break;
+		awaits = coord_await_members(c, g);
 		if (!keeps_files(c->host))
 			coord_drop_absent(c, g);
 		r = drop_orphans(c, g);
 		if (!r)
 			r = coord_lower_offsets(c, g);
 		if (!clean || l.damage.cnt)
-			raise_generation(c, g);
+			raise_generation(c, g, awaits && !l.damage.cnt);
 		coord_touch(c, g);
 	}
 	if (!r)

@@ -32,6 +32,7 @@ static void seek(struct coordinator *c, struct coord_group *g, struct be_partiti
 		if (m->slot != slot || !m->is_stream)
 			continue;
 		group_on_seek(g->core, slot, p->topic->id, p->number);
+		coord_touch(c, g);
 		fs_on_member_seek(c->host->fs, m->owner, p, off);
 		return;
 	}

@@ -27,8 +27,8 @@ void member_free(struct be_member *m)
 	free(m);
 }
 
-static int member_new(struct coord_group *g, const struct be_caller *caller, void *owner,
-		      struct be_member **ret)
+int coord_member_new(struct coord_group *g, const struct be_caller *caller, void *owner,
+		     struct be_member **ret)
 {
 	struct be_member *m = calloc(1, sizeof(*m));
 
@@ -50,9 +50,6 @@ static int member_new(struct coord_group *g, const struct be_caller *caller, voi
 	return 0;
 }
 
-/* The shares as the mount knows them; those of topics that are not there are left out. */
-static void tell_shares(struct coordinator *c, struct be_member *m);
-
 /* ---- Joining ---- */
 
 static int join(struct coordinator *c, struct be_member *m, struct group_join *j,
@@ -60,6 +57,7 @@ static int join(struct coordinator *c, struct be_member *m, struct group_join *j
 {
 	char sentence[GROUP_SENTENCE_LEN] = "";
 	uint32_t slot = GROUP_NONE;
+	struct group_member_view v;
 	int r;
 
 	j->is_stream = m->is_stream;
@@ -67,6 +65,7 @@ static int join(struct coordinator *c, struct be_member *m, struct group_join *j
 	j->client_host = "localhost";
 	j->uid = m->caller.uid;
 	j->owner = m;
+	coord_prepare_join(c, m, j);
 	if (m->slot == GROUP_NONE)
 		r = group_join(m->g->core, mono_ms(c), j, &slot, sentence);
 	else
@@ -75,9 +74,12 @@ static int join(struct coordinator *c, struct be_member *m, struct group_join *j
 		snprintf(why->text, sizeof(why->text), "%s", sentence);
 		return r;
 	}
-	if (m->slot == GROUP_NONE)
+	if (group_member_get(m->g->core, slot, &v)) {
 		m->slot = slot;
-	m->expelled = m->fenced = false;
+		m->claim = (struct be_claim){ .token = v.mount.token };
+		snprintf(m->id, sizeof(m->id), "%s", v.id);
+	}
+	m->expelled = m->fenced = m->was_absent = false;
 	coord_touch(c, m->g);
 	coord_tell_topics(c, m->g);
 	access_on_member(c, m);
@@ -143,8 +145,7 @@ static int join_request(struct coordinator *c, struct be_member *m, const struct
 	return r;
 }
 
-/* It was expelled, and has asked again: with what it asked for then. */
-static int join_anew(struct coordinator *c, struct be_member *m, struct be_why *why)
+int coord_repeat_join(struct coordinator *c, struct be_member *m, struct be_why *why)
 {
 	int r = coord_refuse_away(c, m->g, why);
 
@@ -167,7 +168,7 @@ static int open_stream(void *ctx, struct be_group *bg, const char *topic,
 	int r = coord_refuse_away(c, coord_group_of(bg), why);
 
 	if (!r)
-		r = member_new(coord_group_of(bg), caller, owner, &m);
+		r = coord_member_new(coord_group_of(bg), caller, owner, &m);
 	if (r)
 		return r;
 	m->is_stream = true;
@@ -188,56 +189,13 @@ static int open_stream(void *ctx, struct be_group *bg, const char *topic,
 	return 0;
 }
 
-static const char *id_of(void *ctx, const struct be_member *m)
-{
-	struct group_member_view v;
-
-	(void)ctx;
-	return group_member_get(m->g->core, m->slot, &v) ? v.id : "";
-}
-
-int coord_return(void *ctx, struct be_group *bg, const char *id, const char *topic,
-		 const struct be_caller *caller, void *owner, struct be_member **ret)
-{
-	struct coordinator *c = coordinator_of(ctx);
-	struct coord_group *g = coord_group_of(bg);
-	struct be_member *m;
-	int r = member_new(g, caller, owner, &m);
-
-	if (r)
-		return r;
-	m->is_stream = topic;
-	m->topic = topic ? strdup(topic) : NULL;
-	r = m->topic || !topic ? group_return(g->core, mono_ms(c), id, m, &m->slot) : -ENOMEM;
-	if (r) {
-		member_free(m);
-		return r;
-	}
-	coord_touch(c, g);
-	coord_tell_topics(c, g);
-	access_on_member(c, m);
-	tell_shares(c, m);
-	bg->refs++;
-	*ret = m;
-	return 0;
-}
-
-/* Who has not come back by now has closed its file, or cannot go on. */
-static void all_resumed(void *ctx)
-{
-	struct coordinator *c = coordinator_of(ctx);
-
-	for (uint32_t i = 0; i < c->group_cnt; i++)
-		coord_drop_absent(c, c->groups[i]);
-}
-
 /* A first write to `join`. Takes the request on success. */
 static int join_new(struct coordinator *c, struct coord_group *g, struct join_request *req,
 		    const struct be_caller *caller, void *owner, struct be_member **ret,
 		    struct be_why *why)
 {
 	struct be_member *m;
-	int r = member_new(g, caller, owner, &m);
+	int r = coord_member_new(g, caller, owner, &m);
 
 	if (r)
 		return r;
@@ -308,6 +266,8 @@ static int join_again(struct coordinator *c, struct be_member *m, struct join_re
 
 static int sign(struct coordinator *c, struct be_member *m, struct be_why *why)
 {
+	if (m && m->was_absent)
+		return coord_repeat_join(c, m, why);
 	if (!m || m->slot == GROUP_NONE) {
 		snprintf(why->text, sizeof(why->text), "%s",
 			 m ? m->why : "not joined yet; write topics=a,b first");
@@ -348,20 +308,6 @@ static int write_join(void *ctx, struct be_group *bg, const char *text, size_t l
 	return r;
 }
 
-static void close_member(void *ctx, struct be_member *m)
-{
-	struct coordinator *c = coordinator_of(ctx);
-	struct coord_group *g = m->g;
-
-	coord_kept_forget_member(c, m);
-	if (m->slot != GROUP_NONE) {
-		group_leave(g->core, mono_ms(c), m->slot);
-		coord_touch(c, g);
-	}
-	member_free(m);
-	coord_unref(c, g);
-}
-
 /* ---- What members are told ---- */
 
 /* Both are in one order: *at is where the one before was found, and this one is not far. */
@@ -379,7 +325,7 @@ static uint64_t since_of(const struct be_member *m, const struct be_partition *p
 	return now;
 }
 
-static void tell_shares(struct coordinator *c, struct be_member *m)
+void coord_tell_shares(struct coordinator *c, struct be_member *m)
 {
 	uint32_t cnt = group_shares(m->g->core, m->slot, NULL, 0), n = 0;
 	uint64_t now = group_generation(m->g->core);
@@ -420,7 +366,7 @@ void coord_on_events(struct coordinator *c, struct coord_group *g)
 
 		switch (ev.kind) {
 		case GROUP_EVENT_ASSIGNED:
-			tell_shares(c, m);
+			coord_tell_shares(c, m);
 			coord_begin(c, m);
 			break;
 		case GROUP_EVENT_EXPELLED:
@@ -514,8 +460,11 @@ static int begin(void *ctx, struct be_member *m, int32_t tgid, struct be_why *wh
 			 m->g->be.deleted ? "the group was deleted" : m->why);
 		return -ESTALE;
 	}
+	r = m->was_absent ? coord_repeat_join(c, m, why) : 0;
+	if (r)
+		return r;
 	if (m->expelled) {
-		r = join_anew(c, m, why);
+		r = coord_repeat_join(c, m, why);
 		if (!r)
 			snprintf(why->text, sizeof(why->text),
 				 "%s; the member has rejoined and resumes at the committed offsets",
@@ -599,6 +548,7 @@ static int line(void *ctx, struct be_member *m, struct buf *out)
 	if (buf_err(out))
 		return -ENOMEM;
 	group_on_line_given(m->g->core, m->slot);
+	m->claim.generation = group_generation(m->g->core);
 	return 0;
 }
 
@@ -765,10 +715,7 @@ void coord_members_backend(struct group_backend *ret)
 {
 	ret->member_open = open_stream;
 	ret->member_join = write_join;
-	ret->member_id = id_of;
-	ret->member_resume = coord_return;
-	ret->members_resumed = all_resumed;
-	ret->member_close = close_member;
+	coord_resume_backend(ret);
 	ret->member_begin = begin;
 	ret->member_refuses = refuses;
 	ret->member_waits = waits;

@@ -415,7 +415,7 @@ static int write_seek(struct coordinator *c, struct coord_group *g, const struct
 	for (uint32_t i = 0; !r && i < p.cnt; i++)
 		tell_seek(c, g, caller->tgid, p.parts[i], p.offsets[i].offset);
 	pending_fini(&p);
-	return r || !g->queue ? r : c->hooks->store(g->queue);
+	return r ? r : coord_settle(c, g);
 }
 
 /* ---- reject ---- */

@@ -69,7 +69,7 @@ static void queue_free(struct coord_queue *q, int err, const char *text)
 		w->queue = NULL;
 		w->mount = NULL;
 		if (fs && err == -EHOSTUNREACH)
-			fs_on_worker_lost(fs, w->owner);
+			fs_on_coordinator_lost(fs, w->owner);
 	}
 	LIST_FOREACH_SAFE(pos, tmp, &q->feeds)
 		feed_free(LIST_ENTRY(pos, struct coord_feed, link));
@@ -178,6 +178,18 @@ static void check_end_now(struct coord_part *part)
 	part_may_block(all, was);
 }
 
+static void restore_leases(struct coord_queue *q, struct coord_part *part)
+{
+	for (struct queue_entry *e = queue_next_stored(&part->q, 0); e;
+	     e = queue_next_stored(&part->q, e->off)) {
+		struct queue_holder *h = holder_find(q, e->holder_name, true);
+
+		holder_store(h);
+		queue_restore(e, h, queue_now(q->c).mono_ms);
+	}
+	qpart_changed(part);
+}
+
 static void begin(struct coord_queue *q)
 {
 	const struct host *host = q->c->host;
@@ -194,6 +206,7 @@ static void begin(struct coord_queue *q)
 
 		for (uint32_t i = 0; i < f->part_cnt; i++) {
 			qpart_begin(f->parts[i]);
+			restore_leases(q, f->parts[i]);
 			check_end_now(f->parts[i]);
 		}
 	}
@@ -406,6 +419,13 @@ void queues_store(struct coordinator *c)
 	c->queues->changed_ms = INT64_MAX;
 	while (!list_is_empty(&due))
 		flush(LIST_ENTRY(due.next, struct coord_queue, of_changed));
+}
+
+bool queues_drain(struct coordinator *c)
+{
+	c->queues->is_draining = true;
+	queues_store(c);
+	return list_is_empty(&c->queues->confirming);
 }
 
 void queues_step(struct coordinator *c)

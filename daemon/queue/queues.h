@@ -22,5 +22,7 @@ void queues_step(struct coordinator *c);
 int64_t queues_deadline(struct coordinator *c);
 /* Writes the acknowledgments that were deferred. Accepts NULL. */
 void queues_store(struct coordinator *c);
+/* Stops leasing records before a restart. Returns whether no delivery waits for the replicas. */
+bool queues_drain(struct coordinator *c);
 
 #endif

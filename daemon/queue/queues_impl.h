@@ -153,6 +153,7 @@ struct coord_queues {
 	struct list confirming;		    /* workers */
 	/* Monotonic deadlines for the lists. */
 	int64_t timed_ms, changed_ms, dead_ms, calling_ms;
+	bool is_draining; /* see queues_drain() */
 	struct buf scratch[3];
 	struct buf orphans; /* during a load: records that belong to no queue */
 };
@@ -160,6 +161,12 @@ struct coord_queues {
 static inline struct coord_part *qpart_of_entry(const struct queue_entry *e)
 {
 	return CONTAINER_OF(e->queue, struct coord_part, q);
+}
+
+/* From now on, the leases of this result of holder_find() are stored. */
+static inline void holder_store(struct queue_holder *h)
+{
+	h->name = CONTAINER_OF(h, struct coord_holder, leases)->name;
 }
 
 static inline struct queue_time queue_now(const struct coordinator *c)

@@ -1,10 +1,10 @@
 /*
  * Keeps the leases of streams alive while their mounts reconnect.
  *
- * Leases are not stored. Instead, each mount has the claims of its streams, and the queue's head
- * lists the mounts that have streams. A new coordinator delivers nothing until each of these mounts
- * has reported that it has reopened its streams, or is dead. If only the session of one mount ends,
- * as in a reload, its leases wait for the same report.
+ * These leases are not stored. Instead, each mount has the claims of its streams, and the queue's
+ * head lists the mounts that have streams. A new coordinator delivers nothing until each of these
+ * mounts has reported that it has reopened its streams, or is dead. If only the session of one
+ * mount ends, as in a reload, its leases wait for the same report.
  *
  * A mount counts as dead once the cluster has not listed it for broker.session.timeout.ms. That is
  * safe even if it is wrong, because a claim that arrives later is refused.
@@ -13,12 +13,8 @@
 
 #include "base/assert.h"
 #include "base/fund.h"
-#include "fusefs/forward/remote.h"
 
 #include <stdlib.h>
-
-/* The roll call is repeated this often, because messages can be lost. */
-#define CALL_INTERVAL_MS 50
 
 static struct coord_mount *mount_find(const struct coord_queue *q, uint32_t node)
 {
@@ -114,21 +110,6 @@ void mounts_on_reclaimed(void *ctx, uint32_t node, uint32_t shard)
 	}
 }
 
-/* Sends one roll call per mount and shard. `sent` has the previous ones. */
-static void call(struct coord_queue *q, uint32_t node, struct buf *sent)
-{
-	const struct backend *be = &q->c->host->fs->be;
-	uint64_t tag = q->c->shard_cnt > 1 ? q->g->be.hash % q->c->shard_cnt + 1 : 0;
-	struct remote_head head = { .kind = REMOTE_ROLL_CALL,
-				    .session = tag << REMOTE_SHARD_SHIFT | REMOTE_FOR_GROUPS };
-
-	for (size_t pos = 0; pos < sent->len; pos += sizeof(uint64_t))
-		if (le64_load(sent->data + pos) == (head.session | node))
-			return;
-	buf_put_le64(sent, head.session | node);
-	be->remote(be->ctx, node, &head, NULL, 0);
-}
-
 static void call_mounts(struct coord_queue *q, struct buf *sent)
 {
 	struct host *host = q->c->host;
@@ -139,9 +120,8 @@ static void call_mounts(struct coord_queue *q, struct buf *sent)
 
 		if (!m->is_awaited)
 			continue;
-		if (m->node == host->options->node || host->fs->be.broker_is_live(host, m->node)) {
+		if (coord_call_mount(q->c, q->g, m->node, sent)) {
 			m->seen_ms = mono_ms;
-			call(q, m->node, sent);
 		} else if (mono_ms - m->seen_ms >= host->options->config.session_timeout_ms) {
 			LOG_AT(LOG_INFO, q->g->be.name, 0,
 			       "the mount of node %u has not returned, so its leases end", m->node);
@@ -160,5 +140,5 @@ void mounts_call(struct coordinator *c)
 			call_mounts(LIST_ENTRY(pos, struct coord_queue, of_calling), &sent);
 	buf_fini(&sent);
 	all->calling_ms =
-		list_is_empty(&all->calling) ? INT64_MAX : queue_now(c).mono_ms + CALL_INTERVAL_MS;
+		list_is_empty(&all->calling) ? INT64_MAX : queue_now(c).mono_ms + ROLL_CALL_MS;
 }

@@ -126,12 +126,32 @@ static void undo_take(struct be_worker *w)
 	}
 }
 
-static void end_leases(struct be_worker *w, bool may_return)
+/* A stream on the socket ends with its broker process. Its leases continue like those of `receive`,
+ * so the worker can still acknowledge or renew them by their tokens. */
+static void keep_leases(struct be_worker *w)
+{
+	struct queue_holder *h = holder_find(w->queue, "", true);
+
+	holder_store(h);
+	LIST_FOREACH(pos, &w->leases.leases) {
+		struct queue_entry *e = LIST_ENTRY(pos, struct queue_entry, of_holder);
+
+		if (!e->lease.duration_ms)
+			queue_renew(e, RECEIVE_LEASE_MS, queue_now(w->queue->c).mono_ms);
+	}
+	queue_holder_move(&w->leases, h);
+	for (uint32_t i = 0; i < w->feed->part_cnt; i++)
+		qpart_changed(w->feed->parts[i]);
+}
+
+static void end_leases(struct be_worker *w, enum be_close how)
 {
 	struct coord_queue *q = w->queue;
 
 	undo_take(w);
-	if (may_return && w->mount) {
+	if (how == BE_CLOSE_RESTART && w->leases.cnt && coord_can_resume(q->c))
+		keep_leases(w);
+	if (how == BE_CLOSE_SESSION && w->mount) {
 		queue_holder_move(&w->leases, &w->mount->detached);
 		mount_await(q, w->mount);
 	}
@@ -146,10 +166,10 @@ static void end_leases(struct be_worker *w, bool may_return)
 		queue_touch(q);
 }
 
-static void close_worker(void *ctx, struct be_worker *w, bool may_return)
+static void close_worker(void *ctx, struct be_worker *w, enum be_close how)
 {
 	if (w->queue)
-		end_leases(w, may_return);
+		end_leases(w, how);
 	/* A lease without a holder would never be released. */
 	ASSERT(!w->leases.cnt);
 	leave_feed(w);
@@ -249,7 +269,7 @@ static int request(void *ctx, struct be_group *bg, const char *text, size_t len,
 		return r;
 	r = set_request(own, text, len, why);
 	if (own != *w && (r || *w))
-		close_worker(ctx, r ? own : *w, false);
+		close_worker(ctx, r ? own : *w, BE_CLOSE_FINAL);
 	if (r)
 		return r;
 	*w = own;
@@ -376,6 +396,8 @@ static int take_records(struct be_worker *w, struct be_take *t)
 
 	/* A mount may still reclaim the lease of any record. */
 	PRE(!q->is_restoring);
+	if (!w->member && !k.holder->name && coord_can_resume(q->c))
+		holder_store(k.holder);
 	if (!w->member && (w->request.lease_ms || !set->lease_ms))
 		k.lease.duration_ms = w->request.lease_ms ? w->request.lease_ms : RECEIVE_LEASE_MS;
 	while (!r && k.cnt < k.limit && !(k.cnt && w->member) && (part = worker_next_part(w)))
@@ -384,7 +406,7 @@ static int take_records(struct be_worker *w, struct be_take *t)
 		return r ? r : -ENOMSG;
 	w->token = q->next_token++;
 	/* With order=key, a new coordinator must not find the key's previous record unfinished. */
-	w->must_store = k.accepts || q->set.max_deliveries || q->set.is_ordered;
+	w->must_store = k.accepts || k.holder->name || q->set.max_deliveries || q->set.is_ordered;
 	w->stored_end = -1;
 	w->lease_cnt = k.accepts ? 0 : k.cnt;
 	w->has_waited = false;
@@ -416,7 +438,7 @@ static int take(void *ctx, struct be_worker *w, struct be_take *t, struct be_why
 		return take_notice(&w->notice, why);
 	r = worker_attach(w, why);
 	f = w->feed;
-	if (r || !f || w->queue->is_restoring)
+	if (r || !f || w->queue->is_restoring || w->queue->c->queues->is_draining)
 		return r ? r : -ENOMSG;
 	if (fund_fill())
 		return -ENOMEM;

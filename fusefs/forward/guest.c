@@ -8,6 +8,7 @@
 #include "fusefs/backend_queues.h"
 #include "fusefs/caller.h"
 #include "fusefs/forward/guest_scope.h"
+#include "fusefs/groups/member_state.h"
 #include "fusefs/session.h"
 
 #include "base/log.h"
@@ -162,16 +163,25 @@ static bool is_here(const struct fs *fs, uint64_t session)
 	return remote_node(fs, session, false) == fs->be.node;
 }
 
-static void describe_file(const struct handle *h, struct buf *out)
+static void describe_file(struct fs *fs, struct handle *h, struct buf *out)
 {
 	if (h->ops->describe)
 		h->ops->describe(h, out);
+	if (!h->sends_state)
+		return;
+	buf_put_u8(out, MEMBER_HAS_STATE);
+	buf_put_u8(out, h->is_resumed ? MEMBER_RESUMED : MEMBER_RESTARTED);
+	member_put_trailer(fs, h, 0, out);
 }
 
-static void put_trailer(struct handle *h, struct buf *out)
+static void put_trailer(struct guest *g, struct task *t, int err, size_t data_len)
 {
-	if (h && h->ops->put_trailer)
-		h->ops->put_trailer(h, out);
+	struct handle *h = find_file(g, t->fh) ? slots_find(&g->fs->files, t->fh) : NULL;
+
+	if (h && h->sends_state && err != -EHOSTUNREACH)
+		member_put_trailer(g->fs, h, data_len, &t->answer);
+	else if (h && h->ops->put_trailer && !err)
+		h->ops->put_trailer(h, &t->answer);
 }
 
 /* Caches and sends the reply to a task. body is the part after the FUSE header. */
@@ -185,7 +195,8 @@ static void finish(struct guest *g, struct task *t, const struct fuse_out_header
 	if (is_open && !err && !remember_file(g, t, le64_load(body)))
 		err = -ENOMEM;
 	/* The client did not cause this error, so the guest must retry on the next coordinator. */
-	else if ((err == -EINTR && g->is_ending) || (err && !is_here(g->fs, g->session)))
+	else if ((err == -EINTR && g->is_ending) || (err && !is_here(g->fs, g->session)) ||
+		 (err == -ENOTCONN && g->fs->ends))
 		err = -EHOSTUNREACH;
 	else if (t->opcode == FUSE_RELEASE && find_file(g, t->fh))
 		forget_file(g, find_file(g, t->fh));
@@ -198,9 +209,9 @@ static void finish(struct guest *g, struct task *t, const struct fuse_out_header
 	*g->fs->remark = '\0';
 	buf_put(&t->answer, body, err ? 0 : len);
 	if (is_open && !err)
-		describe_file(slots_find(&g->fs->files, le64_load(body)), &t->answer);
-	if ((t->opcode == FUSE_READ || t->opcode == FUSE_WRITE) && !err)
-		put_trailer(slots_find(&g->fs->files, t->fh), &t->answer);
+		describe_file(g->fs, slots_find(&g->fs->files, le64_load(body)), &t->answer);
+	if (t->opcode == FUSE_READ || t->opcode == FUSE_WRITE)
+		put_trailer(g, t, err, err ? 0 : len);
 	t->is_done = true;
 	if (!buf_err(&t->answer))
 		send_to_guest(g, REMOTE_ANSWER, t->serial, &t->answer);
@@ -363,7 +374,7 @@ static void close_file(struct guest *g, struct guest_file *f)
 	forget_file(g, f);
 }
 
-/* Closes the guest's files, which makes its members leave their groups. */
+/* Closes the guest's files. Its members wait for it to reopen them. */
 static void close_files(struct guest *g)
 {
 	LIST_FOREACH_SAFE(pos, tmp, &g->files)
@@ -399,14 +410,14 @@ static void close_closed(struct guest *g)
 	}
 }
 
-/* Whether this broker has unloaded one of the guest's queues. It may have loaded it again since. */
-static bool has_lost_worker(const struct guest *g)
+/* Whether this broker has unloaded one of the guest's groups. It may have loaded it again since. */
+static bool has_lost_member(const struct guest *g)
 {
 	LIST_FOREACH(pos, &g->files) {
 		const struct handle *h =
 			slots_find(&g->fs->files, LIST_ENTRY(pos, struct guest_file, link)->fh);
 
-		if (h && h->has_lost_worker)
+		if (h && h->has_lost_member)
 			return true;
 	}
 	return false;
@@ -418,7 +429,7 @@ void guest_step(struct fs *fs)
 		struct guest *g = LIST_ENTRY(pos, struct guest, link);
 
 		if (!is_here(fs, g->session) || !fs->be.broker_is_live(fs->be.ctx, g->node) ||
-		    (fs->has_lost_workers && has_lost_worker(g)))
+		    (fs->has_lost_members && has_lost_member(g)))
 			guest_end(g);
 		if (g->has_closed)
 			close_closed(g);
@@ -427,7 +438,7 @@ void guest_step(struct fs *fs)
 		close_files(g);
 		guest_free(g);
 	}
-	fs->has_lost_workers = false;
+	fs->has_lost_members = false;
 }
 
 void guest_free_all(struct fs *fs)
@@ -509,8 +520,10 @@ static void on_reclaimed(struct guest *g, struct task *t)
 	uint32_t shard = (uint32_t)MAX(g->session >> REMOTE_SHARD_SHIFT, 1) - 1;
 
 	/* Otherwise the session ends, and the roll call is repeated. */
-	if (!has_lost_worker(g))
+	if (!has_lost_member(g)) {
 		g->fs->be.queues->on_reclaimed(g->fs->groups->ctx, g->node, shard);
+		g->fs->groups->members_reclaimed(g->fs->groups->ctx, g->node, shard);
+	}
 	finish(g, t, &(struct fuse_out_header){ 0 }, NULL, 0);
 }
 

@@ -38,6 +38,7 @@ void remote_file_free(struct remote_file *f)
 {
 	list_remove(&f->link);
 	buf_fini(&f->join);
+	buf_fini(&f->state);
 	buf_fini(&f->caller);
 	free(f);
 }
@@ -198,6 +199,7 @@ bool remote_open_there(struct remote *r, struct remote_file *f, fuse_req_t req)
 		buf_put(&a->body, f->h->topic->id, sizeof(f->h->topic->id));
 	}
 	remote_transaction_open(f, a);
+	remote_member_open(f, a);
 	a->path = strdup(f->h->path);
 	f->is_opening = true;
 	return true;
@@ -364,8 +366,8 @@ static void place_stream(const struct remote_req *a)
 
 	if (!f || f->is_begun || a->head.opcode != FUSE_READ || f->h->kind != NODE_STREAM)
 		return;
-	/* A queue's stream keeps its positions, because its leases refer to them. */
-	f->base = f->has_trailers ? 0 : MIN(read_offset(a), f->next);
+	/* A stream with a state keeps its positions, because the state refers to them. */
+	f->base = f->has_trailers || f->gets_state ? 0 : MIN(read_offset(a), f->next);
 	f->is_begun = true;
 }
 
@@ -430,7 +432,7 @@ void remote_step(struct fs *fs, int64_t mono_ms)
 	struct remote *r;
 
 	remote_spread(fs);
-	if (fs->has_lost_workers)
+	if (fs->has_lost_members)
 		remote_take_lost(fs);
 	for (uint32_t i = 0; (r = remote_at(fs, i)); i++) {
 		uint32_t node;
@@ -466,6 +468,7 @@ static void on_open(struct remote *r, struct remote_file *f, const struct remote
 	/* The group is no longer a queue. */
 	if (f->h->kind == NODE_STREAM && !f->has_trailers)
 		buf_reset(&f->join);
+	remote_member_opened(f, body + sizeof(out), len - sizeof(out));
 	remote_producer_opened(f, body + sizeof(out), len - sizeof(out));
 	remote_transaction_opened(f, body + sizeof(out), len - sizeof(out));
 	if (req) {
@@ -477,7 +480,10 @@ static void on_open(struct remote *r, struct remote_file *f, const struct remote
 			handle_free(r->fs, f->h);
 		return;
 	}
-	a = f->join.len ? remote_ask(r, NULL, f, FUSE_WRITE, &in, sizeof(in)) : NULL;
+	if (f->gets_state)
+		remote_put(r->fs, f);
+	a = f->join.len && !f->state.len ? remote_ask(r, NULL, f, FUSE_WRITE, &in, sizeof(in))
+					 : NULL;
 	if (a)
 		buf_put(&a->body, f->join.data, f->join.len);
 	else
@@ -497,7 +503,8 @@ static void on_read(struct remote *r, struct remote_file *f, const struct remote
 	} else if (!f->has_trailers) {
 		f->is_torn = len && f->h->view.format != VIEW_MSG && body[len - 1] != '\n';
 	}
-	remote_put(r->fs, f);
+	if (f->h->kind != NODE_JOIN)
+		remote_put(r->fs, f);
 }
 
 /* Saves an accepted `join` request for replay on the next coordinator, unless it is a heartbeat. */
@@ -508,7 +515,7 @@ static void on_write(struct remote *r, struct remote_file *f, const struct remot
 
 	if (is_own)
 		file_is_open(r, f);
-	if (f->has_trailers)
+	if (f->has_trailers || f->gets_state)
 		remote_put(r->fs, f);
 	if (f->h->kind != NODE_JOIN || len < 2 || is_own)
 		return;
@@ -589,6 +596,9 @@ static void succeed(struct remote *r, struct remote_req *a, const uint8_t *body,
 		fuse_reply_buf(req, (const char *)body, len);
 	else
 		fuse_reply_err(req, 0);
+	/* Reads of `join` have no position, so a crash must repeat a line rather than lose it. */
+	if (a->head.opcode == FUSE_READ && f && f->h->kind == NODE_JOIN)
+		remote_put(r->fs, f);
 }
 
 /* A file could not be reopened. Fails all requests that wait for it. */
@@ -656,6 +666,18 @@ static bool was_done(const struct remote_req *a, int err)
 			       (a->head.opcode == FUSE_MKDIR && err == -EEXIST));
 }
 
+/* Returns the length of the reply without a member's state. */
+static size_t take_state(const struct remote_req *a, int err, const uint8_t *body, size_t len)
+{
+	if (!a->f || !a->f->gets_state ||
+	    (a->head.opcode != FUSE_READ && a->head.opcode != FUSE_WRITE))
+		return len;
+	len = member_take_trailer(&a->f->state, body, len);
+	if (err)
+		remote_put(a->r->fs, a->f);
+	return len;
+}
+
 static void on_answer(struct remote *r, struct remote_req *a, const void *data, size_t len)
 {
 	char sentence[512] = "";
@@ -672,7 +694,7 @@ static void on_answer(struct remote *r, struct remote_req *a, const void *data, 
 	if (c.err || err > 0 || text_len >= sizeof(sentence))
 		return;
 	memcpy(sentence, text, text_len);
-	len = cur_left(&c);
+	len = take_state(a, err, (const uint8_t *)data + len - cur_left(&c), cur_left(&c));
 	/* The coordinator is moving. Resend the request to the next one. */
 	if (err == -EHOSTUNREACH) {
 		a->is_again = true;

@@ -8,7 +8,7 @@
  * sending mount, so the same code serves local and forwarded requests.
  *
  * A request is resent until it is answered, and is executed only once. When the coordinator
- * changes, open files are reopened on the new one, and a stream resumes at the committed offset.
+ * changes, open files are reopened on the new one, with their state (groups/member_state.h).
  *
  * Producer requests take this path even if this broker is their coordinator. Another coordinator
  * may have to repeat a write, so every write carries an explicit position.
@@ -86,7 +86,9 @@ void remote_on_answer(struct fs *fs, uint32_t node, const struct remote_head *he
 		      const void *data, size_t len);
 /* Sends the requests that are due. */
 void remote_step(struct fs *fs, int64_t mono_ms);
-/* Fails all pending requests with ENOTCONN. */
+/* Whether a coordinator has yet to confirm that a file is closed. */
+bool remote_is_closing(const struct fs *fs);
+/* Fails the clients' pending requests with ENOTCONN. */
 void remote_end(struct fs *fs);
 
 /* ---- The receiving side ---- */

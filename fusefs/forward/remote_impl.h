@@ -5,6 +5,7 @@
 #define TOPICFS_FUSEFS_REMOTE_IMPL_H
 
 #include "fusefs/forward/remote.h"
+#include "fusefs/groups/member_state.h"
 
 #include <linux/fuse.h>
 
@@ -34,6 +35,8 @@ struct remote_file {
 	bool is_whole;	   /* a text was read to its end */
 	struct buf join;   /* the last request to `join`, or the state of a worker's file */
 	bool has_trailers; /* it is a worker's file on the coordinator */
+	bool gets_state;   /* it is a member's file there, and the replies carry its state */
+	struct buf state;  /* of a member's file; empty: the member cannot be resumed */
 	/* For a producer, `session` is the writer's session and `next` is the size. For a
 	 * transaction's `control`, `session` is its number and `pos` counts its transactions. */
 	uint64_t session;
@@ -115,13 +118,22 @@ struct remote_req *remote_ask(struct remote *r, fuse_req_t req, struct remote_fi
 /* Update a producer's file from the reply to an open or a write. */
 void remote_producer_opened(struct remote_file *f, const uint8_t *extra, size_t len);
 void remote_producer_wrote(struct remote_file *f, const struct remote_req *a, const void *body);
-/* Hands over the local files of workers whose queues this broker no longer coordinates. */
+/* Hands over the local files of members and workers whose groups this broker no longer coordinates.
+ */
 struct remote_file *remote_file_of(struct fs *fs, fuse_req_t req, struct handle *h, uint64_t off);
 void remote_take_lost(struct fs *fs);
+/* remote_members.c */
+/* Add a member's state to an open request, and take it from the reply. */
+void remote_member_open(const struct remote_file *f, struct remote_req *a);
+void remote_member_opened(struct remote_file *f, const uint8_t *extra, size_t len);
+/* As file_ops.put_state and file_ops.drain. */
+void remote_put_state(struct fs *fs, const struct handle *h, struct buf *out);
+int remote_drain(struct fs *fs, struct handle *h, struct be_why *why);
 /* remote_workers.c */
 /* Returns the length of a reply without its trailer. */
 size_t remote_take_trailer(struct remote_file *f, const uint8_t *body, size_t len);
-/* Reopens the streams of queues. When all are open, reports that and clears is_called. */
+/* Reopens the files of members and workers. When all are open, reports that and clears is_called.
+ */
 void remote_answer_roll_call(struct remote *r);
 /* remote_ids.c, remote_transaction.c */
 /* The hash for a path below transactions/, or for a name in it. Either may be NULL. */

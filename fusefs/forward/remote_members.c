@@ -1,27 +1,73 @@
 /*
- * Keeps a process a member of its groups when their coordinator moves (remote.h). A stream is
- * reopened on the next coordinator at its next read. Some requests act as the member, such as a
- * commit or a look at members/self. They can come before that read, so they reopen the stream too.
+ * Keeps a process a member of its groups when their coordinator moves (remote.h). Its files are
+ * reopened on the next coordinator at a roll call or at their next request. Some requests act as
+ * the member, such as a commit or a look at members/self. They can come first, so they reopen those
+ * files too.
  */
 #include "fusefs/forward/remote_impl.h"
 
 #include "fusefs/backend_groups.h"
 #include "fusefs/groups/group.h"
-#include "fusefs/session.h"
 
 #include <string.h>
 
-static void adopt(struct fs *fs, fuse_req_t req, const struct be_group *g, uint32_t tgid)
+void remote_member_open(const struct remote_file *f, struct remote_req *a)
 {
-	fs->has_moved_members = false;
-	LIST_FOREACH(pos, &fs->handles) {
-		struct handle *h = LIST_ENTRY(pos, struct handle, link);
+	struct member_opening o = { f->h->is_socket_member, f->next, f->state.data, f->state.len };
 
-		/* If out of memory, the stream's next read hands it over. */
-		if (h->has_moved_member && h->group == g && (uint32_t)h->tgid == tgid)
-			(void)remote_file_of(fs, req, h, 0);
-		fs->has_moved_members |= h->has_moved_member;
+	if (f->h->kind == NODE_STREAM || f->h->kind == NODE_JOIN)
+		member_put_opening(&a->body, &o);
+}
+
+void remote_member_opened(struct remote_file *f, const uint8_t *extra, size_t len)
+{
+	f->gets_state = (f->h->kind == NODE_STREAM || f->h->kind == NODE_JOIN) && len > 2 &&
+			*extra == MEMBER_HAS_STATE;
+	buf_reset(&f->state);
+	if (!f->gets_state)
+		return;
+	member_take_trailer(&f->state, extra + 2, len - 2);
+	if (extra[1] == MEMBER_RESUMED) {
+		f->is_torn = f->is_stale_due;
+		f->is_stale_due = false;
 	}
+}
+
+void remote_put_state(struct fs *fs, const struct handle *h, struct buf *out)
+{
+	const struct remote_file *f = h->priv;
+
+	buf_put(out, f->state.data, f->state.len);
+}
+
+/* A mount that shuts down does not return, so the group must not wait for its members. */
+int remote_drain(struct fs *fs, struct handle *h, struct be_why *why)
+{
+	struct remote_file *f = h->priv;
+	struct fuse_release_in in = { .fh = f->fh };
+
+	if (!fs->ends || !f->fh || !f->state.len || h->is_socket_member)
+		return 0;
+	remote_ask(f->r, NULL, NULL, FUSE_RELEASE, &in, sizeof(in));
+	f->fh = 0;
+	f->is_refused = true;
+	return 0;
+}
+
+bool remote_is_closing(const struct fs *fs)
+{
+	const struct remote *r;
+
+	for (uint32_t i = 0; fs->remote && (r = remote_at(fs, i)); i++)
+		LIST_FOREACH(pos, &r->requests)
+			if (LIST_ENTRY(pos, struct remote_req, link)->head.opcode == FUSE_RELEASE)
+				return true;
+	return false;
+}
+
+static bool is_member(const struct remote_file *f)
+{
+	return f->h->kind == NODE_STREAM || f->state.len;
 }
 
 bool remote_adopt_streams(struct fs *fs, fuse_req_t req, const struct be_group *g)
@@ -30,15 +76,15 @@ bool remote_adopt_streams(struct fs *fs, fuse_req_t req, const struct be_group *
 	const struct remote *r = fs->remote && !fs_is_guest(fs) ? remote_of(fs, key) : NULL;
 	struct fuse_in_header who = { 0 };
 
-	if (!r || (list_is_empty(&r->files) && !fs->has_moved_members))
+	if (r && fs->has_lost_members)
+		remote_take_lost(fs);
+	if (!r || list_is_empty(&r->files))
 		return false;
 	remote_set_who(req, &who);
-	if (fs->has_moved_members && !session_is_hidden((int32_t)who.pid))
-		adopt(fs, req, g, who.pid);
 	LIST_FOREACH(pos, &r->files) {
 		const struct remote_file *f = LIST_ENTRY(pos, struct remote_file, link);
 
-		if (f->h->kind == NODE_STREAM && f->h->group == g && f->who.pid == who.pid)
+		if (is_member(f) && f->h->group == g && f->who.pid == who.pid)
 			return true;
 	}
 	return false;
@@ -70,7 +116,7 @@ bool remote_waits_for_member(struct remote *r, const struct remote_req *a)
 	LIST_FOREACH(pos, &r->files) {
 		struct remote_file *f = LIST_ENTRY(pos, struct remote_file, link);
 
-		if ((f->fh && !f->is_opening) || f->is_refused || f->h->kind != NODE_STREAM)
+		if ((f->fh && !f->is_opening) || f->is_refused || !is_member(f))
 			continue;
 		r->has_absent = true;
 		if (f->who.pid != a->head.pid)

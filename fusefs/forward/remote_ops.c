@@ -96,7 +96,7 @@ static void attach(struct fs *fs, struct handle *h, struct remote_file *f)
 {
 	handle_set_ops(fs, h, &remote_file_ops, f);
 	h->mode = READ_REMOTE;
-	h->has_lost_worker = h->has_moved_member = false;
+	h->has_lost_member = false;
 }
 
 /* The files under groups/ that the coordinator serves. */
@@ -123,10 +123,10 @@ static bool is_remote_kind(enum node_kind kind)
 
 bool remote_takes(struct fs *fs, fuse_req_t req, struct handle *h)
 {
-	/* The guest's own mount reclaims the leases. */
-	if (h->is_guests_worker)
+	/* The guest's own mount reopens the file. */
+	if (h->is_guests_member)
 		return false;
-	if (h->ops == &remote_file_ops || h->has_lost_worker || is_for_producers(fs, h->kind) ||
+	if (h->ops == &remote_file_ops || h->has_lost_member || is_for_producers(fs, h->kind) ||
 	    (remote_has_transactions(fs) && remote_is_of_transaction(h)))
 		return true;
 	if (!is_remote_kind(h->kind) || h->mode == READ_TEXT)
@@ -137,7 +137,7 @@ bool remote_takes(struct fs *fs, fuse_req_t req, struct handle *h)
 }
 
 /* Returns the file's forwarding state. A file that was opened locally is handed over first. req
- * may be NULL for a worker's file. */
+ * may be NULL for the file of a member or a worker. */
 struct remote_file *remote_file_of(struct fs *fs, fuse_req_t req, struct handle *h, uint64_t off)
 {
 	uint32_t flags = h->can_read && h->can_write ? O_RDWR : h->can_write ? O_WRONLY : O_RDONLY;
@@ -152,16 +152,20 @@ struct remote_file *remote_file_of(struct fs *fs, fuse_req_t req, struct handle 
 	state.join = &f->join;
 	if (h->ops->hand_over)
 		h->ops->hand_over(h, &state);
-	if (h->mode == READ_QUEUE) {
+	if (h->ops->put_state)
+		h->ops->put_state(fs, h, &f->state);
+	if (buf_err(&f->state))
+		buf_reset(&f->state);
+	if (h->mode == READ_QUEUE)
+		put_thread(&f->caller, state.opener.pid);
+	else if (h->member)
+		fs->groups->member_caller(fs->groups->ctx, h->member, &f->caller, &state.opener);
+	if (h->mode == READ_QUEUE || h->member)
 		f->who = (struct fuse_in_header){ .uid = state.opener.uid,
 						  .gid = state.opener.gid,
 						  .pid = (uint32_t)state.opener.tgid };
-		put_thread(&f->caller, state.opener.pid);
-	} else {
+	else
 		remote_set_who(req, &f->who);
-		if (h->kind == NODE_STREAM)
-			put_thread(&f->caller, fuse_req_ctx(req)->pid);
-	}
 	f->next = state.next;
 	f->base = state.base;
 	f->is_stale_due = state.is_torn;
@@ -177,7 +181,7 @@ void remote_take_lost(struct fs *fs)
 	LIST_FOREACH(pos, &fs->handles) {
 		struct handle *h = LIST_ENTRY(pos, struct handle, link);
 
-		if (h->has_lost_worker && !h->is_guests_worker)
+		if (h->has_lost_member && !h->is_guests_member)
 			remote_file_of(fs, NULL, h, 0);
 	}
 }
@@ -185,7 +189,12 @@ void remote_take_lost(struct fs *fs)
 void remote_open(struct fs *fs, fuse_req_t req, struct handle *h, int flags)
 {
 	struct remote_file *f = remote_file_new(fs, h, (uint32_t)flags);
+	struct member_opening o;
 
+	if (f && h->kind == NODE_JOIN && member_get_opening(fs, h, &o)) {
+		h->is_socket_member = o.is_socket;
+		buf_put(&f->state, o.state, o.state_len);
+	}
 	if (f) {
 		attach(fs, h, f);
 		remote_set_who(req, &f->who);
@@ -199,7 +208,8 @@ void remote_open(struct fs *fs, fuse_req_t req, struct handle *h, int flags)
 
 bool remote_is_cut(struct fs *fs, struct remote_file *f, uint64_t off)
 {
-	if (!f->is_stale_due)
+	/* With a state, the next coordinator may be able to finish the record. */
+	if (!f->is_stale_due || (f->state.len && !f->fh))
 		return false;
 	f->is_stale_due = false;
 	remote_put(fs, f);
@@ -336,7 +346,8 @@ static void remote_poll(struct fs *fs, fuse_req_t req, struct handle *h, struct 
 		fuse_reply_err(req, ENOMEM);
 }
 
-/* The state of a forwarded file in the relay. The last `join` request follows it. */
+/* The state of a forwarded file in the relay. The last `join` request and a member's state follow
+ * it. */
 struct saved_remote {
 	struct fuse_in_header who;
 	uint32_t is_torn; /* 2: a text was read to its end */
@@ -353,7 +364,9 @@ void remote_put(struct fs *fs, const struct remote_file *f)
 				  .unique = f->unique,
 				  .pos = f->pos,
 				  .is_in_doubt = f->is_in_doubt };
-	struct iovec iov[] = { { &k, sizeof(k) }, { f->join.data, f->join.len } };
+	struct iovec iov[] = { { &k, sizeof(k) },
+			       { f->join.data, f->join.len },
+			       { f->state.data, f->state.len } };
 
 	if (!fs->relay)
 		return;
@@ -363,7 +376,7 @@ void remote_put(struct fs *fs, const struct remote_file *f)
 		iov[1] = (struct iovec){ f->h->path, k.join_len };
 	}
 	relay_put_frontier(fs, f->h, f->next);
-	relay_put_bytes(fs, f->h, iov, 2);
+	relay_put_bytes(fs, f->h, iov, ARRAY_CNT(iov));
 }
 
 /* Restores the saved state. A file that was opened locally has saved it in its own format. */
@@ -385,10 +398,13 @@ static int restore_saved(struct fs *fs, struct remote_file *f)
 		f->pos = k->pos;
 		f->is_in_doubt = k->is_in_doubt;
 		buf_put(&f->join, k + 1, k->join_len);
+		buf_put(&f->state, b.data + sizeof(*k) + k->join_len,
+			b.len - sizeof(*k) - k->join_len);
 	} else if (!r && f->h->ops->hand_over_saved) {
 		struct handover state = { .next = f->next, .join = &f->join };
 
 		f->h->ops->hand_over_saved(&b, &state);
+		buf_put(&f->state, b.data, state.has_claim ? b.len : 0);
 		f->is_stale_due = state.is_torn;
 	}
 	buf_fini(&b);
@@ -409,7 +425,7 @@ static int remote_resume(struct fs *fs, struct handle *h, const struct relay_fil
 	f->next = saved->frontier;
 	r = restore_saved(fs, f);
 	/* A roll call reopens the file before its process makes a request. */
-	if (h->group && h->group->is_queue && f->who.pid)
+	if (h->group && (h->group->is_queue || f->state.len) && f->who.pid)
 		put_thread(&f->caller, (int32_t)f->who.pid);
 	if (!r && remote_is_of_transaction(h) && f->join.len) {
 		char *path = strdup((char *)f->join.data);
@@ -439,6 +455,8 @@ static void remote_close(struct fs *fs, struct handle *h)
 		return;
 	r = f->r;
 	in.fh = f->fh;
+	if (member_close_reason(fs, h) == BE_CLOSE_RESTART)
+		in.release_flags = MEMBER_RELEASE_RESTART;
 	LIST_FOREACH_SAFE(pos, tmp, &r->requests) {
 		struct remote_req *a = LIST_ENTRY(pos, struct remote_req, link);
 
@@ -480,6 +498,8 @@ static void read_file(struct fs *fs, fuse_req_t req, struct handle *h, size_t si
 /* There is no open(): remote_open() replies later, when the other broker has answered. */
 const struct file_ops remote_file_ops = {
 	.release = remote_close,
+	.drain = remote_drain,
+	.put_state = remote_put_state,
 	.read = read_file,
 	.write = remote_write,
 	.fsync = remote_fsync,
@@ -499,7 +519,8 @@ void remote_end(struct fs *fs)
 
 			if (a->req)
 				fuse_reply_err(a->req, ENOTCONN);
-			remote_req_free(a);
+			if (a->head.opcode != FUSE_RELEASE)
+				remote_req_free(a);
 		}
 	}
 }

@@ -35,9 +35,12 @@ void remote_free(struct fs *fs)
 	if (!fs->remote)
 		return;
 	remote_end(fs);
-	for (uint32_t i = 0; (r = remote_at(fs, i)); i++)
+	for (uint32_t i = 0; (r = remote_at(fs, i)); i++) {
+		LIST_FOREACH_SAFE(pos, tmp, &r->requests)
+			remote_req_free(LIST_ENTRY(pos, struct remote_req, link));
 		LIST_FOREACH_SAFE(pos, tmp, &r->files)
 			remote_file_free(LIST_ENTRY(pos, struct remote_file, link));
+	}
 	for (unsigned i = 0; i < REMOTE_FOR_CNT; i++)
 		free(fs->remote[i].shards);
 	free(fs->remote);

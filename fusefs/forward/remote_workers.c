@@ -35,9 +35,10 @@ void remote_answer_roll_call(struct remote *r)
 
 	LIST_FOREACH(pos, &r->files) {
 		struct remote_file *f = LIST_ENTRY(pos, struct remote_file, link);
+		bool is_worker =
+			f->h->kind == NODE_STREAM && (f->join.len || f->h->group->is_queue);
 
-		if (f->h->kind != NODE_STREAM || !(f->join.len || f->h->group->is_queue) ||
-		    f->is_refused)
+		if (!(is_worker || f->state.len) || f->is_refused)
 			continue;
 		if (!f->fh && !f->is_opening)
 			(void)remote_open_there(r, f, NULL);

@@ -30,12 +30,6 @@ static int join_new(struct handle *h)
 	return h->priv ? 0 : -ENOMEM;
 }
 
-static int join_open(struct fs *fs, struct handle *h, const struct where *w, struct be_caller *c,
-		     struct be_why *why)
-{
-	return join_new(h);
-}
-
 static void join_close(struct fs *fs, struct handle *h)
 {
 	struct join *j = h->priv;
@@ -56,55 +50,119 @@ struct saved_join {
 	int32_t tid, tgid;
 };
 
-static void put_join(struct fs *fs, const struct handle *h)
+static void encode(struct fs *fs, const struct handle *h, struct buf *out)
 {
 	const struct join *j = h->priv;
-	const char *id = h->member ? fs->groups->member_id(fs->groups->ctx, h->member) : "";
 	struct saved_join k = { .unique = j->unique,
 				.before = j->before,
 				.given = j->given,
-				.id_len = (uint32_t)strlen(id),
 				.first_len = (uint32_t)j->first.len,
 				.last_len = (uint32_t)j->last.len,
 				.line_len = (uint32_t)j->line.len,
 				.tid = h->tid,
 				.tgid = h->tgid };
+	struct be_claim claim;
+	const char *id = fs->groups->member_claim(fs->groups->ctx, h->member, &claim);
+	size_t start = out->len;
 
-	if (fs->relay)
-		relay_put_bytes(fs, h,
-				(struct iovec[]){ { &k, sizeof(k) },
-						  { (void *)(uintptr_t)id, k.id_len },
-						  { j->first.data, k.first_len },
-						  { j->last.data, k.last_len },
-						  { j->line.data, k.line_len } },
-				5);
+	buf_put(out, &k, sizeof(k));
+	if (claim.token)
+		member_put_claim(out, id, &claim);
+	else
+		buf_put_str(out, fs->groups->member_id(fs->groups->ctx, h->member));
+	k.id_len = (uint32_t)(out->len - start - sizeof(k));
+	if (!buf_err(out))
+		memcpy(out->data + start, &k, sizeof(k));
+	buf_put(out, j->first.data, k.first_len);
+	buf_put(out, j->last.data, k.last_len);
+	buf_put(out, j->line.data, k.line_len);
+}
+
+static void put_join(struct fs *fs, struct handle *h)
+{
+	struct buf *b = fs->relay ? &fs->relay->scratch : NULL;
+
+	h->is_state_new = true;
+	if (!b)
+		return;
+	buf_reset(b);
+	encode(fs, h, b);
+	if (!buf_err(b))
+		relay_put_bytes(fs, h, &(struct iovec){ b->data, b->len }, 1);
+}
+
+static void join_put_state(struct fs *fs, const struct handle *h, struct buf *out)
+{
+	struct be_claim claim = { 0 };
+
+	if (h->member)
+		fs->groups->member_claim(fs->groups->ctx, h->member, &claim);
+	if (claim.token)
+		encode(fs, h, out);
+}
+
+/* Restores the requests and the line, which start at `text`. */
+static int take_texts(struct join *j, const struct saved_join *k, const char *text,
+		      struct be_joined *ret)
+{
+	*ret = (struct be_joined){ .first = text,
+				   .last = text + k->first_len,
+				   .line = text + k->first_len + k->last_len,
+				   .first_len = k->first_len,
+				   .last_len = k->last_len,
+				   .line_len = k->line_len };
+	j->given = k->given;
+	buf_put(&j->first, ret->first, ret->first_len);
+	buf_put(&j->last, ret->last, ret->last_len);
+	buf_put(&j->line, ret->line, ret->line_len);
+	return buf_err(&j->first) || buf_err(&j->last) || buf_err(&j->line) ? -ENOMEM : 0;
 }
 
 static int resume_join(struct fs *fs, struct handle *h, const struct buf *b, struct be_caller c)
 {
 	const struct saved_join *k = (const void *)b->data;
-	const char *text = (const char *)(k + 1) + k->id_len;
-	struct be_joined was = { .first = text,
-				 .last = text + k->first_len,
-				 .line = text + k->first_len + k->last_len,
-				 .first_len = k->first_len,
-				 .last_len = k->last_len,
-				 .line_len = k->line_len };
 	struct join *j = h->priv;
 	char id[GROUP_NAME_MAX + 1];
+	struct be_joined was;
 
 	snprintf(id, sizeof(id), "%.*s", (int)k->id_len, (const char *)(k + 1));
 	j->unique = k->unique;
 	j->before = k->before;
-	j->given = k->given;
-	buf_put(&j->first, was.first, was.first_len);
-	buf_put(&j->last, was.last, was.last_len);
-	buf_put(&j->line, was.line, was.line_len);
-	if (buf_err(&j->first) || buf_err(&j->last) || buf_err(&j->line))
+	if (take_texts(j, k, (const char *)(k + 1) + k->id_len, &was))
 		return -ENOMEM;
 	c.pid = h->tid = k->tid;
 	c.tgid = h->tgid = k->tgid;
 	return fs->groups->member_rejoin(fs->groups->ctx, h->group, id, &was, &c, h, &h->member);
+}
+
+/* With a state, the file continues as its member. */
+static int join_open(struct fs *fs, struct handle *h, const struct where *w, struct be_caller *c,
+		     struct be_why *why)
+{
+	struct member_opening o;
+	struct be_claim claim;
+	struct be_joined was;
+	struct saved_join k;
+	struct cursor cur;
+	const char *id;
+	int r = join_new(h);
+
+	member_begin_open(fs, h, &o);
+	if (r || !o.state_len)
+		return r;
+	if (o.state_len < sizeof(k))
+		return -EBADMSG;
+	memcpy(&k, o.state, sizeof(k));
+	if (o.state_len != sizeof(k) + k.id_len + k.first_len + k.last_len + k.line_len)
+		return -EBADMSG;
+	cur_init(&cur, o.state + sizeof(k), k.id_len);
+	if (!member_get_claim(&cur, &id, &claim))
+		return -EBADMSG;
+	member_set_caller(fs, h, c);
+	r = take_texts(h->priv, &k, id + k.id_len, &was);
+	return r ? r
+		 : fs->groups->member_reclaim(fs->groups->ctx, h->group, id, &claim, NULL, &was, c,
+					      h, &h->member, why);
 }
 
 static void join_hand_over_saved(const struct buf *kept, struct handover *state)
@@ -112,6 +170,7 @@ static void join_hand_over_saved(const struct buf *kept, struct handover *state)
 	const struct saved_join *k = (const void *)kept->data;
 	const char *first = (const char *)(k + 1) + k->id_len;
 
+	state->has_claim = memchr(k + 1, 0, k->id_len);
 	if (k->last_len)
 		buf_put(state->join, first + k->first_len, k->last_len);
 	else
@@ -143,9 +202,9 @@ static void join_write(struct fs *fs, fuse_req_t req, struct handle *h, const st
 	int r;
 
 	fs_caller(req, &c);
-	c.tgid = handle_tgid(h, c.pid);
+	member_set_caller(fs, h, &c);
 	text = h->member ? &j->last : &j->first;
-	r = buf_reserve(text, wr->len);
+	r = h->has_lost_member ? -EHOSTUNREACH : buf_reserve(text, wr->len);
 	if (!r)
 		r = fs->groups->member_join(fs->groups->ctx, h->group, wr->data, wr->len, &c, h,
 					    &h->member, &why);
@@ -203,14 +262,19 @@ static void join_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t si
 	}
 	buf_reset(&j->line);
 	j->given = 0;
-	r = fs->groups->member_begin(fs->groups->ctx, h->member,
-				     handle_tgid(h, fuse_req_ctx(req)->pid), &why);
+	r = h->has_lost_member
+		    ? -EHOSTUNREACH
+		    : fs->groups->member_begin(fs->groups->ctx, h->member,
+					       handle_tgid(h, fuse_req_ctx(req)->pid), &why);
 	if (!r)
 		r = fs->groups->member_line(fs->groups->ctx, h->member, &j->line);
 	if (r == -ENOMSG) {
 		consume_wait(fs, req, h, size, 0, flags, p);
 		return;
 	}
+	/* The member may have joined again. */
+	if (r == -ESTALE && fs->remote)
+		put_join(fs, h);
 	if (r) {
 		consume_fail(fs, req, h, p, r, *why.text ? why.text : "the read failed");
 	} else {
@@ -243,6 +307,8 @@ static void join_hand_over(const struct handle *h, struct handover *state)
 const struct file_ops join_file_ops = {
 	.open = join_open,
 	.release = join_close,
+	.drain = member_drain,
+	.put_state = join_put_state,
 	.write = join_write,
 	.is_readable = join_ready,
 	.read = consume_begin_read,

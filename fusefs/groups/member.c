@@ -14,14 +14,21 @@ static int member_open(struct fs *fs, struct handle *h, const struct where *w, s
 {
 	char topic[NODE_NAME_MAX + 1];
 	size_t len = view_stem_len(h->name, h->view.format);
+	struct member_opening o;
 	int r;
 
 	snprintf(topic, sizeof(topic), "%.*s", (int)len, h->name);
-	c->tgid = handle_tgid(h, c->pid);
+	member_begin_open(fs, h, &o);
+	member_set_caller(fs, h, c);
 	h->mode = READ_MEMBER;
 	h->priv = calloc(1, sizeof(struct stream));
 	if (!h->priv)
 		return -ENOMEM;
+	h->frontier = stream_of(h)->text_start = o.pos;
+	stream_of(h)->is_unplaced = o.pos > 0;
+	r = member_reclaim(fs, h, &o, topic, c, why);
+	if (r || h->member)
+		return r;
 	r = fs->groups->member_open(fs->groups->ctx, h->group, topic, c, h, &h->member, why);
 	if (!r && *why->text)
 		fs_note(fs, -ENOENT, c, h, why->text);
@@ -65,8 +72,17 @@ static void member_close(struct fs *fs, struct handle *h)
 void member_leave(struct fs *fs, struct handle *h)
 {
 	if (h->member)
-		fs->groups->member_close(fs->groups->ctx, h->member);
+		fs->groups->member_close(fs->groups->ctx, h->member, member_close_reason(fs, h));
 	h->member = NULL;
+}
+
+int member_drain(struct fs *fs, struct handle *h, struct be_why *why)
+{
+	if (fs->ends && h->member && !h->is_guests_member && !h->is_socket_member) {
+		member_flush(fs);
+		fs->groups->member_quit(fs->groups->ctx, h->member);
+	}
+	return 0;
 }
 
 static bool waits(const struct handle *h)
@@ -115,8 +131,11 @@ void fs_on_member_seek(struct fs *fs, void *owner, struct be_partition *p, int64
 		return;
 	s->sought = true;
 	g = member_find_give(h, p);
-	if (g)
+	if (g) {
 		g->seek_to = off;
+		g->epoch = -1;
+		g->is_unchecked = false;
+	}
 	for (uint32_t i = 0; g && i < s->span_cnt; i++) {
 		if (s->spans[i].g == g)
 			s->spans[i].is_void = true;
@@ -135,6 +154,7 @@ struct give *give_new(struct handle *h, const struct be_share *share)
 	g->since = share->since;
 	g->held = true;
 	g->told = g->seek_to = -1;
+	g->epoch = -1;
 	topic_ref(g->part->topic);
 	list_put(&g->part->feeds, &g->feed);
 	return g;
@@ -220,6 +240,7 @@ int member_reconcile(struct fs *fs, struct handle *h)
 	struct give **held;
 	unsigned held_cnt;
 
+	fs->groups->member_claim(fs->groups->ctx, h->member, &s->claim);
 	if (cnt < 0 || is_same(s, (unsigned)cnt))
 		return MIN(cnt, 0);
 	held = malloc(MAX((unsigned)cnt, 1U) * sizeof(struct give *));
@@ -266,6 +287,11 @@ int member_give(struct take *t, struct give *g, int64_t off, int64_t to)
 	r = fs->groups->member_given(fs->groups->ctx, h->member, g->part, to, &t->why);
 	if (r == -EINPROGRESS)
 		g->promised = to;
+	if (!r && stream_of(h)->claim.token) {
+		g->epoch = fs->groups->epoch_before(g->part, to);
+		if (g->epoch < 0)
+			g->epoch = part_leader_epoch(g->part);
+	}
 	if (!r)
 		g->part->records_out += (uint64_t)(to - off);
 	return r;
@@ -310,12 +336,10 @@ int member_overtaken(struct take *t, struct give *g)
  */
 static int position(struct fs *fs, struct handle *h, struct give *g, struct be_why *why)
 {
-	int r = 0;
+	int r = part_is_away(g->part) ? -EINPROGRESS : give_check(fs, g);
 
-	if (part_is_away(g->part))
-		return -EINPROGRESS;
-	if (g->positioned)
-		return 0;
+	if (r || g->positioned)
+		return r;
 	if (!part_has_ends(g->part))
 		r = part_open(g->part, why);
 	if (!r)
@@ -403,6 +427,7 @@ static int serve_new(struct take *t)
 	struct give *g = NULL;
 	int r;
 
+	t->h->is_state_new = true;
 	/* Of a topic that is gone member_reconcile() says so, for the record that was begun too. */
 	if (s->half && !(s->half->held && s->half->part->topic->deleted))
 		return lines_half(t);
@@ -448,23 +473,43 @@ static bool is_of_dead_topic(struct take *t)
 	return true;
 }
 
+/* The part of a read that applies only to a stream from another coordinator. */
+static int begin_reopened(struct take *t)
+{
+	struct stream *s = stream_of(t->h);
+	struct give *g = s->dealt_cnt < s->span_cnt ? s->spans[s->span_cnt - 1].g : s->half;
+	int r = g ? give_check(t->fs, g) : 0;
+
+	if (s->is_unplaced)
+		t->h->frontier = s->text_start = MIN(t->off, t->h->frontier);
+	s->is_unplaced = false;
+	/* New records can come from the other partitions meanwhile. */
+	return r == -EINPROGRESS && t->off >= t->h->frontier && !s->half ? 0 : r;
+}
+
 /* 0: answered; -ENOMSG, -EINPROGRESS: it has to wait; -EAGAIN: for pages; others: refused. */
 static int serve(struct take *t)
 {
 	struct handle *h = t->h;
 	struct stream *s = stream_of(h);
 	bool is_text = h->view.format != VIEW_LINES;
-	uint64_t start = is_text ? s->text_start : s->span_cnt ? s->spans[0].start : h->frontier;
-	int r = t->fs->groups->member_begin(t->fs->groups->ctx, h->member,
-					    handle_tgid(h, fuse_req_ctx(t->req)->pid), &t->why);
+	uint64_t start;
+	int r;
 
+	if (h->has_lost_member)
+		return -EHOSTUNREACH;
+	r = t->fs->groups->member_begin(t->fs->groups->ctx, h->member,
+					handle_tgid(h, fuse_req_ctx(t->req)->pid), &t->why);
 	/* It may have joined anew: nothing that it held before is its own. */
 	if (r == -ESTALE) {
 		lose_all(t->fs, s);
-		h->has_moved_member = false;
+		h->is_state_new = true;
 	}
+	if (!r)
+		r = begin_reopened(t);
 	if (r)
 		return r;
+	start = is_text ? s->text_start : s->span_cnt ? s->spans[0].start : h->frontier;
 	if (t->off > h->frontier || t->off < start)
 		return -ESPIPE;
 	if (s->sought)
@@ -575,6 +620,8 @@ static void hand_over(const struct handle *h, struct handover *state)
 const struct file_ops stream_file_ops = {
 	.open = member_open,
 	.release = member_close,
+	.drain = member_drain,
+	.put_state = member_put_state,
 	.is_readable = member_ready,
 	.read = consume_begin_read,
 	.forward_read = remote_takes_read,

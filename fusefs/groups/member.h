@@ -28,7 +28,7 @@
 #ifndef TOPICFS_FUSEFS_MEMBER_H
 #define TOPICFS_FUSEFS_MEMBER_H
 
-#include "fusefs/file_ops.h"
+#include "fusefs/groups/member_state.h"
 #include "fusefs/read/answer.h"
 
 struct give {
@@ -44,6 +44,9 @@ struct give {
 	int64_t promised; /* a read has committed up to there, and waits to give it */
 	int64_t told;	  /* where it began, or what member_dealt() was or will be told last */
 	uint32_t spans;	  /* how many name it */
+	int32_t epoch; /* of the record before `next`; -1 until one is delivered, and after a seek
+			*/
+	bool is_unchecked; /* `next` is from another coordinator; see give_check() */
 };
 
 struct span {
@@ -67,7 +70,9 @@ struct stream {
 	uint32_t span_cnt, span_cap;
 	uint32_t dealt_cnt; /* the first of them that are dealt with */
 	bool sought;
-	int due; /* an errno for the next read, and its sentence */
+	bool is_unplaced;      /* it was reopened without spans, so it continues at its next read */
+	struct be_claim claim; /* as of the last member_reconcile() */
+	int due;	       /* an errno for the next read, and its sentence */
 	struct be_why due_why;
 	/* json and msg: what was rendered, and the position of its first byte */
 	struct buf text;
@@ -96,6 +101,9 @@ static inline struct stream *stream_of(const struct handle *h)
 
 /* Leaves the group, for a stream or `join`. Does nothing if the file has not joined. */
 void member_leave(struct fs *fs, struct handle *h);
+/* As file_ops.drain: at shutdown, the member leaves while the other brokers can still be notified.
+ */
+int member_drain(struct fs *fs, struct handle *h, struct be_why *why);
 /* Tells the broker what it was not told yet of what has been dealt with. */
 void member_flush(struct fs *fs);
 /* A read of a member's file was answered; was interrupted while it waited. */
@@ -135,6 +143,15 @@ void member_put(struct fs *fs, const struct handle *h);
 /* The process before has opened it, and h is as it was there; or why not. */
 MUST_CHECK int member_resume(struct fs *fs, struct handle *h, const struct relay_file *saved,
 			     const struct be_caller *c);
+/* As file_ops.put_state. */
+void member_put_state(struct fs *fs, const struct handle *h, struct buf *out);
+/* Continues the stream from a state. Leaves h->member NULL if the state has no valid claim. */
+MUST_CHECK int member_reclaim(struct fs *fs, struct handle *h, const struct member_opening *o,
+			      const char *topic, const struct be_caller *c, struct be_why *why);
+/* Checks that the log still has the records before a position from another coordinator. Otherwise
+ * the partition restarts at the committed offset. Returns -EAGAIN, or -EINPROGRESS until the log
+ * catches up. */
+int give_check(struct fs *fs, struct give *g);
 /* As file_ops.hand_over_saved. */
 void member_hand_over_saved(const struct buf *kept, struct handover *state);
 /* Has the logs open of what it may ask for again. -EAGAIN. */

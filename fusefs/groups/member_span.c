@@ -136,7 +136,7 @@ void member_flush(struct fs *fs)
 	struct give *g = fs->late;
 
 	fs->late = NULL;
-	if (g && g->held)
+	if (g && g->held && !g->is_unchecked)
 		fs->groups->member_dealt(fs->groups->ctx, g->h->member, g->part, g->told);
 }
 

@@ -85,7 +85,7 @@ static int file_new(struct fs *fs, struct handle *h, const struct be_caller *c)
 	h->priv = f;
 	if (!f)
 		return -ENOMEM;
-	h->is_guests_worker = fs_is_guest(fs);
+	h->is_guests_member = fs_is_guest(fs);
 	f->opener = *c;
 	return 0;
 }
@@ -127,12 +127,9 @@ static int worker_open(struct fs *fs, struct handle *h, const struct where *w, s
 static void worker_close(struct fs *fs, struct handle *h)
 {
 	struct worker_file *f = h->priv;
-	const struct guest *g = guest_of(fs);
 
-	/* A forwarded file is also closed when its session or this broker ends. */
 	if (f && f->worker)
-		fs->be.queues->close(fs->groups->ctx, f->worker,
-				     h->is_guests_worker && (!g || g->is_ending));
+		fs->be.queues->close(fs->groups->ctx, f->worker, member_close_reason(fs, h));
 	member_leave(fs, h);
 	if (f) {
 		buf_fini(&f->text);
@@ -182,11 +179,11 @@ static void worker_write(struct fs *fs, fuse_req_t req, struct handle *h,
 	int r = -EBADF;
 
 	fs_caller(req, &c);
-	if (h->has_lost_worker) {
+	if (h->has_lost_member) {
 		r = -EHOSTUNREACH;
 	} else if (!is_stream(h)) {
 		r = set_request(fs, h, &c, wr->data, wr->len, &why);
-	} else if (h->is_guests_worker && !f->text.len) {
+	} else if (h->is_guests_member && !f->text.len) {
 		r = reclaim(fs, h, wr->data, wr->len);
 		f->is_reclaimed = true;
 		update_state(fs, h);
@@ -324,7 +321,7 @@ static int begin_read(struct fs *fs, fuse_req_t req, struct handle *h, uint64_t 
 {
 	struct worker_file *f = h->priv;
 
-	if (h->has_lost_worker)
+	if (h->has_lost_member)
 		return -EHOSTUNREACH;
 	if (!f->worker)
 		return -EINVAL;
@@ -366,7 +363,7 @@ static bool worker_is_readable(struct fs *fs, struct handle *h)
 {
 	struct worker_file *f = h->priv;
 
-	if (h->has_lost_worker || f->is_cut || f->is_unconfirmed ||
+	if (h->has_lost_member || f->is_cut || f->is_unconfirmed ||
 	    h->frontier < worker_text_end(f))
 		return true;
 	return f->worker && fs->be.queues->poll(fs->groups->ctx, f->worker);

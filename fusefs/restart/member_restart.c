@@ -5,6 +5,9 @@
  *   head | id, padded to 8 bytes | gives | spans | text (json and msg only)
  *
  * groups/member.h defines gives and spans.
+ *
+ * In a cluster, the same state moves to the next coordinator (groups/member_state.h). The id is
+ * then followed by the claim, the topic ID, and the le32 leader epoch of each assigned give.
  */
 #include "fusefs/backend_groups.h"
 #include "fusefs/backend_topics.h"
@@ -96,24 +99,38 @@ static void put_spans(struct buf *out, const struct stream *s, const struct give
 	}
 }
 
-void member_put(struct fs *fs, const struct handle *h)
+static void put_id(struct fs *fs, const struct handle *h, struct buf *out)
 {
 	const struct stream *s = stream_of(h);
-	const struct give **all;
+	const struct be_topic *t = s->held_cnt ? s->held[0]->part->topic : NULL;
+	struct be_claim claim;
+	const char *id = fs->groups->member_claim(fs->groups->ctx, h->member, &claim);
+
+	if (!claim.token) {
+		buf_put_str(out, fs->groups->member_id(fs->groups->ctx, h->member));
+		return;
+	}
+	claim.stamp = claim.token == s->claim.token ? s->claim.stamp : 0;
+	member_put_claim(out, id, &claim);
+	if (t)
+		buf_put(out, t->id, sizeof(t->id));
+	for (unsigned i = 0; i < s->held_cnt; i++)
+		buf_put_le32(out, (uint32_t)s->held[i]->epoch);
+}
+
+/* Appends the state up to its text, and returns the text. */
+static struct iovec encode(struct fs *fs, const struct handle *h, struct buf *b)
+{
+	const struct stream *s = stream_of(h);
+	const struct give **all =
+		calloc(s->held_cnt + (s->span_cnt - s->dealt_cnt) + 1, sizeof(struct give *));
 	struct saved_head head = { 0 };
 	uint8_t *text = NULL;
-	const char *id;
-	struct buf *b;
+	size_t start = b->len;
 
-	if (!fs->relay)
-		return;
-	all = calloc(s->held_cnt + (s->span_cnt - s->dealt_cnt) + 1, sizeof(struct give *));
-	b = &fs->relay->scratch;
-	buf_reset(b);
 	buf_put(b, &head, sizeof(head));
-	id = fs->groups->member_id(fs->groups->ctx, h->member);
-	head.id_len = (uint32_t)strlen(id);
-	buf_put(b, id, head.id_len);
+	put_id(fs, h, b);
+	head.id_len = (uint32_t)(b->len - start - sizeof(head));
 	buf_put_zero(b, -head.id_len & 7);
 	if (all) {
 		head.give_cnt = put_gives(b, fs, s, all);
@@ -133,13 +150,40 @@ void member_put(struct fs *fs, const struct handle *h)
 		head.text_len = s->text.len - skip;
 		text = s->text.data + skip;
 	}
-	if (!buf_err(b) && all) {
-		memcpy(b->data, &head, sizeof(head));
-		relay_put_frontier(fs, h, h->frontier);
-		relay_put_bytes(
-			fs, h, (struct iovec[]){ { b->data, b->len }, { text, head.text_len } }, 2);
-	}
+	if (!all)
+		b->err = -ENOMEM;
+	if (!buf_err(b))
+		memcpy(b->data + start, &head, sizeof(head));
 	free(all);
+	return (struct iovec){ text, head.text_len };
+}
+
+void member_put(struct fs *fs, const struct handle *h)
+{
+	struct iovec text;
+	struct buf *b;
+
+	if (!fs->relay || h->is_guests_member)
+		return;
+	b = &fs->relay->scratch;
+	buf_reset(b);
+	text = encode(fs, h, b);
+	if (buf_err(b))
+		return;
+	relay_put_frontier(fs, h, h->frontier);
+	relay_put_bytes(fs, h, (struct iovec[]){ { b->data, b->len }, text }, 2);
+}
+
+void member_put_state(struct fs *fs, const struct handle *h, struct buf *out)
+{
+	struct be_claim claim;
+	struct iovec text;
+
+	fs->groups->member_claim(fs->groups->ctx, h->member, &claim);
+	if (!claim.token)
+		return;
+	text = encode(fs, h, out);
+	buf_put(out, text.iov_base, text.iov_len);
 }
 
 /* Restores the saved state of a partition, whether or not it is still assigned. */
@@ -186,8 +230,6 @@ static int take(struct fs *fs, struct handle *h, const struct saved_head *head,
 	struct stream *s = stream_of(h);
 	int r = span_reserve(s, head->span_cnt);
 
-	for (uint32_t i = 0; !r && i < head->give_cnt; i++)
-		all[i] = take_give(fs, h, &gives[i]);
 	for (uint32_t i = 0; !r && i < head->span_cnt; i++) {
 		const struct saved_span *k = &spans[i];
 		struct span sp = { .start = k->start,
@@ -205,13 +247,13 @@ static int take(struct fs *fs, struct handle *h, const struct saved_head *head,
 		span_put(s, &sp);
 		owes[k->give] = true;
 	}
-	for (uint32_t i = 0; !r && i < head->give_cnt; i++) {
+	s->half = head->half ? all[head->half - 1] : NULL;
+	for (uint32_t i = 0; i < head->give_cnt; i++) {
 		if (all[i])
 			give_unref(fs, s, all[i]);
 	}
 	s->text_start = head->text_start;
 	buf_put(&s->text, spans + head->span_cnt, head->text_len);
-	s->half = head->half ? all[head->half - 1] : NULL;
 	s->half_off = head->half_off;
 	s->half_pos = head->half_pos;
 	s->half_end = head->half_end;
@@ -234,6 +276,8 @@ static int take_all(struct fs *fs, struct handle *h, const struct saved_head *he
 					      &h->member);
 	if (!r)
 		r = member_reconcile(fs, h);
+	for (uint32_t i = 0; !r && i < head->give_cnt; i++)
+		all[i] = take_give(fs, h, &gives[i]);
 	if (!r)
 		r = take(fs, h, head, gives, all, owes);
 	for (uint32_t i = 0; !r && i < stream_of(h)->held_cnt; i++) {
@@ -278,6 +322,7 @@ void member_hand_over_saved(const struct buf *kept, struct handover *state)
 	const struct saved_head *head = (const void *)kept->data;
 
 	state->is_torn = head->half || state->next < head->text_start + head->text_len;
+	state->has_claim = memchr(head + 1, 0, head->id_len);
 }
 
 int member_open_again(struct handle *h, struct be_why *why)
@@ -292,4 +337,196 @@ int member_open_again(struct handle *h, struct be_why *why)
 	if (s->half && part_open(s->half->part, &ignored) == -EAGAIN)
 		r = -EAGAIN;
 	return r;
+}
+
+/* ---- A state from another coordinator ---- */
+
+static const struct saved_give *gives_of(const struct saved_head *head)
+{
+	return (const void *)((const char *)(head + 1) + ((head->id_len + 7ULL) & ~7ULL));
+}
+
+static bool is_whole(const struct buf *state)
+{
+	const struct saved_head *head = (const void *)state->data;
+
+	return state->len >= sizeof(*head) && head->text_len <= state->len &&
+	       state->len == sizeof(*head) + ((head->id_len + 7ULL) & ~7ULL) +
+				     head->give_cnt * sizeof(struct saved_give) +
+				     head->span_cnt * sizeof(struct saved_span) + head->text_len;
+}
+
+/* Whether the gives and spans are consistent, and fit the stream and its topic. */
+static bool fits(const struct handle *h, const struct saved_head *head, const struct be_topic *t)
+{
+	const struct saved_give *gives = gives_of(head);
+	const struct saved_span *spans = (const void *)(gives + head->give_cnt);
+	bool is_lines = h->view.format == VIEW_LINES;
+	uint64_t end = head->text_start;
+
+	for (uint32_t i = 0; i < head->give_cnt; i++)
+		if (gives[i].topic != gives->topic || gives[i].partition >= t->part_cnt ||
+		    gives[i].next < 0)
+			return false;
+	for (const struct saved_span *k = spans; k < spans + head->span_cnt; end = k++->end)
+		if (k->give >= head->give_cnt || k->start != end || k->end < end || k->from < 0 ||
+		    k->to < k->from || k->is_lines != is_lines)
+			return false;
+	if (head->half &&
+	    (!is_lines || head->half > head->give_cnt || head->half_pos >= head->half_end))
+		return false;
+	return end <= INT64_MAX && head->text_len == (is_lines ? 0 : end - head->text_start);
+}
+
+/* A position is valid only if the member has had the partition ever since, without a seek.
+ * Otherwise the result is a lost give, which commits nothing. Returns NULL if out of memory. */
+static struct give *claim_give(struct fs *fs, struct handle *h, struct be_partition *p,
+			       const struct saved_give *k, int32_t epoch, uint64_t stamp)
+{
+	struct give *g = member_find_give(h, p);
+
+	if (g && epoch >= 0 && fs->groups->member_has_kept(fs->groups->ctx, h->member, p, stamp)) {
+		g->positioned = g->is_unchecked = true;
+		g->next = k->next;
+		g->told = k->told;
+		g->epoch = epoch;
+		return g;
+	}
+	g = give_new(h, &(struct be_share){ .part = p });
+	if (g)
+		give_lost(g);
+	return g;
+}
+
+/* Makes the coordinator wait for the unprocessed records before it moves their partition. */
+static void claim_progress(struct fs *fs, struct handle *h)
+{
+	struct stream *s = stream_of(h);
+	struct give *last = NULL;
+	struct be_why why;
+
+	for (unsigned i = 0; i < s->held_cnt; i++)
+		give_check(fs, s->held[i]);
+	for (uint32_t i = 0; i < s->span_cnt; i++) {
+		struct give *g = s->spans[i].g;
+
+		s->sought |= !g->held;
+		/* Only commit=on-read can fail here, and it has committed before the delivery. */
+		if (g != last && g->held && g->positioned)
+			fs->groups->member_given(fs->groups->ctx, h->member, g->part, g->next,
+						 &why);
+		last = g;
+	}
+}
+
+static int claim_all(struct fs *fs, struct handle *h, const struct saved_head *head,
+		     const struct be_topic *t, struct cursor *epochs, uint64_t stamp)
+{
+	const struct saved_give *gives = gives_of(head);
+	struct give **all = calloc(head->give_cnt + 1, sizeof(struct give *));
+	bool *owes = calloc(head->give_cnt + 1, 1);
+	struct stream *s = stream_of(h);
+	int r = all && owes ? member_reconcile(fs, h) : -ENOMEM;
+	uint64_t end;
+
+	for (uint32_t i = 0; !r && i < head->give_cnt; i++)
+		all[i] = claim_give(fs, h, t->parts[gives[i].partition], &gives[i],
+				    cur_left(epochs) ? (int32_t)cur_get_le32(epochs) : -1, stamp);
+	if (!r)
+		r = take(fs, h, head, gives, all, owes);
+	free(all);
+	free(owes);
+	if (r)
+		return r;
+	/* Only the text of a partly read record reaches past the frontier. */
+	end = s->span_cnt ? s->spans[s->span_cnt - 1].end : s->text_start;
+	h->frontier = head->text_len && s->span_cnt == 1 ? MIN(MAX(h->frontier, s->text_start), end)
+							 : end;
+	h->is_resumed = true;
+	s->is_unplaced = !s->span_cnt && !s->half;
+	claim_progress(fs, h);
+	return 0;
+}
+
+int member_reclaim(struct fs *fs, struct handle *h, const struct member_opening *o,
+		   const char *topic, const struct be_caller *c, struct be_why *why)
+{
+	const struct be_topic *t = fs->topics->find(fs->topics->ctx, topic);
+	const struct saved_head *head;
+	struct buf aligned = { 0 };
+	const uint8_t *topic_id;
+	struct be_claim claim;
+	struct cursor cur;
+	const char *id;
+	int r;
+
+	buf_put(&aligned, o->state, o->state_len);
+	head = (const void *)aligned.data;
+	r = buf_err(&aligned);
+	if (r || !is_whole(&aligned))
+		goto free_state;
+	cur_init(&cur, head + 1, head->id_len);
+	if (!member_get_claim(&cur, &id, &claim))
+		goto free_state;
+	/* A deferred commit of the file's previous session needs its member. */
+	member_flush(fs);
+	r = fs->groups->member_reclaim(fs->groups->ctx, h->group, id, &claim, topic, NULL, c, h,
+				       &h->member, why);
+	topic_id = cur_get(&cur, sizeof(t->id));
+	if (!r && !fs->groups->member_refuses(fs->groups->ctx, h->member) && t && !cur.err &&
+	    !memcmp(topic_id, t->id, sizeof(t->id)) && fits(h, head, t))
+		r = claim_all(fs, h, head, t, &cur, claim.stamp);
+free_state:
+	buf_fini(&aligned);
+	return r;
+}
+
+/* Finds the offset up to which the log has the delivered records. -ENODATA: it is behind. */
+static int find_kept(const struct give *g, int64_t *ret)
+{
+	struct be_partition *p = g->part;
+	struct be_why why;
+	int r = part_open(p, &why);
+
+	if (r || g->next <= part_view(p)->start)
+		return r;
+	r = p->far ? part_far_kept(p, g->next, g->epoch, ret)
+		   : part_find_lost(p, g->next, g->epoch, ret);
+	if (r && r != -ENODATA)
+		return r;
+	return *ret >= g->next && part_view(p)->end < g->next ? -ENODATA : 0;
+}
+
+int give_check(struct fs *fs, struct give *g)
+{
+	struct stream *s = stream_of(g->h);
+	int64_t kept = g->next;
+	int r;
+
+	if (!g->is_unchecked || !g->held || g->part->topic->deleted)
+		return 0;
+	r = part_is_away(g->part) ? -ENODATA : find_kept(g, &kept);
+	if (r == -EAGAIN || r == -ENODATA || r == -EHOSTUNREACH)
+		return r == -EAGAIN ? r : -EINPROGRESS;
+	g->is_unchecked = false;
+	if (!r && kept >= g->next) {
+		/* The previous coordinator's last commits may not have been replicated. */
+		if (g->told > 0)
+			fs->groups->member_dealt(fs->groups->ctx, g->h->member, g->part, g->told);
+		return 0;
+	}
+	if (fs->late == g)
+		fs->late = NULL;
+	g->positioned = false;
+	g->told = g->epoch = -1;
+	for (uint32_t i = 0; i < s->span_cnt; i++)
+		s->spans[i].is_void |= s->spans[i].g == g;
+	s->sought = true;
+	if (s->half == g) {
+		s->half = NULL;
+		s->due = -ESTALE;
+		snprintf(s->due_why.text, sizeof(s->due_why.text),
+			 "the log has lost the partly read record");
+	}
+	return 0;
 }

@@ -3,6 +3,8 @@
  */
 #include "fusefs/socket/service_impl.h"
 
+#include "fusefs/groups/member_state.h"
+
 #include <fcntl.h>
 #include <poll.h>
 
@@ -41,6 +43,8 @@ static void on_flushed(struct client *c)
 {
 	struct fuse_release_in in = { .fh = c->fh, .flags = c->flags };
 
+	if (c->is_draining && c->q.op != FILES_CLOSE)
+		in.release_flags = MEMBER_RELEASE_RESTART;
 	client_take(c, NULL, 0);
 	ask(c, FUSE_RELEASE, &in, sizeof(in), on_released);
 }
@@ -195,6 +199,16 @@ static void on_attr(struct client *c)
 	path_finish_stat(c);
 }
 
+static void put_state(struct client *c)
+{
+	const struct handle *h = slots_find(&c->fs->files, c->fh);
+
+	if (h && h->is_socket_member)
+		h->ops->put_state(c->fs, h, &c->data);
+	if (c->data.len > FILES_DATA_MAX)
+		buf_reset(&c->data);
+}
+
 void open_file_begin(struct client *c)
 {
 	struct fuse_fsync_in sync = { .fh = c->fh };
@@ -205,6 +219,8 @@ void open_file_begin(struct client *c)
 		r = check_transfer(c, op == FILES_READ ? O_WRONLY : O_RDONLY);
 	else if (op == FILES_FSYNC && c->flags & O_PATH)
 		r = -EBADF;
+	if (!r && op == FILES_READ && !c->q.size && c->q.flags & FILES_GET_STATE)
+		put_state(c);
 	if (r || (op == FILES_READ && !c->q.size) || (op == FILES_FSYNC && !c->fh))
 		client_finish(c, r);
 	else if (op == FILES_READ)
@@ -243,6 +259,23 @@ static void on_opened(struct client *c)
 		client_finish(c, 0);
 }
 
+static void ask_open(struct client *c, const struct fuse_open_in *in)
+{
+	struct member_opening o = { .is_socket = true,
+				    .state = (const uint8_t *)c->q.data.text,
+				    .state_len = c->q.data.len };
+	struct buf more = { 0 };
+
+	if (c->q.op == FILES_OPEN && c->q.size == FILES_RESUMABLE && !strcmp(c->name, "join"))
+		member_put_opening(&more, &o);
+	if (buf_err(&more))
+		client_finish(c, -ENOMEM);
+	else
+		client_ask(c, FUSE_OPEN, c->node.id, in, sizeof(*in),
+			   (struct word){ (const char *)more.data, more.len }, on_opened);
+	buf_fini(&more);
+}
+
 void open_file_open(struct client *c)
 {
 	struct fuse_open_in in = { .flags = c->q.flags & OPEN_FLAGS };
@@ -250,7 +283,7 @@ void open_file_open(struct client *c)
 	c->flags = c->q.flags & O_PATH ? O_PATH : in.flags;
 	c->pos = c->fh = 0;
 	if (!(c->flags & O_PATH) && !S_ISDIR(c->node.mode)) {
-		ask(c, FUSE_OPEN, &in, sizeof(in), on_opened);
+		ask_open(c, &in);
 		return;
 	}
 	c->is_open = c->q.op == FILES_OPEN;

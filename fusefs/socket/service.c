@@ -342,7 +342,7 @@ static void on_request(struct socket_stream *s, const uint8_t *data, size_t len)
 }
 
 /* A change that has started gets its response. Any other client closes its file now, so that an
- * incomplete last line is stored and a group member leaves. */
+ * incomplete last line is stored, and members and leases are handed over. */
 static void on_drain(struct socket_stream *s)
 {
 	struct client *c = s->session;

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/random.h>
@@ -312,14 +313,11 @@ bool mount_list(const struct mount *m, struct buf *out, struct refusal *r, const
 
 /* ---- Open files ---- */
 
-struct mount_file *mount_file_open(const struct mount *m, int flags, struct refusal *r,
-				   const char *path, ...)
+static struct mount_file *open_file(const struct mount *m, struct files_request q, const char *name,
+				    struct refusal *r)
 {
-	struct mount_call c = { .mount = m,
-				.q = { .op = FILES_OPEN, .flags = (uint32_t)flags, .mode = 0666 } };
-	char name[FILES_PATH_LEN];
+	struct mount_call c = { .mount = m, .q = q };
 
-	FORMAT_PATH(name, path);
 	c.file = malloc(sizeof(*c.file) + strlen(name) + 1);
 	if (!c.file) {
 		refuse(r, ENOMEM, "not enough memory to open %s", name);
@@ -331,6 +329,16 @@ struct mount_file *mount_file_open(const struct mount *m, int flags, struct refu
 		return c.file;
 	free(c.file);
 	return NULL;
+}
+
+struct mount_file *mount_file_open(const struct mount *m, int flags, struct refusal *r,
+				   const char *path, ...)
+{
+	struct files_request q = { .op = FILES_OPEN, .flags = (uint32_t)flags, .mode = 0666 };
+	char name[FILES_PATH_LEN];
+
+	FORMAT_PATH(name, path);
+	return open_file(m, q, name, r);
 }
 
 /* Returns the response's value, or a negative errno. */
@@ -350,8 +358,10 @@ static int64_t call_file(struct mount_file *f, struct files_request q, struct bu
 
 void mount_file_close(struct mount_file *f)
 {
-	if (f)
-		call_file(f, (struct files_request){ .op = FILES_CLOSE }, NULL, NULL);
+	if (!f)
+		return;
+	call_file(f, (struct files_request){ .op = FILES_CLOSE }, NULL, NULL);
+	buf_fini(&f->state);
 	free(f);
 }
 
@@ -388,4 +398,46 @@ int mount_file_poll_fd(struct mount_file *f)
 	if (f && f->mount->is_socket)
 		mount_socket_wait(f);
 	return f ? f->fd : -1;
+}
+
+bool mount_file_has_ended(const struct mount_file *f)
+{
+	return f->mount->is_socket &&
+	       (f->fd < 0 || poll(&(struct pollfd){ .fd = f->fd, .events = POLLRDHUP }, 1, 0) > 0);
+}
+
+static const struct files_request open_join = { .op = FILES_OPEN,
+						.flags = O_RDWR | O_NONBLOCK,
+						.size = FILES_RESUMABLE };
+
+struct mount_file *mount_join_open(const struct mount *m, const char *group, struct refusal *r)
+{
+	char name[FILES_PATH_LEN];
+
+	snprintf(name, sizeof(name), "groups/%s/join", group);
+	return open_file(m, open_join, name, r);
+}
+
+void mount_join_save(struct mount_file *f)
+{
+	struct files_request q = { .op = FILES_READ,
+				   .flags = FILES_GET_STATE,
+				   .pos = FILES_POS_CURRENT };
+	struct buf state = { 0 };
+
+	if (f->mount->is_socket && call_file(f, q, &state, NULL) >= 0 && !buf_err(&state)) {
+		buf_fini(&f->state);
+		f->state = state;
+	} else {
+		buf_fini(&state);
+	}
+}
+
+bool mount_join_resume(struct mount_file *f)
+{
+	struct files_request q = open_join;
+
+	q.data = (struct word){ (const char *)f->state.data, f->state.len };
+	return q.data.len &&
+	       !call(&(struct mount_call){ .mount = f->mount, .file = f, .path = f->path, .q = q });
 }

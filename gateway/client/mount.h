@@ -119,5 +119,14 @@ int64_t mount_file_size(struct mount_file *f, struct refusal *r);
 /* Returns a descriptor to poll for POLLIN, which means that a read may not block. Call it again
  * after any other use of the file. Returns -1 for NULL. */
 int mount_file_poll_fd(struct mount_file *f);
+/* Whether the file's connection has ended. Always false on a mount. Any thread may call this. */
+bool mount_file_has_ended(const struct mount_file *f);
+
+/* Opens a group's `join` without blocking reads. Its member survives a restart of the broker if the
+ * caller saves it after each assignment, and resumes it within a few seconds once it has ended. */
+struct mount_file *mount_join_open(const struct mount *m, const char *group, struct refusal *r);
+void mount_join_save(struct mount_file *f);
+/* Acts as the user who opened the file. Returns whether the file can be used again. */
+bool mount_join_resume(struct mount_file *f);
 
 #endif

@@ -14,6 +14,7 @@ struct mount_file {
 	bool is_broken;		 /* the connection has failed */
 	bool has_writer;	 /* see mount_file_write_as() */
 	uint32_t writer;
+	struct buf state; /* see mount_join_save() */
 	char path[];
 };
 

@@ -131,8 +131,10 @@ static void put_idle(struct mount_file *f)
 
 static void disconnect(struct mount_file *f)
 {
-	close(f->fd);
+	if (f->fd >= 0)
+		close(f->fd);
 	f->fd = -1;
+	f->is_waiting = false;
 }
 
 static int get_connection(struct mount_call *c, struct mount_file *f)
@@ -140,7 +142,11 @@ static int get_connection(struct mount_call *c, struct mount_file *f)
 	uint64_t socket_id;
 	int r;
 
-	f->user = user_named();
+	/* A file that is resumed replaces its connection, and keeps its user. */
+	if (f->state.len)
+		disconnect(f);
+	else
+		f->user = user_named();
 	/* An idle connection is readable only if it has ended. */
 	while ((f->fd = take_idle(c->mount->pool, f->user)) >= 0) {
 		if (!poll(&(struct pollfd){ .fd = f->fd, .events = POLLIN }, 1, 0))

@@ -18,6 +18,8 @@
 
 /* How long a new member waits for its first assignment. */
 #define JOIN_MS 5000
+/* One request survives this many restarts of the broker. */
+#define RESUMES_MAX 16U
 
 struct assigned {
 	uint32_t partition;
@@ -29,7 +31,8 @@ struct member {
 	struct list link;
 	const struct user *user;
 	char group[GROUP_NAME_MAX + 1], topic[TOPIC_NAME_MAX + 1], client[HTTP_CLIENT_ID_MAX + 1];
-	bool is_busy; /* a request owns the member and the fields below */
+	bool is_busy;	  /* a request owns the member and the fields below */
+	bool is_resuming; /* it is busy without a request */
 	int64_t last_request_ms, session_ms;
 
 	struct feed join; /* closed if the member has not joined */
@@ -111,6 +114,38 @@ bool members_are_in(struct members *all, const char *group)
 	return found;
 }
 
+/* Continues as the same member after a restart of the broker behind the socket. The next request
+ * reopens the streams where the last response ended. */
+static bool resume(struct member *m)
+{
+	if (!mount_join_resume(m->join.file))
+		return false;
+	buf_fini(&m->join.buf);
+	m->join.pos = 0;
+	for (unsigned i = 0; i < m->cnt; i++)
+		feed_close(&m->assignment[i].feed);
+	m->deferred_error = (struct refusal){ 0 };
+	return true;
+}
+
+/* The group waits only briefly, so this cannot be left to the next request. The caller holds the
+ * lock. */
+static void resume_idle(struct members *all)
+{
+	LIST_FOREACH(pos, &all->all) {
+		struct member *m = LIST_ENTRY(pos, struct member, link);
+
+		if (m->is_busy || !mount_file_has_ended(m->join.file))
+			continue;
+		m->is_busy = m->is_resuming = true;
+		pthread_mutex_unlock(&all->lock);
+		resume(m);
+		pthread_mutex_lock(&all->lock);
+		m->is_busy = m->is_resuming = false;
+		pthread_cond_broadcast(&all->freed);
+	}
+}
+
 void members_tick(struct members *all)
 {
 	int64_t now_ms = wait_now_ms();
@@ -127,6 +162,7 @@ void members_tick(struct members *all)
 		list_put(&gone, pos);
 		all->cnt--;
 	}
+	resume_idle(all);
 	pthread_mutex_unlock(&all->lock);
 	LIST_FOREACH_SAFE(pos, tmp, &gone)
 		member_free(LIST_ENTRY(pos, struct member, link));
@@ -175,7 +211,8 @@ static struct member *get(struct members *all, struct request *q, const char *gr
 
 	pthread_mutex_lock(&all->lock);
 	while ((m = find(all, q, group, client)) && m->is_busy && !r)
-		r = pthread_cond_timedwait(&all->freed, &all->lock, &until);
+		r = m->is_resuming ? pthread_cond_wait(&all->freed, &all->lock)
+				   : pthread_cond_timedwait(&all->freed, &all->lock, &until);
 	if (m && m->is_busy) {
 		refuse(&q->refusal, EBUSY,
 		       "another request from this group member is in progress; give each client "
@@ -209,16 +246,15 @@ static void put(struct members *all, struct member *m)
 /* Opens the group's join file. Creates the group if it does not exist. */
 static bool open_join(const struct mount *mount, struct member *m, struct refusal *r)
 {
-	char path[GROUP_NAME_MAX + 32];
-
-	snprintf(path, sizeof(path), "groups/%s/join", m->group);
-	if (feed_open_path(&m->join, mount, O_RDWR, path, r) || r->err != ENOENT)
+	m->join.file = mount_join_open(mount, m->group, r);
+	if (m->join.file || r->err != ENOENT)
 		return !r->status;
 	*r = (struct refusal){ 0 };
 	if (!mount_mkdir(mount, r, "groups/%s", m->group) && r->err != EEXIST)
 		return false;
 	*r = (struct refusal){ 0 };
-	return feed_open_path(&m->join, mount, O_RDWR, path, r);
+	m->join.file = mount_join_open(mount, m->group, r);
+	return m->join.file;
 }
 
 /* The broker sees only the gateway, so the gateway enforces the client's session timeout. The
@@ -461,6 +497,7 @@ static bool take_generations(const struct mount *mount, struct member *m, struct
 		case FEED_LINE:
 			if (!take_generation(mount, m, line, len, r))
 				return false;
+			mount_join_save(m->join.file);
 			break;
 		case FEED_FAILED:
 			/* ESTALE: the member was expelled and has rejoined. It restarts at the
@@ -615,6 +652,14 @@ bool member_take(struct request *q, const char *group, const char *client, uint6
 	was_joined = m->join.file;
 	good = (was_joined || join(all->mount, m, &q->refusal)) &&
 	       take_records(q, m, max, deadline_ms, out);
+	for (unsigned i = 0;
+	     !good && i < RESUMES_MAX && m->join.file &&
+	     (q->refusal.err == ENOTCONN || q->refusal.err == ECONNABORTED) && resume(m);
+	     i++) {
+		buf_reset(out);
+		q->refusal = (struct refusal){ 0 };
+		good = take_records(q, m, max, deadline_ms, out);
+	}
 	/* The member's broker has died. A new broker may be serving the mount, so rejoin. */
 	if (!good && was_joined && q->refusal.err == ENOTCONN) {
 		leave(m);

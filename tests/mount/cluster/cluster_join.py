@@ -6,12 +6,7 @@ from web import Web
 
 
 def read_generation(fd: int) -> dict:
-    """Returns the next generation, skipping the one ESTALE that reports the loss of the last."""
-    try:
-        return json.loads(os.read(fd, 1 << 16).splitlines()[-1])
-    except OSError as e:
-        assert_eq("ESTALE", errno.errorcode[e.errno], "why join cannot be read")
-        return json.loads(os.read(fd, 1 << 16).splitlines()[-1])
+    return json.loads(os.read(fd, 1 << 16).splitlines()[-1])
 
 
 def coordinator() -> int:
@@ -33,6 +28,8 @@ with Cluster("--set", "offsets.topic.num.partitions=1") as cluster:
         assert_eq(200, web.get(ask).status)
         node.append("cluster/control", b"drain %d\n" % node.number)
         wait_until(lambda: coordinator() not in (0, node.number), 30, "another one coordinates")
+        assert_eq(before, json.loads(other.read("groups/g/state"))["generation"])
+        os.write(fd, b"topics=t,u\n")
         before = read_generation(fd)["generation"]
         assert_eq(200, web.get(ask).status)
         os.kill(node.pid, signal.SIGKILL)

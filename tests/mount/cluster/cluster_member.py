@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 # Checks the state of group members when the coordinator or their own broker crashes. A member in
-# the middle of a record or a status file gets an error, and never the remainder of a different one.
-# A member that has read a complete record stays in the group, and members/self shows its assignment
-# before it reads again.
+# the middle of a record gets its rest. In the middle of a status file, or after the member was
+# removed, it gets an error and never the remainder of something else. members/self shows the
+# assignment before the member reads again.
 import signal
 from concurrent.futures import ThreadPoolExecutor
 
@@ -26,15 +26,19 @@ def holds(node, group):
     return json.loads(node.read(f"{group}/members/self"))["assignment"]
 
 
+def rest(fd):
+    return json.loads(BEGIN + os.read(fd, 1 << 16))["value"]
+
+
 def check_own_broker():
     """The member's broker is the coordinator in the first round, but not in the second."""
     node = coordinator()
     fd = join(node, "own", "t.json")
-    for _ in range(2):
+    for value in ("one", "two"):
         assert_eq(BEGIN, os.read(fd, len(BEGIN)))
         with opened(node.path("groups/own/lag"), os.O_RDONLY) as unread:
             os.kill(node.pid, signal.SIGKILL)
-            assert_errno("ESTALE", os.read, fd, 1 << 16)
+            assert_eq(value, rest(fd))
             assert_eq(b"TOPIC", os.read(unread, 1 << 16)[:5])
     os.close(fd)
     cluster.wait_in_sync("__consumer_offsets")
@@ -66,16 +70,24 @@ with ThreadPoolExecutor() as pool, Cluster() as cluster:
             files[n] = os.open(n.path(f"groups/g{n.number}/lag"), os.O_RDONLY)
             assert_eq(b"TOPIC", os.read(files[n], size)[:5])
     torn = [join_amid(n) for n in left]
-    # These reads are in flight to the broker that is killed.
+    removed = join_amid(dying)
+    state = f"groups/amid{dying.number}/state"
+    assert json.loads(dying.read(state))["members"]
+    # These reads are in flight to the broker that is paused.
     os.kill(dying.pid, signal.SIGSTOP)
-    for done in [pool.submit(assert_errno, "ESTALE", os.read, fd, 1 << 16) for fd in torn]:
-        done.result()
+    for done in [pool.submit(rest, fd) for fd in torn]:
+        assert_eq("one", done.result())
     for n in left:
         assert_eq({"t": [0]}, holds(n, f"groups/g{n.number}"))
         assert_eq(b"", os.read(whole[n], 1 << 16))
         assert_errno("ESTALE", os.read, half[n], 1 << 16)
-        # The record is not committed, so it is delivered again.
-        assert_eq(b"one\n", os.read(streams[n], 4))
+        assert_eq(b"two\n", os.read(streams[n], 4))
         n.append(f"groups/g{n.number}/commit", b"t 0 1\n")
         assert_eq(b"1\n", n.read(f"groups/g{n.number}/offsets/t/0"))
-    dying.kill()
+    wait_until(lambda: not json.loads(left[0].read(state))["members"], 30, "the member is removed")
+    os.kill(dying.pid, signal.SIGCONT)
+    cluster.converge()
+    cluster.wait_in_sync("__consumer_offsets")
+    assert_errno("ESTALE", os.read, removed, 1 << 16)
+    assert_eq(BEGIN, os.read(removed, len(BEGIN)))
+    assert_eq("one", rest(removed))

@@ -163,12 +163,13 @@ def restarts(broker, web):
     assert read("t/0").endswith(b"\nat the reload\n")
     # The gateway's idle connections and open files belonged to the previous process.
     publish("reloaded")
-    # The member joins again, and had not committed its first record.
-    assert_eq(["before", "reloaded"], [m["value"] for m in web.get(member).json["messages"]])
+    # The member keeps its position, although it has not committed.
+    assert_eq(["reloaded"], [m["value"] for m in web.get(member).json["messages"]])
     before = broker.pid
     os.kill(before, signal.SIGKILL)
     wait_until(lambda: broker.pid not in (before, broker.process.pid))
     publish("killed")
+    assert_eq(["killed"], [m["value"] for m in web.get(member).json["messages"]])
     assert_eq(b"before\nreloaded\nkilled\n", read("r/0"))
 
     with open("settings", "w", encoding="utf-8") as f:

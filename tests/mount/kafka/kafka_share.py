@@ -176,6 +176,7 @@ def broker_restart():
     assert_eq(0, c.beat("restart", "m", 0, ["restart"])["ErrorCode"])
     assert_eq(([(0, 1), (1, 1)], {0: 0}), (counts(s.take()), s.ack((0, 0, 0, ACCEPT))))
     broker.restart()
+    assert_eq({0: 0}, s.ack((0, 1, 1, RELEASE)))
     assert_eq({0: RECORD_STATE}, s.ack((0, 1, 1, ACCEPT)))
     assert_eq([(1, 2)], counts(s.take()))
     assert_eq(0, c.beat("restart", "m", 1)["ErrorCode"])

@@ -22,6 +22,8 @@ def acknowledge():
             leased = w.read()
         for offset in offsets:
             ack(name, "accept", leased[offset])
+        for offset in set(range(4)) - set(offsets):
+            ack(name, "release", leased[offset])
 
 
 def check(broker, restarts):

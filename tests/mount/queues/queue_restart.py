@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# On a single broker, open streams keep their leases across a reload and a crash. Acknowledgments,
+# On a single broker, all workers keep their leases across a reload and a crash. Acknowledgments,
 # delivery counts and delays survive a restart.
 from queues import *
 
@@ -26,9 +26,11 @@ with Broker() as broker:
         for restart in (lambda: run(TOPICFS, "reload", MNT), lambda: crash(broker)):
             restart()
             # A delayed record counts as available until the broker has read it again.
-            wait_until(lambda: depth("q") == {"available": 1, "leased": 2, "delayed": 1})
+            wait_until(lambda: depth("q") == {"leased": 3, "delayed": 1})
             assert_eq(first, json.loads(os.pread(stuck.fd, 4096, 0)))
             ack("q", "renew", first)
+            receiver.assert_idle()
+            ack("q", "release", named)
             newer = receiver.take("named")
             assert newer["lease"] > named["lease"]
             assert_errno("ESTALE", ack, "q", "accept", named)

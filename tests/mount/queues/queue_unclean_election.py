@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # After the election of an out-of-sync replica, a queue forgets its acknowledgments of the lost
-# records, and delivers the new records at those offsets.
+# records, and delivers the new records at those offsets. A resumed member forgets its position.
 from queues import *
 from three import *
 
@@ -32,6 +32,11 @@ with Cluster("--set", "broker.session.timeout.ms=2000") as cluster:
             leased = w.read()
         for offset in offsets:
             ack(name, "accept", leased[offset], mount=third.mnt)
+        for offset in set(range(4)) - set(offsets):
+            ack(name, "release", leased[offset], "delay.ms=0", mount=third.mnt)
+    os.mkdir(third.path("groups/plain"))
+    stream = os.open(third.path("groups/plain/topics/t"), os.O_RDONLY)
+    assert_eq(8, os.read(stream, 4096).count(b"\n"))
 
     ahead.kill()
     behind.start()
@@ -46,3 +51,5 @@ with Cluster("--set", "broker.session.timeout.ms=2000") as cluster:
             while NEW[-1] not in got:
                 got += [record["value"] for record in w.read()]
         assert_eq(wanted, got, name)
+    third.reload()
+    assert_eq(b"0\n", os.read(stream, 2))

@@ -1,0 +1,62 @@
+/*
+ * The *state* of a member's file is what another coordinator needs to continue it
+ * (docs/decisions/resumed-members.md). It has the format in which the relay saves a stream or
+ * `join`. The forwarding mount keeps it. These additions to the FUSE messages carry it:
+ *
+ *   OPEN             u8 MEMBER_HAS_STATE | u8 is_socket | le64 position | state
+ *   its reply        u8 MEMBER_HAS_STATE | u8 enum member_reopened | trailer
+ *   other replies    trailer, after each READ and WRITE, even a failed one
+ *   trailer          state | le32 its length | u8 enum member_trailer
+ *
+ * An older mount adds nothing to OPEN, and an older coordinator adds nothing to the reply. The
+ * member then joins again after a failover. So does a member whose state is empty.
+ */
+#ifndef TOPICFS_FUSEFS_MEMBER_STATE_H
+#define TOPICFS_FUSEFS_MEMBER_STATE_H
+
+#include "fusefs/backend_groups.h"
+#include "fusefs/file_ops.h"
+
+#define MEMBER_HAS_STATE 'm'
+/* In the release_flags of RELEASE: see BE_CLOSE_RESTART. FUSE does not use this bit. */
+#define MEMBER_RELEASE_RESTART (1U << 31)
+
+enum member_reopened {
+	MEMBER_RESTARTED, /* it continues at the committed offsets */
+	MEMBER_RESUMED,
+};
+
+enum member_trailer {
+	TRAILER_UNCHANGED,
+	TRAILER_STATE,
+	TRAILER_STATE_AND_DATA, /* the data of the reply is also the end of the state */
+};
+
+struct member_opening {
+	bool is_socket;
+	uint64_t pos;	      /* at which the last read ended */
+	const uint8_t *state; /* borrowed */
+	size_t state_len;
+};
+
+void member_put_opening(struct buf *out, const struct member_opening *o);
+/* Decodes the addition to the current OPEN. Returns false with a zeroed *ret if there is none. */
+bool member_get_opening(const struct fs *fs, const struct handle *h, struct member_opening *ret);
+/* Starts to serve the current OPEN of a stream or `join`. */
+void member_begin_open(struct fs *fs, struct handle *h, struct member_opening *ret);
+/* Completes the description of a caller that joins through this file. */
+void member_set_caller(struct fs *fs, struct handle *h, struct be_caller *c);
+/* Why the file is being released. */
+enum be_close member_close_reason(const struct fs *fs, const struct handle *h);
+
+/* In a state, the field of the member ID continues with a NUL and the claim, if there is one. The
+ * second function returns false if there is none, and otherwise leaves the cursor after it. */
+void member_put_claim(struct buf *out, const char *id, const struct be_claim *claim);
+bool member_get_claim(struct cursor *c, const char **ret_id, struct be_claim *ret);
+
+/* Appends the trailer to a reply that ends with data_len bytes of data. */
+void member_put_trailer(struct fs *fs, struct handle *h, size_t data_len, struct buf *out);
+/* Updates the state. Returns the length of the reply without its trailer. */
+size_t member_take_trailer(struct buf *state, const uint8_t *body, size_t len);
+
+#endif

@@ -1,0 +1,59 @@
+#!/usr/bin/env python3
+# HTTP, Kafka and socket workers keep their leases, and use up no delivery, while each broker is
+# reloaded and when the coordinator stops.
+import fcntl
+
+from clients import Kafka
+from queues import *
+from share_client import ACCEPT, Session, ShareClient
+from three import *
+from web import Web
+
+JOB = "echo >> started; flock gate true"
+
+
+def check(node):
+    assert_eq({"leased": 5}, depth("q", node.mnt))
+    with Worker("q", mount=node.mnt) as idle:
+        idle.assert_idle()
+
+
+with Cluster("--set", "offsets.topic.num.partitions=1") as cluster:
+    one = cluster[1]
+    os.mkdir(one.path("topics/t"))
+    os.mkdir(one.path("groups/q"))
+    one.append("groups/q/config", b"mode=queue\nmax.deliveries=1\nlease.ms=600000\n")
+    one.append("topics/t/0", b"0\n1\n2\n3\n4\n")
+    cluster.converge("t")
+    with Web("--data", one.data, mount=None) as web, Kafka("--data", one.data, mount=None) as kafka:
+        (message,) = web.post("consumer-groups/q/receive", {"topic": "t"}).json["messages"]
+        session = Session(ShareClient(kafka.port), "q", "m", "t")
+        (shared,) = session.take(1)
+        gate = os.open(f"{CASE_DIR}/gate", os.O_CREAT)
+        fcntl.flock(gate, fcntl.LOCK_EX)
+        workers = [subprocess.Popen([TOPICFS, "work", "--data", node.data, "q", "t", "--", "sh",
+                                     "-c", JOB], cwd=CASE_DIR, stderr=subprocess.PIPE)
+                   for node in cluster]
+        started = f"{CASE_DIR}/started"
+        wait_until(lambda: os.path.exists(started) and os.path.getsize(started) == 3)
+        for node in cluster:
+            node.reload()
+            cluster.wait_in_sync("__consumer_offsets")
+            check(node)
+        assert_eq({0: 0}, session.ack((0, shared.offset, shared.offset, ACCEPT)))
+        one.append("topics/t/0", b"5\n")
+        with Worker("q", request="", mount=one.mnt) as receiver:
+            received = receiver.take("5")
+
+        cluster[int(one.status("__consumer_offsets")[0]["leader"])].restart()
+        cluster.wait_in_sync("__consumer_offsets")
+        check(one)
+        entry = {name: message[name] for name in ("topic", "partition", "offset", "lease")}
+        assert_eq(204, web.post("consumer-groups/q/ack", {"acks": [entry]}).status)
+        ack("q", "accept", received, mount=one.mnt)
+        os.close(gate)
+        wait_until(lambda: not depth("q", one.mnt), what="all records are accepted")
+        for worker in workers:
+            worker.terminate()
+            assert b"not acknowledged" not in worker.communicate()[1]
+        assert_eq(3, os.path.getsize(started), "jobs that have started")
