@@ -30,8 +30,8 @@ static const struct api apis[] = {
 	{ API_OFFSET_FOR_LEADER_EPOCH, 2, 4, 4, true },
 	{ API_ADD_PARTITIONS_TO_TXN, 0, 3, 3, true },
 	{ API_ADD_OFFSETS_TO_TXN, 0, 4, 3, true },
-	{ API_END_TXN, 0, 4, 3, true },
-	{ API_TXN_OFFSET_COMMIT, 0, 4, 3, true },
+	{ API_END_TXN, 0, 5, 3, true },
+	{ API_TXN_OFFSET_COMMIT, 0, 5, 3, true },
 	{ API_DESCRIBE_ACLS, 1, 3, 2, true },
 	{ API_CREATE_ACLS, 1, 3, 2, true },
 	{ API_DELETE_ACLS, 1, 3, 2, true },
@@ -71,56 +71,59 @@ static const struct api apis[] = {
 	{ API_DELETE_SHARE_GROUP_OFFSETS, 0, 0, 0, false },
 };
 
-/* Kafka's features that concern clients. Their levels are fixed, so the epoch stays 0. */
+/* Kafka's features that concern clients. Their epoch is 1 once the gateways are new, and 0 before.
+ */
 static const struct feature {
 	const char *name;
-	int16_t level;
+	int16_t levels[2]; /* by epoch */
 } features[] = {
-	{ "group.version", 1 },	      /* group.protocol=consumer */
-	{ "share.version", 1 },	      /* share groups */
-	{ "transaction.version", 0 }, /* clients add partitions to their transactions themselves */
+	{ "group.version", { 1, 1 } },	     /* group.protocol=consumer */
+	{ "share.version", { 1, 1 } },	     /* share groups */
+	{ "transaction.version", { 0, 2 } }, /* an epoch for each transaction */
 };
 
-int api_feature_level(struct word name)
+int api_feature_level(struct word name, bool has_new_gateways)
 {
 	for (const struct feature *f = features; f < features + ARRAY_CNT(features); f++)
 		if (word_is(name, f->name))
-			return f->level;
+			return f->levels[has_new_gateways];
 	return -1;
 }
 
 enum { TAG_SUPPORTED, TAG_EPOCH, TAG_FINALIZED };
 
 /* Before version 4, clients reject a level of 0. A feature at that level is never finalized. */
-static bool is_listed(const struct call *q, int tag, const struct feature *f)
+static bool is_listed(const struct call *q, int tag, int16_t level)
 {
-	return f->level || (tag == TAG_SUPPORTED && q->version >= 4);
+	return level || (tag == TAG_SUPPORTED && q->version >= 4);
 }
 
-static void put_features(struct call *q, int tag)
+static void put_features(struct call *q, int tag, int epoch)
 {
 	size_t len = 1;
 	int32_t cnt = 0;
 
 	/* Each length is a varint of one byte. */
 	for (const struct feature *f = features; f < features + ARRAY_CNT(features); f++) {
-		cnt += is_listed(q, tag, f);
-		len += is_listed(q, tag, f) ? 1 + strlen(f->name) + 2 * sizeof(f->level) + 1 : 0;
+		if (!is_listed(q, tag, f->levels[epoch]))
+			continue;
+		cnt++;
+		len += 1 + strlen(f->name) + 2 * sizeof(int16_t) + 1;
 	}
 	out_varint(q, (uint64_t)tag);
 	out_varint(q, len);
 	out_cnt(q, cnt);
 	for (const struct feature *f = features; f < features + ARRAY_CNT(features); f++) {
-		if (!is_listed(q, tag, f))
+		if (!is_listed(q, tag, f->levels[epoch]))
 			continue;
 		out_str(q, f->name);
-		out_i16(q, f->level); /* the lowest and the highest level */
-		out_i16(q, f->level);
+		out_i16(q, f->levels[epoch]); /* the lowest and the highest level */
+		out_i16(q, f->levels[tag == TAG_SUPPORTED ? 1 : epoch]);
 		out_tags(q);
 	}
 }
 
-void api_put_versions(struct call *q)
+void api_put_versions(struct call *q, bool has_new_gateways)
 {
 	int16_t version = q->version;
 	bool is_known = version <= VERSIONS_MAX;
@@ -141,11 +144,11 @@ void api_put_versions(struct call *q)
 	if (!q->is_flexible)
 		return;
 	out_varint(q, 3); /* tagged fields */
-	put_features(q, TAG_SUPPORTED);
+	put_features(q, TAG_SUPPORTED, has_new_gateways);
 	out_varint(q, TAG_EPOCH);
 	out_varint(q, sizeof(int64_t));
-	out_i64(q, 0);
-	put_features(q, TAG_FINALIZED);
+	out_i64(q, has_new_gateways);
+	put_features(q, TAG_FINALIZED, has_new_gateways);
 }
 
 bool api_is_from_member(int16_t key)

@@ -84,8 +84,8 @@ const struct api *api_begin(struct call *q, const void *data, size_t len);
 bool api_is_from_member(int16_t key);
 bool api_is_about_groups(int16_t key);
 /* Writes the body of the ApiVersions response. */
-void api_put_versions(struct call *q);
+void api_put_versions(struct call *q, bool has_new_gateways);
 /* The level of one of Kafka's features, or -1 if topicfs does not have it. */
-int api_feature_level(struct word name);
+int api_feature_level(struct word name, bool has_new_gateways);
 
 #endif

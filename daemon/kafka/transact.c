@@ -13,22 +13,29 @@ struct init_job {
 	bool is_empty;
 };
 
+/* The request must start with the transactional ID. */
+static int initialize(struct request *r, struct transact_job *job, int32_t timeout_ms)
+{
+	int err = r->err == -EEXIST ? 0 : r->err;
+
+	if (!err)
+		err = request_count(r, transactions_create_topics(job->all, request_token(r)));
+	if (err)
+		return err == -EINPROGRESS ? err : -EHOSTUNREACH;
+	return transactions_init_producer(job->all, &job->client, in_text(&r->q), timeout_ms,
+					  0777U & ~(uint32_t)job->umask);
+}
+
 static int run_init(struct request *r, struct transact_job *job)
 {
 	const struct init_job *init = CONTAINER_OF(job, struct init_job, job);
-	int err = r->err == -EEXIST ? 0 : r->err;
 
 	if (init->is_empty || (job->client.producer < 0) != (job->client.epoch < 0))
 		return -EINVAL;
 	if (init->timeout_ms <= 0 ||
 	    init->timeout_ms > r->host->options->config.transaction_timeout_ms)
 		return -ERANGE;
-	if (!err)
-		err = request_count(r, transactions_create_topics(job->all, request_token(r)));
-	if (err)
-		return err == -EINPROGRESS ? err : -EHOSTUNREACH;
-	return transactions_init_producer(job->all, &job->client, in_text(&r->q), init->timeout_ms,
-					  0777U & ~(uint32_t)job->umask);
+	return initialize(r, job, init->timeout_ms);
 }
 
 static void respond_init(struct request *r, struct transact_job *job)
@@ -111,18 +118,13 @@ void transact_add_partitions(struct request *r)
 	transact_start(r);
 }
 
-static void put_error(struct request *r, int err)
-{
-	out_i32(&r->q, 0); /* throttle time */
-	out_error(&r->q, transact_error(r, err));
-	out_tags(&r->q);
-}
-
 /* librdkafka, which sends version 0, does not initialize again after UNKNOWN_PRODUCER_ID here. Its
  * offsets are rejected instead, and it gets that error when it aborts. */
 static void respond_offsets(struct request *r, struct transact_job *job)
 {
-	put_error(r, job->err == -ESRCH && !r->q.version ? 0 : job->err);
+	out_i32(&r->q, 0); /* throttle time */
+	out_error(&r->q, transact_error(r, job->err == -ESRCH && !r->q.version ? 0 : job->err));
+	out_tags(&r->q);
 }
 
 void transact_add_offsets(struct request *r)
@@ -148,9 +150,16 @@ struct end_job {
 static int run_end(struct request *r, struct transact_job *job)
 {
 	bool commits = CONTAINER_OF(job, struct end_job, job)->commits;
-	int err = request_count(
-		r, transactions_end(job->all, &job->client, commits, request_token(r)));
+	int64_t timeout_ms = r->host->options->config.transaction_timeout_ms;
+	struct txn_client *c = &job->client;
+	int err;
 
+	/* An older broker could not read the record of an epoch that EndTxn has ended. */
+	c->is_v2 = r->q.version >= 5 && metadata_has_new_gateways(metalog_state(r->host->meta));
+	err = request_count(r, transactions_end(job->all, c, commits, request_token(r)));
+	/* Such a client never initializes again. Its own timeout is lost with its ID. */
+	if (err == -ESRCH && !commits && c->is_v2 && c->producer >= 0)
+		return initialize(r, job, (int32_t)MIN(timeout_ms, INT32_MAX));
 	/* An unknown producer has nothing to abort. The Java client would repeat the request for
 	 * ever, but librdkafka, which sends version 1 at most, needs the error: see above. */
 	return err == -ESRCH && !commits && r->q.version >= 2 ? 0 : err;
@@ -158,7 +167,15 @@ static int run_end(struct request *r, struct transact_job *job)
 
 static void respond_end(struct request *r, struct transact_job *job)
 {
-	put_error(r, job->err);
+	bool has_epoch = !job->err && job->client.is_v2;
+
+	out_i32(&r->q, 0); /* throttle time */
+	out_error(&r->q, transact_error(r, job->err));
+	if (r->q.version >= 5) {
+		out_i64(&r->q, has_epoch ? job->client.producer : -1);
+		out_i16(&r->q, (int16_t)(has_epoch ? job->client.epoch : -1));
+	}
+	out_tags(&r->q);
 }
 
 void transact_end(struct request *r)

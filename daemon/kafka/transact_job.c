@@ -30,6 +30,8 @@ void *transact_job_new(struct request *r, size_t size, const struct transact_ops
 	}
 	job->ops = ops;
 	job->client = (struct txn_client){ .producer = -1, .epoch = -1, .who = &r->who };
+	job->client.is_v2 = (r->q.key == API_PRODUCE && r->q.version >= 12) ||
+			    (r->q.key == API_TXN_OFFSET_COMMIT && r->q.version >= 5);
 	job->umask = origin ? origin->umask : r->connection ? r->connection->umask : 0077;
 	r->state = job;
 	r->on_free = job_free;
@@ -165,8 +167,8 @@ static void confirm(struct request *r, const struct txn_moment *began)
 	struct transactions *all = job->all;
 	/* A single broker syncs what decides the outcome of a transaction, but not its contents. */
 	bool adds = r->q.key == API_PRODUCE || r->q.key == API_TXN_OFFSET_COMMIT;
-	int err = request_count(r, transactions_confirm(all, adds ? NULL : job->client.name, began,
-							request_token(r)));
+	int err = request_count(
+		r, transactions_confirm(all, job->client.name, adds, began, request_token(r)));
 
 	if (!job->err && r->q.key == API_END_TXN && (!err || err == -EINPROGRESS))
 		err = request_count(
@@ -215,6 +217,9 @@ static void run(struct request *r)
 	request_rewind(r);
 	job->err = job->ops->run(r, job);
 	if (job->err == -EINPROGRESS) {
+		/* The request may have begun the transaction, which does not outdate it. */
+		if (!transactions_now(all, &began))
+			job->since = began;
 		request_then(r, run);
 		return;
 	}
@@ -330,6 +335,8 @@ int transact_error(const struct request *r, int err)
 	default:
 		break;
 	}
+	if (q->key == API_PRODUCE && q->version >= 12 && err == -EBUSY)
+		return ERROR_CONCURRENT_TRANSACTIONS;
 	/* NOT_LEADER makes the client refresh its metadata, and so leave an isolated broker. */
 	if (q->key == API_PRODUCE)
 		return request_error(err);

@@ -71,10 +71,10 @@ static int put_groups(const struct txn_stage *st, struct buf *out)
 	return buf_err(out);
 }
 
-int stage_commit(struct transactions *all, struct txn_id *id)
+int stage_commit(struct transactions *all, struct txn_id *id, bool ends_epoch)
 {
 	struct txn_stage *st = id->producer->stage;
-	struct txn_status s = id->producer->s;
+	struct txn_status s = txn_ended_status(id, PHASE_COMMITTED, ends_epoch);
 	struct stage_head h = { .sender = s.sender, .cnt = st->cnt };
 	struct be_partition *home;
 	uint8_t key[TXN_KEY_MAX];
@@ -87,7 +87,6 @@ int stage_commit(struct transactions *all, struct txn_id *id)
 	if (!r)
 		r = put_groups(st, &value);
 	head = stage_keyed(all, st->slot, 0, &value, key);
-	s.phase = PHASE_COMMITTED;
 	if (!r)
 		r = txn_set_status(all, id, &s, &head);
 	buf_fini(&value);
@@ -518,7 +517,7 @@ static bool is_decided(struct txn_stage *st)
 	return !part_wait_internal(home, PART_STABLE, &st->all->synced);
 }
 
-/* After a restart, one producer can have several commits to repeat. They share a sender. */
+/* After a restart, one producer can have several commits to repeat. They keep their order. */
 static bool is_next(const struct txn_stage *st)
 {
 	for (const struct list *pos = st->link.prev;
@@ -594,7 +593,7 @@ static void resolve_doubt(struct txn_stage *st)
 		is_open &= is_known;
 	}
 	if (is_committed
-		    ? stage_commit(all, id)
+		    ? stage_commit(all, id, false)
 		    : !is_open || txn_producer_fail(all, id, "the coordinator's log is corrupt"))
 		return;
 	st->is_in_doubt = false;

@@ -8,7 +8,7 @@
 /* An abort takes one step, so there is no PrepareAbort. */
 static const char *state_of(const struct txn_id *id)
 {
-	switch (id->producer->s.phase) {
+	switch (txn_newest_phase(&id->producer->s)) {
 	case PHASE_READY:
 		return "Empty";
 	case PHASE_OPEN:

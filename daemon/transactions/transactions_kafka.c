@@ -18,6 +18,8 @@
 #define DATA_SEGMENT_BYTES (16 * MIB)
 /* The delay before an abort that could not be written is tried again. */
 #define RETRY_MS 1000
+/* Clients reserve the highest epoch. */
+#define EPOCH_MAX (INT16_MAX - 1)
 
 void txn_name_of(struct word id, char ret[TOPIC_NAME_MAX + 1])
 {
@@ -65,11 +67,12 @@ bool transactions_changed_since(struct transactions *all, const char *name,
 	       (id && id->producer && id->producer->changed_end > since->offset);
 }
 
-int transactions_confirm(struct transactions *all, const char *name, const struct txn_moment *began,
-			 struct completion *token)
+int transactions_confirm(struct transactions *all, const char *name, bool adds,
+			 const struct txn_moment *began, struct completion *token)
 {
-	const struct txn_id *id = name ? txn_find(all, name) : NULL;
-	int64_t end = id && id->producer ? id->producer->changed_end : 0;
+	const struct txn_id *id = txn_find(all, name);
+	const struct txn_producer *p = id ? id->producer : NULL;
+	int64_t end = !p ? 0 : adds ? p->status_end : p->changed_end;
 	struct be_partition *home;
 	int r;
 
@@ -184,6 +187,8 @@ int txn_set_status(struct transactions *all, struct txn_id *id, const struct txn
 {
 	struct txn_producer *p = id->producer;
 	const struct txn_status old = p->s;
+	const uint64_t old_cnt = id->session_cnt;
+	bool is_committed = txn_newest_phase(s) == PHASE_COMMITTED;
 	struct txn_moment now;
 	int r;
 
@@ -191,15 +196,22 @@ int txn_set_status(struct transactions *all, struct txn_id *id, const struct txn
 	PRE((old.phase == PHASE_OPEN) == !!p->stage);
 	PRE(s->producer > old.producer || (s->producer == old.producer && s->epoch >= old.epoch));
 	p->s = *s;
+	id->session_cnt = MAX(old_cnt, (uint64_t)s->producer);
 	r = txn_write_id_with(all, id, head);
 	if (r) {
 		p->s = old;
+		id->session_cnt = old_cnt;
 		return r;
 	}
-	p->changed_end = transactions_now(all, &now) ? INT64_MAX : now.offset;
+	if (s->producer != old.producer) {
+		id->be.current = id->session_cnt;
+		id->new_end = 0;
+	}
+	p->changed_end = p->status_end = transactions_now(all, &now) ? INT64_MAX : now.offset;
+	p->may_hide_begin = false;
 	all->kafka.due_ms = 0;
 	id->be.changed_ms = all->host->now_ms;
-	id->committed = s->phase == PHASE_COMMITTED ? (uint64_t)s->producer : 0;
+	id->committed = is_committed ? (uint64_t)s->producer : 0;
 	if (s->phase == PHASE_OPEN)
 		return 0;
 	if (s->phase == PHASE_READY)
@@ -207,8 +219,8 @@ int txn_set_status(struct transactions *all, struct txn_id *id, const struct txn
 	txn_sequences_on_end(&p->sequences);
 	if (p->stage && !head)
 		stage_discard(p->stage);
-	all->shards->commits += p->stage && s->phase == PHASE_COMMITTED;
-	all->shards->drops += p->stage && s->phase != PHASE_COMMITTED;
+	all->shards->commits += p->stage && is_committed;
+	all->shards->drops += p->stage && !is_committed;
 	if (s->phase != PHASE_FAILED)
 		p->begun_end = 0;
 	p->stage = NULL;
@@ -216,17 +228,39 @@ int txn_set_status(struct transactions *all, struct txn_id *id, const struct txn
 	return 0;
 }
 
-static int set_phase(struct transactions *all, struct txn_id *id, enum txn_phase phase)
+struct txn_status txn_ended_status(const struct txn_id *id, enum txn_phase outcome, bool ends_epoch)
 {
 	struct txn_status s = id->producer->s;
 
-	s.phase = phase;
+	s.phase = ends_epoch ? PHASE_READY : outcome;
+	if (!ends_epoch)
+		return s;
+	PRE(outcome == PHASE_COMMITTED || outcome == PHASE_ABORTED);
+	s.last_outcome = outcome;
+	s.last_producer = s.producer;
+	s.last_epoch = s.epoch;
+	if (s.epoch < EPOCH_MAX) {
+		s.epoch++;
+	} else {
+		s.producer = (int64_t)id->session_cnt + 1;
+		s.epoch = 0;
+	}
+	return s;
+}
+
+static int set_outcome(struct transactions *all, struct txn_id *id, enum txn_phase outcome,
+		       bool ends_epoch)
+{
+	struct txn_status s = txn_ended_status(id, outcome, ends_epoch);
+
+	if (!ends_epoch && outcome == id->producer->s.phase)
+		return 0;
 	return txn_set_status(all, id, &s, NULL);
 }
 
 int txn_producer_fail(struct transactions *all, struct txn_id *id, const char *why)
 {
-	int r = id->producer->stage ? set_phase(all, id, PHASE_FAILED) : -ENOENT;
+	int r = id->producer->stage ? set_outcome(all, id, PHASE_FAILED, false) : -ENOENT;
 
 	if (!r)
 		LOG_AT(LOG_INFO, id->be.name, 0, "transaction aborted: %s", why);
@@ -302,15 +336,12 @@ static int start_producer(struct transactions *all, struct txn_id *id, struct wo
 	if (!r)
 		r = txn_reserve_block(all, id);
 	if (!r) {
-		s->producer = (int64_t)++id->session_cnt;
+		s->producer = (int64_t)id->session_cnt + 1;
 		s->epoch = 0;
-		id->new_end = 0;
 		r = txn_set_status(all, id, s, NULL);
 	}
-	if (!r) {
-		id->be.current = id->session_cnt;
+	if (!r)
 		return 0;
-	}
 	id->session_cnt = old_cnt;
 	if (is_new) {
 		txn_producer_free(id->producer);
@@ -325,6 +356,7 @@ int transactions_init_producer(struct transactions *all, struct txn_client *c, s
 	struct txn_status s = { .phase = PHASE_READY,
 				.last_producer = c->producer,
 				.last_epoch = c->epoch,
+				.last_outcome = c->is_v2 ? PHASE_ABORTED : PHASE_READY,
 				.timeout_ms = timeout_ms };
 	struct txn_id *id = txn_find(all, c->name);
 	int r = id ? check_permission(id, c) : create_id(all, c, mode, &id);
@@ -334,8 +366,7 @@ int transactions_init_producer(struct transactions *all, struct txn_client *c, s
 		r = check_may_bump(id, c);
 	if (!r && id->commit_cnt)
 		r = -EBUSY;
-	/* Clients reserve the highest epoch. */
-	if (!r && (!id->producer || id->producer->s.epoch >= INT16_MAX - 1)) {
+	if (!r && (!id->producer || id->producer->s.epoch >= EPOCH_MAX)) {
 		r = start_producer(all, id, text, &s);
 	} else if (!r) {
 		s.producer = id->producer->s.producer;
@@ -390,8 +421,9 @@ int txn_find_stage(struct transactions *all, const struct txn_client *c, struct 
 int transactions_check_open(struct transactions *all, const struct txn_client *c)
 {
 	struct txn_stage *st;
+	int r = txn_begin_implicitly(all, c, NULL);
 
-	return txn_find_stage(all, c, &st);
+	return r ? r : txn_find_stage(all, c, &st);
 }
 
 int transactions_begin(struct transactions *all, const struct txn_client *c)
@@ -433,6 +465,31 @@ int transactions_begin(struct transactions *all, const struct txn_client *c)
 	return 0;
 }
 
+int txn_begin_implicitly(struct transactions *all, const struct txn_client *c,
+			 const struct txn_batch *first)
+{
+	struct txn_sequence *sequence;
+	struct txn_id *id;
+	int r;
+
+	if (!c->is_v2)
+		return 0;
+	r = find_client(all, c, &id);
+	if (r || id->producer->stage || id->producer->s.phase == PHASE_FAILED)
+		return r;
+	/* The request may continue a transaction whose earlier records are lost. */
+	if (id->producer->may_hide_begin)
+		return 0;
+	if (id->commit_cnt || !first)
+		return transactions_begin(all, c);
+	/* Some clients send the new versions of Produce but keep their epoch. A delayed duplicate
+	 * of theirs must not begin a transaction. */
+	r = txn_sequences_get(&id->producer->sequences, first, 0, &sequence);
+	if (r)
+		return r == -ENOBUFS ? -ECONNABORTED : r;
+	return txn_sequence_check(sequence, first) ? -ERANGE : transactions_begin(all, c);
+}
+
 bool transactions_doubt_end(struct transactions *all, const struct txn_client *c,
 			    const struct txn_moment *seen)
 {
@@ -461,7 +518,8 @@ static int end_file_session(struct transactions *all, struct txn_id *id, const s
 	return commits && id->committed == id->session_cnt ? 0 : -ESRCH;
 }
 
-static int commit(struct transactions *all, struct txn_id *id, struct completion *token)
+static int commit(struct transactions *all, struct txn_id *id, bool ends_epoch,
+		  struct completion *token)
 {
 	struct txn_stage *st = id->producer->stage;
 	struct be_partition *data = txn_data_log(all, 0);
@@ -486,30 +544,68 @@ static int commit(struct transactions *all, struct txn_id *id, struct completion
 		r = stage_verify(st, token);
 	if (r)
 		return r;
-	return st->cnt ? stage_commit(all, id) : set_phase(all, id, PHASE_COMMITTED);
+	return st->cnt ? stage_commit(all, id, ends_epoch)
+		       : set_outcome(all, id, PHASE_COMMITTED, ends_epoch);
 }
 
-int transactions_end(struct transactions *all, const struct txn_client *c, bool commits,
+/* If the request ends the epoch, an abort needs no open transaction: the batch that would begin one
+ * may still be on its way, and must be fenced. */
+static int end_current(struct transactions *all, struct txn_id *id, bool commits, bool ends_epoch,
+		       struct completion *token)
+{
+	switch (id->producer->s.phase) {
+	case PHASE_READY:
+		if (!ends_epoch)
+			return 0;
+		if (commits)
+			return id->producer->may_hide_begin ? -ECONNABORTED : -EPROTO;
+		break;
+	case PHASE_OPEN:
+		if (commits)
+			return commit(all, id, ends_epoch, token);
+		break;
+	case PHASE_COMMITTED:
+		if (!commits && !ends_epoch)
+			return -EPROTO;
+		break;
+	case PHASE_ABORTED:
+	case PHASE_FAILED:
+		if (commits)
+			return -ECONNABORTED;
+		break;
+	}
+	return set_outcome(all, id, commits ? PHASE_COMMITTED : PHASE_ABORTED, ends_epoch);
+}
+
+/* Any version of EndTxn gets the outcome of the last epoch, because a producer that Flink has
+ * restored does not know which version its predecessor used. */
+static int repeat_end(const struct txn_status *s, const struct txn_client *c, bool commits)
+{
+	if (s->last_outcome == PHASE_READY || c->producer != s->last_producer ||
+	    c->epoch != s->last_epoch)
+		return -EIDRM;
+	if (commits == (s->last_outcome == PHASE_COMMITTED))
+		return 0;
+	return commits ? -ECONNABORTED : -EPROTO;
+}
+
+int transactions_end(struct transactions *all, struct txn_client *c, bool commits,
 		     struct completion *token)
 {
 	struct txn_id *id;
 	int r = find_client(all, c, &id);
 
+	if (r == -ESRCH)
+		return end_file_session(all, id, c, commits);
+	if (r == -EIDRM && id->producer)
+		r = repeat_end(&id->producer->s, c, commits);
+	else if (!r)
+		r = end_current(all, id, commits, c->is_v2, token);
 	if (r)
-		return r == -ESRCH ? end_file_session(all, id, c, commits) : r;
-	switch (id->producer->s.phase) {
-	case PHASE_READY:
-		return 0;
-	case PHASE_OPEN:
-		return commits ? commit(all, id, token) : set_phase(all, id, PHASE_ABORTED);
-	case PHASE_COMMITTED:
-		return commits ? 0 : -EPROTO;
-	case PHASE_ABORTED:
-		return commits ? -ECONNABORTED : 0;
-	case PHASE_FAILED:
-		break;
-	}
-	return commits ? -ECONNABORTED : set_phase(all, id, PHASE_ABORTED);
+		return r;
+	c->producer = id->producer->s.producer;
+	c->epoch = id->producer->s.epoch;
+	return 0;
 }
 
 /* ---- Background work ---- */

@@ -30,6 +30,9 @@ struct txn_client {
 	char name[TOPIC_NAME_MAX + 1]; /* from txn_name_of() */
 	int64_t producer;
 	int16_t epoch;
+	/* The request follows transaction.version 2 (KIP-890): a batch or an offset begins a
+	 * transaction, and the end of a transaction also ends its epoch. */
+	bool is_v2;
 	const struct identity *who;
 };
 
@@ -52,9 +55,9 @@ bool transactions_changed_since(struct transactions *all, const char *name,
 bool transactions_doubt_end(struct transactions *all, const struct txn_client *c,
 			    const struct txn_moment *seen);
 /* Waits until the state that the caller has seen since `began` survives a crash or failover, and
- * until it is certain that this broker was the coordinator then. If name is NULL, a single broker
- * does not sync. Returns 0, -EINPROGRESS or an error. */
-MUST_CHECK int transactions_confirm(struct transactions *all, const char *name,
+ * until it is certain that this broker was the coordinator then. If the request only adds to a
+ * transaction, a single broker syncs only its begin. Returns 0, -EINPROGRESS or an error. */
+MUST_CHECK int transactions_confirm(struct transactions *all, const char *name, bool adds,
 				    const struct txn_moment *began, struct completion *token);
 
 /* Creates the internal topics. After -EINPROGRESS, call again. Fails with -EOPNOTSUPP until all
@@ -62,14 +65,14 @@ MUST_CHECK int transactions_confirm(struct transactions *all, const char *name,
 MUST_CHECK int transactions_create_topics(struct transactions *all, struct completion *token);
 /* Aborts the id's open transaction, and sets c->producer and c->epoch to their next values. They
  * are -1 on entry for a new producer. A missing id is created with that mode. text is the
- * transactional ID as the client sent it. */
+ * transactional ID as the client sent it. With c->is_v2, this counts as an abort by EndTxn. */
 MUST_CHECK int transactions_init_producer(struct transactions *all, struct txn_client *c,
 					  struct word text, int32_t timeout_ms, uint32_t mode);
 /* Checks only that the user may use the id. */
 MUST_CHECK int transactions_check_permission(struct transactions *all, const struct txn_client *c);
 /* Begins a transaction unless one is open. */
 MUST_CHECK int transactions_begin(struct transactions *all, const struct txn_client *c);
-/* Fails unless the client has an open transaction. */
+/* Fails unless the client has an open transaction, or its request can begin one. */
 MUST_CHECK int transactions_check_open(struct transactions *all, const struct txn_client *c);
 /* Adds cnt offsets, encoded with coordinator_encode_offset(), to the open transaction. */
 MUST_CHECK int transactions_stage_offsets(struct transactions *all, const struct txn_client *c,
@@ -93,8 +96,9 @@ MUST_CHECK int transactions_stage_hold(struct transactions *all, const struct tx
 /* Accepts NULL. Aborts the hold unless it is committed. */
 void txn_hold_free(struct txn_hold *h);
 
-/* Commits or aborts. It may be repeated. After -EINPROGRESS, call again. */
-MUST_CHECK int transactions_end(struct transactions *all, const struct txn_client *c, bool commits,
+/* Commits or aborts. It may be repeated. After -EINPROGRESS, call again. On success, c has the
+ * producer ID and the epoch for the next transaction. */
+MUST_CHECK int transactions_end(struct transactions *all, struct txn_client *c, bool commits,
 				struct completion *token);
 /* Waits until the id's commit is visible, for at most half of request.timeout.ms. Returns 0,
  * -EINPROGRESS or -ENOMEM. */

@@ -38,7 +38,7 @@ int txn_load_producer(struct txn_id *id, struct cursor *c, int64_t end)
 	r = id->producer ? txn_status_get(c, &id->producer->s) : -ENOMEM;
 	if (r)
 		return r;
-	id->producer->changed_end = end;
+	id->producer->changed_end = id->producer->status_end = end;
 	r = txn_sequences_decode(c, &id->producer->sequences);
 	if (r || !cur_left(c))
 		return r;
@@ -248,7 +248,7 @@ static int restore_decision(struct txn_stage *st)
 	st->cnt += st->corrupt_before > p->changed_end;
 	r = restore_lanes(st, p, st->cnt);
 	if (!r)
-		r = stage_commit(st->all, st->id);
+		r = stage_commit(st->all, st->id, false);
 	if (!r)
 		stage_inherit(st);
 	return r;
@@ -310,7 +310,9 @@ static int attach_ids(struct transactions *all)
 
 		if (!p)
 			continue;
-		id->committed = p->s.phase == PHASE_COMMITTED ? (uint64_t)p->s.producer : 0;
+		id->committed =
+			txn_newest_phase(&p->s) == PHASE_COMMITTED ? (uint64_t)p->s.producer : 0;
+		p->may_hide_begin = all->kafka.corrupt.end > p->status_end;
 		if (p->s.phase != PHASE_OPEN)
 			continue;
 		r = get_stage(all, p->s.slot, &st);

@@ -613,6 +613,7 @@ static int upload(struct transactions *all, struct be_partition *data, struct tx
 int transactions_stage(struct transactions *all, const struct txn_client *c, struct txn_upload *u,
 		       const struct record *recs, struct completion *token, struct be_why *why)
 {
+	const struct txn_batch batch = txn_batch_of(u->part, u->sequence, u->cnt);
 	struct buf entries = { 0 };
 	struct place to;
 	size_t len = 0;
@@ -623,7 +624,9 @@ int transactions_stage(struct transactions *all, const struct txn_client *c, str
 	PRE(u->cnt && len < RECORD_NULL);
 	u->len = (uint32_t)len;
 	u->token = token;
-	r = find_place(all, c, u, &to, why);
+	r = txn_begin_implicitly(all, c, &batch);
+	if (!r)
+		r = find_place(all, c, u, &to, why);
 	if (!r)
 		r = check_room(all, u, why);
 	if (!r)

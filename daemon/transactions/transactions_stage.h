@@ -11,6 +11,9 @@
  *   if the transactional ID differs from its name: u16 length, the ID. A broker of wire
  *   version 4 ignores this last field.
  *
+ * The high four bits of the phase are txn_status.last_outcome. They are 0 until
+ * metadata_has_new_gateways().
+ *
  * A transaction has a slot, and its records have keys of type STAGE (4): u32 slot, u32 index.
  *
  *   STAGE n  a batch or offsets, numbered from 1: u8 version (1), u8 kind, u8 codec hint, 16 id,
@@ -71,22 +74,32 @@ static inline uint32_t data_partition(int64_t at)
  *   READY, COMMITTED, ABORTED -- begin --> OPEN -- commit --> COMMITTED
  *   OPEN -- timeout, lost data --> FAILED        READY, OPEN, FAILED -- abort --> ABORTED
  *   any -- InitProducerId --> READY
+ *
+ * With transaction.version 2, a commit or an abort leads to READY in the next epoch instead.
  */
 enum txn_phase { PHASE_READY, PHASE_OPEN, PHASE_COMMITTED, PHASE_ABORTED, PHASE_FAILED };
 
 /* The persisted fields of a producer, except for its sequence numbers. */
 struct txn_status {
 	enum txn_phase phase;
-	int64_t producer, last_producer; /* last: before an InitProducerId that named it, or -1 */
+	int64_t producer, last_producer; /* last: before the producer raised its epoch, or -1 */
 	int16_t epoch, last_epoch;
+	/* COMMITTED or ABORTED if an EndTxn has ended the last epoch, otherwise READY. */
+	enum txn_phase last_outcome;
 	int32_t timeout_ms;
 	int64_t started_ms;
 	/* The producer id of the committed batches in their partitions. It changes whenever
-	 * sequence numbers are skipped, so a sender's numbers have no gaps. */
+	 * sequence numbers are skipped or restart, so a sender's numbers have no gaps. */
 	int64_t sender;
 	uint32_t slot; /* of the open transaction */
 	uint8_t boot_id[16];
 };
+
+/* The phase of the producer's newest transaction, which may belong to the last epoch. */
+static inline enum txn_phase txn_newest_phase(const struct txn_status *s)
+{
+	return s->phase == PHASE_READY ? s->last_outcome : s->phase;
+}
 
 struct txn_producer {
 	struct txn_status s;
@@ -94,6 +107,8 @@ struct txn_producer {
 	struct txn_stage *stage; /* set exactly in PHASE_OPEN */
 	int64_t changed_end;	 /* the end of the home log after its last change, except batches */
 	int64_t begun_end;	 /* for transactions_doubt_end(); 0: no request is doubted */
+	int64_t status_end;	 /* the end of the home log after the record with `s` */
+	bool may_hide_begin;	 /* the home log is corrupt after that record */
 	char *text; /* owned; the transactional ID if it differs from the name, otherwise NULL */
 	uint16_t text_len;
 };
@@ -225,6 +240,13 @@ MUST_CHECK int stage_head_decode(const void *data, size_t len, struct stage_head
  * transaction that does not commit is discarded. */
 MUST_CHECK int txn_set_status(struct transactions *all, struct txn_id *id,
 			      const struct txn_status *s, const struct record *head);
+/* The status after a transaction with that outcome. */
+struct txn_status txn_ended_status(const struct txn_id *id, enum txn_phase outcome,
+				   bool ends_epoch);
+/* Begins a transaction if the request does so implicitly. Fails with -ERANGE unless `first`, which
+ * may be NULL, is the next batch of its partition. */
+MUST_CHECK int txn_begin_implicitly(struct transactions *all, const struct txn_client *c,
+				    const struct txn_batch *first);
 /* Copies the transactional ID. Fails with -ENOMEM. */
 MUST_CHECK int txn_producer_set_text(struct txn_producer *p, const void *text, uint16_t len);
 /* Finds the open transaction of a client. */
@@ -282,7 +304,7 @@ void stage_restart(struct txn_stage *st);
 
 /* transactions_copy.c */
 /* Persists the decision to commit the id's open transaction. */
-MUST_CHECK int stage_commit(struct transactions *all, struct txn_id *id);
+MUST_CHECK int stage_commit(struct transactions *all, struct txn_id *id, bool ends_epoch);
 /* Notes that an earlier coordinator may have copied some of the batches. */
 void stage_inherit(struct txn_stage *st);
 /* Continues a commit that was loaded from the log. */

@@ -19,7 +19,7 @@ static void get_bytes(struct cursor *c, void *ret, size_t len)
 
 void txn_status_put(struct buf *b, const struct txn_status *s)
 {
-	buf_put_u8(b, (uint8_t)s->phase);
+	buf_put_u8(b, (uint8_t)(s->phase | s->last_outcome << 4));
 	buf_put_le64(b, (uint64_t)s->producer);
 	buf_put_le16(b, (uint16_t)s->epoch);
 	buf_put_le64(b, (uint64_t)s->last_producer);
@@ -33,7 +33,9 @@ void txn_status_put(struct buf *b, const struct txn_status *s)
 
 int txn_status_get(struct cursor *c, struct txn_status *ret)
 {
-	struct txn_status s = { .phase = (enum txn_phase)cur_get_u8(c) };
+	uint8_t phases = cur_get_u8(c);
+	struct txn_status s = { .phase = (enum txn_phase)(phases & 15),
+				.last_outcome = (enum txn_phase)(phases >> 4) };
 
 	s.producer = (int64_t)cur_get_le64(c);
 	s.epoch = (int16_t)cur_get_le16(c);
@@ -45,7 +47,8 @@ int txn_status_get(struct cursor *c, struct txn_status *ret)
 	s.slot = cur_get_le32(c);
 	get_bytes(c, s.boot_id, 16);
 	if (c->err || s.phase > PHASE_FAILED || s.producer < 0 || s.epoch < 0 ||
-	    s.timeout_ms <= 0 || s.started_ms < 0 || s.sender < 0)
+	    s.timeout_ms <= 0 || s.started_ms < 0 || s.sender < 0 || s.last_outcome == PHASE_OPEN ||
+	    s.last_outcome > PHASE_ABORTED)
 		return -EBADMSG;
 	*ret = s;
 	return 0;

@@ -4,9 +4,14 @@
 
 #include <stdio.h>
 
+static void call_api_versions(struct call *q)
+{
+	api_put_versions(q, client_of(q)->kafka->has_new_gateways);
+}
+
 static call_handler *const handlers[API_KEY_CNT] = {
 	[API_SASL_HANDSHAKE] = call_sasl_handshake,
-	[API_VERSIONS] = api_put_versions,
+	[API_VERSIONS] = call_api_versions,
 	[API_DELETE_RECORDS] = call_delete_records,
 	[API_SASL_AUTHENTICATE] = call_sasl_authenticate,
 	[API_UNREGISTER_BROKER] = call_unregister_broker,

@@ -198,6 +198,34 @@ class Transactional:
         return error_at(self.via.ask(26, 4, b"\0" + body), 5)
 
 
+class TransactionalV2(Transactional):
+    """The same with the requests of transaction.version 2."""
+
+    def produce(
+        self, sequence: int, *values: bytes, topic: bytes = b"t", partition: int = 0, codec: int = 0
+    ) -> int:
+        """The batch must be shorter than 127 bytes."""
+        target = b"\2" + compact(topic) + b"\2" + pack("i", partition)
+        records = batch(list(values), self.id, sequence, True, self.epoch, codec)
+        body = compact(self.name) + pack("hi", -1, 30000) + target + compact(records)
+        return error_at(self.via.ask(0, 12, b"\0" + body + bytes(3)), 1 + len(target))
+
+    def offsets(self, offset: int, topic: bytes = b"t") -> int:
+        who = compact(self.name) + compact(b"g") + pack("qhibb", self.id, self.epoch, -1, 1, 0)
+        entry = b"\2" + compact(topic) + b"\2" + pack("iqi", 0, offset, -1) + compact(b"")
+        return error_at(self.via.ask(28, 5, b"\0" + who + entry + bytes(3)), -5)
+
+    def send_end(self, commits: bool) -> None:
+        body = compact(self.name) + pack("qhbb", self.id, self.epoch, commits, 0)
+        self.via.send(26, 5, b"\0" + body)
+
+    def ended(self) -> int:
+        error, *producer = struct.unpack_from(">hqh", self.via.receive(), 5)
+        if producer[0] >= 0:
+            self.id, self.epoch = producer
+        return int(error)
+
+
 def settled(request: Callable[[], int]) -> int:
     """Repeats a request until it has a result that a client does not retry."""
     retriable = (NOT_AVAILABLE, TIMED_OUT, NOT_LEADER, CONCURRENT)

@@ -220,6 +220,7 @@ static const struct wanted wanted[] = {
 	WANTED("Kafka transactions committed", kafka_committed),
 	WANTED("Kafka transactions aborted", kafka_aborted),
 	WANTED("transactional requests retried", kafka_retried),
+	WANTED("delayed requests of an ended epoch", kafka_delayed),
 };
 
 static bool prints;

@@ -1,5 +1,5 @@
 /*
- * UpdateFeatures. The feature levels are fixed (protocol/api.c), so only an update to the current
+ * UpdateFeatures. The cluster sets the feature levels itself, so only an update to the current
  * level succeeds. As in Kafka, one invalid update fails the whole request.
  */
 #include "daemon/kafka/admin.h"
@@ -28,9 +28,12 @@ static void in_update(struct call *q, struct update *ret)
 		q->in.err = -EBADMSG;
 }
 
-static int check_update(const struct update *u, char ret_message[SENTENCE_MAX])
+static int check_update(const struct request *r, const struct update *u,
+			char ret_message[SENTENCE_MAX])
 {
-	int level = api_feature_level(u->name), len = (int)MIN(u->name.len, (size_t)64);
+	int level =
+		api_feature_level(u->name, metadata_has_new_gateways(metalog_state(r->host->meta)));
+	int len = (int)MIN(u->name.len, (size_t)64);
 
 	if (u->type < TYPE_UPGRADE || u->type > TYPE_UNSAFE_DOWNGRADE)
 		return sentence_refuse(ret_message, "unknown upgrade type %d for %.*s", u->type,
@@ -38,6 +41,11 @@ static int check_update(const struct update *u, char ret_message[SENTENCE_MAX])
 	if (level < 0)
 		return sentence_refuse(ret_message, "topicfs does not have the feature %.*s", len,
 				       u->name.text);
+	if (level != u->level && u->level == api_feature_level(u->name, true))
+		return sentence_refuse(ret_message,
+				       "%.*s becomes %d when all brokers, client-only mounts and "
+				       "gateways are upgraded",
+				       len, u->name.text, u->level);
 	if (level != u->level)
 		return sentence_refuse(ret_message,
 				       "cannot set %.*s to %d; topicfs supports only level %d", len,
@@ -60,7 +68,7 @@ void admin_update_features(struct request *r)
 	again = *q;
 	for (int32_t i = 0; i < cnt && !q->in.err; i++) {
 		in_update(q, &u);
-		if (!error && !q->in.err && check_update(&u, message))
+		if (!error && !q->in.err && check_update(r, &u, message))
 			error = ERROR_INVALID_UPDATE_VERSION;
 	}
 	if (q->version >= 1)

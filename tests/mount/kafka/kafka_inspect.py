@@ -75,13 +75,13 @@ def check_quorum():
 
 
 def check_features():
-    for version, wanted in (3, []), (4, [("transaction.version", 0)]):
+    wanted = [("group.version", 1), ("share.version", 1), ("transaction.version", 2)]
+    for version in 3, 4:
         got = root.call(metadata.ApiVersionsRequest, version, client_software_name="c",
                         client_software_version="1")
-        assert_eq([("group.version", 1), ("share.version", 1), *wanted],
-                  [(f.name, f.max_version) for f in got.supported_features])
-        assert_eq([("group.version", 1), ("share.version", 1)],
-                  [(f.name, f.max_version_level) for f in got.finalized_features])
+        assert_eq(wanted, [(f.name, f.max_version) for f in got.supported_features])
+        assert_eq(1, got.finalized_features_epoch)
+        assert_eq(wanted, [(f.name, f.max_version_level) for f in got.finalized_features])
 
 
 def check_transactions():

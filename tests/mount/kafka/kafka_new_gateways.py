@@ -7,7 +7,8 @@ import os
 import struct
 
 from clients import Kafka, short
-from kafka_wire import Connection
+from kafka_inspection import Inspector, metadata
+from kafka_wire import Connection, compact, error_at, pack
 from t import TOPICFS, allow_log, assert_eq, wait_until
 from three import Cluster, Mount, Node, free_ports, release
 
@@ -35,6 +36,21 @@ def upgrade(node: Node) -> None:
 def is_enabled() -> bool:
     one.append("cluster/control", b"features\n")
     return b" gateways=new" in one.read("cluster/controller")
+
+
+def transaction_version() -> tuple[int, int]:
+    """The finalized level and its epoch."""
+    got = Inspector(gateways[one].port).call(metadata.ApiVersionsRequest, 4,
+                                             client_software_name="c", client_software_version="1")
+    levels = {f.name: f.max_version_level for f in got.finalized_features}
+    return levels.get("transaction.version", 0), got.finalized_features_epoch
+
+
+def accepted_updates() -> list[int]:
+    via, head = Connection(gateways[one].port), pack("bib", 0, 30000, 2)
+    head += compact(b"transaction.version")
+    return [level for level in range(3)
+            if not error_at(via.ask(57, 1, head + pack("hb", level, 1) + bytes(3)), 5)]
 
 
 def check_clients(node: Node, offset: int) -> None:
@@ -84,9 +100,12 @@ with cluster, mount, contextlib.ExitStack() as stack:
     upgrade(mount)
     wait_for_entry(mount, one)
     assert not is_enabled(), "a gateway is old"
+    assert_eq(((0, 0), [0]), (transaction_version(), accepted_updates()))
     start_gateway(two, TOPICFS)
     wait_until(lambda: all(b" gateways=new" in each.read("cluster/controller")
                            for each in (*cluster, mount)), 30, "the features are enabled")
+    wait_until(lambda: transaction_version() == (2, 1), 30, "clients see the new level")
+    assert_eq([2], accepted_updates())
 
     start_gateway(two, OLD)
     assert b"too old for transaction.version 2" in two.read("errors")

@@ -20,7 +20,7 @@ def check_brokers():
     assert_eq(3, listed.count("DescribeLogDirs(35): 1 to 5 [usable: 5]"))
     features = re.findall(r"Feature: (\S+).*FinalizedVersionLevel: (\d+)",
                           c.tool("FeatureCommand", *AT, "describe"))
-    assert_eq([("group.version", "1"), ("share.version", "1"), ("transaction.version", "0")],
+    assert_eq([("group.version", "1"), ("share.version", "1"), ("transaction.version", "2")],
               features)
     status = dict(re.findall(r"(\w+): +(.*)",
                              c.tool("MetadataQuorumCommand", *AT, "describe", "--status")))

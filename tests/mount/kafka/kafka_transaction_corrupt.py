@@ -11,7 +11,14 @@ from pathlib import Path
 
 from clients import Kafka
 from corrupt import flip, unflip
-from kafka_wire import CONCURRENT, NOT_AVAILABLE, Connection, Transactional, settled
+from kafka_wire import (
+    CONCURRENT,
+    NOT_AVAILABLE,
+    Connection,
+    Transactional,
+    TransactionalV2,
+    settled,
+)
 from openmetrics import read_metrics
 from t import (
     DATA,
@@ -183,6 +190,24 @@ def aborts_without_a_decision(name: str) -> None:
     p.via.close()
 
 
+def aborts_without_its_begin(name: str) -> None:
+    """With transaction.version 2, the next batch must not begin the transaction again."""
+    make_topic(name, 2)
+    p = TransactionalV2(Connection(gateway.port), name.encode())
+    assert_eq(0, p.produce(0, b"debit", topic=name.encode()))
+    p.via.close()
+    broker.stop()
+    open_status = b"\1" + p.id.to_bytes(8, "little") + bytes(2) + b"\xff" * 10
+    assert_eq(1, flip(DATA + "/__transaction_state-0", open_status))
+    broker.start()
+    p.via = Connection(gateway.port)
+    assert_eq(ABORTABLE, p.produce(0, b"credit", topic=name.encode(), partition=1))
+    assert_eq([ABORTABLE, 0], [p.commit(), p.abort()])
+    assert_eq([0, 0], [p.produce(0, b"next", topic=name.encode()), p.commit()])
+    assert_eq([b"next\n", b""], [read(name + "/0"), read(name + "/1")])
+    p.via.close()
+
+
 allow_log("ERROR")
 with (
     Broker("--set", "request.timeout.ms=400") as broker,
@@ -199,3 +224,4 @@ with (
     skips_only_the_corrupt_batch("f", SMALL)
     skips_only_the_corrupt_batch("g", LARGE)
     aborts_without_a_decision("i")
+    aborts_without_its_begin("j")

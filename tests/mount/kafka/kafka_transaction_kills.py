@@ -4,6 +4,7 @@
 # a fatal error. TOPICFS_FAULTS sets the number of kills, TOPICFS_SEED their order.
 import collections
 import concurrent.futures
+import json
 import os
 import random
 import signal
@@ -117,6 +118,8 @@ def check(cluster: Cluster) -> None:
                 wanted.update(f"{name} {number} {i}" for i in range(9))
     assert_eq([], list(wanted - stored), "lost records")
     assert_eq([], list(stored - wanted), "aborted or duplicated records")
+    epoch = json.loads(cluster[1].read("transactions/java/state"))["epoch"]
+    assert epoch > commits("java") // 2, "the Java client does not use transaction.version 2"
 
 
 print("seed", SEED)
@@ -130,6 +133,7 @@ with Cluster() as three, concurrent.futures.ThreadPoolExecutor() as pool:
         for n, port in zip(NODES, free_ports(3))
     }
     addresses = ",".join(k.address for k in kafka.values())
+    wait_until(lambda: all(b"gateways=new" in n.read("cluster/controller") for n in three), 30)
     running = [pool.submit(run_librdkafka, name, addresses) for name in NAMES[:2]]
     running.append(pool.submit(run_java, addresses))
     try:

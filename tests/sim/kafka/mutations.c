@@ -76,6 +76,7 @@ static const struct {
 	{ API_ADD_OFFSETS_TO_TXN, 3, "xPx" },
 	{ API_TXN_OFFSET_COMMIT, 2, "xxP[T[iqix]]" },
 	{ API_END_TXN, 3, "xPb" },
+	{ API_END_TXN, 5, "xPb" },
 	{ API_FIND_COORDINATOR, 2, "xb" },
 	{ API_FIND_COORDINATOR, 6, "b[x" },
 	{ API_JOIN_GROUP, 5, "Ummznx[xr" },

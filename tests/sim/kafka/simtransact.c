@@ -128,6 +128,7 @@ static void reader(struct program *p)
 struct producer {
 	struct transact_client client;
 	uint32_t sequences[TRANSACT_PARTS];
+	int16_t ended_epoch; /* the last one that an EndTxn has ended, or -1 */
 };
 
 /* As a new process, or as a client that raises its own epoch. */
@@ -178,16 +179,52 @@ static void send_batches(struct producer *m, unsigned number, bool is_large)
 	MUST(p, again.offset == v[0].offset);
 }
 
+/* `epoch` is that of the transaction. */
+static void finish(struct producer *m, int16_t epoch, bool commits)
+{
+	struct transact_client *k = &m->client;
+
+	k->epoch = epoch;
+	TRANSACT_RETRY(k, transact_finish(k, commits));
+	if (k->epoch == epoch)
+		return;
+	MUST(k->program, k->epoch == epoch + 1);
+	m->ended_epoch = epoch;
+	memset(m->sequences, 0, sizeof(m->sequences));
+}
+
+/* A request of an earlier transaction arrives on a connection of its own. */
+static void send_delayed(const struct producer *m)
+{
+	struct transact_batch b = { .transaction = TRANSACTIONS_MAX - 1,
+				    .cnt = 1,
+				    .sequence = m->sequences[0] };
+	struct transact_client late = m->client;
+	struct program *p = late.program;
+
+	if (m->ended_epoch < 0 || program_rnd(p, 3))
+		return;
+	p->c->seen.kafka_delayed++;
+	late.socket = NULL;
+	late.epoch = m->ended_epoch;
+	if (program_rnd(p, 2))
+		transact_finish(&late, program_rnd(p, 2));
+	else
+		MUST(p, transact_send(&late, &b, 1));
+	transact_disconnect(&late);
+}
+
 static void end_transaction(struct producer *m, unsigned number)
 {
 	struct transact_client *k = &m->client;
 	struct program *p = k->program;
 	uint64_t how = program_rnd(p, 12);
+	int16_t epoch = k->epoch;
 
 	if (how < 3) {
 		settle(p->c, number, OUTCOME_ABORTED);
 		if (how)
-			TRANSACT_RETRY(k, transact_finish(k, false));
+			finish(m, epoch, false);
 		else
 			start(m, program_rnd(p, 2));
 		return;
@@ -207,7 +244,7 @@ static void end_transaction(struct producer *m, unsigned number)
 	for (unsigned i = 0; i < (how == 4 ? 2U : 1U); i++) {
 		if (how < 6)
 			transact_disconnect(k);
-		TRANSACT_RETRY(k, transact_finish(k, true));
+		finish(m, epoch, true);
 		settle(p->c, number, OUTCOME_COMMITTED);
 	}
 }
@@ -218,17 +255,20 @@ static void run_transaction(struct producer *m)
 	struct program *p = k->program;
 	struct transactors *all = p->c->transactors;
 	bool is_large = all->large_cnt < LARGE_MAX && !program_rnd(p, 12);
+	uint64_t rounds = is_large ? LARGE_ROUNDS : program_rnd(p, 3);
 	unsigned number = all->cnt++;
 
 	ASSERT(number < TRANSACTIONS_MAX);
 	all->large_cnt += is_large;
 	all->v[number].producer = p->number;
-	TRANSACT_RETRY(k, transact_begin(k));
-	for (uint64_t i = is_large ? LARGE_ROUNDS : program_rnd(p, 3); i; i--) {
+	if (!k->is_v2)
+		TRANSACT_RETRY(k, transact_begin(k));
+	for (uint64_t i = 0; i < rounds; i++) {
 		send_batches(m, number, is_large);
+		send_delayed(m);
 		program_sleep(p, (int64_t)program_rnd(p, 100000));
 	}
-	all->v[number].has_offsets = program_rnd(p, 2);
+	all->v[number].has_offsets = program_rnd(p, 2) || (k->is_v2 && !rounds);
 	if (all->v[number].has_offsets)
 		TRANSACT_RETRY(k, transact_offsets(k, groups[p->number], number));
 	end_transaction(m, number);
@@ -242,8 +282,12 @@ static void producer(struct program *p)
 					  .timeout_us =
 						  300000 + (int64_t)program_rnd(p, 3000000) } };
 
+	m.ended_epoch = -1;
 	start(&m, true);
 	while (!p->c->stops) {
+		/* The first producer is an older client. The others switch at some point. */
+		if (p->number && !m.client.is_v2 && program_rnd(p, 2))
+			m.client.is_v2 = transact_enable_v2(p, program_mount(p));
 		run_transaction(&m);
 		program_sleep(p, (int64_t)program_rnd(p, 100000));
 	}
@@ -254,6 +298,9 @@ static void producer(struct program *p)
 
 static void founder(struct program *p)
 {
+	/* In the other seeds, the producers enable it during the faults. */
+	for (unsigned i = program_rnd(p, 4) ? 2 * p->c->cnt : 0; i; i--)
+		transact_enable_v2(p, &p->c->fleet.v[i % p->c->cnt]);
 	script_make_topic(p, TRANSACT_TOPIC, TRANSACT_PARTS);
 }
 

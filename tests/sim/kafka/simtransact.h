@@ -6,6 +6,7 @@
  * - A committed transaction is visible completely, exactly once and in order, with its offsets.
  * - No record is visible before its commit is requested, and none after an abort.
  * - An open transaction survives every fault, and a producer is never fenced by its own retries.
+ * - With transaction.version 2, a request of an earlier transaction has no effect.
  * - A batch's reported offset is the same for a retry. Without a blackout, it is a lower bound.
  */
 #ifndef TOPICFS_TESTS_SIMTRANSACT_H
@@ -25,6 +26,7 @@ struct transact_client {
 	const char *topic; /* NULL: TRANSACT_TOPIC */
 	int64_t producer;
 	int16_t epoch;
+	bool is_v2; /* it uses the requests of transaction.version 2 */
 	struct simsocket *socket;
 	struct fleet_broker *broker; /* for new connections; NULL: any */
 	int64_t timeout_us;
@@ -45,6 +47,8 @@ int transact_send(struct transact_client *k, struct transact_batch *v, unsigned 
 /* Commits offset 0 of partition 0, with the transaction's number as metadata. */
 int transact_offsets(struct transact_client *k, const char *group, unsigned transaction);
 int transact_finish(struct transact_client *k, bool commits);
+/* Requests transaction.version 2 like a new gateway. Returns whether the broker had it before. */
+bool transact_enable_v2(struct program *p, struct fleet_broker *b);
 void transact_disconnect(struct transact_client *k);
 /* Whether a client sends the request again. If so, this disconnects and backs off. */
 bool transact_retries(struct transact_client *k, int result);

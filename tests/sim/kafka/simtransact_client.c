@@ -1,8 +1,10 @@
 #include "tests/sim/kafka/simtransact.h"
 
+#include "daemon/host/host.h"
 #include "record/record_wire.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -15,6 +17,20 @@ void transact_disconnect(struct transact_client *k)
 {
 	simsocket_close(k->socket);
 	k->socket = NULL;
+}
+
+bool transact_enable_v2(struct program *p, struct fleet_broker *b)
+{
+	const struct host *host = b && b->m.fs ? b->m.fs->be.ctx : NULL;
+
+	if (host && metadata_has_new_gateways(metalog_state(host->meta)))
+		return true;
+	if (host && !program_open_at(p, b, NODE_CLUSTER, "control", O_WRONLY)) {
+		program_write(p, "kafka gateway:1 new\n", 20);
+		program_write(p, "features\n", 9);
+		program_close(p);
+	}
+	return false;
 }
 
 bool transact_retries(struct transact_client *k, int result)
@@ -115,26 +131,41 @@ int transact_begin(struct transact_client *k)
 
 int transact_offsets(struct transact_client *k, const char *group, unsigned transaction)
 {
-	struct call *q = begin_request(k, API_TXN_OFFSET_COMMIT, 2), response;
+	struct call *q = begin_request(k, API_TXN_OFFSET_COMMIT, k->is_v2 ? 5 : 2), response;
 	char metadata[16];
 
 	snprintf(metadata, sizeof(metadata), "%u", transaction);
 	out_str(q, group);
 	out_producer(q, k);
+	if (k->is_v2) {
+		out_i32(q, -1); /* the generation, and the member and instance IDs */
+		out_str(q, "");
+		out_str(q, NULL);
+	}
 	out_partition(q, k, 0);
 	out_i64(q, 0);
 	out_i32(q, -1);
 	out_str(q, metadata);
+	out_tags(q);
+	out_tags(q);
 	return exchange(k, q, "TxnOffsetCommit", &response);
 }
 
 int transact_finish(struct transact_client *k, bool commits)
 {
-	struct call *q = begin_request(k, API_END_TXN, 4), response;
+	struct call *q = begin_request(k, API_END_TXN, k->is_v2 ? 5 : 4), response;
+	int64_t producer;
+	int r;
 
 	out_producer(q, k);
 	out_i8(q, (int8_t)commits);
-	return exchange(k, q, commits ? "commit" : "abort", &response);
+	r = exchange(k, q, commits ? "commit" : "abort", &response);
+	producer = !r && k->is_v2 ? in_i64(&response) : -1;
+	if (producer >= 0) {
+		k->producer = producer;
+		k->epoch = in_i16(&response);
+	}
+	return r;
 }
 
 static void encode(const struct transact_client *k, const struct transact_batch *b, struct buf *out)
@@ -171,7 +202,7 @@ int transact_send(struct transact_client *k, struct transact_batch *v, unsigned 
 	int r = 0;
 
 	for (unsigned i = 0; i < cnt; i++) {
-		struct call *q = begin_request(k, API_PRODUCE, 8);
+		struct call *q = begin_request(k, API_PRODUCE, k->is_v2 ? 12 : 8);
 		struct buf batch = { 0 };
 
 		encode(k, &v[i], &batch);
@@ -179,6 +210,8 @@ int transact_send(struct transact_client *k, struct transact_batch *v, unsigned 
 		out_i32(q, 30000);
 		out_partition(q, k, v[i].partition);
 		out_bytes(q, batch.data, batch.len);
+		for (unsigned level = 0; level < 3; level++)
+			out_tags(q);
 		buf_fini(&batch);
 		simsocket_send(k->socket);
 	}

@@ -178,7 +178,7 @@ struct simcluster {
 		unsigned retried; /* batches of idempotent producers whose outcome was unknown */
 		/* Kafka transactions, and their requests that had to be sent again. */
 		unsigned spread; /* clusters whose groups were spread */
-		unsigned kafka_committed, kafka_aborted, kafka_retried;
+		unsigned kafka_committed, kafka_aborted, kafka_retried, kafka_delayed;
 	} seen;
 };
 

@@ -29,7 +29,7 @@ unsigned __wrap_wire_newest(void)
 
 unsigned __wrap_wire_since(enum metadata_kind kind)
 {
-	return kind == METADATA_PERMS ? NEWER : 1;
+	return kind == METADATA_PERMS || kind == METADATA_NEW_GATEWAYS ? NEWER : 1;
 }
 
 int __wrap_metadata_cmd_decode(const void *data, size_t len, struct metadata_cmd *ret)

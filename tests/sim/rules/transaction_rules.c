@@ -2,6 +2,7 @@
 #include "tests/sim/kafka/simtransact.h"
 #include "tests/sim/rules/simrules.h"
 
+#include "daemon/transactions/transactions_stage.h"
 #include "store/log/plog.h"
 
 #include <errno.h>
@@ -221,7 +222,57 @@ static void a_repeated_change_of_an_id_waits_for_the_first(struct program *p)
 	}
 }
 
+/* ---- transaction.version 2 ---- */
+
+/* Leaves no transaction open. */
+static void switch_to_v2(struct program *p)
+{
+	client.is_v2 = true;
+	MUST(p, !transact_finish(&client, false) && client.epoch == 0);
+	for (unsigned i = 0; !transact_enable_v2(p, client.broker); i++) {
+		MUST(p, i < 20);
+		program_sleep(p, 1000000);
+	}
+	MUST(p, !transact_finish(&client, false) && client.epoch == 1);
+}
+
+/* Otherwise the next batch would begin the transaction again, without the lost one. */
+static void an_implicit_begin_survives_a_power_loss(struct program *p)
+{
+	switch_to_v2(p);
+	stage(0, 0);
+	restart(p, true);
+	MUST(p, transact_offsets(&client, "g", 0) == ERROR_TRANSACTION_ABORTABLE);
+	MUST(p, transact_finish(&client, true) == ERROR_TRANSACTION_ABORTABLE);
+	MUST(p, !transact_finish(&client, false) && record_cnt(p) == 0);
+}
+
+static void the_last_epoch_is_followed_by_a_new_producer_id(struct program *p)
+{
+	const int64_t first = client.producer;
+	struct txn_id *id;
+
+	switch_to_v2(p);
+	id = txn_find(transactions_for(client.broker->m.fs->be.ctx, client.id), client.id);
+	id->producer->s.epoch = client.epoch = INT16_MAX - 1;
+	stage(0, 0);
+	for (unsigned i = 0; i < 2; i++) {
+		client.producer = first;
+		client.epoch = INT16_MAX - 1;
+		TRANSACT_RETRY(&client, transact_finish(&client, true));
+		MUST(p, client.producer == first + 1 && client.epoch == 0);
+		transact_disconnect(&client);
+		rules_restart(p, client.broker->idx, true);
+	}
+	TRANSACT_RETRY(&client, transact_send(&client, &(struct transact_batch){ .cnt = 1 }, 1));
+	TRANSACT_RETRY(&client, transact_finish(&client, true));
+	UNTIL(p, record_cnt(p) == 2);
+}
+
 static const struct script all[] = {
+	RULE(an_implicit_begin_survives_a_power_loss, 1),
+	RULE(the_last_epoch_is_followed_by_a_new_producer_id, 1),
+	RULE(the_last_epoch_is_followed_by_a_new_producer_id, 3),
 	RULE(a_repeated_change_of_an_id_waits_for_the_first, 3),
 	RULE(a_delayed_end_leaves_the_next_transaction_open, 1),
 	RULE(a_delayed_end_leaves_the_next_transaction_open, 3),
