@@ -271,9 +271,21 @@ static int rejoin(struct roster *r, const struct roster_request *q, struct roste
 	return has_restarted && r->kind == ROSTER_CLASSIC ? pin_topics(r, m) : ERROR_NONE;
 }
 
+/* Whether a consumer group still exists, although only for static members that have left. */
+static bool awaits_static_members(const struct roster *r)
+{
+	struct group_member_view v = { .slot = GROUP_NONE };
+
+	while (group_member_next(r->core, v.slot, &v))
+		if (v.liveness != GROUP_AWAY || !v.instance)
+			return false;
+	return r->kind == ROSTER_CONSUMER && group_member_cnt(r->core) && !group_exclusive(r->core);
+}
+
 static int admit(struct roster *r, const struct roster_request *q, struct roster_member **ret)
 {
-	bool is_first = !r->cnt;
+	bool is_first =
+		!r->cnt && !(word_is(q->type, CONSUMER_PROTOCOL) && awaits_static_members(r));
 	int error;
 
 	/* The client repeats the request with its ID, so a lost response leaves no member. */

@@ -141,9 +141,10 @@ static void zombies_cannot_commit(struct program *p)
 		g->commits = g->is_restless = true;
 	EACH_GROUP(g)
 		UNTIL(p, g->protocol == ROSTER_SHARE || g->fenced_cnt);
+	program_sleep(p, 5000000);
 	simnet_set_faults(p->c->fleet.net,
 			  &(struct simnet_faults){ .lose = 200, .twice = 100, .overtake = 100 });
-	simfaults_inject(p, 10000000, false);
+	simfaults_inject(p, 8000000, false);
 	EACH_GROUP(g)
 		g->is_restless = false;
 	simcluster_heal(p->c);

@@ -405,6 +405,17 @@ static void test_a_cooperative_group_migrates_and_returns(void **state)
 	assert_ptr_equal(r.leader, member("a"));
 }
 
+static void test_the_last_static_consumer_returns_as_a_classic_one(void **state)
+{
+	instance = "i";
+	beat("a", 0, 0);
+	beat("a", EPOCH_STATIC_LEAVES, 0);
+	join("b");
+	sync_with("b", "");
+	assert_int_equal(r.kind, ROSTER_CLASSIC);
+	assert_int_equal(assigned("b", r.epoch), ALL);
+}
+
 static void test_a_group_with_a_custom_assignor_does_not_migrate(void **state)
 {
 	join("a");
@@ -430,6 +441,7 @@ int main(void)
 		EACH(test_a_missed_assignment_is_repeated_before_its_revocation),
 		EACH(test_a_static_consumer_keeps_its_partitions_unless_it_leaves_for_good),
 		EACH(test_a_cooperative_group_migrates_and_returns),
+		EACH(test_the_last_static_consumer_returns_as_a_classic_one),
 		EACH(test_a_group_with_a_custom_assignor_does_not_migrate),
 	};
 
