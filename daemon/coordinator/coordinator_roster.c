@@ -55,11 +55,12 @@ void coord_roster_fini(struct coord_group *g)
 static int write_record(struct coordinator *c, struct coord_group *g, const struct buf *value)
 {
 	uint8_t key[KEY_LEN] = { KEY_VERSION, KEY_TYPE };
+	int64_t now_ms = c->host->now_ms;
 	struct record rec = { .key = key,
 			      .key_len = KEY_LEN,
 			      .value = value ? value->data : NULL,
 			      .value_len = value ? (uint32_t)value->len : RECORD_NULL,
-			      .timestamp_ms = c->host->now_ms,
+			      .timestamp_ms = now_ms,
 			      .offset = -1 };
 
 	memcpy(key + 2, g->be.id, 16);

@@ -41,7 +41,7 @@ size_t topic_refs_cnt(const struct buf *refs)
 	return refs->len / sizeof(struct topic_ref);
 }
 
-struct topic_ref *topic_refs_at(const struct buf *refs, size_t idx)
+static struct topic_ref *topic_refs_at(const struct buf *refs, size_t idx)
 {
 	return (struct topic_ref *)refs->data + idx;
 }
@@ -57,7 +57,8 @@ static int by_id(const void *a, const void *b)
 		      TOPIC_ID_LEN);
 }
 
-void topic_refs_sort(struct buf *refs, enum topic_order by)
+/* Also removes duplicates. */
+static void topic_refs_sort(struct buf *refs, enum topic_order by)
 {
 	int (*compare)(const void *, const void *) = by == TOPIC_BY_ID ? by_id : by_name;
 	size_t cnt = topic_refs_cnt(refs), kept = 1;

@@ -26,9 +26,6 @@ enum topic_order { TOPIC_BY_NAME, TOPIC_BY_ID };
 /* name must be valid or empty. id may be NULL. */
 void topic_refs_add(struct buf *refs, struct word name, const uint8_t *id);
 size_t topic_refs_cnt(const struct buf *refs);
-struct topic_ref *topic_refs_at(const struct buf *refs, size_t idx);
-/* Sorts the set, and removes duplicates. */
-void topic_refs_sort(struct buf *refs, enum topic_order by);
 /* Sorts the set, and asks the broker for the other field of each topic. Blocks. Returns false if
  * the broker cannot be asked. */
 MUST_CHECK bool topic_refs_resolve(const struct client *c, struct buf *refs, enum topic_order by);

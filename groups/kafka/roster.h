@@ -47,7 +47,7 @@ enum member_text {
 	MEMBER_HOST,
 	MEMBER_PROTOCOLS,  /* classic: a pair list of names and metadata */
 	MEMBER_ASSIGNMENT, /* classic: from the leader */
-	MEMBER_TOPICS,	   /* valid names, each with its NUL */
+	MEMBER_TOPICS,	   /* sorted, unique and valid names, each with its NUL */
 	MEMBER_REGEX,
 	MEMBER_TEXT_CNT,
 };
@@ -110,7 +110,7 @@ struct roster {
 	/* The caller clears these three. */
 	bool is_unwritten;
 	bool has_results;  /* a waiting JoinGroup or SyncGroup may have its result */
-	bool needs_access; /* the core must be told which topics the members may read */
+	bool needs_access; /* the core needs the members' current permissions */
 
 	bool is_stale; /* roster_update() has work; the caller sets it after a change of the core */
 	int64_t due_ms; /* no timeout expires earlier */
@@ -184,8 +184,9 @@ int roster_heartbeat(struct roster *r, const struct roster_request *q);
 /* The member's metadata for the protocol that it uses. ret_protocol may be NULL. */
 struct word roster_metadata(const struct roster *r, const struct roster_member *m,
 			    struct word *ret_protocol);
-/* Whether a member of a classic roster may subscribe to the topic. */
-bool roster_may_subscribe(const struct roster *r, const char *topic);
+/* Collects the subscriptions of a classic roster, for shares_have_topic(). Returns false if they
+ * are not all known. */
+bool roster_get_subscribed(const struct roster *r, struct buf *ret);
 
 /* ---- roster_consumer.c ---- */
 
@@ -215,6 +216,7 @@ bool pair_next(struct word *list, struct word *ret_name, struct word *ret_value)
 const char *topics_next(struct word *list);
 /* Decodes cnt names for MEMBER_TOPICS. An invalid name is left out, as no topic can have it. */
 void in_topic_names(struct call *q, int32_t cnt, struct buf *out);
+bool shares_have_topic(const struct buf *shares, const char *topic);
 
 enum { SHARES_BY_ID = 1, SHARES_BY_NAME = 2 };
 /* Writes an array of topics with their partitions. `shares` has struct group_share, by topic. */

@@ -66,21 +66,27 @@ static bool choose_protocol(const struct roster *r, struct word list,
 	return false;
 }
 
-bool roster_may_subscribe(const struct roster *r, const char *topic)
+bool roster_get_subscribed(const struct roster *r, struct buf *ret)
 {
-	const struct roster_member *m = NULL;
 	struct buf topics = { 0 };
-	bool may = false;
+	bool is_known = true;
+	struct word list;
 
-	while (r->kind == ROSTER_CLASSIC && !may && (m = roster_next(r, m))) {
-		buf_reset(&topics);
-		may = !read_classic_subscription(r, roster_metadata(r, m, NULL), &topics, NULL) ||
-		      topics.err;
-		for (struct word list = word_of_buf(&topics); !may && list.len;)
-			may = !strcmp(topics_next(&list), topic);
+	if (r->kind != ROSTER_CLASSIC)
+		return true;
+	ROSTER_FOREACH(m, r)
+		is_known &=
+			read_classic_subscription(r, roster_metadata(r, m, NULL), &topics, NULL);
+	list = word_of_buf(&topics);
+	for (const char *name; (name = topics_next(&list));) {
+		struct roster_share s = { .name_hash = share_name_hash(name) };
+
+		buf_put(ret, &s, sizeof(s));
 	}
+	shares_sort(ret);
+	is_known &= !topics.err && !ret->err;
 	buf_fini(&topics);
-	return may;
+	return is_known;
 }
 
 /* Records the IDs that the member's topics have now. A cooperative member keeps its positions in

@@ -278,7 +278,7 @@ int roster_reconcile(struct roster *r, struct roster_member *m, int32_t next, in
 					  .partition = held[i].partition,
 					  .since = next };
 
-		/* The core takes back at once what the client was never told. */
+		/* The core takes a partition back at once if no response has assigned it. */
 		ASSERT(!held[i].leaving);
 		memcpy(s.topic_id, held[i].topic_id, 16);
 		buf_put(&shares, shares_find(&m->shares, &s) ?: &s, sizeof(s));

@@ -59,7 +59,7 @@ MUST_CHECK int roster_reconcile(struct roster *r, struct roster_member *m, int32
 /* roster_classic.c */
 /* Starts a rebalance of a classic roster, and ends its first phase if all members have joined. */
 void roster_rebalance(struct roster *r, int64_t now_ms);
-/* Returns whether a client was told to join with this ID, and forgets the ID. */
+/* Returns whether this ID was issued for a join, and forgets the ID. */
 bool roster_take_expected(struct roster *r, struct word id);
 
 /* roster_consumer.c */

@@ -44,13 +44,35 @@ const char *topics_next(struct word *list)
 	return name;
 }
 
+static int by_text(const void *a, const void *b)
+{
+	return word_compare(*(const struct word *)a, *(const struct word *)b);
+}
+
 void in_topic_names(struct call *q, int32_t cnt, struct buf *out)
 {
-	char name[TOPIC_TEXT_LEN];
+	struct buf names = { 0 };
+	struct word *v;
 
-	for (; cnt > 0 && !q->in.err; cnt--)
-		if (topic_name_of(in_text(q), name) && out)
-			buf_put(out, name, strlen(name) + 1);
+	for (; cnt > 0 && !q->in.err; cnt--) {
+		struct word w = in_text(q);
+		char name[TOPIC_TEXT_LEN];
+
+		if (out && topic_name_of(w, name))
+			buf_put(&names, &w, sizeof(w));
+	}
+	v = (struct word *)names.data;
+	if (names.len)
+		qsort(v, names.len / sizeof(*v), sizeof(*v), by_text);
+	for (size_t i = 0; i < names.len / sizeof(*v); i++) {
+		if (i && !word_compare(v[i - 1], v[i]))
+			continue;
+		buf_put(out, v[i].text, v[i].len);
+		buf_put_u8(out, '\0');
+	}
+	if (out && names.err)
+		out->err = names.err;
+	buf_fini(&names);
 }
 
 /* ---- Shares ---- */
@@ -108,6 +130,11 @@ const struct roster_share *shares_find(const struct buf *shares, const struct ro
 const struct roster_share *shares_find_topic(const struct buf *shares, uint64_t name_hash)
 {
 	return search(shares, &(struct roster_share){ .name_hash = name_hash }, by_name);
+}
+
+bool shares_have_topic(const struct buf *shares, const char *topic)
+{
+	return shares_find_topic(shares, share_name_hash(topic));
 }
 
 void out_shares(struct call *q, const struct buf *shares, unsigned by)

@@ -27,7 +27,7 @@ static int convert(struct word record, struct buf *out)
 	err = roster_load(&r, record, 0);
 	if (!err && record.len) {
 		roster_encode(&r, out);
-		roster_may_subscribe(&r, "t");
+		roster_get_subscribed(&r, &shares);
 		/* The core has none of the members. */
 		CHECK(!roster_update(&r, 0) && !r.cnt);
 	}

@@ -58,14 +58,17 @@ static int find_topic(const struct request *r, const struct offset_list *l,
 static void find_partitions(const struct group_job *j, struct commit *c)
 {
 	struct offset_list *l = &c->list;
+	struct buf subscribed = { 0 };
+	bool deletes = j->q.key == API_OFFSET_DELETE;
+	bool is_known = deletes && roster_get_subscribed(j->roster, &subscribed);
 
 	for (size_t i = 0; i < l->topic_cnt; i++) {
 		struct be_topic *t = NULL;
 		int error = find_topic(j->r, l, &l->topics[i], &t);
 
-		if (!error && j->q.key == API_OFFSET_DELETE &&
-		    (group_wants(j->roster->core, t->name) ||
-		     roster_may_subscribe(j->roster, t->name)))
+		if (!error && deletes &&
+		    (group_wants(j->roster->core, t->name) || !is_known ||
+		     shares_have_topic(&subscribed, t->name)))
 			error = ERROR_GROUP_SUBSCRIBED_TO_TOPIC;
 		for (size_t k = l->topics[i].first; k < l->topics[i].end; k++) {
 			struct listed_partition *p = &l->partitions[k];
@@ -80,6 +83,7 @@ static void find_partitions(const struct group_job *j, struct commit *c)
 				c->changes[k].part = topic_partition(t, p->number);
 		}
 	}
+	buf_fini(&subscribed);
 }
 
 /* ---- OffsetCommit ---- */
@@ -193,7 +197,7 @@ void groups_commit(struct request *r)
 
 /* ---- OffsetDelete ---- */
 
-/* Whoever may commit may also delete offsets, unless a rule about `delete` decides. */
+/* A user who may commit may also delete offsets, unless a rule about `delete` decides. */
 static bool may_delete(const struct group_job *j)
 {
 	const struct request *r = j->r;

@@ -128,7 +128,7 @@ static void out_all(struct group_job *j, const struct fetch *f)
 		topic_cnt += !i || v[i].topic != v[i - 1].topic;
 	out_cnt(&j->q, topic_cnt);
 	for (size_t i = 0; i < cnt; i = end) {
-		struct topic_key key = { .name = word_of(v[i].topic->name) };
+		struct topic_key key = { .name = { v[i].topic->name, strlen(v[i].topic->name) } };
 
 		for (end = i; end < cnt && v[end].topic == v[i].topic;)
 			end++;

@@ -50,7 +50,8 @@ static void in_beat(struct call *q, struct beat *b)
 	if (is_consumer)
 		b->w.rebalance_ms = in_i32(q);
 	b->topic_cnt = in_cnt(q);
-	in_topic_names(q, b->topic_cnt, &b->topics);
+	in_topic_names(q, b->topic_cnt,
+		       b->topic_cnt > (int32_t)GROUP_TOPIC_MAX ? NULL : &b->topics);
 	if (b->topic_cnt >= 0)
 		text[MEMBER_TOPICS] = word_of_buf(&b->topics);
 	if (is_consumer && q->version >= 1)

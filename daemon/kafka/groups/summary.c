@@ -3,7 +3,9 @@
 struct summary summary_of(struct be_group *g)
 {
 	const struct roster *r = coordinator_roster(g);
-	struct summary s = { ROSTER_CLASSIC, group_state(r->core), word_of(g->name),
+	struct summary s = { ROSTER_CLASSIC,
+			     group_state(r->core),
+			     { g->name, strlen(g->name) },
 			     word_of(CONSUMER_PROTOCOL) };
 	char name[TOPIC_TEXT_LEN];
 	struct group_label label;

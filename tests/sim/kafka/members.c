@@ -2,6 +2,7 @@
 #include "tests/sim/faults/simfaults.h"
 #include "tests/sim/kafka/simmembers.h"
 
+// NOLINTNEXTLINE(bugprone-macro-parentheses): the argument is declared here.
 #define EACH_GROUP(g) for (struct model_group *g = groups; g < groups + ARRAY_CNT(groups); g++)
 
 static struct model_group groups[4];
@@ -118,7 +119,7 @@ static void a_move_revokes_nothing(struct program *p)
 	}
 }
 
-/* What a member was told is on the disks, although no commit or fsync has followed it. */
+/* The assignments are durable, although no commit or fsync has followed them. */
 static void a_blackout_revokes_nothing(struct program *p)
 {
 	unsigned changes;

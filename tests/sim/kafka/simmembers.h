@@ -18,7 +18,7 @@
 
 struct model_group;
 
-/* What a client knows of its membership. Sets of partitions are bit masks. */
+/* A client's view of its membership. Sets of partitions are bit masks. */
 struct model_view {
 	char id[80];
 	int32_t epoch;

@@ -373,6 +373,18 @@ static void test_a_static_consumer_keeps_its_partitions_unless_it_leaves_for_goo
 	assert_int_equal(group_member_cnt(r.core), 0);
 }
 
+static void test_a_subscription_names_each_valid_topic_once(void **state)
+{
+	struct call q = { .is_flexible = true };
+	struct buf names = { 0 };
+
+	cur_init(&q.in, "\2u\2t\2/\2u", 8);
+	in_topic_names(&q, 4, &names);
+	assert_int_equal(names.len, 4);
+	assert_memory_equal(names.data, "t\0u", 4);
+	buf_fini(&names);
+}
+
 /* ---- Migration ---- */
 
 static void test_a_cooperative_group_migrates_and_returns(void **state)
@@ -440,6 +452,7 @@ int main(void)
 		EACH(test_a_member_that_does_not_release_is_removed),
 		EACH(test_a_missed_assignment_is_repeated_before_its_revocation),
 		EACH(test_a_static_consumer_keeps_its_partitions_unless_it_leaves_for_good),
+		EACH(test_a_subscription_names_each_valid_topic_once),
 		EACH(test_a_cooperative_group_migrates_and_returns),
 		EACH(test_the_last_static_consumer_returns_as_a_classic_one),
 		EACH(test_a_group_with_a_custom_assignor_does_not_migrate),
