@@ -39,6 +39,11 @@ $(KAFKA): tests/mount/kafka/kafka_clients.txt $(RUFF)
 	@build/ruff/bin/python -m pip --disable-pip-version-check install -q --no-deps --upgrade \
 		--target build/kafka-clients -r $<
 	@touch $@
+QUIX := build/quix/installed
+$(QUIX): tests/mount/kafka/kafka_quix.txt $(RUFF)
+	@build/ruff/bin/python -m pip --disable-pip-version-check install -q --no-deps --upgrade \
+		--target build/quix -r $<
+	@touch $@
 # A client for testing the schema registry API.
 REGISTRY := build/registry-client/installed
 $(REGISTRY): tests/mount/schemas/registry_client.txt $(RUFF)
@@ -177,7 +182,7 @@ check-containers: image ## test the image, the compose files and the Helm chart,
 # What the parts of tests/lib/long need.
 .PHONY: long-clients long-java long-containers
 long-clients: $(RUFF) $(KAFKA) $(AXE) $(REGISTRY)
-long-java: $(KAFKA_JAVA) $(RELEASES)
+long-java: $(KAFKA_JAVA) $(QUIX) $(RELEASES)
 long-containers: $(KUBERNETES) setup-containers image
 
 .PHONY: check-long

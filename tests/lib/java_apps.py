@@ -68,8 +68,11 @@ class Program:
         self.path = f"{CASE_DIR}/{name}.out"
         with open(self.path, "wb") as out:
             self.process = subprocess.Popen(
-                [*JAVA, "-Djava.io.tmpdir=.", "-cp", f"{SOURCE}/build/{jars}/*:.", *argv],
+                [*self.command(jars), *argv],
                 stdin=subprocess.PIPE, stdout=out, stderr=out, cwd=CASE_DIR)
+
+    def command(self, jars: str) -> list[str]:
+        return [*JAVA, "-Djava.io.tmpdir=.", "-cp", f"{SOURCE}/build/{jars}/*:."]
 
     def output(self) -> str:
         with open(self.path, encoding="utf-8", errors="replace") as f:
