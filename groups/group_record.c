@@ -613,7 +613,8 @@ static int load(struct loader *l)
 {
 	int r;
 
-	l->names = calloc(GROUP_TOPIC_MAX, sizeof(*l->names));
+	/* Clearing this much memory for each record would dominate a failover. */
+	l->names = malloc(GROUP_TOPIC_MAX * sizeof(*l->names));
 	if (!l->names)
 		return -ENOMEM;
 	l->g->generation = l->g->written_generation = cur_get_le64(&l->c);

@@ -6,6 +6,7 @@
 #include "fusefs/restart/relay.h"
 
 #include <errno.h>
+#include <search.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -326,6 +327,7 @@ struct loader {
 	struct coord_damage damage;
 	struct buf intents; /* struct open_intent */
 	struct list ghosts;
+	void *ghost_ids; /* a search tree of their g.be.id */
 };
 
 /* A group that was deleted: what its deletion has left is removed. */
@@ -416,16 +418,19 @@ static int load_intent(struct loader *l, struct coord_group *g, const struct gro
 	return buf_err(&l->intents);
 }
 
+static int by_id(const void *a, const void *b)
+{
+	return memcmp(a, b, 16);
+}
+
 static struct ghost *ghost_of(struct loader *l, struct be_partition *home, const uint8_t id[16])
 {
 	static const struct group_settings none;
+	void **found = tfind(id, &l->ghost_ids, by_id);
 	struct ghost *gh;
 
-	LIST_FOREACH(pos, &l->ghosts) {
-		gh = LIST_ENTRY(pos, struct ghost, link);
-		if (!memcmp(gh->g.be.id, id, 16))
-			return gh;
-	}
+	if (found)
+		return CONTAINER_OF(*found, struct ghost, g.be.id);
 	gh = calloc(1, sizeof(*gh));
 	if (!gh)
 		return NULL;
@@ -434,7 +439,7 @@ static struct ghost *ghost_of(struct loader *l, struct be_partition *home, const
 	gh->g.home = home;
 	gh->g.be.hash = home->number;
 	list_put(&l->ghosts, &gh->link);
-	return gh;
+	return tsearch(gh->g.be.id, &l->ghost_ids, by_id) ? gh : NULL;
 }
 
 /* Writes what the deletion did not come to, or lost. */
@@ -462,6 +467,7 @@ static void ghosts_free(struct loader *l)
 	LIST_FOREACH_SAFE(pos, tmp, &l->ghosts) {
 		struct ghost *gh = LIST_ENTRY(pos, struct ghost, link);
 
+		tdelete(gh->g.be.id, &l->ghost_ids, by_id);
 		group_free(gh->g.core);
 		buf_fini(&gh->g.label);
 		buf_fini(&gh->g.kafka.loaded);
@@ -699,7 +705,7 @@ int coord_load(struct coordinator *c, const struct tenure *shard, bool clean, ch
 		if (!r)
 			r = coord_lower_offsets(c, g);
 		if (!clean || l.damage.cnt)
-			raise_generation(c, g, awaits && !l.damage.cnt);
+			raise_generation(c, g, (awaits || g->kafka.roster.cnt) && !l.damage.cnt);
 		coord_touch(c, g);
 	}
 	if (!r)
