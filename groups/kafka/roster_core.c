@@ -36,7 +36,7 @@ int roster_claim(struct roster *r, struct word place, uint32_t uid, int64_t now_
 	int err;
 
 	snprintf(name, sizeof(name), ROSTER_CLAIM_PREFIX "%.*s", (int)place.len, place.text);
-	if (slot != GROUP_NONE && !strcmp(name, group_exclusive(r->core)))
+	if (slot != GROUP_NONE && (!place.len || !strcmp(name, group_exclusive(r->core))))
 		return ERROR_NONE;
 	if (slot != GROUP_NONE)
 		group_remove(r->core, slot);

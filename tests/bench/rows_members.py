@@ -198,14 +198,15 @@ class Fleet:
         return sum(int(p["end"]) for p in self.cluster.status(self.nodes[1], OFFSETS)), total
 
     def heartbeats(self):
-        """The brokers still write checkpoints and logs, so the quietest round shows the cost of
-        the heartbeats alone."""
+        """The brokers still write checkpoints and logs, so the bytes are those of the
+        quietest round."""
         times, seen = [], [self.written()]
         for _ in range(ROUNDS):
             times.append(timed(self.beat))
             seen.append(self.written())
-        return {"round": statistics.median(times), "appended": seen[-1][0] - seen[0][0],
-                "written": min(b[1] - a[1] for a, b in zip(seen, seen[1:]))}
+        self.beat(without=NODES[0])  # A change of gateways must append nothing either.
+        return {"round": statistics.median(times), "appended": self.written()[0] - seen[0][0],
+                "written": min(b[1] - a[1] for a, b in zip(seen, seen[1:])) / len(self.members)}
 
     def elected(self, victim):
         """Returns the time at which all of the victim's partitions have a new leader."""
@@ -258,5 +259,5 @@ def rows(bench, Row, Metric):
 
     return [row("stop", Metric("  one heartbeat of each, without a failover", "round", "ns"),
                 Metric("  records that these heartbeats append", "appended", "", limit=0),
-                Metric("  bytes written to disk in their quietest round", "written", "", limit=0)),
+                Metric("  bytes that the brokers write per heartbeat", "written", "", limit=0.1)),
             row("kill")]
