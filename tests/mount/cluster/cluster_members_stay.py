@@ -100,7 +100,7 @@ with Cluster() as cluster, \
     for left, end in ((3, lambda: os.close(streams[0].fd)), (2, cluster[2].restart),
                       (1, cluster[3].kill)):
         end()
-        wait_until(lambda: len(state("auto")["members"]) == left, 30, f"{left} members are left")
+        wait_until(lambda n=left: len(state("auto")["members"]) == n, 30, f"{left} members remain")
         if left > 1:
             cluster.wait_in_sync("__consumer_offsets")
     os.close(streams[3].fd)

@@ -184,17 +184,19 @@ static void a_replaced_member_stays_fenced(struct program *p)
 	char commit[80];
 
 	set_up(p, "commit=manual\n");
+	/* The mount reopens its files in this order, so the zombie's claim arrives last. */
+	open_on(p, 0, "g/join", O_RDWR);
+	successor = program_put_aside(p);
 	open_on(p, 0, "g/join", O_RDWR);
 	MUST(p, !program_write(p, request, strlen(request)));
 	read_at(p, 0);
 	snprintf(commit, sizeof(commit), "member=a generation=%llu in 0 9\n",
 		 (unsigned long long)generation(p));
 	zombie = program_put_aside(p);
-	open_on(p, 0, "g/join", O_RDWR);
+	program_take_up(p, &successor);
 	MUST(p, !program_write(p, request, strlen(request)));
 	generation(p);
 	move_coordinator(p, FAULT_KILL);
-	successor = program_put_aside(p);
 	program_take_up(p, &zombie);
 	MUST(p, program_write(p, "\n", 1) == -ESTALE);
 	MUST(p, program_tell(p, NODE_GROUPS, "g/commit", commit) == -ESTALE);
