@@ -33,7 +33,7 @@
 
 /* ---- Several writers, all formats, tails, changes of topics, a clean stop in between ---- */
 
-static const struct call lines[] = {
+static const struct world_call lines[] = {
 	MKDIR(0),
 	OPEN(0, "0"),
 	WRITE(0, 3, 0),
@@ -57,11 +57,11 @@ static const struct call lines[] = {
 	CLOSE(0),
 	END,
 };
-static const struct call json[] = {
+static const struct world_call json[] = {
 	OPEN(0, "1.json"), WRITE(0, 2, 0),  FSYNC(0), TAIL(0), WRITE(0, 1, 0),
 	FSYNC(0),	   WRITE(0, 4, 50), CLOSE(0), END,
 };
-static const struct call all_json[] = {
+static const struct world_call all_json[] = {
 	OPEN(0, "all.json"),
 	WRITE(0, 6, 0),
 	FSYNC(0),
@@ -72,14 +72,14 @@ static const struct call all_json[] = {
 	CLOSE(0),
 	END,
 };
-static const struct call msg[] = {
+static const struct world_call msg[] = {
 	OPEN(0, "2.msg"), WRITE(0, 1, 200), WRITE(0, 1, 10), FSYNC(0), WRITE(0, 1, 900),
 	PAUSE(20),	  WRITE(0, 1, 10),  FSYNC(0),	     CLOSE(0), END,
 };
-static const struct call all_sync[] = {
+static const struct world_call all_sync[] = {
 	OPEN_SYNC(0, "all"), WRITE(0, 1, 0), WRITE(0, 2, 400), TAIL(0), WRITE(0, 1, 0), END,
 };
-static const struct call changes[] = {
+static const struct world_call changes[] = {
 	MKDIR(1),
 	CHMOD(1, 0700),
 	OPEN(1, "0"),
@@ -100,14 +100,13 @@ static const struct call changes[] = {
 	CLOSE(2),
 	END,
 };
-static const struct call *const writers_1[] = {
-	lines, json, all_json, msg, all_sync, changes, NULL
-};
-static const struct call again[] = {
+static const struct world_call *const writers_1[] = { lines,	json,	 all_json, msg,
+						      all_sync, changes, NULL };
+static const struct world_call again[] = {
 	OPEN(0, "0"), WRITE(0, 2, 0), FSYNC(0), WRITE(0, 9, 120), WRITE(0, 1, 0), TAIL(0),
 	FSYNC(0),     CLOSE(0),	      MKDIR(3), CHMOD(2, 0711),	  RMDIR(2),	  END,
 };
-static const struct call *const writers_2[] = { again, all_json, all_sync, NULL };
+static const struct world_call *const writers_2[] = { again, all_json, all_sync, NULL };
 
 static bool covers_writers(const struct world *w)
 {
@@ -135,7 +134,7 @@ static const struct scenario in_place = {
 
 /* ---- Writes that are answered when they are stable, and lines that fsync ends ---- */
 
-static const struct call synced[] = {
+static const struct world_call synced[] = {
 	MKDIR(0),
 	OPEN_SYNC(0, "0"),
 	WRITE(0, 1, 0),
@@ -154,15 +153,15 @@ static const struct call synced[] = {
 	CLOSE(0),
 	END,
 };
-static const struct call synced_all[] = {
+static const struct world_call synced_all[] = {
 	OPEN_SYNC(0, "all"), WRITE(0, 1, 0), TAIL(0),  WRITE(0, 1, 0), TAIL(0),
 	WRITE(0, 2, 0),	     TAIL(0),	     FSYNC(0), CLOSE(0),       END,
 };
-static const struct call owing[] = {
+static const struct world_call owing[] = {
 	OPEN(0, "1"),	WRITE(0, 1, 0), WRITE(0, 1, 0), WRITE(0, 1, 0),
 	WRITE(0, 1, 0), WRITE(0, 1, 0), CLOSE(0),	END,
 };
-static const struct call *const synced_1[] = { synced, synced_all, owing, NULL };
+static const struct world_call *const synced_1[] = { synced, synced_all, owing, NULL };
 
 static const struct scenario synced_writes = {
 	.topics = { "t" },
@@ -171,10 +170,10 @@ static const struct scenario synced_writes = {
 
 /* ---- Nobody asks for anything when what is due fails ---- */
 
-static const struct call resting[] = {
+static const struct world_call resting[] = {
 	MKDIR(0), OPEN(0, "0"), WRITE(0, 2, 0), WRITE(0, 1, 0), PAUSE(60000), CLOSE(0), END,
 };
-static const struct call *const resting_1[] = { resting, NULL };
+static const struct world_call *const resting_1[] = { resting, NULL };
 
 static const struct scenario at_rest = {
 	.topics = { "t" },
@@ -183,12 +182,12 @@ static const struct scenario at_rest = {
 
 /* ---- Rolls and retention, while time passes: checkpoints, syncs of what nobody syncs ---- */
 
-static const struct call rolling[] = {
+static const struct world_call rolling[] = {
 	MKDIR(0),	 OPEN(0, "0"),	  WRITE(0, 8, 90), WRITE(0, 8, 90), FSYNC(0), PAUSE(300),
 	WRITE(0, 9, 90), WRITE(0, 9, 90), PAUSE(6000),	   WRITE(0, 9, 90), FSYNC(0), PAUSE(700),
 	WRITE(0, 9, 90), WRITE(0, 1, 0),  PAUSE(33000),	   WRITE(0, 3, 0),  CLOSE(0), END,
 };
-static const struct call follower[] = {
+static const struct world_call follower[] = {
 	OPEN(0, "1"),
 	WRITE(0, 9, 90),
 	PAUSE(100),
@@ -206,7 +205,7 @@ static const struct call follower[] = {
 	TAIL(0),
 	END,
 };
-static const struct call *const rolls_1[] = { rolling, follower, NULL };
+static const struct world_call *const rolls_1[] = { rolling, follower, NULL };
 
 static bool covers_rolls(const struct world *w)
 {
@@ -229,16 +228,16 @@ static const struct scenario rolls = {
 #define FILL_MUCH WRITE(0, 4, 55000), FSYNC(0)
 
 /* clang-format off */
-static const struct call filling[] = {
+static const struct world_call filling[] = {
 	MKDIR(0), OPEN(0, "0"), FILL(2), FILL(2), FILL(2), FILL_MUCH, FILL(1), FILL(2), FILL_MUCH,
 	FILL(2), WRITE(0, 1, 0), FSYNC(0), CLOSE(0), END,
 };
-static const struct call filling_too[] = {
+static const struct world_call filling_too[] = {
 	OPEN(0, "1"), FILL(2), FILL(2), FILL_MUCH, FILL(1), FILL(2), FILL_MUCH, FILL(2),
 	WRITE(0, 1, 0), FSYNC(0), FILL(2), END,
 };
 /* clang-format on */
-static const struct call *const full_1[] = { filling, filling_too, NULL };
+static const struct world_call *const full_1[] = { filling, filling_too, NULL };
 
 static bool covers_full(const struct world *w)
 {
@@ -254,15 +253,15 @@ static const struct scenario full = {
 
 /* ---- The journal is made anew with another size at a start ---- */
 
-static const struct call sizes_a[] = {
+static const struct world_call sizes_a[] = {
 	MKDIR(0),	   OPEN(0, "0"), WRITE(0, 3, 0), FSYNC(0),
 	WRITE(0, 1, 9000), FSYNC(0),	 WRITE(0, 1, 0), END,
 };
-static const struct call sizes_b[] = {
+static const struct world_call sizes_b[] = {
 	OPEN(0, "1"), WRITE(0, 2, 0), FSYNC(0), WRITE(0, 2, 0), FSYNC(0), CLOSE(0), END,
 };
-static const struct call *const sizes_1[] = { sizes_a, sizes_b, NULL };
-static const struct call *const sizes_2[] = { sizes_b, NULL };
+static const struct world_call *const sizes_1[] = { sizes_a, sizes_b, NULL };
+static const struct world_call *const sizes_2[] = { sizes_b, NULL };
 
 static const struct scenario sizes = {
 	.topics = { "t" },
@@ -275,17 +274,17 @@ static const struct scenario sizes = {
 
 /* ---- The checkpoint outgrows its slots ---- */
 
-static const struct call growing[] = {
+static const struct world_call growing[] = {
 	MKDIR(0),    OPEN(0, "0"),   WRITE(0, 3, 0), FSYNC(0),
 	PAUSE(6000), WRITE(0, 1, 0), CLOSE(0),	     END,
 };
-static const struct call growing_more[] = {
+static const struct world_call growing_more[] = {
 	OPEN(0, "0"), WRITE(0, 2, 0), FSYNC(0), PAUSE(5200),  WRITE(0, 2, 0), FSYNC(0), CLOSE(0),
 	OPEN(1, "1"), WRITE(1, 2, 0), FSYNC(1), PAUSE(11000), WRITE(1, 2, 0), FSYNC(1), END,
 };
-static const struct call growing_wide[] = { MKDIR(1), END };
-static const struct call *const growth_1[] = { growing, NULL };
-static const struct call *const growth_2[] = { growing_more, growing_wide, NULL };
+static const struct world_call growing_wide[] = { MKDIR(1), END };
+static const struct world_call *const growth_1[] = { growing, NULL };
+static const struct world_call *const growth_2[] = { growing_more, growing_wide, NULL };
 
 static bool covers_growth(const struct world *w)
 {

@@ -17,21 +17,21 @@
 
 #include <cmocka.h>
 
-static const struct call lines[] = {
+static const struct world_call lines[] = {
 	MKDIR(0), OPEN(0, "0"),	  WRITE(0, 3, 0), FSYNC(0),	   WRITE(0, 1, 0), WRITE(0, 5, 100),
 	FSYNC(0), WRITE(0, 1, 0), FSYNC(0),	  WRITE(0, 4, 90), WRITE(0, 1, 0), WRITE(0, 1, 0),
 	END,
 };
-static const struct call others[] = {
+static const struct world_call others[] = {
 	OPEN(0, "1"),	WRITE(0, 6, 90), FSYNC(0), WRITE(0, 1, 0), CLOSE(0),
 	OPEN(0, "all"), WRITE(0, 2, 0),	 FSYNC(0), WRITE(0, 1, 0), END,
 };
-static const struct call changes[] = {
+static const struct world_call changes[] = {
 	MKDIR(1), OPEN(1, "0"), WRITE(1, 2, 0), FSYNC(1), CLOSE(1), RMDIR(1), MKDIR(2), END,
 };
-static const struct call *const before[] = { lines, others, changes, NULL };
+static const struct world_call *const before[] = { lines, others, changes, NULL };
 
-static const struct call at_full[] = {
+static const struct world_call at_full[] = {
 	OPEN(0, "0@earliest.."),
 	READ(0),
 	CLOSE(0),
@@ -72,7 +72,7 @@ static const struct call at_full[] = {
 	CLOSE(4),
 	END,
 };
-static const struct call *const full_life[] = { at_full, NULL };
+static const struct world_call *const full_life[] = { at_full, NULL };
 
 static const struct scenario ring = {
 	.topics = { "t", "b", "c", "d", "e" },

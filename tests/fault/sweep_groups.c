@@ -27,7 +27,7 @@
 /* ---- Commits: by reading on and through the commit file; a topic grows, goes, is made again ----
  */
 
-static const struct call producer[] = {
+static const struct world_call producer[] = {
 	MKDIR(0),
 	OPEN(0, "0"),
 	WRITE(0, 4, 0),
@@ -46,18 +46,18 @@ static const struct call producer[] = {
 	CLOSE(0),
 	END,
 };
-static const struct call worker[] = {
+static const struct world_call worker[] = {
 	GROUP_MKDIR(0),	     STREAM(0, 0, ""),	  STREAM_READ(0),
 	STREAM_READ_LINE(0), STREAM_READ_LINE(0), STREAM_READ(0),
 	STREAM_READ(0),	     STREAM_READ(0),	  STREAM_READ(0),
 	STREAM_CLOSE(0),     STREAM(0, 0, ""),	  STREAM_READ(0),
 	STREAM_READ(0),	     STREAM_CLOSE(0),	  END,
 };
-static const struct call worker_too[] = {
+static const struct world_call worker_too[] = {
 	PAUSE(3), STREAM(0, 0, ".json"), STREAM_READ(0), STREAM_READ(0), STREAM_CLOSE(0), END,
 };
 /* A group of its own: what it has is moved by files alone. */
-static const struct call committer[] = {
+static const struct world_call committer[] = {
 	GROUP_MKDIR(1),
 	OPEN(0, "1"),
 	WRITE(0, 5, 0),
@@ -72,7 +72,7 @@ static const struct call committer[] = {
 	COMMIT(1, 0, 1, 5),
 	END,
 };
-static const struct call remover[] = {
+static const struct world_call remover[] = {
 	MKDIR(1),	  OPEN(1, "0"),
 	WRITE(1, 3, 0),	  CLOSE(1),
 	GROUP_MKDIR(2),	  STREAM(2, 1, ""),
@@ -87,20 +87,21 @@ static const struct call remover[] = {
 	STREAM(3, 2, ""), STREAM_READ(3),
 	STREAM_CLOSE(3),  END,
 };
-static const struct call *const commits_1[] = { producer,  worker,  worker_too,
-						committer, remover, NULL };
-static const struct call again[] = {
+static const struct world_call *const commits_1[] = { producer,	 worker,  worker_too,
+						      committer, remover, NULL };
+static const struct world_call again[] = {
 	OPEN(0, "0"),	    WRITE(0, 3, 0), CLOSE(0),	    STREAM(0, 0, ""),
 	STREAM_READ(0),	    STREAM_READ(0), STREAM_READ(0), STREAM_CLOSE(0),
 	COMMIT(1, 0, 1, 5), GROUP_RMDIR(1), RMDIR(2),	    END,
 };
-static const struct call *const commits_2[] = { again, NULL };
+static const struct world_call *const commits_2[] = { again, NULL };
 
-static const struct call after_topic[] = { MKDIR(5), OPEN(5, "0"), WRITE(5, 2, 0), FSYNC(5), END };
-static const struct call after_write[] = {
+static const struct world_call after_topic[] = { MKDIR(5), OPEN(5, "0"), WRITE(5, 2, 0), FSYNC(5),
+						 END };
+static const struct world_call after_write[] = {
 	OPEN(0, "0"), WRITE(0, 2, 0), CLOSE(0), OPEN(0, "1"), WRITE(0, 2, 0), CLOSE(0), END,
 };
-static const struct call after_read[] = {
+static const struct world_call after_read[] = {
 	STREAM(0, 0, ""),
 	STREAM_READ(0),
 	STREAM_READ(0),
@@ -115,7 +116,8 @@ static const struct call after_read[] = {
 	COMMIT_FSYNC(0, 0, 0, 1),
 	END,
 };
-static const struct call *const after_groups[] = { after_topic, after_write, after_read, NULL };
+static const struct world_call *const after_groups[] = { after_topic, after_write, after_read,
+							 NULL };
 
 static bool covers_commits(const struct world *w)
 {
@@ -137,11 +139,11 @@ static const struct scenario commits = {
 
 /* ---- Dead letters: workers that close without a commit, and rejects ---- */
 
-static const struct call letters_writer[] = {
+static const struct world_call letters_writer[] = {
 	MKDIR(0), OPEN(0, "0"), WRITE(0, 2, 0), WRITE(0, 1, 0), WRITE(0, 4, 0),
 	CLOSE(0), OPEN(0, "1"), WRITE(0, 4, 0), CLOSE(0),	END,
 };
-static const struct call poisoned[] = {
+static const struct world_call poisoned[] = {
 	GROUP_MKDIR(0),
 	GROUP_CONFIG(0, 2, "max.deliveries=2\nredelivery.backoff.ms=0\n"),
 	STREAM(0, 0, ""),
@@ -164,7 +166,7 @@ static const struct call poisoned[] = {
 	STREAM_CLOSE(0),
 	END,
 };
-static const struct call rejecter[] = {
+static const struct world_call rejecter[] = {
 	GROUP_MKDIR(1),
 	PAUSE(5),
 	OPEN(0, "1"),
@@ -176,16 +178,16 @@ static const struct call rejecter[] = {
 	COMMIT_FSYNC(1, 0, 1, 3),
 	END,
 };
-static const struct call rejecter_too[] = {
+static const struct world_call rejecter_too[] = {
 	PAUSE(6),	    OPEN(0, "0"), WRITE(0, 3, 0), CLOSE(0), REJECT(1, 0, 0, 0),
 	REJECT(1, 0, 0, 2), END,
 };
-static const struct call rejecter_third[] = {
+static const struct world_call rejecter_third[] = {
 	PAUSE(6),	    OPEN(0, "1"), WRITE(0, 3, 0), CLOSE(0), REJECT(1, 0, 1, 1),
 	REJECT(1, 0, 1, 3), END,
 };
-static const struct call *const letters_1[] = { letters_writer, poisoned,	rejecter,
-						rejecter_too,	rejecter_third, NULL };
+static const struct world_call *const letters_1[] = { letters_writer, poisoned,	      rejecter,
+						      rejecter_too,   rejecter_third, NULL };
 
 static bool covers_letters(const struct world *w)
 {
@@ -203,24 +205,24 @@ static const struct scenario letters = {
 };
 
 /* One letter alone: nothing else has its intent synced. */
-static const struct call lone_writer[] = {
+static const struct world_call lone_writer[] = {
 	MKDIR(0), OPEN(0, "0"), WRITE(0, 3, 0), FSYNC(0), CLOSE(0), END,
 };
-static const struct call lone_poisoned[] = {
+static const struct world_call lone_poisoned[] = {
 	GROUP_MKDIR(0),	  GROUP_CONFIG(0, 1, "max.deliveries=1\nredelivery.backoff.ms=0\n"),
 	PAUSE(4),	  STREAM(0, 0, ""),
 	STREAM_READ(0),	  STREAM_CLOSE(0),
 	STREAM(0, 0, ""), STREAM_READ(0),
 	STREAM_CLOSE(0),  END,
 };
-static const struct call *const lone_1[] = { lone_writer, lone_poisoned, NULL };
+static const struct world_call *const lone_1[] = { lone_writer, lone_poisoned, NULL };
 /* Whoever is given the record once more does not deal with it either: that would be another letter.
  */
-static const struct call lone_again[] = {
+static const struct world_call lone_again[] = {
 	STREAM(0, 0, ""), STREAM_READ(0),   STREAM_CLOSE(0), STREAM(0, 0, ""), STREAM_READ(0),
 	STREAM_CLOSE(0),  STREAM(0, 0, ""), STREAM_READ(0),  STREAM_CLOSE(0),  END,
 };
-static const struct call *const after_lone[] = { after_topic, lone_again, NULL };
+static const struct world_call *const after_lone[] = { after_topic, lone_again, NULL };
 
 static bool covers_lone(const struct world *w)
 {
@@ -240,7 +242,7 @@ static const struct scenario lone_letter = {
 
 /* ---- __consumer_offsets rolls and is cleaned ---- */
 
-static const struct call cleaned[] = {
+static const struct world_call cleaned[] = {
 	MKDIR(0),
 	OPEN(0, "0"),
 	WRITE(0, 9, 0),
@@ -280,7 +282,7 @@ static const struct call cleaned[] = {
 	COMMIT_FSYNC(2, 0, 0, 6),
 	END,
 };
-static const struct call *const cleaned_1[] = { cleaned, NULL };
+static const struct world_call *const cleaned_1[] = { cleaned, NULL };
 
 static bool covers_cleaned(const struct world *w)
 {
@@ -301,10 +303,10 @@ static const struct scenario cleaning = {
 /* ---- All ways of committing: on-read, by hand, in the name of a member; and who stays away ----
  */
 
-static const struct call modes_writer[] = {
+static const struct world_call modes_writer[] = {
 	MKDIR(0), OPEN(0, "0"), WRITE(0, 5, 0), FSYNC(0), WRITE(0, 3, 0), CLOSE(0), END,
 };
-static const struct call once[] = {
+static const struct world_call once[] = {
 	GROUP_MKDIR(0),
 	GROUP_CONFIG(0, 0, "commit=on-read\nmax.poll.records=2\n"),
 	STREAM(0, 0, ""),
@@ -317,10 +319,10 @@ static const struct call once[] = {
 	STREAM_CLOSE(0),
 	END,
 };
-static const struct call once_too[] = {
+static const struct world_call once_too[] = {
 	PAUSE(4), STREAM(0, 0, ".json"), STREAM_READ(0), STREAM_READ(0), STREAM_CLOSE(0), END,
 };
-static const struct call by_hand[] = {
+static const struct world_call by_hand[] = {
 	GROUP_MKDIR(1),
 	GROUP_CONFIG(1, 0, "commit=manual\n"),
 	STREAM(1, 0, ""),
@@ -333,7 +335,7 @@ static const struct call by_hand[] = {
 	STREAM_CLOSE(1),
 	END,
 };
-static const struct call by_words[] = {
+static const struct world_call by_words[] = {
 	GROUP_MKDIR(2),
 	JOIN(2, "topics=orders instance=one"),
 	JOIN_READ(2),
@@ -349,7 +351,7 @@ static const struct call by_words[] = {
 	COMMIT_FSYNC(2, 0, 0, 4),
 	END,
 };
-static const struct call by_words_too[] = {
+static const struct world_call by_words_too[] = {
 	PAUSE(5),
 	JOIN(2, "pattern=o.* member=two instance=two session.timeout.ms=100"),
 	JOIN_READ(2),
@@ -358,9 +360,9 @@ static const struct call by_words_too[] = {
 	STREAM_CLOSE(2),
 	END,
 };
-static const struct call *const modes_1[] = { modes_writer, once,	  once_too, by_hand,
-					      by_words,	    by_words_too, NULL };
-static const struct call by_words_again[] = {
+static const struct world_call *const modes_1[] = { modes_writer, once,		once_too, by_hand,
+						    by_words,	  by_words_too, NULL };
+static const struct world_call by_words_again[] = {
 	COMMIT_WORDS(2, 0, 0, 5),
 	JOIN(2, "topics=orders instance=one"),
 	COMMIT_WORDS(2, 0, 0, 6),
@@ -369,12 +371,12 @@ static const struct call by_words_again[] = {
 	STREAM_CLOSE(2),
 	END,
 };
-static const struct call once_again[] = {
+static const struct world_call once_again[] = {
 	STREAM(0, 0, ""), STREAM_READ(0), STREAM_READ(0), STREAM_CLOSE(0), END,
 };
-static const struct call *const modes_2[] = { once_again, by_words_again, NULL };
-static const struct call *const after_modes[] = { after_topic, after_write, once_too,
-						  by_words_again, NULL };
+static const struct world_call *const modes_2[] = { once_again, by_words_again, NULL };
+static const struct world_call *const after_modes[] = { after_topic, after_write, once_too,
+							by_words_again, NULL };
 
 static bool covers_modes(const struct world *w)
 {
@@ -395,7 +397,7 @@ static const struct scenario modes = {
 
 /* ---- Offsets expire: of a group that never had members, of one that had, over restarts ---- */
 
-static const struct call expires[] = {
+static const struct world_call expires[] = {
 	MKDIR(0),
 	OPEN(0, "0"),
 	WRITE(0, 5, 0),
@@ -411,10 +413,10 @@ static const struct call expires[] = {
 	COMMIT_FSYNC(1, 0, 0, 3),
 	END,
 };
-static const struct call *const expires_1[] = { expires, NULL };
-static const struct call waits[] = { PAUSE(45000), END };
-static const struct call *const expires_2[] = { waits, NULL };
-static const struct call *const after_expiry[] = { after_topic, after_write, waits, NULL };
+static const struct world_call *const expires_1[] = { expires, NULL };
+static const struct world_call waits[] = { PAUSE(45000), END };
+static const struct world_call *const expires_2[] = { waits, NULL };
+static const struct world_call *const after_expiry[] = { after_topic, after_write, waits, NULL };
 
 static bool covers_expiry(const struct world *w)
 {
@@ -436,18 +438,18 @@ static const struct scenario expiry = {
 
 /* ---- Members that come one by one: each makes the group's record longer ---- */
 
-static const struct call members_first[] = { MKDIR(0), GROUP_MKDIR(0), END };
-static const struct call *const members_1[] = { members_first, NULL };
-static const struct call static_member[] = {
+static const struct world_call members_first[] = { MKDIR(0), GROUP_MKDIR(0), END };
+static const struct world_call *const members_1[] = { members_first, NULL };
+static const struct world_call static_member[] = {
 	JOIN(0, "topics=orders instance=one"),
 	JOIN_READ(0),
 	STREAM_CLOSE(0),
 	END,
 };
-static const struct call static_too[] = {
+static const struct world_call static_too[] = {
 	PAUSE(4), JOIN(0, "topics=orders instance=two"), JOIN_READ(0), STREAM_CLOSE(0), END,
 };
-static const struct call *const members_2[] = { static_member, static_too, NULL };
+static const struct world_call *const members_2[] = { static_member, static_too, NULL };
 
 static const struct scenario members = {
 	.topics = { "orders" },

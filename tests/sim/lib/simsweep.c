@@ -14,15 +14,15 @@
 
 #include <cmocka.h>
 
-static const struct call after_a[] = {
+static const struct world_call after_a[] = {
 	MKDIR(5), OPEN(5, "0"), WRITE(5, 2, 0), FSYNC(5), TAIL(5), END,
 };
-static const struct call after_b[] = {
+static const struct world_call after_b[] = {
 	OPEN(0, "0"), WRITE(0, 1, 0), WRITE(0, 2, 0), FSYNC(0), CLOSE(0), END,
 };
-static const struct call *const after[] = { after_a, NULL };
-static const struct call *const after_both[] = { after_a, after_b, NULL };
-static const struct call *const nothing[] = { NULL };
+static const struct world_call *const after[] = { after_a, NULL };
+static const struct world_call *const after_both[] = { after_a, after_b, NULL };
+static const struct world_call *const nothing[] = { NULL };
 
 enum stop { STOP_KILL, STOP_MIXED, STOP_LOSE, STOP_KEEP, STOP_GARBLE, STOP_CNT };
 
@@ -94,7 +94,7 @@ static void verify(struct world *w, int worst)
 /* What comes after a stop. */
 static void recover(struct world *w, const struct scenario *s, bool power, uint64_t n)
 {
-	const struct call *const *both = s->after ? s->after : after_both;
+	const struct world_call *const *both = s->after ? s->after : after_both;
 
 	world_stop(w, power, n);
 	w->may_fail = 0;

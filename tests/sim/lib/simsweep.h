@@ -138,13 +138,13 @@
 struct scenario {
 	const char *topics[WORLD_TOPICS];
 	struct {
-		const struct call *const *programs;
+		const struct world_call *const *programs;
 		const char *settings; /* of the broker, in this life and those after it */
 		bool killed;	      /* ends by a kill; else by SIGTERM */
 	} lives[LIVES];		      /* as many as have programs */
 	const char *groups[WORLD_GROUPS];
 	unsigned swept;			       /* the first life whose calls are counted */
-	const struct call *const *after;       /* also done behind the stop, where topic 0 is */
+	const struct world_call *const *after; /* also done behind the stop, where topic 0 is */
 	bool (*covers)(const struct world *w); /* whether it came to what it is there for */
 };
 

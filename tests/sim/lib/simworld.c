@@ -161,7 +161,7 @@ static uint64_t topic_node(struct world *w, unsigned k)
 	return t ? node_dir_id(NODE_TOPIC, t->serial) : NODE_TOPICS;
 }
 
-static uint64_t send_mkdir(struct world *w, const struct call *q)
+static uint64_t send_mkdir(struct world *w, const struct world_call *q)
 {
 	struct fuse_mkdir_in in = { .mode = 0755 };
 	struct world_topic *t = &w->topics[q->topic];
@@ -171,7 +171,7 @@ static uint64_t send_mkdir(struct world *w, const struct call *q)
 			     strlen(t->name) + 1);
 }
 
-static uint64_t send_chmod(struct world *w, const struct call *q)
+static uint64_t send_chmod(struct world *w, const struct world_call *q)
 {
 	struct fuse_setattr_in in = { .valid = FATTR_MODE, .mode = S_IFDIR | q->cnt };
 	struct world_topic *t = &w->topics[q->topic];
@@ -193,7 +193,7 @@ static uint64_t send_write(struct world *w, const struct world_client *c, const 
 
 static uint64_t send_config(struct world *w, struct world_client *c)
 {
-	const struct call *q = c->at;
+	const struct world_call *q = c->at;
 	struct world_topic *t = &w->topics[q->topic];
 	char text[200];
 	int len = snprintf(text, sizeof(text), "num.partitions=%u\nmax.message.bytes=%u\n%s",
@@ -283,7 +283,7 @@ static uint64_t send_end(struct world *w, struct world_client *c, bool flush)
 /* The request that the program makes next; 0: none. */
 static uint64_t send(struct world *w, struct world_client *c)
 {
-	const struct call *q = c->at;
+	const struct world_call *q = c->at;
 	struct fuse_fsync_in sync = { .fh = c->fh };
 	struct fuse_setattr_in cut = { .valid = FATTR_SIZE };
 	struct fuse_read_in rd = { .fh = c->fh, .size = 4096 };
@@ -327,7 +327,7 @@ static uint64_t send(struct world *w, struct world_client *c)
 
 /* ---- Answers ---- */
 
-static bool is_expected(const struct world *w, const struct call *q, int err)
+static bool is_expected(const struct world *w, const struct world_call *q, int err)
 {
 	/* A partition that holds nothing may have no directory. */
 	if (w->full && err == -ENOSPC)
@@ -447,7 +447,7 @@ static bool take_open(struct world_client *c, int err, const uint8_t *data)
 
 static void take(struct world *w, struct world_client *c, int err, const uint8_t *data, size_t len)
 {
-	const struct call *q = c->at;
+	const struct world_call *q = c->at;
 	bool skips = false;
 
 	c->unique = 0;
@@ -534,7 +534,7 @@ static void take_all(struct world *w)
 
 static bool is_ready(struct world *w, struct world_client *c)
 {
-	const struct call *q = c->at;
+	const struct world_call *q = c->at;
 
 	bool skips = false;
 
@@ -655,7 +655,7 @@ static bool next(void *ctx)
 	return true;
 }
 
-int world_live(struct world *w, const struct call *const *programs)
+int world_live(struct world *w, const struct world_call *const *programs)
 {
 	bool clean;
 	int status;

@@ -52,7 +52,7 @@ enum call_kind {
 
 #define CALL_MAY_REFUSE 0x100
 
-struct call {
+struct world_call {
 	enum call_kind kind;
 	unsigned topic;
 	const char *text;
@@ -136,9 +136,9 @@ struct planned {
 };
 
 struct world_client {
-	const struct call *at; /* NULL: none */
-	unsigned step;	       /* requests of the call that were answered */
-	uint64_t unique;       /* under way; 0: none */
+	const struct world_call *at; /* NULL: none */
+	unsigned step;		     /* requests of the call that were answered */
+	uint64_t unique;	     /* under way; 0: none */
 	int64_t until_ms;
 	uint64_t node, file, fh;
 	bool is_open, is_sync;
@@ -197,7 +197,7 @@ struct world *world_new(uint64_t seed, const char *const *topics);
 void world_free(struct world *w);
 /* One life of the broker with these programs (up to WORLD_CLIENTS, a NULL ends them), ended by
  * SIGTERM when they are done. The exit status. After a clean end all is acknowledged. */
-int world_live(struct world *w, const struct call *const *programs);
+int world_live(struct world *w, const struct world_call *const *programs);
 /* The process or the machine is gone; what was lost is known when the next life begins. */
 void world_stop(struct world *w, bool power, uint64_t seed);
 /* Fails, with the case's number. */

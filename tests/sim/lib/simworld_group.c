@@ -17,12 +17,12 @@
 #define IDLE_ENOUGH 60U
 #define READ_SIZE 4096U
 
-bool world_is_group_call(const struct call *q)
+bool world_is_group_call(const struct world_call *q)
 {
 	return q->kind >= CALL_GROUP_MKDIR;
 }
 
-static unsigned group_of(const struct call *q)
+static unsigned group_of(const struct world_call *q)
 {
 	return (unsigned)q->flags & 0xff;
 }
@@ -49,7 +49,7 @@ static bool writes_offset(enum call_kind kind)
 
 bool world_group_is_ready(struct world *w, struct world_client *c, bool *ret_skips)
 {
-	const struct call *q = c->at;
+	const struct world_call *q = c->at;
 
 	if (q->kind == CALL_GROUP_MKDIR)
 		return true;
@@ -64,7 +64,7 @@ bool world_group_is_ready(struct world *w, struct world_client *c, bool *ret_ski
 /* ---- Requests ---- */
 
 /* The names below groups/ that lead to the call's file. */
-static void path_of(const struct world *w, const struct call *q, char *ret, size_t len)
+static void path_of(const struct world *w, const struct world_call *q, char *ret, size_t len)
 {
 	const char *group = w->groups[group_of(q)].name, *topic = w->topics[q->topic].name;
 
@@ -104,7 +104,7 @@ static bool name_at(const char *path, unsigned i, char *ret, size_t len)
 	return path != NULL;
 }
 
-static unsigned name_cnt(const struct world *w, const struct call *q)
+static unsigned name_cnt(const struct world *w, const struct world_call *q)
 {
 	char path[80], name[40];
 	unsigned n = 0;
@@ -117,7 +117,7 @@ static unsigned name_cnt(const struct world *w, const struct call *q)
 
 static uint64_t send_line(struct world *w, struct world_client *c)
 {
-	const struct call *q = c->at;
+	const struct world_call *q = c->at;
 	const struct world_group *g = &w->groups[group_of(q)];
 	struct fuse_write_in in = { .fh = c->group_fh, .flags = O_WRONLY };
 	const char *topic = w->topics[q->topic].name;
@@ -157,7 +157,7 @@ static uint64_t send_end(struct world *w, uint64_t file, uint64_t fh, bool flush
 /* Looks up, opens, and where it is no stream writes, syncs and closes. */
 static uint64_t send_file(struct world *w, struct world_client *c)
 {
-	const struct call *q = c->at;
+	const struct world_call *q = c->at;
 	struct fuse_open_in in = { .flags = q->kind == CALL_STREAM ? O_RDONLY
 					    : q->kind == CALL_JOIN ? O_RDWR
 								   : O_WRONLY };
@@ -206,7 +206,7 @@ static uint64_t send_read(struct world *w, struct world_client *c)
 
 uint64_t world_group_send(struct world *w, struct world_client *c)
 {
-	const struct call *q = c->at;
+	const struct world_call *q = c->at;
 	struct world_group *g = &w->groups[group_of(q)];
 	struct fuse_mkdir_in in = { .mode = 0755 };
 
@@ -232,7 +232,7 @@ uint64_t world_group_send(struct world *w, struct world_client *c)
 }
 
 /* Everything before off has been dealt with, as somebody says. */
-static void deal(struct world *w, const struct call *q, int64_t off)
+static void deal(struct world *w, const struct world_call *q, int64_t off)
 {
 	const struct world_part *p = &w->topics[q->topic].parts[q->cnt];
 
@@ -242,7 +242,7 @@ static void deal(struct world *w, const struct call *q, int64_t off)
 
 void world_group_sent(struct world *w, struct world_client *c, int err)
 {
-	const struct call *q = c->at;
+	const struct world_call *q = c->at;
 	struct world_group *g = &w->groups[group_of(q)];
 	const struct world_part *p = &w->topics[q->topic].parts[q->cnt % WORLD_PARTS];
 	struct world_commit *o = &g->commits[q->topic][q->cnt % WORLD_PARTS];
@@ -282,7 +282,7 @@ void world_group_interrupt(struct world *w)
 
 bool world_group_expects(const struct world *w, const struct world_client *c, int err)
 {
-	const struct call *q = c->at;
+	const struct world_call *q = c->at;
 	bool ruled = err == -ESTALE || err == -EBUSY || err == -EINVAL || err == -ENOENT;
 
 	if (!world_is_group_call(q))
@@ -359,7 +359,7 @@ static void take_text(struct world *w, struct world_client *c, const char *text,
 
 static void take_line(struct world *w, struct world_client *c, int err)
 {
-	const struct call *q = c->at;
+	const struct world_call *q = c->at;
 	struct world_group *g = &w->groups[group_of(q)];
 	const struct world_part *p = &w->topics[q->topic].parts[q->cnt % WORLD_PARTS];
 	struct world_commit *o = &g->commits[q->topic][q->cnt % WORLD_PARTS];

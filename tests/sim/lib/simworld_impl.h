@@ -16,7 +16,7 @@ void world_grow(struct world *w, unsigned k, unsigned part, int64_t by);
 void world_check(struct world *w);
 
 /* simworld_group.c: calls of groups */
-bool world_is_group_call(const struct call *q);
+bool world_is_group_call(const struct world_call *q);
 /* Whether the call can be made now; it may be passed instead (ret_skips). */
 bool world_group_is_ready(struct world *w, struct world_client *c, bool *ret_skips);
 uint64_t world_group_send(struct world *w, struct world_client *c);
