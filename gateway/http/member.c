@@ -153,6 +153,7 @@ void members_tick(struct members *all)
 
 	list_init(&gone);
 	pthread_mutex_lock(&all->lock);
+	resume_idle(all);
 	LIST_FOREACH_SAFE(pos, tmp, &all->all) {
 		struct member *m = LIST_ENTRY(pos, struct member, link);
 
@@ -162,7 +163,6 @@ void members_tick(struct members *all)
 		list_put(&gone, pos);
 		all->cnt--;
 	}
-	resume_idle(all);
 	pthread_mutex_unlock(&all->lock);
 	LIST_FOREACH_SAFE(pos, tmp, &gone)
 		member_free(LIST_ENTRY(pos, struct member, link));
