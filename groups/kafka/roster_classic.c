@@ -405,7 +405,7 @@ int roster_sync(struct roster *r, const struct roster_request *q, struct word as
 	m->waits = MEMBER_SYNCS;
 	if (m != r->leader)
 		return ERROR_NONE;
-	error = distribute(r, assignments);
+	error = roster_claim(r, q->place, m->who.uid, q->now_ms) ?: distribute(r, assignments);
 	set_state(r, error ? GROUP_PREPARING : GROUP_STABLE, q->now_ms);
 	return error;
 }

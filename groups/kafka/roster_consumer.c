@@ -16,7 +16,7 @@ static void leave_core(struct roster *r, int64_t now_ms)
 		*m->name = '\0';
 		m->revoking_ms = INT64_MAX;
 	}
-	/* The leader's next heartbeat adds the place. If this fails, roster_update() notices. */
+	/* The leader's SyncGroup adds the place. If this fails, roster_update() notices. */
 	roster_claim(r, word_of(""), 0, now_ms);
 }
 

@@ -159,11 +159,12 @@ with Cluster() as cluster, contextlib.ExitStack() as stack:
     gone, = [k for k in kafka.values() if k.address == place]
     copier = producer(kafka, place)
     assert sends_offsets(copier, members[0])
+    shares = share(members)
     gone.stop()
     pause(0.3)
     sends_offsets(copier, members[0])
-    wait_until(lambda: sorted(share(members)) == [[0], [1], [2]] and
-               holder(cluster[1]) not in (None, place), 60, "they have met again")
+    wait_until(lambda: sends_offsets(copier, members[0]), 60, "the new coordinator is found")
+    assert_eq(shares, share(members))
     cluster[1].append("topics/t/all", b"more\n")
     assert_eq([b"more"], take(members, 1))
     for member in members:
