@@ -362,13 +362,19 @@ static void reject_claim(struct be_member *m)
 	m->why = "the member was removed while its mount was disconnected";
 }
 
+/* A client of the socket supplies its own state, and could guess the token of another user. */
+static bool is_claimed(const struct be_member *m, const struct group_member_view *v)
+{
+	return v->mount.token == m->claim.token && v->mount.node == m->caller.node &&
+	       v->is_stream == m->is_stream && (!m->caller.is_socket || v->uid == m->caller.uid);
+}
+
 static int take_claim(struct coordinator *c, struct be_member *m)
 {
 	struct group_member_view v;
 	int r;
 
-	if (!group_member_find(m->g->core, m->id, &v) || v.mount.token != m->claim.token ||
-	    v.mount.node != m->caller.node || v.is_stream != m->is_stream) {
+	if (!group_member_find(m->g->core, m->id, &v) || !is_claimed(m, &v)) {
 		reject_claim(m);
 		return 0;
 	}

@@ -1,7 +1,9 @@
 #!/usr/bin/env python3
 # Files on the broker's socket: long reads and writes, error messages, waiting, clients that leave
 # or send nonsense, a reload and a crash, and the commands that take a data directory.
+import contextlib
 import os
+import random
 import select
 import signal
 import struct
@@ -30,6 +32,7 @@ from t import (
 from web import Web, refused
 
 SOCKET = DATA + "/socket"
+GET_STATE = RESUMABLE = 1
 
 
 def metric(name):
@@ -191,6 +194,43 @@ def restarts(broker, web):
     assert b"unknown" not in read("r/0")
 
 
+def reopened(state, user=None):
+    files = w.Files(SOCKET, user)
+    try:
+        files.ask(w.OPEN, "groups/resumed/join", state, os.O_RDWR | os.O_NONBLOCK, size=RESUMABLE)
+    except OSError:
+        files.close()
+        raise
+    return files
+
+
+def states():
+    """A client supplies the state of a member that it resumes, so any bytes must be safe."""
+    make_topic("s")
+    make_group("resumed")
+    run("chmod", "a+rwx", MNT + "/groups/resumed")
+    with reopened(b"") as owner:
+        owner.ask(w.WRITE, data=b"topics=s\n")
+        owner.ask(w.READ, size=4096)
+        good = owner.ask(w.READ, flags=GET_STATE).data
+        assert b"topics=s" in good
+        # Another user cannot take the member's place.
+        with reopened(good, (1234, 1234, [])):
+            assert_errno("EAGAIN", lambda: owner.ask(w.READ, size=4096))
+    rng = random.Random(1)
+    for pos in range(len(good)):
+        assert_errno("EBADMSG", reopened, good[:pos] or b"x")
+        for byte in 0, 255, rng.randrange(256):
+            with reopened(b"") as owner:
+                owner.ask(w.WRITE, data=b"topics=s\n")
+                owner.ask(w.READ, size=1)
+                bad = bytearray(owner.ask(w.READ, flags=GET_STATE).data)
+                bad[pos % len(bad)] = byte
+                with contextlib.suppress(OSError), reopened(bytes(bad)) as f:
+                    f.ask(w.READ, size=4096)
+                    f.ask(w.WRITE, data=b"topics=s\n")
+
+
 def is_receiving(pid):
     """Whether a thread waits for a response on a Unix socket."""
     for tid in os.listdir(f"/proc/{pid}/task"):
@@ -208,6 +248,7 @@ with Broker("--config", os.path.abspath("settings")) as broker, \
     transfers()
     waits()
     nonsense()
+    states()
     commands()
     refused(404, web.get("topics/none"), 'topic "none" does not exist')
     restarts(broker, web)
