@@ -143,7 +143,7 @@ static int take_ack_options(struct slice *line, unsigned number, struct ack_line
 
 int ack_line_next(struct request_lines *l, struct ack_line *ret, char *ret_sentence)
 {
-	static const char *const verbs[] = { "accept", "release", "renew", "reject" };
+	static const char *const verbs[] = { "accept", "release", "renew", "reject", "return" };
 	struct ack_line a = { .delay_ms = -1 };
 	struct slice line, word, rest, value;
 	unsigned verb;
@@ -158,7 +158,10 @@ int ack_line_next(struct request_lines *l, struct ack_line *ret, char *ret_sente
 	a.verb = (enum ack_verb)verb;
 	rest = line;
 	word = take_word(&rest);
-	r = a.verb == ACK_RELEASE && is_word(&word, "holder", &value)
+	/* Only the delivery count refutes the outdated claim of a stream, so it must not fall. */
+	if (a.verb == ACK_RETURN && !is_word(&word, "holder", &value))
+		return refuse(ret_sentence, l->line, "expected return holder=NAME");
+	r = (a.verb == ACK_RELEASE || a.verb == ACK_RETURN) && is_word(&word, "holder", &value)
 		    ? 0
 		    : take_records(&line, l->line, &a, ret_sentence);
 	if (!r)

@@ -12,11 +12,11 @@
 #define ACK_RECORDS_MAX (1 << 20)
 #define RECEIVE_RECORDS_MAX 65536
 
-enum ack_verb { ACK_ACCEPT, ACK_RELEASE, ACK_RENEW, ACK_REJECT };
+enum ack_verb { ACK_ACCEPT, ACK_RELEASE, ACK_RENEW, ACK_REJECT, ACK_RETURN };
 
 struct ack_line {
 	enum ack_verb verb;
-	char topic[TOPIC_NAME_MAX + 1]; /* "": the line releases all records of the holder */
+	char topic[TOPIC_NAME_MAX + 1]; /* "": the line ends all leases of the holder */
 	uint32_t partition;
 	int64_t from, to;
 	uint64_t token;			 /* 0: none */

@@ -177,7 +177,9 @@ static void apply_line(struct acks *a)
 	struct word reason = l->reason.len ? l->reason : word_of("rejected");
 	struct queue_time now = queue_now(a->q->c);
 
-	if (!*l->topic && a->holder)
+	if (l->verb == ACK_RETURN && a->holder)
+		holder_return(a->holder, 0);
+	else if (!*l->topic && a->holder)
 		holder_release(a->q->c, a->holder, l->delay_ms);
 	for (int64_t off = l->from; off < l->to; off++) {
 		struct queue_entry *e = find_lease(a, off);

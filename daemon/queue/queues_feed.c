@@ -340,6 +340,19 @@ struct queue_holder *holder_find(struct coord_queue *q, const char *name, bool c
 	return &h->leases;
 }
 
+void holder_return(struct queue_holder *h, uint64_t token)
+{
+	LIST_FOREACH_SAFE(pos, tmp, &h->leases) {
+		struct queue_entry *e = LIST_ENTRY(pos, struct queue_entry, of_holder);
+		struct coord_part *part = qpart_of_entry(e);
+
+		if (token && e->lease.token != token)
+			continue;
+		queue_return(e);
+		qpart_changed(part);
+	}
+}
+
 void holder_release(struct coordinator *c, struct queue_holder *h, int64_t delay_ms)
 {
 	LIST_FOREACH_SAFE(pos, tmp, &h->leases) {

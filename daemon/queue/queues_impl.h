@@ -228,6 +228,8 @@ void feed_dispatch(struct coord_feed *f);
 struct queue_holder *holder_find(struct coord_queue *q, const char *name, bool creates);
 /* Fails all leases of the holder. A negative delay selects the backoff. */
 void holder_release(struct coordinator *c, struct queue_holder *h, int64_t delay_ms);
+/* Ends the leases with this token, or all of them for 0, without counting their deliveries. */
+void holder_return(struct queue_holder *h, uint64_t token);
 
 /* ---- queues_scan.c ---- */
 

@@ -113,17 +113,8 @@ static void undo_take(struct be_worker *w)
 {
 	struct queue_holder *h = w->member ? &w->leases : holder_find(w->queue, w->taker, false);
 
-	if (!w->token || !h)
-		return;
-	LIST_FOREACH_SAFE(pos, tmp, &h->leases) {
-		struct queue_entry *e = LIST_ENTRY(pos, struct queue_entry, of_holder);
-		struct coord_part *part = qpart_of_entry(e);
-
-		if (e->lease.token != w->token)
-			continue;
-		queue_return(e);
-		qpart_changed(part);
-	}
+	if (w->token && h)
+		holder_return(h, w->token);
 }
 
 /* A stream on the socket ends with its broker process. Its leases continue like those of `receive`,

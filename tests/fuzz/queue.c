@@ -64,7 +64,8 @@ static void check_requests(const char *text, size_t len)
 
 	request_lines_init(&lines, text, len);
 	while ((r = ack_line_next(&lines, &l, message)) > 0) {
-		CHECK(*l.topic ? l.from >= 0 && l.from < l.to : l.verb == ACK_RELEASE && *l.holder);
+		CHECK(*l.topic ? l.from >= 0 && l.from < l.to && l.verb != ACK_RETURN
+			       : (l.verb == ACK_RELEASE || l.verb == ACK_RETURN) && *l.holder);
 		CHECK(!(l.token && *l.holder) && l.delay_ms >= -1);
 		CHECK(!l.reason.len || !memchr(l.reason.text, '\n', l.reason.len));
 	}

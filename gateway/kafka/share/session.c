@@ -3,6 +3,8 @@
 #include "gateway/kafka/limits.h"
 #include "gateway/kafka/share/share.h"
 
+#include <errno.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
@@ -177,19 +179,29 @@ int session_get(const struct call *q, const char *group, struct word member, int
 	return error;
 }
 
-/* If the write fails, the leases expire. */
-static void release_records(const struct mount *m, struct share_session *s)
+/* Returns false if the coordinator is too old for the verb. */
+static bool end_leases(const struct mount *m, const struct share_session *s, const char *verb)
 {
 	struct refusal r = { 0 };
 	struct buf lines = { 0 };
 
-	for (size_t i = 0; i < session_topic_cnt(s); i++) {
-		session_close_topic(session_topic_at(s, i));
-		buf_printf(&lines, "release holder=%s\n", session_topic_at(s, i)->holder);
-	}
+	for (size_t i = 0; i < session_topic_cnt(s); i++)
+		buf_printf(&lines, "%s holder=%s\n", verb, session_topic_at(s, i)->holder);
 	if (lines.len && !buf_err(&lines))
 		mount_write(m, &lines, &r, "groups/%s/ack", s->group);
 	buf_fini(&lines);
+	return r.err != EINVAL;
+}
+
+/* A shutdown does not count as a failed delivery. If the write fails, the leases expire. */
+static void release_records(const struct kafka *k, struct share_session *s)
+{
+	bool is_stopping = poll(&(struct pollfd){ k->quit_fd, POLLIN, 0 }, 1, 0) > 0;
+
+	for (size_t i = 0; i < session_topic_cnt(s); i++)
+		session_close_topic(session_topic_at(s, i));
+	if (!is_stopping || !end_leases(&k->mount, s, "return"))
+		end_leases(&k->mount, s, "release");
 }
 
 void session_put(const struct kafka *k, struct share_session *s, bool ends)
@@ -205,7 +217,7 @@ void session_put(const struct kafka *k, struct share_session *s, bool ends)
 	pthread_cond_broadcast(&all->is_put);
 	pthread_mutex_unlock(&all->lock);
 	if (ends) {
-		release_records(&k->mount, s);
+		release_records(k, s);
 		session_free(s);
 	}
 }

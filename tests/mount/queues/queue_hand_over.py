@@ -57,3 +57,12 @@ with Cluster("--set", "offsets.topic.num.partitions=1") as cluster:
             worker.terminate()
             assert b"not acknowledged" not in worker.communicate()[1]
         assert_eq(3, os.path.getsize(started), "jobs that have started")
+
+        # A share session ends with its gateway, which returns the records instead.
+        one.append("topics/t/0", b"6\n")
+        session = Session(ShareClient(kafka.port), "q", "other", "t")
+        session.take(1)
+    assert_eq({"available": 1}, depth("q", one.mnt))
+    assert_errno("EINVAL", one.append, "groups/q/ack", b"return t 0 6\n")
+    with Worker("q", mount=one.mnt) as worker:
+        worker.take("6")
