@@ -18,7 +18,9 @@ def check(node):
         idle.assert_idle()
 
 
-with Cluster("--set", "offsets.topic.num.partitions=1") as cluster:
+cluster = Cluster("--set", "offsets.topic.num.partitions=1")
+ports = free_ports(len(NODES))
+with cluster:
     one = cluster[1]
     os.mkdir(one.path("topics/t"))
     os.mkdir(one.path("groups/q"))
@@ -66,3 +68,15 @@ with Cluster("--set", "offsets.topic.num.partitions=1") as cluster:
     assert_errno("EINVAL", one.append, "groups/q/ack", b"return t 0 6\n")
     with Worker("q", mount=one.mnt) as worker:
         worker.take("6")
+
+    # The same holds for a gateway that stops with its broker.
+    for node, port in zip(cluster, ports):
+        node.argv += ["--kafka", f"127.0.0.1:{port}"]
+        node.restart()
+        wait_until(lambda n=node, p=port: b":%d" % p in n.read("cluster/brokers"), 30)
+        one.append("topics/t/0", b"7\n")
+        session = Session(ShareClient(port), "q", "third", "t")
+        session.take(1)
+        node.restart()
+        with Worker("q", mount=one.mnt) as worker:
+            ack("q", "accept", worker.take("7"), mount=one.mnt)
