@@ -10,7 +10,7 @@
 static const struct api apis[] = {
 	{ API_PRODUCE, 0, 13, 9, true },
 	{ API_FETCH, 4, 18, 12, true },
-	{ API_LIST_OFFSETS, 1, 11, 6, true },
+	{ API_LIST_OFFSETS, 0, 11, 6, true },
 	{ API_METADATA, 0, 13, 9, true },
 	{ API_OFFSET_COMMIT, 2, 10, 8, true },
 	{ API_OFFSET_FETCH, 1, 10, 6, true },

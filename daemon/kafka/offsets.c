@@ -149,6 +149,16 @@ static int find_offset(struct request *r, struct be_partition *p, int64_t ts_ms,
 	return error_of_read(r, err == -ENODATA ? 0 : err);
 }
 
+/* Version 0 has a list of offsets. Lag monitors ask for one, and get no more. */
+static void out_offset_list(struct call *q, int32_t max_cnt, int64_t offset)
+{
+	bool has_one = max_cnt > 0 && offset >= 0;
+
+	out_cnt(q, has_one);
+	if (has_one)
+		out_i64(q, offset);
+}
+
 static int list_partition(struct request *r, const struct be_topic *t, int error)
 {
 	struct call *q = &r->q;
@@ -165,8 +175,12 @@ static int list_partition(struct request *r, const struct be_topic *t, int error
 	f = error ? nothing : f;
 	out_i32(q, number);
 	out_error(q, error);
-	out_i64(q, f.timestamp_ms);
-	out_i64(q, f.offset);
+	if (q->version) {
+		out_i64(q, f.timestamp_ms);
+		out_i64(q, f.offset);
+	} else {
+		out_offset_list(q, in_i32(q), f.offset);
+	}
 	if (q->version >= 4)
 		out_i32(q, f.epoch);
 	out_tags(q);

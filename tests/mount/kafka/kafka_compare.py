@@ -42,7 +42,7 @@ def reference(name, settings=""):
 
 with (reference("plain") as plain, reference("authorizing", apache.AUTHORIZER) as authorizing,
       Broker(), Kafka() as kafka):
-    # Kafka 4 has removed Produce 0 to 2, and CreateTopics 0 and 1.
+    # Kafka 4 has removed Produce 0 to 2, ListOffsets 0, and CreateTopics 0 and 1.
     common = {api: [v for v in versions
                     if within(definitions()[api + "Request"]["validVersions"], v)]
               for api, versions in compare.advertised(kafka.address).items()}
