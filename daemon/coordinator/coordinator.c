@@ -11,29 +11,6 @@
 
 /* ---- Which groups there are ---- */
 
-/* The index of the first group whose name is not before `name`. */
-static uint32_t position(const struct coordinator *c, const char *name)
-{
-	uint32_t lo = 0, hi = c->group_cnt;
-
-	while (lo < hi) {
-		uint32_t mid = (lo + hi) / 2;
-
-		if (strcmp(c->groups[mid]->be.name, name) < 0)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
-	return lo;
-}
-
-struct coord_group *coord_find(struct coordinator *c, const char *name)
-{
-	uint32_t i = position(c, name);
-
-	return i < c->group_cnt && !strcmp(c->groups[i]->be.name, name) ? c->groups[i] : NULL;
-}
-
 static struct be_group *find(void *ctx, const char *name)
 {
 	struct coord_group *g = coord_find(coordinator_of(ctx), name);
@@ -52,7 +29,7 @@ static struct be_group *by_serial(void *ctx, uint64_t serial)
 static struct be_group *next(void *ctx, const char *after)
 {
 	struct coordinator *c = coordinator_of(ctx);
-	uint32_t i = position(c, after);
+	uint32_t i = coord_position(c, after);
 
 	if (i < c->group_cnt && !strcmp(c->groups[i]->be.name, after))
 		i++;
@@ -76,6 +53,11 @@ void coord_unref(struct coordinator *c, struct coord_group *g)
 	PRE(g->be.refs > 0);
 	if (!--g->be.refs && g->be.deleted)
 		group_free_all(c, g);
+}
+
+void coordinator_unref(struct coordinator *c, struct be_group *g)
+{
+	coord_unref(c, coord_group_of(g));
 }
 
 static void unref(void *ctx, struct be_group *bg)
@@ -107,7 +89,7 @@ static void refresh(struct coord_group *g, const struct metadata_group *mg)
 static struct coord_group *add(struct coordinator *c, const struct metadata_group *mg)
 {
 	struct coord_group *g = fund_calloc(1, sizeof(*g));
-	uint32_t at = position(c, mg->name);
+	uint32_t at = coord_position(c, mg->name);
 	struct group_settings set;
 	struct group_config config;
 
@@ -138,7 +120,7 @@ static struct coord_group *add(struct coordinator *c, const struct metadata_grou
 
 static void remove_group(struct coordinator *c, struct coord_group *g)
 {
-	uint32_t at = position(c, g->be.name);
+	uint32_t at = coord_position(c, g->be.name);
 	int r = coord_write_nulls(c, g, NULL, true);
 
 	if (r && r != -ENOENT)
@@ -556,12 +538,6 @@ void coordinator_on_topic_refused(struct coordinator *c, const struct metadata_r
 }
 
 /* ---- Settling ---- */
-
-void coord_touch(struct coordinator *c, struct coord_group *g)
-{
-	if (list_is_empty(&g->link) && !g->be.deleted)
-		list_put(&c->unsettled, &g->link);
-}
 
 static int settle_core(struct coordinator *c, struct coord_group *g)
 {

@@ -251,10 +251,15 @@ static inline bool coord_is_away(const struct coordinator *c, const struct coord
  */
 MUST_CHECK int coord_settle(struct coordinator *c, struct coord_group *g);
 /* Something of the group changed: it is settled at the end of the round. */
-void coord_touch(struct coordinator *c, struct coord_group *g);
+static inline void coord_touch(struct coordinator *c, struct coord_group *g)
+{
+	if (list_is_empty(&g->link) && !g->be.deleted)
+		list_put(&c->unsettled, &g->link);
+}
+
 /* A ref of the mount is given back. */
 void coord_unref(struct coordinator *c, struct coord_group *g);
-struct coord_group *coord_find(struct coordinator *c, const char *name);
+
 /* The name of the topic that somebody may have meant who wrote this one; NULL. */
 const char *coord_nearest_topic(struct coordinator *c, const char *name);
 /* What metadata say of a topic, told to the group where it is due. */
@@ -357,8 +362,6 @@ MUST_CHECK int coord_lower_offsets(struct coordinator *c, struct coord_group *g)
 MUST_CHECK int coord_write_kafka(struct coordinator *c, struct coord_group *g,
 				 const struct be_caller *caller, const void *data, size_t len,
 				 struct be_why *why);
-/* Returns false if the group has no label. *ret borrows from the group. */
-bool coord_label(const struct coord_group *g, struct group_label *ret);
 MUST_CHECK int coord_load_label(struct coord_group *g, const struct record *rec);
 
 /* coordinator_roster.c */
@@ -377,6 +380,20 @@ MUST_CHECK int coord_roster_store(struct coordinator *c, struct coord_group *g);
 /* Removes the record of a deleted group. */
 MUST_CHECK int coord_roster_bury(struct coordinator *c, struct coord_group *g);
 void coord_roster_tick(struct coord_group *g, int64_t now_ms);
+
+/* coordinator_lookup.c */
+#define LABEL_VERSION 1
+/* The index of the first group whose name is not before `name`. */
+uint32_t coord_position(const struct coordinator *c, const char *name);
+struct coord_group *coord_find(struct coordinator *c, const char *name);
+/* Returns the topics for which the group has offsets or members, sorted by name. The array is in
+ * buf, which also records any error. */
+struct be_topic **coord_topics(struct coordinator *c, const struct coord_group *g, struct buf *buf,
+			       uint32_t *ret_cnt);
+const char *coord_strategy_name(enum assign_strategy s);
+/* Returns false if the group has no label. *ret borrows from the group. */
+bool coord_label(const struct coord_group *g, struct group_label *ret);
+MUST_CHECK int coord_decode_label(const void *data, size_t len, struct group_label *ret);
 
 /* coordinator_report.c */
 /* Appends the contents of kafka-offsets, or else of kafka-group. */
@@ -532,13 +549,9 @@ MUST_CHECK int letter_resume(struct coordinator *c, struct coord_group *g, struc
 
 /* coordinator_text.c */
 void coord_texts_backend(struct group_backend *ret);
-/* The topics of which it has committed something or has members for, in the order of names, each
- * once; they stand in buf, which sticks an error. */
-struct be_topic **coord_topics(struct coordinator *c, const struct coord_group *g, struct buf *buf,
-			       uint32_t *ret_cnt);
-/* Finds the ends of those topics, which may lower offsets. Returns 0 or -EAGAIN. */
+/* Finds the ends of coord_topics(), which may lower offsets. Returns 0 or -EAGAIN. */
 MUST_CHECK int coord_know_ends(struct coordinator *c, struct coord_group *g);
-const char *coord_strategy_name(enum assign_strategy s);
+
 /* The line of the present generation, for `join`. */
 void coord_line(struct coordinator *c, struct be_member *m, struct buf *out);
 

@@ -16,7 +16,6 @@
 
 /* The first wire version whose brokers read labels, and offset records of version 2. */
 #define KAFKA_RECORDS_WIRE_VERSION 5U
-#define LABEL_VERSION 1
 /* The offsets in one batch. With the longest metadata, they have a quarter of the largest batch. */
 #define BATCH_OFFSETS_MAX 4096U
 
@@ -256,21 +255,6 @@ bool coordinator_is_unused(struct be_group *bg)
 
 /* ---- Labels ---- */
 
-static int decode_label(const void *data, size_t len, struct group_label *ret)
-{
-	struct cursor in;
-
-	cur_init(&in, data, len);
-	if (cur_get_u8(&in) != LABEL_VERSION)
-		return in.err ? in.err : -EPROTONOSUPPORT;
-	return group_label_get(&in, ret) || cur_left(&in) ? -EBADMSG : 0;
-}
-
-bool coord_label(const struct coord_group *g, struct group_label *ret)
-{
-	return g->label.len && !decode_label(g->label.data, g->label.len, ret);
-}
-
 int coord_load_label(struct coord_group *g, const struct record *rec)
 {
 	struct group_label l;
@@ -279,7 +263,7 @@ int coord_load_label(struct coord_group *g, const struct record *rec)
 	buf_reset(&g->label);
 	if (rec->value_len == RECORD_NULL)
 		return 0;
-	r = decode_label(rec->value, rec->value_len, &l);
+	r = coord_decode_label(rec->value, rec->value_len, &l);
 	if (r)
 		return r;
 	buf_put(&g->label, rec->value, rec->value_len);

@@ -17,14 +17,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-struct be_group *coordinator_group_by_id(struct coordinator *c, const uint8_t id[16])
-{
-	const struct metadata_group *mg = metadata_find_group_id(metalog_state(c->host->meta), id);
-	struct coord_group *g = mg ? coord_find(c, mg->name) : NULL;
-
-	return g ? &g->be : NULL;
-}
-
 /* In the length of an entry's metadata. */
 #define HAS_KAFKA_FIELDS 0x80000000U
 #define HAS_ORDER 0x40000000U
@@ -221,9 +213,4 @@ int coord_wait_held(struct coordinator *c, const struct coord_group *g)
 	/* It takes a few milliseconds; or as long as a partition has no leader. */
 	parts_miss_held(c->host->parts);
 	return -EAGAIN;
-}
-
-void coordinator_unref(struct coordinator *c, struct be_group *g)
-{
-	coord_unref(c, coord_group_of(g));
 }

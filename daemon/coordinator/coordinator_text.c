@@ -14,14 +14,6 @@ static void put_text(struct buf *out, const char *s)
 	json_put_string(out, s, strlen(s));
 }
 
-const char *coord_strategy_name(enum assign_strategy s)
-{
-	static const char *const names[] = { "range", "roundrobin", "sticky",
-					     "cooperative-sticky" };
-
-	return names[s];
-}
-
 /* "orders":[0,1],… of shares that stand in the order of topics. */
 static void put_shares(struct buf *out, const struct coord_group *g, uint32_t slot, bool as_list)
 {
@@ -96,47 +88,6 @@ static void put_member(struct coordinator *c, struct buf *out, const struct coor
 }
 
 /* ---- Topics that the group has to do with ---- */
-
-static int compare_topics(const void *a, const void *b)
-{
-	const struct be_topic *const *x = a, *const *y = b;
-
-	return strcmp((*x)->name, (*y)->name);
-}
-
-static void put_topic(struct buf *topics, struct be_topic *t)
-{
-	const struct be_topic *const *v = (const void *)topics->data;
-	size_t cnt = topics->len / sizeof(*v);
-
-	if (t && !(cnt && v[cnt - 1] == t))
-		buf_put(topics, &t, sizeof(*v));
-}
-
-struct be_topic **coord_topics(struct coordinator *c, const struct coord_group *g, struct buf *buf,
-			       uint32_t *ret_cnt)
-{
-	const struct group_offset *o;
-	struct be_topic **all;
-	const char *name;
-	uint32_t n = 0;
-
-	*ret_cnt = 0;
-	for (uint32_t i = 0; (o = group_offset_at(g->core, i)); i++)
-		put_topic(buf, host_topic_by_id(c->host, o->topic_id));
-	for (uint32_t i = 0; (name = group_topic_name(g->core, i)); i++)
-		put_topic(buf, host_topic_find(c->host, name));
-	if (buf_err(buf) || !buf->len)
-		return NULL;
-	all = (struct be_topic **)(void *)buf->data;
-	qsort(all, buf->len / sizeof(struct be_topic *), sizeof(struct be_topic *), compare_topics);
-	for (size_t i = 1; i < buf->len / sizeof(struct be_topic *); i++) {
-		if (all[i] != all[n])
-			all[++n] = all[i];
-	}
-	*ret_cnt = n + 1;
-	return all;
-}
 
 static void put_topic_offsets(const struct coord_group *g, const struct be_topic *t,
 			      const char **before, struct buf *out)

@@ -1,0 +1,99 @@
+/* Finds groups, their topics and their labels. It calls no other part of the coordinator. */
+#include "daemon/coordinator/coordinator_impl.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+uint32_t coord_position(const struct coordinator *c, const char *name)
+{
+	uint32_t lo = 0, hi = c->group_cnt;
+
+	while (lo < hi) {
+		uint32_t mid = (lo + hi) / 2;
+
+		if (strcmp(c->groups[mid]->be.name, name) < 0)
+			lo = mid + 1;
+		else
+			hi = mid;
+	}
+	return lo;
+}
+
+struct coord_group *coord_find(struct coordinator *c, const char *name)
+{
+	uint32_t i = coord_position(c, name);
+
+	return i < c->group_cnt && !strcmp(c->groups[i]->be.name, name) ? c->groups[i] : NULL;
+}
+
+struct be_group *coordinator_group_by_id(struct coordinator *c, const uint8_t id[16])
+{
+	const struct metadata_group *mg = metadata_find_group_id(metalog_state(c->host->meta), id);
+	struct coord_group *g = mg ? coord_find(c, mg->name) : NULL;
+
+	return g ? &g->be : NULL;
+}
+
+static int compare_topics(const void *a, const void *b)
+{
+	const struct be_topic *const *x = a, *const *y = b;
+
+	return strcmp((*x)->name, (*y)->name);
+}
+
+static void put_topic(struct buf *topics, struct be_topic *t)
+{
+	const struct be_topic *const *v = (const void *)topics->data;
+	size_t cnt = topics->len / sizeof(*v);
+
+	if (t && !(cnt && v[cnt - 1] == t))
+		buf_put(topics, &t, sizeof(*v));
+}
+
+struct be_topic **coord_topics(struct coordinator *c, const struct coord_group *g, struct buf *buf,
+			       uint32_t *ret_cnt)
+{
+	const struct group_offset *o;
+	struct be_topic **all;
+	const char *name;
+	uint32_t n = 0;
+
+	*ret_cnt = 0;
+	for (uint32_t i = 0; (o = group_offset_at(g->core, i)); i++)
+		put_topic(buf, host_topic_by_id(c->host, o->topic_id));
+	for (uint32_t i = 0; (name = group_topic_name(g->core, i)); i++)
+		put_topic(buf, host_topic_find(c->host, name));
+	if (buf_err(buf) || !buf->len)
+		return NULL;
+	all = (struct be_topic **)(void *)buf->data;
+	qsort(all, buf->len / sizeof(struct be_topic *), sizeof(struct be_topic *), compare_topics);
+	for (size_t i = 1; i < buf->len / sizeof(struct be_topic *); i++) {
+		if (all[i] != all[n])
+			all[++n] = all[i];
+	}
+	*ret_cnt = n + 1;
+	return all;
+}
+
+const char *coord_strategy_name(enum assign_strategy s)
+{
+	static const char *const names[] = { "range", "roundrobin", "sticky",
+					     "cooperative-sticky" };
+
+	return names[s];
+}
+
+int coord_decode_label(const void *data, size_t len, struct group_label *ret)
+{
+	struct cursor in;
+
+	cur_init(&in, data, len);
+	if (cur_get_u8(&in) != LABEL_VERSION)
+		return in.err ? in.err : -EPROTONOSUPPORT;
+	return group_label_get(&in, ret) || cur_left(&in) ? -EBADMSG : 0;
+}
+
+bool coord_label(const struct coord_group *g, struct group_label *ret)
+{
+	return g->label.len && !coord_decode_label(g->label.data, g->label.len, ret);
+}
