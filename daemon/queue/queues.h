@@ -5,6 +5,7 @@
 #ifndef TOPICFS_DAEMON_QUEUES_H
 #define TOPICFS_DAEMON_QUEUES_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct be_partition;

@@ -133,12 +133,14 @@ struct roster_request {
 	char message[SENTENCE_MAX]; /* may be set on failure */
 };
 
+// NOLINTBEGIN(bugprone-macro-parentheses): the first argument names a new variable.
 #define ROSTER_FOREACH(m, r)                                                                       \
 	for (struct roster_member *m = roster_next(r, NULL), *m##_next;                            \
 	     m && (m##_next = roster_next(r, m), true); m = m##_next)
 #define SHARES_FOREACH(s, b)                                                                       \
 	for (struct roster_share *s = (struct roster_share *)(b)->data;                            \
 	     s && (uint8_t *)s < (b)->data + (b)->len; s++)
+// NOLINTEND(bugprone-macro-parentheses)
 
 /* ---- roster.c ---- */
 

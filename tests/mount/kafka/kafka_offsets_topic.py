@@ -103,8 +103,8 @@ with Cluster("--set", "offsets.topic.num.partitions=1") as cluster:
         assert_eq(expected, read_in_small_fetches())
         assert value(7, 3, b"note") not in node.read(f"topics/{OFFSETS}/0")
 
-        # Burrow 1.2 asks for end offsets with ListOffsets 0. Partition 99 does not exist.
+        # Burrow 1.2 asks for end offsets with ListOffsets 0. Partition 100 does not exist.
         node.append("topics/t/1", b"one\n")
         head = pack("i", 1) + short(b"t") + pack("i", 2)
-        assert_eq(head + pack("ihiqihi", 1, 0, 1, 1, 99, 3, 0),
-                  kafka.ask(2, 0, pack("i", -1) + head + pack("iqiiqi", 1, -1, 1, 99, -1, 1)))
+        assert_eq(head + pack("ihiqihi", 1, 0, 1, 1, 100, 3, 0),
+                  kafka.ask(2, 0, pack("i", -1) + head + pack("iqiiqi", 1, -1, 1, 100, -1, 1)))
