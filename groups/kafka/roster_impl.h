@@ -37,7 +37,7 @@ const struct roster_share *shares_find_topic(const struct buf *shares, uint64_t 
  * be NULL. Returns false if the metadata is malformed. */
 bool read_classic_subscription(const struct roster *r, struct word metadata, struct buf *topics,
 			       struct buf *owned);
-/* Appends the partitions. Returns false if the assignment is malformed or has user data. */
+/* Appends the partitions. Returns false if the assignment is malformed or needs its user data. */
 bool read_classic_assignment(const struct roster *r, struct word assignment, struct buf *shares);
 
 /* roster_core.c */

@@ -213,5 +213,6 @@ bool read_classic_assignment(const struct roster *r, struct word assignment, str
 		return true;
 	in_i16(&q); /* version */
 	in_partitions(r, &q, shares);
-	return !in_bytes(&q).len && !q.in.err;
+	/* librdkafka's sticky assignor repeats the member's earlier partitions as user data. */
+	return (!in_bytes(&q).len || word_is(r->protocol, "cooperative-sticky")) && !q.in.err;
 }

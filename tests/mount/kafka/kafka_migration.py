@@ -70,14 +70,18 @@ with Broker("--set", "group.initial.rebalance.delay.ms=2000"), Kafka() as kafka:
         each.add("classic")
     settle("classic")
     assert_eq([0, 0], [g.revoked for g in groups])
-    for protocol, result in (("consumer", "consumer"), ("consumer", "consumer"),
+    before = "classic"
+    # After a second rebalance, librdkafka's sticky assignor adds data to the assignments.
+    for protocol, result in (("classic", "classic"),
+                             ("consumer", "consumer"), ("consumer", "consumer"),
                              ("classic", "consumer"), ("classic", "classic")):
         for each in groups:
             each.add(protocol)
-        settle("consumer")
+        settle("consumer" if "consumer" in (protocol, before) else "classic")
         for each in groups:
             each.members.pop(0).close()
         settle(result)
+        before = result
     for each in groups:
         for member in each.members:
             member.close()
