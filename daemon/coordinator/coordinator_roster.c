@@ -140,6 +140,18 @@ static void begin_topics(struct coordinator *c, struct coord_group *g)
 	}
 }
 
+static void check_access(struct coordinator *c, struct coord_group *g, struct roster_member *m,
+			 uint32_t slot, const struct be_topic *t)
+{
+	/* The members of a queue are assigned nothing. */
+	bool is_allowed = !g->be.is_queue && may_read(c, g, m, t);
+
+	group_on_access(g->core, slot, t->name, is_allowed);
+	if (!is_allowed)
+		SHARES_FOREACH(s, &m->shares)
+			m->is_denied |= !s->revoked && !memcmp(s->topic_id, t->id, 16);
+}
+
 void coord_roster_check_access(struct coordinator *c, struct coord_group *g)
 {
 	struct roster *r = &g->kafka.roster;
@@ -154,10 +166,8 @@ void coord_roster_check_access(struct coordinator *c, struct coord_group *g)
 		for (uint32_t i = 0; (name = group_topic_at(g->core, slot, i)); i++) {
 			const struct be_topic *t = host_topic_find(c->host, name);
 
-			/* The members of a queue are assigned nothing. */
 			if (t)
-				group_on_access(g->core, slot, name,
-						!g->be.is_queue && may_read(c, g, m, t));
+				check_access(c, g, m, slot, t);
 		}
 	}
 }

@@ -82,6 +82,8 @@ struct roster_member {
 	int64_t seen_ms;
 	int64_t revoking_ms; /* since when it has revoked partitions, or INT64_MAX */
 	enum { MEMBER_FREE, MEMBER_JOINS, MEMBER_SYNCS } waits;
+	bool is_denied; /* for the caller: it has lost the right to a topic, and does not know yet
+			 */
 };
 
 /* Returns a topic's partition count and ID, or 0 if there is none. This is a callback only because

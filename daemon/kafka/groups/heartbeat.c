@@ -137,6 +137,17 @@ static int check_topics(const struct group_job *j, struct beat *b, struct word t
 	return ERROR_NONE;
 }
 
+/* A client repeats its subscription after any error. Rejecting that would end its session while it
+ * still reads its other topics. */
+static bool is_repeated(const struct group_job *j, const struct beat *b)
+{
+	struct roster_member *m;
+
+	return b->w.epoch > 0 && b->w.text[MEMBER_TOPICS].text &&
+	       !roster_find(j->roster, &b->w, &m) &&
+	       !word_compare(m->text[MEMBER_TOPICS], b->w.text[MEMBER_TOPICS]);
+}
+
 /* The first share consumer makes an unused group a queue. */
 static int make_queue(struct group_job *j, struct beat *b)
 {
@@ -172,7 +183,7 @@ static int beat(struct group_job *j, struct beat *b, struct roster_member **ret)
 		return error == ERROR_GROUP_ID_NOT_FOUND ? ERROR_UNKNOWN_MEMBER_ID : error;
 	if (joins && is_share && !j->group->is_queue)
 		error = make_queue(j, b);
-	if (!error && b->w.epoch >= 0)
+	if (!error && b->w.epoch >= 0 && !is_repeated(j, b))
 		error = check_topics(j, b, b->w.text[MEMBER_TOPICS]);
 	if (!error)
 		error = group_job_settle(j, roster_beat(j->roster, b->protocol, &b->w));
@@ -182,7 +193,10 @@ static int beat(struct group_job *j, struct beat *b, struct roster_member **ret)
 		group_job_label(j, !is_share, word_of(is_share ? "" : CONSUMER_PROTOCOL));
 	b->w.text[MEMBER_INSTANCE] = word_of(NULL);
 	error = roster_find(j->roster, &b->w, ret);
-	return !error && is_share ? check_topics(j, b, (*ret)->text[MEMBER_TOPICS]) : error;
+	if (error || !(is_share || (*ret)->is_denied))
+		return error;
+	(*ret)->is_denied = false;
+	return check_topics(j, b, (*ret)->text[MEMBER_TOPICS]);
 }
 
 static void out_assignment(struct group_job *j, const struct roster_member *m, int32_t epoch)

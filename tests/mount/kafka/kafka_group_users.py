@@ -5,9 +5,10 @@ import os
 from clients import Kafka
 from kafka_group_checks import ALL_OPERATIONS, consumer_group, described
 from kafka_group_client import GroupClient, Subscriber
-from t import CASE_DIR, Broker, assert_eq, group, make_topic, skip
+from t import CASE_DIR, Broker, assert_eq, group, make_topic, skip, topic, wait_until
 
 DENIED = 30
+TOPIC_DENIED = 29
 DESCRIBE_ONLY = 1 << 8 | 1 << 10
 OFFSET = (0, 5, -1, "secret")
 
@@ -41,3 +42,16 @@ with Broker(), Kafka("--tokens", "tokens") as kafka:
     assert_eq(0, member.beat())
     os.chmod(group(name), 0o777)
     assert_eq([0], user.delete_offsets("a/b", "u", 0))
+
+    # A member that loses a topic is told so once, and keeps the others. That also holds when it
+    # repeats its subscription, as clients do after any error.
+    member = Subscriber(user, "a/b", SubscribedTopicNames=["kept", "lost"])
+    for topic_name in "kept", "lost", "new":
+        make_topic(topic_name)
+        os.chmod(topic(topic_name), 0o700 if topic_name == "new" else 0o755)
+    member.wait_for("kept", "lost")
+    os.chmod(topic("lost"), 0o700)
+    assert_eq(TOPIC_DENIED, wait_until(member.beat))
+    assert_eq(0, member.beat(SubscribedTopicNames=["kept", "lost"]))
+    member.wait_for("kept")
+    assert_eq(TOPIC_DENIED, member.beat(SubscribedTopicNames=["kept", "new"]))
