@@ -44,10 +44,10 @@ static int compare_topics(const void *a, const void *b)
 static void put_topic(struct buf *topics, struct be_topic *t)
 {
 	const struct be_topic *const *v = (const void *)topics->data;
-	size_t cnt = topics->len / sizeof(*v);
+	size_t cnt = topics->len / sizeof(struct be_topic *);
 
 	if (t && !(cnt && v[cnt - 1] == t))
-		buf_put(topics, &t, sizeof(*v));
+		buf_put(topics, &t, sizeof(struct be_topic *));
 }
 
 struct be_topic **coord_topics(struct coordinator *c, const struct coord_group *g, struct buf *buf,
