@@ -10,7 +10,6 @@ from beside import USES_SOCKET
 from clients import LOST, TO_ABORT, Kafka, answer_of, short
 from kafka_wire import (
     INVALID_STATE,
-    NOT_AVAILABLE,
     TIMED_OUT,
     Connection,
     Transactional,
@@ -59,11 +58,12 @@ def outcome_survives_a_crash(broker: Broker, gateway: Kafka) -> None:
     assert_eq([0, 0, 0], [done.begin(), done.produce(0, b"done"), done.commit()])
     assert_eq([0, 0, 0], [lost.begin(), lost.produce(0, b"first"), lost.commit()])
     assert_eq([0, 0, 0], [lost.begin(), lost.produce(1, b"never"), lost.abort()])
-    via = Connection(gateway.port)
     broker.kill()
-    assert_eq(NOT_AVAILABLE, error_at(via.ask(42, 0, array(short(b"g"))), -2), "DeleteGroups")
-    assert_eq(NOT_AVAILABLE, error_at(via.ask(15, 0, array(short(b"g"))), 4), "DescribeGroups")
-    assert_eq(NOT_AVAILABLE, error_at(via.ask(16, 0, b""), 0), "ListGroups")
+    # Without a broker, DeleteGroups, DescribeGroups and ListGroups cannot report a missing group.
+    for key, body in (42, array(short(b"g"))), (15, array(short(b"g"))), (16, b""):
+        via = Connection(gateway.port)
+        via.send(key, 0, body)
+        assert_eq(None, answer_of(via.responses), f"request {key}")
     for start in (broker.start, broker.restart):
         start()
         done.via = lost.via = Connection(gateway.port)
