@@ -38,6 +38,9 @@ with Broker("--set", "offsets.topic.num.partitions=3") as broker:
         after = [committed("g", "t", p) or 0 for p in range(3)]
         for p in range(3):
             assert before[p] <= after[p] <= total, (before, after, total)
+        # In a cluster, the coordinator keeps the member until its roll call has ended.
+        if os.path.basename(TOPICFS) == "follower":
+            wait_until(lambda: not shares("g"), 30)
         assert_eq({}, shares("g"))
         assert_eq("Empty", state("g")["state"])
         assert_eq(config, get("h/config"))
