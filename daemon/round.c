@@ -132,6 +132,8 @@ int round_turn(struct round *r, unsigned *ret_cnt)
 		return -EIO;
 	/* Other brokers may have acknowledged appends, or sent records. */
 	r->has_kafka_work = kafka_step(&b->front);
+	/* A client may read `errors` as soon as it has its response. */
+	broker_flush_notes(b);
 	streams_flush(&b->streams);
 	r->has_kafka_work |= kafka_read_ahead(&b->front);
 	/* All that asked for an fsync in this round go together. */

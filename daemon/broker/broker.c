@@ -63,8 +63,10 @@ void broker_note(struct broker *b, int err, uint32_t uid, const char *path, cons
 		note_free(n);
 }
 
-static void tell_notes(struct broker *b)
+void broker_flush_notes(struct broker *b)
 {
+	if (!b->host.fs)
+		return;
 	LIST_FOREACH_SAFE(pos, tmp, &b->notes) {
 		struct broker_note *n = LIST_ENTRY(pos, struct broker_note, link);
 
@@ -417,8 +419,7 @@ int broker_step(struct broker *b)
 	struct disk_req *req;
 	struct store_event ev;
 
-	if (b->host.fs)
-		tell_notes(b);
+	broker_flush_notes(b);
 	producers_step(b->host.producers);
 	transactions_step(b->host.transactions);
 	while ((req = disk_reap(b->host.disk))) {

@@ -104,6 +104,8 @@ void broker_backend(struct broker *b, struct backend *ret);
 /* Handles finished requests and events of the store. 0, or -EIO: a sync failed, the process must
  * stop. */
 MUST_CHECK int broker_step(struct broker *b);
+/* Adds the pending messages to `errors`. */
+void broker_flush_notes(struct broker *b);
 /* Looks at the clocks. */
 void broker_clock(struct broker *b);
 /* What is due: the store's ticks, and a few logs that nobody has opened yet. Returns the next time

@@ -198,15 +198,15 @@ void groups_commit(struct request *r)
 /* ---- OffsetDelete ---- */
 
 /* A user who may commit may also delete offsets, unless a rule about `delete` decides. */
-static bool may_delete(const struct group_job *j)
+static bool may_delete(struct group_job *j)
 {
 	const struct request *r = j->r;
 	const struct acl_object *on =
 		j->group ? ACL_OBJECT(ACL_GROUP, j->group) : ACL_NEW(ACL_GROUP, j->name);
 
 	return host_decide(r->host, &r->who, on, ACL_DELETE, 0) == ACL_ALLOWED_BY_RULE ||
-	       (request_permits(r, on, ACL_DELETE, 0) &&
-		request_permits(r, on, ACL_READ, j->group ? MAY_WRITE | MAY_SEARCH : 0));
+	       (group_job_permits(j, j->group, ACL_DELETE, 0) &&
+		group_job_permits(j, j->group, ACL_READ, j->group ? MAY_WRITE | MAY_SEARCH : 0));
 }
 
 static int delete_offsets(struct group_job *j, struct word id, struct commit *c)

@@ -116,12 +116,30 @@ static void run(struct request *r)
 		finish(j);
 }
 
+/* Repeats the check that has failed at the coordinator, so that this node's `errors` has it too. */
+static void take_answer(struct group_job *j)
+{
+	struct buf *out = &j->query.response;
+	const uint8_t *denial;
+
+	if (out->len < sizeof(j->denial)) {
+		time_out(j);
+		return;
+	}
+	out->len -= sizeof(j->denial);
+	denial = out->data + out->len;
+	if (denial[0] >= ACL_ALL && denial[0] < ACL_OP_END && j->r->host->groups)
+		group_job_permits(j, coordinator_find(j->r->host->groups, j->name),
+				  (enum acl_op)denial[0], denial[1]);
+	finish(j);
+}
+
 static void on_forwarded(struct request *r)
 {
 	struct group_job *j = r->state;
 
 	if (j->forward.result == FORWARD_ANSWERED)
-		finish(j);
+		take_answer(j);
 	else if (j->forward.result == FORWARD_LOCAL)
 		route(r);
 	else if (j->forward.is_unsupported)
@@ -227,9 +245,7 @@ void group_job_send_to(struct group_job *j, uint32_t shard, struct word item, gr
 
 void group_job_send(struct group_job *j, struct word group_id, struct word item, group_step *done)
 {
-	char name[TOPIC_TEXT_LEN];
-
-	group_job_send_to(j, group_name_of(group_id, name) ? coordinator_hash(name) : 0, item,
+	group_job_send_to(j, group_name_of(group_id, j->name) ? coordinator_hash(j->name) : 0, item,
 			  done);
 }
 
@@ -238,6 +254,8 @@ static void put_result(struct group_job *j)
 	struct request *r = j->r;
 
 	buf_put(&r->response, j->q.out->data, j->q.out->len);
+	if (forward_origin(r))
+		buf_put(&r->response, j->denial, sizeof(j->denial));
 	/* A small request can name one large group many times. */
 	if (r->response.len > (forward_origin(r) ? FORWARD_BYTES_MAX : SOCKET_FRAME_MAX))
 		r->q.in.err = -EMSGSIZE;
@@ -371,6 +389,16 @@ int group_job_wait_for_roster(struct group_job *j)
 	return group_job_wait(j);
 }
 
+bool group_job_permits(struct group_job *j, const struct be_group *g, enum acl_op op, unsigned want)
+{
+	if (g ? request_permits(j->r, ACL_OBJECT(ACL_GROUP, g), op, want)
+	      : request_permits(j->r, ACL_NEW(ACL_GROUP, j->name), op, 0))
+		return true;
+	j->denial[0] = (uint8_t)op;
+	j->denial[1] = (uint8_t)want;
+	return false;
+}
+
 static int create(struct group_job *j)
 {
 	struct request *r = j->r;
@@ -378,7 +406,7 @@ static int create(struct group_job *j)
 
 	if (j->has_created)
 		return group_error(r->err ?: -ENOENT);
-	if (!request_permits(r, ACL_NEW(ACL_GROUP, j->name), ACL_CREATE, 0))
+	if (!group_job_permits(j, NULL, ACL_CREATE, 0))
 		return ERROR_GROUP_AUTHORIZATION_FAILED;
 	j->has_created = true;
 	err = request_count(r, coordinator_create_as(r->host->groups, &r->who, j->name, j->umask,
@@ -403,9 +431,7 @@ int group_job_open(struct group_job *j, struct word id, enum group_access access
 		return j->error;
 	g = coordinator_find(r->host->groups, j->name);
 	if (access != GROUP_TO_FIND &&
-	    !(g ? request_permits(r, ACL_OBJECT(ACL_GROUP, g), op,
-				  (is_use ? MAY_WRITE : MAY_READ) | MAY_SEARCH)
-		: request_permits(r, ACL_NEW(ACL_GROUP, j->name), op, 0)))
+	    !group_job_permits(j, g, op, (is_use ? MAY_WRITE : MAY_READ) | MAY_SEARCH))
 		return ERROR_GROUP_AUTHORIZATION_FAILED;
 	if (!g)
 		return access == GROUP_TO_CREATE ? create(j) : ERROR_GROUP_ID_NOT_FOUND;

@@ -31,6 +31,9 @@ struct group_job {
 	int error; /* set if the item has failed outside `serve` */
 	uint32_t shard;
 
+	/* Ends a forwarded result: the denied enum acl_op or 0, and the mode bits. */
+	uint8_t denial[2];
+
 	/* From group_job_open(), for one run of `serve`. */
 	struct word id;
 	char name[TOPIC_TEXT_LEN];
@@ -91,6 +94,9 @@ enum group_access {
 
 /* Call after the whole item is decoded. Returns GROUP_ID_NOT_FOUND for a missing group. */
 int group_job_open(struct group_job *j, struct word id, enum group_access access);
+/* Checks a permission on the group, which is NULL if it does not exist. Reports a denial. */
+bool group_job_permits(struct group_job *j, const struct be_group *g, enum acl_op op,
+		       unsigned want);
 /* Call between the two phases of a change of the roster. `error` is that of the first. */
 int group_job_settle(struct group_job *j, int error);
 /* Returns ERROR_WAIT. `serve` runs again when the request's tokens are completed. */

@@ -173,7 +173,7 @@ static int delete_group(struct group_job *j, struct word id)
 
 		if (error)
 			return error;
-		if (!request_permits(r, ACL_OBJECT(ACL_GROUP, j->group), ACL_DELETE, MAY_OWN))
+		if (!group_job_permits(j, j->group, ACL_DELETE, MAY_OWN))
 			return ERROR_GROUP_AUTHORIZATION_FAILED;
 		j->has_begun = true;
 		err = coordinator_delete_as(r->host->groups, &r->who, j->group, request_token(r));
