@@ -210,6 +210,7 @@ static void advance(struct forward *f, int64_t mono_ms)
 	if (!node || node == host->options->node || mono_ms < f->due_ms)
 		return;
 	f->due_ms = mono_ms + RESEND_MS;
+	f->send_cnt++;
 	f->is_unsupported = !send_request(f);
 	if (f->is_unsupported)
 		finish(f, FORWARD_FAILED);

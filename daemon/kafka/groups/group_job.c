@@ -138,6 +138,7 @@ static void on_forwarded(struct request *r)
 {
 	struct group_job *j = r->state;
 
+	j->attempt_cnt += j->forward.send_cnt;
 	if (j->forward.result == FORWARD_ANSWERED)
 		take_answer(j);
 	else if (j->forward.result == FORWARD_LOCAL)
@@ -179,6 +180,7 @@ static void route(struct request *r)
 	} else if (j->q.key == API_CONSUMER_GROUP_HEARTBEAT && group_job_defers_to_old(j)) {
 		fail(j, ERROR_NOT_COORDINATOR);
 	} else if (j->term >= 0) {
+		j->attempt_cnt++;
 		run(r);
 	} else if (j->query.request.len > FORWARD_BYTES_MAX) {
 		fail(j, j->q.key == API_OFFSET_COMMIT ? ERROR_INVALID_COMMIT_OFFSET_SIZE
@@ -245,8 +247,13 @@ void group_job_send_to(struct group_job *j, uint32_t shard, struct word item, gr
 
 void group_job_send(struct group_job *j, struct word group_id, struct word item, group_step *done)
 {
-	group_job_send_to(j, group_name_of(group_id, j->name) ? coordinator_hash(j->name) : 0, item,
-			  done);
+	struct coordinator *c = j->r->host->groups;
+	bool has_name = group_name_of(group_id, j->name);
+
+	j->attempt_cnt = 0;
+	j->is_deleting =
+		j->r->q.key == API_DELETE_GROUPS && has_name && c && coordinator_find(c, j->name);
+	group_job_send_to(j, has_name ? coordinator_hash(j->name) : 0, item, done);
 }
 
 static void put_result(struct group_job *j)
@@ -321,8 +328,21 @@ void group_job_one(struct request *r, group_step *serve)
 
 static void send_next(struct request *r);
 
+/* A repeated deletion does not find the group that its first attempt has deleted. */
+static void accept_repeated_deletion(struct group_job *j)
+{
+	struct call result = j->q;
+
+	cur_init(&result.in, j->q.out->data, j->q.out->len);
+	in_text(&result);
+	if (in_i16(&result) == ERROR_GROUP_ID_NOT_FOUND)
+		memset(j->q.out->data + result.in.pos - sizeof(int16_t), 0, sizeof(int16_t));
+}
+
 static void on_item(struct group_job *j)
 {
+	if (j->is_deleting && j->attempt_cnt > 1)
+		accept_repeated_deletion(j);
 	put_result(j);
 	request_then(j->r, send_next);
 }

@@ -33,6 +33,8 @@ struct group_job {
 
 	/* Ends a forwarded result: the denied enum acl_op or 0, and the mode bits. */
 	uint8_t denial[2];
+	unsigned attempt_cnt; /* of this item, here and at other brokers */
+	bool is_deleting;     /* the item deletes a group that existed before the first attempt */
 
 	/* From group_job_open(), for one run of `serve`. */
 	struct word id;
