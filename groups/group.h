@@ -239,7 +239,7 @@ struct group_share {
 	uint64_t stamp; /* its holder's, when it was assigned or sought */
 	int64_t given;	/* behind the last record that the holder was given since it holds this; -1:
 			   none */
-	int64_t dealt;	/* behind the last record that it has dealt with; -1: none */
+	int64_t dealt;	/* the offset after its last processed record, or -1 */
 };
 /* The shares of a member (also those that leave), in the order of topic names and partitions: fills
  * up to max, returns how many there are. What is not written yet is not held. */

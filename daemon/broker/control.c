@@ -339,7 +339,8 @@ static int features(struct control *c, char **args)
 	return check_cluster(c, ACL_CLUSTER_ACTION);
 }
 
-/* New gateways repeat the command throughout an upgrade, so it is no error if it comes early. */
+/* New gateways repeat the command throughout an upgrade, so an early one succeeds without effect.
+ */
 static int raise_features(struct control *c, struct completion *token)
 {
 	struct metadata_cmd cmd = { .kind = METADATA_NEW_GATEWAYS };

@@ -61,8 +61,8 @@ struct coord_group {
 	bool asked_for_dlq;	   /* the topic of its letters is being made */
 	struct letter_failed failed;
 	uint64_t commits, letters;
-	uint64_t order; /* of the last TxnOffsetCommit; see coordinator_pending.c */
-	unsigned held;	/* commits of transactions that are under way, and have offsets of it */
+	uint64_t order;		   /* of the last TxnOffsetCommit; see coordinator_pending.c */
+	unsigned held;		   /* unfinished transaction commits that include its offsets */
 	struct list pending;	   /* struct pending_offsets */
 	struct buf label;	   /* the value of its LABEL record, or empty */
 	struct coord_queue *queue; /* owned; set for a queue that this broker coordinates */
@@ -74,7 +74,7 @@ struct be_member {
 	void *owner;	  /* the mount's */
 	uint32_t slot;	  /* GROUP_NONE: it is no member (expelled, fenced) */
 	bool is_stream;
-	bool expelled;	 /* ESTALE is due, then it joins anew */
+	bool expelled;	 /* its next read fails with ESTALE, and it then rejoins */
 	bool fenced;	 /* ESTALE until it asks again */
 	bool is_barred;	 /* a stream whose topic may not be read */
 	bool was_absent; /* it was expelled while its file was away, and rejoins without ESTALE */

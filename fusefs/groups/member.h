@@ -72,7 +72,7 @@ struct stream {
 	bool sought;
 	bool is_unplaced;      /* it was reopened without spans, so it continues at its next read */
 	struct be_claim claim; /* as of the last member_reconcile() */
-	int due;	       /* an errno for the next read, and its sentence */
+	int due;	       /* the errno of the next read; due_why has the message */
 	struct be_why due_why;
 	/* json and msg: what was rendered, and the position of its first byte */
 	struct buf text;

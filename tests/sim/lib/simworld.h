@@ -138,7 +138,7 @@ struct planned {
 struct world_client {
 	const struct world_call *at; /* NULL: none */
 	unsigned step;		     /* requests of the call that were answered */
-	uint64_t unique;	     /* under way; 0: none */
+	uint64_t unique;	     /* the ID of the pending request, or 0 */
 	int64_t until_ms;
 	uint64_t node, file, fh;
 	bool is_open, is_sync;
