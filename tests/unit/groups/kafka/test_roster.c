@@ -295,6 +295,24 @@ static void test_an_older_coordinator_ends_the_memberships(void **state)
 	assert_int_equal(commit("a", 1, ALL), ERROR_UNKNOWN_MEMBER_ID);
 }
 
+static void test_a_repeated_join_causes_no_rebalance(void **state)
+{
+	struct roster_request current = request("b", 2), old = request("b", 1);
+	struct roster_request stranger = request("c", 2);
+
+	join("a");
+	sync_with("a", "");
+	join("b");
+	join("a");
+	sync_with("a", "");
+	join("b");
+	assert_int_equal(r.state, GROUP_STABLE);
+	assert_int_equal(assigned("a", 2), ALL);
+	assert_int_equal(roster_heartbeat(&r, &current), 0);
+	assert_int_equal(roster_heartbeat(&r, &old), ERROR_ILLEGAL_GENERATION);
+	assert_int_equal(roster_heartbeat(&r, &stranger), ERROR_UNKNOWN_MEMBER_ID);
+}
+
 /* ---- Consumer ---- */
 
 /* Returns the epoch of the response, or the negated error. */
@@ -331,6 +349,18 @@ static void test_a_revocation_outlasts_a_failover(void **state)
 	fail_over(true);
 	assert_int_equal(commit("a", a, ~kept), ERROR_STALE_MEMBER_EPOCH);
 	assert_int_equal(commit("a", first, kept), 0);
+}
+
+static void test_outdated_reports_count_each_partition_once(void **state)
+{
+	int32_t first = beat("a", 0, 0), a = 0;
+
+	beat("b", 0, 0);
+	for (int i = 0; i < 100; i++)
+		a = beat("a", first, i % 2 ? 0x3 : 0xd);
+	assert_int_equal(member("a")->shares.len, 4 * sizeof(struct roster_share));
+	beat("a", a, assigned("a", a));
+	assert_int_equal(member("a")->shares.len, 2 * sizeof(struct roster_share));
 }
 
 static void test_a_member_that_does_not_release_is_removed(void **state)
@@ -448,7 +478,9 @@ int main(void)
 		EACH(test_a_static_member_restarts_without_a_rebalance),
 		EACH(test_each_new_member_extends_the_initial_delay),
 		EACH(test_an_older_coordinator_ends_the_memberships),
+		EACH(test_a_repeated_join_causes_no_rebalance),
 		EACH(test_a_revocation_outlasts_a_failover),
+		EACH(test_outdated_reports_count_each_partition_once),
 		EACH(test_a_member_that_does_not_release_is_removed),
 		EACH(test_a_missed_assignment_is_repeated_before_its_revocation),
 		EACH(test_a_static_consumer_keeps_its_partitions_unless_it_leaves_for_good),
