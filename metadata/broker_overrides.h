@@ -13,6 +13,7 @@
 
 /* The settings below OVERRIDE_TOPIC_CNT are defaults of topic settings. */
 #define OVERRIDE_TOPIC_CNT 16U
+#define OVERRIDE_COMPRESSION 14U
 #define OVERRIDE_LEADER_RATE 18U
 #define OVERRIDE_FOLLOWER_RATE 19U
 #define OVERRIDE_CNT 21U
@@ -22,6 +23,13 @@ struct broker_overrides {
 	uint32_t set;		      /* bit i: values[i] is set */
 	int64_t values[OVERRIDE_CNT]; /* 0 unless it is set */
 };
+
+/* Whether the settings include a compression.type that requires wire version 9. */
+static inline bool overrides_have_new_compression(const struct broker_overrides *o)
+{
+	return o->set >> OVERRIDE_COMPRESSION & 1 &&
+	       o->values[OVERRIDE_COMPRESSION] > COMPRESSION_ZSTD;
+}
 
 /* The name, type and bounds of a setting. Its other fields are meaningless. */
 struct setting override_setting(unsigned idx);

@@ -269,6 +269,7 @@ struct metadata_broker *metadata_register(struct metadata *md, const struct meta
 	memcpy(b->directory_id, cmd->directory_id, 16);
 	b->incarnation = cmd->incarnation;
 	b->registered_ms = cmd->time_ms;
+	md->defaults_to_producer |= cmd->defaults_to_producer;
 	if (b->duty == DUTY_AWAITED)
 		b->duty = DUTY_KEEPS;
 	snprintf(b->address, sizeof(b->address), "%s", cmd->address);
@@ -399,6 +400,11 @@ static void move_group(struct metadata *md, const struct metadata_cmd *cmd,
 bool metadata_has_new_gateways(const struct metadata *md)
 {
 	return md->has_new_gateways;
+}
+
+enum topic_compression metadata_default_compression(const struct metadata *md)
+{
+	return md->defaults_to_producer ? COMPRESSION_PRODUCER : COMPRESSION_NONE;
 }
 
 /* Moves the state by a checked command and tells about the topic or group. */

@@ -218,6 +218,16 @@ bool metadata_cmd_is_extended(const struct metadata_cmd *cmd)
 	return can_assign(cmd->kind) && (cmd->basis || cmd->assign_cnt || cmd->needs_live);
 }
 
+bool metadata_cmd_has_new_compression(const struct metadata_cmd *cmd)
+{
+	if (cmd->kind == METADATA_BROKER || cmd->kind == METADATA_JOIN)
+		return cmd->defaults_to_producer;
+	for (unsigned i = 0; has_settings(cmd->kind) && i < cmd->change_cnt; i++)
+		if (topic_change_has_new_compression(&cmd->changes[i]))
+			return true;
+	return cmd->kind == METADATA_OVERRIDES && overrides_have_new_compression(&cmd->overrides);
+}
+
 static uint8_t version_of(const struct metadata_cmd *cmd)
 {
 	if (cmd->needs_majority && has_settings(cmd->kind))
@@ -330,8 +340,11 @@ static void put_payload(struct buf *out, const struct metadata_cmd *cmd)
 void metadata_cmd_encode(const struct metadata_cmd *cmd, struct buf *out)
 {
 	bool is_extended = metadata_cmd_is_extended(cmd);
+	uint8_t flags = cmd->actor.is_known ? METADATA_CMD_HAS_ACTOR : 0;
 
-	buf_put_u8(out, version_of(cmd) | (cmd->actor.is_known ? METADATA_CMD_HAS_ACTOR : 0));
+	if (metadata_cmd_has_new_compression(cmd))
+		flags |= METADATA_CMD_NEW_COMPRESSION;
+	buf_put_u8(out, version_of(cmd) | flags);
 	buf_put_u8(out, (uint8_t)cmd->kind);
 	buf_put(out, cmd->origin.directory_id, 16);
 	buf_put_le64(out, cmd->origin.incarnation);
@@ -562,6 +575,7 @@ int metadata_cmd_decode(const void *data, size_t len, struct metadata_cmd *ret)
 {
 	struct metadata_cmd cmd = { 0 };
 	struct cursor c;
+	bool has_new_compression;
 	uint8_t version;
 	int err;
 
@@ -574,7 +588,10 @@ int metadata_cmd_decode(const void *data, size_t len, struct metadata_cmd *ret)
 	cmd.time_ms = (int64_t)cur_get_le64(&c);
 	if (version & METADATA_CMD_HAS_ACTOR)
 		cmd.actor = metadata_actor_of(cur_get_le32(&c));
-	version &= (uint8_t)~METADATA_CMD_HAS_ACTOR;
+	has_new_compression = version & METADATA_CMD_NEW_COMPRESSION;
+	if (cmd.kind == METADATA_BROKER || cmd.kind == METADATA_JOIN)
+		cmd.defaults_to_producer = has_new_compression;
+	version &= METADATA_CMD_NEW_COMPRESSION - 1;
 	if (c.err)
 		return -EBADMSG;
 	if (!version || version > METADATA_CMD_VERSION_MAJORITY || cmd.kind < METADATA_NOOP ||
@@ -591,7 +608,8 @@ int metadata_cmd_decode(const void *data, size_t len, struct metadata_cmd *ret)
 		cmd.basis = cur_get_le64(&c);
 		get_assignments(&c, &cmd);
 	}
-	if (c.err || cur_left(&c) || version != version_of(&cmd))
+	if (c.err || cur_left(&c) || version != version_of(&cmd) ||
+	    has_new_compression != metadata_cmd_has_new_compression(&cmd))
 		return -EBADMSG;
 	*ret = cmd;
 	return 0;

@@ -2,7 +2,7 @@
  * The commands of the metadata log, as bytes. All numbers little-endian; str8 is a length byte and
  * so many bytes.
  *
- *   u8  version (1 to 3, plus 128 if the command has an actor) u8 kind
+ *   u8  version (1 to 4, plus the flag 64, plus 128 if the command has an actor), u8 kind
  *   16  directory id, u64 incarnation, u64 number of the forwarder; all 0: none
  *   i64 time: the proposer's wall clock, milliseconds
  *   u32 the actor's uid, if there is one
@@ -61,6 +61,10 @@
  * version 2 and with needs_live set. Version 4 has needs_majority set instead, and may also be a
  * CREATE_INTERNAL.
  *
+ * The flag 64 marks a command that sets a compression.type of wire version 9. An older broker then
+ * stops, and does not skip the command as invalid. In a BROKER or JOIN, the flag makes producer the
+ * default compression.type.
+ *
  * A change is str8 setting, u8 reset, i64 value, u16 length and text.
  *
  * A command is decoded before it is believed, and checked against the state by
@@ -83,6 +87,7 @@
 #define METADATA_CMD_VERSION_EXTENDED 2
 #define METADATA_CMD_VERSION_LIVE 3
 #define METADATA_CMD_VERSION_MAJORITY 4
+#define METADATA_CMD_NEW_COMPRESSION 64
 #define METADATA_CMD_HAS_ACTOR 128
 /* Of addresses and racks; a length byte. */
 #define METADATA_STR_MAX 255
@@ -226,7 +231,8 @@ struct metadata_cmd {
 	uint8_t directory_id[16];	    /* BROKER JOIN, as the next */
 	char address[METADATA_STR_MAX + 1]; /* BROKER JOIN ADD */
 	char rack[METADATA_STR_MAX + 1];
-	bool may_have_lost; /* JOIN: records, since its last registration */
+	bool may_have_lost;	   /* JOIN: records, since its last registration */
+	bool defaults_to_producer; /* BROKER JOIN: see metadata_default_compression() */
 
 	struct raft_members members; /* MEMBERS */
 	uint32_t partition, version; /* LEAD ELECT */
@@ -302,6 +308,8 @@ void metadata_cmd_encode(const struct metadata_cmd *cmd, struct buf *out);
 MUST_CHECK int metadata_cmd_decode(const void *data, size_t len, struct metadata_cmd *ret);
 /* Whether the command requires wire version 5. */
 bool metadata_cmd_is_extended(const struct metadata_cmd *cmd);
+/* Whether the command has the flag METADATA_CMD_NEW_COMPRESSION. */
+bool metadata_cmd_has_new_compression(const struct metadata_cmd *cmd);
 /* "create" for METADATA_CREATE. */
 const char *metadata_kind_name(enum metadata_kind kind);
 /* Whether it is a command on subjects and their schemas, which are called by name. */

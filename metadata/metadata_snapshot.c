@@ -57,10 +57,11 @@
  *   or quota: all of version 11, then u32 length and the sections that access/access.h describes,
  *   then the section that audit/audit.h describes
  *
- *   of version 13, which is written if a user was removed or the gateways are new: all of version
- *   11, then u8 flags (1: the additions of version 12 follow, 2: the gateways are new)
+ *   of version 13, which is written if a user was removed, a compression.type requires wire
+ *   version 9, or flag 2 or 4 is set: all of version 11, then u8 flags (1: the additions of version
+ *   12 follow, 2: the gateways are new, 4: the default compression.type is producer)
  *
- * A single broker goes on writing version 2. Version 1 had no groups, and ended with the
+ * Otherwise a single broker writes version 2. Version 1 had no groups, and ended with the
  * forwarders; it is still read.
  *
  * One state has one encoding. The decoder believes nothing but the checksum's arithmetic: orders,
@@ -88,6 +89,7 @@
 #define SNAPSHOT_VERSION_FLAGS 13
 #define FLAG_ACCESS 1U
 #define FLAG_NEW_GATEWAYS 2U
+#define FLAG_PRODUCER 4U
 #define SNAPSHOT_HEAD_LEN 16
 #define SNAPSHOT_SUM_LEN 8
 
@@ -197,6 +199,19 @@ static bool is_extended(const struct metadata *md)
 	return md->overrides.set;
 }
 
+static bool has_new_compression(const struct metadata *md)
+{
+	const struct metadata_topic *t;
+
+	for (uint32_t i = 0; i < md->broker_cnt; i++)
+		if (overrides_have_new_compression(&md->brokers[i].overrides))
+			return true;
+	for (uint32_t i = 0; (t = metadata_topic_at(md, i)); i++)
+		if (t->own.compression_type > COMPRESSION_ZSTD)
+			return true;
+	return md->defaults_to_producer || overrides_have_new_compression(&md->overrides);
+}
+
 static void put_access(struct buf *out, const struct metadata *md)
 {
 	size_t start = out->len;
@@ -241,7 +256,8 @@ static void put_tail(struct buf *out, uint32_t version, const struct metadata *m
 		metadata_put_tiering(out, md);
 	if (version >= SNAPSHOT_VERSION_FLAGS)
 		buf_put_u8(out, (md->audit.is_on ? FLAG_ACCESS : 0) |
-					(md->has_new_gateways ? FLAG_NEW_GATEWAYS : 0));
+					(md->has_new_gateways ? FLAG_NEW_GATEWAYS : 0) |
+					(md->defaults_to_producer ? FLAG_PRODUCER : 0));
 	if (md->audit.is_on)
 		put_access(out, md);
 }
@@ -250,9 +266,10 @@ static int get_flagged(struct cursor *c, uint32_t version, struct metadata *md)
 {
 	uint8_t flags = version >= SNAPSHOT_VERSION_FLAGS ? cur_get_u8(c) : FLAG_ACCESS;
 
-	if (flags > (FLAG_ACCESS | FLAG_NEW_GATEWAYS))
+	if (flags > (FLAG_ACCESS | FLAG_NEW_GATEWAYS | FLAG_PRODUCER))
 		return -EBADMSG;
 	md->has_new_gateways = flags & FLAG_NEW_GATEWAYS;
+	md->defaults_to_producer = flags & FLAG_PRODUCER;
 	return flags & FLAG_ACCESS ? get_access(c, md) : 0;
 }
 
@@ -285,7 +302,7 @@ static int get_tail(struct cursor *c, uint32_t version, struct metadata *md)
 
 static uint32_t version_of(const struct metadata *md)
 {
-	if (removed_user_at(&md->access, 0) || md->has_new_gateways)
+	if (removed_user_at(&md->access, 0) || md->has_new_gateways || has_new_compression(md))
 		return SNAPSHOT_VERSION_FLAGS;
 	if (md->audit.is_on)
 		return SNAPSHOT_VERSION_ACCESS;

@@ -47,6 +47,7 @@ struct metadata {
 	struct tally partitions; /* by owner, without the internal topics */
 	struct audit_state audit;
 	bool has_new_gateways;
+	bool defaults_to_producer; /* metadata_default_compression() */
 	bool is_cluster;
 	bool is_spread; /* metadata_is_spread() */
 	uint32_t turn; /* of a cluster: rises with each replica that is placed, so that all get some

@@ -16,11 +16,8 @@ static const char *const acks_choices[] = { "0", "1", "all", NULL };
 static const char *const timestamp_choices[] = { "CreateTime", "LogAppendTime", NULL };
 const char *const topic_cleanup_choices[] = { "delete", "compact", "compact,delete", "none", NULL };
 const char *const topic_cleanup_aliases[] = { "delete,compact", "compact,delete", NULL };
-const char *const topic_compression_choices[] = { "uncompressed", "zstd", NULL };
-/* What people bring from Kafka: there is one way to compress here. */
-const char *const topic_compression_aliases[] = { "producer", "uncompressed", "gzip",
-						  "zstd",     "snappy",	      "zstd",
-						  "lz4",      "zstd",	      NULL };
+const char *const topic_compression_choices[] = { "uncompressed", "zstd", "producer", "gzip",
+						  "snappy",	  "lz4",  NULL };
 
 /* clang-format off */
 const struct setting topic_settings[TOPIC_SETTING_CNT] = {
@@ -119,10 +116,11 @@ const struct setting topic_settings[TOPIC_SETTING_CNT] = {
 			" reads in progress are not affected" },
 	[TOPIC_COMPRESSION_TYPE] = {
 		.name = "compression.type", .type = SETTING_CHOICE,
-		.choices = topic_compression_choices, .aliases = topic_compression_aliases,
-		.def = COMPRESSION_NONE, FIELD(compression_type),
-		.help = "Compression of closed segments; gzip, snappy and lz4 are treated as"
-			" zstd, and producer as uncompressed" },
+		.choices = topic_compression_choices, .def = COMPRESSION_PRODUCER,
+		FIELD(compression_type),
+		.help = "With producer, batches are stored as Kafka producers compressed them; a"
+			" codec keeps only the batches in that codec, and also compresses closed"
+			" segments with zstd" },
 	[TOPIC_ZSTD_LEVEL] = {
 		.name = "compression.zstd.level", .type = SETTING_NUM, .min = -131072, .max = 22,
 		.def = ZSTD_LEVEL_DEFAULT, FIELD(zstd_level),
@@ -405,6 +403,12 @@ bool topic_change_needs_tiering(const struct topic_change *change)
 	       (change->setting == TOPIC_REMOTE_STORAGE && !change->reset && change->num);
 }
 
+bool topic_change_has_new_compression(const struct topic_change *change)
+{
+	return change->setting == TOPIC_COMPRESSION_TYPE && !change->reset &&
+	       change->num > COMPRESSION_ZSTD;
+}
+
 /* The value of a TEXT, or the spelling of any other setting. */
 static char **text_of(struct topic_config *c, enum topic_setting s)
 {
@@ -456,6 +460,18 @@ void topic_config_defaults(struct topic_config *ret)
 			*setting_num(&topic_settings[i], ret) = topic_settings[i].def;
 }
 
+/* Interprets a compression.type that was stored as a spelling. The spelling "producer" used to
+ * guarantee plain values on disk, so it takes effect only if that is also the broker's default. */
+static void apply_spelled_compression(struct topic_config *c, int64_t default_type)
+{
+	const char *spelling = c->spellings[TOPIC_COMPRESSION_TYPE];
+
+	for (int64_t type = 0; spelling && topic_compression_choices[type]; type++)
+		if (!strcmp(spelling, topic_compression_choices[type]) &&
+		    (type != COMPRESSION_PRODUCER || type == default_type))
+			c->compression_type = type;
+}
+
 void topic_config_merge(const struct topic_config *own, const struct topic_config *defaults,
 			uint32_t partition_cnt, struct topic_config *ret)
 {
@@ -468,6 +484,7 @@ void topic_config_merge(const struct topic_config *own, const struct topic_confi
 			*setting_num(s, &c) = setting_get_num(s, own);
 	}
 	memcpy(c.spellings, own->spellings, sizeof(c.spellings));
+	apply_spelled_compression(&c, defaults->compression_type);
 	c.hot_keys = own->hot_keys;
 	c.schema = own->schema;
 	c.follower_throttled = own->follower_throttled;

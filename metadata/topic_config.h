@@ -13,7 +13,7 @@
  * metadata keep; an own config only remembers in set whether it was ever set by hand.
  *
  * Kafka clients expect to read back the value that they set, even if topicfs treats it like another
- * one, as it treats gzip like zstd. Such a value is stored with the setting as its *spelling*.
+ * one, as with retention.bytes=-5. Such a value is stored with the setting as its *spelling*.
  */
 #ifndef TOPICFS_RAFT_TOPIC_CONFIG_H
 #define TOPICFS_RAFT_TOPIC_CONFIG_H
@@ -77,7 +77,29 @@ static inline bool topic_cleanup_compacts(int64_t policy)
 	return policy == CLEANUP_COMPACT || policy == CLEANUP_BOTH;
 }
 
-enum topic_compression { COMPRESSION_NONE, COMPRESSION_ZSTD };
+/* The values after COMPRESSION_ZSTD require wire version 9. Older releases store them as spellings:
+ * producer of COMPRESSION_NONE, and the codecs of COMPRESSION_ZSTD. */
+enum topic_compression {
+	COMPRESSION_NONE,
+	COMPRESSION_ZSTD,
+	COMPRESSION_PRODUCER,
+	COMPRESSION_GZIP,
+	COMPRESSION_SNAPPY,
+	COMPRESSION_LZ4,
+};
+#define COMPRESSION_WIRE_VERSION 9U
+
+static inline bool topic_compression_is_codec(int64_t type)
+{
+	return type != COMPRESSION_NONE && type != COMPRESSION_PRODUCER;
+}
+
+/* The value that a release before wire version 9 stores for this type. */
+static inline int64_t topic_compression_legacy(int64_t type)
+{
+	return topic_compression_is_codec(type) ? COMPRESSION_ZSTD : COMPRESSION_NONE;
+}
+
 enum topic_timestamp_type { TIMESTAMP_CREATE, TIMESTAMP_LOG_APPEND };
 
 /* Bytes of hot.keys: a list for people, looked through at each keyed record. */
@@ -126,7 +148,7 @@ static_assert(TOPIC_SETTING_CNT <= 64, "struct topic_config.set needs one bit pe
 extern const struct setting topic_settings[TOPIC_SETTING_CNT];
 /* Of settings that the broker has a default for. */
 extern const char *const topic_cleanup_choices[], *const topic_cleanup_aliases[];
-extern const char *const topic_compression_choices[], *const topic_compression_aliases[];
+extern const char *const topic_compression_choices[];
 /* The broker's setting that gives the default, "" where there is none. */
 const char *topic_setting_broker_name(enum topic_setting s);
 
@@ -143,6 +165,8 @@ struct topic_change {
 bool topic_change_is_extended(const struct topic_change *change);
 /* Whether the change enables or configures tiered storage, which requires wire version 7. */
 bool topic_change_needs_tiering(const struct topic_change *change);
+/* Whether the change sets a compression.type that requires wire version 9. */
+bool topic_change_has_new_compression(const struct topic_change *change);
 /* Gets the change that would set an own setting to its current value. It borrows the text. */
 void topic_config_get(const struct topic_config *own, enum topic_setting s,
 		      struct topic_change *ret);

@@ -78,9 +78,10 @@ struct be_topic {
 	struct plog_config *log_config; /* owned; private to part.c */
 	struct tier_topic *tiering; /* daemon/tier's; NULL if tiered storage was never enabled */
 	bool internal;		    /* only the broker may write, change or delete this topic */
-	bool is_audit;	 /* internal, but groups may read it and its settings can change */
-	bool compresses; /* compression.type is set */
-	uint64_t listed; /* for Kafka's Metadata: the pass that has listed it last */
+	bool is_audit;	     /* internal, but groups may read it and its settings can change */
+	bool compresses;     /* compression.type is a codec */
+	uint8_t kept_codecs; /* batches in these stay compressed: 1 << enum wire_compression */
+	uint64_t listed;     /* for Kafka's Metadata: the pass that has listed it last */
 	bool deleted;
 	unsigned refs;
 	/* For the mount: the partition that took the last keyless write, and its turn at that

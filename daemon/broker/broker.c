@@ -179,10 +179,14 @@ static void on_applied(void *ctx, const struct metadata_result *res, struct comp
 
 		if (*res->topic)
 			topic_changed(b, res);
-		else if (res->kind == METADATA_OVERRIDES)
+		else if (res->kind == METADATA_OVERRIDES || res->kind == METADATA_BROKER ||
+			 res->kind == METADATA_JOIN)
 			broker_settings_changed(b);
 		else if (res->kind == METADATA_ACCESS)
 			broker_access_changed(b);
+		if (res->kind == METADATA_OVERRIDES && was_ready)
+			LOG_AT(LOG_INFO, "cluster", 0,
+			       "broker settings changed; see cluster/overrides");
 		tiering_on_applied(b->host.tiering, res);
 		/* In a cluster's log a BROKER is from before. */
 		if ((res->kind == METADATA_BROKER && !b->host.cluster) ||
@@ -542,6 +546,7 @@ static int register_broker(struct broker *b, char *sentence)
 
 	b->host.incarnation = self ? self->incarnation + 1 : 1;
 	cmd.incarnation = b->host.incarnation;
+	cmd.defaults_to_producer = !metadata_generation(md);
 	memcpy(cmd.directory_id, store_directory_id(b->host.store), 16);
 	snprintf(cmd.rack, sizeof(cmd.rack), "%s", b->host.options->rack);
 	cmd.time_ms = broker_now_ms();

@@ -7,6 +7,8 @@
 #include "daemon/cluster/wire.h"
 #include "metadata/access/removed.h"
 
+#include "base/log.h"
+
 #include <errno.h>
 #include <stdio.h>
 
@@ -110,6 +112,28 @@ static int prepare_tiering(struct broker *b, struct metadata_cmd *cmd,
 	return 0;
 }
 
+/* Stores a compression.type as an older release would. A broker that has not connected yet counts
+ * as old, so the metadata decides if it already excludes older releases. */
+static void use_legacy_compression(const struct metadata *md, struct metadata_cmd *cmd)
+{
+	struct topic_change *c = find_change(cmd, TOPIC_COMPRESSION_TYPE);
+	int64_t *type = c ? &c->num : &cmd->overrides.values[OVERRIDE_COMPRESSION];
+
+	if (!metadata_cmd_has_new_compression(cmd) || metadata_has_new_gateways(md) ||
+	    metadata_default_compression(md) == COMPRESSION_PRODUCER)
+		return;
+	if (c) {
+		c->text = topic_compression_choices[c->num];
+		c->text_len = strlen(c->text);
+	}
+	LOG_AT(LOG_INFO, "cluster", 0,
+	       "compression.type=%s is stored as %s; set it again when all brokers and mounts are "
+	       "upgraded",
+	       topic_compression_choices[*type],
+	       topic_compression_choices[topic_compression_legacy(*type)]);
+	*type = topic_compression_legacy(*type);
+}
+
 /* A spelling or a basis refines a change that older brokers support without it. */
 static void drop_refinements(struct metadata_cmd *cmd)
 {
@@ -208,6 +232,8 @@ static int prepare(struct broker *b, struct metadata_cmd *cmd, char ret_message[
 		return 0;
 	brokers = cluster_version(b->host.cluster, &node);
 	mounts = cluster_mounts_version(b->host.cluster);
+	if (MIN(brokers, mounts) < COMPRESSION_WIRE_VERSION)
+		use_legacy_compression(metalog_state(b->host.meta), cmd);
 	if (MIN(brokers, mounts) < WIRE_EXTENDED)
 		drop_refinements(cmd);
 	avoid_down_brokers(metalog_state(b->host.meta), cmd, MIN(brokers, mounts));

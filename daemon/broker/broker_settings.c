@@ -8,6 +8,8 @@ void broker_settings_refresh(struct broker *b)
 	const struct metadata *md = metalog_state(b->host.meta);
 	struct config c = b->host.options->config;
 
+	config_default_compression(&c, metadata_default_compression(md));
+	config_topic_defaults(&c, &b->topic_defaults);
 	config_override(&c, metadata_find_overrides(md, 0));
 	config_override(&c, metadata_find_overrides(md, b->host.options->node));
 	config_topic_defaults(&c, &b->host.topic_defaults);
@@ -27,8 +29,6 @@ void broker_settings_changed(struct broker *b)
 			break;
 		}
 	}
-	if (b->host.ready)
-		LOG_AT(LOG_INFO, "cluster", 0, "broker settings changed; see cluster/overrides");
 }
 
 void broker_access_changed(struct broker *b)

@@ -7,6 +7,7 @@
 #include "daemon/producers/producers.h"
 #include "daemon/tier/tiering.h"
 #include "fusefs/restart/relay.h"
+#include "record/record_wire.h"
 
 #include "base/fund.h"
 #include "base/log.h"
@@ -18,6 +19,15 @@
 
 /* Each partition, with malloc()'s own and the pointer to it. */
 static_assert(PARTITION_CNT_MAX * (sizeof(struct be_partition) + 32) < FUND_BYTES, "fund.h");
+
+static const uint8_t kept_codecs[] = {
+	[COMPRESSION_NONE] = 0,
+	[COMPRESSION_PRODUCER] = 1 << WIRE_GZIP | 1 << WIRE_SNAPPY | 1 << WIRE_LZ4 | 1 << WIRE_ZSTD,
+	[COMPRESSION_GZIP] = 1 << WIRE_GZIP,
+	[COMPRESSION_SNAPPY] = 1 << WIRE_SNAPPY,
+	[COMPRESSION_LZ4] = 1 << WIRE_LZ4,
+	[COMPRESSION_ZSTD] = 1 << WIRE_ZSTD,
+};
 
 /* Partitions up to cnt. What cannot be had stops the process: the metadata say that they are there.
  */
@@ -60,6 +70,7 @@ static bool is_compacted(const struct topic_config *c)
 static void log_config(const struct topic_config *c, bool internal, struct plog_config *ret)
 {
 	bool compact = is_compacted(c), keeps_all = c->cleanup_policy == CLEANUP_NONE;
+	bool packs = !internal && topic_compression_is_codec(c->compression_type);
 	int64_t roll_ms = compact ? MIN(c->segment_ms, c->max_compaction_lag_ms) : c->segment_ms;
 
 	*ret = (struct plog_config){ .segment_bytes = c->segment_bytes,
@@ -71,7 +82,7 @@ static void log_config(const struct topic_config *c, bool internal, struct plog_
 				     .expires = c->cleanup_policy == CLEANUP_BOTH,
 				     .drops_keyless = !internal,
 				     .delete_retention_ms = c->delete_retention_ms,
-				     .packs = !internal && c->compression_type == COMPRESSION_ZSTD,
+				     .packs = packs,
 				     .pack_level = (int)c->zstd_level,
 				     .min_dirty_ratio = c->min_dirty_ratio,
 				     .min_clean_lag_ms = c->min_compaction_lag_ms,
@@ -118,7 +129,8 @@ void broker_topic_refresh(struct broker *b, struct be_topic *t, const struct met
 				  ? c.retention_ms
 				  : -1;
 	t->log_append_time = c.timestamp_type == TIMESTAMP_LOG_APPEND;
-	t->compresses = c.compression_type != COMPRESSION_NONE;
+	t->compresses = topic_compression_is_codec(c.compression_type);
+	t->kept_codecs = t->internal ? 0 : kept_codecs[c.compression_type];
 	set_hot_keys(t, c.hot_keys);
 	free(t->schema);
 	t->schema = c.schema ? fund_strndup(c.schema, TOPIC_NAME_MAX) : NULL;

@@ -576,6 +576,19 @@ static bool has_lost(struct cluster *c, const struct metadata_broker *self)
 	return c->lost;
 }
 
+/* Whether this broker is creating a cluster in which no broker or mount is from an older release.
+ */
+static bool creates_current_cluster(const struct cluster *c)
+{
+	unsigned version = c->self.version;
+
+	for (const struct peer *p = c->peers; p < c->peers + c->peer_cnt; p++)
+		if (p->is_listed || p->is_met)
+			version = MIN(version, cluster_peer_version(c, p->node));
+	return c->founds && version >= COMPRESSION_WIRE_VERSION &&
+	       !metadata_is_cluster(metalog_state(c->host->meta));
+}
+
 int cluster_register(struct cluster *c)
 {
 	struct host *host = c->host;
@@ -598,6 +611,7 @@ int cluster_register(struct cluster *c)
 	memcpy(cmd.directory_id, c->self.directory_id, 16);
 	snprintf(cmd.address, sizeof(cmd.address), "%s", c->o->listen);
 	snprintf(cmd.rack, sizeof(cmd.rack), "%s", c->o->rack);
+	cmd.defaults_to_producer = creates_current_cluster(c);
 	r = metalog_propose(host->meta, &cmd, host->now_ms, &c->registered, sentence);
 	/* Retry later after a failure, because a full disk may get space again. */
 	c->is_unregistered = r && r != -EINPROGRESS;

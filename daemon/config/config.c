@@ -79,9 +79,9 @@ static const struct setting settings[] = {
 	{ "log.cleaner.max.compaction.lag.ms", SETTING_NUM, 1, INT64_MAX, INT64_MAX, NULL,
 	  FIELD(max_compaction_lag_ms),
 	  "compact records older than this regardless of the uncompacted fraction" },
-	{ "compression.type", SETTING_CHOICE, 0, 0, COMPRESSION_NONE, topic_compression_choices,
-	  FIELD(compression_type), "compression codec for closed segments",
-	  .aliases = topic_compression_aliases },
+	{ "compression.type", SETTING_CHOICE, 0, 0, COMPRESSION_PRODUCER, topic_compression_choices,
+	  FIELD(compression_type),
+	  "how records are stored; a cluster from an older release defaults to uncompressed" },
 	{ "compression.zstd.level", SETTING_NUM, -131072, 22, ZSTD_LEVEL_DEFAULT, NULL,
 	  FIELD(zstd_level), "zstd compression level" },
 	{ "log.cleaner.backoff.ms", SETTING_NUM, 1, INT64_MAX, 15000, NULL,
@@ -401,6 +401,12 @@ int config_read(struct config *c, const char *path, char ret_sentence[SENTENCE_M
 	}
 	buf_fini(&b);
 	return err;
+}
+
+void config_default_compression(struct config *c, enum topic_compression type)
+{
+	if (!is_set(c, "compression.type"))
+		c->compression_type = type;
 }
 
 void config_override(struct config *c, const struct broker_overrides *o)

@@ -83,6 +83,8 @@ MUST_CHECK int config_read(struct config *c, const char *path, char ret_sentence
  * sentence. */
 MUST_CHECK int config_refuse(struct config *c, const char *list, size_t len,
 			     char ret_sentence[SENTENCE_MAX]);
+/* Applies the cluster's default, unless compression.type is set. */
+void config_default_compression(struct config *c, enum topic_compression type);
 /* Applies dynamic settings on top of the others. o may be NULL. */
 void config_override(struct config *c, const struct broker_overrides *o);
 /* What topics get where nothing is set: as Kafka derives it (milliseconds before minutes before

@@ -110,25 +110,25 @@ static void add_synonym(struct entry *e, const char *name, struct word value, en
 static void add_number(struct entry *e, const char *name, const struct setting *s, int64_t num,
 		       enum source source)
 {
-	struct word value = settings_format(s, num, e->rooms[e->synonym_cnt]);
-
-	/* Without compression of its own, a topic serves records in the producer's codec. */
-	if (s->choices == topic_compression_choices && source == SOURCE_DEFAULT)
-		value = word_of("producer");
-	add_synonym(e, name, value, source);
+	add_synonym(e, name, settings_format(s, num, e->rooms[e->synonym_cnt]), source);
 }
 
-static void add_broker_values(struct entry *e, const struct config_value *v)
+static void add_broker_values(struct entry *e, const struct host *host,
+			      const struct config_value *v)
 {
+	int64_t def = v->setting->def;
+
+	if (v->setting->choices == topic_compression_choices)
+		def = metadata_default_compression(metalog_state(host->meta));
 	if (v->is_set)
 		add_number(e, v->setting->name, v->setting, v->num, SOURCE_STATIC);
 	if (v->has_default)
-		add_number(e, v->setting->name, v->setting, v->setting->def, SOURCE_DEFAULT);
+		add_number(e, v->setting->name, v->setting, def, SOURCE_DEFAULT);
 }
 
 /* Some times can also be given in coarser units. As in Kafka, those settings are synonyms
  * only of an entry that has a value. */
-static void add_coarser_units(struct entry *e, const char *name, const struct config *config)
+static void add_coarser_units(struct entry *e, const char *name, const struct host *host)
 {
 	static const char *const coarser[][2] = { { "log.retention.ms", "log.retention.minutes" },
 						  { "log.retention.minutes",
@@ -137,9 +137,10 @@ static void add_coarser_units(struct entry *e, const char *name, const struct co
 	struct config_value v;
 
 	for (size_t i = 0; e->synonym_cnt && i < ARRAY_CNT(coarser); i++) {
-		if (strcmp(name, coarser[i][0]) != 0 || !config_find(config, coarser[i][1], &v))
+		if (strcmp(name, coarser[i][0]) != 0 ||
+		    !config_find(&host->options->config, coarser[i][1], &v))
 			continue;
-		add_broker_values(e, &v);
+		add_broker_values(e, host, &v);
 		name = coarser[i][1];
 	}
 }
@@ -251,10 +252,9 @@ static void add_topic_setting(struct report *rep, const struct settings *all,
 			if (!layout->is_internal)
 				add_overrides(&e, rep->host, inherited.setting->name,
 					      rep->host->options->node);
-			add_broker_values(&e, &inherited);
+			add_broker_values(&e, rep->host, &inherited);
 			if (e.synonym_cnt > (unsigned)is_own)
-				add_coarser_units(&e, inherited.setting->name,
-						  &rep->host->options->config);
+				add_coarser_units(&e, inherited.setting->name, rep->host);
 		}
 	}
 	if (!e.synonym_cnt)
@@ -446,8 +446,8 @@ static void describe_broker(struct admin_job *job, struct admin_item *item, stru
 			 rep->host->cluster)
 			add_number(&e, s->name, s, factor / 2 + 1, SOURCE_DEFAULT);
 		else
-			add_broker_values(&e, &v);
-		add_coarser_units(&e, s->name, &rep->host->options->config);
+			add_broker_values(&e, rep->host, &v);
+		add_coarser_units(&e, s->name, rep->host);
 		report_add(rep, &e);
 	}
 }

@@ -229,8 +229,6 @@ static int parse_value(const struct settings *all, struct word value, struct top
 		err = parse_plain(all, value, c, ret_message);
 	if (err || s->type == SETTING_TEXT)
 		return err;
-	if (c->setting == TOPIC_COMPRESSION_TYPE)
-		buf_put(text, value.text, value.len);
 	usual = settings_format(s, c->num, room);
 	if (text->len &&
 	    (text->len != usual.len || memcmp(text->data, usual.text, usual.len) != 0)) {

@@ -72,6 +72,12 @@ def install(program: str) -> None:
 def check_reload(first: str, second: str, status: int) -> None:
     install(first)
     argv = [CASE_DIR + "/topicfs", "broker", "--data", f"reload{status}", "--mount", MNT]
+    # The old release cannot read a data directory that this version has created.
+    with subprocess.Popen([OLD, *argv[1:]], stderr=subprocess.DEVNULL) as creator:
+        try:
+            wait_until(lambda: os.path.exists(MNT + "/topics"))
+        finally:
+            creator.terminate()
     with open("reload.log", "ab") as log, subprocess.Popen(argv, stderr=log) as broker:
         try:
             wait_until(lambda: os.path.exists(MNT + "/topics"))

@@ -14,7 +14,8 @@ def send_and_wait(records, bytes_in):
                >= bytes_in, 10, "the leader has appended the batch")
 
 
-with Cluster("--set", "broker.session.timeout.ms=2000") as cluster:
+with Cluster("--set", "broker.session.timeout.ms=2000",
+             "--set", "compression.type=uncompressed") as cluster:
     os.mkdir(cluster[1].path("topics/t"))
     cluster.wait_in_sync("t")
     leader = cluster[int(cluster[1].status("t")[0]["leader"])]

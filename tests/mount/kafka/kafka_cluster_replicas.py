@@ -95,7 +95,7 @@ with Cluster("--set", "default.replication.factor=2") as cluster, contextlib.Exi
         for dry in (True, False):
             assert_eq(BAD_CONFIG, other.alter("u", (name, SET, value), dry=dry), name)
     assert_eq(0, other.replace("u", {"compression.type": "gzip"}))
-    assert_eq({"compression.type": "zstd"}, other.own("u"))
+    assert_eq({"compression.type": "gzip"}, other.own("u"), "the cluster is new")
     assert_eq(0, other.grow("u", 2))
     cluster[1].append("cluster/control", b"remove 2\n")
     cluster.converge()

@@ -11,7 +11,7 @@ CODECS = {"gzip": 1, "snappy": 2, "lz4": 3, "zstd": 4}
 # More than one block of lz4 and of snappy.
 VALUES = [b"%d " % i * 1000 for i in range(50)]
 
-with Broker() as broker, Kafka() as kafka:
+with Broker("--set", "compression.type=uncompressed") as broker, Kafka() as kafka:
     via = Connection(kafka.port)
     for name, codec in CODECS.items():
         make_topic(name)

@@ -86,7 +86,7 @@ def check_fetches():
     assert is_lent(client.via)
 
     # Only a tiny response is sent without its codec.
-    make_topic("packed")
+    make_topic("packed", 1, "compression.type=uncompressed")
     via = lent()
     assert_eq(0, Connection(kafka.port).produce(b"packed", batch([b"z" * 200], codec=GZIP)))
     assert_eq([b"z" * 200], values_of(via.ask(1, 4, fetch_body(b"packed", 0))))

@@ -27,7 +27,7 @@ def check_values(client):
     assert_eq(0, client.create("t", settings=WANTED))
     assert_eq(WANTED, client.own("t"))
     lines = read("t/config").splitlines()
-    for line in (b"compression.type=zstd", b"max.message.bytes=67108864", b"preallocate=true"):
+    for line in (b"compression.type=gzip", b"max.message.bytes=67108864", b"preallocate=true"):
         assert line in lines, line
     assert_eq(0, client.create("u", 1, 1))
     assert_eq({}, client.own("u"))

@@ -35,7 +35,7 @@ def check():
 
 with Broker("--set", "log.cleaner.backoff.ms=20") as broker:
     make_topic("t", 1, "segment.bytes=2500000", "compression.type=gzip")
-    assert b"compression.type=zstd\n" in read("t/config")
+    assert b"compression.type=gzip\n" in read("t/config")
     # One segment with several frames, followed by small segments.
     for first in range(0, len(LINES), 5000):
         append("t/0", b"".join(LINES[first:first + 5000]))
@@ -55,7 +55,7 @@ with Broker("--set", "log.cleaner.backoff.ms=20") as broker:
 
     # Compressed segments stay compressed, and new segments are not compressed.
     configure("t", "compression.type=producer")
-    assert b"compression.type=uncompressed\n" in read("t/config")
+    assert b"compression.type=producer\n" in read("t/config")
     broker.stop()
     run(TOPICFS, "verify", DATA, cwd="/")
     values = [json.loads(line)["value"] for line in run(TOPICFS, "dump", DATA, cwd="/").splitlines()

@@ -15,7 +15,7 @@ with Broker("--set", "log.retention.hours=48") as broker:
     fresh = config("t")
     for line in ("num.partitions=1", "retention.ms=172800000", "segment.bytes=1073741824",
                  "max.message.bytes=1048588", "acks=all", "min.insync.replicas=1",
-                 "cleanup.policy=delete", "compression.type=uncompressed", "retention.bytes=-1",
+                 "cleanup.policy=delete", "compression.type=producer", "retention.bytes=-1",
                  "message.timestamp.type=CreateTime", "segment.ms=604800000",
                  "replication.factor=1"):
         assert line in fresh, (line, fresh)

@@ -36,6 +36,8 @@ int __wrap_metadata_cmd_decode(const void *data, size_t len, struct metadata_cmd
 {
 	int r = __real_metadata_cmd_decode(data, len, ret);
 
+	if (!r && metadata_cmd_has_new_compression(ret) && __wrap_wire_newest() == 1)
+		return -EPROTONOSUPPORT;
 	return !r && __wrap_wire_since(ret->kind) > __wrap_wire_newest() ? -EPROTONOSUPPORT : r;
 }
 

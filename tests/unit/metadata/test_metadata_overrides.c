@@ -185,6 +185,44 @@ static void test_the_numbers_are_stable(void **state)
 	buf_fini(&names);
 }
 
+/* An older broker stops at both versions. It would skip a value that is merely out of range. */
+static void test_a_new_compression_type_raises_the_versions(void **state)
+{
+	for (int64_t type = COMPRESSION_NONE; type <= COMPRESSION_LZ4; type++) {
+		struct metadata_cmd cmd = set_cmd(type % 2, "compression.type", type);
+		struct metadata *md = with_brokers(METADATA_JOIN, 1);
+		struct buf b = { 0 };
+
+		metadata_cmd_encode(&cmd, &b);
+		assert_int_equal(b.data[0], type > COMPRESSION_ZSTD ? 66 : 2);
+		assert_int_equal(apply(md, &cmd), 0);
+		assert_int_equal(restore(&md), type > COMPRESSION_ZSTD ? 13 : 7);
+		assert_int_equal(metadata_default_compression(md), COMPRESSION_NONE);
+		buf_fini(&b);
+		metadata_free(md);
+	}
+}
+
+static void test_the_default_compression_survives_rescue_and_growth(void **state)
+{
+	struct metadata_cmd cmd = { .kind = METADATA_BROKER,
+				    .node = 1,
+				    .directory_id = { 1 },
+				    .incarnation = 1,
+				    .defaults_to_producer = true };
+	struct metadata *md = fresh();
+
+	assert_int_equal(apply(md, &cmd), 0);
+	cmd.kind = METADATA_JOIN;
+	cmd.incarnation++;
+	cmd.defaults_to_producer = false;
+	assert_int_equal(apply(md, &cmd), 0);
+	metadata_rescue(md, cmd.directory_id, 0);
+	assert_int_equal(restore(&md), 13);
+	assert_int_equal(metadata_default_compression(md), COMPRESSION_PRODUCER);
+	metadata_free(md);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -195,6 +233,8 @@ int main(void)
 		cmocka_unit_test(test_invalid_and_newer_commands_are_told_apart),
 		cmocka_unit_test(test_a_rescued_broker_keeps_its_values),
 		cmocka_unit_test(test_the_numbers_are_stable),
+		cmocka_unit_test(test_a_new_compression_type_raises_the_versions),
+		cmocka_unit_test(test_the_default_compression_survives_rescue_and_growth),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

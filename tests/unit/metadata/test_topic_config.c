@@ -129,8 +129,8 @@ static void test_refusals_say_what_is_wrong(void **state)
 		"cleanup.policy must be delete | compact | compact,delete | none, not \"shred\"");
 	refused("min.cleanable.dirty.ratio=half",
 		"min.cleanable.dirty.ratio must be 0 to 1, not \"half\"");
-	refused("compression.type=brotli",
-		"compression.type must be uncompressed | zstd, not \"brotli\"");
+	refused("compression.type=brotli", "compression.type must be uncompressed | zstd | "
+					   "producer | gzip | snappy | lz4, not \"brotli\"");
 	refused("flush.ms=5", "flush.ms must be at least 60000, because the broker syncs only "
 			      "about every 30 s; call fsync on the partition instead");
 	refused("leader.replication.throttled.replicas=0:1,2",
@@ -144,26 +144,27 @@ static void test_refusals_say_what_is_wrong(void **state)
 	refused("a\x01\xff=1", "unknown setting \"a??\"; settings are listed by cat config");
 }
 
-/* Other compressions, which people bring in their configuration, are taken as zstd. */
-static void test_each_compression_is_taken(void **state)
+static int64_t effective_compression(int64_t stored, const char *spelling, int64_t default_type)
 {
-	static const char *const names[][2] = {
-		{ "compression.type=zstd", "compression.type=zstd" },
-		{ "compression.type=gzip", "compression.type=zstd" },
-		{ "compression.type=snappy", "compression.type=zstd" },
-		{ "compression.type=lz4", "compression.type=zstd" },
-		{ "compression.type=producer", "compression.type=uncompressed" },
-	};
-	int64_t taken = 0;
+	const struct topic_change change = { TOPIC_COMPRESSION_TYPE, false, stored, spelling,
+					     strlen(spelling) };
+	struct topic_config stored_config = { 0 }, broker = { .compression_type = default_type },
+			    merged;
 
-	for (unsigned i = 0; i < ARRAY_CNT(names); i++) {
-		assert_int_equal(parse(names[i][0]), 0);
-		taken = changes[0].num;
-		assert_int_equal(parse(names[i][1]), 0);
-		assert_int_equal(changes[0].num, taken);
-	}
-	assert_int_equal(parse("compression.type=zstd"), 0);
-	assert_int_not_equal(changes[0].num, taken);
+	topic_config_put(&stored_config, &change);
+	topic_config_merge(&stored_config, &broker, 1, &merged);
+	topic_config_fini(&stored_config);
+	return merged.compression_type;
+}
+
+static void test_compression_types_of_older_releases(void **state)
+{
+	const int64_t none = COMPRESSION_NONE, producer = COMPRESSION_PRODUCER;
+
+	assert_int_equal(effective_compression(COMPRESSION_ZSTD, "lz4", none), COMPRESSION_LZ4);
+	assert_int_equal(effective_compression(none, "producer", none), none);
+	assert_int_equal(effective_compression(none, "producer", producer), producer);
+	assert_int_equal(effective_compression(none, "", producer), none);
 }
 
 static void test_extremes_are_taken(void **state)
@@ -303,7 +304,7 @@ int main(void)
 		cmocka_unit_test(test_utf16_is_named),
 		cmocka_unit_test(test_the_last_of_equal_names_counts),
 		cmocka_unit_test(test_refusals_say_what_is_wrong),
-		cmocka_unit_test(test_each_compression_is_taken),
+		cmocka_unit_test(test_compression_types_of_older_releases),
 		cmocka_unit_test(test_extremes_are_taken),
 		cmocka_unit_test(test_ratios),
 		cmocka_unit_test(test_cleanup_policies),
