@@ -55,9 +55,8 @@ gateway/http/quota_USES := gateway/client gateway/http
 
 # The frames that topicfs-kafka relays to the broker, and the conversion of their batches.
 FOLDERS += gateway/kafka/relay
-gateway/kafka/relay_SRC := batches.c codec.c frame.c relay.c
+gateway/kafka/relay_SRC := batches.c frame.c relay.c
 gateway/kafka/relay_USES := record protocol gateway/kafka/limits.h
-gateway/kafka/relay_LIBS := -lz -lsnappy -llz4 -lzstd
 gateway/kafka/relay_TESTS := test_batches.c test_relay.c
 
 # topicfs-kafka.

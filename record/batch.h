@@ -15,6 +15,9 @@ struct batch {
 	const struct record *recs;
 	/* head.cnt + 1 start positions of values, relative to head.plain_pos. */
 	const uint32_t *value_pos;
+	/* The head.data_len bytes of a compressed batch (compressed.h), or NULL. If the caller has
+	 * asked for the stored form, they may replace the two arrays. */
+	const uint8_t *compressed;
 };
 
 /* The time range [from_ms, to_ms). */

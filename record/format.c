@@ -6,7 +6,11 @@
 
 #include <errno.h>
 
-#define BATCH_ATTRS (BATCH_PLAIN | BATCH_LOG_APPEND_TIME | BATCH_TRANSACTIONAL | BATCH_CONTROL)
+#define BATCH_ATTRS                                                                                \
+	(BATCH_PLAIN | BATCH_LOG_APPEND_TIME | BATCH_TRANSACTIONAL | BATCH_CONTROL |               \
+	 BATCH_COMPRESSED)
+/* A record header takes at least 2 bytes in a Kafka batch, and 8 in the sections. */
+#define SECTIONS_LEN_MAX (4 * COMPRESSED_RECORDS_MAX)
 
 int32_t format_sequence(const struct batch_head *h, uint32_t cnt, uint32_t bytes)
 {
@@ -119,7 +123,7 @@ void format_put_batch(struct buf *b, struct batch_head *h, const struct record *
 	size_t at = b->len;
 
 	PRE(h->cnt > 0);
-	PRE(!(h->attr & BATCH_PLAIN) == (recs != NULL));
+	PRE(!(h->attr & (BATCH_PLAIN | BATCH_COMPRESSED)) == (recs != NULL));
 	PRE((uint64_t)h->cnt * FORMAT_ENTRY_LEN <= SEGMENT_BYTES_MAX || !recs);
 	h->table_len = recs ? h->cnt * FORMAT_ENTRY_LEN : 0;
 	h->keys_len = recs ? keys_len(h, recs) : 0;
@@ -148,7 +152,7 @@ void format_put_batch(struct buf *b, struct batch_head *h, const struct record *
 	buf_put_le16(b, (uint16_t)h->producer_epoch);
 	buf_put_le16(b, h->attr);
 	buf_put_le32(b, (uint32_t)h->leader_epoch);
-	buf_put_le32(b, h->codec); /* one byte, and three zeros */
+	buf_put_le32(b, h->codec | h->sections_len << 8);
 	if (recs)
 		put_sections(b, h, recs);
 	if (buf_err(b))
@@ -157,19 +161,54 @@ void format_put_batch(struct buf *b, struct batch_head *h, const struct record *
 	buf_set_le64(b, at + 8, hash_xxh3_seed(b->data + at + 16, h->total_len - 16, seed));
 }
 
+int format_put_records(struct buf *desc, struct buf *values, struct batch_head *h,
+		       const struct record *recs, uint64_t seed)
+{
+	size_t start = values->len;
+
+	h->attr &= (uint16_t)~BATCH_COMPRESSED;
+	h->sections_len = 0;
+	h->base_ts_ms = h->max_ts_ms = recs->timestamp_ms;
+	for (const struct record *r = recs; r < recs + h->cnt; r++) {
+		h->base_ts_ms = MIN(h->base_ts_ms, r->timestamp_ms);
+		h->max_ts_ms = MAX(h->max_ts_ms, r->timestamp_ms);
+		if (r->value_len != RECORD_NULL)
+			buf_put(values, r->value, r->value_len);
+		if (!(h->attr & BATCH_CONTROL))
+			buf_put_u8(values, '\n');
+	}
+	if (buf_err(values))
+		return -ENOMEM;
+	h->plain_len = h->data_len = (uint32_t)(values->len - start);
+	h->values_hash = hash_xxh3(h->data_len ? values->data + start : NULL, h->data_len);
+	format_put_batch(desc, h, h->attr & BATCH_PLAIN ? NULL : recs, seed);
+	return buf_err(desc);
+}
+
+bool format_is_compressed_head(const struct batch_head *h)
+{
+	return !(h->attr & (BATCH_PLAIN | BATCH_CONTROL)) && h->codec && h->codec <= WIRE_ZSTD &&
+	       !h->table_len && !h->keys_len && h->cnt && h->plain_len >= h->cnt &&
+	       h->plain_len <= COMPRESSED_RECORDS_MAX && h->data_len > RECORD_WIRE_HEAD_LEN &&
+	       h->data_len <= 2 * COMPRESSED_RECORDS_MAX &&
+	       h->sections_len >= h->cnt * FORMAT_ENTRY_LEN && h->sections_len <= SECTIONS_LEN_MAX;
+}
+
 static bool head_agrees(const struct batch_head *h)
 {
 	uint64_t total = (uint64_t)FORMAT_BATCH_LEN + h->table_len + h->keys_len;
 
 	if (h->attr & ~BATCH_ATTRS || !h->cnt || h->total_len != total ||
-	    h->total_len > SEGMENT_BYTES_MAX || h->data_len > SEGMENT_BYTES_MAX ||
-	    h->plain_len != h->data_len)
+	    h->total_len > SEGMENT_BYTES_MAX || h->data_len > SEGMENT_BYTES_MAX)
 		return false;
 	if (h->base_offset < 0 || h->base_offset > INT64_MAX - h->cnt ||
 	    h->plain_pos > INT64_MAX - (uint64_t)SEGMENT_BYTES_MAX ||
 	    h->data_pos > INT64_MAX - (uint64_t)SEGMENT_BYTES_MAX || h->max_ts_ms < h->base_ts_ms)
 		return false;
-	if (h->attr & BATCH_CONTROL ? h->data_len != 0 : h->data_len < h->cnt)
+	if (h->attr & BATCH_COMPRESSED)
+		return format_is_compressed_head(h);
+	if (h->plain_len != h->data_len ||
+	    (h->attr & BATCH_CONTROL ? h->data_len != 0 : h->data_len < h->cnt))
 		return false;
 	if (h->attr & BATCH_PLAIN)
 		return !(h->attr & BATCH_CONTROL) && !h->table_len && !h->keys_len &&
@@ -207,7 +246,9 @@ int format_get_batch(const void *data, size_t len, uint64_t meta_pos, struct bat
 	h.producer_epoch = (int16_t)cur_get_le16(&c);
 	h.attr = cur_get_le16(&c);
 	h.leader_epoch = (int32_t)cur_get_le32(&c);
-	h.codec = cur_get_u8(&c);
+	h.sections_len = cur_get_le32(&c);
+	h.codec = (uint8_t)h.sections_len;
+	h.sections_len = h.attr & BATCH_COMPRESSED ? h.sections_len >> 8 : 0;
 	if (h.codec > WIRE_ZSTD)
 		h.codec = WIRE_PLAIN;
 	if (h.meta_pos != meta_pos || !head_agrees(&h))
@@ -238,6 +279,12 @@ static int64_t entry_ts(const uint8_t *entry, const struct batch_head *h)
 	return (int64_t)((uint64_t)h->base_ts_ms + le64_load(entry + 16));
 }
 
+int64_t format_timestamp(const void *desc, const struct batch_head *h, uint32_t idx)
+{
+	return entry_ts((const uint8_t *)desc + FORMAT_BATCH_LEN + (size_t)idx * FORMAT_ENTRY_LEN,
+			h);
+}
+
 int format_check_batch(const void *data, const struct batch_head *h, uint64_t seed)
 {
 	const uint8_t *p = data, *e = p + FORMAT_BATCH_LEN, *keys = e + h->table_len;
@@ -246,7 +293,7 @@ int format_check_batch(const void *data, const struct batch_head *h, uint64_t se
 
 	if (le64_load(p + 8) != hash_xxh3_seed(p + 16, h->total_len - 16, seed))
 		return -EBADMSG;
-	if (h->attr & BATCH_PLAIN)
+	if (h->attr & (BATCH_PLAIN | BATCH_COMPRESSED))
 		return 0;
 	for (uint32_t i = 0; i < h->cnt; i++, e += FORMAT_ENTRY_LEN) {
 		uint32_t value_len = le32_load(e), key_len = le32_load(e + 4);
@@ -277,7 +324,7 @@ int format_check_values(const void *desc, const void *values, const struct batch
 
 	if (hash_xxh3(values, h->data_len) != h->values_hash)
 		return -EBADMSG;
-	if (h->attr & BATCH_CONTROL)
+	if (h->attr & (BATCH_CONTROL | BATCH_COMPRESSED))
 		return 0;
 	if (h->attr & BATCH_PLAIN)
 		return v[h->data_len - 1] == '\n' && hash_newline_cnt(v, h->data_len) == h->cnt
@@ -331,6 +378,8 @@ int format_get_records(const void *desc, const void *values, const struct batch_
 	const uint8_t *e = (const uint8_t *)desc + FORMAT_BATCH_LEN, *keys = e + h->table_len;
 	const uint8_t *v = values;
 
+	if (h->attr & BATCH_COMPRESSED)
+		return -EBADMSG;
 	if (h->attr & BATCH_PLAIN)
 		return get_lines(values, h, recs);
 	for (uint32_t i = 0; i < h->cnt; i++, e += FORMAT_ENTRY_LEN) {

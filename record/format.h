@@ -31,7 +31,7 @@
  *   80  i64  base timestamp (the smallest)  88  i64  maximum timestamp
  *   96  i64  producer id (-1)       104  i32  base sequence (-1)
  *  108  i16  producer epoch (-1)    110  u16  attributes (BATCH_*)
- *  112  i32  partition leader epoch 116  u8   codec hint    117  u8[3] zero
+ *  112  i32  partition leader epoch 116  u8   codec hint    117  u24  sections_len
  *  120  record table: FORMAT_ENTRY_LEN bytes a record, unless BATCH_PLAIN
  *         0  u32  value length without the closing newline; RECORD_NULL: tombstone
  *         4  u32  key length; RECORD_NULL: no key
@@ -44,10 +44,13 @@
  * there are no sections. A batch is always of consecutive offsets and consecutive positions: a
  * cleaner that removes records from the middle of one writes the runs that stay as batches of their
  * own. A control batch (BATCH_CONTROL) has no bytes in .data; its keys carry what it says.
+ *
+ * BATCH_COMPRESSED: there are no sections, and .data has a Kafka batch (compressed.h).
  */
 #ifndef TOPICFS_STORE_FORMAT_H
 #define TOPICFS_STORE_FORMAT_H
 
+#include "base/limits.h"
 #include "record/record.h"
 
 #define FORMAT_VERSION 1
@@ -57,11 +60,17 @@
 #define FORMAT_HEAD_MAGIC 0x48534654U
 #define FORMAT_BATCH_MAGIC 0x42534654U
 
+/* The largest size of compressed records after decompression. It bounds the time for one batch on
+ * the loop's thread. Some clients also cannot decompress a larger zstd frame that omits its size.
+ */
+#define COMPRESSED_RECORDS_MAX (1U * MIB)
+
 enum batch_attr {
 	BATCH_PLAIN = 1,	   /* plain lines, no table */
 	BATCH_LOG_APPEND_TIME = 2, /* message.timestamp.type=LogAppendTime */
 	BATCH_TRANSACTIONAL = 4,
 	BATCH_CONTROL = 8,
+	BATCH_COMPRESSED = 16,
 };
 
 struct segment_head {
@@ -77,10 +86,12 @@ struct segment_head {
 
 struct batch_head {
 	uint16_t attr;
-	/* The codec that the producer used (enum wire_compression). It is only a hint for Kafka
-	 * fetches, because the values are stored uncompressed. An unknown codec is read as 0. */
+	/* The codec that the producer used (enum wire_compression). Without BATCH_COMPRESSED it is
+	 * only a hint for Kafka fetches. An unknown codec is read as 0. */
 	uint8_t codec;
 	uint32_t total_len, table_len, keys_len, cnt;
+	/* With BATCH_COMPRESSED, table_len + keys_len of the expanded batch; otherwise 0. */
+	uint32_t sections_len;
 	uint64_t meta_pos; /* own position */
 	uint64_t values_hash;
 	int64_t base_offset;
@@ -92,6 +103,15 @@ struct batch_head {
 	int16_t producer_epoch;
 	int32_t leader_epoch;
 };
+
+/* The bytes that the batch takes in both files without compression. */
+static inline uint64_t format_expanded_len(const struct batch_head *h)
+{
+	return (uint64_t)h->total_len + h->sections_len + h->plain_len;
+}
+
+/* Whether the codec and the lengths are valid for a compressed batch. */
+bool format_is_compressed_head(const struct batch_head *h);
 
 /*
  * Which sequence record `cnt` of a batch has, whose value stands `bytes` behind the first one's. By
@@ -110,6 +130,10 @@ MUST_CHECK int format_get_head(const void *data, size_t len, struct segment_head
  * records. total_len, table_len and keys_len of h are computed here and written back into it. */
 void format_put_batch(struct buf *b, struct batch_head *h, const struct record *recs,
 		      uint64_t seed);
+/* Appends h->cnt records as an uncompressed batch, with the metadata in `desc` and the values in
+ * `values`. It sets the lengths, timestamps and hash in h. Fails with -ENOMEM. */
+MUST_CHECK int format_put_records(struct buf *desc, struct buf *values, struct batch_head *h,
+				  const struct record *recs, uint64_t seed);
 /*
  * Decodes the header alone from FORMAT_BATCH_LEN bytes that are expected at meta_pos: magic,
  * version, own position, that the lengths agree with each other and with cnt. The hash is not
@@ -119,6 +143,8 @@ MUST_CHECK int format_get_batch(const void *data, size_t len, uint64_t meta_pos,
 				struct batch_head *ret);
 /* Checks hash and sections of a whole description (h->total_len bytes). -EBADMSG. */
 MUST_CHECK int format_check_batch(const void *data, const struct batch_head *h, uint64_t seed);
+/* The timestamp of a record in a batch that has a record table. */
+int64_t format_timestamp(const void *desc, const struct batch_head *h, uint32_t idx);
 
 /* Checks the values of a checked description, h->data_len bytes: their hash, and that records end
  * where it says. -EBADMSG. */
@@ -132,7 +158,7 @@ void format_move_batch(void *desc, uint32_t total_len, uint64_t meta_pos, uint64
 /*
  * Fills recs[0..h->cnt) from a checked description and its values (h->data_len bytes). Pointers
  * borrow both. -EBADMSG where values and table disagree (a value not followed by a newline, lines
- * that do not add up).
+ * that do not add up), and for a compressed batch.
  */
 MUST_CHECK int format_get_records(const void *desc, const void *values, const struct batch_head *h,
 				  struct record *recs);

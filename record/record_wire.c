@@ -228,6 +228,27 @@ int wire_get_record(struct cursor *c, const struct wire_batch *b, struct buf *he
 	return headers->err;
 }
 
+int wire_get_records(const struct wire_batch *b, struct buf *headers, struct record *recs)
+{
+	size_t headers_pos = 0;
+	struct cursor c;
+
+	buf_reset(headers);
+	cur_init(&c, b->records, b->records_len);
+	for (uint32_t i = 0; i < b->cnt; i++) {
+		int r = wire_get_record(&c, b, headers, &recs[i]);
+
+		if (r)
+			return r;
+	}
+	/* The buffer no longer grows, so pointers into it stay valid. */
+	for (uint32_t i = 0; headers->len && i < b->cnt; i++) {
+		recs[i].headers = headers->data + headers_pos;
+		headers_pos += recs[i].headers_len;
+	}
+	return cur_left(&c) ? -EBADMSG : 0;
+}
+
 /* Reads a varint that has its shortest form, and is between -1 and INT32_MAX unless is_long. */
 static int64_t get_canonical(struct cursor *c, bool is_long)
 {

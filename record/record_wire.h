@@ -86,6 +86,10 @@ MUST_CHECK int wire_get_unpacked(const void *data, size_t len, struct wire_batch
  */
 MUST_CHECK int wire_get_record(struct cursor *c, const struct wire_batch *b, struct buf *headers,
 			       struct record *ret);
+/* Decodes all b->cnt records of an uncompressed batch. They borrow from `headers`, which is reset
+ * first. Fails with -EBADMSG or -ENOMEM. */
+MUST_CHECK int wire_get_records(const struct wire_batch *b, struct buf *headers,
+				struct record *recs);
 /* Whether a consumer would read the same from this uncompressed batch as from its stored records.
  * That requires consecutive offsets, timestamps that the broker keeps, a header that agrees with
  * them, and varints in their shortest form. */

@@ -29,6 +29,7 @@
 #include <stdbool.h>
 #include <sys/uio.h>
 
+struct compressed;
 struct coord_feed;
 struct disk;
 struct plog;
@@ -201,6 +202,9 @@ struct part_events {
 	bool (*is_reachable)(void *ctx, uint32_t node);
 	/* Whether that broker, as a leader, prompts a follower until it has a current fetch. */
 	bool (*prompts)(void *ctx, uint32_t node);
+	/* Whether that node knows compressed batches; for 0, all brokers and mounts. May be NULL.
+	 */
+	bool (*knows_compressed)(void *ctx, uint32_t node);
 	/* Whether the bandwidth limit of moves allows a response to that broker now, and the size
 	 * of a response that counts toward the limit. */
 	bool (*may_move)(void *ctx, uint32_t node);
@@ -485,6 +489,14 @@ struct part_numbers {
 MUST_CHECK int part_append_once(struct be_partition *p, const struct record *recs, uint32_t cnt,
 				const struct part_numbers *n, struct part_appended *ret,
 				struct be_why *why);
+/* Whether the topic stores batches in this codec as they were sent, and every node can read them.
+ */
+bool part_keeps_compressed(const struct be_partition *p, unsigned codec);
+/* Appends a compressed batch as one batch, like part_append_once(), or like part_append() if n is
+ * NULL. It is expanded if it is partly stored already, or unless part_keeps_compressed(). */
+MUST_CHECK int part_append_compressed(struct be_partition *p, const struct compressed *batch,
+				      const struct part_numbers *n, struct part_appended *ret,
+				      struct be_why *why);
 /* Appends the broker's internal records, which may use the disk reserve. May block. */
 MUST_CHECK int part_append_own(struct be_partition *p, const struct record *recs, uint32_t cnt,
 			       struct part_appended *ret);
@@ -565,6 +577,8 @@ MUST_CHECK int part_cut(struct be_partition *p, uint64_t from, int64_t from_off,
  * read of any partition. -ENODATA before the view's end proves that no record is left up to that
  * end. Code outside the mount reads through a cursor instead (part_cursor.h). */
 MUST_CHECK int part_batch(struct be_partition *p, int64_t offset, const struct batch **ret);
+/* The same, but may return batch.compressed instead of the records. */
+MUST_CHECK int part_batch_stored(struct be_partition *p, int64_t offset, const struct batch **ret);
 struct part_record {
 	int64_t offset, timestamp_ms;
 	int64_t batch_end; /* the offset after its batch */

@@ -130,9 +130,9 @@ int part_append_lines(struct be_partition *p, const struct iovec *iov, int iov_c
 }
 
 /* Appends to an unreplicated partition. */
-static int append_records(struct be_partition *p, const struct record *recs, uint32_t cnt,
-			  const struct plog_producer *producer, struct part_appended *ret,
-			  struct be_why *why)
+static int append_records(struct be_partition *p, const struct part_payload *what, uint32_t skipped,
+			  uint32_t cnt, const struct plog_producer *producer,
+			  struct part_appended *ret, struct be_why *why)
 {
 	struct parts *all = p->topic->all;
 	uint64_t start = stopwatch_ticks();
@@ -140,39 +140,43 @@ static int append_records(struct be_partition *p, const struct record *recs, uin
 	int r = part_check(p, why);
 
 	if (!r)
-		r = store_append_records(all->store, p->log, all->events.now_ms(all->events.ctx),
-					 recs, cnt, producer, &done);
+		r = part_store_payload(p, what, skipped, cnt, producer, &done);
 	explain_error(p, r, why);
 	histogram_put(&all->appends, stopwatch_us(&all->clock, start));
 	if (r)
 		return r;
 	/* The append is acknowledged at once, with consecutive offsets. */
-	POST(!p->replica && done.base_offset + cnt == p->log->next_offset);
-	p->records_in += cnt;
-	for (uint32_t i = 0; i < cnt; i++)
-		p->bytes_in += recs[i].value_len == RECORD_NULL ? 0 : recs[i].value_len;
+	POST(!p->replica && done.base_offset + (cnt - skipped) == p->log->next_offset);
+	p->records_in += cnt - skipped;
 	appended(p, &done, false, ret);
 	return 0;
+}
+
+static int append_anonymous(struct be_partition *p, const struct part_payload *what, uint32_t cnt,
+			    uint8_t codec, struct part_appended *ret, struct be_why *why)
+{
+	const struct plog_producer anonymous = { -1, -1, -1, PLOG_CODEC(codec) };
+	const struct append_head h = { .cnt = cnt, .codec = codec };
+
+	return p->replica ? part_send_records(p, &h, false, what, ret, why)
+			  : append_records(p, what, 0, cnt, &anonymous, ret, why);
 }
 
 int part_append(struct be_partition *p, const struct record *recs, uint32_t cnt,
 		struct part_appended *ret, struct be_why *why)
 {
-	return p->replica ? part_send_records(p, recs, cnt, 0, ret, why)
-			  : append_records(p, recs, cnt, NULL, ret, why);
+	return part_append_hinted(p, recs, cnt, 0, ret, why);
 }
 
 int part_append_hinted(struct be_partition *p, const struct record *recs, uint32_t cnt,
 		       uint8_t codec, struct part_appended *ret, struct be_why *why)
 {
-	const struct plog_producer anonymous = { -1, -1, -1, PLOG_CODEC(codec) };
-
-	return p->replica ? part_send_records(p, recs, cnt, codec, ret, why)
-			  : append_records(p, recs, cnt, &anonymous, ret, why);
+	return append_anonymous(p, &(struct part_payload){ .recs = recs }, cnt, codec, ret, why);
 }
 
-int part_append_once(struct be_partition *p, const struct record *recs, uint32_t cnt,
-		     const struct part_numbers *n, struct part_appended *ret, struct be_why *why)
+static int append_numbered(struct be_partition *p, const struct part_payload *what, uint32_t cnt,
+			   const struct part_numbers *n, struct part_appended *ret,
+			   struct be_why *why)
 {
 	struct append_head h = { .sender = n->sender,
 				 .sequence = n->sequence,
@@ -183,13 +187,14 @@ int part_append_once(struct be_partition *p, const struct record *recs, uint32_t
 					   : n->is_commit ? APPEND_COMMIT
 							  : APPEND_UNCHECKED,
 				 .producer_epoch = n->epoch,
-				 .codec = n->codec };
+				 .codec = what->batch ? compressed_codec(what->batch->bytes.text)
+						      : n->codec };
 	struct plog_producer producer;
 	struct part_stored stored;
 	int r;
 
 	if (p->replica)
-		return part_send_numbered(p, &h, recs, ret, why);
+		return part_send_records(p, &h, true, what, ret, why);
 	if (p->must_resume)
 		return part_check_resumed(p, why);
 	do
@@ -198,13 +203,31 @@ int part_append_once(struct be_partition *p, const struct record *recs, uint32_t
 	explain_error(p, r, why);
 	if (!r && stored.cnt < cnt) {
 		producer = part_once_producer(&h, &stored);
-		r = append_records(p, recs + stored.cnt, cnt - stored.cnt, &producer, ret, why);
+		r = append_records(p, what, stored.cnt, cnt, &producer, ret, why);
 		if (!r)
 			part_once_put(p, &h, &stored, 0);
 	}
 	if (!r && stored.cnt)
 		*ret = stored.at;
 	return r;
+}
+
+int part_append_once(struct be_partition *p, const struct record *recs, uint32_t cnt,
+		     const struct part_numbers *n, struct part_appended *ret, struct be_why *why)
+{
+	return append_numbered(p, &(struct part_payload){ .recs = recs }, cnt, n, ret, why);
+}
+
+int part_append_compressed(struct be_partition *p, const struct compressed *batch,
+			   const struct part_numbers *n, struct part_appended *ret,
+			   struct be_why *why)
+{
+	const struct part_payload what = { .batch = batch };
+
+	if (n)
+		return append_numbered(p, &what, batch->cnt, n, ret, why);
+	return append_anonymous(p, &what, batch->cnt, compressed_codec(batch->bytes.text), ret,
+				why);
 }
 
 int part_append_own(struct be_partition *p, const struct record *recs, uint32_t cnt,
@@ -217,7 +240,7 @@ int part_append_own(struct be_partition *p, const struct record *recs, uint32_t 
 	int r;
 
 	if (p->replica && !replica_leads(&p->replica->r))
-		return part_send_records(p, recs, cnt, 0, ret, &why);
+		return part_append(p, recs, cnt, ret, &why);
 	/* This append may block even if it is part of a non-blocking read. */
 	all->disk->nowait = false;
 	r = store_append_internal(all->store, p->log, all->events.now_ms(all->events.ctx), recs,

@@ -230,34 +230,27 @@ int part_send_lines(struct be_partition *p, const struct iovec *iov, int iov_cnt
 	return begin(p->replica, s, ret, why);
 }
 
-int part_send_records(struct be_partition *p, const struct record *recs, uint32_t cnt,
-		      uint8_t codec, struct part_appended *ret, struct be_why *why)
+int part_send_records(struct be_partition *p, const struct append_head *h, bool is_numbered,
+		      const struct part_payload *what, struct part_appended *ret,
+		      struct be_why *why)
 {
-	struct pending_append *s = pending_new(p, cnt, false);
+	struct pending_append *s = pending_new(p, is_numbered ? 0 : h->cnt, false);
 
 	if (!s)
 		return -ENOMEM;
-	s->head.codec = codec;
-	for (uint32_t i = 0; i < cnt; i++)
-		part_put_record(&s->data, &recs[i]);
-	return begin(p->replica, s, ret, why);
-}
-
-int part_send_numbered(struct be_partition *p, const struct append_head *h,
-		       const struct record *recs, struct part_appended *ret, struct be_why *why)
-{
-	struct pending_append *s = pending_new(p, 0, false);
-
-	if (!s)
-		return -ENOMEM;
-	s->head.sender = h->sender;
-	s->head.sequence = h->sequence;
-	s->head.cnt = h->cnt;
-	s->head.origin = h->origin;
-	s->head.producer_epoch = h->producer_epoch;
+	if (is_numbered) {
+		s->head.sender = h->sender;
+		s->head.sequence = h->sequence;
+		s->head.cnt = h->cnt;
+		s->head.origin = h->origin;
+		s->head.producer_epoch = h->producer_epoch;
+	}
 	s->head.codec = h->codec;
-	for (uint32_t i = 0; i < h->cnt; i++)
-		part_put_record(&s->data, &recs[i]);
+	s->head.is_compressed = what->batch;
+	if (what->batch)
+		compressed_put(&s->data, what->batch);
+	for (uint32_t i = 0; !what->batch && i < h->cnt; i++)
+		part_put_record(&s->data, &what->recs[i]);
 	return begin(p->replica, s, ret, why);
 }
 
@@ -422,6 +415,29 @@ static void step_leader(struct part_replica *pr, struct pending_append *s)
 		retry(s, all_of(pr)->mono_ms + REJECTED_RETRY_MS);
 }
 
+/* Replaces a compressed batch with its records. */
+static int expand(struct pending_append *s)
+{
+	struct expansion x = { 0 };
+	struct buf plain = { 0 };
+	struct compressed batch;
+	struct cursor c;
+	int r;
+
+	cur_init(&c, s->data.data, s->data.len);
+	r = compressed_get(&c, &batch) ?: compressed_records(&x, &batch);
+	for (uint32_t i = 0; !r && i < batch.cnt; i++)
+		part_put_record(&plain, &x.recs[i]);
+	expansion_fini(&x);
+	r = r ?: buf_err(&plain);
+	buf_fini(r ? &plain : &s->data);
+	if (r)
+		return r;
+	s->data = plain;
+	s->head.is_compressed = false;
+	return 0;
+}
+
 static void send_out(struct part_replica *pr, struct pending_append *s)
 {
 	struct parts *all = all_of(pr);
@@ -431,6 +447,8 @@ static void send_out(struct part_replica *pr, struct pending_append *s)
 	s->head.epoch = pr->r.set.epoch;
 	s->head.oldest = oldest(pr, s);
 	s->due_ms = all->mono_ms + RETRY_MS;
+	if (s->head.is_compressed && !parts_know_compressed(all, pr->r.set.leader) && expand(s))
+		return;
 	s->tries++;
 	all->events.send(all->events.ctx, pr->part, pr->r.set.leader, &s->head, s->data.data,
 			 s->data.len);

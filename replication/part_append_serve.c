@@ -120,7 +120,6 @@ static bool get_record(struct cursor *c, struct record *ret)
 static int append_records(struct part_replica *pr, const struct append_head *h, const void *data,
 			  size_t len, const struct part_stored *stored, struct plog_appended *done)
 {
-	struct parts *all = all_of(pr);
 	struct plog_producer producer = part_once_producer(h, stored);
 	struct record *recs;
 	struct cursor c;
@@ -138,13 +137,25 @@ static int append_records(struct part_replica *pr, const struct append_head *h, 
 	if (!r && cur_left(&c))
 		r = -EBADMSG;
 	if (!r)
-		r = store_append_records(all->store, pr->part->log,
-					 all->events.now_ms(all->events.ctx), recs + stored->cnt,
-					 h->cnt - stored->cnt, &producer, done);
-	for (uint32_t i = stored->cnt; !r && i < h->cnt; i++)
-		pr->part->bytes_in += recs[i].value_len == RECORD_NULL ? 0 : recs[i].value_len;
+		r = part_store_payload(pr->part, &(struct part_payload){ .recs = recs },
+				       stored->cnt, h->cnt, &producer, done);
 	free(recs);
 	return r;
+}
+
+static int append_compressed(struct part_replica *pr, const struct append_head *h, const void *data,
+			     size_t len, const struct part_stored *stored,
+			     struct plog_appended *done)
+{
+	struct plog_producer producer = part_once_producer(h, stored);
+	struct compressed batch;
+	const struct part_payload what = { .batch = &batch, .is_unchecked = h->is_restricted };
+	struct cursor c;
+
+	cur_init(&c, data, len);
+	if (compressed_get(&c, &batch) || cur_left(&c) || batch.cnt != h->cnt)
+		return -EBADMSG;
+	return part_store_payload(pr->part, &what, stored->cnt, h->cnt, &producer, done);
 }
 
 static int append_lines(struct part_replica *pr, const struct append_head *h, const void *data,
@@ -178,8 +189,9 @@ static int store(struct part_replica *pr, const struct append_head *h, const voi
 	if (h->is_denied)
 		snprintf(why->text, sizeof(why->text), SCOPE_DENIED_TEXT);
 	if (!r)
-		r = h->is_lines ? append_lines(pr, h, data, len, &done)
-				: append_records(pr, h, data, len, stored, &done);
+		r = h->is_lines	       ? append_lines(pr, h, data, len, &done)
+		    : h->is_compressed ? append_compressed(pr, h, data, len, stored, &done)
+				       : append_records(pr, h, data, len, stored, &done);
 	if (disk_is_full(r) && !*why->text) {
 		part_replica_on_full(pr);
 		r = part_replica_check(pr->part, why);

@@ -185,7 +185,7 @@ static enum part_result advance(struct part_cursor *c, int64_t to, enum part_res
 	if (b) {
 		int64_t first = MAX(c->offset, b->head.base_offset);
 
-		ret->recs = &b->recs[first - b->head.base_offset];
+		ret->recs = b->recs ? &b->recs[first - b->head.base_offset] : NULL;
 		ret->cnt = (uint32_t)MAX(to - first, 0);
 		POST(to <= b->head.base_offset + b->head.cnt);
 	}
@@ -300,11 +300,12 @@ static enum part_result pass_damage(struct part_cursor *c, int64_t end, struct p
 static enum part_result read_batch(struct part_cursor *c, int64_t end, struct part_reading *ret)
 {
 	const struct batch *b = NULL;
-	int r = part_batch(c->part, c->offset, &b);
+	typeof(part_batch) *get = c->flags & CURSOR_STORED ? part_batch_stored : part_batch;
+	int r = get(c->part, c->offset, &b);
 
 	/* A device may deliver at the second attempt what it has failed to read. */
 	if (r == -EIO && !c->part->far && c->offset >= part_local_start(c->part))
-		r = part_batch(c->part, c->offset, &b);
+		r = get(c->part, c->offset, &b);
 	if (r == -EIO)
 		return pass_damage(c, end, ret);
 	if (r == -ENODATA)

@@ -55,6 +55,8 @@ enum part_cursor_flags {
 	CURSOR_TO_COMMITTED = 1,
 	/* READ_DAMAGED advances past the corruption if no other replica can repair it. */
 	CURSOR_PASSES_DAMAGE = 2,
+	/* It reads with part_batch_stored(), so `recs` may be NULL. */
+	CURSOR_STORED = 4,
 };
 
 struct cursor_load;

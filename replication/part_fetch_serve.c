@@ -74,6 +74,14 @@ static int export_batches(struct part_replica *pr, int64_t offset)
 	return r;
 }
 
+static int export_for(struct part_replica *pr, uint32_t node, int64_t offset)
+{
+	struct parts *all = all_of(pr);
+	int r = export_batches(pr, offset);
+
+	return r ? r : parts_adapt_export(all, node, &all->batches, &all->exported.next);
+}
+
 /* The follower will never see batches that retention or compaction has removed, so it gets their
  * senders instead. out stays empty if there are none; otherwise the batches follow them. */
 static int put_senders(struct part_replica *pr, bool may_restart, size_t batches_len,
@@ -141,7 +149,7 @@ static void send_ahead(struct part_replica *pr, struct follower *to, struct repl
 	struct parts *all = all_of(pr);
 	struct plog *log = pr->part->log;
 	bool has_more = offset < log->next_offset && !is_throttled(pr, to);
-	int r = has_more ? export_batches(pr, offset) : -ENODATA;
+	int r = has_more ? export_for(pr, to->fetch.node, offset) : -ENODATA;
 
 	to->ahead_from = to->ahead_end = offset;
 	if (r == -EAGAIN)
@@ -188,7 +196,7 @@ static void respond(struct part_replica *pr, unsigned i, struct replica_answer *
 	if (has_more && is_throttled(pr, &pr->followers[i]))
 		return;
 	if (has_more)
-		r = export_batches(pr, from);
+		r = export_for(pr, f->node, from);
 	if (r == -EAGAIN) {
 		prefetch(pr);
 		return;

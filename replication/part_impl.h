@@ -16,6 +16,18 @@ struct bucket;
 struct part_cursor;
 struct tier_cache;
 
+/* The records of an append, in exactly one of these forms. */
+struct part_payload {
+	const struct record *recs;
+	const struct compressed *batch;
+	bool is_unchecked; /* the batch's sender is not trusted, so only its records are stored */
+};
+/* part_payload.c: appends the records from index `skipped` up to cnt to the local log, and counts
+ * their bytes. A compressed batch is expanded if it must be. */
+MUST_CHECK int part_store_payload(struct be_partition *p, const struct part_payload *what,
+				  uint32_t skipped, uint32_t cnt,
+				  const struct plog_producer *producer, struct plog_appended *ret);
+
 /* A request that waits for its token to be completed. */
 struct part_waiter {
 	struct list link;

@@ -21,6 +21,8 @@ static uint64_t end_pos_of(const struct be_partition *p)
 	return p->replica ? p->replica->seen_pos : UINT64_MAX;
 }
 
+/* The size of an export that is expanded for an older node. */
+#define EXPANDED_BYTES ((size_t)512 * KIB)
 /* A search that has passed this many blocks reports its progress instead of a miss. */
 #define SEARCH_STEPS_MAX 4U
 
@@ -493,7 +495,8 @@ int part_seek_data(struct be_partition *p, uint64_t pos, uint64_t *ret_pos)
 	return !r && *ret_pos >= end_pos_of(p) ? -ENXIO : r;
 }
 
-int part_batch(struct be_partition *p, int64_t offset, const struct batch **ret)
+static int get_batch(struct be_partition *p, int64_t offset, typeof(plog_batch) *get_local,
+		     const struct batch **ret)
 {
 	const struct batch *b;
 	int r;
@@ -508,7 +511,7 @@ int part_batch(struct be_partition *p, int64_t offset, const struct batch **ret)
 			return part_tier_result(p, r);
 		offset = p->log->start_offset;
 	}
-	r = offset < end_of(p) ? plog_batch(p->log, offset, &b) : -ENODATA;
+	r = offset < end_of(p) ? get_local(p->log, offset, &b) : -ENODATA;
 	/* After a gap left by compaction, the next batch may be uncommitted. */
 	if (!r && b->head.base_offset >= end_of(p))
 		r = -ENODATA;
@@ -517,6 +520,23 @@ int part_batch(struct be_partition *p, int64_t offset, const struct batch **ret)
 	if (!r)
 		*ret = b;
 	return r;
+}
+
+int part_batch(struct be_partition *p, int64_t offset, const struct batch **ret)
+{
+	return get_batch(p, offset, plog_batch, ret);
+}
+
+int part_batch_stored(struct be_partition *p, int64_t offset, const struct batch **ret)
+{
+	return get_batch(p, offset, plog_batch_stored, ret);
+}
+
+int parts_adapt_export(const struct parts *all, uint32_t node, struct buf *export, int64_t *next)
+{
+	int r = parts_know_compressed(all, node) ? 0 : copy_expand(export, EXPANDED_BYTES, next);
+
+	return r == -EBADMSG ? -EIO : r;
 }
 
 int part_export(struct be_partition *p, int64_t offset, size_t max_bytes, struct buf *out,

@@ -8,6 +8,7 @@
 
 void remote_batch_release(struct remote_batch *d)
 {
+	expansion_fini(&d->expansion);
 	free(d->recs);
 	free(d->value_pos);
 	d->recs = NULL;
@@ -36,12 +37,14 @@ static int decode(struct remote_batch *d, int64_t end)
 	int r = reserve(d, h->cnt);
 
 	if (!r)
-		r = copy_reader_records(&d->reader, d->recs, d->value_pos);
+		r = copy_reader_records(&d->reader, &d->expansion, d->recs, d->value_pos);
 	if (r)
 		return r == -EBADMSG ? -EIO : r;
-	d->work += h->cnt + h->data_len / 64;
+	d->work += h->cnt + h->plain_len / 64;
 	d->batch = (struct batch){ .head = *h, .recs = d->recs, .value_pos = d->value_pos };
 	d->batch.head.cnt = (uint32_t)MIN((int64_t)h->cnt, end - h->base_offset);
+	if (h->attr & BATCH_COMPRESSED && d->batch.head.cnt == h->cnt)
+		d->batch.compressed = d->reader.values + d->reader.values_at - h->data_len;
 	return 0;
 }
 

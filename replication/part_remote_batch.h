@@ -14,6 +14,7 @@ struct remote_batch {
 
 	/* Private. */
 	struct copy_reader reader;
+	struct expansion expansion;
 	struct record *recs;
 	uint32_t *value_pos;
 	uint32_t cap;

@@ -250,12 +250,11 @@ bool part_kept_on_disk(struct parts *all, struct disk_req *req);
 MUST_CHECK int part_send_lines(struct be_partition *p, const struct iovec *iov, int iov_cnt,
 			       size_t len, uint32_t cnt, struct part_appended *ret,
 			       struct be_why *why);
-MUST_CHECK int part_send_records(struct be_partition *p, const struct record *recs, uint32_t cnt,
-				 uint8_t codec, struct part_appended *ret, struct be_why *why);
-/* The sender, sequence, count, origin, producer epoch and codec are those of h. */
-MUST_CHECK int part_send_numbered(struct be_partition *p, const struct append_head *h,
-				  const struct record *recs, struct part_appended *ret,
-				  struct be_why *why);
+/* Only the count and codec of h are used, unless is_numbered adds its sender, sequence, origin and
+ * producer epoch. */
+MUST_CHECK int part_send_records(struct be_partition *p, const struct append_head *h,
+				 bool is_numbered, const struct part_payload *what,
+				 struct part_appended *ret, struct be_why *why);
 MUST_CHECK int part_send_wait(struct be_partition *p, enum part_until until,
 			      struct completion *token);
 /* The leader has changed: schedules all pending appends to be sent again. */
@@ -299,6 +298,14 @@ void part_lead_end(struct part_replica *pr);
 /* part_read.c: like store_export(), from either tier. The export may start before the offset. */
 MUST_CHECK int part_export(struct be_partition *p, int64_t offset, size_t max_bytes,
 			   struct buf *out, int64_t *ret_next);
+/* Applies copy_expand() if the node, which may have connected late, is too old for the export. */
+MUST_CHECK int parts_adapt_export(const struct parts *all, uint32_t node, struct buf *export,
+				  int64_t *next);
+
+static inline bool parts_know_compressed(const struct parts *all, uint32_t node)
+{
+	return !all->events.knows_compressed || all->events.knows_compressed(all->events.ctx, node);
+}
 
 /* part_remote_serve.c */
 /* Call after a disk read for a remote reader has finished. */

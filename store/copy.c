@@ -34,6 +34,8 @@ int store_import(struct store *s, struct plog *p, int64_t now_ms, const void *da
 
 	if (!err && !is_internal)
 		err = space_check_copy(s);
+	if (!err && !s->allows_compressed && copy_has_compressed(data, len))
+		err = store_allow_compressed(s);
 	if (!err)
 		err = store_part_make(s, p);
 	if (!err)

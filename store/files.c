@@ -138,6 +138,7 @@ static int parse_meta(struct store *s, const struct buf *b, struct store_open_re
 		return err;
 	memcpy(s->cluster_id, m.cluster_id, 16);
 	memcpy(s->directory_id, m.directory_id, 16);
+	s->allows_compressed = m.version > 1;
 	return 0;
 }
 
@@ -159,14 +160,34 @@ int store_read_meta(struct store *s, bool *ret_found, struct store_open_report *
 	return err;
 }
 
+unsigned store_format_version(const struct store *s)
+{
+	return s->allows_compressed ? STORE_FORMAT_VERSION : 1;
+}
+
 int store_write_meta(struct store *s)
 {
 	char text[TEXTS_MAX];
-	struct meta_text m;
+	struct meta_text m = { .version = store_format_version(s) };
 
 	memcpy(m.cluster_id, s->cluster_id, 16);
 	memcpy(m.directory_id, s->directory_id, 16);
 	return store_write_file(s, "meta.properties", text, texts_put_meta(&m, text));
+}
+
+int store_allow_compressed(struct store *s)
+{
+	int err;
+
+	if (s->allows_compressed)
+		return 0;
+	s->allows_compressed = true;
+	err = store_write_meta(s);
+	s->allows_compressed = !err;
+	/* The modification time is the last trusted time (retention.c). */
+	if (s->steady.told_ms > 0)
+		disk_set_mtime(s->disk, "meta.properties", s->steady.told_ms);
+	return err;
 }
 
 static size_t marker_text(const struct store *s, uint64_t incarnation, char ret[TEXTS_MAX])

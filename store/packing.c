@@ -157,6 +157,15 @@ static int write_begin(struct packing *k)
 	return r;
 }
 
+/* Whether producers have compressed most of the segment, so that a second pass would only slow down
+ * its readers. */
+static bool is_compressed(const struct plog *p, uint32_t idx)
+{
+	const struct segment *seg = p->segs[idx];
+
+	return !seg->generation && seg->base_pos + 3 * seg->data_len < p->segs[idx + 1]->base_pos;
+}
+
 /* Starts on the next segment, or sets *ret_end if there is none. */
 static int step_look(struct packing *k, bool *ret_end)
 {
@@ -168,10 +177,10 @@ static int step_look(struct packing *k, bool *ret_end)
 
 		if (!is_eligible(p, i))
 			continue;
-		r = segment_load(seg);
+		r = segment_load(seg) ?: segment_load(p->segs[i + 1]);
 		if (r && r != -EIO)
 			return r;
-		if (r || seg->bad_head || !seg->data_len) {
+		if (r || seg->bad_head || !seg->data_len || is_compressed(p, i)) {
 			seg->stays_plain = true;
 			continue;
 		}

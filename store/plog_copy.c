@@ -150,15 +150,8 @@ static struct batch_head rest_head(const struct batch *batch, uint32_t k)
 	h.cnt -= k;
 	h.base_offset += k;
 	h.plain_pos += batch->value_pos[k];
-	h.plain_len = h.data_len -= batch->value_pos[k];
 	h.meta_pos = h.data_pos = 0;
 	h.base_sequence = format_sequence(&batch->head, k, batch->value_pos[k]);
-	h.base_ts_ms = INT64_MAX;
-	h.max_ts_ms = INT64_MIN;
-	for (uint32_t i = k; i < batch->head.cnt; i++) {
-		h.base_ts_ms = MIN(h.base_ts_ms, batch->recs[i].timestamp_ms);
-		h.max_ts_ms = MAX(h.max_ts_ms, batch->recs[i].timestamp_ms);
-	}
 	return h;
 }
 
@@ -177,17 +170,11 @@ static int put_rest(struct plog *p, int64_t offset, struct buf *b, struct copy_h
 	k = (uint32_t)(offset - batch->head.base_offset);
 	h = rest_head(batch, k);
 	buf_init(&values);
-	for (uint32_t i = k; i < batch->head.cnt && h.data_len; i++) {
-		if (batch->recs[i].value_len != RECORD_NULL)
-			buf_put(&values, batch->recs[i].value, batch->recs[i].value_len);
-		buf_put_u8(&values, '\n');
-	}
-	h.values_hash = hash_xxh3(values.data, values.len);
-	format_put_batch(b, &h, h.attr & BATCH_PLAIN ? NULL : batch->recs + k, 0);
+	r = format_put_records(b, &values, &h, batch->recs + k, 0);
 	head->descs_len = (uint32_t)(b->len - at);
 	if (values.len)
 		buf_put(b, values.data, values.len);
-	r = buf_err(&values) ? -ENOMEM : buf_err(b);
+	r = r ?: buf_err(b);
 	buf_fini(&values);
 	head->next = h.base_offset + h.cnt;
 	head->next_pos = h.plain_pos + h.plain_len;
@@ -384,15 +371,17 @@ static int check(struct plog *p, const struct copy_in *in)
 }
 
 /* Whether a batch fits in the active segment without overflowing its index entries or its size
- * limit. run_len is the number of bytes that will be written before the batch. */
-static bool fits(const struct plog *p, const struct batch_head *h, uint64_t run_len)
+ * limit. The run before the batch is not written yet, and has these two lengths. */
+static bool fits(const struct plog *p, const struct batch_head *h, uint64_t run_len,
+		 uint64_t run_expanded_len)
 {
 	const struct segment *seg = plog_active(p);
 	uint64_t len = seg->data_len + seg->meta_len + run_len;
 
 	return (uint64_t)(h->base_offset - seg->base_offset) + h->cnt <= UINT32_MAX &&
 	       h->plain_pos + h->plain_len - seg->base_pos <= UINT32_MAX &&
-	       (len == FORMAT_HEAD_LEN || len + h->total_len + h->data_len <= plog_segment_max(p));
+	       (len == FORMAT_HEAD_LEN || plog_has_room(p, run_len + h->total_len + h->data_len,
+							run_expanded_len + format_expanded_len(h)));
 }
 
 static bool accepts_compacted(const struct plog *p, const struct segment *seg, int64_t cleaned_ms)
@@ -445,9 +434,7 @@ static void advance_log(struct plog *p, int64_t now_ms, const struct buf *descs)
 		int r = format_get_batch(descs->data + at, descs->len - at, seg->meta_len, &h);
 
 		ASSERT(!r);
-		seg->meta_len += h.total_len;
-		seg->data_len += h.data_len;
-		segment_index_batch(seg, &h);
+		segment_add_batch(seg, &h);
 		p->next_offset = h.base_offset + h.cnt;
 		p->end_pos = h.plain_pos + h.plain_len;
 		p->max_ts_ms = MAX(p->max_ts_ms, h.max_ts_ms);
@@ -486,15 +473,15 @@ static int import_run(struct plog *p, int64_t now_ms, const struct copy_in *in, 
 	struct buf *out = &p->cache->out_desc;
 	const struct segment *seg;
 	struct batch_head h;
-	size_t len = 0;
+	size_t len = 0, expanded_len = 0;
 	int r = format_get_batch(descs + *at, in->head.descs_len - *at, 0, &h);
 
 	ASSERT(!r);
 	if (in->head.cleaned_ms == COPY_WHOLE)
-		r = plog_prepare(p, now_ms, h.data_len, h.total_len);
+		r = plog_prepare(p, now_ms, &h);
 	else
 		r = prepare_compacted(p, in->head.cleaned_ms);
-	if (!r && !fits(p, &h, 0))
+	if (!r && !fits(p, &h, 0, 0))
 		r = new_segment_after_gap(p, h.base_offset, h.plain_pos, 1, in->head.cleaned_ms);
 	if (r)
 		return r;
@@ -509,8 +496,9 @@ static int import_run(struct plog *p, int64_t now_ms, const struct copy_in *in, 
 				  seg->seed);
 		*at += h.total_len;
 		len += h.data_len;
+		expanded_len += format_expanded_len(&h);
 	} while (!format_get_batch(descs + *at, in->head.descs_len - *at, 0, &h) &&
-		 fits(p, &h, out->len + len));
+		 fits(p, &h, out->len + len, expanded_len));
 	*values_at += len;
 	return write_run(p, now_ms, values, len);
 }
@@ -574,13 +562,94 @@ int copy_reader_next(struct copy_reader *r)
 	return err ? -EBADMSG : 1;
 }
 
-int copy_reader_records(const struct copy_reader *r, struct record *recs, uint32_t *value_pos)
+int copy_reader_records(const struct copy_reader *r, struct expansion *x, struct record *recs,
+			uint32_t *value_pos)
 {
 	const struct batch_head *h = &r->head;
-	int err = format_get_records(r->descs + r->at - h->total_len,
-				     r->values + r->values_at - h->data_len, h, recs);
+	const uint8_t *data = r->values + r->values_at - h->data_len;
+	bool expands = x && h->attr & BATCH_COMPRESSED;
+	int err = expands ? compressed_decode(x, h, data)
+			  : format_get_records(r->descs + r->at - h->total_len, data, h, recs);
 
+	if (!err && expands)
+		memcpy(recs, x->recs, h->cnt * sizeof(*recs));
 	if (!err)
 		plog_value_positions(h, recs, value_pos);
 	return err;
+}
+
+/* ---- Expansion, for the bucket and for older nodes ---- */
+
+static void set_end(struct buf *export, size_t descs_len, const struct batch_head *last)
+{
+	put_head(export, 0,
+		 &(struct copy_head){ .descs_len = (uint32_t)descs_len,
+				      .from = (int64_t)le64_load(export->data + 8),
+				      .next = last->base_offset + last->cnt,
+				      .next_pos = last->plain_pos + last->plain_len,
+				      .cleaned_ms = (int64_t)le64_load(export->data + 32) });
+}
+
+bool copy_has_compressed(const void *data, size_t len)
+{
+	struct copy_reader r;
+	struct batch_head h;
+
+	if (copy_reader_init(&r, data, len))
+		return false;
+	for (size_t at = 0; at < r.descs_len; at += h.total_len) {
+		if (format_get_batch(r.descs + at, r.descs_len - at, 0, &h))
+			return false;
+		if (h.attr & BATCH_COMPRESSED)
+			return true;
+	}
+	return false;
+}
+
+/* Appends the reader's current batch, uncompressed. */
+static int put_expanded(const struct copy_reader *r, struct expansion *x, struct buf *descs,
+			struct buf *values)
+{
+	struct batch_head h = r->head;
+	const uint8_t *data = r->values + r->values_at - h.data_len;
+
+	if (h.attr & BATCH_COMPRESSED)
+		return compressed_expand(x, &h, data, descs, values);
+	buf_put(descs, r->descs + r->at - h.total_len, h.total_len);
+	buf_put(values, data, h.data_len);
+	return buf_err(descs) ?: buf_err(values);
+}
+
+int copy_expand(struct buf *export, size_t max_bytes, int64_t *next)
+{
+	struct buf out = { 0 }, values = { 0 };
+	struct batch_head last = { 0 };
+	struct expansion x = { 0 };
+	struct copy_reader r;
+	size_t descs_len;
+	int err;
+
+	if (!copy_has_compressed(export->data, export->len))
+		return 0;
+	buf_put(&out, export->data, COPY_HEAD_LEN);
+	err = copy_reader_init(&r, export->data, export->len);
+	while (!err && (err = copy_reader_next(&r)) > 0 &&
+	       (!last.cnt || out.len + values.len + format_expanded_len(&r.head) <= max_bytes)) {
+		last = r.head;
+		err = put_expanded(&r, &x, &out, &values);
+	}
+	descs_len = out.len - COPY_HEAD_LEN;
+	if (err >= 0) {
+		buf_put(&out, values.data, values.len);
+		err = buf_err(&out);
+	}
+	buf_fini(&values);
+	expansion_fini(&x);
+	buf_fini(err ? &out : export);
+	if (err)
+		return err;
+	set_end(&out, descs_len, &last);
+	*export = out;
+	*next = last.base_offset + last.cnt;
+	return 0;
 }

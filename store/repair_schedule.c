@@ -66,7 +66,8 @@ static int recreate_empty(struct store *s, struct segment *seg)
 	segment_set_head_synced(seg);
 	seg->bad_head = seg->is_packed = false;
 	seg->generation = 0;
-	seg->data_len = seg->data_alloc = seg->meta_alloc = 0;
+	seg->data_len = seg->data_alloc = seg->meta_alloc = seg->sections_len = 0;
+	seg->saved_len = 0;
 	r = segment_create(seg, p->end_pos, p->max_ts_ms, s->now_ms);
 	if (r)
 		return r;

@@ -331,6 +331,25 @@ int store_append_records(struct store *s, struct plog *p, int64_t now_ms, const 
 	return err ? err : append_records(s, p, now_ms, recs, cnt, producer, ret);
 }
 
+int store_append_compressed(struct store *s, struct plog *p, int64_t now_ms,
+			    const struct compressed *batch, const struct plog_producer *producer,
+			    struct plog_appended *ret)
+{
+	int err = s->failed ? -EIO : space_check(s);
+
+	if (!err)
+		err = store_allow_compressed(s);
+	if (!err)
+		err = store_part_make(s, p);
+	if (!err)
+		err = plog_append_compressed(p, now_ms, batch, producer, ret);
+	if (!err)
+		store_appended(s, p, batch->bytes.len + FORMAT_BATCH_LEN);
+	else if (p->sync_failed)
+		store_fail(s, err, "fsync", p->dir);
+	return err;
+}
+
 int store_append_internal(struct store *s, struct plog *p, int64_t now_ms,
 			  const struct record *recs, uint32_t cnt, struct plog_appended *ret)
 {

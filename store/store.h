@@ -30,7 +30,8 @@
 #include "store/log/plog.h"
 
 #define STORE_OWNER 1U /* disk_req.owner of the store's own requests */
-#define STORE_FORMAT_VERSION 1
+/* The newest version. A directory has version 1 until it gets its first compressed batch. */
+#define STORE_FORMAT_VERSION 2
 
 struct store_config {
 	uint64_t journal_bytes;	    /* journal.bytes, 0: none */
@@ -137,6 +138,10 @@ MUST_CHECK bool store_ends(struct store *s, const char *topic, const uint8_t top
 MUST_CHECK int store_append_lines(struct store *s, struct plog *p, int64_t now_ms,
 				  const struct iovec *iov, int iov_cnt, size_t len, uint32_t cnt,
 				  bool late, struct plog_appended *ret);
+MUST_CHECK int store_append_compressed(struct store *s, struct plog *p, int64_t now_ms,
+				       const struct compressed *batch,
+				       const struct plog_producer *producer,
+				       struct plog_appended *ret);
 MUST_CHECK int store_append_records(struct store *s, struct plog *p, int64_t now_ms,
 				    const struct record *recs, uint32_t cnt,
 				    const struct plog_producer *producer,
@@ -284,6 +289,7 @@ struct store_stats {
 void store_stats(const struct store *s, struct store_stats *ret);
 const uint8_t *store_cluster_id(const struct store *s);
 const uint8_t *store_directory_id(const struct store *s);
+unsigned store_format_version(const struct store *s);
 /* Rises with every opening. */
 uint64_t store_incarnation(const struct store *s);
 /* Of this start of the machine. */

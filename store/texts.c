@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define META_VERSION 1
+#define META_VERSION 2
 
 static const char BASE64URL[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
@@ -104,7 +104,7 @@ size_t texts_put_meta(const struct meta_text *m, char ret[TEXTS_MAX])
 
 	put_id(m->cluster_id, cluster);
 	put_id(m->directory_id, directory);
-	n = snprintf(ret, TEXTS_MAX, "version=%d\ncluster.id=%s\ndirectory.id=%s\n", META_VERSION,
+	n = snprintf(ret, TEXTS_MAX, "version=%u\ncluster.id=%s\ndirectory.id=%s\n", m->version,
 		     cluster, directory);
 	n += snprintf(ret + n, TEXTS_MAX - (size_t)n, "checksum=%016llx\n",
 		      (unsigned long long)hash_xxh3(ret, (size_t)n));

@@ -2,7 +2,7 @@
  * The small text files of a data directory, as bytes. Pure. Each has one spelling: what decodes
  * encodes to the same bytes, so that a changed byte is found where there is no checksum, too.
  *
- *   meta.properties       version=1\n cluster.id=ID\n directory.id=ID\n checksum=HEX\n
+ *   meta.properties       version=N\n cluster.id=ID\n directory.id=ID\n checksum=HEX\n
  *                         HEX: XXH3-64 of the lines before it, 16 digits; files of early builds end
  *                         before that line
  *   clean-shutdown        incarnation=N\n boot.id=HEX\n                  32 digits
@@ -25,7 +25,7 @@
 
 struct meta_text {
 	uint8_t cluster_id[16], directory_id[16];
-	unsigned version; /* what the first line says: put by the decoder alone */
+	unsigned version;
 };
 
 struct marker_text {

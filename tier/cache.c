@@ -640,7 +640,7 @@ int tier_cache_batch(struct tier_cache *c, const struct tier_decoded *d, uint32_
 	}
 	reader.at = h->total_len;
 	reader.values_at = h->data_len;
-	r = copy_reader_records(&reader, c->recs, c->value_pos);
+	r = copy_reader_records(&reader, NULL, c->recs, c->value_pos);
 	if (r)
 		return r;
 	c->work += 4 + h->cnt + h->data_len / 64;

@@ -55,7 +55,8 @@ static struct tier_span empty_span(int64_t offset, uint64_t pos, int32_t last_ep
 /* Extends a span by a batch. Returns false if the batch cannot follow it. */
 static bool span_add_batch(struct tier_span *s, const struct batch_head *h, bool has_gaps)
 {
-	if (h->base_offset < s->end || h->plain_pos < s->end_pos ||
+	/* The bucket has only expanded batches. */
+	if (h->attr & BATCH_COMPRESSED || h->base_offset < s->end || h->plain_pos < s->end_pos ||
 	    (!has_gaps && (h->base_offset != s->end || h->plain_pos != s->end_pos)))
 		return false;
 	tier_span_add(s, &(struct tier_span){ .end = h->base_offset + h->cnt,

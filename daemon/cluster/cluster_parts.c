@@ -341,6 +341,18 @@ static bool prompts(void *ctx, uint32_t node)
 	return cluster_peer_version(cluster_of(ctx), node) >= WIRE_PROMPTS;
 }
 
+static bool knows_compressed(void *ctx, uint32_t node)
+{
+	const struct cluster *c = ((struct host *)ctx)->cluster;
+
+	if (!c)
+		return true;
+	if (node)
+		return cluster_peer_version(c, node) >= WIRE_COMPRESSED_BATCHES;
+	return cluster_version(c, &node) >= WIRE_COMPRESSED_BATCHES &&
+	       cluster_mounts_version(c) >= WIRE_COMPRESSED_BATCHES;
+}
+
 static bool confirm(void *ctx)
 {
 	struct cluster *c = cluster_of(ctx);
@@ -416,6 +428,7 @@ void cluster_part_events(struct part_events *events)
 	events->placement = get_placement;
 	events->is_reachable = is_reachable;
 	events->prompts = prompts;
+	events->knows_compressed = knows_compressed;
 	events->may_move = throttle_allows;
 	events->moved = throttle_charge;
 }

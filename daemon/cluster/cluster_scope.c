@@ -66,6 +66,7 @@ static bool restrict_partition(struct cluster *c, const struct id_scope *scope,
 		m->look.is_denied = !may_look(c, scope, t, m->look.what);
 		return true;
 	}
+	m->append.is_restricted = true;
 	m->append.is_denied = !may_use_topic(c, scope, t, ACL_WRITE, MAY_WRITE);
 	return !t->internal;
 }

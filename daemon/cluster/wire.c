@@ -299,7 +299,7 @@ void wire_put_append(struct buf *b, const struct wire_partition *p, const struct
 	buf_put_le32(b, h->cnt);
 	buf_put_le32(b, (uint32_t)encode_term(h));
 	buf_put_u8(b, h->until);
-	buf_put_u8(b, (uint8_t)(h->is_lines | h->codec << 1));
+	buf_put_u8(b, (uint8_t)(h->is_lines | h->codec << 1 | h->is_compressed << 7));
 }
 
 static void get_append(struct cursor *c, struct append_head *ret)
@@ -316,8 +316,9 @@ static void get_append(struct cursor *c, struct append_head *ret)
 	ret->until = cur_get_u8(c);
 	form = cur_get_u8(c);
 	ret->is_lines = form & 1;
-	ret->codec = form >> 1;
-	ret->is_denied = false;
+	ret->codec = form >> 1 & 63;
+	ret->is_compressed = form >> 7;
+	ret->is_restricted = ret->is_denied = false;
 	if (ret->sender < 0 || (ret->sequence | ret->oldest) > SEQUENCE_MASK ||
 	    (ret->origin == APPEND_IDEMPOTENT && (ret->is_lines || !ret->cnt)))
 		c->err = -EBADMSG;

@@ -24,6 +24,8 @@
 #define WIRE_OLDEST 1U
 /* From this version on, WIRE_APPEND may have a codec hint. Older brokers would read it as lines. */
 #define WIRE_CODEC_HINT 4U
+/* From this version on, appends and exports may have compressed batches. */
+#define WIRE_COMPRESSED_BATCHES 9U
 /* From this version on, an encoded sequence table may precede the batches of WIRE_RECORDS. */
 #define WIRE_SEQUENCES 3U
 /* From this version on, a leader repeats its prompts, so a follower that has caught up need not

@@ -4,10 +4,9 @@
 #include "base/assert.h"
 #include "daemon/coordinator/offsets_view.h"
 #include "daemon/kafka/intake.h"
-#include "record/record_wire.h"
+#include "record/compressed.h"
 #include "replication/part_cursor.h"
 
-#include <endian.h>
 #include <errno.h>
 
 /* Small stored batches are merged into Kafka batches of about this size. */
@@ -126,7 +125,7 @@ static struct word find_original(const struct rendering *x, const struct fetch *
 }
 
 /* Returns false if it does not fit. As in Kafka, it is not split. */
-static bool put_original(struct rendering *x, struct word batch, int32_t epoch)
+static bool put_original(struct rendering *x, struct word batch, int64_t base, int32_t epoch)
 {
 	struct buf *out = x->writer.out;
 	size_t start = out->len;
@@ -137,15 +136,34 @@ static bool put_original(struct rendering *x, struct word batch, int32_t epoch)
 	buf_put(out, batch.text, batch.len);
 	if (buf_err(out))
 		return false;
-	wire_place(out->data + start, x->offset, epoch);
+	wire_place(out->data + start, base, epoch);
 	if (x->writer.omits_crc)
 		out->data[start + WIRE_AT_MAGIC] |= SOCKET_ORIGINAL;
-	x->done.cnt += wire_cnt(batch.text);
-	x->done.next = x->offset += wire_cnt(batch.text);
+	x->done.next = base + wire_cnt(batch.text);
+	x->done.cnt += (uint32_t)(x->done.next - x->offset);
+	x->offset = x->done.next;
 	x->done.epoch = epoch;
 	x->done.original_len += batch.len;
-	x->done.saved_len += be64toh(le64_load(batch.text)) - batch.len;
+	x->done.saved_len +=
+		MAX(compressed_unpacked_len(batch.text), (uint64_t)batch.len) - batch.len;
 	return true;
+}
+
+/* Sends a stored batch whole if possible. As with Kafka, the client skips the records before its
+ * offset. Returns 1 if the response can take more. */
+static int put_stored(struct rendering *x, const struct fetch *f, struct be_partition *p,
+		      const struct batch *b)
+{
+	const struct batch_head *h = &b->head;
+	int r;
+
+	if (b->compressed && h->base_offset >= part_view(p)->start &&
+	    h->base_offset + h->cnt <= x->end && (h->base_offset == x->offset || !x->done.cnt) &&
+	    (h->codec != WIRE_ZSTD || f->version >= SOCKET_FETCH_ZSTD_SINCE))
+		return put_original(x, (struct word){ (const char *)b->compressed, h->data_len },
+				    h->base_offset, h->leader_epoch);
+	r = b->recs ? 0 : part_batch(p, x->offset, &b);
+	return r ? r : put_batch(x, b);
 }
 
 /* Compaction has removed the last records. A commit marker at the last offset moves the consumer to
@@ -187,7 +205,7 @@ int fetch_records(const struct fetch *f, struct be_partition *p, int64_t offset,
 		x.translator = f->front->host;
 		x.writer.leader_epoch = part_epoch(p);
 	}
-	part_cursor_init(&cursor, 0, NULL);
+	part_cursor_init(&cursor, CURSOR_STORED, NULL);
 	/* Growing the buffer in steps would copy the records again. */
 	if (x.end - x.offset > BACKLOG_CNT)
 		buf_reserve(out, MIN(max, (size_t)FETCH_RENDERED_MAX));
@@ -197,7 +215,7 @@ int fetch_records(const struct fetch *f, struct be_partition *p, int64_t offset,
 		struct part_reading got;
 
 		if (original.len) {
-			if (put_original(&x, original, part_epoch(p)))
+			if (put_original(&x, original, x.offset, part_epoch(p)))
 				continue;
 			break;
 		}
@@ -206,16 +224,16 @@ int fetch_records(const struct fetch *f, struct be_partition *p, int64_t offset,
 			x.offset = got.to;
 			continue;
 		}
-		r = got.is_deleted ? -ESTALE : got.err;
+		r = got.is_deleted ? -ESTALE : got.err ?: put_stored(&x, f, p, got.batch);
 		/* Stop before a batch that will probably not fit, because the next fetch would have
 		 * to decode it again. */
-		if (r || !put_batch(&x, got.batch) || out->len + (out->len - before) > x.limit)
+		if (r <= 0 || out->len + (out->len - before) > x.limit)
 			break;
 	}
 	wire_end(&x.writer);
 	if (x.translator)
 		put_placeholder(&x);
-	r = r ?: buf_err(&x.translated);
+	r = r < 0 ? r : buf_err(&x.translated);
 	buf_fini(&x.translated);
 	if (x.offset > offset && x.offset >= x.end && out->len == x.start)
 		put_gap(&x, p);

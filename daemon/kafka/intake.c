@@ -78,9 +78,6 @@ static int check_head(struct wire_batch *b, struct word batch, bool is_transacti
 
 static int decode_records(struct intake *in)
 {
-	size_t headers_pos = 0;
-	struct cursor c;
-
 	if (in->cap < in->head.cnt) {
 		free(in->recs);
 		in->recs = reallocarray(NULL, in->head.cnt, sizeof(*in->recs));
@@ -88,20 +85,7 @@ static int decode_records(struct intake *in)
 	}
 	if (!in->recs)
 		return -ENOMEM;
-	buf_reset(&in->headers);
-	cur_init(&c, in->head.records, in->head.records_len);
-	for (uint32_t i = 0; i < in->head.cnt; i++) {
-		int r = wire_get_record(&c, &in->head, &in->headers, &in->recs[i]);
-
-		if (r)
-			return r;
-	}
-	/* The buffer no longer grows, so pointers into it stay valid. */
-	for (uint32_t i = 0; in->headers.len && i < in->head.cnt; i++) {
-		in->recs[i].headers = in->headers.data + headers_pos;
-		headers_pos += in->recs[i].headers_len;
-	}
-	return cur_left(&c) ? -EBADMSG : 0;
+	return wire_get_records(&in->head, &in->headers, in->recs);
 }
 
 /* A batch satisfies max.message.bytes if it fits as it was sent, or if each of its records fits. */

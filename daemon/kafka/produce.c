@@ -13,6 +13,7 @@
 #include "daemon/kafka/connection.h"
 #include "daemon/kafka/intake.h"
 #include "daemon/kafka/transact.h"
+#include "record/compressed.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -170,6 +171,14 @@ static void await_replicas(struct append *a, int16_t acks)
 		take_result(a, err ? -EHOSTUNREACH : 0, NULL);
 }
 
+/* The broker does not compare an original with the records, so it must trust the gateway. */
+static bool has_original(const struct append *a, const struct intake *in)
+{
+	const struct connection *c = a->request->connection;
+
+	return in->original.len && c && c->stream->is_trusted;
+}
+
 static int append(struct append *a, const struct intake *in, struct part_appended *ret,
 		  struct be_why *why)
 {
@@ -179,7 +188,12 @@ static int append(struct append *a, const struct intake *in, struct part_appende
 					      .epoch = (uint16_t)in->head.producer_epoch,
 					      .is_checked = true,
 					      .codec = codec };
+	struct compressed batch;
 
+	if (has_original(a, in) && part_keeps_compressed(a->partition, codec) &&
+	    compressed_describe(in->original, in->recs, in->head.cnt, &batch))
+		return part_append_compressed(a->partition, &batch, a->sender < 0 ? NULL : &numbers,
+					      ret, why);
 	if (a->sender < 0)
 		return part_append_hinted(a->partition, in->recs, in->head.cnt, codec, ret, why);
 	return part_append_once(a->partition, in->recs, in->head.cnt, &numbers, ret, why);
@@ -215,8 +229,9 @@ static void keep_original(const struct append *a, const struct intake *in, int64
 	const struct connection *c = a->request->connection;
 	const struct original_key key = intake_key(a->partition, end);
 
-	if (in->original.len && c && c->stream->is_trusted && !a->partition->far &&
-	    !done->is_stamped && done->offset == end &&
+	if (has_original(a, in) &&
+	    !part_keeps_compressed(a->partition, compressed_codec(in->original.text)) &&
+	    !a->partition->far && !done->is_stamped && done->offset == end &&
 	    part_written(a->partition) == end + in->head.cnt)
 		originals_put(&c->front->originals, &key, in->original);
 }

@@ -145,8 +145,8 @@ static void put_segment(struct dump *d, const struct source *s, const struct wal
 
 static void put_attributes(struct buf *b, uint16_t attr)
 {
-	static const char *const NAMES[] = { "plain", "log_append_time", "transactional",
-					     "control" };
+	static const char *const NAMES[] = { "plain", "log_append_time", "transactional", "control",
+					     "compressed" };
 	const char *comma = "";
 
 	buf_put_str(b, ",\"attributes\":[");
@@ -182,6 +182,10 @@ static void put_batch(struct dump *d, const struct source *s, const struct walk 
 	put_i64(b, "base_sequence", h->base_sequence);
 	put_hash(b, "values_hash", h->values_hash);
 	put_bool(b, "crc_ok", values_ok);
+	if (h->attr & BATCH_COMPRESSED) {
+		put_i64(b, "plain_len", h->plain_len);
+		put_i64(b, "codec", h->codec);
+	}
 	put_end(d);
 }
 
@@ -568,10 +572,8 @@ static void put_record(struct dump *d, const struct source *s, const struct reco
 static int put_records(struct dump *d, const struct source *s, struct walk *w,
 		       const struct batch_head *h)
 {
-	int r = walk_get_values(w, h, &d->values);
+	int r;
 
-	if (r)
-		return r;
 	if (h->cnt > d->recs_cap) {
 		struct record *recs = realloc(d->recs, h->cnt * sizeof(*recs));
 
@@ -580,7 +582,7 @@ static int put_records(struct dump *d, const struct source *s, struct walk *w,
 		d->recs = recs;
 		d->recs_cap = h->cnt;
 	}
-	r = format_get_records(w->desc, d->values.data, h, d->recs);
+	r = walk_get_records(w, h, &d->values, d->recs);
 	for (uint32_t i = 0; i < h->cnt && !r; i++) {
 		if (s->is_metalog && !(h->attr & BATCH_CONTROL))
 			put_command(d, h, &d->recs[i]);

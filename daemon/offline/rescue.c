@@ -288,7 +288,7 @@ static int drop_older(struct disk *d, uint64_t index)
 
 static int change(struct rescue *r)
 {
-	struct meta_text m;
+	struct meta_text m = { .version = store_format_version(r->o.store) };
 	char text[TEXTS_MAX];
 	int err = disk_random(r->o.lower, m.cluster_id, 16);
 

@@ -106,6 +106,7 @@ int walk_close(struct walk *w)
 	free(w->pack);
 	pack_slots_fini(&w->slot, 1);
 	hash_run_free(w->run);
+	expansion_fini(&w->decoded);
 	*w = (struct walk){ .meta_fd = -1, .data_fd = -1 };
 	return r;
 }
@@ -224,6 +225,19 @@ static bool ends_hold(struct ends *e, const uint8_t *chunk, uint64_t pos, size_t
 	return true;
 }
 
+static int check_compressed(struct walk *w, const struct batch_head *h)
+{
+	struct buf data = { 0 };
+	int r = walk_get_values(w, h, &data);
+
+	if (!r && hash_xxh3(data.data, data.len) != h->values_hash)
+		r = -EBADMSG;
+	if (!r)
+		r = compressed_decode(&w->decoded, h, data.data);
+	buf_fini(&data);
+	return r;
+}
+
 int walk_check_values(struct walk *w, const struct batch_head *h)
 {
 	bool is_plain = h->attr & BATCH_PLAIN;
@@ -234,6 +248,8 @@ int walk_check_values(struct walk *w, const struct batch_head *h)
 	if (w->data_fd < 0 || h->data_pos > w->data_size ||
 	    h->data_len > w->data_size - h->data_pos)
 		return h->data_len ? -EBADMSG : 0;
+	if (h->attr & BATCH_COMPRESSED)
+		return check_compressed(w, h);
 	ends_step(&ends);
 	hash_run_reset(w->run);
 	while (done < h->data_len) {
@@ -270,4 +286,14 @@ int walk_get_values(struct walk *w, const struct batch_head *h, struct buf *b)
 	if (!r)
 		b->len = h->data_len;
 	return r;
+}
+
+int walk_get_records(struct walk *w, const struct batch_head *h, struct buf *values,
+		     struct record *recs)
+{
+	if (!(h->attr & BATCH_COMPRESSED))
+		return walk_get_values(w, h, values)
+			       ?: format_get_records(w->desc, values->data, h, recs);
+	memcpy(recs, w->decoded.recs, h->cnt * sizeof(*recs));
+	return 0;
 }

@@ -11,7 +11,7 @@
 
 #include "base/buf.h"
 #include "base/hash.h"
-#include "record/format.h"
+#include "record/compressed.h"
 #include "store/disk/disk.h"
 #include "store/log/pack.h"
 
@@ -39,6 +39,7 @@ struct walk {
 	uint64_t meta_pos; /* … that begins here */
 	uint8_t *chunk;	   /* owned */
 	struct hash_run *run;
+	struct expansion decoded; /* the compressed batch that was checked last */
 };
 
 /* suffix: "meta", "data", "data.zst", "index" or "timeindex". */
@@ -60,5 +61,9 @@ MUST_CHECK int walk_check_values(struct walk *w, const struct batch_head *h);
 /* The values of the last batch, into b (which is emptied first). -EBADMSG where the file is
  * shorter; -EIO, -ENOMEM. */
 MUST_CHECK int walk_get_values(struct walk *w, const struct batch_head *h, struct buf *b);
+/* Decodes the batch that walk_check_values() has just accepted. The records borrow from w and
+ * `values`. */
+MUST_CHECK int walk_get_records(struct walk *w, const struct batch_head *h, struct buf *values,
+				struct record *recs);
 
 #endif

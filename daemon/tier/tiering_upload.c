@@ -153,9 +153,11 @@ static void add_export(struct disk *d, void *job)
 {
 	struct upload *u = upload_of(job);
 	const struct tier_span *span = &u->builder.range.span;
-	int64_t from = span->end;
+	int64_t from = span->end, next;
 
-	u->err = tier_builder_add(&u->builder, u->export.data, u->export.len, u->target);
+	u->err = copy_expand(&u->export, TIER_BLOCK_BYTES / 2, &next);
+	if (!u->err)
+		u->err = tier_builder_add(&u->builder, u->export.data, u->export.len, u->target);
 	if (!u->err)
 		u->err = apply_batches(u);
 	u->senders.offset = MAX(u->senders.offset, span->end);

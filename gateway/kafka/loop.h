@@ -5,8 +5,8 @@
 #ifndef TOPICFS_KAFKA_LOOP_H
 #define TOPICFS_KAFKA_LOOP_H
 
-#include "gateway/kafka/relay/codec.h"
 #include "gateway/kafka/workers.h"
+#include "record/codec.h"
 
 #include <sys/epoll.h>
 #include <sys/uio.h>

@@ -48,7 +48,9 @@ struct append_head {
 	uint8_t until;		 /* enum part_until: when to acknowledge */
 	bool is_lines;		 /* the data is plain lines, not encoded records */
 	uint8_t codec;		 /* the codec hint of encoded records (struct batch_head) */
-	bool is_denied; /* not sent; the receiver has found that the sender may not write */
+	bool is_denied;	    /* not sent; the receiver has found that the sender may not write */
+	bool is_restricted; /* not sent; the sender is a restricted mount */
+	bool is_compressed; /* the data is the output of compressed_put() */
 };
 
 struct append_answer {

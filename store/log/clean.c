@@ -5,6 +5,8 @@
 #include <errno.h>
 #include <stdlib.h>
 
+/* A shorter run of records is not worth compressing. */
+#define COMPRESSED_RUN_MIN 512U
 #define SLOTS_MIN 64U
 /* They stay in a processor's cache. Where the same keys come again and again more are not needed.
  */
@@ -109,6 +111,7 @@ struct keys {
 
 static struct keys keys_of(const uint8_t *desc, const struct batch_head *h)
 {
+	PRE(!(h->attr & BATCH_COMPRESSED));
 	return (struct keys){
 		.entry = desc + FORMAT_BATCH_LEN,
 		.at = desc + FORMAT_BATCH_LEN + h->table_len,
@@ -222,31 +225,57 @@ static uint32_t stored_len(const struct batch_head *h, const struct record *r)
 	return (r->value_len == RECORD_NULL ? 0 : r->value_len) + 1;
 }
 
+void clean_out_fini(struct clean_out *out)
+{
+	buf_fini(&out->meta);
+	buf_fini(&out->data);
+	expansion_fini(&out->decoded);
+	expansion_fini(&out->encoded);
+	buf_fini(&out->run);
+	buf_fini(&out->stamped);
+}
+
+/* Returns the bytes of a compressed batch with these records and completes n, or returns NULL. */
+static const void *compress_run(struct clean_out *out, struct batch_head *n,
+				const struct record *recs)
+{
+	struct compressed c;
+
+	if (n->plain_len + n->cnt * FORMAT_ENTRY_LEN < COMPRESSED_RUN_MIN ||
+	    !compressed_build(&out->encoded, n->codec, recs, n->cnt, &out->run, &c) ||
+	    c.bytes.len >= c.plain_len + c.sections_len ||
+	    (n->attr & BATCH_LOG_APPEND_TIME && compressed_stamp(&c, c.max_ts_ms, &out->stamped)))
+		return NULL;
+	compressed_fill_head(&c, n);
+	n->values_hash = hash_xxh3(c.bytes.text, c.bytes.len);
+	return c.bytes.text;
+}
+
 /* cnt records from `first` on, whose values begin at pos of those of the batch, and are len bytes.
  */
 static void put_run(struct clean_out *out, const struct batch_head *h, const struct record *recs,
 		    uint32_t first, uint32_t cnt, const uint8_t *values, uint32_t pos, uint32_t len)
 {
 	struct batch_head n = *h;
+	const void *data = cnt == h->cnt ? values : NULL;
 
 	n.cnt = cnt;
 	n.base_offset += first;
 	n.plain_pos += pos;
-	n.plain_len = n.data_len = len;
+	n.plain_len = len;
 	n.meta_pos = out->meta_pos;
 	n.data_pos = out->data_pos;
-	n.values_hash = hash_xxh3(values + pos, len);
 	n.base_sequence = format_sequence(h, first, pos);
-	n.base_ts_ms = n.max_ts_ms = recs[first].timestamp_ms;
-	for (uint32_t i = 1; i < cnt; i++) {
-		n.base_ts_ms = MIN(n.base_ts_ms, recs[first + i].timestamp_ms);
-		n.max_ts_ms = MAX(n.max_ts_ms, recs[first + i].timestamp_ms);
+	if (!data && h->attr & BATCH_COMPRESSED)
+		data = compress_run(out, &n, recs + first);
+	if (data) {
+		format_put_batch(&out->meta, &n, h->table_len ? recs : NULL, out->seed);
+		buf_put(&out->data, data, n.data_len);
+	} else if (format_put_records(&out->meta, &out->data, &n, recs + first, out->seed)) {
+		return; /* a buffer has the error */
 	}
-	format_put_batch(&out->meta, &n, h->attr & BATCH_PLAIN ? NULL : recs + first, out->seed);
-	if (len)
-		buf_put(&out->data, values + pos, len);
 	out->meta_pos += n.total_len;
-	out->data_pos += len;
+	out->data_pos += n.data_len;
 }
 
 int clean_put_batch(const struct clean_rule *rule, const uint8_t *desc, const uint8_t *values,
@@ -258,7 +287,12 @@ int clean_put_batch(const struct clean_rule *rule, const uint8_t *desc, const ui
 	/* Damage must not get a checksum that holds. */
 	if (hash_xxh3(values, h->data_len) != h->values_hash)
 		return -EBADMSG;
-	r = format_get_records(desc, values, h, recs);
+	if (h->attr & BATCH_COMPRESSED) {
+		r = compressed_decode(&out->decoded, h, values);
+		recs = out->decoded.recs;
+	} else {
+		r = format_get_records(desc, values, h, recs);
+	}
 	for (uint32_t i = 0; !r && i < h->cnt; i++) {
 		const struct record *rec = &recs[i];
 

@@ -103,12 +103,18 @@ struct clean_out {
 	struct buf meta, data;	     /* what is to be written behind what was already */
 	uint64_t meta_pos, data_pos; /* in the files; move on with each batch */
 	uint64_t seed;
+	/* Scratch memory for compressed batches. */
+	struct expansion decoded, encoded;
+	struct buf run, stamped;
 };
+void clean_out_fini(struct clean_out *out);
 
 /*
  * Puts what stays of a batch: runs of consecutive records, as batches of their own, which keep
  * offsets, positions in the plain file, timestamps and all else. values: h->data_len bytes; recs:
  * room for h->cnt records. -EBADMSG where the values do not match the description; -ENOMEM.
+ *
+ * A compressed batch that loses no record is copied. Otherwise its long runs are compressed again.
  */
 MUST_CHECK int clean_put_batch(const struct clean_rule *rule, const uint8_t *desc,
 			       const uint8_t *values, const struct batch_head *h,

@@ -35,6 +35,7 @@ struct cleaner {
 
 	struct rewrite w; /* what stays of seg */
 	struct buf values;
+	struct buf table; /* the expanded metadata of a compressed batch */
 	struct record *recs;
 	uint32_t recs_cap;
 	uint64_t left; /* bytes of this slice */
@@ -101,6 +102,7 @@ void cleaner_free(struct cleaner *c)
 	clean_map_fini(&c->map);
 	buf_fini(&c->meta);
 	buf_fini(&c->values);
+	buf_fini(&c->table);
 	free(c->recs);
 	free(c);
 }
@@ -251,11 +253,41 @@ static int read_values(struct cleaner *c, const struct batch_head *h)
 	r = buf_reserve(&c->values, (size_t)h->data_len + 1);
 	if (!r)
 		r = segment_read_full(c->seg, c->values.data, h->data_len, h->data_pos);
-	c->left -= MIN(c->left, h->data_len);
+	c->left -= MIN(c->left, h->plain_len + h->sections_len);
 	if (r == -EIO)
 		return bad_values(c, h, "read error from the device");
 	if (r == -EBADMSG || (!r && hash_xxh3(c->values.data, h->data_len) != h->values_hash))
 		return bad_values(c, h, "the values do not match their checksum");
+	return r;
+}
+
+static int of_records(struct cleaner *c, const struct batch_head *h, int r)
+{
+	return r == -EBADMSG ? bad_values(c, h, "the records do not match their batch metadata")
+			     : r;
+}
+
+/* Gets metadata that has the keys of the current batch, and adjusts h to it. After a failure, the
+ * scan returns the batch again. */
+static int read_keys(struct cleaner *c, struct batch_head *h, bool checks_values,
+		     const uint8_t **ret_desc)
+{
+	struct expansion *x = &c->w.out.decoded;
+	bool is_compressed = h->attr & BATCH_COMPRESSED;
+	int r = checks_values || is_compressed ? read_values(c, h) : 0;
+
+	*ret_desc = c->scan.desc;
+	if (!r && is_compressed)
+		r = of_records(c, h, compressed_decode(x, h, c->values.data));
+	if (!r && is_compressed) {
+		h->attr &= (uint16_t)~BATCH_COMPRESSED;
+		buf_reset(&c->table);
+		format_put_batch(&c->table, h, x->recs, 0);
+		*ret_desc = c->table.data;
+		r = buf_err(&c->table);
+	}
+	if (r)
+		batch_again(c, h);
 	return r;
 }
 
@@ -307,6 +339,7 @@ static int map_take(struct cleaner *c)
 static int step_map(struct cleaner *c)
 {
 	struct batch_head h;
+	const uint8_t *desc;
 	int64_t from;
 	bool tired;
 	int r;
@@ -318,12 +351,10 @@ static int step_map(struct cleaner *c)
 		from = c->seg->base_offset == c->first_dirty ? c->seg->told_offset : 0;
 		if (h.base_offset + h.cnt <= from)
 			continue;
-		r = read_values(c, &h);
-		if (r) {
-			batch_again(c, &h);
+		r = read_keys(c, &h, true, &desc);
+		if (r)
 			break;
-		}
-		if (clean_map_put_batch(&c->map, c->scan.desc, &h, &from)) {
+		if (clean_map_put_batch(&c->map, desc, &h, &from)) {
 			map_is_full(c, from);
 			return 0;
 		}
@@ -413,8 +444,13 @@ static int step_look(struct cleaner *c)
 		}
 	}
 	while ((r = next_batch(c, &h, &tired)) > 0 && !tired) {
-		uint32_t kept = clean_count(&c->rule, c->scan.desc, &h);
+		const uint8_t *desc;
+		uint32_t kept;
 
+		r = read_keys(c, &h, false, &desc);
+		if (r)
+			return r;
+		kept = clean_count(&c->rule, desc, &h);
 		c->kept += kept;
 		c->gone += h.cnt - kept;
 	}
@@ -437,8 +473,7 @@ static int copy_batch(struct cleaner *c, const struct batch_head *h)
 		c->recs_cap = h->cnt;
 	}
 	r = clean_put_batch(&c->rule, c->scan.desc, c->values.data, h, c->recs, &c->w.out);
-	return r == -EBADMSG ? bad_values(c, h, "the records do not match their batch metadata")
-			     : r;
+	return of_records(c, h, r);
 }
 
 /* Both files are written. */
@@ -455,7 +490,7 @@ static int step_write(struct cleaner *c)
 	int r, w;
 
 	while ((r = next_batch(c, &h, &tired)) > 0 && !tired) {
-		if (!clean_count(&c->rule, c->scan.desc, &h))
+		if (!(h.attr & BATCH_COMPRESSED) && !clean_count(&c->rule, c->scan.desc, &h))
 			continue;
 		r = copy_batch(c, &h);
 		if (r) {
@@ -466,6 +501,9 @@ static int step_write(struct cleaner *c)
 	if (r < 0 && r != -EAGAIN)
 		return r;
 	w = rewrite_flush(&c->w);
+	if (w == -EOVERFLOW)
+		return of_segment(plog_set_fault(c->p, c->seg, SEGMENT_META, c->scan.pos,
+						 "compaction would make a file larger than 4 GiB"));
 	if (w || r)
 		return w ? w : MIN(r, 0);
 	return write_end(c);

@@ -18,6 +18,9 @@
 /* Appends of so much have room made ahead of them in .data, and how much at most. */
 #define DATA_AHEAD_FROM (16 * KIB)
 #define DATA_AHEAD_MAX (4 * MIB)
+/* A segment may expand to this size even if segment.bytes is lower. The index has 32 bits for
+ * positions, both in the partition file and in the files that compaction writes. */
+#define EXPANDED_BYTES ((uint64_t)1024 * MIB)
 
 void plog_init(struct plog *p, struct disk *d, struct debt_table *debts, const char *dir,
 	       const uint8_t topic_id[16], uint32_t partition, const struct plog_config *config)
@@ -183,18 +186,50 @@ static bool is_old(const struct plog *p, int64_t since_ms, int64_t now_ms)
 	return p->config.segment_ms >= 0 && age_ms >= (uint64_t)p->config.segment_ms;
 }
 
-static bool roll_is_due(const struct plog *p, int64_t now_ms, uint64_t data_len, uint64_t meta_len)
+bool plog_has_room(const struct plog *p, uint64_t stored_len, uint64_t expanded_len)
+{
+	const struct segment *seg = plog_active(p);
+	uint64_t len = seg->data_len + seg->meta_len, max = plog_segment_max(p);
+
+	return len + stored_len <= max &&
+	       len + (uint64_t)seg->saved_len + seg->sections_len + expanded_len <=
+		       MAX(max, EXPANDED_BYTES);
+}
+
+static bool ends_with_log(const struct plog *p, const struct segment *seg)
+{
+	return seg->base_pos + seg->data_len + (uint64_t)seg->saved_len == p->end_pos;
+}
+
+/* After an open or a truncation, only the index shows whether the length of .data differs from the
+ * log's because of compressed batches or because records are missing. */
+static void measure_compressed(const struct plog *p, struct segment *seg)
+{
+	const struct index_entry *end = &seg->index.next;
+
+	segment_index_wake(seg);
+	if (!seg->index.loaded || end->meta_pos != seg->meta_len || seg->generation)
+		return;
+	seg->saved_len = (int64_t)end->plain_pos - end->data_pos;
+	seg->sections_len = MAX(seg->sections_len, (uint64_t)end->offset * FORMAT_ENTRY_LEN);
+	/* The keys and headers are not counted, so assume that every batch is full of them. */
+	if (p->config.compact)
+		seg->sections_len += seg->meta_len / FORMAT_BATCH_LEN * COMPRESSED_RECORDS_MAX;
+}
+
+static bool roll_is_due(const struct plog *p, int64_t now_ms, uint64_t stored_len,
+			uint64_t expanded_len)
 {
 	const struct segment *seg = plog_active(p);
 
 	/* Behind damage, and what was cleaned (elsewhere: see copy.h), the log goes on in a segment
 	 * of its own. */
 	if (p->tail_missing || seg->bad_head || seg->is_packed || seg->generation ||
-	    seg->base_pos + seg->data_len != p->end_pos)
+	    !ends_with_log(p, seg))
 		return true;
 	if (seg->meta_len == FORMAT_HEAD_LEN && !seg->data_len)
 		return false;
-	if (seg->data_len + seg->meta_len + data_len + meta_len > plog_segment_max(p))
+	if (!plog_has_room(p, stored_len, expanded_len))
 		return true;
 	return is_old(p, seg->created_ms, now_ms);
 }
@@ -311,7 +346,7 @@ int plog_roll_idle(struct plog *p, int64_t now_ms)
 	return plog_roll(p, now_ms);
 }
 
-int plog_prepare(struct plog *p, int64_t now_ms, uint64_t data_len, uint64_t meta_len)
+int plog_prepare(struct plog *p, int64_t now_ms, const struct batch_head *h)
 {
 	int r = plog_finish_undo(p);
 
@@ -323,7 +358,10 @@ int plog_prepare(struct plog *p, int64_t now_ms, uint64_t data_len, uint64_t met
 		r = plog_new_segment(p, 0, now_ms);
 	} else {
 		r = segment_load(plog_active(p));
-		if (!r && roll_is_due(p, now_ms, data_len, meta_len))
+		if (!r && !ends_with_log(p, plog_active(p)))
+			measure_compressed(p, plog_active(p));
+		if (!r && roll_is_due(p, now_ms, (uint64_t)h->total_len + h->data_len,
+				      format_expanded_len(h)))
 			r = plog_new_segment(p, 0, now_ms);
 	}
 	if (r)
@@ -345,6 +383,9 @@ static void describe_head(const struct plog *p, struct batch_head *h)
 {
 	const struct segment *seg = plog_active(p);
 
+	h->base_offset = p->next_offset;
+	h->plain_pos = p->end_pos;
+	h->data_pos = seg->data_len;
 	h->meta_pos = seg->meta_len;
 	h->leader_epoch = p->leader_epoch;
 	if (p->config.log_append_time)
@@ -354,7 +395,6 @@ static void describe_head(const struct plog *p, struct batch_head *h)
 static void advance(struct plog *p, int64_t now_ms, uint32_t cnt, uint64_t len, int64_t max_ts_ms)
 {
 	plog_active(p)->write_seq++;
-	plog_active(p)->data_len += len;
 	p->next_offset += cnt;
 	p->end_pos += len;
 	p->max_ts_ms = MAX(p->max_ts_ms, max_ts_ms);
@@ -390,6 +430,7 @@ static int append_owed(struct plog *p, int64_t now_ms, const struct iovec *iov, 
 		.timestamp_ms = now_ms,
 		.pos = p->end_pos,
 	};
+	plog_active(p)->data_len += len;
 	advance(p, now_ms, 1, len, now_ms);
 	return 0;
 }
@@ -520,10 +561,24 @@ static int append_batch(struct plog *p, int64_t now_ms, struct batch_head *h,
 		.timestamp_ms = h->base_ts_ms,
 		.pos = p->end_pos,
 	};
-	seg->meta_len += desc->len;
-	segment_index_batch(seg, h);
-	advance(p, now_ms, h->cnt, h->data_len, h->max_ts_ms);
+	segment_add_batch(seg, h);
+	advance(p, now_ms, h->cnt, h->plain_len, h->max_ts_ms);
 	return 0;
+}
+
+int plog_append_batch(struct plog *p, int64_t now_ms, struct batch_head *h,
+		      const struct record *recs, const void *data, struct plog_appended *ret)
+{
+	const struct iovec iov = { (void *)(uintptr_t)data, h->data_len };
+	struct buf *desc = &p->cache->out_desc;
+	int r = plog_prepare(p, now_ms, h);
+
+	if (r)
+		return r;
+	describe_head(p, h);
+	buf_reset(desc);
+	format_put_batch(desc, h, recs, plog_active(p)->seed);
+	return buf_err(desc) ?: append_batch(p, now_ms, h, desc, &iov, 1, ret);
 }
 
 static int values_hash(struct plog *p, const struct iovec *iov, int iov_cnt, uint64_t *ret)
@@ -562,7 +617,7 @@ static bool fits_debt(const struct plog *p, int64_t now_ms, size_t len)
 	return p->debt.timestamp_ms == now_ms && !p->undo_owed &&
 	       p->debt.leader_epoch == p->leader_epoch && p->debt.attr == plain_attr(p) &&
 	       goes_on(p) && p->debt.len + len <= DEBT_BYTES_MAX && p->debt.cnt < DEBT_CNT_MAX &&
-	       !roll_is_due(p, now_ms, len, FORMAT_BATCH_LEN);
+	       !roll_is_due(p, now_ms, len + FORMAT_BATCH_LEN, len + FORMAT_BATCH_LEN);
 }
 
 int plog_append_lines(struct plog *p, int64_t now_ms, const struct iovec *iov, int iov_cnt,
@@ -572,6 +627,7 @@ int plog_append_lines(struct plog *p, int64_t now_ms, const struct iovec *iov, i
 	struct buf b = { .data = mem, .cap = sizeof(mem) };
 	struct batch_head h = {
 		.attr = BATCH_PLAIN,
+		.total_len = FORMAT_BATCH_LEN,
 		.cnt = cnt,
 		.plain_len = (uint32_t)len,
 		.data_len = (uint32_t)len,
@@ -587,7 +643,7 @@ int plog_append_lines(struct plog *p, int64_t now_ms, const struct iovec *iov, i
 	late = late && cnt == 1 && p->debts && len <= DEBT_BYTES_MAX && p->producer.epoch == -1;
 	if (late && fits_debt(p, now_ms, len))
 		return append_owed(p, now_ms, iov, iov_cnt, len, ret);
-	r = plog_prepare(p, now_ms, len, FORMAT_BATCH_LEN);
+	r = plog_prepare(p, now_ms, &h);
 	if (r)
 		return r;
 	if (late) {
@@ -598,9 +654,6 @@ int plog_append_lines(struct plog *p, int64_t now_ms, const struct iovec *iov, i
 	r = values_hash(p, iov, iov_cnt, &h.values_hash);
 	if (r)
 		return r;
-	h.base_offset = p->next_offset;
-	h.plain_pos = p->end_pos;
-	h.data_pos = plog_active(p)->data_len;
 	describe_head(p, &h);
 	format_put_batch(&b, &h, NULL, plog_active(p)->seed);
 	ASSERT(b.data == mem && b.len == FORMAT_BATCH_LEN);
@@ -679,110 +732,4 @@ int plog_stretches(struct plog *p, const struct plog_point *from, struct plog_st
 	*ret_bytes = bytes;
 	*ret_unsynced_head = unsynced;
 	return (int)cnt;
-}
-
-/* What of the records makes the batch: its head, and the values one after the other. */
-static int gather_records(struct plog *p, int64_t now_ms, const struct record *recs, uint32_t cnt,
-			  struct batch_head *h, struct record *stored, struct buf *values)
-{
-	bool plain = !(h->attr & BATCH_CONTROL);
-
-	h->max_ts_ms = INT64_MIN;
-	for (uint32_t i = 0; i < cnt; i++) {
-		struct record *s = &stored[i];
-		size_t len;
-
-		*s = recs[i];
-		if (p->config.log_append_time || s->timestamp_ms == RECORD_NO_TIMESTAMP)
-			s->timestamp_ms = now_ms;
-		h->max_ts_ms = MAX(h->max_ts_ms, s->timestamp_ms);
-		plain = plain && s->key_len == RECORD_NULL && !s->headers_len &&
-			s->value_len != RECORD_NULL && s->timestamp_ms == stored[0].timestamp_ms;
-		if (h->attr & BATCH_CONTROL) {
-			s->value_len = RECORD_NULL;
-			continue;
-		}
-		len = s->value_len == RECORD_NULL ? 0 : s->value_len;
-		if (values->cap - values->len <= len && buf_reserve(values, len + 1))
-			return -ENOMEM;
-		if (len)
-			memcpy(values->data + values->len, s->value, len);
-		values->len += len;
-		values->data[values->len++] = '\n';
-	}
-	/* The base timestamp is the smallest, so that it is never above the largest. */
-	h->base_ts_ms = h->max_ts_ms;
-	for (uint32_t i = 0; i < cnt; i++)
-		h->base_ts_ms = MIN(h->base_ts_ms, stored[i].timestamp_ms);
-	if (plain && hash_newline_cnt(values->data, values->len) == cnt)
-		h->attr |= BATCH_PLAIN;
-	h->plain_len = h->data_len = (uint32_t)values->len;
-	h->values_hash = hash_xxh3(values->data, values->len);
-	return 0;
-}
-
-static int append_gathered(struct plog *p, int64_t now_ms, struct batch_head *h,
-			   const struct record *stored, uint64_t keys_len,
-			   struct plog_appended *ret)
-{
-	const struct record *recs = h->attr & BATCH_PLAIN ? NULL : stored;
-	struct buf *values = &p->cache->out_values, *desc = &p->cache->out_desc;
-	struct iovec iov = { .iov_base = values->data, .iov_len = values->len };
-	uint64_t meta_len = FORMAT_BATCH_LEN;
-	int r;
-
-	if (recs)
-		meta_len += (uint64_t)h->cnt * FORMAT_ENTRY_LEN + keys_len;
-	r = plog_prepare(p, now_ms, values->len, meta_len);
-	if (r)
-		return r;
-	h->base_offset = p->next_offset;
-	h->plain_pos = p->end_pos;
-	h->data_pos = plog_active(p)->data_len;
-	describe_head(p, h);
-	format_put_batch(desc, h, recs, plog_active(p)->seed);
-	if (buf_err(desc))
-		return -ENOMEM;
-	r = append_batch(p, now_ms, h, desc, &iov, 1, ret);
-	if (!r)
-		ret->timestamp_ms = stored[0].timestamp_ms;
-	return r;
-}
-
-int plog_append_records(struct plog *p, int64_t now_ms, const struct record *recs, uint32_t cnt,
-			const struct plog_producer *producer, struct plog_appended *ret)
-{
-	struct batch_head h = {
-		.attr = producer ? producer->attr & UINT8_MAX : 0,
-		.codec = producer ? (uint8_t)(producer->attr >> 8) : 0,
-		.cnt = cnt,
-		.producer_id = producer ? producer->id : -1,
-		.base_sequence = producer ? producer->base_sequence : -1,
-		.producer_epoch = producer ? producer->epoch : -1,
-	};
-	struct batch_cache *c = plog_cache(p);
-	struct record *stored;
-	uint64_t keys_len = 0;
-	int r;
-
-	PRE(cnt > 0);
-	PRE(!(h.attr & ~(BATCH_TRANSACTIONAL | BATCH_CONTROL)));
-	if (!c)
-		return -ENOMEM;
-	for (uint32_t i = 0; i < cnt; i++) {
-		keys_len += recs[i].key_len == RECORD_NULL ? 0 : recs[i].key_len;
-		keys_len += recs[i].headers_len;
-	}
-	PRE(keys_len + (uint64_t)cnt * FORMAT_ENTRY_LEN <= SEGMENT_BYTES_MAX / 2);
-	stored = malloc(cnt * sizeof(*stored));
-	if (!stored)
-		return -ENOMEM;
-	buf_reset(&c->out_values);
-	buf_reset(&c->out_desc);
-	r = gather_records(p, now_ms, recs, cnt, &h, stored, &c->out_values);
-	PRE(c->out_values.len <= SEGMENT_BYTES_MAX / 2);
-	if (!r)
-		r = append_gathered(p, now_ms, &h, stored, keys_len, ret);
-	free(stored);
-	return r;
 }

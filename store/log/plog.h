@@ -35,6 +35,7 @@
 #include "base/hash.h"
 #include "base/list.h"
 #include "record/batch.h"
+#include "record/compressed.h"
 #include "store/disk/disk.h"
 #include "store/log/debt.h"
 
@@ -223,6 +224,11 @@ MUST_CHECK int plog_append_lines(struct plog *p, int64_t now_ms, const struct io
 MUST_CHECK int plog_append_records(struct plog *p, int64_t now_ms, const struct record *recs,
 				   uint32_t cnt, const struct plog_producer *producer,
 				   struct plog_appended *ret);
+/* The same for a compressed batch, which is stored as it is. */
+MUST_CHECK int plog_append_compressed(struct plog *p, int64_t now_ms,
+				      const struct compressed *batch,
+				      const struct plog_producer *producer,
+				      struct plog_appended *ret);
 /* Sees that there is room on the disk for `least` bytes more in each file of the last segment, for
  * appends that a full disk must not refuse; asks for `ahead`. 0 where there is no segment. -ENOSPC,
  * and other errors of an append. */
@@ -259,7 +265,7 @@ MUST_CHECK int plog_stretches(struct plog *p, const struct plog_point *from,
 /* What a reader of bytes gets. */
 struct plog_extent {
 	struct segment *seg; /* borrowed: take a ref (segment_ref) to keep it */
-	int fd;		     /* of .data */
+	int fd;		     /* of .data; -1 if only plog_extent_read() can get the bytes */
 	uint64_t file_pos;
 	size_t len; /* bytes that lie together from the asked position on, at most what was asked */
 };
@@ -284,6 +290,8 @@ MUST_CHECK int plog_extent_read(struct plog *p, const struct plog_extent *e, voi
 /* The batch that holds offset, or the next one after it where that offset is gone. -ENODATA at or
  * past next_offset; -ESTALE below start_offset; -EIO, -EAGAIN, -ENOMEM. */
 MUST_CHECK int plog_batch(struct plog *p, int64_t offset, const struct batch **ret);
+/* The same, but a compressed batch is only verified, and is returned in batch.compressed. */
+MUST_CHECK int plog_batch_stored(struct plog *p, int64_t offset, const struct batch **ret);
 /*
  * Where the damage begins, after plog_batch() gave -EIO for an offset, and where the log goes on
  * behind it: *ret_from (behind the offset, where cleaning left nothing in between) and *ret_next.

@@ -1,5 +1,5 @@
 /*
- * Look-ups by offset, position and time, and the cache of decoded batches.
+ * Look-ups by offset, position and time.
  */
 #include "store/log/plog_impl.h"
 
@@ -189,143 +189,9 @@ static int find(struct plog *p, uint32_t idx, const struct want *w, struct found
 	return 0;
 }
 
-/* The decoded form of a batch that the scan has checked. */
-static struct cached_batch *cache_get(struct batch_cache *c, uint64_t seed,
-				      const struct batch_head *h)
+static int decode(struct found *f, const struct batch **ret)
 {
-	for (unsigned i = 0; i < CACHE_SLOT_CNT; i++) {
-		struct cached_batch *b = &c->slots[i];
-
-		if (b->valid && b->seed == seed && b->meta_pos == h->meta_pos &&
-		    b->batch.head.base_offset == h->base_offset &&
-		    b->batch.head.values_hash == h->values_hash) {
-			b->tick = ++c->tick;
-			return b;
-		}
-	}
-	return NULL;
-}
-
-/* A slot for one more batch. What was used longest ago goes, until the bound is kept. */
-static struct cached_batch *cache_take(struct batch_cache *c)
-{
-	struct cached_batch *oldest;
-	size_t mem = 0;
-
-	for (unsigned i = 0; i < CACHE_SLOT_CNT; i++)
-		mem += c->slots[i].mem;
-	for (;;) {
-		oldest = NULL;
-		for (unsigned i = 0; i < CACHE_SLOT_CNT; i++) {
-			struct cached_batch *b = &c->slots[i];
-
-			if ((b->mem || mem <= CACHE_BYTES_MAX) &&
-			    (!oldest || b->tick < oldest->tick))
-				oldest = b;
-		}
-		if (mem <= CACHE_BYTES_MAX)
-			break;
-		mem -= oldest->mem;
-		cached_batch_fini(oldest);
-	}
-	oldest->valid = false;
-	return oldest;
-}
-
-static int cached_reserve(struct cached_batch *b, const struct batch_head *h)
-{
-	if (b->cap < h->cnt) {
-		free(b->recs);
-		free(b->value_pos);
-		b->cap = 0;
-		b->recs = malloc((size_t)h->cnt * sizeof(*b->recs));
-		b->value_pos = malloc(((size_t)h->cnt + 1) * sizeof(*b->value_pos));
-		if (!b->recs || !b->value_pos)
-			return -ENOMEM;
-		b->cap = h->cnt;
-	}
-	buf_reset(&b->desc);
-	buf_reset(&b->values);
-	if (buf_reserve(&b->desc, h->total_len) || buf_reserve(&b->values, h->data_len))
-		return -ENOMEM;
-	b->mem = b->desc.cap + b->values.cap + b->cap * (sizeof(*b->recs) + sizeof(*b->value_pos));
-	return 0;
-}
-
-void plog_value_positions(const struct batch_head *h, const struct record *recs, uint32_t *ret)
-{
-	uint32_t pos = 0;
-
-	for (uint32_t i = 0; i < h->cnt; i++) {
-		ret[i] = pos;
-		if (!(h->attr & BATCH_CONTROL))
-			pos += (recs[i].value_len == RECORD_NULL ? 0 : recs[i].value_len) + 1;
-	}
-	ret[h->cnt] = pos;
-}
-
-static int bad_values(struct segment *seg, const struct batch_head *h)
-{
-	return plog_set_fault(seg->plog, seg, SEGMENT_DATA, h->data_pos,
-			      "the values do not match their checksum");
-}
-
-/* Reads, checks and decodes a batch whose description the scan holds. */
-static int decode(struct plog *p, struct found *f, const struct batch **ret)
-{
-	const struct batch_head *h = &f->head;
-	struct segment *seg = f->seg;
-	struct cached_batch *b = cache_get(p->cache, seg->seed, h);
-	int fd, r;
-
-	if (b) {
-		*ret = &b->batch;
-		return 0;
-	}
-	fd = segment_fd(seg, SEGMENT_DATA);
-	if (fd < 0)
-		return fd;
-	p->cache->work += h->cnt + h->data_len / 64;
-	b = cache_take(p->cache);
-	r = cached_reserve(b, h);
-	if (r) {
-		cached_batch_fini(b);
-		return r;
-	}
-	buf_put(&b->desc, f->scan.desc, h->total_len);
-	r = segment_read_full(seg, b->values.data, h->data_len, h->data_pos);
-	if (r)
-		return r == -EBADMSG || r == -EIO ? bad_values(seg, h) : r;
-	b->values.len = h->data_len;
-	if (hash_xxh3(b->values.data, h->data_len) != h->values_hash ||
-	    format_get_records(b->desc.data, b->values.data, h, b->recs))
-		return bad_values(seg, h);
-	plog_value_positions(h, b->recs, b->value_pos);
-	b->batch = (struct batch){ .head = *h, .recs = b->recs, .value_pos = b->value_pos };
-	b->seed = seg->seed;
-	b->meta_pos = h->meta_pos;
-	b->tick = ++p->cache->tick;
-	b->valid = true;
-	*ret = &b->batch;
-	return 0;
-}
-
-/* The batch that holds offset, where the cache has it. */
-static const struct batch *cached_offset(struct plog *p, const struct segment *seg, int64_t offset)
-{
-	if (!p->cache || !seg->loaded || seg->bad_head)
-		return NULL;
-	for (unsigned i = 0; i < CACHE_SLOT_CNT; i++) {
-		struct cached_batch *b = &p->cache->slots[i];
-		const struct batch_head *h = &b->batch.head;
-
-		if (b->valid && b->seed == seg->seed && offset >= h->base_offset &&
-		    offset < h->base_offset + h->cnt) {
-			b->tick = ++p->cache->tick;
-			return &b->batch;
-		}
-	}
-	return NULL;
+	return segment_decode(&f->scan, &f->head, ret);
 }
 
 /* What every look-up begins with. */
@@ -345,7 +211,7 @@ uint64_t plog_work(const struct plog *p)
 	return p->cache ? p->cache->work : 0;
 }
 
-int plog_batch(struct plog *p, int64_t offset, const struct batch **ret)
+static int get_batch(struct plog *p, int64_t offset, bool expands, const struct batch **ret)
 {
 	struct want w = { .kind = WANT_OFFSET, .offset = offset };
 	struct found f;
@@ -355,43 +221,27 @@ int plog_batch(struct plog *p, int64_t offset, const struct batch **ret)
 	if (r)
 		return r;
 	idx = plog_seg_of_offset(p, offset);
-	*ret = cached_offset(p, p->segs[idx], offset);
-	if (*ret)
+	*ret = segment_cached_offset(p->segs[idx], offset);
+	if (*ret && (expands || !((*ret)->head.attr & BATCH_COMPRESSED)))
 		return 0;
 	if (p->cache)
 		p->cache->work += FIND_WORK;
 	r = find(p, idx, &w, &f);
 	if (r <= 0)
 		return r ? r : -ENODATA;
-	return decode(p, &f, ret);
+	if (!expands && f.head.attr & BATCH_COMPRESSED)
+		return segment_stored_batch(f.seg, &f.head, ret);
+	return decode(&f, ret);
 }
 
-/* A batch whose values do not hold: what its description says, which does. */
-static int decode_keys(struct plog *p, struct found *f, const struct batch **ret)
+int plog_batch(struct plog *p, int64_t offset, const struct batch **ret)
 {
-	const struct batch_head *h = &f->head;
-	struct cached_batch *b;
-	int r;
+	return get_batch(p, offset, true, ret);
+}
 
-	if (h->attr & BATCH_PLAIN)
-		return 0;
-	b = cache_take(p->cache); /* for nobody else: it does not become valid */
-	r = cached_reserve(b, h);
-	if (r) {
-		cached_batch_fini(b);
-		return r;
-	}
-	buf_put(&b->desc, f->scan.desc, h->total_len);
-	memset(b->values.data, '\n', h->data_len);
-	r = format_get_records(b->desc.data, b->values.data, h, b->recs);
-	if (r)
-		return r;
-	plog_value_positions(h, b->recs, b->value_pos);
-	b->batch = (struct batch){ .head = *h, .recs = b->recs, .value_pos = b->value_pos };
-	for (uint32_t i = 0; i < h->cnt; i++)
-		b->recs[i].value = NULL;
-	*ret = &b->batch;
-	return 0;
+int plog_batch_stored(struct plog *p, int64_t offset, const struct batch **ret)
+{
+	return get_batch(p, offset, false, ret);
 }
 
 int plog_pass_damage(struct plog *p, int64_t offset, int64_t *ret_from, int64_t *ret_next,
@@ -427,7 +277,7 @@ int plog_pass_damage(struct plog *p, int64_t offset, int64_t *ret_from, int64_t 
 	}
 	*ret_from = MAX(w.offset, f.head.base_offset);
 	*ret_next = f.head.base_offset + f.head.cnt;
-	return decode_keys(p, &f, ret);
+	return segment_decode_keys(&f.scan, &f.head, ret);
 }
 
 int plog_offset_to_pos(struct plog *p, int64_t offset, uint64_t *ret_pos)
@@ -455,26 +305,10 @@ int plog_offset_to_pos(struct plog *p, int64_t offset, uint64_t *ret_pos)
 		*ret_pos = f.head.plain_pos;
 		return 0;
 	}
-	r = decode(p, &f, &b);
+	r = decode(&f, &b);
 	if (!r)
 		*ret_pos = b->head.plain_pos + b->value_pos[offset - b->head.base_offset];
 	return r;
-}
-
-/* The record of the batch that holds position pos. */
-static uint32_t record_at(const struct batch *b, uint64_t pos)
-{
-	uint32_t lo = 0, hi = b->head.cnt;
-
-	while (hi - lo > 1) {
-		uint32_t mid = lo + (hi - lo) / 2;
-
-		if (b->value_pos[mid] <= pos - b->head.plain_pos)
-			lo = mid;
-		else
-			hi = mid;
-	}
-	return lo;
 }
 
 int plog_pos_to_offset(struct plog *p, uint64_t pos, int64_t *ret_offset)
@@ -503,9 +337,9 @@ int plog_pos_to_offset(struct plog *p, uint64_t pos, int64_t *ret_offset)
 		*ret_offset = r ? f.head.base_offset : p->next_offset;
 		return 0;
 	}
-	r = decode(p, &f, &b);
+	r = decode(&f, &b);
 	if (!r)
-		*ret_offset = b->head.base_offset + record_at(b, pos);
+		*ret_offset = b->head.base_offset + batch_record_at(b, pos);
 	return r;
 }
 
@@ -527,8 +361,8 @@ static bool cut_by_index(const struct segment *seg, uint64_t from, uint64_t to,
 }
 
 /* Within the batch that holds `to`. */
-static int cut_in_batch(struct plog *p, struct found *f, uint64_t from, int64_t from_off,
-			uint64_t to, struct batch_cut *ret)
+static int cut_in_batch(struct found *f, uint64_t from, int64_t from_off, uint64_t to,
+			struct batch_cut *ret)
 {
 	const struct batch_head *h = &f->head;
 	const struct batch *b;
@@ -546,10 +380,10 @@ static int cut_in_batch(struct plog *p, struct found *f, uint64_t from, int64_t 
 		ret->is_lines = true;
 		return 0;
 	}
-	r = decode(p, f, &b);
+	r = decode(f, &b);
 	if (r)
 		return r;
-	i = record_at(b, to);
+	i = batch_record_at(b, to);
 	if (b->head.plain_pos + b->value_pos[i] > from) {
 		ret->pos = b->head.plain_pos + b->value_pos[i];
 		ret->off = b->head.base_offset + i;
@@ -579,7 +413,7 @@ int plog_cut(struct plog *p, uint64_t from, int64_t from_off, uint64_t to, struc
 	if (r <= 0)
 		return r;
 	if (f.head.plain_pos < to)
-		return cut_in_batch(p, &f, from, from_off, to, ret);
+		return cut_in_batch(&f, from, from_off, to, ret);
 	ret->off = f.head.base_offset; /* or a gap begins there */
 	return 0;
 }
@@ -714,21 +548,6 @@ static int seg_of_time(struct plog *p, int64_t ts_ms, uint32_t *ret_idx)
 	return 0;
 }
 
-/* The first record of the batch, from min on, that is as late; -1: none. */
-static int64_t first_in_batch(const struct found *f, int64_t min, int64_t ts_ms)
-{
-	const struct batch_head *h = &f->head;
-	const uint8_t *entry = f->scan.desc + FORMAT_BATCH_LEN;
-
-	if (h->attr & BATCH_PLAIN)
-		return MAX(h->base_offset, min);
-	for (uint32_t i = 0; i < h->cnt; i++, entry += FORMAT_ENTRY_LEN)
-		if (h->base_offset + i >= min &&
-		    (int64_t)((uint64_t)h->base_ts_ms + le64_load(entry + 16)) >= ts_ms)
-			return h->base_offset + i;
-	return -1;
-}
-
 int plog_time_to_offset(struct plog *p, int64_t ts_ms, int64_t *ret_offset)
 {
 	struct want w = { .kind = WANT_TIME, .ts_ms = ts_ms, .offset = p->start_offset };
@@ -745,18 +564,15 @@ int plog_time_to_offset(struct plog *p, int64_t ts_ms, int64_t *ret_offset)
 	if (!r)
 		r = seg_of_time(p, ts_ms, &idx);
 	while (!r) {
-		int64_t offset;
-
 		r = find(p, idx, &w, &f);
 		if (r < 0)
 			return r;
-		offset = r ? first_in_batch(&f, w.offset, ts_ms) : p->next_offset;
-		if (offset >= 0) {
-			*ret_offset = offset;
-			return 0;
-		}
+		*ret_offset = r ? w.offset : p->next_offset;
+		r = r ? segment_match_time(&f.scan, &f.head, ts_ms, INT64_MAX, true, ret_offset)
+		      : 1;
+		if (r)
+			return MIN(r, 0);
 		w.offset = f.head.base_offset + f.head.cnt;
-		r = 0;
 	}
 	return r;
 }

@@ -5,6 +5,7 @@
 #ifndef TOPICFS_STORE_PLOG_IMPL_H
 #define TOPICFS_STORE_PLOG_IMPL_H
 
+#include "record/codec.h"
 #include "store/log/damage.h"
 #include "store/log/pack.h"
 #include "store/log/segment.h"
@@ -21,6 +22,7 @@
 struct cached_batch {
 	uint64_t seed, meta_pos, tick;
 	size_t mem; /* bytes that it holds */
+	/* For a compressed batch, these are the records' headers and the decompressed bytes. */
 	struct buf desc, values;
 	struct record *recs;
 	uint32_t *value_pos;
@@ -33,12 +35,22 @@ struct cached_batch {
 struct last_found {
 	uint64_t seed;	     /* of its segment; 0: none */
 	int64_t next_offset; /* behind it */
-	uint64_t meta_pos;   /* where its description ends */
-	struct buf meta;     /* descriptions around there */
-	uint64_t buf_pos;    /* where in the file they begin */
+	uint64_t next_pos;
+	uint64_t meta_pos; /* where its description ends */
+	struct buf meta;   /* descriptions around there */
+	uint64_t buf_pos;  /* where in the file they begin */
+};
+
+/* The part of a .data file that was last read for a compressed batch. */
+struct stored_window {
+	uint64_t seed, pos;
+	struct buf bytes;
+	struct batch batch; /* the result of segment_stored_batch() */
 };
 
 struct batch_cache {
+	struct stored_window stored;
+	struct codecs *codecs;
 	struct buf meta; /* the scanner's */
 	struct last_found last;
 	struct buf out_desc, out_values; /* of an append */
@@ -112,8 +124,15 @@ static inline uint64_t plog_seg_end(const struct plog *p, uint32_t idx)
 /* plog.c: what appends are made of. */
 
 /* Before anything is appended behind a description: the log is as it should be, and the active
- * segment is one that takes so many bytes. */
-MUST_CHECK int plog_prepare(struct plog *p, int64_t now_ms, uint64_t data_len, uint64_t meta_len);
+ * segment is one that takes a batch with the lengths in h. */
+MUST_CHECK int plog_prepare(struct plog *p, int64_t now_ms, const struct batch_head *h);
+/* Whether the active segment has room for more bytes, as stored and as expanded. */
+bool plog_has_room(const struct plog *p, uint64_t stored_len, uint64_t expanded_len);
+/* Appends a batch with the given .data bytes. h has all fields but its place and leader epoch. recs
+ * is as for format_put_batch(). */
+MUST_CHECK int plog_append_batch(struct plog *p, int64_t now_ms, struct batch_head *h,
+				 const struct record *recs, const void *data,
+				 struct plog_appended *ret);
 /* What an append came to: its error, after the files are as before, or not yet. */
 int plog_undone(struct plog *p, int err);
 /* Preallocates space in the active .data before a large write of len bytes. */
@@ -156,6 +175,27 @@ MUST_CHECK int plog_settle_lone_meta(struct plog *p, int64_t base, bool *ret_set
 MUST_CHECK int segment_extent(struct segment *seg, uint64_t end_pos, uint64_t pos, size_t max_len,
 			      struct plog_extent *ret, uint64_t *ret_next);
 
+/* plog_decode.c. The batches are borrowed from the cache. */
+
+/* Reads, verifies and decodes the scan's current batch. */
+MUST_CHECK int segment_decode(const struct meta_scan *s, const struct batch_head *h,
+			      const struct batch **ret);
+/* Decodes what the metadata says about a batch with corrupt values. *ret may be NULL. */
+MUST_CHECK int segment_decode_keys(const struct meta_scan *s, const struct batch_head *h,
+				   const struct batch **ret);
+/* Reads and verifies a compressed batch without decoding it. */
+MUST_CHECK int segment_stored_batch(struct segment *seg, const struct batch_head *h,
+				    const struct batch **ret);
+/* The cached batch with this offset, and the cached compressed batch with this position, or NULL.
+ */
+const struct batch *segment_cached_offset(const struct segment *seg, int64_t offset);
+const struct batch *segment_cached_compressed(const struct segment *seg, uint64_t pos);
+/* The index of the record that has this position. */
+uint32_t batch_record_at(const struct batch *b, uint64_t pos);
+/* Finds the first record of the scan's current batch, from *offset on, whose timestamp is in
+ * [min_ms, max_ms] or, unless `inside`, outside it. Returns 1 and sets *offset, or 0. */
+MUST_CHECK int segment_match_time(const struct meta_scan *s, const struct batch_head *h,
+				  int64_t min_ms, int64_t max_ms, bool inside, int64_t *offset);
 /* Where the values begin, relative to the first one, and, in ret[h->cnt], where they end. */
 void plog_value_positions(const struct batch_head *h, const struct record *recs, uint32_t *ret);
 

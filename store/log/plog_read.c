@@ -4,10 +4,17 @@
  * A granule of the index is checked as a whole, and a bit remembers it. The last one grows, so of
  * it a position is kept. Where a granule has damage, its whole batches are still given, one at a
  * time, checked at each read.
+ *
+ * A granule with a compressed batch is also read one batch at a time. The bytes of such a batch are
+ * copied from the cache of decoded batches.
  */
 #include "store/log/plog_impl.h"
 
 #include <errno.h>
+
+/* Set in plog_extent.file_pos for a compressed batch. The rest is a position in the partition file.
+ */
+#define POS_DECODED (1ULL << 63)
 
 /* A window over .data: what was read last. */
 struct window {
@@ -107,6 +114,21 @@ static uint64_t granule_checked(const struct segment *seg, uint32_t idx)
 	return g.plain;
 }
 
+/* The position in .data for one in a granule without compressed batches. */
+static uint64_t granule_data_pos(const struct segment *seg, uint32_t idx, uint64_t plain)
+{
+	return seg->index.entries[idx].data_pos + (plain - seg->index.entries[idx].plain_pos);
+}
+
+/* False does not prove that the granule has no compressed batch. */
+static bool granule_is_compressed(const struct segment *seg, uint32_t idx)
+{
+	const struct index *x = &seg->index;
+	const struct index_entry *end = idx + 1 < x->cnt ? &x->entries[idx + 1] : &x->next;
+
+	return granule_data_pos(seg, idx, end->plain_pos) != end->data_pos;
+}
+
 /* Marks the granule up to and with the batch. */
 static int granule_mark(struct segment *seg, uint32_t idx, const struct granule *g,
 			const struct batch_head *h)
@@ -121,7 +143,7 @@ static int granule_mark(struct segment *seg, uint32_t idx, const struct granule 
 
 /*
  * Checks granules from idx on until `want` (relative to base_pos) is passed or the index ends. 0;
- * -EBADMSG: one of them has damage (those before it are marked).
+ * -EBADMSG: one of them has damage or a compressed batch (those before it are marked).
  */
 static int check_granules(struct segment *seg, struct batch_cache *c, uint32_t idx, uint64_t want)
 {
@@ -141,7 +163,8 @@ static int check_granules(struct segment *seg, struct batch_cache *c, uint32_t i
 	meta_scan_init(&s, seg, &c->meta, g.meta, g_last.meta_end);
 	s.strict = true;
 	while ((r = meta_scan_next(&s, &h)) > 0) {
-		if (h.plain_pos != seg->base_pos + plain || h.data_pos != plain ||
+		if (h.attr & BATCH_COMPRESSED || h.plain_pos != seg->base_pos + plain ||
+		    h.data_pos != granule_data_pos(seg, idx, plain) ||
 		    h.data_pos + h.data_len > data_end)
 			return -EBADMSG;
 		plain += h.plain_len;
@@ -164,10 +187,17 @@ static void fill_extent(struct segment *seg, uint64_t pos, uint64_t file_pos, ui
 {
 	*ret = (struct plog_extent){
 		.seg = seg,
-		.fd = seg->is_packed ? -1 : seg->data_fd,
+		.fd = seg->is_packed || file_pos & POS_DECODED ? -1 : seg->data_fd,
 		.file_pos = file_pos,
 		.len = MIN(len, max_len),
 	};
+}
+
+static void fill_decoded(struct segment *seg, const struct batch *b, uint64_t pos, size_t max_len,
+			 struct plog_extent *ret)
+{
+	fill_extent(seg, pos, pos | POS_DECODED, b->head.plain_pos + b->head.plain_len - pos,
+		    max_len, ret);
 }
 
 /* One batch at a time: behind damage, and where the plain file has holes. */
@@ -183,9 +213,14 @@ static int extent_by_batch(struct segment *seg, struct batch_cache *c, uint32_t 
 	struct meta_scan s;
 	struct batch_head h;
 	bool gap = false;
+	const struct batch *b = segment_cached_compressed(seg, pos);
 	int r;
 
-	meta_scan_init(&s, seg, &c->meta, meta, x->next.meta_pos);
+	if (b) {
+		fill_decoded(seg, b, pos, max_len, ret);
+		return 0;
+	}
+	meta_scan_go_on(&s, seg, c->last.next_pos == pos ? c->last.next_offset : -1, meta);
 	while ((r = meta_scan_next(&s, &h)) > 0) {
 		gap = s.gap;
 		if (pos < h.plain_pos + h.plain_len)
@@ -204,6 +239,13 @@ static int extent_by_batch(struct segment *seg, struct batch_cache *c, uint32_t 
 		*ret_next = r ? h.plain_pos : end_pos;
 		return -ENXIO;
 	}
+	if (h.attr & BATCH_COMPRESSED) {
+		meta_scan_found(&s, &h);
+		r = segment_decode(&s, &h, &b);
+		if (!r)
+			fill_decoded(seg, b, pos, max_len, ret);
+		return r;
+	}
 	r = check_batch(seg, c, &w, &h, h.data_pos + h.data_len);
 	if (r)
 		return r;
@@ -218,7 +260,7 @@ int segment_extent(struct segment *seg, uint64_t end_pos, uint64_t pos, size_t m
 	struct plog *p = seg->plog;
 	struct batch_cache *c = plog_cache(p);
 	const struct index *x = &seg->index;
-	uint64_t rel = pos - seg->base_pos, to;
+	uint64_t rel = pos - seg->base_pos, to, data_pos;
 	uint32_t idx;
 	int r;
 
@@ -242,7 +284,7 @@ int segment_extent(struct segment *seg, uint64_t end_pos, uint64_t pos, size_t m
 	}
 	idx = index_find_pos(x, rel);
 	/* An index that was built over a damaged begin starts behind it. */
-	if (seg->generation || rel < x->entries[idx].plain_pos)
+	if (seg->generation || rel < x->entries[idx].plain_pos || granule_is_compressed(seg, idx))
 		return extent_by_batch(seg, c, idx, end_pos, pos, max_len, ret, ret_next);
 	to = granule_checked(seg, idx);
 	if (to <= rel) {
@@ -255,6 +297,7 @@ int segment_extent(struct segment *seg, uint64_t end_pos, uint64_t pos, size_t m
 		if (to <= rel)
 			return extent_by_batch(seg, c, idx, end_pos, pos, max_len, ret, ret_next);
 	}
+	data_pos = granule_data_pos(seg, idx, rel);
 	while (to - rel < max_len && idx + 1 < x->cnt && to == x->entries[idx + 1].plain_pos) {
 		uint64_t next = granule_checked(seg, ++idx);
 
@@ -262,7 +305,7 @@ int segment_extent(struct segment *seg, uint64_t end_pos, uint64_t pos, size_t m
 			break;
 		to = next;
 	}
-	fill_extent(seg, pos, rel, to - rel, max_len, ret);
+	fill_extent(seg, pos, data_pos, to - rel, max_len, ret);
 	return 0;
 }
 
@@ -338,11 +381,49 @@ int plog_extent_held(struct segment *seg, uint64_t pos, size_t max_len, struct p
 	return segment_extent(seg, seg->gone_end_pos, pos, max_len, ret, &next);
 }
 
+/* Copies the values from pos on, each with its newline. */
+static void copy_values(const struct batch *b, uint64_t pos, uint8_t *out, size_t len)
+{
+	uint32_t i = batch_record_at(b, pos);
+	size_t skipped = pos - b->head.plain_pos - b->value_pos[i];
+
+	PRE(pos + len <= b->head.plain_pos + b->head.plain_len);
+	for (const uint8_t *end = out + len; out < end; i++, skipped = 0) {
+		size_t n = MIN(b->value_pos[i + 1] - b->value_pos[i] - 1 - skipped,
+			       (size_t)(end - out));
+
+		if (n)
+			memcpy(out, b->recs[i].value + skipped, n);
+		out += n;
+		if (out < end)
+			*out++ = '\n';
+	}
+}
+
+static int read_decoded(const struct plog_extent *e, void *buf)
+{
+	uint64_t pos = e->file_pos & ~POS_DECODED, next;
+	struct plog_extent again;
+	const struct batch *b;
+	/* Other reads may have evicted the batch. */
+	int r = segment_extent(e->seg, pos + 1, pos, 1, &again, &next);
+
+	if (r)
+		return r;
+	b = segment_cached_compressed(e->seg, pos);
+	ASSERT(b);
+	copy_values(b, pos, buf, e->len);
+	return 0;
+}
+
 int plog_extent_read(struct plog *p, const struct plog_extent *e, void *buf)
 {
-	int r = e->fd >= 0 ? disk_read_full(p->disk, e->fd, buf, e->len, e->file_pos)
-			   : segment_read_full(e->seg, buf, e->len, e->file_pos);
+	int r;
 
+	if (e->file_pos & POS_DECODED)
+		return read_decoded(e, buf);
+	r = e->fd >= 0 ? disk_read_full(p->disk, e->fd, buf, e->len, e->file_pos)
+		       : segment_read_full(e->seg, buf, e->len, e->file_pos);
 	if (r == -EIO)
 		return not_given(e->seg, e->file_pos);
 	return r == -EBADMSG ? plog_set_fault(p, e->seg, SEGMENT_DATA, e->file_pos,

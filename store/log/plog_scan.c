@@ -35,6 +35,7 @@ void meta_scan_found(const struct meta_scan *s, const struct batch_head *h)
 
 	last->seed = s->seg->seed;
 	last->next_offset = h->base_offset + h->cnt;
+	last->next_pos = h->plain_pos + h->plain_len;
 	last->meta_pos = s->pos;
 	last->buf_pos = s->buf_pos;
 }
@@ -198,9 +199,12 @@ int plog_add_placeholder(struct plog *p, int64_t base)
 	uint32_t idx =
 		p->seg_cnt && base > p->segs[0]->base_offset ? plog_seg_of_offset(p, base) + 1 : 0;
 	struct segment *prev = idx ? p->segs[idx - 1] : NULL, **segs, *seg;
+	uint64_t base_pos = p->start_pos;
 	int r = prev ? segment_load(prev) : 0;
 
 	PRE(base < p->next_offset && (!prev || prev->base_offset < base));
+	if (!r && prev)
+		r = segment_find_end(prev, &base_pos);
 	if (r)
 		return r;
 	segs = realloc(p->segs, (p->seg_cnt + 1) * sizeof(struct segment *));
@@ -212,9 +216,9 @@ int plog_add_placeholder(struct plog *p, int64_t base)
 	if (!seg)
 		return -ENOMEM;
 	seg->loaded = seg->sized = seg->bad_head = seg->is_suspect = true;
-	seg->base_pos = prev ? prev->base_pos + prev->data_len : p->start_pos;
-	/* A compacted segment extends further than its values are long. */
-	if (prev && prev->generation && !segment_index(prev, prev->meta_len))
+	seg->base_pos = base_pos;
+	/* The index also covers the batches after corrupt metadata. */
+	if (prev && !prev->bad_head && !segment_index(prev, prev->meta_len))
 		seg->base_pos = MAX(seg->base_pos, prev->base_pos + prev->index.next.plain_pos);
 	memmove(segs + idx + 1, segs + idx, (p->seg_cnt++ - idx) * sizeof(struct segment *));
 	segs[idx] = seg;
@@ -281,6 +285,8 @@ void batch_cache_trim(struct batch_cache *c)
 	buf_fini(&c->last.meta);
 	buf_fini(&c->out_desc);
 	buf_fini(&c->out_values);
+	buf_fini(&c->stored.bytes);
+	codecs_free(c->codecs);
 	free(c->chunk);
 	hash_run_free(c->run);
 	for (unsigned i = 0; i < CACHE_SLOT_CNT; i++)

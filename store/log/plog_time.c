@@ -4,7 +4,7 @@
  * Most logs are in order, except after a brief clock error or if producers set their own
  * timestamps. The search therefore skips each segment whose time bounds (index.h) exclude a match.
  * Within a segment, it skips what the index and the order of the batches exclude. It scans the
- * batch metadata of the rest, and never reads values.
+ * batch metadata of the rest, and decodes only the compressed batches that span a bound.
  */
 #include "store/log/plog_impl.h"
 
@@ -12,11 +12,6 @@
 
 /* Cost of reading a segment's bounds. The unit of work is one batch metadata entry. */
 #define BOUNDS_WORK 64U
-
-static bool is_inside(const struct time_span *t, int64_t ts_ms)
-{
-	return ts_ms >= t->from_ms && ts_ms < t->to_ms;
-}
 
 /* Whether a record with a timestamp in [min_ms, max_ms] could match. */
 static bool may_hold(int64_t min_ms, int64_t max_ms, const struct time_span *t, bool inside)
@@ -77,23 +72,12 @@ static int bounds_get(struct plog *p, uint32_t idx, struct index_times *ret)
 	return r;
 }
 
-/* Returns the offset of the batch's first matching record at or after `off`, or -1. */
-static int64_t find_in_batch(const struct meta_scan *s, const struct batch_head *h,
-			     const struct time_span *t, bool inside, int64_t off)
+static int find_in_batch(const struct meta_scan *s, const struct batch_head *h,
+			 const struct time_span *t, bool inside, int64_t *off)
 {
-	const uint8_t *entry = s->desc + FORMAT_BATCH_LEN;
-
-	if (!may_hold(h->base_ts_ms, h->max_ts_ms, t, inside))
-		return -1;
-	if (h->attr & BATCH_PLAIN)
-		return MAX(h->base_offset, off);
-	for (uint32_t i = 0; i < h->cnt; i++, entry += FORMAT_ENTRY_LEN) {
-		int64_t ts = (int64_t)((uint64_t)h->base_ts_ms + le64_load(entry + 16));
-
-		if (h->base_offset + i >= off && is_inside(t, ts) == inside)
-			return h->base_offset + i;
-	}
-	return -1;
+	if (t->from_ms >= t->to_ms)
+		return segment_match_time(s, h, INT64_MIN, INT64_MAX, !inside, off);
+	return segment_match_time(s, h, t->from_ms, t->to_ms - 1, inside, off);
 }
 
 /* Searches from *off. Returns 1 if *off now is a matching record, 0 if the segment has no match, or
@@ -121,15 +105,13 @@ static int find_in_segment(struct plog *p, struct segment *seg, const struct ind
 		at = MAX(at, ahead);
 	meta_scan_init(&s, seg, &p->cache->meta, x->entries[at].meta_pos, seg->meta_len);
 	while ((r = meta_scan_next(&s, &h)) > 0) {
-		int64_t found;
-
 		p->cache->work++;
 		if (h.base_offset + h.cnt <= *off)
 			continue;
-		found = find_in_batch(&s, &h, t, inside, *off);
-		*off = found < 0 ? h.base_offset + h.cnt : found;
-		if (found >= 0)
-			return 1;
+		r = find_in_batch(&s, &h, t, inside, off);
+		if (r)
+			return r;
+		*off = h.base_offset + h.cnt;
 		if (!b->is_mixed && inside && h.base_ts_ms >= t->to_ms)
 			return 0;
 		/* In an ordered segment, no later record is older than the window's start. */

@@ -19,8 +19,7 @@ void rewrite_fini(struct rewrite *w)
 {
 	segment_unref(w->seg);
 	w->seg = NULL;
-	buf_fini(&w->out.meta);
-	buf_fini(&w->out.data);
+	clean_out_fini(&w->out);
 }
 
 static void new_meta_path(const struct rewrite *w, char ret[SEGMENT_PATH_MAX])
@@ -95,6 +94,8 @@ int rewrite_flush(struct rewrite *w)
 	struct clean_out *out = &w->out;
 	int r = buf_err(&out->meta) ? buf_err(&out->meta) : buf_err(&out->data);
 
+	if (!r && MAX(out->meta_pos, out->data_pos) > UINT32_MAX)
+		r = -EOVERFLOW;
 	if (!r && out->data.len)
 		r = disk_write(w->p->disk, w->seg->data_fd, out->data.data, out->data.len,
 			       w->data_done);

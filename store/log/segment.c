@@ -216,6 +216,27 @@ static int lengths(struct segment *seg)
 	return r || !seg->is_packed ? r : segment_unpacked_len(seg);
 }
 
+int segment_find_end(struct segment *seg, uint64_t *ret_pos)
+{
+	uint64_t pos = seg->base_pos, data_end = 0;
+	struct buf meta = { 0 };
+	struct meta_scan s;
+	struct batch_head h;
+	int r = 0;
+
+	meta_scan_init(&s, seg, &meta, FORMAT_HEAD_LEN, seg->meta_len);
+	s.strict = true;
+	while (!seg->bad_head && (r = meta_scan_next(&s, &h)) > 0) {
+		pos = h.plain_pos + h.plain_len;
+		data_end = h.data_pos + h.data_len;
+	}
+	buf_fini(&meta);
+	if (r && r != -EBADMSG && r != -EIO)
+		return r;
+	*ret_pos = pos + seg->data_len - MIN(data_end, seg->data_len);
+	return 0;
+}
+
 /* Where the head is damaged: the position follows from the neighbours. */
 static int work_out_base_pos(struct segment *seg)
 {
@@ -230,10 +251,7 @@ static int work_out_base_pos(struct segment *seg)
 	}
 	prev = p->segs[idx - 1];
 	r = segment_load(prev);
-	if (r)
-		return r;
-	seg->base_pos = prev->base_pos + prev->data_len;
-	return 0;
+	return r ? r : segment_find_end(prev, &seg->base_pos);
 }
 
 static int take_head(struct segment *seg, const struct segment_head *h)
@@ -651,6 +669,15 @@ void segment_index_batch(struct segment *seg, const struct batch_head *h)
 	/* The granule that was the last one is closed, and had been checked to its end. */
 	if (segment_set_verified(seg, x->cnt - 2))
 		seg->tail_meta = 0;
+}
+
+void segment_add_batch(struct segment *seg, const struct batch_head *h)
+{
+	seg->meta_len += h->total_len;
+	seg->data_len += h->data_len;
+	seg->saved_len += (int64_t)h->plain_len - h->data_len;
+	seg->sections_len += h->sections_len;
+	segment_index_batch(seg, h);
 }
 
 int segment_set_verified(struct segment *seg, uint32_t granule)

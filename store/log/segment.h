@@ -72,6 +72,10 @@ struct segment {
 	struct pack *pack;   /* its frames; owned; NULL: not read yet */
 	uint64_t meta_alloc, data_alloc; /* there is room up to here; 0: not known */
 	uint64_t write_seq, synced_seq;
+	/* For the active segment's compressed batches: the sum of plain_len - data_len as it was
+	 * last known, and an estimate of the sum of sections_len. */
+	int64_t saved_len;
+	uint64_t sections_len;
 
 	struct index index;
 	bool index_tried;   /* by segment_index_wake() */
@@ -115,6 +119,11 @@ MUST_CHECK int segment_load_ours(struct segment *seg);
 MUST_CHECK int segment_peek(struct segment *seg, bool *ret_is_there);
 /* How long the files are; of packed values that is packed_len alone. */
 MUST_CHECK int segment_size(struct segment *seg);
+/* Finds where the records of a loaded segment end in the partition file. It reads all batch
+ * metadata, and estimates the length of what follows corruption. */
+MUST_CHECK int segment_find_end(struct segment *seg, uint64_t *ret_pos);
+/* Counts a batch that has been written to both files, and indexes it. */
+void segment_add_batch(struct segment *seg, const struct batch_head *h);
 /* What the values take on the disk. */
 static inline uint64_t segment_data_size(const struct segment *seg)
 {

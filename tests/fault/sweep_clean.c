@@ -14,6 +14,7 @@
 #include "base/log.h"
 #include "store/log/segment.h"
 #include "store/store.h"
+#include "tests/lib/mixed_batches.h"
 #include "tests/lib/part.h"
 #include "tests/sim/lib/simdisk.h"
 
@@ -173,7 +174,7 @@ static void step_append(struct run *r)
 			recs[i].value_len = RECORD_NULL;
 	}
 	r->tried = r->appended + cnt;
-	err = store_append_records(r->store, r->log, r->now_ms, recs, cnt, NULL, &a);
+	err = append_mixed(r->store, r->log, r->now_ms, recs, cnt, (uint64_t)r->appended, &a);
 	if (err) {
 		r->failed = true;
 		return;

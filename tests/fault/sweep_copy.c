@@ -11,6 +11,7 @@
  */
 #include "base/log.h"
 #include "store/copy.h"
+#include "tests/lib/mixed_batches.h"
 #include "tests/lib/part.h"
 #include "tests/sim/lib/simdisk.h"
 
@@ -151,7 +152,7 @@ static void step_append(struct run *r, unsigned i, bool as_record)
 			      .value_len = len - 1,
 			      .key = (const uint8_t *)"key",
 			      .key_len = 3,
-			      .timestamp_ms = -1 };
+			      .timestamp_ms = r->now_ms };
 	struct plog_appended a;
 	int err;
 
@@ -161,7 +162,7 @@ static void step_append(struct run *r, unsigned i, bool as_record)
 	m->tried = m->end + 1;
 	r->plogs[i]->leader_epoch = m->epoch;
 	if (as_record)
-		err = store_append_records(r->store, r->plogs[i], r->now_ms, &rec, 1, NULL, &a);
+		err = append_mixed(r->store, r->plogs[i], r->now_ms, &rec, 1, (uint64_t)m->end, &a);
 	else
 		err = store_append_lines(r->store, r->plogs[i], r->now_ms, &iov, 1, len, 1,
 					 rnd(r) % 4, &a);

@@ -12,6 +12,7 @@
 #include "base/log.h"
 #include "store/log/segment.h"
 #include "store/store.h"
+#include "tests/lib/mixed_batches.h"
 #include "tests/lib/part.h"
 #include "tests/sim/lib/simdisk.h"
 
@@ -197,7 +198,9 @@ static void step_record(struct run *r, unsigned i)
 	struct model *m = &r->model[i];
 	char buf[512];
 	struct plog_appended a;
-	struct record rec = { .key = (const uint8_t *)"key", .key_len = 3, .timestamp_ms = -1 };
+	struct record rec = { .key = (const uint8_t *)"key",
+			      .key_len = 3,
+			      .timestamp_ms = r->now_ms };
 	int err;
 
 	if (m->tried + 1 > RECORDS_MAX)
@@ -206,7 +209,7 @@ static void step_record(struct run *r, unsigned i)
 	rec.value = (const uint8_t *)buf;
 	rec.value_len = m->len[m->appended] - 1;
 	m->tried = m->appended + 1;
-	err = store_append_records(r->store, r->plogs[i], r->now_ms, &rec, 1, NULL, &a);
+	err = append_mixed(r->store, r->plogs[i], r->now_ms, &rec, 1, (uint64_t)m->appended, &a);
 	if (err) {
 		r->failed = true;
 		return;

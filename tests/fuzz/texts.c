@@ -18,7 +18,7 @@ static void check_meta(const char *text, size_t len)
 	int r = texts_get_meta(text, len, &m, &pos);
 
 	CHECK(pos <= len);
-	CHECK(!r || r == -EBADMSG || (r == -EPROTONOSUPPORT && m.version > 1));
+	CHECK(!r || r == -EBADMSG || (r == -EPROTONOSUPPORT && m.version > 2));
 	/* Where it does not hold, a line begins. */
 	CHECK(!pos || text[pos - 1] == '\n');
 	if (r)

@@ -2,7 +2,7 @@
  * Fuzzes the codecs. The first byte selects the codec; the rest is the data. It is decompressed as
  * it is, and must then survive a round trip through the same contexts.
  */
-#include "gateway/kafka/relay/codec.h"
+#include "record/codec.h"
 
 #include "tests/lib/fuzz.h"
 

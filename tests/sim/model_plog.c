@@ -6,6 +6,7 @@
  */
 #include "tests/sim/model_plog.h"
 
+#include "tests/lib/mixed_batches.h"
 #include "tests/lib/seeds.h"
 
 #define OPS 120U
@@ -179,7 +180,7 @@ static void do_append_records(struct model *m)
 			recs[i].headers_len = (uint32_t)headers.len;
 		}
 	}
-	r = plog_append_records(&m->log, m->now_ms, recs, cnt, NULL, &a);
+	r = append_mixed(NULL, &m->log, m->now_ms, recs, cnt, m->rng, &a);
 	if (!gave_up(m, r)) {
 		CHECK_EQ(m, a.base_offset, m->cnt);
 		CHECK_EQ(m, a.pos, m->end_pos);

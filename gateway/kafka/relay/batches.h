@@ -5,9 +5,9 @@
 #ifndef TOPICFS_KAFKA_BATCHES_H
 #define TOPICFS_KAFKA_BATCHES_H
 
-#include "gateway/kafka/relay/codec.h"
 #include "gateway/kafka/relay/frame.h"
 #include "protocol/socket.h"
+#include "record/codec.h"
 
 /* Verifies and decompresses the batches of a Produce request, sets their verdicts, and sets
  * request->recovery. Returns 0, -EBADMSG if the request is malformed, or -ENOMEM. */

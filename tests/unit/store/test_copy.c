@@ -74,7 +74,7 @@ static void check_reader(struct plog *p, const struct buf *b)
 		const struct batch *own;
 
 		assert_in_range(r.head.cnt, 1, ARRAY_CNT(recs));
-		assert_int_equal(copy_reader_records(&r, recs, value_pos), 0);
+		assert_int_equal(copy_reader_records(&r, NULL, recs, value_pos), 0);
 		assert_int_equal(plog_batch(p, r.head.base_offset, &own), 0);
 		assert_int_equal(r.head.cnt, own->head.cnt);
 		for (uint32_t i = 0; i < r.head.cnt; i++)

@@ -1,3 +1,4 @@
+#include "tests/lib/mixed_batches.h"
 #include "tests/unit/store/plog_fixture.h"
 
 #define CNT 3000U
@@ -36,7 +37,7 @@ static void fill_times(struct bench *b, uint32_t jitter)
 						   .value_len = 5,
 						   .key_len = RECORD_NULL };
 		}
-		assert_int_equal(plog_append_records(&b->log, 5, recs, cnt, NULL, &a), 0);
+		assert_int_equal(append_mixed(NULL, &b->log, 5, recs, cnt, i, &a), 0);
 		i += cnt;
 	}
 }

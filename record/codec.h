@@ -1,6 +1,6 @@
 /* Compresses and decompresses the records of a batch with gzip, snappy, lz4 and zstd. */
-#ifndef TOPICFS_KAFKA_CODEC_H
-#define TOPICFS_KAFKA_CODEC_H
+#ifndef TOPICFS_RECORD_CODEC_H
+#define TOPICFS_RECORD_CODEC_H
 
 #include "base/buf.h"
 #include "base/word.h"

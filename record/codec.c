@@ -1,4 +1,4 @@
-#include "gateway/kafka/relay/codec.h"
+#include "record/codec.h"
 
 #include <endian.h>
 #include <errno.h>
