@@ -2,7 +2,7 @@ fuzz_TESTS := $(addprefix tests/fuzz/, batch.c broker_config.c checkpoint.c copy
 	files.c filter.c frame.c group_config.c group_file.c group_record.c headers.c index.c \
 	journal.c json.c json_text.c kafka_call.c loan.c message.c metadata_cmd.c \
 	metadata_snapshot.c name.c plog.c producer.c queue.c record_wire.c request.c rfc3339.c \
-	acls.c bucket.c id_scope.c roster.c schema.c schema_convert.c \
+	acls.c bucket.c compressed.c id_scope.c roster.c schema.c schema_convert.c \
 	schema_text.c segment_head.c sequences.c stream.c texts.c tier.c \
 	quotas.c topic_config.c transaction_record.c unpack.c users.c view.c wire.c)
 # Individual decoders, listed here because building their whole folders with clang is slow.

@@ -2,6 +2,7 @@
 """A second reader of a data directory, written from docs/disk-format.md and nothing else.
 
     reader.py DIR     prints what `topicfs dump DIR` prints: batches, records, commands, snapshots
+    reader.py DIR TOPIC...     prints only these topics
 
 It recovers in memory where the directory was not shut down cleanly. A check that fails ends it with
 a sentence. For small directories: everything is held in memory.
@@ -15,12 +16,13 @@ import struct
 import sys
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
+import kafka_batch  # noqa: E402
 from xxh3 import xxh3_64  # noqa: E402
 
 NULL = 0xFFFFFFFF
 METADATA_ID = bytes(15) + b"\1"
-ATTRIBUTES = ["plain", "log_append_time", "transactional", "control"]
-PLAIN, CONTROL = 1, 8
+ATTRIBUTES = ["plain", "log_append_time", "transactional", "control", "compressed"]
+PLAIN, CONTROL, COMPRESSED = 1, 8, 16
 
 
 class Bad(Exception):
@@ -66,7 +68,7 @@ def read_properties(text):
         above = text[:text.rindex(b"checksum=")]
         need(lines[3] == f"checksum={xxh3_64(above):016x}", "meta.properties", "checksum")
     values = dict(line.split("=", 1) for line in lines)
-    need(values["version"] == "1", "version", values["version"])
+    need(values["version"] in ("1", "2"), "version", values["version"])
     return get_id(values["cluster.id"]), get_id(values["directory.id"])
 
 
@@ -188,9 +190,11 @@ def read_batch(meta, at, seed):
         return None
     (magic, version, length, check, total, table, keys, cnt, own, values_hash, base, plain_pos,
      data_pos, plain_len, data_len, base_ts, max_ts, producer, sequence, epoch, attr, leader,
-     zero) = BATCH.unpack_from(meta, at)
+     last) = BATCH.unpack_from(meta, at)
     if (magic, version, length, own) != (b"TFSB", 1, 120, at) or total != 120 + table + keys or \
-            at + total > len(meta) or plain_len != data_len or zero >> 8 or not cnt:
+            at + total > len(meta) or not cnt:
+        return None
+    if total != 120 if attr & COMPRESSED else plain_len != data_len or last >> 8:
         return None
     if check != xxh3_64(meta[at + 16:at + total], seed):
         return None
@@ -198,7 +202,8 @@ def read_batch(meta, at, seed):
             "base": base, "plain_pos": plain_pos, "data_pos": data_pos, "data_len": data_len,
             "base_ts": base_ts, "max_ts": max_ts, "producer": producer, "sequence": sequence,
             "epoch": epoch, "leader": leader, "table": meta[at + 120:at + 120 + table],
-            "keys": meta[at + 120 + table:at + total]}
+            "keys": meta[at + 120 + table:at + total],
+            "plain_len": plain_len, "codec": last & 255, "sections_len": last >> 8}
 
 
 def headers_json(data):
@@ -222,6 +227,13 @@ def put_bytes(record, name, data):
 
 def records_of(b, values):
     """(value, key, headers, timestamp) of each record."""
+    if b["attr"] & COMPRESSED:
+        out = kafka_batch.records(values, b["codec"])
+        need((b["cnt"], b["plain_len"], b["sections_len"], b["base_ts"], b["max_ts"]) == (
+            len(out), sum(len(r[0] or b"") + 1 for r in out),
+            sum(24 + len(r[1] or b"") + len(r[2]) for r in out),
+            min(r[3] for r in out), max(r[3] for r in out)), "compressed batch")
+        return out
     if b["attr"] & PLAIN:
         lines = values.split(b"\n")
         need(lines.pop() == b"" and len(lines) == b["cnt"], "plain lines")
@@ -356,7 +368,7 @@ class Partition:
                 if not whole:
                     break
                 batches.append(b)
-                offset, plain = b["base"] + b["cnt"], b["plain_pos"] + b["data_len"]
+                offset, plain = b["base"] + b["cnt"], b["plain_pos"] + b["plain_len"]
                 at, data_at = at + b["total"], data_at + b["data_len"]
             below = floor and (base < floor[0] and at != len(meta) or
                                base == floor[0] and at < floor[1])
@@ -389,6 +401,8 @@ def batch_json(p, base, b):
            "leader_epoch": b["leader"], "producer_id": b["producer"],
            "producer_epoch": b["epoch"], "base_sequence": b["sequence"],
            "values_hash": f"{b['values_hash']:016x}", "crc_ok": True}
+    if b["attr"] & COMPRESSED:
+        out.update(plain_len=b["plain_len"], codec=b["codec"])
     return out
 
 
@@ -573,7 +587,7 @@ def put_back(ring, partitions, floors):
                 p.put_back(e["numbers"][0], e["file"], e["numbers"][1], e["bytes"])
 
 
-def main(path):
+def main(path, *topics):
     top, partitions = read_dir(path)
     read_properties(top["meta.properties"])
     checkpoint = read_checkpoint(top["checkpoint"])
@@ -588,6 +602,8 @@ def main(path):
             put_back(ring, partitions, floors)
     debts = read_debts(top["debts"]) if marker is None else []
     for p in partitions:
+        if topics and p.topic not in topics:
+            continue
         entry = checkpoint["entries"].get((p.id, p.number), {"flags": 0, "start": 0})
         exact = marker is not None and entry["flags"] & 1
         print_partition(p, p.walk(entry["start"], floors.get((p.id, p.number)), exact, debts))
@@ -595,7 +611,7 @@ def main(path):
 
 if __name__ == "__main__":
     try:
-        main(sys.argv[1])
+        main(*sys.argv[1:])
     except Bad as e:
         print(f"reader.py: {e}", file=sys.stderr)
         sys.exit(1)

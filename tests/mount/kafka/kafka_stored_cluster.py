@@ -1,0 +1,87 @@
+#!/usr/bin/env python3
+"""Compressed batches in a cluster: replicas, forwarded appends, client-only mounts of this release
+and of a5058bed, repair, and tiered storage."""
+from three import *
+from buckets import as_options
+from clients import Kafka
+from corrupt import flip
+from kafka_wire import Connection, fetch_body
+from twins import *
+
+STORE = f"{CASE_DIR}/store"
+
+
+def has_all(node):
+    try:
+        data = on_disk(node.data, "kept")
+    except FileNotFoundError:  # a repair is replacing the file
+        return False
+    return all(body in data for body in bodies)
+
+
+def check(node):
+    end = leader.status("kept")[0]["end"]
+    wait_until(lambda: all(node.status(name)[0]["end"] == end for name in TWINS))
+    assert_same(node.mnt)
+
+
+allow_log("kept-0.* (do|does) not match (their|its) checksum")
+os.mkdir(STORE)
+cluster = Cluster(*as_options(
+    f"remote.storage.url=file://{STORE}", "compression.type=producer", "log.scrub.interval.ms=300",
+    "log.cleaner.backoff.ms=20", "log.retention.check.interval.ms=100"))
+# An older mount can only use a cluster that was upgraded.
+cluster[3].install(release("a5058bed"))
+with cluster:
+    for twin, setting in TWINS.items():
+        cluster[1].append("cluster/control",
+                          f"create {twin} segment.bytes=30000 {setting}\n".encode())
+        cluster.wait_in_sync(twin)
+    cluster[3].install(TOPICFS)
+    cluster[3].reload()
+    wait_until(lambda: all(b"\ntopicfs_wire_version 9\n" in n.read("metrics") for n in cluster), 30)
+    cluster.wait_in_sync("kept")
+    leader = cluster[int(cluster[1].status("kept")[0]["leader"])]
+    follower, other = (node for node in cluster if node is not leader)
+    ports = [node.port for node in cluster]
+
+    with Mount("client", ports, "--set", "compression.type=producer") as client, \
+            Kafka(mount=client.mnt) as kafka:
+        via = Connection(kafka.port)
+        sent = [produce(via, orders(n, n % 5)) for n in range(20)]
+        bodies = [batch[61:] for n, batch in enumerate(sent) if n % 5]
+        assert all(has_all(node) and directory_version(node.data) == 2 for node in cluster)
+        check(client)
+        assert bodies[0] in via.ask(1, 10, fetch_body(b"kept", 100, 10))
+
+    with Kafka(mount=follower.mnt) as kafka:
+        via = Connection(kafka.port)
+        check(follower)
+        response = via.ask(1, 10, fetch_body(b"kept", 0, 10))
+        assert all(body in response for body in bodies)
+
+        # An older mount gets expanded batches, and new ones are stored plain while it is there.
+        old = Mount("old", ports)
+        old.argv[0] = release("a5058bed")
+        with old:
+            check(old)
+            assert produce(via, orders(20, 4))[61:] not in on_disk(leader.data, "kept")
+
+        # One replica has a corrupt batch, and has lost the header of another segment.
+        other.stop()
+        assert_eq(1, flip(f"{other.data}/kept-0", bodies[0][100:]))
+        with open(sorted(glob.glob(f"{other.data}/kept-0/*.meta"))[3], "r+b") as f:
+            f.write(b"junk")
+        other.start()
+        other.wait_ready()
+        wait_until(lambda: has_all(other) and "repaired segment" in other.said(), 60, "repaired")
+        check(other)
+
+        # The bucket has expanded batches, which zstdcat reads.
+        leader.append("topics/kept/config", b"remote.storage.enable=true\nlocal.retention.bytes=0\n"
+                      b"remote.upload.interval.ms=50\n")
+        wait_until(lambda: len(glob.glob(f"{follower.data}/kept-0/*.meta")) == 1, 60, "evicted")
+        check(follower)
+        assert_eq(consumed(via, "plain", 0), consumed(via, "kept", 0))
+        ranges = sorted(glob.glob(f"{glob.escape(STORE)}/**/*.zst", recursive=True))
+        assert leader.read("topics/plain/0@0..1500") in run("zstdcat", *ranges, cwd="/")

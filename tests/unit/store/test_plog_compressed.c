@@ -1,0 +1,170 @@
+/* Logs whose .data files are shorter than their part of the partition file. */
+#include "tests/unit/store/clean_fixture.h"
+
+#include "store/copy.h"
+
+#define LEN 1000000U
+
+static uint8_t text[LEN];
+
+/* Appends cnt batches of one record each. */
+static void append_large(struct bench *b, unsigned cnt, uint32_t key_len, uint32_t value_len)
+{
+	const struct record rec = {
+		.key = text, .key_len = key_len, .value = text, .value_len = value_len
+	};
+	struct expansion x = { 0 };
+	struct buf mem = { 0 };
+	struct plog_appended a;
+	struct compressed c;
+
+	memset(text, 'x', sizeof(text));
+	assert_true(compressed_build(&x, WIRE_ZSTD, &rec, 1, &mem, &c));
+	while (cnt--)
+		assert_int_equal(plog_append_compressed(&b->log, 1, &c, NULL, &a), 0);
+	expansion_fini(&x);
+	buf_fini(&mem);
+}
+
+static void overwrite(struct bench *b, const char *path, uint64_t pos)
+{
+	int fd;
+
+	assert_int_equal(disk_open(b->log.disk, path, 0, &fd), 0);
+	assert_int_equal(disk_write(b->log.disk, fd, "junk", 4, pos), 0);
+	assert_int_equal(disk_close(b->log.disk, fd), 0);
+}
+
+static void restart(struct bench *b)
+{
+	struct plog_point end;
+
+	assert_int_equal(plog_point(&b->log, &end), 0);
+	assert_int_equal(reopen(b, &end), 0);
+}
+
+static struct bench *replicate(struct bench *from, bool expands)
+{
+	struct bench *to;
+
+	assert_int_equal(set_up((void **)&to), 0);
+	to->log.config.segment_bytes = -1;
+	for (int64_t next = 0; next < from->log.next_offset;) {
+		struct buf export = { 0 };
+
+		assert_int_equal(plog_export(&from->log, next, MIB, &export, &next), 0);
+		if (expands)
+			assert_int_equal(copy_expand(&export, 3 * MIB, &next), 0);
+		assert_true(export.len <= 3 * MIB);
+		assert_int_equal(plog_import(&to->log, 1, export.data, export.len), 0);
+		buf_fini(&export);
+	}
+	assert_int_equal(to->log.end_pos, from->log.end_pos);
+	return to;
+}
+
+static void test_positions_beyond_32_bits(void **state)
+{
+	struct bench *b = *state, *copy;
+
+	b->config.segment_bytes = b->log.config.segment_bytes = -1;
+	append_large(b, 2000, 0, LEN - 1);
+	restart(b);
+	append_large(b, 3000, 0, LEN - 1);
+	copy = replicate(b, false);
+	assert_int_equal(b->log.seg_cnt, 3);
+	assert_int_equal(copy->log.seg_cnt, 3);
+	for (uint64_t i = 500; i <= 5000; i += 500) {
+		assert_int_equal(read_byte(b, i * LEN - 1), '\n');
+		assert_int_equal(read_byte(copy, i * LEN - 2), 'x');
+	}
+	tear_down((void **)&copy);
+}
+
+/* Compaction may have to expand the keys. */
+static void test_keys_count_toward_a_roll(void **state)
+{
+	struct bench *b = *state;
+
+	append_large(b, 1000, LEN, 1);
+	assert_int_equal(b->log.seg_cnt, 1);
+	restart(b);
+	append_large(b, 1200, LEN, 1);
+	assert_int_equal(b->log.seg_cnt, 3);
+}
+
+static void test_expanded_exports_are_bounded(void **state)
+{
+	struct bench *b = *state, *copy;
+
+	append(b, 1, "line\n", false);
+	append_large(b, 7, 3, LEN - 1);
+	copy = replicate(b, true);
+	assert_int_equal(plog_data_bytes(&copy->log), 5 + 7 * LEN);
+	tear_down((void **)&copy);
+}
+
+static void test_corrupt_header_after_compressed_segment(void **state)
+{
+	struct bench *b = *state;
+
+	for (unsigned i = 0; i < 3; i++) {
+		append_large(b, 2, 0, 9999);
+		roll(b);
+	}
+	overwrite(b, path_of(2, "meta"), 20);
+	restart(b);
+	assert_int_equal(read_byte(b, 19998), 'x');
+	assert_int_equal(read_byte(b, 20000), -EIO);
+	assert_int_equal(read_byte(b, 40000), 'x');
+}
+
+static void test_corrupt_batch_is_never_returned(void **state)
+{
+	struct bench *b = *state;
+	const struct batch *batch;
+	int64_t from, next;
+
+	append_large(b, 3, 1, 9999);
+	overwrite(b, path_of(0, "data"), plog_data_bytes(&b->log) / 2);
+	roll(b);
+	assert_int_equal(plog_batch_stored(&b->log, 0, &batch), 0);
+	assert_int_equal(plog_batch_stored(&b->log, 1, &batch), -EIO);
+	assert_int_equal(read_byte(b, 10000), -EIO);
+	assert_int_equal(plog_pass_damage(&b->log, 1, &from, &next, &batch), 0);
+	assert_true(from == 1 && next == 2 && !batch);
+	assert_int_equal(clean(b, 5).set_aside, 1);
+	assert_int_equal(read_byte(b, 0), 'x');
+	assert_int_equal(read_byte(b, 20000), 'x');
+}
+
+/* Equal lengths do not prove that a batch is plain. */
+static void test_batch_as_long_as_its_values(void **state)
+{
+	struct bench *b = *state;
+	unsigned equal_cnt = 0;
+
+	for (uint32_t len = 60; len < 120; len++) {
+		uint64_t pos = b->log.end_pos, before = plog_data_bytes(&b->log);
+
+		roll(b);
+		append_large(b, 1, 0, len - 1);
+		equal_cnt += plog_data_bytes(&b->log) - before == len;
+		assert_int_equal(read_byte(b, pos), 'x');
+	}
+	assert_true(equal_cnt);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		CASE(test_positions_beyond_32_bits),
+		CLEAN_CASE(test_keys_count_toward_a_roll),
+		CASE(test_expanded_exports_are_bounded),
+		CASE(test_corrupt_header_after_compressed_segment),
+		CLEAN_CASE(test_corrupt_batch_is_never_returned),
+		CASE(test_batch_as_long_as_its_values),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
