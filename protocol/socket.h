@@ -22,7 +22,7 @@
  *
  * The exception is an *original*: a finished Kafka batch with the producer's compressed bytes, and
  * with the header that a consumer would get, except for the base offset and the leader epoch. In
- * Produce, the gateway may put it after a decompressed batch that is not transactional, with the
+ * Produce, the gateway may put it after a decompressed batch, with the
  * length of that batch as its base offset. The
  * broker cannot compare the two, so it uses originals only from root and from its own user. In
  * Fetch, an original has the bit SOCKET_ORIGINAL in its magic byte, which the gateway clears.

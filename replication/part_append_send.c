@@ -25,6 +25,7 @@ struct pending_append {
 	int64_t end;	/* as leader: the offset after its records; -1: not appended yet */
 	struct part_appended done; /* where it is stored, according to the current leader */
 	uint64_t confirmation;	   /* part_lead_confirm(), if this leader has rejected it */
+	bool is_canceled;	   /* it must not be sent again, and ends with an unknown outcome */
 	struct list waiters;
 };
 
@@ -68,12 +69,24 @@ static void remember(struct part_replica *pr, const struct pending_append *s)
 	pr->answers[i].done = s->done;
 }
 
+/* Otherwise the next append would become the oldest, and the leader would accept the gap. */
+static void cancel_later(struct part_replica *pr, const struct pending_append *failed)
+{
+	for (struct list *pos = failed->link.next; pos != &pr->sendings; pos = pos->next) {
+		struct pending_append *s = LIST_ENTRY(pos, struct pending_append, link);
+
+		s->is_canceled |= s->head.sender == failed->head.sender;
+	}
+}
+
 /* Completes the append. Its waiters may append again from their callbacks. */
 static void finish(struct part_replica *pr, struct pending_append *s, int err,
 		   const struct be_why *why)
 {
 	struct parts *all = all_of(pr);
 
+	if (err && s->head.origin == APPEND_COMMIT)
+		cancel_later(pr, s);
 	list_remove(&s->link);
 	if (!err)
 		remember(pr, s);
@@ -264,6 +277,9 @@ static bool is_durable(const struct part_replica *pr, const struct pending_appen
  * in the local log. */
 static bool is_newest(const struct part_replica *pr, const struct pending_append *s)
 {
+	/* A commit waits for each of its appends, which must stay pending even as a duplicate. */
+	if (s->head.origin == APPEND_COMMIT && list_is_empty(&s->waiters))
+		return true;
 	return s->end < 0 ? s->due_ms == INT64_MIN : s->end == pr->part->log->next_offset;
 }
 
@@ -471,7 +487,7 @@ void part_send_step(struct part_replica *pr)
 	LIST_FOREACH_SAFE(pos, tmp, &pr->sendings) {
 		struct pending_append *s = LIST_ENTRY(pos, struct pending_append, link);
 
-		if (all->mono_ms - s->since_ms >= all->timeout_ms)
+		if (s->is_canceled || all->mono_ms - s->since_ms >= all->timeout_ms)
 			time_out(pr, s);
 		else if (replica_leads(&pr->r))
 			step_leader(pr, s);
@@ -521,6 +537,9 @@ void part_on_answer(struct be_partition *p, const struct append_answer *a)
 		if (!a->err && s->head.until >= PART_COMMITTED)
 			part_source_on_acked(pr, pr->done_end);
 		snprintf(why.text, sizeof(why.text), "%s", a->sentence);
+		/* The next step ends the appends that a failure cancels. */
+		if (a->err)
+			part_replica_touch(pr);
 		conclude(pr, s, a->err, &why);
 		return;
 	}

@@ -158,6 +158,7 @@ static bool restrict_forwarded(struct cluster *c, const struct id_scope *scope, 
 			buf_put_le32(&c->rewritten, gid);
 	}
 	h->groups = c->rewritten.data;
+	h->is_restricted = true;
 	h->group_cnt = (uint32_t)(c->rewritten.len / sizeof(uint32_t));
 	return !buf_err(&c->rewritten);
 }

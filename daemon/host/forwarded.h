@@ -3,6 +3,7 @@
 #ifndef TOPICFS_DAEMON_HOST_FORWARDED_H
 #define TOPICFS_DAEMON_HOST_FORWARDED_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 enum forwarded_kind {
@@ -25,6 +26,8 @@ struct forwarded {
 	const uint8_t *groups;
 	uint16_t umask;
 	unsigned wire_version; /* not sent; the receiver must support at least this one */
+	bool is_restricted;    /* not sent; the receiver has found that the sender is a restricted
+				  mount */
 };
 
 #endif

@@ -398,6 +398,10 @@ static void on_request(struct kafka_front *front, uint32_t node, const struct fo
 					     .umask = head->umask,
 					     .verdict = FORWARDED_RESPONSE } };
 		g->origin.is_overtaken = is_overtaken(&front->forwarder, node, head->id);
+		/* An older broker would pass on any bytes that its client has sent. */
+		g->origin.checks_batches =
+			!head->is_restricted &&
+			!front->host->ops->is_older(front->host, node, COMPRESSION_WIRE_VERSION);
 		r = request_start(front, &g->owner, NULL, &who, data, len);
 	}
 	identity_fini(&who);

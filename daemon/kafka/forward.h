@@ -85,6 +85,7 @@ struct forward_origin {
 	uint32_t tag;
 	uint16_t umask;
 	bool is_overtaken;	     /* by a later request from the same sender */
+	bool checks_batches;	     /* the sender may send a struct txn_checked */
 	enum forwarded_kind verdict; /* the handler may replace FORWARDED_RESPONSE */
 };
 

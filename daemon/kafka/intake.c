@@ -41,8 +41,7 @@ static int relay_verdict(int64_t verdict, struct be_why *why)
 	}
 }
 
-/* Whether the bytes after the decompressed batch b are one batch of the length that was sent. */
-static bool has_original(const struct wire_batch *b, struct word batch)
+bool intake_has_original(const struct wire_batch *b, struct word batch)
 {
 	size_t len = batch.len - b->len;
 
@@ -60,8 +59,7 @@ static int check_head(struct wire_batch *b, struct word batch, bool is_transacti
 		return relay_verdict(verdict, why);
 	if (wire_get_unpacked(batch.text, batch.len, b, &fault))
 		return reject(why, ERROR_CORRUPT_MESSAGE, fault);
-	if ((b->len != batch.len && (is_transactional || !has_original(b, batch))) ||
-	    b->attributes & WIRE_CONTROL)
+	if ((b->len != batch.len && !intake_has_original(b, batch)) || b->attributes & WIRE_CONTROL)
 		return reject(why, ERROR_INVALID_RECORD,
 			      "expected exactly one batch per partition, and no control batch");
 	if (!b->cnt)

@@ -23,6 +23,8 @@ int intake_decode(struct intake *in, const struct request *r, const struct be_to
 		  struct word batch, bool is_transactional, struct be_why *why);
 /* The key of the original of the batch that starts at `offset`. */
 struct original_key intake_key(const struct be_partition *p, int64_t offset);
+/* Whether the bytes after the decompressed batch b are one batch of the length that was sent. */
+bool intake_has_original(const struct wire_batch *b, struct word batch);
 void intake_fini(struct intake *in);
 
 #endif

@@ -10,6 +10,7 @@ struct produce_part {
 	int32_t partition;
 	bool is_first;		     /* of its topic in the request */
 	size_t batch_pos, batch_len; /* in request.bytes */
+	size_t field_pos;	     /* of the length before the batch */
 	int error;
 	char *message;				   /* owned; may be NULL */
 	int64_t offset, append_time_ms, log_start; /* -1 until they are set */

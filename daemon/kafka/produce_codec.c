@@ -42,6 +42,7 @@ static void in_topic(struct request *r, struct produce *p)
 	for (int32_t i = 0; i < cnt && !q->in.err; i++) {
 		struct produce_part *part = p->cnt < REQUEST_PARTITIONS_MAX ? add_part(p) : NULL;
 		int32_t number = in_i32(q);
+		size_t field_pos = q->in.pos;
 		struct word batch = in_bytes(q);
 
 		in_tags(q);
@@ -54,6 +55,7 @@ static void in_topic(struct request *r, struct produce *p)
 					       .is_first = !i,
 					       .batch_pos = pos_of(r, batch),
 					       .batch_len = batch.len,
+					       .field_pos = field_pos,
 					       .offset = -1,
 					       .append_time_ms = -1,
 					       .log_start = -1 };

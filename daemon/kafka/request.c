@@ -201,20 +201,32 @@ void request_resume(struct request *r)
 	free_if_unused(r);
 }
 
-void request_keep(struct request *r)
+void request_replace(struct request *r, struct buf *bytes)
 {
-	if (r->copy.len)
-		return;
-	buf_put(&r->copy, r->bytes.text, r->bytes.len);
-	if (buf_err(&r->copy)) {
+	if (buf_err(bytes)) {
 		r->q.in.err = -ENOMEM;
+		buf_fini(bytes);
 		return;
 	}
 	if (r->q.client_id.text)
 		r->q.client_id.text =
-			(const char *)r->copy.data + (r->q.client_id.text - r->bytes.text);
-	r->bytes.text = (const char *)r->copy.data;
+			(const char *)bytes->data + (r->q.client_id.text - r->bytes.text);
+	buf_fini(&r->copy);
+	r->copy = *bytes;
+	r->bytes = (struct word){ (const char *)r->copy.data, r->copy.len };
 	r->q.in.data = r->copy.data;
+	r->q.in.len = r->copy.len;
+	r->q.in.pos = MIN(r->q.in.pos, r->q.in.len);
+}
+
+void request_keep(struct request *r)
+{
+	struct buf copy = { 0 };
+
+	if (r->copy.len)
+		return;
+	buf_put(&copy, r->bytes.text, r->bytes.len);
+	request_replace(r, &copy);
 }
 
 void request_rewind(struct request *r)

@@ -107,6 +107,8 @@ void request_resume(struct request *r);
 /* Copies the request, so that r->bytes and r->q.in stay valid in later steps. Pointers that were
  * taken from them before still point to the original. On failure, sets r->q.in.err. */
 void request_keep(struct request *r);
+/* Like request_keep(), but takes `bytes` as the copy. They must start with the same header. */
+void request_replace(struct request *r, struct buf *bytes);
 /* Like request_keep(), but the copy has another client ID. It also rewinds the request. */
 void request_set_client_id(struct request *r, struct word id);
 /* Rewinds r->q to the start of the request's body and of the response's body. */

@@ -1,11 +1,14 @@
 /*
  * Produce with a transactional ID. The coordinator stages the batches.
  *
+ *   condense  on the client's broker: leaves one form of each compressed batch in the request
  *   prepare   finds the partitions and their high watermarks, and may run several times
  *   submit    stages each batch, or starts its upload
  *   conclude  stages the batches that were uploaded
  */
 #include "base/assert.h"
+#include "base/sequence.h"
+#include "daemon/kafka/connection.h"
 #include "daemon/kafka/intake.h"
 #include "daemon/kafka/produce.h"
 #include "daemon/kafka/transact.h"
@@ -26,6 +29,109 @@ struct produce_job {
 	struct staging *stagings; /* one for each partition */
 	bool is_submitted;
 };
+
+static struct word batch_of(const struct request *r, const struct produce_part *part)
+{
+	return (struct word){ r->bytes.text + part->batch_pos, part->batch_len };
+}
+
+/* ---- On the broker with the client's connection ---- */
+
+/* Returns the decompressed batch if an original follows it, and otherwise an empty word. */
+static struct word without_original(struct word batch, struct wire_batch *ret_head)
+{
+	const char *why;
+
+	if (wire_get_unpacked(batch.text, batch.len, ret_head, &why) ||
+	    !intake_has_original(ret_head, batch))
+		return (struct word){ 0 };
+	return (struct word){ batch.text, ret_head->len };
+}
+
+/* Returns NULL if the user may not write to the partition. The coordinator reports that. */
+static struct be_partition *find_writable(const struct request *r, const struct produce_part *part)
+{
+	const struct be_topic *t = NULL;
+	char name[TOPIC_TEXT_LEN];
+
+	if (!part->topic.name.text)
+		t = host_topic_by_id(r->host, part->topic.id);
+	else if (topic_name_of(part->topic.name, name))
+		t = host_topic_find(r->host, name);
+	return t && request_may(r, t, ACL_WRITE, MAY_WRITE) ? topic_partition(t, part->partition)
+							    : NULL;
+}
+
+/* Validates the records, and encodes their original as a checked batch. Returns false if the
+ * coordinator must get the plain records instead, to store or to reject them. */
+static bool put_checked(const struct request *r, const struct produce_part *part,
+			const struct wire_batch *head, struct intake *in, struct buf *out)
+{
+	struct txn_checked checked = { .producer = head->producer_id,
+				       .epoch = head->producer_epoch,
+				       .sequence = (uint32_t)head->base_sequence };
+	const struct be_partition *to = find_writable(r, part);
+	struct be_why why;
+
+	if (!r->connection->stream->is_trusted ||
+	    (r->host->cluster && r->host->ops->scope(r->host)))
+		return false;
+	if (!to || !part_keeps_compressed(to, head->attributes & WIRE_COMPRESSION) ||
+	    intake_decode(in, r, to->topic, batch_of(r, part), true, &why) ||
+	    !compressed_describe(in->original, in->recs, head->cnt, &checked.batch))
+		return false;
+	memcpy(checked.topic_id, to->topic->id, 16);
+	buf_reset(out);
+	txn_checked_put(out, &checked);
+	return !buf_err(out);
+}
+
+/* Replaces each batch that has an original with a checked batch, or removes its original. */
+static void condense(struct request *r, struct produce *p)
+{
+	struct buf request = { 0 }, checked = { 0 };
+	struct call q = { .out = &request, .is_flexible = r->q.is_flexible };
+	struct intake in = { 0 };
+	size_t copied = 0;
+
+	for (uint32_t i = 0; i < p->cnt; i++) {
+		struct produce_part *part = &p->parts[i];
+		struct wire_batch head;
+		struct word batch = without_original(batch_of(r, part), &head);
+
+		if (!batch.len) {
+			part->batch_pos =
+				part->batch_len ? request.len + (part->batch_pos - copied) : 0;
+			continue;
+		}
+		if (put_checked(r, part, &head, &in, &checked))
+			batch = (struct word){ (const char *)checked.data, checked.len };
+		buf_put(&request, r->bytes.text + copied, part->field_pos - copied);
+		copied = part->batch_pos + part->batch_len;
+		out_bytes(&q, batch.text, batch.len);
+		part->batch_pos = request.len - batch.len;
+		part->batch_len = batch.len;
+	}
+	if (copied) {
+		buf_put(&request, r->bytes.text + copied, r->bytes.len - copied);
+		request_replace(r, &request);
+	}
+	intake_fini(&in);
+	buf_fini(&checked);
+}
+
+/* The coordinator does not decompress a checked batch, so no other sender may supply one. */
+static bool has_forged_batch(const struct request *r, const struct produce *p)
+{
+	const struct forward_origin *origin = forward_origin(r);
+
+	for (uint32_t i = 0; !(origin && origin->checks_batches) && i < p->cnt; i++)
+		if (txn_is_checked(batch_of(r, &p->parts[i])))
+			return true;
+	return false;
+}
+
+/* ---- On the coordinator ---- */
 
 /* Only the first batch for a partition waits for a current high watermark. */
 static bool find_partition(struct request *r, struct produce_job *p, uint32_t idx,
@@ -90,17 +196,38 @@ static void take_result(struct request *r, struct produce_job *p, uint32_t idx, 
 		p->produce.parts[idx].offset = p->stagings[idx].upload.offset;
 }
 
+/* Returns a Kafka error code. For a plain batch, ret->batch has only a count, and `in` has the
+ * records. */
+static int decode_batch(const struct request *r, const struct be_topic *t, struct word batch,
+			struct intake *in, struct txn_checked *ret, struct be_why *why)
+{
+	int error;
+
+	if (txn_is_checked(batch)) {
+		if (txn_checked_decode(batch, ret))
+			return ERROR_CORRUPT_MESSAGE;
+		/* If the topic was recreated after the check, the producer must send it again. */
+		return memcmp(ret->topic_id, t->id, 16) != 0 ? ERROR_NOT_LEADER : ERROR_NONE;
+	}
+	error = intake_decode(in, r, t, batch, true, why);
+	*ret = (struct txn_checked){ .producer = in->head.producer_id,
+				     .epoch = in->head.producer_epoch,
+				     .sequence = (uint32_t)in->head.base_sequence,
+				     .batch.cnt = in->head.cnt };
+	return error;
+}
+
 static void submit_one(struct request *r, struct produce_job *p, uint32_t idx, struct intake *in)
 {
 	const struct produce_part *part = &p->produce.parts[idx];
-	const struct word batch = { r->bytes.text + part->batch_pos, part->batch_len };
 	struct txn_client *client = &p->job.client;
 	struct staging *s = &p->stagings[idx];
 	struct be_why why = { 0 };
-	int err, error = intake_decode(in, r, s->upload.part->topic, batch, true, &why);
+	struct txn_checked got;
+	int err, error = decode_batch(r, s->upload.part->topic, batch_of(r, part), in, &got, &why);
 
-	if (!error && (in->head.base_sequence < 0 || in->head.producer_id != client->producer ||
-		       in->head.producer_epoch != client->epoch)) {
+	if (!error && (got.sequence > SEQUENCE_MASK || got.producer != client->producer ||
+		       got.epoch != client->epoch)) {
 		snprintf(why.text, sizeof(why.text),
 			 "transactional batches need sequence numbers, and one producer ID and "
 			 "epoch "
@@ -114,12 +241,18 @@ static void submit_one(struct request *r, struct produce_job *p, uint32_t idx, s
 	}
 	/* A batch that is reported as failed must not join the transaction. */
 	ASSERT(!part->error && !s->is_uploading);
-	s->upload.codec = (uint8_t)(in->head.attributes & WIRE_COMPRESSION);
-	s->upload.sequence = (uint32_t)in->head.base_sequence;
-	s->upload.cnt = in->head.cnt;
-	err = request_count(r, transactions_stage(p->job.all, client, &s->upload, in->recs,
-						  request_token(r), &why));
-	s->is_uploading = err == -EINPROGRESS;
+	s->upload.sequence = got.sequence;
+	s->upload.cnt = got.batch.cnt;
+	if (got.batch.bytes.len) {
+		s->upload.codec = (uint8_t)compressed_codec(got.batch.bytes.text);
+		err = transactions_stage_compressed(p->job.all, client, &s->upload, &got.batch,
+						    request_token(r), &why);
+	} else {
+		s->upload.codec = (uint8_t)(in->head.attributes & WIRE_COMPRESSION);
+		err = transactions_stage(p->job.all, client, &s->upload, in->recs, request_token(r),
+					 &why);
+	}
+	s->is_uploading = request_count(r, err) == -EINPROGRESS;
 	if (s->is_uploading)
 		topic_ref(s->upload.part->topic);
 	else
@@ -210,15 +343,19 @@ static void produce_job_fini(struct request *r, struct transact_job *job)
 static void scan_batches(const struct request *r, struct produce_job *p)
 {
 	for (uint32_t i = 0; i < p->produce.cnt; i++) {
-		const struct produce_part *part = &p->produce.parts[i];
+		const struct word batch = batch_of(r, &p->produce.parts[i]);
+		struct txn_checked checked;
 		struct wire_batch b;
 		const char *why;
 
-		if (wire_get_unpacked(r->bytes.text + part->batch_pos, part->batch_len, &b, &why) ||
-		    b.base_offset < 0)
-			continue;
-		p->job.client.producer = b.producer_id;
-		p->job.client.epoch = b.producer_epoch;
+		if (!txn_checked_decode(batch, &checked)) {
+			p->job.client.producer = checked.producer;
+			p->job.client.epoch = checked.epoch;
+		} else if (!wire_get_unpacked(batch.text, batch.len, &b, &why) &&
+			   b.base_offset >= 0) {
+			p->job.client.producer = b.producer_id;
+			p->job.client.epoch = b.producer_epoch;
+		}
 	}
 }
 
@@ -233,12 +370,15 @@ void transact_produce(struct request *r)
 		return;
 	produce_decode(r, &p->produce);
 	p->stagings = r->q.in.err ? NULL : calloc(p->produce.cnt + 1, sizeof(*p->stagings));
-	if (!p->stagings) {
+	if (!p->stagings || has_forged_batch(r, &p->produce)) {
 		r->q.in.err = -EBADMSG;
 		return;
 	}
 	txn_name_of((struct word){ r->bytes.text + p->produce.id_pos, p->produce.id_len },
 		    p->job.client.name);
 	scan_batches(r, p);
-	transact_start(r);
+	if (r->connection)
+		condense(r, &p->produce);
+	if (!r->q.in.err)
+		transact_start(r);
 }

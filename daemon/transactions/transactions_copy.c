@@ -2,11 +2,16 @@
  * Commits a Kafka transaction: writes the decision, and once that is durable, copies the staged
  * batches to their partitions.
  *
- * The batches of a partition are appended in *chunks*, one at a time, with the producer's own
- * sequence numbers and the transaction's sender. Every coordinator forms the same chunks, so the
- * partition leader drops a chunk that is sent twice. A leader forgets idle senders, so after a
- * restart, a failover or an unknown outcome the log is first searched for the stored batches.
- * transactions_verify.c handles staged batches that cannot be read.
+ * The batches of a partition are appended in *chunks*, with the producer's own sequence numbers and
+ * the transaction's sender. A chunk is one compressed batch or a run of plain ones, and becomes
+ * exactly one batch of the partition. The chunks depend only on the staged records, and not on the
+ * topic's settings. Every coordinator therefore forms the same ones, and the partition leader drops
+ * a chunk that is sent twice. A leader forgets idle senders, so after a restart, a failover or an
+ * unknown outcome the log is first searched for the stored batches.
+ *
+ * Compressed chunks are small, so a *window* of several chunks is in flight. The log stores a
+ * prefix of a window (see APPEND_COMMIT). The window counts as copied only if all its appends
+ * succeed. transactions_verify.c handles staged batches that cannot be read.
  *
  * Each call does at most one slice of work. The decision is removed when all chunks are durable.
  */
@@ -22,6 +27,10 @@
 
 /* The most batches in a chunk, which bounds the reads for one append. */
 #define CHUNK_BATCHES_MAX 1024U
+/* The most appends in a window, and its size before compression if it ends with a compressed chunk.
+ */
+#define WINDOW_CHUNKS_MAX 256U
+#define WINDOW_BYTES (4 * MIB)
 /* No further chunk of a transaction is sent while this many bytes are unacknowledged. */
 #define IN_FLIGHT_BYTES (8 * MIB)
 /* The delay before a failed step is retried, and before an append that was not ready is. */
@@ -162,6 +171,8 @@ static uint32_t chunk_cnt(const struct txn_lane *l, uint32_t first)
 	for (; first + cnt < l->cnt && cnt < CHUNK_BATCHES_MAX; cnt++) {
 		const struct staged_batch *sb = &l->batches[first + cnt];
 
+		if (sb->is_compressed || sb[-1].is_compressed)
+			break;
 		len += sb->len;
 		/* Sequence numbers are skipped only if corruption has destroyed a STAGE record. */
 		if (len > TXN_BATCH_BYTES ||
@@ -169,6 +180,25 @@ static uint32_t chunk_cnt(const struct txn_lane *l, uint32_t first)
 			break;
 	}
 	return cnt;
+}
+
+/* The first batch that is neither copied nor in flight. */
+static uint32_t next_batch(const struct txn_lane *l)
+{
+	return l->copied_cnt + l->sent_cnt;
+}
+
+/* Whether the next chunk may follow those in flight. After a skipped batch it may not, because the
+ * leader accepts a gap in the sequence numbers only at the start of a window. */
+static bool window_has_room(const struct txn_lane *l)
+{
+	const struct staged_batch *sb;
+
+	if (!l->sent_cnt || l->is_in_doubt || l->stage->skips || next_batch(l) == l->cnt ||
+	    l->pending >= WINDOW_CHUNKS_MAX)
+		return false;
+	sb = &l->batches[next_batch(l)];
+	return l->sent_len + sb->plain_len <= (sb->is_compressed ? WINDOW_BYTES : TXN_BATCH_BYTES);
 }
 
 static void mark_in_doubt(struct txn_lane *l)
@@ -192,18 +222,24 @@ static void on_stored(struct completion *token, int err, const struct be_why *wh
 	struct txn_lane *l = CONTAINER_OF(token, struct txn_lane, stored);
 	struct txn_stage *st = l->stage;
 
-	PRE(l->is_sent && st->pending);
+	PRE(l->pending && st->pending);
 	st->pending--;
+	l->is_in_doubt |= err != 0;
+	/* The copy may continue at another batch than the one that is being read. */
+	if (err && st->lanes[st->turn] == l)
+		drop_chunk(st);
+	if (--l->pending)
+		return;
 	st->in_flight -= l->sent_len;
 	st->due_ms = 0;
-	if (err) {
+	if (l->is_in_doubt) {
 		mark_in_doubt(l);
 		l->due_ms = now_of(st) + RETRY_MS;
 	} else {
 		l->copied_cnt += l->sent_cnt;
 	}
 	l->sent_cnt = 0;
-	l->is_sent = false;
+	l->sent_len = 0;
 	if (st->is_gone && !st->pending)
 		stage_free(st);
 }
@@ -216,9 +252,9 @@ static void await_stored(struct txn_lane *l, uint32_t cnt, size_t len)
 	int r;
 
 	l->stored.done = on_stored;
-	l->is_sent = true;
-	l->sent_cnt = cnt;
-	l->sent_len = len;
+	l->pending++;
+	l->sent_cnt += cnt;
+	l->sent_len += len;
 	st->pending++;
 	st->in_flight += len;
 	r = part_wait_internal(l->part, st->all->host->cluster ? PART_STABLE : PART_COMMITTED,
@@ -279,57 +315,73 @@ static int read_chunk(struct txn_lane *l, int64_t *budget, struct be_why *why)
 {
 	struct txn_stage *st = l->stage;
 
-	for (uint32_t cnt = chunk_cnt(l, l->copied_cnt); st->chunk_cnt < cnt; st->chunk_cnt++) {
+	for (uint32_t cnt = chunk_cnt(l, next_batch(l)); st->chunk_cnt < cnt; st->chunk_cnt++) {
+		const struct staged_batch *sb = &l->batches[next_batch(l) + st->chunk_cnt];
 		struct word entries;
-		int r = stage_read(st, &l->batches[l->copied_cnt + st->chunk_cnt], &entries, why);
+		int r = stage_read(st, sb, &entries, why);
 
 		if (r)
 			return r == -EIO && st->skips && st->chunk_cnt ? 0 : r;
 		buf_put(&st->chunk, entries.text, entries.len);
-		*budget -= STAGE_READ_COST + (int64_t)entries.len;
+		*budget -= STAGE_READ_COST + (int64_t)sb->plain_len;
 	}
 	return 0;
 }
 
-/* Appends st->chunk. */
+static int append_chunk(struct txn_lane *l, uint32_t cnt, const struct part_numbers *numbers)
+{
+	const struct buf *chunk = &l->stage->chunk;
+	struct be_why why = { 0 };
+	struct record *recs = NULL;
+	struct part_appended done;
+	struct compressed batch;
+	struct cursor entries;
+	int r = buf_err(chunk) ?: part_open_to_append(l->part, &why);
+
+	if (r)
+		return r;
+	cur_init(&entries, chunk->data, chunk->len);
+	if (l->batches[next_batch(l)].is_compressed) {
+		if (compressed_get(&entries, &batch) || batch.cnt != cnt)
+			return -EBADMSG;
+		return part_append_compressed(l->part, &batch, numbers, &done, &why);
+	}
+	r = txn_records(&entries, cnt, &recs);
+	if (!r)
+		r = part_append_once(l->part, recs, cnt, numbers, &done, &why);
+	free(recs);
+	return r;
+}
+
+/* Appends st->chunk, and waits for it. */
 static int send_chunk(struct txn_lane *l)
 {
 	struct txn_stage *st = l->stage;
 	struct part_numbers numbers = { .sender = st->sender,
-					.sequence = l->batches[l->copied_cnt].sequence,
+					.sequence = l->batches[next_batch(l)].sequence,
 					.is_commit = true };
-	struct be_why why = { 0 };
-	struct part_appended done;
-	struct cursor entries;
-	struct record *recs = NULL;
 	uint32_t cnt = 0;
+	size_t len = 0;
 	int r;
 
 	/* Nothing is visible before the decision is durable, and nothing is sent blindly twice. */
-	PRE(st->is_durable && !l->is_sent && !l->is_in_doubt);
+	PRE(st->is_durable && !l->is_in_doubt);
 	/* Only an operator can accept the delivery of a part of the transaction. */
 	PRE(st->skips || (!st->missing_cnt && !st->is_stopped));
 	for (uint32_t i = 0; i < st->chunk_cnt; i++) {
-		const struct staged_batch *sb = &l->batches[l->copied_cnt + i];
+		const struct staged_batch *sb = &l->batches[next_batch(l) + i];
 
 		cnt += sb->cnt;
+		len += sb->plain_len;
 		/* Clients send a batch uncompressed if compression would not make it smaller. */
 		if (sb->codec)
 			numbers.codec = sb->codec;
 	}
-	cur_init(&entries, st->chunk.data, st->chunk.len);
-	r = buf_err(&st->chunk);
-	if (!r)
-		r = txn_records(&entries, cnt, &recs);
-	if (!r)
-		r = part_open_to_append(l->part, &why);
-	if (!r)
-		r = part_append_once(l->part, recs, cnt, &numbers, &done, &why);
-	free(recs);
+	r = append_chunk(l, cnt, &numbers);
 	if (r)
 		return r;
 	l->end = part_written(l->part);
-	await_stored(l, st->chunk_cnt, st->chunk.len);
+	await_stored(l, st->chunk_cnt, len);
 	return 0;
 }
 
@@ -337,7 +389,7 @@ static void skip_batch(struct txn_lane *l, const struct be_why *why)
 {
 	struct txn_stage *st = l->stage;
 
-	PRE(st->skips && !st->chunk_cnt);
+	PRE(st->skips && !st->chunk_cnt && !l->pending);
 	host_tell(st->all->host, -EIO, st->uid, "transactions",
 		  "transaction %.100s has skipped %u unreadable records for %.100s-%u: %.200s",
 		  st->name, l->batches[l->copied_cnt].cnt, l->part->topic->name, l->partition,
@@ -375,7 +427,7 @@ static bool is_copied(const struct txn_lane *l)
 	if (l->partition == LANE_OF_GROUP)
 		return l->is_put &&
 		       (!l->part || !l->part->replica || part_sync_copies(l->part, l->end));
-	if (l->is_sent)
+	if (l->pending)
 		return false;
 	return !l->part || l->part->topic->deleted ||
 	       (l->copied_cnt == l->cnt && !(l->cnt && l->is_in_doubt));
@@ -398,7 +450,7 @@ static bool is_due(const struct txn_lane *l)
 {
 	const struct txn_stage *st = l->stage;
 
-	return now_of(st) >= l->due_ms && !l->is_sent && !st->is_stopped &&
+	return now_of(st) >= l->due_ms && (!l->pending || window_has_room(l)) && !st->is_stopped &&
 	       !part_cursor_is_waiting(l->is_in_doubt ? &l->search : &st->cursor);
 }
 
@@ -448,7 +500,7 @@ static int verify_lane(struct txn_lane *l, int64_t *budget)
 	struct be_why why;
 	int r = lane_verify(l, budget, &why);
 
-	if (r == -EIO && l->is_in_doubt && !l->is_sent && !part_cursor_is_waiting(&l->search) &&
+	if (r == -EIO && l->is_in_doubt && !l->pending && !part_cursor_is_waiting(&l->search) &&
 	    !search(l, budget))
 		r = lane_verify(l, budget, &why);
 	if (r == -EIO && !l->is_in_doubt)

@@ -21,6 +21,7 @@
 #include "base/identity.h"
 #include "base/word.h"
 #include "daemon/transactions/transactions.h"
+#include "record/compressed.h"
 
 /* The first wire version in which the brokers serve Kafka transactions. */
 #define TXN_KAFKA_WIRE_VERSION 4U
@@ -109,6 +110,24 @@ MUST_CHECK int transactions_await_commit(struct transactions *all, const char *n
 bool transactions_has_batches(struct transactions *all, const struct txn_client *c,
 			      const struct be_partition *p);
 
+/*
+ * A *checked batch* replaces a compressed batch in a Produce request, once the broker with the
+ * client's connection has validated its records. docs/wire-format.md has the encoding.
+ */
+struct txn_checked {
+	uint8_t topic_id[16]; /* the records are valid for this topic */
+	int64_t producer;
+	int16_t epoch;
+	uint32_t sequence;
+	struct compressed batch;
+};
+
+/* Whether the bytes claim to be a checked batch. */
+bool txn_is_checked(struct word bytes);
+void txn_checked_put(struct buf *b, const struct txn_checked *c);
+/* Borrows from `bytes`. Fails with -EBADMSG. */
+MUST_CHECK int txn_checked_decode(struct word bytes, struct txn_checked *ret);
+
 /* One batch on its way into a transaction. Zero-initialize it. */
 struct txn_upload {
 	/* Set by the caller. */
@@ -126,7 +145,7 @@ struct txn_upload {
 	int64_t floor; /* the batch is stored at or after this data offset */
 	int64_t at;    /* its data offset; -1: not known */
 	uint64_t hash;
-	uint32_t len, ticket;
+	uint32_t len, expanded_len, ticket;
 	int err;
 };
 
@@ -135,6 +154,10 @@ struct txn_upload {
 MUST_CHECK int transactions_stage(struct transactions *all, const struct txn_client *c,
 				  struct txn_upload *u, const struct record *recs,
 				  struct completion *token, struct be_why *why);
+/* The same for a compressed batch. It is expanded unless part_keeps_compressed(). */
+MUST_CHECK int transactions_stage_compressed(struct transactions *all, const struct txn_client *c,
+					     struct txn_upload *u, const struct compressed *batch,
+					     struct completion *token, struct be_why *why);
 MUST_CHECK int transactions_uploaded(const struct txn_client *c, struct txn_upload *u,
 				     struct be_why *why);
 /* Releases an upload for which transactions_uploaded() was not called. */

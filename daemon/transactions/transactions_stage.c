@@ -1,5 +1,5 @@
 /*
- * Stages the batches and offsets of open Kafka transactions, and removes them afterwards.
+ * Stages the batches and offsets of open Kafka transactions.
  *
  * The coordinator need not lead the data log. A batch is therefore uploaded first, which changes no
  * state, and is added to the transaction once its offset there is final. An upload that is never
@@ -18,10 +18,6 @@
  * batches that are hardly larger than a reference to them. */
 #define HOME_STAGE_BYTES (256 * KIB)
 #define HOME_BATCH_BYTES 256U
-/* Tombstones in one batch. */
-#define TOMBSTONES_MAX 1024U
-/* The interval between trims of the data log, and between attempts to write tombstones. */
-#define COLLECT_MS 1000
 
 struct be_partition *txn_data_log(struct transactions *all, uint32_t partition)
 {
@@ -281,9 +277,11 @@ int lane_reserve(struct txn_lane *l, const struct stage_record *r)
 void lane_put(struct txn_lane *l, const struct stage_record *r, int64_t at)
 {
 	struct txn_stage *st = l->stage;
+	uint32_t plain_len = r->expanded_len ?: r->len;
 
-	st->bytes += r->len;
-	tally_add(&st->all->shards->staged_bytes, st->uid, r->len);
+	st->stored_bytes += r->len;
+	st->bytes += plain_len;
+	tally_add(&st->all->shards->staged_bytes, st->uid, plain_len);
 	charge(st, STAGE_RECORD_COST);
 	if (st->id)
 		st->id->be.bytes = st->bytes;
@@ -301,7 +299,9 @@ void lane_put(struct txn_lane *l, const struct stage_record *r, int64_t at)
 						      .sequence = r->sequence,
 						      .cnt = r->cnt,
 						      .len = r->len,
+						      .plain_len = plain_len,
 						      .codec = r->codec,
+						      .is_compressed = r->expanded_len,
 						      .is_home = r->data_at < 0 };
 	l->record_cnt += r->cnt;
 	if (r->data_at < 0)
@@ -507,7 +507,7 @@ static int find_place(struct transactions *all, const struct txn_client *c, stru
 		snprintf(why->text, sizeof(why->text),
 			 "out-of-order sequence number for partition %u: expected %u, got %u",
 			 u->part->number, ret->sequence->next, u->sequence);
-	return r ? r : check_limits(st, u->len, 0, why);
+	return r ? r : check_limits(st, u->expanded_len ?: u->len, 0, why);
 }
 
 /* entries is NULL if the batch is in the data log. */
@@ -519,6 +519,7 @@ static int add_batch(struct place *to, struct txn_upload *u, const uint8_t *entr
 				    .sequence = u->sequence,
 				    .cnt = u->cnt,
 				    .len = u->len,
+				    .expanded_len = u->expanded_len,
 				    .offset = estimate_offset(to->lane),
 				    .data_at = entries ? -1 : u->at,
 				    .hash = u->hash,
@@ -541,7 +542,8 @@ static int check_room(struct transactions *all, const struct txn_upload *u, stru
 
 	if (r)
 		return r;
-	r = store_check_room(all->host->store, all->shards->staged_bytes.total + 2ULL * u->len);
+	r = store_check_room(all->host->store,
+			     all->shards->staged_bytes.total + 2ULL * (u->expanded_len ?: u->len));
 	if (r)
 		snprintf(why->text, sizeof(why->text),
 			 "not enough disk space: an open transaction needs twice its size");
@@ -610,39 +612,74 @@ static int upload(struct transactions *all, struct be_partition *data, struct tx
 	return r || u->at >= 0 ? r : -EHOSTUNREACH;
 }
 
+static int stage_entries(struct transactions *all, const struct txn_client *c, struct txn_upload *u,
+			 const struct buf *entries, struct completion *token, struct be_why *why)
+{
+	const struct txn_batch batch = txn_batch_of(u->part, u->sequence, u->cnt);
+	struct place to;
+	int r;
+
+	PRE(u->cnt && entries->len < RECORD_NULL);
+	u->len = (uint32_t)entries->len;
+	u->token = token;
+	r = buf_err(entries) ?: txn_begin_implicitly(all, c, &batch);
+	if (!r)
+		r = find_place(all, c, u, &to, why);
+	if (!r)
+		r = check_room(all, u, why);
+	if (r)
+		return r == -EALREADY ? 0 : r;
+	u->hash = hash_xxh3(entries->data, u->len);
+	if (u->len <= HOME_BATCH_BYTES || to.lane->stage->stored_bytes + u->len <= HOME_STAGE_BYTES)
+		return add_batch(&to, u, entries->data);
+	return upload(all, upload_target(all, c->name), u, entries, why) ?: add_batch(&to, u, NULL);
+}
+
 int transactions_stage(struct transactions *all, const struct txn_client *c, struct txn_upload *u,
 		       const struct record *recs, struct completion *token, struct be_why *why)
 {
-	const struct txn_batch batch = txn_batch_of(u->part, u->sequence, u->cnt);
 	struct buf entries = { 0 };
-	struct place to;
 	size_t len = 0;
 	int r;
 
 	for (uint32_t i = 0; i < u->cnt; i++)
 		len += txn_record_len(&recs[i]);
-	PRE(u->cnt && len < RECORD_NULL);
-	u->len = (uint32_t)len;
-	u->token = token;
-	r = txn_begin_implicitly(all, c, &batch);
-	if (!r)
-		r = find_place(all, c, u, &to, why);
-	if (!r)
-		r = check_room(all, u, why);
-	if (!r)
-		r = buf_reserve(&entries, len);
-	if (r)
-		return r == -EALREADY ? 0 : r;
-	for (uint32_t i = 0; i < u->cnt; i++)
+	r = buf_reserve(&entries, len);
+	for (uint32_t i = 0; !r && i < u->cnt; i++)
 		txn_record_put(&entries, &recs[i]);
-	u->hash = hash_xxh3(entries.data, len);
-	if (len <= HOME_BATCH_BYTES || to.lane->stage->bytes + len <= HOME_STAGE_BYTES) {
-		r = add_batch(&to, u, entries.data);
+	r = r ?: stage_entries(all, c, u, &entries, token, why);
+	buf_fini(&entries);
+	return r;
+}
+
+/* The sum of txn_record_len() for the records of the batch. */
+static uint32_t expanded_len_of(const struct compressed *batch)
+{
+	uint32_t overhead = (uint32_t)txn_record_len(&(struct record){ 0 });
+
+	/* Both lengths have their own overhead for each record: a newline and a table entry. */
+	return batch->plain_len + batch->sections_len - batch->cnt * (1 + FORMAT_ENTRY_LEN) +
+	       batch->cnt * overhead;
+}
+
+int transactions_stage_compressed(struct transactions *all, const struct txn_client *c,
+				  struct txn_upload *u, const struct compressed *batch,
+				  struct completion *token, struct be_why *why)
+{
+	struct buf entries = { 0 };
+	struct expansion x = { 0 };
+	int r;
+
+	PRE(u->cnt == batch->cnt);
+	if (part_keeps_compressed(u->part, u->codec)) {
+		u->expanded_len = expanded_len_of(batch);
+		compressed_put(&entries, batch);
+		r = stage_entries(all, c, u, &entries, token, why);
 	} else {
-		r = upload(all, upload_target(all, c->name), u, &entries, why);
-		if (!r)
-			r = add_batch(&to, u, NULL);
+		r = compressed_records(&x, batch)
+			    ?: transactions_stage(all, c, u, x.recs, token, why);
 	}
+	expansion_fini(&x);
 	buf_fini(&entries);
 	return r;
 }
@@ -670,108 +707,4 @@ void txn_upload_fini(struct txn_upload *u)
 	if (u->all)
 		list_remove(&u->link);
 	u->all = NULL;
-}
-
-/* ---- Removal ---- */
-
-/* Writes tombstones for the stage's last records. */
-static int remove_records(struct txn_stage *st)
-{
-	uint32_t cnt = MIN(st->cnt, TOMBSTONES_MAX);
-	struct record *recs = calloc(cnt, sizeof(*recs));
-	uint8_t(*keys)[TXN_KEY_MAX] = reallocarray(NULL, cnt, sizeof(*keys));
-	int r = recs && keys ? 0 : -ENOMEM;
-
-	for (uint32_t i = 0; !r && i < cnt; i++)
-		recs[i] = stage_keyed(st->all, st->slot, st->cnt - i, NULL, keys[i]);
-	if (!r)
-		r = txn_append_home(st->all, recs, cnt, NULL);
-	if (!r)
-		st->cnt -= cnt;
-	free(recs);
-	free(keys);
-	return r;
-}
-
-/* The first data offset that is still in use, or INT64_MAX. */
-static int64_t first_used(const struct txn_kafka *k)
-{
-	int64_t first = INT64_MAX;
-
-	LIST_FOREACH(pos, &k->open)
-		first = MIN(first, LIST_ENTRY(pos, struct txn_stage, link)->data_from);
-	LIST_FOREACH(pos, &k->commits)
-		first = MIN(first, LIST_ENTRY(pos, struct txn_stage, link)->data_from);
-	LIST_FOREACH(pos, &k->copied)
-		first = MIN(first, LIST_ENTRY(pos, struct txn_stage, link)->data_from);
-	LIST_FOREACH(pos, &k->uploads)
-		first = MIN(first, LIST_ENTRY(pos, struct txn_upload, link)->floor);
-	return first;
-}
-
-static void on_trimmed(struct completion *token, int err, const struct be_why *why)
-{
-	CONTAINER_OF(token, struct txn_kafka, trimmed)->is_trimming = false;
-}
-
-/* The ends of the transactions are durable, and no other broker was the coordinator when trim_to
- * was chosen. Later uploads are therefore stored past it. */
-static void on_trim_confirmed(struct completion *token, int err, const struct be_why *unused)
-{
-	struct transactions *all = CONTAINER_OF(token, struct transactions, kafka.trimmed);
-	const struct part_trim trim = { txn_data_log(all, all->shard), all->kafka.trim_to };
-	struct be_why why;
-
-	token->done = on_trimmed;
-	if (err || parts_trim(all->host->parts, &trim, 1, token, &why) != -EINPROGRESS)
-		all->kafka.is_trimming = false;
-}
-
-static void trim(struct transactions *all)
-{
-	struct be_partition *data = txn_data_log(all, all->shard), *home;
-	struct txn_kafka *k = &all->kafka;
-	struct be_why why;
-	int r;
-
-	k->may_trim = data;
-	if (!data || part_open_now(data, &why) || txn_home(all, &home))
-		return;
-	k->trim_to = MIN(first_used(k) - data_base(all->shard), part_view(data)->end);
-	if (k->trim_to <= part_view(data)->start) {
-		k->may_trim = part_may_lack(data) || !list_is_empty(&k->uploads);
-		return;
-	}
-	if (all->host->cluster && txn_write_marker(all))
-		return;
-	k->is_trimming = true;
-	k->trimmed.done = on_trim_confirmed;
-	r = all->host->cluster ? txn_wait_durable(all, &k->trimmed)
-			       : part_wait_internal(home, PART_STABLE, &k->trimmed);
-	if (r != -EINPROGRESS)
-		on_trim_confirmed(&k->trimmed, r, NULL);
-}
-
-int64_t stages_collect(struct transactions *all, int64_t mono_ms)
-{
-	struct txn_kafka *k = &all->kafka;
-	uint32_t written = 0;
-
-	LIST_FOREACH_SAFE(pos, tmp, &k->discarded) {
-		struct txn_stage *st = LIST_ENTRY(pos, struct txn_stage, link);
-
-		written += st->cnt;
-		if (st->cnt && remove_records(st))
-			return mono_ms + COLLECT_MS;
-		if (!st->cnt)
-			stage_free(st);
-		if (written >= TOMBSTONES_MAX)
-			return mono_ms;
-	}
-	if (k->may_trim && mono_ms >= k->trim_ms) {
-		k->trim_ms = mono_ms + COLLECT_MS;
-		if (!k->is_trimming)
-			trim(all);
-	}
-	return k->may_trim ? k->trim_ms : INT64_MAX;
 }

@@ -18,7 +18,9 @@
  *
  *   STAGE n  a batch or offsets, numbered from 1: u8 version (1), u8 kind, u8 codec hint, 16 id,
  *            u32 partition, u32 sequence, u32 count, i64 estimated offset, i64 offset in the data
- *            log (-1: the entries follow), u32 length and u64 XXH3-64 of the entries
+ *            log (-1: the entries follow), u32 length and u64 XXH3-64 of the entries. Version 2
+ *            is a compressed batch. It has one more field, u32 the length of its records as
+ *            entries, and has the output of compressed_put() in place of the entries.
  *   STAGE 0  the decision to commit: u8 version (1), i64 sender, u32 number of STAGE n records,
  *            u8 name length, the name, and for each group: 16 id, i64 the end of its log
  *
@@ -119,6 +121,7 @@ struct stage_record {
 	uint8_t codec;
 	uint8_t id[16];
 	uint32_t partition, sequence, cnt, len;
+	uint32_t expanded_len; /* of a compressed batch, as entries; otherwise 0 */
 	int64_t offset, data_at;
 	uint64_t hash;
 	const uint8_t *entries; /* borrowed; NULL if they are in the data log */
@@ -137,8 +140,9 @@ struct staged_batch {
 	int64_t offset;
 	uint64_t hash;
 	uint32_t sequence, cnt, len;
+	uint32_t plain_len; /* its length as entries, which all limits count */
 	uint8_t codec;
-	bool is_home;
+	bool is_home, is_compressed;
 };
 
 /* A transaction's staged data for one partition or one group. */
@@ -155,7 +159,7 @@ struct txn_lane {
 	uint32_t copied_cnt, sent_cnt; /* batches that are stored, and that are in flight */
 	size_t sent_len;
 	struct completion stored;
-	bool is_sent;		   /* `stored` will complete */
+	unsigned pending;	   /* appends in flight; each one completes `stored` */
 	bool is_in_doubt;	   /* more batches may be stored than copied_cnt says */
 	struct part_cursor search; /* for those batches */
 	bool has_gaps;		   /* the search has found that records were removed from the log */
@@ -177,6 +181,7 @@ struct txn_stage {
 	uint32_t cnt;		 /* the highest index of its STAGE records */
 	struct txn_lane **lanes; /* owned; sorted by id and partition */
 	uint32_t lane_cnt, lane_cap;
+	uint64_t stored_bytes; /* like `bytes`, but after compression */
 	uint64_t bytes, memory;
 	uint32_t uid;		     /* the user whom both count against */
 	int64_t data_from, data_end; /* its range in the data log; INT64_MAX and 0 if none */
@@ -278,6 +283,8 @@ struct record stage_keyed(const struct transactions *all, uint32_t slot, uint32_
 			  const struct buf *value, uint8_t key[TXN_KEY_MAX]);
 /* A partition of the data log, or NULL. */
 struct be_partition *txn_data_log(struct transactions *all, uint32_t partition);
+
+/* transactions_collect.c */
 /* Writes tombstones for discarded stages, and trims the data log. Returns when to call again. */
 int64_t stages_collect(struct transactions *all, int64_t mono_ms);
 

@@ -7,6 +7,10 @@
 #include <errno.h>
 
 #define RECORD_VERSION 1
+#define RECORD_VERSION_COMPRESSED 2
+/* As a base offset, this is a negative verdict (protocol/socket.h) that no gateway sends. */
+#define CHECKED_MAGIC "\200checked"
+#define CHECKED_MAGIC_LEN 8U
 #define HEAD_GROUP_LEN 24U
 
 static void get_bytes(struct cursor *c, void *ret, size_t len)
@@ -56,7 +60,7 @@ int txn_status_get(struct cursor *c, struct txn_status *ret)
 
 void stage_record_put(struct buf *b, const struct stage_record *r)
 {
-	buf_put_u8(b, RECORD_VERSION);
+	buf_put_u8(b, r->expanded_len ? RECORD_VERSION_COMPRESSED : RECORD_VERSION);
 	buf_put_u8(b, (uint8_t)r->kind);
 	buf_put_u8(b, r->codec);
 	buf_put(b, r->id, 16);
@@ -67,15 +71,19 @@ void stage_record_put(struct buf *b, const struct stage_record *r)
 	buf_put_le64(b, (uint64_t)r->data_at);
 	buf_put_le32(b, r->len);
 	buf_put_le64(b, r->hash);
+	if (r->expanded_len)
+		buf_put_le32(b, r->expanded_len);
 }
 
 int stage_record_decode(const void *data, size_t len, struct stage_record *ret)
 {
 	struct stage_record r = { 0 };
 	struct cursor c;
+	uint8_t version;
 
 	cur_init(&c, data, len);
-	if (cur_get_u8(&c) != RECORD_VERSION)
+	version = cur_get_u8(&c);
+	if (version != RECORD_VERSION && version != RECORD_VERSION_COMPRESSED)
 		return c.err ? c.err : -EPROTONOSUPPORT;
 	r.kind = (enum txn_kind)cur_get_u8(&c);
 	r.codec = cur_get_u8(&c);
@@ -87,10 +95,15 @@ int stage_record_decode(const void *data, size_t len, struct stage_record *ret)
 	r.data_at = (int64_t)cur_get_le64(&c);
 	r.len = cur_get_le32(&c);
 	r.hash = cur_get_le64(&c);
+	if (version == RECORD_VERSION_COMPRESSED) {
+		r.expanded_len = cur_get_le32(&c);
+		if (!r.expanded_len || r.kind != TXN_RECORDS)
+			return -EBADMSG;
+	}
 	if (r.data_at == -1)
 		r.entries = cur_get(&c, r.len);
-	if (c.err || cur_left(&c) || !r.cnt || r.cnt > r.len || r.sequence > SEQUENCE_MASK ||
-	    r.offset < 0 || r.data_at < -1 || r.data_at == INT64_MAX)
+	if (c.err || cur_left(&c) || !r.cnt || r.cnt > (r.expanded_len ?: r.len) ||
+	    r.sequence > SEQUENCE_MASK || r.offset < 0 || r.data_at < -1 || r.data_at == INT64_MAX)
 		return -EBADMSG;
 	if (r.kind == TXN_OFFSETS || r.kind == TXN_HELD
 		    ? r.partition != LANE_OF_GROUP || !r.entries
@@ -128,5 +141,39 @@ int stage_head_decode(const void *data, size_t len, struct stage_head *ret)
 		return -EBADMSG;
 	memcpy(h.name, name, name_len);
 	*ret = h;
+	return 0;
+}
+
+bool txn_is_checked(struct word bytes)
+{
+	return bytes.len >= CHECKED_MAGIC_LEN &&
+	       !memcmp(bytes.text, CHECKED_MAGIC, CHECKED_MAGIC_LEN);
+}
+
+void txn_checked_put(struct buf *b, const struct txn_checked *c)
+{
+	buf_put(b, CHECKED_MAGIC, CHECKED_MAGIC_LEN);
+	buf_put(b, c->topic_id, 16);
+	buf_put_le64(b, (uint64_t)c->producer);
+	buf_put_le16(b, (uint16_t)c->epoch);
+	buf_put_le32(b, c->sequence);
+	compressed_put(b, &c->batch);
+}
+
+int txn_checked_decode(struct word bytes, struct txn_checked *ret)
+{
+	struct txn_checked checked = { 0 };
+	struct cursor c;
+
+	if (!txn_is_checked(bytes))
+		return -EBADMSG;
+	cur_init(&c, bytes.text + CHECKED_MAGIC_LEN, bytes.len - CHECKED_MAGIC_LEN);
+	get_bytes(&c, checked.topic_id, 16);
+	checked.producer = (int64_t)cur_get_le64(&c);
+	checked.epoch = (int16_t)cur_get_le16(&c);
+	checked.sequence = cur_get_le32(&c);
+	if (compressed_get(&c, &checked.batch) || cur_left(&c))
+		return -EBADMSG;
+	*ret = checked;
 	return 0;
 }

@@ -29,8 +29,9 @@ enum append_origin {
 	APPEND_UNCHECKED,
 	/* An idempotent Kafka producer. It must not skip any number. */
 	APPEND_IDEMPOTENT,
-	/* The commit of a Kafka transaction. It sends no number before the earlier ones are stored,
-	 * so a duplicate is acknowledged even if its records have since been deleted. */
+	/* The commit of a Kafka transaction. Its earlier numbers are synced or still pending, and a
+	 * failed append fails the later ones. The log therefore has no gaps, and a duplicate is
+	 * acknowledged even if its records have since been deleted. */
 	APPEND_COMMIT,
 };
 

@@ -1,17 +1,19 @@
 /*
  * Fault-injection test of Kafka transactions on a single broker. Each transaction appends its
  * number to two topics and commits a group's offset. Every second one is large enough for the data
- * log. The broker is stopped at its n-th disk call by a kill or by a power loss, or that call
- * fails.
+ * log. The first topic gets several batches, plain and compressed. The broker is stopped at its
+ * n-th disk call by a kill or by a power loss, or that call fails. It may restart with another
+ * compression.type.
  *
  * Like Flink, the producer then repeats the commit if all its batches were acknowledged. That must
  * succeed unless the power was lost before the commit was acknowledged. Afterwards, exactly the
  * committed transactions must be present, in both topics and in the offset.
  */
-#include "daemon/kafka/request.h"
+#include "daemon/kafka/connection.h"
 #include "fusefs/backend_groups.h"
 #include "fusefs/backend_topics.h"
 #include "record/record_wire.h"
+#include "tests/lib/add_original.h"
 #include "tests/lib/part.h"
 #include "tests/sim/lib/simmount.h"
 
@@ -31,6 +33,11 @@
 #define REST_US 3500000
 #define ANSWER_MAX_US 60000000
 
+/* The batches of each transaction in topic a. */
+static const uint8_t codecs_of_a[] = { WIRE_LZ4,  WIRE_PLAIN, WIRE_ZSTD,  WIRE_SNAPPY, WIRE_LZ4,
+				       WIRE_GZIP, WIRE_LZ4,   WIRE_PLAIN, WIRE_LZ4 };
+#define A_CNT ((unsigned)ARRAY_CNT(codecs_of_a))
+
 enum step {
 	STEP_RECOVER,
 	STEP_INIT,
@@ -48,11 +55,13 @@ struct run {
 	struct simdisk *sim;
 	struct broker_options options;
 	struct request_owner owner;
+	struct socket_stream gateway;
+	struct connection connection;
 	struct request *request;
 	enum step step;
 	int64_t since_us, producer;
 	int16_t epoch;
-	uint32_t sequence;
+	uint32_t sequence, sequence_of_a;
 	unsigned committed, goal;
 	bool is_prepared; /* the next transaction is complete, and its commit is unanswered */
 	bool has_lost_power, may_fail, is_checked;
@@ -65,8 +74,8 @@ static struct be_topic *topic(const struct run *r, const char *name)
 
 /* ---- Checks ---- */
 
-/* Counts a topic's records, which must be 1, 2, 3, ... */
-static unsigned count(const struct run *r, const char *name)
+/* Counts a topic's transactions, which must be 1, 2, 3, ... and have `each` records. */
+static unsigned count(const struct run *r, const char *name, unsigned each)
 {
 	struct be_partition *p = topic(r, name)->parts[0];
 	bool was = part_may_block(r->m.fs->parts, true);
@@ -77,11 +86,13 @@ static unsigned count(const struct run *r, const char *name)
 		const struct batch *b;
 
 		assert_int_equal(part_batch(p, off, &b), 0);
-		assert_int_equal(b->head.cnt, 1);
-		assert_int_equal(b->recs[0].value[0], '1' + off);
+		assert_in_range(b->head.cnt, 1, each);
+		assert_int_equal(b->recs[off - b->head.base_offset].value[0], '1' + off / each);
+		assert_int_equal(b->recs[off - b->head.base_offset].value[1], 'a' + off % each);
 	}
 	part_may_block(r->m.fs->parts, was);
-	return (unsigned)part_view(p)->end;
+	assert_int_equal(part_view(p)->end % each, 0);
+	return (unsigned)part_view(p)->end / each;
 }
 
 static void check(struct run *r)
@@ -91,8 +102,8 @@ static void check(struct run *r)
 	struct buf text = { 0 };
 	struct be_why why;
 
-	assert_int_equal(count(r, "a"), r->committed);
-	assert_int_equal(count(r, "b"), r->committed);
+	assert_int_equal(count(r, "a", A_CNT), r->committed);
+	assert_int_equal(count(r, "b", 1), r->committed);
 	if (g)
 		assert_int_equal(groups->offset_text(groups->ctx, g, topic(r, "a"), 0, &text, &why),
 				 0);
@@ -115,12 +126,12 @@ static void out_partition(struct call *q, const char *name)
 static void out_batch(struct call *q, const struct run *r)
 {
 	static const uint8_t key[LARGE_KEY_LEN];
-	const uint8_t value = (uint8_t)('1' + r->committed);
+	const uint8_t value[] = { (uint8_t)('1' + r->committed), 'a' + r->sequence_of_a % A_CNT };
 	struct buf batch = { 0 };
 	struct wire_writer w = { .out = &batch, .omits_crc = true };
 
-	wire_put_record(&w, &(struct record){ .value = &value,
-					      .value_len = 1,
+	wire_put_record(&w, &(struct record){ .value = value,
+					      .value_len = sizeof(value),
 					      .key = key,
 					      .key_len = r->committed % 2 && r->step == STEP_B
 								 ? sizeof(key)
@@ -130,7 +141,9 @@ static void out_batch(struct call *q, const struct run *r)
 	le16_store(batch.data + 21, htobe16(WIRE_TRANSACTIONAL));
 	le64_store(batch.data + 43, htobe64((uint64_t)r->producer));
 	le16_store(batch.data + 51, htobe16((uint16_t)r->epoch));
-	le32_store(batch.data + 53, htobe32(r->sequence));
+	le32_store(batch.data + 53, htobe32(r->step == STEP_A ? r->sequence_of_a : r->sequence));
+	if (r->step == STEP_A)
+		add_original(&batch, codecs_of_a[r->sequence_of_a % A_CNT]);
 	out_bytes(q, batch.data, batch.len);
 	buf_fini(&batch);
 }
@@ -183,8 +196,9 @@ static void send(struct run *r)
 	out_i32(&q, 0);
 	out_str(&q, "");
 	out_body(&q, r);
-	r->request = request_start(&b->front, &r->owner, NULL, &(struct identity){ 0 },
-				   request.data, request.len);
+	r->request =
+		request_start(&b->front, &r->owner, q.key == API_PRODUCE ? &r->connection : NULL,
+			      &(struct identity){ 0 }, request.data, request.len);
 	assert_non_null(r->request);
 	buf_fini(&request);
 }
@@ -204,7 +218,7 @@ static int take_response(struct run *r)
 	if (!error && key == API_INIT_PRODUCER_ID) {
 		r->producer = in_i64(&q);
 		r->epoch = in_i16(&q);
-		r->sequence = 0;
+		r->sequence = r->sequence_of_a = 0;
 	}
 	request_release(r->request);
 	r->request = NULL;
@@ -220,6 +234,8 @@ static void advance(struct run *r, int error)
 		return;
 	if (r->step != STEP_RECOVER || !r->has_lost_power || error != ERROR_UNKNOWN_PRODUCER_ID)
 		assert_int_equal(error, 0);
+	if (r->step == STEP_A && ++r->sequence_of_a % A_CNT)
+		return;
 	r->is_prepared = r->step == STEP_OFFSETS;
 	r->committed += !error && (r->step == STEP_COMMIT || r->step == STEP_RECOVER);
 	r->sequence += r->step == STEP_B;
@@ -294,6 +310,8 @@ static struct run *run_new(uint64_t seed)
 	assert_non_null(r);
 	r->sim = simdisk_new(seed);
 	r->owner.on_progress = on_progress;
+	r->gateway.is_trusted = true;
+	r->connection.stream = &r->gateway;
 	r->m = (struct simmount){ .disk = simdisk_disk(r->sim),
 				  .sim = r->sim,
 				  .rnd = seed,
@@ -346,6 +364,14 @@ static void fail_at(struct run *r, uint64_t n)
 	simdisk_kill(r->sim);
 }
 
+static void stop_compressing(struct run *r)
+{
+	static const char line[] = "compression.type=uncompressed";
+	char message[SENTENCE_MAX];
+
+	assert_int_equal(config_set(&r->options.config, line, strlen(line), message), 0);
+}
+
 static void sweep(void (*fault)(struct run *r, uint64_t n))
 {
 	const char *text = getenv("TOPICFS_SEED");
@@ -363,6 +389,8 @@ static void sweep(void (*fault)(struct run *r, uint64_t n))
 	for (uint64_t n = seed % stride; n <= calls; n += stride) {
 		r = run_new(seed);
 		fault(r, n);
+		if (n / stride % 3 == 0)
+			stop_compressing(r);
 		assert_int_equal(live(r, r->committed + 2, false), 0);
 		assert_int_equal(live(r, 0, false), 0);
 		assert_true(r->is_checked);

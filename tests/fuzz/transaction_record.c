@@ -26,6 +26,16 @@ static bool copy_record(const uint8_t *data, size_t len, struct buf *out)
 	return true;
 }
 
+static bool copy_checked(const uint8_t *data, size_t len, struct buf *out)
+{
+	struct txn_checked c;
+
+	if (is_rejected(txn_checked_decode((struct word){ (const char *)data, len }, &c)))
+		return false;
+	txn_checked_put(out, &c);
+	return true;
+}
+
 static bool copy_head(const uint8_t *data, size_t len, struct buf *out)
 {
 	struct stage_head h;
@@ -92,7 +102,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 	if (!len)
 		return 0;
 	input = fuzz_copy(data + 1, len - 1);
-	if (copy_hold(input, len - 1, &out))
+	if (copy_checked(input, len - 1, &out) || copy_hold(input, len - 1, &out))
 		CHECK(!buf_err(&out) && fuzz_equal(out.data, out.len, input, len - 1));
 	buf_reset(&out);
 	if (*data >= ARRAY_CNT(copy))

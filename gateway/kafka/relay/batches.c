@@ -92,7 +92,7 @@ static void put_original(struct unpacking *u, size_t start, const struct wire_ba
 
 	plain.records = u->out.data + start + RECORD_WIRE_HEAD_LEN;
 	plain.records_len = end - start - RECORD_WIRE_HEAD_LEN;
-	if (!codecs_is_portable(u->codecs) || b->attributes & WIRE_TRANSACTIONAL ||
+	if (!codecs_is_portable(u->codecs) ||
 	    plain.records_len < MAX(b->records_len, (size_t)KAFKA_ORIGINAL_MIN) ||
 	    plain.records_len > KAFKA_ORIGINAL_MAX || b->len > u->budget ||
 	    !wire_is_canonical(&plain))

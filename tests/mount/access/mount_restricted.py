@@ -7,7 +7,8 @@ import shutil
 from collections.abc import Callable
 
 from clients import Kafka
-from kafka_wire import Connection, Transactional, compact, error_at, pack, settled
+from kafka_wire import (Connection, Transactional, batch, compact, error_at, pack, produce_body,
+                        settled)
 from t import CASE_DIR, TOPICFS, Child, assert_eq, assert_errno, run, skip, wait_until
 from three import Cluster, Mount
 from web import Web
@@ -15,6 +16,7 @@ from web import Web
 CERTS, FULL = CASE_DIR + "/certs", CASE_DIR + "/full"
 ANNA, OTHER, TEAM = 2500, 3000, 77
 TRANSACTIONAL_ID_DENIED = 53
+LARGE = b"x" * 5000
 
 
 def as_user(uid: int, call: Callable, *args, groups: tuple[int, ...] = ()):
@@ -101,6 +103,7 @@ assert b"unhandled critical extension" in run(verify, status=2, cwd=CASE_DIR)
 with Cluster("--certs", CERTS, nodes=(1,), listed=(1,)) as cluster:
     broker = cluster[1]
     make("topics/secret", OTHER, OTHER, 0o770)
+    make("topics/t", ANNA, ANNA, 0o700)
     make("topics/team", 0, TEAM, 0o750)
     make("topics/public", OTHER, OTHER, 0o755)
     with Mount("web", [broker.port], "--certs", CERTS, "--name", "web") as web:
@@ -118,6 +121,12 @@ with Cluster("--certs", CERTS, nodes=(1,), listed=(1,)) as cluster:
         with Web("--tokens", CASE_DIR + "/tokens", token="anna-token", mount=web.mnt) as http:
             published = http.post("topics/own/messages", {"value": "four"})
             assert_eq(201, published.status, repr(published))
+
+        with Kafka("--tokens", CASE_DIR + "/tokens", mount=web.mnt, direct=False) as gateway:
+            annas = Transactional(Connection(gateway.port, str(ANNA), "anna-token"), b"annas")
+            assert_eq([0, 0, 0], [settled(annas.begin), annas.produce(0, LARGE, codec=1),
+                                  settled(annas.commit)])
+            assert_eq(b"record\n" + LARGE + b"\n", broker.read("topics/t/0"))
 
         # A listed group counts, also for the requests that the coordinator serves.
         make("groups/team", OTHER, TEAM, 0o770)
@@ -169,7 +178,12 @@ with Cluster("--certs", CERTS, nodes=(1,), listed=(1,)) as cluster:
         assert_eq(b"record\n", as_user(2999, web.read, "topics/secret/0.lines"))
 
         with Kafka("--tokens", CASE_DIR + "/tokens", mount=web.mnt, direct=False) as gateway:
-            Transactional(Connection(gateway.port, str(ANNA), "anna-token"), b"annas")
+            annas = Transactional(Connection(gateway.port, str(ANNA), "anna-token"), b"annas")
+            # The mount now claims to have validated a compressed batch, and the broker rejects it.
+            assert_eq(0, settled(annas.begin))
+            records = batch([LARGE], annas.id, 0, True, annas.epoch, codec=1)
+            annas.via.send(0, 3, produce_body(b"t", records, annas.name))
+            assert_eq(b"", annas.via.responses.read(1))
             other = Connection(gateway.port, str(OTHER), "other-token")
             init = b"\0" + compact(b"others") + pack("iqhb", 60000, -1, -1, 0)
             assert_eq(TRANSACTIONAL_ID_DENIED, settled(lambda: error_at(other.ask(22, 3, init), 5)))

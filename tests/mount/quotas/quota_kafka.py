@@ -100,6 +100,7 @@ def check_amounts():
         producer = Transactional(c, b"tx")
         assert_eq((0, 0), (settled(producer.begin), producer.produce(0, VALUE)))
         assert_eq(True, producer.produce(1, VALUE) != 0)
+        assert_eq(True, producer.produce(1, VALUE, codec=1) != 0, "counted uncompressed")
         assert_errors_line("exceeds its quota transaction_bytes=8000")
         assert_eq(0, producer.abort())
     wait_until(lambda: not usage(ANNA)["transaction_bytes"]["used"])

@@ -1,6 +1,7 @@
 #include "tests/sim/kafka/simtransact.h"
 
 #include "base/name.h"
+#include "record/record_wire.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -164,6 +165,9 @@ static void send_batches(struct producer *m, unsigned number, bool is_large)
 						.cnt = 1 + (unsigned)program_rnd(p, 3),
 						.sequence = m->sequences[partition],
 						.key_len = is_large ? LARGE_KEY_LEN : 0 };
+		/* Half of the transactions mix plain and compressed batches. */
+		if (number % 2)
+			v[i].codec = (uint8_t)((number + v[i].sequence) % (WIRE_ZSTD + 1));
 		t->sent[partition] += v[i].cnt;
 		m->sequences[partition] += v[i].cnt;
 	}

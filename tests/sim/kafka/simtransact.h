@@ -36,6 +36,7 @@ struct transact_client {
 struct transact_batch {
 	unsigned partition, transaction, first_idx, cnt;
 	uint32_t sequence, key_len;
+	uint8_t codec;
 	const uint8_t *keys; /* the keys of all records, in sequence; NULL: zeros */
 	int64_t offset;	     /* from the response */
 };

@@ -2,6 +2,7 @@
 
 #include "daemon/host/host.h"
 #include "record/record_wire.h"
+#include "tests/lib/add_original.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -195,6 +196,7 @@ static void encode(const struct transact_client *k, const struct transact_batch 
 	le64_store(out->data + AT_PRODUCER, htobe64((uint64_t)k->producer));
 	le16_store(out->data + AT_PRODUCER + 8, htobe16((uint16_t)k->epoch));
 	le32_store(out->data + AT_PRODUCER + 10, htobe32(b->sequence));
+	add_original(out, b->codec);
 }
 
 int transact_send(struct transact_client *k, struct transact_batch *v, unsigned cnt)

@@ -7,6 +7,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdlib.h>
 
 #define HOME_LOG "__consumer_offsets"
 #define DATA_LOG "__topicfs_transaction_data"
@@ -222,6 +223,170 @@ static void a_repeated_change_of_an_id_waits_for_the_first(struct program *p)
 	}
 }
 
+/* ---- Compressed batches ---- */
+
+/* More chunks than one window has. */
+#define MIXED_BATCHES 330U
+
+static struct transactions *coordinator(void)
+{
+	return transactions_for(client.broker->m.fs->be.ctx, client.id);
+}
+
+/* Moves the partition's leader away from the coordinator, and returns it. */
+static unsigned lead_elsewhere(struct program *p)
+{
+	unsigned own = client.broker->idx, leader = (own + 1) % 3;
+	struct buf line = { 0 };
+
+	buf_printf(&line, "reassign " TRANSACT_TOPIC " 0 %u,%u,%u\n", leader + 1, (own + 2) % 3 + 1,
+		   own + 1);
+	MUST(p, !program_open_at(p, client.broker, NODE_CLUSTER, "control", O_WRONLY));
+	MUST(p, program_write(p, (const char *)line.data, line.len) >= 0);
+	program_close(p);
+	buf_fini(&line);
+	UNTIL(p, script_leader(p->c, TRANSACT_TOPIC, 0) == leader);
+	program_sleep(p, SETTLE_US);
+	return leader;
+}
+
+/* Stages two plain batches for every eight compressed ones, through that broker. */
+static struct txn_lane *stage_mixed(struct program *p, unsigned via)
+{
+	struct transact_client sender = client;
+	struct txn_lane *l;
+
+	sender.socket = NULL;
+	sender.broker = &p->c->fleet.v[via];
+	for (unsigned i = 0; i < MIXED_BATCHES; i++) {
+		struct transact_batch b = { .first_idx = 2 * i,
+					    .cnt = 2,
+					    .sequence = 2 * i,
+					    .key_len = 100,
+					    .codec = i % 10 < 2 ? WIRE_PLAIN : WIRE_GZIP + i % 4 };
+
+		MUST(p, !transact_send(&sender, &b, 1));
+	}
+	transact_disconnect(&sender);
+	l = txn_find(coordinator(), client.id)->producer->stage->lanes[0];
+	MUST(p, !l->batches[1].is_compressed && l->batches[2].is_compressed);
+	/* Quotas count both kinds alike. */
+	MUST(p, l->stage->bytes == (uint64_t)MIXED_BATCHES * l->batches[0].len);
+	return l;
+}
+
+static void request_commit(struct program *p)
+{
+	struct transact_client committer = client;
+
+	committer.program = p;
+	committer.socket = NULL;
+	transact_finish(&committer, true);
+	transact_disconnect(&committer);
+}
+
+static void check_mixed(struct program *p)
+{
+	const size_t line_len = strlen("0000 000\n");
+	struct buf text = { 0 };
+
+	transact_disconnect(&client);
+	TRANSACT_RETRY(&client, transact_finish(&client, true));
+	/* This succeeds only when the commit is complete. */
+	TRANSACT_RETRY(&client, transact_init(&client));
+	program_sleep(p, SETTLE_US);
+	MUST(p, !script_cat(p, client.broker->idx, NODE_TOPICS, TRANSACT_TOPIC "/0", &text));
+	MUST(p, text.len == line_len * 2 * MIXED_BATCHES);
+	for (unsigned i = 0; i < 2 * MIXED_BATCHES; i++)
+		MUST(p, strtoul((const char *)text.data + i * line_len + 5, NULL, 10) == i);
+	buf_fini(&text);
+}
+
+/* Starts a commit, and returns the leader while the first window is in flight. */
+static unsigned copy_a_part(struct program *p)
+{
+	unsigned leader = lead_elsewhere(p);
+	const struct txn_lane *l = stage_mixed(p, leader);
+
+	simcluster_program(p->c, request_commit, 0);
+	UNTIL(p, rules_log(p, TRANSACT_TOPIC, leader)->next_offset > 4);
+	MUST(p, !l->copied_cnt && l->pending > 1 && l->sent_cnt < l->cnt);
+	return leader;
+}
+
+static void a_mixed_commit_survives_a_failover_and_a_new_setting(struct program *p)
+{
+	copy_a_part(p);
+	simcluster_kill(p->c, client.broker->idx, true);
+	script_put(p, TRANSACT_TOPIC "/config", "compression.type=lz4\n");
+	script_start(p, client.broker->idx);
+	check_mixed(p);
+}
+
+static void a_mixed_commit_survives_the_loss_of_its_leader(struct program *p)
+{
+	rules_restart(p, copy_a_part(p), true);
+	check_mixed(p);
+}
+
+static void a_mixed_commit_survives_a_blackout(struct program *p)
+{
+	copy_a_part(p);
+	for (unsigned i = 0; i < p->c->cnt; i++)
+		simdisk_set_fate(p->c->fleet.v[i].sim, SIMDISK_MIXED);
+	simcluster_blackout(p->c);
+	for (unsigned i = 0; i < p->c->cnt; i++)
+		simcluster_start(p->c, i);
+	UNTIL(p, simcluster_are_mounted(p->c));
+	check_mixed(p);
+}
+
+/* The leader rejects the first chunk of a window, and would accept the later ones. */
+static void no_chunk_overtakes_a_rejected_one(struct program *p)
+{
+	const struct txn_lane *l = stage_mixed(p, lead_elsewhere(p));
+
+	script_put(p, TRANSACT_TOPIC "/config", "min.insync.replicas=4\n");
+	program_sleep(p, SETTLE_US);
+	simcluster_program(p->c, request_commit, 0);
+	UNTIL(p, l->is_in_doubt);
+	script_put(p, TRANSACT_TOPIC "/config",
+		   "min.insync.replicas=\ncompression.type=uncompressed\n");
+	check_mixed(p);
+}
+
+static void a_gateway_cannot_send_a_checked_batch(struct program *p)
+{
+	const struct record rec = { .key_len = RECORD_NULL, .value_len = RECORD_NULL };
+	struct txn_checked forged = { .producer = client.producer, .epoch = client.epoch };
+	struct buf mem = { 0 }, bytes = { 0 };
+	struct expansion x = { 0 };
+
+	memcpy(forged.topic_id, metadata_find_topic(script_metadata(p->c), TRANSACT_TOPIC)->id, 16);
+	MUST(p, compressed_build(&x, WIRE_LZ4, &rec, 1, &mem, &forged.batch));
+	txn_checked_put(&bytes, &forged);
+	for (unsigned i = 0; i < p->c->cnt; i++) {
+		struct simsocket *s = simsocket_open(p, &p->c->fleet.v[i]);
+		struct call *q = simsocket_begin(s, API_PRODUCE, 7), response;
+
+		out_str(q, client.id);
+		out_i16(q, -1);
+		out_i32(q, 30000);
+		out_cnt(q, 1);
+		out_str(q, TRANSACT_TOPIC);
+		out_cnt(q, 1);
+		out_i32(q, 0);
+		out_bytes(q, bytes.data, bytes.len);
+		simsocket_send(s);
+		MUST(p, simsocket_receive(s, client.timeout_us, &response) == -ENOTCONN);
+		simsocket_close(s);
+	}
+	MUST(p, !transact_finish(&client, true) && record_cnt(p) == 0);
+	expansion_fini(&x);
+	buf_fini(&mem);
+	buf_fini(&bytes);
+}
+
 /* ---- transaction.version 2 ---- */
 
 /* Leaves no transaction open. */
@@ -253,7 +418,7 @@ static void the_last_epoch_is_followed_by_a_new_producer_id(struct program *p)
 	struct txn_id *id;
 
 	switch_to_v2(p);
-	id = txn_find(transactions_for(client.broker->m.fs->be.ctx, client.id), client.id);
+	id = txn_find(coordinator(), client.id);
 	id->producer->s.epoch = client.epoch = INT16_MAX - 1;
 	stage(0, 0);
 	for (unsigned i = 0; i < 2; i++) {
@@ -270,6 +435,11 @@ static void the_last_epoch_is_followed_by_a_new_producer_id(struct program *p)
 }
 
 static const struct script all[] = {
+	RULE(a_mixed_commit_survives_a_failover_and_a_new_setting, 3),
+	RULE(a_mixed_commit_survives_the_loss_of_its_leader, 3),
+	RULE(a_mixed_commit_survives_a_blackout, 3),
+	RULE(no_chunk_overtakes_a_rejected_one, 3),
+	RULE(a_gateway_cannot_send_a_checked_batch, 3),
 	RULE(an_implicit_begin_survives_a_power_loss, 1),
 	RULE(the_last_epoch_is_followed_by_a_new_producer_id, 1),
 	RULE(the_last_epoch_is_followed_by_a_new_producer_id, 3),
