@@ -3,6 +3,7 @@ which `make check-long` installs (build/kafka-java). The franz-go rows also need
 import contextlib
 import json
 import os
+import pathlib
 import re
 import resource
 import select
@@ -22,11 +23,29 @@ RECORDS, SINGLES = 3000000, 20000
 LIMIT_S = 600
 # The JVM options of Kafka's own start script.
 HEAP = ["-Xms1G", "-Xmx1G", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20"]
+# The client reads the CPU time of the JIT compiler's threads, so they must not exit.
+FIXED_COMPILERS = "-XX:-UseDynamicNumberOfCompilerThreads"
 BULK = {"small": "100 B, 1 partition", "plain": "1 KB, 16 partitions",
         "lz4": "1 KB, 16 partitions, lz4", "zstd": "1 KB, 100 partitions, zstd"}
 PLAIN = ("small", "plain")
 WAYS = ("produce", "consume")
 WAITING, IDLE_S = 10000, 10
+USER, PASSWORD = "bench", "bench-password"
+SECURE_COMMON = """ssl.truststore.type=PEM
+ssl.truststore.location={certs}/ca.pem
+{prefix}sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required \
+    username="{user}" password="{password}";
+"""
+SECURE_CLIENT = SECURE_COMMON + "security.protocol=SASL_SSL\nsasl.mechanism=SCRAM-SHA-256\n"
+# PLAINTEXT is only the listener's name. The cipher is the one that franz-go and topicfs agree on.
+SECURE_BROKER = SECURE_COMMON + """ssl.keystore.type=PEM
+ssl.keystore.location={certs}/keystore
+ssl.cipher.suites=TLS_AES_128_GCM_SHA256
+listener.security.protocol.map=PLAINTEXT:SASL_SSL,CONTROLLER:PLAINTEXT
+inter.broker.listener.name=PLAINTEXT
+sasl.enabled.mechanisms=SCRAM-SHA-256
+sasl.mechanism.inter.broker.protocol=SCRAM-SHA-256
+"""
 
 
 def output_of(*argv, **how):
@@ -37,41 +56,77 @@ def output_of(*argv, **how):
     return done.stdout
 
 
+def spawn(argv, preexec):
+    return subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL,
+                            stderr=subprocess.DEVNULL, preexec_fn=preexec)
+
+
 def java(name, *argv):
     return output_of("java", "-cp", JARS + "/*", name, *argv)
 
 
+def certificates(bench):
+    """Returns a directory with the certificates of three brokers, and Kafka's files for them."""
+    certs = pathlib.Path(bench.sub("kafka-certs"))
+    if not certs.exists():
+        output_of(bench.broker_path, "cert", certs,
+                  *(f"{name}@127.0.0.1" for name in (1, 2, 3, "gateway")))
+        (certs / "keystore").write_text(output_of("openssl", "pkey", "-in", certs / "gateway.key") +
+                                        (certs / "gateway.pem").read_text())
+        (certs / "client").write_text(
+            SECURE_CLIENT.format(certs=certs, prefix="", user=USER, password=PASSWORD))
+    return certs
+
+
+def family(process):
+    """Returns the pids of a process and its children, which are a topicfs supervisor's broker and
+    gateway."""
+    with open(f"/proc/{process.pid}/task/{process.pid}/children", encoding="ascii") as children:
+        return [process.pid, *map(int, children.read().split())]
+
+
 class Server:
-    """A cluster with the topic TOPIC, for one run."""
+    """A cluster with the topic TOPIC, for one run. With `certs`, clients use TLS and SCRAM, and
+    replication uses TLS."""
 
-    workloads = ()  # those that it can run; empty: all
+    workloads = (*BULK, "single1", "single16", "latency1", "latency100", "latency1000")
 
-    def __init__(self, directory, size):
+    def __init__(self, directory, size, certs=None):
         self.dirs = [f"{directory}{node}" for node in range(1, size + 1)]
+        self.certs = certs
         self.processes, self.addresses = [], []
 
-    def wait_ready(self):
-        """Kafka's tool retries until the cluster has started."""
-        begin = time.monotonic()
+    def retry(self, step):
+        begin, reason = time.monotonic(), None
         while all(p.poll() is None for p in self.processes) and time.monotonic() - begin < LIMIT_S:
-            with contextlib.suppress(Failed):
-                java(TOOLS + "TopicCommand", "--bootstrap-server", self.addresses[0], "--create",
-                     "--topic", TOPIC, "--if-not-exists", "--replication-factor", len(self.dirs))
-                return
-        raise Failed("the server does not start")
+            try:
+                return step()
+            except Failed as why:
+                reason = why
+        raise Failed(f"the server does not start: {reason}")
+
+    def wait_ready(self):
+        options = ["--command-config", self.certs / "client"] if self.certs else []
+        self.retry(lambda: java(TOOLS + "TopicCommand", "--bootstrap-server", self.addresses[0],
+                                "--create", "--topic", TOPIC, "--if-not-exists",
+                                "--replication-factor", len(self.dirs), *options))
+
+    def restart(self, preexec):
+        """Shuts down a single broker, and starts it again."""
+        (old,) = self.processes
+        old.terminate()
+        old.wait()
+        self.processes = [spawn(old.args, preexec)]
+        self.wait_ready()
 
     def pids(self):
-        """Includes the children, which are a topicfs supervisor's broker and gateway."""
-        pids = [process.pid for process in self.processes]
-        for pid in list(pids):
-            with open(f"/proc/{pid}/task/{pid}/children", encoding="ascii") as children:
-                pids += map(int, children.read().split())
-        return pids
+        return [pid for process in self.processes for pid in family(process)]
 
     def franz_go(self, client, seconds, workloads):
+        options = ["-ca", self.certs / "ca.pem", f"-login={USER}:{PASSWORD}"] if self.certs else []
         return json.loads(output_of(client, "-brokers", ",".join(self.addresses), "-replicas",
                                     len(self.dirs), "-seconds", seconds, "-pids",
-                                    ",".join(map(str, self.pids())),
+                                    ",".join(map(str, self.pids())), *options,
                                     *(workloads or self.workloads)))
 
     def produce(self, cnt, *settings):
@@ -103,29 +158,39 @@ class Server:
 class Topicfs(Server):
     """`topicfs broker --kafka`, without a mount."""
 
-    def __init__(self, bench, preexec, size):
-        super().__init__(bench.sub("kafka-topicfs"), size)
+    def __init__(self, bench, preexec, size, certs=None):
+        super().__init__(bench.sub("kafka-topicfs"), size, certs)
+        secure = ["--users", "--tls-cert", certs / "gateway.pem", "--tls-key",
+                  certs / "gateway.key"] if certs else []
         with contextlib.ExitStack() as stack:
             places = [["127.0.0.1:%d" % stack.enter_context(socket.create_server(("127.0.0.1", 0)))
                        .getsockname()[1] for _ in range(2)] for _ in self.dirs]
         voters = ",".join(f"{i + 1}@{listen}" for i, (listen, _) in enumerate(places))
         for i, (listen, kafka) in enumerate(places):
-            cluster = ["--node", str(i + 1), "--listen", listen, "--cluster", voters]
+            cluster = ["--node", str(i + 1), "--listen", listen, "--cluster", voters,
+                       *(["--certs", certs] if certs else [])]
             self.addresses.append(kafka)
-            self.processes.append(subprocess.Popen(
-                [bench.broker_path, "broker", "--data", self.dirs[i], "--kafka", kafka,
-                 *(cluster if size > 1 else [])],
-                stdin=subprocess.DEVNULL, stderr=subprocess.DEVNULL, preexec_fn=preexec))
+            self.processes.append(spawn(
+                [bench.broker_path, "broker", "--data", self.dirs[i], "--kafka", kafka, *secure,
+                 *(cluster if size > 1 else [])], preexec))
+        if certs:
+            self.retry(lambda: output_of(bench.broker_path, "file", self.dirs[0], "write",
+                                         "cluster/users", input=f"{USER} password={PASSWORD}\n"))
         self.wait_ready()
 
 
 class Kafka(Server):
     """Apache Kafka on the same disk."""
 
-    def __init__(self, bench, preexec, size):
-        super().__init__(bench.sub("kafka-apache"), size)
+    def __init__(self, bench, preexec, size, certs=None):
+        super().__init__(bench.sub("kafka-apache"), size, certs)
+        secure = {"settings": SECURE_BROKER.format(certs=certs, user=USER, password=PASSWORD,
+                                                   prefix="listener.name.plaintext.scram-sha-256."),
+                  "format_options": ["--add-scram",
+                                     f"SCRAM-SHA-256=[name={USER},password={PASSWORD}]"]}
         self.processes, self.addresses = zip(
-            *apache.start_cluster(self.dirs, JARS, *HEAP, preexec=preexec), strict=True)
+            *apache.start_cluster(self.dirs, JARS, *HEAP, FIXED_COMPILERS, preexec=preexec,
+                                  **(secure if certs else {})), strict=True)
         self.wait_ready()
 
 
@@ -206,7 +271,7 @@ def franz_go_metrics(Metric, prefix, has_baseline):
                 for n in (100, 1000)]
     return metrics + [
         against_kafka("server CPU per 1 KB record, produce", "produce_plain_cpu", "ns", most=0.5),
-        against_kafka("server CPU per 1 KB record, consume", "consume_plain_cpu", "ns", most=2)]
+        against_kafka("server CPU per 1 KB record, consume", "consume_plain_cpu", "ns", most=1)]
 
 
 def rows(bench, preexec, Row, Metric):

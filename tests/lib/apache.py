@@ -26,7 +26,7 @@ super.users=User:ANONYMOUS
 """
 
 
-def start_cluster(directories, jars, *heap, preexec=None, settings=""):
+def start_cluster(directories, jars, *heap, preexec=None, settings="", format_options=()):
     """Starts one broker for each data directory, which it creates. Returns each broker's process
     and address. Kafka may not be ready yet, so clients must wait for it."""
     with contextlib.ExitStack() as stack:
@@ -42,7 +42,7 @@ def start_cluster(directories, jars, *heap, preexec=None, settings=""):
             f.write(PROPERTIES.format(node=i + 1, voters=voters, port=port, controller=controller,
                                       dir=directory) + settings)
         subprocess.run([*classes, "kafka.tools.StorageTool", "format", "-t",
-                        "MkU3OEVBNTcwNTJENDM2Qk", "-c", directory + "/properties"],
+                        "MkU3OEVBNTcwNTJENDM2Qk", "-c", directory + "/properties", *format_options],
                        check=True, timeout=120, **quiet)
     return [(subprocess.Popen([*classes, "kafka.Kafka", directory + "/properties"],
                               preexec_fn=preexec, **quiet), f"127.0.0.1:{port}")

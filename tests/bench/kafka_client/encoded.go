@@ -79,7 +79,7 @@ func encoded(name string, size int) {
 	defer client.Close()
 	topics, err := kadm.NewClient(client).ListTopics(ctx, topicName)
 	must(err)
-	topic, batch := topics[topicName], encodeBatch(newValues(size))
+	topic, batch := topics[topicName], encodeBatch(newValues(size, 4096))
 	var count atomic.Int64
 	measure("produce_"+name, func(isOver func() bool) int {
 		var group sync.WaitGroup

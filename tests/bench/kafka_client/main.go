@@ -1,28 +1,29 @@
-// A Kafka client for the benchmarks in rows_kafka.py. It runs workloads against any Kafka-compatible
-// cluster with franz-go, and prints the results as one JSON object.
+// A Kafka client for the benchmarks in rows_kafka.py and rows_cost.py. It runs workloads against any
+// Kafka-compatible cluster with franz-go, and prints the results as one JSON object.
 //
-//	kafka_client -brokers 127.0.0.1:9092 -replicas 3 -pids 12,13,14 [WORKLOAD]...
+//	kafka_client -brokers 127.0.0.1:9092 -replicas 3 -pids 12,13,14 WORKLOAD...
 //	kafka_client -baseline
 package main
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"flag"
 	"fmt"
 	"math/rand"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
 var (
@@ -30,6 +31,8 @@ var (
 	replicas   = flag.Int("replicas", 1, "replication factor")
 	pids       = flag.String("pids", "", "the server's processes, for its CPU time")
 	seconds    = flag.Float64("seconds", 3, "duration of each workload")
+	authority  = flag.String("ca", "", "use TLS and SCRAM, and trust this certificate")
+	login      = flag.String("login", "", "USER:PASSWORD for SCRAM")
 	isServer   = flag.Bool("baseline", false, "run the server in baseline.go instead")
 	mount      = flag.String("mount", "", "run the workloads of queue.go on this mount")
 	beanstalkd = flag.String("beanstalkd", "", "run them on the beanstalkd at this address")
@@ -47,48 +50,34 @@ func must(err error) {
 	}
 }
 
-// serverCPU returns the CPU time of the server's processes in nanoseconds.
-func serverCPU() (ns float64) {
-	for _, pid := range strings.Split(*pids, ",") {
-		stat, err := os.ReadFile(filepath.Join("/proc", pid, "stat"))
-		if err != nil || pid == "" {
-			continue
-		}
-		fields := strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')')+2:]))
-		user, _ := strconv.Atoi(fields[11])
-		system, _ := strconv.Atoi(fields[12])
-		ns += float64(user+system) * 1e7
-	}
-	return ns
-}
-
-// clientCPU returns the CPU time of this process in nanoseconds.
-func clientCPU() float64 {
-	var usage syscall.Rusage
-	must(syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
-	return float64(usage.Utime.Nano() + usage.Stime.Nano())
-}
-
-// measure runs work, which returns a count of records. It stores the rate, and the CPU time per
-// record of the server and of the client.
-func measure(name string, work func(isOver func() bool) int) {
-	start, server, client := time.Now(), serverCPU(), clientCPU()
-	count := float64(work(func() bool { return time.Since(start).Seconds() >= *seconds }))
-	results[name] = count / time.Since(start).Seconds()
-	results[name+"_cpu"] = (serverCPU() - server) / count
-	results[name+"_client_cpu"] = (clientCPU() - client) / count
+// secureOptions are those for TLS and a SCRAM login.
+func secureOptions() []kgo.Opt {
+	pem, err := os.ReadFile(*authority)
+	must(err)
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(pem)
+	user, password, _ := strings.Cut(*login, ":")
+	return []kgo.Opt{kgo.DialTLSConfig(&tls.Config{RootCAs: roots}),
+		kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha256Mechanism())}
 }
 
 func newClient(options ...kgo.Opt) *kgo.Client {
+	if *authority != "" {
+		options = append(options, secureOptions()...)
+	}
 	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(strings.Split(*brokers, ",")...),
 		kgo.MetadataMinAge(50*time.Millisecond), kgo.UnknownTopicRetries(-1))...)
 	must(err)
 	return client
 }
 
-// newTopic creates a topic and writes one record to each partition, so that all of them are ready.
 func newTopic(partitions int) (name string, drop func()) {
 	name = fmt.Sprintf("bench-%d", rand.Int63())
+	return name, createTopic(name, partitions)
+}
+
+// createTopic also writes one record to each partition, so that all of them are ready.
+func createTopic(name string, partitions int) (drop func()) {
 	client := newClient(kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProducerBatchCompression(kgo.NoCompression()))
 	admin := kadm.NewClient(client)
@@ -99,7 +88,7 @@ func newTopic(partitions int) (name string, drop func()) {
 		records = append(records, &kgo.Record{Topic: name, Partition: int32(i)})
 	}
 	must(client.ProduceSync(ctx, records...).FirstErr())
-	return name, func() {
+	return func() {
 		_, err := admin.DeleteTopic(ctx, name)
 		must(err)
 		client.Close()
@@ -107,13 +96,14 @@ func newTopic(partitions int) (name string, drop func()) {
 }
 
 // newValues returns JSON events that compress to about a quarter.
-func newValues(size int) (values [][]byte) {
-	for range 4096 {
+func newValues(size, count int) (values [][]byte) {
+	random := rand.New(rand.NewSource(1))
+	for range count {
 		value := []byte("{")
 		for len(value) < size {
 			value = fmt.Appendf(value, `"user_id":"user_%d","status":"%s","amount":%d.99,`,
-				rand.Intn(9999), []string{"pending", "paid", "shipped"}[rand.Intn(3)],
-				rand.Intn(500))
+				random.Intn(9999), []string{"pending", "paid", "shipped"}[random.Intn(3)],
+				random.Intn(500))
 		}
 		values = append(values, value[:size])
 	}
@@ -132,7 +122,7 @@ func consume(client *kgo.Client, count int) {
 func bulk(name string, size, partitions int, codec kgo.CompressionCodec) {
 	topic, drop := newTopic(partitions)
 	defer drop()
-	values, count := newValues(size), 0
+	values, count := newValues(size, 4096), 0
 	producer := newClient(kgo.DefaultProduceTopic(topic), kgo.ProducerBatchCompression(codec),
 		kgo.ProducerLinger(5*time.Millisecond), kgo.MaxBufferedRecords(50000))
 	must(producer.ProduceSync(ctx, &kgo.Record{Value: values[0]}).FirstErr())
@@ -145,19 +135,24 @@ func bulk(name string, size, partitions int, codec kgo.CompressionCodec) {
 		return count
 	})
 	producer.Close()
-	consumer := newClient(kgo.ConsumeTopics(topic), kgo.FetchMaxWait(50*time.Millisecond))
-	defer consumer.Close()
-	measure("consume_"+name, func(func() bool) int {
-		consume(consumer, partitions+1+count)
+	consumeAll("consume_"+name, topic, partitions+1+count)
+}
+
+func consumeAll(name, topic string, count int) {
+	var consumer *kgo.Client
+	measure(name, func(func() bool) int {
+		consumer = newClient(kgo.ConsumeTopics(topic), kgo.FetchMaxWait(50*time.Millisecond))
+		consume(consumer, count)
 		return count
 	})
+	consumer.Close()
 }
 
 // single has each client wait for the acknowledgement of one record before it sends the next.
 func single(name string, clients int) {
 	topic, drop := newTopic(4)
 	defer drop()
-	value := newValues(100)[0]
+	value := newValues(100, 1)[0]
 	var producers []*kgo.Client
 	for range clients {
 		producer := newClient(kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(0),
@@ -221,6 +216,8 @@ func main() {
 		{"small", func(name string) { bulk(name, 100, 1, kgo.NoCompression()) }},
 		{"encoded", func(name string) { encoded(name, 100) }},
 		{"plain", func(name string) { bulk(name, 1000, 16, kgo.NoCompression()) }},
+		{"gzip", func(name string) { bulk(name, 1000, 16, kgo.GzipCompression()) }},
+		{"snappy", func(name string) { bulk(name, 1000, 16, kgo.SnappyCompression()) }},
 		{"lz4", func(name string) { bulk(name, 1000, 16, kgo.Lz4Compression()) }},
 		{"zstd", func(name string) { bulk(name, 1000, 100, kgo.ZstdCompression()) }},
 		{"single1", func(name string) { single(name, 1) }},
@@ -228,9 +225,10 @@ func main() {
 		{"latency1", func(name string) { latency(name, 1) }},
 		{"latency100", func(name string) { latency(name, 100) }},
 		{"latency1000", func(name string) { latency(name, 1000) }},
+		{"fill", fill},
+		{"read", read},
 	} {
-		isDefault := flag.NArg() == 0 && workload.name != "encoded"
-		if isDefault || slices.Contains(flag.Args(), workload.name) {
+		if slices.Contains(flag.Args(), workload.name) {
 			workload.run(workload.name)
 		}
 	}

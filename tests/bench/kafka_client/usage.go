@@ -1,0 +1,69 @@
+// Measures the time, the CPU time and the network traffic of a workload.
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+	"unsafe"
+)
+
+// processCPU returns the CPU time of a process in nanoseconds. The ticks of 10 ms in /proc are too
+// coarse, so it reads the clock that clock_getcpuclockid(3) would return.
+func processCPU(pid int) float64 {
+	var now syscall.Timespec
+	_, _, errno := syscall.Syscall(syscall.SYS_CLOCK_GETTIME, uintptr(^pid<<3|2),
+		uintptr(unsafe.Pointer(&now)), 0)
+	if errno != 0 {
+		must(errno)
+	}
+	return float64(now.Nano())
+}
+
+// numberAfter returns the first number after a label in a file.
+func numberAfter(path, label string) float64 {
+	text, err := os.ReadFile(path)
+	must(err)
+	_, rest, _ := strings.Cut(string(text), label)
+	number, err := strconv.ParseFloat(strings.Fields(rest)[0], 64)
+	must(err)
+	return number
+}
+
+// serverCPU returns the CPU time of the server's processes in nanoseconds, and the part of it that
+// a JVM has spent on JIT compilation.
+func serverCPU() (all, compiler float64) {
+	for _, name := range strings.FieldsFunc(*pids, func(c rune) bool { return c == ',' }) {
+		pid, err := strconv.Atoi(name)
+		must(err)
+		threads, _ := filepath.Glob("/proc/" + name + "/task/*")
+		for _, thread := range threads {
+			if title, _ := os.ReadFile(thread + "/comm"); strings.Contains(string(title), "Compiler") {
+				compiler += numberAfter(thread+"/schedstat", "")
+			}
+		}
+		all += processCPU(pid)
+	}
+	return all, compiler
+}
+
+func loopbackBytes() float64 {
+	return numberAfter("/proc/net/dev", " lo:")
+}
+
+// measure runs work, which returns a count of records. It stores the rate, the CPU time per record
+// of the server and of the client, and the bytes on the network.
+func measure(name string, work func(isOver func() bool) int) {
+	server, compiler := serverCPU()
+	network, client, start := loopbackBytes(), processCPU(0), time.Now()
+	count := float64(work(func() bool { return time.Since(start).Seconds() >= *seconds }))
+	results[name] = count / time.Since(start).Seconds()
+	results[name+"_client_cpu"] = (processCPU(0) - client) / count
+	results[name+"_network"] = loopbackBytes() - network
+	serverAfter, compilerAfter := serverCPU()
+	results[name+"_cpu"] = (serverAfter - server) / count
+	results[name+"_warm_cpu"] = (serverAfter - server - (compilerAfter - compiler)) / count
+}
