@@ -5,10 +5,14 @@
 
 #include <errno.h>
 #include <gnutls/gnutls.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
+
+#define TLS_RECORD_MAX 16384U
 
 struct tls {
 	gnutls_certificate_credentials_t credentials;
@@ -131,7 +135,7 @@ ssize_t link_read(struct link *l, const struct iovec *v, int cnt)
 	return len < 0 ? -errno : len;
 }
 
-static ssize_t write_tls(struct link *l, const struct iovec *v, int cnt)
+static ssize_t write_records(struct link *l, const struct iovec *v, int cnt)
 {
 	ssize_t len = 0;
 
@@ -146,6 +150,18 @@ static ssize_t write_tls(struct link *l, const struct iovec *v, int cnt)
 			len += r;
 		}
 	}
+	return len;
+}
+
+/* GnuTLS sends each record separately. The cork lets the kernel combine them into large packets. */
+static ssize_t write_tls(struct link *l, const struct iovec *v, int cnt)
+{
+	bool is_corked = (cnt > 1 || (cnt && v->iov_len > TLS_RECORD_MAX)) &&
+			 !setsockopt(l->fd, IPPROTO_TCP, TCP_CORK, &(int){ 1 }, sizeof(int));
+	ssize_t len = write_records(l, v, cnt);
+
+	if (is_corked)
+		setsockopt(l->fd, IPPROTO_TCP, TCP_CORK, &(int){ 0 }, sizeof(int));
 	return len;
 }
 
