@@ -12,7 +12,7 @@
 #define PENDING_MAX 256U
 /* stream_room() is for requests that lack at least this many bytes. */
 #define ROOM_MIN (16U * KIB)
-/* The largest spare buffer, and how long it is kept. */
+/* The size of all spare buffers, and how long they are kept. */
 #define SPARE_MAX (32U * MIB)
 #define SPARE_MS 1000
 
@@ -20,6 +20,80 @@ static void mark_changed(struct socket_stream *s)
 {
 	if (list_is_empty(&s->change_link))
 		list_put(&s->streams->changed, &s->change_link);
+}
+
+/* ---- Spare buffers ---- */
+
+static struct buf take_spare(struct streams *all, unsigned idx)
+{
+	const struct buf b = all->spares[idx];
+
+	memmove(&all->spares[idx], &all->spares[idx + 1], (--all->spare_cnt - idx) * sizeof(b));
+	return b;
+}
+
+static void drop_spares(struct streams *all)
+{
+	while (all->spare_cnt)
+		buf_fini(&all->spares[--all->spare_cnt]);
+}
+
+/* Like buf_fini(), but keeps a large buffer as a spare. */
+static void recycle(struct streams *all, struct buf *b)
+{
+	size_t total = b->cap;
+
+	if (b->cap <= ROOM_MIN || b->cap > SPARE_MAX) {
+		buf_fini(b);
+		return;
+	}
+	for (unsigned i = 0; i < all->spare_cnt; i++)
+		total += all->spares[i].cap;
+	while (all->spare_cnt == STREAM_SPARES_MAX || total > SPARE_MAX) {
+		struct buf oldest = take_spare(all, 0);
+
+		total -= oldest.cap;
+		buf_fini(&oldest);
+	}
+	buf_reset(b);
+	all->spares[all->spare_cnt++] = *b;
+	all->spare_due_ms = 0;
+	buf_init(b);
+}
+
+/* If b has no room for len more bytes, moves its contents to the smallest spare that has. Among
+ * equal spares, the newest is the most likely to be in the CPU's cache. */
+static void use_spare(struct streams *all, struct buf *b, size_t len)
+{
+	const struct buf *best = NULL;
+	struct buf spare;
+
+	if (b->cap - b->len >= len || buf_err(b))
+		return;
+	for (const struct buf *v = all->spares; v < all->spares + all->spare_cnt; v++)
+		if (v->cap >= b->len + len && (!best || v->cap <= best->cap))
+			best = v;
+	if (!best)
+		return;
+	spare = take_spare(all, (unsigned)(best - all->spares));
+	buf_put(&spare, b->data, b->len);
+	buf_fini(b);
+	*b = spare;
+}
+
+int stream_reserve(struct socket_stream *s, struct buf *b, size_t len)
+{
+	use_spare(s->streams, b, len);
+	return buf_reserve(b, len);
+}
+
+int64_t streams_tick(struct streams *all, int64_t mono_ms)
+{
+	if (!all->spare_due_ms)
+		all->spare_due_ms = mono_ms + SPARE_MS;
+	if (mono_ms >= all->spare_due_ms)
+		drop_spares(all);
+	return all->spare_cnt ? all->spare_due_ms : INT64_MAX;
 }
 
 /* ---- Output ---- */
@@ -59,7 +133,7 @@ static void consume_output(struct socket_stream *s, size_t len)
 	if (!insert || insert->pos != s->out_pos) {
 		s->out_pos += len;
 	} else if ((s->insert_pos += len) == insert->bytes.len) {
-		buf_fini(&insert->bytes);
+		recycle(s->streams, &insert->bytes);
 		buf_consume(&s->inserts, sizeof(*insert));
 		s->insert_pos = 0;
 	}
@@ -67,7 +141,7 @@ static void consume_output(struct socket_stream *s, size_t len)
 		return;
 	buf_fini(&s->inserts);
 	if (s->out_pos == s->out.len && !buf_err(&s->out)) {
-		buf_fini(&s->out);
+		recycle(s->streams, &s->out);
 		s->out_pos = 0;
 	} else if (s->out_pos >= OUTPUT_MAX && s->out_pos > s->out.len / 4 * 3) {
 		buf_consume(&s->out, s->out_pos);
@@ -302,53 +376,15 @@ static size_t dispatch(struct socket_stream *s, const uint8_t *data, size_t len)
 	return pos;
 }
 
-static void swap_buffers(struct buf *a, struct buf *b)
-{
-	const struct buf other = *a;
-
-	*a = *b;
-	*b = other;
-}
-
-/* An idle connection holds no buffer. */
-static void drop_input(struct socket_stream *s)
-{
-	struct streams *all = s->streams;
-
-	if (s->in.cap > MAX(all->spare.cap, (size_t)ROOM_MIN) && s->in.cap <= SPARE_MAX) {
-		swap_buffers(&s->in, &all->spare);
-		all->spare_due_ms = 0;
-	}
-	buf_fini(&s->in);
-	s->in_pos = 0;
-}
-
-static void take_spare(struct socket_stream *s)
-{
-	struct buf *spare = &s->streams->spare;
-
-	buf_reset(spare);
-	buf_put(spare, s->in.data, s->in.len);
-	swap_buffers(&s->in, spare);
-	buf_fini(spare);
-}
-
-int64_t streams_tick(struct streams *all, int64_t mono_ms)
-{
-	if (!all->spare_due_ms)
-		all->spare_due_ms = mono_ms + SPARE_MS;
-	if (mono_ms >= all->spare_due_ms)
-		buf_fini(&all->spare);
-	return all->spare.cap ? all->spare_due_ms : INT64_MAX;
-}
-
 static void dispatch_buffered(struct socket_stream *s)
 {
 	if (!s->in.len || buf_err(&s->in))
 		return;
 	s->in_pos += dispatch(s, s->in.data + s->in_pos, s->in.len - s->in_pos);
 	if (s->in_pos == s->in.len) {
-		drop_input(s);
+		/* An idle connection holds no buffer. */
+		recycle(s->streams, &s->in);
+		s->in_pos = 0;
 	} else if (s->in_pos && !has_frame(s)) {
 		buf_consume(&s->in, s->in_pos);
 		s->in_pos = 0;
@@ -366,8 +402,7 @@ void *stream_room(struct socket_stream *s, size_t *ret_len)
 
 	if (whole < have + ROOM_MIN)
 		return NULL;
-	if (s->streams->spare.cap > s->in.cap && !buf_err(&s->in))
-		take_spare(s);
+	use_spare(s->streams, &s->in, whole - have);
 	/* The buffer grows with the data received, not with the declared length. */
 	*ret_len = MIN(whole - have, MAX(have, (size_t)MIB));
 	return buf_reserve(&s->in, *ret_len) ? NULL : s->in.data + s->in.len;
@@ -523,7 +558,7 @@ void streams_init(struct streams *all, uint64_t socket_id, uint32_t own_uid)
 
 void streams_fini(struct streams *all)
 {
-	buf_fini(&all->spare);
+	drop_spares(all);
 	LIST_FOREACH_SAFE(pos, tmp, &all->all)
 		stream_free(LIST_ENTRY(pos, struct socket_stream, link));
 }

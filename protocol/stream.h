@@ -12,6 +12,8 @@
 #include "base/list.h"
 #include "protocol/socket.h"
 
+#define STREAM_SPARES_MAX 16U
+
 struct socket_stream;
 
 struct stream_service {
@@ -58,9 +60,11 @@ struct streams {
 	struct list all;
 	struct list runnable; /* streams that may be able to dispatch buffered requests */
 	struct list changed;  /* streams whose transport must be notified */
-	/* The buffer of the last large request. Reusing it saves a page fault for every 4 KiB. */
-	struct buf spare;
-	int64_t spare_due_ms; /* 0: it has been used since the last tick */
+	/* The buffers of recent large requests and responses, oldest first. Reusing them saves a
+	 * page fault for every 4 KiB. */
+	struct buf spares[STREAM_SPARES_MAX];
+	unsigned spare_cnt;
+	int64_t spare_due_ms; /* 0: one has been added since the last tick */
 };
 
 struct socket_stream {
@@ -132,6 +136,8 @@ void stream_end_loan(struct socket_stream *s);
 void stream_respond(struct socket_stream *s, struct buf *frame);
 /* Like stream_respond(), and also takes an array of struct stream_insert in ascending order. */
 void stream_respond_with(struct socket_stream *s, struct buf *frame, struct buf *inserts);
+/* Like buf_reserve(), but prefers the memory of an earlier request or response. */
+int stream_reserve(struct socket_stream *s, struct buf *b, size_t len);
 /* Frees an array of struct stream_insert. */
 void stream_inserts_fini(struct buf *inserts);
 /* Sends complete frames that start with SOCKET_AHEAD, and leaves the buffer empty. No request may

@@ -208,7 +208,7 @@ int fetch_records(const struct fetch *f, struct be_partition *p, int64_t offset,
 	part_cursor_init(&cursor, CURSOR_STORED, NULL);
 	/* Growing the buffer in steps would copy the records again. */
 	if (x.end - x.offset > BACKLOG_CNT)
-		buf_reserve(out, MIN(max, (size_t)FETCH_RENDERED_MAX));
+		stream_reserve(f->connection->stream, out, MIN(max, (size_t)FETCH_RENDERED_MAX));
 	while (x.offset < x.end && x.omitted_len < OMITTED_MAX && !buf_err(out)) {
 		size_t before = out->len;
 		struct word original = find_original(&x, f, p);
