@@ -5,15 +5,22 @@
 int record_header_next(struct cursor *c, const uint8_t **ret_name, uint32_t *ret_name_len,
 		       const uint8_t **ret_value, uint32_t *ret_value_len)
 {
-	uint32_t name_len = cur_get_le32(c), value_len = cur_get_le32(c);
-	const uint8_t *name = cur_get(c, name_len);
-	const uint8_t *value = cur_get(c, value_len == RECORD_NULL ? 0 : value_len);
+	uint32_t name_len, value_len;
+	const uint8_t *p;
+	uint64_t len;
 
-	if (c->err)
-		return c->err;
-	*ret_name = name;
+	if (c->err || c->len - c->pos < 8)
+		return c->err = -EBADMSG;
+	p = c->data + c->pos;
+	name_len = le32_load(p);
+	value_len = le32_load(p + 4);
+	len = 8 + (uint64_t)name_len + (value_len == RECORD_NULL ? 0 : value_len);
+	if (len > c->len - c->pos)
+		return c->err = -EBADMSG;
+	c->pos += len;
+	*ret_name = p + 8;
 	*ret_name_len = name_len;
-	*ret_value = value;
+	*ret_value = p + 8 + name_len;
 	*ret_value_len = value_len;
 	return 0;
 }

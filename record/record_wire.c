@@ -32,17 +32,14 @@ static void put_be(struct buf *b, uint64_t v, size_t len)
 	buf_put(b, &v, len);
 }
 
-static size_t varint_len(int64_t n)
+static inline size_t varint_len(int64_t n)
 {
 	uint64_t v = (uint64_t)n << 1 ^ (uint64_t)(n >> 63);
-	size_t len = 1;
 
-	while (v >>= 7)
-		len++;
-	return len;
+	return v < 1U << 7 ? 1 : v < 1U << 14 ? 2 : (70U - (unsigned)__builtin_clzll(v)) / 7;
 }
 
-static uint8_t *store_varint(uint8_t *p, int64_t n)
+static inline uint8_t *store_varint(uint8_t *p, int64_t n)
 {
 	uint64_t v = (uint64_t)n << 1 ^ (uint64_t)(n >> 63);
 
@@ -160,15 +157,24 @@ int wire_get_unpacked(const void *data, size_t len, struct wire_batch *ret, cons
 }
 
 /* Like cur_get_varint(), but without a call for the short values that records mostly have. */
-static inline int64_t get_varint(struct cursor *c)
+static inline __attribute__((always_inline)) int64_t get_varint(struct cursor *c)
 {
 	const uint8_t *p = c->data + c->pos;
+	size_t left = c->err ? 0 : c->len - c->pos;
 	unsigned v;
 
-	if (c->err || c->len - c->pos < 2 || p[0] & p[1] & 0x80)
+	if (left >= 1 && p[0] < 0x80) {
+		v = p[0];
+		c->pos += 1;
+	} else if (left >= 2 && p[1] < 0x80) {
+		v = (p[0] & 0x7fU) | (unsigned)p[1] << 7;
+		c->pos += 2;
+	} else if (left >= 3 && p[2] < 0x80) {
+		v = (p[0] & 0x7fU) | (p[1] & 0x7fU) << 7 | (unsigned)p[2] << 14;
+		c->pos += 3;
+	} else {
 		return cur_get_varint(c);
-	v = p[0] & 0x80 ? (p[0] & 0x7fU) | (unsigned)p[1] << 7 : p[0];
-	c->pos += 1 + (p[0] >> 7);
+	}
 	return (int64_t)(v >> 1) ^ -(int64_t)(v & 1);
 }
 
@@ -352,7 +358,12 @@ size_t wire_record_max(const struct record *r)
 	       (r->value_len == RECORD_NULL ? 0 : r->value_len) + 2 * (size_t)r->headers_len;
 }
 
-static uint8_t *store_bytes(uint8_t *p, const void *data, uint32_t len)
+static inline size_t bytes_len(uint32_t len)
+{
+	return len == RECORD_NULL ? 1 : varint_len(len) + len;
+}
+
+static inline uint8_t *store_bytes(uint8_t *p, const void *data, uint32_t len)
 {
 	if (len == RECORD_NULL)
 		return store_varint(p, -1);
@@ -362,18 +373,29 @@ static uint8_t *store_bytes(uint8_t *p, const void *data, uint32_t len)
 	return p + len;
 }
 
-static uint8_t *store_headers(uint8_t *p, const struct record *r)
+/* Returns the encoded length of the record's headers, including their count. */
+static inline size_t headers_len(const struct record *r, int64_t *ret_cnt)
 {
+	struct cursor c = { .data = r->headers, .len = r->headers_len };
 	const uint8_t *name, *value;
 	uint32_t name_len, value_len;
-	struct cursor c;
-	int64_t cnt = 0;
+	size_t len = 0;
 
-	cur_init(&c, r->headers, r->headers_len);
-	while (cur_left(&c) && !record_header_next(&c, &name, &name_len, &value, &value_len))
-		cnt++;
+	*ret_cnt = 0;
+	while (c.pos < c.len && !record_header_next(&c, &name, &name_len, &value, &value_len)) {
+		len += bytes_len(name_len) + bytes_len(value_len);
+		++*ret_cnt;
+	}
+	return varint_len(*ret_cnt) + len;
+}
+
+static inline uint8_t *store_headers(uint8_t *p, const struct record *r, int64_t cnt)
+{
+	struct cursor c = { .data = r->headers, .len = r->headers_len };
+	const uint8_t *name, *value;
+	uint32_t name_len, value_len;
+
 	p = store_varint(p, cnt);
-	cur_init(&c, r->headers, r->headers_len);
 	while (cnt-- && !record_header_next(&c, &name, &name_len, &value, &value_len)) {
 		p = store_bytes(p, name, name_len);
 		p = store_bytes(p, value, value_len);
@@ -381,38 +403,51 @@ static uint8_t *store_headers(uint8_t *p, const struct record *r)
 	return p;
 }
 
+uint32_t wire_put_many(struct wire_writer *w, const struct record *recs, uint32_t cnt, size_t limit)
+{
+	struct buf *out = w->out;
+	size_t pos = out->len;
+	uint32_t i;
+
+	if (!cnt || out->err)
+		return 0;
+	/* wire_end() writes the header. */
+	if (!w->cnt) {
+		w->start = pos;
+		w->base_offset = recs->offset;
+		w->base_ts_ms = w->max_ts_ms = recs->timestamp_ms;
+		pos += RECORD_WIRE_HEAD_LEN;
+	}
+	for (i = 0; i < cnt; i++) {
+		const struct record r = recs[i];
+		int64_t ts_delta = r.timestamp_ms - w->base_ts_ms, header_cnt;
+		int32_t delta = (int32_t)(r.offset - w->base_offset);
+		size_t len = 1 + varint_len(ts_delta) + varint_len(delta) + bytes_len(r.key_len) +
+			     bytes_len(r.value_len) + headers_len(&r, &header_cnt);
+		size_t end = pos + varint_len((int64_t)len) + len;
+		uint8_t *p;
+
+		if (end > limit || (end > out->cap && buf_reserve(out, end - out->len)))
+			break;
+		p = store_varint(out->data + pos, (int64_t)len);
+		*p++ = 0;
+		p = store_varint(p, ts_delta);
+		p = store_varint(p, delta);
+		p = store_bytes(p, r.key, r.key_len);
+		p = store_bytes(p, r.value, r.value_len);
+		p = store_headers(p, &r, header_cnt);
+		POST(p == out->data + end);
+		out->len = pos = end;
+		w->last_delta = delta;
+		w->max_ts_ms = MAX(w->max_ts_ms, r.timestamp_ms);
+	}
+	w->cnt += i;
+	return i;
+}
+
 void wire_put_record(struct wire_writer *w, const struct record *r)
 {
-	uint8_t *begin, *p;
-	size_t len, prefix_max;
-
-	if (!w->cnt) {
-		w->start = w->out->len;
-		w->base_offset = r->offset;
-		w->base_ts_ms = w->max_ts_ms = r->timestamp_ms;
-		wire_put_head(w->out, &(const struct wire_batch){ 0 });
-	}
-	if (buf_reserve(w->out, wire_record_max(r)))
-		return;
-	w->cnt++;
-	w->last_delta = (int32_t)(r->offset - w->base_offset);
-	w->max_ts_ms = MAX(w->max_ts_ms, r->timestamp_ms);
-	/* The length prefix is not known yet. Encode the body after the longest possible prefix,
-	 * then move it back if the actual prefix is shorter. */
-	begin = w->out->data + w->out->len;
-	prefix_max = varint_len((int64_t)wire_record_max(r));
-	p = begin + prefix_max;
-	*p++ = 0;
-	p = store_varint(p, r->timestamp_ms - w->base_ts_ms);
-	p = store_varint(p, w->last_delta);
-	p = store_bytes(p, r->key, r->key_len);
-	p = store_bytes(p, r->value, r->value_len);
-	p = store_headers(p, r);
-	len = (size_t)(p - begin) - prefix_max;
-	p = store_varint(begin, (int64_t)len);
-	if (p != begin + prefix_max)
-		memmove(p, begin + prefix_max, len);
-	w->out->len += (size_t)(p - begin) + len;
+	wire_put_many(w, r, 1, SIZE_MAX);
 }
 
 void wire_end(struct wire_writer *w)

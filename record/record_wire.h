@@ -117,6 +117,9 @@ struct wire_writer {
 
 /* Appends a record with its offset and timestamp. The first record opens a batch. */
 void wire_put_record(struct wire_writer *w, const struct record *r);
+/* Appends records for as long as `out` stays within `limit` bytes. Returns their number. */
+uint32_t wire_put_many(struct wire_writer *w, const struct record *recs, uint32_t cnt,
+		       size_t limit);
 /* Finishes the open batch, if there is one. */
 void wire_end(struct wire_writer *w);
 /* Returns an upper bound for the encoded length of a record. */

@@ -51,23 +51,19 @@ static void begin_batch(struct rendering *x, const struct batch_head *h)
 	w->attributes = attributes;
 }
 
-/* Returns false if it does not fit. */
-static inline bool put_record(struct rendering *x, const struct record *rec)
+/* Returns false if a record did not fit. */
+static bool put_records(struct rendering *x, const struct record *recs, uint32_t cnt)
 {
 	struct wire_writer *w = &x->writer;
-	const struct wire_writer before = *w;
-	size_t len = w->out->len;
+	uint32_t done = x->takes_first && !x->done.cnt ? wire_put_many(w, recs, 1, SIZE_MAX) : 0;
 
-	wire_put_record(w, rec);
-	if (w->out->len > x->limit && (x->done.cnt || !x->takes_first)) {
-		*w = before;
-		w->out->len = len;
-		return false;
+	done += wire_put_many(w, recs + done, cnt - done, x->limit);
+	if (done) {
+		x->done.cnt += done;
+		x->done.next = recs[done - 1].offset + 1;
+		x->done.epoch = w->leader_epoch;
 	}
-	x->done.cnt++;
-	x->done.next = rec->offset + 1;
-	x->done.epoch = w->leader_epoch;
-	return true;
+	return done == cnt;
 }
 
 static bool put_translated(struct rendering *x, const struct record *stored)
@@ -75,7 +71,7 @@ static bool put_translated(struct rendering *x, const struct record *stored)
 	struct record rec;
 
 	if (offsets_view_translate(x->translator, stored, &x->translated, &rec))
-		return put_record(x, &rec);
+		return put_records(x, &rec, 1);
 	x->omitted_len += wire_record_max(stored);
 	x->omitted_ms = stored->timestamp_ms;
 	return !buf_err(&x->translated);
@@ -87,7 +83,7 @@ static void put_placeholder(struct rendering *x)
 {
 	struct record rec = offsets_view_placeholder(MIN(x->offset, x->end) - 1, x->omitted_ms);
 
-	if (rec.offset >= x->done.next && !put_record(x, &rec))
+	if (rec.offset >= x->done.next && !put_records(x, &rec, 1))
 		x->offset = x->done.next;
 	wire_end(&x->writer);
 }
@@ -96,15 +92,17 @@ static void put_placeholder(struct rendering *x)
 static bool put_batch(struct rendering *x, const struct batch *b)
 {
 	int64_t cnt = MIN((int64_t)b->head.cnt, x->end - b->head.base_offset);
+	int64_t first = x->offset - b->head.base_offset;
 
 	/* The batch continues the response without skipping or repeating a record. */
 	PRE(b->head.base_offset <= x->offset && x->offset < b->head.base_offset + cnt);
 	PRE(x->done.next <= x->offset);
 	begin_batch(x, &b->head);
-	for (int64_t i = MAX(x->offset - b->head.base_offset, 0); i < cnt; i++) {
-		if (!(x->translator ? put_translated(x, &b->recs[i]) : put_record(x, &b->recs[i])))
+	if (!x->translator && !put_records(x, &b->recs[first], (uint32_t)(cnt - first)))
+		return false;
+	for (int64_t i = first; x->translator && i < cnt; i++)
+		if (!put_translated(x, &b->recs[i]))
 			return false;
-	}
 	x->offset = b->head.base_offset + b->head.cnt;
 	return true;
 }
