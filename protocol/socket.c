@@ -45,7 +45,7 @@ void socket_put_hello(struct buf *out, const struct socket_hello *hello)
 		for (uint32_t i = 0; i < hello->user.group_cnt; i++)
 			out_i32(&q, (int32_t)hello->user.groups[i]);
 	}
-	out_i8(&q, hello->reads_ahead ? 1 : 0);
+	out_i8(&q, (int8_t)(hello->reads_ahead ? 1 + hello->can_summarize : 0));
 	out_i16(&q, (int16_t)hello->umask);
 	out_str(&q, hello->place);
 	out_str(&q, hello->address);
@@ -87,7 +87,7 @@ static void in_address(struct call *q, char ret[SOCKET_ADDRESS_LEN])
 int socket_get_hello(const void *data, size_t len, struct socket_hello *ret)
 {
 	struct call q = { 0 };
-	int8_t service, has_user;
+	int8_t service, has_user, level;
 	int r = 0;
 
 	*ret = (struct socket_hello){ 0 };
@@ -105,7 +105,10 @@ int socket_get_hello(const void *data, size_t len, struct socket_hello *ret)
 	ret->has_user = has_user;
 	if (has_user)
 		r = has_user == 1 ? in_user(&q, &ret->user) : -EBADMSG;
-	ret->reads_ahead = in_i8(&q);
+	/* Older brokers read this byte as a boolean. */
+	level = in_i8(&q);
+	ret->reads_ahead = level;
+	ret->can_summarize = level >= 2;
 	ret->umask = (uint16_t)in_i16(&q);
 	in_address(&q, ret->place);
 	in_address(&q, ret->address);

@@ -26,6 +26,12 @@
  * length of that batch as its base offset. The
  * broker cannot compare the two, so it uses originals only from root and from its own user. In
  * Fetch, an original has the bit SOCKET_ORIGINAL in its magic byte, which the gateway clears.
+ *
+ * After SOCKET_SUMMARIZE, the gateway may replace both forms of a batch that is not transactional
+ * with a *summary*: the base offset SOCKET_SUMMARY; the producer's ID, epoch and base sequence in
+ * little-endian; one byte that is 1 if all records have keys; and the original as compressed_put()
+ * encodes it. The broker decompresses the original only if the summary does not show that the topic
+ * accepts and keeps it.
  */
 #ifndef TOPICFS_PROTOCOL_SOCKET_H
 #define TOPICFS_PROTOCOL_SOCKET_H
@@ -39,6 +45,8 @@
 /* The longest request frame. It fits a Produce request after decompression. */
 #define SOCKET_FRAME_MAX (256U * 1024U * 1024U)
 #define SOCKET_ORIGINAL 0x80U
+/* Older brokers take it for a rejection, and make the client retry. */
+#define SOCKET_SUMMARY INT64_MIN
 /* The first version of Fetch that allows zstd. */
 #define SOCKET_FETCH_ZSTD_SINCE 10
 /* The longest hello. */
@@ -75,6 +83,10 @@
 /* Ends or declines a loan. No request is pending. Two frames follow: the bytes that the client has
  * yet to be sent, and the bytes from the client that the broker has read but not handled. */
 #define SOCKET_RETURN (-5)
+/* The broker asks for summaries, or for both forms again. It accepts either at any time. Only a
+ * hello with can_summarize gets these signals. */
+#define SOCKET_SUMMARIZE (-6)
+#define SOCKET_BOTH_FORMS (-7)
 /* The longest request from a Kafka client: Kafka's socket.request.max.bytes. */
 #define SOCKET_CLIENT_REQUEST_MAX (100U * 1024U * 1024U)
 /* A Fetch response with at most this many bytes of records fits into one packet anyway, so a lent
@@ -95,7 +107,8 @@ struct socket_hello {
 	/* SOCKET_KAFKA: see SOCKET_AHEAD. A gateway sets it only for a client's own connection, so
 	 * only such a connection counts against the user's quota. */
 	bool reads_ahead;
-	uint16_t umask; /* SOCKET_KAFKA: for the topics that Metadata creates */
+	bool can_summarize; /* SOCKET_KAFKA, and only with reads_ahead */
+	uint16_t umask;	    /* SOCKET_KAFKA: for the topics that Metadata creates */
 	/* SOCKET_KAFKA: HOST:PORT with which the gateway registers through cluster/control, or ""
 	 * if it does not register, and HOST:PORT at which this client reached the gateway. */
 	char place[SOCKET_ADDRESS_LEN], address[SOCKET_ADDRESS_LEN];

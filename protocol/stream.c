@@ -495,6 +495,14 @@ void stream_send_ahead(struct socket_stream *s, struct buf *frame)
 	send_frame(s, frame);
 }
 
+void stream_signal(struct socket_stream *s, int32_t signal)
+{
+	PRE(!s->loan);
+	if (!s->is_ending)
+		buf_put_le32(&s->out, htobe32((uint32_t)signal));
+	mark_changed(s);
+}
+
 void stream_withdraw(struct socket_stream *s)
 {
 	PRE(s->pending_cnt && s->streams->is_draining && !s->loan);

@@ -143,6 +143,8 @@ void stream_inserts_fini(struct buf *inserts);
 /* Sends complete frames that start with SOCKET_AHEAD, and leaves the buffer empty. No request may
  * be pending. */
 void stream_send_ahead(struct socket_stream *s, struct buf *frame);
+/* Sends a signal that does not end the connection. The connection must not be lent. */
+void stream_signal(struct socket_stream *s, int32_t signal);
 /* Takes back the newest pending request during a drain. The client will send it again. */
 void stream_withdraw(struct socket_stream *s);
 /* Sends SOCKET_HANG_UP and ends the connection. Later responses are dropped. */

@@ -240,6 +240,9 @@ static void put_socket(const struct broker *b, struct buf *out)
 	metrics_number(out, "topicfs_kafka_direct_requests", "counter", "",
 		       "Requests that the broker read directly from a client's connection.",
 		       b->front.direct_cnt);
+	metrics_number(out, "topicfs_kafka_summarized_batches", "counter", "",
+		       "Compressed batches that the broker appended without reading their records.",
+		       b->front.summarized_cnt);
 	metrics_number(out, "topicfs_kafka_cached_bytes", "counter", "bytes",
 		       "Fetched bytes that came from the cache of compressed batches.",
 		       b->front.originals.sent_bytes);

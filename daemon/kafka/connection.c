@@ -253,6 +253,8 @@ static int on_open(void *ctx, struct socket_stream *s, const struct socket_hello
 				  .umask = hello->umask,
 				  .seen.epoch = -1,
 				  .reads_ahead = hello->reads_ahead };
+	if (hello->can_summarize)
+		c->summaries = SUMMARIES_POSSIBLE;
 	list_init(&c->requests);
 	list_init(&c->turn.link);
 	s->session = c;

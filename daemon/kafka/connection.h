@@ -18,6 +18,7 @@ struct connection {
 	char *place, *address, *listener, *peer; /* owned; as in struct socket_hello */
 	uint16_t umask;
 	bool reads_ahead;
+	enum { SUMMARIES_NEVER, SUMMARIES_POSSIBLE, SUMMARIES_WANTED } summaries; /* produce.c */
 	bool was_sent_away;  /* FindCoordinator has named another gateway, as this one is cut off */
 	unsigned stale_cnt;  /* Metadata requests since this broker became isolated */
 	struct fetch *fetch; /* owned; NULL before the first Fetch */

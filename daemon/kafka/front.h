@@ -39,6 +39,7 @@ struct kafka_front {
 	size_t ahead_bytes;	   /* of all pieces that have been rendered */
 	uint64_t ahead_used_bytes;
 	uint64_t direct_cnt;	   /* requests from lent connections */
+	uint64_t summarized_cnt;   /* batches that were appended without their decompressed form */
 	uint64_t metadata_cnt;	   /* Metadata passes so far; see be_topic.listed */
 	bool has_silent_rejection; /* a producer with acks=0 has written to a cut-off partition */
 	struct originals originals;

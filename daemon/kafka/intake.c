@@ -1,11 +1,16 @@
 #include "daemon/kafka/intake.h"
 
+#include "daemon/kafka/connection.h"
 #include "fusefs/write/produce.h"
 
 #include <endian.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+
+/* Every range of invalid timestamps is wider than this, so it cannot lie between two valid
+ * timestamps that are this close. */
+#define SUMMARY_SPAN_MS INT32_MAX
 
 static int reject(struct be_why *why, int error, const char *message)
 {
@@ -119,6 +124,100 @@ int intake_decode(struct intake *in, const struct request *r, const struct be_to
 	return err ? request_error(err) : ERROR_NONE;
 }
 
+/* ---- Summaries ---- */
+
+/* Returns false if the batch is not a well-formed summary. */
+static bool get_summary(struct word batch, struct wire_batch *ret_head, bool *ret_has_keys,
+			struct compressed *ret)
+{
+	struct wire_batch head = { 0 };
+	struct cursor c;
+
+	cur_init(&c, batch.text, batch.len);
+	if ((int64_t)be64toh(cur_get_le64(&c)) != SOCKET_SUMMARY)
+		return false;
+	head.producer_id = (int64_t)cur_get_le64(&c);
+	head.producer_epoch = (int16_t)cur_get_le16(&c);
+	head.base_sequence = (int32_t)cur_get_le32(&c);
+	*ret_has_keys = cur_get_u8(&c);
+	if (compressed_get(&c, ret) || cur_left(&c))
+		return false;
+	head.base_offset = (int64_t)ret->bytes.len;
+	head.len = compressed_unpacked_len(ret->bytes.text);
+	head.attributes = compressed_codec(ret->bytes.text);
+	head.cnt = ret->cnt;
+	*ret_head = head;
+	return true;
+}
+
+/* Whether the summary shows that check_records() would succeed. */
+static bool is_enough(const struct compressed *c, bool has_keys, const struct be_topic *t,
+		      int64_t now_ms)
+{
+	struct record oldest = { .timestamp_ms = c->min_ts_ms,
+				 .key_len = has_keys ? 0 : RECORD_NULL,
+				 .value_len = RECORD_NULL };
+	struct record newest = oldest;
+	struct be_why why;
+
+	newest.timestamp_ms = c->max_ts_ms;
+	return !t->schema && c->bytes.len <= t->max_message_bytes &&
+	       c->max_ts_ms - c->min_ts_ms <= SUMMARY_SPAN_MS &&
+	       !batch_check_content(t, &oldest, true, now_ms, &why) &&
+	       !batch_check_content(t, &newest, true, now_ms, &why);
+}
+
+/* Decompresses in->summary into in->recs. */
+static int expand(struct intake *in)
+{
+	struct expansion *x = &in->expansion;
+	int err = compressed_records(x, &in->summary);
+
+	free(in->recs);
+	in->recs = x->recs;
+	in->cap = x->cap;
+	x->recs = NULL;
+	x->cap = 0;
+	in->has_expanded = true;
+	return err;
+}
+
+int intake_take(struct intake *in, const struct request *r, const struct be_partition *p,
+		struct word batch, struct be_why *why)
+{
+	bool has_keys;
+	int err;
+
+	in->is_summarized = false;
+	if (!get_summary(batch, &in->head, &has_keys, &in->summary))
+		return intake_decode(in, r, p->topic, batch, false, why);
+	in->original = in->summary.bytes;
+	in->is_summarized = r->connection && r->connection->stream->is_trusted &&
+			    part_keeps_compressed(p, in->head.attributes) &&
+			    is_enough(&in->summary, has_keys, p->topic, r->host->now_ms);
+	if (in->is_summarized)
+		return ERROR_NONE;
+	if (r->connection && !r->connection->stream->is_trusted)
+		return reject(why, ERROR_NOT_LEADER, "this gateway must send the records; retry");
+	err = expand(in);
+	if (err)
+		return reject(why, request_error(err), "cannot decompress the batch");
+	err = check_records(in, p->topic, r->host->now_ms, why);
+	return err ? request_error(err) : ERROR_NONE;
+}
+
+uint64_t intake_charged_len(struct word batch)
+{
+	int64_t len = wire_batch_len(batch.text, batch.len);
+	struct wire_batch head;
+	struct compressed c;
+	bool has_keys;
+
+	if (get_summary(batch, &head, &has_keys, &c))
+		return head.len;
+	return len > 0 ? MIN((size_t)len, batch.len) : batch.len;
+}
+
 struct original_key intake_key(const struct be_partition *p, int64_t offset)
 {
 	return (struct original_key){ .topic = p->topic->serial,
@@ -132,5 +231,6 @@ void intake_fini(struct intake *in)
 {
 	free(in->recs);
 	buf_fini(&in->headers);
+	expansion_fini(&in->expansion);
 	*in = (struct intake){ 0 };
 }

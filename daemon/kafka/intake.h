@@ -4,7 +4,7 @@
 
 #include "daemon/kafka/originals.h"
 #include "daemon/kafka/request.h"
-#include "record/record_wire.h"
+#include "record/compressed.h"
 
 /* Zero-initialize it. It can be used for one batch after another. */
 struct intake {
@@ -14,6 +14,11 @@ struct intake {
 	uint32_t cap;
 	struct buf headers;
 	struct word original; /* borrowed from the batch; empty if there is none */
+	/* If is_summarized, the partition keeps `summary`, and `recs` is not valid. */
+	struct compressed summary;
+	bool is_summarized;
+	struct expansion expansion; /* for a summary that is not enough */
+	bool has_expanded;	    /* any of the batches so far */
 };
 
 /* `batch` is in the form that protocol/socket.h describes. Checks the encoding, the size limits,
@@ -21,6 +26,11 @@ struct intake {
  * is_transactional is set. Returns a Kafka error code, with a message in why. */
 int intake_decode(struct intake *in, const struct request *r, const struct be_topic *t,
 		  struct word batch, bool is_transactional, struct be_why *why);
+/* Like intake_decode() for a batch that is not transactional, but also accepts a summary. */
+int intake_take(struct intake *in, const struct request *r, const struct be_partition *p,
+		struct word batch, struct be_why *why);
+/* The bytes that quotas count: the batch once, and uncompressed. */
+uint64_t intake_charged_len(struct word batch);
 /* The key of the original of the batch that starts at `offset`. */
 struct original_key intake_key(const struct be_partition *p, int64_t offset);
 /* Whether the bytes after the decompressed batch b are one batch of the length that was sent. */

@@ -188,10 +188,11 @@ static int append(struct append *a, const struct intake *in, struct part_appende
 					      .epoch = (uint16_t)in->head.producer_epoch,
 					      .is_checked = true,
 					      .codec = codec };
-	struct compressed batch;
+	struct compressed batch = in->summary;
 
 	if (has_original(a, in) && part_keeps_compressed(a->partition, codec) &&
-	    compressed_describe(in->original, in->recs, in->head.cnt, &batch))
+	    (in->is_summarized ||
+	     compressed_describe(in->original, in->recs, in->head.cnt, &batch)))
 		return part_append_compressed(a->partition, &batch, a->sender < 0 ? NULL : &numbers,
 					      ret, why);
 	if (a->sender < 0)
@@ -236,6 +237,28 @@ static void keep_original(const struct append *a, const struct intake *in, int64
 		originals_put(&c->front->originals, &key, in->original);
 }
 
+/* Summaries spare the gateway and the broker a copy of the decompressed records. */
+static void ask_for_summaries(const struct append *a, const struct intake *in)
+{
+	struct connection *c = a->request->connection;
+
+	if (has_original(a, in) && c->summaries == SUMMARIES_POSSIBLE &&
+	    !a->partition->topic->schema &&
+	    part_keeps_compressed(a->partition, compressed_codec(in->original.text))) {
+		c->summaries = SUMMARIES_WANTED;
+		stream_signal(c->stream, SOCKET_SUMMARIZE);
+	}
+}
+
+/* The broker's thread has had to decompress a batch, and this client will probably send more. */
+static void end_summaries(struct connection *c)
+{
+	if (c && c->summaries == SUMMARIES_WANTED) {
+		c->summaries = SUMMARIES_NEVER;
+		stream_signal(c->stream, SOCKET_BOTH_FORMS);
+	}
+}
+
 static void submit_one(struct append *a, struct intake *in, int16_t acks)
 {
 	const struct request *r = a->request;
@@ -250,7 +273,7 @@ static void submit_one(struct append *a, struct intake *in, int16_t acks)
 	PRE(!a->part->error && p->number == (uint32_t)a->part->partition);
 	*why.text = 0;
 	in->head.cnt = 0;
-	error = intake_decode(in, r, p->topic, batch, false, &why);
+	error = intake_take(in, r, p, batch, &why);
 	take_numbers(a, &in->head);
 	if (error) {
 		reject(a, error, error == ERROR_MESSAGE_TOO_LARGE ? -EMSGSIZE : -EINVAL, &why);
@@ -262,6 +285,9 @@ static void submit_one(struct append *a, struct intake *in, int16_t acks)
 		return;
 	}
 	keep_original(a, in, end, &done);
+	ask_for_summaries(a, in);
+	if (in->is_summarized)
+		r->connection->front->summarized_cnt++;
 	set_result(a, &done);
 	a->ticket = done.ticket;
 	if (done.is_provisional)
@@ -279,6 +305,8 @@ static void submit(struct request *r)
 	for (uint32_t i = 0; i < job->produce.cnt; i++)
 		if (job->appends[i].partition)
 			submit_one(&job->appends[i], &in, job->produce.acks);
+	if (in.has_expanded)
+		end_summaries(r->connection);
 	intake_fini(&in);
 	if (request_is_waiting(r))
 		request_then(r, conclude);

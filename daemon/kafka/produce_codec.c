@@ -1,6 +1,7 @@
 /* Decodes Produce requests and encodes their responses. */
 #include "daemon/kafka/produce.h"
 
+#include "daemon/kafka/intake.h"
 #include "record/record_wire.h"
 
 #include <errno.h>
@@ -63,16 +64,15 @@ static void in_topic(struct request *r, struct produce *p)
 	in_tags(q);
 }
 
-/* Counts each batch once and uncompressed, without the original that may follow it. */
 static void charge(const struct request *r, const struct produce *p)
 {
 	uint64_t bytes = 0;
 
 	for (uint32_t i = 0; i < p->cnt; i++) {
 		const struct produce_part *part = &p->parts[i];
-		int64_t len = wire_batch_len(r->bytes.text + part->batch_pos, part->batch_len);
 
-		bytes += len > 0 ? MIN((size_t)len, part->batch_len) : part->batch_len;
+		bytes += intake_charged_len(
+			(struct word){ r->bytes.text + part->batch_pos, part->batch_len });
 	}
 	limiter_charge(&r->host->limiter, &r->allowance, bytes);
 }

@@ -277,6 +277,7 @@ static void start_relayed(struct conn *c, struct call *q)
 	f->key = q->key;
 	f->version = q->version;
 	f->is_flexible = q->is_flexible;
+	f->may_summarize = c->uplink.summarizes;
 	if (changes_metadata(q->key))
 		f->recovery = RECOVERY_CLOSE;
 	q->in.err = q->key == API_PRODUCE ? batches_unpack(loop_codecs(c->loop), f) : 0;

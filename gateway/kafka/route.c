@@ -96,7 +96,8 @@ int route_greet(const struct client *c, const struct dial *d, int fd, bool is_in
 {
 	struct socket_hello hello = { .service = SOCKET_KAFKA,
 				      .socket_id = d->socket_id,
-				      .reads_ahead = !is_internal };
+				      .reads_ahead = !is_internal,
+				      .can_summarize = !is_internal };
 	const struct user *u = c->user;
 	struct buf out = { 0 };
 	int r;

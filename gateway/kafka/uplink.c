@@ -16,7 +16,7 @@ static void disconnect(struct uplink *u, enum uplink_state next)
 		close(u->watch.fd);
 	}
 	u->watch.fd = -1;
-	u->is_blocked = u->is_broken = u->was_lent = false;
+	u->is_blocked = u->is_broken = u->was_lent = u->summarizes = false;
 	u->return_cnt = 0;
 	splitter_fini(&u->splitter);
 	list_remove(&u->retry.link);
@@ -197,6 +197,8 @@ static void on_frame(struct uplink *u, struct frame *f)
 		u->relay.expects_piece = u->state != UPLINK_LENT;
 	else if (len == SOCKET_RETURN && u->state == UPLINK_LENT)
 		u->return_cnt = 2;
+	else if (len == SOCKET_SUMMARIZE || len == SOCKET_BOTH_FORMS)
+		u->summarizes = len == SOCKET_SUMMARIZE;
 	else if (len == SOCKET_GOODBYE)
 		on_end(u, false);
 	else

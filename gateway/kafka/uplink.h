@@ -41,6 +41,7 @@ struct uplink {
 
 	struct relay relay; /* the owner adds requests to relay.unsent */
 	enum uplink_state state;
+	bool summarizes; /* see SOCKET_SUMMARIZE */
 	bool stays_open; /* the owner wants a connection even while no request is pending */
 	/* The client's bytes that the broker has returned after a loan. The owner takes them. */
 	struct frame *unread;

@@ -116,6 +116,7 @@ static void convert(const struct call *q, const uint8_t *data, size_t len)
 	CHECK(codecs);
 	if (q->key == API_FETCH)
 		convert_fetch(codecs, q, data + q->in.pos, len - q->in.pos);
+	f->may_summarize = len & 1;
 	if (q->key == API_PRODUCE && !batches_unpack(codecs, f)) {
 		CHECK(is_whole(f) && frame_body(f).len <= SOCKET_FRAME_MAX);
 		/* This parses the converted request again. */

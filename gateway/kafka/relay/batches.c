@@ -3,6 +3,7 @@
 #include "gateway/kafka/limits.h"
 #include "protocol/api.h"
 #include "protocol/socket.h"
+#include "record/compressed.h"
 
 #include <endian.h>
 #include <errno.h>
@@ -12,6 +13,8 @@
 enum { AT_LEN = 8 };
 #define VERDICT_LEN 8U
 #define VARINT_MAX_LEN 5U
+/* liblz4 copies its output unless there is room for the largest block that the frame allows. */
+#define LZ4_BLOCK_MAX (4U * MIB)
 /* The length prefix and the version of a piece. */
 #define PIECE_HEAD_LEN (FRAME_PREFIX_LEN + 2)
 /* The first versions that identify topics by ID, and that allow zstd in Produce. */
@@ -49,6 +52,8 @@ struct unpacking {
 	size_t budget;
 	bool is_idempotent; /* all accepted batches have sequence numbers */
 	bool is_plain;	    /* no batch has been changed */
+	bool may_summarize;
+	struct buf forms, recs, headers; /* of the batch that is being summarized */
 };
 
 /* Parses the fields before the topics. Returns acks. */
@@ -83,14 +88,44 @@ static void store_verdict(uint8_t *batch, int64_t verdict)
 	le64_store(batch, htobe64((uint64_t)verdict));
 }
 
+/* Appends the summary of b to u->out. u->forms has the decompressed batch, and from `end` on its
+ * original. Returns false if there is no original or a record is malformed. */
+static bool put_summary(struct unpacking *u, size_t end, const struct wire_batch *b)
+{
+	const struct word original = { (const char *)u->forms.data + end, u->forms.len - end };
+	struct wire_batch plain = *b;
+	bool has_keys = true;
+	struct compressed c;
+	struct record *recs;
+
+	if (!original.len || buf_reserve(&u->recs, b->cnt * sizeof(*recs)))
+		return false;
+	recs = (struct record *)u->recs.data;
+	plain.records = u->forms.data + RECORD_WIRE_HEAD_LEN;
+	plain.records_len = end - RECORD_WIRE_HEAD_LEN;
+	if (wire_get_records(&plain, &u->headers, recs) ||
+	    !compressed_describe(original, recs, b->cnt, &c))
+		return false;
+	for (uint32_t i = 0; i < b->cnt; i++)
+		has_keys = has_keys && recs[i].key_len != RECORD_NULL;
+	buf_put_le64(&u->out, htobe64((uint64_t)SOCKET_SUMMARY));
+	buf_put_le64(&u->out, (uint64_t)b->producer_id);
+	buf_put_le16(&u->out, (uint16_t)b->producer_epoch);
+	buf_put_le32(&u->out, (uint32_t)b->base_sequence);
+	buf_put_u8(&u->out, has_keys);
+	compressed_put(&u->out, &c);
+	return true;
+}
+
 /* Appends the original of the decompressed batch at `start`, if it has one; see protocol/socket.h.
  */
-static void put_original(struct unpacking *u, size_t start, const struct wire_batch *b)
+static void put_original(struct unpacking *u, size_t start, const struct wire_batch *b,
+			 struct buf *out)
 {
-	size_t end = u->out.len;
+	size_t end = out->len;
 	struct wire_batch plain = *b;
 
-	plain.records = u->out.data + start + RECORD_WIRE_HEAD_LEN;
+	plain.records = out->data + start + RECORD_WIRE_HEAD_LEN;
 	plain.records_len = end - start - RECORD_WIRE_HEAD_LEN;
 	if (!codecs_is_portable(u->codecs) ||
 	    plain.records_len < MAX(b->records_len, (size_t)KAFKA_ORIGINAL_MIN) ||
@@ -100,24 +135,25 @@ static void put_original(struct unpacking *u, size_t start, const struct wire_ba
 	plain.base_offset = (int64_t)(end - start);
 	plain.attributes &= WIRE_COMPRESSION;
 	plain.producer_id = plain.base_sequence = plain.producer_epoch = -1;
-	wire_put_head(&u->out, &plain);
-	buf_put(&u->out, b->records, b->records_len);
-	wire_seal(&u->out, end);
+	wire_put_head(out, &plain);
+	buf_put(out, b->records, b->records_len);
+	wire_seal(out, end);
 	u->budget -= b->len;
 }
 
-/* Appends the decompressed batch to u->out. Returns a Kafka error code. */
-static int put_unpacked(struct unpacking *u, struct word records, const struct wire_batch *b)
+/* Appends the decompressed batch and its original. Returns a Kafka error code. */
+static int put_unpacked(struct unpacking *u, struct word records, const struct wire_batch *b,
+			struct buf *out)
 {
-	size_t start = u->out.len, max = MIN(u->budget, (size_t)KAFKA_UNPACKED_MAX), len;
+	size_t start = out->len, max = MIN(u->budget, (size_t)KAFKA_UNPACKED_MAX), len;
 	struct word packed = { (const char *)b->records, b->records_len };
 	int r;
 
-	buf_put(&u->out, records.text, RECORD_WIRE_HEAD_LEN);
-	if (!max || buf_reserve(&u->out, MIN(max, 4 * packed.len)))
+	buf_put(out, records.text, RECORD_WIRE_HEAD_LEN);
+	if (!max || buf_reserve(out, MIN(max, 4 * packed.len)))
 		return ERROR_NOT_LEADER;
-	r = codec_unpack(u->codecs, b->attributes & WIRE_COMPRESSION, packed, max, &u->out);
-	len = u->out.len - start;
+	r = codec_unpack(u->codecs, b->attributes & WIRE_COMPRESSION, packed, max, out);
+	len = out->len - start;
 	u->budget -= MIN(u->budget, len - RECORD_WIRE_HEAD_LEN);
 	if (r == -EMSGSIZE && max == KAFKA_UNPACKED_MAX)
 		return ERROR_MESSAGE_TOO_LARGE;
@@ -126,8 +162,25 @@ static int put_unpacked(struct unpacking *u, struct word records, const struct w
 		return ERROR_NOT_LEADER;
 	if (r)
 		return r == -EOPNOTSUPP ? ERROR_UNSUPPORTED_COMPRESSION : ERROR_CORRUPT_MESSAGE;
-	buf_set_le32(&u->out, start + AT_LEN, htobe32((uint32_t)(len - RECORD_WIRE_LEN_LEN)));
-	put_original(u, start, b);
+	buf_set_le32(out, start + AT_LEN, htobe32((uint32_t)(len - RECORD_WIRE_LEN_LEN)));
+	store_verdict(out->data + start, (int64_t)records.len);
+	put_original(u, start, b, out);
+	return ERROR_NONE;
+}
+
+/* Like put_unpacked(), but appends only a summary if the batch can have one. */
+static int put_summarized(struct unpacking *u, struct word records, const struct wire_batch *b)
+{
+	int error;
+
+	buf_reset(&u->forms);
+	if ((b->attributes & WIRE_COMPRESSION) == WIRE_LZ4)
+		buf_reserve(&u->forms, RECORD_WIRE_HEAD_LEN + LZ4_BLOCK_MAX);
+	error = put_unpacked(u, records, b, &u->forms);
+	if (error || buf_err(&u->forms))
+		return error ? error : ERROR_NOT_LEADER;
+	if (!put_summary(u, (size_t)wire_batch_len(u->forms.data, u->forms.len), b))
+		buf_put(&u->out, u->forms.data, u->forms.len);
 	return ERROR_NONE;
 }
 
@@ -149,6 +202,8 @@ static void begin_copy(struct unpacking *u)
 {
 	size_t cap = MIN(5 * u->q.in.len + KAFKA_SCRATCH_BYTES, (size_t)KAFKA_REUSED_BYTES - MIB);
 
+	if (u->may_summarize)
+		cap = u->q.in.len + u->q.in.len / 8;
 	u->out.data = malloc(cap);
 	u->out.cap = u->out.data ? cap : 0;
 	socket_frame_begin(&u->out);
@@ -166,8 +221,10 @@ static int replace_batch(struct unpacking *u, size_t field, struct word records,
 	u->copied = u->q.in.pos;
 	buf_put_zero(&u->out, prefix_len);
 	start = u->out.len;
-	if (!error)
-		error = put_unpacked(u, records, b);
+	if (!error && u->may_summarize && !(b->attributes & WIRE_TRANSACTIONAL))
+		error = put_summarized(u, records, b);
+	else if (!error)
+		error = put_unpacked(u, records, b, &u->out);
 	if (error) {
 		u->out.len = start;
 		buf_put_zero(&u->out, VERDICT_LEN);
@@ -176,7 +233,8 @@ static int replace_batch(struct unpacking *u, size_t field, struct word records,
 		u->q.in.err = buf_err(&u->out) ? -ENOMEM : -EBADMSG;
 		return error;
 	}
-	store_verdict(u->out.data + start, error ? -error : (int64_t)records.len);
+	if (error)
+		store_verdict(u->out.data + start, -error);
 	store_padded_len(&u->q, u->out.data + start - prefix_len, (uint32_t)(u->out.len - start));
 	return error;
 }
@@ -212,7 +270,8 @@ int batches_unpack(struct codecs *codecs, struct frame *request)
 			       .body = request->bytes.data + FRAME_PREFIX_LEN,
 			       .budget = SOCKET_FRAME_MAX - MIB - body.len,
 			       .is_idempotent = true,
-			       .is_plain = true };
+			       .is_plain = true,
+			       .may_summarize = request->may_summarize };
 	struct call *q = &u.q;
 	int16_t acks;
 	int r;
@@ -229,6 +288,9 @@ int batches_unpack(struct codecs *codecs, struct frame *request)
 			unpack_partition(&u);
 		in_tags(q);
 	}
+	buf_fini(&u.recs);
+	buf_fini(&u.headers);
+	buf_fini(&u.forms);
 	if (u.out.len && !q->in.err)
 		buf_put(&u.out, u.body + u.copied, body.len - u.copied);
 	r = buf_err(&u.out) ? buf_err(&u.out) : q->in.err;

@@ -30,6 +30,7 @@ struct frame {
 	/* The remaining fields are for requests to the broker. */
 	int16_t key, version;
 	bool is_flexible;
+	bool may_summarize; /* see SOCKET_SUMMARIZE */
 	enum frame_recovery recovery;
 	unsigned crash_cnt;
 	bool has_records; /* a Produce, or a Fetch whose response has records */
