@@ -579,6 +579,9 @@ MUST_CHECK int part_cut(struct be_partition *p, uint64_t from, int64_t from_off,
 MUST_CHECK int part_batch(struct be_partition *p, int64_t offset, const struct batch **ret);
 /* The same, but may return batch.compressed instead of the records. */
 MUST_CHECK int part_batch_stored(struct be_partition *p, int64_t offset, const struct batch **ret);
+/* No reader is likely to need b again soon. The next batch reuses its memory, which is still in the
+ * CPU's cache. */
+void part_batch_done(struct be_partition *p, const struct batch *b);
 struct part_record {
 	int64_t offset, timestamp_ms;
 	int64_t batch_end; /* the offset after its batch */

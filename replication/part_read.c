@@ -532,6 +532,12 @@ int part_batch_stored(struct be_partition *p, int64_t offset, const struct batch
 	return get_batch(p, offset, plog_batch_stored, ret);
 }
 
+void part_batch_done(struct be_partition *p, const struct batch *b)
+{
+	if (p->log)
+		plog_batch_done(p->log, b);
+}
+
 int parts_adapt_export(const struct parts *all, uint32_t node, struct buf *export, int64_t *next)
 {
 	int r = parts_know_compressed(all, node) ? 0 : copy_expand(export, EXPANDED_BYTES, next);

@@ -15,7 +15,7 @@
 #include <stdlib.h>
 
 /* The bytes for one connection, and for all connections. */
-#define AHEAD_MAX (16U * MIB)
+#define AHEAD_MAX (8U * MIB)
 #define ALL_AHEAD_MAX (128U * MIB)
 /* The responses without read-ahead after one that was mostly wasted. */
 #define PAUSE_CNT 16U

@@ -161,7 +161,12 @@ static int put_stored(struct rendering *x, const struct fetch *f, struct be_part
 		return put_original(x, (struct word){ (const char *)b->compressed, h->data_len },
 				    h->base_offset, h->leader_epoch);
 	r = b->recs ? 0 : part_batch(p, x->offset, &b);
-	return r ? r : put_batch(x, b);
+	if (r || !put_batch(x, b))
+		return r;
+	/* Consumers at the end of the log share a small batch. */
+	if (x->offset < x->end || b->head.plain_len >= MERGED_BYTES)
+		part_batch_done(p, b);
+	return 1;
 }
 
 /* Compaction has removed the last records. A commit marker at the last offset moves the consumer to

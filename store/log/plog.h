@@ -292,6 +292,8 @@ MUST_CHECK int plog_extent_read(struct plog *p, const struct plog_extent *e, voi
 MUST_CHECK int plog_batch(struct plog *p, int64_t offset, const struct batch **ret);
 /* The same, but a compressed batch is only verified, and is returned in batch.compressed. */
 MUST_CHECK int plog_batch_stored(struct plog *p, int64_t offset, const struct batch **ret);
+/* Makes a decoded batch the next one to be evicted. Ignores a batch that is not in the cache. */
+void plog_batch_done(struct plog *p, const struct batch *b);
 /*
  * Where the damage begins, after plog_batch() gave -EIO for an offset, and where the log goes on
  * behind it: *ret_from (behind the offset, where cleaning left nothing in between) and *ret_next.

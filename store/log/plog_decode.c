@@ -49,6 +49,13 @@ static struct cached_batch *cache_take(struct batch_cache *c)
 	return oldest;
 }
 
+void plog_batch_done(struct plog *p, const struct batch *b)
+{
+	for (unsigned i = 0; p->cache && i < CACHE_SLOT_CNT; i++)
+		if (b == &p->cache->slots[i].batch)
+			p->cache->slots[i].tick = 0;
+}
+
 static void count_memory(struct cached_batch *b)
 {
 	b->mem = b->desc.cap + b->values.cap + b->cap * (sizeof(*b->recs) + sizeof(*b->value_pos));
