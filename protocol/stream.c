@@ -4,6 +4,7 @@
 
 #include <endian.h>
 #include <errno.h>
+#include <malloc.h>
 #include <stdlib.h>
 
 /* Requests are held back while a stream has this much unsent output or this many pending
@@ -15,6 +16,8 @@
 /* The size of all spare buffers, and how long they are kept. */
 #define SPARE_MAX (32U * MIB)
 #define SPARE_MS 1000
+/* Spares of this size show that a burst has ended, which has also left free memory in the heap. */
+#define BURST_BYTES (8U * MIB)
 
 static void mark_changed(struct socket_stream *s)
 {
@@ -32,27 +35,35 @@ static struct buf take_spare(struct streams *all, unsigned idx)
 	return b;
 }
 
+static size_t spare_bytes(const struct streams *all)
+{
+	size_t total = 0;
+
+	for (unsigned i = 0; i < all->spare_cnt; i++)
+		total += all->spares[i].cap;
+	return total;
+}
+
 static void drop_spares(struct streams *all)
 {
+	bool was_burst = spare_bytes(all) >= BURST_BYTES;
+
 	while (all->spare_cnt)
 		buf_fini(&all->spares[--all->spare_cnt]);
+	if (was_burst)
+		malloc_trim(0);
 }
 
 /* Like buf_fini(), but keeps a large buffer as a spare. */
 static void recycle(struct streams *all, struct buf *b)
 {
-	size_t total = b->cap;
-
 	if (b->cap <= ROOM_MIN || b->cap > SPARE_MAX) {
 		buf_fini(b);
 		return;
 	}
-	for (unsigned i = 0; i < all->spare_cnt; i++)
-		total += all->spares[i].cap;
-	while (all->spare_cnt == STREAM_SPARES_MAX || total > SPARE_MAX) {
+	while (all->spare_cnt == STREAM_SPARES_MAX || spare_bytes(all) + b->cap > SPARE_MAX) {
 		struct buf oldest = take_spare(all, 0);
 
-		total -= oldest.cap;
 		buf_fini(&oldest);
 	}
 	buf_reset(b);

@@ -40,9 +40,9 @@
 #define KAFKA_WORKERS_IDLE_MAX 8U
 #define KAFKA_WORKER_IDLE_S 10
 #define KAFKA_STACK_BYTES (256U * 1024U)
-/* Freed memory that malloc keeps for the next large request, and how often it is released. */
-#define KAFKA_KEPT_BYTES (64 * 1024 * 1024)
-#define KAFKA_TRIM_MS 10000
+/* Freed memory that malloc keeps for each event loop's next large request. malloc_trim() does not
+ * release that part of a thread's arena. */
+#define KAFKA_KEPT_BYTES (20 * 1024 * 1024)
 /* The largest allocation that glibc can serve from that memory. */
 #define KAFKA_REUSED_BYTES (32 * 1024 * 1024)
 /* The size, after decompression, of a batch whose original the broker gets. Smaller batches

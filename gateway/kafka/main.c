@@ -116,9 +116,8 @@ static void *maintain(void *arg)
 	struct kafka *k = arg;
 	struct pollfd end = { k->quit_fd, POLLIN, 0 };
 
-	for (unsigned round = 1; !poll(&end, 1, KAFKA_TEND_MS); round++) {
-		if (round % (KAFKA_TRIM_MS / KAFKA_TEND_MS) == 0)
-			malloc_trim(0);
+	while (!poll(&end, 1, KAFKA_TEND_MS)) {
+		malloc_trim(0);
 		nodes_tell(k, false);
 	}
 	return NULL;
