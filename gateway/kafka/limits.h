@@ -30,7 +30,7 @@
  * has needed the gateway during a loan will probably do so again, so its next loan takes longer. */
 #define KAFKA_LEND_AFTER 32U
 #define KAFKA_LEND_AGAIN_AFTER 1024U
-#define KAFKA_LEND_BYTES (256U * KIB)
+#define KAFKA_LEND_BYTES (64U * KIB)
 /* Descriptors that the connection limit leaves for the event loops and the files of the mount. */
 #define KAFKA_SPARE_FILES 128U
 /* Event loops. One broker thread cannot keep more of them busy. */
