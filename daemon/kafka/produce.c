@@ -222,17 +222,16 @@ static void reject(struct append *a, int error, int err, const struct be_why *wh
 		fs_tell(r->host->fs, err, r->who.uid, path, why->text);
 }
 
-/* Caches the original, if the append has just stored these very records at `end` in the local log.
- * It has not if it was a retry, or was sent to another broker. */
+/* Caches the original for an `uncompressed` topic, if the append has just stored these very records
+ * at `end` in the local log. It has not if it was a retry, or was sent to another broker. */
 static void keep_original(const struct append *a, const struct intake *in, int64_t end,
 			  const struct part_appended *done)
 {
 	const struct connection *c = a->request->connection;
 	const struct original_key key = intake_key(a->partition, end);
 
-	if (has_original(a, in) &&
-	    !part_keeps_compressed(a->partition, compressed_codec(in->original.text)) &&
-	    !a->partition->far && !done->is_stamped && done->offset == end &&
+	if (has_original(a, in) && !a->partition->topic->kept_codecs && !a->partition->far &&
+	    !done->is_stamped && done->offset == end &&
 	    part_written(a->partition) == end + in->head.cnt)
 		originals_put(&c->front->originals, &key, in->original);
 }
