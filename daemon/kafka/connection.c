@@ -7,8 +7,14 @@
 #include <errno.h>
 #include <stdlib.h>
 
-/* Requests in progress per connection. Each may hold a copy of its records. */
-#define PIPELINE_MAX 16U
+/* The limits on a connection's requests in progress, each of which may hold a copy of its records.
+ * They determine how much a producer can send in one round trip between brokers. */
+#define PIPELINE_MAX 256U
+#define PIPELINE_BYTES (8U * MIB)
+/* This many requests may be in progress whatever their size. */
+#define PIPELINE_MIN 5U
+/* Requests other than Produce count as this size, because their responses can be large. */
+#define OTHER_BYTES (PIPELINE_BYTES / 16U)
 
 static struct request *request_at(struct list *link)
 {
@@ -19,6 +25,7 @@ static void drop(struct connection *c, struct request *r)
 {
 	list_remove(&r->link);
 	c->request_cnt--;
+	c->request_bytes -= r->weight;
 	request_release(r);
 }
 
@@ -45,6 +52,11 @@ static void respond(struct connection *c, struct request *r)
 	drop(c, r);
 }
 
+static bool is_full(const struct connection *c)
+{
+	return c->request_cnt >= (c->request_bytes < PIPELINE_BYTES ? PIPELINE_MAX : PIPELINE_MIN);
+}
+
 /* Sends the responses that are due, and decides whether the next request may start. */
 static void advance(struct connection *c)
 {
@@ -63,8 +75,8 @@ static void advance(struct connection *c)
 		first->waits_for_turn = false;
 		request_resume(first);
 	}
-	stream_pause(c->stream, c->request_cnt >= PIPELINE_MAX || last->is_rejected ||
-					!(last->is_submitted || last->is_finished));
+	stream_pause(c->stream,
+		     is_full(c) || last->is_rejected || !(last->is_submitted || last->is_finished));
 }
 
 static void on_progress(struct request_owner *owner, struct request *r)
@@ -167,6 +179,8 @@ static void on_request(struct socket_stream *s, const uint8_t *data, size_t len)
 	r->started_ms = r->host->mono_us / 1000;
 	list_put(&c->requests, &r->link);
 	c->request_cnt++;
+	r->weight = r->q.key == API_PRODUCE ? len : OTHER_BYTES;
+	c->request_bytes += r->weight;
 	c->front->direct_cnt += stream_is_lent(s);
 	advance(c);
 }

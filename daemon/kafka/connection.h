@@ -15,6 +15,7 @@ struct connection {
 	struct socket_stream *stream;
 	struct list requests; /* without a response so far, oldest first */
 	unsigned request_cnt;
+	size_t request_bytes;			 /* the sum of their weights */
 	char *place, *address, *listener, *peer; /* owned; as in struct socket_hello */
 	uint16_t umask;
 	bool reads_ahead;

@@ -61,6 +61,7 @@ struct request {
 	/* For the owner. */
 	struct list link;
 	int64_t started_ms; /* monotonic */
+	size_t weight;	    /* the bytes that it counts as in the pipeline */
 	bool is_finished, waits_for_turn;
 	bool is_rejected; /* finished without a response; the connection must be closed */
 
