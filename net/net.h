@@ -92,6 +92,8 @@ struct net_ops {
 	void (*introduce)(struct net *n, const struct net_self *self);
 	int (*peer)(struct net *n, uint32_t node, const char *address);
 	bool (*send)(struct net *n, uint32_t node, const struct iovec *iov, int cnt);
+	size_t (*queued)(const struct net *n, uint32_t node);
+	void (*pause)(struct net *n, uint32_t node, bool is_paused);
 	void (*step)(struct net *n, int64_t mono_ms);
 	bool (*next)(struct net *n, struct net_event *ret);
 	int64_t (*deadline)(const struct net *n);
@@ -126,6 +128,20 @@ MUST_CHECK static inline int net_peer(struct net *n, uint32_t node, const char *
 static inline bool net_send(struct net *n, uint32_t node, const struct iovec *iov, int cnt)
 {
 	return n->ops->send(n, node, iov, cnt);
+}
+
+/* The bytes in the peer's send queue. net_fd() becomes readable when more of them can be sent. */
+static inline size_t net_queued(const struct net *n, uint32_t node)
+{
+	return n->ops->queued(n, node);
+}
+
+/* Stops or resumes reading from a broker's current connection, so that its send queue fills.
+ * Messages that were already read are still delivered. */
+static inline void net_pause(struct net *n, uint32_t node, bool is_paused)
+{
+	if (n->ops->pause)
+		n->ops->pause(n, node, is_paused);
 }
 
 /* Sends queued messages and polls for input. Call it once per round of the event loop. A round may

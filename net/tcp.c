@@ -166,6 +166,13 @@ static bool tcp_send(struct net *n, uint32_t node, const struct iovec *iov, int 
 	return true;
 }
 
+static size_t tcp_queued(const struct net *n, uint32_t node)
+{
+	const struct peer *p = tcp_find_peer(CONTAINER_OF(n, struct tcp, net), node);
+
+	return p && p->out ? conn_waiting(&p->out->conn) : 0;
+}
+
 static void flush(struct tcp *t)
 {
 	LIST_FOREACH_SAFE(pos, tmp, &t->sending) {
@@ -338,6 +345,17 @@ static bool receives_messages(const struct tcp *t, const struct contact *c)
 	return c->state == CONTACT_UP && (!c->peer || t->is_mount);
 }
 
+static void tcp_pause(struct net *n, uint32_t node, bool is_paused)
+{
+	struct tcp *t = tcp_of(n);
+	struct contact *c = tcp_find_from(t, node);
+
+	if (!c || c->is_paused == is_paused)
+		return;
+	c->is_paused = is_paused;
+	contact_watch(t, c, c->is_blocked);
+}
+
 /* Called when no complete frame is buffered. Reads once per step, to be fair to other peers. */
 static void read_more(struct tcp *t, struct contact *c)
 {
@@ -466,6 +484,8 @@ static const struct net_ops tcp_ops = {
 	.introduce = tcp_introduce,
 	.peer = tcp_peer,
 	.send = tcp_send,
+	.queued = tcp_queued,
+	.pause = tcp_pause,
 	.step = tcp_step,
 	.next = tcp_next,
 	.deadline = tcp_deadline,

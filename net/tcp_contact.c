@@ -155,7 +155,8 @@ void contact_cut_for(struct tcp *t, struct contact *c, int err)
 
 void contact_watch(struct tcp *t, struct contact *c, bool is_blocked)
 {
-	struct epoll_event ev = { .events = EPOLLIN | (is_blocked ? EPOLLOUT : 0), .data.ptr = c };
+	uint32_t events = (c->is_paused ? 0 : EPOLLIN) | (is_blocked ? EPOLLOUT : 0);
+	struct epoll_event ev = { .events = events, .data.ptr = c };
 	int r = epoll_ctl(t->epoll_fd, EPOLL_CTL_MOD, c->conn.fd, &ev);
 
 	ASSERT(!r);
@@ -174,7 +175,7 @@ static struct contact *contact_new(struct tcp *t, int fd, const struct address *
 {
 	struct contact *c = calloc(1, sizeof(*c));
 	struct epoll_event ev = { .events = p ? EPOLLOUT : EPOLLIN, .data.ptr = c };
-	int on = 1, idle_s = 10, silence_ms = SILENCE_MS;
+	int on = 1, idle_s = 10, silence_ms = SILENCE_MS, unsent = UNSENT_MAX;
 
 	if (!c || epoll_ctl(t->epoll_fd, EPOLL_CTL_ADD, fd, &ev)) {
 		free(c);
@@ -182,6 +183,7 @@ static struct contact *contact_new(struct tcp *t, int fd, const struct address *
 		return NULL;
 	}
 	setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
+	setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent, sizeof(unsent));
 	/* Otherwise the kernel's retransmission backoff would delay recovery after a network
 	 * outage. */
 	setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &silence_ms, sizeof(silence_ms));

@@ -27,6 +27,8 @@
 /* A peer is dropped after this long if it sends no handshake, stalls in a frame, or acknowledges no
  * data. This must stay below 5 s. */
 #define SILENCE_MS 4000
+/* The limit on the bytes in a socket that TCP has not sent yet. A heartbeat waits for them. */
+#define UNSENT_MAX (512 * KIB)
 /* The reconnect backoff, which doubles from the minimum to the maximum. */
 #define REDIAL_MIN_MS 50
 #define REDIAL_MAX_MS 1000
@@ -59,6 +61,7 @@ struct contact {
 	int64_t due_ms, up_ms;	/* when it times out; when it reached UP */
 	bool was_read;		/* in this step */
 	bool is_blocked;	/* the socket's send buffer is full */
+	bool is_paused;		/* net_pause() */
 };
 
 struct peer {

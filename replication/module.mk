@@ -1,7 +1,7 @@
 # The state machine of a replica.
 FOLDERS += replication/core
 PURE += replication/core
-replication/core_SRC := replica.c
+replication/core_SRC := flights.c replica.c
 
 # A partition, wherever its replicas are: append, read, fetch and repair.
 FOLDERS += replication

@@ -50,6 +50,7 @@ int parts_new(struct store *s, struct disk *d, const struct part_events *events,
 	list_init(&all->replicas_due);
 	list_init(&all->replicas_queued);
 	list_init(&all->replicas_tended);
+	list_init(&all->feed_queues);
 	list_init(&all->replicas_changed);
 	list_init(&all->late);
 	list_init(&all->unsure);

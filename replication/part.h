@@ -205,6 +205,10 @@ struct part_events {
 	/* Whether that node knows compressed batches; for 0, all brokers and mounts. May be NULL.
 	 */
 	bool (*knows_compressed)(void *ctx, uint32_t node);
+	/* Whether the connection to that broker has room for more fetched records, and whether a
+	 * third broker relays them. */
+	bool (*has_room)(void *ctx, uint32_t node);
+	bool (*is_relayed)(void *ctx, uint32_t node);
 	/* Whether the bandwidth limit of moves allows a response to that broker now, and the size
 	 * of a response that counts toward the limit. */
 	bool (*may_move)(void *ctx, uint32_t node);

@@ -1,5 +1,9 @@
 /*
  * The leader's side of replication: serves fetches and sends high watermark updates.
+ *
+ * Records are read from the log only when the connection has room for them. The send queue
+ * therefore stays short, which bounds its memory and the delay of heartbeats. Until then the
+ * follower waits in a queue, in which the partitions take turns.
  */
 #include "replication/part_replica.h"
 
@@ -7,10 +11,24 @@
 #include "store/copy.h"
 #include "store/sequences_log.h"
 
+#include <stdlib.h>
+
 /* Maximum size of the batches in one response, unless a single batch is larger. */
 #define RESPONSE_BYTES (512U * KIB)
 /* How long a high watermark update waits for new records. An acknowledged writer may send more. */
 #define LINGER_US 50
+/* The limits on the responses to queued followers in one round, so that requests do not wait. */
+#define ROUND_TURNS 512U
+#define ROUND_BYTES (2U * MIB)
+
+/* The followers that wait for one connection. Those in the ISR have their own queue, so that many
+ * lagging replicas do not delay the writers. A queue is never empty. */
+struct feed_queue {
+	struct list link; /* all->feed_queues */
+	struct list followers;
+	uint32_t node;
+	bool in_sync;
+};
 
 static struct parts *all_of(const struct part_replica *pr)
 {
@@ -104,13 +122,6 @@ static int put_senders(struct part_replica *pr, bool may_restart, size_t batches
 	return buf_err(out);
 }
 
-static bool has_gaps(const struct parts *all)
-{
-	struct copy_reader reader;
-
-	return copy_reader_init(&reader, all->batches.data, all->batches.len) || reader.is_cleaned;
-}
-
 /* Whether the bandwidth limit of moves applies. It must not delay writers, so it spares a replica
  * that the high watermark waits for, and one that min.insync.replicas needs. */
 static bool is_limited(const struct part_replica *pr, const struct follower *f)
@@ -139,131 +150,264 @@ static void count_sent(const struct part_replica *pr, const struct follower *to,
 		all->events.moved(all->events.ctx, to->fetch.node, len);
 }
 
-/*
- * Sends the response to a fetch at `offset` before that fetch arrives, so that a follower that is
- * far behind need not wait for it. The follower ignores it unless its log ends there.
- */
-static void send_ahead(struct part_replica *pr, struct follower *to, struct replica_answer a,
-		       int64_t offset)
-{
-	struct parts *all = all_of(pr);
-	struct plog *log = pr->part->log;
-	bool has_more = offset < log->next_offset && !is_throttled(pr, to);
-	int r = has_more ? export_for(pr, to->fetch.node, offset) : -ENODATA;
+/* ---- Waiting for the connection ---- */
 
-	to->ahead_from = to->ahead_end = offset;
-	if (r == -EAGAIN)
-		prefetch(pr);
-	/* After a gap, the follower's last epoch cannot be predicted. */
-	if (r || has_gaps(all) || plog_epoch_before(log, offset, &a.last_epoch))
+static struct feed_queue *find_queue(const struct part_replica *pr, unsigned i)
+{
+	LIST_FOREACH(pos, &all_of(pr)->feed_queues) {
+		struct feed_queue *q = LIST_ENTRY(pos, struct feed_queue, link);
+
+		if (q->node == pr->r.set.v[i].node && q->in_sync == pr->r.set.v[i].in_sync)
+			return q;
+	}
+	return NULL;
+}
+
+/* Without memory, the periodic check serves the follower. */
+static void enqueue(struct part_replica *pr, unsigned i)
+{
+	struct follower *to = &pr->followers[i];
+	struct feed_queue *q = find_queue(pr, i);
+
+	PRE(!to->queue);
+	if (!q) {
+		q = malloc(sizeof(*q));
+		if (!q)
+			return;
+		q->node = pr->r.set.v[i].node;
+		q->in_sync = pr->r.set.v[i].in_sync;
+		list_init(&q->followers);
+		list_put(&all_of(pr)->feed_queues, &q->link);
+	}
+	to->pr = pr;
+	to->queue = q;
+	list_put(&q->followers, &to->turn);
+}
+
+static void dequeue(struct follower *to)
+{
+	if (!to->queue)
 		return;
-	a.end = offset;
-	to->ahead_end = all->exported.next;
-	count_sent(pr, to, all->batches.len);
-	all->events.give(all->events.ctx, pr->part, to->fetch.node, &a, all->batches.data,
-			 all->batches.len);
+	list_remove(&to->turn);
+	if (list_is_empty(&to->queue->followers)) {
+		list_remove(&to->queue->link);
+		free(to->queue);
+	}
+	to->queue = NULL;
 }
 
-/* Whether the response to this fetch was sent ahead. If the fetch comes again, that was lost. */
-static bool is_answered(const struct follower *to, const struct replica_answer *a)
+static struct feed_queue *find_ready_queue(const struct parts *all)
 {
-	return !a->is_cut && to->fetch.end == to->ahead_from && to->ahead_end > to->ahead_from;
+	LIST_FOREACH(pos, &all->feed_queues) {
+		struct feed_queue *q = LIST_ENTRY(pos, struct feed_queue, link);
+
+		if (all->events.has_room(all->events.ctx, q->node))
+			return q;
+	}
+	return NULL;
 }
 
-static void respond(struct part_replica *pr, unsigned i, struct replica_answer *a)
+static bool must_queue(const struct parts *all, uint32_t node)
+{
+	LIST_FOREACH(pos, &all->feed_queues)
+		if (LIST_ENTRY(pos, struct feed_queue, link)->node == node)
+			return true;
+	return !all->events.has_room(all->events.ctx, node);
+}
+
+/* ---- Responses ---- */
+
+/* The fetch that the follower will send when it has applied the responses in flight. */
+static struct replica_fetch next_fetch(const struct follower *to)
+{
+	const struct flight *last = flights_last(&to->flights);
+	struct replica_fetch f = to->fetch;
+
+	if (last) {
+		f.end = last->end;
+		f.last_epoch = last->last_epoch;
+	}
+	return f;
+}
+
+static bool has_news(const struct part_replica *pr, unsigned i)
+{
+	struct replica_fetch f = next_fetch(&pr->followers[i]);
+
+	return pr->part->log->start_offset > pr->followers[i].told_start ||
+	       replica_has_news(&pr->r, &f);
+}
+
+static bool may_respond(const struct part_replica *pr, unsigned i)
+{
+	const struct part_events *events = &all_of(pr)->events;
+	const struct follower *to = &pr->followers[i];
+	const struct flight *last = flights_last(&to->flights);
+
+	if (!to->is_waiting || to->queue || !has_news(pr, i))
+		return false;
+	/* The length of a relay's send queue is unknown. */
+	return !last ||
+	       (flights_have_room(&to->flights) && last->end >= pr->part->log->start_offset &&
+		!events->is_relayed(events->ctx, to->fetch.node));
+}
+
+static void await_fetch(struct follower *to)
+{
+	to->is_waiting = false;
+	flights_clear(&to->flights);
+	dequeue(to);
+}
+
+static int put_flight(struct part_replica *pr, struct follower *to)
 {
 	struct parts *all = all_of(pr);
-	const struct replica_fetch *f = &pr->followers[i].fetch;
+	struct flight f = { .end = all->exported.next,
+			    .last_epoch = -1,
+			    .len = (uint32_t)all->batches.len,
+			    .sent_us = all->mono_us };
+	int r = 0;
+
+	/* After an export without batches, the follower's log ends in a gap, which has no epoch. */
+	if (f.len > COPY_HEAD_LEN)
+		r = plog_epoch_before(pr->part->log, f.end, &f.last_epoch);
+	return r ? r
+		 : flights_put(&to->flights, all->exported.offset, &f, pr->part->log->next_offset);
+}
+
+/* len is the length of the response's batches, which are in all->batches. */
+static void on_responded(struct part_replica *pr, unsigned i, const struct replica_answer *a,
+			 size_t len)
+{
+	struct follower *to = &pr->followers[i];
+
+	count_sent(pr, to, len);
+	to->fetch.watermark = MAX(to->fetch.watermark, a->watermark);
+	to->fetch.want_stable = MAX(to->fetch.want_stable, a->want_stable);
+	to->told_start = a->start;
+	if (!flights_last(&to->flights))
+		to->told_ms = all_of(pr)->mono_ms;
+	/* The fetch after a truncation or a restart of the log cannot be predicted. */
+	if (a->is_cut || (a->end < a->start && !a->is_beside) || (len && put_flight(pr, to)))
+		await_fetch(to);
+	else if (len && may_respond(pr, i))
+		enqueue(pr, i);
+}
+
+static void respond(struct part_replica *pr, unsigned i, struct replica_answer *a, bool has_turn)
+{
+	struct parts *all = all_of(pr);
+	const struct replica_fetch f = next_fetch(&pr->followers[i]);
 	struct plog *log = pr->part->log;
 	/* If all records were deleted, the response carries only the log start. */
-	int64_t from = MAX(f->end, log->start_offset);
-	bool has_more = !a->is_cut && from < log->next_offset && replica_is_fed(&pr->r, f);
+	int64_t from = MAX(f.end, log->start_offset);
+	bool has_more = !a->is_cut && from < log->next_offset && replica_is_fed(&pr->r, &f);
 	struct buf with_senders = { 0 };
 	size_t len;
 	int r = 0;
 
 	PRE(replica_leads(&pr->r) && a->epoch == pr->r.set.epoch);
 	/* A follower that is ahead must get a truncation response. */
-	PRE(a->is_cut || f->end <= pr->r.end);
+	PRE(a->is_cut || f.end <= pr->r.end);
+	a->end = f.end;
+	a->last_epoch = f.last_epoch;
 	a->start = log->start_offset;
 	a->start_pos = log->start_pos;
-	if (has_more && is_answered(&pr->followers[i], a)) {
-		pr->followers[i].is_waiting = false;
-		pr->followers[i].told_ms = all->mono_ms;
-		send_ahead(pr, &pr->followers[i], *a, pr->followers[i].ahead_end);
-		return;
-	}
 	if (has_more && is_throttled(pr, &pr->followers[i]))
 		return;
+	if (has_more && !has_turn && must_queue(all, f.node)) {
+		enqueue(pr, i);
+		return;
+	}
 	if (has_more)
-		r = export_for(pr, f->node, from);
+		r = export_for(pr, f.node, from);
 	if (r == -EAGAIN) {
 		prefetch(pr);
 		return;
 	}
 	len = has_more ? all->batches.len : 0;
 	if (!r)
-		r = put_senders(pr, a->is_cut || f->end < log->start_offset, len, &with_senders);
+		r = put_senders(pr, a->is_cut || f.end < log->start_offset, len, &with_senders);
 	if (r) {
-		LOG_AT(LOG_ERROR, log->dir, r, "records cannot be sent to broker %u: %s", f->node,
+		LOG_AT(LOG_ERROR, log->dir, r, "records cannot be sent to broker %u: %s", f.node,
 		       log->fault);
 		buf_fini(&with_senders);
 		return;
 	}
-	/* A fetch that stays pending gets records as soon as there are any. */
-	a->is_beside = !a->is_cut && (f->watermark >= 0 || !replica_is_fed(&pr->r, f)) &&
-		       replica_is_beside(&pr->r, f);
-	pr->followers[i].is_waiting = a->is_beside;
-	if (a->is_beside)
-		pr->followers[i].fetch.watermark = MAX(f->watermark, a->watermark);
-	pr->followers[i].told_start = log->start_offset;
-	pr->followers[i].told_ms = all->mono_ms;
-	count_sent(pr, &pr->followers[i], len);
-	all->events.give(all->events.ctx, pr->part, f->node, a,
+	a->is_beside = !a->is_cut && (f.watermark >= 0 || !replica_is_fed(&pr->r, &f)) &&
+		       replica_is_beside(&pr->r, &f);
+	all->events.give(all->events.ctx, pr->part, f.node, a,
 			 with_senders.len ? with_senders.data : all->batches.data,
 			 MAX(with_senders.len, len));
 	buf_fini(&with_senders);
-	if (has_more && f->end == from && !has_gaps(all))
-		send_ahead(pr, &pr->followers[i], *a, all->exported.next);
+	on_responded(pr, i, a, len);
 }
 
-static bool has_news(const struct part_replica *pr, unsigned i)
-{
-	return pr->part->log->start_offset > pr->followers[i].told_start ||
-	       replica_has_news(&pr->r, &pr->followers[i].fetch);
-}
-
-static void serve_fetch(struct part_replica *pr, unsigned i)
+/* Only a fetch that has arrived may raise the high watermark. */
+static void serve_fetch(struct part_replica *pr, unsigned i, bool has_turn)
 {
 	struct parts *all = all_of(pr);
-	const struct replica_fetch *f = &pr->followers[i].fetch;
+	struct follower *to = &pr->followers[i];
+	const struct replica_fetch f = to->fetch;
+	int32_t own = f.last_epoch, cut_epoch = -1;
 	struct replica_answer a;
-	int64_t cut_end;
-	int32_t own, cut_epoch;
-	int r;
+	int64_t cut_end = 0;
+	int r = 0;
 
 	/* The follower would restart its log without the producers' state. */
 	if (pr->part->must_resume)
 		return;
-	r = compare(pr, f, &own, &cut_epoch, &cut_end);
+	if (!to->is_matched || f.end > pr->r.end)
+		r = compare(pr, &f, &own, &cut_epoch, &cut_end);
 	if (r) {
 		LOG_AT(LOG_ERROR, pr->part->log->dir, r,
 		       "cannot read the leader epochs of the log");
 		return;
 	}
-	if (!replica_on_fetch(&pr->r, all->mono_ms, f, own, cut_epoch, cut_end, &a)) {
-		pr->followers[i].is_waiting = false;
+	if (!replica_on_fetch(&pr->r, all->mono_ms, &f, own, cut_epoch, cut_end, &a)) {
+		await_fetch(to);
 		return;
 	}
-	if (a.is_cut || has_news(pr, i))
-		respond(pr, i, &a);
+	to->is_matched = !a.is_cut;
+	if (a.is_cut)
+		flights_clear(&to->flights);
+	if (a.is_cut || may_respond(pr, i))
+		respond(pr, i, &a, has_turn);
 }
 
 void part_feed_begin(struct part_replica *pr)
 {
-	for (unsigned i = 0; pr->followers && i < pr->r.set.cnt; i++)
+	for (unsigned i = 0; pr->followers && i < pr->r.set.cnt; i++) {
+		/* A log that was opened again may be shorter. */
+		pr->followers[i].is_matched = false;
+		flights_clear(&pr->followers[i].flights);
 		if (pr->followers[i].is_waiting)
-			serve_fetch(pr, i);
+			serve_fetch(pr, i, false);
+	}
+}
+
+void part_feed_end(struct part_replica *pr)
+{
+	for (unsigned i = 0; pr->followers && i < pr->r.set.cnt; i++)
+		await_fetch(&pr->followers[i]);
+	free(pr->followers);
+	pr->followers = NULL;
+}
+
+static void take_fetch(struct part_replica *pr, struct follower *to, const struct replica_fetch *f)
+{
+	const struct replica_fetch old = to->fetch;
+
+	to->fetch = *f;
+	to->is_waiting = true;
+	to->is_matched = flights_on_fetch(&to->flights, f, pr->r.end, all_of(pr)->mono_us);
+	if (to->is_matched)
+		to->told_ms = all_of(pr)->mono_ms;
+	if (!flights_last(&to->flights))
+		return;
+	/* If an update was lost, the fetch after the last response shows that. */
+	to->fetch.watermark = MAX(f->watermark, old.watermark);
+	to->fetch.want_stable = MAX(f->want_stable, old.want_stable);
 }
 
 void part_on_fetch(struct be_partition *p, const struct replica_fetch *f)
@@ -276,15 +420,41 @@ void part_on_fetch(struct be_partition *p, const struct replica_fetch *f)
 	for (unsigned i = 0; i < pr->r.set.cnt; i++) {
 		if (pr->r.set.v[i].node != f->node)
 			continue;
-		pr->followers[i].fetch = *f;
-		pr->followers[i].is_waiting = true;
+		take_fetch(pr, &pr->followers[i], f);
 		if (p->log)
-			serve_fetch(pr, i);
+			serve_fetch(pr, i, false);
 	}
 	if (p->log)
 		part_replica_show(pr);
 	part_replica_touch(pr);
 }
+
+bool parts_can_feed(const struct parts *all)
+{
+	return find_ready_queue(all);
+}
+
+void parts_feed_step(struct parts *all)
+{
+	uint64_t limit = all->copies.out_bytes + ROUND_BYTES;
+
+	for (unsigned n = 0; n < ROUND_TURNS && all->copies.out_bytes < limit; n++) {
+		struct feed_queue *q = find_ready_queue(all);
+		struct follower *to;
+
+		if (!q)
+			return;
+		to = LIST_ENTRY(q->followers.next, struct follower, turn);
+		list_remove(&q->link);
+		list_put(&all->feed_queues, &q->link);
+		dequeue(to);
+		if (to->pr->part->log)
+			serve_fetch(to->pr, (unsigned)(to - to->pr->followers), true);
+		part_replica_tend(to->pr);
+	}
+}
+
+/* ---- Prompts and updates ---- */
 
 static bool is_live_follower(const struct part_replica *pr, unsigned i)
 {
@@ -297,6 +467,7 @@ static bool needs_fetch(const struct part_replica *pr, unsigned i)
 	const struct replica_fetch *f = &pr->followers[i].fetch;
 
 	return is_live_follower(pr, i) && (!pr->followers[i].is_waiting || f->is_full ||
+					   flights_last(&pr->followers[i].flights) ||
 					   f->stable < MIN(pr->r.want_stable, f->end));
 }
 
@@ -335,10 +506,10 @@ bool part_feed_is_idle(const struct part_replica *pr)
 static bool may_delay(struct part_replica *pr, unsigned i)
 {
 	struct parts *all = all_of(pr);
+	struct replica_fetch f = next_fetch(&pr->followers[i]);
 
-	if (pr->part->log->start_offset > pr->followers[i].told_start ||
-	    pr->followers[i].fetch.watermark < 0 ||
-	    !replica_is_beside(&pr->r, &pr->followers[i].fetch))
+	if (pr->part->log->start_offset > pr->followers[i].told_start || f.watermark < 0 ||
+	    !replica_is_beside(&pr->r, &f))
 		return false;
 	if (list_is_empty(&pr->late)) {
 		pr->late_us = all->mono_us;
@@ -355,12 +526,12 @@ void part_feed_step(struct part_replica *pr)
 
 	prompt(pr);
 	for (unsigned i = 0; i < pr->r.set.cnt && !pr->is_cold; i++) {
-		if (!pr->followers[i].is_waiting || !has_news(pr, i))
+		if (!may_respond(pr, i))
 			continue;
 		if (may_delay(pr, i))
 			is_late = true;
 		else
-			serve_fetch(pr, i);
+			serve_fetch(pr, i, false);
 	}
 	if (!is_late)
 		list_remove(&pr->late);

@@ -79,6 +79,7 @@ struct parts {
 	bool is_full;		      /* the disk, as of that check */
 	struct list replicas_changed; /* their leaders may not have seen the new metadata */
 	struct list late;
+	struct list feed_queues; /* part_fetch_serve.c */
 	struct list unsure; /* for part_read_barrier.c: replicas whose high watermark may lag */
 	uint64_t replica_serial; /* of the newest replica */
 	struct list retired;	 /* deleted replicas with outstanding operations */

@@ -711,7 +711,7 @@ int part_replica_apply(struct part_replica *pr, uint64_t incarnation, const stru
 		free(peers);
 		return -ENOMEM;
 	}
-	free(pr->followers);
+	part_feed_end(pr);
 	pr->followers = followers;
 	pr->has_invited = false;
 	pr->r.incarnation = incarnation;
@@ -780,7 +780,7 @@ void part_replica_free(struct part_replica *pr, int err)
 	list_remove(&pr->late);
 	while (!list_is_empty(&pr->trims))
 		list_remove(pr->trims.next);
-	free(pr->followers);
+	part_feed_end(pr);
 	free(pr->r.peers);
 	free(pr->ends);
 	free(pr->claims);

@@ -2,9 +2,9 @@
  * A replicated partition. replication/core/replica.h makes the decisions, and this layer applies
  * them to the log, to waiting requests and to the network.
  *
- * A follower has one fetch in flight per partition. If the leader has nothing new, it holds the
- * fetch and responds at the end of the round in which something arrives. All appends of one round
- * therefore go out in one message.
+ * The leader holds a follower's last fetch, and responds at the end of the round in which something
+ * arrives. All appends of one round therefore go out in one message. Several responses can be in
+ * flight (replication/core/flights.h).
  *
  * Any message can be lost. A follower repeats its fetch only until it has caught up. After that the
  * leader is responsible: if it needs a newer fetch, it prompts the follower until one arrives. An
@@ -13,6 +13,7 @@
 #ifndef TOPICFS_DAEMON_PART_REPLICA_H
 #define TOPICFS_DAEMON_PART_REPLICA_H
 
+#include "replication/core/flights.h"
 #include "replication/core/replica.h"
 #include "replication/core/senders.h"
 #include "replication/part_impl.h"
@@ -27,12 +28,17 @@ struct replica_wait {
 
 /* The leader's exchange with one follower. */
 struct follower {
+	/* The last fetch. Its watermark and want_stable include what was sent since. */
 	struct replica_fetch fetch;
 	bool is_waiting;    /* the fetch is pending */
+	bool is_matched;    /* the log that it describes is known to be a prefix of the leader's */
 	int64_t told_start; /* the log start in the last response */
-	/* While it catches up: the start and the end of the records that were sent unasked. */
-	int64_t ahead_from, ahead_end;
-	int64_t told_ms; /* the time of the last response or prompt */
+	int64_t told_ms;    /* since when a fetch is expected, or the time of the last prompt */
+	struct flights flights;
+	/* While it waits for room in the connection; otherwise queue is NULL. */
+	struct feed_queue *queue;
+	struct list turn;
+	struct part_replica *pr;
 };
 
 struct claims; /* defined by the controller */
@@ -193,6 +199,12 @@ void part_feed_begin(struct part_replica *pr);
 void part_feed_step(struct part_replica *pr);
 /* Whether the leader has nothing to send, to propose or to wait for. */
 bool part_feed_is_idle(const struct part_replica *pr);
+/* Frees pr->followers, if any. */
+void part_feed_end(struct part_replica *pr);
+/* Serves the followers that have waited for room in a connection. */
+void parts_feed_step(struct parts *all);
+/* Whether that has work to do now. */
+bool parts_can_feed(const struct parts *all);
 
 /* part_read_barrier.c */
 /* Reevaluates the read barrier after the partition's state may have changed. */

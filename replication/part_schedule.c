@@ -116,7 +116,8 @@ void parts_give_up(struct parts *all)
 
 bool parts_are_late(const struct parts *all)
 {
-	return !list_is_empty(&all->late) || !list_is_empty(&all->replicas_queued);
+	return !list_is_empty(&all->late) || !list_is_empty(&all->replicas_queued) ||
+	       parts_can_feed(all);
 }
 
 void parts_replica_step(struct parts *all, int64_t mono_us)
@@ -133,6 +134,7 @@ void parts_replica_step(struct parts *all, int64_t mono_us)
 		process(&all->replicas_queued);
 	while (!list_is_empty(&all->replicas_due))
 		process(&all->replicas_due);
+	parts_feed_step(all);
 	part_far_step(all);
 	parts_confirm_step(all);
 }

@@ -709,6 +709,8 @@ int cluster_step(struct cluster *c)
 	struct host *host = c->host;
 	int r;
 
+	/* A fetch ends a measurement of the round trip. */
+	host->parts->mono_us = host->mono_us;
 	take_events(c);
 	r = quorum_step(host->meta, host->now_ms, c->mono_ms);
 	if (r)

@@ -97,6 +97,9 @@ struct peer {
 	/* cluster_throttle.c: the moves to it, and those of partitions that this broker leads */
 	uint32_t move_cnt, led_move_cnt;
 	struct throttle throttle;
+	/* cluster_send.c: at most this many bytes of its send queue are fetched records, and this
+	 * many other bytes were queued after them */
+	size_t records_len, later_len;
 	/* cluster_links.c */
 	int64_t met_ms, heard_ms; /* when it connected, and when it last sent a message directly */
 	struct buf links;	  /* the links in its last heartbeat */
@@ -202,6 +205,8 @@ void cluster_send(struct cluster *c, uint32_t node);
 void cluster_send_with(struct cluster *c, uint32_t node, const void *data, size_t len);
 /* The same, but never through a relay. */
 void cluster_send_direct(struct cluster *c, uint32_t node, const void *data, size_t len);
+/* Whether the send queue for that broker has room for more fetched records. */
+bool cluster_has_room(const struct cluster *c, uint32_t node);
 
 /* Whether a cluster ID or a directory ID is unset. */
 static inline bool cluster_is_none(const uint8_t id[16])

@@ -336,6 +336,18 @@ static bool is_reachable(void *ctx, uint32_t node)
 	return cluster_is_reachable(cluster_of(ctx), node);
 }
 
+static bool has_room(void *ctx, uint32_t node)
+{
+	return cluster_has_room(cluster_of(ctx), node);
+}
+
+static bool is_relayed(void *ctx, uint32_t node)
+{
+	const struct peer *p = cluster_peer(cluster_of(ctx), node);
+
+	return p && p->via;
+}
+
 static bool prompts(void *ctx, uint32_t node)
 {
 	return cluster_peer_version(cluster_of(ctx), node) >= WIRE_PROMPTS;
@@ -427,6 +439,8 @@ void cluster_part_events(struct part_events *events)
 	events->confirm = confirm;
 	events->placement = get_placement;
 	events->is_reachable = is_reachable;
+	events->has_room = has_room;
+	events->is_relayed = is_relayed;
 	events->prompts = prompts;
 	events->knows_compressed = knows_compressed;
 	events->may_move = throttle_allows;

@@ -1,14 +1,54 @@
 /* Sends the message in cluster.out to a peer, directly or through a relay (cluster_links.c). */
 #include "daemon/cluster/cluster_impl.h"
 
+#include "net/frame.h"
+
+/* A response up to this size has no batches. */
+#define SMALL_LEN 128U
+/* No more records are fetched into a send queue that has this many bytes of them. Other messages do
+ * not count, because remote reads could otherwise starve the followers. */
+#define RECORDS_QUEUED_MAX (128U * KIB)
+
+static size_t records_queued(const struct cluster *c, const struct peer *p)
+{
+	size_t len = p->records_len ? net_queued(c->net, p->node) : 0;
+
+	return MIN(p->records_len, len - MIN(len, p->later_len));
+}
+
+bool cluster_has_room(const struct cluster *c, uint32_t node)
+{
+	const struct peer *p = cluster_peer(c, node);
+
+	if (p && p->via)
+		p = cluster_peer(c, p->via);
+	return !p || records_queued(c, p) < RECORDS_QUEUED_MAX;
+}
+
+/* A lost message is retried by its protocol. */
+static void transmit(struct cluster *c, uint32_t node, const struct iovec *iov, int cnt)
+{
+	struct peer *p = cluster_peer(c, node);
+	size_t len = FRAME_HEAD_LEN;
+
+	for (int i = 0; i < cnt; i++)
+		len += iov[i].iov_len;
+	if (p && *c->out.data == WIRE_RECORDS && len > SMALL_LEN) {
+		p->records_len = records_queued(c, p) + len;
+		p->later_len = 0;
+	} else if (p) {
+		p->later_len += len;
+	}
+	net_send(c->net, node, iov, cnt);
+}
+
 void cluster_send_direct(struct cluster *c, uint32_t node, const void *data, size_t len)
 {
 	struct iovec iov[] = { { .iov_base = c->out.data, .iov_len = c->out.len },
 			       { .iov_base = (void *)(uintptr_t)data, .iov_len = len } };
 
-	/* A lost message is retried by its protocol. */
 	if (!buf_err(&c->out))
-		net_send(c->net, node, iov, len ? 2 : 1);
+		transmit(c, node, iov, len ? 2 : 1);
 	buf_reset(&c->out);
 }
 
@@ -23,7 +63,7 @@ static void send_relayed(struct cluster *c, const struct peer *p, const void *da
 				       { .iov_base = c->out.data, .iov_len = c->out.len },
 				       { .iov_base = (void *)(uintptr_t)data, .iov_len = len } };
 
-		net_send(c->net, p->via, iov, len ? 3 : 2);
+		transmit(c, p->via, iov, len ? 3 : 2);
 	}
 	buf_fini(&head);
 	buf_reset(&c->out);

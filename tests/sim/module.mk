@@ -46,6 +46,10 @@ sim_TESTS += tests/sim/kafka/members.c
 cluster_TESTS += tests/sim/kafka/members.c
 simprograms_TESTS += tests/sim/kafka/members.c
 simprograms_SRC += tests/sim/kafka/simmembers.c
+# Replication on distant and slow links.
+sim_TESTS += tests/sim/streaming.c
+cluster_TESTS += tests/sim/streaming.c
+simprograms_TESTS += tests/sim/streaming.c
 # Shared by the fault-injection tests of a whole broker.
 simsweep_SRC := tests/sim/lib/simsweep.c
 # The environment of a group, the rest of the log model, and the controller of the replica model.

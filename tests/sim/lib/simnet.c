@@ -47,12 +47,26 @@ struct packet *simnet_packet(struct end *e, unsigned to, enum packet_kind kind, 
 	return p;
 }
 
+size_t simnet_queued(const struct simnet *n, unsigned from, unsigned to)
+{
+	return (size_t)(MAX(n->ways[from][to].busy_us - *n->now_us, 0) * n->bytes_per_ms / 1000);
+}
+
 void simnet_post(struct simnet *n, struct packet *p)
 {
 	struct way *w = &n->ways[p->from][p->to];
-	int64_t takes_us = 40 + (int64_t)rnd(n, 300);
+	int64_t takes_us = n->delay_us + 40 + (int64_t)rnd(n, 300);
 	bool is_message = p->kind == PACKET_MESSAGE;
 
+	n->counts.bytes += p->len;
+	if (n->bytes_per_ms) {
+		w->busy_us = MAX(w->busy_us, *n->now_us) + (int64_t)p->len * 1000 / n->bytes_per_ms;
+		takes_us += w->busy_us - *n->now_us;
+		n->counts.max_queued = MAX(n->counts.max_queued, simnet_queued(n, p->from, p->to));
+	}
+	/* On a slow network one host is distant, so that leaders stream their responses. */
+	if (n->faults.slow && (p->from == 1 || p->to == 1))
+		takes_us += 600;
 	if (simnet_happens(n, n->faults.slow))
 		takes_us += (int64_t)rnd(n, 200000);
 	p->sent_us = *n->now_us;
@@ -229,6 +243,12 @@ void simnet_use(struct simnet *n)
 void simnet_set_faults(struct simnet *n, const struct simnet_faults *f)
 {
 	n->faults = *f;
+}
+
+void simnet_set_links(struct simnet *n, int64_t delay_us, int64_t bytes_per_ms)
+{
+	n->delay_us = delay_us;
+	n->bytes_per_ms = bytes_per_ms;
 }
 
 void simnet_boot(struct simnet *n, unsigned host)

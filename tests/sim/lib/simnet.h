@@ -32,6 +32,8 @@ void simnet_free(struct simnet *n);
 /* Makes later calls of tcp_open() use this network. */
 void simnet_use(struct simnet *n);
 void simnet_set_faults(struct simnet *n, const struct simnet_faults *f);
+/* Adds a one-way delay to every link, and limits its rate unless bytes_per_ms is 0. */
+void simnet_set_links(struct simnet *n, int64_t delay_us, int64_t bytes_per_ms);
 /* Returns the constant string "127.0.0.1:PORT". */
 const char *simnet_address(unsigned host);
 
@@ -55,6 +57,7 @@ void *simnet_owner(const struct simnet *n, unsigned host);
 
 struct simnet_counts {
 	uint64_t sent, arrived, lost, twice, overtaken, met, parted, gone, refused;
+	uint64_t bytes, max_queued; /* of all messages; the longest send queue */
 };
 void simnet_counts(const struct simnet *n, struct simnet_counts *ret);
 

@@ -158,6 +158,16 @@ static bool end_send(struct net *net, uint32_t node, const struct iovec *iov, in
 	return true;
 }
 
+static size_t end_queued(const struct net *net, uint32_t node)
+{
+	const struct end *e = end_of(net);
+
+	for (unsigned i = 0; i < SIMNET_HOSTS; i++)
+		if (e->lines[i].state == LINE_UP && e->lines[i].node == node)
+			return simnet_queued(e->all, e->host, i);
+	return 0;
+}
+
 static void end_step(struct net *net, int64_t mono_ms)
 {
 	struct end *e = end_of(net);
@@ -184,6 +194,10 @@ static int64_t end_deadline(const struct net *net)
 	for (unsigned i = 0; i < SIMNET_HOSTS; i++)
 		if (e->lines[i].state == LINE_DOWN || e->lines[i].state == LINE_DIALLED)
 			due_us = MIN(due_us, e->lines[i].due_us);
+	/* A socket becomes writable. */
+	for (unsigned i = 0; i < SIMNET_HOSTS; i++)
+		if (simnet_queued(e->all, e->host, i))
+			due_us = MIN(due_us, e->all->ways[e->host][i].busy_us - 1000);
 	return due_us == INT64_MAX ? due_us : e->mono_ms + MAX(due_us - e->step_us, 0) / 1000 + 1;
 }
 
@@ -361,6 +375,7 @@ static const struct net_ops end_ops = {
 	.introduce = end_introduce,
 	.peer = end_peer,
 	.send = end_send,
+	.queued = end_queued,
 	.step = end_step,
 	.next = end_next,
 	.deadline = end_deadline,

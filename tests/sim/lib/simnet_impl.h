@@ -38,6 +38,7 @@ struct packet {
 struct way {
 	bool is_cut;
 	int64_t last_us;    /* arrival time of the last packet sent */
+	int64_t busy_us;    /* when the send queue will be empty */
 	int64_t blocked_us; /* time of the retransmission; nothing arrives earlier */
 	int64_t silent_us;  /* no ACK since this time; 0 if all is acknowledged */
 };
@@ -82,6 +83,7 @@ struct simnet {
 	uint64_t rnd, conn;
 	const int64_t *now_us;
 	struct simnet_faults faults;
+	int64_t delay_us, bytes_per_ms; /* simnet_set_links() */
 	struct way ways[SIMNET_HOSTS][SIMNET_HOSTS];
 	bool has_power[SIMNET_HOSTS];
 	struct end *ends[SIMNET_HOSTS]; /* of running processes, which own them */
@@ -92,6 +94,7 @@ struct simnet {
 bool simnet_happens(struct simnet *n, unsigned one_in);
 struct packet *simnet_packet(struct end *e, unsigned to, enum packet_kind kind, uint64_t conn,
 			     size_t len);
+size_t simnet_queued(const struct simnet *n, unsigned from, unsigned to);
 void simnet_post(struct simnet *n, struct packet *p);
 /* Posts a response to p from the destination machine itself, without involving a process. */
 void simnet_post_back(struct simnet *n, const struct packet *p, enum packet_kind kind);
