@@ -507,6 +507,22 @@ bool part_answer(const struct be_partition *p, uint32_t ticket, struct part_appe
 	return true;
 }
 
+/* The leader lacks earlier records, so all appends are sent again. The gap can last, and each of
+ * the later appends then reports it. Without a pause, the messages would multiply. */
+static void resend_all(struct part_replica *pr)
+{
+	int64_t now_ms = all_of(pr)->mono_ms;
+	bool is_repeated = now_ms < pr->resend_ms;
+
+	if (!is_repeated)
+		pr->resend_ms = now_ms + REJECTED_RETRY_MS;
+	LIST_FOREACH(pos, &pr->sendings) {
+		struct pending_append *s = LIST_ENTRY(pos, struct pending_append, link);
+
+		s->due_ms = is_repeated ? MIN(s->due_ms, pr->resend_ms) : INT64_MIN;
+	}
+}
+
 void part_on_answer(struct be_partition *p, const struct append_answer *a)
 {
 	struct part_replica *pr = p->replica;
@@ -514,16 +530,15 @@ void part_on_answer(struct be_partition *p, const struct append_answer *a)
 
 	if (!pr || p->is_dormant)
 		return;
+	if (a->err == -ERANGE)
+		resend_all(pr);
 	LIST_FOREACH_SAFE(pos, tmp, &pr->sendings) {
 		struct pending_append *s = LIST_ENTRY(pos, struct pending_append, link);
 
-		/* The leader lacks earlier records, so resend those appends too. */
-		if (a->err == -ERANGE)
-			s->due_ms = INT64_MIN;
 		if (s->head.id != a->id || s->head.sender != a->sender)
 			continue;
 		if (a->err == -ERANGE) {
-			retry(s, INT64_MIN);
+			retry(s, s->due_ms);
 			continue;
 		}
 		if (!is_final(s, a->err)) {

@@ -95,8 +95,9 @@ struct part_replica {
 	unsigned end_cnt;
 	/* For part_append_send.c: this mount's unacknowledged appends, in sequence order. */
 	struct list sendings;
-	uint32_t sequence;	       /* of the next record */
-	uint32_t id;		       /* of the last append or wait request sent */
+	int64_t resend_ms; /* before this time, a gap does not make all of them be sent again */
+	uint32_t sequence; /* of the next record */
+	uint32_t id;	   /* of the last append or wait request sent */
 	struct append_result *answers; /* owned; of the most recent appends, or NULL */
 	int64_t done_end;	       /* part_done_end() */
 	struct list answers_due;       /* for part_append_serve.c: the leader's pending responses */
