@@ -44,7 +44,7 @@ struct io_disk {
 	bool no_cachestat; /* nor this */
 	enum own_fs fs;
 	struct ring *ring; /* NULL: refused */
-	struct pool *pool, *bulk_pool;
+	struct pools pools;
 };
 
 static struct io_disk *io_disk_of(struct disk *d)
@@ -595,7 +595,7 @@ static int io_submit(struct disk *d, struct disk_req *req)
 
 	if (io->ring && (req->op == DISK_OP_READ || req->op == DISK_OP_WRITE))
 		return ring_submit(io->ring, req);
-	return pool_submit(req->is_bulk ? io->bulk_pool : io->pool, req);
+	return pools_submit(&io->pools, req);
 }
 
 static struct disk_req *io_reap(struct disk *d)
@@ -603,9 +603,7 @@ static struct disk_req *io_reap(struct disk *d)
 	struct io_disk *io = io_disk_of(d);
 	struct disk_req *req = io->ring ? ring_reap(io->ring) : NULL;
 
-	if (!req)
-		req = pool_reap(io->pool);
-	return req ? req : pool_reap(io->bulk_pool);
+	return req ? req : pools_reap(&io->pools);
 }
 
 struct io_cachestat_range {
@@ -715,11 +713,8 @@ int io_disk_open(const char *data_dir, const struct io_disk_config *config, stru
 		err = -errno;
 		goto fail;
 	}
-	err = pool_new(config->threads ? config->threads : IO_POOL_THREADS_DEFAULT, false,
-		       io->event_fd, io_work, io, &io->pool);
-	if (!err)
-		err = pool_new(IO_POOL_THREADS_DEFAULT, true, io->event_fd, io_work, io,
-			       &io->bulk_pool);
+	err = pools_init(&io->pools, config->threads ? config->threads : IO_POOL_THREADS_DEFAULT,
+			 io->event_fd, io_work, io);
 	if (err)
 		goto fail;
 	err = config->refuse_io_uring ? -EPERM : ring_open(io->event_fd, &io->ring);
@@ -738,9 +733,7 @@ void io_disk_stop(struct disk *d)
 
 	ring_free(io->ring);
 	io->ring = NULL;
-	pool_free(io->pool);
-	pool_free(io->bulk_pool);
-	io->pool = io->bulk_pool = NULL;
+	pools_fini(&io->pools);
 	disk_abandon(d);
 }
 
@@ -778,12 +771,12 @@ bool io_disk_has_finished(struct disk *d)
 	struct io_disk *io = io_disk_of(d);
 
 	return d->back || (io->ring && ring_has_finished(io->ring)) ||
-	       pool_has_finished(io->pool) || pool_has_finished(io->bulk_pool);
+	       pools_have_finished(&io->pools);
 }
 
 bool io_disk_has_bulk_work(struct disk *d)
 {
-	return pool_is_busy(io_disk_of(d)->bulk_pool);
+	return pools_are_computing(&io_disk_of(d)->pools);
 }
 
 bool io_disk_ring_is_busy(struct disk *d)

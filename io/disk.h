@@ -39,7 +39,7 @@ int io_disk_event_fd(struct disk *d);
 void io_disk_ack(struct disk *d);
 /* Whether disk_reap() would give something. Looks at memory only. */
 bool io_disk_has_finished(struct disk *d);
-/* Whether a request with is_bulk is in flight. */
+/* Whether a request with is_bulk or is_urgent is in flight. */
 bool io_disk_has_bulk_work(struct disk *d);
 /* Whether io_uring carries a read or a journal write now. */
 bool io_disk_ring_is_busy(struct disk *d);

@@ -9,6 +9,8 @@
 #include <stdlib.h>
 #include <sys/eventfd.h>
 
+#define COMPUTING_THREADS 3U
+
 struct pool {
 	pthread_mutex_t lock; /* guards todo, done, stop and idle */
 	pthread_cond_t more;
@@ -63,8 +65,8 @@ static void *pool_thread(void *arg)
 	return NULL;
 }
 
-int pool_new(unsigned threads, bool is_bulk, int event_fd, pool_work_fn *work, void *ctx,
-	     struct pool **ret)
+static int pool_new(unsigned threads, bool is_bulk, int event_fd, pool_work_fn *work, void *ctx,
+		    struct pool **ret)
 {
 	struct pool *p;
 
@@ -85,7 +87,7 @@ int pool_new(unsigned threads, bool is_bulk, int event_fd, pool_work_fn *work, v
 	return 0;
 }
 
-void pool_free(struct pool *p)
+static void pool_free(struct pool *p)
 {
 	if (!p)
 		return;
@@ -115,7 +117,7 @@ static int pool_start_thread(struct pool *p)
 	return err;
 }
 
-int pool_submit(struct pool *p, struct disk_req *req)
+static int pool_submit(struct pool *p, struct disk_req *req)
 {
 	bool busy;
 
@@ -138,7 +140,12 @@ int pool_submit(struct pool *p, struct disk_req *req)
 	return 0;
 }
 
-struct disk_req *pool_reap(struct pool *p)
+static bool pool_has_finished(const struct pool *p)
+{
+	return atomic_load_explicit(&p->done_cnt, memory_order_acquire) > 0;
+}
+
+static struct disk_req *pool_reap(struct pool *p)
 {
 	struct list *node = NULL;
 
@@ -157,12 +164,46 @@ struct disk_req *pool_reap(struct pool *p)
 	return LIST_ENTRY(node, struct disk_req, link);
 }
 
-bool pool_has_finished(const struct pool *p)
+int pools_init(struct pools *p, unsigned disk_threads, int event_fd, pool_work_fn *work, void *ctx)
 {
-	return atomic_load_explicit(&p->done_cnt, memory_order_acquire) > 0;
+	int r;
+
+	*p = (struct pools){ 0 };
+	r = pool_new(disk_threads, false, event_fd, work, ctx, &p->disk);
+	if (!r)
+		r = pool_new(COMPUTING_THREADS, true, event_fd, work, ctx, &p->bulk);
+	return r ? r : pool_new(COMPUTING_THREADS, false, event_fd, work, ctx, &p->urgent);
 }
 
-bool pool_is_busy(const struct pool *p)
+void pools_fini(struct pools *p)
 {
-	return p->under_way;
+	pool_free(p->disk);
+	pool_free(p->bulk);
+	pool_free(p->urgent);
+	*p = (struct pools){ 0 };
+}
+
+int pools_submit(struct pools *p, struct disk_req *req)
+{
+	return pool_submit(req->is_bulk ? p->bulk : req->is_urgent ? p->urgent : p->disk, req);
+}
+
+struct disk_req *pools_reap(struct pools *p)
+{
+	struct disk_req *req = pool_reap(p->disk);
+
+	if (!req)
+		req = pool_reap(p->urgent);
+	return req ? req : pool_reap(p->bulk);
+}
+
+bool pools_have_finished(const struct pools *p)
+{
+	return pool_has_finished(p->disk) || pool_has_finished(p->urgent) ||
+	       pool_has_finished(p->bulk);
+}
+
+bool pools_are_computing(const struct pools *p)
+{
+	return p->bulk->under_way || p->urgent->under_way;
 }

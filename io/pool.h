@@ -19,17 +19,22 @@ struct pool;
 /* Performs one request and sets req->res; called on the pool's threads. */
 typedef void pool_work_fn(void *ctx, struct disk_req *req);
 
-/* event_fd is raised at each completion; ctx is borrowed until pool_free(). With is_bulk, the
- * threads have a low priority. */
-MUST_CHECK int pool_new(unsigned threads, bool is_bulk, int event_fd, pool_work_fn *work, void *ctx,
-			struct pool **ret);
-/* Waits for what is under way and for the threads. Takes NULL. */
-void pool_free(struct pool *p);
+/* Separate threads for requests that wait for the device, and for those with is_bulk or is_urgent.
+ * The bulk threads have a low priority. */
+struct pools {
+	struct pool *disk, *bulk, *urgent;
+};
+
+/* event_fd is raised at each completion; ctx is borrowed until pools_fini(). */
+MUST_CHECK int pools_init(struct pools *p, unsigned disk_threads, int event_fd, pool_work_fn *work,
+			  void *ctx);
+/* Waits for the requests and the threads. It may be repeated, and may follow a failed init. */
+void pools_fini(struct pools *p);
 /* -EAGAIN: too many, or no thread could be started. */
-MUST_CHECK int pool_submit(struct pool *p, struct disk_req *req);
-struct disk_req *pool_reap(struct pool *p);
-bool pool_has_finished(const struct pool *p);
-/* Whether a request has been submitted and not reaped. */
-bool pool_is_busy(const struct pool *p);
+MUST_CHECK int pools_submit(struct pools *p, struct disk_req *req);
+struct disk_req *pools_reap(struct pools *p);
+bool pools_have_finished(const struct pools *p);
+/* Whether a request that only computes has been submitted and not reaped. */
+bool pools_are_computing(const struct pools *p);
 
 #endif

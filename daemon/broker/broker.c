@@ -3,6 +3,7 @@
 #include "daemon/broker/follower.h"
 #include "daemon/broker/schemas.h"
 #include "daemon/cluster/cluster.h"
+#include "daemon/cluster/codec_queue.h"
 #include "daemon/coordinator/coordinator.h"
 #include "daemon/producers/producers.h"
 #include "daemon/queue/queues.h"
@@ -431,6 +432,8 @@ int broker_step(struct broker *b)
 			store_on_disk(b->host.store, req);
 		else if (req->owner == TIERING_OWNER)
 			tiering_on_disk(req);
+		else if (req->owner == CODEC_QUEUE_OWNER)
+			codec_queue_on_disk(req);
 		else
 			part_on_disk(b->host.parts, req);
 	}

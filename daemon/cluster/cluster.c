@@ -138,6 +138,8 @@ int cluster_open(const struct broker_options *o, struct store *s, struct cluster
 	memcpy(c->self.directory_id, store_directory_id(s), 16);
 	buf_init(&c->out);
 	buf_init(&c->changes);
+	codec_queue_init(&c->compressing);
+	codec_queue_init(&c->expanding);
 	r = quorum_is_empty(s, &c->is_empty);
 	if (!r)
 		r = tcp_open(is_mount(c) ? NULL : o->listen, o->certs, o->name, &c->self, admit, c,
@@ -172,6 +174,8 @@ void cluster_free(struct cluster *c)
 	buf_fini(&c->rewritten);
 	buf_fini(&c->out);
 	buf_fini(&c->changes);
+	codec_queue_fini(&c->compressing);
+	codec_queue_fini(&c->expanding);
 	free(c);
 }
 
@@ -286,7 +290,6 @@ static void dispatch(struct cluster *c, struct peer *p, const struct wire_messag
 {
 	struct metalog *meta = c->host ? c->host->meta : NULL;
 
-	p->is_gone = false;
 	if (m->kind == WIRE_STATE) {
 		p->state = m->state;
 		p->has_state = true;
@@ -308,6 +311,7 @@ static void dispatch(struct cluster *c, struct peer *p, const struct wire_messag
 	case WIRE_KAFKA:
 	case WIRE_LINKS:
 	case WIRE_RELAY:
+	case WIRE_COMPRESSED:
 		break;
 	case WIRE_UNFIT:
 		fitness_on_message(c, p, m);
@@ -361,6 +365,8 @@ static void on_message(struct cluster *c, struct peer *p, const struct net_event
 	p->heard_ms = c->mono_ms;
 	if (!decode(c, p, e->data, e->len) || (e->scope && !scope_restrict(c, e->scope, &c->in)))
 		return;
+	if (compress_defers(c, p, (struct word){ (const char *)e->data, e->len }))
+		return;
 	if (m->kind == WIRE_LINKS)
 		links_on_heartbeat(c, p, m);
 	if (m->kind == WIRE_RELAY) {
@@ -368,6 +374,7 @@ static void on_message(struct cluster *c, struct peer *p, const struct net_event
 		if (!p || !decode(c, p, m->data, m->len))
 			return;
 	}
+	p->is_gone = false;
 	dispatch(c, p, m, e->scope);
 }
 
@@ -712,6 +719,7 @@ int cluster_step(struct cluster *c)
 	/* A fetch ends a measurement of the round trip. */
 	host->parts->mono_us = host->mono_us;
 	take_events(c);
+	compress_deliver(c);
 	r = quorum_step(host->meta, host->now_ms, c->mono_ms);
 	if (r)
 		return -EIO;
@@ -744,6 +752,7 @@ int cluster_step(struct cluster *c)
 	}
 	rebalance_step(c);
 	dry_run_step(c);
+	compress_flush(c);
 	net_step(c->net, c->mono_ms);
 	return 0;
 }

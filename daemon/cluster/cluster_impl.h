@@ -6,6 +6,7 @@
 #define TOPICFS_DAEMON_CLUSTER_IMPL_H
 
 #include "daemon/cluster/cluster.h"
+#include "daemon/cluster/codec_queue.h"
 #include "daemon/cluster/wire.h"
 #include "metadata/balance.h"
 #include "net/net.h"
@@ -100,6 +101,9 @@ struct peer {
 	/* cluster_send.c: at most this many bytes of its send queue are fetched records, and this
 	 * many other bytes were queued after them */
 	size_t records_len, later_len;
+	/* cluster_compress.c: its messages in the queues. The lengths are uncompressed, and
+	 * compressing_len counts only fetched records. */
+	size_t compressing_cnt, compressing_len, expanding_len;
 	/* cluster_links.c */
 	int64_t met_ms, heard_ms; /* when it connected, and when it last sent a message directly */
 	struct buf links;	  /* the links in its last heartbeat */
@@ -183,6 +187,9 @@ struct cluster {
 	struct buf out;
 	struct buf changes; /* ISR changes to propose, as struct metadata_insync */
 	struct wire_message in;
+	/* cluster_compress.c */
+	struct codec_queue compressing, expanding;
+	uint64_t compression_input, compression_output; /* counters for metrics, in bytes */
 	/* cluster_scope.c */
 	struct buf rewritten; /* what has replaced a part of `in` */
 	struct scope_verdict verdicts[4093];
@@ -218,6 +225,18 @@ static inline bool cluster_is_none(const uint8_t id[16])
 /* Send this broker's identity to all peers, and its bootstrap state to one peer. */
 void cluster_introduce(struct cluster *c);
 void cluster_send_state(struct cluster *c, uint32_t node);
+
+/* cluster_compress.c */
+/* Whether uncompressed records of this length should be compressed for that broker. */
+bool compress_is_wanted(const struct cluster *c, uint32_t node, size_t len);
+/* Like cluster_send_with(), for every WIRE_RECORDS and WIRE_APPEND. */
+void compress_send(struct cluster *c, uint32_t node, const void *data, size_t len, bool compresses);
+/* Sends the messages that have been compressed. */
+void compress_flush(struct cluster *c);
+/* Returns true if the message, which is decoded in c->in, is left to compress_deliver(). */
+bool compress_defers(struct cluster *c, struct peer *p, struct word message);
+/* Dispatches the messages that have been decompressed. */
+void compress_deliver(struct cluster *c);
 
 /* cluster_bootstrap.c: joins or creates a cluster. Returns -EAGAIN while waiting for a peer. */
 MUST_CHECK int cluster_find(struct cluster *c, char *sentence);

@@ -110,6 +110,11 @@ static void put_partitions(struct cluster *c, struct buf *out)
 		       "Bytes of batches fetched from leaders.", all->copies.in_bytes);
 	metrics_number(out, "topicfs_replication_out_bytes", "counter", "bytes",
 		       "Bytes of batches sent to followers.", all->copies.out_bytes);
+	metrics_number(out, "topicfs_replication_compression_input_bytes", "counter", "bytes",
+		       "Bytes of records that were compressed for other brokers.",
+		       c->compression_input);
+	metrics_number(out, "topicfs_replication_compression_output_bytes", "counter", "bytes",
+		       "Bytes that were sent in their place.", c->compression_output);
 }
 
 static void put_brokers(struct cluster *c, struct buf *out)

@@ -6,6 +6,7 @@
 #include "replication/part_replica.h"
 
 #include "base/log.h"
+#include "store/copy.h"
 #include "store/sequences.h"
 
 #include <errno.h>
@@ -41,6 +42,13 @@ static void send_fetch(void *ctx, struct be_partition *p, uint32_t node,
 	cluster_send(c, node);
 }
 
+static bool is_plain(const uint8_t *data, size_t len)
+{
+	size_t table_len = sequences_encoded_len(data, len);
+
+	return !copy_has_compressed(data + table_len, len - table_len);
+}
+
 static void send_records(void *ctx, struct be_partition *p, uint32_t node,
 			 const struct replica_answer *a, const void *batches, size_t len)
 {
@@ -54,7 +62,8 @@ static void send_records(void *ctx, struct be_partition *p, uint32_t node,
 	}
 	put_partition(p, &part);
 	wire_put_records(&c->out, &part, a);
-	cluster_send_with(c, node, batches, len);
+	compress_send(c, node, batches, len,
+		      compress_is_wanted(c, node, len) && is_plain(batches, len));
 }
 
 static void send_append(void *ctx, struct be_partition *p, uint32_t node,
@@ -68,7 +77,7 @@ static void send_append(void *ctx, struct be_partition *p, uint32_t node,
 		head.codec = 0;
 	put_partition(p, &part);
 	wire_put_append(&c->out, &part, &head);
-	cluster_send_with(c, node, data, len);
+	compress_send(c, node, data, len, !h->is_compressed && compress_is_wanted(c, node, len));
 }
 
 static void send_append_response(void *ctx, struct be_partition *p, uint32_t node,

@@ -1,5 +1,6 @@
 /* Sends the message in cluster.out to a peer, directly or through a relay (cluster_links.c). */
 #include "daemon/cluster/cluster_impl.h"
+#include "daemon/cluster/wire_compressed.h"
 
 #include "net/frame.h"
 
@@ -8,6 +9,8 @@
 /* No more records are fetched into a send queue that has this many bytes of them. Other messages do
  * not count, because remote reads could otherwise starve the followers. */
 #define RECORDS_QUEUED_MAX (128U * KIB)
+/* The same limit for records that are being compressed. It allows two full responses. */
+#define COMPRESSING_MAX (768U * KIB)
 
 static size_t records_queued(const struct cluster *c, const struct peer *p)
 {
@@ -20,6 +23,8 @@ bool cluster_has_room(const struct cluster *c, uint32_t node)
 {
 	const struct peer *p = cluster_peer(c, node);
 
+	if (p && p->compressing_len >= COMPRESSING_MAX)
+		return false;
 	if (p && p->via)
 		p = cluster_peer(c, p->via);
 	return !p || records_queued(c, p) < RECORDS_QUEUED_MAX;
@@ -33,7 +38,7 @@ static void transmit(struct cluster *c, uint32_t node, const struct iovec *iov, 
 
 	for (int i = 0; i < cnt; i++)
 		len += iov[i].iov_len;
-	if (p && *c->out.data == WIRE_RECORDS && len > SMALL_LEN) {
+	if (p && wire_plain_kind(c->out.data) == WIRE_RECORDS && len > SMALL_LEN) {
 		p->records_len = records_queued(c, p) + len;
 		p->later_len = 0;
 	} else if (p) {

@@ -655,7 +655,8 @@ static bool has_data(enum wire_kind kind)
 	return kind == WIRE_PROPOSE || kind == WIRE_RECORDS || kind == WIRE_APPEND ||
 	       kind == WIRE_REMOTE || kind == WIRE_SEEN || kind == WIRE_PEER || kind == WIRE_MEND ||
 	       kind == WIRE_KAFKA || kind == WIRE_LINKS || kind == WIRE_RELAY ||
-	       kind == WIRE_FORWARDED || kind == WIRE_SIZES || kind == WIRE_UNFIT;
+	       kind == WIRE_FORWARDED || kind == WIRE_SIZES || kind == WIRE_UNFIT ||
+	       kind == WIRE_COMPRESSED;
 }
 
 static int get_of_partition(struct cursor *c, struct wire_message *ret)
@@ -746,6 +747,7 @@ int wire_get(const void *data, size_t len, struct wire_message *ret)
 	case WIRE_LINKS:
 	case WIRE_ASK_SIZES:
 	case WIRE_SIZES:
+	case WIRE_COMPRESSED:
 		break;
 	default:
 		r = get_of_partition(&c, ret);

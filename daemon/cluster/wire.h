@@ -61,6 +61,7 @@ enum wire_kind {
 	WIRE_ASK_SIZES,	 /* from a broker that plans a rebalance */
 	WIRE_SIZES,	 /* the response: the sizes of the partitions that the sender leads */
 	WIRE_UNFIT,	 /* to all peers: the sender's replicas that should not lead */
+	WIRE_COMPRESSED, /* WIRE_RECORDS or WIRE_APPEND with compressed data: wire_compressed.h */
 };
 
 /* From this version on, WIRE_LINKS ends with the sender's wall clock. */

@@ -17,7 +17,7 @@
 /* The broker's view of a day is bounded so that hours and minutes fit into milliseconds. */
 #define HOURS_MAX INT32_MAX
 
-static const char *const kernel_checks_choices[] = { "false", "true", "auto", NULL };
+static const char *const auto_choices[] = { "false", "true", "auto", NULL };
 static const char *const timestamp_choices[] = { "CreateTime", "LogAppendTime", NULL };
 /* The one setting whose value is no number here: a list, kept as bits. */
 #define REFUSE_NAME "io.refuse"
@@ -33,7 +33,7 @@ static const struct setting settings[] = {
 	  FIELD(auto_create_topics),
 	  "whether a Kafka client creates a missing topic by requesting its metadata" },
 	{ "mount.kernel.permissions", SETTING_CHOICE, 0, 0, KERNEL_CHECKS_AUTO,
-	  kernel_checks_choices, FIELD(kernel_checks),
+	  auto_choices, FIELD(kernel_checks),
 	  "whether the kernel also checks the mode bits, which overrides allow rules" },
 	{ "min.insync.replicas", SETTING_NUM, 1, INT32_MAX, 1, NULL, FIELD(min_insync_replicas),
 	  "in-sync replicas that an append requires; ignored in a cluster" },
@@ -97,6 +97,9 @@ static const struct setting settings[] = {
 	  FIELD(request_timeout_ms), "how long a call waits for other brokers or a restart" },
 	{ "replica.lag.time.max.ms", SETTING_NUM, 1, INT32_MAX, 10000, NULL,
 	  FIELD(replica_lag_ms), "remove a replica from the ISR after it lags for this long" },
+	{ "replica.compression.enable", SETTING_CHOICE, 0, 0, COMPRESS_BETWEEN_RACKS, auto_choices,
+	  FIELD(replica_compression),
+	  "whether records are compressed for other brokers (auto: for those in another rack)" },
 	{ "broker.session.timeout.ms", SETTING_NUM, 100, INT32_MAX, 3000, NULL,
 	  FIELD(session_timeout_ms), "consider a broker dead after this long without a heartbeat" },
 	{ "auto.leader.rebalance.enable", SETTING_CHOICE, 0, 0, 1, setting_booleans,

@@ -26,6 +26,7 @@ enum config_refuse {
 #define CONFIG_KEPT_ENV "TOPICFS_CONFIG_KEPT"
 
 #define KERNEL_CHECKS_AUTO 2
+#define COMPRESS_BETWEEN_RACKS 2
 
 struct config {
 	/* What topics start from; see config_topic_defaults(). */
@@ -44,6 +45,7 @@ struct config {
 	int64_t clean_check_ms, clean_map_bytes, scrub_ms;
 	int64_t request_timeout_ms;
 	int64_t replica_lag_ms, session_timeout_ms;
+	int64_t replica_compression; /* false, true or COMPRESS_BETWEEN_RACKS */
 	int64_t auto_leader_rebalance, rebalance_interval_ms, rebalance_moves;
 	int64_t leader_rate, follower_rate; /* of moves, in bytes per second */
 	int64_t journal_bytes;		    /* 0: no journal */

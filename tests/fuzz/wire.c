@@ -92,6 +92,9 @@ static void put(const struct wire_message *m, struct buf *b)
 	case WIRE_UNFIT:
 		wire_put_unfit(b, m->unfit);
 		break;
+	case WIRE_COMPRESSED:
+		buf_put_u8(b, WIRE_COMPRESSED);
+		break;
 	case WIRE_RELAY:
 		wire_put_relay(b, &m->relay);
 		break;

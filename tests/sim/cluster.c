@@ -138,6 +138,7 @@ static void play(struct simcluster *c)
 		f->v[i].options.config.session_timeout_ms = session_ms;
 		f->v[i].options.config.segment_bytes = segment_bytes;
 		f->v[i].options.config.retention_check_ms = 100;
+		f->v[i].options.config.replica_compression = c->seed % 5 < 2;
 		f->v[i].m.ahead_us = (int64_t)fleet_rnd(f, 2000000);
 		simcluster_start(c, i);
 	}

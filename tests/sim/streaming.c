@@ -138,6 +138,52 @@ static void a_waiting_partition_is_deleted(struct program *p)
 	UNTIL(p, list_is_empty(&all->feed_queues));
 }
 
+static void set_compression(struct simcluster *c)
+{
+	for (unsigned i = 0; i < c->cnt; i++)
+		c->fleet.v[i].options.config.replica_compression = true;
+}
+
+/* Short records are not compressed. If one overtook a long one, it would be sent again. */
+static void compression_keeps_the_order(struct program *p)
+{
+	struct simcluster *c = p->c;
+	int64_t written_us;
+	uint64_t bytes;
+
+	set_compression(c);
+	begin(p, 1, 0);
+	bytes = counts(c).bytes;
+	for (unsigned i = 0; i < 40; i++)
+		write_lines(p, 0, 1, i % 2 ? 10 : LINE_LEN);
+	written_us = c->fleet.now_us;
+	UNTIL(p, committed(c, 0) == 41);
+	MUST(p, c->fleet.now_us - written_us < FETCH_RETRY_MS * 1000 / 2);
+	write_on(p, (script_leader(c, "bulk", 0) + 1) % c->cnt, 0, 8, LINE_LEN);
+	UNTIL(p, committed(c, 0) == 49);
+	MUST(p, counts(c).bytes - bytes < 4 * LINE_LEN);
+	end(p);
+}
+
+static void an_older_broker_gets_plain_records(struct program *p)
+{
+	struct simcluster *c = p->c;
+	unsigned older;
+	uint64_t bytes;
+
+	set_compression(c);
+	begin(p, 1, 0);
+	older = (script_leader(c, "bulk", 0) + 1) % c->cnt;
+	simcluster_kill(c, older, false);
+	c->versions[older] = 8;
+	script_start(p, older);
+	bytes = counts(c).bytes;
+	write_lines(p, 0, 20, LINE_LEN);
+	UNTIL(p, script_end_of(c, "bulk", 0, older) == 21);
+	MUST(p, counts(c).bytes - bytes > 20 * LINE_LEN);
+	end(p);
+}
+
 int main(int argc, char **argv)
 {
 	static const struct script all[] = {
@@ -145,6 +191,8 @@ int main(int argc, char **argv)
 		{ "a_backlog_follows_a_loss", a_backlog_follows_a_loss, 3 },
 		{ "heartbeats_pass_on_a_full_link", heartbeats_pass_on_a_full_link, 3 },
 		{ "a_waiting_partition_is_deleted", a_waiting_partition_is_deleted, 3 },
+		{ "compression_keeps_the_order", compression_keeps_the_order, 3 },
+		{ "an_older_broker_gets_plain_records", an_older_broker_gets_plain_records, 3 },
 	};
 
 	return script_main(argc, argv, all, ARRAY_CNT(all), NULL);
