@@ -61,7 +61,7 @@ def idempotent(name, servers):
             p = random.randrange(random.choice((3, len(counts))))
             producer.produce("plain", f"{name}/{counts[p]}".encode(), partition=p,
                              timestamp=int(time.time() * 1000) - number % 2 * 3600000,
-                             # Large compressed batches are cached.
+                             # Large compressed batches are cached or stored as they are.
                              headers={} if random.randrange(20) else {"padding": "x" * 5000},
                              on_delivery=delivered)
             counts[p] += 1
@@ -114,6 +114,7 @@ def transact(producer, tag):
         producer.begin_transaction()
         for i in range(cnt):
             producer.produce("txn", f"{tag}/{i}".encode(),
+                             headers={} if random.randrange(4) else {"padding": "x" * 5000},
                              partition=random.randrange(PARTITIONS["txn"]))
             producer.poll(random.choice((0, 0, 0.005)))
         if random.randrange(5):
@@ -137,7 +138,8 @@ def transactional(name, servers):
                 producer = Producer(COMMON | {
                     "bootstrap.servers": servers, "transactional.id": name, "linger.ms": 0,
                     "retry.backoff.ms": 50, "transaction.timeout.ms": 30000,
-                    "socket.timeout.ms": 8000})
+                    "socket.timeout.ms": 8000,
+                    "compression.type": ("lz4", "none", "zstd")[int(name[-1]) % 3]})
                 retrying(producer.init_transactions)
             note(transact(producer, tag), tag)
         except KafkaException as e:

@@ -4,6 +4,7 @@
 # The coordinators are spread over the brokers after a third of the time. The topics are tiered,
 # so a late consumer and the final checks read evicted records. The partitions of a compacted topic
 # are moved between the brokers, and each of its keys must keep its latest value.
+# Each partition gets plain and compressed batches, and compression.type keeps changing.
 import collections
 import time
 
@@ -11,7 +12,8 @@ from openmetrics import read_metrics
 from three import *
 from clients import *
 from load import Load
-from load_clients import TABLE
+from load_clients import PARTITIONS, TABLE
+from twins import directory_version
 
 STORE = CASE_DIR + "/store"
 SETTINGS = ("--set", "replica.lag.time.max.ms=3000", "--set", f"remote.storage.url=file://{STORE}",
@@ -104,6 +106,11 @@ def move_table(node):
                     f"reassign {TABLE} {part['partition']} {new[0]},{new[1]}\n".encode())
 
 
+def set_compression(name, value):
+    cluster[rnd.choice(NODES)].append(f"topics/{name}/config",
+                                      f"compression.type={value}\n".encode())
+
+
 def is_in_sync(line):
     replicas = r"\d,\d" if line.startswith(f"topic={TABLE} ") else r"\d,\d,\d"
     return re.search(f"replicas={replicas} isr={replicas} ", line)
@@ -145,6 +152,8 @@ def cause_faults(seconds):
         # The next fault often comes while replicas catch up and clients retry.
         if rnd.randrange(3):
             wait_until(is_healthy, 120, "all replicas are in sync")
+            set_compression(rnd.choice(list(PARTITIONS)),
+                            rnd.choice(("producer", "producer", "lz4", "uncompressed")))
         if not rnd.randrange(4):
             load.wait_for_progress()
         time.sleep(rnd.uniform(0, 2))
@@ -170,6 +179,8 @@ with contextlib.ExitStack() as stack:
     load.add_table()
     load.wait_for_progress()
     wait_until(has_compacted, 120, "the table is compacted")
+    wait_until(lambda: all(directory_version(node.data) == 2 for node in cluster), 120,
+               "every broker has compressed batches")
     move_table(cluster[1])
     cause_faults(20 * float(os.environ["TOPICFS_MINUTES"]))
     wait_until(is_healthy, 120, "all replicas are in sync")
@@ -178,6 +189,7 @@ with contextlib.ExitStack() as stack:
     wait_until(is_healthy, 120, "all replicas are in sync")
     wait_until(lambda: len({part["leader"] for part in cluster[1].status("__consumer_offsets")})
                == 3, 120, "every broker is a coordinator")
+    set_compression("plain", "uncompressed")
     for counter in ("direct_requests", "cached_bytes"):
         wait_until(lambda counter=counter: is_used(counter), 120, f"the load causes {counter}")
     wait_until(lambda: all(map(has_evicted, cluster)), 120, "every replica has evicted records")
