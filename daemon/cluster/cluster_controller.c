@@ -280,6 +280,23 @@ static uint32_t common_leader(struct cluster *c, const struct metadata_topic *mt
 	return best;
 }
 
+/* For a partition of the transactions' data log: the coordinator that writes to it, if that broker
+ * has an in-sync replica that stays. Otherwise 0. As the leader, it sends each batch once less. */
+static uint32_t writing_coordinator(const struct metadata *md, const struct metadata_topic *mt,
+				    uint32_t number)
+{
+	const struct metadata_partition *mp = &mt->partitions[number];
+	const struct metadata_topic *offsets;
+	uint32_t node;
+
+	if (!mt->is_internal || !metadata_is_spread(md) ||
+	    strcmp(mt->name, metadata_role_topic(md, ROLE_TRANSACTION_DATA)) != 0)
+		return 0;
+	offsets = metadata_find_topic(md, OFFSETS_TOPIC);
+	node = offsets && number < offsets->partition_cnt ? offsets->partitions[number].leader : 0;
+	return bit_of(mp, node) & mp->in_sync & ~mp->leaving ? node : 0;
+}
+
 /* The node that should lead a partition; 0: any. An internal topic always returns to its preferred
  * leaders, because that spreads the coordinators. */
 static uint32_t wanted_leader(const struct cluster *c, const struct metadata_topic *mt,
@@ -291,7 +308,8 @@ static uint32_t wanted_leader(const struct cluster *c, const struct metadata_top
 
 	if (!is_automatic && (!mp->leaving || !(bit_of(mp, mp->leader) & mp->leaving)))
 		return 0;
-	return metadata_preferred(mp);
+	return writing_coordinator(metalog_state(c->host->meta), mt, number)
+		       ?: metadata_preferred(mp);
 }
 
 /* The node that a partition with its own leader should move to now; 0: none. */

@@ -223,6 +223,19 @@ static void a_repeated_change_of_an_id_waits_for_the_first(struct program *p)
 	}
 }
 
+static void each_coordinator_leads_its_data_log(struct program *p)
+{
+	uint32_t cnt = metadata_find_topic(script_metadata(p->c), HOME_LOG)->partition_cnt;
+
+	MUST(p, !program_open_at(p, client.broker, NODE_CLUSTER, "control", O_WRONLY));
+	MUST(p, !program_write(p, "spread\n", 7) && !program_close(p));
+	UNTIL(p, metadata_is_spread(script_metadata(p->c)));
+	/* The controller moves leaders only after it has run for some seconds. */
+	program_sleep(p, 10000000);
+	for (uint32_t i = 0; i < cnt; i++)
+		UNTIL(p, script_leader(p->c, DATA_LOG, i) == script_leader(p->c, HOME_LOG, i));
+}
+
 /* ---- Compressed batches ---- */
 
 /* More chunks than one window has. */
@@ -435,6 +448,7 @@ static void the_last_epoch_is_followed_by_a_new_producer_id(struct program *p)
 }
 
 static const struct script all[] = {
+	RULE(each_coordinator_leads_its_data_log, 3),
 	RULE(a_mixed_commit_survives_a_failover_and_a_new_setting, 3),
 	RULE(a_mixed_commit_survives_the_loss_of_its_leader, 3),
 	RULE(a_mixed_commit_survives_a_blackout, 3),
