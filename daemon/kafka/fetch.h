@@ -75,7 +75,7 @@ struct fetched {
 	int32_t epoch; /* the leader epoch of the last record */
 	int64_t next;  /* the offset after the last record */
 	uint32_t cnt;  /* records */
-	/* The bytes of the originals, and the bytes that their compression has saved. */
+	/* The bytes from the cache of originals, and the bytes that compression has saved. */
 	size_t original_len, saved_len;
 	bool is_limited; /* more records are available */
 	bool has_codec;	 /* a batch should be compressed */

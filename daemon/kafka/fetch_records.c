@@ -141,7 +141,6 @@ static bool put_original(struct rendering *x, struct word batch, int64_t base, i
 	x->done.cnt += (uint32_t)(x->done.next - x->offset);
 	x->offset = x->done.next;
 	x->done.epoch = epoch;
-	x->done.original_len += batch.len;
 	x->done.saved_len +=
 		MAX(compressed_unpacked_len(batch.text), (uint64_t)batch.len) - batch.len;
 	return true;
@@ -218,9 +217,10 @@ int fetch_records(const struct fetch *f, struct be_partition *p, int64_t offset,
 		struct part_reading got;
 
 		if (original.len) {
-			if (put_original(&x, original, x.offset, part_epoch(p)))
-				continue;
-			break;
+			if (!put_original(&x, original, x.offset, part_epoch(p)))
+				break;
+			x.done.original_len += original.len;
+			continue;
 		}
 		part_cursor_seek(&cursor, p, x.offset, x.end);
 		if (part_cursor_next(&cursor, &got) == READ_GAP && !got.is_deleted) {

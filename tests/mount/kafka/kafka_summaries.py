@@ -19,9 +19,13 @@ def batch(timestamp=NOW_MS, key=b"k", value=VALUE):
     return bytes(builder.build())
 
 
-def summarized():
+def metric(name):
     with open(MNT + "/metrics", encoding="ascii") as f:
-        return int(re.search(r"\ntopicfs_kafka_summarized_batches_total (\d+)", f.read())[1])
+        return int(re.search(rf"\ntopicfs_kafka_{name}_total (\d+)", f.read())[1])
+
+
+def summarized():
+    return metric("summarized_batches")
 
 
 def summarizing():
@@ -66,9 +70,11 @@ with Broker(), Kafka() as kafka:
         assert_eq(wanted, client.produce(b"once", records, 7))
     assert_eq([VALUE] * 2, values(b"once"), "a retry is stored once")
 
+    assert_eq(0, metric("cached_bytes"), "stored batches do not come from the cache")
     count = summarized()
     assert_eq([0, 0], [client.produce(name, batch(), 7) for name in (b"plain", b"kept")])
     assert_eq([VALUE] * 3, values(b"plain"))
+    assert metric("cached_bytes")
     assert_eq(count, summarized(), "the broker asks for both forms after it has decompressed")
 
     client = summarizing()
