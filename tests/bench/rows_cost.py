@@ -18,6 +18,8 @@ CODECS = ("gzip", "snappy", "lz4", "zstd")
 BULK = {"small": "100 B", "plain": "1 KB", **{codec: f"1 KB, {codec}" for codec in CODECS}}
 SECURE_BULK = ("small", "plain", "lz4", "zstd")
 SECONDS, PASSES, JVM_WARM_UP_PASSES = 0.7, 3, 2
+# topicfs has released its buffers after this time.
+IDLE_S = 3
 # The options of the client's workload "fill", by title.
 STORED = {codec + title: ("-codec", codec, *options) for codec in ("none", *CODECS)
           for title, options in (("", ()), (", keys and headers", ("-keys",)))}
@@ -38,6 +40,11 @@ def disk_bytes(server, topic):
     files = [os.stat(path) for data in server.dirs
              for path in glob.glob(f"{data}/**/{topic}-*/*", recursive=True)]
     return sum(min(file.st_size, file.st_blocks * 512) for file in files)
+
+
+def resident_kib(server):
+    """Of the largest broker, with its supervisor and gateway."""
+    return max(usage(family(process))[1] for process in server.processes)
 
 
 def stored_bytes(server, client):
@@ -67,9 +74,11 @@ def measure(bench, preexec, kind, size, is_secure):
     with kind(bench, preexec, size, certificates(bench) if is_secure else None) as server:
         run = medians([server.franz_go(client, SECONDS, workloads)
                        for _ in range(pass_cnt)][-PASSES:])
+        run["busy rss"] = resident_kib(server)
         if size > 1 and not is_secure:
             run |= stored_bytes(server, client)
-        run["rss"] = max(usage(family(process))[1] for process in server.processes)
+        time.sleep(IDLE_S)
+        run["rss"] = resident_kib(server)
         if size == 1 and not is_secure:
             run |= after_restart(server, client, preexec)
     return run
@@ -96,7 +105,8 @@ def metrics(Metric, size, is_secure):
     if size == 1 and not is_secure:
         found += [metric(f"CPU after a restart, {title}", title, "us", most=1)
                   for title in BACKLOGS]
-    return [*found, metric("resident memory", "rss", "KiB", limit=100 * 1024)]
+    return [*found, metric("resident memory after the CPU rows", "busy rss", "KiB"),
+            metric(f"resident memory {IDLE_S} s after all rows", "rss", "KiB", limit=100 * 1024)]
 
 
 def cat_arms(bench, batch_bytes):
