@@ -16,8 +16,8 @@
 /* The size of all spare buffers, and how long they are kept. */
 #define SPARE_MAX (32U * MIB)
 #define SPARE_MS 1000
-/* Spares of this size show that a burst has ended, which has also left free memory in the heap. */
-#define BURST_BYTES (8U * MIB)
+/* This much traffic has probably left free memory in the heap, which the next pause releases. */
+#define BURST_BYTES (32U * MIB)
 
 static void mark_changed(struct socket_stream *s)
 {
@@ -46,12 +46,12 @@ static size_t spare_bytes(const struct streams *all)
 
 static void drop_spares(struct streams *all)
 {
-	bool was_burst = spare_bytes(all) >= BURST_BYTES;
-
 	while (all->spare_cnt)
 		buf_fini(&all->spares[--all->spare_cnt]);
-	if (was_burst)
+	if (all->recycled_bytes >= BURST_BYTES) {
+		all->recycled_bytes = 0;
 		malloc_trim(0);
+	}
 }
 
 /* Like buf_fini(), but keeps a large buffer as a spare. */
@@ -69,6 +69,7 @@ static void recycle(struct streams *all, struct buf *b)
 	buf_reset(b);
 	all->spares[all->spare_cnt++] = *b;
 	all->spare_due_ms = 0;
+	all->recycled_bytes += b->cap;
 	buf_init(b);
 }
 

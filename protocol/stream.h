@@ -64,7 +64,8 @@ struct streams {
 	 * page fault for every 4 KiB. */
 	struct buf spares[STREAM_SPARES_MAX];
 	unsigned spare_cnt;
-	int64_t spare_due_ms; /* 0: one has been added since the last tick */
+	uint64_t recycled_bytes; /* since the heap was last trimmed */
+	int64_t spare_due_ms;	 /* 0: one has been added since the last tick */
 };
 
 struct socket_stream {
