@@ -569,6 +569,8 @@ static struct fetch *fetch_new(struct connection *c)
 	if (!f)
 		return NULL;
 	*f = (struct fetch){ .front = c->front, .connection = c };
+	/* A large first response usually starts a loan, which would discard the pieces. */
+	f->ahead.pause_cnt = fetch_is_direct(f) ? 0 : 2;
 	list_init(&f->ahead.link);
 	return f;
 }
