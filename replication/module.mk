@@ -13,4 +13,4 @@ replication_SRC := part.c part_append.c part_append_send.c part_append_serve.c \
 	part_payload.c part_tier_log.c part_trim.c part_watermarks.c
 replication_USES := record store tier replication/core
 replication_TESTS := test_part_cursor.c test_part_opening.c test_part_send.c \
-	test_part_tier.c test_replica.c
+	test_flights.c test_part_tier.c test_replica.c

@@ -1,6 +1,7 @@
 /*
  * Tests appends that were sent for a producer's owner in an older term. They must be dropped, and
- * must not block the appends of the next owner, even if that is the same broker.
+ * must not block the appends of the next owner, even if that is the same broker. Also tests
+ * the retries after a gap.
  */
 #include "replication/part_replica.h"
 #include "tests/lib/store_fixture.h"
@@ -16,6 +17,8 @@ struct world {
 	struct be_partition part, *v[1];
 	struct plog_config config;
 	int32_t term;
+	struct append_head sent; /* the last append to another leader */
+	unsigned sent_cnt;
 };
 
 static int64_t now_ms(void *ctx)
@@ -114,10 +117,45 @@ static void test_an_older_term_holds_up_nothing(void **state)
 	end(&w);
 }
 
+static void on_send(void *ctx, struct be_partition *p, uint32_t node, const struct append_head *h,
+		    const void *data, size_t len)
+{
+	struct world *w = ctx;
+
+	w->sent = *h;
+	w->sent_cnt++;
+}
+
+static void test_a_lasting_gap_causes_few_retries(void **state)
+{
+	struct part_replica *pr;
+	struct world w;
+
+	begin(&w, *state);
+	pr = w.part.replica;
+	pr->r.set.leader = SELF + 1;
+	w.all->events.send = on_send;
+	w.all->timeout_ms = 1000;
+	send(&w, 10, 1);
+	send(&w, 30, 1);
+	for (w.all->mono_ms = 0; w.all->mono_ms < 100; w.all->mono_ms++) {
+		unsigned before = w.sent_cnt;
+
+		part_send_step(pr);
+		if (w.sent_cnt > before)
+			part_on_answer(&w.part, &(struct append_answer){ .sender = PRODUCER,
+									 .id = w.sent.id,
+									 .err = -ERANGE });
+	}
+	assert_in_range(w.sent_cnt, 10, 24);
+	end(&w);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		CASE(test_an_older_term_holds_up_nothing),
+		CASE(test_a_lasting_gap_causes_few_retries),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
