@@ -17,6 +17,10 @@
 #define RESPONSE_BYTES (512U * KIB)
 /* How long a high watermark update waits for new records. An acknowledged writer may send more. */
 #define LINGER_US 50
+/* The loop spins during that wait. After this many waits in a row without new records, only one in
+ * LINGER_RETRY has its full length. The others end with the round. */
+#define LINGER_MISSES 8U
+#define LINGER_RETRY 16U
 /* The limits on the responses to queued followers in one round, so that requests do not wait. */
 #define ROUND_TURNS 512U
 #define ROUND_BYTES (2U * MIB)
@@ -515,6 +519,8 @@ static bool may_delay(struct part_replica *pr, unsigned i)
 		pr->late_us = all->mono_us;
 		list_put(&all->late, &pr->late);
 	}
+	if (pr->linger_misses >= LINGER_MISSES && pr->linger_misses % LINGER_RETRY)
+		return all->mono_us == pr->late_us;
 	return all->mono_us - pr->late_us < LINGER_US;
 }
 
@@ -533,8 +539,10 @@ void part_feed_step(struct part_replica *pr)
 		else
 			serve_fetch(pr, i, false);
 	}
-	if (!is_late)
+	if (!is_late && !list_is_empty(&pr->late)) {
+		pr->linger_misses = pr->r.end > pr->r.watermark ? 0 : pr->linger_misses + 1;
 		list_remove(&pr->late);
+	}
 	if (replica_propose(&pr->r, all->mono_ms, &change))
 		all->events.propose(all->events.ctx, pr->part, &change);
 }

@@ -75,6 +75,7 @@ struct part_replica {
 	struct follower *followers; /* owned; indexed like replica.set.v; NULL unless it leads */
 	struct list late;	    /* all->late: a high watermark update is being delayed */
 	int64_t late_us;	    /* when that delay began */
+	unsigned linger_misses;	    /* the delays in a row during which no records arrived */
 	/* Follower: the time of the last fetch (INT64_MIN: fetch now), and of the last log end
 	 * report. */
 	int64_t asked_ms, claimed_ms;
