@@ -28,7 +28,7 @@ static ssize_t conn_transmit(struct conn *c, const void *data, size_t len)
 	ssize_t r;
 
 	if (c->tls)
-		return tls_write(c->tls, data, len);
+		return tls_write(c->tls, &(struct iovec){ (void *)(uintptr_t)data, len }, 1);
 	r = send(c->fd, data, len, MSG_DONTWAIT | MSG_NOSIGNAL);
 	return r < 0 ? -errno : r;
 }
@@ -81,7 +81,7 @@ int conn_send(struct conn *c, struct hash_run *h, const struct iovec *iov, int c
 	size_t len = sizeof(head), sent;
 	ssize_t r;
 
-	PRE(!c->tls && !conn_waiting(c) && cnt <= SEND_PIECES);
+	PRE(!conn_waiting(c) && cnt <= SEND_PIECES);
 	for (int i = 0; i < cnt; i++) {
 		all[i + 1] = iov[i];
 		len += iov[i].iov_len;
@@ -92,7 +92,8 @@ int conn_send(struct conn *c, struct hash_run *h, const struct iovec *iov, int c
 		return -ENOMEM;
 	}
 	frame_encode_head(FRAME_MESSAGE, iov, cnt, h, head);
-	r = sendmsg(c->fd, &msg, MSG_DONTWAIT | MSG_NOSIGNAL);
+	r = c->tls ? tls_write(c->tls, all, cnt + 1)
+		   : sendmsg(c->fd, &msg, MSG_DONTWAIT | MSG_NOSIGNAL);
 	sent = r < 0 ? 0 : (size_t)r;
 	for (int i = 0; i <= cnt; i++) {
 		size_t done = MIN(sent, all[i].iov_len);

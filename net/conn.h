@@ -25,7 +25,7 @@ void conn_fini(struct conn *c);
 MUST_CHECK int conn_say(struct conn *c, const struct buf *frames);
 
 /* Sends a message directly from the caller's buffers, and queues whatever the kernel does not
- * accept at once. Requires an empty queue and no TLS. conn_flush() reports a broken connection. On
+ * accept at once. Requires an empty queue. conn_flush() reports a broken connection. On
  * -ENOMEM nothing was sent. */
 MUST_CHECK int conn_send(struct conn *c, struct hash_run *h, const struct iovec *iov, int cnt);
 /* The number of bytes queued for sending. */

@@ -95,6 +95,7 @@ struct net_ops {
 	size_t (*queued)(const struct net *n, uint32_t node);
 	void (*pause)(struct net *n, uint32_t node, bool is_paused);
 	void (*step)(struct net *n, int64_t mono_ms);
+	void (*flush)(struct net *n);
 	bool (*next)(struct net *n, struct net_event *ret);
 	int64_t (*deadline)(const struct net *n);
 	int (*fd)(const struct net *n);
@@ -149,6 +150,13 @@ static inline void net_pause(struct net *n, uint32_t node, bool is_paused)
 static inline void net_step(struct net *n, int64_t mono_ms)
 {
 	n->ops->step(n, mono_ms);
+}
+
+/* Sends queued messages, without polling for input. */
+static inline void net_flush(struct net *n)
+{
+	if (n->ops->flush)
+		n->ops->flush(n);
 }
 
 /* Gets the next event. If there is none, flushes the send queues and returns false. */

@@ -27,6 +27,8 @@ static_assert(FRAME_HEAD_LEN + FRAME_SMALL_MAX <= READ_SMALL_MAX,
 #define EVENTS_MAX 64
 /* A message of at least this size is sent at once, not at the end of the round. */
 #define SEND_NOW_LEN (16 * KIB)
+/* From this size on, copying a message costs more than separate TLS records for its headers. */
+#define TLS_DIRECT_LEN (64 * KIB)
 /* The interval for checking whether the certificate files have changed. */
 #define REFRESH_MS 1000
 /* The backlog for listen(2). */
@@ -147,7 +149,7 @@ static bool tcp_send(struct net *n, uint32_t node, const struct iovec *iov, int 
 	for (int i = 0; i < cnt; i++)
 		len += iov[i].iov_len;
 	/* Send a large message now, so that the peer processes it while the next one is built. */
-	if (len >= SEND_NOW_LEN && c->state == CONTACT_UP && !c->conn.tls &&
+	if (len >= (c->conn.tls ? TLS_DIRECT_LEN : SEND_NOW_LEN) && c->state == CONTACT_UP &&
 	    !conn_waiting(&c->conn)) {
 		if (conn_send(&c->conn, t->hash, iov, cnt))
 			return false;
@@ -159,7 +161,7 @@ static bool tcp_send(struct net *n, uint32_t node, const struct iovec *iov, int 
 	    frame_put(&c->conn.out, FRAME_MESSAGE, iov, cnt))
 		return false;
 	contact_send(t, c);
-	/* flush() handles errors and any remaining data. */
+	/* tcp_flush() handles errors and any remaining data. */
 	if (len >= SEND_NOW_LEN && !list_is_empty(&c->sending) && !conn_flush(&c->conn) &&
 	    !conn_waiting(&c->conn))
 		list_remove(&c->sending);
@@ -173,8 +175,10 @@ static size_t tcp_queued(const struct net *n, uint32_t node)
 	return p && p->out ? conn_waiting(&p->out->conn) : 0;
 }
 
-static void flush(struct tcp *t)
+static void tcp_flush(struct net *n)
 {
+	struct tcp *t = tcp_of(n);
+
 	LIST_FOREACH_SAFE(pos, tmp, &t->sending) {
 		struct contact *c = LIST_ENTRY(pos, struct contact, sending);
 		int r = conn_flush(&c->conn);
@@ -300,7 +304,7 @@ static void tcp_step(struct net *n, int64_t mono_ms)
 	}
 	if (t->due_ms <= mono_ms)
 		tick(t);
-	flush(t);
+	tcp_flush(n);
 }
 
 static int64_t tcp_deadline(const struct net *n)
@@ -413,7 +417,7 @@ static bool tcp_next(struct net *n, struct net_event *ret)
 			return true;
 		if (list_is_empty(&t->ready)) {
 			/* Send responses now, not in the next round. */
-			flush(t);
+			tcp_flush(n);
 			if (!t->has_news)
 				return false;
 			continue;
@@ -487,6 +491,7 @@ static const struct net_ops tcp_ops = {
 	.queued = tcp_queued,
 	.pause = tcp_pause,
 	.step = tcp_step,
+	.flush = tcp_flush,
 	.next = tcp_next,
 	.deadline = tcp_deadline,
 	.fd = tcp_fd,

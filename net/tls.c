@@ -345,11 +345,14 @@ ssize_t tls_read(struct tls_conn *c, void *ret_data, size_t max)
 			return r == -ECONNRESET ? 0 : r;
 		}
 		len += (size_t)r;
+		/* A short record usually ends the input. Otherwise epoll reports the rest. */
+		if (r < SSL3_RT_MAX_PLAIN_LENGTH && len < TLS_AHEAD && !SSL_has_pending(c->ssl))
+			break;
 	}
 	return (ssize_t)len;
 }
 
-ssize_t tls_write(struct tls_conn *c, const void *data, size_t len)
+static ssize_t write_piece(struct tls_conn *c, const void *data, size_t len)
 {
 	const char *from = data;
 	size_t done = 0;
@@ -367,8 +370,26 @@ ssize_t tls_write(struct tls_conn *c, const void *data, size_t len)
 			return ssl_errno(c, r, &sends);
 		done += (size_t)r;
 	}
+	return (ssize_t)done;
+}
+
+ssize_t tls_write(struct tls_conn *c, const struct iovec *iov, int cnt)
+{
+	size_t done = 0;
+
+	for (int i = 0; i < cnt; i++) {
+		ssize_t r = write_piece(c, iov[i].iov_base, iov[i].iov_len);
+
+		if (r < 0 && !done)
+			return r;
+		done += (size_t)MAX(r, 0);
+		if (r != (ssize_t)iov[i].iov_len)
+			break;
+	}
 	errno = 0;
-	if (BIO_flush(SSL_get_wbio(c->ssl)) <= 0 && !BIO_should_retry(SSL_get_wbio(c->ssl)))
+	/* Accepted bytes must be reported. They stay buffered, so the next call gets the error. */
+	if (BIO_flush(SSL_get_wbio(c->ssl)) <= 0 && !BIO_should_retry(SSL_get_wbio(c->ssl)) &&
+	    !done)
 		return errno ? -errno : -ECONNRESET;
 	return (ssize_t)done;
 }

@@ -14,6 +14,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>
+#include <sys/uio.h>
 
 /* The certificates of this broker. */
 struct tls;
@@ -47,12 +48,12 @@ MUST_CHECK int tls_shake(struct tls_conn *c, bool *ret_sends, uint32_t *ret_node
 			 char ret_sentence[SENTENCE_MAX]);
 /* After the handshake: the restriction in the peer's certificate, or NULL. */
 const struct id_scope *tls_peer_scope(const struct tls_conn *c);
-/* Like non-blocking recv() and send(), but errors are a negative errno. A read may return up to
+/* Like non-blocking recv() and writev(), but errors are a negative errno. A read may return up to
  * TLS_AHEAD bytes more than `max`, because epoll would not report data that is left in libssl's
  * buffer. */
 #define TLS_AHEAD (80U << 10)
 MUST_CHECK ssize_t tls_read(struct tls_conn *c, void *ret_data, size_t max);
-MUST_CHECK ssize_t tls_write(struct tls_conn *c, const void *data, size_t len);
+MUST_CHECK ssize_t tls_write(struct tls_conn *c, const struct iovec *iov, int cnt);
 /* The number of written bytes that are still buffered. The next tls_write() sends them, even if its
  * length is 0. */
 size_t tls_unsent(const struct tls_conn *c);

@@ -753,7 +753,7 @@ int cluster_step(struct cluster *c)
 	rebalance_step(c);
 	dry_run_step(c);
 	compress_flush(c);
-	net_step(c->net, c->mono_ms);
+	net_flush(c->net);
 	return 0;
 }
 
