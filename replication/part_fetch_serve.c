@@ -289,6 +289,7 @@ static void on_responded(struct part_replica *pr, unsigned i, const struct repli
 	to->fetch.watermark = MAX(to->fetch.watermark, a->watermark);
 	to->fetch.want_stable = MAX(to->fetch.want_stable, a->want_stable);
 	to->told_start = a->start;
+	to->owes_fetch |= !a->is_beside;
 	if (!flights_last(&to->flights))
 		to->told_ms = all_of(pr)->mono_ms;
 	/* The fetch after a truncation or a restart of the log cannot be predicted. */
@@ -407,7 +408,8 @@ static void take_fetch(struct part_replica *pr, struct follower *to, const struc
 	to->is_matched = flights_on_fetch(&to->flights, f, pr->r.end, all_of(pr)->mono_us);
 	if (to->is_matched)
 		to->told_ms = all_of(pr)->mono_ms;
-	if (!flights_last(&to->flights))
+	to->owes_fetch = flights_last(&to->flights);
+	if (!to->owes_fetch)
 		return;
 	/* If an update was lost, the fetch after the last response shows that. */
 	to->fetch.watermark = MAX(f->watermark, old.watermark);
@@ -470,9 +472,9 @@ static bool needs_fetch(const struct part_replica *pr, unsigned i)
 {
 	const struct replica_fetch *f = &pr->followers[i].fetch;
 
-	return is_live_follower(pr, i) && (!pr->followers[i].is_waiting || f->is_full ||
-					   flights_last(&pr->followers[i].flights) ||
-					   f->stable < MIN(pr->r.want_stable, f->end));
+	return is_live_follower(pr, i) &&
+	       (!pr->followers[i].is_waiting || f->is_full || pr->followers[i].owes_fetch ||
+		f->stable < MIN(pr->r.want_stable, f->end));
 }
 
 /*
