@@ -72,11 +72,11 @@ def measure(bench, preexec, kind, size, is_secure):
     workloads = (*(SECURE_BULK if is_secure else BULK), "single16")
     pass_cnt = PASSES + (JVM_WARM_UP_PASSES if kind is Kafka else 0)
     with kind(bench, preexec, size, certificates(bench) if is_secure else None) as server:
-        run = medians([server.franz_go(client, SECONDS, workloads)
-                       for _ in range(pass_cnt)][-PASSES:])
+        # Bytes do not depend on the JVM's state, so measuring them first adds to the warm-up.
+        run = stored_bytes(server, client) if size > 1 and not is_secure else {}
+        run |= medians([server.franz_go(client, SECONDS, workloads)
+                        for _ in range(pass_cnt)][-PASSES:])
         run["busy rss"] = resident_kib(server)
-        if size > 1 and not is_secure:
-            run |= stored_bytes(server, client)
         time.sleep(IDLE_S)
         run["rss"] = resident_kib(server)
         if size == 1 and not is_secure:
@@ -105,8 +105,8 @@ def metrics(Metric, size, is_secure):
     if size == 1 and not is_secure:
         found += [metric(f"CPU after a restart, {title}", title, "us", most=1)
                   for title in BACKLOGS]
-    return [*found, metric("resident memory after the CPU rows", "busy rss", "KiB"),
-            metric(f"resident memory {IDLE_S} s after all rows", "rss", "KiB", limit=100 * 1024)]
+    return [*found, metric("resident memory right after the load", "busy rss", "KiB"),
+            metric(f"resident memory {IDLE_S} s later", "rss", "KiB", limit=100 * 1024)]
 
 
 def cat_arms(bench, batch_bytes):
