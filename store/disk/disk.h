@@ -75,7 +75,7 @@ struct disk_req {
 	unsigned owner; /* set by the submitter: the recipient */
 	void *ctx;	/* the submitter's */
 	int64_t seen_ms;       /* the submitter's: when it was first seen in flight, or 0 */
-	struct list link;      /* the disk's while under way */
+	struct list link;      /* owned by the disk while the request is in flight */
 	struct disk_req *next; /* the disk's, of one that was put back */
 	/* Private to disk.c: the entry in disk.in_flight, and whether reaping closes fd and fd2. */
 	struct disk_req *flight_next, **flight_prev;

@@ -230,7 +230,7 @@ static void each_coordinator_leads_its_data_log(struct program *p)
 	MUST(p, !program_open_at(p, client.broker, NODE_CLUSTER, "control", O_WRONLY));
 	MUST(p, !program_write(p, "spread\n", 7) && !program_close(p));
 	UNTIL(p, metadata_is_spread(script_metadata(p->c)));
-	/* The controller moves leaders only after it has run for some seconds. */
+	/* A new controller waits several seconds before it moves leaders. */
 	program_sleep(p, 10000000);
 	for (uint32_t i = 0; i < cnt; i++)
 		UNTIL(p, script_leader(p->c, DATA_LOG, i) == script_leader(p->c, HOME_LOG, i));
