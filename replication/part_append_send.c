@@ -5,6 +5,7 @@
 #include "replication/part_replica.h"
 
 #include "base/assert.h"
+#include "store/sequences.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -171,16 +172,29 @@ static bool is_outdated(const struct pending_append *s, int32_t term)
 	return s->head.term >= 0 && s->head.term < term;
 }
 
+/* Whether the append comes from part_send_again(). Those arrive in any order. */
+static bool is_replayed(const struct part_replica *pr, const struct pending_append *s)
+{
+	return s->head.origin == APPEND_BROKER && s->head.term < 0 &&
+	       s->head.sender != all_of(pr)->sender;
+}
+
 /* The sequence number of this sender's oldest pending append. */
 static uint32_t oldest(const struct part_replica *pr, const struct pending_append *s)
 {
-	LIST_FOREACH(pos, &pr->sendings) {
-		const struct pending_append *first = LIST_ENTRY(pos, struct pending_append, link);
+	uint32_t lowest = s->head.sequence;
 
-		if (first->head.sender == s->head.sender && !is_outdated(first, s->head.term))
-			return first->head.sequence;
+	LIST_FOREACH(pos, &pr->sendings) {
+		const struct pending_append *other = LIST_ENTRY(pos, struct pending_append, link);
+
+		if (other->head.sender != s->head.sender || is_outdated(other, s->head.term))
+			continue;
+		if (!is_replayed(pr, s))
+			return other->head.sequence;
+		if (sequence_diff(other->head.sequence, lowest) < 0)
+			lowest = other->head.sequence;
 	}
-	return s->head.sequence;
+	return lowest;
 }
 
 /* Appends to the local log, as the leader. */
@@ -202,14 +216,16 @@ static int append_locally(struct part_replica *pr, struct pending_append *s, str
 	return -EAGAIN;
 }
 
-/* Starts an append. A leader stores it at once; otherwise it is sent at the end of the round. */
+/* Starts an append. A leader stores it at once, unless an earlier one may still be replayed.
+ * Otherwise it is sent at the end of the round. */
 static int begin(struct part_replica *pr, struct pending_append *s, struct part_appended *ret,
 		 struct be_why *why)
 {
+	bool may_overtake = is_replayed(pr, s) && s->head.sequence;
 	int r = buf_err(&s->data);
 
 	s->done.offset = -1;
-	if (!r && replica_leads(&pr->r))
+	if (!r && replica_leads(&pr->r) && !may_overtake)
 		r = append_locally(pr, s, why);
 	*ret = s->done;
 	ret->is_provisional = true;

@@ -1,7 +1,7 @@
 /*
  * Tests appends that were sent for a producer's owner in an older term. They must be dropped, and
  * must not block the appends of the next owner, even if that is the same broker. Also tests
- * the retries after a gap.
+ * the retries after a gap and after a restart.
  */
 #include "replication/part_replica.h"
 #include "tests/lib/store_fixture.h"
@@ -81,8 +81,7 @@ static void end(struct world *w)
 	close_ok(w->f);
 }
 
-/* Appends a record whose last byte has this sequence number, as the owner in as_term. */
-static void send(struct world *w, uint32_t sequence, int32_t as_term)
+static void append_one(struct world *w)
 {
 	struct record rec = { .value = (const uint8_t *)"x",
 			      .value_len = 1,
@@ -92,8 +91,14 @@ static void send(struct world *w, uint32_t sequence, int32_t as_term)
 	struct part_appended done;
 	struct be_why why;
 
-	part_send_for(&w->part, &(struct part_sent){ PRODUCER, sequence }, as_term);
 	assert_int_equal(part_append(&w->part, &rec, 1, &done, &why), 0);
+}
+
+/* Appends a record whose last byte has this sequence number, as the owner in as_term. */
+static void send(struct world *w, uint32_t sequence, int32_t as_term)
+{
+	part_send_for(&w->part, &(struct part_sent){ PRODUCER, sequence }, as_term);
+	append_one(w);
 }
 
 static void test_an_older_term_holds_up_nothing(void **state)
@@ -151,11 +156,30 @@ static void test_a_lasting_gap_causes_few_retries(void **state)
 	end(&w);
 }
 
+/* After a crash, the mount replays its newest write first. */
+static void test_replays_in_any_order(void **state)
+{
+	static const uint32_t order[] = { 7, 5, 6 };
+	struct world w;
+
+	begin(&w, *state);
+	w.all->timeout_ms = 1000;
+	for (unsigned i = 0; i < ARRAY_CNT(order); i++) {
+		part_send_again(&w.part, &(struct part_sent){ PRODUCER, order[i] });
+		append_one(&w);
+	}
+	for (w.all->mono_ms = 0; w.all->mono_ms < 100; w.all->mono_ms++)
+		part_send_step(w.part.replica);
+	assert_int_equal(w.part.log->next_offset, ARRAY_CNT(order));
+	end(&w);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		CASE(test_an_older_term_holds_up_nothing),
 		CASE(test_a_lasting_gap_causes_few_retries),
+		CASE(test_replays_in_any_order),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
