@@ -13,8 +13,11 @@ JOB = "echo >> started; flock gate true"
 
 
 def check(node):
-    assert_eq({"leased": 5}, depth("q", node.mnt))
+    """A new coordinator counts a stream's lease once its mount has reclaimed it, and delivers
+    nothing before that."""
     with Worker("q", mount=node.mnt) as idle:
+        idle.assert_idle()
+        wait_until(lambda: depth("q", node.mnt) == {"leased": 5}, what="all leases are reclaimed")
         idle.assert_idle()
 
 
