@@ -28,11 +28,20 @@ int record_header_next(struct cursor *c, const uint8_t **ret_name, uint32_t *ret
 void record_header_put(struct buf *b, const void *name, uint32_t name_len, const void *value,
 		       uint32_t value_len)
 {
-	buf_put_le32(b, name_len);
-	buf_put_le32(b, value_len);
-	buf_put(b, name, name_len);
-	if (value_len != RECORD_NULL)
-		buf_put(b, value, value_len);
+	size_t stored_len = value_len == RECORD_NULL ? 0 : value_len;
+	size_t len = 8 + stored_len + name_len;
+	uint8_t *p;
+
+	if (b->err || (b->cap - b->len < len && buf_reserve(b, len)))
+		return;
+	p = b->data + b->len;
+	b->len += len;
+	le32_store(p, name_len);
+	le32_store(p + 4, value_len);
+	if (name_len)
+		memcpy(p + 8, name, name_len);
+	if (stored_len)
+		memcpy(p + 8 + name_len, value, stored_len);
 }
 
 int record_copy(struct record *r, struct buf *b)
