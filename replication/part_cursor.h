@@ -17,6 +17,7 @@
 #define TOPICFS_REPLICATION_PART_CURSOR_H
 
 #include "replication/part.h"
+#include "store/log/stored_run.h"
 
 enum part_result {
 	READ_RECORDS,
@@ -103,6 +104,10 @@ bool part_cursor_must_block(const struct part_cursor *c);
 void part_cursor_resume(struct part_cursor *c);
 /* Ends any wait without a call of `wake`. */
 void part_cursor_cancel(struct part_cursor *c);
+
+/* Like plog_read_run(), for the committed records in the local log. If it appends nothing, read
+ * with a cursor. */
+void part_read_run(struct be_partition *p, struct stored_run *run, struct buf *out);
 
 /* Whether another replica may still repair corruption in the partition. */
 bool part_may_repair(const struct be_partition *p);

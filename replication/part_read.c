@@ -3,6 +3,7 @@
  * broker, to the local log, or to the bucket if the records are *cold*: before the local log start.
  * If the bucket has only a gap from there on, the call continues in the local log.
  */
+#include "replication/part_cursor.h"
 #include "replication/part_replica.h"
 #include "replication/part_tier.h"
 #include "store/copy.h"
@@ -530,6 +531,14 @@ int part_batch(struct be_partition *p, int64_t offset, const struct batch **ret)
 int part_batch_stored(struct be_partition *p, int64_t offset, const struct batch **ret)
 {
 	return get_batch(p, offset, plog_batch_stored, ret);
+}
+
+void part_read_run(struct be_partition *p, struct stored_run *run, struct buf *out)
+{
+	if (p->far || !p->is_open || run->offset < part_local_start(p))
+		return;
+	run->end = MIN(run->end, end_of(p));
+	plog_read_run(p->log, run, out);
 }
 
 void part_batch_done(struct be_partition *p, const struct batch *b)

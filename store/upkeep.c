@@ -3,6 +3,7 @@
  */
 #include "base/clock.h"
 #include "base/log.h"
+#include "store/log/plog_impl.h"
 #include "store/stall.h"
 #include "store/store_impl.h"
 #include "store/texts.h"
@@ -464,6 +465,7 @@ void store_tick(struct store *s, int64_t now_ms, int64_t mono_ms)
 	}
 	if (mono_ms >= s->idle_due_ms)
 		close_idle(s);
+	batch_cache_age(s->cache, mono_ms);
 	if (s->ckpt_wanted || (s->ckpt_due_ms && mono_ms >= s->ckpt_due_ms))
 		ckpt_begin(s);
 	write_out(s);

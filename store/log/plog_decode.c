@@ -2,10 +2,16 @@
 #include "store/log/plog_impl.h"
 
 #include <errno.h>
+#include <malloc.h>
 #include <stdlib.h>
 
 /* A sequential reader of small compressed batches reads .data in pieces of this size. */
 #define STORED_AHEAD_LEN ((uint64_t)64 * KIB)
+/* A slot with more memory than this is freed after a whole period without use. */
+#define IDLE_SLOT_BYTES ((size_t)128 * KIB)
+#define AGE_PERIOD_MS 1000
+/* After freeing this much, the cache returns the heap's free memory to the kernel. */
+#define TRIM_BYTES ((size_t)8 * MIB)
 
 static struct cached_batch *cache_get(struct batch_cache *c, uint64_t seed,
 				      const struct batch_head *h)
@@ -54,6 +60,24 @@ void plog_batch_done(struct plog *p, const struct batch *b)
 	for (unsigned i = 0; p->cache && i < CACHE_SLOT_CNT; i++)
 		if (b == &p->cache->slots[i].batch)
 			p->cache->slots[i].tick = 0;
+}
+
+void batch_cache_age(struct batch_cache *c, int64_t mono_ms)
+{
+	size_t freed = 0;
+
+	if (mono_ms < c->aged_ms + AGE_PERIOD_MS)
+		return;
+	for (struct cached_batch *b = c->slots; b < c->slots + CACHE_SLOT_CNT; b++) {
+		if (b->mem > IDLE_SLOT_BYTES && b->tick <= c->aged_tick) {
+			freed += b->mem;
+			cached_batch_fini(b);
+		}
+	}
+	if (freed >= TRIM_BYTES)
+		malloc_trim(0);
+	c->aged_tick = c->tick;
+	c->aged_ms = mono_ms;
 }
 
 static void count_memory(struct cached_batch *b)

@@ -2,12 +2,15 @@
  * Look-ups by offset, position and time.
  */
 #include "store/log/plog_impl.h"
+#include "store/log/stored_run.h"
 
 #include <errno.h>
 #include <stdlib.h>
 
 /* What it costs to find a batch, in records decoded. */
 #define FIND_WORK 64U
+/* The batches of one plog_read_run(). */
+#define RUN_CNT_MAX 64U
 
 enum want_kind { WANT_OFFSET, WANT_POS, WANT_TIME };
 
@@ -242,6 +245,83 @@ int plog_batch(struct plog *p, int64_t offset, const struct batch **ret)
 int plog_batch_stored(struct plog *p, int64_t offset, const struct batch **ret)
 {
 	return get_batch(p, offset, false, ret);
+}
+
+/* A guess from the index, which saves readers of plain batches a second search. */
+static bool seems_compressed(const struct segment *seg, int64_t offset)
+{
+	uint32_t delta = (uint32_t)MIN(offset - seg->base_offset, (int64_t)UINT32_MAX);
+
+	return seg->index.loaded && seg->index.cnt &&
+	       segment_granule_is_compressed(seg, index_find_offset(&seg->index, delta));
+}
+
+/* Collects the headers of a run, from the batch that was found. Returns their number. The run ends
+ * after CHUNK_LEN bytes, so that it is still in the CPU's cache when it is verified. */
+static unsigned plan_run(struct found *f, struct stored_run *run, struct batch_head *heads)
+{
+	struct batch_head h = f->head;
+	int64_t next = run->offset;
+	unsigned cnt = 0;
+	size_t len = 0;
+
+	f->scan.strict = true;
+	while (h.attr & BATCH_COMPRESSED && h.base_offset == next && next + h.cnt <= run->end &&
+	       h.leader_epoch == f->head.leader_epoch && h.data_pos == f->head.data_pos + len) {
+		len += h.data_len;
+		next += h.cnt;
+		run->is_full = len > run->max_len;
+		if (run->is_full)
+			break;
+		heads[cnt++] = h;
+		if (cnt == RUN_CNT_MAX || len >= CHUNK_LEN || meta_scan_next(&f->scan, &h) <= 0)
+			break;
+	}
+	if (cnt) {
+		f->scan.pos = heads[cnt - 1].meta_pos + heads[cnt - 1].total_len;
+		meta_scan_found(&f->scan, &heads[cnt - 1]);
+	}
+	return cnt;
+}
+
+/* Appends the batches up to the first unreadable one. Returns whether it has appended all. */
+static bool copy_run(struct segment *seg, const struct batch_head *heads, unsigned cnt,
+		     struct buf *out)
+{
+	size_t len = heads[cnt - 1].data_pos + heads[cnt - 1].data_len - heads->data_pos;
+
+	if (segment_fd(seg, SEGMENT_DATA) < 0 || buf_reserve(out, len) ||
+	    segment_read_full(seg, out->data + out->len, len, heads->data_pos))
+		return false;
+	seg->plog->cache->work += FIND_WORK + len / 64;
+	for (const struct batch_head *h = heads; h < heads + cnt; h++) {
+		const uint8_t *bytes = out->data + out->len;
+
+		if (hash_xxh3(bytes, h->data_len) != h->values_hash ||
+		    wire_batch_len(bytes, h->data_len) != h->data_len || wire_cnt(bytes) != h->cnt)
+			return false;
+		out->len += h->data_len;
+	}
+	return true;
+}
+
+void plog_read_run(struct plog *p, struct stored_run *run, struct buf *out)
+{
+	const struct want w = { .kind = WANT_OFFSET, .offset = run->offset };
+	struct batch_head heads[RUN_CNT_MAX];
+	struct found f;
+	uint32_t idx;
+	unsigned cnt;
+
+	if (begin(p, run->offset))
+		return;
+	idx = plog_seg_of_offset(p, run->offset);
+	if (!seems_compressed(p->segs[idx], run->offset) || find(p, idx, &w, &f) <= 0)
+		return;
+	run->leader_epoch = f.head.leader_epoch;
+	cnt = plan_run(&f, run, heads);
+	if (cnt && !copy_run(f.seg, heads, cnt, out))
+		run->is_full = false;
 }
 
 int plog_pass_damage(struct plog *p, int64_t offset, int64_t *ret_from, int64_t *ret_next,

@@ -57,6 +57,8 @@ struct batch_cache {
 	uint8_t *chunk;			 /* CHUNK_LEN bytes, or NULL */
 	struct hash_run *run;
 	uint64_t tick;
+	uint64_t aged_tick; /* `tick` at aged_ms; see batch_cache_age() */
+	int64_t aged_ms;
 	uint64_t work; /* see plog_work() */
 	struct damage damage;
 	struct cached_batch slots[CACHE_SLOT_CNT];
@@ -66,6 +68,8 @@ struct batch_cache {
 /* The plog's cache; made where it has none. NULL: no memory. */
 struct batch_cache *plog_cache(struct plog *p);
 void cached_batch_fini(struct cached_batch *b);
+/* Frees the large decoded batches that have not been used for a while. */
+void batch_cache_age(struct batch_cache *c, int64_t mono_ms);
 /* The chunk and the running hash of a cache. -ENOMEM. */
 MUST_CHECK int batch_cache_scratch(struct batch_cache *c);
 
@@ -171,6 +175,8 @@ MUST_CHECK int plog_finish_cleaning(struct plog *p);
  * other is removed, and *ret_settled set. */
 MUST_CHECK int plog_settle_lone_data(struct plog *p, int64_t base, bool *ret_settled);
 MUST_CHECK int plog_settle_lone_meta(struct plog *p, int64_t base, bool *ret_settled);
+/* False does not prove that the granule has no compressed batch. */
+bool segment_granule_is_compressed(const struct segment *seg, uint32_t idx);
 /* plog_extent() within one segment whose bytes end at end_pos. */
 MUST_CHECK int segment_extent(struct segment *seg, uint64_t end_pos, uint64_t pos, size_t max_len,
 			      struct plog_extent *ret, uint64_t *ret_next);

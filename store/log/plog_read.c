@@ -120,8 +120,7 @@ static uint64_t granule_data_pos(const struct segment *seg, uint32_t idx, uint64
 	return seg->index.entries[idx].data_pos + (plain - seg->index.entries[idx].plain_pos);
 }
 
-/* False does not prove that the granule has no compressed batch. */
-static bool granule_is_compressed(const struct segment *seg, uint32_t idx)
+bool segment_granule_is_compressed(const struct segment *seg, uint32_t idx)
 {
 	const struct index *x = &seg->index;
 	const struct index_entry *end = idx + 1 < x->cnt ? &x->entries[idx + 1] : &x->next;
@@ -284,7 +283,8 @@ int segment_extent(struct segment *seg, uint64_t end_pos, uint64_t pos, size_t m
 	}
 	idx = index_find_pos(x, rel);
 	/* An index that was built over a damaged begin starts behind it. */
-	if (seg->generation || rel < x->entries[idx].plain_pos || granule_is_compressed(seg, idx))
+	if (seg->generation || rel < x->entries[idx].plain_pos ||
+	    segment_granule_is_compressed(seg, idx))
 		return extent_by_batch(seg, c, idx, end_pos, pos, max_len, ret, ret_next);
 	to = granule_checked(seg, idx);
 	if (to <= rel) {

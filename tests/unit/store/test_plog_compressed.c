@@ -2,6 +2,8 @@
 #include "tests/unit/store/clean_fixture.h"
 
 #include "store/copy.h"
+#include "store/log/plog_impl.h"
+#include "store/log/stored_run.h"
 
 #define LEN 1000000U
 
@@ -119,6 +121,64 @@ static void test_corrupt_header_after_compressed_segment(void **state)
 	assert_int_equal(read_byte(b, 40000), 'x');
 }
 
+/* Returns the number of batches in the run. */
+static unsigned read_run(struct bench *b, int64_t offset, int64_t end, size_t max_len, bool is_full)
+{
+	struct stored_run run = { .offset = offset, .end = end, .max_len = max_len };
+	const struct batch *batch;
+	struct buf out = { 0 };
+	unsigned cnt = 0;
+
+	plog_read_run(&b->log, &run, &out);
+	assert_int_equal(run.is_full, is_full);
+	for (size_t pos = 0; pos < out.len; pos += batch->head.data_len, cnt++) {
+		assert_int_equal(plog_batch_stored(&b->log, offset + cnt, &batch), 0);
+		assert_memory_equal(out.data + pos, batch->compressed, batch->head.data_len);
+		assert_int_equal(run.leader_epoch, batch->head.leader_epoch);
+	}
+	buf_fini(&out);
+	return cnt;
+}
+
+static void test_where_a_run_ends(void **state)
+{
+	struct bench *b = *state;
+	size_t len;
+
+	append_large(b, 4, 1, 999);
+	len = plog_data_bytes(&b->log) / 4;
+	append(b, 1, "line\n", false);
+	append_large(b, 2, 1, 999);
+	b->log.leader_epoch++;
+	append_large(b, 3, 1, 999);
+	assert_int_equal(read_byte(b, 0), 'x');
+	assert_int_equal(read_run(b, 0, 10, MIB, false), 4);
+	assert_int_equal(read_run(b, 0, 3, MIB, false), 3);
+	assert_int_equal(read_run(b, 1, 10, 2 * len, true), 2);
+	assert_int_equal(read_run(b, 3, 10, len - 1, true), 0);
+	assert_int_equal(read_run(b, 4, 10, MIB, false), 0);
+	assert_int_equal(read_run(b, 5, 10, MIB, false), 2);
+	assert_int_equal(read_run(b, 7, 10, MIB, false), 3);
+	overwrite(b, path_of(0, "data"), 2 * len - 4);
+	assert_int_equal(read_run(b, 0, 10, 3 * len, false), 1);
+	assert_int_equal(read_run(b, 1, 10, MIB, false), 0);
+}
+
+static void test_unused_batches_are_freed(void **state)
+{
+	struct bench *b = *state;
+
+	append_large(b, 2, 0, LEN - 1);
+	assert_int_equal(read_byte(b, 0), 'x');
+	for (int64_t ms = 10000; ms <= 20000; ms += 10000) {
+		assert_int_equal(read_byte(b, LEN), 'x');
+		batch_cache_age(b->log.cache, ms);
+	}
+	assert_null(segment_cached_offset(b->log.segs[0], 0));
+	assert_non_null(segment_cached_offset(b->log.segs[0], 1));
+	assert_int_equal(read_byte(b, 0), 'x');
+}
+
 static void test_corrupt_batch_is_never_returned(void **state)
 {
 	struct bench *b = *state;
@@ -162,6 +222,8 @@ int main(void)
 		CLEAN_CASE(test_keys_count_toward_a_roll),
 		CASE(test_expanded_exports_are_bounded),
 		CASE(test_corrupt_header_after_compressed_segment),
+		CASE(test_where_a_run_ends),
+		CASE(test_unused_batches_are_freed),
 		CLEAN_CASE(test_corrupt_batch_is_never_returned),
 		CASE(test_batch_as_long_as_its_values),
 	};
