@@ -164,8 +164,11 @@ static void send_output(struct peer *p)
 {
 	for (struct word out; (out = stream_output(p->stream)).len;) {
 		struct channel *c = current(p);
+		/* The short headers between the pieces of a response need no packets of their own.
+		 */
+		int more = stream_unsent_len(p->stream) > out.len ? MSG_MORE : 0;
 		ssize_t sent = c->is_deaf ? (ssize_t)out.len
-					  : send(c->fd, out.text, out.len, MSG_NOSIGNAL);
+					  : send(c->fd, out.text, out.len, MSG_NOSIGNAL | more);
 
 		c->is_deaf = c->is_deaf || (sent < 0 && errno != EAGAIN && errno != EINTR);
 		if (sent > 0)

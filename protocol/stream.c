@@ -137,6 +137,16 @@ struct word stream_output(const struct socket_stream *s)
 			      (insert ? insert->pos : s->out.len) - s->out_pos };
 }
 
+size_t stream_unsent_len(const struct socket_stream *s)
+{
+	const struct stream_insert *v = (const struct stream_insert *)s->inserts.data;
+	size_t len = s->out.len - s->out_pos;
+
+	for (size_t i = 0; i < s->inserts.len / sizeof(*v); i++)
+		len += v[i].bytes.len;
+	return len - s->insert_pos;
+}
+
 static void consume_output(struct socket_stream *s, size_t len)
 {
 	struct stream_insert *insert = first_insert(s);

@@ -122,6 +122,8 @@ void stream_receive(struct socket_stream *s, const void *data, size_t len);
 void *stream_room(struct socket_stream *s, size_t *ret_len);
 /* The next bytes to send. Report progress with stream_sent(). */
 struct word stream_output(const struct socket_stream *s);
+/* The length of all output, of which stream_output() may be only the first part. */
+size_t stream_unsent_len(const struct socket_stream *s);
 void stream_sent(struct socket_stream *s, size_t len);
 /* Whether the transport must close the connection now. */
 bool stream_is_over(const struct socket_stream *s);

@@ -12,6 +12,9 @@
 #define RESPONSES_PER_S 4U
 /* A response of this size suggests a backlog, and starts read-ahead. */
 #define BACKLOG_BYTES (128U * KIB)
+/* The records in a session's first response through the gateway. That is enough to start a loan,
+ * after which a byte costs much less. */
+#define FIRST_RENDERED_MAX (1U * MIB)
 /* The longest wait: Kafka's connections.max.idle.ms. */
 #define WAIT_MAX_MS 600000
 /* A session examines all its entries this often. That finds the changes that cause no event, such
@@ -552,6 +555,7 @@ static void in_limits(struct fetch *f, struct call *q, uint64_t rate)
 
 static void in_rest(struct fetch *f, struct call *q)
 {
+	size_t max = f->is_full && !fetch_is_direct(f) ? FIRST_RENDERED_MAX : FETCH_RENDERED_MAX;
 	struct word rack;
 
 	fetch_session_update(f->session, q);
@@ -559,7 +563,7 @@ static void in_rest(struct fetch *f, struct call *q)
 	f->rack = rack.len ? strndup(rack.text, MIN(rack.len, (size_t)METADATA_STR_MAX + 1)) : NULL;
 	f->rendered_max = f->max_bytes;
 	if (f->session->id)
-		f->rendered_max = MIN(f->max_bytes, MAX(f->min_bytes, (size_t)FETCH_RENDERED_MAX));
+		f->rendered_max = MIN(f->max_bytes, MAX(f->min_bytes, max));
 }
 
 static struct fetch *fetch_new(struct connection *c)

@@ -153,6 +153,15 @@ static bool read_ahead(struct fetch *f)
 	return true;
 }
 
+/* A gateway gets one piece at a time. On a lent connection, the unsent part of the last response
+ * delays read-ahead, so that new pieces reuse the memory of those that have been sent. */
+static bool awaits_output(const struct fetch *f)
+{
+	size_t unsent = stream_unsent_len(f->connection->stream);
+
+	return unsent && (!fetch_is_direct(f) || unsent + f->ahead.bytes >= AHEAD_MAX / 2);
+}
+
 bool kafka_read_ahead(struct kafka_front *front)
 {
 	bool could_block = part_may_block(front->host->parts, false), has_more = false;
@@ -160,8 +169,7 @@ bool kafka_read_ahead(struct kafka_front *front)
 	LIST_FOREACH_SAFE(pos, tmp, &front->reading_ahead) {
 		struct fetch *f = LIST_ENTRY(pos, struct fetch, ahead.link);
 
-		/* A gateway gets one piece at a time. */
-		if (!fetch_is_direct(f) && stream_output(f->connection->stream).len)
+		if (awaits_output(f))
 			continue;
 		if (f->connection->request_cnt || !read_ahead(f))
 			list_remove(pos);

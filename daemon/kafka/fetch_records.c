@@ -15,6 +15,8 @@
 #define BACKLOG_CNT 1000
 /* One call omits about this many bytes of __consumer_offsets at most, which bounds its time. */
 #define OMITTED_MAX (256U * KIB)
+/* One call stops trying put_run() after this many attempts without a result. */
+#define RUN_MISSES_MAX 2U
 /* The type of a control record. */
 #define MARKER_COMMIT 1
 
@@ -25,6 +27,7 @@ struct rendering {
 	uint16_t codec;
 	int64_t offset, end;
 	struct fetched done;
+	unsigned run_miss_cnt;
 	/* Only for __consumer_offsets. */
 	struct host *translator;
 	struct buf translated;
@@ -122,6 +125,20 @@ static struct word find_original(const struct rendering *x, const struct fetch *
 	return batch;
 }
 
+/* Completes the header of a compressed batch in the output, and counts its records. */
+static void place_original(struct rendering *x, uint8_t *batch, size_t len, int64_t base,
+			   int32_t epoch)
+{
+	x->done.saved_len += MAX(compressed_unpacked_len(batch), (uint64_t)len) - len;
+	wire_place(batch, base, epoch);
+	if (x->writer.omits_crc)
+		batch[WIRE_AT_MAGIC] |= SOCKET_ORIGINAL;
+	x->done.next = base + wire_cnt(batch);
+	x->done.cnt += (uint32_t)(x->done.next - x->offset);
+	x->offset = x->done.next;
+	x->done.epoch = epoch;
+}
+
 /* Returns false if it does not fit. As in Kafka, it is not split. */
 static bool put_original(struct rendering *x, struct word batch, int64_t base, int32_t epoch)
 {
@@ -134,16 +151,34 @@ static bool put_original(struct rendering *x, struct word batch, int64_t base, i
 	buf_put(out, batch.text, batch.len);
 	if (buf_err(out))
 		return false;
-	wire_place(out->data + start, base, epoch);
-	if (x->writer.omits_crc)
-		out->data[start + WIRE_AT_MAGIC] |= SOCKET_ORIGINAL;
-	x->done.next = base + wire_cnt(batch.text);
-	x->done.cnt += (uint32_t)(x->done.next - x->offset);
-	x->offset = x->done.next;
-	x->done.epoch = epoch;
-	x->done.saved_len +=
-		MAX(compressed_unpacked_len(batch.text), (uint64_t)batch.len) - batch.len;
+	place_original(x, out->data + start, batch.len, base, epoch);
 	return true;
+}
+
+/* Appends a run of stored batches. Returns 1 if the response can take more, 0 if it is full, or
+ * -ENODATA if the next batch needs put_stored(). */
+static int put_run(struct rendering *x, const struct fetch *f, struct be_partition *p)
+{
+	struct buf *out = x->writer.out;
+	size_t start = out->len;
+	struct stored_run run = { .offset = x->offset,
+				  .end = x->end,
+				  .max_len = x->limit - MIN(start, x->limit) };
+
+	if (x->writer.cnt || x->run_miss_cnt == RUN_MISSES_MAX ||
+	    f->version < SOCKET_FETCH_ZSTD_SINCE)
+		return -ENODATA;
+	part_read_run(p, &run, out);
+	for (size_t pos = start, len; pos < out->len; pos += len) {
+		len = (size_t)wire_batch_len(out->data + pos, out->len - pos);
+		place_original(x, out->data + pos, len, x->offset, run.leader_epoch);
+	}
+	if (run.is_full && (x->done.cnt || !x->takes_first))
+		return 0;
+	if (out->len > start)
+		return 1;
+	x->run_miss_cnt++;
+	return -ENODATA;
 }
 
 /* Sends a stored batch whole if possible. As with Kafka, the client skips the records before its
@@ -215,6 +250,7 @@ int fetch_records(const struct fetch *f, struct be_partition *p, int64_t offset,
 		size_t before = out->len;
 		struct word original = find_original(&x, f, p);
 		struct part_reading got;
+		int has_room;
 
 		if (original.len) {
 			if (!put_original(&x, original, x.offset, part_epoch(p)))
@@ -222,6 +258,11 @@ int fetch_records(const struct fetch *f, struct be_partition *p, int64_t offset,
 			x.done.original_len += original.len;
 			continue;
 		}
+		has_room = put_run(&x, f, p);
+		if (!has_room)
+			break;
+		if (has_room > 0)
+			continue;
 		part_cursor_seek(&cursor, p, x.offset, x.end);
 		if (part_cursor_next(&cursor, &got) == READ_GAP && !got.is_deleted) {
 			x.offset = got.to;

@@ -26,11 +26,13 @@
 #define KAFKA_RETRY_MS 50
 #define KAFKA_DIALS_MAX 100U
 /* A connection is lent to the broker after this many requests in a row that did not need the
- * gateway. A large request or response counts once more for each KAFKA_LEND_BYTES. A client that
- * has needed the gateway during a loan will probably do so again, so its next loan takes longer. */
+ * gateway. A large request counts once more for each KAFKA_LEND_BYTES, and a response for each
+ * KAFKA_LEND_RESPONSE_BYTES. A client that has needed the gateway during a loan will probably do so
+ * again, so its next loan takes longer. */
 #define KAFKA_LEND_AFTER 32U
 #define KAFKA_LEND_AGAIN_AFTER 1024U
 #define KAFKA_LEND_BYTES (64U * KIB)
+#define KAFKA_LEND_RESPONSE_BYTES (16U * KIB)
 /* Descriptors that the connection limit leaves for the event loops and the files of the mount. */
 #define KAFKA_SPARE_FILES 128U
 /* Event loops. One broker thread cannot keep more of them busy. */

@@ -80,7 +80,8 @@ static void release_answered(struct relay *r, struct frames *out)
 
 static void count_plain(struct relay *r, const struct frame *request, size_t response_len)
 {
-	size_t weight = 1 + (request->bytes.len + response_len) / KAFKA_LEND_BYTES;
+	size_t weight = 1 + request->bytes.len / KAFKA_LEND_BYTES +
+			response_len / KAFKA_LEND_RESPONSE_BYTES;
 
 	if (!request->is_plain)
 		r->plain_cnt = 0;
