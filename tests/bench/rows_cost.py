@@ -4,6 +4,7 @@ machine must be idle."""
 import functools
 import glob
 import os
+import pathlib
 import shutil
 import socket
 import statistics
@@ -17,9 +18,9 @@ from sides import Mount
 CODECS = ("gzip", "snappy", "lz4", "zstd")
 BULK = {"small": "100 B", "plain": "1 KB", **{codec: f"1 KB, {codec}" for codec in CODECS}}
 SECURE_BULK = ("small", "plain", "lz4", "zstd")
-SECONDS, PASSES, JVM_WARM_UP_PASSES = 0.7, 3, 2
-# topicfs has released its buffers after this time.
-IDLE_S = 3
+SECONDS, JVM_WARM_UP_PASSES = 0.7, 2
+# A Kafka batch has its length at this position, and its records after the header.
+LENGTH_AT, HEADER_LEN = 8, 61
 # The options of the client's workload "fill", by title.
 STORED = {codec + title: ("-codec", codec, *options) for codec in ("none", *CODECS)
           for title, options in (("", ()), (", keys and headers", ("-keys",)))}
@@ -61,7 +62,7 @@ def after_restart(server, client, preexec):
     for options in (*BACKLOGS.values(), ("-codec", "none")):
         server.franz_go(client, 0, (*options, "fill"))
     server.restart(preexec)
-    for _ in range(30):
+    for _ in range(30 if isinstance(server, Kafka) else 3):
         server.franz_go(client, 0, ("read",))
     return {title: server.franz_go(client, 0, (*options, "read"))["read_warm_cpu"]
             for title, options in BACKLOGS.items()}
@@ -70,14 +71,14 @@ def after_restart(server, client, preexec):
 def measure(bench, preexec, kind, size, is_secure):
     client = built_client(bench)
     workloads = (*(SECURE_BULK if is_secure else BULK), "single16")
-    pass_cnt = PASSES + (JVM_WARM_UP_PASSES if kind is Kafka else 0)
+    # The closest results get a third pass.
+    measured_cnt = 3 if size == 1 and not is_secure else 2
+    pass_cnt = measured_cnt + (JVM_WARM_UP_PASSES if kind is Kafka else 0)
     with kind(bench, preexec, size, certificates(bench) if is_secure else None) as server:
         # Bytes do not depend on the JVM's state, so measuring them first adds to the warm-up.
         run = stored_bytes(server, client) if size > 1 and not is_secure else {}
         run |= medians([server.franz_go(client, SECONDS, workloads)
-                        for _ in range(pass_cnt)][-PASSES:])
-        run["busy rss"] = resident_kib(server)
-        time.sleep(IDLE_S)
+                        for _ in range(pass_cnt)][-measured_cnt:])
         run["rss"] = resident_kib(server)
         if size == 1 and not is_secure:
             run |= after_restart(server, client, preexec)
@@ -105,12 +106,22 @@ def metrics(Metric, size, is_secure):
     if size == 1 and not is_secure:
         found += [metric(f"CPU after a restart, {title}", title, "us", most=1)
                   for title in BACKLOGS]
-    return [*found, metric("resident memory right after the load", "busy rss", "KiB"),
-            metric(f"resident memory {IDLE_S} s later", "rss", "KiB", limit=100 * 1024)]
+    return [*found, metric("resident memory right after the load", "rss", "KiB", limit=100 * 1024)]
+
+
+def stored_frames(data):
+    """Yields the zstd frames in a partition's only segment, which starts with one empty line."""
+    (path,) = pathlib.Path(data).glob("**/stored-0/*.data")
+    stored, pos = path.read_bytes(), 1
+    while pos < len(stored):
+        rest = pos + LENGTH_AT + 4
+        end = rest + int.from_bytes(stored[rest - 4:rest], "big")
+        yield stored[pos + HEADER_LEN:end]
+        pos = end
 
 
 def cat_arms(bench, batch_bytes):
-    """Compares a partition that a Kafka producer has compressed with a zstd file of its lines."""
+    """Compares a partition that a Kafka producer has compressed with a file of the same frames."""
     name = f"cat{batch_bytes}"
     partition, packed = bench.sub(name + "-mnt/topics/stored/0"), bench.sub(name + ".zst")
 
@@ -124,7 +135,8 @@ def cat_arms(bench, batch_bytes):
         mount.start()
         output_of(built_client(bench), "-brokers", address, "-partitions", 1, "-records", 500000,
                   "-batch", batch_bytes, "-keys", "fill")
-        return int(run_shell('cat "$1" | zstd -q -3 -o "$2"; stat -c %s "$1"', partition, packed))
+        pathlib.Path(packed).write_bytes(b"".join(stored_frames(bench.sub(name + "-data"))))
+        return int(run_shell('stat -c %s "$1"', partition))
 
     def read(program, path):
         length = prepare()
