@@ -89,9 +89,13 @@
 #define SOCKET_BOTH_FORMS (-7)
 /* The longest request from a Kafka client: Kafka's socket.request.max.bytes. */
 #define SOCKET_CLIENT_REQUEST_MAX (100U * 1024U * 1024U)
-/* A Fetch response with at most this many bytes of records fits into one packet anyway, so a lent
- * connection gets it without compression. */
-#define SOCKET_LENT_PLAIN_MAX 1024U
+
+/* Whether a lent connection gets a Fetch response of len bytes although codec_len of them should be
+ * compressed. They either fit into one packet, or are a small part of the response. */
+static inline bool socket_may_skip_codec(size_t codec_len, size_t len)
+{
+	return codec_len <= 1024 || codec_len <= len / 16;
+}
 
 enum socket_service { SOCKET_KAFKA, SOCKET_FILES, SOCKET_SERVICE_CNT };
 

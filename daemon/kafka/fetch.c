@@ -37,6 +37,7 @@ struct pass {
 	bool is_urgent;	    /* there is an error or a redirection, or a size limit was reached */
 	size_t bytes;	    /* of the records in the response */
 	size_t ahead_bytes; /* those that were read ahead */
+	size_t codec_bytes; /* those that should be compressed */
 	bool needs_gateway; /* the connection is lent, and has records that must be compressed */
 };
 
@@ -256,7 +257,8 @@ static int put_records(struct pass *x, struct fetch_entry *e)
 	if (len && is_fenced(x, e, got.epoch))
 		return ERROR_FENCED_LEADER_EPOCH;
 	/* The client asks for these records again, and the gateway has the connection by then. */
-	if (fetch_is_direct(f) && got.has_codec && x->bytes + len > SOCKET_LENT_PLAIN_MAX) {
+	if (fetch_is_direct(f) &&
+	    !socket_may_skip_codec(x->codec_bytes + got.codec_len, x->bytes + len)) {
 		x->needs_gateway = x->is_urgent = true;
 		q->out->len = start;
 		e->held = NULL;
@@ -265,6 +267,7 @@ static int put_records(struct pass *x, struct fetch_entry *e)
 	}
 	x->is_urgent = x->is_urgent || got.is_limited;
 	x->bytes += len;
+	x->codec_bytes += got.codec_len;
 	e->read_cnt = got.cnt;
 	e->read_bytes = len;
 	e->original_bytes = got.original_len;

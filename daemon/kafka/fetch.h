@@ -77,8 +77,8 @@ struct fetched {
 	uint32_t cnt;  /* records */
 	/* The bytes from the cache of originals, and the bytes that compression has saved. */
 	size_t original_len, saved_len;
-	bool is_limited; /* more records are available */
-	bool has_codec;	 /* a batch should be compressed */
+	size_t codec_len; /* the bytes that should be compressed */
+	bool is_limited;  /* more records are available */
 };
 
 struct fetch_piece;

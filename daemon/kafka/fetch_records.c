@@ -25,6 +25,7 @@ struct rendering {
 	size_t start, limit; /* positions in the output */
 	bool takes_first;
 	uint16_t codec;
+	bool has_codec; /* the current batch should be compressed */
 	int64_t offset, end;
 	struct fetched done;
 	unsigned run_miss_cnt;
@@ -44,7 +45,7 @@ static void begin_batch(struct rendering *x, const struct batch_head *h)
 	uint16_t attributes = (w->omits_crc ? codec : 0) |
 			      (h->attr & BATCH_LOG_APPEND_TIME ? WIRE_APPEND_TIME : 0);
 
-	x->done.has_codec = x->done.has_codec || codec;
+	x->has_codec = codec;
 	if (w->cnt && (w->leader_epoch != h->leader_epoch || w->attributes != attributes ||
 		       (attributes & WIRE_APPEND_TIME && w->max_ts_ms != h->max_ts_ms) ||
 		       w->out->len - w->start >= MERGED_BYTES ||
@@ -58,11 +59,13 @@ static void begin_batch(struct rendering *x, const struct batch_head *h)
 static bool put_records(struct rendering *x, const struct record *recs, uint32_t cnt)
 {
 	struct wire_writer *w = &x->writer;
+	size_t before = w->out->len;
 	uint32_t done = x->takes_first && !x->done.cnt ? wire_put_many(w, recs, 1, SIZE_MAX) : 0;
 
 	done += wire_put_many(w, recs + done, cnt - done, x->limit);
 	if (done) {
 		x->done.cnt += done;
+		x->done.codec_len += x->has_codec ? w->out->len - before : 0;
 		x->done.next = recs[done - 1].offset + 1;
 		x->done.epoch = w->leader_epoch;
 	}

@@ -557,8 +557,10 @@ int batches_pack(struct codecs *codecs, struct frame *request, struct pieces *pi
 				    .is_flexible = request->is_flexible },
 			     .body = response->bytes.data + FRAME_PREFIX_LEN };
 	struct call *q = &p.q;
+	size_t queued = out->len;
 	int r;
 
+	p.codec_len = pieces ? pieces->codec_len : 0;
 	cur_init(&q->in, p.body, frame_body(response).len);
 	in_i32(q); /* correlation ID */
 	in_tags(q);
@@ -572,7 +574,6 @@ int batches_pack(struct codecs *codecs, struct frame *request, struct pieces *pi
 	}
 	buf_fini(&p.packed);
 	request->has_records = p.has_records;
-	request->is_plain = p.codec_len + (pieces ? pieces->codec_len : 0) <= SOCKET_LENT_PLAIN_MAX;
 	r = q->in.err ? -EBADMSG : buf_err(&p.references);
 	if (!r) {
 		keep(&p, q->in.len);
@@ -580,6 +581,7 @@ int batches_pack(struct codecs *codecs, struct frame *request, struct pieces *pi
 	} else {
 		frame_free(response);
 	}
+	request->is_plain = socket_may_skip_codec(p.codec_len, out->len - queued);
 	buf_fini(&p.references);
 	return r;
 }

@@ -101,6 +101,17 @@ def check_fetches():
     assert_eq([GZIP] * 11, via.codecs(b"packed"))
 
 
+def check_small_batch_in_a_backlog():
+    """A batch that is too small to be stored compressed neither prevents nor ends a loan."""
+    make_topic("mixed")
+    for values in [b"z" * 2000], [os.urandom(50000).hex().encode()]:
+        assert_eq(0, Connection(kafka.port).produce(b"mixed", batch(values, codec=GZIP)))
+    via = Connection(kafka.port)
+    assert_eq([GZIP, GZIP], via.codecs(b"mixed"))
+    assert any(via.codecs(b"mixed") == [0, GZIP] for _ in range(40)), "no direct response"
+    assert is_lent(via)
+
+
 def check_reload():
     """Three clients are in the middle of a request, of a wait and of a response."""
     make_topic("r")
@@ -162,6 +173,7 @@ with Broker() as broker:
     kafka = Kafka(direct=True)
     try:
         check_requests_that_end_a_loan()
+        check_small_batch_in_a_backlog()
         check_fetches()
         check_reload()
         check_ends()
