@@ -38,6 +38,7 @@ void part_cursor_seek(struct part_cursor *c, struct be_partition *p, int64_t off
 void part_cursor_refresh(struct part_cursor *c)
 {
 	c->since = parts_since(all_of(c));
+	c->synced_end = 0;
 }
 
 /* ---- Waiting ---- */
@@ -386,6 +387,45 @@ enum part_result part_cursor_get(struct part_cursor *c, struct be_partition *p, 
 {
 	part_cursor_seek(c, p, offset, offset + 1);
 	return part_cursor_next(c, ret);
+}
+
+/* After an error, the next read finds the records again and repeats the sync. */
+static void on_synced(struct completion *token, int err, const struct be_why *why)
+{
+	struct part_cursor *c = CONTAINER_OF(token, struct cursor_load, done)->cursor;
+
+	on_loaded(token, err, why);
+	if (!c)
+		return;
+	c->since = 0;
+	if (err)
+		pause_for(c, UNREACHABLE_MS);
+	else
+		c->synced_end = part_done_end(c->part);
+}
+
+int part_cursor_require_synced(struct part_cursor *c, const struct part_reading *got)
+{
+	struct cursor_load *load;
+	int r;
+
+	PRE(c->wake && !c->load && c->offset == got->to);
+	if (!c->part->replica || got->to <= c->synced_end)
+		return 0;
+	c->offset = got->from;
+	load = malloc(sizeof(*load));
+	if (!load) {
+		pause_for(c, FAULT_MS);
+		return -EAGAIN;
+	}
+	*load = (struct cursor_load){ .done.done = on_synced, .cursor = c };
+	list_put(&all_of(c)->cursor_loads, &load->link);
+	list_remove(&c->link);
+	c->load = load;
+	r = part_wait_internal(c->part, PART_STABLE, &load->done);
+	if (r != -EINPROGRESS)
+		on_synced(&load->done, r, NULL);
+	return -EAGAIN;
 }
 
 enum part_result part_cursor_open(struct part_cursor *c, struct part_reading *ret)

@@ -71,9 +71,10 @@ struct part_cursor {
 	/* Private. */
 	void (*wake)(struct part_cursor *c);
 	struct list link;	  /* in the list of pauses */
-	struct cursor_load *load; /* the load in flight, or NULL */
+	struct cursor_load *load; /* the load or sync in flight, or NULL */
 	uint64_t since;		  /* parts_since() when the read began; 0: it has not */
 	int64_t behind_ms;	  /* monotonic; since when the view lags; -1: it does not */
+	int64_t synced_end;	  /* all in-sync replicas have synced the records before it */
 	uint8_t flags, miss_cnt;
 	uint8_t stall; /* READ_UNAVAILABLE or READ_DAMAGED until it advances; otherwise 0 */
 };
@@ -90,6 +91,13 @@ enum part_result part_cursor_next(struct part_cursor *c, struct part_reading *re
 /* Reads the record at one offset. */
 enum part_result part_cursor_get(struct part_cursor *c, struct be_partition *p, int64_t offset,
 				 struct part_reading *ret);
+/*
+ * Call this before relying on records that a search has just found. In a cluster, they count only
+ * if they were synced before the read: a later sync also succeeds if all replicas have lost them in
+ * the meantime. Otherwise this fails with -EAGAIN, and the cursor waits for a sync and then reads
+ * the same offsets again. The cursor needs a `wake` function.
+ */
+MUST_CHECK int part_cursor_require_synced(struct part_cursor *c, const struct part_reading *got);
 /* Makes part_view() valid, and with CURSOR_TO_COMMITTED also current. READ_END is success. */
 enum part_result part_cursor_open(struct part_cursor *c, struct part_reading *ret);
 /* Handles the error of another call of part.h on the cursor's partition like that of a read. */

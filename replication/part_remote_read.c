@@ -6,10 +6,10 @@
  * The caller gets -EAGAIN, as for a page-cache miss, waits with part_fetch(), and is retried from
  * the start when the response is available.
  *
- * Bytes and batches below the view's end never change, so up to CACHE_BYTES_MAX of them are cached,
- * and sequential readers get read-ahead. Any other response is valid only for callers that began
- * before the request was sent (parts_begin()). A reader therefore sees every write that was
- * acknowledged earlier, on any mount.
+ * Bytes and batches below the view's end change only with the leader epoch, so up to
+ * CACHE_BYTES_MAX of them are cached, and sequential readers get read-ahead. Any other response is
+ * valid only for callers that began before the request was sent (parts_begin()). A reader therefore
+ * sees every write that was acknowledged earlier, on any mount.
  *
  * While a local reader waits for records or polls the view, one *watch* request for changes of the
  * view is always in flight.
@@ -374,11 +374,14 @@ void part_far_anew(struct be_partition *p)
 {
 	if (!p->far)
 		return;
-	LIST_FOREACH(pos, &p->far->requests) {
+	LIST_FOREACH_SAFE(pos, tmp, &p->far->requests) {
 		struct question *q = LIST_ENTRY(pos, struct question, link);
 
 		q->due_ms = INT64_MIN;
 		q->tries = 0;
+		/* A power loss or an unclean election may have replaced these records. */
+		if (q->is_done && has_data(q) && !q->answer.err)
+			request_free(p->far, q);
 	}
 	p->far->watch_ms = INT64_MIN;
 	p->far->watch_tries = 0;

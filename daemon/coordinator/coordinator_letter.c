@@ -486,6 +486,8 @@ static bool look(struct coordinator *c, struct letter *l, int *ret_err)
 	}
 	if (result != READ_RECORDS)
 		return report_wait(l, &got);
+	if (part_cursor_require_synced(&l->search, &got))
+		return false;
 	LOG_AT(LOG_INFO, l->g->be.name, 0,
 	       "%s %u %lld was already dead-lettered when the broker stopped", l->from->name,
 	       l->partition, (long long)l->intent.offset);

@@ -220,28 +220,29 @@ static bool is_in(const struct batch *b, int64_t number, uint32_t idx)
 	return b && b->head.producer_id == number && b->head.base_sequence == (int32_t)idx;
 }
 
-int txn_search(struct part_cursor *cursor, int64_t number, uint32_t idx, bool *ret)
+int txn_search(struct part_cursor *cursor, int64_t number, uint32_t idx, struct part_reading *ret)
 {
-	struct part_reading got;
-
-	*ret = false;
-	while (!*ret && part_cursor_next(cursor, &got) != READ_END) {
-		if (got.err)
-			return got.err;
-		*ret = is_in(got.batch, number, idx);
-	}
-	return 0;
+	while (part_cursor_next(cursor, ret) != READ_END)
+		if (ret->err || is_in(ret->batch, number, idx))
+			break;
+	return ret->err;
 }
 
 int txn_find_batch(struct be_partition *p, int64_t from, int64_t number, uint32_t idx, bool *ret)
 {
 	struct part_cursor cursor;
+	struct part_reading got;
+	int r;
 
 	/* If the log starts past `from`, whatever was appended there has since been deleted. */
 	*ret = part_recovery_start(p) > from;
+	if (*ret)
+		return 0;
 	part_cursor_init(&cursor, CURSOR_PASSES_DAMAGE, NULL);
 	part_cursor_seek(&cursor, p, from, INT64_MAX);
-	return *ret ? 0 : txn_search(&cursor, number, idx, ret);
+	r = txn_search(&cursor, number, idx, &got);
+	*ret = !r && got.batch;
+	return r;
 }
 
 bool txn_was_committed(void *ctx, struct be_transaction *t, const struct be_commit *c)

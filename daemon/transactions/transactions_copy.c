@@ -266,7 +266,7 @@ static void await_stored(struct txn_lane *l, uint32_t cnt, size_t len)
 /* Batches are appended in order, so a stored one also proves all earlier ones. */
 static void count_stored(struct txn_lane *l, const struct batch_head *h)
 {
-	while (h->producer_id == l->stage->sender && l->copied_cnt < l->cnt &&
+	while (l->copied_cnt < l->cnt &&
 	       sequence_diff(l->batches[l->copied_cnt].sequence, (uint32_t)h->base_sequence) <
 		       (int32_t)h->cnt)
 		l->copied_cnt++;
@@ -297,15 +297,16 @@ static int search(struct txn_lane *l, int64_t *budget)
 			return got.err;
 		*budget -= STAGE_READ_COST + (got.batch ? got.batch->head.plain_len : 0);
 		l->has_gaps |= result == READ_GAP && !got.is_deleted;
-		if (got.batch)
-			count_stored(l, &got.batch->head);
+		if (!got.batch || got.batch->head.producer_id != l->stage->sender)
+			continue;
+		if (part_cursor_require_synced(&l->search, &got))
+			return -EAGAIN;
+		count_stored(l, &got.batch->head);
 	}
 	if (l->has_gaps)
 		count_compacted(l);
 	l->is_in_doubt = l->has_gaps = false;
 	l->end = part_view(l->part)->end;
-	if (l->copied_cnt)
-		await_stored(l, 0, 0);
 	return 0;
 }
 

@@ -408,9 +408,10 @@ void txn_put_slot(struct transactions *all, enum txn_key_type type, uint32_t slo
 void txn_remove_stable(struct transactions *all);
 /* Retries failed appends, and removes the intents whose parts are all durable. */
 void txn_remove_done(struct transactions *all, int64_t mono_ms);
-/* Sets *ret to whether the batch is at or after the cursor. Fails with the error of a read. */
-MUST_CHECK int txn_search(struct part_cursor *cursor, int64_t number, uint32_t idx, bool *ret);
-/* The same in a local log, which may also have had the batch once. */
+/* Reads up to the batch. ret->batch is NULL if the log lacks it. Fails with the error of a read. */
+MUST_CHECK int txn_search(struct part_cursor *cursor, int64_t number, uint32_t idx,
+			  struct part_reading *ret);
+/* Sets *ret to whether a local log has the batch, or may have had it once. */
 MUST_CHECK int txn_find_batch(struct be_partition *p, int64_t from, int64_t number, uint32_t idx,
 			      bool *ret);
 

@@ -215,23 +215,25 @@ static int sync_part(struct txn_part *p)
 	return r;
 }
 
-/* Searches the log for the part. Returns -EINPROGRESS while the cursor waits, and the result of
- * sync_part() if the log has the part. */
+/* Searches the log for the part. Returns -EINPROGRESS while the cursor waits. */
 static int search_part(struct txn_part *p)
 {
+	struct part_reading got;
 	struct cursor entries;
-	bool is_there = false;
 	struct txn_head h;
 	int r = txn_head_decode(p->value.data, p->value.len, &h, &entries);
 
 	if (r || part_cursor_is_waiting(&p->search))
 		return r ? r : -EINPROGRESS;
 	part_cursor_seek(&p->search, p->part, MAX(h.from, p->search.offset), INT64_MAX);
-	r = txn_search(&p->search, sender_of(&h, p->idx), 0, &is_there);
+	r = txn_search(&p->search, sender_of(&h, p->idx), 0, &got);
+	if (!r && got.batch)
+		r = part_cursor_require_synced(&p->search, &got);
 	if (r)
 		return r;
 	p->is_in_doubt = false;
-	return is_there ? sync_part(p) : 0;
+	p->end = got.batch ? 0 : -1;
+	return 0;
 }
 
 static int send_records(struct txn_part *p)

@@ -7,6 +7,8 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #define HOME_LOG "__consumer_offsets"
@@ -400,6 +402,95 @@ static void a_gateway_cannot_send_a_checked_batch(struct program *p)
 	buf_fini(&bytes);
 }
 
+/* ---- Records that a new coordinator finds, but that are not synced ---- */
+
+#define FIRST_LINE "0000 000\n"
+#define OTHER_LINE "other\n"
+
+static void append_other(struct program *p)
+{
+	script_put(p, TRANSACT_TOPIC "/0", OTHER_LINE);
+}
+
+/* Moves the partition to a single broker that has no replica of the coordinator's log. */
+static unsigned host_apart(struct program *p)
+{
+	unsigned host = 0;
+	char line[64];
+
+	while (script_copy(p->c, HOME_LOG, 0, host))
+		host++;
+	script_put(p, TRANSACT_TOPIC "/config", "min.insync.replicas=1\nreplication.factor=1\n");
+	snprintf(line, sizeof(line), "reassign " TRANSACT_TOPIC " 0 %u\n", host + 1);
+	MUST(p, !program_administer(p, "control", line));
+	for (unsigned i = 0; i < p->c->cnt; i++)
+		UNTIL(p,
+		      script_copy(p->c, TRANSACT_TOPIC, 0, i) == (i == host ? IN_SYNC : NO_COPY));
+	program_sleep(p, SETTLE_US);
+	return host;
+}
+
+/* `request` makes the coordinator append FIRST_LINE. Its successor finds that record, and then the
+ * only replica loses it. Another record may take its offset. */
+static void lose_found_record(struct program *p, void (*request)(struct program *p))
+{
+	unsigned host = host_apart(p);
+	struct simdisk *disk = p->c->fleet.v[host].sim;
+	struct buf text = { 0 };
+
+	simdisk_hold_syncs(disk, UINT_MAX);
+	simcluster_program(p->c, request, 0);
+	UNTIL(p, script_end_of(p->c, TRANSACT_TOPIC, 0, host) == 1);
+	transact_disconnect(&client);
+	rules_restart(p, client.broker->idx, false);
+	program_sleep(p, 4 * SETTLE_US);
+	MUST(p, rules_log(p, TRANSACT_TOPIC, host)->synced.next_offset == 0);
+	simcluster_kill(p->c, host, true);
+	simdisk_let_go(disk);
+	simcluster_program(p->c, append_other, 0);
+	script_start(p, host);
+	UNTIL(p, script_end_of(p->c, TRANSACT_TOPIC, 0, host) == 2);
+	program_sleep(p, SETTLE_US);
+	MUST(p, !script_cat(p, host, NODE_TOPICS, TRANSACT_TOPIC "/0", &text));
+	MUST(p, text.len == strlen(FIRST_LINE OTHER_LINE));
+	buf_fini(&text);
+}
+
+static void a_found_batch_survives_a_power_loss(struct program *p)
+{
+	stage(0, 0);
+	lose_found_record(p, request_commit);
+}
+
+static void commit_through_mount(struct program *p)
+{
+	MUST(p, !program_open_at(p, client.broker, NODE_TRANSACTIONS, "x/control", O_RDWR));
+	MUST(p, !program_write(p, "begin", 5));
+	MUST(p, !program_tell(p, NODE_TRANSACTIONS, "x/topics/" TRANSACT_TOPIC "/0", FIRST_LINE));
+	MUST(p, program_write(p, "commit", 6) == -ENOTCONN);
+}
+
+static void a_found_part_of_an_intent_survives_a_power_loss(struct program *p)
+{
+	MUST(p, !change_id(p, false));
+	lose_found_record(p, commit_through_mount);
+}
+
+static void reject_first(struct program *p)
+{
+	MUST(p, !program_open_at(p, client.broker, NODE_GROUPS, "g/reject", O_WRONLY));
+	MUST(p, program_write(p, "in 0 0 bad\n", 11) == -ENOTCONN);
+}
+
+static void a_found_dead_letter_survives_a_power_loss(struct program *p)
+{
+	script_make_topic(p, "in", 1);
+	script_put(p, "in/0", FIRST_LINE);
+	MUST(p, !program_make(p, p->b, NODE_GROUPS, "g"));
+	MUST(p, !program_tell(p, NODE_GROUPS, "g/config", "dlq=" TRANSACT_TOPIC "\n"));
+	lose_found_record(p, reject_first);
+}
+
 /* ---- transaction.version 2 ---- */
 
 /* Leaves no transaction open. */
@@ -454,6 +545,9 @@ static const struct script all[] = {
 	RULE(a_mixed_commit_survives_a_blackout, 3),
 	RULE(no_chunk_overtakes_a_rejected_one, 3),
 	RULE(a_gateway_cannot_send_a_checked_batch, 3),
+	RULE(a_found_batch_survives_a_power_loss, 5),
+	RULE(a_found_part_of_an_intent_survives_a_power_loss, 5),
+	RULE(a_found_dead_letter_survives_a_power_loss, 5),
 	RULE(an_implicit_begin_survives_a_power_loss, 1),
 	RULE(the_last_epoch_is_followed_by_a_new_producer_id, 1),
 	RULE(the_last_epoch_is_followed_by_a_new_producer_id, 3),
