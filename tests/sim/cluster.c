@@ -222,6 +222,7 @@ static const struct wanted wanted[] = {
 	WANTED("Kafka transactions aborted", kafka_aborted),
 	WANTED("transactional requests retried", kafka_retried),
 	WANTED("delayed requests of an ended epoch", kafka_delayed),
+	WANTED("compressed batches stored", compressed),
 };
 
 static bool prints;

@@ -3,12 +3,15 @@
  * or hang up, but it must not crash, leak or stop serving. tests/fuzz/stream.c covers the framing.
  */
 #include "record/record_wire.h"
+#include "tests/lib/add_original.h"
 #include "tests/sim/kafka/simsocket.h"
 
 #include <errno.h>
 #include <stdlib.h>
 
 #define TOPIC "target-of-mutations"
+/* Field C. A topic that keeps compressed batches would trust a damaged summary. */
+#define EXPANDING_TOPIC "expands-batches"
 #define ROUNDS 20000
 #define TIMEOUT_US 30000
 
@@ -16,11 +19,12 @@
 static int64_t producer_id;
 static int16_t producer_epoch;
 
-static void out_batch(struct call *q, bool is_transactional)
+static void out_batch(struct call *q, char field)
 {
 	static const uint8_t headers[] = { 1, 0, 0, 0, 1, 0, 0, 0, 'h', 'v' };
 	struct buf records = { 0 }, batch = { 0 };
 	struct wire_writer w = { .out = &records };
+	bool is_transactional = field == 'R' || field == 'O';
 
 	for (int64_t i = 0; i < 2; i++)
 		wire_put_record(&w, &(struct record){ (const uint8_t *)"value", 5,
@@ -30,11 +34,16 @@ static void out_batch(struct call *q, bool is_transactional)
 		      &(struct wire_batch){ .attributes = is_transactional ? WIRE_TRANSACTIONAL : 0,
 					    .last_delta = 1,
 					    .base_ts_ms = 1769900000000,
+					    .max_ts_ms = 1769900000000,
 					    .producer_id = is_transactional ? producer_id : -1,
 					    .producer_epoch = producer_epoch,
 					    .cnt = 2 });
 	buf_put(&batch, records.data + RECORD_WIRE_HEAD_LEN, records.len - RECORD_WIRE_HEAD_LEN);
 	wire_seal(&batch, 0);
+	if (strchr("oOs", field))
+		add_original(&batch, WIRE_LZ4);
+	if (field == 's')
+		summarize_batch(&batch);
 	out_bytes(q, batch.data, batch.len);
 	buf_fini(&records);
 	buf_fini(&batch);
@@ -48,7 +57,8 @@ static void out_batch(struct call *q, bool is_transactional)
  * r and R a plain and a transactional batch, and Q the metadata log. V and 2 are the bytes 1 and
  * 2, N is the 32-bit value -1, and E is the name of a setting. U, K and D are the entity type,
  * the key and the value of a quota. S is the iterations, salt and salted password of SCRAM. z is an
- * empty string. U, K and E also serve as the names of groups.
+ * empty string. U, K and E also serve as the names of groups. o and O are r and R with an original,
+ * and s is a summary.
  */
 static const struct {
 	enum api_key key;
@@ -60,6 +70,9 @@ static const struct {
 	{ API_PRODUCE, 12, "nam[T[ir]]" },
 	{ API_PRODUCE, 13, "nam[u[ir]]" },
 	{ API_PRODUCE, 9, "xam[T[iR]]" },
+	{ API_PRODUCE, 9, "xam[C[iO]]" },
+	{ API_PRODUCE, 7, "nam[C[io]]" },
+	{ API_PRODUCE, 7, "nam[C[is]]" },
 	{ API_FETCH, 4, "i11mb[T[iqm]]" },
 	{ API_FETCH, 11, "i11mbii[T[iiqqm]]ex" },
 	{ API_FETCH, 12, "i11mb11[T[iiqiqm]]ex" },
@@ -151,8 +164,8 @@ static void out_field(struct call *q, char field)
 		out_i32(q, field == 'm' ? 60000 : field - '0');
 	else if (field == '[' || field == 'e')
 		out_cnt(q, field == '[');
-	else if (field == 'r' || field == 'R')
-		out_batch(q, field == 'R');
+	else if (strchr("rRoOs", field))
+		out_batch(q, field);
 	else if (field == 'P')
 		out_i64(q, producer_id);
 	else if (field == ']')
@@ -169,6 +182,8 @@ static void out_field(struct call *q, char field)
 		out_i64(q, 0x4130000000000000); /* 1048576.0 */
 	else if (field == 'S')
 		out_scram(q);
+	else if (field == 'C')
+		out_str(q, EXPANDING_TOPIC);
 	else if (field == 'z')
 		out_str(q, "");
 	else if (field == 'Q')
@@ -244,6 +259,8 @@ static void damaged_requests(struct program *p)
 	struct simsocket *s = NULL;
 
 	script_make_topic(p, TOPIC, 2);
+	script_make_topic(p, EXPANDING_TOPIC, 1);
+	script_put(p, EXPANDING_TOPIC "/config", "compression.type=uncompressed\n");
 	for (unsigned i = 0; i < ROUNDS; i++) {
 		unsigned kind = (unsigned)program_rnd(p, ARRAY_CNT(requests));
 		unsigned mutation_cnt = (unsigned)program_rnd(p, 4);

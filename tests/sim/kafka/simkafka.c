@@ -1,6 +1,7 @@
 #include "tests/sim/kafka/simkafka.h"
 
 #include "record/record_wire.h"
+#include "tests/lib/add_original.h"
 
 #include <endian.h>
 #include <stdio.h>
@@ -67,17 +68,6 @@ static void put_batch(const struct program *p, const struct kafka_producer *m,
 	le32_store(out->data + AT_PRODUCER + 10, htobe32(b->sequence));
 }
 
-/* Adds an original, as the gateway does. The model's codec leaves the records as they are. */
-static void add_original(struct buf *batch)
-{
-	size_t len = batch->len;
-
-	ASSERT(!buf_reserve(batch, len));
-	batch->data[WIRE_AT_CODEC] = WIRE_LZ4;
-	wire_place(batch->data, (int64_t)len, -1);
-	buf_put(batch, batch->data, len);
-}
-
 static void send_batch(struct program *p, struct simsocket *s, const struct kafka_producer *m,
 		       const struct sent_batch *b)
 {
@@ -86,7 +76,10 @@ static void send_batch(struct program *p, struct simsocket *s, const struct kafk
 
 	put_batch(p, m, b, &batch);
 	if (b->number % 3)
-		add_original(&batch);
+		add_original(&batch, WIRE_GZIP + b->number % 4);
+	/* A retry may have the other form, as it does through another gateway. */
+	if (b->number % 3 && (b->number + p->b->idx) % 2)
+		summarize_batch(&batch);
 	out_str(q, NULL);
 	out_i16(q, -1); /* acks */
 	out_i32(q, 30000);
@@ -246,10 +239,24 @@ static void send_fetch(struct program *p, struct simsocket *s, struct kafka_cons
 	simsocket_send(s);
 }
 
+/* Decompresses the records of an original into `out`, and points b at them. */
+static void unpack(struct program *p, struct wire_batch *b, struct buf *out)
+{
+	const struct word packed = { (const char *)b->records, b->records_len };
+	struct codecs *codecs = codecs_new();
+
+	buf_reset(out);
+	MUST(p, codecs && !codec_unpack(codecs, b->attributes & WIRE_COMPRESSION, packed,
+					CLUSTER_ANSWER, out));
+	codecs_free(codecs);
+	b->records = out->data;
+	b->records_len = out->len;
+}
+
 /* Checks the records like those that are read from a mount. Returns the next offset. */
 static int64_t check_records(struct program *p, unsigned topic, int64_t offset, struct word batches)
 {
-	struct buf headers = { 0 };
+	struct buf headers = { 0 }, unpacked = { 0 };
 	struct wire_batch b;
 	size_t len = 0;
 
@@ -258,13 +265,20 @@ static int64_t check_records(struct program *p, unsigned topic, int64_t offset, 
 		struct record r;
 		const char *why;
 		uint8_t *magic = (uint8_t *)batches.text + pos + WIRE_AT_MAGIC;
+		bool is_original = pos + WIRE_AT_MAGIC < batches.len && *magic & SOCKET_ORIGINAL;
 
-		if (pos + WIRE_AT_MAGIC < batches.len)
+		if (is_original)
 			*magic &= (uint8_t)~SOCKET_ORIGINAL;
-		if (wire_get_unpacked(batches.text + pos, batches.len - pos, &b, &why) ||
-		    b.base_offset != offset + (int64_t)(len / CLUSTER_LINE))
+		MUST(p, !(is_original ? wire_get_batch : wire_get_unpacked)(
+				batches.text + pos, batches.len - pos, &b, &why));
+		/* A compressed batch is sent whole, even if the fetch starts inside it. */
+		if (is_original && !pos && offset < b.base_offset + b.cnt)
+			offset = MIN(offset, b.base_offset);
+		if (b.base_offset != offset + (int64_t)(len / CLUSTER_LINE))
 			simcluster_fail(p->c, "a fetch at %lld returns a bad batch",
 					(long long)offset);
+		if (is_original)
+			unpack(p, &b, &unpacked);
 		cur_init(&c, b.records, b.records_len);
 		for (uint32_t i = 0; i < b.cnt; i++, len += CLUSTER_LINE) {
 			if (wire_get_record(&c, &b, &headers, &r) ||
@@ -275,6 +289,7 @@ static int64_t check_records(struct program *p, unsigned topic, int64_t offset, 
 		}
 	}
 	buf_fini(&headers);
+	buf_fini(&unpacked);
 	simcluster_on_read(p, topic, (uint64_t)offset * CLUSTER_LINE, len);
 	return offset + (int64_t)(len / CLUSTER_LINE);
 }

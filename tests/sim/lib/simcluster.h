@@ -175,7 +175,8 @@ struct simcluster {
 		unsigned transacted, dropped, unsure, inherited;
 		/* Resumable producers: writes that were accepted, and writes that were fenced. */
 		unsigned shipped, fenced;
-		unsigned retried; /* batches of idempotent producers whose outcome was unknown */
+		unsigned compressed; /* compressed batches on the disks at the end */
+		unsigned retried;    /* batches of idempotent producers whose outcome was unknown */
 		/* Kafka transactions, and their requests that had to be sent again. */
 		unsigned spread; /* clusters whose groups were spread */
 		unsigned kafka_committed, kafka_aborted, kafka_retried, kafka_delayed;

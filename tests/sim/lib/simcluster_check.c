@@ -506,6 +506,44 @@ static int take_name(void *ctx, const char *name)
 	return 0;
 }
 
+/* Appends the values of the compressed batch that data starts with. Returns its length. */
+static size_t expand_batch(struct simcluster *c, const uint8_t *data, size_t len,
+			   struct expansion *x, struct buf *out)
+{
+	struct compressed batch;
+	struct wire_batch b;
+	const char *why;
+
+	if (wire_get_batch(data, len, &b, &why))
+		simcluster_fail(c, "a stored batch is invalid: %s", why);
+	batch = (struct compressed){ .bytes = { (const char *)data, b.len },
+				     .cnt = b.cnt,
+				     .plain_len = b.cnt * CLUSTER_LINE,
+				     .sections_len = b.cnt * FORMAT_ENTRY_LEN,
+				     .min_ts_ms = b.base_ts_ms,
+				     .max_ts_ms = b.max_ts_ms };
+	if (compressed_records(x, &batch))
+		simcluster_fail(c, "a stored batch cannot be decompressed");
+	for (uint32_t i = 0; i < b.cnt; i++)
+		buf_printf(out, "%.*s\n", (int)x->recs[i].value_len, x->recs[i].value);
+	c->seen.compressed++;
+	return b.len;
+}
+
+/* A compressed batch starts with a zero byte, which no line contains. */
+static void put_lines(struct simcluster *c, const uint8_t *data, size_t len, struct buf *out)
+{
+	struct expansion x = { 0 };
+
+	for (size_t pos = 0; pos < len;) {
+		if (data[pos])
+			buf_put_u8(out, data[pos++]);
+		else
+			pos += expand_batch(c, data + pos, len - pos, &x, out);
+	}
+	expansion_fini(&x);
+}
+
 /* Concatenates the values in all segments of a partition. */
 static void get_values(struct simcluster *c, unsigned i, unsigned topic, struct buf *ret)
 {
@@ -524,7 +562,10 @@ static void get_values(struct simcluster *c, unsigned i, unsigned topic, struct 
 
 		snprintf(path, sizeof(path), "%s/%s", dir, s.names[k]);
 		data = simdisk_bytes(sim, path, &len);
-		buf_put(ret, data, len);
+		if (topic < CLUSTER_TOPICS)
+			put_lines(c, data, len, ret);
+		else
+			buf_put(ret, data, len);
 	}
 }
 
