@@ -2,7 +2,6 @@
 """A second reader of a data directory, written from docs/disk-format.md and nothing else.
 
     reader.py DIR     prints what `topicfs dump DIR` prints: batches, records, commands, snapshots
-    reader.py DIR TOPIC...     prints only these topics
 
 It recovers in memory where the directory was not shut down cleanly. A check that fails ends it with
 a sentence. For small directories: everything is held in memory.
@@ -408,7 +407,7 @@ def batch_json(p, base, b):
 
 CHOICES = {"acks": ["0", "1", "all"], "message.timestamp.type": ["CreateTime", "LogAppendTime"],
            "cleanup.policy": ["delete", "compact", "compact,delete"],
-           "compression.type": ["uncompressed", "zstd"],
+           "compression.type": ["uncompressed", "zstd", "producer", "gzip", "snappy", "lz4"],
            "unclean.leader.election.enable": ["false"],
            "assignment.strategy": ["range", "roundrobin", "sticky", "cooperative-sticky"],
            "auto.offset.reset": ["earliest", "latest", "none"],
@@ -426,18 +425,21 @@ def settings(c):
     return out
 
 
-KINDS = ["noop", "broker", "create", "delete", "config", "perms", "group-create", "group-delete",
-         "group-config", "group-perms", "create-internal"]
+NEW_GATEWAYS, NEW_COMPRESSION = 40, 64
+KINDS = dict(enumerate(["noop", "broker", "create", "delete", "config", "perms", "group-create",
+                        "group-delete", "group-config", "group-perms", "create-internal"], 1))
+KINDS[NEW_GATEWAYS] = "new-gateways"
 
 
 def command_json(value, offset, b, stamp):
     c = Cursor(value)
     version, kind = c.get("BB")
     origin, incarnation, number = c.take(16), *c.get("QQ")
-    need(version == 1 and (any(origin) or not (incarnation or number)), "command")
+    need(version & ~NEW_COMPRESSION == 1 and kind in KINDS, "command", version, kind)
+    need(any(origin) or not (incarnation or number), "command")
     out = {"type": "command", "index": offset + 1, "term": b["leader"], "timestamp": stamp,
-           "kind": KINDS[kind - 1], "time": c.get("q")}
-    if kind > 2:
+           "kind": KINDS[kind], "time": c.get("q")}
+    if 2 < kind < NEW_GATEWAYS:
         object_id = c.take(16)
     if kind == 2:
         out["node"], out["directory_id"], out["incarnation"] = c.get("I"), hexed(c.take(16)), \
@@ -458,17 +460,32 @@ def command_json(value, offset, b, stamp):
             out["gid"] = gid
         if mask & 1:
             out["mode"] = f"{mode:04o}"
-    if kind > 2:
+    if 2 < kind < NEW_GATEWAYS:
         out["group_id" if 7 <= kind <= 10 else "topic_id"] = hexed(object_id)
+    is_new = out.get("settings", {}).get("compression.type") in CHOICES["compression.type"][2:]
+    need(kind == 2 or is_new == bool(version & NEW_COMPRESSION), "command: flag 64")
     need(not c.left(), "command: bytes left")
     return out
+
+
+def snapshot_tail(c, topics, brokers):
+    """The parts of versions 3 to 13, for a single broker without schemas, tiering or auditing."""
+    c.take(c.get("H"))
+    need(c.get("BB") == (0, 0), "snapshot: clusters and schemas are not supported")
+    for _ in range(1 + brokers):
+        c.take(8 * bin(c.get("I")).count("1"))  # overrides
+    c.get("BBB")  # registry settings
+    c.get("BQII")  # rebalance
+    c.get("BQ")  # tiering
+    need(not any(c.take(topics)) and not any(c.get("IQB")), "snapshot: tiering is not supported")
+    need(c.get("B") in (0, 2, 4, 6), "snapshot: flags")
 
 
 def snapshot_json(path, data):
     c = Cursor(data)
     need(c.take(4) == b"TFMD", path)
     version, groups = c.get("I"), 0
-    need(version in (1, 2), path, "version")
+    need(version in (1, 2, 13), path, "version")
     length = c.get("Q")
     need(length == len(data) - 24, path, "length")
     need(struct.unpack("<Q", data[-8:])[0] == xxh3_64(data[:-8]), path, "hash")
@@ -480,7 +497,8 @@ def snapshot_json(path, data):
         c.take(16)
         c.get("IIIHqqq")
         settings(c)
-    for _ in range(c.get("I")):
+    brokers = c.get("I")
+    for _ in range(brokers):
         c.get("I")
         c.take(16)
         c.get("Qq")
@@ -499,6 +517,8 @@ def snapshot_json(path, data):
         c.take(16)
         c.get("IIHqqq")
         settings(c)
+    if version == 13:
+        snapshot_tail(c, topics, brokers)
     need(not c.left(), path, "bytes left")
     return {"type": "snapshot", "file": path, "cluster_id": hexed(cluster), "index": index,
             "term": term, "topics": topics, "groups": groups}
@@ -587,7 +607,7 @@ def put_back(ring, partitions, floors):
                 p.put_back(e["numbers"][0], e["file"], e["numbers"][1], e["bytes"])
 
 
-def main(path, *topics):
+def main(path):
     top, partitions = read_dir(path)
     read_properties(top["meta.properties"])
     checkpoint = read_checkpoint(top["checkpoint"])
@@ -602,8 +622,6 @@ def main(path, *topics):
             put_back(ring, partitions, floors)
     debts = read_debts(top["debts"]) if marker is None else []
     for p in partitions:
-        if topics and p.topic not in topics:
-            continue
         entry = checkpoint["entries"].get((p.id, p.number), {"flags": 0, "start": 0})
         exact = marker is not None and entry["flags"] & 1
         print_partition(p, p.walk(entry["start"], floors.get((p.id, p.number)), exact, debts))
