@@ -1,8 +1,10 @@
 #include "io/disk.h"
 
 #include "base/log.h"
+#include "io/machine.h"
 #include "io/own.h"
 #include "io/pool.h"
+#include "io/reclaim.h"
 #include "io/ring.h"
 
 #include <dirent.h>
@@ -17,7 +19,6 @@
 #include <sys/eventfd.h>
 #include <sys/file.h>
 #include <sys/mman.h>
-#include <sys/random.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/statfs.h>
@@ -45,6 +46,7 @@ struct io_disk {
 	enum own_fs fs;
 	struct ring *ring; /* NULL: refused */
 	struct pools pools;
+	struct reclaimer reclaimer;
 };
 
 static struct io_disk *io_disk_of(struct disk *d)
@@ -115,10 +117,7 @@ static int io_open(struct disk *d, const char *path, unsigned flags, int *ret_fd
 
 static int io_close(struct disk *d, int fd)
 {
-	/* Linux frees the descriptor whatever close() answers; EINTR is no failure of it. */
-	int err = io_result(close(fd));
-
-	return err == -EINTR ? 0 : err;
+	return reclaim_close(&io_disk_of(d)->reclaimer, fd);
 }
 
 static ssize_t io_read_nowait(struct io_disk *io, int fd, void *buf, size_t len, uint64_t pos)
@@ -231,14 +230,12 @@ static int io_fstat(struct disk *d, int fd, struct disk_stat *ret)
 
 static int io_rename(struct disk *d, const char *from, const char *to)
 {
-	int dir_fd = io_disk_of(d)->dir_fd;
-
-	return io_told(from, io_result(renameat(dir_fd, from, dir_fd, to)));
+	return io_told(from, reclaim_rename(&io_disk_of(d)->reclaimer, from, to));
 }
 
 static int io_unlink(struct disk *d, const char *path)
 {
-	return io_told(path, io_result(unlinkat(io_disk_of(d)->dir_fd, path, 0)));
+	return io_told(path, reclaim_unlink(&io_disk_of(d)->reclaimer, path));
 }
 
 static int io_mkdir(struct disk *d, const char *path)
@@ -396,54 +393,6 @@ static int io_open_on_device(struct disk *d, int *ret_fd)
 	return 0;
 }
 
-static int io_hex(char c)
-{
-	if (c >= '0' && c <= '9')
-		return c - '0';
-	return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
-static int io_boot_id(struct disk *d, uint8_t ret[16])
-{
-	char text[64];
-	unsigned digits = 0;
-	ssize_t n;
-	int fd = open("/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC);
-
-	if (fd < 0)
-		return -errno;
-	n = read(fd, text, sizeof(text));
-	close(fd);
-	if (n < 0)
-		return -EIO;
-	memset(ret, 0, 16);
-	for (ssize_t i = 0; i < n && digits < 32; i++) {
-		int v = io_hex(text[i]);
-
-		if (v < 0)
-			continue;
-		ret[digits / 2] |= (uint8_t)(digits % 2 ? v : v << 4);
-		digits++;
-	}
-	return digits == 32 ? 0 : -EIO;
-}
-
-static int io_random(struct disk *d, void *buf, size_t len)
-{
-	size_t done = 0;
-
-	while (done < len) {
-		ssize_t n = getrandom((char *)buf + done, len - done, 0);
-
-		if (n < 0 && errno == EINTR)
-			continue;
-		if (n < 0)
-			return -errno;
-		done += (size_t)n;
-	}
-	return 0;
-}
-
 static int io_drop(struct disk *d, int fd)
 {
 	int err = -posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
@@ -548,6 +497,7 @@ static void io_call(const struct io_disk *io, const struct disk_req *req)
 		.fd_max = io->fd_max,
 		.refuse_direct = io->refuse_direct,
 		.fs = io->fs,
+		.reclaimer.dir_fd = io->dir_fd,
 	};
 
 	req->call(&own.d, req->buf);
@@ -603,6 +553,7 @@ static struct disk_req *io_reap(struct disk *d)
 	struct io_disk *io = io_disk_of(d);
 	struct disk_req *req = io->ring ? ring_reap(io->ring) : NULL;
 
+	reclaim_reap(&io->reclaimer);
 	return req ? req : pools_reap(&io->pools);
 }
 
@@ -715,6 +666,9 @@ int io_disk_open(const char *data_dir, const struct io_disk_config *config, stru
 	}
 	err = pools_init(&io->pools, config->threads ? config->threads : IO_POOL_THREADS_DEFAULT,
 			 io->event_fd, io_work, io);
+	io->reclaimer = (struct reclaimer){ .dir_fd = io->dir_fd, .fd_max = io->fd_max / 4 * 3 };
+	if (!err)
+		err = reclaim_start(&io->reclaimer, io->event_fd);
 	if (err)
 		goto fail;
 	err = config->refuse_io_uring ? -EPERM : ring_open(io->event_fd, &io->ring);
@@ -734,6 +688,7 @@ void io_disk_stop(struct disk *d)
 	ring_free(io->ring);
 	io->ring = NULL;
 	pools_fini(&io->pools);
+	reclaim_stop(&io->reclaimer);
 	disk_abandon(d);
 }
 

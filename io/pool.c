@@ -65,8 +65,8 @@ static void *pool_thread(void *arg)
 	return NULL;
 }
 
-static int pool_new(unsigned threads, bool is_bulk, int event_fd, pool_work_fn *work, void *ctx,
-		    struct pool **ret)
+int pool_new(unsigned threads, bool is_bulk, int event_fd, pool_work_fn *work, void *ctx,
+	     struct pool **ret)
 {
 	struct pool *p;
 
@@ -87,16 +87,22 @@ static int pool_new(unsigned threads, bool is_bulk, int event_fd, pool_work_fn *
 	return 0;
 }
 
-static void pool_free(struct pool *p)
+void pool_join(struct pool *p)
 {
-	if (!p)
-		return;
 	pthread_mutex_lock(&p->lock);
 	p->stop = true;
 	pthread_cond_broadcast(&p->more);
 	pthread_mutex_unlock(&p->lock);
 	for (unsigned i = 0; i < p->started; i++)
 		pthread_join(p->threads[i], NULL);
+	p->started = 0;
+}
+
+void pool_free(struct pool *p)
+{
+	if (!p)
+		return;
+	pool_join(p);
 	pthread_cond_destroy(&p->more);
 	pthread_mutex_destroy(&p->lock);
 	free(p);
@@ -117,7 +123,7 @@ static int pool_start_thread(struct pool *p)
 	return err;
 }
 
-static int pool_submit(struct pool *p, struct disk_req *req)
+int pool_submit(struct pool *p, struct disk_req *req)
 {
 	bool busy;
 
@@ -145,7 +151,7 @@ static bool pool_has_finished(const struct pool *p)
 	return atomic_load_explicit(&p->done_cnt, memory_order_acquire) > 0;
 }
 
-static struct disk_req *pool_reap(struct pool *p)
+struct disk_req *pool_reap(struct pool *p)
 {
 	struct list *node = NULL;
 

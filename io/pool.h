@@ -19,6 +19,15 @@ struct pool;
 /* Performs one request and sets req->res; called on the pool's threads. */
 typedef void pool_work_fn(void *ctx, struct disk_req *req);
 
+/* A single pool, which works like those below. With is_bulk, its threads have a low priority. */
+MUST_CHECK int pool_new(unsigned threads, bool is_bulk, int event_fd, pool_work_fn *work, void *ctx,
+			struct pool **ret);
+/* Finishes all requests, which can then be reaped. No more may be submitted. */
+void pool_join(struct pool *p);
+void pool_free(struct pool *p);
+MUST_CHECK int pool_submit(struct pool *p, struct disk_req *req);
+struct disk_req *pool_reap(struct pool *p);
+
 /* Separate threads for requests that wait for the device, and for those with is_bulk or is_urgent.
  * The bulk threads have a low priority. */
 struct pools {
