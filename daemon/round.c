@@ -1,4 +1,5 @@
 #include "daemon/round.h"
+#include "base/log.h"
 #include "bucket/client/client.h"
 #include "daemon/cluster/cluster.h"
 #include "daemon/coordinator/coordinator.h"
@@ -11,8 +12,42 @@
 
 /* If other brokers do not respond for this long, they see a restart as they would see a crash. */
 #define HAND_OVER_MS 500
+/* A longer round is logged. */
+#define SLOW_US 100000
+/* A shorter round without a request is not counted, because the loop spins while it waits. */
+#define IDLE_US 100
 
-void round_tick(struct round *r)
+static void begin_timing(struct round *r)
+{
+	r->began = r->step_began = stopwatch_ticks();
+	r->longest = 0;
+}
+
+static void end_step(struct round *r, const char *name)
+{
+	uint64_t now = stopwatch_ticks();
+
+	if (now - r->step_began >= r->longest) {
+		r->longest = now - r->step_began;
+		r->longest_name = name;
+	}
+	r->step_began = now;
+}
+
+static void end_timing(struct round *r, bool had_requests)
+{
+	uint64_t per_us = r->broker->host.parts->clock.per_us, ticks = r->step_began - r->began;
+
+	if (!r->is_timed || !per_us || (!had_requests && ticks < IDLE_US * per_us))
+		return;
+	histogram_put(&r->broker->rounds, (int64_t)(ticks / per_us));
+	if (ticks > SLOW_US * per_us)
+		LOG_AT(LOG_WARN, "broker", 0, "a round took %llu ms, of which %llu ms in %s",
+		       (unsigned long long)(ticks / per_us / 1000),
+		       (unsigned long long)(r->longest / per_us / 1000), r->longest_name);
+}
+
+static void tick(struct round *r)
 {
 	r->deadline_ms = broker_tick(r->broker);
 	r->deadline_ms = MIN(r->deadline_ms, queues_deadline(r->broker->host.groups));
@@ -22,6 +57,14 @@ void round_tick(struct round *r)
 	if (store_has_event(r->broker->host.store))
 		r->deadline_ms = r->broker->host.mono_us / 1000;
 	r->ticked_ms = r->broker->host.mono_us / 1000;
+	end_step(r, "timers and background jobs");
+}
+
+void round_tick(struct round *r)
+{
+	begin_timing(r);
+	tick(r);
+	end_timing(r, false);
 }
 
 bool round_has_more(const struct round *r)
@@ -80,6 +123,23 @@ const char *round_unfinished(const struct round *r)
 	return NULL;
 }
 
+static unsigned serve_sockets(struct round *r)
+{
+	struct broker *b = r->broker;
+	unsigned cnt = r->read_sockets ? r->read_sockets(r->ctx) : 0;
+
+	cnt += limiter_step(&b->host.limiter);
+	cnt += streams_step(&b->streams);
+	for (unsigned i = 0; i < ROUND_BURST && files_have_more(r->fs); i++, cnt++) {
+		b->host.disk->round++;
+		store_update_space(b->host.store);
+		files_step(r->fs);
+	}
+	if (cnt)
+		end_step(r, "requests on the socket");
+	return cnt;
+}
+
 int round_turn(struct round *r, unsigned *ret_cnt)
 {
 	struct broker *b = r->broker;
@@ -88,6 +148,7 @@ int round_turn(struct round *r, unsigned *ret_cnt)
 	int err;
 
 	*ret_cnt = 0;
+	begin_timing(r);
 	broker_clock(b);
 	parts_cursors_clock(b->host.parts, b->host.mono_us / 1000);
 	b->host.disk->round++; /* what was due holds no descriptor */
@@ -99,14 +160,8 @@ int round_turn(struct round *r, unsigned *ret_cnt)
 		b->host.disk->round++; /* the request before holds no descriptor */
 		store_update_space(b->host.store);
 	}
-	socket_cnt = r->read_sockets ? r->read_sockets(r->ctx) : 0;
-	socket_cnt += limiter_step(&b->host.limiter);
-	socket_cnt += streams_step(&b->streams);
-	for (unsigned i = 0; i < ROUND_BURST && files_have_more(r->fs); i++, socket_cnt++) {
-		b->host.disk->round++;
-		store_update_space(b->host.store);
-		files_step(r->fs);
-	}
+	end_step(r, "requests of the mount");
+	socket_cnt = serve_sockets(r);
 	if (*ret_cnt || socket_cnt)
 		b->request_us = b->host.mono_us;
 	*ret_cnt += bucket_step(b->host.bucket);
@@ -116,6 +171,7 @@ int round_turn(struct round *r, unsigned *ret_cnt)
 		err = broker_step(b);
 		if (err)
 			return err;
+		end_step(r, "disk completions, metadata changes and retried requests");
 	}
 	/* Their owners continue in this round, at the latest in its tick. */
 	if (parts_cursors_step(b->host.parts))
@@ -127,9 +183,12 @@ int round_turn(struct round *r, unsigned *ret_cnt)
 	tiering_step(b->host.tiering);
 	audit_writer_step(&b->audit);
 	kafka_step(&b->front);
+	end_step(r, "groups, queues, tiering and waiting Kafka requests");
 	/* What was appended in this round goes to the others together. */
 	if (b->host.cluster && cluster_step(b->host.cluster))
 		return -EIO;
+	if (b->host.cluster)
+		end_step(r, "replication and messages of other brokers");
 	/* Other brokers may have acknowledged appends, or sent records. */
 	r->has_kafka_work = kafka_step(&b->front);
 	/* A client may read `errors` as soon as it has its response. */
@@ -139,9 +198,11 @@ int round_turn(struct round *r, unsigned *ret_cnt)
 	/* All that asked for an fsync in this round go together. */
 	if (*ret_cnt < ROUND_BURST)
 		store_kick(b->host.store);
+	end_step(r, "responses and the journal");
 	mono_ms = b->host.mono_us / 1000;
 	if (mono_ms >= r->deadline_ms || (*ret_cnt && mono_ms != r->ticked_ms))
-		round_tick(r);
+		tick(r);
 	lower_deadline(r, mono_ms);
+	end_timing(r, *ret_cnt || socket_cnt);
 	return 0;
 }

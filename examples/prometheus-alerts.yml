@@ -14,6 +14,15 @@ groups:
             The 95th percentile is {{ $value | humanizeDuration }}. Check fsync latency and the
             disk.
 
+      - alert: TopicfsBrokerStalls
+        expr: increase(topicfs_round_seconds_count[10m]) - ignoring (le)
+          increase(topicfs_round_seconds_bucket{le="0.131072"}[10m]) > 3
+        labels:
+          severity: warning
+        annotations:
+          summary: The event loop of {{ $labels.instance }} stalls
+          description: All clients wait during a slow round. The log names the slow step.
+
       - alert: TopicfsGroupLag
         expr: sum without (topic, partition) (topicfs_group_lag_records) > 100000
         for: 5m

@@ -62,6 +62,10 @@ struct broker {
 	bool has_failed_reload;	  /* this process runs because the new binary did not start */
 	struct list notes;	  /* broker_notes, until there is a mount */
 	int64_t request_us;	  /* mono: when the last request came */
+
+	/* The durations of the event loop's rounds. */
+	struct histogram rounds;
+
 	int64_t started_ms;
 	struct audit_writer audit;
 	/* Pending deletions of records and elections. Each is one allocation with its link first.

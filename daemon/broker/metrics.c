@@ -259,6 +259,8 @@ void broker_metrics(struct broker *b, struct buf *out)
 		      &b->host.parts->appends);
 	put_histogram(out, "topicfs_fsync_seconds", "Latency of fsync requests.",
 		      &b->host.parts->syncs);
+	put_histogram(out, "topicfs_round_seconds", "Duration of the event loop's rounds.",
+		      &b->rounds);
 	put_refusals(b, out);
 	put_stalled_reads(b->host.parts, out);
 	metrics_family(out, "topicfs_requests", "counter", "", "File system requests, by kind.");

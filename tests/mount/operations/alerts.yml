@@ -29,6 +29,26 @@ tests:
               description: >-
                 The 95th percentile is 53.25ms. Check fsync latency and the disk.
 
+  # One round a minute is slow ("over"), or one in five minutes.
+  - interval: 1m
+    input_series:
+      - series: 'topicfs_round_seconds_count{instance="over"}'
+        values: 0+100x20
+      - series: 'topicfs_round_seconds_bucket{instance="over",le="0.131072"}'
+        values: 0+99x20
+      - series: 'topicfs_round_seconds_count{instance="under"}'
+        values: 0+100x20
+      - series: 'topicfs_round_seconds_bucket{instance="under",le="0.131072"}'
+        values: 0+99.8x20
+    alert_rule_test:
+      - alertname: TopicfsBrokerStalls
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: over}
+            exp_annotations:
+              summary: The event loop of over stalls
+              description: All clients wait during a slow round. The log names the slow step.
+
   # A group's partitions are added up.
   - interval: 1m
     input_series:
