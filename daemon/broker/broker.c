@@ -518,7 +518,7 @@ int64_t broker_tick(struct broker *b)
 	int64_t mono = b->host.mono_us / 1000, began_us = host_mono_us();
 	int64_t spent_us, due;
 
-	stopwatch_learn(&b->host.parts->clock, b->host.mono_us);
+	stopwatch_learn(&b->host.parts->clock, began_us);
 	store_tick(b->host.store, b->host.wall_ms, mono);
 	spent_us = host_mono_us() - began_us;
 	if (b->host.mono_us - b->request_us < OPEN_QUIET_US)
