@@ -1,12 +1,53 @@
 /*
- * Deleting partitions: the directory is renamed at once, and its files go bit by bit (upkeep.c).
+ * Deletes partitions. A partition goes out of use at once. The loop renames its directory to
+ * "….gone", a few per tick. A helper thread syncs the renames and then removes the files.
  */
 #include "base/log.h"
 #include "store/store_impl.h"
 #include "store/texts.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <stdio.h>
+
+/* The work of one tick. */
+#define RENAME_SLICE 16U
+#define FREE_SLICE 64U
+/* The work of one request, for which a shutdown waits. */
+#define REMOVE_SLICE_FILES 256U
+#define REMOVE_SLICE_BYTES (256 * MIB)
+
+/* An entry of deletion.topics. */
+struct deleted_topic {
+	uint8_t id[16];
+	char name[TOPIC_NAME_MAX + 1];
+	uint32_t next, cnt; /* the partitions that remain */
+};
+
+/* Whether all references to a deleted partition are released. */
+static bool part_is_free(const struct part *part)
+{
+	const struct plog *p = part->plog;
+
+	if (part->syncing || part->fsync == F_WRITE || part->sync_seg || part->cleaning)
+		return false;
+	if (!p)
+		return true;
+	for (uint32_t i = 0; i < p->seg_cnt; i++)
+		if (p->segs[i]->refs > 1)
+			return false;
+	return list_is_empty(&p->gone);
+}
+
+/* Returns whether the part was freed. */
+static bool free_if_unused(struct store *s, struct part *part)
+{
+	if (!part_is_free(part) || sequences_job_has(s, part))
+		return false;
+	list_remove(&part->all);
+	store_part_free(s, part);
+	return true;
+}
 
 /* Takes a partition out of use. Those who wait for its fsync are told that it is gone. */
 static void part_delete(struct store *s, struct part *part)
@@ -134,9 +175,12 @@ static int dir_rename(struct store *s, const char *dir, const struct owner *o, b
 	snprintf(to + len, sizeof(to) - (size_t)len, ".%s", keeps ? "stray" : "gone");
 	for (unsigned n = 2; keeps && !disk_stat(s->disk, to, &st); n++)
 		snprintf(to + len, sizeof(to) - (size_t)len, ".%u.stray", n);
+	/* The helper thread would remove the files before this rename is durable. */
+	if (s->deletion.is_running && !disk_stat(s->disk, to, &st))
+		return -ENOTEMPTY;
 	err = disk_rename(s->disk, dir, to);
 	if (!err)
-		s->gone_wanted = true;
+		s->deletion.has_renamed = true;
 	if (!err && keeps)
 		LOG_AT(LOG_WARN, dir, 0,
 		       "this directory belongs to no partition; it was renamed to %s", to);
@@ -161,6 +205,21 @@ static bool is_in_use(const struct store *s, const char *dir, const struct owner
 	return part && part->plog && !strcmp(part->plog->dir, dir);
 }
 
+/* Whether the directory is waiting for its rename. */
+static bool is_of_deleted_topic(const struct store *s, const char *dir, const struct owner *o)
+{
+	const struct deleted_topic *all = (const void *)s->deletion.topics.data;
+	char name[TOPIC_NAME_MAX + 1];
+	uint32_t partition;
+
+	if (!texts_get_dir(dir, name, &partition))
+		return false;
+	for (size_t i = 0; i < s->deletion.topics.len / sizeof(*all); i++)
+		if (is_owner(o, all[i].id, partition) && !strcmp(all[i].name, name))
+			return partition < all[i].cnt;
+	return false;
+}
+
 int store_claim_dir(struct store *s, const char *dir, const uint8_t topic_id[16],
 		    uint32_t partition, bool may_move, bool *ret_moved)
 {
@@ -169,16 +228,19 @@ int store_claim_dir(struct store *s, const char *dir, const uint8_t topic_id[16]
 	bool has_records = part && part->e.point.next_offset > 0;
 	const struct unswept *u;
 	struct owner o;
+	bool is_deleted;
 	int err = get_owner(s, dir, partition, &o);
 
 	if (err || is_owner(&o, topic_id, partition))
 		return err;
 	u = find_unswept(s, dir, &o);
+	is_deleted = u ? !u->is_spared : is_of_deleted_topic(s, dir, &o) && !is_spared(s, dir, &o);
 	/* A directory that the sweep has not seen is moved only for a partition without records.
 	 * Otherwise it may be the partition's own, damaged directory. */
-	if (!may_move || (!u && (!s->is_swept || has_records || is_in_use(s, dir, &o))))
+	if (!may_move ||
+	    (!u && !is_deleted && (!s->is_swept || has_records || is_in_use(s, dir, &o))))
 		return is_owner(&o, no_id, partition) ? -ENOENT : -ESTALE;
-	err = dir_rename(s, dir, &o, !u || u->is_spared);
+	err = dir_rename(s, dir, &o, !is_deleted);
 	*ret_moved = !err;
 	return err;
 }
@@ -210,9 +272,10 @@ int store_delete_dir(struct store *s, const char *dir, const uint8_t topic_id[16
 	/* Nobody asks for it again: whoever makes the topic anew moves what stays, or a start. */
 	if (err)
 		put_unswept(s, dir, &own, false);
-	if (part)
+	if (part) {
 		part_delete(s, part);
-	gone_step(s);
+		free_if_unused(s, part);
+	}
 	return err;
 }
 
@@ -227,6 +290,46 @@ int store_delete(struct store *s, const char *topic, const uint8_t topic_id[16],
 		return 0;
 	return store_delete_dir(s, dir, topic_id, partition, part);
 }
+
+static void delete_or_warn(struct store *s, const struct deleted_topic *t, uint32_t partition)
+{
+	bool nowait = s->disk->nowait;
+	int err;
+
+	/* The ID in the directory may not be cached. */
+	s->disk->nowait = false;
+	err = store_delete(s, t->name, t->id, partition);
+	s->disk->nowait = nowait;
+	if (err)
+		LOG_AT(LOG_WARN, t->name, err,
+		       "cannot remove partition %u; retrying at the next startup", partition);
+}
+
+void store_delete_topic(struct store *s, const char *topic, const uint8_t topic_id[16],
+			uint32_t partition_cnt)
+{
+	struct deleted_topic t = { .next = RENAME_SLICE, .cnt = partition_cnt };
+	struct buf *topics = &s->deletion.topics;
+
+	memcpy(t.id, topic_id, 16);
+	snprintf(t.name, sizeof(t.name), "%s", topic);
+	if (t.next < t.cnt)
+		buf_put(topics, &t, sizeof(t));
+	/* Without memory, nothing is postponed. */
+	if (buf_err(topics))
+		t.next = t.cnt;
+	topics->err = 0;
+	for (uint32_t i = 0; i < t.cnt; i++) {
+		struct part *part = store_part_find(s, topic_id, i);
+
+		if (i < t.next || (part && (part->opening || part->unmade)))
+			delete_or_warn(s, &t, i);
+		else if (part)
+			part_delete(s, part);
+	}
+}
+
+/* ---- The sweep at startup ---- */
 
 struct sweep {
 	struct store *s;
@@ -269,7 +372,7 @@ static int sweep_name(void *ctx, const char *name)
 	int err;
 
 	if (texts_is_gone_dir(name))
-		sw->s->gone_ready = true;
+		sw->s->deletion.has_renamed = true;
 	else if (has_suffix(name, ".stray") || has_suffix(name, ".gone"))
 		by->on_unknown(by->ctx, name);
 	if (!texts_get_dir(name, topic, &partition))
@@ -310,6 +413,138 @@ int store_sweep(struct store *s, const struct store_sweeper *sweeper)
 			part_delete(s, part);
 	}
 	s->is_swept = true;
-	gone_step(s);
 	return err;
+}
+
+/* ---- Removing files, on a helper thread ---- */
+
+struct removal {
+	struct disk *disk;
+	const char *dir;
+	unsigned cnt;
+	uint64_t bytes;
+};
+
+static bool is_slice_full(const struct removal *r)
+{
+	return r->cnt >= REMOVE_SLICE_FILES || r->bytes >= REMOVE_SLICE_BYTES;
+}
+
+/* Returns 1 if the file is left for the next request. */
+static int remove_file(void *ctx, const char *name)
+{
+	char path[2 * NAME_MAX + 2];
+	struct removal *r = ctx;
+	struct disk_stat st;
+	int err;
+
+	if (is_slice_full(r))
+		return 1;
+	snprintf(path, sizeof(path), "%s/%s", r->dir, name);
+	r->cnt++;
+	r->bytes += disk_stat(r->disk, path, &st) ? 0 : st.size;
+	err = disk_unlink(r->disk, path);
+	return err == -ENOENT ? 0 : err;
+}
+
+static int collect_name(void *names, const char *name)
+{
+	if (texts_is_gone_dir(name))
+		buf_put(names, name, strlen(name) + 1);
+	return buf_err(names);
+}
+
+static void warn_unremoved(const char *dir, int err)
+{
+	if (err && err != -ENOENT)
+		LOG_AT(LOG_WARN, dir, err, "cannot be removed; retrying at the next startup");
+}
+
+static void remove_slice(struct disk *disk, void *deletion)
+{
+	struct removal r = { .disk = disk };
+	struct deletion *d = deletion;
+
+	/* The sync follows the listing, so it covers the rename of every listed directory. */
+	if (d->must_list) {
+		buf_reset(&d->names);
+		d->pos = 0;
+		warn_unremoved("deleted partitions", disk_list(disk, ".", collect_name, &d->names));
+		d->sync_err = disk_sync_dir(disk, ".");
+	}
+	for (; !d->sync_err && d->pos < d->names.len && !is_slice_full(&r); r.cnt++) {
+		int err;
+
+		r.dir = (const char *)d->names.data + d->pos;
+		err = disk_list(disk, r.dir, remove_file, &r);
+		if (err == 1)
+			return;
+		warn_unremoved(r.dir, err ?: disk_rmdir(disk, r.dir));
+		d->pos += strlen(r.dir) + 1;
+	}
+}
+
+/* ---- Ticks ---- */
+
+static void rename_slice(struct store *s)
+{
+	struct buf *topics = &s->deletion.topics;
+	struct deleted_topic *t = (void *)(topics->data + topics->len - sizeof(*t));
+
+	/* A part that still exists is being recovered, and is deleted after that. */
+	for (uint32_t end = MIN(t->next + RENAME_SLICE, t->cnt); t->next < end; t->next++)
+		if (!store_part_find(s, t->id, t->next))
+			delete_or_warn(s, t, t->next);
+	if (t->next == t->cnt)
+		topics->len -= sizeof(*t);
+}
+
+/* Returns whether more parts may be unused. */
+static bool free_slice(struct store *s)
+{
+	unsigned cnt = 0;
+
+	LIST_FOREACH_SAFE(node, tmp, &s->gone)
+		if (free_if_unused(s, LIST_ENTRY(node, struct part, all)) && ++cnt == FREE_SLICE)
+			return true;
+	return false;
+}
+
+static bool can_remove(const struct deletion *d)
+{
+	return !d->is_running && (d->has_renamed || d->pos < d->names.len);
+}
+
+void deletion_tick(struct store *s)
+{
+	struct deletion *d = &s->deletion;
+
+	d->can_free = free_slice(s);
+	if (d->topics.len)
+		rename_slice(s);
+	/* One listing serves all directories of a topic. */
+	if (d->topics.len || !can_remove(d))
+		return;
+	d->must_list = d->has_renamed;
+	d->req = (struct disk_req){ .op = DISK_OP_CALL, .fd = -1, .call = remove_slice, .buf = d };
+	d->is_running = !store_submit(s, &d->req, s);
+	d->has_renamed &= !d->is_running;
+}
+
+int64_t deletion_deadline(const struct store *s)
+{
+	const struct deletion *d = &s->deletion;
+
+	if (d->topics.len || d->can_free)
+		return s->mono_ms;
+	if (can_remove(d))
+		return s->mono_ms + 1;
+	return list_is_empty(&s->gone) ? INT64_MAX : s->mono_ms + STORE_SPACE_AGE_MS;
+}
+
+void deletion_on_disk(struct store *s)
+{
+	s->deletion.is_running = false;
+	if (s->deletion.sync_err)
+		store_fail(s, s->deletion.sync_err, "fsync", "data directory");
 }

@@ -123,7 +123,6 @@ static struct store *store_new(struct disk *d, const struct store_config *config
 	list_init(&s->notes);
 	list_init(&s->free_notes);
 	buf_init(&s->ckpt_buf);
-	buf_init(&s->gone_names);
 	buf_init(&s->unswept);
 	buf_init(&s->removed);
 	s->cache = batch_cache_new();
@@ -179,7 +178,8 @@ void store_free(struct store *s)
 	fd_free(s, s->lock_fd);
 	journal_fini(&s->journal);
 	buf_fini(&s->ckpt_buf);
-	buf_fini(&s->gone_names);
+	buf_fini(&s->deletion.topics);
+	buf_fini(&s->deletion.names);
 	buf_fini(&s->unswept);
 	buf_fini(&s->removed);
 	batch_cache_free(s->cache);

@@ -245,6 +245,10 @@ void store_kick(struct store *s);
  */
 MUST_CHECK int store_delete(struct store *s, const char *topic, const uint8_t topic_id[16],
 			    uint32_t partition);
+/* Deletes all partitions of a topic, and logs failures. Only a few directories are renamed at once.
+ * The rest follow in later ticks, when a new topic needs their names, or in the next sweep. */
+void store_delete_topic(struct store *s, const char *topic, const uint8_t topic_id[16],
+			uint32_t partition_cnt);
 /* Makes a later store_delete() rename the directory to "….stray" and keep it. Returns whether the
  * directory exists. */
 bool store_spare(struct store *s, const char *topic, const uint8_t topic_id[16],

@@ -77,8 +77,6 @@
 #define STORE_CLOCK_JUMP_MS 2000
 /* After a jump forward the clock counts for what expires when it has been steady for so long. */
 #define STORE_STEADY_MS (3600 * 1000LL)
-/* Files and directories removed by one tick: unlink of a large one takes milliseconds. */
-#define STORE_UNLINKS_A_TICK 16U
 /* Descriptors that are closed at a time where all are taken. */
 #define STORE_RELIEVE 1024U
 /* And partitions that are synced for it, with everything waiting, where no other can be closed. */
@@ -184,6 +182,19 @@ struct part {
 
 /* Growth of the ring file. RING_MARK: it is there, and the checkpoint is to say so. */
 enum ring_state { RING_NONE, RING_WANTED, RING_ZEROS, RING_DIR, RING_MARK, RING_ON };
+
+/* The background work of delete.c. */
+struct deletion {
+	struct buf topics; /* the deleted topics that have directories left to rename */
+	bool has_renamed;  /* there may be "….gone" directories that `names` lacks */
+	bool can_free;	   /* the last slice of store.gone was not enough */
+	bool is_running;   /* a helper thread owns the fields below */
+	struct disk_req req;
+	bool must_list;
+	struct buf names; /* the directories to remove, each with its NUL */
+	size_t pos;	  /* the next of them */
+	int sync_err;
+};
 
 struct store {
 	struct disk *disk; /* borrowed */
@@ -308,18 +319,17 @@ struct store {
 	struct disk_space space;
 	bool space_full;
 	uint64_t dirty_total;
-	bool gone_wanted, gone_syncing; /* "….gone" renames that are not synced yet; being synced */
 	char open_fault[SENTENCE_MAX]; /* of store_open_fault() */
 	struct buf unswept;	       /* the directories that belong to no partition (delete.c) */
 	bool is_swept;
-	bool gone_ready; /* there are directories to be removed */
-	struct disk_req gone_req;
-	struct buf
-		gone_names; /* of those directories, each with its NUL, as one listing saw them */
-	size_t gone_at;	    /* the first that is not done */
-	bool gone_failed;   /* one of them could not be removed */
+	struct deletion deletion;
 	struct store_stats stats;
 };
+
+/* delete.c */
+void deletion_tick(struct store *s);
+int64_t deletion_deadline(const struct store *s);
+void deletion_on_disk(struct store *s);
 
 /* part_table.c */
 MUST_CHECK int store_part_table_init(struct store *s);
@@ -587,8 +597,6 @@ void sync_later(struct store *s, struct part *part, size_t len);
 /* Begins the syncs that are due by that. */
 void sync_aged(struct store *s);
 void raise_step(struct store *s, struct part *part);
-void gone_step(struct store *s);
-void gone_on_disk(struct store *s);
 MUST_CHECK int space_check(struct store *s);
 /* The same for a copy, which may take half of the reserve. */
 MUST_CHECK int space_check_copy(struct store *s);

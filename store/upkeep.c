@@ -6,7 +6,6 @@
 #include "store/log/plog_impl.h"
 #include "store/stall.h"
 #include "store/store_impl.h"
-#include "store/texts.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -231,8 +230,8 @@ void store_on_disk(struct store *s, struct disk_req *req)
 		ckpt_on_disk(s);
 	} else if (req == &s->make_req) {
 		ring_make_step(s);
-	} else if (req == &s->gone_req) {
-		gone_on_disk(s);
+	} else if (req == &s->deletion.req) {
+		deletion_on_disk(s);
 	} else if (req == &s->clean.req) {
 		clean_on_disk(s);
 	} else if (req == &s->scrub.req) {
@@ -476,8 +475,7 @@ void store_tick(struct store *s, int64_t now_ms, int64_t mono_ms)
 	asks_step(s);
 	ring_step(s);
 	sync_aged(s);
-	if (s->gone_wanted || s->gone_ready || !list_is_empty(&s->gone))
-		gone_step(s);
+	deletion_tick(s);
 	store_kick(s);
 }
 
@@ -486,7 +484,7 @@ int64_t store_deadline(const struct store *s)
 	int64_t due = MIN(MIN(s->retention_due_ms, s->idle_due_ms), clean_deadline(s));
 
 	due = MIN(due, MIN(scrub_deadline(s), stall_deadline(s)));
-	if (!s->ticked || s->ring == RING_WANTED || s->gone_ready)
+	if (!s->ticked || s->ring == RING_WANTED)
 		return s->mono_ms;
 	if (!list_is_empty(&s->owing)) {
 		const struct plog *p = LIST_ENTRY(s->owing.next, struct plog, debt_link);
@@ -510,132 +508,5 @@ int64_t store_deadline(const struct store *s)
 	}
 	if (s->space_full || s->dirty_total > s->config.dirty_bytes_max)
 		due = MIN(due, s->space_due_ms);
-	if (!list_is_empty(&s->gone) || s->gone_wanted)
-		due = MIN(due, s->mono_ms + STORE_SPACE_AGE_MS);
-	return due;
-}
-
-/* Whether nobody refers to anything of a deleted partition any more. */
-static bool part_is_free(const struct part *part)
-{
-	const struct plog *p = part->plog;
-
-	if (part->syncing || part->fsync == F_WRITE || part->sync_seg || part->cleaning)
-		return false;
-	if (!p)
-		return true;
-	for (uint32_t i = 0; i < p->seg_cnt; i++)
-		if (p->segs[i]->refs > 1)
-			return false;
-	return list_is_empty(&p->gone);
-}
-
-struct gone_walk {
-	struct store *s;
-	const char *dir;
-	char path[TOPIC_DIR_MAX + 300];
-	unsigned left;
-};
-
-static int gone_file(void *ctx, const char *name)
-{
-	struct gone_walk *w = ctx;
-	int err;
-
-	if (!w->left)
-		return 1;
-	w->left--;
-	snprintf(w->path, sizeof(w->path), "%s/%s", w->dir, name);
-	err = disk_unlink(w->s->disk, w->path);
-	return err == -ENOENT ? 0 : err;
-}
-
-static int gone_name(void *ctx, const char *name)
-{
-	struct store *s = ctx;
-	size_t len = strlen(name);
-
-	if (!texts_is_gone_dir(name))
-		return 0;
-	buf_put(&s->gone_names, name, len + 1);
-	return buf_err(&s->gone_names);
-}
-
-/* One listing of the data directory serves all that it finds: there may be thousands. */
-static int gone_list(struct store *s)
-{
-	int err = 0;
-
-	buf_reset(&s->gone_names);
-	s->gone_at = 0;
-	/* What could not be removed would only be found again. */
-	if (!s->gone_failed)
-		err = disk_list(s->disk, ".", gone_name, s);
-	if (err || !s->gone_names.len)
-		s->gone_ready = false;
-	s->gone_failed = false;
-	return err;
-}
-
-/* Removes some files of deleted partitions whose rename is stable. */
-static void gone_remove(struct store *s)
-{
-	struct gone_walk w = { .s = s, .left = STORE_UNLINKS_A_TICK };
-	int err = 0;
-
-	w.dir = ".";
-	if (s->gone_at >= s->gone_names.len)
-		err = gone_list(s);
-	while (!err && w.left && s->gone_at < s->gone_names.len) {
-		w.dir = (const char *)s->gone_names.data + s->gone_at;
-		err = disk_list(s->disk, w.dir, gone_file, &w);
-		if (err == 1)
-			return; /* the rest of it at the next tick */
-		if (!err)
-			err = disk_rmdir(s->disk, w.dir);
-		if (err == -ENOENT)
-			err = 0;
-		w.left -= w.left > 0;
-		s->gone_at += strlen(w.dir) + 1;
-	}
-	if (!err)
-		return;
-	s->gone_failed = true;
-	LOG_AT(LOG_WARN, w.dir, err, "cannot be removed; retrying at the next startup");
-}
-
-void gone_step(struct store *s)
-{
-	LIST_FOREACH_SAFE(node, tmp, &s->gone) {
-		struct part *part = LIST_ENTRY(node, struct part, all);
-
-		if (!part_is_free(part) || sequences_job_has(s, part))
-			continue;
-		list_remove(node);
-		store_part_free(s, part);
-	}
-	if (s->gone_ready && !s->gone_wanted && !s->gone_syncing)
-		gone_remove(s);
-	if (!s->gone_wanted || s->gone_syncing)
-		return;
-	s->gone_req = (struct disk_req){
-		.op = DISK_OP_SYNC_SEGMENT,
-		.fd = s->lock_fd,
-		.fd2 = s->lock_fd,
-		.dir = ".",
-	};
-	s->gone_syncing = !store_submit(s, &s->gone_req, s);
-	s->gone_wanted = !s->gone_syncing;
-}
-
-void gone_on_disk(struct store *s)
-{
-	s->gone_syncing = false;
-	if (s->gone_req.res < 0) {
-		store_fail(s, (int)s->gone_req.res, "fsync", "data directory");
-		return;
-	}
-	s->gone_ready = true;
-	/* There is something new to be found. */
-	s->gone_failed = false;
+	return MIN(due, deletion_deadline(s));
 }

@@ -10,7 +10,6 @@
 #include "record/record_wire.h"
 
 #include "base/fund.h"
-#include "base/log.h"
 #include "base/name.h"
 
 #include <errno.h>
@@ -178,15 +177,9 @@ void broker_topic_remove(struct broker *b, struct be_topic *t)
 	kafka_on_deleted(t);
 	if (b->host.fs)
 		fs_on_topic_deleted(b->host.fs, t);
-	for (uint32_t i = 0; i < t->part_cnt; i++) {
-		int r;
-
+	for (uint32_t i = 0; i < t->part_cnt; i++)
 		part_delete(t->parts[i]);
-		r = store_delete(b->host.store, t->name, t->id, i);
-		if (r)
-			LOG_AT(LOG_WARN, t->name, r,
-			       "cannot remove partition %u; retrying at the next startup", i);
-	}
+	store_delete_topic(b->host.store, t->name, t->id, t->part_cnt);
 	host_topic_free_unused(&b->host, t);
 }
 

@@ -22,11 +22,13 @@
 #include <cmocka.h>
 
 #define TOPICS 8
+#define WIDE 170 /* partitions; their deletion takes more ticks than two commands */
 #define CMDS_MAX 6000
 #define NOW_MS 1770028200000
 
 struct topic {
 	char name[8];
+	uint32_t partition_cnt;
 	int64_t appended, acked, waiting; /* records in partition 0; waiting: -1 none */
 };
 
@@ -70,12 +72,11 @@ static void on_applied(void *ctx, const struct metadata_result *res, struct comp
 
 	assert_int_equal(res->err, 0);
 	r->answered++;
-	if (res->kind != METADATA_DELETE)
-		return;
-	for (uint32_t i = 0; i < 3; i++)
-		if (store_delete(r->store, r->topics[topic_of_id(res->topic_id)].name,
-				 res->topic_id, i))
-			r->failed = true;
+	if (res->kind == METADATA_DELETE) {
+		const struct topic *t = &r->topics[topic_of_id(res->topic_id)];
+
+		store_delete_topic(r->store, t->name, res->topic_id, t->partition_cnt);
+	}
 }
 
 static bool is_known(void *ctx, const uint8_t id[16], uint32_t partition)
@@ -193,10 +194,11 @@ static void propose(struct run *r, struct metadata_cmd *cmd)
 		r->failed = true;
 }
 
-static void create(struct run *r, unsigned k, const char *name)
+static void create(struct run *r, unsigned k, const char *name, uint32_t cnt)
 {
-	struct metadata_cmd cmd = { .kind = METADATA_CREATE, .partition_cnt = 1, .mode = 0755 };
+	struct metadata_cmd cmd = { .kind = METADATA_CREATE, .partition_cnt = cnt, .mode = 0755 };
 
+	r->topics[k].partition_cnt = cnt;
 	topic_id(k, cmd.topic_id);
 	snprintf(cmd.name, sizeof(cmd.name), "%s", name);
 	snprintf(r->topics[k].name, sizeof(r->topics[k].name), "%s", name);
@@ -299,11 +301,12 @@ static bool scenario_topics(struct run *r)
 {
 	if (run_open(r))
 		return false;
-	create(r, 0, "a");
+	create(r, 0, "a", 1);
 	fill(r, 0, 0, 20);
-	create(r, 1, "b");
+	create(r, 1, "b", 1);
 	set_mode(r, 1, 0700);
 	fill(r, 1, 0, 4);
+	r->topics[1].partition_cnt = 3;
 	configure(r, 1, "num.partitions=3\nsegment.bytes=2000\n");
 	fill(r, 1, 2, 5);
 	fill(r, 1, 0, 9);
@@ -311,11 +314,33 @@ static bool scenario_topics(struct run *r)
 		run_pump(r);
 	fill(r, 0, 0, 3);
 	delete (r, 0);
-	create(r, 2, "a");
+	create(r, 2, "a", 1);
 	fill(r, 2, 0, 5);
 	delete (r, 1);
 	if (!r->failed)
 		run_pump(r);
+	return run_close(r);
+}
+
+/* A topic is created again while its directories are still being renamed. */
+static bool scenario_wide(struct run *r)
+{
+	struct disk_stat st;
+
+	if (run_open(r))
+		return false;
+	create(r, 0, "a", WIDE);
+	fill(r, 0, 20, 2);
+	fill(r, 0, WIDE - 2, 2);
+	fill(r, 0, WIDE - 1, 2);
+	delete (r, 0);
+	create(r, 1, "a", WIDE);
+	assert_true(r->failed || disk_stat(r->disk, "a-168", &st) != -ENOENT);
+	fill(r, 1, WIDE - 1, 1);
+	create(r, 2, "b", 1);
+	create(r, 3, "c", 1);
+	assert_true(r->failed || disk_stat(r->disk, "a-168", &st));
+	assert_true(r->failed || disk_stat(r->disk, "a-169", &st) != -ENOENT);
 	return run_close(r);
 }
 
@@ -324,7 +349,7 @@ static bool scenario_snapshot(struct run *r)
 {
 	if (run_open(r))
 		return false;
-	create(r, 0, "a");
+	create(r, 0, "a", 1);
 	for (unsigned i = 0; i < 4997; i++)
 		set_mode(r, 0, 0700 + i % 64);
 	if (!r->failed)
@@ -332,7 +357,7 @@ static bool scenario_snapshot(struct run *r)
 	fill(r, 0, 0, 3);
 	simdisk_stop_after(r->sim, r->label);
 	set_mode(r, 0, 0711);
-	create(r, 1, "b");
+	create(r, 1, "b", 1);
 	if (!r->failed)
 		run_pump(r);
 	set_mode(r, 1, 0700);
@@ -413,7 +438,7 @@ static void check_topic(struct run *r, unsigned k, bool power_loss)
 
 	topic_id(k, id);
 	if (!is_known(r, id, 0)) {
-		for (uint32_t i = 0; i < 3 && *t->name; i++) {
+		for (uint32_t i = 0; i < t->partition_cnt; i++) {
 			bool is_there = true;
 
 			assert_int_equal(store_has(r->store, t->name, id, i, &is_there), 0);
@@ -453,7 +478,7 @@ static void recover_and_check(struct run *r, bool power_loss, uint64_t seed)
 	check_metadata(r, power_loss);
 	for (unsigned k = 0; k < TOPICS; k++)
 		check_topic(r, k, power_loss);
-	create(r, 7, "z");
+	create(r, 7, "z", 1);
 	fill(r, 7, 0, 3);
 	assert_false(r->failed);
 	run_pump(r);
@@ -500,21 +525,27 @@ static void test_topics_power_loss(void **state)
 		;
 }
 
-/* Each case of this scenario applies thousands of commands, so `make test` runs every fifth. */
-static uint64_t snapshot_stride(void)
+/* The cases of the following scenarios are slow, so `make test` runs every fifth. */
+static uint64_t stride(void)
 {
 	return getenv("TOPICFS_SHORT") ? 5 : 1;
 }
 
+static void test_wide(void **state)
+{
+	for (uint64_t n = 1; !one(scenario_wide, n, true, n % 2); n += stride())
+		assert_true(n < 5000);
+}
+
 static void test_snapshot_kill(void **state)
 {
-	for (uint64_t n = 1; !one(scenario_snapshot, n, false, false); n += 2 * snapshot_stride())
+	for (uint64_t n = 1; !one(scenario_snapshot, n, false, false); n += 2 * stride())
 		;
 }
 
 static void test_snapshot_power_loss(void **state)
 {
-	for (uint64_t n = 1; !one(scenario_snapshot, n, false, true); n += snapshot_stride())
+	for (uint64_t n = 1; !one(scenario_snapshot, n, false, true); n += stride())
 		;
 }
 
@@ -523,6 +554,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_topics_kill),
 		cmocka_unit_test(test_topics_power_loss),
+		cmocka_unit_test(test_wide),
 		cmocka_unit_test(test_snapshot_kill),
 		cmocka_unit_test(test_snapshot_power_loss),
 	};

@@ -367,7 +367,7 @@ static void test_a_moved_replica_returns_after_a_power_loss(void **state)
 	for (uint32_t i = 0; i < 2; i++)
 		assert_int_equal(store_forget_log(f->s, plog_ok(f, i, &PLOG)), 0);
 	assert_int_equal(store_delete(f->s, "orders", ID, 0), 0);
-	pump(f);
+	tick(f, 1);
 	simdisk_crash(f->sim, 1);
 	bury(f);
 	open_ok(f);
