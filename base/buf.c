@@ -72,18 +72,21 @@ void buf_put_zero(struct buf *b, size_t len)
 
 void buf_printf(struct buf *b, const char *fmt, ...)
 {
+	size_t room = b->err ? 0 : b->cap - b->len;
 	va_list ap;
 	int len;
 
 	va_start(ap, fmt);
-	len = vsnprintf(NULL, 0, fmt, ap);
+	len = vsnprintf(room ? (char *)b->data + b->len : NULL, room, fmt, ap);
 	va_end(ap);
 	ASSERT(len >= 0);
-	if (buf_reserve(b, (size_t)len + 1))
-		return;
-	va_start(ap, fmt);
-	vsnprintf((char *)b->data + b->len, (size_t)len + 1, fmt, ap);
-	va_end(ap);
+	if ((size_t)len >= room) {
+		if (buf_reserve(b, (size_t)len + 1))
+			return;
+		va_start(ap, fmt);
+		vsnprintf((char *)b->data + b->len, (size_t)len + 1, fmt, ap);
+		va_end(ap);
+	}
 	b->len += (size_t)len;
 }
 
