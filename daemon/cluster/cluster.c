@@ -1,5 +1,4 @@
 #include "daemon/cluster/cluster_impl.h"
-#include "daemon/cluster/wire_sparse.h"
 #include "daemon/coordinator/coordinator.h"
 
 #include "base/hash.h"
@@ -362,15 +361,11 @@ static void dispatch(struct cluster *c, struct peer *p, const struct wire_messag
 static void on_message(struct cluster *c, struct peer *p, const struct net_event *e)
 {
 	const struct wire_message *m = &c->in;
-	uint8_t restored[WIRE_SPARSE_MAX];
-	size_t restored_len = wire_sparse_decode(e->data, e->len, restored);
-	const void *data = restored_len ? restored : e->data;
-	size_t len = restored_len ?: e->len;
 
 	p->heard_ms = c->mono_ms;
-	if (!decode(c, p, data, len) || (e->scope && !scope_restrict(c, e->scope, &c->in)))
+	if (!decode(c, p, e->data, e->len) || (e->scope && !scope_restrict(c, e->scope, &c->in)))
 		return;
-	if (compress_defers(c, p, (struct word){ data, len }))
+	if (compress_defers(c, p, (struct word){ (const char *)e->data, e->len }))
 		return;
 	if (m->kind == WIRE_LINKS)
 		links_on_heartbeat(c, p, m);

@@ -1,7 +1,6 @@
 /* Sends the message in cluster.out to a peer, directly or through a relay (cluster_links.c). */
 #include "daemon/cluster/cluster_impl.h"
 #include "daemon/cluster/wire_compressed.h"
-#include "daemon/cluster/wire_sparse.h"
 
 #include "net/frame.h"
 
@@ -31,38 +30,15 @@ bool cluster_has_room(const struct cluster *c, uint32_t node)
 	return !p || records_queued(c, p) < RECORDS_QUEUED_MAX;
 }
 
-/* Only the types that each batch causes are worth the CPU time. */
-static bool may_be_sparse(const struct cluster *c, const struct peer *p, size_t len)
-{
-	uint8_t kind = *c->out.data;
-
-	return len <= WIRE_SPARSE_MAX &&
-	       (kind == WIRE_FETCH || kind == WIRE_RECORDS || kind == WIRE_APPENDED ||
-		kind == WIRE_FORWARDED) &&
-	       p && p->is_met && cluster_peer_version(c, p->node) >= WIRE_SPARSE_SINCE;
-}
-
 /* A lost message is retried by its protocol. */
 static void transmit(struct cluster *c, uint32_t node, const struct iovec *iov, int cnt)
 {
 	struct peer *p = cluster_peer(c, node);
-	uint8_t mem[WIRE_SPARSE_BOUND];
-	struct iovec sparse = { .iov_base = mem };
-	bool has_records;
-	size_t len = 0;
+	size_t len = FRAME_HEAD_LEN;
 
 	for (int i = 0; i < cnt; i++)
 		len += iov[i].iov_len;
-	has_records =
-		wire_plain_kind(c->out.data) == WIRE_RECORDS && FRAME_HEAD_LEN + len > SMALL_LEN;
-	sparse.iov_len = may_be_sparse(c, p, len) ? wire_sparse_encode(iov, cnt, mem) : len;
-	if (sparse.iov_len < len) {
-		iov = &sparse;
-		cnt = 1;
-		len = sparse.iov_len;
-	}
-	len += FRAME_HEAD_LEN;
-	if (p && has_records) {
+	if (p && wire_plain_kind(c->out.data) == WIRE_RECORDS && len > SMALL_LEN) {
 		p->records_len = records_queued(c, p) + len;
 		p->later_len = 0;
 	} else if (p) {

@@ -249,7 +249,6 @@ static void submit_one(struct request *r, struct produce_job *p, uint32_t idx, s
 						    request_token(r), &why);
 	} else {
 		s->upload.codec = (uint8_t)(in->head.attributes & WIRE_COMPRESSION);
-		s->upload.kafka_batch = (struct word){ batch_of(r, part).text, in->head.len };
 		err = transactions_stage(p->job.all, client, &s->upload, in->recs, request_token(r),
 					 &why);
 	}

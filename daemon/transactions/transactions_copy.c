@@ -165,7 +165,7 @@ static bool commit_holds(const struct txn_stage *st)
 /* The number of batches in the chunk that starts with batch `first`. */
 static uint32_t chunk_cnt(const struct txn_lane *l, uint32_t first)
 {
-	uint64_t len = l->batches[first].plain_len;
+	uint64_t len = l->batches[first].len;
 	uint32_t cnt = 1;
 
 	for (; first + cnt < l->cnt && cnt < CHUNK_BATCHES_MAX; cnt++) {
@@ -173,7 +173,7 @@ static uint32_t chunk_cnt(const struct txn_lane *l, uint32_t first)
 
 		if (sb->is_compressed || sb[-1].is_compressed)
 			break;
-		len += sb->plain_len;
+		len += sb->len;
 		/* Sequence numbers are skipped only if corruption has destroyed a STAGE record. */
 		if (len > TXN_BATCH_BYTES ||
 		    sequence_diff(sb->sequence, sb[-1].sequence) != (int32_t)sb[-1].cnt)
@@ -310,26 +310,6 @@ static int search(struct txn_lane *l, int64_t *budget)
 	return 0;
 }
 
-/* Appends the records of a Kafka batch to `out` as entries. */
-static int put_entries(struct buf *out, struct word batch)
-{
-	struct buf headers = { 0 };
-	struct record *recs;
-	struct wire_batch b;
-	const char *why;
-	int r = wire_get_unpacked(batch.text, batch.len, &b, &why);
-
-	if (r)
-		return r;
-	recs = reallocarray(NULL, b.cnt, sizeof(*recs));
-	r = recs ? wire_get_records(&b, &headers, recs) : -ENOMEM;
-	for (uint32_t i = 0; !r && i < b.cnt; i++)
-		txn_record_put(out, &recs[i]);
-	buf_fini(&headers);
-	free(recs);
-	return r;
-}
-
 /* Fills st->chunk with the lane's next batches. It resumes after -EAGAIN. If unreadable batches are
  * skipped, the chunk ends before one. */
 static int read_chunk(struct txn_lane *l, int64_t *budget, struct be_why *why)
@@ -341,12 +321,9 @@ static int read_chunk(struct txn_lane *l, int64_t *budget, struct be_why *why)
 		struct word entries;
 		int r = stage_read(st, sb, &entries, why);
 
-		if (!r && sb->is_kafka)
-			r = put_entries(&st->chunk, entries);
-		else if (!r)
-			buf_put(&st->chunk, entries.text, entries.len);
 		if (r)
 			return r == -EIO && st->skips && st->chunk_cnt ? 0 : r;
+		buf_put(&st->chunk, entries.text, entries.len);
 		*budget -= STAGE_READ_COST + (int64_t)sb->plain_len;
 	}
 	return 0;

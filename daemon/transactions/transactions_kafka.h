@@ -128,17 +128,12 @@ void txn_checked_put(struct buf *b, const struct txn_checked *c);
 /* Borrows from `bytes`. Fails with -EBADMSG. */
 MUST_CHECK int txn_checked_decode(struct word bytes, struct txn_checked *ret);
 
-/* How a staged batch is encoded. The version of its STAGE record is one higher. */
-enum stage_form { FORM_ENTRIES, FORM_COMPRESSED, FORM_KAFKA };
-
 /* One batch on its way into a transaction. Zero-initialize it. */
 struct txn_upload {
 	/* Set by the caller. */
 	struct be_partition *part;
 	uint32_t sequence, cnt;
 	uint8_t codec; /* as for part_append_hinted() */
-	/* The uncompressed Kafka batch with the records, or empty. Borrowed during the call. */
-	struct word kafka_batch;
 	/* The result: a lower bound of the offset that the first record will have. */
 	int64_t offset;
 
@@ -150,7 +145,6 @@ struct txn_upload {
 	int64_t floor; /* the batch is stored at or after this data offset */
 	int64_t at;    /* its data offset; -1: not known */
 	uint64_t hash;
-	enum stage_form form;
 	uint32_t len, expanded_len, ticket;
 	int err;
 };

@@ -301,8 +301,7 @@ void lane_put(struct txn_lane *l, const struct stage_record *r, int64_t at)
 						      .len = r->len,
 						      .plain_len = plain_len,
 						      .codec = r->codec,
-						      .is_compressed = r->form == FORM_COMPRESSED,
-						      .is_kafka = r->form == FORM_KAFKA,
+						      .is_compressed = r->expanded_len,
 						      .is_home = r->data_at < 0 };
 	l->record_cnt += r->cnt;
 	if (r->data_at < 0)
@@ -520,7 +519,6 @@ static int add_batch(struct place *to, struct txn_upload *u, const uint8_t *entr
 				    .sequence = u->sequence,
 				    .cnt = u->cnt,
 				    .len = u->len,
-				    .form = u->form,
 				    .expanded_len = u->expanded_len,
 				    .offset = estimate_offset(to->lane),
 				    .data_at = entries ? -1 : u->at,
@@ -646,17 +644,10 @@ int transactions_stage(struct transactions *all, const struct txn_client *c, str
 
 	for (uint32_t i = 0; i < u->cnt; i++)
 		len += txn_record_len(&recs[i]);
-	/* The producer's encoding is shorter, which saves replication traffic. */
-	if (u->kafka_batch.len && all->host->cluster &&
-	    metadata_has_new_gateways(metalog_state(all->host->meta))) {
-		u->form = FORM_KAFKA;
-		u->expanded_len = (uint32_t)len;
-		buf_put(&entries, u->kafka_batch.text, u->kafka_batch.len);
-	} else if (!buf_reserve(&entries, len)) {
-		for (uint32_t i = 0; i < u->cnt; i++)
-			txn_record_put(&entries, &recs[i]);
-	}
-	r = stage_entries(all, c, u, &entries, token, why);
+	r = buf_reserve(&entries, len);
+	for (uint32_t i = 0; !r && i < u->cnt; i++)
+		txn_record_put(&entries, &recs[i]);
+	r = r ?: stage_entries(all, c, u, &entries, token, why);
 	buf_fini(&entries);
 	return r;
 }
@@ -681,7 +672,6 @@ int transactions_stage_compressed(struct transactions *all, const struct txn_cli
 
 	PRE(u->cnt == batch->cnt);
 	if (part_keeps_compressed(u->part, u->codec)) {
-		u->form = FORM_COMPRESSED;
 		u->expanded_len = expanded_len_of(batch);
 		compressed_put(&entries, batch);
 		r = stage_entries(all, c, u, &entries, token, why);

@@ -20,9 +20,7 @@
  *            u32 partition, u32 sequence, u32 count, i64 estimated offset, i64 offset in the data
  *            log (-1: the entries follow), u32 length and u64 XXH3-64 of the entries. Version 2
  *            is a compressed batch. It has one more field, u32 the length of its records as
- *            entries, and has the output of compressed_put() in place of the entries. Version 3
- *            is like version 2, with an uncompressed Kafka batch as wire_get_unpacked() reads it.
- *            It needs metadata_has_new_gateways().
+ *            entries, and has the output of compressed_put() in place of the entries.
  *   STAGE 0  the decision to commit: u8 version (1), i64 sender, u32 number of STAGE n records,
  *            u8 name length, the name, and for each group: 16 id, i64 the end of its log
  *
@@ -123,8 +121,7 @@ struct stage_record {
 	uint8_t codec;
 	uint8_t id[16];
 	uint32_t partition, sequence, cnt, len;
-	enum stage_form form;
-	uint32_t expanded_len; /* its length as entries; 0 for FORM_ENTRIES */
+	uint32_t expanded_len; /* of a compressed batch, as entries; otherwise 0 */
 	int64_t offset, data_at;
 	uint64_t hash;
 	const uint8_t *entries; /* borrowed; NULL if they are in the data log */
@@ -145,7 +142,7 @@ struct staged_batch {
 	uint32_t sequence, cnt, len;
 	uint32_t plain_len; /* its length as entries, which all limits count */
 	uint8_t codec;
-	bool is_home, is_compressed, is_kafka; /* see enum stage_form */
+	bool is_home, is_compressed;
 };
 
 /* A transaction's staged data for one partition or one group. */

@@ -7,6 +7,7 @@
 #include <errno.h>
 
 #define RECORD_VERSION 1
+#define RECORD_VERSION_COMPRESSED 2
 /* As a base offset, this is a negative verdict (protocol/socket.h) that no gateway sends. */
 #define CHECKED_MAGIC "\200checked"
 #define CHECKED_MAGIC_LEN 8U
@@ -59,7 +60,7 @@ int txn_status_get(struct cursor *c, struct txn_status *ret)
 
 void stage_record_put(struct buf *b, const struct stage_record *r)
 {
-	buf_put_u8(b, (uint8_t)(RECORD_VERSION + r->form));
+	buf_put_u8(b, r->expanded_len ? RECORD_VERSION_COMPRESSED : RECORD_VERSION);
 	buf_put_u8(b, (uint8_t)r->kind);
 	buf_put_u8(b, r->codec);
 	buf_put(b, r->id, 16);
@@ -70,7 +71,7 @@ void stage_record_put(struct buf *b, const struct stage_record *r)
 	buf_put_le64(b, (uint64_t)r->data_at);
 	buf_put_le32(b, r->len);
 	buf_put_le64(b, r->hash);
-	if (r->form != FORM_ENTRIES)
+	if (r->expanded_len)
 		buf_put_le32(b, r->expanded_len);
 }
 
@@ -82,9 +83,8 @@ int stage_record_decode(const void *data, size_t len, struct stage_record *ret)
 
 	cur_init(&c, data, len);
 	version = cur_get_u8(&c);
-	if (version < RECORD_VERSION || version > RECORD_VERSION + FORM_KAFKA)
+	if (version != RECORD_VERSION && version != RECORD_VERSION_COMPRESSED)
 		return c.err ? c.err : -EPROTONOSUPPORT;
-	r.form = (enum stage_form)(version - RECORD_VERSION);
 	r.kind = (enum txn_kind)cur_get_u8(&c);
 	r.codec = cur_get_u8(&c);
 	get_bytes(&c, r.id, 16);
@@ -95,7 +95,7 @@ int stage_record_decode(const void *data, size_t len, struct stage_record *ret)
 	r.data_at = (int64_t)cur_get_le64(&c);
 	r.len = cur_get_le32(&c);
 	r.hash = cur_get_le64(&c);
-	if (r.form != FORM_ENTRIES) {
+	if (version == RECORD_VERSION_COMPRESSED) {
 		r.expanded_len = cur_get_le32(&c);
 		if (!r.expanded_len || r.kind != TXN_RECORDS)
 			return -EBADMSG;

@@ -11,6 +11,6 @@ fuzz_SRC := daemon/config/config.c daemon/cluster/wire.c fusefs/view.c gateway/h
 	gateway/http/filter/filter_match.c gateway/http/filter/filter_parse.c \
 	fusefs/write/schema_text.c net/frame.c daemon/producers/producer.c \
 	daemon/coordinator/hold_message.c daemon/access/user_text.c \
-	daemon/cluster/wire_compressed.c daemon/cluster/wire_sparse.c \
+	daemon/cluster/wire_compressed.c \
 	daemon/transactions/transactions_sequence.c daemon/transactions/transactions_stage_record.c
 fuzz_USES := bucket/core gateway/kafka metadata schema groups store tier

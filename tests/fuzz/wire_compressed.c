@@ -1,9 +1,8 @@
 /*
- * Fuzzes compressed and sparse messages between brokers. The output must stay within its declared
- * length, and any data must survive a round trip, even after the codecs have seen a corrupt frame.
+ * Fuzzes compressed messages between brokers. The output must stay within its declared length, and
+ * any data must survive a round trip, even after the codecs have seen a corrupt frame.
  */
 #include "daemon/cluster/wire_compressed.h"
-#include "daemon/cluster/wire_sparse.h"
 #include "tests/lib/fuzz.h"
 
 #include <errno.h>
@@ -29,17 +28,6 @@ static void check_round_trip(struct codecs *codecs, const uint8_t *data, size_t 
 	buf_fini(&out);
 }
 
-static void check_sparse(uint8_t *data, size_t len)
-{
-	struct iovec iov = { .iov_base = data, .iov_len = MIN(len, (size_t)WIRE_SPARSE_MAX) };
-	uint8_t sparse[WIRE_SPARSE_BOUND], plain[WIRE_SPARSE_MAX];
-	size_t sparse_len = wire_sparse_encode(&iov, len > 0, sparse);
-
-	CHECK(wire_sparse_decode(data, len, plain) <= WIRE_SPARSE_MAX);
-	CHECK(!wire_sparse_decode(sparse, sparse_len - 1, plain));
-	CHECK(fuzz_equal(plain, wire_sparse_decode(sparse, sparse_len, plain), data, iov.iov_len));
-}
-
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 {
 	struct codecs *codecs = codecs_new();
@@ -56,7 +44,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 	CHECK(r || out.len == m.head.len + m.data_len);
 	CHECK(r || *out.data == WIRE_RECORDS || *out.data == WIRE_APPEND);
 	check_round_trip(codecs, copy, MIN(len, (size_t)WIRE_EXPANDED_MAX));
-	check_sparse(copy, len);
 	buf_fini(&out);
 	codecs_free(codecs);
 	free(copy);

@@ -493,20 +493,15 @@ static void a_found_dead_letter_survives_a_power_loss(struct program *p)
 
 /* ---- transaction.version 2 ---- */
 
-static void enable_v2(struct program *p)
-{
-	for (unsigned i = 0; !transact_enable_v2(p, client.broker); i++) {
-		MUST(p, i < 20);
-		program_sleep(p, 1000000);
-	}
-}
-
 /* Leaves no transaction open. */
 static void switch_to_v2(struct program *p)
 {
 	client.is_v2 = true;
 	MUST(p, !transact_finish(&client, false) && client.epoch == 0);
-	enable_v2(p);
+	for (unsigned i = 0; !transact_enable_v2(p, client.broker); i++) {
+		MUST(p, i < 20);
+		program_sleep(p, 1000000);
+	}
 	MUST(p, !transact_finish(&client, false) && client.epoch == 1);
 }
 
@@ -519,24 +514,6 @@ static void an_implicit_begin_survives_a_power_loss(struct program *p)
 	MUST(p, transact_offsets(&client, "g", 0) == ERROR_TRANSACTION_ABORTABLE);
 	MUST(p, transact_finish(&client, true) == ERROR_TRANSACTION_ABORTABLE);
 	MUST(p, !transact_finish(&client, false) && record_cnt(p) == 0);
-}
-
-/* An older coordinator could not read the Kafka encoding. */
-static void a_transaction_survives_a_change_of_its_encoding(struct program *p)
-{
-	const struct txn_lane *l;
-
-	stage(0, 0);
-	enable_v2(p);
-	stage(1, 0);
-	stage(2, LARGE_KEY_LEN);
-	l = txn_find(coordinator(), client.id)->producer->stage->lanes[0];
-	MUST(p, !l->batches[0].is_kafka && l->batches[1].is_kafka && l->batches[2].is_kafka);
-	MUST(p, l->stage->bytes == 3ULL * l->batches[0].len + LARGE_KEY_LEN);
-	transact_disconnect(&client);
-	rules_restart(p, client.broker->idx, true);
-	TRANSACT_RETRY(&client, transact_finish(&client, true));
-	UNTIL(p, record_cnt(p) == 3);
 }
 
 static void the_last_epoch_is_followed_by_a_new_producer_id(struct program *p)
@@ -571,7 +548,6 @@ static const struct script all[] = {
 	RULE(a_found_batch_survives_a_power_loss, 5),
 	RULE(a_found_part_of_an_intent_survives_a_power_loss, 5),
 	RULE(a_found_dead_letter_survives_a_power_loss, 5),
-	RULE(a_transaction_survives_a_change_of_its_encoding, 3),
 	RULE(an_implicit_begin_survives_a_power_loss, 1),
 	RULE(the_last_epoch_is_followed_by_a_new_producer_id, 1),
 	RULE(the_last_epoch_is_followed_by_a_new_producer_id, 3),
