@@ -6,6 +6,7 @@
 
 #include "base/identity.h"
 #include "base/log.h"
+#include "fusefs/write/lost_writes.h"
 
 #include <errno.h>
 #include <stdarg.h>
@@ -335,6 +336,11 @@ static void done_sync(struct fs *fs, struct parked *p, int err, const struct be_
 	if (p->h->ops->synced)
 		p->h->ops->synced(p->h, p->err);
 	relay_put_answers(fs, p->h);
+	if (!p->err && p->checks_losses) {
+		p->req = req;
+		lost_writes_check(p);
+		return;
+	}
 	if (p->err)
 		fs_refuse_handle(req, p->err, p->h, "%s%s",
 				 is_part ? "only some partitions stored their records: " : "",

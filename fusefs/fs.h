@@ -182,6 +182,7 @@ struct handle {
 	bool is_allowed_by_rule;    /* permission.h */
 	uint32_t access_generation; /* that of the mount when the permission was last checked */
 	uint32_t uid;
+	uint32_t loss_cnt; /* parts_loss_cnt() at the open or the last fsync */
 	struct list link;  /* fs->handles */
 	struct node *node; /* held; NULL for what has an id of its own */
 
@@ -264,6 +265,7 @@ struct parked {
 	uint32_t relay_place;
 	struct limiter_waiter turn; /* PARK_REDO: throttle.h */
 	bool is_write;
+	bool checks_losses; /* PARK_SYNC: lost_writes_check() follows */
 	/* Owned. PARK_REDO: NULL where it has been done again; PARK_CHANGE, PARK_OPEN: it is to be
 	 * where the groups have moved to another broker meanwhile. */
 	struct message *message;

@@ -34,6 +34,7 @@ int handle_new(struct fs *fs, const struct where *w, int flags, uint64_t fh, str
 	h->can_read = (flags & O_ACCMODE) != O_WRONLY;
 	h->can_write = (flags & O_ACCMODE) != O_RDONLY;
 	h->is_guests = fs_is_guest(fs);
+	h->loss_cnt = parts_loss_cnt(fs->parts);
 	list_init(&h->link);
 	list_init(&h->parked);
 	list_init(&h->poll_wait.link);

@@ -495,6 +495,8 @@ void part_fini(struct be_partition *p)
 	part_far_free(p);
 	part_once_forget(p);
 	part_tier_free(p);
+	free(p->receipts);
+	p->receipts = NULL;
 }
 
 void part_leave_log(struct be_partition *p)

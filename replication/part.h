@@ -142,6 +142,9 @@ struct be_partition {
 	int64_t first_offset;	      /* of the records appended in this run */
 	struct sequences *sequences;  /* owned; NULL until the first numbered append as leader */
 
+	/* Owned; NULL until this mount has acknowledged an append (part_receipts.h). */
+	struct part_receipts *receipts;
+
 	/* For the mount: parked reads and poll handles that wait for new records, and the group
 	 * streams that are assigned this partition. */
 	struct list waiting, feeds;
@@ -518,6 +521,13 @@ MUST_CHECK int part_wait(struct be_partition *p, enum part_until until, struct c
 /* The same for the broker's own records, which the sync latency metric does not include. */
 MUST_CHECK int part_wait_internal(struct be_partition *p, enum part_until until,
 				  struct completion *token);
+/* Call this after a sync. It has the leader check the receipts of earlier epochs, if there are any.
+ * Returns like part_wait(). See part_receipts.h. */
+MUST_CHECK int part_verify_receipts(struct be_partition *p, struct completion *token);
+/* The number of losses that such checks have found in all partitions. */
+uint32_t parts_loss_cnt(const struct parts *all);
+/* Whether a loss was found in this partition since parts_loss_cnt() returned loss_cnt. */
+bool part_has_loss_since(const struct be_partition *p, uint32_t loss_cnt);
 
 /* Convert between offsets and positions. view.end maps to end_pos, and a compacted offset maps to
  * the position of the next record. These calls and the ones below fail with -ENODATA past the end,

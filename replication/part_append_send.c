@@ -5,6 +5,7 @@
 #include "replication/part_replica.h"
 
 #include "base/assert.h"
+#include "replication/part_receipts.h"
 #include "store/sequences.h"
 
 #include <errno.h>
@@ -70,6 +71,18 @@ static void remember(struct part_replica *pr, const struct pending_append *s)
 	pr->answers[i].done = s->done;
 }
 
+/* Call this for an acknowledged append that will not be sent again. */
+static void update_receipts(struct part_replica *pr, const struct pending_append *s)
+{
+	const struct word data = { (const char *)s->data.data, s->data.len };
+
+	if (!s->head.cnt && data.len)
+		receipts_on_verified(pr->part, data, s->done.timestamp_ms > 0);
+	else if (s->head.cnt && s->head.term < 0 && s->head.until != PART_STABLE &&
+		 s->done.offset >= 0)
+		receipts_add(pr->part, s->head.epoch, s->done.offset + s->head.cnt);
+}
+
 /* Otherwise the next append would become the oldest, and the leader would accept the gap. */
 static void cancel_later(struct part_replica *pr, const struct pending_append *failed)
 {
@@ -89,8 +102,10 @@ static void finish(struct part_replica *pr, struct pending_append *s, int err,
 	if (err && s->head.origin == APPEND_COMMIT)
 		cancel_later(pr, s);
 	list_remove(&s->link);
-	if (!err)
+	if (!err) {
 		remember(pr, s);
+		update_receipts(pr, s);
+	}
 	LIST_FOREACH(pos, &s->waiters)
 		part_complete(all, LIST_ENTRY(pos, struct waiter, link)->token, err, why);
 	pending_free(pr, s);
@@ -309,8 +324,10 @@ static int wait_for(struct part_replica *pr, struct pending_append *s, enum part
 		pr->done_end = s->end;
 		remember(pr, s);
 		/* A committed append needs no retry, so it can be freed. */
-		if (until >= PART_COMMITTED && list_is_empty(&s->waiters))
+		if (until >= PART_COMMITTED && list_is_empty(&s->waiters)) {
+			update_receipts(pr, s);
 			pending_free(pr, s);
+		}
 		return 0;
 	}
 	w = malloc(sizeof(*w));
@@ -366,6 +383,25 @@ int part_send_wait(struct be_partition *p, enum part_until until, struct complet
 	if (until == PART_STABLE && s->end >= 0)
 		part_replica_want_stable(pr, s->end);
 	return wait_for(pr, s, until, token);
+}
+
+int part_verify_receipts(struct be_partition *p, struct completion *token)
+{
+	const struct word receipts = receipts_to_verify(p, part_leader_epoch(p));
+	struct be_why why = { 0 };
+	struct part_appended done;
+	struct pending_append *s;
+	int r;
+
+	if (!receipts.len)
+		return 0;
+	s = pending_new(p, 0, false);
+	if (!s)
+		return -ENOMEM;
+	s->head.until = PART_STABLE;
+	buf_put(&s->data, receipts.text, receipts.len);
+	r = begin(p->replica, s, &done, &why);
+	return r ? r : wait_for(p->replica, s, PART_STABLE, token);
 }
 
 /* ---- Retries and responses ---- */

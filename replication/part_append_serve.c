@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/log.h"
+#include "replication/part_receipts.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -230,6 +231,10 @@ int part_lead_take(struct part_replica *pr, const struct append_head *h, const v
 	r = part_once_look(pr->part, h, &stored, why);
 	if (!r && stored.cnt < h->cnt)
 		r = store(pr, h, data, len, &stored, ret, why);
+	if (!r && !h->cnt && len) {
+		ret->timestamp_ms = receipts_count_lost(pr->part, (struct word){ data, len });
+		r = (int)MIN(ret->timestamp_ms, 0);
+	}
 	if (r)
 		return r;
 	*ret_end = h->cnt && stored.cnt == h->cnt ? stored.end : pr->part->log->next_offset;

@@ -100,6 +100,7 @@ struct parts {
 	int64_t sender;		/* sender ID of this run; see replication/core/senders.h */
 	struct part_sent again; /* if set, the sender and sequence of the next append */
 	int32_t term;		/* owner term if `again` is a resumable producer's; otherwise -1 */
+	uint32_t loss_cnt;	/* for part_receipts.c */
 	unsigned waiting_cnt;	/* writers that wait for other brokers */
 	struct list trimmings;	/* for part_trim.c */
 	/* For part_append_serve.c. Leadership confirmations are numbered from 1. */

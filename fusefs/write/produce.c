@@ -390,6 +390,7 @@ static void write_and_wait(struct fs *fs, fuse_req_t req, struct handle *h, cons
 	p->size = len;
 	p->is_write = is_write;
 	p->until = until;
+	p->checks_losses = !is_write && until == PART_STABLE && !h->transaction && shares(h);
 	if (h->ops->produces && shares(h))
 		keep_old(producer_of(h));
 	/* An fsync that stores nothing has nothing to take back. */

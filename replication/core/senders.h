@@ -60,9 +60,10 @@ struct append_answer {
 	/* 0, -EAGAIN if this is not the leader, or -ERANGE if earlier records are missing. Any
 	 * other error is a rejection, and nothing was stored. */
 	int32_t err;
-	int64_t offset, timestamp_ms; /* of the first record; if cnt was 0, offset is the log end */
-	bool is_stamped;	      /* all records got that timestamp */
-	char sentence[256];	      /* the error message, or "" */
+	/* Of the first record. If cnt was 0: the log end, and receipts_count_lost(). */
+	int64_t offset, timestamp_ms;
+	bool is_stamped;    /* all records got that timestamp */
+	char sentence[256]; /* the error message, or "" */
 };
 
 #endif

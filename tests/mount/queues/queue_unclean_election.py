@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # After the election of an out-of-sync replica, a queue forgets its acknowledgments of the lost
 # records, and delivers the new records at those offsets. A resumed member forgets its position.
+# Each open file reports the loss at its next fsync.
 from queues import *
 from three import *
 
@@ -51,5 +52,10 @@ with Cluster("--set", "broker.session.timeout.ms=2000") as cluster:
             while NEW[-1] not in got:
                 got += [record["value"] for record in w.read()]
         assert_eq(wanted, got, name)
+    for fd in [os.open(third.path(f"topics/t/{name}"), os.O_WRONLY) for name in ("0", "all")]:
+        assert_errno("EIO", os.fsync, fd)
+        os.fsync(fd)
+        os.close(fd)
+    assert b"has lost records in a failover" in third.read("errors")
     third.reload()
     assert_eq(b"0\n", os.read(stream, 2))

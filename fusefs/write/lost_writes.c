@@ -1,0 +1,62 @@
+#include "fusefs/write/lost_writes.h"
+
+#include <errno.h>
+
+/* The file's idx-th partition, or NULL after the last one. */
+static struct be_partition *part_at(const struct handle *h, uint32_t idx)
+{
+	if (h->part)
+		return idx ? NULL : h->part;
+	return idx < h->topic->part_cnt ? h->topic->parts[idx] : NULL;
+}
+
+static void reply(struct fs *fs, fuse_req_t req, struct handle *h)
+{
+	const struct be_partition *part;
+	uint32_t idx = 0;
+
+	while ((part = part_at(h, idx)) && !part_has_loss_since(part, h->loss_cnt))
+		idx++;
+	h->loss_cnt = parts_loss_cnt(fs->parts);
+	if (part)
+		fs_refuse_handle(req, -EIO, h,
+				 "partition %u has lost records in a failover; writes since the "
+				 "last successful fsync may be missing",
+				 part->number);
+	else
+		fuse_reply_err(req, 0);
+}
+
+static void on_verified(struct completion *token, int err, const struct be_why *why)
+{
+	struct parked *p = CONTAINER_OF(token, struct parked, done);
+	fuse_req_t req = p->req;
+
+	p->err = p->err ?: err;
+	if (--p->pending)
+		return;
+	p->req = NULL;
+	if (p->err)
+		fs_refuse_handle(req, p->err, p->h,
+				 "it is unknown whether earlier writes have survived a failover");
+	else
+		reply(p->fs, req, p->h);
+	unpark(p->fs, p);
+}
+
+void lost_writes_check(struct parked *p)
+{
+	struct be_partition *part;
+
+	p->done.done = on_verified;
+	p->pending = 1;
+	for (uint32_t i = 0; (part = part_at(p->h, i)); i++) {
+		int r = part_verify_receipts(part, &p->done);
+
+		if (r == -EINPROGRESS)
+			p->pending++;
+		else if (r)
+			p->err = r;
+	}
+	on_verified(&p->done, 0, NULL);
+}
