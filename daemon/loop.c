@@ -610,7 +610,6 @@ static int serve(struct server *s)
 				   .next_request = next_request,
 				   .has_finished = has_finished,
 				   .read_sockets = read_sockets,
-				   .is_timed = true,
 				   .ctx = s };
 	broker_clock(&s->broker);
 	round_tick(&s->round);

@@ -38,7 +38,7 @@ static void end_timing(struct round *r, bool had_requests)
 {
 	uint64_t per_us = r->broker->host.parts->clock.per_us, ticks = r->step_began - r->began;
 
-	if (!r->is_timed || !per_us || (!had_requests && ticks < IDLE_US * per_us))
+	if (!per_us || (!had_requests && ticks < IDLE_US * per_us))
 		return;
 	histogram_put(&r->broker->rounds, (int64_t)(ticks / per_us));
 	if (ticks > SLOW_US * per_us)

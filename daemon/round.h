@@ -25,10 +25,7 @@ struct round {
 	bool has_kafka_work;  /* a Kafka request may have started work after cluster_step() */
 	int64_t hand_over_ms; /* when round_hand_over() stops waiting; 0: it was not called */
 
-	/* Whether rounds are measured. A simulation must not depend on the real clock. */
-	bool is_timed;
-	/* In stopwatch ticks: the starts of this round and its current step, and its longest step.
-	 */
+	/* In stopwatch ticks: when this round and its current step began, and its longest step. */
 	uint64_t began, step_began, longest;
 	const char *longest_name;
 };

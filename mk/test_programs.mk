@@ -20,7 +20,7 @@ $(eval $(call test_rule,daemon, \
 $(call bin,$(cluster_TESTS)): $(call obj,tests/sim/lib/simmount.c $(simcluster_SRC))
 $(call bin,$(simprograms_TESTS)): $(call obj,$(simprograms_SRC))
 $(call bin,$(simprograms_TESTS)): private LDFLAGS += $(addprefix -Wl$(comma)--wrap=, \
-	log_event wire_newest wire_since wire_find_link metadata_cmd_decode)
+	log_event wire_newest wire_since wire_find_link metadata_cmd_decode stopwatch_ticks)
 $(B)/tests/sim/model_plog: $(call obj,$(model_SRC))
 $(B)/tests/sim/model_groups: $(call obj,$(simgroup_SRC))
 $(B)/tests/sim/model_replica: $(call obj,$(replica_SRC))

@@ -247,6 +247,22 @@ static void play_one(uint64_t seed, struct buf *ret_history)
 	free(c);
 }
 
+static void check_same(uint64_t seed, const struct buf *a, const struct buf *b)
+{
+	const size_t context = 600;
+	size_t pos = 0;
+
+	while (pos < a->len && pos < b->len && a->data[pos] == b->data[pos])
+		pos++;
+	if (pos == a->len && pos == b->len)
+		return;
+	pos -= MIN(pos, context);
+	fprintf(stderr, "seed %llu: the second run has another history\n%.*s\n----\n%.*s\n",
+		(unsigned long long)seed, (int)MIN(a->len - pos, 2 * context), a->data + pos,
+		(int)MIN(b->len - pos, 2 * context), b->data + pos);
+	abort();
+}
+
 static void run_seed(uint64_t seed)
 {
 	struct buf history, again;
@@ -254,11 +270,7 @@ static void run_seed(uint64_t seed)
 	play_one(seed, &history);
 	if (seed % AGAIN_EACH == 1 && !prints) {
 		play_one(seed, &again);
-		if (history.len != again.len || memcmp(history.data, again.data, again.len) != 0) {
-			printf("seed %llu: another history at the second time\n",
-			       (unsigned long long)seed);
-			abort();
-		}
+		check_same(seed, &history, &again);
 		buf_fini(&again);
 	}
 	buf_fini(&history);
