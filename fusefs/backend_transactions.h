@@ -87,6 +87,8 @@ struct transaction_backend {
 	 * the owner gets an error. */
 	int (*abort)(void *ctx, struct be_transaction *t, const struct be_caller *c, bool by_other,
 		     struct be_why *why);
+	/* Confirms that this broker still coordinates t. Returns 0 or -EINPROGRESS on success. */
+	int (*confirm)(void *ctx, struct be_transaction *t, struct completion *token);
 	/* prepare() validates the commit, and may return -EAGAIN like offsets(). commit() performs
 	 * it and returns 0 or -EINPROGRESS. Any other result leaves the transaction unchanged. */
 	int (*prepare)(void *ctx, struct be_transaction *s, struct be_commit *ret,

@@ -627,6 +627,17 @@ static int abort_it(void *ctx, struct be_transaction *t, const struct be_caller 
 	return 0;
 }
 
+/* A deposed coordinator cannot replicate a record. */
+static int confirm(void *ctx, struct be_transaction *t, struct completion *token)
+{
+	struct transactions *all = txn_shard_of(t);
+	struct txn_id *id = t->session ? txn_session_of(t)->id : txn_id_of(t);
+
+	if (!all->host->cluster || !id || id->be.deleted)
+		return 0;
+	return txn_write_id(all, id, false) ? -EHOSTUNREACH : txn_wait_durable(all, token);
+}
+
 void transactions_backend(struct transaction_backend *ret)
 {
 	ret->find = find;
@@ -636,6 +647,7 @@ void transactions_backend(struct transaction_backend *ret)
 	ret->create = create;
 	ret->delete = remove_id;
 	ret->sync = sync_id;
+	ret->confirm = confirm;
 	ret->open = open_file;
 	ret->resume = resume_session;
 	ret->wait = wait_for_commit;

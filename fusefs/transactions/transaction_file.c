@@ -314,6 +314,24 @@ static void commit(fuse_req_t req, fuse_ino_t ino, struct handle *h, size_t len)
 		fs_on_done(fs, token, r, &why);
 }
 
+/* The session may have moved to a new coordinator, where its transaction is still open. */
+static void confirm_abort(struct fs *fs, fuse_req_t req, struct handle *h,
+			  const struct file_write *wr)
+{
+	static const struct be_why unknown = { .text = "the coordinator cannot confirm the abort" };
+	struct parked *p = park(fs, req, PARK_CHANGE, h);
+	int r;
+
+	if (!p)
+		return;
+	p->is_write = true;
+	p->size = wr->len;
+	p->nodeid = wr->ino;
+	r = fs->transactions->confirm(fs->transactions->ctx, h->transaction, &p->done);
+	if (r != -EINPROGRESS)
+		fs_on_done(fs, &p->done, r, &unknown);
+}
+
 static void command(struct fs *fs, fuse_req_t req, struct handle *h, const struct file_write *wr)
 {
 	struct be_why why = { 0 };
@@ -357,7 +375,10 @@ static void command(struct fs *fs, fuse_req_t req, struct handle *h, const struc
 		h->is_resumed = false;
 	}
 	transaction_file_put(fs, h, NULL, 0);
-	reply(req, h, wr->len, r, &why);
+	if (!r && !transaction_file_is_owner(h))
+		confirm_abort(fs, req, h, wr);
+	else
+		reply(req, h, wr->len, r, &why);
 }
 
 int transaction_file_text(struct fs *fs, const struct where *w, struct buf *out)

@@ -491,6 +491,18 @@ static void a_found_dead_letter_survives_a_power_loss(struct program *p)
 	lose_found_record(p, reject_first);
 }
 
+/* ---- A coordinator that is cut off ---- */
+
+static void a_deposed_coordinator_confirms_no_abort(struct program *p)
+{
+	MUST(p, !change_id(p, false));
+	MUST(p, !program_open_at(p, client.broker, NODE_TRANSACTIONS, "x/control", O_WRONLY));
+	MUST(p, !program_write(p, "abort", 5));
+	script_isolate(p->c, client.broker->idx, true);
+	MUST(p, program_write(p, "abort", 5) == -EHOSTUNREACH);
+	script_isolate(p->c, client.broker->idx, false);
+}
+
 /* ---- transaction.version 2 ---- */
 
 /* Leaves no transaction open. */
@@ -548,6 +560,7 @@ static const struct script all[] = {
 	RULE(a_found_batch_survives_a_power_loss, 5),
 	RULE(a_found_part_of_an_intent_survives_a_power_loss, 5),
 	RULE(a_found_dead_letter_survives_a_power_loss, 5),
+	RULE(a_deposed_coordinator_confirms_no_abort, 3),
 	RULE(an_implicit_begin_survives_a_power_loss, 1),
 	RULE(the_last_epoch_is_followed_by_a_new_producer_id, 1),
 	RULE(the_last_epoch_is_followed_by_a_new_producer_id, 3),
