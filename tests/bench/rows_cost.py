@@ -18,7 +18,9 @@ from sides import Mount
 CODECS = ("gzip", "snappy", "lz4", "zstd")
 BULK = {"small": "100 B", "plain": "1 KB", **{codec: f"1 KB, {codec}" for codec in CODECS}}
 SECURE_BULK = ("small", "plain", "lz4", "zstd")
-SECONDS, JVM_WARM_UP_PASSES = 0.7, 2
+# The length of a pass, by the number of brokers. Longer passes warm up the JVM better.
+SECONDS = {1: 2, 3: 0.7}
+JVM_WARM_UP_PASSES = 2
 # A Kafka batch has its length at this position, and its records after the header.
 LENGTH_AT, HEADER_LEN = 8, 61
 # The options of the client's workload "fill", by title.
@@ -77,7 +79,7 @@ def measure(bench, preexec, kind, size, is_secure):
     with kind(bench, preexec, size, certificates(bench) if is_secure else None) as server:
         # Bytes do not depend on the JVM's state, so measuring them first adds to the warm-up.
         run = stored_bytes(server, client) if size > 1 and not is_secure else {}
-        run |= medians([server.franz_go(client, SECONDS, workloads)
+        run |= medians([server.franz_go(client, SECONDS[size], workloads)
                         for _ in range(pass_cnt)][-measured_cnt:])
         run["rss"] = resident_kib(server)
         if size == 1 and not is_secure:
