@@ -72,7 +72,6 @@ class Load:
         self.logs = {}
         self.unreliable = set()
         self.unreliable_offsets = set()
-        self.unfenced_ends = {}
 
     def __enter__(self):
         return self
@@ -110,12 +109,6 @@ class Load:
         self.unreliable_offsets |= {e[1] for c in self.clients
                                     if c.name == writer or c.role == "idempotent"
                                     for e in c.events()}
-
-    def end_unfenced_fetches(self):
-        """Call it after the last gateway of release 29e0ce5 has stopped. Those gateways ignore the
-        leader epoch of a fetch, so the running consumers may have jumped to an epoch's start."""
-        ends = {where: len(log) for where, log in self.read_logs(self.mount).items()}
-        self.unfenced_ends = dict.fromkeys(self.of("assigned", "member"), ends)
 
     def add_consumer(self):
         """Starts another consumer, which must read all records from the start."""
@@ -271,22 +264,19 @@ class Load:
         rewinds = 0
         seen = {role: collections.defaultdict(set) for role in ("assigned", "member")}
         for client in self.of(*seen):
-            expected, unfenced_ends = {}, self.unfenced_ends.get(client, {})
+            expected = {}
             for event in client.events():
                 if event[0] == "assigned":
                     expected = {}
                     continue
                 where, offset = (event[1], int(event[2])), int(event[3])
                 assert_eq(self.logs[where][offset:offset + 1], event[4:5], f"{where}@{offset}")
-                wanted = expected.get(where, offset)
-                starts_epoch = offset > 0 and epochs.get((*where, offset - 1), event[5]) != event[5]
-                if starts_epoch and offset < wanted:
+                if 0 < offset < expected.get(where, 0) and epochs[*where, offset - 1] != event[5]:
                     rewinds += 1
-                elif starts_epoch and wanted < offset < unfenced_ends.get(where, 0):
-                    print(f"{client.name} jumped from {where}@{wanted} to {offset}", flush=True)
-                    seen[client.role][where].update(range(wanted, offset))
                 else:
-                    assert_eq(wanted, offset, f"{client.name} in {where}, {starts_epoch=}")
+                    before = epochs.get((*where, offset - 1))
+                    assert_eq(expected.get(where, offset), offset,
+                              f"{client.name} in {where}, leader epoch {event[5]} after {before}")
                 expected[where] = offset + 1
                 seen[client.role][where].add(offset)
         for role, offsets in seen.items():

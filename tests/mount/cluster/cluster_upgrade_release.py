@@ -80,7 +80,6 @@ with cluster, mount, contextlib.ExitStack() as stack:
     for each in cluster:
         gateways[each].kill()
         start_gateway(each, TOPICFS)
-    load.end_unfenced_fetches()
     load.add_consumer()
     settle()
     assert_eq([(0, 2), (0, 32), (OUT_OF_ORDER, -1)],
