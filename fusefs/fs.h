@@ -509,6 +509,9 @@ void fs_redo_begun(fuse_req_t req, int (*bring)(void *ctx, struct completion *to
 /* For who tells the end of a partition: whether the request is done again when it is sure (part.h).
  * Nothing has changed yet. */
 bool fs_makes_sure(fuse_req_t req, const struct where *w);
+/* Like fs_makes_sure(), before a group's reader gets EAGAIN. It waits only for online partitions,
+ * so that the reader can continue with those. */
+bool fs_awaits_topic(fuse_req_t req, const char *name);
 void redo_on_done(struct fs *fs, struct parked *p);
 /* The same for a request that has waited for the limiter. */
 void redo_on_turn(struct fs *fs, struct parked *p, bool has_turn);

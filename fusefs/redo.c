@@ -4,6 +4,7 @@
  * released without a reply, and the copy is processed again when the token completes. No operation
  * therefore needs a way to resume in the middle.
  */
+#include "fusefs/backend_topics.h"
 #include "fusefs/fs.h"
 
 #include <errno.h>
@@ -204,19 +205,33 @@ static bool is_status(enum node_kind kind)
 	       kind == NODE_GROUP_KAFKA;
 }
 
-bool fs_makes_sure(fuse_req_t req, const struct where *w)
+static bool awaits_barrier(fuse_req_t req, const struct be_topic *topic, bool only_online)
 {
 	struct fs *fs = fs_of(req);
-	struct ends e = { .parts = fs->parts, .is_status = is_status(w->kind) };
+	struct ends e = { .parts = fs->parts, .topic = topic, .is_status = only_online };
 
-	if (fs->is_sure || !has_ends(w, &e.topic) ||
-	    parts_are_sure(fs->parts, e.topic, e.is_status))
+	if (fs->is_sure || parts_are_sure(fs->parts, e.topic, e.is_status))
 		return false;
 	/* The retry skips the read barrier, so it waits only for records that are here now. */
 	fs->is_sure = true;
 	fs_redo_after(req, wait_barrier, &e);
 	fs->is_sure = false;
 	return true;
+}
+
+bool fs_makes_sure(fuse_req_t req, const struct where *w)
+{
+	const struct be_topic *topic;
+
+	return has_ends(w, &topic) && awaits_barrier(req, topic, is_status(w->kind));
+}
+
+bool fs_awaits_topic(fuse_req_t req, const char *name)
+{
+	const struct fs *fs = fs_of(req);
+	const struct be_topic *topic = fs->topics->find(fs->topics->ctx, name);
+
+	return topic && awaits_barrier(req, topic, true);
 }
 
 void redo_on_done(struct fs *fs, struct parked *p)

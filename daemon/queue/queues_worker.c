@@ -611,6 +611,11 @@ static int reclaim(void *ctx, struct be_worker *w, const void *data, size_t len)
 	return 0;
 }
 
+static const char *topic_of(void *ctx, const struct be_worker *w)
+{
+	return w->request.topic;
+}
+
 void queue_workers_backend(struct queue_backend *ret)
 {
 	ret->open = open_stream;
@@ -622,6 +627,7 @@ void queue_workers_backend(struct queue_backend *ret)
 	ret->confirm = confirm;
 	ret->wait = set_wait;
 	ret->poll = poll_worker;
+	ret->topic = topic_of;
 	ret->save = save;
 	ret->reclaim = reclaim;
 }

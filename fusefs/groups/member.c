@@ -6,18 +6,25 @@
 #include "base/log.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
+
+const char *member_topic(const struct handle *h, char ret[NODE_NAME_MAX + 1])
+{
+	snprintf(ret, NODE_NAME_MAX + 1, "%.*s", (int)view_stem_len(h->name, h->view.format),
+		 h->name);
+	return ret;
+}
 
 static int member_open(struct fs *fs, struct handle *h, const struct where *w, struct be_caller *c,
 		       struct be_why *why)
 {
 	char topic[NODE_NAME_MAX + 1];
-	size_t len = view_stem_len(h->name, h->view.format);
 	struct member_opening o;
 	int r;
 
-	snprintf(topic, sizeof(topic), "%.*s", (int)len, h->name);
+	member_topic(h, topic);
 	member_begin_open(fs, h, &o);
 	member_set_caller(fs, h, c);
 	h->mode = READ_MEMBER;
@@ -561,7 +568,10 @@ static void member_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t 
 		return;
 	}
 	if (r == -ENOMSG || r == -EINPROGRESS) {
-		consume_wait(fs, req, h, size, off, flags, p);
+		char topic[NODE_NAME_MAX + 1];
+
+		if (p || !(flags & O_NONBLOCK) || !fs_awaits_topic(req, member_topic(h, topic)))
+			consume_wait(fs, req, h, size, off, flags, p);
 		return;
 	}
 	/* It may have joined anew. */

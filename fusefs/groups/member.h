@@ -104,6 +104,8 @@ void member_leave(struct fs *fs, struct handle *h);
 /* As file_ops.drain: at shutdown, the member leaves while the other brokers can still be notified.
  */
 int member_drain(struct fs *fs, struct handle *h, struct be_why *why);
+/* The name of the topic that a stream reads. Returns ret. */
+const char *member_topic(const struct handle *h, char ret[NODE_NAME_MAX + 1]);
 /* Tells the broker what it was not told yet of what has been dealt with. */
 void member_flush(struct fs *fs);
 /* A read of a member's file was answered; was interrupted while it waited. */

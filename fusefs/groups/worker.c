@@ -99,8 +99,7 @@ static int join(struct fs *fs, struct handle *h, struct be_caller c, const char 
 	void *ctx = fs->groups->ctx;
 	int r = -ENOENT;
 
-	snprintf(topic, sizeof(topic), "%.*s", (int)view_stem_len(h->name, h->view.format),
-		 h->name);
+	member_topic(h, topic);
 	c.node = guest_node(fs);
 	if (*id)
 		r = fs->groups->member_resume(ctx, h->group, id, topic, &c, h, &h->member);
@@ -350,7 +349,10 @@ static void worker_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t 
 
 		fs->be.queues->wait(fs->groups->ctx, f->worker, r == -EBUSY ? BE_WAIT_NONE : how);
 		/* Even a non-blocking read waits for the disk and for replication. */
-		consume_wait(fs, req, h, size, off, r == -ENOMSG ? flags : flags & ~O_NONBLOCK, p);
+		if (p || blocks || r == -EBUSY ||
+		    !fs_awaits_topic(req, fs->be.queues->topic(fs->groups->ctx, f->worker)))
+			consume_wait(fs, req, h, size, off,
+				     r == -ENOMSG ? flags : flags & ~O_NONBLOCK, p);
 	} else {
 		r = r ? r : reply(fs, req, h, len, pos, p);
 		if (r)

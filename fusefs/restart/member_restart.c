@@ -299,11 +299,10 @@ int member_resume(struct fs *fs, struct handle *h, const struct relay_file *save
 		  const struct be_caller *c)
 {
 	char topic[NODE_NAME_MAX + 1];
-	size_t len = view_stem_len(h->name, h->view.format);
 	struct buf b;
 	int r;
 
-	snprintf(topic, sizeof(topic), "%.*s", (int)len, h->name);
+	member_topic(h, topic);
 	h->is_resumed = true;
 	h->frontier = saved->frontier;
 	h->priv = calloc(1, sizeof(struct stream));

@@ -1,0 +1,83 @@
+/* Checks that a non-blocking read of a group finds a record as soon as it is acknowledged. */
+#include "tests/sim/rules/simrules.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+
+#define RECORD_CNT 20
+
+/* Makes the broker the partition's leader. Returns its mount. */
+static struct fleet_broker *lead(struct program *p, unsigned idx)
+{
+	char line[64];
+
+	snprintf(line, sizeof(line), "reassign in 0 %u,%u,%u\n", idx + 1, (idx + 1) % 3 + 1,
+		 (idx + 2) % 3 + 1);
+	MUST(p, !program_administer(p, "control", line));
+	program_sleep(p, SETTLE_US);
+	MUST(p, !program_administer(p, "control", "elect in\n"));
+	program_sleep(p, SETTLE_US);
+	return &p->c->fleet.v[idx];
+}
+
+/* The writer uses the leader's mount, and the reader that of the coordinator, which follows. */
+static void write_and_read(struct program *p, const char *path, const char *request)
+{
+	unsigned coordinator = script_coordinator(p->c);
+	struct fleet_broker *reader = &p->c->fleet.v[coordinator];
+	struct fleet_broker *writer = lead(p, (coordinator + 1) % p->c->cnt);
+	struct open_file in, out;
+
+	MUST(p, !program_open(p, writer, "in", "0", O_WRONLY));
+	out = program_put_aside(p);
+	MUST(p, !program_open_at(p, reader, NODE_GROUPS, path,
+				 (request ? O_RDWR : O_RDONLY) | O_NONBLOCK));
+	MUST(p, !request || !program_write(p, request, strlen(request)));
+	in = program_put_aside(p);
+	for (uint64_t i = 0, pos = 0; i < RECORD_CNT; i++, pos += p->len) {
+		MUST(p, program_read(p, pos) == -EAGAIN);
+		program_sleep(p, SETTLE_US / RECORD_CNT);
+		p->b = writer;
+		program_take_up(p, &out);
+		MUST(p, !program_write(p, "a\n", 2));
+		p->b = reader;
+		program_take_up(p, &in);
+		MUST(p, program_read(p, pos) > 0);
+	}
+}
+
+static void a_member_finds_the_record(struct program *p)
+{
+	write_and_read(p, "g/topics/in", NULL);
+}
+
+static void a_worker_finds_the_record(struct program *p)
+{
+	MUST(p, !program_tell(p, NODE_GROUPS, "g/config", "mode=queue\n"));
+	write_and_read(p, "g/topics/in", NULL);
+}
+
+static void receive_finds_the_record(struct program *p)
+{
+	MUST(p, !program_tell(p, NODE_GROUPS, "g/config", "mode=queue\n"));
+	write_and_read(p, "g/receive", "topic=in\n");
+}
+
+static void set_up(struct program *p)
+{
+	script_make_topic(p, "in", 1);
+	MUST(p, !program_make(p, p->b, NODE_GROUPS, "g"));
+	program_sleep(p, SETTLE_US);
+}
+
+static const struct script all[] = {
+	RULE(a_member_finds_the_record, 3),
+	RULE(a_worker_finds_the_record, 3),
+	RULE(receive_finds_the_record, 3),
+};
+
+int main(int argc, char **argv)
+{
+	return rules_main(argc, argv, all, ARRAY_CNT(all), set_up);
+}
