@@ -29,11 +29,15 @@ SUCCESSES = (b"acked ", b"committed ", b"read ", b"shipped ", b"accepted ")
 class Client:
     def __init__(self, role, name, target, login=""):
         self.role, self.name, self.journal = role, name, f"{CASE_DIR}/journal.{name}"
+        self.target, self.login = target, login
         with open(self.journal, "w", encoding="ascii"):
-            self.process = subprocess.Popen(
-                [sys.executable, os.environ["LIB"] + "/load_clients.py", role, name, target,
-                 self.journal], stdin=subprocess.DEVNULL, cwd=CASE_DIR,
-                env=os.environ | {"LOAD_LOGIN": login})
+            self.start()
+
+    def start(self):
+        self.process = subprocess.Popen(
+            [sys.executable, os.environ["LIB"] + "/load_clients.py", self.role, self.name,
+             self.target, self.journal], stdin=subprocess.DEVNULL, cwd=CASE_DIR,
+            env=os.environ | {"LOAD_LOGIN": self.login})
 
     def events(self):
         with open(self.journal, encoding="ascii") as f:
@@ -102,6 +106,16 @@ class Load:
         ended = tags("committed", "aborted", "fatal")
         yield
         self.unreliable |= tags("begun") - ended
+
+    @contextlib.contextmanager
+    def consumers_stopped(self):
+        """Afterwards, members resume at their commits, and other consumers read from the start."""
+        consumers = self.of("assigned", "member")
+        for client in consumers:
+            client.finish()
+        yield
+        for client in consumers:
+            client.start()
 
     def distrust_offsets(self, writer):
         """The offsets that this writer and the idempotent producers have received so far may be
@@ -260,7 +274,7 @@ class Load:
         a race in librdkafka: if a fetch completes while it validates its position after a failover,
         it returns to the first record of the new leader epoch. Returns how often that happened."""
         epochs = {(e[1], int(e[2]), int(e[3])): e[5] for c in self.of("assigned")
-                  for e in c.events()}
+                  for e in c.events() if e[0] == "read"}
         rewinds = 0
         seen = {role: collections.defaultdict(set) for role in ("assigned", "member")}
         for client in self.of(*seen):

@@ -35,6 +35,7 @@ if os.environ.get("LOAD_LOGIN"):
 # therefore commits single partitions, and waits for each response.
 IS_PACED = bool(os.environ.get("LOAD_PACED"))
 BACKLOG = 30 if IS_PACED else 2000
+SESSION_MS = int(os.environ.get("LOAD_SESSION_MS", "15000"))
 stopping = []
 
 
@@ -170,12 +171,13 @@ def assigned(name, servers):
                                   "enable.auto.commit": False, "auto.offset.reset": "earliest"})
     consumer.assign([TopicPartition(topic, p, OFFSET_BEGINNING)
                      for topic, cnt in PARTITIONS.items() for p in range(cnt)])
+    note("assigned")
     consume(consumer)
 
 
 def member(name, servers):
     consumer = Consumer(COMMON | {"bootstrap.servers": servers, "group.id": "load",
-                                  "auto.offset.reset": "earliest", "session.timeout.ms": 15000,
+                                  "auto.offset.reset": "earliest", "session.timeout.ms": SESSION_MS,
                                   "heartbeat.interval.ms": 1000,
                                   "enable.auto.commit": not IS_PACED,
                                   "auto.commit.interval.ms": 500})

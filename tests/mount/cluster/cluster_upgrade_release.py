@@ -21,6 +21,11 @@ def settle():
     load.wait_for_progress()
 
 
+def have_leaders_returned():
+    return all(part["isr"] == part["replicas"] and part["leader"] == part["replicas"].split(",")[0]
+               for node in cluster for name in ("plain", "txn") for part in node.status(name))
+
+
 def reload(node):
     with opened(node.path("topics/idle/0"), os.O_RDONLY) as fd:
         node.reload()
@@ -36,6 +41,8 @@ def coordinator_cnt():
 
 
 os.environ["LOAD_PACED"] = "1"
+# The released gateway fetches committed offsets one at a time, and heartbeats wait behind them.
+os.environ["LOAD_SESSION_MS"] = "45000"
 cluster = Cluster()
 mount = Mount("client", [node.port for node in cluster])
 addresses = {node: f"127.0.0.1:{port}" for node, port in zip(cluster, free_ports(3))}
@@ -59,9 +66,12 @@ with cluster, mount, contextlib.ExitStack() as stack:
     for each, upgrade in zip(cluster, upgrades):
         assert_eq(2, max(wire_versions()))
         each.install(TOPICFS)
-        # The released gateway reports a commit that its broker's restart interrupts as aborted.
-        with load.unreliable_aborts():
-            upgrade(each)
+        # As upgrade.md requires, because the released gateway ignores a fetch's leader epoch.
+        with load.consumers_stopped():
+            # It also reports a commit that its broker's restart interrupts as aborted.
+            with load.unreliable_aborts():
+                upgrade(each)
+            wait_until(have_leaders_returned, 60, "the preferred replicas lead again")
         each.assert_runs_installed()
         settle()
         # A released broker that is deposed during a write reports the offset of its own attempt.
