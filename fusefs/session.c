@@ -483,8 +483,10 @@ int session_mount(struct fs *fs, const char *dir, bool no_splice, struct session
 		goto fail;
 	}
 	fs->se = s->se;
-	if (fs->relay && !*device)
+	if (fs->relay && !*device) {
 		lock_keep(fs->locks, &fs->relay->m->locks);
+		relay_keep_receipts(fs);
+	}
 	if (*device) {
 		int r = go_on(s);
 

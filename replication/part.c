@@ -1,4 +1,5 @@
 /* Opens and closes partitions, and keeps the requests that wait for data; see part.h. */
+#include "replication/part_receipts.h"
 #include "replication/part_replica.h"
 #include "replication/part_tier.h"
 #include "replication/part_tier_log.h"
@@ -495,8 +496,7 @@ void part_fini(struct be_partition *p)
 	part_far_free(p);
 	part_once_forget(p);
 	part_tier_free(p);
-	free(p->receipts);
-	p->receipts = NULL;
+	receipts_free(p);
 }
 
 void part_leave_log(struct be_partition *p)

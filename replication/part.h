@@ -526,8 +526,12 @@ MUST_CHECK int part_wait_internal(struct be_partition *p, enum part_until until,
 MUST_CHECK int part_verify_receipts(struct be_partition *p, struct completion *token);
 /* The number of losses that such checks have found in all partitions. */
 uint32_t parts_loss_cnt(const struct parts *all);
-/* Whether a loss was found in this partition since parts_loss_cnt() returned loss_cnt. */
-bool part_has_loss_since(const struct be_partition *p, uint32_t loss_cnt);
+/* Whether this partition has a new loss, or has had one since parts_loss_cnt() returned loss_cnt.
+ * The caller must report it. */
+MUST_CHECK bool part_take_loss(struct be_partition *p, uint32_t loss_cnt);
+/* Keeps the receipts in memory that outlives this process, and adopts those that are there. */
+void parts_keep_receipts(struct parts *all, void *memory, size_t len,
+			 struct be_topic *(*by_serial)(void *ctx, uint64_t serial), void *ctx);
 
 /* Convert between offsets and positions. view.end maps to end_pos, and a compacted offset maps to
  * the position of the next record. These calls and the ones below fail with -ENODATA past the end,

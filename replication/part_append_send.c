@@ -28,6 +28,8 @@ struct pending_append {
 	struct part_appended done; /* where it is stored, according to the current leader */
 	uint64_t confirmation;	   /* part_lead_confirm(), if this leader has rejected it */
 	bool is_canceled;	   /* it must not be sent again, and ends with an unknown outcome */
+	bool is_promised;	   /* see receipts_promise() */
+	int32_t first_epoch;	   /* the leader epoch in which it began */
 	struct list waiters;
 };
 
@@ -48,8 +50,16 @@ static struct parts *all_of(const struct part_replica *pr)
 	return pr->part->topic->all;
 }
 
+static void end_promise(struct part_replica *pr, struct pending_append *s, bool is_broken)
+{
+	if (s->is_promised)
+		receipts_end_promise(pr->part, is_broken);
+	s->is_promised = false;
+}
+
 static void pending_free(struct part_replica *pr, struct pending_append *s)
 {
+	end_promise(pr, s, true);
 	LIST_FOREACH_SAFE(pos, tmp, &s->waiters) {
 		ASSERT(all_of(pr)->waiting_cnt);
 		free(LIST_ENTRY(pos, struct waiter, link));
@@ -71,16 +81,25 @@ static void remember(struct part_replica *pr, const struct pending_append *s)
 	pr->answers[i].done = s->done;
 }
 
+/* Whether these are a resumable producer's lines, which must follow its earlier ones. */
+static bool continues_producer(const struct pending_append *s)
+{
+	return s->head.term >= 0 && s->head.is_lines;
+}
+
 /* Call this for an acknowledged append that will not be sent again. */
-static void update_receipts(struct part_replica *pr, const struct pending_append *s)
+static void update_receipts(struct part_replica *pr, struct pending_append *s)
 {
 	const struct word data = { (const char *)s->data.data, s->data.len };
+	/* Another sender's records may have been stored before this append began. */
+	int32_t first_epoch = s->head.sender == all_of(pr)->sender ? s->first_epoch : -1;
 
 	if (!s->head.cnt && data.len)
 		receipts_on_verified(pr->part, data, s->done.timestamp_ms > 0);
-	else if (s->head.cnt && s->head.term < 0 && s->head.until != PART_STABLE &&
+	else if (s->head.cnt && !continues_producer(s) && s->head.until != PART_STABLE &&
 		 s->done.offset >= 0)
-		receipts_add(pr->part, s->head.epoch, s->done.offset + s->head.cnt);
+		receipts_add(pr->part, first_epoch, s->head.epoch, s->done.offset + s->head.cnt);
+	end_promise(pr, s, false);
 }
 
 /* Otherwise the next append would become the oldest, and the leader would accept the gap. */
@@ -164,6 +183,7 @@ static struct pending_append *pending_new(struct be_partition *p, uint32_t cnt, 
 					.term = -1,
 					.until = PART_COMMITTED,
 					.is_lines = is_lines };
+	s->first_epoch = pr->r.set.epoch;
 	s->since_ms = all->mono_ms;
 	s->due_ms = INT64_MIN;
 	s->end = -1;
@@ -256,6 +276,10 @@ static int begin(struct part_replica *pr, struct pending_append *s, struct part_
 		pending_free(pr, s);
 		return r;
 	}
+	s->is_promised = s->head.cnt && s->head.origin == APPEND_BROKER && s->head.term < 0 &&
+			 pr->part->topic->acks != BE_ACKS_ALL;
+	if (s->is_promised)
+		receipts_promise(pr->part);
 	list_put(&pr->sendings, &s->link);
 	part_replica_touch(pr);
 	return 0;
@@ -333,6 +357,9 @@ static int wait_for(struct part_replica *pr, struct pending_append *s, enum part
 	w = malloc(sizeof(*w));
 	if (!w)
 		return -ENOMEM;
+	/* With acks=1, the writer itself learns the outcome. */
+	if (until == PART_WRITTEN)
+		end_promise(pr, s, false);
 	w->token = token;
 	list_init(&w->link);
 	list_put(&s->waiters, &w->link);
@@ -387,19 +414,18 @@ int part_send_wait(struct be_partition *p, enum part_until until, struct complet
 
 int part_verify_receipts(struct be_partition *p, struct completion *token)
 {
-	const struct word receipts = receipts_to_verify(p, part_leader_epoch(p));
 	struct be_why why = { 0 };
 	struct part_appended done;
 	struct pending_append *s;
 	int r;
 
-	if (!receipts.len)
+	if (!receipts_are_due(p, part_leader_epoch(p)))
 		return 0;
 	s = pending_new(p, 0, false);
 	if (!s)
 		return -ENOMEM;
 	s->head.until = PART_STABLE;
-	buf_put(&s->data, receipts.text, receipts.len);
+	receipts_encode(p, &s->data);
 	r = begin(p->replica, s, &done, &why);
 	return r ? r : wait_for(p->replica, s, PART_STABLE, token);
 }
@@ -541,6 +567,8 @@ void part_send_step(struct part_replica *pr)
 
 		if (s->is_canceled || all->mono_ms - s->since_ms >= all->timeout_ms)
 			time_out(pr, s);
+		else if (continues_producer(s) && s->first_epoch != pr->r.set.epoch)
+			finish(pr, s, -ECANCELED, NULL);
 		else if (replica_leads(&pr->r))
 			step_leader(pr, s);
 		else if (pr->r.set.leader && all->mono_ms >= s->due_ms)

@@ -100,9 +100,11 @@ struct parts {
 	int64_t sender;		/* sender ID of this run; see replication/core/senders.h */
 	struct part_sent again; /* if set, the sender and sequence of the next append */
 	int32_t term;		/* owner term if `again` is a resumable producer's; otherwise -1 */
-	uint32_t loss_cnt;	/* for part_receipts.c */
-	unsigned waiting_cnt;	/* writers that wait for other brokers */
-	struct list trimmings;	/* for part_trim.c */
+	/* For part_receipts.c. A general loss may concern any partition. */
+	uint32_t loss_cnt, general_loss_cnt;
+	struct receipt_table *receipts; /* borrowed, or NULL */
+	unsigned waiting_cnt;		/* writers that wait for other brokers */
+	struct list trimmings;		/* for part_trim.c */
 	/* For part_append_serve.c. Leadership confirmations are numbered from 1. */
 	struct {
 		uint64_t wanted, proposed, done;

@@ -5,115 +5,258 @@
 #include "replication/part_impl.h"
 
 #include <errno.h>
+#include <stdatomic.h>
+#include <stdlib.h>
 
-/* A receipt is an i32 leader epoch and an i64 end offset. */
-#define END_AT 4U
-#define RECEIPT_LEN 12U
-#define RECEIPTS_LEN_MAX (256U * RECEIPT_LEN)
+/* An encoded receipt is an i32 first epoch, an i32 last epoch and an i64 end offset. */
+#define EPOCH_AT 4U
+#define END_AT 8U
+#define RECEIPT_LEN 16U
+#define RECEIPT_CNT_MAX 256U
+/* An entry with this epoch is a partition's doubt: `end` is 1 if a restart may lose records. */
+#define DOUBT_EPOCH (-1)
+#define TABLE_MAGIC 0x7374706965636572ULL
 
-struct part_receipts {
-	uint32_t loss_cnt; /* parts_loss_cnt() after the last loss in this partition */
-	uint32_t len;
-	char bytes[]; /* oldest first */
+struct receipt {
+	uint64_t topic; /* its serial, which is stored last; 0: the entry is free */
+	uint32_t partition;
+	int32_t first_epoch, epoch;
+	uint32_t next_free; /* index + 1 */
+	int64_t end;
 };
 
-static int32_t epoch_of(const char *receipt)
-{
-	return (int32_t)le32_load(receipt);
-}
+/* The receipts in memory that the next process inherits. */
+struct receipt_table {
+	uint64_t magic;
+	uint32_t cap, top;
+	uint32_t first_free; /* index + 1 */
+	bool has_overflowed; /* some receipts are only in this process */
+	struct receipt v[];
+};
 
-static int64_t end_of(const char *receipt)
-{
-	return (int64_t)le64_load(receipt + END_AT);
-}
+struct part_receipts {
+	uint32_t loss_cnt;    /* parts_loss_cnt() after the last loss in this partition */
+	uint32_t promise_cnt; /* see receipts_promise() */
+	bool has_loss;	      /* no fsync has reported it yet */
+	struct receipt *doubt;
+	uint32_t cnt;
+	struct receipt **v;
+};
 
-static void drop_oldest(struct part_receipts *r, uint32_t len)
-{
-	r->len -= len;
-	memmove(r->bytes, r->bytes + len, r->len);
-}
+/* ---- Memory ---- */
 
-void receipts_add(struct be_partition *p, int32_t epoch, int64_t end)
+static struct receipt *receipt_new(const struct be_partition *p, int32_t epoch)
 {
-	struct part_receipts *r = p->receipts ?: fund_calloc(1, sizeof(*r));
-	char *last = r->len ? r->bytes + r->len - RECEIPT_LEN : NULL;
+	struct receipt_table *t = p->topic->all->receipts;
+	struct receipt *r;
 
-	if (last && epoch_of(last) == epoch) {
-		end = MAX(end, end_of(last));
+	if (t && t->first_free) {
+		r = &t->v[t->first_free - 1];
+		t->first_free = r->next_free;
+	} else if (t && t->top < t->cap) {
+		t->v[t->top].topic = 0;
+		atomic_signal_fence(memory_order_seq_cst);
+		r = &t->v[t->top++];
 	} else {
-		if (r->len == RECEIPTS_LEN_MAX)
-			drop_oldest(r, RECEIPT_LEN);
-		p->receipts = r = fund_realloc(r, 1, sizeof(*r) + r->len + RECEIPT_LEN);
-		last = r->bytes + r->len;
-		r->len += RECEIPT_LEN;
+		if (t)
+			t->has_overflowed = true;
+		r = fund_calloc(1, sizeof(*r));
 	}
-	le32_store(last, (uint32_t)epoch);
-	le64_store(last + END_AT, (uint64_t)end);
+	*r = (struct receipt){ .partition = p->number, .first_epoch = -1, .epoch = epoch };
+	atomic_signal_fence(memory_order_seq_cst);
+	r->topic = p->topic->serial;
+	return r;
 }
 
-struct word receipts_to_verify(const struct be_partition *p, int32_t epoch)
+static bool is_in_table(const struct receipt_table *t, const struct receipt *r)
 {
-	const struct part_receipts *r = p->receipts;
-
-	if (!r || (r->len == RECEIPT_LEN && epoch_of(r->bytes) == epoch))
-		return (struct word){ 0 };
-	return (struct word){ r->bytes, r->len };
+	return t && (uintptr_t)r - (uintptr_t)t->v < t->cap * sizeof(*r);
 }
 
-static int take_head(void *ret, const struct batch_head *head)
+static void release_entry(struct receipt_table *t, struct receipt *r)
 {
-	*(struct batch_head *)ret = *head;
-	return 1;
+	r->topic = 0;
+	r->next_free = t->first_free;
+	t->first_free = (uint32_t)(r - t->v) + 1;
 }
 
-/* Returns 1 if the log ends before the record, or a later leader has written another one there. The
- * same applies if corruption hides the answer. A deleted or compacted record does not count. */
-static int is_lost(struct plog *log, int32_t epoch, int64_t end)
+static void receipt_free(const struct be_partition *p, struct receipt *r)
 {
-	struct batch_head head;
-	int r;
-
-	if (end > log->next_offset)
-		return 1;
-	if (end <= log->start_offset)
-		return 0;
-	r = plog_walk_heads(log, end - 1, take_head, &head);
-	if (r <= 0)
-		return r == -EIO ? 1 : r;
-	return head.base_offset < end && head.leader_epoch > epoch;
+	if (is_in_table(p->topic->all->receipts, r))
+		release_entry(p->topic->all->receipts, r);
+	else
+		free(r);
 }
 
-int receipts_count_lost(struct be_partition *p, struct word receipts)
+static struct part_receipts *receipts_of(struct be_partition *p)
 {
-	int cnt = 0, r = 0;
-	bool could_block;
+	if (!p->receipts)
+		p->receipts = fund_calloc(1, sizeof(*p->receipts));
+	return p->receipts;
+}
 
-	if (receipts.len % RECEIPT_LEN || receipts.len > (size_t)RECEIPTS_LEN_MAX)
-		return -EBADMSG;
-	could_block = part_may_block(p->topic->all, true);
-	for (size_t pos = 0; r >= 0 && pos < receipts.len; pos += RECEIPT_LEN) {
-		r = is_lost(p->log, epoch_of(receipts.text + pos), end_of(receipts.text + pos));
-		cnt += r > 0;
+static struct receipt *push(struct part_receipts *own, struct receipt *r)
+{
+	own->v = fund_realloc(own->v, own->cnt + 1, sizeof(struct receipt *));
+	own->v[own->cnt++] = r;
+	return r;
+}
+
+static void drop(struct be_partition *p, uint32_t idx)
+{
+	struct part_receipts *own = p->receipts;
+
+	receipt_free(p, own->v[idx]);
+	own->v[idx] = own->v[--own->cnt];
+}
+
+void receipts_free(struct be_partition *p)
+{
+	struct part_receipts *own = p->receipts;
+
+	if (!own)
+		return;
+	while (own->cnt)
+		drop(p, 0);
+	receipt_free(p, own->doubt);
+	free(own->v);
+	free(own);
+	p->receipts = NULL;
+}
+
+void parts_keep_receipts(struct parts *all, void *memory, size_t len,
+			 struct be_topic *(*by_serial)(void *ctx, uint64_t serial), void *ctx)
+{
+	struct receipt_table *t = all->receipts = memory;
+
+	if (t->magic != TABLE_MAGIC) {
+		*t = (struct receipt_table){ .cap = (uint32_t)((len - sizeof(*t)) /
+							       sizeof(*t->v)) };
+		atomic_signal_fence(memory_order_seq_cst);
+		t->magic = TABLE_MAGIC;
 	}
-	part_may_block(p->topic->all, could_block);
-	return r < 0 ? r : cnt;
+	if (t->has_overflowed)
+		all->general_loss_cnt = ++all->loss_cnt;
+	t->has_overflowed = false;
+	t->first_free = 0;
+	for (struct receipt *r = t->v; r < t->v + t->top; r++) {
+		const struct be_topic *topic = r->topic && r->end ? by_serial(ctx, r->topic) : NULL;
+		struct part_receipts *own;
+
+		if (!topic || r->partition >= topic->part_cnt) {
+			release_entry(t, r);
+			continue;
+		}
+		own = receipts_of(topic->parts[r->partition]);
+		if (r->epoch != DOUBT_EPOCH) {
+			push(own, r);
+			continue;
+		}
+		receipt_free(topic->parts[r->partition], own->doubt);
+		own->doubt = r;
+		own->has_loss = true;
+	}
+}
+
+/* ---- The sender ---- */
+
+static void save_doubt(struct be_partition *p)
+{
+	struct part_receipts *own = p->receipts;
+
+	if (!own->doubt)
+		own->doubt = receipt_new(p, DOUBT_EPOCH);
+	own->doubt->end = own->has_loss || own->promise_cnt;
+}
+
+static void note_loss(struct be_partition *p)
+{
+	p->receipts->has_loss = true;
+	save_doubt(p);
+}
+
+void receipts_promise(struct be_partition *p)
+{
+	receipts_of(p)->promise_cnt++;
+	save_doubt(p);
+}
+
+void receipts_end_promise(struct be_partition *p, bool is_broken)
+{
+	PRE(p->receipts->promise_cnt);
+	p->receipts->promise_cnt--;
+	p->receipts->has_loss |= is_broken;
+	save_doubt(p);
+}
+
+/* Returns own->cnt if the epoch has no receipt. */
+static uint32_t find(const struct part_receipts *own, int32_t epoch)
+{
+	for (uint32_t i = own->cnt; i-- > 0;)
+		if (own->v[i]->epoch == epoch)
+			return i;
+	return own->cnt;
+}
+
+void receipts_add(struct be_partition *p, int32_t first_epoch, int32_t epoch, int64_t end)
+{
+	struct part_receipts *own = receipts_of(p);
+	uint32_t idx = find(own, epoch);
+	struct receipt *r = idx < own->cnt ? own->v[idx] : NULL;
+
+	if (!r && own->cnt >= RECEIPT_CNT_MAX) {
+		note_loss(p);
+		drop(p, 0);
+	}
+	if (!r)
+		r = push(own, receipt_new(p, epoch));
+	if (end <= r->end)
+		return;
+	/* Epochs never fall within a log, so the old first epoch is also valid for the new end. */
+	r->end = end;
+	atomic_signal_fence(memory_order_seq_cst);
+	r->first_epoch = MAX(r->first_epoch, first_epoch);
+}
+
+bool receipts_are_due(const struct be_partition *p, int32_t epoch)
+{
+	const struct part_receipts *own = p->receipts;
+
+	return own && own->cnt && (own->cnt > 1 || own->v[0]->epoch != epoch);
+}
+
+void receipts_encode(const struct be_partition *p, struct buf *out)
+{
+	for (uint32_t i = 0; i < MIN(p->receipts->cnt, RECEIPT_CNT_MAX); i++) {
+		const struct receipt *r = p->receipts->v[i];
+
+		buf_put_le32(out, (uint32_t)r->first_epoch);
+		buf_put_le32(out, (uint32_t)r->epoch);
+		buf_put_le64(out, (uint64_t)r->end);
+	}
+}
+
+static struct receipt decode(const char *bytes)
+{
+	return (struct receipt){ .first_epoch = (int32_t)le32_load(bytes),
+				 .epoch = (int32_t)le32_load(bytes + EPOCH_AT),
+				 .end = (int64_t)le64_load(bytes + END_AT) };
 }
 
 void receipts_on_verified(struct be_partition *p, struct word receipts, bool has_loss)
 {
-	struct part_receipts *r = p->receipts;
-	uint32_t len = 0;
+	const struct part_receipts *own = p->receipts;
 
-	/* Later appends may have raised the last receipt, or added some. */
-	while (len < r->len && len < receipts.len &&
-	       !memcmp(r->bytes + len, receipts.text + len, RECEIPT_LEN))
-		len += RECEIPT_LEN;
-	drop_oldest(r, len);
-	if (!has_loss)
-		return;
-	r->loss_cnt = ++p->topic->all->loss_cnt;
-	LOG_AT(LOG_WARN, p->topic->name, 0,
-	       "partition %u has lost records that this mount had acknowledged", p->number);
+	if (has_loss)
+		note_loss(p);
+	for (size_t pos = 0; pos < receipts.len; pos += RECEIPT_LEN) {
+		const struct receipt verified = decode(receipts.text + pos);
+		uint32_t idx = find(own, verified.epoch);
+
+		/* A later append may have raised it. */
+		if (idx < own->cnt && own->v[idx]->end == verified.end)
+			drop(p, idx);
+	}
 }
 
 uint32_t parts_loss_cnt(const struct parts *all)
@@ -121,7 +264,60 @@ uint32_t parts_loss_cnt(const struct parts *all)
 	return all ? all->loss_cnt : 0;
 }
 
-bool part_has_loss_since(const struct be_partition *p, uint32_t loss_cnt)
+bool part_take_loss(struct be_partition *p, uint32_t loss_cnt)
 {
-	return p->receipts && p->receipts->loss_cnt > loss_cnt;
+	struct part_receipts *own = p->receipts;
+
+	if (own && own->has_loss) {
+		own->loss_cnt = ++p->topic->all->loss_cnt;
+		own->has_loss = false;
+		save_doubt(p);
+		LOG_AT(LOG_WARN, p->topic->name, 0,
+		       "partition %u may have lost records that this mount had acknowledged",
+		       p->number);
+	}
+	return (own && own->loss_cnt > loss_cnt) || p->topic->all->general_loss_cnt > loss_cnt;
+}
+
+/* ---- The leader ---- */
+
+static int take_head(void *ret, const struct batch_head *head)
+{
+	*(struct batch_head *)ret = *head;
+	return 1;
+}
+
+/* Returns 1 if the log ends before the record, or has one of another epoch there. The same applies
+ * if corruption hides the answer. A deleted or compacted record does not count. */
+static int is_lost(struct plog *log, struct receipt of)
+{
+	struct batch_head head;
+	int r;
+
+	if (of.end > log->next_offset)
+		return 1;
+	if (of.end <= log->start_offset)
+		return 0;
+	r = plog_walk_heads(log, of.end - 1, take_head, &head);
+	if (r <= 0)
+		return r == -EIO ? 1 : r;
+	if (head.leader_epoch < of.first_epoch)
+		return 1;
+	return head.base_offset < of.end && head.leader_epoch > of.epoch;
+}
+
+int receipts_count_lost(struct be_partition *p, struct word receipts)
+{
+	int cnt = 0, r = 0;
+	bool could_block;
+
+	if (receipts.len % RECEIPT_LEN || receipts.len / RECEIPT_LEN > RECEIPT_CNT_MAX)
+		return -EBADMSG;
+	could_block = part_may_block(p->topic->all, true);
+	for (size_t pos = 0; r >= 0 && pos < receipts.len; pos += RECEIPT_LEN) {
+		r = is_lost(p->log, decode(receipts.text + pos));
+		cnt += r > 0;
+	}
+	part_may_block(p->topic->all, could_block);
+	return r < 0 ? r : cnt;
 }

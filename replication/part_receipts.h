@@ -8,11 +8,19 @@
 #ifndef TOPICFS_REPLICATION_PART_RECEIPTS_H
 #define TOPICFS_REPLICATION_PART_RECEIPTS_H
 
+#include "base/word.h"
 #include "replication/part.h"
 
-void receipts_add(struct be_partition *p, int32_t epoch, int64_t end);
-/* The encoded receipts. Empty if none is from before this epoch. */
-struct word receipts_to_verify(const struct be_partition *p, int32_t epoch);
+/* The record before `end` was stored in first_epoch, in epoch, or between them. */
+void receipts_add(struct be_partition *p, int32_t first_epoch, int32_t epoch, int64_t end);
+/* A *promise* is an append whose writer does not wait until it has a receipt. It is broken if the
+ * append fails, or if the process ends first. */
+void receipts_promise(struct be_partition *p);
+void receipts_end_promise(struct be_partition *p, bool is_broken);
+void receipts_free(struct be_partition *p);
+/* Whether a receipt is from another epoch than this one. */
+bool receipts_are_due(const struct be_partition *p, int32_t epoch);
+void receipts_encode(const struct be_partition *p, struct buf *out);
 /* As the leader: returns how many of the receipts its log does not confirm, or an error. */
 int receipts_count_lost(struct be_partition *p, struct word receipts);
 /* The leader has checked these receipts, and has then synced its log. */

@@ -24,6 +24,7 @@
  *          u32 partition count of the topic at the first write,
  *          u64 position and i64 offset of `at`, the same of `safe`,
  *          u64 session (version 2 only), tail
+ *   header "leader-epoch" (optional): i32 leader epoch of the partition in which `at` was valid
  *
  * Each partition of __topicfs_producers also has an import marker (producers_import.c). Its key is
  * u8 version (1), u8 type (255), and its value is empty.
@@ -39,6 +40,8 @@
 #include "base/limits.h"
 
 #define PRODUCER_IMPORTED_KEY "\x01\xff"
+
+#define PRODUCER_EPOCH_HEADER "leader-epoch"
 
 #define PRODUCER_PASSING "\n"
 /* The same marker for JSON producers, whose tail may hold complete lines, including blank ones. */

@@ -105,6 +105,7 @@ struct producer *producers_add(struct producers *all, struct be_topic *t, const 
 	p->all = all;
 	p->topic = t;
 	p->is_json = p->be.is_spread = producer_is_json(name);
+	p->epoch = -1;
 	p->s.part_cnt = part_cnt;
 	p->be.part = t->parts[partition_of(name, part_cnt)];
 	list_init(&p->dirty);
@@ -335,6 +336,7 @@ int producers_begin(struct producers *all, struct producer *p)
 	if (r)
 		return r;
 	p->s.number &= PRODUCER_ID_INTERNAL_MASK;
+	p->epoch = p->is_json ? -1 : part_leader_epoch(p->be.part);
 	producers_mark_current(p);
 	p->s.safe = p->mark = p->s.at;
 	r = producers_write_record(all, p, false);

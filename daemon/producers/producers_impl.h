@@ -36,6 +36,7 @@ struct producer {
 	 * be scanned. */
 	struct producer_step *step;
 	bool is_behind;
+	int32_t epoch; /* the partition's leader epoch in which s.at was valid; -1: unknown */
 	/* A JSON producer has a share for each partition that gets some of its pending lines. */
 	bool is_json;
 	struct producer_share *shares; /* owned */
@@ -56,6 +57,7 @@ struct producer_step {
 	int64_t end; /* scan once the local view reaches this; -1: the leader has not replied */
 	struct part_cursor cursor; /* of the scan */
 	int32_t term;		   /* all->term when the step began */
+	int32_t epoch;		   /* part_leader_epoch() when the step began */
 	bool has_shares;	   /* it appends shares, so several completions may be pending */
 	unsigned pending;
 	int err;

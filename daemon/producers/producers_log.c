@@ -34,7 +34,8 @@ void producers_mark_current(struct producer *p)
 	const struct part_view *view = part_view(p->be.part);
 
 	/* The local view may not include an append that another broker has just committed. */
-	p->s.at.end = MAX(p->s.at.end, view->end);
+	if (p->is_json || p->epoch == part_leader_epoch(p->be.part))
+		p->s.at.end = MAX(p->s.at.end, view->end);
 	p->seen_pos = view->end_pos;
 }
 
@@ -47,6 +48,29 @@ static void move_safe(struct producer *p)
 		return;
 	p->s.safe = p->mark;
 	p->mark = p->s.at;
+}
+
+static void put_epoch(struct buf *out, int32_t epoch)
+{
+	uint8_t value[sizeof(epoch)];
+
+	le32_store(value, (uint32_t)epoch);
+	record_header_put(out, PRODUCER_EPOCH_HEADER, strlen(PRODUCER_EPOCH_HEADER), value,
+			  sizeof(value));
+}
+
+static int32_t get_epoch(const struct record *rec)
+{
+	const uint8_t *name, *value;
+	uint32_t name_len, len;
+	struct cursor c;
+
+	cur_init(&c, rec->headers, rec->headers_len);
+	while (cur_left(&c) && !record_header_next(&c, &name, &name_len, &value, &len))
+		if (len == sizeof(int32_t) && name_len == strlen(PRODUCER_EPOCH_HEADER) &&
+		    !memcmp(name, PRODUCER_EPOCH_HEADER, name_len))
+			return (int32_t)le32_load(value);
+	return -1;
 }
 
 int producers_write_record(struct producers *all, struct producer *p, bool is_end)
@@ -76,16 +100,21 @@ int producers_write_record(struct producers *all, struct producer *p, bool is_en
 		if (all->host->cluster)
 			p->s.session = MAX(p->s.session, p->be.session);
 		buf_reset(scratch);
+		if (p->epoch >= 0)
+			put_epoch(scratch, p->epoch);
+		rec.headers_len = (uint32_t)scratch->len;
 		producer_state_encode(&p->s, NULL, 0, scratch);
 		if (p->is_json)
 			producers_put_shares(p, scratch);
 		buf_put(scratch, p->tail.data, p->tail.len);
 		r = buf_err(scratch);
-		rec.value = scratch->data;
-		rec.value_len = (uint32_t)scratch->len;
+		if (r)
+			return r;
+		rec.headers = scratch->data;
+		rec.value = scratch->data + rec.headers_len;
+		rec.value_len = (uint32_t)scratch->len - rec.headers_len;
 	}
-	if (!r)
-		r = part_append_own(all->home, &rec, 1, &done);
+	r = part_append_own(all->home, &rec, 1, &done);
 	if (r)
 		return r;
 	p->be.home = all->home;
@@ -151,6 +180,7 @@ static int load_record(struct producers *all, const struct record *rec)
 	/* Release 29e0ce5 could leave `safe` past the end of a log that had lost records. */
 	producer_limit(&s.safe, &s.at);
 	p->s = s;
+	p->epoch = all->host->cluster ? get_epoch(rec) : -1;
 	p->mark = s.safe;
 	cur_init(&c, tail, len);
 	r = p->is_json ? producers_get_shares(p, &c) : 0;
@@ -270,6 +300,15 @@ static void put_dirty(struct producers *all, struct producer *p)
 		list_put(&all->dirty, &p->dirty);
 }
 
+/* In a cluster, a scan can pause. Until settle(), the tail does not fit the position. */
+static void on_rewound(struct producer *p)
+{
+	if (p->all->host->cluster)
+		list_remove(&p->dirty);
+	else
+		put_dirty(p->all, p);
+}
+
 static int collect(struct producers *all, struct be_partition *part, struct in_log *ret)
 {
 	int64_t end = part_view(part)->end;
@@ -288,11 +327,30 @@ static int collect(struct producers *all, struct be_partition *part, struct in_l
 		    (all->host->cluster && !p->is_behind))
 			continue;
 		if (producer_on_log(&p->s, part_recovery_start(part), end))
-			put_dirty(all, p);
-		ret->off = MIN(ret->off, p->s.at.end);
+			on_rewound(p);
 		ret->v[ret->cnt++] = (struct numbered){ p->s.number, p };
 	}
 	qsort(ret->v, ret->cnt, sizeof(*ret->v), by_number);
+	return 0;
+}
+
+/* Moves the checkpoint back if the log has lost it, and a later leader has reused its offset. */
+static int verify_checkpoint(struct producer *p, struct part_cursor *cursor)
+{
+	struct be_partition *part = p->be.part;
+	int64_t start = part_recovery_start(part);
+	struct part_reading got;
+
+	while (p->epoch >= 0 && p->epoch < part_leader_epoch(part) && p->s.at.end > start) {
+		part_cursor_get(cursor, part, p->s.at.end - 1, &got);
+		if (got.err)
+			return got.err;
+		if (!got.batch || got.batch->head.leader_epoch <= p->epoch ||
+		    !producer_on_log(&p->s, start, got.batch->head.base_offset))
+			break;
+		on_rewound(p);
+	}
+	p->epoch = part_leader_epoch(part);
 	return 0;
 }
 
@@ -336,7 +394,7 @@ static void settle(struct producers *all, struct producer *p)
 	p->mark = p->s.safe;
 	p->be.size = p->s.at.pos + p->tail.len;
 	p->is_behind = false;
-	if (p->s.at.end != part_view(p->be.part)->end)
+	if (all->host->cluster || p->s.at.end != part_view(p->be.part)->end)
 		put_dirty(all, p);
 	producers_mark_current(p);
 }
@@ -352,6 +410,10 @@ int producers_scan(struct producers *all, struct be_partition *part, struct part
 	cursor = cursor ? cursor : &own;
 	was = part_may_block(all->host->parts, true);
 	r = collect(all, part, &l);
+	for (uint32_t i = 0; !r && i < l.cnt; i++) {
+		r = verify_checkpoint(l.v[i].p, cursor);
+		l.off = MIN(l.off, l.v[i].p->s.at.end);
+	}
 	if (!r && l.cnt)
 		r = read_log(part, cursor, &l);
 	for (uint32_t i = 0; !r && i < l.cnt; i++)

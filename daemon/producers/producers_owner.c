@@ -10,6 +10,9 @@
  * The previous coordinator may be alive and unaware of the failover. A partition's log is therefore
  * scanned only after part_fence(). From then on the partition leader rejects older coordinators,
  * and everything it holds is committed. docs/decisions/producers.md has the proof.
+ *
+ * A new partition leader may lack committed lines. Lines in flight therefore end with -ECANCELED at
+ * a leader change, and the log is scanned before the producer continues.
  */
 #include "daemon/producers/producers_impl.h"
 
@@ -53,6 +56,7 @@ struct producer_step *producers_step_new(struct producers *all, struct producer 
 	s->part = part;
 	s->end = -1;
 	s->term = all->term;
+	s->epoch = part_leader_epoch(part);
 	s->pending = 1;
 	part_cursor_init(&s->cursor, CURSOR_PASSES_DAMAGE, on_scan_due);
 	buf_init(&s->waiting);
@@ -158,7 +162,8 @@ static int finish(struct producer_step *s, int err)
 		p->is_behind = true;
 	else
 		tenure_resign(&s->all->tenure);
-	return err;
+	/* The leader has changed. The retried request finds out what the new one has. */
+	return s->len && err == -ECANCELED ? 0 : err;
 }
 
 int producers_step_begun(struct producer_step *s, int r)
@@ -179,7 +184,10 @@ static int try_scan(struct producer_step *s)
 {
 	struct part_reading got;
 
-	if (part_view(s->part)->end >= s->end)
+	/* The waiting requests start another scan, with the new leader. */
+	if (s->epoch != part_leader_epoch(s->part))
+		return 0;
+	if (part_view(s->part)->end >= s->end && (s->part->far || part_is_settled(s->part)))
 		return producers_scan(s->all, s->part, &s->cursor);
 	part_cursor_seek(&s->cursor, s->part, part_view(s->part)->end, s->end);
 	part_cursor_fail(&s->cursor, -ENODATA, &got);
@@ -236,6 +244,8 @@ int producers_ready(struct producers *all, struct producer *p, struct be_why *wh
 	}
 	if (p->is_json)
 		return producers_flush_shares(all, p, why);
+	/* A new leader may lack lines that were committed but not synced. */
+	p->is_behind |= p->is_stored && p->epoch != part_leader_epoch(p->be.part);
 	if (!p->is_behind)
 		return 0;
 	r = producers_begin_scan(all, p->be.part);

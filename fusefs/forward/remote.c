@@ -712,6 +712,10 @@ static void on_answer(struct remote *r, struct remote_req *a, const void *data, 
 		requeue(r, a);
 		return;
 	}
+	if (!err && remote_producer_synced(a)) {
+		requeue(r, a);
+		return;
+	}
 	if (!err && !len && a->lists_shards && remote_transactions_list_next(a))
 		return;
 	if (was_done(a, err)) {

@@ -118,6 +118,8 @@ struct remote_req *remote_ask(struct remote *r, fuse_req_t req, struct remote_fi
 /* Update a producer's file from the reply to an open or a write. */
 void remote_producer_opened(struct remote_file *f, const uint8_t *extra, size_t len);
 void remote_producer_wrote(struct remote_file *f, const struct remote_req *a, const void *body);
+/* Turns a producer's successful fsync into the check of its size. Returns whether it has. */
+bool remote_producer_synced(struct remote_req *a);
 /* Hands over the local files of members and workers whose groups this broker no longer coordinates.
  */
 struct remote_file *remote_file_of(struct fs *fs, fuse_req_t req, struct handle *h, uint64_t off);

@@ -288,6 +288,15 @@ void remote_producer_wrote(struct remote_file *f, const struct remote_req *a, co
 	remote_put(a->r->fs, f);
 }
 
+bool remote_producer_synced(struct remote_req *a)
+{
+	if (a->head.opcode != FUSE_FSYNC || a->r->what != REMOTE_FOR_PRODUCERS || !a->f ||
+	    !a->f->session || a->body.len > sizeof(struct fuse_fsync_in))
+		return false;
+	buf_put_le64(&a->body, a->f->next);
+	return true;
+}
+
 static void remote_write(struct fs *fs, fuse_req_t req, struct handle *h,
 			 const struct file_write *wr)
 {

@@ -1,5 +1,6 @@
 #include "fusefs/restart/relay.h"
 
+#include "fusefs/backend_topics.h"
 #include "fusefs/transactions/transaction_file.h"
 #include "fusefs/write/produce.h"
 #include "fusefs/write/rdwr.h"
@@ -194,6 +195,13 @@ void relay_take(struct fs *fs, struct relay *r)
 		return;
 	errors_free(fs->errors);
 	fs->errors = (struct errors *)r->m->errors;
+}
+
+void relay_keep_receipts(struct fs *fs)
+{
+	if (fs->remote)
+		parts_keep_receipts(fs->parts, fs->relay->m->store, RELAY_STORE_LEN,
+				    fs->topics->by_serial, fs->topics->ctx);
 }
 
 static void drop_message(struct relay *r, uint32_t place)

@@ -141,8 +141,9 @@ struct relay_memory {
 	struct relay_parked parked[PARKED_CNT_MAX];
 	struct relay_file files[HANDLE_CNT_MAX];
 	_Alignas(4096) uint8_t request[RELAY_REQUEST_LEN];
-	_Alignas(4096) uint8_t store[RELAY_STORE_LEN]; /* used by the store; see store_config */
-	_Alignas(4096) uint8_t errors[ERRORS_LEN];     /* errors.h */
+	/* For the store of a single broker (see store_config). In a cluster, for the receipts. */
+	_Alignas(4096) uint8_t store[RELAY_STORE_LEN];
+	_Alignas(4096) uint8_t errors[ERRORS_LEN];		/* errors.h */
 	_Alignas(4096) uint8_t counters[2][RELAY_COUNTERS_LEN]; /* two slots for `metrics` */
 };
 
@@ -188,6 +189,9 @@ bool relay_settle_checks(struct relay *r, bool wanted);
 
 /* Makes the mount save its state in r. Call before the first request. r may be NULL. */
 void relay_take(struct fs *fs, struct relay *r);
+
+/* Call once the topics are known and the open files are restored, before any request. */
+void relay_keep_receipts(struct fs *fs);
 
 /* Call when a request is finished. Clears it, along with the parked requests that it answered. */
 void relay_end_request(struct relay *r);

@@ -265,6 +265,7 @@ int resume(struct fs *fs, const struct resume_calls *calls)
 	if (!r)
 		r = restore_locks(&re);
 	if (!r) {
+		relay_keep_receipts(fs);
 		fs->groups->members_resumed(fs->groups->ctx);
 		fs->be.queues->on_resumed(fs->groups->ctx);
 	}

@@ -12,17 +12,17 @@ static struct be_partition *part_at(const struct handle *h, uint32_t idx)
 
 static void reply(struct fs *fs, fuse_req_t req, struct handle *h)
 {
-	const struct be_partition *part;
-	uint32_t idx = 0;
+	struct be_partition *part, *lossy = NULL;
 
-	while ((part = part_at(h, idx)) && !part_has_loss_since(part, h->loss_cnt))
-		idx++;
+	for (uint32_t i = 0; (part = part_at(h, i)); i++)
+		if (part_take_loss(part, h->loss_cnt))
+			lossy = part;
 	h->loss_cnt = parts_loss_cnt(fs->parts);
-	if (part)
+	if (lossy)
 		fs_refuse_handle(req, -EIO, h,
-				 "partition %u has lost records in a failover; writes since the "
-				 "last successful fsync may be missing",
-				 part->number);
+				 "partition %u may lack writes since the last successful fsync, "
+				 "because a broker has failed",
+				 lossy->number);
 	else
 		fuse_reply_err(req, 0);
 }

@@ -214,6 +214,8 @@ static void wait_durable(struct fs *fs, struct parked *p)
 	const struct be_producer *producer = f->p;
 	const struct be_topic *t = p->h->topic;
 
+	/* The size of a JSON producer does not show a loss. */
+	p->checks_losses = producer->is_spread && !p->is_write && fs->remote;
 	p->pending = 1;
 	if (!producer->is_spread)
 		wait_part(p, producer->part);
@@ -320,10 +322,32 @@ bool producer_file_at_once(struct fs *fs, struct handle *h, uint64_t unique, con
 	return true;
 }
 
+/* After a sync, a guest repeats its FSYNC with the u64 size that its writer has seen. */
+#define FSYNC_SIZE_POS (sizeof(struct fuse_in_header) + sizeof(struct fuse_fsync_in))
+
+static void check_size(struct fs *fs, fuse_req_t req, struct handle *h)
+{
+	uint64_t size = le64_load((const uint8_t *)fs->message->mem + FSYNC_SIZE_POS);
+	struct be_why why = { 0 };
+	struct be_producer now;
+	int r = fs->producers->size(fs->producers->ctx, h->topic, h->name, &now, &why);
+
+	if (r)
+		refuse(req, r, h, &why);
+	else if (now.size < size)
+		fs_refuse_handle(req, -EIO, h,
+				 "a failover has lost data: write it again from position %llu",
+				 (unsigned long long)now.size);
+	else
+		fuse_reply_err(req, 0);
+}
+
 static void producer_file_fsync(struct fs *fs, fuse_req_t req, struct handle *h)
 {
 	if (is_topic_gone(h))
 		fs_refuse_handle(req, -ESTALE, h, "the topic was deleted");
+	else if (fs_is_guest(fs) && fs->message->size >= FSYNC_SIZE_POS + sizeof(uint64_t))
+		check_size(fs, req, h);
 	else
 		write_durable(req, h, NULL, 0, 0, 0);
 }
