@@ -2,7 +2,6 @@
 # Requests that exceed a limit are rejected immediately, and idle connections are closed. A slow or
 # silent client does not delay others. HTTPS serves the same API.
 import socket
-import time
 
 from t import *
 from web import *
@@ -17,6 +16,14 @@ def connect():
 
 def send(s, text, body=b""):
     s.sendall(text.replace("\n", "\r\n").encode() + body)
+
+
+def connect_silently():
+    """Returns connections that send nothing, or only the start of a request."""
+    silent = [connect() for _ in range(200)]
+    for s in silent[:100]:
+        send(s, POST + "Content-Length: 100\n\n", b"{")
+    return silent
 
 
 def status_of(s):
@@ -58,16 +65,18 @@ with Broker(), Web("--idle-timeout", "4") as web:
     assert 1000 < problem["stored"] <= 1500, problem
     assert_eq(problem["stored"] + 1502, web.get("topics").json["topics"][0]["records"])
 
-    # Silent and slow clients delay only themselves, and are eventually disconnected.
-    silent = [connect() for _ in range(200)]
-    for s in silent[:100]:
-        send(s, POST + "Content-Length: 100\n\n", b"{")
-    begin = time.monotonic()
+    for s in connect_silently():
+        assert_eq(None, status_of(s))
+        s.close()
+
+# Silent and slow clients delay only themselves: the others finish while they are connected.
+with Broker(), Web("--idle-timeout", "600") as web:
+    silent = connect_silently()
     for _ in range(100):
         assert_eq(201, web.post(MESSAGES, {"value": "x"}).status)
-    assert time.monotonic() - begin < 2
     for s in silent:
-        assert_eq(None, status_of(s))
+        s.setblocking(False)
+        assert_errno("EAGAIN", s.recv, 1)
         s.close()
 
     # The limit is a thousand connections.

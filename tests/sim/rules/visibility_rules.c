@@ -1,4 +1,7 @@
-/* Checks that a non-blocking read of a group finds a record as soon as it is acknowledged. */
+/*
+ * Checks that a write waits for no timer, and that a non-blocking read of a group finds a record as
+ * soon as it is acknowledged.
+ */
 #include "tests/sim/rules/simrules.h"
 
 #include <errno.h>
@@ -6,6 +9,8 @@
 #include <stdio.h>
 
 #define RECORD_CNT 20
+/* Virtual time that is shorter than the periodic checks and the retry of a fetch. */
+#define PROMPT_US 50000
 
 /* Makes the broker the partition's leader. Returns its mount. */
 static struct fleet_broker *lead(struct program *p, unsigned idx)
@@ -64,6 +69,36 @@ static void receive_finds_the_record(struct program *p)
 	write_and_read(p, "g/receive", "topic=in\n");
 }
 
+static void a_new_topic_takes_a_write_at_once(struct program *p)
+{
+	unsigned leaders = 0;
+
+	for (unsigned i = 0; i < 12; i++) {
+		const char name[] = { (char)('a' + i), '\0' };
+		int64_t began_us = p->c->fleet.now_us;
+
+		MUST(p, !program_mkdir(p, &p->c->fleet.v[0], name));
+		MUST(p, !program_open(p, p->b, name, "0", O_WRONLY));
+		MUST(p, !program_write(p, "a\n", 2));
+		MUST(p, p->c->fleet.now_us - began_us < PROMPT_US);
+		program_close(p);
+		leaders |= 1U << script_leader(p->c, name, 0);
+	}
+	MUST(p, leaders == (1U << p->c->cnt) - 1);
+}
+
+static void every_mount_syncs_at_once(struct program *p)
+{
+	for (unsigned i = 0; i < p->c->cnt * RECORD_CNT; i++) {
+		int64_t began_us = p->c->fleet.now_us;
+
+		MUST(p, !program_open(p, &p->c->fleet.v[i / RECORD_CNT], "in", "0", O_WRONLY));
+		MUST(p, !program_write(p, "a\n", 2) && !program_fsync(p));
+		MUST(p, p->c->fleet.now_us - began_us < PROMPT_US);
+		program_close(p);
+	}
+}
+
 static void set_up(struct program *p)
 {
 	script_make_topic(p, "in", 1);
@@ -72,9 +107,9 @@ static void set_up(struct program *p)
 }
 
 static const struct script all[] = {
-	RULE(a_member_finds_the_record, 3),
-	RULE(a_worker_finds_the_record, 3),
-	RULE(receive_finds_the_record, 3),
+	RULE(a_member_finds_the_record, 3), RULE(a_worker_finds_the_record, 3),
+	RULE(receive_finds_the_record, 3),  RULE(a_new_topic_takes_a_write_at_once, 3),
+	RULE(every_mount_syncs_at_once, 3),
 };
 
 int main(int argc, char **argv)
