@@ -43,6 +43,14 @@ static uint64_t messages_in(struct program *p, int64_t ms)
 	return after.sent - before.sent;
 }
 
+static bool is_network_empty(const struct simcluster *c)
+{
+	for (unsigned i = 0; i < c->cnt; i++)
+		if (simnet_is_readable(c->fleet.net, i))
+			return false;
+	return simnet_next_us(c->fleet.net) == INT64_MAX;
+}
+
 static bool is_balanced(struct simcluster *c)
 {
 	const struct metadata_topic *t = metadata_find_topic(script_metadata(c), "many");
@@ -51,7 +59,7 @@ static bool is_balanced(struct simcluster *c)
 		if (t->partitions[i].leader != t->partitions[i].replicas[0] ||
 		    t->partitions[i].in_sync != 7)
 			return false;
-	return is_resting(c);
+	return is_resting(c) && is_network_empty(c);
 }
 
 static void many_partitions_send_nothing(struct program *p)
