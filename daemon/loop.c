@@ -433,10 +433,7 @@ static int open_mount(struct server *s, const struct broker_options *o)
 	r = session_mount(&s->fs, s->mount, o->config.io_refuse & REFUSE_SPLICE, &s->session, &why);
 	if (r)
 		LOG_AT(LOG_ERROR, "mount", r, "%s", why.text);
-	/* A new mount is not usable until its first request, FUSE_INIT, has been answered. */
-	if (!r && !takes_over(o))
-		r = session_step(s->session);
-	return r < 0 ? r : 0;
+	return r;
 }
 
 static int start(struct server *s, const struct broker_options *o)

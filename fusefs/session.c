@@ -446,6 +446,22 @@ static int go_on(struct session *s)
 	return resume(s->fs, &calls);
 }
 
+static int begin_serving(struct session *s, bool is_new, struct session_why *why)
+{
+	int flags = fcntl(session_fd(s), F_GETFL), r = 0;
+
+	if (flags < 0 || fcntl(session_fd(s), F_SETFL, flags | O_NONBLOCK) < 0)
+		r = -errno;
+	/* A new mount is not usable until its first request, FUSE_INIT, has been answered. */
+	if (!r && is_new)
+		r = session_step(s);
+	if (r >= 0)
+		return 0;
+	snprintf(why->text, sizeof(why->text), "%s: cannot set up the FUSE connection: %s", s->dir,
+		 strerror(-r));
+	return r;
+}
+
 int session_mount(struct fs *fs, const char *dir, bool no_splice, struct session **ret,
 		  struct session_why *why)
 {
@@ -454,7 +470,6 @@ int session_mount(struct fs *fs, const char *dir, bool no_splice, struct session
 	struct fuse_args args = FUSE_ARGS_INIT(3, argv);
 	struct fuse_lowlevel_ops ops;
 	struct session *s = calloc(1, sizeof(*s));
-	int flags;
 
 	if (!s)
 		return -ENOMEM;
@@ -498,9 +513,7 @@ int session_mount(struct fs *fs, const char *dir, bool no_splice, struct session
 			return r;
 		}
 	}
-	flags = fcntl(fuse_session_fd(s->se), F_GETFL);
-	if (flags < 0 || fcntl(fuse_session_fd(s->se), F_SETFL, flags | O_NONBLOCK) < 0) {
-		snprintf(why->text, sizeof(why->text), "%s: fcntl: %s", dir, strerror(errno));
+	if (begin_serving(s, !*device, why)) {
 		session_free(s);
 		return -EPERM;
 	}
