@@ -56,6 +56,6 @@ with Cluster("--set", "broker.session.timeout.ms=2000") as cluster:
         assert_errno("EIO", os.fsync, fd)
         os.fsync(fd)
         os.close(fd)
-    assert b"has lost records in a failover" in third.read("errors")
+    assert b"partition 0 may lack writes since the last successful fsync" in third.read("errors")
     third.reload()
     assert_eq(b"0\n", os.read(stream, 2))
