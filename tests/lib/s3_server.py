@@ -177,7 +177,8 @@ class Proxy(Server):
 
     Faults: "503" has no effect. "500" and "lose" (no response) follow the effect. "truncate" cuts
     the body short. "hold" delays the request until release(), and "stall" delays the response. A
-    tuple of status, headers and body is returned in place of the server's response."""
+    tuple of status, headers and body is returned in place of the server's response. "outage" sets
+    `is_down`, starting with this request."""
 
     def __init__(self, port, latency_s=0.0):
         self.target, self.latency_s = port, latency_s
@@ -220,6 +221,8 @@ class Proxy(Server):
     def respond(self, request, body):
         fault, gate = self.next_fault(request)
         threading.Event().wait(self.latency_s)
+        if fault == "outage":
+            self.is_down = True
         if self.is_down:
             return None
         if fault == "503" or isinstance(fault, tuple):

@@ -35,7 +35,8 @@ def has_records(name, cnt):
 
 
 def check_outage():
-    proxy.is_down = True
+    proxy.inject("GET", "outage", path="list-type")
+    wait_until(lambda: proxy.is_down)
     assert_errno("EHOSTUNREACH", mount.read, "topics/down/0")
     wait_until(lambda: mount.snapshot()["state"] == "stale")
     assert_eq(1, mount.read("errors").count(b" s old: cannot list"))
