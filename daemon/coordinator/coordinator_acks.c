@@ -60,6 +60,8 @@ static void end(struct coordinator *c, struct ack_wait *w, int err)
 	};
 	struct ack_wait ended = *w;
 
+	/* A commit is confirmed only if the next coordinator would find it. */
+	PRE(err || part_is_copied(w->g->home, w->end));
 	list_remove(&w->link);
 	free(w);
 	if (ended.m)

@@ -31,6 +31,7 @@ static uint32_t *slot_of(const struct pending *p, const struct be_partition *par
 
 struct group_offset *pending_find(const struct pending *p, const struct be_partition *part)
 {
+	PRE(*slot_of(p, part));
 	return &p->offsets[*slot_of(p, part) - 1];
 }
 
@@ -225,6 +226,9 @@ int pending_store(struct coordinator *c, struct coord_group *g, struct pending *
 	if (r)
 		return r;
 	for (uint32_t i = 0; !r && i < p->cnt; i++) {
+		/* An offset of another partition would make the group skip records. */
+		ASSERT(p->offsets[i].partition == p->parts[i]->number &&
+		       !memcmp(p->offsets[i].topic_id, p->parts[i]->topic->id, 16));
 		if (!i || p->parts[i]->topic != p->parts[i - 1]->topic)
 			r = coord_begin_by_hand(c, g, p->parts[i]->topic);
 	}
@@ -756,6 +760,8 @@ int coordinator_put_offsets(struct coordinator *c, const uint8_t group_id[16],
 	if (!r && g)
 		r = decode(c, g, offsets, cnt, from, &p);
 	if (!r && p.cnt) {
+		/* Recovery recognizes a transaction's offsets by this producer. */
+		ASSERT(home->log->producer.id == -1);
 		home->log->producer = *producer;
 		r = coord_write_offsets(c, g, p.offsets, p.cnt);
 		home->log->producer = (struct plog_producer){ -1, -1, -1, 0 };

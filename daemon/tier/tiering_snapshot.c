@@ -127,6 +127,9 @@ static void on_response(struct bucket_req *req)
 static void request(struct tier_snapshots *s, enum bucket_op op,
 		    void (*next)(struct tier_snapshots *s))
 {
+	PRE(!s->is_requesting);
+	/* A broker with outdated metadata would replace or delete a newer backup. */
+	PRE(op == BUCKET_LIST || (s->is_checked && may_write(s)));
 	s->next = next;
 	s->req.op = op;
 	s->req.done = on_response;
@@ -181,6 +184,8 @@ static void expire(struct tier_snapshots *s)
 		return;
 	}
 	if (has_expired(s, superseded_ms)) {
+		/* The newest snapshot is never deleted. */
+		ASSERT(name_at(s, s->name_idx));
 		tier_snapshot_key(name, s->req.key);
 		request(s, BUCKET_DELETE, expire);
 		return;
