@@ -115,8 +115,7 @@ bench: setup-test ## run the benchmarks and compare with the native file system
 
 SUITE = tests/lib/suite --make '$(MAKE)'
 # The layers of `make test`, in order; "mount-refused" is mount without io_uring, O_DIRECT, splice.
-test_LAYERS := mount mount-refused mount-follower mount-remote mount-socket golden tidy unit fuzz \
-	sim fault
+test_LAYERS := mount mount-refused mount-follower mount-remote mount-socket golden tidy unit sim
 
 .PHONY: test
 test: $(REGISTRY) $(PROMTOOL)
@@ -126,9 +125,9 @@ test: setup-test $(RUFF) $(AXE) $(KAFKA) ## run the fixed set of tests; [SEED=1]
 .PHONY: test-slow slow-tools
 slow-tools: setup-test $(RELEASES) $(KAFKA) $(AXE) $(REGISTRY) $(PROMTOOL)
 slow-tools: $(DATA_TOOLS) $(S3_SERVERS)
-test-slow: slow-tools ## run the mount cases that `make test` leaves out, and the upgrades; [SEED=1]
-	@$(SUITE) --omitted $(if $(SEED),--seed '$(SEED)') mount mount-follower mount-remote \
-		mount-socket
+test-slow: slow-tools ## run the slow mount cases, upgrades, fuzzers and fault tests; [SEED=1]
+	@$(SUITE) --short --omitted $(if $(SEED),--seed '$(SEED)') mount mount-follower \
+		mount-remote mount-socket fuzz fault
 
 .PHONY: check
 check: setup-test $(RUFF) ## run tidy, unit tests and a few mount cases, in under a minute

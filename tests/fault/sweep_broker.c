@@ -19,7 +19,7 @@
  * answered survives. And the n-th allocation fails (tests/sim/lib/simmemory.h): one request at most
  * is ENOMEM, the broker serves on.
  *
- * `make test` looks at as many cases as fit into its time, drawn by a seed that is printed;
+ * A short run looks at as many cases as fit into its time, drawn by a seed that is printed;
  * TOPICFS_LONG at all of them, except in the growing checkpoint.
  */
 #include "tests/sim/lib/simsweep.h"

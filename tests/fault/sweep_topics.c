@@ -525,7 +525,7 @@ static void test_topics_power_loss(void **state)
 		;
 }
 
-/* The cases of the following scenarios are slow, so `make test` runs every fifth. */
+/* The cases of the following scenarios are slow, so a short run takes every fifth. */
 static uint64_t stride(void)
 {
 	return getenv("TOPICFS_SHORT") ? 5 : 1;

@@ -159,6 +159,6 @@ void sweep_fails(const struct scenario *s, const char *name, uint64_t cases, int
 /* The first life of the scenario ends by SIGTERM, a kill or a power loss; the second finds the disk
  * full from the n-th call of its start on, for every n. It starts, gives what was acknowledged and
  * tells writers of ENOSPC until its programs make room (ROOM), or says what it had no room for. Of
- * the calls `make test` looks at one in so many, in some of these ways. */
+ * the calls a short run looks at one in so many, in some of these ways. */
 void sweep_full(const struct scenario *s, const char *name, unsigned one_in);
 #endif
