@@ -382,6 +382,7 @@ int raft_on_message(struct raft *r, int64_t now_ms, const struct raft_message *m
 	}
 	switch (m->kind) {
 	case RAFT_ASK_PREVOTE:
+		r->prevote = *m;
 		answer_prevote(r, m);
 		return 0;
 	case RAFT_ASK_VOTE:
@@ -497,8 +498,7 @@ void raft_tick(struct raft *r, int64_t now_ms)
 
 void raft_on_gone(struct raft *r, int64_t now_ms, uint64_t id)
 {
-	/* Give the other members time to notice the exit before requesting their votes. */
-	int64_t wait_ms = r->o.heartbeat_ms / 2;
+	int64_t wait_ms = 0;
 
 	r->now_ms = MAX(r->now_ms, now_ms);
 	if (r->role != RAFT_FOLLOWER || r->leader != id)
@@ -509,6 +509,9 @@ void raft_on_gone(struct raft *r, int64_t now_ms, uint64_t id)
 			wait_ms += r->o.heartbeat_ms;
 	r->leader = 0;
 	r->deadline_ms = MIN(r->deadline_ms, r->now_ms + wait_ms);
+	/* A candidate that noticed the exit first was rejected, because the leader seemed alive. */
+	if (r->prevote.term > r->term)
+		answer_prevote(r, &r->prevote);
 }
 
 int64_t raft_deadline(const struct raft *r)

@@ -33,6 +33,7 @@ struct raft {
 	uint64_t vote_for; /* the candidate to notify once the vote is saved; 0: none */
 	uint64_t votes[RAFT_MEMBER_MAX]; /* members that granted a vote in this election */
 	unsigned vote_cnt;
+	struct raft_message prevote; /* the last request for a pre-vote */
 
 	/* Entries after the snapshot: log[i] has index snap_index + 1 + i. */
 	struct raft_entry *log;

@@ -373,6 +373,37 @@ static void test_who_forgets_a_leader_votes_but_not_for_an_older_log(void **stat
 	assert_alike(g, 3, "12");
 }
 
+static void notice_exit(struct group *g, uint64_t id, uint64_t of)
+{
+	raft_on_gone(g->nodes[id].r, g->nodes[id].now_ms, of);
+	tick(g, id, 0);
+	deliver(g);
+}
+
+static void test_an_exited_leader_is_replaced_without_a_timer(void **state)
+{
+	struct group *g = *state;
+
+	start_three(g);
+	set_cut(g, 1, true);
+	notice_exit(g, 3, 1);
+	assert_int_equal(raft_role(g->nodes[3].r), RAFT_FOLLOWER);
+	notice_exit(g, 2, 1);
+	assert_int_equal(raft_role(g->nodes[2].r), RAFT_LEADER);
+}
+
+static void test_a_voter_may_notice_the_exit_after_the_candidate(void **state)
+{
+	struct group *g = *state;
+
+	start_three(g);
+	set_cut(g, 1, true);
+	notice_exit(g, 2, 1);
+	assert_int_equal(raft_role(g->nodes[2].r), RAFT_PRECANDIDATE);
+	notice_exit(g, 3, 1);
+	assert_int_equal(raft_role(g->nodes[2].r), RAFT_LEADER);
+}
+
 static void test_a_leader_that_hears_nobody_steps_down(void **state)
 {
 	struct group *g = *state;
@@ -631,6 +662,8 @@ int main(void)
 		CASE(test_nobody_is_elected_by_those_who_hear_a_leader),
 		CASE(test_a_majority_that_misses_its_leader_replaces_it),
 		CASE(test_who_forgets_a_leader_votes_but_not_for_an_older_log),
+		CASE(test_an_exited_leader_is_replaced_without_a_timer),
+		CASE(test_a_voter_may_notice_the_exit_after_the_candidate),
 		CASE(test_a_leader_that_hears_nobody_steps_down),
 		CASE(test_a_candidate_that_was_cut_off_comes_back),
 		CASE(test_a_new_leader_mends_every_log),
