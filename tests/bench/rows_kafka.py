@@ -111,12 +111,16 @@ class Server:
                                 "--create", "--topic", TOPIC, "--if-not-exists",
                                 "--replication-factor", len(self.dirs), *options))
 
-    def restart(self, preexec):
-        """Shuts down a single broker, and starts it again."""
-        (old,) = self.processes
+    def respawn(self, index, preexec):
+        """Shuts down a broker, and starts it again."""
+        old = self.processes[index]
         old.terminate()
         old.wait()
-        self.processes = [spawn(old.args, preexec)]
+        self.processes = [spawn(old.args, preexec) if p is old else p for p in self.processes]
+
+    def restart(self, preexec):
+        """Restarts a single broker, and waits for it."""
+        self.respawn(0, preexec)
         self.wait_ready()
 
     def pids(self):
@@ -158,7 +162,7 @@ class Server:
 class Topicfs(Server):
     """`topicfs broker --kafka`, without a mount."""
 
-    def __init__(self, bench, preexec, size, certs=None):
+    def __init__(self, bench, preexec, size, certs=None, settings=()):
         super().__init__(bench.sub("kafka-topicfs"), size, certs)
         secure = ["--users", "--tls-cert", certs / "gateway.pem", "--tls-key",
                   certs / "gateway.key"] if certs else []
@@ -172,6 +176,7 @@ class Topicfs(Server):
             self.addresses.append(kafka)
             self.processes.append(spawn(
                 [bench.broker_path, "broker", "--data", self.dirs[i], "--kafka", kafka, *secure,
+                 *(word for setting in settings for word in ("--set", setting)),
                  *(cluster if size > 1 else [])], preexec))
         if certs:
             self.retry(lambda: output_of(bench.broker_path, "file", self.dirs[0], "write",
@@ -182,15 +187,17 @@ class Topicfs(Server):
 class Kafka(Server):
     """Apache Kafka on the same disk."""
 
-    def __init__(self, bench, preexec, size, certs=None):
+    def __init__(self, bench, preexec, size, certs=None, settings=()):
         super().__init__(bench.sub("kafka-apache"), size, certs)
         secure = {"settings": SECURE_BROKER.format(certs=certs, user=USER, password=PASSWORD,
                                                    prefix="listener.name.plaintext.scram-sha-256."),
                   "format_options": ["--add-scram",
                                      f"SCRAM-SHA-256=[name={USER},password={PASSWORD}]"]}
+        how = secure if certs else {"settings": ""}
+        how["settings"] += "\n".join(settings)
         self.processes, self.addresses = zip(
-            *apache.start_cluster(self.dirs, JARS, *HEAP, FIXED_COMPILERS, preexec=preexec,
-                                  **(secure if certs else {})), strict=True)
+            *apache.start_cluster(self.dirs, JARS, *HEAP, FIXED_COMPILERS, preexec=preexec, **how),
+            strict=True)
         self.wait_ready()
 
 

@@ -66,7 +66,7 @@ func newClient(options ...kgo.Opt) *kgo.Client {
 		options = append(options, secureOptions()...)
 	}
 	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(strings.Split(*brokers, ",")...),
-		kgo.MetadataMinAge(50*time.Millisecond), kgo.UnknownTopicRetries(-1))...)
+		kgo.MetadataMinAge(10*time.Millisecond), kgo.UnknownTopicRetries(-1))...)
 	must(err)
 	return client
 }
@@ -225,6 +225,8 @@ func main() {
 		{"latency1", func(name string) { latency(name, 1) }},
 		{"latency100", func(name string) { latency(name, 100) }},
 		{"latency1000", func(name string) { latency(name, 1000) }},
+		{"day", day},
+		{"rolling", rolling},
 		{"fill", fill},
 		{"read", read},
 	} {

@@ -1,0 +1,45 @@
+"""A production day on three brokers, alongside Apache Kafka: the end-to-end latency of 20 MB/s of
+lz4 records, during maintenance and during a rolling restart. See kafka_client/day.go."""
+import json
+import os
+import shutil
+import subprocess
+
+from rows_kafka import JARS, LIMIT_S, Kafka, Topicfs, built_client
+from sides import Failed
+
+WARM_UP_S = 30
+SETTINGS = ("log.retention.check.interval.ms=1000", "log.cleaner.backoff.ms=1000")
+# Kafka would otherwise delete the files after the measurement.
+KAFKA_SETTINGS = (*SETTINGS, "log.segment.delete.delay.ms=0")
+
+
+def rolling_restart(server, client, preexec):
+    argv = ["timeout", str(LIMIT_S), client, "-brokers", ",".join(server.addresses), "-replicas=3",
+            "rolling"]
+    with subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
+                          preexec_fn=preexec) as process:
+        for line in process.stdout:
+            if line.startswith("{"):
+                return json.loads(line)
+            server.respawn(int(line), preexec)
+            print(file=process.stdin, flush=True)
+    raise Failed("the client has failed during the rolling restart")
+
+
+def rows(bench, preexec, Row, Metric):
+    def run(kind, settings):
+        client = built_client(bench)
+        with kind(bench, preexec, 3, settings=settings) as server:
+            return (server.franz_go(client, WARM_UP_S, ["day"]) |
+                    rolling_restart(server, client, preexec))
+
+    if not os.path.isdir(JARS) or not shutil.which("go"):
+        return []
+    arms = {"topicfs": lambda: run(Topicfs, SETTINGS), "Kafka": lambda: run(Kafka, KAFKA_SETTINGS)}
+    return [Row("day", "day", arms, [
+        Metric("production day, end-to-end p50", "day_p50", "ns", under="Kafka"),
+        Metric("  p99", "day_p99", "ns", under="Kafka", most=0.5),
+        Metric("  p99.9", "day_p999", "ns", under="Kafka", most=0.5),
+        Metric("rolling restart, longest pause", "rolling_max", "ns", under="Kafka", limit=100e6),
+        Metric("  client errors", "rolling_errors", "", limit=0)], rounds=1)]
