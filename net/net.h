@@ -66,8 +66,10 @@ enum net_kind {
 	/* A message, in data. If the peer's address is known, a response can be sent even before
 	 * NET_MEETS. */
 	NET_MESSAGE,
-	NET_PARTS,   /* the connection broke */
-	NET_GONE,    /* its last IP address refuses connections, so the process has exited */
+	NET_PARTS, /* the connection broke */
+	/* Its last IP address refuses connections, so the process has exited. If its messages were
+	 * still unread, the event repeats after them. */
+	NET_GONE,
 	NET_REFUSED, /* the peer rejected the handshake; see sentence */
 };
 
@@ -102,6 +104,7 @@ struct net_ops {
 	uint64_t (*rejected)(const struct net *n, unsigned reason, const char **ret_name);
 	bool (*certs_end)(const struct net *n, int64_t *ret_own, int64_t *ret_authority);
 	const struct id_scope *(*scope)(const struct net *n);
+	void (*hang_up)(struct net *n);
 	void (*free)(struct net *n);
 };
 
@@ -157,6 +160,13 @@ static inline void net_flush(struct net *n)
 {
 	if (n->ops->flush)
 		n->ops->flush(n);
+}
+
+/* Stops listening and drops all peers, which then see NET_GONE. Do not call net_step() again. */
+static inline void net_hang_up(struct net *n)
+{
+	if (n->ops->hang_up)
+		n->ops->hang_up(n);
 }
 
 /* Gets the next event. If there is none, flushes the send queues and returns false. */

@@ -398,6 +398,7 @@ static bool next_of_contact(struct tcp *t, struct contact *c, struct net_event *
 					   .peer = c->self,
 					   .data = f.data,
 					   .len = f.len };
+		c->has_late_messages = c->is_orphan;
 		if (c->conn.tls)
 			ret->scope = tls_peer_scope(c->conn.tls);
 		return true;
@@ -448,16 +449,23 @@ static void close_listeners(struct tcp *t)
 		close(t->listen_fds[--t->listen_cnt]);
 }
 
-static void tcp_free(struct net *n)
+static void tcp_hang_up(struct net *n)
 {
 	struct tcp *t = tcp_of(n);
 
+	close_listeners(t);
 	LIST_FOREACH_SAFE(pos, tmp, &t->peers)
 		tcp_forget_peer(t, LIST_ENTRY(pos, struct peer, link));
 	while (!list_is_empty(&t->contacts))
 		contact_close(t, LIST_ENTRY(t->contacts.next, struct contact, link), 0);
+}
+
+static void tcp_free(struct net *n)
+{
+	struct tcp *t = tcp_of(n);
+
+	tcp_hang_up(n);
 	free_closed(t);
-	close_listeners(t);
 	resolver_free(t->resolver);
 	if (t->epoll_fd >= 0)
 		close(t->epoll_fd);
@@ -498,6 +506,7 @@ static const struct net_ops tcp_ops = {
 	.rejected = tcp_rejected,
 	.certs_end = tcp_certs_end,
 	.scope = tcp_scope,
+	.hang_up = tcp_hang_up,
 	.free = tcp_free,
 };
 

@@ -76,12 +76,17 @@ static void peer_on_close(struct tcp *t, struct peer *p, int64_t lasted_ms, int 
 		p->events &= ~(1U << NET_MEETS);
 		if (p->is_met)
 			peer_notify(t, p, NET_PARTS);
-		p->pause_ms = lasted_ms < GOOD_MS ? REDIAL_MIN_MS : 0;
+		p->pause_ms = p->was_brief && lasted_ms < GOOD_MS ? REDIAL_MIN_MS : 0;
+		p->was_brief = lasted_ms < GOOD_MS;
 	} else if (is_last) {
 		log_unreachable(p, err);
 	}
 	/* The process never listened on the other addresses of its name, as far as is known. */
 	if (err == -ECONNREFUSED && p->was_up && address_is_equal(&p->address, &p->reached)) {
+		struct contact *from = tcp_find_from(t, p->node);
+
+		if (from)
+			from->is_orphan = true;
 		p->was_up = false;
 		peer_notify(t, p, NET_GONE);
 	}
@@ -93,8 +98,18 @@ static void peer_on_close(struct tcp *t, struct peer *p, int64_t lasted_ms, int 
 	p->tried_cnt = 0;
 	/* A timeout has already delayed the retry, so it needs no backoff. */
 	p->dial_ms = clock_add(t->now_ms, err == -ETIMEDOUT ? 0 : p->pause_ms);
-	p->pause_ms = MIN(MAX(2 * p->pause_ms, REDIAL_MIN_MS), REDIAL_MAX_MS);
+	p->pause_ms =
+		MIN(MAX(2 * p->pause_ms, p->was_up ? PROBE_MS : REDIAL_MIN_MS), REDIAL_MAX_MS);
 	tcp_due(t, p->dial_ms);
+}
+
+/* The receiver takes each message as a sign of life, even one that was sent before the exit. */
+static void repeat_exit(struct tcp *t, uint32_t node)
+{
+	struct peer *p = tcp_find_peer(t, node);
+
+	if (p && !p->was_up)
+		peer_notify(t, p, NET_GONE);
 }
 
 /* Whether the handshake is still in progress. */
@@ -120,6 +135,8 @@ void contact_close(struct tcp *t, struct contact *c, int err)
 	list_put(&t->closed, &c->link);
 	if (p)
 		peer_on_close(t, p, lasted_ms, err);
+	else if (c->has_late_messages && err)
+		repeat_exit(t, c->self.node);
 }
 
 void contact_cut(struct tcp *t, struct contact *c, enum cut reason, const char *why)

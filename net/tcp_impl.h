@@ -32,7 +32,9 @@
 /* The reconnect backoff, which doubles from the minimum to the maximum. */
 #define REDIAL_MIN_MS 50
 #define REDIAL_MAX_MS 1000
-/* If a connection that lasted this long breaks, it is reopened without backoff. */
+/* The minimum until the peer's exit is known. A dying process can accept one more connection. */
+#define PROBE_MS 1
+/* A broken connection is reopened at once, unless it and the one before were shorter than this. */
 #define GOOD_MS 1000
 /* The limit on accepted connections that await a handshake. Brokers send theirs at once. */
 #define GREETING_CNT_MAX 128U
@@ -62,6 +64,8 @@ struct contact {
 	bool was_read;		/* in this step */
 	bool is_blocked;	/* the socket's send buffer is full */
 	bool is_paused;		/* net_pause() */
+	bool is_orphan;		/* its sender has been reported as NET_GONE */
+	bool has_late_messages; /* it has delivered messages since then */
 };
 
 struct peer {
@@ -78,6 +82,7 @@ struct peer {
 	unsigned events; /* pending events, as 1 << enum net_kind */
 	bool is_met;	 /* connected, according to the events delivered */
 	bool was_up;	 /* connected at some time since the last NET_GONE */
+	bool was_brief;	 /* the last connection ended within GOOD_MS */
 	bool is_missed;	 /* a connection failure has been logged */
 	char sentence[SENTENCE_MAX];
 };

@@ -180,6 +180,19 @@ static void test_who_ends_is_gone_and_can_come_back(void **state)
 	UNTIL(nodes[1].messages[0]);
 }
 
+static void test_an_exit_is_reported_after_the_last_message(void **state)
+{
+	net_pause(nodes[0].net, 2, true);
+	assert_true(send_text(1, 0, "last"));
+	net_flush(nodes[1].net);
+	stop(1);
+	UNTIL(nodes[0].gone[1]);
+	assert_int_equal(nodes[0].messages[1], 0);
+	net_pause(nodes[0].net, 2, false);
+	UNTIL(nodes[0].gone[1] == 2);
+	assert_string_equal(nodes[0].data, "last");
+}
+
 static void test_a_quick_restart_is_no_end(void **state)
 {
 	stop(1);
@@ -448,6 +461,7 @@ int main(void)
 		MET(test_many_messages_come_in_order_and_whole),
 		MET(test_the_largest_message_passes),
 		MET(test_who_ends_is_gone_and_can_come_back),
+		MET(test_an_exit_is_reported_after_the_last_message),
 		MET(test_a_quick_restart_is_no_end),
 		MET(test_what_is_said_anew_is_known),
 		APART(test_who_is_refused_is_told_why),
