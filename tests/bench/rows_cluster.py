@@ -9,7 +9,7 @@ import time
 from sides import MOUNTS, TOUCH_LIMIT_S, Changes, Failed, Mount, Topicfs, call, touch
 
 NODES = (1, 2, 3)
-KILLS = 10
+KILLS = 30
 COMMITS = 10000  # enough samples for a p99
 COMMITS_LIMIT_S = 600  # each transaction waits for three syncs
 MEMBER_KILLS = 6  # each broker twice, which includes the leader and the coordinator
@@ -370,7 +370,7 @@ def rows(bench, Row, Metric):
             Metric("  p99", "p99", "ns", under="append", limit=10e6)], rounds=1))
     found.append(Row("copied-kill", "cluster", {"topicfs": kills(bench)}, [
         Metric("  leader killed, to the next append elsewhere", "median", "ns", under=None),
-        Metric("  worst of %d" % KILLS, "max_ns", "ns", under=None, limit=500e6)], rounds=1))
+        Metric("  worst of %d" % KILLS, "max_ns", "ns", under=None, limit=50e6)], rounds=1))
     found.append(Row("copied-member", "cluster", {"topicfs": MemberKills(bench).run}, [
         Metric("  a group's member killed with its broker, to its next record",
                "median", "ns", under=None),

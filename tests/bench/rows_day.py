@@ -41,5 +41,6 @@ def rows(bench, preexec, Row, Metric):
         Metric("production day, end-to-end p50", "day_p50", "ns", under="Kafka"),
         Metric("  p99", "day_p99", "ns", under="Kafka", most=0.5),
         Metric("  p99.9", "day_p999", "ns", under="Kafka", most=0.5),
+        Metric("  withheld by the host, % of a core", "day_stolen", "", under="Kafka"),
         Metric("rolling restart, longest pause", "rolling_max", "ns", under="Kafka", limit=100e6),
         Metric("  client errors", "rolling_errors", "", limit=0)], rounds=1)]

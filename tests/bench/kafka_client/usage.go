@@ -50,6 +50,15 @@ func serverCPU() (all, compiler float64) {
 	return all, compiler
 }
 
+// stolenSeconds returns the CPU time that the host has withheld from this virtual machine.
+func stolenSeconds() float64 {
+	text, err := os.ReadFile("/proc/stat")
+	must(err)
+	ticks, err := strconv.ParseFloat(strings.Fields(string(text))[8], 64)
+	must(err)
+	return ticks / 100
+}
+
 func loopbackBytes() float64 {
 	return numberAfter("/proc/net/dev", " lo:")
 }
