@@ -6,6 +6,7 @@
 #include "daemon/broker/schemas.h"
 #include "daemon/cluster/cluster_fitness.h"
 #include "daemon/tier/tiering.h"
+#include "record/json_text.h"
 #include "replication/part_replica.h"
 
 #include "base/name.h"
@@ -13,16 +14,38 @@
 #include <errno.h>
 #include <unistd.h>
 
-static void put_nodes(struct buf *out, const char *name, const struct metadata_partition *mp,
+/* A status file can have 65,536 lines, and buf_printf() takes several times as long. */
+static inline void put_field(struct buf *out, const char *label, int64_t value)
+{
+	buf_put(out, label, strlen(label));
+	json_text_put_i64(out, value);
+}
+
+static void put_leader(struct buf *out, uint32_t partition, uint32_t leader, int32_t epoch)
+{
+	put_field(out, "partition=", partition);
+	put_field(out, " leader=", leader);
+	put_field(out, " epoch=", epoch);
+}
+
+static void put_ends(struct buf *out, int64_t start, int64_t end, int64_t size)
+{
+	put_field(out, " elr= start=", start);
+	put_field(out, " end=", end);
+	put_field(out, " hw=", end);
+	put_field(out, " size=", size);
+}
+
+static void put_nodes(struct buf *out, const char *label, const struct metadata_partition *mp,
 		      unsigned which)
 {
 	const char *comma = "";
 
-	buf_printf(out, " %s=", name);
+	buf_put_str(out, label);
 	for (unsigned i = 0; i < mp->replica_cnt; i++) {
 		if (!(which >> i & 1))
 			continue;
-		buf_printf(out, "%s%u", comma, mp->replicas[i]);
+		put_field(out, comma, mp->replicas[i]);
 		comma = ",";
 	}
 }
@@ -38,15 +61,25 @@ static void put_placed(struct be_partition *p, const struct metadata_partition *
 {
 	const struct part_view *v = part_view(p);
 
-	buf_printf(out, "partition=%u leader=%u epoch=%d", p->number, mp->leader, mp->epoch);
-	put_nodes(out, "replicas", mp, ~0U);
-	put_nodes(out, "isr", mp, mp->in_sync);
-	if (!knows_ends(p))
-		buf_put_str(out, " elr= start=-1 end=-1 hw=-1 size=-1");
+	put_leader(out, p->number, mp->leader, mp->epoch);
+	put_nodes(out, " replicas=", mp, ~0U);
+	put_nodes(out, " isr=", mp, mp->in_sync);
+	if (knows_ends(p))
+		put_ends(out, v->start, v->end, (int64_t)(v->end_pos - v->start_pos));
 	else
-		buf_printf(out, " elr= start=%lld end=%lld hw=%lld size=%llu", (long long)v->start,
-			   (long long)v->end, (long long)v->end,
-			   (unsigned long long)(v->end_pos - v->start_pos));
+		put_ends(out, -1, -1, -1);
+}
+
+static void put_standalone(const struct broker *b, struct be_partition *p,
+			   const struct part_size *size, struct buf *out)
+{
+	const struct part_view *v = part_view(p);
+	unsigned node = b->host.options->node;
+
+	put_leader(out, p->number, node, size->leader_epoch);
+	put_field(out, " replicas=", node);
+	put_field(out, " isr=", node);
+	put_ends(out, v->start, v->end, (int64_t)(b->follower ? size->data_bytes : size->bytes));
 }
 
 /* Asks for the offsets of all partitions that are read remotely, in one round trip. -EAGAIN. */
@@ -65,6 +98,10 @@ static int put_status(struct broker *b, struct be_topic *t, const char *prefix, 
 	const struct metadata_topic *mt =
 		metadata_find_topic_id(metalog_state(b->host.meta), t->id);
 	bool is_placed = b->host.cluster && mt && mt->partitions;
+	/* The name says whether any other topic is internal. */
+	bool shows_internal =
+		mt && mt->is_internal != (topic_name_is_internal(t->name) ||
+					  metadata_role_of_name(t->name) != ROLE_NONE);
 	struct part_size size;
 	struct be_why why;
 	int r = part_open_logs(t);
@@ -73,25 +110,16 @@ static int put_status(struct broker *b, struct be_topic *t, const char *prefix, 
 		return r;
 	for (uint32_t i = 0; i < t->part_cnt; i++) {
 		struct be_partition *p = t->parts[i];
-		unsigned node = b->host.options->node;
-		const struct part_view *v;
 
 		/* What telling the last records fails with the next append meets too. */
 		if (!is_placed && (part_open(p, &why) || part_size(p, &size)))
 			continue;
-		v = part_view(p);
 		if (*prefix)
 			buf_printf(out, "topic=%s ", t->name);
 		if (is_placed)
 			put_placed(p, &mt->partitions[i], out);
 		else
-			buf_printf(
-				out,
-				"partition=%u leader=%u epoch=%d replicas=%u isr=%u elr= "
-				"start=%lld end=%lld hw=%lld size=%llu",
-				i, node, size.leader_epoch, node, node, (long long)v->start,
-				(long long)v->end, (long long)v->end,
-				(unsigned long long)(b->follower ? size.data_bytes : size.bytes));
+			put_standalone(b, p, &size, out);
 		if (p->log && p->log->config.compact && p->log->cleaned_offset >= 0)
 			buf_printf(out, " cleaned=%lld", (long long)p->log->cleaned_offset);
 		if (p->log && plog_damaged(p->log))
@@ -99,9 +127,7 @@ static int put_status(struct broker *b, struct be_topic *t, const char *prefix, 
 		if (part_state(p) != PART_ONLINE)
 			buf_printf(out, " state=%s", part_state_name(part_state(p)));
 		tiering_status(b->host.tiering, p, !is_placed || knows_ends(p), out);
-		/* The name says whether any other topic is internal. */
-		if (mt && mt->is_internal != (topic_name_is_internal(t->name) ||
-					      metadata_role_of_name(t->name) != ROLE_NONE))
+		if (shows_internal)
 			buf_printf(out, " internal=%s", mt->is_internal ? "true" : "false");
 		if (is_placed)
 			cluster_put_unfit(b->host.cluster, mt, i, out);
