@@ -10,6 +10,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+/* The most tombstones in one batch. */
+#define NULL_RUN_MAX 256U
+
 static struct be_partition *home_of(struct be_topic *t, const struct coord_group *g)
 {
 	return t->parts[g->be.hash % t->part_cnt];
@@ -253,6 +256,29 @@ int coord_write_label(struct coordinator *c, struct coord_group *g, const struct
 	return coord_append(c, g, &rec, 1);
 }
 
+/* Writes one batch of tombstones: for the offset at *idx, and for those of the same topic that
+ * follow it. Advances *idx past them. t is as for write_named_null(). */
+static int write_null_run(struct coordinator *c, struct coord_group *g, const struct be_topic *t,
+			  uint32_t *idx)
+{
+	const struct group_offset *first = group_offset_at(g->core, *idx), *o = first;
+	uint8_t keys[NULL_RUN_MAX][GROUP_KEY_LEN_MAX];
+	struct record recs[NULL_RUN_MAX];
+	uint32_t n = 0;
+
+	buf_reset(&c->scratch);
+	offsets_view_name_tombstone(g, t ? t->name : NULL, &c->scratch);
+	for (; n < NULL_RUN_MAX && o && !memcmp(o->topic_id, first->topic_id, 16); n++) {
+		size_t key_len = put_key(g, GROUP_KEY_OFFSET, o->topic_id, o->partition, keys[n]);
+
+		recs[n] = record_of(c, keys[n], key_len, NULL, 0);
+		recs[n].headers = c->scratch.data;
+		recs[n].headers_len = (uint32_t)c->scratch.len;
+		o = group_offset_at(g->core, ++*idx);
+	}
+	return buf_err(&c->scratch) ?: coord_append(c, g, recs, n);
+}
+
 int coord_write_nulls(struct coordinator *c, struct coord_group *g, const struct be_topic *t,
 		      bool all)
 {
@@ -262,11 +288,13 @@ int coord_write_nulls(struct coordinator *c, struct coord_group *g, const struct
 	/* Its coordinator does so. */
 	if (coord_is_away(c, g))
 		return 0;
-	for (uint32_t i = 0; !r && (o = group_offset_at(g->core, i)); i++) {
+	for (uint32_t i = 0; !r && (o = group_offset_at(g->core, i));) {
 		if (!t)
-			r = coord_write_null(c, g, o->topic_id, o->partition);
+			r = write_null_run(c, g, host_topic_by_id(c->host, o->topic_id), &i);
 		else if (!memcmp(o->topic_id, t->id, 16))
-			r = write_named_null(c, g, t, t->id, o->partition);
+			r = write_null_run(c, g, t, &i);
+		else
+			i++;
 	}
 	if (!r && all && (group_generation(g->core) || group_offset_cnt(g->core) || g->label.len))
 		r = write_named_null(c, g, NULL, NULL, 0);
