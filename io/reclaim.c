@@ -6,10 +6,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
-/* 256 KiB, in units of 512 bytes. A smaller file is freed about as fast as its name is removed. */
+/* 256 KiB, in units of 512 bytes. */
 #define LARGE_BLOCKS 512
+#define AMPLE_BYTES (1ULL << 30)
 
 static void close_file(void *ctx, struct disk_req *req)
 {
@@ -39,13 +41,22 @@ void reclaim_stop(struct reclaimer *r)
 	r->pool = NULL;
 }
 
+/* Even a small file can wait for a discard. But on a full disk, the caller may need its block for
+ * the next file. */
+static bool is_space_short(int fd)
+{
+	struct statvfs st;
+
+	return fstatvfs(fd, &st) || (uint64_t)st.f_bavail * st.f_frsize < AMPLE_BYTES;
+}
+
 static bool defer(struct reclaimer *r, int fd)
 {
 	struct disk_req *req;
 	struct stat st;
 
 	if (!r->pool || (uint64_t)fd >= r->fd_max || fstat(fd, &st) || st.st_nlink ||
-	    st.st_blocks < LARGE_BLOCKS)
+	    !st.st_blocks || (st.st_blocks < LARGE_BLOCKS && is_space_short(fd)))
 		return false;
 	req = calloc(1, sizeof(*req));
 	if (!req)

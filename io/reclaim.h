@@ -1,5 +1,5 @@
 /*
- * Frees the blocks of large deleted files on a helper thread.
+ * Frees the blocks of deleted files on a helper thread.
  *
  * The kernel frees a file when it has neither a name nor a descriptor, which takes time in
  * proportion to its size. The caller therefore removes the name at once, while the file is open,
