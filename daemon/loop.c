@@ -610,6 +610,7 @@ static int serve(struct server *s)
 				   .next_request = next_request,
 				   .has_finished = has_finished,
 				   .read_sockets = read_sockets,
+				   .burst_us = ROUND_BURST_US,
 				   .ctx = s };
 	broker_clock(&s->broker);
 	round_tick(&s->round);

@@ -47,6 +47,13 @@ static void end_timing(struct round *r, bool had_requests)
 		       (unsigned long long)(r->longest / per_us / 1000), r->longest_name);
 }
 
+static bool is_burst_over(const struct round *r)
+{
+	uint64_t ticks = r->burst_us * r->broker->host.parts->clock.per_us;
+
+	return ticks && stopwatch_ticks() - r->step_began > ticks;
+}
+
 static void tick(struct round *r)
 {
 	r->deadline_ms = broker_tick(r->broker);
@@ -159,6 +166,8 @@ int round_turn(struct round *r, unsigned *ret_cnt)
 		++*ret_cnt;
 		b->host.disk->round++; /* the request before holds no descriptor */
 		store_update_space(b->host.store);
+		if (is_burst_over(r))
+			break;
 	}
 	end_step(r, "requests of the mount");
 	socket_cnt = serve_sockets(r);

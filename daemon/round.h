@@ -9,6 +9,7 @@
 
 /* Requests that are handled before the disk and the clock are looked at again. */
 #define ROUND_BURST 64
+#define ROUND_BURST_US 1000
 
 struct round {
 	struct broker *broker; /* borrowed, as are all others */
@@ -20,6 +21,7 @@ struct round {
 	/* Reads from the socket's connections, and returns the number of events. May be NULL. */
 	unsigned (*read_sockets)(void *ctx);
 	void *ctx;
+	uint64_t burst_us; /* slow requests end a burst after this long; 0: never */
 	/* On the monotonic clock: when the next tick is due, when the last was. */
 	int64_t deadline_ms, ticked_ms;
 	bool has_kafka_work;  /* a Kafka request may have started work after cluster_step() */
