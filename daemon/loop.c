@@ -652,7 +652,8 @@ static int serve(struct server *s)
 static int stop(struct server *s)
 {
 	int64_t until = host_mono_us() / 1000 + STOP_MS;
-	struct pollfd pfd = { .fd = io_disk_event_fd(s->disk), .events = POLLIN };
+	struct pollfd pfd[] = { { io_disk_event_fd(s->disk), POLLIN, 0 },
+				{ s->cluster ? cluster_fd(s->cluster) : -1, POLLIN, 0 } };
 	const char *unfinished;
 	unsigned cnt;
 	int r = 0;
@@ -670,7 +671,7 @@ static int stop(struct server *s)
 			continue;
 		if (round_hand_over(&s->round) && !round_unfinished(&s->round))
 			return r;
-		if (poll(&pfd, 1, 10) > 0)
+		if (poll(pfd, ARRAY_CNT(pfd), 1) > 0)
 			io_disk_ack(s->disk);
 	}
 	unfinished = round_unfinished(&s->round);
@@ -696,6 +697,9 @@ static int finish(struct server *s, int r)
 		fs_fini(&s->fs);
 	s->broker.host.fs = NULL;
 	parts_drop_waiters(s->broker.host.parts);
+	/* The last syncs can take seconds, and the other brokers must not wait for them. */
+	if (s->cluster && !r)
+		cluster_leave(s->cluster);
 	if (s->store && r != -EIO && s->is_serving) {
 		if (s->cluster)
 			parts_keep(s->broker.host.parts);
@@ -713,8 +717,6 @@ static int finish(struct server *s, int r)
 	if (s->disk)
 		io_disk_stop(s->disk);
 	session_free(s->session);
-	if (s->cluster && !r)
-		cluster_leave(s->cluster);
 	broker_fini(&s->broker);
 	cluster_free(s->cluster);
 	io_disk_free(s->disk);
@@ -750,8 +752,8 @@ static void leave(struct server *s)
 	}
 	/* The others need not wait to find out. */
 	if (s->cluster) {
-		parts_keep(s->broker.host.parts);
 		cluster_leave(s->cluster);
+		parts_keep(s->broker.host.parts);
 	}
 	LOG_AT(LOG_INFO, "broker", 0, "handing the mount over to the next broker process");
 	_exit(EXIT_LEAVES);

@@ -775,4 +775,5 @@ void cluster_leave(struct cluster *c)
 		return;
 	send_heartbeat(c, true);
 	net_step(c->net, c->mono_ms);
+	net_hang_up(c->net);
 }

@@ -42,7 +42,8 @@ bool cluster_is_formed(const struct cluster *c);
 MUST_CHECK int cluster_step(struct cluster *c);
 /* When to call cluster_step() even without input, in ms on the monotonic clock. */
 int64_t cluster_deadline(const struct cluster *c);
-/* Notifies the controller of the shutdown, so that it need not wait for the session timeout. */
+/* Notifies the controller of the shutdown and closes all connections, so that the others take over
+ * at once. Do not call cluster_step() again. */
 void cluster_leave(struct cluster *c);
 
 /* Call at a data directory's first registration. If this node ID is in an ISR, it was with a
