@@ -8,23 +8,31 @@
 #include <errno.h>
 #include <stdlib.h>
 
+/* Writes both copies of a new head, with a random seed. Blocking. */
+static int write_head(struct disk *d, int fd, struct journal_head *h)
+{
+	uint8_t *block = aligned_alloc(JOURNAL_BLOCK, JOURNAL_BLOCK);
+	int err = block ? disk_random(d, &h->seed, sizeof(h->seed)) : -ENOMEM;
+
+	h->seed += !h->seed;
+	for (unsigned i = 0; i < 2 && !err; i++) {
+		journal_put_head(h, block);
+		err = disk_write(d, fd, block, JOURNAL_BLOCK, i * JOURNAL_BLOCK);
+		if (!err)
+			err = disk_fsync(d, fd);
+	}
+	free(block);
+	return err;
+}
+
 /* Begins a ring in an open file that is filled with zeros or holds an older one. Blocking. */
 int ring_begin(struct store *s, int fd, uint64_t block_cnt, const struct journal_head *old)
 {
 	struct journal_head h = { .sequence = old->sequence + 1,
 				  .block_cnt = block_cnt,
 				  .prev_seed = old->seed };
-	uint8_t *block = aligned_alloc(JOURNAL_BLOCK, JOURNAL_BLOCK);
-	int err = block ? disk_random(s->disk, &h.seed, sizeof(h.seed)) : -ENOMEM;
+	int err = write_head(s->disk, fd, &h);
 
-	h.seed += !h.seed;
-	for (unsigned i = 0; i < 2 && !err; i++) {
-		journal_put_head(&h, block);
-		err = disk_write(s->disk, fd, block, JOURNAL_BLOCK, i * JOURNAL_BLOCK);
-		if (!err)
-			err = disk_fsync(s->disk, fd);
-	}
-	free(block);
 	if (!err)
 		err = journal_init(&s->journal, h.seed, block_cnt);
 	if (!err)
@@ -408,27 +416,48 @@ static int make_begin(struct store *s)
 	return make_submit(s);
 }
 
-/* All zeros are on disk: the file takes the journal's place. The new one is locked before it gets
- * the name, and the old one's lock is kept to the end. */
-static int make_swap(struct store *s)
+/* Runs on a helper thread. */
+static void write_first_head(struct disk *d, void *store)
 {
-	static const struct journal_head none;
-	int fd, err;
+	struct store *s = store;
+
+	s->make_err = write_head(d, s->make_req.fd, &s->make_head);
+}
+
+/* All zeros are on disk. The new file is locked before it gets the journal's name. */
+static int make_head(struct store *s)
+{
+	int err;
 
 	make_end(s, 0);
-	err = disk_open(s->disk, "journal.new", DISK_DIRECT, &fd);
+	err = disk_open(s->disk, "journal.new", DISK_DIRECT, &s->make_fd);
+	if (!err)
+		err = disk_lock(s->disk, s->make_fd);
 	if (err)
 		return err;
-	err = disk_lock(s->disk, fd);
+	s->ring = RING_HEAD;
+	s->make_head = (struct journal_head){ .sequence = 1, .block_cnt = s->ring_blocks };
+	s->make_req = (struct disk_req){ .op = DISK_OP_CALL,
+					 .fd = s->make_fd,
+					 .fd2 = s->make_fd,
+					 .call = write_first_head,
+					 .buf = s };
+	return store_submit(s, &s->make_req, s);
+}
+
+/* The file takes the journal's place. The old one's lock is kept to the end. */
+static int make_swap(struct store *s)
+{
+	int fd = s->make_fd, err = s->make_req.res < 0 ? (int)s->make_req.res : s->make_err;
+
 	if (!err)
-		err = ring_begin(s, fd, s->ring_blocks, &none);
+		err = journal_init(&s->journal, s->make_head.seed, s->ring_blocks);
 	if (!err)
 		err = disk_rename(s->disk, "journal.new", "journal");
-	if (err) {
-		if (disk_close(s->disk, fd))
-			LOG_AT(LOG_WARN, "journal", 0, "a descriptor could not be closed");
+	if (err)
 		return err;
-	}
+	s->ring_head = s->make_head;
+	s->make_fd = -1;
 	s->old_lock_fd = s->lock_fd;
 	s->lock_fd = fd;
 	s->ring = RING_DIR;
@@ -458,7 +487,10 @@ void ring_make_step(struct store *s)
 		if (s->make_pos < JOURNAL_HEAD_LEN + s->ring_blocks * JOURNAL_BLOCK)
 			err = make_submit(s);
 		else
-			err = make_swap(s);
+			err = make_head(s);
+		break;
+	case RING_HEAD:
+		err = make_swap(s);
 		break;
 	case RING_DIR:
 		/* The name may be lost or not: that is nothing that may go on. */

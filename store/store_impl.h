@@ -181,7 +181,7 @@ struct part {
 };
 
 /* Growth of the ring file. RING_MARK: it is there, and the checkpoint is to say so. */
-enum ring_state { RING_NONE, RING_WANTED, RING_ZEROS, RING_DIR, RING_MARK, RING_ON };
+enum ring_state { RING_NONE, RING_WANTED, RING_ZEROS, RING_HEAD, RING_DIR, RING_MARK, RING_ON };
 
 /* The background work of delete.c. */
 struct deletion {
@@ -220,6 +220,8 @@ struct store {
 	uint64_t make_pos, ring_blocks;
 	void *zeros; /* owned while the ring is being made */
 	struct disk_req make_req;
+	struct journal_head make_head; /* a helper thread owns these two in RING_HEAD */
+	int make_err;
 	uint8_t *scratch; /* JOURNAL_FSYNC_MAX bytes on their way into the journal; owned */
 
 	int ckpt_fd;
