@@ -279,6 +279,7 @@ static int open_store(struct server *s, const struct broker_options *o,
 	};
 	int r;
 
+	config.backlog_bytes_max = 3 * config.dirty_bytes_max;
 	ASSERT(config.kept_len >= store_kept_len(PARTITION_CNT_MAX));
 	r = takes_over(o) ? 0 : make_data(s->data);
 	if (!r)

@@ -24,17 +24,35 @@ static int await_turn(void *ctx, struct completion *token)
 	return -EINPROGRESS;
 }
 
+/* The previous process may have stored a part of a write that is replayed. */
+static bool is_replay(const struct fs *fs)
+{
+	return fs->relay && fs->relay->is_again;
+}
+
+static int await_disk(void *parts, struct completion *token)
+{
+	return part_fetch(parts, token) ?: -ENOMEM;
+}
+
+bool throttle_awaits_disk(struct fs *fs, fuse_req_t req, const struct handle *h)
+{
+	if (!h->topic || !throttle_has_records(h, QUOTA_PRODUCE) || is_replay(fs) ||
+	    !part_delays_appends(h->topic, h->part))
+		return false;
+	fs_redo_begun(req, await_disk, fs->parts);
+	return true;
+}
+
 bool throttle_take_turn(fuse_req_t req, const struct handle *h, enum quota_key key, size_t len,
 			bool can_interrupt)
 {
 	struct fs *fs = fs_of(req);
 	struct turn t = { fs->be.limiter, throttle_allowance(req, h, key) };
-	/* The previous process may have stored a part of a write that is replayed. */
-	bool is_replay = fs->relay && fs->relay->is_again;
 
 	if (!t.allowance.rate || fs->turn == TURN_CHARGED)
 		return true;
-	if (fs->turn == TURN_NONE && !is_replay && limiter_must_wait(t.limiter, &t.allowance)) {
+	if (fs->turn == TURN_NONE && !is_replay(fs) && limiter_must_wait(t.limiter, &t.allowance)) {
 		(can_interrupt ? fs_redo_after : fs_redo_begun)(req, await_turn, &t);
 		return false;
 	}

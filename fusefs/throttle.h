@@ -4,6 +4,8 @@
  * broker process repeats it.
  *
  * The mount that the caller uses enforces the rate, so a guest's requests are exempt.
+ *
+ * A write also waits while the disk is far behind. As with any file, no signal interrupts that.
  */
 #ifndef TOPICFS_FUSEFS_THROTTLE_H
 #define TOPICFS_FUSEFS_THROTTLE_H
@@ -30,11 +32,15 @@ static inline struct allowance throttle_allowance(fuse_req_t req, const struct h
 bool throttle_take_turn(fuse_req_t req, const struct handle *h, enum quota_key key, size_t len,
 			bool can_interrupt);
 
-/* These two return true if they have parked or failed the request. */
+/* These three return true if they have parked or failed the request. */
+bool throttle_awaits_disk(struct fs *fs, fuse_req_t req, const struct handle *h);
+
 static inline bool throttle_delays_write(struct fs *fs, fuse_req_t req, const struct handle *h,
 					 size_t len)
 {
-	return fs->be.limiter->is_active && !throttle_take_turn(req, h, QUOTA_PRODUCE, len, true);
+	return (fs->be.limiter->is_active &&
+		!throttle_take_turn(req, h, QUOTA_PRODUCE, len, true)) ||
+	       throttle_awaits_disk(fs, req, h);
 }
 
 static inline bool throttle_delays_read(struct fs *fs, fuse_req_t req, const struct handle *h,
@@ -60,8 +66,9 @@ static inline void throttle_on_read(struct fs *fs, fuse_req_t req, const struct 
 /* Whether the user's writes must go through throttle_delays_write(). */
 static inline bool throttle_limits_writes(const struct fs *fs, uint32_t uid)
 {
-	return fs->be.limiter->is_active &&
-	       limiter_limit(fs->be.limiter, uid, QUOTA_PRODUCE) != QUOTA_UNLIMITED;
+	return parts_have_backlog(fs->parts) ||
+	       (fs->be.limiter->is_active &&
+		limiter_limit(fs->be.limiter, uid, QUOTA_PRODUCE) != QUOTA_UNLIMITED);
 }
 
 #endif

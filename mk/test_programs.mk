@@ -56,10 +56,12 @@ $(B)/tests/mount/topicfs-bucket: $(B)/topicfs-bucket
 	@mkdir -p "$(@D)"
 	ln -sf ../../topicfs-bucket $@
 
-# A broker that traces its disk calls, and one that simulates the next protocol version.
+# Brokers that trace their disk calls, simulate the next protocol version, and hold their syncs.
 $(B)/tests/mount/traced: private LDFLAGS += -Wl,--wrap=io_disk_open
 $(B)/tests/mount/newer: private LDFLAGS += -Wl,--wrap=wire_newest,--wrap=wire_since
-$(B)/tests/mount/traced $(B)/tests/mount/newer: $(B)/%: $(B)/daemon/main.o $(B)/%.o $(TESTLIB) \
+$(B)/tests/mount/gated: private LDFLAGS += $(addprefix -Wl$(comma)--wrap=, \
+	store_open round_turn round_tick fsync fdatasync sync_file_range)
+$(addprefix $(B)/tests/mount/,traced newer gated): $(B)/%: $(B)/daemon/main.o $(B)/%.o $(TESTLIB) \
 		$(call archives,daemon)
 	$(call link,daemon)
 

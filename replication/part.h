@@ -458,6 +458,13 @@ bool parts_are_read_only(const struct parts *all);
 /* The message when a broker rejects a restricted mount's append or read with -EACCES. */
 #define SCOPE_DENIED_TEXT "no user in the certificate of this client-only mount has this permission"
 
+/* Whether a client's append should wait, because the disk is far behind with this partition or, if
+ * p is NULL, with any of the topic. Then call part_fetch(), as after -EAGAIN. */
+bool part_delays_appends(const struct be_topic *t, const struct be_partition *p);
+/* If this is false, no append is delayed. */
+bool parts_have_backlog(const struct parts *all);
+/* Resumes those appends, and replication, after STORE_DRAINED. */
+void parts_on_drained(struct parts *all);
 /* Checks whether an append would be rejected now: -EROFS or -ENOSPC, with why. Stores nothing. */
 MUST_CHECK int part_check(struct be_partition *p, struct be_why *why);
 /* Validates a value against the topic's schema, if any. Fails with -EBADMSG and fills in why. */

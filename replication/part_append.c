@@ -47,6 +47,31 @@ int part_check(struct be_partition *p, struct be_why *why)
 	return r;
 }
 
+bool parts_have_backlog(const struct parts *all)
+{
+	return store_has_backlog(all->store);
+}
+
+/* A follower's disk may be stalled for good, and must not hold up appends to another leader. */
+static bool is_behind(const struct be_partition *p)
+{
+	return (!p->replica || replica_leads(&p->replica->r)) && part_is_backlogged(p);
+}
+
+bool part_delays_appends(const struct be_topic *t, const struct be_partition *p)
+{
+	bool delays;
+
+	if (!parts_have_backlog(t->all))
+		return false;
+	delays = p && is_behind(p);
+	for (uint32_t i = 0; !p && !delays && i < t->part_cnt; i++)
+		delays = is_behind(t->parts[i]);
+	if (delays)
+		parts_miss_held(t->all);
+	return delays;
+}
+
 static void explain_error(const struct be_partition *p, int r, struct be_why *why)
 {
 	if (r && !*why->text)

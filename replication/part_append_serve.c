@@ -354,6 +354,9 @@ void part_on_append(struct be_partition *p, uint32_t node, const struct append_h
 
 void part_lead_step(struct part_replica *pr)
 {
+	/* Writers on other brokers are slowed down by their responses. */
+	if (!list_is_empty(&pr->answers_due) && part_is_backlogged(pr->part))
+		return;
 	LIST_FOREACH_SAFE(pos, tmp, &pr->answers_due) {
 		struct pending_response *due = LIST_ENTRY(pos, struct pending_response, link);
 

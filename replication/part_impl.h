@@ -159,6 +159,11 @@ static inline void parts_miss(struct parts *all, struct opening *o, struct quest
 	all->is_held = all->is_tier = false;
 }
 
+static inline bool part_is_backlogged(const struct be_partition *p)
+{
+	return p->log && store_is_backlogged(p->topic->all->store, p->log);
+}
+
 static inline void parts_miss_held(struct parts *all)
 {
 	parts_miss(all, NULL, NULL, false);

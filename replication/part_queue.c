@@ -57,6 +57,13 @@ void parts_let_go(struct parts *all)
 	}
 }
 
+void parts_on_drained(struct parts *all)
+{
+	parts_let_go(all);
+	LIST_FOREACH(pos, &all->replicas_tended)
+		part_replica_queue(LIST_ENTRY(pos, struct part_replica, tended));
+}
+
 bool part_may_block(struct parts *all, bool may)
 {
 	bool was = !all->disk->nowait;

@@ -191,8 +191,8 @@ static void send_fetch(struct part_replica *pr)
 	struct replica_fetch f;
 	int32_t last;
 
-	pr->asked_ms = all->mono_ms;
-	if (last_epoch(pr, &last) || !replica_fetch(&pr->r, last, &f))
+	pr->asked_ms = part_is_backlogged(pr->part) ? INT64_MIN : all->mono_ms;
+	if (pr->asked_ms == INT64_MIN || last_epoch(pr, &last) || !replica_fetch(&pr->r, last, &f))
 		return;
 	/* An unknown high watermark makes the leader respond at once, even without new records. */
 	if (needs_watermark(pr))
@@ -737,6 +737,8 @@ int part_replica_apply(struct part_replica *pr, uint64_t incarnation, const stru
 		part_replica_show(pr);
 	}
 	if (old.epoch != s->epoch) {
+		if (store_has_backlog(all->store))
+			parts_let_go(all);
 		part_lead_end(pr);
 		part_send_anew(pr);
 		part_far_anew(p);

@@ -69,13 +69,12 @@ static void part_delete(struct store *s, struct part *part)
 		list_remove(&part->sync_link);
 	list_remove(&part->ring_link);
 	kept_leave(s, part);
-	list_remove(&part->dirty_link);
 	list_remove(&part->unsynced_link);
 	list_remove(&part->raise_link);
 	part->raise = R_NONE;
 	sequences_job_cancel(s, part);
 	clean_deleted(s, part);
-	s->dirty_total -= part->dirty_bytes;
+	backlog_drop(s, part);
 	if (part->plog)
 		list_remove(&part->plog->debt_link);
 	store_debts_give_back(s, part);

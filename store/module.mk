@@ -19,7 +19,7 @@ store_SRC := checkpoint.c cleaning.c copy.c delete.c files.c journal.c journalin
 	opening.c packing.c part_table.c plog_copy.c plog_epoch.c plog_repair.c plog_truncate.c \
 	recovery.c recovery_debts.c repair.c repair_schedule.c retention.c scrubbing.c \
 	sequences.c sequences_job.c sequences_log.c snapshot.c stall.c store.c sync.c texts.c \
-	events.c placeholder.c settle.c unopened.c upkeep.c
+	events.c placeholder.c settle.c unopened.c upkeep.c backlog.c
 store_USES := record store/disk store/log
 store_TESTS := test_checkpoint.c test_clean.c test_clean_damage.c test_cleaning.c test_copy.c \
 	test_cut.c test_debt.c test_index.c test_journal.c test_marker.c test_opening.c \

@@ -1,5 +1,7 @@
-#include "store/stall.h"
-
+/*
+ * Detects that the disk has stopped completing syncs. Writes to the page cache may still succeed,
+ * so nothing else would fail. The start and the end of a stall are reported as STORE_STALL.
+ */
 #include "store/store_impl.h"
 
 /* The interval between checks while requests are in flight. */

@@ -272,8 +272,10 @@ void store_appended(struct store *s, struct plog *p, size_t len)
 	s->dirty_total += len;
 	s->space_bytes += len;
 	s->space_left -= MIN(s->space_left, len + STORE_SPACE_SLACK);
-	if (list_is_empty(&part->dirty_link))
+	if (list_is_empty(&part->dirty_link)) {
+		part->dirty_base = p->segs[p->seg_cnt - 1]->base_offset;
 		list_put(&s->dirty, &part->dirty_link);
+	}
 	sync_later(s, part, len);
 	if (!plog_owes(p)) {
 		if (!list_is_empty(&p->debt_link))

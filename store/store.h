@@ -40,9 +40,10 @@ struct store_config {
 	uint64_t reserve_bytes;	    /* disk.reserve.bytes: at least that much */
 	int64_t retention_check_ms; /* log.retention.check.interval.ms */
 	uint64_t dirty_bytes_max;   /* from here on unsynced bytes are written out */
+	uint64_t backlog_bytes_max; /* see store_is_backlogged(); 0: no limit */
 	int64_t clean_check_ms;	    /* how often compacted logs are looked at; 0: 15 s */
 	uint64_t clean_map_bytes;   /* memory for the keys of one; 0: 24 MiB */
-	int64_t stall_ms;	    /* a longer sync is a stall (stall.h); 0: none is */
+	int64_t stall_ms;	    /* a longer sync is a stall (stall.c); 0: none is */
 	int64_t scrub_ms;	    /* log.scrub.interval.ms; 0: never */
 	/* Of a log that is kept on several brokers a segment is cleaned no sooner after it was
 	 * closed: until then whoever wrote may repeat it, and must find it. */
@@ -190,6 +191,7 @@ enum store_event_kind {
 	STORE_CLOCK,	    /* the clock jumped: sentence */
 	STORE_DAMAGED,	    /* a file of the data directory: file, sentence */
 	STORE_STALL,	    /* a stall has begun (err) or ended: sentence */
+	STORE_DRAINED,	    /* a log may no longer be backlogged */
 	STORE_OPENED,	    /* token; plog and err as store_plog() gives them; sentence */
 };
 
@@ -201,6 +203,18 @@ struct store_event {
 	char sentence[256];
 	int err;
 };
+
+/*
+ * Whether the log's writers should wait for STORE_DRAINED. A log's *backlog* is what has been
+ * appended and not yet written to the device. The kernel limits the sum by pausing any thread that
+ * writes, which would stop all clients. A log is backlogged if it has more than remains of
+ * backlog_bytes_max, so the heaviest writers wait first and always leave room for lighter ones.
+ */
+bool store_is_backlogged(struct store *s, struct plog *p);
+/* If this is false, no log is backlogged. */
+bool store_has_backlog(const struct store *s);
+/* Whether a sync or a durable write has been in flight for store_config.stall_ms. */
+bool store_is_stalled(const struct store *s);
 
 /* Whether nothing of it is under way on the disk, where a process cannot end before. */
 bool store_is_idle(const struct store *s);
@@ -280,6 +294,7 @@ void store_rest_cleaning(struct store *s, int64_t mono_ms);
 struct store_stats {
 	uint64_t journal_bytes, journal_used, journal_writes;
 	uint64_t syncs_in_place, checkpoints;
+	uint64_t backlog_waits;
 	uint64_t total_bytes, free_bytes, reserve_bytes; /* of the file system */
 	uint64_t put_back_bytes, cut_bytes, described_records, damaged;
 	uint64_t segments_deleted, bytes_deleted;

@@ -155,7 +155,9 @@ struct part {
 	struct kept_part *kept;		/* what the next process is told of it; or NULL */
 	struct list ring_link;		/* in store->journaled */
 
-	uint64_t dirty_bytes;
+	/* The backlog: not submitted yet, in a write-out, and in a sync. */
+	uint64_t dirty_bytes, out_bytes, sync_bytes;
+	int64_t dirty_base; /* the first segment with dirty_bytes */
 	struct list dirty_link;
 
 	struct list
@@ -320,13 +322,25 @@ struct store {
 	uint64_t space_left;	 /* what appends may still take before statfs is asked again */
 	struct disk_space space;
 	bool space_full;
-	uint64_t dirty_total;
+	uint64_t dirty_total, submitted_total; /* the backlog of all parts */
+	bool has_backlog_waiters;
+	int64_t backlog_report_ms;     /* mono: no report before that */
 	char open_fault[SENTENCE_MAX]; /* of store_open_fault() */
 	struct buf unswept;	       /* the directories that belong to no partition (delete.c) */
 	bool is_swept;
 	struct deletion deletion;
 	struct store_stats stats;
 };
+
+/* backlog.c */
+/* Moves the part's dirty bytes to one of its counts of submitted bytes, and later clears that. */
+void backlog_submit(struct store *s, struct part *part, uint64_t *bytes);
+void backlog_complete(struct store *s, uint64_t *bytes);
+void backlog_drop(struct store *s, struct part *part);
+
+/* stall.c */
+void stall_tick(struct store *s);
+int64_t stall_deadline(const struct store *s);
 
 /* delete.c */
 void deletion_tick(struct store *s);

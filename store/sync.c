@@ -75,6 +75,7 @@ static void sync_done(struct store *s, struct part *part)
 {
 	part->syncing = false;
 	s->syncs--;
+	backlog_complete(s, &part->sync_bytes);
 	if (part->deleted)
 		return;
 	part_synced(s, part, &part->sync_target);
@@ -173,6 +174,7 @@ void sync_begin(struct store *s, struct part *part)
 		return;
 	}
 	part->syncing = true;
+	backlog_submit(s, part, &part->sync_bytes);
 	list_remove(&part->unsynced_link);
 	part->sync_base = -1;
 	part->sync_block = s->ring == RING_ON ? s->journal.next_block : 0;

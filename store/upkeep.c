@@ -4,7 +4,6 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "store/log/plog_impl.h"
-#include "store/stall.h"
 #include "store/store_impl.h"
 
 #include <errno.h>
@@ -203,14 +202,16 @@ void store_kick(struct store *s)
 
 static bool out_on_disk(struct store *s, struct disk_req *req)
 {
-	for (unsigned i = 0; i < STORE_WRITE_OUTS; i++)
-		if (req == &s->outs[i].req) {
-			segment_unref(s->outs[i].seg);
-			s->outs[i].seg = NULL;
-			if (req->res < 0)
-				store_fail(s, (int)req->res, "write-out", "a segment");
-			return true;
-		}
+	for (unsigned i = 0; i < STORE_WRITE_OUTS; i++) {
+		if (req != &s->outs[i].req)
+			continue;
+		backlog_complete(s, &((struct part *)req->ctx)->out_bytes);
+		segment_unref(s->outs[i].seg);
+		s->outs[i].seg = NULL;
+		if (req->res < 0)
+			store_fail(s, (int)req->res, "write-out", "a segment");
+		return true;
+	}
 	return false;
 }
 
@@ -329,39 +330,44 @@ static void describe_due(struct store *s)
 	}
 }
 
-static void write_out_one(struct store *s, struct part *part)
+/* If this fails, the part's next sync writes the bytes. */
+static void write_out_one(struct store *s, struct part *part, struct segment *seg, unsigned slot)
 {
-	struct plog *p = part->plog;
-	struct segment *seg = p->seg_cnt ? p->segs[p->seg_cnt - 1] : NULL;
-	int fd = seg ? segment_fd(seg, SEGMENT_DATA) : -EBADF;
+	struct disk_req *req = &s->outs[slot].req;
 
-	s->dirty_total -= part->dirty_bytes;
-	part->dirty_bytes = 0;
-	list_remove(&part->dirty_link);
-	for (unsigned i = 0; i < STORE_WRITE_OUTS && fd >= 0; i++) {
-		struct disk_req *req = &s->outs[i].req;
+	*req = (struct disk_req){ .op = DISK_OP_WRITE_OUT,
+				  .fd = seg ? segment_fd(seg, SEGMENT_DATA) : -EBADF };
+	if (req->fd < 0 || store_submit(s, req, part)) {
+		backlog_drop(s, part);
+		return;
+	}
+	/* The reference also keeps the part. */
+	segment_ref(seg);
+	s->outs[slot].seg = seg;
+	backlog_submit(s, part, &part->out_bytes);
+}
+
+static void write_out(struct store *s)
+{
+	for (unsigned i = 0; i < STORE_WRITE_OUTS && s->dirty_total > s->config.dirty_bytes_max;
+	     i++) {
+		struct part *part = LIST_ENTRY(s->dirty.next, struct part, dirty_link);
+		const struct plog *p = part->plog;
+		struct segment *seg = p->seg_cnt ? p->segs[p->seg_cnt - 1] : NULL;
 
 		if (s->outs[i].seg)
 			continue;
-		*req = (struct disk_req){ .op = DISK_OP_WRITE_OUT, .fd = fd };
-		if (store_submit(s, req, s))
-			return;
-		/* Its descriptor must stay what it is. */
-		segment_ref(seg);
-		s->outs[i].seg = seg;
-		return;
+		list_remove(&part->dirty_link);
+		list_put(&s->dirty, &part->dirty_link);
+		/* One log must not occupy all helper threads. */
+		if (part->syncing || part->out_bytes)
+			continue;
+		/* A write-out covers only one segment. */
+		if (!s->config.backlog_bytes_max || !seg || seg->base_offset == part->dirty_base)
+			write_out_one(s, part, seg, i);
+		else if (s->syncs < STORE_SYNCS_BACKGROUND)
+			sync_begin(s, part);
 	}
-}
-
-/* From a bound on, unsynced bytes are sent on their way. */
-static void write_out(struct store *s)
-{
-	unsigned idle = 0;
-
-	for (unsigned i = 0; i < STORE_WRITE_OUTS; i++)
-		idle += !s->outs[i].seg;
-	while (idle-- && s->dirty_total > s->config.dirty_bytes_max && !list_is_empty(&s->dirty))
-		write_out_one(s, LIST_ENTRY(s->dirty.next, struct part, dirty_link));
 }
 
 /* Where much is unsynced, it goes first. */

@@ -464,6 +464,9 @@ int broker_step(struct broker *b)
 			if (ev.err)
 				broker_note(b, ev.err, 0, "clock", ev.sentence);
 			break;
+		case STORE_DRAINED:
+			parts_on_drained(b->host.parts);
+			break;
 		case STORE_SPACE:
 		case STORE_NONE:
 			break;

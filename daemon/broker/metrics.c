@@ -12,7 +12,6 @@
 #include "base/log.h"
 #include "base/metrics.h"
 #include "replication/part_cursor.h"
-#include "store/stall.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -182,6 +181,8 @@ static void put_store(struct broker *b, struct buf *out)
 		       st.journal_writes);
 	metrics_number(out, "topicfs_syncs_in_place", "counter", "", "Syncs of segment files.",
 		       st.syncs_in_place);
+	metrics_number(out, "topicfs_disk_backlog_waits", "counter", "",
+		       "Times that heavy writers waited for the disk.", st.backlog_waits);
 	metrics_number(out, "topicfs_checkpoints", "counter", "", "Checkpoints written.",
 		       st.checkpoints);
 	metrics_number(out, "topicfs_segments_deleted", "counter", "",

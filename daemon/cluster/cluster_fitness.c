@@ -12,7 +12,6 @@
 
 #include "base/log.h"
 #include "base/metrics.h"
-#include "store/stall.h"
 
 #include <errno.h>
 #include <stdio.h>

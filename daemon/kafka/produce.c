@@ -340,6 +340,10 @@ static bool find_partition(struct append *a, const struct be_topic *t, int error
 		a->partition = NULL;
 		return true;
 	}
+	if (part_delays_appends(t, p)) {
+		request_miss(a->request);
+		return false;
+	}
 	*why.text = 0;
 	/* An append needs no view of a remote log. */
 	err = p->far ? 0 : request_open(a->request, p, &why);

@@ -139,6 +139,7 @@ static void run_events(struct run *r)
 			r->model[e.plog->partition].start = e.plog->start_offset;
 			break;
 		case STORE_SPACE:
+		case STORE_DRAINED:
 		case STORE_CLOCK:
 		case STORE_STALL:
 		case STORE_DAMAGED:
