@@ -146,6 +146,14 @@ class Node:
                 for line in self.read(f"topics/{topic_name}/status").decode().splitlines()]
 
 
+def kill_together(*nodes: Node) -> None:
+    """Kills brokers so that none of them reacts to another's exit, for example by an election."""
+    for node in nodes:
+        os.kill(node.pid, signal.SIGSTOP)
+    for node in nodes:
+        node.kill()
+
+
 class Mount(Node):
     """A client-only mount of the brokers at these ports."""
 

@@ -51,8 +51,7 @@ with Cluster("--set", "request.timeout.ms=2000") as cluster:
         os.write(control, b"begin")
         left.append("transactions/a/topics/t/0", b"whole\n")
         others = [node for node in cluster if node is not left]
-        for node in others:
-            node.kill()
+        kill_together(*others)
         said = try_all(left, control)
         assert_eq({"EHOSTUNREACH"}, set(said.values()), f"{coordinates}: {said}")
         for node in others:

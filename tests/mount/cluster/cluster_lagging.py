@@ -35,8 +35,7 @@ with Cluster("--set", "broker.session.timeout.ms=1500") as cluster:
             error, watermark, size = kafka.fetch(b"t", offset)
             assert_eq((0, 21, True), (error, watermark, size > 0), f"fetch at {offset}")
 
-        one.kill()
-        two.kill()
+        kill_together(one, two)
         wait_until(lambda: lagging.status("t")[0].get("state") == "stale", 20, "it is stale")
         assert_eq(OLD, lagging.read("topics/t/0@0..10"))
         assert_eq(NOT_LEADER, kafka.latest(b"t")[0])

@@ -141,8 +141,7 @@ def is_led_by_nobody():
 def has_no_quorum():
     """The quorum is lost temporarily."""
     start = commands["The quorum is lost"][1]
-    two.kill()
-    three.kill()
+    kill_together(two, three)
     wait_no_controller()
     with Child(one.append, "topics/orders/0", b"waits\n") as child:
         assert one.read("topics/orders/0")
@@ -157,8 +156,7 @@ def has_no_quorum():
 def never_has_a_quorum():
     stop, look, rescue, start, away, again = commands["The quorum is lost permanently"]
     wanted = [one.read(f"topics/orders/{number}") for number in range(3)]
-    two.kill()
-    three.kill()
+    kill_together(two, three)
     wait_no_controller()
     with Child(os.mkdir, one.path("topics/new")) as child:
         assert_errno("EHOSTUNREACH", child.result, 30)

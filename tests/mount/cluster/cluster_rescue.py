@@ -57,8 +57,7 @@ with cluster:
     web.start()
     web.wait_ready()
 
-    two.kill()
-    three.kill()
+    kill_together(two, three)
     one.stop()
     before = digest()
     said = rescue(status=1)

@@ -42,8 +42,7 @@ with Cluster("--set", "broker.session.timeout.ms=1500") as cluster:
             os.kill(pid, signal.SIGCONT)
         cluster.wait_in_sync("t")
 
-        cluster[controller].kill()
-        third.kill()
+        kill_together(cluster[controller], third)
         wait_until(lambda: b" coordinators=unreachable" in survivor.read("cluster/controller"), 30)
         assert_eq([0, 0, 0, NO_LEADER, None], [response and partition_error(response) for response
                                                in kafka.ask_all(METADATA, 1, [TOPIC] * 5)])
