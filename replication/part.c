@@ -119,11 +119,13 @@ const struct part_view *part_view(struct be_partition *p)
 		return part_far_view(p);
 	if (!log)
 		return &p->view;
-	p->view = (struct part_view){ .start = log->start_offset,
-				      .end = log->next_offset,
-				      .start_pos = log->start_pos,
-				      .end_pos = log->end_pos,
-				      .max_ts_ms = log->max_ts_ms };
+	p->view.start = log->start_offset;
+	p->view.start_pos = log->start_pos;
+	if (!p->is_hidden) {
+		p->view.end = log->next_offset;
+		p->view.end_pos = log->end_pos;
+		p->view.max_ts_ms = log->max_ts_ms;
+	}
 	if (p->replica) {
 		p->view.end = MAX(p->replica->seen, log->start_offset);
 		p->view.end_pos = MAX(p->replica->seen_pos, log->start_pos);

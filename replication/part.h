@@ -119,6 +119,7 @@ struct be_partition {
 	bool is_open : 1;	/* part_open() succeeded, and the topic still exists */
 	bool may_have_lost : 1; /* a failover in this run may have lost committed records */
 	bool is_elsewhere : 1;	/* only other brokers have replicas */
+	bool is_hidden : 1;	/* see part_hide() */
 
 	/* Private to replication/. Other code may only test the pointers against NULL. */
 	bool is_dormant : 1;		  /* replica and far are placeholders (part_placement.c) */
@@ -169,6 +170,9 @@ struct part_events {
 	/* The log was opened. On an error the log is treated as not open, and the requester gets
 	 * the error. Called again when a replica has caught up with the committed records. */
 	int (*on_open)(void *ctx, struct be_partition *p);
+	/* An append to a hidden partition cannot wait. Unless it is the commit's own, the commit
+	 * appends its remaining records and shows its partitions. */
+	void (*hurry)(void *ctx);
 	/* For tiered topics: report a change of the replica's role, and ask for a higher log start
 	 * as the leader. */
 	void (*on_role)(void *ctx, struct be_partition *p);
@@ -458,8 +462,14 @@ bool parts_are_read_only(const struct parts *all);
 /* The message when a broker rejects a restricted mount's append or read with -EACCES. */
 #define SCOPE_DENIED_TEXT "no user in the certificate of this client-only mount has this permission"
 
-/* Whether a client's append should wait, because the disk is far behind with this partition or, if
- * p is NULL, with any of the topic. Then call part_fetch(), as after -EAGAIN. */
+/* For a commit that appends to an unreplicated partition in several rounds. Until part_show(), the
+ * view keeps its end, and other appends wait. Both calls are harmless if repeated. */
+void part_hide(struct be_partition *p);
+void part_show(struct be_partition *p);
+/* Call before an append that cannot wait, if it depends on the end of the view. */
+void part_hurry(const struct be_partition *p);
+/* Whether a client's append should wait for the disk or for a commit. If p is NULL, it concerns any
+ * partition of the topic. Then call part_fetch(), as after -EAGAIN. */
 bool part_delays_appends(const struct be_topic *t, const struct be_partition *p);
 /* If this is false, no append is delayed. */
 bool parts_have_backlog(const struct parts *all);

@@ -47,14 +47,43 @@ int part_check(struct be_partition *p, struct be_why *why)
 	return r;
 }
 
+void part_hide(struct be_partition *p)
+{
+	PRE(!p->replica);
+	part_view(p);
+	p->topic->all->hidden_cnt += !p->is_hidden;
+	p->is_hidden = true;
+}
+
+void part_show(struct be_partition *p)
+{
+	struct parts *all = p->topic->all;
+
+	if (!p->is_hidden)
+		return;
+	p->is_hidden = false;
+	all->hidden_cnt--;
+	parts_let_go(all);
+	if (p->log)
+		all->events.on_risen(all->events.ctx, p, true);
+}
+
+void part_hurry(const struct be_partition *p)
+{
+	if (p->is_hidden)
+		p->topic->all->events.hurry(p->topic->all->events.ctx);
+}
+
 bool parts_have_backlog(const struct parts *all)
 {
-	return store_has_backlog(all->store);
+	return all->hidden_cnt || store_has_backlog(all->store);
 }
 
 /* A follower's disk may be stalled for good, and must not hold up appends to another leader. */
 static bool is_behind(const struct be_partition *p)
 {
+	if (p->is_hidden)
+		return true;
 	return (!p->replica || replica_leads(&p->replica->r)) && part_is_backlogged(p);
 }
 
@@ -91,7 +120,7 @@ static void appended(struct be_partition *p, const struct plog_appended *done, b
 				       .is_stamped = p->log->config.log_append_time };
 	if (p->replica)
 		part_replica_appended(p);
-	else
+	else if (!p->is_hidden)
 		all->events.on_risen(all->events.ctx, p, is_own);
 }
 
@@ -140,6 +169,7 @@ int part_append_lines(struct be_partition *p, const struct iovec *iov, int iov_c
 		return r;
 	if (p->replica)
 		return part_send_lines(p, iov, iov_cnt, len, cnt, ret, why);
+	part_hurry(p);
 	r = part_check(p, why);
 	if (!r)
 		r = store_append_lines(all->store, p->log, all->events.now_ms(all->events.ctx), iov,
@@ -164,6 +194,7 @@ static int append_records(struct be_partition *p, const struct part_payload *wha
 	struct plog_appended done;
 	int r = part_check(p, why);
 
+	part_hurry(p);
 	if (!r)
 		r = part_store_payload(p, what, skipped, cnt, producer, &done);
 	explain_error(p, r, why);
@@ -222,6 +253,7 @@ static int append_numbered(struct be_partition *p, const struct part_payload *wh
 		return part_send_records(p, &h, true, what, ret, why);
 	if (p->must_resume)
 		return part_check_resumed(p, why);
+	part_hurry(p);
 	do
 		r = part_once_look(p, &h, &stored, why);
 	while (r == -EAGAIN);
@@ -266,6 +298,7 @@ int part_append_own(struct be_partition *p, const struct record *recs, uint32_t 
 
 	if (p->replica && !replica_leads(&p->replica->r))
 		return part_append(p, recs, cnt, ret, &why);
+	part_hurry(p);
 	/* This append may block even if it is part of a non-blocking read. */
 	all->disk->nowait = false;
 	r = store_append_internal(all->store, p->log, all->events.now_ms(all->events.ctx), recs,

@@ -65,6 +65,7 @@ struct parts {
 	unsigned prefetches_left; /* queued logs that this round may still open */
 	int32_t leader_epoch;
 	struct list turns, held; /* lists of struct part_waiter */
+	uint32_t hidden_cnt;	 /* partitions with is_hidden */
 	struct list reads;	 /* disk reads in flight for part_fetch() */
 	struct stopwatch clock;
 	struct histogram appends, syncs;

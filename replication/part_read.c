@@ -11,15 +11,15 @@
 
 #include <errno.h>
 
-/* A replica exposes only committed records, up to this offset and position. */
+/* A partition exposes only committed records, up to this offset and position. */
 static int64_t end_of(const struct be_partition *p)
 {
-	return p->replica ? p->replica->seen : INT64_MAX;
+	return p->replica ? p->replica->seen : p->is_hidden ? p->view.end : INT64_MAX;
 }
 
 static uint64_t end_pos_of(const struct be_partition *p)
 {
-	return p->replica ? p->replica->seen_pos : UINT64_MAX;
+	return p->replica ? p->replica->seen_pos : p->is_hidden ? p->view.end_pos : UINT64_MAX;
 }
 
 /* The size of an export that is expanded for an older node. */

@@ -252,6 +252,8 @@ int part_evict(struct be_partition *p, int64_t offset)
 
 uint64_t part_committed_pos(const struct be_partition *p)
 {
+	if (p->is_hidden)
+		return p->view.end_pos;
 	return p->replica ? MAX(p->replica->seen_pos, p->log->start_pos) : p->log->end_pos;
 }
 

@@ -89,6 +89,8 @@ static int look_at(struct store *s, struct plog *p, unsigned *loads, struct look
 
 		if (p->config.awaits_upload && p->segs[i + 1]->base_offset > p->uploaded_end)
 			break;
+		if (p->segs[i + 1]->base_offset > p->pinned_offset)
+			break;
 		if (is_new && !*loads)
 			return -EINPROGRESS;
 		*loads -= is_new;

@@ -318,8 +318,9 @@ void asks_step(struct store *s)
 			request_done(s, a);
 			continue;
 		}
-		/* Wait for a raise or a compaction in progress. */
-		if (part->raise != R_NONE || part->cleaning)
+		/* Wait for a raise, a compaction or a commit in progress. */
+		if (part->raise != R_NONE || part->cleaning ||
+		    a->offset > part->plog->pinned_offset)
 			continue;
 		/* Roll the log so that the active segment can be deleted too. If a full disk
 		 * prevents that, its space is reclaimed once the segment is full. */

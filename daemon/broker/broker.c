@@ -330,6 +330,11 @@ static void on_risen(void *ctx, struct be_partition *p, bool is_late)
 		fs_on_risen(b->host.fs, p, is_late);
 }
 
+static void hurry(void *ctx)
+{
+	transactions_hurry(((struct broker *)ctx)->host.transactions);
+}
+
 static int on_open(void *ctx, struct be_partition *p)
 {
 	struct broker *b = ctx;
@@ -639,6 +644,7 @@ int broker_start(struct broker *b, const struct broker_options *options, struct 
 				      .term = producers_term,
 				      .on_risen = on_risen,
 				      .on_open = on_open,
+				      .hurry = hurry,
 				      .check = check_value };
 	int r;
 

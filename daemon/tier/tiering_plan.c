@@ -12,7 +12,7 @@
 
 int64_t tier_committed_end(const struct be_partition *p)
 {
-	return MIN(p->log->watermark, p->log->next_offset);
+	return p->is_hidden ? p->view.end : MIN(p->log->watermark, p->log->next_offset);
 }
 
 static bool is_leader(const struct be_partition *p)

@@ -693,8 +693,9 @@ static void expire(struct transactions *all, int64_t now_ms, int64_t mono_ms)
 
 int64_t txn_tick(struct transactions *all, int64_t now_ms, int64_t mono_ms)
 {
-	int64_t due_ms = txn_kafka_step(all, mono_ms);
+	int64_t due_ms = txn_kafka_step(all, mono_ms), slice_ms = txn_slice(all, mono_ms);
 
+	due_ms = MIN(due_ms, slice_ms);
 	if (all->id_cnt && mono_ms >= all->expiry_ms)
 		expire(all, now_ms, mono_ms);
 	if (all->id_cnt)
@@ -739,10 +740,11 @@ struct transactions *txn_new(struct txn_shards *shards, uint32_t shard)
 	all->synced.done = on_synced;
 	list_init(&all->open);
 	list_init(&all->intents);
+	list_init(&all->delayed);
 	list_init(&all->waiters);
 	list_init(&all->holds);
 	list_init(&all->aborts);
-	all->holds_due_ms = INT64_MAX;
+	all->holds_due_ms = all->slice_ms = INT64_MAX;
 	txn_kafka_init(&all->kafka);
 	buf_init(&all->waiting);
 	buf_init(&all->scratch);

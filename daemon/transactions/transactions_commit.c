@@ -11,8 +11,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* The delay before retrying an append that failed after the intent was written. */
-#define RETRY_MS 100
 /* How often to check whether committed parts are durable, and how long to wait before forcing a
  * sync. */
 #define POLL_MS 250
@@ -134,7 +132,7 @@ int txn_prepare(void *ctx, struct be_transaction *t, struct be_commit *ret, stru
 		c.number = (c.number & PRODUCER_ID_INTERNAL_MASK >> 1) | 1;
 	}
 	if (only && only->kind == TXN_RECORDS && only->link.prev == &s->parts &&
-	    !txn_persists_outcome(all, s->id, t->session)) {
+	    !txn_persists_outcome(all, s->id, t->session) && !only->part->is_hidden) {
 		c.topic = only->topic->serial;
 		c.partition = only->part->number;
 		c.from = part_view(only->part)->end;
@@ -170,11 +168,14 @@ static int append_records(struct txn_part *p, const struct txn_head *h, struct c
 	for (uint32_t i = 0; !r && i < h->cnt; i++)
 		bytes += recs[i].value_len == RECORD_NULL ? 0 : recs[i].value_len;
 	if (!r) {
+		/* This may interrupt another append; see transactions_hurry(). */
+		struct plog_producer other = part->log->producer;
+
 		part->log->producer = (struct plog_producer){ .id = h->number,
 							      .base_sequence = (int32_t)p->idx,
 							      .epoch = -1 };
 		r = part_append_own(part, recs, h->cnt, &done);
-		part->log->producer = (struct plog_producer){ -1, -1, -1, 0 };
+		part->log->producer = other;
 	}
 	free(recs);
 	if (r)
@@ -267,182 +268,12 @@ bool txn_was_committed(void *ctx, struct be_transaction *t, const struct be_comm
 
 /* ---- Intents ---- */
 
-static uint64_t *slot_bits(struct txn_slots *s, enum txn_key_type type)
-{
-	PRE(type == TXN_KEY_PART || type == TXN_KEY_STAGE);
-	return type == TXN_KEY_PART ? &s->intents : &s->stages;
-}
-
-int txn_take_slot(struct transactions *all, enum txn_key_type type, uint32_t slot)
-{
-	uint32_t word = slot / 64;
-
-	if (word >= all->slot_words) {
-		uint32_t cnt = MAX(word + 1, all->slot_words * 2);
-		struct txn_slots *v = realloc(all->slots, cnt * sizeof(*v));
-
-		if (!v)
-			return -ENOMEM;
-		memset(v + all->slot_words, 0, (cnt - all->slot_words) * sizeof(*v));
-		all->slots = v;
-		all->slot_words = cnt;
-	}
-	*slot_bits(&all->slots[word], type) |= 1ULL << slot % 64;
-	return 0;
-}
-
-void txn_put_slot(struct transactions *all, enum txn_key_type type, uint32_t slot)
-{
-	if (slot / 64 < all->slot_words)
-		*slot_bits(&all->slots[slot / 64], type) &= ~(1ULL << slot % 64);
-}
-
-uint32_t txn_free_slot(const struct transactions *all)
-{
-	for (uint32_t i = 0; i < all->slot_words; i++) {
-		uint64_t unused = ~(all->slots[i].intents | all->slots[i].stages);
-
-		if (unused)
-			return i * 64 + (uint32_t)__builtin_ctzll(unused);
-	}
-	return all->slot_words * 64;
-}
-
-void txn_intent_free(struct transactions *all, struct txn_intent *i)
-{
-	LIST_FOREACH_SAFE(pos, tmp, &i->parts)
-		txn_part_free(all, LIST_ENTRY(pos, struct txn_part, link));
-	txn_put_slot(all, TXN_KEY_PART, i->slot);
-	if (i->session)
-		txn_unref(all->host, &i->session->be);
-	list_remove(&i->link);
-	free(i);
-}
-
-/* One batch with the intent's head and parts, or with tombstones for them. */
-struct intent_batch {
-	struct record *recs;
-	uint8_t (*keys)[TXN_KEY_MAX];
-	uint32_t cnt;
-	bool is_shared; /* the log also holds the groups' records */
-};
-
-static int batch_init(const struct transactions *all, struct intent_batch *b, uint32_t cnt)
-{
-	*b = (struct intent_batch){ .is_shared = all->host->cluster,
-				    .recs = calloc(cnt, sizeof(*b->recs)),
-				    .keys = calloc(cnt, sizeof(*b->keys)) };
-	return b->recs && b->keys ? 0 : -ENOMEM;
-}
-
-static void batch_put(struct intent_batch *b, const struct txn_intent *i, uint32_t idx,
-		      const struct buf *value)
-{
-	const struct txn_key k = { .type = TXN_KEY_PART, .slot = i->slot, .idx = idx };
-	uint8_t *key = b->keys[b->cnt];
-	size_t key_len = txn_key_encode(&k, key);
-
-	if (b->is_shared)
-		key[1] |= GROUP_KEY_OTHER;
-	b->recs[b->cnt++] =
-		(struct record){ .key = key,
-				 .key_len = (uint32_t)key_len,
-				 .value = value ? value->data : NULL,
-				 .value_len = value ? (uint32_t)value->len : RECORD_NULL,
-				 .timestamp_ms = RECORD_NO_TIMESTAMP,
-				 .offset = -1 };
-}
-
-/* Appends the batch unless r is an error, and frees it. */
-static int batch_end(struct transactions *all, struct intent_batch *b, int r)
-{
-	if (!r)
-		r = txn_append_home(all, b->recs, b->cnt, NULL);
-	free(b->recs);
-	free(b->keys);
-	return r;
-}
-
-static int write_intent(struct transactions *all, const struct txn_intent *i)
-{
-	const struct txn_session *s = i->session;
-	struct intent_batch b;
-	int r = batch_init(all, &b, i->part_cnt + 1);
-
-	buf_reset(&all->scratch);
-	buf_put_u8(&all->scratch, 1);
-	buf_put_le64(&all->scratch, s->be.session);
-	buf_put_le64(&all->scratch, s->be.turn);
-	buf_put_str(&all->scratch, s->id->be.name);
-	if (!r)
-		r = buf_err(&all->scratch);
-	if (!r)
-		batch_put(&b, i, 0, &all->scratch);
-	LIST_FOREACH(pos, &i->parts) {
-		const struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
-
-		if (!r)
-			batch_put(&b, i, p->idx, &p->value);
-	}
-	return batch_end(all, &b, r);
-}
-
-/* Once the intent is removed, only the id's record shows what was committed last. */
-static int write_outcome(struct transactions *all, const struct txn_intent *i)
-{
-	struct txn_id *id = txn_find(all, i->name);
-
-	if (!id || !txn_persists_outcome(all, id, id->done_session))
-		return 0;
-	return txn_write_id(all, id, false);
-}
-
-/* Writes tombstones for the parts that is_over() selects, and for the head once no part is left.
- * Returns -EBUSY if parts remain. */
-static int remove_parts(struct transactions *all, struct txn_intent *i,
-			bool (*is_over)(struct txn_part *))
-{
-	struct intent_batch b;
-	uint32_t left = 0;
-	int r = batch_init(all, &b, i->part_cnt + 1);
-
-	LIST_FOREACH(pos, &i->parts) {
-		struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
-
-		if (!r && !p->is_removed && is_over(p))
-			batch_put(&b, i, p->idx, NULL);
-		left += !p->is_removed && !is_over(p);
-	}
-	if (!r && !left) {
-		r = write_outcome(all, i);
-		batch_put(&b, i, 0, NULL);
-	}
-	r = batch_end(all, &b, r);
-	LIST_FOREACH(pos, &i->parts) {
-		struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
-
-		p->is_removed |= !r && is_over(p);
-	}
-	return r ? r : left ? -EBUSY : 0;
-}
-
 static bool is_stable(struct txn_part *p)
 {
 	if (p->end < 0)
 		return false;
 	return !p->part || (p->topic && p->topic->deleted) || !p->part->log ||
 	       p->end <= p->part->log->synced.next_offset;
-}
-
-static bool is_any(struct txn_part *p)
-{
-	(void)p;
-	return true;
-}
-
-int txn_remove_all(struct transactions *all, struct txn_intent *i)
-{
-	return remove_parts(all, i, is_any);
 }
 
 const struct be_why txn_unknown = { .text = "the replicas did not acknowledge the commit within "
@@ -510,27 +341,6 @@ void txn_done(struct transactions *all, struct txn_intent *i)
 	txn_answer(all, i, 0);
 }
 
-void txn_finish(struct transactions *all, struct txn_intent *i)
-{
-	i->is_durable = true;
-	LIST_FOREACH(pos, &i->parts) {
-		struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
-		int r = p->end < 0 ? txn_append_part(all, p) : 0;
-
-		if (!r)
-			continue;
-		if (!i->is_late)
-			LOG_AT(LOG_WARN, i->session ? i->session->be.name : "a transaction", r,
-			       "committed, but not fully written to %s; retrying",
-			       p->topic ? p->topic->name : "the offsets of a group");
-		i->is_late = true;
-		i->due_ms = all->host->mono_us / 1000 + RETRY_MS;
-		txn_answer_late(all, i);
-		return;
-	}
-	txn_done(all, i);
-}
-
 static void on_intent_synced(struct completion *token, int err, const struct be_why *why)
 {
 	struct txn_intent *i = CONTAINER_OF(token, struct txn_intent, synced);
@@ -545,6 +355,7 @@ static int restore_parts(struct transactions *all, struct txn_intent *i, int r)
 
 	LIST_FOREACH_SAFE(pos, tmp, &i->parts) {
 		LIST_ENTRY(pos, struct txn_part, link)->is_removed = false;
+		LIST_ENTRY(pos, struct txn_part, link)->intent = NULL;
 		list_remove(pos);
 		list_put(&s->parts, pos);
 	}
@@ -561,6 +372,7 @@ static struct txn_intent *intent_new(struct transactions *all, struct txn_sessio
 		return NULL;
 	list_init(&i->link);
 	list_init(&i->parts);
+	list_init(&i->delayed);
 	i->slot = txn_free_slot(all);
 	if (txn_take_slot(all, TXN_KEY_PART, i->slot)) {
 		free(i);
@@ -581,6 +393,8 @@ static struct txn_intent *intent_new(struct transactions *all, struct txn_sessio
 		list_put(&i->parts, pos);
 		i->part_cnt++;
 	}
+	i->next = i->parts.next;
+	i->step = txn_is_large(i) ? SLICE_WRITE : SLICE_NONE;
 	return i;
 }
 
@@ -589,12 +403,15 @@ static int begin_intent(struct transactions *all, struct txn_session *s, const s
 {
 	struct txn_intent *i = intent_new(all, s, c, token);
 	struct be_partition *home;
-	int r = i ? write_intent(all, i) : -ENOMEM;
+	int r = i ? txn_write_intent(all, i) : -ENOMEM;
 
 	if (r)
 		return i ? restore_parts(all, i, r) : r;
 	r = txn_home(all, &home);
-	if (!r && all->host->cluster) {
+	if (i->step == SLICE_WRITE) {
+		txn_delay(i);
+		r = -EINPROGRESS;
+	} else if (!r && all->host->cluster) {
 		i->end = part_written(home);
 		i->due_ms = 0;
 		r = -EINPROGRESS;
@@ -603,15 +420,17 @@ static int begin_intent(struct transactions *all, struct txn_session *s, const s
 				completion_id(&i->synced));
 	}
 	if (r && r != -EINPROGRESS) {
-		if (remove_parts(all, i, is_any))
+		if (txn_remove_all(all, i))
 			LOG_AT(LOG_WARN, s->be.name, r,
 			       "cannot roll back the failed commit; the transaction will be "
 			       "committed at the next startup");
 		return restore_parts(all, i, r);
 	}
 	list_put(&all->intents, &i->link);
-	s->id->done_session = s->be.session;
-	s->id->done_turn = s->be.turn;
+	if (i->step == SLICE_NONE) {
+		s->id->done_session = s->be.session;
+		s->id->done_turn = s->be.turn;
+	}
 	s->state = TXN_COMMITTING;
 	list_remove(&s->link);
 	s->id->commit_cnt++;
@@ -645,7 +464,7 @@ static int set_heads(struct transactions *all, struct txn_session *s, const stru
 		if (p->kind == TXN_RECORDS) {
 			memcpy(h.id, p->topic->id, 16);
 			h.partition = p->part->number;
-			h.from = part_view(p->part)->end;
+			h.from = p->from = part_view(p->part)->end;
 		} else if (p->hold) {
 			h = (struct txn_head){ .kind = TXN_HELD, .number = c->number, .cnt = 1 };
 			memcpy(h.id, p->group->id, 16);
@@ -659,6 +478,13 @@ static int set_heads(struct transactions *all, struct txn_session *s, const stru
 		ASSERT(!txn_head_decode(p->value.data, p->value.len, &h, &cur));
 	}
 	return 0;
+}
+
+static int fail_commit(struct txn_session *s, int err, struct be_why *why)
+{
+	snprintf(why->text, sizeof(why->text), "the transaction cannot be committed: %s",
+		 log_errno_name(err));
+	return release_holds(s, err);
 }
 
 int txn_commit(void *ctx, struct be_transaction *t, const struct be_commit *c,
@@ -680,10 +506,36 @@ int txn_commit(void *ctx, struct be_transaction *t, const struct be_commit *c,
 		txn_drop(all, s);
 		return 0;
 	}
-	if (r != -EINPROGRESS)
-		snprintf(why->text, sizeof(why->text), "the transaction cannot be committed: %s",
-			 log_errno_name(r));
-	return release_holds(s, r);
+	return r == -EINPROGRESS ? r : fail_commit(s, r, why);
+}
+
+void txn_reopen(struct txn_intent *i, int err)
+{
+	struct transactions *all = i->all;
+	struct completion *token = i->token;
+	struct txn_session *s = i->session;
+	struct be_why why = { 0 };
+
+	PRE(i->step == SLICE_WRITE && s->state == TXN_COMMITTING);
+	txn_remove_unsealed(i);
+	LIST_FOREACH(pos, &i->parts) {
+		struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
+
+		if (p->group && !p->hold)
+			coordinator_hold_offsets(all->host->groups, p->group, false);
+	}
+	i->id->commit_cnt--;
+	s->be.refs++;
+	s->state = TXN_OPEN;
+	err = fail_commit(s, restore_parts(all, i, err), &why);
+	if (s->id)
+		list_put(&all->open, &s->link);
+	else
+		txn_drop(all, s);
+	txn_unref(all->host, &s->be);
+	if (token && all->host->fs)
+		complete(token, err, &why);
+	txn_wake(all);
 }
 
 /* ---- Removing finished intents ---- */
@@ -713,7 +565,7 @@ void txn_remove_stable(struct transactions *all)
 	LIST_FOREACH_SAFE(pos, tmp, &all->intents) {
 		struct txn_intent *i = LIST_ENTRY(pos, struct txn_intent, link);
 
-		if (!remove_parts(all, i, is_stable))
+		if (!txn_remove_parts(all, i, is_stable) && i->done_ms)
 			txn_intent_free(all, i);
 	}
 }
@@ -752,7 +604,7 @@ void txn_remove_done(struct transactions *all, int64_t mono_ms)
 			txn_finish(all, i);
 			continue;
 		}
-		if (all_stable(i) && !remove_parts(all, i, is_stable)) {
+		if (all_stable(i) && !txn_remove_parts(all, i, is_stable)) {
 			txn_intent_free(all, i);
 			continue;
 		}

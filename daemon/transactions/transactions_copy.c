@@ -339,8 +339,8 @@ static int append_chunk(struct txn_lane *l, uint32_t cnt, const struct part_numb
 	struct cursor entries;
 	int r = buf_err(chunk) ?: part_open_to_append(l->part, &why);
 
-	if (r)
-		return r;
+	if (r || l->part->is_hidden)
+		return r ?: -EAGAIN;
 	cur_init(&entries, chunk->data, chunk->len);
 	if (l->batches[next_batch(l)].is_compressed) {
 		if (compressed_get(&entries, &batch) || batch.cnt != cnt)

@@ -11,8 +11,10 @@
  *   PART n  u8 version (1), u8 kind, u64 number, 16 id, u32 partition, i64 from, u32 count,
  *           entries
  *
- * A turn is the number of a transaction within its session. The records of an intent form one
- * batch. A slot is reused after its intent is removed.
+ * A turn is the number of a transaction within its session. A slot is reused after its intent is
+ * removed. The records of an intent form one batch, unless it is large (transactions_slices.c).
+ * Its head then repeats the id's previous session and turn, and the ID record in the batch of its
+ * seal has the new ones. Its OPEN part has the highest index, and only a version and a kind.
  *
  * In a RECORDS part, the id is the topic's, and each entry is an i64 timestamp, the u32 lengths of
  * the key, value and headers, and their bytes. In an OFFSETS part, the id is the group's, and
@@ -39,6 +41,9 @@
 
 /* Once a transaction's batch reaches this size, further records start a new batch. */
 #define TXN_BATCH_BYTES MIB
+/* The work of a commit in one round, and of one append besides its length, in bytes. */
+#define TXN_SLICE_COST ((size_t)TXN_BATCH_BYTES)
+#define TXN_PART_COST (TXN_SLICE_COST / 64)
 #define TXN_KEY_MAX (2 + TOPIC_NAME_MAX + 1)
 
 enum txn_key_type { TXN_KEY_ID = 2, TXN_KEY_PART, TXN_KEY_STAGE };
@@ -55,7 +60,7 @@ struct txn_key {
 	uint32_t slot, idx;
 };
 
-enum txn_kind { TXN_RECORDS = 1, TXN_OFFSETS, TXN_HELD };
+enum txn_kind { TXN_RECORDS = 1, TXN_OFFSETS, TXN_HELD, TXN_OPEN_PART };
 
 struct txn_head {
 	enum txn_kind kind;
@@ -117,6 +122,7 @@ struct txn_part {
 	struct buf lines; /* OFFSETS: the text as written, validated again at commit */
 	uint32_t cnt;
 	uint32_t idx;
+	int64_t from;	 /* as in its head; RECORDS only */
 	int64_t end;	 /* it was appended before this offset; -1: not appended yet */
 	bool is_removed; /* removed from the intent because it is durable */
 	/* In a cluster: */
@@ -128,6 +134,11 @@ struct txn_part {
 			   */
 	struct part_cursor search; /* valid if `search.part` is set */
 };
+
+static inline size_t txn_part_cost(const struct txn_part *p)
+{
+	return p->value.len + TXN_PART_COST;
+}
 
 struct txn_id;
 struct txn_producer;
@@ -198,6 +209,10 @@ struct txn_intent {
 	int64_t done_ms;  /* monotonic; when the last part was appended; 0: not yet */
 	int64_t since_ms; /* monotonic; when the wait for the commit began */
 	bool is_durable;  /* synced, in a cluster on all in-sync replicas: cannot be undone */
+	/* transactions_slices.c */
+	enum { SLICE_NONE, SLICE_WRITE, SLICE_SYNC, SLICE_APPEND } step;
+	struct list *next; /* the first part of the next slice */
+	struct list delayed;
 	/* In a cluster: */
 	int64_t end;	   /* the offset after the intent's records */
 	int64_t loaded_at; /* the offset of its head, if it was loaded */
@@ -266,6 +281,9 @@ struct transactions {
 	struct serials serials; /* ids, and sessions that were looked up by ID@N */
 	struct list open;	/* sessions with an open transaction */
 	struct list intents;
+	struct list delayed; /* the intents that take several rounds */
+	int64_t slice_ms;    /* monotonic; when the next slice is due */
+	bool is_in_slice;
 	struct txn_slots *slots; /* owned; the slots in use */
 	uint32_t slot_words;
 	int64_t expiry_ms;  /* monotonic; the next expiry scan; 0: none has run yet */
@@ -379,8 +397,8 @@ MUST_CHECK int txn_prepare(void *ctx, struct be_transaction *t, struct be_commit
 MUST_CHECK int txn_commit(void *ctx, struct be_transaction *t, const struct be_commit *c,
 			  struct completion *token, struct be_why *why);
 bool txn_was_committed(void *ctx, struct be_transaction *t, const struct be_commit *c);
-/* Appends the intent's missing parts and answers the commit. A failed append is retried later. */
-void txn_finish(struct transactions *all, struct txn_intent *i);
+/* Fails a commit whose intent is not sealed, and frees the intent. The transaction stays open. */
+void txn_reopen(struct txn_intent *i, int err);
 /* Appends one part to its log. */
 MUST_CHECK int txn_append_part(struct transactions *all, struct txn_part *p);
 /* Decodes the records of a part. The caller frees *ret, even on failure. */
@@ -398,12 +416,6 @@ void txn_answer(struct transactions *all, struct txn_intent *i, int err);
  * and its missing parts are retried indefinitely. Otherwise the outcome is unknown, and a new
  * session of the id waits until it is known. */
 void txn_answer_late(struct transactions *all, struct txn_intent *i);
-/* Writes tombstones for the whole intent. */
-MUST_CHECK int txn_remove_all(struct transactions *all, struct txn_intent *i);
-void txn_intent_free(struct transactions *all, struct txn_intent *i);
-uint32_t txn_free_slot(const struct transactions *all);
-MUST_CHECK int txn_take_slot(struct transactions *all, enum txn_key_type type, uint32_t slot);
-void txn_put_slot(struct transactions *all, enum txn_key_type type, uint32_t slot);
 /* As transactions_step(). */
 void txn_remove_stable(struct transactions *all);
 /* Retries failed appends, and removes the intents whose parts are all durable. */
@@ -414,6 +426,36 @@ MUST_CHECK int txn_search(struct part_cursor *cursor, int64_t number, uint32_t i
 /* Sets *ret to whether a local log has the batch, or may have had it once. */
 MUST_CHECK int txn_find_batch(struct be_partition *p, int64_t from, int64_t number, uint32_t idx,
 			      bool *ret);
+
+/* transactions_intent.c */
+/* Writes the whole intent or, in SLICE_WRITE, only its head and its OPEN part. */
+MUST_CHECK int txn_write_intent(struct transactions *all, const struct txn_intent *i);
+/* Writes one slice of parts, and advances i->next. */
+MUST_CHECK int txn_write_parts(struct txn_intent *i);
+MUST_CHECK int txn_seal(struct txn_intent *i);
+/* For a loaded intent. */
+bool txn_is_unsealed(const struct txn_intent *i);
+/* A failure is harmless, because loading discards the intent too. */
+void txn_remove_unsealed(struct txn_intent *i);
+/* Writes tombstones for the parts that is_over() selects, and for the head once no part is left.
+ * Returns -EBUSY if parts remain. */
+MUST_CHECK int txn_remove_parts(struct transactions *all, struct txn_intent *i,
+				bool (*is_over)(struct txn_part *));
+/* Writes tombstones for the whole intent. */
+MUST_CHECK int txn_remove_all(struct transactions *all, struct txn_intent *i);
+void txn_intent_free(struct transactions *all, struct txn_intent *i);
+uint32_t txn_free_slot(const struct transactions *all);
+MUST_CHECK int txn_take_slot(struct transactions *all, enum txn_key_type type, uint32_t slot);
+void txn_put_slot(struct transactions *all, enum txn_key_type type, uint32_t slot);
+
+/* transactions_slices.c */
+bool txn_is_large(const struct txn_intent *i);
+/* Call if the intent's parts will not be appended as soon as it is durable. */
+void txn_delay(struct txn_intent *i);
+/* Does one slice of the oldest large commit, and returns the time of the next call. */
+int64_t txn_slice(struct transactions *all, int64_t mono_ms);
+/* Appends the intent's missing parts and answers the commit. A failed append is retried later. */
+void txn_finish(struct transactions *all, struct txn_intent *i);
 
 /* transactions_load.c */
 /* Appends one batch to the log. ret_offset may be NULL. */

@@ -189,20 +189,24 @@ static struct txn_intent *add_intent(struct transactions *all, uint32_t slot)
 	i->all = all;
 	i->slot = slot;
 	list_init(&i->parts);
+	list_init(&i->delayed);
 	list_put(&all->intents, &i->link);
 	return i;
 }
 
 /* A commit cannot be completed from a corrupt intent. If the intent was never removed, the outcome
  * is unknown. */
-static void drop_corrupt_intents(struct transactions *all)
+static void drop_incomplete_intents(struct transactions *all)
 {
 	LIST_FOREACH_SAFE(pos, tmp, &all->intents) {
 		struct txn_intent *i = LIST_ENTRY(pos, struct txn_intent, link);
 
-		if (!i->is_corrupt)
+		if (i->is_corrupt)
+			host_tell(all->host, -EIO, 0, "transactions", TXN_CORRUPT_COMMIT_TEXT);
+		else if (txn_is_unsealed(i))
+			txn_remove_unsealed(i);
+		else
 			continue;
-		host_tell(all->host, -EIO, 0, "transactions", TXN_CORRUPT_COMMIT_TEXT);
 		txn_intent_free(all, i);
 	}
 }
@@ -396,7 +400,9 @@ int txn_read(struct transactions *all, struct be_partition *home)
 {
 	int r = txn_scan(all, home, load_record, all, &all->kafka.corrupt);
 
-	drop_corrupt_intents(all);
+	/* After a failed scan, a seal may be in the rest of the log. */
+	if (!r)
+		drop_incomplete_intents(all);
 	if (!r && all->kafka.corrupt.keyless_end)
 		host_tell(
 			all->host, -EIO, 0, "transactions",

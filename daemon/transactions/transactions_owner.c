@@ -324,15 +324,18 @@ static void schedule_retry(struct transactions *all, struct txn_intent *i, const
 static void advance(struct transactions *all, struct txn_intent *i, int64_t mono_ms)
 {
 	bool all_over = true;
+	size_t cost = 0;
 
 	if (mono_ms < i->due_ms)
 		return;
 	LIST_FOREACH(pos, &i->parts) {
 		struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
-		int r = i->done_ms || p->end >= 0 || p->is_sent || !is_next(all, i, p)
-				? 0
-				: append(all, p);
+		bool is_due = !i->done_ms && p->end < 0 && !p->is_sent && cost < TXN_SLICE_COST &&
+			      is_next(all, i, p);
+		int r = is_due ? append(all, p) : 0;
 
+		if (is_due && p->is_sent)
+			cost += txn_part_cost(p);
 		if (r && r != -EINPROGRESS)
 			schedule_retry(all, i, p, r);
 		all_over &= is_over(p);
@@ -374,6 +377,8 @@ void txn_look(struct transactions *all)
 	LIST_FOREACH_SAFE(pos, tmp, &all->intents) {
 		struct txn_intent *i = LIST_ENTRY(pos, struct txn_intent, link);
 
+		if (i->step == SLICE_WRITE)
+			continue;
 		i->is_durable = i->is_durable || part_sync_copies(home, i->end);
 		if (i->is_durable)
 			advance(all, i, mono_ms);
@@ -426,6 +431,7 @@ static void leave(struct transactions *all, struct txn_intent *i)
 	i->slot = UINT32_MAX;
 	i->is_gone = true;
 	list_remove(&i->link);
+	list_remove(&i->delayed);
 	if (!i->pending)
 		txn_intent_free(all, i);
 	if (s) {

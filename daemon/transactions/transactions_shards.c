@@ -175,7 +175,7 @@ int64_t transactions_deadline(const struct txn_shards *shards)
 	int64_t due_ms = INT64_MAX;
 
 	EACH_SHARD(all, shards)
-	due_ms = MIN(due_ms, all->is_away ? INT64_MAX : all->kafka.due_ms);
+	due_ms = MIN(due_ms, all->is_away ? INT64_MAX : MIN(all->kafka.due_ms, all->slice_ms));
 	return shards ? MAX(due_ms, shards->host->mono_us / 1000) : due_ms;
 }
 

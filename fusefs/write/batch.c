@@ -253,6 +253,7 @@ static int append_part(struct fs *fs, struct handle *h, struct be_partition *p,
 	if (h->transaction)
 		return fs->transactions->append(fs->transactions->ctx, h->transaction, p, recs, cnt,
 						n, why);
+	part_hurry(p);
 	/* A numbered append is safe to repeat after a restart, so the relay need not know it. */
 	if (n->is_once)
 		r = part_append_once(p, recs, cnt,

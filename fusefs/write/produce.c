@@ -128,6 +128,7 @@ static int append_lines(struct fs *fs, struct handle *h, struct be_partition *p,
 	if (h->transaction)
 		return fs->transactions->append_lines(fs->transactions->ctx, h->transaction, p, iov,
 						      iov_cnt, cnt, why);
+	part_hurry(p);
 	if (!relay_append_begin(fs, p, cnt, &done))
 		r = part_append_lines(p, iov, iov_cnt, len, cnt, answers || producer_of(h)->at_once,
 				      &done, why);

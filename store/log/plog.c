@@ -36,6 +36,7 @@ void plog_init(struct plog *p, struct disk *d, struct debt_table *debts, const c
 		.config = *config,
 		.max_ts_ms = -1,
 		.watermark = INT64_MAX,
+		.pinned_offset = INT64_MAX,
 		.cleaned_offset = -1,
 		.last_epoch_end = -1,
 		.exported = { { .offset = -1 }, { .offset = -1 } },

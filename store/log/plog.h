@@ -115,6 +115,8 @@ struct plog {
 	 * may be cut yet, so neither retention nor cleaning looks at it. INT64_MAX: there is one
 	 * alone. */
 	int64_t watermark;
+	/* No deletion or compaction of the records from this offset on begins. INT64_MAX: none. */
+	int64_t pinned_offset;
 	int64_t uploaded_end; /* see config.awaits_upload; set by the owner */
 	/* All before it was cleaned when that was looked at last; -1: it was not yet. */
 	int64_t cleaned_offset;

@@ -97,7 +97,7 @@ int plog_retention(struct plog *p, int64_t now_ms, int64_t *ret_offset, uint64_t
 		r = is_due(p, idx, now_ms, left, &due);
 		if (r)
 			return r;
-		if (!due)
+		if (!due || end > p->pinned_offset)
 			break;
 		left -= MIN(left, segment_bytes(seg));
 	}
