@@ -6,6 +6,8 @@
  * After recovery, exactly the first m transactions must be present: m records in each topic, in
  * order, and the offset m. They must include every acknowledged commit. If the n-th call fails
  * instead, or the disk is full from then on, every commit must still get a response.
+ *
+ * In a large transaction, two long records for the input topic put the others in different slices.
  */
 #include "fusefs/backend_groups.h"
 #include "fusefs/backend_topics.h"
@@ -24,11 +26,26 @@
 
 #include <cmocka.h>
 
-#define TRANSACTIONS 6
+#define TRANSACTIONS (is_large ? 2U : 6U)
+#define LONG_LINE 600000
 /* The longest wait for a response: twice request.timeout.ms. */
 #define ANSWER_MAX_US 60000000
 
-enum dir { TOPICS, GROUPS, IDS, OF_GROUP, OF_IN, OF_ID, OF_A, OF_B, OF_OFFSETS, OF_CONTROL };
+static bool is_large;
+
+enum dir {
+	TOPICS,
+	GROUPS,
+	IDS,
+	OF_GROUP,
+	OF_IN,
+	OF_ID,
+	OF_A,
+	OF_LONG,
+	OF_B,
+	OF_OFFSETS,
+	OF_CONTROL
+};
 
 /* One operation of the client: create a directory, or write to a file. */
 struct op {
@@ -47,6 +64,8 @@ static const struct op setup[] = { { TOPICS, "in", NULL },
 				   { 0 } };
 static const struct op transaction[] = { { OF_CONTROL, "control", "begin" },
 					 { OF_A, "0", "%d\n" },
+					 { OF_LONG, "0", "%0599999d\n" },
+					 { OF_LONG, "0", "%0599999d\n" },
 					 { OF_B, "0", "%d\n" },
 					 { OF_OFFSETS, "g", "in 0 %d\n" },
 					 { OF_CONTROL, "control", "commit" },
@@ -152,6 +171,8 @@ static uint64_t node_of(const struct run *r, enum dir dir)
 		return node_dir_id(NODE_TRANSACTION, id->serial);
 	case OF_A:
 		return node_pair_id(NODE_TRANSACTION_TOPIC, id->serial, topic(r, "a")->serial);
+	case OF_LONG:
+		return node_pair_id(NODE_TRANSACTION_TOPIC, id->serial, topic(r, "in")->serial);
 	case OF_B:
 		return node_pair_id(NODE_TRANSACTION_TOPIC, id->serial, topic(r, "b")->serial);
 	case OF_OFFSETS:
@@ -163,7 +184,7 @@ static uint64_t node_of(const struct run *r, enum dir dir)
 static uint64_t send_write(struct run *r, const char *format)
 {
 	struct fuse_write_in in = { .fh = r->fh, .flags = O_WRONLY };
-	char text[64];
+	static char text[LONG_LINE + 1];
 
 	snprintf(text, sizeof(text), format, (int)r->number + 1);
 	in.size = (uint32_t)strlen(text);
@@ -198,7 +219,9 @@ static uint64_t send(struct run *r)
 /* Advances to the next operation. The file `control` stays open between operations. */
 static void go_on(struct run *r)
 {
-	r->at++;
+	do
+		r->at++;
+	while (r->at->dir == OF_LONG && !is_large);
 	r->step = 0;
 	if (!r->at->name && !r->is_first && r->number + 1 < TRANSACTIONS) {
 		r->number++;
@@ -424,6 +447,16 @@ static void test_a_full_disk_answers(void **state)
 	      one_full);
 }
 
+static void test_large_transactions_stay_whole(void **state)
+{
+	static const char settings[] = "offsets.topic.num.partitions=1\njournal.bytes=0\n";
+
+	is_large = true;
+	sweep(settings, one_case);
+	sweep(settings, one_fault);
+	sweep(settings, one_full);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -431,6 +464,7 @@ int main(void)
 		cmocka_unit_test(test_the_same_without_a_journal),
 		cmocka_unit_test(test_a_call_that_fails_does_so_too),
 		cmocka_unit_test(test_a_full_disk_answers),
+		cmocka_unit_test(test_large_transactions_stay_whole),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
