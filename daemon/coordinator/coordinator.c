@@ -121,7 +121,7 @@ static struct coord_group *add(struct coordinator *c, const struct metadata_grou
 static void remove_group(struct coordinator *c, struct coord_group *g)
 {
 	uint32_t at = coord_position(c, g->be.name);
-	int r = coord_write_nulls(c, g, NULL, true);
+	int r = coord_write_nulls(c, g, true);
 
 	if (r && r != -ENOENT)
 		LOG_AT(LOG_WARN, g->be.name, r,
@@ -459,23 +459,6 @@ void coord_retry_rejects(struct coordinator *c)
 	}
 }
 
-static void topic_gone(struct coordinator *c, struct coord_group *g, struct be_topic *t)
-{
-	int r = coord_write_nulls(c, g, t, false);
-	const struct group_offset *o;
-
-	if (r && r != -ENOENT)
-		LOG_AT(LOG_WARN, g->be.name, r,
-		       "cannot remove the offsets of %s; retrying at the next startup", t->name);
-	/* Of most groups that is nothing, and there may be thousands of them. */
-	for (uint32_t i = 0; (o = group_offset_at(g->core, i));) {
-		if (memcmp(o->topic_id, t->id, 16) != 0)
-			i++;
-		else
-			group_offset_drop(g->core, t->id, o->partition);
-	}
-}
-
 void coordinator_on_topic(struct coordinator *c, struct be_topic *t)
 {
 	if (!strcmp(t->name, OFFSETS_TOPIC)) {
@@ -492,7 +475,7 @@ void coordinator_on_topic(struct coordinator *c, struct be_topic *t)
 		if (g->queue)
 			c->hooks->on_topic(g->queue, t);
 		if (t->deleted)
-			topic_gone(c, g, t);
+			coord_update_entries(c, g, t);
 		else
 			coord_wake_letters(c, g, t);
 	}
@@ -600,6 +583,7 @@ void coordinator_step(struct coordinator *c)
 			LOG_AT(LOG_WARN, g->be.name, r, "the group's state cannot be written");
 	}
 	letters_step(c);
+	coord_chores_step(c);
 }
 
 /* Those of a topic go together: one that is missing beside others says that its partition is new.
@@ -675,6 +659,8 @@ int64_t coordinator_tick(struct coordinator *c, int64_t now_ms, int64_t mono_ms)
 		}
 		coordinator_step(c);
 	}
+	if (!list_is_empty(&c->chores))
+		return mono_ms;
 	return MIN(MIN(c->deadline_ms, c->expiry_ms), MIN(c->retry_ms, c->holds_due_ms));
 }
 
@@ -712,6 +698,7 @@ int coordinator_open(struct host *host, bool clean, const struct queue_hooks *ho
 	hooks->init(c);
 	list_init(&c->unsettled);
 	list_init(&c->letters);
+	list_init(&c->chores);
 	list_init(&c->new_groups);
 	list_init(&c->rejects);
 	list_init(&c->kept);
@@ -750,6 +737,7 @@ void coordinator_free(struct coordinator *c)
 		coord_wait_free(c, LIST_ENTRY(c->new_groups.next, struct coord_wait, link));
 	while (!list_is_empty(&c->rejects))
 		coord_wait_free(c, LIST_ENTRY(c->rejects.next, struct coord_wait, link));
+	coord_chores_free(c);
 	c->hooks->fini(c);
 	coord_kept_free(c);
 	coord_free_holds(c);

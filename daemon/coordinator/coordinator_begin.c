@@ -10,7 +10,7 @@
  * others do was therefore added after the group's first commit for the topic, and is read from its
  * start.
  *
- * With the other policies, every partition gets an entry of -1 at that moment. It commits nothing,
+ * With the other policies, every partition then gets an entry of -1, in slices. It commits nothing,
  * but keeps the topic in the group's lag if all members leave before their first commit.
  *
  * Three conditions are reported to only one reader: retention has deleted records that the group
@@ -143,7 +143,9 @@ int coord_begin_topic(struct coordinator *c, struct coord_group *g, struct be_to
 	int r = 0;
 
 	if (!coord_is_begun(g, t))
-		return begin_topic(c, g, t, group_settings(g->core)->reset != GROUP_LATEST);
+		return group_settings(g->core)->reset == GROUP_LATEST
+			       ? begin_topic(c, g, t, false)
+			       : coord_update_entries(c, g, t);
 	for (uint32_t i = 0; !r && i < t->part_cnt; i++)
 		r = begin_at_end(c, g, t->parts[i]);
 	return r;
@@ -161,7 +163,7 @@ void coord_begin(struct coordinator *c, struct be_member *m)
 		if (is_latest)
 			r = begin_at_end(c, m->g, m->shares[i].part);
 		else if ((!i || t != m->shares[i - 1].part->topic) && !coord_is_begun(m->g, t))
-			r = begin_topic(c, m->g, t, true);
+			r = coord_update_entries(c, m->g, t);
 	}
 	if (r)
 		LOG_AT(LOG_WARN, m->g->be.name, r,

@@ -185,7 +185,7 @@ struct coordinator {
 	struct coord_group **groups; /* in the order of names */
 	uint32_t group_cnt, group_cap;
 	struct serials by_serial; /* also deleted ones that are referred to */
-	struct list unsettled, letters;
+	struct list unsettled, letters, chores;
 	struct list new_groups, rejects; /* coord_waits; of all that is written to groups' files */
 	int64_t retry_ms;		 /* on the monotonic clock: when some are tried again */
 	int64_t late_ms;		 /* of the write that is being tried again; 0: it is new */
@@ -321,9 +321,13 @@ MUST_CHECK int coord_write_null(struct coordinator *c, struct coord_group *g,
 				const uint8_t topic_id[16], uint32_t partition);
 MUST_CHECK int coord_write_label(struct coordinator *c, struct coord_group *g,
 				 const struct buf *value);
-/* Nulls for offsets (all of the group, or those of one topic) and, `all`, for its state. */
-MUST_CHECK int coord_write_nulls(struct coordinator *c, struct coord_group *g,
-				 const struct be_topic *t, bool all);
+/* Writes one batch of tombstones: for the offset at *idx, and for those of the same topic that
+ * follow it. Advances *idx past them, even on failure. t is their topic, or NULL if it is unknown.
+ */
+MUST_CHECK int coord_write_null_run(struct coordinator *c, struct coord_group *g,
+				    const struct be_topic *t, uint32_t *idx);
+/* Writes tombstones for the group's offsets and, if `all` is set, for its state. */
+MUST_CHECK int coord_write_nulls(struct coordinator *c, struct coord_group *g, bool all);
 MUST_CHECK int coord_load(struct coordinator *c, const struct tenure *shard, bool clean,
 			  char *sentence);
 /* Removes the loaded members that have not returned, except static ones. */
@@ -569,5 +573,12 @@ void coord_damage_mended(struct coord_damage *d, const struct coord_group *g,
 			 const struct group_key *key);
 /* When all was read: what counts now, a line a key. */
 void coord_damage_tell(struct coordinator *c, const struct coord_damage *d);
+
+/* coordinator_chores.c */
+/* Removes the group's entries for a deleted topic, which cannot fail. For another topic, it gives
+ * each partition without an entry one of -1. A wide topic is finished in later rounds. */
+int coord_update_entries(struct coordinator *c, struct coord_group *g, struct be_topic *t);
+void coord_chores_step(struct coordinator *c);
+void coord_chores_free(struct coordinator *c);
 
 #endif

@@ -256,10 +256,8 @@ int coord_write_label(struct coordinator *c, struct coord_group *g, const struct
 	return coord_append(c, g, &rec, 1);
 }
 
-/* Writes one batch of tombstones: for the offset at *idx, and for those of the same topic that
- * follow it. Advances *idx past them. t is as for write_named_null(). */
-static int write_null_run(struct coordinator *c, struct coord_group *g, const struct be_topic *t,
-			  uint32_t *idx)
+int coord_write_null_run(struct coordinator *c, struct coord_group *g, const struct be_topic *t,
+			 uint32_t *idx)
 {
 	const struct group_offset *first = group_offset_at(g->core, *idx), *o = first;
 	uint8_t keys[NULL_RUN_MAX][GROUP_KEY_LEN_MAX];
@@ -276,11 +274,10 @@ static int write_null_run(struct coordinator *c, struct coord_group *g, const st
 		recs[n].headers_len = (uint32_t)c->scratch.len;
 		o = group_offset_at(g->core, ++*idx);
 	}
-	return buf_err(&c->scratch) ?: coord_append(c, g, recs, n);
+	return coord_is_away(c, g) ? 0 : buf_err(&c->scratch) ?: coord_append(c, g, recs, n);
 }
 
-int coord_write_nulls(struct coordinator *c, struct coord_group *g, const struct be_topic *t,
-		      bool all)
+int coord_write_nulls(struct coordinator *c, struct coord_group *g, bool all)
 {
 	const struct group_offset *o;
 	int r = 0;
@@ -288,14 +285,8 @@ int coord_write_nulls(struct coordinator *c, struct coord_group *g, const struct
 	/* Its coordinator does so. */
 	if (coord_is_away(c, g))
 		return 0;
-	for (uint32_t i = 0; !r && (o = group_offset_at(g->core, i));) {
-		if (!t)
-			r = write_null_run(c, g, host_topic_by_id(c->host, o->topic_id), &i);
-		else if (!memcmp(o->topic_id, t->id, 16))
-			r = write_null_run(c, g, t, &i);
-		else
-			i++;
-	}
+	for (uint32_t i = 0; !r && (o = group_offset_at(g->core, i));)
+		r = coord_write_null_run(c, g, host_topic_by_id(c->host, o->topic_id), &i);
 	if (!r && all && (group_generation(g->core) || group_offset_cnt(g->core) || g->label.len))
 		r = write_named_null(c, g, NULL, NULL, 0);
 	if (!r && all && g->label.len)
@@ -479,7 +470,7 @@ static int bury(struct loader *l)
 		struct ghost *gh = LIST_ENTRY(pos, struct ghost, link);
 
 		if (!r)
-			r = coord_write_nulls(l->c, &gh->g, NULL, false);
+			r = coord_write_nulls(l->c, &gh->g, false);
 		if (!r && gh->has_state)
 			r = write_null(l->c, &gh->g, GROUP_KEY_STATE, NULL, 0);
 		if (!r && gh->g.label.len)
