@@ -141,6 +141,8 @@ static int attach_log(struct be_partition *p, struct plog *log, int err, struct 
 	struct parts *all = p->topic->all;
 
 	if (log && (!err || err == -EIO)) {
+		/* The settings may have changed while a helper thread opened the log. */
+		log->config = *p->topic->log_config;
 		log->owner = p;
 		log->leader_epoch = all->leader_epoch;
 		p->log = log;

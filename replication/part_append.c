@@ -84,7 +84,8 @@ static bool is_behind(const struct be_partition *p)
 {
 	if (p->is_hidden)
 		return true;
-	return (!p->replica || replica_leads(&p->replica->r)) && part_is_backlogged(p);
+	return (!p->replica || replica_leads(&p->replica->r)) &&
+	       (part_is_backlogged(p) || store_is_allocating(p->topic->all->store, p->log));
 }
 
 bool part_delays_appends(const struct be_topic *t, const struct be_partition *p)

@@ -12,7 +12,8 @@ static uint64_t total(const struct store *s)
 
 bool store_has_backlog(const struct store *s)
 {
-	return s->config.backlog_bytes_max && total(s) > s->config.backlog_bytes_max / 2;
+	return s->allocation.log ||
+	       (s->config.backlog_bytes_max && total(s) > s->config.backlog_bytes_max / 2);
 }
 
 bool store_is_backlogged(struct store *s, struct plog *p)
@@ -47,11 +48,16 @@ void backlog_submit(struct store *s, struct part *part, uint64_t *bytes)
 
 void backlog_complete(struct store *s, uint64_t *bytes)
 {
-	struct store_note *note;
-
 	PRE(*bytes <= s->submitted_total);
 	s->submitted_total -= *bytes;
 	*bytes = 0;
+	backlog_wake(s);
+}
+
+void backlog_wake(struct store *s)
+{
+	struct store_note *note;
+
 	if (!s->has_backlog_waiters || store_note_new(s, STORE_DRAINED, 0, &note))
 		return;
 	s->has_backlog_waiters = false;

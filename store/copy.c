@@ -58,7 +58,7 @@ static bool is_idle(struct store *s, void *ctx)
 
 	return !s->ring_pending && !s->ckpt_busy && !s->clean.is_busy && !part->syncing &&
 	       part->fsync == F_IDLE && list_is_empty(&part->sync_link) && part->raise == R_NONE &&
-	       !sequences_job_has(s, part);
+	       !sequences_job_has(s, part) && !s->allocation.is_running;
 }
 
 /* Whether recovery could still replay a journal entry that refers to the log. */

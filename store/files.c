@@ -102,20 +102,20 @@ int store_read_file(struct store *s, const char *path, struct buf *b)
 	return files_read(s->disk, path, b);
 }
 
-int store_write_file(struct store *s, const char *path, const void *data, size_t len)
-{
-	return files_write(s->disk, path, data, len);
-}
-
-int store_stand_by(struct store *s, const char *path, const void *data, size_t len)
+int files_stand_by(struct disk *d, const char *path, const void *data, size_t len)
 {
 	char tmp[SEGMENT_PATH_MAX];
 	int n = snprintf(tmp, sizeof(tmp), "%s.new", path), err;
 
 	if (n < 0 || (size_t)n >= sizeof(tmp))
 		return -ENAMETOOLONG;
-	err = write_and_sync(s->disk, tmp, data, len, false);
+	err = write_and_sync(d, tmp, data, len, false);
 	return disk_is_full(err) ? 0 : err;
+}
+
+int store_stand_by(struct store *s, const char *path, const void *data, size_t len)
+{
+	return files_stand_by(s->disk, path, data, len);
 }
 
 static int parse_meta(struct store *s, const struct buf *b, struct store_open_report *rep)
@@ -172,7 +172,7 @@ int store_write_meta(struct store *s)
 
 	memcpy(m.cluster_id, s->cluster_id, 16);
 	memcpy(m.directory_id, s->directory_id, 16);
-	return store_write_file(s, "meta.properties", text, texts_put_meta(&m, text));
+	return files_write(s->disk, "meta.properties", text, texts_put_meta(&m, text));
 }
 
 int store_allow_compressed(struct store *s)
@@ -299,12 +299,12 @@ static void partition_id_path(const char *dir, char ret[SEGMENT_PATH_MAX])
 	snprintf(ret, SEGMENT_PATH_MAX, "%s/partition.metadata", dir);
 }
 
-int store_put_partition_id(struct store *s, const char *dir, const uint8_t id[16])
+int store_put_partition_id(struct disk *d, const char *dir, const uint8_t id[16])
 {
 	char path[SEGMENT_PATH_MAX], text[TEXTS_MAX];
 
 	partition_id_path(dir, path);
-	return write_and_sync(s->disk, path, text, texts_put_partition(id, text), false);
+	return write_and_sync(d, path, text, texts_put_partition(id, text), false);
 }
 
 int store_mend_partition_id(struct store *s, const char *dir, const uint8_t id[16])
@@ -328,7 +328,7 @@ int store_mend_partition_id(struct store *s, const char *dir, const uint8_t id[1
 	       is_unread ? "read error from the device"
 	       : err	 ? "missing"
 			 : "corrupt at position 0");
-	if (!store_put_partition_id(s, dir, id))
+	if (!store_put_partition_id(s->disk, dir, id))
 		return 0;
 	/* Without it the heads of segments tell; a full disk must not keep the log from readers. */
 	err = disk_unlink(s->disk, path);

@@ -12,6 +12,12 @@ store/log_SRC := clean.c cleaner.c damage.c debt.c index.c marker.c pack.c plog.
 store/log_USES := record store/disk
 store/log_LIBS := -lzstd
 
+# Work of the store that only wraps blocking calls for a helper thread.
+FOLDERS += store/jobs
+PURE += store/jobs
+store/jobs_SRC := allocation.c saving.c
+store/jobs_USES := store
+
 # One data directory: journal, checkpoint, recovery, background jobs, export and import.
 FOLDERS += store
 PURE += store
@@ -20,9 +26,9 @@ store_SRC := checkpoint.c cleaning.c copy.c delete.c files.c journal.c journalin
 	recovery.c recovery_debts.c repair.c repair_schedule.c retention.c scrubbing.c \
 	sequences.c sequences_job.c sequences_log.c snapshot.c stall.c store.c sync.c texts.c \
 	events.c placeholder.c settle.c unopened.c upkeep.c backlog.c
-store_USES := record store/disk store/log
+store_USES := record store/disk store/log store/jobs
 store_TESTS := test_checkpoint.c test_clean.c test_clean_damage.c test_cleaning.c test_copy.c \
 	test_cut.c test_debt.c test_index.c test_journal.c test_marker.c test_opening.c \
 	test_owed.c test_pack.c test_plog.c test_plog_damage.c test_plog_time.c test_retention.c \
 	test_scrub.c test_sequences.c test_sequences_log.c test_store.c test_store_end.c \
-	test_plog_compressed.c test_unopened.c
+	test_plog_compressed.c test_unopened.c test_helpers.c

@@ -16,6 +16,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+/* The first partitions of a topic get their directories at once, so that even a non-blocking
+ * request can use a new topic. Helper threads create the others, this many at a time. */
+#define IMMEDIATE_DIRS 64U
+#define CREATIONS_MAX 16U
+
 struct opening {
 	struct part *part;
 	struct plog_box *box;	   /* owned until the store takes it */
@@ -24,6 +29,7 @@ struct opening {
 	bool clean, made, has_floor;
 	bool goes_on; /* resuming after a killed process; see kept.c */
 	bool is_unsettled;
+	bool must_create;  /* the helper thread has not created the directory */
 	bool deleted;	   /* deleted during recovery; removed when the helper thread finishes */
 	struct debt *owed; /* owned */
 	unsigned owed_cnt;
@@ -62,12 +68,12 @@ int store_plog_settle(struct disk *d, struct plog *p)
 
 static int dir_make(struct store *s, const char *dir, const uint8_t topic_id[16])
 {
-	int err = ckpt_grow(s, s->part_cnt - s->unmade_cnt + 1);
+	int err = ckpt_reserve(s);
 
 	if (!err)
 		err = disk_mkdir(s->disk, dir);
 	if (!err)
-		err = store_put_partition_id(s, dir, topic_id);
+		err = store_put_partition_id(s->disk, dir, topic_id);
 	return err;
 }
 
@@ -96,7 +102,7 @@ static int dir_repair(struct store *s, const char *dir, const uint8_t topic_id[1
 
 	LOG_AT(LOG_WARN, dir, 0,
 	       "partition.metadata is missing or corrupt at position 0; recreated");
-	err = store_put_partition_id(s, dir, topic_id);
+	err = store_put_partition_id(s->disk, dir, topic_id);
 	/* The name is neither a directory nor a link to one. */
 	if (err == -ENOTDIR || err == -ELOOP || err == -ENOENT) {
 		err = disk_set_aside(s->disk, dir);
@@ -197,12 +203,29 @@ static int opening_new(struct store *s, struct part *part, const char *dir, bool
 
 /* ---- Recover ---- */
 
+static bool dir_try(struct disk *d, const struct plog *p)
+{
+	char path[SEGMENT_PATH_MAX];
+
+	if (disk_mkdir(d, p->dir))
+		return false;
+	if (!store_put_partition_id(d, p->dir, p->topic_id))
+		return true;
+	snprintf(path, sizeof(path), "%s/partition.metadata", p->dir);
+	(void)!disk_unlink(d, path);
+	(void)!disk_rmdir(d, p->dir);
+	return false;
+}
+
 static void opening_recover(struct disk *d, void *arg)
 {
 	struct opening *o = arg;
 	struct plog *p = &o->box->plog;
 	const struct plog_open_report *rep = &o->report;
 
+	if (o->must_create && !dir_try(d, p))
+		return;
+	o->must_create = false;
 	p->disk = d;
 	p->syncs_late = o->goes_on;
 	/* A new directory has nothing to sync yet. It is synced with its first segment. */
@@ -420,6 +443,43 @@ static int opening_submit(struct store *s, struct opening *o, uint64_t token)
 	return 0;
 }
 
+/* For a partition that the store does not know. Returns false if nothing was submitted. */
+static bool creation_submit(struct store *s, const char *dir, const uint8_t topic_id[16],
+			    uint32_t partition, const struct plog_config *config, uint64_t token)
+{
+	struct part *part;
+	struct opening *o;
+
+	if (ckpt_reserve(s) || store_part_get(s, topic_id, partition, &part) ||
+	    opening_new(s, part, dir, true, config, &o))
+		return false;
+	o->must_create = true;
+	if (!opening_submit(s, o, token))
+		return true;
+	store_opening_free(o);
+	return false;
+}
+
+/* The name was taken, or the creation has failed. Returns like store_plog_begin(). */
+static int creation_fall_back(struct store *s, const struct plog *tried, uint64_t token)
+{
+	bool nowait = s->disk->nowait, made;
+	struct part *part;
+	struct opening *o;
+	struct plog *log;
+	int err;
+
+	s->disk->nowait = false;
+	err = dir_get(s, tried->dir, tried->topic_id, tried->partition, true, &made, &part);
+	if (!err)
+		err = opening_new(s, part, tried->dir, made, &tried->config, &o);
+	if (!err)
+		err = made || opening_submit(s, o, token) ? open_blocking(s, o, &log)
+							  : -EINPROGRESS;
+	s->disk->nowait = nowait;
+	return err;
+}
+
 int store_plog_begin(struct store *s, const char *topic, const uint8_t topic_id[16],
 		     uint32_t partition, const struct plog_config *config, uint64_t token,
 		     struct plog **ret_plog)
@@ -438,6 +498,12 @@ int store_plog_begin(struct store *s, const char *topic, const uint8_t topic_id[
 	snprintf(dir, sizeof(dir), "%s-%u", topic, partition);
 	if (!dir_is_free(s, dir))
 		return -EAGAIN;
+	if (!part && partition >= IMMEDIATE_DIRS) {
+		if (s->opening_cnt >= CREATIONS_MAX)
+			return -EAGAIN;
+		if (creation_submit(s, dir, topic_id, partition, config, token))
+			return -EINPROGRESS;
+	}
 	s->disk->nowait = false;
 	err = opening_prepare(s, topic, topic_id, partition, config, true, &o);
 	s->disk->nowait = nowait;
@@ -478,11 +544,15 @@ bool store_opening_on_disk(struct store *s, struct disk_req *req)
 		if (store_delete_dir(s, o->box->dir, o->e.topic_id, o->e.partition, part))
 			LOG_AT(LOG_WARN, o->box->dir, 0, "will be removed at the next startup");
 	} else {
-		n->err = opening_take(s, o);
+		n->err = o->must_create ? creation_fall_back(s, &o->box->plog, n->token)
+					: opening_take(s, o);
 		n->plog = part->plog;
 		n->sentence = *s->open_fault ? strdup(s->open_fault) : NULL;
 	}
-	list_put(&s->notes, &n->link);
+	if (n->err == -EINPROGRESS)
+		store_note_free(s, n);
+	else
+		list_put(&s->notes, &n->link);
 	store_opening_free(o);
 	return true;
 }

@@ -8,9 +8,10 @@
 
 #define STORE_BUCKETS_MIN 256U
 
+/* The partitions of a topic get consecutive buckets, so a pass over them stays in the cache. */
 static uint32_t part_hash(const uint8_t topic_id[16], uint32_t partition)
 {
-	return (uint32_t)hash_xxh3_seed(topic_id, 16, partition);
+	return (uint32_t)hash_xxh3(topic_id, 16) + partition;
 }
 
 struct part *store_part_find(const struct store *s, const uint8_t topic_id[16], uint32_t partition)

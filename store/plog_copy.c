@@ -455,7 +455,6 @@ static int write_run(struct plog *p, int64_t now_ms, const uint8_t *values, size
 
 	if (meta < 0 || data < 0)
 		return meta < 0 ? meta : data;
-	plog_allocate_ahead(p, len);
 	r = disk_write(p->disk, meta, descs->data, descs->len, seg->meta_len);
 	if (!r && len)
 		r = disk_write(p->disk, data, values, len, seg->data_len);

@@ -170,7 +170,7 @@ static int truncate_last(struct plog *p, const struct plog_point *at)
 		return r;
 	seg->data_len = at->data_len;
 	seg->meta_len = at->meta_len;
-	seg->data_alloc = seg->meta_alloc = 0;
+	seg->data_alloc = seg->data_ahead = seg->meta_alloc = 0;
 	segment_set_synced(seg, ++seg->write_seq);
 	return 0;
 }

@@ -46,7 +46,7 @@ static int restore_dir(struct store *s, struct plog *p)
 		p->segs[i]->is_suspect = true;
 	r = disk_mkdir(s->disk, p->dir);
 	if (!r)
-		r = store_put_partition_id(s, p->dir, p->topic_id);
+		r = store_put_partition_id(s->disk, p->dir, p->topic_id);
 	return r ? r : disk_sync_dir(s->disk, ".");
 }
 

@@ -105,6 +105,7 @@ static struct store *store_new(struct disk *d, const struct store_config *config
 	d->relieve_ctx = s;
 	s->config = *config;
 	s->lock_fd = s->old_lock_fd = s->make_fd = s->ckpt_fd = s->debt_fd = -1;
+	s->ckpt_growth.fd = -1;
 	list_init(&s->parts);
 	list_init(&s->want);
 	list_init(&s->points);
@@ -172,11 +173,14 @@ void store_free(struct store *s)
 		disk_unmap(s->disk, s->debt_mem, DEBT_FILE_LEN);
 	fd_free(s, s->debt_fd);
 	fd_free(s, s->ckpt_fd);
+	fd_free(s, s->ckpt_growth.fd);
 	fd_free(s, s->make_fd);
 	fd_free(s, s->old_lock_fd);
 	/* Last: it is the lock. */
 	fd_free(s, s->lock_fd);
 	journal_fini(&s->journal);
+	for (size_t i = 0; i < ARRAY_CNT(s->savings); i++)
+		buf_fini(&s->savings[i].data);
 	buf_fini(&s->ckpt_buf);
 	buf_fini(&s->deletion.topics);
 	buf_fini(&s->deletion.names);
@@ -277,6 +281,7 @@ void store_appended(struct store *s, struct plog *p, size_t len)
 		list_put(&s->dirty, &part->dirty_link);
 	}
 	sync_later(s, part, len);
+	allocation_on_append(s, p, len);
 	if (!plog_owes(p)) {
 		if (!list_is_empty(&p->debt_link))
 			list_remove(&p->debt_link);
@@ -421,6 +426,9 @@ static void store_drain(struct store *s)
 
 		if (store_opening_on_disk(s, req))
 			continue;
+		/* The last checkpoint must not overwrite the only valid slot of a new file. */
+		if (req == &s->ckpt_req && ckpt_end_growth(s))
+			s->ckpt_sequence++;
 		if (req->res < 0 && req != &s->make_req && req->op != DISK_OP_READ)
 			store_fail(s, (int)req->res, "sync", "in-flight writes");
 	}

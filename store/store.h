@@ -211,10 +211,21 @@ struct store_event {
  * backlog_bytes_max, so the heaviest writers wait first and always leave room for lighter ones.
  */
 bool store_is_backlogged(struct store *s, struct plog *p);
-/* If this is false, no log is backlogged. */
+/* Whether an append would block on the log's preallocation. STORE_DRAINED follows. Accepts NULL. */
+bool store_is_allocating(struct store *s, const struct plog *p);
+/* If this is false, both are false for every log. */
 bool store_has_backlog(const struct store *s);
 /* Whether a sync or a durable write has been in flight for store_config.stall_ms. */
 bool store_is_stalled(const struct store *s);
+
+/* One save of each kind can be in flight. A vote is followed by store_stand_by(). */
+enum store_save { STORE_SAVE_VOTE, STORE_SAVE_SNAPSHOT, STORE_SAVE_CNT };
+/* Starts store_write_file() on a helper thread. It takes the buffer, even on failure. STORE_SYNCED
+ * follows unless the token is 0 or memory is short. */
+MUST_CHECK int store_save_begin(struct store *s, enum store_save which, const char *path,
+				struct buf *data, uint64_t token);
+/* -EINPROGRESS, or the result of the last save. */
+MUST_CHECK int store_save_result(const struct store *s, enum store_save which);
 
 /* Whether nothing of it is under way on the disk, where a process cannot end before. */
 bool store_is_idle(const struct store *s);

@@ -198,6 +198,24 @@ struct deletion {
 	int sync_err;
 };
 
+/* A helper thread owns `err` while is_running is set. */
+struct saving {
+	struct disk_req req;
+	char path[SEGMENT_PATH_MAX];
+	struct buf data;
+	uint64_t token;
+	bool is_vote, is_running;
+	int err;
+};
+
+/* A checkpoint that a helper thread writes to a new, larger file. */
+struct ckpt_growth {
+	size_t slot_len;   /* 0: none is in flight */
+	size_t failed_len; /* this length is not tried again before it is needed */
+	int fd;		   /* of the new file once it has its name, or -1 */
+	int sync_err;
+};
+
 struct store {
 	struct disk *disk; /* borrowed */
 	struct store_config config;
@@ -233,6 +251,7 @@ struct store {
 	unsigned ckpt_file; /* rises when the file is replaced */
 	struct buf ckpt_buf;
 	struct disk_req ckpt_req;
+	struct ckpt_growth ckpt_growth;
 	bool ckpt_busy, ckpt_wanted;
 	bool ckpt_held; /* one was there at the start: who is not in it was empty then */
 	unsigned ckpt_req_file;
@@ -299,6 +318,13 @@ struct store {
 		bool is_stalled;
 	} stall;
 
+	struct {
+		struct disk_req req;
+		bool is_running;
+		const struct plog *log; /* its appends wait; only compared, and may be NULL */
+	} allocation;
+
+	struct saving savings[STORE_SAVE_CNT];
 	struct list notes, free_notes;
 	unsigned reqs_under_way;
 
@@ -337,6 +363,14 @@ struct store {
 void backlog_submit(struct store *s, struct part *part, uint64_t *bytes);
 void backlog_complete(struct store *s, uint64_t *bytes);
 void backlog_drop(struct store *s, struct part *part);
+/* Sends STORE_DRAINED if a writer waits. */
+void backlog_wake(struct store *s);
+
+/* jobs/ */
+void allocation_on_append(struct store *s, struct plog *p, size_t len);
+void allocation_on_disk(struct store *s);
+/* Returns false if the request is of another kind. */
+bool saving_on_disk(struct store *s, struct disk_req *req);
 
 /* stall.c */
 void stall_tick(struct store *s);
@@ -383,9 +417,10 @@ static inline bool store_is_missing(int err)
 }
 
 /* files.c */
-/* store_read_file() and store_write_file() for helper threads. */
+/* store_read_file(), store_write_file() and store_stand_by() for helper threads. */
 MUST_CHECK int files_read(struct disk *d, const char *path, struct buf *b);
 MUST_CHECK int files_write(struct disk *d, const char *path, const void *data, size_t len);
+MUST_CHECK int files_stand_by(struct disk *d, const char *path, const void *data, size_t len);
 void store_hex(const uint8_t id[16], char ret[33]);
 MUST_CHECK int store_read_meta(struct store *s, bool *ret_found, struct store_open_report *rep);
 MUST_CHECK int store_write_meta(struct store *s);
@@ -406,7 +441,7 @@ MUST_CHECK int store_has_partitions(struct store *s);
  * Fails with -ESTALE if it must stay, and with -ENOENT if it has no ID and can be adopted. */
 MUST_CHECK int store_claim_dir(struct store *s, const char *dir, const uint8_t topic_id[16],
 			       uint32_t partition, bool may_move, bool *ret_moved);
-MUST_CHECK int store_put_partition_id(struct store *s, const char *dir, const uint8_t id[16]);
+MUST_CHECK int store_put_partition_id(struct disk *d, const char *dir, const uint8_t id[16]);
 /* The same where the file says something else: it is not synced, so a crash may leave a part. */
 MUST_CHECK int store_mend_partition_id(struct store *s, const char *dir, const uint8_t id[16]);
 /* The topic id of a directory: from the head of a segment, else from its own file. -ENOENT: it
@@ -494,7 +529,10 @@ void part_synced(struct store *s, struct part *part, const struct plog_point *po
 void ckpt_begin(struct store *s);
 void ckpt_on_disk(struct store *s);
 MUST_CHECK int ckpt_write_now(struct store *s);
-MUST_CHECK int ckpt_grow(struct store *s, uint32_t cnt);
+/* Makes room for one more partition. It blocks only if the background growth is late. */
+MUST_CHECK int ckpt_reserve(struct store *s);
+/* Call when ckpt_req is complete. Returns true if it has replaced the file. */
+bool ckpt_end_growth(struct store *s);
 
 /* journaling.c */
 void journal_kick(struct store *s);

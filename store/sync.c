@@ -349,7 +349,8 @@ static int ckpt_encode(struct store *s, struct buf *b)
 }
 
 /* Writes a checkpoint file with two slots of len bytes, b in the one that is due. */
-static int ckpt_make_file(struct store *s, const struct buf *b, size_t len, int *ret_fd)
+static int ckpt_make_file(const struct store *s, struct disk *d, const struct buf *b, size_t len,
+			  int *ret_fd)
 {
 	uint8_t *file = calloc(2, len);
 	int fd, err;
@@ -358,27 +359,32 @@ static int ckpt_make_file(struct store *s, const struct buf *b, size_t len, int 
 		return -ENOMEM;
 	ASSERT(b->len <= len);
 	memcpy(file + ((s->ckpt_sequence + 1) & 1) * len, b->data, b->len);
-	err = disk_open(s->disk, "checkpoint.new", DISK_CREATE, &fd);
+	err = disk_open(d, "checkpoint.new", DISK_CREATE, &fd);
 	if (!err) {
 		/* The length of the file tells where its second slot is. */
-		err = disk_truncate(s->disk, fd, 0);
+		err = disk_truncate(d, fd, 0);
 		if (!err)
-			err = disk_write(s->disk, fd, file, 2 * len, 0);
+			err = disk_write(d, fd, file, 2 * len, 0);
 		if (!err)
-			err = disk_fsync(s->disk, fd);
+			err = disk_fsync(d, fd);
 		if (!err)
-			err = disk_rename(s->disk, "checkpoint.new", "checkpoint");
+			err = disk_rename(d, "checkpoint.new", "checkpoint");
 		if (!err)
 			*ret_fd = fd;
-		else if (disk_close(s->disk, fd))
+		else if (disk_close(d, fd))
 			LOG_AT(LOG_WARN, "checkpoint", 0, "a descriptor could not be closed");
 	}
 	free(file);
 	return err;
 }
 
+static bool is_not_growing(struct store *s, void *ctx)
+{
+	return !s->ckpt_growth.slot_len;
+}
+
 /* Makes a file with slots for cnt partitions. What was in the old one is written anew. */
-int ckpt_grow(struct store *s, uint32_t cnt)
+static int ckpt_grow(struct store *s, uint32_t cnt)
 {
 	size_t len = checkpoint_slot_len(cnt);
 	struct buf b;
@@ -386,11 +392,12 @@ int ckpt_grow(struct store *s, uint32_t cnt)
 
 	if (s->ckpt_fd >= 0 && len <= s->ckpt_slot_len)
 		return 0;
+	PRE(!s->ckpt_growth.slot_len);
 	/* Not into ckpt_buf, which may be on its way to the old file. */
 	buf_init(&b);
 	err = ckpt_encode(s, &b);
 	if (!err)
-		err = ckpt_make_file(s, &b, len, &fd);
+		err = ckpt_make_file(s, s->disk, &b, len, &fd);
 	buf_fini(&b);
 	if (err)
 		return err;
@@ -406,6 +413,55 @@ int ckpt_grow(struct store *s, uint32_t cnt)
 	if (err)
 		store_fail(s, err, "fsync", "data directory");
 	return err;
+}
+
+/* The slot length to grow to once the slots are two thirds full, or 0. */
+static size_t growth_len(const struct store *s)
+{
+	size_t len = checkpoint_slot_len((s->part_cnt - s->unmade_cnt) / 2 * 3);
+
+	return len > s->ckpt_slot_len && len != s->ckpt_growth.failed_len ? len : 0;
+}
+
+int ckpt_reserve(struct store *s)
+{
+	uint32_t cnt = s->part_cnt - s->unmade_cnt + 1;
+
+	s->ckpt_wanted |= growth_len(s) && !s->ckpt_growth.slot_len;
+	if (checkpoint_slot_len(cnt) <= s->ckpt_slot_len)
+		return 0;
+	return store_wait(s, is_not_growing, NULL) ?: ckpt_grow(s, cnt);
+}
+
+static void grow_on_helper(struct disk *d, void *store)
+{
+	struct store *s = store;
+	struct ckpt_growth *g = &s->ckpt_growth;
+
+	if (!ckpt_make_file(s, d, &s->ckpt_buf, g->slot_len, &g->fd))
+		g->sync_err = disk_sync_dir(d, ".");
+	else
+		(void)!disk_unlink(d, "checkpoint.new");
+}
+
+bool ckpt_end_growth(struct store *s)
+{
+	struct ckpt_growth g = s->ckpt_growth;
+	int err;
+
+	if (!g.slot_len)
+		return false;
+	s->ckpt_growth = (struct ckpt_growth){ .failed_len = g.slot_len, .fd = -1 };
+	if (g.fd < 0) {
+		/* As after a write to a replaced file, the checkpoint is repeated. */
+		s->ckpt_file++;
+		return false;
+	}
+	err = disk_close(s->disk, s->ckpt_fd);
+	s->ckpt_req.res = g.sync_err ?: err;
+	s->ckpt_fd = g.fd;
+	s->ckpt_slot_len = g.slot_len;
+	return true;
 }
 
 int ckpt_write_now(struct store *s)
@@ -462,7 +518,14 @@ void ckpt_begin(struct store *s)
 		.len = s->ckpt_buf.len,
 		.pos = ((s->ckpt_sequence + 1) & 1) * s->ckpt_slot_len,
 	};
+	s->ckpt_growth.slot_len = growth_len(s);
+	if (s->ckpt_growth.slot_len)
+		s->ckpt_req = (struct disk_req){
+			.op = DISK_OP_CALL, .fd = -1, .call = grow_on_helper, .buf = s
+		};
 	err = store_submit(s, &s->ckpt_req, s);
+	if (err)
+		s->ckpt_growth.slot_len = 0;
 	if (err == -EAGAIN)
 		return;
 	if (err) {
@@ -484,6 +547,7 @@ void ckpt_begin(struct store *s)
 void ckpt_on_disk(struct store *s)
 {
 	s->ckpt_busy = false;
+	ckpt_end_growth(s);
 	if (s->ckpt_buf.cap > CKPT_KEPT_BYTES)
 		buf_fini(&s->ckpt_buf);
 	if (s->ckpt_req.res < 0) {

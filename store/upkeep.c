@@ -239,7 +239,10 @@ void store_on_disk(struct store *s, struct disk_req *req)
 		scrub_on_disk(s);
 	} else if (req == &s->sequences.req) {
 		sequences_job_on_disk(s);
-	} else if (!out_on_disk(s, req) && !store_opening_on_disk(s, req)) {
+	} else if (req == &s->allocation.req) {
+		allocation_on_disk(s);
+	} else if (!out_on_disk(s, req) && !saving_on_disk(s, req) &&
+		   !store_opening_on_disk(s, req)) {
 		sync_on_disk(s, req->ctx);
 		ring_step(s);
 		sync_aged(s);

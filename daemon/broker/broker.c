@@ -511,9 +511,9 @@ static bool open_some(struct broker *b)
 		}
 		/* What fails was logged; whoever uses the partition is told again. */
 		p = t->parts[b->open_partition++];
-		if (p->is_elsewhere || (!p->log && part_open(p, &why)))
+		if (p->is_elsewhere)
 			continue;
-		n++;
+		n += p->log || !part_open(p, &why);
 		if (host_mono_us() - began_us > OPEN_SLICE_US)
 			break;
 	}

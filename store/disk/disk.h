@@ -69,13 +69,13 @@ struct disk_req {
 	uint64_t pos;
 	const char *dir, *dir2; /* borrowed until reaped */
 	void (*call)(struct disk *d, void *buf);
-	bool is_bulk;	/* a call that only computes, and that appends and syncs may overtake */
-	bool is_urgent; /* a short call that only computes, and that must not wait for the device */
-	int64_t res;	/* set when reaped: >= 0, or a negative errno */
-	unsigned owner; /* set by the submitter: the recipient */
-	void *ctx;	/* the submitter's */
-	int64_t seen_ms;       /* the submitter's: when it was first seen in flight, or 0 */
-	struct list link;      /* owned by the disk while the request is in flight */
+	bool is_bulk;	  /* a call that only computes, and that appends and syncs may overtake */
+	bool is_urgent;	  /* a short call that clients wait for; it does not queue after syncs */
+	int64_t res;	  /* set when reaped: >= 0, or a negative errno */
+	unsigned owner;	  /* set by the submitter: the recipient */
+	void *ctx;	  /* the submitter's */
+	int64_t seen_ms;  /* the submitter's: when it was first seen in flight, or 0 */
+	struct list link; /* owned by the disk while the request is in flight */
 	struct disk_req *next; /* the disk's, of one that was put back */
 	/* Private to disk.c: the entry in disk.in_flight, and whether reaping closes fd and fd2. */
 	struct disk_req *flight_next, **flight_prev;

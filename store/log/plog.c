@@ -15,9 +15,6 @@
 #define DEBT_CNT_MAX 65536U
 /* .meta is allocated in steps of a quarter of its length, up to this. */
 #define META_ALLOC_LEN (64 * KIB)
-/* Appends of so much have room made ahead of them in .data, and how much at most. */
-#define DATA_AHEAD_FROM (16 * KIB)
-#define DATA_AHEAD_MAX (4 * MIB)
 /* A segment may expand to this size even if segment.bytes is lower. The index has 32 bits for
  * positions, both in the partition file and in the files that compaction writes. */
 #define EXPANDED_BYTES ((uint64_t)1024 * MIB)
@@ -239,9 +236,9 @@ static bool roll_is_due(const struct plog *p, int64_t now_ms, uint64_t stored_le
  * the segment. */
 static void give_room_back(struct segment *seg)
 {
-	if (seg->data_fd >= 0 && seg->data_alloc > seg->data_len &&
+	if (seg->data_fd >= 0 && MAX(seg->data_alloc, seg->data_ahead) > seg->data_len &&
 	    !disk_truncate(seg->plog->disk, seg->data_fd, seg->data_len))
-		seg->data_alloc = 0;
+		seg->data_alloc = seg->data_ahead = 0;
 }
 
 /*
@@ -311,7 +308,8 @@ int plog_new_segment(struct plog *p, uint32_t generation, int64_t created_ms)
 		segment_unref(seg);
 		return r;
 	}
-	if (old)
+	/* Otherwise a helper thread does so after the append. */
+	if (old && !old->data_ahead)
 		give_room_back(old);
 	/* An index that cannot be written now is built again from .meta one day. */
 	if (old && segment_index_flush(old))
@@ -333,7 +331,11 @@ int plog_roll(struct plog *p, int64_t now_ms)
 	r = plog_finish_undo(p);
 	if (!r)
 		r = plog_describe(p);
-	return r ? r : plog_new_segment(p, 0, now_ms);
+	if (!r)
+		r = plog_new_segment(p, 0, now_ms);
+	if (!r && seg->data_ahead)
+		give_room_back(seg);
+	return r;
 }
 
 int plog_roll_idle(struct plog *p, int64_t now_ms)
@@ -524,25 +526,6 @@ static int append_late(struct plog *p, int64_t now_ms, const struct iovec *iov, 
 	return r;
 }
 
-/*
- * Blocks that ext4 reserves one by one while they are written cost a tenth of a large write, so
- * that it finds some that are allocated: as many as there are, up to a bound, lest small logs take
- * room that they never use. Where there is no room for this, the write itself says whether there
- * is some for it.
- */
-void plog_allocate_ahead(struct plog *p, uint64_t len)
-{
-	struct segment *seg = plog_active(p);
-	uint64_t end = seg->data_len + len, ahead = MIN(seg->data_len, DATA_AHEAD_MAX);
-
-	if (len < DATA_AHEAD_FROM || end <= seg->data_alloc || end >= plog_segment_max(p))
-		return;
-	ahead = MIN(ahead, plog_segment_max(p) - end);
-	if (ahead)
-		(void)!disk_allocate_ahead(p->disk, seg->data_fd, seg->data_len, end, ahead,
-					   &seg->data_alloc);
-}
-
 /* Description first, then the values. */
 static int append_batch(struct plog *p, int64_t now_ms, struct batch_head *h,
 			const struct buf *desc, const struct iovec *iov, int iov_cnt,
@@ -551,7 +534,6 @@ static int append_batch(struct plog *p, int64_t now_ms, struct batch_head *h,
 	struct segment *seg = plog_active(p);
 	int r;
 
-	plog_allocate_ahead(p, h->data_len);
 	r = disk_write(p->disk, seg->meta_fd, desc->data, desc->len, seg->meta_len);
 	if (!r && h->data_len)
 		r = write_pieces(p, iov, iov_cnt);

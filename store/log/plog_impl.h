@@ -139,8 +139,6 @@ MUST_CHECK int plog_append_batch(struct plog *p, int64_t now_ms, struct batch_he
 				 struct plog_appended *ret);
 /* What an append came to: its error, after the files are as before, or not yet. */
 int plog_undone(struct plog *p, int err);
-/* Preallocates space in the active .data before a large write of len bytes. */
-void plog_allocate_ahead(struct plog *p, uint64_t len);
 /* What both files of a segment may have together. */
 uint64_t plog_segment_max(const struct plog *p);
 /* Begins a segment at the end of the log. created_ms: see docs/disk-format.md. */

@@ -71,6 +71,7 @@ struct segment {
 	uint64_t packed_len; /* of .data.zst, where data_len is what it holds */
 	struct pack *pack;   /* its frames; owned; NULL: not read yet */
 	uint64_t meta_alloc, data_alloc; /* there is room up to here; 0: not known */
+	uint64_t data_ahead;		 /* .data may be preallocated up to here */
 	uint64_t write_seq, synced_seq;
 	/* For the active segment's compressed batches: the sum of plain_len - data_len as it was
 	 * last known, and an estimate of the sum of sections_len. */

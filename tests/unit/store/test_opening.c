@@ -145,6 +145,46 @@ static void test_a_kill_meanwhile_loses_nothing(void **state)
 	}
 }
 
+/* A helper thread creates the directory of such a partition. */
+#define HIGH 100
+
+static struct plog *open_high(struct fixture *f, const uint8_t id[16])
+{
+	struct plog *p = NULL;
+	struct opened o;
+
+	assert_int_equal(store_plog_begin(f->s, "orders", id, HIGH, &PLOG, 7, &p), -EINPROGRESS);
+	o = wait_opened(f);
+	assert_true(o.cnt == 1 && o.last.token == 7 && !o.last.err);
+	return o.last.plog;
+}
+
+static void test_a_creation_recovers_an_existing_directory(void **state)
+{
+	struct fixture *f = *state;
+
+	open_ok(f);
+	assert_int_equal(append(f, open_high(f, ID), "line\n"), 0);
+	simdisk_kill(f->sim);
+	bury(f);
+	open_ok(f);
+	assert_int_equal(open_high(f, ID)->next_offset, 1);
+	store_delete_topic(f->s, "orders", ID, HIGH + 1);
+	assert_int_equal(open_high(f, OTHER_ID)->next_offset, 0);
+}
+
+static void test_a_creation_on_a_full_disk_gives_an_empty_log(void **state)
+{
+	struct fixture *f = *state;
+	struct plog *p;
+
+	open_ok(f);
+	simdisk_fill_after(f->sim, 0, true);
+	p = open_high(f, ID);
+	simdisk_fill_after(f->sim, UINT64_MAX, false);
+	assert_int_equal(append(f, p, "line\n"), 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -152,6 +192,8 @@ int main(void)
 		CASE(test_after_a_kill_it_is_told_when_it_is_open),
 		CASE(test_one_that_is_deleted_meanwhile_goes_after_that),
 		CASE(test_who_cannot_wait_gets_a_name_that_was_taken),
+		CASE(test_a_creation_recovers_an_existing_directory),
+		CASE(test_a_creation_on_a_full_disk_gives_an_empty_log),
 		CASE(test_a_stop_meanwhile_loses_nothing),
 		CASE(test_a_kill_meanwhile_loses_nothing),
 	};
