@@ -537,11 +537,23 @@ static bool finish_message(struct raft *r, struct raft_message *m)
 	return m->term >= r->term;
 }
 
+void raft_take_save(struct raft *r, struct raft_update *ret)
+{
+	*ret = (struct raft_update){ 0 };
+	if (r->must_save) {
+		ret->save = r->save_cnt;
+		ret->term = r->term;
+		ret->vote = r->vote;
+		r->must_save = false;
+	}
+}
+
 void raft_take(struct raft *r, struct raft_update *ret)
 {
 	unsigned cnt = 0;
 
-	*ret = (struct raft_update){ .commit = r->commit };
+	raft_take_save(r, ret);
+	ret->commit = r->commit;
 	if (r->role == RAFT_LEADER)
 		raft_lead_send(r);
 	for (unsigned i = 0; i < r->out_cnt; i++)
@@ -550,12 +562,6 @@ void raft_take(struct raft *r, struct raft_update *ret)
 	ret->messages = r->out;
 	ret->message_cnt = cnt;
 	r->out_cnt = 0;
-	if (r->must_save) {
-		ret->save = r->save_cnt;
-		ret->term = r->term;
-		ret->vote = r->vote;
-		r->must_save = false;
-	}
 	if (r->write_from && r->write_from <= raft_last(r)) {
 		ret->write = ++r->write_cnt;
 		ret->write_from = r->write_from;

@@ -118,6 +118,8 @@ void raft_free(struct raft *r);
 
 /* Gets the work that has accumulated since the last raft_take(). */
 void raft_take(struct raft *r, struct raft_update *ret);
+/* Gets only the save, and leaves the other work for later. */
+void raft_take_save(struct raft *r, struct raft_update *ret);
 
 void raft_tick(struct raft *r, int64_t now_ms);
 /* When to call raft_tick() next. */

@@ -341,33 +341,55 @@ static int drop_before(struct metalog *m, uint64_t index)
 	return r ? r : store_drop_snapshots(m->store, m->log, index);
 }
 
+static void end_snapshot(struct metalog *m, int r)
+{
+	uint64_t index = m->saving_index;
+
+	m->saving_index = 0;
+	if (r)
+		LOG_AT(LOG_WARN, "metadata", r, "cannot write the snapshot at index %llu",
+		       (unsigned long long)index);
+	/* The controller may have sent a newer snapshot in the meantime. */
+	if (r || index <= m->good_index)
+		return;
+	r = drop_before(m, m->good_index);
+	if (r)
+		LOG_AT(LOG_WARN, "metadata", r,
+		       "cannot delete metadata older than the last two snapshots");
+	m->good_index = index;
+}
+
+static void on_saved(struct completion *token, int err, const struct be_why *why)
+{
+	struct metalog *m = CONTAINER_OF(token, struct metalog, saved);
+
+	/* In a cluster, quorum_step() continues. */
+	if (!m->quorum && !m->first)
+		metalog_snapshot(m);
+}
+
 void metalog_snapshot(struct metalog *m)
 {
 	uint64_t index = metadata_applied_index(m->md), term = metadata_applied_term(m->md);
+	int r = store_save_result(m->store, STORE_SAVE_SNAPSHOT);
 	char path[128];
 	struct buf b;
-	int r;
 
+	if (r == -EINPROGRESS)
+		return;
+	if (m->saving_index)
+		end_snapshot(m, r);
 	if (index - m->snapshot_index < SNAPSHOT_COMMANDS)
 		return;
 	buf_init(&b);
 	metadata_encode(m->md, &b);
 	metalog_snapshot_path(index, term, path, sizeof(path));
-	r = buf_err(&b);
-	if (!r)
-		r = store_write_file(m->store, path, b.data, b.len);
-	buf_fini(&b);
-	if (r) {
-		LOG_AT(LOG_WARN, "metadata", r, "cannot write the snapshot at index %llu",
-		       (unsigned long long)index);
-	} else {
-		r = drop_before(m, m->good_index);
-		if (r)
-			LOG_AT(LOG_WARN, "metadata", r,
-			       "cannot delete metadata older than the last two snapshots");
-		m->good_index = index;
-	}
-	m->snapshot_index = index; /* or the next try comes after as many commands again */
+	/* After a failure, the next attempt waits for as many commands again. */
+	m->snapshot_index = m->saving_index = index;
+	m->saved.done = on_saved;
+	r = store_save_begin(m->store, STORE_SAVE_SNAPSHOT, path, &b, completion_id(&m->saved));
+	if (r)
+		end_snapshot(m, r);
 }
 
 static void on_synced(struct metalog *m, uint64_t position)

@@ -14,6 +14,8 @@ struct metalog {
 	struct metadata *md;
 	uint64_t term, snapshot_index; /* of the last snapshot or attempt at one */
 	uint64_t good_index;	       /* of the newest readable snapshot; 0: none */
+	uint64_t saving_index;	       /* of the one that is being written; 0: none */
+	struct completion saved;
 	struct pending *first, **last;
 	struct list syncs; /* outstanding metalog_sync() calls */
 	metalog_applied_fn *fn;

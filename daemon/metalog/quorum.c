@@ -3,13 +3,13 @@
 #include "base/fund.h"
 #include "base/log.h"
 #include "daemon/metalog/metalog_impl.h"
+#include "daemon/metalog/quorum_state.h"
 #include "store/copy.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#define STATE_PATH METALOG_TOPIC "-0/quorum-state"
 /* The size of the pieces in which a snapshot is sent. */
 #define PIECE_LEN (256U * KIB)
 /* The retry interval of a change, in case the message was lost or the controller has failed. */
@@ -37,16 +37,6 @@ struct mark {
 	uint64_t write, index;
 };
 
-/* The file quorum-state. */
-struct quorum_state {
-	uint64_t term, vote;
-	/* This broker is the only voter, unless an entry or a snapshot defines the membership. */
-	bool alone;
-	/* The last registration: its number, the store's incarnation and the machine's boot ID. */
-	uint64_t number, start;
-	uint8_t boot_id[16];
-};
-
 struct quorum {
 	struct quorum_options o;
 	struct raft *raft;
@@ -54,6 +44,7 @@ struct quorum {
 	int64_t resume_ms; /* no Raft work is done until then */
 	struct quorum_state state;
 	uint64_t unsaved; /* the save that raft_on_saved() must report; 0: none */
+	bool is_saving;	  /* a helper thread has that save */
 	uint64_t number, everywhere;
 	struct list changes, marks;
 	unsigned unapplied_cnt; /* changes without an index */
@@ -104,46 +95,7 @@ static int load_record(struct quorum *q, uint64_t term, const struct record *rec
 
 static int save_state(struct metalog *m)
 {
-	const struct quorum_state *st = &m->quorum->state;
-	char text[200];
-	int len = snprintf(text, sizeof(text),
-			   "version=1\nterm=%llu\nvote=%llu\nalone=%d\nnumber=%llu\nstart=%llu\n"
-			   "boot=%016llx%016llx\n",
-			   (unsigned long long)st->term, (unsigned long long)st->vote, st->alone,
-			   (unsigned long long)st->number, (unsigned long long)st->start,
-			   (unsigned long long)le64_load(st->boot_id),
-			   (unsigned long long)le64_load(st->boot_id + 8));
-	int r = store_write_file(m->store, STATE_PATH, text, (size_t)len);
-
-	/* Reserve space for the next save. An election may need this vote even on a full disk. */
-	return r ? r : store_stand_by(m->store, STATE_PATH, text, (size_t)len);
-}
-
-/* Fails with -ENOENT if this broker was never in a cluster. */
-static int load_state(struct store *s, struct quorum_state *ret)
-{
-	unsigned long long term, vote, number, start, boot[2];
-	unsigned alone;
-	struct buf b;
-	int r;
-
-	*ret = (struct quorum_state){ 0 };
-	buf_init(&b);
-	r = store_read_file(s, STATE_PATH, &b);
-	if (!r && sscanf((const char *)b.data,
-			 "version=1\nterm=%llu\nvote=%llu\nalone=%u\nnumber=%llu\nstart=%llu\n"
-			 "boot=%16llx%16llx\n",
-			 &term, &vote, &alone, &number, &start, &boot[0], &boot[1]) != 7)
-		r = -EIO;
-	buf_fini(&b);
-	if (r)
-		return r;
-	*ret = (struct quorum_state){
-		.term = term, .vote = vote, .alone = alone, .number = number, .start = start
-	};
-	le64_store(ret->boot_id, boot[0]);
-	le64_store(ret->boot_id + 8, boot[1]);
-	return 0;
+	return quorum_state_save(m->store, &m->quorum->state);
 }
 
 bool quorum_may_have_lost(const struct metalog *m, bool clean)
@@ -205,7 +157,7 @@ int quorum_is_empty(struct store *s, bool *ret)
 		return r;
 	if (has && !(store_ends(s, METALOG_TOPIC, metalog_topic_id, 0, &start, &end) && !end))
 		return 0;
-	r = load_state(s, &st);
+	r = quorum_state_load(s, &st);
 	*ret = r == -ENOENT || (!r && !st.term);
 	return r == -ENOENT ? 0 : r;
 }
@@ -249,7 +201,7 @@ int quorum_open(struct metalog *m, const struct quorum_options *o, int64_t mono_
 	buf_init(&q->in);
 	buf_init(&q->piece);
 	ro.id = quorum_id(o->node, store_directory_id(m->store));
-	r = load_state(m->store, &q->state);
+	r = quorum_state_load(m->store, &q->state);
 	if (r == -ENOENT || (!r && !q->state.term && !m->log->next_offset)) {
 		/* The broker was standalone until now, or its log is empty. */
 		q->state.alone = o->founds || m->log->next_offset > 0;
@@ -691,6 +643,34 @@ static int save_vote(struct metalog *m)
 	return r;
 }
 
+/* Saves a new term or vote on a helper thread. Raft's other work waits, so that the log never has
+ * a newer term than the file. After a failure, save_vote() tries again. */
+static bool awaits_vote(struct metalog *m)
+{
+	struct quorum *q = m->quorum;
+	struct raft_update u;
+
+	if (q->is_saving) {
+		int r = store_save_result(m->store, STORE_SAVE_VOTE);
+
+		if (r == -EINPROGRESS)
+			return true;
+		if (!r) {
+			raft_on_saved(q->raft, q->unsaved);
+			q->unsaved = 0;
+		}
+		q->is_saving = false;
+	}
+	raft_take_save(q->raft, &u);
+	if (u.save) {
+		q->state.term = u.term;
+		q->state.vote = u.vote;
+		q->unsaved = u.save;
+		q->is_saving = !quorum_state_begin_save(m->store, &q->state);
+	}
+	return q->is_saving;
+}
+
 /* Does one batch of Raft's work. *ret_more is set if there may be more. */
 static int process_update(struct metalog *m, int64_t now_ms, bool *ret_more)
 {
@@ -698,16 +678,15 @@ static int process_update(struct metalog *m, int64_t now_ms, bool *ret_more)
 	struct raft_update u;
 	int r = 0;
 
+	*ret_more = false;
+	if (awaits_vote(m))
+		return 0;
 	raft_take(q->raft, &u);
-	*ret_more = u.save || u.write_from || u.piece;
+	ASSERT(!u.save);
+	*ret_more = q->unsaved || u.write_from || u.piece;
 	send_messages(m, &u);
 	if (u.piece)
 		r = take_piece(m, u.piece);
-	if (u.save) {
-		q->state.term = u.term;
-		q->state.vote = u.vote;
-		q->unsaved = u.save;
-	}
 	if (!r && q->unsaved)
 		r = save_vote(m);
 	if (!r && q->unsaved && u.write_from)

@@ -261,6 +261,10 @@ static void a_wiped_follower_serves_no_view(struct program *p)
 	unsigned follower = script_another(c, outsider, leader);
 	struct be_partition *part = partition_on(c, outsider);
 
+	/* A new disk must reach the controller, so the kill must not cause an election. */
+	while (follower == outsider || follower == leader ||
+	       simcluster_is_controller(&c->fleet.v[follower]))
+		follower = (follower + 1) % c->cnt;
 	MUST(p, !program_config(p, &c->fleet.v[leader], "few", "min.insync.replicas=3\n"));
 	real_events = part->topic->all->events;
 	part->topic->all->events.look = ask_one_node;

@@ -56,6 +56,18 @@ static void hear(struct replica *r, struct raft_message m)
 	quorum_on_message(r->m, 0, &m);
 }
 
+/* A new term is saved before anything is written or acknowledged. */
+static void step(struct replica *r)
+{
+	assert_int_equal(quorum_step(r->m, NOW, 0), 0);
+	if (store_save_result(r->f->s, STORE_SAVE_VOTE) != -EINPROGRESS)
+		return;
+	assert_int_equal(r->acknowledged, 0);
+	assert_int_equal(store_plog_opened(r->f->s, metalog_topic_id, 0)->next_offset, 0);
+	pump(r->f);
+	assert_int_equal(quorum_step(r->m, NOW, 0), 0);
+}
+
 /* Encodes a snapshot of two entries. */
 static void put_snapshot(struct buf *b)
 {
@@ -89,7 +101,7 @@ static void test_entries_and_a_snapshot_that_come_together(void **state)
 	put_snapshot(&b);
 	replica_open(&r);
 	hear(&r, (struct raft_message){ .kind = RAFT_APPEND, .entries = e, .entry_cnt = 2 });
-	assert_int_equal(quorum_step(r.m, NOW, 0), 0);
+	step(&r);
 	hear(&r, (struct raft_message){ .kind = RAFT_APPEND, .entries = e, .entry_cnt = 4 });
 	hear(&r, (struct raft_message){ .kind = RAFT_SNAPSHOT,
 					.index = 2,
@@ -97,7 +109,7 @@ static void test_entries_and_a_snapshot_that_come_together(void **state)
 					.data = b.data,
 					.len = b.len,
 					.total = b.len });
-	assert_int_equal(quorum_step(r.m, NOW, 0), 0);
+	step(&r);
 	assert_int_equal(metadata_applied_index(metalog_state(r.m)), 2);
 	assert_int_equal(r.acknowledged, 2);
 
@@ -121,7 +133,7 @@ static void test_an_old_leader_does_not_spoil_the_snapshot_of_the_new_one(void *
 	m.len = 3;
 	m.term = TERM - 1;
 	hear(&r, m);
-	assert_int_equal(quorum_step(r.m, NOW, 0), 0);
+	step(&r);
 	assert_int_equal(metadata_applied_index(metalog_state(r.m)), 2);
 	assert_int_equal(r.acknowledged, 2);
 
