@@ -5,7 +5,7 @@ import os
 import pathlib
 
 from openmetrics import read_metrics
-from t import Broker, Child, assert_eq, wait_until
+from t import LOG, Broker, Child, assert_eq, wait_until
 
 GATED = os.environ["BUILD"] + "/tests/mount/gated"
 LINES = [b"%06d" % i * 10000 + b"\n" for i in range(400)]
@@ -24,6 +24,11 @@ def stopped_disk(directory):
         yield
     finally:
         gate.unlink(missing_ok=True)
+
+
+def assert_loop_is_free(log=LOG):
+    with open(log, encoding="utf-8") as f:
+        assert_eq([], [line for line in f if "test: the loop" in line])
 
 
 def write_lines(path):

@@ -1,6 +1,8 @@
 /*
  * A broker for tests/lib/gated.py. Syncs and write-outs wait while the file's directory has an
- * entry "gate". The backlog is limited to 3 MiB, and each sync within a round is logged.
+ * entry "gate". The backlog is limited to 3 MiB.
+ *
+ * It logs each sync and each large preallocation within a round, and each round over a budget.
  */
 #include "daemon/round.h"
 
@@ -15,7 +17,28 @@
 	type __wrap_##name(__VA_ARGS__);                                                           \
 	type __wrap_##name(__VA_ARGS__)
 
+/* The budgets of a round. The first two count the broker's own appends. */
+#define BYTES_MAX (4 * MIB)
+#define INTERNAL_RECORDS_MAX 2048U
+#define DIRECTORIES_MAX 64U
+#define ALLOCATION_MAX (2 * MIB)
+
 static _Thread_local bool is_in_round;
+static _Thread_local uint64_t bytes, internal_records, directories;
+
+static void count(uint64_t *sum, uint64_t more, uint64_t max, const char *what)
+{
+	*sum += more;
+	if (is_in_round && *sum > max)
+		fprintf(stderr, "INFO test: the loop exceeds its budget: %llu %s\n",
+			(unsigned long long)*sum, what);
+}
+
+static void begin_round(void)
+{
+	is_in_round = true;
+	bytes = internal_records = directories = 0;
+}
 
 static void pass_gate(int fd)
 {
@@ -49,11 +72,36 @@ WRAP(int, sync_file_range, int fd, off_t pos, off_t len, unsigned flags)
 	return __real_sync_file_range(fd, pos, len, flags);
 }
 
+WRAP(int, fallocate64, int fd, int mode, off_t pos, off_t len)
+{
+	count(&(uint64_t){ 0 }, (uint64_t)len, ALLOCATION_MAX, "preallocated bytes");
+	return __real_fallocate64(fd, mode, pos, len);
+}
+
+WRAP(int, mkdirat, int fd, const char *path, mode_t mode)
+{
+	count(&directories, 1, DIRECTORIES_MAX, "directories");
+	return __real_mkdirat(fd, path, mode);
+}
+
+WRAP(int, part_append_own, struct be_partition *p, const struct record *recs, uint32_t cnt,
+     struct part_appended *ret)
+{
+	uint64_t len = 0;
+
+	for (uint32_t i = 0; i < cnt; i++)
+		len += recs[i].value_len == RECORD_NULL ? 0 : recs[i].value_len;
+	count(&bytes, len, BYTES_MAX, "bytes");
+	if (p->topic->internal)
+		count(&internal_records, cnt, INTERNAL_RECORDS_MAX, "internal records");
+	return __real_part_append_own(p, recs, cnt, ret);
+}
+
 WRAP(int, round_turn, struct round *r, unsigned *ret_cnt)
 {
 	int err;
 
-	is_in_round = true;
+	begin_round();
 	err = __real_round_turn(r, ret_cnt);
 	is_in_round = false;
 	return err;
@@ -61,7 +109,7 @@ WRAP(int, round_turn, struct round *r, unsigned *ret_cnt)
 
 WRAP(void, round_tick, struct round *r)
 {
-	is_in_round = true;
+	begin_round();
 	__real_round_tick(r);
 	is_in_round = false;
 }

@@ -3,7 +3,7 @@
 leave every sync to a helper thread."""
 import glob
 
-from gated import GatedBroker
+from gated import GatedBroker, assert_loop_is_free
 from t import *
 
 TOPICS = {"expiring": "retention.bytes=1", "compacted": "cleanup.policy=compact",
@@ -35,5 +35,4 @@ with GatedBroker("--set", "log.retention.check.interval.ms=50", "--set",
     wait_until(lambda: not glob.glob(f"{DATA}/*.gone"))
     if "o_direct" not in os.environ.get("TOPICFS_REFUSE", ""):
         wait_until(lambda: os.path.getsize(f"{DATA}/journal"))
-    with open(LOG, encoding="utf-8") as log:
-        assert_eq([], [line for line in log if "the loop syncs" in line])
+    assert_loop_is_free()
