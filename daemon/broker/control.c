@@ -311,6 +311,18 @@ static bool has_old_gateway(const struct host *host)
 	return *own->address && !own->is_new;
 }
 
+/*
+ * The supervisor stops its gateway just before the broker. If the peers knew, they would report
+ * themselves as leaders until the election. Consumers would then validate their positions with the
+ * old epoch, and franz-go pauses for a second when that fails.
+ */
+static bool is_own_gateway_ending(const struct host *host)
+{
+	struct word place = word_of(host->kafka.address);
+
+	return host->options->kafka && place_take_ended(&place);
+}
+
 static void apply_kafka(struct control *c)
 {
 	struct broker *b = c->b;
@@ -320,7 +332,7 @@ static void apply_kafka(struct control *c)
 		return;
 	b->host.kafka = c->kafka;
 	b->host.kafka.told_ms = b->host.mono_us / 1000;
-	if (b->host.cluster)
+	if (b->host.cluster && !is_own_gateway_ending(&b->host))
 		cluster_tell_kafka(b->host.cluster);
 	if (was_old || !has_old_gateway(&b->host) ||
 	    !metadata_has_new_gateways(metalog_state(b->host.meta)))
