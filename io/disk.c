@@ -6,6 +6,7 @@
 #include "io/pool.h"
 #include "io/reclaim.h"
 #include "io/ring.h"
+#include "io/writeback.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -33,6 +34,7 @@
 #define IO_POOL_THREADS_DEFAULT 3U
 /* Descriptors that are not given to files. */
 #define IO_FD_RESERVE 64U
+#define IO_FD_TABLE 32768U
 /* cachestat(2), Linux 6.5; Debian 12's headers do not know it. */
 #define IO_SYS_CACHESTAT 451
 
@@ -474,7 +476,7 @@ static int io_write_out(int fd, uint64_t pos, uint64_t len)
 
 static int64_t io_do_sync_segment(struct io_disk *io, const struct disk_req *req)
 {
-	int err = io_write_out(req->fd, 0, 0);
+	int err = writeback_start(req->fd, req->pos);
 
 	if (!err)
 		err = io_fdatasync(req->fd2);
@@ -640,6 +642,16 @@ static rlim_t io_fd_max(void)
 	return lim.rlim_cur - MIN(lim.rlim_cur / 4, IO_FD_RESERVE);
 }
 
+/* Once there are threads, each growth of the descriptor table pauses the caller for an RCU grace
+ * period, which can be 20 ms. */
+static void io_grow_fd_table(const struct io_disk *io)
+{
+	int fd = fcntl(io->dir_fd, F_DUPFD_CLOEXEC, (int)MIN(io->fd_max, IO_FD_TABLE) - 1);
+
+	if (fd >= 0)
+		close(fd);
+}
+
 int io_disk_open(const char *data_dir, const struct io_disk_config *config, struct disk **ret)
 {
 	struct io_disk *io = calloc(1, sizeof(*io));
@@ -657,6 +669,7 @@ int io_disk_open(const char *data_dir, const struct io_disk_config *config, stru
 		err = -errno;
 		goto fail;
 	}
+	io_grow_fd_table(io);
 	io->fs = own_fs(io->dir_fd);
 	io->d.shares = io->fs != OWN_ALWAYS;
 	io->event_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);

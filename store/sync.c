@@ -122,6 +122,8 @@ static bool sync_walk(struct store *s, struct part *part)
 	}
 	part->sync_seq = seg->write_seq;
 	part->req = (struct disk_req){ .op = DISK_OP_SYNC_SEGMENT, .fd = data, .fd2 = meta };
+	if (seg->base_offset == part->e.point.segment_base)
+		part->req.pos = part->e.point.data_len;
 	if (!seg->head_synced) {
 		part->req.dir = part->plog->dir;
 		part->req.dir2 = ".";

@@ -47,7 +47,7 @@ enum disk_op {
 	DISK_OP_FDATASYNC,
 	/* A segment in place: sync_file_range(fd, WRITE), fdatasync(fd2), fdatasync(fd), where fd
 	 * is .data and fd2 is .meta; then, where dir is not NULL, fsync of that directory; and
-	 * where dir2 is not NULL of that one too. */
+	 * where dir2 is not NULL of that one too. .data is probably clean before pos. */
 	DISK_OP_SYNC_SEGMENT,
 	/* Writes buf to fd at pos and calls fdatasync(fd). */
 	DISK_OP_WRITE_SYNC,
