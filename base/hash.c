@@ -17,6 +17,11 @@ uint64_t hash_xxh3(const void *data, size_t len)
 	return XXH3_64bits(data, len);
 }
 
+uint32_t hash_xxh32(const void *data, size_t len)
+{
+	return XXH32(data, len, 0);
+}
+
 uint64_t hash_xxh3_seed(const void *data, size_t len, uint64_t seed)
 {
 	return XXH3_64bits_withSeed(data, len, seed);

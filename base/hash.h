@@ -12,6 +12,8 @@
 
 uint64_t hash_xxh3(const void *data, size_t len);
 uint64_t hash_xxh3_seed(const void *data, size_t len, uint64_t seed);
+/* The checksum of lz4 frames. */
+uint32_t hash_xxh32(const void *data, size_t len);
 
 /* XXH3-128: the low and the high half. For telling keys apart in memory; it is in no file. */
 void hash_xxh3_128(const void *data, size_t len, uint64_t seed, uint64_t ret[2]);

@@ -1,5 +1,7 @@
 #include "record/codec.h"
 
+#include "base/hash.h"
+
 #include <endian.h>
 #include <errno.h>
 #include <lz4frame.h>
@@ -14,6 +16,8 @@
 #define ZSTD_KEPT_BYTES (8U * MIB)
 #define LZ4_MAGIC 0x184D2204U
 #define LZ4_INDEPENDENT 0x20U
+#define LZ4_BLOCK_CHECKSUM 0x10U
+#define LZ4_CONTENT_CHECKSUM 0x04U
 #define LZ4_DICTIONARY 0x01U
 /* Java's snappy framing is this header, followed by length-prefixed blocks. */
 #define SNAPPY_MAGIC_LEN 8U
@@ -127,9 +131,19 @@ static int unpack_snappy(struct word data, size_t end, struct buf *out)
 	return r;
 }
 
+/* Debian's liblz4 takes longer for this checksum than for the decompression, so libxxhash checks
+ * it. */
+static bool has_only_content_checksum(struct word data)
+{
+	return data.len > 4 && le32_load(data.text) == LZ4_MAGIC &&
+	       (data.text[4] & (LZ4_BLOCK_CHECKSUM | LZ4_CONTENT_CHECKSUM)) == LZ4_CONTENT_CHECKSUM;
+}
+
 static int unpack_lz4(struct codecs *c, struct word data, size_t end, struct buf *out)
 {
-	size_t pos = 0, left = 1;
+	const LZ4F_decompressOptions_t options = { .skipChecksums =
+							   has_only_content_checksum(data) };
+	size_t pos = 0, left = 1, start = out->len;
 	int r = 0;
 
 	if (!c->lz4_in && LZ4F_isError(LZ4F_createDecompressionContext(&c->lz4_in, LZ4F_VERSION)))
@@ -141,7 +155,7 @@ static int unpack_lz4(struct codecs *c, struct word data, size_t end, struct buf
 		if (r)
 			break;
 		left = LZ4F_decompress(c->lz4_in, out->data + out->len, &given, data.text + pos,
-				       &taken, NULL);
+				       &taken, &options);
 		if (LZ4F_isError(left) || (!taken && !given && left)) {
 			r = -EBADMSG;
 		} else {
@@ -149,6 +163,9 @@ static int unpack_lz4(struct codecs *c, struct word data, size_t end, struct buf
 			pos += taken;
 		}
 	}
+	if (!r && options.skipChecksums &&
+	    hash_xxh32(out->data + start, out->len - start) != le32_load(data.text + pos - 4))
+		r = -EBADMSG;
 	c->is_portable = !r && pos == data.len && le32_load(data.text) == LZ4_MAGIC &&
 			 (data.text[4] & (LZ4_INDEPENDENT | LZ4_DICTIONARY)) == LZ4_INDEPENDENT;
 	/* In liblz4 1.9, a reset leaves the content size of an unfinished frame behind. */
