@@ -339,7 +339,9 @@ int part_open_logs(struct be_topic *t)
 		if (t->parts[i]->is_open || t->parts[i]->open_err)
 			continue;
 		if (!all->opens_left) {
-			parts_miss(all, NULL, NULL, true);
+			/* Yielding instead of waiting for the helper threads would spin. */
+			if (!r)
+				parts_miss(all, NULL, NULL, true);
 			return -EAGAIN;
 		}
 		all->opens_left--;

@@ -3,6 +3,7 @@
 
 /* A log may always have this fraction of the limit, because internal appends can exceed that. */
 #define SMALL_SHARE 1024U
+#define CONGESTED_BYTES (32 * MIB)
 #define REPORT_MS 60000
 
 static uint64_t total(const struct store *s)
@@ -41,6 +42,7 @@ void backlog_submit(struct store *s, struct part *part, uint64_t *bytes)
 {
 	*bytes += part->dirty_bytes;
 	s->submitted_total += part->dirty_bytes;
+	s->disk->is_congested = s->submitted_total > CONGESTED_BYTES;
 	s->dirty_total -= part->dirty_bytes;
 	part->dirty_bytes = 0;
 	list_remove(&part->dirty_link);
@@ -50,6 +52,7 @@ void backlog_complete(struct store *s, uint64_t *bytes)
 {
 	PRE(*bytes <= s->submitted_total);
 	s->submitted_total -= *bytes;
+	s->disk->is_congested = s->submitted_total > CONGESTED_BYTES;
 	*bytes = 0;
 	backlog_wake(s);
 }

@@ -154,7 +154,7 @@ void store_free(struct store *s)
 	if (!s)
 		return;
 	s->disk->relieve = NULL;
-	s->disk->is_limited = false;
+	s->disk->is_limited = s->disk->is_congested = false;
 	for (unsigned i = 0; i < STORE_WRITE_OUTS; i++)
 		segment_unref(s->outs[i].seg);
 	cleaner_free(s->clean.cleaner);

@@ -155,6 +155,7 @@ struct disk {
 	/* If is_limited, disk_allocate_ahead() may take only this many more bytes. */
 	bool is_limited;
 	uint64_t ahead_left;
+	bool is_congested;	    /* so much is being written that an allocation may wait long */
 	struct disk_req *back;	    /* of disk_put_back() */
 	struct disk_req *in_flight; /* the submitted requests that have not been reaped */
 };

@@ -449,6 +449,9 @@ static int open_debt(struct plog *p, int64_t now_ms)
 	if (!p->debt_hash)
 		return -ENOMEM;
 	if (seg->meta_len + FORMAT_BATCH_LEN > seg->meta_alloc) {
+		/* The caller then writes the batch metadata at once, which needs no allocation. */
+		if (p->disk->is_congested)
+			return -EBUSY;
 		r = disk_allocate_ahead(p->disk, seg->meta_fd, seg->meta_len,
 					seg->meta_len + FORMAT_BATCH_LEN,
 					MIN(seg->meta_len / 4, META_ALLOC_LEN), &seg->meta_alloc);

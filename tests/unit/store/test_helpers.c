@@ -77,6 +77,23 @@ static void test_a_failed_preallocation_rejects_no_append(void **state)
 	assert_int_equal(plog_ok(f, 0, &PLOG)->end_pos, 5 * MIB);
 }
 
+static void test_a_line_needs_no_allocation_during_a_large_sync(void **state)
+{
+	struct fixture *f = *state;
+	struct plog *bulk = allocating_log(f, GIB), *light = plog_ok(f, 1, &PLOG);
+	const struct iovec iov = { "x\n", 2 };
+	struct plog_appended a;
+
+	append_mib(f, bulk, 30);
+	assert_int_equal(store_fsync(f->s, bulk, NOW, 0), -EINPROGRESS);
+	store_kick(f->s);
+	assert_int_equal(store_append_lines(f->s, light, NOW, &iov, 1, 2, 1, true, &a), 0);
+	assert_int_equal(light->debt.cnt, 0);
+	pump(f);
+	assert_int_equal(store_append_lines(f->s, light, NOW, &iov, 1, 2, 1, true, &a), 0);
+	assert_int_equal(light->debt.cnt, 1);
+}
+
 static void test_a_blocking_write_follows_a_save(void **state)
 {
 	struct fixture *f = *state;
@@ -145,6 +162,7 @@ int main(void)
 		CASE(test_preallocation_ends_with_the_segment),
 		CASE(test_an_idle_roll_frees_the_preallocation),
 		CASE(test_a_failed_preallocation_rejects_no_append),
+		CASE(test_a_line_needs_no_allocation_during_a_large_sync),
 		CASE(test_a_blocking_write_follows_a_save),
 		CASE(test_a_crash_during_growth_leaves_a_checkpoint),
 		CASE(test_a_full_disk_keeps_the_old_checkpoint_in_use),
