@@ -52,7 +52,7 @@ daemon/transactions_SRC := transactions.c transactions_buffer.c transactions_com
 	transactions_copy.c transactions_describe.c transactions_kafka.c transactions_load.c \
 	transactions_owner.c transactions_record.c transactions_recover.c transactions_sequence.c \
 	transactions_stage.c transactions_stage_record.c transactions_holds.c \
-	transactions_collect.c transactions_intent.c transactions_slices.c \
+	transactions_collect.c transactions_intent.c transactions_lookup.c transactions_slices.c \
 	transactions_shards.c transactions_switch.c transactions_verify.c
 daemon/transactions_USES := record groups replication fusefs daemon/host daemon/coordinator \
 	daemon/producers

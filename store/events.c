@@ -1,4 +1,4 @@
-/* Queues the events that the store reports to its owner. */
+/* Queues the events that the store reports to its owner, and its requests to the disk. */
 #include "base/fund.h"
 #include "base/log.h"
 #include "store/store_impl.h"
@@ -55,4 +55,18 @@ void store_tell(struct store *s, enum store_event_kind kind, struct plog *p, int
 	n->err = err;
 	n->sentence = text;
 	list_put(&s->notes, &n->link);
+}
+
+int store_submit(struct store *s, struct disk_req *req, void *ctx)
+{
+	int err;
+
+	req->owner = STORE_OWNER;
+	req->ctx = ctx;
+	req->seen_ms = 0;
+	list_init(&req->link);
+	err = disk_submit(s->disk, req);
+	if (!err)
+		s->reqs_under_way++;
+	return err;
 }

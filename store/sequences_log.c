@@ -63,7 +63,7 @@ static int write_snapshot(struct store *s, struct plog *p, const struct sequence
 	sequences_encode(t, p->topic_id, &b);
 	r = buf_err(&b);
 	if (!r)
-		r = store_write_file(s, path, b.data, b.len);
+		r = files_write(s->disk, path, b.data, b.len);
 	if (!r)
 		store_part_of(p)->sequences_offset = t->offset;
 	buf_fini(&b);

@@ -131,3 +131,17 @@ int store_raise_start(struct store *s, struct plog *p, int64_t offset, uint64_t 
 	sync_begin(s, part);
 	return 0;
 }
+
+static bool is_path_free(struct store *s, void *path)
+{
+	for (size_t i = 0; i < ARRAY_CNT(s->savings); i++)
+		if (s->savings[i].is_running && !strcmp(s->savings[i].path, path))
+			return false;
+	return true;
+}
+
+/* A save of the same file uses the same temporary name, so it must finish first. */
+int store_write_file(struct store *s, const char *path, const void *data, size_t len)
+{
+	return store_wait(s, is_path_free, (void *)path) ?: files_write(s->disk, path, data, len);
+}

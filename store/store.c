@@ -60,20 +60,6 @@ void store_fail(struct store *s, int err, const char *what, const char *name)
 	kept_forget(s);
 }
 
-int store_submit(struct store *s, struct disk_req *req, void *ctx)
-{
-	int err;
-
-	req->owner = STORE_OWNER;
-	req->ctx = ctx;
-	req->seen_ms = 0;
-	list_init(&req->link);
-	err = disk_submit(s->disk, req);
-	if (!err)
-		s->reqs_under_way++;
-	return err;
-}
-
 struct disk_req *store_reap(struct store *s)
 {
 	struct disk_req *req = disk_reap(s->disk);

@@ -574,6 +574,10 @@ void coord_damage_mended(struct coord_damage *d, const struct coord_group *g,
 /* When all was read: what counts now, a line a key. */
 void coord_damage_tell(struct coordinator *c, const struct coord_damage *d);
 
+/* coordinator_sender.c: coordinator_check_member() for a settled group. */
+MUST_CHECK int sender_check(struct coordinator *c, struct coord_group *g, struct word words,
+			    bool is_member, struct word entries);
+
 /* coordinator_chores.c */
 /* Removes the group's entries for a deleted topic, which cannot fail. For another topic, it gives
  * each partition without an entry one of -1. A wide topic is finished in later rounds. */

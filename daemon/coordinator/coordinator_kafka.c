@@ -322,3 +322,11 @@ int coord_write_kafka(struct coordinator *c, struct coord_group *g, const struct
 	r = coordinator_set_label(c, &g->be, &label);
 	return r == -EOPNOTSUPP ? refuse_upgrade(why, r) : r;
 }
+
+int coordinator_check_member(struct coordinator *c, struct be_group *bg, struct word words,
+			     bool is_member, struct word entries)
+{
+	struct coord_group *g = coord_group_of(bg);
+
+	return coord_settle(c, g) ? -EHOSTUNREACH : sender_check(c, g, words, is_member, entries);
+}

@@ -127,15 +127,12 @@ static int check_core(const struct coord_group *g, struct word words)
 	return group_check_commit(g->core, &who, g->be.id, 0, 0, message);
 }
 
-int coordinator_check_member(struct coordinator *c, struct be_group *bg, struct word words,
-			     bool is_member, struct word entries)
+int sender_check(struct coordinator *c, struct coord_group *g, struct word words, bool is_member,
+		 struct word entries)
 {
-	struct coord_group *g = coord_group_of(bg);
 	int r = -ESRCH;
 
-	if (coord_settle(c, g))
-		return -EHOSTUNREACH;
-	if (bg->is_queue)
+	if (g->be.is_queue)
 		return -ESRCH;
 	if (!is_member)
 		return 0;

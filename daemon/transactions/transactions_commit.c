@@ -5,7 +5,6 @@
 #include "daemon/transactions/transactions_impl.h"
 
 #include "base/log.h"
-#include "daemon/producers/producers.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -15,21 +14,6 @@
  * sync. */
 #define POLL_MS 250
 #define SYNC_MS 1000
-
-int txn_home(struct transactions *all, struct be_partition **ret)
-{
-	struct be_topic *t =
-		host_topic_find(all->host, all->host->cluster ? OFFSETS_TOPIC : PRODUCERS_TOPIC);
-	struct be_why why;
-
-	if (!t)
-		return -ENOENT;
-	*ret = t->parts[all->shard];
-	/* A former coordinator must not write. */
-	if (all->host->cluster && (all->is_away || !part_is_led(*ret)))
-		return -EHOSTUNREACH;
-	return part_open_now(*ret, &why);
-}
 
 /* ---- Validation ---- */
 

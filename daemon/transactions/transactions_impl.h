@@ -301,6 +301,11 @@ struct transactions {
 	struct buf old_blocks;
 };
 
+/* Iterates over the shards that this broker has ever coordinated. */
+#define EACH_SHARD(all, shards)                                                                    \
+	for (uint32_t idx = 0; (shards) && idx < (shards)->cnt; idx++)                             \
+		if (((all) = (shards)->v[idx]))
+
 static inline struct txn_id *txn_id_of(struct be_transaction *t)
 {
 	return CONTAINER_OF(t, struct txn_id, be);
@@ -342,7 +347,8 @@ static inline bool txn_persists_outcome(const struct transactions *all, const st
 	return all->host->cluster || txn_is_kafka(id, session);
 }
 
-/* transactions_shards.c */
+/* transactions_lookup.c */
+MUST_CHECK int txn_home(struct transactions *all, struct be_partition **ret);
 /* The id's shard after the spread. Only in a cluster. */
 uint32_t txn_final_shard(struct host *host, const char *name);
 struct be_transaction *txn_by_serial(void *ctx, uint64_t serial);
@@ -390,7 +396,6 @@ void txn_put_part_text(const struct be_partition *p, uint32_t cnt, struct buf *o
 void txn_put_group_text(const struct be_group *g, uint32_t cnt, struct buf *out);
 
 /* transactions_commit.c */
-MUST_CHECK int txn_home(struct transactions *all, struct be_partition **ret);
 /* As transaction_backend.prepare, .commit and .was_committed. */
 MUST_CHECK int txn_prepare(void *ctx, struct be_transaction *t, struct be_commit *ret,
 			   struct be_why *why);
@@ -551,7 +556,7 @@ MUST_CHECK int txn_kafka_recover(struct transactions *all);
 /* Removes all transactions from memory. */
 void txn_kafka_clear(struct transactions *all, bool is_shutdown);
 
-/* transactions_shards.c: whether the user's quota allows more uncommitted bytes. Sets why if not.
+/* transactions_lookup.c: whether the user's quota allows more uncommitted bytes. Sets why if not.
  */
 bool txn_quota_allows(const struct txn_shards *shards, uint32_t uid, uint64_t more,
 		      struct be_why *why);

@@ -10,44 +10,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Iterates over the shards that this broker has ever coordinated. */
-#define EACH_SHARD(all, shards)                                                                    \
-	for (uint32_t idx = 0; (shards) && idx < (shards)->cnt; idx++)                             \
-		if (((all) = (shards)->v[idx]))
-
-uint32_t transactions_shard_of(const struct host *host, const char *name)
-{
-	return transaction_hash(name) % coordinator_shard_cnt(host->groups);
-}
-
-uint32_t txn_final_shard(struct host *host, const char *name)
-{
-	return transaction_hash(name) % host_topic_find(host, OFFSETS_TOPIC)->part_cnt;
-}
-
-struct transactions *transactions_at(const struct txn_shards *shards, uint32_t shard)
-{
-	return shards && shard < shards->cnt ? shards->v[shard] : NULL;
-}
-
-struct transactions *transactions_for(const struct host *host, const char *name)
-{
-	return transactions_at(host->transactions, transactions_shard_of(host, name));
-}
-
-struct be_transaction *txn_by_serial(void *ctx, uint64_t serial)
-{
-	const struct txn_shards *shards = ((struct host *)ctx)->transactions;
-	struct transactions *all =
-		shards ? transactions_at(shards, (uint32_t)(serial % shards->cnt)) : NULL;
-	struct be_transaction *t = all ? serials_find(&all->serials, serial) : NULL;
-
-	/* A serial from before the spread does not show its shard. */
-	EACH_SHARD(all, shards)
-	t = t ? t : serials_find(&all->serials, serial);
-	return t;
-}
-
 /* ---- Startup and shutdown ---- */
 
 static int get_shard(struct txn_shards *shards, uint32_t shard, struct transactions **ret)
@@ -177,24 +139,6 @@ int64_t transactions_deadline(const struct txn_shards *shards)
 	EACH_SHARD(all, shards)
 	due_ms = MIN(due_ms, all->is_away ? INT64_MAX : MIN(all->kafka.due_ms, all->slice_ms));
 	return shards ? MAX(due_ms, shards->host->mono_us / 1000) : due_ms;
-}
-
-uint64_t transactions_user_bytes(const struct txn_shards *shards, uint32_t uid)
-{
-	return shards ? tally_get(&shards->bytes, uid) + tally_get(&shards->staged_bytes, uid) : 0;
-}
-
-bool txn_quota_allows(const struct txn_shards *shards, uint32_t uid, uint64_t more,
-		      struct be_why *why)
-{
-	uint64_t limit = limiter_limit(&shards->host->limiter, uid, QUOTA_TRANSACTION_BYTES);
-
-	if (limit == QUOTA_UNLIMITED || transactions_user_bytes(shards, uid) + more <= limit)
-		return true;
-	snprintf(why->text, sizeof(why->text),
-		 "the uncommitted data of uid %u exceeds its quota transaction_bytes=%llu", uid,
-		 (unsigned long long)limit);
-	return false;
 }
 
 void transactions_metrics(const struct txn_shards *shards, struct buf *out)

@@ -1,4 +1,4 @@
-/* Replaces small files durably, on a helper thread or on the calling one. */
+/* Replaces small files durably, on a helper thread. */
 #include "store/store_impl.h"
 
 #include <stdio.h>
@@ -53,17 +53,4 @@ bool saving_on_disk(struct store *s, struct disk_req *req)
 	if (j->token && !store_note_new(s, STORE_SYNCED, j->token, &note))
 		list_put(&s->notes, &note->link);
 	return true;
-}
-
-static bool is_path_free(struct store *s, void *path)
-{
-	for (size_t i = 0; i < ARRAY_CNT(s->savings); i++)
-		if (s->savings[i].is_running && !strcmp(s->savings[i].path, path))
-			return false;
-	return true;
-}
-
-int store_write_file(struct store *s, const char *path, const void *data, size_t len)
-{
-	return store_wait(s, is_path_free, (void *)path) ?: files_write(s->disk, path, data, len);
 }
