@@ -14,5 +14,6 @@ with cluster:
     cluster.wait_in_sync("t", 2)
     assert b",ended" not in cluster[1].read("cluster/brokers")
     for partition in "012":
-        run("kcat", "-P", "-b", f"127.0.0.1:{ports[0]}", "-t", "t", "-p", partition, stdin=b"x\n")
+        run("kcat", "-P", "-b", f"127.0.0.1:{ports[0]}", "-t", "t", "-p", partition, stdin=b"x\n",
+            cwd="/")
         assert_eq(b"x\n", cluster[1].read("topics/t/" + partition))
