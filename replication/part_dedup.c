@@ -171,6 +171,13 @@ static int check_idempotent(struct be_partition *p, const struct append_head *h,
 	return r == -ENOENT ? reject(h, -EILSEQ, "the sequence number is out of order", why) : r;
 }
 
+/* The sender's entry proves that this append was stored, even if its records have been deleted. A
+ * transaction's part and a dead letter each have a sender of their own. */
+static bool is_only_append(const struct sender *s, const struct append_head *h)
+{
+	return h->origin == APPEND_BROKER && h->term < 0 && !h->sequence && s->next == h->cnt;
+}
+
 static int check_sender(struct be_partition *p, const struct append_head *h,
 			struct part_stored *ret, struct be_why *why)
 {
@@ -189,16 +196,16 @@ static int check_sender(struct be_partition *p, const struct append_head *h,
 		return -EHOSTUNREACH;
 	}
 	s->used_ms = MAX(s->used_ms, p->log->mtime_ms);
-	if (h->origin == APPEND_COMMIT) {
+	r = h->origin == APPEND_COMMIT ? -ENOENT : locate_stored(p->log, s, h, h->cnt, ret);
+	if (r != -ENOENT)
+		return r;
+	if (h->origin == APPEND_COMMIT || is_only_append(s, h)) {
 		*ret = (struct part_stored){ .at = { .offset = MAX(s->end - h->cnt, (int64_t)0),
 						     .timestamp_ms = -1 },
 					     .cnt = h->cnt,
 					     .end = s->end };
 		return 0;
 	}
-	r = locate_stored(p->log, s, h, h->cnt, ret);
-	if (r != -ENOENT)
-		return r;
 	snprintf(why->text, sizeof(why->text),
 		 "the log contains later records from this sender, but not these: they may have "
 		 "been stored and then deleted");

@@ -174,12 +174,29 @@ static void test_replays_in_any_order(void **state)
 	end(&w);
 }
 
+/* A new coordinator sends a transaction's part again, after retention has deleted it. */
+static void test_a_deleted_part_counts_as_stored(void **state)
+{
+	struct world w;
+
+	begin(&w, *state);
+	w.all->timeout_ms = 1000;
+	part_send_again(&w.part, &(struct part_sent){ PRODUCER, 0 });
+	append_one(&w);
+	assert_int_equal(plog_raise_start(w.part.log, 1, strlen("x\n")), 0);
+	part_send_again(&w.part, &(struct part_sent){ PRODUCER, 0 });
+	append_one(&w);
+	assert_int_equal(w.part.log->next_offset, 1);
+	end(&w);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		CASE(test_an_older_term_holds_up_nothing),
 		CASE(test_a_lasting_gap_causes_few_retries),
 		CASE(test_replays_in_any_order),
+		CASE(test_a_deleted_part_counts_as_stored),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
