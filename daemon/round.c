@@ -102,6 +102,7 @@ bool round_hand_over(struct round *r)
 	struct host *host = &r->broker->host;
 	int64_t mono_ms = host->mono_us / 1000;
 
+	transactions_seal(host->transactions);
 	if (!host->cluster || !host->groups)
 		return true;
 	if (!r->hand_over_ms)

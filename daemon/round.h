@@ -42,7 +42,7 @@ const char *round_unfinished(const struct round *r);
  * or -ECONNABORTED if the mount has ended (session_step()), or -EIO if the process must stop. */
 MUST_CHECK int round_turn(struct round *r, unsigned *ret_cnt);
 /* Call between rounds before a planned restart, until it returns true. The other brokers then know
- * the current members and leases. */
+ * the current members and leases, and every commit that has started survives. */
 bool round_hand_over(struct round *r);
 
 #endif

@@ -35,6 +35,8 @@ MUST_CHECK int transactions_open(struct host *host, struct txn_shards **ret, cha
 void transactions_free(struct txn_shards *shards);
 /* Call before handling the store's completed requests, because one of them may delete records. */
 void transactions_step(struct txn_shards *shards);
+/* Writes the rest of every large commit's intent, so that the next process completes the commit. */
+void transactions_seal(struct txn_shards *shards);
 /* As part_events.hurry. */
 void transactions_hurry(struct txn_shards *shards);
 /* On a standalone broker: the first offset that the recovery of an unfinished commit would search

@@ -218,6 +218,29 @@ static void write_slice(struct txn_intent *i)
 	}
 }
 
+static struct txn_intent *first_unsealed(const struct transactions *all)
+{
+	LIST_FOREACH(pos, &all->delayed) {
+		struct txn_intent *i = LIST_ENTRY(pos, struct txn_intent, delayed);
+
+		if (i->step == SLICE_WRITE)
+			return i;
+	}
+	return NULL;
+}
+
+void transactions_seal(struct txn_shards *shards)
+{
+	struct transactions *all;
+	struct txn_intent *i;
+
+	EACH_SHARD(all, shards)
+	{
+		while (!all->is_away && (i = first_unsealed(all)))
+			write_slice(i);
+	}
+}
+
 int64_t txn_slice(struct transactions *all, int64_t mono_ms)
 {
 	struct txn_intent *i;
