@@ -213,15 +213,16 @@ static void examine_dirty(struct pass *x)
 /* ---- The response ---- */
 
 /*
- * As in Kafka, a client gets no records of a later leader epoch than it knows. librdkafka would
- * accept them while it validates its older position, and would then report a truncated log.
+ * As in Kafka, a client with an outdated leader epoch gets no records. librdkafka would accept them
+ * while it validates its older position, and could then report a truncated log and drop its queue.
+ * Without a leader, only the epoch of the last record shows that the client is outdated.
  */
 static bool is_fenced(const struct pass *x, const struct fetch_entry *e, int32_t epoch)
 {
 	/* The client must be able to learn a later epoch from Metadata. */
-	return e->epoch >= 0 && epoch > e->epoch &&
-	       (part_state(e->part) != PART_ONLINE ||
-		request_leader_epoch(x->request, e->part) > e->epoch);
+	if (part_state(e->part) == PART_ONLINE)
+		epoch = request_leader_epoch(x->request, e->part);
+	return e->epoch >= 0 && epoch > e->epoch;
 }
 
 /* Appends the entry's records. Returns a Kafka error. */

@@ -20,10 +20,10 @@ def ends(kafka, epoch, current=-1):
     return error, found, offset
 
 
-def fetch_error(kafka, current):
-    """Returns the error code of a Fetch from offset 11 with this current leader epoch."""
+def fetch_error(kafka, current, offset=11):
+    """Returns the error code of a Fetch with this current leader epoch."""
     body = struct.pack(">iiiibiii", -1, 10000, 1, 1 << 20, 0, 0, -1, 1) + short(b"t") + \
-        struct.pack(">iiiqqii", 1, 0, current, 11, -1, 1 << 20, 0)
+        struct.pack(">iiiqqii", 1, 0, current, offset, -1, 1 << 20, 0)
     return struct.unpack_from(">h", kafka.ask(1, 9, body), 25)[0]
 
 
@@ -85,6 +85,8 @@ with Cluster() as cluster, contextlib.ExitStack() as stack:
     for n in rest:
         assert_eq([(0, 10)], kafka[n].produce(b"t", numbered(0)))
         assert_eq((0, epoch, 11), ends(kafka[n], epoch))
+        # An outdated client is fenced even before the new leader has any record of its own.
+        assert_eq([FENCED, 0], [fetch_error(kafka[n], e, 0) for e in (epoch, later)])
     # Wait before producing, because the new leader's records would give the same information.
     wait_until(has_asked, 30, "the consumer asks where the records of the first one end")
     send(producer, b"two", 5)
