@@ -4,11 +4,13 @@
 # that forgot the producers of deleted and compacted records.
 import contextlib
 import os
+import shutil
 import subprocess
 from collections.abc import Iterator
 
 from clients import UNKNOWN_PRODUCER, Kafka, numbered
 from t import (
+    DATA,
     TOPICFS,
     Broker,
     append,
@@ -177,4 +179,6 @@ def upgrade() -> None:
 if not os.path.exists(OLD):
     skip("make check-long builds release 29e0ce5")
 expire_and_recreate()
+# The release cannot open a directory that this version has created.
+shutil.rmtree(DATA)
 upgrade()
