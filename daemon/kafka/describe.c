@@ -79,9 +79,11 @@ static void out_cluster_id(struct request *r)
 	out_text(&r->q, (struct word){ text, sizeof(text) });
 }
 
-static bool is_listed(const struct call *q, const struct gateway *g)
+static bool is_listed(const struct call *q, const struct gateways *all, const struct gateway *g)
 {
-	return g->place.len && (q->key == API_METADATA || !g->is_down);
+	bool lingers = q->key == API_METADATA && (!all->hides_down || g->id == all->self);
+
+	return g->place.len && (lingers || !g->is_down);
 }
 
 static void out_brokers(struct call *q, const struct gateways *all)
@@ -89,10 +91,10 @@ static void out_brokers(struct call *q, const struct gateways *all)
 	int32_t cnt = 0;
 
 	for (uint32_t i = 0; i < all->cnt; i++)
-		cnt += is_listed(q, &all->v[i]);
+		cnt += is_listed(q, all, &all->v[i]);
 	out_cnt(q, cnt);
 	for (const struct gateway *g = all->v; g < all->v + all->cnt; g++) {
-		if (!is_listed(q, g))
+		if (!is_listed(q, all, g))
 			continue;
 		out_i32(q, g->id);
 		place_put(q, g->place);
@@ -396,14 +398,15 @@ void describe_metadata(struct request *r)
 	const struct call topics = *q;
 	int32_t cnt = in_cnt(q);
 	struct topic_key key;
-	bool creates, has_operations;
+	bool allows_creation, creates, has_operations;
 	struct metadata_view v;
 
 	if (cnt > (int32_t)REQUEST_PARTITIONS_MAX)
 		q->in.err = -EMSGSIZE;
 	for (int32_t i = 0; i < cnt && !q->in.err; i++)
 		in_topic(q, &key);
-	creates = (q->version < 4 || in_i8(q)) && r->host->options->config.auto_create_topics;
+	allows_creation = q->version < 4 || in_i8(q);
+	creates = allows_creation && r->host->options->config.auto_create_topics;
 	has_operations = q->version >= 8 && q->version <= 10 && in_i8(q);
 	v.has_operations = q->version >= 8 && in_i8(q);
 	if (q->in.err || !describe_get_gateways(r, &v.all))
@@ -425,6 +428,11 @@ void describe_metadata(struct request *r)
 	}
 	if (q->version >= 3)
 		out_i32(q, 0); /* throttle time */
+	/* This is how Java's admin client asks for the brokers, and it then waits for each of them.
+	 * librdkafka does not allow topic creation in that request. A broker without a quorum lists
+	 * the others, so that the client can leave it. */
+	v.all.hides_down =
+		q->version >= 4 && !cnt && allows_creation && !r->host->parts->has_no_quorum;
 	out_brokers(q, &v.all);
 	if (q->version >= 2)
 		out_cluster_id(r);

@@ -33,6 +33,7 @@ struct gateways {
 	int32_t self;
 	bool is_alone;
 	bool hides_leaders; /* of the partitions from which this broker is cut off */
+	bool hides_down;    /* Metadata omits the other gateways that are down */
 };
 
 /* The gateways as the connection's client sees them. Fails with -ENOMEM. */

@@ -88,7 +88,8 @@ class Program:
     def finish(self) -> str:
         """Closes its stdin, waits until it has succeeded, and returns its output."""
         self.process.communicate(timeout=180)
-        assert_eq(0, self.process.returncode, self.output()[-3000:])
+        causes = [line for line in self.output().splitlines() if "Exception" in line]
+        assert_eq(0, self.process.returncode, "\n".join([*causes[:20], self.output()[-3000:]]))
         return self.output()
 
     def __enter__(self) -> "Program":
