@@ -43,6 +43,7 @@ $(B)/world/%.a: $(B)/%.a
 	objcopy $(foreach f,$(ALLOCATES),--redefine-sym $(f)=simmemory_$(f)) $< $@
 
 $(call bin,$(world_TESTS)): $(call obj,$(simsweep_SRC))
+$(call bin,$(world_TESTS)): private LDFLAGS += -Wl,--wrap=stopwatch_ticks
 $(call bin,$(world_TESTS) tests/mount/simulated.c): $(B)/%: $(B)/%.o \
 		$(call obj,$(simworld_SRC)) $(TESTLIB) $(call world_archives,daemon)
 	$(call link,daemon) -lcmocka

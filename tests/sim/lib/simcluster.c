@@ -62,14 +62,6 @@ _Noreturn void simcluster_fail(struct simcluster *c, const char *fmt, ...)
 	abort();
 }
 
-/* Replaces the CPU's counter, so that real time adds no slow rounds to the history. */
-uint64_t __wrap_stopwatch_ticks(void);
-
-uint64_t __wrap_stopwatch_ticks(void)
-{
-	return 0;
-}
-
 /* Replaces log_event() at link time, so that log lines go to the history instead of a file. */
 void __wrap_log_event(struct log_site *site, enum log_level level, const char *object, int err,
 		      const char *fmt, ...) PRINTF_LIKE(5, 6);

@@ -276,6 +276,14 @@ int clock_gettime(clockid_t id, struct timespec *ret)
 	return 0;
 }
 
+/* Replaces the CPU's counter, so that real time does not affect a run. */
+uint64_t __wrap_stopwatch_ticks(void);
+
+uint64_t __wrap_stopwatch_ticks(void)
+{
+	return 0;
+}
+
 /* A sleep: as long as was asked for, or until the next thing finishes. */
 int poll(struct pollfd *fds, nfds_t cnt, int timeout_ms)
 {
