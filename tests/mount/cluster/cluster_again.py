@@ -13,8 +13,7 @@ with Cluster() as cluster:
         one.append("topics/t/config", b"replication.factor=%d\n" % count)
         wait_until(lambda count=count: len(one.status("t")[0]["replicas"].split(",")) == count, 20)
         cluster.wait_in_sync("t", count)
-    for node in cluster:
-        node.kill()
+    kill_together(*cluster)
     for node in cluster:
         node.start()
     for node in cluster:

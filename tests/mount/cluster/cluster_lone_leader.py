@@ -9,8 +9,7 @@ with Cluster("--set", "broker.session.timeout.ms=1500") as cluster:
     one.append("cluster/control", b"reassign t 0 2,3\n")
     wait_until(lambda: [(p["replicas"], p["isr"]) for p in one.status("t")] == [("2,3", "2,3")], 20)
     one.append("topics/t/0", b"acknowledged\n")
-    three.kill()
-    two.kill()
+    kill_together(three, two)
     three.start()
     three.wait_ready()
 

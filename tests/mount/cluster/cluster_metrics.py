@@ -112,7 +112,6 @@ with Cluster() as cluster:
     assert_eq(rest[0].read("topics/t/0"), leader.read("topics/t/0"))
 
     # Two brokers crash, so there is no controller.
-    rest[0].kill()
-    rest[1].kill()
+    kill_together(*rest)
     wait_until(lambda: get(leader, "controller_node") == 0, 20, "the controller is gone")
     assert_eq(0, get(leader, "active_controller"))

@@ -173,9 +173,7 @@ def check_gateway():
 def check_without_brokers():
     with opened(web.path("topics/kafka/0"), APPEND) as fd:
         os.write(fd, b"one ")
-        for node in cluster:
-            if node.process.poll() is None:
-                node.kill()
+        kill_together(*(node for node in cluster if node.process.poll() is None))
         crash()
         assert "kafka" in os.listdir(web.path("topics"))
         for node in cluster:

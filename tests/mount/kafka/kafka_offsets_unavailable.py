@@ -17,7 +17,5 @@ with Cluster("--set", "request.timeout.ms=1000") as cluster:
     request = short(b"g") + array(short(b"t") + array(*(pack("i", p) for p in range(100))))
     with Kafka(mount=survivor.mnt) as kafka:
         assert_eq(0, error_at(kafka.ask(9, 2, request), -2))
-        for node in cluster:
-            if node is not survivor:
-                node.kill()
+        kill_together(*(node for node in cluster if node is not survivor))
         assert_eq(LOAD_IN_PROGRESS, error_at(kafka.ask(9, 2, request), -2))
