@@ -11,14 +11,14 @@ SOURCE = b"".join(b"%d %s\n" % (i, b"#" * (i * i % 300)) for i in range(6000))
 PRODUCER = "topics/t/producers/a.log"
 
 
-def ship():
+def ship(pos, end):
     """After a failure, sends the same data to the next gateway."""
-    chance, pos, number = random.Random(1), 0, 0
-    while pos < len(SOURCE):
+    chance, number = random.Random(1), 0
+    while pos < end:
         number = number % len(NODES) + 1
         client = Client(ports[number])
         with contextlib.suppress(OSError, http.client.HTTPException):
-            while pos < len(SOURCE):
+            while pos < end:
                 answer = client.ask("PATCH", PRODUCER, SOURCE[pos:pos + chance.randrange(1, 6000)],
                                     {"Upload-Offset": str(pos)}, False)
                 if answer.status != 200:
@@ -42,16 +42,16 @@ with Cluster() as cluster:
     ports = {number: web.port for number, web in zip(NODES, webs)}
     os.mkdir(cluster[1].path("topics/t"))
     cluster.wait_in_sync("t")
-    with Child(ship) as writer:
-        for role in ("t", "__transaction_state"):
-            begin = size()
+    for role, end in ("t", len(SOURCE) // 2), ("__transaction_state", len(SOURCE)):
+        begin = size()
+        with Child(lambda begin=begin, end=end: ship(begin, end)) as writer:
             wait_until(lambda begin=begin: size() > begin + 100000, 20)
             victim = cluster[leader(role)]
             victim.kill()
             victim.start()
             victim.wait_ready()
             cluster.wait_in_sync("t")
-        writer.result(40)
+            writer.result(40)
     assert_eq([len(SOURCE)] * 3, [web.get(PRODUCER).json["size"] for web in webs])
     assert SOURCE == cluster[1].read("topics/t/0")
     for web in webs:
