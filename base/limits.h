@@ -102,4 +102,9 @@ static_assert(ATOMIC_WRITE_MAX == 255 * 4096, "255 pages");
 /* So many bytes are cleaned at a time by the thread that also serves: well below a millisecond. */
 #define CLEAN_SLICE_BYTES (128U * 1024U)
 
+/* A read that misses the page cache this often without progress may wait for the device. One record
+ * of an uncached segment takes about six reads: two headers, two indexes, its metadata and its
+ * value. */
+#define DISK_MISSES_MAX 16U
+
 #endif

@@ -318,6 +318,7 @@ struct fs {
 	struct fuse_session *asks;	/* ... and whose it is */
 	bool is_at_once;		/* ... and that it is answered now, whatever is missing */
 	bool is_sure;			/* ... and that it has waited for ends: fs_makes_sure() */
+	unsigned redo_cnt;		/* earlier attempts of the current request */
 	enum fs_turn turn;
 	/* What was last said in `errors`, until its request is answered: for guest.c. */
 	char remark[512];
@@ -502,6 +503,8 @@ void fs_process(struct fs *fs, struct fuse_session *se, void *data, size_t len);
 /* After -EAGAIN: the request is done again when what it needs is there. Nothing has changed yet,
  * and every answer is given by then. */
 void fs_redo(fuse_req_t req);
+/* Whether this attempt should wait for the disk, because a retry would fail or may not help. */
+bool fs_must_block(fuse_req_t req);
 /* The same of what bring() brings: -EINPROGRESS, and the token comes back. */
 void fs_redo_after(fuse_req_t req, int (*bring)(void *ctx, struct completion *token), void *ctx);
 /* The same of what has begun: no signal ends it. */
@@ -565,8 +568,6 @@ uint32_t partition_of_key(const struct be_topic *t, const void *key, size_t key_
 uint32_t partition_next(struct be_topic *t, size_t len);
 
 /* consume.c, waiting.c */
-/* So often are the pages of one read asked for; then it waits for the device. */
-#define WARM_TRIES_MAX 3U
 /* A read lets other requests have a turn after this much part_work(): a few milliseconds. */
 #define READ_WORK_MAX 50000U
 /* Beside the flags of open(): the kernel reads a page of a mapping. */

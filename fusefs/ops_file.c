@@ -154,11 +154,17 @@ static int check_open(const struct fs *fs, const struct where *w, int flags, con
 static int begin(struct fs *fs, fuse_req_t req, struct handle *h, const struct where *w,
 		 struct be_why *why)
 {
+	/* A reader finds its position here. */
+	bool is_reader = w->kind == NODE_DATA && !w->group && !h->can_write;
+	bool could_block = part_may_block(fs->parts, !is_reader || fs_must_block(req));
 	struct be_caller c;
+	int r;
 
 	fs_caller(req, &c);
 	h->ops = file_ops_choose(h, w->transaction);
-	return render_open(fs, h, &c) ? -ENOMEM : h->ops->open(fs, h, w, &c, why);
+	r = render_open(fs, h, &c) ? -ENOMEM : h->ops->open(fs, h, w, &c, why);
+	part_may_block(fs->parts, could_block);
+	return r;
 }
 
 static void finish_open(struct fs *fs, struct parked *p, int err, const struct be_why *why)

@@ -14,6 +14,7 @@
 struct message {
 	struct fuse_session *se;
 	bool is_sure;
+	unsigned redo_cnt;
 	enum fs_turn turn;
 	uint64_t since; /* parts_begin() */
 	size_t len;
@@ -44,10 +45,13 @@ static void process(struct fs *fs, struct fuse_session *se, void *data, size_t l
 static void retry(struct fs *fs, struct message *m)
 {
 	bool was_sure = fs->is_sure;
+	unsigned outer_cnt = fs->redo_cnt;
 
 	fs->is_sure = m->is_sure;
+	fs->redo_cnt = m->redo_cnt;
 	process(fs, m->se, m->data, m->len, m->since, m->turn);
 	fs->is_sure = was_sure;
+	fs->redo_cnt = outer_cnt;
 	free(m);
 }
 
@@ -91,7 +95,14 @@ static int fetch(void *ctx, struct completion *token)
 {
 	int r = part_fetch(ctx, token);
 
-	return r ? r : -ENOMEM;
+	return r ? r : parts_take_turn(ctx, token);
+}
+
+bool fs_must_block(fuse_req_t req)
+{
+	const struct fs *fs = fs_of(req);
+
+	return fs->ends || !((fs->redo_cnt + 1) % DISK_MISSES_MAX) || fuse_req_interrupted(req);
 }
 
 void fs_redo(fuse_req_t req)
@@ -126,6 +137,7 @@ static void redo_after(fuse_req_t req, int (*start_wait)(void *ctx, struct compl
 	}
 	m->se = fs->asks;
 	m->is_sure = fs->is_sure;
+	m->redo_cnt = fs->redo_cnt + 1;
 	m->turn = fs->turn;
 	m->since = parts_since(fs->parts);
 	m->len = b->size;

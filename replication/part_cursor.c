@@ -14,8 +14,6 @@
 /* The pause after no replica has responded, and after an error that is unlikely to end soon. */
 #define UNREACHABLE_MS 100
 #define FAULT_MS 1000
-/* Pages can be evicted while others are loaded. After this many misses a read blocks. */
-#define MISSES_MAX 3U
 
 static struct parts *all_of(const struct part_cursor *c)
 {
@@ -55,7 +53,7 @@ bool part_cursor_is_waiting(const struct part_cursor *c)
 
 bool part_cursor_must_block(const struct part_cursor *c)
 {
-	return c->miss_cnt >= MISSES_MAX;
+	return c->miss_cnt >= DISK_MISSES_MAX;
 }
 
 void part_cursor_resume(struct part_cursor *c)
@@ -108,14 +106,14 @@ static void start_load(struct part_cursor *c)
 		*load = (struct cursor_load){ .done.done = on_loaded, .cursor = c };
 	if (!load || part_fetch(all_of(c), &load->done) != -EINPROGRESS) {
 		free(load);
-		c->miss_cnt = MISSES_MAX;
+		c->miss_cnt = DISK_MISSES_MAX;
 		pause_for(c, 1);
 		return;
 	}
 	list_put(&all_of(c)->cursor_loads, &load->link);
 	list_remove(&c->link);
 	c->load = load;
-	c->miss_cnt += c->miss_cnt < MISSES_MAX;
+	c->miss_cnt += c->miss_cnt < DISK_MISSES_MAX;
 }
 
 void parts_cursors_clock(struct parts *all, int64_t mono_ms)

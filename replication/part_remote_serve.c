@@ -21,9 +21,6 @@
 /* The work limit for part_find_time(): a few milliseconds. */
 #define FIND_WORK 50000U
 
-/* Pages can be evicted while others are read in. After this many attempts a request blocks. */
-#define WARM_TRIES_MAX 8U
-
 struct remote_read {
 	struct list link; /* replica->lookings */
 	uint32_t node;
@@ -221,7 +218,7 @@ static void prefetch(struct part_replica *pr, struct remote_read *k)
 		respond_busy(pr->part, k);
 	}
 	k->is_cold = replica_wait_begin(pr, part_fetch(all, &pr->look_wait.done));
-	k->may_block = !k->is_cold || ++k->warm_cnt >= WARM_TRIES_MAX;
+	k->may_block = !k->is_cold || ++k->warm_cnt >= DISK_MISSES_MAX;
 }
 
 static void serve(struct part_replica *pr, struct remote_read *k)

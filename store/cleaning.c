@@ -21,8 +21,6 @@
 #define CLEAN_CHECK_MS 15000
 /* One that could not be cleaned is left alone for so long. */
 #define CLEAN_RETRY_MS 600000
-/* So often bytes are asked for before they are waited for. */
-#define WARM_TRIES_MAX 3U
 
 static int64_t check_ms(const struct store *s)
 {
@@ -333,7 +331,7 @@ static void clean_step(struct store *s)
 	struct cleaner_stats before, st;
 	int err;
 
-	s->disk->nowait = s->clean.tries < WARM_TRIES_MAX;
+	s->disk->nowait = s->clean.tries < DISK_MISSES_MAX;
 	cleaner_stats(s->clean.cleaner, &before);
 	err = cleaner_step(s->clean.cleaner, &need);
 	cleaner_stats(s->clean.cleaner, &st);
@@ -376,7 +374,7 @@ static void beside_step(struct store *s)
 	struct disk_req req;
 	int err;
 
-	s->disk->nowait = s->clean.tries < WARM_TRIES_MAX;
+	s->disk->nowait = s->clean.tries < DISK_MISSES_MAX;
 	err = m ? mending_step(s, m, &req, &has_req, &is_end)
 		: packing_step(s, s->clean.packing, &req, &has_req, &is_end);
 	s->disk->nowait = nowait;

@@ -12,6 +12,9 @@
  * 5. Truncate the files (plog_truncate.c).
  *
  * After a crash between any two steps, the log ends at its old end or between that and the new end.
+ *
+ * release_end() does the first four steps in the background. Instead of restarting the journal, it
+ * moves the journal's start past the log's entries.
  */
 #include "store/copy.h"
 
@@ -51,14 +54,17 @@ int store_import(struct store *s, struct plog *p, int64_t now_ms, const void *da
 	return err;
 }
 
-/* Whether nothing in flight can write state of this log, the journal or the checkpoint. */
-static bool is_idle(struct store *s, void *ctx)
+/* Whether no request in flight concerns this log, apart from compaction. */
+static bool is_quiet(const struct store *s, const struct part *part)
 {
-	const struct part *part = ctx;
+	return !part->syncing && part->fsync == F_IDLE && list_is_empty(&part->sync_link) &&
+	       part->raise == R_NONE && !sequences_job_has(s, part) && !s->allocation.is_running;
+}
 
-	return !s->ring_pending && !s->ckpt_busy && !s->clean.is_busy && !part->syncing &&
-	       part->fsync == F_IDLE && list_is_empty(&part->sync_link) && part->raise == R_NONE &&
-	       !sequences_job_has(s, part) && !s->allocation.is_running;
+/* Whether nothing in flight can write state of this log, the journal or the checkpoint. */
+static bool is_idle(struct store *s, void *part)
+{
+	return !s->ring_pending && !s->ckpt_busy && !s->clean.is_busy && is_quiet(s, part);
 }
 
 /* Whether recovery could still replay a journal entry that refers to the log. */
@@ -102,8 +108,9 @@ static int settle_journal(struct store *s)
 	return err;
 }
 
-/* Erases the partition's slots in `debts`, durably, so that they cannot restore truncated lines. */
-static int forget_debts(struct store *s, const struct part *part)
+/* Erases the partition's slots in `debts`, so that they cannot restore truncated lines. Returns
+ * whether the file needs a sync. */
+static bool erase_debts(struct store *s, const struct part *part)
 {
 	bool found = false;
 
@@ -116,7 +123,17 @@ static int forget_debts(struct store *s, const struct part *part)
 		memset(copy, 0, DEBT_SLOT_LEN / 2);
 		found = true;
 	}
-	return found ? disk_fsync(s->disk, s->debt_fd) : 0;
+	s->cuts.erased += found;
+	return s->cuts.synced < s->cuts.erased;
+}
+
+static int forget_debts(struct store *s, const struct part *part)
+{
+	int err = erase_debts(s, part) ? disk_fsync(s->disk, s->debt_fd) : 0;
+
+	if (!err && s->cuts.submitted == s->cuts.synced)
+		s->cuts.submitted = s->cuts.synced = s->cuts.erased;
+	return err;
 }
 
 /* An empty segment has no later offset than `at`, but it is deleted too if it comes after it. */
@@ -138,7 +155,7 @@ static int forget_end(struct store *s, struct part *part, const struct plog_poin
 	if (is_after(&part->plog->synced, at))
 		part->plog->synced = *at;
 	kept_part(s, part);
-	if (is_checkpointed || in_journal)
+	if (is_checkpointed || in_journal || s->ckpt_sequence < part->lowered_ckpt)
 		err = ckpt_write_now(s);
 	if (!err && in_journal)
 		err = ring_renew(s);
@@ -194,7 +211,7 @@ static int truncate_at(struct store *s, struct part *part, const struct plog_poi
 		part->sequences_offset = 0;
 	if (!err)
 		err = forget_end(s, part, at);
-	return err ? err : plog_truncate(part->plog, at);
+	return err ? err : plog_truncate(part->plog, at, !part->has_unsynced_cut);
 }
 
 static void continue_at(struct store *s, struct part *part, int64_t offset, uint64_t pos)
@@ -297,12 +314,20 @@ static int empty_log(struct store *s, struct plog *p, int64_t offset, uint64_t p
 	return err;
 }
 
+static struct plog_point start_of(const struct plog *p)
+{
+	return (struct plog_point){ .segment_base = -1,
+				    .next_offset = p->start_offset,
+				    .end_pos = p->start_pos,
+				    .max_ts_ms = -1 };
+}
+
 /* The checkpoint entry outlives the directory until the next checkpoint, so it must not name a
  * segment. The files stay, because deleting a large log here would block the broker. */
 static int forget_segments(struct store *s, struct part *part)
 {
 	const struct plog *p = part->plog;
-	struct plog_point start = { .segment_base = -1, .max_ts_ms = -1 };
+	const struct plog_point start = start_of(p);
 	int err;
 
 	store_kick(s);
@@ -313,8 +338,6 @@ static int forget_segments(struct store *s, struct part *part)
 	/* A pending fsync may have written a journal entry during the wait. */
 	if (is_in_journal(s, part))
 		return empty_log(s, part->plog, 0, 0);
-	start.next_offset = p->start_offset;
-	start.end_pos = p->start_pos;
 	err = forget_end(s, part, &start);
 	if (err)
 		store_fail(s, err, "deleting", p->dir);
@@ -337,6 +360,117 @@ int store_restart_log(struct store *s, struct plog *p, int64_t offset, uint64_t 
 	if (!err)
 		store_tell(s, STORE_START_RAISED, p, 0, "%s", "");
 	return err;
+}
+
+/* ---- In the background ---- */
+
+/* After a killed process, the journal can have the only durable copy of an unopened log's data. */
+static bool is_journal_pinned(const struct store *s)
+{
+	LIST_FOREACH(node, &s->journaled)
+		if (!LIST_ENTRY(node, struct part, ring_link)->plog)
+			return !s->opening_cnt;
+	return false;
+}
+
+static int wait_for_disk(struct store *s)
+{
+	s->cuts.has_waiters = true;
+	return -EINPROGRESS;
+}
+
+static int leave_journal(struct store *s, struct part *part)
+{
+	if (s->failed || part->cleaning || part->unmade || !list_is_empty(&s->sync_late))
+		return -EBUSY;
+	sequences_job_cancel(s, part);
+	if (!is_quiet(s, part))
+		return wait_for_disk(s);
+	if (!is_in_journal(s, part))
+		return 0;
+	if (is_journal_pinned(s))
+		return -EBUSY;
+	ring_release(s, part->ring_named);
+	return wait_for_disk(s);
+}
+
+/*
+ * Returns 0 once forget_end() has nothing left to sync for *ret, which is the point of `offset`, or
+ * of an empty log if that is -1. After any error but -EINPROGRESS, use the blocking steps.
+ */
+static int release_end(struct store *s, struct part *part, int64_t offset, struct plog_point *ret)
+{
+	struct plog *p = part->plog;
+	int err = leave_journal(s, part) ?: plog_find_end(p, offset < 0 ? INT64_MAX : offset, ret);
+
+	if (err)
+		return err;
+	if (offset < 0)
+		*ret = start_of(p);
+	if (ret->next_offset < p->start_offset)
+		return -ESTALE;
+	if (is_after(&part->e.point, ret)) {
+		part->e.point = *ret;
+		part->lowered_ckpt = s->ckpt_sequence + 1 + s->ckpt_busy;
+	}
+	if (s->ckpt_sequence < part->lowered_ckpt) {
+		if (!s->ckpt_busy)
+			ckpt_begin(s);
+		return s->ckpt_busy ? wait_for_disk(s) : -EBUSY;
+	}
+	if (!erase_debts(s, part))
+		return 0;
+	if (s->cuts.submitted == s->cuts.synced) {
+		s->cuts.req = (struct disk_req){ .op = DISK_OP_FDATASYNC, .fd = s->debt_fd };
+		if (store_submit(s, &s->cuts.req, s))
+			return -EBUSY;
+		s->cuts.submitted = s->cuts.erased;
+	}
+	return wait_for_disk(s);
+}
+
+bool store_prepare_cut(struct store *s, struct plog *p, int64_t offset)
+{
+	struct part *part = store_part_of(p);
+	struct plog_point at;
+
+	PRE(offset >= 0);
+	if (offset < p->next_offset)
+		return release_end(s, part, offset, &at) != -EINPROGRESS;
+	s->cuts.has_waiters |= part->has_unsynced_cut;
+	return !part->has_unsynced_cut;
+}
+
+int store_cut_soon(struct store *s, struct plog *p, int64_t offset)
+{
+	struct part *part = store_part_of(p);
+	bool nowait = s->disk->nowait;
+	struct plog_point at;
+	int err;
+
+	PRE(offset >= 0 && offset < p->next_offset);
+	err = release_end(s, part, offset, &at);
+	if (err == -EINPROGRESS)
+		return err;
+	if (err || at.segment_base != p->segs[p->seg_cnt - 1]->base_offset)
+		return store_cut(s, p, offset, &offset);
+	kept_set_cut(s, part, true);
+	s->disk->nowait = false;
+	err = truncate_to(s, part, &at);
+	s->disk->nowait = nowait;
+	if (!err)
+		sync_begin(s, part);
+	return err;
+}
+
+int store_forget_log_soon(struct store *s, struct plog *p)
+{
+	struct plog_point at;
+	int err = release_end(s, store_part_of(p), -1, &at);
+
+	if (err)
+		return err == -EINPROGRESS ? err : store_forget_log(s, p);
+	return forget_end(s, store_part_of(p), &at);
 }
 
 int store_adopt_cluster(struct store *s, const uint8_t cluster_id[16])

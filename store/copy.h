@@ -89,8 +89,10 @@ MUST_CHECK int plog_find_intact_end(struct plog *p, int32_t epoch, int64_t offse
  * first ensure that nothing past that point is recorded as durable or can be replayed from the
  * journal. After an error the log must not be used, and the next startup finds it fully, partly or
  * not truncated. Blocking.
+ *
+ * Without `syncs`, `at` must be in the last segment. The next append syncs it if nothing else has.
  */
-MUST_CHECK int plog_truncate(struct plog *p, const struct plog_point *at);
+MUST_CHECK int plog_truncate(struct plog *p, const struct plog_point *at, bool syncs);
 
 /* Overwrites the corrupt values of the batch at `offset` with those of the first batch in an
  * export. Fails with -EBADMSG if the export is corrupt, -ERANGE if the two batches differ or the
@@ -117,6 +119,19 @@ MUST_CHECK int store_import(struct store *s, struct plog *p, int64_t now_ms, con
  * many requests are in flight; retry after the next tick. Blocks for a few syncs.
  */
 MUST_CHECK int store_cut(struct store *s, struct plog *p, int64_t offset, int64_t *ret_end);
+/*
+ * Starts the background work after which store_cut_soon() needs no sync on this thread. Returns
+ * false until that is done; call it again after STORE_DRAINED or a tick. It changes no record, so
+ * the caller may give up at any time. For an offset at the log's end, it only waits until the last
+ * truncation is durable.
+ */
+bool store_prepare_cut(struct store *s, struct plog *p, int64_t offset);
+/*
+ * Like store_cut(), but returns -EINPROGRESS until store_prepare_cut() is done. The truncation
+ * becomes durable in the background, and always before the next append. It still blocks if it
+ * removes a segment or interrupts a compaction.
+ */
+MUST_CHECK int store_cut_soon(struct store *s, struct plog *p, int64_t offset);
 /* Like store_cut(), at the point of plog_find_intact_end(). */
 MUST_CHECK int store_cut_damaged(struct store *s, struct plog *p, int32_t epoch, int64_t offset);
 /* Empties the log and continues it at the given offset and position, as if retention had deleted
@@ -128,6 +143,8 @@ void store_move_empty_log(struct store *s, struct plog *p, int64_t offset, uint6
  * not replayed into the new log, and recovery does not expect its segments. Fails like
  * store_cut(). */
 MUST_CHECK int store_forget_log(struct store *s, struct plog *p);
+/* The same in the background. After -EINPROGRESS, call it again like store_prepare_cut(). */
+MUST_CHECK int store_forget_log_soon(struct store *s, struct plog *p);
 
 /* Durably sets the cluster id of a data directory that joins a cluster. Fails with -ENOTEMPTY
  * unless all partitions are empty, or with a disk error. Blocking. */

@@ -360,6 +360,24 @@ void ring_step(struct store *s)
 	ckpt_begin(s);
 }
 
+void ring_release(struct store *s, uint64_t block)
+{
+	const struct journal *j = &s->journal;
+
+	PRE(s->ring == RING_ON && j->usable <= block && block < j->next_block);
+	if (j->start > block) {
+		/* An empty write records the new start. */
+		if (!s->ring_pending)
+			ring_write(s);
+		return;
+	}
+	if (!s->background && !s->ckpt_busy) {
+		s->background = true;
+		s->background_block = j->next_block;
+	}
+	ring_step(s);
+}
+
 static void make_end(struct store *s, int err)
 {
 	if (s->make_fd >= 0) {

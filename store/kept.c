@@ -58,6 +58,22 @@ void kept_forget(struct store *s)
 	in_order();
 }
 
+static void validate(struct store *s)
+{
+	in_order();
+	if (s->config.kept && !s->failed && !s->kept_is_full && !s->cuts.unsynced_cnt)
+		s->config.kept->incarnation = s->incarnation;
+}
+
+void kept_set_cut(struct store *s, struct part *part, bool is_unsynced)
+{
+	PRE(part->has_unsynced_cut != is_unsynced);
+	part->has_unsynced_cut = is_unsynced;
+	s->cuts.unsynced_cnt += is_unsynced ? 1U : -1U;
+	kept_forget(s);
+	validate(s);
+}
+
 void kept_ring(struct store *s)
 {
 	struct store_kept *k = s->config.kept;
@@ -72,9 +88,7 @@ void kept_ring(struct store *s)
 		journal_get_place(&s->journal, &place);
 	}
 	put_place(k, &place);
-	in_order();
-	if (!s->failed && !s->kept_is_full)
-		k->incarnation = s->incarnation;
+	validate(s);
 }
 
 void kept_ring_write(struct store *s, uint64_t blocks)
@@ -176,7 +190,7 @@ static int take_parts(struct store *s)
 		if (err)
 			break;
 		part->kept = at;
-		part->ring_named = s->journal.next_block;
+		part->ring_named = s->journal.next_block ? s->journal.next_block - 1 : NO_BLOCK;
 		part->ring_first = at->first;
 		if (at->first == NO_BLOCK)
 			continue;

@@ -100,6 +100,8 @@ void store_part_unlink(struct store *s, struct part *part)
 	while (*at != part)
 		at = &(*at)->hash_next;
 	*at = part->hash_next;
+	if (s->retention.next == &part->all)
+		s->retention.next = part->all.next;
 	list_remove(&part->all);
 	s->part_cnt--;
 	s->unmade_cnt -= part->unmade;

@@ -151,7 +151,7 @@ static int remove_last(struct plog *p, bool in_order)
 	return 0;
 }
 
-static int truncate_last(struct plog *p, const struct plog_point *at)
+static int truncate_last(struct plog *p, const struct plog_point *at, bool syncs)
 {
 	struct segment *seg = plog_active(p);
 	bool is_whole = at->data_len == seg->data_len;
@@ -162,16 +162,18 @@ static int truncate_last(struct plog *p, const struct plog_point *at)
 		r = disk_truncate(p->disk, seg->data_fd, at->data_len);
 	if (!r)
 		r = disk_truncate(p->disk, seg->meta_fd, at->meta_len);
-	if (!r)
+	if (!r && syncs)
 		r = disk_fsync(p->disk, seg->data_fd);
-	if (!r)
+	if (!r && syncs)
 		r = disk_fsync(p->disk, seg->meta_fd);
 	if (r)
 		return r;
 	seg->data_len = at->data_len;
 	seg->meta_len = at->meta_len;
 	seg->data_alloc = seg->data_ahead = seg->meta_alloc = 0;
-	segment_set_synced(seg, ++seg->write_seq);
+	seg->cut_seq = ++seg->write_seq;
+	if (syncs)
+		segment_set_synced(seg, seg->write_seq);
 	return 0;
 }
 
@@ -185,14 +187,15 @@ static void forget_batches(struct plog *p, const struct segment *seg)
 		p->cache->last.seed = 0;
 }
 
-int plog_truncate(struct plog *p, const struct plog_point *at)
+int plog_truncate(struct plog *p, const struct plog_point *at, bool syncs)
 {
 	uint32_t keep = at->segment_base < 0 ? 0 : plog_seg_of_offset(p, at->segment_base) + 1;
 	struct segment *last = keep ? p->segs[keep - 1] : NULL;
-	bool in_order, has_more = p->seg_cnt > keep;
-	int r = has_cleaned(p, keep ? keep - 1 : 0, &in_order);
+	bool in_order = false, has_more = p->seg_cnt > keep;
+	int r = has_more ? has_cleaned(p, keep ? keep - 1 : 0, &in_order) : 0;
 
 	PRE(!plog_owes(p) && !p->undo_owed && p->leftover_base < 0);
+	PRE(syncs || !has_more);
 	PRE(!last || last->base_offset == at->segment_base);
 	/* Open the files first, so that a failure happens before anything has changed. */
 	if (!r && last) {
@@ -208,7 +211,7 @@ int plog_truncate(struct plog *p, const struct plog_point *at)
 	while (!r && p->seg_cnt > keep)
 		r = remove_last(p, in_order);
 	if (!r && last)
-		r = truncate_last(p, at);
+		r = truncate_last(p, at, syncs);
 	/* Deleted indexes need no sync. Recovery does not trust one that reappears. */
 	if (!r && has_more)
 		r = disk_sync_dir(p->disk, p->dir);

@@ -21,12 +21,16 @@
  * previous run. If that time was already ahead and is at least STORE_STEADY_MS old, the clock has
  * been steady across the two runs, and the jump is accepted.
  */
+#include "base/clock.h"
 #include "base/log.h"
 #include "store/store_impl.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+
+/* The partitions that one tick checks. */
+#define CHECK_SLICE 256U
 
 /* How often the time is saved in meta.properties. It must not lag by STORE_STEADY_MS. */
 #define SAVE_EVERY_MS (STORE_STEADY_MS / 4)
@@ -267,25 +271,62 @@ static void raise_begin(struct store *s, struct part *part, int64_t offset, uint
 	sync_begin(s, part);
 }
 
-void retention_check(struct store *s)
+/* Returns false if the check must be repeated after a read in the background. */
+static bool check_part(struct store *s, struct part *part)
 {
-	log_removed(s);
-	LIST_FOREACH(node, &s->parts) {
-		struct part *part = LIST_ENTRY(node, struct part, all);
-		uint64_t pos;
-		int64_t offset;
-		int due;
+	struct disk *d = s->disk;
+	bool nowait = d->nowait;
+	int64_t offset;
+	uint64_t pos;
+	int due;
 
-		if (!part->plog || part->raise != R_NONE || part->cleaning)
-			continue;
-		due = plog_retention(part->plog, store_steady_ms(s), &offset, &pos);
-		if (due < 0 && due != -EAGAIN)
-			LOG_AT(LOG_WARN, part->plog->dir, due, "retention cannot be checked");
-		if (due != 1)
-			continue;
+	if (!part->plog || part->raise != R_NONE || part->cleaning)
+		return true;
+	d->nowait = s->retention.miss_cnt < DISK_MISSES_MAX + 2 * part->plog->seg_cnt;
+	due = plog_retention(part->plog, store_steady_ms(s), &offset, &pos);
+	if (due == -EAGAIN && d->nowait) {
+		d->nowait = nowait;
+		s->retention.miss_cnt++;
+		s->retention.req = (struct disk_req){
+			.op = DISK_OP_READ, .fd = d->cold.fd, .pos = d->cold.pos, .len = d->cold.len
+		};
+		s->retention.is_reading = !store_submit(s, &s->retention.req, s);
+		return false;
+	}
+	d->nowait = nowait;
+	if (due < 0 && due != -EAGAIN)
+		LOG_AT(LOG_WARN, part->plog->dir, due, "retention cannot be checked");
+	if (due == 1) {
 		part->raise_expires = true;
 		raise_begin(s, part, offset, pos);
 	}
+	return true;
+}
+
+void retention_tick(struct store *s)
+{
+	struct list **next = &s->retention.next;
+
+	if (!*next && s->mono_ms >= s->retention_due_ms) {
+		s->retention_due_ms = clock_add(s->mono_ms, s->config.retention_check_ms);
+		log_removed(s);
+		*next = s->parts.next;
+	}
+	if (!*next || s->retention.is_reading)
+		return;
+	for (unsigned i = 0; i < CHECK_SLICE && *next != &s->parts; i++) {
+		if (!check_part(s, LIST_ENTRY(*next, struct part, all)))
+			return;
+		s->retention.miss_cnt = 0;
+		*next = (*next)->next;
+	}
+	if (*next == &s->parts)
+		*next = NULL;
+}
+
+int64_t retention_deadline(const struct store *s)
+{
+	return s->retention.next ? s->mono_ms + 1 : s->retention_due_ms;
 }
 
 /* ---- Explicit requests to raise the log start ---- */

@@ -21,8 +21,6 @@
 #define SNAPSHOT_RECORDS 65536
 /* Batch metadata that one step replays: well below a millisecond. */
 #define STEP_BYTES (256 * KIB)
-/* After this many page-cache misses without progress, the step waits for the device. */
-#define MISSES_MAX 3U
 
 enum job_state { JOB_READ, JOB_REPLAY, JOB_WRITE };
 
@@ -172,7 +170,7 @@ static void replay(struct store *s, struct sequences_job *j)
 	bool nowait = s->disk->nowait;
 	int r;
 
-	s->disk->nowait = j->misses < MISSES_MAX;
+	s->disk->nowait = j->misses < DISK_MISSES_MAX;
 	r = sequences_replay(s, j->part->plog, safe_end(j->part), STEP_BYTES, &j->table);
 	s->disk->nowait = nowait;
 	j->misses = j->table.offset == offset ? j->misses + 1 : 0;

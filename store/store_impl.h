@@ -140,6 +140,9 @@ struct part {
 	struct list next, carried; /* notes: those who wait; those of them who are on their way */
 	struct plog_point target;  /* what is on its way */
 
+	uint64_t lowered_ckpt; /* the first checkpoint sequence that has a lowered e.point */
+	bool has_unsynced_cut; /* the running sync makes a truncation durable */
+
 	bool syncing, sync_again;
 	bool is_relieved;      /* synced for lack of descriptors, and not appended to since */
 	struct list sync_link; /* in store->sync_queue while it waits for a free request, in
@@ -324,6 +327,22 @@ struct store {
 		const struct plog *log; /* its appends wait; only compared, and may be NULL */
 	} allocation;
 
+	/* Truncations in the background (copy.c). */
+	struct {
+		unsigned unsynced_cnt; /* the parts with has_unsynced_cut */
+		bool has_waiters;      /* the next completed request sends STORE_DRAINED */
+		/* Counts of the erasures in `debts`. req is in flight if submitted > synced. */
+		uint64_t erased, submitted, synced;
+		struct disk_req req;
+	} cuts;
+
+	struct {
+		struct list *next;   /* in store.parts; NULL: no check is running */
+		struct disk_req req; /* loads uncached bytes for that part */
+		bool is_reading;
+		unsigned miss_cnt;
+	} retention;
+
 	struct saving savings[STORE_SAVE_CNT];
 	struct list notes, free_notes;
 	unsigned reqs_under_way;
@@ -464,6 +483,8 @@ bool store_owns_tail(struct plog *p);
 void kept_forget(struct store *s);
 /* The ring as it is, and all that is told from now on, counts. */
 void kept_ring(struct store *s);
+/* The next process must recover fully while a truncation is not durable. */
+void kept_set_cut(struct store *s, struct part *part, bool is_unsynced);
 /* A write of so many blocks is about to go into the ring; it is there. */
 void kept_ring_write(struct store *s, uint64_t blocks);
 void kept_ring_written(struct store *s);
@@ -539,6 +560,8 @@ void journal_kick(struct store *s);
 void journal_on_disk(struct store *s);
 void ring_make_step(struct store *s);
 void ring_step(struct store *s);
+/* Starts the next step that moves journal.usable past this block. */
+void ring_release(struct store *s, uint64_t block);
 /* old: the ring that it takes the place of; zeros: none. */
 MUST_CHECK int ring_begin(struct store *s, int fd, uint64_t block_cnt,
 			  const struct journal_head *old);
@@ -635,7 +658,8 @@ void steady_open(struct store *s);
 /* At each tick; jump_ms: of the wall clock against the other one since the last. */
 void steady_tick(struct store *s, int64_t jump_ms);
 void steady_close(struct store *s);
-void retention_check(struct store *s);
+void retention_tick(struct store *s);
+int64_t retention_deadline(const struct store *s);
 /* A log's start was raised, over so many records and bytes. */
 void retention_done(struct store *s, struct part *part, uint64_t records, uint64_t bytes);
 

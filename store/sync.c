@@ -76,6 +76,8 @@ static void sync_done(struct store *s, struct part *part)
 	part->syncing = false;
 	s->syncs--;
 	backlog_complete(s, &part->sync_bytes);
+	if (part->has_unsynced_cut)
+		kept_set_cut(s, part, false);
 	if (part->deleted)
 		return;
 	part_synced(s, part, &part->sync_target);

@@ -219,6 +219,11 @@ void store_on_disk(struct store *s, struct disk_req *req)
 {
 	PRE(req->owner == STORE_OWNER && s->reqs_under_way);
 	s->reqs_under_way--;
+	if (s->cuts.has_waiters) {
+		s->cuts.has_waiters = false;
+		s->has_backlog_waiters = true;
+		backlog_wake(s);
+	}
 	if (req == &s->ring_reqs[0] || req == &s->ring_reqs[1]) {
 		/* A piece that is not submitted yet holds the count up. */
 		if (s->ring_pending == 2 && !s->ring_half) {
@@ -241,6 +246,12 @@ void store_on_disk(struct store *s, struct disk_req *req)
 		sequences_job_on_disk(s);
 	} else if (req == &s->allocation.req) {
 		allocation_on_disk(s);
+	} else if (req == &s->retention.req) {
+		s->retention.is_reading = false;
+	} else if (req == &s->cuts.req) {
+		s->cuts.synced = s->cuts.submitted;
+		if (req->res < 0)
+			store_fail(s, (int)req->res, "fsync", "debts");
 	} else if (!out_on_disk(s, req) && !saving_on_disk(s, req) &&
 		   !store_opening_on_disk(s, req)) {
 		sync_on_disk(s, req->ctx);
@@ -467,10 +478,7 @@ void store_tick(struct store *s, int64_t now_ms, int64_t mono_ms)
 		ring_make_step(s);
 	if (mono_ms >= s->space_due_ms)
 		space_refresh(s);
-	if (mono_ms >= s->retention_due_ms) {
-		s->retention_due_ms = clock_add(mono_ms, s->config.retention_check_ms);
-		retention_check(s);
-	}
+	retention_tick(s);
 	if (mono_ms >= s->idle_due_ms)
 		close_idle(s);
 	batch_cache_age(s->cache, mono_ms);
@@ -490,7 +498,7 @@ void store_tick(struct store *s, int64_t now_ms, int64_t mono_ms)
 
 int64_t store_deadline(const struct store *s)
 {
-	int64_t due = MIN(MIN(s->retention_due_ms, s->idle_due_ms), clean_deadline(s));
+	int64_t due = MIN(MIN(retention_deadline(s), s->idle_due_ms), clean_deadline(s));
 
 	due = MIN(due, MIN(scrub_deadline(s), stall_deadline(s)));
 	if (!s->ticked || s->ring == RING_WANTED)

@@ -49,7 +49,7 @@ static int prepare(struct take *t, struct answer *a, struct be_partition *part, 
 		   bool *ret_copied)
 {
 	*ret_copied = answer_is_short(t->fs, a);
-	if (!(t->p && t->p->tries >= WARM_TRIES_MAX) && !answer_is_warm(t->fs, a, part, end))
+	if (!(t->p && t->p->tries >= DISK_MISSES_MAX) && !answer_is_warm(t->fs, a, part, end))
 		return -EAGAIN;
 	return *ret_copied ? answer_copy(t->fs, a) : 0;
 }

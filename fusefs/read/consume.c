@@ -418,7 +418,7 @@ static void finish(struct fs *fs, fuse_req_t req, struct handle *h, struct parke
 	bool copy = answer_is_short(fs, a);
 	int r = 0;
 
-	if (!(p && p->tries >= WARM_TRIES_MAX) && !answer_is_warm(fs, a, h->part, plain_end))
+	if (!(p && p->tries >= DISK_MISSES_MAX) && !answer_is_warm(fs, a, h->part, plain_end))
 		r = -EAGAIN;
 	if (!r && copy)
 		r = answer_copy(fs, a);

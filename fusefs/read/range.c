@@ -162,9 +162,12 @@ bool range_waits_for_size(fuse_req_t req, struct handle *h)
 		return false;
 	err = h->is_resumed ? h->ops->reopen(h, &why) : 0;
 	if (!err) {
+		bool could_block = part_may_block(fs->parts, fs_must_block(req));
+
 		h->is_resumed = false;
 		h->range->walk.work_left = READ_WORK_MAX;
 		err = range_compute_size(fs, h);
+		part_may_block(fs->parts, could_block);
 	}
 	if (err == -EINPROGRESS)
 		fs_redo_after(req, take_turn, fs->parts);
@@ -267,7 +270,7 @@ static void read_bytes(const struct request *q, size_t len)
 	}
 	if (a.len && may_be_short(q, err))
 		err = 0;
-	if (!err && !(q->p && q->p->tries >= WARM_TRIES_MAX) &&
+	if (!err && !(q->p && q->p->tries >= DISK_MISSES_MAX) &&
 	    !answer_is_warm(q->fs, &a, q->h->part, pos + a.len))
 		err = -EAGAIN;
 	is_copied = answer_is_short(q->fs, &a);

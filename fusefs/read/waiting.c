@@ -136,7 +136,7 @@ void consume_warm(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, 
 	r = part_fetch(fs->parts, &p->done);
 	if (r == -EINPROGRESS)
 		return;
-	p->tries = WARM_TRIES_MAX;
+	p->tries = DISK_MISSES_MAX;
 	fs_on_done(fs, &p->done, 0, NULL);
 }
 
@@ -196,7 +196,7 @@ void consume_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, 
 		return;
 	if (h->is_resumed && !open_again(fs, req, h, size, off, flags, p))
 		return;
-	was = part_may_block(fs->parts, p && p->tries >= WARM_TRIES_MAX);
+	was = part_may_block(fs->parts, p && p->tries >= DISK_MISSES_MAX);
 	(h->range ? h->ops->try_read_range : h->ops->try_read)(fs, req, h, size, off, flags, p);
 	part_may_block(fs->parts, was);
 }

@@ -150,10 +150,16 @@ static int undo(struct plog *p)
 	return r;
 }
 
+static int settle_cleaned(struct plog *p, struct segment *seg);
+
 int plog_finish_undo(struct plog *p)
 {
+	struct segment *seg = plog_active(p);
 	int r = remove_leftover(p);
 
+	/* A power loss would otherwise mix truncated batches with new ones. */
+	if (!r && seg && seg->synced_seq < seg->cut_seq)
+		r = settle_cleaned(p, seg);
 	if (!r && p->undo_owed)
 		r = undo(p);
 	return r ? -EIO : 0;

@@ -170,9 +170,10 @@ int plog_raise_start(struct plog *p, int64_t offset, uint64_t pos)
 	p->start_pos = pos;
 	while (p->seg_cnt > 1 && p->segs[1]->base_offset <= offset) {
 		uint64_t end_pos = pos;
-		int r2 = segment_load(p->segs[1]);
+		int r2;
 
-		if (!r2)
+		/* Only a reader that holds the segment needs its end. */
+		if (p->segs[0]->refs > 1 && !segment_load(p->segs[1]))
 			end_pos = p->segs[1]->base_pos;
 		/* One that stays behind in the directory is removed at the next start. */
 		r2 = drop_first(p, end_pos);

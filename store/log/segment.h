@@ -56,6 +56,7 @@ struct segment {
 	bool is_suspect;    /* a fault was reported in it, and it has not been scrubbed since */
 	bool was_patched;   /* values were repaired in place since it was last found intact */
 	bool is_lost;	    /* every other replica has refused a part that its rewrite needs */
+	uint64_t cut_seq;   /* write_seq after the last truncation */
 	bool was_cut;	    /* truncated since its last scrub began */
 	bool is_marked;	    /* it may have a marker (marker.h) */
 	uint32_t damage;    /* places, as it was read again last */

@@ -11,6 +11,7 @@
  */
 #include "base/log.h"
 #include "store/copy.h"
+#include "store/log/plog_impl.h"
 #include "tests/lib/mixed_batches.h"
 #include "tests/lib/part.h"
 #include "tests/sim/lib/simdisk.h"
@@ -205,17 +206,58 @@ static bool went_well(struct run *r, int err)
 	return !err;
 }
 
+/* The truncation becomes durable through its own sync, or as it would before an append. */
+static int cut_in_background(struct run *r, unsigned i, bool abandons)
+{
+	struct plog *p = r->plogs[i];
+	uint64_t blocked_cnt = simdisk_blocked_cnt(r->sim);
+	uint32_t seg_cnt = p->seg_cnt;
+	int err;
+
+	for (unsigned n = 0; (err = store_cut_soon(r->store, p, r->model[i].cut)) == -EINPROGRESS;
+	     n++) {
+		assert_true(n < 100);
+		if (abandons && !(rnd(r) % 3))
+			return err;
+		run_pump(r);
+	}
+	if (!err && p->seg_cnt == seg_cnt && !simdisk_failed_cnt(r->sim))
+		assert_int_equal(simdisk_blocked_cnt(r->sim), blocked_cnt);
+	if (err)
+		return err;
+	if (rnd(r) % 2)
+		return plog_finish_undo(p);
+	run_pump(r);
+	return store_prepare_cut(r->store, p, INT64_MAX) && !r->failed ? 0 : -EIO;
+}
+
+/* Returns -EINPROGRESS if the truncation was prepared in part and then given up. */
+static int cut(struct run *r, unsigned i, int64_t *ret_end)
+{
+	int err;
+
+	if (r->seed % 5 != 4 && r->model[i].cut < r->model[i].end) {
+		err = cut_in_background(r, i, !(rnd(r) % 3));
+		*ret_end = r->plogs[i]->next_offset;
+		if (err != -EINPROGRESS || rnd(r) % 2)
+			return err;
+	}
+	return store_cut(r->store, r->plogs[i], r->model[i].cut, ret_end);
+}
+
 static void step_cut(struct run *r, unsigned i)
 {
 	struct model *m = &r->model[i];
 	int64_t span = m->end - m->start, end = -1, reach;
+	int err;
 
 	if (span < 3)
 		return;
 	/* Truncate near the end most of the time. */
 	reach = rnd(r) % 4 ? MIN(span, 12) : span + 1;
 	m->cut = m->end - (int64_t)(rnd(r) % (uint64_t)reach);
-	if (!went_well(r, store_cut(r->store, r->plogs[i], m->cut, &end))) {
+	err = cut(r, i, &end);
+	if (err == -EINPROGRESS || !went_well(r, err)) {
 		m->cut = r->failed ? m->cut : -1;
 		return;
 	}

@@ -322,6 +322,7 @@ static int sim_fsync(struct disk *disk, int fd)
 	struct simdisk *d = sim(disk);
 	int r = enter(d, "fsync", sim_fd_get(d, fd)->path, 0, 0, MAY_IO);
 
+	sim_count_sync(d, sim_fd_get(d, fd)->path);
 	if (!r)
 		sim_file_sync(sim_fd_get(d, fd)->file);
 	return r;
@@ -510,6 +511,7 @@ static int sim_sync_dir(struct disk *disk, const char *path)
 	struct simdisk *d = sim(disk);
 	int r = enter(d, "sync_dir", path, 0, 0, MAY_IO);
 
+	sim_count_sync(d, path);
 	if (r)
 		return r;
 	if (strcmp(path, ".") && !sim_lookup(d, path))
@@ -791,9 +793,4 @@ void simdisk_free(struct simdisk *d)
 	}
 	free(d->names);
 	free(d);
-}
-
-struct disk *simdisk_disk(struct simdisk *d)
-{
-	return &d->disk;
 }

@@ -43,6 +43,9 @@ void simdisk_fail(struct simdisk *d, uint64_t nth, uint64_t cnt, int err);
 void simdisk_fill_after(struct simdisk *d, uint64_t cnt, bool names);
 /* Calls so far. */
 uint64_t simdisk_call_cnt(const struct simdisk *d);
+/* The syncs so far that were not part of a request. Those in the metadata directory do not
+ * count, because a broker that rejoins its cluster saves its registration there. */
+uint64_t simdisk_blocked_cnt(const struct simdisk *d);
 /* How many calls failed because they were told to. */
 uint64_t simdisk_failed_cnt(const struct simdisk *d);
 /* From now on, so many calls succeed, and then every one fails with -EIO without any effect, as if

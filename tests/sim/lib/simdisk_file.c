@@ -128,3 +128,18 @@ void sim_fd_check_request(struct simdisk *d, const struct disk_req *q)
 	if (disk_req_uses(q, q->fd2))
 		sim_fd_get(d, q->fd2);
 }
+
+struct disk *simdisk_disk(struct simdisk *d)
+{
+	return &d->disk;
+}
+
+void sim_count_sync(struct simdisk *d, const char *path)
+{
+	d->blocked_cnt += !d->performing && !strstr(path, "__cluster_metadata");
+}
+
+uint64_t simdisk_blocked_cnt(const struct simdisk *d)
+{
+	return d->blocked_cnt;
+}

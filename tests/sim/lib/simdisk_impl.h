@@ -63,6 +63,7 @@ struct simdisk {
 	uint8_t boot_id[16];
 	struct buf *trace;
 	struct list pending, held;
+	uint64_t blocked_cnt;
 	bool hangs;	   /* simdisk_hang() */
 	unsigned hold_cnt; /* syncs that are still to be held */
 };
@@ -81,6 +82,7 @@ bool sim_fd_is_in_flight(const struct simdisk *d, int fd);
 void sim_fd_check_request(struct simdisk *d, const struct disk_req *q);
 /* Room for so many bytes. */
 void sim_file_grow(struct simfile *f, size_t need);
+void sim_count_sync(struct simdisk *d, const char *path);
 void sim_file_sync(struct simfile *f);
 /* The cached bytes from `from` to `to` differ from the stable ones, perhaps. */
 void sim_file_touch(struct simfile *f, size_t from, size_t to);
