@@ -62,7 +62,7 @@ $(B)/tests/mount/traced: private LDFLAGS += -Wl,--wrap=io_disk_open
 $(B)/tests/mount/newer: private LDFLAGS += -Wl,--wrap=wire_newest,--wrap=wire_since
 $(B)/tests/mount/gated: private LDFLAGS += $(addprefix -Wl$(comma)--wrap=, \
 	store_open round_turn round_tick fsync fdatasync sync_file_range fallocate64 mkdirat \
-	part_append_own)
+	part_append_own pread64)
 $(addprefix $(B)/tests/mount/,traced newer gated): $(B)/%: $(B)/daemon/main.o $(B)/%.o $(TESTLIB) \
 		$(call archives,daemon)
 	$(call link,daemon)

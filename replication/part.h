@@ -260,6 +260,9 @@ uint32_t part_leader(const struct be_partition *p);
 int32_t part_leader_epoch(const struct be_partition *p);
 /* Whether this broker is the leader and has committed every record that it had when elected. */
 bool part_is_led(const struct be_partition *p);
+/* Loads the whole log of a partition that this broker leads into the page cache, once per leader
+ * epoch. Returns false while that is in progress. */
+bool part_prefetch_log(struct be_partition *p);
 /* Whether the local replica is on a new disk and has not yet recovered what the old disk had. */
 bool part_is_blank(const struct be_partition *p);
 /* Whether the view includes all committed records. A replica needs a moment after startup. */

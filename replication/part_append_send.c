@@ -95,7 +95,8 @@ static void update_receipts(struct part_replica *pr, struct pending_append *s)
 	int32_t first_epoch = s->head.sender == all_of(pr)->sender ? s->first_epoch : -1;
 
 	if (!s->head.cnt && data.len)
-		receipts_on_verified(pr->part, data, s->done.timestamp_ms > 0);
+		receipts_on_verified(pr->part, data, s->head.epoch,
+				     (unsigned)MAX(s->done.timestamp_ms, 0));
 	else if (s->head.cnt && !continues_producer(s) && s->head.until != PART_STABLE &&
 		 s->done.offset >= 0)
 		receipts_add(pr->part, first_epoch, s->head.epoch, s->done.offset + s->head.cnt);

@@ -232,7 +232,7 @@ int part_lead_take(struct part_replica *pr, const struct append_head *h, const v
 	if (!r && stored.cnt < h->cnt)
 		r = store(pr, h, data, len, &stored, ret, why);
 	if (!r && !h->cnt && len) {
-		ret->timestamp_ms = receipts_count_lost(pr->part, (struct word){ data, len });
+		ret->timestamp_ms = receipts_check(pr->part, (struct word){ data, len });
 		r = (int)MIN(ret->timestamp_ms, 0);
 	}
 	if (r)

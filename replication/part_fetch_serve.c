@@ -60,16 +60,6 @@ static int compare(struct part_replica *pr, const struct replica_fetch *f, int32
 	return plog_epoch_end(log, f->last_epoch, ret_cut_epoch, ret_cut_end);
 }
 
-/* Loads missing bytes into the page cache in the background. The fetch is served afterwards. */
-static void prefetch(struct part_replica *pr)
-{
-	struct parts *all = all_of(pr);
-
-	/* Wait for the disk, whatever caused an earlier request's -EAGAIN. */
-	parts_miss(all, NULL, NULL, false);
-	pr->is_cold = replica_wait_begin(pr, part_fetch(all, &pr->read_wait.done));
-}
-
 /* Exports the batches from this offset into all->batches. An export for another follower is reused
  * if nothing was appended since. */
 static int export_batches(struct part_replica *pr, int64_t offset)
@@ -327,7 +317,7 @@ static void respond(struct part_replica *pr, unsigned i, struct replica_answer *
 	if (has_more)
 		r = export_for(pr, f.node, from);
 	if (r == -EAGAIN) {
-		prefetch(pr);
+		part_prefetch(pr);
 		return;
 	}
 	len = has_more ? all->batches.len : 0;

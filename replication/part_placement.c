@@ -156,32 +156,55 @@ bool part_on_dormant(struct be_partition *p, uint32_t leader, int32_t epoch)
 	return true;
 }
 
+static void delete_log(struct be_partition *p, bool may_wait)
+{
+	struct be_topic *t = p->topic;
+	struct store *store = t->all->store;
+	struct plog *log = store_plog_opened(store, t->id, p->number);
+	int r = !log	   ? 0
+		: may_wait ? store_forget_log_soon(store, log)
+			   : store_forget_log(store, log);
+
+	PRE(!p->log && !p->opening);
+	if (p->replica)
+		p->replica->is_dropping = r == -EINPROGRESS;
+	if (r == -EINPROGRESS) {
+		part_replica_tend(p->replica);
+		return;
+	}
+	if (r)
+		LOG_AT(LOG_WARN, t->name, r,
+		       "the journal or checkpoint still refers to the deleted replica of "
+		       "partition %u",
+		       p->number);
+	r = store_delete(store, t->name, t->id, p->number);
+	if (r)
+		LOG_AT(LOG_WARN, t->name, r,
+		       "cannot delete partition %u now; it will be deleted at the next startup",
+		       p->number);
+}
+
+void part_drop_step(struct part_replica *pr)
+{
+	if (pr->is_dropping)
+		delete_log(pr->part, true);
+}
+
 /* Switches to remote reads, and deletes the local replica if there is one. */
 static int drop_local_replica(struct be_partition *p)
 {
 	struct be_topic *t = p->topic;
 	bool had_copy = p->log || p->opening;
-	struct plog *log = p->log;
 	int r = part_far_begin(p, p->log);
 
 	if (r || !had_copy)
 		return r;
 	part_leave_log(p);
 	if (p->replica)
-		p->replica->raised_start = 0;
+		p->replica->raised_start = p->replica->cold_start = 0;
 	LOG_AT(LOG_INFO, t->name, 0,
 	       "partition %u has moved to other brokers: deleting the local replica", p->number);
-	r = log ? store_forget_log(t->all->store, log) : 0;
-	if (r)
-		LOG_AT(LOG_WARN, t->name, r,
-		       "the journal or checkpoint still refers to the deleted replica of "
-		       "partition %u",
-		       p->number);
-	r = store_delete(t->all->store, t->name, t->id, p->number);
-	if (r)
-		LOG_AT(LOG_WARN, t->name, r,
-		       "cannot delete partition %u now; it will be deleted at the next startup",
-		       p->number);
+	delete_log(p, p->replica);
 	return 0;
 }
 
@@ -201,6 +224,9 @@ int part_on_set(struct be_partition *p, uint64_t incarnation, const struct repli
 			part_replica_opened(p);
 	}
 	pr = p->replica;
+	/* The replica has moved back already. */
+	if (pr->is_dropping && !p->is_elsewhere)
+		delete_log(p, false);
 	set_hosted(pr, !p->is_elsewhere);
 	if ((all->is_new || pr->r.incarnation != incarnation ||
 	     !replica_set_equals(&pr->r.set, s)) &&

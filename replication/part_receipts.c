@@ -21,7 +21,10 @@ struct receipt {
 	uint64_t topic; /* its serial, which is stored last; 0: the entry is free */
 	uint32_t partition;
 	int32_t first_epoch, epoch;
-	uint32_t next_free; /* index + 1 */
+	union {
+		int32_t safe_epoch; /* no election up to this epoch can have lost the record */
+		uint32_t next_free; /* index + 1 */
+	};
 	int64_t end;
 };
 
@@ -62,7 +65,9 @@ static struct receipt *receipt_new(const struct be_partition *p, int32_t epoch)
 			t->has_overflowed = true;
 		r = fund_calloc(1, sizeof(*r));
 	}
-	*r = (struct receipt){ .partition = p->number, .first_epoch = -1, .epoch = epoch };
+	*r = (struct receipt){
+		.partition = p->number, .first_epoch = -1, .epoch = epoch, .safe_epoch = epoch
+	};
 	atomic_signal_fence(memory_order_seq_cst);
 	r->topic = p->topic->serial;
 	return r;
@@ -218,6 +223,15 @@ void receipts_add(struct be_partition *p, int32_t first_epoch, int32_t epoch, in
 	r->first_epoch = MAX(r->first_epoch, first_epoch);
 }
 
+void receipts_on_election(struct be_partition *p, int32_t old_epoch, int32_t epoch, bool may_lose)
+{
+	if (!p->receipts || may_lose || epoch != old_epoch + 1)
+		return;
+	for (uint32_t i = 0; i < p->receipts->cnt; i++)
+		if (p->receipts->v[i]->safe_epoch == old_epoch)
+			p->receipts->v[i]->safe_epoch = epoch;
+}
+
 bool receipts_are_due(const struct be_partition *p, int32_t epoch)
 {
 	const struct part_receipts *own = p->receipts;
@@ -243,16 +257,19 @@ static struct receipt decode(const char *bytes)
 				 .end = (int64_t)le64_load(bytes + END_AT) };
 }
 
-void receipts_on_verified(struct be_partition *p, struct word receipts, bool has_loss)
+void receipts_on_verified(struct be_partition *p, struct word receipts, int32_t epoch,
+			  unsigned verdict)
 {
 	const struct part_receipts *own = p->receipts;
 
-	if (has_loss)
+	if (verdict & RECEIPT_LOST)
 		note_loss(p);
 	for (size_t pos = 0; pos < receipts.len; pos += RECEIPT_LEN) {
 		const struct receipt verified = decode(receipts.text + pos);
 		uint32_t idx = find(own, verified.epoch);
 
+		if (verdict != RECEIPT_CHECKED && idx < own->cnt && own->v[idx]->safe_epoch < epoch)
+			note_loss(p);
 		/* A later append may have raised it. */
 		if (idx < own->cnt && own->v[idx]->end == verified.end)
 			drop(p, idx);
@@ -287,37 +304,38 @@ static int take_head(void *ret, const struct batch_head *head)
 	return 1;
 }
 
-/* Returns 1 if the log ends before the record, or has one of another epoch there. The same applies
- * if corruption hides the answer. A deleted or compacted record does not count. */
-static int is_lost(struct plog *log, struct receipt of)
+/* Returns 0 if the log has the record, an enum receipt_verdict, or an error. */
+static int check(struct plog *log, struct receipt of)
 {
 	struct batch_head head;
 	int r;
 
 	if (of.end > log->next_offset)
-		return 1;
+		return RECEIPT_LOST;
 	if (of.end <= log->start_offset)
-		return 0;
+		return RECEIPT_REMOVED;
 	r = plog_walk_heads(log, of.end - 1, take_head, &head);
 	if (r <= 0)
-		return r == -EIO ? 1 : r;
+		return r == -EIO ? RECEIPT_LOST : r ?: RECEIPT_REMOVED;
 	if (head.leader_epoch < of.first_epoch)
-		return 1;
-	return head.base_offset < of.end && head.leader_epoch > of.epoch;
+		return RECEIPT_LOST;
+	if (head.leader_epoch <= of.epoch)
+		return 0;
+	return head.base_offset < of.end ? RECEIPT_LOST : RECEIPT_REMOVED;
 }
 
-int receipts_count_lost(struct be_partition *p, struct word receipts)
+int receipts_check(struct be_partition *p, struct word receipts)
 {
-	int cnt = 0, r = 0;
+	int verdict = RECEIPT_CHECKED, r = 0;
 	bool could_block;
 
 	if (receipts.len % RECEIPT_LEN || receipts.len / RECEIPT_LEN > RECEIPT_CNT_MAX)
 		return -EBADMSG;
 	could_block = part_may_block(p->topic->all, true);
 	for (size_t pos = 0; r >= 0 && pos < receipts.len; pos += RECEIPT_LEN) {
-		r = is_lost(p->log, decode(receipts.text + pos));
-		cnt += r > 0;
+		r = check(p->log, decode(receipts.text + pos));
+		verdict |= MAX(r, 0);
 	}
 	part_may_block(p->topic->all, could_block);
-	return r < 0 ? r : cnt;
+	return r < 0 ? r : verdict;
 }

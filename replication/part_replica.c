@@ -3,19 +3,18 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "replication/part_receipts.h"
 #include "replication/part_tier_log.h"
 #include "store/copy.h"
 #include "store/sequences_log.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 /* While a partition has no leader, its log end is reported to the controller at this interval. */
 #define REPORT_MS 500
 /* The size of part_replica.ends. */
 #define END_CNT 32U
-#define INSYNC_TEXT_MAX (REPLICA_MAX * sizeof("4294967295,"))
 
 static struct parts *all_of(const struct part_replica *pr)
 {
@@ -185,13 +184,24 @@ static bool needs_watermark(const struct part_replica *pr)
 	return !pr->is_current || (!pr->is_settled && can_commit(&pr->r.set));
 }
 
+/* Whether the next response could be applied without waiting for the disk. */
+static bool is_ready_to_fetch(struct part_replica *pr)
+{
+	struct plog *log = pr->part->log;
+
+	if (!store_prepare_cut(all_of(pr)->store, log, pr->cut_offset))
+		return false;
+	pr->cut_offset = INT64_MAX;
+	return !part_is_backlogged(pr->part) && part_prefetch_last_epoch(pr);
+}
+
 static void send_fetch(struct part_replica *pr)
 {
 	struct parts *all = all_of(pr);
 	struct replica_fetch f;
 	int32_t last;
 
-	pr->asked_ms = part_is_backlogged(pr->part) ? INT64_MIN : all->mono_ms;
+	pr->asked_ms = is_ready_to_fetch(pr) ? all->mono_ms : INT64_MIN;
 	if (pr->asked_ms == INT64_MIN || last_epoch(pr, &last) || !replica_fetch(&pr->r, last, &f))
 		return;
 	/* An unknown high watermark makes the leader respond at once, even without new records. */
@@ -226,9 +236,11 @@ static int truncate_log(struct part_replica *pr, int64_t to)
 
 	/* A leader never truncates, and only a leader has a sequence table to invalidate. */
 	PRE(!replica_leads(&pr->r) && !pr->part->has_sequences);
-	r = store_cut(all->store, log, to, &to);
+	r = store_cut_soon(all->store, log, to);
+	/* Once the store is ready, the fetch is repeated, and the leader decides again. */
+	pr->cut_offset = r == -EINPROGRESS ? to : INT64_MAX;
 	if (r)
-		return r;
+		return r == -EINPROGRESS ? 0 : r;
 	LOG_AT(LOG_INFO, log->dir, 0,
 	       "truncated from offset %lld to %lld: the log diverged from the leader of epoch %d",
 	       (long long)end, (long long)log->next_offset, pr->r.set.epoch);
@@ -276,6 +288,9 @@ int part_replica_raise_start(struct part_replica *pr, int64_t to)
 	/* A tiered replica deletes records only after it has checked its own store. */
 	PRE(!pr->part->topic->tiering);
 	if (start.offset <= MAX(start.log->start_offset, pr->raised_start))
+		return 0;
+	pr->cold_start = part_prefetch_offset(pr, start.offset) ? 0 : start.offset;
+	if (pr->cold_start)
 		return 0;
 	r = find_pos(pr, start.offset, &start.pos);
 	if (r)
@@ -442,9 +457,19 @@ void part_replica_step(struct part_replica *pr)
 	}
 	part_replica_show(pr);
 	part_replica_look_at_disk(pr);
+	if (pr->cold_start && !pr->is_cold) {
+		int64_t start = pr->cold_start;
+
+		/* After an error, the leader's next response or the trim request repeats this. */
+		pr->cold_start = 0;
+		if (!pr->part->topic->tiering)
+			(void)!part_replica_raise_start(pr, start);
+	}
 	if (replica_wants_sync(&pr->r))
 		begin_sync(pr);
 	if (replica_leads(&pr->r)) {
+		if (pr->prefetched_len)
+			part_prefetch_log(pr->part);
 		part_feed_step(pr);
 		/* That may have raised the high watermark. Publish it before acknowledging
 		 * writes. */
@@ -608,6 +633,7 @@ struct part_replica *part_replica_new(struct be_partition *p, uint64_t incarnati
 	pr->part = p;
 	pr->asked_ms = INT64_MIN;
 	pr->full_ms = INT64_MIN / 2;
+	pr->cut_offset = INT64_MAX;
 	list_init(&pr->hosted);
 	list_init(&pr->due);
 	list_init(&pr->tended);
@@ -629,52 +655,6 @@ struct part_replica *part_replica_new(struct be_partition *p, uint64_t incarnati
 	return pr;
 }
 
-static unsigned insync_cnt(const struct replica_set *s)
-{
-	unsigned cnt = 0;
-
-	for (unsigned i = 0; i < s->cnt; i++)
-		cnt += s->v[i].in_sync;
-	return cnt;
-}
-
-/* Formats the ISR's node IDs, as in "1,3". */
-static const char *insync_text(const struct replica_set *s, char ret[INSYNC_TEXT_MAX])
-{
-	size_t len = 0;
-
-	*ret = '\0';
-	for (unsigned i = 0; i < s->cnt; i++)
-		if (s->v[i].in_sync)
-			len += (size_t)snprintf(ret + len, INSYNC_TEXT_MAX - len, "%s%u",
-						len ? "," : "", s->v[i].node);
-	return ret;
-}
-
-/* Logs and counts a change of the leader or the ISR. Only the leader does, so it happens once. */
-static void report_change(struct part_replica *pr, const struct replica_set *old)
-{
-	const char *topic = pr->part->topic->name;
-	struct parts *all = all_of(pr);
-	unsigned was = insync_cnt(old), is = insync_cnt(&pr->r.set);
-	char before[INSYNC_TEXT_MAX], now[INSYNC_TEXT_MAX];
-
-	/* The first metadata after startup is not a change. */
-	if (!replica_leads(&pr->r) || old->epoch < 0)
-		return;
-	if (old->leader != pr->r.self) {
-		all->copies.elections++;
-		LOG_AT(LOG_INFO, topic, 0,
-		       "this broker is now the leader of partition %u, epoch %d", pr->part->number,
-		       pr->r.set.epoch);
-	}
-	all->copies.shrinks += is < was;
-	all->copies.expands += is > was;
-	if (is != was)
-		LOG_AT(LOG_INFO, topic, 0, "in-sync replicas of partition %u: %s (before: %s)",
-		       pr->part->number, insync_text(&pr->r.set, now), insync_text(old, before));
-}
-
 /* A blank replica stays blank while it is marked, which is until it has caught up. */
 static void update_blank(struct part_replica *pr)
 {
@@ -688,7 +668,7 @@ static void update_blank(struct part_replica *pr)
 	/* Save the change now, for the next run. */
 	if (was && !pr->is_blank)
 		all_of(pr)->saved_ms = 0;
-	if (pr->is_blank && !was && !s->leader && insync_cnt(s) == 1)
+	if (pr->is_blank && !was && !s->leader && part_insync_cnt(s) == 1)
 		LOG_AT(LOG_WARN, pr->part->topic->name, 0,
 		       "partition %u is offline: its only in-sync replica is in this broker's "
 		       "previous data directory. To continue without those records, write 'elect "
@@ -728,7 +708,8 @@ int part_replica_apply(struct part_replica *pr, uint64_t incarnation, const stru
 	update_blank(pr);
 	part_repair_on_set(pr);
 	p->may_have_lost |= replica_set_may_lose(&old, s);
-	report_change(pr, &old);
+	receipts_on_election(p, old.epoch, s->epoch, replica_set_may_lose(&old, s));
+	part_report_change(pr, &old);
 	pr->asked_ms = INT64_MIN;
 	/* The previous leader's high watermark does not show which records have survived. */
 	pr->is_settled &= old.epoch == s->epoch;
@@ -737,6 +718,9 @@ int part_replica_apply(struct part_replica *pr, uint64_t incarnation, const stru
 		part_replica_show(pr);
 	}
 	if (old.epoch != s->epoch) {
+		pr->cut_offset = INT64_MAX;
+		pr->cold_start = 0;
+		pr->prefetched_len = 0;
 		if (store_has_backlog(all->store))
 			parts_let_go(all);
 		part_lead_end(pr);

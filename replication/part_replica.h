@@ -80,15 +80,20 @@ struct part_replica {
 	/* Follower: the time of the last fetch (INT64_MIN: fetch now), and of the last log end
 	 * report. */
 	int64_t asked_ms, claimed_ms;
-	int told_err;	      /* the last logged error of appending fetched records, or 0 */
-	int64_t raised_start; /* the log start, including a raise in flight */
-	bool told_full;	      /* the last fetch reported a full disk */
+	int told_err;		 /* the last logged error of appending fetched records, or 0 */
+	int64_t raised_start;	 /* the log start, including a raise in flight */
+	int64_t cold_start;	 /* a log start that waits for a prefetch, or 0 */
+	int64_t cut_offset;	 /* the store is preparing a truncation here; INT64_MAX: none */
+	uint64_t prefetched_len; /* the progress of part_prefetch_log() */
+	uint8_t miss_cnt;	 /* recent prefetches for lookups */
+	bool is_dropping;	 /* the store still has the log of a replica that has moved away */
+	bool told_full;		 /* the last fetch reported a full disk */
 	bool is_syncing;
 	bool is_far_behind; /* the leader has committed more: the next answer is due at once */
 	bool is_current;    /* caught up with a high watermark in this run, or is the leader */
 	bool is_settled;    /* is_current, and that leader knew of all committed records */
 	bool was_settled;
-	bool is_cold; /* batches for a follower are being read from disk */
+	bool is_cold; /* part_prefetch() is in flight */
 	/* This broker was in sync with a previous data directory, and the new one has not caught
 	 * up. */
 	bool is_blank;
@@ -144,7 +149,20 @@ bool replica_wait_begin(struct part_replica *pr, int result);
 /* Frees the replica's memory, now or when its last outstanding operation completes. */
 void replica_wait_release(struct part_replica *pr);
 
+/* part_changes.c */
+unsigned part_insync_cnt(const struct replica_set *s);
+void part_report_change(struct part_replica *pr, const struct replica_set *old);
+
+/* part_prefetch.c */
+/* Call after -EAGAIN from the local log. The replica is due again when the bytes are cached. */
+void part_prefetch(struct part_replica *pr);
+/* These return true if the lookup can be made now. Otherwise they call part_prefetch(). */
+bool part_prefetch_last_epoch(struct part_replica *pr);
+bool part_prefetch_offset(struct part_replica *pr, int64_t offset);
+
 /* part_placement.c */
+/* Continues to delete a replica that has moved away. */
+void part_drop_step(struct part_replica *pr);
 /* Call this before using p->replica or p->far, unless the partition has a local log. Does nothing
  * on a standalone broker. Fails with -ENOMEM, or with -ESTALE if the topic was deleted. */
 MUST_CHECK int part_wake(struct be_partition *p);

@@ -32,7 +32,7 @@ static bool is_idle(const struct part_replica *pr)
 {
 	const struct be_partition *p = pr->part;
 
-	if (has_requests(pr) || part_unfit(p) || pr->announced)
+	if (has_requests(pr) || part_unfit(p) || pr->announced || pr->is_dropping)
 		return false;
 	if (!p->log)
 		return true;
@@ -49,6 +49,7 @@ static void process(struct list *from)
 	list_remove(&pr->due);
 	pr->is_queued = false;
 	pr->used_ms = pr->part->topic->all->mono_ms;
+	part_drop_step(pr);
 	part_replica_step(pr);
 	if (is_idle(pr))
 		list_remove(&pr->tended);

@@ -86,6 +86,15 @@ static void take_over(struct tenure *t, int64_t term)
 	t->retry_ms = now_ms + (r == -EAGAIN ? POLL_MS : RETRY_MS);
 }
 
+static bool is_cached(const struct tenure *t)
+{
+	bool is = true;
+
+	for (uint32_t i = t->first; i < t->topic->part_cnt; i += t->stride)
+		is &= part_prefetch_log(t->topic->parts[i]);
+	return is;
+}
+
 void tenure_step(struct tenure *t)
 {
 	struct be_partition *first;
@@ -102,7 +111,7 @@ void tenure_step(struct tenure *t)
 		LOG_AT(LOG_INFO, t->ops->object, 0, "the %s has moved to another broker",
 		       t->ops->role);
 	tenure_resign(t);
-	if (term < 0 || t->host->mono_us / 1000 < t->retry_ms)
+	if (term < 0 || t->host->mono_us / 1000 < t->retry_ms || !is_cached(t))
 		return;
 	first = t->topic->parts[t->first];
 	if (!t->syncs_first || part_sync_copies(first, part_written(first)))

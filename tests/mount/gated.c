@@ -2,7 +2,8 @@
  * A broker for tests/lib/gated.py. Syncs and write-outs wait while the file's directory has an
  * entry "gate". The backlog is limited to 3 MiB.
  *
- * It logs each sync and each large preallocation within a round, and each round over a budget.
+ * It logs each sync, uncached read and large preallocation within a round, and each round over a
+ * budget.
  */
 #include "daemon/round.h"
 
@@ -70,6 +71,17 @@ WRAP(int, sync_file_range, int fd, off_t pos, off_t len, unsigned flags)
 {
 	pass_gate(fd);
 	return __real_sync_file_range(fd, pos, len, flags);
+}
+
+WRAP(ssize_t, pread64, int fd, void *buf, size_t len, off_t pos)
+{
+	char name[PATH_MAX], path[PATH_MAX] = "";
+
+	snprintf(name, sizeof(name), "/proc/self/fd/%d", fd);
+	if (is_in_round && preadv2(fd, &(struct iovec){ buf, len }, 1, pos, RWF_NOWAIT) < 0 &&
+	    errno == EAGAIN && readlink(name, path, sizeof(path) - 1) > 0)
+		fprintf(stderr, "INFO test: uncached read of %s\n", path);
+	return __real_pread64(fd, buf, len, pos);
 }
 
 WRAP(int, fallocate64, int fd, int mode, off_t pos, off_t len)

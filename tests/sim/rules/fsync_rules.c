@@ -95,6 +95,30 @@ static void a_failover_without_a_loss_is_no_error(struct program *p)
 	MUST(p, log_end(p) == 3);
 }
 
+static void delete_first_records(struct program *p)
+{
+	write_line(p);
+	write_line(p);
+	program_close(p);
+	MUST(p, !program_administer(p, "control", "delete-records " TOPIC " 0 3\n"));
+	open_file(p, TOPIC "/0");
+}
+
+static void a_deletion_hides_no_loss(struct program *p)
+{
+	restart_hosts(p, true);
+	delete_first_records(p);
+	MUST(p, program_fsync(p) == -EIO);
+	MUST(p, !program_fsync(p));
+}
+
+static void a_deletion_after_a_clean_election_is_no_error(struct program *p)
+{
+	simcluster_kill(p->c, script_leader(p->c, TOPIC, 0), true);
+	delete_first_records(p);
+	MUST(p, !program_fsync(p));
+}
+
 static void write_undelivered(struct program *p, int64_t outage_us)
 {
 	MUST(p, !program_tell(p, NODE_TOPICS, TOPIC "/config", "acks=0\n"));
@@ -215,6 +239,8 @@ static const struct script all[] = {
 	RULE(later_writes_and_failovers_hide_no_loss, 5),
 	RULE(a_file_that_is_opened_later_reports_the_loss, 3),
 	RULE(a_failover_without_a_loss_is_no_error, 5),
+	RULE(a_deletion_hides_no_loss, 5),
+	RULE(a_deletion_after_a_clean_election_is_no_error, 5),
 	RULE(a_write_that_reached_no_leader_is_reported, 3),
 	RULE(a_delayed_write_is_no_error, 3),
 	RULE(a_producer_resumes_before_a_loss, 5),
