@@ -12,6 +12,7 @@
 #include "daemon/listener.h"
 #include "daemon/notify.h"
 #include "daemon/offline/standalone.h"
+#include "daemon/paths.h"
 #include "daemon/producers/producers.h"
 #include "daemon/queue/queues.h"
 #include "daemon/round.h"
@@ -79,6 +80,7 @@ struct server {
 	int64_t looked_ms; /* when signals were looked for last, on the monotonic clock */
 	int64_t leave_ms;  /* when it leaves in any case; 0: it was not asked to */
 	bool has_fs;
+	bool owes_flush; /* the supervisor waits for SIGNAL_FLUSH */
 	char *mount, *data, *socket;
 };
 
@@ -128,6 +130,7 @@ static int take_signals(void)
 	sigset_t set;
 
 	signal_set(&set);
+	sigaddset(&set, SIGNAL_FLUSH);
 	if (sigprocmask(SIG_BLOCK, &set, NULL))
 		return -errno;
 	return signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
@@ -142,63 +145,6 @@ static void raise_file_limit(void)
 	lim.rlim_cur = lim.rlim_max;
 	if (setrlimit(RLIMIT_NOFILE, &lim))
 		LOG_AT(LOG_WARN, "broker", -errno, "the limit of open files could not be raised");
-}
-
-/* "a/b", allocated; NULL where there is no memory. */
-static char *join(const char *a, const char *b)
-{
-	size_t len = strlen(a) + strlen(b) + 2;
-	char *all = malloc(len);
-
-	if (all)
-		snprintf(all, len, "%s/%s", strcmp(a, "/") ? a : "", b);
-	return all;
-}
-
-/* An absolute path for something that may not exist yet; its parent must. */
-static char *absolute(const char *path)
-{
-	char cwd[PATH_MAX];
-
-	if (*path == '/')
-		return strdup(path);
-	return getcwd(cwd, sizeof(cwd)) ? join(cwd, path) : NULL;
-}
-
-/* Without dots and links, as /proc/self/mountinfo has it, though the last name may be a stale
- * mount. */
-static char *canonical(const char *path)
-{
-	char *all = absolute(path), *slash, *dir, *ret = NULL;
-	size_t len = all ? strlen(all) : 0;
-
-	/* "/." is the same, but realpath() would ask the mount. */
-	while (len > 1 && (all[len - 1] == '/' || (all[len - 1] == '.' && all[len - 2] == '/')))
-		all[--len] = 0;
-	slash = all ? strrchr(all, '/') : NULL;
-	if (!slash || !strcmp(slash, "/..") || !slash[1]) {
-		ret = all ? realpath(all, NULL) : NULL;
-		free(all);
-		return ret;
-	}
-	*slash = 0;
-	dir = realpath(*all ? all : "/", NULL);
-	if (dir)
-		ret = join(dir, slash + 1);
-	free(dir);
-	free(all);
-	return ret;
-}
-
-/* Whether the mount would lie over the data directory. */
-static bool hides(const char *mount, const char *data)
-{
-	char *path = canonical(data);
-	size_t len = strlen(mount);
-	bool r = path && !strncmp(path, mount, len) && (!path[len] || path[len] == '/');
-
-	free(path);
-	return r;
 }
 
 /* The machine's memory, or the limit of the container if that is lower. */
@@ -226,7 +172,7 @@ static int make_data(const char *data)
 
 	if (mkdir(data, 0750) && errno != EEXIST)
 		return -errno;
-	above = join(data, "..");
+	above = paths_join(data, "..");
 	if (!above)
 		return -ENOMEM;
 	fd = open(above, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -370,8 +316,8 @@ static int check_paths(struct server *s, const struct broker_options *o)
 	struct session_why why = { 0 };
 	int r;
 
-	s->mount = o->mount ? canonical(o->mount) : NULL;
-	s->data = absolute(o->data);
+	s->mount = o->mount ? paths_canonical(o->mount) : NULL;
+	s->data = paths_absolute(o->data);
 	if ((o->mount && !s->mount) || !s->data) {
 		LOG_AT(LOG_ERROR, s->data ? o->mount : o->data, -ENOENT,
 		       "the parent directory does not exist; create it first");
@@ -384,7 +330,7 @@ static int check_paths(struct server *s, const struct broker_options *o)
 		LOG_AT(LOG_ERROR, "mount", r, "%s", why.text);
 		return r;
 	}
-	if (hides(s->mount, s->data)) {
+	if (paths_hides(s->mount, s->data)) {
 		LOG_AT(LOG_ERROR, s->data, -EINVAL, "the mount %s would hide the data directory",
 		       s->mount);
 		return -EINVAL;
@@ -397,7 +343,7 @@ static int open_socket(struct server *s, const struct broker_options *o)
 {
 	int r;
 
-	s->socket = o->socket ? absolute(o->socket) : join(s->data, SOCKET_NAME);
+	s->socket = o->socket ? paths_absolute(o->socket) : paths_join(s->data, SOCKET_NAME);
 	if (!s->socket)
 		return -ENOMEM;
 	r = o->has_listener ? o->listener : listener_bind(s->socket, o->socket ? 0666 : 0660);
@@ -548,11 +494,15 @@ static int sleep_until(struct server *s, int64_t deadline, bool *ret_stop)
 	s->may_have_input = pfd[3].revents;
 	if (pfd[1].revents)
 		io_disk_ack(s->disk);
-	if (pfd[2].revents && read(s->signal_fd, &info, sizeof(info)) == sizeof(info)) {
-		LOG_AT(LOG_INFO, "broker", 0, "stopping: signal %u from process %u", info.ssi_signo,
-		       info.ssi_pid);
-		*ret_stop = true;
+	if (!pfd[2].revents || read(s->signal_fd, &info, sizeof(info)) != sizeof(info))
+		return 0;
+	if (info.ssi_signo == SIGNAL_FLUSH) {
+		s->owes_flush |= (pid_t)info.ssi_pid == getppid();
+		return 0;
 	}
+	LOG_AT(LOG_INFO, "broker", 0, "stopping: signal %u from process %u", info.ssi_signo,
+	       info.ssi_pid);
+	*ret_stop = true;
 	return 0;
 }
 
@@ -599,6 +549,22 @@ static bool leaves(struct server *s)
 	       mono_ms(s) >= s->leave_ms;
 }
 
+/* In a cluster, the broker keeps serving while it completes the backup, because it still leads. */
+static bool may_stop(struct server *s, bool is_asked)
+{
+	if (!is_asked && !s->owes_flush)
+		return false;
+	if (s->cluster) {
+		tiering_flush(s->broker.host.tiering);
+		if (!tiering_is_flushed(s->broker.host.tiering))
+			return false;
+	}
+	if (s->owes_flush && kill(getppid(), SIGNAL_FLUSH))
+		LOG_AT(LOG_WARN, "broker", -errno, "cannot signal the supervisor");
+	s->owes_flush = false;
+	return is_asked;
+}
+
 static int serve(struct server *s)
 {
 	unsigned spins = 0, vain = 0, cnt;
@@ -615,7 +581,7 @@ static int serve(struct server *s)
 				   .ctx = s };
 	broker_clock(&s->broker);
 	round_tick(&s->round);
-	while (!stop && !leaves(s) && !s->broker.host.is_removed) {
+	while (!may_stop(s, stop) && !leaves(s) && !s->broker.host.is_removed) {
 		r = round_turn(&s->round, &cnt);
 		if (r)
 			break;
@@ -629,7 +595,7 @@ static int serve(struct server *s)
 		if (spins < (io_disk_ring_is_busy(s->disk) ? SPIN_DISK_MAX : spin_max(s, vain)) &&
 		    mono_ms(s) - s->looked_ms < SIGNAL_MS)
 			continue;
-		if (!cnt && fs_idle(&s->fs))
+		if ((!cnt && fs_idle(&s->fs)) || may_stop(s, stop))
 			continue;
 		if (!cnt)
 			round_tick(&s->round);
@@ -663,7 +629,8 @@ static int stop(struct server *s)
 	if (s->session)
 		session_detach(s->session);
 	drain_socket(s);
-	tiering_stop(s->broker.host.tiering);
+	if (s->cluster)
+		tiering_stop(s->broker.host.tiering);
 	while (!r && host_mono_us() / 1000 < until) {
 		r = round_turn(&s->round, &cnt);
 		fs_shutdown(&s->fs);
@@ -682,12 +649,32 @@ static int stop(struct server *s)
 	return r;
 }
 
+/* A single broker completes the backup last, so that it includes every record. */
+static int complete_backup(struct server *s)
+{
+	struct host *host = &s->broker.host;
+	struct pollfd pfd[] = { { io_disk_event_fd(s->disk), POLLIN, 0 },
+				{ bucket_fd(host->bucket), POLLIN, 0 } };
+	unsigned cnt;
+	int r = 0;
+
+	tiering_flush(host->tiering);
+	while (!r && !tiering_is_flushed(host->tiering)) {
+		r = round_turn(&s->round, &cnt);
+		if (!cnt && !round_has_more(&s->round) &&
+		    poll(pfd, ARRAY_CNT(pfd), s->round.deadline_ms > mono_ms(s)) > 0)
+			io_disk_ack(s->disk);
+	}
+	tiering_stop(host->tiering);
+	return r;
+}
+
 static int finish(struct server *s, int r)
 {
 	int r2 = 0;
 
 	if (s->is_serving && r != -EIO)
-		r = stop(s) ? -EIO : r;
+		r = stop(s) || (!s->cluster && complete_backup(s)) ? -EIO : r;
 	else if (s->session)
 		session_detach(s->session);
 	if (s->listener && unlink(s->socket) && errno != ENOENT)

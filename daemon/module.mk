@@ -61,7 +61,8 @@ daemon/transactions_USES := record groups replication fusefs daemon/host daemon/
 FOLDERS += daemon/tier
 daemon/tier_SRC := tiering.c tiering_collect.c tiering_job.c tiering_local.c tiering_plan.c \
 	tiering_offsets.c tiering_reader.c tiering_report.c tiering_snapshot.c tiering_trim.c \
-	tiering_upload.c
+	tiering_upload.c tiering_check.c tiering_floor.c tiering_flush.c tiering_marker.c \
+	tiering_notice.c tiering_repair.c tiering_salvage.c
 daemon/tier_USES := store tier metadata groups replication daemon/host daemon/producers \
 	daemon/transactions
 
@@ -128,7 +129,8 @@ daemon/commands_USES := record io/beside.h net daemon/config gateway/client
 
 # The process: main, the event loop and the supervisor.
 FOLDERS += daemon
-daemon_SRC := covered.c gateway_process.c listener.c loop.c mount.c notify.c round.c supervisor.c
+daemon_SRC := covered.c gateway_process.c listener.c loop.c mount.c notify.c paths.c round.c \
+	supervisor.c
 daemon_USES := protocol io bucket/client net fusefs daemon gateway/client replication/part_cursor.h
 daemon_TESTS := test_cluster.c test_config.c test_covered.c test_environment.c \
 	test_metalog.c test_mount_scope.c test_mounts.c test_options.c test_originals.c \

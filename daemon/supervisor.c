@@ -57,6 +57,7 @@ struct supervisor {
 	bool is_restarting; /* hand the mount over to the service's next process */
 	bool is_stopping;   /* a signal has requested a shutdown */
 	struct signalfd_siginfo stop_signal;
+	int64_t flush_ms;  /* the end of the wait for SIGNAL_FLUSH; 0: it was not sent */
 	bool is_forwarded; /* that signal has been forwarded to the child */
 	int64_t since_ms;  /* when the mount last lost its broker */
 };
@@ -214,6 +215,15 @@ static int start_child(struct supervisor *s)
 
 /* ---- Signals ---- */
 
+static bool awaits_flush(struct supervisor *s)
+{
+	const struct config *c = &s->options->config;
+
+	if (!s->flush_ms && *c->bucket.url && is_holding(s) && !kill(s->child, SIGNAL_FLUSH))
+		s->flush_ms = now_ms() + c->remote_shutdown_ms;
+	return now_ms() < s->flush_ms;
+}
+
 /* Forwards the shutdown signal with its original sender. A broker that is taking over a mount gets
  * the signal only once it is ready, because it could not unmount before that. */
 static void forward_signal(struct supervisor *s)
@@ -223,7 +233,7 @@ static void forward_signal(struct supervisor *s)
 	if (!s->is_stopping || s->is_forwarded || (is_holding(s) && !s->relay->m->is_ready))
 		return;
 	/* The gateways go first, so that they can announce their exit through the broker. */
-	if (!gateway_processes_stop(&s->gateways))
+	if (awaits_flush(s) || !gateway_processes_stop(&s->gateways))
 		return;
 	info.si_pid = (pid_t)s->stop_signal.ssi_pid;
 	info.si_uid = s->stop_signal.ssi_uid;
@@ -237,7 +247,9 @@ static void take_signals(struct supervisor *s)
 	struct signalfd_siginfo info;
 
 	while (read(s->signal_fd, &info, sizeof(info)) == sizeof(info)) {
-		if (info.ssi_signo == SIGCHLD)
+		if (info.ssi_signo == SIGNAL_FLUSH)
+			s->flush_ms = MIN(s->flush_ms, now_ms());
+		if (info.ssi_signo == SIGCHLD || info.ssi_signo == SIGNAL_FLUSH)
 			continue;
 		if (info.ssi_signo == SIGNAL_RESTART && s->relay->device >= 0) {
 			s->is_restarting = true;
@@ -258,6 +270,7 @@ static int block_signals(struct supervisor *s)
 
 	sigemptyset(&set);
 	sigaddset(&set, SIGCHLD);
+	sigaddset(&set, SIGNAL_FLUSH);
 	sigaddset(&set, SIGINT);
 	sigaddset(&set, SIGTERM);
 	if (!sigaction(SIGHUP, NULL, &hup) && hup.sa_handler != SIG_IGN)
@@ -349,6 +362,8 @@ static int wait_for_exit(struct supervisor *s)
 			announce_ready(s);
 			timeout_ms = tend_gateways(s);
 		}
+		if (s->flush_ms && !s->is_forwarded)
+			timeout_ms = POLL_MS;
 		reap_orphans(s);
 		/* Kill the child for a service restart, or if its startup blocks clients too
 		 * long. */

@@ -33,4 +33,8 @@ bool supervisor_has_executed(void);
  * listening socket, either of which may be -1. */
 void supervisor_ready(const struct broker_options *options, int device, int listener);
 
+/* Asks a broker to complete its backup while its gateways still run. It replies with the same
+ * signal. An older release ignores it. */
+#define SIGNAL_FLUSH SIGURG
+
 #endif

@@ -178,6 +178,8 @@ struct metadata_result {
 	uint8_t displaced_id[16];
 	uint32_t partition;	      /* LEAD ELECT TIER: the only one that has changed */
 	enum tier_action tier_action; /* TIER */
+	int32_t tier_notice;	      /* TIER_ABANDON: an enum tier_notice */
+	int64_t tier_offset;
 	/* Partitions of any topic may have changed: their versions say which. Where it is false,
 	 * only those of the topic above may. */
 	bool placements;

@@ -34,8 +34,6 @@ static void end_borrowing(struct metadata *md)
 
 void metadata_own_ancestors(struct metadata *md, uint32_t spared)
 {
-	if (!spared)
-		end_borrowing(md);
 	for (uint32_t i = spared; i < md->tiering.ancestor_cnt; i++)
 		if (md->tiering.ancestors[i].objects == ANCESTOR_BORROWED)
 			md->tiering.ancestors[i].objects = ANCESTOR_OWNED;

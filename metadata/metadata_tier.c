@@ -274,6 +274,8 @@ void metadata_move_tier(struct metadata *md, const struct metadata_cmd *cmd,
 		t->remote[cmd->partition].reserved = c->generation;
 		break;
 	case TIER_ABANDON:
+		ret->tier_notice = c->epoch;
+		ret->tier_offset = (int64_t)c->generation;
 		break;
 	case TIER_SWEEP:
 		md->tiering.generation = MAX(md->tiering.generation, c->generation);

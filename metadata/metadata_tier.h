@@ -35,7 +35,7 @@ struct metadata_remote {
 	struct tier_extent extent;
 	struct tier_oldest oldest; /* zeros without a manifest */
 	uint64_t reserved;	   /* a generation that sweeps must spare; 0: none */
-	int64_t borrowed_end;	   /* earlier records are in objects of a borrowed ancestor */
+	int64_t borrowed_end;	   /* earlier records are in objects of an ancestor */
 	bool was_paused;	   /* uploads were off since all ranges were last replaced */
 };
 
@@ -77,10 +77,19 @@ enum tier_action {
 	TIER_UPLOAD,
 	TIER_TRIM,     /* raises the log start to next.extent.start */
 	TIER_RESERVE,  /* reserves the current generation, or with generation 0 releases it */
-	TIER_ABANDON,  /* changes nothing; tells the controller that an upload has left objects */
+	TIER_ABANDON,  /* changes nothing; carries an enum tier_notice in place of the epoch */
 	TIER_SWEEP,    /* raises the generation to at least this one */
 	TIER_FORGET,   /* a deleted topic has no objects left */
 	TIER_SNAPSHOT, /* raises snapshot_cnt to at least `generation` */
+};
+
+/* Messages to all running brokers. Release a5058bed takes each of them for the first. */
+enum tier_notice {
+	NOTICE_ORPHANS,	   /* an upload has left objects */
+	NOTICE_FLUSH,	   /* a broker is shutting down, and waits for all uploads */
+	NOTICE_CLAIMED,	   /* another cluster has taken over the objects */
+	NOTICE_REPAIR_ALL, /* an operator has asked for a repair */
+	NOTICE_REPAIR, /* of one partition; `generation` is the start of a corrupt range, or -1 */
 };
 
 struct tier_change {

@@ -37,6 +37,7 @@ struct plog_config;
 struct segment;
 struct store;
 struct tier_extent;
+struct tier_fault;
 struct tier_topic;
 struct part_tier;
 
@@ -177,6 +178,8 @@ struct part_events {
 	 * as the leader. */
 	void (*on_role)(void *ctx, struct be_partition *p);
 	void (*trim_tiered)(void *ctx, struct be_partition *p, int64_t offset);
+	/* See tier_cache_options.on_fault. */
+	void (*on_remote_fault)(void *ctx, const struct tier_fault *fault);
 	/* Validates a value against the topic's schema; see part_check_value(). */
 	int (*check)(void *ctx, const struct be_topic *t, const void *value, size_t len,
 		     struct be_why *why);

@@ -24,6 +24,14 @@ static bool is_confirmed(void *ctx, uint64_t confirmation)
 	return all->confirmations.done >= confirmation;
 }
 
+static void on_fault(void *ctx, const struct tier_fault *fault)
+{
+	const struct parts *all = ctx;
+
+	if (all->events.on_remote_fault)
+		all->events.on_remote_fault(all->events.ctx, fault);
+}
+
 static int tier_new(struct be_partition *p)
 {
 	struct parts *all = p->topic->all;
@@ -40,6 +48,7 @@ static int tier_new(struct be_partition *p)
 			.ctx = all,
 			.confirm = confirm,
 			.is_confirmed = is_confirmed,
+			.on_fault = on_fault,
 		});
 		if (!all->cache)
 			return -ENOMEM;

@@ -56,7 +56,7 @@ struct bucket_req {
 	 */
 	int err;
 	char why[400];	     /* on failure: the cause, for the user; never contains a secret */
-	bool has_more;	     /* LIST: there are keys after this page */
+	bool has_more;	     /* LIST: keys follow this page. DELETE: an old version remains. */
 	uint64_t object_len; /* GET: the length of the whole object */
 
 	struct list link; /* the implementation's */
@@ -72,6 +72,7 @@ struct bucket_ops {
 struct bucket {
 	const struct bucket_ops *ops;
 	const char *url; /* for messages; borrowed */
+	bool is_foreign; /* the owner has found no sign of its cluster in the store */
 	/* For metrics: the attempts, the failed ones and the bytes transferred, by operation. */
 	uint64_t requests[BUCKET_OP_CNT], failures[BUCKET_OP_CNT], bytes[BUCKET_OP_CNT];
 };

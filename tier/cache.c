@@ -271,6 +271,7 @@ bool tier_cache_step(struct tier_cache *c, struct list *woken)
 	start_loads(c);
 	c->is_due = false;
 	tier_loads_step(c);
+	c->failed = NULL;
 	forget(c, ITEM_FAILED, FAILED_MS);
 	if (!c->bytes)
 		free_batch(c);
@@ -381,6 +382,7 @@ static int use(struct tier_cache *c, struct tier_item *it, enum tier_need need)
 		return -ENOMEM;
 	if (it->state == ITEM_FAILED) {
 		c->fault = it->fault;
+		c->failed = it;
 		return it->err;
 	}
 	if (it->state >= ITEM_READY) {

@@ -40,6 +40,13 @@
 
 struct tier_cache;
 
+struct tier_fault {
+	const struct tier_owner *owner;
+	const struct tier_name *name;
+	int err; /* -ENOENT, -EIO or -EHOSTUNREACH */
+	const char *text;
+};
+
 struct tier_cache_options {
 	struct bucket *bucket; /* borrowed; NULL if none is configured */
 	struct disk *disk;     /* borrowed */
@@ -55,6 +62,8 @@ struct tier_cache_options {
 	void *ctx;
 	uint64_t (*confirm)(void *ctx);
 	bool (*is_confirmed)(void *ctx, uint64_t confirmation);
+	/* A failed load has reached a reader for the first time. May be NULL. */
+	void (*on_fault)(void *ctx, const struct tier_fault *fault);
 };
 
 /* Returns NULL if out of memory. */
@@ -113,6 +122,8 @@ MUST_CHECK int tier_cache_block(struct tier_cache *c, const struct tier_owner *o
 				struct tier_point point, const struct tier_decoded **ret,
 				uint32_t *ret_idx);
 const char *tier_cache_fault(const struct tier_cache *c);
+/* The reader passes that failure on to its caller. */
+void tier_cache_report(struct tier_cache *c, const struct tier_owner *o);
 /* Reads ahead: fetches len bytes of the range, from this block to the end of its chunk. */
 void tier_cache_chunk(struct tier_cache *c, const struct tier_owner *o, const struct tier_place *at,
 		      uint32_t len);

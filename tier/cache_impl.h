@@ -64,6 +64,7 @@ struct tier_item {
 	struct tier_load *load; /* owned */
 	int err;
 	char *fault; /* owned */
+	bool is_reported;
 	struct tier_manifest manifest;
 	struct tier_decoded decoded;
 	struct buf chunk;
@@ -97,6 +98,7 @@ struct tier_cache {
 	struct tier_item *missing;
 	bool misses_spill; /* the last miss was one of the page cache */
 	const char *fault;
+	struct tier_item *failed; /* the item of that message; valid until the next step */
 	uint64_t serial, work;
 	/* The sequential readers that were seen in this second and in the previous one. */
 	unsigned reader_cnt[2];

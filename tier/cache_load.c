@@ -85,6 +85,17 @@ static void fail(struct tier_cache *c, struct tier_item *it, int err, const char
 	fail_with(c, it, err, strdup(text));
 }
 
+void tier_cache_report(struct tier_cache *c, const struct tier_owner *o)
+{
+	struct tier_item *it = c->failed;
+
+	if (!it || it->is_reported || !c->o.on_fault || c->has_given_up)
+		return;
+	it->is_reported = true;
+	c->o.on_fault(c->o.ctx, &(struct tier_fault){ o, &it->place.ref.name, it->err,
+						      it->fault ? it->fault : "out of memory" });
+}
+
 static void fail_decoding(struct tier_cache *c, struct tier_item *it, int err)
 {
 	if (err == -ENOMEM)
@@ -125,6 +136,10 @@ static void on_get_failed(struct tier_cache *c, struct tier_item *it)
 	struct tier_load *l = it->load;
 	int err = l->get.err;
 
+	if (err == -ENOENT && c->o.bucket->is_foreign) {
+		fail(c, it, -EHOSTUNREACH, "it is not this cluster's; check remote.storage.url");
+		return;
+	}
 	if (err == -ENOENT && c->o.confirm)
 		l->confirmation = c->o.confirm(c->o.ctx);
 	if (l->confirmation) {
@@ -132,7 +147,8 @@ static void on_get_failed(struct tier_cache *c, struct tier_item *it)
 	} else if (err == -ENOENT) {
 		fail(c, it, err, "missing object");
 	} else if (err == -ENOMEM || err == -EIO) {
-		fail(c, it, err, l->get.why);
+		/* The store has refused one request, which says nothing about the object. */
+		fail(c, it, err == -EIO ? -EHOSTUNREACH : err, l->get.why);
 	} else {
 		/* Readers would take -ENXIO for a hole, and -EACCES for their own permissions. */
 		fail_queue(c, l->get.why);

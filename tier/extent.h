@@ -60,6 +60,15 @@ static inline bool tier_extent_has_manifest(const struct tier_extent *e)
 	return e->manifest.name.kind != TIER_NONE;
 }
 
+/* Whether a change may have replaced ranges, as opposed to adding or dropping some. */
+static inline bool tier_extent_may_replace(const struct tier_extent *old,
+					   const struct tier_extent *e)
+{
+	return e->rewrite_cnt != old->rewrite_cnt || e->end < old->end ||
+	       (e->start == old->start && e->end == old->end &&
+		e->manifest.hash != old->manifest.hash);
+}
+
 bool tier_name_equals(const struct tier_name *a, const struct tier_name *b);
 /* These append TIER_REF_LEN and TIER_EXTENT_LEN bytes. */
 void tier_ref_encode(const struct tier_ref *ref, struct buf *out);

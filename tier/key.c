@@ -90,6 +90,15 @@ static void take_id(const char **at, uint8_t ret[ID_LEN])
 	}
 }
 
+bool tier_id_parse(const char *text, uint8_t ret[16])
+{
+	if (strspn(text, digits) != TIER_ID_TEXT_LEN || text[TIER_ID_TEXT_LEN])
+		return false;
+	memset(ret, 0, ID_LEN);
+	take_id(&text, ret);
+	return true;
+}
+
 static uint64_t take_number(const char **at, const char *before, int base)
 {
 	uint64_t value;

@@ -26,6 +26,8 @@ uint64_t tier_seed(const struct tier_owner *o);
 #define TIER_ID_TEXT_LEN 32U
 /* An incarnation or a topic id as it appears in keys. */
 void tier_id_format(const uint8_t id[16], char ret[TIER_ID_TEXT_LEN + 1]);
+/* Accepts exactly that text. */
+bool tier_id_parse(const char *text, uint8_t ret[16]);
 void tier_key_format(const struct tier_owner *o, const struct tier_name *name,
 		     char ret[BUCKET_KEY_MAX + 1]);
 /* The common prefix of the keys that an incarnation has written for all topics, for one topic (the

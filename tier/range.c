@@ -11,6 +11,8 @@
 #define METADATA_MAGIC 0x184d2a51U
 #define SEQUENCES_MAGIC 0x184d2a52U
 #define SKIPPABLE_HEAD_LEN 8U
+/* Bounds the memory for a frame whose stated size no manifest confirms. */
+#define SALVAGE_MAX (256 * MIB)
 
 /* Positions in the header of an export (store/copy.h). */
 enum { AT_HEAD_HASH = 4, AT_FROM = 8, AT_NEXT = 16, AT_NEXT_POS = 24, AT_CLEANED = 32 };
@@ -418,6 +420,56 @@ static int index_batches(const struct tier_span *want, uint32_t cnt, struct tier
 	return span.record_cnt == want->record_cnt ? 0 : -EBADMSG;
 }
 
+/* Returns the number of batches, or -EBADMSG. */
+static int restore_export(struct buf *export, size_t metadata_end)
+{
+	uint8_t *m = export->data;
+
+	if (metadata_end < COPY_HEAD_LEN || le32_load(m) != metadata_end - COPY_HEAD_LEN)
+		return -EBADMSG;
+	return restore_metadata(m + COPY_HEAD_LEN, m + metadata_end, export->len - metadata_end);
+}
+
+/* Finds the lengths of the block at the start of the data. */
+static bool measure_block(const uint8_t *data, size_t len, struct tier_frame *ret)
+{
+	size_t pos = SKIPPABLE_HEAD_LEN;
+
+	if (len < pos || le32_load(data) != METADATA_MAGIC)
+		return false;
+	for (unsigned i = 0; i < 2; i++) {
+		size_t stored = ZSTD_findFrameCompressedSize(data + pos, len - pos);
+		uint64_t decoded = ZSTD_getFrameContentSize(data + pos, len - pos);
+
+		if (ZSTD_isError(stored) || decoded > SALVAGE_MAX)
+			return false;
+		pos += stored;
+		ret->decoded_len += (uint32_t)decoded;
+	}
+	ret->len = (uint32_t)pos;
+	return true;
+}
+
+int tier_block_salvage(const struct buf *object, size_t *pos, struct buf *export)
+{
+	const uint8_t *data = object->data + *pos;
+	struct tier_frame f = { 0 };
+	size_t first = 0;
+	int r;
+
+	PRE(*pos < object->len);
+	if (!measure_block(data, object->len - *pos, &f)) {
+		*pos = object->len;
+		return -EBADMSG;
+	}
+	*pos += f.len;
+	buf_fini(export);
+	r = decompress(&f, METADATA_MAGIC, data, f.len, export, &first);
+	if (!r)
+		r = restore_export(export, first);
+	return MIN(r, 0);
+}
+
 int tier_block_decode(uint64_t seed, const struct tier_block *block, const void *data, size_t len,
 		      struct tier_decoded *ret)
 {
@@ -428,10 +480,7 @@ int tier_block_decode(uint64_t seed, const struct tier_block *block, const void 
 
 	if (r)
 		return r;
-	if (first < COPY_HEAD_LEN || le32_load(m) != first - COPY_HEAD_LEN)
-		r = -EBADMSG;
-	else
-		r = restore_metadata(m + COPY_HEAD_LEN, m + first, d.export.len - first);
+	r = restore_export(&d.export, first);
 	if (r >= 0 &&
 	    hash_block(seed, m, first, m + first, d.export.len - first) != block->frame.hash)
 		r = -EBADMSG;

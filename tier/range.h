@@ -56,6 +56,14 @@ struct tier_entry {
 	struct tier_block *blocks; /* owned */
 };
 
+/* A *placeholder* stands for lost records. No object has its name, so reading them fails. */
+#define TIER_PLACEHOLDER_LEN 1U
+
+static inline bool tier_is_placeholder(const struct tier_entry *e)
+{
+	return !e->level && e->ref.len == TIER_PLACEHOLDER_LEN;
+}
+
 /* Extends a span by the one that follows it. */
 void tier_span_add(struct tier_span *s, const struct tier_span *next);
 /* Writes the header of an export that covers the span. */
@@ -114,6 +122,12 @@ struct tier_decoded {
  * -ENOMEM. */
 MUST_CHECK int tier_block_decode(uint64_t seed, const struct tier_block *block, const void *data,
 				 size_t len, struct tier_decoded *ret);
+/*
+ * Decodes the block at *pos of a range without a manifest, and replaces the content of `export`.
+ * Only zstd's checksums verify it. *pos moves past the block, or to the end if its length is
+ * unknown. Fails with -EBADMSG or -ENOMEM.
+ */
+MUST_CHECK int tier_block_salvage(const struct buf *object, size_t *pos, struct buf *export);
 /* Accepts a zeroed struct. */
 void tier_decoded_fini(struct tier_decoded *d);
 /* Decodes and verifies the bytes at range->sequences, and appends the input of sequences_decode()

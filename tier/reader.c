@@ -69,7 +69,7 @@ void tier_reader_fini(struct tier_reader *r)
 
 void tier_reader_set(struct tier_reader *r, const struct tier_extent *e)
 {
-	if (e->rewrite_cnt != r->extent.rewrite_cnt || e->end < r->extent.end)
+	if (tier_extent_may_replace(&r->extent, e))
 		start_over(r);
 	r->extent = *e;
 }
@@ -80,6 +80,7 @@ static int report(struct tier_reader *r, int err)
 		return err == -EBADMSG ? -EIO : err;
 	free(r->fault);
 	r->fault = strdup(tier_cache_fault(r->cache));
+	tier_cache_report(r->cache, &r->owner);
 	return err == -ENOENT ? -EIO : err;
 }
 
@@ -209,10 +210,10 @@ static int descend(struct tier_reader *r, const struct query *q, enum tier_need 
 	return 0;
 }
 
-/* If an object of an earlier manifest was deleted, the step must start again at the current one. */
+/* If an object of an earlier manifest is unusable, the step must start again at the current one. */
 static bool restarts(const struct tier_reader *r, int err, struct tier_memo *m)
 {
-	if (err != -ENOENT || m->root_hash == r->extent.manifest.hash)
+	if ((err != -ENOENT && err != -EIO) || m->root_hash == r->extent.manifest.hash)
 		return false;
 	*m = (struct tier_memo){ 0 };
 	return true;
@@ -718,7 +719,7 @@ static int find_batch(struct tier_reader *r, struct query q, size_t len, enum ti
 				       ret_idx);
 		if (!err && *ret_idx < (*ret)->batch_cnt)
 			return 0;
-		if (err && err != -ENOENT)
+		if (err && err != -ENOENT && err != -EIO)
 			return report(r, err);
 		err = 0;
 	}

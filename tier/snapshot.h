@@ -32,6 +32,11 @@ MUST_CHECK int tier_snapshot_parse(const char *key, struct tier_snapshot_name *r
 void tier_snapshot_collect(const struct buf *keys, struct buf *names,
 			   char after[BUCKET_KEY_MAX + 1]);
 
+/* A record with this partition is a resumable producer's (daemon/producers/producer.h). Its key is
+ * a hash. Its value has the u16 length of the real key, that key, the u32 length of the headers,
+ * the headers, and the real value. */
+#define TIER_PRODUCER_RECORD UINT32_MAX
+
 /* The newest record of one key in __consumer_offsets. It borrows its bytes. */
 struct tier_group_record {
 	uint32_t partition;

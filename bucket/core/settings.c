@@ -72,6 +72,18 @@ static const char *check_boolean(const char *value)
 	return !strcmp(value, "true") || !strcmp(value, "false") ? NULL : "must be true or false";
 }
 
+static const char *check_sse(const char *value)
+{
+	if (!strcmp(value, "AES256") || !strcmp(value, "aws:kms") || !strcmp(value, "aws:kms:dsse"))
+		return NULL;
+	return "must be AES256, aws:kms or aws:kms:dsse";
+}
+
+static const char *check_sse_key(const char *value)
+{
+	return value[strspn(value, NAME_CHARS ":/")] ? "must be a key's ID, alias or ARN" : NULL;
+}
+
 #define FIELD(f) offsetof(struct bucket_settings, f)
 
 const struct bucket_setting bucket_setting_table[BUCKET_SETTING_CNT] = {
@@ -88,6 +100,11 @@ const struct bucket_setting bucket_setting_table[BUCKET_SETTING_CNT] = {
 	{ "remote.storage.ca.file", "a path",
 	  "CA certificates of the S3 server; if unset, AWS_CA_BUNDLE or the system's",
 	  FIELD(ca_file), NULL },
+	{ "remote.storage.sse", "AES256, aws:kms, aws:kms:dsse",
+	  "server-side encryption of new objects; if unset, the bucket's default", FIELD(sse),
+	  check_sse },
+	{ "remote.storage.sse.kms.key.id", "a key ID or ARN",
+	  "KMS key for that encryption; implies aws:kms", FIELD(sse_key), check_sse_key },
 };
 
 const struct bucket_setting *bucket_setting_find(const char *name, size_t len)

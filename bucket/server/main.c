@@ -116,11 +116,13 @@ static int parse_arguments(int argc, char **argv, struct bucket_settings *ret,
 {
 	int r = 0;
 
-	if (argc != 3 + BUCKET_SETTING_CNT || strcmp(argv[1], BUCKET_PROTOCOL) != 0 || !*argv[3])
+	/* A broker that has not been reloaded since an upgrade passes fewer settings. */
+	if (argc < 4 || argc > 3 + BUCKET_SETTING_CNT || strcmp(argv[1], BUCKET_PROTOCOL) != 0 ||
+	    !*argv[3])
 		return sentence_refuse(ret_sentence,
 				       "only topicfs of the same version can run this program");
 	ret->timeout_ms = strtoll(argv[2], NULL, 10);
-	for (unsigned i = 0; i < BUCKET_SETTING_CNT && !r; i++)
+	for (int i = 0; i < argc - 3 && !r; i++)
 		r = bucket_setting_set(&bucket_setting_table[i], ret, argv[3 + i],
 				       strlen(argv[3 + i]), ret_sentence);
 	return r;

@@ -54,6 +54,11 @@ void s3_init(struct s3 *s, const struct bucket_settings *settings)
 		    "ca_bundle");
 	if (!*s->settings.region)
 		snprintf(s->settings.region, sizeof(s->settings.region), "us-east-1");
+	if (*s->settings.sse_key && !*s->settings.sse)
+		snprintf(s->settings.sse, sizeof(s->settings.sse), "aws:kms");
+	if (*s->settings.sse_key && !strcmp(s->settings.sse, "AES256"))
+		sentence_refuse(s->problem,
+				"remote.storage.sse.kms.key.id cannot be used with AES256");
 	s3_address_init(&s->address, &s->settings);
 	if (http_init())
 		sentence_refuse(s->problem, "cannot initialize libcurl");
@@ -240,6 +245,8 @@ static int on_response(struct s3_call *c)
 	case BUCKET_DELETE:
 		r = status == 204 || (status == 200 && !c->exchange.response.len) ? 0
 										  : s3_explain(c);
+		c->job->response.has_more =
+			!strcmp(http_header(c->session, "x-amz-delete-marker"), "true");
 		return r == -ENOENT ? 0 : r;
 	case BUCKET_OP_CNT:
 	default:
@@ -303,7 +310,9 @@ int s3_perform(struct s3 *s, struct http_session *session, struct job *j)
 		.job = j,
 		.request = { .method = methods[request->op],
 			     .host = strstr(s->address.origin, "://") + 3,
-			     .region = s->settings.region },
+			     .region = s->settings.region,
+			     .sse = body ? s->settings.sse : NULL,
+			     .sse_key = body ? s->settings.sse_key : NULL },
 		.exchange = { .method = methods[request->op],
 			      .origin = s->address.origin,
 			      .ca_file = s->settings.ca_file,

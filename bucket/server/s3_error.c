@@ -95,8 +95,11 @@ int s3_explain(struct s3_call *c)
 		r = -ENOSPC;
 	else if ((x->status >= 500 && x->status != 501) || x->status == 408 || x->status == 429 ||
 		 IS_CODE(&e, "RequestTimeout", "OperationAborted", "IncompleteBody", "BadDigest",
-			 "XAmzContentSHA256Mismatch"))
+			 "XAmzContentSHA256Mismatch", "ThrottlingException",
+			 "KMS.ThrottlingException"))
 		r = -EAGAIN;
+	else if (!strncasecmp(e.code, "KMS", 3))
+		r = -EACCES; /* the encryption key is disabled or missing */
 	else if (IS_CODE(&e, "InvalidObjectState"))
 		r = -EIO; /* a lifecycle rule has archived the object */
 	else if (!*e.code)

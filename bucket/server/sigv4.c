@@ -61,12 +61,15 @@ static void describe(const struct sigv4_request *r, const char *token, const cha
 					  { "host", r->host },
 					  { "x-amz-content-sha256", r->sha256 },
 					  { "x-amz-date", stamp },
-					  { "x-amz-security-token", token } };
+					  { "x-amz-security-token", token },
+					  { "x-amz-server-side-encryption", r->sse },
+					  { "x-amz-server-side-encryption-aws-kms-key-id",
+					    r->sse_key } };
 	size_t len = 0;
 
 	buf_printf(canonical, "%s\n%s\n%s\n", r->method, r->path, r->query);
 	for (size_t i = 0; i < ARRAY_CNT(fields); i++) {
-		if (!*fields[i][1])
+		if (!fields[i][1] || !*fields[i][1])
 			continue;
 		buf_printf(canonical, "%s:%s\n", fields[i][0], fields[i][1]);
 		buf_printf(headers, "%s: %s%c", fields[i][0], fields[i][1], 0);
@@ -79,7 +82,7 @@ static void describe(const struct sigv4_request *r, const char *token, const cha
 int sigv4_sign(const struct sigv4_request *r, const struct access_keys *keys, time_t now,
 	       struct buf *headers)
 {
-	char stamp[20], day[9], names[100], scope[100], text[256], hex[2 * SHA256_LEN + 1];
+	char stamp[20], day[9], names[200], scope[100], text[256], hex[2 * SHA256_LEN + 1];
 	const char *const steps[] = { day, r->region, "s3", "aws4_request", text };
 	struct buf canonical = { 0 };
 	struct tm tm;

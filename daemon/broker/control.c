@@ -5,6 +5,7 @@
  */
 #include "daemon/broker/control.h"
 #include "daemon/cluster/cluster.h"
+#include "daemon/tier/tiering.h"
 #include "daemon/transactions/transactions.h"
 #include "fusefs/restart/relay.h"
 #include "net/net.h"
@@ -37,7 +38,7 @@ struct control {
 	unsigned job_cnt; /* number of add, drain, rebalance, remove and spread lines */
 	struct kafka_place kafka;
 	bool has_kafka;
-	bool starts_audit;
+	bool starts_audit, repairs_store;
 	bool raises_features;
 	char skipped[TOPIC_NAME_MAX + 1]; /* the transactional ID of skip-corrupt */
 };
@@ -193,6 +194,12 @@ static int audit(struct control *c, char **args)
 	if (strcmp(args[0], "start") != 0)
 		return REJECT(c, -EINVAL, "usage: audit start");
 	c->starts_audit = true;
+	return check_cluster(c, ACL_ALTER);
+}
+
+static int repair_store(struct control *c, char **args)
+{
+	c->repairs_store = true;
 	return check_cluster(c, ACL_ALTER);
 }
 
@@ -421,6 +428,7 @@ static const struct control_command {
 	{ "reload", 0, "reload", reload },
 	{ "reload-result", 0, "reload-result", reload_result },
 	{ "remove", 1, "remove ID", remove_broker },
+	{ "repair-store", 0, "repair-store", repair_store },
 	{ "skip-corrupt", 1, "skip-corrupt ID", skip_corrupt },
 	{ "spread", 0, "spread", spread },
 	{ "unique", 0, "unique", reject_unique },
@@ -430,7 +438,7 @@ static const struct control_command {
 
 static int reject_unknown(struct control *c, const char *name)
 {
-	char known[352] = "";
+	char known[360] = "";
 	size_t len = 0;
 
 	for (unsigned i = 0; i < ARRAY_CNT(commands); i++)
@@ -532,6 +540,15 @@ static int skip_batches(struct control *c)
 	return transactions_skip_corrupt(&c->b->host, c->skipped, c->caller->uid, true, c->why);
 }
 
+static int start_repair(struct control *c, struct completion *token)
+{
+	if (c->elect_cnt || c->job.kind || c->trim_cnt || c->starts_audit || *c->skipped ||
+	    c->raises_features)
+		return REJECT(c, -EINVAL, "repair-store must be the only command in its write");
+	LOG_AT(LOG_INFO, "tiered storage", 0, "user %u asks for a repair", c->caller->uid);
+	return tiering_repair(c->b->host.tiering, token, c->why);
+}
+
 int control_write(void *ctx, const struct be_caller *caller, const char *text, size_t len,
 		  struct completion *token, struct be_why *why)
 {
@@ -549,6 +566,8 @@ int control_write(void *ctx, const struct be_caller *caller, const char *text, s
 		return control_create(ctx, caller, text, len, token, why);
 	buf_init(&c.job.assigns);
 	err = do_lines(&c, text, len);
+	if (!err && c.repairs_store)
+		err = start_repair(&c, token);
 	if (!err && c.raises_features)
 		err = raise_features(&c, token);
 	if (!err && *c.skipped)

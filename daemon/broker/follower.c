@@ -1,9 +1,10 @@
 #include "daemon/broker/follower.h"
 
 #include "base/clock.h"
+#include "base/metrics.h"
 #include "base/rfc3339.h"
 #include "metadata/metadata_view.h"
-#include "tier/key.h"
+#include "tier/signs.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -102,8 +103,9 @@ static int64_t age_ms(const struct follower *f)
 static void report(struct follower *f, int err)
 {
 	char time[RFC3339_LEN + 1], text[2 * BUCKET_KEY_MAX];
-	const char *why = f->req.err		    ? f->req.why
-			  : err == -EBADMSG	    ? "the object is corrupt"
+	const char *why = f->req.err	    ? f->req.why
+			  : err == -ESTALE  ? "another cluster has taken over; restart the mount"
+			  : err == -EBADMSG ? "the object is corrupt"
 			  : err == -EPROTONOSUPPORT ? "it was written by a newer version of topicfs"
 						    : strerror(-err);
 
@@ -158,6 +160,10 @@ static void on_listed(struct bucket_req *req)
 		if (strcmp(key, newest) <= 0 || tier_snapshot_parse(key, &name) ||
 		    memcmp(name.incarnation, f->name.incarnation, 16) != 0)
 			continue;
+		if (name.number == TIER_CLAIM_NUMBER) {
+			end_poll(f, -ESTALE);
+			return;
+		}
 		f->newest = name;
 		snprintf(newest, sizeof(newest), "%s", key);
 	}
@@ -203,6 +209,13 @@ void follower_put_status(const struct follower *f, struct buf *out)
 		   : f->is_failing ? "stale"
 				   : "following",
 		   id, time, (long long)age_ms(f));
+}
+
+void follower_metrics(const struct follower *f, struct buf *out)
+{
+	metrics_number(out, "topicfs_remote_mount_stale", "gauge", "",
+		       "1 while a bucket mount cannot follow its cluster's snapshots.",
+		       f && f->is_failing);
 }
 
 int follower_open(struct host *host, struct follower **ret, char *sentence)

@@ -29,5 +29,7 @@ void follower_free(struct follower *f);
 int64_t follower_tick(struct follower *f, int64_t mono_ms);
 /* Appends the fields that a bucket mount adds to cluster/controller. Accepts NULL. */
 void follower_put_status(const struct follower *f, struct buf *out);
+/* Accepts NULL. */
+void follower_metrics(const struct follower *f, struct buf *out);
 
 #endif

@@ -3,6 +3,7 @@
  * Everything is counted where it happens, by plain additions; the text is made when somebody reads.
  */
 #include "daemon/broker/broker.h"
+#include "daemon/broker/follower.h"
 #include "daemon/cluster/cluster.h"
 #include "daemon/coordinator/coordinator.h"
 #include "daemon/producers/producers.h"
@@ -289,6 +290,8 @@ void broker_metrics(struct broker *b, struct buf *out)
 	transactions_metrics(b->host.transactions, out);
 	limiter_put_metrics(&b->host.limiter, out);
 	tiering_metrics(b->host.tiering, out);
+	if (b->host.bucket)
+		follower_metrics(b->follower, out);
 	audit_writer_metrics(&b->audit, out);
 	if (b->host.cluster)
 		cluster_metrics(b->host.cluster, out);

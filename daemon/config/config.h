@@ -58,7 +58,7 @@ struct config {
 	int64_t producer_expiration_ms;
 	int64_t transaction_timeout_ms, transaction_bytes;
 	int64_t transactional_id_expiration_ms;
-	int64_t snapshot_interval_ms, snapshot_retention_ms;
+	int64_t snapshot_interval_ms, snapshot_retention_ms, remote_check_ms, remote_shutdown_ms;
 	struct bucket_settings bucket; /* see config_bucket() */
 	unsigned io_refuse;	       /* of enum config_refuse */
 	/* Bit i: setting i of the table was given by hand. Which of log.retention.ms, .minutes and

@@ -3,6 +3,7 @@
 
 #include "base/fund.h"
 #include "replication/part_tier_log.h"
+#include "tier/cache.h"
 
 #include <stdlib.h>
 
@@ -12,7 +13,6 @@
 #define LOOK_MS 1000
 /* A larger change of the retention clock invalidates the scheduled times. */
 #define JUMP_MS 2000
-#define REPORT_RETRY_MS 1000
 
 /* ---- The heap ---- */
 
@@ -85,6 +85,7 @@ static struct tier_part *part_of(struct tiering *all, struct be_partition *p)
 	tp->part = p;
 	tp->is_overdue = p->log->next_offset > tier_remote(all, p)->extent.end;
 	list_init(&tp->queued);
+	list_put(&all->checks, &tp->check.link);
 	tt->parts[p->number] = tp;
 	return tp;
 }
@@ -148,10 +149,30 @@ static void on_trim(void *host, struct be_partition *p, int64_t offset)
 	tiering_on_trim(((struct host *)host)->tiering, p, offset);
 }
 
+static struct be_partition *find_partition(struct host *host, const uint8_t id[16], uint32_t number)
+{
+	struct be_topic *t = host_topic_by_id(host, id);
+
+	return t && number < t->part_cnt ? t->parts[number] : NULL;
+}
+
+static void on_remote_fault(void *host, const struct tier_fault *f)
+{
+	struct be_partition *p = find_partition(host, f->owner->topic_id, f->owner->partition);
+	struct tiering *all = ((struct host *)host)->tiering;
+	struct tier_part *tp = p ? part_of(all, p) : NULL;
+
+	if (p)
+		report_read_failure(all, p, f);
+	if (tp && f->err != -EHOSTUNREACH)
+		tier_suspect(all, tp, f->name);
+}
+
 void tiering_part_events(struct part_events *events)
 {
 	events->on_role = on_role;
 	events->trim_tiered = on_trim;
+	events->on_remote_fault = on_remote_fault;
 }
 
 /* Passes the extent in the metadata to the partition's readers and to its log. */
@@ -222,6 +243,8 @@ static void free_topic(struct tiering *all, struct be_topic *t)
 			tp->job->tp = NULL;
 		heap_remove(all, tp);
 		list_remove(&tp->queued);
+		list_remove(&tp->check.link);
+		buf_fini(&tp->repair.losses);
 		all->part_cnt--;
 		free(tp);
 	}
@@ -237,6 +260,46 @@ void tiering_on_deleted(struct tiering *all, struct be_topic *t)
 	free_topic(all, t);
 }
 
+/* Saved metadata may be outdated, and recovery must finish before records are removed. */
+static bool is_active(const struct tiering *all)
+{
+	const struct host *host = all->host;
+
+	return host->fs && host->ready && !host->parts->is_rejoining && !all->is_stopped &&
+	       metadata_tiering(metalog_state(host->meta))->generation;
+}
+
+static void repair_all(struct tiering *all)
+{
+	all->marker.due_ms = 0;
+	LIST_FOREACH(pos, &all->checks) {
+		struct tier_part *tp = LIST_ENTRY(pos, struct tier_part, check.link);
+
+		if (!tp->part->log ||
+		    (tp->part->replica && part_leader(tp->part) != all->host->options->node))
+			continue;
+		tp->check.offset = 0;
+		tp->check.pass_ms = tier_now(all) + tier_pass_ms(all);
+		tp->check.is_hurried = tp->repair.must_report = true;
+		tier_want_repair(all, tp, -1, false);
+	}
+}
+
+static void on_notice(struct tiering *all, const struct metadata_result *res)
+{
+	struct be_partition *p = find_partition(all->host, res->topic_id, res->partition);
+	struct tier_part *tp = p ? part_of(all, p) : NULL;
+
+	if (res->tier_notice == NOTICE_FLUSH)
+		flush_on_notice(all);
+	else if (res->tier_notice == NOTICE_CLAIMED)
+		snapshots_on_claimed(all->snapshots);
+	else if (res->tier_notice == NOTICE_REPAIR_ALL)
+		repair_all(all);
+	else if (res->tier_notice == NOTICE_REPAIR && tp)
+		tier_want_repair(all, tp, res->tier_offset, true);
+}
+
 void tiering_on_applied(struct tiering *all, const struct metadata_result *res)
 {
 	struct be_topic *t;
@@ -248,32 +311,18 @@ void tiering_on_applied(struct tiering *all, const struct metadata_result *res)
 	    res->tier_action == TIER_FORGET || res->tier_action == TIER_SNAPSHOT)
 		return;
 	collector_wake(all->collector);
-	if (res->tier_action == TIER_ABANDON)
+	if (res->tier_action == TIER_ABANDON) {
+		/* A broker that starts replays old notices. */
+		if (is_active(all))
+			on_notice(all, res);
 		return;
+	}
 	t = host_topic_by_id(all->host, res->topic_id);
 	publish(all, t->parts[res->partition]);
 	tiering_on_change(all, t->parts[res->partition]);
 }
 
 /* ---- Steps ---- */
-
-static void on_reported(struct completion *token, int err, const struct be_why *why)
-{
-	struct tiering *all = CONTAINER_OF(token, struct tiering, reported);
-
-	all->is_reporting = false;
-	all->has_orphans |= err != 0;
-}
-
-/* Asks the controller for a sweep. */
-static void report_orphans(struct tiering *all)
-{
-	struct metadata_cmd cmd = { .kind = METADATA_TIER, .tier.action = TIER_ABANDON };
-
-	all->report_ms = tier_now(all) + REPORT_RETRY_MS;
-	all->is_reporting = host_propose(all->host, &cmd, &all->reported, NULL) == -EINPROGRESS;
-	all->has_orphans = !all->is_reporting;
-}
 
 static void watch_clock(struct tiering *all)
 {
@@ -289,15 +338,6 @@ static void watch_clock(struct tiering *all)
 		all->heap[i]->due_ms = all->heap[i]->checked_ms = 0;
 }
 
-/* Saved metadata may be outdated, and recovery must finish before records are removed. */
-static bool is_active(const struct tiering *all)
-{
-	const struct host *host = all->host;
-
-	return host->fs && host->ready && !host->parts->is_rejoining && !all->is_stopped &&
-	       metadata_tiering(metalog_state(host->meta))->generation;
-}
-
 static bool can_dequeue(const struct tiering *all, enum tier_lane lane)
 {
 	return !list_is_empty(&all->queues[lane]) && job_has_slot(all, lane);
@@ -308,10 +348,13 @@ void tiering_step(struct tiering *all)
 	unsigned left = LOOKS_MAX;
 
 	jobs_wake(all);
+	flush_step(all);
 	if (!is_active(all))
 		return;
 	watch_clock(all);
+	marker_step(all);
 	snapshots_step(all->snapshots);
+	checks_step(all);
 	for (unsigned lane = 0; lane < LANE_CNT; lane++)
 		for (; left && can_dequeue(all, lane); left--) {
 			struct tier_part *tp =
@@ -327,15 +370,15 @@ void tiering_step(struct tiering *all)
 		heap_remove(all, tp);
 		tier_look(all, tp);
 	}
-	if (all->has_orphans && !all->is_reporting && tier_now(all) >= all->report_ms)
-		report_orphans(all);
+	notices_step(all);
+	reports_step(all);
 	trims_step(all);
 	collector_step(all->collector);
 }
 
 int64_t tiering_deadline(const struct tiering *all)
 {
-	int64_t due_ms = jobs_deadline(all);
+	int64_t due_ms = MIN(jobs_deadline(all), flush_deadline(all));
 
 	if (!is_active(all))
 		return due_ms;
@@ -345,8 +388,10 @@ int64_t tiering_deadline(const struct tiering *all)
 		due_ms = MIN(due_ms, all->retry_ms);
 	if (all->heap_cnt)
 		due_ms = MIN(due_ms, all->heap[1]->due_ms);
-	if (all->has_orphans && !all->is_reporting)
-		due_ms = MIN(due_ms, all->report_ms);
+	if (all->expired_ms)
+		due_ms = MIN(due_ms, all->expired_ms);
+	due_ms = MIN(due_ms, MIN(notices_deadline(all), marker_deadline(all)));
+	due_ms = MIN(due_ms, checks_deadline(all));
 	due_ms = MIN(due_ms, MIN(trims_deadline(all), collector_deadline(all->collector)));
 	return MAX(MIN(due_ms, snapshots_deadline(all->snapshots)), tier_now(all));
 }
@@ -354,6 +399,8 @@ int64_t tiering_deadline(const struct tiering *all)
 void tiering_stop(struct tiering *all)
 {
 	all->is_stopped = true;
+	all->expired_ms = MIN(all->expired_ms, tier_now(all));
+	reports_step(all);
 }
 
 void tiering_suspend(struct tiering *all, bool is_suspended)
@@ -379,7 +426,7 @@ struct tiering *tiering_new(struct host *host)
 	if (!all)
 		return NULL;
 	all->host = host;
-	all->reported.done = on_reported;
+	list_init(&all->checks);
 	list_init(&all->jobs);
 	list_init(&all->trims);
 	for (unsigned lane = 0; lane < LANE_CNT; lane++)
@@ -404,6 +451,8 @@ void tiering_free(struct tiering *all)
 	LIST_FOREACH_SAFE(pos, tmp, &all->jobs)
 		job_drop(LIST_ENTRY(pos, struct tier_job, link));
 	trims_free(all);
+	marker_fini(all);
+	buf_fini(&all->notices);
 	collector_free(all->collector);
 	snapshots_free(all->snapshots);
 	free(all->heap);

@@ -23,6 +23,13 @@ void tiering_free(struct tiering *all);
 void tiering_step(struct tiering *all);
 /* When to call tiering_step() again, in ms on the monotonic clock. */
 int64_t tiering_deadline(const struct tiering *all);
+/* Starts to complete the backup for a shutdown, unless that has been started before. */
+void tiering_flush(struct tiering *all);
+/* Whether that has ended, with or without success. */
+bool tiering_is_flushed(const struct tiering *all);
+/* Adopts this broker's store, and makes all brokers check and repair their objects. Returns
+ * -EINPROGRESS, and completes the token when they have been told. */
+MUST_CHECK int tiering_repair(struct tiering *all, struct completion *token, struct be_why *why);
 /* Starts no more work, because the broker is shutting down. */
 void tiering_stop(struct tiering *all);
 

@@ -5,7 +5,8 @@
  * no upload in flight can be committed any more. That leads to a snapshot, which later becomes the
  * floor (tiering_snapshot.c). A *sweep* follows each rise of the floor:
  *
- *   1. Load the floor's metadata. Its manifests are the *roots*.
+ *   1. Load the floor's metadata. Its manifests are the *roots*. Announce the floor, and stop
+ *      if another cluster has claimed the objects (tier/signs.h).
  *   2. List this incarnation's objects. For each partition, load the names that its root refers to,
  *      and delete the other objects whose generation is older than the floor's.
  *   3. Do the same for each ancestor that was taken over, and delete its snapshots.
@@ -20,6 +21,7 @@
 
 #include "base/assert.h"
 #include "base/clock.h"
+#include "daemon/tier/tiering_floor.h"
 #include "tier/snapshot.h"
 
 #include <stdio.h>
@@ -63,7 +65,8 @@ struct tier_collector {
 
 	/* The current sweep. It deletes only objects below this generation. */
 	uint64_t generation;
-	bool has_failed;
+	struct announcement announcement;
+	bool is_announced, has_failed;
 	/* The incarnations whose objects it deletes: this one, and the ancestors that it owns. */
 	uint8_t owned[METADATA_ANCESTOR_MAX + 1][16];
 	unsigned owned_cnt;
@@ -85,7 +88,8 @@ struct tier_collector {
 	struct tier_manifest manifest;
 	struct tier_pages pages;
 	int64_t walked;
-	struct buf marks; /* struct tier_name; sorted once is_marked is set */
+	int64_t lost_start, lost_end; /* its placeholders are between these offsets */
+	struct buf marks;	      /* struct tier_name; sorted once is_marked is set */
 };
 
 static const struct metadata *metadata_of(const struct tier_collector *c)
@@ -191,6 +195,7 @@ static void forget_partition(struct tier_collector *c)
 	tier_pages_fini(&c->pages);
 	buf_fini(&c->marks);
 	c->is_marked = c->is_skipped = false;
+	c->lost_start = c->lost_end = 0;
 }
 
 static void clear(struct tier_collector *c)
@@ -203,7 +208,8 @@ static void clear(struct tier_collector *c)
 	buf_fini(&c->gone);
 	buf_fini(&c->keys);
 	c->key = (struct tier_key){ 0 };
-	c->is_requesting = c->has_failed = false;
+	buf_fini(&c->announcement.keys);
+	c->is_requesting = c->is_announced = c->has_failed = false;
 	c->owned_cnt = c->listing = 0;
 	c->key_pos = c->gone_idx = 0;
 	c->read_cnt = 0;
@@ -258,15 +264,9 @@ static bool may_sweep(const struct tier_collector *c)
 
 static void report(struct tier_collector *c, int err)
 {
-	struct host *host = c->all->host;
-	char text[BUCKET_KEY_MAX + 200];
-
-	snprintf(text, sizeof(text), "cannot delete unused objects: %s: %s", c->req.key,
-		 log_errno_name(err));
-	if (!c->is_reported) {
-		LOG_AT(LOG_WARN, "tiered storage", 0, "%s", text);
-		host->ops->note(host, err, 0, "topics", text);
-	}
+	if (!c->is_reported)
+		tier_warn(c->all, NULL, err, "cannot delete unused objects: %s: %s", c->req.key,
+			  c->req.err ? c->req.why : "the object is corrupt");
 	c->is_reported = true;
 }
 
@@ -286,6 +286,15 @@ static void skip_floor(struct tier_collector *c, int err)
 	end(c, err != -ENOENT && err != -EBADMSG);
 }
 
+/* A retention lock protects the object. A later sweep tries again. */
+static void skip_object(struct tier_collector *c, int err)
+{
+	report(c, err);
+	c->read_cnt++;
+	c->has_failed = true;
+	visit(c);
+}
+
 static void on_response(struct bucket_req *req)
 {
 	struct tier_collector *c = CONTAINER_OF(req, struct tier_collector, req);
@@ -295,7 +304,9 @@ static void on_response(struct bucket_req *req)
 		end(c, true);
 	else if (req->err && !c->owned_cnt)
 		skip_floor(c, req->err);
-	else if (req->err)
+	else if (req->err && c->is_announced && req->op == BUCKET_DELETE)
+		skip_object(c, req->err);
+	else if (req->err && c->is_announced)
 		skip_partition(c, req->err);
 	else
 		c->on_response(c);
@@ -357,6 +368,10 @@ static int mark(void *collector, const struct tier_entry *e)
 {
 	struct tier_collector *c = collector;
 
+	if (tier_is_placeholder(e)) {
+		c->lost_start = c->lost_end ? c->lost_start : e->span.start;
+		c->lost_end = e->span.end;
+	}
 	buf_put(&c->marks, &e->ref.name, sizeof(e->ref.name));
 	return buf_err(&c->marks);
 }
@@ -437,11 +452,21 @@ static bool may_be_committed(const struct tier_collector *c)
 	       (generation >= c->generation || (c->root && c->root->reserved == generation));
 }
 
+/* A repair may still recover lost records from a range that has been put back. */
+static bool is_needed(const struct tier_collector *c)
+{
+	const struct tier_name *name = &c->key.name;
+
+	return find(&c->marks, name, sizeof(*name), by_name) ||
+	       (name->kind == TIER_RANGE && name->start < c->lost_end && name->end > c->lost_start);
+}
+
 static bool is_ancestors_snapshot(const struct tier_collector *c, const char *text)
 {
 	struct tier_snapshot_name name;
 
 	return c->listing % 2 && !tier_snapshot_parse(text, &name) &&
+	       name.number != TIER_CLAIM_NUMBER &&
 	       !memcmp(name.incarnation, c->owned[(c->listing + 1) / 2], 16);
 }
 
@@ -468,6 +493,7 @@ static void list(struct tier_collector *c)
 /* Continues with the listed keys, until a request is needed. */
 static void visit(struct tier_collector *c)
 {
+	PRE(c->is_announced);
 	while (c->key_pos < c->keys.len) {
 		const char *text = (const char *)c->keys.data + c->key_pos;
 		bool is_own = enter(c, text);
@@ -482,8 +508,7 @@ static void visit(struct tier_collector *c)
 						!memcmp(c->root->topic_id, c->key.topic_id, 16));
 		c->key_pos += strlen(text) + 1;
 		snprintf(c->after, sizeof(c->after), "%s", text);
-		if (is_old ? !find(&c->marks, &c->key.name, sizeof(c->key.name), by_name)
-			   : is_ancestors_snapshot(c, text)) {
+		if (is_old ? !is_needed(c) : is_ancestors_snapshot(c, text)) {
 			snprintf(c->req.key, sizeof(c->req.key), "%s", text);
 			request(c, BUCKET_DELETE, visit);
 			return;
@@ -504,6 +529,24 @@ static void visit(struct tier_collector *c)
 		forget_next(c);
 }
 
+static void announce(struct tier_collector *c)
+{
+	int r = announcement_step(&c->announcement, &c->req);
+
+	c->is_announced = !r;
+	if (r == -EINPROGRESS) {
+		request(c, c->req.op, announce);
+	} else if (!r) {
+		list(c);
+	} else if (r == -EBUSY) {
+		snapshots_on_claimed(c->all->snapshots);
+		end(c, true);
+	} else {
+		report(c, r);
+		end(c, true);
+	}
+}
+
 static void on_floor_loaded(struct tier_collector *c)
 {
 	struct tier_snapshot snapshot;
@@ -514,12 +557,15 @@ static void on_floor_loaded(struct tier_collector *c)
 		r = metadata_decode(snapshot.metadata, snapshot.metadata_len, &floor);
 	if (!r)
 		r = take_roots(c, floor);
+	if (!r)
+		announcement_begin(&c->announcement, c->owned[0],
+				   metadata_tiering(floor)->snapshot_cnt, &c->req);
 	metadata_free(floor);
 	buf_fini(&c->req.data);
 	if (r)
 		skip_floor(c, r);
 	else
-		list(c);
+		request(c, c->req.op, announce);
 }
 
 static void on_applied(struct completion *token, int err, const struct be_why *why)

@@ -18,6 +18,7 @@
 #include "tier/manifest.h"
 
 struct tier_collector;
+struct tier_fault;
 struct tier_job;
 struct tier_snapshot_name;
 struct tier_snapshots;
@@ -28,6 +29,15 @@ struct tier_topic {
 	int64_t retention_ms, retention_bytes, local_ms, local_bytes, interval_ms;
 	struct tier_part **parts; /* owned; an entry is NULL until the log is opened */
 	uint32_t cnt;
+	/* What retention has deleted since the last log line, by age and by size. */
+	struct {
+		uint64_t records, bytes;
+	} expired[2];
+};
+
+/* Offsets that cannot be read from the store, and the start of their range. */
+struct tier_loss {
+	int64_t start, end, range;
 };
 
 /* Jobs that use the store have their own slots, so that an outage does not block the others. */
@@ -54,6 +64,26 @@ struct tier_part {
 	bool is_reported;   /* the current failure is in `errors` */
 	bool must_prune;    /* retention removes the oldest range */
 	bool must_reserve;  /* a sweep has overtaken the last upload */
+	int64_t expire_to;  /* the part of trim_to that retention asks for */
+	bool expires_by_size;
+	int64_t flush_to;   /* the records before this offset are uploaded without delay */
+	int64_t awaited_to; /* this broker's shutdown waits for the upload up to here */
+	struct {
+		struct list link; /* all->checks */
+		int64_t offset;	  /* where the pass continues */
+		int64_t pass_ms;  /* when the next pass may start; 0: none has started */
+		bool is_due;	  /* one range is checked next */
+		bool is_hurried;  /* an operator waits for the rest of the pass */
+	} check;
+	struct {
+		bool is_wanted, is_running;
+		bool is_asked;	   /* by another replica, so the others know of the damage */
+		bool must_report;  /* even the losses that are known */
+		bool must_replace; /* a compacted log is uploaded again, without the old objects */
+		int64_t suspect;   /* the start of a range that may be corrupt, or -1 */
+		int64_t due_ms, done_ms;
+		struct buf losses; /* struct tier_loss, as of the last repair */
+	} repair;
 };
 
 /* Describes one kind of job. */
@@ -78,6 +108,8 @@ struct tier_job {
 	bool has_objects; /* it may have created objects that no command has committed */
 	/* The operation in flight, and what follows it. */
 	void (*next)(struct tier_job *j);
+	/* If set, this runs instead when an object is missing or corrupt. */
+	void (*on_damage)(struct tier_job *j);
 	int64_t wake_ms; /* if not 0, the job only waits for this time */
 	struct bucket_req req;
 	bool is_requesting;
@@ -87,6 +119,17 @@ struct tier_job {
 	struct completion done;
 	struct be_why why;
 };
+
+/* tiering_marker.c */
+struct tier_marker {
+	bool is_found, is_running, is_reported;
+	unsigned step;
+	int64_t due_ms, missed_ms; /* missed_ms: the first attempt that found nothing, or 0 */
+	struct completion *token;  /* of tiering_repair(), or NULL */
+	struct bucket_req req;
+};
+
+enum read_failure { READ_UNAVAILABLE, READ_MISSING, READ_CORRUPT, READ_FAILURE_CNT };
 
 struct tiering {
 	struct host *host;
@@ -104,7 +147,22 @@ struct tiering {
 	bool is_reporting;
 	int64_t report_ms;
 	struct completion reported;
-	int64_t skew_ms; /* between the retention clock and the monotonic one */
+	struct buf notices; /* the ones that are not committed yet */
+	struct tier_marker marker;
+	struct list checks; /* all partitions, in the order of their next turn */
+	int64_t check_ms;
+	uint64_t checked_bytes, repair_cnt;
+	struct {
+		enum { FLUSH_NONE, FLUSH_UPLOADS, FLUSH_SNAPSHOT, FLUSH_DONE } state;
+		int64_t until_ms, due_ms;
+	} flush;
+	struct {
+		uint64_t cnt;
+		int64_t quiet_ms; /* no report before this time */
+	} read_failures[READ_FAILURE_CNT];
+	int64_t expired_ms; /* when to log what retention has deleted; 0: nothing */
+	bool is_versioned;  /* the store keeps deleted objects */
+	int64_t skew_ms;    /* between the retention clock and the monotonic one */
 	bool is_suspended, is_stopped;
 	struct list trims;		  /* tiering_trim.c */
 	struct tier_collector *collector; /* owned */
@@ -124,6 +182,57 @@ void tier_schedule(struct tiering *all, struct tier_part *tp, int64_t due_ms);
 void tiering_suspend(struct tiering *all, bool is_suspended);
 bool tier_is_controller(const struct tiering *all);
 
+/* The pause between two complete checks: a week at the default interval. */
+static inline int64_t tier_pass_ms(const struct tiering *all)
+{
+	return all->host->options->config.remote_check_ms * 7 * 24 * 60;
+}
+
+static inline bool tier_is_leader(const struct be_partition *p)
+{
+	return !p->replica || part_is_led(p);
+}
+
+/* tiering_notice.c */
+/* Tells all brokers. p may be NULL. */
+void notice_send(struct tiering *all, enum tier_notice kind, const struct be_partition *p,
+		 int64_t offset);
+void notices_step(struct tiering *all);
+int64_t notices_deadline(const struct tiering *all);
+
+/* tiering_marker.c */
+void marker_step(struct tiering *all);
+int64_t marker_deadline(const struct tiering *all);
+void marker_fini(struct tiering *all);
+
+/* tiering_flush.c */
+void flush_on_notice(struct tiering *all);
+void flush_step(struct tiering *all);
+int64_t flush_deadline(const struct tiering *all);
+
+/* tiering_check.c */
+extern const struct tier_job_kind job_check;
+void checks_step(struct tiering *all);
+int64_t checks_deadline(const struct tiering *all);
+/* Schedules a repair, because this object is missing or corrupt. */
+void tier_suspect(struct tiering *all, struct tier_part *tp, const struct tier_name *name);
+void tier_want_repair(struct tiering *all, struct tier_part *tp, int64_t suspect, bool is_asked);
+/* Whether the last repair has found losses in the range that starts at this offset. */
+bool tier_is_lost(const struct tier_part *tp, int64_t range);
+
+/* tiering_repair.c */
+extern const struct tier_job_kind job_repair;
+
+/* tiering_report.c */
+/* Adds a line to the log and to `errors`. p may be NULL. */
+void tier_warn(struct tiering *all, const struct be_partition *p, int err, const char *fmt, ...)
+	PRINTF_LIKE(4, 5);
+void report_read_failure(struct tiering *all, const struct be_partition *p,
+			 const struct tier_fault *fault);
+/* Retention has raised the start of j->remote.extent to that of `now`. */
+void report_expired(struct tier_job *j, const struct tier_extent *now, bool by_size);
+void reports_step(struct tiering *all);
+
 /* tiering_plan.c */
 void tier_look(struct tiering *all, struct tier_part *tp);
 /* The end of the local replica's committed records. */
@@ -141,6 +250,8 @@ void job_start(struct tiering *all, struct tier_part *tp, const struct tier_job_
 bool job_has_slot(const struct tiering *all, enum tier_lane lane);
 /* Ends the job. j->why may explain an error. -ECANCELED is not reported. */
 void job_end(struct tier_job *j, int err);
+/* The object of j->req is missing or corrupt. */
+void job_on_damage(struct tier_job *j, int err);
 void job_succeed(struct tier_job *j);
 /* Frees a job at shutdown. */
 void job_drop(struct tier_job *j);
@@ -177,6 +288,8 @@ struct job_reader {
 void reader_get_root(struct job_reader *in, void (*next)(struct tier_job *j));
 void reader_get_page(struct job_reader *in, void (*next)(struct tier_job *j));
 void reader_get_senders(struct job_reader *in, void (*next)(struct tier_job *j));
+/* Finds the first range that ends after the offset. Returns 1, 0 if there is none, or -EAGAIN. */
+MUST_CHECK int reader_find_range(struct job_reader *in, int64_t offset, struct tier_ref *ret);
 /* Gets a frame of a range into job.req.data. */
 void reader_get(struct job_reader *in, const struct tier_name *name, uint64_t pos, uint64_t len,
 		void (*decode)(struct tier_job *j));
@@ -210,6 +323,13 @@ int64_t collector_deadline(const struct tier_collector *c);
 /* tiering_snapshot.c */
 struct tier_snapshots *snapshots_new(struct tiering *all);
 void snapshots_free(struct tier_snapshots *s);
+/* Another cluster has taken over, so this process never writes to the store again. */
+void snapshots_on_claimed(struct tier_snapshots *s);
+/* Makes one more snapshot, even on a broker that is not the controller. Call it until it returns
+ * true. */
+bool snapshots_flush(struct tier_snapshots *s);
+/* Whether the store has a newer snapshot than the metadata, or a claim. */
+bool snapshots_are_foreign(const struct tier_snapshots *s);
 void snapshots_step(struct tier_snapshots *s);
 int64_t snapshots_deadline(const struct tier_snapshots *s);
 void snapshots_metrics(const struct tier_snapshots *s, struct buf *out);

@@ -82,18 +82,6 @@ void job_drop(struct tier_job *j)
 	free(j);
 }
 
-static void report(struct tier_job *j, int err)
-{
-	const struct be_topic *t = j->part->topic;
-	char path[TOPIC_NAME_MAX + 32], text[512];
-
-	snprintf(path, sizeof(path), "topics/%s/%u", t->name, j->part->number);
-	snprintf(text, sizeof(text), "cannot %s: %s", j->kind->what,
-		 *j->why.text ? j->why.text : log_errno_name(err));
-	LOG_AT(LOG_WARN, path, err, "%s", text);
-	j->all->host->ops->note(j->all->host, err, t->uid, path, text);
-}
-
 void job_end(struct tier_job *j, int err)
 {
 	struct tiering *all = j->all;
@@ -104,7 +92,8 @@ void job_end(struct tier_job *j, int err)
 	all->has_orphans |= j->has_objects;
 	if (tp) {
 		if (err && err != -ECANCELED && !tp->is_reported)
-			report(j, err);
+			tier_warn(all, j->part, err, "cannot %s: %s", j->kind->what,
+				  *j->why.text ? j->why.text : log_errno_name(err));
 		tp->is_reported = err && (err != -ECANCELED || tp->is_reported);
 		tp->retry_ms = err ? tier_now(all) + backoff_ms(tp->failure_cnt) : 0;
 		tp->failure_cnt = err ? tp->failure_cnt + 1 : 0;
@@ -137,27 +126,48 @@ static void job_continue(struct tier_job *j)
 
 /* ---- The object store ---- */
 
+void job_on_damage(struct tier_job *j, int err)
+{
+	struct tier_key key;
+
+	if (j->on_damage) {
+		j->why.text[0] = '\0';
+		j->next = j->on_damage;
+		job_continue(j);
+		return;
+	}
+	if (j->tp && !tier_key_parse(j->req.key, &key))
+		tier_suspect(j->all, j->tp, &key.name);
+	job_end(j, err);
+}
+
 bool tier_on_response(struct tiering *all, const struct bucket_req *req)
 {
 	struct host *host = all->host;
 	int err = req->err;
-	char text[600];
 
+	if (req->op == BUCKET_DELETE && !err && req->has_more && !all->is_versioned) {
+		all->is_versioned = true;
+		tier_warn(all, NULL, -ENOSPC,
+			  "%s is versioned, so deletions free no space unless a lifecycle rule "
+			  "expires noncurrent versions",
+			  host->bucket->url);
+	}
+	/* A retention lock protects one object, and uploads continue. */
+	if (req->op == BUCKET_DELETE && err == -EACCES)
+		return false;
 	if (err != -EHOSTUNREACH && err != -EACCES && err != -ENXIO && err != -ENOSPC) {
 		/* A store that rejects writes may still serve reads. */
-		if (!all->failure_cnt || err || req->op != all->failed_op)
+		if (!all->failure_cnt || (err && err != -ENOENT) || req->op != all->failed_op)
 			return false;
 		LOG_AT(LOG_INFO, "tiered storage", 0, "%s is available again", host->bucket->url);
 		all->failure_cnt = 0;
 		return false;
 	}
-	if (!all->failure_cnt) {
-		snprintf(text, sizeof(text),
-			 "the object store is unavailable, so records stay on the local disk: %s",
-			 req->why);
-		LOG_AT(LOG_WARN, "tiered storage", err, "%s", text);
-		host->ops->note(host, err, 0, "topics", text);
-	}
+	if (!all->failure_cnt)
+		tier_warn(all, NULL, err,
+			  "the object store is unavailable, so records stay on the local disk: %s",
+			  req->why);
 	all->failed_op = req->op;
 	if (tier_now(all) >= all->retry_ms)
 		all->retry_ms = tier_now(all) + backoff_ms(all->failure_cnt++);
@@ -179,20 +189,21 @@ static void on_response(struct bucket_req *req)
 	}
 	snprintf(j->why.text, sizeof(j->why.text), "%s", req->why);
 	if (req->err == -ENOENT)
-		snprintf(j->why.text, sizeof(j->why.text),
-			 "%.90s does not have %.200s; check that all brokers have the same "
-			 "remote.storage.url",
+		snprintf(j->why.text, sizeof(j->why.text), "%.90s does not have %.280s",
 			 j->all->host->bucket->url, req->key);
 	/* The collector may have deleted a manifest that was superseded in the meantime. */
 	if (!j->tp || !tier_same_manifest(&j->remote.extent, &tier_remote(j->all, j->part)->extent))
 		is_outage = true;
-	job_end(j, is_outage ? -ECANCELED : req->err);
+	if (!is_outage && req->err == -ENOENT && req->op == BUCKET_GET)
+		job_on_damage(j, req->err);
+	else
+		job_end(j, is_outage ? -ECANCELED : req->err);
 }
 
 void job_request(struct tier_job *j, enum bucket_op op, void (*next)(struct tier_job *j))
 {
 	/* Only the collector deletes objects. */
-	PRE(op == BUCKET_GET || op == BUCKET_PUT);
+	PRE(op != BUCKET_DELETE);
 	PRE(!j->is_requesting);
 	if (!j->all->host->bucket) {
 		snprintf(j->why.text, sizeof(j->why.text),
@@ -200,7 +211,7 @@ void job_request(struct tier_job *j, enum bucket_op op, void (*next)(struct tier
 		job_end(j, -ENXIO);
 		return;
 	}
-	if (op == BUCKET_GET)
+	if (op != BUCKET_PUT)
 		buf_reset(&j->req.data);
 	j->next = next;
 	j->req.op = op;

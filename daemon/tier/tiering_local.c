@@ -29,6 +29,7 @@ int64_t tier_evictable_end(const struct tiering *all, struct tier_part *tp, int6
 struct eviction {
 	struct job_reader in; /* first */
 	int64_t to;
+	int64_t offset; /* the store has shown the ranges before this one */
 };
 
 static void evict(struct tier_job *j)
@@ -54,6 +55,23 @@ static void save_producers(struct tier_job *j)
 		  evict);
 }
 
+/* A missing range can be uploaded again only as long as its records are here. */
+static void find_ranges(struct tier_job *j)
+{
+	struct eviction *e = CONTAINER_OF(j, struct eviction, in.job);
+	struct tier_ref range;
+	int r = e->offset < e->to ? reader_find_range(&e->in, e->offset, &range) : 0;
+
+	if (r == -EAGAIN) {
+		reader_get_page(&e->in, find_ranges);
+	} else if (r) {
+		e->offset = range.name.end;
+		reader_get(&e->in, &range.name, 0, 1, find_ranges);
+	} else {
+		save_producers(j);
+	}
+}
+
 /* The manifest shows that this broker's store is the one that the leader has uploaded to. */
 static void begin_evict(struct tier_job *j)
 {
@@ -61,7 +79,8 @@ static void begin_evict(struct tier_job *j)
 
 	PRE(!j->part->must_resume);
 	e->to = tier_evictable_end(j->all, j->tp, j->tp->evict_to);
-	reader_get_root(&e->in, save_producers);
+	e->offset = MAX(j->part->log->start_offset, j->remote.extent.start);
+	reader_get_root(&e->in, find_ranges);
 }
 
 static void fini_evict(struct tier_job *j)
@@ -197,6 +216,10 @@ const struct tier_job_kind job_resume = { "recover the partition", LANE_STORE,
 
 static void on_trimmed(struct tier_job *j)
 {
+	const struct tier_extent *e = part_remote(j->part);
+
+	if (e->start <= j->tp->expire_to)
+		report_expired(j, e, j->tp->expires_by_size);
 	/* The oldest range may now be below the start. */
 	j->tp->checked_ms = 0;
 	job_succeed(j);

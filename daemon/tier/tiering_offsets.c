@@ -1,6 +1,9 @@
 #include "daemon/tier/tiering_offsets.h"
 
+#include "base/hash.h"
 #include "base/name.h"
+#include "daemon/producers/producer.h"
+#include "daemon/producers/producers.h"
 #include "groups/group_record.h"
 #include "replication/part_cursor.h"
 #include "tier/snapshot.h"
@@ -44,7 +47,8 @@ static struct tier_group_record *duplicate(const struct tier_group_record *r)
 
 static int apply(struct offsets_copy *c, const struct record *rec)
 {
-	const struct tier_group_record r = { c->idx, rec->key, rec->value, (uint8_t)rec->key_len,
+	const struct tier_group_record r = { c->has_producers ? TIER_PRODUCER_RECORD : c->idx,
+					     rec->key, rec->value, (uint8_t)rec->key_len,
 					     rec->value_len };
 	struct tier_group_record **slot = tfind(&r, &c->tree, by_key), *old = slot ? *slot : NULL;
 	struct tier_group_record *copy;
@@ -67,6 +71,36 @@ static int apply(struct offsets_copy *c, const struct record *rec)
 	return 0;
 }
 
+static int apply_producer(struct offsets_copy *c, const struct record *rec)
+{
+	char name[NODE_NAME_MAX + 1];
+	struct buf value = { 0 };
+	uint8_t topic_id[16];
+	uint64_t key[2];
+	int r;
+
+	if (rec->key_len == RECORD_NULL ||
+	    producer_key_decode(rec->key, rec->key_len, topic_id, name))
+		return 0;
+	hash_xxh3_128(rec->key, rec->key_len, 0, key);
+	if (rec->value_len != RECORD_NULL) {
+		buf_put_le16(&value, (uint16_t)rec->key_len);
+		buf_put(&value, rec->key, rec->key_len);
+		buf_put_le32(&value, rec->headers_len);
+		buf_put(&value, rec->headers, rec->headers_len);
+		buf_put(&value, rec->value, rec->value_len);
+	}
+	r = buf_err(&value);
+	if (!r)
+		r = apply(c, &(struct record){ .key = (const uint8_t *)key,
+					       .key_len = sizeof(key),
+					       .value = value.data,
+					       .value_len = value.len ? (uint32_t)value.len
+								      : RECORD_NULL });
+	buf_fini(&value);
+	return r;
+}
+
 /* Reads one batch. The coordinator reports corruption, and the copy skips it. */
 static int read_batch(struct offsets_copy *c, struct be_partition *p, uint32_t *work)
 {
@@ -81,7 +115,11 @@ static int read_batch(struct offsets_copy *c, struct be_partition *p, uint32_t *
 	for (uint32_t i = 0; !r && i < got.cnt; i++) {
 		const struct record *rec = &got.recs[i];
 
-		if (is_durable_state(rec) && (rec->value || rec->value_len == RECORD_NULL))
+		if (!rec->value && rec->value_len != RECORD_NULL)
+			continue;
+		if (c->has_producers)
+			r = apply_producer(c, rec);
+		else if (is_durable_state(rec))
 			r = apply(c, rec);
 	}
 	if (r)
@@ -110,21 +148,36 @@ static int read_partition(struct offsets_copy *c, struct be_partition *p, uint32
 	while (!r && *next < c->end)
 		r = *work < WORK_MAX ? read_batch(c, p, work) : -EINPROGRESS;
 	if (r)
-		snprintf(why->text, sizeof(why->text), OFFSETS_TOPIC " partition %u: %s", c->idx,
-			 log_errno_name(r));
+		snprintf(why->text, sizeof(why->text), "%s partition %u: %s", p->topic->name,
+			 c->idx, log_errno_name(r));
 	return r;
+}
+
+static struct be_topic *topic_of(const struct offsets_copy *c, struct host *host)
+{
+	const char *shards = metadata_role_topic(metalog_state(host->meta), ROLE_PRODUCER_SHARDS);
+
+	if (!c->has_producers)
+		return host_topic_find(host, OFFSETS_TOPIC);
+	return host_topic_find(host, shards) ?: host_topic_find(host, PRODUCERS_TOPIC);
 }
 
 int offsets_copy_update(struct offsets_copy *c, struct host *host, struct be_why *why)
 {
-	struct be_topic *t = host_topic_find(host, OFFSETS_TOPIC);
+	struct be_topic *t = topic_of(c, host);
 	uint32_t work = 0;
 	int r = 0;
 
 	if (!t)
 		return 0;
-	if (!c->next)
+	/* The producers' records stay while they move to their shards. */
+	if (c->topic != t) {
+		free(c->next);
 		c->next = calloc(t->part_cnt, sizeof(*c->next));
+		c->topic = c->next ? t : NULL;
+		c->idx = 0;
+		c->end = 0;
+	}
 	if (!c->next)
 		return -ENOMEM;
 	for (; c->idx < t->part_cnt; c->idx++, c->end = 0) {
@@ -144,20 +197,43 @@ int offsets_copy_update(struct offsets_copy *c, struct host *host, struct be_why
 	return r;
 }
 
-static void put_node(const void *node, VISIT visit, void *out)
+struct putting {
+	struct host *host;
+	struct buf *out;
+};
+
+/* A producer's record has its last lines, which only a tiered topic may pass to the store. */
+static bool is_backed_up(struct host *host, const struct tier_group_record *r)
 {
-	if (visit == postorder || visit == leaf)
-		tier_snapshot_put(*(const struct tier_group_record *const *)node, out);
+	char name[NODE_NAME_MAX + 1];
+	const struct be_topic *t;
+	uint8_t id[16];
+
+	if (r->partition != TIER_PRODUCER_RECORD)
+		return true;
+	if (producer_key_decode(r->value + 2, le16_load(r->value), id, name))
+		return false;
+	t = host_topic_by_id(host, id);
+	return t && t->tiering;
 }
 
-void offsets_copy_put(const struct offsets_copy *c, struct buf *out)
+static void put_node(const void *node, VISIT visit, void *putting)
 {
-	twalk_r(c->tree, put_node, out);
+	const struct tier_group_record *r = *(const struct tier_group_record *const *)node;
+	const struct putting *p = putting;
+
+	if ((visit == postorder || visit == leaf) && is_backed_up(p->host, r))
+		tier_snapshot_put(r, p->out);
+}
+
+void offsets_copy_put(const struct offsets_copy *c, struct host *host, struct buf *out)
+{
+	twalk_r(c->tree, put_node, &(struct putting){ host, out });
 }
 
 void offsets_copy_fini(struct offsets_copy *c)
 {
 	tdestroy(c->tree, free);
 	free(c->next);
-	*c = (struct offsets_copy){ 0 };
+	*c = (struct offsets_copy){ .has_producers = c->has_producers };
 }

@@ -15,11 +15,6 @@ int64_t tier_committed_end(const struct be_partition *p)
 	return p->is_hidden ? p->view.end : MIN(p->log->watermark, p->log->next_offset);
 }
 
-static bool is_leader(const struct be_partition *p)
-{
-	return !p->replica || part_is_led(p);
-}
-
 /* ---- Retention ---- */
 
 bool tier_is_expired(const struct tiering *all, int64_t max_ts_ms, int64_t limit_ms)
@@ -59,7 +54,7 @@ static void expect_expiry(const struct tiering *all, struct tier_part *tp, int64
 
 /* Returns the offset before which the local segments exceed the limits, or 0. */
 static int64_t check_segments(struct tiering *all, struct tier_part *tp, int64_t limit_ms,
-			      int64_t limit_bytes)
+			      int64_t limit_bytes, bool evicts)
 {
 	struct plog *log = tp->part->log;
 	int64_t offset = 0;
@@ -68,9 +63,10 @@ static int64_t check_segments(struct tiering *all, struct tier_part *tp, int64_t
 	if (limit_ms < 0 && limit_bytes < 0)
 		return 0;
 	/* After an error, the next check tries again. */
-	tp->has_grown |= plog_retention_by(log, store_steady_ms(all->host->store), limit_ms,
-					   limit_bytes, &offset, &pos) < 0;
-	expect_expiry(all, tp, plog_oldest_ms(log), limit_ms);
+	tp->has_grown |= (evicts ? plog_eviction
+				 : plog_retention_by)(log, store_steady_ms(all->host->store),
+						      limit_ms, limit_bytes, &offset, &pos) < 0;
+	expect_expiry(all, tp, plog_oldest_ms(log, evicts), limit_ms);
 	return offset;
 }
 
@@ -83,12 +79,16 @@ static void check_limits(struct tiering *all, struct tier_part *tp, const struct
 	tp->checked_ms = tier_now(all);
 	tp->has_grown = false;
 	tp->expiry_ms = INT64_MAX;
-	tp->evict_to = check_segments(all, tp, tt->local_ms, tt->local_bytes);
-	if (is_leader(tp->part) && r->extent.start < r->extent.end) {
+	tp->evict_to = check_segments(all, tp, tt->local_ms, tt->local_bytes, true);
+	if (tier_is_leader(tp->part) && r->extent.start < r->extent.end) {
 		tp->must_prune = tier_is_range_due(all, tp->part, &r->oldest, r->extent.bytes);
 		expect_expiry(all, tp, r->oldest.max_ts_ms, tt->retention_ms);
-	} else if (is_leader(tp->part)) {
-		offset = check_segments(all, tp, tt->retention_ms, tt->retention_bytes);
+	} else if (tier_is_leader(tp->part)) {
+		offset = check_segments(all, tp, tt->retention_ms, tt->retention_bytes, false);
+		tp->expire_to = MAX(tp->expire_to, offset);
+		tp->expires_by_size =
+			offset && !tier_is_expired(all, plog_oldest_ms(tp->part->log, false),
+						   tt->retention_ms);
 		tp->trim_to = MAX(tp->trim_to, offset);
 	}
 	part_may_block(all->host->parts, was);
@@ -112,9 +112,11 @@ static int64_t next_upload_ms(struct tier_part *tp, const struct metadata_remote
 	const struct be_partition *p = tp->part;
 	const struct tier_topic *tt = p->topic->tiering;
 
-	if (!tt->uploads || !tp->pending_ms || !is_leader(p))
+	if (tp->repair.must_replace)
+		return 0;
+	if (!tt->uploads || !tp->pending_ms || !tier_is_leader(p))
 		return INT64_MAX;
-	if (tp->is_overdue || tp->evict_to > r->extent.end ||
+	if (tp->is_overdue || MAX(tp->evict_to, tp->flush_to) > r->extent.end ||
 	    part_committed_pos(p) - r->extent.end_pos >= TIER_RANGE_BYTES)
 		return 0;
 	return clock_add(tp->pending_ms, tt->interval_ms);
@@ -135,7 +137,7 @@ static bool must_replace(const struct be_partition *p, const struct metadata_rem
 static void start_upload(struct tiering *all, struct tier_part *tp, const struct metadata_remote *r)
 {
 	struct be_partition *p = tp->part;
-	bool replaces = must_replace(p, r);
+	bool replaces = tp->repair.must_replace || must_replace(p, r);
 	uint64_t bytes = replaces ? plog_bytes(p->log) : p->log->end_pos - r->extent.end_pos;
 
 	/* The job would occupy a slot while it waits for a sync that cannot complete. */
@@ -169,6 +171,30 @@ static void follow_start(struct tier_part *tp, const struct tier_extent *e)
 		tp->raised_to = to;
 }
 
+/* A replica that is catching up might report records as lost that it is about to get. */
+static bool must_repair(struct tiering *all, struct tier_part *tp)
+{
+	if (!tp->repair.is_wanted || all->is_suspended)
+		return false;
+	if (!tp->part->must_resume && part_may_lack(tp->part))
+		tp->repair.due_ms = tier_now(all) + BLOCKED_MS;
+	if (tp->repair.due_ms <= tier_now(all))
+		return true;
+	tier_schedule(all, tp, tp->repair.due_ms);
+	return false;
+}
+
+static bool must_check(struct tiering *all, struct tier_part *tp, const struct tier_extent *e)
+{
+	if (all->is_suspended || all->flush.state || tp->repair.is_wanted)
+		return false;
+	if (tp->check.is_hurried && tp->check.offset >= e->end) {
+		tp->check.is_hurried = false;
+		LOG_AT(LOG_INFO, tp->part->log->dir, 0, "all uploaded records have been checked");
+	}
+	return tp->check.is_due || tp->check.is_hurried;
+}
+
 /* Starts a job that needs the store, if one is due. */
 static void use_store(struct tiering *all, struct tier_part *tp, const struct metadata_remote *r)
 {
@@ -180,14 +206,20 @@ static void use_store(struct tiering *all, struct tier_part *tp, const struct me
 	tp->has_grown |= tp->evict_to > start && r->extent.end > start;
 	if (tp->has_grown && !p->must_resume)
 		tier_schedule(all, tp, next_check_ms(all, tp));
-	if (p->must_resume)
+	if (must_repair(all, tp))
+		job_start(all, tp, &job_repair, MIN(r->extent.bytes, TIER_RANGE_BYTES));
+	else if (p->must_resume)
 		job_start(all, tp, &job_resume, 0);
-	else if (tp->evict_to > start && tier_evictable_end(all, tp, tp->evict_to) > start)
+	else if (tp->evict_to > start && !all->is_suspended && !tp->repair.is_wanted &&
+		 tier_evictable_end(all, tp, tp->evict_to) > start)
 		job_start(all, tp, &job_evict, 0);
-	else if (tp->must_prune && is_leader(p) && !all->is_suspended)
+	else if (tp->must_prune && tier_is_leader(p) && !all->is_suspended &&
+		 !tp->repair.must_replace)
 		job_start(all, tp, &job_prune, 0);
 	else if (upload_ms <= tier_now(all))
 		start_upload(all, tp, r);
+	else if (must_check(all, tp, &r->extent))
+		job_start(all, tp, &job_check, MIN(r->extent.bytes, TIER_RANGE_BYTES));
 	else
 		tier_schedule(all, tp, upload_ms);
 }
@@ -196,7 +228,7 @@ void tier_look(struct tiering *all, struct tier_part *tp)
 {
 	struct be_partition *p = tp->part;
 	const struct metadata_remote *r = tier_remote(all, p);
-	bool leads = p->log && is_leader(p) && !p->must_resume;
+	bool leads = p->log && tier_is_leader(p) && !p->must_resume;
 	bool may_propose = tp->failed_lane == LANE_STORE || tier_now(all) >= tp->retry_ms;
 
 	if (tp->job || !p->log)
@@ -211,6 +243,8 @@ void tier_look(struct tiering *all, struct tier_part *tp)
 	/* Retention or delete-records removed these records before tiering was enabled. */
 	if (leads && p->log->start_offset > r->extent.end)
 		tp->trim_to = MAX(tp->trim_to, p->log->start_offset);
+	tp->repair.must_replace &=
+		leads && p->log->start_offset <= r->extent.start && r->extent.start < r->extent.end;
 	if (!leads)
 		tp->trim_to = 0;
 	if (tp->trim_to > r->extent.start && may_propose)

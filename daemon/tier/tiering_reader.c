@@ -24,10 +24,11 @@ void reader_on_decoded(struct tier_job *j, int err)
 	if (err == -EBADMSG || err == -EPROTONOSUPPORT) {
 		snprintf(j->why.text, sizeof(j->why.text), "the object %.340s %s", j->req.key,
 			 err == -EBADMSG ? "is corrupt" : "has a newer format");
-		err = -EIO;
 	}
-	if (err)
-		job_end(j, err);
+	if (err == -EBADMSG)
+		job_on_damage(j, -EIO);
+	else if (err)
+		job_end(j, err == -EPROTONOSUPPORT ? -EIO : err);
 	else
 		reader_of(j)->next(j);
 }
@@ -62,6 +63,18 @@ void reader_get_page(struct job_reader *in, void (*next)(struct tier_job *j))
 	reader_get(in, &in->pages.missing.ref.name, 0, in->pages.missing.ref.len, decode_page);
 }
 
+static int take_range(void *ret, const struct tier_entry *e)
+{
+	if (!e->level)
+		*(struct tier_ref *)ret = e->ref;
+	return !e->level;
+}
+
+int reader_find_range(struct job_reader *in, int64_t offset, struct tier_ref *ret)
+{
+	return tier_manifest_walk(&in->root, &in->pages, &offset, take_range, ret);
+}
+
 static void decode_senders(struct tier_job *j)
 {
 	struct job_reader *in = reader_of(j);
@@ -76,7 +89,7 @@ void reader_get_senders(struct job_reader *in, void (*next)(struct tier_job *j))
 	const struct tier_entry *last = tier_manifest_last(&in->root);
 
 	in->next = next;
-	if (last && last->sequences.len)
+	if (last && last->sequences.len && !tier_is_lost(in->job.tp, last->span.start))
 		reader_get(in, &last->ref.name, last->sequences.pos, last->sequences.len,
 			   decode_senders);
 	else

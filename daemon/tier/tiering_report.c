@@ -1,13 +1,84 @@
-/* The fields of tiered storage in `status` and `metrics`. Neither makes a request to the store. */
+/* What tiered storage shows in `status`, `metrics`, `errors` and the log, without any request. */
 #include "daemon/tier/tiering_impl.h"
 
 #include "base/metrics.h"
+#include "tier/cache.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 /* A broker that no longer needs the store makes no request that could end an outage. */
 #define OUTAGE_MS 300000
+/* The least time between two reports of failed reads with one cause. */
+#define READ_REPORT_MS 10000
+/* Deletions are collected for this long, so that a topic's partitions share one line. */
+#define EXPIRED_MS 1000
+
+void tier_warn(struct tiering *all, const struct be_partition *p, int err, const char *fmt, ...)
+{
+	char path[TOPIC_NAME_MAX + 32] = "topics", text[BUCKET_KEY_MAX + 600];
+	va_list args;
+
+	va_start(args, fmt);
+	vsnprintf(text, sizeof(text), fmt, args);
+	va_end(args);
+	if (p) {
+		snprintf(path, sizeof(path), "topics/%s/%u", p->topic->name, p->number);
+		LOG_AT(LOG_WARN, path, err, "%s", text);
+	} else {
+		LOG_AT(LOG_WARN, "tiered storage", err, "%s", text);
+	}
+	all->host->ops->note(all->host, err, p ? p->topic->uid : 0, path, text);
+}
+
+void report_read_failure(struct tiering *all, const struct be_partition *p,
+			 const struct tier_fault *fault)
+{
+	enum read_failure cause = fault->err == -ENOENT ? READ_MISSING
+				  : fault->err == -EIO	? READ_CORRUPT
+							: READ_UNAVAILABLE;
+
+	all->read_failures[cause].cnt++;
+	if (tier_now(all) < all->read_failures[cause].quiet_ms)
+		return;
+	all->read_failures[cause].quiet_ms = tier_now(all) + READ_REPORT_MS;
+	tier_warn(all, p, cause == READ_UNAVAILABLE ? -EHOSTUNREACH : -EIO, "a read failed: %s",
+		  fault->text);
+}
+
+void report_expired(struct tier_job *j, const struct tier_extent *now, bool by_size)
+{
+	const struct tier_extent *old = &j->remote.extent;
+	struct tier_topic *tt = j->part->topic->tiering;
+
+	if (now->start <= old->start)
+		return;
+	tt->expired[by_size].records += (uint64_t)(now->start - old->start);
+	tt->expired[by_size].bytes += now->start_pos - old->start_pos;
+	if (!j->all->expired_ms)
+		j->all->expired_ms = tier_now(j->all) + EXPIRED_MS;
+}
+
+static uint64_t lost_cnt(const struct tier_part *tp, const struct tier_extent *e)
+{
+	const struct tier_loss *v = tp ? (const void *)tp->repair.losses.data : NULL;
+	uint64_t cnt = 0;
+
+	for (size_t i = 0; v && i < tp->repair.losses.len / sizeof(*v); i++)
+		cnt += (uint64_t)MAX(v[i].end - MAX(v[i].start, e->start), 0);
+	return cnt;
+}
+
+static bool borrows(const struct tiering *all)
+{
+	const struct metadata_tiering *t = metadata_tiering(metalog_state(all->host->meta));
+
+	for (uint32_t i = 0; i < t->ancestor_cnt; i++)
+		if (t->ancestors[i].objects == ANCESTOR_BORROWED)
+			return true;
+	return false;
+}
 
 /* The committed values that are not uploaded yet. Mounts without a replica know them too. */
 static uint64_t lag_bytes(struct be_partition *p, const struct tier_extent *e)
@@ -32,11 +103,18 @@ void tiering_status(struct tiering *all, struct be_partition *p, bool has_ends, 
 	buf_printf(out, " local_bytes=%lld remote_bytes=%llu upload_lag_bytes=%lld",
 		   has_size ? (long long)size.bytes : -1, (unsigned long long)r->extent.bytes,
 		   has_ends ? (long long)lag_bytes(p, &r->extent) : -1);
-	if (r->borrowed_end > r->extent.start)
+	if (r->borrowed_end > r->extent.start && borrows(all))
 		buf_printf(out, " borrowed=%lld", (long long)r->borrowed_end);
 }
 
-enum topic_metric { REMOTE_BYTES, LAG_BYTES, LAG_SECONDS, INTERVAL_SECONDS, METRIC_CNT };
+enum topic_metric {
+	REMOTE_BYTES,
+	LAG_BYTES,
+	LAG_SECONDS,
+	INTERVAL_SECONDS,
+	LOST_RECORDS,
+	METRIC_CNT
+};
 
 static const struct {
 	const char *name, *unit, *help;
@@ -49,6 +127,8 @@ static const struct {
 			  "How long the oldest of those values has waited." },
 	[INTERVAL_SECONDS] = { "topicfs_topic_upload_interval_seconds", "seconds",
 			       "The topic's remote.upload.interval.ms." },
+	[LOST_RECORDS] = { "topicfs_topic_remote_lost_records", "",
+			   "Uploaded records of led partitions that a repair could not recover." },
 };
 
 /* A partition is counted by its leader, so that the brokers' values can be added up. */
@@ -66,6 +146,7 @@ static void sum_topic(struct tiering *all, struct be_topic *t, uint64_t ret[METR
 		if (mt->partitions && mt->partitions[i].leader != all->host->options->node)
 			continue;
 		ret[REMOTE_BYTES] += mt->remote[i].extent.bytes;
+		ret[LOST_RECORDS] += lost_cnt(tp, &mt->remote[i].extent);
 		if (!tp || !p->log || p->far)
 			continue;
 		lag = lag_bytes(p, &mt->remote[i].extent);
@@ -82,6 +163,26 @@ static struct be_topic *tiered_at(const struct host *host, size_t idx)
 	struct be_topic *t = host->topics.v[idx].what;
 
 	return t && t->tiering && !t->deleted ? t : NULL;
+}
+
+void reports_step(struct tiering *all)
+{
+	if (!all->expired_ms || tier_now(all) < all->expired_ms)
+		return;
+	all->expired_ms = 0;
+	for (size_t i = 0; i < 2 * all->host->topics.cnt; i++) {
+		const struct be_topic *t = tiered_at(all->host, i / 2);
+		bool by_size = i % 2;
+
+		if (!t || !t->tiering->expired[by_size].records)
+			continue;
+		LOG_AT(LOG_INFO, t->name, 0, "retention deleted %llu records, %llu bytes: %s",
+		       (unsigned long long)t->tiering->expired[by_size].records,
+		       (unsigned long long)t->tiering->expired[by_size].bytes,
+		       by_size ? "the partition exceeded retention.bytes"
+			       : "they were older than retention.ms");
+		t->tiering->expired[by_size].records = t->tiering->expired[by_size].bytes = 0;
+	}
 }
 
 static void put_topics(struct tiering *all, struct buf *out)
@@ -122,6 +223,32 @@ static void put_by_kind(struct buf *out, const char *name, const char *unit, con
 			   (unsigned long long)values[op]);
 }
 
+static void put_damage(const struct tiering *all, struct buf *out)
+{
+	static const char *const causes[READ_FAILURE_CNT] = { "unavailable", "missing", "corrupt" };
+	uint64_t pending = 0;
+
+	metrics_family(out, "topicfs_remote_read_failures", "counter", "",
+		       "Downloads that a reader needed and that have failed.");
+	for (unsigned i = 0; i < READ_FAILURE_CNT; i++)
+		buf_printf(out, "topicfs_remote_read_failures_total{cause=\"%s\"} %llu\n",
+			   causes[i], (unsigned long long)all->read_failures[i].cnt);
+	metrics_number(out, "topicfs_remote_checked_bytes", "counter", "bytes",
+		       "Bytes that the background check has downloaded.", all->checked_bytes);
+	metrics_number(out, "topicfs_remote_repairs", "counter", "",
+		       "Repairs that have replaced missing or corrupt objects.", all->repair_cnt);
+	LIST_FOREACH(pos, &all->checks) {
+		const struct tier_part *tp = LIST_ENTRY(pos, struct tier_part, check.link);
+
+		pending += tp->part->log && !all->is_stopped &&
+			   (tp->check.is_hurried || tp->repair.is_wanted ||
+			    tp->repair.must_replace || tp->repair.is_running);
+	}
+	metrics_number(out, "topicfs_remote_repairs_pending", "gauge", "",
+		       "Partitions whose repair, or check after repair-store, has not ended.",
+		       pending);
+}
+
 void tiering_metrics(struct tiering *all, struct buf *out)
 {
 	const struct bucket *b = all->host->bucket;
@@ -139,4 +266,5 @@ void tiering_metrics(struct tiering *all, struct buf *out)
 		       "1 while the object store is unavailable.",
 		       all->failure_cnt && tier_now(all) < all->retry_ms + OUTAGE_MS);
 	snapshots_metrics(all->snapshots, out);
+	put_damage(all, out);
 }

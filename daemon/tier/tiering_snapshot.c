@@ -19,6 +19,7 @@
 #include "base/clock.h"
 #include "base/metrics.h"
 #include "daemon/tier/tiering_offsets.h"
+#include "tier/signs.h"
 #include "tier/snapshot.h"
 
 #include <stdio.h>
@@ -26,6 +27,9 @@
 
 /* A broker of a cluster reports outdated metadata only after this long, because it may just lag. */
 #define LAG_MS 10000
+/* After this many locked snapshots, a run assumes that the newer ones are locked too. */
+#define LOCKED_MAX 16U
+#define FINAL_RETRY_MS 100
 
 struct tier_snapshots {
 	struct tiering *all;
@@ -39,7 +43,11 @@ struct tier_snapshots {
 	int64_t expires_ms; /* on the retention clock; when the floor rises next */
 	uint64_t listed;    /* the highest number in the store */
 	uint64_t uploaded;  /* the metadata index of the last upload; 0: none as this controller */
-	struct offsets_copy offsets;
+	int64_t renew_ms;   /* monotonic; an unchanged snapshot is written again, in case it is lost
+			     */
+	struct offsets_copy offsets, producers;
+	enum { FINAL_NONE, FINAL_WANTED, FINAL_RUNNING, FINAL_DONE } final; /* snapshots_flush() */
+	bool has_reported_lock;
 
 	/* The current run. */
 	void (*next)(struct tier_snapshots *s);
@@ -51,6 +59,9 @@ struct tier_snapshots {
 	char after[BUCKET_KEY_MAX + 1];
 	struct buf names; /* struct tier_snapshot_name, oldest first */
 	size_t name_idx;
+	unsigned locked_cnt;
+	bool has_offsets;
+	bool has_number;		/* it is committed */
 	struct tier_snapshot_name name; /* of the upload */
 };
 
@@ -71,14 +82,38 @@ static bool is_behind(const struct tier_snapshots *s)
 	return s->listed > metadata_tiering(metadata_of(s))->snapshot_cnt;
 }
 
+bool snapshots_are_foreign(const struct tier_snapshots *s)
+{
+	return is_behind(s) && (!s->behind_ms || s->listed == TIER_CLAIM_NUMBER);
+}
+
+void snapshots_on_claimed(struct tier_snapshots *s)
+{
+	struct host *host = s->all->host;
+
+	if (s->listed == TIER_CLAIM_NUMBER || !host->bucket)
+		return;
+	s->listed = TIER_CLAIM_NUMBER;
+	tiering_suspend(s->all, true);
+	host_tell(
+		host, -ESTALE, 0, "topics",
+		"uploads and deletions are suspended: this cluster's objects in %s were taken over "
+		"or removed with topicfs restore",
+		host->bucket->url);
+	if (host->cluster && s->is_controller)
+		notice_send(s->all, NOTICE_CLAIMED, NULL, 0);
+}
+
 static bool may_write(const struct tier_snapshots *s)
 {
-	return s->is_controller && !is_behind(s) && !s->all->is_stopped;
+	return (s->is_controller || s->final) && !is_behind(s) && !s->all->is_stopped;
 }
 
 static bool is_changed(const struct tier_snapshots *s)
 {
-	return s->offsets.is_changed || s->uploaded != metadata_applied_index(metadata_of(s));
+	return s->offsets.is_changed || s->producers.is_changed ||
+	       s->uploaded != metadata_applied_index(metadata_of(s)) ||
+	       (tier_pass_ms(s->all) && tier_now(s->all) >= s->renew_ms);
 }
 
 /* ---- The steps of a run ---- */
@@ -87,21 +122,22 @@ static bool is_changed(const struct tier_snapshots *s)
 static void end(struct tier_snapshots *s, int err)
 {
 	struct host *host = s->all->host;
-	char text[sizeof(s->why.text) + 64];
 
-	if (err && err != -ECANCELED && !s->is_reported) {
-		snprintf(text, sizeof(text), "cannot update the snapshot in the object store: %s",
-			 *s->why.text ? s->why.text : log_errno_name(err));
-		LOG_AT(LOG_WARN, "tiered storage", err, "%s", text);
-		host->ops->note(host, err, 0, "topics", text);
-	}
+	if (err && err != -ECANCELED && !s->is_reported && !s->final)
+		tier_warn(s->all, NULL, err, "cannot update the snapshot in the object store: %s",
+			  *s->why.text ? s->why.text : log_errno_name(err));
 	if (err != -ECANCELED)
 		s->is_failing = s->is_reported = err;
 	s->due_ms = clock_add(tier_now(s->all), host->options->config.snapshot_interval_ms);
 	/* All uploads wait for the first listing, so an outage must not delay it further. */
 	if (!s->is_checked && s->all->failure_cnt)
 		s->due_ms = s->all->retry_ms;
-	s->is_running = s->may_block = false;
+	if (s->final == FINAL_RUNNING)
+		s->final = err ? FINAL_WANTED : FINAL_DONE;
+	if (s->final == FINAL_WANTED)
+		s->due_ms = err ? tier_now(s->all) + FINAL_RETRY_MS : 0;
+	s->is_running = s->may_block = s->has_offsets = s->has_number = false;
+	s->locked_cnt = 0;
 	s->why.text[0] = s->after[0] = '\0';
 	s->name_idx = 0;
 	buf_fini(&s->names);
@@ -113,6 +149,16 @@ static void on_response(struct bucket_req *req)
 	struct tier_snapshots *s = CONTAINER_OF(req, struct tier_snapshots, req);
 
 	s->is_requesting = false;
+	if (req->op == BUCKET_DELETE && (req->err == -EACCES || req->err == -EIO)) {
+		if (!s->has_reported_lock)
+			tier_warn(s->all, NULL, req->err,
+				  "cannot delete an expired snapshot, which may be locked: %s",
+				  req->why);
+		s->has_reported_lock = true;
+		s->locked_cnt++;
+		s->next(s);
+		return;
+	}
 	s->is_failing |= req->err != 0;
 	if (req->err)
 		snprintf(s->why.text, sizeof(s->why.text), "%s", req->why);
@@ -183,6 +229,14 @@ static void expire(struct tier_snapshots *s)
 		end(s, -ECANCELED);
 		return;
 	}
+	if (s->final) {
+		end(s, 0);
+		return;
+	}
+	while (s->locked_cnt >= LOCKED_MAX && has_expired(s, superseded_ms)) {
+		name = name_at(s, s->name_idx);
+		superseded_ms = expiry_ms(s, name_at(s, ++s->name_idx));
+	}
 	if (has_expired(s, superseded_ms)) {
 		/* The newest snapshot is never deleted. */
 		ASSERT(name_at(s, s->name_idx));
@@ -202,7 +256,8 @@ static void on_uploaded(struct tier_snapshots *s)
 {
 	s->uploaded = s->name.index;
 	s->newest_ms = s->name.time_ms;
-	s->offsets.is_changed = false;
+	s->renew_ms = tier_now(s->all) + tier_pass_ms(s->all);
+	s->offsets.is_changed = s->producers.is_changed = false;
 	buf_put(&s->names, &s->name, sizeof(s->name));
 	expire(s);
 }
@@ -222,7 +277,8 @@ static void upload(struct tier_snapshots *s)
 	tier_snapshot_begin(out);
 	metadata_encode(md, out);
 	tier_snapshot_end_metadata(out);
-	offsets_copy_put(&s->offsets, out);
+	offsets_copy_put(&s->offsets, host, out);
+	offsets_copy_put(&s->producers, host, out);
 	r = tier_snapshot_end(out);
 	if (!r)
 		r = disk_random(host->disk, &s->name.random, sizeof(s->name.random));
@@ -234,13 +290,23 @@ static void upload(struct tier_snapshots *s)
 	request(s, BUCKET_PUT, on_uploaded);
 }
 
+static void read_offsets(struct tier_snapshots *s);
+
+/* A producer that has begun since the first read may have uploaded records by now. */
+static void on_number(struct tier_snapshots *s)
+{
+	s->has_number = true;
+	s->since = parts_since(s->all->host->parts);
+	read_offsets(s);
+}
+
 static void commit_number(struct tier_snapshots *s)
 {
 	uint64_t number = metadata_tiering(metadata_of(s))->snapshot_cnt + 1;
 	struct metadata_cmd cmd = { .kind = METADATA_TIER,
 				    .tier = { .action = TIER_SNAPSHOT, .generation = number } };
 
-	await(s, host_propose(s->all->host, &cmd, &s->done, &s->why), upload);
+	await(s, host_propose(s->all->host, &cmd, &s->done, &s->why), on_number);
 }
 
 static void list(struct tier_snapshots *s);
@@ -259,6 +325,10 @@ static void on_listed(struct tier_snapshots *s)
 		return;
 	}
 	for (size_t i = 0; name_at(s, i); i++) {
+		if (name_at(s, i)->number == TIER_CLAIM_NUMBER) {
+			snapshots_on_claimed(s);
+			break;
+		}
 		s->listed = MAX(s->listed, name_at(s, i)->number);
 		s->newest_ms = name_at(s, i)->time_ms;
 	}
@@ -266,7 +336,7 @@ static void on_listed(struct tier_snapshots *s)
 	if (is_behind(s))
 		s->behind_ms = tier_now(s->all) + (s->all->host->cluster ? LAG_MS : 1);
 	if (!was_checked || !may_write(s)) {
-		end(s, 0);
+		end(s, s->final == FINAL_RUNNING ? -ECANCELED : 0);
 		s->due_ms = 0;
 	} else if (is_changed(s)) {
 		commit_number(s);
@@ -286,8 +356,11 @@ static void read_offsets(struct tier_snapshots *s)
 	struct parts *parts = s->all->host->parts;
 	uint64_t since = parts_begin(parts, s->since);
 	bool was = part_may_block(parts, s->may_block);
-	int r = offsets_copy_update(&s->offsets, s->all->host, &s->why);
+	int r = s->has_offsets ? 0 : offsets_copy_update(&s->offsets, s->all->host, &s->why);
 
+	s->has_offsets = !r;
+	if (!r)
+		r = offsets_copy_update(&s->producers, s->all->host, &s->why);
 	part_may_block(parts, was);
 	parts_begin(parts, since);
 	s->may_block = false;
@@ -297,6 +370,8 @@ static void read_offsets(struct tier_snapshots *s)
 		await(s, r ? r : parts_take_turn(parts, &s->done), read_offsets);
 	} else if (r == -EINPROGRESS) {
 		await(s, parts_take_turn(parts, &s->done), read_offsets);
+	} else if (!r && s->has_number) {
+		upload(s);
 	} else if (!r && (is_changed(s) || has_expired(s, s->expires_ms))) {
 		s->why.text[0] = '\0';
 		list(s);
@@ -309,7 +384,8 @@ static void read_offsets(struct tier_snapshots *s)
 
 static int64_t run_ms(const struct tier_snapshots *s)
 {
-	if (s->is_running || !s->all->host->bucket || (s->is_checked && !may_write(s)))
+	if (s->is_running || !s->all->marker.is_found || s->final == FINAL_DONE ||
+	    (s->is_checked && !may_write(s)))
 		return INT64_MAX;
 	return MAX(s->due_ms, s->all->retry_ms);
 }
@@ -322,7 +398,7 @@ int64_t snapshots_deadline(const struct tier_snapshots *s)
 static void report_behind(struct tier_snapshots *s)
 {
 	s->behind_ms = 0;
-	if (is_behind(s))
+	if (is_behind(s) && s->listed != TIER_CLAIM_NUMBER)
 		host_tell(
 			s->all->host, -ESTALE, 0, "topics",
 			"uploads and deletions are suspended: %s has a newer snapshot of this "
@@ -341,11 +417,14 @@ void snapshots_step(struct tier_snapshots *s)
 		report_behind(s);
 	if (!s->is_controller && !s->is_running && (s->uploaded || s->offsets.next)) {
 		offsets_copy_fini(&s->offsets);
+		offsets_copy_fini(&s->producers);
 		s->uploaded = 0;
 	}
 	if (run_ms(s) > tier_now(s->all))
 		return;
 	s->is_running = true;
+	if (s->final && s->is_checked)
+		s->final = FINAL_RUNNING;
 	s->since = parts_since(host->parts);
 	if (s->is_checked)
 		read_offsets(s);
@@ -353,14 +432,25 @@ void snapshots_step(struct tier_snapshots *s)
 		list(s);
 }
 
+bool snapshots_flush(struct tier_snapshots *s)
+{
+	if (!s->final) {
+		s->final = FINAL_WANTED;
+		s->due_ms = 0;
+	}
+	return s->final == FINAL_DONE;
+}
+
 void snapshots_metrics(const struct tier_snapshots *s, struct buf *out)
 {
-	metrics_number(out, "topicfs_remote_suspended", "gauge", "",
-		       "1 while the object store has a newer snapshot than this broker's metadata.",
-		       is_behind(s));
+	metrics_number(
+		out, "topicfs_remote_suspended", "gauge", "",
+		"1 while the object store is not this cluster's, or is ahead of its metadata.",
+		is_behind(s) || s->all->marker.is_reported);
 	metrics_number(out, "topicfs_remote_snapshots_failing", "gauge", "",
 		       "1 if the last attempt to update the snapshot has failed.",
-		       s->is_failing && (s->is_controller || !s->is_checked));
+		       (s->is_failing && (s->is_controller || !s->is_checked)) ||
+			       (!s->is_checked && s->all->failure_cnt));
 	metrics_number(out, "topicfs_remote_snapshot_timestamp_seconds", "gauge", "seconds",
 		       "Time of the newest snapshot that this broker knows.",
 		       (uint64_t)s->newest_ms / 1000);
@@ -371,7 +461,9 @@ struct tier_snapshots *snapshots_new(struct tiering *all)
 	struct tier_snapshots *s = calloc(1, sizeof(*s));
 
 	if (s)
-		*s = (struct tier_snapshots){ .all = all, .done = { on_done } };
+		*s = (struct tier_snapshots){ .all = all,
+					      .done = { on_done },
+					      .producers.has_producers = true };
 	return s;
 }
 
@@ -382,6 +474,7 @@ void snapshots_free(struct tier_snapshots *s)
 	if (s->is_requesting)
 		bucket_cancel(s->all->host->bucket, &s->req);
 	offsets_copy_fini(&s->offsets);
+	offsets_copy_fini(&s->producers);
 	buf_fini(&s->names);
 	buf_fini(&s->req.data);
 	free(s);

@@ -12,7 +12,7 @@
  * compressed block. The range ends with the producers' sequence table, which is the previous
  * range's table with this range's batches applied.
  */
-#include "daemon/tier/tiering_impl.h"
+#include "daemon/tier/tiering_upload.h"
 
 #include "base/assert.h"
 #include "replication/part_tier_log.h"
@@ -27,34 +27,12 @@
 /* Appends wait while the broker's thread reads and verifies this much. */
 #define EXPORT_BYTES ((size_t)64 * KIB)
 
-struct upload {
-	struct job_reader in; /* first */
-	struct tier_stamp stamp;
-	int64_t target; /* the records before this offset are uploaded */
-	int64_t began_ms, poll_ms;
-	uint32_t rewrite_cnt;	   /* of the local log, at the start */
-	struct tier_extent extent; /* the current one, with the start that this job commits */
-	struct tier_oldest oldest;
-	int64_t walked;
-	uint64_t bytes_left; /* of the ranges that the walk has not dropped */
-	/* A helper thread uses the rest while a call is in flight. */
-	struct sequences senders;
-	struct sequences_expiry expiry;
-	int64_t used_ms;
-	struct buf export;
-	struct tier_builder builder;
-	struct tier_update update;
-	uint32_t put_cnt;
-	bool is_complete; /* the range is finished */
-	int err;
-};
-
 static struct upload *upload_of(struct tier_job *j)
 {
 	return CONTAINER_OF(j, struct upload, in.job);
 }
 
-static void fini(struct tier_job *j)
+void upload_fini(struct tier_job *j)
 {
 	struct upload *u = upload_of(j);
 
@@ -74,6 +52,14 @@ static void on_committed(struct tier_job *j)
 	struct upload *u = upload_of(j);
 	struct tier_part *tp = j->tp;
 
+	report_expired(j, &u->extent, u->by_size);
+	if (j->kind == &job_replace && tp->repair.must_replace) {
+		LOG_AT(LOG_INFO, j->part->log->dir, 0,
+		       "repaired the backup: uploaded the whole log");
+		j->all->repair_cnt++;
+		tp->repair.must_replace = false;
+		buf_fini(&tp->repair.losses);
+	}
 	tp->must_reserve = tp->must_prune = false;
 	if (j->kind != &job_prune && u->update.extent.end >= u->target) {
 		tp->pending_ms = u->began_ms;
@@ -94,10 +80,10 @@ static void put_manifests(struct tier_job *j)
 
 	/* Deleted records stay deleted, and the uploaded end covers only stored ranges. */
 	PRE(u->update.extent.start >= j->remote.extent.start);
-	ERGO(j->kind != &job_prune,
+	ERGO(j->kind == &job_upload || j->kind == &job_replace,
 	     u->update.extent.end == MAX(u->builder.range.span.end, u->update.extent.start));
 	if (u->put_cnt++ == u->update.cnt)
-		job_propose(j, &change, on_committed);
+		job_propose(j, &change, u->on_committed ?: on_committed);
 	else
 		job_put(j, &o->ref.name, &o->data, put_manifests);
 }
@@ -118,6 +104,11 @@ static void on_encoded(struct tier_job *j)
 		put_manifests(j);
 }
 
+void upload_commit(struct tier_job *j)
+{
+	job_call(j, encode_manifests, on_encoded);
+}
+
 /* ---- Building a range ---- */
 
 static int apply_batches(struct upload *u)
@@ -133,7 +124,17 @@ static int apply_batches(struct upload *u)
 	return r;
 }
 
-static int finish_range(struct upload *u)
+int upload_add(struct upload *u)
+{
+	int r = tier_builder_add(&u->builder, u->export.data, u->export.len, u->target);
+
+	if (!r)
+		r = apply_batches(u);
+	u->senders.offset = MAX(u->senders.offset, u->builder.range.span.end);
+	return r;
+}
+
+int upload_finish_range(struct upload *u)
 {
 	struct buf table = { 0 };
 	int r;
@@ -157,21 +158,18 @@ static void add_export(struct disk *d, void *job)
 
 	u->err = copy_expand(&u->export, TIER_BLOCK_BYTES / 2, &next);
 	if (!u->err)
-		u->err = tier_builder_add(&u->builder, u->export.data, u->export.len, u->target);
-	if (!u->err)
-		u->err = apply_batches(u);
-	u->senders.offset = MAX(u->senders.offset, span->end);
+		u->err = upload_add(u);
 	/* The target is inside a batch, or in a gap that compaction has left. */
 	if (span->end == from)
 		u->target = from;
 	u->is_complete = span->end >= u->target || tier_builder_is_full(&u->builder);
 	if (!u->err && u->is_complete)
-		u->err = finish_range(u);
+		u->err = upload_finish_range(u);
 }
 
 static void read_block(struct tier_job *j);
 
-static void begin_range(struct upload *u, int64_t start, uint64_t pos, int32_t last_epoch)
+void upload_range(struct upload *u, int64_t start, uint64_t pos, int32_t last_epoch)
 {
 	struct tier_job *j = &u->in.job;
 
@@ -198,9 +196,9 @@ static void on_range_put(struct tier_job *j)
 	if (r)
 		job_end(j, r);
 	else if (j->kind == &job_replace && span.end < u->target)
-		begin_range(u, span.end, span.end_pos, span.last_epoch);
+		upload_range(u, span.end, span.end_pos, span.last_epoch);
 	else
-		job_call(j, encode_manifests, on_encoded);
+		upload_commit(j);
 }
 
 static void on_added(struct tier_job *j)
@@ -212,7 +210,8 @@ static void on_added(struct tier_job *j)
 	else if (!u->is_complete)
 		read_block(j);
 	else
-		job_put(j, &u->builder.range.ref.name, &u->builder.object, on_range_put);
+		job_put(j, &u->builder.range.ref.name, &u->builder.object,
+			u->on_range ?: on_range_put);
 }
 
 static void read_block(struct tier_job *j)
@@ -265,6 +264,8 @@ static int drop_range(void *upload, const struct tier_entry *e)
 		return 1;
 	u->bytes_left -= MIN(u->bytes_left, e->span.bytes);
 	if (e->span.end > u->extent.start) {
+		u->by_size = !tier_is_expired(j->all, e->span.max_ts_ms,
+					      j->part->topic->tiering->retention_ms);
 		u->extent.start = e->span.end;
 		u->extent.start_pos = e->span.end_pos;
 	}
@@ -273,6 +274,7 @@ static int drop_range(void *upload, const struct tier_entry *e)
 
 static void on_pruned(struct tier_job *j)
 {
+	report_expired(j, &upload_of(j)->extent, upload_of(j)->by_size);
 	j->tp->must_prune = false;
 	job_succeed(j);
 }
@@ -295,34 +297,41 @@ static void drop_ranges(struct tier_job *j)
 	else if (r)
 		job_end(j, r);
 	else if (j->kind == &job_upload)
-		begin_range(u, e->end, e->end_pos, e->end ? e->last_epoch : -1);
+		upload_range(u, e->end, e->end_pos, e->end ? e->last_epoch : -1);
 	else if (!is_due)
 		on_pruned(j);
 	else if (!u->in.root.cnt)
 		job_propose(j, &trim, on_pruned);
 	else
-		job_call(j, encode_manifests, on_encoded);
+		upload_commit(j);
 }
 
 /* ---- The start of a job ---- */
 
+int upload_take_senders(struct upload *u, int64_t offset)
+{
+	const struct buf *table = &u->in.senders;
+
+	sequences_fini(&u->senders);
+	if (table->len)
+		return sequences_decode(table->data, table->len, u->in.job.owner.topic_id,
+					&u->senders);
+	/* The senders of records that were never uploaded are unknown. */
+	u->senders.offset = u->senders.hole_end = offset;
+	return 0;
+}
+
 static void on_senders(struct tier_job *j)
 {
 	struct upload *u = upload_of(j);
-	const struct buf *table = &u->in.senders;
-	int r = table->len
-			? sequences_decode(table->data, table->len, j->owner.topic_id, &u->senders)
-			: 0;
+	int r = upload_take_senders(u, u->extent.end);
 
-	/* The senders of records that were never uploaded are unknown. */
-	if (!table->len)
-		u->senders.offset = u->senders.hole_end = u->extent.end;
 	if (r) {
 		job_end(j, r);
 	} else if (j->kind == &job_replace) {
 		tier_manifest_fini(&u->in.root);
 		u->extent.rewrite_cnt++;
-		begin_range(u, u->extent.start, u->extent.start_pos, -1);
+		upload_range(u, u->extent.start, u->extent.start_pos, -1);
 	} else {
 		drop_ranges(j);
 	}
@@ -338,10 +347,17 @@ static void on_root(struct tier_job *j)
 
 static void get_root(struct tier_job *j)
 {
-	reader_get_root(&upload_of(j)->in, on_root);
+	struct upload *u = upload_of(j);
+
+	if (u->on_named)
+		u->on_named(j);
+	else if (j->kind == &job_replace && j->tp->repair.must_replace)
+		on_senders(j);
+	else
+		reader_get_root(&u->in, on_root);
 }
 
-static void choose_name(struct tier_job *j)
+void upload_choose_name(struct tier_job *j)
 {
 	const struct metadata *md = metalog_state(j->all->host->meta);
 	struct upload *u = upload_of(j);
@@ -367,7 +383,7 @@ static void await_replicas(struct tier_job *j)
 
 	u->poll_ms = MIN(MAX(2 * u->poll_ms, SYNC_POLL_MS), SYNC_POLL_MAX_MS);
 	if (part_sync_copies(j->part, u->target))
-		choose_name(j);
+		upload_choose_name(j);
 	else if (tier_now(j->all) - u->began_ms >= j->all->host->parts->timeout_ms)
 		job_end(j, -ECANCELED);
 	else
@@ -392,16 +408,16 @@ static void begin(struct tier_job *j)
 	if (j->kind == &job_replace)
 		p->log->uploaded_end = 0;
 	if (j->kind == &job_prune)
-		choose_name(j);
+		upload_choose_name(j);
 	else if (p->replica)
 		await_replicas(j);
 	else
-		job_await(j, part_wait_internal(p, PART_STABLE, job_token(j)), choose_name);
+		job_await(j, part_wait_internal(p, PART_STABLE, job_token(j)), upload_choose_name);
 }
 
 const struct tier_job_kind job_upload = { "upload", LANE_STORE, sizeof(struct upload), begin,
-					  fini };
+					  upload_fini };
 const struct tier_job_kind job_replace = { "upload", LANE_STORE, sizeof(struct upload), begin,
-					   fini };
+					   upload_fini };
 const struct tier_job_kind job_prune = { "apply retention", LANE_STORE, sizeof(struct upload),
-					 begin, fini };
+					 begin, upload_fini };

@@ -138,6 +138,7 @@ struct plog {
 	int debt_idx;	  /* slot in debts, -1: none */
 	struct hash_run *debt_hash;
 	bool undo_owed;
+	bool is_evicting; /* during plog_eviction() */
 	/* The segment in which it ended is missing, or not to be written to: it goes on in a new
 	 * one. */
 	bool tail_missing;
@@ -375,8 +376,12 @@ MUST_CHECK int plog_retention(struct plog *p, int64_t now_ms, int64_t *ret_offse
 /* Like plog_retention(), with these limits instead of the configured ones. */
 MUST_CHECK int plog_retention_by(struct plog *p, int64_t now_ms, int64_t max_ms, int64_t max_bytes,
 				 int64_t *ret_offset, uint64_t *ret_pos);
-/* The highest timestamp of the oldest segment, or INT64_MAX if the log has no records. */
-int64_t plog_oldest_ms(struct plog *p);
+/* The same for records that have a copy elsewhere. A timestamp in the future counts as the time of
+ * its append, and the active segment is rolled at the age of max_ms. */
+MUST_CHECK int plog_eviction(struct plog *p, int64_t now_ms, int64_t max_ms, int64_t max_bytes,
+			     int64_t *ret_offset, uint64_t *ret_pos);
+/* The time from which the oldest segment ages, or INT64_MAX if the log has no records. */
+int64_t plog_oldest_ms(struct plog *p, bool evicts);
 /* Moves the start and deletes the segments wholly below it, .data first, then .meta. */
 MUST_CHECK int plog_raise_start(struct plog *p, int64_t offset, uint64_t pos);
 /* Seals the active segment and begins a new one, for segment.ms, or on demand. No-op on an empty

@@ -47,6 +47,15 @@ uint64_t plog_data_bytes(const struct plog *p)
 	return sum;
 }
 
+/* A time after which nothing was appended to the segment. */
+static int64_t closed_ms(const struct plog *p, uint32_t idx)
+{
+	const struct segment *next = idx + 1 < p->seg_cnt ? p->segs[idx + 1] : NULL;
+
+	return next && next->loaded && !next->bad_head && !next->generation ? next->created_ms
+									    : p->mtime_ms;
+}
+
 /* Whether segment idx, the oldest that stays so far, is due. left: bytes from it on. */
 static int is_due(struct plog *p, uint32_t idx, int64_t now_ms, uint64_t left, bool *ret)
 {
@@ -68,6 +77,8 @@ static int is_due(struct plog *p, uint32_t idx, int64_t now_ms, uint64_t left, b
 				    : p->max_ts_ms;
 		r = 0;
 	}
+	if (!r && p->is_evicting)
+		newest_ms = MIN(newest_ms, closed_ms(p, idx));
 	/* Records of the future stay; so do all while the clock stands before the epoch. */
 	if (!r)
 		*ret = newest_ms < now_ms &&
@@ -129,13 +140,33 @@ int plog_retention_by(struct plog *p, int64_t now_ms, int64_t max_ms, int64_t ma
 	return r;
 }
 
-int64_t plog_oldest_ms(struct plog *p)
+int plog_eviction(struct plog *p, int64_t now_ms, int64_t max_ms, int64_t max_bytes,
+		  int64_t *ret_offset, uint64_t *ret_pos)
+{
+	struct segment *active = plog_active(p);
+	int r = active && max_ms >= 0 ? segment_load(active) : 0;
+
+	/* A trickle of records would otherwise keep the oldest ones until the segment is full. */
+	if (!r && active && max_ms >= 0 && active->created_ms < now_ms - max_ms)
+		r = plog_roll(p, now_ms);
+	/* On a full disk the roll fails, and eviction is what frees space. */
+	if (r == -EAGAIN)
+		return r;
+	p->is_evicting = true;
+	r = plog_retention_by(p, now_ms, max_ms, max_bytes, ret_offset, ret_pos);
+	p->is_evicting = false;
+	return r;
+}
+
+int64_t plog_oldest_ms(struct plog *p, bool evicts)
 {
 	int64_t ms;
 
 	if (!p->seg_cnt || p->start_offset == p->next_offset)
 		return INT64_MAX;
-	return plog_seg_max_ts(p, 0, &ms) ? p->max_ts_ms : ms;
+	if (plog_seg_max_ts(p, 0, &ms))
+		ms = p->max_ts_ms;
+	return evicts ? MIN(ms, closed_ms(p, 0)) : ms;
 }
 
 /* Takes the oldest segment out. Whoever refers to it keeps its open descriptors. */

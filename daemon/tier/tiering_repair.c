@@ -1,0 +1,570 @@
+/*
+ * Repairs the objects of one partition. Any replica can do so, because the commit fails if the
+ * manifest has changed in the meantime.
+ *
+ *   read what is left of the manifest -> list the ranges -> build a new manifest -> commit
+ *
+ * The new manifest covers the same offsets. For each offset, it takes the first of these:
+ *
+ *   1. the old manifest's range, if that is intact
+ *   2. a new range from the local log
+ *   3. a new range from the intact blocks of a listed object
+ *   4. the old manifest's damaged range, or a placeholder
+ *
+ * A listed object is copied and never named, because a sweep may be about to delete it. A repair
+ * does not raise the log start, so no reader skips lost records without an error.
+ */
+#include "daemon/tier/tiering_repair.h"
+
+#include "replication/part_tier_log.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+/* Other jobs run for this long after a failed repair. */
+#define RETRY_MS 1000
+#define OBJECT_LEN_MAX GIB
+
+static struct old_range *old_at(const struct repair *x, size_t idx)
+{
+	struct old_range *v = (void *)x->old.data;
+
+	return idx < x->old.len / sizeof(*v) ? &v[idx] : NULL;
+}
+
+static struct source *source_at(const struct repair *x, size_t idx)
+{
+	struct source *v = (void *)x->sources.data;
+
+	return idx < x->sources.len / sizeof(*v) ? &v[idx] : NULL;
+}
+
+/* ---- The result ---- */
+
+static void report_losses(struct tier_job *j, const struct buf *losses)
+{
+	const struct tier_loss *v = (const void *)losses->data;
+	size_t cnt = losses->len / sizeof(*v);
+
+	for (size_t i = 0; i < cnt; i++) {
+		int64_t start = v[i].start;
+
+		while (i + 1 < cnt && v[i + 1].start == v[i].end)
+			i++;
+		tier_warn(
+			j->all, j->part, -EIO,
+			"the object store has lost the offsets %lld to %lld, and broker %u has no "
+			"copy of them",
+			(long long)start, (long long)v[i].end - 1, j->all->host->options->node);
+	}
+}
+
+static void finish(struct tier_job *j)
+{
+	struct repair *x = repair_of(j);
+	struct buf known = j->tp->repair.losses;
+
+	if (x->losses.len && (j->tp->repair.must_report || known.len != x->losses.len ||
+			      memcmp(known.data, x->losses.data, known.len) != 0))
+		report_losses(j, &x->losses);
+	if (x->is_changed)
+		tier_warn(
+			j->all, j->part, -EIO,
+			"objects were missing or corrupt; a repair has uploaded %llu local records "
+			"again, and recovered %llu from other objects",
+			(unsigned long long)x->local_cnt, (unsigned long long)x->salvaged_cnt);
+	/* Another replica may have the lost records, or may still count repaired ones as lost. */
+	if (j->part->replica && (x->is_changed || (!x->is_asked && (x->losses.len || known.len))))
+		notice_send(j->all, NOTICE_REPAIR, j->part, x->losses.len ? x->suspect : -1);
+	j->all->repair_cnt += x->is_changed;
+	j->tp->repair.losses = x->losses;
+	j->tp->repair.done_ms = tier_now(j->all);
+	j->tp->must_reserve = j->tp->repair.must_report = false;
+	x->losses = known;
+	x->is_done = true;
+	job_succeed(j);
+}
+
+/* ---- The new manifest ---- */
+
+static void add_loss(struct repair *x, const struct tier_span *s, int64_t range)
+{
+	struct tier_loss loss = { MAX(s->start, x->u.extent.start), s->end, range };
+
+	if (loss.start < loss.end)
+		buf_put(&x->losses, &loss, sizeof(loss));
+}
+
+static int keep(struct repair *x, const struct old_range *o)
+{
+	for (uint32_t i = 0; o->state != OLD_INTACT && i < o->e.block_cnt; i++)
+		if (o->state != OLD_CORRUPT || o->is_bad[i])
+			add_loss(x, &o->e.blocks[i].span, o->e.span.start);
+	return tier_manifest_append(&x->u.in.root, &o->e);
+}
+
+/* An empty span where the new manifest ends. */
+static struct tier_span manifest_end(const struct repair *x)
+{
+	const struct tier_entry *last = tier_manifest_last(&x->u.in.root);
+
+	return (struct tier_span){ .start = last ? last->span.end : x->u.extent.start,
+				   .start_pos = last ? last->span.end_pos : x->u.extent.start_pos,
+				   .last_epoch = last ? last->span.last_epoch : -1 };
+}
+
+/* The lost records expire with the ones that follow them. */
+static int add_placeholder(struct repair *x, const struct tier_span *next)
+{
+	struct tier_block b = { .span = manifest_end(x), .frame.len = TIER_PLACEHOLDER_LEN };
+	struct old_range o = { .e = { .block_cnt = 1, .blocks = &b }, .state = OLD_MISSING };
+
+	b.span.end = next->start;
+	b.span.end_pos = next->start_pos;
+	b.span.max_ts_ms = MIN(next->min_ts_ms, x->u.extent.max_ts_ms);
+	b.span.record_cnt = b.span.end - b.span.start;
+	b.span.bytes = o.e.ref.len = TIER_PLACEHOLDER_LEN;
+	if (b.span.end == x->u.extent.end)
+		b.span.last_epoch = x->u.extent.last_epoch;
+	o.e.span = b.span;
+	o.e.ref.name = (struct tier_name){ TIER_RANGE, x->u.stamp, b.span.start, b.span.end };
+	x->is_changed = true;
+	return b.span.end_pos < b.span.start_pos ? -ERANGE : keep(x, &o);
+}
+
+/* Extends the new manifest to the start of `next`, with ranges that cannot be read. An old range
+ * keeps its name if possible, so that putting its object back is enough. */
+static int add_lost(struct repair *x, const struct tier_span *next)
+{
+	int r = 0;
+
+	for (int64_t end; !r && (end = manifest_end(x).start) < next->start;) {
+		const struct old_range *o = old_at(x, x->kept_idx);
+
+		if (o && MAX(o->e.span.start, x->u.extent.start) < end)
+			x->kept_idx++;
+		else if (!o || o->e.span.end > next->start)
+			r = add_placeholder(x, next);
+		else
+			r = o->e.span.start > end ? add_placeholder(x, &o->e.span) : keep(x, o);
+	}
+	return r;
+}
+
+static int add(struct repair *x, const struct old_range *o)
+{
+	x->at = o->e.span.end;
+	x->pos = o->e.span.end_pos;
+	return add_lost(x, &o->e.span) ?: keep(x, o);
+}
+
+static void commit(struct repair *x)
+{
+	const struct tier_extent *e = &x->u.extent;
+	const struct tier_span end = { .start = e->end,
+				       .start_pos = e->end_pos,
+				       .min_ts_ms = INT64_MAX };
+	struct tier_job *j = &x->u.in.job;
+	int r = add_lost(x, &end) ?: buf_err(&x->losses);
+	const struct tier_span *first;
+
+	if (r || manifest_end(x).start_pos != e->end_pos) {
+		job_end(j, r ?: -ERANGE);
+		return;
+	}
+	first = &x->u.in.root.v->span;
+	ASSERT(first->start <= e->start && manifest_end(x).start == e->end);
+	x->u.oldest = (struct tier_oldest){ first->end, first->max_ts_ms, first->bytes };
+	if (x->is_changed)
+		upload_commit(j);
+	else
+		finish(j);
+}
+
+/* ---- Building a range ---- */
+
+static void advance(struct tier_job *j);
+
+static void on_range(struct tier_job *j)
+{
+	struct repair *x = repair_of(j);
+	const struct old_range built = { .e = x->u.builder.range, .state = OLD_INTACT };
+	int r = add(x, &built);
+
+	*(x->source ? &x->salvaged_cnt : &x->local_cnt) += (uint64_t)built.e.span.record_cnt;
+	x->is_changed = true;
+	if (r)
+		job_end(j, r);
+	else
+		advance(j);
+}
+
+static void skip_source(struct tier_job *j)
+{
+	repair_of(j)->source->tried_end = repair_of(j)->u.target;
+	advance(j);
+}
+
+static void on_salvaged(struct tier_job *j)
+{
+	struct upload *u = &repair_of(j)->u;
+
+	if (u->err == -ENODATA)
+		skip_source(j);
+	else if (u->err)
+		job_end(j, u->err);
+	else
+		job_put(j, &u->builder.range.ref.name, &u->builder.object, on_range);
+}
+
+static void on_source(struct tier_job *j)
+{
+	struct upload *u = &repair_of(j)->u;
+
+	u->used_ms = j->all->host->now_ms;
+	u->expiry = (struct sequences_expiry){ .client_ms = INT64_MIN, .broker_ms = INT64_MAX };
+	job_call(j, salvage_range, on_salvaged);
+}
+
+static void on_senders(struct tier_job *j)
+{
+	struct repair *x = repair_of(j);
+	int r = upload_take_senders(&x->u, x->at);
+
+	if (manifest_end(x).start < x->at)
+		x->u.senders.hole_end = x->at;
+	j->on_damage = x->source ? skip_source : NULL;
+	if (r)
+		job_end(j, r);
+	else if (x->source)
+		reader_get(&x->u.in, &x->source->name, 0, OBJECT_LEN_MAX, on_source);
+	else
+		upload_range(&x->u, x->at, x->pos, manifest_end(x).last_epoch);
+}
+
+static void build(struct repair *x)
+{
+	x->u.in.job.on_damage = on_senders;
+	buf_reset(&x->u.in.senders);
+	reader_get_senders(&x->u.in, on_senders);
+}
+
+/* ---- Choosing a source ---- */
+
+/* Of several attempts to upload an offset, the last one was committed. */
+static bool is_better(const struct repair *x, const struct source *a, const struct source *b)
+{
+	int64_t a_start = MAX(a->name.start, x->at), b_start = MAX(b->name.start, x->at);
+
+	if (a_start != b_start)
+		return a_start < b_start;
+	if (a->distance != b->distance)
+		return a->distance < b->distance;
+	if (a->name.stamp.leader_epoch != b->name.stamp.leader_epoch)
+		return a->name.stamp.leader_epoch > b->name.stamp.leader_epoch;
+	return a->name.stamp.generation > b->name.stamp.generation;
+}
+
+static struct source *best_source(struct repair *x)
+{
+	struct source *best = NULL, *s;
+
+	/* A listing may lack the old range. */
+	if (x->range && x->range->state == OLD_CORRUPT && x->own.tried_end <= x->at) {
+		x->own.name = x->range->e.ref.name;
+		return &x->own;
+	}
+	for (size_t i = 0; (s = source_at(x, i)); i++) {
+		if (s->name.end <= x->at || s->name.start >= x->u.target || s->tried_end > x->at)
+			continue;
+		if (!best || is_better(x, s, best))
+			best = s;
+	}
+	return best;
+}
+
+/* Whether the local log has a committed record between these offsets. */
+static bool is_local(const struct tier_job *j, int64_t start, int64_t end)
+{
+	return !j->part->must_resume && !part_may_lack(j->part) &&
+	       MAX(start, j->part->log->start_offset) < MIN(end, tier_committed_end(j->part));
+}
+
+/* A corrupt range stays as it is if a new one would have the same gaps. */
+static bool can_improve(const struct repair *x, const struct old_range *o)
+{
+	bool has_loss = false;
+
+	for (uint32_t i = 0; i < o->e.block_cnt; i++) {
+		const struct tier_span *s = &o->e.blocks[i].span;
+
+		if (o->is_bad[i] && is_local(&x->u.in.job, s->start, s->end))
+			return true;
+		has_loss |= o->is_bad[i] && s->end > x->at;
+	}
+	return !has_loss;
+}
+
+/* Returns false if the records from `at` to the target that it has set are lost. */
+static bool find_records(struct repair *x)
+{
+	const struct old_range *o = old_at(x, x->old_idx);
+	const struct tier_job *j = &x->u.in.job;
+
+	x->u.target = x->range ? o->e.span.end : o ? o->e.span.start : x->u.extent.end;
+	x->target_pos = x->range ? o->e.span.end_pos
+			: o	 ? o->e.span.start_pos
+				 : x->u.extent.end_pos;
+	x->source = NULL;
+	if (is_local(j, x->at, x->at + 1)) {
+		x->u.target = MIN(x->u.target, tier_committed_end(j->part));
+		return true;
+	}
+	if (is_local(j, x->at, x->u.target)) {
+		x->u.target = j->part->log->start_offset;
+		x->target_pos = j->part->log->start_pos;
+	}
+	x->source = best_source(x);
+	return x->source;
+}
+
+/* ---- Checking the old ranges ---- */
+
+static int by_name(const void *a, const void *b)
+{
+	const struct tier_name *x = a, *y = b;
+
+	if (x->stamp.random != y->stamp.random)
+		return x->stamp.random < y->stamp.random ? -1 : 1;
+	return (x->start > y->start) - (x->start < y->start);
+}
+
+static void on_verified(struct tier_job *j)
+{
+	if (repair_of(j)->u.err)
+		job_end(j, repair_of(j)->u.err);
+	else
+		advance(j);
+}
+
+static void on_old_range(struct tier_job *j)
+{
+	job_call(j, salvage_verify, on_verified);
+}
+
+/* Returns false if the range has to be downloaded first. */
+static bool has_state(struct repair *x, struct old_range *o)
+{
+	struct tier_job *j = &x->u.in.job;
+	const struct tier_name *name = &o->e.ref.name;
+
+	if (o->state != OLD_UNKNOWN)
+		return true;
+	o->state = OLD_MISSING;
+	if (tier_is_placeholder(&o->e))
+		return true;
+	if (name->start != x->suspect && !tier_is_lost(j->tp, name->start) && x->sources.len &&
+	    bsearch(name, x->sources.data, x->sources.len / sizeof(struct source),
+		    sizeof(struct source), by_name)) {
+		o->state = OLD_INTACT;
+		return true;
+	}
+	j->on_damage = advance;
+	reader_get(&x->u.in, name, 0, o->e.ref.len, on_old_range);
+	return false;
+}
+
+/* Part of a compacted log could lack the tombstones of values in the other ranges. */
+static bool hands_over(struct repair *x)
+{
+	struct tier_job *j = &x->u.in.job;
+
+	if (!j->part->topic->tiering->is_compacted || j->part->must_resume)
+		return false;
+	j->tp->repair.must_replace = tier_is_leader(j->part);
+	x->is_done = true;
+	job_succeed(j);
+	return true;
+}
+
+static void advance(struct tier_job *j)
+{
+	struct repair *x = repair_of(j);
+	int r = 0;
+
+	while (!r && x->at < x->u.extent.end) {
+		struct old_range *o;
+
+		while ((o = old_at(x, x->old_idx)) && o->e.span.end <= x->at)
+			x->old_idx++;
+		o = x->range = o && o->e.span.start <= x->at ? o : NULL;
+		if ((o && !has_state(x, o)) || ((!o || o->state != OLD_INTACT) && hands_over(x)))
+			return;
+		if (o && x->at == MAX(o->e.span.start, x->u.extent.start) &&
+		    (o->state == OLD_INTACT || (o->state == OLD_CORRUPT && !can_improve(x, o)))) {
+			r = add(x, o);
+		} else if (find_records(x)) {
+			build(x);
+			return;
+		} else {
+			x->at = x->u.target;
+			x->pos = x->target_pos;
+		}
+	}
+	if (r)
+		job_end(j, r);
+	else
+		commit(x);
+}
+
+/* ---- Listing ---- */
+
+/* The end of the records that the partition shares with its ancestors. */
+static int64_t fork_of(const struct tier_job *j)
+{
+	const struct tier_stamp *root = &j->remote.extent.manifest.name.stamp;
+	const uint8_t *own = metadata_cluster_id(metalog_state(j->all->host->meta));
+
+	/* A take-over by release a5058bed has not recorded it. */
+	return memcmp(root->incarnation, own, 16) != 0 ? j->remote.extent.end
+						       : j->remote.borrowed_end;
+}
+
+static void list(struct tier_job *j);
+
+static void on_listed(struct tier_job *j)
+{
+	struct repair *x = repair_of(j);
+	int64_t fork = x->distance ? fork_of(j) : INT64_MAX;
+
+	for (size_t pos = 0; pos < j->req.data.len;) {
+		const char *text = (const char *)j->req.data.data + pos;
+		struct tier_key key;
+
+		pos += strlen(text) + 1;
+		snprintf(x->after, sizeof(x->after), "%s", text);
+		/* After the fork, an ancestor may have given the offsets to other records. */
+		if (!tier_key_parse(text, &key) && key.name.kind == TIER_RANGE &&
+		    key.name.end <= fork)
+			buf_put(&x->sources, &(struct source){ key.name, x->distance, 0 },
+				sizeof(struct source));
+	}
+	if (!j->req.has_more) {
+		x->distance++;
+		x->after[0] = '\0';
+	}
+	list(j);
+}
+
+static void list(struct tier_job *j)
+{
+	const struct metadata_tiering *t = metadata_tiering(metalog_state(j->all->host->meta));
+	struct repair *x = repair_of(j);
+
+	j->on_damage = NULL;
+	if (buf_err(&x->sources)) {
+		job_end(j, -ENOMEM);
+	} else if (!x->distance || (x->distance <= t->ancestor_cnt && fork_of(j) > x->at)) {
+		tier_prefix_partition(x->distance ? t->ancestors[t->ancestor_cnt - x->distance].id
+						  : x->u.stamp.incarnation,
+				      &j->owner, j->req.key);
+		j->req.after = *x->after ? x->after : NULL;
+		job_request(j, BUCKET_LIST, on_listed);
+	} else {
+		if (x->sources.len)
+			qsort(x->sources.data, x->sources.len / sizeof(struct source),
+			      sizeof(struct source), by_name);
+		tier_manifest_fini(&x->u.in.root);
+		advance(j);
+	}
+}
+
+/* ---- The old manifest ---- */
+
+static int copy_entry(void *repair, const struct tier_entry *e)
+{
+	size_t len = e->block_cnt * sizeof(*e->blocks);
+	struct repair *x = repair;
+	struct old_range o = { .e = *e };
+
+	if (e->level)
+		return 0;
+	o.e.blocks = buf_reserve(&x->old, sizeof(o)) ? NULL : malloc(len);
+	if (!o.e.blocks)
+		return -ENOMEM;
+	memcpy(o.e.blocks, e->blocks, len);
+	buf_put(&x->old, &o, sizeof(o));
+	return 0;
+}
+
+static void walk(struct tier_job *j);
+
+static void skip_page(struct tier_job *j)
+{
+	struct upload *u = &repair_of(j)->u;
+
+	u->walked = u->in.pages.missing.span.end;
+	walk(j);
+}
+
+static void walk(struct tier_job *j)
+{
+	struct upload *u = &repair_of(j)->u;
+	int r = tier_manifest_walk(&u->in.root, &u->in.pages, &u->walked, copy_entry, repair_of(j));
+
+	j->on_damage = skip_page;
+	if (r == -EAGAIN)
+		reader_get_page(&u->in, walk);
+	else if (r)
+		job_end(j, r);
+	else
+		list(j);
+}
+
+static void get_root(struct tier_job *j)
+{
+	j->on_damage = list;
+	reader_get_root(&repair_of(j)->u.in, walk);
+}
+
+static void begin(struct tier_job *j)
+{
+	struct repair *x = repair_of(j);
+
+	x->suspect = j->tp->repair.suspect;
+	x->is_asked = j->tp->repair.is_asked;
+	j->tp->repair.is_wanted = false;
+	j->tp->repair.is_running = true;
+	x->level = j->part->log->config.pack_level;
+	x->u.extent = j->remote.extent;
+	x->at = x->u.walked = x->u.extent.start;
+	x->pos = x->u.extent.start_pos;
+	x->u.on_named = get_root;
+	x->u.on_range = on_range;
+	x->u.on_committed = finish;
+	if (x->at < x->u.extent.end)
+		upload_choose_name(j);
+	else
+		finish(j);
+}
+
+static void fini(struct tier_job *j)
+{
+	struct repair *x = repair_of(j);
+
+	if (j->tp)
+		j->tp->repair.is_running = false;
+	if (j->tp && !x->is_done) {
+		j->tp->repair.due_ms = j->tp->retry_ms + RETRY_MS;
+		tier_want_repair(j->all, j->tp, x->suspect, x->is_asked);
+	}
+	for (size_t i = 0; old_at(x, i); i++)
+		free(old_at(x, i)->e.blocks);
+	buf_fini(&x->old);
+	buf_fini(&x->sources);
+	buf_fini(&x->losses);
+	upload_fini(j);
+}
+
+const struct tier_job_kind job_repair = { "repair the objects", LANE_STORE, sizeof(struct repair),
+					  begin, fini };
