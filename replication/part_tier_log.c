@@ -260,6 +260,11 @@ uint64_t part_committed_pos(const struct be_partition *p)
 bool part_is_below_min_insync(const struct be_partition *p)
 {
 	const struct replica *r = &p->replica->r;
+	unsigned cnt = 0;
 
-	return r->set.cnt > 1 && replica_sound_cnt(r) < r->set.min_insync;
+	for (unsigned i = 0; i < r->set.cnt; i++)
+		cnt += r->set.v[i].in_sync;
+	if (replica_leads(r))
+		cnt = replica_sound_cnt(r);
+	return r->set.cnt > 1 && cnt < r->set.min_insync;
 }

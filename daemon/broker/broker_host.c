@@ -111,6 +111,11 @@ static int sweep(struct host *host)
 	return broker_sweep(broker_of(host));
 }
 
+static bool is_reachable(const struct host *host, uint32_t node)
+{
+	return cluster_is_reachable(host->cluster, node);
+}
+
 const struct host_ops broker_host_ops = {
 	.propose = propose,
 	.check = check,
@@ -124,6 +129,7 @@ const struct host_ops broker_host_ops = {
 	.forward = cluster_forward,
 	.on_forwarded = on_forwarded,
 	.is_older = cluster_is_older,
+	.is_reachable = is_reachable,
 	.is_lost = cluster_is_lost,
 	.is_isolated = cluster_is_isolated,
 	.is_cut_off = cluster_is_cut_off,

@@ -67,6 +67,8 @@ bool cluster_is_live(void *ctx, uint32_t node);
 /* Whether a broker has been unreachable for request.timeout.ms, or is unreachable while there is no
  * quorum to replace it. */
 bool cluster_is_lost(const struct host *host, uint32_t node);
+/* Whether messages to that broker can be delivered now. */
+bool cluster_is_reachable(const struct cluster *c, uint32_t node);
 /* Whether this broker has no quorum and hears no majority of the voters. The other brokers may then
  * have a quorum without it. During a failover of the controller, a majority is still heard. */
 bool cluster_is_isolated(const struct host *host);

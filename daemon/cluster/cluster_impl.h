@@ -204,8 +204,6 @@ struct cluster {
 struct peer *cluster_peer(const struct cluster *c, uint32_t node);
 /* The newest wire version that this broker and the peer both support. */
 unsigned cluster_peer_version(const struct cluster *c, uint32_t node);
-/* Whether messages to that broker can be delivered now. */
-bool cluster_is_reachable(const struct cluster *c, uint32_t node);
 /* Sends c->out as one message. */
 void cluster_send(struct cluster *c, uint32_t node);
 /* The same, with data appended. */

@@ -65,6 +65,8 @@ struct host_ops {
 	const struct id_scope *(*scope)(const struct host *host);
 	bool (*is_lost)(const struct host *host, uint32_t node);
 	bool (*schemas_are_short)(const struct host *host);
+	/* See cluster_is_reachable(). Requires a cluster. */
+	bool (*is_reachable)(const struct host *host, uint32_t node);
 	/* See cluster_is_older(). */
 	bool (*is_older)(const struct host *host, uint32_t node, unsigned wire_version);
 	/* See cluster_is_isolated() and cluster_is_cut_off(). */

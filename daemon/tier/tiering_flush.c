@@ -28,8 +28,7 @@ static bool can_upload(const struct tiering *all, const struct tier_part *tp)
 	if (tier_is_leader(p) && tp->is_reported)
 		return false;
 	return !p->replica || (part_leader(p) && !part_is_below_min_insync(p) &&
-			       (tier_is_leader(p) ||
-				!host->ops->is_older(host, part_leader(p), NOTICE_WIRE_VERSION)));
+			       !host->ops->is_older(host, part_leader(p), NOTICE_WIRE_VERSION));
 }
 
 static unsigned count_behind(const struct tiering *all, bool only_uploading)
@@ -91,7 +90,7 @@ static bool has_quorum(const struct host *host)
 
 	for (uint32_t i = 0; (b = metadata_broker_at(metalog_state(host->meta), i)); i++)
 		if (b->duty != DUTY_REMOVED)
-			balance += host->ops->is_lost(host, b->node) ? -1 : 1;
+			balance += host->ops->is_reachable(host, b->node) ? 1 : -1;
 	return balance > 0 && !host->parts->has_no_quorum && !host->parts->is_rejoining;
 }
 

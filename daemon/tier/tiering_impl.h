@@ -123,6 +123,7 @@ struct tier_job {
 /* tiering_marker.c */
 struct tier_marker {
 	bool is_found, is_running, is_reported;
+	bool was_new; /* the cluster had no snapshot when the attempt began */
 	unsigned step;
 	int64_t due_ms, missed_ms; /* missed_ms: the first attempt that found nothing, or 0 */
 	struct completion *token;  /* of tiering_repair(), or NULL */

@@ -94,7 +94,7 @@ static void reject(struct tiering *all, int err)
 	if (!m->missed_ms)
 		m->missed_ms = tier_now(all);
 	host->bucket->is_foreign |= err == -ENOENT;
-	if (m->is_reported || (err == -ENOENT && !tier_is_controller(all) &&
+	if (m->is_reported || (err == -ENOENT && m->was_new && !tier_is_controller(all) &&
 			       tier_now(all) - m->missed_ms < PATIENCE_MS)) {
 		end(all, err);
 		return;
@@ -133,6 +133,8 @@ static void request(struct tiering *all, enum step step)
 	}
 	if (step == PUT_MARKER)
 		buf_put_str(&req->data, TIER_MARKER_TEXT);
+	if (step == GET_MARKER)
+		all->marker.was_new = is_new(all);
 	all->marker.step = step;
 	all->marker.is_running = true;
 	bucket_submit(all->host->bucket, req);

@@ -57,6 +57,7 @@ with Cluster("--set", f"remote.storage.url=file://{STORE}",
     for node in cluster:
         assert_eq(lines(0, 100), node.read("topics/orders/0"))
 
+    expect_log("is not this cluster's store")
     other.stop()
     other.argv = [word.replace(STORE, OTHER) for word in other.argv]
     other.start()
@@ -64,8 +65,10 @@ with Cluster("--set", f"remote.storage.url=file://{STORE}",
     cluster.wait_in_sync("orders")
     write(leader, 100, 100)
     wait_until(lambda: local_start(leader) > 150, what="eviction")
-    wait_until(lambda: b"same remote.storage.url" in other.read("errors"), what="the error")
+    wait_until(lambda: b"not this cluster's store" in other.read("errors"), what="the error")
     assert local_start(other) <= 100
+    assert b"\ntopicfs_remote_suspended 1\n" in other.read("metrics")
+    assert_eq([], glob.glob(f"{glob.escape(OTHER)}/*"))
 
     wiped.append("cluster/control", b"delete-records orders 0 33\n")
     assert_eq("33", wiped.status("orders")[0]["start"])

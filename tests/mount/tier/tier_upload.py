@@ -71,14 +71,16 @@ def the_log_start_covers_both_tiers(broker):
     assert b" start=100 " in read("orders/status")
 
 
-def a_missing_manifest_stops_eviction():
+def objects_that_are_put_back_are_recovered():
     place = os.path.dirname(objects("clock")[0])
     os.rename(place, f"{CASE_DIR}/away")
     write("clock", 5, 50)
-    wait_until(lambda: errors_lines("cannot upload: .* same remote.storage.url"), what="the error")
-    assert_eq(5, local_start("clock"))
-    shutil.copytree(f"{CASE_DIR}/away", place, dirs_exist_ok=True)
+    wait_until(lambda: errors_lines("has lost the offsets 0 to 4,"), what="the error")
     wait_until(lambda: local_start("clock") == 55, what="eviction")
+    assert_eq(lines(5, 50), read("clock/0@5..55"))
+    shutil.copytree(f"{CASE_DIR}/away", place, dirs_exist_ok=True)
+    append("../cluster/control", b"repair-store\n")
+    wait_until(lambda: errors_lines("recovered 5 from other objects"), what="the repair")
     assert_eq(lines(0, 55), read("clock/0"))
 
 
@@ -153,7 +155,7 @@ with Broker("--set", f"remote.storage.url=file://{STORE}",
     evicts_only_uploaded_records()
     turning_it_off_leaves_no_gap()
     the_log_start_covers_both_tiers(running)
-    a_missing_manifest_stops_eviction()
+    objects_that_are_put_back_are_recovered()
     a_compacted_topic_stays_local()
     a_lost_log_continues_from_the_store(running)
     a_producer_resumes_after_eviction(running)

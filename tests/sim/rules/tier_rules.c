@@ -167,6 +167,7 @@ static void a_replica_with_another_store_evicts_nothing(struct program *p)
 	struct simbucket *empty = simbucket_new(1, &c->fleet.now_us);
 
 	c->fleet.v[odd].store = empty;
+	c->is_damaged[odd] = true;
 	rules_restart(p, odd, false);
 	program_sleep(p, SETTLE_US);
 	UNTIL(p, script_copy(c, "t", 0, odd) == IN_SYNC);

@@ -234,7 +234,10 @@ static void test_a_rescue_starts_a_new_incarnation(void **state)
 	assert_int_equal(submit(md, old), -EINVAL);
 	assert_int_equal(submit(md, upload(md, 20)), 0);
 	assert_int_equal(topic(md)->remote->borrowed_end, 10);
+	/* A repair needs to know which of an ancestor's ranges belong to this history. */
 	metadata_own_ancestors(md, 0);
+	assert_int_equal(topic(md)->remote->borrowed_end, 10);
+	metadata_leave_ancestors(md);
 	assert_int_equal(topic(md)->remote->borrowed_end, 0);
 	metadata_free(md);
 }
