@@ -450,6 +450,29 @@ static bool measure_block(const uint8_t *data, size_t len, struct tier_frame *re
 	return true;
 }
 
+void tier_export_skip(struct buf *export, int64_t offset)
+{
+	size_t metadata_cut = 0, values_cut = 0, metadata_len;
+	uint8_t *head = export->data;
+	struct copy_reader r;
+	struct tier_span span;
+
+	if (copy_reader_init(&r, head, export->len))
+		return;
+	span = (struct tier_span){ r.from, r.next, .end_pos = le64_load(head + AT_NEXT_POS) };
+	while (copy_reader_next(&r) == 1 && r.head.base_offset + r.head.cnt <= offset) {
+		span.start = r.head.base_offset + r.head.cnt;
+		metadata_cut = r.at;
+		values_cut = r.values_at;
+	}
+	metadata_len = r.descs_len - metadata_cut;
+	memmove(head + COPY_HEAD_LEN, r.descs + metadata_cut, metadata_len);
+	memmove(head + COPY_HEAD_LEN + metadata_len, r.values + values_cut,
+		r.values_len - values_cut);
+	export->len -= metadata_cut + values_cut;
+	tier_export_head(head, metadata_len, &span, (int64_t)le64_load(head + AT_CLEANED));
+}
+
 int tier_block_salvage(const struct buf *object, size_t *pos, struct buf *export)
 {
 	const uint8_t *data = object->data + *pos;

@@ -245,6 +245,7 @@ static void free_topic(struct tiering *all, struct be_topic *t)
 		list_remove(&tp->queued);
 		list_remove(&tp->check.link);
 		buf_fini(&tp->repair.losses);
+		buf_fini(&tp->repair.suspects);
 		all->part_cnt--;
 		free(tp);
 	}

@@ -27,10 +27,21 @@ bool tier_is_lost(const struct tier_part *tp, int64_t range)
 	return false;
 }
 
+bool tier_is_suspect(const struct buf *suspects, int64_t range)
+{
+	const int64_t *v = (const void *)suspects->data;
+
+	for (size_t i = 0; i < suspects->len / sizeof(*v); i++)
+		if (v[i] == range)
+			return true;
+	return false;
+}
+
 void tier_want_repair(struct tiering *all, struct tier_part *tp, int64_t suspect, bool is_asked)
 {
-	if (!tp->repair.is_wanted || suspect >= 0)
-		tp->repair.suspect = suspect;
+	/* If memory runs out, a later check finds the range again. */
+	if (suspect >= 0 && !tier_is_suspect(&tp->repair.suspects, suspect))
+		buf_put(&tp->repair.suspects, &suspect, sizeof(suspect));
 	tp->repair.is_asked = is_asked && (!tp->repair.is_wanted || tp->repair.is_asked);
 	tp->repair.is_wanted = true;
 	tier_schedule(all, tp, 0);

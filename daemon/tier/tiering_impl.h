@@ -80,7 +80,9 @@ struct tier_part {
 		bool is_asked;	   /* by another replica, so the others know of the damage */
 		bool must_report;  /* even the losses that are known */
 		bool must_replace; /* a compacted log is uploaded again, without the old objects */
-		int64_t suspect;   /* the start of a range that may be corrupt, or -1 */
+		struct buf suspects; /* int64_t; the starts of ranges that may be corrupt */
+		int64_t yield_ms;    /* the end of the wait for a follower's repair, or 0 */
+		unsigned yield_cnt;  /* such waits that were too short */
 		int64_t due_ms, done_ms;
 		struct buf losses; /* struct tier_loss, as of the last repair */
 	} repair;
@@ -217,6 +219,8 @@ void checks_step(struct tiering *all);
 int64_t checks_deadline(const struct tiering *all);
 /* Schedules a repair, because this object is missing or corrupt. */
 void tier_suspect(struct tiering *all, struct tier_part *tp, const struct tier_name *name);
+bool tier_is_suspect(const struct buf *suspects, int64_t range);
+/* `suspect` is the start of a range that may be corrupt, or -1. */
 void tier_want_repair(struct tiering *all, struct tier_part *tp, int64_t suspect, bool is_asked);
 /* Whether the last repair has found losses in the range that starts at this offset. */
 bool tier_is_lost(const struct tier_part *tp, int64_t range);
@@ -236,6 +240,8 @@ void reports_step(struct tiering *all);
 
 /* tiering_plan.c */
 void tier_look(struct tiering *all, struct tier_part *tp);
+/* Whether the leader leaves the manifest alone, so that a follower can commit a repair. */
+bool tier_yields(struct tiering *all, struct tier_part *tp);
 /* The end of the local replica's committed records. */
 int64_t tier_committed_end(const struct be_partition *p);
 /* Whether a range or a segment with this highest timestamp is older than the limit. */

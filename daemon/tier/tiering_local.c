@@ -30,6 +30,7 @@ struct eviction {
 	struct job_reader in; /* first */
 	int64_t to;
 	int64_t offset; /* the store has shown the ranges before this one */
+	uint32_t range_len;
 };
 
 static void evict(struct tier_job *j)
@@ -55,6 +56,16 @@ static void save_producers(struct tier_job *j)
 		  evict);
 }
 
+static void find_ranges(struct tier_job *j);
+
+static void check_length(struct tier_job *j)
+{
+	struct eviction *e = CONTAINER_OF(j, struct eviction, in.job);
+
+	e->in.next = find_ranges;
+	reader_on_decoded(j, e->range_len && j->req.object_len != e->range_len ? -EBADMSG : 0);
+}
+
 /* A missing range can be uploaded again only as long as its records are here. */
 static void find_ranges(struct tier_job *j)
 {
@@ -66,7 +77,9 @@ static void find_ranges(struct tier_job *j)
 		reader_get_page(&e->in, find_ranges);
 	} else if (r) {
 		e->offset = range.name.end;
-		reader_get(&e->in, &range.name, 0, 1, find_ranges);
+		/* A repair has found that the damage is in records that are not here. */
+		e->range_len = tier_is_lost(j->tp, range.name.start) ? 0 : range.len;
+		reader_get(&e->in, &range.name, 0, 1, check_length);
 	} else {
 		save_producers(j);
 	}

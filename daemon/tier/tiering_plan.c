@@ -9,6 +9,9 @@
 
 /* How soon a leader that cannot commit records is looked at again. */
 #define BLOCKED_MS 500
+/* How long a leader waits for a follower's repair. This doubles whenever it was too short. */
+#define YIELD_MS 5000LL
+#define YIELD_DOUBLINGS_MAX 8U
 
 int64_t tier_committed_end(const struct be_partition *p)
 {
@@ -184,6 +187,23 @@ static bool must_repair(struct tiering *all, struct tier_part *tp)
 	return false;
 }
 
+/* A follower whose repair was overtaken by an upload reserves a generation for its next attempt. */
+bool tier_yields(struct tiering *all, struct tier_part *tp)
+{
+	bool is_asked = tp->repair.losses.len && !tp->must_reserve && tier_is_leader(tp->part) &&
+			!tp->part->must_resume && tier_remote(all, tp->part)->reserved;
+
+	if (!is_asked && tp->repair.yield_ms) {
+		tp->repair.yield_cnt =
+			tier_now(all) < tp->repair.yield_ms ? 0 : tp->repair.yield_cnt + 1;
+		tp->repair.yield_ms = 0;
+	} else if (is_asked && !tp->repair.yield_ms) {
+		tp->repair.yield_ms = tier_now(all) +
+				      (YIELD_MS << MIN(tp->repair.yield_cnt, YIELD_DOUBLINGS_MAX));
+	}
+	return is_asked && tier_now(all) < tp->repair.yield_ms && !all->flush.state;
+}
+
 static bool must_check(struct tiering *all, struct tier_part *tp, const struct tier_extent *e)
 {
 	if (all->is_suspended || all->flush.state || tp->repair.is_wanted)
@@ -249,6 +269,8 @@ void tier_look(struct tiering *all, struct tier_part *tp)
 		tp->trim_to = 0;
 	if (tp->trim_to > r->extent.start && may_propose)
 		job_start(all, tp, &job_trim, 0);
+	else if (tier_yields(all, tp))
+		tier_schedule(all, tp, tp->repair.yield_ms);
 	else if (leads && r->reserved && may_propose)
 		job_start(all, tp, &job_release, 0);
 	else if (tier_now(all) < tp->retry_ms)

@@ -59,12 +59,25 @@ static void report_losses(struct tier_job *j, const struct buf *losses)
 	}
 }
 
+/* A listing shows which ranges are missing, but not which ones are corrupt. */
+static void tell_replicas(struct tier_job *j)
+{
+	const struct repair *x = repair_of(j);
+	const struct old_range *o;
+
+	for (size_t i = 0; x->losses.len && (o = old_at(x, i)); i++)
+		if (o->state == OLD_CORRUPT &&
+		    (x->must_report || tier_is_suspect(&x->suspects, o->e.span.start)))
+			notice_send(j->all, NOTICE_REPAIR, j->part, o->e.span.start);
+	notice_send(j->all, NOTICE_REPAIR, j->part, -1);
+}
+
 static void finish(struct tier_job *j)
 {
 	struct repair *x = repair_of(j);
 	struct buf known = j->tp->repair.losses;
 
-	if (x->losses.len && (j->tp->repair.must_report || known.len != x->losses.len ||
+	if (x->losses.len && (x->must_report || known.len != x->losses.len ||
 			      memcmp(known.data, x->losses.data, known.len) != 0))
 		report_losses(j, &x->losses);
 	if (x->is_changed)
@@ -75,11 +88,11 @@ static void finish(struct tier_job *j)
 			(unsigned long long)x->local_cnt, (unsigned long long)x->salvaged_cnt);
 	/* Another replica may have the lost records, or may still count repaired ones as lost. */
 	if (j->part->replica && (x->is_changed || (!x->is_asked && (x->losses.len || known.len))))
-		notice_send(j->all, NOTICE_REPAIR, j->part, x->losses.len ? x->suspect : -1);
+		tell_replicas(j);
 	j->all->repair_cnt += x->is_changed;
 	j->tp->repair.losses = x->losses;
 	j->tp->repair.done_ms = tier_now(j->all);
-	j->tp->must_reserve = j->tp->repair.must_report = false;
+	j->tp->must_reserve = false;
 	x->losses = known;
 	x->is_done = true;
 	job_succeed(j);
@@ -177,6 +190,8 @@ static void commit(struct repair *x)
 	x->u.oldest = (struct tier_oldest){ first->end, first->max_ts_ms, first->bytes };
 	if (x->is_changed)
 		upload_commit(j);
+	else if (j->tp->must_reserve)
+		job_propose(j, &(struct tier_change){ .action = TIER_RESERVE }, finish);
 	else
 		finish(j);
 }
@@ -199,6 +214,11 @@ static void on_range(struct tier_job *j)
 		advance(j);
 }
 
+static int64_t usable_start(const struct repair *x, const struct source *s)
+{
+	return MAX(MAX(s->name.start, s->tried_end), x->at);
+}
+
 static void skip_source(struct tier_job *j)
 {
 	repair_of(j)->source->tried_end = repair_of(j)->u.target;
@@ -207,14 +227,20 @@ static void skip_source(struct tier_job *j)
 
 static void on_salvaged(struct tier_job *j)
 {
-	struct upload *u = &repair_of(j)->u;
+	struct repair *x = repair_of(j);
+	struct upload *u = &x->u;
 
-	if (u->err == -ENODATA)
+	if (u->err == -ENODATA) {
 		skip_source(j);
-	else if (u->err)
+	} else if (u->err) {
 		job_end(j, u->err);
-	else
+	} else if (u->builder.range.span.start > usable_start(x, x->source)) {
+		/* Another object may have the records of the corrupt blocks. */
+		x->source->tried_end = u->builder.range.span.start;
+		advance(j);
+	} else {
 		job_put(j, &u->builder.range.ref.name, &u->builder.object, on_range);
+	}
 }
 
 static void on_source(struct tier_job *j)
@@ -254,10 +280,12 @@ static void build(struct repair *x)
 /* Of several attempts to upload an offset, the last one was committed. */
 static bool is_better(const struct repair *x, const struct source *a, const struct source *b)
 {
-	int64_t a_start = MAX(a->name.start, x->at), b_start = MAX(b->name.start, x->at);
+	int64_t a_start = usable_start(x, a), b_start = usable_start(x, b);
 
 	if (a_start != b_start)
 		return a_start < b_start;
+	if (b == &x->own)
+		return false;
 	if (a->distance != b->distance)
 		return a->distance < b->distance;
 	if (a->name.stamp.leader_epoch != b->name.stamp.leader_epoch)
@@ -265,19 +293,27 @@ static bool is_better(const struct repair *x, const struct source *a, const stru
 	return a->name.stamp.generation > b->name.stamp.generation;
 }
 
+/* If the old manifest has the range, it shows which ancestor the offsets belong to. */
+static bool is_related(const struct repair *x, const struct source *s)
+{
+	return !s->distance || !x->range || tier_is_placeholder(&x->range->e) ||
+	       (s->distance == 1 && x->u.in.job.remote.borrowed_end) ||
+	       !memcmp(s->name.stamp.incarnation, x->range->e.ref.name.stamp.incarnation, 16);
+}
+
 static struct source *best_source(struct repair *x)
 {
 	struct source *best = NULL, *s;
 
 	/* A listing may lack the old range. */
-	if (x->range && x->range->state == OLD_CORRUPT && x->own.tried_end <= x->at) {
+	if (x->range && x->range->state == OLD_CORRUPT && x->own.tried_end < x->u.target) {
 		x->own.name = x->range->e.ref.name;
-		return &x->own;
+		best = &x->own;
 	}
 	for (size_t i = 0; (s = source_at(x, i)); i++) {
-		if (s->name.end <= x->at || s->name.start >= x->u.target || s->tried_end > x->at)
+		if (usable_start(x, s) >= MIN(s->name.end, x->u.target))
 			continue;
-		if (!best || is_better(x, s, best))
+		if (is_related(x, s) && (!best || is_better(x, s, best)))
 			best = s;
 	}
 	return best;
@@ -290,6 +326,19 @@ static bool is_local(const struct tier_job *j, int64_t start, int64_t end)
 	       MAX(start, j->part->log->start_offset) < MIN(end, tier_committed_end(j->part));
 }
 
+/* Whether a failed upload or an earlier repair has left a copy of some of the records. */
+static bool has_copy(const struct repair *x, const struct old_range *o,
+		     const struct tier_span *span)
+{
+	const struct source *s;
+
+	for (size_t i = 0; (s = source_at(x, i)); i++)
+		if (s->name.start < span->end && s->name.end > span->start &&
+		    !tier_name_equals(&s->name, &o->e.ref.name))
+			return true;
+	return false;
+}
+
 /* A corrupt range stays as it is if a new one would have the same gaps. */
 static bool can_improve(const struct repair *x, const struct old_range *o)
 {
@@ -298,7 +347,7 @@ static bool can_improve(const struct repair *x, const struct old_range *o)
 	for (uint32_t i = 0; i < o->e.block_cnt; i++) {
 		const struct tier_span *s = &o->e.blocks[i].span;
 
-		if (o->is_bad[i] && is_local(&x->u.in.job, s->start, s->end))
+		if (o->is_bad[i] && (is_local(&x->u.in.job, s->start, s->end) || has_copy(x, o, s)))
 			return true;
 		has_loss |= o->is_bad[i] && s->end > x->at;
 	}
@@ -363,7 +412,8 @@ static bool has_state(struct repair *x, struct old_range *o)
 	o->state = OLD_MISSING;
 	if (tier_is_placeholder(&o->e))
 		return true;
-	if (name->start != x->suspect && !tier_is_lost(j->tp, name->start) && x->sources.len &&
+	if (!tier_is_suspect(&x->suspects, name->start) && !tier_is_lost(j->tp, name->start) &&
+	    x->sources.len &&
 	    bsearch(name, x->sources.data, x->sources.len / sizeof(struct source),
 		    sizeof(struct source), by_name)) {
 		o->state = OLD_INTACT;
@@ -419,15 +469,23 @@ static void advance(struct tier_job *j)
 
 /* ---- Listing ---- */
 
-/* The end of the records that the partition shares with its ancestors. */
-static int64_t fork_of(const struct tier_job *j)
+/*
+ * The end of the records that the partition shares with the ancestor that is listed next. After the
+ * fork, the ancestor may have given the offsets to other records. The metadata has only the last
+ * fork, and not even that after a take-over by release a5058bed. The estimate for the other forks
+ * is the start of the descendant's first range.
+ */
+static int64_t next_fork(const struct repair *x)
 {
-	const struct tier_stamp *root = &j->remote.extent.manifest.name.stamp;
-	const uint8_t *own = metadata_cluster_id(metalog_state(j->all->host->meta));
+	const struct tier_job *j = &x->u.in.job;
+	const struct metadata_tiering *t = metadata_tiering(metalog_state(j->all->host->meta));
 
-	/* A take-over by release a5058bed has not recorded it. */
-	return memcmp(root->incarnation, own, 16) != 0 ? j->remote.extent.end
-						       : j->remote.borrowed_end;
+	if (x->distance > t->ancestor_cnt)
+		return 0;
+	if (x->distance == 1 &&
+	    (j->remote.borrowed_end || t->ancestors[t->ancestor_cnt - 1].objects != ANCESTOR_OWNED))
+		return j->remote.borrowed_end;
+	return MIN(x->fork, x->first_start);
 }
 
 static void list(struct tier_job *j);
@@ -435,7 +493,6 @@ static void list(struct tier_job *j);
 static void on_listed(struct tier_job *j)
 {
 	struct repair *x = repair_of(j);
-	int64_t fork = x->distance ? fork_of(j) : INT64_MAX;
 
 	for (size_t pos = 0; pos < j->req.data.len;) {
 		const char *text = (const char *)j->req.data.data + pos;
@@ -443,14 +500,16 @@ static void on_listed(struct tier_job *j)
 
 		pos += strlen(text) + 1;
 		snprintf(x->after, sizeof(x->after), "%s", text);
-		/* After the fork, an ancestor may have given the offsets to other records. */
-		if (!tier_key_parse(text, &key) && key.name.kind == TIER_RANGE &&
-		    key.name.end <= fork)
+		if (tier_key_parse(text, &key) || key.name.kind != TIER_RANGE)
+			continue;
+		x->first_start = MIN(x->first_start, key.name.start);
+		if (!x->distance || key.name.end <= x->fork)
 			buf_put(&x->sources, &(struct source){ key.name, x->distance, 0 },
 				sizeof(struct source));
 	}
 	if (!j->req.has_more) {
 		x->distance++;
+		x->first_start = x->fork = next_fork(x);
 		x->after[0] = '\0';
 	}
 	list(j);
@@ -464,7 +523,7 @@ static void list(struct tier_job *j)
 	j->on_damage = NULL;
 	if (buf_err(&x->sources)) {
 		job_end(j, -ENOMEM);
-	} else if (!x->distance || (x->distance <= t->ancestor_cnt && fork_of(j) > x->at)) {
+	} else if (!x->distance || x->fork > x->at) {
 		tier_prefix_partition(x->distance ? t->ancestors[t->ancestor_cnt - x->distance].id
 						  : x->u.stamp.incarnation,
 				      &j->owner, j->req.key);
@@ -487,7 +546,7 @@ static int copy_entry(void *repair, const struct tier_entry *e)
 	struct repair *x = repair;
 	struct old_range o = { .e = *e };
 
-	if (e->level)
+	if (e->level || e->span.end <= x->u.extent.start)
 		return 0;
 	o.e.blocks = buf_reserve(&x->old, sizeof(o)) ? NULL : malloc(len);
 	if (!o.e.blocks)
@@ -503,6 +562,8 @@ static void skip_page(struct tier_job *j)
 {
 	struct upload *u = &repair_of(j)->u;
 
+	/* Even a page below the log start has to go, because retention would read it. */
+	repair_of(j)->is_changed = true;
 	u->walked = u->in.pages.missing.span.end;
 	walk(j);
 }
@@ -531,13 +592,16 @@ static void begin(struct tier_job *j)
 {
 	struct repair *x = repair_of(j);
 
-	x->suspect = j->tp->repair.suspect;
+	x->suspects = j->tp->repair.suspects;
+	buf_init(&j->tp->repair.suspects);
+	x->must_report = j->tp->repair.must_report;
 	x->is_asked = j->tp->repair.is_asked;
-	j->tp->repair.is_wanted = false;
+	j->tp->repair.is_wanted = j->tp->repair.must_report = false;
 	j->tp->repair.is_running = true;
 	x->level = j->part->log->config.pack_level;
 	x->u.extent = j->remote.extent;
-	x->at = x->u.walked = x->u.extent.start;
+	x->at = x->u.extent.start;
+	x->first_start = x->fork = x->u.extent.end;
 	x->pos = x->u.extent.start_pos;
 	x->u.on_named = get_root;
 	x->u.on_range = on_range;
@@ -555,9 +619,17 @@ static void fini(struct tier_job *j)
 	if (j->tp)
 		j->tp->repair.is_running = false;
 	if (j->tp && !x->is_done) {
+		const int64_t *v = (const void *)x->suspects.data;
+
 		j->tp->repair.due_ms = j->tp->retry_ms + RETRY_MS;
-		tier_want_repair(j->all, j->tp, x->suspect, x->is_asked);
+		j->tp->repair.must_report |= x->must_report;
+		/* See tier_yields(). */
+		j->tp->must_reserve |= x->local_cnt && !tier_is_leader(j->part);
+		tier_want_repair(j->all, j->tp, -1, x->is_asked);
+		for (size_t i = 0; i < x->suspects.len / sizeof(*v); i++)
+			tier_want_repair(j->all, j->tp, v[i], x->is_asked);
 	}
+	buf_fini(&x->suspects);
 	for (size_t i = 0; old_at(x, i); i++)
 		free(old_at(x, i)->e.blocks);
 	buf_fini(&x->old);

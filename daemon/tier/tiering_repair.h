@@ -25,8 +25,10 @@ struct repair {
 	struct buf losses;  /* struct tier_loss */
 	unsigned distance;  /* of the current listing */
 	char after[BUCKET_KEY_MAX + 1];
-	int64_t suspect;
-	bool is_asked, is_changed, is_done;
+	int64_t first_start; /* the lowest start in the current listing */
+	int64_t fork;	     /* the current listing's ranges count if they end here or earlier */
+	struct buf suspects; /* taken from the partition */
+	bool must_report, is_asked, is_changed, is_done;
 	/* The records before this place are in the new manifest, or lost. */
 	int64_t at;
 	uint64_t pos;

@@ -65,6 +65,7 @@ static bool begin(struct repair *x)
 	struct copy_reader block;
 	uint64_t pos = x->pos;
 
+	tier_export_skip(&u->export, x->at);
 	if (copy_reader_init(&block, u->export.data, u->export.len) || block.next <= x->at ||
 	    block.from >= u->target || (block.from < x->at && x->at != j->remote.extent.start))
 		return false;

@@ -82,7 +82,9 @@ static void put_manifests(struct tier_job *j)
 	PRE(u->update.extent.start >= j->remote.extent.start);
 	ERGO(j->kind == &job_upload || j->kind == &job_replace,
 	     u->update.extent.end == MAX(u->builder.range.span.end, u->update.extent.start));
-	if (u->put_cnt++ == u->update.cnt)
+	if (j->kind == &job_upload && tier_yields(j->all, j->tp))
+		job_end(j, -ECANCELED);
+	else if (u->put_cnt++ == u->update.cnt)
 		job_propose(j, &change, u->on_committed ?: on_committed);
 	else
 		job_put(j, &o->ref.name, &o->data, put_manifests);

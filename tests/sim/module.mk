@@ -41,6 +41,11 @@ sim_TESTS += $(rule_scripts)
 cluster_TESTS += $(rule_scripts)
 simprograms_TESTS += $(rule_scripts)
 simprograms_SRC += tests/sim/rules/simrules.c
+# Lost objects, and a take-over while the old cluster runs.
+tier_mistakes := $(addprefix tests/sim/tier/, lost_objects.c take_over.c)
+sim_TESTS += $(tier_mistakes)
+cluster_TESTS += $(tier_mistakes)
+simprograms_TESTS += $(tier_mistakes)
 # The members of Kafka groups.
 sim_TESTS += tests/sim/kafka/members.c
 cluster_TESTS += tests/sim/kafka/members.c

@@ -158,6 +158,21 @@ static void a_sweep_spares_the_ranges_of_a_corrupt_manifest(struct program *p)
 	MUST(p, contains(p, 0, "t", "a\n"));
 }
 
+static void eviction_finds_a_truncated_range(struct program *p)
+{
+	struct simbucket *store = p->c->fleet.store;
+
+	MUST(p, !program_config(p, p->b, "t", "local.retention.ms=-2\n"));
+	append(p, 0, "a\n");
+	UNTIL(p, uploaded_end(p) == 1);
+	for (const char *key = NULL; (key = simbucket_next(store, key));)
+		if (strstr(key, ".data.zst"))
+			simbucket_truncate(store, key, 10);
+	MUST(p, !program_config(p, p->b, "t", TIERED));
+	UNTIL(p, log_at(p, 0)->start_offset == 1);
+	MUST(p, contains(p, 0, "t", "a\n"));
+}
+
 /* ---- A cluster ---- */
 
 static void a_replica_with_another_store_evicts_nothing(struct program *p)
@@ -253,6 +268,7 @@ static const struct script all[] = {
 	RULE(retention_keeps_its_bytes, 1),
 	RULE(a_sweep_spares_a_reserved_upload, 1),
 	RULE(a_sweep_spares_the_ranges_of_a_corrupt_manifest, 1),
+	RULE(eviction_finds_a_truncated_range, 1),
 	RULE(a_replica_with_another_store_evicts_nothing, 3),
 	RULE(a_missing_object_needs_current_metadata, 3),
 	RULE(a_diverged_leader_continues_from_the_store, 5),

@@ -5,6 +5,7 @@
 #include "tier/snapshot.h"
 
 #include <errno.h>
+#include <stdlib.h>
 
 #define SNAPSHOT_RETENTION_MS 600
 
@@ -23,6 +24,36 @@ void simtier_init(struct simcluster *c)
 		c->fleet.v[i].options.config.snapshot_interval_ms = 200;
 		c->fleet.v[i].options.config.snapshot_retention_ms = SNAPSHOT_RETENTION_MS;
 	}
+}
+
+void simtier_play(uint64_t seed, bool prints, int64_t snapshot_retention_ms,
+		  void (*script)(struct program *p))
+{
+	struct simcluster *c = calloc(1, sizeof(*c));
+
+	ASSERT(c);
+	simcluster_init(c, seed, seed % 2 ? 3 : 1, prints);
+	simtier_init(c);
+	for (unsigned i = 0; i < c->cnt; i++) {
+		struct broker_options *o = &c->fleet.v[i].options;
+
+		if (c->cnt == 1)
+			o->listen = o->cluster = "";
+		o->config.session_timeout_ms = SCRIPT_SESSION_MS;
+		o->config.segment_bytes = 1024;
+		o->config.retention_check_ms = 100;
+		o->config.snapshot_retention_ms = snapshot_retention_ms;
+		simcluster_start(c, i);
+	}
+	simcluster_must(c, simcluster_are_mounted, "a broker does not start");
+	simcluster_program(c, script, 0);
+	if (!simcluster_run(c, 10LL * CLUSTER_HEAL_US, simcluster_is_idle))
+		simcluster_fail(c, "the script does not end");
+	for (unsigned i = 0; i < c->cnt; i++)
+		if (c->fleet.v[i].is_up)
+			simcluster_kill(c, i, false);
+	simcluster_fini(c);
+	free(c);
 }
 
 struct walk {
@@ -140,6 +171,17 @@ static unsigned check_metadata(const struct metadata *md)
 	return cnt;
 }
 
+void simtier_check_snapshot(const struct buf *object)
+{
+	struct tier_snapshot snapshot;
+	struct metadata *md;
+
+	ASSERT(!tier_snapshot_decode(object->data, object->len, &snapshot));
+	ASSERT(!metadata_decode(snapshot.metadata, snapshot.metadata_len, &md));
+	check_metadata(md);
+	metadata_free(md);
+}
+
 /* Returns false if the store has no snapshot after this key. */
 static bool next_snapshot(const char *after, struct tier_snapshot_name *ret)
 {
@@ -155,19 +197,11 @@ static void check_snapshots(int64_t now_ms)
 	struct tier_snapshot_name name, next;
 
 	while (next_snapshot(key, &name)) {
-		struct tier_snapshot snapshot;
-		const struct buf *object;
-		struct metadata *md;
-
 		tier_snapshot_key(&name, key);
 		tier.snapshot_index = name.index;
 		if (next_snapshot(key, &next) && next.time_ms + SNAPSHOT_RETENTION_MS <= now_ms)
 			continue;
-		object = simbucket_find(tier.c->fleet.store, key);
-		ASSERT(!tier_snapshot_decode(object->data, object->len, &snapshot));
-		ASSERT(!metadata_decode(snapshot.metadata, snapshot.metadata_len, &md));
-		check_metadata(md);
-		metadata_free(md);
+		simtier_check_snapshot(simbucket_find(tier.c->fleet.store, key));
 	}
 }
 

@@ -12,6 +12,11 @@
 
 /* Gives the brokers the model store. Call it before they start. Borrows c until the next call. */
 void simtier_init(struct simcluster *c);
+/* Runs a script on brokers without topics: three for an odd seed, or else a standalone one. */
+void simtier_play(uint64_t seed, bool prints, int64_t snapshot_retention_ms,
+		  void (*script)(struct program *p));
+/* Checks that every object exists that this snapshot names. */
+void simtier_check_snapshot(const struct buf *object);
 /* Returns the newest metadata, or NULL if no running broker has it. */
 const struct metadata *simtier_metadata(void);
 /* Returns the log of broker i, or NULL. */
