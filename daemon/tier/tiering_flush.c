@@ -55,29 +55,6 @@ void flush_on_notice(struct tiering *all)
 	}
 }
 
-void tiering_flush(struct tiering *all)
-{
-	struct host *host = all->host;
-	int64_t limit_ms = host->options->config.remote_shutdown_ms;
-
-	if (all->flush.state != FLUSH_NONE)
-		return;
-	all->flush.state = FLUSH_DONE;
-	if (!limit_ms || !host->bucket || host->options->bootstrap || all->is_stopped ||
-	    !metadata_tiering(metalog_state(host->meta))->generation)
-		return;
-	all->flush.state = FLUSH_UPLOADS;
-	all->flush.until_ms = tier_now(all) + limit_ms;
-	LIST_FOREACH(pos, &all->checks) {
-		struct tier_part *tp = LIST_ENTRY(pos, struct tier_part, check.link);
-
-		tp->awaited_to = tp->part->log ? tier_committed_end(tp->part) : 0;
-	}
-	flush_on_notice(all);
-	if (host->cluster && count_behind(all, true))
-		notice_send(all, NOTICE_FLUSH, NULL, 0);
-}
-
 bool tiering_is_flushed(const struct tiering *all)
 {
 	return all->flush.state == FLUSH_DONE;
@@ -120,6 +97,35 @@ static void finish(struct tiering *all, const char *why)
 		LOG_AT(LOG_INFO, "tiered storage", 0, "no final snapshot was written: %s", why);
 	else
 		LOG_AT(LOG_INFO, "tiered storage", 0, "the backup is complete");
+}
+
+void tiering_flush(struct tiering *all)
+{
+	struct host *host = all->host;
+	int64_t limit_ms = host->options->config.remote_shutdown_ms;
+
+	if (all->flush.state != FLUSH_NONE)
+		return;
+	all->flush.state = FLUSH_DONE;
+	if (!limit_ms || !host->bucket || host->options->bootstrap || all->is_stopped ||
+	    !metadata_tiering(metalog_state(host->meta))->generation)
+		return;
+	all->flush.state = FLUSH_UPLOADS;
+	all->flush.until_ms = tier_now(all) + limit_ms;
+	LIST_FOREACH(pos, &all->checks) {
+		struct tier_part *tp = LIST_ENTRY(pos, struct tier_part, check.link);
+
+		tp->awaited_to = tp->part->log ? tier_committed_end(tp->part) : 0;
+	}
+	/* The shutdown would wait for commands that cannot be committed. */
+	if (host->cluster && !has_quorum(host)) {
+		finish(all, obstacle(all));
+		return;
+	}
+	LOG_AT(LOG_INFO, "tiered storage", 0, "completing the backup before the shutdown");
+	flush_on_notice(all);
+	if (host->cluster && count_behind(all, true))
+		notice_send(all, NOTICE_FLUSH, NULL, 0);
 }
 
 int64_t flush_deadline(const struct tiering *all)

@@ -175,6 +175,20 @@ bool tier_on_response(struct tiering *all, const struct bucket_req *req)
 	return true;
 }
 
+/* Whether the requested object may have become unreferenced since the job began. A follower's
+ * repair must be able to finish while the leader keeps adding ranges. */
+static bool may_be_swept(const struct tier_job *j)
+{
+	const struct tier_extent *e = &tier_remote(j->all, j->part)->extent;
+	struct tier_key key;
+
+	if (tier_same_manifest(&j->remote.extent, e))
+		return false;
+	return j->kind != &job_repair || tier_extent_may_replace(&j->remote.extent, e) ||
+	       tier_key_parse(j->req.key, &key) || key.name.kind != TIER_RANGE ||
+	       key.name.end <= e->start;
+}
+
 static void on_response(struct bucket_req *req)
 {
 	struct tier_job *j = CONTAINER_OF(req, struct tier_job, req);
@@ -191,9 +205,7 @@ static void on_response(struct bucket_req *req)
 	if (req->err == -ENOENT)
 		snprintf(j->why.text, sizeof(j->why.text), "%.90s does not have %.280s",
 			 j->all->host->bucket->url, req->key);
-	/* The collector may have deleted a manifest that was superseded in the meantime. */
-	if (!j->tp || !tier_same_manifest(&j->remote.extent, &tier_remote(j->all, j->part)->extent))
-		is_outage = true;
+	is_outage |= !j->tp || may_be_swept(j);
 	if (!is_outage && req->err == -ENOENT && req->op == BUCKET_GET)
 		job_on_damage(j, req->err);
 	else

@@ -47,6 +47,28 @@ static bool fits(const struct tier_frame *f, size_t len)
 	return (size_t)f->pos + f->len <= len && f->decoded_len <= MIB;
 }
 
+/* The steps of a repair on a range without a manifest. */
+static void fuzz_salvage(int64_t offset, const uint8_t *data, size_t len)
+{
+	struct buf object = { 0 }, export = { 0 };
+	struct copy_reader reader;
+
+	buf_put(&object, data, len);
+	for (size_t pos = 0, last = 0; pos < object.len; last = pos) {
+		int r = tier_block_salvage(&object, &pos, &export);
+
+		CHECK(last < pos && pos <= len);
+		if (r)
+			continue;
+		tier_export_skip(&export, offset);
+		if (!copy_reader_init(&reader, export.data, export.len) &&
+		    copy_reader_next(&reader) == 1)
+			CHECK(reader.head.base_offset + reader.head.cnt > offset);
+	}
+	buf_fini(&object);
+	buf_fini(&export);
+}
+
 static void fuzz_range(const struct tier_entry *e, const uint8_t *data, size_t len)
 {
 	const struct tier_frame *f = &e->blocks->frame;
@@ -54,6 +76,7 @@ static void fuzz_range(const struct tier_entry *e, const uint8_t *data, size_t l
 	struct buf out = { 0 };
 	struct tier_decoded d;
 
+	fuzz_salvage(e->span.end - 1, data, len);
 	if (fits(&e->sequences, len) &&
 	    !tier_sequences_decode(tier_seed(&owner), e, data + e->sequences.pos, e->sequences.len,
 				   &out))
