@@ -1,0 +1,59 @@
+#!/usr/bin/env python3
+"""A clean shutdown uploads the remaining records and writes a snapshot. It also ends if the store
+fails or does not respond."""
+from backups import *
+from buckets import *
+
+# Only a shutdown causes an upload or a second snapshot, and it must not wait for its timeout.
+LAZY = as_options("remote.snapshot.interval.ms=3600000", "remote.shutdown.timeout.ms=3600000")
+CREATE = b"create t num.partitions=3 remote.storage.enable=true remote.upload.interval.ms=3600000\n"
+
+
+def fill(node):
+    for partition in range(3):
+        node.append(f"topics/t/{partition}", lines(0, 10))
+
+
+def one_broker():
+    os.mkdir(STORE)
+    with Broker(*URL_OPTION, *LAZY):
+        append("../cluster/control", CREATE)
+        append("t/0", lines(0, 10))
+    assert has_backup(10)
+    with Broker(*URL_OPTION, *LAZY):
+        append("t/1", lines(0, 10))
+        os.rename(STORE, f"{CASE_DIR}/away")
+    assert re.search("lacks the newest records of 1 partitions", text_of(f"{CASE_DIR}/log"))
+
+
+def a_store_that_does_not_respond():
+    shutil.rmtree(DATA)
+    with S3Server() as server, Proxy(server.port) as proxy, Broker(*as_options(
+            *s3_settings(proxy.endpoint), "remote.shutdown.timeout.ms=300")):
+        proxy.inject("PUT", "hold", path="data.zst")
+        append("../cluster/control", CREATE)
+        append("t/0", lines(0, 10))
+    assert "1 partitions: remote.shutdown.timeout.ms" in text_of(f"{CASE_DIR}/log")
+
+
+def three_brokers():
+    os.mkdir(STORE)
+    with Cluster(*URL_OPTION, *LAZY) as cluster:
+        cluster[1].append("cluster/control", CREATE)
+        cluster.wait_in_sync("t")
+        fill(cluster[1])
+        cluster.converge("t")
+        for node in cluster:
+            node.process.terminate()
+        for node in cluster:
+            assert_eq(0, node.process.wait(STOP_S))
+    assert has_backup(30)
+    with cluster:
+        cluster.wait_in_sync("t")
+        fill(cluster[1])
+    assert has_backup(60)
+
+
+one_broker()
+a_store_that_does_not_respond()
+three_brokers()
