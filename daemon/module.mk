@@ -62,7 +62,7 @@ FOLDERS += daemon/tier
 daemon/tier_SRC := tiering.c tiering_collect.c tiering_job.c tiering_local.c tiering_plan.c \
 	tiering_offsets.c tiering_reader.c tiering_report.c tiering_snapshot.c tiering_trim.c \
 	tiering_upload.c tiering_check.c tiering_floor.c tiering_flush.c tiering_marker.c \
-	tiering_notice.c tiering_repair.c tiering_salvage.c
+	tiering_notice.c tiering_repair.c tiering_salvage.c tiering_batches.c
 daemon/tier_USES := store tier metadata groups replication daemon/host daemon/producers \
 	daemon/transactions
 

@@ -41,7 +41,7 @@ void upload_range(struct upload *u, int64_t start, uint64_t pos, int32_t last_ep
 /* Stores in.root, and commits it. */
 void upload_commit(struct tier_job *j);
 
-/* For a helper thread. The first adds u->export to the builder and to the sequence table. */
+/* tiering_batches.c. The first adds u->export to the builder and to the sequence table. */
 MUST_CHECK int upload_add(struct upload *u);
 MUST_CHECK int upload_finish_range(struct upload *u);
 
