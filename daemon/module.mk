@@ -42,8 +42,8 @@ daemon/queue_USES := $(daemon/coordinator_USES) daemon/coordinator
 
 # Resumable producers.
 FOLDERS += daemon/producers
-daemon/producers_SRC := producer.c producers.c producers_import.c producers_json.c \
-	producers_log.c producers_owner.c producers_refused.c producers_shards.c
+daemon/producers_SRC := producer.c producers.c producers_backup.c producers_import.c \
+	producers_json.c producers_log.c producers_owner.c producers_refused.c producers_shards.c
 daemon/producers_USES := record metadata replication fusefs daemon/host
 
 # The transaction coordinator.
@@ -112,8 +112,10 @@ daemon/broker_USES := record protocol store net metadata schema replication fuse
 
 # restore, and the verification of an object store.
 FOLDERS += daemon/backup
-daemon/backup_SRC := backup.c backup_scan.c restore.c verify_bucket.c
-daemon/backup_USES := store tier io groups metadata bucket/client daemon/config daemon/metalog
+daemon/backup_SRC := backup.c backup_claim.c backup_history.c backup_remove.c backup_scan.c \
+	restore.c restore_log.c restore_producers.c verify_bucket.c
+daemon/backup_USES := store tier io groups metadata bucket/client daemon/config daemon/metalog \
+	daemon/producers
 
 # verify, dump and rescue: tools for a stopped data directory.
 FOLDERS += daemon/offline

@@ -40,7 +40,7 @@ _topicfs()
 		return
 		;;
 	--bucket | --bootstrap | --name | --node | --rack | --interval | --count | --pairs | --seconds | --listen | --cluster | --days | --uids | --gids | \
-		--advertise | --idle-timeout | --jobs | --from | --snapshot)
+		--advertise | --idle-timeout | --jobs | --from | --snapshot | --remove)
 		return
 		;;
 	esac
@@ -50,7 +50,7 @@ _topicfs()
 	mount) options='--mount --bootstrap --bucket --snapshot --certs --name --config --set --log-level --from-env --help' ;;
 	cert) options='--days --uids --gids --help' ;;
 	rescue) options='--yes --from --ignore-bucket --config --set --help' ;;
-	restore) options='--from --data --list --snapshot --copy --drop-damaged --take-over --yes --config --set --help' ;;
+	restore) options='--from --data --list --snapshot --copy --drop-damaged --keep-damaged --take-over --remove --yes --config --set --help' ;;
 	verify) options='--snapshot --config --set --help' ;;
 	work) options='--mount --data --socket --jobs --help' ;;
 	top) options='--mount --interval --count --help' ;;

@@ -10,9 +10,9 @@
 
 /* A topic's producers belong to the shard with this hash modulo the number of shards. The hash is
  * of the name, because requests are forwarded by path and the topic may have been recreated. */
-static inline uint32_t producer_shard_hash(const struct be_topic *t)
+static inline uint32_t producer_shard_hash(const char *topic)
 {
-	return (uint32_t)hash_murmur2(t->name, strlen(t->name)) & INT32_MAX;
+	return (uint32_t)hash_murmur2(topic, strlen(topic)) & INT32_MAX;
 }
 
 /* The producer topics/T/producers/ID. The pointer stays valid while the producer is open. */

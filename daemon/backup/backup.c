@@ -1,7 +1,6 @@
-/* Finds a snapshot in an object store, and loads it. */
+/* Lists the snapshots and claims in an object store, and reads them. */
 #include "daemon/backup/backup.h"
 
-#include "base/rfc3339.h"
 #include "bucket/client/client.h"
 
 #include <errno.h>
@@ -20,10 +19,128 @@ int backup_fail(int err, const char *fmt, ...)
 	return err;
 }
 
+int backup_request(struct backup *b, enum bucket_op op, const char *key, const char *text)
+{
+	const char *verb = op == BUCKET_GET ? "read" : op == BUCKET_PUT ? "write" : "delete";
+	struct bucket_req req = { .op = op, .len = 1 };
+	int r;
+
+	snprintf(req.key, sizeof(req.key), "%s", key);
+	if (text)
+		buf_put_str(&req.data, text);
+	r = buf_err(&req.data) ?: bucket_call(b->bucket, &req);
+	buf_fini(&req.data);
+	if (!r || (r == -ENOENT && op == BUCKET_GET))
+		return r;
+	return backup_fail(-EIO, "cannot %s %s: %s", verb, key, req.why);
+}
+
+int backup_each_page(struct backup *b, const char *prefix,
+		     int (*fn)(struct backup *b, const struct buf *keys))
+{
+	struct bucket_req req = { .op = BUCKET_LIST };
+	char after[BUCKET_KEY_MAX + 1] = "";
+	int r;
+
+	snprintf(req.key, sizeof(req.key), "%s", prefix);
+	do {
+		buf_reset(&req.data);
+		r = bucket_call(b->bucket, &req);
+		r = r ? backup_fail(r, "cannot list %s: %s", b->bucket->url, req.why)
+		      : fn(b, &req.data);
+		for (size_t pos = 0; !r && pos < req.data.len; pos++)
+			pos += (size_t)snprintf(after, sizeof(after), "%s", req.data.data + pos);
+		req.after = after;
+	} while (!r && req.has_more);
+	buf_fini(&req.data);
+	return r;
+}
+
+/* ---- Claims ---- */
+
+void backup_removal_id(const uint8_t id[16], uint8_t ret[16])
+{
+	for (size_t i = 0; i < 16; i++)
+		ret[i] = (uint8_t)~id[i];
+}
+
+bool backup_is_removal(const uint8_t id[16], const uint8_t successor[16])
+{
+	uint8_t removal[16];
+
+	backup_removal_id(id, removal);
+	return !memcmp(removal, successor, 16);
+}
+
+int backup_get_claim(struct backup *b, const uint8_t id[16], uint8_t ret_successor[16])
+{
+	struct bucket_req req = { .op = BUCKET_GET, .len = TIER_ID_TEXT_LEN };
+	int r;
+
+	tier_claim_key(id, req.key);
+	r = bucket_call(b->bucket, &req);
+	buf_put_u8(&req.data, 0);
+	if (r && r != -ENOENT)
+		r = backup_fail(r, "cannot read %s: %s", req.key, req.why);
+	else if (!r && (buf_err(&req.data) || !tier_id_parse((char *)req.data.data, ret_successor)))
+		r = backup_fail(-EIO, "%s must contain the ID of the cluster that took over",
+				req.key);
+	buf_fini(&req.data);
+	return r;
+}
+
+const struct backup_claim *backup_claim_at(const struct backup *b, size_t idx)
+{
+	const struct backup_claim *v = (const void *)b->claims.data;
+
+	return idx < b->claims.len / sizeof(*v) ? &v[idx] : NULL;
+}
+
+const uint8_t *backup_successor(const struct backup *b, const uint8_t id[16])
+{
+	const struct backup_claim *c;
+
+	for (size_t i = 0; (c = backup_claim_at(b, i)); i++)
+		if (!memcmp(c->id, id, 16))
+			return c->successor;
+	return NULL;
+}
+
+static int add_claim(struct backup *b, const uint8_t id[16])
+{
+	struct backup_claim claim;
+	int r = backup_get_claim(b, id, claim.successor);
+
+	memcpy(claim.id, id, 16);
+	if (!r)
+		buf_put(&b->claims, &claim, sizeof(claim));
+	return r == -ENOENT ? 0 : r;
+}
+
+/* ---- Snapshots ---- */
+
+static int add_listed(struct backup *b, const struct buf *keys)
+{
+	struct tier_snapshot_name name;
+	int r = 0;
+
+	for (size_t pos = 0; !r && pos < keys->len;) {
+		const char *key = (const char *)keys->data + pos;
+
+		pos += strlen(key) + 1;
+		if (tier_snapshot_parse(key, &name))
+			continue;
+		if (name.number == TIER_CLAIM_NUMBER)
+			r = add_claim(b, name.incarnation);
+		else
+			buf_put(&b->names, &name, sizeof(name));
+	}
+	return buf_err(&b->names) || buf_err(&b->claims) ? backup_fail(-ENOMEM, "out of memory")
+							 : r;
+}
+
 int backup_open(struct backup *b, const struct config *config)
 {
-	struct bucket_req req = { .op = BUCKET_LIST, .key = TIER_SNAPSHOT_PREFIX };
-	char after[BUCKET_KEY_MAX + 1] = "";
 	struct bucket_settings settings;
 	int r;
 
@@ -32,17 +149,7 @@ int backup_open(struct backup *b, const struct config *config)
 	r = bucket_open(&settings, &b->bucket);
 	if (r)
 		return backup_fail(r, "cannot open %s: %s", settings.url, strerror(-r));
-	do {
-		buf_reset(&req.data);
-		r = bucket_call(b->bucket, &req);
-		if (!r)
-			tier_snapshot_collect(&req.data, &b->names, after);
-		req.after = after;
-	} while (!r && req.has_more);
-	buf_fini(&req.data);
-	if (r)
-		return backup_fail(r, "cannot list %s: %s", settings.url, req.why);
-	return buf_err(&b->names) ? backup_fail(-ENOMEM, "out of memory") : 0;
+	return backup_each_page(b, TIER_SNAPSHOT_PREFIX, add_listed);
 }
 
 void backup_close(struct backup *b)
@@ -50,20 +157,18 @@ void backup_close(struct backup *b)
 	metadata_free(b->md);
 	buf_fini(&b->object);
 	buf_fini(&b->names);
+	buf_fini(&b->claims);
 	bucket_close(b->bucket);
 }
 
-static const struct tier_snapshot_name *name_at(const struct backup *b, size_t idx)
+const struct tier_snapshot_name *backup_name_at(const struct backup *b, size_t idx)
 {
 	const struct tier_snapshot_name *v = (const void *)b->names.data;
 
 	return idx < b->names.len / sizeof(*v) ? &v[idx] : NULL;
 }
 
-#define LABEL_MAX (TIER_ID_TEXT_LEN + RFC3339_LEN + 2)
-
-/* The label is the incarnation and the time. A user selects a snapshot by a prefix of it. */
-static void format_label(const struct tier_snapshot_name *name, char ret[LABEL_MAX])
+void backup_label(const struct tier_snapshot_name *name, char ret[BACKUP_LABEL_MAX])
 {
 	tier_id_format(name->incarnation, ret);
 	ret[TIER_ID_TEXT_LEN] = '@';
@@ -72,105 +177,22 @@ static void format_label(const struct tier_snapshot_name *name, char ret[LABEL_M
 
 void backup_list(const struct backup *b)
 {
-	char label[LABEL_MAX];
+	char label[BACKUP_LABEL_MAX];
 
-	for (size_t i = 0; name_at(b, i); i++) {
-		format_label(name_at(b, i), label);
+	for (size_t i = 0; backup_name_at(b, i); i++) {
+		backup_label(backup_name_at(b, i), label);
 		puts(label);
 	}
 }
 
-static bool matches(const struct tier_snapshot_name *name, const char *wanted)
+int backup_read(struct backup *b, const struct tier_snapshot_name *name)
 {
-	char label[LABEL_MAX];
-
-	if (!name)
-		return false;
-	format_label(name, label);
-	return !strncmp(label, wanted, strlen(wanted));
-}
-
-static bool is_same_cluster(const struct tier_snapshot_name *a, const struct tier_snapshot_name *b)
-{
-	return a && b && !memcmp(a->incarnation, b->incarnation, 16);
-}
-
-/* Within an incarnation the order of the keys decides, and between incarnations the time. */
-static const struct tier_snapshot_name *choose(const struct backup *b, const char *wanted)
-{
-	const struct tier_snapshot_name *best = NULL, *name;
-
-	for (size_t i = 0; (name = name_at(b, i)); i++) {
-		const struct tier_snapshot_name *next = name_at(b, i + 1);
-
-		if (!matches(name, wanted) ||
-		    (is_same_cluster(name, next) && matches(next, wanted)))
-			continue;
-		if (!best || name->time_ms > best->time_ms)
-			best = name;
-	}
-	return best;
-}
-
-bool backup_has_continued(const struct backup *b, const struct metadata_ancestor *a)
-{
-	const struct tier_snapshot_name *name;
-
-	for (size_t i = 0; (name = name_at(b, i)); i++)
-		if (!memcmp(name->incarnation, a->id, 16) && name->number > a->snapshot_cnt)
-			return true;
-	return false;
-}
-
-/* Whether the loaded snapshot includes the history of this one. */
-static bool includes(const struct backup *b, const struct tier_snapshot_name *name)
-{
-	const struct metadata_tiering *tiering = metadata_tiering(b->md);
-
-	for (uint32_t i = 0; i < tiering->ancestor_cnt; i++)
-		if (!memcmp(tiering->ancestors[i].id, name->incarnation, 16))
-			return name->number <= tiering->ancestors[i].snapshot_cnt;
-	return is_same_cluster(name, &b->name);
-}
-
-/* The newest snapshot may be that of a restored copy, while the original has more records. */
-static int check_unambiguous(const struct backup *b, const char *wanted)
-{
-	const struct tier_snapshot_name *name;
-	char label[LABEL_MAX];
-	int r = 0;
-
-	format_label(&b->name, label);
-	for (size_t i = 0; (name = name_at(b, i)); i++) {
-		if (!matches(name, wanted) || is_same_cluster(name, name_at(b, i + 1)) ||
-		    includes(b, name))
-			continue;
-		if (!r)
-			r = backup_fail(-ENOTUNIQ,
-					"%s has clusters with different histories. Choose one with "
-					"--snapshot ID, where ID is the text before the @:\n  %s",
-					b->bucket->url, label);
-		format_label(name, label);
-		fprintf(stderr, "  %s\n", label);
-	}
-	if (!r)
-		printf("snapshot: %s\n", label);
-	return r;
-}
-
-int backup_load(struct backup *b, const char *wanted)
-{
-	const struct tier_snapshot_name *name = choose(b, wanted);
 	struct bucket_req req = { .op = BUCKET_GET, .len = TIER_SNAPSHOT_LEN_MAX };
 	int r;
 
-	if (!name && b->names.len)
-		return backup_fail(-ENOENT, "%s has no snapshot that starts with %s",
-				   b->bucket->url, wanted);
-	if (!name)
-		return backup_fail(-ENOENT,
-				   "%s has no snapshot; check the URL, including its prefix",
-				   b->bucket->url);
+	metadata_free(b->md);
+	b->md = NULL;
+	buf_fini(&b->object);
 	b->name = *name;
 	tier_snapshot_key(name, req.key);
 	r = bucket_call(b->bucket, &req);
@@ -187,6 +209,5 @@ int backup_load(struct backup *b, const char *wanted)
 				   req.key);
 	if (r == -EPROTONOSUPPORT)
 		return backup_fail(r, "%s was written by a newer version of topicfs", req.key);
-	return r ? backup_fail(r, "cannot load %s: %s", req.key, strerror(-r))
-		 : check_unambiguous(b, wanted);
+	return r ? backup_fail(r, "cannot load %s: %s", req.key, strerror(-r)) : 0;
 }

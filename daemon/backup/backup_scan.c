@@ -132,7 +132,7 @@ static int add(struct scan *s, struct window *w, const struct backup_part *p,
 		return backup_fail(-ENOMEM, "out of memory");
 	for (uint32_t i = 0; i < e->block_cnt; i++)
 		d->entry.blocks[i] = e->blocks[i];
-	if (e->ref.name.kind == TIER_NONE)
+	if (e->ref.name.kind == TIER_NONE || tier_is_placeholder(e))
 		return 0;
 	prepare(&d->req, &p->owner, &e->ref);
 	d->is_done = false;
@@ -164,7 +164,7 @@ static int process_range(struct scan *s, struct download *d)
 		return v->on_end ? v->on_end(v->ctx, &d->part) : 0;
 	}
 	s->bytes_done += ref->len;
-	if (!r &&
+	if (!r && !tier_is_placeholder(&d->entry) &&
 	    (d->req.object_len != ref->len ||
 	     hash_xxh3_seed(object->data, object->len, tier_seed(&d->part.owner)) != ref->hash))
 		r = -EBADMSG;
@@ -179,7 +179,14 @@ static int on_entry(void *scan, const struct tier_entry *e)
 {
 	struct scan *s = scan;
 
+	if (!e->level && s->visitor->first)
+		s->bytes += e->ref.len;
 	return e->level ? 0 : -add(s, &s->ranges, s->walked, e);
+}
+
+static int64_t first_offset(const struct scan *s, const struct backup_part *p)
+{
+	return s->visitor->first ? s->visitor->first(s->visitor->ctx, p) : 0;
 }
 
 static int request_ranges(struct scan *s, const struct backup_part *p,
@@ -187,7 +194,7 @@ static int request_ranges(struct scan *s, const struct backup_part *p,
 {
 	struct tier_pages pages = { 0 };
 	struct bucket_req req;
-	int64_t offset = 0;
+	int64_t offset = first_offset(s, p);
 	int r;
 
 	s->walked = p;
@@ -242,7 +249,8 @@ static int each_partition(struct scan *s, int (*fn)(struct scan *s, const struct
 						 .extent = t->remote[k].extent };
 
 			memcpy(p.owner.topic_id, t->id, 16);
-			if (tier_extent_has_manifest(&p.extent))
+			if (tier_extent_has_manifest(&p.extent) &&
+			    first_offset(s, &p) < p.extent.end)
 				r = fn(s, &p);
 		}
 	}
@@ -252,7 +260,7 @@ static int each_partition(struct scan *s, int (*fn)(struct scan *s, const struct
 static int count(struct scan *s, const struct backup_part *p)
 {
 	s->part_cnt++;
-	if (s->visitor->on_range)
+	if (s->visitor->on_range && !s->visitor->first)
 		s->bytes += p->extent.bytes;
 	return 0;
 }
@@ -276,8 +284,19 @@ int backup_scan(struct backup *b, const struct backup_visitor *v)
 	if (!r)
 		r = each_partition(&s, request_root);
 	r = drain(&s, &s.ranges, drain(&s, &s.roots, r));
-	if (r)
-		return r;
-	print_progress(&s, true);
-	return 0;
+	if (!r && (s.part_cnt || !v->first))
+		print_progress(&s, true);
+	return r;
+}
+
+int backup_decode_block(const struct backup_part *p, const struct tier_block *block,
+			const struct buf *object, struct tier_decoded *ret)
+{
+	const struct tier_frame *f = &block->frame;
+	int r;
+
+	if ((uint64_t)f->pos + f->len > object->len)
+		return -EBADMSG;
+	r = tier_block_decode(tier_seed(&p->owner), block, object->data + f->pos, f->len, ret);
+	return r == -ENOMEM ? backup_fail(r, "out of memory") : r;
 }

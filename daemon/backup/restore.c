@@ -2,24 +2,24 @@
  * `topicfs restore` builds the data directory of a standalone broker from a snapshot. Like a
  * rescued broker, it is a new incarnation, from which a cluster can grow.
  *
- * The directory gets only the metadata and the groups' state. When the broker opens a tiered log,
- * it continues at the uploaded end, or for a compacted topic first downloads the records.
+ * The directory gets only the metadata and the state of groups and producers. When the broker opens
+ * a tiered log, it continues at the uploaded end, or for a compacted topic first downloads the
+ * records.
  *
  * meta.properties has another name until everything is durable, so no broker starts on the result
  * of an interrupted restore.
  */
-#include "daemon/backup/backup.h"
+#include "daemon/backup/restore.h"
 #include "daemon/config/commands.h"
 #include "daemon/metalog/metalog_impl.h"
 
 #include "base/log.h"
 #include "base/name.h"
 #include "bucket/client/client.h"
-#include "groups/group_record.h"
-#include "groups/queue_record.h"
 #include "io/disk.h"
 #include "store/copy.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <stdio.h>
 #include <sys/stat.h>
@@ -27,34 +27,6 @@
 
 #define PROPERTIES "meta.properties"
 #define UNFINISHED "unfinished-restore"
-
-struct restore {
-	const struct backup_options *options;
-	struct backup backup;
-	struct disk *disk;
-	struct store *store;
-	int64_t now_ms;
-	struct tier_manifest root; /* of the partition that is being copied */
-	struct tier_stamp stamp;
-};
-
-static int fail_disk(const struct restore *r, int err)
-{
-	return err ? backup_fail(-EIO, "cannot write to %s: %s", r->options->data, strerror(-err))
-		   : 0;
-}
-
-static int open_log(struct restore *r, const char *topic, const uint8_t id[16], uint32_t partition,
-		    struct plog **ret)
-{
-	static const struct plog_config config = { .segment_bytes = SEGMENT_BYTES_MAX,
-						   .segment_ms = -1,
-						   .retention_ms = -1,
-						   .retention_bytes = -1,
-						   .index_interval_bytes = INDEX_INTERVAL_BYTES };
-
-	return store_plog(r->store, topic, id, partition, &config, true, ret);
-}
 
 /* ---- Partitions ---- */
 
@@ -80,6 +52,11 @@ static void drop_partition(void *restore, const struct backup_part *p)
 	metadata_set_remote(r->backup.md, p->topic->id, p->owner.partition, &remote);
 }
 
+static void keep_partition(void *restore, const struct backup_part *p)
+{
+	((struct restore *)restore)->is_damaged = true;
+}
+
 static int put(struct restore *r, const struct backup_part *p, const struct tier_name *name,
 	       const struct buf *object)
 {
@@ -102,8 +79,9 @@ static int copy_range(void *restore, const struct backup_part *p, const struct t
 		return 0;
 	copy.ref.name.stamp = r->stamp;
 	err = tier_manifest_append(&r->root, &copy);
-	return err ? backup_fail(err, "cannot copy %s: %s", p->topic->name, strerror(-err))
-		   : put(r, p, &copy.ref.name, object);
+	if (err)
+		return backup_fail(err, "cannot copy %s: %s", p->topic->name, strerror(-err));
+	return tier_is_placeholder(range) ? 0 : put(r, p, &copy.ref.name, object);
 }
 
 static int finish_copy(void *restore, const struct backup_part *p)
@@ -129,79 +107,6 @@ static int finish_copy(void *restore, const struct backup_part *p)
 	return err;
 }
 
-/* ---- Groups ---- */
-
-/* Drops a queue's state of the records that were not restored. */
-static int fit_chunk(const struct group_key *k, int64_t end, struct record *rec, struct buf *value)
-{
-	int err;
-
-	buf_reset(value);
-	err = queue_fit_chunk(k->base, rec->value, rec->value_len, end, value);
-	rec->value = value->len ? value->data : NULL;
-	rec->value_len = value->len ? (uint32_t)value->len : RECORD_NULL;
-	return err;
-}
-
-/* Lowers a committed offset or a queue's chunk to the restored end. Other records stay as they are.
- */
-static int fit_record(struct restore *r, struct record *rec, struct buf *value)
-{
-	const struct metadata_topic *t;
-	struct group_offset o;
-	struct group_key k;
-	int64_t end = 0;
-
-	if (group_key_decode(rec->key, rec->key_len, &k))
-		return 0;
-	t = metadata_find_topic_id(r->backup.md, k.topic_id);
-	if (t && t->remote && k.partition < t->partition_cnt)
-		end = t->remote[k.partition].extent.end;
-	if (k.type == GROUP_KEY_CHUNK)
-		return fit_chunk(&k, end, rec, value);
-	if (k.type != GROUP_KEY_OFFSET || group_offset_decode(rec->value, rec->value_len, &o))
-		return 0;
-	group_deliveries_keep(&o, 0, end);
-	o.offset = MIN(o.offset, end);
-	o.leader_epoch = -1;
-	o.has_client_epoch = o.is_past_end = false;
-	/* The group has no members now, and an old commit would expire at once. */
-	o.commit_ms = r->now_ms;
-	buf_reset(value);
-	group_offset_encode(&o, value);
-	rec->value = value->data;
-	rec->value_len = (uint32_t)value->len;
-	return buf_err(value);
-}
-
-static int write_groups(struct restore *r)
-{
-	const struct metadata_topic *t = metadata_find_topic(r->backup.md, OFFSETS_TOPIC);
-	struct cursor records = r->backup.snapshot.records;
-	struct tier_group_record g;
-	struct buf value = { 0 };
-	int err = 0;
-
-	while (!err && t && tier_snapshot_next(&records, &g)) {
-		struct record rec = { .key = g.key,
-				      .key_len = g.key_len,
-				      .value = g.value,
-				      .value_len = g.value_len,
-				      .timestamp_ms = r->now_ms,
-				      .offset = -1 };
-		struct plog_appended appended;
-		struct plog *log;
-
-		err = g.partition < t->partition_cnt ? fit_record(r, &rec, &value) : -EBADMSG;
-		if (!err)
-			err = open_log(r, t->name, t->id, g.partition, &log);
-		if (!err)
-			err = store_append_internal(r->store, log, r->now_ms, &rec, 1, &appended);
-	}
-	buf_fini(&value);
-	return fail_disk(r, err);
-}
-
 /* ---- The directory ---- */
 
 static int on_name(void *ctx, const char *name)
@@ -213,7 +118,7 @@ static int rename_durably(struct restore *r, const char *from, const char *to)
 {
 	int err = disk_rename(r->disk, from, to);
 
-	return fail_disk(r, err ? err : disk_sync_dir(r->disk, "."));
+	return restore_fail_disk(r, err ? err : disk_sync_dir(r->disk, "."));
 }
 
 static int create_directory(struct restore *r)
@@ -230,7 +135,7 @@ static int create_directory(struct restore *r)
 		return backup_fail(err, "%s is not empty; a restore needs a new directory", path);
 	if (!err)
 		err = store_open(r->disk, &config, r->now_ms, &r->store, &report);
-	return err ? fail_disk(r, err) : rename_durably(r, PROPERTIES, UNFINISHED);
+	return err ? restore_fail_disk(r, err) : rename_durably(r, PROPERTIES, UNFINISHED);
 }
 
 static int write_metadata(struct restore *r)
@@ -239,7 +144,7 @@ static int write_metadata(struct restore *r)
 	struct buf b = { 0 };
 	struct plog *log;
 	char path[128];
-	int err = open_log(r, METALOG_TOPIC, metalog_topic_id, 0, &log);
+	int err = restore_open_log(r, METALOG_TOPIC, metalog_topic_id, 0, &log);
 
 	metalog_snapshot_path(metadata_applied_index(md), metadata_applied_term(md), path,
 			      sizeof(path));
@@ -253,7 +158,7 @@ static int write_metadata(struct restore *r)
 	if (!err)
 		err = store_restart_log(r->store, log, (int64_t)metadata_applied_index(md), 0);
 	buf_fini(&b);
-	return fail_disk(r, err);
+	return restore_fail_disk(r, err);
 }
 
 /* The number of oldest ancestors that a take-over leaves alone. One that has continued since the
@@ -291,29 +196,35 @@ static int build(struct restore *r)
 	const struct backup_visitor v = { .ctx = r,
 					  .on_range = r->options->copies ? copy_range : NULL,
 					  .on_end = finish_copy,
-					  .on_fault = r->options->drops_damaged ? drop_partition
-										: NULL };
-	int err = create_directory(r);
+					  .on_fault = r->options->drops_damaged	  ? drop_partition
+						      : r->options->keeps_damaged ? keep_partition
+										  : NULL };
+	int err = backup_check_floor(&r->backup) ?: create_directory(r);
 
 	if (err)
 		return err;
 	start_incarnation(r);
-	err = fail_disk(r, disk_random(r->disk, &r->stamp.random, sizeof(r->stamp.random)));
+	err = restore_fail_disk(r, disk_random(r->disk, &r->stamp.random, sizeof(r->stamp.random)));
 	if (!err)
 		err = backup_scan(&r->backup, &v);
 	if (!err)
-		err = write_groups(r);
+		err = restore_groups(r);
+	if (!err)
+		err = restore_producers(r);
 	if (!err)
 		err = write_metadata(r);
 	if (!err) {
-		err = fail_disk(r, store_close(r->store));
+		err = restore_fail_disk(r, store_close(r->store));
 		r->store = NULL;
 	}
+	if (!err && r->options->takes_over)
+		err = backup_take_over(&r->backup);
 	if (!err)
 		return rename_durably(r, UNFINISHED, PROPERTIES);
 	if (err == -EBADMSG)
-		backup_fail(err, "use an older --snapshot, or give up the partition's records with "
-				 "--drop-damaged");
+		backup_fail(err,
+			    "use an older --snapshot, keep what is left with --keep-damaged, or "
+			    "give up the partition's records with --drop-damaged");
 	return backup_fail(err, "the restore has failed; delete %s before you try again",
 			   r->options->data);
 }
@@ -355,16 +266,46 @@ static int confirm_take_over(const struct restore *r)
 			"longer needs them. Add --yes if no other cluster uses them");
 }
 
-static void report_done(const struct restore *r)
+/* Prints a value so that a shell reads it as it is. */
+static void print_word(const char *text)
+{
+	bool is_plain = true;
+
+	for (const char *c = text; *c; c++)
+		is_plain &= isalnum((unsigned char)*c) || strchr("%+,-./:=@_", *c);
+	fputs(is_plain ? "" : "'", stdout);
+	for (const char *c = text; *c; c++)
+		if (*c == '\'')
+			fputs("'\\''", stdout);
+		else
+			putchar(*c);
+	fputs(is_plain ? "" : "'", stdout);
+}
+
+static void report_done(const struct restore *r, const struct bucket_settings *settings)
 {
 	const struct backup_options *o = r->options;
+	char id[TIER_ID_TEXT_LEN + 1];
 
+	tier_id_format(metadata_cluster_id(r->backup.md), id);
 	report_topics(r->backup.md);
 	if (!o->copies && !o->takes_over)
 		printf("The objects are only borrowed: the old cluster deletes them if it still "
 		       "runs.\n");
-	printf("Done. Start a broker with --data %s --set " BUCKET_URL_SETTING "=%s\n", o->data,
-	       r->backup.bucket->url);
+	if (r->is_damaged)
+		puts("Once the broker runs, write repair-store to cluster/control.");
+	printf("The new cluster's ID is %s.\n", id);
+	fputs("Done. Start a broker with --data ", stdout);
+	print_word(o->data);
+	for (size_t i = 0; i < BUCKET_SETTING_CNT; i++) {
+		const char *value = (const char *)settings + bucket_setting_table[i].field;
+
+		if (!*value)
+			continue;
+		printf(" --set %s=", bucket_setting_table[i].name);
+		print_word(value);
+	}
+	putchar('\n');
 }
 
 int cmd_restore(const struct backup_options *options, const struct config *config)
@@ -376,6 +317,8 @@ int cmd_restore(const struct backup_options *options, const struct config *confi
 	err = backup_open(&r.backup, config);
 	if (!err && options->lists) {
 		backup_list(&r.backup);
+	} else if (!err && options->removed) {
+		err = backup_remove(&r.backup, options->removed, options->is_confirmed);
 	} else if (!err) {
 		err = backup_load(&r.backup, options->snapshot);
 		if (!err)
@@ -383,7 +326,7 @@ int cmd_restore(const struct backup_options *options, const struct config *confi
 		if (!err)
 			err = build(&r);
 		if (!err)
-			report_done(&r);
+			report_done(&r, &config->bucket);
 	}
 	store_free(r.store);
 	io_disk_free(r.disk);

@@ -9,11 +9,6 @@ struct totals {
 	uint64_t range_cnt, record_cnt, fault_cnt;
 };
 
-static bool contains(const struct buf *object, const struct tier_frame *f)
-{
-	return (uint64_t)f->pos + f->len <= object->len;
-}
-
 static int check_range(void *ctx, const struct backup_part *p, const struct tier_entry *range,
 		       const struct buf *object)
 {
@@ -21,24 +16,29 @@ static int check_range(void *ctx, const struct backup_part *p, const struct tier
 	uint64_t seed = tier_seed(&p->owner);
 	struct totals *totals = ctx;
 	struct buf table = { 0 };
-	int r = contains(object, senders) ? 0 : -EBADMSG;
+	int r = (uint64_t)senders->pos + senders->len <= object->len ? 0 : -EBADMSG;
 
+	if (tier_is_placeholder(range)) {
+		if (range->span.end <= p->extent.start)
+			return 0;
+		printf("%s-%u: the records at offsets %lld to %lld are lost\n", p->topic->name,
+		       p->owner.partition, (long long)MAX(range->span.start, p->extent.start),
+		       (long long)range->span.end - 1);
+		totals->fault_cnt++;
+		return 0;
+	}
 	if (!r && senders->len)
 		r = tier_sequences_decode(seed, range, object->data + senders->pos, senders->len,
 					  &table);
 	buf_fini(&table);
-	for (uint32_t i = 0; !r && i < range->block_cnt; i++) {
-		const struct tier_block *block = &range->blocks[i];
-		struct tier_decoded d = { 0 };
-
-		r = contains(object, &block->frame)
-			    ? tier_block_decode(seed, block, object->data + block->frame.pos,
-						block->frame.len, &d)
-			    : -EBADMSG;
-		tier_decoded_fini(&d);
-	}
 	if (r == -ENOMEM)
 		return backup_fail(r, "out of memory");
+	for (uint32_t i = 0; !r && i < range->block_cnt; i++) {
+		struct tier_decoded d = { 0 };
+
+		r = backup_decode_block(p, &range->blocks[i], object, &d);
+		tier_decoded_fini(&d);
+	}
 	totals->range_cnt += !r;
 	totals->record_cnt += r ? 0 : (uint64_t)range->span.record_cnt;
 	return r;

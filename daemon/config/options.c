@@ -237,8 +237,10 @@ static const struct subcommand subcommands[] = {
 	  "  --list         only list the snapshots\n" SNAPSHOT_HELP
 	  "  --copy         copy the objects, so that the old cluster may keep running\n"
 	  "  --drop-damaged restore a partition with a missing or corrupt object as empty\n"
-	  "  --take-over    own the objects, and delete them when they expire; needs --yes\n"
-	  "  --yes          confirm that no other cluster uses them\n" STORE_HELP,
+	  "  --keep-damaged restore it as it is, for the broker to repair\n"
+	  "  --take-over    own the objects, and stop the old cluster's uploads; needs --yes\n"
+	  "  --remove ID    only delete this cluster's history from the store; needs --yes\n"
+	  "  --yes          confirm that no other cluster needs the objects\n" STORE_HELP,
 	  parse_restore, NULL },
 	{ "verify", "DIR|URL [OPTION]...",
 	  "Check a stopped broker's data directory, or an object store",

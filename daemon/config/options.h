@@ -87,7 +87,8 @@ struct top_options {
 struct backup_options {
 	const char *data;
 	const char *snapshot; /* never NULL */
-	bool lists, copies, takes_over, drops_damaged, ignores_bucket, is_confirmed;
+	const char *removed;  /* the argument of --remove, or NULL */
+	bool lists, copies, takes_over, drops_damaged, keeps_damaged, ignores_bucket, is_confirmed;
 };
 
 struct work_options {

@@ -19,6 +19,8 @@ const struct option restore_table[] = {
 	{ "copy", no_argument, NULL, OPT_COPY },
 	{ "take-over", no_argument, NULL, OPT_TAKE_OVER },
 	{ "drop-damaged", no_argument, NULL, OPT_DROP_DAMAGED },
+	{ "keep-damaged", no_argument, NULL, OPT_KEEP_DAMAGED },
+	{ "remove", required_argument, NULL, OPT_REMOVE },
 	{ "yes", no_argument, NULL, OPT_YES },
 	{ NULL, 0, NULL, 0 },
 };
@@ -55,6 +57,8 @@ static bool parse_options(struct parse *p, int argc, char **argv, const struct o
 		url = option == OPT_FROM ? optarg : url;
 		o->data = option == OPT_DATA ? optarg : o->data;
 		o->snapshot = option == OPT_SNAPSHOT ? optarg : o->snapshot;
+		o->removed = option == OPT_REMOVE ? optarg : o->removed;
+		o->keeps_damaged |= option == OPT_KEEP_DAMAGED;
 		o->lists |= option == OPT_LIST;
 		o->copies |= option == OPT_COPY;
 		o->takes_over |= option == OPT_TAKE_OVER;
@@ -79,7 +83,11 @@ void parse_restore(struct parse *p, int argc, char **argv)
 		parse_fail(p, "takes only options; use --from URL and --data DIR");
 	else if (!*p->ret->broker.config.bucket.url)
 		parse_fail(p, "--from is required");
-	else if (!o->data && !o->lists)
+	else if (o->removed && (o->data || o->lists || *o->snapshot || o->copies || o->takes_over))
+		parse_fail(p, "--remove takes only the store's settings and --yes");
+	else if (o->keeps_damaged && (o->copies || o->drops_damaged))
+		parse_fail(p, "--keep-damaged excludes --copy and --drop-damaged");
+	else if (!o->data && !o->lists && !o->removed)
 		parse_fail(p, "--data is required");
 	else if (o->copies && o->takes_over)
 		parse_fail(p, "--copy and --take-over exclude each other");

@@ -2,6 +2,7 @@
 
 #include "base/hash.h"
 #include "base/name.h"
+#include "record/record.h"
 
 #include <errno.h>
 
@@ -61,6 +62,15 @@ int producer_name(const char *name, uint32_t *ret_partition)
 		return get_partition(at + 1, end, ret_partition);
 	*ret_partition = UINT32_MAX;
 	return 0;
+}
+
+uint32_t producer_partition(const char *name, uint32_t part_cnt)
+{
+	uint32_t partition;
+
+	if (producer_name(name, &partition))
+		ASSERT(!"the name was already validated");
+	return partition != UINT32_MAX ? partition : hash_partition(name, strlen(name), part_cnt);
 }
 
 /* ---- Positions ---- */
@@ -226,4 +236,36 @@ int producer_state_decode(const void *data, size_t len, struct producer_state *r
 	*ret_tail_len = cur_left(&c);
 	*ret_tail = cur_get(&c, *ret_tail_len);
 	return 0;
+}
+
+static bool is_named(const uint8_t *name, uint32_t len, const char *wanted)
+{
+	return len == strlen(wanted) && !memcmp(name, wanted, len);
+}
+
+void producer_headers_decode(const void *data, size_t len, struct producer_headers *ret)
+{
+	uint32_t name_len, value_len;
+	const uint8_t *name, *value;
+	struct cursor c;
+
+	*ret = (struct producer_headers){ .epoch = -1 };
+	cur_init(&c, data, len);
+	while (cur_left(&c) && !record_header_next(&c, &name, &name_len, &value, &value_len)) {
+		if (value_len == sizeof(int32_t) && is_named(name, name_len, PRODUCER_EPOCH_HEADER))
+			ret->epoch = (int32_t)le32_load(value);
+		if (value_len == RECORD_NULL || value_len < 2 * sizeof(uint64_t) ||
+		    !is_named(name, name_len, PRODUCER_UPLOADED_HEADER))
+			continue;
+		cur_init(&ret->needs, value, value_len);
+		get_at(&ret->needs, &ret->uploaded);
+		ret->has_uploaded = true;
+	}
+}
+
+bool producer_next_need(struct cursor *needs, uint32_t *ret_partition, int64_t *ret_end)
+{
+	*ret_partition = cur_get_le32(needs);
+	*ret_end = (int64_t)cur_get_le64(needs);
+	return !needs->err;
 }

@@ -25,6 +25,9 @@
  *          u64 position and i64 offset of `at`, the same of `safe`,
  *          u64 session (version 2 only), tail
  *   header "leader-epoch" (optional): i32 leader epoch of the partition in which `at` was valid
+ *   header "uploaded" (tiered topics): u64 position and i64 offset of a checkpoint that is in the
+ *          object store; for JSON, a u32 partition and an i64 offset for each log that the store
+ *          must first have up to there, before it has the lines before `at`
  *
  * Each partition of __topicfs_producers also has an import marker (producers_import.c). Its key is
  * u8 version (1), u8 type (255), and its value is empty.
@@ -42,6 +45,7 @@
 #define PRODUCER_IMPORTED_KEY "\x01\xff"
 
 #define PRODUCER_EPOCH_HEADER "leader-epoch"
+#define PRODUCER_UPLOADED_HEADER "uploaded"
 
 #define PRODUCER_PASSING "\n"
 /* The same marker for JSON producers, whose tail may hold complete lines, including blank ones. */
@@ -66,6 +70,8 @@ struct producer_state {
 /* Validates the file name of a producer. Returns 0 with the partition that the name selects
  * ("ID@2"), or with UINT32_MAX if it selects none. Returns -ENOENT for an invalid name. */
 MUST_CHECK int producer_name(const char *name, uint32_t *ret_partition);
+/* The partition of a producer with a valid name. */
+uint32_t producer_partition(const char *name, uint32_t part_cnt);
 /* Whether the producer writes JSON lines ("ID.json"). */
 bool producer_is_json(const char *name);
 
@@ -114,5 +120,17 @@ void producer_state_encode(const struct producer_state *s, const void *tail, siz
 /* *ret_tail points into data. Fails with -EBADMSG or -EPROTONOSUPPORT. */
 MUST_CHECK int producer_state_decode(const void *data, size_t len, struct producer_state *ret,
 				     const void **ret_tail, size_t *ret_tail_len);
+
+struct producer_headers {
+	int32_t epoch; /* -1: unknown */
+	bool has_uploaded;
+	struct producer_at uploaded; /* zeros without the header */
+	struct cursor needs;	     /* borrows the headers */
+};
+
+/* Ignores unknown and malformed headers. */
+void producer_headers_decode(const void *data, size_t len, struct producer_headers *ret);
+/* Returns false after the last one. */
+bool producer_next_need(struct cursor *needs, uint32_t *ret_partition, int64_t *ret_end);
 
 #endif

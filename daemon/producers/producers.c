@@ -51,15 +51,6 @@ struct producer *producers_find(const struct producers *all, const struct be_top
 	return i < all->cnt && !compare(all->v[i], t->id, name) ? all->v[i] : NULL;
 }
 
-static uint32_t partition_of(const char *name, uint32_t part_cnt)
-{
-	uint32_t partition;
-
-	if (producer_name(name, &partition))
-		ASSERT(!"the name was already validated");
-	return partition != UINT32_MAX ? partition : hash_partition(name, strlen(name), part_cnt);
-}
-
 struct list *producers_near(const struct producers *all, const struct be_partition *part)
 {
 	return &all->buckets[(le32_load(part->topic->id) + part->number) %
@@ -107,7 +98,7 @@ struct producer *producers_add(struct producers *all, struct be_topic *t, const 
 	p->is_json = p->be.is_spread = producer_is_json(name);
 	p->epoch = -1;
 	p->s.part_cnt = part_cnt;
-	p->be.part = t->parts[partition_of(name, part_cnt)];
+	p->be.part = t->parts[producer_partition(name, part_cnt)];
 	list_init(&p->dirty);
 	list_init(&p->unsure);
 	list_init(&p->by_part);
@@ -124,6 +115,7 @@ static void producer_free(struct producer *p)
 	list_remove(&p->dirty);
 	buf_fini(&p->tail);
 	free(p->shares);
+	free(p->backup.needs);
 	free(p);
 }
 
@@ -197,7 +189,7 @@ static int look_up(struct be_topic *t, const char *name, const struct producer *
 
 	if (r || t->internal || (partition != UINT32_MAX && partition >= t->part_cnt))
 		return -ENOENT;
-	return part_open(p ? p->be.part : t->parts[partition_of(name, t->part_cnt)], why);
+	return part_open(p ? p->be.part : t->parts[producer_partition(name, t->part_cnt)], why);
 }
 
 /* Finds a producer and brings its state up to date. *ret is NULL if the name was never used. */
@@ -584,6 +576,8 @@ static void advance_idle(struct producers *all, int64_t mono_ms)
 	for (uint32_t n = 0; n < SLICE_CNT && all->advance_left; n++) {
 		struct producer *p = all->v[--all->advance_left];
 
+		if (p->is_stored && !p->step && !p->is_behind && producers_track(p))
+			producers_set_dirty(all, p);
 		if (!p->is_stored || !p->be.part->is_open || p->is_json || p->step ||
 		    p->is_behind ||
 		    part_view(p->be.part)->end_pos - p->seen_pos < PRODUCERS_BEHIND_BYTES)

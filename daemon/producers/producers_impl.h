@@ -16,6 +16,15 @@
 /* After a startup, producers get this long to return before they can expire. */
 #define PRODUCERS_RETURN_MS 86400000
 
+/* producers_backup.c */
+struct producer_backup {
+	struct producer_at uploaded, marked;
+	/* JSON only. */
+	struct producer_need *needs; /* owned; one per partition, or NULL */
+	uint64_t since;		     /* parts_since() when they were allocated */
+	bool is_tracked;	     /* all of them are known */
+};
+
 struct producer {
 	struct be_producer be;
 	struct producers *all;	/* its shard */
@@ -27,6 +36,7 @@ struct producer {
 	struct producer_at mark; /* becomes s.safe once it is durable */
 	struct buf tail;	 /* the incomplete last line, or PRODUCER_PASSING */
 	struct producer_refused refused;
+	struct producer_backup backup;
 	uint64_t seen_pos; /* byte position of s.at.end in the partition file */
 	unsigned opens;
 	int64_t expiry_ms; /* monotonic; the earliest time at which it may expire */
@@ -165,6 +175,15 @@ void producers_release(struct producers *all, struct producer *p);
 void producers_set_dirty(struct producers *all, struct producer *p);
 /* Assigns the producer's number and writes its first record. */
 MUST_CHECK int producers_begin(struct producers *all, struct producer *p);
+
+/* producers_backup.c */
+/* Advances the uploaded checkpoint, and appends its header if the topic is tiered. */
+void producers_put_uploaded(struct producer *p, struct buf *out);
+void producers_get_uploaded(struct producer *p, const struct producer_headers *h);
+/* Call when a JSON producer's share is committed. */
+void producers_need(struct producer *p, uint32_t partition);
+/* Starts to track a JSON producer that is older than its topic's tiering. Returns true once. */
+bool producers_track(struct producer *p);
 
 /* producers_refused.c */
 /* Finds the next run of new data. Its *ret_len bytes are to be skipped if *ret_skips, and stored

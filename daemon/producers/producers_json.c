@@ -304,6 +304,8 @@ void producers_end_shares(struct producers *all, struct producer *p, int err)
 		set_unknown(p);
 		return;
 	}
+	for (uint32_t i = 0; i < p->share_cnt; i++)
+		producers_need(p, p->shares[i].partition);
 	p->s.at.pos += len;
 	buf_consume(&p->tail, len);
 	p->share_cnt = 0;

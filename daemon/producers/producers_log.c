@@ -59,20 +59,6 @@ static void put_epoch(struct buf *out, int32_t epoch)
 			  sizeof(value));
 }
 
-static int32_t get_epoch(const struct record *rec)
-{
-	const uint8_t *name, *value;
-	uint32_t name_len, len;
-	struct cursor c;
-
-	cur_init(&c, rec->headers, rec->headers_len);
-	while (cur_left(&c) && !record_header_next(&c, &name, &name_len, &value, &len))
-		if (len == sizeof(int32_t) && name_len == strlen(PRODUCER_EPOCH_HEADER) &&
-		    !memcmp(name, PRODUCER_EPOCH_HEADER, name_len))
-			return (int32_t)le32_load(value);
-	return -1;
-}
-
 int producers_write_record(struct producers *all, struct producer *p, bool is_end)
 {
 	struct buf *scratch = &all->shards->scratch;
@@ -102,6 +88,7 @@ int producers_write_record(struct producers *all, struct producer *p, bool is_en
 		buf_reset(scratch);
 		if (p->epoch >= 0)
 			put_epoch(scratch, p->epoch);
+		producers_put_uploaded(p, scratch);
 		rec.headers_len = (uint32_t)scratch->len;
 		producer_state_encode(&p->s, NULL, 0, scratch);
 		if (p->is_json)
@@ -144,6 +131,7 @@ void producers_write_dirty(struct producers *all)
 static int load_record(struct producers *all, const struct record *rec)
 {
 	char name[NODE_NAME_MAX + 1];
+	struct producer_headers headers;
 	struct producer_state s;
 	struct producer *p;
 	struct be_topic *t;
@@ -180,7 +168,9 @@ static int load_record(struct producers *all, const struct record *rec)
 	/* Release 29e0ce5 could leave `safe` past the end of a log that had lost records. */
 	producer_limit(&s.safe, &s.at);
 	p->s = s;
-	p->epoch = all->host->cluster ? get_epoch(rec) : -1;
+	producer_headers_decode(rec->headers, rec->headers_len, &headers);
+	producers_get_uploaded(p, &headers);
+	p->epoch = all->host->cluster ? headers.epoch : -1;
 	p->mark = s.safe;
 	cur_init(&c, tail, len);
 	r = p->is_json ? producers_get_shares(p, &c) : 0;
@@ -303,6 +293,8 @@ static void put_dirty(struct producers *all, struct producer *p)
 /* In a cluster, a scan can pause. Until settle(), the tail does not fit the position. */
 static void on_rewound(struct producer *p)
 {
+	producer_limit(&p->backup.uploaded, &p->s.at);
+	p->backup.marked = p->backup.uploaded;
 	if (p->all->host->cluster)
 		list_remove(&p->dirty);
 	else

@@ -79,7 +79,8 @@ static bool is_of_producers(enum node_kind kind)
 struct remote_key remote_key(const struct where *w)
 {
 	if (is_of_producers(w->kind))
-		return (struct remote_key){ REMOTE_FOR_PRODUCERS, producer_shard_hash(w->topic) };
+		return (struct remote_key){ REMOTE_FOR_PRODUCERS,
+					    producer_shard_hash(w->topic->name) };
 	return (struct remote_key){ REMOTE_FOR_GROUPS, w->group ? w->group->hash : 0 };
 }
 

@@ -37,6 +37,17 @@ static void check_value(const uint8_t *data, size_t len)
 	buf_fini(&b);
 }
 
+static void check_headers(const uint8_t *data, size_t len)
+{
+	struct producer_headers h;
+	uint32_t partition;
+	int64_t end;
+
+	producer_headers_decode(data, len, &h);
+	while (producer_next_need(&h.needs, &partition, &end))
+		CHECK(h.has_uploaded);
+}
+
 static void check_name(const uint8_t *data, size_t len)
 {
 	char *name = fuzz_string(data, len);
@@ -60,6 +71,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 		check_value(copy, len - 1);
 	else
 		check_name(copy, len - 1);
+	check_headers(copy, len - 1);
 	free(copy);
 	return 0;
 }

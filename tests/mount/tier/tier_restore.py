@@ -13,6 +13,7 @@ TIERED = ("remote.storage.enable=true", "remote.upload.interval.ms=20", "segment
 OPTIONS = ("--set", f"remote.storage.url={URL}", "--set", "remote.snapshot.interval.ms=20")
 FORGETFUL = (*OPTIONS, "--set", "remote.snapshot.retention.ms=0",
              "--set", "log.retention.check.interval.ms=20")
+NO_CLAIM = "00*"
 SCHEMA = b'{"type":"object"}'
 
 
@@ -47,15 +48,21 @@ def content(path):
         return b""
 
 
+def newest():
+    """Selects the cluster that has written the newest snapshot."""
+    labels = tool("restore", "--from", URL, "--list").split()
+    return "--snapshot", max(labels, key=lambda label: label[33:])[:32]
+
+
 def await_records(cnt):
     await_snapshot()
     wait_until(lambda: f" {cnt} records in ".encode() in
-               run(TOPICFS, "verify", URL, status=None)[1], what="the uploads")
+               run(TOPICFS, "verify", URL, *newest(), status=None)[1], what="the uploads")
 
 
 def restore(*options):
     shutil.rmtree(DATA)
-    return tool("restore", "--from", URL, "--data", DATA, *options)
+    return tool("restore", "--from", URL, "--data", DATA, *newest(), *options)
 
 
 def fill():
@@ -181,13 +188,13 @@ def two_histories_need_a_choice():
     assert f"only borrows from {original_id}" in said, said
     with Broker(*FORGETFUL):
         os.rmdir(topic("keys"))
-        wait_until(lambda: not in_store(f"snapshots/{copy_id}/*"), what="the take-over")
+        wait_until(lambda: not in_store(f"snapshots/{copy_id}/{NO_CLAIM}"), what="the take-over")
         await_snapshot()
     tool("verify", URL, "--snapshot", original_id)
 
 
 os.mkdir(STORE)
-with Broker(*OPTIONS):
+with Broker(*OPTIONS, "--set", "remote.shutdown.timeout.ms=0"):
     original = fill()
 rejects_bad_input()
 names_damaged_objects()
@@ -219,7 +226,7 @@ restore("--take-over", "--yes")
 with Broker(*FORGETFUL):
     os.rmdir(topic("orders"))
     wait_until(lambda: not in_store("*/topics/orders/*/*/*") and
-               len(in_store("snapshots/*/*")) == 1,
+               len(in_store(f"snapshots/*/{NO_CLAIM}")) == 1,
                what="the objects that were taken over are deleted")
     tool("verify", URL)
 two_histories_need_a_choice()
