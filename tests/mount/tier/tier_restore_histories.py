@@ -153,14 +153,16 @@ def a_removal_spares_borrowed_records():
     run_a_test()
     assert "keeps its records" in remove(real, "--yes")
     assert " 51 records in " in tool("verify", URL)
-    assert f"takes over the objects and snapshots of {real}" in restore("new", "--take-over", "--yes")
+    said = restore("new", "--take-over", "--yes")
+    assert f"takes over the objects and snapshots of {real}" in said, said
 
 
 def a_test_cannot_take_from_the_successor():
     real = begin()
     test = run_a_test()
     successor = new_id(restore("new", "--snapshot", real, "--take-over", "--yes"))
-    assert f"only borrows from {real}" in restore("test", "--snapshot", test, "--take-over", "--yes")
+    said = restore("test", "--snapshot", test, "--take-over", "--yes")
+    assert f"only borrows from {real}" in said, said
     assert not in_store(f"snapshots/{successor}/*")
 
 

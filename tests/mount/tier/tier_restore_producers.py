@@ -43,7 +43,8 @@ def create(mount):
 
 
 def await_records(cnt):
-    wait_until(lambda: b" %d records in " % cnt in run(TOPICFS, "verify", URL, status=None)[1],
+    wait_until(lambda: b" %d records in " % cnt in
+               run(TOPICFS, "verify", URL, status=None, cwd="/")[1],
                limit_s=60, what="the backup")
 
 
@@ -82,7 +83,8 @@ def check_behind(mount, said):
     assert_eq(len(b"".join(LINES[:100])), size(mount, "lines/producers/a"))
     position = size(mount, "jsons/producers/b.json")
     assert 0 < position <= len(b"".join(JSONS[:100])), position
-    assert f"producer b.json resumes at byte {position};" in said and "producer a " not in said, said
+    assert f"producer b.json resumes at byte {position};" in said, said
+    assert "producer a " not in said, said
 
 
 def check_complete(mount):
