@@ -240,7 +240,7 @@ static void put_damage(const struct tiering *all, struct buf *out)
 	LIST_FOREACH(pos, &all->checks) {
 		const struct tier_part *tp = LIST_ENTRY(pos, struct tier_part, check.link);
 
-		pending += tp->part->log && !all->is_stopped &&
+		pending += !tp->part->is_elsewhere && !all->is_stopped &&
 			   (tp->check.is_hurried || tp->repair.is_wanted ||
 			    tp->repair.must_replace || tp->repair.is_running);
 	}
