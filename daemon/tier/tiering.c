@@ -69,13 +69,13 @@ const struct metadata_remote *tier_remote(const struct tiering *all, const struc
 	return &mt->remote[p->number];
 }
 
-/* Returns NULL unless the partition is tiered and has, or has had, a local log. */
-static struct tier_part *part_of(struct tiering *all, struct be_partition *p)
+/* Returns NULL if the partition is not tiered, or if it has no state and `creates` is false. */
+static struct tier_part *find_part(struct tiering *all, struct be_partition *p, bool creates)
 {
 	struct tier_topic *tt = p->topic->tiering;
 	struct tier_part *tp = tt && p->number < tt->cnt ? tt->parts[p->number] : NULL;
 
-	if (tp || !tt || p->number >= tt->cnt || !p->log)
+	if (tp || !tt || p->number >= tt->cnt || !creates)
 		return tp;
 	if (++all->part_cnt >= all->heap_cap) {
 		all->heap_cap = 2 * all->part_cnt;
@@ -83,11 +83,26 @@ static struct tier_part *part_of(struct tiering *all, struct be_partition *p)
 	}
 	tp = fund_calloc(1, sizeof(*tp));
 	tp->part = p;
-	tp->is_overdue = p->log->next_offset > tier_remote(all, p)->extent.end;
+	tp->is_overdue = !p->log || p->log->next_offset > tier_remote(all, p)->extent.end;
 	list_init(&tp->queued);
 	list_put(&all->checks, &tp->check.link);
 	tt->parts[p->number] = tp;
 	return tp;
+}
+
+static struct tier_part *part_of(struct tiering *all, struct be_partition *p)
+{
+	return find_part(all, p, p->log);
+}
+
+void tier_add_unopened(struct tiering *all)
+{
+	for (size_t i = 0; i < all->host->topics.cnt; i++) {
+		struct be_topic *t = all->host->topics.v[i].what;
+
+		for (uint32_t k = 0; t && t->tiering && k < t->part_cnt; k++)
+			find_part(all, t->parts[k], !t->parts[k]->is_elsewhere);
+	}
 }
 
 void tiering_on_change(struct tiering *all, struct be_partition *p)
@@ -273,10 +288,11 @@ static bool is_active(const struct tiering *all)
 static void repair_all(struct tiering *all)
 {
 	all->marker.due_ms = 0;
+	tier_add_unopened(all);
 	LIST_FOREACH(pos, &all->checks) {
 		struct tier_part *tp = LIST_ENTRY(pos, struct tier_part, check.link);
 
-		if (!tp->part->log ||
+		if (tp->part->is_elsewhere ||
 		    (tp->part->replica && part_leader(tp->part) != all->host->options->node))
 			continue;
 		tp->check.offset = 0;
@@ -289,7 +305,7 @@ static void repair_all(struct tiering *all)
 static void on_notice(struct tiering *all, const struct metadata_result *res)
 {
 	struct be_partition *p = find_partition(all->host, res->topic_id, res->partition);
-	struct tier_part *tp = p ? part_of(all, p) : NULL;
+	struct tier_part *tp = p ? find_part(all, p, !p->is_elsewhere) : NULL;
 
 	if (res->tier_notice == NOTICE_FLUSH)
 		flush_on_notice(all);
@@ -453,6 +469,7 @@ void tiering_free(struct tiering *all)
 		job_drop(LIST_ENTRY(pos, struct tier_job, link));
 	trims_free(all);
 	marker_fini(all);
+	flush_fini(all);
 	buf_fini(&all->notices);
 	collector_free(all->collector);
 	snapshots_free(all->snapshots);

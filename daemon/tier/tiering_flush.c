@@ -8,6 +8,7 @@
 
 #include "daemon/producers/producers.h"
 #include "replication/part_tier_log.h"
+#include "tier/signs.h"
 
 #define POLL_MS 5
 /* An older leader ignores NOTICE_FLUSH. */
@@ -16,8 +17,9 @@
 static bool is_behind(const struct tier_part *tp)
 {
 	const struct be_partition *p = tp->part;
+	int64_t end = MIN(tp->awaited_to, p->log ? tier_committed_end(p) : INT64_MAX);
 
-	return p->log && p->topic->tiering->uploads && part_remote(p)->end < tp->awaited_to;
+	return !p->is_elsewhere && p->topic->tiering->uploads && part_remote(p)->end < end;
 }
 
 static bool can_upload(const struct tiering *all, const struct tier_part *tp)
@@ -25,7 +27,7 @@ static bool can_upload(const struct tiering *all, const struct tier_part *tp)
 	const struct be_partition *p = tp->part;
 	const struct host *host = all->host;
 
-	if (tier_is_leader(p) && tp->is_reported)
+	if (p->open_err || (tier_is_leader(p) && tp->is_reported))
 		return false;
 	return !p->replica || (part_leader(p) && !part_is_below_min_insync(p) &&
 			       !host->ops->is_older(host, part_leader(p), NOTICE_WIRE_VERSION));
@@ -71,9 +73,41 @@ static bool has_quorum(const struct host *host)
 	return balance > 0 && !host->parts->has_no_quorum && !host->parts->is_rejoining;
 }
 
+static void on_probed(struct bucket_req *req)
+{
+	struct tiering *all = CONTAINER_OF(req, struct tiering, flush.probe);
+
+	all->flush.is_probing = false;
+	tier_on_response(all, req);
+}
+
+/* A follower makes no other request that would show an outage. */
+static void probe(struct tiering *all)
+{
+	struct bucket_req *req = &all->flush.probe;
+
+	*req = (struct bucket_req){
+		.op = BUCKET_GET, .len = 1, .is_urgent = true, .done = on_probed
+	};
+	tier_marker_key(metadata_cluster_id(metalog_state(all->host->meta)), req->key);
+	all->flush.is_probing = true;
+	bucket_submit(all->host->bucket, req);
+}
+
+void flush_fini(struct tiering *all)
+{
+	if (all->flush.is_probing)
+		bucket_cancel(all->host->bucket, &all->flush.probe);
+	buf_fini(&all->flush.probe.data);
+}
+
 /* Returns why waiting makes no sense, or NULL. */
 static const char *obstacle(const struct tiering *all)
 {
+	int64_t half_ms = all->flush.until_ms - all->host->options->config.remote_shutdown_ms / 2;
+
+	if (all->flush.is_probing && tier_now(all) >= half_ms)
+		return "the object store does not respond";
 	if (all->marker.is_reported || snapshots_are_foreign(all->snapshots))
 		return "uploads are suspended";
 	if (all->failure_cnt && tier_now(all) < all->retry_ms)
@@ -99,6 +133,16 @@ static void finish(struct tiering *all, const char *why)
 		LOG_AT(LOG_INFO, "tiered storage", 0, "the backup is complete");
 }
 
+/* Soon after a crash, the end is unknown until the log has been opened in the background. */
+static int64_t awaited_end(struct be_partition *p)
+{
+	if (p->log)
+		return tier_committed_end(p);
+	if (p->is_elsewhere)
+		return 0;
+	return part_has_ends(p) ? part_view(p)->end : INT64_MAX;
+}
+
 void tiering_flush(struct tiering *all)
 {
 	struct host *host = all->host;
@@ -112,10 +156,11 @@ void tiering_flush(struct tiering *all)
 		return;
 	all->flush.state = FLUSH_UPLOADS;
 	all->flush.until_ms = tier_now(all) + limit_ms;
+	tier_add_unopened(all);
 	LIST_FOREACH(pos, &all->checks) {
 		struct tier_part *tp = LIST_ENTRY(pos, struct tier_part, check.link);
 
-		tp->awaited_to = tp->part->log ? tier_committed_end(tp->part) : 0;
+		tp->awaited_to = awaited_end(tp->part);
 	}
 	/* The shutdown would wait for commands that cannot be committed. */
 	if (host->cluster && !has_quorum(host)) {
@@ -123,6 +168,7 @@ void tiering_flush(struct tiering *all)
 		return;
 	}
 	LOG_AT(LOG_INFO, "tiered storage", 0, "completing the backup before the shutdown");
+	probe(all);
 	flush_on_notice(all);
 	if (host->cluster && count_behind(all, true))
 		notice_send(all, NOTICE_FLUSH, NULL, 0);

@@ -158,6 +158,8 @@ struct tiering {
 	struct {
 		enum { FLUSH_NONE, FLUSH_UPLOADS, FLUSH_SNAPSHOT, FLUSH_DONE } state;
 		int64_t until_ms, due_ms;
+		struct bucket_req probe;
+		bool is_probing;
 	} flush;
 	struct {
 		uint64_t cnt;
@@ -181,6 +183,8 @@ static inline int64_t tier_now(const struct tiering *all)
 const struct metadata_remote *tier_remote(const struct tiering *all, const struct be_partition *p);
 /* Schedules a look at that time, unless an earlier one is scheduled. */
 void tier_schedule(struct tiering *all, struct tier_part *tp, int64_t due_ms);
+/* Adds the local replicas whose logs have not been opened since the start to all->checks. */
+void tier_add_unopened(struct tiering *all);
 /* Stops or resumes this broker's uploads and deletions. */
 void tiering_suspend(struct tiering *all, bool is_suspended);
 bool tier_is_controller(const struct tiering *all);
@@ -210,6 +214,7 @@ void marker_fini(struct tiering *all);
 
 /* tiering_flush.c */
 void flush_on_notice(struct tiering *all);
+void flush_fini(struct tiering *all);
 void flush_step(struct tiering *all);
 int64_t flush_deadline(const struct tiering *all);
 

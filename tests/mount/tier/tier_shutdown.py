@@ -26,6 +26,19 @@ def one_broker():
     assert re.search("lacks the newest records of 1 partitions", text_of(f"{CASE_DIR}/log"))
 
 
+def a_shutdown_right_after_a_crash():
+    shutil.rmtree(DATA)
+    os.mkdir(STORE)
+    with Broker(*URL_OPTION, *LAZY) as broker:
+        make_topic("opened-first", 100)
+        append("../cluster/control", CREATE)
+        append("t/2", lines(0, 10))
+        broker.kill()
+        broker.start()
+    assert has_backup(10)
+    shutil.rmtree(STORE)
+
+
 def a_store_that_does_not_respond():
     shutil.rmtree(DATA)
     with S3Server() as server, Proxy(server.port) as proxy, Broker(*as_options(
@@ -33,7 +46,8 @@ def a_store_that_does_not_respond():
         proxy.inject("PUT", "hold", path="data.zst")
         append("../cluster/control", CREATE)
         append("t/0", lines(0, 10))
-    assert "1 partitions: remote.shutdown.timeout.ms" in text_of(f"{CASE_DIR}/log")
+    assert re.search("1 partitions: (remote.shutdown.timeout.ms|the object store does not respond)",
+                     text_of(f"{CASE_DIR}/log"))
 
 
 def three_brokers():
@@ -55,5 +69,6 @@ def three_brokers():
 
 
 one_broker()
+a_shutdown_right_after_a_crash()
 a_store_that_does_not_respond()
 three_brokers()

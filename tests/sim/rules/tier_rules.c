@@ -142,7 +142,7 @@ static void a_sweep_spares_a_reserved_upload(struct program *p)
 		simbucket_release(store);
 	}
 	UNTIL(p, log_at(p, 0)->start_offset == 1);
-	MUST(p, contains(p, 0, "t", "a\n"));
+	MUST(p, contains(p, 0, "t", "a\n") && !script_saw(p->c, "a repair has"));
 }
 
 static void a_sweep_spares_the_ranges_of_a_corrupt_manifest(struct program *p)
@@ -191,6 +191,58 @@ static void a_replica_with_another_store_evicts_nothing(struct program *p)
 	WHILE_MS(p, SETTLE_US / 1000, log_at(p, odd)->start_offset == 0);
 	simcluster_kill(c, odd, false);
 	simbucket_free(empty);
+}
+
+static void append_constantly(struct program *p)
+{
+	for (; !p->c->stops; program_sleep(p, 10000))
+		append(p, p->number, "b\n");
+}
+
+static bool has_losses(struct program *p, unsigned leader)
+{
+	static const char none[] = "lost_records{topic=\"t\"} 0\n";
+	struct buf text = { 0 };
+	bool has;
+
+	MUST(p, !script_cat(p, leader, NODE_ROOT, "metrics", &text));
+	has = !memmem(text.data, text.len, none, strlen(none));
+	buf_fini(&text);
+	return has;
+}
+
+/* Each request is so slow that the leader commits an upload during each attempt to repair. */
+static void a_follower_repairs_while_the_leader_uploads(struct program *p)
+{
+	struct simcluster *c = p->c;
+	unsigned leader = script_leader(c, "t", 0), keeper = script_another(c, leader, leader);
+	struct simbucket *store = c->fleet.store, *empty = simbucket_new(1, &c->fleet.now_us);
+
+	program_sleep(p, SETTLE_US);
+	c->fleet.v[keeper].store = empty;
+	c->is_damaged[keeper] = true;
+	rules_restart(p, keeper, false);
+	for (unsigned i = 0; i < 5; i++) {
+		program_sleep(p, SETTLE_US);
+		append(p, leader, "a\n");
+	}
+	program_sleep(p, SETTLE_US);
+	MUST(p, !program_config(p, p->b, "t", "local.retention.ms=-2\n"));
+	c->fleet.v[keeper].store = store;
+	rules_restart(p, keeper, false);
+	simbucket_free(empty);
+	program_sleep(p, SETTLE_US);
+	for (const char *key = NULL; (key = simbucket_next(store, key));)
+		if (strstr(key, ".data.zst"))
+			simbucket_remove(store, key);
+	simbucket_faults(store)->min_us = 5000;
+	simcluster_program(c, append_constantly, leader);
+	UNTIL(p, uploaded_end(p) > 5);
+	for (unsigned i = 0; has_losses(p, leader); i++) {
+		MUST(p, i < 30);
+		program_sleep(p, SETTLE_US);
+	}
+	c->stops = true;
 }
 
 static void reconnect_soon(struct program *p)
@@ -270,6 +322,7 @@ static const struct script all[] = {
 	RULE(a_sweep_spares_the_ranges_of_a_corrupt_manifest, 1),
 	RULE(eviction_finds_a_truncated_range, 1),
 	RULE(a_replica_with_another_store_evicts_nothing, 3),
+	RULE(a_follower_repairs_while_the_leader_uploads, 3),
 	RULE(a_missing_object_needs_current_metadata, 3),
 	RULE(a_diverged_leader_continues_from_the_store, 5),
 };

@@ -275,6 +275,8 @@ void simtier_check_end(struct program *p)
 		program_sleep(p, 6000000);
 	}
 	MUST(p, simtier_is_collected());
+	/* A repair would hide that a sweep has deleted too much. */
+	MUST(p, !script_saw(p->c, "objects were missing"));
 	check_snapshots(wall_ms());
 	MUST(p, tier.snapshot_index == metadata_applied_index(simtier_metadata()));
 	MUST(p, simbucket_object_cnt(tier.c->fleet.store, TIER_SNAPSHOT_PREFIX) == 1);
