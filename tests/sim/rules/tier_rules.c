@@ -227,17 +227,16 @@ static void a_follower_repairs_while_the_leader_uploads(struct program *p)
 		append(p, leader, "a\n");
 	}
 	program_sleep(p, SETTLE_US);
-	MUST(p, !program_config(p, p->b, "t", "local.retention.ms=-2\n"));
-	c->fleet.v[keeper].store = store;
-	rules_restart(p, keeper, false);
-	simbucket_free(empty);
-	program_sleep(p, SETTLE_US);
 	for (const char *key = NULL; (key = simbucket_next(store, key));)
 		if (strstr(key, ".data.zst"))
 			simbucket_remove(store, key);
 	simbucket_faults(store)->min_us = 5000;
 	simcluster_program(c, append_constantly, leader);
-	UNTIL(p, uploaded_end(p) > 5);
+	program_sleep(p, 4LL * SETTLE_US);
+	MUST(p, has_losses(p, leader));
+	c->fleet.v[keeper].store = store;
+	rules_restart(p, keeper, false);
+	simbucket_free(empty);
 	for (unsigned i = 0; has_losses(p, leader); i++) {
 		MUST(p, i < 30);
 		program_sleep(p, SETTLE_US);
