@@ -415,8 +415,7 @@ static const struct control_command {
 } commands[] = {
 	{ "add", 1, "add ID@HOST:PORT", add },
 	{ "audit", 1, "audit start", audit },
-	{ "create", 1, "create TOPIC [NAME=VALUE]... (as the only line in a write)",
-	  reject_create },
+	{ "create", 1, "create TOPIC [NAME=VALUE]... (alone in a write)", reject_create },
 	{ "delete-records", 3, "delete-records TOPIC PARTITION OFFSET|latest", delete_records },
 	{ "drain", 1, "drain ID", drain },
 	{ "elect", 1, "elect TOPIC|all", elect },
@@ -438,7 +437,7 @@ static const struct control_command {
 
 static int reject_unknown(struct control *c, const char *name)
 {
-	char known[360] = "";
+	char known[352] = "";
 	size_t len = 0;
 
 	for (unsigned i = 0; i < ARRAY_CNT(commands); i++)
