@@ -13,7 +13,7 @@ struct follower {
 	struct host *host;
 	struct tier_snapshot_name name; /* of the snapshot that is shown */
 	bool is_pinned;
-	bool is_failing;    /* the last poll has failed, and that is in `errors` */
+	int err;	    /* of the last poll; it has been reported */
 	bool is_requesting; /* req is in flight */
 	int64_t due_ms;	    /* monotonic; the next poll */
 	struct bucket_req req;
@@ -121,11 +121,11 @@ static void report(struct follower *f, int err)
 
 static void end_poll(struct follower *f, int err)
 {
-	if (err && !f->is_failing)
+	if (err && err != f->err)
 		report(f, err);
-	else if (!err && f->is_failing)
+	else if (!err && f->err)
 		LOG_AT(LOG_INFO, "bucket", 0, "the mount is up to date again");
-	f->is_failing = err;
+	f->err = err;
 	f->is_requesting = false;
 	f->due_ms =
 		clock_add(f->host->mono_us / 1000, f->host->options->config.snapshot_interval_ms);
@@ -205,9 +205,9 @@ void follower_put_status(const struct follower *f, struct buf *out)
 	tier_id_format(f->name.incarnation, id);
 	rfc3339_encode(f->name.time_ms, time);
 	buf_printf(out, " state=%s snapshot=%s@%s age_ms=%lld",
-		   f->is_pinned	   ? "pinned"
-		   : f->is_failing ? "stale"
-				   : "following",
+		   f->is_pinned ? "pinned"
+		   : f->err	? "stale"
+				: "following",
 		   id, time, (long long)age_ms(f));
 }
 
@@ -215,7 +215,7 @@ void follower_metrics(const struct follower *f, struct buf *out)
 {
 	metrics_number(out, "topicfs_remote_mount_stale", "gauge", "",
 		       "1 while a bucket mount cannot follow its cluster's snapshots.",
-		       f && f->is_failing);
+		       f && f->err);
 }
 
 int follower_open(struct host *host, struct follower **ret, char *sentence)
