@@ -155,8 +155,8 @@ groups:
         annotations:
           summary: Uploads are suspended on {{ $labels.instance }}
           description: >-
-            The object store has a newer snapshot than the broker's metadata (see
-            docs/troubleshooting.md).
+            The object store is not this cluster's, has been taken over, or has a newer snapshot
+            than the broker's metadata (see docs/troubleshooting.md).
 
       - alert: TopicfsSnapshotsFailing
         expr: topicfs_remote_snapshots_failing == 1
@@ -167,3 +167,42 @@ groups:
           summary: The broker on {{ $labels.instance }} cannot upload snapshots
           description: >-
             A restore would lack the changes since the last snapshot. The errors file has the cause.
+
+      - alert: TopicfsStoreReadsFailing
+        expr: increase(topicfs_remote_read_failures_total[10m]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: Reads from the object store fail on {{ $labels.instance }} ({{ $labels.cause }})
+          description: >-
+            Consumers of old records cannot continue. The errors file has the details.
+
+      - alert: TopicfsStoreRepairPending
+        expr: topicfs_remote_repairs_pending > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: The broker on {{ $labels.instance }} has not finished repairing the object store
+          description: >-
+            A restore could lack records until the repair ends. Check the errors file.
+
+      - alert: TopicfsStoreLostRecords
+        expr: topicfs_topic_remote_lost_records > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: The object store has lost records of {{ $labels.topic }}
+          description: >-
+            No replica could upload them again. The log has their offsets.
+
+      - alert: TopicfsBucketMountStale
+        expr: topicfs_remote_mount_stale == 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: The bucket mount on {{ $labels.instance }} is stale
+          description: >-
+            Its readers see no new records. The errors file has the cause.

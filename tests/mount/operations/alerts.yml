@@ -266,8 +266,8 @@ tests:
             exp_annotations:
               summary: Uploads are suspended on over
               description: >-
-                The object store has a newer snapshot than the broker's metadata (see
-                docs/troubleshooting.md).
+                The object store is not this cluster's, has been taken over, or has a newer snapshot
+                than the broker's metadata (see docs/troubleshooting.md).
       - alertname: TopicfsSnapshotsFailing
         eval_time: 20m
         exp_alerts:
@@ -277,3 +277,54 @@ tests:
               description: >-
                 A restore would lack the changes since the last snapshot. The errors file has the
                 cause.
+  - interval: 1m
+    input_series:
+      - series: 'topicfs_remote_read_failures_total{instance="over",cause="missing"}'
+        values: 0x15 1x4
+      - series: 'topicfs_remote_read_failures_total{instance="under",cause="missing"}'
+        values: 1x20
+      - series: 'topicfs_remote_repairs_pending{instance="over"}'
+        values: 1x20
+      - series: 'topicfs_remote_repairs_pending{instance="under"}'
+        values: 0x15 1x4
+      - series: 'topicfs_topic_remote_lost_records{instance="over",topic="t"}'
+        values: 1x20
+      - series: 'topicfs_topic_remote_lost_records{instance="under",topic="t"}'
+        values: 0x15 1x4
+      - series: 'topicfs_remote_mount_stale{instance="over"}'
+        values: 1x20
+      - series: 'topicfs_remote_mount_stale{instance="under"}'
+        values: 0x15 1x4
+    alert_rule_test:
+      - alertname: TopicfsStoreReadsFailing
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: over, cause: missing}
+            exp_annotations:
+              summary: Reads from the object store fail on over (missing)
+              description: >-
+                Consumers of old records cannot continue. The errors file has the details.
+      - alertname: TopicfsStoreRepairPending
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: over}
+            exp_annotations:
+              summary: The broker on over has not finished repairing the object store
+              description: >-
+                A restore could lack records until the repair ends. Check the errors file.
+      - alertname: TopicfsStoreLostRecords
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: over, topic: t}
+            exp_annotations:
+              summary: The object store has lost records of t
+              description: >-
+                No replica could upload them again. The log has their offsets.
+      - alertname: TopicfsBucketMountStale
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: over}
+            exp_annotations:
+              summary: The bucket mount on over is stale
+              description: >-
+                Its readers see no new records. The errors file has the cause.

@@ -17,7 +17,7 @@ assert_eq(sorted(set(ids)), sorted(ids), "each panel has an id of its own")
 
 with open(ALERTS) as f:
     alerts = [line.split("expr: ")[1] for line in f if "expr: " in line]
-assert_eq(15, len(alerts))
+assert_eq(19, len(alerts))
 shown, told = (set(re.findall(r"\btopicfs_\w+", " ".join(of))) for of in (queries, alerts))
 assert_eq(set(), told - shown, "not on the dashboard")
 
