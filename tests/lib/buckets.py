@@ -132,17 +132,26 @@ def check_contract(client, many=0):
     assert_eq([], client.keys())
 
 
-def create_bucket(port):
-    headers = {"host": f"127.0.0.1:{port}", "x-amz-content-sha256": hashlib.sha256().hexdigest(),
-               "x-amz-date": time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())}
+def s3_request(port, method, target, body=b"", headers=None):
+    """Sends a signed request to a server on loopback. Returns its status, headers and body."""
+    headers = {"host": f"127.0.0.1:{port}",
+               "x-amz-content-sha256": hashlib.sha256(body).hexdigest(),
+               "x-amz-date": time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())} | (headers or {})
+    if body:
+        headers["content-md5"] = base64.b64encode(hashlib.md5(body).digest()).decode()
     headers["Authorization"] = (
         f"AWS4-HMAC-SHA256 Credential={KEY}/{headers['x-amz-date'][:8]}/us-east-1/s3/aws4_request, "
         f"SignedHeaders={';'.join(sorted(headers))}, "
-        f"Signature={signature(SECRET, 'PUT', '/' + BUCKET, headers, 'us-east-1')}")
-    with contextlib.suppress(OSError), contextlib.closing(
-            http.client.HTTPConnection("127.0.0.1", port, timeout=10)) as server:
-        server.request("PUT", f"/{BUCKET}", headers=headers)
-        return server.getresponse().status in (200, 409)
+        f"Signature={signature(SECRET, method, target, headers, 'us-east-1')}")
+    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=10)) as server:
+        server.request(method, target, body, headers)
+        response = server.getresponse()
+        return response.status, response.headers, response.read()
+
+
+def create_bucket(port):
+    with contextlib.suppress(OSError):
+        return s3_request(port, "PUT", f"/{BUCKET}")[0] in (200, 409)
     return False
 
 
@@ -161,7 +170,7 @@ def seaweedfs_command(directory, port):
 
 
 @contextlib.contextmanager
-def real_server(name):
+def real_server(name, **variables):
     """Runs "minio" or "seaweedfs" with an empty bucket, and yields its port."""
     directory, port = f"{CASE_DIR}/{name}", ports_in_a_row(1)
     os.mkdir(directory)
@@ -173,7 +182,7 @@ def real_server(name):
         skip("make build/s3-servers/installed installs the S3 servers")
     env = {k: v for k, v in os.environ.items() if not k.startswith("AWS_")} | {
         "HOME": directory, "MINIO_ROOT_USER": KEY, "MINIO_ROOT_PASSWORD": SECRET,
-        "MINIO_UPDATE": "off", "MINIO_CALLHOME_ENABLE": "off", "MINIO_BROWSER": "off"}
+        "MINIO_UPDATE": "off", "MINIO_CALLHOME_ENABLE": "off", "MINIO_BROWSER": "off"} | variables
     with open(f"{directory}.out", "wb") as out, subprocess.Popen(
             [program, *arguments], cwd=directory, env=env, stdout=out, stderr=out) as server:
         try:

@@ -18,6 +18,7 @@ import urllib.parse
 from xml.sax.saxutils import escape
 
 BUCKET, KEY, SECRET = "logs", "testkey", "testsecret123"
+SSE, SSE_KEY = "x-amz-server-side-encryption", "x-amz-server-side-encryption-aws-kms-key-id"
 
 
 def quote(text, safe=""):
@@ -104,6 +105,8 @@ class S3Server(Server):
         self.objects = {}
         self.users = {KEY: (SECRET, None)}  # the secret and the session token
         self.region, self.skew_s, self.page = "us-east-1", 0, 1000
+        self.is_versioned = False  # a DELETE reports a delete marker
+        self.encryption = {}  # the algorithm and the KMS key that each PUT has asked for
         super().__init__(tls)
 
     def rejection(self, request, body):
@@ -161,15 +164,18 @@ class S3Server(Server):
             return rejection
         if bucket != BUCKET:
             return error(404, "NoSuchBucket")
+        if request.command != "PUT" and SSE in request.headers:
+            return error(400, "InvalidArgument")
         if not key:
             return self.listing(dict(urllib.parse.parse_qsl(query, True)))
         if request.command == "GET":
             return self.get(key, request.headers["Range"])
         if request.command == "PUT":
             assert self.objects.setdefault(key, body) == body, f"{key} has two contents"
+            self.encryption[key] = request.headers[SSE], request.headers[SSE_KEY]
             return 200, {"ETag": '"1"'}, b""
         self.objects.pop(key, None)
-        return 204, {}, b""
+        return 204, {"x-amz-delete-marker": "true"} if self.is_versioned else {}, b""
 
 
 class Proxy(Server):
@@ -185,6 +191,7 @@ class Proxy(Server):
         self.is_down = False  # closes each connection without a response
         self.counts = collections.Counter()
         self.faults = []
+        self.rule = None  # takes the method and the path of each request; returns a fault or None
         self.held, self.finished = [], []  # the paths of the requests that were ever held
         self.gate = threading.Event()
         super().__init__()
@@ -208,7 +215,8 @@ class Proxy(Server):
                     if fault in ("hold", "stall"):
                         self.held.append(request.path)
                     return fault, self.gate
-        return None, None
+            rule = self.rule
+            return rule and rule(request.command, request.path), self.gate
 
     def forward(self, request, body):
         headers = {k: v for k, v in request.headers.items() if k != "Expect"}
