@@ -271,6 +271,15 @@ void queue_rescan(struct queue *q)
 
 /* ---- Leases ---- */
 
+uint32_t queue_batch_limit(const struct queue *q, uint32_t deliveries, uint32_t limit)
+{
+	if (deliveries <= 1)
+		return limit;
+	if (deliveries == q->set->max_deliveries)
+		return 1;
+	return MAX(limit >> MIN(deliveries - 1, 31U), 1U);
+}
+
 uint32_t queue_leasable(const struct queue *q)
 {
 	return (uint32_t)MAX(MIN(q->set->max_leases - q->lease_cnt, (int64_t)q->ready.cnt), 0);

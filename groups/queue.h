@@ -158,6 +158,9 @@ void queue_rescan(struct queue *q);
 /* Gets the ready record with the lowest offset, and the number of its next delivery. Returns false
  * if there is none, or if max_leases is reached. */
 bool queue_peek(struct queue *q, int64_t *ret_off, uint32_t *ret_deliveries);
+/* The most records of a batch that contains this delivery of a record, if the worker has asked for
+ * `limit`. Each retry halves the batch, and the last one is alone. */
+uint32_t queue_batch_limit(const struct queue *q, uint32_t deliveries, uint32_t limit);
 /* How many records can be leased now. */
 uint32_t queue_leasable(const struct queue *q);
 /* The next three take the record that queue_peek() has just returned. */

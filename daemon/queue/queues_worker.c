@@ -319,7 +319,8 @@ struct taking {
 	struct queue_holder *holder;
 	struct queue_lease lease;
 	bool accepts; /* commit=on-read */
-	uint32_t cnt, limit;
+	uint32_t cnt, requested;
+	uint32_t limit; /* lower than `requested` after a redelivery */
 };
 
 /* Makes the queue move on from the next record, unless that is being loaded. */
@@ -340,6 +341,7 @@ static int take_from(struct taking *k, struct coord_part *part)
 {
 	int64_t mono_ms = queue_now(k->w->queue->c).mono_ms, off;
 	struct be_delivery d = { .token = k->lease.token };
+	uint32_t cnt_before = k->cnt;
 	int r = 0;
 
 	while (!r && k->cnt < k->limit && !part_cursor_is_loading(&part->get) &&
@@ -347,6 +349,9 @@ static int take_from(struct taking *k, struct coord_part *part)
 		struct part_reading got;
 		struct queue_entry *e;
 
+		k->limit = MIN(k->limit, queue_batch_limit(&part->q, d.deliveries, k->requested));
+		if (k->cnt >= k->limit)
+			break;
 		if (qpart_get(part, off, &got) != READ_RECORDS) {
 			skip_unreadable(part, &got);
 			continue;
@@ -366,7 +371,9 @@ static int take_from(struct taking *k, struct coord_part *part)
 		part->p->records_out++;
 		k->cnt++;
 	}
-	list_remove(&part->of_ready);
+	/* A partition whose next record needs a smaller batch keeps its turn. */
+	if (k->cnt > cnt_before || k->cnt < k->limit)
+		list_remove(&part->of_ready);
 	qpart_changed(part);
 	return r;
 }
@@ -381,6 +388,7 @@ static int take_records(struct be_worker *w, struct be_take *t)
 						: holder_find(q, w->request.holder, true),
 			    .lease = { .token = next_token(q), .duration_ms = set->lease_ms },
 			    .accepts = w->member && set->commit == GROUP_ON_READ,
+			    .requested = worker_limit(w),
 			    .limit = worker_limit(w) };
 	struct coord_part *part;
 	int r = 0;

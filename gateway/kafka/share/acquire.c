@@ -85,6 +85,9 @@ static void take_frames(struct exchange *x, const struct source *s, size_t idx)
 		     idx < cnt && frames[idx].partition == (uint64_t)p->key.number; idx++) {
 			x->max_records -= (int32_t)MIN(frames[idx].cnt, (uint64_t)x->max_records);
 			x->max_bytes -= (int32_t)MIN(frames[idx].len, (size_t)x->max_bytes);
+			/* The queue has sized the batch for a retry, so add no other topic. */
+			if (frames[idx].deliveries > 1)
+				x->max_records = 0;
 		}
 		p->frame_cnt = idx - p->frame_idx;
 	}

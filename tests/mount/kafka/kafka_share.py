@@ -101,7 +101,9 @@ def acknowledgments():
     for bad in ((0, 0, 2, RENEW), (0, 0, 2, 1, 1), (0, 2, 1, 1), (0, -1, 0, 1), (0, 0, 0, 9)):
         assert_eq({0: INVALID}, s.ack(bad), bad)
     assert_eq({0: RECORD_STATE}, s.ack((0, 2, 3, ACCEPT)), "offset 3 is not leased")
-    assert_eq([(1, 2), (3, 1)], counts(s.fetch(acks=[(0, 0, 2, ACCEPT, RELEASE, REJECT)])))
+    assert_eq([(1, 2)], counts(s.fetch(acks=[(0, 0, 2, ACCEPT, RELEASE, REJECT)])),
+              "the last retry is alone")
+    assert_eq([(3, 1)], counts(s.fetch()))
     assert_eq({0: 0}, s.ack((0, 1, 1, RELEASE), (0, 3, 3, ACCEPT), version=1))
     wait_until(lambda: c.starts("acks") == {("acks", 0): (4, 0)})
     assert_eq(["c", "b"], [r["value"] for r in records("acks.dlq/all.json")])

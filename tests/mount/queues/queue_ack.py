@@ -66,9 +66,8 @@ def each_failed_record_gets_one_dead_letter():
         put("d/reject", "jobs 0 2 unknown")
         assert_eq(2, len(records("d.dlq/all.json")))
         ack("d", "release", fails)
-        fails, good = w.read()
-        assert_eq("good", good["value"])
-        ack("d", "release", fails)
+        ack("d", "release", w.take("fails"))
+        w.take("good")
         w.assert_idle()
     wait_until(lambda: depth("d") == {"dead_lettered": 3})
     assert_eq([("bad", "no such customer", "1"), ("worse", "unknown", "1"),
