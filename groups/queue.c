@@ -250,6 +250,12 @@ void queue_scan(struct queue *q, const struct queue_item *item, int64_t due_ms, 
 	admit(q, &own, e);
 }
 
+void queue_scan_skip(struct queue *q, int64_t end)
+{
+	PRE(!q->set->is_ordered);
+	q->scan = MAX(q->scan, end);
+}
+
 static void take_key(struct queue_entry *e)
 {
 	e->holds_key = needs_key(e->queue, e->key);

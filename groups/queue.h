@@ -150,6 +150,9 @@ void queue_scan(struct queue *q, const struct queue_item *item, int64_t due_ms, 
 		int64_t wall_ms);
 /* There are no records from queue_scan_next() up to `end`. */
 void queue_scan_gap(struct queue *q, int64_t end);
+/* Continues the scan at `end`. The records before it stay in the queue, and wait for
+ * queue_rescan(). An ordered queue cannot skip records, because it needs their keys. */
+void queue_scan_skip(struct queue *q, int64_t end);
 /* Starts the scan again. Call this after a change of is_ordered. */
 void queue_rescan(struct queue *q);
 

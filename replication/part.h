@@ -629,6 +629,8 @@ struct part_record {
 MUST_CHECK int part_record(struct be_partition *p, int64_t offset, struct part_record *ret);
 /* The first offset that needs no download, as far as this broker knows. */
 int64_t part_local_start(struct be_partition *p);
+/* The records from this offset on can be read without the object store. */
+int64_t part_cold_end(struct be_partition *p);
 /* The decoding work done so far, in records. Long operations use it to decide when to yield. */
 uint64_t part_work(const struct be_partition *p);
 /* A counter that rises when compaction changes the log. -1 if the partition is read remotely. */

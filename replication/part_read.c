@@ -202,6 +202,14 @@ int64_t part_local_start(struct be_partition *p)
 	return MAX(part_view(p)->start, p->log ? p->log->start_offset : 0);
 }
 
+/* The local start of another broker is not known, but it has all records that are not uploaded. */
+int64_t part_cold_end(struct be_partition *p)
+{
+	if (!part_remote(p))
+		return 0;
+	return p->far || !p->is_open ? part_remote(p)->end : part_local_start(p);
+}
+
 int part_record(struct be_partition *p, int64_t offset, struct part_record *ret)
 {
 	const struct batch *b;

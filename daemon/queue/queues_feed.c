@@ -42,6 +42,11 @@ static void on_get_due(struct part_cursor *c)
 	qpart_changed(CONTAINER_OF(c, struct coord_part, get));
 }
 
+static void on_probe_due(struct part_cursor *c)
+{
+	qpart_wake_up(CONTAINER_OF(c, struct coord_part, stall.probe));
+}
+
 static struct coord_part *qpart_new(struct coord_feed *f, struct be_partition *p)
 {
 	struct coord_part *part = fund_calloc(1, sizeof(*part));
@@ -51,6 +56,8 @@ static struct coord_part *qpart_new(struct coord_feed *f, struct be_partition *p
 	part->p = p;
 	part_cursor_init(&part->scan, 0, on_scan_due);
 	part_cursor_init(&part->get, 0, on_get_due);
+	part_cursor_init(&part->stall.probe, 0, on_probe_due);
+	part->stall.get_off = part->stall.cold_off = -1;
 	list_init(&part->of_ready);
 	list_init(&part->of_todo);
 	list_init(&part->of_timed);
@@ -104,6 +111,7 @@ void feed_free(struct coord_feed *f)
 
 		part_cursor_cancel(&part->scan);
 		part_cursor_cancel(&part->get);
+		part_cursor_cancel(&part->stall.probe);
 		list_remove(&part->of_changed);
 		list_remove(&part->of_dead);
 		queue_fini(&part->q);

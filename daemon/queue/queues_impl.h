@@ -42,6 +42,18 @@ enum queue_note {
 	NOTE_CNT
 };
 
+/* The failed reads of a partition. An offset is -1 if there is no such failure. */
+struct coord_stall {
+	int64_t since_ms; /* monotonic; valid while any of the next three is set */
+	bool has_scan_failed;
+	int64_t get_off; /* a scanned record that could not be read */
+	/* A record in an unreachable object store. Until `probe` has read it, the other cursors
+	 * avoid the store, because each attempt would hold up the local records. */
+	int64_t cold_off;
+	struct part_cursor probe;
+	bool has_skipped; /* the scan has skipped records in the store */
+};
+
 struct coord_part {
 	struct queue q;
 	struct coord_feed *feed;
@@ -58,6 +70,7 @@ struct coord_part {
 	int64_t letter_ms;	      /* monotonic; no dead letter starts earlier */
 	uint64_t stored_letter_cnt;
 	bool is_full; /* reaching the look-ahead limit was reported */
+	struct coord_stall stall;
 };
 
 /* An error for one reader. */
@@ -236,6 +249,8 @@ void holder_return(struct queue_holder *h, uint64_t token);
 /* Drops the state of records that the log has lost. Returns -ENODATA if that is not known yet, or
  * the error of a read. */
 int qpart_check_end(struct coord_part *part);
+/* How long the partition has had records that it cannot read, or 0 if it has none. */
+int64_t qpart_stalled_ms(const struct coord_part *part);
 /* Applies retention. */
 void qpart_check_start(struct coord_part *part);
 /* Scans the feed's partitions for a bounded time. */

@@ -19,16 +19,71 @@
 
 /* ---- Failed reads ---- */
 
+static bool is_failure(enum part_result result)
+{
+	return result == READ_UNAVAILABLE || result == READ_DAMAGED;
+}
+
+static bool has_get_failed(const struct coord_part *part)
+{
+	return part->stall.get_off < part->q.top && !queue_is_done(&part->q, part->stall.get_off);
+}
+
+int64_t qpart_stalled_ms(const struct coord_part *part)
+{
+	const struct coord_stall *s = &part->stall;
+
+	if (!s->has_scan_failed && !has_get_failed(part) && s->cold_off < 0)
+		return 0;
+	return MAX(queue_now(part->feed->queue->c).mono_ms - s->since_ms, 1);
+}
+
+static bool awaits_store(const struct coord_part *part, int64_t off)
+{
+	return part->stall.cold_off >= 0 && off < part_cold_end(part->p);
+}
+
+/* Returns to the records in the object store as soon as it responds. */
+static void probe_store(struct coord_part *part)
+{
+	struct coord_stall *s = &part->stall;
+	struct part_reading got;
+
+	if (s->cold_off < 0)
+		return;
+	if (awaits_store(part, s->cold_off) && !queue_is_done(&part->q, s->cold_off)) {
+		if (part_cursor_is_waiting(&s->probe))
+			return;
+		part_cursor_get(&s->probe, part->p, s->cold_off, &got);
+		if (got.err == -EAGAIN || got.err == -EHOSTUNREACH)
+			return;
+	}
+	part_cursor_cancel(&s->probe);
+	if (s->has_skipped)
+		queue_rescan(&part->q);
+	s->has_skipped = false;
+	s->cold_off = s->get_off = -1;
+}
+
 /* Workers wait for a partition that cannot be reached, and get every other error. */
 static void report(struct coord_part *part, enum part_result result, const struct part_reading *got)
 {
 	struct coord_feed *f = part->feed;
+	bool was_stalled;
 
 	if (result == READ_RECORDS && f->fault_part == part)
 		f->fault.err = 0;
-	if (result != READ_UNAVAILABLE && result != READ_DAMAGED)
+	if (!is_failure(result))
 		return;
-	if (got->is_new)
+	was_stalled = qpart_stalled_ms(part);
+	if (!was_stalled)
+		part->stall.since_ms = queue_now(f->queue->c).mono_ms;
+	if (got->err == -EHOSTUNREACH && part->stall.cold_off < 0 &&
+	    got->from < part_cold_end(part->p)) {
+		part->stall.cold_off = got->from;
+		part->is_woken = true;
+	}
+	if (got->is_new || !was_stalled)
 		queue_note(f->queue, NOTE_READ, got->err,
 			   "cannot read %s %u at offset %lld, and will retry: %s", f->topic->name,
 			   part->p->number, (long long)got->from, got->why.text);
@@ -42,11 +97,21 @@ static void report(struct coord_part *part, enum part_result result, const struc
 
 enum part_result qpart_get(struct coord_part *part, int64_t off, struct part_reading *ret)
 {
-	bool was = part_may_block(part->p->topic->all, false);
-	enum part_result result = part_cursor_get(&part->get, part->p, off, ret);
+	enum part_result result;
+	bool was;
 
+	if (awaits_store(part, off)) {
+		*ret = (struct part_reading){ .from = off, .to = off, .err = -EHOSTUNREACH };
+		return READ_UNAVAILABLE;
+	}
+	was = part_may_block(part->p->topic->all, false);
+	result = part_cursor_get(&part->get, part->p, off, ret);
 	part_may_block(part->p->topic->all, was);
 	report(part, result, ret);
+	if (is_failure(result) && !has_get_failed(part))
+		part->stall.get_off = off;
+	else if (!ret->err && off == part->stall.get_off)
+		part->stall.get_off = -1;
 	if (ret->err)
 		qpart_changed(part);
 	return result;
@@ -293,6 +358,13 @@ static enum part_result scan_part(struct coord_part *part, int64_t *budget,
 	qpart_check_start(part);
 	/* Until the check succeeds, the top must stay as it is. */
 	end = MIN(part_view(p)->end, part->is_checked ? QUEUE_OFFSET_MAX : q->top);
+	probe_store(part);
+	if (awaits_store(part, queue_scan_next(q))) {
+		if (q->set->is_ordered)
+			return READ_END;
+		queue_scan_skip(q, MIN(part_cold_end(p), end));
+		part->stall.has_skipped = true;
+	}
 	while (!part_result_is_stuck(result) && queue_scan_next(q) < end &&
 	       wants_records(part, *budget))
 		result = scan_batch(part, end, budget, got);
@@ -320,11 +392,15 @@ void feed_scan(struct coord_feed *f)
 		struct coord_part *part = LIST_ENTRY(f->todo.next, struct coord_part, of_todo);
 		bool was = part_may_block(f->topic->all, part_cursor_must_block(&part->scan));
 		struct part_reading got;
+		enum part_result result;
 
 		/* The scan takes a lease that has not been reclaimed for a failed delivery. */
 		ASSERT(!f->queue->is_restoring);
 		part->is_woken = false;
-		report(part, scan_part(part, &budget, &got), &got);
+		result = scan_part(part, &budget, &got);
+		report(part, result, &got);
+		if (result != READ_NOT_YET)
+			part->stall.has_scan_failed = is_failure(result);
 		part_may_block(f->topic->all, was);
 		budget -= SCAN_VISIT_COST;
 		list_remove(&part->of_todo);

@@ -10,7 +10,7 @@
 struct row {
 	const struct coord_part *part;
 	struct queue_stats stats;
-	int64_t letter_cnt, is_full;
+	int64_t letter_cnt, is_full, is_stalled;
 };
 
 /* Brings the feed up to date, as far as that takes little time. */
@@ -36,8 +36,11 @@ static bool get_row(struct coord_part *part, struct row *ret)
 		qpart_check_start(part);
 	*ret = (struct row){ .part = part,
 			     .letter_cnt = (int64_t)part->q.letter_cnt,
-			     .is_full = part->is_full };
+			     .is_full = part->is_full,
+			     .is_stalled = qpart_stalled_ms(part) > 0 };
 	queue_stats(&part->q, end, q->c->host->now_ms, &ret->stats);
+	/* The timestamp of an unreadable record is not known. */
+	ret->stats.age_ms = MAX(ret->stats.age_ms, qpart_stalled_ms(part));
 	if (part->has_start || part->q.top)
 		return true;
 	lag = end - coord_first_offset(q->g, part->p, start, end);
@@ -183,6 +186,9 @@ void queues_put_metrics(struct coordinator *c, struct buf *out)
 		{ "topicfs_queue_lookahead_full", "gauge", "",
 		  "1 if so many records are delayed or blocked that later ones have to wait.",
 		  offsetof(struct row, is_full) },
+		{ "topicfs_queue_stalled", "gauge", "",
+		  "1 if the queue cannot read some of its records.",
+		  offsetof(struct row, is_stalled) },
 	};
 	struct buf rows = { 0 };
 

@@ -327,13 +327,15 @@ struct taking {
 static void skip_unreadable(struct coord_part *part, const struct part_reading *got)
 {
 	struct queue_time now = queue_now(part->feed->queue->c);
+	int64_t pause_ms =
+		part->stall.cold_off >= 0 ? QUEUE_FAULT_MS : MAX(part->get.due_ms - now.mono_ms, 1);
 
 	if (got->is_deleted)
 		qpart_check_start(part);
 	else if (!got->err)
 		queue_drop(&part->q);
 	else if (!part_cursor_is_loading(&part->get))
-		queue_postpone(&part->q, now.wall_ms + MAX(part->get.due_ms - now.mono_ms, 1));
+		queue_postpone(&part->q, now.wall_ms + pause_ms);
 }
 
 /* Returns the error of render(), or 0. */

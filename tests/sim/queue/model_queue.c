@@ -40,6 +40,7 @@ struct world {
 	struct truth v[RECORDS];
 	struct buf chunks[CHUNKS]; /* as stored */
 	int64_t stored_start;
+	bool has_skipped;
 };
 
 static _Noreturn void fail(const struct world *w, const char *what, int line)
@@ -84,6 +85,16 @@ static void scan(struct world *w, int64_t cnt)
 	}
 	if (cnt)
 		queue_scan_gap(&w->q, w->end);
+}
+
+/* An outage of the object store begins or ends. */
+static void skip_or_rescan(struct world *w)
+{
+	w->has_skipped = !w->has_skipped;
+	if (w->has_skipped)
+		queue_scan_skip(&w->q, dice(w, w->end + 1));
+	else
+		queue_rescan(&w->q);
 }
 
 static void store(struct world *w)
@@ -281,6 +292,8 @@ static void step(struct world *w)
 
 	if (n < 15)
 		append(w);
+	else if (n < 16 && !w->set.is_ordered)
+		skip_or_rescan(w);
 	else if (n < 30)
 		scan(w, 1 + dice(w, 900));
 	else if (n < 55)
@@ -302,6 +315,8 @@ static void step(struct world *w)
 /* No record is lost, and an empty queue stores only its start. */
 static void drain(struct world *w)
 {
+	if (w->has_skipped)
+		skip_or_rescan(w);
 	for (unsigned round = 0; w->q.start < w->end; round++) {
 		MUST(round < RECORDS);
 		scan(w, RECORDS + 1);
