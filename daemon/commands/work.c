@@ -228,25 +228,30 @@ static void serve(struct worker *w)
 	}
 }
 
-/* A mount point that is not served any more stays so. A socket comes back with its broker. */
 static bool is_transient(const struct worker *w)
 {
 	int err = w->refusal.err;
 
-	/* The gateways' client reports a socket without a broker with no errno. */
+	/* The gateways' client reports a missing broker with no errno. */
 	if (!err || err == ENOTCONN || err == ECONNABORTED)
-		return w->work->mount.is_socket;
-	return err == ESTALE || err == EHOSTUNREACH || err == EROFS || err == ENOSPC ||
-	       err == EAGAIN;
+		return true;
+	/* EIO concerns one partition, and the others still deliver. */
+	if (err == ESTALE || err == EHOSTUNREACH || err == EROFS || err == ENOSPC ||
+	    err == EAGAIN || err == EIO)
+		return true;
+	return !mount_answers(&w->work->mount, &(struct refusal){ 0 });
 }
 
 static void *work(void *worker)
 {
 	struct worker *w = worker;
 	struct work *all = w->work;
+	bool has_open_failed = false;
 
 	while (!all->is_stopped) {
-		if (open_files(w))
+		bool is_open = open_files(w);
+
+		if (is_open)
 			serve(w);
 		mount_file_close(w->stream);
 		mount_file_close(w->ack);
@@ -254,11 +259,17 @@ static void *work(void *worker)
 		buf_reset(&w->lines);
 		if (all->is_stopped)
 			break;
-		if (!is_transient(w))
+		if (is_transient(w)) {
+			if (w->reported_err != w->refusal.err)
+				fprintf(stderr, "topicfs work: %s; retrying\n", w->refusal.detail);
+			w->reported_err = w->refusal.err;
+			has_open_failed = false;
+		} else if (is_open || has_open_failed) {
 			fail(all, w->refusal.detail);
-		else if (w->reported_err != w->refusal.err)
-			fprintf(stderr, "topicfs work: %s; retrying\n", w->refusal.detail);
-		w->reported_err = w->refusal.err;
+		} else {
+			/* The open may have seen the empty mount point just before the mount. */
+			has_open_failed = true;
+		}
 		await(all, -1, RETRY_MS);
 	}
 	buf_fini(&w->lines);
