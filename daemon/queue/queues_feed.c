@@ -11,6 +11,8 @@
 
 /* The time between two notes of one queue in `errors`. */
 #define NOTE_INTERVAL_MS 1000
+/* A worker that polls may never read, so the workers after it wait at most this long. */
+#define TURN_MS 100
 
 struct coord_feed *feed_find(const struct coord_queue *q, const struct be_topic *t)
 {
@@ -142,18 +144,23 @@ void queue_touch(struct coord_queue *q)
 	all->changed_ms = MIN(all->changed_ms, queue_now(q->c).mono_ms + QUEUE_STORE_MS);
 }
 
-static void schedule_tick(struct coord_part *part)
+static void schedule_feed(struct coord_feed *f, int64_t due_ms)
 {
-	struct coord_feed *f = part->feed;
 	struct coord_queues *all = f->queue->c->queues;
-	int64_t due_ms = queue_deadline(&part->q, queue_now(f->queue->c));
 
-	list_set(&f->timed, &part->of_timed, due_ms < INT64_MAX);
-	if (due_ms == INT64_MAX)
-		return;
 	list_set(&all->timed, &f->of_timed, true);
 	f->deadline_ms = MIN(f->deadline_ms, due_ms);
 	all->timed_ms = MIN(all->timed_ms, due_ms);
+}
+
+static void schedule_tick(struct coord_part *part)
+{
+	struct coord_feed *f = part->feed;
+	int64_t due_ms = queue_deadline(&part->q, queue_now(f->queue->c));
+
+	list_set(&f->timed, &part->of_timed, due_ms < INT64_MAX);
+	if (due_ms < INT64_MAX)
+		schedule_feed(f, due_ms);
 }
 
 /* Whether the log has unscanned records, and at most half of the look-ahead is ready. */
@@ -254,13 +261,34 @@ bool worker_is_ready(const struct be_worker *w)
 	return w->feed->loss.err || w->feed->fault.err || (worker_limit(w) && worker_next_part(w));
 }
 
+void worker_end_turn(struct be_worker *w)
+{
+	list_remove(&w->of_readers);
+	w->is_blocked = w->polls_in_turn = false;
+	w->turn_end_ms = 0;
+}
+
+/* Gives a polling worker time to read. Returns false if that time is over. */
+static bool offer_turn(struct be_worker *w)
+{
+	int64_t mono_ms = queue_now(w->queue->c).mono_ms;
+
+	if (!w->turn_end_ms)
+		w->turn_end_ms = mono_ms + TURN_MS;
+	if (mono_ms >= w->turn_end_ms)
+		return false;
+	schedule_feed(w->feed, w->turn_end_ms);
+	return true;
+}
+
 /* Counts the records that can be leased, as far as is needed for the waiting readers. */
 static void wake_readers(struct coord_feed *f)
 {
 	int64_t left = f->loss.err || f->fault.err;
 	const struct list *next = f->ready.next;
+	bool is_late = false;
 
-	LIST_FOREACH(pos, &f->readers) {
+	LIST_FOREACH_SAFE(pos, tmp, &f->readers) {
 		struct be_worker *w = LIST_ENTRY(pos, struct be_worker, of_readers);
 
 		for (; left <= 0 && next != &f->ready; next = next->next)
@@ -270,8 +298,15 @@ static void wake_readers(struct coord_feed *f)
 			return;
 		if (!worker_is_ready(w))
 			continue;
+		if (w->is_blocked) {
+			worker_wake(w);
+		} else if (is_late || !offer_turn(w)) {
+			/* A record waits for one missed turn, however many workers are idle. */
+			is_late = true;
+			worker_end_turn(w);
+			continue;
+		}
 		left -= worker_limit(w);
-		worker_wake(w);
 	}
 }
 
@@ -280,11 +315,12 @@ void feed_dispatch(struct coord_feed *f)
 	bool is_settled = feed_is_settled(f);
 
 	wake_readers(f);
-	/* A worker that polls may never read, so it takes no turn. */
 	LIST_FOREACH_SAFE(pos, tmp, &f->watchers) {
 		struct be_worker *w = LIST_ENTRY(pos, struct be_worker, of_watchers);
 
 		if (!(w->awaits_scan && is_settled) && !worker_is_ready(w))
+			continue;
+		if (w->polls_in_turn && !w->turn_end_ms && !w->awaits_scan)
 			continue;
 		w->awaits_scan = false;
 		w->polls &= !worker_is_ready(w);

@@ -92,7 +92,7 @@ struct coord_feed {
 	struct list timed; /* partitions with a deadline */
 	int64_t deadline_ms;
 	uint32_t loading_cnt; /* of its partitions */
-	struct list readers;  /* workers whose reads wait, in turn */
+	struct list readers;  /* workers that wait in a read or a poll, in turn */
 	struct list watchers; /* workers that poll, or wait for the scan */
 	bool has_had_worker;
 	struct coord_notice loss;	     /* reported before any record */
@@ -149,6 +149,9 @@ struct be_worker {
 	struct receive_request request; /* a stream has only the topic */
 	struct queue_holder leases;	/* of a stream */
 	bool polls, awaits_scan;
+	/* It is in feed->readers while either of these is set. */
+	bool is_blocked, polls_in_turn;
+	int64_t turn_end_ms; /* monotonic; 0 unless its poll was woken for a record */
 	/* The last take, until it is confirmed. */
 	uint64_t token;
 	char taker[GROUP_NAME_MAX + 1]; /* the holder, for `receive` */
@@ -235,6 +238,8 @@ uint32_t worker_limit(const struct be_worker *w);
 struct coord_part *worker_next_part(const struct be_worker *w);
 /* Whether its feed has a record or an error for it. */
 bool worker_is_ready(const struct be_worker *w);
+/* Removes it from the workers that wait in turn. */
+void worker_end_turn(struct be_worker *w);
 /* Wakes as many waiting workers as there are records for. */
 void feed_dispatch(struct coord_feed *f);
 /* Returns NULL if there is no such holder and `creates` is false. */

@@ -426,4 +426,6 @@ void feed_tick(struct coord_feed *f)
 		qpart_changed(part);
 	}
 	list_set(&q->c->queues->timed, &f->of_timed, !list_is_empty(&f->timed));
+	/* The turn of a polling worker may have ended. */
+	feed_touch(f);
 }

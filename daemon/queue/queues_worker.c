@@ -67,7 +67,7 @@ static void leave_feed(struct be_worker *w)
 	/* Another worker gets its turn. */
 	if (w->feed)
 		feed_touch(w->feed);
-	list_remove(&w->of_readers);
+	worker_end_turn(w);
 	list_remove(&w->of_watchers);
 	w->feed = NULL;
 }
@@ -236,7 +236,11 @@ static int set_request(struct be_worker *w, const char *text, size_t len, struct
 	undo_take(w);
 	w->token = 0;
 	list_remove(&w->of_confirming);
-	leave_feed(w);
+	/* A share consumer repeats its request with every fetch, and keeps its place. */
+	if (w->feed && !strcmp(w->request.topic, req.topic))
+		feed_touch(w->feed);
+	else
+		leave_feed(w);
 	receive_request_fini(&w->request);
 	w->request = req;
 	w->notice.err = 0;
@@ -413,7 +417,7 @@ static int take_records(struct be_worker *w, struct be_take *t)
 	w->has_waited = false;
 	if (!w->member)
 		memcpy(w->taker, w->request.holder, sizeof(w->taker));
-	list_remove(&w->of_readers);
+	worker_end_turn(w);
 	return 0;
 }
 
@@ -551,7 +555,12 @@ static void set_wait(void *ctx, struct be_worker *w, enum be_wait how)
 	if (!list_is_empty(&w->of_readers) || how == BE_WAIT_SETTLED)
 		feed_touch(f);
 	w->awaits_scan = how == BE_WAIT_SETTLED;
-	list_set(&f->readers, &w->of_readers, how == BE_WAIT_RECORD);
+	w->is_blocked = how == BE_WAIT_RECORD;
+	/* Edge-triggered epoll does not poll again after an empty read. */
+	w->polls_in_turn |= w->polls && w->awaits_scan;
+	if (how != BE_WAIT_NONE)
+		w->turn_end_ms = 0;
+	list_set(&f->readers, &w->of_readers, w->is_blocked || w->polls_in_turn);
 	list_set(&f->watchers, &w->of_watchers, w->polls || w->awaits_scan);
 }
 
@@ -566,7 +575,12 @@ static bool poll_worker(void *ctx, struct be_worker *w)
 	feed_scan(w->feed);
 	w->polls = true;
 	list_set(&w->feed->watchers, &w->of_watchers, true);
-	return worker_is_ready(w);
+	if (worker_is_ready(w))
+		return true;
+	w->polls_in_turn = true;
+	w->turn_end_ms = 0;
+	list_set(&w->feed->readers, &w->of_readers, true);
+	return false;
 }
 
 /* ---- Claims ---- */

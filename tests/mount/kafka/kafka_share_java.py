@@ -70,10 +70,8 @@ def with_shell_loop():
     sent = []
 
     def both_work():
-        # An idle shell loop would take each single record before the Java consumer asks for it.
-        burst = [str(len(sent) + i) for i in range(100)]
-        sent.extend(burst)
-        append("mixed/0", "".join(line + "\n" for line in burst).encode())
+        sent.append(str(len(sent)))
+        append("mixed/0", sent[-1].encode() + b"\n")
         return min(len(lines_of("java")), len(lines_of("shell"))) > 20
 
     with open("java", "wb") as out, open("shell", "wb") as shell:
