@@ -154,6 +154,46 @@ static int check_reject(struct acks *a)
 	return buf_err(&a->rejected);
 }
 
+/* Applies the limit of after/DURATION. A shorter delay can still outlast an old record. That is
+ * only a warning, because the record lives as long as the newest one of its segment. */
+static int check_delay(struct acks *a, const struct queue_entry *e)
+{
+	const struct be_partition *p = qpart_of_entry(e)->p;
+	int64_t limit_ms = p->topic->retention_ms, delay_ms = a->line.delay_ms;
+
+	if (limit_ms < 0)
+		return 0;
+	if (delay_ms > limit_ms) {
+		snprintf(a->why->text, sizeof(a->why->text),
+			 "line %u: the delay is longer than retention.ms (%lld) of %.128s, so the "
+			 "record would be deleted before it is due",
+			 a->lines.line, (long long)limit_ms, p->topic->name);
+		return -ERANGE;
+	}
+	if (e->since_ms >= 0 && a->q->c->host->now_ms - e->since_ms > limit_ms - delay_ms)
+		queue_note(a->q, NOTE_DELAY, -ERANGE,
+			   "retention may delete %s %u %lld before its delay ends; raise "
+			   "retention.ms",
+			   p->topic->name, p->number, (long long)e->off);
+	return 0;
+}
+
+static int check_release(struct acks *a)
+{
+	int r = 0;
+
+	for (int64_t off = a->line.from; !r && off < a->line.to; off++) {
+		const struct queue_entry *e = find_lease(a, off);
+
+		r = e ? check_delay(a, e) : 0;
+	}
+	if (*a->line.topic || !a->holder)
+		return r;
+	LIST_FOREACH(pos, &a->holder->leases)
+		r = r ? r : check_delay(a, LIST_ENTRY(pos, struct queue_entry, of_holder));
+	return r;
+}
+
 static int check_line(struct acks *a)
 {
 	const struct ack_line *l = &a->line;
@@ -168,6 +208,8 @@ static int check_line(struct acks *a)
 	for (int64_t off = l->from; off < l->to; off++)
 		if (!find_lease(a, off) && !is_repeated(a, off))
 			return refuse_stale(a, off);
+	if (l->verb == ACK_RELEASE && l->delay_ms > 0)
+		return check_release(a);
 	return l->verb == ACK_REJECT ? check_reject(a) : 0;
 }
 

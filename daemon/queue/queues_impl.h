@@ -39,6 +39,7 @@ enum queue_note {
 	NOTE_LETTER,
 	NOTE_STORE,
 	NOTE_READ,
+	NOTE_DELAY,
 	NOTE_CNT
 };
 
@@ -69,7 +70,8 @@ struct coord_part {
 	bool is_loading;	      /* either of them was, at the last qpart_changed() */
 	int64_t letter_ms;	      /* monotonic; no dead letter starts earlier */
 	uint64_t stored_letter_cnt;
-	bool is_full; /* reaching the look-ahead limit was reported */
+	int64_t lost_cnt; /* waiting records that were deleted since the queue was loaded */
+	bool is_full;	  /* reaching the look-ahead limit was reported */
 	struct coord_stall stall;
 };
 

@@ -190,6 +190,7 @@ void qpart_check_start(struct coord_part *part)
 		 "retention deleted %lld unacknowledged records of %.249s %u; the queue resumes at "
 		 "the oldest record",
 		 (long long)lost, f->topic->name, part->p->number);
+	part->lost_cnt += lost;
 	queue_note(f->queue, NOTE_LOSS, -ESTALE, "%s", f->loss.why.text);
 }
 

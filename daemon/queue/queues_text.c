@@ -10,7 +10,7 @@
 struct row {
 	const struct coord_part *part;
 	struct queue_stats stats;
-	int64_t letter_cnt, is_full, is_stalled;
+	int64_t letter_cnt, lost_cnt, is_full, is_stalled;
 };
 
 /* Brings the feed up to date, as far as that takes little time. */
@@ -36,6 +36,7 @@ static bool get_row(struct coord_part *part, struct row *ret)
 		qpart_check_start(part);
 	*ret = (struct row){ .part = part,
 			     .letter_cnt = (int64_t)part->q.letter_cnt,
+			     .lost_cnt = part->lost_cnt,
 			     .is_full = part->is_full,
 			     .is_stalled = qpart_stalled_ms(part) > 0 };
 	queue_stats(&part->q, end, q->c->host->now_ms, &ret->stats);
@@ -189,6 +190,9 @@ void queues_put_metrics(struct coordinator *c, struct buf *out)
 		{ "topicfs_queue_stalled", "gauge", "",
 		  "1 if the queue cannot read some of its records.",
 		  offsetof(struct row, is_stalled) },
+		{ "topicfs_queue_lost_records", "counter", "records",
+		  "Records that retention deleted while they waited for a worker.",
+		  offsetof(struct row, lost_cnt) },
 	};
 	struct buf rows = { 0 };
 

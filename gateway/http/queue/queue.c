@@ -228,6 +228,8 @@ bool call_queue_ack(struct request *q, struct answer *a)
 	if (!good && lines.len && memmem(lines.data, lines.len, "reject ", strlen("reject ")) &&
 	    (q->refusal.err == EACCES || q->refusal.err == ENOSPC || q->refusal.err == EROFS))
 		q->refusal.outcome = OUTCOME_UNKNOWN;
+	if (!good && q->refusal.err == ERANGE)
+		q->refusal.status = 400;
 	a->status = 204;
 	buf_fini(&lines);
 	return good;
