@@ -59,6 +59,7 @@ struct coord_group {
 	int64_t retry_ms;	   /* when a record has rested that somebody waits for */
 	int64_t emptied_ms;	   /* CLOCK_REALTIME: since when it has no members */
 	bool asked_for_dlq;	   /* the topic of its letters is being made */
+	int64_t dlq_tiering_ms;	   /* monotonic; no attempt to tier that topic starts earlier */
 	struct letter_failed failed;
 	uint64_t commits, letters;
 	uint64_t order;		   /* of the last TxnOffsetCommit; see coordinator_pending.c */

@@ -27,6 +27,54 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+/* The time between two attempts to enable tiered storage for a dead-letter topic. */
+#define TIERING_RETRY_MS 10000
+
+/*
+ * A restore brings back the group's offsets, so a dead letter that was not uploaded would be lost.
+ * The dead-letter topic therefore inherits tiered storage, unless it has its own setting. A failure
+ * does not hold up the dead letter.
+ */
+static void inherit_tiering(struct host *host, struct coord_group *g, const struct be_topic *from,
+			    const struct be_topic *to)
+{
+	const struct metadata *md = metalog_state(host->meta);
+	const struct metadata_topic *source = metadata_find_topic_id(md, from->id);
+	const struct metadata_topic *dlq = metadata_find_topic_id(md, to->id);
+	struct be_caller owner = { .uid = g->be.uid, .gid = g->be.gid };
+	struct be_why why = { 0 };
+	char path[GROUP_NAME_MAX + 16], text[512];
+	struct metadata_cmd cmd;
+	int r;
+
+	if (!source || !dlq || !topic_config_uploads(&source->own) ||
+	    dlq->own.set >> TOPIC_REMOTE_STORAGE & 1 || host->mono_us / 1000 < g->dlq_tiering_ms)
+		return;
+	g->dlq_tiering_ms = host->mono_us / 1000 + TIERING_RETRY_MS;
+	cmd = (struct metadata_cmd){ .kind = METADATA_CONFIG,
+				     .actor = metadata_actor_of(owner.uid),
+				     .changes = { { .setting = TOPIC_REMOTE_STORAGE, .num = 1 } },
+				     .change_cnt = 1 };
+	memcpy(cmd.topic_id, to->id, sizeof(cmd.topic_id));
+	if (source->own.upload_interval_ms && !dlq->own.upload_interval_ms)
+		cmd.changes[cmd.change_cnt++] =
+			(struct topic_change){ .setting = TOPIC_UPLOAD_INTERVAL_MS,
+					       .num = source->own.upload_interval_ms };
+	r = host_check_caller(host, &owner, ACL_OBJECT(ACL_TOPIC, to), ACL_ALTER_CONFIGS, MAY_OWN,
+			      &why);
+	if (!r)
+		r = host->ops->propose(host, &cmd, NULL, &why);
+	if (!r || r == -EINPROGRESS)
+		return;
+	snprintf(path, sizeof(path), "groups/%s", g->be.name);
+	snprintf(text, sizeof(text),
+		 "cannot set remote.storage.enable for %.128s, so a restore would lack its dead "
+		 "letters: %.250s",
+		 to->name, *why.text ? why.text : log_errno_name(r));
+	LOG_AT(LOG_WARN, g->be.name, 0, "%s", text);
+	host->ops->note(host, r, owner.uid, path, text);
+}
+
 int letter_topic(struct coordinator *c, struct coord_group *g, const struct be_topic *from,
 		 struct be_topic **ret, struct be_why *why)
 {
@@ -58,8 +106,11 @@ int letter_topic(struct coordinator *c, struct coord_group *g, const struct be_t
 			 "the group's owner cannot write the dead letter: %.340s", denial.text);
 		return r;
 	}
-	if (*ret)
+	if (*ret) {
+		inherit_tiering(c->host, g, from, *ret);
 		return 0;
+	}
+	g->dlq_tiering_ms = 0;
 	if (g->asked_for_dlq)
 		return -EINPROGRESS;
 	r = c->host->ops->topic_create(c->host, name, &owner, g->be.mode & 0777, NULL, why);
