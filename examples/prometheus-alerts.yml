@@ -34,6 +34,25 @@ groups:
             The lag is {{ $value | humanize }} records. groups/{{ $labels.group }}/lag shows the lag
             and the consumer of each partition.
 
+      - alert: TopicfsQueueStalled
+        expr: max without (partition) (topicfs_queue_stalled) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: Queue {{ $labels.group }} cannot read records of {{ $labels.topic }}
+          description: The errors file has the cause.
+
+      # After a restart or a failover, the first sample of a series can already be above 0.
+      - alert: TopicfsQueueLostRecords
+        expr: sum without (partition) (increase(topicfs_queue_lost_records_total[1h]) > 0 or
+          (topicfs_queue_lost_records_total > 0 unless topicfs_queue_lost_records_total offset 1h))
+        labels:
+          severity: critical
+        annotations:
+          summary: Retention deleted unprocessed records of queue {{ $labels.group }}
+          description: Add workers, or raise the retention of {{ $labels.topic }}.
+
       - alert: TopicfsDiskUsed
         expr: 1 - topicfs_disk_free_bytes / topicfs_disk_bytes > 0.8
         for: 5m

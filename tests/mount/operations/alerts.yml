@@ -49,6 +49,39 @@ tests:
               summary: The event loop of over stalls
               description: All clients wait during a slow round. The log names the slow step.
 
+  # The queue "new" has a loss in its first sample. The loss of "under" is over an hour old.
+  - interval: 1m
+    input_series:
+      - series: 'topicfs_queue_stalled{group="over",topic="t",partition="0"}'
+        values: 1x70
+      - series: 'topicfs_queue_stalled{group="under",topic="t",partition="0"}'
+        values: 0x67 1x2
+      - series: 'topicfs_queue_lost_records_total{group="over",topic="t",partition="0"}'
+        values: 0x60 1x9
+      - series: 'topicfs_queue_lost_records_total{group="new",topic="t",partition="0"}'
+        values: _x60 1x10
+      - series: 'topicfs_queue_lost_records_total{group="under",topic="t",partition="0"}'
+        values: 1x70
+    alert_rule_test:
+      - alertname: TopicfsQueueStalled
+        eval_time: 70m
+        exp_alerts:
+          - exp_labels: {severity: warning, group: over, topic: t}
+            exp_annotations:
+              summary: Queue over cannot read records of t
+              description: The errors file has the cause.
+      - alertname: TopicfsQueueLostRecords
+        eval_time: 70m
+        exp_alerts:
+          - exp_labels: {severity: critical, group: over, topic: t}
+            exp_annotations:
+              summary: Retention deleted unprocessed records of queue over
+              description: Add workers, or raise the retention of t.
+          - exp_labels: {severity: critical, group: new, topic: t}
+            exp_annotations:
+              summary: Retention deleted unprocessed records of queue new
+              description: Add workers, or raise the retention of t.
+
   # A group's partitions are added up.
   - interval: 1m
     input_series:

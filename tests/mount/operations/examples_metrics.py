@@ -17,7 +17,7 @@ assert_eq(sorted(set(ids)), sorted(ids), "each panel has an id of its own")
 
 with open(ALERTS) as f:
     alerts = [line.split("expr: ")[1] for line in f if "expr: " in line]
-assert_eq(15, len(alerts))
+assert_eq(17, len(alerts))
 shown, told = (set(re.findall(r"\btopicfs_\w+", " ".join(of))) for of in (queries, alerts))
 assert_eq(set(), told - shown, "not on the dashboard")
 
@@ -25,6 +25,8 @@ os.mkdir(CASE_DIR + "/store")
 with Broker("--set", f"remote.storage.url=file://{CASE_DIR}/store"):
     make_topic("orders", 1, "remote.storage.enable=true")
     make_group("billing")
+    make_group("jobs", "mode=queue")
+    put("jobs/commit", "orders 0 -")
     assert_errno("EPERM", os.unlink, topic("orders/0"))
     with opened(group("billing/topics/orders"), os.O_RDONLY), open(MNT + "/metrics") as f:
         had = set(re.findall(r"^topicfs_\w+", f.read(), re.M))
