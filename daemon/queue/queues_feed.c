@@ -296,7 +296,7 @@ static void wake_readers(struct coord_feed *f)
 				&LIST_ENTRY(next, const struct coord_part, of_ready)->q);
 		if (left <= 0)
 			return;
-		if (!worker_is_ready(w))
+		if (!(w->is_blocked || w->polls_in_turn) || !worker_is_ready(w))
 			continue;
 		if (w->is_blocked) {
 			worker_wake(w);

@@ -151,7 +151,7 @@ struct be_worker {
 	struct receive_request request; /* a stream has only the topic */
 	struct queue_holder leases;	/* of a stream */
 	bool polls, awaits_scan;
-	/* It is in feed->readers while either of these is set. */
+	/* Its place in feed->readers is skipped unless one of these is set. */
 	bool is_blocked, polls_in_turn;
 	int64_t turn_end_ms; /* monotonic; 0 unless its poll was woken for a record */
 	/* The last take, until it is confirmed. */

@@ -560,7 +560,10 @@ static void set_wait(void *ctx, struct be_worker *w, enum be_wait how)
 	w->polls_in_turn |= w->polls && w->awaits_scan;
 	if (how != BE_WAIT_NONE)
 		w->turn_end_ms = 0;
-	list_set(&f->readers, &w->of_readers, w->is_blocked || w->polls_in_turn);
+	/* An interrupted read keeps its place. A busy mount interrupts and repeats the reads that
+	 * it has forwarded, so they would never reach the front. */
+	if (w->is_blocked || w->polls_in_turn)
+		list_set(&f->readers, &w->of_readers, true);
 	list_set(&f->watchers, &w->of_watchers, w->polls || w->awaits_scan);
 }
 

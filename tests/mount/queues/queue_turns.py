@@ -9,7 +9,7 @@ from queues import *
 from share_client import Session, ShareClient
 from web import Web
 
-ROUNDS = 40
+ROUNDS = 16
 
 
 def blocked():
@@ -78,7 +78,7 @@ with Broker(), Web() as web, Kafka() as kafka:
     with concurrent.futures.ThreadPoolExecutor(len(kinds)) as pool:
         workers = [pool.submit(serve, kind) for kind in kinds]
         try:
-            assert any(is_fair() for _ in range(20))
+            assert any(is_fair() for _ in range(10))
         finally:
             append("t/0", b"stop\n" * len(kinds))
             for worker in workers:
