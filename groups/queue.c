@@ -250,6 +250,12 @@ void queue_scan(struct queue *q, const struct queue_item *item, int64_t due_ms, 
 	admit(q, &own, e);
 }
 
+void queue_scan_skip(struct queue *q, int64_t end)
+{
+	PRE(!q->set->is_ordered);
+	q->scan = MAX(q->scan, end);
+}
+
 static void take_key(struct queue_entry *e)
 {
 	e->holds_key = needs_key(e->queue, e->key);
@@ -270,6 +276,15 @@ void queue_rescan(struct queue *q)
 }
 
 /* ---- Leases ---- */
+
+uint32_t queue_batch_limit(const struct queue *q, uint32_t deliveries, uint32_t limit)
+{
+	if (deliveries <= 1)
+		return limit;
+	if (deliveries == q->set->max_deliveries)
+		return 1;
+	return MAX(limit >> MIN(deliveries - 1, 31U), 1U);
+}
 
 uint32_t queue_leasable(const struct queue *q)
 {

@@ -150,6 +150,9 @@ void queue_scan(struct queue *q, const struct queue_item *item, int64_t due_ms, 
 		int64_t wall_ms);
 /* There are no records from queue_scan_next() up to `end`. */
 void queue_scan_gap(struct queue *q, int64_t end);
+/* Continues the scan at `end`. The records before it stay in the queue, and wait for
+ * queue_rescan(). An ordered queue cannot skip records, because it needs their keys. */
+void queue_scan_skip(struct queue *q, int64_t end);
 /* Starts the scan again. Call this after a change of is_ordered. */
 void queue_rescan(struct queue *q);
 
@@ -158,6 +161,9 @@ void queue_rescan(struct queue *q);
 /* Gets the ready record with the lowest offset, and the number of its next delivery. Returns false
  * if there is none, or if max_leases is reached. */
 bool queue_peek(struct queue *q, int64_t *ret_off, uint32_t *ret_deliveries);
+/* The most records of a batch that contains this delivery of a record, if the worker has asked for
+ * `limit`. Each retry halves the batch, and the last one is alone. */
+uint32_t queue_batch_limit(const struct queue *q, uint32_t deliveries, uint32_t limit);
 /* How many records can be leased now. */
 uint32_t queue_leasable(const struct queue *q);
 /* The next three take the record that queue_peek() has just returned. */

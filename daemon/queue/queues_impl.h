@@ -39,7 +39,20 @@ enum queue_note {
 	NOTE_LETTER,
 	NOTE_STORE,
 	NOTE_READ,
+	NOTE_DELAY,
 	NOTE_CNT
+};
+
+/* The failed reads of a partition. An offset is -1 if there is no such failure. */
+struct coord_stall {
+	int64_t since_ms; /* monotonic; valid while any of the next three is set */
+	bool has_scan_failed;
+	int64_t get_off; /* a scanned record that could not be read */
+	/* A record in an unreachable object store. Until `probe` has read it, the other cursors
+	 * avoid the store, because each attempt would hold up the local records. */
+	int64_t cold_off;
+	struct part_cursor probe;
+	bool has_skipped; /* the scan has skipped records in the store */
 };
 
 struct coord_part {
@@ -57,7 +70,9 @@ struct coord_part {
 	bool is_loading;	      /* either of them was, at the last qpart_changed() */
 	int64_t letter_ms;	      /* monotonic; no dead letter starts earlier */
 	uint64_t stored_letter_cnt;
-	bool is_full; /* reaching the look-ahead limit was reported */
+	int64_t lost_cnt; /* waiting records that were deleted since the queue was loaded */
+	bool is_full;	  /* reaching the look-ahead limit was reported */
+	struct coord_stall stall;
 };
 
 /* An error for one reader. */
@@ -79,7 +94,7 @@ struct coord_feed {
 	struct list timed; /* partitions with a deadline */
 	int64_t deadline_ms;
 	uint32_t loading_cnt; /* of its partitions */
-	struct list readers;  /* workers whose reads wait, in turn */
+	struct list readers;  /* workers that wait in a read or a poll, in turn */
 	struct list watchers; /* workers that poll, or wait for the scan */
 	bool has_had_worker;
 	struct coord_notice loss;	     /* reported before any record */
@@ -136,6 +151,9 @@ struct be_worker {
 	struct receive_request request; /* a stream has only the topic */
 	struct queue_holder leases;	/* of a stream */
 	bool polls, awaits_scan;
+	/* Its place in feed->readers is skipped unless one of these is set. */
+	bool is_blocked, polls_in_turn;
+	int64_t turn_end_ms; /* monotonic; 0 unless its poll was woken for a record */
 	/* The last take, until it is confirmed. */
 	uint64_t token;
 	char taker[GROUP_NAME_MAX + 1]; /* the holder, for `receive` */
@@ -222,6 +240,8 @@ uint32_t worker_limit(const struct be_worker *w);
 struct coord_part *worker_next_part(const struct be_worker *w);
 /* Whether its feed has a record or an error for it. */
 bool worker_is_ready(const struct be_worker *w);
+/* Removes it from the workers that wait in turn. */
+void worker_end_turn(struct be_worker *w);
 /* Wakes as many waiting workers as there are records for. */
 void feed_dispatch(struct coord_feed *f);
 /* Returns NULL if there is no such holder and `creates` is false. */
@@ -236,6 +256,8 @@ void holder_return(struct queue_holder *h, uint64_t token);
 /* Drops the state of records that the log has lost. Returns -ENODATA if that is not known yet, or
  * the error of a read. */
 int qpart_check_end(struct coord_part *part);
+/* How long the partition has had records that it cannot read, or 0 if it has none. */
+int64_t qpart_stalled_ms(const struct coord_part *part);
 /* Applies retention. */
 void qpart_check_start(struct coord_part *part);
 /* Scans the feed's partitions for a bounded time. */

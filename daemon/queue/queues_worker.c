@@ -67,7 +67,7 @@ static void leave_feed(struct be_worker *w)
 	/* Another worker gets its turn. */
 	if (w->feed)
 		feed_touch(w->feed);
-	list_remove(&w->of_readers);
+	worker_end_turn(w);
 	list_remove(&w->of_watchers);
 	w->feed = NULL;
 }
@@ -236,7 +236,11 @@ static int set_request(struct be_worker *w, const char *text, size_t len, struct
 	undo_take(w);
 	w->token = 0;
 	list_remove(&w->of_confirming);
-	leave_feed(w);
+	/* A share consumer repeats its request with every fetch, and keeps its place. */
+	if (w->feed && !strcmp(w->request.topic, req.topic))
+		feed_touch(w->feed);
+	else
+		leave_feed(w);
 	receive_request_fini(&w->request);
 	w->request = req;
 	w->notice.err = 0;
@@ -319,20 +323,23 @@ struct taking {
 	struct queue_holder *holder;
 	struct queue_lease lease;
 	bool accepts; /* commit=on-read */
-	uint32_t cnt, limit;
+	uint32_t cnt, requested;
+	uint32_t limit; /* lower than `requested` after a redelivery */
 };
 
 /* Makes the queue move on from the next record, unless that is being loaded. */
 static void skip_unreadable(struct coord_part *part, const struct part_reading *got)
 {
 	struct queue_time now = queue_now(part->feed->queue->c);
+	int64_t pause_ms =
+		part->stall.cold_off >= 0 ? QUEUE_FAULT_MS : MAX(part->get.due_ms - now.mono_ms, 1);
 
 	if (got->is_deleted)
 		qpart_check_start(part);
 	else if (!got->err)
 		queue_drop(&part->q);
 	else if (!part_cursor_is_loading(&part->get))
-		queue_postpone(&part->q, now.wall_ms + MAX(part->get.due_ms - now.mono_ms, 1));
+		queue_postpone(&part->q, now.wall_ms + pause_ms);
 }
 
 /* Returns the error of render(), or 0. */
@@ -340,6 +347,7 @@ static int take_from(struct taking *k, struct coord_part *part)
 {
 	int64_t mono_ms = queue_now(k->w->queue->c).mono_ms, off;
 	struct be_delivery d = { .token = k->lease.token };
+	uint32_t cnt_before = k->cnt;
 	int r = 0;
 
 	while (!r && k->cnt < k->limit && !part_cursor_is_loading(&part->get) &&
@@ -347,6 +355,9 @@ static int take_from(struct taking *k, struct coord_part *part)
 		struct part_reading got;
 		struct queue_entry *e;
 
+		k->limit = MIN(k->limit, queue_batch_limit(&part->q, d.deliveries, k->requested));
+		if (k->cnt >= k->limit)
+			break;
 		if (qpart_get(part, off, &got) != READ_RECORDS) {
 			skip_unreadable(part, &got);
 			continue;
@@ -366,7 +377,9 @@ static int take_from(struct taking *k, struct coord_part *part)
 		part->p->records_out++;
 		k->cnt++;
 	}
-	list_remove(&part->of_ready);
+	/* A partition whose next record needs a smaller batch keeps its turn. */
+	if (k->cnt > cnt_before || k->cnt < k->limit)
+		list_remove(&part->of_ready);
 	qpart_changed(part);
 	return r;
 }
@@ -381,6 +394,7 @@ static int take_records(struct be_worker *w, struct be_take *t)
 						: holder_find(q, w->request.holder, true),
 			    .lease = { .token = next_token(q), .duration_ms = set->lease_ms },
 			    .accepts = w->member && set->commit == GROUP_ON_READ,
+			    .requested = worker_limit(w),
 			    .limit = worker_limit(w) };
 	struct coord_part *part;
 	int r = 0;
@@ -403,7 +417,7 @@ static int take_records(struct be_worker *w, struct be_take *t)
 	w->has_waited = false;
 	if (!w->member)
 		memcpy(w->taker, w->request.holder, sizeof(w->taker));
-	list_remove(&w->of_readers);
+	worker_end_turn(w);
 	return 0;
 }
 
@@ -541,7 +555,15 @@ static void set_wait(void *ctx, struct be_worker *w, enum be_wait how)
 	if (!list_is_empty(&w->of_readers) || how == BE_WAIT_SETTLED)
 		feed_touch(f);
 	w->awaits_scan = how == BE_WAIT_SETTLED;
-	list_set(&f->readers, &w->of_readers, how == BE_WAIT_RECORD);
+	w->is_blocked = how == BE_WAIT_RECORD;
+	/* Edge-triggered epoll does not poll again after an empty read. */
+	w->polls_in_turn |= w->polls && w->awaits_scan;
+	if (how != BE_WAIT_NONE)
+		w->turn_end_ms = 0;
+	/* An interrupted read keeps its place. A busy mount interrupts and repeats the reads that
+	 * it has forwarded, so they would never reach the front. */
+	if (w->is_blocked || w->polls_in_turn)
+		list_set(&f->readers, &w->of_readers, true);
 	list_set(&f->watchers, &w->of_watchers, w->polls || w->awaits_scan);
 }
 
@@ -556,7 +578,12 @@ static bool poll_worker(void *ctx, struct be_worker *w)
 	feed_scan(w->feed);
 	w->polls = true;
 	list_set(&w->feed->watchers, &w->of_watchers, true);
-	return worker_is_ready(w);
+	if (worker_is_ready(w))
+		return true;
+	w->polls_in_turn = true;
+	w->turn_end_ms = 0;
+	list_set(&w->feed->readers, &w->of_readers, true);
+	return false;
 }
 
 /* ---- Claims ---- */
