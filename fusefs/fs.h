@@ -581,6 +581,9 @@ void consume_begin_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t 
 /* Parks (or keeps parked) a read until there is more, or answers EAGAIN. */
 void consume_wait(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
 		  unsigned flags, struct parked *p);
+/* Waits even with O_NONBLOCK, which applies again when the read is woken. */
+void consume_park(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+		  unsigned flags, struct parked *p);
 /* Has the pages read that the disk said were cold, then repeats the read. */
 void consume_warm(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
 		  unsigned flags, struct parked *p);

@@ -350,9 +350,12 @@ static void worker_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t 
 		fs->be.queues->wait(fs->groups->ctx, f->worker, r == -EBUSY ? BE_WAIT_NONE : how);
 		/* Even a non-blocking read waits for the disk and for replication. */
 		if (p || blocks || r == -EBUSY ||
-		    !fs_awaits_topic(req, fs->be.queues->topic(fs->groups->ctx, f->worker)))
-			consume_wait(fs, req, h, size, off,
-				     r == -ENOMSG ? flags : flags & ~O_NONBLOCK, p);
+		    !fs_awaits_topic(req, fs->be.queues->topic(fs->groups->ctx, f->worker))) {
+			if (r == -ENOMSG)
+				consume_wait(fs, req, h, size, off, flags, p);
+			else
+				consume_park(fs, req, h, size, off, flags, p);
+		}
 	} else {
 		r = r ? r : reply(fs, req, h, len, pos, p);
 		if (r)

@@ -106,6 +106,12 @@ void consume_wait(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, 
 		consume_fail(fs, req, h, p, -EAGAIN, "");
 		return;
 	}
+	consume_park(fs, req, h, size, off, flags, p);
+}
+
+void consume_park(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+		  unsigned flags, struct parked *p)
+{
 	if (!p && fuse_req_interrupted(req)) {
 		fuse_reply_err(req, EINTR);
 		interrupted(fs, h);
