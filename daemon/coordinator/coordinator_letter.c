@@ -29,6 +29,8 @@
 
 /* The time between two attempts to enable tiered storage for a dead-letter topic. */
 #define TIERING_RETRY_MS 10000
+/* Dead letters should reach the store before a snapshot has the offsets after them. */
+#define UPLOAD_INTERVAL_MS 1000
 
 /*
  * A restore brings back the group's offsets, so a dead letter that was not uploaded would be lost.
@@ -56,10 +58,10 @@ static void inherit_tiering(struct host *host, struct coord_group *g, const stru
 				     .changes = { { .setting = TOPIC_REMOTE_STORAGE, .num = 1 } },
 				     .change_cnt = 1 };
 	memcpy(cmd.topic_id, to->id, sizeof(cmd.topic_id));
-	if (source->own.upload_interval_ms && !dlq->own.upload_interval_ms)
+	if (!dlq->own.upload_interval_ms)
 		cmd.changes[cmd.change_cnt++] =
 			(struct topic_change){ .setting = TOPIC_UPLOAD_INTERVAL_MS,
-					       .num = source->own.upload_interval_ms };
+					       .num = UPLOAD_INTERVAL_MS };
 	r = host_check_caller(host, &owner, ACL_OBJECT(ACL_TOPIC, to), ACL_ALTER_CONFIGS, MAY_OWN,
 			      &why);
 	if (!r)
