@@ -61,7 +61,7 @@ struct tier_snapshots {
 	size_t name_idx;
 	unsigned locked_cnt;
 	bool has_offsets;
-	bool has_number;		/* it is committed */
+	bool has_listing;		/* it is committed */
 	struct tier_snapshot_name name; /* of the upload */
 };
 
@@ -136,7 +136,7 @@ static void end(struct tier_snapshots *s, int err)
 		s->final = err ? FINAL_WANTED : FINAL_DONE;
 	if (s->final == FINAL_WANTED)
 		s->due_ms = err ? tier_now(s->all) + FINAL_RETRY_MS : 0;
-	s->is_running = s->may_block = s->has_offsets = s->has_number = false;
+	s->is_running = s->may_block = s->has_offsets = s->has_listing = false;
 	s->locked_cnt = 0;
 	s->why.text[0] = s->after[0] = '\0';
 	s->name_idx = 0;
@@ -293,20 +293,21 @@ static void upload(struct tier_snapshots *s)
 static void read_offsets(struct tier_snapshots *s);
 
 /* A producer that has begun since the first read may have uploaded records by now. */
-static void on_number(struct tier_snapshots *s)
+static void read_again(struct tier_snapshots *s)
 {
-	s->has_number = true;
+	s->has_listing = true;
 	s->since = parts_since(s->all->host->parts);
 	read_offsets(s);
 }
 
+/* Afterwards the metadata has every upload that the producers' records refer to. */
 static void commit_number(struct tier_snapshots *s)
 {
 	uint64_t number = metadata_tiering(metadata_of(s))->snapshot_cnt + 1;
 	struct metadata_cmd cmd = { .kind = METADATA_TIER,
 				    .tier = { .action = TIER_SNAPSHOT, .generation = number } };
 
-	await(s, host_propose(s->all->host, &cmd, &s->done, &s->why), on_number);
+	await(s, host_propose(s->all->host, &cmd, &s->done, &s->why), upload);
 }
 
 static void list(struct tier_snapshots *s);
@@ -339,7 +340,7 @@ static void on_listed(struct tier_snapshots *s)
 		end(s, s->final == FINAL_RUNNING ? -ECANCELED : 0);
 		s->due_ms = 0;
 	} else if (is_changed(s)) {
-		commit_number(s);
+		read_again(s);
 	} else {
 		expire(s);
 	}
@@ -370,8 +371,8 @@ static void read_offsets(struct tier_snapshots *s)
 		await(s, r ? r : parts_take_turn(parts, &s->done), read_offsets);
 	} else if (r == -EINPROGRESS) {
 		await(s, parts_take_turn(parts, &s->done), read_offsets);
-	} else if (!r && s->has_number) {
-		upload(s);
+	} else if (!r && s->has_listing) {
+		commit_number(s);
 	} else if (!r && (is_changed(s) || has_expired(s, s->expires_ms))) {
 		s->why.text[0] = '\0';
 		list(s);
