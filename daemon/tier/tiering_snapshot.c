@@ -61,7 +61,7 @@ struct tier_snapshots {
 	size_t name_idx;
 	unsigned locked_cnt;
 	bool has_offsets;
-	bool has_listing;		/* it is committed */
+	bool has_listing;
 	struct tier_snapshot_name name; /* of the upload */
 };
 
