@@ -56,7 +56,8 @@ struct producer_step *producers_step_new(struct producers *all, struct producer 
 	s->part = part;
 	s->end = -1;
 	s->term = all->term;
-	s->epoch = part_leader_epoch(part);
+	/* A single broker finds the partition of the records with the first one. */
+	s->epoch = part ? part_leader_epoch(part) : -1;
 	s->pending = 1;
 	part_cursor_init(&s->cursor, CURSOR_PASSES_DAMAGE, on_scan_due);
 	buf_init(&s->waiting);
