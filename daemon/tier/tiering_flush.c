@@ -91,6 +91,7 @@ static void probe(struct tiering *all)
 	};
 	tier_marker_key(metadata_cluster_id(metalog_state(all->host->meta)), req->key);
 	all->flush.is_probing = true;
+	all->flush.expects_marker = all->marker.was_seen;
 	bucket_submit(all->host->bucket, req);
 }
 
@@ -101,6 +102,26 @@ void flush_fini(struct tiering *all)
 	buf_fini(&all->flush.probe.data);
 }
 
+static bool is_emptied(const struct tiering *all)
+{
+	return !all->flush.is_probing && all->flush.expects_marker &&
+	       all->flush.probe.err == -ENOENT;
+}
+
+static bool has_damage(const struct tiering *all)
+{
+	LIST_FOREACH(pos, &all->checks) {
+		const struct tier_part *tp = LIST_ENTRY(pos, struct tier_part, check.link);
+		const struct tier_loss *v = (const void *)tp->repair.losses.data;
+		size_t cnt = tp->repair.losses.len / sizeof(*v);
+
+		if (tp->repair.is_wanted || tp->repair.is_running || tp->repair.must_replace ||
+		    (cnt && v[cnt - 1].end > part_remote(tp->part)->start))
+			return true;
+	}
+	return is_emptied(all);
+}
+
 /* Returns why waiting makes no sense, or NULL. */
 static const char *obstacle(const struct tiering *all)
 {
@@ -108,7 +129,7 @@ static const char *obstacle(const struct tiering *all)
 
 	if (all->flush.is_probing && tier_now(all) >= half_ms)
 		return "the object store does not respond";
-	if (all->marker.is_reported || snapshots_are_foreign(all->snapshots))
+	if (is_emptied(all) || all->marker.is_reported || snapshots_are_foreign(all->snapshots))
 		return "uploads are suspended";
 	if (all->failure_cnt && tier_now(all) < all->retry_ms)
 		return "the object store is unavailable";
@@ -127,8 +148,12 @@ static void finish(struct tiering *all, const char *why)
 		LOG_AT(LOG_WARN, "tiered storage", 0,
 		       "the backup lacks the newest records of %u partitions: %s", cnt,
 		       why ? why : "their leaders cannot upload");
+	else if (has_damage(all))
+		LOG_AT(LOG_WARN, "tiered storage", 0,
+		       "the backup lacks objects, or a repair has not ended; run topicfs verify");
 	else if (why)
-		LOG_AT(LOG_INFO, "tiered storage", 0, "no final snapshot was written: %s", why);
+		LOG_AT(LOG_INFO, "tiered storage", 0,
+		       "this broker added no final snapshot to the backup: %s", why);
 	else
 		LOG_AT(LOG_INFO, "tiered storage", 0, "the backup is complete");
 }
@@ -191,9 +216,12 @@ void flush_step(struct tiering *all)
 	if (left_ms <= all->host->options->config.remote_shutdown_ms / 5 ||
 	    !count_behind(all, true))
 		all->flush.state = FLUSH_SNAPSHOT;
-	if (all->flush.state == FLUSH_SNAPSHOT && snapshots_flush(all->snapshots))
+	if (all->flush.state == FLUSH_SNAPSHOT && !all->flush.is_probing && !is_emptied(all) &&
+	    snapshots_flush(all->snapshots))
 		finish(all,
-		       count_behind(all, true) ? "remote.shutdown.timeout.ms is too short" : NULL);
+		       count_behind(all, true)
+			       ? "remote.shutdown.timeout.ms has passed; see their leaders' errors"
+			       : NULL);
 	else if (obstacle(all))
 		finish(all, obstacle(all));
 }

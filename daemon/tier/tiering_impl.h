@@ -125,7 +125,8 @@ struct tier_job {
 /* tiering_marker.c */
 struct tier_marker {
 	bool is_found, is_running, is_reported;
-	bool was_new; /* the cluster had no snapshot when the attempt began */
+	bool was_seen; /* this process has read or written the marker itself */
+	bool was_new;  /* the cluster had no snapshot when the attempt began */
 	unsigned step;
 	int64_t due_ms, missed_ms; /* missed_ms: the first attempt that found nothing, or 0 */
 	struct completion *token;  /* of tiering_repair(), or NULL */
@@ -159,6 +160,7 @@ struct tiering {
 		enum { FLUSH_NONE, FLUSH_UPLOADS, FLUSH_SNAPSHOT, FLUSH_DONE } state;
 		int64_t until_ms, due_ms;
 		struct bucket_req probe;
+		bool expects_marker;
 		bool is_probing;
 	} flush;
 	struct {

@@ -5,6 +5,8 @@
  * The controller writes the marker (tier/signs.h) when the cluster first uses a store. A store
  * without one is also accepted if it has snapshots of the cluster, as after an upgrade, or if a
  * restored cluster finds what it was restored from.
+ *
+ * The marker is read again with each background check. If it has gone, the store was emptied.
  */
 #include "daemon/tier/tiering_impl.h"
 
@@ -80,8 +82,11 @@ static void end(struct tiering *all, int err)
 	buf_fini(&m->req.data);
 	if (!err) {
 		m->is_found = true;
+		m->was_seen |= m->req.op != BUCKET_LIST;
 		m->is_reported = all->host->bucket->is_foreign = false;
 	}
+	if (m->is_found)
+		m->due_ms = tier_now(all) + all->host->options->config.remote_check_ms;
 	if (m->token)
 		finish_repair(all, err);
 }
@@ -94,6 +99,7 @@ static void reject(struct tiering *all, int err)
 	if (!m->missed_ms)
 		m->missed_ms = tier_now(all);
 	host->bucket->is_foreign |= err == -ENOENT;
+	m->is_found &= err != -ENOENT;
 	if (m->is_reported || (err == -ENOENT && m->was_new && !tier_is_controller(all) &&
 			       tier_now(all) - m->missed_ms < PATIENCE_MS)) {
 		end(all, err);
@@ -144,7 +150,7 @@ static void on_nothing(struct tiering *all, enum step step)
 {
 	if (all->marker.token || (is_new(all) && tier_is_controller(all) && !has_manifests(all)))
 		request(all, PUT_MARKER);
-	else if (step == GET_MARKER)
+	else if (step == GET_MARKER && !all->marker.was_seen)
 		request(all, LIST_SNAPSHOTS);
 	else if (step == LIST_SNAPSHOTS && is_new(all))
 		request(all, LIST_COPIES);
@@ -176,8 +182,9 @@ int64_t marker_deadline(const struct tiering *all)
 {
 	const struct tier_marker *m = &all->marker;
 
-	return m->is_found || m->is_running || !all->host->bucket ? INT64_MAX
-								  : MAX(m->due_ms, all->retry_ms);
+	if (m->is_running || !all->host->bucket || (m->is_found && !tier_pass_ms(all)))
+		return INT64_MAX;
+	return MAX(m->due_ms, all->retry_ms);
 }
 
 void marker_step(struct tiering *all)

@@ -111,7 +111,7 @@ static bool may_write(const struct tier_snapshots *s)
 
 static bool is_changed(const struct tier_snapshots *s)
 {
-	return s->offsets.is_changed || s->producers.is_changed ||
+	return s->final == FINAL_RUNNING || s->offsets.is_changed || s->producers.is_changed ||
 	       s->uploaded != metadata_applied_index(metadata_of(s)) ||
 	       (tier_pass_ms(s->all) && tier_now(s->all) >= s->renew_ms);
 }
@@ -413,7 +413,8 @@ void snapshots_step(struct tier_snapshots *s)
 	struct host *host = s->all->host;
 
 	s->is_controller = tier_is_controller(s->all);
-	tiering_suspend(s->all, host->bucket && (!s->is_checked || is_behind(s)));
+	tiering_suspend(s->all, host->bucket && (!s->is_checked || is_behind(s) ||
+						 !s->all->marker.is_found));
 	if (s->behind_ms && s->behind_ms <= tier_now(s->all))
 		report_behind(s);
 	if (!s->is_controller && !s->is_running && (s->uploaded || s->offsets.next)) {

@@ -55,6 +55,15 @@ def an_empty_store_needs_the_administrator():
         wait_until(lambda: local_start(DATA, "t") == 40, what="eviction")
 
 
+def a_running_broker_notices_an_empty_store():
+    with Broker(*OPTIONS, "--set", "remote.check.interval.ms=10"):
+        repair_store()
+        remove(glob.glob(f"{glob.escape(STORE)}/*/marker"))
+        wait_until(lambda: metric("remote_suspended"), what="the rejection")
+        repair_store()
+        assert_eq(0, metric("remote_suspended"))
+
+
 def a_copy_of_the_store_is_accepted():
     moved = f"{CASE_DIR}/moved"
     shutil.copytree(STORE, moved)
@@ -135,6 +144,7 @@ def only_the_corrupt_block_is_lost():
 os.mkdir(STORE)
 the_background_check_repairs()
 an_empty_store_needs_the_administrator()
+a_running_broker_notices_an_empty_store()
 a_copy_of_the_store_is_accepted()
 the_ranges_of_ancestors_are_recovered()
 a_compacted_log_is_uploaded_again()

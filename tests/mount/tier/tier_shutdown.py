@@ -39,6 +39,17 @@ def a_shutdown_right_after_a_crash():
     shutil.rmtree(STORE)
 
 
+def an_emptied_store_is_not_called_complete():
+    shutil.rmtree(DATA)
+    os.mkdir(STORE)
+    with Broker(*URL_OPTION, *LAZY):
+        append("../cluster/control", CREATE)
+        wait_until(lambda: has_backup(0), 30, "the first snapshot")
+        remove(glob.glob(f"{glob.escape(STORE)}/*/marker"))
+    assert "the backup lacks objects" in text_of(f"{CASE_DIR}/log")
+    shutil.rmtree(STORE)
+
+
 def a_store_that_does_not_respond():
     shutil.rmtree(DATA)
     with S3Server() as server, Proxy(server.port) as proxy, Broker(*as_options(
@@ -70,5 +81,6 @@ def three_brokers():
 
 one_broker()
 a_shutdown_right_after_a_crash()
+an_emptied_store_is_not_called_complete()
 a_store_that_does_not_respond()
 three_brokers()
