@@ -15,10 +15,13 @@ for name, cnt, how in (("single-clean", 1, ["--copy"]),
     with BucketMount("bucket", golden.URL) as mount:
         golden.check_tiered(mount, shown)
     one = cluster[1]
+    original = run(TOPICFS, "restore", "--from", golden.URL, "--list", cwd=CASE_DIR)[:32].decode()
     run(TOPICFS, "restore", "--from", golden.URL, "--data", one.data, *how, cwd=CASE_DIR)
     with cluster, Kafka("--users", mount=one.mnt) as gateway:
         for node in cluster:
             golden.check_tiered(node, shown)
         golden.check_metadata(one, shown, gateway)
         golden.check_uploads(one)
+    if how == ["--copy"]:
+        run(TOPICFS, "restore", "--from", golden.URL, "--remove", original, "--yes", cwd=CASE_DIR)
     golden.verify(golden.URL, *(node.data for node in cluster))
