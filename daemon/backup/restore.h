@@ -13,6 +13,7 @@ struct restore {
 	int64_t now_ms;
 	struct tier_manifest root; /* of the partition that is being copied */
 	struct tier_stamp stamp;
+	bool has_offsets;
 	bool is_damaged; /* --keep-damaged has kept a partition */
 };
 

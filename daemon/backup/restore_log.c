@@ -70,6 +70,7 @@ static int fit_record(struct restore *r, struct record *rec, struct buf *value)
 		return fit_chunk(&k, end, rec, value);
 	if (k.type != GROUP_KEY_OFFSET || group_offset_decode(rec->value, rec->value_len, &o))
 		return 0;
+	r->has_offsets |= end > 0;
 	group_deliveries_keep(&o, 0, end);
 	o.offset = MIN(o.offset, end);
 	o.leader_epoch = -1;
