@@ -8,7 +8,8 @@ from queues import *
 
 STORE = f"{CASE_DIR}/store"
 URL = f"file://{STORE}"
-OPTIONS = ("--set", f"remote.storage.url={URL}", "--set", "remote.snapshot.interval.ms=20")
+OPTIONS = ("--set", f"remote.storage.url={URL}", "--set", "remote.snapshot.interval.ms=20",
+           "--set", "remote.shutdown.timeout.ms=0")
 # The offsets of 0 to 7 that each queue accepts. The log keeps 0 to 3.
 ACCEPTED = {"gaps": (0, 2, 5, 7), "above": (0, 1, 2, 3, 4, 6), "all": range(8)}
 NEW = [f"new {offset}" for offset in range(4, 10)]
