@@ -510,8 +510,10 @@ static void op_poll(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi,
 			fuse_pollhandle_destroy(h->poll);
 		h->poll = ph;
 		relay_put_poll(fs, h);
-		list_remove(&h->poll_wait.link);
-		list_put(consume_list(h), &h->poll_wait.link);
+		/* A waiter that is already in fs->again must stay there, because other processes
+		 * may sleep on this file until its notification. */
+		if (list_is_empty(&h->poll_wait.link))
+			list_put(consume_list(h), &h->poll_wait.link);
 	} else if (ph) {
 		fuse_pollhandle_destroy(ph);
 	}

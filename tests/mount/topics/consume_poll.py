@@ -12,6 +12,16 @@ def polled(fd, timeout_ms=0, events=select.POLLIN):
     return [e for _, e in p.poll(timeout_ms)]
 
 
+def is_asleep(pid):
+    with open(f"/proc/{pid}/stat", encoding="utf-8") as f:
+        return f.read().rsplit(")", 1)[1].split()[0] == "S"
+
+
+def poll_busily(fd):
+    while not polled(fd):
+        pass
+
+
 with Broker():
     make_topic("t", 2)
     for view in ("0@latest", "0@latest.json", "0@latest.msg", "all@latest", "all@latest.json"):
@@ -42,6 +52,16 @@ with Broker():
                 assert os.read(fd, 1000)
                 assert_errno("EAGAIN", os.read, fd, 100)
             epoll.close()
+
+    # A process that finds the file readable does not cancel the wake-up of one that sleeps.
+    for _ in range(20):
+        with opened(topic("t/0@latest"), os.O_RDONLY | os.O_NONBLOCK) as fd, \
+                Child(polled, fd, -1) as sleeper:
+            wait_until(lambda: is_asleep(sleeper.pid))
+            with Child(poll_busily, fd) as busy, Child(poll_busily, fd):
+                append("t/0", b"shared\n")
+                busy.result()
+            assert_eq([select.POLLIN], sleeper.result())
 
     # O_NONBLOCK as it stands at each read.
     with opened(topic("t/1@0"), os.O_RDONLY) as fd:
