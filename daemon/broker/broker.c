@@ -338,9 +338,10 @@ static void hurry(void *ctx)
 static int on_open(void *ctx, struct be_partition *p)
 {
 	struct broker *b = ctx;
+	int r;
 
-	int r = coordinator_on_opened(b->host.groups, p);
-
+	relay_on_opened(b->host.options->relay, p);
+	r = coordinator_on_opened(b->host.groups, p);
 	if (!r)
 		r = producers_on_opened(b->host.producers, p);
 	tiering_on_change(b->host.tiering, p);

@@ -267,6 +267,17 @@ void relay_get_appends(struct relay *r, uint32_t place)
 	r->m->append_cnt = p->append_cnt;
 }
 
+void relay_on_opened(struct relay *r, struct be_partition *p)
+{
+	for (uint32_t i = 0; r && !p->replica && i < r->m->append_cnt; i++) {
+		struct relay_append *a = &r->m->appends[i];
+
+		if (a->topic == p->topic->serial && a->partition == p->number &&
+		    part_view(p)->end <= a->end)
+			a->end = INT64_MAX;
+	}
+}
+
 bool relay_append_begin(struct fs *fs, struct be_partition *p, uint32_t cnt,
 			struct part_appended *ret)
 {
@@ -289,6 +300,8 @@ bool relay_append_begin(struct fs *fs, struct be_partition *p, uint32_t cnt,
 			*ret = (struct part_appended){ .offset = a->end,
 						       .timestamp_ms = fs->be.now_ms(fs->be.ctx) };
 			return true;
+		} else {
+			a->end = end;
 		}
 		return false;
 	}

@@ -98,7 +98,7 @@ struct relay_node {
 struct relay_append {
 	uint64_t topic; /* serial */
 	uint32_t partition, cnt;
-	int64_t end;	       /* the partition's end before the append */
+	int64_t end;	       /* the partition's end before it; INT64_MAX: it was not stored */
 	struct part_sent sent; /* set if the partition is replicated */
 };
 
@@ -198,6 +198,9 @@ void relay_end_request(struct relay *r);
 
 /* ---- Appends ---- */
 
+/* Call when a log has been opened; r may be NULL. Notes whether the log lacks an interrupted
+ * append, before recovery adds other records, which the replay would take for its own. */
+void relay_on_opened(struct relay *r, struct be_partition *p);
 /* Call before an append. Returns true, with *ret, if a replay finds it in the log already. */
 bool relay_append_begin(struct fs *fs, struct be_partition *p, uint32_t cnt,
 			struct part_appended *ret);
