@@ -490,7 +490,9 @@ int store_plog_begin(struct store *s, const char *topic, const uint8_t topic_id[
 	struct opening *o;
 	int err;
 
-	PRE(!part || !part->opening);
+	/* A replica that is deleted while it is being opened keeps its name until that has ended.
+	 */
+	PRE(!part || !part->opening || part->opening->deleted);
 	if (part && part->plog) {
 		*ret_plog = part->plog;
 		return 0;

@@ -185,6 +185,19 @@ static void test_a_creation_on_a_full_disk_gives_an_empty_log(void **state)
 	assert_int_equal(append(f, p, "line\n"), 0);
 }
 
+static void test_a_replica_returns_while_its_directory_is_created(void **state)
+{
+	struct fixture *f = *state;
+	struct plog *p;
+
+	open_ok(f);
+	assert_int_equal(store_plog_begin(f->s, "orders", ID, HIGH, &PLOG, 7, &p), -EINPROGRESS);
+	assert_int_equal(store_delete(f->s, "orders", ID, HIGH), 0);
+	assert_int_equal(store_plog_begin(f->s, "orders", ID, HIGH, &PLOG, 7, &p), -EAGAIN);
+	assert_int_equal(wait_opened(f).last.err, -ESTALE);
+	assert_int_equal(append(f, open_high(f, ID), "line\n"), 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -194,6 +207,7 @@ int main(void)
 		CASE(test_who_cannot_wait_gets_a_name_that_was_taken),
 		CASE(test_a_creation_recovers_an_existing_directory),
 		CASE(test_a_creation_on_a_full_disk_gives_an_empty_log),
+		CASE(test_a_replica_returns_while_its_directory_is_created),
 		CASE(test_a_stop_meanwhile_loses_nothing),
 		CASE(test_a_kill_meanwhile_loses_nothing),
 	};
