@@ -347,6 +347,19 @@ static void request_done(struct store *s, struct raise_request *a)
 	free(a);
 }
 
+/* On a full disk, the commit that pins the log may need the space of the earlier segments. */
+static void raise_to_pin(struct store *s, struct part *part)
+{
+	struct plog *p = part->plog;
+	bool nowait = s->disk->nowait;
+	uint64_t pos;
+
+	s->disk->nowait = false;
+	if (p->pinned_offset > p->start_offset && !plog_offset_to_pos(p, p->pinned_offset, &pos))
+		raise_begin(s, part, p->pinned_offset, pos);
+	s->disk->nowait = nowait;
+}
+
 void asks_step(struct store *s)
 {
 	LIST_FOREACH_SAFE(node, tmp, &s->asks) {
@@ -360,9 +373,12 @@ void asks_step(struct store *s)
 			continue;
 		}
 		/* Wait for a raise, a compaction or a commit in progress. */
-		if (part->raise != R_NONE || part->cleaning ||
-		    a->offset > part->plog->pinned_offset)
+		if (part->raise != R_NONE || part->cleaning)
 			continue;
+		if (a->offset > part->plog->pinned_offset) {
+			raise_to_pin(s, part);
+			continue;
+		}
 		/* Roll the log so that the active segment can be deleted too. If a full disk
 		 * prevents that, its space is reclaimed once the segment is full. */
 		if (a->offset == part->plog->next_offset && plog_roll(part->plog, s->now_ms))

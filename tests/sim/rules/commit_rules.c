@@ -201,6 +201,24 @@ static void deleting_records_waits_for_it(struct program *p)
 	check_start_is_pinned(p, trim_last);
 }
 
+static void trim_both_of_last(struct program *p)
+{
+	MUST(p, !program_administer(p, "control", "delete-records last 0 2\n"));
+}
+
+/* On a full disk, the commit could not end without that space. */
+static void earlier_records_are_deleted_at_once(struct program *p)
+{
+	script_put(p, "last/0", "early\n");
+	run_until(p, SLICE_APPEND);
+	pause_slices();
+	script_put(p, "last/0", "late\n");
+	simcluster_program(p->c, trim_both_of_last, 0);
+	UNTIL(p, part_view(part_of("last"))->start);
+	MUST(p, is_in(SLICE_APPEND) && part_view(part_of("last"))->start == 1);
+	UNTIL(p, part_view(part_of("last"))->start == 2);
+}
+
 static void hidden_records_are_not_uploaded(struct program *p)
 {
 	MUST(p, !program_config(p, mount, "first",
@@ -262,7 +280,7 @@ static const struct script all[] = {
 	RULE(deleting_records_waits_for_it, 1),	      RULE(hidden_records_are_not_uploaded, 1),
 	RULE(a_full_disk_leaves_it_open, 1),	      RULE(a_crash_before_the_seal_aborts_it, 1),
 	RULE(a_crash_before_the_seal_aborts_it, 3),   RULE(a_crash_after_the_seal_completes_it, 1),
-	RULE(a_crash_after_the_seal_completes_it, 3),
+	RULE(a_crash_after_the_seal_completes_it, 3), RULE(earlier_records_are_deleted_at_once, 1),
 };
 
 int main(int argc, char **argv)
