@@ -161,7 +161,7 @@ static void delete_log(struct be_partition *p, bool may_wait)
 	struct be_topic *t = p->topic;
 	struct store *store = t->all->store;
 	struct plog *log = store_plog_opened(store, t->id, p->number);
-	int r = !log	   ? 0
+	int r = !log	   ? store_forget_unopened(store, t->id, p->number)
 		: may_wait ? store_forget_log_soon(store, log)
 			   : store_forget_log(store, log);
 

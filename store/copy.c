@@ -61,10 +61,15 @@ static bool is_quiet(const struct store *s, const struct part *part)
 	       part->raise == R_NONE && !sequences_job_has(s, part) && !s->allocation.is_running;
 }
 
+static bool is_journal_idle(struct store *s, void *unused)
+{
+	return !s->ring_pending && !s->ckpt_busy && !s->clean.is_busy;
+}
+
 /* Whether nothing in flight can write state of this log, the journal or the checkpoint. */
 static bool is_idle(struct store *s, void *part)
 {
-	return !s->ring_pending && !s->ckpt_busy && !s->clean.is_busy && is_quiet(s, part);
+	return is_journal_idle(s, NULL) && is_quiet(s, part);
 }
 
 /* Whether recovery could still replay a journal entry that refers to the log. */
@@ -351,6 +356,28 @@ int store_forget_log(struct store *s, struct plog *p)
 	if (is_in_journal(s, part))
 		return empty_log(s, p, 0, 0);
 	return p->next_offset ? forget_segments(s, part) : 0;
+}
+
+int store_forget_unopened(struct store *s, const uint8_t topic_id[16], uint32_t partition)
+{
+	struct part *part = store_part_find(s, topic_id, partition);
+	bool nowait = s->disk->nowait;
+	int err;
+
+	if (!part || !is_in_journal(s, part))
+		return 0;
+	s->disk->nowait = false;
+	store_kick(s);
+	err = store_wait(s, is_journal_idle, NULL);
+	if (!err)
+		err = s->failed ? -EIO : settle_journal(s);
+	if (!err) {
+		err = ckpt_write_now(s) ?: ring_renew(s);
+		if (err)
+			store_fail(s, err, "restarting", "the journal");
+	}
+	s->disk->nowait = nowait;
+	return err;
 }
 
 int store_restart_log(struct store *s, struct plog *p, int64_t offset, uint64_t pos)

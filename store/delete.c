@@ -3,6 +3,7 @@
  * "….gone", a few per tick. A helper thread syncs the renames and then removes the files.
  */
 #include "base/log.h"
+#include "store/copy.h"
 #include "store/store_impl.h"
 #include "store/texts.h"
 
@@ -397,18 +398,42 @@ static int sweep_name(void *ctx, const char *name)
 	return 0;
 }
 
+static bool is_obsolete(const struct sweep *sw, const struct part *part)
+{
+	struct owner o = owner_of(part->e.topic_id, part->e.partition);
+
+	return !part->plog && !part->opening &&
+	       !sw->by->is_known(sw->by->ctx, o.topic_id, o.partition) &&
+	       !is_spared(sw->s, NULL, &o);
+}
+
+/* A replica that has moved away can return, and must not get its old journal entries then. One
+ * restart of the journal covers all such replicas. */
+static void forget_obsolete(const struct sweep *sw)
+{
+	LIST_FOREACH(node, &sw->s->parts) {
+		const struct part *part = LIST_ENTRY(node, struct part, all);
+		int err;
+
+		if (part->ring_named == NO_BLOCK || !is_obsolete(sw, part))
+			continue;
+		err = store_forget_unopened(sw->s, part->e.topic_id, part->e.partition);
+		if (err)
+			LOG_AT(LOG_WARN, "journal", err, "still refers to a deleted partition");
+		return;
+	}
+}
+
 int store_sweep(struct store *s, const struct store_sweeper *sweeper)
 {
 	struct sweep sw = { s, sweeper };
 	int err = disk_list(s->disk, ".", sweep_name, &sw);
 
+	forget_obsolete(&sw);
 	LIST_FOREACH_SAFE(node, tmp, &s->parts) {
 		struct part *part = LIST_ENTRY(node, struct part, all);
-		struct owner o = owner_of(part->e.topic_id, part->e.partition);
 
-		if (!part->plog && !part->opening &&
-		    !sweeper->is_known(sweeper->ctx, part->e.topic_id, part->e.partition) &&
-		    !is_spared(s, NULL, &o))
+		if (is_obsolete(&sw, part))
 			part_delete(s, part);
 	}
 	s->is_swept = true;

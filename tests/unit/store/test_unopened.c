@@ -375,6 +375,58 @@ static void test_a_moved_replica_returns_after_a_power_loss(void **state)
 	assert_int_equal(plog_ok(f, 1, &PLOG)->next_offset, 1000);
 }
 
+static bool knows_none(void *ctx, const uint8_t topic_id[16], uint32_t partition)
+{
+	return false;
+}
+
+static bool is_deleted(void *ctx, const char *topic, const uint8_t id[16], uint32_t partition)
+{
+	return true;
+}
+
+static void append_synced(struct fixture *f, const char *line)
+{
+	struct plog *p = plog_ok(f, 0, &PLOG);
+	unsigned before = f->synced;
+
+	assert_int_equal(append(f, p, line), 0);
+	assert_int_equal(store_fsync(f->s, p, NOW, 1), -EINPROGRESS);
+	while (f->synced == before)
+		tick(f, 1);
+}
+
+/* The next process continues in the same journal, and deletes the replica without opening it. */
+static void test_a_replica_returns_after_a_kill_during_its_move(void **state)
+{
+	const struct store_sweeper sweeper = { .is_known = knows_none,
+					       .is_named = is_orders,
+					       .is_deleted = is_deleted };
+	struct fixture *f = *state;
+	const uint8_t *data;
+	size_t len;
+
+	f->config.kept_len = store_kept_len(PARTS);
+	f->config.kept = test_calloc(1, f->config.kept_len);
+	open_ok(f);
+	for (unsigned i = 0; i < 10; i++)
+		append_synced(f, "old\n");
+	simdisk_kill(f->sim);
+	bury(f);
+	assert_true(open_ok(f).goes_on);
+	assert_int_equal(store_sweep(f->s, &sweeper), 0);
+	for (unsigned i = 0; i < 10; i++)
+		assert_int_equal(append(f, plog_ok(f, 0, &PLOG), "new\n"), 0);
+	assert_int_equal(store_settle_log(f->s, plog_ok(f, 0, &PLOG)), 0);
+	simdisk_crash(f->sim, 1);
+	bury(f);
+	test_free(f->config.kept);
+	f->config.kept = NULL;
+	open_ok(f);
+	data = simdisk_bytes(f->sim, "orders-0/00000000000000000000.data", &len);
+	assert_true(len == 40 && !memmem(data, len, "old", 3));
+}
+
 static void count_unknown(void *ctx, const char *dir)
 {
 	++*(unsigned *)ctx;
@@ -422,6 +474,7 @@ int main(void)
 		CASE(test_directories_are_not_looked_into_after_a_clean_stop),
 		CASE(test_a_copied_directory_does_not_divert_the_journal),
 		CASE(test_a_moved_replica_returns_after_a_power_loss),
+		CASE(test_a_replica_returns_after_a_kill_during_its_move),
 		CASE(test_startup_removes_only_renamed_directories),
 	};
 
