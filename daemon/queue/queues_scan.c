@@ -138,11 +138,17 @@ static int find_loss(struct coord_part *part, int64_t *ret)
 {
 	const struct queue *q = &part->q;
 	struct be_partition *p = part->p;
+	const struct tier_extent *uploaded = part_remote(p);
 	int64_t end = part_view(p)->end, replaced = INT64_MAX;
 	int r = 0;
 
 	if (!part_is_settled(p))
 		return check_unsettled(part);
+	/* Uploaded records are final. If none is from a later epoch, the store need not be read. */
+	if (uploaded && q->top <= uploaded->end && q->epoch >= uploaded->last_epoch) {
+		*ret = INT64_MAX;
+		return 0;
+	}
 	if (p->far && q->epoch >= 0)
 		return part_far_kept(p, q->top, q->epoch, ret);
 	/* As for committed offsets, an end that can still rise proves no loss. */

@@ -32,3 +32,16 @@ with Cluster("--set", f"remote.storage.url=file://{STORE}",
         os.rename(STORE + ".away", STORE)
         ack("q", "reject", worker.take("old"), mount=home.mnt)
     wait_until(lambda: b"remote.storage.enable=true" in owner.read("topics/q.dlq/config"))
+
+    # After an election, the queue checks the records that it knows, which are all in the store.
+    home.append("topics/t/0", b"x" * 2000 + b"\n")
+    wait_until(lambda: int(home.status("t")[0]["local_bytes"]) < 1024, 60, what="eviction")
+    home.stop()
+    os.rename(STORE, STORE + ".away")
+    home.start()
+    home.wait_ready()
+    home.append("topics/t/0", b"later\n")
+    with Worker("q", mount=home.mnt) as worker:
+        assert worker.is_readable(60000)
+        ack("q", "accept", worker.take("later"), mount=home.mnt)
+    os.rename(STORE + ".away", STORE)
