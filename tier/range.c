@@ -154,6 +154,12 @@ void tier_export_head(uint8_t *head, size_t metadata_len, const struct tier_span
 		   (uint32_t)hash_xxh3(head + AT_FROM, COPY_HEAD_LEN - AT_FROM));
 }
 
+void tier_export_gap(struct buf *export, const struct tier_span *s)
+{
+	tier_export_head(export->data, 0, s, (int64_t)le64_load(export->data + AT_CLEANED));
+	export->len = COPY_HEAD_LEN;
+}
+
 /* ---- Building ---- */
 
 void tier_builder_init(struct tier_builder *b, const struct tier_owner *o, int64_t start,

@@ -69,6 +69,8 @@ void tier_span_add(struct tier_span *s, const struct tier_span *next);
 /* Writes the header of an export that covers the span. */
 void tier_export_head(uint8_t *head, size_t metadata_len, const struct tier_span *s,
 		      int64_t cleaned_ms);
+/* Replaces an export from a compacted segment with one that covers the span and has no batches. */
+void tier_export_gap(struct buf *export, const struct tier_span *s);
 /* Removes the batches of an export that end at or before the offset. */
 void tier_export_skip(struct buf *export, int64_t offset);
 

@@ -310,7 +310,7 @@ static void on_notice(struct tiering *all, const struct metadata_result *res)
 	if (res->tier_notice == NOTICE_FLUSH)
 		flush_on_notice(all);
 	else if (res->tier_notice == NOTICE_CLAIMED)
-		snapshots_on_claimed(all->snapshots);
+		snapshots_on_claimed(all->snapshots, false);
 	else if (res->tier_notice == NOTICE_REPAIR_ALL)
 		repair_all(all);
 	else if (res->tier_notice == NOTICE_REPAIR && tp)

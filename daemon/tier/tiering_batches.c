@@ -16,6 +16,17 @@ static int apply_batches(struct upload *u)
 	return r;
 }
 
+void upload_clip_gap(struct upload *u)
+{
+	struct copy_reader r;
+
+	if (copy_reader_init(&r, u->export.data, u->export.len) || !r.is_cleaned ||
+	    (copy_reader_next(&r) == 1 ? r.head.base_offset : r.next) < u->target)
+		return;
+	tier_export_gap(&u->export,
+			&(struct tier_span){ r.from, u->target, .end_pos = u->target_pos });
+}
+
 int upload_add(struct upload *u)
 {
 	int r = tier_builder_add(&u->builder, u->export.data, u->export.len, u->target);

@@ -281,9 +281,13 @@ static void skip_partition(struct tier_collector *c, int err)
 /* A floor that has risen in the meantime may have been deleted. */
 static void skip_floor(struct tier_collector *c, int err)
 {
+	bool was_reported = c->is_reported;
+
 	if (err != -ENOENT)
 		report(c, err);
 	end(c, err != -ENOENT && err != -EBADMSG);
+	/* No deletion was tried, so an earlier failure has not ended. */
+	c->is_reported |= was_reported && err == -ENOENT;
 }
 
 /* A retention lock protects the object. A later sweep tries again. */
@@ -539,7 +543,7 @@ static void announce(struct tier_collector *c)
 	} else if (!r) {
 		list(c);
 	} else if (r == -EBUSY) {
-		snapshots_on_claimed(c->all->snapshots);
+		snapshots_on_claimed(c->all->snapshots, true);
 		end(c, true);
 	} else {
 		report(c, r);

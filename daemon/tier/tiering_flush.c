@@ -45,6 +45,20 @@ static unsigned count_behind(const struct tiering *all, bool only_uploading)
 	return cnt;
 }
 
+/* A replica that lags does not know which records its leader has yet to upload. */
+static unsigned count_lagging(const struct tiering *all)
+{
+	unsigned cnt = 0;
+
+	LIST_FOREACH(pos, &all->checks) {
+		const struct be_partition *p = LIST_ENTRY(pos, struct tier_part, check.link)->part;
+
+		cnt += !p->is_elsewhere && p->topic->tiering->uploads &&
+		       (p->far || part_state(p) >= PART_STALE);
+	}
+	return cnt;
+}
+
 void flush_on_notice(struct tiering *all)
 {
 	producers_keep(all->host->producers);
@@ -154,6 +168,11 @@ static void finish(struct tiering *all, const char *why)
 	else if (why)
 		LOG_AT(LOG_INFO, "tiered storage", 0,
 		       "this broker added no final snapshot to the backup: %s", why);
+	else if (count_lagging(all))
+		LOG_AT(LOG_INFO, "tiered storage", 0,
+		       "the backup of %u partitions may lack records, because this broker's "
+		       "replicas are not current; see the logs of their leaders",
+		       count_lagging(all));
 	else
 		LOG_AT(LOG_INFO, "tiered storage", 0, "the backup is complete");
 }

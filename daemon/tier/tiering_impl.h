@@ -84,7 +84,8 @@ struct tier_part {
 		int64_t yield_ms;    /* the end of the wait for a follower's repair, or 0 */
 		unsigned yield_cnt;  /* such waits that were too short */
 		int64_t due_ms, done_ms;
-		struct buf losses; /* struct tier_loss, as of the last repair */
+		struct buf losses;   /* struct tier_loss, as of the last repair */
+		int64_t corrupt_end; /* of the last local batch that it could not read */
 	} repair;
 };
 
@@ -133,7 +134,7 @@ struct tier_marker {
 	struct bucket_req req;
 };
 
-enum read_failure { READ_UNAVAILABLE, READ_MISSING, READ_CORRUPT, READ_FAILURE_CNT };
+enum read_failure { FAILURE_UNAVAILABLE, FAILURE_MISSING, FAILURE_CORRUPT, FAILURE_CNT };
 
 struct tiering {
 	struct host *host;
@@ -166,7 +167,7 @@ struct tiering {
 	struct {
 		uint64_t cnt;
 		int64_t quiet_ms; /* no report before this time */
-	} read_failures[READ_FAILURE_CNT];
+	} read_failures[FAILURE_CNT];
 	int64_t expired_ms; /* when to log what retention has deleted; 0: nothing */
 	bool is_versioned;  /* the store keeps deleted objects */
 	int64_t skew_ms;    /* between the retention clock and the monotonic one */
@@ -337,8 +338,9 @@ int64_t collector_deadline(const struct tier_collector *c);
 /* tiering_snapshot.c */
 struct tier_snapshots *snapshots_new(struct tiering *all);
 void snapshots_free(struct tier_snapshots *s);
-/* Another cluster has taken over, so this process never writes to the store again. */
-void snapshots_on_claimed(struct tier_snapshots *s);
+/* Another cluster has taken over, so this process never writes to the store again. The broker that
+ * finds the claim notifies the others. */
+void snapshots_on_claimed(struct tier_snapshots *s, bool notifies);
 /* Makes one more snapshot, even on a broker that is not the controller. Call it until it returns
  * true. */
 bool snapshots_flush(struct tier_snapshots *s);

@@ -71,8 +71,12 @@ static void find_ranges(struct tier_job *j)
 {
 	struct eviction *e = CONTAINER_OF(j, struct eviction, in.job);
 	struct tier_ref range;
-	int r = e->offset < e->to ? reader_find_range(&e->in, e->offset, &range) : 0;
+	int r;
 
+	/* The local log cannot replace a lost range whose records are corrupt here. */
+	while ((r = e->offset < e->to ? reader_find_range(&e->in, e->offset, &range) : 0) == 1 &&
+	       range.name.end <= j->tp->repair.corrupt_end && tier_is_lost(j->tp, range.name.start))
+		e->offset = range.name.end;
 	if (r == -EAGAIN) {
 		reader_get_page(&e->in, find_ranges);
 	} else if (r) {

@@ -91,8 +91,11 @@ static void finish(struct tier_job *j)
 		tell_replicas(j);
 	j->all->repair_cnt += x->is_changed;
 	j->tp->repair.losses = x->losses;
+	j->tp->repair.corrupt_end = x->local_start;
 	j->tp->repair.done_ms = tier_now(j->all);
 	j->tp->must_reserve = false;
+	/* A log that cannot be downloaded is never checked. Its download has found the loss. */
+	j->tp->check.is_hurried &= !(j->part->must_resume && x->losses.len);
 	x->losses = known;
 	x->is_done = true;
 	job_succeed(j);
@@ -275,7 +278,41 @@ static void build(struct repair *x)
 	reader_get_senders(&x->u.in, on_senders);
 }
 
+/* Builds a range of the batches before a corrupt local one, and then looks for another source. */
+static void pass_corrupt_batch(struct tier_job *j)
+{
+	struct repair *x = repair_of(j);
+	const struct tier_span built = x->u.builder.range.span;
+	const struct batch *b;
+	int64_t from;
+	bool was;
+	int r;
+
+	if (built.end > x->at) {
+		x->u.target = built.end;
+		x->u.target_pos = built.end_pos;
+		build(x);
+		return;
+	}
+	was = part_may_block(j->all->host->parts, true);
+	r = plog_pass_damage(j->part->log, x->at, &from, &x->local_start, &b);
+	if (!r)
+		r = plog_offset_to_pos(j->part->log, x->local_start, &x->local_pos);
+	part_may_block(j->all->host->parts, was);
+	if (r || x->local_start <= x->at)
+		job_end(j, r ?: -EIO);
+	else
+		advance(j);
+}
+
 /* ---- Choosing a source ---- */
+
+/* Whether the store may have ranges from before a compacted log was last uploaded as a whole. Such
+ * a range can have a value whose tombstone the newer ranges lack, so the two must not be mixed. */
+static bool was_rewritten(const struct repair *x)
+{
+	return x->u.in.job.part->topic->tiering->is_compacted && x->u.extent.rewrite_cnt > 1;
+}
 
 /* Of several attempts to upload an offset, the last one was committed. */
 static bool is_better(const struct repair *x, const struct source *a, const struct source *b)
@@ -286,6 +323,8 @@ static bool is_better(const struct repair *x, const struct source *a, const stru
 		return a_start < b_start;
 	if (b == &x->own)
 		return false;
+	if (was_rewritten(x) && a->name.end != b->name.end)
+		return a->name.end > b->name.end;
 	if (a->distance != b->distance)
 		return a->distance < b->distance;
 	if (a->name.stamp.leader_epoch != b->name.stamp.leader_epoch)
@@ -313,6 +352,11 @@ static struct source *best_source(struct repair *x)
 	for (size_t i = 0; (s = source_at(x, i)); i++) {
 		if (usable_start(x, s) >= MIN(s->name.end, x->u.target))
 			continue;
+		/* Without a manifest, only ranges that follow each other exactly belong together.
+		 */
+		if (was_rewritten(x) &&
+		    (x->range || (s->name.start != x->at && x->at != x->u.extent.start)))
+			continue;
 		if (is_related(x, s) && (!best || is_better(x, s, best)))
 			best = s;
 	}
@@ -320,10 +364,13 @@ static struct source *best_source(struct repair *x)
 }
 
 /* Whether the local log has a committed record between these offsets. */
-static bool is_local(const struct tier_job *j, int64_t start, int64_t end)
+static bool is_local(const struct repair *x, int64_t start, int64_t end)
 {
-	return !j->part->must_resume && !part_may_lack(j->part) &&
-	       MAX(start, j->part->log->start_offset) < MIN(end, tier_committed_end(j->part));
+	const struct be_partition *p = x->u.in.job.part;
+
+	return !p->must_resume && !part_may_lack(p) &&
+	       MAX(start, MAX(p->log->start_offset, x->local_start)) <
+		       MIN(end, tier_committed_end(p));
 }
 
 /* Whether a failed upload or an earlier repair has left a copy of some of the records. */
@@ -347,7 +394,8 @@ static bool can_improve(const struct repair *x, const struct old_range *o)
 	for (uint32_t i = 0; i < o->e.block_cnt; i++) {
 		const struct tier_span *s = &o->e.blocks[i].span;
 
-		if (o->is_bad[i] && (is_local(&x->u.in.job, s->start, s->end) || has_copy(x, o, s)))
+		if (o->is_bad[i] &&
+		    (is_local(x, s->start, s->end) || (!was_rewritten(x) && has_copy(x, o, s))))
 			return true;
 		has_loss |= o->is_bad[i] && s->end > x->at;
 	}
@@ -358,20 +406,23 @@ static bool can_improve(const struct repair *x, const struct old_range *o)
 static bool find_records(struct repair *x)
 {
 	const struct old_range *o = old_at(x, x->old_idx);
-	const struct tier_job *j = &x->u.in.job;
+	const struct be_partition *p = x->u.in.job.part;
 
 	x->u.target = x->range ? o->e.span.end : o ? o->e.span.start : x->u.extent.end;
-	x->target_pos = x->range ? o->e.span.end_pos
-			: o	 ? o->e.span.start_pos
-				 : x->u.extent.end_pos;
+	x->u.target_pos = x->range ? o->e.span.end_pos
+			  : o	   ? o->e.span.start_pos
+				   : x->u.extent.end_pos;
 	x->source = NULL;
-	if (is_local(j, x->at, x->at + 1)) {
-		x->u.target = MIN(x->u.target, tier_committed_end(j->part));
+	if (is_local(x, x->at, x->at + 1)) {
+		if (tier_committed_end(p) < x->u.target) {
+			x->u.target = tier_committed_end(p);
+			x->u.target_pos = part_committed_pos(p);
+		}
 		return true;
 	}
-	if (is_local(j, x->at, x->u.target)) {
-		x->u.target = j->part->log->start_offset;
-		x->target_pos = j->part->log->start_pos;
+	if (is_local(x, x->at, x->u.target)) {
+		x->u.target = MAX(p->log->start_offset, x->local_start);
+		x->u.target_pos = MAX(p->log->start_pos, x->local_pos);
 	}
 	x->source = best_source(x);
 	return x->source;
@@ -458,7 +509,7 @@ static void advance(struct tier_job *j)
 			return;
 		} else {
 			x->at = x->u.target;
-			x->pos = x->target_pos;
+			x->pos = x->u.target_pos;
 		}
 	}
 	if (r)
@@ -606,6 +657,7 @@ static void begin(struct tier_job *j)
 	x->u.on_named = get_root;
 	x->u.on_range = on_range;
 	x->u.on_committed = finish;
+	x->u.on_corrupt = pass_corrupt_batch;
 	if (x->at < x->u.extent.end)
 		upload_choose_name(j);
 	else

@@ -34,11 +34,13 @@ struct repair {
 	uint64_t pos;
 	size_t old_idx;		 /* the first old range that ends after `at` */
 	size_t kept_idx;	 /* the first one that ends after the new manifest */
-	uint64_t target_pos;	 /* of u.target */
 	struct source *source;	 /* of the range that is being built; NULL: the local log */
 	struct source own;	 /* the old range as a source */
 	struct old_range *range; /* the old range that contains `at`, or NULL */
 	int level;		 /* of zstd */
+	/* The local log is usable from here on, after the last corrupt batch that was found. */
+	int64_t local_start;
+	uint64_t local_pos;
 	uint64_t local_cnt, salvaged_cnt;
 };
 

@@ -35,15 +35,15 @@ void tier_warn(struct tiering *all, const struct be_partition *p, int err, const
 void report_read_failure(struct tiering *all, const struct be_partition *p,
 			 const struct tier_fault *fault)
 {
-	enum read_failure cause = fault->err == -ENOENT ? READ_MISSING
-				  : fault->err == -EIO	? READ_CORRUPT
-							: READ_UNAVAILABLE;
+	enum read_failure cause = fault->err == -ENOENT ? FAILURE_MISSING
+				  : fault->err == -EIO	? FAILURE_CORRUPT
+							: FAILURE_UNAVAILABLE;
 
 	all->read_failures[cause].cnt++;
 	if (tier_now(all) < all->read_failures[cause].quiet_ms)
 		return;
 	all->read_failures[cause].quiet_ms = tier_now(all) + READ_REPORT_MS;
-	tier_warn(all, p, cause == READ_UNAVAILABLE ? -EHOSTUNREACH : -EIO, "a read failed: %s",
+	tier_warn(all, p, cause == FAILURE_UNAVAILABLE ? -EHOSTUNREACH : -EIO, "a read failed: %s",
 		  fault->text);
 }
 
@@ -225,12 +225,12 @@ static void put_by_kind(struct buf *out, const char *name, const char *unit, con
 
 static void put_damage(const struct tiering *all, struct buf *out)
 {
-	static const char *const causes[READ_FAILURE_CNT] = { "unavailable", "missing", "corrupt" };
+	static const char *const causes[FAILURE_CNT] = { "unavailable", "missing", "corrupt" };
 	uint64_t pending = 0;
 
 	metrics_family(out, "topicfs_remote_read_failures", "counter", "",
 		       "Downloads that a reader needed and that have failed.");
-	for (unsigned i = 0; i < READ_FAILURE_CNT; i++)
+	for (unsigned i = 0; i < FAILURE_CNT; i++)
 		buf_printf(out, "topicfs_remote_read_failures_total{cause=\"%s\"} %llu\n",
 			   causes[i], (unsigned long long)all->read_failures[i].cnt);
 	metrics_number(out, "topicfs_remote_checked_bytes", "counter", "bytes",

@@ -82,13 +82,28 @@ static bool begin(struct repair *x)
 	return true;
 }
 
+/* Two logs that have a record of the same epoch at one offset agree on all records before it. */
+static bool has_old_epoch(const struct repair *x, const struct tier_span *s)
+{
+	const struct tier_entry *e = x->range ? &x->range->e : NULL;
+
+	if (!e || tier_name_equals(&e->ref.name, &x->source->name))
+		return true;
+	for (uint32_t i = 0; i < e->block_cnt; i++)
+		if (s->end <= e->blocks[i].span.end)
+			return tier_is_placeholder(e) ||
+			       e->blocks[i].span.last_epoch == s->last_epoch;
+	return false;
+}
+
 /* A failed upload can have other records, if an unclean election has followed it. */
 static bool fits(const struct repair *x)
 {
 	const struct tier_span *s = &x->u.builder.range.span;
 
-	return s->end > x->at &&
-	       (s->end == x->u.target ? s->end_pos == x->target_pos : s->end_pos <= x->target_pos);
+	return s->end > x->at && has_old_epoch(x, s) &&
+	       (s->end == x->u.target ? s->end_pos == x->u.target_pos
+				      : s->end_pos <= x->u.target_pos);
 }
 
 void salvage_range(struct disk *d, void *job)

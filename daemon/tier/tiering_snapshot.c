@@ -87,7 +87,7 @@ bool snapshots_are_foreign(const struct tier_snapshots *s)
 	return is_behind(s) && (!s->behind_ms || s->listed == TIER_CLAIM_NUMBER);
 }
 
-void snapshots_on_claimed(struct tier_snapshots *s)
+void snapshots_on_claimed(struct tier_snapshots *s, bool notifies)
 {
 	struct host *host = s->all->host;
 
@@ -100,7 +100,7 @@ void snapshots_on_claimed(struct tier_snapshots *s)
 		"uploads and deletions are suspended: this cluster's objects in %s were taken over "
 		"or removed with topicfs restore",
 		host->bucket->url);
-	if (host->cluster && s->is_controller)
+	if (notifies && host->cluster && !host->options->bootstrap)
 		notice_send(s->all, NOTICE_CLAIMED, NULL, 0);
 }
 
@@ -327,7 +327,7 @@ static void on_listed(struct tier_snapshots *s)
 	}
 	for (size_t i = 0; name_at(s, i); i++) {
 		if (name_at(s, i)->number == TIER_CLAIM_NUMBER) {
-			snapshots_on_claimed(s);
+			snapshots_on_claimed(s, true);
 			break;
 		}
 		s->listed = MAX(s->listed, name_at(s, i)->number);

@@ -15,6 +15,7 @@
 #include "daemon/tier/tiering_upload.h"
 
 #include "base/assert.h"
+#include "replication/part_cursor.h"
 #include "replication/part_tier_log.h"
 #include "store/copy.h"
 #include "store/sequences_log.h"
@@ -121,6 +122,9 @@ static void add_export(struct disk *d, void *job)
 	int64_t from = span->end, next;
 
 	u->err = copy_expand(&u->export, TIER_BLOCK_BYTES / 2, &next);
+	/* A repair must end where the lost range did, even if compaction has left a gap there. */
+	if (!u->err && u->on_range)
+		upload_clip_gap(u);
 	if (!u->err)
 		u->err = upload_add(u);
 	/* The target is inside a batch, or in a gap that compaction has left. */
@@ -200,6 +204,10 @@ static void read_block(struct tier_job *j)
 			 &next);
 	part_may_block(host->parts, was);
 	j->may_block = false;
+	if (r == -EIO && u->on_corrupt && !part_may_repair(j->part)) {
+		u->on_corrupt(j);
+		return;
+	}
 	if (r == -EIO)
 		snprintf(j->why.text, sizeof(j->why.text), "%s", log->fault);
 	u->used_ms = log->mtime_ms;

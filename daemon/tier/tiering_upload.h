@@ -20,6 +20,9 @@ struct upload {
 	 * commit. They are NULL for the other jobs. */
 	void (*on_named)(struct tier_job *j), (*on_range)(struct tier_job *j);
 	void (*on_committed)(struct tier_job *j);
+	/* The next local batch is corrupt, and no other replica can repair it. */
+	void (*on_corrupt)(struct tier_job *j);
+	uint64_t target_pos; /* only a repair knows it */
 	/* A helper thread uses the rest while a call is in flight. */
 	struct sequences senders;
 	struct sequences_expiry expiry;
@@ -44,5 +47,7 @@ void upload_commit(struct tier_job *j);
 /* tiering_batches.c. The first adds u->export to the builder and to the sequence table. */
 MUST_CHECK int upload_add(struct upload *u);
 MUST_CHECK int upload_finish_range(struct upload *u);
+/* If u->export has no batch before the target, turns it into a gap that ends at the target. */
+void upload_clip_gap(struct upload *u);
 
 #endif

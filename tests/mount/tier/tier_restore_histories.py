@@ -41,8 +41,8 @@ def in_store(pattern):
 
 
 def await_records(cnt):
-    wait_until(lambda: b" %d records in " % cnt in run(TOPICFS, "verify", URL, status=None)[1],
-               what="the backup")
+    wait_until(lambda: b" %d records in " % cnt in
+               run(TOPICFS, "verify", URL, status=None, cwd="/")[1], what="the backup")
 
 
 def switch(old_name, new_name):
@@ -92,6 +92,24 @@ def a_running_predecessor_stops():
         restore("new", "--take-over", "--yes")
         os.rmdir(topic("t"))
         wait_until(lambda: errors_lines("suspended"), what="the suspension")
+
+
+def any_broker_that_finds_the_claim_stops_the_others():
+    """The controller does not list the snapshots again."""
+    begin()
+    shutil.rmtree(STORE)
+    os.mkdir(STORE)
+    with Cluster(*OPTIONS[:2], "--set", "remote.snapshot.interval.ms=3600000") as cluster:
+        cluster[1].append("cluster/control", b"create t remote.storage.enable=true\n")
+        await_records(0)
+        restore("new", "--take-over", "--yes")
+        controller = cluster[1].read("cluster/controller").split()[0]
+        other = next(node for node in cluster if b"id=%d" % node.number != controller)
+        other.kill()
+        other.start()
+        other.wait_ready()
+        wait_until(lambda: all(b"\ntopicfs_remote_suspended 1\n" in node.read("metrics")
+                               for node in cluster), 30, "the suspension")
 
 
 def a_swept_snapshot_is_rejected():
@@ -184,6 +202,7 @@ def a_lost_manifest_is_rebuilt():
 a_returning_predecessor_stops(Broker)
 a_returning_predecessor_stops(OldBroker)
 a_running_predecessor_stops()
+any_broker_that_finds_the_claim_stops_the_others()
 a_swept_snapshot_is_rejected()
 a_take_over_can_be_repeated_and_undone()
 a_test_is_not_the_backup()

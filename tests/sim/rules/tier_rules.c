@@ -4,11 +4,13 @@
  */
 #include "tests/sim/rules/simrules.h"
 
+#include "daemon/tier/tiering.h"
 #include "store/sequences_log.h"
 #include "tier/manifest.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 
 #define TIERED "remote.storage.enable=true\nremote.upload.interval.ms=10\nlocal.retention.ms=1\n"
 
@@ -278,6 +280,18 @@ static unsigned sender_cnt(struct program *p, unsigned i)
 	return cnt;
 }
 
+/* Broker i must be the only replica that runs. */
+static void force_election(struct program *p, unsigned i)
+{
+	struct simcluster *c = p->c;
+
+	UNTIL(p, c->fleet.v[i].is_mounted && script_leader(c, "t", 0) == c->cnt);
+	MUST(p, !program_open_at(p, &c->fleet.v[i], NODE_CLUSTER, "control", O_WRONLY));
+	UNTIL(p, !program_write(p, "elect t\n", 8));
+	program_close(p);
+	program_sleep(p, SETTLE_US);
+}
+
 /* An unclean election chooses a replica that has another record at an uploaded offset. It must
  * continue with the records and the senders of both ranges. */
 static void a_diverged_leader_continues_from_the_store(struct program *p)
@@ -298,13 +312,63 @@ static void a_diverged_leader_continues_from_the_store(struct program *p)
 	simcluster_kill(c, third, false);
 	script_isolate(c, old, false);
 	script_start(p, old);
-	UNTIL(p, c->fleet.v[old].is_mounted && script_leader(c, "t", 0) == c->cnt);
-	MUST(p, !program_open_at(p, &c->fleet.v[old], NODE_CLUSTER, "control", O_WRONLY));
-	UNTIL(p, !program_write(p, "elect t\n", 8));
-	program_close(p);
-	program_sleep(p, SETTLE_US);
+	force_election(p, old);
 	MUST(p, contains(p, old, "t", "a\nb\n"));
 	MUST(p, sender_cnt(p, old) == 2);
+}
+
+/* The leader dies after it has stored a range, and an unclean election gives the offset to another
+ * record. The range of that record is lost before the sweep has deleted the first one. */
+static void a_repair_ignores_a_deposed_leaders_range(struct program *p)
+{
+	struct simcluster *c = p->c;
+	struct simbucket *store = c->fleet.store;
+	const uint32_t *replicas = topic(p)->partitions->replicas;
+	unsigned first = replicas[0] - 1, second = replicas[1] - 1, stale = replicas[2] - 1;
+	char orphan[BUCKET_KEY_MAX + 1] = "";
+
+	MUST(p, !program_config(p, p->b, "t", "min.insync.replicas=1\n"));
+	simcluster_kill(c, stale, false);
+	UNTIL(p, script_copy(c, "t", 0, stale) != IN_SYNC);
+	simbucket_hold(store, BUCKET_PUT, "manifest");
+	append(p, first, "x\n");
+	UNTIL(p, simbucket_held_cnt(store));
+	simcluster_kill(c, first, false);
+	simcluster_kill(c, second, false);
+	for (const char *key = NULL; (key = simbucket_next(store, key));)
+		if (strstr(key, ".data.zst"))
+			snprintf(orphan, sizeof(orphan), "%s", key);
+	simbucket_release(store);
+	simbucket_hold(store, BUCKET_DELETE, orphan);
+	script_start(p, stale);
+	program_sleep(p, SETTLE_US);
+	force_election(p, stale);
+	append(p, stale, "b\n");
+	UNTIL(p, log_at(p, stale)->start_offset == 1);
+	for (const char *key = NULL; (key = simbucket_next(store, key));)
+		if (strstr(key, ".data.zst") && strcmp(key, orphan) != 0)
+			simbucket_remove(store, key);
+	MUST(p, simbucket_find(store, orphan) && !contains(p, stale, "t", "b\n"));
+	UNTIL(p, has_losses(p, stale));
+}
+
+/* The follower has all uploaded records, but not the newest one. */
+static void a_lagging_follower_does_not_call_the_backup_complete(struct program *p)
+{
+	struct simcluster *c = p->c;
+	unsigned leader = script_leader(c, "t", 0), follower = script_another(c, leader, leader);
+	struct tiering *tiering = ((struct host *)c->fleet.v[follower].m.fs->be.ctx)->tiering;
+
+	MUST(p, !program_config(p, p->b, "t", "remote.upload.interval.ms=3600000\n"));
+	MUST(p, !program_config(p, p->b, "t", "local.retention.ms=-2\n"));
+	program_sleep(p, SETTLE_US);
+	c->is_damaged[follower] = true;
+	simdisk_set_free(c->fleet.v[follower].sim, 0);
+	append(p, leader, "a\n");
+	UNTIL(p, script_copy(c, "t", 0, follower) != IN_SYNC);
+	tiering_flush(tiering);
+	UNTIL(p, tiering_is_flushed(tiering));
+	MUST(p, !uploaded_end(p) && script_saw(c, "the backup of 1 partitions may lack records"));
 }
 
 static void set_up(struct program *p)
@@ -324,6 +388,8 @@ static const struct script all[] = {
 	RULE(a_follower_repairs_while_the_leader_uploads, 3),
 	RULE(a_missing_object_needs_current_metadata, 3),
 	RULE(a_diverged_leader_continues_from_the_store, 5),
+	RULE(a_repair_ignores_a_deposed_leaders_range, 5),
+	RULE(a_lagging_follower_does_not_call_the_backup_complete, 3),
 };
 
 int main(int argc, char **argv)

@@ -1,0 +1,116 @@
+#!/usr/bin/env python3
+"""A repair ends if the local log is corrupt or has gaps, and never brings a deleted key back."""
+import shutil
+
+from backups import *
+from t import *
+
+CLEANER = ("--set", "log.cleaner.backoff.ms=20")
+COMPACTED = (*TIERED, "cleanup.policy=compact", "min.cleanable.dirty.ratio=0")
+
+
+def begin():
+    for path in STORE, DATA:
+        shutil.rmtree(path, ignore_errors=True)
+    os.mkdir(STORE)
+
+
+def repair_store():
+    append("../cluster/control", b"repair-store\n")
+    wait_until(lambda: not metric("remote_repairs_pending"), 30, "the repair")
+
+
+def keyed(key, value):
+    return json.dumps({"key": key, "value": value}).encode() + b"\n"
+
+
+def a_corrupt_local_batch_is_passed():
+    """The second batch exists only in the store, and the fourth one nowhere."""
+    begin()
+    allow_log("corrupt|checksum|hash")
+    with Broker(*OPTIONS):
+        make_topic("t", 1, *TIERED[:2])
+        for first in range(0, 50, 10):
+            append("t/0", lines(first, 10))
+            await_upload("t")
+    for offset in 15, 35:
+        corrupt(glob.glob(f"{glob.escape(DATA)}/t-0/*.data"), len(lines(0, offset)))
+    remove(objects("t", ".manifest") + ranges("t", 30))
+    with Broker(*OPTIONS):
+        repair_store()
+        assert_eq({b"30 to 39"}, set(re.findall(rb"offsets (\d+ to \d+),", read("../errors"))))
+        append("t/0", lines(50, 10))
+        configure("t", "local.retention.ms=1")
+        wait_until(lambda: local_start(DATA, "t") == 60, 30, "eviction")
+        assert_eq(lines(0, 30), read("t/0@0..30"))
+        assert_eq(lines(40, 20), read("t/0@40..60"))
+
+
+def a_range_ends_in_a_local_gap():
+    begin()
+    with Broker(*OPTIONS, *CLEANER):
+        make_topic("t", 1, *COMPACTED, "segment.bytes=1000000")
+        # The first record keeps the log from shrinking enough to be uploaded as a whole.
+        for data in (keyed("a", os.urandom(5000).hex()) + keyed("b", "old"),
+                     keyed("b", "old") + keyed("b", "new")):
+            append("t/0.json", data)
+            await_upload("t")
+        configure("t", "segment.bytes=1024")
+        append("t/0.json", keyed("c", "last"))
+        wait_until(lambda: b"old" not in stored("t"), 30, "compaction")
+        await_upload("t")
+        configure("t", "cleanup.policy=delete")
+        remove(ranges("t", 0))
+        repair_store()
+        assert_eq([], errors_lines("has lost"))
+        configure("t", "local.retention.ms=1")
+        wait_until(lambda: local_start(DATA, "t") == 5, 30, "eviction")
+        assert_eq([0, 3, 4], [r["offset"] for r in records("t/0.json") if r["value"] != "old"])
+
+
+def end_of(path):
+    return int(os.path.basename(path).split("-")[1])
+
+
+def a_deleted_key_stays_deleted(loses_manifest):
+    """The first range still has the key. The whole log was uploaded again without its tombstone."""
+    begin()
+    allow_log("corrupt|missing|cannot recover")
+    with Broker(*OPTIONS, *CLEANER):
+        make_topic("t", 1, *COMPACTED, "delete.retention.ms=0")
+        append("t/0.json", keyed("deleted", "value"))
+        await_upload("t")
+        first = set(ranges("t", 0))
+        append("t/0.json", keyed("deleted", None))
+
+        def is_replaced():
+            append("t/0.json", keyed("other", os.urandom(600).hex()))
+            await_upload("t")
+            return set(ranges("t", 0)) - known
+
+        known = first
+        wait_until(lambda: is_replaced() is not None and
+                   all(r["key"] == "other" for r in records("t/0.json")), 30, "compaction")
+        known = set(ranges("t", 0))
+        wait_until(is_replaced, 30, "the upload of the whole log")
+    newest = max(ranges("t", 0), key=end_of)
+    remove(sorted(path for path in objects("t", ".data.zst") if path not in first and
+                  end_of(path) < end_of(newest)))
+    shutil.rmtree(DATA)
+    run(TOPICFS, "restore", "--from", f"file://{STORE}", "--data", DATA, cwd="/")
+    if loses_manifest:
+        remove(objects("t", ".manifest"))
+    else:
+        corrupt([newest])
+    with Broker(*OPTIONS):
+        repair_store()
+        if loses_manifest:
+            assert_eq({"other"}, {r["key"] for r in records("t/0.json")})
+        else:
+            assert_errors_line("has lost the offsets 0 to ")
+
+
+a_corrupt_local_batch_is_passed()
+a_range_ends_in_a_local_gap()
+a_deleted_key_stays_deleted(False)
+a_deleted_key_stays_deleted(True)
