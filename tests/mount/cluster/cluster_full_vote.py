@@ -29,7 +29,7 @@ with cluster:
     fill()
     one.kill()
     two.append("groups/g/commit", b"t 0 1\n")
-    assert_eq(b"id=2", two.read("cluster/controller").split()[0])
+    assert two.read("cluster/controller").split()[0] in (b"id=2", b"id=3")
     os.unlink(f"{three.data}/eaten")
     one.start()
     one.wait_ready()

@@ -9,10 +9,11 @@ from three import *
 
 @contextlib.contextmanager
 def never_logged(pattern):
-    marks = [len(node.said()) for node in cluster]
+    marks = [os.path.getsize(node.log) for node in cluster]
     yield
     for node, mark in zip(cluster, marks):
-        assert_eq([], re.findall("test: " + pattern, node.said()[mark:]))
+        with open(node.log, "rb") as f:
+            assert_eq([], re.findall("test: " + pattern, f.read()[mark:].decode()))
 
 
 def leader_of(name):

@@ -42,7 +42,7 @@ with Cluster() as cluster:
 
     # A broker with a copy of the data directory is rejected too.
     two.append("topics/t/0", b"before\n")
-    shutil.copytree(two.data, CASE_DIR + "/copy", ignore=shutil.ignore_patterns("socket"))
+    shutil.copytree(two.data, CASE_DIR + "/copy", ignore=shutil.ignore_patterns("socket", "*.new"))
     twin.argv[twin.argv.index("--data") + 1] = CASE_DIR + "/copy"
     twin.start()
     wait_until(lambda: all(f"broker {n}: rejected the connection: another broker with node ID"

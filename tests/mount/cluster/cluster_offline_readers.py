@@ -19,19 +19,21 @@ def drain(name, cnt):
     return sorted(values)
 
 
-with Cluster("--set", "request.timeout.ms=1000", "--set",
-             "broker.session.timeout.ms=1500") as cluster:
-    one, two, three = cluster
-    one.append("cluster/control", b"create t num.partitions=3 replication.factor=1\n")
-    on = {part["leader"]: f"topics/t/{part['partition']}" for part in one.status("t")}
+cluster = Cluster("--set", "broker.session.timeout.ms=1500")
+one, two, three = cluster
+for reader in one, two:
+    reader.argv += ["--set", "request.timeout.ms=1000"]
+with cluster:
+    three.append("cluster/control", b"create t num.partitions=3 replication.factor=1\n")
+    on = {part["leader"]: f"topics/t/{part['partition']}" for part in three.status("t")}
     for number, name in on.items():
-        one.append(name, b"old%s\n" % number.encode())
-    os.mkdir(one.path("groups/early"))
-    os.mkdir(one.path("groups/late"))
+        three.append(name, b"old%s\n" % number.encode())
+    os.mkdir(three.path("groups/early"))
+    os.mkdir(three.path("groups/late"))
     cluster.wait_in_sync("__consumer_offsets")
     with Web(mount=one.mnt) as web:
         assert_eq(["old1", "old2", "old3"], drain("early", 3))
-        one.append(on["3"], b"new3\n")
+        three.append(on["3"], b"new3\n")
         three.stop()
         for node in (one, two):
             wait_until(lambda node=node: b"state=offline" in node.read("topics/t/status"), 20)
@@ -46,4 +48,5 @@ with Cluster("--set", "request.timeout.ms=1000", "--set",
         wait_until(lambda: b"state=" not in one.read("topics/t/status"), 20)
         assert_eq(["new1", "new3"], sorted(early + drain("early", 2 - len(early))))
         assert_eq(["new3", "old3"], drain("late", 2))
+    cluster.converge("t")
     assert_eq(10, os.stat(two.path(on["3"])).st_size)

@@ -128,6 +128,7 @@ def is_led_by_nobody():
     first.kill()
     second.start()
     second.wait_ready()
+    wait_until(lambda: second.status("two")[0]["leader"] != str(first.number), 20, "the failure")
     assert_eq("0", second.status("two")[0]["leader"])
     run_on(second, elect.replace("orders", "two"))
     second.append("topics/two/0", b"new\n")

@@ -29,6 +29,8 @@ with Cluster() as cluster:
     restored.start()
     restored.wait_ready()
     assert "predates this broker's last registration" in restored.said(), restored.said()
+    wait_until(lambda: restored.status("pair")[0]["leader"] != str(leader.number), 20,
+               "the failure")
     assert_eq("0", restored.status("pair")[0]["leader"])
     leader.start()
     leader.wait_ready()

@@ -11,6 +11,8 @@ def ship(node):
     path, pos = node.path("topics/t/producers/a"), 0
     with opened(path, os.O_WRONLY | os.O_APPEND) as fd:
         while not os.path.exists(CASE_DIR + "/end"):
+            if pos > len(SOURCE) - 100000:
+                wait_until(lambda: os.path.exists(CASE_DIR + "/resumed"), 60)
             pos += os.write(fd, SOURCE[pos:pos + 700])
     return pos
 
@@ -34,6 +36,8 @@ with Cluster("--set", "broker.session.timeout.ms=1000") as cluster:
     wait_until(lambda: owner(rest[1]) not in (0, first.number), 20, "another one owns them")
     size = os.stat(file).st_size
     os.kill(first.pid, signal.SIGCONT)
+    with open(CASE_DIR + "/resumed", "w"):
+        pass
     wait_until(lambda: os.stat(file).st_size > size + 10000, 20, "it goes on")
     with open(CASE_DIR + "/end", "w"):
         pass

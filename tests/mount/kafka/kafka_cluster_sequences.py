@@ -54,6 +54,7 @@ with Cluster("--set", "log.cleaner.backoff.ms=20", "--set", "request.timeout.ms=
     # The other brokers read this topic remotely.
     cluster[1].append("topics/single/config", b"replication.factor=1\n")
     cluster[1].append("cluster/control", b"reassign single 0 1\n")
+    wait_until(lambda: cluster[1].status("single")[0]["replicas"] == "1", 30, "it has moved")
     cluster.wait_in_sync("single", 1)
     cluster[3].stop()
     for name in (*NAMES, "codecs", "t"):

@@ -22,7 +22,8 @@ def commits_completely(name: str, padding: int, restarts: bool) -> None:
     cluster.wait_in_sync("__consumer_offsets")
     cluster.wait_in_sync("__topicfs_transaction_data")
     owner = cluster[int(cluster[1].status("__consumer_offsets")[0]["leader"])]
-    for node in cluster if restarts else ():
+    # The coordinator stops last, so that no other broker takes over.
+    for node in sorted(cluster, key=lambda node: node is owner) if restarts else ():
         node.stop()
     assert_eq(1, flip(owner.data, b"%s-015" % name.encode()))
     for node in cluster if restarts else ():

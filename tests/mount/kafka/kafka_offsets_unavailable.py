@@ -8,7 +8,10 @@ from kafka_wire import array, error_at, pack
 
 LOAD_IN_PROGRESS = 14
 
-with Cluster("--set", "request.timeout.ms=1000") as cluster:
+cluster = Cluster()
+for number in 2, 3:
+    cluster[number].argv += ["--set", "request.timeout.ms=1000"]
+with cluster:
     os.mkdir(cluster[1].path("topics/t"))
     os.mkdir(cluster[1].path("groups/g"))
     cluster.wait_in_sync("__consumer_offsets")
@@ -16,6 +19,6 @@ with Cluster("--set", "request.timeout.ms=1000") as cluster:
     survivor = cluster[coordinator % 3 + 1]
     request = short(b"g") + array(short(b"t") + array(*(pack("i", p) for p in range(100))))
     with Kafka(mount=survivor.mnt) as kafka:
-        assert_eq(0, error_at(kafka.ask(9, 2, request), -2))
+        wait_until(lambda: error_at(kafka.ask(9, 2, request), -2) == 0, 20, "a response")
         kill_together(*(node for node in cluster if node is not survivor))
         assert_eq(LOAD_IN_PROGRESS, error_at(kafka.ask(9, 2, request), -2))

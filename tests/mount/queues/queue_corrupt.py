@@ -37,5 +37,7 @@ with Cluster() as cluster:
     home.start()
     home.wait_ready()
     wait_until(lambda: depth("q", owner.mnt) == {"available": 2})
+    wait_until(lambda: read_metrics(owner.mnt)[0].get(
+        'topicfs_queue_stalled{group="q",topic="t",partition="0"}') == 0)
     with Worker("q", request="records=2", mount=owner.mnt) as worker:
         assert_eq(["job-2", "job-3"], [record["value"] for record in worker.read()])

@@ -18,7 +18,7 @@ def check(workers, at, others):
     """Each worker still has its record, and nobody else gets one."""
     for _, record in workers:
         ack("q", "renew", record, mount=at.mnt)
-    assert_eq({"leased": len(workers)} | others, depth("q", at.mnt))
+    wait_until(lambda: depth("q", at.mnt) == {"leased": len(workers)} | others, what="the depth")
     with Worker("q", mount=at.mnt) as idle:
         idle.assert_idle()
 

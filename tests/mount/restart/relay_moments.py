@@ -14,6 +14,7 @@ CALLS = (("write", 30), ("write", 30), ("writev", 20), ("pwrite64,pwritev,pwrite
 
 def kill_within(broker, calls, n):
     """Attaches strace to kill the broker in the n-th call. strace exits with the broker."""
+    os.statvfs(MNT)  # The previous kill may have come after the last call.
     killer = subprocess.Popen(
         ["strace", "-f", "-o", "/dev/null", "-p", str(broker.pid), "-e", f"trace={calls}", "-e",
          f"inject={calls}:signal=KILL:when={n}"], stderr=subprocess.PIPE)

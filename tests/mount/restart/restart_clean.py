@@ -14,6 +14,7 @@ with Broker() as broker:
     os.mkdir(topic("gone"))
     os.rmdir(topic("gone"))
     os.mkdir(topic("empty"))
+    written = time.time()
 
     def everything():
         names = sorted(os.listdir(topic("")))
@@ -42,7 +43,8 @@ with Broker() as broker:
         assert_eq(list(before), list(after))
         for what in before:
             if "mtime" in what:  # Of a file system that counts in ticks.
-                assert abs(before[what] - after[what]) < 0.05, (what, before[what], after[what])
+                assert before[what] - 0.05 < after[what] < max(before[what] + 0.05, written), \
+                    (what, before[what], after[what])
             else:
                 assert_eq(before[what], after[what], what)
         with open(LOG, "rb") as f:

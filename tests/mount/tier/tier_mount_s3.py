@@ -17,8 +17,9 @@ LINES = b"".join(b"line %d\n" % n for n in range(1000))
 TOPICS = "a", "down", "broken"
 
 
-def options(interval_ms):
-    return as_options(f"remote.storage.endpoint={proxy.endpoint}", "request.timeout.ms=1000",
+def options(interval_ms, timeout_ms=1000):
+    return as_options(f"remote.storage.endpoint={proxy.endpoint}",
+                      f"request.timeout.ms={timeout_ms}",
                       f"remote.snapshot.interval.ms={interval_ms}")
 
 
@@ -118,7 +119,8 @@ with S3Server() as server, Proxy(server.port) as proxy:
         wait_until(lambda: any("/snapshots/" in key for key in list(server.objects)))
         assert_startup_fails("no snapshot that starts with x", URL, "--snapshot", "x")
         server.page = 2
-        mount = BucketMount("bucket", URL, *options(20))
+        # The timeout also limits the restart of a killed mount.
+        mount = BucketMount("bucket", URL, *options(20, 4000))
         with mount:
             wait_until(lambda: all(has_records(name, 1000) for name in TOPICS))
             assert_eq(*(sorted(node.read("topics/a/config").split())

@@ -34,7 +34,10 @@ def check(first, end, page_cnt):
     wait_until(lambda: int(re.search(rb" local_bytes=(\d+)", read("orders/status"))[1]) < 1024,
                what="eviction")
     assert_eq(lines(first, end), read(f"orders/0@{first}..{end}"))
-    assert f" {end - first} records in ".encode() in run(TOPICFS, "verify", URL, cwd="/")
+    # Without retention, a snapshot can expire between the listing and its download.
+    said = wait_until(lambda: not (got := run(TOPICFS, "verify", URL, status=None))[0] and got[1],
+                      30, "an intact backup")
+    assert f" {end - first} records in ".encode() in said
 
 
 os.mkdir(STORE)

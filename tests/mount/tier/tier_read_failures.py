@@ -214,10 +214,12 @@ allow_log("EHOSTUNREACH|EIO|EACCES|ENXIO|EROFS")
 READERS = (file_reader, group_reader, queue_reader, kafka_reader, share_reader, http_reader,
            http_group_reader, http_queue_reader)
 with S3Server() as server, Proxy(server.port) as proxy:
-    with Broker(*as_options(*s3_settings(proxy.endpoint), "log.retention.check.interval.ms=50",
-                            "request.timeout.ms=1000")) as broker:
+    patient = as_options(*s3_settings(proxy.endpoint), "log.retention.check.interval.ms=50")
+    hasty = (*patient, *as_options("request.timeout.ms=1000"))
+    with Broker(*patient) as broker:
         for failure in DOWN, DENIED, KMS, ARCHIVED, MISSING, CORRUPT:
             make_cold(failure.name)
+            broker.options = hasty if failure is DOWN else patient
             for kind in READERS[:1] if failure in (KMS, ARCHIVED) else READERS:
                 check_cell(failure, kind)
     for kind in file_reader, kafka_reader, http_reader:

@@ -228,5 +228,6 @@ with Broker(*FORGETFUL):
     wait_until(lambda: not in_store("*/topics/orders/*/*/*") and
                len(in_store(f"snapshots/*/{NO_CLAIM}")) == 1,
                what="the objects that were taken over are deleted")
-    tool("verify", URL)
+    # Without retention, a snapshot can expire between the listing and its download.
+    wait_until(lambda: not run(TOPICFS, "verify", URL, status=None)[0], what="an intact backup")
 two_histories_need_a_choice()

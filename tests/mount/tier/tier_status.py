@@ -12,7 +12,7 @@ from web import Web
 STORE = f"{CASE_DIR}/store"
 OPTIONS = ("--set", f"remote.storage.url=file://{STORE}",
            "--set", "log.retention.check.interval.ms=20",
-           "--set", "remote.snapshot.interval.ms=20", "--set", "request.timeout.ms=200")
+           "--set", "remote.snapshot.interval.ms=20")
 LINE = b"%099d\n" % 7
 FIELDS = ("local_bytes", "remote_bytes", "upload_lag_bytes")
 

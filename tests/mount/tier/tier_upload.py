@@ -78,7 +78,7 @@ def objects_that_are_put_back_are_recovered():
     wait_until(lambda: errors_lines("has lost the offsets 0 to 4,"), what="the error")
     wait_until(lambda: local_start("clock") == 55, what="eviction")
     assert_eq(lines(5, 50), read("clock/0@5..55"))
-    shutil.copytree(f"{CASE_DIR}/away", place, dirs_exist_ok=True)
+    shutil.copytree(f"{CASE_DIR}/away", place, dirs_exist_ok=True, copy_function=shutil.copyfile)
     append("../cluster/control", b"repair-store\n")
     wait_until(lambda: errors_lines("recovered 5 from other objects"), what="the repair")
     assert_eq(lines(0, 55), read("clock/0"))
@@ -86,7 +86,8 @@ def objects_that_are_put_back_are_recovered():
 
 def a_compacted_topic_stays_local():
     make_topic("keys", 1, *TIERED, "cleanup.policy=compact", "local.retention.bytes=0",
-               "segment.bytes=20000", "min.cleanable.dirty.ratio=0", "delete.retention.ms=0")
+               "segment.bytes=20000", "min.cleanable.dirty.ratio=0", "delete.retention.ms=0",
+               "min.compaction.lag.ms=3600000")
     append("keys/0.json", b'{"key":"gone","value":"old"}\n')
     append("keys/0.json", b'{"key":"kept","value":"first"}\n')
     append("keys/0.json", b'{"key":"gone","value":null}\n')
@@ -94,6 +95,8 @@ def a_compacted_topic_stays_local():
     wait_until(lambda: bounds("keys"), what="the first upload")
     for _ in range(30):
         append("keys/0.json", b'{"key":"busy","value":"%s"}\n' % os.urandom(4000).hex().encode())
+    wait_until(lambda: b" upload_lag_bytes=0" in read("keys/status"), what="the uploads")
+    configure("keys", "min.compaction.lag.ms=0")
     wait_until(lambda: bounds("keys")[1] == 33 and len(stored("keys")) < 40000, what="compaction")
     append("keys/0.json", b'{"key":"busy","value":"last"}\n')
     wait_until(lambda: bounds("keys") == (0, 34) and len(objects("keys", ".data.zst")) == 1,
