@@ -358,26 +358,70 @@ int store_forget_log(struct store *s, struct plog *p)
 	return p->next_offset ? forget_segments(s, part) : 0;
 }
 
-int store_forget_unopened(struct store *s, const uint8_t topic_id[16], uint32_t partition)
+static bool has_segments(const struct part *part)
 {
-	struct part *part = store_part_find(s, topic_id, partition);
-	bool nowait = s->disk->nowait;
+	return part->e.flags & CHECKPOINT_HAS_POINT && part->e.point.segment_base >= 0;
+}
+
+static int forget_ends(struct store *s, store_part_fn *is_chosen, void *ctx, bool in_journal)
+{
 	int err;
 
-	if (!part || !is_in_journal(s, part))
+	LIST_FOREACH(node, &s->parts) {
+		struct part *part = LIST_ENTRY(node, struct part, all);
+
+		if (!is_chosen(ctx, part))
+			continue;
+		part->exact = false;
+		part->e.point = (struct plog_point){ .segment_base = -1,
+						     .next_offset = part->e.start_offset,
+						     .end_pos = part->e.start_pos,
+						     .max_ts_ms = -1 };
+	}
+	err = ckpt_write_now(s);
+	if (!err && in_journal)
+		err = ring_renew(s);
+	if (err)
+		store_fail(s, err, "deleting", "a replica");
+	return err;
+}
+
+int store_forget_parts(struct store *s, store_part_fn *is_chosen, void *ctx)
+{
+	bool nowait = s->disk->nowait, in_journal = false, in_checkpoint = false;
+	int err;
+
+	LIST_FOREACH(node, &s->parts) {
+		const struct part *part = LIST_ENTRY(node, struct part, all);
+
+		if (!is_chosen(ctx, part))
+			continue;
+		in_journal |= is_in_journal(s, part);
+		in_checkpoint |= has_segments(part);
+	}
+	if (!in_journal && !in_checkpoint)
 		return 0;
 	s->disk->nowait = false;
 	store_kick(s);
-	err = store_wait(s, is_journal_idle, NULL);
+	err = store_wait(s, is_journal_idle, NULL) ?: s->failed ? -EIO : 0;
+	if (!err && in_journal)
+		err = settle_journal(s);
 	if (!err)
-		err = s->failed ? -EIO : settle_journal(s);
-	if (!err) {
-		err = ckpt_write_now(s) ?: ring_renew(s);
-		if (err)
-			store_fail(s, err, "restarting", "the journal");
-	}
+		err = forget_ends(s, is_chosen, ctx, in_journal);
 	s->disk->nowait = nowait;
 	return err;
+}
+
+static bool is_same_part(void *wanted, const struct part *part)
+{
+	return part == wanted;
+}
+
+int store_forget_unopened(struct store *s, const uint8_t topic_id[16], uint32_t partition)
+{
+	struct part *part = store_part_find(s, topic_id, partition);
+
+	return part ? store_forget_parts(s, is_same_part, part) : 0;
 }
 
 int store_restart_log(struct store *s, struct plog *p, int64_t offset, uint64_t pos)

@@ -145,7 +145,7 @@ void store_move_empty_log(struct store *s, struct plog *p, int64_t offset, uint6
 MUST_CHECK int store_forget_log(struct store *s, struct plog *p);
 /* The same in the background. After -EINPROGRESS, call it again like store_prepare_cut(). */
 MUST_CHECK int store_forget_log_soon(struct store *s, struct plog *p);
-/* The same for a log that is not open. It blocks if a killed process has left journal entries. */
+/* The same for a log that is not open. It blocks. */
 MUST_CHECK int store_forget_unopened(struct store *s, const uint8_t topic_id[16],
 				     uint32_t partition);
 

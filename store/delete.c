@@ -3,7 +3,6 @@
  * "….gone", a few per tick. A helper thread syncs the renames and then removes the files.
  */
 #include "base/log.h"
-#include "store/copy.h"
 #include "store/store_impl.h"
 #include "store/texts.h"
 
@@ -398,8 +397,9 @@ static int sweep_name(void *ctx, const char *name)
 	return 0;
 }
 
-static bool is_obsolete(const struct sweep *sw, const struct part *part)
+static bool is_obsolete(void *sweep, const struct part *part)
 {
+	const struct sweep *sw = sweep;
 	struct owner o = owner_of(part->e.topic_id, part->e.partition);
 
 	return !part->plog && !part->opening &&
@@ -407,29 +407,16 @@ static bool is_obsolete(const struct sweep *sw, const struct part *part)
 	       !is_spared(sw->s, NULL, &o);
 }
 
-/* A replica that has moved away can return, and must not get its old journal entries then. One
- * restart of the journal covers all such replicas. */
-static void forget_obsolete(const struct sweep *sw)
-{
-	LIST_FOREACH(node, &sw->s->parts) {
-		const struct part *part = LIST_ENTRY(node, struct part, all);
-		int err;
-
-		if (part->ring_named == NO_BLOCK || !is_obsolete(sw, part))
-			continue;
-		err = store_forget_unopened(sw->s, part->e.topic_id, part->e.partition);
-		if (err)
-			LOG_AT(LOG_WARN, "journal", err, "still refers to a deleted partition");
-		return;
-	}
-}
-
 int store_sweep(struct store *s, const struct store_sweeper *sweeper)
 {
 	struct sweep sw = { s, sweeper };
 	int err = disk_list(s->disk, ".", sweep_name, &sw);
+	/* A replica that has moved away can return. */
+	int forget_err = store_forget_parts(s, is_obsolete, &sw);
 
-	forget_obsolete(&sw);
+	if (forget_err)
+		LOG_AT(LOG_WARN, "delete", forget_err,
+		       "the journal or checkpoint still refers to a deleted partition");
 	LIST_FOREACH_SAFE(node, tmp, &s->parts) {
 		struct part *part = LIST_ENTRY(node, struct part, all);
 

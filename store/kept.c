@@ -139,6 +139,9 @@ void kept_part(struct store *s, struct part *part)
 	struct kept_part *at = part->kept;
 	uint32_t which;
 
+	/* The journal can be restarted before the log is opened. */
+	if (at && !part->plog)
+		at->first = part->ring_first;
 	if (!s->config.kept || !part->plog || part->deleted)
 		return;
 	if (!at)

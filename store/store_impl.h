@@ -679,4 +679,11 @@ MUST_CHECK int space_check(struct store *s);
 /* The same for a copy, which may take half of the reserve. */
 MUST_CHECK int space_check_copy(struct store *s);
 
+/* ---- copy.c ---- */
+
+typedef bool store_part_fn(void *ctx, const struct part *part);
+
+/* Like store_forget_log(), for logs that are not open. Blocking. */
+MUST_CHECK int store_forget_parts(struct store *s, store_part_fn *is_chosen, void *ctx);
+
 #endif

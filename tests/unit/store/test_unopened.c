@@ -3,6 +3,7 @@
  * the same; and what was synced, or a clean stop has seen, is told.
  */
 #include "store/copy.h"
+#include "store/store_impl.h"
 #include "tests/lib/store_fixture.h"
 
 #include <sys/uio.h>
@@ -375,9 +376,9 @@ static void test_a_moved_replica_returns_after_a_power_loss(void **state)
 	assert_int_equal(plog_ok(f, 1, &PLOG)->next_offset, 1000);
 }
 
-static bool knows_none(void *ctx, const uint8_t topic_id[16], uint32_t partition)
+static bool is_not_first(void *ctx, const uint8_t topic_id[16], uint32_t partition)
 {
-	return false;
+	return partition;
 }
 
 static bool is_deleted(void *ctx, const char *topic, const uint8_t id[16], uint32_t partition)
@@ -385,46 +386,107 @@ static bool is_deleted(void *ctx, const char *topic, const uint8_t id[16], uint3
 	return true;
 }
 
-static void append_synced(struct fixture *f, const char *line)
+/* Partition 0 has moved to another broker. */
+static void sweep_first(struct fixture *f)
 {
-	struct plog *p = plog_ok(f, 0, &PLOG);
-	unsigned before = f->synced;
-
-	assert_int_equal(append(f, p, line), 0);
-	assert_int_equal(store_fsync(f->s, p, NOW, 1), -EINPROGRESS);
-	while (f->synced == before)
-		tick(f, 1);
-}
-
-/* The next process continues in the same journal, and deletes the replica without opening it. */
-static void test_a_replica_returns_after_a_kill_during_its_move(void **state)
-{
-	const struct store_sweeper sweeper = { .is_known = knows_none,
+	const struct store_sweeper sweeper = { .is_known = is_not_first,
 					       .is_named = is_orders,
 					       .is_deleted = is_deleted };
-	struct fixture *f = *state;
-	const uint8_t *data;
-	size_t len;
 
+	assert_int_equal(store_sweep(f->s, &sweeper), 0);
+}
+
+static void append_synced(struct fixture *f, uint32_t partition, const char *line, unsigned cnt)
+{
+	struct plog *p = plog_ok(f, partition, &PLOG);
+
+	while (cnt--) {
+		unsigned before = f->synced;
+
+		assert_int_equal(append(f, p, line), 0);
+		assert_int_equal(store_fsync(f->s, p, NOW, 1), -EINPROGRESS);
+		while (f->synced == before)
+			tick(f, 1);
+	}
+}
+
+static void open_supervised(struct fixture *f)
+{
 	f->config.kept_len = store_kept_len(PARTS);
 	f->config.kept = test_calloc(1, f->config.kept_len);
 	open_ok(f);
-	for (unsigned i = 0; i < 10; i++)
-		append_synced(f, "old\n");
+}
+
+/* The next process continues in the same journal. */
+static void kill_process(struct fixture *f)
+{
 	simdisk_kill(f->sim);
 	bury(f);
 	assert_true(open_ok(f).goes_on);
-	assert_int_equal(store_sweep(f->s, &sweeper), 0);
-	for (unsigned i = 0; i < 10; i++)
-		assert_int_equal(append(f, plog_ok(f, 0, &PLOG), "new\n"), 0);
-	assert_int_equal(store_settle_log(f->s, plog_ok(f, 0, &PLOG)), 0);
+}
+
+static void lose_power(struct fixture *f)
+{
+	simdisk_set_fate(f->sim, SIMDISK_LOSE);
 	simdisk_crash(f->sim, 1);
 	bury(f);
 	test_free(f->config.kept);
 	f->config.kept = NULL;
 	open_ok(f);
+}
+
+static void test_a_replica_returns_after_a_kill_during_its_move(void **state)
+{
+	struct fixture *f = *state;
+	const uint8_t *data;
+	size_t len;
+
+	open_supervised(f);
+	append_synced(f, 0, "old\n", 10);
+	kill_process(f);
+	sweep_first(f);
+	for (unsigned i = 0; i < 10; i++)
+		assert_int_equal(append(f, plog_ok(f, 0, &PLOG), "new\n"), 0);
+	assert_int_equal(store_settle_log(f->s, plog_ok(f, 0, &PLOG)), 0);
+	lose_power(f);
 	data = simdisk_bytes(f->sim, "orders-0/00000000000000000000.data", &len);
 	assert_true(len == 40 && !memmem(data, len, "old", 3));
+}
+
+/* Partition 1 is not open when the sweep restarts the journal. */
+static void test_a_second_kill_finds_the_restarted_journal(void **state)
+{
+	struct fixture *f = *state;
+
+	open_supervised(f);
+	append_synced(f, 0, "old\n", 25);
+	append_synced(f, 1, "one\n", 3);
+	kill_process(f);
+	sweep_first(f);
+	kill_process(f);
+	/* A block number of the old journal would let the new one drop this partition's entries. */
+	assert_true(store_part_find(f->s, ID, 1)->ring_first == NO_BLOCK);
+	append_synced(f, 1, "two\n", 3);
+	ckpt_begin(f->s);
+	pump(f);
+	append_synced(f, 1, "end\n", 2);
+	lose_power(f);
+	assert_int_equal(plog_ok(f, 1, &PLOG)->next_offset, 8);
+	assert_int_equal(plog_damaged(plog_ok(f, 1, &PLOG)), 0);
+}
+
+static void test_a_swept_replica_leaves_no_end_in_the_checkpoint(void **state)
+{
+	struct fixture *f = *state;
+
+	two_lines(f);
+	close_ok(f);
+	open_supervised(f);
+	sweep_first(f);
+	plog_ok(f, 0, &PLOG);
+	kill_process(f);
+	assert_int_equal(plog_ok(f, 0, &PLOG)->next_offset, 0);
+	lose_power(f);
 }
 
 static void count_unknown(void *ctx, const char *dir)
@@ -475,6 +537,8 @@ int main(void)
 		CASE(test_a_copied_directory_does_not_divert_the_journal),
 		CASE(test_a_moved_replica_returns_after_a_power_loss),
 		CASE(test_a_replica_returns_after_a_kill_during_its_move),
+		CASE(test_a_second_kill_finds_the_restarted_journal),
+		CASE(test_a_swept_replica_leaves_no_end_in_the_checkpoint),
 		CASE(test_startup_removes_only_renamed_directories),
 	};
 
