@@ -411,6 +411,9 @@ static int begin_intent(struct transactions *all, struct txn_session *s, const s
 		return restore_parts(all, i, r);
 	}
 	list_put(&all->intents, &i->link);
+	/* Its logs must keep their starts while the intent is synced. */
+	if (r && !all->host->cluster)
+		txn_delay(i);
 	if (i->step == SLICE_NONE) {
 		s->id->done_session = s->be.session;
 		s->id->done_turn = s->be.turn;

@@ -201,6 +201,35 @@ static void deleting_records_waits_for_it(struct program *p)
 	check_start_is_pinned(p, trim_last);
 }
 
+/* The sync of the intent is held back. */
+static void commit_small(struct program *p)
+{
+	MUST(p, !program_open_at(p, mount, NODE_TRANSACTIONS, "x/control", O_RDWR));
+	MUST(p, !say(p, "begin"));
+	MUST(p, !program_tell(p, NODE_TRANSACTIONS, "x/topics/first/0", "one\n"));
+	MUST(p, !program_tell(p, NODE_TRANSACTIONS, "x/topics/last/0", "one\n"));
+	simdisk_hold_syncs(mount->sim, 1);
+	MUST(p, say(p, "commit") == -ENOTCONN);
+}
+
+static void try_to_trim_last(struct program *p)
+{
+	program_administer(p, "control", "delete-records last 0 1\n");
+}
+
+static void deleting_records_waits_for_a_small_commit(struct program *p)
+{
+	simcluster_program(p->c, commit_small, 0);
+	program_sleep(p, SETTLE_US);
+	script_put(p, "last/0", "old\n");
+	simcluster_program(p->c, try_to_trim_last, 0);
+	program_sleep(p, SETTLE_US);
+	/* The broker does not run again before it is killed. */
+	simdisk_let_go(mount->sim);
+	rules_restart(p, 0, false);
+	MUST(p, size_of(p, "first") == 4 && size_of(p, "last") == 8);
+}
+
 static void trim_both_of_last(struct program *p)
 {
 	MUST(p, !program_administer(p, "control", "delete-records last 0 2\n"));
@@ -274,13 +303,21 @@ static void a_crash_after_the_seal_completes_it(struct program *p)
 }
 
 static const struct script all[] = {
-	RULE(all_partitions_show_it_at_once, 1),      RULE(only_appends_to_its_partitions_wait, 1),
-	RULE(a_line_that_a_close_ends_follows_it, 1), RULE(a_small_commit_follows_it, 1),
-	RULE(a_deleted_topic_does_not_stop_it, 1),    RULE(retention_waits_for_it, 1),
-	RULE(deleting_records_waits_for_it, 1),	      RULE(hidden_records_are_not_uploaded, 1),
-	RULE(a_full_disk_leaves_it_open, 1),	      RULE(a_crash_before_the_seal_aborts_it, 1),
-	RULE(a_crash_before_the_seal_aborts_it, 3),   RULE(a_crash_after_the_seal_completes_it, 1),
-	RULE(a_crash_after_the_seal_completes_it, 3), RULE(earlier_records_are_deleted_at_once, 1),
+	RULE(all_partitions_show_it_at_once, 1),
+	RULE(only_appends_to_its_partitions_wait, 1),
+	RULE(a_line_that_a_close_ends_follows_it, 1),
+	RULE(a_small_commit_follows_it, 1),
+	RULE(a_deleted_topic_does_not_stop_it, 1),
+	RULE(retention_waits_for_it, 1),
+	RULE(deleting_records_waits_for_it, 1),
+	RULE(hidden_records_are_not_uploaded, 1),
+	RULE(a_full_disk_leaves_it_open, 1),
+	RULE(a_crash_before_the_seal_aborts_it, 1),
+	RULE(a_crash_before_the_seal_aborts_it, 3),
+	RULE(a_crash_after_the_seal_completes_it, 1),
+	RULE(a_crash_after_the_seal_completes_it, 3),
+	RULE(earlier_records_are_deleted_at_once, 1),
+	RULE(deleting_records_waits_for_a_small_commit, 1),
 };
 
 int main(int argc, char **argv)
