@@ -219,9 +219,13 @@ static void examine_dirty(struct pass *x)
  */
 static bool is_fenced(const struct pass *x, const struct fetch_entry *e, int32_t epoch)
 {
-	/* The client must be able to learn a later epoch from Metadata. */
-	if (part_state(e->part) == PART_ONLINE)
-		epoch = request_leader_epoch(x->request, e->part);
+	/* The client must be able to learn a later epoch from Metadata. Another broker can supply
+	 * records before this one knows their epoch. */
+	if (part_state(e->part) == PART_ONLINE) {
+		int32_t current = request_leader_epoch(x->request, e->part);
+
+		epoch = e->part->far ? MAX(epoch, current) : current;
+	}
 	return e->epoch >= 0 && epoch > e->epoch;
 }
 

@@ -273,6 +273,14 @@ static int find_epoch_end(struct be_partition *p, int32_t epoch, struct found *r
 	return 0;
 }
 
+/* The read barrier can time out, so records past the view may be committed. A client that has read
+ * them would take the lower end for a truncation. */
+static bool may_end_later(struct be_partition *p, int64_t end)
+{
+	return p->replica && !p->far && !part_is_led(p) && end == part_view(p)->end &&
+	       end < part_written(p);
+}
+
 static int find_epoch(struct request *r, struct be_partition *p, int32_t known, int32_t epoch,
 		      struct found *ret)
 {
@@ -284,7 +292,14 @@ static int find_epoch(struct request *r, struct be_partition *p, int32_t known, 
 	current = request_leader_epoch(r, p);
 	if (known >= 0 && known != current)
 		return known < current ? ERROR_FENCED_LEADER_EPOCH : ERROR_UNKNOWN_LEADER_EPOCH;
-	return epoch > current ? ERROR_NONE : error_of_read(r, find_epoch_end(p, epoch, ret));
+	if (epoch > current)
+		return ERROR_NONE;
+	error = error_of_read(r, find_epoch_end(p, epoch, ret));
+	if (error || !may_end_later(p, ret->offset))
+		return error;
+	/* As in Kafka, the current epoch ends with the log. */
+	ret->offset = part_written(p);
+	return epoch < current ? ERROR_NOT_LEADER : ERROR_NONE;
 }
 
 static int end_partition(struct request *r, const struct be_topic *t, int error)
