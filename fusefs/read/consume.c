@@ -503,8 +503,8 @@ static int gather_stream(struct fs *fs, struct handle *h, struct answer *a, size
 		r = answer_add(a, h->part, plain, max, &next);
 		if (r == -ENXIO)
 			r = add_held(h, a, plain, max);
-		/* The number of ranges in the object store must not shorten the read. */
-		if (!r && a->extents[a->cnt - 1].mem && h->mode == READ_PLAIN)
+		/* The number of compressed batches or of uploaded ranges must not shorten it. */
+		if (!r && h->mode == READ_PLAIN)
 			cnt--;
 		if (!r)
 			continue;

@@ -70,6 +70,17 @@ with Broker("--set", "log.cleaner.backoff.ms=20") as broker, Kafka() as kafka:
     assert_eq(list(range(50, COUNT)),
               [r.offset for b in fetched(via.ask(1, 10, fetch_body(b"t", 50, 10)), 10) for r in b])
 
+    # The number of batches does not shorten a read, which tar would take for the end of the file.
+    make_topic("small", 1, TWINS["kept"])
+    small = DefaultRecordBatchBuilder(2, 4, 0, -1, 0, -1, 1 << 30)
+    small.append(0, BASE_MS, None, b"v" * 20, [("padding", b"x" * 5000)])
+    small = bytes(small.build())
+    for _ in range(1100):
+        assert_eq(0, via.produce(b"small", small, version=7))
+    assert small[61:] in on_disk(DATA, "small")
+    with opened(topic("small/0"), os.O_RDONLY) as fd:
+        assert_eq(1100 * 21, len(os.read(fd, 1 << 19)))
+
     broker.stop()
     run(TOPICFS, "verify", DATA, cwd="/")
     dump = run(TOPICFS, "dump", DATA, cwd="/")
