@@ -436,9 +436,15 @@ static void take_view(struct part_far *far, const struct look_answer *a, uint64_
 	bool is_first = !far->has_view;
 	bool is_new = is_first || a->size.leader_epoch > far->size.leader_epoch;
 	bool has_risen = is_new || a->view.end > far->view.end;
+	struct part_view view = a->view;
 
 	if (a->err == -EAGAIN)
 		return;
+	/* A follower raises its log start after the leader. */
+	if (far->is_confirmed && !is_new && view.start < far->view.start) {
+		view.start = far->view.start;
+		view.start_pos = far->view.start_pos;
+	}
 	/* An unclean election may have lost the write. */
 	if (a->size.leader_epoch > pr->acked_epoch)
 		pr->acked_end = MIN(pr->acked_end, a->view.end);
@@ -448,7 +454,7 @@ static void take_view(struct part_far *far, const struct look_answer *a, uint64_
 	if (a->view.end < far->view.end && a->size.leader_epoch <= far->size.leader_epoch)
 		return;
 	all->far_leaders += is_new;
-	far->view = a->view;
+	far->view = view;
 	far->size = a->size;
 	far->has_view = true;
 	if (is_first && all->events.on_open(all->events.ctx, far->part))

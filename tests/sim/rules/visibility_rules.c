@@ -1,8 +1,10 @@
 /*
- * Checks that a write waits for no timer, and that a non-blocking read of a group finds a record as
- * soon as it is acknowledged.
+ * Checks that a write waits for no timer, that a non-blocking read of a group finds a record as
+ * soon as it is acknowledged, and that a deleted record does not return.
  */
 #include "tests/sim/rules/simrules.h"
+
+#include "daemon/host/host.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -100,6 +102,24 @@ static void every_mount_syncs_at_once(struct program *p)
 	MUST(p, p->c->fleet.now_us - began_us < PROMPT_US * p->c->cnt * RECORD_CNT);
 }
 
+/* The followers raise their log starts late. The last broker asks all replicas in turn. */
+static void deleted_records_do_not_return(struct program *p)
+{
+	struct fleet_broker *b = &p->c->fleet.v[4];
+	struct be_partition *part = host_topic_find(b->m.fs->be.ctx, "in")->parts[0];
+
+	lead(p, 0);
+	script_put(p, "in/0", "a\n");
+	program_sleep(p, SETTLE_US);
+	MUST(p, !program_open_at(p, b, NODE_CLUSTER, "control", O_WRONLY));
+	for (unsigned i = 1; i < 3; i++)
+		simdisk_hold_syncs(p->c->fleet.v[i].sim, 1);
+	MUST(p, !program_write(p, "delete-records in 0 1\n", 22));
+	WHILE_MS(p, 3000, part_view(part)->start == 1);
+	for (unsigned i = 1; i < 3; i++)
+		simdisk_let_go(p->c->fleet.v[i].sim);
+}
+
 static void set_up(struct program *p)
 {
 	script_make_topic(p, "in", 1);
@@ -110,7 +130,7 @@ static void set_up(struct program *p)
 static const struct script all[] = {
 	RULE(a_member_finds_the_record, 3), RULE(a_worker_finds_the_record, 3),
 	RULE(receive_finds_the_record, 3),  RULE(a_new_topic_takes_a_write_at_once, 3),
-	RULE(every_mount_syncs_at_once, 3),
+	RULE(every_mount_syncs_at_once, 3), RULE(deleted_records_do_not_return, 5),
 };
 
 int main(int argc, char **argv)
