@@ -80,6 +80,10 @@ static void fail(struct tier_cache *c, struct tier_item *it, int err, const char
 
 	if (err == -EHOSTUNREACH)
 		snprintf(text, sizeof(text), "cannot read from the bucket: %s", what);
+	else if (it->place.ref.len == TIER_PLACEHOLDER_LEN)
+		snprintf(text, sizeof(text), "%s: the offsets %lld to %lld are lost", what,
+			 (long long)it->place.ref.name.start,
+			 (long long)it->place.ref.name.end - 1);
 	else
 		snprintf(text, sizeof(text), "%s: %s", what, it->key);
 	fail_with(c, it, err, strdup(text));

@@ -488,7 +488,12 @@ int tier_block_salvage(const struct buf *object, size_t *pos, struct buf *export
 
 	PRE(*pos < object->len);
 	if (!measure_block(data, object->len - *pos, &f)) {
-		*pos = object->len;
+		uint8_t magic[4];
+		const uint8_t *next;
+
+		le32_store(magic, METADATA_MAGIC);
+		next = memmem(data + 1, object->len - *pos - 1, magic, sizeof(magic));
+		*pos = next ? (size_t)(next - object->data) : object->len;
 		return -EBADMSG;
 	}
 	*pos += f.len;

@@ -128,8 +128,8 @@ MUST_CHECK int tier_block_decode(uint64_t seed, const struct tier_block *block, 
 				 size_t len, struct tier_decoded *ret);
 /*
  * Decodes the block at *pos of a range without a manifest, and replaces the content of `export`.
- * Only zstd's checksums verify it. *pos moves past the block, or to the end if its length is
- * unknown. Fails with -EBADMSG or -ENOMEM.
+ * Only zstd's checksums verify it. *pos moves past the block. If its length is unknown, *pos moves
+ * to the next bytes that look like a block, or to the end. Fails with -EBADMSG or -ENOMEM.
  */
 MUST_CHECK int tier_block_salvage(const struct buf *object, size_t *pos, struct buf *export);
 /* Accepts a zeroed struct. */

@@ -262,8 +262,10 @@ static int confirm_take_over(const struct restore *r)
 	if (r->options->is_confirmed)
 		return 0;
 	return backup_fail(
-		-EPERM, "nothing was changed. The new cluster will delete these objects when it no "
-			"longer needs them. Add --yes if no other cluster uses them");
+		-EPERM,
+		"nothing was changed. A take-over stops the old cluster's uploads for good, "
+		"and the new cluster deletes these objects when it no longer needs them. "
+		"Add --yes to continue");
 }
 
 /* Prints a value so that a shell reads it as it is. */

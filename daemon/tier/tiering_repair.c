@@ -354,8 +354,8 @@ static struct source *best_source(struct repair *x)
 			continue;
 		/* Without a manifest, only ranges that follow each other exactly belong together.
 		 */
-		if (was_rewritten(x) &&
-		    (x->range || (s->name.start != x->at && x->at != x->u.extent.start)))
+		if (was_rewritten(x) && ((x->range && !tier_is_placeholder(&x->range->e)) ||
+					 (s->name.start != x->at && x->at != x->u.extent.start)))
 			continue;
 		if (is_related(x, s) && (!best || is_better(x, s, best)))
 			best = s;

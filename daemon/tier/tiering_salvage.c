@@ -87,6 +87,8 @@ static bool has_old_epoch(const struct repair *x, const struct tier_span *s)
 {
 	const struct tier_entry *e = x->range ? &x->range->e : NULL;
 
+	if (s->end == x->u.extent.end && s->last_epoch < x->u.extent.last_epoch)
+		return false;
 	if (!e || tier_name_equals(&e->ref.name, &x->source->name))
 		return true;
 	for (uint32_t i = 0; i < e->block_cnt; i++)

@@ -68,6 +68,26 @@ def a_range_ends_in_a_local_gap():
         assert_eq([0, 3, 4], [r["offset"] for r in records("t/0.json") if r["value"] != "old"])
 
 
+def the_blocks_after_a_corrupt_header_are_found():
+    begin()
+    values = [os.urandom(500).hex().encode() + b"\n" for _ in range(3000)]
+    with Broker(*OPTIONS):
+        make_topic("t")
+        for first in range(0, 3000, 100):
+            append("t/0", b"".join(values[first:first + 100]))
+        configure("t", *TIERED, "local.retention.ms=1")
+        wait_until(lambda: local_start(DATA, "t") == 3000, 30, "eviction")
+    corrupt(ranges("t", 0), 0)
+    remove(objects("t", ".manifest"))
+    with Broker(*OPTIONS):
+        repair_store()
+        end = int(re.search(rb"offsets 0 to (\d+),", read("../errors"))[1]) + 1
+        assert end < 1500
+        assert_eq(b"".join(values[end:]), read(f"t/0@{end}..3000"))
+        assert_errno("EIO", read, "t/0@0..1")
+        assert_errors_line(f"missing object: the offsets 0 to {end - 1} are lost")
+
+
 def end_of(path):
     return int(os.path.basename(path).split("-")[1])
 
@@ -93,15 +113,14 @@ def a_deleted_key_stays_deleted(loses_manifest):
                    all(r["key"] == "other" for r in records("t/0.json")), 30, "compaction")
         known = set(ranges("t", 0))
         wait_until(is_replaced, 30, "the upload of the whole log")
-    newest = max(ranges("t", 0), key=end_of)
-    remove(sorted(path for path in objects("t", ".data.zst") if path not in first and
-                  end_of(path) < end_of(newest)))
+    end = max(map(end_of, ranges("t", 0)))
+    remove([path for path in objects("t", ".data.zst") if path not in first and end_of(path) < end])
     shutil.rmtree(DATA)
     run(TOPICFS, "restore", "--from", f"file://{STORE}", "--data", DATA, cwd="/")
     if loses_manifest:
         remove(objects("t", ".manifest"))
     else:
-        corrupt([newest])
+        corrupt([path for path in ranges("t", 0) if end_of(path) == end])
     with Broker(*OPTIONS):
         repair_store()
         if loses_manifest:
@@ -110,7 +129,29 @@ def a_deleted_key_stays_deleted(loses_manifest):
             assert_errors_line("has lost the offsets 0 to ")
 
 
+def a_rewritten_log_gets_its_objects_back():
+    """It restores the cluster that the previous step has left."""
+    shutil.rmtree(DATA)
+    cluster_id = os.path.relpath(max(ranges("t", 0), key=os.path.getmtime), STORE).split("/")[0]
+    run(TOPICFS, "restore", "--from", f"file://{STORE}", "--data", DATA, "--snapshot", cluster_id,
+        cwd="/")
+    remove(objects("t", ".manifest"))
+    hidden = objects("t", ".data.zst")
+    for path in hidden:
+        os.rename(path, path + ".away")
+    with Broker(*OPTIONS):
+        repair_store()
+        assert_errors_line("has lost the offsets 0 to ")
+        for path in hidden:
+            os.rename(path + ".away", path)
+        repair_store()
+        wait_until(lambda: stored("t"), 30, "the download")
+        assert_eq({"other"}, {r["key"] for r in records("t/0.json")})
+
+
 a_corrupt_local_batch_is_passed()
 a_range_ends_in_a_local_gap()
+the_blocks_after_a_corrupt_header_are_found()
 a_deleted_key_stays_deleted(False)
 a_deleted_key_stays_deleted(True)
+a_rewritten_log_gets_its_objects_back()

@@ -319,7 +319,7 @@ static void a_diverged_leader_continues_from_the_store(struct program *p)
 
 /* The leader dies after it has stored a range, and an unclean election gives the offset to another
  * record. The range of that record is lost before the sweep has deleted the first one. */
-static void a_repair_ignores_a_deposed_leaders_range(struct program *p)
+static void check_deposed_range(struct program *p, const char *lost)
 {
 	struct simcluster *c = p->c;
 	struct simbucket *store = c->fleet.store;
@@ -346,10 +346,20 @@ static void a_repair_ignores_a_deposed_leaders_range(struct program *p)
 	append(p, stale, "b\n");
 	UNTIL(p, log_at(p, stale)->start_offset == 1);
 	for (const char *key = NULL; (key = simbucket_next(store, key));)
-		if (strstr(key, ".data.zst") && strcmp(key, orphan) != 0)
+		if (strstr(key, lost) && strcmp(key, orphan) != 0)
 			simbucket_remove(store, key);
 	MUST(p, simbucket_find(store, orphan) && !contains(p, stale, "t", "b\n"));
 	UNTIL(p, has_losses(p, stale));
+}
+
+static void a_repair_ignores_a_deposed_leaders_range(struct program *p)
+{
+	check_deposed_range(p, ".data.zst");
+}
+
+static void it_does_so_without_a_manifest(struct program *p)
+{
+	check_deposed_range(p, "/topics/");
 }
 
 /* The follower has all uploaded records, but not the newest one. */
@@ -389,6 +399,7 @@ static const struct script all[] = {
 	RULE(a_missing_object_needs_current_metadata, 3),
 	RULE(a_diverged_leader_continues_from_the_store, 5),
 	RULE(a_repair_ignores_a_deposed_leaders_range, 5),
+	RULE(it_does_so_without_a_manifest, 5),
 	RULE(a_lagging_follower_does_not_call_the_backup_complete, 3),
 };
 
