@@ -323,6 +323,15 @@ def has_ended(pid):
         return True
 
 
+def others_ready_cnt():
+    """How often the other brokers of tests/lib/follower have become ready."""
+    cnt = 0
+    for number in 1, 2:
+        with contextlib.suppress(FileNotFoundError), open(f"{LOG}.{number}", "rb") as f:
+            cnt += len(re.findall(rb": ready(?: |$)", f.read(), re.M))
+    return cnt
+
+
 class Broker:
     """A broker on MNT and DATA that serves. Takes more options of `topicfs broker`, and variables
     of the environment: Broker("--set", "log.segment.bytes=4096", env={...}). `under` is a program
@@ -355,12 +364,15 @@ class Broker:
         """Returns when the log says ready."""
         if not os.access("/dev/fuse", os.R_OK | os.W_OK):
             skip("/dev/fuse is not there for this user")
+        before = others_ready_cnt()
         with open(LOG, "ab") as log:
             begin = log.tell()
             self.process = subprocess.Popen(
                 [*self.under, self.binary, "broker", "--mount", MNT, "--data", DATA, *self.options],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=os.environ | self.env)
         wait_until(lambda: self._is_ready(begin), READY_S, "the broker is ready")
+        if "TOPICFS_BINARY" in os.environ:
+            wait_until(lambda: others_ready_cnt() >= before + 2, READY_S, "the others are ready")
 
     def _is_ready(self, begin):
         with open(LOG, "rb") as f:

@@ -13,7 +13,7 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from clients import Kafka, short
-from kafka_wire import Connection, array, batch, compact, error_at, fetch_body, pack, sized
+from kafka_wire import Connection, array, batch, compact, error_at, fetch_body, pack, settled, sized
 from t import CASE_DIR, MNT, TOPICFS, Broker, Child, assert_eq, errors_lines, skip
 from web import Client, Web
 
@@ -247,7 +247,8 @@ def by_http(row: Row, name: str, user: str) -> bool:
 
 def by_kafka(row: Row, name: str, user: str) -> bool:
     assert row.kafka
-    error = row.kafka(kafka_of[user], name.encode())
+    # In a cluster, the coordinators are spread during the case.
+    error = settled(lambda: row.kafka(kafka_of[user], name.encode()))
     assert error == 0 or error in KAFKA_DENIALS, (name, error)
     return error == 0
 

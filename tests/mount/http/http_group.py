@@ -106,6 +106,8 @@ with Broker(), Web() as web:
     put("v/commit", "late 0 1\n")
     with opened(MNT + "/cluster/control", os.O_WRONLY) as fd:
         os.write(fd, b"delete-records late 0 2\n")
+    # In a cluster, the coordinator's replica deletes them a moment later.
+    wait_until(lambda: get("v/lag").splitlines()[1].split()[4] == "2")
     status, told = run("sh", "-c", '"$@" 2>&1', "-",
                        f"{os.environ['SOURCE']}/examples/http-worker.py",
                        f"http://127.0.0.1:{web.port}/", "v", "late", "sh", "-c",

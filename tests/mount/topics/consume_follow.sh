@@ -13,7 +13,7 @@ job cat "$T/t/0@0" >"$CASE_DIR/cat"
 c=$JOB
 job cat "$T/t/0@latest.json" >"$CASE_DIR/json"
 j=$JOB
-job tail -n 0 -f -s 0.05 "$MNT/errors" >"$CASE_DIR/errors"
+job tail -n +1 -f -s 0.05 "$MNT/errors" >"$CASE_DIR/errors"
 e=$JOB
 # Programs that take line by line what a stream gives.
 job bash -c 'while read -r l; do echo "$l"; done <"$1"' - "$T/t/0@0" >"$CASE_DIR/loop"
@@ -48,6 +48,9 @@ printf half >>"$T/t/0"
 for file in f F cat loop python grep sed; do
 	wait_until has "$CASE_DIR/$file" "$(printf 'one\ntwo\nthree\nhalf')"
 done
+# Once tail has printed this line, it can get the next one only by following.
+assert_errno EPERM unlink "$T/t/config"
+wait_until grep -q ' EPERM .*topics/t/config: ' "$CASE_DIR/errors"
 assert_errno EPERM unlink "$T/t/0"
 wait_until grep -q ' EPERM .*topics/t/0: ' "$CASE_DIR/errors"
 for pid in $f $F $c $j $e $loop $py $g $s; do

@@ -41,9 +41,9 @@ def check_sizing(broker):
     before = broker.rss_kib()
     with opened(topic("t/all.jsonl"), os.O_RDONLY) as fd:
         signal.signal(signal.SIGALRM, interrupt)
-        signal.setitimer(signal.ITIMER_REAL, 0.002)
+        read_before = bytes_read(broker)
         with contextlib.suppress(Interrupted):
-            read_before = bytes_read(broker)
+            signal.setitimer(signal.ITIMER_REAL, 0.002)
             os.fstat(fd)
             fail("fstat was not interrupted")
         assert not IS_LOCAL or bytes_read(broker) - read_before < 90 * MIB, "it sized everything"
