@@ -6,6 +6,7 @@
  */
 #include "fusefs/backend_topics.h"
 #include "fusefs/fs.h"
+#include "fusefs/restart/relay.h"
 
 #include <errno.h>
 #include <linux/fuse.h>
@@ -47,6 +48,8 @@ static void retry(struct fs *fs, struct message *m)
 	bool was_sure = fs->is_sure;
 	unsigned outer_cnt = fs->redo_cnt;
 
+	if (!fs->message && m->se == fs->se)
+		relay_begin_retry(fs, m->data, m->len);
 	fs->is_sure = m->is_sure;
 	fs->redo_cnt = m->redo_cnt;
 	process(fs, m->se, m->data, m->len, m->since, m->turn);

@@ -212,13 +212,42 @@ static void drop_message(struct relay *r, uint32_t place)
 		drop_long(r, MESSAGES_POS + place * MESSAGE_ROOM + kept, len - kept);
 }
 
-void relay_end_request(struct relay *r)
+static void clear_request(struct relay *r)
 {
 	*r->unique = 0;
 	relay_order();
 	r->m->append_cnt = 0;
 	r->m->chosen = 0;
 	r->place = UINT32_MAX;
+}
+
+void relay_set_request(struct relay *r, const void *message, size_t len)
+{
+	struct fuse_in_header *to = CONTAINER_OF(r->unique, struct fuse_in_header, unique);
+	const struct fuse_in_header *in = message;
+	struct fuse_in_header head = *in;
+
+	PRE(!*r->unique);
+	head.unique = 0;
+	*to = head;
+	memcpy(to + 1, in + 1, len - sizeof(*in));
+	relay_order();
+	to->unique = in->unique;
+	relay_order();
+}
+
+void relay_begin_retry(struct fs *fs, const void *message, size_t len)
+{
+	if (!fs->relay)
+		return;
+	/* The request's slot stays until relay_end_request(), so a kill in between finds it. */
+	clear_request(fs->relay);
+	relay_set_request(fs->relay, message, len);
+}
+
+void relay_end_request(struct relay *r)
+{
+	clear_request(r);
 	while (r->answered_cnt) {
 		uint32_t place = r->answered[--r->answered_cnt];
 		struct relay_parked *p = &r->m->parked[place];

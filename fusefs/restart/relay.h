@@ -193,6 +193,11 @@ void relay_take(struct fs *fs, struct relay *r);
 /* Call once the topics are known and the open files are restored, before any request. */
 void relay_keep_receipts(struct fs *fs);
 
+/* The saved appends belong to the request in progress, so a parked request must become that request
+ * before it runs again. The first function keeps the appends, and requires that no request is in
+ * progress. The second one replaces a request that has been answered or parked. */
+void relay_set_request(struct relay *r, const void *message, size_t len);
+void relay_begin_retry(struct fs *fs, const void *message, size_t len);
 /* Call when a request is finished. Clears it, along with the parked requests that it answered. */
 void relay_end_request(struct relay *r);
 

@@ -238,8 +238,10 @@ static int replay_request(struct resume *re, const struct replay *a)
 	}
 	r->is_again = true;
 	r->since_ms = a->since_ms;
-	if (a->place != IN_REQUEST)
+	if (a->place != IN_REQUEST) {
 		relay_get_appends(r, a->place);
+		relay_set_request(r, message, len);
+	}
 	r->again_idx = 0;
 	r->again_cnt = r->m->append_cnt;
 	fs_process(re->fs, re->fs->se, message, len);

@@ -277,14 +277,16 @@ static int check_batch(struct fs *fs, struct handle *h, const struct batch_of *b
 	int r = h->transaction ? fs->transactions->room(fs->transactions->ctx, h->transaction,
 							b->recs, b->cnt, why)
 			       : 0;
+	/* A retry is acknowledged even if new records would be rejected. So is a replay that the
+	 * previous process has begun to store. */
+	bool is_retry =
+		!h->transaction && (b->number.is_once || (fs->relay && fs->relay->again_cnt));
 
 	for (uint32_t i = 0; !r && i < b->cnt; i++) {
 		struct be_partition *p;
 
 		p = produce_open_part(fs, h, b->parts[i], why, &r);
-		/* A retry is acknowledged even if new records would be rejected. */
-		if (p && (!i || b->parts[i] != b->parts[i - 1]) &&
-		    (h->transaction || !b->number.is_once))
+		if (p && (!i || b->parts[i] != b->parts[i - 1]) && !is_retry)
 			r = part_check(p, why);
 	}
 	return r;
