@@ -22,7 +22,8 @@ struct be_producer {
 	struct be_partition *home; /* holds its record; NULL: there is no record yet */
 	uint64_t size;		   /* total bytes received from it */
 	int64_t written_ms;
-	uint64_t session; /* the current writer's session */
+	uint64_t session;  /* the current writer's session */
+	unsigned file_cnt; /* the mount counts its open files here */
 };
 
 struct producer_backend {

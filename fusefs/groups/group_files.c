@@ -82,6 +82,17 @@ static void group_sync_parked(struct fs *fs, struct parked *p, int err, const st
 	fs_on_done(fs, token, 0, NULL);
 }
 
+/* Saves the streams that a seek has moved, for the next process. */
+static void save_seeks(struct fs *fs)
+{
+	LIST_FOREACH(pos, &fs->handles) {
+		struct handle *h = LIST_ENTRY(pos, struct handle, link);
+
+		if (h->mode == READ_MEMBER && h->member && stream_of(h)->sought)
+			h->ops->save(fs, h);
+	}
+}
+
 static void group_write(struct fs *fs, fuse_req_t req, struct handle *h,
 			const struct file_write *wr)
 {
@@ -108,6 +119,8 @@ static void group_write(struct fs *fs, fuse_req_t req, struct handle *h,
 		r = fs->groups->write(fs->groups->ctx, h->group, file_of(h->kind), &c, h->topic,
 				      h->view.partition, wr->data, wr->len, token, &why);
 	}
+	if (h->kind == NODE_SEEK)
+		save_seeks(fs);
 	if (r == -EAGAIN) {
 		p->req = NULL;
 		unpark(fs, p);

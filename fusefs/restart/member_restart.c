@@ -26,6 +26,9 @@ struct saved_head {
 	uint64_t text_start, text_len;
 };
 
+/* A value of saved_give.positioned: the stream has yet to move to `next`. */
+#define POSITIONED_BY_SEEK 2
+
 struct saved_give {
 	uint64_t topic; /* serial */
 	uint32_t partition;
@@ -43,7 +46,7 @@ static void put_give(struct buf *out, const struct fs *fs, const struct give *g)
 {
 	struct saved_give k = { .topic = g->part->topic->serial,
 				.partition = g->part->number,
-				.positioned = g->positioned,
+				.positioned = g->seek_to >= 0 ? POSITIONED_BY_SEEK : g->positioned,
 				.is_late = fs->late == g,
 				.next = g->seek_to >= 0 ? g->seek_to : g->next,
 				.told = g->told };
@@ -207,6 +210,10 @@ static struct give *take_give(struct fs *fs, struct handle *h, const struct save
 	g->positioned = k->positioned;
 	g->next = k->next;
 	g->told = k->told;
+	if (k->positioned == POSITIONED_BY_SEEK) {
+		g->seek_to = k->next;
+		stream_of(h)->sought = true;
+	}
 	return g;
 }
 
@@ -215,7 +222,7 @@ static int repeat_progress(struct fs *fs, struct handle *h, struct give *g, bool
 {
 	struct be_why why;
 
-	if (!g->positioned)
+	if (!g->positioned || g->seek_to >= 0)
 		return 0;
 	if (is_late)
 		fs->groups->member_dealt(fs->groups->ctx, h->member, g->part, g->told);

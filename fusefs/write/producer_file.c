@@ -91,6 +91,29 @@ static bool is_recreated(const struct fs *fs, const struct be_topic *t)
 		       0;
 }
 
+/* A single broker does not store the current session, so each file saves it too. */
+static void producer_file_put(struct fs *fs, const struct handle *h)
+{
+	const struct producer_file *f = h->priv;
+	const uint64_t kept[] = { f->session, f->unique, f->pos, f->p->session };
+
+	if (fs->relay)
+		relay_put_bytes(fs, h, &(struct iovec){ (void *)(uintptr_t)kept, sizeof(kept) }, 1);
+}
+
+/* The producer's other files must stay fenced in the next process, even if the new one is closed.
+ */
+static void save_fenced(struct fs *fs, const struct be_producer *p)
+{
+	LIST_FOREACH(pos, &fs->handles) {
+		const struct handle *h = LIST_ENTRY(pos, struct handle, link);
+		const struct producer_file *f = h->ops == &producer_file_ops ? h->priv : NULL;
+
+		if (f && f->p == p)
+			producer_file_put(fs, h);
+	}
+}
+
 static int producer_file_open(struct fs *fs, struct handle *h, const struct where *w,
 			      struct be_caller *c, struct be_why *why)
 {
@@ -108,6 +131,8 @@ static int producer_file_open(struct fs *fs, struct handle *h, const struct wher
 	}
 	f->is_stale = is_stale;
 	f->session = !h->can_write ? 0 : session ? session : f->p->session;
+	if (f->p->file_cnt++ && h->can_write && !fs->remote)
+		save_fenced(fs, f->p);
 	h->priv = f;
 	return 0;
 }
@@ -118,15 +143,6 @@ static void producer_file_describe(const struct handle *h, struct buf *out)
 
 	buf_put_le64(out, f->session);
 	buf_put_le64(out, f->p->size);
-}
-
-static void producer_file_put(struct fs *fs, const struct handle *h)
-{
-	const struct producer_file *f = h->priv;
-	const uint64_t kept[] = { f->session, f->unique, f->pos };
-
-	if (fs->relay)
-		relay_put_bytes(fs, h, &(struct iovec){ (void *)(uintptr_t)kept, sizeof(kept) }, 1);
 }
 
 static int producer_file_resume(struct fs *fs, struct handle *h, const struct relay_file *saved,
@@ -144,13 +160,16 @@ static int producer_file_resume(struct fs *fs, struct handle *h, const struct re
 		f->session = le64_load(b.data);
 		f->unique = le64_load(b.data + 8);
 		f->pos = le64_load(b.data + 16);
-		r = fs->producers->resume(fs->producers->ctx, h->topic, h->name, f->session, &f->p);
+		/* Release a5058bed has not saved the current session. */
+		r = fs->producers->resume(fs->producers->ctx, h->topic, h->name,
+					  b.len > 24 ? le64_load(b.data + 24) : f->session, &f->p);
 	}
 	buf_fini(&b);
 	if (r) {
 		free(f);
 		return r;
 	}
+	f->p->file_cnt++;
 	h->priv = f;
 	h->is_resumed = true;
 	return 0;
@@ -191,8 +210,10 @@ static void producer_file_close(struct fs *fs, struct handle *h)
 {
 	struct producer_file *f = h->priv;
 
-	if (f)
-		fs->producers->close(fs->producers->ctx, f->p);
+	if (!f)
+		return;
+	f->p->file_cnt--;
+	fs->producers->close(fs->producers->ctx, f->p);
 	free(f);
 }
 
