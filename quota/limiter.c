@@ -259,7 +259,8 @@ void limiter_charge(struct limiter *l, const struct allowance *a, uint64_t bytes
 		b = add(l, a);
 	if (!b)
 		return;
-	PRE(bytes <= UINT32_MAX);
+	/* A request can claim any uncompressed length. The product below must not overflow. */
+	bytes = MIN(bytes, (uint64_t)UINT32_MAX);
 	cost_ns = MIN((bytes * NS_PER_S + a->rate - 1) / a->rate, (uint64_t)DEBT_MAX_NS);
 	if (now > b->saves_ns)
 		b->paid_ns = MAX(b->paid_ns, now - BURST_NS);

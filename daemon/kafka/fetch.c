@@ -38,6 +38,7 @@ struct pass {
 	size_t bytes;	    /* of the records in the response */
 	size_t ahead_bytes; /* those that were read ahead */
 	size_t codec_bytes; /* those that should be compressed */
+	size_t saved_bytes; /* what compression has saved */
 	bool needs_gateway; /* the connection is lent, and has records that must be compressed */
 };
 
@@ -241,6 +242,10 @@ static int put_records(struct pass *x, struct fetch_entry *e)
 
 	if (x->needs_gateway)
 		return ERROR_NONE;
+	if (f->has_rate && x->bytes + x->saved_bytes >= f->max_bytes) {
+		x->is_urgent = true;
+		return ERROR_NONE;
+	}
 	len = fetch_ahead_take(f, e, max, q, &got);
 	x->ahead_bytes += len;
 	/* The first record is always returned, even if it exceeds the size limits. */
@@ -272,6 +277,7 @@ static int put_records(struct pass *x, struct fetch_entry *e)
 	}
 	x->is_urgent = x->is_urgent || got.is_limited;
 	x->bytes += len;
+	x->saved_bytes += got.saved_len;
 	x->codec_bytes += got.codec_len;
 	e->read_cnt = got.cnt;
 	e->read_bytes = len;
@@ -454,8 +460,7 @@ static void on_sent(struct pass *x)
 	}
 	list_put_all(&f->session->dirty, &served);
 	if (x->request->allowance.rate)
-		limiter_charge(&f->front->host->limiter, &x->request->allowance,
-			       MIN(bytes, (uint64_t)UINT32_MAX));
+		limiter_charge(&f->front->host->limiter, &x->request->allowance, bytes);
 	fetch_ahead_drop(f, x->ahead_bytes);
 	if (x->bytes >= BACKLOG_BYTES && f->connection->reads_ahead)
 		plan_ahead(f);
@@ -556,6 +561,7 @@ static void in_limits(struct fetch *f, struct call *q, uint64_t rate)
 	in_i8(q); /* isolation level: only committed records are ever visible */
 	f->deadline_ms = f->front->host->mono_us / 1000 + MIN(MAX(wait_ms, 0), WAIT_MAX_MS);
 	f->max_bytes = MIN((size_t)MAX(max_bytes, 1), (size_t)RESPONSE_MAX);
+	f->has_rate = rate;
 	if (rate)
 		f->max_bytes = MIN(f->max_bytes, rate / RESPONSES_PER_S + 1);
 	f->min_bytes = MIN((size_t)MAX(min_bytes, 0), f->max_bytes);

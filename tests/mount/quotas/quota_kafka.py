@@ -3,7 +3,7 @@
 # the mount, are subject to the other quotas, and can administer them.
 import struct
 
-from clients import Kafka, answer_of, short
+from clients import DefaultRecordBatchBuilder, Kafka, answer_of, short
 from kafka_administration import Administrator
 from kafka_group_client import GroupClient
 from kafka_wire import (
@@ -79,6 +79,20 @@ def check_fetch():
         wait_until(lambda: throttled(CONSUME))
         set_quotas("remove user=*")
         assert_eq(3, sum(1 for b in fetched(c.receive()) for _ in b))
+
+
+def check_compressed_fetch():
+    """The response is shortened by its uncompressed bytes, which are the ones that count."""
+    make_topic("z", 1, "compression.type=producer")
+    b = DefaultRecordBatchBuilder(2, 1, 0, -1, 0, -1, 1 << 30)
+    b.append(0, None, None, b"x" * 60000, [])
+    built = bytes(b.build())
+    with connect(ANNA) as c:
+        for _ in range(50):
+            assert_eq(0, c.produce(b"z", built))
+        set_quotas(f"user=* {CONSUME}=400000")
+        assert_eq(2, len(fetched(c.ask(1, 10, fetch_body(b"z", 0, 10)), 10)))
+    set_quotas("remove user=*")
 
 
 def check_share_fetch():
@@ -185,6 +199,7 @@ with Broker(), Kafka("--tokens", TOKENS) as kafka:
     check_produce()
     check_reload()
     check_fetch()
+    check_compressed_fetch()
     check_share_fetch()
     check_amounts()
     check_connections()

@@ -218,6 +218,14 @@ static void test_connections_count_before_a_quota_exists(void **state)
 	assert_int_equal(l->rejected_connection_cnt, 1);
 }
 
+static void test_a_huge_charge_overdraws_the_budget(void **state)
+{
+	const struct allowance a = produces(*state, ANNA);
+
+	limiter_charge(*state, &a, UINT64_MAX);
+	assert_true(limiter_delay_ms(*state, &a) > 1000);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -230,6 +238,7 @@ int main(void)
 		TEST(test_a_client_that_retries_gets_the_rate),
 		TEST(test_waiters_do_not_starve_a_client_that_retries),
 		TEST(test_connections_count_before_a_quota_exists),
+		TEST(test_a_huge_charge_overdraws_the_budget),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
