@@ -238,8 +238,8 @@ static int extent_by_batch(struct segment *seg, struct batch_cache *c, uint32_t 
 		*ret_next = r ? h.plain_pos : end_pos;
 		return -ENXIO;
 	}
+	meta_scan_found(&s, &h);
 	if (h.attr & BATCH_COMPRESSED) {
-		meta_scan_found(&s, &h);
 		r = segment_decode(&s, &h, &b);
 		if (!r)
 			fill_decoded(seg, b, pos, max_len, ret);

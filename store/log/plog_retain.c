@@ -86,6 +86,23 @@ static int is_due(struct plog *p, uint32_t idx, int64_t now_ms, uint64_t left, b
 	return r;
 }
 
+/* With a corrupt header, a segment's position is an estimate, which compressed batches can make too
+ * high. A log start at that position would cover intact records of later segments. */
+static int safe_base_pos(struct plog *p, uint32_t idx, uint64_t *ret)
+{
+	uint64_t pos = p->end_pos;
+
+	do {
+		int r = segment_load(p->segs[idx]);
+
+		if (r)
+			return r;
+		pos = MIN(pos, p->segs[idx]->base_pos);
+	} while (p->segs[idx]->bad_head && ++idx < p->seg_cnt);
+	*ret = MAX(pos, p->start_pos);
+	return 0;
+}
+
 int plog_retention(struct plog *p, int64_t now_ms, int64_t *ret_offset, uint64_t *ret_pos)
 {
 	uint64_t left;
@@ -119,11 +136,10 @@ int plog_retention(struct plog *p, int64_t now_ms, int64_t *ret_offset, uint64_t
 	}
 	if (!idx || p->segs[idx]->base_offset <= p->start_offset)
 		return 0;
-	r = segment_load(p->segs[idx]);
+	r = safe_base_pos(p, idx, ret_pos);
 	if (r)
 		return r;
 	*ret_offset = p->segs[idx]->base_offset;
-	*ret_pos = p->segs[idx]->base_pos;
 	return 1;
 }
 

@@ -121,6 +121,26 @@ static void test_corrupt_header_after_compressed_segment(void **state)
 	assert_int_equal(read_byte(b, 40000), 'x');
 }
 
+/* The keys make .data much longer than the partition file. */
+static void test_retention_after_two_corrupt_headers(void **state)
+{
+	struct bench *b = *state;
+	int64_t offset;
+	uint64_t pos;
+
+	for (unsigned i = 0; i < 3; i++) {
+		append_large(b, 2, 9999, 0);
+		roll(b);
+	}
+	overwrite(b, path_of(0, "meta"), 20);
+	overwrite(b, path_of(2, "meta"), 20);
+	restart(b);
+	assert_int_equal(plog_retention_by(&b->log, 0, -1, (int64_t)plog_bytes(&b->log) * 6 / 10,
+					   &offset, &pos),
+			 1);
+	assert_true(offset == 2 && pos <= 4);
+}
+
 /* Returns the number of batches in the run. */
 static unsigned read_run(struct bench *b, int64_t offset, int64_t end, size_t max_len, bool is_full)
 {
@@ -222,6 +242,7 @@ int main(void)
 		CLEAN_CASE(test_keys_count_toward_a_roll),
 		CASE(test_expanded_exports_are_bounded),
 		CASE(test_corrupt_header_after_compressed_segment),
+		CASE(test_retention_after_two_corrupt_headers),
 		CASE(test_where_a_run_ends),
 		CASE(test_unused_batches_are_freed),
 		CLEAN_CASE(test_corrupt_batch_is_never_returned),
