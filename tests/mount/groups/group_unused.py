@@ -11,8 +11,11 @@ def logs():
 
 
 with Broker():
-    # The broker makes logs bit by bit; no more than that are there when the group has looked.
-    make_topic("t", CNT)
+    # The broker opens each topic's logs once, in order. So t grows after it has passed t.
+    make_topic("t")
+    make_topic("next")
+    wait_until(lambda: os.path.exists(DATA + "/next-0"))
+    configure("t", f"num.partitions={CNT}")
     make_group("g")
     make_group("late", "auto.offset.reset=latest")
     make_group("none", "auto.offset.reset=none")

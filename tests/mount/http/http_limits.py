@@ -34,7 +34,7 @@ def status_of(s):
 
 POST = f"POST {API}{MESSAGES} HTTP/1.1\nHost: localhost\nContent-Type: application/json\n"
 
-with Broker(), Web("--idle-timeout", "4") as web:
+with Broker(), Web() as web:
     make_topic("t")
 
     # An oversized body is rejected before it is sent.
@@ -65,6 +65,7 @@ with Broker(), Web("--idle-timeout", "4") as web:
     assert 1000 < problem["stored"] <= 1500, problem
     assert_eq(problem["stored"] + 1502, web.get("topics").json["topics"][0]["records"])
 
+with Broker(), Web("--idle-timeout", "4") as web:
     for s in connect_silently():
         assert_eq(None, status_of(s))
         s.close()

@@ -45,7 +45,9 @@ def ship(seed):
                 answer = send(client, pos, SOURCE[pos:pos + chance.randrange(1, 6000)],
                               "topics/k/producers/log", False)
                 if answer.status != 200:
-                    assert answer.status in (503, 504), f"{answer!r}"
+                    # A killed writer's last request can still fence this one.
+                    assert answer.status in (503, 504) or answer.json.get("errno") == "ESTALE", \
+                        f"{answer!r}"
                     break
                 pos = answer.json["size"]
         except (OSError, http.client.HTTPException):

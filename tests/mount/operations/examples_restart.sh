@@ -37,6 +37,11 @@ wait_until has_lines 1 shipped
 wait_until has_lines 1 sys.log.place
 # The third record is committed when the worker waits for a fourth.
 wait_until grep -qx 3 "$MNT/groups/g/offsets/t/0"
+# The watcher skips the lines from before its start.
+is_watching() {
+	mkdir "$T/not valid" 2>/dev/null || grep -q ' EINVAL ' watched
+}
+wait_until is_watching
 assert_errno EPERM unlink "$T/t/0"
 wait_until has_lines 1 mail
 

@@ -41,7 +41,7 @@ def fill(name, partitions, chunk, flags=0):
         assert_errno("ENOSPC", lambda: [os.write(fd, chunk) for _ in range(999) for fd in fds])
     assert RESERVE - len(chunk) - MIB // 4 <= free() < RESERVE, (name, free())
     os.rmdir(topic(name))
-    wait_until(lambda: free() > 2 * RESERVE)
+    wait_until(lambda: not glob.glob(name + "-*", root_dir=t.DATA) and free() > 2 * RESERVE)
     wait_until(lambda: "topicfs_disk_full 0" in run("cat", MNT + "/metrics").decode())
 
 

@@ -12,12 +12,21 @@ def field(name, what):
     return int(re.search(rf"\b{what}=(\d+)", read(name + "/status").decode())[1])
 
 
+def is_at_rest():
+    """Whether no further segment is due."""
+    size = field("size", "size")
+    first = f"{DATA}/size-0/{segments('size')[0][:20]}"
+    with contextlib.suppress(FileNotFoundError):
+        return size - sum(os.path.getsize(first + end) for end in (".data", ".meta")) < 20000
+    return False
+
+
 with Broker("--set", "log.retention.check.interval.ms=20", "--set", "log.segment.bytes=4096",
             "--set", "log.retention.bytes=20000") as broker:
     os.mkdir(topic("size"))
     for i in range(600):
         append("size/0", b"%06d %s\n" % (i, b"s" * 100))
-    wait_until(lambda: field("size", "size") < 20000 + 4096)
+    wait_until(lambda: field("size", "size") < 20000 + 4096 and is_at_rest())
     names = segments("size")
     assert len(names) >= 3, names
     for name in names:

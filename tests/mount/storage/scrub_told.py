@@ -14,6 +14,8 @@ with Broker("--set", "log.scrub.interval.ms=500") as broker:
     make_topic("t", 1, "segment.bytes=4096")
     for n in range(300):
         append("t/0", b"line %d is a line\n" % n)
+    while sum(f.endswith(".data") for f in os.listdir(f"{DATA}/t-0")) < 3:
+        append("t/0", b"one more line\n")
     base = sorted(f for f in os.listdir(f"{DATA}/t-0") if f.endswith(".data"))[1]
     assert b"damaged" not in read("t/status") and damage() == 0
     expect_log(rf"ERROR t-0: t-0/{base} at \d+: the values do not match their checksum")

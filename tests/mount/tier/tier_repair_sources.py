@@ -88,6 +88,15 @@ def the_blocks_after_a_corrupt_header_are_found():
         assert_errors_line(f"missing object: the offsets 0 to {end - 1} are lost")
 
 
+def overwrite_other():
+    append("t/0.json", keyed("other", os.urandom(600).hex()))
+    await_upload("t")
+
+
+def keys():
+    return {record["key"] for record in records("t/0.json")}
+
+
 def end_of(path):
     return int(os.path.basename(path).split("-")[1])
 
@@ -98,21 +107,14 @@ def a_deleted_key_stays_deleted(loses_manifest):
     allow_log("corrupt|missing|cannot recover")
     with Broker(*OPTIONS, *CLEANER):
         make_topic("t", 1, *COMPACTED, "delete.retention.ms=0")
-        append("t/0.json", keyed("deleted", "value"))
+        append("t/0.json", keyed("deleted", "value") + keyed("kept", "value"))
         await_upload("t")
         first = set(ranges("t", 0))
         append("t/0.json", keyed("deleted", None))
-
-        def is_replaced():
-            append("t/0.json", keyed("other", os.urandom(600).hex()))
-            await_upload("t")
-            return set(ranges("t", 0)) - known
-
-        known = first
-        wait_until(lambda: is_replaced() is not None and
-                   all(r["key"] == "other" for r in records("t/0.json")), 30, "compaction")
+        wait_until(lambda: overwrite_other() or keys() == {"kept", "other"}, 30, "compaction")
         known = set(ranges("t", 0))
-        wait_until(is_replaced, 30, "the upload of the whole log")
+        wait_until(lambda: overwrite_other() or set(ranges("t", 0)) - known, 30,
+                   "the upload of the whole log")
     end = max(map(end_of, ranges("t", 0)))
     remove([path for path in objects("t", ".data.zst") if path not in first and end_of(path) < end])
     shutil.rmtree(DATA)
@@ -124,7 +126,7 @@ def a_deleted_key_stays_deleted(loses_manifest):
     with Broker(*OPTIONS):
         repair_store()
         if loses_manifest:
-            assert_eq({"other"}, {r["key"] for r in records("t/0.json")})
+            assert_eq({"kept", "other"}, keys())
         else:
             assert_errors_line("has lost the offsets 0 to ")
 
@@ -146,7 +148,7 @@ def a_rewritten_log_gets_its_objects_back():
             os.rename(path + ".away", path)
         repair_store()
         wait_until(lambda: stored("t"), 30, "the download")
-        assert_eq({"other"}, {r["key"] for r in records("t/0.json")})
+        assert_eq({"kept", "other"}, keys())
 
 
 a_corrupt_local_batch_is_passed()

@@ -9,13 +9,13 @@ ALLOWED = {errno.ESTALE, errno.ENOENT, errno.EEXIST, errno.EAGAIN, errno.ENODATA
 NAMES = ["a", "b", "c"]
 VIEWS = ["0", "0@0", "0@latest.json", "all", "all@latest", "0@-5..", "0.msg", "all@-3.json",
          "config", "status", "0@earliest.msg", "1", "0.json"]
-END = time.monotonic() + 2
 
 
 def churn(seed, act):
     rnd = random.Random(seed)
     done = 0
-    while time.monotonic() < END:
+    end = time.monotonic() + 2
+    while time.monotonic() < end:
         try:
             done += 1
             act(rnd, rnd.choice(NAMES))
