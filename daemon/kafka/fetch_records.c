@@ -255,7 +255,8 @@ int fetch_records(const struct fetch *f, struct be_partition *p, int64_t offset,
 		struct part_reading got;
 		int has_room;
 
-		if (f->has_rate && x.done.cnt && out->len + x.done.saved_len >= x.limit)
+		if (f->has_rate && x.done.cnt &&
+		    out->len - x.start + x.done.saved_len >= f->max_bytes)
 			break;
 		if (original.len) {
 			if (!put_original(&x, original, x.offset, part_epoch(p)))

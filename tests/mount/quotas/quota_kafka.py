@@ -90,8 +90,9 @@ def check_compressed_fetch():
     with connect(ANNA) as c:
         for _ in range(50):
             assert_eq(0, c.produce(b"z", built))
-        set_quotas(f"user=* {CONSUME}=400000")
-        assert_eq(2, len(fetched(c.ask(1, 10, fetch_body(b"z", 0, 10)), 10)))
+        for rate, cnt in (400_000_000, 50), (400_000, 2):
+            set_quotas(f"user=* {CONSUME}={rate}")
+            assert_eq(cnt, len(fetched(c.ask(1, 10, fetch_body(b"z", 0, 10)), 10)))
     set_quotas("remove user=*")
 
 
