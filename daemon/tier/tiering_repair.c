@@ -340,6 +340,15 @@ static bool is_related(const struct repair *x, const struct source *s)
 	       !memcmp(s->name.stamp.incarnation, x->range->e.ref.name.stamp.incarnation, 16);
 }
 
+/* Whether the source can replace a placeholder, and leaves no gap before any later ranges. */
+static bool fills_placeholder(const struct repair *x, const struct source *s)
+{
+	const struct tier_entry *e = &x->range->e;
+
+	return tier_is_placeholder(e) &&
+	       (e->span.end == x->u.extent.end || s->name.end == e->span.end);
+}
+
 static struct source *best_source(struct repair *x)
 {
 	struct source *best = NULL, *s;
@@ -354,7 +363,7 @@ static struct source *best_source(struct repair *x)
 			continue;
 		/* Without a manifest, only ranges that follow each other exactly belong together.
 		 */
-		if (was_rewritten(x) && ((x->range && !tier_is_placeholder(&x->range->e)) ||
+		if (was_rewritten(x) && ((x->range && !fills_placeholder(x, s)) ||
 					 (s->name.start != x->at && x->at != x->u.extent.start)))
 			continue;
 		if (is_related(x, s) && (!best || is_better(x, s, best)))
