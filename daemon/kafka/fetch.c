@@ -242,7 +242,7 @@ static int put_records(struct pass *x, struct fetch_entry *e)
 
 	if (x->needs_gateway)
 		return ERROR_NONE;
-	if (f->has_rate && x->bytes + x->saved_bytes >= f->max_bytes) {
+	if (f->plain_max && x->bytes + x->saved_bytes >= f->plain_max) {
 		x->is_urgent = true;
 		return ERROR_NONE;
 	}
@@ -561,9 +561,9 @@ static void in_limits(struct fetch *f, struct call *q, uint64_t rate)
 	in_i8(q); /* isolation level: only committed records are ever visible */
 	f->deadline_ms = f->front->host->mono_us / 1000 + MIN(MAX(wait_ms, 0), WAIT_MAX_MS);
 	f->max_bytes = MIN((size_t)MAX(max_bytes, 1), (size_t)RESPONSE_MAX);
-	f->has_rate = rate;
+	f->plain_max = rate ? rate / RESPONSES_PER_S + 1 : 0;
 	if (rate)
-		f->max_bytes = MIN(f->max_bytes, rate / RESPONSES_PER_S + 1);
+		f->max_bytes = MIN(f->max_bytes, f->plain_max);
 	f->min_bytes = MIN((size_t)MAX(min_bytes, 0), f->max_bytes);
 }
 

@@ -100,9 +100,9 @@ struct fetch {
 	struct fetch_session *session; /* of the current request; owned unless it is `kept` */
 	/* The current request. */
 	int16_t version;
-	bool is_full;  /* its response lists all entries */
-	bool has_rate; /* max_bytes also limits the uncompressed bytes */
+	bool is_full; /* its response lists all entries */
 	size_t min_bytes, max_bytes;
+	size_t plain_max;    /* the uncompressed bytes that the client's rate allows, or 0 */
 	size_t rendered_max; /* beyond it, the response takes only pieces that were read ahead */
 	int64_t deadline_ms;
 	char *rack; /* owned; the client's, or NULL */

@@ -168,7 +168,7 @@ static int put_run(struct rendering *x, const struct fetch *f, struct be_partiti
 				  .end = x->end,
 				  .max_len = x->limit - MIN(start, x->limit) };
 
-	if (x->writer.cnt || f->has_rate || x->run_miss_cnt == RUN_MISSES_MAX ||
+	if (x->writer.cnt || f->plain_max || x->run_miss_cnt == RUN_MISSES_MAX ||
 	    f->version < SOCKET_FETCH_ZSTD_SINCE)
 		return -ENODATA;
 	part_read_run(p, &run, out);
@@ -255,8 +255,8 @@ int fetch_records(const struct fetch *f, struct be_partition *p, int64_t offset,
 		struct part_reading got;
 		int has_room;
 
-		if (f->has_rate && x.done.cnt &&
-		    out->len - x.start + x.done.saved_len >= f->max_bytes)
+		if (f->plain_max && x.done.cnt &&
+		    out->len - x.start + x.done.saved_len >= f->plain_max)
 			break;
 		if (original.len) {
 			if (!put_original(&x, original, x.offset, part_epoch(p)))
