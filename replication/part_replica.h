@@ -77,10 +77,10 @@ struct part_replica {
 	struct list late;	    /* all->late: a high watermark update is being delayed */
 	int64_t late_us;	    /* when that delay began */
 	unsigned linger_misses;	    /* the delays in a row during which no records arrived */
+	int told_err;		    /* the last logged error of appending fetched records, or 0 */
 	/* Follower: the time of the last fetch (INT64_MIN: fetch now), and of the last log end
 	 * report. */
 	int64_t asked_ms, claimed_ms;
-	int told_err;		 /* the last logged error of appending fetched records, or 0 */
 	int64_t raised_start;	 /* the log start, including a raise in flight */
 	int64_t cold_start;	 /* a log start that waits for a prefetch, or 0 */
 	int64_t cut_offset;	 /* the store is preparing a truncation here; INT64_MAX: none */

@@ -20,7 +20,7 @@ static struct word kafka_id(const struct coord_group *g)
 	/* A label cannot make a group appear as another one. */
 	if (coord_label(g, &l) && group_name_of(l.id, name) && !strcmp(name, g->be.name))
 		return l.id;
-	return word_of(g->be.name);
+	return (struct word){ g->be.name, strlen(g->be.name) };
 }
 
 static void put_header(struct buf *out, const char *name, struct word value)

@@ -363,6 +363,7 @@ static void on_own_applied(struct metalog *m, const struct metadata_cmd *cmd, ui
 /* Completes the changes that every live broker has applied. */
 static void complete_changes(struct quorum *q)
 {
+	// NOLINTNEXTLINE(clang-analyzer-unix.Malloc): a freed change is unlinked.
 	LIST_FOREACH_SAFE(pos, tmp, &q->changes) {
 		struct change *c = LIST_ENTRY(pos, struct change, link);
 

@@ -107,6 +107,7 @@ void producers_put_uploaded(struct producer *p, struct buf *out)
 		b->is_tracked = begin_tracking(p, 0);
 	if (!remote || (p->is_json && !b->is_tracked))
 		return;
+	ERGO(p->is_json, b->needs);
 	if (!p->s.at.pos)
 		b->uploaded = b->marked = p->s.at;
 	/* The second call covers a latest checkpoint that is already uploaded. */

@@ -56,9 +56,9 @@ struct group_job {
 	group_step *serve, *done;
 	bool is_waiting;
 	uint8_t nonce[16];
+	uint16_t umask;
 	size_t item_pos;
 	uint32_t hash, tag;
-	uint16_t umask;
 	int64_t term;
 	struct roster_receipt receipt;
 	struct roster_waiter waiter;
