@@ -97,13 +97,14 @@ static void group_write(struct fs *fs, fuse_req_t req, struct handle *h,
 			const struct file_write *wr)
 {
 	struct parked *p = park(fs, req, PARK_CHANGE, h);
-	struct completion *token = &p->done;
+	struct completion *token;
 	struct be_why why = { 0 };
 	struct be_caller c;
 	int r;
 
 	if (!p)
 		return;
+	token = &p->done;
 	p->is_write = true;
 	p->size = wr->len;
 	p->nodeid = wr->ino;

@@ -164,11 +164,12 @@ static void wait_durable(fuse_req_t req, const char *name, bool is_mkdir, int re
 {
 	struct fs *fs = fs_of(req);
 	struct parked *p = park(fs, req, PARK_CHANGE, NULL);
-	struct completion *token = &p->done;
+	struct completion *token;
 	int r;
 
 	if (!p)
 		return;
+	token = &p->done;
 	p->finish = result ? finish_unchanged : is_mkdir ? finish_mkdir : NULL;
 	p->err = result;
 	p->nodeid = NODE_TRANSACTIONS;
