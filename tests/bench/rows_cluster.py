@@ -363,11 +363,6 @@ def rows(bench, Row, Metric):
         Metric("  append to a group's member on another mount, p50", "p50", "ns", under=None,
                limit=0.5e6),
         Metric("  p99", "p99", "ns", under=None, limit=3e6)]))
-    found.append(Row("copied-commit", "cluster", {
-        "append": bench.write_arm("leader", "--warm", "--count", COMMITS),
-        "topicfs": commit(bench)}, [
-            Metric("  commit of a transaction, p50", "p50", "ns", under="append"),
-            Metric("  p99", "p99", "ns", under="append", limit=10e6)], rounds=1))
     found.append(Row("copied-kill", "cluster", {"topicfs": kills(bench)}, [
         Metric("  leader killed, to the next append elsewhere", "median", "ns", under=None),
         Metric("  worst of %d" % KILLS, "max_ns", "ns", under=None, limit=50e6)], rounds=1))
@@ -375,6 +370,12 @@ def rows(bench, Row, Metric):
         Metric("  a group's member killed with its broker, to its next record",
                "median", "ns", under=None),
         Metric("  worst of %d" % MEMBER_KILLS, "max_ns", "ns", under=None, limit=1e9)], rounds=1))
+    # After the failovers, in which each new coordinator would read these transactions.
+    found.append(Row("copied-commit", "cluster", {
+        "append": bench.write_arm("leader", "--warm", "--count", COMMITS),
+        "topicfs": commit(bench)}, [
+            Metric("  commit of a transaction, p50", "p50", "ns", under="append"),
+            Metric("  p99", "p99", "ns", under="append", limit=10e6)], rounds=1))
     back = Return(bench)
     found.append(Row("copied-return", "cluster", {
         "cp": back.copy, "cp, sync": lambda: back.copy(True), "topicfs": back.catch_up}, [

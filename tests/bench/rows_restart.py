@@ -46,6 +46,8 @@ def kill(side):
         if time.monotonic() > limit:
             raise Failed("no other broker took over")
         time.sleep(0.001)
+    # Killing a broker that is still starting would measure the supervisor's backoff.
+    touch(["cat", os.path.join(side.mount.dir, "cluster", "controller")])
 
 
 def reload(side):
