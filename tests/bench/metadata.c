@@ -5,7 +5,7 @@
 #include "metadata/metadata.h"
 
 #include <stdio.h>
-#include <sys/resource.h>
+#include <stdlib.h>
 #include <time.h>
 
 #define BROKER_CNT 100U
@@ -18,6 +18,22 @@ static int64_t now_ns(void)
 
 	clock_gettime(CLOCK_MONOTONIC, &ts);
 	return ts.tv_sec * 1000000000LL + ts.tv_nsec;
+}
+
+/* getrusage() would include the memory that the parent had before the exec. */
+static long peak_rss_kib(void)
+{
+	FILE *status = fopen("/proc/self/status", "re");
+	char line[256];
+	long kib = 0;
+
+	ASSERT(status);
+	while (fgets(line, sizeof(line), status))
+		if (!strncmp(line, "VmHWM:", 6))
+			kib = strtol(line + 6, NULL, 10);
+	fclose(status);
+	ASSERT(kib > 0);
+	return kib;
 }
 
 static void apply(struct metadata *md, const struct metadata_cmd *cmd)
@@ -57,7 +73,6 @@ int main(void)
 	struct metadata *md = metadata_new((const uint8_t[16]){ 1 });
 	struct buf snapshot = { 0 };
 	int64_t begin, down, end;
-	struct rusage usage;
 
 	ASSERT(md);
 	fill(md);
@@ -69,8 +84,7 @@ int main(void)
 	if (buf_err(&snapshot) || metadata_decode(snapshot.data, snapshot.len, &md))
 		return 1;
 	end = now_ns();
-	getrusage(RUSAGE_SELF, &usage);
-	printf("{\"rss\":%ld,\"down\":%lld,\"snapshot\":%lld}\n", usage.ru_maxrss,
+	printf("{\"rss\":%ld,\"down\":%lld,\"snapshot\":%lld}\n", peak_rss_kib(),
 	       (long long)(down - begin), (long long)(end - down));
 	buf_fini(&snapshot);
 	metadata_free(md);
