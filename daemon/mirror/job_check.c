@@ -155,7 +155,7 @@ static int stage_conclude(struct run *r)
 		run_report(r, "not copied: any schema, because schema.registry.url is not set");
 	run_report(r, "not copied: ACLs; see import-acls");
 	run_report(r, "not copied: users, quotas, producer IDs and open transactions");
-	return run_fail(r, 0, "problems: %u", r->problem_cnt);
+	return run_fail(r, 0, "problems: %llu", (unsigned long long)r->problem_cnt);
 }
 
 stage_fn *const check_stages[] = { stage_read_topics,

@@ -1,6 +1,7 @@
 /*
  * The command verify, which reads each partition again from the source and compares it with the
- * local one, up to the end that it has when its turn comes.
+ * local one, up to the end that it has when its turn comes. A promoted partition also
+ * differs if its source has grown since.
  *
  * It has a process of its own, so it takes no credit from the mirrors. A message stays in the
  * channel until the local records have been read, which is all the flow control that it needs.
@@ -35,7 +36,7 @@ struct verifying {
 	bool is_pulling;
 	char waiting[SENTENCE_MAX];
 
-	uint64_t partition_cnt, done_cnt, record_cnt, difference_cnt, compacted_cnt;
+	uint64_t partition_cnt, done_cnt, record_cnt, compacted_cnt;
 };
 
 static void free_verifying(void *state)
@@ -55,11 +56,17 @@ static void free_verifying(void *state)
 	free(v);
 }
 
+void verify_report(struct run *r, const char *topic, uint32_t partition, int64_t offset,
+		   const char *how)
+{
+	if (r->problem_cnt++ < LISTED_CNT)
+		run_report(r, "topic=%s partition=%u offset=%lld difference=\"%s\"", topic,
+			   partition, (long long)offset, how);
+}
+
 static void differ(struct verifying *v, int64_t offset, const char *how)
 {
-	if (v->difference_cnt++ < LISTED_CNT)
-		run_report(v->run, "topic=%s partition=%u offset=%lld difference=\"%s\"", v->name,
-			   v->partition, (long long)offset, how);
+	verify_report(v->run, v->name, v->partition, offset, how);
 }
 
 /* ---- Records ---- */
@@ -343,9 +350,9 @@ static int stage_compare(struct run *r)
 		 (unsigned long long)v->done_cnt,
 		 (unsigned long long)MAX(v->partition_cnt, v->done_cnt),
 		 (unsigned long long)v->record_cnt, (unsigned long long)v->compacted_cnt,
-		 (unsigned long long)v->difference_cnt, err && *waiting ? "; waiting: " : "",
+		 (unsigned long long)r->problem_cnt, err && *waiting ? "; waiting: " : "",
 		 err ? waiting : "");
-	return err ? -EINPROGRESS : v->difference_cnt ? -EBADMSG : 0;
+	return err ? -EINPROGRESS : r->problem_cnt ? -EBADMSG : 0;
 }
 
-stage_fn *const verify_stages[] = { stage_read_topics, stage_compare, NULL };
+stage_fn *const verify_stages[] = { stage_read_topics, stage_report_splits, stage_compare, NULL };

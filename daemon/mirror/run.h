@@ -86,7 +86,7 @@ struct run {
 	uint64_t commits_hash;
 	int64_t commits_ms;	   /* monotonic; when they were asked for; 0: they were not */
 	char unread[SENTENCE_MAX]; /* why the first group was left out, or "" */
-	unsigned problem_cnt;	   /* for check */
+	uint64_t problem_cnt;	   /* for check and verify */
 	/* For promote: the hash of its topics' ends, and since when it has not changed. */
 	uint64_t ends_hash;
 	int64_t quiet_ms, ends_asked_ms;
@@ -244,8 +244,9 @@ bool mirror_setting_is_followed(const struct link *l, struct word name);
 #define STILL_WRITTEN_TEXT "the source still receives records: stop its producers, and try again"
 /* Sets `ends`, for the mirrors that the run selects or, if it has commits, for all of them. */
 stage_fn stage_read_ends;
-stage_fn stage_await_ends;   /* until all in-sync replicas have synced up to `ends` */
-stage_fn stage_watch_source; /* finds the released partitions whose source has more records */
+stage_fn stage_await_ends;    /* until all in-sync replicas have synced up to `ends` */
+stage_fn stage_watch_source;  /* finds the released partitions whose source has more records */
+stage_fn stage_report_splits; /* reports those as differences */
 stage_fn stage_record_synced;
 
 /* stage_offsets.c */
@@ -264,6 +265,10 @@ stage_fn stage_import_schemas; /* for check, it only compares */
 stage_fn stage_check_sources; /* every topic of the job has a mirror, and every mirror a source */
 stage_fn stage_release;	      /* releases the job's topics among `ends` */
 stage_fn stage_await_release;
+
+/* job_verify.c */
+void verify_report(struct run *r, const char *topic, uint32_t partition, int64_t offset,
+		   const char *how);
 
 /* stage_demotion.c and job_*.c */
 extern stage_fn *const demotion_stages[], *const demote_stages[], *const reverse_stages[];

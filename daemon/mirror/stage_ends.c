@@ -34,6 +34,14 @@ static const struct metadata_topic *next_end(const struct run *r, struct cursor 
 	return NULL;
 }
 
+static int fail_unknown_end(struct run *r, const struct metadata_topic *t,
+			    const struct mirror_row *row)
+{
+	return run_fail(r, -EHOSTUNREACH, "cannot read the end of %s-%d on the source: %.*s",
+			t->name, row->partition, (int)MIN(row->text.len, (size_t)SENTENCE_MAX),
+			row->text.text);
+}
+
 /* ---- Waiting for the mirrors ---- */
 
 static int take_ends(struct run *r)
@@ -46,10 +54,7 @@ static int take_ends(struct run *r)
 		struct source_end e = { .partition = (uint32_t)row.partition, .end = row.num[0] };
 
 		if (row.error || row.num[0] < 0)
-			return run_fail(r, -EHOSTUNREACH,
-					"cannot read the end of %s-%d on the source: %.*s", t->name,
-					row.partition, (int)MIN(row.text.len, (size_t)SENTENCE_MAX),
-					row.text.text);
+			return fail_unknown_end(r, t, &row);
 		memcpy(e.topic_id, t->id, 16);
 		buf_put(&r->ends, &e, sizeof(e));
 	}
@@ -146,6 +151,12 @@ int stage_await_ends(struct run *r)
 
 /* ---- After a promotion ---- */
 
+/* The offset at which the copy of a released partition ended. */
+static int64_t copied_end(const struct metadata_topic *t, int32_t partition)
+{
+	return (uint32_t)partition < t->partition_cnt ? t->mirror->partitions[partition].end : 0;
+}
+
 static void find_splits(struct run *r, struct buf *splits)
 {
 	struct cursor rows = run_rows(r);
@@ -157,7 +168,7 @@ static void find_splits(struct run *r, struct buf *splits)
 					    .status = STATUS_SPLIT,
 					    .source_end = row.num[0] };
 		bool is_known = (uint32_t)row.partition < t->partition_cnt;
-		int64_t end = is_known ? t->mirror->partitions[row.partition].end : 0;
+		int64_t end = copied_end(t, row.partition);
 
 		if (row.error || row.num[0] <= end)
 			continue;
@@ -193,26 +204,54 @@ static bool is_watched(const struct metadata_topic *t, const struct source_topic
 	       (!is_demoting || t->mirror->is_failover);
 }
 
+/* Returns 0 if the run has no topic to watch. */
+static int ask_watched_ends(struct run *r)
+{
+	const struct source_topic *s;
+
+	for (size_t i = 0; (s = run_topic_at(r, i)); i++) {
+		const struct metadata_topic *t = run_find_mirror(r, s);
+
+		if (t && is_watched(t, s) && run_selects(r, t))
+			ask_ends(r, s);
+	}
+	return r->scratch.len || buf_err(&r->scratch) ? run_ask(r, QUERY_OFFSETS, &r->scratch) : 0;
+}
+
 int stage_watch_source(struct run *r)
 {
 	struct buf *splits = &r->link->steward->splits;
 	size_t old_cnt = row_cnt(splits);
-	const struct source_topic *s;
+	int err = r->phase ? 0 : ask_watched_ends(r);
 
-	for (size_t i = 0; !r->phase && (s = run_topic_at(r, i)); i++) {
-		const struct metadata_topic *t = run_find_mirror(r, s);
-
-		if (t && is_watched(t, s))
-			ask_ends(r, s);
-	}
-	if (!r->phase && r->scratch.len)
-		return run_ask(r, QUERY_OFFSETS, &r->scratch);
+	if (err)
+		return err;
 	buf_reset(splits);
 	if (r->phase)
 		find_splits(r, splits);
 	if (row_cnt(splits) > old_cnt)
 		link_tell(r->link, -ESTALE, "split: %s", r->message);
 	return buf_err(splits);
+}
+
+int stage_report_splits(struct run *r)
+{
+	struct cursor rows = run_rows(r);
+	const struct metadata_topic *t;
+	struct mirror_row row;
+
+	if (!r->phase)
+		return ask_watched_ends(r);
+	while ((t = next_end(r, &rows, &row))) {
+		int64_t end = copied_end(t, row.partition);
+
+		if (row.error || row.num[0] < 0)
+			return fail_unknown_end(r, t, &row);
+		if (row.num[0] > end)
+			verify_report(r, t->name, (uint32_t)row.partition, end,
+				      "the source continues here");
+	}
+	return 0;
 }
 
 /* ---- Compacted mirrors ---- */

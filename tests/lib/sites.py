@@ -101,6 +101,12 @@ class Link:
     def do(self, command: str) -> None:
         self.site.any.append(f"links/{self.name}/control", command.encode() + b"\n")
 
+    def verify(self, topics: str = "") -> str:
+        """Waits for the result, and returns the report."""
+        self.do(f"verify {topics}".strip())
+        self.wait(lambda: not self.head()["command"], "verify has ended")
+        return self.read("report")
+
     def fails(self, name: str, regex: str, command: str) -> None:
         """The command fails with this errno, and `errors` has a matching reason."""
         assert_errno(name, self.do, command)

@@ -56,8 +56,7 @@ with Site("a", 3) as a, Site("b", 3) as b, Site("c") as c:
         done.set()
         writer.join()
     link.wait_copied(a, "t")
-    link.do("verify")
-    link.wait(lambda: not link.head()["command"], "verify has ended")
+    link.verify()
     assert f"records: {sum(a.ends('t'))}; compacted on one side: 0; differences: 0" in link.read(
         "report"), link.read("report")
     link.configure("promote.timeout.ms=", "promote.quiet.ms=20")

@@ -46,8 +46,7 @@ def check_acls():
 
 
 def verify(*lines):
-    link.do("verify")
-    link.wait(lambda: not link.head()["command"], "verify has ended")
+    link.verify()
     assert_reported(*lines)
 
 

@@ -52,7 +52,12 @@ with Site("a") as a, Site("b") as b:
     mirror.append("topics/orders/2", b"local\n")
     assert_errno("EROFS", mirror.append, "topics/billing.eu/0", b"x\n")
 
+    assert "differences: 0" in link.verify("orders")
     source.append("topics/orders/2", b"stray\n")
+    report = link.verify("orders")
+    assert 'partition=2 offset=2 difference="the source continues here"\n' in report, report
+    assert "result=EBADMSG" in report, report
+    assert "differences: 0" in link.verify("billing.eu")
     link.wait_state("orders", "promoted", "promoted", "split")
     assert_eq(1, link.metric("mirror_partitions", ',state="split"'))
     assert b"split: the source has offsets 2 to 2 of orders-2" in mirror.read("errors")

@@ -23,9 +23,7 @@ def keys(site, name):
 
 
 def verify(name, text):
-    link.do("verify " + name)
-    link.wait(lambda: not link.head()["command"], "verify has ended")
-    assert text in link.read("report"), link.read("report")
+    assert text in link.verify(name), link.read("report")
 
 
 def check_timestamps():
