@@ -33,7 +33,7 @@ MNT = CASE_DIR + "/mnt"
 DATA = CASE_DIR + "/data"
 LOG = CASE_DIR + "/log"
 READY_S = 20
-STOP_S = 10
+STOP_S = 30  # a shutdown may spend 10 s on the backup alone (remote.shutdown.timeout.ms)
 
 
 def fail(sentence):
