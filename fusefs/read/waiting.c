@@ -23,6 +23,9 @@ void consume_fail(struct fs *fs, fuse_req_t req, struct handle *h, struct parked
 	consume_unpark(fs, p);
 	if (err == -EAGAIN || err == -EINTR)
 		fuse_reply_err(req, -err);
+	/* A broker that is stopping no longer asks the bucket or other brokers. */
+	else if (err == -EHOSTUNREACH && fs->ends)
+		fuse_reply_err(req, ENOTCONN);
 	else
 		fs_refuse_handle(req, err, h, "%s", sentence);
 }

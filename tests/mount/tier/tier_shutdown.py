@@ -1,6 +1,9 @@
 #!/usr/bin/env python3
 """A clean shutdown uploads the remaining records and writes a snapshot. It also ends if the store
 fails or does not respond."""
+import errno
+import threading
+
 from backups import *
 from buckets import *
 
@@ -61,6 +64,37 @@ def a_store_that_does_not_respond():
                      text_of(f"{CASE_DIR}/log"))
 
 
+def cold_reads_report_the_shutdown():
+    """Each reader retries at once, so that some reads arrive while the broker is stopping."""
+    def read_until_gone(fd):
+        while not has_ended:
+            try:
+                os.pread(fd, 100, 0)
+            except OSError as e:
+                seen.add(errno.errorcode[e.errno])
+        os.close(fd)
+
+    shutil.rmtree(DATA)
+    with S3Server() as server, Proxy(server.port) as proxy, Broker(*as_options(
+            *s3_settings(proxy.endpoint), "log.retention.check.interval.ms=50")) as broker:
+        make_topic("cold", 1, "segment.bytes=1024", "remote.storage.enable=true",
+                   "local.retention.ms=1")
+        append("cold/0", lines(0, 1000))
+        wait_until(lambda: not glob.glob(f"{DATA}/cold-0/{'0' * 20}.*"), 30, "eviction")
+        proxy.inject("GET", "hold", path="data.zst")
+        seen, has_ended = set(), False
+        readers = [threading.Thread(target=read_until_gone, daemon=True,
+                                    args=(os.open(topic("cold/0"), os.O_RDONLY),))
+                   for _ in range(16)]
+        for reader in readers:
+            reader.start()
+        broker.stop()
+        has_ended = True
+        for reader in readers:
+            reader.join()
+    assert seen and seen <= {"ENOTCONN", "ECONNABORTED"}, seen
+
+
 def three_brokers():
     os.mkdir(STORE)
     with Cluster(*URL_OPTION, *LAZY) as cluster:
@@ -83,4 +117,5 @@ one_broker()
 a_shutdown_right_after_a_crash()
 an_emptied_store_is_not_called_complete()
 a_store_that_does_not_respond()
+cold_reads_report_the_shutdown()
 three_brokers()
