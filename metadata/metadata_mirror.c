@@ -69,9 +69,12 @@ void metadata_mirror_on_config(struct metadata *md, struct metadata_topic *t, ui
 	struct metadata_mirror *m = t->mirror;
 
 	if (is_new) {
+		const struct metadata_link *link = metadata_link_of(md, cmd->link.serial);
+
+		ASSERT(link);
 		m = t->mirror = metadata_alloc(1, sizeof(*m));
 		m->link = cmd->link.serial;
-		memcpy(m->source, metadata_link_of(md, m->link)->source, sizeof(m->source));
+		memcpy(m->source, link->source, sizeof(m->source));
 		memcpy(m->source_id, cmd->link.data.text, 16);
 		m->synced_ms = cmd->time_ms;
 	}

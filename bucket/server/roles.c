@@ -226,8 +226,10 @@ static int find_role(struct asking *a, const char *endpoint, struct buf *ret_pat
 	struct word list;
 	int r = perform(a, "GET", endpoint, ROLES_PATH);
 
+	if (r && a->x.status == 404)
+		job_fail(a->job, r, "the instance has no role");
 	if (r)
-		return a->x.status == 404 ? job_fail(a->job, r, "the instance has no role") : r;
+		return r;
 	list = trimmed(&a->x.response);
 	snprintf(name, sizeof(name), "%.*s", (int)list.len, list.text);
 	name[strcspn(name, "\r\n")] = 0;

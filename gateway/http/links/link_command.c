@@ -176,7 +176,7 @@ bool call_link_command(struct request *q, struct answer *a)
 		buf_put(&line, c.topics.data, c.topics.len);
 		buf_put_str(&line, c.applies ? " apply\n" : "\n");
 	}
-	if (buf_err(&line))
+	if (good && buf_err(&line))
 		good = refuse(&q->refusal, ENOMEM, "not enough memory for the command");
 	good = good && write_command(q, &line);
 	if (good && has_report(c.command))

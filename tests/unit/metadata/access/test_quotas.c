@@ -147,6 +147,7 @@ static bool needs_new_brokers(const char *line, uint8_t *ret_last_byte)
 	bool ret;
 
 	assert_int_equal(parse(line, &changes, message), 0);
+	ASSERT(changes.data);
 	access_put_section(&sections, ACCESS_QUOTAS, &changes);
 	ret = quotas_change_new_keys(sections.data, sections.len);
 	*ret_last_byte = changes.data[changes.len - 1];
