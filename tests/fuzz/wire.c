@@ -1,12 +1,13 @@
 /*
  * Fuzzes the messages between brokers. An accepted message must round-trip, and must be rejected if
- * any field is missing.
+ * a required field is missing.
  */
 #include "daemon/cluster/wire.h"
 #include "tests/lib/fuzz.h"
 
 #include <errno.h>
 #include <stdlib.h>
+#include <string.h>
 
 static void put_partition(const struct wire_message *m, struct buf *b)
 {
@@ -126,10 +127,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 	buf_init(&a);
 	buf_init(&b);
 	if (!r) {
+		size_t required_len;
+
 		put(&m, &a);
 		CHECK(!buf_err(&a) && a.len + m.len <= len);
-		check_cut(data, a.len - 1);
-		check_cut(data, data[len - 1] % a.len);
+		/* Older brokers do not send their release. */
+		required_len = a.len - (m.kind == WIRE_STATE ? strlen(m.state.release) : 0);
+		check_cut(data, required_len - 1);
+		check_cut(data, data[len - 1] % required_len);
 		buf_put(&a, m.data, m.len);
 		CHECK(!wire_get(a.data, a.len, &again));
 		put(&again, &b);
