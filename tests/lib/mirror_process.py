@@ -1,5 +1,6 @@
 """Runs topicfs-mirror and plays the broker's side of mirror/core/mirror_message.h."""
 import collections
+import contextlib
 import dataclasses
 import os
 import socket
@@ -80,7 +81,7 @@ class Client:
                                         stdin=other)
         other.close()
         self.socket.settimeout(30)
-        self.input = self.socket.makefile("rb")
+        self.input, self.write = self.socket.makefile("rb"), self.socket.sendall
         self.slots, self.replies = {}, {}
         self.serial = self.fetched_cnt = self.cost = 0
         self.pulse = None
@@ -99,8 +100,17 @@ class Client:
     def send(self, kind_of_message, kind=0, slot=0, number=0, epoch=0, offset=0, end=0, text=b"",
              data=b""):
         self.serial += 1
-        self.socket.sendall(HEAD.pack(len(text) + len(data), len(text), kind_of_message, kind, slot,
-                                      self.serial, number, epoch, offset, end, 0) + text + data)
+        self.write(HEAD.pack(len(text) + len(data), len(text), kind_of_message, kind, slot,
+                             self.serial, number, epoch, offset, end, 0) + text + data)
+
+    @contextlib.contextmanager
+    def together(self):
+        """Sends the messages of this block in one write, as a round of the broker does."""
+        messages = []
+        self.write = messages.append
+        yield
+        self.write = self.socket.sendall
+        self.write(b"".join(messages))
 
     def receive(self):
         size, text_size, *fields = HEAD.unpack(self.input.read(HEAD.size))

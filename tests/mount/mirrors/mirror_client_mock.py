@@ -101,7 +101,8 @@ def check_many(source, client):
     log = Log([batch(0, [0])])
     source.logs = {b"t%d" % i: log for i in range(2000)}
     source.counts.clear()
-    slots = [client.pull(name, offset=1, epoch=0, slot=i) for i, name in enumerate(source.logs)]
+    with client.together():
+        slots = [client.pull(name, offset=1, epoch=0, slot=i) for i, name in enumerate(source.logs)]
     for slot in slots:
         client.wait_state(slot, FETCHING)
     assert source.counts[kafka_source.METADATA] + source.counts[kafka_source.EPOCHS] < 200
