@@ -58,6 +58,8 @@ static int cut(struct pull *p, const struct metadata_mirror *m, const struct mir
 	if (part_written(p->part) > d->common_end) {
 		r = part_import_cut(p->part, d->common_end, why);
 		p->cut_epoch = r ? p->cut_epoch : epoch;
+		/* The records that replace the tail need a sync of their own. */
+		p->sync_end = 0;
 	}
 	if (r == -EPERM)
 		pull_stop(p, STATUS_DIVERGED,
