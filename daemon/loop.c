@@ -677,10 +677,15 @@ static int finish(struct server *s, int r)
 {
 	int r2 = 0;
 
-	if (s->is_serving && r != -EIO)
+	if (s->is_serving && r != -EIO) {
 		r = stop(s) || (!s->cluster && complete_backup(s)) ? -EIO : r;
-	else if (s->session)
-		session_detach(s->session);
+	} else {
+		/* Links use the logs, so they end before the store. */
+		if (s->broker.host.mirrors)
+			mirrors_stop(s->broker.host.mirrors);
+		if (s->session)
+			session_detach(s->session);
+	}
 	if (s->listener && unlink(s->socket) && errno != ENOENT)
 		LOG_AT(LOG_WARN, s->socket, -errno, "cannot be removed");
 	listener_free(s->listener);

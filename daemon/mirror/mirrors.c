@@ -46,13 +46,6 @@ static void remove_link(struct link *l)
 	link_free(l);
 }
 
-static void remove_links(struct mirrors *all)
-{
-	LIST_FOREACH_SAFE(pos, tmp, &all->links)
-		remove_link(LIST_ENTRY(pos, struct link, entry));
-	all->transport = NULL;
-}
-
 void mirrors_start(struct mirrors *all, const struct mirror_transport *transport)
 {
 	/* A response to a survey of the previous process may still arrive. */
@@ -63,7 +56,9 @@ void mirrors_start(struct mirrors *all, const struct mirror_transport *transport
 
 void mirrors_stop(struct mirrors *all)
 {
-	remove_links(all);
+	LIST_FOREACH_SAFE(pos, tmp, &all->links)
+		remove_link(LIST_ENTRY(pos, struct link, entry));
+	all->transport = NULL;
 	requests_stop(all);
 }
 
@@ -71,7 +66,7 @@ void mirrors_free(struct mirrors *all)
 {
 	if (!all)
 		return;
-	remove_links(all);
+	PRE(list_is_empty(&all->links));
 	LIST_FOREACH_SAFE(pos, tmp, &all->topics)
 		mirrors_on_deleted(all, LIST_ENTRY(pos, struct mirror_topic, entry)->topic);
 	LIST_FOREACH_SAFE(pos, tmp, &all->requests)

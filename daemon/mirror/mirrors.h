@@ -29,7 +29,7 @@ struct mirrors;
 
 /* Returns NULL if out of memory. */
 struct mirrors *mirrors_new(struct host *host);
-/* Accepts NULL. The topics must still exist. */
+/* Accepts NULL. The topics must still exist, and mirrors_stop() must have ended the links. */
 void mirrors_free(struct mirrors *all);
 /* No link does any work before this call. The transport is borrowed. */
 void mirrors_start(struct mirrors *all, const struct mirror_transport *transport);

@@ -20,6 +20,8 @@
 #else
 #define SEEDS ((getenv("TOPICFS_SHORT") ? 1 : 3) * ARRAY_CNT(stories))
 #endif
+/* With this seed, a broker exits after a disk error while it copies partitions. */
+#define DISK_ERROR_SEED 20261253
 /* One seed in this many runs twice. */
 #define AGAIN_EACH 64
 
@@ -592,6 +594,10 @@ int main(int argc, char **argv)
 		      MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	if (totals == MAP_FAILED)
 		return 1;
+	if (argc < 2) {
+		play(DISK_ERROR_SEED);
+		memset(totals, 0, sizeof(*totals) * EVENT_CNT);
+	}
 	r = seeds_main(argc, argv, SEEDS, run_seed);
 	for (unsigned i = 0; i < EVENT_CNT; i++) {
 		printf("# %llu %s\n", (unsigned long long)totals[i], event_names[i]);
