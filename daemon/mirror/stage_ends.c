@@ -87,7 +87,10 @@ static int explain_wait(struct run *r, const struct metadata_topic *t, const str
 	struct word reason = row ? row->reason : word_of("");
 	char where[64] = "";
 
-	if (row && row->end >= 0)
+	/* A task reports each new message, and the source's end keeps moving. */
+	if (row && row->end >= 0 && !r->is_job)
+		snprintf(where, sizeof(where), " at offset %lld", (long long)row->end);
+	else if (row && row->end >= 0)
 		snprintf(where, sizeof(where), " at offset %lld of %lld", (long long)row->end,
 			 (long long)e->end);
 	run_fail(r, 0, "%s%s-%u is %s%s%s%.*s",

@@ -71,6 +71,27 @@ def check_output_first():
     link.wait(lambda: not link.head()["reason"], "the warning ends")
 
 
+def check_reported_once():
+    """The source's end moves, but the reason for the wait stays the same."""
+    def report_cnt():
+        return mirror.read("errors").count(b"status: the group offsets wait")
+
+    def has_grown():
+        source.append("topics/t/0", b"more\n")
+        return float(link.head()["offsets_age_seconds"]) > 2
+
+    before = report_cnt()
+    link.do("pause t")
+    link.wait_state("t", "paused")
+    source.append("topics/t/0", b"more\n")
+    commit("g", 11)
+    link.wait(lambda: report_cnt() > before and has_grown(), "several runs have failed")
+    assert_eq(before + 1, report_cnt())
+    link.do("resume t")
+    commit("g", 10)
+    wait_runs()
+
+
 def check_queues():
     for node, name in (source, "q"), (source, "mixed"), (mirror, "mixed"):
         os.mkdir(node.path(f"groups/{name}"))
@@ -126,5 +147,6 @@ with Site("a") as a, Site("b") as b:
     there, here = GroupClient(a.ports[1]), GroupClient(b.ports[1])
     check_fields()
     check_output_first()
+    check_reported_once()
     check_queues()
     check_members()
