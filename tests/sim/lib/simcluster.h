@@ -351,6 +351,8 @@ void script_wait(struct program *p, int64_t until_us, const char *what);
 int64_t script_end(const struct simcluster *c, unsigned topic, unsigned i);
 int64_t script_end_of(const struct simcluster *c, const char *topic, unsigned partition,
 		      unsigned i);
+int64_t script_start_of(const struct simcluster *c, const char *topic, unsigned partition,
+			unsigned i);
 int64_t script_watermark(const struct simcluster *c, unsigned topic, unsigned i);
 /* script_cut() cuts a link in one direction. script_isolate() cuts all links of a broker. */
 void script_cut(struct simcluster *c, unsigned from, unsigned to, bool is_cut);

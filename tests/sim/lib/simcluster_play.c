@@ -245,6 +245,14 @@ int64_t script_end_of(const struct simcluster *c, const char *topic, unsigned pa
 	return r ? r->end : -1;
 }
 
+int64_t script_start_of(const struct simcluster *c, const char *topic, unsigned partition,
+			unsigned i)
+{
+	const struct replica *r = copy_of(c, topic, partition, i);
+
+	return r ? r->start : -1;
+}
+
 int64_t script_end(const struct simcluster *c, unsigned topic, unsigned i)
 {
 	return script_end_of(c, simcluster_topic(topic), 0, i);

@@ -361,9 +361,17 @@ static void recreate(void)
 
 /* ---- Changes of roles ---- */
 
+/* A broker may still be paused by the last fault, and the outcome is then unknown. */
 static void create_link(struct program *p)
 {
-	MUST(p, !program_make(p, program_mount(p), NODE_LINKS, LINK_NAME));
+	int err = program_make(p, program_mount(p), NODE_LINKS, LINK_NAME);
+
+	for (unsigned i = 0; err == -EHOSTUNREACH && i < 5; i++) {
+		program_sleep(p, 1000000);
+		err = program_make(p, program_mount(p), NODE_LINKS, LINK_NAME);
+		err = err == -EEXIST ? 0 : err;
+	}
+	MUST(p, !err);
 }
 
 static void add_link(struct region *r)
@@ -507,10 +515,12 @@ static void create_topics(struct program *p)
 static void set_up(const struct story *story)
 {
 	struct region *east = &regions->v[EAST], *west = &regions->v[WEST];
+	unsigned gateway_cnt;
 
 	regions->is_like_kafka = !story->needs_topicfs && regions_rnd(2);
 	/* A gateway that is not registered presents itself as the leader of every partition. */
-	for (unsigned i = 0, cnt = regions_rnd(4) ? BROKER_CNT : 0; i < cnt; i++) {
+	gateway_cnt = regions_rnd(4) ? BROKER_CNT : 0;
+	for (unsigned i = 0; i < gateway_cnt; i++) {
 		simcluster_program(&east->c, gateway_register, i);
 		simcluster_program(&west->c, gateway_register, i);
 	}
@@ -520,6 +530,9 @@ static void set_up(const struct story *story)
 	regions->first_start = regions->start = (int64_t)regions_rnd(3);
 	AWAIT("progress",
 	      !ADMINISTER(east, "delete-records brief 0 %lld\n", (long long)regions->start));
+	/* A follower's gateway could report the old log start, which the mirror would expect. */
+	for (unsigned i = gateway_cnt; i < BROKER_CNT; i++)
+		AWAIT("progress", script_start_of(&east->c, "brief", 0, i) >= regions->start);
 	add_link(west);
 	AWAIT("progress", leader_of(west, OUTPUT) < BROKER_CNT);
 	clients_start(west);
