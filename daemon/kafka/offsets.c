@@ -293,6 +293,10 @@ static int find_epoch(struct request *r, struct be_partition *p, int32_t known, 
 	if (epoch > current)
 		return ERROR_NONE;
 	error = error_of_read(r, find_epoch_end(p, epoch, ret));
+	/* A new leader with too few replicas serves a view that may lack committed records. */
+	if (!error && p->far && epoch < current && ret->offset == part_view(p)->end &&
+	    part_may_lack(p))
+		return ERROR_NOT_LEADER;
 	if (error || !may_end_later(p, ret->offset))
 		return error;
 	/* As in Kafka, the current epoch ends with the log. */

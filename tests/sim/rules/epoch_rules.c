@@ -127,9 +127,49 @@ static void remote_records_of_a_later_epoch_are_fenced(struct program *p)
 	MUST(p, fetch_error(p, 4, epoch) == ERROR_FENCED_LEADER_EPOCH);
 }
 
+/* The first broker has no replica. The new leader is alone, and so cannot learn that its last
+ * record is committed. */
+static void a_remote_epoch_ends_after_its_committed_records(struct program *p)
+{
+	const unsigned old = 2, heir = 3, other = 4;
+	struct simcluster *c = p->c;
+	char line[64];
+	int32_t epoch;
+
+	snprintf(line, sizeof(line), "reassign %s 0 3,4,5\n", TOPIC);
+	MUST(p, !program_administer(p, "control", line));
+	UNTIL(p, script_copy(c, TOPIC, 0, 0) == NO_COPY && script_copy(c, TOPIC, 0, 1) == NO_COPY);
+	program_sleep(p, SETTLE_US);
+	MUST(p, !program_administer(p, "control", "elect all\n"));
+	MUST(p, script_leader(c, TOPIC, 0) == old);
+	epoch = leader_epoch(p);
+	simnet_set_links(c->fleet.net, DELAY_US, 0);
+	c->has_no_relays = true;
+	script_append(c, 0, old, 1);
+	UNTIL(p, script_end(c, 0, heir) == 1 && script_end(c, 0, other) == 1);
+	for (unsigned i = 0; i < c->cnt; i++)
+		if (i != old)
+			script_cut(c, old, i, true);
+	UNTIL(p, script_watermark(c, 0, old) == 1);
+	simcluster_kill(c, other, false);
+	simcluster_kill(c, old, false);
+	UNTIL(p, script_leader(c, TOPIC, 0) == heir);
+	simnet_set_links(c->fleet.net, 0, 0);
+	for (unsigned i = 0; i < 100; i++) {
+		int64_t end = ask_epoch_end(p, 0, epoch);
+
+		MUST(p, end == -1 || end == 1);
+		program_sleep(p, OUTAGE_US / 50);
+	}
+	MUST(p, !script_watermark(c, 0, heir));
+	script_start(p, other);
+	UNTIL(p, ask_epoch_end(p, 0, epoch) == 1);
+}
+
 static const struct script all[] = {
 	RULE(an_old_epoch_ends_after_its_committed_records, 3),
 	RULE(remote_records_of_a_later_epoch_are_fenced, 5),
+	RULE(a_remote_epoch_ends_after_its_committed_records, 5),
 };
 
 int main(int argc, char **argv)
