@@ -693,6 +693,24 @@ static void commit_ahead_of_a_log_that_is_elsewhere(struct program *p)
 	append_three(p);
 }
 
+/* The second group has no reader, so only a later coordinator with a replica checks its offset. */
+static void commit_ahead_of_a_log_that_grew_before_a_failover(struct program *p)
+{
+	struct simcluster *c = p->c;
+
+	lose_two_of_five(p, true);
+	for (unsigned i = A; i <= C; i++)
+		simcluster_start(c, i);
+	UNTIL(p, script_end(c, T, A) >= 0);
+	for (unsigned n = 6; n <= 8; n++)
+		append(p, A, n);
+	program_sleep(p, 1000000);
+	MUST(p, script_coordinator(c) == CONTROLLER);
+	simcluster_kill(c, CONTROLLER, false);
+	UNTIL(p, script_coordinator(c) >= A && script_coordinator(c) <= C);
+	simcluster_program(c, read_sixth, 1);
+}
+
 /* One group is already waiting for records before the loss is detected. */
 static void commit_ahead_of_a_log_that_is_waited_for(struct program *p)
 {
@@ -754,6 +772,7 @@ static const struct script all[] = {
 	KNOWN(change_answered_though_messages_are_lost, 3),
 	KNOWN(kip_266_reader_of_a_broker_that_is_gone, 3),
 	KNOWN(commit_ahead_of_a_log_that_grew_again, 5),
+	KNOWN(commit_ahead_of_a_log_that_grew_before_a_failover, 5),
 	KNOWN(commit_ahead_of_a_log_that_is_waited_for, 5),
 	KNOWN(commit_ahead_of_a_log_that_is_elsewhere, 5),
 	KNOWN(append_repeated_to_a_clock_that_is_ahead, 5),
