@@ -365,7 +365,10 @@ static unsigned elect_elsewhere(struct program *p)
 	}
 }
 
-/* p->number is mount * TOPICS + topic. */
+static unsigned waiting_cnt;
+
+/* p->number is mount * TOPICS + topic. The first write needs the leaders of the topic, which the
+ * mount may be unable to reach later. */
 static void write_late(struct program *p)
 {
 	char path[40];
@@ -373,7 +376,10 @@ static void write_late(struct program *p)
 	snprintf(path, sizeof(path), "s%u/producers/late", p->number % TOPICS);
 	MUST(p,
 	     !program_open_at(p, &p->c->fleet.v[p->number / TOPICS], NODE_TOPICS, path, O_WRONLY));
-	MUST(p, program_write_at(p, "late", 4, 0) == 4 && !program_close(p));
+	MUST(p, program_write_at(p, "la", 2, 0) == 2);
+	waiting_cnt++;
+	UNTIL(p, !waiting_cnt);
+	MUST(p, program_write_at(p, "te", 2, 2) == 2 && !program_close(p));
 }
 
 /* The old coordinator misses the switch, and still acknowledges writes on its own mount. */
@@ -389,11 +395,13 @@ static void old_coordinator_misses_the_switch(struct program *p)
 	controller = elect_elsewhere(p);
 	UNTIL(p, script_leader(c, FIRST_TOPIC, 0) == old);
 	start_shippers(p);
+	for (unsigned i = 0; i < TOPICS; i++)
+		writers[i] = simcluster_program(c, write_late, old * TOPICS + i);
+	UNTIL(p, waiting_cnt == TOPICS);
 	spread(p);
 	script_cut(c, controller, old, true);
 	program_sleep(p, SCRIPT_SESSION_MS / 4 * 1000LL);
-	for (unsigned i = 0; i < TOPICS; i++)
-		writers[i] = simcluster_program(c, write_late, old * TOPICS + i);
+	waiting_cnt = 0;
 	program_sleep(p, SCRIPT_SESSION_MS / 4 * 1000LL);
 	script_cut(c, controller, old, false);
 	for (unsigned i = 0; i < TOPICS; i++)
