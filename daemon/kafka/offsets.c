@@ -231,6 +231,20 @@ void offsets_list(struct request *r)
 
 /* ---- OffsetForLeaderEpoch ---- */
 
+/* The records that compaction has removed after the end of an epoch may have belonged to it. */
+static int skip_compacted(struct be_partition *p, int64_t *offset)
+{
+	struct batch_epochs next;
+	int r;
+
+	if (*offset < part_local_start(p) || *offset == part_view(p)->end)
+		return 0;
+	r = part_epochs(p, *offset, &next);
+	if (!r || r == -ENODATA)
+		*offset = r ? part_view(p)->end : MAX(*offset, next.start);
+	return r == -ENODATA ? 0 : r;
+}
+
 /* Finds the first offset with a later epoch, by binary search, since epochs never decrease along a
  * log. Also returns the last epoch that has records before that offset. */
 static int find_epoch_end(struct be_partition *p, int32_t epoch, struct found *ret)
@@ -244,10 +258,11 @@ static int find_epoch_end(struct be_partition *p, int32_t epoch, struct found *r
 		int32_t last;
 		int r = part_epoch_end(p, epoch, &last, &hi);
 
-		if (!r)
-			*ret = (struct found){ .offset = MAX(MIN(hi, end), lo),
-					       .epoch = last < 0 ? epoch : last };
-		return r;
+		if (r)
+			return r;
+		*ret = (struct found){ .offset = MAX(MIN(hi, end), lo),
+				       .epoch = last < 0 ? epoch : last };
+		return skip_compacted(p, &ret->offset);
 	}
 	if (remote && remote->last_epoch >= 0 && remote->last_epoch <= epoch && remote->end > lo) {
 		lo = remote->end;
