@@ -125,11 +125,29 @@ static void find_tiered(struct be_partition *p, int64_t ts_ms, struct found *ret
 	ret->epoch = e->last_epoch;
 }
 
+/* A new leader with too few replicas serves a view that may lack committed records. A record of its
+ * own epoch proves that it does not. Returns a Kafka error, or AGAIN. */
+static int check_remote_end(struct request *r, struct be_partition *p)
+{
+	const struct part_view *v = part_view(p);
+	struct batch_epochs last;
+	int err;
+
+	if (!p->far || !part_may_lack(p))
+		return ERROR_NONE;
+	err = v->end > v->start ? part_epochs(p, v->end - 1, &last) : -ENODATA;
+	if (err && err != -ENODATA)
+		return error_of_read(r, err);
+	return err || last.leader_epoch < part_leader_epoch(p) ? ERROR_NOT_LEADER : ERROR_NONE;
+}
+
 static int find_offset(struct request *r, struct be_partition *p, int64_t ts_ms, struct found *ret)
 {
 	bool is_start = ts_ms == EARLIEST || ts_ms == EARLIEST_LOCAL;
 	int err = open_partition(r, p, is_start ? PART_NO_QUORUM : PART_ONLINE);
 
+	if (!err && ts_ms == LATEST)
+		err = check_remote_end(r, p);
 	if (err)
 		return err;
 	if (!is_supported(ts_ms, r->q.version))
@@ -308,10 +326,8 @@ static int find_epoch(struct request *r, struct be_partition *p, int32_t known, 
 	if (epoch > current)
 		return ERROR_NONE;
 	error = error_of_read(r, find_epoch_end(p, epoch, ret));
-	/* A new leader with too few replicas serves a view that may lack committed records. */
-	if (!error && p->far && epoch < current && ret->offset == part_view(p)->end &&
-	    part_may_lack(p))
-		return ERROR_NOT_LEADER;
+	if (!error && ret->offset == part_view(p)->end)
+		error = check_remote_end(r, p);
 	if (error || !may_end_later(p, ret->offset))
 		return error;
 	/* As in Kafka, the current epoch ends with the log. */

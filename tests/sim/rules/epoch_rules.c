@@ -31,15 +31,13 @@ static void put_partition(struct call *q, int32_t known_epoch)
 	out_i32(q, known_epoch);
 }
 
-/* Returns the end of the epoch, or -1 if broker i gives none at once. */
-static int64_t ask_epoch_end(struct program *p, unsigned i, int32_t epoch)
+/* Sends the request and closes the socket. Returns the offset that ends the response, or -1 if
+ * there is none at once. */
+static int64_t ask_offset(struct simsocket *s)
 {
-	struct simsocket *s = simsocket_open(p, &p->c->fleet.v[i]);
-	struct call *q = simsocket_begin(s, API_OFFSET_FOR_LEADER_EPOCH, 2), response;
+	struct call response;
 	int64_t end = -1;
 
-	put_partition(q, -1);
-	out_i32(q, epoch);
 	simsocket_send(s);
 	if (!simsocket_receive(s, DELAY_US / 4, &response)) {
 		cur_get(&response.in, cur_left(&response.in) - sizeof(end));
@@ -47,6 +45,30 @@ static int64_t ask_epoch_end(struct program *p, unsigned i, int32_t epoch)
 	}
 	simsocket_close(s);
 	return end;
+}
+
+static int64_t ask_epoch_end(struct program *p, unsigned i, int32_t epoch)
+{
+	struct simsocket *s = simsocket_open(p, &p->c->fleet.v[i]);
+	struct call *q = simsocket_begin(s, API_OFFSET_FOR_LEADER_EPOCH, 2);
+
+	put_partition(q, -1);
+	out_i32(q, epoch);
+	return ask_offset(s);
+}
+
+static int64_t ask_latest(struct program *p, unsigned i)
+{
+	struct simsocket *s = simsocket_open(p, &p->c->fleet.v[i]);
+	struct call *q = simsocket_begin(s, API_LIST_OFFSETS, 1);
+
+	out_i32(q, -1);
+	out_cnt(q, 1);
+	out_str(q, TOPIC);
+	out_cnt(q, 1);
+	out_i32(q, 0);
+	out_i64(q, -1);
+	return ask_offset(s);
 }
 
 /* The followers have a committed record, and do not know for a long time that it is committed. A
@@ -159,11 +181,13 @@ static void a_remote_epoch_ends_after_its_committed_records(struct program *p)
 		int64_t end = ask_epoch_end(p, 0, epoch);
 
 		MUST(p, end == -1 || end == 1);
+		end = ask_latest(p, 0);
+		MUST(p, end == -1 || end == 1);
 		program_sleep(p, OUTAGE_US / 50);
 	}
 	MUST(p, !script_watermark(c, 0, heir));
 	script_start(p, other);
-	UNTIL(p, ask_epoch_end(p, 0, epoch) == 1);
+	UNTIL(p, ask_epoch_end(p, 0, epoch) == 1 && ask_latest(p, 0) == 1);
 }
 
 static const struct script all[] = {
