@@ -234,7 +234,7 @@ static int await_source(struct run *r, enum peer_relation relation, const char *
 
 static int stage_await_sealed(struct run *r)
 {
-	/* Catching up must not use up the time for the steps during which nobody can write. */
+	/* The timeout restarts, because a failure from here on leaves both clusters read-only. */
 	if (!r->failure_prefix)
 		r->until_ms = run_now(r) + r->link->settings.num[LINK_PROMOTE_TIMEOUT_MS];
 	r->failure_prefix = "the source is read-only, so repeat reverse: ";
