@@ -416,6 +416,9 @@ const struct metadata *simcluster_metadata_of(struct fleet_broker *b);
 /* Whether the broker is in the ISR, by the newest metadata. Also returns the partition version. */
 bool simcluster_is_insync(struct simcluster *c, unsigned topic, const struct fleet_broker *b,
 			  uint32_t *ret_version);
+/* Whether the high watermark behind the broker's mount has reached the log end offset. Returns
+ * `otherwise` if the broker is not mounted or has no replica. */
+bool simcluster_shows_whole_log(const struct fleet_broker *b, unsigned topic, bool otherwise);
 /* Whether the broker hosts a replica of the partition, by the newest metadata. */
 bool simcluster_has_copy(const struct simcluster *c, unsigned topic, const struct fleet_broker *b);
 /* Whether the broker has a session, by the newest metadata. */

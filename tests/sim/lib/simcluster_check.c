@@ -59,6 +59,15 @@ bool simcluster_is_insync(struct simcluster *c, unsigned topic, const struct fle
 	return i >= 0 && p->in_sync >> i & 1 && !(p->marked >> i & 1);
 }
 
+bool simcluster_shows_whole_log(const struct fleet_broker *b, unsigned topic, bool otherwise)
+{
+	const struct be_topic *t =
+		host_of(b) ? host_topic_find(host_of(b), simcluster_topic(topic)) : NULL;
+	const struct part_replica *own = t ? t->parts[0]->replica : NULL;
+
+	return own ? own->r.watermark == own->r.end : otherwise;
+}
+
 bool simcluster_has_copy(const struct simcluster *c, unsigned topic, const struct fleet_broker *b)
 {
 	return member_of(&c->known.parts[topic], b->idx + 1) >= 0;

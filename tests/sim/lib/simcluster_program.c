@@ -89,23 +89,24 @@ static void check_written(struct program *p, unsigned topic, unsigned from, unsi
 	struct fleet_broker *b = program_mount(p);
 	uint32_t version, later;
 	char line[CLUSTER_LINE + 1];
-	bool found;
+	bool found, is_whole;
 
 	if (p->c->is_dark || !b || !simcluster_is_insync(p->c, topic, b, &version) ||
 	    program_open(p, b, simcluster_topic(topic), "0", O_RDONLY))
 		return;
 	snprintf(line, sizeof(line), "%02u %05u\n", p->number, number);
 	found = has_line(p, from, line);
+	is_whole = simcluster_shows_whole_log(b, topic, true);
 	program_close(p);
+	if (found)
+		return;
 	/*
-	 * The broker may have left the ISR, and the change has not spread yet. Or it may be a
-	 * leader that does not show all its records, because too few replicas remain to commit.
+	 * The broker may have left the ISR, and the change has not spread yet. Or it may not show
+	 * all its records, because it has no quorum or too few replicas remain to commit.
 	 */
-	if (!found)
-		program_sleep(p, 2000000);
-	if (!found && !p->c->is_dark && simcluster_is_insync(p->c, topic, b, &later) &&
-	    later == version &&
-	    script_watermark(p->c, topic, b->idx) == script_end(p->c, topic, b->idx))
+	program_sleep(p, 2000000);
+	if (simcluster_shows_whole_log(b, topic, is_whole) && !p->c->is_dark &&
+	    simcluster_is_insync(p->c, topic, b, &later) && later == version)
 		simcluster_fail(p->c, "%.*s was acknowledged, and is not on mount %u",
 				CLUSTER_LINE - 1, line, b->idx + 1);
 }
