@@ -6,6 +6,7 @@
 # are moved between the brokers, and each of its keys must keep its latest value.
 # Each partition gets plain and compressed batches, and compression.type keeps changing.
 import collections
+import errno
 import time
 
 from openmetrics import read_metrics
@@ -91,6 +92,21 @@ def pause_gateway(node):
     paused(gateways[node].process.pid)
 
 
+def try_reassign(node, line):
+    """On a busy machine, a broker can lose its session without a fault. It is then no target."""
+    try:
+        node.append("cluster/control", line.encode())
+    except OSError as e:
+        reasons = [each for each in node.read("errors").decode().splitlines()
+                   if "cluster/control" in each]
+        if e.errno != errno.EINVAL or not re.search(r"broker \d is down", reasons[-1]):
+            fail(f"{line!r}: {e}: {reasons[-1:]}")
+        print(reasons[-1], flush=True)
+        pause(0.5)
+        return False
+    return True
+
+
 def move_table(node):
     """Moves one replica of each compacted partition. The next fault may come during the moves."""
     def is_settled():
@@ -102,8 +118,8 @@ def move_table(node):
         old = [int(number) for number in part["replicas"].split(",")]
         new = [rnd.choice(old), *(set(NODES) - set(old))]
         rnd.shuffle(new)
-        node.append("cluster/control",
-                    f"reassign {TABLE} {part['partition']} {new[0]},{new[1]}\n".encode())
+        line = f"reassign {TABLE} {part['partition']} {new[0]},{new[1]}\n"
+        wait_until(lambda line=line: try_reassign(node, line), 120, "the target is up")
 
 
 def set_compression(name, value):
