@@ -128,6 +128,9 @@ def check_abandon():
     to_b.wait_copied(a, "mine")
     to_a.do("demote mine")
     a.any.restart()
+    # promote fails while the source's gateway is down, so first see the link copy again.
+    a.any.append("topics/later/0", b"x\n")
+    to_b.wait_copied(a, "later")
     to_b.do("promote mine")
     to_a.wait_state("mine", "mirroring")
 

@@ -60,6 +60,7 @@ with Site("a", 1, "--set", f"remote.storage.url=file://{STORE}",
         put(name, 3)
     old = int(site.any.status("plain")[0]["epoch"])
     site.any.restart()
+    site.wait_gateways()
     assert int(site.any.status("plain")[0]["epoch"]) > old
     for name in TOPICS:
         put(name, 20)
