@@ -151,6 +151,13 @@ static unsigned serve_sockets(struct round *r)
 	return cnt;
 }
 
+/* The request may read `errors` to learn the outcome of the one before it. */
+static int serve_request(struct round *r)
+{
+	broker_flush_notes(r->broker);
+	return r->next_request(r->ctx);
+}
+
 int round_turn(struct round *r, unsigned *ret_cnt)
 {
 	struct broker *b = r->broker;
@@ -164,7 +171,7 @@ int round_turn(struct round *r, unsigned *ret_cnt)
 	parts_cursors_clock(b->host.parts, b->host.mono_us / 1000);
 	b->host.disk->round++; /* what was due holds no descriptor */
 	store_update_space(b->host.store);
-	while (*ret_cnt < ROUND_BURST && (err = r->next_request(r->ctx)) != 0) {
+	while (*ret_cnt < ROUND_BURST && (err = serve_request(r)) != 0) {
 		if (err < 0)
 			return err;
 		++*ret_cnt;

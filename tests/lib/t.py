@@ -203,6 +203,11 @@ class Child:
             self.wait()
 
 
+def is_stopped(pid):
+    with open(f"/proc/{pid}/stat", encoding="utf-8") as f:
+        return f.read().rsplit(")", 1)[1].split()[0] == "T"
+
+
 def sleep_in_mount(pid):
     """The number of its sleep, where it sleeps in a request to the mount; else None."""
     try:

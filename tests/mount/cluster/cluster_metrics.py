@@ -23,11 +23,6 @@ def count_told(nodes, regex):
     return sum(len(re.findall(regex, node.said(), re.M)) for node in nodes)
 
 
-def is_stopped(pid):
-    with open(f"/proc/{pid}/stat", encoding="utf-8") as f:
-        return f.read().rsplit(")", 1)[1].split()[0] == "T"
-
-
 def stop_all_but(node):
     others = [other.pid for other in cluster if other is not node]
     for pid in others:

@@ -41,10 +41,17 @@ def check_quorum():
     cluster.wait_in_sync("t")
 
 
+def begins_to_ask(node):
+    """A broker that has not yet heard of the last restart or cancellation needs the quorum."""
+    control(node, "cancel")
+    found = control(node)
+    assert found != "safe", "the broker relies on peers that have not replied"
+    return found == "asking"
+
+
 def check_turns():
-    """Neither broker may rely on the other before it has replied."""
-    assert_eq("asking", control(one))
-    control(two)
+    """Broker 2 has not decided, but its reply makes broker 1 wait."""
+    wait_until(lambda: begins_to_ask(two), 30, "broker 2 asks its peers")
     wait_for(one, "needs-quorum")
     wait_for(two, "safe")
     assert_eq("needs-quorum", control(one))
@@ -68,6 +75,25 @@ def check_replicas():
     one.stop()
 
 
+def check_errors_at_once():
+    """The message is in `errors` even if the read directly follows the write in one round."""
+    wait_for(three, "needs-quorum")
+    control(three, "cancel")
+    with (opened(three.path("cluster/control"), os.O_WRONLY) as commands,
+          opened(three.path("errors"), os.O_RDONLY) as messages):
+        while os.read(messages, 65536):
+            pass
+        os.kill(three.pid, signal.SIGSTOP)
+        wait_until(lambda: is_stopped(three.pid))
+        with Child(os.write, commands, b"prepare-stop\n") as writer:
+            wait_until(lambda: sleep_in_mount(writer.pid))
+            with Child(os.read, messages, 4096) as reader:
+                wait_until(lambda: sleep_in_mount(reader.pid))
+                os.kill(three.pid, signal.SIGCONT)
+                writer.result()
+                assert b"the quorum needs this broker" in reader.result()
+
+
 def check_shutdown():
     wait_for(three, "needs-quorum")
     for command in [prepare(two), prepare(three)]:
@@ -82,4 +108,5 @@ with Cluster("--set", "replica.lag.time.max.ms=1000") as cluster:
     check_quorum()
     check_turns()
     check_replicas()
+    check_errors_at_once()
     check_shutdown()
