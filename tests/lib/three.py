@@ -227,11 +227,11 @@ class Cluster:
         wait_until(is_so, 20, f"{cnt} replicas of {topic_name} are in sync")
         self.converge(topic_name)
 
-    def converge(self, *topic_names: str) -> None:
-        """Waits until every running broker shows what any of them shows now: all metadata, and the
-        records of these topics. Call it between acting on one broker and looking at another. It
-        also returns under load, but not while a running broker is paused or cut off."""
-        nodes = [node for node in self if node.process and node.process.poll() is None]
+    def converge(self, *topic_names: str, mounts: tuple[Mount, ...] = ()) -> None:
+        """Waits until every running broker and these mounts show what any of them shows now: all
+        metadata, and the records of these topics. Call it between acting on one and looking at
+        another. It also returns under load, but not while one of them is paused or cut off."""
+        nodes = [node for node in (*self, *mounts) if node.process and node.process.poll() is None]
 
         def reach(measure, what: str) -> None:
             goal = collections.Counter()

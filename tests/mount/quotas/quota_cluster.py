@@ -14,7 +14,7 @@ LINE = b"x" * 4999 + b"\n"
 
 def reset():
     set_quotas(f"user={ANNA} {PRODUCE}=1 {CONSUME}=1", mount=cluster[1].mnt)
-    cluster.converge()
+    cluster.converge(mounts=(remote,))
 
 
 def check_counted(at, key, size, what, overhead=0):

@@ -92,6 +92,7 @@ with cluster, mount:
     check_gated(one)
     write(one, "spaced/1", " " + MONEY)
     write(one, "money/config", "compatibility=none\n")
+    wait_until(lambda: os.path.exists(mount.path("schemas/money/config")))
     assert_eq(b"compatibility=none\n", mount.read("schemas/money/config"))
     os.unlink(one.path("schemas/money/config"))
     lines = three.read("cluster/schemas").splitlines()
@@ -112,5 +113,5 @@ with cluster, mount:
     for path, content in NEW.items():
         write(one, path, content)
     write(one, "later/1", "  " + MONEY)
-    assert b"id=1 subject=later " in mount.read("cluster/schemas")
+    wait_until(lambda: b"id=1 subject=later " in mount.read("cluster/schemas"))
     assert_eq(two.read("cluster/schemas"), mount.read("cluster/schemas"))
