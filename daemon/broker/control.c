@@ -354,7 +354,7 @@ static void apply_kafka(struct control *c)
 static int features(struct control *c, char **args)
 {
 	(void)args;
-	/* It does not know the versions of the other client-only mounts. */
+	/* Only a broker knows whether old mounts may still be reconnecting. */
 	if (net_is_mount(c->b->host.options->node))
 		return REJECT(c, -EOPNOTSUPP, "features must be written on a broker's mount");
 	c->raises_features = true;
@@ -374,7 +374,8 @@ static int raise_features(struct control *c, struct completion *token)
 	    !broker_can_propose(c->b, cmd.kind) || has_old_gateway(host))
 		return 0;
 	if (host->cluster &&
-	    (!cluster_controller(host->cluster) || cluster_may_have_old_gateway(host->cluster)))
+	    (!cluster_controller(host->cluster) || cluster_may_have_old_gateway(host->cluster) ||
+	     cluster_may_have_old_mount(host->cluster)))
 		return 0;
 	return broker_propose(c->b, &cmd, token, c->why);
 }

@@ -132,6 +132,7 @@ int cluster_open(const struct broker_options *o, struct store *s, struct cluster
 		return -ENOMEM;
 	c->o = o;
 	c->store = s;
+	c->opened_ms = host_mono_us() / 1000;
 	c->self.version = (uint16_t)wire_newest();
 	c->self.older = (uint16_t)(wire_newest() - WIRE_OLDEST);
 	c->self.node = o->node;
@@ -189,8 +190,10 @@ void cluster_send_state(struct cluster *c, uint32_t node)
 {
 	struct wire_state s = { .is_empty = c->is_empty, .list_hash = c->list_hash };
 
-	if (cluster_peer_version(c, node) >= WIRE_RELEASE_SINCE)
+	if (cluster_peer_version(c, node) >= WIRE_RELEASE_SINCE) {
 		snprintf(s.release, sizeof(s.release), "%s", TOPICFS_VERSION);
+		s.mounts_version = mounts_oldest(c);
+	}
 	wire_put_state(&c->out, &s);
 	cluster_send(c, node);
 }

@@ -150,6 +150,9 @@ struct cluster {
 	int64_t refused_ms;	    /* time of the first rejection */
 	char wrong[SENTENCE_MAX];   /* startup: why this node ID cannot be used, or "" */
 	int64_t mono_ms, told_ms, tended_ms;
+	int64_t opened_ms;	 /* when this process began to accept connections */
+	int64_t mounts_sent_ms;	 /* when sent_mounts was last broadcast; 0: never */
+	uint16_t sent_mounts;	 /* mounts_oldest() at that time */
 	int64_t moves_ms;	 /* when reassignment progress was last sent */
 	uint64_t no_moves_index; /* a metadata index at which no replica was being moved */
 	int64_t asked_ms;	 /* bootstrap: when the peers' states were last requested */
@@ -260,7 +263,10 @@ static inline bool is_mount(const struct cluster *c)
 MUST_CHECK int mounts_dial(struct cluster *c, char *sentence);
 /* Whether a mount is authorized to send this message. */
 bool mounts_may_say(const struct peer *p, const struct wire_message *m);
-/* On a broker: forgets disconnected mounts. On a mount: notices when it has caught up. */
+/* The oldest version of the connected mounts, or 0 if none is older than this process. */
+uint16_t mounts_oldest(const struct cluster *c);
+/* On a broker: forgets disconnected mounts, and reports old ones to its peers. On a mount: notices
+ * when it has caught up. */
 void mounts_step(struct cluster *c);
 /* Lets a process that takes over an existing mount serve it with the metadata that it has. The
  * mount is then like any other that has lost its brokers. False: the process must keep waiting. */

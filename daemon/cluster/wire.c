@@ -24,21 +24,30 @@ void wire_put_state(struct buf *b, const struct wire_state *s)
 	buf_put_u8(b, s->is_empty);
 	buf_put_le64(b, s->list_hash);
 	buf_put_str(b, s->release);
+	if (!s->mounts_version)
+		return;
+	buf_put_u8(b, ' ');
+	buf_put_le16(b, s->mounts_version);
 }
 
 static void get_state(struct cursor *c, struct wire_state *ret)
 {
-	size_t len;
+	size_t len = 0;
 
 	*ret = (struct wire_state){ .is_empty = cur_get_u8(c) };
 	ret->list_hash = cur_get_le64(c);
-	/* The release is shown as one field of a line. */
-	for (len = 0; !c->err && cur_left(c) && len < sizeof(ret->release) - 1; len++) {
+	while (!c->err && cur_left(c)) {
 		uint8_t byte = cur_get_u8(c);
 
-		if (byte <= ' ' || byte > '~')
+		if (byte == ' ') {
+			ret->mounts_version = cur_get_le16(c);
+			return;
+		}
+		/* The release is shown as one field of a line. */
+		if (byte < ' ' || byte > '~' || len == sizeof(ret->release) - 1)
 			c->err = -EBADMSG;
-		ret->release[len] = (char)byte;
+		else
+			ret->release[len++] = (char)byte;
 	}
 }
 

@@ -80,6 +80,9 @@ struct wire_state {
 	bool is_empty;	    /* it has no metadata, and waits for a cluster */
 	uint64_t list_hash; /* of its --cluster list */
 	char release[32];   /* such as "0.2.0"; not sent if empty */
+	/* The oldest version of the client-only mounts that are connected to this broker. It is 0,
+	 * and not sent, if none is older than the broker. */
+	uint16_t mounts_version;
 };
 
 struct wire_session {

@@ -131,8 +131,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 
 		put(&m, &a);
 		CHECK(!buf_err(&a) && a.len + m.len <= len);
-		/* Older brokers do not send their release. */
-		required_len = a.len - (m.kind == WIRE_STATE ? strlen(m.state.release) : 0);
+		required_len = a.len;
+		/* Older brokers send neither their release nor the version of their mounts. */
+		if (m.kind == WIRE_STATE)
+			required_len -= strlen(m.state.release) + (m.state.mounts_version ? 3 : 0);
 		check_cut(data, required_len - 1);
 		check_cut(data, data[len - 1] % required_len);
 		buf_put(&a, m.data, m.len);

@@ -176,6 +176,21 @@ static void test_a_release_is_one_short_word(void **state)
 	assert_int_equal(wire_get(b.data, b.len, &got), -EBADMSG);
 }
 
+static void test_the_version_of_old_mounts_follows_the_release(void **state)
+{
+	struct wire_state sent = { .mounts_version = 8 };
+
+	memset(sent.release, '1', sizeof(sent.release) - 1);
+	buf_reset(&b);
+	wire_put_state(&b, &sent);
+	assert_int_equal(wire_get(b.data, b.len, &got), 0);
+	assert_string_equal(got.state.release, sent.release);
+	assert_int_equal(got.state.mounts_version, 8);
+	assert_int_equal(wire_get(b.data, b.len - 1, &got), -EBADMSG);
+	assert_int_equal(wire_get(b.data, b.len - 3, &got), 0);
+	assert_int_equal(got.state.mounts_version, 0);
+}
+
 static void test_a_kind_that_is_not_there_is_refused(void **state)
 {
 	for (unsigned kind = 0; kind < 256; kind++) {
@@ -603,6 +618,7 @@ int main(void)
 		TEST(test_what_concerns_a_broker),
 		TEST(test_unfit_replicas_round_trip),
 		TEST(test_a_release_is_one_short_word),
+		TEST(test_the_version_of_old_mounts_follows_the_release),
 		TEST(test_a_kind_that_is_not_there_is_refused),
 		TEST(test_votes),
 		TEST(test_entries),
