@@ -410,6 +410,13 @@ enum topic_compression metadata_default_compression(const struct metadata *md)
 	return md->defaults_to_producer ? COMPRESSION_PRODUCER : COMPRESSION_NONE;
 }
 
+unsigned metadata_wire_version(const struct metadata *md)
+{
+	if (md->has_new_gateways || md->defaults_to_producer)
+		return 9;
+	return md->audit.is_on || md->tiering.generation || md->is_spread ? 8 : 0;
+}
+
 /* Moves the state by a checked command and tells about the topic or group. */
 static void move(struct metadata *md, const struct metadata_cmd *cmd, struct metadata_result *ret)
 {

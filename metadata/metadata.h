@@ -315,6 +315,9 @@ bool metadata_has_new_gateways(const struct metadata *md);
 /* The compression.type if no setting names one. The first registration decides it permanently:
  * producer if all of the first brokers had wire version 9, and otherwise uncompressed. */
 enum topic_compression metadata_default_compression(const struct metadata *md);
+/* A wire version that every broker and mount needs to read this metadata, or 0. It considers only
+ * changes that are never undone. */
+unsigned metadata_wire_version(const struct metadata *md);
 /* Whether one broker must lead all partitions of the topic. */
 bool metadata_has_one_leader(const struct metadata *md, const struct metadata_topic *t);
 /* Who takes part in the quorum, as the last command on that said; cnt 0: nobody. */

@@ -110,15 +110,14 @@ static int prepare_tiering(struct broker *b, struct metadata_cmd *cmd,
 	return 0;
 }
 
-/* Stores a compression.type as an older release would. A broker that has not connected yet counts
- * as old, so the metadata decides if it already excludes older releases. */
+/* Stores a compression.type as an older release would, unless it cannot read the metadata. */
 static void use_legacy_compression(const struct metadata *md, struct metadata_cmd *cmd)
 {
 	struct topic_change *c = find_change(cmd, TOPIC_COMPRESSION_TYPE);
 	int64_t *type = c ? &c->num : &cmd->overrides.values[OVERRIDE_COMPRESSION];
 
-	if (!metadata_cmd_has_new_compression(cmd) || metadata_has_new_gateways(md) ||
-	    metadata_default_compression(md) == COMPRESSION_PRODUCER)
+	if (!metadata_cmd_has_new_compression(cmd) ||
+	    metadata_wire_version(md) >= COMPRESSION_WIRE_VERSION)
 		return;
 	if (c) {
 		c->text = topic_compression_choices[c->num];
@@ -216,12 +215,11 @@ static unsigned version_needed(const struct metadata_cmd *cmd)
 	return metadata_cmd_is_extended(cmd) ? WIRE_V8 : wire_since(cmd->kind);
 }
 
-/* A broker that has not connected yet counts as old, so the metadata decides if it already excludes
- * older releases. */
+/* An older broker or mount does not matter if it cannot read the metadata anyway. */
 static bool has_shares(const struct metadata *md, unsigned wire_version)
 {
-	return wire_version >= WIRE_SHARES || metadata_has_new_gateways(md) ||
-	       metadata_default_compression(md) == COMPRESSION_PRODUCER || metadata_has_shares(md);
+	return MAX(wire_version, metadata_wire_version(md)) >= WIRE_SHARES ||
+	       metadata_has_shares(md);
 }
 
 static int prepare(struct broker *b, struct metadata_cmd *cmd, char ret_message[SENTENCE_MAX])

@@ -87,12 +87,11 @@ unsigned cluster_mounts_version(const struct cluster *c)
 	return version;
 }
 
-/* If all brokers have restarted together, none can report a mount. Older releases cannot read the
- * metadata of a cluster that defaults to the producer's compression. */
+/* If all brokers have restarted together, none can report a mount. */
 bool cluster_may_have_old_mount(const struct cluster *c)
 {
 	return c->mono_ms - c->opened_ms < RECONNECT_MS &&
-	       metadata_default_compression(metalog_state(c->host->meta)) != COMPRESSION_PRODUCER;
+	       metadata_wire_version(metalog_state(c->host->meta)) < c->self.version;
 }
 
 /* A report can be lost, so a broker that has seen an old mount keeps repeating it. */

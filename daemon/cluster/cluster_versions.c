@@ -4,7 +4,8 @@
  * A broker learns a version in the handshake. It also saves the versions in a file, because a
  * broker that is down would otherwise count as the oldest version after a restart, and would
  * disable features that the cluster already uses. docs/internals/disk-format.md has the file's
- * format.
+ * format. Client-only mounts and new brokers have no such file, so a broker that has not connected
+ * also counts as new enough to read the current metadata.
  */
 #include "daemon/cluster/cluster_impl.h"
 
@@ -35,12 +36,17 @@ static unsigned saved_version(const struct cluster *c, uint32_t node)
 	return WIRE_OLDEST;
 }
 
-/* The version of the peer's last handshake, even if that was before this process started. */
-static unsigned last_version(const struct cluster *c, uint32_t node)
+static bool has_connected(const struct cluster *c, uint32_t node)
 {
 	const struct peer *p = cluster_peer(c, node);
 
-	return p && p->self.version ? cluster_peer_version(c, node) : saved_version(c, node);
+	return p && p->self.version;
+}
+
+/* The version of the peer's last handshake, even if that was before this process started. */
+static unsigned last_version(const struct cluster *c, uint32_t node)
+{
+	return has_connected(c, node) ? cluster_peer_version(c, node) : saved_version(c, node);
 }
 
 static bool is_other_broker(const struct cluster *c, const struct metadata_broker *b)
@@ -50,13 +56,16 @@ static bool is_other_broker(const struct cluster *c, const struct metadata_broke
 
 unsigned cluster_version(const struct cluster *c, uint32_t *ret_node)
 {
+	const struct metadata *md = metalog_state(c->host->meta);
 	unsigned version = c->self.version;
 	const struct metadata_broker *b;
 
 	*ret_node = c->self.node;
-	for (uint32_t i = 0; (b = metadata_broker_at(metalog_state(c->host->meta), i)); i++) {
+	for (uint32_t i = 0; (b = metadata_broker_at(md, i)); i++) {
 		unsigned common = last_version(c, b->node);
 
+		if (!has_connected(c, b->node))
+			common = MAX(common, metadata_wire_version(md));
 		if (!is_other_broker(c, b) || common >= version)
 			continue;
 		version = common;

@@ -1,13 +1,12 @@
 #!/usr/bin/env python3
 # Kafka clients place, move and elect the replicas of a cluster, and no record is lost.
-# A setting that older brokers cannot read is accepted only if every broker is known to be current.
 import contextlib
 import os
 
 from clients import Kafka
 from kafka_administration import (
-    BAD_ASSIGNMENT, BAD_CONFIG, BAD_FACTOR, NO_ELIGIBLE, NO_PREFERRED, NOT_MOVING, NOT_NEEDED,
-    PREFERRED, SET, UNCLEAN, Administrator)
+    BAD_ASSIGNMENT, BAD_FACTOR, NO_ELIGIBLE, NO_PREFERRED, NOT_MOVING, NOT_NEEDED, PREFERRED,
+    SET, UNCLEAN, Administrator)
 from t import assert_eq, wait_until
 from three import Cluster
 
@@ -88,12 +87,9 @@ with Cluster("--set", "default.replication.factor=2") as cluster, contextlib.Exi
     assert_eq({("u", 0): 0}, client.elect(UNCLEAN))
     assert_eq(["3"], column("u", "leader"))
 
-    # Broker 3 has forgotten the version of broker 2, so it must assume the oldest version.
+    # Broker 3 has forgotten the version of broker 2, but only a current broker can be a member.
     other = Administrator(stack.enter_context(Kafka(mount=cluster[3].mnt)).port)
-    for name, value in (("preallocate", "true"), ("file.delete.delay.ms", "5"),
-                        ("cleanup.policy", ""), ("unclean.leader.election.enable", "true")):
-        for dry in (True, False):
-            assert_eq(BAD_CONFIG, other.alter("u", (name, SET, value), dry=dry), name)
+    assert_eq(0, other.alter("u", ("file.delete.delay.ms", SET, "5")))
     assert_eq(0, other.replace("u", {"compression.type": "gzip"}))
     assert_eq({"compression.type": "gzip"}, other.own("u"), "the cluster is new")
     assert_eq(0, other.grow("u", 2))
