@@ -75,6 +75,7 @@ void metadata_free(struct metadata *md)
 		tally_fini(&md->owned[i]);
 	audit_outbox_fini(&md->audit.outbox);
 	free(md->tiering.deleted);
+	free(md->upgrade.nodes);
 	free(md->brokers);
 	free(md->forwarders);
 	free(md);
@@ -410,14 +411,14 @@ enum topic_compression metadata_default_compression(const struct metadata *md)
 	return md->defaults_to_producer ? COMPRESSION_PRODUCER : COMPRESSION_NONE;
 }
 
-unsigned metadata_wire_version(const struct metadata *md)
+unsigned metadata_version(const struct metadata *md)
 {
-	if (md->contract_cnt)
-		return SINCE_METADATA_SCHEMA_CONTRACT;
-	if (md->has_new_gateways || md->defaults_to_producer)
-		return SINCE_METADATA_NEW_GATEWAYS;
-	return md->audit.is_on || md->tiering.generation || md->is_spread ? SINCE_METADATA_AUDIT
-									  : 0;
+	return MAX((unsigned)md->upgrade.version, WIRE_OLDEST);
+}
+
+const struct upgrade_state *metadata_upgrade(const struct metadata *md)
+{
+	return &md->upgrade;
 }
 
 /* Moves the state by a checked command and tells about the topic or group. */
@@ -429,6 +430,8 @@ static void move(struct metadata *md, const struct metadata_cmd *cmd, struct met
 		metadata_register(md, cmd);
 	else if (cmd->kind == METADATA_NEW_GATEWAYS)
 		md->has_new_gateways = true;
+	else if (cmd->kind == METADATA_VERSION)
+		upgrade_apply(&md->upgrade, &cmd->upgrade);
 	else if (cmd->kind == METADATA_OVERRIDES)
 		metadata_move_overrides(md, cmd);
 	else if (cmd->kind == METADATA_BALANCE)

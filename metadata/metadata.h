@@ -31,6 +31,7 @@
 #include "base/acl.h"
 #include "metadata/catalog.h"
 #include "metadata/metadata_cmd.h"
+#include "metadata/versions/table.h"
 
 /* Brokers that the state holds; a cluster has at most some dozens. */
 #define METADATA_BROKER_MAX 1024
@@ -240,7 +241,7 @@ enum topic_role metadata_role_of_command(const struct metadata_cmd *cmd);
 /* Sets the name in a CREATE_INTERNAL command that has its topic ID. */
 void metadata_choose_name(const struct metadata *md, enum topic_role role,
 			  struct metadata_cmd *cmd);
-/* Whether the command creates a role's topic with a suffix, which needs SINCE_SUFFIXES. */
+/* Whether the command creates a role's topic with a suffix. */
 bool metadata_has_suffix(const struct metadata_cmd *cmd);
 /* The same for groups. */
 const struct metadata_group *metadata_find_group(const struct metadata *md, const char *name);
@@ -309,15 +310,17 @@ bool metadata_is_cluster(const struct metadata *md);
 uint32_t metadata_keeper_cnt(const struct metadata *md);
 /* Whether each partition of __consumer_offsets has its own coordinator. This is never undone. */
 bool metadata_is_spread(const struct metadata *md);
-/* Whether all brokers, client-only mounts and registered Kafka gateways were once found to be newer
- * than release a5058bed. This enables transaction.version 2, and is never undone. */
+/* Whether `features` has enabled transaction.version 2. This is never undone. */
 bool metadata_has_new_gateways(const struct metadata *md);
 /* The compression.type if no setting names one. The first registration decides it permanently:
  * producer if all of the first brokers had wire version 9, and otherwise uncompressed. */
 enum topic_compression metadata_default_compression(const struct metadata *md);
-/* A wire version that every broker and mount needs to read this metadata, or 0. It considers only
- * changes that are never undone. */
-unsigned metadata_wire_version(const struct metadata *md);
+/* The cluster's wire version. Only its formats may be written. It never falls. */
+unsigned metadata_version(const struct metadata *md);
+const struct upgrade_state *metadata_upgrade(const struct metadata *md);
+/* Why a higher version is rejected. */
+#define UPGRADE_BROKER_TEXT "broker %u is down or runs an older release; upgrade or remove it first"
+#define UPGRADE_MOUNT_TEXT "a client-only mount runs an older release; upgrade or stop it first"
 /* Whether one broker must lead all partitions of the topic. */
 bool metadata_has_one_leader(const struct metadata *md, const struct metadata_topic *t);
 /* Who takes part in the quorum, as the last command on that said; cnt 0: nobody. */

@@ -35,6 +35,7 @@ static bool is_user_change(const struct metadata *md, const struct metadata_cmd 
 	switch (cmd->kind) {
 	case METADATA_NOOP:
 	case METADATA_NEW_GATEWAYS:
+	case METADATA_VERSION:
 	case METADATA_BROKER:
 	case METADATA_CREATE_INTERNAL:
 	case METADATA_JOIN:

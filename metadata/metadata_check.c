@@ -324,6 +324,35 @@ static int check_lead(const struct metadata *md, const struct metadata_cmd *cmd,
 		cmd->node, cmd->partition, t->name);
 }
 
+/* The first raise has no registrations to rely on, and a single broker needs none. */
+static int check_version(const struct metadata *md, const struct node_version *v,
+			 char ret_message[SENTENCE_MAX])
+{
+	const struct upgrade_state *u = &md->upgrade;
+
+	if (v->node ? !u->version || (v->version && u->node_cnt == NODE_VERSIONS_MAX)
+		    : v->version < SINCE_METADATA_VERSION)
+		return sentence_refuse(ret_message, "this version cannot be registered");
+	if (v->node || !u->version || v->version <= u->version || !md->is_cluster)
+		return 0;
+	for (const struct metadata_broker *b = md->brokers; b < md->brokers + md->broker_cnt; b++) {
+		const struct node_version *known = upgrade_find(u, b->node);
+
+		if (b->duty > DUTY_DRAINS ||
+		    (known && known->incarnation == b->incarnation && known->version >= v->version))
+			continue;
+		sentence_refuse(ret_message, UPGRADE_BROKER_TEXT, b->node);
+		return -EBUSY;
+	}
+	for (uint32_t i = 0; i < u->node_cnt; i++) {
+		if (u->nodes[i].incarnation || u->nodes[i].version >= v->version)
+			continue;
+		sentence_refuse(ret_message, UPGRADE_MOUNT_TEXT);
+		return -EBUSY;
+	}
+	return 0;
+}
+
 int metadata_check(const struct metadata *md, const struct metadata_cmd *cmd,
 		   char ret_sentence[SENTENCE_MAX])
 {
@@ -339,6 +368,8 @@ int metadata_check(const struct metadata *md, const struct metadata_cmd *cmd,
 		return access_check(&md->access, cmd->access, cmd->access_len, ret_sentence);
 	if (cmd->kind == METADATA_NEW_GATEWAYS)
 		return 0;
+	if (cmd->kind == METADATA_VERSION)
+		return check_version(md, &cmd->upgrade, ret_sentence);
 	if (cmd->kind == METADATA_LINK)
 		return metadata_check_link(md, cmd, ret_sentence);
 	if (cmd->kind == METADATA_TIER)

@@ -124,6 +124,7 @@ static bool has_id(enum metadata_kind kind)
 	case METADATA_ACCESS:
 	case METADATA_AUDIT:
 	case METADATA_LINK:
+	case METADATA_VERSION:
 		return false;
 	default:
 		return !metadata_kind_is_subject(kind);
@@ -304,6 +305,15 @@ static void put_overrides(struct buf *out, const struct metadata_cmd *cmd)
 	overrides_encode(&cmd->overrides, out);
 }
 
+static void put_create(struct buf *out, const struct metadata_cmd *cmd)
+{
+	buf_put_le32(out, cmd->partition_cnt);
+	put_owner(out, cmd);
+	metadata_put_str(out, cmd->name);
+	if (cmd->kind != METADATA_CREATE)
+		put_changes(out, cmd);
+}
+
 static void put_payload(struct buf *out, const struct metadata_cmd *cmd)
 {
 	switch (cmd->kind) {
@@ -319,13 +329,8 @@ static void put_payload(struct buf *out, const struct metadata_cmd *cmd)
 			buf_put_u8(out, cmd->may_have_lost);
 		break;
 	case METADATA_CREATE:
-	case METADATA_CREATE_INTERNAL:
-	case METADATA_CREATE_SET:
-		buf_put_le32(out, cmd->partition_cnt);
-		put_owner(out, cmd);
-		metadata_put_str(out, cmd->name);
-		if (cmd->kind != METADATA_CREATE)
-			put_changes(out, cmd);
+	case METADATA_CREATE_INTERNAL ... METADATA_CREATE_SET:
+		put_create(out, cmd);
 		break;
 	case METADATA_GROUP_CREATE:
 		put_owner(out, cmd);
@@ -372,6 +377,9 @@ static void put_payload(struct buf *out, const struct metadata_cmd *cmd)
 		break;
 	case METADATA_SCHEMA_CONTRACT ... METADATA_SCHEMA_AMEND:
 		put_contract(out, cmd);
+		break;
+	case METADATA_VERSION:
+		node_version_encode(&cmd->upgrade, out);
 		break;
 	}
 }
@@ -639,6 +647,8 @@ static int get_payload(struct cursor *c, struct metadata_cmd *cmd)
 		return get_link(c, cmd);
 	case METADATA_SCHEMA_CONTRACT ... METADATA_SCHEMA_AMEND:
 		return get_contract(c, cmd);
+	case METADATA_VERSION:
+		return node_version_decode(c, &cmd->upgrade);
 	}
 	return -EPROTONOSUPPORT;
 }

@@ -56,6 +56,7 @@
  *   SCHEMA_CONTRACT as SCHEMA_REGISTER, then u32 length, contract
  *   SCHEMA_AMEND    str8 subject, u32 version, u32 id, u64 hash of that version, u32 length,
  *                   contract
+ *   VERSION   a struct node_version
  *
  * A reference is str8 name, str8 subject, u32 version, u32 id.
  *
@@ -91,6 +92,7 @@
 #include "metadata/metadata_link.h"
 #include "metadata/metadata_tier.h"
 #include "metadata/topic_config.h"
+#include "metadata/upgrade/upgrade.h"
 #include "raft/raft.h"
 
 #define METADATA_CMD_VERSION 1
@@ -154,7 +156,8 @@ enum metadata_kind {
 	/* Schemas with metadata or rules: metadata_contract.c. */
 	METADATA_SCHEMA_CONTRACT, /* SCHEMA_REGISTER with a contract */
 	METADATA_SCHEMA_AMEND,	  /* gives a contract to the versions of an id that have none */
-	METADATA_KIND_LAST = METADATA_SCHEMA_AMEND,
+	METADATA_VERSION,	  /* upgrade/upgrade.h */
+	METADATA_KIND_LAST = METADATA_VERSION,
 };
 
 enum balance_action {
@@ -284,7 +287,8 @@ struct metadata_cmd {
 
 	const uint8_t *access; /* ACCESS: the sections; borrowed */
 	uint32_t access_len;
-	struct audit_change audit; /* AUDIT */
+	struct audit_change audit;   /* AUDIT */
+	struct node_version upgrade; /* VERSION */
 
 	/* OVERRIDES, for `node`, or with node 0 for all brokers. A setting in the mask is removed
 	 * unless it is set. The command may have an overrides_basis(). */

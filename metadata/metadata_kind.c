@@ -47,6 +47,7 @@ const char *metadata_kind_name(enum metadata_kind kind)
 		[METADATA_LINK] = "link",
 		[METADATA_SCHEMA_CONTRACT] = "schema-contract",
 		[METADATA_SCHEMA_AMEND] = "schema-amend",
+		[METADATA_VERSION] = "version",
 	};
 
 	static_assert(ARRAY_CNT(names) == METADATA_KIND_LAST + 1, "each kind has a name");

@@ -100,7 +100,7 @@ void metadata_rescue(struct metadata *md, const uint8_t cluster_id[16], uint64_t
 	md->generation++;
 	md->is_cluster = md->is_spread = false;
 	md->members = (struct raft_members){ 0 };
-	md->broker_cnt = 0;
+	md->broker_cnt = md->upgrade.node_cnt = 0;
 	md->turn = 0;
 	md->tiering.deleted_cnt = 0;
 	md->balance = (struct metadata_balance){ 0 };

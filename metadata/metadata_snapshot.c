@@ -62,8 +62,8 @@
  *   the additions of version 12 follow, 2: the gateways are new, 4: the default compression.type
  *   is producer, 8: the links follow last)
  *
- *   of version 14, which is written while a schema has a contract: all of version 13, then the
- *   section that metadata_contract.c describes
+ *   of version 14, which is written once the cluster has wire version 10: all of version 13, then
+ *   the section that metadata_contract.c describes, and a struct upgrade_state
  *
  * Otherwise a single broker writes version 2. Version 1 had no groups, and ended with the
  * forwarders; it is still read.
@@ -91,7 +91,7 @@
 #define SNAPSHOT_VERSION_TIERING 11
 #define SNAPSHOT_VERSION_ACCESS 12
 #define SNAPSHOT_VERSION_FLAGS 13
-#define SNAPSHOT_VERSION_CONTRACTS 14
+#define SNAPSHOT_VERSION_FINALIZED 14
 #define FLAG_ACCESS 1U
 #define FLAG_NEW_GATEWAYS 2U
 #define FLAG_PRODUCER 4U
@@ -269,8 +269,10 @@ static void put_tail(struct buf *out, uint32_t version, const struct metadata *m
 		put_access(out, md);
 	if (metadata_has_links(md))
 		metadata_put_links(out, md);
-	if (version >= SNAPSHOT_VERSION_CONTRACTS)
-		metadata_put_contracts(out, md);
+	if (version < SNAPSHOT_VERSION_FINALIZED)
+		return;
+	metadata_put_contracts(out, md);
+	upgrade_encode(&md->upgrade, out);
 }
 
 static int get_flagged(struct cursor *c, uint32_t version, struct metadata *md)
@@ -312,13 +314,15 @@ static int get_tail(struct cursor *c, uint32_t version, struct metadata *md)
 		err = metadata_get_tiering(c, md);
 	if (!err && version >= SNAPSHOT_VERSION_ACCESS)
 		err = get_flagged(c, version, md);
-	return !err && version >= SNAPSHOT_VERSION_CONTRACTS ? metadata_get_contracts(c, md) : err;
+	if (err || version < SNAPSHOT_VERSION_FINALIZED)
+		return err;
+	return metadata_get_contracts(c, md) ?: upgrade_decode(c, &md->upgrade);
 }
 
 static uint32_t version_of(const struct metadata *md)
 {
-	if (md->contract_cnt)
-		return SNAPSHOT_VERSION_CONTRACTS;
+	if (md->upgrade.version || md->contract_cnt)
+		return SNAPSHOT_VERSION_FINALIZED;
 	if (removed_user_at(&md->access, 0) || md->has_new_gateways || has_new_compression(md) ||
 	    metadata_has_links(md) || metadata_has_shares(md))
 		return SNAPSHOT_VERSION_FLAGS;
@@ -734,7 +738,7 @@ static int open_envelope(const uint8_t *data, size_t len, uint32_t *ret_version,
 	payload_len = cur_get_le64(&c);
 	if (c.err || magic != SNAPSHOT_MAGIC || !version)
 		return -EBADMSG;
-	if (version > SNAPSHOT_VERSION_CONTRACTS)
+	if (version > SNAPSHOT_VERSION_FINALIZED)
 		return -EPROTONOSUPPORT;
 	if (len < SNAPSHOT_HEAD_LEN + SNAPSHOT_SUM_LEN ||
 	    payload_len != len - SNAPSHOT_HEAD_LEN - SNAPSHOT_SUM_LEN ||

@@ -50,6 +50,7 @@ struct metadata {
 	struct audit_state audit;
 	struct metadata_link *links[LINK_CNT_MAX]; /* owned; in the order of names */
 	uint32_t link_cnt;
+	struct upgrade_state upgrade;
 	bool has_new_gateways;
 	bool defaults_to_producer; /* metadata_default_compression() */
 	bool is_cluster;

@@ -10,7 +10,7 @@ metadata_SRC := balance.c broker_overrides.c catalog.c group_config.c metadata.c
 	metadata_replica.c metadata_rescue.c metadata_roles.c metadata_snapshot.c \
 	metadata_subject.c metadata_tier.c metadata_view.c setting.c topic_config.c
 metadata_USES := raft tier/extent.h record/json_text.h metadata/access metadata/audit quota \
-	metadata/versions/table.h
+	metadata/upgrade metadata/versions/table.h
 metadata_TESTS := test_balance.c test_group_config.c test_metadata.c \
 	test_metadata_audit.c test_metadata_cluster.c test_metadata_group.c test_metadata_jobs.c \
 	test_metadata_overrides.c test_metadata_registry.c test_metadata_replica.c \
@@ -30,6 +30,11 @@ metadata/access_TESTS := test_acls.c test_quotas.c test_removed.c test_users.c
 FOLDERS += metadata/audit
 PURE += metadata/audit
 metadata/audit_SRC := audit.c outbox.c
+
+# The cluster's wire version, and the registered versions of brokers and mounts.
+FOLDERS += metadata/upgrade
+PURE += metadata/upgrade
+metadata/upgrade_SRC := upgrade.c
 
 # The table of every versioned feature, with the wire version that introduced it.
 FOLDERS += metadata/versions

@@ -97,12 +97,6 @@ static inline bool topic_compression_is_codec(int64_t type)
 	return type != COMPRESSION_NONE && type != COMPRESSION_PRODUCER;
 }
 
-/* The value that a release before wire version 9 stores for this type. */
-static inline int64_t topic_compression_legacy(int64_t type)
-{
-	return topic_compression_is_codec(type) ? COMPRESSION_ZSTD : COMPRESSION_NONE;
-}
-
 enum topic_timestamp_type { TIMESTAMP_CREATE, TIMESTAMP_LOG_APPEND };
 
 /* Bytes of hot.keys: a list for people, looked through at each keyed record. */

@@ -44,6 +44,7 @@ static inline bool net_is_mount(uint32_t node)
 struct net_self {
 	/* The newest protocol version that it supports, and how many earlier ones it supports. */
 	uint16_t version, older;
+	uint16_t required; /* not sent: a peer with an older version is rejected */
 	uint32_t node;
 	uint8_t directory_id[16];
 	uint8_t cluster_id[16]; /* zeros: it has not joined a cluster yet */

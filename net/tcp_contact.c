@@ -533,6 +533,16 @@ static int check_hello(const struct tcp *t, const struct contact *c, const struc
 	return 0;
 }
 
+static bool is_too_old(const struct tcp *t, const struct greeting *g, char *ret_message)
+{
+	return g->self.version < t->self.required &&
+	       sentence_refuse(ret_message,
+			       "wire version %u is too old for a rolling upgrade: upgrade to 0.2.0 "
+			       "first, or stop all brokers and mounts and start them with the new "
+			       "release",
+			       g->self.version);
+}
+
 static void on_hello(struct tcp *t, struct contact *c, const struct frame *f)
 {
 	char sentence[SENTENCE_MAX] = "";
@@ -548,6 +558,10 @@ static void on_hello(struct tcp *t, struct contact *c, const struct frame *f)
 	}
 	if (r) {
 		contact_cut_for(t, c, r);
+		return;
+	}
+	if (is_too_old(t, &g, sentence)) {
+		contact_reject(t, c, CUT_VERSION, sentence);
 		return;
 	}
 	r = check_hello(t, c, &g, sentence);
@@ -578,10 +592,15 @@ static void on_hello(struct tcp *t, struct contact *c, const struct frame *f)
 
 static void on_welcome(struct tcp *t, struct contact *c, const struct frame *f)
 {
+	char message[SENTENCE_MAX];
 	struct peer *p = c->peer;
 	struct greeting g;
 	int r = frame_decode_greeting(f, &g);
 
+	if (!r && is_too_old(t, &g, message)) {
+		contact_cut(t, c, CUT_VERSION, message);
+		return;
+	}
 	if (!r && !net_common_version(&t->self, &g.self))
 		r = -EPROTONOSUPPORT;
 	if (!r && ((p->node && g.self.node != p->node) || g.to != t->self.node ||

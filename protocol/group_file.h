@@ -1,8 +1,7 @@
 /*
- * The binary formats of groups/G/kafka-group and groups/G/kafka-offsets. Gateways of release
- * a5058bed serve their groups through these two unlisted files. Later ones use them only to
- * administer share groups. Numbers are little-endian. str8 and str16 are a length of one or two
- * bytes, followed by the bytes.
+ * The binary formats of groups/G/kafka-group and groups/G/kafka-offsets. Gateways administer share
+ * groups through these two unlisted files. Numbers are little-endian. str8 and str16 are a length
+ * of one or two bytes, followed by the bytes.
  *
  * A write to either file is one change, which is applied as a whole or not at all:
  *
@@ -37,8 +36,7 @@
 /*
  * A change fails with ESRCH for an unknown topic or partition, and with EIDRM if the topic has
  * another ID. COMMIT fails with EKEYREJECTED if an ACL denies reading the topic. DELETE fails with
- * EBUSY if a member subscribes to the topic. ERANGE (for an offset) and EOPNOTSUPP mean that an
- * older broker could not read the result.
+ * EBUSY if a member subscribes to the topic.
  */
 enum group_file_change { GROUP_CHANGE_COMMIT = 1, GROUP_CHANGE_DELETE, GROUP_CHANGE_LABEL };
 

@@ -214,11 +214,6 @@ struct part_events {
 	/* Gets the current metadata of a dormant partition. Returns false if there is none. */
 	bool (*placement)(void *ctx, const struct be_partition *p, struct replica_set *ret);
 	bool (*is_reachable)(void *ctx, uint32_t node);
-	/* Whether that broker, as a leader, prompts a follower until it has a current fetch. */
-	bool (*prompts)(void *ctx, uint32_t node);
-	/* Whether that node knows compressed batches; for 0, all brokers and mounts. May be NULL.
-	 */
-	bool (*knows_compressed)(void *ctx, uint32_t node);
 	/* Whether the connection to that broker has room for more fetched records, and whether a
 	 * third broker relays them. */
 	bool (*has_room)(void *ctx, uint32_t node);

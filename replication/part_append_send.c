@@ -510,29 +510,6 @@ static void step_leader(struct part_replica *pr, struct pending_append *s)
 		retry(s, all_of(pr)->mono_ms + REJECTED_RETRY_MS);
 }
 
-/* Replaces a compressed batch with its records. */
-static int expand(struct pending_append *s)
-{
-	struct expansion x = { 0 };
-	struct buf plain = { 0 };
-	struct compressed batch;
-	struct cursor c;
-	int r;
-
-	cur_init(&c, s->data.data, s->data.len);
-	r = compressed_get(&c, &batch) ?: compressed_records(&x, &batch);
-	for (uint32_t i = 0; !r && i < batch.cnt; i++)
-		part_put_record(&plain, &x.recs[i]);
-	expansion_fini(&x);
-	r = r ?: buf_err(&plain);
-	buf_fini(r ? &plain : &s->data);
-	if (r)
-		return r;
-	s->data = plain;
-	s->head.is_compressed = false;
-	return 0;
-}
-
 static void send_out(struct part_replica *pr, struct pending_append *s)
 {
 	struct parts *all = all_of(pr);
@@ -542,8 +519,6 @@ static void send_out(struct part_replica *pr, struct pending_append *s)
 	s->head.epoch = pr->r.set.epoch;
 	s->head.oldest = oldest(pr, s);
 	s->due_ms = all->mono_ms + RETRY_MS;
-	if (s->head.is_compressed && !parts_know_compressed(all, pr->r.set.leader) && expand(s))
-		return;
 	s->tries++;
 	all->events.send(all->events.ctx, pr->part, pr->r.set.leader, &s->head, s->data.data,
 			 s->data.len);

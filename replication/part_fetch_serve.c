@@ -88,14 +88,6 @@ static int export_batches(struct part_replica *pr, int64_t offset)
 	return r;
 }
 
-static int export_for(struct part_replica *pr, uint32_t node, int64_t offset)
-{
-	struct parts *all = all_of(pr);
-	int r = export_batches(pr, offset);
-
-	return r ? r : parts_adapt_export(all, node, &all->batches, &all->exported.next);
-}
-
 /* Releases up to 0.2.0 could write a single record that fits in no message. No other replica has
  * it, so this one is reported as unfit. It truncates the record once another one leads. */
 static bool is_uncopyable(struct part_replica *pr, int64_t offset)
@@ -338,7 +330,7 @@ static void respond(struct part_replica *pr, unsigned i, struct replica_answer *
 		return;
 	}
 	if (has_more)
-		r = export_for(pr, f.node, from);
+		r = export_batches(pr, from);
 	if (r == -EAGAIN) {
 		part_prefetch(pr);
 		return;

@@ -3,7 +3,7 @@
 
 bool part_keeps_compressed(const struct be_partition *p, unsigned codec)
 {
-	return p->topic->kept_codecs >> codec & 1 && parts_know_compressed(p->topic->all, 0);
+	return p->topic->kept_codecs >> codec & 1;
 }
 
 int part_store_payload(struct be_partition *p, const struct part_payload *what, uint32_t skipped,

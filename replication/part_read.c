@@ -22,8 +22,6 @@ static uint64_t end_pos_of(const struct be_partition *p)
 	return p->replica ? p->replica->seen_pos : p->is_hidden ? p->view.end_pos : UINT64_MAX;
 }
 
-/* The size of an export that is expanded for an older node. */
-#define EXPANDED_BYTES ((size_t)512 * KIB)
 /* A search that has passed this many blocks reports its progress instead of a miss. */
 #define SEARCH_STEPS_MAX 4U
 
@@ -636,13 +634,6 @@ void part_batch_done(struct be_partition *p, const struct batch *b)
 {
 	if (p->log)
 		plog_batch_done(p->log, b);
-}
-
-int parts_adapt_export(const struct parts *all, uint32_t node, struct buf *export, int64_t *next)
-{
-	int r = parts_know_compressed(all, node) ? 0 : copy_expand(export, EXPANDED_BYTES, next);
-
-	return r == -EBADMSG ? -EIO : r;
 }
 
 int part_export(struct be_partition *p, int64_t offset, size_t max_bytes, struct buf *out,

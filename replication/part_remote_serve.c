@@ -252,8 +252,6 @@ static void serve(struct part_replica *pr, struct remote_read *k)
 		return;
 	was = part_may_block(all, k->may_block);
 	a.err = look(pr->part, &k->look, a.v, &out);
-	if (!a.err && k->look.what == LOOK_BATCHES)
-		a.err = parts_adapt_export(all, k->node, &out, &(int64_t){ 0 });
 	part_may_block(all, was);
 	if (a.err == -EAGAIN)
 		prefetch(pr, k);

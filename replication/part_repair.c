@@ -343,7 +343,7 @@ void part_on_lack(struct be_partition *p, uint32_t node, int64_t offset)
 	buf_init(&b);
 	/* Blocking is acceptable, because repair requests are small and rare. */
 	was = part_may_block(all, true);
-	r = export_committed(p, offset, &b) ?: parts_adapt_export(all, node, &b, &(int64_t){ 0 });
+	r = export_committed(p, offset, &b);
 	part_may_block(all, was);
 	if (r == -ENODATA || r == -ESTALE || (r == -EIO && offset >= p->log->start_offset)) {
 		buf_reset(&b);

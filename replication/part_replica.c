@@ -419,19 +419,11 @@ static bool needs_claims(const struct replica_set *s)
 	return !s->leader;
 }
 
-static bool is_leader_prompting(const struct part_replica *pr)
-{
-	const struct part_events *events = &all_of(pr)->events;
-
-	return events->prompts(events->ctx, pr->r.set.leader);
-}
-
 /* Whether the fetch need not be repeated, because the leader will ask for it if necessary. */
 static bool can_rest(const struct part_replica *pr)
 {
-	return !pr->r.set.leader ||
-	       (replica_has_all(&pr->r) && !needs_watermark(pr) && !pr->told_err &&
-		!pr->told_full && !pr->part->far && is_leader_prompting(pr));
+	return !pr->r.set.leader || (replica_has_all(&pr->r) && !needs_watermark(pr) &&
+				     !pr->told_err && !pr->told_full && !pr->part->far);
 }
 
 bool part_follow_is_idle(const struct part_replica *pr)
@@ -751,9 +743,6 @@ int part_replica_apply(struct part_replica *pr, uint64_t incarnation, const stru
 		part_replica_queue(pr);
 	else
 		part_replica_touch(pr);
-	if (list_is_empty(&pr->changed) && !p->is_elsewhere && s->leader &&
-	    !replica_leads(&pr->r) && !is_leader_prompting(pr))
-		list_put(&all->replicas_changed, &pr->changed);
 	return 0;
 }
 

@@ -332,14 +332,6 @@ void part_lead_end(struct part_replica *pr);
 /* part_read.c: like store_export(), from either tier. The export may start before the offset. */
 MUST_CHECK int part_export(struct be_partition *p, int64_t offset, size_t max_bytes,
 			   struct buf *out, int64_t *ret_next);
-/* Applies copy_expand() if the node, which may have connected late, is too old for the export. */
-MUST_CHECK int parts_adapt_export(const struct parts *all, uint32_t node, struct buf *export,
-				  int64_t *next);
-
-static inline bool parts_know_compressed(const struct parts *all, uint32_t node)
-{
-	return !all->events.knows_compressed || all->events.knows_compressed(all->events.ctx, node);
-}
 
 /* part_remote_serve.c */
 /* Call after a disk read for a remote reader has finished. */

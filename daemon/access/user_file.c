@@ -57,57 +57,15 @@ static bool add_user(struct access_draft *d, const struct user_line *l)
 	return true;
 }
 
-static bool names_group(const struct acl_rule *rule, uint32_t gid)
-{
-	char principal[32];
-
-	snprintf(principal, sizeof(principal), "%s:%u", rule->is_deny ? "Group" : "NotGroup", gid);
-	return !strcmp(rule->principal, principal);
-}
-
-/* Whether a rule or a quota restricts the user through its name or its groups. */
-static bool is_restricted(const struct access *a, const struct access_user *u)
-{
-	struct acl_walk walk = { 0 };
-	const struct quota *q;
-	struct acl_rule rule;
-	bool ret = false;
-
-	while (!ret && acls_next(a, &walk, &rule)) {
-		ret = names_group(&rule, u->gid) ||
-		      (rule.is_deny && !strncmp(rule.principal, "User:", 5) &&
-		       !strcmp(rule.principal + 5, u->name));
-		for (uint32_t i = 0; i < u->group_cnt; i++)
-			ret |= names_group(&rule, u->groups[i]);
-	}
-	for (uint32_t i = 0; !ret && (q = quotas_at(a, i)); i++)
-		ret = word_is(q->entity[QUOTA_USER].name, u->name);
-	return ret;
-}
-
-/* Older brokers have no table of removed users. Until they are upgraded, only a removal that needs
- * the table uses it, and therefore fails. */
-static void remove_user(struct access_draft *d, const struct user_change *c)
-{
-	const struct host *host = d->host;
-	const struct access_user *u = access_user_find(host_access(d->host), c->name);
-	uint32_t node;
-
-	user_draft_add(d, c);
-	if (!host->cluster ||
-	    MIN(host->ops->wire_version(host, &node), host->ops->mounts_version(host)) >=
-		    SINCE_REMOVED_USERS ||
-	    (u && is_restricted(host_access(d->host), u)))
-		user_change_encode(c, &d->changes[ACCESS_REMOVED]);
-}
-
 static void add_removal(struct access_draft *d, const struct user_line *l)
 {
 	struct user_change c = l->put;
 
 	c.type = USER_REMOVE;
-	if (!l->has_list)
-		remove_user(d, &c);
+	if (!l->has_list) {
+		user_draft_add(d, &c);
+		user_change_encode(&c, &d->changes[ACCESS_REMOVED]);
+	}
 	c.type = USER_REMOVE_SCRAM;
 	c.mechanisms = SCRAM_ALL_MECHANISMS;
 	if (l->removes_password)

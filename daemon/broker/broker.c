@@ -4,6 +4,7 @@
 #include "daemon/broker/schemas.h"
 #include "daemon/cluster/cluster.h"
 #include "daemon/cluster/codec_queue.h"
+#include "daemon/cluster/wire.h"
 #include "daemon/coordinator/coordinator.h"
 #include "daemon/mirror/mirrors.h"
 #include "daemon/producers/producers.h"
@@ -165,6 +166,16 @@ static bool on_joined(struct broker *b)
 	return true;
 }
 
+static void log_version(struct broker *b)
+{
+	unsigned version = metadata_version(metalog_state(b->host.meta));
+
+	if (b->host.ready && version > b->logged_version)
+		LOG_AT(LOG_INFO, "cluster", 0, "the upgrade to wire version %u is finalized",
+		       version);
+	b->logged_version = version;
+}
+
 static void on_applied(void *ctx, const struct metadata_result *res, struct completion *token)
 {
 	struct broker *b = ctx;
@@ -186,6 +197,8 @@ static void on_applied(void *ctx, const struct metadata_result *res, struct comp
 			broker_settings_changed(b);
 		else if (res->kind == METADATA_ACCESS)
 			broker_access_changed(b);
+		else if (res->kind == METADATA_VERSION)
+			log_version(b);
 		else if (res->kind == METADATA_LINK)
 			mirrors_on_applied(b->host.mirrors);
 		if (res->kind == METADATA_OVERRIDES && was_ready)
@@ -527,6 +540,21 @@ static bool open_some(struct broker *b)
 	return t;
 }
 
+/* A single broker tries this once. After a failure, the next start or `finalize` repeats it. */
+static void finalize_alone(struct broker *b)
+{
+	struct be_why why = { 0 };
+	int r;
+
+	if (b->host.cluster || b->follower || b->has_finalized)
+		return;
+	b->has_finalized = true;
+	r = cluster_finalize(&b->host, true, NULL, &why);
+	if (r && r != -EINPROGRESS)
+		broker_note(b, r, 0, "cluster/control",
+			    "cannot finalize the upgrade; write finalize");
+}
+
 int64_t broker_tick(struct broker *b)
 {
 	int64_t mono = b->host.mono_us / 1000, began_us = host_mono_us();
@@ -549,6 +577,8 @@ int64_t broker_tick(struct broker *b)
 	due = MIN(due, parts_tier_tick(b->host.parts, mono));
 	due = MIN(due, tiering_deadline(b->host.tiering));
 	due = MIN(due, follower_tick(b->follower, mono));
+	if (b->host.ready && b->host.fs)
+		finalize_alone(b);
 	if (open_some(b))
 		due = MIN(due, MAX(mono + 2, b->open_due_us / 1000));
 	return MIN(due, store_deadline(b->host.store));
@@ -567,6 +597,9 @@ static int register_broker(struct broker *b, char *sentence)
 	memcpy(cmd.directory_id, store_directory_id(b->host.store), 16);
 	snprintf(cmd.rack, sizeof(cmd.rack), "%s", b->host.options->rack);
 	cmd.time_ms = broker_now_ms();
+	/* A failed reload returns to the previous binary, which must be able to read the log. */
+	if (!b->host.options->relay || b->host.options->relay->device < 0)
+		finalize_alone(b);
 	r = metalog_propose(b->host.meta, &cmd, cmd.time_ms, NULL, sentence);
 	if (r != -EINPROGRESS)
 		return r ? r : -EINVAL;
@@ -692,6 +725,11 @@ int broker_start(struct broker *b, const struct broker_options *options, struct 
 		b->host.parts->lag_ms = options->config.replica_lag_ms;
 		b->host.parts->timeout_ms = options->config.request_timeout_ms;
 		r = open_metadata(b, sentence);
+	}
+	if (!r && metadata_version(metalog_state(b->host.meta)) > wire_newest()) {
+		sentence_refuse(sentence,
+				"the upgrade to a newer release is finalized: install it again");
+		r = -EPROTONOSUPPORT;
 	}
 	if (!r && *sentence)
 		broker_note(b, -EIO, 0, METALOG_TOPIC, sentence);

@@ -60,9 +60,11 @@ struct broker {
 	uint32_t unknown_dir_cnt; /* the directories that broker_sweep.c has reported */
 	bool is_old_copy;	  /* its directory: see quorum_is_old_copy() */
 	bool leaves;		  /* the next broker is to take over the mount */
-	bool has_failed_reload;	  /* this process runs because the new binary did not start */
-	struct list notes;	  /* broker_notes, until there is a mount */
-	int64_t request_us;	  /* mono: when the last request came */
+	unsigned logged_version;
+	bool has_finalized;	/* a single broker has tried to finalize its upgrade */
+	bool has_failed_reload; /* this process runs because the new binary did not start */
+	struct list notes;	/* broker_notes, until there is a mount */
+	int64_t request_us;	/* mono: when the last request came */
 
 	/* The durations of the event loop's rounds. */
 	struct histogram rounds;
@@ -140,8 +142,6 @@ MUST_CHECK int broker_propose(struct broker *b, struct metadata_cmd *cmd, struct
 /* Like broker_propose(), but it only changes a metadata_copy(), and does so at once. */
 MUST_CHECK int broker_rehearse(struct broker *b, struct metadata *copy, struct metadata_cmd *cmd,
 			       struct be_why *why);
-/* Whether all brokers and client-only mounts support this kind of command. */
-bool broker_can_propose(const struct broker *b, enum metadata_kind kind);
 /* Like broker_propose(), but only checks the command. */
 MUST_CHECK int broker_check(struct broker *b, struct metadata_cmd *cmd,
 			    char ret_message[SENTENCE_MAX]);

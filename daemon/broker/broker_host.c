@@ -38,11 +38,6 @@ static void note(struct host *host, int err, uint32_t uid, const char *path, con
 	broker_note(broker_of(host), err, uid, path, text);
 }
 
-static unsigned wire_version(const struct host *host, uint32_t *ret_node)
-{
-	return cluster_version(host->cluster, ret_node);
-}
-
 static const struct kafka_place *gateway(const struct host *host, uint32_t node, bool *ret_is_down)
 {
 	*ret_is_down = false;
@@ -53,11 +48,6 @@ static const struct kafka_place *gateway(const struct host *host, uint32_t node,
 static uint32_t controller(const struct host *host)
 {
 	return cluster_controller(host->cluster);
-}
-
-static unsigned mounts_version(const struct host *host)
-{
-	return cluster_mounts_version(host->cluster);
 }
 
 static const struct id_scope *scope(const struct host *host)
@@ -138,14 +128,11 @@ const struct host_ops broker_host_ops = {
 	.check = check,
 	.topic_create = topic_create,
 	.note = note,
-	.wire_version = wire_version,
 	.gateway = gateway,
 	.controller = controller,
-	.mounts_version = mounts_version,
 	.scope = scope,
 	.forward = cluster_forward,
 	.on_forwarded = on_forwarded,
-	.is_older = cluster_is_older,
 	.is_reachable = is_reachable,
 	.is_lost = cluster_is_lost,
 	.is_isolated = cluster_is_isolated,

@@ -3,13 +3,9 @@
  * broker and client-only mount can read the command.
  */
 #include "daemon/broker/broker.h"
-#include "daemon/cluster/cluster.h"
 #include "daemon/cluster/wire.h"
 #include "metadata/access/copies.h"
-#include "metadata/access/removed.h"
 #include "metadata/versions/versions.h"
-
-#include "base/log.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -99,52 +95,12 @@ static int prepare_tiering(struct broker *b, struct metadata_cmd *cmd,
 				       "remote.storage.url");
 	if (enables || (t && t->remote))
 		add_default_policy(b, cmd, t);
-	if (!enables || find_change(cmd, TOPIC_UPLOAD_INTERVAL_MS))
-		return 0;
-	/* A downgraded broker would skip the command as invalid. A setting that it does not know
-	 * makes it stop instead. */
-	cmd->changes[cmd->change_cnt++] = (struct topic_change){
-		.setting = TOPIC_UPLOAD_INTERVAL_MS,
-		.reset = !t || !t->own.upload_interval_ms,
-		.num = t ? t->own.upload_interval_ms : 0,
-	};
 	return 0;
 }
 
-/* Stores a compression.type as an older release would, unless it cannot read the metadata. */
-static void use_legacy_compression(const struct metadata *md, struct metadata_cmd *cmd)
-{
-	struct topic_change *c = find_change(cmd, TOPIC_COMPRESSION_TYPE);
-	int64_t *type = c ? &c->num : &cmd->overrides.values[OVERRIDE_COMPRESSION];
-
-	if (!metadata_cmd_has_new_compression(cmd) ||
-	    metadata_wire_version(md) >= SINCE_COMPRESSION_TYPES)
-		return;
-	if (c) {
-		c->text = topic_compression_choices[c->num];
-		c->text_len = strlen(c->text);
-	}
-	LOG_AT(LOG_INFO, "cluster", 0,
-	       "compression.type=%s is stored as %s; set it again when all brokers and mounts are "
-	       "upgraded",
-	       topic_compression_choices[*type],
-	       topic_compression_choices[topic_compression_legacy(*type)]);
-	*type = topic_compression_legacy(*type);
-}
-
-/* A spelling or a basis refines a change that older brokers support without it. */
-static void drop_refinements(struct metadata_cmd *cmd)
-{
-	cmd->basis = 0;
-	for (unsigned i = 0; i < cmd->change_cnt; i++)
-		if (topic_settings[cmd->changes[i].setting].type != SETTING_TEXT)
-			cmd->changes[i].text_len = 0;
-}
-
 /* Restricts the placement of new partitions if so many brokers are down that they could get half of
- * the replicas of one. Other commands stay readable for older brokers, which allows a downgrade. */
-static void avoid_down_brokers(const struct metadata *md, struct metadata_cmd *cmd,
-			       unsigned wire_version)
+ * the replicas of one. */
+static void avoid_down_brokers(const struct metadata *md, struct metadata_cmd *cmd)
 {
 	const struct metadata_topic *old = metadata_find_topic_id(md, cmd->topic_id);
 	struct metadata_topic t = old ? *old : (struct metadata_topic){ 0 };
@@ -170,57 +126,12 @@ static void avoid_down_brokers(const struct metadata *md, struct metadata_cmd *c
 	if (!adds || !down_cnt)
 		return;
 	factor = metadata_factor(md, &t);
-	if (wire_version >= SINCE_NEEDS_MAJORITY && factor > 1)
+	if (factor > 1)
 		cmd->needs_majority = 2 * down_cnt >= factor;
-	else if (wire_version >= SINCE_NEEDS_LIVE && cmd->kind != METADATA_CREATE_INTERNAL)
+	else if (cmd->kind != METADATA_CREATE_INTERNAL)
 		cmd->needs_live = down_cnt >= factor && !cmd->assign_cnt;
 	if ((cmd->needs_live || cmd->needs_majority) && cmd->kind == METADATA_CREATE)
 		cmd->kind = METADATA_CREATE_SET;
-}
-
-bool broker_can_propose(const struct broker *b, enum metadata_kind kind)
-{
-	uint32_t node;
-
-	return !b->host.cluster || MIN(cluster_version(b->host.cluster, &node),
-				       cluster_mounts_version(b->host.cluster)) >= wire_since(kind);
-}
-
-static unsigned version_needed(const struct metadata_cmd *cmd)
-{
-	/* An older broker would reject a subject name with an escaped slash. */
-	if (cmd->kind == METADATA_SUBJECT_CREATE && strstr(cmd->name, "%2F"))
-		return wire_since(METADATA_SCHEMA_REGISTER);
-	/* Only a new link needs a check. A failover must not wait for a broker that was added
-	 * later.
-	 */
-	if (cmd->kind == METADATA_LINK && cmd->link.action != LINK_CREATE)
-		return WIRE_OLDEST;
-	if (metadata_has_suffix(cmd))
-		return SINCE_SUFFIXES;
-	if (cmd->kind == METADATA_ACCESS && removed_users_are_changed(cmd->access, cmd->access_len))
-		return SINCE_REMOVED_USERS;
-	if (cmd->kind == METADATA_ACCESS && cmd->uses_shares)
-		return SINCE_SHARES;
-	/* This follows a start, so it must not wait for a broker that was added later. */
-	if (cmd->kind == METADATA_BALANCE && cmd->action == BALANCE_CANCEL)
-		return WIRE_OLDEST;
-	for (unsigned i = 0; i < cmd->change_cnt; i++)
-		if (topic_change_needs_tiering(&cmd->changes[i]))
-			return wire_since(METADATA_TIER);
-	/* An earlier command has enabled tiering or auditing, which must not wait for a new broker.
-	 */
-	if (cmd->kind == METADATA_TIER ||
-	    (cmd->kind == METADATA_AUDIT && cmd->audit.action != AUDIT_START))
-		return WIRE_OLDEST;
-	return metadata_cmd_is_extended(cmd) ? SINCE_EXTENDED_COMMANDS : wire_since(cmd->kind);
-}
-
-/* An older broker or mount does not matter if it cannot read the metadata anyway. */
-static bool has_shares(const struct metadata *md, unsigned wire_version)
-{
-	return MAX(wire_version, metadata_wire_version(md)) >= SINCE_SHARES ||
-	       metadata_has_shares(md);
 }
 
 /* The memory that each partition of t takes in this process, on average. */
@@ -292,43 +203,29 @@ static int64_t time_of(const struct broker *b, const struct metadata_cmd *cmd)
 
 static int prepare(struct broker *b, struct metadata_cmd *cmd, char ret_message[SENTENCE_MAX])
 {
-	unsigned brokers, mounts, since;
-	uint32_t node;
+	const struct metadata *md = metalog_state(b->host.meta);
 
 	if (b->follower) {
 		sentence_refuse(ret_message, READ_ONLY_TEXT);
 		return -EROFS;
 	}
 	cmd->time_ms = time_of(b, cmd);
-	/* Older brokers cannot read an actor. Once auditing has started, none is left. */
-	if (!metadata_is_audited(metalog_state(b->host.meta), cmd))
+	if (!metadata_is_audited(md, cmd))
 		cmd->actor = (struct metadata_actor){ 0 };
 	add_default_factor(b, cmd);
 	drop_idle_resets(b, cmd);
 	if (prepare_tiering(b, cmd, ret_message))
 		return -EINVAL;
-	cmd->uses_shares = metadata_needs_shares(metalog_state(b->host.meta), cmd);
-	if (!b->host.cluster)
+	cmd->uses_shares = metadata_needs_shares(md, cmd);
+	if (b->host.cluster)
+		avoid_down_brokers(md, cmd);
+	if (cmd->kind == METADATA_VERSION ||
+	    MAX(wire_since(cmd->kind), metadata_settings_since(cmd)) <= metadata_version(md))
 		return 0;
-	brokers = cluster_version(b->host.cluster, &node);
-	mounts = cluster_mounts_version(b->host.cluster);
-	if (MIN(brokers, mounts) < SINCE_COMPRESSION_TYPES)
-		use_legacy_compression(metalog_state(b->host.meta), cmd);
-	if (MIN(brokers, mounts) < SINCE_EXTENDED_COMMANDS)
-		drop_refinements(cmd);
-	avoid_down_brokers(metalog_state(b->host.meta), cmd, MIN(brokers, mounts));
-	since = MAX(version_needed(cmd), metadata_settings_since(cmd));
-	if (cmd->uses_shares && !has_shares(metalog_state(b->host.meta), MIN(brokers, mounts)))
-		cmd->uses_shares = false;
-	if (since > brokers)
-		sentence_refuse(ret_message,
-				"broker %u may not support this operation; upgrade all brokers to "
-				"this version of topicfs first",
-				node);
-	else if (since > mounts)
-		sentence_refuse(ret_message,
-				"a client-only mount runs an older topicfs: upgrade it");
-	return since > MIN(brokers, mounts) ? -EOPNOTSUPP : 0;
+	sentence_refuse(ret_message,
+			"this requires a finalized upgrade: upgrade every broker and client-only "
+			"mount, and write finalize to cluster/control");
+	return -EOPNOTSUPP;
 }
 
 int broker_propose(struct broker *b, struct metadata_cmd *cmd, struct completion *token,

@@ -6,6 +6,7 @@
 #include "daemon/broker/schemas.h"
 #include "daemon/cluster/cluster_fitness.h"
 #include "daemon/cluster/cluster_stop.h"
+#include "daemon/cluster/wire.h"
 #include "daemon/config/version.h"
 #include "daemon/tier/tiering.h"
 #include "record/json_text.h"
@@ -173,7 +174,10 @@ static void put_controller(struct broker *b, struct buf *out)
 	if (c)
 		cluster_put_stop(c, out);
 	host_cluster_id_text(&b->host, id);
-	buf_printf(out, " cluster=%s\n", id);
+	buf_printf(out, " cluster=%s%s\n", id,
+		   !b->follower && metadata_version(metalog_state(b->host.meta)) < wire_newest()
+			   ? " upgrade=unfinalized"
+			   : "");
 }
 
 /* A client-only mount has its files below /proc/self, which other processes cannot use. The

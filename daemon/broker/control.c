@@ -25,9 +25,12 @@
 #define TRIMS_MAX 1024U
 /* Maximum reassign lines per write. Together they form a single metadata command. */
 #define ASSIGNS_MAX 1024U
-#define OLD_GATEWAY_TEXT "the Kafka gateway is too old for transaction.version 2; upgrade it"
+#define OLD_GATEWAY_TEXT                                                                           \
+	"Kafka gateways from before 0.2.0 are not supported: restart the gateway with this "       \
+	"release"
 
 struct control {
+	bool finalizes, is_old_gateway;
 	struct broker *b;
 	const struct be_caller *caller;
 	struct be_why *why;
@@ -292,7 +295,7 @@ static int kafka(struct control *c, char **args)
 			      args[0]);
 	if (args[1] && (is_none || strcmp(args[1], "new") != 0))
 		return REJECT(c, -EINVAL, "usage: kafka HOST:PORT [new]|none");
-	c->kafka.is_new = args[1];
+	c->is_old_gateway = !args[1] && !is_none;
 	snprintf(c->kafka.address, sizeof(c->kafka.address), "%s", is_none ? "" : args[0]);
 	*c->kafka.listeners = '\0';
 	c->has_kafka = true;
@@ -331,13 +334,6 @@ static int pressure(struct control *c, char **args)
 	return err;
 }
 
-static bool has_old_gateway(const struct host *host)
-{
-	const struct kafka_place *own = kafka_place_get(&host->kafka, host->mono_us / 1000);
-
-	return *own->address && !own->is_new;
-}
-
 /*
  * The supervisor stops its gateway just before the broker. If the peers knew, they would report
  * themselves as leaders until the election. Consumers would then validate their positions with the
@@ -353,7 +349,7 @@ static bool is_own_gateway_ending(const struct host *host)
 static void apply_kafka(struct control *c)
 {
 	struct broker *b = c->b;
-	bool was_old = has_old_gateway(&b->host);
+	bool is_known = *kafka_place_get(&b->host.kafka, b->host.mono_us / 1000)->address;
 
 	if (!c->has_kafka)
 		return;
@@ -361,8 +357,7 @@ static void apply_kafka(struct control *c)
 	b->host.kafka.told_ms = b->host.mono_us / 1000;
 	if (b->host.cluster && !is_own_gateway_ending(&b->host))
 		cluster_tell_kafka(b->host.cluster);
-	if (was_old || !has_old_gateway(&b->host) ||
-	    !metadata_has_new_gateways(metalog_state(b->host.meta)))
+	if (is_known || !c->is_old_gateway)
 		return;
 	LOG_AT(LOG_WARN, c->kafka.address, 0, OLD_GATEWAY_TEXT);
 	broker_note(b, -EPROTONOSUPPORT, c->caller->uid, "cluster/control", OLD_GATEWAY_TEXT);
@@ -371,28 +366,31 @@ static void apply_kafka(struct control *c)
 static int features(struct control *c, char **args)
 {
 	(void)args;
-	/* Only a broker knows whether old mounts may still be reconnecting. */
 	if (net_is_mount(c->b->host.options->node))
-		return REJECT(c, -EOPNOTSUPP, "features must be written on a broker's mount");
+		return REJECT(c, -EOPNOTSUPP, "this command must be written on a broker's mount");
 	c->raises_features = true;
 	return check_cluster(c, ACL_CLUSTER_ACTION);
 }
 
-/* New gateways repeat the command throughout an upgrade, so an early one succeeds without effect.
- */
+static int finalize(struct control *c, char **args)
+{
+	c->finalizes = true;
+	return features(c, args) ?: check_cluster(c, ACL_ALTER);
+}
+
+/* Gateways repeat `features` until it has an effect, so it succeeds without a controller. */
 static int raise_features(struct control *c, struct completion *token)
 {
 	struct metadata_cmd cmd = { .kind = METADATA_NEW_GATEWAYS };
-	const struct host *host = &c->b->host;
+	struct host *host = &c->b->host;
 
 	if (c->elect_cnt || c->job.kind || c->trim_cnt || c->starts_audit || *c->skipped)
-		return REJECT(c, -EINVAL, "features must be the only command in its write");
+		return REJECT(c, -EINVAL, "%s must be the only command in its write",
+			      c->finalizes ? "finalize" : "features");
+	if (c->finalizes)
+		return cluster_finalize(host, false, token, c->why);
 	if (metadata_has_new_gateways(metalog_state(host->meta)) || c->b->follower ||
-	    !broker_can_propose(c->b, cmd.kind) || has_old_gateway(host))
-		return 0;
-	if (host->cluster &&
-	    (!cluster_controller(host->cluster) || cluster_may_have_old_gateway(host->cluster) ||
-	     cluster_may_have_old_mount(host->cluster)))
+	    (host->cluster && !cluster_controller(host->cluster)))
 		return 0;
 	return broker_propose(c->b, &cmd, token, c->why);
 }
@@ -488,6 +486,7 @@ static const struct control_command {
 	{ "drain", 1, "drain ID", drain },
 	{ "elect", 1, "elect TOPIC|all", elect },
 	{ "features", 0, "features", features },
+	{ "finalize", 0, "finalize", finalize },
 	{ "kafka", 2, "kafka HOST:PORT [new]|none", kafka },
 	{ "listeners", 1, "listeners LIST", listeners },
 	{ "prepare-stop", 1, "prepare-stop [force|cancel]", prepare_stop },
@@ -508,7 +507,7 @@ static const struct control_command {
 
 static int reject_unknown(struct control *c, const char *name)
 {
-	char known[360] = "";
+	char known[380] = "";
 	size_t len = 0;
 
 	for (unsigned i = 0; i < ARRAY_CNT(commands) && len < sizeof(known); i++)

@@ -79,14 +79,6 @@ static int spread(struct broker *b, uint32_t uid, struct completion *token, stru
 	return broker_propose(b, &cmd, token, why);
 }
 
-static bool resolves_names(const struct broker *b)
-{
-	uint32_t oldest;
-
-	return MIN(cluster_version(b->host.cluster, &oldest),
-		   cluster_mounts_version(b->host.cluster)) >= SINCE_HOST_NAMES;
-}
-
 int control_job(struct broker *b, const struct control_job *job, struct completion *token,
 		struct be_why *why)
 {
@@ -113,11 +105,6 @@ int control_job(struct broker *b, const struct control_job *job, struct completi
 			      "removing broker %u would leave no majority of voters running; start "
 			      "or remove the stopped brokers first",
 			      job->node);
-	if (job->kind == METADATA_ADD && address_has_name(job->address) && !resolves_names(b))
-		return REJECT(why, -EOPNOTSUPP,
-			      "host names require wire version %u: upgrade every broker and "
-			      "client-only mount first, or use an IP address",
-			      SINCE_HOST_NAMES);
 	/* Adding a drained broker needs no new connection. It simply hosts replicas again. */
 	if (job->kind == METADATA_ADD && (!known || known->duty != DUTY_DRAINS)) {
 		r = cluster_meet_at(b->host.cluster, job->node, job->address);

@@ -116,14 +116,6 @@ static int subject_config(void *ctx, uint32_t uid, const char *name, const char 
 	}
 	if (r)
 		return schemas_reject(why, r, message);
-	/* A subject's compatibility must be settable during an upgrade too. */
-	if (*name && !broker_can_propose(ctx, cmd.kind) && !cmd.subject_mode && !cmd.normalize &&
-	    (!s || (!s->config.mode && !s->config.normalize))) {
-		if (s && !(cmd.config_mask & SUBJECT_SET_COMPATIBILITY))
-			cmd.compatibility = s->config.compatibility;
-		cmd.kind = METADATA_SUBJECT_CONFIG;
-		cmd.config_mask = 0;
-	}
 	snprintf(cmd.name, sizeof(cmd.name), "%s", name);
 	return broker_propose(ctx, &cmd, token, why);
 }

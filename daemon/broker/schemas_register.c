@@ -373,15 +373,13 @@ static bool needs_check(const struct draft *d, const struct metadata_schema *las
 	       (!mode || mode == SUBJECT_READWRITE);
 }
 
-/* Uses the commands of older brokers if they can express the registration. During an upgrade, an
- * equal schema with another text gets an id of its own, as it does on those brokers. */
+/* Uses the oldest command that can express the registration. */
 static enum metadata_kind choose_kind(const struct draft *d, const struct metadata_schema *equal,
 				      bool is_legacy)
 {
 	if (!contract_is_empty(&d->contract))
 		return METADATA_SCHEMA_CONTRACT;
-	if (d->references.len || !is_legacy ||
-	    (equal && !has_text(d, equal) && broker_can_propose(d->b, METADATA_SCHEMA_REGISTER)))
+	if (d->references.len || !is_legacy || (equal && !has_text(d, equal)))
 		return METADATA_SCHEMA_REGISTER;
 	return d->sent->id ? METADATA_SCHEMA_IMPORT : METADATA_SCHEMA_PUT;
 }

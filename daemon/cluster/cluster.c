@@ -89,6 +89,10 @@ static bool admit(void *ctx, const struct net_self *peer, char ret_sentence[SENT
 	    memcmp(peer->directory_id, known->self.directory_id, 16) != 0)
 		snprintf(ret_sentence, SENTENCE_MAX,
 			 "another mount with the same name is already connected");
+	else if (c->host && c->host->meta &&
+		 peer->version < metadata_version(metalog_state(c->host->meta)))
+		snprintf(ret_sentence, SENTENCE_MAX,
+			 "the cluster's upgrade is finalized: install the newer release");
 	else if (peer->node == c->self.node || !peer->node)
 		snprintf(ret_sentence, SENTENCE_MAX, "this broker already has node ID %u",
 			 c->self.node);
@@ -134,7 +138,9 @@ int cluster_open(const struct broker_options *o, struct store *s, struct cluster
 	c->store = s;
 	c->opened_ms = host_mono_us() / 1000;
 	c->self.version = (uint16_t)wire_newest();
-	c->self.older = (uint16_t)(wire_newest() - WIRE_OLDEST);
+	/* Release 0.2.0 rejects a handshake that does not offer version 1. */
+	c->self.older = (uint16_t)(wire_newest() - 1);
+	c->self.required = WIRE_OLDEST;
 	c->self.node = o->node;
 	c->self.incarnation = store_incarnation(s);
 	memcpy(c->self.directory_id, store_directory_id(s), 16);
@@ -172,7 +178,6 @@ void cluster_free(struct cluster *c)
 	plan_end(&c->rebalance.planning);
 	plan_end(&c->dry_run.planning);
 	buf_fini(&c->dry_run.text);
-	buf_fini(&c->versions);
 	buf_fini(&c->rewritten);
 	buf_fini(&c->out);
 	buf_fini(&c->changes);
@@ -189,11 +194,12 @@ int cluster_fd(const struct cluster *c)
 void cluster_send_state(struct cluster *c, uint32_t node)
 {
 	struct wire_state s = { .is_empty = c->is_empty, .list_hash = c->list_hash };
+	const struct peer *p = cluster_peer(c, node);
 
-	if (cluster_peer_version(c, node) >= SINCE_RELEASE) {
-		snprintf(s.release, sizeof(s.release), "%s", TOPICFS_VERSION);
-		s.mounts_version = mounts_oldest(c);
-	}
+	snprintf(s.release, sizeof(s.release), "%s", TOPICFS_VERSION);
+	s.mounts_version = versions_oldest_mount(c);
+	if (p && MIN(c->self.version, p->self.version) >= SINCE_FINALIZE_MODE)
+		s.finalize = c->o->config.finalizes_manually ? WIRE_MANUAL : WIRE_AUTO;
 	wire_put_state(&c->out, &s);
 	cluster_send(c, node);
 }
@@ -439,7 +445,6 @@ static void on_event(struct cluster *c, const struct net_event *e)
 		p->stop_round = 0;
 		p->via = 0;
 		places_on_met(c, p);
-		places_check_version(c, p);
 		c->told_node = 0;
 		cluster_send_state(c, p->node);
 		if (!is_mount(c))
@@ -602,19 +607,6 @@ static bool has_lost(struct cluster *c, const struct metadata_broker *self)
 	return c->lost;
 }
 
-/* Whether this broker is creating a cluster in which no broker or mount is from an older release.
- */
-static bool creates_current_cluster(const struct cluster *c)
-{
-	unsigned version = c->self.version;
-
-	for (const struct peer *p = c->peers; p < c->peers + c->peer_cnt; p++)
-		if (p->is_listed || p->is_met)
-			version = MIN(version, cluster_peer_version(c, p->node));
-	return c->founds && version >= SINCE_COMPRESSION_TYPES &&
-	       !metadata_is_cluster(metalog_state(c->host->meta));
-}
-
 int cluster_register(struct cluster *c)
 {
 	struct host *host = c->host;
@@ -637,7 +629,10 @@ int cluster_register(struct cluster *c)
 	memcpy(cmd.directory_id, c->self.directory_id, 16);
 	snprintf(cmd.address, sizeof(cmd.address), "%s", c->o->listen);
 	snprintf(cmd.rack, sizeof(cmd.rack), "%s", c->o->rack);
-	cmd.defaults_to_producer = creates_current_cluster(c);
+	cmd.defaults_to_producer = c->founds && !metadata_is_cluster(metalog_state(host->meta));
+	/* A new cluster has its version before it serves a client. */
+	if (cmd.defaults_to_producer && cluster_finalize(host, true, NULL, NULL) == -ENOMEM)
+		return -ENOMEM;
 	r = metalog_propose(host->meta, &cmd, host->now_ms, &c->registered, sentence);
 	/* Retry later after a failure, because a full disk may get space again. */
 	c->is_unregistered = r && r != -EINPROGRESS;

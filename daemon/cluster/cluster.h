@@ -80,16 +80,10 @@ bool cluster_lacks_coordinator(struct host *host);
 /* The controller's node ID; 0: there is no quorum as far as this broker knows. */
 uint32_t cluster_controller(const struct cluster *c);
 
-/* The newest wire version that all brokers in the metadata support. *ret_node is a broker that
- * supports no newer one. */
-unsigned cluster_version(const struct cluster *c, uint32_t *ret_node);
-/* The oldest wire version among the client-only mounts, which also apply the metadata log. It
- * covers those of every connected broker. Without such mounts it is this process's version. */
-unsigned cluster_mounts_version(const struct cluster *c);
-/* Whether a mount from before 0.2.0 may still be reconnecting after this broker's start. */
-bool cluster_may_have_old_mount(const struct cluster *c);
-/* Whether the peer is known to lack that wire version. */
-bool cluster_is_older(const struct host *host, uint32_t node, unsigned wire_version);
+/* Raises the cluster's version to that of this build, also for a single broker. Returns 0 if there
+ * is nothing to do, -EBUSY if a broker or mount prevents it, or else like host_propose(). */
+MUST_CHECK int cluster_finalize(struct host *host, bool is_automatic, struct completion *token,
+				struct be_why *why);
 /* The users that this client-only mount may act for, or NULL if it is unrestricted. */
 const struct id_scope *cluster_scope(const struct cluster *c);
 /* Sets a peer's address. Fails with -EINVAL if the address is invalid or not allowed. */
@@ -114,8 +108,6 @@ void kafka_place_put(const struct kafka_place *p, struct buf *out);
 const struct kafka_place *cluster_gateway(struct cluster *c, uint32_t node, bool *ret_is_down);
 /* Announces the address of this broker's Kafka gateway to all peers. */
 void cluster_tell_kafka(struct cluster *c);
-/* Whether another broker has registered a gateway of an older release, or that is unknown. */
-bool cluster_may_have_old_gateway(const struct cluster *c);
 /* Appends the lines of cluster/brokers. */
 void cluster_brokers(struct cluster *c, struct buf *out);
 /* The partitions that are under-replicated because this broker's replica is out of sync. It does

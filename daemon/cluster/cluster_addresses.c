@@ -41,22 +41,6 @@ void places_on_met(const struct cluster *c, struct peer *p)
 		p->other_for = b->incarnation;
 }
 
-void places_check_version(struct cluster *c, const struct peer *p)
-{
-	if (p->self.version >= SINCE_HOST_NAMES || is_mount(c) || !address_has_name(c->o->listen))
-		return;
-	/* A broker that is already serving must not stop because of a peer. */
-	if (net_is_mount(p->node) || (c->host && c->host->ready))
-		LOG_AT(LOG_WARN, "cluster", 0,
-		       "%s %u is too old to resolve the host name in --listen: upgrade it",
-		       net_is_mount(p->node) ? "client-only mount" : "broker", p->node);
-	else
-		snprintf(c->wrong, sizeof(c->wrong),
-			 "broker %u is too old to resolve the host name in --listen: use an IP "
-			 "address until every broker is upgraded",
-			 p->node);
-}
-
 void places_on_told(struct cluster *c, struct peer *from, const struct wire_message *m)
 {
 	const struct metadata *md = c->host && c->host->meta ? metalog_state(c->host->meta) : NULL;

@@ -22,8 +22,7 @@ static bool is_enabled(const struct cluster *c, const struct peer *p)
 	int64_t setting = c->o->config.replica_compression;
 	const struct metadata_broker *b;
 
-	if (!setting || is_mount(c) || p->via ||
-	    cluster_peer_version(c, p->node) < SINCE_WIRE_COMPRESSED)
+	if (!setting || is_mount(c) || p->via)
 		return false;
 	if (setting != COMPRESS_BETWEEN_RACKS)
 		return true;
@@ -76,7 +75,7 @@ void compress_send(struct cluster *c, uint32_t node, const void *data, size_t le
 static void send_item(struct cluster *c, struct peer *p, struct word head,
 		      const struct codec_item *it)
 {
-	/* The peer may have restarted with an older release in the meantime. */
+	/* The peer may have restarted in the meantime. */
 	bool is_compressed =
 		it->convert && !it->err && it->out.len < it->in.len && is_enabled(c, p);
 	const struct buf *data = is_compressed ? &it->out : &it->in;

@@ -55,8 +55,7 @@ void feed_on_report(struct cluster *c, struct peer *p, const struct raft_message
 	bool has_more = is_snapshot ? m->offset != f->offset : m->index != f->index;
 
 	if (!net_is_mount(p->node) &&
-	    (cluster_peer_version(c, p->node) < SINCE_NON_VOTERS || cluster_votes(c, &p->self) ||
-	     is_own_member(c, p) || !members_admit(c, p))) {
+	    (cluster_votes(c, &p->self) || is_own_member(c, p) || !members_admit(c, p))) {
 		f->asked_ms = 0;
 		return;
 	}
@@ -123,8 +122,7 @@ static bool can_feed(const struct cluster *c, const struct peer *p)
 {
 	if (is_mount(c))
 		return p->is_met;
-	return !net_is_mount(p->node) && cluster_is_reachable(c, p->node) &&
-	       cluster_peer_version(c, p->node) >= SINCE_NON_VOTERS;
+	return !net_is_mount(p->node) && cluster_is_reachable(c, p->node);
 }
 
 /* Takes the candidates in turn. The local list of voters may be outdated, so every second attempt

@@ -210,8 +210,6 @@ static void broadcast(struct cluster *c)
 
 	c->unfit_sent_ms = c->mono_ms;
 	for (unsigned i = 0; i < c->peer_cnt; i++) {
-		if (cluster_peer_version(c, c->peers[i].node) < SINCE_WIRE_UNFIT)
-			continue;
 		wire_put_unfit(&c->out, (uint8_t)f->of_all);
 		for (size_t k = 0; k < listed_cnt(f); k++)
 			wire_put_unfit_replica(&c->out, &listed(f)[k].part,

@@ -36,19 +36,14 @@ void cluster_remote(void *ctx, uint32_t node, const struct remote_head *head, co
 	cluster_send_with(c, node, data, len);
 }
 
-bool cluster_is_older(const struct host *host, uint32_t node, unsigned wire_version)
-{
-	const struct peer *p = host->cluster ? cluster_peer(host->cluster, node) : NULL;
-
-	return p && p->self.version && cluster_peer_version(host->cluster, node) < wire_version;
-}
-
 bool cluster_forward(struct host *host, uint32_t node, const struct forwarded *head,
 		     const void *data, size_t len)
 {
+#define KIND(kind, version) [kind] = (version),
+	static const uint16_t since[] = { FORWARDED_VERSIONS(KIND) };
 	struct cluster *c = host->cluster;
 
-	if (cluster_is_older(host, node, MAX(head->wire_version, SINCE_WIRE_FORWARDED)))
+	if (cluster_peer_version(c, node) < since[head->kind])
 		return false;
 	wire_put_forwarded(&c->out, head);
 	cluster_send_with(c, node, data, len);

@@ -152,7 +152,7 @@ struct cluster {
 	int64_t mono_ms, told_ms, tended_ms;
 	int64_t opened_ms;	 /* when this process began to accept connections */
 	int64_t mounts_sent_ms;	 /* when sent_mounts was last broadcast; 0: never */
-	uint16_t sent_mounts;	 /* mounts_oldest() at that time */
+	uint16_t sent_mounts;	 /* versions_oldest_mount() at that time */
 	int64_t moves_ms;	 /* when reassignment progress was last sent */
 	uint64_t no_moves_index; /* a metadata index at which no replica was being moved */
 	int64_t asked_ms;	 /* bootstrap: when the peers' states were last requested */
@@ -169,9 +169,10 @@ struct cluster {
 	/* cluster_feed.c */
 	uint32_t feeder; /* without a vote: the broker that sends the metadata; 0: none */
 	unsigned feeder_turn;
-	int64_t feeder_ms, fed_ms; /* when the feeder was chosen, and when it last sent */
-	int64_t feeds_until_ms;	   /* a peer may be fetching from this broker until then */
-	struct buf versions; /* cluster_versions.c: the contents of its file, once it is loaded */
+	int64_t feeder_ms, fed_ms;   /* when the feeder was chosen, and when it last sent */
+	int64_t feeds_until_ms;	     /* a peer may be fetching from this broker until then */
+	struct completion versioned; /* cluster_versions.c: of the proposal in flight */
+	bool is_versioning;
 	/* cluster_throttle.c */
 	struct throttle throttle;
 	uint64_t moves_counted_index;
@@ -263,8 +264,6 @@ static inline bool is_mount(const struct cluster *c)
 MUST_CHECK int mounts_dial(struct cluster *c, char *sentence);
 /* Whether a mount is authorized to send this message. */
 bool mounts_may_say(const struct peer *p, const struct wire_message *m);
-/* The oldest version of the connected mounts, or 0 if none is older than this process. */
-uint16_t mounts_oldest(const struct cluster *c);
 /* On a broker: forgets disconnected mounts, and reports old ones to its peers. On a mount: notices
  * when it has caught up. */
 void mounts_step(struct cluster *c);
@@ -304,6 +303,10 @@ void members_step(struct cluster *c);
 void stop_on_message(struct cluster *c, struct peer *p, const struct wire_stop *m);
 
 /* cluster_versions.c */
+/* The newest wire version that all brokers are known to support. */
+unsigned cluster_common_version(const struct cluster *c);
+/* The value of wire_state.mounts_version. */
+uint16_t versions_oldest_mount(const struct cluster *c);
 /* Loads the versions of the peers, and saves them if they have changed. */
 void versions_step(struct cluster *c);
 
@@ -311,8 +314,6 @@ void versions_step(struct cluster *c);
 /* Whether a removed or unknown node's address now belongs to another broker. If so, this broker
  * stops connecting to that node. */
 bool places_is_taken(const struct metadata *md, uint32_t node, const char *address);
-/* Reports a newly connected peer that is too old to resolve this broker's host name. */
-void places_check_version(struct cluster *c, const struct peer *p);
 /* Call when a peer has connected at its current address. */
 void places_on_met(const struct cluster *c, struct peer *p);
 /* Handles WIRE_PEER. A peer's address for a third broker is used until the metadata has one. Its

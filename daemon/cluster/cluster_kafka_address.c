@@ -2,16 +2,12 @@
  * The addresses of the brokers' Kafka gateways. `topicfs kafka` announces its address to its
  * broker, which forwards it to the peers at once. Announcements expire, so a gateway's exit need
  * not be detected.
- *
- * A new gateway cannot serve a group whose coordinator is an older broker. Such a broker is
- * therefore told that the gateway has ended. Its own gateway then still lists the new one, but
- * never chooses it as a coordinator.
  */
 #include "daemon/cluster/cluster_impl.h"
 
 #include <stdio.h>
 
-/* The announcement of a new gateway starts with this byte. */
+/* Without this first byte, release 0.2.0 takes the gateway for an older one. */
 #define NEW_MARK '\1'
 
 static bool is_valid(const struct kafka_place *p, int64_t mono_ms)
@@ -30,16 +26,11 @@ void kafka_place_put(const struct kafka_place *p, struct buf *out)
 static void announce(struct cluster *c, uint32_t node)
 {
 	const struct kafka_place *own = &c->host->kafka;
-	bool knows_new = cluster_peer_version(c, node) >= SINCE_NEW_GATEWAY_MARK;
-	struct word place = word_of(own->address);
 
 	wire_put_kafka(&c->out);
-	if (own->is_new && knows_new)
-		buf_put_u8(&c->out, NEW_MARK);
-	buf_put(&c->out, place.text, place.len);
-	if (own->is_new && !knows_new && !place_take_ended(&place))
-		buf_put_str(&c->out, PLACE_ENDED);
-	if (*own->listeners && cluster_peer_version(c, node) >= SINCE_LISTENERS)
+	buf_put_u8(&c->out, NEW_MARK);
+	buf_put_str(&c->out, own->address);
+	if (*own->listeners)
 		buf_printf(&c->out, " %s", own->listeners);
 	cluster_send(c, node);
 }
@@ -70,27 +61,4 @@ void cluster_hear_kafka(struct cluster *c, struct peer *p, const struct wire_mes
 	snprintf(p->kafka.listeners, sizeof(p->kafka.listeners), "%.*s",
 		 place_is_list(list) ? (int)list.len : 0, list.text);
 	p->kafka.told_ms = c->mono_ms;
-	p->kafka.is_new = is_new;
-}
-
-/* After a reload, a broker knows nothing of its gateway until that registers again. A cluster
- * without topics has no clients to disturb, so it does not wait for that. */
-bool cluster_may_have_old_gateway(const struct cluster *c)
-{
-	const struct metadata *md = metalog_state(c->host->meta);
-	const struct metadata_broker *b;
-
-	for (uint32_t i = 0; (b = metadata_broker_at(md, i)); i++) {
-		const struct peer *p = cluster_peer(c, b->node);
-
-		if (b->node == c->self.node || b->duty == DUTY_REMOVED)
-			continue;
-		if (!p || !p->is_met)
-			return true;
-		if (is_valid(&p->kafka, c->mono_ms)
-			    ? !p->kafka.is_new
-			    : metadata_topic_cnt(md) && c->mono_ms - p->met_ms < KAFKA_PLACE_MS)
-			return true;
-	}
-	return false;
 }

@@ -45,8 +45,7 @@ static int64_t interval_ms(const struct cluster *c, const struct peer *p)
 {
 	unsigned factor = 1;
 
-	if (!is_large(c) || cluster_votes(c, &c->self) || cluster_votes(c, &p->self) ||
-	    cluster_peer_version(c, p->node) < SINCE_NON_VOTERS)
+	if (!is_large(c) || cluster_votes(c, &c->self) || cluster_votes(c, &p->self))
 		return heartbeat_ms(c);
 	while (metadata_broker_at(metalog_state(c->host->meta), factor * SMALL_CLUSTER))
 		factor++;
@@ -55,8 +54,7 @@ static int64_t interval_ms(const struct cluster *c, const struct peer *p)
 
 static bool can_relay(const struct cluster *c, const struct peer *p)
 {
-	return !net_is_mount(p->node) && p->is_met &&
-	       net_common_version(&c->self, &p->self) >= SINCE_WIRE_RELAY;
+	return !net_is_mount(p->node) && p->is_met;
 }
 
 /* The peer's link to the node, according to its last heartbeat. */
@@ -81,10 +79,6 @@ static uint32_t find_relay(const struct cluster *c, const struct peer *p)
 		return 0;
 	/* In a large cluster, other brokers list a dead one for several seconds. */
 	if (p->is_gone && is_large(c))
-		return 0;
-	/* A connection to an older broker has no heartbeats. Only traffic reveals that it is dead.
-	 */
-	if (p->is_met && !can_relay(c, p))
 		return 0;
 	for (unsigned i = 0; i < c->peer_cnt; i++) {
 		const struct peer *via = &c->peers[i];
@@ -145,7 +139,6 @@ static void share_clocks(const struct cluster *c)
 	struct store_clocks others = { CLOCKS_NONE };
 	int64_t skews[METADATA_BROKER_MAX];
 	unsigned cnt = 0, other_cnt = 0;
-	uint32_t node;
 
 	for (unsigned i = 0; i < c->peer_cnt && cnt < ARRAY_CNT(skews); i++) {
 		const struct peer *p = &c->peers[i];
@@ -161,7 +154,7 @@ static void share_clocks(const struct cluster *c)
 	if (cnt)
 		others =
 			(struct store_clocks){ CLOCKS_KNOWN, skews[(cnt - 1) / 2], skews[cnt / 2] };
-	else if (other_cnt && cluster_version(c, &node) >= SINCE_CLOCK)
+	else if (other_cnt)
 		others.state = CLOCKS_AWAITED;
 	store_set_clocks(c->host->store, &others);
 }
@@ -170,13 +163,11 @@ static void share_clocks(const struct cluster *c)
 static void send_heartbeats(struct cluster *c, bool has_changed)
 {
 	struct buf links;
-	size_t old_len;
 
 	buf_init(&links);
 	for (unsigned i = 0; i < c->peer_cnt; i++)
 		if (c->peers[i].link != WIRE_LINK_NONE)
 			wire_put_link(&links, c->peers[i].node, c->peers[i].link);
-	old_len = links.len;
 	wire_put_clock(&links, wall_ms());
 	for (unsigned i = 0; i < c->peer_cnt && !buf_err(&links); i++) {
 		struct peer *p = &c->peers[i];
@@ -187,9 +178,7 @@ static void send_heartbeats(struct cluster *c, bool has_changed)
 			continue;
 		p->beat_ms = c->mono_ms;
 		wire_put_links(&c->out);
-		cluster_send_direct(c, p->node, links.data,
-				    cluster_peer_version(c, p->node) >= SINCE_CLOCK ? links.len
-										    : old_len);
+		cluster_send_direct(c, p->node, links.data, links.len);
 	}
 	buf_fini(&links);
 	c->heartbeat_ms = c->mono_ms;

@@ -183,7 +183,7 @@ static unsigned gain_of(const struct cluster *c, const struct raft_members *m,
 static uint32_t find_replacement(struct cluster *c, const struct raft_members *m)
 {
 	const struct metadata_broker *b;
-	uint32_t best = 0, oldest;
+	uint32_t best = 0;
 	unsigned most = 0;
 
 	if (voters(m) != CLUSTER_VOTERS || c->mono_ms < c->voter_search_ms ||
@@ -201,7 +201,7 @@ static uint32_t find_replacement(struct cluster *c, const struct raft_members *m
 			best = b->node;
 		most = MAX(most, gain);
 	}
-	if (best && cluster_version(c, &oldest) >= SINCE_NON_VOTERS)
+	if (best)
 		return best;
 	c->voter_search_ms = c->mono_ms + SEARCH_MS;
 	return 0;
@@ -227,7 +227,6 @@ static bool next_members(const struct cluster *c, const struct peer *p, bool is_
 {
 	const struct raft *raft = quorum_raft(c->host->meta);
 	uint64_t id = quorum_id(p->node, p->self.directory_id);
-	bool is_old = cluster_peer_version(c, p->node) < SINCE_NON_VOTERS;
 
 	for (unsigned i = 0; i < m->cnt; i++) {
 		bool is_wanted = is_replacement || voters(m) < CLUSTER_VOTERS;
@@ -235,7 +234,7 @@ static bool next_members(const struct cluster *c, const struct peer *p, bool is_
 		if (quorum_node(m->v[i].id) != p->node)
 			continue;
 		/* A former voter must have learned that it has no vote. */
-		if (m->v[i].id != id || (!m->v[i].votes && !is_wanted && !is_old &&
+		if (m->v[i].id != id || (!m->v[i].votes && !is_wanted &&
 					 raft_match(raft, id) == raft_last_index(raft))) {
 			m->v[i] = m->v[--m->cnt];
 			return true;
@@ -247,7 +246,7 @@ static bool next_members(const struct cluster *c, const struct peer *p, bool is_
 		return true;
 	}
 	if (m->cnt == RAFT_MEMBER_MAX ||
-	    !(is_old || is_replacement || prospective_voters(c, m) < CLUSTER_VOTERS))
+	    !(is_replacement || prospective_voters(c, m) < CLUSTER_VOTERS))
 		return false;
 	m->v[m->cnt].id = id;
 	m->v[m->cnt++].votes = false;

@@ -122,7 +122,6 @@ static void put_brokers(struct cluster *c, struct buf *out)
 {
 	const struct metadata_broker *b;
 	unsigned up = 0, down = 0, connected = 0, relayed = 0;
-	uint32_t node;
 
 	for (uint32_t i = 0; (b = metadata_broker_at(metalog_state(c->host->meta), i)); i++) {
 		up += is_up(c, b);
@@ -145,7 +144,10 @@ static void put_brokers(struct cluster *c, struct buf *out)
 		       c->stop != STOP_NONE && c->stop != STOP_SAFE);
 	metrics_number(out, "topicfs_wire_version", "gauge", "",
 		       "The newest wire protocol version that all brokers are known to support.",
-		       cluster_version(c, &node));
+		       cluster_common_version(c));
+	metrics_number(out, "topicfs_finalized_wire_version", "gauge", "",
+		       "The wire version whose formats the cluster may write.",
+		       metadata_version(metalog_state(c->host->meta)));
 	metrics_number(out, "topicfs_sessions_lost", "counter", "",
 		       "Times that this broker, as the controller, declared a broker dead.",
 		       c->sessions_lost);

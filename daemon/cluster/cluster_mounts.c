@@ -17,10 +17,6 @@
 #include <errno.h>
 #include <stdio.h>
 
-#define REPORT_MS 1000
-/* A mount tries to reconnect at least once per second. */
-#define RECONNECT_MS 10000
-
 /* ---- The broker's side ---- */
 
 bool mounts_may_say(const struct peer *p, const struct wire_message *m)
@@ -54,60 +50,10 @@ bool mounts_may_say(const struct peer *p, const struct wire_message *m)
 		       cmd.kind != METADATA_BROKER && cmd.kind != METADATA_JOIN &&
 		       cmd.kind != METADATA_DOWN && cmd.kind != METADATA_MEMBERS &&
 		       cmd.kind != METADATA_INSYNC && cmd.kind != METADATA_LEAD &&
-		       cmd.kind != METADATA_TIER;
+		       cmd.kind != METADATA_TIER && cmd.kind != METADATA_VERSION;
 	default:
 		return false;
 	}
-}
-
-uint16_t mounts_oldest(const struct cluster *c)
-{
-	unsigned version = c->self.version;
-
-	for (unsigned i = 0; i < c->peer_cnt; i++)
-		if (net_is_mount(c->peers[i].node) && c->peers[i].is_met)
-			version = MIN(version, cluster_peer_version(c, c->peers[i].node));
-	return version < c->self.version ? (uint16_t)version : 0;
-}
-
-/* The brokers' reports matter because mounts do not connect to each other, and need some time to
- * reconnect to a restarted broker. */
-unsigned cluster_mounts_version(const struct cluster *c)
-{
-	unsigned version = c->self.version;
-
-	for (const struct peer *p = c->peers; p < c->peers + c->peer_cnt; p++) {
-		if (!p->is_met)
-			continue;
-		if (net_is_mount(p->node))
-			version = MIN(version, cluster_peer_version(c, p->node));
-		else if (p->state.mounts_version)
-			version = MIN(version, (unsigned)p->state.mounts_version);
-	}
-	return version;
-}
-
-/* If all brokers have restarted together, none can report a mount. */
-bool cluster_may_have_old_mount(const struct cluster *c)
-{
-	return c->mono_ms - c->opened_ms < RECONNECT_MS &&
-	       metadata_wire_version(metalog_state(c->host->meta)) <
-		       MIN((unsigned)c->self.version, (unsigned)SINCE_METADATA_NEW_GATEWAYS);
-}
-
-/* A report can be lost, so a broker that has seen an old mount keeps repeating it. */
-static void report_oldest(struct cluster *c)
-{
-	uint16_t oldest = mounts_oldest(c);
-
-	if (oldest == c->sent_mounts &&
-	    (!c->mounts_sent_ms || c->mono_ms - c->mounts_sent_ms < REPORT_MS))
-		return;
-	c->sent_mounts = oldest;
-	c->mounts_sent_ms = c->mono_ms;
-	for (const struct peer *p = c->peers; p < c->peers + c->peer_cnt; p++)
-		if (p->is_met && cluster_peer_version(c, p->node) >= SINCE_RELEASE)
-			cluster_send_state(c, p->node);
 }
 
 const struct id_scope *cluster_scope(const struct cluster *c)
@@ -185,7 +131,6 @@ void mounts_step(struct cluster *c)
 
 	if (!is_mount(c)) {
 		forget_parted(c);
-		report_oldest(c);
 		return;
 	}
 	/* A mount does not register. It is ready once it has caught up with the metadata log. */

@@ -53,13 +53,8 @@ static void send_records(void *ctx, struct be_partition *p, uint32_t node,
 			 const struct replica_answer *a, const void *batches, size_t len)
 {
 	struct cluster *c = cluster_of(ctx);
-	size_t table_len = sequences_encoded_len(batches, len);
 	struct wire_partition part;
 
-	if (table_len && cluster_peer_version(c, node) < SINCE_SEQUENCE_TABLES) {
-		batches = (const uint8_t *)batches + table_len;
-		len -= table_len;
-	}
 	put_partition(p, &part);
 	wire_put_records(&c->out, &part, a);
 	compress_send(c, node, batches, len,
@@ -70,13 +65,10 @@ static void send_append(void *ctx, struct be_partition *p, uint32_t node,
 			const struct append_head *h, const void *data, size_t len)
 {
 	struct cluster *c = cluster_of(ctx);
-	struct append_head head = *h;
 	struct wire_partition part;
 
-	if (head.codec && cluster_peer_version(c, node) < SINCE_CODEC_HINT)
-		head.codec = 0;
 	put_partition(p, &part);
-	wire_put_append(&c->out, &part, &head);
+	wire_put_append(&c->out, &part, h);
 	compress_send(c, node, data, len, !h->is_compressed && compress_is_wanted(c, node, len));
 }
 
@@ -144,29 +136,11 @@ static void send_trim(void *ctx, struct be_partition *p, uint32_t node, int64_t 
 	cluster_send(c, node);
 }
 
-/* An older broker also supplies records past its high watermark. If it is out of sync, those may
- * differ from the committed ones. Only a corrupt value has a local checksum that would show it. */
-static bool is_repair_source(const struct cluster *c, const struct be_partition *p, uint32_t node)
-{
-	if (cluster_peer_version(c, node) >= SINCE_REPAIR_REFUSALS || !p->replica || !p->log ||
-	    p->log->lack_cnt)
-		return true;
-	for (unsigned i = 0; i < p->replica->r.set.cnt; i++)
-		if (p->replica->r.set.v[i].node == node && p->replica->r.set.v[i].in_sync)
-			return true;
-	LOG_AT(LOG_WARN, p->log->dir, 0,
-	       "broker %u is not used for the repair until it is in sync or has wire version %u",
-	       node, SINCE_REPAIR_REFUSALS);
-	return false;
-}
-
 static void send_repair_request(void *ctx, struct be_partition *p, uint32_t node, int64_t offset)
 {
 	struct cluster *c = cluster_of(ctx);
 	struct wire_partition part;
 
-	if (!is_repair_source(c, p, node))
-		return;
 	put_partition(p, &part);
 	wire_put_lack(&c->out, &part, offset);
 	cluster_send(c, node);
@@ -178,8 +152,6 @@ static void send_repair_response(void *ctx, struct be_partition *p, uint32_t nod
 	struct cluster *c = cluster_of(ctx);
 	struct wire_partition part;
 
-	if (len == PART_REFUSAL_LEN && cluster_peer_version(c, node) < SINCE_REPAIR_REFUSALS)
-		return;
 	put_partition(p, &part);
 	wire_put_mend(&c->out, &part);
 	cluster_send_with(c, node, batches, len);
@@ -270,7 +242,7 @@ void parts_on_message(struct cluster *c, uint32_t node, const struct wire_messag
 		part_on_seen(p, &m->seen, m->data, m->len);
 	else if (m->kind == WIRE_LACK)
 		part_on_lack(p, node, m->lack);
-	else if (m->kind == WIRE_MEND && is_repair_source(c, p, node))
+	else if (m->kind == WIRE_MEND)
 		part_on_mend(p, node, m->data, m->len);
 	else if (m->kind == WIRE_MOVE)
 		part_on_move(p, m->move.bytes, m->move.of_bytes);
@@ -357,23 +329,6 @@ static bool is_relayed(void *ctx, uint32_t node)
 	return p && p->via;
 }
 
-static bool prompts(void *ctx, uint32_t node)
-{
-	return cluster_peer_version(cluster_of(ctx), node) >= SINCE_PROMPTS;
-}
-
-static bool knows_compressed(void *ctx, uint32_t node)
-{
-	const struct cluster *c = ((struct host *)ctx)->cluster;
-
-	if (!c)
-		return true;
-	if (node)
-		return cluster_peer_version(c, node) >= SINCE_COMPRESSED_BATCHES;
-	return cluster_version(c, &node) >= SINCE_COMPRESSED_BATCHES &&
-	       cluster_mounts_version(c) >= SINCE_COMPRESSED_BATCHES;
-}
-
 static bool confirm(void *ctx)
 {
 	struct cluster *c = cluster_of(ctx);
@@ -450,8 +405,6 @@ void cluster_part_events(struct part_events *events)
 	events->is_reachable = is_reachable;
 	events->has_room = has_room;
 	events->is_relayed = is_relayed;
-	events->prompts = prompts;
-	events->knows_compressed = knows_compressed;
 	events->may_move = throttle_allows;
 	events->moved = throttle_charge;
 }

@@ -155,7 +155,7 @@ bool plan_step(struct cluster *c, struct planning *p)
 	for (unsigned i = p->awaited_cnt; i-- > 0;) {
 		if (p->awaited[i] == c->self.node) {
 			report_sizes(c, c->self.node);
-		} else if (cluster_peer_version(c, p->awaited[i]) >= SINCE_WIRE_ASK_SIZES) {
+		} else {
 			wire_put_sizes(&c->out, WIRE_ASK_SIZES);
 			cluster_send(c, p->awaited[i]);
 		}

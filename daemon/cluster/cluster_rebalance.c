@@ -133,12 +133,11 @@ static bool is_check_due(struct cluster *c, const struct metadata *md)
 {
 	int64_t interval_ms = c->o->config.rebalance_interval_ms;
 	struct rebalance *r = &c->rebalance;
-	uint32_t node;
 
 	if (!interval_ms || c->mono_ms - MAX(r->checked_ms, c->leads_since_ms) < interval_ms)
 		return false;
 	r->checked_ms = c->mono_ms;
-	return cluster_version(c, &node) >= SINCE_AUTO_REBALANCE && !cluster_moving_cnt(md);
+	return !cluster_moving_cnt(md);
 }
 
 /* Returns false if it has proposed a command. */

@@ -81,7 +81,7 @@ static bool take_over_creation(struct cluster *c, struct metadata_cmd *cmd)
 	const struct metadata *md = metalog_state(c->host->meta);
 	enum topic_role role = metadata_role_of_command(cmd);
 	struct metadata_cmd own;
-	uint32_t cnt = 0, oldest;
+	uint32_t cnt = 0;
 
 	if (!strcmp(cmd->name, OFFSETS_TOPIC))
 		cnt = (uint32_t)c->o->config.offsets_partitions;
@@ -95,10 +95,6 @@ static bool take_over_creation(struct cluster *c, struct metadata_cmd *cmd)
 	memcpy(own.topic_id, cmd->topic_id, 16);
 	if (role != ROLE_NONE)
 		metadata_choose_name(md, role, &own);
-	if (metadata_has_suffix(&own) &&
-	    MIN(c->host->ops->wire_version(c->host, &oldest),
-		c->host->ops->mounts_version(c->host)) < SINCE_SUFFIXES)
-		return false;
 	own.origin = cmd->origin;
 	own.uses_shares = cmd->uses_shares && metadata_needs_shares(md, &own);
 	*cmd = own;
@@ -122,7 +118,6 @@ static bool restrict_proposal(struct cluster *c, const struct id_scope *scope,
 {
 	const struct metadata *md = metalog_state(c->host->meta);
 	struct metadata_cmd cmd;
-	uint32_t oldest;
 
 	if (!quorum_leads(c->host->meta) || metadata_cmd_decode(m->data, m->len, &cmd) ||
 	    is_brokers(md, &cmd.origin))
@@ -131,9 +126,6 @@ static bool restrict_proposal(struct cluster *c, const struct id_scope *scope,
 		    ? !take_over_creation(c, &cmd)
 		    : !mount_may_propose(md, c->host->fs->uid, host_ignores_others(c->host), scope,
 					 &cmd)) {
-		if (MIN(c->host->ops->wire_version(c->host, &oldest),
-			c->host->ops->mounts_version(c->host)) < wire_since(METADATA_AUDIT))
-			return false;
 		cmd = (struct metadata_cmd){ .kind = METADATA_AUDIT,
 					     .origin = cmd.origin,
 					     .audit.action = AUDIT_DENY };

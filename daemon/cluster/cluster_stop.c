@@ -35,8 +35,7 @@ static void send_intent(struct cluster *c, uint32_t node, bool is_reply, uint32_
 static void announce(struct cluster *c)
 {
 	for (const struct peer *p = c->peers; p < c->peers + c->peer_cnt; p++)
-		if (!net_is_mount(p->node) && cluster_is_reachable(c, p->node) &&
-		    cluster_peer_version(c, p->node) >= SINCE_WIRE_STOP)
+		if (!net_is_mount(p->node) && cluster_is_reachable(c, p->node))
 			send_intent(c, p->node, false, c->stop_round);
 }
 
@@ -49,7 +48,7 @@ void stop_on_message(struct cluster *c, struct peer *p, const struct wire_stop *
 		send_intent(c, p->node, true, m->round);
 }
 
-/* Whether another broker will keep running. An older release cannot reply, and is taken to stay. */
+/* Whether another broker will keep running. */
 static bool stays(const struct cluster *c, uint32_t node, bool needs_reply)
 {
 	const struct metadata_broker *b = metadata_find_broker(metalog_state(c->host->meta), node);
@@ -57,8 +56,7 @@ static bool stays(const struct cluster *c, uint32_t node, bool needs_reply)
 
 	if (node == c->self.node || !b || !b->is_live || !p || !cluster_is_reachable(c, node))
 		return false;
-	if (needs_reply && p->stop_round != c->stop_round &&
-	    !cluster_is_older(c->host, node, SINCE_WIRE_STOP))
+	if (needs_reply && p->stop_round != c->stop_round)
 		return false;
 	return p->stop_intent == WIRE_STAYS ||
 	       (p->stop_intent == WIRE_WAITS && node < c->self.node);

@@ -1,23 +1,8 @@
 #include "daemon/cluster/wire.h"
 
 #include "base/identity.h"
-#include "metadata/versions/versions.h"
 
 #include <errno.h>
-
-VERSIONS_COVER(MESSAGE_VERSIONS, WIRE_KIND_END - WIRE_STATE);
-VERSIONS_COVER(FORWARDED_VERSIONS, FORWARDED_KIND_CNT);
-VERSIONS_COVER(REMOTE_VERSIONS, REMOTE_KIND_LAST + 1);
-
-unsigned wire_newest(void)
-{
-	return 10;
-}
-
-unsigned wire_since(enum metadata_kind kind)
-{
-	return metadata_kind_since(kind);
-}
 
 void wire_put_state(struct buf *b, const struct wire_state *s)
 {
@@ -25,10 +10,12 @@ void wire_put_state(struct buf *b, const struct wire_state *s)
 	buf_put_u8(b, s->is_empty);
 	buf_put_le64(b, s->list_hash);
 	buf_put_str(b, s->release);
-	if (!s->mounts_version)
+	if (!s->mounts_version && !s->finalize)
 		return;
 	buf_put_u8(b, ' ');
 	buf_put_le16(b, s->mounts_version);
+	if (s->finalize)
+		buf_put_u8(b, s->finalize);
 }
 
 static void get_state(struct cursor *c, struct wire_state *ret)
@@ -42,6 +29,9 @@ static void get_state(struct cursor *c, struct wire_state *ret)
 
 		if (byte == ' ') {
 			ret->mounts_version = cur_get_le16(c);
+			if (cur_left(c))
+				ret->finalize =
+					cur_get_u8(c) == WIRE_AUTO ? WIRE_AUTO : WIRE_MANUAL;
 			return;
 		}
 		/* The release is shown as one field of a line. */

@@ -4,9 +4,8 @@
  * message borrows the input bytes. A malformed message fails with -EBADMSG.
  *
  * A change that the previous release would not understand raises the wire version, which each
- * broker states in its handshake. Messages use the newest version that both sides support, and a
- * new metadata command is proposed only when all brokers support it. This allows rolling upgrades
- * and downgrades.
+ * broker states in its handshake. Messages use the newest version that both sides support. Stored
+ * formats wait for metadata_version(). This allows rolling upgrades and downgrades.
  */
 #ifndef TOPICFS_DAEMON_WIRE_H
 #define TOPICFS_DAEMON_WIRE_H
@@ -19,9 +18,6 @@
 #include "replication/core/replica.h"
 #include "replication/core/senders.h"
 #include "replication/part_remote_serve.h"
-
-/* The oldest version that this build supports; wire_newest() is the newest. */
-#define WIRE_OLDEST 1U
 
 enum wire_kind {
 	WIRE_STATE = 1, /* to a newly connected peer: the bootstrap state and the release */
@@ -70,9 +66,9 @@ struct wire_state {
 	bool is_empty;	    /* it has no metadata, and waits for a cluster */
 	uint64_t list_hash; /* of its --cluster list */
 	char release[32];   /* such as "0.2.0"; not sent if empty */
-	/* The oldest version of the client-only mounts that are connected to this broker. It is 0,
-	 * and not sent, if none is older than the broker. */
+	/* The version of a connected client-only mount of release 0.2.0, or 0. */
 	uint16_t mounts_version;
+	enum { WIRE_UNSENT, WIRE_AUTO, WIRE_MANUAL } finalize; /* upgrade.finalize */
 };
 
 struct wire_session {

@@ -17,6 +17,7 @@
 /* The broker's view of a day is bounded so that hours and minutes fit into milliseconds. */
 #define HOURS_MAX INT32_MAX
 
+static const char *const finalize_choices[] = { "auto", "manual", NULL };
 static const char *const auto_choices[] = { "false", "true", "auto", NULL };
 static const char *const timestamp_choices[] = { "CreateTime", "LogAppendTime", NULL };
 /* The one setting whose value is no number here: a list, kept as bits. */
@@ -102,6 +103,8 @@ static const struct setting settings[] = {
 	{ "replica.compression.enable", SETTING_CHOICE, 0, 0, COMPRESS_BETWEEN_RACKS, auto_choices,
 	  FIELD(replica_compression),
 	  "whether records are compressed for other brokers (auto: for those in another rack)" },
+	{ "upgrade.finalize", SETTING_CHOICE, 0, 0, 0, finalize_choices, FIELD(finalizes_manually),
+	  "whether new formats are enabled automatically, which prevents a downgrade" },
 	{ "broker.session.timeout.ms", SETTING_NUM, 100, INT32_MAX, 3000, NULL,
 	  FIELD(session_timeout_ms), "consider a broker dead after this long without a heartbeat" },
 	{ "auto.leader.rebalance.enable", SETTING_CHOICE, 0, 0, 1, setting_booleans,

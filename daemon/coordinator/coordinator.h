@@ -105,9 +105,6 @@ struct kafka_commit {
 	uint64_t order; /* from coordinator_order_offsets(); 0: none */
 };
 
-/* Reduces the commit to what every broker can read. During an upgrade, that drops the leader epoch,
- * and fails with -ERANGE for an offset outside the log and with -EOPNOTSUPP for a line feed. */
-MUST_CHECK int coordinator_fit_commit(const struct coordinator *c, struct kafka_commit *k);
 /* Fails with -EOPNOTSUPP during an upgrade. */
 MUST_CHECK int coordinator_set_label(struct coordinator *c, struct be_group *g,
 				     const struct group_label *l);

@@ -93,14 +93,10 @@ bool coordinator_can_spread(struct host *host)
 bool coordinator_wants_spread(const struct coordinator *c)
 {
 	const struct metadata *md = metalog_state(c->host->meta);
-	const struct host *host = c->host;
-	uint32_t node;
 
 	return (c->group_cnt >= SPREAD_GROUPS_MIN || metadata_balance(md)->wants_shards ||
 		metadata_keeper_cnt(md) >= SPREAD_BROKERS_MIN) &&
-	       coordinator_can_spread(c->host) &&
-	       host->ops->wire_version(host, &node) >= SINCE_METADATA_SPREAD &&
-	       host->ops->mounts_version(host) >= SINCE_METADATA_SPREAD;
+	       coordinator_can_spread(c->host);
 }
 
 /* Resets a group to its unused state, because only the coordinator has its members and offsets. */

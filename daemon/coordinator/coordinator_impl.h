@@ -208,11 +208,10 @@ struct coordinator {
 	int64_t first_term;		  /* no shard is loaded in an earlier term */
 	struct list holds, hold_requests; /* coordinator_holds.c */
 	int64_t holds_due_ms;
-	int64_t placing_ms;	/* monotonic; when the load of the current shard began */
-	bool may_be_ahead;	/* of logs whose ends were not known, when offsets were lowered */
-	bool may_begin;		/* the same, when members were to begin at their ends */
-	bool has_kafka_records; /* it has loaded a record that needs wire version 8 */
-	bool letters_short;	/* a member waits since too many letters are under way */
+	int64_t placing_ms; /* monotonic; when the load of the current shard began */
+	bool may_be_ahead;  /* of logs whose ends were not known, when offsets were lowered */
+	bool may_begin;	    /* the same, when members were to begin at their ends */
+	bool letters_short; /* a member waits since too many letters are under way */
 	/* For coordinator_resume.c. */
 	struct buf awaited;
 	int64_t roll_call_ms;
@@ -515,8 +514,6 @@ struct be_member *coord_own_member(struct coord_group *g, int32_t tgid,
 
 /* coordinator_resume.c */
 void coord_resume_backend(struct group_backend *ret);
-/* Whether every node can read stored leases, and members with mounts. */
-bool coord_can_resume(const struct coordinator *c);
 /* Sets j->mount for a new member, and removes an awaited member whose ID it asks for. */
 void coord_prepare_join(struct coordinator *c, const struct be_member *m, struct group_join *j);
 /* After a load: awaits the members whose files may still be open. Returns whether there are any. */

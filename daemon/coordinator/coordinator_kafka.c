@@ -1,5 +1,5 @@
 /*
- * The commits and labels of Kafka clients. Older gateways send them through the files of
+ * The commits and labels of Kafka clients. Those for share groups come through the files of
  * protocol/group_file.h.
  *
  * Kafka stores whatever a client commits, so these commits skip the checks that `commit` makes on
@@ -17,43 +17,13 @@
 /* The offsets in one batch. With the longest metadata, they have a quarter of the largest batch. */
 #define BATCH_OFFSETS_MAX 4096U
 
-/* A broker that has been down since this one started has no known version. A record of the new kind
- * proves that it was upgraded. */
-static bool is_upgraded(const struct coordinator *c)
-{
-	const struct host *host = c->host;
-	uint32_t node;
-
-	return !host->cluster || c->has_kafka_records || c->shard_cnt > 1 ||
-	       (host->ops->wire_version(host, &node) >= SINCE_KAFKA_GROUP_RECORDS &&
-		host->ops->mounts_version(host) >= SINCE_KAFKA_GROUP_RECORDS);
-}
-
 static int refuse(struct be_why *why, int err, const char *text)
 {
 	snprintf(why->text, sizeof(why->text), "%s", text);
 	return err;
 }
 
-static int refuse_upgrade(struct be_why *why, int err)
-{
-	return refuse(why, err,
-		      "an older broker could not read this change; upgrade all brokers and "
-		      "client-only mounts first");
-}
-
 /* ---- Commits ---- */
-
-int coordinator_fit_commit(const struct coordinator *c, struct kafka_commit *k)
-{
-	if (is_upgraded(c))
-		return 0;
-	k->leader_epoch = -1;
-	if (k->offset < 0 || k->is_past_end)
-		return -ERANGE;
-	/* An older broker would show the line feed in offsets/T/P. */
-	return k->metadata.len && memchr(k->metadata.text, '\n', k->metadata.len) ? -EOPNOTSUPP : 0;
-}
 
 int coord_put_kafka_commit(struct coordinator *c, struct coord_group *g, struct pending *p,
 			   struct be_partition *part, const struct kafka_commit *k)
@@ -131,10 +101,7 @@ static int put_commit(struct coordinator *c, struct coord_group *g, const struct
 		who.kind = GROUP_BY_EXPELLED;
 	r = group_check_commit(g->core, &who, part->topic->id, part->number, e.offset, why->text);
 	c->fenced += r != 0;
-	if (r)
-		return r;
-	r = coordinator_fit_commit(c, &k);
-	return r ? refuse_upgrade(why, r) : coord_put_kafka_commit(c, g, p, part, &k);
+	return r ? r : coord_put_kafka_commit(c, g, p, part, &k);
 }
 
 /* ---- Deleting offsets ---- */
@@ -291,8 +258,6 @@ int coordinator_set_label(struct coordinator *c, struct be_group *bg, const stru
 		return -EHOSTUNREACH;
 	if (!is_news(g, l))
 		return 0;
-	if (!is_upgraded(c))
-		return -EOPNOTSUPP;
 	buf_put_u8(&value, LABEL_VERSION);
 	group_label_put(l, &value);
 	r = buf_err(&value);
@@ -310,7 +275,6 @@ int coord_write_kafka(struct coordinator *c, struct coord_group *g, const struct
 	struct group_label label;
 	struct cursor in;
 	uint8_t kind;
-	int r;
 
 	cur_init(&in, data, len);
 	kind = cur_get_u8(&in);
@@ -318,8 +282,7 @@ int coord_write_kafka(struct coordinator *c, struct coord_group *g, const struct
 		return change_offsets(c, g, caller, kind == GROUP_CHANGE_DELETE, &in, why);
 	if (kind != GROUP_CHANGE_LABEL || group_label_get(&in, &label) || cur_left(&in))
 		return refuse(why, -EINVAL, "this file is for the Kafka gateway; use commit");
-	r = coordinator_set_label(c, &g->be, &label);
-	return r == -EOPNOTSUPP ? refuse_upgrade(why, r) : r;
+	return coordinator_set_label(c, &g->be, &label);
 }
 
 int coordinator_check_member(struct coordinator *c, struct be_group *bg, struct word words,

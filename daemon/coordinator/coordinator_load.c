@@ -53,7 +53,6 @@ static int load_offset(struct coordinator *c, struct coord_group *g, const struc
 	o.partition = k->partition;
 	o.log_offset = rec->offset;
 	g->order = MAX(g->order, o.order);
-	c->has_kafka_records |= o.has_client_epoch || o.is_past_end || o.negative_offset;
 	r = group_offset_put(g->core, &o);
 	/* Whoever it was delivered to is gone with the broker of then. */
 	if (!r)
@@ -250,7 +249,6 @@ static int load_owned(struct loader *l, struct be_partition *home, const struct 
 	case GROUP_KEY_INTENT:
 		return load_intent(l, g, &k, rec);
 	case GROUP_KEY_LABEL:
-		l->c->has_kafka_records = true;
 		return coord_load_label(g, rec);
 	case GROUP_KEY_QUEUE:
 	case GROUP_KEY_CHUNK:

@@ -47,14 +47,6 @@ int coord_check_empty(void *ctx, struct be_group *bg, struct be_why *why)
 	return -EBUSY;
 }
 
-static bool supports_queues(const struct host *host)
-{
-	uint32_t node;
-
-	return !host->cluster || MIN(host->ops->wire_version(host, &node),
-				     host->ops->mounts_version(host)) >= SINCE_GROUP_MODE;
-}
-
 static bool changes_mode(const struct be_group *g, const struct group_change *changes, unsigned cnt)
 {
 	for (unsigned i = 0; i < cnt; i++)
@@ -69,7 +61,7 @@ bool coord_changes_mode(void *ctx, struct be_group *g, const char *text, size_t 
 	char message[SENTENCE_MAX];
 	unsigned cnt;
 
-	return supports_queues(ctx) && !group_config_parse(text, len, changes, &cnt, message) &&
+	return !group_config_parse(text, len, changes, &cnt, message) &&
 	       changes_mode(g, changes, cnt);
 }
 
@@ -79,12 +71,6 @@ int coord_check_config(struct coordinator *c, struct coord_group *g, const struc
 	/* The changes are in the order of the settings. */
 	if (cmd->group_changes[cmd->group_change_cnt - 1].setting < GROUP_MODE)
 		return 0;
-	if (!supports_queues(c->host)) {
-		snprintf(why->text, sizeof(why->text),
-			 "queues require that all brokers and client-only mounts are upgraded to "
-			 "this version of topicfs");
-		return -EOPNOTSUPP;
-	}
 	/* Another mount has already asked the coordinator. */
 	if (coord_is_away(c, g) || !changes_mode(&g->be, cmd->group_changes, cmd->group_change_cnt))
 		return 0;

@@ -72,21 +72,11 @@ void coordinator_announce_offsets(struct be_group *g, struct pending_offsets *p)
 	list_put(&coord_group_of(g)->pending, &p->link);
 }
 
-/* A group that has an order proves that the cluster was upgraded. */
-static bool may_order(const struct host *host, const struct coord_group *g)
-{
-	uint32_t node;
-
-	return !host->cluster || g->order ||
-	       MIN(host->ops->wire_version(host, &node), host->ops->mounts_version(host)) >=
-		       SINCE_COMMIT_ORDER;
-}
-
 void coordinator_order_offsets(const struct coordinator *c, struct be_group *bg,
 			       const void *entries, size_t len, struct buf *out)
 {
 	const struct coord_group *g = coord_group_of(bg);
-	uint64_t order = may_order(c->host, g) ? g->order + 1 : 0;
+	uint64_t order = g->order + 1;
 	struct kafka_commit k;
 	const uint8_t *id;
 	uint32_t partition;

@@ -40,15 +40,6 @@ static uint64_t next_token(struct coordinator *c)
 	return c->last_token;
 }
 
-bool coord_can_resume(const struct coordinator *c)
-{
-	const struct host *host = c->host;
-	uint32_t node;
-
-	return !host->cluster || (host->ops->wire_version(host, &node) >= SINCE_MEMBER_RESUME &&
-				  host->ops->mounts_version(host) >= SINCE_MEMBER_RESUME);
-}
-
 bool coordinator_is_replicated(const struct coordinator *c)
 {
 	const struct be_topic *t = host_topic_find(c->host, OFFSETS_TOPIC);
@@ -68,7 +59,7 @@ void coord_prepare_join(struct coordinator *c, const struct be_member *m, struct
 
 	if (m->slot != GROUP_NONE)
 		return;
-	if (m->caller.can_resume && coord_can_resume(c))
+	if (m->caller.can_resume)
 		j->mount =
 			(struct group_mount){ next_token(c), m->caller.node, m->caller.is_socket };
 	/* The consumer has restarted, or the response to its first join was lost. */

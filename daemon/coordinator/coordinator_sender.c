@@ -64,17 +64,6 @@ void sender_put_words(const struct roster_request *q, struct buf *out)
 	out_text(&words, q->text[MEMBER_INSTANCE]);
 }
 
-/* Such a gateway has a `join` file open for each member with group.protocol=consumer. */
-static bool has_old_gateway(const struct coord_group *g)
-{
-	struct group_member_view v = { .slot = GROUP_NONE };
-
-	while (group_member_next(g->core, v.slot, &v))
-		if (v.owner && !strcmp(v.client_id, "topicfs-kafka"))
-			return true;
-	return false;
-}
-
 static int check_roster(struct coordinator *c, struct coord_group *g, struct word words,
 			struct word entries)
 {
@@ -91,8 +80,6 @@ static int check_roster(struct coordinator *c, struct coord_group *g, struct wor
 	q.text[MEMBER_ID] = in_text(&in);
 	q.text[MEMBER_INSTANCE] = in_text(&in);
 	error = roster_check_commit(&g->kafka.roster, &q, true, &m);
-	if (error == ERROR_UNKNOWN_MEMBER_ID && has_old_gateway(g))
-		error = ERROR_NOT_COORDINATOR;
 	cur_init(&in.in, entries.text, entries.len);
 	while (!error && (id = coord_decode_offset(&in.in, &partition, &unused))) {
 		const struct be_topic *t = host_topic_by_id(c->host, id);

@@ -57,8 +57,7 @@ int hold_message_decode(const void *data, size_t len, struct hold_message *ret)
 
 void hold_message_send(struct host *host, uint32_t node, const struct hold_message *m)
 {
-	const struct forwarded head = { .kind = FORWARDED_HOLD,
-					.wire_version = SINCE_FORWARDED_HOLD };
+	const struct forwarded head = { .kind = FORWARDED_HOLD };
 	struct buf out = { 0 };
 
 	hold_message_encode(m, &out);

@@ -30,9 +30,8 @@ struct forwarded {
 	uint32_t uid, gid, group_cnt;
 	const uint8_t *groups;
 	uint16_t umask;
-	unsigned wire_version; /* not sent; the receiver must support at least this one */
-	bool is_restricted;    /* not sent; the receiver has found that the sender is a restricted
-				  mount */
+	bool is_restricted; /* not sent; the receiver has found that the sender is a restricted
+			       mount */
 };
 
 #endif

@@ -35,7 +35,6 @@ struct kafka_place {
 	char address[METADATA_STR_MAX + 1];
 	char listeners[PLACE_LIST_MAX + 1]; /* a list as in protocol/place.h, or "" */
 	int64_t told_ms;		    /* monotonic time of the last announcement; 0: never */
-	bool is_new;			    /* the gateway is newer than release a5058bed */
 };
 /* How long an announcement is valid. */
 #define KAFKA_PLACE_MS 10000
@@ -61,17 +60,12 @@ struct host_ops {
 			    struct completion *token, struct be_why *why);
 	/* Adds a line to /errors, as soon as there is a mount. */
 	void (*note)(struct host *host, int err, uint32_t uid, const char *path, const char *text);
-	/* See cluster_version(), cluster_mounts_version(), cluster_scope(), cluster_is_lost() and
-	 * schemas_are_short(). */
-	unsigned (*wire_version)(const struct host *host, uint32_t *ret_node);
-	unsigned (*mounts_version)(const struct host *host);
+	/* See cluster_scope(), cluster_is_lost() and schemas_are_short(). */
 	const struct id_scope *(*scope)(const struct host *host);
 	bool (*is_lost)(const struct host *host, uint32_t node);
 	bool (*schemas_are_short)(const struct host *host);
 	/* See cluster_is_reachable(). Requires a cluster. */
 	bool (*is_reachable)(const struct host *host, uint32_t node);
-	/* See cluster_is_older(). */
-	bool (*is_older)(const struct host *host, uint32_t node, unsigned wire_version);
 	/* See cluster_is_isolated() and cluster_is_cut_off(). */
 	bool (*is_isolated)(const struct host *host);
 	bool (*is_cut_off)(const struct host *host, const struct be_partition *p);

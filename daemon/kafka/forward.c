@@ -52,11 +52,6 @@ static bool is_admin(int16_t key)
 	       key == API_DESCRIBE_TRANSACTIONS || key == API_LIST_TRANSACTIONS;
 }
 
-static unsigned wire_version_of(int16_t key)
-{
-	return api_is_about_groups(key) ? SINCE_KAFKA_MEMBERS : SINCE_FORWARDED_REQUEST;
-}
-
 uint32_t forward_tag(const struct host *host, uint32_t shard)
 {
 	return coordinator_shard_cnt(host->groups) > 1 ? shard + 1 : 0;
@@ -132,8 +127,7 @@ static bool send_request(const struct forward *f)
 					.gid = r->who.gid,
 					.group_cnt = r->who.group_cnt,
 					.groups = (const uint8_t *)r->who.groups,
-					.umask = r->connection->umask,
-					.wire_version = wire_version_of(r->q.key) };
+					.umask = r->connection->umask };
 
 	if (f->query)
 		return send_message(r->front, f->node, &head, f->query->request.data,
@@ -394,10 +388,7 @@ static void on_request(struct kafka_front *front, uint32_t node, const struct fo
 					     .umask = head->umask,
 					     .verdict = FORWARDED_RESPONSE } };
 		g->origin.is_overtaken = is_overtaken(&front->forwarder, node, head->id);
-		/* An older broker would pass on any bytes that its client has sent. */
-		g->origin.checks_batches =
-			!head->is_restricted &&
-			!front->host->ops->is_older(front->host, node, SINCE_COMPRESSED_BATCHES);
+		g->origin.checks_batches = !head->is_restricted;
 		r = request_start(front, &g->owner, NULL, &who, data, len);
 	}
 	identity_fini(&who);

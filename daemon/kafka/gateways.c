@@ -14,7 +14,6 @@ static void add(struct gateways *all, const struct connection *c, uint32_t node,
 	*g = (struct gateway){ .id = (int32_t)node, .rack = rack };
 	announced = host->ops->gateway(host, node, &g->is_broker_down);
 	g->place = word_of(announced->address);
-	g->is_new = announced->is_new;
 	g->is_down = place_take_ended(&g->place) || g->is_broker_down;
 	/* After a restart of this broker, its gateway takes a moment to register again. */
 	if (node == host->options->node && *c->place && (!g->place.len || g->is_down)) {

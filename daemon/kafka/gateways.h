@@ -23,7 +23,6 @@ struct gateway {
 	const char *rack;
 	bool is_down; /* the gateway or its broker */
 	bool is_broker_down;
-	bool is_new; /* as in struct kafka_place; false while the gateway is not registered */
 };
 
 /* It borrows from the broker's state, so it is valid for one step. */

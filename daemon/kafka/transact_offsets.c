@@ -109,19 +109,10 @@ static int collect(struct request *r, const struct offset_entry *e, size_t idx)
 	struct offsets_job *o = r->state;
 	struct kafka_commit k = e->commit;
 	struct be_topic *t;
-	int error = check_entry(r, e, &t), err = 0;
+	int error = check_entry(r, e, &t);
 
-	if (!error) {
+	if (!error)
 		k.is_past_end = is_past_end(topic_partition(t, e->partition), k.offset);
-		err = coordinator_fit_commit(r->host->groups, &k);
-	}
-	/* During an upgrade, an offset past the end is stored like any other. */
-	if (err == -ERANGE && k.is_past_end) {
-		k.is_past_end = false;
-		err = coordinator_fit_commit(r->host->groups, &k);
-	}
-	if (err)
-		error = err == -ERANGE ? ERROR_OFFSET_OUT_OF_RANGE : ERROR_INVALID_REQUEST;
 	buf_put_u8(&o->errors, (uint8_t)error);
 	if (!error)
 		coordinator_encode_offset(t, (uint32_t)e->partition, &k, &o->entries);
@@ -268,22 +259,15 @@ static void offsets_fini(struct request *r, struct transact_job *job)
 	buf_fini(&o->entries);
 }
 
-/* Returns false if the group's coordinator is an older broker, whose gateways have the members. */
-static bool name_sender(struct request *r, const struct offsets_job *o)
+static void name_sender(struct request *r, const struct offsets_job *o)
 {
-	struct host *host = r->host;
-	uint32_t shard = coordinator_hash(o->group) % coordinator_shard_cnt(host->groups);
 	struct buf words = { 0 };
 
-	if (host->groups &&
-	    host->ops->is_older(host, coordinator_node(host, shard, false), SINCE_KAFKA_MEMBERS))
-		return false;
 	sender_put_words(&o->sender, &words);
 	r->q.in.err = words.len > INT16_MAX ? -EMSGSIZE : buf_err(&words);
 	if (!r->q.in.err)
 		request_set_client_id(r, word_of_buf(&words));
 	buf_fini(&words);
-	return true;
 }
 
 void transact_commit_offsets(struct request *r)
@@ -296,12 +280,7 @@ void transact_commit_offsets(struct request *r)
 	if (!o)
 		return;
 	walk(r, NULL);
-	if (o->is_member && !r->q.in.err && !forward_origin(r) &&
-	    !sender_is_words(r->q.client_id) && !name_sender(r, o)) {
-		reject(o, ERROR_NOT_COORDINATOR);
-		request_rewind(r);
-		walk(r, result_of);
-		return;
-	}
+	if (o->is_member && !r->q.in.err && !forward_origin(r) && !sender_is_words(r->q.client_id))
+		name_sender(r, o);
 	transact_start(r);
 }

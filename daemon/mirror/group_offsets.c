@@ -127,8 +127,7 @@ void group_request_send(struct link *l, struct group_request *q)
 	const struct forwarded head = { .kind = FORWARDED_OFFSETS,
 					.id = ++all->message_id,
 					.epoch = (int32_t)metadata_applied_term(md),
-					.offset = (int64_t)metadata_applied_index(md),
-					.wire_version = SINCE_FORWARDED_OFFSETS };
+					.offset = (int64_t)metadata_applied_index(md) };
 	uint32_t shard = coordinator_hash(q->name) % coordinator_shard_cnt(host->groups);
 	uint32_t node = host->options->node;
 	struct be_why why = { 0 };
@@ -154,9 +153,7 @@ void group_request_send(struct link *l, struct group_request *q)
 void mirrors_on_offsets(struct mirrors *all, uint32_t node, const struct forwarded *head,
 			const void *data, size_t len)
 {
-	struct forwarded response = { .kind = FORWARDED_OFFSETS_STORED,
-				      .id = head->id,
-				      .wire_version = SINCE_FORWARDED_OFFSETS_STORED };
+	struct forwarded response = { .kind = FORWARDED_OFFSETS_STORED, .id = head->id };
 	struct be_why why = { 0 };
 	struct cursor rows;
 

@@ -99,9 +99,7 @@ int mirrors_list_commits(struct mirrors *all, struct buf *out, struct completion
 	if (!q)
 		return -ENOMEM;
 	q->out = out;
-	/* A broker of an earlier release does not know surveys. */
-	if (has_shards(all->host) &&
-	    all->host->ops->wire_version(all->host, &(uint32_t){ 0 }) >= SINCE_METADATA_LINK)
+	if (has_shards(all->host))
 		survey_start(all, &q->survey, 0, SURVEY_PROGRESS);
 	else
 		set_result(q, 0, "");

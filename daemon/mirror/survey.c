@@ -80,9 +80,7 @@ static void put_response(struct mirrors *all, uint64_t serial, unsigned flags, s
 
 static void respond(struct mirrors *all, uint32_t node, const struct forwarded *head)
 {
-	const struct forwarded response = { .kind = FORWARDED_SURVEYED,
-					    .id = head->id,
-					    .wire_version = SINCE_FORWARDED_SURVEYED };
+	const struct forwarded response = { .kind = FORWARDED_SURVEYED, .id = head->id };
 	/* A report can have the source's ACLs and the keys of its records. */
 	unsigned flags =
 		(unsigned)head->epoch & (head->is_restricted ? SURVEY_ROWS | SURVEY_PROGRESS : ~0U);
@@ -179,8 +177,7 @@ void survey_start(struct mirrors *all, struct survey *s, uint64_t link, unsigned
 	const struct forwarded head = { .kind = FORWARDED_SURVEY,
 					.id = ++all->message_id,
 					.epoch = (int32_t)flags,
-					.offset = (int64_t)link,
-					.wire_version = SINCE_FORWARDED_SURVEY };
+					.offset = (int64_t)link };
 	const struct metadata_broker *b;
 
 	survey_fini(s);

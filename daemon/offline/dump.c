@@ -388,21 +388,30 @@ static void put_create(struct buf *b, const struct metadata_cmd *c)
 		put_bool(b, "mirror", true);
 }
 
+static void put_registration(struct buf *b, const struct metadata_cmd *c)
+{
+	put_i64(b, "node", c->node);
+	put_id(b, "directory_id", c->directory_id);
+	put_i64(b, "incarnation", (int64_t)c->incarnation);
+	put_str(b, "address", c->address);
+	put_str(b, "rack", c->rack);
+	if (c->kind == METADATA_JOIN)
+		put_bool(b, "may_have_lost", c->may_have_lost);
+}
+
 static void put_payload(struct buf *b, const struct metadata_cmd *c)
 {
 	switch (c->kind) {
 	case METADATA_NOOP:
 	case METADATA_NEW_GATEWAYS:
 		break;
+	case METADATA_VERSION:
+		put_i64(b, "node", c->upgrade.node);
+		put_i64(b, "version", c->upgrade.version);
+		break;
 	case METADATA_BROKER:
 	case METADATA_JOIN:
-		put_i64(b, "node", c->node);
-		put_id(b, "directory_id", c->directory_id);
-		put_i64(b, "incarnation", (int64_t)c->incarnation);
-		put_str(b, "address", c->address);
-		put_str(b, "rack", c->rack);
-		if (c->kind == METADATA_JOIN)
-			put_bool(b, "may_have_lost", c->may_have_lost);
+		put_registration(b, c);
 		break;
 	case METADATA_BALANCE:
 		put_balance(b, c);

@@ -140,7 +140,7 @@ static void end_leases(struct be_worker *w, enum be_close how)
 	struct coord_queue *q = w->queue;
 
 	undo_take(w);
-	if (how == BE_CLOSE_RESTART && w->leases.cnt && coord_can_resume(q->c))
+	if (how == BE_CLOSE_RESTART && w->leases.cnt)
 		keep_leases(w);
 	if (how == BE_CLOSE_SESSION && w->mount) {
 		queue_holder_move(&w->leases, &w->mount->detached);
@@ -401,7 +401,7 @@ static int take_records(struct be_worker *w, struct be_take *t)
 
 	/* A mount may still reclaim the lease of any record. */
 	PRE(!q->is_restoring);
-	if (!w->member && !k.holder->name && coord_can_resume(q->c))
+	if (!w->member && !k.holder->name)
 		holder_store(k.holder);
 	if (!w->member && (w->request.lease_ms || !set->lease_ms))
 		k.lease.duration_ms = w->request.lease_ms ? w->request.lease_ms : RECEIVE_LEASE_MS;

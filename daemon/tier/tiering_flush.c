@@ -23,12 +23,10 @@ static bool is_behind(const struct tier_part *tp)
 static bool can_upload(const struct tiering *all, const struct tier_part *tp)
 {
 	const struct be_partition *p = tp->part;
-	const struct host *host = all->host;
 
 	if (p->open_err || (tier_is_leader(p) && tp->is_reported))
 		return false;
-	return !p->replica || (part_leader(p) && !part_is_below_min_insync(p) &&
-			       !host->ops->is_older(host, part_leader(p), SINCE_FLUSH_NOTICE));
+	return !p->replica || (part_leader(p) && !part_is_below_min_insync(p));
 }
 
 static unsigned count_behind(const struct tiering *all, bool only_uploading)

@@ -215,19 +215,10 @@ static int create(void *ctx, const char *name, const struct be_caller *c, uint32
 {
 	struct transactions *all = transactions_for(ctx, name);
 	struct txn_id *id;
-	uint32_t node;
 	int r = topic_name_check(name);
 
 	if (!all)
 		return -EHOSTUNREACH;
-	if (all->host->cluster &&
-	    all->host->ops->wire_version(all->host, &node) < SINCE_TRANSACTIONS) {
-		snprintf(why->text, sizeof(why->text),
-			 "broker %u may not support transactions in a cluster: upgrade all brokers "
-			 "to this version",
-			 node);
-		return -EOPNOTSUPP;
-	}
 	if (r) {
 		snprintf(why->text, sizeof(why->text),
 			 "a transactional id must be 1 to %d characters from A-Z a-z 0-9 . _ -",

@@ -116,19 +116,11 @@ static int create_data_topic(struct host *host, uint32_t partition_cnt, struct c
 int transactions_create_topics(struct transactions *all, struct completion *token)
 {
 	struct host *host = all->host;
-	uint32_t node;
 
 	if (!host->cluster && !host_topic_find(host, PRODUCERS_TOPIC))
 		return producers_create_topic(host->producers, token);
 	if (txn_data_log(all, 0))
 		return 0;
-	if (host->cluster && (host->ops->wire_version(host, &node) < SINCE_KAFKA_TRANSACTIONS ||
-			      host->ops->mounts_version(host) < SINCE_KAFKA_TRANSACTIONS)) {
-		LOG_AT(LOG_INFO, "transactions", 0,
-		       "Kafka transactions are unavailable until every broker and client-only "
-		       "mount has connected with this version");
-		return -EOPNOTSUPP;
-	}
 	return create_data_topic(host, all->shards->cnt, token);
 }
 

@@ -24,14 +24,11 @@ static int64_t now_of(const struct transactions *all)
 
 bool txn_is_large(const struct txn_intent *i)
 {
-	struct host *host = i->all->host;
 	size_t cost = 0;
-	uint32_t node;
 
 	LIST_FOREACH(pos, &i->parts)
 		cost += txn_part_cost(LIST_ENTRY(pos, struct txn_part, link));
-	return cost > TXN_SLICE_COST &&
-	       (!host->cluster || host->ops->wire_version(host, &node) >= SINCE_COMMIT_SLICES);
+	return cost > TXN_SLICE_COST;
 }
 
 /* ---- Delayed intents ---- */

@@ -188,15 +188,3 @@ void removed_users_forget(struct access *a, uint32_t uid)
 	while (removed_user_find(a, uid, 0))
 		drop(a->tables[ACCESS_REMOVED], count_below(table_of(a), uid));
 }
-
-bool removed_users_are_changed(const void *sections, size_t len)
-{
-	struct cursor c, changes;
-	unsigned table;
-
-	cur_init(&c, sections, len);
-	while (access_next_section(&c, &table, &changes))
-		if (table == ACCESS_REMOVED)
-			return true;
-	return false;
-}

@@ -21,7 +21,5 @@ const struct access_user *removed_user_at(const struct access *a, uint32_t idx);
 /* A uid can have several entries. Returns NULL past the last one. */
 const struct access_user *removed_user_find(const struct access *a, uint32_t uid, uint32_t idx);
 void removed_users_forget(struct access *a, uint32_t uid);
-/* Whether a command has a section for this table. */
-bool removed_users_are_changed(const void *sections, size_t len);
 
 #endif

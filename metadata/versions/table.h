@@ -5,43 +5,22 @@
  * There is no default. If an enumerator has no row, VERSIONS_COVER() fails to compile. If a setting
  * accepts a value that has no row, test_versions fails. Released rows never change. See
  * docs/internals/decisions/versions.md.
+ *
+ * tools/downgrade-table copies the quoted comments into docs/operations/upgrade.md.
  */
 #ifndef TOPICFS_METADATA_VERSIONS_TABLE_H
 #define TOPICFS_METADATA_VERSIONS_TABLE_H
 
 #include "base/assert.h"
 
+/* The version of the previous release, from which a rolling upgrade works. */
+#define WIRE_OLDEST 9U
+
 /* clang-format off */
 
 /* New fields of old messages and records, and changes of behavior. */
 #define FEATURE_VERSIONS(X) \
-	X(TRANSACTIONS, 2)         /* the group coordinator ignores transaction records */ \
-	X(AUTO_REBALANCE, 8)       /* the controller starts rebalances itself */ \
-	X(CODEC_HINT, 8)           /* WIRE_APPEND has a codec */ \
-	X(EXTENDED_COMMANDS, 8)    /* metadata_cmd_is_extended() */ \
-	X(HOST_NAMES, 8)           /* an address may have a host name */ \
-	X(KAFKA_GROUP_RECORDS, 8)  /* groups store the fields of Kafka clients */ \
-	X(KAFKA_TRANSACTIONS, 8)   /* the topic that stages their records */ \
-	X(LISTENERS, 8)            /* WIRE_KAFKA ends with the listeners */ \
-	X(NEEDS_LIVE, 8)           /* metadata_cmd.needs_live */ \
-	X(NON_VOTERS, 8)           /* a broker follows the log without being a Raft member */ \
-	X(PROMPTS, 8)              /* a leader prompts its followers until they fetch */ \
-	X(SEQUENCE_TABLES, 8)      /* WIRE_RECORDS may start with sequence numbers */ \
-	X(CLOCK, 9)                /* WIRE_LINKS ends with the sender's wall clock */ \
-	X(COMMIT_ORDER, 9)         /* offset commits have an order */ \
-	X(COMMIT_SLICES, 9)        /* a coordinator discards an unsealed intent */ \
-	X(COMPRESSED_BATCHES, 9)   /* in appends, exports and forwarded requests */ \
-	X(COMPRESSION_TYPES, 9)    /* compression.type is stored as it was set */ \
-	X(FLUSH_NOTICE, 9)         /* a leader acts on NOTICE_FLUSH */ \
-	X(KAFKA_MEMBERS, 9)        /* coordinators serve the members of Kafka groups */ \
-	X(MEMBER_RESUME, 9)        /* forwarded requests carry a member's state */ \
-	X(NEEDS_MAJORITY, 9)       /* metadata_cmd.needs_majority */ \
-	X(NEW_GATEWAY_MARK, 9)     /* WIRE_KAFKA marks a new gateway */ \
-	X(RELEASE, 9)              /* WIRE_STATE ends with the sender's release */ \
-	X(REMOVED_USERS, 9)        /* metadata/access/removed.h */ \
-	X(REPAIR_REFUSALS, 9)      /* WIRE_MEND may be a refusal */ \
-	X(SHARES, 9)               /* metadata_cmd.uses_shares */ \
-	X(SUFFIXES, 9)             /* metadata_has_suffix() */
+	X(FINALIZE_MODE, 10) /* WIRE_STATE ends with upgrade.finalize */
 
 /* enum wire_kind */
 #define MESSAGE_VERSIONS(X) \
@@ -139,8 +118,9 @@
 	X(METADATA_AUDIT, 8) \
 	X(METADATA_NEW_GATEWAYS, 9) \
 	X(METADATA_LINK, 9) \
-	X(METADATA_SCHEMA_CONTRACT, 10) \
-	X(METADATA_SCHEMA_AMEND, 10)
+	X(METADATA_SCHEMA_CONTRACT, 10) /* "Schemas with metadata or rules" */ \
+	X(METADATA_SCHEMA_AMEND, 10) /* "A link adds metadata and rules to copied schemas" */ \
+	X(METADATA_VERSION, 10) /* "The metadata records the versions of brokers and mounts" */
 
 /* enum quota_key */
 #define QUOTA_KEY_VERSIONS(X) \
@@ -200,9 +180,9 @@
 	X(TOPIC_SEGMENT_INDEX_BYTES, 8, 4, INT32_MAX) \
 	X(TOPIC_SEGMENT_JITTER_MS, 8, 0, INT64_MAX) \
 	X(TOPIC_UPLOAD_INTERVAL_MS, 8, 1, INT64_MAX) \
-	X(TOPIC_DLQ_GROUP_ENABLE, 10, 0, 1) \
-	X(TOPIC_REMOTE_COPY_LAG_BYTES, 10, -1, INT64_MAX) \
-	X(TOPIC_REMOTE_COPY_LAG_MS, 10, -1, INT64_MAX)
+	X(TOPIC_DLQ_GROUP_ENABLE, 10, 0, 1) /* "`errors.deadletterqueue.group.enable`" */ \
+	X(TOPIC_REMOTE_COPY_LAG_BYTES, 10, -1, INT64_MAX) /* "`remote.copy.lag.bytes`" */ \
+	X(TOPIC_REMOTE_COPY_LAG_MS, 10, -1, INT64_MAX) /* "`remote.copy.lag.ms`" */
 
 /* enum group_setting */
 #define GROUP_SETTING_VERSIONS(X) \
@@ -250,10 +230,10 @@
 	X(TOPIC_CLEANUP_POLICY, 8, 3, 3) \
 	X(TOPIC_FILE_DELETE_DELAY_MS, 8, 1, INT64_MAX) \
 	X(TOPIC_UNCLEAN_LEADER_ELECTION, 8, 1, 1) \
-	X(TOPIC_COMPRESSION_TYPE, SINCE_COMPRESSION_TYPES, 2, 5)
+	X(TOPIC_COMPRESSION_TYPE, 9, 2, 5)
 #define GROUP_VALUE_VERSIONS(X)
 #define BROKER_VALUE_VERSIONS(X) \
-	X(BROKER_COMPRESSION_TYPE, SINCE_COMPRESSION_TYPES, 2, 5)
+	X(BROKER_COMPRESSION_TYPE, 9, 2, 5)
 
 #define VERSION_CONSTANT(name, version, ...) SINCE_##name = version,
 enum {

@@ -8,9 +8,8 @@ VERSIONS_COVER(TOPIC_SETTING_VERSIONS, TOPIC_SETTING_CNT);
 VERSIONS_COVER(GROUP_SETTING_VERSIONS, GROUP_SETTING_CNT);
 VERSIONS_COVER(BROKER_SETTING_VERSIONS, OVERRIDE_CNT);
 
-/* The proposer finds the version of a quota key only through metadata_cmd.uses_shares. */
 #define CHECK_KEY(key, version)                                                                    \
-	static_assert((version) <= SINCE_SHARES, "version_needed() must check " #key);
+	static_assert((version) <= WIRE_OLDEST, "metadata_settings_since() must check " #key);
 QUOTA_KEY_VERSIONS(CHECK_KEY)
 
 #define NAME(name, ...) name,
@@ -69,13 +68,8 @@ unsigned metadata_value_since(enum setting_owner owner, unsigned setting, int64_
 static unsigned change_since(enum setting_owner owner, unsigned setting, bool is_reset,
 			     int64_t value)
 {
-	unsigned version = is_reset ? 0 : metadata_value_since(owner, setting, value);
-	bool is_compression = (owner == SETTING_OF_TOPIC && setting == TOPIC_COMPRESSION_TYPE) ||
-			      (owner == SETTING_OF_BROKER && setting == OVERRIDE_COMPRESSION);
-
-	if (!version || (is_compression && version == SINCE_COMPRESSION_TYPES))
-		return find_version(owner, setting, NULL);
-	return version;
+	return (is_reset ? 0 : metadata_value_since(owner, setting, value))
+		       ?: find_version(owner, setting, NULL);
 }
 
 static int64_t value_of(const struct setting *s, int64_t num, size_t text_len)

@@ -41,7 +41,6 @@ static void restart(struct program *p, unsigned i)
 	p->c->fleet.v[i].options.config.retention_check_ms = 100;
 	p->c->fleet.v[i].options.config.offsets_retention_minutes = 1;
 	p->c->fleet.v[i].options.config.offsets_retention_check_ms = 100;
-	p->c->versions[i] = SINCE_CLOCK;
 	script_start(p, i);
 	program_sleep(p, 1000000);
 }

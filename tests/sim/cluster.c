@@ -83,8 +83,7 @@ static void choose_programs(struct simcluster *c)
 		shippers_init(c, !goes_dark);
 		break;
 	case 3:
-		if (!c->has_older)
-			workers_init(c, goes_dark);
+		workers_init(c, goes_dark);
 		break;
 	case 4:
 		if (!goes_dark)
@@ -95,10 +94,9 @@ static void choose_programs(struct simcluster *c)
 	}
 }
 
-/* Kafka transactions need the newer version. */
 static bool has_transactors(const struct simcluster *c)
 {
-	return c->seed % KINDS == 1 && c->seed % 4 && !c->has_older;
+	return c->seed % KINDS == 1 && c->seed % 4;
 }
 
 static void begin_programs(struct simcluster *c)

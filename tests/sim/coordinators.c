@@ -640,39 +640,6 @@ static void past_the_end_and_a_lost_tail(struct program *p)
 	script_start(p, first);
 }
 
-/* The new records are written once every broker is upgraded. That stays so if the coordinator
- * restarts while another broker is down. */
-static void kafka_commits_during_an_upgrade(struct program *p)
-{
-	struct simcluster *c = p->c;
-	unsigned own, old, third;
-
-	script_make_topic(p, "in", 1);
-	MUST(p, !program_make(p, program_mount(p), NODE_GROUPS, "g"));
-	script_put(p, "in/0", "one\n");
-	own = script_coordinator(c);
-	old = script_another(c, own, own);
-	third = script_another(c, own, old);
-	simcluster_kill(c, old, false);
-	c->versions[old] = 4;
-	script_start(p, old);
-	UNTIL(p, simcluster_is_whole(c) && script_coordinator(c) == own);
-	MUST(p, commit_for_kafka(p, own, "g", 2) == -ERANGE);
-	MUST(p, commit_for_kafka(p, own, "g", -1) == -ERANGE);
-	MUST(p, !commit_for_kafka(p, own, "g", 1) && kafka_fetches(p, own, "g", 1, -1));
-	simcluster_kill(c, old, false);
-	c->versions[old] = 0;
-	script_start(p, old);
-	UNTIL(p, simcluster_is_whole(c) && !commit_for_kafka(p, own, "g", 2));
-	simcluster_kill(c, old, false);
-	simcluster_kill(c, own, false);
-	simcluster_kill(c, third, false);
-	simcluster_start(c, own);
-	script_start(p, third);
-	UNTIL(p, !commit_for_kafka(p, own, "g", 3) && kafka_fetches(p, own, "g", 3, 0));
-	script_start(p, old);
-}
-
 /* A mounted broker that catches up from a snapshot of the metadata learns which groups exist. */
 static void groups_in_a_snapshot(struct program *p)
 {
@@ -716,7 +683,6 @@ static const struct script all[] = {
 	SCRIPT(elect_while_partitions_change, 3),
 	BOTH(groups_in_a_snapshot, 3, "g"),
 	BOTH(past_the_end_and_a_lost_tail, 5, "g"),
-	SCRIPT(kafka_commits_during_an_upgrade, 3),
 	BOTH(lost_tail_and_a_lagging_replica, 3, "g"),
 };
 

@@ -5,14 +5,14 @@ sim_TESTS := $(addprefix tests/sim/, model_plog.c model_groups.c model_raft.c mo
 cluster_TESTS := $(addprefix tests/sim/, cluster.c cluster_net.c cluster_fleet.c known.c growth.c \
 	exactly_once.c coordinators.c producer_shards.c steps.c links.c idle.c kafka/mutations.c \
 	transaction_shards.c tier/tiered.c queue/queue_workers.c access/audit.c clocks.c repair.c \
-	access/removed_users.c mixed/mixed.c)
+	mixed/mixed.c)
 cluster_TESTS += tests/sim/founding.c tests/sim/groups/resumed_members.c
 sim_TESTS += $(cluster_TESTS)
 # The cluster tests that run simulated programs.
 simprograms_TESTS := $(addprefix tests/sim/, cluster.c known.c growth.c exactly_once.c \
 	coordinators.c producer_shards.c steps.c links.c idle.c kafka/mutations.c \
 	transaction_shards.c tier/tiered.c queue/queue_workers.c access/audit.c clocks.c repair.c \
-	access/removed_users.c mixed/mixed.c)
+	mixed/mixed.c)
 simprograms_TESTS += tests/sim/founding.c tests/sim/groups/resumed_members.c
 
 # The simulated disk.

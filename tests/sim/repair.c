@@ -712,7 +712,6 @@ static void play_seed(uint64_t own_seed)
 		config->replica_lag_ms = 2000;
 		config->clean_check_ms = 500;
 		config->scrub_ms = now->finder == SCRUB ? 3000 : 0;
-		c->versions[i] = SINCE_WIRE_UNFIT;
 		simcluster_start(c, i);
 	}
 	simcluster_must(c, simcluster_are_mounted, "a broker does not start");

@@ -165,25 +165,6 @@ static void compression_keeps_the_order(struct program *p)
 	end(p);
 }
 
-static void an_older_broker_gets_plain_records(struct program *p)
-{
-	struct simcluster *c = p->c;
-	unsigned older;
-	uint64_t bytes;
-
-	set_compression(c);
-	begin(p, 1, 0);
-	older = (script_leader(c, "bulk", 0) + 1) % c->cnt;
-	simcluster_kill(c, older, false);
-	c->versions[older] = 8;
-	script_start(p, older);
-	bytes = counts(c).bytes;
-	write_lines(p, 0, 20, LINE_LEN);
-	UNTIL(p, script_end_of(c, "bulk", 0, older) == 21);
-	MUST(p, counts(c).bytes - bytes > 20 * LINE_LEN);
-	end(p);
-}
-
 int main(int argc, char **argv)
 {
 	static const struct script all[] = {
@@ -192,7 +173,6 @@ int main(int argc, char **argv)
 		{ "heartbeats_pass_on_a_full_link", heartbeats_pass_on_a_full_link, 3 },
 		{ "a_waiting_partition_is_deleted", a_waiting_partition_is_deleted, 3 },
 		{ "compression_keeps_the_order", compression_keeps_the_order, 3 },
-		{ "an_older_broker_gets_plain_records", an_older_broker_gets_plain_records, 3 },
 	};
 
 	return script_main(argc, argv, all, ARRAY_CNT(all), NULL);

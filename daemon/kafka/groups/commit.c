@@ -96,21 +96,16 @@ static int check_change(const struct group_job *j, const struct commit *c, struc
 	static const struct group_who other = { .kind = GROUP_BY_OTHER };
 	const struct be_topic *t = o->part->topic;
 	char unused[SENTENCE_MAX];
-	int error = ERROR_NONE, err;
+	int error = ERROR_NONE;
 
 	if (c->member)
 		error = roster_check_offset(c->member, c->w.epoch, t->name, t->id, o->part->number);
 	else if (group_check_commit(j->roster->core, &other, t->id, o->part->number,
 				    o->commit.offset, unused))
 		error = ERROR_UNKNOWN_MEMBER_ID;
-	if (error) {
+	if (error)
 		coordinator_count_fenced(j->r->host->groups);
-		return error;
-	}
-	err = coordinator_fit_commit(j->r->host->groups, &o->commit);
-	return !err		? ERROR_NONE
-	       : err == -ERANGE ? ERROR_OFFSET_OUT_OF_RANGE
-				: ERROR_INVALID_REQUEST;
+	return error;
 }
 
 static int store(struct group_job *j, struct commit *c)

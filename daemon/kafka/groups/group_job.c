@@ -173,26 +173,8 @@ static void on_forwarded(struct request *r)
 		take_answer(j);
 	else if (j->forward.result == FORWARD_LOCAL)
 		route(r);
-	else if (j->forward.is_unsupported)
-		fail(j, ERROR_NOT_COORDINATOR);
 	else
 		time_out(j);
-}
-
-bool group_job_defers_to_old(const struct group_job *j)
-{
-	const struct host *host = j->r->host;
-	struct gateways all;
-	bool defers = false;
-
-	if (metadata_has_new_gateways(metalog_state(host->meta)) ||
-	    gateways_get(j->r->connection, &all))
-		return false;
-	for (const struct gateway *g = all.v; !all.is_alone && g < all.v + all.cnt; g++)
-		defers |= g->place.len && !g->is_down &&
-			  host->ops->is_older(host, (uint32_t)g->id, SINCE_KAFKA_MEMBERS);
-	gateways_fini(&all);
-	return defers;
 }
 
 static void route(struct request *r)
@@ -207,8 +189,6 @@ static void route(struct request *r)
 	/* A client that has left may have sent a later request on another connection. */
 	if (!r->connection || (j->term < 0 && !r->host->cluster)) {
 		time_out(j);
-	} else if (j->q.key == API_CONSUMER_GROUP_HEARTBEAT && group_job_defers_to_old(j)) {
-		fail(j, ERROR_NOT_COORDINATOR);
 	} else if (j->term >= 0) {
 		j->attempt_cnt++;
 		run(r);

@@ -84,9 +84,6 @@ void group_job_one(struct request *r, group_step *serve);
  * reads the rest of an item. */
 void group_job_each(struct request *r, group_step *serve, void (*skip)(struct call *q),
 		    bool has_flag);
-/* Whether an older broker has a gateway. It directs the producers of a consumer group to an older
- * gateway, which accepts the offsets only of its own members. So the members must go there too. */
-bool group_job_defers_to_old(const struct group_job *j);
 
 /* ---- Serving items. These return Kafka error codes. ---- */
 

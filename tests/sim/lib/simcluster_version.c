@@ -9,9 +9,12 @@
 
 #include <errno.h>
 
-#define NEWER 9U
+/* The next release. The older one is either this release or the previous one. */
+#define NEWER (__real_wire_newest() + 1)
 
+unsigned __real_wire_newest(void);
 unsigned __wrap_wire_newest(void);
+unsigned __real_wire_since(enum metadata_kind kind);
 unsigned __wrap_wire_since(enum metadata_kind kind);
 enum wire_link __real_wire_find_link(const void *data, size_t len, uint32_t node);
 enum wire_link __wrap_wire_find_link(const void *data, size_t len, uint32_t node);
@@ -29,14 +32,15 @@ unsigned __wrap_wire_newest(void)
 
 unsigned __wrap_wire_since(enum metadata_kind kind)
 {
-	return kind == METADATA_PERMS || kind == METADATA_NEW_GATEWAYS ? NEWER : 1;
+	return kind == METADATA_PERMS ? NEWER : __real_wire_since(kind);
 }
 
 int __wrap_metadata_cmd_decode(const void *data, size_t len, struct metadata_cmd *ret)
 {
 	int r = __real_metadata_cmd_decode(data, len, ret);
 
-	if (!r && metadata_cmd_has_new_compression(ret) && __wrap_wire_newest() == 1)
+	if (!r && ret->kind == METADATA_VERSION && !ret->upgrade.node &&
+	    ret->upgrade.version > __wrap_wire_newest())
 		return -EPROTONOSUPPORT;
 	return !r && __wrap_wire_since(ret->kind) > __wrap_wire_newest() ? -EPROTONOSUPPORT : r;
 }
@@ -51,6 +55,7 @@ enum wire_link __wrap_wire_find_link(const void *data, size_t len, uint32_t node
 /* Broker 2 is upgraded last. Until then, the other brokers are upgraded and downgraded. */
 void simcluster_choose_version(struct simcluster *c, unsigned i)
 {
+	unsigned older = c->seed / 8 % 2 ? WIRE_OLDEST : NEWER - 1;
 	bool is_last = i == 1;
 
 	if (!c->has_older)
@@ -61,6 +66,6 @@ void simcluster_choose_version(struct simcluster *c, unsigned i)
 		c->has_older = false;
 		c->seen.upgraded++;
 	}
-	c->versions[i] = !c->has_older || (i != 1 && fleet_rnd(&c->fleet, 4)) ? NEWER : 1;
+	c->versions[i] = !c->has_older || (i != 1 && fleet_rnd(&c->fleet, 4)) ? NEWER : older;
 	simcluster_note(c, "fault", "broker %u is of version %u", i + 1, c->versions[i]);
 }

@@ -85,7 +85,6 @@ static void begin(struct world *w, struct fixture *f, unsigned flags, unsigned r
 				      .on_open = on_open,
 				      .on_risen = on_risen,
 				      .look = on_look,
-				      .prompts = is_reachable,
 				      .is_reachable = is_reachable };
 	struct replica_set set = { .leader = OTHER, .epoch = 1, .version = 1, .min_insync = 1 };
 

@@ -55,7 +55,7 @@ static void test_releases_gain_no_rows(void **state)
 	/* clang-format on */
 	static const struct {
 		unsigned version, row_cnt;
-	} releases[] = { { 2, 88 }, { 8, 170 }, { 9, 199 } };
+	} releases[] = { { 2, 87 }, { 8, 158 }, { 9, 175 } };
 
 	for (size_t r = 0; r < ARRAY_CNT(releases); r++) {
 		unsigned cnt = 0;
@@ -98,7 +98,7 @@ static void test_a_command_needs_its_newest_setting_or_value(void **state)
 	assert_int_equal(topic_since("cleanup.policy=none\nhot.keys=a,b"), 8);
 	assert_int_equal(topic_since("cleanup.policy="), 1);
 	assert_int_equal(topic_since("acks=1\npreallocate="), 8);
-	assert_int_equal(topic_since("compression.type=lz4"), 1);
+	assert_int_equal(topic_since("compression.type=lz4"), 9);
 	assert_int_equal(group_since("commit=manual\ndlq=failed"), 1);
 	assert_int_equal(group_since("commit=manual\nmode=queue"), 8);
 	assert_int_equal(metadata_settings_since(&cmd), 8);

@@ -1,0 +1,71 @@
+#!/usr/bin/env python3
+# With upgrade.finalize=manual, a single broker and a cluster write only the formats of 0.2.0 until
+# `finalize`. A peer from before 0.2.0 is rejected with a message that says how to upgrade it.
+import os
+
+from t import allow_log, assert_eq, assert_errno, run, wait_until
+from three import Cluster, Mount, Node
+
+MANUAL = ("--set", "upgrade.finalize=manual")
+NEW_FORMAT = ("topics/t/config", b"errors.deadletterqueue.group.enable=true\n")
+
+
+def check_held_back(node: Node) -> None:
+    assert b" upgrade=unfinalized" in node.read("cluster/controller")
+    assert_errno("ENOTSUP", node.append, *NEW_FORMAT)
+    assert b"write finalize to cluster/control" in node.read("errors")
+
+
+def check_finalized(node: Node) -> None:
+    wait_until(lambda: b"upgrade=" not in node.read("cluster/controller"), 30, "the step")
+    node.append(*NEW_FORMAT)
+    node.append("cluster/control", b"finalize\n")
+
+
+def a_single_broker(by_restart: bool) -> None:
+    node = Node(9, "9@127.0.0.1:1", MANUAL)
+    node.argv[node.argv.index("--node"):-len(MANUAL)] = []
+    node.start()
+    node.wait_ready()
+    os.mkdir(node.path("topics/t"))
+    node.restart()
+    check_held_back(node)
+    if by_restart:
+        del node.argv[-len(MANUAL):]
+        node.restart()
+    else:
+        node.append("cluster/control", b"finalize\n")
+    check_finalized(node)
+    node.argv += MANUAL
+    node.restart(kills=True)
+    check_finalized(node)
+    node.stop()
+    node.wipe()
+
+
+def a_cluster() -> None:
+    with Cluster(*MANUAL) as cluster:
+        one, two, three = cluster
+        os.mkdir(one.path("topics/t"))
+        old = Mount("old", [one.port])
+        old.argv[0] = os.environ["BUILD"] + "/tests/mount/newer"
+        old.start(env=os.environ | {"WIRE_VERSION_8": "1"})
+        assert old.process.wait(60) and "upgrade to 0.2.0 first, or stop all" in old.said()
+        check_held_back(one)
+        assert_errno("EINVAL", one.append, "cluster/control", b"finalize\nelect all\n")
+        three.stop()
+        assert_errno("EBUSY", two.append, "cluster/control", b"finalize\n")
+        assert b"broker 3 is down" in two.read("errors")
+        three.start()
+        three.wait_ready()
+        cluster.wait_in_sync("t")
+        two.append("cluster/control", b"finalize\n")
+        for node in cluster:
+            check_finalized(node)
+
+
+allow_log("too old|rejected")
+assert_eq(b"", run(os.environ["SOURCE"] + "/tools/downgrade-table", "--check", cwd="/"))
+a_single_broker(False)
+a_single_broker(True)
+a_cluster()
