@@ -1,15 +1,15 @@
 #!/usr/bin/env python3
 # The object stores that a broker and a cluster of release a5058bed have written can be mounted and
-# restored. lib/a5058bed.py has the contents and the checks.
+# restored. lib/releases.py has the contents and the checks.
 from clients import Kafka
-from lib import a5058bed as golden
+from lib import releases as golden
 from t import CASE_DIR, TOPICFS, run
 from three import BucketMount
 
 golden.isolate()
 for name, cnt, how in (("single-clean", 1, ["--copy"]),
                        ("cluster-killed", 3, ["--take-over", "--yes"])):
-    shown, cluster = golden.unpack(name), golden.brokers(cnt)
+    shown, cluster = golden.unpack("a5058bed", name), golden.brokers(cnt)
     for node in cluster:
         node.wipe()
     with BucketMount("bucket", golden.URL) as mount:

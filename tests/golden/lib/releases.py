@@ -1,12 +1,14 @@
-"""The contents of a5058bed.tar.xz: fill() writes them with that release, and the check_*()
-functions read them with this version. make_a5058bed.py describes the directories."""
+"""The contents that a5058bed.tar.xz and fc7f0ee8.tar.xz have in common: fill() writes them with the
+release, and the check_*() functions read them with this version. make_release.py describes the
+directories."""
 import contextlib
 import ctypes
+import errno
 import json
 import os
 import shutil
 import tarfile
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 from clients import LOST, Kafka, batch_of
 from kafka_wire import Connection, Transactional, settled
@@ -155,11 +157,11 @@ def fill(node: Node, binary: str) -> Iterator[dict]:
 
 # ---- Reading ----
 
-def unpack(name: str) -> dict:
+def unpack(release: str, name: str) -> dict:
     """Puts a directory of the archive in place. Returns what fill() has yielded for it."""
-    for old in ("store", "data1", "data2", "data3", name):
+    for old in ("store", "data1", "data2", "data3", "source", name):
         shutil.rmtree(f"{CASE_DIR}/{old}", ignore_errors=True)
-    with tarfile.open(os.environ["SOURCE"] + "/tests/golden/a5058bed.tar.xz") as archive:
+    with tarfile.open(f"{os.environ['SOURCE']}/tests/golden/{release}.tar.xz") as archive:
         archive.extractall(CASE_DIR, [m for m in archive if m.name.startswith(name + "/")])
     for entry in os.listdir(f"{CASE_DIR}/{name}"):
         os.rename(f"{CASE_DIR}/{name}/{entry}", f"{CASE_DIR}/{entry}")
@@ -244,18 +246,39 @@ def check_uploads(node: Node) -> None:
     assert_eq(b"".join(LINES * 2), node.read("topics/history/0"))
 
 
+def check_new_formats(node: Node) -> None:
+    """The upgrade completes although the old brokers never met a new one."""
+    def is_accepted() -> bool:
+        try:
+            node.append("topics/t/config", b"errors.deadletterqueue.group.enable=true\n")
+        except OSError as e:
+            assert_eq(errno.EOPNOTSUPP, e.errno)
+            return False
+        return True
+
+    wait_until(is_accepted, 30, "the newest format is accepted")
+
+
 def verify(*targets: str) -> None:
     for target in targets:
         run(TOPICFS, "verify", target, cwd=CASE_DIR)
 
 
-def check_directories(name: str, cnt: int, boot: str) -> None:
+def check_old_defaults(cluster: Cluster, _: dict) -> None:
+    """An installation from before 0.2.0 does not store compressed batches by default."""
+    assert b"compression.type=uncompressed\n" in cluster[1].read("topics/once/config")
+
+
+def check_directories(release: str, name: str, boot: str,
+                      check_more: Callable[[Cluster, dict], None] = check_old_defaults) -> None:
     print(name, boot, flush=True)
-    shown, cluster = unpack(name), brokers(cnt)
+    cnt = 3 if "cluster" in name else 1
+    shown, cluster = unpack(release, name), brokers(cnt)
     targets = [URL, *(node.data for node in cluster)]
     set_boot(boot)
     verify(*targets)
     with cluster:
+        check_more(cluster, shown)
         for node in cluster:
             check_files(node, shown, RECORDS)
             check_tiered(node, shown)
@@ -267,5 +290,6 @@ def check_directories(name: str, cnt: int, boot: str) -> None:
             check_transaction(cluster[cnt], shown, gateway, is_aborted)
         check_queue(cluster[1])
         check_uploads(cluster[1])
+        check_new_formats(cluster[1])
         assert not any(b"belongs to no partition" in node.read("errors") for node in cluster)
     verify(*targets)

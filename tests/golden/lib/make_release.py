@@ -1,0 +1,99 @@
+#!/usr/bin/env python3
+"""Writes RELEASE.tar.xz with the binary of that release, as root: make_release.py RELEASE BINARY OUT
+
+single-killed   one broker after kill -9, with all metadata in its log
+single-clean    one broker after a shutdown, with a metadata snapshot
+cluster-killed  three brokers after kill -9, with spread coordinators if the release has them
+cluster-clean   the same after a shutdown
+
+Each has the data directories dataN, the object store `store`, and shown.json. releases.py and
+release_RELEASE.py describe their contents.
+"""
+import contextlib
+import importlib
+import json
+import os
+import shutil
+import signal
+import sys
+import tempfile
+
+RELEASE, (BINARY, OUT) = sys.argv[1], map(os.path.abspath, sys.argv[2:])
+HERE = os.path.dirname(os.path.abspath(__file__))
+TESTS = os.path.dirname(os.path.dirname(HERE))
+NAMES = {"29e0ce5": ("cluster-killed", "cluster-clean"),
+         "a5058bed": ("single-killed", "single-clean", "cluster-killed", "cluster-clean"),
+         "fc7f0ee8": ("single-killed", "cluster-killed")}[RELEASE]
+
+
+def wait_for_backup(node) -> None:
+    """The first snapshot may have read the offsets before the call."""
+    def has(marker: str) -> bool:
+        return not t.run("grep", "-rqs", marker, golden.STORE, status=None, cwd="/")[0]
+
+    for name in ("history", "table", "stock"):
+        t.wait_until(lambda name=name: all(p["upload_lag_bytes"] == "0" for p in node.status(name)))
+    for marker in ("first-marker", "second-marker"):
+        os.mkdir(node.path("groups/" + marker))
+        t.wait_until(lambda marker=marker: has(marker), 30, "a snapshot")
+
+
+def add_commands(node, cnt: int) -> None:
+    for i in range(cnt):
+        os.chmod(node.path("groups/g"), 0o775 if i % 2 == 0 else 0o755)
+
+
+@contextlib.contextmanager
+def fill(name: str, cluster):
+    one = cluster[1]
+    os.mkdir(one.path("groups/g"))
+    if "cluster" in name:
+        one.append("cluster/control", b"spread\n")
+        t.wait_until(lambda: b"spread" not in one.read("cluster/control"), 30, "the spread")
+    # A snapshot follows 5,000 commands. Most of them come first, so that they are not audited.
+    if name == "single-clean":
+        add_commands(one, 4900)
+    with golden.fill(one, BINARY) as shown, contextlib.ExitStack() as stack:
+        if RELEASE == "fc7f0ee8":
+            shown |= stack.enter_context(newest.fill(cluster))
+        if name == "single-clean":
+            add_commands(one, 100)
+        wait_for_backup(one)
+        yield shown
+
+
+def make(name: str) -> None:
+    os.mkdir(golden.STORE)
+    is_oldest = RELEASE == "29e0ce5"
+    cluster = oldest.brokers() if is_oldest else golden.brokers(3 if "cluster" in name else 1)
+    with cluster, oldest.fill(cluster) if is_oldest else fill(name, cluster) as shown:
+        for node in cluster if "killed" in name else ():
+            os.kill(node.pid, signal.SIGSTOP)
+        for node in cluster:
+            (node.kill if "killed" in name else node.stop)()
+    os.mkdir(name)
+    for path in filter(os.path.exists, (golden.STORE, "source", *(node.data for node in cluster))):
+        shutil.copytree(path, f"{name}/{os.path.basename(path)}",
+                        ignore=shutil.ignore_patterns("socket"))
+        shutil.rmtree(path)
+    with open(name + "/shown.json", "w", encoding="utf-8") as f:
+        json.dump(shown, f)
+
+
+# After a failure, the directory stays with its logs.
+top = tempfile.mkdtemp()
+os.chmod(top, 0o755)
+os.mkdir(top + "/case")
+os.chdir(top + "/case")
+# The test library reads these when it is imported.
+os.environ |= {"CASE_DIR": os.getcwd(), "TOPICFS": BINARY, "LIB": TESTS + "/lib",
+               "SOURCE": os.path.dirname(TESTS)}
+sys.dont_write_bytecode = True
+sys.path += [TESTS + "/lib", TESTS + "/golden"]
+t, golden, oldest, newest = map(importlib.import_module, (
+    "t", "lib.releases", "lib.release_29e0ce5", "lib.release_fc7f0ee8"))
+golden.isolate()
+for each in NAMES:
+    make(each)
+t.run(HERE + "/pack", OUT, *(name for name in NAMES for _ in range(2)), cwd=".", limit_s=300)
+shutil.rmtree(top)
