@@ -12,7 +12,6 @@ visible after an abort, for an acknowledged offset that is wrong, and for a cons
 anything but the log.
 """
 import collections
-import contextlib
 import json
 import os
 import subprocess
@@ -29,15 +28,11 @@ SUCCESSES = (b"acked ", b"committed ", b"read ", b"shipped ", b"accepted ")
 class Client:
     def __init__(self, role, name, target, login=""):
         self.role, self.name, self.journal = role, name, f"{CASE_DIR}/journal.{name}"
-        self.target, self.login = target, login
         with open(self.journal, "w", encoding="ascii"):
-            self.start()
-
-    def start(self):
-        self.process = subprocess.Popen(
-            [sys.executable, os.environ["LIB"] + "/load_clients.py", self.role, self.name,
-             self.target, self.journal], stdin=subprocess.DEVNULL, cwd=CASE_DIR,
-            env=os.environ | {"LOAD_LOGIN": self.login})
+            self.process = subprocess.Popen(
+                [sys.executable, os.environ["LIB"] + "/load_clients.py", role, name, target,
+                 self.journal], stdin=subprocess.DEVNULL, cwd=CASE_DIR,
+                env=os.environ | {"LOAD_LOGIN": login})
 
     def events(self):
         with open(self.journal, encoding="ascii") as f:
@@ -74,8 +69,6 @@ class Load:
                 f.write(settings)
             self.clients.append(Client("shipper", f"shipper{i}", mount))
         self.logs = {}
-        self.unreliable = set()
-        self.unreliable_offsets = set()
 
     def __enter__(self):
         return self
@@ -95,34 +88,6 @@ class Load:
         for team in teams:
             wait_until(lambda team=team: any(c.has_succeeded_since(positions[c]) for c in team),
                        PROGRESS_S, f"{team[0].name} makes progress")
-
-    @contextlib.contextmanager
-    def unreliable_aborts(self):
-        """Transactions that run during this block may be reported as aborted although they were
-        committed. They must still be atomic."""
-        def tags(*kinds):
-            return {e[1] for c in self.of("transactional") for e in c.events() if e[0] in kinds}
-
-        ended = tags("committed", "aborted", "fatal")
-        yield
-        self.unreliable |= tags("begun") - ended
-
-    @contextlib.contextmanager
-    def consumers_stopped(self):
-        """Afterwards, members resume at their commits, and other consumers read from the start."""
-        consumers = self.of("assigned", "member")
-        for client in consumers:
-            client.finish()
-        yield
-        for client in consumers:
-            client.start()
-
-    def distrust_offsets(self, writer):
-        """The offsets that this writer and the idempotent producers have received so far may be
-        wrong. Their records must still be stored exactly once."""
-        self.unreliable_offsets |= {e[1] for c in self.clients
-                                    if c.name == writer or c.role == "idempotent"
-                                    for e in c.events()}
 
     def add_consumer(self):
         """Starts another consumer, which must read all records from the start."""
@@ -233,7 +198,7 @@ class Load:
             if kind != "acked":
                 continue
             log = self.logs["plain", int(partition)]
-            offset = -1 if rest[0] == "None" or value in self.unreliable_offsets else int(rest[0])
+            offset = -1 if rest[0] == "None" else int(rest[0])
             cnt += offset >= 0
             # librdkafka reports no offset if it infers delivery from a later batch.
             if not (value in log if offset < 0 else log[offset:offset + 1] == [value]):
@@ -259,10 +224,7 @@ class Load:
                 sizes[tag] = int(rest[0])
                 continue
             size = sizes.get(tag, 0)
-            if kind == "aborted" and tag in self.unreliable and visible[tag]:
-                kind = "misreported"
-            allowed = {"committed": (size,), "aborted": (0,), "fatal": (0, size),
-                       "misreported": (size,)}[kind]
+            allowed = {"committed": (size,), "aborted": (0,), "fatal": (0, size)}[kind]
             if visible.pop(tag, 0) not in allowed:
                 fail(f"transaction {tag} of {size} records is {kind}, but the topic disagrees")
             outcomes[" ".join([kind, *rest])] += 1

@@ -2,8 +2,8 @@
 
 Each client appends its results to its journal, one event per line, and finishes its work at
 SIGTERM. TARGET is a list of gateways, or a mount for the roles `writer`, `shipper` and `worker`.
-Kafka clients log in if LOAD_LOGIN is USER:PASSWORD. If LOAD_PACED is set, they slow down with the
-cluster instead of saturating it.
+Kafka clients log in if LOAD_LOGIN is USER:PASSWORD. If LOAD_PACED is set, the producers slow down
+with the cluster instead of saturating it.
 """
 import contextlib
 import json
@@ -30,12 +30,7 @@ COMMON = {"reconnect.backoff.ms": 50, "reconnect.backoff.max.ms": 500,
 if os.environ.get("LOAD_LOGIN"):
     COMMON |= {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "SCRAM-SHA-256"}
     COMMON["sasl.username"], COMMON["sasl.password"] = os.environ["LOAD_LOGIN"].split(":")
-# A gateway of release 29e0ce5 commits one partition at a time. If commits arrive faster than that,
-# heartbeats and offset fetches time out behind them, and the group never recovers. A paced member
-# therefore commits single partitions, and waits for each response.
-IS_PACED = bool(os.environ.get("LOAD_PACED"))
-BACKLOG = 30 if IS_PACED else 2000
-SESSION_MS = int(os.environ.get("LOAD_SESSION_MS", "15000"))
+BACKLOG = 30 if os.environ.get("LOAD_PACED") else 2000
 stopping = []
 
 
@@ -150,18 +145,14 @@ def transactional(name, servers):
         time.sleep(0.02)
 
 
-def consume(consumer, commits=False):
+def consume(consumer):
     while not stopping:
-        m = None
         for m in consumer.consume(500, 0.2):
             if m.error():
                 print(m.error(), flush=True)
             else:
                 note("read", m.topic(), m.partition(), m.offset(), m.value().decode(),
                      m.leader_epoch())
-        if commits and m and not m.error():
-            with contextlib.suppress(KafkaException):
-                consumer.commit(m, asynchronous=False)
     consumer.close()
 
 
@@ -177,12 +168,10 @@ def assigned(name, servers):
 
 def member(name, servers):
     consumer = Consumer(COMMON | {"bootstrap.servers": servers, "group.id": "load",
-                                  "auto.offset.reset": "earliest", "session.timeout.ms": SESSION_MS,
-                                  "heartbeat.interval.ms": 1000,
-                                  "enable.auto.commit": not IS_PACED,
-                                  "auto.commit.interval.ms": 500})
+                                  "auto.offset.reset": "earliest", "session.timeout.ms": 15000,
+                                  "heartbeat.interval.ms": 1000, "auto.commit.interval.ms": 500})
     consumer.subscribe(list(PARTITIONS), on_assign=lambda *_: note("assigned"))
-    consume(consumer, commits=IS_PACED)
+    consume(consumer)
 
 
 def writer(name, mount):

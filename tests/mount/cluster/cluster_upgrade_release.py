@@ -1,102 +1,170 @@
 #!/usr/bin/env python3
-# A cluster of release 29e0ce5 is upgraded under load, one process at a time: one broker by a clean
-# stop, one after kill -9, one by a reload. Gateways and a client-only mount follow. Nothing is
-# lost, duplicated or reordered, and the new leaders know the producers from before the upgrade.
-# The groups are spread over the brokers when the last process has been upgraded.
-from openmetrics import read_metrics
-from three import *
-from clients import *
+# A cluster of release 0.2.0 is upgraded under load, one process at a time: one broker by a clean
+# stop, one by a reload, one after kill -9, then the gateways, and last a client-only mount. It has
+# tiered topics, a queue, users, ACLs and spread coordinators. One Kafka transaction stays open
+# throughout. Nothing is lost, duplicated or reordered.
+import contextlib
+import os
+import re
+
+from clients import Kafka
+from kafka_wire import Connection, Transactional, settled
 from load import Load
+from openmetrics import read_metrics
+from t import (CASE_DIR, TOPICFS, Child, assert_eq, assert_errno, opened, pause, run, skip,
+               wait_until)
+from three import Cluster, Mount, Node, free_ports, release
 
-OLD = release("29e0ce5")
+OLD = release("fc7f0ee8")
+STORE = CASE_DIR + "/store"
+OPTIONS = ("--set", f"remote.storage.url=file://{STORE}",
+           "--set", "log.retention.check.interval.ms=500",
+           "--set", "remote.snapshot.interval.ms=1000")
+TIERED = "segment.bytes=65536\nlocal.retention.bytes=0\nremote.storage.enable=true\n"
+DATA_TOPIC = "__topicfs_transaction_data"
+PASSWORD = "correct-horse"
+ANNA, BOB = 1001, 1002
+# The modes let anna write to no topic, and let bob read all of them.
+ACLS = b"allow User:anna write topic *\ndeny User:bob read topic t\n"
+# Release 0.2.0 cannot read this setting.
+NEW_FORMAT = ("topics/t/config", b"errors.deadletterqueue.group.enable=true\n")
 
 
-def start_gateway(node, binary):
-    gateways[node] = Kafka(mount=node.mnt, listen=addresses[node], binary=binary)
+def start_gateway(node: Node, binary: str) -> None:
+    gateways[node] = Kafka("--users", mount=node.mnt, listen=addresses[node], binary=binary,
+                           direct=node.number == 2)
 
 
-def settle():
-    for name in ("plain", "txn", "idle"):
-        cluster.wait_in_sync(name)
+def connect(node: Node) -> Connection:
+    return Connection(gateways[node].port, "anna", PASSWORD)
+
+
+def read_as(uid: int, node: Node) -> bytes:
+    def read() -> bytes:
+        os.setgid(uid)
+        os.setuid(uid)
+        return node.read("topics/t/0")
+
+    return Child(read).result(60)
+
+
+def extend_transaction(node: Node) -> None:
+    """Each value is too large for the home log. A repeated batch must be recognized."""
+    staged.append(b"%d" % len(staged) * 400_000)
+    producer.via = connect(node)
+    for i in range(len(staged))[-2:]:
+        assert_eq(0, settled(lambda i=i: producer.produce(i, staged[i])), f"batch {i}")
+
+
+def is_in_sync(node: Node) -> bool:
+    pause(0.2)
+    return all(re.search(rb" isr=\d,\d,\d ", line)
+               for line in node.read("cluster/partitions").splitlines())
+
+
+def settle(node: Node) -> None:
+    cluster.converge()
+    wait_until(lambda: is_in_sync(node), 120, "all replicas are in sync")
     load.wait_for_progress()
+    extend_transaction(node)
+    for each in (*cluster, mount):
+        assert_eq(b"before\n", read_as(ANNA, each))
+        assert_errno("EACCES", read_as, BOB, each)
 
 
-def have_leaders_returned():
-    return all(part["isr"] == part["replicas"] and part["leader"] == part["replicas"].split(",")[0]
-               for node in cluster for name in ("plain", "txn") for part in node.status(name))
-
-
-def reload(node):
-    with opened(node.path("topics/idle/0"), os.O_RDONLY) as fd:
+def reload(node: Node) -> None:
+    with opened(node.path("topics/t/0"), os.O_RDONLY) as fd:
         node.reload()
-        assert_eq(b"0\n", os.read(fd, 2), "a file stays open through the upgrade")
+        assert_eq(b"before\n", os.read(fd, 7), "a file stays open through the upgrade")
 
 
-def wire_versions():
+def wire_versions() -> set[float]:
     return {read_metrics(node.mnt)[0]["topicfs_wire_version"] for node in cluster}
 
 
-def coordinator_cnt():
-    return len({part["leader"] for part in cluster[1].status("__consumer_offsets")})
+def coordinator_cnt() -> int:
+    return len({part["leader"] for part in one.status("__consumer_offsets")})
 
 
+def first_segment(node: Node) -> int:
+    names = os.listdir(f"{node.data}/plain-0")
+    return min((int(name[:20]) for name in names if name.endswith(".meta")), default=0)
+
+
+def wait_for_eviction() -> None:
+    """Waits until every broker has evicted records that are not yet written."""
+    end = int(one.status("plain")[0]["end"])
+    wait_until(lambda: min(map(first_segment, cluster)) > end, 120, "eviction")
+
+
+if os.geteuid():
+    skip("needs root")
+os.chmod(CASE_DIR, 0o755)
+os.mkdir(STORE)
 os.environ["LOAD_PACED"] = "1"
-# The released gateway fetches committed offsets one at a time, and heartbeats wait behind them.
-os.environ["LOAD_SESSION_MS"] = "45000"
-cluster = Cluster()
-mount = Mount("client", [node.port for node in cluster])
+cluster = Cluster(*OPTIONS)
+one = cluster[1]
+mount = Mount("client", [node.port for node in cluster], *OPTIONS[:2])
 addresses = {node: f"127.0.0.1:{port}" for node, port in zip(cluster, free_ports(3))}
-gateways = {}
-# The old gateway splits the last batch into several appends.
-idle_batches = [numbered(0, 2), batch_of([b"x" * 100000] * 30, 7, 0, 2, compression=1)]
+gateways: dict[Node, Kafka] = {}
+staged: list[bytes] = []
 for each in (*cluster, mount):
     each.install(OLD)
 with cluster, mount, contextlib.ExitStack() as stack:
     stack.callback(lambda: [gateway.kill() for gateway in gateways.values()])
+    one.append("cluster/users", f"anna uid={ANNA} password={PASSWORD}\nbob uid={BOB}\n".encode())
+    one.append("cluster/acls", ACLS)
+    os.mkdir(one.path("topics/t"))
+    one.append("topics/t/0", b"before\n")
+    os.mkdir(one.path("groups/g"))
+    one.append("groups/g/commit", b"t 0 0\n")
+    one.append("cluster/acls", b"allow User:anna read group g\n")
+    one.append("cluster/control", b"spread\n")
+    wait_until(lambda: coordinator_cnt() == 3, 60, "every broker coordinates groups")
+    access = one.read("cluster/users"), one.read("cluster/acls")
     for each in cluster:
         start_gateway(each, OLD)
-    os.mkdir(cluster[1].path("topics/idle"))
-    assert_eq([(0, 0), (0, 2)], gateways[cluster[1]].produce(b"idle", *idle_batches))
-    for number in range(64):
-        os.mkdir(cluster[1].path(f"groups/idle{number}"))
-        cluster[1].append(f"groups/idle{number}/commit", b"idle 0 %d\n" % (number % 32))
-    load = stack.enter_context(Load(addresses.values(), [n.mnt for n in (*cluster, mount)]))
-    settle()
-    upgrades = (Node.restart, lambda node: node.restart(kills=True), reload)
-    for each, upgrade in zip(cluster, upgrades):
-        assert_eq(2, max(wire_versions()))
+    producer = Transactional(connect(one), b"open", timeout_ms=900_000)
+    for request in (producer.begin, producer.add_offsets, lambda: producer.offsets(1)):
+        assert_eq(0, settled(request))
+    extend_transaction(one)
+    assert any(int(part["end"]) for part in one.status(DATA_TOPIC)), "the data log is in use"
+    mounts = [node.mnt for node in (*cluster, mount)]
+    load = stack.enter_context(Load(addresses.values(), mounts, TIERED, f"anna:{PASSWORD}"))
+    load.add_queue(mounts)
+    wait_for_eviction()
+    settle(one)
+
+    for each, upgrade in zip(cluster, (Node.restart, reload, lambda n: n.restart(kills=True))):
+        assert_eq({9}, wire_versions())
         each.install(TOPICFS)
-        # As upgrade.md requires, because the released gateway ignores a fetch's leader epoch.
-        with load.consumers_stopped():
-            # It also reports a commit that its broker's restart interrupts as aborted.
-            with load.unreliable_aborts():
-                upgrade(each)
-            wait_until(have_leaders_returned, 60, "the preferred replicas lead again")
+        upgrade(each)
         each.assert_runs_installed()
-        settle()
-        # A released broker that is deposed during a write reports the offset of its own attempt.
-        load.distrust_offsets(f"writer{each.number - 1}")
-    assert_eq(1, len({part["replicas"] for part in cluster[1].status("__consumer_offsets")}),
-              "an old client-only mount delays the switch")
-    assert_errno("ENOTSUP", cluster[1].append, "cluster/control", b"spread\n")
-    mount.install(TOPICFS)
-    mount.restart()
-    wait_until(lambda: min(wire_versions()) > 2, 30, "the new wire version is in use")
-    wait_until(lambda: coordinator_cnt() == 3, 60, "every broker coordinates groups")
-    settle()
-    for number in range(64):
-        assert_eq(number % 32, int(mount.read(f"groups/idle{number}/offsets/idle/0")))
-    # A transaction cannot span old and new gateways.
+        settle(each)
+    wait_until(lambda: min(wire_versions()) > 9, 30, "the new wire version is in use")
     for each in cluster:
-        gateways[each].kill()
+        gateways[each].stop()
         start_gateway(each, TOPICFS)
+        extend_transaction(each)
+    settle(one)
+    assert_eq(access, (mount.read("cluster/users"), mount.read("cluster/acls")))
+    assert_errno("ENOTSUP", one.append, *NEW_FORMAT)
+    mount.install(TOPICFS)
+    reload(mount)
+    mount.assert_runs_installed()
     load.add_consumer()
-    settle()
-    assert_eq([(0, 2), (0, 32), (OUT_OF_ORDER, -1)],
-              [gateways[cluster[2]].produce(b"idle", batch)[0]
-               for batch in (idle_batches[1], numbered(32), numbered(40))])
+    wait_for_eviction()
+    one.append(*NEW_FORMAT)
+    settle(one)
+
+    assert_eq(b"0", mount.read("groups/g/offsets/t/0").split()[0])
+    assert_eq(0, settled(producer.commit))
     load.finish()
+    cluster.converge("t")
     for each in (*cluster, mount):
+        assert each.read("topics/t/0").split() == [b"before", *staged], "the open transaction"
+        assert_eq(b"1", each.read("groups/g/offsets/t/0").split()[0])
         assert load.read_logs(each.mnt) == load.logs, f"mount {each.number} shows other records"
-for each in cluster:
-    run(TOPICFS, "verify", each.data, cwd=CASE_DIR, limit_s=120)
+        assert b"belongs to no partition" not in each.read("errors")
+for target in (*(each.data for each in cluster), f"file://{STORE}"):
+    run(TOPICFS, "verify", target, cwd=CASE_DIR, limit_s=120)

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Compressed batches in a cluster: replicas, forwarded appends, client-only mounts of this release
-and of a5058bed, repair, a partition move, ACLs, an untrusted gateway, and tiered storage."""
+"""Compressed batches in a cluster: replicas, forwarded appends, client-only mounts, repair, a
+partition move, ACLs, an untrusted gateway, and tiered storage."""
 from three import *
 from buckets import as_options
 from clients import Kafka
@@ -77,8 +77,6 @@ os.mkdir(STORE)
 cluster = Cluster(*as_options(
     f"remote.storage.url=file://{STORE}", "compression.type=producer", "log.scrub.interval.ms=300",
     "log.cleaner.backoff.ms=20", "log.retention.check.interval.ms=100"))
-# An older mount can only use a cluster that was upgraded.
-cluster[3].install(release("a5058bed"))
 for each in cluster:
     each.argv += ["--socket", f"{CASE_DIR}/socket{each.number}"]
 with cluster:
@@ -86,11 +84,6 @@ with cluster:
         cluster[1].append("cluster/control",
                           f"create {twin} segment.bytes=30000 {setting}\n".encode())
         cluster.wait_in_sync(twin)
-    cluster[3].install(TOPICFS)
-    cluster[3].reload()
-    wait_until(lambda: all(b"\ntopicfs_wire_version 10\n" in n.read("metrics") for n in cluster),
-               30)
-    cluster.wait_in_sync("kept")
     leader = cluster[int(cluster[1].status("kept")[0]["leader"])]
     follower, other = (node for node in cluster if node is not leader)
     ports = [node.port for node in cluster]
@@ -113,13 +106,6 @@ with cluster:
         if not os.geteuid():
             use_untrusted_gateway(via)
         move_away_and_back(other)
-
-        # An older mount gets expanded batches, and new ones are stored plain while it is there.
-        old = Mount("old", ports)
-        old.argv[0] = release("a5058bed")
-        with old:
-            check(old)
-            assert produce(via, orders(20, 4))[61:] not in on_disk(leader.data, "kept")
 
         # One replica has a corrupt batch, and has lost the header of another segment.
         other.stop()

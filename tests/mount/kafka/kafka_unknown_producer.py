@@ -1,36 +1,18 @@
 #!/usr/bin/env python3
 # librdkafka and the Java client recover from UNKNOWN_PRODUCER_ID without an error, a lost record or
-# a duplicate: after an expiry, after the topic was recreated, and after an upgrade from a release
-# that forgot the producers of deleted and compacted records.
+# a duplicate: after an expiry, and after the topic was recreated.
 import contextlib
 import os
-import shutil
 import subprocess
-from collections.abc import Iterator
 
 from clients import UNKNOWN_PRODUCER, Kafka, numbered
-from t import (
-    DATA,
-    TOPICFS,
-    Broker,
-    append,
-    assert_eq,
-    configure,
-    errors_lines,
-    make_topic,
-    read,
-    skip,
-    topic,
-    wait_until,
-)
+from t import Broker, assert_eq, errors_lines, make_topic, read, topic, wait_until
 from three import free_ports
 
 import confluent_kafka
 
 SOURCE = os.environ["SOURCE"]
-OLD = SOURCE + "/build/release/29e0ce5/build/topicfs"
 ADDRESS = f"127.0.0.1:{free_ports(1)[0]}"
-FAST = ("--set", "log.cleaner.backoff.ms=20", "--set", "log.retention.check.interval.ms=20")
 COUNT = 40
 
 
@@ -112,18 +94,6 @@ class Java(Producer):
         self.process.wait()
 
 
-@contextlib.contextmanager
-def producers_of(situation: str) -> Iterator[list[Producer]]:
-    with contextlib.ExitStack() as stack:
-        producers = []
-        for kind in (Librdkafka, Java):
-            name = f"{situation}-{kind.__name__}"
-            make_topic(name)
-            producers.append(stack.enter_context(contextlib.closing(kind(name))))
-            producers[-1].deliver()
-        yield producers
-
-
 def wait_for_expiry(kafka: Kafka, p: Producer) -> None:
     """The probe writes last, so it expires last. Its second batch is a gap until then."""
     name = p.name.encode()
@@ -131,54 +101,13 @@ def wait_for_expiry(kafka: Kafka, p: Producer) -> None:
     wait_until(lambda: kafka.produce(name, numbered(5))[0][0] == UNKNOWN_PRODUCER, 30, "expiry")
 
 
-def expire_and_recreate() -> None:
-    with (
-        Broker("--set", "producer.id.expiration.ms=2000"),
-        Kafka(listen=ADDRESS) as kafka,
-        producers_of("expired") as producers,
-    ):
-        for p in producers:
-            wait_for_expiry(kafka, p)
-            p.recover()
-            os.rmdir(topic(p.name))
-            make_topic(p.name)
-            p.recover()
-
-
-def compact_away(p: Producer) -> None:
-    configure(p.name, "cleanup.policy=compact", "segment.bytes=1024", "min.cleanable.dirty.ratio=0")
-    for _ in range(3):
-        append(p.name + "/by-key/k", b"x" * 1000 + b"\n")
-    wait_until(lambda: not p.stored(), 30, "compaction")
-    configure(p.name, "min.compaction.lag.ms=3600000")
-
-
-class OldBroker(Broker):
-    binary = OLD
-
-
-def upgrade() -> None:
-    with OldBroker(*FAST) as broker, contextlib.ExitStack() as stack:
-        with Kafka(listen=ADDRESS, binary=OLD):
-            kept, deleted, compacted = (
-                stack.enter_context(producers_of(s)) for s in ("kept", "deleted", "compacted")
-            )
-            for p in deleted:
-                append("../cluster/control", f"delete-records {p.name} 0 latest\n".encode())
-            for p in compacted:
-                compact_away(p)
-        broker.binary = TOPICFS
-        broker.restart()
-        with Kafka(listen=ADDRESS):
-            for p in kept:
-                p.deliver()
-            for p in (*deleted, *compacted):
-                p.recover()
-
-
-if not os.path.exists(OLD):
-    skip("make check-long builds release 29e0ce5")
-expire_and_recreate()
-# The release cannot open a directory that this version has created.
-shutil.rmtree(DATA)
-upgrade()
+with Broker("--set", "producer.id.expiration.ms=2000"), Kafka(listen=ADDRESS) as gateway:
+    for kind in (Librdkafka, Java):
+        make_topic(kind.__name__)
+        with contextlib.closing(kind(kind.__name__)) as producer:
+            producer.deliver()
+            wait_for_expiry(gateway, producer)
+            producer.recover()
+            os.rmdir(topic(producer.name))
+            make_topic(producer.name)
+            producer.recover()
