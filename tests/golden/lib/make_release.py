@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Writes RELEASE.tar.xz with the binary of that release, as root: make_release.py RELEASE BINARY OUT
+"""Writes RELEASE.tar.xz with that release's binary, as root: make_release.py RELEASE BINARY OUT
 
 single-killed   one broker after kill -9, with all metadata in its log
 single-clean    one broker after a shutdown, with a metadata snapshot
