@@ -1,5 +1,6 @@
 /*
- * The protocol of the broker's Unix socket. docs/internals/decisions/socket.md has the reasons.
+ * The protocol of the broker's Unix socket. docs/internals/decisions/kafka-data-path.md has the
+ * reasons.
  *
  * Both sides send *frames*: a big-endian 32-bit length, followed by that many bytes. The client's
  * first frame is a struct socket_hello, which selects a service and fixes the user for the whole
@@ -9,23 +10,22 @@
  * The broker sends exactly one frame for each request, in the order of the requests. Negative
  * lengths are signals without a body; see below.
  *
- * SOCKET_KAFKA carries Kafka requests and responses for the APIs with api.is_brokers. A frame of
- * length 0 stands for no response, as after acks=0. Record batches differ from Kafka's, so that the
- * broker's thread computes no CRC and runs no codec:
+ * SOCKET_FILES carries file operations. SOCKET_KAFKA carries Kafka requests and responses for the
+ * APIs with api.is_brokers. A frame of length 0 stands for no response, as after acks=0. Unless the
+ * connection is lent (SOCKET_LEND), a record batch has one of three forms, which leave CRCs and
+ * codecs to the gateway.
  *
- * - The records of every batch are uncompressed, in both directions.
- * - In Produce, the gateway has verified the CRC, and the broker ignores that field. The codec bits
- *   name the codec that the producer used. The gateway always overwrites the base offset, with 0
- *   for a plain batch, with the length as sent for a compressed batch, or with the negated Kafka
- *   error code for a batch that it rejects. Only the first 8 bytes of a rejected batch matter.
- * - In Fetch, the CRC is not set. The codec bits name the codec that the gateway should apply.
+ * A *decompressed* batch has uncompressed records and no valid CRC. In Produce, the gateway has
+ * verified the CRC, and the codec bits name the producer's codec. The base offset is 0 for a plain
+ * batch, the length as sent for a compressed batch, or the negated Kafka error code for a rejected
+ * batch, of which only the first 8 bytes matter. In Fetch, the codec bits name the codec that the
+ * gateway should apply.
  *
- * The exception is an *original*: a finished Kafka batch with the producer's compressed bytes, and
- * with the header that a consumer would get, except for the base offset and the leader epoch. In
- * Produce, the gateway may put it after a decompressed batch, with the
- * length of that batch as its base offset. The
- * broker cannot compare the two, so it uses originals only from root and from its own user. In
- * Fetch, an original has the bit SOCKET_ORIGINAL in its magic byte, which the gateway clears.
+ * An *original* is a finished Kafka batch with the producer's compressed bytes, and with the header
+ * that a consumer would get, except for the base offset and the leader epoch. In Produce, it may
+ * follow a decompressed batch, with the length of that batch as its base offset. The broker does
+ * not compare the two, so it uses originals only from root and from its own user. In Fetch, stored
+ * and cached originals have the bit SOCKET_ORIGINAL in their magic byte, which the gateway clears.
  *
  * After SOCKET_SUMMARIZE, the gateway may replace both forms of a batch that is not transactional
  * with a *summary*: the base offset SOCKET_SUMMARY; the producer's ID, epoch and base sequence in

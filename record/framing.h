@@ -1,7 +1,7 @@
 /*
  * Decides whether compressed records are *portable*, which means that every Kafka client
  * decompresses them to the same bytes. The libraries accept more than that, and each accepts
- * something else. See docs/internals/decisions/compressed-batches.md.
+ * something else. See docs/internals/decisions/kafka-data-path.md.
  */
 #ifndef TOPICFS_RECORD_FRAMING_H
 #define TOPICFS_RECORD_FRAMING_H
