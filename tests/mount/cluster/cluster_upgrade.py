@@ -81,7 +81,10 @@ with cluster:
     three.stop()
     three.argv[0] = TOPICFS
     three.start()
-    assert three.process.wait(60) and re.search("finalized|not supported", three.said())
+    wait_until(lambda: "is finalized: install" in three.said(), 60, "the rejection")
+    assert ": ready" not in three.said()
+    three.process.terminate()
+    three.process.wait(60)
     change(one)
     three.argv[0] = NEWER
     three.start()

@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 # A cluster of release 0.2.0 is upgraded under load, one process at a time: one broker by a clean
-# stop, one by a reload, one after kill -9, then the gateways, and last a client-only mount. It has
-# tiered topics, a queue, users, ACLs and spread coordinators. One Kafka transaction stays open
-# throughout. Nothing is lost, duplicated or reordered.
+# stop, one by a reload, one after kill -9, then the gateways, and last a client-only mount. With
+# upgrade.finalize=manual, it is then downgraded in the same way, and upgraded again without that
+# setting. It has tiered topics, a queue, users, ACLs and spread coordinators. One Kafka transaction
+# stays open throughout. Nothing is lost, duplicated or reordered.
 import contextlib
 import os
 import re
@@ -78,8 +79,29 @@ def reload(node: Node) -> None:
         assert_eq(b"before\n", os.read(fd, 7), "a file stays open through the upgrade")
 
 
-def wire_versions() -> set[float]:
-    return {read_metrics(node.mnt)[0]["topicfs_wire_version"] for node in cluster}
+def is_finalized(node: Node) -> bool:
+    return read_metrics(node.mnt)[0]["topicfs_finalized_wire_version"] > 9
+
+
+def roll(binary: str, *options: str) -> None:
+    """Installs a release everywhere. The first broker gets the options."""
+    one.argv[argument_cnt:] = options
+    for node, step in zip(cluster, (Node.restart, reload, lambda n: n.restart(kills=True))):
+        node.install(binary)
+        step(node)
+        node.assert_runs_installed()
+        settle(node)
+    for node in cluster:
+        gateways[node].stop()
+        start_gateway(node, binary)
+        extend_transaction(node)
+    assert_eq(access, (mount.read("cluster/users"), mount.read("cluster/acls")))
+    if binary == TOPICFS:
+        assert_errno("ENOTSUP", one.append, *NEW_FORMAT)
+    mount.install(binary)
+    reload(mount)
+    mount.assert_runs_installed()
+    load.wait_for_progress()
 
 
 def coordinator_cnt() -> int:
@@ -104,6 +126,7 @@ os.mkdir(STORE)
 os.environ["LOAD_PACED"] = "1"
 cluster = Cluster(*OPTIONS)
 one = cluster[1]
+argument_cnt = len(one.argv)
 mount = Mount("client", [node.port for node in cluster], *OPTIONS[:2])
 addresses = {node: f"127.0.0.1:{port}" for node, port in zip(cluster, free_ports(3))}
 gateways: dict[Node, Kafka] = {}
@@ -135,25 +158,14 @@ with cluster, mount, contextlib.ExitStack() as stack:
     wait_for_eviction()
     settle(one)
 
-    for each, upgrade in zip(cluster, (Node.restart, reload, lambda n: n.restart(kills=True))):
-        assert_eq({9}, wire_versions())
-        each.install(TOPICFS)
-        upgrade(each)
-        each.assert_runs_installed()
-        settle(each)
-    wait_until(lambda: min(wire_versions()) > 9, 30, "the new wire version is in use")
-    for each in cluster:
-        gateways[each].stop()
-        start_gateway(each, TOPICFS)
-        extend_transaction(each)
-    settle(one)
-    assert_eq(access, (mount.read("cluster/users"), mount.read("cluster/acls")))
-    assert_errno("ENOTSUP", one.append, *NEW_FORMAT)
-    mount.install(TOPICFS)
-    reload(mount)
-    mount.assert_runs_installed()
+    roll(TOPICFS, "--set", "upgrade.finalize=manual")
+    wait_for_eviction()
+    assert not any(map(is_finalized, cluster))
+    roll(OLD)
+    roll(TOPICFS)
     load.add_consumer()
     wait_for_eviction()
+    wait_until(lambda: all(map(is_finalized, cluster)), 60, "the automatic step")
     one.append(*NEW_FORMAT)
     settle(one)
 
