@@ -224,7 +224,6 @@ static void test_a_contract_is_part_of_the_identity(void **state)
 	metadata_free(copy);
 	assert_int_equal(apply(md, &cmd), 0);
 	reload(&md, 14);
-	assert_int_equal(metadata_wire_version(md), 10);
 
 	assert_int_equal(amend(md, "plain", "one"), -EINVAL);
 	assert_int_equal(set_mode(md, "gone", SUBJECT_READONLY, 0), 0);

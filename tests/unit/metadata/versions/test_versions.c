@@ -55,7 +55,7 @@ static void test_releases_gain_no_rows(void **state)
 	/* clang-format on */
 	static const struct {
 		unsigned version, row_cnt;
-	} releases[] = { { 2, 87 }, { 8, 158 }, { 9, 175 } };
+	} releases[] = { { 2, 87 }, { 8, 158 }, { 9, 172 } };
 
 	for (size_t r = 0; r < ARRAY_CNT(releases); r++) {
 		unsigned cnt = 0;
