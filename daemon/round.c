@@ -9,7 +9,6 @@
 #include "daemon/transactions/transactions.h"
 #include "fusefs/forward/remote.h"
 #include "fusefs/socket/service.h"
-#include "replication/part_cursor.h"
 
 /* If other brokers do not respond for this long, they see a restart as they would see a crash. */
 #define HAND_OVER_MS 500
@@ -57,14 +56,9 @@ static bool is_burst_over(const struct round *r)
 
 static void tick(struct round *r)
 {
-	r->deadline_ms = broker_tick(r->broker);
-	r->deadline_ms = MIN(r->deadline_ms, queues_deadline(r->broker->host.groups));
-	r->deadline_ms = MIN(r->deadline_ms, mirrors_deadline(r->broker->host.mirrors));
-	r->deadline_ms = MIN(r->deadline_ms, limiter_deadline_ms(&r->broker->host.limiter));
-	r->deadline_ms = MIN(r->deadline_ms, parts_cursors_deadline(r->broker->host.parts));
-	/* What came of it is for the next round, which is not to wait for a request. */
-	if (store_has_event(r->broker->host.store))
-		r->deadline_ms = r->broker->host.mono_us / 1000;
+	timers_run(&r->broker->host.timers);
+	broker_tick(r->broker);
+	r->deadline_ms = timers_deadline(&r->broker->host.timers);
 	r->ticked_ms = r->broker->host.mono_us / 1000;
 	end_step(r, "timers and background jobs");
 }
@@ -80,24 +74,20 @@ bool round_has_more(const struct round *r)
 {
 	return fs_has_more(r->fs) || parts_have_more(r->broker->host.parts) || r->has_kafka_work ||
 	       kafka_has_more(&r->broker->front) || streams_have_more(&r->broker->streams) ||
-	       files_have_more(r->fs);
+	       files_have_more(r->fs) || queues_have_more(r->broker->host.groups);
 }
 
-/* Work may have begun to wait since the last tick. */
-static void lower_deadline(struct round *r, int64_t mono_ms)
+static void end_round(struct round *r, bool had_events)
 {
 	struct broker *b = r->broker;
+	struct timers *timers = &b->host.timers;
 
-	r->deadline_ms = MIN(r->deadline_ms, kafka_tick(&b->front, mono_ms));
-	r->deadline_ms = MIN(r->deadline_ms, streams_tick(&b->streams, mono_ms));
-	r->deadline_ms = MIN(r->deadline_ms, forwarder_tick(&b->front, mono_ms));
-	r->deadline_ms = MIN(r->deadline_ms, transactions_deadline(b->host.transactions));
-	r->deadline_ms = MIN(r->deadline_ms, tiering_deadline(b->host.tiering));
-	r->deadline_ms = MIN(r->deadline_ms, limiter_deadline_ms(&b->host.limiter));
-	r->deadline_ms = MIN(r->deadline_ms, mirrors_deadline(b->host.mirrors));
-	r->deadline_ms = MIN(r->deadline_ms, audit_writer_deadline(&b->audit));
-	r->deadline_ms = MIN(r->deadline_ms, queues_deadline(b->host.groups));
-	r->deadline_ms = MIN(r->deadline_ms, parts_cursors_deadline(b->host.parts));
+	kafka_tick(&b->front, timers->now_ms);
+	timers_wake_at(timers, streams_tick(&b->streams, timers->now_ms));
+	timers_wake_at(timers, limiter_deadline_ms(&b->host.limiter));
+	r->deadline_ms = MIN(r->deadline_ms, timers_deadline(timers));
+	if (timers->now_ms >= r->deadline_ms || (had_events && timers->now_ms != r->ticked_ms))
+		tick(r);
 }
 
 bool round_hand_over(struct round *r)
@@ -162,13 +152,12 @@ int round_turn(struct round *r, unsigned *ret_cnt)
 {
 	struct broker *b = r->broker;
 	unsigned socket_cnt;
-	int64_t mono_ms;
 	int err;
 
 	*ret_cnt = 0;
 	begin_timing(r);
 	broker_clock(b);
-	parts_cursors_clock(b->host.parts, b->host.mono_us / 1000);
+	b->host.timers.wake_ms = INT64_MAX;
 	b->host.disk->round++; /* what was due holds no descriptor */
 	store_update_space(b->host.store);
 	while (*ret_cnt < ROUND_BURST && (err = serve_request(r)) != 0) {
@@ -194,9 +183,6 @@ int round_turn(struct round *r, unsigned *ret_cnt)
 			return err;
 		end_step(r, "disk completions, metadata changes and retried requests");
 	}
-	/* Their owners continue in this round, at the latest in its tick. */
-	if (parts_cursors_step(b->host.parts))
-		r->deadline_ms = 0;
 	if (b->host.groups) {
 		coordinator_step(b->host.groups);
 		queues_step(b->host.groups);
@@ -220,10 +206,7 @@ int round_turn(struct round *r, unsigned *ret_cnt)
 	if (*ret_cnt < ROUND_BURST)
 		store_kick(b->host.store);
 	end_step(r, "responses and the journal");
-	mono_ms = b->host.mono_us / 1000;
-	if (mono_ms >= r->deadline_ms || (*ret_cnt && mono_ms != r->ticked_ms))
-		tick(r);
-	lower_deadline(r, mono_ms);
+	end_round(r, *ret_cnt);
 	end_timing(r, *ret_cnt || socket_cnt);
 	return 0;
 }

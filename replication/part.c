@@ -60,7 +60,6 @@ int parts_new(struct store *s, struct disk *d, const struct part_events *events,
 	list_init(&all->deferred);
 	list_init(&all->cursor_loads);
 	list_init(&all->cursor_pauses);
-	all->cursor_due_ms = INT64_MAX;
 	all->round = 1;
 	buf_init(&all->batches);
 	buf_init(&all->kept);

@@ -59,6 +59,7 @@ bool part_cursor_must_block(const struct part_cursor *c)
 void part_cursor_resume(struct part_cursor *c)
 {
 	list_remove(&c->link);
+	timer_cancel(&c->pause);
 }
 
 void part_cursor_cancel(struct part_cursor *c)
@@ -66,7 +67,15 @@ void part_cursor_cancel(struct part_cursor *c)
 	if (c->load)
 		c->load->cursor = NULL;
 	c->load = NULL;
+	part_cursor_resume(c);
+}
+
+static void end_pause(struct timer *t)
+{
+	struct part_cursor *c = CONTAINER_OF(t, struct part_cursor, pause);
+
 	list_remove(&c->link);
+	c->wake(c);
 }
 
 static void pause_for(struct part_cursor *c, int64_t ms)
@@ -75,8 +84,9 @@ static void pause_for(struct part_cursor *c, int64_t ms)
 
 	if (!c->wake)
 		return;
-	c->due_ms = all->cursor_ms + ms;
-	all->cursor_due_ms = MIN(all->cursor_due_ms, c->due_ms);
+	c->due_ms = all->timers->now_ms + ms;
+	c->pause.fire = end_pause;
+	timer_arm(all->timers, &c->pause, c->due_ms);
 	list_remove(&c->link);
 	list_put(&all->cursor_pauses, &c->link);
 }
@@ -111,45 +121,9 @@ static void start_load(struct part_cursor *c)
 		return;
 	}
 	list_put(&all_of(c)->cursor_loads, &load->link);
-	list_remove(&c->link);
+	part_cursor_resume(c);
 	c->load = load;
 	c->miss_cnt += c->miss_cnt < DISK_MISSES_MAX;
-}
-
-void parts_cursors_clock(struct parts *all, int64_t mono_ms)
-{
-	all->cursor_ms = mono_ms;
-}
-
-bool parts_cursors_step(struct parts *all)
-{
-	int64_t mono_ms = all->cursor_ms;
-	bool has_woken = false;
-	struct list paused;
-
-	if (mono_ms < all->cursor_due_ms)
-		return false;
-	all->cursor_due_ms = INT64_MAX;
-	/* A woken owner may pause or cancel any cursor. */
-	list_init(&paused);
-	list_put_all(&paused, &all->cursor_pauses);
-	while (!list_is_empty(&paused)) {
-		struct part_cursor *c = LIST_ENTRY(paused.next, struct part_cursor, link);
-
-		if (c->due_ms > mono_ms) {
-			pause_for(c, c->due_ms - mono_ms);
-			continue;
-		}
-		list_remove(&c->link);
-		c->wake(c);
-		has_woken = true;
-	}
-	return has_woken;
-}
-
-int64_t parts_cursors_deadline(const struct parts *all)
-{
-	return all->cursor_due_ms;
 }
 
 unsigned parts_cursors_stalled(const struct parts *all, enum part_result result)
@@ -217,9 +191,9 @@ static enum part_result await_view(struct part_cursor *c, struct part_reading *r
 {
 	const struct parts *all = all_of(c);
 
-	if (c->behind_ms < 0)
-		c->behind_ms = all->cursor_ms;
-	if (!c->wake || all->cursor_ms - c->behind_ms >= all->timeout_ms) {
+	if (c->wake && c->behind_ms < 0)
+		c->behind_ms = all->timers->now_ms;
+	if (!c->wake || all->timers->now_ms - c->behind_ms >= all->timeout_ms) {
 		snprintf(ret->why.text, sizeof(ret->why.text),
 			 "no replica of %s-%u that can be reached has all committed records",
 			 c->part->topic->name, c->part->number);
@@ -227,7 +201,7 @@ static enum part_result await_view(struct part_cursor *c, struct part_reading *r
 	}
 	/* A remote view from this time proves nothing later, so the next attempt asks again. */
 	c->since = 0;
-	pause_for(c, MIN(all->cursor_ms - c->behind_ms + 1, BEHIND_MS));
+	pause_for(c, MIN(all->timers->now_ms - c->behind_ms + 1, BEHIND_MS));
 	ret->err = -EAGAIN;
 	return READ_NOT_YET;
 }
@@ -418,7 +392,7 @@ int part_cursor_require_synced(struct part_cursor *c, const struct part_reading 
 	}
 	*load = (struct cursor_load){ .done.done = on_synced, .cursor = c };
 	list_put(&all_of(c)->cursor_loads, &load->link);
-	list_remove(&c->link);
+	part_cursor_resume(c);
 	c->load = load;
 	r = part_wait_internal(c->part, PART_STABLE, &load->done);
 	if (r != -EINPROGRESS)

@@ -16,6 +16,7 @@
 #ifndef TOPICFS_REPLICATION_PART_CURSOR_H
 #define TOPICFS_REPLICATION_PART_CURSOR_H
 
+#include "base/timer.h"
 #include "replication/part.h"
 #include "store/log/stored_run.h"
 
@@ -70,7 +71,8 @@ struct part_cursor {
 
 	/* Private. */
 	void (*wake)(struct part_cursor *c);
-	struct list link;	  /* in the list of pauses */
+	struct list link; /* in the list of pauses */
+	struct timer pause;
 	struct cursor_load *load; /* the load or sync in flight, or NULL */
 	uint64_t since;		  /* parts_since() when the read began; 0: it has not */
 	int64_t behind_ms;	  /* monotonic; since when the view lags; -1: it does not */
@@ -120,11 +122,6 @@ void part_read_run(struct be_partition *p, struct stored_run *run, struct buf *o
 /* Whether another replica may still repair corruption in the partition. */
 bool part_may_repair(const struct be_partition *p);
 
-/* Call both in every round. The step wakes the cursors that are due, and returns whether there
- * were any. */
-void parts_cursors_clock(struct parts *all, int64_t mono_ms);
-bool parts_cursors_step(struct parts *all);
-int64_t parts_cursors_deadline(const struct parts *all);
 /* The number of cursors that pause after this result. */
 unsigned parts_cursors_stalled(const struct parts *all, enum part_result result);
 

@@ -5,6 +5,7 @@
 #define TOPICFS_DAEMON_PART_IMPL_H
 
 #include "base/stopwatch.h"
+#include "base/timer.h"
 #include "replication/part.h"
 #include "store/store.h"
 
@@ -125,7 +126,7 @@ struct parts {
 	unsigned looking_cnt; /* for part_remote_serve.c: pending requests from other brokers */
 	/* For part_cursor.c. The times are monotonic. */
 	struct list cursor_loads, cursor_pauses;
-	int64_t cursor_ms, cursor_due_ms;
+	struct timers *timers; /* borrowed; only cursors with `wake` need it */
 	/* For part_tier.c. */
 	struct bucket *bucket;	  /* borrowed; NULL if none is configured */
 	struct tier_cache *cache; /* owned; NULL until a partition has an extent */

@@ -232,7 +232,10 @@ void audit_writer_step(struct audit_writer *w)
 {
 	struct be_topic *t;
 
-	if (!has_work(w) || w->host->mono_us / 1000 < w->resume_ms)
+	if (!has_work(w))
+		return;
+	timers_wake_at(&w->host->timers, MAX(w->resume_ms, w->host->timers.now_ms + POLL_MS));
+	if (w->host->timers.now_ms < w->resume_ms)
 		return;
 	w->done.done = on_done;
 	t = host_topic_by_id(w->host, state_of(w)->topic_id);
@@ -244,11 +247,6 @@ void audit_writer_step(struct audit_writer *w)
 		append_missing(w, t->parts[0]);
 	else
 		trim_when_durable(w, t->parts[0]);
-}
-
-int64_t audit_writer_deadline(const struct audit_writer *w)
-{
-	return has_work(w) ? MAX(w->resume_ms, w->host->mono_us / 1000 + POLL_MS) : INT64_MAX;
 }
 
 void audit_writer_metrics(const struct audit_writer *w, struct buf *out)

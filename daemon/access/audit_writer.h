@@ -32,8 +32,6 @@ struct audit_writer {
 
 /* Call it in each round. */
 void audit_writer_step(struct audit_writer *w);
-/* When to call audit_writer_step() again even without an event. */
-int64_t audit_writer_deadline(const struct audit_writer *w);
 /* Appends nothing unless auditing is on. */
 void audit_writer_metrics(const struct audit_writer *w, struct buf *out);
 

@@ -37,6 +37,7 @@ void broker_clock(struct broker *b)
 	b->host.wall_ms = broker_now_ms();
 	b->host.now_ms = store_stamp_ms(b->host.store, b->host.wall_ms, b->host.mono_us / 1000);
 	b->host.limiter.now_us = b->host.mono_us;
+	b->host.timers.now_ms = b->host.mono_us / 1000;
 }
 
 static void note_free(struct broker_note *n)
@@ -181,6 +182,7 @@ static void on_applied(void *ctx, const struct metadata_result *res, struct comp
 	struct broker *b = ctx;
 	struct be_why why = { 0 };
 
+	host_wake(&b->host);
 	if (metadata_kind_is_group(res->kind)) {
 		if (b->host.groups)
 			coordinator_on_applied(b->host.groups, res, token);
@@ -555,33 +557,27 @@ static void finalize_alone(struct broker *b)
 			    "cannot finalize the upgrade; write finalize");
 }
 
-int64_t broker_tick(struct broker *b)
+void broker_tick(struct broker *b)
 {
+	struct timers *timers = &b->host.timers;
 	int64_t mono = b->host.mono_us / 1000, began_us = host_mono_us();
-	int64_t spent_us, due;
+	int64_t spent_us;
 
 	stopwatch_learn(&b->host.parts->clock, began_us);
 	store_tick(b->host.store, b->host.wall_ms, mono);
 	spent_us = host_mono_us() - began_us;
 	if (b->host.mono_us - b->request_us < OPEN_QUIET_US)
 		store_rest_cleaning(b->host.store, mono + 1 + CLEAN_REST_BUSY * spent_us / 1000);
-	due = b->host.groups
-		      ? coordinator_tick(b->host.groups, store_steady_ms(b->host.store), mono)
-		      : INT64_MAX;
-	due = MIN(due, producers_tick(b->host.producers, store_steady_ms(b->host.store), mono));
-	due = MIN(due,
-		  transactions_tick(b->host.transactions, store_steady_ms(b->host.store), mono));
-	if (b->host.cluster)
-		due = MIN(due, cluster_deadline(b->host.cluster));
-	due = MIN(due, kafka_tick(&b->front, mono));
-	due = MIN(due, parts_tier_tick(b->host.parts, mono));
-	due = MIN(due, tiering_deadline(b->host.tiering));
-	due = MIN(due, follower_tick(b->follower, mono));
+	producers_tick(b->host.producers, store_steady_ms(b->host.store), mono);
+	transactions_tick(b->host.transactions, store_steady_ms(b->host.store), mono);
 	if (b->host.ready && b->host.fs)
 		finalize_alone(b);
 	if (open_some(b))
-		due = MIN(due, MAX(mono + 2, b->open_due_us / 1000));
-	return MIN(due, store_deadline(b->host.store));
+		timers_wake_at(timers, MAX(mono + 2, b->open_due_us / 1000));
+	if (b->host.cluster)
+		timers_wake_at(timers, cluster_deadline(b->host.cluster));
+	timers_wake_at(timers, parts_tier_tick(b->host.parts, mono));
+	timers_wake_at(timers, store_has_event(b->host.store) ? 0 : store_deadline(b->host.store));
 }
 
 static int register_broker(struct broker *b, char *sentence)
@@ -722,6 +718,7 @@ int broker_start(struct broker *b, const struct broker_options *options, struct 
 		if (cluster)
 			part_kept_load(b->host.parts);
 		b->host.parts->bucket = b->host.bucket;
+		b->host.parts->timers = &b->host.timers;
 		b->host.parts->lag_ms = options->config.replica_lag_ms;
 		b->host.parts->timeout_ms = options->config.request_timeout_ms;
 		r = open_metadata(b, sentence);

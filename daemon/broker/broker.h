@@ -120,9 +120,8 @@ MUST_CHECK int broker_step(struct broker *b);
 void broker_flush_notes(struct broker *b);
 /* Looks at the clocks. */
 void broker_clock(struct broker *b);
-/* What is due: the store's ticks, and a few logs that nobody has opened yet. Returns the next time
- * at which it wants to be called, on CLOCK_MONOTONIC in ms. */
-int64_t broker_tick(struct broker *b);
+/* Does background work, and requests a round for the next. Call it before every sleep. */
+void broker_tick(struct broker *b);
 
 /* See host_ops.note, host_ops.sweep and topic_backend.create. */
 void broker_note(struct broker *b, int err, uint32_t uid, const char *path, const char *sentence);

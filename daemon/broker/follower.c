@@ -15,7 +15,7 @@ struct follower {
 	bool is_pinned;
 	int err;	    /* of the last poll; it has been reported */
 	bool is_requesting; /* req is in flight */
-	int64_t due_ms;	    /* monotonic; the next poll */
+	struct timer poll;
 	struct bucket_req req;
 	char after[BUCKET_KEY_MAX + 1];
 	struct tier_snapshot_name newest; /* of the current poll */
@@ -127,8 +127,8 @@ static void end_poll(struct follower *f, int err)
 		LOG_AT(LOG_INFO, "bucket", 0, "the mount is up to date again");
 	f->err = err;
 	f->is_requesting = false;
-	f->due_ms =
-		clock_add(f->host->mono_us / 1000, f->host->options->config.snapshot_interval_ms);
+	timer_arm(&f->host->timers, &f->poll,
+		  clock_add(f->host->timers.now_ms, f->host->options->config.snapshot_interval_ms));
 	buf_fini(&f->req.data);
 }
 
@@ -181,19 +181,16 @@ static void on_listed(struct bucket_req *req)
 	bucket_submit(f->host->bucket, req);
 }
 
-int64_t follower_tick(struct follower *f, int64_t mono_ms)
+static void start_poll(struct timer *t)
 {
-	if (!f || f->is_pinned || f->is_requesting)
-		return INT64_MAX;
-	if (mono_ms < f->due_ms)
-		return f->due_ms;
+	struct follower *f = CONTAINER_OF(t, struct follower, poll);
+
 	f->newest = f->name;
 	f->req = (struct bucket_req){ .op = BUCKET_LIST, .after = f->after, .done = on_listed };
 	tier_snapshot_key(&f->name, f->after);
 	tier_snapshot_prefix(f->name.incarnation, f->req.key);
 	f->is_requesting = true;
 	bucket_submit(f->host->bucket, &f->req);
-	return INT64_MAX;
 }
 
 void follower_put_status(const struct follower *f, struct buf *out)
@@ -240,6 +237,8 @@ int follower_open(struct host *host, struct follower **ret, char *sentence)
 	f->is_pinned = strlen(host->options->snapshot) > TIER_ID_TEXT_LEN + 1;
 	host->parts->is_read_only = host->ready = true;
 	adopt(f, &name, md);
+	f->poll.fire = start_poll;
+	timer_arm(&host->timers, &f->poll, f->is_pinned ? INT64_MAX : 0);
 	*ret = f;
 	return 0;
 }
@@ -250,6 +249,7 @@ void follower_free(struct follower *f)
 		return;
 	if (f->is_requesting)
 		bucket_cancel(f->host->bucket, &f->req);
+	timer_cancel(&f->poll);
 	buf_fini(&f->req.data);
 	free(f);
 }

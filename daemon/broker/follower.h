@@ -25,8 +25,6 @@ void follower_encode(const struct tier_snapshot_name *name, const struct tier_sn
 MUST_CHECK int follower_open(struct host *host, struct follower **ret, char *sentence);
 /* Accepts NULL. */
 void follower_free(struct follower *f);
-/* Starts a listing if one is due. Returns the time of the next call. Accepts NULL. */
-int64_t follower_tick(struct follower *f, int64_t mono_ms);
 /* Appends the fields that a bucket mount adds to cluster/controller. Accepts NULL. */
 void follower_put_status(const struct follower *f, struct buf *out);
 /* Accepts NULL. */

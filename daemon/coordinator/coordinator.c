@@ -47,6 +47,8 @@ static void group_free_all(struct coordinator *c, struct coord_group *g)
 	group_free(g->core);
 	buf_fini(&g->label);
 	buf_fini(&g->loaded);
+	timer_cancel(&g->deadline);
+	timer_cancel(&g->retry);
 	free(g);
 }
 
@@ -87,6 +89,29 @@ static void refresh(struct coord_group *g, const struct metadata_group *mg)
 	g->kafka.roster.is_stale = true;
 }
 
+static void on_deadline(struct timer *t)
+{
+	struct coord_group *g = CONTAINER_OF(t, struct coord_group, deadline);
+	struct timers *timers = &g->c->host->timers;
+	WORK_ON_GROUP(g);
+
+	if (g->be.deleted)
+		return;
+	group_tick(g->core, timers->now_ms);
+	coord_roster_tick(g, timers->now_ms);
+	coord_touch(g->c, g);
+	timer_arm(timers, t, group_deadline_ms(g->core));
+}
+
+static void on_backoff_over(struct timer *t)
+{
+	struct coord_group *g = CONTAINER_OF(t, struct coord_group, retry);
+	WORK_ON_GROUP(g);
+
+	if (!g->be.deleted)
+		coord_wake(g->c, g);
+}
+
 /* What the metadata say is there has to be had: without memory the process stops. */
 static struct coord_group *add(struct coordinator *c, const struct metadata_group *mg)
 {
@@ -114,7 +139,9 @@ static struct coord_group *add(struct coordinator *c, const struct metadata_grou
 	list_init(&g->members);
 	list_init(&g->pending);
 	list_init(&g->link);
-	g->deadline_ms = g->retry_ms = INT64_MAX;
+	g->c = c;
+	g->deadline.fire = on_deadline;
+	g->retry.fire = on_backoff_over;
 	/* Where no record says otherwise it never had a member. */
 	g->emptied_ms = mg->created_ms;
 	refresh(g, mg);
@@ -189,7 +216,7 @@ void coordinator_on_applied(struct coordinator *c, const struct metadata_result 
 			refresh(g, mg);
 			c->hooks->on_config(c, g);
 			coord_touch(c, g);
-			if (g->retry_ms < INT64_MAX)
+			if (timer_due_ms(&g->retry) < INT64_MAX)
 				coord_wake(c, g);
 			LOG_AT(LOG_INFO, res->group, 0, "configuration changed");
 			break;
@@ -563,6 +590,7 @@ int coord_settle(struct coordinator *c, struct coord_group *g)
 {
 	WORK_ON_GROUP(g);
 	struct roster *roster = &g->kafka.roster;
+	struct timers *timers = &c->host->timers;
 	int r;
 
 	if (g->be.deleted)
@@ -582,10 +610,9 @@ int coord_settle(struct coordinator *c, struct coord_group *g)
 		list_remove(&g->link);
 	coord_on_events(c, g);
 	coord_charge(c, g);
-	g->deadline_ms = MIN(group_deadline_ms(g->core), roster->due_ms);
+	timer_arm(timers, &g->deadline, MIN(group_deadline_ms(g->core), roster->due_ms));
 	if (r)
-		g->deadline_ms = MIN(g->deadline_ms, c->host->mono_us / 1000 + RETRY_MS);
-	c->deadline_ms = MIN(c->deadline_ms, g->deadline_ms);
+		timer_arm_by(timers, &g->deadline, timers->now_ms + RETRY_MS);
 	return r;
 }
 
@@ -647,43 +674,26 @@ static void expire(struct coordinator *c, struct coord_group *g, int64_t now_ms)
 	buf_fini(&buf);
 }
 
-int64_t coordinator_tick(struct coordinator *c, int64_t now_ms, int64_t mono_ms)
+static void schedule_expiry(struct coordinator *c)
 {
-	int64_t check_ms = c->host->options->config.offsets_retention_check_ms;
+	struct host *host = c->host;
 
-	if (mono_ms >= c->expiry_ms) {
-		c->expiry_ms = clock_add(mono_ms, check_ms);
-		for (uint32_t i = 0; i < c->group_cnt; i++)
-			expire(c, c->groups[i], now_ms);
-	}
-	if (mono_ms >= c->retry_ms) {
-		c->retry_ms = INT64_MAX;
-		coord_retry_rejects(c);
-	}
-	if (mono_ms >= c->deadline_ms) {
-		c->deadline_ms = INT64_MAX;
-		coord_call_members(c);
-		for (uint32_t i = 0; i < c->group_cnt; i++) {
-			struct coord_group *g = c->groups[i];
-			WORK_ON_GROUP(g);
+	timer_arm(&host->timers, &c->expiry,
+		  clock_add(host->timers.now_ms, host->options->config.offsets_retention_check_ms));
+}
 
-			if (g->deadline_ms <= mono_ms) {
-				group_tick(g->core, mono_ms);
-				coord_roster_tick(g, mono_ms);
-				coord_touch(c, g);
-				g->deadline_ms = group_deadline_ms(g->core);
-			}
-			if (g->retry_ms <= mono_ms) {
-				g->retry_ms = INT64_MAX;
-				coord_wake(c, g);
-			}
-			c->deadline_ms = MIN(c->deadline_ms, MIN(g->deadline_ms, g->retry_ms));
-		}
-		coordinator_step(c);
-	}
-	if (!list_is_empty(&c->chores))
-		return mono_ms;
-	return MIN(MIN(c->deadline_ms, c->expiry_ms), MIN(c->retry_ms, c->holds_due_ms));
+static void on_expiry(struct timer *t)
+{
+	struct coordinator *c = CONTAINER_OF(t, struct coordinator, expiry);
+
+	schedule_expiry(c);
+	for (uint32_t i = 0; i < c->group_cnt; i++)
+		expire(c, c->groups[i], store_steady_ms(c->host->store));
+}
+
+static void on_retry(struct timer *t)
+{
+	coord_retry_rejects(CONTAINER_OF(t, struct coordinator, retry));
 }
 
 /* ---- Begin and end ---- */
@@ -726,10 +736,10 @@ int coordinator_open(struct host *host, bool clean, const struct queue_hooks *ho
 	list_init(&c->kept);
 	list_init(&c->holds);
 	list_init(&c->hold_requests);
-	c->deadline_ms = c->retry_ms = c->holds_due_ms = INT64_MAX;
+	c->retry.fire = on_retry;
+	c->expiry.fire = on_expiry;
 	/* Not at once: members come back after their broker. */
-	c->expiry_ms =
-		clock_add(host->mono_us / 1000, host->options->config.offsets_retention_check_ms);
+	schedule_expiry(c);
 	host->groups = c;
 	if (host->options->relay)
 		serials_keep(&c->by_serial, &host->options->relay->m->groups);
@@ -765,6 +775,9 @@ void coordinator_free(struct coordinator *c)
 	coord_free_holds(c);
 	while (c->by_serial.cnt)
 		group_free_all(c, c->by_serial.v[c->by_serial.cnt - 1].what);
+	timer_cancel(&c->retry);
+	timer_cancel(&c->expiry);
+	timer_cancel(&c->roll_call);
 	serials_fini(&c->by_serial);
 	tally_fini(&c->letter_owners);
 	free(c->groups);

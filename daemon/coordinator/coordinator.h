@@ -160,9 +160,6 @@ bool coordinator_is_replicated(const struct coordinator *c);
 void coordinator_tell_kept(struct coordinator *c);
 /* The end of a round: what changed is settled, written and told. Cheap where nothing did. */
 void coordinator_step(struct coordinator *c);
-/* What is due by the clocks. Returns when it wants to be called again, on the monotonic clock in
- * ms. */
-int64_t coordinator_tick(struct coordinator *c, int64_t now_ms, int64_t mono_ms);
 /* Appends the groups' part of /metrics. */
 void coordinator_metrics(struct coordinator *c, struct buf *out);
 

@@ -89,6 +89,7 @@ int coord_update_entries(struct coordinator *c, struct coord_group *g, struct be
 	group_ref(&g->be);
 	topic_ref(t);
 	list_put(&c->chores, &later->link);
+	host_wake(c->host);
 	return 0;
 }
 
@@ -107,6 +108,7 @@ void coord_chores_step(struct coordinator *c)
 
 	if (list_is_empty(&c->chores))
 		return;
+	host_wake(c->host);
 	ch = LIST_ENTRY(c->chores.next, struct chore, link);
 	r = run_slice(c, ch);
 	if (r == -EINPROGRESS)

@@ -131,7 +131,8 @@ static void unload_group(struct coordinator *c, struct coord_group *g)
 	buf_fini(&g->label);
 	coord_charge(c, g);
 	g->home = NULL;
-	g->deadline_ms = g->retry_ms = INT64_MAX;
+	timer_cancel(&g->deadline);
+	timer_cancel(&g->retry);
 	coord_wake(c, g);
 }
 

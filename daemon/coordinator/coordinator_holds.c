@@ -313,7 +313,7 @@ static void advance(struct coordinator *c, struct hold_request *q)
 	int r = q->end ? 0 : run(c, q, &why);
 
 	if (r == -EAGAIN && now_of(c) - q->since_ms < c->host->options->config.request_timeout_ms) {
-		c->holds_due_ms = MIN(c->holds_due_ms, now_of(c) + POLL_MS);
+		timers_wake_at(&c->host->timers, now_of(c) + POLL_MS);
 		return;
 	}
 	if (q->end && !part_sync_copies(q->g->home, q->end))
@@ -345,12 +345,11 @@ void coordinator_on_hold(struct coordinator *c, uint32_t node, const struct hold
 	hold_message_encode(m, &q->bytes);
 	if (buf_err(&q->bytes) || hold_message_decode(q->bytes.data, q->bytes.len, &q->m))
 		request_free(q);
-	c->holds_due_ms = now_of(c);
+	host_wake(c->host);
 }
 
 void coordinator_step_holds(struct coordinator *c)
 {
-	c->holds_due_ms = INT64_MAX;
 	LIST_FOREACH_SAFE(pos, tmp, &c->hold_requests)
 		advance(c, LIST_ENTRY(pos, struct hold_request, link));
 	LIST_FOREACH(pos, &c->holds) {
@@ -367,6 +366,6 @@ void coordinator_step_holds(struct coordinator *c)
 							   false),
 					  &ask);
 		}
-		c->holds_due_ms = MIN(c->holds_due_ms, h->ask_ms);
+		timers_wake_at(&c->host->timers, h->ask_ms);
 	}
 }

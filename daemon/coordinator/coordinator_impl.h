@@ -59,11 +59,12 @@ struct coord_group {
 	struct be_partition *home; /* of __consumer_offsets; NULL: not found yet */
 	struct list members;	   /* be_members */
 	struct list link;	   /* coordinator's `unsettled`, or alone */
-	int64_t deadline_ms;	   /* of core, on the monotonic clock */
-	int64_t retry_ms;	   /* when a record has rested that somebody waits for */
-	int64_t emptied_ms;	   /* CLOCK_REALTIME: since when it has no members */
-	bool asked_for_dlq;	   /* the topic of its letters is being made */
-	int64_t dlq_tiering_ms;	   /* monotonic; no attempt to tier that topic starts earlier */
+	struct coordinator *c;
+	struct timer deadline;	/* of core */
+	struct timer retry;	/* the end of the backoff of a record that a member waits for */
+	int64_t emptied_ms;	/* CLOCK_REALTIME: since when it has no members */
+	bool asked_for_dlq;	/* the topic of its letters is being made */
+	int64_t dlq_tiering_ms; /* monotonic; no attempt to tier that topic starts earlier */
 	struct letter_failed failed;
 	uint64_t commits, letters;
 	struct state_charge charge;
@@ -197,24 +198,23 @@ struct coordinator {
 	struct serials by_serial; /* also deleted ones that are referred to */
 	struct list unsettled, letters, chores;
 	struct list new_groups, rejects; /* coord_waits; of all that is written to groups' files */
-	int64_t retry_ms;		 /* on the monotonic clock: when some are tried again */
+	struct timer retry;		 /* for rejects */
 	int64_t late_ms;		 /* of the write that is being tried again; 0: it is new */
 	struct list kept;		 /* who waits until others have what was written */
-	int64_t deadline_ms, expiry_ms;
+	struct timer expiry;
 	bool making_offsets;   /* the topic */
 	bool is_clean;	       /* a single broker lost nothing at its last stop */
 	struct tenure *shards; /* owned; one, or one per partition of __consumer_offsets */
 	uint32_t shard_cnt;
 	int64_t first_term;		  /* no shard is loaded in an earlier term */
 	struct list holds, hold_requests; /* coordinator_holds.c */
-	int64_t holds_due_ms;
 	int64_t placing_ms; /* monotonic; when the load of the current shard began */
 	bool may_be_ahead;  /* of logs whose ends were not known, when offsets were lowered */
 	bool may_begin;	    /* the same, when members were to begin at their ends */
 	bool letters_short; /* a member waits since too many letters are under way */
 	/* For coordinator_resume.c. */
 	struct buf awaited;
-	int64_t roll_call_ms;
+	struct timer roll_call;
 	uint64_t last_token;
 	/* A batch under construction; owned. */
 	struct buf scratch;
@@ -522,8 +522,6 @@ bool coord_await_members(struct coordinator *c, struct coord_group *g);
  */
 bool coord_call_mount(struct coordinator *c, const struct coord_group *g, uint32_t node,
 		      struct buf *sent);
-/* Repeats the roll call if that is due, and removes the members of dead mounts. */
-void coord_call_members(struct coordinator *c);
 
 /* coordinator_begin.c */
 void coord_begin_backend(struct group_backend *ret);

@@ -332,7 +332,7 @@ static void letter_delay(struct coordinator *c, struct letter *l, int err)
 		       l->partition, (long long)l->intent.offset);
 	l->is_late = l->is_due = true;
 	l->token = NULL;
-	c->deadline_ms = MIN(c->deadline_ms, c->host->mono_us / 1000 + RETRY_MS);
+	timers_wake_at(&c->host->timers, c->host->mono_us / 1000 + RETRY_MS);
 	if (!token)
 		return;
 	snprintf(why.text, sizeof(why.text),
@@ -506,7 +506,7 @@ static void letter_step(struct coordinator *c, struct letter *l)
 		if (r == -EAGAIN) {
 			l->is_due = !part_cursor_is_waiting(&l->source);
 			if (l->is_due)
-				c->deadline_ms = MIN(c->deadline_ms, c->host->mono_us / 1000 + 1);
+				timers_wake_at(&c->host->timers, c->host->mono_us / 1000 + 1);
 			return;
 		}
 		if (r) {

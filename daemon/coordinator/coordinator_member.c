@@ -507,12 +507,6 @@ static void waits(void *ctx, struct be_member *m)
 		coord_touch(c, m->g);
 }
 
-static void set_deadline(struct coordinator *c, struct coord_group *g)
-{
-	g->deadline_ms = MIN(g->deadline_ms, group_deadline_ms(g->core));
-	c->deadline_ms = MIN(c->deadline_ms, g->deadline_ms);
-}
-
 static void interrupted(void *ctx, struct be_member *m)
 {
 	struct coordinator *c = coordinator_of(ctx);
@@ -520,7 +514,7 @@ static void interrupted(void *ctx, struct be_member *m)
 	if (m->slot == GROUP_NONE)
 		return;
 	group_on_interrupt(m->g->core, mono_ms(c), m->slot);
-	set_deadline(c, m->g);
+	timer_arm_by(&c->host->timers, &m->g->deadline, group_deadline_ms(m->g->core));
 }
 
 static void answered(void *ctx, struct be_member *m)
@@ -530,7 +524,7 @@ static void answered(void *ctx, struct be_member *m)
 	if (m->slot == GROUP_NONE)
 		return;
 	group_on_sign(m->g->core, mono_ms(c), m->slot);
-	set_deadline(c, m->g);
+	timer_arm_by(&c->host->timers, &m->g->deadline, group_deadline_ms(m->g->core));
 }
 
 static bool has_line(void *ctx, struct be_member *m)
@@ -718,8 +712,7 @@ static bool rests(void *ctx, struct be_member *m, struct be_partition *p, int64_
 	/* It is being delivered. */
 	if (until <= mono_ms(c) || (m->counted == p && m->counted_off == off))
 		return false;
-	m->g->retry_ms = MIN(m->g->retry_ms, until);
-	c->deadline_ms = MIN(c->deadline_ms, until);
+	timer_arm_by(&c->host->timers, &m->g->retry, until);
 	return true;
 }
 

@@ -557,7 +557,7 @@ static int wait_for_records(struct coordinator *c, const struct coord_wait *w)
 	late->partition = w->partition;
 	if (late->topic)
 		late->topic->refs++;
-	c->retry_ms = MIN(c->retry_ms, now_ms + LATE_RETRY_MS);
+	timer_arm_by(&c->host->timers, &c->retry, now_ms + LATE_RETRY_MS);
 	return -EINPROGRESS;
 }
 

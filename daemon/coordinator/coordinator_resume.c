@@ -72,6 +72,8 @@ void coord_prepare_join(struct coordinator *c, const struct be_member *m, struct
 
 /* ---- The roll call ---- */
 
+static void call_members(struct timer *t);
+
 static void await(struct coordinator *c, struct coord_group *g, uint32_t slot)
 {
 	struct awaited a = { .slot = slot,
@@ -85,7 +87,8 @@ static void await(struct coordinator *c, struct coord_group *g, uint32_t slot)
 	buf_put(&c->awaited, &a, sizeof(a));
 	/* If out of memory, the member's session timeout ends the wait. */
 	c->awaited.err = 0;
-	c->deadline_ms = c->roll_call_ms = 0;
+	c->roll_call.fire = call_members;
+	timer_arm_by(&c->host->timers, &c->roll_call, 0);
 }
 
 bool coord_await_members(struct coordinator *c, struct coord_group *g)
@@ -157,21 +160,20 @@ static bool call_member(struct coordinator *c, struct awaited *a, struct buf *se
 	return false;
 }
 
-void coord_call_members(struct coordinator *c)
+/* Repeats the roll call, and removes the members of dead mounts. */
+static void call_members(struct timer *t)
 {
+	struct coordinator *c = CONTAINER_OF(t, struct coordinator, roll_call);
 	struct awaited *all = (void *)c->awaited.data;
 	struct buf sent = { 0 };
 	size_t cnt = 0;
 
-	if (mono_ms(c) >= c->roll_call_ms) {
-		for (size_t i = 0; i < c->awaited.len / sizeof(*all); i++)
-			if (call_member(c, &all[i], &sent))
-				all[cnt++] = all[i];
-		c->awaited.len = cnt * sizeof(*all);
-		c->roll_call_ms = cnt ? mono_ms(c) + ROLL_CALL_MS : INT64_MAX;
-		buf_fini(&sent);
-	}
-	c->deadline_ms = MIN(c->deadline_ms, c->roll_call_ms);
+	for (size_t i = 0; i < c->awaited.len / sizeof(*all); i++)
+		if (call_member(c, &all[i], &sent))
+			all[cnt++] = all[i];
+	c->awaited.len = cnt * sizeof(*all);
+	timer_arm(&c->host->timers, t, cnt ? mono_ms(c) + ROLL_CALL_MS : INT64_MAX);
+	buf_fini(&sent);
 }
 
 static void on_reclaimed(void *ctx, uint32_t node, uint32_t shard)

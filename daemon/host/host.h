@@ -10,6 +10,7 @@
 #include "base/id_scope.h"
 #include "base/log.h"
 #include "base/serials.h"
+#include "base/timer.h"
 #include "daemon/config/options.h"
 #include "daemon/host/quarantine.h"
 #include "daemon/metalog/metalog.h"
@@ -126,7 +127,14 @@ struct host {
 	/* The clocks, read once per round of the loop: a read costs a tenth of an append. */
 	int64_t now_ms, mono_us;
 	int64_t wall_ms; /* now_ms without the correction of store_stamp_ms() */
+	struct timers timers;
 };
+
+/* Requests another round without a sleep, for work that a step of this round may have missed. */
+static inline void host_wake(struct host *host)
+{
+	timers_wake_at(&host->timers, 0);
+}
 
 /* Reads CLOCK_MONOTONIC. */
 int64_t host_mono_us(void);

@@ -522,8 +522,7 @@ static void serve(struct request *r)
 	if (x.has_records && !fit_response(&x)) {
 		f->deadline_ms = MAX(f->deadline_ms, r->host->mono_us / 1000 + MEMORY_CHECK_MS);
 		request_then(r, serve);
-		if (fetch_wait(f, r, INT64_MAX))
-			r->q.in.err = -ENOMEM;
+		fetch_wait(f, r, INT64_MAX);
 		return;
 	}
 	if (is_due || x.is_urgent || x.has_records)
@@ -535,8 +534,8 @@ static void serve(struct request *r)
 	discard_response(r);
 	stream_forgo_memory(r->connection->stream);
 	request_then(r, serve);
-	if (!x.is_missing && fetch_wait(f, r, (int64_t)(f->min_bytes - x.bytes)))
-		r->q.in.err = -ENOMEM;
+	if (!x.is_missing)
+		fetch_wait(f, r, (int64_t)(f->min_bytes - x.bytes));
 }
 
 static void drop_kept(struct fetch *f)

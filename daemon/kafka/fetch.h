@@ -110,7 +110,7 @@ struct fetch {
 	char *rack;	   /* owned; the client's, or NULL */
 	/* While it waits. */
 	struct request *waiter;
-	uint32_t heap_pos;
+	struct timer timer;
 	int64_t lacking; /* the estimated bytes that must still arrive */
 };
 
@@ -146,9 +146,8 @@ void fetch_entry_watch(struct fetch_entry *e, struct be_partition *p);
 bool fetch_topic_equals(const struct fetch_topic *a, const struct fetch_topic *b);
 
 /* ---- fetch_wait.c ---- */
-/* Suspends the request until `lacking` bytes have arrived, or until the deadline. Fails with
- * -ENOMEM. */
-MUST_CHECK int fetch_wait(struct fetch *f, struct request *r, int64_t lacking);
+/* Suspends the request until `lacking` bytes have arrived, or until the deadline. */
+void fetch_wait(struct fetch *f, struct request *r, int64_t lacking);
 /* Resumes the waiting request, if there is one. */
 void fetch_wake(struct fetch *f);
 

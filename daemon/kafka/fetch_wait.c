@@ -1,88 +1,34 @@
 /* Waiting fetches: their deadlines, and the events that wake them. */
 #include "daemon/kafka/fetch.h"
-#include "daemon/kafka/offsets_watch.h"
 
 #include "record/record_wire.h"
 
-#include <errno.h>
-#include <stdlib.h>
-
-/* ---- The heap ---- */
-
-static void place(struct kafka_front *front, struct fetch *f, uint32_t pos)
+static void on_deadline(struct timer *t)
 {
-	front->waiting[pos] = f;
-	f->heap_pos = pos;
+	fetch_wake(CONTAINER_OF(t, struct fetch, timer));
 }
 
-/* Stores f in the hole at pos, after moving the hole to where f belongs. */
-static void sift(struct kafka_front *front, struct fetch *f, uint32_t pos)
+void fetch_wait(struct fetch *f, struct request *r, int64_t lacking)
 {
-	struct fetch **v = front->waiting;
-
-	for (; pos && v[(pos - 1) / 2]->deadline_ms > f->deadline_ms; pos = (pos - 1) / 2)
-		place(front, v[(pos - 1) / 2], pos);
-	for (uint32_t child; (child = 2 * pos + 1) < front->waiting_cnt; pos = child) {
-		if (child + 1 < front->waiting_cnt &&
-		    v[child + 1]->deadline_ms < v[child]->deadline_ms)
-			child++;
-		if (v[child]->deadline_ms >= f->deadline_ms)
-			break;
-		place(front, v[child], pos);
-	}
-	place(front, f, pos);
-}
-
-int fetch_wait(struct fetch *f, struct request *r, int64_t lacking)
-{
-	struct kafka_front *front = f->front;
-
 	PRE(!f->waiter);
-	if (front->waiting_cnt == front->waiting_cap) {
-		uint32_t cap = MAX(2 * front->waiting_cap, 16U);
-		struct fetch **v = reallocarray(front->waiting, cap, sizeof(struct fetch *));
-
-		if (!v)
-			return -ENOMEM;
-		front->waiting = v;
-		front->waiting_cap = cap;
-	}
 	f->waiter = r;
 	f->lacking = lacking;
 	request_suspend(r);
-	front->waiting_cnt++;
-	sift(front, f, front->waiting_cnt - 1);
-	return 0;
+	f->front->waiting_cnt++;
+	f->timer.fire = on_deadline;
+	timer_arm(&r->host->timers, &f->timer, f->deadline_ms);
 }
 
 void fetch_wake(struct fetch *f)
 {
-	struct kafka_front *front = f->front;
 	struct request *r = f->waiter;
-	struct fetch *last;
 
 	if (!r)
 		return;
-	PRE(front->waiting[f->heap_pos] == f);
-	last = front->waiting[--front->waiting_cnt];
-	if (last != f)
-		sift(front, last, f->heap_pos);
+	timer_cancel(&f->timer);
+	f->front->waiting_cnt--;
 	f->waiter = NULL;
 	request_resume(r);
-}
-
-int64_t kafka_tick(struct kafka_front *front, int64_t mono_ms)
-{
-	int64_t due_ms = originals_tick(&front->originals, mono_ms);
-	int64_t memory_ms = pressure_tick(&front->pressure, front->host, mono_ms);
-	int64_t watch_ms = offsets_watch_tick(front, mono_ms);
-
-	due_ms = MIN(due_ms, memory_ms);
-	due_ms = MIN(due_ms, watch_ms);
-	connections_tick(front, mono_ms);
-	while (front->waiting_cnt && front->waiting[0]->deadline_ms <= mono_ms)
-		fetch_wake(front->waiting[0]);
-	return front->waiting_cnt ? MIN(due_ms, front->waiting[0]->deadline_ms) : due_ms;
 }
 
 /* ---- Events ---- */

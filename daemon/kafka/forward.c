@@ -42,7 +42,8 @@ void forwarder_fini(struct forwarder *f)
 static bool send_message(struct kafka_front *front, uint32_t node, const struct forwarded *head,
 			 const void *data, size_t len)
 {
-	front->forwarder.has_output = true;
+	/* The network may have had its turn in this round. */
+	host_wake(front->host);
 	return front->host->ops->forward(front->host, node, head, data, len);
 }
 
@@ -243,18 +244,12 @@ void forward_fini(struct forward *f)
 		list_remove(&f->link);
 }
 
-int64_t forwarder_tick(struct kafka_front *front, int64_t mono_ms)
+void forwarder_tick(struct kafka_front *front, int64_t mono_ms)
 {
-	struct forwarder *all = &front->forwarder;
-	bool has_output;
-
-	LIST_FOREACH_SAFE(pos, tmp, &all->sent)
+	LIST_FOREACH_SAFE(pos, tmp, &front->forwarder.sent)
 		advance(LIST_ENTRY(pos, struct forward, link), mono_ms);
-	has_output = all->has_output;
-	all->has_output = false;
-	if (has_output)
-		return mono_ms;
-	return list_is_empty(&all->sent) ? INT64_MAX : mono_ms + POLL_MS;
+	if (!list_is_empty(&front->forwarder.sent))
+		timers_wake_at(&front->host->timers, mono_ms + POLL_MS);
 }
 
 static void on_response(struct forward *f, const struct forwarded *head, const void *data,
@@ -396,7 +391,7 @@ static void on_request(struct kafka_front *front, uint32_t node, const struct fo
 		free(g);
 		return;
 	}
-	front->forwarder.has_output = true;
+	host_wake(front->host);
 	list_put(&front->forwarder.guests, &g->link);
 	on_progress(&g->owner, r);
 }

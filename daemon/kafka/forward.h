@@ -43,7 +43,6 @@ struct forwarder {
 		uint64_t id;
 	} newest[FORWARD_SENDERS]; /* their newest requests */
 	uint64_t last_id;
-	bool has_output; /* messages were queued after the network's turn */
 };
 
 enum forward_result {
@@ -92,8 +91,8 @@ struct forward_origin {
 void forwarder_init(struct forwarder *f);
 /* Call after all requests are freed. */
 void forwarder_fini(struct forwarder *f);
-/* Sends what is due. Returns the next deadline. */
-int64_t forwarder_tick(struct kafka_front *front, int64_t mono_ms);
+/* Sends what is due. */
+void forwarder_tick(struct kafka_front *front, int64_t mono_ms);
 void forwarder_receive(struct kafka_front *front, uint32_t node, const struct forwarded *head,
 		       const void *data, size_t len);
 

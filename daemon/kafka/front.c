@@ -8,8 +8,6 @@
 #include "daemon/kafka/produce.h"
 #include "daemon/kafka/transact.h"
 
-#include <stdlib.h>
-
 /* The last entry is that of API_MIRROR_PEER. */
 static request_step *const handlers[API_KEY_CNT + 1] = {
 	[API_PRODUCE] = produce_handle,
@@ -71,12 +69,19 @@ void kafka_init(struct kafka_front *front, struct host *host, struct streams *st
 	*front = (struct kafka_front){ .host = host, .handlers = handlers };
 	list_init(&front->requests);
 	list_init(&front->runnable);
-	list_init(&front->watches);
 	list_init(&front->reading_ahead);
 	list_init(&front->ids.waiting);
 	streams->memory = &host->memory;
 	forwarder_init(&front->forwarder);
 	connection_service(front, &streams->services[SOCKET_KAFKA]);
+}
+
+void kafka_tick(struct kafka_front *front, int64_t mono_ms)
+{
+	timers_wake_at(&front->host->timers, originals_tick(&front->originals, mono_ms));
+	pressure_tick(&front->pressure, front->host, mono_ms);
+	connections_tick(front, mono_ms);
+	forwarder_tick(front, mono_ms);
 }
 
 void kafka_fini(struct kafka_front *front)
@@ -87,5 +92,4 @@ void kafka_fini(struct kafka_front *front)
 	requests_free(front);
 	forwarder_fini(&front->forwarder);
 	originals_clear(&front->originals);
-	free(front->waiting);
 }

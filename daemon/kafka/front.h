@@ -15,7 +15,6 @@
 #include "daemon/kafka/pressure.h"
 #include "protocol/stream.h"
 
-struct fetch;
 struct request;
 
 /* The reserved IDs for idempotent producers; see base/producer_id.h. */
@@ -32,10 +31,7 @@ struct kafka_front {
 	void (*const *handlers)(struct request *r); /* by API key */
 	struct list requests;			    /* all of them */
 	struct list runnable;			    /* requests whose next step can run */
-	struct list watches;			    /* offsets_watch.h; by deadline */
-	/* The waiting fetches: a binary heap by deadline. */
-	struct fetch **waiting;
-	uint32_t waiting_cnt, waiting_cap;
+	uint32_t waiting_cnt;			    /* fetches */
 	uint32_t last_session_id;
 	struct list reading_ahead; /* fetch_ahead.link: their pieces are planned but not sent */
 	size_t ahead_bytes;	   /* of all pieces that have been rendered */
@@ -61,8 +57,8 @@ bool kafka_has_more(const struct kafka_front *front);
 /* Renders records in advance for consumers with a backlog. Call it after streams_flush().
  * Returns whether the next round may have more to render. */
 bool kafka_read_ahead(struct kafka_front *front);
-/* Ends the waits that have expired. Returns the next deadline. Times are monotonic. */
-int64_t kafka_tick(struct kafka_front *front, int64_t mono_ms);
+/* Call at the end of each round, for the waits that no event ends. The time is monotonic. */
+void kafka_tick(struct kafka_front *front, int64_t mono_ms);
 /* The partition has new records, or its state has changed. */
 void kafka_on_change(struct be_partition *p);
 /* Call before the partitions of a deleted topic are closed. */

@@ -10,8 +10,7 @@
 struct offsets_watch {
 	struct request_owner owner;
 	struct connection *connection;
-	struct list link; /* in front->watches until the probe starts */
-	int64_t due_ms;
+	struct timer silence;
 	struct buf bytes; /* of the probe */
 	struct request *probe;
 };
@@ -23,7 +22,7 @@ void offsets_watch_stop(struct connection *c)
 	if (!w)
 		return;
 	c->watch = NULL;
-	list_remove(&w->link);
+	timer_cancel(&w->silence);
 	if (w->probe)
 		request_release(w->probe);
 	buf_fini(&w->bytes);
@@ -73,6 +72,18 @@ static void put_probe(struct word id, struct buf *out)
 	out_tags(&q);
 }
 
+static void start_probe(struct timer *t)
+{
+	struct offsets_watch *w = CONTAINER_OF(t, struct offsets_watch, silence);
+	struct connection *c = w->connection;
+
+	w->probe =
+		request_start(c->front, &w->owner, c, &c->stream->who, w->bytes.data, w->bytes.len);
+	if (w->probe)
+		w->probe->started_ms = c->front->host->timers.now_ms;
+	on_progress(&w->owner, w->probe);
+}
+
 void offsets_watch_start(const struct request *r)
 {
 	struct connection *c = r->connection;
@@ -89,27 +100,7 @@ void offsets_watch_start(const struct request *r)
 		return;
 	*w = (struct offsets_watch){ .owner.on_progress = on_progress,
 				     .connection = c,
-				     .due_ms = r->host->mono_us / 1000 + SILENCE_MS };
-	list_put(&r->front->watches, &w->link);
+				     .silence.fire = start_probe };
+	timer_arm(&r->host->timers, &w->silence, r->host->timers.now_ms + SILENCE_MS);
 	put_probe(in_text(&q), &w->bytes);
-}
-
-int64_t offsets_watch_tick(struct kafka_front *front, int64_t mono_ms)
-{
-	struct offsets_watch *w;
-	struct connection *c;
-
-	if (list_is_empty(&front->watches))
-		return INT64_MAX;
-	w = LIST_ENTRY(front->watches.next, struct offsets_watch, link);
-	if (w->due_ms > mono_ms)
-		return w->due_ms;
-	c = w->connection;
-	list_remove(&w->link);
-	w->probe = request_start(front, &w->owner, c, &c->stream->who, w->bytes.data, w->bytes.len);
-	if (w->probe)
-		w->probe->started_ms = mono_ms;
-	on_progress(&w->owner, w->probe);
-	/* The next round sends the probe, and starts the next one. */
-	return mono_ms;
 }

@@ -24,7 +24,5 @@ struct offsets_watch;
 void offsets_watch_start(const struct request *r);
 /* Call when the client sends a request or leaves. */
 void offsets_watch_stop(struct connection *c);
-/* Returns the next deadline. */
-int64_t offsets_watch_tick(struct kafka_front *front, int64_t mono_ms);
 
 #endif

@@ -33,22 +33,18 @@ static void report(struct pressure *p, struct host *host, enum pressure_source s
 	host->ops->note(host, -ENOBUFS, 0, "cluster/socket", text);
 }
 
-int64_t pressure_tick(struct pressure *p, struct host *host, int64_t mono_ms)
+void pressure_tick(struct pressure *p, struct host *host, int64_t mono_ms)
 {
-	int64_t due_ms = memory_step(&host->memory, mono_ms);
-
+	timers_wake_at(&host->timers, memory_step(&host->memory, mono_ms));
 	for (enum pressure_source source = 0; source < PRESSURE_SOURCE_CNT; source++) {
 		if (!memcmp(events_of(p, host, source), p->logged[source],
 			    sizeof(p->logged[source])))
 			continue;
-		if (mono_ms < p->next_ms[source]) {
-			due_ms = MIN(due_ms, p->next_ms[source]);
+		if (!timers_is_due(&host->timers, p->next_ms[source]))
 			continue;
-		}
 		p->next_ms[source] = mono_ms + REPORT_MS;
 		report(p, host, source);
 	}
-	return due_ms;
 }
 
 void pressure_metrics(const struct pressure *p, const struct host *host, struct buf *out)

@@ -14,9 +14,8 @@ struct pressure {
 	int64_t next_ms[PRESSURE_SOURCE_CNT];
 };
 
-/* Runs memory_step(), and reports new events in the log and in `errors`. Returns the next deadline.
- * Times are monotonic. */
-int64_t pressure_tick(struct pressure *p, struct host *host, int64_t mono_ms);
+/* Runs memory_step(), and reports new events in the log and in `errors`. */
+void pressure_tick(struct pressure *p, struct host *host, int64_t mono_ms);
 void pressure_metrics(const struct pressure *p, const struct host *host, struct buf *out);
 
 #endif

@@ -55,7 +55,7 @@ void query_start(struct link *l, struct link_query *q, enum mirror_query kind,
 		end_query(q, -EINVAL, word_of(l->invalid));
 	else if (c->process)
 		buf_put(&c->out, q->request.data, q->request.len);
-	l->all->has_more = true;
+	host_wake(l->all->host);
 }
 
 static void on_reply(struct channel *c, const struct mirror_message *m)
@@ -100,7 +100,7 @@ static void fail(struct link *l, const char *why)
 		return;
 	sentence_refuse(c->failure, "topicfs-mirror %s; restarting it", why);
 	c->heard_ms = INT64_MIN;
-	l->all->has_more = true;
+	host_wake(l->all->host);
 }
 
 static void start(struct link *l)
@@ -126,6 +126,7 @@ static void start(struct link *l)
 			buf_put(&c->out, q->request.data, q->request.len);
 	}
 	l->pulls.pending_ms = 0;
+	host_wake(l->all->host);
 }
 
 bool channel_supervise(struct link *l, bool is_needed)
@@ -148,6 +149,8 @@ bool channel_supervise(struct link *l, bool is_needed)
 	}
 	if (is_needed && !c->process && !ends && now_ms >= c->start_ms)
 		start(l);
+	if (!c->process)
+		mirrors_wake_at(l->all, c->start_ms);
 	return ends;
 }
 
@@ -280,8 +283,10 @@ void channel_flush(struct link *l)
 		int64_t len = l->all->transport->send(c->process, c->out.data + c->out_pos,
 						      c->out.len - c->out_pos);
 
-		if (len == -EAGAIN)
+		if (len == -EAGAIN) {
+			mirrors_wake_at(l->all, mirrors_now(l->all) + 1);
 			return;
+		}
 		if (len < 0)
 			fail(l, "has exited");
 		else
@@ -291,19 +296,8 @@ void channel_flush(struct link *l)
 	if (c->out.cap > RECEIVE_LEN)
 		buf_fini(&c->out);
 	buf_reset(&c->out);
-}
-
-int64_t channel_deadline(const struct link *l)
-{
-	const struct channel *c = &l->channel;
-	int64_t now_ms = mirrors_now(l->all);
-
-	if (!c->process)
-		return c->start_ms;
-	if (c->out.len)
-		return now_ms + 1;
+	mirrors_wake_at(l->all, c->heard_ms + SILENCE_MS + 1);
 	/* No event reports that records are committed, or that the rate allows more. */
 	if (c->credit <= window_of(l) / 2)
-		return now_ms + (c->held_len ? 2 : 20);
-	return c->heard_ms + SILENCE_MS + 1;
+		mirrors_wake_at(l->all, mirrors_now(l->all) + (c->held_len ? 2 : 20));
 }

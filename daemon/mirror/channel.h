@@ -57,6 +57,5 @@ size_t channel_peek(struct link *l, struct mirror_message *ret);
 void channel_consume(struct link *l, const struct mirror_message *m, size_t len);
 /* Grants credit, and sends the queued messages. */
 void channel_flush(struct link *l);
-int64_t channel_deadline(const struct link *l);
 
 #endif

@@ -151,7 +151,7 @@ static int compare(struct verifying *v, const struct mirror_message *m)
 		enum part_result result;
 
 		if (i == ROUND_BATCH_CNT) {
-			v->run->link->all->has_more = true;
+			host_wake(v->run->link->all->host);
 			return -EINPROGRESS;
 		}
 		part_cursor_seek(&v->cursor, v->topic->parts[v->partition], v->offset, end);
@@ -201,7 +201,7 @@ static int read_messages(struct verifying *v)
 		int r = 0;
 
 		if (total >= ROUND_LEN) {
-			v->run->link->all->has_more = true;
+			host_wake(v->run->link->all->host);
 			break;
 		}
 		if (m.type == MIRROR_STATE && m.serial == v->serial)
@@ -302,7 +302,7 @@ static int advance(struct verifying *v)
 
 static void wake(struct part_cursor *c)
 {
-	CONTAINER_OF(c, struct verifying, cursor)->run->link->all->has_more = true;
+	host_wake(CONTAINER_OF(c, struct verifying, cursor)->run->link->all->host);
 }
 
 static int start(struct run *r)
@@ -338,7 +338,8 @@ static int stage_compare(struct run *r)
 	err = advance(v);
 	/* Input that nobody reads would keep the event loop awake. */
 	r->link->all->is_held |= !v->is_pulling;
-	r->link->all->has_more |= err == RUN_AGAIN;
+	if (err == RUN_AGAIN)
+		host_wake(run_host(r));
 	channel_flush(v->link);
 	if (err < 0 && err != -EINPROGRESS)
 		return err;

@@ -166,7 +166,7 @@ static int read_file(void *ctx, uint64_t serial, enum be_link_file file, struct 
 	q->file = file;
 	q->out = out;
 	survey_start(all, &q->survey, serial, file == BE_LINK_STATUS ? SURVEY_ROWS : SURVEY_REPORT);
-	all->has_more = true;
+	host_wake(all->host);
 	return -EINPROGRESS;
 }
 

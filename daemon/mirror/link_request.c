@@ -14,7 +14,7 @@ static void set_result(struct link_request *q, int err, const char *text)
 	q->has_result = true;
 	q->err = err;
 	snprintf(q->why.text, sizeof(q->why.text), "%s", text);
-	q->all->has_more = true;
+	host_wake(q->all->host);
 }
 
 static void look_at_job(struct link_request *q)
@@ -35,7 +35,7 @@ static void on_proposed(struct completion *token, int err, const struct be_why *
 	struct link_request *q = CONTAINER_OF(token, struct link_request, proposed);
 
 	q->is_proposing = false;
-	q->all->has_more = true;
+	host_wake(q->all->host);
 	if (err)
 		set_result(q, err, why ? why->text : "");
 	else
@@ -103,7 +103,7 @@ int mirrors_list_commits(struct mirrors *all, struct buf *out, struct completion
 		survey_start(all, &q->survey, 0, SURVEY_PROGRESS);
 	else
 		set_result(q, 0, "");
-	all->has_more = true;
+	host_wake(all->host);
 	return -EINPROGRESS;
 }
 

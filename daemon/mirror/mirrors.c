@@ -51,7 +51,8 @@ void mirrors_start(struct mirrors *all, const struct mirror_transport *transport
 	/* A response to a survey of the previous process may still arrive. */
 	all->message_id = (uint64_t)all->host->wall_ms << 20;
 	all->transport = transport;
-	all->is_outdated = all->has_more = true;
+	all->is_outdated = true;
+	host_wake(all->host);
 }
 
 void mirrors_stop(struct mirrors *all)
@@ -107,7 +108,8 @@ void mirrors_on_topic(struct mirrors *all, struct be_topic *t, const struct meta
 					 !mt->mirror->partitions[i].is_released;
 	if (!mt->mirror)
 		mirrors_on_deleted(all, t);
-	all->is_outdated = all->has_more = true;
+	all->is_outdated = true;
+	host_wake(all->host);
 }
 
 /* A standalone broker's leader epoch is its term. A new one is used only once it is durable. */
@@ -136,7 +138,8 @@ void mirrors_on_applied(struct mirrors *all)
 			mirrors_on_topic(all, t, mt);
 	}
 	requests_on_applied(all);
-	all->is_outdated = all->has_more = true;
+	all->is_outdated = true;
+	host_wake(all->host);
 }
 
 /* The brokers that lead a partition of the link. Their node IDs are counted modulo 1024. */
@@ -200,7 +203,7 @@ static unsigned read_messages(struct link *l)
 
 	while ((len = channel_peek(l, &m))) {
 		if (total >= ROUND_LEN || cnt == ROUND_MESSAGE_CNT) {
-			l->all->has_more = true;
+			host_wake(l->all->host);
 			break;
 		}
 		if (!pull_on_message(l, &m)) {
@@ -258,48 +261,25 @@ unsigned mirrors_step(struct mirrors *all)
 {
 	unsigned cnt = 0;
 
-	all->has_more = all->is_held = false;
+	all->is_held = false;
 	if (may_work(all) && (all->is_outdated || !list_is_empty(&all->links))) {
 		if (all->is_outdated ||
 		    all->generation != metadata_generation(mirrors_metadata(all)))
 			reconcile(all);
-		surveys_step(all);
 		LIST_FOREACH(pos, &all->links)
 			cnt += step_link(LIST_ENTRY(pos, struct link, entry));
 		if (all->records.cap + all->headers.cap > KEPT_LEN) {
 			buf_fini(&all->records);
 			buf_fini(&all->headers);
 		}
+		if (all->is_held || all->is_outdated)
+			mirrors_wake_at(all, mirrors_now(all) + (all->is_held ? 1 : POLL_MS));
 	}
 	if (!list_is_empty(&all->requests)) {
-		surveys_step(all);
 		requests_step(all);
+		mirrors_wake_at(all, mirrors_now(all) + POLL_MS);
 	}
 	return cnt;
-}
-
-int64_t mirrors_deadline(const struct mirrors *all)
-{
-	int64_t now_ms = mirrors_now(all), due_ms = surveys_deadline(all);
-
-	if (all->has_more)
-		return now_ms;
-	if (!list_is_empty(&all->requests))
-		due_ms = MIN(due_ms, now_ms + POLL_MS);
-	if (!may_work(all))
-		return due_ms;
-	if (!list_is_empty(&all->links) &&
-	    all->generation != metadata_generation(mirrors_metadata(all)))
-		return now_ms;
-	if (all->is_held || all->is_outdated)
-		due_ms = MIN(due_ms, now_ms + (all->is_held ? 1 : POLL_MS));
-	LIST_FOREACH(pos, &all->links) {
-		const struct link *l = LIST_ENTRY(pos, struct link, entry);
-
-		due_ms = MIN(due_ms, MIN(channel_deadline(l), pulls_deadline(l)));
-		due_ms = MIN(due_ms, steward_deadline(l));
-	}
-	return due_ms;
 }
 
 bool mirrors_want_input(const struct mirrors *all)

@@ -37,8 +37,6 @@ void mirrors_start(struct mirrors *all, const struct mirror_transport *transport
 void mirrors_stop(struct mirrors *all);
 /* Does what is due. Call it in each round. Returns the number of messages that it has handled. */
 unsigned mirrors_step(struct mirrors *all);
-/* When to call mirrors_step() again, in ms on the monotonic clock. */
-int64_t mirrors_deadline(const struct mirrors *all);
 /* False while the input of the processes has to wait for the disk. */
 bool mirrors_want_input(const struct mirrors *all);
 

@@ -92,7 +92,7 @@ struct mirrors {
 	struct list proposals;	    /* whose owner has ended */
 	uint64_t generation;	    /* of the metadata that the links and pulls reflect */
 	uint64_t message_id;
-	bool is_outdated, is_held, has_more;
+	bool is_outdated, is_held;
 	/* For decoding a batch. */
 	struct buf headers, records;
 };
@@ -105,6 +105,12 @@ static inline const struct metadata *mirrors_metadata(const struct mirrors *all)
 static inline int64_t mirrors_now(const struct mirrors *all)
 {
 	return all->host->mono_us / 1000;
+}
+
+/* Makes mirrors_step() run again by that time. */
+static inline void mirrors_wake_at(const struct mirrors *all, int64_t due_ms)
+{
+	timers_wake_at(&all->host->timers, due_ms);
 }
 
 /* The link's metadata. Never NULL during mirrors_step(). */

@@ -70,6 +70,7 @@ void pull_retry(struct pull *p, int64_t delay_ms)
 	p->since_ms = now_ms;
 	p->due_ms = now_ms + delay_ms;
 	p->link->pulls.pending_ms = MIN(p->link->pulls.pending_ms, p->due_ms);
+	mirrors_wake_at(p->link->all, p->due_ms);
 }
 
 void pull_stop(struct pull *p, enum mirror_status trouble, const char *fmt, ...)
@@ -244,11 +245,12 @@ static void step_all_pending(struct link *l)
 
 void pulls_step(struct link *l)
 {
+	struct timers *timers = &l->all->host->timers;
 	struct pulls *all = &l->pulls;
 	struct be_why why = { 0 };
 	int r;
 
-	if (!list_is_empty(&all->pending) && mirrors_now(l->all) >= all->pending_ms)
+	if (!list_is_empty(&all->pending) && timers_is_due(timers, all->pending_ms))
 		step_all_pending(l);
 	LIST_FOREACH_SAFE(pos, tmp, &all->unacknowledged) {
 		struct pull *p = LIST_ENTRY(pos, struct pull, unacknowledged);
@@ -259,7 +261,7 @@ void pulls_step(struct link *l)
 		else if (part_is_copied(p->part, p->marked_end))
 			return_credit(p, p->marked_len);
 	}
-	if ((!all->marks.len && !buf_err(&all->marks)) || mirrors_now(l->all) < all->marks_ms)
+	if ((!all->marks.len && !buf_err(&all->marks)) || !timers_is_due(timers, all->marks_ms))
 		return;
 	all->marks_ms = mirrors_now(l->all) + MARKS_MS;
 	if (all->wants_term)
@@ -269,16 +271,6 @@ void pulls_step(struct link *l)
 	if (r)
 		link_tell(l, r, "cannot record the state of a partition: %s", why.text);
 	buf_fini(&all->marks);
-}
-
-int64_t pulls_deadline(const struct link *l)
-{
-	const struct pulls *all = &l->pulls;
-	bool has_chores = !list_is_empty(&all->troubled) || !list_is_empty(&all->untrimmed);
-	int64_t due_ms = MIN(list_is_empty(&all->pending) ? INT64_MAX : all->pending_ms,
-			     has_chores ? all->chores_ms : INT64_MAX);
-
-	return all->marks.len ? MIN(due_ms, all->marks_ms) : due_ms;
 }
 
 /* ---- Following the metadata ---- */

@@ -74,7 +74,6 @@ void pulls_free(struct mirror_topic *t);
 void pulls_on_closed(struct link *l);
 /* Advances the pending pulls, and returns the credit of committed appends. */
 void pulls_step(struct link *l);
-int64_t pulls_deadline(const struct link *l);
 /* Returns the running pull that the message is about, or NULL. */
 struct pull *pull_of_message(struct link *l, const struct mirror_message *m);
 /* Ends the current attempt. The next one starts after delay_ms. */

@@ -202,6 +202,8 @@ void pulls_do_chores(struct link *l)
 {
 	int64_t now_ms = mirrors_now(l->all);
 
+	if (!list_is_empty(&l->pulls.troubled) || !list_is_empty(&l->pulls.untrimmed))
+		mirrors_wake_at(l->all, l->pulls.chores_ms);
 	if (now_ms < l->pulls.chores_ms)
 		return;
 	l->pulls.chores_ms = now_ms + CHORES_MS;

@@ -16,7 +16,7 @@ static void on_done(struct completion *token, int err, const struct be_why *why)
 	struct proposals *p = CONTAINER_OF(token, struct proposals, token);
 
 	PRE(p->pending_cnt);
-	p->all->has_more = true;
+	host_wake(p->all->host);
 	if (err && !p->err) {
 		p->err = err;
 		snprintf(p->why.text, sizeof(p->why.text), "%s",

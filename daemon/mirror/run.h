@@ -223,7 +223,6 @@ void run_report(struct run *r, const char *fmt, ...) PRINTF_LIKE(2, 3);
 /* Creates, runs or frees the link's steward, depending on this broker's role. */
 void steward_step(struct link *l);
 void steward_free(struct link *l);
-int64_t steward_deadline(const struct link *l);
 
 /* ---- Stages ---- */
 

@@ -189,8 +189,10 @@ void steward_step(struct link *l)
 		return;
 	}
 	s = l->steward = l->steward ?: calloc(1, sizeof(*s));
-	if (!s)
+	if (!s) {
+		mirrors_wake_at(l->all, mirrors_now(l->all) + 1);
 		return;
+	}
 	if (!s->link)
 		s->since_ms = mirrors_now(l->all);
 	s->link = l;
@@ -207,21 +209,12 @@ void steward_step(struct link *l)
 			step_task(s, i);
 		else if (s->tasks[i].stages)
 			run_fini(&s->tasks[i]);
+		if (runs_task(l, i) && !run_is_blocked(&s->tasks[i]))
+			mirrors_wake_at(l->all, s->tasks[i].wake_ms);
 	}
 	if (!l->has_demoting)
 		*s->failures[TASK_DEMOTION] = 0;
 	step_job(s, &link_metadata(l)->job);
-}
-
-int64_t steward_deadline(const struct link *l)
-{
-	const struct steward *s = l->steward;
-	int64_t due_ms = INT64_MAX;
-
-	if (!s)
-		return is_controller(l->all->host) ? mirrors_now(l->all) + 1 : INT64_MAX;
-	for (unsigned i = 0; i < TASK_CNT; i++)
-		if (runs_task(l, i) && !run_is_blocked(&s->tasks[i]))
-			due_ms = MIN(due_ms, s->tasks[i].wake_ms);
-	return s->job.stages && !run_is_blocked(&s->job) ? MIN(due_ms, s->job.wake_ms) : due_ms;
+	if (s->job.stages && !run_is_blocked(&s->job))
+		mirrors_wake_at(l->all, s->job.wake_ms);
 }

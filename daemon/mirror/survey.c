@@ -126,6 +126,7 @@ static void finish(struct survey *s)
 	struct cursor all, c;
 
 	list_remove(&s->entry);
+	timer_cancel(&s->timeout);
 	s->is_pending = false;
 	cur_init(&all, s->responses.data, buf_err(&s->responses) ? 0 : s->responses.len);
 	while (cur_left(&all)) {
@@ -165,10 +166,16 @@ void survey_fini(struct survey *s)
 {
 	if (s->is_pending)
 		list_remove(&s->entry);
+	timer_cancel(&s->timeout);
 	buf_fini(&s->nodes);
 	buf_fini(&s->responses);
 	buf_fini(&s->row_memory);
 	*s = (struct survey){ 0 };
+}
+
+static void on_timeout(struct timer *t)
+{
+	finish(CONTAINER_OF(t, struct survey, timeout));
 }
 
 void survey_start(struct mirrors *all, struct survey *s, uint64_t link, unsigned flags)
@@ -183,7 +190,8 @@ void survey_start(struct mirrors *all, struct survey *s, uint64_t link, unsigned
 	survey_fini(s);
 	s->is_pending = true;
 	s->id = head.id;
-	s->until_ms = mirrors_now(all) + WAIT_MS;
+	s->timeout.fire = on_timeout;
+	timer_arm(&host->timers, &s->timeout, mirrors_now(all) + WAIT_MS);
 	s->summary.offsets_age_ms = -1;
 	list_put(&all->surveys, &s->entry);
 	for (uint32_t i = 0; host->cluster && (b = metadata_broker_at(mirrors_metadata(all), i));
@@ -228,22 +236,5 @@ void mirrors_on_survey(struct mirrors *all, uint32_t node, const struct forwarde
 		if (s->id == head->id)
 			take_response(s, node, data, len);
 	}
-	all->has_more = true;
-}
-
-void surveys_step(struct mirrors *all)
-{
-	LIST_FOREACH_SAFE(pos, tmp, &all->surveys) {
-		struct survey *s = LIST_ENTRY(pos, struct survey, entry);
-
-		if (mirrors_now(all) >= s->until_ms)
-			finish(s);
-	}
-}
-
-int64_t surveys_deadline(const struct mirrors *all)
-{
-	return list_is_empty(&all->surveys)
-		       ? INT64_MAX
-		       : LIST_ENTRY(all->surveys.next, struct survey, entry)->until_ms;
+	host_wake(all->host);
 }

@@ -56,7 +56,7 @@ struct survey {
 	/* Private. */
 	struct list entry;
 	uint64_t id;
-	int64_t until_ms;
+	struct timer timeout;
 	struct buf nodes;     /* u32; those that have not responded */
 	struct buf responses; /* each is a u32 length and a response */
 	struct buf row_memory;
@@ -69,9 +69,6 @@ void survey_fini(struct survey *s);
 /* Returns the row of a partition, or NULL. */
 const struct survey_row *survey_find(const struct survey *s, const uint8_t topic_id[16],
 				     uint32_t partition);
-/* Ends the surveys that have waited long enough. */
-void surveys_step(struct mirrors *all);
-int64_t surveys_deadline(const struct mirrors *all);
 
 /* survey_codec.c: a response is a summary followed by rows. */
 void survey_put_summary(struct buf *out, const struct survey_summary *s);

@@ -628,7 +628,7 @@ static void expire(struct producers *all, int64_t now_ms, int64_t mono_ms)
 					  : MAX(all->next_expiry_ms, mono_ms + EXPIRY_MIN_MS);
 }
 
-int64_t producers_maintain(struct producers *all, int64_t now_ms, int64_t mono_ms)
+void producers_maintain(struct producers *all, int64_t now_ms, int64_t mono_ms)
 {
 	producers_retry_scans(all);
 	/* No timer is needed for this, because appends cause ticks. */
@@ -638,5 +638,7 @@ int64_t producers_maintain(struct producers *all, int64_t now_ms, int64_t mono_m
 		producers_write_dirty(all);
 	if (mono_ms >= all->expiry_ms)
 		expire(all, now_ms, mono_ms);
-	return list_is_empty(&all->dirty) ? all->expiry_ms : MIN(all->expiry_ms, all->write_ms);
+	timers_wake_at(&all->host->timers, all->expiry_ms);
+	if (!list_is_empty(&all->dirty))
+		timers_wake_at(&all->host->timers, all->write_ms);
 }

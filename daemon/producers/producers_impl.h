@@ -153,7 +153,7 @@ MUST_CHECK int producers_write_marker(struct producers *all);
 
 /* producers.c */
 /* producers_tick() and producers_keep() for one shard. */
-int64_t producers_maintain(struct producers *all, int64_t now_ms, int64_t mono_ms);
+void producers_maintain(struct producers *all, int64_t now_ms, int64_t mono_ms);
 void producers_persist(struct producers *all);
 /* The index of the first producer that does not sort before this topic and name. */
 uint32_t producers_position(const struct producers *all, const uint8_t topic_id[16],

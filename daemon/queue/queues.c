@@ -107,8 +107,8 @@ static void flush(struct coord_queue *q)
 		queue_note(q, NOTE_STORE, r, "cannot store the queue's state, and will retry: %s",
 			   log_errno_name(r));
 	list_put(&q->c->queues->changed, &q->of_changed);
-	q->c->queues->changed_ms =
-		MIN(q->c->queues->changed_ms, queue_now(q->c).mono_ms + RETRY_MS);
+	timer_arm_by(&q->c->host->timers, &q->c->queues->changed_timer,
+		     queue_now(q->c).mono_ms + RETRY_MS);
 }
 
 static void fence_members(struct coordinator *c, struct coord_group *g, const char *text)
@@ -370,19 +370,6 @@ static void wake(struct coord_queue *q)
 
 /* ---- Background work ---- */
 
-static void step_timers(struct coord_queues *all, int64_t mono_ms)
-{
-	all->timed_ms = INT64_MAX;
-	LIST_FOREACH_SAFE(pos, tmp, &all->timed) {
-		struct coord_feed *f = LIST_ENTRY(pos, struct coord_feed, of_timed);
-		WORK_ON_GROUP(f->queue->g);
-
-		if (f->deadline_ms <= mono_ms)
-			feed_tick(f);
-		all->timed_ms = MIN(all->timed_ms, f->deadline_ms);
-	}
-}
-
 static void step_feeds(struct coord_queues *all)
 {
 	LIST_FOREACH_SAFE(pos, tmp, &all->busy) {
@@ -395,13 +382,13 @@ static void step_feeds(struct coord_queues *all)
 	}
 }
 
-static void step_letters(struct coord_queues *all)
+static void step_letters(struct timer *t)
 {
+	struct coord_queues *all = CONTAINER_OF(t, struct coord_queues, dead_timer);
 	struct list due;
 
 	list_init(&due);
 	list_put_all(&due, &all->dead);
-	all->dead_ms = INT64_MAX;
 	while (!list_is_empty(&due)) {
 		struct coord_queue *q = LIST_ENTRY(due.next, struct coord_queue, of_dead);
 		WORK_ON_GROUP(q->g);
@@ -419,9 +406,14 @@ void queues_store(struct coordinator *c)
 		return;
 	list_init(&due);
 	list_put_all(&due, &c->queues->changed);
-	c->queues->changed_ms = INT64_MAX;
+	timer_cancel(&c->queues->changed_timer);
 	while (!list_is_empty(&due))
 		flush(LIST_ENTRY(due.next, struct coord_queue, of_changed));
+}
+
+static void store_changes(struct timer *t)
+{
+	queues_store(CONTAINER_OF(t, struct coord_queues, changed_timer)->c);
 }
 
 bool queues_drain(struct coordinator *c)
@@ -433,33 +425,13 @@ bool queues_drain(struct coordinator *c)
 
 void queues_step(struct coordinator *c)
 {
-	struct coord_queues *all = c->queues;
-	int64_t mono_ms = queue_now(c).mono_ms;
-
-	if (mono_ms >= all->calling_ms)
-		mounts_call(c);
-	if (mono_ms >= all->timed_ms)
-		step_timers(all, mono_ms);
-	step_feeds(all);
-	if (mono_ms >= all->dead_ms)
-		step_letters(all);
-	if (mono_ms >= all->changed_ms)
-		queues_store(c);
+	step_feeds(c->queues);
 	workers_confirm(c, true);
 }
 
-int64_t queues_deadline(struct coordinator *c)
+bool queues_have_more(struct coordinator *c)
 {
-	const struct coord_queues *all = c ? c->queues : NULL;
-	int64_t due_ms;
-
-	if (!all)
-		return INT64_MAX;
-	due_ms = MIN(MIN(all->calling_ms, all->timed_ms), MIN(all->dead_ms, all->changed_ms));
-	due_ms = MIN(due_ms, c->retry_ms);
-	if (!list_is_empty(&all->busy) || workers_confirm(c, false))
-		due_ms = 0;
-	return MAX(due_ms, queue_now(c).mono_ms);
+	return c && (!list_is_empty(&c->queues->busy) || workers_confirm(c, false));
 }
 
 /* ---- Startup and shutdown ---- */
@@ -470,12 +442,14 @@ static void init(struct coordinator *c)
 
 	list_init(&all->all);
 	list_init(&all->busy);
-	list_init(&all->timed);
 	list_init(&all->changed);
 	list_init(&all->dead);
 	list_init(&all->calling);
 	list_init(&all->confirming);
-	all->timed_ms = all->changed_ms = all->dead_ms = all->calling_ms = INT64_MAX;
+	all->c = c;
+	all->changed_timer.fire = store_changes;
+	all->dead_timer.fire = step_letters;
+	all->calling_timer.fire = mounts_call;
 	c->queues = all;
 }
 
@@ -490,6 +464,9 @@ static void fini(struct coordinator *c)
 		queue_fail_rejects(q, -EINPROGRESS, "");
 		queue_free(q, -ENOTCONN, "");
 	}
+	timer_cancel(&all->changed_timer);
+	timer_cancel(&all->dead_timer);
+	timer_cancel(&all->calling_timer);
 	buf_fini(&all->orphans);
 	for (unsigned i = 0; i < ARRAY_CNT(all->scratch); i++)
 		buf_fini(&all->scratch[i]);

@@ -18,9 +18,10 @@ extern const struct queue_hooks queue_hooks;
 void queues_backend(struct queue_backend *ret);
 /* The partition may have new records. */
 void queues_on_risen(struct be_partition *p);
-/* Call in each round. The deadline is on the monotonic clock, and accepts NULL. */
+/* Call in each round. */
 void queues_step(struct coordinator *c);
-int64_t queues_deadline(struct coordinator *c);
+/* Whether queues_step() has work to do. Accepts NULL. */
+bool queues_have_more(struct coordinator *c);
 /* Writes the acknowledgments that were deferred. Accepts NULL. */
 void queues_store(struct coordinator *c);
 /* Stops leasing records before a restart. Returns whether no delivery waits for the replicas. */

@@ -70,6 +70,14 @@ static struct coord_part *qpart_new(struct coord_feed *f, struct be_partition *p
 	return part;
 }
 
+static void on_deadline(struct timer *t)
+{
+	struct coord_feed *f = CONTAINER_OF(t, struct coord_feed, timer);
+	WORK_ON_GROUP(f->queue->g);
+
+	feed_tick(f);
+}
+
 static struct coord_feed *feed_new(struct coord_queue *q, struct be_topic *t)
 {
 	struct coord_feed *f = fund_calloc(1, sizeof(*f));
@@ -78,10 +86,9 @@ static struct coord_feed *feed_new(struct coord_queue *q, struct be_topic *t)
 	f->topic = t;
 	f->next = t->queues;
 	t->queues = f;
-	f->deadline_ms = INT64_MAX;
+	f->timer.fire = on_deadline;
 	list_put(&q->feeds, &f->link);
 	list_init(&f->of_busy);
-	list_init(&f->of_timed);
 	list_init(&f->ready);
 	list_init(&f->todo);
 	list_init(&f->timed);
@@ -124,7 +131,7 @@ void feed_free(struct coord_feed *f)
 	*link = f->next;
 	list_remove(&f->link);
 	list_remove(&f->of_busy);
-	list_remove(&f->of_timed);
+	timer_cancel(&f->timer);
 	free(f->parts);
 	free(f);
 }
@@ -141,16 +148,13 @@ void queue_touch(struct coord_queue *q)
 	struct coord_queues *all = q->c->queues;
 
 	list_set(&all->changed, &q->of_changed, true);
-	all->changed_ms = MIN(all->changed_ms, queue_now(q->c).mono_ms + QUEUE_STORE_MS);
+	timer_arm_by(&q->c->host->timers, &all->changed_timer,
+		     queue_now(q->c).mono_ms + QUEUE_STORE_MS);
 }
 
 static void schedule_feed(struct coord_feed *f, int64_t due_ms)
 {
-	struct coord_queues *all = f->queue->c->queues;
-
-	list_set(&all->timed, &f->of_timed, true);
-	f->deadline_ms = MIN(f->deadline_ms, due_ms);
-	all->timed_ms = MIN(all->timed_ms, due_ms);
+	timer_arm_by(&f->queue->c->host->timers, &f->timer, due_ms);
 }
 
 static void schedule_tick(struct coord_part *part)
@@ -159,8 +163,7 @@ static void schedule_tick(struct coord_part *part)
 	int64_t due_ms = queue_deadline(&part->q, queue_now(f->queue->c));
 
 	list_set(&f->timed, &part->of_timed, due_ms < INT64_MAX);
-	if (due_ms < INT64_MAX)
-		schedule_feed(f, due_ms);
+	schedule_feed(f, due_ms);
 }
 
 /* Whether the log has unscanned records, and at most half of the look-ahead is ready. */
@@ -206,7 +209,7 @@ void queue_wake_letters(struct coord_queue *q, int64_t mono_ms)
 	struct coord_queues *all = q->c->queues;
 
 	list_set(&all->dead, &q->of_dead, true);
-	all->dead_ms = MIN(all->dead_ms, mono_ms);
+	timer_arm_by(&q->c->host->timers, &all->dead_timer, mono_ms);
 }
 
 void queue_note(struct coord_queue *q, enum queue_note kind, int err, const char *fmt, ...)

@@ -81,16 +81,16 @@ struct coord_notice {
 
 struct coord_feed {
 	struct coord_queue *queue;
-	struct be_topic *topic;	       /* the feed is freed when it is deleted */
-	struct coord_feed *next;       /* in topic->queues */
-	struct list link;	       /* queue->feeds */
-	struct list of_busy, of_timed; /* in struct coord_queues */
-	struct coord_part **parts;     /* owned */
+	struct be_topic *topic;	   /* the feed is freed when it is deleted */
+	struct coord_feed *next;   /* in topic->queues */
+	struct list link;	   /* queue->feeds */
+	struct list of_busy;	   /* in struct coord_queues */
+	struct coord_part **parts; /* owned */
 	uint32_t part_cnt;
-	struct list ready; /* partitions that can lease a record, in turn */
-	struct list todo;  /* partitions to scan */
-	struct list timed; /* partitions with a deadline */
-	int64_t deadline_ms;
+	struct list ready;    /* partitions that can lease a record, in turn */
+	struct list todo;     /* partitions to scan */
+	struct list timed;    /* partitions with a deadline */
+	struct timer timer;   /* calls feed_tick() */
 	uint32_t loading_cnt; /* of its partitions */
 	struct list readers;  /* workers that wait in a read or a poll, in turn */
 	struct list watchers; /* workers that poll, or wait for the scan */
@@ -163,12 +163,12 @@ struct be_worker {
 
 /* The queues of one broker. */
 struct coord_queues {
+	struct coordinator *c;
 	struct list all;
-	struct list busy, timed;	    /* feeds */
+	struct list busy;		    /* feeds */
 	struct list changed, dead, calling; /* queues */
 	struct list confirming;		    /* workers */
-	/* Monotonic deadlines for the lists. */
-	int64_t timed_ms, changed_ms, dead_ms, calling_ms;
+	struct timer changed_timer, dead_timer, calling_timer;
 	bool is_draining; /* see queues_drain() */
 	struct buf scratch[3];
 	struct buf orphans; /* during a load: records that belong to no queue */
@@ -289,7 +289,7 @@ void mount_await(struct coord_queue *q, struct coord_mount *m);
 /* All surviving leases are reclaimed, so deliveries can start. */
 void queue_end_restore(struct coord_queue *q);
 /* Repeats the roll call, and gives up on dead mounts. */
-void mounts_call(struct coordinator *c);
+void mounts_call(struct timer *t);
 void mounts_on_reclaimed(void *ctx, uint32_t node, uint32_t shard);
 
 /* ---- queues_ack.c ---- */

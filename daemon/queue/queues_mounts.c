@@ -64,7 +64,7 @@ void mount_await(struct coord_queue *q, struct coord_mount *m)
 	m->is_awaited = true;
 	m->seen_ms = queue_now(q->c).mono_ms;
 	list_set(&all->calling, &q->of_calling, true);
-	all->calling_ms = 0;
+	timer_arm_by(&q->c->host->timers, &all->calling_timer, 0);
 }
 
 void queue_end_restore(struct coord_queue *q)
@@ -94,7 +94,7 @@ static void stop_waiting(struct coord_queue *q, struct coord_mount *m)
 	list_set(&q->c->queues->calling, &q->of_calling, awaits_any);
 	if (q->is_restoring && !may_restore)
 		queue_end_restore(q);
-	q->c->retry_ms = 0;
+	timer_arm_by(&q->c->host->timers, &q->c->retry, 0);
 }
 
 void mounts_on_reclaimed(void *ctx, uint32_t node, uint32_t shard)
@@ -130,15 +130,16 @@ static void call_mounts(struct coord_queue *q, struct buf *sent)
 	}
 }
 
-void mounts_call(struct coordinator *c)
+void mounts_call(struct timer *t)
 {
-	struct coord_queues *all = c->queues;
+	struct coord_queues *all = CONTAINER_OF(t, struct coord_queues, calling_timer);
+	struct coordinator *c = all->c;
 	struct buf sent = { 0 };
 
 	if (c->host->fs)
 		LIST_FOREACH_SAFE(pos, tmp, &all->calling)
 			call_mounts(LIST_ENTRY(pos, struct coord_queue, of_calling), &sent);
 	buf_fini(&sent);
-	all->calling_ms =
-		list_is_empty(&all->calling) ? INT64_MAX : queue_now(c).mono_ms + ROLL_CALL_MS;
+	if (!list_is_empty(&all->calling))
+		timer_arm(&c->host->timers, t, queue_now(c).mono_ms + ROLL_CALL_MS);
 }

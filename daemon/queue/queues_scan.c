@@ -440,7 +440,7 @@ void feed_tick(struct coord_feed *f)
 	struct coord_queue *q = f->queue;
 	struct queue_time now = queue_now(q->c);
 
-	f->deadline_ms = INT64_MAX;
+	timer_cancel(&f->timer);
 	LIST_FOREACH_SAFE(pos, tmp, &f->timed) {
 		struct coord_part *part = LIST_ENTRY(pos, struct coord_part, of_timed);
 		uint32_t expired = queue_tick(&part->q, now);
@@ -451,7 +451,6 @@ void feed_tick(struct coord_feed *f)
 				   expired, f->topic->name, part->p->number);
 		qpart_changed(part);
 	}
-	list_set(&q->c->queues->timed, &f->of_timed, !list_is_empty(&f->timed));
 	/* The turn of a polling worker may have ended. */
 	feed_touch(f);
 }

@@ -18,7 +18,7 @@ static struct coord_feed *current_feed(struct coord_queue *q, struct be_topic *t
 {
 	struct coord_feed *f = feed_get(q, t);
 
-	if (queue_now(q->c).mono_ms >= f->deadline_ms)
+	if (queue_now(q->c).mono_ms >= timer_due_ms(&f->timer))
 		feed_tick(f);
 	feed_scan(f);
 	return f;

@@ -447,7 +447,7 @@ static int take(void *ctx, struct be_worker *w, struct be_take *t, struct be_why
 		return r ? r : -ENOMSG;
 	if (fund_fill())
 		return -ENOMEM;
-	if (queue_now(w->queue->c).mono_ms >= f->deadline_ms)
+	if (queue_now(w->queue->c).mono_ms >= timer_due_ms(&f->timer))
 		feed_tick(f);
 	feed_scan(f);
 	r = f->loss.err ? -ENOMSG : take_records(w, t);

@@ -14,48 +14,10 @@
 /* A larger change of the retention clock invalidates the scheduled times. */
 #define JUMP_MS 2000
 
-/* ---- The heap ---- */
-
-static void heap_set(struct tiering *all, uint32_t idx, struct tier_part *tp)
-{
-	all->heap[idx] = tp;
-	tp->heap_idx = idx;
-}
-
-/* Puts tp where it belongs, starting from the free position idx. */
-static void heap_place(struct tiering *all, uint32_t idx, struct tier_part *tp)
-{
-	for (; idx > 1 && all->heap[idx / 2]->due_ms > tp->due_ms; idx /= 2)
-		heap_set(all, idx, all->heap[idx / 2]);
-	for (uint32_t child; (child = 2 * idx) <= all->heap_cnt; idx = child) {
-		if (child < all->heap_cnt &&
-		    all->heap[child + 1]->due_ms < all->heap[child]->due_ms)
-			child++;
-		if (all->heap[child]->due_ms >= tp->due_ms)
-			break;
-		heap_set(all, idx, all->heap[child]);
-	}
-	heap_set(all, idx, tp);
-}
-
-static void heap_remove(struct tiering *all, struct tier_part *tp)
-{
-	struct tier_part *last;
-
-	if (!tp->heap_idx)
-		return;
-	last = all->heap[all->heap_cnt--];
-	if (last != tp)
-		heap_place(all, tp->heap_idx, last);
-	tp->heap_idx = 0;
-}
-
 void tier_schedule(struct tiering *all, struct tier_part *tp, int64_t due_ms)
 {
-	if (due_ms == INT64_MAX || (tp->heap_idx && tp->due_ms <= due_ms))
-		return;
-	tp->due_ms = due_ms;
-	heap_place(all, tp->heap_idx ? tp->heap_idx : ++all->heap_cnt, tp);
+	timer_arm_by(&all->looks, &tp->look, due_ms);
+	timers_wake_at(&all->host->timers, due_ms);
 }
 
 /* ---- Topics and partitions ---- */
@@ -77,10 +39,7 @@ static struct tier_part *find_part(struct tiering *all, struct be_partition *p, 
 
 	if (tp || !tt || p->number >= tt->cnt || !creates)
 		return tp;
-	if (++all->part_cnt >= all->heap_cap) {
-		all->heap_cap = 2 * all->part_cnt;
-		all->heap = fund_realloc(all->heap, all->heap_cap, sizeof(struct tier_part *));
-	}
+	all->part_cnt++;
 	tp = fund_calloc(1, sizeof(*tp));
 	tp->part = p;
 	tp->is_overdue = !p->log || p->log->next_offset > tier_remote(all, p)->extent.end;
@@ -256,7 +215,7 @@ static void free_topic(struct tiering *all, struct be_topic *t)
 			continue;
 		if (tp->job)
 			tp->job->tp = NULL;
-		heap_remove(all, tp);
+		timer_cancel(&tp->look);
 		list_remove(&tp->queued);
 		list_remove(&tp->check.link);
 		buf_fini(&tp->repair.losses);
@@ -321,6 +280,7 @@ void tiering_on_applied(struct tiering *all, const struct metadata_result *res)
 {
 	struct be_topic *t;
 
+	host_wake(all->host);
 	/* A broker that has died may have left the objects of an unfinished upload. */
 	if (!res || res->kind == METADATA_JOIN || res->kind == METADATA_DOWN)
 		collector_wake(all->collector);
@@ -351,8 +311,16 @@ static void watch_clock(struct tiering *all)
 		skew_ms = INT64_MIN / 2;
 	has_jumped = llabs(skew_ms - all->skew_ms) >= JUMP_MS;
 	all->skew_ms = skew_ms;
-	for (uint32_t i = 1; has_jumped && i <= all->heap_cnt; i++)
-		all->heap[i]->due_ms = all->heap[i]->checked_ms = 0;
+	if (!has_jumped)
+		return;
+	LIST_FOREACH(pos, &all->checks) {
+		struct tier_part *tp = LIST_ENTRY(pos, struct tier_part, check.link);
+
+		if (timer_due_ms(&tp->look) == INT64_MAX)
+			continue;
+		tp->checked_ms = 0;
+		tier_schedule(all, tp, 0);
+	}
 }
 
 static bool can_dequeue(const struct tiering *all, enum tier_lane lane)
@@ -363,8 +331,8 @@ static bool can_dequeue(const struct tiering *all, enum tier_lane lane)
 void tiering_step(struct tiering *all)
 {
 	unsigned left = LOOKS_MAX;
+	struct timer *t;
 
-	jobs_wake(all);
 	flush_step(all);
 	if (!is_active(all))
 		return;
@@ -380,37 +348,17 @@ void tiering_step(struct tiering *all)
 			list_remove(&tp->queued);
 			tier_look(all, tp);
 		}
-	for (left = LOOKS_MAX; left && all->heap_cnt && all->heap[1]->due_ms <= tier_now(all);
-	     left--) {
-		struct tier_part *tp = all->heap[1];
-
-		heap_remove(all, tp);
-		tier_look(all, tp);
-	}
+	for (left = LOOKS_MAX; left && (t = timers_take(&all->looks, tier_now(all))); left--)
+		tier_look(all, CONTAINER_OF(t, struct tier_part, look));
 	notices_step(all);
 	reports_step(all);
 	trims_step(all);
 	collector_step(all->collector);
-}
-
-int64_t tiering_deadline(const struct tiering *all)
-{
-	int64_t due_ms = MIN(jobs_deadline(all), flush_deadline(all));
-
-	if (!is_active(all))
-		return due_ms;
+	timers_wake_at(&all->host->timers, timer_due_ms(all->looks.first));
 	if (can_dequeue(all, LANE_STORE) || can_dequeue(all, LANE_METADATA))
-		return tier_now(all);
-	if (!list_is_empty(&all->queues[LANE_STORE]) && all->retry_ms > tier_now(all))
-		due_ms = MIN(due_ms, all->retry_ms);
-	if (all->heap_cnt)
-		due_ms = MIN(due_ms, all->heap[1]->due_ms);
-	if (all->expired_ms)
-		due_ms = MIN(due_ms, all->expired_ms);
-	due_ms = MIN(due_ms, MIN(notices_deadline(all), marker_deadline(all)));
-	due_ms = MIN(due_ms, checks_deadline(all));
-	due_ms = MIN(due_ms, MIN(trims_deadline(all), collector_deadline(all->collector)));
-	return MAX(MIN(due_ms, snapshots_deadline(all->snapshots)), tier_now(all));
+		host_wake(all->host);
+	else if (!list_is_empty(&all->queues[LANE_STORE]) && all->retry_ms > tier_now(all))
+		timers_wake_at(&all->host->timers, all->retry_ms);
 }
 
 void tiering_stop(struct tiering *all)
@@ -473,6 +421,5 @@ void tiering_free(struct tiering *all)
 	buf_fini(&all->notices);
 	collector_free(all->collector);
 	snapshots_free(all->snapshots);
-	free(all->heap);
 	free(all);
 }

@@ -21,8 +21,6 @@ struct tiering *tiering_new(struct host *host);
 void tiering_free(struct tiering *all);
 /* Does what is due. Call it in each round. */
 void tiering_step(struct tiering *all);
-/* When to call tiering_step() again, in ms on the monotonic clock. */
-int64_t tiering_deadline(const struct tiering *all);
 /* Starts to complete the backup for a shutdown, unless that has been started before. */
 void tiering_flush(struct tiering *all);
 /* Whether that has ended, with or without success. */

@@ -146,16 +146,12 @@ static bool has_unchecked(struct tiering *all, struct tier_part *tp)
 	return tp->check.offset < e->end;
 }
 
-int64_t checks_deadline(const struct tiering *all)
-{
-	return tier_pass_ms(all) && all->host->bucket && all->part_cnt ? all->check_ms : INT64_MAX;
-}
-
 void checks_step(struct tiering *all)
 {
 	bool is_first = !all->check_ms;
 
-	if (checks_deadline(all) > tier_now(all))
+	if (!tier_pass_ms(all) || !all->host->bucket || !all->part_cnt ||
+	    !tier_is_due(all, all->check_ms))
 		return;
 	all->check_ms = tier_now(all) + all->host->options->config.remote_check_ms;
 	for (uint32_t left = is_first ? 0 : MIN(all->part_cnt, VISITS_MAX); left; left--) {

@@ -611,13 +611,6 @@ static int64_t sweep_ms(const struct tier_collector *c)
 	return c->is_floor_new ? MAX(c->rested_ms, c->all->retry_ms) : INT64_MAX;
 }
 
-int64_t collector_deadline(const struct tier_collector *c)
-{
-	if (c->state != SWEEP_IDLE || !may_sweep(c) || !c->all->host->bucket)
-		return INT64_MAX;
-	return MIN(c->wanted_ms ? c->wanted_ms : INT64_MAX, sweep_ms(c));
-}
-
 void collector_step(struct tier_collector *c)
 {
 	bool is_controller = tier_is_controller(c->all);
@@ -627,7 +620,8 @@ void collector_step(struct tier_collector *c)
 	if (is_controller && !c->is_controller)
 		collector_wake(c);
 	c->is_controller = is_controller;
-	if (collector_deadline(c) > tier_now(c->all))
+	if (c->state != SWEEP_IDLE || !may_sweep(c) || !c->all->host->bucket ||
+	    !tier_is_due(c->all, MIN(c->wanted_ms ?: INT64_MAX, sweep_ms(c))))
 		return;
 	if (c->wanted_ms && c->wanted_ms <= tier_now(c->all)) {
 		c->wanted_ms = 0;

@@ -195,6 +195,7 @@ void tiering_flush(struct tiering *all)
 	    !metadata_tiering(metalog_state(host->meta))->generation)
 		return;
 	all->flush.state = FLUSH_UPLOADS;
+	host_wake(host);
 	all->flush.until_ms = tier_now(all) + limit_ms;
 	tier_add_unopened(all);
 	LIST_FOREACH(pos, &all->checks) {
@@ -214,17 +215,12 @@ void tiering_flush(struct tiering *all)
 		notice_send(all, NOTICE_FLUSH, NULL, 0);
 }
 
-int64_t flush_deadline(const struct tiering *all)
-{
-	return all->flush.state == FLUSH_NONE || tiering_is_flushed(all) ? INT64_MAX
-									 : all->flush.due_ms;
-}
-
 void flush_step(struct tiering *all)
 {
 	int64_t left_ms = all->flush.until_ms - tier_now(all);
 
-	if (flush_deadline(all) > tier_now(all))
+	if (all->flush.state == FLUSH_NONE || tiering_is_flushed(all) ||
+	    !tier_is_due(all, all->flush.due_ms))
 		return;
 	all->flush.due_ms = tier_now(all) + POLL_MS;
 	/* The last fifth of the time is for a snapshot of whatever has been uploaded. */

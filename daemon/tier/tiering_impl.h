@@ -46,8 +46,7 @@ enum tier_lane { LANE_STORE, LANE_METADATA, LANE_CNT };
 /* Times are monotonic. */
 struct tier_part {
 	struct be_partition *part;
-	uint32_t heap_idx; /* 0: no look is scheduled */
-	int64_t due_ms;
+	struct timer look;    /* in all->looks */
 	struct list queued;   /* in a queue of struct tiering */
 	struct tier_job *job; /* NULL: none */
 	int64_t retry_ms;     /* the end of the backoff after a failed job */
@@ -114,7 +113,7 @@ struct tier_job {
 	void (*next)(struct tier_job *j);
 	/* If set, this runs instead when an object is missing or corrupt. */
 	void (*on_damage)(struct tier_job *j);
-	int64_t wake_ms; /* if not 0, the job only waits for this time */
+	struct timer timer; /* if armed, the job only waits for it */
 	struct bucket_req req;
 	bool is_requesting;
 	struct disk_req disk;
@@ -139,8 +138,8 @@ enum read_failure { FAILURE_UNAVAILABLE, FAILURE_MISSING, FAILURE_CORRUPT, FAILU
 
 struct tiering {
 	struct host *host;
-	struct tier_part **heap; /* by due_ms; the first entry is unused */
-	uint32_t heap_cnt, part_cnt, heap_cap;
+	struct timers looks; /* apart from those of the host, to limit the looks per round */
+	uint32_t part_cnt;
 	struct list jobs, queues[LANE_CNT];
 	unsigned job_cnt[LANE_CNT];
 	uint64_t memory; /* that the running jobs may use for ranges */
@@ -183,6 +182,12 @@ static inline int64_t tier_now(const struct tiering *all)
 	return all->host->mono_us / 1000;
 }
 
+/* See timers_is_due(). */
+static inline bool tier_is_due(const struct tiering *all, int64_t due_ms)
+{
+	return timers_is_due(&all->host->timers, due_ms);
+}
+
 /* The partition's entry in the current metadata. */
 const struct metadata_remote *tier_remote(const struct tiering *all, const struct be_partition *p);
 /* Schedules a look at that time, unless an earlier one is scheduled. */
@@ -209,23 +214,19 @@ static inline bool tier_is_leader(const struct be_partition *p)
 void notice_send(struct tiering *all, enum tier_notice kind, const struct be_partition *p,
 		 int64_t offset);
 void notices_step(struct tiering *all);
-int64_t notices_deadline(const struct tiering *all);
 
 /* tiering_marker.c */
 void marker_step(struct tiering *all);
-int64_t marker_deadline(const struct tiering *all);
 void marker_fini(struct tiering *all);
 
 /* tiering_flush.c */
 void flush_on_notice(struct tiering *all);
 void flush_fini(struct tiering *all);
 void flush_step(struct tiering *all);
-int64_t flush_deadline(const struct tiering *all);
 
 /* tiering_check.c */
 extern const struct tier_job_kind job_check;
 void checks_step(struct tiering *all);
-int64_t checks_deadline(const struct tiering *all);
 /* Schedules a repair, because this object is missing or corrupt. */
 void tier_suspect(struct tiering *all, struct tier_part *tp, const struct tier_name *name);
 bool tier_is_suspect(const struct buf *suspects, int64_t range);
@@ -285,9 +286,6 @@ struct completion *job_token(struct tier_job *j);
 void job_await(struct tier_job *j, int result, void (*next)(struct tier_job *j));
 /* After a read has returned -EAGAIN: loads the missing data, and then runs `again`. */
 void job_fetch(struct tier_job *j, void (*again)(struct tier_job *j));
-/* Continues the jobs that are due. */
-void jobs_wake(struct tiering *all);
-int64_t jobs_deadline(const struct tiering *all);
 /* Tracks outages. Returns whether the error concerns the whole store. */
 bool tier_on_response(struct tiering *all, const struct bucket_req *req);
 
@@ -323,7 +321,6 @@ int64_t tier_evictable_end(const struct tiering *all, struct tier_part *tp, int6
 
 /* tiering_trim.c */
 void trims_step(struct tiering *all);
-int64_t trims_deadline(const struct tiering *all);
 void trims_free(struct tiering *all);
 
 /* tiering_collect.c */
@@ -334,7 +331,6 @@ void collector_wake(struct tier_collector *c);
 /* Every snapshot before this one has expired. */
 void collector_on_floor(struct tier_collector *c, const struct tier_snapshot_name *floor);
 void collector_step(struct tier_collector *c);
-int64_t collector_deadline(const struct tier_collector *c);
 
 /* tiering_snapshot.c */
 struct tier_snapshots *snapshots_new(struct tiering *all);
@@ -348,7 +344,6 @@ bool snapshots_flush(struct tier_snapshots *s);
 /* Whether the store has a newer snapshot than the metadata, or a claim. */
 bool snapshots_are_foreign(const struct tier_snapshots *s);
 void snapshots_step(struct tier_snapshots *s);
-int64_t snapshots_deadline(const struct tier_snapshots *s);
 void snapshots_metrics(const struct tier_snapshots *s, struct buf *out);
 
 #endif

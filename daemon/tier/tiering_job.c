@@ -77,6 +77,7 @@ void job_drop(struct tier_job *j)
 		bucket_cancel(j->all->host->bucket, &j->req);
 	if (j->kind->fini)
 		j->kind->fini(j);
+	timer_cancel(&j->timer);
 	buf_fini(&j->req.data);
 	list_remove(&j->link);
 	free(j);
@@ -103,6 +104,7 @@ void job_end(struct tier_job *j, int err)
 	}
 	all->job_cnt[j->kind->lane]--;
 	all->memory -= j->memory;
+	host_wake(all->host);
 	job_drop(j);
 	host_topic_unref(all->host, t);
 }
@@ -249,16 +251,32 @@ void job_put(struct tier_job *j, const struct tier_name *name, struct buf *data,
 
 /* ---- Other operations ---- */
 
+static void on_timer(struct timer *t)
+{
+	struct tier_job *j = CONTAINER_OF(t, struct tier_job, timer);
+	struct tiering *all = j->all;
+
+	if (!j->is_unsubmitted) {
+		job_continue(j);
+	} else if (!all->is_calling) {
+		/* One call runs at a time, which leaves the other helper threads to syncs. */
+		all->is_calling = !disk_submit(all->host->disk, &j->disk);
+		j->is_unsubmitted = !all->is_calling;
+		if (j->is_unsubmitted)
+			job_sleep(j, SUBMIT_RETRY_MS, j->next);
+	}
+}
+
 void job_sleep(struct tier_job *j, int64_t ms, void (*next)(struct tier_job *j))
 {
 	j->next = next;
-	j->wake_ms = tier_now(j->all) + ms;
+	j->timer.fire = on_timer;
+	timer_arm(&j->all->host->timers, &j->timer, tier_now(j->all) + ms);
 }
 
 void job_call(struct tier_job *j, void (*call)(struct disk *d, void *job),
 	      void (*next)(struct tier_job *j))
 {
-	j->next = next;
 	j->disk = (struct disk_req){ .op = DISK_OP_CALL,
 				     .fd = -1,
 				     .call = call,
@@ -266,56 +284,22 @@ void job_call(struct tier_job *j, void (*call)(struct disk *d, void *job),
 				     .is_bulk = true,
 				     .owner = TIERING_OWNER };
 	j->is_unsubmitted = true;
-	j->wake_ms = tier_now(j->all);
+	job_sleep(j, 0, next);
 }
 
 void tiering_on_disk(struct disk_req *req)
 {
 	struct tier_job *j = req->buf;
-
-	j->all->is_calling = false;
-	job_continue(j);
-}
-
-/* One call runs at a time, which leaves the other helper threads to syncs. */
-static void submit(struct tier_job *j)
-{
 	struct tiering *all = j->all;
 
-	if (all->is_calling)
-		return;
-	all->is_calling = !disk_submit(all->host->disk, &j->disk);
-	j->is_unsubmitted = !all->is_calling;
-	j->wake_ms = j->is_unsubmitted ? tier_now(all) + SUBMIT_RETRY_MS : 0;
-}
-
-void jobs_wake(struct tiering *all)
-{
-	LIST_FOREACH_SAFE(pos, tmp, &all->jobs) {
-		struct tier_job *j = LIST_ENTRY(pos, struct tier_job, link);
-
-		if (!j->wake_ms || j->wake_ms > tier_now(all))
-			continue;
-		if (j->is_unsubmitted) {
-			submit(j);
-			continue;
-		}
-		j->wake_ms = 0;
-		job_continue(j);
-	}
-}
-
-int64_t jobs_deadline(const struct tiering *all)
-{
-	int64_t due_ms = INT64_MAX;
-
+	all->is_calling = false;
+	job_continue(j);
+	/* The oldest job gets the next turn. */
 	LIST_FOREACH(pos, &all->jobs) {
-		const struct tier_job *j = LIST_ENTRY(pos, struct tier_job, link);
-
-		if (j->wake_ms && !(j->is_unsubmitted && all->is_calling))
-			due_ms = MIN(due_ms, j->wake_ms);
+		j = LIST_ENTRY(pos, struct tier_job, link);
+		if (j->is_unsubmitted)
+			job_sleep(j, 0, j->next);
 	}
-	return due_ms;
 }
 
 static void on_done(struct completion *token, int err, const struct be_why *why)

@@ -178,18 +178,12 @@ static void on_response(struct bucket_req *req)
 
 /* ---- Scheduling ---- */
 
-int64_t marker_deadline(const struct tiering *all)
+void marker_step(struct tiering *all)
 {
 	const struct tier_marker *m = &all->marker;
 
-	if (m->is_running || !all->host->bucket || (m->is_found && !tier_pass_ms(all)))
-		return INT64_MAX;
-	return MAX(m->due_ms, all->retry_ms);
-}
-
-void marker_step(struct tiering *all)
-{
-	if (marker_deadline(all) <= tier_now(all))
+	if (!m->is_running && all->host->bucket && (!m->is_found || tier_pass_ms(all)) &&
+	    tier_is_due(all, MAX(m->due_ms, all->retry_ms)))
 		request(all, GET_MARKER);
 }
 

@@ -21,6 +21,7 @@ void notice_send(struct tiering *all, enum tier_notice kind, const struct be_par
 	/* Safety depends on no notice, so one may be dropped for lack of memory. */
 	all->notices.err = 0;
 	all->report_ms = 0;
+	host_wake(all->host);
 }
 
 static void on_committed(struct completion *token, int err, const struct be_why *why)
@@ -33,12 +34,6 @@ static void on_committed(struct completion *token, int err, const struct be_why 
 	buf_consume(&all->notices, sizeof(struct notice));
 	if (all->notices.len)
 		all->report_ms = 0;
-}
-
-int64_t notices_deadline(const struct tiering *all)
-{
-	return (all->has_orphans || all->notices.len) && !all->is_reporting ? all->report_ms
-									    : INT64_MAX;
 }
 
 static void propose(struct tiering *all, const struct notice *n)
@@ -56,7 +51,8 @@ static void propose(struct tiering *all, const struct notice *n)
 
 void notices_step(struct tiering *all)
 {
-	if (notices_deadline(all) > tier_now(all))
+	if ((!all->has_orphans && !all->notices.len) || all->is_reporting ||
+	    !tier_is_due(all, all->report_ms))
 		return;
 	if (!all->notices.len)
 		notice_send(all, NOTICE_ORPHANS, NULL, 0);

@@ -167,7 +167,7 @@ static struct be_topic *tiered_at(const struct host *host, size_t idx)
 
 void reports_step(struct tiering *all)
 {
-	if (!all->expired_ms || tier_now(all) < all->expired_ms)
+	if (!all->expired_ms || !tier_is_due(all, all->expired_ms))
 		return;
 	all->expired_ms = 0;
 	for (size_t i = 0; i < 2 * all->host->topics.cnt; i++) {

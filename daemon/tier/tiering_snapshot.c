@@ -190,6 +190,7 @@ static void on_done(struct completion *token, int err, const struct be_why *why)
 {
 	struct tier_snapshots *s = CONTAINER_OF(token, struct tier_snapshots, done);
 
+	host_wake(s->all->host);
 	if (err && why)
 		s->why = *why;
 	if (!may_write(s))
@@ -391,11 +392,6 @@ static int64_t run_ms(const struct tier_snapshots *s)
 	return MAX(s->due_ms, s->all->retry_ms);
 }
 
-int64_t snapshots_deadline(const struct tier_snapshots *s)
-{
-	return MIN(run_ms(s), s->behind_ms ? s->behind_ms : INT64_MAX);
-}
-
 static void report_behind(struct tier_snapshots *s)
 {
 	s->behind_ms = 0;
@@ -415,14 +411,14 @@ void snapshots_step(struct tier_snapshots *s)
 	s->is_controller = tier_is_controller(s->all);
 	tiering_suspend(s->all, host->bucket && (!s->is_checked || is_behind(s) ||
 						 !s->all->marker.is_found));
-	if (s->behind_ms && s->behind_ms <= tier_now(s->all))
+	if (s->behind_ms && tier_is_due(s->all, s->behind_ms))
 		report_behind(s);
 	if (!s->is_controller && !s->is_running && (s->uploaded || s->offsets.next)) {
 		offsets_copy_fini(&s->offsets);
 		offsets_copy_fini(&s->producers);
 		s->uploaded = 0;
 	}
-	if (run_ms(s) > tier_now(s->all))
+	if (!tier_is_due(s->all, run_ms(s)))
 		return;
 	s->is_running = true;
 	if (s->final && s->is_checked)

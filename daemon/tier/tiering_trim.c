@@ -33,7 +33,7 @@ static bool is_trimmed(const struct tiering *all, const struct part_trim *e)
 
 static void step_request(struct tiering *all, struct trim_request *t)
 {
-	bool is_late = tier_now(all) >= t->until_ms;
+	bool is_late = t->cnt && tier_is_due(all, t->until_ms);
 	struct be_why why = { 0 };
 
 	while (t->cnt && (is_late || is_trimmed(all, &t->v[t->cnt - 1]))) {
@@ -56,21 +56,6 @@ void trims_step(struct tiering *all)
 {
 	LIST_FOREACH_SAFE(pos, tmp, &all->trims)
 		step_request(all, LIST_ENTRY(pos, struct trim_request, link));
-}
-
-int64_t trims_deadline(const struct tiering *all)
-{
-	int64_t due_ms = INT64_MAX;
-
-	LIST_FOREACH(pos, &all->trims) {
-		const struct trim_request *t = LIST_ENTRY(pos, struct trim_request, link);
-
-		if (t->cnt)
-			due_ms = MIN(due_ms, is_trimmed(all, &t->v[t->cnt - 1]) ? 0 : t->until_ms);
-		else if (!t->is_local_pending)
-			due_ms = 0;
-	}
-	return due_ms;
 }
 
 void trims_free(struct tiering *all)
@@ -122,5 +107,6 @@ int tiering_trim(struct tiering *all, const struct part_trim *v, unsigned cnt,
 		tiering_on_trim(all, t->v[i].part, t->v[i].offset);
 	}
 	list_put(&all->trims, &t->link);
+	host_wake(all->host);
 	return -EINPROGRESS;
 }

@@ -304,6 +304,7 @@ void txn_drop(struct transactions *all, struct txn_session *s)
 	s->be.bytes = 0;
 	s->state = TXN_NONE;
 	list_remove(&s->link);
+	timer_cancel(&s->timeout);
 	if (s->id && txn_is_kafka(s->id, s->be.session))
 		txn_sequences_on_end(&s->sequences);
 	else
@@ -542,7 +543,7 @@ static int begin(void *ctx, struct be_transaction *t, int64_t timeout_ms, struct
 	s->err = 0;
 	s->be.turn++;
 	s->be.changed_ms = s->id->be.changed_ms = all->host->now_ms;
-	list_put(&all->open, &s->link);
+	txn_put_open(s);
 	return 0;
 }
 
@@ -690,33 +691,35 @@ static void expire(struct transactions *all, int64_t now_ms, int64_t mono_ms)
 	all->expiry_ms = mono_ms + MAX(wait_ms, EXPIRY_MIN_MS);
 }
 
-int64_t txn_tick(struct transactions *all, int64_t now_ms, int64_t mono_ms)
+static void on_timeout(struct timer *t)
 {
-	int64_t due_ms = txn_kafka_step(all, mono_ms), slice_ms = txn_slice(all, mono_ms);
+	struct txn_session *s = CONTAINER_OF(t, struct txn_session, timeout);
 
-	due_ms = MIN(due_ms, slice_ms);
-	if (all->id_cnt && mono_ms >= all->expiry_ms)
+	snprintf(s->why, sizeof(s->why),
+		 "the transaction was open for longer than its timeout.ms, %lld",
+		 (long long)s->timeout_ms);
+	force_abort(s->all, s, -ETIMEDOUT);
+}
+
+void txn_put_open(struct txn_session *s)
+{
+	list_put(&s->all->open, &s->link);
+	s->timeout.fire = on_timeout;
+	timer_arm(&s->all->host->timers, &s->timeout, s->deadline_ms);
+}
+
+void txn_tick(struct transactions *all, int64_t now_ms, int64_t mono_ms)
+{
+	if (all->is_away)
+		return;
+	txn_kafka_step(all, mono_ms);
+	txn_slice(all, mono_ms);
+	if (all->id_cnt && timers_is_due(&all->host->timers, all->expiry_ms))
 		expire(all, now_ms, mono_ms);
-	if (all->id_cnt)
-		due_ms = MIN(due_ms, all->expiry_ms);
-	LIST_FOREACH_SAFE(pos, tmp, &all->open) {
-		struct txn_session *s = LIST_ENTRY(pos, struct txn_session, link);
-
-		if (mono_ms < s->deadline_ms) {
-			due_ms = MIN(due_ms, s->deadline_ms);
-			continue;
-		}
-		snprintf(s->why, sizeof(s->why),
-			 "the transaction was open for longer than its timeout.ms, %lld",
-			 (long long)s->timeout_ms);
-		force_abort(all, s, -ETIMEDOUT);
-	}
 	if (all->host->cluster)
-		return MIN(due_ms, txn_due(all, mono_ms));
-	txn_remove_done(all, mono_ms);
-	LIST_FOREACH(pos, &all->intents)
-		due_ms = MIN(due_ms, LIST_ENTRY(pos, struct txn_intent, link)->due_ms);
-	return due_ms;
+		txn_schedule_look(all, mono_ms);
+	else
+		txn_remove_done(all, mono_ms);
 }
 
 static void on_synced(struct completion *token, int err, const struct be_why *why)
@@ -743,7 +746,7 @@ struct transactions *txn_new(struct txn_shards *shards, uint32_t shard)
 	list_init(&all->waiters);
 	list_init(&all->holds);
 	list_init(&all->aborts);
-	all->holds_due_ms = all->slice_ms = INT64_MAX;
+	all->slice_ms = INT64_MAX;
 	txn_kafka_init(&all->kafka);
 	buf_init(&all->waiting);
 	buf_init(&all->scratch);

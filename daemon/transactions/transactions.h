@@ -73,11 +73,8 @@ void transactions_give_up(struct txn_shards *shards, uint32_t shard);
 void transactions_on_hold(struct txn_shards *shards, uint32_t node, const struct hold_message *m);
 /* Continues the commits and requests that wait for replication. */
 void transactions_look(struct txn_shards *shards);
-/* Does the work that is due and returns the time of the next call. mono_ms is the monotonic clock.
- * now_ms is the wall clock, which decides expiry. */
-int64_t transactions_tick(struct txn_shards *shards, int64_t now_ms, int64_t mono_ms);
-/* When transactions_tick() is due because of the Kafka requests since its last call. */
-int64_t transactions_deadline(const struct txn_shards *shards);
+/* Does the work that is due. mono_ms is monotonic, and the wall clock now_ms decides expiry. */
+void transactions_tick(struct txn_shards *shards, int64_t now_ms, int64_t mono_ms);
 /* Appends the transaction metrics, if this broker coordinates any transactional id. */
 void transactions_metrics(const struct txn_shards *shards, struct buf *out);
 /* The uncommitted bytes of the transactional ids that a user owns. Accepts NULL. */

@@ -424,6 +424,7 @@ static int begin_intent(struct transactions *all, struct txn_session *s, const s
 	}
 	s->state = TXN_COMMITTING;
 	list_remove(&s->link);
+	timer_cancel(&s->timeout);
 	s->id->commit_cnt++;
 	LIST_FOREACH(pos, &i->parts) {
 		struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
@@ -520,7 +521,7 @@ void txn_reopen(struct txn_intent *i, int err)
 	s->state = TXN_OPEN;
 	err = fail_commit(s, restore_parts(all, i, err), &why);
 	if (s->id)
-		list_put(&all->open, &s->link);
+		txn_put_open(s);
 	else
 		txn_drop(all, s);
 	txn_unref(all->host, &s->be);
@@ -589,7 +590,7 @@ void txn_remove_done(struct transactions *all, int64_t mono_ms)
 	LIST_FOREACH_SAFE(pos, tmp, &all->intents) {
 		struct txn_intent *i = LIST_ENTRY(pos, struct txn_intent, link);
 
-		if (mono_ms < i->due_ms)
+		if (!timers_is_due(&all->host->timers, i->due_ms))
 			continue;
 		if (!i->done_ms) {
 			txn_finish(all, i);

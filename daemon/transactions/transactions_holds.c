@@ -82,7 +82,7 @@ int txn_hold_begin(struct transactions *all, const char *name, const struct be_g
 		txn_hold_free(h);
 		return -ENOMEM;
 	}
-	all->holds_due_ms = 0;
+	host_wake(all->host);
 	*ret = h;
 	return 0;
 }
@@ -127,7 +127,8 @@ bool txn_hold_commit(struct transactions *all, struct txn_hold *h)
 	if (h->state == TXN_HOLD_HELD) {
 		h->state = TXN_HOLD_COMMITTING;
 		h->interval_ms = RESEND_MIN_MS;
-		h->due_ms = all->holds_due_ms = 0;
+		h->due_ms = 0;
+		host_wake(all->host);
 	}
 	return h->state == TXN_HOLD_OVER && !h->err;
 }
@@ -190,7 +191,7 @@ static void advance(struct transactions *all, struct txn_hold *h)
 	}
 	if (node && now_of(all) >= h->due_ms)
 		send_request(all, h);
-	all->holds_due_ms = MIN(all->holds_due_ms, now_of(all) + POLL_MS);
+	timers_wake_at(&all->host->timers, now_of(all) + POLL_MS);
 }
 
 /* ---- Messages ---- */
@@ -258,12 +259,10 @@ void txn_holds_clear(struct transactions *all, bool is_shutdown)
 			h->waiter = NULL;
 		end_hold(all, h, -EHOSTUNREACH, word_of("the transaction coordinator has moved"));
 	}
-	all->holds_due_ms = INT64_MAX;
 }
 
 void txn_holds_step(struct transactions *all, struct be_partition *home)
 {
-	all->holds_due_ms = INT64_MAX;
 	LIST_FOREACH_SAFE(pos, tmp, &all->holds)
 		advance(all, LIST_ENTRY(pos, struct txn_hold, link));
 	LIST_FOREACH_SAFE(pos, tmp, &all->aborts) {

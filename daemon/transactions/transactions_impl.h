@@ -152,6 +152,7 @@ struct txn_session {
 	struct list link;  /* in all->open while a transaction is open */
 	enum txn_state state;
 	int64_t deadline_ms, timeout_ms;
+	struct timer timeout; /* armed while it is in all->open */
 	struct list parts;
 	struct list checks; /* struct txn_hold: writes of offsets that are being validated */
 	/* When the offsets began to wait for records that are not visible here, or 0. */
@@ -243,7 +244,6 @@ struct txn_kafka {
 	struct list open, commits, copied, discarded, abandoned;
 	struct list uploads;
 	int64_t timeout_ms, retire_ms, trim_ms; /* monotonic; when these jobs are due */
-	int64_t due_ms;				/* the earliest of all jobs */
 	bool may_trim, is_trimming;
 	int64_t trim_to;
 	struct completion trimmed;
@@ -305,7 +305,6 @@ struct transactions {
 	int64_t wake_ms;     /* monotonic; when the requests in `waiting` are retried */
 	/* transactions_holds.c */
 	struct list holds, aborts;
-	int64_t holds_due_ms; /* monotonic */
 	/* u32: the blocks of this shard's range that ids of any shard took before the spread. */
 	struct buf old_blocks;
 };
@@ -370,7 +369,6 @@ struct be_transaction *txn_by_serial(void *ctx, uint64_t serial);
 
 /* transactions_switch.c */
 void txn_switch_step(struct txn_shards *shards);
-int64_t txn_switch_due(const struct txn_shards *shards);
 MUST_CHECK int txn_load_base(struct transactions *all, const struct record *rec);
 /* Call after txn_read(). Removes the records that were copied to other shards. */
 MUST_CHECK int txn_drop_moved(struct transactions *all);
@@ -379,8 +377,10 @@ MUST_CHECK int txn_drop_moved(struct transactions *all);
 /* Returns NULL if out of memory. */
 struct transactions *txn_new(struct txn_shards *shards, uint32_t shard);
 void txn_free(struct transactions *all);
+/* Adds the session to all->open, and aborts its transaction at s->deadline_ms. */
+void txn_put_open(struct txn_session *s);
 /* As transactions_tick(). */
-int64_t txn_tick(struct transactions *all, int64_t now_ms, int64_t mono_ms);
+void txn_tick(struct transactions *all, int64_t now_ms, int64_t mono_ms);
 /* Writes the id's tombstone and frees the id. */
 MUST_CHECK int txn_remove_id(struct transactions *all, struct txn_id *id);
 struct txn_id *txn_find(const struct transactions *all, const char *name);
@@ -472,8 +472,8 @@ void txn_put_slot(struct transactions *all, enum txn_key_type type, uint32_t slo
 bool txn_is_large(const struct txn_intent *i);
 /* Call if the intent's parts will not be appended as soon as it is durable. */
 void txn_delay(struct txn_intent *i);
-/* Does one slice of the oldest large commit, and returns the time of the next call. */
-int64_t txn_slice(struct transactions *all, int64_t mono_ms);
+/* Does one slice of the oldest large commit. */
+void txn_slice(struct transactions *all, int64_t mono_ms);
 /* Appends the intent's missing parts and answers the commit. A failed append is retried later. */
 void txn_finish(struct transactions *all, struct txn_intent *i);
 
@@ -514,8 +514,8 @@ MUST_CHECK int txn_await_records(const struct transactions *all, struct txn_sess
 /* Waits until all records written so far are synced on all in-sync replicas. Returns 0,
  * -EINPROGRESS or an errno. */
 MUST_CHECK int txn_wait_durable(struct transactions *all, struct completion *token);
-/* The time at which pending work must be checked next. */
-int64_t txn_due(const struct transactions *all, int64_t mono_ms);
+/* Requests a round for the next txn_look(), if requests or commits are waiting. */
+void txn_schedule_look(const struct transactions *all, int64_t mono_ms);
 /* Clears the id's last outcome, so that no coordinator mistakes the new transaction for the one
  * committed before. Returns -EINPROGRESS until that is durable. */
 MUST_CHECK int txn_clear_outcome(struct transactions *all, struct txn_id *id);
@@ -549,8 +549,8 @@ bool txn_producer_is_open(const struct txn_id *id);
 /* Aborts the open transaction, if any. The producer must then abort it too. */
 MUST_CHECK int txn_producer_fail(struct transactions *all, struct txn_id *id, const char *why);
 void txn_producer_text(const struct txn_id *id, struct buf *out);
-/* Does the work that is due, and returns the time of the next call. */
-int64_t txn_kafka_step(struct transactions *all, int64_t mono_ms);
+/* Does the work that is due. */
+void txn_kafka_step(struct transactions *all, int64_t mono_ms);
 
 /* transactions_stage.c */
 /* Writes a record without meaning. Its replication proves that this broker is the coordinator. */

@@ -201,7 +201,7 @@ int txn_set_status(struct transactions *all, struct txn_id *id, const struct txn
 	}
 	p->changed_end = p->status_end = transactions_now(all, &now) ? INT64_MAX : now.offset;
 	p->may_hide_begin = false;
-	all->kafka.due_ms = 0;
+	host_wake(all->host);
 	id->be.changed_ms = all->host->now_ms;
 	id->committed = is_committed ? (uint64_t)s->producer : 0;
 	if (s->phase == PHASE_OPEN)
@@ -633,18 +633,16 @@ static void time_out(struct transactions *all, int64_t mono_ms)
 	}
 }
 
-int64_t txn_kafka_step(struct transactions *all, int64_t mono_ms)
+void txn_kafka_step(struct transactions *all, int64_t mono_ms)
 {
-	int64_t due_ms, collect_ms;
+	struct timers *timers = &all->host->timers;
 
-	all->kafka.due_ms = INT64_MAX;
 	if (all->is_away)
-		return INT64_MAX;
-	if (mono_ms >= all->kafka.timeout_ms)
+		return;
+	if (timers_is_due(timers, all->kafka.timeout_ms))
 		time_out(all, mono_ms);
-	due_ms = stages_copy(all, mono_ms);
-	collect_ms = stages_collect(all, mono_ms);
-	return all->kafka.due_ms = MIN(MIN(due_ms, collect_ms), all->kafka.timeout_ms);
+	timers_wake_at(timers, stages_copy(all, mono_ms));
+	timers_wake_at(timers, stages_collect(all, mono_ms));
 }
 
 /* ---- The text of `state` ---- */

@@ -371,7 +371,6 @@ void txn_look(struct transactions *all)
 	struct be_partition *home;
 	int64_t mono_ms;
 
-	all->holds_due_ms = INT64_MAX;
 	if (all->is_away || is_idle(all) || txn_home(all, &home))
 		return;
 	mono_ms = all->host->mono_us / 1000;
@@ -395,22 +394,22 @@ void txn_look(struct transactions *all)
 	txn_holds_step(all, home);
 }
 
-int64_t txn_due(const struct transactions *all, int64_t mono_ms)
+void txn_schedule_look(const struct transactions *all, int64_t mono_ms)
 {
-	int64_t due_ms = all->waiting.len ? MAX(all->wake_ms, mono_ms + 1) : INT64_MAX;
+	struct timers *timers = &all->host->timers;
 
-	due_ms = MIN(due_ms, MAX(all->holds_due_ms, mono_ms));
+	if (all->waiting.len)
+		timers_wake_at(timers, MAX(all->wake_ms, mono_ms + 1));
 	/* Replication progress arrives in messages, which trigger a check. The timer is a
 	 * fallback. */
 	if (!list_is_empty(&all->waiters))
-		due_ms = MIN(due_ms, mono_ms + REPLICATION_POLL_MS);
+		timers_wake_at(timers, mono_ms + REPLICATION_POLL_MS);
 	LIST_FOREACH(pos, &all->intents) {
 		const struct txn_intent *i = LIST_ENTRY(pos, struct txn_intent, link);
 
-		due_ms = MIN(due_ms, i->is_durable ? MAX(i->due_ms, mono_ms + 1)
-						   : mono_ms + REPLICATION_POLL_MS);
+		timers_wake_at(timers, i->is_durable ? MAX(i->due_ms, mono_ms + 1)
+						     : mono_ms + REPLICATION_POLL_MS);
 	}
-	return due_ms;
 }
 
 /* ---- Failover ---- */

@@ -117,28 +117,12 @@ void transactions_step(struct txn_shards *shards)
 		txn_remove_stable(shards->v[0]);
 }
 
-int64_t transactions_tick(struct txn_shards *shards, int64_t now_ms, int64_t mono_ms)
+void transactions_tick(struct txn_shards *shards, int64_t now_ms, int64_t mono_ms)
 {
-	int64_t due_ms = shards ? txn_switch_due(shards) : INT64_MAX;
 	struct transactions *all;
 
 	EACH_SHARD(all, shards)
-	{
-		int64_t next_ms = all->is_away ? INT64_MAX : txn_tick(all, now_ms, mono_ms);
-
-		due_ms = MIN(due_ms, next_ms);
-	}
-	return due_ms;
-}
-
-int64_t transactions_deadline(const struct txn_shards *shards)
-{
-	const struct transactions *all;
-	int64_t due_ms = INT64_MAX;
-
-	EACH_SHARD(all, shards)
-	due_ms = MIN(due_ms, all->is_away ? INT64_MAX : MIN(all->kafka.due_ms, all->slice_ms));
-	return shards ? MAX(due_ms, shards->host->mono_us / 1000) : due_ms;
+	txn_tick(all, now_ms, mono_ms);
 }
 
 void transactions_metrics(const struct txn_shards *shards, struct buf *out)

@@ -52,6 +52,7 @@ void txn_delay(struct txn_intent *i)
 	list_put(&i->all->delayed, &i->delayed);
 	set_pins(i, true);
 	i->all->slice_ms = MIN(i->all->slice_ms, now_of(i->all));
+	host_wake(i->all->host);
 }
 
 static void end_delay(struct txn_intent *i)
@@ -113,6 +114,7 @@ void txn_finish(struct transactions *all, struct txn_intent *i)
 	i->is_durable = true;
 	if (i->step == SLICE_APPEND) {
 		all->slice_ms = now_of(all);
+		host_wake(all->host);
 	} else if (meets_hidden(i)) {
 		txn_delay(i);
 		i->due_ms = now_of(all) + 1;
@@ -237,12 +239,12 @@ void transactions_seal(struct txn_shards *shards)
 	}
 }
 
-int64_t txn_slice(struct transactions *all, int64_t mono_ms)
+void txn_slice(struct transactions *all, int64_t mono_ms)
 {
 	struct txn_intent *i;
 
-	if (mono_ms < all->slice_ms)
-		return all->slice_ms;
+	if (!timers_is_due(&all->host->timers, all->slice_ms))
+		return;
 	i = first_large(all);
 	all->slice_ms = mono_ms + 1;
 	if (i && i->step == SLICE_WRITE)
@@ -253,5 +255,4 @@ int64_t txn_slice(struct transactions *all, int64_t mono_ms)
 		append_slice(i);
 	else
 		all->slice_ms = INT64_MAX;
-	return all->slice_ms;
 }

@@ -78,12 +78,12 @@ static void on_stage_due(struct part_cursor *cursor)
 
 	if (!*st->name)
 		stage_wake(st, 0);
-	st->all->kafka.due_ms = 0;
+	host_wake(st->all->host);
 }
 
 static void on_search_due(struct part_cursor *cursor)
 {
-	CONTAINER_OF(cursor, struct txn_lane, search)->stage->all->kafka.due_ms = 0;
+	host_wake(CONTAINER_OF(cursor, struct txn_lane, search)->stage->all->host);
 }
 
 struct txn_stage *stage_new(struct transactions *all, uint32_t slot)

@@ -397,6 +397,8 @@ void txn_switch_step(struct txn_shards *shards)
 	struct txn_switch *sw = &shards->change;
 	const struct be_topic *t;
 
+	if (sw->step != SWITCH_NONE)
+		timers_wake_at(&shards->host->timers, sw->due_ms);
 	if (now_of(shards) < sw->due_ms || (sw->step == SWITCH_NONE && shards->v[0]->is_away))
 		return;
 	sw->due_ms = now_of(shards) + POLL_MS;
@@ -407,10 +409,6 @@ void txn_switch_step(struct txn_shards *shards)
 		advance(shards, t);
 	else if (!shards->v[0]->is_away)
 		prepare(shards, t);
-}
-
-int64_t txn_switch_due(const struct txn_shards *shards)
-{
-	return shards->change.step == SWITCH_NONE ? INT64_MAX
-						  : MAX(shards->change.due_ms, now_of(shards) + 1);
+	if (sw->step != SWITCH_NONE)
+		host_wake(shards->host);
 }

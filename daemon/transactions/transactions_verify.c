@@ -256,7 +256,7 @@ int transactions_skip_corrupt(struct host *host, const char *name, uint32_t uid,
 			  uid, name);
 		st->skips = true;
 		stage_restart(st);
-		all->kafka.due_ms = 0;
+		host_wake(all->host);
 	}
 	if (has_any)
 		return 0;

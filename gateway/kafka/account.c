@@ -32,7 +32,7 @@ static void leave(struct account *a)
 		loop_set_timer(a->loop, &a->check, TIMER_MEMORY);
 }
 
-static void on_check(struct timer *t)
+static void on_check(struct loop_timer *t)
 {
 	struct account *a = CONTAINER_OF(t, struct account, check);
 

@@ -25,7 +25,7 @@ struct account {
 		struct account *account;
 		bool is_idle, is_reserving, is_reserved;
 	} sides[MEMORY_POOL_CNT];
-	struct timer check;
+	struct loop_timer check;
 	struct job job;
 	bool is_posted; /* the budget's lock guards it */
 	bool is_closed;

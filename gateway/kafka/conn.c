@@ -21,7 +21,7 @@ struct conn {
 	struct client client;
 	struct link link;
 	struct watch watch;
-	struct timer idle, stall; /* stall runs while a worker serves a request */
+	struct loop_timer idle, stall; /* stall runs while a worker serves a request */
 	struct splitter splitter;
 	struct frames in, out; /* requests that have not started, and unsent responses */
 	struct uplink uplink;
@@ -275,7 +275,7 @@ static void start_own(struct conn *c, enum call_place place)
 }
 
 /* The worker may wait for a broker that is no longer reachable, or that cannot commit. */
-static void on_stall(struct timer *t)
+static void on_stall(struct loop_timer *t)
 {
 	struct conn *c = CONTAINER_OF(t, struct conn, stall);
 	const struct kafka *k = c->all->kafka;
@@ -657,7 +657,7 @@ static bool is_active_loan(const struct conn *c)
 }
 
 /* A client that is waiting for a response is not idle. */
-static void on_idle(struct timer *t)
+static void on_idle(struct loop_timer *t)
 {
 	struct conn *c = CONTAINER_OF(t, struct conn, idle);
 

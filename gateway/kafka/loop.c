@@ -66,23 +66,23 @@ bool loop_watch(struct loop *l, struct watch *w, uint32_t events)
 
 /* ---- Timers ---- */
 
-void loop_set_timer(struct loop *l, struct timer *t, enum timer_kind kind)
+void loop_set_timer(struct loop *l, struct loop_timer *t, enum timer_kind kind)
 {
 	t->due_ms = l->now_ms + delays_ms[kind];
 	list_remove(&t->link);
 	list_put(&l->timers[kind], &t->link);
 }
 
-static struct timer *first_timer(const struct loop *l, int kind)
+static struct loop_timer *first_timer(const struct loop *l, int kind)
 {
 	const struct list *all = &l->timers[kind];
 
-	return list_is_empty(all) ? NULL : LIST_ENTRY(all->next, struct timer, link);
+	return list_is_empty(all) ? NULL : LIST_ENTRY(all->next, struct loop_timer, link);
 }
 
 static void run_timers(struct loop *l, int kind, int64_t until_ms)
 {
-	for (struct timer *t; (t = first_timer(l, kind)) && t->due_ms <= until_ms;) {
+	for (struct loop_timer *t; (t = first_timer(l, kind)) && t->due_ms <= until_ms;) {
 		list_remove(&t->link);
 		t->on_due(t);
 	}

@@ -22,10 +22,10 @@ struct watch {
 enum timer_kind { TIMER_RETRY, TIMER_MEMORY, TIMER_WATCH, TIMER_IDLE, TIMER_KIND_CNT };
 
 /* Initialize link with list_init(). list_remove() cancels the timer. */
-struct timer {
+struct loop_timer {
 	struct list link;
 	int64_t due_ms;
-	void (*on_due)(struct timer *t);
+	void (*on_due)(struct loop_timer *t);
 };
 
 struct loop;
@@ -45,7 +45,7 @@ void loop_post(struct loop *l, struct job *job);
  * which cannot happen for 0. */
 bool loop_watch(struct loop *l, struct watch *w, uint32_t events);
 /* Starts or restarts a timer. */
-void loop_set_timer(struct loop *l, struct timer *t, enum timer_kind kind);
+void loop_set_timer(struct loop *l, struct loop_timer *t, enum timer_kind kind);
 
 /* Resources that the loop's connections share. */
 struct codecs *loop_codecs(struct loop *l);

@@ -43,7 +43,7 @@ static void pause_dial(struct uplink *u)
 	loop_set_timer(u->loop, &u->retry, TIMER_RETRY);
 }
 
-static void on_retry(struct timer *t)
+static void on_retry(struct loop_timer *t)
 {
 	struct uplink *u = CONTAINER_OF(t, struct uplink, retry);
 

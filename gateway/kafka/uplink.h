@@ -49,7 +49,7 @@ struct uplink {
 
 	/* Private. */
 	struct watch watch;
-	struct timer retry;
+	struct loop_timer retry;
 	struct job job;
 	struct dial dial;
 	int located;	     /* the worker's result */

@@ -300,7 +300,8 @@ static void pause_again(struct part_cursor *cursor)
 
 	/* The first pause starts outside the broker's loop, so it is not measured. */
 	if (t->wake_cnt++ > 1)
-		t->late_ms = MAX(t->late_ms, cursor->part->topic->all->cursor_ms - cursor->due_ms);
+		t->late_ms =
+			MAX(t->late_ms, cursor->part->topic->all->timers->now_ms - cursor->due_ms);
 	if (part_cursor_fail(cursor, -ENODATA, &got) != READ_NOT_YET)
 		t->late_ms = INT64_MAX;
 }

@@ -17,6 +17,7 @@ struct world {
 	int64_t mono_ms;
 	struct look last; /* the last request that is not a watch */
 	unsigned look_cnt, wake_cnt;
+	struct timers timers;
 };
 
 static int on_open(void *ctx, struct be_partition *p)
@@ -52,9 +53,9 @@ static void run_round(struct world *w, int64_t after_ms)
 {
 	w->mono_ms += after_ms;
 	w->all->mono_ms = w->mono_ms;
-	parts_cursors_clock(w->all, w->mono_ms);
+	w->timers.now_ms = w->mono_ms;
 	parts_step(w->all);
-	parts_cursors_step(w->all);
+	timers_run(&w->timers);
 	part_far_step(w->all);
 }
 
@@ -96,6 +97,7 @@ static void begin(struct world *w, struct fixture *f, unsigned flags, unsigned r
 	open_ok(f);
 	assert_int_equal(parts_new(f->s, f->d, &events, &w->all), 0);
 	w->all->self = SELF;
+	w->all->timers = &w->timers;
 	w->all->timeout_ms = TIMEOUT_MS;
 	w->topic =
 		(struct be_topic){ .name = "orders", .all = w->all, .parts = w->v, .part_cnt = 1 };
