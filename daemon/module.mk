@@ -32,7 +32,8 @@ daemon/coordinator_SRC := coordinator.c coordinator_access.c coordinator_acks.c 
 	coordinator_lookup.c coordinator_chores.c coordinator_dlq.c coordinator_import.c \
 	coordinator_kafka.c coordinator_mode.c coordinator_text.c \
 	coordinator_load.c coordinator_transact.c hold_message.c offsets_view.c \
-	coordinator_resume.c coordinator_clients.c coordinator_roster.c coordinator_sender.c
+	coordinator_resume.c coordinator_clients.c coordinator_roster.c coordinator_sender.c \
+	coordinator_expiry.c
 daemon/coordinator_USES := record groups metadata replication/part.h replication/part_cursor.h \
 	replication/part_import.h fusefs daemon/host protocol
 

@@ -5,6 +5,7 @@
 #include "groups/group_impl.h"
 
 #include "base/clock.h"
+#include "base/time/backoff.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -357,9 +358,7 @@ int64_t group_rests_until(const struct group *g, const uint8_t topic_id[16], uin
 	/* What is to be set aside need not rest for that. */
 	if (!wait_ms || !cnt || (g->set.max_deliveries && cnt >= g->set.max_deliveries))
 		return 0;
-	while (--cnt && wait_ms < max_ms)
-		wait_ms *= 2;
-	return clock_add(o->failed_ms, MIN(wait_ms, max_ms));
+	return clock_add(o->failed_ms, backoff_nth_ms(cnt - 1, wait_ms, max_ms));
 }
 
 bool group_deliver(const struct group *g, const uint8_t topic_id[16], uint32_t partition,

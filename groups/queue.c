@@ -2,6 +2,7 @@
 
 #include "base/clock.h"
 #include "base/fund.h"
+#include "base/time/backoff.h"
 
 #include <stdlib.h>
 
@@ -130,11 +131,9 @@ void queue_begin(struct queue *q, int64_t start, int32_t epoch)
 
 static int64_t backoff_ms(const struct queue_entry *e)
 {
-	int64_t ms = e->queue->set->backoff_ms, max_ms = MAX(ms, BACKOFF_MAX_MS);
+	int64_t ms = e->queue->set->backoff_ms;
 
-	for (uint32_t i = 1; ms && i < e->deliveries && ms < max_ms; i++)
-		ms *= 2;
-	return MIN(ms, max_ms);
+	return backoff_nth_ms(MAX(e->deliveries, 1U) - 1, ms, MAX(ms, BACKOFF_MAX_MS));
 }
 
 /* The record holds its key, if it needs one. e is its entry, or NULL. */

@@ -5,7 +5,7 @@
 #define TOPICFS_DAEMON_PART_IMPL_H
 
 #include "base/stopwatch.h"
-#include "base/timer.h"
+#include "base/time/timer.h"
 #include "replication/part.h"
 #include "store/store.h"
 

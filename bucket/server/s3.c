@@ -1,5 +1,7 @@
 #include "bucket/server/s3.h"
 
+#include "base/time/backoff.h"
+
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -266,7 +268,7 @@ static int perform_with_retries(struct s3_call *c)
 {
 	struct job *j = c->job;
 	int64_t until_ms = job_mono_ms() + c->s3->settings.timeout_ms;
-	unsigned backoff_ms = BACKOFF_MIN_MS;
+	unsigned retry_cnt = 0;
 	bool has_renewed = false;
 
 	for (;;) {
@@ -289,12 +291,12 @@ static int perform_with_retries(struct s3_call *c)
 			   (j->request.is_probe && j->response.attempts >= PROBE_ATTEMPT_CNT)) {
 			return -EHOSTUNREACH;
 		}
+		wait_ms = backoff_nth_ms(retry_cnt++, BACKOFF_MIN_MS, BACKOFF_MAX_MS);
 		/* The jitter keeps throttled clients from retrying together. */
-		wait_ms = backoff_ms / 2 + arc4random_uniform(backoff_ms / 2);
+		wait_ms = wait_ms / 2 + arc4random_uniform((uint32_t)wait_ms / 2);
 		wait_ms = MIN(wait_ms, until_ms - job_mono_ms());
 		if (job_is_cancelled(j, (int)MAX(wait_ms, 0)))
 			return -ECANCELED;
-		backoff_ms = MIN(2 * backoff_ms, BACKOFF_MAX_MS);
 		j->response.failures++;
 	}
 }

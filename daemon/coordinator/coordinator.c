@@ -1,7 +1,6 @@
 #include "daemon/coordinator/coordinator_impl.h"
 #include "fusefs/restart/relay.h"
 
-#include "base/clock.h"
 #include "base/fund.h"
 #include "base/name.h"
 
@@ -612,7 +611,7 @@ int coord_settle(struct coordinator *c, struct coord_group *g)
 	coord_charge(c, g);
 	timer_arm(timers, &g->deadline, MIN(group_deadline_ms(g->core), roster->due_ms));
 	if (r)
-		timer_arm_by(timers, &g->deadline, timers->now_ms + RETRY_MS);
+		timer_arm_by(timers, &g->deadline, timers->now_ms + BACKOFF_SHORT_MS);
 	return r;
 }
 
@@ -631,64 +630,6 @@ void coordinator_step(struct coordinator *c)
 	}
 	letters_step(c);
 	coord_chores_step(c);
-}
-
-/* Those of a topic go together: one that is missing beside others says that its partition is new.
- */
-static void expire_topic(struct coordinator *c, struct coord_group *g, const struct be_topic *t,
-			 int64_t before_ms)
-{
-	const struct group_offset *o;
-
-	for (uint32_t i = 0; i < t->part_cnt; i++) {
-		o = group_offset_find(g->core, t->id, i);
-		if (o && o->commit_ms > before_ms)
-			return;
-	}
-	for (uint32_t i = 0; i < t->part_cnt; i++) {
-		if (!group_offset_find(g->core, t->id, i))
-			continue;
-		if (coord_write_null(c, g, t->id, i))
-			return;
-		LOG_AT(LOG_INFO, g->be.name, 0, "the offset of %s %u expired", t->name, i);
-		group_offset_drop(g->core, t->id, i);
-	}
-}
-
-/* Offsets of groups that have been empty for offsets.retention.minutes. */
-static void expire(struct coordinator *c, struct coord_group *g, int64_t now_ms)
-{
-	int64_t keep_ms = c->host->options->config.offsets_retention_minutes * 60000;
-	struct be_topic **topics;
-	struct buf buf;
-	uint32_t cnt;
-
-	if (coord_is_away(c, g) || g->be.is_queue || group_member_cnt(g->core) ||
-	    now_ms - g->emptied_ms < keep_ms)
-		return;
-	buf_init(&buf);
-	topics = coord_topics(c, g, &buf, &cnt);
-	for (uint32_t i = 0; i < cnt; i++)
-		expire_topic(c, g, topics[i], now_ms - keep_ms);
-	coord_charge(c, g);
-	buf_fini(&buf);
-}
-
-static void schedule_expiry(struct coordinator *c)
-{
-	struct host *host = c->host;
-
-	timer_arm(&host->timers, &c->expiry,
-		  clock_add(host->timers.now_ms, host->options->config.offsets_retention_check_ms));
-}
-
-static void on_expiry(struct timer *t)
-{
-	struct coordinator *c = CONTAINER_OF(t, struct coordinator, expiry);
-
-	schedule_expiry(c);
-	for (uint32_t i = 0; i < c->group_cnt; i++)
-		expire(c, c->groups[i], store_steady_ms(c->host->store));
 }
 
 static void on_retry(struct timer *t)
@@ -737,9 +678,8 @@ int coordinator_open(struct host *host, bool clean, const struct queue_hooks *ho
 	list_init(&c->holds);
 	list_init(&c->hold_requests);
 	c->retry.fire = on_retry;
-	c->expiry.fire = on_expiry;
 	/* Not at once: members come back after their broker. */
-	schedule_expiry(c);
+	coord_schedule_expiry(c);
 	host->groups = c;
 	if (host->options->relay)
 		serials_keep(&c->by_serial, &host->options->relay->m->groups);

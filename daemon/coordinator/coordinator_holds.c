@@ -33,7 +33,8 @@ struct coord_hold {
 	int64_t instance;
 	bool blocks;
 	struct pending_offsets offsets;
-	int64_t ask_ms, interval_ms;
+	int64_t ask_ms;
+	unsigned ask_cnt;
 };
 
 struct hold_request {
@@ -93,8 +94,7 @@ static int hold_new(struct coordinator *c, struct coord_group *g, uint64_t token
 				  .token = token,
 				  .instance = instance,
 				  .blocks = blocks,
-				  .ask_ms = now_of(c) + ASK_MIN_MS,
-				  .interval_ms = ASK_MIN_MS };
+				  .ask_ms = now_of(c) + ASK_MIN_MS };
 	list_init(&h->offsets.link);
 	list_put(&c->holds, &h->link);
 	if (blocks)
@@ -357,8 +357,8 @@ void coordinator_step_holds(struct coordinator *c)
 		struct hold_message ask = { .op = HOLD_ASK, .token = h->token };
 
 		if (now_of(c) >= h->ask_ms) {
-			h->interval_ms = MIN(h->interval_ms * 2, ASK_MAX_MS);
-			h->ask_ms = now_of(c) + h->interval_ms;
+			h->ask_ms =
+				now_of(c) + backoff_nth_ms(++h->ask_cnt, ASK_MIN_MS, ASK_MAX_MS);
 			memcpy(ask.group_id, h->g->be.id, 16);
 			hold_message_send(c->host,
 					  coordinator_node(c->host,

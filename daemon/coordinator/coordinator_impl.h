@@ -5,6 +5,7 @@
 #define TOPICFS_DAEMON_COORDINATOR_IMPL_H
 
 #include "base/log.h"
+#include "base/time/backoff.h"
 #include "daemon/coordinator/coordinator_roster.h"
 #include "daemon/host/tenure.h"
 #include "groups/group.h"
@@ -22,8 +23,6 @@
 #define LATE_RETRY_MS 20
 /* So long a new coordinator waits to hear where logs end of which it has no copy. */
 #define PLACING_MS 1000
-/* How long a write that failed, of a group's state or behind a letter, is left alone. */
-#define RETRY_MS 100
 /* Names that are looked at for the nearest to one that is unknown: some 2 us each. */
 #define NEAREST_TOPICS 4096U
 /* Positions that one write to seek may ask for: it is done at once in the end, and each line may be
@@ -208,7 +207,7 @@ struct coordinator {
 	uint32_t shard_cnt;
 	int64_t first_term;		  /* no shard is loaded in an earlier term */
 	struct list holds, hold_requests; /* coordinator_holds.c */
-	int64_t placing_ms; /* monotonic; when the load of the current shard began */
+	int64_t placing_ms;		  /* monotonic; when the load of the current shard began */
 	bool may_be_ahead;  /* of logs whose ends were not known, when offsets were lowered */
 	bool may_begin;	    /* the same, when members were to begin at their ends */
 	bool letters_short; /* a member waits since too many letters are under way */
@@ -290,6 +289,8 @@ const char *coord_nearest_topic(struct coordinator *c, const char *name);
 void coord_tell_topics(struct coordinator *c, struct coord_group *g);
 /* Writes to `reject` that waited, for a topic or another letter, are done again. */
 void coord_retry_rejects(struct coordinator *c);
+/* coordinator_expiry.c: starts the periodic check for expired offsets. */
+void coord_schedule_expiry(struct coordinator *c);
 /* All members of the group read again. */
 void coord_wake(struct coordinator *c, struct coord_group *g);
 /* A change that waits, put on that list; copies the text. NULL: no memory. */

@@ -332,7 +332,7 @@ static void letter_delay(struct coordinator *c, struct letter *l, int err)
 		       l->partition, (long long)l->intent.offset);
 	l->is_late = l->is_due = true;
 	l->token = NULL;
-	timers_wake_at(&c->host->timers, c->host->mono_us / 1000 + RETRY_MS);
+	timers_wake_at(&c->host->timers, c->host->mono_us / 1000 + BACKOFF_SHORT_MS);
 	if (!token)
 		return;
 	snprintf(why.text, sizeof(why.text),

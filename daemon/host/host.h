@@ -10,7 +10,7 @@
 #include "base/id_scope.h"
 #include "base/log.h"
 #include "base/serials.h"
-#include "base/timer.h"
+#include "base/time/timer.h"
 #include "daemon/config/options.h"
 #include "daemon/host/quarantine.h"
 #include "daemon/metalog/metalog.h"

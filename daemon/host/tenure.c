@@ -1,10 +1,11 @@
 #include "daemon/host/tenure.h"
 
+#include "base/time/backoff.h"
+
 #include <errno.h>
 
-/* The delay before the next load, while remote reads are in flight and after an error. */
+/* The delay before the next load, while remote reads are in flight. */
 #define POLL_MS 20
-#define RETRY_MS 100
 
 void tenure_init(struct tenure *t, struct host *host, const struct tenure_ops *ops, uint32_t first,
 		 uint32_t stride)
@@ -83,7 +84,7 @@ static void take_over(struct tenure *t, int64_t term)
 		LOG_AT(LOG_ERROR, t->ops->object, r, "cannot become the %s: %s", t->ops->role,
 		       message);
 	tenure_resign(t);
-	t->retry_ms = now_ms + (r == -EAGAIN ? POLL_MS : RETRY_MS);
+	t->retry_ms = now_ms + (r == -EAGAIN ? POLL_MS : BACKOFF_SHORT_MS);
 }
 
 static bool is_cached(const struct tenure *t)

@@ -6,7 +6,6 @@
 /* Bounds the bytes that are being fetched, or are appended but not committed. */
 #define WINDOW_LEN ((int64_t)64 << 20)
 #define RECEIVE_LEN (256U * KIB)
-#define RESTART_MS 1000
 /* A process that is silent for this long is replaced. */
 #define SILENCE_MS (15LL * MIRROR_PULSE_MS)
 /* A query fails if this many processes have started without replying to it. */
@@ -113,7 +112,7 @@ static void start(struct link *l)
 	int r = t->open(t->ctx, l->name, &c->process, c->failure);
 
 	c->heard_ms = mirrors_now(l->all);
-	c->start_ms = c->heard_ms + RESTART_MS;
+	c->start_ms = c->heard_ms + BACKOFF_LONG_MS;
 	c->hash = c->wanted_hash;
 	if (!r)
 		channel_put(l, &m);
@@ -296,7 +295,7 @@ void channel_flush(struct link *l)
 	if (c->out.cap > RECEIVE_LEN)
 		buf_fini(&c->out);
 	buf_reset(&c->out);
-	mirrors_wake_at(l->all, c->heard_ms + SILENCE_MS + 1);
+	mirrors_wake_at(l->all, MAX(c->heard_ms, (int64_t)0) + SILENCE_MS + 1);
 	/* No event reports that records are committed, or that the rate allows more. */
 	if (c->credit <= window_of(l) / 2)
 		mirrors_wake_at(l->all, mirrors_now(l->all) + (c->held_len ? 2 : 20));

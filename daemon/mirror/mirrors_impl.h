@@ -2,6 +2,7 @@
 #ifndef TOPICFS_DAEMON_MIRRORS_IMPL_H
 #define TOPICFS_DAEMON_MIRRORS_IMPL_H
 
+#include "base/time/backoff.h"
 #include "daemon/mirror/channel.h"
 #include "daemon/mirror/mirrors.h"
 #include "mirror/core/link_settings.h"

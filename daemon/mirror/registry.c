@@ -10,7 +10,6 @@
 #define HTTP_OK 200
 #define HTTP_NOT_FOUND 404
 /* The wait for a busy registry doubles up to the maximum, unless Retry-After asks for more. */
-#define BACKOFF_MIN_MS 100
 #define BACKOFF_MAX_MS 5000
 #define RETRY_AFTER_MAX_S 3600
 #define BUSY_TEXT "schema.registry.url limits the request rate or is unavailable"
@@ -33,10 +32,10 @@ static void back_off(struct run *r, struct registry_batch *b, int64_t retry_afte
 {
 	struct steward *steward = r->link->steward;
 	int64_t asked_ms = MIN(MAX(retry_after_s, (int64_t)0), (int64_t)RETRY_AFTER_MAX_S) * 1000;
+	int64_t wait_ms = backoff_nth_ms(b->busy_cnt++, BACKOFF_SHORT_MS, BACKOFF_MAX_MS);
 
-	b->backoff_ms = MIN(2 * b->backoff_ms + BACKOFF_MIN_MS, (int64_t)BACKOFF_MAX_MS);
 	b->was_delayed = true;
-	steward->registry_ms = MAX(steward->registry_ms, run_now(r) + MAX(asked_ms, b->backoff_ms));
+	steward->registry_ms = MAX(steward->registry_ms, run_now(r) + MAX(asked_ms, wait_ms));
 }
 
 /* Keeps the responses before the first busy one. Returns -EAGAIN if there is a busy one. */
@@ -53,7 +52,7 @@ static int take_responses(struct run *r, struct registry_batch *b)
 			break;
 		mirror_row_put(&b->responses, &row);
 		b->progress_ms = run_now(r);
-		b->backoff_ms = 0;
+		b->busy_cnt = 0;
 	}
 	buf_consume(&b->requests, requests.pos);
 	if (b->responses.len > MIRROR_DATA_MAX)

@@ -23,7 +23,7 @@ struct registry_batch {
 	struct buf requests;  /* the rows that have not been served */
 	struct buf responses; /* to the others */
 	int64_t progress_ms;  /* monotonic; when the batch began, or a request was last served */
-	int64_t backoff_ms;
+	unsigned busy_cnt;
 	bool is_sent;
 	bool was_delayed; /* this batch or an earlier one */
 };

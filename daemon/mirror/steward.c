@@ -5,8 +5,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* A failed task is repeated after this long, unless sync.interval.ms is shorter. */
-#define RETRY_MS 1000
 #define DEMOTION_POLL_MS 5
 
 static stage_fn *const topic_stages[] = { stage_read_topics,   stage_pin_source,
@@ -75,7 +73,8 @@ static int64_t interval_of(struct steward *s, enum task task)
 	if (s->generation != all->generation)
 		s->progress_ms = mirrors_now(all);
 	s->generation = all->generation;
-	return MIN(DEMOTION_POLL_MS + (mirrors_now(all) - s->progress_ms) / 4, (int64_t)RETRY_MS);
+	return MIN(DEMOTION_POLL_MS + (mirrors_now(all) - s->progress_ms) / 4,
+		   (int64_t)BACKOFF_LONG_MS);
 }
 
 static void step_task(struct steward *s, enum task task)
@@ -97,7 +96,8 @@ static void step_task(struct steward *s, enum task task)
 		link_tell(s->link, err, "%s", r->message);
 	snprintf(s->failures[task], SENTENCE_MAX, "%s", err && err != -EAGAIN ? r->message : "");
 	run_fini(r);
-	r->wake_ms = mirrors_now(s->link->all) + (err ? MIN(interval_ms, RETRY_MS) : interval_ms);
+	r->wake_ms =
+		mirrors_now(s->link->all) + (err ? MIN(interval_ms, BACKOFF_LONG_MS) : interval_ms);
 }
 
 /* ---- Jobs ---- */
@@ -121,7 +121,7 @@ static int stage_end_job(struct run *r)
 				&why);
 	/* The run is cancelled when the metadata has the result. */
 	if (err || r->phase > 1)
-		r->wake_ms = run_now(r) + RETRY_MS;
+		r->wake_ms = run_now(r) + BACKOFF_LONG_MS;
 	return -EINPROGRESS;
 }
 

@@ -2,6 +2,7 @@
 #ifndef TOPICFS_DAEMON_PRODUCERS_IMPL_H
 #define TOPICFS_DAEMON_PRODUCERS_IMPL_H
 
+#include "base/time/backoff.h"
 #include "daemon/host/tenure.h"
 #include "daemon/producers/producer.h"
 #include "daemon/producers/producers.h"

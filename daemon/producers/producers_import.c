@@ -17,9 +17,8 @@
 
 /* The most batches that one round of the event loop copies. */
 #define STEP_BATCHES 4096U
-/* The delay while other brokers are read, and after an error. */
+/* The delay while other brokers are read. */
 #define POLL_MS 2
-#define RETRY_MS 1000
 
 static void on_due(struct part_cursor *cursor)
 {
@@ -187,7 +186,7 @@ void producers_import_step(struct producer_shards *shards)
 	if (!m->cnt || mono_ms < m->due_ms)
 		return;
 	r = advance(shards);
-	m->due_ms = mono_ms + (!r ? 0 : r == -EAGAIN ? POLL_MS : RETRY_MS);
+	m->due_ms = mono_ms + (!r ? 0 : r == -EAGAIN ? POLL_MS : BACKOFF_LONG_MS);
 	if (r == -EAGAIN && m->cnt && part_cursor_is_waiting(&m->cursor))
 		m->due_ms = INT64_MAX;
 	if (r && r != -EAGAIN)

@@ -23,8 +23,6 @@
 /* After giving up a shard, a broker waits this long before it takes it again, so that pending
  * requests notice the change. */
 #define PLACE_MS 20
-/* The delay between attempts to create __topicfs_producers. */
-#define CREATE_RETRY_MS 1000
 
 /* ---- Shards and terms ---- */
 
@@ -137,7 +135,7 @@ static void create_shards(struct producer_shards *shards)
 
 	if (mono_ms < shards->create_ms)
 		return;
-	shards->create_ms = mono_ms + CREATE_RETRY_MS;
+	shards->create_ms = mono_ms + BACKOFF_LONG_MS;
 	r = propose_topic(host, PRODUCER_SHARDS_TOPIC,
 			  host_topic_find(host, OFFSETS_TOPIC)->part_cnt);
 	if (r != -EINPROGRESS)

@@ -108,7 +108,7 @@ static void flush(struct coord_queue *q)
 			   log_errno_name(r));
 	list_put(&q->c->queues->changed, &q->of_changed);
 	timer_arm_by(&q->c->host->timers, &q->c->queues->changed_timer,
-		     queue_now(q->c).mono_ms + RETRY_MS);
+		     queue_now(q->c).mono_ms + BACKOFF_SHORT_MS);
 }
 
 static void fence_members(struct coordinator *c, struct coord_group *g, const char *text)

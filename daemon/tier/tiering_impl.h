@@ -14,6 +14,7 @@
 #ifndef TOPICFS_DAEMON_TIERING_IMPL_H
 #define TOPICFS_DAEMON_TIERING_IMPL_H
 
+#include "base/time/backoff.h"
 #include "daemon/tier/tiering.h"
 #include "tier/manifest.h"
 

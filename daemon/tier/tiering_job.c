@@ -10,14 +10,13 @@
 static const unsigned slot_cnt[LANE_CNT] = { [LANE_STORE] = 16, [LANE_METADATA] = 32 };
 /* No further job starts while the ranges being built may need this much. */
 #define MEMORY_MAX (2 * TIER_RANGE_BYTES)
-#define BACKOFF_MIN_MS 100
 #define BACKOFF_MAX_MS 5000
 /* The delay before an operation is submitted again to a disk whose queue is full. */
 #define SUBMIT_RETRY_MS 5
 
 static int64_t backoff_ms(unsigned failure_cnt)
 {
-	return MIN((int64_t)BACKOFF_MIN_MS << MIN(failure_cnt, 10U), BACKOFF_MAX_MS);
+	return backoff_nth_ms(failure_cnt, BACKOFF_SHORT_MS, BACKOFF_MAX_MS);
 }
 
 bool job_has_slot(const struct tiering *all, enum tier_lane lane)

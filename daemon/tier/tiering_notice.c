@@ -1,8 +1,6 @@
 /* Sends notices to all brokers through the metadata log, one at a time. */
 #include "daemon/tier/tiering_impl.h"
 
-#define RETRY_MS 1000
-
 struct notice {
 	enum tier_notice kind;
 	uint8_t topic_id[16];
@@ -56,7 +54,7 @@ void notices_step(struct tiering *all)
 		return;
 	if (!all->notices.len)
 		notice_send(all, NOTICE_ORPHANS, NULL, 0);
-	all->report_ms = tier_now(all) + RETRY_MS;
+	all->report_ms = tier_now(all) + BACKOFF_LONG_MS;
 	if (!all->notices.len)
 		return;
 	/* Every notice leads to a sweep. */

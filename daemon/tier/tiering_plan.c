@@ -11,7 +11,7 @@
 #define BLOCKED_MS 500
 /* How long a leader waits for a follower's repair. This doubles whenever it was too short. */
 #define YIELD_MS 5000LL
-#define YIELD_DOUBLINGS_MAX 8U
+#define YIELD_MAX_MS (256 * YIELD_MS)
 
 int64_t tier_committed_end(const struct be_partition *p)
 {
@@ -199,7 +199,7 @@ bool tier_yields(struct tiering *all, struct tier_part *tp)
 		tp->repair.yield_ms = 0;
 	} else if (is_asked && !tp->repair.yield_ms) {
 		tp->repair.yield_ms = tier_now(all) +
-				      (YIELD_MS << MIN(tp->repair.yield_cnt, YIELD_DOUBLINGS_MAX));
+				      backoff_nth_ms(tp->repair.yield_cnt, YIELD_MS, YIELD_MAX_MS);
 	}
 	return is_asked && tier_now(all) < tp->repair.yield_ms && !all->flush.state;
 }

@@ -21,8 +21,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Other jobs run for this long after a failed repair. */
-#define RETRY_MS 1000
 #define OBJECT_LEN_MAX GIB
 
 static struct old_range *old_at(const struct repair *x, size_t idx)
@@ -682,7 +680,8 @@ static void fini(struct tier_job *j)
 	if (j->tp && !x->is_done) {
 		const int64_t *v = (const void *)x->suspects.data;
 
-		j->tp->repair.due_ms = j->tp->retry_ms + RETRY_MS;
+		/* Other jobs get a turn first. */
+		j->tp->repair.due_ms = j->tp->retry_ms + BACKOFF_LONG_MS;
 		j->tp->repair.must_report |= x->must_report;
 		/* See tier_yields(). */
 		j->tp->must_reserve |= x->local_cnt && !tier_is_leader(j->part);

@@ -29,7 +29,6 @@
 #define LAG_MS 10000
 /* After this many locked snapshots, a run assumes that the newer ones are locked too. */
 #define LOCKED_MAX 16U
-#define FINAL_RETRY_MS 100
 
 struct tier_snapshots {
 	struct tiering *all;
@@ -135,7 +134,7 @@ static void end(struct tier_snapshots *s, int err)
 	if (s->final == FINAL_RUNNING)
 		s->final = err ? FINAL_WANTED : FINAL_DONE;
 	if (s->final == FINAL_WANTED)
-		s->due_ms = err ? tier_now(s->all) + FINAL_RETRY_MS : 0;
+		s->due_ms = err ? tier_now(s->all) + BACKOFF_SHORT_MS : 0;
 	s->is_running = s->may_block = s->has_offsets = s->has_listing = false;
 	s->locked_cnt = 0;
 	s->why.text[0] = s->after[0] = '\0';

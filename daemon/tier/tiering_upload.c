@@ -355,13 +355,13 @@ static void await_replicas(struct tier_job *j)
 {
 	struct upload *u = upload_of(j);
 
-	u->poll_ms = MIN(MAX(2 * u->poll_ms, SYNC_POLL_MS), SYNC_POLL_MAX_MS);
 	if (part_sync_copies(j->part, u->target))
 		upload_choose_name(j);
 	else if (tier_now(j->all) - u->began_ms >= j->all->host->parts->timeout_ms)
 		job_end(j, -ECANCELED);
 	else
-		job_sleep(j, u->poll_ms, await_replicas);
+		job_sleep(j, backoff_nth_ms(u->poll_cnt++, SYNC_POLL_MS, SYNC_POLL_MAX_MS),
+			  await_replicas);
 }
 
 static void begin(struct tier_job *j)

@@ -9,7 +9,8 @@ struct upload {
 	struct job_reader in; /* first */
 	struct tier_stamp stamp;
 	int64_t target; /* the records before this offset are uploaded */
-	int64_t began_ms, poll_ms;
+	int64_t began_ms;
+	unsigned poll_cnt;
 	uint32_t rewrite_cnt;	   /* of the local log, at the start */
 	struct tier_extent extent; /* the current one, with the start that this job commits */
 	struct tier_oldest oldest;

@@ -3,7 +3,6 @@
  */
 #include "daemon/transactions/transactions_impl.h"
 
-#include "base/clock.h"
 #include "base/log.h"
 #include "base/name.h"
 #include "fusefs/session.h"
@@ -15,9 +14,6 @@
 #define TIMEOUT_DEFAULT_MS 60000
 /* A FUSE node id must hold two serials, such as an id's and a topic's. */
 #define SERIAL_MAX ((1ULL << 28) - 1)
-/* The shortest and longest interval between scans for expired ids. */
-#define EXPIRY_MIN_MS 1000
-#define EXPIRY_MAX_MS 600000
 
 /* ---- The table of ids ---- */
 
@@ -69,7 +65,7 @@ struct txn_id *txn_add(struct transactions *all, const char *name)
 	return id;
 }
 
-static void unlink_id(struct transactions *all, struct txn_id *id)
+void txn_unlink_id(struct transactions *all, struct txn_id *id)
 {
 	uint32_t at = position(all, id->be.name);
 
@@ -91,7 +87,7 @@ int txn_remove_id(struct transactions *all, struct txn_id *id)
 	int r = txn_write_id(all, id, true);
 
 	if (!r)
-		unlink_id(all, id);
+		txn_unlink_id(all, id);
 	return r;
 }
 
@@ -204,7 +200,7 @@ int txn_create(struct transactions *all, const char *name, const struct be_calle
 	if (!r)
 		r = txn_write_id(all, id, false);
 	if (r)
-		unlink_id(all, id);
+		txn_unlink_id(all, id);
 	else
 		*ret = id;
 	return r;
@@ -481,6 +477,18 @@ static void end_session(void *ctx, struct be_transaction *t)
 		txn_end(txn_shard_of(t), txn_session_of(t));
 }
 
+void txn_clear(struct transactions *all)
+{
+	all->expiry_ms = 0;
+	while (all->id_cnt) {
+		struct txn_id *id = all->ids[all->id_cnt - 1];
+
+		if (id->session)
+			txn_end(all, id->session);
+		txn_unlink_id(all, id);
+	}
+}
+
 /* ---- Transactions ---- */
 
 /* Fails if the session has ended, or if its transaction was aborted without the client asking. */
@@ -599,6 +607,23 @@ static void force_abort(struct transactions *all, struct txn_session *s, int err
 	s->err = err;
 }
 
+static void on_timeout(struct timer *t)
+{
+	struct txn_session *s = CONTAINER_OF(t, struct txn_session, timeout);
+
+	snprintf(s->why, sizeof(s->why),
+		 "the transaction was open for longer than its timeout.ms, %lld",
+		 (long long)s->timeout_ms);
+	force_abort(s->all, s, -ETIMEDOUT);
+}
+
+void txn_put_open(struct txn_session *s)
+{
+	list_put(&s->all->open, &s->link);
+	s->timeout.fire = on_timeout;
+	timer_arm(&s->all->host->timers, &s->timeout, s->deadline_ms);
+}
+
 static int abort_it(void *ctx, struct be_transaction *t, const struct be_caller *c, bool by_other,
 		    struct be_why *why)
 {
@@ -659,127 +684,4 @@ void transactions_backend(struct transaction_backend *ret)
 	ret->commit = txn_commit;
 	ret->was_committed = txn_was_committed;
 	txn_buffer_backend(ret);
-}
-
-/* ---- Background work, startup and shutdown ---- */
-
-static void expire(struct transactions *all, int64_t now_ms, int64_t mono_ms)
-{
-	int64_t keep_ms = all->host->options->config.transactional_id_expiration_ms;
-	int64_t wait_ms = MIN(keep_ms, EXPIRY_MAX_MS);
-
-	/* Skip the first scan after loading, so that sessions can resume ids with old records. */
-	for (uint32_t i = all->expiry_ms ? all->id_cnt : 0; i--;) {
-		struct txn_id *id = all->ids[i];
-		bool is_used = id->session || id->commit_cnt || txn_producer_is_open(id) ||
-			       txn_is_quarantined(id->be.name);
-		int64_t used_ms = is_used ? now_ms : id->be.changed_ms;
-		int64_t left_ms = clock_add(used_ms, keep_ms) - now_ms;
-
-		/* Refresh the record now and then, because its time decides expiry after a
-		 * restart. */
-		if ((left_ms <= 0 || used_ms - id->persisted_ms > keep_ms / 8) &&
-		    txn_write_id(all, id, left_ms <= 0))
-			break;
-		if (left_ms > 0) {
-			wait_ms = MIN(wait_ms, left_ms);
-			continue;
-		}
-		LOG_AT(LOG_INFO, id->be.name, 0, "the transactional id expired");
-		unlink_id(all, id);
-	}
-	all->expiry_ms = mono_ms + MAX(wait_ms, EXPIRY_MIN_MS);
-}
-
-static void on_timeout(struct timer *t)
-{
-	struct txn_session *s = CONTAINER_OF(t, struct txn_session, timeout);
-
-	snprintf(s->why, sizeof(s->why),
-		 "the transaction was open for longer than its timeout.ms, %lld",
-		 (long long)s->timeout_ms);
-	force_abort(s->all, s, -ETIMEDOUT);
-}
-
-void txn_put_open(struct txn_session *s)
-{
-	list_put(&s->all->open, &s->link);
-	s->timeout.fire = on_timeout;
-	timer_arm(&s->all->host->timers, &s->timeout, s->deadline_ms);
-}
-
-void txn_tick(struct transactions *all, int64_t now_ms, int64_t mono_ms)
-{
-	if (all->is_away)
-		return;
-	txn_kafka_step(all, mono_ms);
-	txn_slice(all, mono_ms);
-	if (all->id_cnt && timers_is_due(&all->host->timers, all->expiry_ms))
-		expire(all, now_ms, mono_ms);
-	if (all->host->cluster)
-		txn_schedule_look(all, mono_ms);
-	else
-		txn_remove_done(all, mono_ms);
-}
-
-static void on_synced(struct completion *token, int err, const struct be_why *why)
-{
-	struct transactions *all = CONTAINER_OF(token, struct transactions, synced);
-
-	txn_wake(all);
-	txn_kafka_step(all, all->host->mono_us / 1000);
-}
-
-struct transactions *txn_new(struct txn_shards *shards, uint32_t shard)
-{
-	struct transactions *all = calloc(1, sizeof(*all));
-
-	if (!all)
-		return NULL;
-	all->host = shards->host;
-	all->shards = shards;
-	all->shard = shard;
-	all->synced.done = on_synced;
-	list_init(&all->open);
-	list_init(&all->intents);
-	list_init(&all->delayed);
-	list_init(&all->waiters);
-	list_init(&all->holds);
-	list_init(&all->aborts);
-	all->slice_ms = INT64_MAX;
-	txn_kafka_init(&all->kafka);
-	buf_init(&all->waiting);
-	buf_init(&all->scratch);
-	all->is_away = all->host->cluster;
-	return all;
-}
-
-void txn_clear(struct transactions *all)
-{
-	all->expiry_ms = 0;
-	while (all->id_cnt) {
-		struct txn_id *id = all->ids[all->id_cnt - 1];
-
-		if (id->session)
-			txn_end(all, id->session);
-		unlink_id(all, id);
-	}
-}
-
-void txn_free(struct transactions *all)
-{
-	LIST_FOREACH_SAFE(pos, tmp, &all->intents)
-		txn_intent_free(all, LIST_ENTRY(pos, struct txn_intent, link));
-	LIST_FOREACH_SAFE(pos, tmp, &all->waiters)
-		free(LIST_ENTRY(pos, struct txn_waiter, link));
-	txn_holds_clear(all, true);
-	txn_kafka_clear(all, true);
-	txn_clear(all);
-	serials_fini(&all->serials);
-	buf_fini(&all->waiting);
-	buf_fini(&all->scratch);
-	buf_fini(&all->old_blocks);
-	free(all->slots);
-	free(all->ids);
-	free(all);
 }

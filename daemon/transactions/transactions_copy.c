@@ -33,8 +33,7 @@
 #define WINDOW_BYTES (4 * MIB)
 /* No further chunk of a transaction is sent while this many bytes are unacknowledged. */
 #define IN_FLIGHT_BYTES (8 * MIB)
-/* The delay before a failed step is retried, and before an append that was not ready is. */
-#define RETRY_MS 100
+/* The delay before an append that was not ready is retried. */
 #define POLL_MS 1
 /* How often to check for progress that triggers a step anyway. */
 #define FALLBACK_MS 20
@@ -105,7 +104,7 @@ int stage_commit(struct transactions *all, struct txn_id *id, bool ends_epoch)
 	/* If the sync cannot be started now, advance() starts it. */
 	if (!all->host->cluster &&
 	    part_wait_internal(home, PART_STABLE, &all->synced) == -EINPROGRESS)
-		st->due_ms = now_of(st) + RETRY_MS;
+		st->due_ms = now_of(st) + BACKOFF_SHORT_MS;
 	return 0;
 }
 
@@ -234,7 +233,7 @@ static void on_stored(struct completion *token, int err, const struct be_why *wh
 	st->due_ms = 0;
 	if (l->is_in_doubt) {
 		mark_in_doubt(l);
-		l->due_ms = now_of(st) + RETRY_MS;
+		l->due_ms = now_of(st) + BACKOFF_SHORT_MS;
 	} else {
 		l->copied_cnt += l->sent_cnt;
 	}
@@ -439,7 +438,7 @@ static void schedule_retry(struct txn_lane *l, int err)
 	struct txn_stage *st = l->stage;
 
 	if (!part_cursor_is_waiting(&l->search) && !part_cursor_is_waiting(&st->cursor))
-		l->due_ms = now_of(st) + (err == -EAGAIN ? POLL_MS : RETRY_MS);
+		l->due_ms = now_of(st) + (err == -EAGAIN ? POLL_MS : BACKOFF_SHORT_MS);
 	if (err == -EAGAIN || st->is_late || st->is_stopped)
 		return;
 	st->is_late = true;
@@ -566,7 +565,7 @@ static bool is_decided(struct txn_stage *st)
 		return true;
 	if (now_of(st) < st->due_ms)
 		return false;
-	st->due_ms = now_of(st) + RETRY_MS;
+	st->due_ms = now_of(st) + BACKOFF_SHORT_MS;
 	return !part_wait_internal(home, PART_STABLE, &st->all->synced);
 }
 

@@ -42,7 +42,6 @@ static struct txn_hold *hold_new(struct transactions *all, const uint8_t group_i
 		return NULL;
 	memcpy(h->group_id, group_id, 16);
 	h->since_ms = now_of(all);
-	h->interval_ms = RESEND_MIN_MS;
 	list_init(&h->of_owner);
 	list_put(&all->holds, &h->link);
 	return h;
@@ -126,7 +125,7 @@ bool txn_hold_commit(struct transactions *all, struct txn_hold *h)
 	PRE(h->is_recorded && h->state != TXN_HOLD_ASKING);
 	if (h->state == TXN_HOLD_HELD) {
 		h->state = TXN_HOLD_COMMITTING;
-		h->interval_ms = RESEND_MIN_MS;
+		h->send_cnt = 0;
 		h->due_ms = 0;
 		host_wake(all->host);
 	}
@@ -159,8 +158,7 @@ static void send_request(struct transactions *all, struct txn_hold *h)
 	memcpy(m.group_id, h->group_id, 16);
 	if (h->state == TXN_HOLD_ASKING && hold_message_decode(h->request.data, h->request.len, &m))
 		ASSERT(!"the request was encoded here");
-	h->due_ms = now_of(all) + h->interval_ms;
-	h->interval_ms = MIN(h->interval_ms * 2, RESEND_MAX_MS);
+	h->due_ms = now_of(all) + backoff_nth_ms(h->send_cnt++, RESEND_MIN_MS, RESEND_MAX_MS);
 	hold_message_send(all->host, h->node, &m);
 }
 
@@ -187,7 +185,7 @@ static void advance(struct transactions *all, struct txn_hold *h)
 	if (node != h->node) {
 		h->node = node;
 		h->due_ms = 0;
-		h->interval_ms = RESEND_MIN_MS;
+		h->send_cnt = 0;
 	}
 	if (node && now_of(all) >= h->due_ms)
 		send_request(all, h);

@@ -31,6 +31,7 @@
 #define TOPICFS_DAEMON_TRANSACTIONS_IMPL_H
 
 #include "base/producer_id.h"
+#include "base/time/backoff.h"
 #include "daemon/coordinator/coordinator.h"
 #include "daemon/coordinator/hold_message.h"
 #include "daemon/transactions/transactions.h"
@@ -106,7 +107,8 @@ struct txn_hold {
 	struct buf request;
 	struct completion *waiter;
 	uint32_t node;
-	int64_t since_ms, due_ms, interval_ms; /* monotonic */
+	int64_t since_ms, due_ms; /* monotonic */
+	unsigned send_cnt;
 	int err;
 	struct be_why why;
 };
@@ -374,13 +376,10 @@ MUST_CHECK int txn_load_base(struct transactions *all, const struct record *rec)
 MUST_CHECK int txn_drop_moved(struct transactions *all);
 
 /* transactions.c */
-/* Returns NULL if out of memory. */
-struct transactions *txn_new(struct txn_shards *shards, uint32_t shard);
-void txn_free(struct transactions *all);
 /* Adds the session to all->open, and aborts its transaction at s->deadline_ms. */
 void txn_put_open(struct txn_session *s);
-/* As transactions_tick(). */
-void txn_tick(struct transactions *all, int64_t now_ms, int64_t mono_ms);
+/* Removes the id from the table, without writing a tombstone. */
+void txn_unlink_id(struct transactions *all, struct txn_id *id);
 /* Writes the id's tombstone and frees the id. */
 MUST_CHECK int txn_remove_id(struct transactions *all, struct txn_id *id);
 struct txn_id *txn_find(const struct transactions *all, const char *name);

@@ -16,8 +16,6 @@
 /* How much of an id that is not a valid name is kept in its name. */
 #define NAME_PREFIX_MAX 200U
 #define DATA_SEGMENT_BYTES (16 * MIB)
-/* The delay before an abort that could not be written is tried again. */
-#define RETRY_MS 1000
 /* Clients reserve the highest epoch. */
 #define EPOCH_MAX (INT16_MAX - 1)
 
@@ -627,7 +625,7 @@ static void time_out(struct transactions *all, int64_t mono_ms)
 			due_ms = txn_producer_fail(all, st->id,
 						   "it was open for longer than the producer's "
 						   "transaction.timeout.ms")
-					 ? mono_ms + RETRY_MS
+					 ? mono_ms + BACKOFF_LONG_MS
 					 : INT64_MAX;
 		all->kafka.timeout_ms = MIN(all->kafka.timeout_ms, due_ms);
 	}

@@ -18,8 +18,6 @@
 #include <errno.h>
 #include <stdlib.h>
 
-/* The delay before retrying an append that failed after the intent was written. */
-#define RETRY_MS 100
 /* How often waiting requests are retried. */
 #define POLL_MS 2
 /* How often to check whether records have been replicated. */
@@ -190,7 +188,7 @@ static void on_committed(struct completion *token, int err, const struct be_why 
 		p->end = 0;
 	} else {
 		mark_in_doubt(p);
-		i->due_ms = all->host->mono_us / 1000 + RETRY_MS;
+		i->due_ms = all->host->mono_us / 1000 + BACKOFF_SHORT_MS;
 	}
 	if (i->is_gone && !i->pending)
 		txn_intent_free(all, i);
@@ -313,7 +311,7 @@ static int append(struct transactions *all, struct txn_part *p)
 static void schedule_retry(struct transactions *all, struct txn_intent *i, const struct txn_part *p,
 			   int err)
 {
-	i->due_ms = all->host->mono_us / 1000 + (err == -EAGAIN ? POLL_MS : RETRY_MS);
+	i->due_ms = all->host->mono_us / 1000 + (err == -EAGAIN ? POLL_MS : BACKOFF_SHORT_MS);
 	if (err == -EAGAIN || i->is_late)
 		return;
 	i->is_late = true;
@@ -352,7 +350,7 @@ static void advance(struct transactions *all, struct txn_intent *i, int64_t mono
 	if (!txn_remove_all(all, i))
 		txn_intent_free(all, i);
 	else
-		i->due_ms = mono_ms + RETRY_MS;
+		i->due_ms = mono_ms + BACKOFF_SHORT_MS;
 }
 
 /* A broker may coordinate many shards, and checks each one in every round. */

@@ -4,13 +4,68 @@
  */
 #include "daemon/transactions/transactions_stage.h"
 
+#include "base/clock.h"
 #include "base/metrics.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
+/* The shortest and longest interval between scans for expired ids. */
+#define EXPIRY_MIN_MS 1000
+#define EXPIRY_MAX_MS 600000
+
 /* ---- Startup and shutdown ---- */
+
+static void on_synced(struct completion *token, int err, const struct be_why *why)
+{
+	struct transactions *all = CONTAINER_OF(token, struct transactions, synced);
+
+	txn_wake(all);
+	txn_kafka_step(all, all->host->mono_us / 1000);
+}
+
+static struct transactions *txn_new(struct txn_shards *shards, uint32_t shard)
+{
+	struct transactions *all = calloc(1, sizeof(*all));
+
+	if (!all)
+		return NULL;
+	all->host = shards->host;
+	all->shards = shards;
+	all->shard = shard;
+	all->synced.done = on_synced;
+	list_init(&all->open);
+	list_init(&all->intents);
+	list_init(&all->delayed);
+	list_init(&all->waiters);
+	list_init(&all->holds);
+	list_init(&all->aborts);
+	all->slice_ms = INT64_MAX;
+	txn_kafka_init(&all->kafka);
+	buf_init(&all->waiting);
+	buf_init(&all->scratch);
+	all->is_away = all->host->cluster;
+	return all;
+}
+
+static void txn_free(struct transactions *all)
+{
+	LIST_FOREACH_SAFE(pos, tmp, &all->intents)
+		txn_intent_free(all, LIST_ENTRY(pos, struct txn_intent, link));
+	LIST_FOREACH_SAFE(pos, tmp, &all->waiters)
+		free(LIST_ENTRY(pos, struct txn_waiter, link));
+	txn_holds_clear(all, true);
+	txn_kafka_clear(all, true);
+	txn_clear(all);
+	serials_fini(&all->serials);
+	buf_fini(&all->waiting);
+	buf_fini(&all->scratch);
+	buf_fini(&all->old_blocks);
+	free(all->slots);
+	free(all->ids);
+	free(all);
+}
 
 static int get_shard(struct txn_shards *shards, uint32_t shard, struct transactions **ret)
 {
@@ -115,6 +170,48 @@ void transactions_step(struct txn_shards *shards)
 {
 	if (shards && !shards->host->cluster)
 		txn_remove_stable(shards->v[0]);
+}
+
+static void expire(struct transactions *all, int64_t now_ms, int64_t mono_ms)
+{
+	int64_t keep_ms = all->host->options->config.transactional_id_expiration_ms;
+	int64_t wait_ms = MIN(keep_ms, EXPIRY_MAX_MS);
+
+	/* Skip the first scan after loading, so that sessions can resume ids with old records. */
+	for (uint32_t i = all->expiry_ms ? all->id_cnt : 0; i--;) {
+		struct txn_id *id = all->ids[i];
+		bool is_used = id->session || id->commit_cnt || txn_producer_is_open(id) ||
+			       txn_is_quarantined(id->be.name);
+		int64_t used_ms = is_used ? now_ms : id->be.changed_ms;
+		int64_t left_ms = clock_add(used_ms, keep_ms) - now_ms;
+
+		/* Refresh the record now and then, because its time decides expiry after a
+		 * restart. */
+		if ((left_ms <= 0 || used_ms - id->persisted_ms > keep_ms / 8) &&
+		    txn_write_id(all, id, left_ms <= 0))
+			break;
+		if (left_ms > 0) {
+			wait_ms = MIN(wait_ms, left_ms);
+			continue;
+		}
+		LOG_AT(LOG_INFO, id->be.name, 0, "the transactional id expired");
+		txn_unlink_id(all, id);
+	}
+	all->expiry_ms = mono_ms + MAX(wait_ms, EXPIRY_MIN_MS);
+}
+
+static void txn_tick(struct transactions *all, int64_t now_ms, int64_t mono_ms)
+{
+	if (all->is_away)
+		return;
+	txn_kafka_step(all, mono_ms);
+	txn_slice(all, mono_ms);
+	if (all->id_cnt && timers_is_due(&all->host->timers, all->expiry_ms))
+		expire(all, now_ms, mono_ms);
+	if (all->host->cluster)
+		txn_schedule_look(all, mono_ms);
+	else
+		txn_remove_done(all, mono_ms);
 }
 
 void transactions_tick(struct txn_shards *shards, int64_t now_ms, int64_t mono_ms)

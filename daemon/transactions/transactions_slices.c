@@ -14,9 +14,6 @@
 
 #include <errno.h>
 
-/* The delay before retrying an append that failed after the intent was written. */
-#define RETRY_MS 100
-
 static int64_t now_of(const struct transactions *all)
 {
 	return all->host->mono_us / 1000;
@@ -120,7 +117,7 @@ void txn_finish(struct transactions *all, struct txn_intent *i)
 		i->due_ms = now_of(all) + 1;
 	} else if (append_missing(i)) {
 		txn_delay(i);
-		i->due_ms = now_of(all) + RETRY_MS;
+		i->due_ms = now_of(all) + BACKOFF_SHORT_MS;
 		txn_answer_late(all, i);
 	} else {
 		end_delay(i);
@@ -151,7 +148,7 @@ void transactions_hurry(struct txn_shards *shards)
 	PRE(i);
 	show(i);
 	/* The response can resume other requests, so the next tick sends it. */
-	i->due_ms = now_of(all) + (append_missing(i) ? RETRY_MS : 0);
+	i->due_ms = now_of(all) + (append_missing(i) ? BACKOFF_SHORT_MS : 0);
 }
 
 /* Offsets cannot be hidden, so txn_finish() commits them. It also retries a failed append. */

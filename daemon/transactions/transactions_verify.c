@@ -15,9 +15,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* The delay before a stopped commit reads the batch again. */
-#define STOPPED_RETRY_MS 1000
-
 /* ---- Reading ---- */
 
 /* Whether the record has the entries that were staged. */
@@ -132,7 +129,7 @@ void stage_stop(struct txn_stage *st, const char *cause)
 	struct be_partition *home;
 
 	PRE(st->is_durable && !st->skips);
-	st->stopped_ms = host->mono_us / 1000 + STOPPED_RETRY_MS;
+	st->stopped_ms = host->mono_us / 1000 + BACKOFF_LONG_MS;
 	stage_wake(st, -EBUSY);
 	if (st->is_stopped)
 		return;

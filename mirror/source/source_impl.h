@@ -17,6 +17,7 @@
 #define TOPICFS_MIRROR_SOURCE_IMPL_H
 
 #include "base/list.h"
+#include "base/time/backoff.h"
 #include "mirror/source/convert.h"
 #include "mirror/source/explain.h"
 #include "mirror/source/layout.h"
@@ -282,7 +283,7 @@ static inline bool source_is_output_full(const struct source *s)
 /* The pause after this many failures in a row. */
 static inline int64_t source_backoff_ms(unsigned fail_cnt, int64_t max_ms)
 {
-	return MIN(10LL << MIN(fail_cnt, 10U), max_ms);
+	return backoff_nth_ms(fail_cnt, 10, max_ms);
 }
 
 /* ---- source.c ---- */

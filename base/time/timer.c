@@ -1,4 +1,4 @@
-#include "base/timer.h"
+#include "base/time/timer.h"
 
 #include <stddef.h>
 

@@ -1,4 +1,6 @@
-#include "base/timer.h"
+#include "base/time/timer.h"
+
+#include "base/time/backoff.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -92,11 +94,21 @@ static void test_a_round_follows_due_work(void **state)
 	assert_true(timers_deadline(&all) <= 20);
 }
 
+static void test_backoff_doubles_up_to_its_limit(void **state)
+{
+	assert_int_equal(backoff_nth_ms(0, 100, 5000), 100);
+	assert_int_equal(backoff_nth_ms(5, 100, 5000), 3200);
+	assert_int_equal(backoff_nth_ms(6, 100, 5000), 5000);
+	assert_int_equal(backoff_nth_ms(UINT32_MAX, 1, INT64_MAX), INT64_MAX);
+	assert_int_equal(backoff_nth_ms(UINT32_MAX, 0, 5000), 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_against_an_array),
 		cmocka_unit_test(test_a_round_follows_due_work),
+		cmocka_unit_test(test_backoff_doubles_up_to_its_limit),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

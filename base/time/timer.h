@@ -7,8 +7,8 @@
  * A step that runs in every round of the event loop needs no timer. It tests its times with
  * timers_is_due(), which also keeps the loop from sleeping past them.
  */
-#ifndef TOPICFS_BASE_TIMER_H
-#define TOPICFS_BASE_TIMER_H
+#ifndef TOPICFS_BASE_TIME_TIMER_H
+#define TOPICFS_BASE_TIME_TIMER_H
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -57,7 +57,7 @@ static inline void timers_wake_at(struct timers *all, int64_t due_ms)
 		all->wake_ms = due_ms;
 }
 
-/* If the time has come, another round follows, in which the caller can test its next time. */
+/* If it returns true, another round follows, in which the caller can test its next time. */
 static inline bool timers_is_due(struct timers *all, int64_t due_ms)
 {
 	timers_wake_at(all, due_ms);
