@@ -112,7 +112,7 @@ clean: ## remove build output; keeps ./data and never descends into a mount
 
 .PHONY: help
 help: ## show this list
-	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "make %-12s %s\n", $$1, $$2 }' \
+	@awk -F ':.*## ' '/^[a-z0-9_.-]+:.*## / { printf "make %-12s %s\n", $$1, $$2 }' \
 		Makefile mk/test.mk mk/install.mk
 
 -include $(patsubst %.c,$(B)/%.d,$(all_SRC) $(all_TESTS))

@@ -91,13 +91,21 @@ setup-containers: setup-test
 	@tools/setup containers
 
 # The releases that a cluster is upgraded from, built from this repository's history. They are not
-# optimized, which takes a third of the time.
-RELEASES := $(patsubst %,build/release/%/build/topicfs,29e0ce5 a5058bed fc7f0ee8)
+# optimized, which takes a third of the time. Their programs are cached for all clones.
+RELEASES := build/release/fc7f0ee8/build/topicfs
+RELEASE_CFLAGS := -std=gnu17 -fno-strict-aliasing -w
+release_key = $(shell (gcc -v; cat /etc/os-release; echo $(RELEASE_CFLAGS)) 2>&1 | md5sum | \
+	head -c8)
+release_cache = $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/topicfs/release-$*-$(release_key).tar
 build/release/%/build/topicfs:
 	@rm -rf build/release/$* && mkdir -p build/release/$*
-	@git archive -o build/release/$*.tar $* && tar -xf build/release/$*.tar -C build/release/$*
-	@$(MAKE) --no-print-directory -s -j$$(nproc) -C build/release/$* SAN= COV= \
-		CFLAGS='-std=gnu17 -fno-strict-aliasing -w' all
+	@cd build/release/$* || exit; cache='$(release_cache)'; \
+	if tar -xf "$$cache" 2>/dev/null; then exit; fi; \
+	git -C '$(CURDIR)' archive $* | tar -x && \
+	$(MAKE) --no-print-directory -s $(if $(findstring jobserver,$(MAKEFLAGS)),,-j$$(nproc)) \
+		SAN= COV= CFLAGS='$(RELEASE_CFLAGS)' all || exit; \
+	mkdir -p "$${cache%/*}" && tar -cf "$$cache.$$$$" build/topicfs* && \
+		mv "$$cache.$$$$" "$$cache" || echo 'topicfs: release $* is not cached' >&2
 
 .PHONY: screenshots
 screenshots: setup-test ## regenerate the console screenshots in docs/pictures
@@ -118,24 +126,30 @@ bench-page: ## put the results of the last `make bench` into the manual and the 
 	@tests/bench/page $(B)/bench.json
 
 SUITE = tests/lib/suite --make '$(MAKE)'
-# The layers of `make test`, in order; "mount-refused" is mount without io_uring, O_DIRECT, splice.
-test_LAYERS := mount mount-refused mount-follower mount-remote mount-socket golden tidy unit sim
+# Builds its goals in parallel. One more job than cores compiles while another one downloads.
+PARALLEL = $(MAKE) --no-print-directory -s -j$$(($$(nproc) + 1))
+SHORT = $(SUITE) --short $(if $(SEED),--seed '$(SEED)')
+cluster_LAYERS := mount-follower mount-remote mount-socket
 
-.PHONY: test
-test: $(REGISTRY) $(PROMTOOL)
-test: setup-test $(RUFF) $(AXE) $(KAFKA) ## run the fixed set of tests; [SEED=1]
-	@$(SUITE) --short $(if $(SEED),--seed '$(SEED)') $(test_LAYERS)
+.PHONY: test test-slow test-all test-tools slow-tools
+test-tools: $(RUFF) $(AXE) $(KAFKA) $(REGISTRY) $(PROMTOOL)
+slow-tools: test-tools $(DATA_TOOLS) $(S3_SERVERS) $(RELEASES)
+test: setup-test ## run the fixed set of tests; [SEED=1]
+	@$(PARALLEL) test-tools build-mount
+	@$(SHORT) mount mount-refused $(cluster_LAYERS) golden tidy unit sim
 
-.PHONY: test-slow slow-tools
-slow-tools: setup-test $(RELEASES) $(KAFKA) $(AXE) $(REGISTRY) $(PROMTOOL)
-slow-tools: $(DATA_TOOLS) $(S3_SERVERS)
-test-slow: slow-tools ## run the slow mount cases, upgrades, fuzzers and fault tests; [SEED=1]
-	@$(SUITE) --short --omitted $(if $(SEED),--seed '$(SEED)') mount mount-follower \
-		mount-remote mount-socket fuzz fault
+test-slow: setup-test ## run the slow mount cases, upgrades, fuzzers and fault tests; [SEED=1]
+	@$(PARALLEL) slow-tools build-mount
+	@$(SHORT) --omitted mount $(cluster_LAYERS) fuzz fault
+
+test-all: setup-test ## run the tests of `test` and `test-slow`, in less time than both; [SEED=1]
+	@$(PARALLEL) slow-tools build-mount
+	@$(SHORT) --all-cases mount mount-refused $(cluster_LAYERS) golden tidy unit fuzz sim fault
 
 .PHONY: check
-check: setup-test $(RUFF) ## run tidy, unit tests and a few mount cases, in under a minute
-	@$(SUITE) tidy unit mount-quick
+check: setup-test ## run tidy and the tests closest to the changes since [BASE=main], in 3 minutes
+	@$(PARALLEL) test-tools all
+	@$(SHORT) --affected --base '$(BASE)' tidy
 
 .PHONY: check-unit
 check-unit: setup-test ## run the unit tests, or only [CASE=test_NOUN]
@@ -151,16 +165,16 @@ check-formats: setup-test ## compare with protoc and fastavro; also the .proto f
 	@PYTHONPATH=build/format-oracles tests/schemas/oracles.py $(B)/tests/schemas/convert \
 		$(PROTO_DIR)
 
-.PHONY: check-mount
-check-mount: $(if $(findstring console,$(or $(CASE),console)),$(AXE))
-check-mount: $(if $(findstring kafka,$(or $(CASE),kafka)),$(KAFKA))
-check-mount: $(if $(shell grep -ls 'from clients' tests/mount/*/'$(CASE).py'),$(KAFKA))
-check-mount: $(if $(findstring schemas,$(or $(CASE),schemas)),$(REGISTRY))
-check-mount: $(if $(findstring metrics,$(or $(CASE),metrics)),$(PROMTOOL))
-check-mount: $(if $(findstring data_tools,$(or $(CASE),data_tools)),$(DATA_TOOLS))
-check-mount: $(if $(shell grep -lsE '29e0ce5|a5058bed|fc7f0ee8' tests/mount/*/'$(CASE).py'), \
-	$(RELEASES))
-check-mount: $(if $(CASE),,slow-tools)
+.PHONY: check-mount case-tools
+case_names = $(if $(CASE),$(shell grep -ohsE '$(1)' tests/mount/*/'$(CASE).py'))
+case-tools: $(if $(findstring console,$(CASE)),$(AXE))
+case-tools: $(if $(findstring kafka,$(CASE))$(call case_names,from clients),$(KAFKA))
+case-tools: $(if $(findstring schemas,$(CASE)),$(REGISTRY))
+case-tools: $(if $(findstring metrics,$(CASE)),$(PROMTOOL))
+case-tools: $(if $(findstring data_tools,$(CASE)),$(DATA_TOOLS))
+case-tools: $(if $(call case_names,fc7f0ee8),$(RELEASES))
+case-tools: $(if $(CASE),,slow-tools)
+check-mount: case-tools
 check-mount: setup-test ## run the mount cases, or [CASE=name]; [REFUSE=io_uring,...] disables those
 	@$(SUITE) $(if $(CASE),--case '$(CASE)') $(if $(SAN),--san '$(SAN)') \
 		$(if $(REFUSE),--refuse '$(REFUSE)') $(if $(SEED),--seed '$(SEED)') mount
@@ -201,8 +215,11 @@ check-arm64: long-arm64 ## cross-build for arm64, and test under qemu-user; [SEE
 endif
 
 # What the parts of tests/lib/long need.
-.PHONY: long-clients long-java long-containers
-long-clients: $(RUFF) $(KAFKA) $(AXE) $(REGISTRY)
+.PHONY: long-java long-containers long-broken
+# Objects are compiled once here, instead of in each copy of the tree.
+long-broken: setup-test
+	@$(PARALLEL) slow-tools build-mount \
+		$(call obj,$(all_TESTS:tests/fuzz/%=) $(filter tests/sim/%,$(other_SRC)))
 long-java: $(KAFKA_JAVA) $(QUIX) $(RELEASES)
 long-containers: $(KUBERNETES) setup-containers image
 
@@ -238,13 +255,18 @@ golden-files: $(B)/tests/golden/make_golden
 		echo 'the golden files differ; see docs/internals/disk-format.md'; done
 
 .PHONY: broken
-broken: slow-tools ## inject known bugs and check that the tests catch them
+broken: long-broken ## inject known bugs and check that the tests catch them
 	@tools/need tests/broken/run 'there are no broken variants to try'
 	@tests/broken/run
 
 .PHONY: tidy
 tidy: setup-test $(RUFF) ## check layering, banned calls, lengths, format and lints
 	@$(SUITE) tidy
+
+compile_commands.json: always ## write the compilation database for editors
+	@printf '%s\n' $(all_SRC) $(all_TESTS) | jq -Rn --arg directory "$$PWD" \
+		--arg cc '$(CC) $(CPPFLAGS) $(CFLAGS) -c ' \
+		'[inputs | {$$directory, file: ., command: ($$cc + .)}]' >$@
 
 .PHONY: format
 format: ## run clang-format on all C files

@@ -4,6 +4,32 @@ import os
 import select
 
 
+def reap_timed(process):
+    """Waits for a Popen, and returns its CPU seconds. They include the descendants that were waited
+    for, and so omit orphans."""
+    _, status, usage = os.wait4(process.pid, 0)
+    process.returncode = os.waitstatus_to_exitcode(status)
+    return usage.ru_utime + usage.ru_stime
+
+
+def has_exited(process):
+    """Unlike poll(), this leaves the process to reap_timed()."""
+    return bool(os.waitid(os.P_PID, process.pid, os.WEXITED | os.WNOHANG | os.WNOWAIT))
+
+
+def record_time(path, layer, name, wall_s, cpu_s):
+    if path:
+        os.makedirs(os.path.dirname(path), exist_ok=True)
+        with open(path, "a", encoding="utf-8") as f:
+            f.write(f"{layer}\t{name}\t{wall_s:.1f}\t{cpu_s:.1f}\n")
+
+
+def cpu_ticks():
+    """Returns the machine's user, nice, system, idle and iowait time."""
+    with open("/proc/stat", encoding="utf-8") as f:
+        return [int(n) for n in f.readline().split()[1:6]]
+
+
 class Changes:
     """Sees processes end and mounts come and go, from its making on: look at the state after it was
     made, and wait() misses nothing."""
