@@ -38,7 +38,7 @@ class Tree:
         self.root = root
         files = files or self.output(*"git ls-files -z -co --exclude-standard".split()).split("\0")
         self.files = {name for name in files if os.path.isfile(f"{root}/{name}")}
-        for method in ("text", "direct", "closure", "under", "digest"):
+        for method in ("text", "direct", "closure", "under", "digest", "own", "built_from"):
             setattr(self, method, functools.cache(getattr(self, method)))
 
     def output(self, *argv: str) -> str:
@@ -122,13 +122,17 @@ class Tree:
             files |= self.under(f"tests/fuzz/corpus/{test.name}/", f"tests/fuzz/{test.name}.dict")
         return frozenset(n for n in files if n.startswith("tests/") or QUOTED_PATH.match("/" + n))
 
+    def built_from(self, target: str) -> frozenset[str]:
+        """Returns the sources of a target, and the makefiles that describe them."""
+        sources = self.closure(target)
+        folders = set(map(os.path.dirname, sources))
+        modules = {"/".join(f.split("/")[:n]) + "/module.mk" for f in folders for n in (1, 2)}
+        return sources | self.files & modules | self.under(*BUILD_RULES)
+
     def inputs(self, test: Test) -> frozenset[str]:
-        is_case = test.layer in LISTS
-        built = self.closure("build-mount" if is_case else "@/" + test.file[:-2])
-        modules = {folder + "/module.mk" for name in built
-                   for folder in (name.split("/")[0], "/".join(name.split("/")[:2]))}
-        return built | self.own(test) | self.files & modules | \
-            self.under(*BUILD_RULES, *CASE_RUNNER if is_case else ())
+        if test.layer in LISTS:
+            return self.built_from("build-mount") | self.own(test) | self.under(*CASE_RUNNER)
+        return self.built_from("@/" + test.file[:-2]) | self.own(test)
 
     def patches(self) -> dict[str, tuple[list[str], list[Test]]]:
         """Returns the files that each mutation patch changes, and the tests that detect it."""
