@@ -9,8 +9,10 @@ comma := ,
 include mk/cross.mk
 B := build$(CROSS:%=-%)$(if $(COV),-coverage)$(if $(SAN),-$(subst $(comma),-,$(SAN))$(SAN_OPT))
 CC := $(TOOL_PREFIX)gcc$(SYSROOT:%= --sysroot=%)
-CFLAGS := -std=gnu17 -O2 -g -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes \
-	-Wno-unused-parameter -fno-strict-aliasing $(if $(CI),-Werror)
+CFLAGS := -std=gnu17 -O2 -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes \
+	-Wno-unused-parameter -fno-strict-aliasing
+# Full debug information takes a quarter of the compile time. CI needs only line numbers.
+CFLAGS += $(if $(CI),-g1 -Werror,-g)
 # All brokers of a cluster must get the same results from the same input. arm64 would otherwise have
 # an unsigned char, and would round a multiplication and an addition only once.
 ifeq ($(filter x86_64,$(if $(CROSS),$(firstword $(subst -, ,$(TOOL_PREFIX))),$(shell uname -m))),)
