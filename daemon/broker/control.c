@@ -507,14 +507,14 @@ static const struct control_command {
 
 static int reject_unknown(struct control *c, const char *name)
 {
-	char known[380] = "";
+	char known[360] = "";
 	size_t len = 0;
 
 	for (unsigned i = 0; i < ARRAY_CNT(commands) && len < sizeof(known); i++)
 		if (commands[i].check != pressure && commands[i].check != reload_result &&
 		    commands[i].check != reject_unique)
 			len += (size_t)snprintf(known + len, sizeof(known) - len, "%s%s",
-						i ? ", " : "", commands[i].usage);
+						i ? ", " : "", commands[i].name);
 	return REJECT(c, -EINVAL, "unknown command \"%.15s\"; use: %s", name, known);
 }
 
