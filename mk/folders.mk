@@ -16,7 +16,7 @@ uses = $(foreach u,$(sort $(foreach f,$(1),$($(f)_USES))), \
 	$(if $(filter %.h,$(u)),$(patsubst %/,%,$(dir $(u))),$(call subfolders,$(u))))
 closure = $(if $(filter-out $(1),$(uses)),$(call closure,$(sort $(1) $(uses))),$(1))
 # Every folder that a program needs if it uses these folders.
-needs = $(call closure,$(sort base $(call subfolders,$(1))))
+needs = $(call closure,$(sort $(call subfolders,base $(1))))
 archives = $(patsubst %,$(B)/%.a,$(needs))
 
 # Sanitized programs are large and many, and gold links them a third faster. With clang's
