@@ -30,7 +30,7 @@ daemon/coordinator_SRC := coordinator.c coordinator_access.c coordinator_acks.c 
 	coordinator_letter.c coordinator_log.c coordinator_lower.c coordinator_member.c \
 	coordinator_metrics.c coordinator_offset.c coordinator_pending.c coordinator_report.c \
 	coordinator_lookup.c coordinator_chores.c coordinator_dlq.c coordinator_import.c \
-	coordinator_kafka.c coordinator_mode.c coordinator_text.c \
+	coordinator_kafka.c coordinator_mode.c coordinator_topics.c coordinator_text.c \
 	coordinator_load.c coordinator_transact.c hold_message.c offsets_view.c \
 	coordinator_resume.c coordinator_clients.c coordinator_roster.c coordinator_sender.c \
 	coordinator_expiry.c
@@ -90,7 +90,7 @@ daemon/cluster_SRC := cluster.c cluster_addresses.c cluster_bootstrap.c \
 	cluster_plan.c cluster_rebalance.c cluster_scope.c cluster_throttle.c \
 	cluster_fitness.c cluster_peers.c cluster_rejoin.c cluster_send.c cluster_versions.c \
 	cluster_compress.c cluster_stop.c codec_queue.c wire.c wire_compressed.c wire_version.c
-daemon/cluster_USES := daemon/config/version.h metadata/versions \
+daemon/cluster_USES := daemon/config/version.h metadata/balance metadata/versions \
 	protocol store net raft metadata replication fusefs daemon/metalog \
 	daemon/host daemon/coordinator daemon/producers daemon/transactions daemon/access record
 
@@ -124,9 +124,10 @@ daemon/kafka/groups_USES := $(daemon/kafka_USES) daemon/kafka
 FOLDERS += daemon/broker
 daemon/broker_SRC := broker.c broker_host.c broker_propose.c broker_settings.c broker_sweep.c \
 	broker_text.c broker_topics.c control.c control_create.c control_elect.c control_jobs.c \
-	counters.c metrics.c schema_cache.c schema_legacy.c schemas.c schemas_config.c \
+	counters.c metrics.c schema_cache.c schema_legacy.c trash.c schemas.c schemas_config.c \
 	schemas_register.c values.c broker_bucket.c control_trim.c follower.c
-daemon/broker_USES := record protocol store net metadata schema replication fusefs daemon/config \
+daemon/broker_USES := quota \
+	record protocol store net metadata schema replication fusefs daemon/config \
 	daemon/metalog daemon/host daemon/coordinator daemon/producers daemon/transactions \
 	bucket/client daemon/cluster daemon/kafka daemon/tier tier daemon/access daemon/queue \
 	daemon/mirror metadata/versions schema/contract

@@ -5,6 +5,7 @@
 #include "fusefs/links/link_names.h"
 #include "fusefs/read/range.h"
 #include "fusefs/transactions/transaction_file.h"
+#include "fusefs/trash/trash.h"
 #include "fusefs/write/producer_file.h"
 #include "fusefs/write/schema_file.h"
 
@@ -12,7 +13,8 @@ static bool is_dir(enum node_kind kind)
 {
 	return kind == NODE_ROOT || kind == NODE_TOPICS || kind == NODE_CLUSTER ||
 	       kind == NODE_GROUPS || kind == NODE_TRANSACTIONS || kind == NODE_SCHEMAS ||
-	       kind == NODE_LINKS || (kind >= NODE_TOPIC && kind < NODE_DIR_END);
+	       kind == NODE_LINKS || kind == NODE_TRASH || node_is_trash(kind) ||
+	       (kind >= NODE_TOPIC && kind < NODE_DIR_END);
 }
 
 static void set_ms(struct timespec *ts, int64_t ms)
@@ -24,7 +26,7 @@ static void set_ms(struct timespec *ts, int64_t ms)
 static mode_t fixed_mode(enum node_kind kind)
 {
 	if (kind == NODE_TOPICS || kind == NODE_GROUPS || kind == NODE_TRANSACTIONS ||
-	    kind == NODE_SCHEMAS)
+	    kind == NODE_SCHEMAS || node_is_trash(kind))
 		return S_IFDIR | 01777;
 	if (is_dir(kind))
 		return S_IFDIR | 0755;

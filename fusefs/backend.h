@@ -28,11 +28,13 @@ struct be_caller {
  * holder has a ref. */
 struct be_group {
 	char name[TOPIC_NAME_MAX + 1];
+	char *key; /* owned; NULL unless it is in the trash, where its entry is called key + 1 */
+	uint64_t life; /* as in be_topic */
 	uint8_t id[16];
 	uint64_t serial; /* unique in this process; part of directory node ids */
 	uint32_t uid, gid, mode;
 	int64_t created_ms, changed_ms;
-	uint32_t hash; /* of the name; selects its shard and its partition of __consumer_offsets */
+	uint32_t hash; /* of its first name; selects its shard and its partition of the offsets */
 	int64_t max_poll_records; /* 0: no limit */
 	bool counts_deliveries;	  /* max.deliveries is set: one read gives one record */
 	bool is_queue;

@@ -6,6 +6,8 @@
 
 #include "fusefs/backend.h"
 
+struct be_group;
+
 struct topic_backend {
 	void *ctx;
 
@@ -26,6 +28,12 @@ struct topic_backend {
 		      size_t len, struct completion *token, struct be_why *why);
 	int (*perm)(void *ctx, struct be_topic *t, const struct be_caller *c,
 		    const struct be_perm *perm, struct completion *token, struct be_why *why);
+
+	/* The name of an entry of the trash, which is a topic or a group. NULL past the end. */
+	const char *(*trash_at)(void *ctx, uint32_t idx, struct be_topic **ret_topic,
+				struct be_group **ret_group);
+	int (*restore)(void *ctx, const char *entry, const char *name, const struct be_caller *c,
+		       struct completion *token, struct be_why *why);
 };
 
 #endif

@@ -107,6 +107,9 @@ enum node_kind {
 	NODE_LINK_CONTROL,
 	NODE_LINK_REPORT,
 	NODE_LINK_STATUS,
+	NODE_TRASH, /* three fixed directories */
+	NODE_TRASH_TOPICS,
+	NODE_TRASH_GROUPS,
 };
 static_assert(NODE_DIR_END <= NODE_DATA, "directories and files have separate kinds");
 
@@ -133,7 +136,14 @@ static inline bool node_appends(enum node_kind kind)
 	return kind == NODE_DATA || kind == NODE_KEY || kind == NODE_DELAY;
 }
 
+/* It changes when the topic or group is moved to the trash or restored. Either may be NULL. */
+static inline uint64_t life_of(const struct be_topic *t, const struct be_group *g)
+{
+	return (t ? t->life : 0) + (g ? g->life : 0);
+}
+
 struct node {
+	uint64_t life; /* life_of() at the lookup */
 	uint32_t gen;
 	uint32_t opens;	  /* open files, and opens that are under way */
 	uint64_t lookups; /* that the kernel has not forgotten */
@@ -190,6 +200,7 @@ struct file_ops;
 struct handle {
 	uint32_t magic;
 	enum node_kind kind;
+	uint64_t life;		/* life_of() at the open */
 	uint64_t fh;		/* what the kernel calls it: its key in fs->files */
 	struct be_topic *topic; /* hold refs, or NULL */
 	struct be_group *group;
@@ -443,8 +454,22 @@ uint64_t node_offsets_id(const struct be_group *g, const struct be_topic *t);
 static inline bool where_is_gone(const struct where *w)
 {
 	return (w->topic && w->topic->deleted) || (w->group && w->group->deleted) ||
-	       (w->transaction && w->transaction->deleted);
+	       (w->transaction && w->transaction->deleted) ||
+	       (w->node && w->node->life != life_of(w->topic, w->group));
 }
+
+/* The same for an open file. It stays gone after a restore. */
+static inline bool handle_is_gone(const struct handle *h)
+{
+	return (h->topic && h->topic->deleted) || (h->group && h->group->deleted) ||
+	       h->life != life_of(h->topic, h->group);
+}
+
+static inline bool where_is_trashed(const struct where *w)
+{
+	return (w->topic && w->topic->entry) || (w->group && w->group->key);
+}
+
 /* The path below the mount point, for /errors: "topics/orders/0@latest". */
 void node_path(const struct where *w, const char *child, char *buf, size_t len);
 /* st_ino: the same for every node of one object. */

@@ -56,6 +56,7 @@ int handle_new(struct fs *fs, const struct where *w, int flags, uint32_t uid, ui
 	node_hold(fs, h->node);
 	if (h->node && h->can_write)
 		h->node->writers++;
+	h->life = life_of(w->topic, w->group);
 	h->topic = w->topic;
 	topic_ref(h->topic);
 	h->group = w->group;
@@ -97,8 +98,7 @@ int handle_resume_part(struct handle *h)
 
 bool handle_is_readable(struct fs *fs, struct handle *h)
 {
-	return (h->topic && h->topic->deleted) || (h->group && h->group->deleted) ||
-	       !h->ops->is_readable || h->ops->is_readable(fs, h);
+	return handle_is_gone(h) || !h->ops->is_readable || h->ops->is_readable(fs, h);
 }
 
 void handle_free(struct fs *fs, struct handle *h)

@@ -42,6 +42,11 @@ FOLDERS += fusefs/links
 fusefs/links_SRC := link_file.c link_names.c
 fusefs/links_USES := record replication/part.h fusefs
 
+# The directories of the trash.
+FOLDERS += fusefs/trash
+fusefs/trash_SRC := trash.c
+fusefs/trash_USES := record replication/part.h fusefs
+
 # Forwarding FUSE requests to another broker, and serving them there.
 FOLDERS += fusefs/forward
 fusefs/forward_SRC := guest.c guest_scope.c remote.c remote_ids.c remote_members.c remote_ops.c \

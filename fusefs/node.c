@@ -112,7 +112,7 @@ bool node_find(struct fs *fs, uint64_t nodeid, struct where *ret)
 	}
 	if (nodeid < NODE_FIXED_END || nodeid == NODE_OVERRIDES || nodeid == NODE_PLAN ||
 	    node_is_access(nodeid) || nodeid == NODE_USAGE || nodeid == NODE_VERIFIERS ||
-	    nodeid == NODE_LINKS) {
+	    nodeid == NODE_LINKS || (nodeid >= NODE_TRASH && nodeid <= NODE_TRASH_GROUPS)) {
 		ret->kind = (enum node_kind)nodeid;
 		return nodeid != 0;
 	}
@@ -158,7 +158,7 @@ static bool find_shared(struct fs *fs, const struct be_topic *topic, const char 
 
 	*ret_nodeid = *shared_slot(fs, topic, name);
 	if (!*ret_nodeid || !node_find(fs, *ret_nodeid, &w) || !w.node || w.topic != topic ||
-	    strcmp(w.node->name, name) != 0)
+	    where_is_gone(&w) || strcmp(w.node->name, name) != 0)
 		return false;
 	w.node->lookups++;
 	relay_put_node(fs, *ret_nodeid, w.node);
@@ -219,6 +219,7 @@ int node_new(struct fs *fs, const struct where *what, const struct view *view, c
 	*n = (struct node){ .idx = n->idx,
 			    .gen = ++fs->node_gen & 0x7fffffffU,
 			    .lookups = 1,
+			    .life = life_of(what->topic, what->group),
 			    .kind = what->kind,
 			    .topic = what->topic,
 			    .group = what->group,
@@ -257,6 +258,7 @@ int node_restore(struct fs *fs, uint64_t nodeid, const struct where *what, const
 	*n = (struct node){ .idx = idx,
 			    .gen = (uint32_t)(nodeid >> 32 & 0x7fffffffU),
 			    .lookups = 1,
+			    .life = life_of(what->topic, what->group),
 			    .kind = what->kind,
 			    .topic = what->topic,
 			    .group = what->group,
@@ -309,7 +311,8 @@ void node_unhold(struct fs *fs, struct node *n)
 	if (!n || --n->opens)
 		return;
 	put_idle(fs, n);
-	if (!n->lookups || (n->topic && n->topic->deleted) || (n->group && n->group->deleted))
+	if (!n->lookups || (n->topic && n->topic->deleted) || (n->group && n->group->deleted) ||
+	    n->life != life_of(n->topic, n->group))
 		release(fs, n);
 }
 
@@ -351,6 +354,12 @@ static const char *fixed_path(enum node_kind kind)
 		return "transactions";
 	case NODE_LINKS:
 		return "links";
+	case NODE_TRASH:
+		return "trash";
+	case NODE_TRASH_TOPICS:
+		return "trash/topics";
+	case NODE_TRASH_GROUPS:
+		return "trash/groups";
 	case NODE_SCHEMAS:
 	case NODE_SUBJECT:
 	case NODE_SCHEMA:
@@ -432,6 +441,9 @@ void node_path(const struct where *w, const char *child, char *buf, size_t len)
 {
 	const char *sep = child ? "/" : "", *name = child ? child : "";
 	const char *file = w->node ? w->node->name : "";
+	bool is_trashed = !where_is_gone(w) && (w->group   ? w->group->key
+						: w->topic ? w->topic->entry
+							   : NULL);
 
 	if (w->transaction) {
 		int n = snprintf(buf, len, "transactions/%s%s", w->transaction->name,
@@ -457,7 +469,8 @@ void node_path(const struct where *w, const char *child, char *buf, size_t len)
 	else if (node_is_link_file(w->kind))
 		snprintf(buf, len, "links/%s/%s", file, link_file_name(w->kind));
 	else if (w->group)
-		snprintf(buf, len, "groups/%s%s%s%s%s%s%s%s", w->group->name, group_path(w->kind),
+		snprintf(buf, len, "%sgroups/%s%s%s%s%s%s%s%s", is_trashed ? "trash/" : "",
+			 is_trashed ? w->group->key + 1 : w->group->name, group_path(w->kind),
 			 w->topic ? "/" : "", w->topic ? w->topic->name : "", w->node ? "/" : "",
 			 file, sep, name);
 	else if (w->subject.name || (!w->topic && w->node))
@@ -467,7 +480,8 @@ void node_path(const struct where *w, const char *child, char *buf, size_t len)
 		snprintf(buf, len, "%s%s%s", fixed_path(w->kind), *fixed_path(w->kind) ? sep : "",
 			 name);
 	else
-		snprintf(buf, len, "topics/%s%s%s%s%s%s", w->topic->name, topic_path(w->kind),
+		snprintf(buf, len, "%stopics/%s%s%s%s%s%s", is_trashed ? "trash/" : "",
+			 is_trashed ? w->topic->entry : w->topic->name, topic_path(w->kind),
 			 w->node ? "/" : "", file, sep, name);
 }
 

@@ -2,6 +2,7 @@
  * Creating, renaming and linking files. Only the files of a schema subject can be created.
  */
 #include "fusefs/groups/group.h"
+#include "fusefs/trash/trash.h"
 #include "fusefs/write/schema_file.h"
 
 static void refuse_name(fuse_req_t req, fuse_ino_t parent, const char *name, const char *what)
@@ -18,10 +19,12 @@ static void refuse_name(fuse_req_t req, fuse_ino_t parent, const char *name, con
 static void op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t newparent,
 		      const char *newname, unsigned flags)
 {
-	(void)newparent;
-	(void)newname;
-	(void)flags;
-	refuse_name(req, parent, name, "rename is not supported");
+	struct where w;
+
+	if (node_find(fs_of(req), parent, &w) && node_is_trash(w.kind))
+		trash_rename(req, &w, name, newparent, newname, flags);
+	else
+		refuse_name(req, parent, name, "rename is not supported");
 }
 
 static void refuse_create(fuse_req_t req, const struct where *w, const char *name)

@@ -13,6 +13,7 @@
 #include "fusefs/session.h"
 #include "fusefs/throttle.h"
 #include "fusefs/transactions/transaction_file.h"
+#include "fusefs/trash/trash.h"
 #include "fusefs/write/rdwr.h"
 #include "fusefs/write/schema_file.h"
 #include "protocol/files.h"
@@ -100,12 +101,7 @@ static bool refuse_group_change(fuse_req_t req, struct handle *h, const char *da
 
 static const char *gone_text(const struct be_group *g)
 {
-	return g && g->deleted ? "the group was deleted" : "the topic was deleted";
-}
-
-static bool is_gone(const struct handle *h)
-{
-	return (h->topic && h->topic->deleted) || (h->group && h->group->deleted);
+	return g && (g->deleted || g->key) ? "the group was deleted" : "the topic was deleted";
 }
 
 static bool is_all_mirrored(const struct be_topic *t)
@@ -124,6 +120,11 @@ static int check_open(const struct fs *fs, const struct where *w, int flags, con
 	if (writes && w->kind != NODE_CONTROL && w->kind != NODE_SOCKET && w->kind != NODE_USAGE &&
 	    parts_are_read_only(fs->parts)) {
 		*ret_why = READ_ONLY_TEXT;
+		return -EROFS;
+	}
+	if (where_is_trashed(w) &&
+	    (writes || w->kind == NODE_STREAM || w->kind == NODE_RECEIVE || w->kind == NODE_JOIN)) {
+		*ret_why = TRASH_TEXT;
 		return -EROFS;
 	}
 	if (w->transaction && reads && !is_text(w->kind)) {
@@ -335,7 +336,7 @@ static void op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
 	if (refuse_lost(req, h) || refuse_revoked(req, h) ||
 	    throttle_delays_read(fs, req, h, flags))
 		return;
-	if (is_gone(h))
+	if (handle_is_gone(h))
 		fs_refuse_handle(req, -ESTALE, h, "%s", gone_text(h->group));
 	else if (h->mode == READ_ANSWERS && flags & READ_MAPPED)
 		fs_refuse_handle(
@@ -396,7 +397,7 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t le
 	rdwr_wrote(h, (uint64_t)off, len, fi->flags);
 	if (fs_of(req)->ends)
 		fuse_reply_err(req, ENOTCONN);
-	else if (is_control(h->kind) && is_gone(h))
+	else if (is_control(h->kind) && handle_is_gone(h))
 		fs_refuse_handle(req, -ESTALE, h, "%s", gone_text(h->group));
 	else if (is_control(h->kind) && len > ATOMIC_WRITE_MAX)
 		/* The first piece of a longer one is longer than that, too: none of it is applied.
@@ -571,7 +572,7 @@ static void op_lseek(fuse_req_t req, fuse_ino_t ino, off_t off, int whence,
 		return;
 	}
 	w = where_of(h);
-	if (h->range && !is_gone(h) ? range_waits_for_size(req, h) : fs_makes_sure(req, &w))
+	if (h->range && !handle_is_gone(h) ? range_waits_for_size(req, h) : fs_makes_sure(req, &w))
 		return;
 	if (h->mode == READ_TEXT)
 		end = text_end(h);
@@ -579,7 +580,7 @@ static void op_lseek(fuse_req_t req, fuse_ino_t ino, off_t off, int whence,
 		end = range_size(h);
 	else if (h->view.is_plain && h->part && h->part->is_open)
 		end = part_view(h->part)->end_pos;
-	if (is_gone(h)) {
+	if (handle_is_gone(h)) {
 		fs_refuse_handle(req, -ESTALE, h, "%s", gone_text(h->group));
 	} else if (off < 0 || (uint64_t)off >= end) {
 		fuse_reply_err(req, ENXIO);

@@ -11,6 +11,7 @@
 #include "fusefs/restart/relay.h"
 #include "fusefs/session.h"
 #include "fusefs/transactions/transaction_file.h"
+#include "fusefs/trash/trash.h"
 #include "fusefs/write/producer_file.h"
 #include "fusefs/write/schema_file.h"
 
@@ -32,6 +33,9 @@ static const struct {
 	{ NODE_ROOT, NODE_TRANSACTIONS, "transactions", true },
 	{ NODE_ROOT, NODE_LINKS, "links", true },
 	{ NODE_ROOT, NODE_CLUSTER, "cluster", true },
+	{ NODE_ROOT, NODE_TRASH, "trash", true },
+	{ NODE_TRASH, NODE_TRASH_TOPICS, "topics", true },
+	{ NODE_TRASH, NODE_TRASH_GROUPS, "groups", true },
 	{ NODE_ROOT, NODE_METRICS, "metrics", false },
 	{ NODE_ROOT, NODE_ERRORS, "errors", false },
 	{ NODE_CLUSTER, NODE_BROKERS, "brokers", false },
@@ -132,6 +136,8 @@ static int look_up(struct fs *fs, fuse_req_t req, const struct where *dir, const
 		*ret_id = node_dir_id(NODE_TOPIC, t->serial);
 		return 0;
 	}
+	if (node_is_trash(dir->kind))
+		return trash_look_up(fs, dir->kind, name, ret_id);
 	if (where_is_gone(dir))
 		return -ESTALE;
 	if (dir->kind == NODE_TRANSACTIONS || dir->transaction)
@@ -162,7 +168,8 @@ static bool may_be_new(struct fs *fs, const struct where *dir, const char *name)
 		return false;
 	if (dir->kind == NODE_TOPIC)
 		return !view_parse(name, &view);
-	return dir->kind != NODE_ROOT && dir->kind != NODE_CLUSTER && dir->kind != NODE_LINK;
+	return dir->kind != NODE_ROOT && dir->kind != NODE_TRASH && dir->kind != NODE_CLUSTER &&
+	       dir->kind != NODE_LINK;
 }
 
 /* Rejects a name for which view_parse() returned -EINVAL, so the name contains an "@". */
@@ -313,6 +320,10 @@ static void set_perm(fuse_req_t req, fuse_ino_t ino, const struct where *w, cons
 	 * stored stays, and a refusal would have it stored twice. */
 	if (w->node && w->node->writers) {
 		fuse_reply_attr(req, now, 0);
+		return;
+	}
+	if (where_is_trashed(w)) {
+		fs_refuse(req, -EROFS, w, NULL, TRASH_TEXT);
 		return;
 	}
 	if (w->transaction) {
@@ -598,6 +609,10 @@ static void op_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
 							   : "topic");
 		return;
 	}
+	if (node_is_trash(w.kind)) {
+		fs_refuse(req, -EPERM, &w, name, TRASH_TEXT);
+		return;
+	}
 	if (w.kind == NODE_TRANSACTIONS) {
 		transaction_rmdir(req, name);
 		return;
@@ -665,6 +680,8 @@ void ops_list_dir(fuse_req_t req, struct listing *l, const struct where *w)
 	}
 	if (w->kind == NODE_TOPIC)
 		list_topic(req, l, w->topic);
+	if (node_is_trash(w->kind))
+		trash_list(req, l, w->kind);
 	if (w->kind == NODE_PRODUCERS)
 		producer_file_list(req, l, w);
 	if (w->kind == NODE_TRANSACTIONS || w->transaction)

@@ -84,6 +84,12 @@ const struct group_settings *group_settings(const struct group *g)
 	return &g->set;
 }
 
+void group_rename(struct group *g, const char *name)
+{
+	free(g->name);
+	g->name = fund_strndup(name, GROUP_NAME_MAX);
+}
+
 void group_on_deleted(struct group *g)
 {
 	LIST_FOREACH_SAFE(pos, tmp, &g->members) {

@@ -212,6 +212,7 @@ void group_manage(struct group *g, uint32_t slot);
 bool group_manages_instance(const struct group *g, const char *instance);
 /* Removes a managed or absent member at once, even a static one. */
 void group_remove(struct group *g, uint32_t slot);
+void group_rename(struct group *g, const char *name);
 /* Gives a managed member a partition that it already reads, unless that is unknown or held. */
 void group_grant(struct group *g, uint32_t slot, const uint8_t topic_id[16], uint32_t partition);
 

@@ -30,6 +30,8 @@ void metadata_free_topic(struct metadata_topic *t)
 	if (!t)
 		return;
 	topic_config_fini(&t->own);
+	free(t->trash.key);
+	free(t->trash.home);
 	free(t->partitions);
 	free(t->remote);
 	metadata_free_mirror(t->mirror);
@@ -41,6 +43,8 @@ void metadata_free_group(struct metadata_group *g)
 	if (!g)
 		return;
 	group_config_fini(&g->own);
+	free(g->trash.key);
+	free(g->trash.home);
 	free(g);
 }
 
@@ -68,6 +72,7 @@ void metadata_free(struct metadata *md)
 		metadata_free_forwarder(md->forwarders[i]);
 	catalog_fini(&md->topics);
 	catalog_fini(&md->groups);
+	catalog_fini(&md->homes);
 	metadata_free_subjects(md);
 	metadata_free_links(md);
 	access_fini(&md->access);
@@ -133,14 +138,9 @@ struct metadata_group *metadata_group(const struct metadata *md, const uint8_t i
 	return group_of(catalog_find_id(&md->groups, id));
 }
 
-void metadata_link_topic(struct metadata *md, struct metadata_topic *t)
-{
-	catalog_put(&md->topics, &t->entry, t->name, t->id);
-}
-
 void metadata_link_group(struct metadata *md, struct metadata_group *g)
 {
-	catalog_put(&md->groups, &g->entry, g->name, g->id);
+	catalog_put(&md->groups, &g->entry, g->trash.key ?: g->name, g->id);
 	metadata_count_group(md, g, true);
 }
 
@@ -192,7 +192,9 @@ uint64_t metadata_basis(const struct metadata_topic *t)
 
 const struct metadata_group *metadata_find_group(const struct metadata *md, const char *name)
 {
-	return group_of(catalog_find(&md->groups, name));
+	const struct metadata_group *g = group_of(catalog_find(&md->groups, name));
+
+	return g && !g->trash.key ? g : NULL;
 }
 
 const struct metadata_group *metadata_find_group_id(const struct metadata *md, const uint8_t id[16])
@@ -294,7 +296,7 @@ static void put_changes(struct metadata_topic *t, const struct metadata_cmd *cmd
 static void remove_topic(struct metadata *md, struct metadata_topic *t)
 {
 	metadata_tier_on_delete(md, t);
-	catalog_remove(&md->topics, &t->entry);
+	metadata_unlink_topic(md, t);
 	metadata_free_topic(t);
 }
 
@@ -316,6 +318,7 @@ static struct metadata_topic *move_create(struct metadata *md, const struct meta
 	t->gid = cmd->gid;
 	t->mode = cmd->mode;
 	t->created_ms = t->config_ms = t->perms_ms = cmd->time_ms;
+	metadata_choose_home(md, t);
 	metadata_link_topic(md, t);
 	put_changes(t, cmd);
 	metadata_classify(md, t, cmd);
@@ -364,13 +367,13 @@ static void move_topic(struct metadata *md, const struct metadata_cmd *cmd,
 		metadata_move_perms(cmd, &t->uid, &t->gid, &t->mode);
 		t->perms_ms = cmd->time_ms;
 	}
-	if (md->is_cluster && cmd->kind != METADATA_PERMS && cmd->kind != METADATA_DELETE)
+	if (md->is_cluster && cmd->kind != METADATA_PERMS && !metadata_kind_removes(cmd->kind))
 		metadata_place(md, t, ret->old_partition_cnt, cmd);
 	metadata_tier_on_config(md, t, ret->old_partition_cnt);
 	metadata_mirror_on_config(md, t, ret->old_partition_cnt, cmd);
 	ret->partition_cnt = t->partition_cnt;
 	snprintf(ret->topic, sizeof(ret->topic), "%s", t->name);
-	if (cmd->kind == METADATA_DELETE)
+	if (metadata_kind_removes(cmd->kind))
 		remove_topic(md, t);
 	else
 		metadata_count_partitions(md, t, true);
@@ -394,7 +397,7 @@ static void move_group(struct metadata *md, const struct metadata_cmd *cmd,
 		g->perms_ms = cmd->time_ms;
 	}
 	snprintf(ret->group, sizeof(ret->group), "%s", g->name);
-	if (cmd->kind != METADATA_GROUP_DELETE)
+	if (!metadata_kind_removes(cmd->kind))
 		return;
 	metadata_count_group(md, g, false);
 	catalog_remove(&md->groups, &g->entry);
@@ -446,7 +449,9 @@ static void move(struct metadata *md, const struct metadata_cmd *cmd, struct met
 		metadata_move_amend(md, cmd);
 	else if (metadata_kind_is_subject(cmd->kind))
 		metadata_move_subject(md, cmd);
-	else if (cmd->kind >= METADATA_JOIN)
+	else if (metadata_kind_is_trash(cmd->kind) && !metadata_kind_removes(cmd->kind))
+		metadata_move_trash(md, cmd, ret);
+	else if (cmd->kind >= METADATA_JOIN && !metadata_kind_removes(cmd->kind))
 		metadata_move_cluster(md, cmd, ret);
 	else if (metadata_kind_is_group(cmd->kind))
 		move_group(md, cmd, ret);

@@ -69,6 +69,16 @@ struct metadata_partition {
 /* The internal topics whose usual name a user may have taken. See metadata_roles.c. */
 enum topic_role { ROLE_TRANSACTION_DATA, ROLE_PRODUCER_SHARDS, ROLE_NONE };
 
+/* What deleting and restoring have changed about a topic or group. The strings are owned. */
+struct trash_state {
+	uint64_t life; /* the index of the last command that did either; 0: none */
+	char *key;     /* in the trash: a byte 255 and the name of the entry; otherwise NULL */
+	int64_t deleted_ms;
+	/* The name that its directories, objects and shards go by, which never changes. NULL stands
+	 * for its current name. */
+	char *home;
+};
+
 struct metadata_topic {
 	char name[TOPIC_NAME_MAX + 1];
 	uint8_t id[16];
@@ -82,8 +92,14 @@ struct metadata_topic {
 	/* One for each partition. NULL until tiered storage is first enabled for the topic. */
 	struct metadata_remote *remote;
 	struct metadata_mirror *mirror; /* NULL unless it is or was a mirror */
-	struct catalog_entry entry;	/* metadata.c's */
+	struct trash_state trash;
+	struct catalog_entry entry, home_entry; /* private */
 };
+
+static inline const char *metadata_topic_home(const struct metadata_topic *t)
+{
+	return t->trash.home ?: t->name;
+}
 
 struct metadata_group {
 	char name[GROUP_NAME_MAX + 1];
@@ -92,7 +108,16 @@ struct metadata_group {
 	uint16_t mode;				 /* 0 to 07777 */
 	int64_t created_ms, config_ms, perms_ms; /* the latter two: created_ms until changed */
 	struct group_config own;		 /* what was set; see group_config_merge() */
-	struct catalog_entry entry;		 /* metadata.c's */
+	struct trash_state trash;
+	struct catalog_entry entry; /* metadata.c's */
+};
+
+/* A topic or group in the trash. It borrows from the state. */
+struct trash_entry {
+	const struct metadata_topic *topic; /* NULL for a group */
+	const uint8_t *id;
+	const struct trash_state *state;
+	struct acl_object on; /* with the name that it had */
 };
 
 /* A version of a subject. */
@@ -229,6 +254,15 @@ const struct metadata_topic *metadata_find_topic_id(const struct metadata *md,
 /* Topics in the order of their names (bytes): idx from 0 to cnt - 1, NULL beyond. */
 uint32_t metadata_topic_cnt(const struct metadata *md);
 const struct metadata_topic *metadata_topic_at(const struct metadata *md, uint32_t idx);
+/* The lookups by ID and by index include the trash, which comes last. These three do not. */
+uint32_t metadata_live_topic_cnt(const struct metadata *md);
+const struct metadata_topic *metadata_live_topic_at(const struct metadata *md, uint32_t idx);
+const struct metadata_topic *metadata_live_topic(const struct metadata *md, const uint8_t id[16]);
+/* The topic whose metadata_topic_home() this is. */
+const struct metadata_topic *metadata_find_home(const struct metadata *md, const char *home);
+/* The topics in the trash, and then the groups. Returns false past the end. */
+bool metadata_trash_at(const struct metadata *md, uint32_t idx, struct trash_entry *ret);
+uint32_t metadata_trash_cnt(const struct metadata *md);
 /* The idx of the first topic whose name is behind the given one (which need not exist): where a
  * listing that was interrupted there goes on. */
 uint32_t metadata_topic_after(const struct metadata *md, const char *name);

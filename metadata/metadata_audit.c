@@ -87,8 +87,11 @@ static bool is_repair(const struct metadata *md, const struct metadata_cmd *cmd)
 	    cmd->kind == METADATA_CONFIG)
 		return metadata_is_audit_topic(md, cmd->topic_id);
 	/* The limit on the number of topics may be what prevents its creation. */
-	if (cmd->kind == METADATA_DELETE)
+	if (cmd->kind == METADATA_DELETE || cmd->kind == METADATA_TRASH)
 		return !has_topic(md);
+	/* The trash may fill the disk of the audit topic. */
+	if (cmd->kind == METADATA_PURGE)
+		return true;
 	return cmd->kind == METADATA_ADD || cmd->kind == METADATA_DRAIN ||
 	       cmd->kind == METADATA_REMOVE;
 }
@@ -175,8 +178,8 @@ int metadata_check_audit(const struct metadata *md, const struct metadata_cmd *c
 
 	if (cmd->kind == METADATA_AUDIT)
 		err = check_action(md, &cmd->audit, ret_message);
-	else if ((cmd->kind == METADATA_DELETE || cmd->kind == METADATA_CONFIG ||
-		  cmd->kind == METADATA_PERMS) &&
+	else if ((cmd->kind == METADATA_DELETE || cmd->kind == METADATA_TRASH ||
+		  cmd->kind == METADATA_CONFIG || cmd->kind == METADATA_PERMS) &&
 		 metadata_is_audit_topic(md, cmd->topic_id))
 		err = check_topic_change(cmd, ret_message);
 	return err ? err : check_space(md, cmd, ret_message);

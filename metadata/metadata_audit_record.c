@@ -287,6 +287,12 @@ static const char *action_of(const struct metadata_cmd *cmd)
 		[METADATA_DRAIN] = "broker.drain",
 		[METADATA_REMOVE] = "broker.remove",
 		[METADATA_AUDIT] = "audit.start",
+		[METADATA_TRASH] = "topic.delete",
+		[METADATA_RESTORE] = "topic.restore",
+		[METADATA_PURGE] = "topic.purge",
+		[METADATA_GROUP_TRASH] = "group.delete",
+		[METADATA_GROUP_RESTORE] = "group.restore",
+		[METADATA_GROUP_PURGE] = "group.purge",
 	};
 
 	if (cmd->kind == METADATA_REGISTRY_CONFIG && !*cmd->name)
@@ -318,7 +324,8 @@ static const char *resource_of(const struct writer *w)
 
 	if (*w->cmd->name)
 		return w->cmd->name;
-	return group ? group->name : topic_name(w, w->cmd->topic_id);
+	return group ? CONTAINER_OF(group, struct metadata_group, entry)->name
+		     : topic_name(w, w->cmd->topic_id);
 }
 
 static void put_assignments(struct writer *w, const char *resource)

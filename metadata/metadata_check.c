@@ -203,7 +203,7 @@ static int check_topic(const struct metadata *md, const struct metadata_cmd *cmd
 {
 	const struct metadata_topic *t = metadata_topic(md, cmd->topic_id);
 
-	if (!t) {
+	if (!t || t->trash.key) {
 		sentence_refuse(ret_sentence, "the topic no longer exists");
 		return -ENOENT;
 	}
@@ -264,7 +264,7 @@ static int check_group(const struct metadata *md, const struct metadata_cmd *cmd
 {
 	const struct metadata_group *g = metadata_group(md, cmd->group_id);
 
-	if (!g) {
+	if (!g || g->trash.key) {
 		sentence_refuse(ret_sentence, "the group no longer exists");
 		return -ENOENT;
 	}
@@ -368,6 +368,8 @@ int metadata_check(const struct metadata *md, const struct metadata_cmd *cmd,
 		return access_check(&md->access, cmd->access, cmd->access_len, ret_sentence);
 	if (cmd->kind == METADATA_NEW_GATEWAYS)
 		return 0;
+	if (metadata_kind_is_trash(cmd->kind))
+		return metadata_check_trash(md, cmd, ret_sentence);
 	if (cmd->kind == METADATA_VERSION)
 		return check_version(md, &cmd->upgrade, ret_sentence);
 	if (cmd->kind == METADATA_LINK)

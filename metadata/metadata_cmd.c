@@ -80,6 +80,8 @@ static void put_broker(struct buf *out, const struct metadata_cmd *cmd)
 	buf_put_le64(out, cmd->incarnation);
 	metadata_put_str(out, cmd->address);
 	metadata_put_str(out, cmd->rack);
+	if (cmd->kind == METADATA_JOIN)
+		buf_put_u8(out, cmd->may_have_lost);
 }
 
 static void put_owner(struct buf *out, const struct metadata_cmd *cmd)
@@ -325,8 +327,6 @@ static void put_payload(struct buf *out, const struct metadata_cmd *cmd)
 	case METADATA_BROKER:
 	case METADATA_JOIN:
 		put_broker(out, cmd);
-		if (cmd->kind == METADATA_JOIN)
-			buf_put_u8(out, cmd->may_have_lost);
 		break;
 	case METADATA_CREATE:
 	case METADATA_CREATE_INTERNAL ... METADATA_CREATE_SET:
@@ -380,6 +380,10 @@ static void put_payload(struct buf *out, const struct metadata_cmd *cmd)
 		break;
 	case METADATA_VERSION:
 		node_version_encode(&cmd->upgrade, out);
+		break;
+	case METADATA_TRASH ... METADATA_GROUP_PURGE:
+		buf_put_le64(out, cmd->life);
+		metadata_put_str(out, cmd->name);
 		break;
 	}
 }
@@ -581,6 +585,21 @@ static int get_leader(struct cursor *c, struct metadata_cmd *cmd)
 	return 0;
 }
 
+static int get_create(struct cursor *c, struct metadata_cmd *cmd)
+{
+	cmd->partition_cnt = cur_get_le32(c);
+	get_owner(c, cmd);
+	metadata_get_str(c, TOPIC_NAME_MAX, cmd->name);
+	return cmd->kind != METADATA_CREATE ? get_changes(c, cmd) : 0;
+}
+
+static int get_trash(struct cursor *c, struct metadata_cmd *cmd)
+{
+	cmd->life = cur_get_le64(c);
+	metadata_get_str(c, TOPIC_NAME_MAX, cmd->name);
+	return 0;
+}
+
 static int get_payload(struct cursor *c, struct metadata_cmd *cmd)
 {
 	switch (cmd->kind) {
@@ -594,10 +613,7 @@ static int get_payload(struct cursor *c, struct metadata_cmd *cmd)
 		return get_broker(c, cmd);
 	case METADATA_CREATE:
 	case METADATA_CREATE_INTERNAL ... METADATA_CREATE_SET:
-		cmd->partition_cnt = cur_get_le32(c);
-		get_owner(c, cmd);
-		metadata_get_str(c, TOPIC_NAME_MAX, cmd->name);
-		return cmd->kind != METADATA_CREATE ? get_changes(c, cmd) : 0;
+		return get_create(c, cmd);
 	case METADATA_GROUP_CREATE:
 		get_owner(c, cmd);
 		metadata_get_str(c, GROUP_NAME_MAX, cmd->name);
@@ -649,6 +665,8 @@ static int get_payload(struct cursor *c, struct metadata_cmd *cmd)
 		return get_contract(c, cmd);
 	case METADATA_VERSION:
 		return node_version_decode(c, &cmd->upgrade);
+	case METADATA_TRASH ... METADATA_GROUP_PURGE:
+		return get_trash(c, cmd);
 	}
 	return -EPROTONOSUPPORT;
 }

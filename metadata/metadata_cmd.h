@@ -57,6 +57,7 @@
  *   SCHEMA_AMEND    str8 subject, u32 version, u32 id, u64 hash of that version, u32 length,
  *                   contract
  *   VERSION   a struct node_version
+ *   TRASH to GROUP_PURGE  16 topic or group id, u64 life, str8 the name to restore under or ""
  *
  * A reference is str8 name, str8 subject, u32 version, u32 id.
  *
@@ -157,7 +158,14 @@ enum metadata_kind {
 	METADATA_SCHEMA_CONTRACT, /* SCHEMA_REGISTER with a contract */
 	METADATA_SCHEMA_AMEND,	  /* gives a contract to the versions of an id that have none */
 	METADATA_VERSION,	  /* upgrade/upgrade.h */
-	METADATA_KIND_LAST = METADATA_VERSION,
+	/* metadata_trash.c */
+	METADATA_TRASH,
+	METADATA_RESTORE,
+	METADATA_PURGE,
+	METADATA_GROUP_TRASH,
+	METADATA_GROUP_RESTORE,
+	METADATA_GROUP_PURGE,
+	METADATA_KIND_LAST = METADATA_GROUP_PURGE,
 };
 
 enum balance_action {
@@ -253,6 +261,9 @@ struct metadata_cmd {
 	bool may_have_lost;	   /* JOIN: records, since its last registration */
 	bool defaults_to_producer; /* BROKER JOIN: see metadata_default_compression() */
 
+	uint64_t life; /* TRASH to GROUP_PURGE fail unless this is the current trash_state.life */
+	bool skips_trash; /* DELETE and GROUP_DELETE; not encoded */
+
 	struct raft_members members; /* MEMBERS */
 	uint32_t partition, version; /* LEAD ELECT */
 	/* INSYNC: insync_cnt changes one behind the other, by metadata_put_insync(); borrowed. */
@@ -328,6 +339,18 @@ static_assert(GROUP_NAME_MAX <= TOPIC_NAME_MAX, "struct metadata_cmd.name must f
 static inline bool metadata_cmd_creates_mirror(const struct metadata_cmd *cmd)
 {
 	return cmd->kind == METADATA_CREATE_SET && cmd->link.serial;
+}
+
+static inline bool metadata_kind_is_trash(enum metadata_kind kind)
+{
+	return kind >= METADATA_TRASH && kind <= METADATA_GROUP_PURGE;
+}
+
+/* Whether the command removes a topic or group for good. */
+static inline bool metadata_kind_removes(enum metadata_kind kind)
+{
+	return kind == METADATA_DELETE || kind == METADATA_PURGE || kind == METADATA_GROUP_DELETE ||
+	       kind == METADATA_GROUP_PURGE;
 }
 
 /* Appends the bytes. The caller asks buf_err(). */

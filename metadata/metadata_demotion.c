@@ -31,7 +31,8 @@ static bool is_compared(const struct metadata_topic *t)
 /* If an incomplete copy of the tail is deleted, another one is made. */
 bool mirror_needs_saving(const struct metadata *md, const struct metadata_topic *t)
 {
-	return is_compared(t) && has_tail(t) && !metadata_catalog_topic(md, t->mirror->saved_id);
+	return is_compared(t) && has_tail(t) &&
+	       !metadata_catalog_live_topic(md, t->mirror->saved_id);
 }
 
 /* ---- Checks ---- */
@@ -48,7 +49,7 @@ int metadata_check_demotion(const struct metadata *md, const struct metadata_lin
 	}
 	for (size_t pos = 0; pos < c->data.len; pos += 32) {
 		const struct metadata_topic *t =
-			metadata_catalog_topic(md, (const uint8_t *)c->data.text + pos);
+			metadata_catalog_live_topic(md, (const uint8_t *)c->data.text + pos);
 
 		if (!t || t->is_internal) {
 			sentence_refuse(ret_message, "the topic no longer exists");
@@ -70,7 +71,7 @@ int metadata_check_saving(const struct metadata *md, const struct metadata_cmd *
 {
 	const struct metadata_topic *t =
 		cmd->link.data.len == 16
-			? metadata_catalog_topic(md, (const uint8_t *)cmd->link.data.text)
+			? metadata_catalog_live_topic(md, (const uint8_t *)cmd->link.data.text)
 			: NULL;
 
 	if (metadata_is_mirror_of(t, cmd->link.serial) && mirror_needs_saving(md, t) &&
@@ -88,7 +89,7 @@ void metadata_demote(struct metadata *md, const struct metadata_link *l,
 	const uint8_t *ids = (const uint8_t *)cmd->link.data.text;
 
 	for (size_t pos = 0; pos < cmd->link.data.len; pos += 32) {
-		struct metadata_topic *t = metadata_catalog_topic(md, ids + pos);
+		struct metadata_topic *t = metadata_catalog_live_topic(md, ids + pos);
 		struct metadata_mirror *m;
 
 		if (metadata_is_mirror_of(t, l->serial))
@@ -109,7 +110,8 @@ void metadata_demote(struct metadata *md, const struct metadata_link *l,
 
 void metadata_begin_saving(struct metadata *md, struct metadata_topic *t)
 {
-	struct metadata_mirror *demoting = metadata_catalog_topic(md, t->mirror->source_id)->mirror;
+	struct metadata_mirror *demoting =
+		metadata_catalog_live_topic(md, t->mirror->source_id)->mirror;
 
 	t->mirror->state = MIRROR_SAVING;
 	t->mirror->is_demoted = true;
@@ -182,7 +184,7 @@ static void drop_mirror(struct metadata_topic *t)
 /* This is the only way in which a topic with a tail reaches CUTTING. */
 static void end_saving(struct metadata *md, struct metadata_topic *saved)
 {
-	struct metadata_topic *t = metadata_catalog_topic(md, saved->mirror->source_id);
+	struct metadata_topic *t = metadata_catalog_live_topic(md, saved->mirror->source_id);
 
 	if (is_compared(t) && !memcmp(t->mirror->saved_id, saved->id, 16))
 		set_state(md, t->mirror, MIRROR_CUTTING);

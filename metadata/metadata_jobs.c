@@ -298,6 +298,35 @@ void metadata_spread(struct metadata *md, const struct metadata_cmd *cmd)
 
 /* ---- Brokers ---- */
 
+static uint32_t own_factor(const struct metadata_topic *t)
+{
+	return t->own.set >> TOPIC_REPLICATION_FACTOR & 1 ? (uint32_t)t->own.replication_factor : 0;
+}
+
+static uint32_t own_min_insync(const struct metadata_topic *t)
+{
+	return t->own.set >> TOPIC_MIN_INSYNC_REPLICAS & 1 ? (uint32_t)t->own.min_insync_replicas
+							   : 0;
+}
+
+/* A topic in the trash never blocks a drain. It loses the settings that would. */
+static void shrink_trash(struct metadata *md)
+{
+	uint32_t left = metadata_keeper_cnt(md);
+	struct metadata_topic *t;
+
+	for (uint32_t i = 0; (t = topic_at(md, i)); i++) {
+		if (t->trash.key && own_factor(t) > left)
+			topic_config_put(&t->own, &(struct topic_change){
+							  .setting = TOPIC_REPLICATION_FACTOR,
+							  .reset = true });
+		if (t->trash.key && own_min_insync(t) == left + 1)
+			topic_config_put(&t->own, &(struct topic_change){
+							  .setting = TOPIC_MIN_INSYNC_REPLICAS,
+							  .reset = true });
+	}
+}
+
 /* Checks that the topics' replication settings can still be met with one broker fewer. */
 static int check_remaining_brokers(const struct metadata *md, uint32_t node,
 				   char ret_sentence[SENTENCE_MAX])
@@ -307,13 +336,8 @@ static int check_remaining_brokers(const struct metadata *md, uint32_t node,
 
 	if (!left)
 		return REFUSE(-EBUSY, "broker %u is the last broker that can host replicas", node);
-	for (uint32_t i = 0; (t = topic_at(md, i)); i++) {
-		uint32_t wants = t->own.set >> TOPIC_REPLICATION_FACTOR & 1
-					 ? (uint32_t)t->own.replication_factor
-					 : 0;
-		uint32_t needs = t->own.set >> TOPIC_MIN_INSYNC_REPLICAS & 1
-					 ? (uint32_t)t->own.min_insync_replicas
-					 : 0;
+	for (uint32_t i = 0; (t = topic_at(md, i)) && !t->trash.key; i++) {
+		uint32_t wants = own_factor(t), needs = own_min_insync(t);
 
 		if (wants > left || needs == left + 1)
 			return REFUSE(-EBUSY,
@@ -381,7 +405,9 @@ static int check_other_replicas(const struct metadata *md, uint32_t node,
 				      "only broker %u has all records of partition %u of topic %s: "
 				      "start it, or discard them with %s",
 				      node, (unsigned)(p - t->partitions), t->name,
-				      p->replica_cnt > 1 ? "elect" : "rmdir");
+				      t->trash.key	   ? "purge"
+				      : p->replica_cnt > 1 ? "elect"
+							   : "rmdir and purge");
 	}
 	return 0;
 }
@@ -462,6 +488,7 @@ static void drain(struct metadata *md, struct metadata_broker *b)
 	if (b->duty == DUTY_DRAINS)
 		return;
 	b->duty = DUTY_DRAINS;
+	shrink_trash(md);
 	b->drain_cnt = metadata_kept_cnt(md, b->node);
 	EACH_PARTITION(md, t, p) {
 		uint8_t bit = metadata_replica(p, b->node);
@@ -478,6 +505,7 @@ static void remove_broker(struct metadata *md, struct metadata_broker *b)
 	struct metadata_topic *t;
 
 	b->duty = DUTY_REMOVED;
+	shrink_trash(md);
 	b->overrides = (struct broker_overrides){ 0 };
 	b->is_live = false;
 	EACH_PARTITION(md, t, p) {

@@ -48,6 +48,12 @@ const char *metadata_kind_name(enum metadata_kind kind)
 		[METADATA_SCHEMA_CONTRACT] = "schema-contract",
 		[METADATA_SCHEMA_AMEND] = "schema-amend",
 		[METADATA_VERSION] = "version",
+		[METADATA_TRASH] = "trash",
+		[METADATA_RESTORE] = "restore",
+		[METADATA_PURGE] = "purge",
+		[METADATA_GROUP_TRASH] = "group-trash",
+		[METADATA_GROUP_RESTORE] = "group-restore",
+		[METADATA_GROUP_PURGE] = "group-purge",
 	};
 
 	static_assert(ARRAY_CNT(names) == METADATA_KIND_LAST + 1, "each kind has a name");
@@ -84,5 +90,6 @@ bool metadata_kind_has_contract(enum metadata_kind kind)
 
 bool metadata_kind_is_group(enum metadata_kind kind)
 {
-	return kind >= METADATA_GROUP_CREATE && kind <= METADATA_GROUP_PERMS;
+	return (kind >= METADATA_GROUP_CREATE && kind <= METADATA_GROUP_PERMS) ||
+	       (kind >= METADATA_GROUP_TRASH && kind <= METADATA_GROUP_PURGE);
 }

@@ -47,7 +47,7 @@ int metadata_check_new_mirror(const struct metadata *md, const struct metadata_c
 int metadata_check_mirror_change(const struct metadata *md, const struct metadata_cmd *cmd,
 				 char ret_message[SENTENCE_MAX])
 {
-	const struct metadata_topic *t = metadata_catalog_topic(md, cmd->topic_id);
+	const struct metadata_topic *t = metadata_catalog_live_topic(md, cmd->topic_id);
 
 	if (cmd->kind != METADATA_CONFIG || cmd->link.is_own || !t || !t->mirror ||
 	    t->mirror->state == MIRROR_RELEASED)
@@ -105,7 +105,7 @@ int metadata_check_mirrors(const struct metadata *md, const struct metadata_link
 		return sentence_refuse(ret_message, "malformed list of topics");
 	for (size_t pos = 0; pos < ids.len; pos += 16) {
 		const struct metadata_topic *t =
-			metadata_catalog_topic(md, (const uint8_t *)ids.text + pos);
+			metadata_catalog_live_topic(md, (const uint8_t *)ids.text + pos);
 
 		if (!t) {
 			sentence_refuse(ret_message, "the topic no longer exists");
@@ -135,7 +135,8 @@ static void set_state(struct metadata *md, struct metadata_mirror *m, enum mirro
 void metadata_pause_mirrors(struct metadata *md, struct word ids, bool is_paused)
 {
 	for (size_t pos = 0; pos < ids.len; pos += 16)
-		set_state(md, metadata_catalog_topic(md, (const uint8_t *)ids.text + pos)->mirror,
+		set_state(md,
+			  metadata_catalog_live_topic(md, (const uint8_t *)ids.text + pos)->mirror,
 			  is_paused ? MIRROR_PAUSED : MIRROR_ACTIVE);
 }
 
@@ -143,7 +144,7 @@ void metadata_promote_mirrors(struct metadata *md, const struct metadata_link *l
 {
 	for (size_t pos = 0; pos < ids.len; pos += 16) {
 		struct metadata_topic *t =
-			metadata_catalog_topic(md, (const uint8_t *)ids.text + pos);
+			metadata_catalog_live_topic(md, (const uint8_t *)ids.text + pos);
 
 		if (metadata_is_mirror_of(t, l->serial) && mirror_is_importing(t->mirror))
 			set_state(md, t->mirror, MIRROR_RELEASING);
@@ -209,7 +210,7 @@ void metadata_mark_mirrors(struct metadata *md, const struct metadata_cmd *cmd,
 
 	cur_init(&c, cmd->link.data.text, cmd->link.data.len);
 	while (mirror_mark_next(&c, &k)) {
-		t = metadata_catalog_topic(md, k.topic_id);
+		t = metadata_catalog_live_topic(md, k.topic_id);
 		if (!metadata_is_mirror_of(t, cmd->link.serial) || k.partition >= t->partition_cnt)
 			continue;
 		if (t->mirror->state >= MIRROR_CLOSING)

@@ -38,7 +38,7 @@ static void count(struct metadata *md, enum metadata_owned what, uint32_t uid, u
 
 void metadata_count_partitions(struct metadata *md, const struct metadata_topic *t, bool is_added)
 {
-	if (t->is_internal)
+	if (t->is_internal || t->trash.key)
 		return;
 	count(md, OWNED_TOPICS, t->uid, 1, is_added);
 	count(md, OWNED_PARTITIONS, t->uid, t->partition_cnt, is_added);
@@ -46,7 +46,8 @@ void metadata_count_partitions(struct metadata *md, const struct metadata_topic 
 
 void metadata_count_group(struct metadata *md, const struct metadata_group *g, bool is_added)
 {
-	count(md, OWNED_GROUPS, g->uid, 1, is_added);
+	if (!g->trash.key)
+		count(md, OWNED_GROUPS, g->uid, 1, is_added);
 }
 
 static uint64_t bytes_of(const struct metadata_subject *s)
@@ -132,6 +133,12 @@ int metadata_check_quota(const struct metadata *md, const struct metadata_topic 
 	return check_quota(md, OWNED_PARTITIONS, uid, cnt, ret_sentence);
 }
 
+int metadata_check_partitions(const struct metadata *md, const struct metadata_topic *t,
+			      char ret_message[SENTENCE_MAX])
+{
+	return check_quota(md, OWNED_PARTITIONS, t->uid, t->partition_cnt, ret_message);
+}
+
 static bool changes_owner(const struct metadata_cmd *cmd, uint32_t uid)
 {
 	return cmd->perms_mask & METADATA_UID && cmd->uid != uid;
@@ -157,7 +164,7 @@ int metadata_check_subject_owner(const struct metadata *md, const struct metadat
 static uint64_t total_of(const struct metadata *md, enum metadata_owned what)
 {
 	/* The internal topics have no owner, but count toward the total. */
-	return what == OWNED_TOPICS ? md->topics.cnt : md->owned[what].total;
+	return what == OWNED_TOPICS ? metadata_live_topic_cnt(md) : md->owned[what].total;
 }
 
 /* Snapshots store these messages, so they are the same as those of older brokers. */
@@ -212,7 +219,7 @@ bool metadata_needs_shares(const struct metadata *md, const struct metadata_cmd 
 		return is_near_limit(md, OWNED_GROUPS);
 	if (cmd->kind == METADATA_SUBJECT_CREATE)
 		return is_near_limit(md, OWNED_SUBJECTS);
-	if (metadata_kind_has_contract(cmd->kind))
+	if (metadata_kind_has_contract(cmd->kind) || metadata_kind_is_trash(cmd->kind))
 		return true;
 	if (metadata_kind_has_schema(cmd->kind))
 		return is_near_limit(md, OWNED_SCHEMA_BYTES);

@@ -184,8 +184,9 @@ void metadata_classify(struct metadata *md, struct metadata_topic *t,
 		       const struct metadata_cmd *cmd)
 {
 	enum topic_role role = possible_role(t->name, t->id);
-	bool has_role = role != ROLE_NONE && !md->access.role_topics[role] &&
-			(cmd ? cmd->kind == METADATA_CREATE_INTERNAL : looks_internal(t));
+	bool has_role =
+		role != ROLE_NONE && !md->access.role_topics[role] &&
+		(cmd ? cmd->kind == METADATA_CREATE_INTERNAL : !t->trash.life && looks_internal(t));
 
 	if (has_role)
 		md->access.role_topics[role] = t->name;

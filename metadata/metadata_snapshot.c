@@ -63,7 +63,8 @@
  *   is producer, 8: the links follow last)
  *
  *   of version 14, which is written once the cluster has wire version 10: all of version 13, then
- *   the section that metadata_contract.c describes, and a struct upgrade_state
+ *   the section that metadata_contract.c describes, and a struct upgrade_state. Each topic and
+ *   group ends with the fields that metadata_trash.c describes
  *
  * Otherwise a single broker writes version 2. Version 1 had no groups, and ended with the
  * forwarders; it is still read.
@@ -98,58 +99,6 @@
 #define FLAG_LINKS 8U
 #define SNAPSHOT_HEAD_LEN 16
 #define SNAPSHOT_SUM_LEN 8
-
-static void put_topic(struct buf *out, const struct metadata_topic *t)
-{
-	unsigned cnt = (unsigned)__builtin_popcountll(t->own.set);
-
-	metadata_put_str(out, t->name);
-	buf_put(out, t->id, 16);
-	buf_put_le32(out, t->partition_cnt);
-	buf_put_le32(out, t->uid);
-	buf_put_le32(out, t->gid);
-	buf_put_le16(out, t->mode);
-	buf_put_le64(out, (uint64_t)t->created_ms);
-	buf_put_le64(out, (uint64_t)t->config_ms);
-	buf_put_le64(out, (uint64_t)metadata_stored_perms_ms(t));
-	buf_put_u8(out, (uint8_t)cnt);
-	for (unsigned i = 0; i < TOPIC_SETTING_CNT; i++) {
-		struct topic_change c;
-
-		if (!(t->own.set >> i & 1))
-			continue;
-		topic_config_get(&t->own, i, &c);
-		if (i == TOPIC_NUM_PARTITIONS)
-			c.num = t->partition_cnt;
-		metadata_put_change(out, &c);
-	}
-}
-
-static void put_group(struct buf *out, const struct metadata_group *g)
-{
-	metadata_put_str(out, g->name);
-	buf_put(out, g->id, 16);
-	buf_put_le32(out, g->uid);
-	buf_put_le32(out, g->gid);
-	buf_put_le16(out, g->mode);
-	buf_put_le64(out, (uint64_t)g->created_ms);
-	buf_put_le64(out, (uint64_t)g->config_ms);
-	buf_put_le64(out, (uint64_t)g->perms_ms);
-	buf_put_u8(out, (uint8_t)__builtin_popcount(g->own.set));
-	for (unsigned i = 0; i < GROUP_SETTING_CNT; i++) {
-		struct group_change c = { .setting = (enum group_setting)i };
-
-		if (!(g->own.set >> i & 1))
-			continue;
-		if (group_setting_table[i].type == SETTING_TEXT) {
-			c.text = g->own.dlq;
-			c.text_len = strlen(c.text);
-		} else {
-			c.num = setting_get_num(&group_setting_table[i], &g->own);
-		}
-		metadata_put_group_change(out, &c);
-	}
-}
 
 static void put_forwarder(struct buf *out, const struct metadata_forwarder *f)
 {
@@ -398,7 +347,8 @@ void metadata_encode(const struct metadata *md, struct buf *out)
 	buf_put_le64(out, md->generation);
 	buf_put_le32(out, metadata_topic_cnt(md));
 	for (uint32_t i = 0; i < metadata_topic_cnt(md); i++)
-		put_topic(out, metadata_topic_at(md, i));
+		metadata_put_topic(out, metadata_topic_at(md, i),
+				   version >= SNAPSHOT_VERSION_FINALIZED);
 	buf_put_le32(out, md->broker_cnt);
 	for (uint32_t i = 0; i < md->broker_cnt; i++) {
 		const struct metadata_broker *b = &md->brokers[i];
@@ -415,7 +365,8 @@ void metadata_encode(const struct metadata *md, struct buf *out)
 		put_forwarder(out, md->forwarders[i]);
 	buf_put_le32(out, metadata_group_cnt(md));
 	for (uint32_t i = 0; i < metadata_group_cnt(md); i++)
-		put_group(out, metadata_group_at(md, i));
+		metadata_put_group(out, metadata_group_at(md, i),
+				   version >= SNAPSHOT_VERSION_FINALIZED);
 	if (version >= SNAPSHOT_VERSION_CLUSTER)
 		put_cluster(out, version, md);
 	put_tail(out, version, md);
@@ -423,122 +374,6 @@ void metadata_encode(const struct metadata *md, struct buf *out)
 		return;
 	buf_set_le64(out, start + 8, out->len - start - SNAPSHOT_HEAD_LEN);
 	buf_put_le64(out, hash_xxh3(out->data + start, out->len - start));
-}
-
-/* Whether put_group() would write it so: a text has no number, a number no text. */
-static bool is_canonical(const struct setting *s, int64_t num, size_t text_len)
-{
-	return s->type == SETTING_TEXT ? !num : !text_len;
-}
-
-static int get_own(struct cursor *c, struct metadata_topic *t)
-{
-	char sentence[SENTENCE_MAX];
-	unsigned cnt = cur_get_u8(c);
-
-	if (cnt > TOPIC_SETTING_CNT)
-		return -EBADMSG;
-	for (unsigned i = 0; i < cnt; i++) {
-		struct topic_change change;
-		int err = metadata_get_change(c, &change);
-
-		if (err)
-			return err;
-		if (change.reset ||
-		    (topic_settings[change.setting].type == SETTING_TEXT && change.num) ||
-		    topic_change_check(&change, sentence) || t->own.set >> change.setting ||
-		    (change.setting == TOPIC_NUM_PARTITIONS && change.num != t->partition_cnt))
-			return -EBADMSG;
-		topic_config_put(&t->own, &change);
-		if (!(t->own.set >> change.setting))
-			return -EBADMSG;
-	}
-	return 0;
-}
-
-static int get_topic(struct cursor *c, struct metadata *md)
-{
-	struct metadata_topic *t = metadata_alloc(1, sizeof(*t));
-	char sentence[SENTENCE_MAX];
-	int err;
-
-	metadata_get_str(c, TOPIC_NAME_MAX, t->name);
-	metadata_get_id(c, t->id);
-	t->partition_cnt = cur_get_le32(c);
-	t->uid = cur_get_le32(c);
-	t->gid = cur_get_le32(c);
-	t->mode = cur_get_le16(c);
-	t->created_ms = (int64_t)cur_get_le64(c);
-	t->config_ms = (int64_t)cur_get_le64(c);
-	t->perms_ms = (int64_t)cur_get_le64(c);
-	err = get_own(c, t);
-	if (!err && (c->err || metadata_check_name(t->name, sentence) || metadata_is_zero(t->id) ||
-		     !t->partition_cnt || t->partition_cnt > PARTITION_CNT_MAX || t->mode > 07777 ||
-		     metadata_clash(md, t->name) || metadata_find_topic_id(md, t->id) ||
-		     metadata_topic_after(md, t->name) != metadata_topic_cnt(md)))
-		err = -EBADMSG;
-	if (err) {
-		metadata_free_topic(t);
-		return err;
-	}
-	metadata_link_topic(md, t);
-	metadata_classify(md, t, NULL);
-	metadata_count_partitions(md, t, true);
-	return 0;
-}
-
-static int get_group_own(struct cursor *c, struct metadata_group *g)
-{
-	char sentence[SENTENCE_MAX];
-	unsigned cnt = cur_get_u8(c);
-
-	if (cnt > GROUP_SETTING_CNT)
-		return -EBADMSG;
-	for (unsigned i = 0; i < cnt; i++) {
-		struct group_change change;
-		int err = metadata_get_group_change(c, &change);
-
-		if (err)
-			return err;
-		if (change.reset ||
-		    !is_canonical(&group_setting_table[change.setting], change.num,
-				  change.text_len) ||
-		    group_change_check(&change, sentence) || g->own.set >> change.setting)
-			return -EBADMSG;
-		group_config_put(&g->own, &change);
-		if (!(g->own.set >> change.setting))
-			return -EBADMSG;
-	}
-	return 0;
-}
-
-static int get_group(struct cursor *c, struct metadata *md)
-{
-	struct metadata_group *g = metadata_alloc(1, sizeof(*g));
-	char sentence[SENTENCE_MAX];
-	int err;
-
-	metadata_get_str(c, GROUP_NAME_MAX, g->name);
-	metadata_get_id(c, g->id);
-	g->uid = cur_get_le32(c);
-	g->gid = cur_get_le32(c);
-	g->mode = cur_get_le16(c);
-	g->created_ms = (int64_t)cur_get_le64(c);
-	g->config_ms = (int64_t)cur_get_le64(c);
-	g->perms_ms = (int64_t)cur_get_le64(c);
-	err = get_group_own(c, g);
-	if (!err &&
-	    (c->err || metadata_check_group_name(g->name, sentence) || metadata_is_zero(g->id) ||
-	     g->mode > 07777 || group_changes_fit(g->name, &g->own, NULL, 0, sentence) ||
-	     metadata_find_group_id(md, g->id) ||
-	     (metadata_group_cnt(md) &&
-	      strcmp(metadata_group_at(md, metadata_group_cnt(md) - 1)->name, g->name) >= 0)))
-		err = -EBADMSG;
-	if (err)
-		metadata_free_group(g);
-	else
-		metadata_link_group(md, g);
-	return err;
 }
 
 static int get_broker(struct cursor *c, struct metadata *md)
@@ -724,6 +559,18 @@ static int get_list(struct cursor *c, struct metadata *md, uint32_t max,
 	return err;
 }
 
+/* The same for topics or groups, of which a user may have `share`. */
+static int get_named(struct cursor *c, struct metadata *md, uint32_t version, uint32_t share,
+		     int (*get)(struct cursor *, struct metadata *, bool))
+{
+	uint32_t cnt = cur_get_le32(c);
+	int err = cnt > ALL_SHARES(share) + 2 * TRASH_CNT_MAX ? -EBADMSG : 0;
+
+	for (uint32_t i = 0; i < cnt && !err; i++)
+		err = get(c, md, version >= SNAPSHOT_VERSION_FINALIZED);
+	return err;
+}
+
 /* Checks what stands around the payload and points the cursor at it. */
 static int open_envelope(const uint8_t *data, size_t len, uint32_t *ret_version,
 			 struct cursor *ret_payload)
@@ -766,13 +613,13 @@ int metadata_decode(const void *data, size_t len, struct metadata **ret)
 	md->applied_index = cur_get_le64(&c);
 	md->applied_term = cur_get_le64(&c);
 	md->generation = cur_get_le64(&c);
-	err = get_list(&c, md, ALL_SHARES(TOPIC_CNT_MAX), get_topic);
+	err = get_named(&c, md, version, TOPIC_CNT_MAX, metadata_get_topic);
 	if (!err)
 		err = get_list(&c, md, METADATA_BROKER_MAX, get_broker);
 	if (!err)
 		err = get_list(&c, md, METADATA_FORWARDER_MAX, get_forwarder);
 	if (!err && version > 1)
-		err = get_list(&c, md, ALL_SHARES(GROUP_CNT_MAX), get_group);
+		err = get_named(&c, md, version, GROUP_CNT_MAX, metadata_get_group);
 	if (!err && version >= SNAPSHOT_VERSION_CLUSTER)
 		err = get_cluster(&c, version, md);
 	if (!err && version >= SNAPSHOT_VERSION_SUBJECTS)

@@ -30,6 +30,7 @@ struct metadata {
 	uint8_t cluster_id[16];
 	uint64_t applied_index, applied_term, generation;
 	struct catalog topics, groups;	  /* own what stands in them */
+	struct catalog homes;		  /* the topics with a trash_state.home, by that name */
 	struct catalog subjects;	  /* likewise */
 	uint32_t schema_id;		  /* the highest so far */
 	struct metadata_deleted *deleted; /* soft-deleted versions, in the order of serials */
@@ -68,6 +69,14 @@ static inline struct metadata_topic *metadata_catalog_topic(const struct metadat
 	return e ? CONTAINER_OF(e, struct metadata_topic, entry) : NULL;
 }
 
+static inline struct metadata_topic *metadata_catalog_live_topic(const struct metadata *md,
+								 const uint8_t id[16])
+{
+	struct metadata_topic *t = metadata_catalog_topic(md, id);
+
+	return t && !t->trash.key ? t : NULL;
+}
+
 static inline struct metadata_topic *metadata_catalog_topic_at(const struct metadata *md,
 							       uint32_t idx)
 {
@@ -81,6 +90,28 @@ static inline struct metadata_link *metadata_link_of(const struct metadata *md, 
 			return md->links[i];
 	return NULL;
 }
+
+/* metadata_quota.c: whether the owner's quota allows restoring the topic. */
+MUST_CHECK int metadata_check_partitions(const struct metadata *md, const struct metadata_topic *t,
+					 char ret_message[SENTENCE_MAX]);
+
+/* metadata_trash.c */
+MUST_CHECK int metadata_check_trash(const struct metadata *md, const struct metadata_cmd *cmd,
+				    char ret_message[SENTENCE_MAX]);
+/* Moves a topic or group to the trash, or restores it. */
+void metadata_move_trash(struct metadata *md, const struct metadata_cmd *cmd,
+			 struct metadata_result *ret);
+/* Gives a new topic another home if its name is the home of an older one. */
+void metadata_choose_home(const struct metadata *md, struct metadata_topic *t);
+void metadata_unlink_topic(struct metadata *md, struct metadata_topic *t);
+void trash_state_encode(const struct trash_state *s, struct buf *out);
+void trash_state_decode(struct cursor *c, const char *name, struct trash_state *ret);
+
+/* metadata_snapshot_named.c: one topic or group. has_trash: it ends with its trash_state. */
+void metadata_put_topic(struct buf *out, const struct metadata_topic *t, bool has_trash);
+void metadata_put_group(struct buf *out, const struct metadata_group *g, bool has_trash);
+MUST_CHECK int metadata_get_topic(struct cursor *c, struct metadata *md, bool has_trash);
+MUST_CHECK int metadata_get_group(struct cursor *c, struct metadata *md, bool has_trash);
 
 /* metadata_link.c */
 MUST_CHECK int metadata_check_link(const struct metadata *md, const struct metadata_cmd *cmd,

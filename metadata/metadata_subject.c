@@ -163,7 +163,7 @@ static int check_create(const struct metadata *md, const struct metadata_cmd *cm
 static int check_unused(const struct metadata *md, const struct metadata_subject *s,
 			char ret_sentence[SENTENCE_MAX])
 {
-	for (uint32_t i = 0; i < metadata_topic_cnt(md); i++) {
+	for (uint32_t i = 0; i < metadata_live_topic_cnt(md); i++) {
 		const struct metadata_topic *t = metadata_topic_at(md, i);
 
 		if (!t->own.schema || strcmp(t->own.schema, s->name) != 0)

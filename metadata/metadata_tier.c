@@ -144,7 +144,7 @@ void metadata_tier_on_delete(struct metadata *md, const struct metadata_topic *t
 		return;
 	gone = add_deleted(&md->tiering);
 	memcpy(gone->id, t->id, 16);
-	snprintf(gone->name, sizeof(gone->name), "%s", t->name);
+	snprintf(gone->name, sizeof(gone->name), "%s", metadata_topic_home(t));
 }
 
 /* ---- Checks ---- */

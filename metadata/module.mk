@@ -1,22 +1,29 @@
 # The state machine that Raft replicates: topics, brokers, placement and settings.
 FOLDERS += metadata
 PURE += metadata
-metadata_SRC := balance.c broker_overrides.c catalog.c group_config.c metadata.c \
+metadata_SRC := broker_overrides.c catalog.c group_config.c metadata.c \
 	metadata_audit.c metadata_audit_record.c metadata_balance.c metadata_check.c \
 	metadata_cmd.c metadata_fields.c metadata_forwarder.c metadata_jobs.c metadata_kind.c \
 	metadata_link.c metadata_link_codec.c metadata_mirror.c \
-	metadata_contract.c metadata_demotion.c \
+	metadata_contract.c metadata_demotion.c metadata_snapshot_named.c metadata_trash.c \
 	metadata_overrides.c metadata_placement.c metadata_quota.c metadata_registry.c \
 	metadata_replica.c metadata_rescue.c metadata_roles.c metadata_snapshot.c \
 	metadata_subject.c metadata_tier.c metadata_view.c setting.c topic_config.c
 metadata_USES := raft tier/extent.h record/json_text.h metadata/access metadata/audit quota \
 	metadata/upgrade metadata/versions/table.h
-metadata_TESTS := test_balance.c test_group_config.c test_metadata.c \
+metadata_TESTS := test_group_config.c test_metadata.c \
 	test_metadata_audit.c test_metadata_cluster.c test_metadata_group.c test_metadata_jobs.c \
 	test_metadata_overrides.c test_metadata_registry.c test_metadata_replica.c \
 	test_metadata_rescue.c test_metadata_roles.c test_metadata_subject.c \
 	test_metadata_link.c test_metadata_quota.c test_metadata_tier.c test_placement.c \
 	test_topic_config.c
+
+# Plans a rebalance.
+FOLDERS += metadata/balance
+PURE += metadata/balance
+metadata/balance_SRC := balance.c
+metadata/balance_USES := metadata
+metadata/balance_TESTS := test_balance.c
 
 # Users, ACLs and quotas.
 FOLDERS += metadata/access

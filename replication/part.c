@@ -189,7 +189,7 @@ int part_open_now(struct be_partition *p, struct be_why *why)
 		return -ESTALE;
 	if (part_is_quarantined(p, why))
 		return -EIO;
-	r = store_plog(all->store, p->topic->name, p->topic->id, p->number, p->topic->log_config,
+	r = store_plog(all->store, p->topic->home, p->topic->id, p->number, p->topic->log_config,
 		       true, &log);
 	return attach_log(p, log, r, why);
 }
@@ -260,7 +260,7 @@ static int begin_open(struct be_partition *p, uint64_t token, struct be_why *why
 
 	if (part_is_quarantined(p, why))
 		return -EIO;
-	r = store_plog_begin(all->store, p->topic->name, p->topic->id, p->number,
+	r = store_plog_begin(all->store, p->topic->home, p->topic->id, p->number,
 			     p->topic->log_config, token, &log);
 	return r == -EINPROGRESS || r == -EAGAIN ? r : attach_log(p, log, r, why);
 }
@@ -489,7 +489,7 @@ void part_on_opened(struct parts *all, const struct store_event *ev)
 		r = ev->err;
 		/* Only this thread can close the descriptors of other logs. */
 		if (r == -EMFILE || r == -ENFILE)
-			r = store_plog(all->store, p->topic->name, p->topic->id, p->number,
+			r = store_plog(all->store, p->topic->home, p->topic->id, p->number,
 				       p->topic->log_config, true, &log);
 		r = attach_log(p, log, r, &why);
 	}
@@ -549,7 +549,7 @@ bool part_has_ends(struct be_partition *p)
 	if (p->far)
 		return part_far_has_ends(p);
 	if (!p->is_open && !p->has_asked) {
-		p->has_ends = store_ends(p->topic->all->store, p->topic->name, p->topic->id,
+		p->has_ends = store_ends(p->topic->all->store, p->topic->home, p->topic->id,
 					 p->number, &p->view.start, &p->view.end);
 		p->has_asked = true;
 		if (p->has_ends && p->tier) {

@@ -61,6 +61,9 @@ enum be_acks { BE_ACKS_0, BE_ACKS_1, BE_ACKS_ALL };
  * reference to the topic. Once `deleted` is set, every use fails with ESTALE. */
 struct be_topic {
 	char name[TOPIC_NAME_MAX + 1];
+	char home[TOPIC_NAME_MAX + 1]; /* the name of its directories, objects and shard */
+	char *entry;		       /* owned; its name in the trash, or NULL */
+	uint64_t life;		       /* rises when it is moved to the trash or restored */
 	uint8_t id[16];
 	uint64_t serial; /* unique in this process; part of directory node ids */
 	struct parts *all;
@@ -87,7 +90,7 @@ struct be_topic {
 	bool compresses;     /* compression.type is a codec */
 	uint8_t kept_codecs; /* batches in these stay compressed: 1 << enum wire_compression */
 	uint64_t listed;     /* for Kafka's Metadata: the pass that has listed it last */
-	bool deleted;
+	bool deleted;	     /* for good */
 	unsigned refs;
 	/* For the mount: the partition that took the last keyless write, and its turn at that
 	 * time. */
@@ -96,6 +99,12 @@ struct be_topic {
 	struct list waiting;	   /* for the mount: waiting readers of `all` */
 	struct coord_feed *queues; /* for the group coordinator: the queues that read it, or NULL */
 };
+
+/* Whether clients must see the topic as deleted. */
+static inline bool topic_is_gone(const struct be_topic *t)
+{
+	return t->deleted || t->entry;
+}
 
 /* Whether consumer groups can read the topic. */
 static inline bool topic_is_consumable(const struct be_topic *t)

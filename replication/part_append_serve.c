@@ -181,7 +181,11 @@ static int store(struct part_replica *pr, const struct append_head *h, const voi
 {
 	struct plog *log = pr->part->log;
 	struct plog_appended done;
-	int r = h->is_denied	      ? -EACCES
+	/* A commit that was decided before the deletion must stay atomic if the topic is restored.
+	 */
+	bool is_trashed = pr->part->topic->entry && h->origin != APPEND_COMMIT && h->term < 0;
+	int r = is_trashed	      ? -ESTALE
+		: h->is_denied	      ? -EACCES
 		: pr->part->is_mirror ? -EROFS
 				      : part_replica_check(pr->part, why);
 
@@ -189,7 +193,9 @@ static int store(struct part_replica *pr, const struct append_head *h, const voi
 	PRE(!pr->part->must_resume);
 	/* append_lines() cannot skip the records that are already stored. */
 	ERGO(h->is_lines, !stored->cnt);
-	if (h->is_denied || pr->part->is_mirror)
+	if (is_trashed)
+		snprintf(why->text, sizeof(why->text), "the topic was deleted");
+	else if (h->is_denied || pr->part->is_mirror)
 		snprintf(why->text, sizeof(why->text),
 			 h->is_denied ? SCOPE_DENIED_TEXT : MIRROR_TEXT);
 	if (!r)

@@ -177,7 +177,7 @@ static void delete_log(struct be_partition *p, bool may_wait)
 		       "the journal or checkpoint still refers to the deleted replica of "
 		       "partition %u",
 		       p->number);
-	r = store_delete(store, t->name, t->id, p->number);
+	r = store_delete(store, t->home, t->id, p->number);
 	if (r)
 		LOG_AT(LOG_WARN, t->name, r,
 		       "cannot delete partition %u now; it will be deleted at the next startup",
@@ -253,7 +253,7 @@ int part_restore(struct be_partition *p, bool is_member)
 	if (!p->replica)
 		return -ENOMEM;
 	if (!is_member || p->replica->is_blank ||
-	    store_has(t->all->store, t->name, t->id, p->number, &has_log) || !has_log)
+	    store_has(t->all->store, t->home, t->id, p->number, &has_log) || !has_log)
 		return part_far_begin(p, false);
 	set_hosted(p->replica, true);
 	part_open_soon(p);

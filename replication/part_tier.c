@@ -35,7 +35,7 @@ static void on_fault(void *ctx, const struct tier_fault *fault)
 static int tier_new(struct be_partition *p)
 {
 	struct parts *all = p->topic->all;
-	struct tier_owner owner = { .topic = p->topic->name, .partition = p->number };
+	struct tier_owner owner = { .topic = p->topic->home, .partition = p->number };
 
 	if (!all->cache) {
 		all->cache = tier_cache_new(&(struct tier_cache_options){

@@ -63,7 +63,7 @@ static bool is_taken(const struct metadata *md, const char *name)
 {
 	const struct metadata_topic *t;
 
-	for (uint32_t i = 0; (t = metadata_topic_at(md, i)); i++)
+	for (uint32_t i = 0; (t = metadata_live_topic_at(md, i)); i++)
 		if (topic_name_collides(t->name, name))
 			return true;
 	return false;

@@ -103,6 +103,22 @@ static bool may_change_group(const struct proposal *p)
 		       : may(p, OBJECT(ACL_GROUP, g), ACL_ALTER_CONFIGS, MAY_OWN);
 }
 
+static bool may_use_trash(const struct proposal *p)
+{
+	const struct metadata_cmd *cmd = p->cmd;
+	struct trash_entry e;
+
+	for (uint32_t i = 0; metadata_trash_at(p->md, i, &e); i++) {
+		if (e.state->life != cmd->life)
+			continue;
+		return may(p, e.on, ACL_DELETE, MAY_OWN) &&
+		       (cmd->kind == METADATA_GROUP_PURGE ||
+			(may(p, *ACL_NEW(e.on.type, cmd->name), ACL_CREATE, 0) &&
+			 (!strcmp(cmd->name, e.on.name) || may(p, e.on, ACL_READ, MAY_READ))));
+	}
+	return false;
+}
+
 static struct acl_object deleted_object(const struct metadata_deleted *d)
 {
 	return (struct acl_object){ ACL_SUBJECT, d->subject, d->uid, d->gid, d->mode };
@@ -241,6 +257,12 @@ bool mount_may_propose(const struct metadata *md, uint32_t broker_uid, bool igno
 		return may_create(&p, ACL_GROUP);
 	case METADATA_SUBJECT_CREATE:
 		return may_create(&p, ACL_SUBJECT);
+	case METADATA_RESTORE:
+	case METADATA_GROUP_RESTORE:
+	case METADATA_GROUP_PURGE:
+		return may_use_trash(&p);
+	case METADATA_TRASH:
+	case METADATA_PURGE:
 	case METADATA_DELETE:
 	case METADATA_CONFIG:
 	case METADATA_PERMS:

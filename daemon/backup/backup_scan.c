@@ -245,7 +245,8 @@ static int each_partition(struct scan *s, int (*fn)(struct scan *s, const struct
 	for (uint32_t i = 0; !r && (t = metadata_topic_at(s->backup->md, i)); i++) {
 		for (uint32_t k = 0; !r && t->remote && k < t->partition_cnt; k++) {
 			struct backup_part p = { .topic = t,
-						 .owner = { .topic = t->name, .partition = k },
+						 .owner = { .topic = metadata_topic_home(t),
+							    .partition = k },
 						 .extent = t->remote[k].extent };
 
 			memcpy(p.owner.topic_id, t->id, 16);

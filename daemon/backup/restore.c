@@ -235,7 +235,7 @@ static void report_topics(const struct metadata *md)
 {
 	const struct metadata_topic *t;
 
-	for (uint32_t i = 0; (t = metadata_topic_at(md, i)); i++)
+	for (uint32_t i = 0; (t = metadata_live_topic_at(md, i)); i++)
 		if (!t->remote && !t->is_internal)
 			printf("%s: has no records, because it did not use tiered storage\n",
 			       t->name);

@@ -31,7 +31,7 @@ int restore_append(struct restore *r, const struct metadata_topic *t, uint32_t p
 {
 	struct plog_appended appended;
 	struct plog *log;
-	int err = restore_open_log(r, t->name, t->id, partition, &log);
+	int err = restore_open_log(r, metadata_topic_home(t), t->id, partition, &log);
 
 	rec->timestamp_ms = r->now_ms;
 	rec->offset = -1;

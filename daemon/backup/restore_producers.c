@@ -229,7 +229,8 @@ static int write_producer(struct restore *r, const struct metadata_topic *home, 
 		p->rec.value = b.data + p->rec.headers_len;
 		p->rec.value_len = (uint32_t)b.len - p->rec.headers_len;
 		err = restore_append(r, home,
-				     producer_shard_hash(p->topic->name) % home->partition_cnt,
+				     producer_shard_hash(metadata_topic_home(p->topic)) %
+					     home->partition_cnt,
 				     &p->rec);
 	}
 	buf_fini(&b);

@@ -97,21 +97,22 @@ static void topic_changed(struct broker *b, const struct metadata_result *res)
 {
 	const struct metadata_topic *mt =
 		metadata_find_topic_id(metalog_state(b->host.meta), res->topic_id);
-	struct be_topic *t = host_topic_by_id(&b->host, res->topic_id);
-	struct be_topic *displaced = host_topic_by_id(&b->host, res->displaced_id);
+	struct be_topic *t = host_stored_topic(&b->host, res->topic_id);
+	struct be_topic *displaced = host_stored_topic(&b->host, res->displaced_id);
 
 	if (displaced)
 		broker_topic_set_aside(b, displaced);
 	if (creates_topic(res->kind))
 		t = broker_topic_add(b, mt);
-	else if (res->kind == METADATA_CONFIG || res->kind == METADATA_PERMS)
+	else if (res->kind == METADATA_CONFIG || res->kind == METADATA_PERMS ||
+		 (mt && metadata_kind_is_trash(res->kind)))
 		broker_topic_refresh(b, t, mt);
 	/* Which brokers keep it is known before anybody hears of it. */
 	if (b->host.cluster && b->host.ready &&
 	    (res->kind == METADATA_LEAD || res->kind == METADATA_ELECT))
 		cluster_on_elected(b->host.cluster, t, res->partition);
 	else if (b->host.cluster && (b->host.ready || b->host.parts->is_rejoining) &&
-		 res->kind != METADATA_DELETE)
+		 !metadata_kind_removes(res->kind))
 		cluster_on_placed(b->host.cluster, t);
 	if (creates_topic(res->kind)) {
 		/* The log has told it when it was made. */
@@ -119,9 +120,17 @@ static void topic_changed(struct broker *b, const struct metadata_result *res)
 			LOG_AT(LOG_INFO, res->topic, 0, "topic created, %u partitions",
 			       res->partition_cnt);
 		tell_groups(b, t);
-	} else if (res->kind == METADATA_DELETE) {
+	} else if (metadata_kind_removes(res->kind)) {
+		if (t->entry)
+			LOG_AT(LOG_INFO, t->entry, 0, "purged from the trash");
+		else
+			LOG_AT(LOG_INFO, res->topic, 0, "topic deleted");
 		broker_topic_remove(b, t);
-		LOG_AT(LOG_INFO, res->topic, 0, "topic deleted");
+	} else if (res->kind == METADATA_TRASH) {
+		LOG_AT(LOG_INFO, res->topic, 0, "topic deleted; it is now trash/topics/%s",
+		       t->entry);
+	} else if (res->kind == METADATA_RESTORE) {
+		LOG_AT(LOG_INFO, res->topic, 0, "topic restored from the trash");
 	} else if (res->kind == METADATA_CONFIG) {
 		if (res->partition_cnt > res->old_partition_cnt) {
 			fs_wake_list(b->host.fs, &t->waiting);
@@ -183,6 +192,8 @@ static void on_applied(void *ctx, const struct metadata_result *res, struct comp
 	struct be_why why = { 0 };
 
 	host_wake(&b->host);
+	if (res->kind == METADATA_TRASH || res->kind == METADATA_GROUP_TRASH)
+		trash_wake(&b->trash);
 	if (metadata_kind_is_group(res->kind)) {
 		if (b->host.groups)
 			coordinator_on_applied(b->host.groups, res, token);
@@ -696,6 +707,7 @@ int broker_start(struct broker *b, const struct broker_options *options, struct 
 	limiter_init(&b->host.limiter);
 	memory_init(&b->host.memory, (uint64_t)options->config.memory_bytes);
 	list_init(&b->trims);
+	trash_init(&b->trash, &b->host);
 	b->audit.host = &b->host;
 	b->has_failed_reload = options->relay && options->relay->m->reload == RELAY_REFUSED;
 	streams_init(&b->streams, hash_xxh3(store_directory_id(store), 16) | 1, geteuid());
@@ -750,6 +762,7 @@ void broker_fini(struct broker *b)
 			note_free(LIST_ENTRY(pos, struct broker_note, link));
 	if (b->trims.next)
 		control_trims_free(b);
+	trash_fini(&b->trash);
 	counters_fini(&b->counters);
 	parts_drop_waiters(b->host.parts);
 	if (b->front.host)

@@ -10,6 +10,7 @@
 #include "daemon/access/access_file.h"
 #include "daemon/access/audit_writer.h"
 #include "daemon/broker/counters.h"
+#include "daemon/broker/trash.h"
 #include "daemon/broker/values.h"
 #include "daemon/config/commands.h"
 #include "daemon/host/host.h"
@@ -60,6 +61,7 @@ struct broker {
 	uint32_t unknown_dir_cnt; /* the directories that broker_sweep.c has reported */
 	bool is_old_copy;	  /* its directory: see quorum_is_old_copy() */
 	bool leaves;		  /* the next broker is to take over the mount */
+	struct trash trash;
 	unsigned logged_version;
 	bool has_finalized;	/* a single broker has tried to finalize its upgrade */
 	bool has_failed_reload; /* this process runs because the new binary did not start */

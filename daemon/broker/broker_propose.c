@@ -180,7 +180,7 @@ static int check_memory(struct broker *b, uint64_t added, char ret_message[SENTE
 	bytes = added + b->proposed_bytes;
 	if (bytes + metadata_partition_total(md) * (PARTITION_BYTES + REPLICA_BYTES) <= max)
 		return 0;
-	for (uint32_t i = 0; (t = metadata_topic_at(md, i)); i++)
+	for (uint32_t i = 0; (t = metadata_live_topic_at(md, i)); i++)
 		bytes += t->partition_cnt * partition_bytes(b, md, t);
 	if (bytes <= max)
 		return 0;
@@ -232,6 +232,8 @@ int broker_propose(struct broker *b, struct metadata_cmd *cmd, struct completion
 		   struct be_why *why)
 {
 	char message[SENTENCE_MAX] = "";
+	uint32_t uid = cmd->actor.uid;
+	bool is_final = !trash_prepare(&b->host, cmd);
 	int r = prepare(b, cmd, message);
 	uint64_t added = added_bytes(b, metalog_state(b->host.meta), cmd);
 
@@ -241,6 +243,9 @@ int broker_propose(struct broker *b, struct metadata_cmd *cmd, struct completion
 		r = metalog_propose(b->host.meta, cmd, cmd->time_ms, token, message);
 	if (r == -EINPROGRESS)
 		b->proposed_bytes += added;
+	if (r == -EINPROGRESS && is_final)
+		broker_note(b, -EOPNOTSUPP, uid, "trash",
+			    "this deletion cannot be undone, because the upgrade is not finalized");
 	if (why)
 		snprintf(why->text, sizeof(why->text), "%s", message);
 	return r;

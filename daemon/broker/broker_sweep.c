@@ -12,7 +12,7 @@
 static bool is_known(void *ctx, const uint8_t topic_id[16], uint32_t partition)
 {
 	struct broker *b = ctx;
-	struct be_topic *t = host_topic_by_id(&b->host, topic_id);
+	struct be_topic *t = host_stored_topic(&b->host, topic_id);
 
 	if (!memcmp(topic_id, metalog_topic_id, 16))
 		return true;
@@ -27,7 +27,7 @@ static bool is_known(void *ctx, const uint8_t topic_id[16], uint32_t partition)
 static bool is_named(void *ctx, const char *topic, uint8_t ret_id[16])
 {
 	const struct broker *b = ctx;
-	const struct metadata_topic *mt = metadata_find_topic(metalog_state(b->host.meta), topic);
+	const struct metadata_topic *mt = metadata_find_home(metalog_state(b->host.meta), topic);
 	bool is_metalog = !strcmp(topic, METALOG_TOPIC);
 
 	if (mt || is_metalog)
@@ -39,12 +39,12 @@ static bool is_named(void *ctx, const char *topic, uint8_t ret_id[16])
 static bool is_deleted(void *ctx, const char *topic, const uint8_t topic_id[16], uint32_t partition)
 {
 	struct broker *b = ctx;
-	const struct be_topic *t = host_topic_by_id(&b->host, topic_id);
+	const struct be_topic *t = host_stored_topic(&b->host, topic_id);
 
 	if (b->host.options->bucket)
 		return true;
 	if (t)
-		return !strcmp(t->name, topic) && partition < t->part_cnt &&
+		return !strcmp(t->home, topic) && partition < t->part_cnt &&
 		       t->parts[partition]->is_elsewhere;
 	return metalog_is_deleted(b->host.meta, topic_id) &&
 	       metalog_had_name(b->host.meta, topic_id, topic);
@@ -75,8 +75,8 @@ int broker_sweep(struct broker *b)
 void broker_topic_set_aside(struct broker *b, struct be_topic *t)
 {
 	for (uint32_t i = 0; i < t->part_cnt; i++)
-		if (!is_deleted(b, t->name, t->id, i) &&
-		    store_spare(b->host.store, t->name, t->id, i) && b->host.ready)
-			on_unknown(b, t->name);
+		if (!is_deleted(b, t->home, t->id, i) &&
+		    store_spare(b->host.store, t->home, t->id, i) && b->host.ready)
+			on_unknown(b, t->home);
 	broker_topic_remove(b, t);
 }

@@ -226,9 +226,9 @@ int broker_text(void *ctx, enum be_text what, struct be_topic *t, struct buf *ou
 			r = put_status(b, t, "", out);
 		break;
 	case BE_TEXT_PARTITIONS:
-		for (uint32_t i = 0; (mt = metadata_topic_at(md, i)); i++)
+		for (uint32_t i = 0; (mt = metadata_live_topic_at(md, i)); i++)
 			r = refresh(host_topic_find(&b->host, mt->name)) ? -EAGAIN : r;
-		for (uint32_t i = 0; !r && (mt = metadata_topic_at(md, i)); i++)
+		for (uint32_t i = 0; !r && (mt = metadata_live_topic_at(md, i)); i++)
 			r = put_status(b, host_topic_find(&b->host, mt->name), "topic", out);
 		break;
 	case BE_TEXT_BROKERS:

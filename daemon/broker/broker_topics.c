@@ -108,18 +108,52 @@ void broker_topic_config(struct broker *b, const struct metadata_topic *mt,
 	ret->min_insync_replicas = metadata_min_insync(mt, 0);
 }
 
+static void set_life(struct be_topic *t, const struct metadata_topic *mt)
+{
+	snprintf(t->name, sizeof(t->name), "%s", mt->name);
+	free(t->entry);
+	t->entry = mt->trash.key ? fund_strndup(mt->trash.key + 1, TRASH_KEY_LEN) : NULL;
+	t->life = mt->trash.life;
+}
+
+static void end_clients(struct broker *b, struct be_topic *t)
+{
+	if (b->host.groups)
+		coordinator_on_topic(b->host.groups, t);
+	kafka_on_deleted(t);
+	if (b->host.fs)
+		fs_on_topic_deleted(b->host.fs, t);
+}
+
+/* The topic was moved to the trash or restored. After a snapshot, it may have been both. */
+static void change_life(struct broker *b, struct be_topic *t, const struct metadata_topic *mt)
+{
+	if (!t->entry) {
+		t->entry = fund_strndup(t->name, TOPIC_NAME_MAX);
+		t->life = mt->trash.life;
+		end_clients(b, t);
+	} else if (b->host.fs) {
+		fs_on_topic_deleted(b->host.fs, t);
+	}
+	set_life(t, mt);
+	host_topic_renumber(&b->host, t);
+}
+
 /* Takes over what the metadata say of the topic now. */
 void broker_topic_refresh(struct broker *b, struct be_topic *t, const struct metadata_topic *mt)
 {
+	bool has_moved = t->life != mt->trash.life;
 	struct topic_config c;
 
+	if (has_moved)
+		change_life(b, t, mt);
 	broker_topic_config(b, mt, &c);
 	topic_grow(t, mt->partition_cnt);
 	t->uid = mt->uid;
 	t->gid = mt->gid;
 	t->mode = mt->mode;
 	t->created_ms = mt->created_ms;
-	t->changed_ms = MAX(mt->config_ms, mt->perms_ms);
+	t->changed_ms = t->entry ? mt->trash.deleted_ms : MAX(mt->config_ms, mt->perms_ms);
 	t->acks = c.acks == ACKS_0 ? BE_ACKS_0 : c.acks == ACKS_1 ? BE_ACKS_1 : BE_ACKS_ALL;
 	t->max_message_bytes = (uint32_t)c.max_message_bytes;
 	t->min_insync_replicas = (uint32_t)c.min_insync_replicas;
@@ -144,7 +178,7 @@ void broker_topic_refresh(struct broker *b, struct be_topic *t, const struct met
 	t->log_config->is_in_cluster = b->host.cluster;
 	t->log_config->awaits_upload = topic_config_uploads(&c);
 	/* The settings may have changed while this broker was down, so nothing is deleted yet. */
-	if (b->host.parts->is_rejoining) {
+	if (b->host.parts->is_rejoining || t->entry) {
 		t->log_config->retention_ms = t->log_config->retention_bytes = -1;
 		t->log_config->compact = t->log_config->packs = false;
 	}
@@ -152,13 +186,16 @@ void broker_topic_refresh(struct broker *b, struct be_topic *t, const struct met
 		part_on_config(t->parts[i]);
 	tiering_on_topic(b->host.tiering, t, mt, &c);
 	mirrors_on_topic(b->host.mirrors, t, mt);
+	if (has_moved && !t->entry && b->host.groups)
+		coordinator_on_topic(b->host.groups, t);
 }
 
 struct be_topic *broker_topic_add(struct broker *b, const struct metadata_topic *mt)
 {
 	struct be_topic *t = fund_calloc(1, sizeof(*t));
 
-	snprintf(t->name, sizeof(t->name), "%s", mt->name);
+	set_life(t, mt);
+	snprintf(t->home, sizeof(t->home), "%s", metadata_topic_home(mt));
 	t->is_audit = metadata_is_audit_topic(metalog_state(b->host.meta), mt->id);
 	t->internal = t->is_audit || mt->is_internal;
 	t->all = b->host.parts;
@@ -173,17 +210,13 @@ struct be_topic *broker_topic_add(struct broker *b, const struct metadata_topic 
 void broker_topic_remove(struct broker *b, struct be_topic *t)
 {
 	host_topic_unlink(&b->host, t);
-	if (b->host.groups)
-		coordinator_on_topic(b->host.groups, t);
+	end_clients(b, t);
 	producers_on_deleted(b->host.producers, t);
 	tiering_on_deleted(b->host.tiering, t);
 	mirrors_on_deleted(b->host.mirrors, t);
-	kafka_on_deleted(t);
-	if (b->host.fs)
-		fs_on_topic_deleted(b->host.fs, t);
 	for (uint32_t i = 0; i < t->part_cnt; i++)
 		part_delete(t->parts[i]);
-	store_delete_topic(b->host.store, t->name, t->id, t->part_cnt);
+	store_delete_topic(b->host.store, t->home, t->id, t->part_cnt);
 	host_topic_free_unused(&b->host, t);
 }
 
@@ -192,7 +225,7 @@ void broker_topics_refresh(struct broker *b)
 	const struct metadata_topic *mt;
 
 	for (uint32_t i = 0; (mt = metadata_topic_at(metalog_state(b->host.meta), i)); i++)
-		broker_topic_refresh(b, host_topic_by_id(&b->host, mt->id), mt);
+		broker_topic_refresh(b, host_stored_topic(&b->host, mt->id), mt);
 }
 
 void broker_topics_replaced(struct broker *b)
@@ -213,8 +246,18 @@ void broker_topics_replaced(struct broker *b)
 		else
 			broker_topic_set_aside(b, t);
 	}
+	/* A name must be free before another topic takes it. */
 	for (uint32_t i = 0; (mt = metadata_topic_at(md, i)); i++) {
-		struct be_topic *t = host_topic_by_id(&b->host, mt->id);
+		struct be_topic *t = host_stored_topic(&b->host, mt->id);
+
+		if (t && !t->entry && t->life != mt->trash.life) {
+			t->entry = fund_strndup(t->name, TOPIC_NAME_MAX);
+			end_clients(b, t);
+		}
+	}
+	trash_wake(&b->trash);
+	for (uint32_t i = 0; (mt = metadata_topic_at(md, i)); i++) {
+		struct be_topic *t = host_stored_topic(&b->host, mt->id);
 
 		if (t)
 			broker_topic_refresh(b, t, mt);
@@ -267,4 +310,5 @@ void broker_topics_backend(struct topic_backend *ret)
 	ret->by_serial = by_serial;
 	ret->next = next;
 	ret->unref = unref;
+	trash_backend(ret);
 }

@@ -272,6 +272,12 @@ static int reject_create(struct control *c, char **args)
 	return REJECT(c, -EINVAL, "create must be the only line in its write");
 }
 
+static int reject_trash(struct control *c, char **args)
+{
+	(void)args;
+	return REJECT(c, -EINVAL, "purge or restore must be the only line in its write");
+}
+
 static int reject_unique(struct control *c, char **args)
 {
 	(void)args;
@@ -491,12 +497,14 @@ static const struct control_command {
 	{ "listeners", 1, "listeners LIST", listeners },
 	{ "prepare-stop", 1, "prepare-stop [force|cancel]", prepare_stop },
 	{ "pressure", 4, "pressure kafka|http REDUCED DELAYED CLOSED", pressure },
+	{ "purge", 1, "purge ENTRY|all", reject_trash },
 	{ "reassign", 3, "reassign TOPIC PARTITION ID,...", reassign },
 	{ "rebalance", 1, "rebalance [dry-run|cancel]", rebalance },
 	{ "reload", 0, "reload", reload },
 	{ "reload-result", 0, "reload-result", reload_result },
 	{ "remove", 1, "remove ID", remove_broker },
 	{ "repair-store", 0, "repair-store", repair_store },
+	{ "restore", 2, "restore ENTRY [NAME]", reject_trash },
 	{ "resume", 1, "resume OBJECT|all", resume_object },
 	{ "skip-corrupt", 1, "skip-corrupt ID", skip_corrupt },
 	{ "spread", 0, "spread", spread },
@@ -634,6 +642,8 @@ int control_write(void *ctx, const struct be_caller *caller, const char *text, s
 		text += 3;
 		len -= 3;
 	}
+	if (trash_is_command((struct word){ text, len }))
+		return trash_control(&c.b->trash, caller, (struct word){ text, len }, token, why);
 	if (control_is_create(text, len))
 		return control_create(ctx, caller, text, len, token, why);
 	buf_init(&c.job.assigns);

@@ -156,7 +156,7 @@ static void put_assigned(struct broker *b, const struct metadata_topic *mt, stru
 
 	for (uint32_t i = 0; i < mt->partition_cnt; i++) {
 		const struct metadata_partition *p = &mt->partitions[i];
-		const struct be_topic *t = host_topic_by_id(&b->host, mt->id);
+		const struct be_topic *t = host_stored_topic(&b->host, mt->id);
 		uint64_t moved, total;
 
 		if (!p->leaving || !is_assigned(md, p))

@@ -110,7 +110,7 @@ static void put_topics(struct broker *b, struct buf *out)
 		for (size_t i = 0; i < b->host.topics.cnt; i++) {
 			const struct be_topic *t = b->host.topics.v[i].what;
 
-			if (t->deleted)
+			if (topic_is_gone(t))
 				continue;
 			buf_printf(out, "%s%s{topic=\"%s\"} %llu\n", topic_metrics[m].name,
 				   topic_metrics[m].suffix, t->name,
@@ -301,6 +301,7 @@ void broker_metrics(struct broker *b, struct buf *out)
 		follower_metrics(b->follower, out);
 	mirrors_metrics(b->host.mirrors, out);
 	audit_writer_metrics(&b->audit, out);
+	trash_metrics(&b->trash, out);
 	if (b->host.cluster)
 		cluster_metrics(b->host.cluster, out);
 	metrics_number(out, "topicfs_start_timestamp_seconds", "gauge", "seconds",

@@ -85,7 +85,7 @@ static int check_removable(const struct metadata *md, const struct metadata_subj
 {
 	const struct metadata_topic *t;
 
-	for (uint32_t i = 0; (t = metadata_topic_at(md, i)); i++) {
+	for (uint32_t i = 0; (t = metadata_live_topic_at(md, i)); i++) {
 		if (!t->own.schema || strcmp(t->own.schema, s->name) != 0)
 			continue;
 		sentence_refuse(message,

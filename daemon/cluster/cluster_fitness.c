@@ -84,7 +84,7 @@ static void add(struct fitness *f, const struct wire_partition *part, enum part_
 static void wake_readers(struct cluster *c, const struct wire_partition *part)
 {
 	const struct part_events *events = &c->host->parts->events;
-	struct be_topic *t = host_topic_by_id(c->host, part->topic_id);
+	struct be_topic *t = host_stored_topic(c->host, part->topic_id);
 
 	if (t && !t->deleted && part->partition < t->part_cnt)
 		events->on_risen(events->ctx, t->parts[part->partition], true);

@@ -61,7 +61,7 @@ unsigned cluster_lagging_cnt(const struct cluster *c)
 	const struct metadata_topic *t;
 	unsigned cnt = 0;
 
-	for (uint32_t i = 0; !is_mount(c) && (t = metadata_topic_at(md, i)); i++) {
+	for (uint32_t i = 0; !is_mount(c) && (t = metadata_live_topic_at(md, i)); i++) {
 		unsigned factor = metadata_factor(md, t);
 
 		for (uint32_t k = 0; t->partitions && k < t->partition_cnt; k++)

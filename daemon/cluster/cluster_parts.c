@@ -203,7 +203,7 @@ void parts_tell_moves(struct cluster *c)
 	c->moves_ms = c->mono_ms;
 	c->no_moves_index = metadata_applied_index(md);
 	for (uint32_t i = 0; (mt = metadata_topic_at(md, i)); i++) {
-		struct be_topic *t = host_topic_by_id(c->host, mt->id);
+		struct be_topic *t = host_stored_topic(c->host, mt->id);
 
 		for (uint32_t k = 0; mt->partitions && t && k < MIN(t->part_cnt, mt->partition_cnt);
 		     k++) {
@@ -218,7 +218,7 @@ void parts_tell_moves(struct cluster *c)
 
 void parts_on_message(struct cluster *c, uint32_t node, const struct wire_message *m)
 {
-	struct be_topic *t = host_topic_by_id(c->host, m->part.topic_id);
+	struct be_topic *t = host_stored_topic(c->host, m->part.topic_id);
 	struct be_partition *p;
 
 	if (!t || m->part.partition >= t->part_cnt)
@@ -479,7 +479,7 @@ void parts_on_insync(void *ctx, const struct metadata_cmd *cmd)
 		struct be_topic *t;
 
 		metadata_get_insync(cmd, i, &change);
-		t = host_topic_by_id(c->host, change.topic_id);
+		t = host_stored_topic(c->host, change.topic_id);
 		if (t && !t->deleted && change.partition < t->part_cnt)
 			cluster_on_elected(c, t, change.partition);
 	}

@@ -1,5 +1,5 @@
 /*
- * Computes a rebalance plan (metadata/balance.h), for the controller or for a dry run.
+ * Computes a rebalance plan (metadata/balance/balance.h), for the controller or for a dry run.
  *
  * The metadata has no sizes, so the planning broker first asks every broker for the sizes of the
  * partitions that it leads. A request has no number, because a late response is just as useful.
@@ -50,7 +50,7 @@ static bool put_sizes(struct cluster *c, struct buf *out)
 	if (!c->host->ready || !list_is_empty(&c->host->parts->unasked))
 		return false;
 	for (uint32_t i = 0; (mt = metadata_topic_at(md, i)); i++) {
-		struct be_topic *t = mt->partitions ? host_topic_by_id(c->host, mt->id) : NULL;
+		struct be_topic *t = mt->partitions ? host_stored_topic(c->host, mt->id) : NULL;
 
 		for (uint32_t k = 0; t && k < MIN(t->part_cnt, mt->partition_cnt); k++) {
 			struct wire_partition part = { .partition = k };

@@ -57,7 +57,7 @@ static bool may_look(struct cluster *c, const struct id_scope *scope, const stru
 static bool restrict_partition(struct cluster *c, const struct id_scope *scope,
 			       struct wire_message *m)
 {
-	const struct be_topic *t = host_topic_by_id(c->host, m->part.topic_id);
+	const struct be_topic *t = host_stored_topic(c->host, m->part.topic_id);
 
 	if (!t)
 		return false;

@@ -105,7 +105,7 @@ static enum stop_state find_obstacle(const struct cluster *c, bool needs_reply,
 			 "waiting to stop: the quorum needs this broker until another one is back");
 		return STOP_NEEDS_QUORUM;
 	}
-	for (uint32_t i = 0; (t = metadata_topic_at(metalog_state(c->host->meta), i)); i++) {
+	for (uint32_t i = 0; (t = metadata_live_topic_at(metalog_state(c->host->meta), i)); i++) {
 		for (uint32_t k = 0; t->partitions && k < t->partition_cnt; k++) {
 			if (keeps_partition(c, t, k, needs_reply))
 				continue;

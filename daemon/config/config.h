@@ -45,6 +45,7 @@ struct config {
 	int64_t clean_check_ms, clean_map_bytes, scrub_ms;
 	int64_t request_timeout_ms;
 	int64_t finalizes_manually;
+	int64_t trash_retention_ms, trash_disk_percent;
 	int64_t replica_lag_ms, session_timeout_ms;
 	int64_t replica_compression; /* false, true or COMPRESS_BETWEEN_RACKS */
 	int64_t auto_leader_rebalance, rebalance_interval_ms, rebalance_moves;

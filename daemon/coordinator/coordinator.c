@@ -32,7 +32,7 @@ static struct be_group *next(void *ctx, const char *after)
 
 	if (i < c->group_cnt && !strcmp(c->groups[i]->be.name, after))
 		i++;
-	return i < c->group_cnt ? &c->groups[i]->be : NULL;
+	return coordinator_group_at(c, i);
 }
 
 static void group_free_all(struct coordinator *c, struct coord_group *g)
@@ -48,6 +48,7 @@ static void group_free_all(struct coordinator *c, struct coord_group *g)
 	buf_fini(&g->loaded);
 	timer_cancel(&g->deadline);
 	timer_cancel(&g->retry);
+	free(g->be.key);
 	free(g);
 }
 
@@ -81,7 +82,7 @@ static void refresh(struct coord_group *g, const struct metadata_group *mg)
 	g->be.gid = mg->gid;
 	g->be.mode = mg->mode;
 	g->be.created_ms = mg->created_ms;
-	g->be.changed_ms = MAX(mg->config_ms, mg->perms_ms);
+	g->be.changed_ms = mg->trash.key ? mg->trash.deleted_ms : MAX(mg->config_ms, mg->perms_ms);
 	g->be.max_poll_records = set.max_poll_records;
 	g->be.counts_deliveries = set.max_deliveries > 0;
 	g->be.is_queue = set.is_queue;
@@ -111,13 +112,10 @@ static void on_backoff_over(struct timer *t)
 		coord_wake(g->c, g);
 }
 
-/* What the metadata say is there has to be had: without memory the process stops. */
-static struct coord_group *add(struct coordinator *c, const struct metadata_group *mg)
+/* Gives the group its name or key, and its serial. */
+static void put_in(struct coordinator *c, struct coord_group *g, const struct metadata_group *mg)
 {
-	struct coord_group *g = fund_calloc(1, sizeof(*g));
-	uint32_t at = coord_position(c, mg->name);
-	struct group_settings set;
-	struct group_config config;
+	uint32_t at = coord_position(c, mg->trash.key ?: mg->name);
 
 	if (c->group_cnt == c->group_cap) {
 		c->group_cap = c->group_cap ? c->group_cap * 2 : 64;
@@ -127,10 +125,51 @@ static struct coord_group *add(struct coordinator *c, const struct metadata_grou
 	c->groups[at] = g;
 	c->group_cnt++;
 	snprintf(g->be.name, sizeof(g->be.name), "%s", mg->name);
+	free(g->be.key);
+	g->be.key = mg->trash.key ? fund_strndup(mg->trash.key, TRASH_KEY_LEN) : NULL;
+	g->be.life = mg->trash.life;
+	g->be.serial = host_serial_add(&c->by_serial, mg->id, g->be.life, g);
+}
+
+static void take_out(struct coordinator *c, struct coord_group *g)
+{
+	uint32_t at = coord_position(c, coord_key(g));
+
+	memmove(c->groups + at, c->groups + at + 1, (c->group_cnt - at - 1) * sizeof(*c->groups));
+	c->group_cnt--;
+}
+
+/* The group was moved to the trash or restored, and is not in c->groups. */
+static void change_life(struct coordinator *c, struct coord_group *g,
+			const struct metadata_group *mg)
+{
+	struct group_member_view v;
+
+	serials_remove(&c->by_serial, g->be.serial);
+	put_in(c, g, mg);
+	refresh(g, mg);
+	group_rename(g->core, mg->name);
+	/* A member may have joined since the deletion was proposed. */
+	while (g->be.key && group_member_next(g->core, GROUP_NONE, &v))
+		group_remove(g->core, v.slot);
+	coord_touch(c, g);
+	coord_roster_wake(g);
+	coord_on_events(c, g);
+	if (c->host->fs)
+		fs_on_group_deleted(c->host->fs, &g->be);
+}
+
+/* What the metadata say is there has to be had: without memory the process stops. */
+static struct coord_group *add(struct coordinator *c, const struct metadata_group *mg)
+{
+	struct coord_group *g = fund_calloc(1, sizeof(*g));
+	struct group_settings set;
+	struct group_config config;
+
+	put_in(c, g, mg);
 	memcpy(g->be.id, mg->id, 16);
-	g->be.hash = coordinator_hash(mg->name);
+	g->be.hash = coordinator_hash(mg->trash.home ?: mg->name);
 	g->is_quarantined = quarantine_has(OF_GROUPS, mg->name);
-	g->be.serial = serials_add_id(&c->by_serial, g->be.id, g);
 	group_config_merge(&mg->own, &config);
 	coord_settings_of(&config, &set);
 	g->core = group_new(mg->name, mg->id, &set);
@@ -149,7 +188,6 @@ static struct coord_group *add(struct coordinator *c, const struct metadata_grou
 
 static void remove_group(struct coordinator *c, struct coord_group *g)
 {
-	uint32_t at = coord_position(c, g->be.name);
 	int r = coord_write_nulls(c, g, true);
 
 	if (r && r != -ENOENT)
@@ -167,8 +205,7 @@ static void remove_group(struct coordinator *c, struct coord_group *g)
 	if (c->host->fs)
 		fs_on_group_deleted(c->host->fs, &g->be);
 	list_remove(&g->link);
-	memmove(c->groups + at, c->groups + at + 1, (c->group_cnt - at - 1) * sizeof(*c->groups));
-	c->group_cnt--;
+	take_out(c, g);
 	if (!g->be.refs)
 		group_free_all(c, g);
 }
@@ -176,13 +213,26 @@ static void remove_group(struct coordinator *c, struct coord_group *g)
 void coordinator_on_replaced(struct coordinator *c)
 {
 	struct metadata *md = metalog_state(c->host->meta);
+	struct coord_group *moved = NULL;
 
-	for (uint32_t i = c->group_cnt; i-- > 0;)
-		if (!metadata_find_group_id(md, c->groups[i]->be.id))
-			remove_group(c, c->groups[i]);
+	for (uint32_t i = c->group_cnt; i-- > 0;) {
+		struct coord_group *g = c->groups[i];
+		const struct metadata_group *mg = metadata_find_group_id(md, g->be.id);
+
+		if (!mg)
+			remove_group(c, g);
+		else if (mg->trash.life != g->be.life) {
+			take_out(c, g);
+			g->next_moved = moved;
+			moved = g;
+		}
+	}
+	/* Their new names are free only now. */
+	for (; moved; moved = moved->next_moved)
+		change_life(c, moved, metadata_find_group_id(md, moved->be.id));
 	for (uint32_t i = 0; i < metadata_group_cnt(md); i++) {
 		const struct metadata_group *mg = metadata_group_at(md, i);
-		struct coord_group *g = coord_find(c, mg->name);
+		struct coord_group *g = coord_find(c, mg->trash.key ?: mg->name);
 
 		if (g)
 			refresh(g, mg);
@@ -192,12 +242,23 @@ void coordinator_on_replaced(struct coordinator *c)
 	}
 }
 
+/* A group that has left the trash still has its old key here. */
+static struct coord_group *find_changed(struct coordinator *c, const struct metadata_result *res)
+{
+	if (res->kind != METADATA_GROUP_RESTORE && res->kind != METADATA_GROUP_PURGE)
+		return coord_find(c, res->group);
+	for (uint32_t i = c->group_cnt; i-- > 0;)
+		if (!memcmp(c->groups[i]->be.id, res->group_id, 16))
+			return c->groups[i];
+	return NULL;
+}
+
 void coordinator_on_applied(struct coordinator *c, const struct metadata_result *res,
 			    struct completion *token)
 {
 	const struct metadata_group *mg =
 		metadata_find_group_id(metalog_state(c->host->meta), res->group_id);
-	struct coord_group *g = res->err ? NULL : coord_find(c, res->group);
+	struct coord_group *g = res->err ? NULL : find_changed(c, res);
 	struct be_why why = { 0 };
 
 	snprintf(why.text, sizeof(why.text), "%s", res->sentence);
@@ -208,8 +269,18 @@ void coordinator_on_applied(struct coordinator *c, const struct metadata_result 
 			LOG_AT(LOG_INFO, res->group, 0, "group created");
 			break;
 		case METADATA_GROUP_DELETE:
+		case METADATA_GROUP_PURGE:
+			LOG_AT(LOG_INFO, g->be.key ? g->be.key + 1 : res->group, 0, "%s",
+			       g->be.key ? "purged from the trash" : "group deleted");
 			remove_group(c, g);
-			LOG_AT(LOG_INFO, res->group, 0, "group deleted");
+			break;
+		case METADATA_GROUP_TRASH ... METADATA_GROUP_RESTORE:
+			take_out(c, g);
+			change_life(c, g, mg);
+			LOG_AT(LOG_INFO, res->group, 0, "group %s%s",
+			       g->be.key ? "deleted; it is now trash/groups/"
+					 : "restored from the trash",
+			       g->be.key ? g->be.key + 1 : "");
 			break;
 		case METADATA_GROUP_CONFIG:
 			refresh(g, mg);
@@ -344,6 +415,7 @@ static int delete (void *ctx, struct be_group *g, const struct be_caller *caller
 	if (host_check_caller(ctx, caller, ACL_OBJECT(ACL_GROUP, g), ACL_DELETE, MAY_OWN, why))
 		return -EACCES;
 	r = coord_check_empty(ctx, g, why);
+	cmd.skips_trash = !group_offset_cnt(coord_group_of(g)->core);
 	memcpy(cmd.group_id, g->id, 16);
 	return r ? r : host_propose(c->host, &cmd, token, why);
 }
@@ -390,61 +462,9 @@ static int set_perm(void *ctx, struct be_group *g, const struct be_caller *calle
 	return host_propose(ctx, &cmd, token, why);
 }
 
-/* ---- Topics ---- */
+/* ---- Waiting requests ---- */
 
-const char *coord_nearest_topic(struct coordinator *c, const char *name)
-{
-	struct be_topic *t = host_topic_next(c->host, "");
-	const char *nearest = NULL;
-
-	for (uint32_t n = 0; t && n < NEAREST_TOPICS; n++, t = host_topic_next(c->host, t->name)) {
-		const char *const names[] = { nearest ? nearest : t->name, t->name };
-
-		if (!t->internal)
-			nearest = name_nearest(name, names, ARRAY_CNT(names));
-	}
-	return nearest;
-}
-
-static int tell(struct coordinator *c, struct coord_group *g, const char *name,
-		const struct be_topic *t)
-{
-	static const uint8_t none[16];
-	bool is_there = t && !t->deleted;
-	struct be_why why;
-	int r = group_on_topic(g->core, name, is_there ? t->id : none, is_there ? t->part_cnt : 0);
-
-	if (r) {
-		coord_explain_excess(name, &why);
-		LOG_AT(LOG_WARN, g->be.name, r, "cannot assign the partitions of topic %s", name);
-	}
-	if (r == -ENOSPC)
-		c->host->ops->note(c->host, r, g->be.uid, "groups", why.text);
-	if (group_is_unsettled(g->core))
-		coord_touch(c, g);
-	return r;
-}
-
-void coord_tell_topics(struct coordinator *c, struct coord_group *g)
-{
-	const char *name;
-
-	while (group_topics_due(g->core, &name)) {
-		struct be_topic *t;
-
-		/* The same name would be due again. */
-		if (name && tell(c, g, name, host_topic_find(c->host, name)) == -ENOMEM)
-			return;
-		if (name)
-			continue;
-		for (t = host_topic_next(c->host, ""); t; t = host_topic_next(c->host, t->name)) {
-			if (topic_is_consumable(t) && group_wants(g->core, t->name))
-				tell(c, g, t->name, t);
-		}
-	}
-}
-
-static void offsets_topic_made(struct coordinator *c)
+void coord_on_offsets_topic(struct coordinator *c)
 {
 	c->making_offsets = false;
 	while (!list_is_empty(&c->new_groups)) {
@@ -493,47 +513,6 @@ void coord_retry_rejects(struct coordinator *c)
 		if (r != -EINPROGRESS)
 			complete(token, r, &why);
 	}
-}
-
-void coordinator_on_topic(struct coordinator *c, struct be_topic *t)
-{
-	if (!strcmp(t->name, OFFSETS_TOPIC)) {
-		offsets_topic_made(c);
-		return;
-	}
-	for (uint32_t i = 0; i < c->group_cnt; i++) {
-		struct coord_group *g = c->groups[i];
-
-		if (topic_is_consumable(t) && group_wants(g->core, t->name)) {
-			tell(c, g, t->name, t);
-			access_on_topic(c, g, t);
-		}
-		if (g->queue)
-			c->hooks->on_topic(g->queue, t);
-		if (t->deleted)
-			coord_update_entries(c, g, t);
-		else
-			coord_wake_letters(c, g, t);
-	}
-	if (!t->deleted)
-		coord_retry_rejects(c);
-}
-
-void coordinator_on_access(struct coordinator *c, const struct be_topic *t)
-{
-	bool has_waiter = false;
-
-	for (uint32_t i = 0; i < c->group_cnt; i++) {
-		if (!t) {
-			access_on_rules(c, c->groups[i]);
-			continue;
-		}
-		access_on_topic(c, c->groups[i], t);
-		has_waiter |= c->groups[i]->asked_for_dlq;
-		coord_wake_letters(c, c->groups[i], t);
-	}
-	if (has_waiter)
-		coord_retry_rejects(c);
 }
 
 void coordinator_on_topic_refused(struct coordinator *c, const struct metadata_result *res)

@@ -105,7 +105,7 @@ int access_topic(const struct coordinator *c, const struct be_member *m, const s
 static void tell(struct coordinator *c, struct be_member *m, const struct be_topic *t)
 {
 	struct be_why why;
-	bool is_barred = !t->deleted && access_topic(c, m, t, &why);
+	bool is_barred = !topic_is_gone(t) && access_topic(c, m, t, &why);
 
 	/* The members of a queue are assigned nothing. */
 	group_on_access(m->g->core, m->slot, t->name, !is_barred && !m->g->be.is_queue);

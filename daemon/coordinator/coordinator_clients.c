@@ -19,7 +19,7 @@ struct be_group *coordinator_find(struct coordinator *c, const char *name)
 
 struct be_group *coordinator_group_at(struct coordinator *c, uint32_t idx)
 {
-	return idx < c->group_cnt ? &c->groups[idx]->be : NULL;
+	return idx < c->group_cnt && !c->groups[idx]->be.key ? &c->groups[idx]->be : NULL;
 }
 
 /* ---- Changes of the metadata ---- */

@@ -52,7 +52,8 @@ struct coord_roster {
 };
 
 struct coord_group {
-	struct be_group be; /* first: the mount's pointer leads here */
+	struct be_group be;
+	struct coord_group *next_moved; /* only in coordinator_on_replaced() */
 	struct group *core;
 	struct coord_roster kafka;
 	struct be_partition *home; /* of __consumer_offsets; NULL: not found yet */
@@ -364,6 +365,8 @@ MUST_CHECK int coord_load(struct coordinator *c, const struct tenure *shard, boo
 void coord_drop_absent(struct coordinator *c, struct coord_group *g);
 /* __consumer_offsets, for who needs a coordinator and has no group. */
 void coord_make_topic(struct coordinator *c);
+/* Creates the groups that have waited for that topic. */
+void coord_on_offsets_topic(struct coordinator *c);
 /* Before its offsets are told: -EAGAIN while a transaction is committing some. */
 MUST_CHECK int coord_wait_held(struct coordinator *c, const struct coord_group *g);
 /* Returns -EAGAIN while an unfinished Kafka transaction holds an offset for the partition. */
@@ -426,6 +429,13 @@ void coord_roster_tick(struct coord_group *g, int64_t now_ms);
 /* The index of the first group whose name is not before `name`. */
 uint32_t coord_position(const struct coordinator *c, const char *name);
 struct coord_group *coord_find(struct coordinator *c, const char *name);
+
+/* What those two go by. */
+static inline const char *coord_key(const struct coord_group *g)
+{
+	return g->be.key ?: g->be.name;
+}
+
 /* Returns the topics for which the group has offsets or members, sorted by name. The array is in
  * buf, which also records any error. */
 struct be_topic **coord_topics(struct coordinator *c, const struct coord_group *g, struct buf *buf,

@@ -64,7 +64,7 @@ int coordinator_import(struct coordinator *c, struct group_import *import, struc
 	struct coord_group *g = coord_find(c, import->name);
 	int r;
 
-	if (coordinator_term(c, coordinator_hash(import->name) % c->shard_cnt) < 0)
+	if (coordinator_term(c, coordinator_route(c, import->name) % c->shard_cnt) < 0)
 		return reject(why, -EAGAIN, "the group has no coordinator");
 	if (!g)
 		return await(coordinator_create_as(c, &import->owner, import->name,

@@ -485,7 +485,7 @@ static void letter_step(struct coordinator *c, struct letter *l)
 	struct be_why why = { 0 };
 	int r = 0;
 
-	if (!l->g || l->to->deleted || l->from->deleted) {
+	if (!l->g || topic_is_gone(l->to) || l->from->deleted) {
 		letter_end(c, l, -ESTALE);
 		return;
 	}

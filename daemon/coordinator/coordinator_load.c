@@ -33,7 +33,7 @@ static struct coord_group *group_of_id(struct coordinator *c, const uint8_t id[1
 {
 	const struct metadata_group *mg = metadata_find_group_id(metalog_state(c->host->meta), id);
 
-	return mg ? coord_find(c, mg->name) : NULL;
+	return mg ? coord_find(c, mg->trash.key ?: mg->name) : NULL;
 }
 
 static int load_offset(struct coordinator *c, struct coord_group *g, const struct group_key *k,
@@ -325,7 +325,7 @@ static int drop_orphans(struct coordinator *c, struct coord_group *g)
 		uint32_t partition = o->partition;
 		int r;
 
-		if (host_topic_by_id(c->host, o->topic_id)) {
+		if (host_stored_topic(c->host, o->topic_id)) {
 			i++;
 			continue;
 		}
@@ -343,7 +343,7 @@ static int finish_intents(struct loader *l)
 	const struct open_intent *all = (const struct open_intent *)(void *)l->intents.data;
 
 	for (size_t i = 0; i < l->intents.len / sizeof(*all); i++) {
-		struct be_topic *t = host_topic_by_id(l->c->host, all[i].topic_id);
+		struct be_topic *t = host_stored_topic(l->c->host, all[i].topic_id);
 		int r;
 
 		if (!*all[i].g->be.name || !t || all[i].partition >= t->part_cnt)
@@ -365,7 +365,7 @@ static int load_all(struct loader *l, struct be_topic *t, const struct tenure *s
 	for (uint32_t i = shard->first; !r && i < t->part_cnt; i += shard->stride) {
 		bool is_there = false;
 
-		r = store_has(l->c->host->store, t->name, t->id, i, &is_there);
+		r = store_has(l->c->host->store, t->home, t->id, i, &is_there);
 		/* Where the directory is gone, its records are damage like any other. */
 		if (!r && (is_there || store_expects(l->c->host->store, t->id, i)))
 			r = load_partition(l, t->parts[i], sentence);

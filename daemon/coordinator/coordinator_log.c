@@ -277,7 +277,7 @@ int coord_drop_intent(struct coordinator *c, struct coord_group *g, const uint8_
 int coord_write_null(struct coordinator *c, struct coord_group *g, const uint8_t topic_id[16],
 		     uint32_t partition)
 {
-	return write_named_null(c, g, host_topic_by_id(c->host, topic_id), topic_id, partition);
+	return write_named_null(c, g, host_stored_topic(c->host, topic_id), topic_id, partition);
 }
 
 int coord_write_label(struct coordinator *c, struct coord_group *g, const struct buf *value)
@@ -319,7 +319,7 @@ int coord_write_nulls(struct coordinator *c, struct coord_group *g, bool all)
 	if (coord_is_away(c, g))
 		return 0;
 	for (uint32_t i = 0; !r && (o = group_offset_at(g->core, i));)
-		r = coord_write_null_run(c, g, host_topic_by_id(c->host, o->topic_id), &i);
+		r = coord_write_null_run(c, g, host_stored_topic(c->host, o->topic_id), &i);
 	if (!r && all && (group_generation(g->core) || group_offset_cnt(g->core) || g->label.len))
 		r = write_named_null(c, g, NULL, NULL, 0);
 	if (!r && all && g->label.len)

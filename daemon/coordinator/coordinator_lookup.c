@@ -12,7 +12,7 @@ uint32_t coord_position(const struct coordinator *c, const char *name)
 	while (lo < hi) {
 		uint32_t mid = (lo + hi) / 2;
 
-		if (strcmp(c->groups[mid]->be.name, name) < 0)
+		if (strcmp(coord_key(c->groups[mid]), name) < 0)
 			lo = mid + 1;
 		else
 			hi = mid;
@@ -24,13 +24,20 @@ struct coord_group *coord_find(struct coordinator *c, const char *name)
 {
 	uint32_t i = coord_position(c, name);
 
-	return i < c->group_cnt && !strcmp(c->groups[i]->be.name, name) ? c->groups[i] : NULL;
+	return i < c->group_cnt && !strcmp(coord_key(c->groups[i]), name) ? c->groups[i] : NULL;
+}
+
+uint32_t coordinator_route(struct coordinator *c, const char *name)
+{
+	const struct coord_group *g = c ? coord_find(c, name) : NULL;
+
+	return g ? g->be.hash : coordinator_hash(name);
 }
 
 struct be_group *coordinator_group_by_id(struct coordinator *c, const uint8_t id[16])
 {
 	const struct metadata_group *mg = metadata_find_group_id(metalog_state(c->host->meta), id);
-	struct coord_group *g = mg ? coord_find(c, mg->name) : NULL;
+	struct coord_group *g = mg ? coord_find(c, mg->trash.key ?: mg->name) : NULL;
 
 	return g ? &g->be : NULL;
 }

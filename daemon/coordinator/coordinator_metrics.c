@@ -24,7 +24,7 @@ static void put_numbers(struct coordinator *c, struct buf *out, const char *name
 	bool is_counter = type[0] == 'c';
 
 	metrics_family(out, name, type, "", help);
-	for (uint32_t i = 0; i < c->group_cnt; i++) {
+	for (uint32_t i = 0; coordinator_group_at(c, i); i++) {
 		buf_put_str(out, name);
 		buf_put_str(out, is_counter ? "_total" : "");
 		coord_put_group_label(out, c->groups[i]->be.name);
@@ -113,7 +113,7 @@ void coordinator_metrics(struct coordinator *c, struct buf *out)
 		    "Records dead-lettered by a group since startup.", letters);
 	metrics_family(out, "topicfs_group_lag_records", "gauge", "records",
 		       "Records not yet delivered to a group.");
-	for (uint32_t i = 0; i < c->group_cnt; i++)
+	for (uint32_t i = 0; coordinator_group_at(c, i); i++)
 		put_lag(c, c->groups[i], out);
 	metrics_family(out, "topicfs_group_commits_lowered", "counter", "",
 		       "Committed offsets that were past the end of the log at startup.");

@@ -18,6 +18,8 @@ static inline uint32_t coordinator_hash(const char *name)
 /* Differs for each of this broker's tenures of the shard, and is -1 outside them. */
 int64_t coordinator_term(const struct coordinator *c, uint32_t shard);
 /* These two return NULL if there is no such group, and take no reference. */
+/* The hash that selects the shard of this name. A restored group keeps that of its first name. */
+uint32_t coordinator_route(struct coordinator *c, const char *name);
 struct be_group *coordinator_find(struct coordinator *c, const char *name);
 struct be_group *coordinator_group_at(struct coordinator *c, uint32_t idx);
 /* Like the functions of struct group_backend, for a user who has no process here. */

@@ -89,7 +89,7 @@ static struct coord_group *find_id(struct coordinator *c, const uint8_t id[16])
 {
 	const struct metadata_group *mg = metadata_find_group_id(metalog_state(c->host->meta), id);
 
-	return mg ? coord_find(c, mg->name) : NULL;
+	return mg ? coord_find(c, mg->trash.key ?: mg->name) : NULL;
 }
 
 int coordinator_offsets_log(struct coordinator *c, const uint8_t group_id[16],
@@ -127,7 +127,7 @@ static int decode(struct coordinator *c, struct coord_group *g, struct cursor *c
 
 		if (!id)
 			return cur->err;
-		t = host_topic_by_id(c->host, id);
+		t = host_stored_topic(c->host, id);
 		if (!t || partition >= t->part_cnt ||
 		    is_passed(g, t->parts[partition], k.order, from))
 			continue;

@@ -242,6 +242,12 @@ void host_topic_unlink(struct host *host, struct be_topic *t);
 void host_topic_free_unused(struct host *host, struct be_topic *t);
 /* Lookups return NULL if there is no such topic. They take no reference. */
 struct be_topic *host_topic_by_id(struct host *host, const uint8_t id[16]);
+/* Unlike the other lookups, this one also finds a topic in the trash. */
+struct be_topic *host_stored_topic(struct host *host, const uint8_t id[16]);
+/* Gives the topic a new serial, for its new life. */
+void host_topic_renumber(struct host *host, struct be_topic *t);
+/* The serial of a topic or group, which is the same after a restart. */
+uint64_t host_serial_add(struct serials *s, const uint8_t id[16], uint64_t life, void *what);
 struct be_topic *host_topic_find(struct host *host, const char *name);
 struct be_topic *host_topic_by_serial(struct host *host, uint64_t serial);
 /* The first topic whose name sorts after `after`. */

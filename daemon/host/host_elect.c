@@ -15,7 +15,7 @@ bool host_choose_leader(struct host *host, const struct metadata_topic *mt, uint
 			struct metadata_cmd *ret)
 {
 	const struct metadata_partition *mp = &mt->partitions[partition];
-	const struct be_topic *t = host_topic_by_id(host, mt->id);
+	const struct be_topic *t = host_stored_topic(host, mt->id);
 	bool is_blank = t && partition < t->part_cnt && part_is_blank(t->parts[partition]);
 	uint32_t self = host->options->node;
 

@@ -30,9 +30,31 @@ static struct be_topic **map_slot(const struct topic_map *m, const uint8_t id[16
 	}
 }
 
-struct be_topic *host_topic_by_id(struct host *host, const uint8_t id[16])
+struct be_topic *host_stored_topic(struct host *host, const uint8_t id[16])
 {
 	return host->map->cap ? *map_slot(host->map, id) : NULL;
+}
+
+struct be_topic *host_topic_by_id(struct host *host, const uint8_t id[16])
+{
+	struct be_topic *t = host_stored_topic(host, id);
+
+	return t && !t->entry ? t : NULL;
+}
+
+uint64_t host_serial_add(struct serials *s, const uint8_t id[16], uint64_t life, void *what)
+{
+	uint8_t key[16];
+
+	memcpy(key, id, 16);
+	le64_store(key, le64_load(id) ^ life);
+	return serials_add_id(s, key, what);
+}
+
+void host_topic_renumber(struct host *host, struct be_topic *t)
+{
+	serials_remove(&host->topics, t->serial);
+	t->serial = host_serial_add(&host->topics, t->id, t->life, t);
 }
 
 /* Makes room for one more topic. Drops the tombstones, and grows the table if that is too
@@ -66,6 +88,7 @@ static void topic_free(struct host *host, struct be_topic *t)
 		free(t->hot_keys[i]);
 	free(t->hot_keys);
 	free(t->schema);
+	free(t->entry);
 	free(t->log_config);
 	free(t->parts);
 	serials_remove(&host->topics, t->serial);
@@ -102,7 +125,7 @@ struct be_topic *host_topic_next(struct host *host, const char *after)
 void host_topic_insert(struct host *host, struct be_topic *t)
 {
 	map_grow(host->map);
-	t->serial = serials_add_id(&host->topics, t->id, t);
+	t->serial = host_serial_add(&host->topics, t->id, t->life, t);
 	*map_slot(host->map, t->id) = t;
 	host->map->used++;
 	host->map->cnt++;

@@ -268,10 +268,10 @@ static void out_all_topics(struct request *r, const struct metadata_view *v)
 	const struct metadata_topic *mt;
 	int32_t cnt = 0;
 
-	for (uint32_t i = 0; (mt = metadata_topic_at(md, i)); i++)
+	for (uint32_t i = 0; (mt = metadata_live_topic_at(md, i)); i++)
 		cnt += is_visible(r, mt);
 	out_cnt(&r->q, cnt);
-	for (uint32_t i = 0; (mt = metadata_topic_at(md, i)); i++)
+	for (uint32_t i = 0; (mt = metadata_live_topic_at(md, i)); i++)
 		if (is_visible(r, mt))
 			out_topic(r, v, &(struct topic_key){ 0 }, host_topic_by_id(r->host, mt->id),
 				  0);
@@ -497,12 +497,12 @@ static void in_page(struct call *q, struct page *p)
 static void list_from_start(struct request *r, struct page *p)
 {
 	struct metadata *md = metalog_state(r->host->meta);
-	uint32_t first = 0, end = metadata_topic_cnt(md);
+	uint32_t first = 0, end = metadata_live_topic_cnt(md);
 	const struct metadata_topic *mt;
 
 	while (first < end) {
 		uint32_t mid = first + (end - first) / 2;
-		const char *name = metadata_topic_at(md, mid)->name;
+		const char *name = metadata_live_topic_at(md, mid)->name;
 
 		if (by_name(&(struct word){ name, strlen(name) }, &p->start.topic) < 0)
 			first = mid + 1;
@@ -510,7 +510,7 @@ static void list_from_start(struct request *r, struct page *p)
 			end = mid;
 	}
 	end = first + (uint32_t)p->limit + 2;
-	for (; first < end && (mt = metadata_topic_at(md, first)); first++) {
+	for (; first < end && (mt = metadata_live_topic_at(md, first)); first++) {
 		const struct word name = { mt->name, strlen(mt->name) };
 
 		if (is_visible(r, mt))

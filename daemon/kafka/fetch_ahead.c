@@ -105,7 +105,7 @@ static bool put_piece(const struct fetch *f, struct fetch_piece *piece, size_t m
 {
 	struct host *host = f->front->host;
 	const struct be_topic *t = host_topic_by_serial(host, piece->topic);
-	struct be_partition *p = t && !t->deleted ? t->parts[piece->number] : NULL;
+	struct be_partition *p = t && !topic_is_gone(t) ? t->parts[piece->number] : NULL;
 	size_t start = out->len;
 	int err;
 

@@ -52,7 +52,7 @@ static void list_topics(struct request *r, struct word cluster)
 
 	out_error(&r->q, ERROR_NONE);
 	mirror_row_put(r->q.out, &(struct mirror_row){ .num = { r->host->now_ms } });
-	for (uint32_t i = 0; (t = metadata_topic_at(metalog_state(r->host->meta), i)); i++) {
+	for (uint32_t i = 0; (t = metadata_live_topic_at(metalog_state(r->host->meta), i)); i++) {
 		uint64_t denied = acls_denied_hash(host_access(r->host), t->name);
 		uint8_t perms_ms[8];
 		struct mirror_row row = { .name = word_of(t->name),
@@ -93,7 +93,7 @@ static void list_ends(struct request *r, struct word cluster)
 	out_error(&r->q, ERROR_NONE);
 	while (mirror_row_next(&r->q.in, &row)) {
 		const struct metadata_topic *t =
-			metadata_find_topic_id(metalog_state(r->host->meta), row.id);
+			metadata_live_topic(metalog_state(r->host->meta), row.id);
 
 		if (memcmp(last, row.id, 16) >= 0)
 			r->q.in.err = -EBADMSG;
@@ -144,7 +144,7 @@ static void list_commits(struct request *r)
 static const struct metadata_link *find_link(const struct metadata *md, struct word cluster,
 					     const struct buf *ids)
 {
-	const struct metadata_topic *t = ids->len ? metadata_find_topic_id(md, ids->data) : NULL;
+	const struct metadata_topic *t = ids->len ? metadata_live_topic(md, ids->data) : NULL;
 	const struct metadata_link *l, *found = NULL;
 
 	for (uint32_t i = 0; (l = metadata_link_at(md, i)); i++)

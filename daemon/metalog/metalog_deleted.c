@@ -29,9 +29,15 @@ static void sort_by_id(struct buf *entries, size_t entry_len)
 		qsort(entries->data, entries->len / entry_len, entry_len, compare_ids);
 }
 
+/* A home with a suffix starts with this much of the topic's name. */
+static uint64_t hash_stem(const char *name, size_t len)
+{
+	return hash_xxh3(name, MIN(len, (size_t)TRASH_STEM_MAX));
+}
+
 static void note_name(struct metalog *m, const uint8_t id[16], const char *name)
 {
-	struct topic_name n = { .hash = hash_xxh3(name, strlen(name)) };
+	struct topic_name n = { .hash = hash_stem(name, strlen(name)) };
 
 	memcpy(n.id, id, 16);
 	buf_put(&m->names, &n, sizeof(n));
@@ -55,7 +61,7 @@ static void note_command(struct metalog *m, const struct record *rec, const stru
 
 	if (metadata_cmd_decode(rec->value, rec->value_len, &cmd))
 		return;
-	if (cmd.kind == METADATA_DELETE && is_applied &&
+	if ((cmd.kind == METADATA_DELETE || cmd.kind == METADATA_PURGE) && is_applied &&
 	    !metadata_find_topic_id(m->md, cmd.topic_id))
 		buf_put(&m->deleted, cmd.topic_id, 16);
 	if (cmd.kind != METADATA_CREATE && cmd.kind != METADATA_CREATE_SET)
@@ -91,7 +97,7 @@ void metalog_note_deleted(struct metalog *m, const struct metadata *md)
 	const struct metadata_topic *t;
 
 	for (uint32_t i = 0; (t = metadata_topic_at(m->md, i)); i++)
-		note_if_missing(m, md, t->id, t->name);
+		note_if_missing(m, md, t->id, metadata_topic_home(t));
 	scan(m, INT64_MAX, md);
 	m->scanned_index = metadata_applied_index(md);
 }
@@ -109,6 +115,9 @@ bool metalog_had_name(const struct metalog *m, const uint8_t topic_id[16], const
 	size_t cnt = m->names.len / sizeof(struct topic_name);
 	const struct topic_name *n =
 		cnt ? bsearch(topic_id, m->names.data, cnt, sizeof(*n), compare_ids) : NULL;
+	const char *dot = strrchr(name, '.');
 
-	return n && n->hash == hash_xxh3(name, strlen(name));
+	return n && (n->hash == hash_stem(name, strlen(name)) ||
+		     (dot && dot[1] && !dot[1 + strspn(dot + 1, "0123456789")] &&
+		      n->hash == hash_stem(name, (size_t)(dot - name))));
 }

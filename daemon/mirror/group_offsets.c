@@ -12,7 +12,7 @@
  * undo the commits of local consumers. */
 static void add_change(const struct link *l, const struct mirror_row *row, struct buf *changes)
 {
-	const struct metadata_topic *mt = metadata_find_topic_id(mirrors_metadata(l->all), row->id);
+	const struct metadata_topic *mt = metadata_live_topic(mirrors_metadata(l->all), row->id);
 	struct offset_change change = { .commit = { .offset = row->num[0],
 						    .leader_epoch = -1,
 						    .is_past_end = row->num[1],
@@ -128,7 +128,8 @@ void group_request_send(struct link *l, struct group_request *q)
 					.id = ++all->message_id,
 					.epoch = (int32_t)metadata_applied_term(md),
 					.offset = (int64_t)metadata_applied_index(md) };
-	uint32_t shard = coordinator_hash(q->name) % coordinator_shard_cnt(host->groups);
+	uint32_t shard =
+		coordinator_route(host->groups, q->name) % coordinator_shard_cnt(host->groups);
 	uint32_t node = host->options->node;
 	struct be_why why = { 0 };
 	struct cursor rows;

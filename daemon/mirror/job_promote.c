@@ -36,7 +36,7 @@ static int report_released(struct run *r)
 	}
 	/* An abandoned demotion leaves an ordinary topic. */
 	for (uint32_t i = 0; i < job->topic_cnt; i++) {
-		t = metadata_find_topic_id(run_metadata(r), job->topics + (size_t)16 * i);
+		t = metadata_live_topic(run_metadata(r), job->topics + (size_t)16 * i);
 		topic_cnt += t && !t->mirror;
 	}
 	if (r->commits_ms && !r->commits.len)

@@ -40,7 +40,7 @@ static int list_demoted(struct run *r)
 	const struct metadata_topic *t;
 	unsigned cnt = 0;
 
-	for (uint32_t idx = 0; (t = metadata_topic_at(run_metadata(r), idx)); idx++) {
+	for (uint32_t idx = 0; (t = metadata_live_topic_at(run_metadata(r), idx)); idx++) {
 		const struct source_topic *s = find_copy(r, t);
 		bool has_begun = metadata_is_mirror_of(t, r->link->serial) && t->mirror->is_demoted;
 		int err = s ? check_partitions(r, t->name, t->partition_cnt, s->partition_cnt) : 0;
@@ -80,7 +80,7 @@ static int stage_close(struct run *r)
 static void report_demoted(struct run *r, const struct metadata_topic *t)
 {
 	const struct metadata_topic *saved =
-		metadata_find_topic_id(run_metadata(r), t->mirror->saved_id);
+		metadata_live_topic(run_metadata(r), t->mirror->saved_id);
 	int64_t cnt = 0;
 
 	for (uint32_t i = 0; mirror_has_reached(t, STEP_COMPARED) && i < t->partition_cnt; i++) {

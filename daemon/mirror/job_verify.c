@@ -277,7 +277,7 @@ static bool next_topic(struct verifying *v)
 static int advance(struct verifying *v)
 {
 	const struct metadata_topic *t =
-		v->topic ? metadata_find_topic_id(run_metadata(v->run), v->topic->id) : NULL;
+		v->topic ? metadata_live_topic(run_metadata(v->run), v->topic->id) : NULL;
 	int r;
 
 	if (!t || !is_selected(v->run, t) || v->partition == t->partition_cnt)

@@ -130,7 +130,7 @@ void mirrors_on_applied(struct mirrors *all)
 	if (has_new_term)
 		host->parts->leader_epoch = term;
 	for (uint32_t i = 0; (mt = metadata_topic_at(mirrors_metadata(all), i)); i++) {
-		struct be_topic *t = host_topic_by_id(host, mt->id);
+		struct be_topic *t = host_stored_topic(host, mt->id);
 
 		if (t && has_new_term)
 			follow_term(host, t);

@@ -167,8 +167,8 @@ static int stage_plan(struct run *r)
 	buf_reset(&r->scratch);
 	while (mirror_row_next(&rows, &row)) {
 		const struct metadata_topic *t =
-			row.key.len == 16 ? metadata_find_topic_id(run_metadata(r),
-								   (const uint8_t *)row.key.text)
+			row.key.len == 16 ? metadata_live_topic(run_metadata(r),
+								(const uint8_t *)row.key.text)
 					  : NULL;
 
 		if (!t || !mirror_is_demoting(t->mirror) || row.num[0] < 0)

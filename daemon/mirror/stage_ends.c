@@ -118,8 +118,7 @@ static int compare_ends(struct run *r)
 
 	for (size_t i = 0; i < r->ends.len / sizeof(*ends); i++) {
 		const struct source_end *e = &ends[i];
-		const struct metadata_topic *t =
-			metadata_find_topic_id(run_metadata(r), e->topic_id);
+		const struct metadata_topic *t = metadata_live_topic(run_metadata(r), e->topic_id);
 		const struct survey_row *row = survey_find(&r->survey, e->topic_id, e->partition);
 
 		if (!t || !mirror_is_importing(t->mirror))
@@ -295,7 +294,7 @@ int stage_record_synced(struct run *r)
 
 	if (r->phase > 1)
 		return run_result(r);
-	for (uint32_t i = 0; (t = metadata_topic_at(run_metadata(r), i)); i++) {
+	for (uint32_t i = 0; (t = metadata_live_topic_at(run_metadata(r), i)); i++) {
 		if (!t->mirror || !is_due(r, t))
 			continue;
 		if (!r->phase) {

@@ -399,6 +399,13 @@ static void put_registration(struct buf *b, const struct metadata_cmd *c)
 		put_bool(b, "may_have_lost", c->may_have_lost);
 }
 
+static void put_trash(struct buf *b, const struct metadata_cmd *c)
+{
+	put_id(b, metadata_kind_is_group(c->kind) ? "group_id" : "topic_id", metadata_cmd_id(c));
+	if (*c->name)
+		put_str(b, "name", c->name);
+}
+
 static void put_payload(struct buf *b, const struct metadata_cmd *c)
 {
 	switch (c->kind) {
@@ -460,6 +467,9 @@ static void put_payload(struct buf *b, const struct metadata_cmd *c)
 			put_changes(b, c);
 		if (c->kind == METADATA_PERMS)
 			put_perms(b, c, c->perms_mask);
+		break;
+	case METADATA_TRASH ... METADATA_GROUP_PURGE:
+		put_trash(b, c);
 		break;
 	case METADATA_OVERRIDES:
 		put_overrides(b, c);

@@ -79,7 +79,7 @@ static void print_replicas(const struct metadata_partition *p)
 /* Opens a log and notes its last epoch and newest timestamp. *ret_end is 0 if it does not exist. */
 static int inspect_log(struct rescue *r, struct offline_dir *d, int64_t *ret_end)
 {
-	const struct metadata_topic *t = metadata_find_topic(metalog_state(r->meta), d->topic);
+	const struct metadata_topic *t = metadata_find_home(metalog_state(r->meta), d->topic);
 	int32_t epoch = -1;
 	int err;
 
@@ -115,7 +115,7 @@ static void report_partition(struct rescue *r, const struct metadata_topic *t, u
 		putchar('\n');
 		return;
 	}
-	snprintf(d.topic, sizeof(d.topic), "%s", t->name);
+	snprintf(d.topic, sizeof(d.topic), "%s", metadata_topic_home(t));
 	memcpy(d.topic_id, t->id, 16);
 	err = inspect_log(r, &d, &end);
 	if (err)

@@ -320,7 +320,8 @@ static int check_missing(struct verify *v, const struct metadata *md,
 			d++;
 		if (d < cnt)
 			continue;
-		snprintf(name, sizeof(name), "%s-%u", t ? t->name : METALOG_TOPIC, e.partition);
+		snprintf(name, sizeof(name), "%s-%u", t ? metadata_topic_home(t) : METALOG_TOPIC,
+			 e.partition);
 		verify_fault(v, name, 0,
 			     "the directory is missing; the checkpoint says that the log ends at "
 			     "offset %lld",
@@ -359,7 +360,7 @@ int verify_name_dir(struct verify *v, struct offline_dir *d)
 
 	if (r)
 		return r == -ENOMEM ? r : 0;
-	t = metadata_find_topic(metalog_state(m), d->topic);
+	t = metadata_find_home(metalog_state(m), d->topic);
 	if (t && d->partition < t->partition_cnt) {
 		memcpy(d->topic_id, t->id, 16);
 		d->has_id = true;

@@ -100,7 +100,7 @@ static int copy_record(struct producer_shards *shards, struct record rec)
 
 	if (rec.key_len == RECORD_NULL || producer_key_decode(rec.key, rec.key_len, topic_id, name))
 		return 0;
-	t = host_topic_by_id(shards->host, topic_id);
+	t = host_stored_topic(shards->host, topic_id);
 	all = t ? producers_of(shards, t) : NULL;
 	if (!all || !all->is_importing || rec.offset < all->import_off)
 		return 0;

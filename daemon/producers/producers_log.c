@@ -149,7 +149,7 @@ static int load_record(struct producers *all, const struct record *rec)
 	r = producer_key_decode(rec->key, rec->key_len, topic_id, name);
 	if (r)
 		return r == -ENOENT ? 0 : r;
-	t = host_topic_by_id(all->host, topic_id);
+	t = host_stored_topic(all->host, topic_id);
 	if (!t)
 		return 0;
 	p = producers_find(all, t, name);

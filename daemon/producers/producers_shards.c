@@ -29,7 +29,7 @@
 struct producers *producers_of(const struct producer_shards *shards, const struct be_topic *t)
 {
 	return shards->cnt == 1 ? shards->v
-				: &shards->v[producer_shard_hash(t->name) % shards->cnt];
+				: &shards->v[producer_shard_hash(t->home) % shards->cnt];
 }
 
 static int32_t epoch_of(const struct metadata_topic *mt, uint32_t partition)
@@ -49,7 +49,7 @@ int32_t producers_term(void *ctx, const struct be_partition *p)
 	if (!mt)
 		return epoch_of(metadata_find_topic(md, PRODUCERS_TOPIC), 0);
 	if (!t->internal)
-		return TERM_SPREAD + epoch_of(mt, producer_shard_hash(t->name) % mt->partition_cnt);
+		return TERM_SPREAD + epoch_of(mt, producer_shard_hash(t->home) % mt->partition_cnt);
 	return TERM_SPREAD + (strcmp(t->name, mt->name) != 0 ? 0 : epoch_of(mt, p->number));
 }
 

@@ -246,12 +246,13 @@ static void on_topic(struct coord_queue *q, struct be_topic *t)
 	LIST_FOREACH(pos, &q->workers) {
 		struct be_worker *w = LIST_ENTRY(pos, struct be_worker, link);
 
-		if (strcmp(w->request.topic, t->name) != 0)
+		/* A purged topic's name may belong to another one. */
+		if (strcmp(w->request.topic, t->name) != 0 || (t->deleted && t->entry))
 			continue;
-		if (t->deleted && w->feed)
+		if (topic_is_gone(t) && w->feed)
 			worker_detach(w, -ESTALE,
 				      "the topic was deleted; reading resumes if it is recreated");
-		else if (!t->deleted)
+		else if (!topic_is_gone(t))
 			worker_try_attach(w);
 		worker_wake(w);
 	}

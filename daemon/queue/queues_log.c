@@ -282,7 +282,7 @@ static int load_head(struct coord_queue *q, const struct record *rec)
 int queue_load_record(struct coordinator *c, struct coord_queue *q, struct be_partition *home,
 		      const struct group_key *k, const struct record *rec)
 {
-	struct be_topic *t = host_topic_by_id(c->host, k->topic_id);
+	struct be_topic *t = host_stored_topic(c->host, k->topic_id);
 	bool is_null = rec->value_len == RECORD_NULL;
 	struct coord_part *part;
 	int r = 0;

@@ -197,7 +197,8 @@ void queues_put_metrics(struct coordinator *c, struct buf *out)
 	struct buf rows = { 0 };
 
 	LIST_FOREACH(pos, &c->queues->all)
-		collect(LIST_ENTRY(pos, struct coord_queue, link), &rows);
+		if (!LIST_ENTRY(pos, struct coord_queue, link)->g->be.key)
+			collect(LIST_ENTRY(pos, struct coord_queue, link), &rows);
 	for (unsigned i = 0; i < ARRAY_CNT(families); i++)
 		put_family(&families[i], &rows, out);
 	if (buf_err(&rows))

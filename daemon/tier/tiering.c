@@ -107,7 +107,7 @@ void tiering_on_trim(struct tiering *all, struct be_partition *p, int64_t offset
 
 void tiering_on_raised(struct tiering *all, const struct plog *log)
 {
-	struct be_topic *t = log ? host_topic_by_id(all->host, log->topic_id) : NULL;
+	struct be_topic *t = log ? host_stored_topic(all->host, log->topic_id) : NULL;
 
 	if (t && log->partition < t->part_cnt)
 		tiering_on_change(all, t->parts[log->partition]);
@@ -125,7 +125,7 @@ static void on_trim(void *host, struct be_partition *p, int64_t offset)
 
 static struct be_partition *find_partition(struct host *host, const uint8_t id[16], uint32_t number)
 {
-	struct be_topic *t = host_topic_by_id(host, id);
+	struct be_topic *t = host_stored_topic(host, id);
 
 	return t && number < t->part_cnt ? t->parts[number] : NULL;
 }
@@ -166,9 +166,10 @@ static void check_again(struct tiering *all, struct tier_part *tp)
 	tier_schedule(all, tp, 0);
 }
 
-static void set_limits(struct tier_topic *tt, const struct topic_config *c)
+static void set_limits(struct tier_topic *tt, const struct topic_config *c, bool is_trashed)
 {
-	bool expires = c->cleanup_policy == CLEANUP_DELETE || c->cleanup_policy == CLEANUP_BOTH;
+	bool expires = !is_trashed &&
+		       (c->cleanup_policy == CLEANUP_DELETE || c->cleanup_policy == CLEANUP_BOTH);
 
 	tt->uploads = topic_config_uploads(c);
 	tt->is_compacted = topic_cleanup_compacts(c->cleanup_policy);
@@ -194,7 +195,7 @@ void tiering_on_topic(struct tiering *all, struct be_topic *t, const struct meta
 	tt->parts = fund_realloc(tt->parts, t->part_cnt, sizeof(struct tier_part *));
 	for (; tt->cnt < t->part_cnt; tt->cnt++)
 		tt->parts[tt->cnt] = NULL;
-	set_limits(tt, c);
+	set_limits(tt, c, t->entry);
 	for (uint32_t i = 0; i < t->part_cnt; i++) {
 		struct tier_part *tp = part_of(all, t->parts[i]);
 
@@ -294,7 +295,7 @@ void tiering_on_applied(struct tiering *all, const struct metadata_result *res)
 			on_notice(all, res);
 		return;
 	}
-	t = host_topic_by_id(all->host, res->topic_id);
+	t = host_stored_topic(all->host, res->topic_id);
 	publish(all, t->parts[res->partition]);
 	tiering_on_change(all, t->parts[res->partition]);
 }

@@ -58,7 +58,7 @@ void job_start(struct tiering *all, struct tier_part *tp, const struct tier_job_
 				.remote = *tier_remote(all, tp->part),
 				.memory = memory };
 	j->owner =
-		(struct tier_owner){ .topic = j->part->topic->name, .partition = j->part->number };
+		(struct tier_owner){ .topic = j->part->topic->home, .partition = j->part->number };
 	memcpy(j->owner.topic_id, j->part->topic->id, 16);
 	list_put(&all->jobs, &j->link);
 	all->job_cnt[kind->lane]++;

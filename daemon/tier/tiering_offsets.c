@@ -213,7 +213,7 @@ static bool is_backed_up(struct host *host, const struct tier_group_record *r)
 		return true;
 	if (producer_key_decode(r->value + 2, le16_load(r->value), id, name))
 		return false;
-	t = host_topic_by_id(host, id);
+	t = host_stored_topic(host, id);
 	return t && t->tiering;
 }
 

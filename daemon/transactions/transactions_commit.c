@@ -64,17 +64,17 @@ static int prepare_part(struct transactions *all, const char *name, struct txn_p
 						 (const char *)p->lines.data, p->lines.len,
 						 &p->value, &p->cnt, why);
 	}
-	if (!p->topic->deleted && p->topic->is_mirror) {
+	if (!topic_is_gone(p->topic) && p->topic->is_mirror) {
 		snprintf(why->text, sizeof(why->text), MIRROR_TEXT);
 		return -EROFS;
 	}
-	if (!p->topic->deleted && all->host->cluster) {
+	if (!topic_is_gone(p->topic) && all->host->cluster) {
 		/* The commit needs an end offset, but a stale one will do. */
 		int r = part_has_ends(p->part) ? 0 : part_open(p->part, why);
 
 		return r ? r : part_check(p->part, why);
 	}
-	if (!p->topic->deleted)
+	if (!topic_is_gone(p->topic))
 		return part_check(p->part, why);
 	snprintf(why->text, sizeof(why->text), "the topic %s was deleted", p->topic->name);
 	return -ESTALE;

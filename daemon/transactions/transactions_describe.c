@@ -70,7 +70,7 @@ static const struct txn_stage *unfinished(const struct transactions *all, const 
 
 static bool has_records(const struct txn_lane *l)
 {
-	return l->cnt && l->part && !l->part->topic->deleted;
+	return l->cnt && l->part && !topic_is_gone(l->part->topic);
 }
 
 void transactions_targets(const struct transactions *all, const char *name, struct buf *out)

@@ -349,7 +349,7 @@ static int find_log(struct transactions *all, struct txn_part *p, struct txn_hea
 	p->kind = ret->kind;
 	if (p->kind == TXN_OFFSETS)
 		return coordinator_offsets_log(all->host->groups, ret->id, &p->part);
-	p->topic = host_topic_by_id(all->host, ret->id);
+	p->topic = host_stored_topic(all->host, ret->id);
 	if (!p->topic)
 		return 0;
 	topic_ref(p->topic);
@@ -393,7 +393,7 @@ static bool set_aside(struct transactions *all, struct txn_intent *i)
 		if (txn_head_decode(p->value.data, p->value.len, &h, &entries))
 			return false;
 		g = coordinator_group_by_id(all->host->groups, h.id);
-		t = host_topic_by_id(all->host, h.id);
+		t = host_stored_topic(all->host, h.id);
 		/* The log must keep the records among which recovery searches. */
 		p->part = t && h.partition < t->part_cnt ? t->parts[h.partition] : NULL;
 		waits |= (g && quarantine_has(OF_GROUPS, g->name)) ||

@@ -485,7 +485,7 @@ static int take_part(struct transactions *all, struct txn_part *p)
 		/* The offsets of a quarantined group are retried later. */
 		return r == -ENOTRECOVERABLE ? 0 : r;
 	}
-	p->topic = host_topic_by_id(all->host, h.id);
+	p->topic = host_stored_topic(all->host, h.id);
 	if (!p->topic) {
 		p->end = 0;
 		return 0;

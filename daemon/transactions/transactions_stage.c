@@ -186,7 +186,7 @@ static struct txn_lane *lane_new(struct txn_stage *st, const uint8_t id[16], uin
 {
 	struct host *host = st->all->host;
 	struct txn_lane *l = calloc(1, sizeof(*l));
-	struct be_topic *t = partition == LANE_OF_GROUP ? NULL : host_topic_by_id(host, id);
+	struct be_topic *t = partition == LANE_OF_GROUP ? NULL : host_stored_topic(host, id);
 
 	if (!l)
 		return NULL;
@@ -499,7 +499,7 @@ static int find_place(struct transactions *all, const struct txn_client *c, stru
 {
 	const struct be_topic *t = u->part->topic;
 	struct txn_stage *st;
-	int r = t->deleted ? -ESTALE : txn_find_stage(all, c, &st);
+	int r = topic_is_gone(t) ? -ESTALE : txn_find_stage(all, c, &st);
 
 	if (r == -ECONNABORTED)
 		snprintf(why->text, sizeof(why->text),

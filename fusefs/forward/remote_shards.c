@@ -80,7 +80,7 @@ struct remote_key remote_key(const struct where *w)
 {
 	if (is_of_producers(w->kind))
 		return (struct remote_key){ REMOTE_FOR_PRODUCERS,
-					    producer_shard_hash(w->topic->name) };
+					    producer_shard_hash(w->topic->home) };
 	return (struct remote_key){ REMOTE_FOR_GROUPS, w->group ? w->group->hash : 0 };
 }
 

@@ -193,7 +193,7 @@ static bool is_same(struct stream *s, unsigned cnt)
 		struct give *g = s->held[i];
 
 		if (g->part != s->shares[i].part || g->since != s->shares[i].since ||
-		    g->part->topic->deleted)
+		    topic_is_gone(g->part->topic))
 			return false;
 		g->leaving = s->shares[i].leaving;
 	}
@@ -203,7 +203,7 @@ static bool is_same(struct stream *s, unsigned cnt)
 /* The topic of what was lost is gone: said once, then the stream waits for one of that name. */
 static void on_topic_gone(struct stream *s, const struct give *g)
 {
-	if (!g->part->topic->deleted)
+	if (!topic_is_gone(g->part->topic))
 		return;
 	s->due = -ESTALE;
 	snprintf(s->due_why.text, sizeof(s->due_why.text),
@@ -222,7 +222,7 @@ static int take_over(struct handle *h, unsigned cnt, struct give **ret_held, uns
 		const struct be_share *share = &s->shares[i];
 		struct give *g;
 
-		if (share->part->topic->deleted)
+		if (topic_is_gone(share->part->topic))
 			continue;
 		g = member_find_give(h, share->part);
 		if (g && g->since != share->since) {
@@ -383,7 +383,7 @@ static int pick(struct take *t, struct give **ret)
 		struct give *g = s->held[i];
 		int r;
 
-		if (g->leaving || g->part->topic->deleted)
+		if (g->leaving || topic_is_gone(g->part->topic))
 			continue;
 		r = position(t->fs, t->h, g, &t->why);
 		if (r == -EINPROGRESS)
@@ -438,7 +438,7 @@ static int serve_new(struct take *t)
 
 	t->h->is_state_new = true;
 	/* Of a topic that is gone member_reconcile() says so, for the record that was begun too. */
-	if (s->half && !(s->half->held && s->half->part->topic->deleted))
+	if (s->half && !(s->half->held && topic_is_gone(s->half->part->topic)))
 		return lines_half(t);
 	r = member_reconcile(t->fs, t->h);
 	if (!r && s->due)
@@ -475,7 +475,7 @@ static bool is_of_dead_topic(struct take *t)
 	const struct stream *s = stream_of(t->h);
 	uint32_t i = span_find(s, t->off);
 
-	if (i == s->span_cnt || !s->spans[i].g->part->topic->deleted)
+	if (i == s->span_cnt || !topic_is_gone(s->spans[i].g->part->topic))
 		return false;
 	snprintf(t->why.text, sizeof(t->why.text),
 		 "the topic of these records was deleted; the stream continues after them");
@@ -592,7 +592,7 @@ static bool has_more(struct fs *fs, struct handle *h, struct give *g)
 	struct be_why why;
 	int r;
 
-	if (g->leaving || g->part->topic->deleted)
+	if (g->leaving || topic_is_gone(g->part->topic))
 		return false;
 	r = position(fs, h, g, &why);
 	if (r)

@@ -3,6 +3,7 @@
 #include "fusefs/backend_access.h"
 #include "fusefs/forward/guest.h"
 #include "fusefs/session.h"
+#include "fusefs/trash/trash.h"
 #include "protocol/group_file.h"
 
 #include <fcntl.h>
@@ -418,7 +419,9 @@ static void op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_
 {
 	struct check k;
 
-	if (may_remove(&k, req, parent, name) && may_change(&k, req, new_parent, new_name, false))
+	/* The broker checks a restore itself. */
+	if (may_remove(&k, req, parent, name) &&
+	    (node_is_trash(k.w.kind) || may_change(&k, req, new_parent, new_name, false)))
 		k.fs->unchecked.rename(req, parent, name, new_parent, new_name, flags);
 }
 

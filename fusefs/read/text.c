@@ -112,7 +112,8 @@ const char text_readme[] =
 	"brokers are up\n"
 	"  ls links               links mirror another cluster's topics; mkdir one, then read its "
 	"config and control\n"
-	"  rmdir topics/orders    delete the topic (rm -r fails and deletes nothing)\n";
+	"  rmdir topics/orders    delete the topic (rm -r fails and deletes nothing)\n"
+	"  mv trash/topics/orders@17 topics/orders    undo that, by default within a day\n";
 
 static int fill(struct fs *fs, const struct where *w, const struct be_caller *c, struct buf *out,
 		uint64_t *ret_seq, struct be_why *why)

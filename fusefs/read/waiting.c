@@ -193,11 +193,11 @@ void consume_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, 
 		consume_fail(fs, req, h, p, -EACCES, why.text);
 		return;
 	}
-	if (h->topic && h->topic->deleted) {
+	if (h->topic && handle_is_gone(h)) {
 		consume_fail(fs, req, h, p, -ESTALE, "the topic was deleted");
 		return;
 	}
-	if (h->group && h->group->deleted) {
+	if (h->group && handle_is_gone(h)) {
 		consume_fail(fs, req, h, p, -ESTALE, "the group was deleted");
 		return;
 	}

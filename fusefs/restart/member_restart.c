@@ -509,7 +509,7 @@ int give_check(struct fs *fs, struct give *g)
 	int64_t kept = g->next;
 	int r;
 
-	if (!g->is_unchecked || !g->held || g->part->topic->deleted)
+	if (!g->is_unchecked || !g->held || topic_is_gone(g->part->topic))
 		return 0;
 	r = part_is_away(g->part) ? -ENODATA : find_kept(g, &kept);
 	if (r == -EAGAIN || r == -ENODATA || r == -EHOSTUNREACH)

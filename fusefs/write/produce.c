@@ -431,7 +431,7 @@ bool produce_at_once(struct fs *fs, struct handle *h, const char *data, size_t l
 	why.text[0] = 0;
 	if (!h->ops->produces || shares(h) || h->kind != NODE_DATA ||
 	    h->view.format != VIEW_LINES || flags & (O_SYNC | O_DSYNC) || fs->ends ||
-	    h->topic->deleted || pr->tail.len || pr->refused.minds || !len ||
+	    handle_is_gone(h) || pr->tail.len || pr->refused.minds || !len ||
 	    data[len - 1] != '\n' || len > h->topic->max_message_bytes || len >= ATOMIC_WRITE_MAX)
 		return false;
 	if (permission_is_due(fs, h))
@@ -450,7 +450,7 @@ void produce_write(struct fs *fs, fuse_req_t req, struct handle *h, const struct
 	int r;
 
 	fs->writes++;
-	if (h->topic->deleted) {
+	if (handle_is_gone(h)) {
 		fs_refuse_handle(req, -ESTALE, h, "the topic was deleted");
 		return;
 	}
@@ -490,7 +490,7 @@ static int produce_check(struct fs *fs, struct handle *h, struct be_why *why)
 
 	if (!has_tail(h))
 		return 0;
-	if (h->topic->deleted) {
+	if (handle_is_gone(h)) {
 		snprintf(why->text, sizeof(why->text), "the topic was deleted");
 		return -ESTALE;
 	}
@@ -517,7 +517,7 @@ int produce_end_tail(struct fs *fs, struct handle *h, struct be_why *why)
 
 	if (!has_tail(h) || h->view.format == VIEW_BATCH)
 		return 0;
-	if (h->topic->deleted) {
+	if (handle_is_gone(h)) {
 		snprintf(why->text, sizeof(why->text),
 			 "the topic was deleted; an incomplete last line (%zu bytes) is discarded",
 			 pr->tail.len);
@@ -542,7 +542,7 @@ int produce_close_tail(struct fs *fs, struct handle *h, struct be_why *why)
 	if (has_tail(h) && h->view.format == VIEW_BATCH)
 		return refuse_piece(h, why);
 	r = pr->tail_err;
-	if (!r || h->topic->deleted)
+	if (!r || handle_is_gone(h))
 		r = produce_end_tail(fs, h, why);
 	else
 		snprintf(why->text, sizeof(why->text),
@@ -556,7 +556,7 @@ int produce_close_tail(struct fs *fs, struct handle *h, struct be_why *why)
 
 void produce_fsync(struct fs *fs, fuse_req_t req, struct handle *h)
 {
-	if (h->topic->deleted)
+	if (handle_is_gone(h))
 		fs_refuse_handle(req, -ESTALE, h, "the topic was deleted");
 	else
 		write_and_wait(fs, req, h, NULL, 0, false, PART_STABLE);

@@ -301,7 +301,7 @@ static void write_durable(fuse_req_t req, struct handle *h, const char *data, si
 
 static bool is_topic_gone(const struct handle *h)
 {
-	return h->topic->deleted || ((const struct producer_file *)h->priv)->is_stale;
+	return handle_is_gone(h) || ((const struct producer_file *)h->priv)->is_stale;
 }
 
 static void producer_file_write(struct fs *fs, fuse_req_t req, struct handle *h,
@@ -332,7 +332,7 @@ bool producer_file_at_once(struct fs *fs, struct handle *h, uint64_t unique, con
 {
 	const struct producer_file *f = h->priv;
 
-	if (h->is_resumed || flags & (O_SYNC | O_DSYNC) || fs->ends || h->topic->deleted ||
+	if (h->is_resumed || flags & (O_SYNC | O_DSYNC) || fs->ends || handle_is_gone(h) ||
 	    remote_takes(fs, NULL, h))
 		return false;
 	if (flags & O_APPEND)

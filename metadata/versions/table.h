@@ -120,7 +120,13 @@
 	X(METADATA_LINK, 9) \
 	X(METADATA_SCHEMA_CONTRACT, 10) /* "Schemas with metadata or rules" */ \
 	X(METADATA_SCHEMA_AMEND, 10) /* "A link adds metadata and rules to copied schemas" */ \
-	X(METADATA_VERSION, 10) /* "The metadata records the versions of brokers and mounts" */
+	X(METADATA_VERSION, 10) /* "The metadata records the versions of brokers and mounts" */ \
+	X(METADATA_TRASH, 10) /* "The trash; until then, a deletion is final" */ \
+	X(METADATA_RESTORE, 10) \
+	X(METADATA_PURGE, 10) \
+	X(METADATA_GROUP_TRASH, 10) \
+	X(METADATA_GROUP_RESTORE, 10) \
+	X(METADATA_GROUP_PURGE, 10)
 
 /* enum quota_key */
 #define QUOTA_KEY_VERSIONS(X) \

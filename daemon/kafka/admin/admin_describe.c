@@ -548,7 +548,7 @@ void admin_list_config_resources(struct request *r)
 	if (!job)
 		return;
 	types = is_valid ? types : 0;
-	topic_cnt = types & RESOURCE_TOPIC ? metadata_topic_cnt(md) : 0;
+	topic_cnt = types & RESOURCE_TOPIC ? metadata_live_topic_cnt(md) : 0;
 	snprintf(self, sizeof(self), "%d", job->self);
 	out_i32(q, 0); /* throttle time */
 	out_error(q, is_valid ? ERROR_NONE : ERROR_UNSUPPORTED_VERSION);
@@ -558,6 +558,6 @@ void admin_list_config_resources(struct request *r)
 	if (types & RESOURCE_BROKER)
 		out_resource(q, self, RESOURCE_BROKER);
 	for (uint32_t i = 0; i < topic_cnt; i++)
-		out_resource(q, metadata_topic_at(md, i)->name, RESOURCE_TOPIC);
+		out_resource(q, metadata_live_topic_at(md, i)->name, RESOURCE_TOPIC);
 	out_tags(q);
 }

@@ -228,7 +228,7 @@ const struct metadata_topic *admin_find_topic(struct admin_job *job, struct admi
 	char name[TOPIC_TEXT_LEN];
 
 	if (!item->key.name.text)
-		t = metadata_find_topic_id(md, item->key.id);
+		t = metadata_live_topic(md, item->key.id);
 	else if (topic_name_of(item->key.name, name))
 		t = metadata_find_topic(md, name);
 	if (!t)

@@ -135,7 +135,7 @@ static void add_all_topics(struct admin_job *job)
 	const struct metadata_topic *t;
 	struct admin_item *item;
 
-	for (uint32_t i = 0; (t = metadata_topic_at(md, i)) && (item = admin_add(job)); i++) {
+	for (uint32_t i = 0; (t = metadata_live_topic_at(md, i)) && (item = admin_add(job)); i++) {
 		uint32_t topic_idx = job->cnt - 1;
 
 		job->topic_cnt++;
@@ -405,7 +405,7 @@ void admin_list_reassignments(struct request *r)
 	if (q->in.err)
 		return;
 	nested.out = &topics;
-	for (uint32_t i = 0; job->topic_cnt < 0 && (t = metadata_topic_at(md, i)); i++)
+	for (uint32_t i = 0; job->topic_cnt < 0 && (t = metadata_live_topic_at(md, i)); i++)
 		cnt += out_moves(&nested, t, NULL);
 	for (uint32_t i = 0; i < job->cnt; i += (uint32_t)job->items[i].number + 1) {
 		t = admin_find_topic(job, &job->items[i]);

@@ -72,7 +72,7 @@ static void add_all(struct listing *l)
 	struct metadata *md = metalog_state(l->request->host->meta);
 	const struct metadata_topic *mt;
 
-	for (uint32_t i = 0; (mt = metadata_topic_at(md, i)); i++) {
+	for (uint32_t i = 0; (mt = metadata_live_topic_at(md, i)); i++) {
 		struct topic_key key = { 0 };
 		struct be_topic *t;
 

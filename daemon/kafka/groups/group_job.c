@@ -263,7 +263,7 @@ void group_job_send(struct group_job *j, struct word group_id, struct word item,
 	j->attempt_cnt = 0;
 	j->is_deleting =
 		j->r->q.key == API_DELETE_GROUPS && has_name && c && coordinator_find(c, j->name);
-	group_job_send_to(j, has_name ? coordinator_hash(j->name) : 0, item, done);
+	group_job_send_to(j, has_name ? coordinator_route(c, j->name) : 0, item, done);
 }
 
 static void put_result(struct group_job *j)

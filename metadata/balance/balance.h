@@ -15,8 +15,8 @@
  * The planner works on a copy of the metadata, in short steps, so the event loop keeps running. It
  * needs about 70 bytes per partition. The same input gives the same plan.
  */
-#ifndef TOPICFS_METADATA_BALANCE_H
-#define TOPICFS_METADATA_BALANCE_H
+#ifndef TOPICFS_METADATA_BALANCE_BALANCE_H
+#define TOPICFS_METADATA_BALANCE_BALANCE_H
 
 #include "metadata/metadata.h"
 

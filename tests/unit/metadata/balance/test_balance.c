@@ -1,5 +1,5 @@
 /* Tests the rebalance planner, the rebalance commands, and placement on hosts. */
-#include "metadata/balance.h"
+#include "metadata/balance/balance.h"
 #include "tests/lib/metadata_fixture.h"
 
 #include <time.h>

@@ -4,7 +4,7 @@
  * which only advances. A pass therefore looks at a replica at most once per broker, and usually far
  * less often. The passes are repeated until they change nothing.
  */
-#include "metadata/balance.h"
+#include "metadata/balance/balance.h"
 
 #include "base/name.h"
 

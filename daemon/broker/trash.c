@@ -1,0 +1,423 @@
+#include "daemon/broker/trash.h"
+
+#include "base/log.h"
+#include "base/metrics.h"
+#include "base/time/backoff.h"
+#include "daemon/coordinator/coordinator.h"
+#include "net/net.h"
+#include "quota/tally.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+/* A write of `purge all`. It purges one entry at a time, and none that is newer than the write. */
+struct purge {
+	struct list link;
+	struct trash *trash;
+	struct be_caller caller;
+	uint64_t end;
+	struct completion done, *token;
+	bool is_waiting;
+};
+
+static const struct metadata *md_of(const struct host *host)
+{
+	return metalog_state(host->meta);
+}
+
+static const char *name_of(const struct trash_entry *e)
+{
+	return e->state->key + 1;
+}
+
+static bool is_mount(const struct host *host)
+{
+	return net_is_mount(host->options->node);
+}
+
+bool trash_prepare(const struct host *host, struct metadata_cmd *cmd)
+{
+	const struct metadata *md = md_of(host);
+	const struct metadata_topic *t = metadata_find_topic_id(md, cmd->topic_id);
+	const struct metadata_group *g = metadata_find_group_id(md, cmd->group_id);
+
+	/* A client-only mount leaves the retention to the controller. */
+	if ((cmd->kind == METADATA_DELETE ? !t : cmd->kind != METADATA_GROUP_DELETE || !g) ||
+	    cmd->skips_trash || (!host->options->config.trash_retention_ms && !is_mount(host)))
+		return true;
+	if (metadata_version(md) < SINCE_METADATA_TRASH)
+		return false;
+	cmd->life = cmd->kind == METADATA_DELETE ? t->trash.life : g->trash.life;
+	cmd->kind = cmd->kind == METADATA_DELETE ? METADATA_TRASH : METADATA_GROUP_TRASH;
+	return true;
+}
+
+/* ---- Restoring and purging ---- */
+
+/* Purges the entry if `name` is NULL. */
+static int propose(struct host *host, const struct trash_entry *e, const struct be_caller *c,
+		   const char *name, struct completion *token, struct be_why *why)
+{
+	struct metadata_cmd cmd = { .life = e->state->life };
+
+	if (c)
+		cmd.actor = metadata_actor_of(c->uid);
+	cmd.kind = e->topic ? name ? METADATA_RESTORE : METADATA_PURGE
+		   : name   ? METADATA_GROUP_RESTORE
+			    : METADATA_GROUP_PURGE;
+	memcpy(e->topic ? cmd.topic_id : cmd.group_id, e->id, 16);
+	snprintf(cmd.name, sizeof(cmd.name), "%s", name ?: "");
+	return host_propose(host, &cmd, token, why);
+}
+
+static int check_delete(const struct host *host, const struct trash_entry *e,
+			const struct be_caller *c, struct be_why *why)
+{
+	return host_check_caller(host, c, &e->on, ACL_DELETE, MAY_OWN, why);
+}
+
+static int restore_entry(struct host *host, const struct trash_entry *e, const char *name,
+			 const struct be_caller *c, struct completion *token, struct be_why *why)
+{
+	if (!*name || !strcmp(name, name_of(e)))
+		name = e->on.name;
+	if (strlen(name) > TOPIC_NAME_MAX) {
+		sentence_refuse(why->text, "a name must be at most %d bytes long", TOPIC_NAME_MAX);
+		return -ENAMETOOLONG;
+	}
+	/* Another name escapes the rules of the original one. */
+	if (check_delete(host, e, c, why) ||
+	    host_check_caller(host, c, ACL_NEW(e->on.type, name), ACL_CREATE, 0, why) ||
+	    (strcmp(name, e->on.name) != 0 &&
+	     host_check_caller(host, c, &e->on, ACL_READ, MAY_READ, why)))
+		return -EACCES;
+	return propose(host, e, c, name, token, why);
+}
+
+/* Finds the entry whose name is the text, or its first words. Returns the rest, or NULL. */
+static const char *find_entry(const struct host *host, const char *text, struct trash_entry *ret,
+			      struct be_why *why)
+{
+	for (uint32_t i = 0; metadata_trash_at(md_of(host), i, ret); i++) {
+		size_t len = strlen(name_of(ret));
+
+		if (!strncmp(text, name_of(ret), len) && strchr(" \t", text[len]))
+			return text + len + strspn(text + len, " \t");
+	}
+	sentence_refuse(why->text,
+			"the trash has no such entry; see trash/topics and trash/groups");
+	return NULL;
+}
+
+static void on_purged(struct completion *token, int err, const struct be_why *why)
+{
+	struct purge *p = CONTAINER_OF(token, struct purge, done);
+
+	p->is_waiting = false;
+	trash_wake(p->trash);
+	if (!err || err == -ENOENT)
+		return;
+	list_remove(&p->link);
+	complete(p->token, err, why);
+	free(p);
+}
+
+static void continue_purge(struct purge *p)
+{
+	struct host *host = p->trash->host;
+	struct be_why why = { 0 };
+	struct trash_entry e;
+	int r = 0;
+
+	for (uint32_t i = 0; !r && metadata_trash_at(md_of(host), i, &e); i++)
+		if (e.state->life <= p->end && !check_delete(host, &e, &p->caller, &why))
+			r = propose(host, &e, &p->caller, NULL, &p->done, &why);
+	p->is_waiting = r == -EINPROGRESS;
+	if (p->is_waiting)
+		return;
+	list_remove(&p->link);
+	complete(p->token, r, &why);
+	free(p);
+}
+
+static int purge_all(struct trash *t, const struct be_caller *c, struct completion *token)
+{
+	struct purge *p = malloc(sizeof(*p));
+
+	if (!p)
+		return -ENOMEM;
+	*p = (struct purge){ .trash = t,
+			     .caller = *c,
+			     .end = metadata_applied_index(md_of(t->host)),
+			     .done.done = on_purged,
+			     .token = token };
+	list_put(&t->purges, &p->link);
+	trash_wake(t);
+	return -EINPROGRESS;
+}
+
+/* ---- cluster/control ---- */
+
+static struct word trim(struct word w)
+{
+	while (w.len && strchr(" \t\r\n", *w.text))
+		w = (struct word){ w.text + 1, w.len - 1 };
+	while (w.len && strchr(" \t\r\n", w.text[w.len - 1]))
+		w.len--;
+	return w;
+}
+
+static const char *skip(const char *text, const char *prefix)
+{
+	return text + (strncmp(text, prefix, strlen(prefix)) ? 0 : strlen(prefix));
+}
+
+bool trash_is_command(struct word text)
+{
+	text = trim(text);
+	return (text.len > 6 && !memcmp(text.text, "purge ", 6)) ||
+	       (text.len > 8 && !memcmp(text.text, "restore ", 8));
+}
+
+/* A group's name can have spaces, so the line is not split into words. */
+int trash_control(struct trash *t, const struct be_caller *c, struct word text,
+		  struct completion *token, struct be_why *why)
+{
+	char line[2 * TRASH_KEY_LEN + 32];
+	const char *entry, *name;
+	struct trash_entry e;
+
+	text = trim(text);
+	snprintf(line, sizeof(line), "%.*s", (int)MIN(text.len, sizeof(line)), text.text);
+	if (strlen(line) != text.len || strchr(line, '\n'))
+		return sentence_refuse(why->text,
+				       "purge or restore must be the only line in its write");
+	entry = line + strcspn(line, " ");
+	entry += strspn(entry, " \t");
+	if (*line == 'p' && !strcmp(entry, "all"))
+		return purge_all(t, c, token);
+	name = find_entry(t->host, skip(skip(skip(entry, "trash/"), "topics/"), "groups/"), &e,
+			  why);
+	if (!name)
+		return -ENOENT;
+	if (*line == 'r')
+		return restore_entry(t->host, &e, name, c, token, why);
+	if (*name)
+		return sentence_refuse(why->text, "usage: purge ENTRY|all");
+	return check_delete(t->host, &e, c, why) ?: propose(t->host, &e, c, NULL, token, why);
+}
+
+/* ---- Eviction ---- */
+
+/* What the entries are checked against. */
+struct survey {
+	struct tally entries, partitions; /* by owner */
+	uint64_t most;			  /* the entries of the owner with the most */
+	bool is_controller, is_disk_full;
+};
+
+static bool is_disk_full(const struct host *host)
+{
+	struct disk_space s;
+
+	return store_check_space(host->store) ||
+	       (!disk_space(host->disk, &s) && s.total_bytes &&
+		s.total_bytes - s.free_bytes >
+			s.total_bytes / 100 * (uint64_t)host->options->config.trash_disk_percent &&
+		host->options->config.trash_disk_percent < 100);
+}
+
+static bool is_on_this_disk(struct host *host, const struct metadata_topic *mt)
+{
+	const struct be_topic *t = host_stored_topic(host, mt->id);
+
+	for (uint32_t i = 0; t && i < t->part_cnt; i++)
+		if (!t->parts[i]->is_elsewhere)
+			return true;
+	return false;
+}
+
+/* Whether a replica must leave a draining broker, and cannot. */
+static bool blocks_drain(const struct metadata *md, const struct metadata_topic *t)
+{
+	for (uint32_t i = 0; t->partitions && i < t->partition_cnt; i++) {
+		const struct metadata_partition *p = &t->partitions[i];
+		bool drains = false, is_stuck = !p->leader;
+
+		for (unsigned k = 0; k < p->replica_cnt; k++) {
+			const struct metadata_broker *b = metadata_find_broker(md, p->replicas[k]);
+
+			drains |= b->duty == DUTY_DRAINS;
+			is_stuck |= b->duty == DUTY_KEEPS && !b->is_live;
+		}
+		if (drains && is_stuck)
+			return true;
+	}
+	return false;
+}
+
+/* Why the entry must be purged before its time, or NULL. */
+static const char *early_reason(struct host *host, const struct survey *s,
+				const struct trash_entry *e)
+{
+	uint64_t cnt = tally_get(&s->entries, e->on.uid);
+
+	if (s->is_disk_full && e->topic && is_on_this_disk(host, e->topic))
+		return "the disk is fuller than trash.max.disk.percent";
+	if (!s->is_controller)
+		return NULL;
+	if (cnt > TRASH_OWNER_CNT_MAX || (s->entries.total > TRASH_CNT_MAX && cnt == s->most))
+		return "its owner has too many entries in the trash";
+	if (e->topic && tally_get(&s->partitions, e->on.uid) > PARTITION_CNT_MAX)
+		return "its owner has too many partitions in the trash";
+	return e->topic && blocks_drain(md_of(host), e->topic) ? "it blocks a drain" : NULL;
+}
+
+static void take_survey(struct host *host, struct survey *ret)
+{
+	struct trash_entry e;
+
+	*ret = (struct survey){ .is_controller = !host->cluster ||
+						 host->ops->controller(host) == host->options->node,
+				.is_disk_full = is_disk_full(host) };
+	for (uint32_t i = 0; metadata_trash_at(md_of(host), i, &e); i++) {
+		tally_add(&ret->entries, e.on.uid, 1);
+		if (e.topic)
+			tally_add(&ret->partitions, e.on.uid, e.topic->partition_cnt);
+		ret->most = MAX(ret->most, tally_get(&ret->entries, e.on.uid));
+	}
+}
+
+static void on_evicted(struct completion *token, int err, const struct be_why *why)
+{
+	struct trash *t = CONTAINER_OF(token, struct trash, evicted);
+	struct host *host = t->host;
+
+	if (!err && t->is_early) {
+		t->eviction_cnt++;
+		host_tell(host, -ENOSPC, t->uid, t->path, "%s", t->message);
+	} else if (err && err != -ENOENT) {
+		LOG_AT(LOG_WARN, t->path, err, "cannot be purged; retrying");
+	}
+	*t->message = '\0';
+	/* The files are removed in the background, so free space appears a moment later. */
+	timer_arm(&host->timers, &t->timer,
+		  host->mono_us / 1000 + (err		? BACKOFF_LONG_MS
+					  : t->is_early ? BACKOFF_SHORT_MS
+							: 0));
+}
+
+/* Proposes to purge the oldest entry that has expired or must go early. */
+static void evict(struct trash *t)
+{
+	struct host *host = t->host;
+	struct trash_entry e, oldest = { 0 };
+	const char *reason = NULL;
+	struct survey s;
+	int r;
+
+	take_survey(host, &s);
+	for (uint32_t i = 0; metadata_trash_at(md_of(host), i, &e); i++) {
+		int64_t retention_ms = host->options->config.trash_retention_ms;
+		bool has_expired = !retention_ms || store_steady_ms(host->store) - retention_ms >=
+							    e.state->deleted_ms;
+		const char *early;
+
+		if (oldest.state && oldest.state->life < e.state->life)
+			continue;
+		early = has_expired ? NULL : early_reason(host, &s, &e);
+		if (!early && !(has_expired && s.is_controller))
+			continue;
+		oldest = e;
+		reason = early;
+	}
+	tally_fini(&s.entries);
+	tally_fini(&s.partitions);
+	if (!oldest.state)
+		return;
+	t->uid = oldest.on.uid;
+	t->is_early = reason;
+	snprintf(t->path, sizeof(t->path), "trash/%s/%s", oldest.topic ? "topics" : "groups",
+		 name_of(&oldest));
+	snprintf(t->message, sizeof(t->message), "purged early, because %s", reason ?: "");
+	r = propose(host, &oldest, NULL, NULL, &t->evicted, NULL);
+	if (r != -EINPROGRESS)
+		on_evicted(&t->evicted, r, NULL);
+}
+
+static void on_timer(struct timer *timer)
+{
+	struct trash *t = CONTAINER_OF(timer, struct trash, timer);
+	struct host *host = t->host;
+
+	LIST_FOREACH_SAFE(pos, tmp, &t->purges)
+		if (!LIST_ENTRY(pos, struct purge, link)->is_waiting)
+			continue_purge(LIST_ENTRY(pos, struct purge, link));
+	if (!host->meta || !metadata_trash_cnt(md_of(host)) || is_mount(host) ||
+	    host->options->bucket)
+		return;
+	timer_arm_by(&host->timers, timer, host->mono_us / 1000 + BACKOFF_LONG_MS);
+	if (host->fs && host->ready && !host->parts->is_rejoining && !*t->message)
+		evict(t);
+}
+
+/* ---- The broker's calls ---- */
+
+void trash_wake(struct trash *t)
+{
+	timer_arm(&t->host->timers, &t->timer, 0);
+}
+
+void trash_init(struct trash *t, struct host *host)
+{
+	*t = (struct trash){ .host = host, .timer.fire = on_timer, .evicted.done = on_evicted };
+	list_init(&t->purges);
+	trash_wake(t);
+}
+
+void trash_fini(struct trash *t)
+{
+	if (!t->host)
+		return;
+	timer_cancel(&t->timer);
+	LIST_FOREACH_SAFE(pos, tmp, &t->purges)
+		free(LIST_ENTRY(pos, struct purge, link));
+}
+
+void trash_metrics(const struct trash *t, struct buf *out)
+{
+	metrics_number(out, "topicfs_trash_entries", "gauge", "", "Topics and groups in the trash.",
+		       metadata_trash_cnt(md_of(t->host)));
+	metrics_number(out, "topicfs_trash_evictions", "counter", "",
+		       "Entries that this broker has purged before trash.retention.ms.",
+		       t->eviction_cnt);
+}
+
+static const char *entry_at(void *ctx, uint32_t idx, struct be_topic **ret_topic,
+			    struct be_group **ret_group)
+{
+	struct host *host = ctx;
+	struct trash_entry e;
+
+	if (!metadata_trash_at(md_of(host), idx, &e))
+		return NULL;
+	*ret_topic = e.topic ? host_stored_topic(host, e.id) : NULL;
+	*ret_group = e.topic ? NULL : coordinator_group_by_id(host->groups, e.id);
+	return name_of(&e);
+}
+
+static int restore(void *ctx, const char *entry, const char *name, const struct be_caller *c,
+		   struct completion *token, struct be_why *why)
+{
+	struct trash_entry e;
+
+	return find_entry(ctx, entry, &e, why) ? restore_entry(ctx, &e, name, c, token, why)
+					       : -ENOENT;
+}
+
+void trash_backend(struct topic_backend *ret)
+{
+	ret->trash_at = entry_at;
+	ret->restore = restore;
+}
