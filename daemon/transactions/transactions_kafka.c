@@ -527,7 +527,8 @@ static int commit(struct transactions *all, struct txn_id *id, bool ends_epoch,
 
 	for (uint32_t i = 0; i < st->lane_cnt; i++) {
 		const struct txn_lane *l = st->lanes[i];
-		bool is_deleted = !l->part || topic_is_gone(l->part->topic);
+		bool is_deleted = !l->part || topic_is_gone(l->part->topic) ||
+				  l->life != l->part->topic->life;
 
 		if (!l->cnt || (!is_deleted && !l->part->topic->is_mirror))
 			continue;

@@ -200,6 +200,7 @@ static struct txn_lane *lane_new(struct txn_stage *st, const uint8_t id[16], uin
 	if (t && partition < t->part_cnt) {
 		topic_ref(t);
 		l->part = t->parts[partition];
+		l->life = t->life;
 	}
 	l->group = partition == LANE_OF_GROUP ? coordinator_group_by_id(host->groups, id) : NULL;
 	if (l->group) {
@@ -508,6 +509,11 @@ static int find_place(struct transactions *all, const struct txn_client *c, stru
 		return r;
 	*ret = (struct place){ .batch = txn_batch_of(u->part, u->sequence, u->cnt) };
 	ret->lane = stage_lane(st, t->id, u->part->number);
+	if (ret->lane && ret->lane->life != t->life) {
+		snprintf(why->text, sizeof(why->text),
+			 "the topic was deleted during the transaction");
+		return -ECONNABORTED;
+	}
 	r = ret->lane ? txn_sequences_get(&st->id->producer->sequences, &ret->batch, 0,
 					  &ret->sequence)
 		      : -ENOMEM;

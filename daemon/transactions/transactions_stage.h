@@ -153,6 +153,7 @@ struct txn_lane {
 	uint32_t partition;
 	int64_t end; /* once it is copied: the offset after its records in `part` */
 	struct be_partition *part;
+	uint64_t life; /* of its topic, when the lane was added */
 	/* A partition. `part` is NULL if the topic was deleted, and otherwise holds a ref. */
 	struct staged_batch *batches;
 	uint32_t cnt, cap, record_cnt;

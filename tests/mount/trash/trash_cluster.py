@@ -104,7 +104,7 @@ with (Site("a", 3, *KEEPS, "--set", f"remote.storage.url=file://{STORE}",
     delete("t", mount=one.mnt)
     entry = delete("u", mount=one.mnt)
     control("drain 3", one.mnt)
-    wait_until(lambda: b"state=drained" in one.read("cluster/brokers"), 60, "the drain")
+    wait_until(lambda: not glob.glob(three.data + "/[tu][.-]*"), 60, "the drain")
     assert_eq(expected, contents(entry + "/0").splitlines())
     control("purge all", client.mnt)
     assert_eq([], entries(mount=one.mnt))

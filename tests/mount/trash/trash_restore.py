@@ -4,6 +4,7 @@
 import os
 import shutil
 
+from clients import Kafka, batch_of
 from queues import Worker, ack, make_queue
 from t import (DATA, MNT, TOPICFS, Broker, append, assert_eq, assert_errno, assert_errors_line,
                committed, group, make_group, make_topic, opened, put, read, run, topic,
@@ -59,7 +60,7 @@ def state_survives_a_crash_in_the_trash() -> None:
     make_topic("jobs")
     append("jobs/0", b"0\n1\n2\n")
     make_queue("a queue")
-    with Worker("a queue", "jobs", "max=3") as worker:
+    with Worker("a queue", "jobs", "records=3") as worker:
         first, second, third = worker.read()
         ack("a queue", "release", first)
         ack("a queue", "accept", second)
@@ -76,12 +77,23 @@ def state_survives_a_crash_in_the_trash() -> None:
     control(f"restore groups/{os.path.basename(queue)} the old queue")
     run("mv", jobs, MNT + "/topics/")
     for _ in range(2):
-        with Worker("the old queue", "jobs", "max=3") as worker:
+        with Worker("the old queue", "jobs", "records=3") as worker:
             records = worker.read()
+            records += worker.read() if len(records) == 1 else []
+            worker.assert_idle()
             assert_eq(["0", "2"], [r["value"] for r in records])
             for record in records:
                 ack("the old queue", "release", record)
         broker.restart()
+
+
+def a_producer_may_start_its_numbers_again() -> None:
+    make_topic("once")
+    for value in (b"before", b"after"):
+        with Kafka() as kafka:
+            kafka.produce(b"once", batch_of([value], producer=1 << 62, first=0))
+        os.rename(delete("once"), topic("once"))
+    assert_eq(b"before\nafter\n", read("once/0"))
 
 
 def a_purge_leaves_the_new_topic_alone() -> None:
@@ -110,5 +122,6 @@ def a_purge_leaves_the_new_topic_alone() -> None:
 with Broker(*KEEPS) as broker:
     a_topic_comes_back_whole()
     state_survives_a_crash_in_the_trash()
+    a_producer_may_start_its_numbers_again()
     a_purge_leaves_the_new_topic_alone()
 run(TOPICFS, "verify", DATA, cwd="/")
