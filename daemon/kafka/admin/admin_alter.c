@@ -61,6 +61,14 @@ static bool take_operations(struct call *q, struct admin_item *item, struct sett
 			return admin_fail(item, ERROR_INVALID_CONFIG, "%s", message);
 		*ret_is_relative |= o.op == SETTINGS_APPEND || o.op == SETTINGS_SUBTRACT;
 	}
+	/* The request would also reset the retention, and so delete the remote records. */
+	if (q->key == API_ALTER_CONFIGS && !(seen >> TOPIC_REMOTE_STORAGE & 1) &&
+	    settings_get(s, TOPIC_REMOTE_STORAGE).num)
+		return admin_fail(
+			item, ERROR_INVALID_CONFIG,
+			"AlterConfigs resets the settings that it omits, which would turn "
+			"tiered storage off; include remote.storage.enable and the "
+			"retention settings, or use IncrementalAlterConfigs");
 	for (unsigned i = 0; q->key == API_ALTER_CONFIGS && i < TOPIC_SETTING_CNT; i++) {
 		const struct word name = { topic_settings[i].name, strlen(topic_settings[i].name) };
 
