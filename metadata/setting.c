@@ -1,12 +1,20 @@
 #include "metadata/setting.h"
 
+#include "base/duration.h"
+
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <strings.h>
 
 /* Names in sentences are cut to so many bytes. */
 #define NAME_SHOWN_MAX 64
 #define NAME_COMPARED_MAX 63
+
+#define SIZE_FORM "a number with the unit B, kB, MB, GB, TB, KiB, MiB, GiB or TiB, such as 10GiB"
+#define DIGITS "0123456789"
+/* With this many digits, a fraction times the largest unit fits into 64 bits. */
+#define FRACTION_DIGITS_MAX 6U
 
 const char *const setting_booleans[] = { "false", "true", NULL };
 
@@ -34,6 +42,94 @@ static bool parse_num(const char *text, size_t len, int64_t *ret)
 	}
 	*ret = negative ? (int64_t)(0 - v) : (int64_t)v;
 	return true;
+}
+
+static bool name_ends_in(const struct setting *s, const char *suffix)
+{
+	size_t len = strlen(s->name), suffix_len = strlen(suffix);
+
+	return len >= suffix_len && !strcmp(s->name + len - suffix_len, suffix);
+}
+
+/* The milliseconds in one unit of a duration, or 0. As in Kafka, the name states the unit. */
+static int64_t unit_ms_of(const struct setting *s)
+{
+	if (name_ends_in(s, ".ms"))
+		return 1;
+	return name_ends_in(s, ".minutes") ? 60000 : name_ends_in(s, ".hours") ? 3600000 : 0;
+}
+
+static bool is_size(const struct setting *s)
+{
+	return strstr(s->name, "byte") || name_ends_in(s, ".size") ||
+	       name_ends_in(s, ".throttled.rate");
+}
+
+/* Returns 0 for an unknown unit. As in dd, K, M, G and T are powers of 1,024. */
+static int64_t bytes_of(const char *unit)
+{
+	static const char prefixes[] = "KMGT";
+	const char *prefix = *unit ? strchr(prefixes, strcmp(unit, "kB") ? *unit : 'K') : NULL;
+	int64_t bytes = 1, base = 1024;
+
+	if (!prefix)
+		return !strcmp(unit, "B");
+	if (!strcmp(unit + 1, "B"))
+		base = 1000;
+	else if (unit[1] && strcmp(unit + 1, "iB") != 0)
+		return 0;
+	for (const char *p = prefixes; p <= prefix; p++)
+		bytes *= base;
+	return bytes;
+}
+
+/* Rounds up to a byte. Fails with -EINVAL, or with -ERANGE above INT64_MAX. */
+static int parse_size(const char *text, int64_t *ret_bytes)
+{
+	const char *point = text + strspn(text, DIGITS);
+	size_t fraction_len = *point == '.' ? strspn(point + 1, DIGITS) : 0;
+	int64_t unit = bytes_of(fraction_len ? point + 1 + fraction_len : point);
+	int64_t bytes = 0, fraction = 0, scale = 1;
+
+	if (point == text || !unit || fraction_len > FRACTION_DIGITS_MAX)
+		return -EINVAL;
+	for (; text < point; text++)
+		if (__builtin_mul_overflow(bytes, 10, &bytes) ||
+		    __builtin_add_overflow(bytes, (*text - '0') * unit, &bytes))
+			return -ERANGE;
+	for (size_t i = 1; i <= fraction_len; i++, scale *= 10)
+		fraction = fraction * 10 + (point[i] - '0');
+	if (__builtin_add_overflow(bytes, (fraction * unit + scale - 1) / scale, &bytes))
+		return -ERANGE;
+	*ret_bytes = bytes;
+	return 0;
+}
+
+/* Parses a duration or a size with a unit. Returns NULL, or an addition to the error message. */
+static const char *parse_with_unit(const struct setting *s, const char *text, size_t len,
+				   int64_t *ret)
+{
+	int64_t unit_ms = unit_ms_of(s), ms = 0;
+	char copy[64];
+	int r;
+
+	if ((!unit_ms && !is_size(s)) || !len || len >= sizeof(copy) || memchr(text, 0, len))
+		return "";
+	snprintf(copy, sizeof(copy), "%.*s", (int)len, text);
+	if (!copy[strspn(copy, "-0123456789")])
+		return "";
+	if (!unit_ms) {
+		r = parse_size(copy, ret);
+		return r == -EINVAL ? "; a size is " SIZE_FORM : r ? "" : NULL;
+	}
+	r = duration_parse(copy, &ms);
+	if (r)
+		return r == -EINVAL ? "; a duration is " DURATION_FORM
+				    : "; a duration with a unit is limited to 100 years";
+	if (ms % unit_ms)
+		return "; the duration must be a whole number of this setting's units";
+	*ret = ms / unit_ms;
+	return NULL;
 }
 
 /* "0.5", ".5", "1": digits behind the sixth do not count. */
@@ -67,6 +163,9 @@ static bool is_word(const char *word, const char *text, size_t len)
 
 static bool parse_choice(const struct setting *s, const char *text, size_t len, int64_t *ret)
 {
+	for (const char *const *b = setting_booleans; *b; b++)
+		if (strlen(*b) == len && !strncasecmp(*b, text, len))
+			text = *b;
 	for (const char *const *a = s->aliases; a && *a; a += 2) {
 		if (!is_word(a[0], text, len))
 			continue;
@@ -86,13 +185,16 @@ static bool parse_choice(const struct setting *s, const char *text, size_t len, 
 int setting_parse(const struct setting *s, const char *text, size_t len, int64_t *ret,
 		  char ret_sentence[SENTENCE_MAX])
 {
+	const char *hint = NULL;
 	struct buf bounds;
 	int64_t v = 0;
 	bool ok = false;
 
 	switch (s->type) {
 	case SETTING_NUM:
-		ok = parse_num(text, len, &v) && setting_is_valid(s, v);
+		if (!parse_num(text, len, &v))
+			hint = parse_with_unit(s, text, len, &v);
+		ok = !hint && setting_is_valid(s, v);
 		break;
 	case SETTING_RATIO:
 		ok = parse_ratio(text, len, &v);
@@ -110,8 +212,8 @@ int setting_parse(const struct setting *s, const char *text, size_t len, int64_t
 	}
 	buf_init(&bounds);
 	setting_print_bounds(s, &bounds);
-	sentence_refuse(ret_sentence, "%s must be %.*s, not \"%.*s\"", s->name, (int)bounds.len,
-			(const char *)bounds.data, shown(len), text);
+	sentence_refuse(ret_sentence, "%s must be %.*s, not \"%.*s\"%s", s->name, (int)bounds.len,
+			(const char *)bounds.data, shown(len), text, hint ? hint : "");
 	buf_fini(&bounds);
 	return -EINVAL;
 }

@@ -2,6 +2,7 @@
 
 #include "bucket/core/message.h"
 
+#include <ctype.h>
 #include <stdio.h>
 
 #define FILE_SCHEME "file://"
@@ -134,6 +135,8 @@ int bucket_setting_set(const struct bucket_setting *s, struct bucket_settings *a
 		return sentence_refuse(ret_sentence, "%s must be UTF-8 without control characters",
 				       s->name);
 	memcpy(text, value, len);
+	for (size_t i = 0; s->check == check_boolean && i < len; i++)
+		text[i] = (char)tolower((unsigned char)text[i]);
 	why = len && s->check ? s->check(text) : NULL;
 	if (why)
 		return sentence_refuse(ret_sentence, "%s %s", s->name, why);

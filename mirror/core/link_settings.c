@@ -311,6 +311,20 @@ static void print(const struct link_settings *s, enum link_setting i, struct buf
 		setting_print(setting, s->num[i], NULL, out);
 }
 
+/* The text is stored, and older brokers read neither units nor booleans in uppercase. */
+static void print_topic(const struct setting *setting, struct word value, struct buf *out)
+{
+	char message[SENTENCE_MAX];
+	int64_t num;
+
+	buf_put_str(out, TOPIC_PREFIX);
+	if ((setting->type == SETTING_NUM || setting->choices == setting_booleans) &&
+	    !setting_parse(setting, value.text, value.len, &num, message))
+		setting_print(setting, num, NULL, out);
+	else
+		buf_printf(out, "%s=%.*s\n", setting->name, (int)value.len, value.text);
+}
+
 void link_settings_print(const struct link_settings *s, bool with_defaults, struct buf *out)
 {
 	for (unsigned i = 0; i < LINK_SETTING_CNT; i++)
@@ -318,8 +332,7 @@ void link_settings_print(const struct link_settings *s, bool with_defaults, stru
 			print(s, i, out);
 	for (unsigned i = 0; i < TOPIC_SETTING_CNT; i++)
 		if (s->topic[i].len)
-			buf_printf(out, TOPIC_PREFIX "%s=%.*s\n", topic_settings[i].name,
-				   (int)s->topic[i].len, s->topic[i].text);
+			print_topic(&topic_settings[i], s->topic[i], out);
 	for (unsigned i = 0; with_defaults && i < LINK_SETTING_CNT; i++) {
 		if (s->set >> i & 1)
 			continue;

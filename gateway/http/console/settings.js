@@ -7,6 +7,7 @@ import { bytes, span } from "./format.js";
 
 const INT64_MAX = "9223372036854775807";
 const RETENTION = ["retention.ms", "retention.bytes"];
+const UNITS = { "": 1, B: 1, ms: 1, s: 1e3, m: 6e4, h: 36e5, d: 864e5, w: 6048e5 };
 
 /** Whether cleanup.policy includes "delete" or "compact". An empty value is the broker's default,
  * which may be either. */
@@ -14,18 +15,25 @@ export function hasPolicy(config, policy) {
   return !config["cleanup.policy"] || config["cleanup.policy"].toLowerCase().includes(policy);
 }
 
+/** The number for a value that may have a unit, such as 7d or 10GiB, or NaN. */
+function numberOf(value) {
+  const [, digits, unit] = /^([\d.]+)([a-zA-Z]*)$/.exec(value) ?? [];
+  const power = "KMGT".indexOf(unit?.replace("kB", "KB")[0]) + 1;
+  return digits * (power ? (/^.B$/.test(unit) ? 1000 : 1024) ** power : UNITS[unit]);
+}
+
 /** A number in readable units. */
 function meaning(name, value) {
-  const number = Number(value);
+  const number = numberOf(value);
   if (RETENTION.includes(name) && value === "-1") return "unlimited";
-  if (!/^\d+$/.test(value) || number < 1000 || number > 1e15) return "";
+  if (!(number > 0 && number <= 1e15)) return "";
   if (name.endsWith(".ms")) return span(number);
   return name.endsWith(".bytes") ? bytes(number) : "";
 }
 
 /** Whether a limit may become lower. -1 means unlimited. The default ("") may be anything. */
 function mayShrink(before, after) {
-  const limit = (value) => (value === "-1" ? Infinity : Number(value || NaN));
+  const limit = (value) => (value === "-1" ? Infinity : numberOf(value));
   return !(limit(after) >= limit(before));
 }
 

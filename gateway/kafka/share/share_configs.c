@@ -4,6 +4,7 @@
  *
  * A group's settings are those of its queue, so changing one creates the group.
  */
+#include "base/duration.h"
 #include "base/name.h"
 #include "gateway/kafka/limits.h"
 #include "gateway/kafka/relay/frame.h"
@@ -12,6 +13,7 @@
 #include "gateway/kafka/topic_id.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <unistd.h>
 
 #define RESOURCE_GROUP 32
@@ -157,6 +159,20 @@ static void describe_group(struct call *q, const struct configs *c, const struct
 
 /* ---- Altering ---- */
 
+/* Converts a duration with a unit to milliseconds. Returns any other value unchanged. */
+static struct word without_unit(const struct share_setting *s, struct word value, char room[32])
+{
+	int64_t ms;
+
+	if (!strstr(s->kafka_name, ".ms") || !value.len)
+		return value;
+	snprintf(room, 32, "%.*s", (int)value.len, value.text);
+	if (strlen(room) != value.len || duration_parse(room, &ms))
+		return value;
+	snprintf(room, 32, "%lld", (long long)ms);
+	return word_of(room);
+}
+
 static bool check_value(const struct share_setting *s, struct word value, struct refusal *why)
 {
 	char topic[TOPIC_TEXT_LEN];
@@ -183,7 +199,7 @@ static int take_operation(struct call *q, const struct group_ref *g, unsigned *s
 	int8_t operation = in_i8(q);
 	int idx = find_setting(name);
 	const struct share_setting *s;
-	char dlq[SHARE_DLQ_LEN];
+	char dlq[SHARE_DLQ_LEN], number[32];
 
 	value = in_text(q);
 	in_tags(q);
@@ -205,6 +221,7 @@ static int take_operation(struct call *q, const struct group_ref *g, unsigned *s
 		refuse(why, EINVAL, "%s is not a list", s->kafka_name);
 		return ERROR_INVALID_CONFIG;
 	}
+	value = without_unit(s, value, number);
 	if (!check_value(s, value, why))
 		return ERROR_INVALID_CONFIG;
 	if (s->name)

@@ -45,8 +45,9 @@ with Broker(), Web() as web, Browser(web.port) as page:
     wait_until(lambda: page.js("return document.getElementById('setting-retention.ms')"
                                ".defaultValue") == "700000000")
     configure("t", "retention.ms=-1")
-    page.fill("retention.ms", "864000000")
-    save_and_cancel("retention.ms from unlimited to 10 days")
+    for value, shown in ("864000000", "10 days"), ("7", "7 ms"), ("1w", "7 days"):
+        page.fill("retention.ms", value)
+        save_and_cancel("retention.ms from unlimited to " + shown)
 
     make_topic("table", 1, "cleanup.policy=compact")
     page.go("#/topics/table/settings")

@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "base/duration.h"
 #include "metadata/topic_config.h"
 
 static struct topic_change changes[TOPIC_CHANGE_MAX];
@@ -115,12 +116,13 @@ static void test_refusals_say_what_is_wrong(void **state)
 		"unknown setting \"retention.m\"; settings are listed by cat config"
 		" (did you mean \"retention.ms\"?)");
 	refused("colour=blue", "unknown setting \"colour\"; settings are listed by cat config");
-	refused("acks=1\nretention.ms=soon",
-		"retention.ms must be -1 to 9223372036854775807, not \"soon\"");
+	refused("acks=1\nretention.ms=soon", "retention.ms must be -1 to 9223372036854775807, not "
+					     "\"soon\"; a duration is " DURATION_FORM);
 	refused("retention.ms=-2", "retention.ms must be -1 to 9223372036854775807, not \"-2\"");
 	refused("retention.ms=9223372036854775808",
 		"retention.ms must be -1 to 9223372036854775807, not \"9223372036854775808\"");
-	refused("retention.ms=5x", "retention.ms must be -1 to 9223372036854775807, not \"5x\"");
+	refused("retention.ms=5x", "retention.ms must be -1 to 9223372036854775807, not \"5x\"; a "
+				   "duration is " DURATION_FORM);
 	refused("acks=2", "acks must be 0 | 1 | all, not \"2\"");
 	refused("segment.bytes=1023", "segment.bytes must be 1024 to 2147483647, not \"1023\"");
 	refused("replication.factor=6", "replication.factor must be 1 to 5, not \"6\"");
