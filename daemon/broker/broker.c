@@ -194,6 +194,7 @@ static void on_applied(void *ctx, const struct metadata_result *res, struct comp
 	host_wake(&b->host);
 	if (res->kind == METADATA_TRASH || res->kind == METADATA_GROUP_TRASH)
 		trash_wake(&b->trash);
+	setting_log_on_applied(b, res);
 	if (metadata_kind_is_group(res->kind)) {
 		if (b->host.groups)
 			coordinator_on_applied(b->host.groups, res, token);
@@ -218,6 +219,7 @@ static void on_applied(void *ctx, const struct metadata_result *res, struct comp
 			LOG_AT(LOG_INFO, "cluster", 0,
 			       "broker settings changed; see cluster/overrides");
 		tiering_on_applied(b->host.tiering, res);
+		setting_log_forecast(b);
 		/* In a cluster's log a BROKER is from before. */
 		if ((res->kind == METADATA_BROKER && !b->host.cluster) ||
 		    (res->kind == METADATA_JOIN && on_joined(b)))
@@ -750,6 +752,7 @@ int broker_start(struct broker *b, const struct broker_options *options, struct 
 		r = broker_topics_init(b);
 	if (r)
 		return r;
+	metalog_watch(b->host.meta, setting_log_on_applying);
 	/* What a cluster has agreed on is known when the broker is ready. */
 	return cluster ? cluster_register(cluster) : broker_take_up(b, sentence);
 }
@@ -763,6 +766,7 @@ void broker_fini(struct broker *b)
 	if (b->trims.next)
 		control_trims_free(b);
 	trash_fini(&b->trash);
+	setting_log_fini(&b->setting_log);
 	counters_fini(&b->counters);
 	parts_drop_waiters(b->host.parts);
 	if (b->front.host)

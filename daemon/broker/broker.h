@@ -11,6 +11,7 @@
 #include "daemon/access/audit_writer.h"
 #include "daemon/broker/counters.h"
 #include "daemon/broker/trash.h"
+#include "daemon/broker/setting_log.h"
 #include "daemon/broker/values.h"
 #include "daemon/config/commands.h"
 #include "daemon/host/host.h"
@@ -77,9 +78,10 @@ struct broker {
 
 	int64_t started_ms;
 	struct audit_writer audit;
-	/* Pending deletions of records and elections. Each is one allocation with its link first.
-	 */
+	/* Pending deletions of records, elections and forecasts. Each is one allocation with its
+	 * link first. */
 	struct list trims;
+	struct setting_log setting_log;
 	struct counters counters;
 	struct kafka_front front;
 	struct streams streams;	 /* the connections to the socket */

@@ -306,6 +306,9 @@ static int write_offset(struct coordinator *c, struct coord_group *g,
 
 /* ---- seek ---- */
 
+/* A line of the log has room for this many bytes and one more partition. */
+#define SEEK_LOG_LINE_LEN 1024U
+
 /* What a position is in a log with these ends, which is opened only to look into it. */
 static int look_up(struct be_partition *p, const struct position *pos, int64_t start, int64_t end,
 		   int64_t *ret, struct be_why *why)
@@ -408,12 +411,49 @@ static void tell_seek(struct coordinator *c, struct coord_group *g, int32_t tgid
 		fs_on_member_seek(c->host->fs, m->owner, part, off);
 }
 
+/* Appends the old and new offsets as lines for the log, each with a terminating NUL. */
+static void list_old_offsets(const struct coord_group *g, const struct pending *p, struct buf *out)
+{
+	for (size_t i = 0, line_pos = 0; i < p->cnt; i++) {
+		const struct be_partition *part = p->parts[i];
+		const struct group_offset *o =
+			group_offset_find(g->core, part->topic->id, part->number);
+
+		if (!o || o->offset < 0 || o->offset == p->offsets[i].offset)
+			continue;
+		if (out->len > line_pos + SEEK_LOG_LINE_LEN) {
+			buf_put_u8(out, 0);
+			line_pos = out->len;
+		}
+		buf_printf(out, "%s%s %u %lld -> %lld", out->len > line_pos ? ", " : "",
+			   part->topic->name, part->number, (long long)o->offset,
+			   (long long)p->offsets[i].offset);
+	}
+	buf_put(out, "", out->len ? 1 : 0);
+}
+
+/* Members may seek constantly, so only their lines are subject to the log's rate limit. */
+static void log_seek(const struct coord_group *g, const struct buf *lines)
+{
+	for (size_t pos = 0; !buf_err(lines) && pos < lines->len;) {
+		const char *line = (const char *)lines->data + pos;
+		struct log_site site = { 0 };
+
+		if (group_member_cnt(g->core))
+			LOG_AT(LOG_INFO, g->be.name, 0, "seek: %s", line);
+		else
+			log_event(&site, LOG_INFO, g->be.name, 0, "seek: %s", line);
+		pos += strlen(line) + 1;
+	}
+}
+
 static int write_seek(struct coordinator *c, struct coord_group *g, const struct be_caller *caller,
 		      const char *text, size_t len, struct be_why *why)
 {
 	char sentence[REQUEST_SENTENCE_LEN] = "";
 	struct request_lines lines;
 	struct pending p = { .caller = caller };
+	struct buf old = { 0 };
 	struct seek_line l;
 	int r;
 
@@ -425,8 +465,13 @@ static int write_seek(struct coordinator *c, struct coord_group *g, const struct
 	}
 	if (r && !*why->text)
 		snprintf(why->text, sizeof(why->text), "%s", sentence);
-	if (!r)
+	if (!r) {
+		list_old_offsets(g, &p, &old);
 		r = pending_store(c, g, &p, why);
+	}
+	if (!r)
+		log_seek(g, &old);
+	buf_fini(&old);
 	for (uint32_t i = 0; !r && i < p.cnt; i++)
 		tell_seek(c, g, caller->tgid, p.parts[i], p.offsets[i].offset);
 	pending_fini(&p);

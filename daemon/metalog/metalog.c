@@ -209,6 +209,11 @@ int metalog_open(struct store *s, metalog_applied_fn *fn, void *ctx, struct meta
 	return metalog_open_quorum(s, fn, ctx, NULL, 0, ret, sentence);
 }
 
+void metalog_watch(struct metalog *m, metalog_applying_fn *fn)
+{
+	m->watcher = fn;
+}
+
 void metalog_free(struct metalog *m)
 {
 	if (!m)
@@ -411,6 +416,8 @@ static void on_synced(struct metalog *m, uint64_t position)
 		m->first = p->next;
 		if (!m->first)
 			m->last = &m->first;
+		if (m->watcher)
+			m->watcher(m->ctx, p->cmd.data, p->cmd.len);
 		metadata_apply(m->md, p->index, p->term, p->cmd.data, p->cmd.len, &res);
 		m->fn(m->ctx, &res, p->token);
 		buf_fini(&p->cmd);

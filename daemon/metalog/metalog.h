@@ -25,6 +25,9 @@ struct quorum_options;
 typedef void metalog_applied_fn(void *ctx, const struct metadata_result *res,
 				struct completion *token);
 
+/* Called with each encoded command before it is applied, and so before metalog_applied_fn. */
+typedef void metalog_applying_fn(void *ctx, const void *cmd, size_t len);
+
 /* Opens the log, loads the newest snapshot that holds, replays what follows. Blocking. sentence
  * (room: SENTENCE_MAX) says why it failed; where it did not, what damage an older snapshot has made
  * up for, or "". */
@@ -34,6 +37,8 @@ MUST_CHECK int metalog_open(struct store *s, metalog_applied_fn *fn, void *ctx,
 MUST_CHECK int metalog_open_quorum(struct store *s, metalog_applied_fn *fn, void *ctx,
 				   const struct quorum_options *quorum, int64_t mono_ms,
 				   struct metalog **ret, char *sentence);
+/* Sets that function. It gets the context of metalog_open(). */
+void metalog_watch(struct metalog *m, metalog_applying_fn *fn);
 /* Takes NULL. */
 void metalog_free(struct metalog *m);
 struct metadata *metalog_state(struct metalog *m);

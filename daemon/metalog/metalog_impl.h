@@ -19,6 +19,7 @@ struct metalog {
 	struct pending *first, **last;
 	struct list syncs; /* outstanding metalog_sync() calls */
 	metalog_applied_fn *fn;
+	metalog_applying_fn *watcher; /* or NULL */
 	void *ctx;
 	struct buf deleted;	/* sorted IDs of deleted topics (metalog_deleted.c) */
 	struct buf names;	/* sorted by topic ID (metalog_deleted.c) */

@@ -418,6 +418,8 @@ static int apply(struct metalog *m, uint64_t to)
 			r = buf_err(&mem);
 		if (r)
 			break; /* out of memory: retry later */
+		if (m->watcher && e->kind == RAFT_COMMAND)
+			m->watcher(m->ctx, mem.data, mem.len);
 		metadata_apply(m->md, i, e->term, mem.data, mem.len, &res);
 		if (res.err == -EBADMSG || res.err == -EPROTONOSUPPORT) {
 			LOG_AT(LOG_ERROR, METALOG_TOPIC, res.err,
