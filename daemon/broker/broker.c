@@ -224,6 +224,7 @@ static void on_applied(void *ctx, const struct metadata_result *res, struct comp
 		if ((res->kind == METADATA_BROKER && !b->host.cluster) ||
 		    (res->kind == METADATA_JOIN && on_joined(b)))
 			b->host.ready = true;
+		broker_bucket_check_history(b);
 		/* What stands in the log before this life's registration is not acted upon: it may
 		 * appoint an earlier life. */
 		if (was_ready && res->kind == METADATA_DOWN && b->host.cluster)

@@ -152,6 +152,9 @@ MUST_CHECK int broker_check(struct broker *b, struct metadata_cmd *cmd,
 /* broker_bucket.c */
 /* Sets host.bucket if an object store is configured. */
 MUST_CHECK int broker_bucket_open(struct broker *b, char *sentence);
+/* Warns if this cluster is new and the store has another cluster's backup. Call it when the broker
+ * becomes ready. */
+void broker_bucket_check_history(struct broker *b);
 void broker_bucket_close(struct broker *b);
 
 /* broker_settings.c */
