@@ -52,9 +52,24 @@ static int remove_link(void *ctx, uint64_t serial, const struct be_caller *c,
 {
 	const struct metadata_link *ml = metadata_find_link_serial(mirrors_metadata(ctx), serial);
 	const struct link_change change = { .action = LINK_DELETE };
+	struct mirrors *all = ctx;
+	struct link_request *q;
+	int r;
 
-	return ml ? link_propose(((struct mirrors *)ctx)->host, ml, &change, c, token, why)
-		  : reject_removed(why);
+	if (!ml)
+		return reject_removed(why);
+	q = request_new(all, serial, NULL);
+	if (!q)
+		return -ENOMEM;
+	memcpy(q->removed, ml->name, sizeof(q->removed));
+	q->uid = c->uid;
+	/* Only the controller knows of split partitions. It gets the survey before the command. */
+	survey_start(all, &q->survey, serial, SURVEY_ROWS);
+	host_wake(all->host);
+	r = link_propose(all->host, ml, &change, c, token, why);
+	if (r != -EINPROGRESS)
+		request_free(q);
+	return r;
 }
 
 static bool sends_file(const struct link_settings *s)

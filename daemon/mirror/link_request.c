@@ -68,7 +68,7 @@ void requests_on_applied(struct mirrors *all)
 	LIST_FOREACH(pos, &all->requests) {
 		struct link_request *q = LIST_ENTRY(pos, struct link_request, entry);
 
-		if (!q->out)
+		if (!q->out && !*q->removed)
 			look_at_job(q);
 	}
 }
@@ -126,6 +126,31 @@ static void finish_commits(struct link_request *q)
 	set_result(q, q->survey.err ?: buf_err(q->out), "");
 }
 
+/* The link's status was the only sign of the records that a split partition lacks. */
+static void finish_removal(struct link_request *q)
+{
+	char path[TOPIC_NAME_MAX + 16], text[2 * SENTENCE_MAX];
+	const struct survey_row *first = NULL;
+	struct host *host = q->all->host;
+	size_t cnt = 0;
+
+	if (q->survey.is_pending || q->has_result)
+		return;
+	set_result(q, 0, "");
+	for (size_t i = 0; i < q->survey.row_cnt; i++)
+		if (q->survey.rows[i].status == STATUS_SPLIT && !cnt++)
+			first = &q->survey.rows[i];
+	if (!first)
+		return;
+	snprintf(path, sizeof(path), "links/%s", q->removed);
+	snprintf(text, sizeof(text),
+		 "the removed link had split partitions (%zu), so keep the source until you have "
+		 "copied their records: %.*s",
+		 cnt, (int)first->reason.len, first->reason.text);
+	LOG_AT(LOG_WARN, path, 0, "%s", text);
+	host->ops->note(host, -ESTALE, q->uid, path, text);
+}
+
 /* Without a controller, nothing would end the job. */
 static void check_controller(struct link_request *q)
 {
@@ -154,7 +179,9 @@ void requests_step(struct mirrors *all)
 
 		list_remove(&q->entry);
 		list_put(&all->requests, &q->entry);
-		if (!q->out)
+		if (*q->removed)
+			finish_removal(q);
+		else if (!q->out)
 			check_controller(q);
 		else if (!q->has_result && !q->survey.is_pending)
 			(q->link ? finish_read : finish_commits)(q);

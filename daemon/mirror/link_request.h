@@ -15,6 +15,10 @@ struct link_request {
 	enum be_link_file file;
 	struct survey survey;
 
+	/* The survey that precedes a removal. No caller waits for it. */
+	char removed[TOPIC_NAME_MAX + 1]; /* the link's name; "" for other requests */
+	uint32_t uid;
+
 	/* A command that waits for the end of its job. */
 	uint64_t job_id;
 	struct completion proposed;
