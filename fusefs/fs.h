@@ -317,7 +317,7 @@ struct parked {
 /* A process that was refused an unlink below a topic or a group (docs/reference/posix.md). */
 struct remover {
 	int32_t tgid;
-	uint64_t nodeid; /* of its directory */
+	uint64_t nodeid; /* of its directory; 0: elsewhere in the mount */
 	int64_t until_ms;
 };
 #define REMOVER_CNT 64U
@@ -682,6 +682,8 @@ void fs_attr(struct fs *fs, const struct where *w, uint32_t uid, struct stat *re
 /* Sets only the owner, the group, the mode and the times. */
 void fs_attr_owner(struct fs *fs, const struct where *w, struct stat *st);
 void fs_attr_size(struct stat *st, uint64_t size);
+/* Remembers a struct remover. */
+void fs_add_remover(struct fs *fs, pid_t pid, uint64_t nodeid);
 struct listing;
 /* Puts the entries of a directory into its listing. */
 void ops_list_dir(fuse_req_t req, struct listing *l, const struct where *w);

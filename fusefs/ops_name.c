@@ -404,26 +404,31 @@ static uint64_t owner_id(const struct where *w)
 	return w->topic ? node_dir_id(NODE_TOPIC, w->topic->serial) : 0;
 }
 
+void fs_add_remover(struct fs *fs, pid_t pid, uint64_t nodeid)
+{
+	fs->removers[fs->remover_next++ % REMOVER_CNT] =
+		(struct remover){ .tgid = session_tgid(pid),
+				  .nodeid = nodeid,
+				  .until_ms = fs->be.now_ms(fs->be.ctx) + REMOVER_MS };
+}
+
 static void remember_remover(struct fs *fs, fuse_req_t req, const struct where *w)
 {
-	if (!owner_id(w))
-		return;
-	fs->removers[fs->remover_next++ % REMOVER_CNT] =
-		(struct remover){ .tgid = session_tgid(fuse_req_ctx(req)->pid),
-				  .nodeid = owner_id(w),
-				  .until_ms = fs->be.now_ms(fs->be.ctx) + REMOVER_MS };
+	fs_add_remover(fs, fuse_req_ctx(req)->pid, owner_id(w));
 }
 
 static bool is_remover(struct fs *fs, fuse_req_t req, const struct where *w)
 {
 	int64_t now = fs->be.now_ms(fs->be.ctx);
 	int32_t tgid = session_tgid(fuse_req_ctx(req)->pid);
+	/* Schemas can be unlinked, so only a failure elsewhere reveals a recursive delete. */
+	bool is_schema = w->kind == NODE_SUBJECT || w->kind == NODE_SCHEMAS;
 
 	for (unsigned i = 0; i < REMOVER_CNT; i++) {
 		const struct remover *r = &fs->removers[i];
 
-		if (r->tgid == tgid && r->nodeid == owner_id(w) && r->until_ms > now &&
-		    r->until_ms - now <= REMOVER_MS)
+		if (r->tgid == tgid && (is_schema || r->nodeid == owner_id(w)) &&
+		    r->until_ms > now && r->until_ms - now <= REMOVER_MS)
 			return true;
 	}
 	return false;
@@ -557,9 +562,10 @@ static void rmdir_named(fuse_req_t req, fuse_ino_t parent, const char *name, con
 	if (is_remover(fs, req, w)) {
 		/* Hidden callers share the guard, because rm -r must not delete anything. */
 		fs_refuse(req, -ENOTEMPTY, w, NULL,
-			  "%s tried to unlink a file here within the last minute: rm -r "
+			  "%s tried to unlink a file %s within the last minute: rm -r "
 			  "cannot delete a %s, use rmdir%s",
-			  is_hidden ? "a process" : "this process", noun_of(w, "topic"),
+			  is_hidden ? "a process" : "this process",
+			  w->subject.name ? "in the mount" : "here", noun_of(w, "subject"),
 			  is_hidden ? " later; the caller " SESSION_HIDDEN_TEXT : "");
 		return;
 	}
@@ -632,7 +638,13 @@ static void op_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
 		return;
 	}
 	if (w.kind == NODE_SUBJECT || w.kind == NODE_SCHEMAS) {
-		schema_file_unlink(req, parent, &w, name);
+		if (is_remover(fs, req, &w))
+			fs_refuse(
+				req, -EPERM, &w, name,
+				"the caller failed to remove another file of the mount within the "
+				"last minute, like rm -r; delete schemas from another process");
+		else
+			schema_file_unlink(req, parent, &w, name);
 		return;
 	}
 	remember_remover(fs, req, &w);

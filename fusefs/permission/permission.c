@@ -408,10 +408,14 @@ static void op_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
 
 static void op_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
+	pid_t pid = fuse_req_ctx(req)->pid;
+	struct fs *fs = fs_of(req);
 	struct check k;
 
 	if (may_remove(&k, req, parent, name))
-		k.fs->unchecked.unlink(req, parent, name);
+		fs->unchecked.unlink(req, parent, name);
+	else if (parent == NODE_ROOT || parent == NODE_CLUSTER)
+		fs_add_remover(fs, pid, 0);
 }
 
 static void op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t new_parent,
