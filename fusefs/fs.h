@@ -209,6 +209,7 @@ struct handle {
 	char *name; /* owned copy, for by-key and sentences */
 	char *path; /* owned; NULL: what is above says it */
 	bool can_read, can_write;
+	bool is_truncated;	    /* by O_TRUNC or ftruncate() */
 	bool is_guests;		    /* another mount has opened it */
 	bool is_allowed_by_rule;    /* permission.h */
 	uint32_t access_generation; /* that of the mount when the permission was last checked */
@@ -380,9 +381,14 @@ struct fs {
 	struct tally user_handles, user_parked;
 	struct remover removers[REMOVER_CNT];
 	unsigned remover_next;
-	uint32_t uid, gid;		    /* of the mount's own directories */
-	bool kernel_checks;		    /* the mount has the option default_permissions */
-	uint32_t access_generation;	    /* rises when users or ACLs may have changed; never 0 */
+	uint32_t uid, gid;	    /* of the mount's own directories */
+	bool kernel_checks;	    /* the mount has the option default_permissions */
+	uint32_t access_generation; /* rises when users or ACLs may have changed; never 0 */
+	/* The sizes of cluster/users, acls and quotas in an access_generation. */
+	struct {
+		uint32_t generation;
+		uint64_t len;
+	} access_sizes[3];
 	struct fuse_lowlevel_ops unchecked; /* what permission.c calls after its checks */
 	int64_t born_ms;
 	bool no_splice;

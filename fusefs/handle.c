@@ -36,6 +36,7 @@ int handle_new(struct fs *fs, const struct where *w, int flags, uint32_t uid, ui
 	h->ops = &lost_file_ops;
 	h->can_read = (flags & O_ACCMODE) != O_WRONLY;
 	h->can_write = (flags & O_ACCMODE) != O_RDONLY;
+	h->is_truncated = flags & O_TRUNC;
 	h->is_guests = fs_is_guest(fs);
 	h->loss_cnt = parts_loss_cnt(fs->parts);
 	list_init(&h->link);
@@ -155,7 +156,7 @@ void handle_path(const struct handle *h, char *buf, size_t len)
 			   .topic = h->topic,
 			   .group = h->group,
 			   .transaction = h->node ? h->node->transaction : NULL,
-			   .node = &n };
+			   .node = node_is_access(h->kind) ? NULL : &n };
 
 	if (h->path) {
 		snprintf(buf, len, "%s", h->path);

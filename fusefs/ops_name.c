@@ -388,6 +388,8 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to
 		fs_refuse(req, -EPERM, &w, NULL, FS_NOT_CUT, (long long)now.st_size);
 		return;
 	}
+	if (fi && to_set & FUSE_SET_ATTR_SIZE && slots_find(&fs->files, fi->fh))
+		((struct handle *)slots_find(&fs->files, fi->fh))->is_truncated = true;
 	/* Times are accepted and stay what they are. */
 	set_perm(req, ino, &w, attr, to_set, &now);
 }

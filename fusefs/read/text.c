@@ -3,6 +3,7 @@
  * as it was at open; of errors, what was added since is read on at the end, so that tail -f works.
  */
 #include "fusefs/read/text.h"
+#include "fusefs/backend_access.h"
 #include "fusefs/forward/remote.h"
 #include "fusefs/groups/group.h"
 #include "fusefs/groups/member.h"
@@ -359,16 +360,32 @@ void text_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uin
 	fuse_reply_buf(req, len ? (char *)t->buf.data + pos : NULL, len);
 }
 
+/* tar saves only as many bytes as stat() reports. */
+static uint64_t access_len(struct fs *fs, unsigned table)
+{
+	struct buf text = { 0 };
+
+	if (fs->access_sizes[table].generation != fs->access_generation) {
+		fs->be.access->print(fs->be.access->ctx, table, &text);
+		fs->access_sizes[table].generation = buf_err(&text) ? 0 : fs->access_generation;
+		fs->access_sizes[table].len = text.len;
+		buf_fini(&text);
+	}
+	return fs->access_sizes[table].len;
+}
+
 uint64_t text_len(struct fs *fs, const struct where *w, uint32_t uid)
 {
 	struct be_caller c = { .uid = uid };
 	uint64_t len, seq = 0;
 	struct buf text;
 
+	if (node_is_access(w->kind))
+		return access_len(fs, w->kind - NODE_USERS);
 	/* Made anew at each look: like the files of /proc, metrics has no size. Nor have others as
 	 * long as logs are to be opened for them. */
-	if (w->kind == NODE_METRICS || w->kind == NODE_USAGE || node_is_access(w->kind) ||
-	    w->kind == NODE_VERIFIERS || node_is_link_file(w->kind))
+	if (w->kind == NODE_METRICS || w->kind == NODE_USAGE || w->kind == NODE_VERIFIERS ||
+	    node_is_link_file(w->kind))
 		return 0;
 	buf_init(&text);
 	len = fill(fs, w, &c, &text, &seq, NULL) ? 0 : text.len;

@@ -4,10 +4,16 @@
  * The complete lines of each write are one metadata change. `cat` splits a long file at any byte,
  * and half a line could be a valid rule with another meaning. An incomplete last line therefore
  * waits for the next write or for close(), and a file with a failed write accepts no more.
+ *
+ * Only a `remove` line removes an entry. An editor truncates the file and writes the remaining
+ * lines instead, so the last close() of a truncated file reports the lines that were left out.
  */
+#include "base/hash.h"
+#include "base/log.h"
 #include "fusefs/backend_access.h"
 #include "fusefs/file_ops.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #define LINE_LEN_MAX 65536U
@@ -17,6 +23,11 @@ struct access_handle {
 	struct buf tail; /* the incomplete last line */
 	size_t line_cnt; /* the complete lines that were written */
 	bool is_torn;	 /* a write that ended inside a line has failed */
+	bool has_failed; /* the last write has failed */
+	bool is_after_cr;
+	/* Of a truncated file: the listing before the first write, and the hashes of the lines that
+	 * were written. */
+	struct buf old, hashes;
 };
 
 static int open_file(struct fs *fs, struct handle *h, const struct where *w, struct be_caller *c,
@@ -45,6 +56,8 @@ static void release_file(struct fs *fs, struct handle *h)
 		return;
 	buf_fini(&f->text);
 	buf_fini(&f->tail);
+	buf_fini(&f->old);
+	buf_fini(&f->hashes);
 	free(f);
 }
 
@@ -60,12 +73,113 @@ static void read_file(struct fs *fs, fuse_req_t req, struct handle *h, size_t si
 static void finish_write(struct fs *fs, struct parked *p, int err, const struct be_why *why)
 {
 	struct handle *h = slots_find(&fs->files, p->reply_fh);
+	struct access_handle *f = h ? h->priv : NULL;
 
-	if (h)
-		((struct access_handle *)h->priv)->is_torn = false;
+	if (f)
+		f->is_torn = f->has_failed = false;
 	fuse_reply_write(p->req, p->size);
 	p->req = NULL;
 	unpark(fs, p);
+}
+
+static bool next_line(const struct buf *text, size_t len, size_t *pos, struct word *ret)
+{
+	const char *line, *end;
+
+	if (*pos >= len)
+		return false;
+	line = (const char *)text->data + *pos;
+	end = memchr(line, '\n', len - *pos);
+	*ret = (struct word){ line, end ? (size_t)(end - line) : len - *pos };
+	*pos += ret->len + 1;
+	return true;
+}
+
+/* Whitespace and a byte-order mark are ignored, because an editor may add them. */
+static uint64_t hash_of(struct word line)
+{
+	if (line.len >= 3 && !memcmp(line.text, "\xef\xbb\xbf", 3))
+		line = (struct word){ line.text + 3, line.len - 3 };
+	while (line.len && (uint8_t)*line.text <= ' ')
+		line.text++, line.len--;
+	while (line.len && (uint8_t)line.text[line.len - 1] <= ' ')
+		line.len--;
+	return hash_xxh3(line.text, line.len);
+}
+
+static void put_hashes(const struct buf *text, size_t len, struct buf *out)
+{
+	struct word line;
+
+	for (size_t pos = 0; next_line(text, len, &pos, &line);)
+		buf_put_le64(out, hash_of(line));
+}
+
+static int compare_hashes(const void *a, const void *b)
+{
+	return memcmp(a, b, sizeof(uint64_t));
+}
+
+static void sort_hashes(struct buf *hashes)
+{
+	if (hashes->len)
+		qsort(hashes->data, hashes->len / 8, 8, compare_hashes);
+}
+
+static bool has_line(const struct buf *hashes, struct word line)
+{
+	uint8_t key[8];
+
+	le64_store(key, hash_of(line));
+	return hashes->len && bsearch(key, hashes->data, hashes->len / 8, 8, compare_hashes);
+}
+
+/* Reports the old lines that were not written back and are still in effect. */
+static int drain_file(struct fs *fs, struct handle *h, struct be_why *why)
+{
+	struct access_handle *f = h->priv;
+	struct buf now = { 0 }, current = { 0 };
+	struct word line, first = { 0 };
+	size_t cnt = 0;
+
+	if (!h->is_truncated || f->has_failed || f->is_torn)
+		return 0;
+	if (!f->line_cnt && !f->hashes.len)
+		fs->be.access->print(fs->be.access->ctx, h->kind - NODE_USERS, &f->old);
+	fs->be.access->print(fs->be.access->ctx, h->kind - NODE_USERS, &now);
+	put_hashes(&now, now.len, &current);
+	sort_hashes(&current);
+	sort_hashes(&f->hashes);
+	for (size_t pos = 0; !f->hashes.err && next_line(&f->old, f->old.len, &pos, &line);)
+		if (has_line(&current, line) && !has_line(&f->hashes, line) && !cnt++)
+			first = line;
+	buf_fini(&now);
+	buf_fini(&current);
+	if (!cnt)
+		return 0;
+	snprintf(why->text, sizeof(why->text),
+		 "lines that the saved text omits are still in effect (%zu); to remove the first, "
+		 "append: remove %.*s",
+		 cnt, (int)(h->kind == NODE_USERS ? strcspn(first.text, " ") : first.len),
+		 first.text);
+	LOG_AT(LOG_WARN, "cluster", 0, "%s", why->text);
+	return -EEXIST;
+}
+
+/* Appends the data with LF in place of CR and CR LF. */
+static void put_data(struct access_handle *f, const char *data, size_t len)
+{
+	size_t pos = f->tail.len;
+
+	buf_put(&f->tail, data, len);
+	if (f->tail.err)
+		return;
+	for (size_t i = 0; i < len; i++) {
+		if (data[i] != '\n' || !f->is_after_cr)
+			f->tail.data[pos++] = data[i] == '\r' ? '\n' : (uint8_t)data[i];
+		f->is_after_cr = data[i] == '\r';
+	}
+	f->tail.len = pos;
 }
 
 /* Applies the first len bytes of the tail. `size` is that of the write, or 0 for close(). */
@@ -85,6 +199,11 @@ static void submit(struct fs *fs, fuse_req_t req, struct handle *h, size_t len, 
 	p->size = size;
 	p->reply_fh = h->fh;
 	p->finish = size ? finish_write : NULL;
+	f->has_failed = size;
+	if (h->is_truncated && !f->line_cnt && !f->hashes.len)
+		fs->be.access->print(fs->be.access->ctx, h->kind - NODE_USERS, &f->old);
+	if (h->is_truncated)
+		put_hashes(&f->tail, len, &f->hashes);
 	r = fs->be.access->write(fs->be.access->ctx, h->kind - NODE_USERS, h->uid, text,
 				 f->line_cnt + 1, &p->done, &why);
 	for (size_t i = 0; i < len; i++)
@@ -97,15 +216,18 @@ static void submit(struct fs *fs, fuse_req_t req, struct handle *h, size_t len, 
 static void write_file(struct fs *fs, fuse_req_t req, struct handle *h, const struct file_write *wr)
 {
 	struct access_handle *f = h->priv;
-	const char *end = memrchr(wr->data, '\n', wr->len);
-	size_t rest = end ? (size_t)(wr->data + wr->len - end - 1) : f->tail.len + wr->len;
+	size_t old_len = f->tail.len, rest;
+	const uint8_t *end = NULL;
 
 	if (f->is_torn) {
 		fs_refuse_handle(req, -EINVAL, h,
 				 "an earlier write failed inside a line: reopen the file");
 		return;
 	}
-	buf_put(&f->tail, wr->data, wr->len);
+	put_data(f, wr->data, wr->len);
+	if (f->tail.len > old_len)
+		end = memrchr(f->tail.data + old_len, '\n', f->tail.len - old_len);
+	rest = f->tail.len - (end ? (size_t)(end + 1 - f->tail.data) : 0);
 	f->is_torn = rest > LINE_LEN_MAX || f->tail.err;
 	if (f->is_torn)
 		fs_refuse_handle(req, f->tail.err ?: -EMSGSIZE, h, "the line is too long");
@@ -128,6 +250,7 @@ static void flush_file(struct fs *fs, fuse_req_t req, struct handle *h)
 const struct file_ops access_file_ops = {
 	.open = open_file,
 	.resume = resume_file,
+	.drain = drain_file,
 	.release = release_file,
 	.read = read_file,
 	.write = write_file,
