@@ -754,6 +754,7 @@ int broker_start(struct broker *b, const struct broker_options *options, struct 
 	if (r)
 		return r;
 	metalog_watch(b->host.meta, setting_log_on_applying);
+	broker_settings_warn(b);
 	/* What a cluster has agreed on is known when the broker is ready. */
 	return cluster ? cluster_register(cluster) : broker_take_up(b, sentence);
 }

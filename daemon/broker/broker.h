@@ -162,6 +162,8 @@ void broker_bucket_close(struct broker *b);
 void broker_settings_refresh(struct broker *b);
 /* The same after a change. It also refreshes the topics if their defaults have changed. */
 void broker_settings_changed(struct broker *b);
+/* Warns about static settings that have no effect on this broker. */
+void broker_settings_warn(struct broker *b);
 /* Users or ACLs may have changed. Open files and group members are checked again. */
 void broker_access_changed(struct broker *b);
 /* Appends the content of cluster/overrides. */

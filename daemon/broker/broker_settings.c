@@ -3,6 +3,8 @@
 #include "daemon/broker/broker.h"
 #include "daemon/coordinator/coordinator.h"
 
+#include <errno.h>
+
 void broker_settings_refresh(struct broker *b)
 {
 	const struct metadata *md = metalog_state(b->host.meta);
@@ -29,6 +31,20 @@ void broker_settings_changed(struct broker *b)
 			break;
 		}
 	}
+}
+
+void broker_settings_warn(struct broker *b)
+{
+	static const char name[] = "min.insync.replicas";
+	static const char text[] = "a cluster ignores this broker setting, and requires a majority "
+				   "of each topic's replicas; set it in the topic's config instead";
+	struct config_value value;
+
+	if (!b->host.cluster || !config_find(&b->host.options->config, name, &value) ||
+	    !value.is_set)
+		return;
+	LOG_AT(LOG_WARN, name, 0, "%s", text);
+	broker_note(b, -EINVAL, 0, name, text);
 }
 
 void broker_access_changed(struct broker *b)
