@@ -156,7 +156,8 @@ static int check_action(const struct metadata *md, const struct audit_change *ch
 
 	if (change->action == AUDIT_DENY) {
 		sentence_refuse(ret_message, "the certificate of this client-only mount does not "
-					     "permit the change");
+					     "permit the change, or the controller has "
+					     "delete.topic.enable=false");
 		return -EACCES;
 	}
 	if (change->action == AUDIT_TRIM && change->end_seq > audit_outbox_seq(o, o->cnt))

@@ -254,7 +254,7 @@ static void end_removed(struct cluster *c)
 static void on_proposed(struct cluster *c, const struct peer *p, const struct wire_message *m)
 {
 	if (members_has_founder(c) && !members_is_duplicate(c, p))
-		quorum_on_proposed(c->host->meta, m->data, m->len);
+		scope_take_proposal(c, m);
 }
 
 static void on_raft(struct cluster *c, struct peer *p, const struct raft_message *m)

@@ -274,6 +274,8 @@ bool mounts_start_without_quorum(struct cluster *c);
 /* cluster_scope.c: limits a message that mounts_may_say() has accepted to what the users in the
  * scope may do. It may change the message. Returns false if the message must be dropped. */
 bool scope_restrict(struct cluster *c, const struct id_scope *scope, struct wire_message *m);
+/* Passes any peer's proposal to the quorum, unless this broker's delete.topic.enable forbids it. */
+void scope_take_proposal(struct cluster *c, const struct wire_message *m);
 
 /* cluster_feed.c */
 /* Whether that broker is a voter, according to the local log. */

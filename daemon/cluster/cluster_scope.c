@@ -138,6 +138,27 @@ static bool restrict_proposal(struct cluster *c, const struct id_scope *scope,
 	return !buf_err(&c->rewritten);
 }
 
+/* A client-only mount does not know the brokers' settings, so the controller checks again. */
+void scope_take_proposal(struct cluster *c, const struct wire_message *m)
+{
+	struct buf denial = { 0 };
+	struct metadata_cmd cmd;
+
+	if (c->o->config.deletes_topics || metadata_cmd_decode(m->data, m->len, &cmd) ||
+	    cmd.kind != METADATA_DELETE) {
+		quorum_on_proposed(c->host->meta, m->data, m->len);
+		return;
+	}
+	cmd = (struct metadata_cmd){ .kind = METADATA_AUDIT,
+				     .origin = cmd.origin,
+				     .time_ms = c->host->now_ms,
+				     .audit.action = AUDIT_DENY };
+	metadata_cmd_encode(&cmd, &denial);
+	if (!buf_err(&denial))
+		quorum_on_proposed(c->host->meta, denial.data, denial.len);
+	buf_fini(&denial);
+}
+
 /* ---- Kafka requests ---- */
 
 static bool restrict_forwarded(struct cluster *c, const struct id_scope *scope, struct forwarded *h)

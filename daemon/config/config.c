@@ -33,6 +33,8 @@ static const struct setting settings[] = {
 	{ "auto.create.topics.enable", SETTING_CHOICE, 0, 0, 1, setting_booleans,
 	  FIELD(auto_create_topics),
 	  "whether a Kafka client creates a missing topic by requesting its metadata" },
+	{ "delete.topic.enable", SETTING_CHOICE, 0, 0, 1, setting_booleans, FIELD(deletes_topics),
+	  "whether topics can be deleted; false also binds root" },
 	{ "allow.everyone.if.no.acl.found", SETTING_CHOICE, 0, 0, 1, setting_booleans,
 	  FIELD(allows_everyone), "whether the mode bits for others grant permissions" },
 	{ "mount.kernel.permissions", SETTING_CHOICE, 0, 0, KERNEL_CHECKS_AUTO,
@@ -196,7 +198,6 @@ static const struct setting_refusal refusals[] = {
 	{ "log.cleaner.threads", NULL, "one partition is compacted at a time" },
 	{ "log.flush.interval.messages", NULL, "not supported in this build" },
 	{ "log.flush.interval.ms", NULL, "not supported in this build" },
-	{ "delete.topic.enable", NULL, "the owner of a topic can always delete it" },
 };
 /* clang-format on */
 

@@ -39,7 +39,7 @@ struct config {
 	int64_t min_dirty_ratio, min_compaction_lag_ms, max_compaction_lag_ms;
 	int64_t compression_type, zstd_level;
 	/* What the broker itself does. */
-	int64_t auto_create_topics, allows_everyone;
+	int64_t auto_create_topics, deletes_topics, allows_everyone;
 	int64_t kernel_checks; /* false, true or KERNEL_CHECKS_AUTO */
 	int64_t retention_check_ms;
 	int64_t clean_check_ms, clean_map_bytes, scrub_ms;

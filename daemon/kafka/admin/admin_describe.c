@@ -371,7 +371,6 @@ static void add_facts(struct report *rep, int32_t self)
 	add_fact(rep, "node.id", TYPE_INT, text, SOURCE_STATIC);
 	add_fact(rep, "broker.rack", TYPE_STRING, *options->rack ? options->rack : NULL,
 		 *options->rack ? SOURCE_STATIC : SOURCE_DEFAULT);
-	add_fact(rep, "delete.topic.enable", TYPE_BOOLEAN, "true", SOURCE_DEFAULT);
 	snprintf(text, sizeof(text), "%lld", (long long)options->config.transaction_timeout_ms);
 	add_fact(rep, "transaction.max.timeout.ms", TYPE_INT, text, SOURCE_DEFAULT);
 	for (unsigned i = 0; i < TOPIC_SETTING_CNT; i++) {

@@ -298,7 +298,10 @@ static void delete (struct admin_job *job, struct admin_item *item)
 	memcpy(cmd.topic_id, t->id, sizeof(t->id));
 	memcpy(item->key.id, t->id, sizeof(t->id));
 	buf_put_str(&item->detail, t->name);
-	admin_propose(job, item, &cmd, ERROR_INVALID_REQUEST);
+	admin_propose(job, item, &cmd,
+		      job->r->host->options->config.deletes_topics || job->r->q.version < 3
+			      ? ERROR_INVALID_REQUEST
+			      : ERROR_TOPIC_DELETION_DISABLED);
 }
 
 static void out_deleted(struct call *q, const struct admin_item *item)
