@@ -618,6 +618,7 @@ static void op_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
 		return;
 	}
 	if (node_is_trash(w.kind)) {
+		remember_remover(fs, req, &w);
 		fs_refuse(req, -EPERM, &w, name, TRASH_TEXT);
 		return;
 	}

@@ -209,7 +209,8 @@ static int prepare(struct broker *b, struct metadata_cmd *cmd, char ret_message[
 		sentence_refuse(ret_message, READ_ONLY_TEXT);
 		return -EROFS;
 	}
-	if (cmd->kind == METADATA_DELETE && !b->host.options->config.deletes_topics) {
+	if ((cmd->kind == METADATA_DELETE || cmd->kind == METADATA_TRASH) &&
+	    !b->host.options->config.deletes_topics) {
 		sentence_refuse(ret_message, "topic deletion is disabled by the broker setting "
 					     "delete.topic.enable=false");
 		return -EPERM;

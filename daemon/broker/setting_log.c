@@ -143,7 +143,8 @@ void setting_log_forecast(struct broker *b)
 		return;
 	if (c->kind == METADATA_CONFIG)
 		forecast_start(b, metadata_find_topic_id(md, c->id), &c->old, false);
-	for (uint32_t i = 0; c->kind == METADATA_OVERRIDES && (t = metadata_topic_at(md, i)); i++) {
+	for (uint32_t i = 0; c->kind == METADATA_OVERRIDES && (t = metadata_live_topic_at(md, i));
+	     i++) {
 		struct topic_config old;
 
 		topic_config_merge(&t->own, &c->old, t->partition_cnt, &old);
