@@ -460,17 +460,6 @@ static void move(struct metadata *md, const struct metadata_cmd *cmd, struct met
 	md->generation++;
 }
 
-int metadata_copy(const struct metadata *md, struct metadata **ret)
-{
-	struct buf snapshot = { 0 };
-	int err;
-
-	metadata_encode(md, &snapshot);
-	err = buf_err(&snapshot) ?: metadata_decode(snapshot.data, snapshot.len, ret);
-	buf_fini(&snapshot);
-	return err;
-}
-
 int metadata_rehearse(struct metadata *copy, const struct metadata_cmd *cmd,
 		      char ret_message[SENTENCE_MAX])
 {

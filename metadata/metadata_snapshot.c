@@ -636,3 +636,14 @@ int metadata_decode(const void *data, size_t len, struct metadata **ret)
 		*ret = md;
 	return err;
 }
+
+int metadata_copy(const struct metadata *md, struct metadata **ret)
+{
+	struct buf snapshot = { 0 };
+	int err;
+
+	metadata_encode(md, &snapshot);
+	err = buf_err(&snapshot) ?: metadata_decode(snapshot.data, snapshot.len, ret);
+	buf_fini(&snapshot);
+	return err;
+}

@@ -684,6 +684,15 @@ int broker_take_up(struct broker *b, char *sentence)
 	return r;
 }
 
+static int check_version(const struct broker *b, char *ret_message)
+{
+	if (metadata_version(metalog_state(b->host.meta)) <= wire_newest())
+		return 0;
+	sentence_refuse(ret_message,
+			"the upgrade to a newer release is finalized: install it again");
+	return -EPROTONOSUPPORT;
+}
+
 int broker_start(struct broker *b, const struct broker_options *options, struct disk *disk,
 		 struct store *store, struct cluster *cluster,
 		 const struct store_open_report *report, char *sentence)
@@ -738,11 +747,7 @@ int broker_start(struct broker *b, const struct broker_options *options, struct 
 		b->host.parts->timeout_ms = options->config.request_timeout_ms;
 		r = open_metadata(b, sentence);
 	}
-	if (!r && metadata_version(metalog_state(b->host.meta)) > wire_newest()) {
-		sentence_refuse(sentence,
-				"the upgrade to a newer release is finalized: install it again");
-		r = -EPROTONOSUPPORT;
-	}
+	r = r ?: check_version(b, sentence);
 	if (!r && *sentence)
 		broker_note(b, -EIO, 0, METALOG_TOPIC, sentence);
 	if (!r)

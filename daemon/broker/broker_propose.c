@@ -250,8 +250,9 @@ int broker_propose(struct broker *b, struct metadata_cmd *cmd, struct completion
 	if (r == -EINPROGRESS)
 		b->proposed_bytes += added;
 	if (r == -EINPROGRESS && is_final)
-		broker_note(b, -EOPNOTSUPP, uid, "trash",
-			    "this deletion cannot be undone, because the upgrade is not finalized");
+		b->host.ops->note(
+			&b->host, -EOPNOTSUPP, uid, "trash",
+			"this deletion cannot be undone, because the upgrade is not finalized");
 	if (why)
 		snprintf(why->text, sizeof(why->text), "%s", message);
 	return r;

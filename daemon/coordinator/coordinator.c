@@ -32,7 +32,7 @@ static struct be_group *next(void *ctx, const char *after)
 
 	if (i < c->group_cnt && !strcmp(c->groups[i]->be.name, after))
 		i++;
-	return coordinator_group_at(c, i);
+	return i < c->group_cnt && !c->groups[i]->be.key ? &c->groups[i]->be : NULL;
 }
 
 static void group_free_all(struct coordinator *c, struct coord_group *g)
@@ -462,7 +462,59 @@ static int set_perm(void *ctx, struct be_group *g, const struct be_caller *calle
 	return host_propose(ctx, &cmd, token, why);
 }
 
-/* ---- Waiting requests ---- */
+/* ---- Topics ---- */
+
+const char *coord_nearest_topic(struct coordinator *c, const char *name)
+{
+	struct be_topic *t = host_topic_next(c->host, "");
+	const char *nearest = NULL;
+
+	for (uint32_t n = 0; t && n < NEAREST_TOPICS; n++, t = host_topic_next(c->host, t->name)) {
+		const char *const names[] = { nearest ? nearest : t->name, t->name };
+
+		if (!t->internal)
+			nearest = name_nearest(name, names, ARRAY_CNT(names));
+	}
+	return nearest;
+}
+
+int coord_tell(struct coordinator *c, struct coord_group *g, const char *name,
+	       const struct be_topic *t)
+{
+	static const uint8_t none[16];
+	bool is_there = t && !topic_is_gone(t);
+	struct be_why why;
+	int r = group_on_topic(g->core, name, is_there ? t->id : none, is_there ? t->part_cnt : 0);
+
+	if (r) {
+		coord_explain_excess(name, &why);
+		LOG_AT(LOG_WARN, g->be.name, r, "cannot assign the partitions of topic %s", name);
+	}
+	if (r == -ENOSPC)
+		c->host->ops->note(c->host, r, g->be.uid, "groups", why.text);
+	if (group_is_unsettled(g->core))
+		coord_touch(c, g);
+	return r;
+}
+
+void coord_tell_topics(struct coordinator *c, struct coord_group *g)
+{
+	const char *name;
+
+	while (group_topics_due(g->core, &name)) {
+		struct be_topic *t;
+
+		/* The same name would be due again. */
+		if (name && coord_tell(c, g, name, host_topic_find(c->host, name)) == -ENOMEM)
+			return;
+		if (name)
+			continue;
+		for (t = host_topic_next(c->host, ""); t; t = host_topic_next(c->host, t->name)) {
+			if (topic_is_consumable(t) && group_wants(g->core, t->name))
+				coord_tell(c, g, t->name, t);
+		}
+	}
+}
 
 void coord_on_offsets_topic(struct coordinator *c)
 {

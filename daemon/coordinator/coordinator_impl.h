@@ -365,6 +365,9 @@ MUST_CHECK int coord_load(struct coordinator *c, const struct tenure *shard, boo
 void coord_drop_absent(struct coordinator *c, struct coord_group *g);
 /* __consumer_offsets, for who needs a coordinator and has no group. */
 void coord_make_topic(struct coordinator *c);
+/* Informs the group's core of the topic that has this name, which may be NULL or gone. */
+int coord_tell(struct coordinator *c, struct coord_group *g, const char *name,
+	       const struct be_topic *t);
 /* Creates the groups that have waited for that topic. */
 void coord_on_offsets_topic(struct coordinator *c);
 /* Before its offsets are told: -EAGAIN while a transaction is committing some. */
