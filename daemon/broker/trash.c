@@ -296,7 +296,8 @@ static void on_evicted(struct completion *token, int err, const struct be_why *w
 
 	if (!err && t->is_early) {
 		t->eviction_cnt++;
-		host_tell(host, -ENOSPC, t->uid, t->path, "%s", t->message);
+		LOG_AT(LOG_WARN, t->path, 0, "%s", t->message);
+		host->ops->note(host, -ENOSPC, t->uid, t->path, t->message);
 	} else if (err && err != -ENOENT) {
 		LOG_AT(LOG_WARN, t->path, err, "cannot be purged; retrying");
 	}

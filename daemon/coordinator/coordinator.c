@@ -277,6 +277,7 @@ void coordinator_on_applied(struct coordinator *c, const struct metadata_result 
 		case METADATA_GROUP_TRASH ... METADATA_GROUP_RESTORE:
 			take_out(c, g);
 			change_life(c, g, mg);
+			c->hooks->on_config(c, g);
 			LOG_AT(LOG_INFO, res->group, 0, "group %s%s",
 			       g->be.key ? "deleted; it is now trash/groups/"
 					 : "restored from the trash",

@@ -49,7 +49,7 @@ static bool is_quarantined(const struct be_partition *p, struct be_why *why)
 {
 	char dir[TOPIC_DIR_MAX];
 
-	snprintf(dir, sizeof(dir), "%s-%u", p->topic->name, p->number);
+	snprintf(dir, sizeof(dir), "%s-%u", p->topic->home, p->number);
 	if (p->topic->internal || !quarantine_has(OF_PARTITIONS, dir))
 		return false;
 	quarantine_explain(OF_PARTITIONS, dir, why->text, sizeof(why->text));

@@ -262,6 +262,9 @@ static void on_topic(struct coord_queue *q, struct be_topic *t)
 		queue_wake_letters(q, 0);
 	} else if (f) {
 		feed_get(q, t);
+		/* Scanning pauses in the trash. */
+		for (uint32_t i = 0; i < f->part_cnt; i++)
+			qpart_changed(f->parts[i]);
 	}
 }
 

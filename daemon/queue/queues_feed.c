@@ -177,7 +177,8 @@ void qpart_changed(struct coord_part *part)
 {
 	struct coord_feed *f = part->feed;
 	struct coord_queue *q = f->queue;
-	bool can_read = !part_cursor_is_waiting(&part->scan) && !q->is_restoring;
+	bool is_trashed = q->g->be.key || f->topic->entry;
+	bool can_read = !part_cursor_is_waiting(&part->scan) && !q->is_restoring && !is_trashed;
 
 	f->loading_cnt -= part->is_loading;
 	part->is_loading =

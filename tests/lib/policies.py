@@ -27,6 +27,7 @@ def check_sweep(client, name):
     upload(name)
     assert objects_of(client, name)
     os.rmdir(topic(name))
+    append("../cluster/control", b"purge all\n")
     wait_until(lambda: not objects_of(client, name), 60, f"{name} is swept")
 
 

@@ -87,6 +87,7 @@ def check(cluster, proxy, client):
 
     old = set(client.keys())
     os.rmdir(nodes[0].path("topics/t"))
+    nodes[0].append("cluster/control", b"purge all\n")
     create(nodes[0])
     wanted = write(nodes[0], "recreated")
     cluster.converge("t")

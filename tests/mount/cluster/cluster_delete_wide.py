@@ -12,7 +12,7 @@ def create(line):
         one.append(f"topics/t/{number}", line)
 
 
-with Cluster() as cluster:
+with Cluster("--set", "trash.retention.ms=0") as cluster:
     one = cluster[1]
     create(b"old\n")
     for node in cluster:

@@ -78,7 +78,6 @@ with Cluster("--set", "default.replication.factor=2") as cluster, contextlib.Exi
     # Only an unclean election brings back a partition whose in-sync replica is gone.
     assert_eq([0, 0], [client.delete(name) for name in ("t", "e")])
     cluster[2].stop()
-    os.unlink(cluster[3].data + "/peer-versions")
     cluster[3].start()
     cluster[3].wait_ready()
     wait_until(lambda: column("u", "leader") == ["0"], 30, "u is offline")
@@ -87,7 +86,7 @@ with Cluster("--set", "default.replication.factor=2") as cluster, contextlib.Exi
     assert_eq({("u", 0): 0}, client.elect(UNCLEAN))
     assert_eq(["3"], column("u", "leader"))
 
-    # Broker 3 has forgotten the version of broker 2, but only a current broker can be a member.
+    # Broker 3 has not met broker 2 since its start, which must not disable any setting.
     other = Administrator(stack.enter_context(Kafka(mount=cluster[3].mnt)).port)
     assert_eq(0, other.alter("u", ("file.delete.delay.ms", SET, "5")))
     assert_eq(0, other.replace("u", {"compression.type": "gzip"}))

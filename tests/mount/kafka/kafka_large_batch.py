@@ -49,6 +49,7 @@ def test_other_writers():
         assert_eq(0, error)
         assert stored_lines[offset:offset + 50] == values(b"b", 50)
     os.rmdir(topic("w"))
+    append("../cluster/control", b"purge all\n")
 
 
 def test_kills():

@@ -74,7 +74,7 @@ def schemas():
         os.rmdir(subject)
 
 
-with Broker() as broker:
+with Broker("--set", "trash.retention.ms=0") as broker:
     make_topic("t")
     append("t/0", b"x\n")
     both = os.open(topic("t/0"), os.O_RDWR)

@@ -30,6 +30,7 @@ with GatedBroker():
         assert_eq(b"last\n", os.read(fd, 100))
         wait_until(lambda: offsets_end() > WIDE, 30, "every partition has an entry")
     os.rmdir(topic("wide"))
+    append("../cluster/control", b"purge all\n")
     wait_until(lambda: offsets_end() > 2 * WIDE, 30, "every entry has a tombstone")
     wait_until(lambda: not glob.glob(f"{DATA}/wide-*"), 90)
     assert_loop_is_free()

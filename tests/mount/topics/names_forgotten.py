@@ -30,7 +30,7 @@ def assert_flat(call, *args, most_kib):
     assert grown < most_kib or broker.keeps_what_is_freed(), f"{call.__name__} takes {grown} KiB"
 
 
-with Broker() as broker:
+with Broker("--set", "trash.retention.ms=0") as broker:
     make_topic("t")
     append("t/0", b"one\ntwo\n")
     with opened(topic("t/0@1.."), os.O_RDONLY) as fd, opened(topic("t/0"), os.O_RDONLY) as plain:

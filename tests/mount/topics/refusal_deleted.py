@@ -54,6 +54,7 @@ with Broker() as broker:
     # What nobody takes the place of, the next start removes.
     limit(broker.pid, 3)
     os.rmdir(topic("again"))
+    append("../cluster/control", b"purge all\n")
     limit(broker.pid, 4096)
     broker.restart()
     wait_until(lambda: not [d for d in os.listdir(DATA) if d.startswith("again")])

@@ -4,7 +4,7 @@
 import os
 import shutil
 
-from t import (CASE_DIR, DATA, MNT, Broker, Child, allow_log, append, assert_eq, assert_errno,
+from t import (CASE_DIR, DATA, MNT, Broker, Child, append, assert_eq, assert_errno,
                assert_errors_line, configure, make_topic, read, skip, topic, wait_until)
 from trash import KEEPS, contents, control, delete, entries
 
@@ -72,7 +72,6 @@ def retention_pauses() -> None:
 if os.geteuid():
     skip("needs root")
 os.chmod(CASE_DIR, 0o755)
-allow_log("purged early")
 with Broker(*KEEPS, "--set", "log.retention.check.interval.ms=50"):
     permissions_and_quotas_apply()
     one_user_does_not_push_out_another()
