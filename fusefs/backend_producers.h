@@ -61,6 +61,11 @@ struct producer_backend {
 	 * bytes that are now stored, including duplicates. */
 	int (*write)(void *ctx, struct be_producer *p, uint64_t session, uint64_t pos,
 		     const char *data, size_t len, size_t *ret_len, struct be_why *why);
+	/* Call before a sync. Gives the mount the receipts of earlier coordinators. Returns the
+	 * position up to which the lines are in their partitions. */
+	uint64_t (*begin_sync)(void *ctx, struct be_producer *p);
+	/* That sync has succeeded. If is_verified is set, so has lost_writes_check(). */
+	void (*on_synced)(void *ctx, struct be_producer *p, uint64_t pos, bool is_verified);
 };
 
 #endif

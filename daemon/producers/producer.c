@@ -254,6 +254,8 @@ void producer_headers_decode(const void *data, size_t len, struct producer_heade
 	while (cur_left(&c) && !record_header_next(&c, &name, &name_len, &value, &value_len)) {
 		if (value_len == sizeof(int32_t) && is_named(name, name_len, PRODUCER_EPOCH_HEADER))
 			ret->epoch = (int32_t)le32_load(value);
+		if (value_len != RECORD_NULL && is_named(name, name_len, PRODUCER_RECEIPTS_HEADER))
+			cur_init(&ret->receipts, value, value_len);
 		if (value_len == RECORD_NULL || value_len < 2 * sizeof(uint64_t) ||
 		    !is_named(name, name_len, PRODUCER_UPLOADED_HEADER))
 			continue;

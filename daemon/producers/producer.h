@@ -28,6 +28,8 @@
  *   header "uploaded" (tiered topics): u64 position and i64 offset of a checkpoint that is in the
  *          object store; for JSON, a u32 partition and an i64 offset for each log that the store
  *          must first have up to there, before it has the lines before `at`
+ *   header "receipts" (JSON, in a cluster): u32 partition, i32 first and last leader epoch and i64
+ *          end offset of each run of lines that may not be durable (producers_receipts.c)
  *
  * Each partition of __topicfs_producers also has an import marker (producers_import.c). Its key is
  * u8 version (1), u8 type (255), and its value is empty.
@@ -46,6 +48,7 @@
 
 #define PRODUCER_EPOCH_HEADER "leader-epoch"
 #define PRODUCER_UPLOADED_HEADER "uploaded"
+#define PRODUCER_RECEIPTS_HEADER "receipts"
 
 #define PRODUCER_PASSING "\n"
 /* The same marker for JSON producers, whose tail may hold complete lines, including blank ones. */
@@ -126,6 +129,7 @@ struct producer_headers {
 	bool has_uploaded;
 	struct producer_at uploaded; /* zeros without the header */
 	struct cursor needs;	     /* borrows the headers */
+	struct cursor receipts;	     /* likewise */
 };
 
 /* Ignores unknown and malformed headers. */

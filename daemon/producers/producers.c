@@ -114,6 +114,7 @@ static void producer_free(struct producer *p)
 {
 	list_remove(&p->dirty);
 	buf_fini(&p->tail);
+	buf_fini(&p->receipts);
 	free(p->shares);
 	free(p->backup.needs);
 	free(p);
@@ -564,6 +565,8 @@ void producers_backend(struct producer_backend *ret)
 	ret->begin = wait_to_retry;
 	ret->append = append_one;
 	ret->write = write_some;
+	ret->begin_sync = producers_begin_sync;
+	ret->on_synced = producers_on_synced;
 }
 
 /* ---- Background work ---- */

@@ -52,6 +52,8 @@ struct producer {
 	bool is_json;
 	struct producer_share *shares; /* owned */
 	uint32_t share_cnt;
+	struct buf receipts;	   /* see producers_receipts.c */
+	bool has_inherited;	   /* the mount does not have the loaded receipts yet */
 	bool is_fenced;		   /* no writer from an earlier term can pass for the newest */
 	uint64_t new_from, new_to; /* the range that the write in progress adds */
 	char name[];
@@ -185,6 +187,17 @@ void producers_get_uploaded(struct producer *p, const struct producer_headers *h
 void producers_need(struct producer *p, uint32_t partition);
 /* Starts to track a JSON producer that is older than its topic's tiering. Returns true once. */
 bool producers_track(struct producer *p);
+
+/* producers_receipts.c */
+/* Keeps the mount's receipts for a share that was committed in this leader epoch or a later one.
+ * Call it while the lines are in the tail. Fails with -ENOMEM, like producers_get_receipts(). */
+MUST_CHECK int producers_note_share(struct producer *p, uint32_t partition, int32_t epoch);
+/* Appends the header, if the producer has receipts. */
+void producers_put_receipts(const struct producer *p, struct buf *out);
+MUST_CHECK int producers_get_receipts(struct producer *p, struct cursor *c);
+/* producer_backend.begin_sync and producer_backend.on_synced. */
+uint64_t producers_begin_sync(void *ctx, struct be_producer *be);
+void producers_on_synced(void *ctx, struct be_producer *be, uint64_t pos, bool is_verified);
 
 /* producers_refused.c */
 /* Finds the next run of new data. Its *ret_len bytes are to be skipped if *ret_skips, and stored

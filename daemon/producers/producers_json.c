@@ -14,6 +14,7 @@
 
 #include "base/hash.h"
 #include "record/json.h"
+#include "replication/part_receipts.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -27,6 +28,7 @@ struct producer_share {
 	uint32_t partition;
 	int64_t from;
 	enum share_state state;
+	int32_t epoch; /* the leader epoch in which it was sent or found */
 };
 
 /* ---- Encoding ---- */
@@ -270,6 +272,10 @@ static int find_share(const struct producer *p, struct be_partition *part,
 		if (b && b->head.producer_id == p->s.number &&
 		    b->head.base_sequence == sequence_of(p)) {
 			s->state = SHARE_STORED;
+			s->epoch = b->head.leader_epoch;
+			if (p->all->host->cluster && s->epoch >= 0)
+				receipts_add(part, s->epoch, s->epoch,
+					     b->head.base_offset + b->head.cnt);
 			return 0;
 		}
 	}
@@ -300,6 +306,8 @@ void producers_end_shares(struct producers *all, struct producer *p, int err)
 {
 	size_t len = lines_len(p);
 
+	for (uint32_t i = 0; !err && i < p->share_cnt; i++)
+		err = producers_note_share(p, p->shares[i].partition, p->shares[i].epoch);
 	if (err) {
 		set_unknown(p);
 		return;
@@ -347,6 +355,7 @@ static void append_shares(struct producer_step *s, const struct lines *l, struct
 
 		if (p->shares[i].state != SHARE_MISSING)
 			continue;
+		p->shares[i].epoch = part_leader_epoch(part);
 		r = append_share(s->all, p, part, l, room, &s->why);
 		if (!r)
 			r = part_wait(part, PART_COMMITTED, &s->done);

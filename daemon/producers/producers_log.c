@@ -89,6 +89,7 @@ int producers_write_record(struct producers *all, struct producer *p, bool is_en
 		if (p->epoch >= 0)
 			put_epoch(scratch, p->epoch);
 		producers_put_uploaded(p, scratch);
+		producers_put_receipts(p, scratch);
 		rec.headers_len = (uint32_t)scratch->len;
 		producer_state_encode(&p->s, NULL, 0, scratch);
 		if (p->is_json)
@@ -173,7 +174,8 @@ static int load_record(struct producers *all, const struct record *rec)
 	p->epoch = all->host->cluster ? headers.epoch : -1;
 	p->mark = s.safe;
 	cur_init(&c, tail, len);
-	r = p->is_json ? producers_get_shares(p, &c) : 0;
+	r = p->is_json ? producers_get_shares(p, &c) ?: producers_get_receipts(p, &headers.receipts)
+		       : 0;
 	if (r)
 		return r;
 	len = cur_left(&c);

@@ -68,7 +68,11 @@ struct producer_file {
 	uint64_t session; /* 0: the file is read-only */
 	/* The request id and position of the last O_APPEND write. */
 	uint64_t unique, pos;
-	bool is_stale; /* it was first opened in an earlier topic with the same name */
+	bool is_stale;	   /* it was first opened in an earlier topic with the same name */
+	struct fs *fs;	   /* set by the first sync */
+	unsigned sync_cnt; /* syncs in flight */
+	/* The position at which the oldest of them began, and the last successful one. */
+	uint64_t syncing_pos, synced_pos;
 };
 
 /* A guest's OPEN ends with a u64 session and, from wire version 8, the ID of the topic. */
@@ -231,10 +235,14 @@ static void wait_part(struct parked *p, struct be_partition *part)
  * incomplete line in the producer's record. */
 static void wait_durable(struct fs *fs, struct parked *p)
 {
-	const struct producer_file *f = p->h->priv;
+	struct producer_file *f = p->h->priv;
 	const struct be_producer *producer = f->p;
 	const struct be_topic *t = p->h->topic;
+	uint64_t pos = fs->producers->begin_sync(fs->producers->ctx, f->p);
 
+	f->fs = fs;
+	if (!f->sync_cnt++)
+		f->syncing_pos = pos;
 	/* The size of a JSON producer does not show a loss. */
 	p->checks_losses = producer->is_spread && !p->is_write && fs->remote;
 	p->pending = 1;
@@ -244,6 +252,19 @@ static void wait_durable(struct fs *fs, struct parked *p)
 		wait_part(p, t->parts[i]);
 	wait_part(p, producer->home);
 	fs_on_done(fs, &p->done, 0, NULL);
+}
+
+static void producer_file_synced(struct handle *h, int err)
+{
+	struct producer_file *f = h->priv;
+
+	if (!f || !f->sync_cnt)
+		return;
+	f->sync_cnt--;
+	if (err || handle_is_gone(h))
+		return;
+	f->synced_pos = f->syncing_pos;
+	f->fs->producers->on_synced(f->fs->producers->ctx, f->p, f->synced_pos, false);
 }
 
 /* The position of an O_APPEND write. A replay keeps its position, since some may be stored. */
@@ -348,11 +369,13 @@ bool producer_file_at_once(struct fs *fs, struct handle *h, uint64_t unique, con
 
 static void check_size(struct fs *fs, fuse_req_t req, struct handle *h)
 {
+	const struct producer_file *f = h->priv;
 	uint64_t size = le64_load((const uint8_t *)fs->message->mem + FSYNC_SIZE_POS);
 	struct be_why why = { 0 };
 	struct be_producer now;
 	int r = fs->producers->size(fs->producers->ctx, h->topic, h->name, &now, &why);
 
+	fs->producers->on_synced(fs->producers->ctx, f->p, f->synced_pos, true);
 	if (r)
 		refuse(req, r, h, &why);
 	else if (now.size < size)
@@ -387,6 +410,7 @@ const struct file_ops producer_file_ops = {
 	.read = read_nothing,
 	.write = producer_file_write,
 	.fsync = producer_file_fsync,
+	.synced = producer_file_synced,
 	.save = producer_file_put,
 	.resume = producer_file_resume,
 	.describe = producer_file_describe,

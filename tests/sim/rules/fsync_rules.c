@@ -198,6 +198,44 @@ static void a_new_coordinator_finds_reused_offsets(struct program *p)
 	resume_at_second_line(p);
 }
 
+static void ship_json(struct program *p, uint64_t line)
+{
+	MUST(p, program_write_at(p, "{\"value\":\"a\"}\n", 14, line * 14) == 14);
+}
+
+/* Leaves an unsynced line, and then restarts the hosts and the coordinator. */
+static void fail_over_json(struct program *p, bool loses_power)
+{
+	program_close(p);
+	open_file(p, TOPIC "/producers/p.json");
+	ship_json(p, 0);
+	MUST(p, coordinator(p) < FIRST_HOST(p) && coordinator(p) != p->b->idx);
+	MUST(p, !program_fsync(p));
+	ship_json(p, 1);
+	program_sleep(p, 2LL * SETTLE_US);
+	restart_hosts(p, loses_power);
+	MUST(p, log_end(p) == 4 - loses_power);
+	rules_restart(p, coordinator(p), false);
+	program_sleep(p, SETTLE_US);
+}
+
+static void a_new_coordinator_reports_lost_json_lines(struct program *p)
+{
+	fail_over_json(p, true);
+	ship_json(p, 2);
+	MUST(p, program_fsync(p) == -EIO);
+	MUST(p, !program_fsync(p));
+	program_sleep(p, 2LL * SETTLE_US);
+	rules_restart(p, coordinator(p), false);
+	MUST(p, !program_fsync(p));
+}
+
+static void json_lines_that_survive_are_no_error(struct program *p)
+{
+	fail_over_json(p, false);
+	MUST(p, !program_fsync(p));
+}
+
 static void interrupt_hosts(struct program *p)
 {
 	for (unsigned i = FIRST_HOST(p); i < p->c->cnt; i++)
@@ -245,6 +283,8 @@ static const struct script all[] = {
 	RULE(a_delayed_write_is_no_error, 3),
 	RULE(a_producer_resumes_before_a_loss, 5),
 	RULE(a_new_coordinator_finds_reused_offsets, 5),
+	RULE(a_new_coordinator_reports_lost_json_lines, 5),
+	RULE(json_lines_that_survive_are_no_error, 5),
 	RULE(a_write_in_flight_leaves_no_gap, 5),
 	RULE(a_write_in_flight_survives_a_failover, 5),
 };
