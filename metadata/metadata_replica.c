@@ -424,18 +424,33 @@ static bool change_insync(struct metadata *md, uint32_t leader, const struct met
 	return true;
 }
 
+static void note_unclean(const struct metadata *md, struct metadata_topic *t, uint32_t partition)
+{
+	struct metadata_remote *r = t->remote ? &t->remote[partition] : NULL;
+
+	if (!r || metadata_version(md) < SINCE_UNCLEAN_EPOCH)
+		return;
+	if (!r->unclean_epoch)
+		r->unclean_end = r->extent.end;
+	r->unclean_epoch = t->partitions[partition].epoch;
+}
+
 static void lead(struct metadata *md, const struct metadata_cmd *cmd, struct metadata_result *ret)
 {
 	struct metadata_topic *t = metadata_topic(md, cmd->topic_id);
 	struct metadata_partition *p = &t->partitions[cmd->partition];
 	uint8_t bit = metadata_replica(p, cmd->node);
+	bool is_unfit = !(metadata_fit(md, p) & bit);
 
 	/* After an unclean election the other replicas may have diverged. They rejoin the ISR when
 	 * they have caught up. */
-	if (cmd->kind == METADATA_ELECT && !(metadata_fit(md, p) & bit))
+	if (cmd->kind == METADATA_ELECT && is_unfit)
 		p->in_sync = p->joined = 0;
 	add_to_isr(p, bit);
 	set_leader(p, cmd->node);
+	/* Only synced records are uploaded. A sole replica is unfit if it has lost its disk. */
+	if (is_unfit && (cmd->kind == METADATA_ELECT || p->replica_cnt == 1))
+		note_unclean(md, t, cmd->partition);
 	metadata_settle(md, t, p);
 	snprintf(ret->topic, sizeof(ret->topic), "%s", t->name);
 	ret->partition = cmd->partition;

@@ -4,7 +4,7 @@
  *   u8 1 if the groups are spread, u64 generation
  *   for each topic: u8 1 if it has used tiered storage, and then for each partition:
  *       extent, oldest range as in an UPLOAD, u64 reserved generation, i64 borrowed end,
- *       u8 1 if it was paused
+ *       u8 flags (1: it was paused), and with flag 2 the i32 unclean epoch and i64 unclean end
  *   u32 count, deleted topics: 16 id, str8 name
  *   u64 number of the last snapshot in the store, u8 count of ancestors, and for each:
  *       16 id, u64 number of its last snapshot at the fork, u8 enum ancestor_objects
@@ -15,6 +15,8 @@
 
 #include <errno.h>
 #include <stdio.h>
+
+enum { REMOTE_PAUSED = 1, REMOTE_UNCLEAN = 2 };
 
 const struct metadata_tiering *metadata_tiering(const struct metadata *md)
 {
@@ -301,6 +303,28 @@ bool metadata_has_tiering(const struct metadata *md)
 	return md->tiering.generation;
 }
 
+static void put_flags(struct buf *out, const struct metadata_remote *r)
+{
+	buf_put_u8(out,
+		   (r->was_paused ? REMOTE_PAUSED : 0) | (r->unclean_epoch ? REMOTE_UNCLEAN : 0));
+	if (!r->unclean_epoch)
+		return;
+	buf_put_le32(out, (uint32_t)r->unclean_epoch);
+	buf_put_le64(out, (uint64_t)r->unclean_end);
+}
+
+static bool get_flags(struct cursor *c, struct metadata_remote *r)
+{
+	uint8_t flags = cur_get_u8(c);
+
+	r->was_paused = flags & REMOTE_PAUSED;
+	if (!(flags & REMOTE_UNCLEAN))
+		return flags <= REMOTE_PAUSED;
+	r->unclean_epoch = (int32_t)cur_get_le32(c);
+	r->unclean_end = (int64_t)cur_get_le64(c);
+	return flags <= (REMOTE_PAUSED | REMOTE_UNCLEAN) && r->unclean_epoch > 0;
+}
+
 void metadata_put_tiering(struct buf *out, const struct metadata *md)
 {
 	const struct metadata_topic *t;
@@ -314,7 +338,7 @@ void metadata_put_tiering(struct buf *out, const struct metadata *md)
 			put_oldest(out, &t->remote[k].oldest);
 			buf_put_le64(out, t->remote[k].reserved);
 			buf_put_le64(out, (uint64_t)t->remote[k].borrowed_end);
-			buf_put_u8(out, t->remote[k].was_paused);
+			put_flags(out, &t->remote[k]);
 		}
 	}
 	buf_put_le32(out, md->tiering.deleted_cnt);
@@ -356,8 +380,7 @@ static int get_topic(struct cursor *c, const struct metadata *md, struct metadat
 		get_oldest(c, &r->oldest);
 		r->reserved = cur_get_le64(c);
 		r->borrowed_end = (int64_t)cur_get_le64(c);
-		r->was_paused = get_flag(c);
-		if (r->reserved > md->tiering.generation)
+		if (!get_flags(c, r) || r->reserved > md->tiering.generation)
 			return -EBADMSG;
 	}
 	return 0;

@@ -37,6 +37,10 @@ struct metadata_remote {
 	uint64_t reserved;	   /* a generation that sweeps must spare; 0: none */
 	int64_t borrowed_end;	   /* earlier records are in objects of an ancestor */
 	bool was_paused;	   /* uploads were off since all ranges were last replaced */
+	/* An uncommitted range of an earlier epoch that ends after unclean_end may have records
+	 * that an unclean election has discarded. Both are 0 if there was no such election. */
+	int32_t unclean_epoch;
+	int64_t unclean_end;
 };
 
 /* A deleted topic whose objects may still exist. */

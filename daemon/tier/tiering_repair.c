@@ -388,7 +388,7 @@ static bool has_copy(const struct repair *x, const struct old_range *o,
 
 	for (size_t i = 0; (s = source_at(x, i)); i++)
 		if (s->name.start < span->end && s->name.end > span->start &&
-		    !tier_name_equals(&s->name, &o->e.ref.name))
+		    s->tried_end != INT64_MAX && !tier_name_equals(&s->name, &o->e.ref.name))
 			return true;
 	return false;
 }
@@ -546,6 +546,38 @@ static int64_t next_fork(const struct repair *x)
 	return MIN(x->fork, x->first_start);
 }
 
+static int by_epoch(const void *a, const void *b)
+{
+	const struct source *x = a, *y = b;
+
+	if (x->name.stamp.leader_epoch != y->name.stamp.leader_epoch)
+		return x->name.stamp.leader_epoch < y->name.stamp.leader_epoch ? -1 : 1;
+	return (x->name.start < y->name.start) - (x->name.start > y->name.start);
+}
+
+/*
+ * Rules out the ranges whose records an unclean election may have discarded. A leader starts a
+ * range only at the committed end, so its last range proves its records before that offset. That is
+ * not true of the replacement of a compacted log.
+ */
+static void reject_deposed(struct repair *x)
+{
+	const struct tier_job *j = &x->u.in.job;
+	const struct source *last = NULL;
+	struct source *s;
+
+	qsort(x->sources.data, x->sources.len / sizeof(*s), sizeof(*s), by_epoch);
+	for (size_t i = 0; (s = source_at(x, i)); i++) {
+		int32_t epoch = s->name.stamp.leader_epoch;
+
+		if (!last || last->name.stamp.leader_epoch != epoch)
+			last = s;
+		if (epoch < j->remote.unclean_epoch && s->name.end > j->remote.unclean_end &&
+		    (s->name.end > last->name.start || j->part->topic->tiering->is_compacted))
+			s->tried_end = INT64_MAX;
+	}
+}
+
 static void list(struct tier_job *j);
 
 static void on_listed(struct tier_job *j)
@@ -588,9 +620,11 @@ static void list(struct tier_job *j)
 		j->req.after = *x->after ? x->after : NULL;
 		job_request(j, BUCKET_LIST, on_listed);
 	} else {
-		if (x->sources.len)
+		if (x->sources.len) {
+			reject_deposed(x);
 			qsort(x->sources.data, x->sources.len / sizeof(struct source),
 			      sizeof(struct source), by_name);
+		}
 		tier_manifest_fini(&x->u.in.root);
 		advance(j);
 	}

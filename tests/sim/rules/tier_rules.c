@@ -319,7 +319,7 @@ static void a_diverged_leader_continues_from_the_store(struct program *p)
 
 /* The leader dies after it has stored a range, and an unclean election gives the offset to another
  * record. The range of that record is lost before the sweep has deleted the first one. */
-static void check_deposed_range(struct program *p, const char *lost)
+static void check_deposed_range(struct program *p, const char *lost, bool is_inner)
 {
 	struct simcluster *c = p->c;
 	struct simbucket *store = c->fleet.store;
@@ -345,21 +345,32 @@ static void check_deposed_range(struct program *p, const char *lost)
 	force_election(p, stale);
 	append(p, stale, "b\n");
 	UNTIL(p, log_at(p, stale)->start_offset == 1);
+	if (is_inner)
+		append(p, stale, "c\n");
+	UNTIL(p, log_at(p, stale)->start_offset == 1 + is_inner);
 	for (const char *key = NULL; (key = simbucket_next(store, key));)
-		if (strstr(key, lost) && strcmp(key, orphan) != 0)
+		if (strstr(key, lost) && strcmp(key, orphan) != 0 &&
+		    !(strstr(key, "/00000000000000000001-") && strstr(key, ".data.zst")))
 			simbucket_remove(store, key);
 	MUST(p, simbucket_find(store, orphan) && !contains(p, stale, "t", "b\n"));
 	UNTIL(p, has_losses(p, stale));
+	MUST(p, !contains(p, stale, "t", "x\n"));
 }
 
 static void a_repair_ignores_a_deposed_leaders_range(struct program *p)
 {
-	check_deposed_range(p, ".data.zst");
+	check_deposed_range(p, ".data.zst", false);
 }
 
 static void it_does_so_without_a_manifest(struct program *p)
 {
-	check_deposed_range(p, "/topics/");
+	check_deposed_range(p, "/topics/", false);
+}
+
+/* The next range continues the deposed leader's one at the same offset and position. */
+static void it_does_so_before_the_last_range(struct program *p)
+{
+	check_deposed_range(p, "/topics/", true);
 }
 
 /* The follower has all uploaded records, but not the newest one. */
@@ -400,6 +411,7 @@ static const struct script all[] = {
 	RULE(a_diverged_leader_continues_from_the_store, 5),
 	RULE(a_repair_ignores_a_deposed_leaders_range, 5),
 	RULE(it_does_so_without_a_manifest, 5),
+	RULE(it_does_so_before_the_last_range, 5),
 	RULE(a_lagging_follower_does_not_call_the_backup_complete, 3),
 };
 
