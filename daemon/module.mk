@@ -137,7 +137,7 @@ daemon/broker_USES := quota \
 # restore, and the verification of an object store.
 FOLDERS += daemon/backup
 daemon/backup_SRC := backup.c backup_claim.c backup_history.c backup_remove.c backup_scan.c \
-	restore.c restore_log.c restore_producers.c verify_bucket.c
+	restore.c restore_groups.c restore_log.c restore_producers.c verify_bucket.c
 daemon/backup_USES := store tier io groups metadata bucket/client daemon/config daemon/metalog \
 	daemon/producers
 

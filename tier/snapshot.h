@@ -36,6 +36,9 @@ void tier_snapshot_collect(const struct buf *keys, struct buf *names,
  * a hash. Its value has the u16 length of the real key, that key, the u32 length of the headers,
  * the headers, and the real value. */
 #define TIER_PRODUCER_RECORD UINT32_MAX
+/* A record with this partition has a topic ID as its key. Its value has a u32 partition and an i64
+ * end offset for each log that was not fully uploaded after the group offsets were read. */
+#define TIER_ENDS_RECORD (UINT32_MAX - 1)
 
 /* The newest record of one key in __consumer_offsets. It borrows its bytes. */
 struct tier_group_record {

@@ -294,7 +294,7 @@ static void report_done(const struct restore *r, const struct bucket_settings *s
 	if (!o->copies && !o->takes_over)
 		printf("The objects are only borrowed: the old cluster deletes them if it still "
 		       "runs.\n");
-	if (r->has_offsets)
+	if (r->has_offsets && r->is_unchecked)
 		puts("Unless the old cluster shut down cleanly, a group's offsets can be newer "
 		     "than "
 		     "its output in other topics. Reset such a group to an earlier time.");

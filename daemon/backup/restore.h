@@ -14,7 +14,8 @@ struct restore {
 	struct tier_manifest root; /* of the partition that is being copied */
 	struct tier_stamp stamp;
 	bool has_offsets;
-	bool is_damaged; /* --keep-damaged has kept a partition */
+	bool is_unchecked; /* the offsets are from a snapshot without log ends */
+	bool is_damaged;   /* --keep-damaged has kept a partition */
 };
 
 /* ---- restore_log.c ---- */
@@ -25,6 +26,9 @@ MUST_CHECK int restore_open_log(struct restore *r, const char *topic, const uint
 				uint32_t partition, struct plog **ret);
 MUST_CHECK int restore_append(struct restore *r, const struct metadata_topic *t, uint32_t partition,
 			      struct record *rec);
+
+/* ---- restore_groups.c ---- */
+
 MUST_CHECK int restore_groups(struct restore *r);
 
 /* ---- restore_producers.c ---- */

@@ -231,6 +231,68 @@ void offsets_copy_put(const struct offsets_copy *c, struct host *host, struct bu
 	twalk_r(c->tree, put_node, &(struct putting){ host, out });
 }
 
+/* ---- Log ends ---- */
+
+/* The end is INT64_MAX if it is unknown, and 0 if the log has nothing to upload. */
+static int read_end(struct be_partition *p, int64_t *ret)
+{
+	struct be_why why;
+	int r = 0;
+
+	if (p->far)
+		r = part_refresh(p);
+	else if (!p->must_resume && !part_has_ends(p))
+		r = part_open(p, &why);
+	if (r == -EAGAIN)
+		return r;
+	*ret = INT64_MAX;
+	if (r || part_state(p) >= PART_STALE || (p->far && part_may_lack(p)) || !part_has_ends(p))
+		return 0;
+	*ret = MAX(part_known_end(p), part_written(p));
+	if (*ret <= part_view(p)->start)
+		*ret = 0;
+	return 0;
+}
+
+static int put_ends(const struct metadata_topic *mt, struct be_topic *t, struct buf *out)
+{
+	struct buf value = { 0 };
+	int r = 0;
+
+	for (uint32_t i = 0; i < MIN(t->part_cnt, mt->partition_cnt); i++) {
+		int64_t end = 0;
+
+		r = read_end(t->parts[i], &end) ?: r;
+		if (end <= mt->remote[i].extent.end)
+			continue;
+		buf_put_le32(&value, i);
+		buf_put_le64(&value, (uint64_t)end);
+	}
+	r = buf_err(&value) ?: r;
+	if (!r && value.len)
+		tier_snapshot_put(&(struct tier_group_record){ TIER_ENDS_RECORD, t->id, value.data,
+							       sizeof(t->id), (uint32_t)value.len },
+				  out);
+	buf_fini(&value);
+	return r;
+}
+
+int offsets_read_ends(struct host *host, struct buf *out)
+{
+	const struct metadata *md = metalog_state(host->meta);
+	const struct metadata_topic *mt;
+	int r = 0;
+
+	buf_fini(out);
+	for (uint32_t i = 0; r != -ENOMEM && (mt = metadata_topic_at(md, i)); i++) {
+		struct be_topic *t = host_stored_topic(host, mt->id);
+
+		if (t && mt->remote && topic_config_uploads(&mt->own))
+			r = put_ends(mt, t, out) ?: r;
+	}
+	return buf_err(out) ?: r;
+}
+
 void offsets_copy_fini(struct offsets_copy *c)
 {
 	tdestroy(c->tree, free);

@@ -2,7 +2,8 @@
  * Uploads the cluster's snapshots (tier/snapshot.h) and expires the superseded ones. The controller
  * makes one *run* per remote.snapshot.interval.ms:
  *
- *   read the groups' state -> list -> commit the next number -> upload -> delete the expired ones
+ *   read the groups' state -> list -> read the log ends -> commit the next number -> upload
+ *   -> delete the expired ones
  *
  * A run makes no request if nothing has changed and nothing has expired.
  *
@@ -19,6 +20,7 @@
 #include "base/clock.h"
 #include "base/metrics.h"
 #include "daemon/tier/tiering_offsets.h"
+#include "metadata/versions/table.h"
 #include "tier/signs.h"
 #include "tier/snapshot.h"
 
@@ -29,6 +31,8 @@
 #define LAG_MS 10000
 /* After this many locked snapshots, a run assumes that the newer ones are locked too. */
 #define LOCKED_MAX 16U
+/* A transaction writes its offsets before its records, so the log ends are read this much later. */
+#define COMMIT_MS 1000
 
 struct tier_snapshots {
 	struct tiering *all;
@@ -60,7 +64,9 @@ struct tier_snapshots {
 	size_t name_idx;
 	unsigned locked_cnt;
 	bool has_offsets;
-	bool has_listing;
+	bool has_listing, has_ends;
+	int64_t ends_ms; /* monotonic; when to read the log ends; 0: the run does not wait */
+	struct buf ends;
 	struct tier_snapshot_name name; /* of the upload */
 };
 
@@ -135,10 +141,11 @@ static void end(struct tier_snapshots *s, int err)
 		s->final = err ? FINAL_WANTED : FINAL_DONE;
 	if (s->final == FINAL_WANTED)
 		s->due_ms = err ? tier_now(s->all) + BACKOFF_SHORT_MS : 0;
-	s->is_running = s->may_block = s->has_offsets = s->has_listing = false;
+	s->is_running = s->may_block = s->has_offsets = s->has_listing = s->has_ends = false;
 	s->locked_cnt = 0;
 	s->why.text[0] = s->after[0] = '\0';
 	s->name_idx = 0;
+	buf_fini(&s->ends);
 	buf_fini(&s->names);
 	buf_fini(&s->req.data);
 }
@@ -279,6 +286,8 @@ static void upload(struct tier_snapshots *s)
 	tier_snapshot_end_metadata(out);
 	offsets_copy_put(&s->offsets, host, out);
 	offsets_copy_put(&s->producers, host, out);
+	if (metadata_version(md) >= SINCE_SNAPSHOT_ENDS)
+		buf_put(out, s->ends.data, s->ends.len);
 	r = tier_snapshot_end(out);
 	if (!r)
 		r = disk_random(host->disk, &s->name.random, sizeof(s->name.random));
@@ -339,6 +348,10 @@ static void on_listed(struct tier_snapshots *s)
 	if (!was_checked || !may_write(s)) {
 		end(s, s->final == FINAL_RUNNING ? -ECANCELED : 0);
 		s->due_ms = 0;
+	} else if (s->offsets.is_changed && !s->final) {
+		s->ends_ms = tier_now(s->all) + 1 +
+			     MIN(s->all->host->options->config.snapshot_interval_ms / 4, COMMIT_MS);
+		host_wake(s->all->host);
 	} else if (is_changed(s)) {
 		read_again(s);
 	} else {
@@ -360,6 +373,10 @@ static void read_offsets(struct tier_snapshots *s)
 	int r = s->has_offsets ? 0 : offsets_copy_update(&s->offsets, s->all->host, &s->why);
 
 	s->has_offsets = !r;
+	if (!r && s->has_listing && !s->has_ends && s->offsets.tree) {
+		r = offsets_read_ends(s->all->host, &s->ends);
+		s->has_ends = !r;
+	}
 	if (!r)
 		r = offsets_copy_update(&s->producers, s->all->host, &s->why);
 	part_may_block(parts, was);
@@ -417,6 +434,10 @@ void snapshots_step(struct tier_snapshots *s)
 		offsets_copy_fini(&s->producers);
 		s->uploaded = 0;
 	}
+	if (s->ends_ms && (s->final || tier_is_due(s->all, s->ends_ms))) {
+		s->ends_ms = 0;
+		await(s, 0, read_again);
+	}
 	if (!tier_is_due(s->all, run_ms(s)))
 		return;
 	s->is_running = true;
@@ -472,6 +493,7 @@ void snapshots_free(struct tier_snapshots *s)
 		bucket_cancel(s->all->host->bucket, &s->req);
 	offsets_copy_fini(&s->offsets);
 	offsets_copy_fini(&s->producers);
+	buf_fini(&s->ends);
 	buf_fini(&s->names);
 	buf_fini(&s->req.data);
 	free(s);

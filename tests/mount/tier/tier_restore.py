@@ -11,7 +11,7 @@ STORE = f"{CASE_DIR}/store"
 URL = f"file://{STORE}"
 TIERED = ("remote.storage.enable=true", "remote.upload.interval.ms=20", "segment.bytes=1024")
 OPTIONS = ("--set", f"remote.storage.url={URL}", "--set", "remote.snapshot.interval.ms=20")
-FORGETFUL = (*OPTIONS, "--set", "remote.snapshot.retention.ms=0",
+FORGETFUL = (*OPTIONS, "--set", "remote.snapshot.retention.ms=0", "--set", "trash.retention.ms=0",
              "--set", "log.retention.check.interval.ms=20")
 NO_CLAIM = "00*"
 SCHEMA = b'{"type":"object"}'
@@ -79,12 +79,13 @@ def fill():
     for i in range(0, 40, 10):
         append("orders/0", lines(i, 10))
     append("orders/1", lines(0, 5))
+    make_group("billing")
+    put("billing/commit", "orders 0 30\norders 1 5\nplain 0 2\n")
     await_records(47)
     # The store never gets these records.
     configure("orders", "remote.upload.interval.ms=3600000", "local.retention.bytes=-1")
     append("orders/1", lines(5, 5))
-    make_group("billing")
-    put("billing/commit", "orders 0 30\norders 1 8\nplain 0 2\n")
+    put("billing/commit", "orders 1 8\n")
     append("../cluster/control", b"delete-records orders 0 7\n")
     await_snapshot()
     return read("orders/config"), schemas()

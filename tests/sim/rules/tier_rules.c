@@ -7,6 +7,7 @@
 #include "daemon/tier/tiering.h"
 #include "store/sequences_log.h"
 #include "tier/manifest.h"
+#include "tier/snapshot.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -392,6 +393,49 @@ static void a_lagging_follower_does_not_call_the_backup_complete(struct program 
 	MUST(p, !uploaded_end(p) && script_saw(c, "the backup of 1 partitions may lack records"));
 }
 
+/* Whether the newest snapshot waits for this end in all three partitions of a topic. */
+static bool snapshot_has_ends(struct program *p, uint64_t end)
+{
+	struct simbucket *store = p->c->fleet.store;
+	const struct buf *object = NULL;
+	struct tier_group_record r;
+	struct tier_snapshot s;
+	unsigned cnt = 0;
+
+	for (const char *key = NULL; (key = simbucket_next(store, key));)
+		if (strstr(key, ".snapshot"))
+			object = simbucket_find(store, key);
+	if (!object || tier_snapshot_decode(object->data, object->len, &s))
+		return false;
+	while (tier_snapshot_next(&s.records, &r))
+		for (size_t i = 0; r.partition == TIER_ENDS_RECORD && i < r.value_len; i += 12)
+			cnt += le64_load(r.value + i + 4) == end;
+	return cnt == 3;
+}
+
+/* The controller has a replica of only one partition. */
+static void a_snapshot_has_the_ends_of_remote_logs(struct program *p)
+{
+	char text[32];
+
+	MUST(p, !program_administer(p, "control",
+				    "create out num.partitions=3 replication.factor=1 "
+				    "remote.storage.enable=true\n"));
+	MUST(p, !program_make(p, program_mount(p), NODE_GROUPS, "g"));
+	for (unsigned end = 1; end <= 2; end++) {
+		append(p, 0, "a\n");
+		for (unsigned i = 0; i < 3; i++) {
+			snprintf(text, sizeof(text), "out/%u", i);
+			script_put(p, text, "a\n");
+		}
+		snprintf(text, sizeof(text), "t 0 %u\n", end);
+		MUST(p, !program_tell(p, NODE_GROUPS, "g/commit", text));
+		UNTIL(p, snapshot_has_ends(p, end));
+		/* The partitions become dormant. */
+		program_sleep(p, end == 1 ? 30000000 : 0);
+	}
+}
+
 static void set_up(struct program *p)
 {
 	make_tiered(p, "t");
@@ -413,6 +457,7 @@ static const struct script all[] = {
 	RULE(it_does_so_without_a_manifest, 5),
 	RULE(it_does_so_before_the_last_range, 5),
 	RULE(a_lagging_follower_does_not_call_the_backup_complete, 3),
+	RULE(a_snapshot_has_the_ends_of_remote_logs, 3),
 };
 
 int main(int argc, char **argv)
