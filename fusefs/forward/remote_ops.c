@@ -297,6 +297,15 @@ bool remote_producer_synced(struct remote_req *a)
 	return true;
 }
 
+/* A reopen would find a new topic of the same name, which may belong to another shard. */
+static bool refuse_deleted(fuse_req_t req, struct handle *h)
+{
+	if (h->kind != NODE_PRODUCER || !handle_is_gone(h))
+		return false;
+	fs_refuse_handle(req, -ESTALE, h, "the topic was deleted");
+	return true;
+}
+
 static void remote_write(struct fs *fs, fuse_req_t req, struct handle *h,
 			 const struct file_write *wr)
 {
@@ -310,7 +319,8 @@ static void remote_write(struct fs *fs, fuse_req_t req, struct handle *h,
 		fuse_reply_err(req, ENOMEM);
 		return;
 	}
-	if (h->kind == NODE_PRODUCER && wr->flags & O_APPEND && !place(fs, req, f, &in))
+	if (refuse_deleted(req, h) ||
+	    (h->kind == NODE_PRODUCER && wr->flags & O_APPEND && !place(fs, req, f, &in)))
 		return;
 	a = remote_ask(f->r, req, f, FUSE_WRITE, &in, sizeof(in));
 	if (!a)
@@ -332,10 +342,10 @@ static void remote_fsync(struct fs *fs, fuse_req_t req, struct handle *h)
 	struct remote_file *f = remote_file_of(fs, req, h, 0);
 	struct fuse_fsync_in in = { 0 };
 
-	if (f)
-		remote_ask(f->r, req, f, FUSE_FSYNC, &in, sizeof(in));
-	else
+	if (!f)
 		fuse_reply_err(req, ENOMEM);
+	else if (!refuse_deleted(req, h))
+		remote_ask(f->r, req, f, FUSE_FSYNC, &in, sizeof(in));
 }
 
 static void remote_poll(struct fs *fs, fuse_req_t req, struct handle *h, struct fuse_pollhandle *ph)
