@@ -87,7 +87,8 @@ static int count_entry(void *walk, const struct tier_entry *e)
 static unsigned check_objects(const struct metadata_topic *mt, uint32_t partition)
 {
 	const struct tier_ref *ref = &mt->remote[partition].extent.manifest;
-	struct walk w = { .owner = { .topic = mt->name, .partition = partition }, .cnt = 1 };
+	struct walk w = { .owner = { .topic = metadata_topic_home(mt), .partition = partition },
+			  .cnt = 1 };
 	struct tier_manifest root = { 0 };
 	struct tier_pages pages = { 0 };
 	const struct buf *b;
