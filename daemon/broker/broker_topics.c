@@ -128,9 +128,9 @@ static void end_clients(struct broker *b, struct be_topic *t)
 /* The topic was moved to the trash or restored. After a snapshot, it may have been both. */
 static void change_life(struct broker *b, struct be_topic *t, const struct metadata_topic *mt)
 {
+	t->life = mt->trash.life;
 	if (!t->entry) {
 		t->entry = fund_strndup(t->name, TOPIC_NAME_MAX);
-		t->life = mt->trash.life;
 		end_clients(b, t);
 	} else if (b->host.fs) {
 		fs_on_topic_deleted(b->host.fs, t);
