@@ -149,6 +149,8 @@ static void change_life(struct coordinator *c, struct coord_group *g,
 	put_in(c, g, mg);
 	refresh(g, mg);
 	group_rename(g->core, mg->name);
+	if (g->be.key && coord_write_notices(c, g))
+		LOG_AT(LOG_INFO, g->be.name, 0, "lag monitors may miss the deletion");
 	/* A member may have joined since the deletion was proposed. */
 	while (g->be.key && group_member_next(g->core, GROUP_NONE, &v))
 		group_remove(g->core, v.slot);

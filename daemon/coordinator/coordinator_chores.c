@@ -14,7 +14,8 @@ struct chore {
 	struct list link;
 	struct coord_group *g;
 	struct be_topic *topic;
-	uint32_t next; /* the first partition that may lack an entry */
+	uint32_t next; /* the first partition that may lack an entry, or the next entry's index */
+	uint64_t life; /* of the topic */
 };
 
 static int add_slice(struct coordinator *c, struct chore *ch)
@@ -49,7 +50,7 @@ static int remove_slice(struct coordinator *c, struct coord_group *g, const stru
 		}
 		if (cnt >= SLICE_ENTRIES)
 			return -EINPROGRESS;
-		r = coord_write_null_run(c, g, t, &end);
+		r = coord_write_null_run(c, g, t, false, &end);
 		if (r && r != -ENOENT)
 			LOG_AT(LOG_WARN, g->be.name, r,
 			       "cannot remove the offsets of %s; retrying at the next startup",
@@ -62,6 +63,26 @@ static int remove_slice(struct coordinator *c, struct coord_group *g, const stru
 	return 0;
 }
 
+/* The entries of a topic in the trash stay, but lag monitors must see them go. */
+static int notify_slice(struct coordinator *c, struct chore *ch)
+{
+	const struct group_offset *o;
+
+	for (uint32_t cnt = 0; (o = group_offset_at(ch->g->core, ch->next));) {
+		uint32_t first = ch->next;
+
+		if (memcmp(o->topic_id, ch->topic->id, 16) != 0)
+			ch->next++;
+		else if (cnt >= SLICE_ENTRIES)
+			return -EINPROGRESS;
+		else if (coord_write_null_run(c, ch->g, ch->topic, true, &ch->next))
+			break;
+		else
+			cnt += ch->next - first;
+	}
+	return 0;
+}
+
 /* Returns -EINPROGRESS if work remains. */
 static int run_slice(struct coordinator *c, struct chore *ch)
 {
@@ -69,6 +90,10 @@ static int run_slice(struct coordinator *c, struct chore *ch)
 		return 0;
 	if (ch->topic->deleted)
 		return remove_slice(c, ch->g, ch->topic);
+	if (ch->life != ch->topic->life)
+		return 0;
+	if (ch->topic->entry)
+		return ch->g->be.key ? 0 : notify_slice(c, ch);
 	/* The group may have moved, or a user may have deleted its offsets. */
 	if (ch->next && (coord_is_away(c, ch->g) || !coord_is_begun(ch->g, ch->topic)))
 		return 0;
@@ -77,7 +102,7 @@ static int run_slice(struct coordinator *c, struct chore *ch)
 
 int coord_update_entries(struct coordinator *c, struct coord_group *g, struct be_topic *t)
 {
-	struct chore now = { .g = g, .topic = t }, *later = NULL;
+	struct chore now = { .g = g, .topic = t, .life = t->life }, *later = NULL;
 	int r;
 
 	/* Without memory, nothing is postponed. */

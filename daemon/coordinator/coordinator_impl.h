@@ -356,7 +356,9 @@ MUST_CHECK int coord_write_label(struct coordinator *c, struct coord_group *g,
  * follow it. Advances *idx past them, even on failure. t is their topic, or NULL if it is unknown.
  */
 MUST_CHECK int coord_write_null_run(struct coordinator *c, struct coord_group *g,
-				    const struct be_topic *t, uint32_t *idx);
+				    const struct be_topic *t, bool is_notice, uint32_t *idx);
+/* Tells lag monitors that the group is in the trash. See OFFSETS_NOTICE_TYPE. */
+MUST_CHECK int coord_write_notices(struct coordinator *c, struct coord_group *g);
 /* Writes tombstones for the group's offsets and, if `all` is set, for its state. */
 MUST_CHECK int coord_write_nulls(struct coordinator *c, struct coord_group *g, bool all);
 MUST_CHECK int coord_load(struct coordinator *c, const struct tenure *shard, bool clean,

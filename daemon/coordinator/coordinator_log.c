@@ -251,6 +251,15 @@ int coord_write_tombstone(struct coordinator *c, struct coord_group *g, enum gro
 	return coord_append(c, g, &rec, 1);
 }
 
+/* A purge writes no names, because they may belong to another group or topic by then. */
+static void name_tombstone(struct coordinator *c, const struct coord_group *g,
+			   const struct be_topic *t, bool is_notice)
+{
+	buf_reset(&c->scratch);
+	if (is_notice || !(g->be.key || (t && t->entry)))
+		offsets_view_name_tombstone(g, t ? t->name : NULL, &c->scratch);
+}
+
 /* Writes a tombstone that Kafka clients see: that of an offset, or for a NULL topic_id that of the
  * group's state. t is NULL if the topic's name is no longer known. */
 static int write_named_null(struct coordinator *c, struct coord_group *g, const struct be_topic *t,
@@ -261,8 +270,7 @@ static int write_named_null(struct coordinator *c, struct coord_group *g, const 
 		put_key(g, topic_id ? GROUP_KEY_OFFSET : GROUP_KEY_STATE, topic_id, partition, key);
 	struct record rec = record_of(c, key, key_len, NULL, 0);
 
-	buf_reset(&c->scratch);
-	offsets_view_name_tombstone(g, t ? t->name : NULL, &c->scratch);
+	name_tombstone(c, g, t, false);
 	rec.headers = c->scratch.data;
 	rec.headers_len = (uint32_t)c->scratch.len;
 	return buf_err(&c->scratch) ?: coord_append(c, g, &rec, 1);
@@ -290,18 +298,19 @@ int coord_write_label(struct coordinator *c, struct coord_group *g, const struct
 }
 
 int coord_write_null_run(struct coordinator *c, struct coord_group *g, const struct be_topic *t,
-			 uint32_t *idx)
+			 bool is_notice, uint32_t *idx)
 {
 	const struct group_offset *first = group_offset_at(g->core, *idx), *o = first;
 	uint8_t keys[NULL_RUN_MAX][GROUP_KEY_LEN_MAX];
 	struct record recs[NULL_RUN_MAX];
 	uint32_t n = 0;
 
-	buf_reset(&c->scratch);
-	offsets_view_name_tombstone(g, t ? t->name : NULL, &c->scratch);
+	name_tombstone(c, g, t, is_notice);
 	for (; n < NULL_RUN_MAX && o && !memcmp(o->topic_id, first->topic_id, 16); n++) {
 		size_t key_len = put_key(g, GROUP_KEY_OFFSET, o->topic_id, o->partition, keys[n]);
 
+		if (is_notice)
+			keys[n][1] = OFFSETS_NOTICE_TYPE;
 		recs[n] = record_of(c, keys[n], key_len, NULL, 0);
 		recs[n].headers = c->scratch.data;
 		recs[n].headers_len = (uint32_t)c->scratch.len;
@@ -319,12 +328,30 @@ int coord_write_nulls(struct coordinator *c, struct coord_group *g, bool all)
 	if (coord_is_away(c, g))
 		return 0;
 	for (uint32_t i = 0; !r && (o = group_offset_at(g->core, i));)
-		r = coord_write_null_run(c, g, host_stored_topic(c->host, o->topic_id), &i);
+		r = coord_write_null_run(c, g, host_stored_topic(c->host, o->topic_id), false, &i);
 	if (!r && all && (group_generation(g->core) || group_offset_cnt(g->core) || g->label.len))
 		r = write_named_null(c, g, NULL, NULL, 0);
 	if (!r && all && g->label.len)
 		r = coord_write_tombstone(c, g, GROUP_KEY_LABEL, NULL, 0);
 	return !r && all ? coord_roster_bury(c, g) : r;
+}
+
+int coord_write_notices(struct coordinator *c, struct coord_group *g)
+{
+	uint8_t key[GROUP_KEY_LEN_MAX];
+	struct record rec = record_of(c, key, put_key(g, GROUP_KEY_STATE, NULL, 0, key), NULL, 0);
+	const struct group_offset *o;
+	int r = 0;
+
+	if (coord_is_away(c, g))
+		return 0;
+	for (uint32_t i = 0; !r && (o = group_offset_at(g->core, i));)
+		r = coord_write_null_run(c, g, host_topic_by_id(c->host, o->topic_id), true, &i);
+	key[1] = OFFSETS_NOTICE_TYPE;
+	name_tombstone(c, g, NULL, true);
+	rec.headers = c->scratch.data;
+	rec.headers_len = (uint32_t)c->scratch.len;
+	return r ?: buf_err(&c->scratch) ?: coord_append(c, g, &rec, 1);
 }
 
 int32_t coord_epoch_before(struct be_partition *p, int64_t offset)

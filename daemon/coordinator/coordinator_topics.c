@@ -20,9 +20,9 @@ void coordinator_on_topic(struct coordinator *c, struct be_topic *t)
 		}
 		if (g->queue)
 			c->hooks->on_topic(g->queue, t);
-		if (t->deleted)
+		if (topic_is_gone(t))
 			coord_update_entries(c, g, t);
-		else if (!t->entry)
+		else
 			coord_wake_letters(c, g, t);
 	}
 	if (!topic_is_gone(t))

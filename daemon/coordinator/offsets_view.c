@@ -70,9 +70,9 @@ static bool put_offset_key(struct host *host, const struct record *rec, const st
 	struct word group = find_header(rec, HEADER_GROUP);
 	struct word topic = t ? word_of(t->name) : find_header(rec, HEADER_TOPIC);
 
-	if (g && !group.text)
+	if (g && !g->key && !group.text)
 		group = kafka_id(coord_group_of(g));
-	if (!group.text || !topic.text || (!g && rec->value_len != RECORD_NULL))
+	if (!group.text || !topic.text || ((!g || g->key) && rec->value_len != RECORD_NULL))
 		return false;
 	out_i16(q, KEY_OFFSET);
 	out_text(q, group);
@@ -81,12 +81,33 @@ static bool put_offset_key(struct host *host, const struct record *rec, const st
 	return true;
 }
 
+/* A notice decodes as the key that it was made from, unless its subject has been restored. */
+static bool decode_key(struct host *host, const struct record *rec, struct group_key *ret)
+{
+	const uint8_t *stored = rec->key;
+	uint8_t key[GROUP_KEY_LEN_MAX];
+	const struct be_group *g;
+
+	if (rec->key_len < 2 || rec->key_len > sizeof(key))
+		return false;
+	memcpy(key, stored, rec->key_len);
+	if (key[1] == OFFSETS_NOTICE_TYPE)
+		key[1] = rec->key_len > 18 ? GROUP_KEY_OFFSET : GROUP_KEY_STATE;
+	if (group_key_decode(key, rec->key_len, ret))
+		return false;
+	if (stored[1] != OFFSETS_NOTICE_TYPE || !host->groups)
+		return true;
+	g = coordinator_group_by_id(host->groups, ret->group_id);
+	return !g || g->key ||
+	       (ret->type == GROUP_KEY_OFFSET && !host_topic_by_id(host, ret->topic_id));
+}
+
 static bool put_key(struct host *host, const struct record *rec, struct call *q)
 {
 	struct group_key k;
 	struct word group;
 
-	if (rec->key_len == RECORD_NULL || group_key_decode(rec->key, rec->key_len, &k))
+	if (!decode_key(host, rec, &k))
 		return false;
 	if (k.type == GROUP_KEY_OFFSET)
 		return put_offset_key(host, rec, &k, q);

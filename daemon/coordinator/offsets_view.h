@@ -11,6 +11,10 @@
 
 #include "record/record.h"
 
+/* The key type of a *notice*: a tombstone that only clients see, because the offset or group that
+ * it names is still stored in the trash. Otherwise its key is that of the offset or state. */
+#define OFFSETS_NOTICE_TYPE (GROUP_KEY_OTHER | 6U)
+
 struct coord_group;
 struct host;
 
