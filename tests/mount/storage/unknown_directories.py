@@ -82,6 +82,7 @@ def new_partitions_get_their_names() -> None:
         # The same again, with directories that appear while the broker runs.
         for name in ("copy", "later"):
             os.rmdir(topic(name))
+        append("../cluster/control", b"purge all\n")
         os.rename(DATA + "/backup", DATA + "/copy-0")
         make_notes("later-0")
         for name in ("copy", "later"):
@@ -107,6 +108,7 @@ with Broker() as broker:
     shutil.copytree(DATA + "/deleted-0", CASE_DIR + "/deleted-0")
     broker.start()
     os.rmdir(topic("deleted"))
+    append("../cluster/control", b"purge all\n")
     wait_until(lambda: not glob.glob("deleted*", root_dir=DATA))
     broker.stop()
     # As if a crash had undone the removal.

@@ -141,6 +141,7 @@ def a_producer_resumes_after_eviction(broker):
 
 def a_deleted_topic_leaves_no_object():
     os.rmdir(topic("clock"))
+    append("../cluster/control", b"purge all\n")
     make_topic("clock", 1, *TIERED)
     wait_until(lambda: not objects("clock"), what="the objects are deleted")
 

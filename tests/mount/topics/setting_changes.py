@@ -17,8 +17,8 @@ def assert_forecast(name, text):
     assert_logged(text)
 
 
-def fill(name, old_cnt, new_cnt):
-    make_topic(name, 2)
+def fill(name, old_cnt, new_cnt, *settings):
+    make_topic(name, 2, *settings)
     old = {"value": "x", "key": "k", "timestamp": int(time.time() - 3 * 86400) * 1000}
     append(name + "/1.json", (json.dumps(old) + "\n").encode() * old_cnt)
     append(name + "/1.json", b'{"value":"x","key":"k"}\n' * new_cnt)
@@ -59,7 +59,7 @@ with Broker(), Kafka() as kafka:
 
 os.mkdir(STORE)
 with Broker(*URL_OPTION, "--set", "log.retention.check.interval.ms=20"):
-    fill("tiered", 900, 100)
+    fill("tiered", 900, 100, "retention.ms=-1")
     configure("tiered", *TIERED, "retention.ms=-1", "local.retention.ms=1")
     wait_until(lambda: any(int(name[:20]) >= 1000 for name in os.listdir(DATA + "/tiered-1")
                            if name.endswith(".data")))

@@ -24,6 +24,7 @@ rmdir "$T/orders"
 assert_eq "" "$(ls "$T")"
 assert_errno ENOENT stat "$T/orders"
 assert_errno ENOENT rmdir "$T/orders"
+echo purge all >>"$MNT/cluster/control"
 data_is_gone() {
 	! compgen -G "$DATA/orders-0*" >/dev/null
 }
