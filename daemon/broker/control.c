@@ -36,7 +36,8 @@ struct control {
 	struct be_why *why;
 	struct part_trim *trims; /* owned; TRIMS_MAX entries, or NULL */
 	unsigned trim_cnt;
-	unsigned elect_cnt;
+	unsigned elect_cnt; /* number of elect and prefer lines */
+	bool may_be_unclean;
 	const struct be_topic *elected; /* topic of the last elect line; NULL: all */
 	struct control_job job;
 	unsigned job_cnt; /* number of add, drain, rebalance, remove and spread lines */
@@ -87,7 +88,7 @@ static int find_partition(struct control *c, const char *topic, const char *word
 
 /* ---- The commands ---- */
 
-static int elect(struct control *c, char **args)
+static int prefer(struct control *c, char **args)
 {
 	int err = check_cluster(c, ACL_ALTER);
 
@@ -96,6 +97,12 @@ static int elect(struct control *c, char **args)
 	if (!err && strcmp(args[0], "all") != 0 && !c->elected)
 		err = REJECT(c, -ENOENT, "no such topic: %.250s", args[0]);
 	return err;
+}
+
+static int elect(struct control *c, char **args)
+{
+	c->may_be_unclean = true;
+	return prefer(c, args);
 }
 
 static int find_node(struct control *c, const char *word, uint32_t *ret)
@@ -495,6 +502,7 @@ static const struct control_command {
 	{ "finalize", 0, "finalize", finalize },
 	{ "kafka", 2, "kafka HOST:PORT [new]|none", kafka },
 	{ "listeners", 1, "listeners LIST", listeners },
+	{ "prefer", 1, "prefer TOPIC|all", prefer },
 	{ "prepare-stop", 1, "prepare-stop [force|cancel]", prepare_stop },
 	{ "pressure", 4, "pressure kafka|http REDUCED DELAYED CLOSED", pressure },
 	{ "purge", 1, "purge ENTRY|all", reject_trash },
@@ -594,11 +602,12 @@ static int submit_cluster_change(struct control *c, struct completion *token)
 	if (c->elect_cnt + c->job_cnt + is_assigned + is_trimmed > 1)
 		return REJECT(
 			c, -EINVAL, "%s in its write",
-			c->elect_cnt ? "elect must be the only command"
+			c->elect_cnt ? "elect or prefer must be the only command"
 			: c->job_cnt
 				? "add, drain, rebalance, remove or spread must be the only command"
 				: "reassign cannot be combined with other commands");
-	return c->elect_cnt ? control_elect(c->b, c->caller->uid, c->elected, token, c->why)
+	return c->elect_cnt ? control_elect(c->b, c->caller->uid, c->elected, c->may_be_unclean,
+					    token, c->why)
 			    : control_job(c->b, &c->job, token, c->why);
 }
 

@@ -18,7 +18,7 @@ MUST_CHECK int control_create(struct broker *b, const struct be_caller *c, const
 /* control_elect.c: elects leaders in a cluster for topic t, or for all topics if t is NULL. Returns
  * 0 if nothing needs to change, or -EINPROGRESS and completes the token later. */
 MUST_CHECK int control_elect(struct broker *b, uint32_t uid, const struct be_topic *t,
-			     struct completion *token, struct be_why *why);
+			     bool may_be_unclean, struct completion *token, struct be_why *why);
 
 /* control_trim.c: audits the user's request, and then deletes the records like tiering_trim(). */
 MUST_CHECK int control_trim(struct broker *b, uint32_t uid, const struct part_trim *v, unsigned cnt,

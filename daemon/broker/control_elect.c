@@ -1,7 +1,7 @@
 /*
- * `elect` in a cluster. Leadership returns to the preferred (first) replica if it is in sync. An
- * offline partition, whose in-sync replicas are all lost, gets an unclean election among the
- * remaining replicas.
+ * `prefer` and `elect` in a cluster. Leadership returns to the preferred (first) replica if it is
+ * in sync. With `elect`, an offline partition, whose in-sync replicas are all lost, gets an unclean
+ * election among the remaining replicas.
  */
 #include "daemon/broker/control.h"
 
@@ -18,14 +18,15 @@ struct ballot {
 	uint8_t topic_id[16];
 	uint32_t partition;
 	unsigned attempt_cnt;
-	bool may_be_unclean; /* the partition was offline when the command was written */
+	bool may_be_unclean; /* the partition was offline when `elect` was written */
 };
 
-/* An `elect` command. It ends when all its ballots have ended, and reports the first failure. */
+/* A command. It ends when all its ballots have ended, and reports the first failure. */
 struct election {
 	struct list link; /* broker.trims */
 	struct broker *b;
 	uint32_t uid;
+	bool may_be_unclean;
 	struct completion *token;
 	int err;
 	struct be_why why;
@@ -101,7 +102,8 @@ static size_t find_ballots(struct broker *b, const struct be_topic *t, struct el
 					.applied.done = on_applied,
 					.election = e,
 					.partition = k,
-					.may_be_unclean = !mt->partitions[k].leader,
+					.may_be_unclean =
+						e->may_be_unclean && !mt->partitions[k].leader,
 				};
 				memcpy(e->v[cnt].topic_id, mt->id, 16);
 			}
@@ -111,7 +113,7 @@ static size_t find_ballots(struct broker *b, const struct be_topic *t, struct el
 	return cnt;
 }
 
-int control_elect(struct broker *b, uint32_t uid, const struct be_topic *t,
+int control_elect(struct broker *b, uint32_t uid, const struct be_topic *t, bool may_be_unclean,
 		  struct completion *token, struct be_why *why)
 {
 	size_t cnt = find_ballots(b, t, NULL);
@@ -120,7 +122,9 @@ int control_elect(struct broker *b, uint32_t uid, const struct be_topic *t,
 
 	if (!e)
 		return -ENOMEM;
-	*e = (struct election){ .b = b, .uid = uid, .token = token };
+	*e = (struct election){
+		.b = b, .uid = uid, .may_be_unclean = may_be_unclean, .token = token
+	};
 	cnt = find_ballots(b, t, e);
 	for (size_t i = 0; i < cnt && !e->err; i++)
 		propose(&e->v[i]);
