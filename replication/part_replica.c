@@ -6,6 +6,7 @@
 #include "replication/part_receipts.h"
 #include "replication/part_tier_log.h"
 #include "store/copy.h"
+#include "store/dropped/dropped.h"
 #include "store/sequences_log.h"
 
 #include <errno.h>
@@ -335,6 +336,10 @@ static int apply_response(struct part_replica *pr, const struct replica_answer *
 	/* The next response restarts the log at the leader's start, and brings the senders. */
 	if (r)
 		return restart_log(pr, &(struct replica_answer){ 0 }, NULL, 0);
+	/* The saved high watermark can be too low. Each repeated fetch continues the copy. */
+	if (a->is_cut && (pr->r.watermark > to || pr->part->may_have_lost) &&
+	    !dropped_keep(all->store, log, to))
+		return 0;
 	/* Records before the leader's log start cannot be compared with the leader's. */
 	if (to > log->next_offset || to < log->start_offset ||
 	    (a->is_cut && to == a->start && log->start_offset < to))

@@ -581,6 +581,7 @@ static int begin_ring(struct store *s, uint64_t blocks, const struct journal_hea
 struct foreign {
 	unsigned cnt;
 	char first[128];
+	bool has_dropped;
 };
 
 static int foreign_name(void *ctx, const char *name)
@@ -603,11 +604,13 @@ static int foreign_name(void *ctx, const char *name)
 					     "peer-versions.new",
 					     "bucket-snapshot",
 					     "bucket-snapshot.new",
+					     DROPPED_DIR,
 					     "aborts" };
 	struct foreign *f = ctx;
 	size_t len = strlen(name);
 	uint32_t partition;
 
+	f->has_dropped |= !strcmp(name, DROPPED_DIR);
 	for (unsigned i = 0; i < ARRAY_CNT(KNOWN); i++)
 		if (!strcmp(name, KNOWN[i]))
 			return 0;
@@ -624,6 +627,7 @@ static int note_foreign(struct store *s)
 	struct foreign f = { 0 };
 	int err = disk_list(s->disk, ".", foreign_name, &f);
 
+	s->has_dropped = f.has_dropped;
 	if (!err && f.cnt)
 		LOG_AT(LOG_WARN, "store", 0,
 		       "ignoring %u unknown entries in the data directory, such as \"%s\"", f.cnt,

@@ -28,6 +28,7 @@
 #include "base/sentence.h"
 #include "store/checkpoint.h"
 #include "store/journal.h"
+#include "store/dropped/dropped.h"
 #include "store/log/cleaner.h"
 #include "store/log/damage.h"
 #include "store/log/segment.h"
@@ -184,6 +185,7 @@ struct part {
 	bool cleaning;		/* it is store->clean.part; while raise, the start stays */
 	int64_t clean_base;	/* segments below are to be cleaned */
 	int64_t clean_after_ms; /* mono: not before that again */
+	struct dropped *dropped; /* owned; the last copy of dropped_keep(), or NULL */
 };
 
 /* Growth of the ring file. RING_MARK: it is there, and the checkpoint is to say so. */
@@ -375,6 +377,7 @@ struct store {
 	struct buf unswept;	       /* the directories that belong to no partition (delete.c) */
 	bool is_swept;
 	struct deletion deletion;
+	bool keeps_dropped, has_dropped; /* dropped.h */
 	struct store_stats stats;
 };
 

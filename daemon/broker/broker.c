@@ -492,6 +492,7 @@ int broker_step(struct broker *b)
 			break;
 		case STORE_DAMAGED:
 			broker_note(b, ev.err, 0, ev.file, ev.sentence);
+			trash_wake(&b->trash); /* for dropped_keep() */
 			break;
 		case STORE_STALL:
 			if (ev.err)

@@ -6,6 +6,7 @@
 #include "daemon/coordinator/coordinator.h"
 #include "net/net.h"
 #include "quota/tally.h"
+#include "store/dropped/dropped.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -347,6 +348,21 @@ static void evict(struct trash *t)
 		on_evicted(&t->evicted, r, NULL);
 }
 
+static bool is_dropped_due(void *ctx, const char *dir, const uint8_t topic_id[16], int64_t time_ms)
+{
+	struct host *host = ctx;
+	int64_t retention_ms = host->options->config.trash_retention_ms;
+
+	if (!retention_ms || store_steady_ms(host->store) - retention_ms >= time_ms ||
+	    !metadata_find_topic_id(md_of(host), topic_id))
+		return true;
+	if (!is_disk_full(host))
+		return false;
+	host_tell(host, -ENOSPC, 0, dir,
+		  "purged early, because the disk is fuller than trash.max.disk.percent");
+	return true;
+}
+
 static void on_timer(struct timer *timer)
 {
 	struct trash *t = CONTAINER_OF(timer, struct trash, timer);
@@ -355,12 +371,19 @@ static void on_timer(struct timer *timer)
 	LIST_FOREACH_SAFE(pos, tmp, &t->purges)
 		if (!LIST_ENTRY(pos, struct purge, link)->is_waiting)
 			continue_purge(LIST_ENTRY(pos, struct purge, link));
-	if (!host->meta || !metadata_trash_cnt(md_of(host)) || is_mount(host) ||
-	    host->options->bucket)
+	if (!host->meta || (!metadata_trash_cnt(md_of(host)) && !dropped_exists(host->store)) ||
+	    is_mount(host) || host->options->bucket)
 		return;
 	timer_arm_by(&host->timers, timer, host->mono_us / 1000 + BACKOFF_LONG_MS);
-	if (host->fs && host->ready && !host->parts->is_rejoining && !*t->message)
-		evict(t);
+	if (!host->fs || !host->ready || host->parts->is_rejoining || *t->message)
+		return;
+	/* Dropped records go first. The entries wait until that space is free. */
+	if (dropped_exists(host->store)) {
+		dropped_sweep(host->store, is_dropped_due, host);
+		if (!dropped_exists(host->store))
+			return;
+	}
+	evict(t);
 }
 
 /* ---- The broker's calls ---- */
@@ -374,6 +397,8 @@ void trash_init(struct trash *t, struct host *host)
 {
 	*t = (struct trash){ .host = host, .timer.fire = on_timer, .evicted.done = on_evicted };
 	list_init(&t->purges);
+	if (host->options->config.trash_retention_ms)
+		dropped_enable(host->store);
 	trash_wake(t);
 }
 

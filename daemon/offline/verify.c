@@ -106,6 +106,7 @@ static int on_top_name(void *ctx, const char *name)
 		"peer-versions.new",
 		"lost+found",
 		"socket",
+		"dropped",
 	};
 	struct names *n = ctx;
 	char topic[TOPIC_NAME_MAX + 1];
