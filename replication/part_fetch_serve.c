@@ -381,6 +381,11 @@ static void serve_fetch(struct part_replica *pr, unsigned i, bool has_turn)
 		await_fetch(to);
 		return;
 	}
+	r = part_rebuild_check(pr, to, &a);
+	if (r) {
+		LOG_AT(LOG_ERROR, pr->part->log->dir, r, "cannot read the segment headers");
+		return;
+	}
 	to->is_matched = !a.is_cut;
 	if (a.is_cut)
 		flights_clear(&to->flights);

@@ -265,9 +265,10 @@ static int restart_log(struct part_replica *pr, const struct replica_answer *a, 
 
 	PRE(!replica_leads(&pr->r) && !pr->part->has_sequences);
 	LOG_AT(log->end_pos || a->start_pos ? LOG_WARN : LOG_INFO, log->dir, 0,
-	       "the replica ends at offset %lld, but the leader's log starts at %lld: fetching it "
+	       "the replica ends at offset %lld, but the leader's log %sstarts at %lld: fetching it "
 	       "from scratch",
-	       (long long)log->next_offset, (long long)a->start);
+	       (long long)log->next_offset,
+	       a->cut_epoch == REPLICA_REBUILD ? "has lost later tombstones and " : "", (long long)a->start);
 	r = senders_len ? store_restart_sequences(all_of(pr)->store, log, a->start, senders,
 						  senders_len)
 			: 0;
@@ -336,6 +337,10 @@ static int apply_response(struct part_replica *pr, const struct replica_answer *
 	/* The next response restarts the log at the leader's start, and brings the senders. */
 	if (r)
 		return restart_log(pr, &(struct replica_answer){ 0 }, NULL, 0);
+	if (a->is_cut && a->cut_epoch == REPLICA_REBUILD) {
+		pr->is_current = pr->is_settled = false;
+		return restart_log(pr, a, data, senders_len);
+	}
 	/* The saved high watermark can be too low. Each repeated fetch continues the copy. */
 	if (a->is_cut && (pr->r.watermark > to || pr->part->may_have_lost) &&
 	    !dropped_keep(all->store, log, to))
@@ -472,6 +477,7 @@ void part_replica_step(struct part_replica *pr)
 	}
 	part_replica_show(pr);
 	part_replica_look_at_disk(pr);
+	part_rebuild_step(pr);
 	if (pr->cold_start && !pr->is_cold) {
 		int64_t start = pr->cold_start;
 
@@ -707,6 +713,7 @@ int part_replica_apply(struct part_replica *pr, uint64_t incarnation, const stru
 		free(peers);
 		return -ENOMEM;
 	}
+	part_rebuild_inherit(pr, s, followers);
 	part_feed_end(pr);
 	pr->followers = followers;
 	pr->has_invited = false;

@@ -35,6 +35,7 @@ struct follower {
 	bool is_matched;    /* the log that it describes is known to be a prefix of the leader's */
 	int64_t told_start; /* the log start in the last response */
 	int64_t told_ms;    /* since when a fetch is expected, or the time of the last prompt */
+	int64_t copied_past; /* the end of the removed tombstones when its log was last empty */
 	struct flights flights;
 	/* While it waits for room in the connection; otherwise queue is NULL. */
 	struct feed_queue *queue;
@@ -140,6 +141,20 @@ struct part_replica {
 
 /* The epoch of an unsolicited, empty response, by which a leader prompts followers to fetch. */
 #define REPLICA_NOTHING (-1)
+
+/* The cut_epoch of a response that tells a follower to discard its log. To release 0.2.0, it means
+ * that the logs share no epoch, which has the same effect. */
+#define REPLICA_REBUILD (-2)
+
+/* part_rebuild.c */
+/* Changes the response if the follower has missed tombstones. Fails with a disk error. */
+MUST_CHECK int part_rebuild_check(struct part_replica *pr, struct follower *to,
+				  struct replica_answer *a);
+/* Call before `s` and `followers`, which may be NULL, replace the current ones. */
+void part_rebuild_inherit(const struct part_replica *pr, const struct replica_set *s,
+			  struct follower *followers);
+/* Tells compaction which tombstones the followers still need. The log must be open. */
+void part_rebuild_step(struct part_replica *pr);
 
 /* part_replica_wait.c */
 void replica_wait_init(struct replica_wait *w, struct part_replica *pr,

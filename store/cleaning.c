@@ -14,6 +14,7 @@
 #include "store/log/clean.h"
 #include "store/log/plog_impl.h"
 #include "store/store_impl.h"
+#include "store/tombstones.h"
 
 #include <errno.h>
 
@@ -25,6 +26,38 @@
 static int64_t check_ms(const struct store *s)
 {
 	return s->config.clean_check_ms ? s->config.clean_check_ms : CLEAN_CHECK_MS;
+}
+
+int tombstones_removed_end(struct plog *p, int64_t from, int64_t *ret)
+{
+	int64_t end = p->next_offset;
+
+	for (uint32_t i = p->seg_cnt; i-- > 0 && end > from; end = p->segs[i]->base_offset) {
+		struct segment *seg = p->segs[i];
+		int r = segment_load(seg);
+
+		/* A segment that cannot be read is not replicated either. */
+		if (r && r != -EIO)
+			return r;
+		if (!r && !seg->bad_head && seg->generation && seg->created_ms == CLEAN_PURGED)
+			from = end;
+	}
+	*ret = from;
+	return 0;
+}
+
+static int64_t hold_of(const struct part *part)
+{
+	return part->hold_offset ?: INT64_MAX;
+}
+
+void tombstones_hold(struct store *s, struct plog *p, int64_t offset)
+{
+	struct part *part = store_part_of(p);
+
+	part->hold_offset = MAX(offset, 1);
+	if (s->clean.part == part && s->clean.cleaner)
+		cleaner_hold_tombstones(s->clean.cleaner, part->hold_offset);
 }
 
 /* What a look at a log has found. */
@@ -54,7 +87,7 @@ static int is_ready(struct store *s, struct plog *p, uint32_t idx, bool *ret)
 	return r;
 }
 
-static void look_at_segment(struct store *s, const struct plog *p, uint32_t idx, struct look *l)
+static void look_at_segment(struct store *s, struct plog *p, uint32_t idx, struct look *l)
 {
 	const struct segment *seg = p->segs[idx];
 	uint64_t bytes = seg->meta_len + seg->data_len;
@@ -66,7 +99,7 @@ static void look_at_segment(struct store *s, const struct plog *p, uint32_t idx,
 		l->st.dirty_bytes += bytes;
 		if (!seg->generation)
 			l->st.dirty_since_ms = MIN(l->st.dirty_since_ms, seg->created_ms);
-	} else if (!seg->no_tombstones &&
+	} else if (!seg->no_tombstones && p->segs[idx + 1]->base_offset <= hold_of(store_part_of(p)) &&
 		   clean_drops_tombstones(seg->generation, seg->created_ms, store_steady_ms(s),
 					  p->config.delete_retention_ms)) {
 		l->expired_end = p->segs[idx + 1]->base_offset;
@@ -251,8 +284,10 @@ void clean_raised(struct store *s, struct part *part)
 	case CLEAN_RECORDS:
 		err = cleaner_new(p, part->clean_base, store_steady_ms(s), slots_max(s),
 				  &s->clean.cleaner);
-		if (!err)
-			cleaner_set_stamp(s->clean.cleaner, s->now_ms);
+		if (err)
+			break;
+		cleaner_set_stamp(s->clean.cleaner, s->now_ms);
+		cleaner_hold_tombstones(s->clean.cleaner, hold_of(part));
 		break;
 	case CLEAN_PACK:
 		err = packing_new(p, part->clean_base, &s->clean.packing);

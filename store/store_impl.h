@@ -185,6 +185,7 @@ struct part {
 	bool cleaning;		/* it is store->clean.part; while raise, the start stays */
 	int64_t clean_base;	/* segments below are to be cleaned */
 	int64_t clean_after_ms; /* mono: not before that again */
+	int64_t hold_offset; /* tombstones_hold(); 0: none */
 	struct dropped *dropped; /* owned; the last copy of dropped_keep(), or NULL */
 };
 

@@ -27,6 +27,8 @@
 #define CLEAN_NEVER_WHOLE INT64_MAX
 /* Not all its keys have been told yet. */
 #define CLEAN_PARTLY (INT64_MAX - 1)
+/* Tombstones may have been removed. To older releases this is a time long ago. */
+#define CLEAN_PURGED (-1)
 
 static inline bool clean_is_dirty(uint32_t generation, int64_t created_ms)
 {

@@ -18,6 +18,7 @@ struct cleaner {
 	enum cleaner_state state;
 	int64_t next, end; /* base offset from which on segments are to be looked at; and the end */
 	int64_t now_ms, stamp_ms;
+	int64_t hold_offset; /* cleaner_hold_tombstones() */
 	struct clean_map map;
 	uint32_t slots_max;
 	int64_t first_dirty; /* base offset of the first segment in the map */
@@ -55,6 +56,11 @@ void cleaner_set_stamp(struct cleaner *c, int64_t stamp_ms)
 	c->stamp_ms = stamp_ms;
 }
 
+void cleaner_hold_tombstones(struct cleaner *c, int64_t offset)
+{
+	c->hold_offset = offset;
+}
+
 int cleaner_new(struct plog *p, int64_t end, int64_t now_ms, uint32_t slots_max,
 		struct cleaner **ret)
 {
@@ -67,6 +73,7 @@ int cleaner_new(struct plog *p, int64_t end, int64_t now_ms, uint32_t slots_max,
 	c->p = p;
 	c->end = end;
 	c->now_ms = c->stamp_ms = now_ms;
+	c->hold_offset = INT64_MAX;
 	c->slots_max = slots_max;
 	buf_init(&c->meta);
 	buf_init(&c->values);
@@ -388,6 +395,8 @@ static int write_begin(struct cleaner *c)
 		h.created_ms = is_partly		    ? CLEAN_PARTLY
 			       : lies_behind_damage(c, seg) ? CLEAN_NEVER_WHOLE
 							    : c->stamp_ms;
+	else if (c->rule.drop_tombstones && c->gone)
+		h.created_ms = CLEAN_PURGED;
 	c->state = K_WRITE;
 	c->scanning = false;
 	r = rewrite_begin(&c->w, seg, &h);
@@ -399,12 +408,23 @@ static int write_begin(struct cleaner *c)
 }
 
 /* One without records stays only where the log begins, and behind one that was never cleaned: what
- * is missing behind that is damage. */
+ * is missing behind that is damage. It also stays if it marks where removed tombstones begin or
+ * end, because the previous segment would take over its offsets. */
 static bool is_needed(const struct cleaner *c)
 {
 	uint32_t idx = plog_seg_of_offset(c->p, c->seg->base_offset);
 
-	return c->kept || !idx || !c->p->segs[idx - 1]->generation;
+	return c->kept || !idx || !c->p->segs[idx - 1]->generation ||
+	       (c->seg->created_ms == CLEAN_PURGED) != (c->p->segs[idx - 1]->created_ms == CLEAN_PURGED);
+}
+
+static bool drops_tombstones(const struct cleaner *c)
+{
+	const struct plog *p = c->p;
+
+	return p->segs[plog_seg_of_offset(p, c->seg->base_offset) + 1]->base_offset <= c->hold_offset &&
+	       clean_drops_tombstones(c->seg->generation, c->seg->created_ms, c->now_ms,
+				      p->config.delete_retention_ms);
 }
 
 static int look_end(struct cleaner *c)
@@ -435,9 +455,7 @@ static int step_look(struct cleaner *c)
 		if (r <= 0)
 			return r;
 		c->kept = c->gone = 0;
-		c->rule.drop_tombstones =
-			clean_drops_tombstones(c->seg->generation, c->seg->created_ms, c->now_ms,
-					       c->p->config.delete_retention_ms);
+		c->rule.drop_tombstones = drops_tombstones(c);
 		if (!c->map.slots && (!c->rule.drop_tombstones || c->seg->no_tombstones)) {
 			go_on(c, c->seg->base_offset + 1, K_LOOK);
 			return 0;

@@ -51,6 +51,8 @@ MUST_CHECK int cleaner_new(struct plog *p, int64_t end, int64_t now_ms, uint32_t
 			   struct cleaner **ret);
 /* The time from which the tombstones of newly compacted segments age, if it is not now_ms. */
 void cleaner_set_stamp(struct cleaner *c, int64_t stamp_ms);
+/* Keeps the tombstones of the segments that end after this offset. */
+void cleaner_hold_tombstones(struct cleaner *c, int64_t offset);
 /*
  * Goes on, for about CLEAN_SLICE_BYTES. 0, and *ret says what is needed. -EAGAIN: see disk.h. Any
  * other error: otherwise than cleaner_is_committed() the segment is as it was, and the caller gives

@@ -1,0 +1,64 @@
+/*
+ * Rebuilds a follower that has missed tombstones, because it would keep the deleted keys.
+ *
+ * A follower has missed tombstones if its log ends before the offset up to which the leader has
+ * removed them. That does not apply to tombstones that were already gone when the follower began to
+ * copy this leader's log from the start, because the older records of their keys were gone too.
+ * The leader removes no further ones that a running follower lacks, so that a slow copy ends.
+ */
+#include "replication/part_replica.h"
+
+#include "store/tombstones.h"
+
+int part_rebuild_check(struct part_replica *pr, struct follower *to, struct replica_answer *a)
+{
+	struct parts *all = pr->part->topic->all;
+	struct plog *log = pr->part->log;
+	int64_t known = MAX(to->fetch.end, to->copied_past), end;
+	bool was;
+	int r;
+
+	if (!log->config.compact || a->is_cut)
+		return 0;
+	was = part_may_block(all, true);
+	r = tombstones_removed_end(log, known, &end);
+	part_may_block(all, was);
+	if (r || end == known)
+		return r;
+	if (to->fetch.end <= log->start_offset) {
+		to->copied_past = end;
+		return 0;
+	}
+	a->is_cut = true;
+	a->cut_epoch = REPLICA_REBUILD;
+	a->cut_end = log->start_offset;
+	a->watermark = -1;
+	return 0;
+}
+
+void part_rebuild_inherit(const struct part_replica *pr, const struct replica_set *s,
+			  struct follower *followers)
+{
+	const struct replica_set *old = &pr->r.set;
+
+	if (!followers || !pr->followers || old->epoch != s->epoch)
+		return;
+	for (unsigned i = 0; i < s->cnt; i++)
+		for (unsigned k = 0; k < old->cnt; k++)
+			if (old->v[k].node == s->v[i].node &&
+			    old->v[k].incarnation == s->v[i].incarnation)
+				followers[i].copied_past = pr->followers[k].copied_past;
+}
+
+void part_rebuild_step(struct part_replica *pr)
+{
+	const struct replica *r = &pr->r;
+	int64_t offset = INT64_MAX;
+
+	if (!pr->part->log->config.compact)
+		return;
+	for (unsigned i = 0; replica_leads(r) && pr->followers && i < r->set.cnt; i++)
+		if (r->set.v[i].is_live && r->peers[i].end >= 0 && !r->peers[i].is_full)
+			offset = MIN(offset, MAX(r->peers[i].end, pr->followers[i].copied_past));
+	tombstones_hold(pr->part->topic->all->store, pr->part->log, offset);
+}
