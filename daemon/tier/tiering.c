@@ -324,6 +324,20 @@ static void watch_clock(struct tiering *all)
 	}
 }
 
+static void watch_disk(struct tiering *all)
+{
+	bool was_low = all->is_disk_low;
+	struct store_stats st;
+
+	store_stats(all->host->store, &st);
+	all->is_disk_low = st.free_bytes / 2 < st.reserve_bytes;
+	if (!all->is_disk_low || was_low || list_is_empty(&all->checks))
+		return;
+	LOG_AT(LOG_INFO, "store", 0, "the disk is nearly full: deleting uploaded segments early");
+	LIST_FOREACH(pos, &all->checks)
+		check_again(all, LIST_ENTRY(pos, struct tier_part, check.link));
+}
+
 static bool can_dequeue(const struct tiering *all, enum tier_lane lane)
 {
 	return !list_is_empty(&all->queues[lane]) && job_has_slot(all, lane);
@@ -338,6 +352,7 @@ void tiering_step(struct tiering *all)
 	if (!is_active(all))
 		return;
 	watch_clock(all);
+	watch_disk(all);
 	marker_step(all);
 	snapshots_step(all->snapshots);
 	checks_step(all);

@@ -173,6 +173,7 @@ struct tiering {
 	bool is_versioned;  /* the store keeps deleted objects */
 	int64_t skew_ms;    /* between the retention clock and the monotonic one */
 	bool is_suspended, is_stopped;
+	bool is_disk_low;		  /* less than twice the reserve is free */
 	struct list trims;		  /* tiering_trim.c */
 	struct tier_collector *collector; /* owned */
 	struct tier_snapshots *snapshots; /* owned */

@@ -6,12 +6,16 @@
 
 #include "base/clock.h"
 #include "replication/part_tier_log.h"
+#include "store/log/segment.h"
 
 /* How soon a leader that cannot commit records is looked at again. */
 #define BLOCKED_MS 500
 /* How long a leader waits for a follower's repair. This doubles whenever it was too short. */
 #define YIELD_MS 5000LL
 #define YIELD_MAX_MS (256 * YIELD_MS)
+/* On a nearly full disk: the interval of the checks, and the smallest segment that is closed. */
+#define LOW_DISK_MS 1000
+#define LOW_DISK_ROLL_BYTES MIB
 
 int64_t tier_committed_end(const struct be_partition *p)
 {
@@ -73,6 +77,21 @@ static int64_t check_segments(struct tiering *all, struct tier_part *tp, int64_t
 	return offset;
 }
 
+/* Returns the end of the closed and committed segments, after closing a large active one. */
+static int64_t evict_early(struct tiering *all, struct tier_part *tp)
+{
+	struct plog *log = tp->part->log;
+	uint32_t i = log->seg_cnt;
+
+	if (!i)
+		return 0;
+	if (log->segs[i - 1]->data_len + log->segs[i - 1]->meta_len >= LOW_DISK_ROLL_BYTES)
+		tp->has_grown |= plog_roll(log, all->host->now_ms) < 0;
+	for (i = log->seg_cnt - 1; i && log->segs[i]->base_offset > tier_committed_end(tp->part);)
+		i--;
+	return log->segs[i]->base_offset;
+}
+
 static void check_limits(struct tiering *all, struct tier_part *tp, const struct metadata_remote *r)
 {
 	const struct tier_topic *tt = tp->part->topic->tiering;
@@ -83,6 +102,10 @@ static void check_limits(struct tiering *all, struct tier_part *tp, const struct
 	tp->has_grown = false;
 	tp->expiry_ms = INT64_MAX;
 	tp->evict_to = check_segments(all, tp, tt->local_ms, tt->local_bytes, true);
+	if (all->is_disk_low && tt->uploads && !tt->is_compacted) {
+		offset = evict_early(all, tp);
+		tp->evict_to = MAX(tp->evict_to, offset);
+	}
 	if (tier_is_leader(tp->part) && r->extent.start < r->extent.end) {
 		tp->must_prune = tier_is_range_due(all, tp->part, &r->oldest, r->extent.bytes);
 		expect_expiry(all, tp, r->oldest.max_ts_ms, tt->retention_ms);
@@ -100,8 +123,9 @@ static void check_limits(struct tiering *all, struct tier_part *tp, const struct
 /* As without tiering, the limits are checked at most once per log.retention.check.interval.ms. */
 static int64_t next_check_ms(const struct tiering *all, const struct tier_part *tp)
 {
-	int64_t soonest_ms =
-		clock_add(tp->checked_ms, all->host->options->config.retention_check_ms);
+	int64_t interval_ms = all->host->options->config.retention_check_ms;
+	int64_t soonest_ms = clock_add(
+		tp->checked_ms, all->is_disk_low ? MIN(interval_ms, LOW_DISK_MS) : interval_ms);
 
 	if (!tp->checked_ms)
 		return 0;
