@@ -8,7 +8,7 @@
  */
 #include "replication/part_replica.h"
 
-#include "store/tombstones.h"
+#include "store/replica/tombstones.h"
 
 int part_rebuild_check(struct part_replica *pr, struct follower *to, struct replica_answer *a)
 {
@@ -18,7 +18,8 @@ int part_rebuild_check(struct part_replica *pr, struct follower *to, struct repl
 	bool was;
 	int r;
 
-	if (!log->config.compact || a->is_cut)
+	/* The cleanup policy does not matter, because it can change and pauses in the trash. */
+	if (a->is_cut)
 		return 0;
 	was = part_may_block(all, true);
 	r = tombstones_removed_end(log, known, &end);
@@ -55,8 +56,6 @@ void part_rebuild_step(struct part_replica *pr)
 	const struct replica *r = &pr->r;
 	int64_t offset = INT64_MAX;
 
-	if (!pr->part->log->config.compact)
-		return;
 	for (unsigned i = 0; replica_leads(r) && pr->followers && i < r->set.cnt; i++)
 		if (r->set.v[i].is_live && r->peers[i].end >= 0 && !r->peers[i].is_full)
 			offset = MIN(offset, MAX(r->peers[i].end, pr->followers[i].copied_past));

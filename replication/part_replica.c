@@ -6,7 +6,7 @@
 #include "replication/part_receipts.h"
 #include "replication/part_tier_log.h"
 #include "store/copy.h"
-#include "store/dropped/dropped.h"
+#include "store/replica/dropped.h"
 #include "store/sequences_log.h"
 
 #include <errno.h>
@@ -265,10 +265,12 @@ static int restart_log(struct part_replica *pr, const struct replica_answer *a, 
 
 	PRE(!replica_leads(&pr->r) && !pr->part->has_sequences);
 	LOG_AT(log->end_pos || a->start_pos ? LOG_WARN : LOG_INFO, log->dir, 0,
-	       "the replica ends at offset %lld, but the leader's log %sstarts at %lld: fetching it "
+	       "the replica ends at offset %lld, but the leader's log %sstarts at %lld: fetching "
+	       "it "
 	       "from scratch",
 	       (long long)log->next_offset,
-	       a->cut_epoch == REPLICA_REBUILD ? "has lost later tombstones and " : "", (long long)a->start);
+	       a->cut_epoch == REPLICA_REBUILD ? "has lost later tombstones and " : "",
+	       (long long)a->start);
 	r = senders_len ? store_restart_sequences(all_of(pr)->store, log, a->start, senders,
 						  senders_len)
 			: 0;

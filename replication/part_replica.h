@@ -30,11 +30,11 @@ struct replica_wait {
 struct follower {
 	/* The last fetch. Its watermark and want_stable include what was sent since. */
 	struct replica_fetch fetch;
-	bool is_waiting;    /* the fetch is pending */
-	bool owes_fetch;    /* a response was sent that it answers with another fetch */
-	bool is_matched;    /* the log that it describes is known to be a prefix of the leader's */
-	int64_t told_start; /* the log start in the last response */
-	int64_t told_ms;    /* since when a fetch is expected, or the time of the last prompt */
+	bool is_waiting;     /* the fetch is pending */
+	bool owes_fetch;     /* a response was sent that it answers with another fetch */
+	bool is_matched;     /* the log that it describes is known to be a prefix of the leader's */
+	int64_t told_start;  /* the log start in the last response */
+	int64_t told_ms;     /* since when a fetch is expected, or the time of the last prompt */
 	int64_t copied_past; /* the end of the removed tombstones when its log was last empty */
 	struct flights flights;
 	/* While it waits for room in the connection; otherwise queue is NULL. */

@@ -14,7 +14,6 @@
 #include "store/log/clean.h"
 #include "store/log/plog_impl.h"
 #include "store/store_impl.h"
-#include "store/tombstones.h"
 
 #include <errno.h>
 
@@ -28,36 +27,9 @@ static int64_t check_ms(const struct store *s)
 	return s->config.clean_check_ms ? s->config.clean_check_ms : CLEAN_CHECK_MS;
 }
 
-int tombstones_removed_end(struct plog *p, int64_t from, int64_t *ret)
-{
-	int64_t end = p->next_offset;
-
-	for (uint32_t i = p->seg_cnt; i-- > 0 && end > from; end = p->segs[i]->base_offset) {
-		struct segment *seg = p->segs[i];
-		int r = segment_load(seg);
-
-		/* A segment that cannot be read is not replicated either. */
-		if (r && r != -EIO)
-			return r;
-		if (!r && !seg->bad_head && seg->generation && seg->created_ms == CLEAN_PURGED)
-			from = end;
-	}
-	*ret = from;
-	return 0;
-}
-
 static int64_t hold_of(const struct part *part)
 {
 	return part->hold_offset ?: INT64_MAX;
-}
-
-void tombstones_hold(struct store *s, struct plog *p, int64_t offset)
-{
-	struct part *part = store_part_of(p);
-
-	part->hold_offset = MAX(offset, 1);
-	if (s->clean.part == part && s->clean.cleaner)
-		cleaner_hold_tombstones(s->clean.cleaner, part->hold_offset);
 }
 
 /* What a look at a log has found. */
@@ -99,7 +71,8 @@ static void look_at_segment(struct store *s, struct plog *p, uint32_t idx, struc
 		l->st.dirty_bytes += bytes;
 		if (!seg->generation)
 			l->st.dirty_since_ms = MIN(l->st.dirty_since_ms, seg->created_ms);
-	} else if (!seg->no_tombstones && p->segs[idx + 1]->base_offset <= hold_of(store_part_of(p)) &&
+	} else if (!seg->no_tombstones &&
+		   p->segs[idx + 1]->base_offset <= hold_of(store_part_of(p)) &&
 		   clean_drops_tombstones(seg->generation, seg->created_ms, store_steady_ms(s),
 					  p->config.delete_retention_ms)) {
 		l->expired_end = p->segs[idx + 1]->base_offset;

@@ -18,11 +18,11 @@ PURE += store/jobs
 store/jobs_SRC := allocation.c saving.c
 store/jobs_USES := store
 
-# Copies of the committed records that a replica had to drop.
-FOLDERS += store/dropped
-PURE += store/dropped
-store/dropped_SRC := dropped.c
-store/dropped_USES := store
+# The records that a replica must keep: those that it drops, and tombstones that others lack.
+FOLDERS += store/replica
+PURE += store/replica
+store/replica_SRC := dropped.c tombstones.c
+store/replica_USES := store
 
 # One data directory: journal, checkpoint, recovery, background jobs, export and import.
 FOLDERS += store
@@ -32,7 +32,7 @@ store_SRC := checkpoint.c cleaning.c copy.c delete.c files.c journal.c journalin
 	recovery.c recovery_debts.c repair.c repair_schedule.c retention.c scrubbing.c \
 	sequences.c sequences_job.c sequences_log.c snapshot.c stall.c store.c sync.c texts.c \
 	events.c placeholder.c settle.c unopened.c upkeep.c backlog.c
-store_USES := record store/disk store/log store/jobs store/dropped
+store_USES := record store/disk store/log store/jobs store/replica
 store_TESTS := test_checkpoint.c test_clean.c test_clean_damage.c test_cleaning.c test_copy.c \
 	test_cut.c test_debt.c test_index.c test_journal.c test_marker.c test_opening.c \
 	test_owed.c test_pack.c test_plog.c test_plog_damage.c test_plog_time.c test_retention.c \

@@ -8,6 +8,7 @@
  * them repeats what was done, and everything here may be done twice.
  */
 #include "base/log.h"
+#include "store/replica/dropped.h"
 #include "store/store_impl.h"
 
 #include <errno.h>
@@ -586,26 +587,15 @@ struct foreign {
 
 static int foreign_name(void *ctx, const char *name)
 {
-	static const char *const KNOWN[] = { "journal",
-					     "journal.new",
-					     "checkpoint",
-					     "checkpoint.new",
-					     "debts",
-					     "debts.new",
-					     "meta.properties",
-					     "clean-shutdown",
-					     "meta.properties.new",
-					     "lost+found",
-					     "socket",
-					     "clean-shutdown.new",
-					     "watermarks",
-					     "watermarks.new",
-					     "peer-versions",
-					     "peer-versions.new",
-					     "bucket-snapshot",
-					     "bucket-snapshot.new",
-					     DROPPED_DIR,
-					     "aborts" };
+	static const char *const KNOWN[] = {
+		"journal",	     "journal.new",	"checkpoint",
+		"checkpoint.new",    "debts",		"debts.new",
+		"meta.properties",   "clean-shutdown",	"meta.properties.new",
+		"lost+found",	     "socket",		"clean-shutdown.new",
+		"watermarks",	     "watermarks.new",	"peer-versions",
+		"peer-versions.new", "bucket-snapshot", "bucket-snapshot.new",
+		DROPPED_DIR,	     "aborts"
+	};
 	struct foreign *f = ctx;
 	size_t len = strlen(name);
 	uint32_t partition;

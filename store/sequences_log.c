@@ -144,7 +144,9 @@ static int last_append_ms(struct plog *p, uint32_t idx, int64_t *ret)
 	struct segment *next = idx + 1 < p->seg_cnt ? p->segs[idx + 1] : NULL;
 	int r = next ? segment_load(next) : 0;
 
-	*ret = next && !r && !next->bad_head && next->created_ms != CLEAN_PURGED ? MIN(next->created_ms, p->mtime_ms) : p->mtime_ms;
+	*ret = next && !r && !next->bad_head && next->created_ms != CLEAN_PURGED
+		       ? MIN(next->created_ms, p->mtime_ms)
+		       : p->mtime_ms;
 	return r == -EIO ? 0 : r;
 }
 

@@ -22,7 +22,8 @@ static void notes_free(struct list *head)
 void store_part_free(struct store *s, struct part *part)
 {
 	free(part->recover_dir);
-	dropped_free(part->dropped);
+	plog_fini(part->dropped);
+	free(part->dropped);
 	store_opening_free(part->opening);
 	notes_free(&part->next);
 	notes_free(&part->carried);

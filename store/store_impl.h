@@ -28,7 +28,6 @@
 #include "base/sentence.h"
 #include "store/checkpoint.h"
 #include "store/journal.h"
-#include "store/dropped/dropped.h"
 #include "store/log/cleaner.h"
 #include "store/log/damage.h"
 #include "store/log/segment.h"
@@ -185,8 +184,8 @@ struct part {
 	bool cleaning;		/* it is store->clean.part; while raise, the start stays */
 	int64_t clean_base;	/* segments below are to be cleaned */
 	int64_t clean_after_ms; /* mono: not before that again */
-	int64_t hold_offset; /* tombstones_hold(); 0: none */
-	struct dropped *dropped; /* owned; the last copy of dropped_keep(), or NULL */
+	int64_t hold_offset;	/* tombstones_hold(); 0: none */
+	struct plog *dropped;	/* owned; the last copy of dropped_keep(), or NULL */
 };
 
 /* Growth of the ring file. RING_MARK: it is there, and the checkpoint is to say so. */

@@ -192,8 +192,7 @@ static void on_applied(void *ctx, const struct metadata_result *res, struct comp
 	struct be_why why = { 0 };
 
 	host_wake(&b->host);
-	if (res->kind == METADATA_TRASH || res->kind == METADATA_GROUP_TRASH)
-		trash_wake(&b->trash);
+	trash_on_applied(&b->trash, res);
 	setting_log_on_applied(b, res);
 	if (metadata_kind_is_group(res->kind)) {
 		if (b->host.groups)

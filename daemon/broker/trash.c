@@ -6,7 +6,7 @@
 #include "daemon/coordinator/coordinator.h"
 #include "net/net.h"
 #include "quota/tally.h"
-#include "store/dropped/dropped.h"
+#include "store/replica/dropped.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -391,6 +391,21 @@ static void on_timer(struct timer *timer)
 void trash_wake(struct trash *t)
 {
 	timer_arm(&t->host->timers, &t->timer, 0);
+}
+
+void trash_on_applied(struct trash *t, const struct metadata_result *res)
+{
+	const struct metadata_topic *mt;
+
+	if (res->kind == METADATA_TRASH || res->kind == METADATA_GROUP_TRASH)
+		trash_wake(t);
+	if (res->kind != METADATA_ELECT || res->err || res->repeated)
+		return;
+	/* An unclean election leaves one in-sync replica. A broker that was down sees it only here,
+	 * and must keep the records that it drops. */
+	mt = metadata_find_topic_id(md_of(t->host), res->topic_id);
+	if (__builtin_popcount(mt->partitions[res->partition].in_sync) == 1)
+		host_stored_topic(t->host, mt->id)->parts[res->partition]->may_have_lost = true;
 }
 
 void trash_init(struct trash *t, struct host *host)

@@ -21,6 +21,7 @@ void trash_init(struct trash *t, struct host *host);
 void trash_fini(struct trash *t);
 /* Call it when the metadata of the trash may have changed. */
 void trash_wake(struct trash *t);
+void trash_on_applied(struct trash *t, const struct metadata_result *res);
 /* Turns a command that deletes a topic or group into one that moves it to the trash, if it should.
  * Returns false if only an unfinalized upgrade prevents that. */
 bool trash_prepare(const struct host *host, struct metadata_cmd *cmd);

@@ -1,4 +1,4 @@
-#include "store/dropped/dropped.h"
+#include "store/replica/dropped.h"
 
 #include "base/log.h"
 #include "store/copy.h"
@@ -16,7 +16,7 @@
 #define STEM_MAX 170
 
 struct dropped {
-	struct plog log; /* finalized once is_done is set */
+	struct plog log; /* first, because part.dropped is freed through it */
 	char parent[PARENT_MAX], dir[TOPIC_DIR_MAX];
 	int64_t offset; /* of the truncation */
 	int32_t leader_epoch;
@@ -31,13 +31,6 @@ void dropped_enable(struct store *s)
 bool dropped_exists(const struct store *s)
 {
 	return s->has_dropped;
-}
-
-void dropped_free(struct dropped *d)
-{
-	if (d && !d->is_done)
-		plog_fini(&d->log);
-	free(d);
 }
 
 /* ---- Copying ---- */
@@ -99,9 +92,9 @@ static int copy_slice(struct store *s, struct plog *p, struct plog *to)
 	return r ?: store_plog_settle(s->disk, to);
 }
 
-
 static void report(struct store *s, const struct plog *p, int err, const char *text)
 {
+	char sentence[384];
 	struct store_note *n;
 
 	LOG_AT(LOG_WARN, p->dir, err, "%s", text);
@@ -109,15 +102,15 @@ static void report(struct store *s, const struct plog *p, int err, const char *t
 		return;
 	n->file = DROPPED_DIR;
 	n->err = err;
-	if (asprintf(&n->sentence, "%.80s: %s", p->dir, text) < 0)
-		n->sentence = NULL;
+	snprintf(sentence, sizeof(sentence), "%.60s: %.250s", p->dir, text);
+	n->sentence = strdup(sentence);
 	list_put(&s->notes, &n->link);
 }
 
 bool dropped_keep(struct store *s, struct plog *p, int64_t offset)
 {
 	struct part *part = store_part_of(p);
-	struct dropped *d = part->dropped;
+	struct dropped *d = (struct dropped *)part->dropped;
 	bool nowait = s->disk->nowait;
 	char text[PARENT_MAX + 144];
 	int64_t missing = MAX(offset, p->start_offset);
@@ -127,8 +120,10 @@ bool dropped_keep(struct store *s, struct plog *p, int64_t offset)
 		return true;
 	s->disk->nowait = false;
 	if (!d || d->offset != missing || d->leader_epoch != p->leader_epoch) {
-		dropped_free(d);
-		d = part->dropped = dropped_new(s, p, missing);
+		plog_fini(part->dropped);
+		free(d);
+		d = dropped_new(s, p, missing);
+		part->dropped = d ? &d->log : NULL;
 		r = d ? open_log(s, p, d) : -ENOMEM;
 		snprintf(text, sizeof(text),
 			 "the new leader lacks offsets %lld to %lld; they are kept for "

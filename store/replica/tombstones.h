@@ -1,11 +1,11 @@
-/* What replication must know about the tombstones that compaction removes (cleaning.c). */
+/* What replication must know about the tombstones that compaction removes. */
 #ifndef TOPICFS_STORE_TOMBSTONES_H
 #define TOPICFS_STORE_TOMBSTONES_H
 
 #include "store/store.h"
 
 /* Gets the offset up to which tombstones have been removed, or `from` if that is higher. It reads
- * the headers of the segments after `from`, and fails like segment_load(). */
+ * the headers of the compacted segments after `from`, and fails like segment_load(). */
 MUST_CHECK int tombstones_removed_end(struct plog *p, int64_t from, int64_t *ret);
 /* Compaction keeps the tombstones of the segments that end after this offset. INT64_MAX: none. */
 void tombstones_hold(struct store *s, struct plog *p, int64_t offset);

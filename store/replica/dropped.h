@@ -12,16 +12,11 @@
 
 #define DROPPED_DIR "dropped"
 
-/* A copy in progress. */
-struct dropped;
-
 /* Without this call, nothing is kept. */
 void dropped_enable(struct store *s);
 /* Copies the next few megabytes of the records from `offset` on. Blocking. Returns true once the
  * log may be truncated, which includes a failure of the copy. STORE_DAMAGED events report both. */
 bool dropped_keep(struct store *s, struct plog *p, int64_t offset);
-/* Accepts NULL. The files stay. */
-void dropped_free(struct dropped *d);
 
 /* Returns whether to remove the directory, which was created at time_ms. */
 typedef bool dropped_fn(void *ctx, const char *dir, const uint8_t topic_id[16], int64_t time_ms);

@@ -1,0 +1,38 @@
+#include "store/replica/tombstones.h"
+
+#include "store/log/clean.h"
+#include "store/log/plog_impl.h"
+#include "store/store_impl.h"
+
+#include <errno.h>
+
+int tombstones_removed_end(struct plog *p, int64_t from, int64_t *ret)
+{
+	for (uint32_t i = p->seg_cnt ? plog_seg_of_offset(p, from) : 0; i < p->seg_cnt; i++) {
+		struct segment *seg = p->segs[i];
+		int r = segment_load(seg);
+
+		/* A segment that cannot be read is not replicated either. */
+		if (r == -EIO || (!r && seg->bad_head))
+			continue;
+		if (r)
+			return r;
+		/* Compaction goes through the segments in order. */
+		if (!seg->generation)
+			break;
+		if (seg->created_ms == CLEAN_PURGED)
+			from = MAX(from, i + 1 < p->seg_cnt ? p->segs[i + 1]->base_offset
+							    : p->next_offset);
+	}
+	*ret = from;
+	return 0;
+}
+
+void tombstones_hold(struct store *s, struct plog *p, int64_t offset)
+{
+	struct part *part = store_part_of(p);
+
+	part->hold_offset = MAX(offset, 1);
+	if (s->clean.part == part && s->clean.cleaner)
+		cleaner_hold_tombstones(s->clean.cleaner, part->hold_offset);
+}
