@@ -218,7 +218,8 @@ static void clean_give_up(struct store *s, int err)
 {
 	static const char *const done[] = { [CLEAN_RECORDS] = "compacted",
 					    [CLEAN_PACK] = "compressed",
-					    [CLEAN_MEND] = "repaired" };
+					    [CLEAN_MEND] = "repaired",
+					    [CLEAN_TRIM] = "trimmed" };
 	const char *what = done[s->clean.job];
 	struct part *part = s->clean.part;
 
@@ -255,12 +256,15 @@ void clean_raised(struct store *s, struct part *part)
 	kept_part(s, part);
 	switch (s->clean.job) {
 	case CLEAN_RECORDS:
+	case CLEAN_TRIM:
 		err = cleaner_new(p, part->clean_base, store_steady_ms(s), slots_max(s),
 				  &s->clean.cleaner);
 		if (err)
 			break;
 		cleaner_set_stamp(s->clean.cleaner, s->now_ms);
 		cleaner_hold_tombstones(s->clean.cleaner, hold_of(part));
+		if (s->clean.job == CLEAN_TRIM)
+			cleaner_set_trim(s->clean.cleaner);
 		break;
 	case CLEAN_PACK:
 		err = packing_new(p, part->clean_base, &s->clean.packing);
@@ -423,6 +427,8 @@ void clean_tick(struct store *s)
 			beside_step(s);
 		return;
 	}
+	if (s->space_full && retention_trim(s))
+		return;
 	part = find_due(s, &end);
 	/* All logs have been looked at, and none is to be cleaned. */
 	if (!part && s->clean.due_ms > s->mono_ms) {

@@ -23,6 +23,7 @@
  */
 #include "base/clock.h"
 #include "base/log.h"
+#include "store/log/plog_impl.h"
 #include "store/store_impl.h"
 
 #include <errno.h>
@@ -327,6 +328,80 @@ void retention_tick(struct store *s)
 int64_t retention_deadline(const struct store *s)
 {
 	return s->retention.next ? s->mono_ms + 1 : s->retention_due_ms;
+}
+
+/* ---- A full disk ---- */
+
+/* How soon a trim is looked at again while the log start is being raised. */
+#define TRIM_POLL_MS 100
+
+/*
+ * Finds an offset in the first segment that leaves retention.bytes after it. Returns 0 unless that
+ * frees at least half of the segment, and the rest can be copied into half of the free space.
+ */
+static int64_t find_trim(struct store *s, struct plog *p)
+{
+	const struct plog_config *c = &p->config;
+	struct segment *seg;
+	uint64_t excess, len;
+
+	if (c->retention_bytes < 0 || (c->compact && !c->expires) || !p->seg_cnt ||
+	    p->is_unconfirmed || plog_describe(p) || plog_bytes(p) <= (uint64_t)c->retention_bytes)
+		return 0;
+	seg = p->segs[0];
+	excess = plog_bytes(p) - (uint64_t)c->retention_bytes;
+	if ((p->seg_cnt > 1 ? p->segs[1]->base_offset : p->next_offset) >
+		    MIN(p->watermark, p->pinned_offset) ||
+	    segment_load(seg) || seg->is_packed || seg->set_aside || seg->bad_head)
+		return 0;
+	len = seg->meta_len + seg->data_len;
+	if (excess < len / 2 || excess >= len || segment_index(seg, seg->meta_len))
+		return 0;
+	for (uint32_t i = seg->index.cnt; i-- > 1;) {
+		const struct index_entry *e = &seg->index.entries[i];
+		uint64_t freed = (uint64_t)e->meta_pos + e->data_pos;
+
+		if (freed <= excess)
+			return freed >= len / 2 && len - freed <= s->space.free_bytes / 2
+				       ? seg->base_offset + e->offset
+				       : 0;
+	}
+	return 0;
+}
+
+/* Deleting the whole segment would also delete the newest records, which retention.bytes protects.
+ * So the log start is raised into the segment, and the cleaner then rewrites the rest. */
+static bool trim_part(struct store *s, struct part *part)
+{
+	struct plog *p = part->plog;
+	int64_t offset = p && s->mono_ms >= part->clean_after_ms ? find_trim(s, p) : 0;
+	uint64_t pos;
+
+	if (!offset || (p->seg_cnt == 1 && plog_roll(p, s->now_ms)) || p->seg_cnt == 1)
+		return false;
+	if (part->raise == R_NONE && offset <= p->start_offset) {
+		clean_begin(s, part, p->segs[1]->base_offset, CLEAN_TRIM);
+		return true;
+	}
+	if (part->raise == R_NONE) {
+		if (plog_offset_to_pos(p, offset, &pos))
+			return false;
+		part->raise_expires = true;
+		raise_begin(s, part, offset, pos);
+	}
+	s->clean.due_ms = clock_add(s->mono_ms, TRIM_POLL_MS);
+	return true;
+}
+
+bool retention_trim(struct store *s)
+{
+	bool nowait = s->disk->nowait, is_found = false;
+
+	s->disk->nowait = false;
+	LIST_FOREACH(node, &s->parts)
+		is_found = is_found || trim_part(s, LIST_ENTRY(node, struct part, all));
+	s->disk->nowait = nowait;
+	return is_found;
 }
 
 /* ---- Explicit requests to raise the log start ---- */

@@ -104,7 +104,7 @@ enum fsync_state { F_IDLE, F_WANT, F_WRITE, F_PLACE, F_POINT };
 enum raise_state { R_NONE, R_SYNC, R_SEQUENCES, R_CKPT_WAIT, R_CKPT, R_FORGET, R_FORGET_WRITE };
 
 /* What a log is made ready for by the states of a raised start. */
-enum clean_job { CLEAN_RECORDS, CLEAN_PACK, CLEAN_MEND };
+enum clean_job { CLEAN_RECORDS, CLEAN_PACK, CLEAN_MEND, CLEAN_TRIM };
 
 #define NO_BLOCK UINT64_MAX
 
@@ -664,6 +664,9 @@ void steady_tick(struct store *s, int64_t jump_ms);
 void steady_close(struct store *s);
 void retention_tick(struct store *s);
 int64_t retention_deadline(const struct store *s);
+/* On a full disk, advances the trimming of a segment that exceeds retention.bytes. Returns false if
+ * there is none. No cleaning may be in progress. */
+bool retention_trim(struct store *s);
 /* A log's start was raised, over so many records and bytes. */
 void retention_done(struct store *s, struct part *part, uint64_t records, uint64_t bytes);
 

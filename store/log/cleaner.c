@@ -18,6 +18,7 @@ struct cleaner {
 	enum cleaner_state state;
 	int64_t next, end; /* base offset from which on segments are to be looked at; and the end */
 	int64_t now_ms, stamp_ms;
+	bool trims;	     /* cleaner_set_trim() */
 	int64_t hold_offset; /* cleaner_hold_tombstones() */
 	struct clean_map map;
 	uint32_t slots_max;
@@ -54,6 +55,13 @@ static bool keeps_last_record(const struct plog *p)
 void cleaner_set_stamp(struct cleaner *c, int64_t stamp_ms)
 {
 	c->stamp_ms = stamp_ms;
+}
+
+void cleaner_set_trim(struct cleaner *c)
+{
+	c->trims = true;
+	c->rule.drop_keyless = false;
+	c->state = K_LOOK;
 }
 
 void cleaner_hold_tombstones(struct cleaner *c, int64_t offset)
@@ -392,7 +400,7 @@ static int write_begin(struct cleaner *c)
 		return of_segment(plog_set_fault(c->p, seg, SEGMENT_META, 36,
 						 "the generation counter is exhausted"));
 	if (clean_is_dirty(seg->generation, seg->created_ms))
-		h.created_ms = is_partly		    ? CLEAN_PARTLY
+		h.created_ms = is_partly || c->trims	    ? CLEAN_PARTLY
 			       : lies_behind_damage(c, seg) ? CLEAN_NEVER_WHOLE
 							    : c->stamp_ms;
 	else if (c->rule.drop_tombstones && c->gone)
@@ -415,14 +423,16 @@ static bool is_needed(const struct cleaner *c)
 	uint32_t idx = plog_seg_of_offset(c->p, c->seg->base_offset);
 
 	return c->kept || !idx || !c->p->segs[idx - 1]->generation ||
-	       (c->seg->created_ms == CLEAN_PURGED) != (c->p->segs[idx - 1]->created_ms == CLEAN_PURGED);
+	       (c->seg->created_ms == CLEAN_PURGED) !=
+		       (c->p->segs[idx - 1]->created_ms == CLEAN_PURGED);
 }
 
 static bool drops_tombstones(const struct cleaner *c)
 {
 	const struct plog *p = c->p;
 
-	return p->segs[plog_seg_of_offset(p, c->seg->base_offset) + 1]->base_offset <= c->hold_offset &&
+	return p->segs[plog_seg_of_offset(p, c->seg->base_offset) + 1]->base_offset <=
+		       c->hold_offset &&
 	       clean_drops_tombstones(c->seg->generation, c->seg->created_ms, c->now_ms,
 				      p->config.delete_retention_ms);
 }
@@ -455,6 +465,8 @@ static int step_look(struct cleaner *c)
 		if (r <= 0)
 			return r;
 		c->kept = c->gone = 0;
+		if (c->trims)
+			return write_begin(c);
 		c->rule.drop_tombstones = drops_tombstones(c);
 		if (!c->map.slots && (!c->rule.drop_tombstones || c->seg->no_tombstones)) {
 			go_on(c, c->seg->base_offset + 1, K_LOOK);
@@ -508,7 +520,9 @@ static int step_write(struct cleaner *c)
 	int r, w;
 
 	while ((r = next_batch(c, &h, &tired)) > 0 && !tired) {
-		if (!(h.attr & BATCH_COMPRESSED) && !clean_count(&c->rule, c->scan.desc, &h))
+		if (c->trims ? h.base_offset + h.cnt <= c->p->start_offset
+			     : !(h.attr & BATCH_COMPRESSED) &&
+				       !clean_count(&c->rule, c->scan.desc, &h))
 			continue;
 		r = copy_batch(c, &h);
 		if (r) {

@@ -51,6 +51,8 @@ MUST_CHECK int cleaner_new(struct plog *p, int64_t end, int64_t now_ms, uint32_t
 			   struct cleaner **ret);
 /* The time from which the tombstones of newly compacted segments age, if it is not now_ms. */
 void cleaner_set_stamp(struct cleaner *c, int64_t stamp_ms);
+/* Makes a new pass remove only the batches before the log start, whatever the cleanup policy. */
+void cleaner_set_trim(struct cleaner *c);
 /* Keeps the tombstones of the segments that end after this offset. */
 void cleaner_hold_tombstones(struct cleaner *c, int64_t offset);
 /*
