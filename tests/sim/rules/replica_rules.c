@@ -1,0 +1,303 @@
+/* Scripts for what a replica keeps and deletes after an election, an outage or a full disk. */
+#include "tests/sim/rules/simrules.h"
+
+#include "daemon/host/host.h"
+#include "store/log/segment.h"
+
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+
+/* Like UNTIL(), for a condition that takes seconds or a request. */
+#define EVENTUALLY(p, what) UNTIL(p, (what) || (program_sleep(p, 20000), false))
+#define TOMBSTONE "{\"key\":\"anna\",\"value\":null}\n"
+#define COMPACTED                                                                                  \
+	"cleanup.policy=compact\ndelete.retention.ms=0\nsegment.bytes=1024\n"                      \
+	"min.cleanable.dirty.ratio=0\n"
+#define LINE_LEN 1000U
+/* The simulated disk has 1 TiB, and the reserve is 2 % of it. */
+#define RESERVE_BYTES ((1ULL << 40) / 50)
+
+static struct config *config_of(struct program *p, unsigned i)
+{
+	return &p->c->fleet.v[i].options.config;
+}
+
+static void set_up(struct program *p)
+{
+	script_make_topic(p, "t", 1);
+}
+
+static void append(struct program *p, unsigned i, const char *file, const char *text)
+{
+	MUST(p, !program_open(p, &p->c->fleet.v[i], "t", file, O_WRONLY));
+	MUST(p, !program_write(p, text, strlen(text)) && !program_fsync(p) && !program_close(p));
+}
+
+static void append_lines(struct program *p, const char *file, unsigned cnt)
+{
+	char line[LINE_LEN + 1];
+
+	for (unsigned i = 0; i < cnt; i++) {
+		snprintf(line, sizeof(line), "%0*u\n", (int)LINE_LEN - 1, i);
+		append(p, 0, file, line);
+	}
+}
+
+static bool shows(struct program *p, unsigned i, uint64_t dir, const char *path, const char *text)
+{
+	struct buf b = { 0 };
+	bool is_found = !script_cat(p, i, dir, path, &b) && b.len &&
+			memmem(b.data, b.len, text, strlen(text));
+
+	buf_fini(&b);
+	return is_found;
+}
+
+static bool is_in_sync(struct program *p, unsigned i)
+{
+	return script_copy(p->c, "t", 0, i) == IN_SYNC;
+}
+
+/* ---- Unclean elections ---- */
+
+static int take_name(void *ret, const char *name)
+{
+	snprintf(ret, NAME_MAX + 1, "%s", name);
+	return 1;
+}
+
+/* Whether the second broker keeps dropped records, and if text is given, exactly those. */
+static bool keeps(struct program *p, const char *text)
+{
+	struct simdisk *sim = p->c->fleet.v[1].sim;
+	char name[NAME_MAX + 1], path[NAME_MAX + 64];
+	const uint8_t *data;
+	size_t len = 0;
+
+	if (disk_list(simdisk_disk(sim), "dropped", take_name, name) != 1)
+		return false;
+	snprintf(path, sizeof(path), "dropped/%s/t-0/%020d.data", name, 1);
+	data = text ? simdisk_bytes(sim, path, &len) : NULL;
+	return !text || (data && len == strlen(text) && !memcmp(data, text, len));
+}
+
+/* The second broker dies with two records that the third one lacks, and before it has saved their
+ * high watermark. Only `elect` makes the third one the leader. */
+static void lose_records(struct program *p)
+{
+	struct simcluster *c = p->c;
+
+	MUST(p, !program_config(p, program_mount(p), "t",
+				"min.insync.replicas=1\nreplication.factor=2\n"));
+	MUST(p, !program_administer(p, "control", "reassign t 0 2,3\n"));
+	EVENTUALLY(p, script_copy(c, "t", 0, 0) == NO_COPY && is_in_sync(p, 1) && is_in_sync(p, 2));
+	MUST(p, !program_administer(p, "control", "prefer t\n") && script_leader(c, "t", 0) == 1);
+	append(p, 0, "0", "a\n");
+	simcluster_kill(c, 2, false);
+	EVENTUALLY(p, !is_in_sync(p, 2));
+	append(p, 0, "0", "b\nc\n");
+	simcluster_kill(c, 1, false);
+	script_start(p, 2);
+	EVENTUALLY(p, c->fleet.v[2].is_mounted && script_leader(c, "t", 0) == c->cnt);
+	program_sleep(p, SETTLE_US);
+	MUST(p, !program_administer(p, "control", "prefer all\n"));
+	MUST(p, script_leader(c, "t", 0) == c->cnt);
+	MUST(p, !program_administer(p, "control", "elect all\n") && script_leader(c, "t", 0) == 2);
+	script_start(p, 1);
+	EVENTUALLY(p, c->fleet.v[1].is_mounted && is_in_sync(p, 1));
+	MUST(p, script_end_of(c, "t", 0, 1) == 1);
+}
+
+static void dropped_records_stay_until_the_purge(struct program *p)
+{
+	lose_records(p);
+	MUST(p, shows(p, 1, NODE_ROOT, "errors", "lacks offsets 1 to 2; they are kept"));
+	rules_restart(p, 1, true);
+	EVENTUALLY(p, !program_rmdir(p, &p->c->fleet.v[0], "t"));
+	program_sleep(p, 4 * SETTLE_US);
+	MUST(p, keeps(p, "b\nc\n"));
+	MUST(p, !program_administer(p, "control", "purge all\n"));
+	EVENTUALLY(p, !keeps(p, NULL));
+}
+
+static void dropped_records_expire(struct program *p)
+{
+	config_of(p, 1)->trash_retention_ms = 5000;
+	lose_records(p);
+	MUST(p, keeps(p, "b\nc\n"));
+	EVENTUALLY(p, !keeps(p, NULL));
+}
+
+static void dropped_records_leave_a_full_disk(struct program *p)
+{
+	lose_records(p);
+	p->c->is_damaged[1] = true; /* it logs an error */
+	simdisk_set_free(p->c->fleet.v[1].sim, 5 * RESERVE_BYTES);
+	EVENTUALLY(p, !keeps(p, NULL) && shows(p, 1, NODE_ROOT, "errors", "purged early"));
+}
+
+static void nothing_is_kept_without_a_trash(struct program *p)
+{
+	config_of(p, 1)->trash_retention_ms = 0;
+	lose_records(p);
+	MUST(p, !keeps(p, NULL) && !script_saw(p->c, "they are kept"));
+}
+
+/* ---- Missed tombstones ---- */
+
+static int find_anna(void *ctx, const struct batch_head *head, const struct record *rec)
+{
+	return rec->key_len == 4 && !memcmp(rec->key, "anna", 4);
+}
+
+static bool has_anna(struct program *p, unsigned i)
+{
+	struct plog *log = host_topic_find(p->c->fleet.v[i].m.fs->be.ctx, "t")->parts[0]->log;
+	bool nowait = log->disk->nowait;
+	int64_t next;
+	int r;
+
+	log->disk->nowait = false;
+	r = plog_walk(log, log->start_offset, find_anna, NULL, &next);
+	log->disk->nowait = nowait;
+	MUST(p, r >= 0);
+	return r;
+}
+
+/* The third broker is down while the key is deleted. */
+static void miss_a_tombstone(struct program *p, const char *config)
+{
+	MUST(p, !program_config(p, program_mount(p), "t", config));
+	append(p, 0, "by-key/anna", "Berlin\n");
+	append_lines(p, "by-key/ben", 2);
+	simcluster_kill(p->c, 2, false);
+	EVENTUALLY(p, !is_in_sync(p, 2));
+	append_lines(p, "by-key/carl", 2);
+	append(p, 0, "all.json", TOMBSTONE);
+	append_lines(p, "by-key/carl", 3);
+}
+
+static void rejoin(struct program *p)
+{
+	script_start(p, 2);
+	EVENTUALLY(p, p->c->fleet.v[2].is_mounted && is_in_sync(p, 2));
+}
+
+static void compact_soon(struct program *p)
+{
+	for (unsigned i = 0; i < p->c->cnt; i++) {
+		config_of(p, i)->clean_check_ms = 100;
+		config_of(p, i)->request_timeout_ms = 3000;
+		config_of(p, i)->replica_lag_ms = 1000;
+		rules_restart(p, i, false);
+		EVENTUALLY(p, is_in_sync(p, i));
+	}
+}
+
+/* Neither a longer retention nor a restart makes the leader forget the removed tombstones. */
+static void a_replica_that_missed_a_tombstone_is_rebuilt(struct program *p)
+{
+	compact_soon(p);
+	miss_a_tombstone(p, COMPACTED);
+	EVENTUALLY(p, !has_anna(p, 0) && !has_anna(p, 1));
+	MUST(p, !program_config(p, program_mount(p), "t", "delete.retention.ms=86400000\n"));
+	rules_restart(p, 0, false);
+	rules_restart(p, 1, false);
+	rejoin(p);
+	MUST(p, !has_anna(p, 2) && shows(p, 2, NODE_TOPICS, "t/all.json", "\"ben\""));
+	MUST(p, !script_saw(p->c, "they are kept"));
+}
+
+static void compaction_alone_causes_no_rebuild(struct program *p)
+{
+	compact_soon(p);
+	miss_a_tombstone(p, COMPACTED "delete.retention.ms=86400000\n");
+	EVENTUALLY(p, !shows(p, 0, NODE_TOPICS, "t/all.json", "Berlin") &&
+			      !shows(p, 1, NODE_TOPICS, "t/all.json", "Berlin"));
+	rejoin(p);
+	MUST(p, !script_saw(p->c, "later tombstones"));
+}
+
+/* A follower keeps its session through the controller, but cannot reach the leader. */
+static void tombstones_wait_for_a_running_follower(struct program *p)
+{
+	struct simcluster *c = p->c;
+	struct host *host;
+	unsigned controller, leader, follower;
+	char line[64];
+
+	compact_soon(p);
+	host = c->fleet.v[0].m.fs->be.ctx;
+	controller = host->ops->controller(host) - 1;
+	leader = (controller + 1) % 3;
+	follower = (controller + 2) % 3;
+	snprintf(line, sizeof(line), "reassign t 0 %u,%u,%u\n", leader + 1, controller + 1,
+		 follower + 1);
+	MUST(p, !program_config(p, program_mount(p), "t", COMPACTED));
+	MUST(p, !program_administer(p, "control", line));
+	EVENTUALLY(p, !program_administer(p, "control", "prefer t\n") &&
+			      script_leader(c, "t", 0) == leader);
+	append(p, leader, "by-key/anna", "Berlin\n");
+	c->has_no_relays = true;
+	script_cut(c, leader, follower, true);
+	append(p, leader, "all.json", TOMBSTONE);
+	for (unsigned i = 0; i < 20; i++)
+		append(p, leader, "by-key/ben", "Rome\n");
+	EVENTUALLY(p, !has_anna(p, controller));
+	program_sleep(p, SETTLE_US);
+	MUST(p, has_anna(p, leader));
+	script_cut(c, leader, follower, false);
+	EVENTUALLY(p, is_in_sync(p, follower) && !has_anna(p, leader));
+	MUST(p, !script_saw(c, "later tombstones"));
+}
+
+/* ---- A full disk ---- */
+
+static void retention_trims_the_only_segment(struct program *p)
+{
+	const struct plog *log;
+	char first[32];
+
+	append_lines(p, "0", 100);
+	log = rules_log(p, "t", 0);
+	MUST(p, !program_config(p, program_mount(p), "t", "retention.bytes=20000\n"));
+	program_sleep(p, SETTLE_US);
+	MUST(p, log->seg_cnt == 1 && !log->start_offset);
+	simdisk_set_free(p->c->fleet.v[0].sim, RESERVE_BYTES / 2);
+	EVENTUALLY(p, plog_bytes(log) < 30000);
+	MUST(p, plog_bytes(log) >= 20000);
+	rules_restart(p, 0, true);
+	MUST(p, shows(p, 0, NODE_TOPICS, "t/0", "0099\n"));
+	snprintf(first, sizeof(first), "%04d\n", (int)rules_log(p, "t", 0)->start_offset);
+	MUST(p, shows(p, 0, NODE_TOPICS, "t/0", first));
+}
+
+static void uploaded_segments_leave_before_writes_fail(struct program *p)
+{
+	MUST(p, !program_config(p, program_mount(p), "t", "remote.storage.enable=true\n"));
+	append_lines(p, "0", 1100);
+	MUST(p, !rules_log(p, "t", 0)->start_offset);
+	simdisk_set_free(p->c->fleet.v[0].sim, RESERVE_BYTES * 3 / 2);
+	EVENTUALLY(p, rules_log(p, "t", 0)->start_offset == 1100);
+	append(p, 0, "0", "more\n");
+	MUST(p, shows(p, 0, NODE_TOPICS, "t/0@0..", "0001\n"));
+}
+
+static const struct script all[] = {
+	RULE(dropped_records_stay_until_the_purge, 3),
+	RULE(dropped_records_expire, 3),
+	RULE(dropped_records_leave_a_full_disk, 3),
+	RULE(nothing_is_kept_without_a_trash, 3),
+	RULE(a_replica_that_missed_a_tombstone_is_rebuilt, 3),
+	RULE(compaction_alone_causes_no_rebuild, 3),
+	RULE(tombstones_wait_for_a_running_follower, 3),
+	RULE(retention_trims_the_only_segment, 1),
+	RULE(retention_trims_the_only_segment, 3),
+	RULE(uploaded_segments_leave_before_writes_fail, 1),
+};
+
+int main(int argc, char **argv)
+{
+	return rules_main(argc, argv, all, ARRAY_CNT(all), set_up);
+}
