@@ -96,19 +96,36 @@ static int restore_entry(struct host *host, const struct trash_entry *e, const c
 	return propose(host, e, c, name, token, why);
 }
 
-/* Finds the entry whose name is the text, or its first words. Returns the rest, or NULL. */
-static const char *find_entry(const struct host *host, const char *text, struct trash_entry *ret,
-			      struct be_why *why)
+/* Finds the entry whose name is the first len bytes of the text. */
+static bool find_entry(const struct host *host, const char *text, size_t len,
+		       struct trash_entry *ret, struct be_why *why)
 {
-	for (uint32_t i = 0; metadata_trash_at(md_of(host), i, ret); i++) {
-		size_t len = strlen(name_of(ret));
-
-		if (!strncmp(text, name_of(ret), len) && strchr(" \t", text[len]))
-			return text + len + strspn(text + len, " \t");
-	}
+	for (uint32_t i = 0; metadata_trash_at(md_of(host), i, ret); i++)
+		if (!strncmp(name_of(ret), text, len) && !name_of(ret)[len])
+			return true;
 	sentence_refuse(why->text,
 			"the trash has no such entry; see trash/topics and trash/groups");
-	return NULL;
+	return false;
+}
+
+/* Finds the entry before a tab, or else the longest one that the text's first words name. Returns
+ * the rest of the text, or NULL. */
+static const char *take_entry(const struct host *host, const char *text, struct trash_entry *ret,
+			      struct be_why *why)
+{
+	size_t len = strcspn(text, "\t");
+
+	if (text[len])
+		return find_entry(host, text, len, ret, why) ? text + len + 1 : NULL;
+	while (!find_entry(host, text, len, ret, why)) {
+		const char *space = memrchr(text, ' ', len);
+
+		if (!space)
+			return NULL;
+		len = (size_t)(space - text);
+	}
+	*why->text = '\0';
+	return text + len + strspn(text + len, " ");
 }
 
 static void on_purged(struct completion *token, int err, const struct be_why *why)
@@ -160,11 +177,13 @@ static int purge_all(struct trash *t, const struct be_caller *c, struct completi
 
 /* ---- cluster/control ---- */
 
+/* A name that follows a tab keeps its spaces. */
 static struct word trim(struct word w)
 {
 	while (w.len && strchr(" \t\r\n", *w.text))
 		w = (struct word){ w.text + 1, w.len - 1 };
-	while (w.len && strchr(" \t\r\n", w.text[w.len - 1]))
+	for (const char *ends = memchr(w.text, '\t', w.len) ? "\r\n" : " \r\n";
+	     w.len && strchr(ends, w.text[w.len - 1]);)
 		w.len--;
 	return w;
 }
@@ -198,7 +217,7 @@ int trash_control(struct trash *t, const struct be_caller *c, struct word text,
 	entry += strspn(entry, " \t");
 	if (*line == 'p' && !strcmp(entry, "all"))
 		return purge_all(t, c, token);
-	name = find_entry(t->host, skip(skip(skip(entry, "trash/"), "topics/"), "groups/"), &e,
+	name = take_entry(t->host, skip(skip(skip(entry, "trash/"), "topics/"), "groups/"), &e,
 			  why);
 	if (!name)
 		return -ENOENT;
@@ -220,13 +239,11 @@ struct survey {
 
 static bool is_disk_full(const struct host *host)
 {
+	uint64_t free_percent = 100 - (uint64_t)host->options->config.trash_disk_percent;
 	struct disk_space s;
 
 	return store_check_space(host->store) ||
-	       (!disk_space(host->disk, &s) && s.total_bytes &&
-		s.total_bytes - s.free_bytes >
-			s.total_bytes / 100 * (uint64_t)host->options->config.trash_disk_percent &&
-		host->options->config.trash_disk_percent < 100);
+	       (!disk_space(host->disk, &s) && s.free_bytes < s.total_bytes / 100 * free_percent);
 }
 
 static bool is_on_this_disk(struct host *host, const struct metadata_topic *mt)
@@ -453,8 +470,9 @@ static int restore(void *ctx, const char *entry, const char *name, const struct 
 {
 	struct trash_entry e;
 
-	return find_entry(ctx, entry, &e, why) ? restore_entry(ctx, &e, name, c, token, why)
-					       : -ENOENT;
+	return find_entry(ctx, entry, strlen(entry), &e, why)
+		       ? restore_entry(ctx, &e, name, c, token, why)
+		       : -ENOENT;
 }
 
 void trash_backend(struct topic_backend *ret)
