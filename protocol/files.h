@@ -52,7 +52,7 @@ enum files_op {
 	FILES_GET,
 	FILES_PUT,  /* opens, writes and closes: path, flags, mode, data -> value, bytes written */
 	FILES_LIST, /* path -> data, the names except "." and "..", each followed by a NUL */
-	FILES_STAT, /* path -> mode, uid, gid, and the size as value */
+	FILES_STAT, /* path -> mode, uid, gid, the size as value, i64 mtime in ms as data */
 	FILES_ACCESS, /* path, mode */
 	FILES_MKDIR,  /* path, mode */
 	FILES_RMDIR,  /* path */

@@ -29,6 +29,7 @@ static void set_attr(struct client_node *n, const struct fuse_attr *attr)
 	n->uid = attr->uid;
 	n->gid = attr->gid;
 	n->size = attr->size;
+	n->mtime_ms = attr->mtime * 1000 + attr->mtimensec / 1000000;
 }
 
 static bool take_entry(struct client *c)
@@ -65,6 +66,7 @@ void path_finish_stat(struct client *c)
 	c->a.uid = c->node.uid;
 	c->a.gid = c->node.gid;
 	c->a.value = c->node.size;
+	buf_put_le64(&c->data, c->node.mtime_ms);
 	client_finish(c, 0);
 }
 

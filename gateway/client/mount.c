@@ -256,6 +256,20 @@ bool mount_hides(const struct mount *m, const char *dir, struct word name)
 	       r.err == EACCES;
 }
 
+bool mount_modified(const struct mount *m, int64_t *ret_ms, struct refusal *r, const char *path,
+		    ...)
+{
+	char name[FILES_PATH_LEN];
+	struct buf data = { 0 };
+	bool good;
+
+	FORMAT_PATH(name, path);
+	good = call_path(m, name, (struct files_request){ .op = FILES_STAT }, &data, r);
+	*ret_ms = data.len >= 8 ? (int64_t)le64_load(data.data) : 0;
+	buf_fini(&data);
+	return good;
+}
+
 bool mount_unlink(const struct mount *m, struct refusal *r, const char *path, ...)
 {
 	char name[FILES_PATH_LEN];

@@ -75,6 +75,9 @@ bool mount_permits(const struct mount *m, int mode, struct refusal *r, const cha
 /* Whether the user may not enter or list dir/name. Unlike other denials, this one is not added to
  * `errors`, so a listing can ask it for each entry. */
 bool mount_hides(const struct mount *m, const char *dir, struct word name);
+/* Gets the modification time. It is 0 through the socket of an older broker. */
+bool mount_modified(const struct mount *m, int64_t *ret_ms, struct refusal *r, const char *path,
+		    ...) PRINTF_LIKE(4, 5);
 /* Writes text to an existing file with a single write(). */
 bool mount_write(const struct mount *m, const struct buf *text, struct refusal *r, const char *path,
 		 ...) PRINTF_LIKE(4, 5);
