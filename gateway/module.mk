@@ -37,7 +37,7 @@ http_ASSETS := openapi.json console/api.js console/broker.js console/browse.js \
 	console/samples.js console/schemas.js console/search.js console/searchform.js \
 	console/settings.js console/signin.js \
 	console/style.css console/tabs.js console/topic.js console/topics.js \
-	console/transactions.js console/value.js \
+	console/transactions.js console/trash.js console/value.js \
 	console/access.js console/acls.js console/quotas.js console/users.js \
 	console/link.js console/linkcommands.js console/links.js console/linktables.js
 
@@ -55,6 +55,11 @@ gateway/http/access_USES := record gateway/client gateway/security gateway/http 
 FOLDERS += gateway/http/links
 gateway/http/links_SRC := link_calls.c link_command.c link_status.c
 gateway/http/links_USES := gateway/client gateway/http
+
+# The endpoints of the trash.
+FOLDERS += gateway/http/trash
+gateway/http/trash_SRC := trash_calls.c
+gateway/http/trash_USES := gateway/client gateway/http
 
 # Its check of a request against the user's quotas.
 FOLDERS += gateway/http/quota

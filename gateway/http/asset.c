@@ -63,6 +63,7 @@ INCLUDE_SCRIPT(tabs);
 INCLUDE_SCRIPT(topic);
 INCLUDE_SCRIPT(topics);
 INCLUDE_SCRIPT(transactions);
+INCLUDE_SCRIPT(trash);
 INCLUDE_SCRIPT(users);
 INCLUDE_SCRIPT(value);
 
@@ -108,6 +109,7 @@ static const struct asset assets[] = {
 	SCRIPT(topic),
 	SCRIPT(topics),
 	SCRIPT(transactions),
+	SCRIPT(trash),
 	SCRIPT(users),
 	SCRIPT(value),
 };

@@ -74,6 +74,12 @@ bool call_operation_list(struct request *q, struct answer *a);
 bool call_reassign(struct request *q, struct answer *a);
 bool call_transaction_list(struct request *q, struct answer *a);
 
+/* trash/trash_calls.c */
+bool call_trash_list(struct request *q, struct answer *a);
+bool call_trash_restore(struct request *q, struct answer *a);
+bool call_trash_purge(struct request *q, struct answer *a);
+bool call_trash_purge_all(struct request *q, struct answer *a);
+
 /* access/user_calls.c */
 bool call_me(struct request *q, struct answer *a);
 bool call_sign_in_get(struct request *q, struct answer *a);

@@ -16,6 +16,7 @@ import { schemas, subject } from "./schemas.js";
 import { topic } from "./topic.js";
 import { topics } from "./topics.js";
 import { transactions } from "./transactions.js";
+import { trash } from "./trash.js";
 import { beginSignIn, findProvider, finishSignIn, renewToken } from "./signin.js";
 
 const PAGES = [
@@ -29,6 +30,7 @@ const PAGES = [
   [/^transactions$/, transactions, "transactions"],
   [/^links$/, links, "links"],
   [/^links\/([^/]+)(?:\/(partitions|report|settings))?$/, link, "links"],
+  [/^trash$/, trash, "trash"],
   [/^access(?:\/(users|acls|quotas|audit))?$/, access, "access"],
   [/^brokers\/(\d+)$/, broker, ""],
 ];

@@ -18,7 +18,8 @@ import { topicLink } from "./topics.js";
 async function remove(name) {
   const typed = el("input", { required: true, autocomplete: "off", spellcheck: "false" });
   const isGone = await openDialog(`Delete ${name}?`, [
-    el("p", {}, "This deletes the topic and all its records. You cannot undo it."),
+    el("p", {}, "This deletes the topic and all its records. If the trash is on, you can "
+      + "restore it there for a limited time."),
     field(`Type ${name} to confirm`, typed),
   ], "Delete topic", async () => {
     if (typed.value !== name) throw new Error("The name does not match.");
