@@ -16,7 +16,7 @@ metadata_TESTS := test_group_config.c test_metadata.c \
 	test_metadata_overrides.c test_metadata_registry.c test_metadata_replica.c \
 	test_metadata_rescue.c test_metadata_roles.c test_metadata_subject.c \
 	test_metadata_link.c test_metadata_quota.c test_metadata_tier.c test_placement.c \
-	test_setting.c test_topic_config.c
+	test_metadata_trash.c test_setting.c test_topic_config.c
 
 # Plans a rebalance.
 FOLDERS += metadata/balance

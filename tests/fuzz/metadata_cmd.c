@@ -94,7 +94,7 @@ static void check_group(const struct metadata *md, uint32_t idx)
 	char dlq[TOPIC_NAME_MAX + 1], sentence[SENTENCE_MAX];
 	struct group_config c;
 
-	CHECK(metadata_find_group(md, g->name) == g);
+	CHECK((metadata_find_group(md, g->name) == g) == !g->trash.key);
 	CHECK(!group_name_check(g->name) && g->mode <= 07777);
 	group_config_merge(&g->own, &c);
 	CHECK(!c.max_deliveries || !group_config_dlq(&c, g->name, dlq, sentence));
@@ -149,8 +149,9 @@ static void check_state(const struct metadata *md)
 	for (uint32_t i = 0; i < metadata_topic_cnt(md); i++) {
 		const struct metadata_topic *t = metadata_topic_at(md, i);
 
-		CHECK(metadata_find_topic(md, t->name) == t);
-		CHECK(metadata_topic_after(md, t->name) == i + 1);
+		CHECK((metadata_find_topic(md, t->name) == t) == !t->trash.key);
+		CHECK(metadata_topic_after(md, t->trash.key ?: t->name) == i + 1);
+		CHECK(metadata_find_home(md, metadata_topic_home(t)) == t);
 		CHECK(t->partition_cnt >= 1 && t->partition_cnt <= PARTITION_CNT_MAX);
 		CHECK(t->mode <= 07777);
 		CHECK(metadata_is_cluster(md) == (t->partitions != NULL));

@@ -22,6 +22,8 @@ static void check_overrides(const struct broker_overrides *o)
 	}
 }
 
+#define KEY(x) ((x)->trash.key ?: (x)->name)
+
 static void check_finds(const struct metadata *md)
 {
 	const struct metadata_topic *last = NULL;
@@ -29,18 +31,19 @@ static void check_finds(const struct metadata *md)
 	for (uint32_t i = 0; i < metadata_topic_cnt(md); i++) {
 		const struct metadata_topic *t = metadata_topic_at(md, i);
 
-		CHECK(metadata_find_topic(md, t->name) == t);
+		CHECK((metadata_find_topic(md, t->name) == t) == !t->trash.key);
+		CHECK(metadata_find_home(md, metadata_topic_home(t)) == t);
 		CHECK(metadata_find_topic_id(md, t->id) == t);
-		CHECK(!last || strcmp(last->name, t->name) < 0);
+		CHECK(!last || strcmp(KEY(last), KEY(t)) < 0);
 		last = t;
 	}
 	CHECK(!metadata_topic_at(md, metadata_topic_cnt(md)));
 	for (uint32_t i = 0; i < metadata_group_cnt(md); i++) {
 		const struct metadata_group *g = metadata_group_at(md, i);
 
-		CHECK(metadata_find_group(md, g->name) == g);
+		CHECK((metadata_find_group(md, g->name) == g) == !g->trash.key);
 		CHECK(metadata_find_group_id(md, g->id) == g);
-		CHECK(!i || strcmp(metadata_group_at(md, i - 1)->name, g->name) < 0);
+		CHECK(!i || strcmp(KEY(metadata_group_at(md, i - 1)), KEY(g)) < 0);
 	}
 	for (uint32_t i = 0; metadata_broker_at(md, i); i++) {
 		const struct metadata_broker *b = metadata_broker_at(md, i);
@@ -99,7 +102,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 		data += HEAD_LEN;
 		len -= HEAD_LEN + SUM_LEN;
 	}
-	for (uint32_t version = 1; version <= 11; version++)
+	for (uint32_t version = 1; version <= 14; version++)
 		try_payload(version, data, len);
 	return 0;
 }
