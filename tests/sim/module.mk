@@ -73,6 +73,7 @@ simsweep_SRC := tests/sim/lib/simsweep.c
 simgroup_SRC := $(addprefix tests/sim/lib/, simgroup.c simgroup_client.c)
 model_SRC := $(addprefix tests/sim/, model_clean.c model_journal.c)
 replica_SRC := tests/sim/model_controller.c
-mixed_SRC := $(addprefix tests/sim/mixed/, ledger.c readers.c replicas.c tenants.c writers.c)
+mixed_SRC := $(addprefix tests/sim/mixed/, ledger.c readers.c replicas.c tenants.c trash.c \
+	writers.c)
 other_SRC += $(simworld_SRC) $(simcluster_SRC) $(simprograms_SRC) $(simsweep_SRC) \
 	$(simgroup_SRC) $(model_SRC) $(replica_SRC) $(mixed_SRC)

@@ -38,6 +38,7 @@ enum feature {
 	MIX_QUOTAS,
 	MIX_DAMAGE,
 	MIX_UNHOSTED,
+	MIX_TRASH,
 	MIX_FEATURE_CNT
 };
 
@@ -73,6 +74,7 @@ struct mix {
 	bool is_scrubbed;	   /* all damage has been found and repaired */
 	bool is_drained;	   /* the followers have reached the final end */
 	unsigned writer_cnt;	   /* running programs that write to the ledger */
+	unsigned bin_cnt;	   /* the names that trash.c has used */
 	enum fate units[LEDGER_BATCHES];
 	struct ledger_batch batches[LEDGER_BATCHES];
 	unsigned unit_cnt, batch_cnt;
@@ -137,6 +139,15 @@ void mix_check_reads(struct program *p);
 
 /* A program that changes ACLs and quotas, and checks their effect on the ledger. */
 void mix_tenants(struct program *p);
+
+/* ---- trash.c ---- */
+
+/* A program that deletes, restores and purges its own topics and groups until the faults end. */
+void mix_trasher(struct program *p);
+/* A program in which a broker learns of such changes from a snapshot. It expects no faults. */
+void mix_trash_snapshot(struct program *p);
+/* Purges all entries, and waits until their directories are removed. */
+void mix_empty_trash(struct program *p);
 
 /* ---- replicas.c ---- */
 

@@ -23,8 +23,9 @@
 #include <stdlib.h>
 #include <sys/mman.h>
 
-#define FULL_RUN 40U /* seeds */
-#define SHORT_RUN 1U /* seed 1 has every feature */
+#define FULL_RUN 40U	  /* seeds */
+#define SHORT_RUN 1U	  /* seed 1 has every feature */
+#define SNAPSHOT_SEEDS 8U /* one of so many has a snapshot of the metadata, which is slow */
 #define FAULT_ROUNDS 3U
 #define FAULTS_US 2000000 /* per round */
 #define RECOVERY_US 1500000
@@ -49,7 +50,8 @@ static const char *const names[MIX_FEATURE_CNT] = { "queues",
 						    "ACLs",
 						    "quotas",
 						    "damaged replicas",
-						    "unhosted partitions" };
+						    "unhosted partitions",
+						    "the trash" };
 
 static bool prints;
 /* Shared by all processes. */
@@ -137,7 +139,7 @@ static void enable_tiering(struct program *p)
 	const struct metadata_topic *t;
 	char name[TOPIC_NAME_MAX + 1];
 
-	for (uint32_t i = 0; (t = metadata_topic_at(script_metadata(p->c), i)); i++) {
+	for (uint32_t i = 0; (t = metadata_live_topic_at(script_metadata(p->c), i)); i++) {
 		snprintf(name, sizeof(name), "%s", t->name);
 		MUST(p,
 		     *name == '_' || !program_config(p, program_mount(p), name, SIMTIER_SETTINGS));
@@ -199,7 +201,7 @@ static void direct(struct program *p)
 {
 	static void (*const programs[MIX_FEATURE_CNT])(struct program * p) = {
 		[MIX_TIERING] = tier_checker, [MIX_RETENTION] = deleter,  [MIX_MOVES] = mix_mover,
-		[MIX_SPREAD] = spreader,      [MIX_DAMAGE] = mix_damager,
+		[MIX_SPREAD] = spreader,      [MIX_DAMAGE] = mix_damager, [MIX_TRASH] = mix_trasher,
 	};
 
 	if (mix_has(MIX_TIERING))
@@ -258,6 +260,8 @@ static bool is_idle(struct program *p)
 
 static void check_end(struct program *p)
 {
+	if (mix_has(MIX_TRASH))
+		mix_empty_trash(p);
 	mix_await_replicas(p);
 	mix_check_reads(p);
 	if (mix_has(MIX_KAFKA_TRANSACTIONS))
@@ -310,6 +314,10 @@ static void run_seed(uint64_t seed)
 	simcluster_found(c);
 	simcluster_program(c, create_ledger, 0);
 	simcluster_must(c, simcluster_is_idle, "the ledger is not created");
+	if (mix_has(MIX_TRASH) && seed % SNAPSHOT_SEEDS == 1) {
+		simcluster_program(c, mix_trash_snapshot, 0);
+		simcluster_must(c, simcluster_is_idle, "a broker does not catch up");
+	}
 	start_workload(c);
 	simcluster_program(c, direct, 0);
 	simcluster_must(c, is_scrubbed, "the faults do not end");
