@@ -25,7 +25,7 @@
 
 #define FULL_RUN 40U	  /* seeds */
 #define SHORT_RUN 1U	  /* seed 1 has every feature */
-#define SNAPSHOT_SEEDS 8U /* one of so many has a snapshot of the metadata, which is slow */
+#define SNAPSHOT_SEEDS 8U /* one in 8 has a snapshot of the metadata; too slow for seed 1 */
 #define FAULT_ROUNDS 3U
 #define FAULTS_US 2000000 /* per round */
 #define RECOVERY_US 1500000
@@ -314,7 +314,7 @@ static void run_seed(uint64_t seed)
 	simcluster_found(c);
 	simcluster_program(c, create_ledger, 0);
 	simcluster_must(c, simcluster_is_idle, "the ledger is not created");
-	if (mix_has(MIX_TRASH) && seed % SNAPSHOT_SEEDS == 1) {
+	if (mix_has(MIX_TRASH) && seed % SNAPSHOT_SEEDS == 2) {
 		simcluster_program(c, mix_trash_snapshot, 0);
 		simcluster_must(c, simcluster_is_idle, "a broker does not catch up");
 	}

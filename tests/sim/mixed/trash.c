@@ -433,7 +433,7 @@ void mix_trash_snapshot(struct program *p)
 {
 	struct simcluster *c = p->c;
 	unsigned away = (unsigned)program_rnd(p, c->cnt), before = c->seen.snapshots;
-	bool is_killed = c->seed != 1 && program_rnd(p, 2);
+	bool is_killed = c->seed % 3 == 1;
 	struct old_file old[3];
 	struct bin bins[3];
 
