@@ -7,6 +7,8 @@
 #include "tests/sim/mixed/mix.h"
 #include "tests/sim/tier/simtier.h"
 
+#include "store/store_impl.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -466,13 +468,20 @@ void mix_trash_snapshot(struct program *p)
 /* Returns nonzero for a directory of a topic that no longer exists. */
 static int is_left_over(void *ctx, const char *dir)
 {
+	struct host *host = ctx;
 	char home[NAME_LEN + 20];
+	uint32_t partition = 0;
+	uint8_t id[16];
 
 	snprintf(home, sizeof(home), "%.*s", (int)strcspn(dir, "-"), dir);
-	if (strncmp(dir, PREFIX, strlen(PREFIX)) != 0 ||
-	    (!strchr(dir + strlen(home), '.') && metadata_find_home(script_metadata(ctx), home)))
+	if (strncmp(dir, PREFIX, strlen(PREFIX)) != 0)
 		return 0;
-	simcluster_note(ctx, "trash", "the directory %s remains", dir);
+	/* The broker keeps a directory whose topic ID was lost in a power failure. */
+	if (!strchr(dir + strlen(home), '.') &&
+	    (metadata_find_home(script_metadata(simcluster_now()), home) ||
+	     store_get_owner(host->store, dir, id, &partition) == -ENOENT))
+		return 0;
+	simcluster_note(simcluster_now(), "trash", "the directory %s remains", dir);
 	return -EEXIST;
 }
 
@@ -480,7 +489,9 @@ void mix_empty_trash(struct program *p)
 {
 	MUST(p, !program_administer(p, "control", "purge all\n"));
 	MUST(p, !metadata_trash_cnt(newest(p)));
-	for (unsigned i = 0; i < p->c->cnt; i++)
-		MIX_AWAIT(p,
-			  !disk_list(simdisk_disk(p->c->fleet.v[i].sim), ".", is_left_over, p->c));
+	for (unsigned i = 0; i < p->c->cnt; i++) {
+		struct host *host = p->c->fleet.v[i].m.fs->be.ctx;
+
+		MIX_AWAIT(p, !disk_list(host->disk, ".", is_left_over, host));
+	}
 }
