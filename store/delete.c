@@ -92,7 +92,8 @@ struct owner {
 struct unswept {
 	struct owner owner;
 	char dir[TOPIC_DIR_MAX];
-	bool is_spared; /* it must not be removed */
+	bool is_spared;	 /* it must not be removed */
+	bool must_retry; /* a full disk has rejected its rename */
 };
 
 static struct owner owner_of(const uint8_t topic_id[16], uint32_t partition)
@@ -186,10 +187,13 @@ static int dir_rename(struct store *s, const char *dir, const struct owner *o, b
 	return err == -ENOENT ? 0 : err;
 }
 
-static void put_unswept(struct store *s, const char *dir, const struct owner *o, bool spares)
+static void put_unswept(struct store *s, const char *dir, const struct owner *o, bool spares,
+			int err)
 {
-	struct unswept u = { .owner = *o, .is_spared = spares };
+	struct unswept u = { .owner = *o, .is_spared = spares, .must_retry = disk_is_full(err) };
 
+	if (u.must_retry)
+		s->deletion.retry_ms = s->mono_ms + STORE_SPACE_AGE_MS;
 	snprintf(u.dir, sizeof(u.dir), "%s", dir);
 	buf_put(&s->unswept, &u, sizeof(u));
 	if (buf_err(&s->unswept))
@@ -251,7 +255,7 @@ bool store_spare(struct store *s, const char *topic, const uint8_t topic_id[16],
 	uint8_t id[16];
 
 	snprintf(dir, sizeof(dir), "%s-%u", topic, partition);
-	put_unswept(s, dir, &o, true);
+	put_unswept(s, dir, &o, true, 0);
 	return !store_get_partition_id(s, dir, id) && !memcmp(id, topic_id, 16);
 }
 
@@ -268,9 +272,8 @@ int store_delete_dir(struct store *s, const char *dir, const uint8_t topic_id[16
 		err = 0;
 	else if (!err && is_owner(&found, topic_id, partition))
 		err = dir_rename(s, dir, &own, is_spared(s, dir, &own));
-	/* Nobody asks for it again: whoever makes the topic anew moves what stays, or a start. */
 	if (err)
-		put_unswept(s, dir, &own, false);
+		put_unswept(s, dir, &own, false, err);
 	if (part) {
 		part_delete(s, part);
 		free_if_unused(s, part);
@@ -300,8 +303,8 @@ static void delete_or_warn(struct store *s, const struct deleted_topic *t, uint3
 	err = store_delete(s, t->name, t->id, partition);
 	s->disk->nowait = nowait;
 	if (err)
-		LOG_AT(LOG_WARN, t->name, err,
-		       "cannot remove partition %u; retrying at the next startup", partition);
+		LOG_AT(LOG_WARN, t->name, err, "cannot remove partition %u; retrying %s", partition,
+		       disk_is_full(err) ? "when there is space" : "at the next startup");
 }
 
 void store_delete_topic(struct store *s, const char *topic, const uint8_t topic_id[16],
@@ -353,8 +356,8 @@ static int sweep_deleted(struct store *s, const char *name, const struct owner *
 	if (!disk_is_full(err))
 		return err;
 	LOG_AT(LOG_WARN, name, err,
-	       "belongs to a deleted topic; it will be removed at a later startup");
-	put_unswept(s, name, o, false);
+	       "belongs to a deleted topic; it will be removed when there is space");
+	put_unswept(s, name, o, false, err);
 	return 0;
 }
 
@@ -392,7 +395,7 @@ static int sweep_name(void *ctx, const char *name)
 		return sweep_deleted(sw->s, name, &o);
 	}
 	if (!u)
-		put_unswept(sw->s, name, &o, true);
+		put_unswept(sw->s, name, &o, true, 0);
 	by->on_unknown(by->ctx, name);
 	return 0;
 }
@@ -510,6 +513,31 @@ static void rename_slice(struct store *s)
 		topics->len -= sizeof(*t);
 }
 
+/* A directory may have a new owner by now, and a replica that had moved away may be back. */
+static void retry_renames(struct store *s)
+{
+	struct unswept *all = (void *)s->unswept.data;
+	bool nowait = s->disk->nowait;
+	unsigned cnt = 0;
+
+	s->deletion.retry_ms = 0;
+	s->disk->nowait = false;
+	for (size_t i = 0; i < s->unswept.len / sizeof(*all) && !s->deletion.retry_ms; i++) {
+		struct unswept *u = &all[i];
+		struct owner o = u->owner;
+
+		if (!u->must_retry)
+			continue;
+		u->must_retry = !store_part_find(s, o.topic_id, o.partition) &&
+				!store_get_owner(s, u->dir, o.topic_id, &o.partition) &&
+				is_owner(&u->owner, o.topic_id, o.partition) &&
+				disk_is_full(dir_rename(s, u->dir, &o, is_spared(s, u->dir, &o)));
+		if (u->must_retry || ++cnt == RENAME_SLICE)
+			s->deletion.retry_ms = s->mono_ms + STORE_SPACE_AGE_MS;
+	}
+	s->disk->nowait = nowait;
+}
+
 /* Returns whether more parts may be unused. */
 static bool free_slice(struct store *s)
 {
@@ -533,6 +561,8 @@ void deletion_tick(struct store *s)
 	d->can_free = free_slice(s);
 	if (d->topics.len)
 		rename_slice(s);
+	if (d->retry_ms && d->retry_ms <= s->mono_ms)
+		retry_renames(s);
 	/* One listing serves all directories of a topic. */
 	if (d->topics.len || !can_remove(d))
 		return;
@@ -550,6 +580,8 @@ int64_t deletion_deadline(const struct store *s)
 		return s->mono_ms;
 	if (can_remove(d))
 		return s->mono_ms + 1;
+	if (d->retry_ms)
+		return d->retry_ms;
 	return list_is_empty(&s->gone) ? INT64_MAX : s->mono_ms + STORE_SPACE_AGE_MS;
 }
 

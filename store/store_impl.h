@@ -196,6 +196,7 @@ struct deletion {
 	struct buf topics; /* the deleted topics that have directories left to rename */
 	bool has_renamed;  /* there may be "….gone" directories that `names` lacks */
 	bool can_free;	   /* the last slice of store.gone was not enough */
+	int64_t retry_ms;  /* when to retry the renames that a full disk has rejected, or 0 */
 	bool is_running;   /* a helper thread owns the fields below */
 	struct disk_req req;
 	bool must_list;

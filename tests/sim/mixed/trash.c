@@ -469,7 +469,7 @@ void mix_trash_snapshot(struct program *p)
 static int is_left_over(void *ctx, const char *dir)
 {
 	struct host *host = ctx;
-	char home[NAME_LEN + 20], warning[100];
+	char home[NAME_LEN + 20];
 	uint32_t partition = 0;
 	uint8_t id[16];
 
@@ -480,11 +480,6 @@ static int is_left_over(void *ctx, const char *dir)
 	if (!strchr(dir + strlen(home), '.') &&
 	    (metadata_find_home(script_metadata(simcluster_now()), home) ||
 	     store_get_owner(host->store, dir, id, &partition) == -ENOENT))
-		return 0;
-	/* If a full disk has rejected the rename, the directory stays until the next startup. */
-	snprintf(warning, sizeof(warning), "%u  WARN %s: cannot remove partition",
-		 host->options->node, home);
-	if (script_saw(simcluster_now(), warning))
 		return 0;
 	simcluster_note(simcluster_now(), "trash", "the directory %s remains", dir);
 	return -EEXIST;

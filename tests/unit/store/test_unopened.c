@@ -376,6 +376,31 @@ static void test_a_moved_replica_returns_after_a_power_loss(void **state)
 	assert_int_equal(plog_ok(f, 1, &PLOG)->next_offset, 1000);
 }
 
+static int reject_rename(struct disk *d, const char *from, const char *to)
+{
+	return -ENOSPC;
+}
+
+static void test_a_deletion_resumes_after_a_full_disk(void **state)
+{
+	struct fixture *f = *state;
+	const struct disk_ops *real = f->d->ops;
+	struct disk_ops full = *real;
+	struct disk_stat st;
+
+	open_ok(f);
+	assert_int_equal(append(f, plog_ok(f, 0, &PLOG), "line\n"), 0);
+	tick(f, 1);
+	full.rename = reject_rename;
+	f->d->ops = &full;
+	assert_int_equal(store_delete(f->s, "orders", ID, 0), -ENOSPC);
+	tick(f, 1000);
+	f->d->ops = real;
+	assert_int_equal(disk_stat(f->d, "orders-0", &st), 0);
+	tick(f, 1000);
+	assert_int_equal(disk_stat(f->d, "orders-0", &st), -ENOENT);
+}
+
 static bool is_not_first(void *ctx, const uint8_t topic_id[16], uint32_t partition)
 {
 	return partition;
@@ -536,6 +561,7 @@ int main(void)
 		CASE(test_directories_are_not_looked_into_after_a_clean_stop),
 		CASE(test_a_copied_directory_does_not_divert_the_journal),
 		CASE(test_a_moved_replica_returns_after_a_power_loss),
+		CASE(test_a_deletion_resumes_after_a_full_disk),
 		CASE(test_a_replica_returns_after_a_kill_during_its_move),
 		CASE(test_a_second_kill_finds_the_restarted_journal),
 		CASE(test_a_swept_replica_leaves_no_end_in_the_checkpoint),
