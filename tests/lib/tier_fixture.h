@@ -66,6 +66,7 @@ static inline void begin_with_spill(struct world *w, struct fixture *f, uint64_t
 								     .slot_cnt = slot_cnt,
 								     .slot_bytes = 64 * KIB });
 	w->topic = (struct be_topic){ .name = "orders",
+				      .home = "orders",
 				      .all = w->all,
 				      .parts = w->v,
 				      .part_cnt = 2,

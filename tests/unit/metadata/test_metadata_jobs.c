@@ -316,7 +316,7 @@ static void test_the_only_copy_is_not_removed(void **state)
 	goes_down(md, 2);
 	is_refused(tell(md, METADATA_REMOVE, 2), -EBUSY,
 		   "only broker 2 has all records of partition 0 of topic t: start it, or discard "
-		   "them with rmdir");
+		   "them with rmdir and purge");
 	metadata_free(md);
 }
 

@@ -99,8 +99,9 @@ static void begin(struct world *w, struct fixture *f, unsigned flags, unsigned r
 	w->all->self = SELF;
 	w->all->timers = &w->timers;
 	w->all->timeout_ms = TIMEOUT_MS;
-	w->topic =
-		(struct be_topic){ .name = "orders", .all = w->all, .parts = w->v, .part_cnt = 1 };
+	w->topic = (struct be_topic){
+		.name = "orders", .home = "orders", .all = w->all, .parts = w->v, .part_cnt = 1
+	};
 	w->part = (struct be_partition){ .topic = &w->topic, .is_elsewhere = true };
 	list_init(&w->topic.waiting);
 	list_init(&w->part.waiting);

@@ -63,6 +63,7 @@ static void begin(struct world *w, struct fixture *f)
 	assert_int_equal(parts_new(f->s, f->d, &events, &w->all), 0);
 	w->all->self = SELF;
 	w->topic = (struct be_topic){ .name = "orders",
+				      .home = "orders",
 				      .all = w->all,
 				      .parts = w->v,
 				      .part_cnt = 1,
