@@ -21,17 +21,18 @@ WORK = {
     "retention deletes 1 GiB": "echo retention.bytes=5500000000 >topics/big/config; "
                                "while grep -q ' start=0 ' topics/big/status; do sleep .1; done; "
                                "sleep 1",
-    "a topic of 6 GB is deleted": "rmdir topics/big; removed big",
+    "a topic of 6 GB is deleted": "rmdir topics/big; purge big",
     "20,000 partitions are created": "echo create wide num.partitions=20000 >cluster/control; "
                                      "cat topics/wide/status",
     "their status is read": "cat topics/wide/status",
     "metrics are read": "cat metrics",
     "a group joins them": "mkdir groups/g; timeout 1 cat groups/g/topics/wide || [ $? = 124 ]",
-    "they are deleted": "rmdir topics/wide; removed wide",
+    "they are deleted": "rmdir topics/wide; purge wide",
     "50 MB are committed": "mkdir topics/t transactions/x; exec 3<>transactions/x/control; "
                            "echo begin >&3; yes $(seq -s, 30) | head -n 600000 "
                            ">>transactions/x/topics/t/0; echo commit >&3"}
-REMOVED = 'removed() { while ls -f "$0" | grep -q "^$1-"; do sleep .5; done; }; '
+PURGE = ('purge() { echo purge all >cluster/control; '
+         'while ls -f "$0" | grep -q "^$1-"; do sleep .5; done; }; ')
 
 
 def write_steadily(path, longest):
@@ -56,7 +57,7 @@ def measure(topics, data, plain):
         time.sleep(0.3)
         for value in longest.values():
             value.value = 0
-        subprocess.run(["bash", "-ec", REMOVED + command, data], cwd=os.path.dirname(topics),
+        subprocess.run(["bash", "-ec", PURGE + command, data], cwd=os.path.dirname(topics),
                        stdout=subprocess.DEVNULL, check=True)
         time.sleep(0.2)
         for side, value in longest.items():
@@ -69,7 +70,7 @@ def measure(topics, data, plain):
 def run(bench):
     os.mkdir(bench.sub("stalls"))
     node = Mount([*bench.broker_argv("stalls/mount", "stalls/data"), "--set",
-                  "log.retention.check.interval.ms=500"],
+                  "log.retention.check.interval.ms=500", "--set", "trash.retention.ms=1d"],
                  bench.sub("stalls/mount"), bench.sub("stalls.log"))
     MOUNTS.append(node)
     try:
