@@ -71,9 +71,9 @@ enum topic_role { ROLE_TRANSACTION_DATA, ROLE_PRODUCER_SHARDS, ROLE_NONE };
 
 /* What deleting and restoring have changed about a topic or group. The strings are owned. */
 struct trash_state {
-	uint64_t life; /* the index of the last command that did either; 0: none */
-	char *key;     /* in the trash: a byte 255 and the name of the entry; otherwise NULL */
-	int64_t deleted_ms;
+	uint64_t life;	    /* the index of the last command that did either; 0: none */
+	int64_t changed_ms; /* the time of that command */
+	char *key;	    /* in the trash: a byte 255 and the name of the entry; otherwise NULL */
 	/* The name that its directories, objects and shards go by, which never changes. NULL stands
 	 * for its current name. */
 	char *home;

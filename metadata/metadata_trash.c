@@ -204,7 +204,7 @@ static void flip(const struct metadata *md, const struct metadata_cmd *cmd, stru
 		 char *name)
 {
 	s->life = md->applied_index;
-	s->deleted_ms = s->key ? 0 : cmd->time_ms;
+	s->changed_ms = cmd->time_ms;
 	if (!s->home)
 		s->home = fund_strndup(name, TOPIC_NAME_MAX);
 	if (!s->key) {
@@ -249,7 +249,7 @@ void trash_state_encode(const struct trash_state *s, struct buf *out)
 {
 	buf_put_le64(out, s->life);
 	buf_put_u8(out, s->key != NULL);
-	buf_put_le64(out, (uint64_t)s->deleted_ms);
+	buf_put_le64(out, (uint64_t)s->changed_ms);
 	metadata_put_str(out, s->home ?: "");
 }
 
@@ -260,7 +260,7 @@ void trash_state_decode(struct cursor *c, const char *name, struct trash_state *
 
 	ret->life = cur_get_le64(c);
 	is_trashed = cur_get_u8(c);
-	ret->deleted_ms = (int64_t)cur_get_le64(c);
+	ret->changed_ms = (int64_t)cur_get_le64(c);
 	metadata_get_str(c, TOPIC_NAME_MAX, home);
 	if (c->err || is_trashed > 1 || (is_trashed && !*home)) {
 		c->err = -EBADMSG;

@@ -10,12 +10,16 @@
 #include "fusefs/restart/relay.h"
 #include "record/record_wire.h"
 
+#include "base/clock.h"
 #include "base/fund.h"
 #include "base/name.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+
+/* Records age in the trash, so a restore leaves time to read them or to raise retention.ms. */
+#define RESTORE_GRACE_MS (3600 * 1000)
 
 /* Each partition, with malloc()'s own and the pointer to it. */
 static_assert(PARTITION_CNT_MAX * (sizeof(struct be_partition) + 32) < FUND_BYTES, "fund.h");
@@ -153,7 +157,7 @@ void broker_topic_refresh(struct broker *b, struct be_topic *t, const struct met
 	t->gid = mt->gid;
 	t->mode = mt->mode;
 	t->created_ms = mt->created_ms;
-	t->changed_ms = t->entry ? mt->trash.deleted_ms : MAX(mt->config_ms, mt->perms_ms);
+	t->changed_ms = t->entry ? mt->trash.changed_ms : MAX(mt->config_ms, mt->perms_ms);
 	t->acks = c.acks == ACKS_0 ? BE_ACKS_0 : c.acks == ACKS_1 ? BE_ACKS_1 : BE_ACKS_ALL;
 	t->max_message_bytes = (uint32_t)c.max_message_bytes;
 	t->min_insync_replicas = (uint32_t)c.min_insync_replicas;
@@ -174,6 +178,9 @@ void broker_topic_refresh(struct broker *b, struct be_topic *t, const struct met
 	 */
 	if (mt->remote)
 		t->log_config->retention_ms = t->log_config->retention_bytes = -1;
+	if (mt->trash.life)
+		t->log_config->kept_until_ms =
+			clock_add(MAX(mt->trash.changed_ms, 0), RESTORE_GRACE_MS);
 	t->log_config->is_users = !t->internal;
 	t->log_config->is_in_cluster = b->host.cluster;
 	t->log_config->awaits_upload = topic_config_uploads(&c);

@@ -340,7 +340,7 @@ static void evict(struct trash *t)
 	for (uint32_t i = 0; metadata_trash_at(md_of(host), i, &e); i++) {
 		int64_t retention_ms = host->options->config.trash_retention_ms;
 		bool has_expired = !retention_ms || store_steady_ms(host->store) - retention_ms >=
-							    e.state->deleted_ms;
+							    e.state->changed_ms;
 		const char *early;
 
 		if (oldest.state && oldest.state->life < e.state->life)

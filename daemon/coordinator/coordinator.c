@@ -82,7 +82,7 @@ static void refresh(struct coord_group *g, const struct metadata_group *mg)
 	g->be.gid = mg->gid;
 	g->be.mode = mg->mode;
 	g->be.created_ms = mg->created_ms;
-	g->be.changed_ms = mg->trash.key ? mg->trash.deleted_ms : MAX(mg->config_ms, mg->perms_ms);
+	g->be.changed_ms = mg->trash.key ? mg->trash.changed_ms : MAX(mg->config_ms, mg->perms_ms);
 	g->be.max_poll_records = set.max_poll_records;
 	g->be.counts_deliveries = set.max_deliveries > 0;
 	g->be.is_queue = set.is_queue;

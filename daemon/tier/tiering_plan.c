@@ -40,7 +40,8 @@ bool tier_is_range_due(const struct tiering *all, const struct be_partition *p,
 	uint64_t left = remote_bytes - MIN(remote_bytes, oldest->bytes) + (end_pos - e->end_pos);
 
 	return oldest->end <= e->start ||
-	       tier_is_expired(all, oldest->max_ts_ms, tt->retention_ms) ||
+	       (tier_is_expired(all, oldest->max_ts_ms, tt->retention_ms) &&
+		tier_is_expired(all, p->topic->log_config->kept_until_ms, 0)) ||
 	       (tt->retention_bytes >= 0 && left >= (uint64_t)tt->retention_bytes);
 }
 

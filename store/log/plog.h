@@ -53,6 +53,7 @@ struct batch_cache;
 struct plog_config {
 	int64_t segment_bytes, segment_ms;
 	int64_t retention_ms, retention_bytes;
+	int64_t kept_until_ms; /* retention_ms deletes nothing before this time; 0: none */
 	uint32_t index_interval_bytes;
 	bool log_append_time; /* message.timestamp.type */
 	/* cleanup.policy: of each key the newest record stays (compact), and retention removes

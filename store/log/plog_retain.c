@@ -78,7 +78,7 @@ static int is_due(struct plog *p, uint32_t idx, int64_t now_ms, uint64_t left, b
 	/* Where its length could not be had before, nothing is known of what would be left. */
 	*ret = p->config.retention_bytes >= 0 && bytes <= left &&
 	       left - bytes >= (uint64_t)p->config.retention_bytes;
-	if (*ret || p->config.retention_ms < 0)
+	if (*ret || p->config.retention_ms < 0 || now_ms < p->config.kept_until_ms)
 		return 0;
 	r = newest_ms_of(p, idx, &newest_ms);
 	if (r == -EIO) {

@@ -67,6 +67,11 @@ def retention_pauses() -> None:
             entry = delete(name)
     wait_until(lambda: b"start=1 " in read("witness/status"), 30, "retention has run")
     assert_eq(b"old\n", contents(entry + "/0"))
+    os.rename(entry, topic("paused"))
+    append("witness/0", b"newer\n")
+    wait_until(lambda: b"start=2 " in read("witness/status"), 30, "retention has run again")
+    assert_eq(b"old\n", read("paused/0"))
+    delete("paused")
 
 
 if os.geteuid():

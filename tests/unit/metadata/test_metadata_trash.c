@@ -91,7 +91,7 @@ static void test_a_topic_comes_back_unchanged(void **state)
 	assert_int_equal(metadata_trash_cnt(md), 1);
 	snprintf(key, sizeof(key), "t@%llu", (unsigned long long)life);
 	assert_string_equal(e.state->key + 1, key);
-	assert_int_equal(e.state->deleted_ms, NOW_MS);
+	assert_int_equal(e.state->changed_ms, NOW_MS);
 
 	assert_int_equal(change(METADATA_RESTORE, 't', life, "a b"), -EINVAL);
 	assert_int_equal(change(METADATA_RESTORE, 't', life, "__consumer_offsets"), -EPERM);
