@@ -7,7 +7,7 @@ from clients import Kafka
 from kafka_administration import (
     BAD_ASSIGNMENT, BAD_FACTOR, NO_ELIGIBLE, NO_PREFERRED, NOT_MOVING, NOT_NEEDED, PREFERRED,
     SET, UNCLEAN, Administrator)
-from t import assert_eq, wait_until
+from t import assert_eq, assert_errno, wait_until
 from three import Cluster
 
 
@@ -92,6 +92,9 @@ with Cluster("--set", "default.replication.factor=2") as cluster, contextlib.Exi
     assert_eq(0, other.replace("u", {"compression.type": "gzip"}))
     assert_eq({"compression.type": "gzip"}, other.own("u"), "the cluster is new")
     assert_eq(0, other.grow("u", 2))
+    # Broker 2 has the only replica of a partition in the trash.
+    assert_errno("EBUSY", cluster[1].append, "cluster/control", b"remove 2\n")
+    cluster[1].append("cluster/control", b"purge all\n")
     cluster[1].append("cluster/control", b"remove 2\n")
     cluster.converge()
     assert_eq(0, other.alter("u", ("preallocate", SET, "true")))

@@ -40,7 +40,7 @@ with Site("a") as a, b, mount:
     upgrade(one)
     upgrade(two)
     b.controller()
-    check_rejected(one, "upgrade all brokers")
+    check_rejected(one, "finalized upgrade")
     upgrade(three)
     link.wait(lambda: "client-only mount" in link.head()["reason"], "the link reports the mount")
     check_rejected(one, "upgrade")
