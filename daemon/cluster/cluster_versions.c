@@ -73,7 +73,9 @@ static int check_handshakes(const struct cluster *c, bool is_automatic, char *re
 	const struct metadata *md = metalog_state(c->host->meta);
 
 	for (const struct peer *p = c->peers; p < c->peers + c->peer_cnt; p++) {
-		bool is_up = cluster_is_reachable(c, p->node);
+		const struct metadata_broker *b = metadata_find_broker(md, p->node);
+		/* A route through another broker can outlast the peer. */
+		bool is_up = cluster_is_reachable(c, p->node) && (p->is_met || !b || b->is_live);
 
 		if (!is_up && !is_expected(md, p))
 			continue;

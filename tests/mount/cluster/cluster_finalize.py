@@ -54,6 +54,7 @@ def a_cluster() -> None:
         check_held_back(one)
         assert_errno("EINVAL", one.append, "cluster/control", b"finalize\nelect all\n")
         three.stop()
+        wait_until(lambda: two.status("t")[0]["isr"].count(",") == 1, 30, "broker 3 is fenced")
         assert_errno("EBUSY", two.append, "cluster/control", b"finalize\n")
         assert b"broker 3 is down" in two.read("errors")
         three.start()

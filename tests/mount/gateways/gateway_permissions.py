@@ -23,6 +23,7 @@ from t import (
     skip,
     topic,
 )
+from trash import KEEPS
 from web import Client, Web
 
 TOPIC, GROUP, CLUSTER, TRANSACTION = 29, 30, 31, 53  # Kafka's authorization errors
@@ -181,6 +182,10 @@ ROUTES: dict[str, tuple[str, str, object]] = {
     "GET topic-settings": ("", "", None),
     "GET cluster/operations": ("", "", None),
     "GET transactions": ("", "", None),
+    "GET trash": ("", "", None),
+    "DELETE trash": ("", "", None),
+    "DELETE trash/*/*": ("w", "topics ENTRY", None),
+    "POST trash/*/*/restore": ("w", "topics ENTRY", {}),
     "GET topics": ("", "", None),
     "POST topics": ("", "", {"name": "own"}),
     "GET topics/*": ("r", "t", None),
@@ -306,6 +311,7 @@ def check_denied(via: Connection, web: Client, requests: list[Request], lacks: s
             assert_eq(r.error, error_at(via.ask(r.key, r.version, r.body), r.position), str(r))
     for route, (needs, names, body) in ROUTES.items():
         method, path = route.replace("*", "{}").format(*names.split()).split()
+        path = path.replace("ENTRY", *os.listdir(MNT + "/trash/topics"))
         status = web.ask(method, path, body, {"Upload-Offset": "0"}, check=False).status
         if needs and needs in lacks:
             assert_eq(403, status, route)
@@ -342,12 +348,14 @@ os.chmod(CASE_DIR, 0o755)
 with open("tokens", "w", encoding="utf-8") as tokens:
     tokens.write("first root\nsecond nobody\n")
 with (
-    Broker(),
+    Broker(*KEEPS),
     Kafka("--tokens", "tokens") as kafka,
     Web("--tokens", "tokens", token="first") as http,
 ):
     make_topic("t")
     make_topic("open")
+    make_topic("deleted")
+    os.rmdir(topic("deleted"))
     os.mkdir(MNT + "/links/l")
     append("t/0", b"secret\n")
     make_group("open", "commit=manual")
