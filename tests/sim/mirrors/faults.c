@@ -152,8 +152,10 @@ static void inject_at_steps(struct program *p)
 
 		program_sleep(p, 1 + (int64_t)program_rnd(p, 1000));
 		step = step_of(p->c);
+		/* The first strike is certain, so that a short run has one. */
 		if (step && step != last_step &&
-		    !program_rnd(p, side_of(region_of(p->c)) == regions->source ? 5 : 2))
+		    (!regions->events[EVENT_AIMED] ||
+		     !program_rnd(p, side_of(region_of(p->c)) == regions->source ? 5 : 2)))
 			strike(p);
 	}
 	regions->injector_cnt--;
