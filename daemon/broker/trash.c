@@ -230,7 +230,7 @@ int trash_control(struct trash *t, const struct be_caller *c, struct word text,
 
 /* ---- Eviction ---- */
 
-/* What the entries are checked against. */
+/* The totals and conditions that decide an eviction. */
 struct survey {
 	struct tally entries, partitions; /* by owner */
 	uint64_t most;			  /* the entries of the owner with the most */

@@ -161,7 +161,7 @@ static void change_life(struct coordinator *c, struct coord_group *g,
 		fs_on_group_deleted(c->host->fs, &g->be);
 }
 
-/* What the metadata say is there has to be had: without memory the process stops. */
+/* Every group in the metadata must exist here, so a failed allocation stops the process. */
 static struct coord_group *add(struct coordinator *c, const struct metadata_group *mg)
 {
 	struct coord_group *g = fund_calloc(1, sizeof(*g));

@@ -211,7 +211,7 @@ struct coordinator {
 	int64_t placing_ms;		  /* monotonic; when the load of the current shard began */
 	bool may_be_ahead;  /* of logs whose ends were not known, when offsets were lowered */
 	bool may_begin;	    /* the same, when members were to begin at their ends */
-	bool letters_short; /* a member waits since too many letters are under way */
+	bool letters_short; /* a member waits because too many letters are pending */
 	/* For coordinator_resume.c. */
 	struct buf awaited;
 	struct timer roll_call;
