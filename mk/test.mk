@@ -136,11 +136,11 @@ test-tools: $(RUFF) $(AXE) $(KAFKA) $(REGISTRY) $(PROMTOOL)
 slow-tools: test-tools $(DATA_TOOLS) $(S3_SERVERS) $(RELEASES)
 test: setup-test ## run the fixed set of tests; [SEED=1]
 	@$(PARALLEL) test-tools build-mount
-	@$(SHORT) mount mount-refused $(cluster_LAYERS) golden tidy unit sim
+	@$(SHORT) --plain --except lint mount mount-refused $(cluster_LAYERS) golden tidy unit sim
 
-test-slow: setup-test ## run the slow mount cases, upgrades, fuzzers and fault tests; [SEED=1]
+test-slow: setup-test ## run the slow mount cases, linters, sanitizers, fuzzers and faults; [SEED=1]
 	@$(PARALLEL) slow-tools build-mount
-	@$(SHORT) --omitted mount $(cluster_LAYERS) fuzz fault
+	@$(SHORT) --omitted mount $(cluster_LAYERS) tidy unit fuzz sim fault
 
 test-all: setup-test ## run the tests of `test` and `test-slow`, in less time than both; [SEED=1]
 	@$(PARALLEL) slow-tools build-mount

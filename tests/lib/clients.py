@@ -18,7 +18,11 @@ from t import CASE_DIR, assert_eq, fail
 CLIENTS = os.environ["SOURCE"] + "/build/kafka-clients"
 sys.path.insert(0, CLIENTS)
 
-from kafka.record.default_records import DefaultRecordBatchBuilder
+
+def batch_builder(*args):
+    """Returns kafka-python's DefaultRecordBatchBuilder. Importing it is slow, and often needless."""
+    from kafka.record.default_records import DefaultRecordBatchBuilder
+    return DefaultRecordBatchBuilder(*args)
 
 
 class Kafka(Beside):
@@ -96,7 +100,7 @@ def answer_of(answers):
 def batch_of(values, producer=-1, epoch=0, first=-1, key=None, age_ms=0, compression=0,
              at_ms=0):
     """Returns a record batch with these values."""
-    b = DefaultRecordBatchBuilder(2, compression, 0, producer, epoch, first, 1 << 30)
+    b = batch_builder(2, compression, 0, producer, epoch, first, 1 << 30)
     for i, value in enumerate(values):
         b.append(i, at_ms or int(time.time() * 1000) - age_ms, key, value, [])
     return bytes(b.build())

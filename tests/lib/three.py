@@ -48,6 +48,10 @@ def ports_in_a_row(cnt: int) -> int:
     return port
 
 
+# Filling three journals of the default size would take most of a short case's CPU time.
+SMALL_JOURNAL = ("--set", "journal.bytes=8388608") if "TOPICFS_SHORT" in os.environ else ()
+
+
 def free_ports(cnt: int) -> list[int]:
     return [ports_in_a_row(1) for _ in range(cnt)]
 
@@ -63,7 +67,8 @@ class Node:
         self.port = int(listen.rsplit(":", 1)[1])
         self.group = None  # group ID of its process; None to inherit it
         self.argv = [TOPICFS, "broker", "--mount", self.mnt, "--data", self.data, "--node",
-                     str(number), "--listen", listen, "--cluster", cluster, *options]
+                     str(number), "--listen", listen, "--cluster", cluster, *SMALL_JOURNAL,
+                     *options]
         self.process = None
 
     def path(self, name: str) -> str:

@@ -4,7 +4,7 @@ import os
 import random
 import time
 
-from clients import DefaultRecordBatchBuilder
+from clients import batch_builder
 from kafka_wire import fetch_body, fetched
 from t import assert_eq
 
@@ -16,7 +16,7 @@ TWINS = {"kept": "compression.type=producer", "plain": "compression.type=uncompr
 def orders(number: int, codec: int, first: int = -1, count: int = COUNT) -> bytes:
     """A batch with keys, headers, tombstones, newlines in values and timestamps out of order."""
     rng = random.Random(number)
-    b = DefaultRecordBatchBuilder(2, codec, 0, 7 if first >= 0 else -1, 0, first, 1 << 30)
+    b = batch_builder(2, codec, 0, 7 if first >= 0 else -1, 0, first, 1 << 30)
     for i in range(count):
         value = b"order %d.%d " % (number, i) + b"paid and shipped " * rng.randrange(20)
         b.append(i, BASE_MS + number * 1000 + rng.randrange(1500),

@@ -72,7 +72,7 @@ with Broker("--set", "log.cleaner.backoff.ms=20") as broker, Kafka() as kafka:
 
     # The number of batches does not shorten a read, which tar would take for the end of the file.
     make_topic("small", 1, TWINS["kept"])
-    small = DefaultRecordBatchBuilder(2, 4, 0, -1, 0, -1, 1 << 30)
+    small = batch_builder(2, 4, 0, -1, 0, -1, 1 << 30)
     small.append(0, BASE_MS, None, b"v" * 20, [("padding", b"x" * 5000)])
     small = bytes(small.build())
     for _ in range(1100):

@@ -3,7 +3,7 @@
 # the mount, are subject to the other quotas, and can administer them.
 import struct
 
-from clients import DefaultRecordBatchBuilder, Kafka, answer_of, short
+from clients import Kafka, answer_of, batch_builder, short
 from kafka_administration import Administrator
 from kafka_group_client import GroupClient
 from kafka_wire import (
@@ -84,7 +84,7 @@ def check_fetch():
 def check_compressed_fetch():
     """The response is shortened by its uncompressed bytes, which are the ones that count."""
     make_topic("z", 1, "compression.type=producer")
-    b = DefaultRecordBatchBuilder(2, 1, 0, -1, 0, -1, 1 << 30)
+    b = batch_builder(2, 1, 0, -1, 0, -1, 1 << 30)
     b.append(0, None, None, b"x" * 60000, [])
     built = bytes(b.build())
     with connect(ANNA) as c:
