@@ -142,7 +142,7 @@ test-slow: setup-test ## run the slow mount cases, linters, sanitizers, fuzzers 
 	@$(PARALLEL) slow-tools build-mount
 	@$(SHORT) --omitted mount $(cluster_LAYERS) tidy unit fuzz sim fault
 
-test-all: setup-test ## run the tests of `test` and `test-slow`, in less time than both; [SEED=1]
+test-all: setup-test ## cover `test` and `test-slow`, in less time than both; [SEED=1]
 	@$(PARALLEL) slow-tools build-mount
 	@$(SHORT) --all-cases mount mount-refused $(cluster_LAYERS) golden tidy unit fuzz sim fault
 

@@ -20,7 +20,7 @@ sys.path.insert(0, CLIENTS)
 
 
 def batch_builder(*args):
-    """Returns kafka-python's DefaultRecordBatchBuilder. Importing it is slow, and often needless."""
+    """Returns kafka-python's DefaultRecordBatchBuilder. Its import is slow."""
     from kafka.record.default_records import DefaultRecordBatchBuilder
     return DefaultRecordBatchBuilder(*args)
 

@@ -1,13 +1,15 @@
 #!/usr/bin/env python3
 # The schema API is compatible with existing schema registry clients. Registered schemas are files
-# in the mount, and are enforced there. A real client is also tested if it is installed.
+# in the mount, and are enforced there. A real client is also tested.
 import sys
 
 from t import *
+
+# The client needs a newer attrs than the one that `web` would load.
+sys.path.insert(0, os.environ["SOURCE"] + "/build/registry-client")
 from web import *
 
 KINDS = "application/vnd.schemaregistry.v1+json"
-CLIENT = os.environ["SOURCE"] + "/build/registry-client"
 
 
 def text(**properties):
@@ -24,7 +26,6 @@ def refuse(status, code, answer):
 
 
 def try_client(url):
-    sys.path.insert(0, CLIENT)
     from confluent_kafka.schema_registry import SchemaRegistryClient
     from confluent_kafka.schema_registry.avro import AvroDeserializer, AvroSerializer
     from confluent_kafka.serialization import MessageField, SerializationContext
@@ -101,5 +102,4 @@ with Broker(), Web() as web:
     assert_eq([1, 2], web.ask("DELETE", "/subjects/s").json)
     assert_eq(["key"], os.listdir(MNT + "/schemas"))
 
-    if os.path.isdir(CLIENT):
-        try_client(f"http://127.0.0.1:{web.port}")
+    try_client(f"http://127.0.0.1:{web.port}")

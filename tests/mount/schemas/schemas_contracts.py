@@ -5,10 +5,11 @@
 import sys
 
 from t import *
+
+# The client needs a newer attrs than the one that `web` would load.
+sys.path.insert(0, os.environ["SOURCE"] + "/build/registry-client")
 from registry_source import avro
 from web import Web
-
-sys.path.insert(0, os.environ["SOURCE"] + "/build/registry-client")
 from confluent_kafka.schema_registry import Schema, SchemaRegistryClient
 from confluent_kafka.schema_registry.avro import AvroSerializer
 from confluent_kafka.schema_registry.rule_registry import RuleRegistry
