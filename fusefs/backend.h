@@ -22,6 +22,7 @@ struct be_caller {
 	uint32_t node;	 /* the broker or client-only mount that it uses; set only for members */
 	bool can_resume; /* that node keeps the state of the member's file */
 	bool is_socket;	 /* so does a client of the node's socket */
+	bool commits_manually; /* its stream has commit=manual */
 };
 
 /* A consumer group (docs/guides/consumer-groups.md). As with topics: a pointer stays good while the
@@ -136,6 +137,7 @@ struct backend {
 	const struct link_backend *links;
 	struct parts *parts;
 	struct limiter *limiter;
+	struct timers *timers;
 	struct streams *streams;      /* protocol/stream.h */
 	int64_t (*now_ms)(void *ctx); /* CLOCK_REALTIME */
 

@@ -176,6 +176,8 @@ struct group_backend {
 	 * number. */
 	unsigned (*member_shares)(void *ctx, struct be_member *m, struct be_share *ret,
 				  unsigned max);
+	/* Whether the member has every partition that the current assignment gives it. */
+	bool (*member_is_settled)(void *ctx, struct be_member *m);
 	/* Call when the member has nothing to read. Returns -ENOMSG if the read should wait, or
 	 * -EACCES with why if the member may not read its topic. */
 	int (*member_idle)(void *ctx, struct be_member *m, struct be_why *why);

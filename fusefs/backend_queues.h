@@ -63,6 +63,8 @@ struct queue_backend {
 	void (*wait)(void *ctx, struct be_worker *w, enum be_wait how);
 	/* Whether take() has a record or an error. fs_on_member() follows after a change. */
 	bool (*poll)(void *ctx, struct be_worker *w);
+	/* Whether take() returns -ENOMSG for now, even if the queue has records. */
+	bool (*is_restoring)(void *ctx, const struct be_worker *w);
 	const char *(*topic)(void *ctx, const struct be_worker *w);
 
 	/* Appends a stream's claims, with which reclaim() restores its leases in another worker. */

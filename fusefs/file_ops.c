@@ -36,7 +36,8 @@ const struct file_ops *file_ops_choose(const struct handle *h, bool in_transacti
 		return h->can_write ? &tunnel_file_ops : &text_file_ops;
 	case NODE_STREAM:
 		/* A resumed file already has its mode. */
-		if (h->mode == READ_QUEUE || (h->mode == READ_NONE && h->group->is_queue))
+		if (h->mode == READ_QUEUE || h->options.take ||
+		    (h->mode == READ_NONE && h->group->is_queue))
 			return &worker_file_ops;
 		return &stream_file_ops;
 	case NODE_RECEIVE:

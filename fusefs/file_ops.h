@@ -79,6 +79,8 @@ struct file_ops {
 	void (*try_read_range)(struct fs *fs, fuse_req_t req, struct handle *h, size_t size,
 			       uint64_t off, unsigned flags, struct parked *p);
 	const struct range_reader *range;
+	/* handle.poll_wait was woken, and is no longer on its list. */
+	void (*woken)(struct fs *fs, struct handle *h);
 	/* A signal has interrupted a waiting read. */
 	void (*interrupted)(struct fs *fs, struct handle *h);
 

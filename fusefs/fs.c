@@ -188,6 +188,7 @@ void unpark(struct fs *fs, struct parked *p)
 	free(p->why);
 	gathered_fini(&p->gathered);
 	buf_fini(&p->text);
+	timer_cancel(&p->timer);
 	list_remove(&p->turn.link);
 	list_remove(&p->wait.link);
 	list_remove(&p->link);
@@ -223,6 +224,8 @@ void fs_wake_list(struct fs *fs, struct list *waiting)
 				fuse_lowlevel_notify_poll(ph);
 				fuse_pollhandle_destroy(ph);
 			}
+			if (h->ops->woken)
+				h->ops->woken(fs, h);
 		} else {
 			struct parked *p = CONTAINER_OF(w, struct parked, wait);
 

@@ -19,9 +19,11 @@
 #ifndef TOPICFS_FUSEFS_FS_H
 #define TOPICFS_FUSEFS_FS_H
 
+#include "base/time/timer.h"
 #include "fusefs/backend.h"
 #include "fusefs/backend_links.h"
 #include "fusefs/errors.h"
+#include "fusefs/groups/stream_name.h"
 #include "fusefs/lock.h"
 #include "fusefs/read/gathered.h"
 #include "fusefs/read/range_index.h"
@@ -242,6 +244,11 @@ struct handle {
 	struct list waiting;	  /* reads and poll handles that wait for this member */
 	int32_t tid, tgid;	  /* the thread that was asked about last, and its process */
 
+	/* For a group's stream (groups/stream_end.h). */
+	struct stream_options options;
+	struct stream_ends *ends; /* owned, or NULL */
+	bool is_resting;	  /* its last read returned 0, and no record has arrived */
+
 	/* For the files of members and workers (groups/member_state.h). */
 	bool is_guests_member;		/* another mount has opened it */
 	bool sends_state, is_state_new; /* that mount keeps its state; the state has changed */
@@ -298,6 +305,8 @@ struct parked {
 	uint32_t relay_place;
 	uint32_t uid;		    /* of the request */
 	struct limiter_waiter turn; /* PARK_REDO: throttle.h */
+	struct timer timer;	    /* retries a read of a stream that can end */
+	int64_t wait_end_ms;	    /* of its wait=; 0: not started */
 	bool is_write;
 	bool checks_losses; /* PARK_SYNC: lost_writes_check() follows */
 	/* Owned. PARK_REDO: NULL where it has been done again; PARK_CHANGE, PARK_OPEN: it is to be
@@ -629,6 +638,8 @@ uint32_t partition_next(struct be_topic *t, size_t len);
 #define READ_WORK_MAX 50000U
 /* Beside the flags of open(): the kernel reads a page of a mapping. */
 #define READ_MAPPED (1U << 31)
+/* The read has waited for its stream's wait=, and returns 0 unless there is a record. */
+#define READ_HAS_WAITED (1U << 30)
 /* One READ request; answers or parks. p is NULL for a new request. */
 void consume_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
 		  unsigned flags, struct parked *p);

@@ -19,6 +19,17 @@ static int get_key(struct fs *fs, struct handle *h, uint64_t fh)
 	return fh ? slots_restore(&fs->files, h, fh) : slots_add(&fs->files, h, &h->fh);
 }
 
+static void set_options(struct handle *h)
+{
+	char why[STREAM_NAME_WHY_LEN];
+	enum view_format format;
+
+	/* The lookup has checked the name. */
+	if (h->kind == NODE_STREAM && strchr(h->name, '@') &&
+	    stream_name_parse(h->name, &h->options, &format, why))
+		ASSERT(!"a stream's node has valid options");
+}
+
 int handle_new(struct fs *fs, const struct where *w, int flags, uint32_t uid, uint64_t fh,
 	       struct handle **ret)
 {
@@ -53,6 +64,7 @@ int handle_new(struct fs *fs, const struct where *w, int flags, uint32_t uid, ui
 	}
 	if (w->node)
 		h->view = w->node->view;
+	set_options(h);
 	h->node = w->node;
 	node_hold(fs, h->node);
 	if (h->node && h->can_write)
@@ -99,7 +111,9 @@ int handle_resume_part(struct handle *h)
 
 bool handle_is_readable(struct fs *fs, struct handle *h)
 {
-	return handle_is_gone(h) || !h->ops->is_readable || h->ops->is_readable(fs, h);
+	/* Like a regular file, one that ends is always readable. */
+	return handle_is_gone(h) || h->options.until_end || h->options.take ||
+	       !h->ops->is_readable || h->ops->is_readable(fs, h);
 }
 
 void handle_free(struct fs *fs, struct handle *h)
@@ -116,6 +130,7 @@ void handle_free(struct fs *fs, struct handle *h)
 	handle_set_ops(fs, h, &lost_file_ops, NULL);
 	rdwr_close(h);
 	render_close(h);
+	free(h->ends);
 	free(h->lock_owners);
 	free(h->name);
 	free(h->path);

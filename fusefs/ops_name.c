@@ -188,9 +188,15 @@ static void refuse_position(fuse_req_t req, const struct where *dir, const char 
 /* Programs look up many names that are not there. One with a position was typed by somebody. */
 static void not_found(fuse_req_t req, int err, const struct where *dir, const char *name)
 {
+	char why[STREAM_NAME_WHY_LEN];
+	struct stream_options options;
 	struct view view;
 
-	if (err == -ENOENT && dir->kind == NODE_TOPIC && view_parse(name, &view) == -EINVAL)
+	/* Like any other invalid name, it does not exist. */
+	if (dir->kind == NODE_STREAMS && strchr(name, '@') &&
+	    stream_name_parse(name, &options, &view.format, why))
+		fs_refuse(req, -ENOENT, dir, name, "%s", why);
+	else if (err == -ENOENT && dir->kind == NODE_TOPIC && view_parse(name, &view) == -EINVAL)
 		refuse_position(req, dir, name);
 	else if (err == -ENOENT && may_be_new(fs_of(req), dir, name))
 		fs_refuse(req, -EHOSTUNREACH, dir, name,

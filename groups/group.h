@@ -292,6 +292,8 @@ bool group_is_unsettled(const struct group *g);
  */
 MUST_CHECK int group_settle(struct group *g, int64_t now_ms);
 bool group_is_unwritten(const struct group *g);
+/* Whether the assignment is written, and no partition is still on its way to this member. */
+bool group_member_is_settled(const struct group *g, uint32_t slot);
 /* The state was written, as group_state_encode() has just given it: members are told by
  * GROUP_EVENT_ASSIGNED. */
 void group_on_written(struct group *g);

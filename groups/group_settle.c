@@ -307,6 +307,19 @@ bool group_is_unwritten(const struct group *g)
 	return g->is_unwritten;
 }
 
+bool group_member_is_settled(const struct group *g, uint32_t slot)
+{
+	for (uint32_t i = 0; i < g->topic_cnt; i++) {
+		const struct group_topic *t = g->topics[i];
+
+		for (uint32_t n = 0; n < t->part_cnt; n++)
+			if (t->parts[n].target == slot &&
+			    (t->parts[n].holder != slot || t->parts[n].is_leaving))
+				return false;
+	}
+	return !group_is_unsettled(g) && !g->is_unwritten;
+}
+
 void group_raise(struct group *g, uint64_t beyond)
 {
 	if (g->generation > beyond)

@@ -5,6 +5,9 @@ include mk/test_programs.mk
 .PHONY: setup-test
 setup-test:
 	@tools/setup build test
+.PHONY: setup-languages
+setup-languages: setup-test
+	@tools/setup languages
 # Debian has no ruff.
 RUFF := build/ruff/bin/ruff
 $(RUFF): tests/tidy/requirements.txt
@@ -133,7 +136,7 @@ cluster_LAYERS := mount-follower mount-remote mount-socket
 
 .PHONY: test test-slow test-all test-tools slow-tools
 test-tools: $(RUFF) $(AXE) $(KAFKA) $(REGISTRY) $(PROMTOOL)
-slow-tools: test-tools $(DATA_TOOLS) $(S3_SERVERS) $(RELEASES)
+slow-tools: test-tools setup-languages $(DATA_TOOLS) $(S3_SERVERS) $(RELEASES)
 test: setup-test ## run the fixed set of tests; [SEED=1]
 	@$(PARALLEL) test-tools build-mount
 	@$(SHORT) --plain --except lint mount mount-refused $(cluster_LAYERS) golden tidy unit sim
@@ -173,6 +176,7 @@ case-tools: $(if $(findstring schemas,$(CASE)),$(REGISTRY))
 case-tools: $(if $(findstring metrics,$(CASE)),$(PROMTOOL))
 case-tools: $(if $(findstring data_tools,$(CASE)),$(DATA_TOOLS))
 case-tools: $(if $(call case_names,fc7f0ee8),$(RELEASES))
+case-tools: $(if $(findstring languages,$(CASE)),setup-languages)
 case-tools: $(if $(CASE),,slow-tools)
 check-mount: case-tools
 check-mount: setup-test ## run the mount cases, or [CASE=name]; [REFUSE=io_uring,...] disables those

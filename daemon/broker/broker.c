@@ -242,101 +242,6 @@ static void on_applied(void *ctx, const struct metadata_result *res, struct comp
 	complete(token, res->err, &why);
 }
 
-int broker_topic_create(void *ctx, const char *name, const struct be_caller *c, uint32_t mode,
-			struct completion *token, struct be_why *why)
-{
-	struct broker *b = ctx;
-	struct metadata_cmd cmd = { .kind = METADATA_CREATE,
-				    .actor = metadata_actor_of(c->uid),
-				    .partition_cnt = (uint32_t)b->topic_defaults.num_partitions,
-				    .uid = c->uid,
-				    .gid = c->gid,
-				    .mode = (uint16_t)mode };
-	int r;
-
-	if (strlen(name) > TOPIC_NAME_MAX) {
-		snprintf(why->text, sizeof(why->text),
-			 "a topic name must be at most %d characters long", TOPIC_NAME_MAX);
-		return -ENAMETOOLONG;
-	}
-	snprintf(cmd.name, sizeof(cmd.name), "%s", name);
-	r = disk_random(b->host.disk, cmd.topic_id, 16);
-	return r ? r : broker_propose(b, &cmd, token, why);
-}
-
-static int refuse_internal(struct be_why *why)
-{
-	snprintf(why->text, sizeof(why->text),
-		 "this topic is internal; only the broker can change it");
-	return -EPERM;
-}
-
-static int topic_delete(void *ctx, struct be_topic *t, const struct be_caller *c,
-			struct completion *token, struct be_why *why)
-{
-	struct metadata_cmd cmd = { .kind = METADATA_DELETE, .actor = metadata_actor_of(c->uid) };
-
-	if (t->internal)
-		return refuse_internal(why);
-	if (host_check_caller(ctx, c, ACL_OBJECT(ACL_TOPIC, t), ACL_DELETE, MAY_OWN, why))
-		return -EACCES;
-	memcpy(cmd.topic_id, t->id, 16);
-	return broker_propose(ctx, &cmd, token, why);
-}
-
-/* As in Kafka, adding partitions is not a change of settings. */
-static enum acl_op topic_change_op(const struct topic_change *change, uint32_t partition_cnt)
-{
-	return change->setting == TOPIC_NUM_PARTITIONS && change->num != partition_cnt
-		       ? ACL_ALTER
-		       : ACL_ALTER_CONFIGS;
-}
-
-static int topic_set_config(void *ctx, struct be_topic *t, const struct be_caller *c,
-			    const char *text, size_t len, struct completion *token,
-			    struct be_why *why)
-{
-	struct broker *b = ctx;
-	struct metadata_cmd cmd = { .kind = METADATA_CONFIG, .actor = metadata_actor_of(c->uid) };
-	char sentence[SENTENCE_MAX] = "";
-	int r;
-
-	if (t->internal && !t->is_audit)
-		return refuse_internal(why);
-	r = topic_config_parse(text, len, &b->topic_defaults, cmd.changes, &cmd.change_cnt,
-			       sentence);
-	if (r) {
-		snprintf(why->text, sizeof(why->text), "%s", sentence);
-		return r;
-	}
-	for (unsigned i = 0; !r && i < cmd.change_cnt; i++)
-		r = host_check_caller(ctx, c, ACL_OBJECT(ACL_TOPIC, t),
-				      topic_change_op(&cmd.changes[i], t->part_cnt), MAY_OWN, why);
-	if (r || !cmd.change_cnt)
-		return r;
-	memcpy(cmd.topic_id, t->id, 16);
-	return host_check_schema(ctx, c, &cmd, why) ?: broker_propose(b, &cmd, token, why);
-}
-
-static int topic_set_perm(void *ctx, struct be_topic *t, const struct be_caller *c,
-			  const struct be_perm *perm, struct completion *token, struct be_why *why)
-{
-	struct metadata_cmd cmd = { .kind = METADATA_PERMS,
-				    .actor = metadata_actor_of(c->uid),
-				    .mode = (uint16_t)perm->mode,
-				    .uid = perm->uid,
-				    .gid = perm->gid };
-
-	(void)c; /* fusefs/permission/permission.c has checked the caller */
-	if (t->internal)
-		return refuse_internal(why);
-	cmd.perms_mask =
-		(uint8_t)((perm->set_mode ? METADATA_MODE : 0) |
-			  (perm->set_uid ? METADATA_UID : 0) | (perm->set_gid ? METADATA_GID : 0));
-	memcpy(cmd.topic_id, t->id, 16);
-	return broker_propose(ctx, &cmd, token, why);
-}
-
 /* No record is stamped with a time before its write began, or `date` and `0@TIME` would not agree:
  * the round's clock is too old for that. */
 static int64_t stamp(void *ctx)
@@ -414,6 +319,7 @@ void broker_backend(struct broker *b, struct backend *ret)
 				 .parts = b->host.parts,
 				 .streams = &b->streams,
 				 .limiter = &b->host.limiter,
+				 .timers = &b->host.timers,
 				 .now_ms = now,
 				 .is_restricted = is_restricted,
 				 .topics = &b->tables.topics,
@@ -432,11 +338,8 @@ void broker_backend(struct broker *b, struct backend *ret)
 				 .timeout_ms = b->host.options->config.request_timeout_ms,
 				 .remote = cluster_remote,
 				 .broker_is_live = cluster_is_live };
-	b->tables.topics = (struct topic_backend){ .ctx = b,
-						   .create = broker_topic_create,
-						   .delete = topic_delete,
-						   .config = topic_set_config,
-						   .perm = topic_set_perm };
+	b->tables.topics = (struct topic_backend){ .ctx = b };
+	broker_topic_changes_backend(&b->tables.topics);
 	broker_topics_backend(&b->tables.topics);
 	access_fill_backend(&b->host, &b->tables.access);
 	b->tables.groups.ctx = b;

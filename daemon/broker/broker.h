@@ -130,6 +130,8 @@ void broker_tick(struct broker *b);
 /* See host_ops.note, host_ops.sweep and topic_backend.create. */
 void broker_note(struct broker *b, int err, uint32_t uid, const char *path, const char *sentence);
 MUST_CHECK int broker_sweep(struct broker *b);
+/* broker_topic_changes.c */
+void broker_topic_changes_backend(struct topic_backend *ret);
 MUST_CHECK int broker_topic_create(void *ctx, const char *name, const struct be_caller *c,
 				   uint32_t mode, struct completion *token, struct be_why *why);
 

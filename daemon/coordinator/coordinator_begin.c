@@ -319,7 +319,7 @@ static void drained(void *ctx, struct be_member *m, struct be_partition *p, int6
 	struct group_offset o;
 	int r;
 
-	if (group_settings(m->g->core)->commit == GROUP_MANUAL || group_offset_reaches(now, off) ||
+	if (coord_commit_mode(m) == GROUP_MANUAL || group_offset_reaches(now, off) ||
 	    !group_holds(m->g->core, m->slot, p->topic->id, p->number, NULL))
 		return;
 	o = coord_commit(c, m->g, p, off);

@@ -109,6 +109,11 @@ struct be_member {
 	int64_t counted_off;
 };
 
+static inline enum group_commit_mode coord_commit_mode(const struct be_member *m)
+{
+	return m->caller.commits_manually ? GROUP_MANUAL : group_settings(m->g->core)->commit;
+}
+
 enum letter_step {
 	LETTER_LOOKS,	 /* somebody has begun it: whether it is there has to be found out */
 	LETTER_INTENT,	 /* the intent is being synced, then the letter is due */

@@ -568,6 +568,11 @@ static unsigned shares(void *ctx, struct be_member *m, struct be_share *ret, uns
 	return m->share_cnt;
 }
 
+static bool is_settled(void *ctx, struct be_member *m)
+{
+	return m->slot != GROUP_NONE && group_member_is_settled(m->g->core, m->slot);
+}
+
 static int idle(void *ctx, struct be_member *m, struct be_why *why)
 {
 	const struct be_topic *t = m->is_barred ? host_topic_find(ctx, m->topic) : NULL;
@@ -611,7 +616,7 @@ static int given(void *ctx, struct be_member *m, struct be_partition *p, int64_t
 			 p->number);
 		return -ESTALE;
 	}
-	if (group_settings(m->g->core)->commit == GROUP_ON_READ) {
+	if (coord_commit_mode(m) == GROUP_ON_READ) {
 		const struct group_offset *now =
 			group_offset_find(m->g->core, p->topic->id, p->number);
 		bool is_new = !group_offset_reaches(now, off);
@@ -640,7 +645,7 @@ static void dealt(void *ctx, struct be_member *m, struct be_partition *p, int64_
 
 	if (!holds(m, p))
 		return;
-	if (group_settings(m->g->core)->commit == GROUP_NEXT_READ) {
+	if (coord_commit_mode(m) == GROUP_NEXT_READ) {
 		r = commit_to(c, m, p, off);
 		if (r)
 			LOG_AT(LOG_WARN, m->g->be.name, r, "cannot commit offset %lld of %s %u",
@@ -729,6 +734,7 @@ void coord_members_backend(struct group_backend *ret)
 	ret->member_line = line;
 	ret->member_has_line = has_line;
 	ret->member_shares = shares;
+	ret->member_is_settled = is_settled;
 	ret->member_idle = idle;
 	ret->member_deliver = deliver;
 	ret->member_rests = rests;

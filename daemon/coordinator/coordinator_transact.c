@@ -42,7 +42,8 @@ static bool commits_by_reading(const struct coord_group *g)
 	bool has_streams = !group_member_cnt(g->core);
 
 	while (!has_streams && group_member_next(g->core, v.slot, &v))
-		has_streams = v.is_stream;
+		has_streams =
+			v.is_stream && (!v.owner || coord_commit_mode(v.owner) != GROUP_MANUAL);
 	return has_streams && group_settings(g->core)->commit != GROUP_MANUAL;
 }
 

@@ -278,7 +278,7 @@ static void on_read(void *ctx, struct be_worker *w, int32_t tgid, uint64_t pos)
 {
 	w->member->last_tgid = tgid;
 	w->last_tgid = tgid % SESSION_FOREIGN;
-	if (!w->queue || group_settings(w->queue->g->core)->commit != GROUP_NEXT_READ)
+	if (!w->queue || coord_commit_mode(w->member) != GROUP_NEXT_READ)
 		return;
 	LIST_FOREACH_SAFE(link, tmp, &w->leases.leases) {
 		struct queue_entry *e = LIST_ENTRY(link, struct queue_entry, of_holder);
@@ -393,7 +393,7 @@ static int take_records(struct be_worker *w, struct be_take *t)
 			    .holder = w->member ? &w->leases
 						: holder_find(q, w->request.holder, true),
 			    .lease = { .token = next_token(q), .duration_ms = set->lease_ms },
-			    .accepts = w->member && set->commit == GROUP_ON_READ,
+			    .accepts = w->member && coord_commit_mode(w->member) == GROUP_ON_READ,
 			    .requested = worker_limit(w),
 			    .limit = worker_limit(w) };
 	struct coord_part *part;
@@ -430,6 +430,11 @@ static int take_notice(struct coord_notice *n, struct be_why *why)
 	return r;
 }
 
+static bool is_restoring(void *ctx, const struct be_worker *w)
+{
+	return w->queue && (w->queue->is_restoring || w->queue->c->queues->is_draining);
+}
+
 static int take(void *ctx, struct be_worker *w, struct be_take *t, struct be_why *why)
 {
 	struct coord_feed *f;
@@ -443,7 +448,7 @@ static int take(void *ctx, struct be_worker *w, struct be_take *t, struct be_why
 		return take_notice(&w->notice, why);
 	r = worker_attach(w, why);
 	f = w->feed;
-	if (r || !f || w->queue->is_restoring || w->queue->c->queues->is_draining)
+	if (r || !f || is_restoring(ctx, w))
 		return r ? r : -ENOMSG;
 	if (fund_fill())
 		return -ENOMEM;
@@ -654,6 +659,7 @@ void queue_workers_backend(struct queue_backend *ret)
 	ret->confirm = confirm;
 	ret->wait = set_wait;
 	ret->poll = poll_worker;
+	ret->is_restoring = is_restoring;
 	ret->topic = topic_of;
 	ret->save = save;
 	ret->reclaim = reclaim;

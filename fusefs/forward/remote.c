@@ -375,6 +375,7 @@ static void check_request(struct remote *r, struct remote_req *a)
 {
 	if (!a->since_ms)
 		a->since_ms = r->mono_ms;
+	remote_member_check_wait(a);
 	if (try_give_up(r, a))
 		return;
 	/* The read needs the rest of a record or text from the previous coordinator. */

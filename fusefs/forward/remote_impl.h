@@ -57,6 +57,7 @@ struct remote_req {
 	struct fuse_in_header head;
 	struct buf body;
 	int64_t since_ms; /* the start of its timeout; 0: not checked yet */
+	int64_t asked_ms; /* when it was first checked */
 	int64_t sent_ms;  /* 0: not sent to the current coordinator */
 	bool is_again;	  /* some coordinator may have executed it already */
 	bool is_interrupted;
@@ -128,6 +129,8 @@ void remote_take_lost(struct fs *fs);
 /* Add a member's state to an open request, and take it from the reply. */
 void remote_member_open(const struct remote_file *f, struct remote_req *a);
 void remote_member_opened(struct remote_file *f, const uint8_t *extra, size_t len);
+/* Keeps a read that is sent again from starting its wait= again once that has passed. */
+void remote_member_check_wait(struct remote_req *a);
 /* As file_ops.put_state and file_ops.drain. */
 void remote_put_state(struct fs *fs, const struct handle *h, struct buf *out);
 int remote_drain(struct fs *fs, struct handle *h, struct be_why *why);

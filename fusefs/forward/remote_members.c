@@ -33,6 +33,21 @@ void remote_member_opened(struct remote_file *f, const uint8_t *extra, size_t le
 	}
 }
 
+void remote_member_check_wait(struct remote_req *a)
+{
+	const struct stream_options *o = a->f ? &a->f->h->options : NULL;
+	struct fuse_read_in in;
+
+	if (!a->asked_ms)
+		a->asked_ms = a->r->mono_ms;
+	if (a->head.opcode != FUSE_READ || !o || !o->has_wait ||
+	    a->r->mono_ms - a->asked_ms <= o->wait_ms)
+		return;
+	memcpy(&in, a->body.data, sizeof(in));
+	in.flags |= READ_HAS_WAITED;
+	memcpy(a->body.data, &in, sizeof(in));
+}
+
 void remote_put_state(struct fs *fs, const struct handle *h, struct buf *out)
 {
 	const struct remote_file *f = h->priv;

@@ -69,6 +69,19 @@ static bool is_probe(const char *name)
 	return *name == '.' || !strcmp(name, "CACHEDIR.TAG") || !strcmp(name, "HEAD");
 }
 
+/* A group has no batch format, so that suffix is part of the topic's name. The same applies to the
+ * name of an existing topic that ends in .jsonl. */
+static enum view_format cut_format(struct fs *fs, const char *name, size_t *len)
+{
+	enum view_format format = view_cut_format(name, len);
+
+	if (format != VIEW_BATCH &&
+	    (format != VIEW_JSONL || !fs->topics->find(fs->topics->ctx, name)))
+		return format;
+	*len = strlen(name);
+	return VIEW_LINES;
+}
+
 /* A stream may be opened before its topic exists. A name that tools probe for resolves only if the
  * topic exists, since the tool would otherwise join the group and wait forever. */
 static int find_stream(struct fs *fs, const struct where *dir, const char *name, uint64_t *ret_id)
@@ -78,13 +91,15 @@ static int find_stream(struct fs *fs, const struct where *dir, const char *name,
 	char topic[NODE_NAME_MAX + 1];
 	size_t len = strlen(name);
 
-	view.format = view_cut_format(name, &len);
-	/* A group has no batch format, so that suffix is part of the topic's name. The same applies
-	 * to the name of an existing topic that ends in .jsonl. */
-	if (view.format == VIEW_BATCH ||
-	    (view.format == VIEW_JSONL && fs->topics->find(fs->topics->ctx, name))) {
-		view.format = VIEW_LINES;
-		len = strlen(name);
+	if (strchr(name, '@')) {
+		struct stream_options options;
+		char why[STREAM_NAME_WHY_LEN];
+
+		if (stream_name_parse(name, &options, &view.format, why))
+			return -ENOENT;
+		len = strcspn(name, "@");
+	} else {
+		view.format = cut_format(fs, name, &len);
 	}
 	snprintf(topic, sizeof(topic), "%.*s", (int)len, name);
 	if (topic_name_check(topic) ||

@@ -2,6 +2,7 @@
 
 #include "fusefs/backend_groups.h"
 #include "fusefs/forward/remote.h"
+#include "fusefs/groups/stream_end.h"
 
 #include "base/log.h"
 
@@ -12,8 +13,9 @@
 
 const char *member_topic(const struct handle *h, char ret[NODE_NAME_MAX + 1])
 {
-	snprintf(ret, NODE_NAME_MAX + 1, "%.*s", (int)view_stem_len(h->name, h->view.format),
-		 h->name);
+	size_t len = MIN(strcspn(h->name, "@"), view_stem_len(h->name, h->view.format));
+
+	snprintf(ret, NODE_NAME_MAX + 1, "%.*s", (int)len, h->name);
 	return ret;
 }
 
@@ -22,8 +24,10 @@ static int member_open(struct fs *fs, struct handle *h, const struct where *w, s
 {
 	char topic[NODE_NAME_MAX + 1];
 	struct member_opening o;
-	int r;
+	int r = stream_note_ends(fs, h, why);
 
+	if (r)
+		return r;
 	member_topic(h, topic);
 	member_begin_open(fs, h, &o);
 	member_set_caller(fs, h, c);
@@ -360,7 +364,7 @@ static int position(struct fs *fs, struct handle *h, struct give *g, struct be_w
 /* Whether there is a record behind `next`. Of a log that cannot be opened: a read tells why. */
 static bool has_from(const struct give *g, int64_t next)
 {
-	return !part_has_ends(g->part) || next < part_view(g->part)->end;
+	return next < give_end(g) && (!part_has_ends(g->part) || next < part_view(g->part)->end);
 }
 
 /* Whether a partition whose position is known has something to give now. */
@@ -515,6 +519,8 @@ static int serve(struct take *t)
 		h->is_state_new = true;
 	}
 	if (!r)
+		r = stream_note_ends(t->fs, h, &t->why);
+	if (!r)
 		r = begin_reopened(t);
 	if (r)
 		return r;
@@ -552,6 +558,14 @@ static const char *sentence(const struct take *t, int err)
 	}
 }
 
+static void reply_end(struct take *t)
+{
+	consume_unpark(t->fs, t->p);
+	member_put(t->fs, t->h);
+	fuse_reply_buf(t->req, NULL, 0);
+	stream_rest(t->fs, t->h);
+}
+
 static void member_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
 			unsigned flags, struct parked *p)
 {
@@ -561,17 +575,25 @@ static void member_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t 
 			  .p = p,
 			  .size = MIN(size, (size_t)STREAM_ANSWER_MAX),
 			  .off = off };
+	char topic[NODE_NAME_MAX + 1];
 	int r = serve(&t);
 
+	h->is_resting = false;
 	if (r)
 		member_flush(fs);
+	flags = stream_read_flags(h, flags);
+	if (r == -ENOMSG && stream_can_end(&h->options)) {
+		r = stream_member_ends(&t, flags);
+		if (!r && (p || !fs_awaits_topic(req, member_topic(h, topic))))
+			reply_end(&t);
+		if (!r)
+			return;
+	}
 	if (r == -EAGAIN) {
 		consume_warm(fs, req, h, size, off, flags, p);
 		return;
 	}
 	if (r == -ENOMSG || r == -EINPROGRESS) {
-		char topic[NODE_NAME_MAX + 1];
-
 		if (p || !(flags & O_NONBLOCK) || !fs_awaits_topic(req, member_topic(h, topic)))
 			consume_wait(fs, req, h, size, off, flags, p);
 		return;
@@ -608,7 +630,7 @@ static bool member_is_half(const struct handle *h)
 	       (h->view.format != VIEW_LINES && h->frontier < s->text_start + s->text.len);
 }
 
-static bool member_ready(struct fs *fs, struct handle *h)
+bool member_has_more(struct fs *fs, struct handle *h)
 {
 	struct stream *s = stream_of(h);
 
@@ -634,9 +656,10 @@ const struct file_ops stream_file_ops = {
 	.release = member_close,
 	.drain = member_drain,
 	.put_state = member_put_state,
-	.is_readable = member_ready,
+	.is_readable = member_has_more,
 	.read = consume_begin_read,
 	.forward_read = remote_takes_read,
+	.woken = stream_check_rest,
 	.interrupted = member_interrupted,
 	.reopen = member_open_again,
 	.try_read = member_read,

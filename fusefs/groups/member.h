@@ -108,6 +108,8 @@ int member_drain(struct fs *fs, struct handle *h, struct be_why *why);
 const char *member_topic(const struct handle *h, char ret[NODE_NAME_MAX + 1]);
 /* Tells the broker what it was not told yet of what has been dealt with. */
 void member_flush(struct fs *fs);
+/* Whether a read of a stream would return records or an error. */
+bool member_has_more(struct fs *fs, struct handle *h);
 /* A read of a member's file was answered; was interrupted while it waited. */
 void member_read_ends(struct fs *fs, struct handle *h);
 void member_interrupted(struct fs *fs, struct handle *h);

@@ -2,7 +2,7 @@
  * A group's stream in lines: stretches of .data, as streams of one partition have them
  * (consume.c), cut at the ends of records.
  */
-#include "fusefs/groups/member.h"
+#include "fusefs/groups/stream_end.h"
 #include "fusefs/throttle.h"
 
 #include "base/hash.h"
@@ -92,13 +92,12 @@ static void put_spans(struct take *t, const struct piece *pc, int64_t from, int6
 
 static int find_limit(struct take *t, struct piece *pc)
 {
-	int64_t n = member_limit(pc->g);
+	int64_t n = member_limit(pc->g), end = MIN(part_view(pc->part)->end, give_end(pc->g));
 
 	pc->limit_pos = UINT64_MAX;
-	if (!n)
+	if (!n && !t->h->ends)
 		return 0;
-	pc->limit_off =
-		n < part_view(pc->part)->end - pc->off ? pc->off + n : part_view(pc->part)->end;
+	pc->limit_off = n && n < end - pc->off ? pc->off + n : end;
 	return part_pos_of(pc->part, pc->limit_off, &pc->limit_pos);
 }
 
@@ -109,14 +108,15 @@ static int find_next(struct take *t, struct piece *pc)
 	int r = g->has_pos ? 0 : part_pos_of(pc->part, g->next, &g->pos);
 
 	/* A delivery or a limit is counted from a record that is there. */
-	if (!r && member_limit(g))
+	if (!r && (member_limit(g) || t->h->ends))
 		r = part_offset_at(pc->part, g->pos, &g->next);
 	if (r)
 		return r;
 	g->has_pos = true;
 	pc->pos = g->pos;
 	pc->off = g->next;
-	return g->pos < part_view(pc->part)->end_pos ? find_limit(t, pc) : 1;
+	return g->pos < part_view(pc->part)->end_pos && g->next < give_end(g) ? find_limit(t, pc)
+									      : 1;
 }
 
 /* The end of a record that is longer than the answer. */
@@ -206,7 +206,7 @@ int lines_give(struct take *t, struct give *g)
 	uint64_t next = 0, end;
 	int r = find_next(t, &pc);
 
-	if (r > 0) /* what remains has no bytes */
+	if (r > 0 && g->next < give_end(g)) /* what remains has no bytes */
 		g->next = part_view(pc.part)->end;
 	if (r)
 		return fault(t, g, r);

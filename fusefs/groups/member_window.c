@@ -3,7 +3,7 @@
  * window.c does, but never ahead of what is given: only of a record that is longer than the answer
  * the rest stands there. Each record is a span.
  */
-#include "fusefs/groups/member.h"
+#include "fusefs/groups/stream_end.h"
 #include "fusefs/read/render.h"
 #include "fusefs/throttle.h"
 
@@ -41,6 +41,8 @@ static int render(struct take *t, struct give *g, const struct record *rec, stru
 		.start = s->text_start + len, .g = g, .from = rec->offset, .to = rec->offset + 1
 	};
 
+	if (rec->offset >= give_end(g))
+		return -ENODATA;
 	if (rd->cnt && render_work(h) >= rd->work_max)
 		return -ENOSPC;
 	if (span_reserve(stream_of(h), 1))
@@ -123,7 +125,7 @@ int records_give(struct take *t, struct give *g)
 	if (r == -ESTALE && g->next < part_view(g->part)->start)
 		return member_overtaken(t, g);
 	if (r == -ENODATA) { /* what remains are gaps */
-		g->next = part_view(g->part)->end;
+		g->next = MIN(part_view(g->part)->end, give_end(g));
 		return 1;
 	}
 	if (r < 0 && r != -EAGAIN && r != -EMSGSIZE && !*t->why.text)

@@ -2,7 +2,7 @@
 
 #include "base/log.h"
 #include "fusefs/forward/guest.h"
-#include "fusefs/groups/member.h"
+#include "fusefs/groups/stream_end.h"
 #include "fusefs/read/render.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/throttle.h"
@@ -14,14 +14,19 @@
 /* A stream can seek back at least this far. */
 #define WINDOW_BYTES (64U * KIB)
 
+static bool is_receive(const struct handle *h)
+{
+	return h->kind == NODE_RECEIVE;
+}
+
 static bool is_stream(const struct handle *h)
 {
-	return h->kind == NODE_STREAM;
+	return !is_receive(h) && !h->options.take;
 }
 
 /* ---- The saved state ---- */
 
-/* In the relay, the state, the member ID and a stream's last records follow this. */
+/* In the relay, the state, the member ID and the last records follow this. */
 struct saved_worker {
 	uint64_t text_start;
 	uint32_t state_len, id_len;
@@ -32,11 +37,13 @@ static void save(struct fs *fs, const struct handle *h)
 {
 	const struct worker_file *f = h->priv;
 	const char *id = h->member ? fs->groups->member_id(fs->groups->ctx, h->member) : "";
-	size_t len = is_stream(h) ? (size_t)(worker_text_end(f) - f->take_start) : 0;
+	size_t len = is_receive(h) || (h->options.take && !f->is_taken)
+			     ? 0
+			     : (size_t)(worker_text_end(f) - f->take_start);
 	struct saved_worker k = { .text_start = f->take_start,
 				  .state_len = (uint32_t)f->state.len,
 				  .id_len = (uint32_t)strlen(id),
-				  .is_torn = !is_stream(h) && (f->is_torn || f->is_cut) };
+				  .is_torn = is_receive(h) && (f->is_torn || f->is_cut) };
 
 	if (fs->relay)
 		relay_put_bytes(
@@ -101,11 +108,29 @@ static int join(struct fs *fs, struct handle *h, struct be_caller c, const char 
 
 	member_topic(h, topic);
 	c.node = guest_node(fs);
+	c.commits_manually = h->options.commits_manually;
 	if (*id)
 		r = fs->groups->member_resume(ctx, h->group, id, topic, &c, h, &h->member);
 	if (r == -ENOENT)
 		r = fs->groups->member_open(ctx, h->group, topic, &c, h, &h->member, why);
 	return r ? r : fs->be.queues->open(ctx, h->member, &c, h, &f->worker, why);
+}
+
+/* A file with take= makes the request that a user of `receive` would write. */
+static int request_take(struct fs *fs, struct handle *h, const struct be_caller *c,
+			struct be_why *why)
+{
+	char topic[NODE_NAME_MAX + 1], text[2 * NODE_NAME_MAX];
+	struct worker_file *f = h->priv;
+	struct be_receive ignored;
+	int len = snprintf(text, sizeof(text), "topic=%s records=%u", member_topic(h, topic),
+			   h->options.take);
+
+	if (h->options.lease_ms)
+		len += snprintf(text + len, sizeof(text) - (size_t)len, " lease.ms=%lld",
+				(long long)h->options.lease_ms);
+	return fs->be.queues->request(fs->groups->ctx, h->group, text, (size_t)len, c, h,
+				      &f->worker, &ignored, why);
 }
 
 static int worker_open(struct fs *fs, struct handle *h, const struct where *w, struct be_caller *c,
@@ -114,9 +139,12 @@ static int worker_open(struct fs *fs, struct handle *h, const struct where *w, s
 	int r;
 
 	c->tgid = handle_tgid(h, c->pid);
-	r = file_new(fs, h, c);
-	if (r || !is_stream(h))
+	/* The ends are not needed, but noting them brings the partitions up to date. */
+	r = file_new(fs, h, c) ?: stream_note_ends(fs, h, why);
+	if (r || is_receive(h))
 		return r;
+	if (h->options.take)
+		return request_take(fs, h, c, why);
 	r = join(fs, h, *c, "", why);
 	if (!r && *why->text)
 		fs_note(fs, -ENOENT, c, h, why->text);
@@ -180,9 +208,9 @@ static void worker_write(struct fs *fs, fuse_req_t req, struct handle *h,
 	fs_caller(req, &c);
 	if (h->has_lost_member) {
 		r = -EHOSTUNREACH;
-	} else if (!is_stream(h)) {
+	} else if (is_receive(h)) {
 		r = set_request(fs, h, &c, wr->data, wr->len, &why);
-	} else if (h->is_guests_member && !f->text.len) {
+	} else if (is_stream(h) && h->is_guests_member && !f->text.len) {
 		r = reclaim(fs, h, wr->data, wr->len);
 		f->is_reclaimed = true;
 		update_state(fs, h);
@@ -240,7 +268,7 @@ static int fill(struct fs *fs, struct handle *h, size_t size, uint64_t pos, stru
 		return 0;
 	if (!f->is_unconfirmed) {
 		trim(h);
-		r = worker_render(fs, h, size, why);
+		r = worker_render(fs, h, h->options.take ? STREAM_ANSWER_MAX : size, why);
 		if (r)
 			return r;
 		f->take_start = pos;
@@ -253,6 +281,9 @@ static int fill(struct fs *fs, struct handle *h, size_t size, uint64_t pos, stru
 		f->text.len = (size_t)(f->take_start - f->text_start);
 	else if (is_stream(h))
 		update_state(fs, h);
+	f->is_taken = !r && h->options.take;
+	if (f->is_taken)
+		save(fs, h);
 	return r;
 }
 
@@ -270,11 +301,11 @@ static int reply(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, u
 	if (h->view.format == VIEW_MSG && len < end - pos)
 		return -EMSGSIZE;
 	data = (const char *)f->text.data + (pos - f->text_start);
-	f->is_torn = len < end - pos && (!is_stream(h) || data[len - 1] != '\n');
+	f->is_torn = len < end - pos && (is_receive(h) || data[len - 1] != '\n');
 	consume_unpark(fs, p);
 	h->frontier = MAX(h->frontier, pos + len);
 	relay_put_frontier(fs, h, h->frontier);
-	if (!is_stream(h) && f->is_torn != was_torn)
+	if (is_receive(h) && f->is_torn != was_torn)
 		save(fs, h);
 	throttle_on_read(fs, req, h, len);
 	fuse_reply_buf(req, data, len);
@@ -316,14 +347,18 @@ static void stop_waiting(struct fs *fs, struct handle *h)
 		fs->be.queues->wait(fs->groups->ctx, f->worker, BE_WAIT_NONE);
 }
 
-static int begin_read(struct fs *fs, fuse_req_t req, struct handle *h, uint64_t pos)
+static int begin_read(struct fs *fs, fuse_req_t req, struct handle *h, uint64_t pos,
+		      struct be_why *why)
 {
 	struct worker_file *f = h->priv;
 
 	if (h->has_lost_member)
 		return -EHOSTUNREACH;
+	/* A later position is from another coordinator. Its unread records return by expiring. */
+	if (f->is_taken || (h->options.take && pos))
+		return pos < worker_text_end(f) && f->is_taken ? 0 : -ENOMSG;
 	if (!f->worker)
-		return -EINVAL;
+		return h->options.take ? request_take(fs, h, &f->opener, why) : -EINVAL;
 	if (!f->is_cut)
 		return is_stream(h) ? place(fs, req, h, pos) : 0;
 	f->is_cut = false;
@@ -331,36 +366,71 @@ static int begin_read(struct fs *fs, fuse_req_t req, struct handle *h, uint64_t 
 	return -ESTALE;
 }
 
+/* Returns 0 if a read without a record returns 0, -ENOMSG if it waits, or an errno with why. */
+static int check_end(struct fs *fs, struct handle *h, uint64_t pos, unsigned flags,
+		     struct be_why *why)
+{
+	const struct worker_file *f = h->priv;
+
+	if (f->is_taken || (h->options.take && pos))
+		return 0;
+	return stream_worker_ends(fs, h, fs->be.queues->is_restoring(fs->groups->ctx, f->worker),
+				  flags, why);
+}
+
+static void reply_end(struct fs *fs, fuse_req_t req, struct handle *h, uint64_t pos,
+		      struct parked *p)
+{
+	struct worker_file *f = h->priv;
+	char topic[NODE_NAME_MAX + 1];
+
+	/* First wait for records that were just acknowledged to their writer. */
+	if (!p && !f->is_taken && fs_awaits_topic(req, member_topic(h, topic)))
+		return;
+	f->is_taken |= h->options.take && !pos;
+	consume_unpark(fs, p);
+	fuse_reply_buf(req, NULL, 0);
+}
+
+/* err is -ENOMSG, -EINPROGRESS or -EBUSY. */
+static void wait_read(struct take *t, unsigned flags, int err)
+{
+	struct worker_file *f = t->h->priv;
+	struct fs *fs = t->fs;
+	bool blocks = !(flags & O_NONBLOCK);
+	bool may_end = err == -EINPROGRESS && (flags & READ_HAS_WAITED || t->h->options.until_end);
+	enum be_wait how = blocks && !may_end ? BE_WAIT_RECORD : BE_WAIT_SETTLED;
+
+	fs->be.queues->wait(fs->groups->ctx, f->worker, err == -EBUSY ? BE_WAIT_NONE : how);
+	/* Even a non-blocking read waits for the disk and for replication. */
+	if (t->p || blocks || err == -EBUSY ||
+	    !fs_awaits_topic(t->req, fs->be.queues->topic(fs->groups->ctx, f->worker)))
+		(err == -ENOMSG ? consume_wait : consume_park)(fs, t->req, t->h, t->size, t->off,
+							       flags, t->p);
+}
+
 static void worker_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
 			unsigned flags, struct parked *p)
 {
-	struct worker_file *f = h->priv;
-	uint64_t pos = is_stream(h) ? off : h->frontier;
+	struct take t = { .fs = fs, .req = req, .h = h, .p = p, .size = size, .off = off };
+	uint64_t pos = is_receive(h) ? h->frontier : off;
 	size_t len = MIN(size, (size_t)STREAM_ANSWER_MAX);
-	bool blocks = !(flags & O_NONBLOCK);
-	struct be_why why;
-	int r = begin_read(fs, req, h, pos);
+	int r = begin_read(fs, req, h, pos, &t.why) ?: fill(fs, h, len, pos, &t.why);
 
-	*why.text = '\0';
-	if (!r)
-		r = fill(fs, h, len, pos, &why);
-	if (r == -ENOMSG || r == -EINPROGRESS || r == -EBUSY) {
-		enum be_wait how = blocks ? BE_WAIT_RECORD : BE_WAIT_SETTLED;
-
-		fs->be.queues->wait(fs->groups->ctx, f->worker, r == -EBUSY ? BE_WAIT_NONE : how);
-		/* Even a non-blocking read waits for the disk and for replication. */
-		if (p || blocks || r == -EBUSY ||
-		    !fs_awaits_topic(req, fs->be.queues->topic(fs->groups->ctx, f->worker))) {
-			if (r == -ENOMSG)
-				consume_wait(fs, req, h, size, off, flags, p);
-			else
-				consume_park(fs, req, h, size, off, flags, p);
-		}
-	} else {
-		r = r ? r : reply(fs, req, h, len, pos, p);
-		if (r)
-			consume_fail(fs, req, h, p, r, *why.text ? why.text : message_of(r));
+	flags = stream_read_flags(h, flags);
+	if (r == -ENOMSG && stream_can_end(&h->options)) {
+		r = check_end(fs, h, pos, flags, &t.why);
+		if (!r)
+			reply_end(fs, req, h, pos, p);
+	} else if (!r) {
+		r = reply(fs, req, h, len, pos, p);
 	}
+	if (r == -ENOMSG || r == -EINPROGRESS || r == -EBUSY)
+		wait_read(&t, flags, r);
+	else if (r == -EAGAIN)
+		consume_warm(fs, req, h, size, off, flags, p);
+	else if (r)
+		consume_fail(fs, req, h, p, r, *t.why.text ? t.why.text : message_of(r));
 	stop_waiting(fs, h);
 }
 
@@ -399,6 +469,18 @@ static int resume_stream(struct fs *fs, struct handle *h, const struct buf *b,
 	return buf_err(&f->text);
 }
 
+/* A file without records makes its request again at its next read. */
+static int resume_take(struct handle *h, const struct buf *b, const struct relay_file *saved)
+{
+	struct worker_file *f = h->priv;
+	size_t skip = sizeof(struct saved_worker);
+
+	buf_put(&f->text, b->data + skip, b->len - skip);
+	f->is_taken = f->text.len;
+	h->frontier = saved->frontier;
+	return buf_err(&f->text);
+}
+
 static int worker_resume(struct fs *fs, struct handle *h, const struct relay_file *saved,
 			 const struct be_caller *c)
 {
@@ -412,6 +494,8 @@ static int worker_resume(struct fs *fs, struct handle *h, const struct relay_fil
 	k = (const void *)b.data;
 	if (!r && is_stream(h)) {
 		r = resume_stream(fs, h, &b, saved, c);
+	} else if (!r && h->options.take) {
+		r = resume_take(h, &b, saved);
 	} else if (!r && k->state_len) {
 		((struct worker_file *)h->priv)->is_cut = k->is_torn;
 		r = set_request(fs, h, c, (const char *)(k + 1), k->state_len, &why);

@@ -4,6 +4,9 @@
  * A read at the end of `text` leases records and renders them there. The text is delivered once the
  * coordinator has confirmed the leases, and stays for a while, so that a shell can seek back.
  *
+ * A name with take= works like `receive` with one read, whose text then stays as the file's
+ * content. It has no state.
+ *
  * The *state* of such a file is what another coordinator needs to continue it. For `receive`, it is
  * the request. For a stream, it is the le64 position after the text, followed by the claims of its
  * leases. The mount that has the file open keeps the state, and writes it to the reopened file.
@@ -25,8 +28,9 @@ struct worker_file {
 	bool is_unconfirmed; /* these records must not be delivered yet */
 	/* The stream was reclaimed. It continues where its next read starts, up to text_start. */
 	bool is_reclaimed;
-	bool is_torn; /* the last read ended inside a record */
-	bool is_cut;  /* the rest of that record was lost in a restart */
+	bool is_taken; /* take=: the text is complete */
+	bool is_torn;  /* the last read ended inside a record */
+	bool is_cut;   /* the rest of that record was lost in a restart */
 	struct buf state;
 	bool is_state_new; /* the forwarding mount does not have it yet */
 };

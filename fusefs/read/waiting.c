@@ -9,6 +9,9 @@
 #include <errno.h>
 #include <fcntl.h>
 
+/* Many events can let a stream end, such as a rebalance or a partition that goes offline. */
+#define END_RECHECK_MS 100
+
 void consume_unpark(struct fs *fs, struct parked *p)
 {
 	if (!p)
@@ -112,6 +115,33 @@ void consume_wait(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, 
 	consume_park(fs, req, h, size, off, flags, p);
 }
 
+static void on_timer(struct timer *t)
+{
+	struct parked *p = CONTAINER_OF(t, struct parked, timer);
+
+	if (p->wait_end_ms && p->fs->be.timers->now_ms >= p->wait_end_ms)
+		p->flags |= READ_HAS_WAITED;
+	if (p->kind != PARK_DATA)
+		return;
+	list_remove(&p->wait.link);
+	list_put(&p->fs->again, &p->wait.link);
+}
+
+/* Schedules the next attempt of a read that may have to return 0. */
+static void arm_timer(struct fs *fs, struct parked *p)
+{
+	const struct stream_options *o = &p->h->options;
+	int64_t now_ms = fs->be.timers->now_ms, due_ms = now_ms + END_RECHECK_MS;
+
+	/* The clock is rounded down. */
+	if (o->has_wait && !p->wait_end_ms)
+		p->wait_end_ms = now_ms + o->wait_ms + 1;
+	if (o->has_wait && !(p->flags & READ_HAS_WAITED))
+		due_ms = o->until_end ? MIN(due_ms, p->wait_end_ms) : p->wait_end_ms;
+	p->timer.fire = on_timer;
+	timer_arm(fs->be.timers, &p->timer, due_ms);
+}
+
 void consume_park(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
 		  unsigned flags, struct parked *p)
 {
@@ -125,6 +155,8 @@ void consume_park(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, 
 		return;
 	p->tries = 0;
 	list_put(consume_list(h), &p->wait.link);
+	if (stream_can_end(&h->options))
+		arm_timer(fs, p);
 	if (h->member)
 		fs->groups->member_waits(fs->groups->ctx, h->member);
 }

@@ -115,7 +115,11 @@ static int find_requests(struct resume *re)
 
 static int begin(struct resume *re, const struct relay_file *f, struct handle *h)
 {
-	const struct be_caller c = { .uid = f->uid, .gid = f->gid, .pid = f->tid, .tgid = f->tgid };
+	const struct be_caller c = { .uid = f->uid,
+				     .gid = f->gid,
+				     .pid = f->tid,
+				     .tgid = f->tgid,
+				     .commits_manually = h->options.commits_manually };
 
 	h->mode = (enum read_mode)f->mode;
 	/* A range of lines may have been opened as a window. */

@@ -2,6 +2,7 @@
 #include "fusefs/view.h"
 #include "base/limits.h"
 #include "base/rfc3339.h"
+#include "fusefs/groups/stream_name.h"
 #include "record/json_time.h"
 #include "tests/lib/fuzz.h"
 
@@ -93,6 +94,21 @@ static void check_view(const struct view *v)
 	buf_fini(&b);
 }
 
+static void check_stream_name(const char *name)
+{
+	char why[STREAM_NAME_WHY_LEN];
+	struct stream_options o;
+	enum view_format format;
+	int err = stream_name_parse(name, &o, &format, why);
+
+	CHECK(err == (*why ? -EINVAL : 0));
+	if (err)
+		return;
+	CHECK(stream_can_end(&o) || o.commits_manually);
+	CHECK(o.take ? o.take <= STREAM_TAKE_MAX && view_is_json(format) : !o.lease_ms);
+	CHECK(o.wait_ms >= 0 && o.lease_ms >= 0 && o.lease_ms <= INT32_MAX);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 {
 	char *name = fuzz_string(data, len), *text = fuzz_copy(data, len);
@@ -109,6 +125,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 		CHECK(with.kind != POSITION_NONE && is_sane(&with, VIEW_PARTITION));
 	if (!err_without)
 		CHECK(position_is(&with, &without) && is_sane(&without, VIEW_ALL));
+	if (strchr(name, '@'))
+		check_stream_name(name);
 	free(name);
 	free(text);
 	return 0;
