@@ -18,6 +18,8 @@ struct topic_backend {
 	struct be_topic *(*next)(void *ctx, const char *after);
 	/* Drops a ref. Dropping the last ref of a deleted topic frees it. */
 	void (*unref)(void *ctx, struct be_topic *t);
+	/* Whether every broker that can become a leader supports part_append_at(). */
+	bool (*has_conditional_appends)(void *ctx);
 
 	/* Metadata changes. Each returns 0, -EINPROGRESS or an errno with why. */
 	int (*create)(void *ctx, const char *name, const struct be_caller *c, uint32_t mode,

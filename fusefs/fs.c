@@ -2,6 +2,7 @@
 #include "fusefs/groups/member.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/session.h"
+#include "fusefs/write/conditional.h"
 #include "fusefs/write/rdwr.h"
 
 #include "base/identity.h"
@@ -357,6 +358,8 @@ static void done_sync(struct fs *fs, struct parked *p, int err, const struct be_
 	p->req = NULL;
 	if (p->h->ops->synced)
 		p->h->ops->synced(p->h, p->err);
+	if (p->is_write && is_conditional(p->h))
+		conditional_on_done(fs, p->h, p->err);
 	relay_put_answers(fs, p->h);
 	if (!p->err && p->checks_losses) {
 		p->req = req;

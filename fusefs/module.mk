@@ -14,7 +14,7 @@ fusefs/permission_USES := record replication/part.h fusefs protocol/group_file.h
 
 # Files that accept records and schemas.
 FOLDERS += fusefs/write
-fusefs/write_SRC := access_file.c batch.c control_file.c json_line.c lost_writes.c \
+fusefs/write_SRC := access_file.c batch.c conditional.c control_file.c json_line.c lost_writes.c \
 	partition.c produce.c \
 	producer_file.c rdwr.c refused.c schema_file.c schema_text.c
 fusefs/write_USES := record replication/part.h fusefs

@@ -6,6 +6,7 @@
 #include "fusefs/links/link_names.h"
 #include "fusefs/read/range.h"
 #include "fusefs/restart/relay.h"
+#include "fusefs/write/conditional.h"
 
 #include "base/hash.h"
 
@@ -199,7 +200,9 @@ static void release(struct fs *fs, struct node *n)
 int node_new(struct fs *fs, const struct where *what, const struct view *view, const char *name,
 	     uint64_t *ret_nodeid)
 {
-	bool shares = view && view->has_at && !range_can_have_size(view);
+	/* The kernel serializes the writes to an inode, so a writable name is never shared. */
+	bool shares =
+		view && view->has_at && !range_can_have_size(view) && !conditional_accepts(view);
 	struct node *n;
 	char *copy;
 	int r;

@@ -14,6 +14,7 @@
 #include "fusefs/throttle.h"
 #include "fusefs/transactions/transaction_file.h"
 #include "fusefs/trash/trash.h"
+#include "fusefs/write/conditional.h"
 #include "fusefs/write/rdwr.h"
 #include "fusefs/write/schema_file.h"
 #include "protocol/files.h"
@@ -132,8 +133,10 @@ static int check_open(const struct fs *fs, const struct where *w, int flags, con
 			"a transaction's files are write-only: read committed records in topics/";
 		return -EPERM;
 	}
-	if (writes && w->kind == NODE_DATA && (w->node->view.has_at)) {
-		*ret_why = "a name with a position is read-only: append to the name without @";
+	if (writes && w->kind == NODE_DATA && w->node->view.has_at &&
+	    !conditional_accepts(&w->node->view)) {
+		*ret_why = "a name with this position is read-only: append to the name without @, "
+			   "or to PARTITION@OFFSET to expect an offset";
 		return -EPERM;
 	}
 	if (writes && node_appends(w->kind) && w->topic->internal) {

@@ -539,6 +539,19 @@ struct part_numbers {
 MUST_CHECK int part_append_once(struct be_partition *p, const struct record *recs, uint32_t cnt,
 				const struct part_numbers *n, struct part_appended *ret,
 				struct be_why *why);
+/* The condition of part_append_at(). */
+struct part_condition {
+	int64_t offset;	 /* that the first record must get */
+	uint32_t writer; /* a small number that no pending append of this mount uses */
+};
+/* Appends the records as one batch if the log ends at c->offset. Otherwise this call or its wait
+ * fails with -EEXIST, or with -ERANGE if the log is shorter. The caller must call part_wait() next,
+ * with at least PART_COMMITTED. Requires the wire version SINCE_CONDITIONAL_APPEND. */
+MUST_CHECK int part_append_at(struct be_partition *p, const struct record *recs, uint32_t cnt,
+			      const struct part_condition *c, struct part_appended *ret,
+			      struct be_why *why);
+/* Like part_next_sent(), for part_append_at(). */
+struct part_sent part_next_sent_at(const struct be_partition *p, const struct part_condition *c);
 /* Whether the topic stores batches in this codec as they were sent, and every node can read them.
  */
 bool part_keeps_compressed(const struct be_partition *p, unsigned codec);

@@ -261,6 +261,22 @@ int part_append_hinted(struct be_partition *p, const struct record *recs, uint32
 					   ret, why);
 }
 
+int part_append_at(struct be_partition *p, const struct record *recs, uint32_t cnt,
+		   const struct part_condition *c, struct part_appended *ret, struct be_why *why)
+{
+	int r = part_check_len(recs, cnt, BATCH_LEN_MAX, why);
+
+	if (r)
+		return r;
+	if (p->replica)
+		return part_send_at(p, recs, cnt, c, ret, why);
+	part_hurry(p);
+	r = part_check(p, why) ?: part_check_offset(p, c->offset, why);
+	if (r)
+		return r == -EDOM ? -ERANGE : r;
+	return part_append(p, recs, cnt, ret, why);
+}
+
 /* A Kafka producer that has seen the topic's deletion starts again at sequence number 0. After a
  * restore it is another sender, or its new records would be taken for duplicates. */
 static int64_t sender_in_life(const struct be_topic *t, int64_t sender)

@@ -5,6 +5,8 @@
 #include "replication/part_replica.h"
 
 #include "base/assert.h"
+#include "base/hash.h"
+#include "base/producer_id.h"
 #include "replication/part_receipts.h"
 #include "store/sequences.h"
 
@@ -28,6 +30,8 @@ struct pending_append {
 	struct part_appended done; /* where it is stored, according to the current leader */
 	uint64_t confirmation;	   /* part_lead_confirm(), if this leader has rejected it */
 	bool is_canceled;	   /* it must not be sent again, and ends with an unknown outcome */
+	bool is_taken;		   /* this leader has another record at its expected offset */
+	bool is_private;	   /* it is conditional, and its writer has called part_wait() */
 	bool is_promised;	   /* see receipts_promise() */
 	int32_t first_epoch;	   /* the leader epoch in which it began */
 	struct list waiters;
@@ -92,7 +96,8 @@ static void update_receipts(struct part_replica *pr, struct pending_append *s)
 {
 	const struct word data = { (const char *)s->data.data, s->data.len };
 	/* Another sender's records may have been stored before this append began. */
-	int32_t first_epoch = s->head.sender == all_of(pr)->sender ? s->first_epoch : -1;
+	bool is_own = s->head.sender == all_of(pr)->sender || s->head.origin == APPEND_CONDITIONAL;
+	int32_t first_epoch = is_own ? s->first_epoch : -1;
 
 	if (!s->head.cnt && data.len)
 		receipts_on_verified(pr->part, data, s->head.epoch,
@@ -136,6 +141,20 @@ struct part_sent part_next_sent(const struct be_partition *p)
 	if (!p->replica)
 		return (struct part_sent){ 0 };
 	return (struct part_sent){ p->topic->all->sender, p->replica->sequence };
+}
+
+struct part_sent part_next_sent_at(const struct be_partition *p, const struct part_condition *c)
+{
+	uint8_t key[16];
+
+	if (!p->replica)
+		return (struct part_sent){ 0 };
+	le64_store(key, (uint64_t)p->topic->all->sender);
+	le64_store(key + 8, c->writer);
+	return (struct part_sent){
+		(int64_t)(hash_xxh3(key, sizeof(key)) & PRODUCER_ID_INTERNAL_MASK) | 1,
+		p->replica->conditional_sequence
+	};
 }
 
 void part_send_again(struct be_partition *p, const struct part_sent *sent)
@@ -233,6 +252,11 @@ static uint32_t oldest(const struct part_replica *pr, const struct pending_appen
 	return lowest;
 }
 
+static bool is_conflict_committed(const struct part_replica *pr, const struct pending_append *s)
+{
+	return s->is_taken && pr->r.watermark > s->head.expected_off;
+}
+
 /* Appends to the local log, as the leader. */
 static int append_locally(struct part_replica *pr, struct pending_append *s, struct be_why *why)
 {
@@ -245,6 +269,9 @@ static int append_locally(struct part_replica *pr, struct pending_append *s, str
 	r = part_lead_take(pr, &s->head, s->data.data, s->data.len, &s->done, &s->end, why);
 	/* An append with an end offset is acknowledged, and one without is repeated. */
 	POST(r ? s->end < 0 : s->end >= 0);
+	s->is_taken = append_is_taken(&s->head, r);
+	if (s->is_taken && !is_conflict_committed(pr, s))
+		return -EAGAIN;
 	if (!part_lead_must_confirm(r) || part_lead_is_confirmed(all_of(pr), s->confirmation))
 		return r;
 	if (!s->confirmation)
@@ -252,8 +279,8 @@ static int append_locally(struct part_replica *pr, struct pending_append *s, str
 	return -EAGAIN;
 }
 
-/* Starts an append. A leader stores it at once, unless an earlier one may still be replayed.
- * Otherwise it is sent at the end of the round. */
+/* Starts an append. A leader stores it at once, unless an earlier one may still be replayed
+ * or it is conditional. Otherwise it is sent or stored at the end of the round. */
 static int begin(struct part_replica *pr, struct pending_append *s, struct part_appended *ret,
 		 struct be_why *why)
 {
@@ -261,7 +288,7 @@ static int begin(struct part_replica *pr, struct pending_append *s, struct part_
 	int r = buf_err(&s->data);
 
 	s->done.offset = -1;
-	if (!r && replica_leads(&pr->r) && !may_overtake)
+	if (!r && replica_leads(&pr->r) && !may_overtake && s->head.origin != APPEND_CONDITIONAL)
 		r = append_locally(pr, s, why);
 	*ret = s->done;
 	ret->is_provisional = true;
@@ -320,6 +347,32 @@ int part_send_records(struct be_partition *p, const struct append_head *h, bool 
 		compressed_put(&s->data, what->batch);
 	for (uint32_t i = 0; !what->batch && i < h->cnt; i++)
 		part_put_record(&s->data, &what->recs[i]);
+	return begin(p->replica, s, ret, why);
+}
+
+int part_send_at(struct be_partition *p, const struct record *recs, uint32_t cnt,
+		 const struct part_condition *c, struct part_appended *ret, struct be_why *why)
+{
+	bool is_replay = p->topic->all->again.sender;
+	struct pending_append *s = pending_new(p, 0, false);
+	struct part_sent sent = part_next_sent_at(p, c);
+
+	if (!s)
+		return -ENOMEM;
+	s->head.cnt = cnt;
+	s->head.origin = APPEND_CONDITIONAL;
+	s->head.expected_off = c->offset;
+	if (is_replay) {
+		/* The previous process may have made an attempt, in any epoch. */
+		s->tries = 1;
+		s->first_epoch = -1;
+	} else {
+		s->head.sender = sent.sender;
+		s->head.sequence = sent.sequence;
+		p->replica->conditional_sequence = sequence_add(sent.sequence, cnt);
+	}
+	for (uint32_t i = 0; i < cnt; i++)
+		part_put_record(&s->data, &recs[i]);
 	return begin(p->replica, s, ret, why);
 }
 
@@ -383,21 +436,29 @@ int part_fence(struct be_partition *p, int32_t term, struct completion *token)
 	return r ? r : wait_for(p->replica, s, PART_COMMITTED, token);
 }
 
+/* The last append that a caller can wait for, or NULL. A conflict must reach only its own writer.
+ */
+static struct pending_append *last_awaitable(const struct part_replica *pr)
+{
+	for (struct list *pos = pr->sendings.prev; pos != &pr->sendings; pos = pos->prev)
+		if (!LIST_ENTRY(pos, struct pending_append, link)->is_private)
+			return LIST_ENTRY(pos, struct pending_append, link);
+	return NULL;
+}
+
 int part_send_wait(struct be_partition *p, enum part_until until, struct completion *token)
 {
-	bool is_none = p->is_dormant || list_is_empty(&p->replica->sendings);
+	struct pending_append *s = p->is_dormant ? NULL : last_awaitable(p->replica);
 	struct part_replica *pr;
-	struct pending_append *s;
 	int r;
 
-	if (until == PART_TAKEN || (until != PART_STABLE && is_none))
+	if (until == PART_TAKEN || (until != PART_STABLE && !s))
 		return 0;
 	r = part_wake(p);
 	if (r)
 		return r;
 	pr = p->replica;
-	s = LIST_ENTRY(pr->sendings.prev, struct pending_append, link);
-	if (is_none || (until == PART_STABLE && !is_newest(pr, s))) {
+	if (!s || (until == PART_STABLE && !is_newest(pr, s))) {
 		struct part_appended done;
 		struct be_why why = { 0 };
 
@@ -406,6 +467,7 @@ int part_send_wait(struct be_partition *p, enum part_until until, struct complet
 		if (r)
 			return r;
 	}
+	s->is_private = s->head.origin == APPEND_CONDITIONAL;
 	if (until == PART_STABLE || (s->due_ms == INT64_MIN && list_is_empty(&s->waiters)))
 		s->head.until = (uint8_t)until;
 	if (until == PART_STABLE && s->end >= 0)
@@ -440,6 +502,7 @@ void part_send_anew(struct part_replica *pr)
 
 		s->end = -1;
 		s->confirmation = 0;
+		s->is_taken = false;
 		s->due_ms = INT64_MIN;
 	}
 }
@@ -461,19 +524,20 @@ static bool is_final(const struct pending_append *s, int err)
 {
 	if (err == -EAGAIN || err == -ERANGE)
 		return false;
-	/* An idempotent producer does its own retries. */
-	return !err || s->tries < 2 || s->head.origin == APPEND_IDEMPOTENT;
+	/* An idempotent producer does its own retries. Retrying does not resolve a conflict. */
+	return !err || s->tries < 2 || s->head.origin == APPEND_IDEMPOTENT ||
+	       append_is_taken(&s->head, err) || err == -EDOM;
 }
 
 /* Ends an append with the leader's response. After a rejection, an earlier attempt that got no
- * response may still be stored. */
+ * response may still be stored, unless another record is committed at its expected offset. */
 static void conclude(struct part_replica *pr, struct pending_append *s, int err,
 		     const struct be_why *why)
 {
 	struct be_why unknown;
 
-	if (!err || s->tries < 2) {
-		finish(pr, s, err, why);
+	if (!err || s->tries < 2 || append_is_taken(&s->head, err)) {
+		finish(pr, s, err == -EDOM ? -ERANGE : err, why);
 		return;
 	}
 	snprintf(unknown.text, sizeof(unknown.text),
@@ -494,7 +558,7 @@ static void step_leader(struct part_replica *pr, struct pending_append *s)
 	struct be_why why = { 0 };
 	int r = 0;
 
-	if (s->end < 0 && all_of(pr)->mono_ms < s->due_ms &&
+	if (s->end < 0 && all_of(pr)->mono_ms < s->due_ms && !is_conflict_committed(pr, s) &&
 	    !part_lead_is_confirmed(all_of(pr), s->confirmation))
 		return;
 	if (s->end < 0)

@@ -24,7 +24,7 @@ struct pending_response {
 	uint32_t node;
 	enum part_until until;
 	int64_t end;
-	uint64_t confirmation; /* for a rejection: the leadership confirmation to wait for */
+	uint64_t confirmation; /* the leadership confirmation to wait for instead, or 0 */
 	struct append_answer answer;
 };
 
@@ -198,6 +198,8 @@ static int store(struct part_replica *pr, const struct append_head *h, const voi
 	else if (h->is_denied || pr->part->is_mirror)
 		snprintf(why->text, sizeof(why->text),
 			 h->is_denied ? SCOPE_DENIED_TEXT : MIRROR_TEXT);
+	if (!r && h->origin == APPEND_CONDITIONAL)
+		r = part_check_offset(pr->part, h->expected_off, why);
 	if (!r)
 		r = h->is_lines	       ? append_lines(pr, h, data, len, &done)
 		    : h->is_compressed ? append_compressed(pr, h, data, len, stored, &done)
@@ -274,7 +276,7 @@ bool part_sync_copies(struct be_partition *p, int64_t end)
 
 bool part_lead_must_confirm(int err)
 {
-	return err == -EILSEQ || err == -ESRCH;
+	return err == -EILSEQ || err == -ESRCH || err == -EDOM;
 }
 
 uint64_t part_lead_confirm(struct parts *all)
@@ -331,6 +333,7 @@ void part_on_append(struct be_partition *p, uint32_t node, const struct append_h
 	struct pending_response *due;
 	struct be_why why = { 0 };
 	int64_t end = 0;
+	bool is_deferred;
 
 	if (!pr)
 		return;
@@ -338,10 +341,11 @@ void part_on_append(struct be_partition *p, uint32_t node, const struct append_h
 			? -EBADMSG
 			: part_lead_take(pr, h, data, len, &done, &end, &why);
 	snprintf(a.sentence, sizeof(a.sentence), "%.255s", why.text);
-	due = a.err && !part_lead_must_confirm(a.err) ? NULL : malloc(sizeof(*due));
+	is_deferred = !a.err || part_lead_must_confirm(a.err) || append_is_taken(h, a.err);
+	due = is_deferred ? malloc(sizeof(*due)) : NULL;
 	if (!due) {
 		/* If there is no memory to defer the response, make the sender retry. */
-		if (!a.err || part_lead_must_confirm(a.err))
+		if (is_deferred)
 			a.err = -EAGAIN;
 		respond(pr, node, &a);
 		return;
@@ -354,10 +358,14 @@ void part_on_append(struct be_partition *p, uint32_t node, const struct append_h
 	};
 	list_init(&due->link);
 	list_put(&pr->answers_due, &due->link);
-	if (a.err)
+	if (append_is_taken(h, a.err)) {
+		due->until = PART_COMMITTED;
+		due->end = h->expected_off + 1;
+	} else if (a.err) {
 		due->confirmation = part_lead_confirm(all_of(pr));
-	else if (due->until == PART_STABLE)
+	} else if (due->until == PART_STABLE) {
 		part_replica_want_stable(pr, end);
+	}
 	part_replica_touch(pr);
 }
 
@@ -369,8 +377,8 @@ void part_lead_step(struct part_replica *pr)
 	LIST_FOREACH_SAFE(pos, tmp, &pr->answers_due) {
 		struct pending_response *due = LIST_ENTRY(pos, struct pending_response, link);
 
-		if (due->answer.err ? !part_lead_is_confirmed(all_of(pr), due->confirmation)
-				    : !part_replica_is_safe(pr, due->until, due->end))
+		if (due->confirmation ? !part_lead_is_confirmed(all_of(pr), due->confirmation)
+				      : !part_replica_is_safe(pr, due->until, due->end))
 			continue;
 		/* A follower's high watermark says nothing about records that it took as leader. */
 		ASSERT(!pr->r.set.leader || replica_leads(&pr->r));

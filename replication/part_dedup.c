@@ -212,6 +212,28 @@ static int check_sender(struct be_partition *p, const struct append_head *h,
 	return -EHOSTUNREACH;
 }
 
+/* The sender's entry may have expired or been evicted. A retry is then found at its expected
+ * offset, or it would be reported as a conflict with itself. */
+static int check_conditional(struct be_partition *p, const struct append_head *h,
+			     struct part_stored *ret, struct be_why *why)
+{
+	struct sender assumed = { .id = h->sender };
+	struct search f = { .sender = &assumed, .sequence = h->sequence };
+	int r;
+
+	if (sequences_find(p->sequences, h->sender))
+		return check_sender(p, h, ret, why);
+	if (h->expected_off < p->log->start_offset || h->expected_off >= p->log->next_offset)
+		return 0;
+	assumed.end = h->expected_off + 1;
+	r = plog_walk_heads(p->log, h->expected_off, search_batch, &f);
+	if (r > 0) {
+		*ret = f.found;
+		ret->cnt = h->cnt;
+	}
+	return r == -ENOENT ? 0 : MIN(r, 0);
+}
+
 int part_once_look(struct be_partition *p, const struct append_head *h, struct part_stored *ret,
 		   struct be_why *why)
 {
@@ -220,8 +242,9 @@ int part_once_look(struct be_partition *p, const struct append_head *h, struct p
 
 	*ret = (struct part_stored){ 0 };
 	if (!r)
-		r = h->origin == APPEND_IDEMPOTENT ? check_idempotent(p, h, ret, why)
-						   : check_sender(p, h, ret, why);
+		r = h->origin == APPEND_IDEMPOTENT    ? check_idempotent(p, h, ret, why)
+		    : h->origin == APPEND_CONDITIONAL ? check_conditional(p, h, ret, why)
+						      : check_sender(p, h, ret, why);
 	part_may_block(p->topic->all, was);
 	POST(r || (ret->cnt <= h->cnt && ret->end <= p->log->next_offset));
 	/* Only an idempotent producer's batch can be completed after a part of it was stored. */
@@ -235,8 +258,8 @@ static enum sequence_unit unit_of(const struct append_head *h)
 {
 	if (h->term >= 0)
 		return h->is_lines ? SEQUENCE_BYTES : SEQUENCE_LAST_BYTE;
-	return h->origin == APPEND_BROKER || h->origin == APPEND_COMMIT ? SEQUENCE_BROKER
-									: SEQUENCE_CLIENT;
+	return h->origin == APPEND_IDEMPOTENT || h->origin == APPEND_UNCHECKED ? SEQUENCE_CLIENT
+									       : SEQUENCE_BROKER;
 }
 
 struct plog_producer part_once_producer(const struct append_head *h,

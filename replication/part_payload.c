@@ -1,9 +1,29 @@
-/* Chooses the form in which an append is stored in the local log. */
+/* Checks the expected offset of an append, and chooses the form in which it is stored locally. */
 #include "replication/part_replica.h"
+
+#include <errno.h>
+#include <stdio.h>
 
 bool part_keeps_compressed(const struct be_partition *p, unsigned codec)
 {
 	return p->topic->kept_codecs >> codec & 1;
+}
+
+int part_check_offset(const struct be_partition *p, int64_t expected_off, struct be_why *why)
+{
+	int64_t end = p->log->next_offset;
+
+	if (end == expected_off)
+		return 0;
+	if (end > expected_off) {
+		snprintf(why->text, sizeof(why->text),
+			 "offset %lld is already taken: read the newer records and try again",
+			 (long long)expected_off);
+		return -EEXIST;
+	}
+	snprintf(why->text, sizeof(why->text), "offset %lld is past the end of the log (%lld)",
+		 (long long)expected_off, (long long)end);
+	return -EDOM;
 }
 
 int part_store_payload(struct be_partition *p, const struct part_payload *what, uint32_t skipped,

@@ -106,7 +106,8 @@ struct part_replica {
 	struct list sendings;
 	int64_t resend_ms; /* before this time, a gap does not make all of them be sent again */
 	uint32_t sequence; /* of the next record */
-	uint32_t id;	   /* of the last append or wait request sent */
+	uint32_t conditional_sequence; /* the same, shared by the conditional senders */
+	uint32_t id;		       /* of the last append or wait request sent */
 	struct append_result *answers; /* owned; of the most recent appends, or NULL */
 	int64_t done_end;	       /* part_done_end() */
 	struct list answers_due;       /* for part_append_serve.c: the leader's pending responses */
@@ -295,6 +296,12 @@ void part_kept_drop(struct parts *all);
 /* Handles a finished save. Returns false if the request is not a save. */
 bool part_kept_on_disk(struct parts *all, struct disk_req *req);
 
+/* part_payload.c: compares the end of the local log with a conditional append's offset. Fails with
+ * -EEXIST, or with -EDOM if the log is shorter. Writers get -ERANGE for that, but between brokers
+ * -ERANGE reports a gap in the sequence numbers. */
+MUST_CHECK int part_check_offset(const struct be_partition *p, int64_t expected_off,
+				 struct be_why *why);
+
 /* part_append_send.c */
 MUST_CHECK int part_send_lines(struct be_partition *p, const struct iovec *iov, int iov_cnt,
 			       size_t len, uint32_t cnt, struct part_appended *ret,
@@ -304,6 +311,9 @@ MUST_CHECK int part_send_lines(struct be_partition *p, const struct iovec *iov, 
 MUST_CHECK int part_send_records(struct be_partition *p, const struct append_head *h,
 				 bool is_numbered, const struct part_payload *what,
 				 struct part_appended *ret, struct be_why *why);
+MUST_CHECK int part_send_at(struct be_partition *p, const struct record *recs, uint32_t cnt,
+			    const struct part_condition *c, struct part_appended *ret,
+			    struct be_why *why);
 MUST_CHECK int part_send_wait(struct be_partition *p, enum part_until until,
 			      struct completion *token);
 /* The leader has changed: schedules all pending appends to be sent again. */
@@ -332,9 +342,16 @@ MUST_CHECK int part_lead_take(struct part_replica *pr, const struct append_head 
 /*
  * A deposed leader that does not know it yet lacks the newest batches. If it rejected a sequence
  * number, the producer would fail, or would renumber and duplicate its batch. Such a rejection
- * therefore waits for a round trip through the metadata log, which would reveal a newer leader.
+ * therefore waits for a round trip through the metadata log, which would reveal a newer leader. So
+ * does the rejection of an expected offset past the end of the log.
  */
 bool part_lead_must_confirm(int err);
+/* Whether the error says that another record has the expected offset. A failover could drop that
+ * record, so the rejection waits until it is committed. */
+static inline bool append_is_taken(const struct append_head *h, int err)
+{
+	return err == -EEXIST && h->origin == APPEND_CONDITIONAL;
+}
 /* Asks for a round trip that starts after this call. Returns its number. */
 uint64_t part_lead_confirm(struct parts *all);
 bool part_lead_is_confirmed(const struct parts *all, uint64_t confirmation);

@@ -311,11 +311,19 @@ static void unref(void *ctx, struct be_topic *t)
 	host_topic_unref(ctx, t);
 }
 
+static bool has_conditional_appends(void *ctx)
+{
+	const struct host *host = ctx;
+
+	return metadata_version(metalog_state(host->meta)) >= SINCE_CONDITIONAL_APPEND;
+}
+
 void broker_topics_backend(struct topic_backend *ret)
 {
 	ret->find = find;
 	ret->by_serial = by_serial;
 	ret->next = next;
 	ret->unref = unref;
+	ret->has_conditional_appends = has_conditional_appends;
 	trash_backend(ret);
 }

@@ -277,13 +277,16 @@ static void get_answer(struct cursor *c, struct replica_answer *ret)
 #define TERM_BROKER (-2)
 #define TERM_IDEMPOTENT (-3)  /* minus the producer epoch */
 #define TERM_COMMIT INT32_MIN /* since version 8 */
+/* Since version 10. The header then ends with the expected offset. Older brokers reject the term.
+ */
+#define TERM_CONDITIONAL (INT32_MIN + 1)
 
 static int32_t encode_term(const struct append_head *h)
 {
 	if (h->term >= 0)
 		return h->term;
-	if (h->origin == APPEND_COMMIT)
-		return TERM_COMMIT;
+	if (h->origin == APPEND_COMMIT || h->origin == APPEND_CONDITIONAL)
+		return h->origin == APPEND_COMMIT ? TERM_COMMIT : TERM_CONDITIONAL;
 	if (h->origin == APPEND_IDEMPOTENT)
 		return TERM_IDEMPOTENT - h->producer_epoch;
 	return h->origin == APPEND_BROKER ? TERM_BROKER : TERM_UNCHECKED;
@@ -294,8 +297,8 @@ static void decode_term(struct cursor *c, struct append_head *ret)
 	int32_t term = (int32_t)cur_get_le32(c);
 
 	ret->term = MAX(term, -1);
-	if (term == TERM_COMMIT) {
-		ret->origin = APPEND_COMMIT;
+	if (term == TERM_COMMIT || term == TERM_CONDITIONAL) {
+		ret->origin = term == TERM_COMMIT ? APPEND_COMMIT : APPEND_CONDITIONAL;
 		ret->producer_epoch = 0;
 		return;
 	}
@@ -320,6 +323,8 @@ void wire_put_append(struct buf *b, const struct wire_partition *p, const struct
 	buf_put_le32(b, (uint32_t)encode_term(h));
 	buf_put_u8(b, h->until);
 	buf_put_u8(b, (uint8_t)(h->is_lines | h->codec << 1 | h->is_compressed << 7));
+	if (h->origin == APPEND_CONDITIONAL)
+		buf_put_le64(b, (uint64_t)h->expected_off);
 }
 
 static void get_append(struct cursor *c, struct append_head *ret)
@@ -339,8 +344,11 @@ static void get_append(struct cursor *c, struct append_head *ret)
 	ret->codec = form >> 1 & 63;
 	ret->is_compressed = form >> 7;
 	ret->is_restricted = ret->is_denied = false;
-	if (ret->sender < 0 || (ret->sequence | ret->oldest) > SEQUENCE_MASK ||
-	    (ret->origin == APPEND_IDEMPOTENT && (ret->is_lines || !ret->cnt)))
+	ret->expected_off = ret->origin == APPEND_CONDITIONAL ? (int64_t)cur_get_le64(c) : 0;
+	if (ret->sender < 0 || ret->expected_off < 0 ||
+	    (ret->sequence | ret->oldest) > SEQUENCE_MASK ||
+	    ((ret->origin == APPEND_IDEMPOTENT || ret->origin == APPEND_CONDITIONAL) &&
+	     (ret->is_lines || !ret->cnt)))
 		c->err = -EBADMSG;
 }
 

@@ -67,6 +67,7 @@ const char text_readme[] =
 	"Guarantees\n"
 	"  A write of up to 1044480 bytes is atomic: its lines become consecutive records, or none "
 	"is stored.\n"
+	"  A write to 0@42 is stored only at offset 42. Otherwise it fails with EEXIST or ERANGE.\n"
 	"  fsync, and writes with O_SYNC or O_DSYNC, return when the records are durable.\n"
 	"  An incomplete last line is buffered until its newline, an fsync or the last close.\n"
 	"  If retention deletes unread records, a stream fails once with ESTALE and resumes at the "

@@ -2,6 +2,7 @@
 
 #include "fusefs/backend_topics.h"
 #include "fusefs/transactions/transaction_file.h"
+#include "fusefs/write/conditional.h"
 #include "fusefs/write/produce.h"
 #include "fusefs/write/rdwr.h"
 
@@ -310,6 +311,12 @@ void relay_on_opened(struct relay *r, struct be_partition *p)
 bool relay_append_begin(struct fs *fs, struct be_partition *p, uint32_t cnt,
 			struct part_appended *ret)
 {
+	return relay_append_begin_as(fs, p, cnt, part_next_sent(p), ret);
+}
+
+bool relay_append_begin_as(struct fs *fs, struct be_partition *p, uint32_t cnt,
+			   struct part_sent sent, struct part_appended *ret)
+{
 	struct relay *r = fs->relay;
 	struct relay_append *a;
 	int64_t end;
@@ -339,7 +346,7 @@ bool relay_append_begin(struct fs *fs, struct be_partition *p, uint32_t cnt,
 				    .partition = p->number,
 				    .cnt = cnt,
 				    .end = end,
-				    .sent = part_next_sent(p) };
+				    .sent = sent };
 	relay_order();
 	r->m->append_cnt++;
 	keep_append(r, a);
@@ -496,7 +503,7 @@ void relay_put_line(struct fs *fs, const struct handle *h, int answer, bool is_d
 	l->answer = answer;
 	l->tail_err = pr->tail_err;
 	l->tail_len = pr->tail.len;
-	l->left_cnt = pr->left_cnt;
+	l->left_cnt = is_conditional(h) ? pr->appended_cnt : pr->left_cnt;
 	l->minds = m->minds;
 	l->again_cnt = m->again_cnt;
 	l->err = m->err;
@@ -547,7 +554,10 @@ int relay_get_line(struct relay *r, struct handle *h, bool before)
 	produce_clear_tail(pr);
 	pr->tail_err = l->tail_err;
 	pr->line_cnt = f->line_cnt;
-	pr->left_cnt = l->left_cnt;
+	if (is_conditional(h))
+		pr->appended_cnt = l->left_cnt;
+	else
+		pr->left_cnt = l->left_cnt;
 	pr->refused = (struct refused){ .minds = l->minds,
 					.err = l->err,
 					.len = l->len,

@@ -50,7 +50,8 @@
 struct relay_line {
 	int32_t answer; /* the result of the write that saved this: 0 or a negative errno */
 	int32_t tail_err;
-	uint64_t tail_len, left_cnt;
+	uint64_t tail_len;
+	uint64_t left_cnt; /* for a conditional writer, which skips no lines: appended_cnt */
 	uint32_t minds, again_cnt; /* this and the following fields mirror struct refused */
 	int32_t err;
 	uint64_t len, begin_len, hash, begin_hash, refused_cnt, all_len;
@@ -210,6 +211,9 @@ void relay_on_opened(struct relay *r, struct be_partition *p);
 /* Call before an append. Returns true, with *ret, if a replay finds it in the log already. */
 bool relay_append_begin(struct fs *fs, struct be_partition *p, uint32_t cnt,
 			struct part_appended *ret);
+/* The same for an append that will use these numbers instead of part_next_sent(). */
+bool relay_append_begin_as(struct fs *fs, struct be_partition *p, uint32_t cnt,
+			   struct part_sent sent, struct part_appended *ret);
 /* Like partition_next(), but a replayed request gets the same partition again. */
 uint32_t relay_partition_next(struct fs *fs, struct be_topic *t, size_t len);
 

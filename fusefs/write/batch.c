@@ -8,6 +8,7 @@
 
 #include "fusefs/backend_transactions.h"
 #include "fusefs/restart/relay.h"
+#include "fusefs/write/conditional.h"
 #include "fusefs/write/json_line.h"
 #include "fusefs/write/rdwr.h"
 
@@ -267,7 +268,9 @@ static int append_part(struct fs *fs, struct handle *h, struct be_partition *p,
 						n, why);
 	part_hurry(p);
 	/* A numbered append is safe to repeat after a restart, so the relay need not know it. */
-	if (n->is_once)
+	if (is_conditional(h))
+		r = conditional_append(fs, h, recs, cnt, &done, why);
+	else if (n->is_once)
 		r = part_append_once(p, recs, cnt,
 				     &(struct part_numbers){ n->producer, n->sequence, n->epoch,
 							     n->is_checked, false, 0 },
@@ -305,14 +308,15 @@ static int check_batch(struct fs *fs, struct handle *h, const struct batch_of *b
 }
 
 /* The records for a replicated partition must fit in one batch, because a failover could keep some
- * batches of a write and lose others. */
-static int check_lengths(const struct be_topic *t, const struct batch_of *b, const uint32_t *first,
+ * batches of a write and lose others. A conditional write is also a single batch. */
+static int check_lengths(const struct handle *h, const struct batch_of *b, const uint32_t *first,
 			 const uint32_t *next, struct be_why *why)
 {
 	for (uint32_t i = 0; i < b->cnt; i++) {
 		uint64_t len = 0;
 
-		if (first[b->parts[i]] != i + 1 || !t->parts[b->parts[i]]->replica)
+		if (first[b->parts[i]] != i + 1 ||
+		    (!h->topic->parts[b->parts[i]]->replica && !is_conditional(h)))
 			continue;
 		for (uint32_t j = i + 1; j; j = next[j - 1])
 			len += record_stored_len(&b->recs[j - 1]);
@@ -337,7 +341,7 @@ static int append_batch(struct fs *fs, struct handle *h, struct batch_of *b, str
 
 	if (!r) {
 		partition_chain(b->parts, b->cnt, first, next);
-		r = check_lengths(h->topic, b, first, next, why);
+		r = check_lengths(h, b, first, next, why);
 	}
 	for (uint32_t i = 0; !r && i < b->cnt; i++) {
 		uint32_t cnt = 0, j = i + 1;
@@ -423,6 +427,15 @@ int batch_append_keyed(struct fs *fs, struct handle *h, const char *data, size_t
 				      .key_len = (uint32_t)strlen(h->name) };
 
 	return append_like(fs, h, &model, 0, (struct word){ data, len }, cnt, why);
+}
+
+/* Appends the lines written to a partition, each as a record without a key. */
+int batch_append_lines(struct fs *fs, struct handle *h, const char *data, size_t len, uint32_t cnt,
+		       struct be_why *why)
+{
+	const struct record model = { .key_len = RECORD_NULL };
+
+	return append_like(fs, h, &model, h->part->number, (struct word){ data, len }, cnt, why);
 }
 
 int batch_check_delay(const struct handle *h, int64_t *ret_ms, struct be_why *why)
@@ -627,6 +640,11 @@ static int append_wire(struct fs *fs, struct handle *h, const uint8_t *data, siz
 		b.recs[i].headers = b.arena.data + headers;
 		headers += b.recs[i].headers_len;
 	}
+	if (!r && b.number.is_once && is_conditional(h)) {
+		snprintf(why->text, sizeof(why->text),
+			 "an idempotent producer's batch cannot have an expected offset");
+		r = -EINVAL;
+	}
 	if (!r)
 		r = part_check_len(b.recs, b.cnt, CLIENT_BATCH_MAX, why);
 	if (!r)
@@ -671,6 +689,8 @@ int batch_append_wire(struct fs *fs, struct handle *h, const char *data, size_t 
 	r = buf_err(tail);
 	if (!r)
 		r = measure_wire(h->topic, all, len, &whole, &cnt, why);
+	if (!r && whole < len && is_conditional(h))
+		r = conditional_reject_partial("batch", why);
 	if (!r && !kept)
 		r = buf_reserve(tail, len - whole);
 	if (!r && cnt)

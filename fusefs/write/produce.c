@@ -14,6 +14,7 @@
 #include "fusefs/backend_transactions.h"
 #include "fusefs/permission/permission.h"
 #include "fusefs/restart/relay.h"
+#include "fusefs/write/conditional.h"
 #include "fusefs/write/rdwr.h"
 
 #include "base/fund.h"
@@ -36,6 +37,8 @@ int produce_open(struct fs *fs, struct handle *h, const struct where *w, struct 
 	int64_t delay_ms;
 	int r = h->kind == NODE_DELAY ? batch_check_delay(h, &delay_ms, why) : 0;
 
+	if (!r && is_conditional(h))
+		r = conditional_check_open(fs, why);
 	if (r)
 		return r;
 	if (rdwr_open(h) || producer_new(h))
@@ -152,7 +155,7 @@ static int append_text(struct fs *fs, struct handle *h, const char *data, size_t
 	struct buf joined;
 	int r;
 
-	if (takes_lines(h)) {
+	if (takes_lines(h) && !is_conditional(h)) {
 		r = produce_check_keyless(h->topic, why);
 		if (r)
 			return r;
@@ -181,6 +184,8 @@ static int append_text(struct fs *fs, struct handle *h, const char *data, size_t
 		r = batch_append_delayed(fs, h, data, len, cnt, why);
 	else if (!r && h->kind == NODE_KEY)
 		r = batch_append_keyed(fs, h, data, len, cnt, why);
+	else if (!r && takes_lines(h))
+		r = batch_append_lines(fs, h, data, len, cnt, why);
 	else if (!r)
 		r = batch_append_json(fs, h, data, len, cnt, why);
 	buf_fini(&joined);
@@ -304,6 +309,8 @@ static int write_any(struct fs *fs, struct handle *h, const char *data, size_t l
 	int r;
 
 	buf_reset(&producer_of(h)->written);
+	if (is_conditional(h))
+		return conditional_write(fs, h, data, len, why);
 	if (h->kind == NODE_DATA && h->view.format == VIEW_MSG)
 		return batch_append_msg(fs, h, data, len, why);
 	if (h->view.format == VIEW_BATCH)
@@ -429,7 +436,7 @@ bool produce_at_once(struct fs *fs, struct handle *h, const char *data, size_t l
 	struct be_why why;
 
 	why.text[0] = 0;
-	if (!h->ops->produces || shares(h) || h->kind != NODE_DATA ||
+	if (!h->ops->produces || shares(h) || h->kind != NODE_DATA || is_conditional(h) ||
 	    h->view.format != VIEW_LINES || flags & (O_SYNC | O_DSYNC) || fs->ends ||
 	    handle_is_gone(h) || pr->tail.len || pr->refused.minds || !len ||
 	    data[len - 1] != '\n' || len > h->topic->max_message_bytes || len >= ATOMIC_WRITE_MAX)
@@ -454,7 +461,14 @@ void produce_write(struct fs *fs, fuse_req_t req, struct handle *h, const struct
 		fs_refuse_handle(req, -ESTALE, h, "the topic was deleted");
 		return;
 	}
-	if (h->view.format == VIEW_BATCH)
+	if (producer_of(h)->pending_cnt) {
+		fs_refuse_handle(req, -EBUSY, h,
+				 "the expected offset depends on a write that is still in flight");
+		return;
+	}
+	if (is_conditional(h))
+		until = PART_COMMITTED;
+	else if (h->view.format == VIEW_BATCH)
 		until = batch_wire_until(h, wr->data, wr->len, until);
 	if (wr->flags & (O_SYNC | O_DSYNC))
 		until = PART_STABLE;

@@ -51,6 +51,10 @@ struct producer {
 	/* A long tail arrives in many writes. Each of the relay's two slots, and old_tail, already
 	 * holds this many bytes of it. */
 	size_t relayed_len[2], kept_len;
+	/* For conditional.c: the records appended through this open file, and those of them that
+	 * belong to the write in flight. */
+	uint64_t appended_cnt;
+	uint32_t pending_cnt;
 };
 
 /* Requires h->ops->produces. */
@@ -106,6 +110,8 @@ MUST_CHECK int produce_text(struct fs *fs, struct handle *h, const char *data, s
 MUST_CHECK int batch_append_json(struct fs *fs, struct handle *h, const char *data, size_t len,
 				 uint32_t cnt, struct be_why *why);
 MUST_CHECK int batch_append_keyed(struct fs *fs, struct handle *h, const char *data, size_t len,
+				  uint32_t cnt, struct be_why *why);
+MUST_CHECK int batch_append_lines(struct fs *fs, struct handle *h, const char *data, size_t len,
 				  uint32_t cnt, struct be_why *why);
 MUST_CHECK int batch_append_delayed(struct fs *fs, struct handle *h, const char *data, size_t len,
 				    uint32_t cnt, struct be_why *why);

@@ -21,6 +21,7 @@
 /* New fields of old messages and records, and changes of behavior. */
 #define FEATURE_VERSIONS(X) \
 	X(SNAPSHOT_ENDS, 10) /* "A restore moves groups back to their output" */ \
+	X(CONDITIONAL_APPEND, 10) /* "Appends at an expected offset" */ \
 	X(UNCLEAN_EPOCH, 10) /* The metadata has the unclean elections of tiered partitions */ \
 	X(FINALIZE_MODE, 10) /* WIRE_STATE ends with upgrade.finalize */
 

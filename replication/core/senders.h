@@ -33,6 +33,9 @@ enum append_origin {
 	 * failed append fails the later ones. The log therefore has no gaps, and a duplicate is
 	 * acknowledged even if its records have since been deleted. */
 	APPEND_COMMIT,
+	/* An append at an expected offset. Its sender has no other append pending, so a rejection
+	 * delays nothing. See docs/internals/decisions/conditional-appends.md. */
+	APPEND_CONDITIONAL,
 };
 
 /* The header of an append that is sent to a leader. */
@@ -45,6 +48,7 @@ struct append_head {
 	uint32_t cnt;	   /* number of records; 0: only wait for the earlier records */
 	int32_t term;	   /* the owner's term, for resumable producers; otherwise -1 */
 	enum append_origin origin;
+	int64_t expected_off;	 /* of APPEND_CONDITIONAL: the offset of the first record */
 	uint16_t producer_epoch; /* of APPEND_IDEMPOTENT */
 	uint8_t until;		 /* enum part_until: when to acknowledge */
 	bool is_lines;		 /* the data is plain lines, not encoded records */
@@ -58,7 +62,8 @@ struct append_answer {
 	int64_t sender;
 	uint32_t id;
 	/* 0, -EAGAIN if this is not the leader, or -ERANGE if earlier records are missing. Any
-	 * other error is a rejection, and nothing was stored. */
+	 * other error is a rejection, and nothing was stored. The conflicts of a conditional append
+	 * are -EEXIST, and -EDOM if the log is shorter. */
 	int32_t err;
 	/* Of the first record. If cnt was 0: the log end, and receipts_count_lost(). */
 	int64_t offset, timestamp_ms;

@@ -10,9 +10,9 @@ FLAGS = {"append": os.O_APPEND, "trunc": os.O_TRUNC, "creat": os.O_CREAT, "excl"
          "directory": os.O_DIRECTORY, "nofollow": os.O_NOFOLLOW}
 # kind: what may be done, and its names.
 KINDS = {
-    "both": ["topics/t/0", "topics/t/all", "topics/t/0.json", "topics/t/0.msg",
+    "both": ["topics/t/0", "topics/t/all", "topics/t/0.json", "topics/t/0.msg", "topics/t/0@0",
              "topics/t/config", "cluster/control"],
-    "read": ["topics/t/0@0", "topics/t/0@0..1", "topics/t/all@latest.json", "topics/t/status",
+    "read": ["topics/t/0@-1", "topics/t/0@0..1", "topics/t/all@latest.json", "topics/t/status",
              "README", "metrics", "errors", "cluster/brokers"],
     "write": ["topics/t/by-key/k"],
     "directory": ["", "topics", "topics/t", "topics/t/by-key", "cluster"],

@@ -15,7 +15,7 @@ with Broker():
         assert_errno("ENOENT", os.open, topic(name), os.O_WRONLY)
     assert_errors_line(r" EPERM uid=\d+ pid=\d+ tid=\d+ topics/t/2: .*partitions 0 to 1")
     assert_errors_line(r" EPERM uid=\d+ pid=\d+ tid=\d+ topics/x: .*mkdir")
-    for name in ("t/0@latest", "t/0@0", "t/all@latest", "t/0@0..5", "t/0@-3.json", "t/0@0.msg"):
+    for name in ("t/0@latest", "t/0@0..", "t/all@latest", "t/0@0..5", "t/0@-3.json", "t/0@-1.msg"):
         for how in (os.O_WRONLY, os.O_RDWR, os.O_WRONLY | os.O_APPEND, CREAT):
             assert_errno("EPERM", os.open, topic(name), how)
     assert_errors_line(r" EPERM uid=\d+ pid=\d+ tid=\d+ topics/t/0@latest: .*without @")

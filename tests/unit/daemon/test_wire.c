@@ -445,6 +445,15 @@ static void test_an_append(void **state)
 	assert_int_equal(wire_get(b.data, b.len, &got), 0);
 	assert_false(got.append.is_lines);
 	assert_int_equal(got.append.codec, 3);
+
+	h.origin = APPEND_CONDITIONAL;
+	h.expected_off = INT64_MAX;
+	buf_reset(&b);
+	wire_put_append(&b, &part, &h);
+	get(b.len);
+	assert_int_equal(got.append.origin, APPEND_CONDITIONAL);
+	assert_int_equal(got.append.expected_off, INT64_MAX);
+	assert_refuses_le64(b.len - 8, -1);
 }
 
 static void test_what_came_of_it(void **state)

@@ -4,6 +4,7 @@
  * the retries after a gap and after a restart.
  */
 #include "replication/part_replica.h"
+#include "store/sequences.h"
 #include "tests/lib/store_fixture.h"
 
 #define SELF 1U
@@ -191,6 +192,50 @@ static void test_a_deleted_part_counts_as_stored(void **state)
 	end(&w);
 }
 
+struct outcome {
+	struct completion done;
+	int err;
+};
+
+static void on_outcome(struct completion *done, int err, const struct be_why *why)
+{
+	CONTAINER_OF(done, struct outcome, done)->err = err;
+}
+
+static int append_at_start(struct world *w)
+{
+	struct record rec = { .key_len = RECORD_NULL, .timestamp_ms = NOW, .offset = -1 };
+	struct outcome outcome = { .done.done = on_outcome, .err = -EINPROGRESS };
+	struct part_appended done;
+	struct be_why why;
+
+	assert_int_equal(
+		part_append_at(&w->part, &rec, 1, &(struct part_condition){ 0 }, &done, &why), 0);
+	assert_int_equal(part_wait(&w->part, PART_COMMITTED, &outcome.done), -EINPROGRESS);
+	part_send_step(w->part.replica);
+	return outcome.err;
+}
+
+/* A replay arrives after the leader has dropped its sender from the table. */
+static void test_a_late_retry_is_not_a_conflict(void **state)
+{
+	struct part_sent first;
+	struct world w;
+
+	begin(&w, *state);
+	w.all->timeout_ms = 1000;
+	first = part_next_sent_at(&w.part, &(struct part_condition){ 0 });
+	assert_int_equal(append_at_start(&w), 0);
+	sequences_expire(w.part.sequences,
+			 &(struct sequences_expiry){ INT64_MAX, INT64_MAX, INT64_MAX });
+	assert_null(sequences_find(w.part.sequences, first.sender));
+	part_send_again(&w.part, &first);
+	assert_int_equal(append_at_start(&w), 0);
+	assert_int_equal(append_at_start(&w), -EEXIST);
+	assert_int_equal(w.part.log->next_offset, 1);
+	end(&w);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -198,6 +243,7 @@ int main(void)
 		CASE(test_a_lasting_gap_causes_few_retries),
 		CASE(test_replays_in_any_order),
 		CASE(test_a_deleted_part_counts_as_stored),
+		CASE(test_a_late_retry_is_not_a_conflict),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,88 @@
+/*
+ * Appends at an expected offset; see conditional.h.
+ *
+ * An open file expects the offset in its name plus producer.appended_cnt. That count includes the
+ * write in flight, because the relay saves it before the write waits. A failure takes it back.
+ */
+#include "fusefs/write/conditional.h"
+
+#include "fusefs/backend_topics.h"
+
+#include <errno.h>
+#include <stdio.h>
+
+int conditional_check_open(const struct fs *fs, struct be_why *why)
+{
+	if (fs->topics->has_conditional_appends(fs->topics->ctx))
+		return 0;
+	snprintf(why->text, sizeof(why->text),
+		 "an append at an expected offset requires a finalized upgrade: upgrade every "
+		 "broker and client-only mount, and write finalize to cluster/control");
+	return -EOPNOTSUPP;
+}
+
+int conditional_reject_partial(const char *unit, struct be_why *why)
+{
+	snprintf(why->text, sizeof(why->text),
+		 "a write at an expected offset must end with a complete %s", unit);
+	return -EINVAL;
+}
+
+int conditional_append(struct fs *fs, struct handle *h, const struct record *recs, uint32_t cnt,
+		       struct part_appended *ret, struct be_why *why)
+{
+	struct producer *pr = producer_of(h);
+	/* The low bits of the file handle are its slot, which a later file reuses. */
+	const struct part_condition c = { .offset = h->view.from.value + (int64_t)pr->appended_cnt,
+					  .writer = (uint32_t)h->fh };
+	int r = 0;
+
+	PRE(!pr->pending_cnt);
+	if (!relay_append_begin_as(fs, h->part, cnt, part_next_sent_at(h->part, &c), ret))
+		r = part_append_at(h->part, recs, cnt, &c, ret, why);
+	if (r)
+		return r;
+	pr->appended_cnt += cnt;
+	pr->pending_cnt = cnt;
+	return 0;
+}
+
+static int write_lines(struct fs *fs, struct handle *h, const char *data, size_t len,
+		       struct be_why *why)
+{
+	int r;
+
+	if (!len || data[len - 1] != '\n')
+		return conditional_reject_partial("line", why);
+	r = refused_write(fs, h, data, len, why);
+	/* A retry of a rejected write must not store its valid lines alone. */
+	refused_forget(h);
+	return r;
+}
+
+int conditional_write(struct fs *fs, struct handle *h, const char *data, size_t len,
+		      struct be_why *why)
+{
+	int r;
+
+	/* The first piece of a split write is also longer than this. */
+	if (len > ATOMIC_WRITE_MAX) {
+		snprintf(why->text, sizeof(why->text),
+			 "a write at an expected offset is limited to %u bytes, because the kernel "
+			 "splits longer writes",
+			 ATOMIC_WRITE_MAX);
+		return -EMSGSIZE;
+	}
+	if (h->view.format == VIEW_MSG)
+		r = batch_append_msg(fs, h, data, len, why);
+	else if (h->view.format == VIEW_BATCH)
+		r = batch_append_wire(fs, h, data, len, why);
+	else
+		r = write_lines(fs, h, data, len, why);
+	if (r || producer_of(h)->pending_cnt)
+		return r;
+	/* Success would claim that the offset has been compared. */
+	snprintf(why->text, sizeof(why->text),
+		 "a write at an expected offset must contain a record");
+	return -EINVAL;
+}

@@ -1,0 +1,46 @@
+/*
+ * Appends at an expected offset: writes to a name such as `0@42`. These files use produce_file_ops,
+ * but never buffer a tail or skip a rejected line. Each write is one batch, and waits for the
+ * in-sync replicas. See docs/internals/decisions/conditional-appends.md.
+ */
+#ifndef TOPICFS_FUSEFS_CONDITIONAL_H
+#define TOPICFS_FUSEFS_CONDITIONAL_H
+
+#include "fusefs/restart/relay.h"
+#include "fusefs/write/produce.h"
+
+/* Whether the name has a position that can be opened for writing. */
+static inline bool conditional_accepts(const struct view *v)
+{
+	return v->from.kind == POSITION_OFFSET && !v->is_range;
+}
+
+static inline bool is_conditional(const struct handle *h)
+{
+	return h->view.has_at && h->kind == NODE_DATA && h->can_write;
+}
+
+/* Fails with -EOPNOTSUPP while a broker that lacks this feature could become the leader. */
+MUST_CHECK int conditional_check_open(const struct fs *fs, struct be_why *why);
+/* Validates and appends one write. After success, call conditional_on_done() when its wait ends. */
+MUST_CHECK int conditional_write(struct fs *fs, struct handle *h, const char *data, size_t len,
+				 struct be_why *why);
+
+static inline void conditional_on_done(struct fs *fs, struct handle *h, int err)
+{
+	struct producer *pr = producer_of(h);
+
+	if (err) {
+		pr->appended_cnt -= pr->pending_cnt;
+		relay_put_line(fs, h, err, true);
+	}
+	pr->pending_cnt = 0;
+}
+
+/* For batch.c: appends the decoded records of the write at the file's next offset. */
+MUST_CHECK int conditional_append(struct fs *fs, struct handle *h, const struct record *recs,
+				  uint32_t cnt, struct part_appended *ret, struct be_why *why);
+/* Returns -EINVAL for a write that ends inside a line or a batch, as `unit` says. */
+MUST_CHECK int conditional_reject_partial(const char *unit, struct be_why *why);
+
+#endif
