@@ -34,6 +34,7 @@ struct appender {
 	const struct mount *mount;
 	const struct user *user, *_Atomic own; /* NULL without tokens */
 	char topic[TOPIC_NAME_MAX + 1];
+	char file[32]; /* the name to write to, without its format */
 	unsigned refs; /* guarded by the lock of appenders */
 
 	pthread_mutex_t lock; /* guards the fields below */
@@ -114,6 +115,7 @@ static struct appender *appender_new(struct appenders *all, const struct user *u
 	a->user = u;
 	a->own = all->own;
 	snprintf(a->topic, sizeof(a->topic), "%s", topic);
+	snprintf(a->file, sizeof(a->file), "all");
 	pthread_mutex_init(&a->lock, NULL);
 	list_init(&a->link);
 	all->cnt++;
@@ -288,14 +290,16 @@ static struct mount_file *open_file(struct appender *a, struct batch *run)
 	if (*f)
 		return *f;
 	if (a->user)
-		tried = mount_file_open(a->mount, O_WRONLY, r, "topics/%s/all%s", a->topic, format);
+		tried = mount_file_open(a->mount, O_WRONLY, r, "topics/%s/%s%s", a->topic, a->file,
+					format);
 	if (a->user && !tried)
 		return NULL;
 	switch_user(a, a->own);
-	*f = mount_file_open(a->mount, O_RDWR, r, "topics/%s/all%s", a->topic, format);
+	*f = mount_file_open(a->mount, O_RDWR, r, "topics/%s/%s%s", a->topic, a->file, format);
 	switch_user(a, a->user);
 	if (!*f && falls_back(a, r))
-		*f = mount_file_open(a->mount, O_RDWR, r, "topics/%s/all%s", a->topic, format);
+		*f = mount_file_open(a->mount, O_RDWR, r, "topics/%s/%s%s", a->topic, a->file,
+				     format);
 	mount_file_close(tried);
 	if (*f && a->user)
 		mount_file_write_as(*f, a->user->uid);
@@ -505,6 +509,26 @@ static void write_combined(struct appender *a, struct batch *run, uint32_t cnt)
 		write_run(a, b, b->lines, b->len, b->cnt);
 		b->next = next;
 	}
+}
+
+bool append_at(struct appender *a, struct batch *b, uint32_t partition, uint64_t offset)
+{
+	struct appender alone = {
+		.mount = a->mount, .user = a->user, .own = a->own, .lock = PTHREAD_MUTEX_INITIALIZER
+	};
+	bool good;
+
+	PRE(b->cnt && b->parts && b->len <= ATOMIC_WRITE_MAX);
+	memcpy(alone.topic, a->topic, sizeof(alone.topic));
+	snprintf(alone.file, sizeof(alone.file), "%u@%llu", partition, (unsigned long long)offset);
+	good = write_run(&alone, b, b->lines, b->len, b->cnt);
+	close_files(&alone);
+	buf_fini(&alone.acks);
+	/* If the write was stored after all, a retry would conflict with it. */
+	b->is_stale &= b->refusal.outcome == OUTCOME_NOT_DONE;
+	if (b->refusal.err == ERANGE)
+		b->refusal.status = 409;
+	return good;
 }
 
 /* ---- The queue ---- */

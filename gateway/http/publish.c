@@ -4,7 +4,8 @@
  * All messages are parsed before any is written. If every message has only a value, they are
  * written as plain lines, which the broker accepts three times as fast. Otherwise all are written
  * in the json format. A request that fits is stored with one write. A larger request is written
- * partition by partition, in writes that are as large as possible.
+ * partition by partition, in writes that are as large as possible. A request with an
+ * expected offset is always one write in the json format.
  */
 #include "gateway/http/append.h"
 #include "gateway/http/calls.h"
@@ -20,6 +21,8 @@ struct records {
 	struct request *q;
 	struct appender *to;
 	bool is_json;
+	bool is_conditional; /* the next two fields are set */
+	uint64_t partition, expected_offset;
 	uint32_t cnt;
 	uint64_t stored;
 	uint32_t bad; /* the rejected record, from 1; 0: no single record */
@@ -48,6 +51,10 @@ static bool choose(struct records *rs, const struct message *m, uint32_t *ret)
 
 	if (scan_uint(&m->partition, PARTITION_CNT_MAX - 1, &given)) {
 		*ret = (uint32_t)given;
+		return true;
+	}
+	if (rs->is_conditional) {
+		*ret = (uint32_t)rs->partition;
 		return true;
 	}
 	buf_reset(&rs->scratch);
@@ -187,7 +194,8 @@ static bool send_batch(struct records *rs, const uint8_t *lines, size_t len, uin
 			   .is_encoded = rs->q->is_decoded,
 			   .places = places };
 
-	if (append(rs->to, &b)) {
+	if (rs->is_conditional ? append_at(rs->to, &b, (uint32_t)rs->partition, rs->expected_offset)
+			       : append(rs->to, &b)) {
 		rs->stored += cnt;
 		return true;
 	}
@@ -265,7 +273,12 @@ static bool send_all(struct records *rs)
 	bool is_large = rs->lines.len > ATOMIC_WRITE_MAX ||
 			(rs->is_json && rs->cnt > appender_json_max(rs->to));
 
-	if (is_large && rs->cnt > 1)
+	if (rs->is_conditional && rs->lines.len > ATOMIC_WRITE_MAX)
+		return refuse(
+			&rs->q->refusal, EMSGSIZE,
+			"with expected_offset, the messages can take at most %u bytes as JSON",
+			ATOMIC_WRITE_MAX);
+	if (is_large && rs->cnt > 1 && !rs->is_conditional)
 		return send_large(rs);
 	return send_batch(rs, rs->lines.data, rs->lines.len, rs->cnt, AT(rs->parts, uint32_t),
 			  AT(rs->places, struct place));
@@ -312,7 +325,7 @@ static bool publish(struct records *rs, struct answer *a)
 {
 	bool is_list = false, good;
 
-	rs->is_json = rs->q->is_decoded;
+	rs->is_json = rs->q->is_decoded || rs->is_conditional;
 	rs->is_stale = false;
 	buf_reset(&rs->parts);
 	buf_reset(&rs->keys);
@@ -342,12 +355,25 @@ static bool publish(struct records *rs, struct answer *a)
 	return false;
 }
 
+static bool parse_condition(struct records *rs)
+{
+	struct request *q = rs->q;
+
+	rs->is_conditional = request_arg(q, "expected_offset");
+	if (rs->is_conditional != (request_arg(q, "partition") != NULL))
+		return refuse_http(
+			&q->refusal, 400,
+			"the parameters partition and expected_offset must be used together");
+	return request_number(q, "partition", 0, PARTITION_CNT_MAX - 1, 0, &rs->partition) &&
+	       request_number(q, "expected_offset", 0, INT64_MAX, 0, &rs->expected_offset);
+}
+
 bool call_publish(struct request *q, struct answer *a)
 {
 	struct records rs = { .q = q };
 	bool good;
 
-	if (!request_flag(q, "encode", &q->is_decoded))
+	if (!request_flag(q, "encode", &q->is_decoded) || !parse_condition(&rs))
 		return false;
 	rs.to = appender_get(q->http->appenders, q->user, q->name, &q->refusal);
 	if (!rs.to)
