@@ -10,6 +10,8 @@ judge() is a pure function. tests/lib/history_selftest shows that it detects eac
     split      mounts show different records
     vanished   a reader received data that is no longer in the log
     stale      a reader saw an older end than was already acknowledged or seen
+    misplaced  a write with an expected offset is stored at another offset
+    unfounded  a write got EEXIST or ERANGE although the log gave no reason for it
 """
 import bisect
 import itertools
@@ -18,6 +20,7 @@ from dataclasses import dataclass, field
 
 # After these errors nothing is stored. After any other error the outcome is unknown.
 REFUSALS = {"EROFS", "ENOSPC"}
+CONFLICTS = {"EEXIST", "ERANGE"}  # These also store nothing.
 SHOWN_MAX = 5
 
 
@@ -39,6 +42,7 @@ class Write:
     ended: float
     lines: tuple[bytes, ...]
     error: str = ""  # empty if the write was acknowledged
+    expected: int | None = None  # the offset that the first line must get
 
 
 @dataclass(frozen=True)
@@ -99,8 +103,30 @@ class Partition:
 
     def refused(self) -> list[str]:
         return [f"{line[:40]!r} stands at {self.offsets[line]}"
-                for w in self.writes if w.error in REFUSALS
+                for w in self.writes if w.error in REFUSALS | CONFLICTS
                 for line in w.lines if line in self.offsets]
+
+    def misplaced(self) -> list[str]:
+        return [f"{w.lines[0][:40]!r} expected offset {w.expected}, and is at {at}"
+                for w in self.writes if w.expected is not None
+                for at in [self.offsets.get(w.lines[0], w.expected)] if at != w.expected]
+
+    def unfounded(self) -> list[str]:
+        """EEXIST needs a record at that offset whose write began before the rejection. ERANGE needs
+        an offset past every end that was acknowledged or read before the write began."""
+        began = {line: w.began for w in self.writes for line in w.lines}
+        acknowledged = self.acknowledged_ends()
+        seen = Ends((r.ended, self.end_of(r)) for r in self.reads)
+
+        def has_reason(w: Write) -> bool:
+            if w.expected is None:
+                return False
+            if w.error == "ERANGE":
+                return w.expected > max(acknowledged.at(w.began), seen.at(w.began))
+            return w.expected < len(self.lines) and began.get(self.lines[w.expected], 0) <= w.ended
+
+        return [f"{w.lines[0][:40]!r} got {w.error} for offset {w.expected} at {w.ended:.3f}"
+                for w in self.writes if w.error in CONFLICTS and not has_reason(w)]
 
     def torn(self) -> list[str]:
         written = {line for w in self.writes for line in w.lines}
@@ -189,7 +215,8 @@ class Ends:
 
 
 FAULTS = (Partition.split, Partition.lost, Partition.doubled, Partition.refused, Partition.torn,
-          Partition.reordered, Partition.vanished, Partition.stale)
+          Partition.reordered, Partition.vanished, Partition.stale, Partition.misplaced,
+          Partition.unfounded)
 
 
 def judge(history: History) -> list[str]:

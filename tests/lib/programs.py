@@ -86,13 +86,36 @@ def write_lines(run: Run, node: Node, seed: int) -> tuple[list[Write], list[Read
     return writes, reads
 
 
-def write_once(fd: int, client: str, where: Where, lines: tuple[bytes, ...]) -> Write:
+def write_expecting(run: Run, node: Node, seed: int) -> tuple[list[Write], list[Read]]:
+    """Writes at the end offset that the mount reports, and at the following ones until a write
+    fails."""
+    rng = random.Random(seed)
+    client = f"expecting-{node.number}-{seed}"
+    writes: list[Write] = []
+    while not run.is_over():
+        partition = rng.randrange(run.partitions)
+        try:
+            end = int(node.status(run.topic)[partition]["end"])
+            with opened(run.path(node, partition, f"@{end}"), os.O_WRONLY | os.O_APPEND) as fd:
+                for offset in range(end, end + 3):
+                    lines = (b"%s %d\n" % (client.encode(), len(writes)),)
+                    writes.append(write_once(fd, client, run.where(node, partition), lines, offset))
+                    if writes[-1].error:
+                        break
+        except OSError as e:
+            pass_over(e, AWAY)
+        pause(rng.uniform(0, 0.2))
+    return writes, []
+
+
+def write_once(fd: int, client: str, where: Where, lines: tuple[bytes, ...],
+               expected: int | None = None) -> Write:
     began, error = time.monotonic(), ""
     try:
         assert_eq(sum(map(len, lines)), os.write(fd, b"".join(lines)), "bytes written")
     except OSError as e:
-        error = pass_over(e, SILENCE | REFUSALS)
-    return Write(client, where, began, time.monotonic(), lines, error)
+        error = pass_over(e, SILENCE | REFUSALS | CONFLICTS)
+    return Write(client, where, began, time.monotonic(), lines, error, expected)
 
 
 def look(run: Run, node: Node, partition: int, reads: list[Read], is_whole: bool = False) -> None:

@@ -211,6 +211,7 @@ def meet(programs: Run, faults: Faults, history: History) -> tuple[list[float], 
         def begin(call: Callable, *args: object) -> Child:
             return stack.enter_context(Child(call, programs, *args))
         writers = [begin(write_lines, node, next(seeds)) for node in programs.cluster for _ in "ab"]
+        writers += [begin(write_expecting, node, next(seeds)) for node in programs.cluster]
         readers = [begin(read_all, node, next(seeds)) for node in programs.cluster]
         followers = [begin(call, node, number) for node in programs.cluster
                      for call, number in ((follow, 0), (follow, 1), (tail, node.number % 2))]

@@ -7,7 +7,7 @@ import os
 import signal
 from collections.abc import Iterator
 
-from t import TOPICFS, assert_eq, is_stopped, wait_until
+from t import TOPICFS, assert_eq, assert_errno, is_stopped, wait_until
 from three import Cluster, Mount, Node, release
 
 OLD = release("fc7f0ee8")
@@ -52,6 +52,7 @@ for each in three, old:
 with cluster, old:
     check_follows(old, "t")
     cluster.converge()
+    assert_errno("ENOTSUP", one.append, "topics/t/0@1", b"expected\n")
     with paused(old):
         upgrade(three)
         assert not accepts_new_format(three), "through a restarted broker"
@@ -60,4 +61,5 @@ with cluster, old:
         check_follows(old, "after")
         upgrade(old)
         wait_until(lambda: accepts_new_format(new), 30, "the new mount uses the new format")
+        new.append("topics/t/0@1", b"expected\n")
         check_follows(old, "upgraded")
