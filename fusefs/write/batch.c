@@ -690,7 +690,7 @@ int batch_append_wire(struct fs *fs, struct handle *h, const char *data, size_t 
 	if (!r)
 		r = measure_wire(h->topic, all, len, &whole, &cnt, why);
 	if (!r && whole < len && is_conditional(h))
-		r = conditional_reject_partial("batch", why);
+		r = conditional_reject_partial(h, "batch", why);
 	if (!r && !kept)
 		r = buf_reserve(tail, len - whole);
 	if (!r && cnt)

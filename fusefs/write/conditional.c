@@ -21,8 +21,9 @@ int conditional_check_open(const struct fs *fs, struct be_why *why)
 	return -EOPNOTSUPP;
 }
 
-int conditional_reject_partial(const char *unit, struct be_why *why)
+int conditional_reject_partial(struct handle *h, const char *unit, struct be_why *why)
 {
+	producer_of(h)->tail_err = -EINVAL;
 	snprintf(why->text, sizeof(why->text),
 		 "a write at an expected offset must end with a complete %s", unit);
 	return -EINVAL;
@@ -53,7 +54,7 @@ static int write_lines(struct fs *fs, struct handle *h, const char *data, size_t
 	int r;
 
 	if (!len || data[len - 1] != '\n')
-		return conditional_reject_partial("line", why);
+		return conditional_reject_partial(h, "line", why);
 	r = refused_write(fs, h, data, len, why);
 	/* A retry of a rejected write must not store its valid lines alone. */
 	refused_forget(h);
@@ -65,8 +66,16 @@ int conditional_write(struct fs *fs, struct handle *h, const char *data, size_t 
 {
 	int r;
 
+	/* After the start of a long line has failed, bash still writes its newline. */
+	if (producer_of(h)->tail_err) {
+		snprintf(why->text, sizeof(why->text),
+			 "an earlier write ended inside a record, and this one may be its rest: "
+			 "reopen the file, and write each record with one call");
+		return -EINVAL;
+	}
 	/* The first piece of a split write is also longer than this. */
 	if (len > ATOMIC_WRITE_MAX) {
+		producer_of(h)->tail_err = -EMSGSIZE;
 		snprintf(why->text, sizeof(why->text),
 			 "a write at an expected offset is limited to %u bytes, because the kernel "
 			 "splits longer writes",

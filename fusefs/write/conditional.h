@@ -40,7 +40,8 @@ static inline void conditional_on_done(struct fs *fs, struct handle *h, int err)
 /* For batch.c: appends the decoded records of the write at the file's next offset. */
 MUST_CHECK int conditional_append(struct fs *fs, struct handle *h, const struct record *recs,
 				  uint32_t cnt, struct part_appended *ret, struct be_why *why);
-/* Returns -EINVAL for a write that ends inside a line or a batch, as `unit` says. */
-MUST_CHECK int conditional_reject_partial(const char *unit, struct be_why *why);
+/* Returns -EINVAL for a write that ends inside a line or a batch, as `unit` says. The
+ * file then rejects all writes. */
+MUST_CHECK int conditional_reject_partial(struct handle *h, const char *unit, struct be_why *why);
 
 #endif

@@ -555,7 +555,7 @@ int produce_close_tail(struct fs *fs, struct handle *h, struct be_why *why)
 
 	if (has_tail(h) && h->view.format == VIEW_BATCH)
 		return refuse_piece(h, why);
-	r = pr->tail_err;
+	r = is_conditional(h) ? 0 : pr->tail_err;
 	if (!r || handle_is_gone(h))
 		r = produce_end_tail(fs, h, why);
 	else

@@ -31,7 +31,6 @@ def check_descriptor(name):
             opened(topic(f"{name}@8"), os.O_RDWR | os.O_SYNC) as fd:
         assert_errno("ERANGE", os.write, early, b"early\n")
         os.write(fd, b"one\ntwo\n")
-        assert_errno("EINVAL", os.write, fd, b"whole\nhalf")
         os.write(fd, b"three\n")
         assert_eq([8, 9, 10], [json.loads(ack)["offset"] for ack in os.read(fd, 4096).splitlines()])
         append(name, b"other\n")
@@ -54,6 +53,10 @@ def check_bad_input():
     with opened(topic("bad/0@0.json"), APPEND) as fd:
         for _ in range(2):  # The partition file would skip the bad line the second time.
             assert_errno("EINVAL", os.write, fd, b'{"value":"good"}\nbad\n')
+    with opened(topic("bad/0@0"), APPEND) as fd:
+        for piece in b"whole\nhalf", b" and its rest\n":
+            assert_errno("EINVAL", os.write, fd, piece)
+    run("echo " + "x" * 9000 + " >> bad/0@0", status=1)  # bash writes this line in pieces.
     assert_eq(b"", read("bad/0"))
     for position in "0..", "0..1", "-1", "latest", "earliest", "2026-02-02T10:30:00Z":
         assert_errno("EPERM", os.open, topic(f"bad/0@{position}"), APPEND)
