@@ -45,8 +45,8 @@ daemon/queue_USES := $(daemon/coordinator_USES) daemon/coordinator
 
 # Resumable producers.
 FOLDERS += daemon/producers
-daemon/producers_SRC := producer.c producers.c producers_backup.c producers_import.c \
-	producers_json.c producers_log.c producers_owner.c producers_receipts.c \
+daemon/producers_SRC := producer.c producer_start.c producers.c producers_backup.c \
+	producers_import.c producers_json.c producers_log.c producers_owner.c producers_receipts.c \
 	producers_refused.c producers_shards.c
 daemon/producers_USES := record metadata replication fusefs daemon/host
 

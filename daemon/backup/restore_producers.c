@@ -8,6 +8,7 @@
 
 #include "base/producer_id.h"
 #include "daemon/producers/producer.h"
+#include "daemon/producers/producer_start.h"
 #include "daemon/producers/producers.h"
 #include "store/copy.h"
 
@@ -21,7 +22,7 @@ struct resumed {
 	struct record rec;
 	struct producer_state s;
 	uint64_t tail_pos; /* the tail is valid at this position only */
-	struct cursor tail;
+	struct cursor tail, start;
 	bool is_json, is_scanned, may_repeat;
 };
 
@@ -130,6 +131,7 @@ static int decode(const struct metadata *md, const struct tier_group_record *g, 
 	ret->tail_pos = ret->s.at.pos;
 	cur_init(&ret->tail, tail, len);
 	producer_headers_decode(rec->headers, rec->headers_len, &h);
+	ret->start = h.start;
 	if (ret->is_json)
 		choose_for_json(ret, &h);
 	else
@@ -205,6 +207,7 @@ static int write_producer(struct restore *r, const struct metadata_topic *home, 
 {
 	size_t tail_len = p->s.at.pos == p->tail_pos ? cur_left(&p->tail) : 0;
 	uint8_t uploaded[2 * sizeof(uint64_t)];
+	struct producer_start start;
 	struct buf b = { 0 };
 	/* The ranges remember the old number's sequences, and would drop the lines that repeat. */
 	int err = disk_random(r->disk, &p->s.number, sizeof(p->s.number));
@@ -217,6 +220,9 @@ static int write_producer(struct restore *r, const struct metadata_topic *home, 
 	le64_store(uploaded + sizeof(uint64_t), (uint64_t)p->s.at.end);
 	record_header_put(&b, PRODUCER_UPLOADED_HEADER, strlen(PRODUCER_UPLOADED_HEADER), uploaded,
 			  sizeof(uploaded));
+	producer_start_get(p->start, &start);
+	producer_start_truncate(&start, p->s.at.pos);
+	producer_start_put(&start, &b);
 	p->rec.headers_len = (uint32_t)b.len;
 	producer_state_encode(&p->s, NULL, 0, &b);
 	if (p->is_json)

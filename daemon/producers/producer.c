@@ -2,6 +2,7 @@
 
 #include "base/hash.h"
 #include "base/name.h"
+#include "daemon/producers/producer_start.h"
 #include "record/record.h"
 
 #include <errno.h>
@@ -256,6 +257,8 @@ void producer_headers_decode(const void *data, size_t len, struct producer_heade
 			ret->epoch = (int32_t)le32_load(value);
 		if (value_len != RECORD_NULL && is_named(name, name_len, PRODUCER_RECEIPTS_HEADER))
 			cur_init(&ret->receipts, value, value_len);
+		if (value_len != RECORD_NULL && is_named(name, name_len, PRODUCER_START_HEADER))
+			cur_init(&ret->start, value, value_len);
 		if (value_len == RECORD_NULL || value_len < 2 * sizeof(uint64_t) ||
 		    !is_named(name, name_len, PRODUCER_UPLOADED_HEADER))
 			continue;

@@ -30,6 +30,7 @@
  *          must first have up to there, before it has the lines before `at`
  *   header "receipts" (JSON, in a cluster): u32 partition, i32 first and last leader epoch and i64
  *          end offset of each run of lines that may not be durable (producers_receipts.c)
+ *   header "start" (optional): checksums of the stream's first bytes (producer_start.h)
  *
  * Each partition of __topicfs_producers also has an import marker (producers_import.c). Its key is
  * u8 version (1), u8 type (255), and its value is empty.
@@ -130,6 +131,7 @@ struct producer_headers {
 	struct producer_at uploaded; /* zeros without the header */
 	struct cursor needs;	     /* borrows the headers */
 	struct cursor receipts;	     /* likewise */
+	struct cursor start;	     /* likewise */
 };
 
 /* Ignores unknown and malformed headers. */

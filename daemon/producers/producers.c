@@ -259,8 +259,10 @@ static int open_one(void *ctx, struct be_topic *t, const char *name, bool writes
 		producers_release(all, p);
 		return r;
 	}
-	if (writes)
+	if (writes) {
 		p->be.session = MAX(p->be.session, session);
+		p->resent = (struct producer_mark){ 0 };
+	}
 	p->new_to = 0;
 	*ret = &p->be;
 	return 0;
@@ -371,6 +373,7 @@ static int append(struct producers *all, struct producer *p, const char *data, s
 	part->log->producer = (struct plog_producer){ -1, -1, -1, 0 };
 	if (r)
 		return r;
+	producers_note_start(p, data, len, &p->start);
 	p->s.at.pos += whole;
 	producers_mark_current(p);
 	buf_reset(&p->tail);
@@ -461,7 +464,8 @@ static int check_write(struct producer *p, uint64_t session, uint64_t pos, const
 	old = pos + len == p->new_to ? (size_t)(MAX(p->new_from, pos) - pos) : known;
 	if (old && producers_differ(p, pos, data, MIN(old, known))) {
 		snprintf(why->text, sizeof(why->text),
-			 "the data differs from the bytes already stored from position %llu",
+			 "the data differs from the bytes already stored from position %llu; a "
+			 "different file needs a new ID",
 			 (unsigned long long)pos);
 		return -EINVAL;
 	}

@@ -5,6 +5,7 @@
 #include "base/time/backoff.h"
 #include "daemon/host/tenure.h"
 #include "daemon/producers/producer.h"
+#include "daemon/producers/producer_start.h"
 #include "daemon/producers/producers.h"
 #include "replication/part_cursor.h"
 
@@ -37,6 +38,8 @@ struct producer {
 	struct producer_at mark; /* becomes s.safe once it is durable */
 	struct buf tail;	 /* the incomplete last line, or PRODUCER_PASSING */
 	struct producer_refused refused;
+	struct producer_start start; /* covers no byte past the size */
+	struct producer_mark resent; /* see producer_start_differs() */
 	struct producer_backup backup;
 	uint64_t seen_pos; /* byte position of s.at.end in the partition file */
 	unsigned opens;
@@ -67,6 +70,7 @@ struct producer_step {
 	struct producer *p;	   /* the writer; NULL: the step scans a partition */
 	struct be_partition *part; /* the partition that is appended to or scanned */
 	size_t len;		   /* bytes of lines; 0: the step writes the producer's record */
+	struct producer_start start; /* the producer's, once the lines are committed */
 	int64_t end; /* scan once the local view reaches this; -1: the leader has not replied */
 	struct part_cursor cursor; /* of the scan */
 	int32_t term;		   /* all->term when the step began */
@@ -275,8 +279,11 @@ MUST_CHECK int producers_load(struct producers *all, char *sentence);
  * while the log is being fetched. A single broker needs no cursor that waits, and passes NULL. */
 MUST_CHECK int producers_scan(struct producers *all, struct be_partition *part,
 			      struct part_cursor *cursor);
-/* Whether the resent bytes [pos, pos + len) differ from the stored ones. Only recent data is
- * compared. */
+/* Notes the tail, and the data that follows it, in `start`. */
+void producers_note_start(const struct producer *p, const char *data, size_t len,
+			  struct producer_start *start);
+/* Whether the resent bytes [pos, pos + len) differ from the stored ones. Only the start of the
+ * stream and recent data are compared. */
 bool producers_differ(struct producer *p, uint64_t pos, const char *data, size_t len);
 
 #endif

@@ -314,6 +314,7 @@ void producers_end_shares(struct producers *all, struct producer *p, int err)
 	}
 	for (uint32_t i = 0; i < p->share_cnt; i++)
 		producers_need(p, p->shares[i].partition);
+	producer_start_note(&p->start, p->s.at.pos, p->tail.data, len);
 	p->s.at.pos += len;
 	buf_consume(&p->tail, len);
 	p->share_cnt = 0;

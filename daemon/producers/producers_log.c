@@ -90,6 +90,7 @@ int producers_write_record(struct producers *all, struct producer *p, bool is_en
 			put_epoch(scratch, p->epoch);
 		producers_put_uploaded(p, scratch);
 		producers_put_receipts(p, scratch);
+		producer_start_put(&p->start, scratch);
 		rec.headers_len = (uint32_t)scratch->len;
 		producer_state_encode(&p->s, NULL, 0, scratch);
 		if (p->is_json)
@@ -171,6 +172,7 @@ static int load_record(struct producers *all, const struct record *rec)
 	p->s = s;
 	producer_headers_decode(rec->headers, rec->headers_len, &headers);
 	producers_get_uploaded(p, &headers);
+	producer_start_get(headers.start, &p->start);
 	p->epoch = all->host->cluster ? headers.epoch : -1;
 	p->mark = s.safe;
 	cur_init(&c, tail, len);
@@ -297,6 +299,7 @@ static void on_rewound(struct producer *p)
 {
 	producer_limit(&p->backup.uploaded, &p->s.at);
 	p->backup.marked = p->backup.uploaded;
+	producer_start_truncate(&p->start, p->s.at.pos);
 	if (p->all->host->cluster)
 		list_remove(&p->dirty);
 	else
@@ -355,6 +358,22 @@ static void save_progress(const struct in_log *l, int64_t off)
 		l->v[i].p->s.at.end = MAX(l->v[i].p->s.at.end, off);
 }
 
+/* Extends the checksums over the batch that ends at the producer's position. */
+static void note_batch(struct producer *p, const struct batch *b)
+{
+	uint64_t start = p->s.at.pos - b->head.plain_len;
+
+	for (uint32_t i = 0; start < PRODUCER_START_LEN && i < b->head.cnt; i++) {
+		const struct record *rec = &b->recs[i];
+		uint64_t pos = start + b->value_pos[i];
+
+		if (rec->value_len == RECORD_NULL)
+			return;
+		producer_start_note(&p->start, pos, rec->value, rec->value_len);
+		producer_start_note(&p->start, pos + rec->value_len, "\n", 1);
+	}
+}
+
 static int read_log(struct be_partition *part, struct part_cursor *cursor, struct in_log *l)
 {
 	struct part_reading got;
@@ -374,6 +393,7 @@ static int read_log(struct be_partition *part, struct part_cursor *cursor, struc
 			continue;
 		producer_on_batch(&p->s, b->head.base_sequence, b->head.plain_len,
 				  b->head.base_offset + b->head.cnt);
+		note_batch(p, b);
 		p->be.written_ms = MAX(p->be.written_ms, b->head.max_ts_ms);
 	}
 	return 0;
@@ -446,6 +466,15 @@ int producers_on_opened(struct producer_shards *shards, struct be_partition *par
 
 /* ---- Comparing resent data ---- */
 
+void producers_note_start(const struct producer *p, const char *data, size_t len,
+			  struct producer_start *start)
+{
+	/* The marker of a skipped line stands for bytes that were noted when they arrived. */
+	if (!producers_is_skipping(p))
+		producer_start_note(start, p->s.at.pos, p->tail.data, p->tail.len);
+	producer_start_note(start, p->s.at.pos + p->tail.len, data, len);
+}
+
 /* Whether a batch that starts at stream position `start` differs from data, which starts at pos. */
 static bool batch_differs(const struct batch *b, uint64_t start, uint64_t pos, const char *data,
 			  size_t len)
@@ -494,6 +523,8 @@ bool producers_differ(struct producer *p, uint64_t pos, const char *data, size_t
 	struct parts *all = p->topic->all;
 	bool was, differs;
 
+	if (producer_start_differs(&p->start, &p->resent, pos, data, len))
+		return true;
 	if (pos + len > from && !producers_is_skipping(p) &&
 	    memcmp(p->tail.data + (from - tail_pos), data + (from - pos), pos + len - from) != 0)
 		return true;

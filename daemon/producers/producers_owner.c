@@ -120,6 +120,7 @@ static void apply(struct producer_step *s, int64_t end)
 	struct producer *p = s->p;
 
 	if (s->len) {
+		p->start = s->start;
 		p->s.at.pos += s->len;
 		p->s.at.end = end;
 		producer_limit(&p->s.safe, &p->s.at);
@@ -272,6 +273,8 @@ static int send_lines(struct producers *all, struct producer *p, const char *dat
 	if (!s)
 		return -ENOMEM;
 	s->len = p->tail.len + len;
+	s->start = p->start;
+	producers_note_start(p, data, len, &s->start);
 	part_send_for(s->part, &sent, all->term);
 	r = part_append_lines(s->part, joins ? iov : iov + 1, joins ? 2 : 1, s->len,
 			      (uint32_t)hash_newline_cnt(data, len), true, &done, why);

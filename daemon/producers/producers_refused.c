@@ -149,16 +149,19 @@ bool producers_is_skipping(const struct producer *p)
 int producers_skip(struct producers *all, struct producer *p, const char *data, size_t len)
 {
 	const char *mark = data[len - 1] == '\n' ? "" : skip_marker(p);
+	const struct producer_start start = p->start;
 	uint64_t pos = p->s.at.pos;
 	struct buf kept = p->tail;
 	int r;
 
+	producers_note_start(p, data, len, &p->start);
 	buf_init(&p->tail);
 	p->s.at.pos += kept.len + len - strlen(mark);
 	r = producers_put_bytes(all, p, mark, strlen(mark));
 	if (r && r != -EINPROGRESS) {
 		buf_fini(&p->tail);
 		p->tail = kept;
+		p->start = start;
 		p->s.at.pos = pos;
 		producer_limit(&p->s.safe, &p->s.at);
 		producer_limit(&p->mark, &p->s.at);

@@ -2,6 +2,7 @@
  * Fuzzes producer names and the keys and values of producer records. Valid input must round-trip.
  */
 #include "daemon/producers/producer.h"
+#include "daemon/producers/producer_start.h"
 #include "tests/lib/fuzz.h"
 
 #include <errno.h>
@@ -37,12 +38,33 @@ static void check_value(const uint8_t *data, size_t len)
 	buf_fini(&b);
 }
 
+/* The marks of a stream accept its own bytes after any truncation, and however they are split. */
+static void check_start(const uint8_t *data, size_t len)
+{
+	struct producer_start s = { 0 };
+	struct producer_mark resent = { 0 };
+	struct cursor c;
+
+	producer_start_note(&s, 0, data, len);
+	producer_start_truncate(&s, len / 2);
+	producer_start_note(&s, 0, data, len);
+	CHECK(!producer_start_differs(&s, &resent, 0, data, len / 3));
+	CHECK(!producer_start_differs(&s, &resent, len / 3, data + len / 3, len - len / 3));
+	CHECK(!producer_start_differs(&s, &resent, len / 2, data + len / 2, len - len / 2));
+	cur_init(&c, data, len);
+	producer_start_get(c, &s);
+	producer_start_differs(&s, &resent, 0, data, len);
+	producer_start_note(&s, 0, data, len);
+	CHECK(s.cnt <= PRODUCER_START_MARKS);
+}
+
 static void check_headers(const uint8_t *data, size_t len)
 {
 	struct producer_headers h;
 	uint32_t partition;
 	int64_t end;
 
+	check_start(data, len);
 	producer_headers_decode(data, len, &h);
 	while (producer_next_need(&h.needs, &partition, &end))
 		CHECK(h.has_uploaded);
