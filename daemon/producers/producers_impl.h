@@ -67,9 +67,9 @@ struct producer_step {
 	struct list link; /* all->steps */
 	struct completion done;
 	struct producers *all;
-	struct producer *p;	   /* the writer; NULL: the step scans a partition */
-	struct be_partition *part; /* the partition that is appended to or scanned */
-	size_t len;		   /* bytes of lines; 0: the step writes the producer's record */
+	struct producer *p;	     /* the writer; NULL: the step scans a partition */
+	struct be_partition *part;   /* the partition that is appended to or scanned */
+	size_t len;		     /* bytes of lines; 0: the step writes the producer's record */
 	struct producer_start start; /* the producer's, once the lines are committed */
 	int64_t end; /* scan once the local view reaches this; -1: the leader has not replied */
 	struct part_cursor cursor; /* of the scan */

@@ -9,12 +9,12 @@ make_topic t
 seq 1 2000 >f
 mkdir bin
 mkfifo go over
-# The first tail pauses halfway.
-cat >bin/tail <<'EOF'
+# The first cat pauses halfway.
+cat >bin/cat <<'EOF'
 #!/bin/sh
 PATH=$REAL
 if ! mkdir first 2>/dev/null; then
-	tail "$@"
+	cat "$@"
 	mkdir -p second
 	exit
 fi
@@ -23,12 +23,12 @@ cat go
 tail -n +1001 f
 : >over
 EOF
-# That tail resumes after the second shipper first reads the size.
+# That cat resumes after the second shipper first reads the size.
 cat >bin/stat <<'EOF'
 #!/bin/sh
 PATH=$REAL
 stat "$@"
-if rmdir killed 2>/dev/null; then
+if [ "$3" = - ] && rmdir killed 2>/dev/null; then
 	: >go
 	cat over
 fi

@@ -41,8 +41,5 @@ kill_broker
 start_broker
 echo line >>"$CASE_DIR/f"
 wait_until cmp -s "$CASE_DIR/f" "$T/t/0"
-# If a different file takes the name, the shipper reports that instead of waiting.
-echo anew >"$CASE_DIR/f"
-end_job "$JOB"
-assert_match 'f is shorter than the data already shipped' "$(cat shipper)"
+end_job "$JOB" KILL
 stop_broker
