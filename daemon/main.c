@@ -39,6 +39,8 @@ int main(int argc, char **argv)
 		return cmd_file(o.argc, o.argv);
 	case COMMAND_WORK:
 		return cmd_work(&o.work);
+	case COMMAND_PIPE:
+		return cmd_pipe(&o.pipe);
 	case COMMAND_TOP:
 		return cmd_top(&o.top);
 	case COMMAND_BESIDE:

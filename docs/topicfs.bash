@@ -11,7 +11,7 @@ _topicfs()
 	cur=${COMP_WORDS[COMP_CWORD]}
 	prev=${COMP_WORDS[COMP_CWORD - 1]}
 	commands='broker mount cert rescue restore verify dump file work reload bench top http kafka'
-	commands+=' prepare-stop'
+	commands+=' pipe prepare-stop'
 	COMPREPLY=()
 
 	if ((COMP_CWORD == 1)); then
@@ -36,12 +36,16 @@ _topicfs()
 		mapfile -t COMPREPLY < <(compgen -W "$(_topicfs_settings "${COMP_WORDS[0]}")" -- "$cur")
 		return
 		;;
+	--format)
+		mapfile -t COMPREPLY < <(compgen -W 'lines json' -- "$cur")
+		return
+		;;
 	--log-level)
 		mapfile -t COMPREPLY < <(compgen -W 'debug info warn error' -- "$cur")
 		return
 		;;
 	--bucket | --bootstrap | --name | --node | --rack | --interval | --count | --pairs | --seconds | --listen | --cluster | --days | --uids | --gids | \
-		--advertise | --idle-timeout | --jobs | --from | --snapshot | --remove)
+		--advertise | --idle-timeout | --jobs | --batch | --attempts | --max-failures | --from | --snapshot | --remove)
 		return
 		;;
 	esac
@@ -53,7 +57,8 @@ _topicfs()
 	rescue) options='--yes --from --ignore-bucket --config --set --help' ;;
 	restore) options='--from --data --list --snapshot --copy --drop-damaged --keep-damaged --take-over --remove --yes --config --set --help' ;;
 	verify) options='--snapshot --config --set --help' ;;
-	work) options='--mount --data --socket --jobs --help' ;;
+	work) options='--mount --data --socket --jobs --once --help' ;;
+	pipe) options='--mount --data --socket --format --once --batch --attempts --dead-letters --max-failures --help' ;;
 	top) options='--mount --interval --count --help' ;;
 	http) options='--data --socket --mount --listen --users --client-ca --security --tokens --anonymous --max-connections --memory-budget --tls-cert --tls-key --idle-timeout --help' ;;
 	kafka) options='--data --socket --mount --listen --advertise --direct --users --client-ca --security --tokens --anonymous --max-connections --memory-budget --tls-cert --tls-key --help' ;;

@@ -8,6 +8,8 @@
  * A stream on the socket ends when its broker restarts. Its lease then gets a duration, so the main
  * thread renews it until the job has ended.
  */
+#include "daemon/commands/child.h"
+#include "daemon/commands/retry.h"
 #include "daemon/commands/work_job.h"
 #include "daemon/config/commands.h"
 #include "gateway/client/mount.h"
@@ -23,11 +25,9 @@
 #include <stdlib.h>
 #include <sys/eventfd.h>
 #include <sys/signalfd.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #define READ_LEN (32 * KIB)
-#define RETRY_MS 200
 #define RENEW_MS 5000
 
 struct work {
@@ -45,7 +45,7 @@ struct worker {
 	struct mount_file *stream, *ack;
 	struct buf lines, arena, text;
 	struct refusal refusal;
-	int reported_err;     /* the transient error that it has printed last, or -1 */
+	struct retry retry;
 	pthread_mutex_t lock; /* guards `renewal` */
 	struct buf renewal;   /* the line for `ack`; empty unless a job is running */
 };
@@ -122,9 +122,8 @@ static bool run(struct worker *w, const struct work_job *job)
 		else
 			fail(w->work, text);
 	} else if (status) {
-		snprintf(text, sizeof(text), "%d",
-			 WIFEXITED(status) ? WEXITSTATUS(status) : WTERMSIG(status));
-		report(job, WIFEXITED(status) ? "exit status " : "killed by signal ", text);
+		child_describe(status, text, sizeof(text));
+		report(job, text, "");
 	}
 	return !status;
 }
@@ -197,12 +196,14 @@ static bool open_files(struct worker *w)
 	w->ack = mount_file_open(m, O_WRONLY, &w->refusal, "groups/%s/ack", o->group);
 	if (w->ack)
 		w->stream = mount_file_open(m, O_RDONLY | O_NONBLOCK, &w->refusal,
-					    "groups/%s/topics/%s.json", o->group, o->topic);
+					    "groups/%s/topics/%s%s.json", o->group, o->topic,
+					    o->is_once ? "@until=end" : "");
 	return w->stream;
 }
 
-/* Runs jobs until an error, which it leaves in w->refusal, or until the workers must stop. */
-static void serve(struct worker *w)
+/* Runs jobs until the workers must stop, or this one has caught up with --once. Returns false after
+ * an error, which it leaves in w->refusal. */
+static bool serve(struct worker *w)
 {
 	struct word line;
 
@@ -214,62 +215,44 @@ static void serve(struct worker *w)
 			await(w->work, mount_file_poll_fd(w->stream), -1);
 			continue;
 		}
+		/* A waiting read also returns 0 when the broker stops. */
+		if (!len && w->work->options->is_once)
+			return mount_permits(&w->work->mount, F_OK, &w->refusal, "groups/%s/ack",
+					     w->work->options->group);
 		if (!len)
 			refuse(&w->refusal, ENOTCONN, "the broker has stopped");
 		if (len <= 0)
-			return;
-		w->reported_err = -1;
+			return false;
+		retry_reset(&w->retry);
 		if (w->lines.data[w->lines.len - 1] != '\n')
 			continue;
 		for (size_t pos = 0; text_line(&w->lines, &pos, &line);)
 			if (!process(w, line))
-				return;
+				return false;
 		buf_reset(&w->lines);
 	}
-}
-
-static bool is_transient(const struct worker *w)
-{
-	int err = w->refusal.err;
-
-	/* The gateways' client reports a missing broker with no errno. */
-	if (!err || err == ENOTCONN || err == ECONNABORTED)
-		return true;
-	/* EIO concerns one partition, and the others still deliver. */
-	if (err == ESTALE || err == EHOSTUNREACH || err == EROFS || err == ENOSPC ||
-	    err == EAGAIN || err == EIO)
-		return true;
-	return !mount_answers(&w->work->mount, &(struct refusal){ 0 });
+	return true;
 }
 
 static void *work(void *worker)
 {
 	struct worker *w = worker;
 	struct work *all = w->work;
-	bool has_open_failed = false;
 
 	while (!all->is_stopped) {
-		bool is_open = open_files(w);
+		bool is_open = open_files(w), is_done = is_open && serve(w);
 
-		if (is_open)
-			serve(w);
 		mount_file_close(w->stream);
 		mount_file_close(w->ack);
 		w->stream = w->ack = NULL;
 		buf_reset(&w->lines);
-		if (all->is_stopped)
+		if (is_done || all->is_stopped)
 			break;
-		if (is_transient(w)) {
-			if (w->reported_err != w->refusal.err)
-				fprintf(stderr, "topicfs work: %s; retrying\n", w->refusal.detail);
-			w->reported_err = w->refusal.err;
-			has_open_failed = false;
-		} else if (is_open || has_open_failed) {
+		/* EIO concerns one partition, and the others still deliver. */
+		if (w->refusal.err == EIO && !all->options->is_once)
+			retry_report(&w->retry, "work", &w->refusal);
+		else if (!retry_allows(&w->retry, "work", &all->mount, &w->refusal, !is_open))
 			fail(all, w->refusal.detail);
-		} else {
-			/* The open may have seen the empty mount point just before the mount. */
-			has_open_failed = true;
-		}
 		await(all, -1, RETRY_MS);
 	}
 	buf_fini(&w->lines);
@@ -300,9 +283,7 @@ static bool check_queue(struct work *all, struct refusal *r)
 		good = refuse(r, EINVAL,
 			      "%s has max.poll.records above 1, so one job would hold up others",
 			      o->group);
-	if (good && !work_job_can_run(o->argv[0]))
-		good = refuse(r, ENOENT, "cannot run %s: there is no such executable file",
-			      o->argv[0]);
+	good = good && child_can_run(o->argv[0], r);
 	all->renews = good && all->mount.is_socket && !word_uint(text_setting(&config, "lease.ms"));
 	buf_fini(&config);
 	return good &&
@@ -358,9 +339,7 @@ int cmd_work(const struct work_options *options)
 	signal_fd = signalfd(-1, &signals, SFD_CLOEXEC);
 	workers = calloc(options->job_cnt, sizeof(*workers));
 	for (; workers && signal_fd >= 0 && cnt < options->job_cnt; cnt++) {
-		workers[cnt] = (struct worker){ .work = &all,
-						.reported_err = -1,
-						.lock = PTHREAD_MUTEX_INITIALIZER };
+		workers[cnt] = (struct worker){ .work = &all, .lock = PTHREAD_MUTEX_INITIALIZER };
 		if (pthread_create(&workers[cnt].thread, NULL, work, &workers[cnt]))
 			break;
 	}

@@ -277,7 +277,7 @@ static const struct subcommand subcommands[] = {
 	  "  echo 'drain 3' | topicfs file data write cluster/control\n"
 	  "\n" HELP_ONLY,
 	  parse_file, NULL },
-	{ "work", "--mount DIR [--jobs N] GROUP TOPIC -- COMMAND [ARGUMENT]...",
+	{ "work", "--mount DIR [--jobs N] [--once] GROUP TOPIC -- COMMAND [ARGUMENT]...",
 	  "Run a command for each record of a queue",
 	  "The value is on standard input. The variables TOPICFS_JOB_KEY, TOPICFS_JOB_OFFSET and\n"
 	  "TOPICFS_JOB_DELIVERIES describe the record. Exit status 0 accepts the record, and any\n"
@@ -287,8 +287,32 @@ static const struct subcommand subcommands[] = {
 	  "  topicfs work --mount mnt --jobs 8 resize photos -- ./resize\n"
 	  "\n"
 	  "  --mount DIR    the mount point; without a mount, use --data DIR or --socket PATH\n"
-	  "  --jobs N       commands that run at a time, 1 to 200 (default 1)\n" HELP_ONLY,
+	  "  --jobs N       commands that run at a time, 1 to 200 (default 1)\n"
+	  "  --once         exit when no record is available\n" HELP_ONLY,
 	  parse_work, NULL },
+	{ "pipe", "--mount DIR [OPTION]... GROUP FROM TO -- COMMAND [ARGUMENT]...",
+	  "Run a filter from one topic to another, exactly once",
+	  "The command gets batches of lines from the topic FROM. If it exits with 0, its output\n"
+	  "is appended to TO, and the offsets of GROUP are committed in the same transaction.\n"
+	  "A batch that fails is halved down to the bad record. Instances with the same group\n"
+	  "share the partitions. SIGTERM lets a running command finish.\n"
+	  "\n"
+	  "Example:\n"
+	  "  topicfs pipe --mount mnt big orders big-orders -- \\\n"
+	  "      jq -nc 'inputs | select(.amount > 100)'\n"
+	  "\n"
+	  "  --mount DIR    the mount point; without a mount, use --data DIR or --socket PATH\n"
+	  "  --format FORMAT\n"
+	  "                 lines for values (default), or json for whole records\n"
+	  "  --once         exit after the records that exist at the start\n"
+	  "  --batch N      the most records per run, 1 to 1000000 (default 100000)\n"
+	  "  --attempts N   runs of a single record until it is bad, 1 to 1000 (default 3)\n"
+	  "  --dead-letters\n"
+	  "                 move a bad record to the dead-letter topic instead of stopping\n"
+	  "  --max-failures N\n"
+	  "                 stop at this many bad records in a row, 2 to 10000 (default "
+	  "10)\n" HELP_ONLY,
+	  parse_pipe, NULL },
 	{ "reload", "MOUNT", "Upgrade or reconfigure a running broker without unmounting",
 	  "Restarts the broker with the installed binary and returns when it is ready. Open files\n"
 	  "stay open, and calls on them block briefly. If the new process fails to start, the\n"
@@ -366,7 +390,7 @@ static bool wants_help(int argc, char **argv, const struct subcommand *c)
 	if (c->parse == parse_beside)
 		return false;
 	if (c->parse == parse_bench || c->parse == parse_cert || c->parse == parse_file ||
-	    c->parse == parse_work) {
+	    c->parse == parse_work || c->parse == parse_pipe) {
 		for (int i = 1; i < argc && strcmp(argv[i], "--") != 0; i++)
 			found |= !strcmp(argv[i], "--help");
 		return found;

@@ -35,6 +35,7 @@ enum command {
 	COMMAND_RESTORE,
 	COMMAND_VERIFY_BUCKET,
 	COMMAND_WORK,
+	COMMAND_PIPE,
 };
 
 /* How often --kafka and --advertise may be given. */
@@ -95,7 +96,16 @@ struct work_options {
 	const char *broker; /* a mount point, a data directory or a socket */
 	const char *group, *topic;
 	uint32_t job_cnt;
+	bool is_once;
 	char **argv; /* the command; ends with NULL */
+};
+
+struct pipe_options {
+	const char *broker; /* as for work */
+	const char *group, *from, *to;
+	uint32_t batch_cnt, attempt_cnt, failure_max;
+	bool is_once, is_json, has_dead_letters;
+	char **argv;
 };
 
 struct options {
@@ -106,6 +116,7 @@ struct options {
 	const char *path; /* of VERIFY, DUMP, RELOAD and PREPARE_STOP */
 	struct backup_options backup;
 	struct work_options work;
+	struct pipe_options pipe;
 	int argc; /* of BENCH, CERT and HTTP: what follows, argv[0] is the command */
 	char **argv;
 	/* Storage for strings of the broker's options. */

@@ -55,6 +55,11 @@ enum long_option {
 	OPT_DROP_DAMAGED,
 	OPT_IGNORE_BUCKET,
 	OPT_BUCKET,
+	OPT_ONCE,
+	OPT_FORMAT,
+	OPT_ATTEMPTS,
+	OPT_DEAD_LETTERS,
+	OPT_MAX_FAILURES,
 };
 
 /* The sources of settings, which are applied after all options are known. */
@@ -88,5 +93,6 @@ void parse_rescue(struct parse *p, int argc, char **argv);
 
 /* options_work.c */
 void parse_work(struct parse *p, int argc, char **argv);
+void parse_pipe(struct parse *p, int argc, char **argv);
 
 #endif

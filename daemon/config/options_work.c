@@ -1,10 +1,15 @@
-/* The command line of `topicfs work`. */
+/* The command lines of `topicfs work` and `topicfs pipe`. */
 #include "daemon/config/options_impl.h"
 
 #include "base/name.h"
 
 /* Each job has a thread and up to five descriptors. */
 #define JOBS_MAX 200U
+#define BATCH_MAX 1000000U
+#define ATTEMPTS_MAX 1000U
+#define FAILURES_MAX 10000U
+/* The group's name is part of the transactional IDs. */
+#define PIPE_GROUP_MAX 200U
 
 static const struct option work_table[] = {
 	{ "help", no_argument, NULL, OPT_HELP },
@@ -12,25 +17,56 @@ static const struct option work_table[] = {
 	{ "data", required_argument, NULL, OPT_MOUNT },
 	{ "socket", required_argument, NULL, OPT_MOUNT },
 	{ "jobs", required_argument, NULL, OPT_COUNT },
+	{ "once", no_argument, NULL, OPT_ONCE },
 	{ NULL, 0, NULL, 0 },
 };
+
+static const struct option pipe_table[] = {
+	{ "help", no_argument, NULL, OPT_HELP },
+	{ "mount", required_argument, NULL, OPT_MOUNT },
+	{ "data", required_argument, NULL, OPT_MOUNT },
+	{ "socket", required_argument, NULL, OPT_MOUNT },
+	{ "once", no_argument, NULL, OPT_ONCE },
+	{ "format", required_argument, NULL, OPT_FORMAT },
+	{ "batch", required_argument, NULL, OPT_COUNT },
+	{ "attempts", required_argument, NULL, OPT_ATTEMPTS },
+	{ "dead-letters", no_argument, NULL, OPT_DEAD_LETTERS },
+	{ "max-failures", required_argument, NULL, OPT_MAX_FAILURES },
+	{ NULL, 0, NULL, 0 },
+};
+
+/* The index of "--", or argc. getopt must stop there, or it would move the command's arguments. */
+static int find_command(int argc, char **argv)
+{
+	int end = 1;
+
+	while (end < argc && strcmp(argv[end], "--") != 0)
+		end++;
+	return end;
+}
+
+static bool parse_count(struct parse *p, const char *name, uint32_t min, uint32_t max,
+			uint32_t *ret)
+{
+	if (parse_u32(optarg, min, max, ret))
+		return true;
+	parse_fail(p, "%s takes %u to %u, not '%s'", name, min, max, optarg);
+	return false;
+}
 
 void parse_work(struct parse *p, int argc, char **argv)
 {
 	struct work_options *w = &p->ret->work;
-	int end = 1, option;
+	int end = find_command(argc, argv), option;
 
-	/* getopt would move the command's arguments. */
-	while (end < argc && strcmp(argv[end], "--") != 0)
-		end++;
 	*w = (struct work_options){ .job_cnt = 1, .argv = argv + end + 1 };
 	while ((option = getopt_long(end, argv, ":", work_table, NULL)) >= OPT_HELP) {
-		if (option == OPT_MOUNT) {
+		if (option == OPT_MOUNT)
 			w->broker = optarg;
-		} else if (!parse_u32(optarg, 1, JOBS_MAX, &w->job_cnt)) {
-			parse_fail(p, "--jobs takes 1 to %u, not '%s'", JOBS_MAX, optarg);
+		else if (option == OPT_ONCE)
+			w->is_once = true;
+		else if (!parse_count(p, "--jobs", 1, JOBS_MAX, &w->job_cnt))
 			return;
-		}
 	}
 	if (option != -1 && end < argc) {
 		parse_fail_option(p, option, argv);
@@ -44,5 +80,68 @@ void parse_work(struct parse *p, int argc, char **argv)
 		w->group = argv[optind];
 		w->topic = argv[optind + 1];
 		p->ret->command = COMMAND_WORK;
+	}
+}
+
+static bool parse_pipe_option(struct parse *p, int option)
+{
+	struct pipe_options *o = &p->ret->pipe;
+
+	switch (option) {
+	case OPT_MOUNT:
+		o->broker = optarg;
+		return true;
+	case OPT_ONCE:
+		o->is_once = true;
+		return true;
+	case OPT_DEAD_LETTERS:
+		o->has_dead_letters = true;
+		return true;
+	case OPT_COUNT:
+		return parse_count(p, "--batch", 1, BATCH_MAX, &o->batch_cnt);
+	case OPT_ATTEMPTS:
+		return parse_count(p, "--attempts", 1, ATTEMPTS_MAX, &o->attempt_cnt);
+	case OPT_MAX_FAILURES:
+		return parse_count(p, "--max-failures", 2, FAILURES_MAX, &o->failure_max);
+	case OPT_FORMAT:
+		o->is_json = !strcmp(optarg, "json");
+		if (o->is_json || !strcmp(optarg, "lines"))
+			return true;
+		parse_fail(p, "--format takes lines or json, not '%s'", optarg);
+		return false;
+	default:
+		return true;
+	}
+}
+
+void parse_pipe(struct parse *p, int argc, char **argv)
+{
+	struct pipe_options *o = &p->ret->pipe;
+	int end = find_command(argc, argv), option;
+
+	*o = (struct pipe_options){
+		.batch_cnt = 100000, .attempt_cnt = 3, .failure_max = 10, .argv = argv + end + 1
+	};
+	while ((option = getopt_long(end, argv, ":", pipe_table, NULL)) >= OPT_HELP)
+		if (!parse_pipe_option(p, option))
+			return;
+	if (option != -1 && end < argc) {
+		parse_fail_option(p, option, argv);
+	} else if (end - optind != 3 || end + 1 >= argc) {
+		parse_fail(p, "expected GROUP FROM TO -- COMMAND [ARGUMENT]...");
+	} else if (!o->broker) {
+		parse_fail(p, "--mount, --data or --socket is required");
+	} else if (group_name_check(argv[optind]) || topic_name_check(argv[optind + 1]) ||
+		   topic_name_check(argv[optind + 2])) {
+		parse_fail(p, "invalid group or topic name");
+	} else if (strlen(argv[optind]) > PIPE_GROUP_MAX) {
+		parse_fail(p, "the group's name is longer than %u bytes", PIPE_GROUP_MAX);
+	} else if (!strcmp(argv[optind + 1], argv[optind + 2])) {
+		parse_fail(p, "FROM and TO must differ, or the command would read its own output");
+	} else {
+		o->group = argv[optind];
+		o->from = argv[optind + 1];
+		o->to = argv[optind + 2];
+		p->ret->command = COMMAND_PIPE;
 	}
 }

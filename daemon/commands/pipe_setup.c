@@ -1,0 +1,105 @@
+/* The checks that `topicfs pipe` makes at startup, and the creation of its group. */
+#include "daemon/commands/child.h"
+#include "daemon/commands/pipe_impl.h"
+#include "gateway/client/text.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#define HEARTBEAT_MAX_MS 10000
+
+void pipe_name_id(const struct pipe *p, const char *suffix, char ret[PIPE_NAME_LEN])
+{
+	snprintf(ret, PIPE_NAME_LEN, "pipe.%s.%s", p->options->group, suffix);
+	/* An "@" would select a session. */
+	for (char *at = strchr(ret, '@'); at; at = strchr(at, '@'))
+		*at = '_';
+}
+
+bool pipe_check_topics(struct pipe *p)
+{
+	return mount_permits(&p->mount, R_OK, &p->refusal, "topics/%s/all", p->options->from) &&
+	       mount_permits(&p->mount, F_OK, &p->refusal, "topics/%s/all", p->options->to);
+}
+
+static bool make_dir(struct pipe *p, const char *dir, const char *name)
+{
+	return mount_mkdir(&p->mount, &p->refusal, "%s/%s", dir, name) || p->refusal.err == EEXIST;
+}
+
+static bool exists(struct pipe *p, const char *dir, const char *name)
+{
+	return mount_permits(&p->mount, F_OK, &p->refusal, "%s/%s", dir, name);
+}
+
+static void remove_marker(struct pipe *p, const char *marker)
+{
+	mount_rmdir(&p->mount, &(struct refusal){ 0 }, "transactions/%s", marker);
+}
+
+/* Creating a group and setting commit=manual are two steps. A transactional ID marks the time
+ * between them, so that a concurrent or later instance completes the group instead of refusing it.
+ */
+static bool create_group(struct pipe *p)
+{
+	const char *group = p->options->group;
+	char marker[PIPE_NAME_LEN];
+
+	pipe_name_id(p, "new", marker);
+	if (!exists(p, "groups", group)) {
+		if (p->refusal.err != ENOENT || !make_dir(p, "transactions", marker))
+			return false;
+		if (!make_dir(p, "groups", group)) {
+			if (refusal_outcome(p->refusal.err) == OUTCOME_NOT_DONE)
+				remove_marker(p, marker);
+			return false;
+		}
+	}
+	if (!exists(p, "transactions", marker))
+		return p->refusal.err == ENOENT;
+	buf_reset(&p->text);
+	buf_put_str(&p->text, "commit=manual\n");
+	if (!mount_write(&p->mount, &p->text, &p->refusal, "groups/%s/config", group))
+		return false;
+	remove_marker(p, marker);
+	return true;
+}
+
+static bool check_group(struct pipe *p)
+{
+	const char *group = p->options->group;
+	struct buf *config = &p->text;
+	uint64_t timeout_ms;
+
+	buf_reset(config);
+	if (!mount_read(&p->mount, config, &p->refusal, "groups/%s/config", group))
+		return false;
+	if (word_is(text_setting(config, "mode"), "queue"))
+		return refuse(&p->refusal, EMEDIUMTYPE,
+			      "%s is a queue; use a consumer group, or topicfs work", group);
+	if (!word_is(text_setting(config, "commit"), "manual"))
+		return refuse(
+			&p->refusal, EINVAL,
+			"%s commits automatically; use a new group, or write commit=manual to "
+			"its config",
+			group);
+	if (word_uint(text_setting(config, "max.deliveries")))
+		return refuse(&p->refusal, EINVAL,
+			      "%s has max.deliveries, which would dead-letter good records; set it "
+			      "to 0, and use --attempts",
+			      group);
+	timeout_ms = MIN(word_uint(text_setting(config, "max.poll.interval.ms")),
+			 word_uint(text_setting(config, "rebalance.timeout.ms")));
+	timeout_ms = MIN(timeout_ms, word_uint(text_setting(config, "session.timeout.ms")));
+	p->heartbeat_ms = (int64_t)MIN(timeout_ms / 4, (uint64_t)HEARTBEAT_MAX_MS);
+	p->backoff_ms = (int64_t)word_uint(text_setting(config, "redelivery.backoff.ms"));
+	return true;
+}
+
+bool pipe_set_up(struct pipe *p)
+{
+	return child_can_run(p->options->argv[0], &p->refusal) &&
+	       mount_init_any(&p->mount, p->options->broker, &p->refusal) && pipe_check_topics(p) &&
+	       create_group(p) && check_group(p);
+}

@@ -1,0 +1,183 @@
+#!/usr/bin/env python3
+"""topicfs pipe runs any filter on any records, isolates bad records, and stops cleanly."""
+from t import *
+
+WHERE = ("--data", DATA) if os.environ.get("TOPICFS_SOCKET") else ("--mount", MNT)
+GATE = CASE_DIR + "/gate"
+NO_BAD = ("awk", "/bad/ { exit 1 } 1")
+
+
+def argv(name, command, *options):
+    return [TOPICFS, "pipe", *WHERE, *options, name, name, name + "-out", "--", *command]
+
+
+def pipe(name, command, *options, status=0):
+    done = subprocess.run(argv(name, command, "--once", *options), capture_output=True,
+                          text=True, timeout=30, check=False)
+    assert_eq(status, done.returncode, done.stderr)
+    return done.stderr
+
+
+def prepare(name, data, *settings, group_settings=(), file="0"):
+    make_topic(name)
+    make_topic(name + "-out", 1, *settings)
+    make_group(name, "commit=manual", "redelivery.backoff.ms=0", *group_settings)
+    with open(topic(f"{name}/{file}"), "ab") as out:
+        out.write(data)
+
+
+def letters(name):
+    return [(r["value"], r["headers"]["dlq.reason"]) for r in records(name + ".dlq/all.json")]
+
+
+def refusals():
+    make_topic("a")
+    make_topic("a-out")
+    assert "cannot run missing" in pipe("a", ["missing"], status=1)
+    assert "does not exist" in pipe("b", ["cat"], status=1)
+    assert "--format takes" in pipe("a", ["cat"], "--format", "xml", status=2)
+    assert_eq([], os.listdir(MNT + "/groups"))
+    pipe("a", ["false"])
+    assert "commit=manual" in get("a/config")
+    for setting, text in (("max.deliveries=2", "max.deliveries"), ("mode=queue", "is a queue"),
+                          ("mode=group\ncommit=next-read", "commit=manual")):
+        put("a/config", setting + "\n")
+        assert text in pipe("a", ["cat"], status=1)
+
+
+def odd_records():
+    data = (b'{"key":"k","value":"a\\nb","headers":{"h":"1"}}\n{"value":""}\n{"value":null}\n'
+            b'{"key_base64":"/w==","value_base64":"/wA="}\n{"value":"\\"\\u00e9\\\\"}\n')
+    prepare("lines", data, file="0.json")
+    pipe("lines", ["head", "-c", "-1"])
+    assert_eq('a\nb\n\n\n\udcff\0\n"é\\\n'.encode(errors="surrogateescape"), read("lines-out/0"))
+    prepare("json", data, file="0.json")
+    pipe("json", ["cat"], "--format", "json")
+    assert_eq(read("json/0.json"), read("json-out/0.json").replace(b"json-out", b"json"))
+
+
+def large_batches():
+    data = b"".join(b"%099d\n" % i for i in range(30000))
+    prepare("large", data)
+    pipe("large", ["cat"])
+    assert data == read("large-out/0")
+    prepare("deaf", data)
+    pipe("deaf", ["true"])
+    assert_eq((30000, b""), (committed("deaf", "deaf"), read("deaf-out/0")))
+    prepare("endless", b"x\n")
+    assert "output exceeds" in pipe("endless", ["yes"], "--attempts", "1", status=1)
+
+
+def bad_records():
+    prepare("bad", b"1\n2\nbad 1\n3\nbad 2\nbad 3\n4\nbad 4\n")
+    said = pipe("bad", NO_BAD, status=1)
+    assert "bad 0 2, attempt 3: exit status 1" in said and "stopped at bad 0 2" in said, said
+    assert_eq((2, b"1\n2\n"), (committed("bad", "bad"), read("bad-out/0")))
+    # A broken command creates no dead letters.
+    assert "in a row" in pipe("bad", ["false"], "--dead-letters", "--max-failures", "4", status=1)
+    assert_eq(2, committed("bad", "bad"))
+    pipe("bad", NO_BAD, "--dead-letters")
+    assert_eq(b"1\n2\n3\n4\n", read("bad-out/0"))
+    assert_eq([(f"bad {i}", "exit status 1") for i in (1, 2, 3, 4)], letters("bad"))
+
+
+def rejected_output():
+    os.mkdir(MNT + "/schemas/number")
+    with open(MNT + "/schemas/number/1.json", "w", encoding="ascii") as schema:
+        schema.write('{"type":"number"}\n')
+    prepare("typed", b'1\n"text"\n2\n' + b"9" * 200 + b"\n3\n", "schema=number",
+            "max.message.bytes=100")
+    pipe("typed", ["cat"], "--dead-letters")
+    assert_eq(b"1\n2\n3\n", read("typed-out/0"))
+    assert_eq(['"text"', "9" * 200], [value for value, _ in letters("typed")])
+
+
+def slow_command():
+    """The command outlasts the member's timeouts while a second instance could take over."""
+    prepare("slow", b"1\n2\n3\n", group_settings=("max.poll.interval.ms=400",))
+    command = ["sh", "-c", 'echo run >>"$0.runs"; read -r _ <"$0"; cat', GATE]
+    os.mkfifo(GATE)
+    with opened(GATE, os.O_RDWR) as gate:
+        first = subprocess.Popen(argv("slow", command, "--batch", "1"))
+        wait_until(lambda: os.path.exists(GATE + ".runs"))
+        idle = subprocess.Popen(argv("slow", command))
+        wait_until(lambda: len(shares("slow")) == 2)
+        pause(1)
+        for process in (idle, first):
+            process.terminate()
+        assert_eq(0, idle.wait(10))
+        wait_until(lambda: not has_pending_signal(first.pid))
+        os.write(gate, b"\n")
+        assert_eq(0, first.wait(10))
+    pipe("slow", ["sed", "s/^/later /"])
+    assert_eq(b"1\nlater 2\nlater 3\n", read("slow-out/0"))
+
+
+def partition_moves_during_a_run():
+    """Another instance commits records that are in the running batch, and may leave again."""
+    for name, other_stays in (("moved", True), ("returned", False)):
+        prepare(name, b"a\n", group_settings=("rebalance.timeout.ms=2000",))
+        configure(name, "num.partitions=2")
+        append(name + "/1", b"b\n")
+        mark = f"{CASE_DIR}/{name}"
+        command = ["sh", "-c", 'if mkdir "$1" 2>/dev/null; then read -r _ <"$0"; fi; cat',
+                   GATE, mark]
+        with opened(GATE, os.O_RDWR) as gate:
+            first = subprocess.Popen(argv(name, command))
+            wait_until(lambda: os.path.exists(mark))
+            other = subprocess.Popen(argv(name, ["cat"]))
+            wait_until(lambda: read(name + "-out/0"))
+            if not other_stays:
+                other.kill()
+                wait_until(lambda: list(shares(name).values()) == [{name: [0, 1]}])
+            os.write(gate, b"\n")
+            wait_until(lambda: committed(name, name, 0) == committed(name, name, 1) == 1)
+        for process in (first, other):
+            process.terminate()
+            process.wait(10)
+        assert_eq([b"a", b"b"], sorted(read(name + "-out/0").split()))
+
+
+def has_pending_signal(pid):
+    with open(f"/proc/{pid}/status", encoding="ascii") as status:
+        return int(re.search(r"ShdPnd:\s+(\w+)", status.read())[1], 16)
+
+
+def outside_the_pid_namespace():
+    """The broker cannot see this process, so there is no members/self."""
+    with Broker(under=("unshare", "--pid", "--fork", "--kill-child")) as broker:
+        prepare("hidden", b"1\nbad\n2\n")
+        pipe("hidden", NO_BAD, "--dead-letters")
+        assert_eq((b"1\n2\n", 1), (read("hidden-out/0"), len(letters("hidden"))))
+        os.kill(broker.pid, signal.SIGTERM)
+        assert_eq(0, broker.process.wait(STOP_S))
+        broker.process = None
+
+
+def stops_while_the_broker_hangs(broker):
+    prepare("hung", b"1\n")
+    with subprocess.Popen([TOPICFS, "pipe", "--data", DATA, "hung", "hung", "hung-out", "--",
+                           "cat"]) as process:
+        wait_until(lambda: committed("hung", "hung") == 1)
+        os.kill(broker.pid, signal.SIGSTOP)
+        process.terminate()
+        status = process.wait(10)
+        os.kill(broker.pid, signal.SIGCONT)
+    assert_eq(0, status)
+
+
+def work_once():
+    prepare("queue", b"1\n2\n3\n", group_settings=("mode=queue",))
+    out = run(TOPICFS, "work", *WHERE, "--once", "--jobs", "2", "queue", "queue", "--", "cat")
+    assert_eq((b"123", 3), (bytes(sorted(out)), committed("queue", "queue")))
+
+
+with Broker("--set", "transaction.buffer.bytes=1000000",
+            "--set", "transaction.timeout.ms=30000") as running:
+    for test in (refusals, odd_records, large_batches, bad_records, rejected_output, slow_command,
+                 partition_moves_during_a_run, work_once):
+        test()
+    assert_eq([], [name for name in os.listdir(MNT + "/transactions") if "returned" not in name])
+    stops_while_the_broker_hangs(running)
+if not os.geteuid():
+    outside_the_pid_namespace()
