@@ -59,16 +59,17 @@ def check_gaps() -> None:
     append("gaps/by-key/b", b"removed\n")
     with contextlib.ExitStack() as stack:
         fds = {}
-        for name in ("lines", "json"):
+        for name in ("lines0", "json0", "lines1", "json1"):
             make_group(name)
-            fds[name] = stack.enter_context(stream(f"{name}/gaps@until=end.{name}"))
+            put(name + "/commit", f"gaps 0 {name[-1]}\n")
+            fds[name] = stack.enter_context(stream(f"{name}/gaps@until=end.{name[:-1]}"))
         append("gaps/by-key/b", b"newer\n")
         for n in range(4):
             append(f"gaps/by-key/{n}", b"x" * 900 + b"\n")
         wait_until(lambda: b"removed" not in read("gaps/0.json"), 30, "compaction")
         for name, fd in fds.items():
             text = drain(fd)
-            assert b"kept" in text and b"newer" not in text, text
+            assert (b"kept" in text) == name.endswith("0") and b"newer" not in text, text
     for name in fds:
         assert cat(name + "/gaps@until=end").startswith(b"newer\n")
 
