@@ -222,6 +222,7 @@ step() {
 	fi
 }
 
+[ -e "$log" ] || report "waiting for $log, which does not exist yet"
 # Retry while no broker is running, and after a failed write (see the errors file in the mount).
 while :; do
 	step 3>>"$producer" || sleep 1

@@ -41,6 +41,11 @@ static void refuse_create(fuse_req_t req, const struct where *w, const char *nam
 			  w->kind == NODE_LINKS ? "a link is a directory: use mkdir"
 						: "cannot create files in a link; it has config, "
 						  "control, report and status");
+	else if (w->kind == NODE_TOPIC && strchr(name, '@'))
+		fs_refuse(req, -EPERM, w, name,
+			  "to append at an expected offset, write to PARTITION@OFFSET, with a "
+			  "partition from 0 to %u and no leading zeros",
+			  w->topic->part_cnt - 1);
 	else if (w->kind == NODE_TOPIC)
 		fs_refuse(req, -EPERM, w, name,
 			  "cannot create files in a topic; it has partitions 0 to %u, "

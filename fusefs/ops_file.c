@@ -337,7 +337,7 @@ static void op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
 		return;
 	remember_reader(h, fuse_req_ctx(req)->pid);
 	if (refuse_lost(req, h) || refuse_revoked(req, h) ||
-	    throttle_delays_read(fs, req, h, flags))
+	    throttle_delays_read(fs, req, h, (uint64_t)off, flags))
 		return;
 	if (handle_is_gone(h))
 		fs_refuse_handle(req, -ESTALE, h, "%s", gone_text(h->group));

@@ -44,8 +44,11 @@ static inline bool throttle_delays_write(struct fs *fs, fuse_req_t req, const st
 }
 
 static inline bool throttle_delays_read(struct fs *fs, fuse_req_t req, const struct handle *h,
-					unsigned flags)
+					uint64_t off, unsigned flags)
 {
+	/* The leases of a file with take= are running, so the next file waits instead. */
+	if (h->options.take && off)
+		return false;
 	/* A page fault cannot return EINTR: the kernel would raise SIGBUS. */
 	return fs->be.limiter->is_active &&
 	       !throttle_take_turn(req, h, QUOTA_CONSUME, 0, !(flags & READ_MAPPED));

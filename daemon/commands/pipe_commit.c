@@ -9,6 +9,9 @@
 #include <fcntl.h>
 #include <stdio.h>
 
+/* The metadata of an offset after dead letters, followed by the number of bad records in a row. */
+#define FAILURES_PREFIX "pipe.failures="
+
 /* ---- Membership ---- */
 
 /* Enters the value of an object's field. The scan must be just before the object. */
@@ -173,15 +176,20 @@ static bool read_assignment(struct pipe *p)
 static bool read_committed(struct pipe *p, uint32_t partition)
 {
 	struct pipe_partition *part = &pipe_partitions(p)[partition];
-	struct word line = { 0 }, offset = { 0 };
-	size_t pos = 0;
+	struct word line = { 0 }, offset = { 0 }, note = { 0 };
+	size_t pos = 0, len = strlen(FAILURES_PREFIX);
 
 	buf_reset(&p->text);
 	if (!mount_read(&p->mount, &p->text, &p->refusal, "groups/%s/offsets/%s/%u",
 			p->options->group, p->options->from, partition))
 		return false;
-	if (text_line(&p->text, &pos, &line))
-		text_word(&line, &offset);
+	if (text_line(&p->text, &pos, &line) && text_word(&line, &offset))
+		text_word(&line, &note);
+	if (note.len > len && !memcmp(note.text, FAILURES_PREFIX, len)) {
+		uint64_t cnt = word_uint((struct word){ note.text + len, note.len - len });
+
+		p->failure_cnt = (uint32_t)MAX(p->failure_cnt, MIN(cnt, (uint64_t)INT32_MAX));
+	}
 	part->next = (int64_t)word_uint(offset);
 	part->has_next = true;
 	return true;
@@ -229,7 +237,7 @@ enum pipe_result pipe_verify(struct pipe *p, uint32_t cnt)
 
 /* ---- Dead letters ---- */
 
-enum pipe_result pipe_reject(struct pipe *p)
+static enum pipe_result reject(struct pipe *p)
 {
 	struct pipe_session *s = &p->s;
 
@@ -253,6 +261,22 @@ enum pipe_result pipe_reject(struct pipe *p)
 		p->failure_cnt++;
 	}
 	return PIPE_DONE;
+}
+
+/* The count must outlive the process, or a broken command under cron would never stop. */
+enum pipe_result pipe_reject(struct pipe *p)
+{
+	const struct pipe_record last = pipe_records(p)[p->s.bad_cnt - 1];
+
+	if (reject(p) != PIPE_DONE)
+		return PIPE_ERROR;
+	buf_reset(&p->text);
+	buf_printf(&p->text, "member=%s generation=%llu %s %u %lld " FAILURES_PREFIX "%u\n",
+		   p->s.member, (unsigned long long)p->s.generation, p->options->from,
+		   last.partition, (long long)last.off + 1, p->failure_cnt);
+	return mount_write(&p->mount, &p->text, &p->refusal, "groups/%s/commit", p->options->group)
+		       ? PIPE_DONE
+		       : PIPE_ERROR;
 }
 
 /* ---- The transaction ---- */
@@ -329,7 +353,7 @@ static enum pipe_result transact(struct pipe *p, uint32_t cnt)
 	enum pipe_result r = control(p, "begin\n", &p->refusal) ? write_output(p) : PIPE_ERROR;
 
 	if (r == PIPE_DONE)
-		r = pipe_reject(p);
+		r = reject(p);
 	if (r != PIPE_DONE || (write_offsets(p, cnt) && control(p, "commit\n", &p->refusal)))
 		return r;
 	return p->refusal.err == ENOBUFS ? blame_batch(p) : PIPE_ERROR;

@@ -152,7 +152,7 @@ void pipe_leave(struct pipe *p);
 /* Removes the records that this member may not commit. Returns PIPE_AGAIN if the first cnt records
  * have changed. The result holds until the next read or generation. */
 enum pipe_result pipe_verify(struct pipe *p, uint32_t cnt);
-/* Turns the bad records into dead letters, and removes them. */
+/* Turns the bad records into dead letters if no record follows them, and removes them. */
 enum pipe_result pipe_reject(struct pipe *p);
 /* Commits p->output with the offsets of the cnt records after the bad ones, which it rejects first.
  * Removes all these records. */

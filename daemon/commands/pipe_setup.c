@@ -4,6 +4,7 @@
 #include "gateway/client/text.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -97,9 +98,20 @@ static bool check_group(struct pipe *p)
 	return true;
 }
 
+/* A later EROFS is retried, because it usually means that a replica is missing. */
+static bool check_writable(struct pipe *p)
+{
+	struct mount_file *f =
+		mount_file_open(&p->mount, O_WRONLY, &p->refusal, "topics/%s/all", p->options->to);
+	bool is_open = f;
+
+	mount_file_close(f);
+	return is_open;
+}
+
 bool pipe_set_up(struct pipe *p)
 {
 	return child_can_run(p->options->argv[0], &p->refusal) &&
 	       mount_init_any(&p->mount, p->options->broker, &p->refusal) && pipe_check_topics(p) &&
-	       create_group(p) && check_group(p);
+	       check_writable(p) && create_group(p) && check_group(p);
 }

@@ -79,6 +79,11 @@ def bad_records():
     pipe("bad", NO_BAD, "--dead-letters")
     assert_eq(b"1\n2\n3\n4\n", read("bad-out/0"))
     assert_eq([(f"bad {i}", "exit status 1") for i in (1, 2, 3, 4)], letters("bad"))
+    # The failures in a row are counted across runs, starting with "bad 4".
+    for status in 0, 1:
+        append("bad/0", b"5\n6\n")
+        pipe("bad", ["false"], "--dead-letters", "--max-failures", "4", status=status)
+    assert_eq(6, len(letters("bad")))
 
 
 def rejected_output():

@@ -102,6 +102,8 @@ def check_reads():
     make_group("q", "mode=queue")
     check_paced(CONSUME, "queue", read_once, group("q/topics/t"))
     check_paced(CONSUME, "receive", read_once, group("q/receive"), 0, b"topic=t")
+    # The leases of a file with take= are running, so only its first read waits.
+    check_paced(CONSUME, "take", lambda: len(run("cat", group("q/topics/t@take=1"))))
 
 
 def interrupted_write():
