@@ -13,9 +13,10 @@ from typing import Any, NamedTuple
 from clients import Kafka
 from t import CASE_DIR, MNT, Broker, assert_eq, assert_errno, run
 from three import Cluster
-from web import Web
 
+# The client needs a newer attrs than the one that `web` would load.
 sys.path[:0] = [os.environ["SOURCE"] + "/build/registry-client", CASE_DIR]
+from web import Web
 from confluent_kafka import Producer
 from confluent_kafka.schema_registry import (
     Schema,
