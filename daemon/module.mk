@@ -12,7 +12,7 @@ daemon/metalog_USES := store raft metadata
 # The broker's interface for the next six modules: shared services, topic table and callbacks.
 FOLDERS += daemon/host
 daemon/host_SRC := host.c host_access.c host_elect.c host_state.c host_topics.c quarantine.c \
-	tenure.c
+	tenure.c health_list.c
 daemon/host_USES := protocol/place.h tier/bucket.h replication fusefs daemon/config daemon/metalog \
 	metadata quota
 
@@ -127,7 +127,7 @@ daemon/broker_SRC := broker.c broker_host.c broker_propose.c broker_settings.c b
 	broker_text.c broker_topics.c control.c control_create.c control_elect.c control_jobs.c \
 	counters.c metrics.c schema_cache.c schema_legacy.c schemas.c schemas_config.c \
 	schemas_register.c values.c broker_bucket.c control_trim.c follower.c forecast.c \
-	setting_log.c trash.c broker_topic_changes.c
+	setting_log.c trash.c broker_topic_changes.c broker_health.c broker_problems.c
 daemon/broker_USES := quota \
 	record protocol store net metadata schema replication fusefs daemon/config \
 	daemon/metalog daemon/host daemon/coordinator daemon/producers daemon/transactions \

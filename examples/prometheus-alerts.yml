@@ -64,6 +64,13 @@ groups:
             {{ $value | humanizePercentage }} is used. Writes fail when free space drops below the
             reserve. Lower retention.ms or retention.bytes in a topic's config to free space.
 
+      - alert: TopicfsDiskFull
+        expr: topicfs_health_problems{name="disk-full"} > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: The disk on {{ $labels.instance }} is full
+
       # Consumers that wait for the next record are included. Raise the threshold if you have many.
       - alert: TopicfsRequestsWaiting
         expr: topicfs_requests_parked > 500

@@ -134,7 +134,7 @@ void fs_attr(struct fs *fs, const struct where *w, uint32_t uid, struct stat *re
 	} else if (!node_appends(w->kind) && w->kind != NODE_STREAM &&
 		   w->kind != NODE_GROUP_KAFKA) {
 		fs_attr_size(&st, text_len(fs, w, uid));
-		if (w->kind == NODE_METRICS || w->kind == NODE_ERRORS)
+		if (w->kind == NODE_METRICS || w->kind == NODE_ERRORS || w->kind == NODE_HEALTH)
 			set_ms(&st.st_mtim, fs->be.now_ms(fs->be.ctx));
 	}
 	*ret = st;

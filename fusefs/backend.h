@@ -147,6 +147,11 @@ struct backend {
 
 	/* Appends the text to out. t is NULL where it is not a topic's. 0 or an errno. */
 	int (*text)(void *ctx, enum be_text what, struct be_topic *t, struct buf *out);
+	/* Asks the other brokers for their problems. Returns -EINPROGRESS, and completes the token
+	 * within two seconds. NULL if there are no other brokers. */
+	int (*health_gather)(void *ctx, struct completion *token);
+	/* Appends the lines of `health` that the caller may see. 0 or -ENOMEM. */
+	int (*health_print)(void *ctx, const struct be_caller *c, struct buf *out);
 	/* For statfs. */
 	void (*space)(void *ctx, uint64_t *ret_total, uint64_t *ret_free);
 

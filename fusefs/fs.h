@@ -112,6 +112,7 @@ enum node_kind {
 	NODE_TRASH, /* three fixed directories */
 	NODE_TRASH_TOPICS,
 	NODE_TRASH_GROUPS,
+	NODE_HEALTH, /* a fixed file */
 };
 static_assert(NODE_DIR_END <= NODE_DATA, "directories and files have separate kinds");
 

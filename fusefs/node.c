@@ -113,7 +113,7 @@ bool node_find(struct fs *fs, uint64_t nodeid, struct where *ret)
 	}
 	if (nodeid < NODE_FIXED_END || nodeid == NODE_OVERRIDES || nodeid == NODE_PLAN ||
 	    node_is_access(nodeid) || nodeid == NODE_USAGE || nodeid == NODE_VERIFIERS ||
-	    nodeid == NODE_LINKS || (nodeid >= NODE_TRASH && nodeid <= NODE_TRASH_GROUPS)) {
+	    nodeid == NODE_LINKS || (nodeid >= NODE_TRASH && nodeid <= NODE_HEALTH)) {
 		ret->kind = (enum node_kind)nodeid;
 		return nodeid != 0;
 	}
@@ -341,6 +341,8 @@ static const char *fixed_path(enum node_kind kind)
 		return "README";
 	case NODE_METRICS:
 		return "metrics";
+	case NODE_HEALTH:
+		return "health";
 	case NODE_ERRORS:
 		return "errors";
 	case NODE_BROKERS:

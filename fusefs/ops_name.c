@@ -38,6 +38,7 @@ static const struct {
 	{ NODE_TRASH, NODE_TRASH_GROUPS, "groups", true },
 	{ NODE_ROOT, NODE_METRICS, "metrics", false },
 	{ NODE_ROOT, NODE_ERRORS, "errors", false },
+	{ NODE_ROOT, NODE_HEALTH, "health", false },
 	{ NODE_CLUSTER, NODE_BROKERS, "brokers", false },
 	{ NODE_CLUSTER, NODE_CONTROLLER, "controller", false },
 	{ NODE_CLUSTER, NODE_PARTITIONS, "partitions", false },

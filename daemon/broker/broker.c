@@ -1,4 +1,5 @@
 #include "daemon/broker/broker.h"
+#include "daemon/broker/broker_health.h"
 #include "daemon/broker/control.h"
 #include "daemon/broker/follower.h"
 #include "daemon/broker/schemas.h"
@@ -338,6 +339,7 @@ void broker_backend(struct broker *b, struct backend *ret)
 				 .timeout_ms = b->host.options->config.request_timeout_ms,
 				 .remote = cluster_remote,
 				 .broker_is_live = cluster_is_live };
+	broker_health_backend(ret);
 	b->tables.topics = (struct topic_backend){ .ctx = b };
 	broker_topic_changes_backend(&b->tables.topics);
 	broker_topics_backend(&b->tables.topics);
@@ -489,6 +491,7 @@ void broker_tick(struct broker *b)
 	transactions_tick(b->host.transactions, store_steady_ms(b->host.store), mono);
 	if (b->host.ready && b->host.fs)
 		finalize_alone(b);
+	broker_health_tick(b);
 	if (open_some(b))
 		timers_wake_at(timers, MAX(mono + 2, b->open_due_us / 1000));
 	if (b->host.cluster)
@@ -631,6 +634,7 @@ int broker_start(struct broker *b, const struct broker_options *options, struct 
 	broker_clock(b);
 	config_topic_defaults(&options->config, &b->topic_defaults);
 	r = counters_open(&b->counters, options->relay);
+	r = r ?: broker_health_init(b);
 	b->schemas = schemas_new(b);
 	b->host.tiering = tiering_new(&b->host);
 	b->host.mirrors = mirrors_new(&b->host);
@@ -675,6 +679,7 @@ void broker_fini(struct broker *b)
 			note_free(LIST_ENTRY(pos, struct broker_note, link));
 	if (b->trims.next)
 		control_trims_free(b);
+	broker_health_fini(b);
 	trash_fini(&b->trash);
 	setting_log_fini(&b->setting_log);
 	counters_fini(&b->counters);

@@ -25,6 +25,7 @@
 #include "fusefs/backend_transactions.h"
 #include "protocol/stream.h"
 
+struct broker_health;
 struct follower;
 struct schemas;
 
@@ -53,6 +54,7 @@ struct broker {
 	struct topic_config topic_defaults; /* without the dynamic settings; see host */
 	struct schemas *schemas;
 	struct values values;
+	struct broker_health *health;
 	struct follower *follower; /* NULL unless this is a bucket mount */
 	/* Where the opening of logs in the background has got to. */
 	uint64_t open_serial; /* the topic's */

@@ -3,6 +3,7 @@
  * Everything is counted where it happens, by plain additions; the text is made when somebody reads.
  */
 #include "daemon/broker/broker.h"
+#include "daemon/broker/broker_health.h"
 #include "daemon/broker/follower.h"
 #include "daemon/cluster/cluster.h"
 #include "daemon/config/version.h"
@@ -269,6 +270,7 @@ void broker_metrics(struct broker *b, struct buf *out)
 		      &b->host.parts->syncs);
 	put_histogram(out, "topicfs_round_seconds", "Duration of the event loop's rounds.",
 		      &b->rounds);
+	broker_health_metrics(b, out);
 	put_refusals(b, out);
 	put_stalled_reads(b->host.parts, out);
 	metrics_family(out, "topicfs_requests", "counter", "", "File system requests, by kind.");

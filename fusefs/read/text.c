@@ -134,6 +134,9 @@ static int fill(struct fs *fs, const struct where *w, const struct be_caller *c,
 	case NODE_ERRORS:
 		*ret_seq = errors_text_since(fs->errors, *ret_seq, c->uid, c->uid == 0, out);
 		return buf_err(out);
+	case NODE_HEALTH:
+		member_flush(fs);
+		return fs->be.health_print(fs->be.ctx, c, out);
 	case NODE_METRICS:
 		what = BE_TEXT_METRICS;
 		break;
@@ -384,7 +387,7 @@ uint64_t text_len(struct fs *fs, const struct where *w, uint32_t uid)
 	/* Made anew at each look: like the files of /proc, metrics has no size. Nor have others as
 	 * long as logs are to be opened for them. */
 	if (w->kind == NODE_METRICS || w->kind == NODE_USAGE || w->kind == NODE_VERIFIERS ||
-	    node_is_link_file(w->kind))
+	    w->kind == NODE_HEALTH || node_is_link_file(w->kind))
 		return 0;
 	buf_init(&text);
 	len = fill(fs, w, &c, &text, &seq, NULL) ? 0 : text.len;

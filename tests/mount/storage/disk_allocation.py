@@ -5,6 +5,7 @@ import glob
 import shutil
 
 import t
+from health import await_clear, await_problem
 from t import *
 
 MIB = 1 << 20
@@ -40,9 +41,11 @@ def fill(name, partitions, chunk, flags=0):
                for i in range(partitions)]
         assert_errno("ENOSPC", lambda: [os.write(fd, chunk) for _ in range(999) for fd in fds])
     assert RESERVE - len(chunk) - MIB // 4 <= free() < RESERVE, (name, free())
+    await_problem("disk-full", "brokers/1")
     os.rmdir(topic(name))
     wait_until(lambda: not glob.glob(name + "-*", root_dir=t.DATA) and free() > 2 * RESERVE)
     wait_until(lambda: "topicfs_disk_full 0" in run("cat", MNT + "/metrics").decode())
+    await_clear("disk-full")
 
 
 if os.getuid():

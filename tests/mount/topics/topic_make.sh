@@ -4,7 +4,7 @@
 . "$LIB/lib.sh"
 
 start_broker
-assert_eq "README cluster errors groups links metrics schemas topics transactions trash" \
+assert_eq "README cluster errors groups health links metrics schemas topics transactions trash" \
 	"$(echo $(ls "$MNT"))"
 assert_eq "" "$(ls "$T")"
 (umask 027 && mkdir "$T/orders")

@@ -1,0 +1,258 @@
+/*
+ * Collects problems, and formats them as the lines of `health` and as a metric.
+ */
+#include "daemon/host/health_list.h"
+
+#include "base/hash.h"
+#include "base/metrics.h"
+#include "base/rfc3339.h"
+#include "base/utf8.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+enum level { CRITICAL, WARNING, LEVEL_CNT };
+
+static const char *const level_names[LEVEL_CNT] = { "critical", "warning" };
+
+#define X(id, name, level, advice) { name, advice, level },
+static const struct {
+	const char *name, *advice;
+	enum level level;
+} conditions[HEALTH_CONDITION_CNT] = { HEALTH_CONDITIONS(X) };
+#undef X
+
+struct health_problem {
+	struct health_problem *next;
+	int64_t since_ms;
+	uint64_t hash; /* of the path */
+	struct acl_object on;
+	const char *path, *cause;
+	char strings[]; /* path, cause and on.name */
+};
+
+static uint64_t hash_path(const char *path)
+{
+	return hash_xxh3(path, strlen(path));
+}
+
+static const struct health_problem *find(const struct health_set *set, const char *path)
+{
+	uint64_t hash = hash_path(path);
+
+	for (const struct health_problem *p = set->first; p; p = p->next)
+		if (p->hash == hash && !strcmp(p->path, path))
+			return p;
+	return NULL;
+}
+
+static void add_unlisted(struct health_set *set, uint32_t cnt, int64_t since_ms)
+{
+	if (!set->unlisted_cnt || since_ms < set->unlisted_since_ms)
+		set->unlisted_since_ms = since_ms;
+	set->unlisted_cnt += cnt;
+}
+
+static bool is_before(const struct health_problem *a, const struct health_problem *b)
+{
+	return a->since_ms != b->since_ms ? a->since_ms < b->since_ms
+					  : strcmp(a->path, b->path) < 0;
+}
+
+/* Inserts a copy. Without memory, the problem is only counted. */
+static void insert(struct health_set *set, const struct health_problem *from)
+{
+	size_t len = strlen(from->path) + strlen(from->cause) + strlen(from->on.name) + 3;
+	struct health_problem *p = malloc(sizeof(*p) + len), **link = &set->first;
+	char *end;
+
+	if (!p) {
+		add_unlisted(set, 1, from->since_ms);
+		return;
+	}
+	*p = *from;
+	p->hash = hash_path(from->path);
+	p->path = p->strings;
+	p->cause = end = stpcpy(p->strings, from->path) + 1;
+	p->on.name = end = stpcpy(end, from->cause) + 1;
+	stpcpy(end, from->on.name);
+	while (*link && is_before(*link, p))
+		link = &(*link)->next;
+	p->next = *link;
+	*link = p;
+	set->cnt++;
+}
+
+static void format_path(const struct health *h, struct health_object object,
+			char ret[HEALTH_TEXT_MAX])
+{
+	if (object.path)
+		snprintf(ret, HEALTH_TEXT_MAX, "%s", object.path);
+	else if (!object.on)
+		snprintf(ret, HEALTH_TEXT_MAX, "brokers/%u", h->node);
+	else
+		snprintf(ret, HEALTH_TEXT_MAX, "%s/%s",
+			 object.on->type == ACL_TOPIC	? "topics"
+			 : object.on->type == ACL_GROUP ? "groups"
+							: "transactions",
+			 object.on->name);
+}
+
+void health_report(struct health *h, enum health_condition condition, struct health_object object,
+		   int64_t since_ms, const char *fmt, ...)
+{
+	const struct health_set *old = h->previous ? &h->previous->sets[condition] : NULL;
+	struct health_set *set = &h->sets[condition];
+	char path[HEALTH_TEXT_MAX], cause[HEALTH_TEXT_MAX];
+	struct health_problem p = { .path = path, .cause = cause, .on.name = "" };
+	const struct health_problem *known;
+	va_list args;
+
+	if (set->cnt == HEALTH_LISTED_MAX) {
+		add_unlisted(set, 1, old && old->unlisted_cnt ? old->unlisted_since_ms : h->now_ms);
+		return;
+	}
+	format_path(h, object, path);
+	if (find(set, path))
+		return;
+	known = old ? find(old, path) : NULL;
+	p.since_ms = known ? known->since_ms : since_ms > 0 ? since_ms : h->now_ms;
+	if (object.on)
+		p.on = *object.on;
+	va_start(args, fmt);
+	vsnprintf(cause, sizeof(cause), fmt, args);
+	va_end(args);
+	insert(set, &p);
+}
+
+void health_fini(struct health *h)
+{
+	for (unsigned i = 0; i < HEALTH_CONDITION_CNT; i++) {
+		for (struct health_problem *p = h->sets[i].first, *next; p; p = next) {
+			next = p->next;
+			free(p);
+		}
+		h->sets[i] = (struct health_set){ 0 };
+	}
+}
+
+/* Keeps a line one line of valid UTF-8, and a path one word. */
+static void put_escaped(struct buf *out, const char *text, bool is_path)
+{
+	const uint8_t *s = (const uint8_t *)text;
+
+	for (size_t left = strlen(text), len; left; s += len, left -= len) {
+		bool is_control;
+
+		len = utf8_char_len(s, left);
+		is_control = !len || *s < ' ' || *s == 0x7f || (*s == 0xc2 && s[1] < 0xa0);
+		if (is_path && (is_control || *s == ' ' || *s == '%')) {
+			len = 1;
+			buf_printf(out, "%%%02X", *s);
+		} else if (is_control) {
+			len += !len;
+			buf_put_u8(out, *s == '\n' || *s == '\t' ? ' ' : '?');
+		} else {
+			buf_put(out, s, len);
+		}
+	}
+}
+
+static void put_line(struct buf *out, unsigned condition, const char *path, int64_t since_ms,
+		     const char *cause)
+{
+	char since[RFC3339_LEN + 1];
+
+	rfc3339_encode(since_ms, since);
+	buf_printf(out, "%s %s ", level_names[conditions[condition].level],
+		   conditions[condition].name);
+	put_escaped(out, path, true);
+	buf_printf(out, " since=%.19sZ: ", since);
+	put_escaped(out, cause, false);
+	buf_printf(out, "; %s\n", conditions[condition].advice);
+}
+
+static void put_set(const struct health *h, unsigned condition,
+		    bool (*may_describe)(void *ctx, const struct acl_object *on), void *ctx,
+		    struct buf *out)
+{
+	struct health_set rest = h->sets[condition];
+	unsigned printed_cnt = 0;
+	char cause[80];
+
+	for (const struct health_problem *p = rest.first; p; p = p->next) {
+		if (p->on.type && !may_describe(ctx, &p->on))
+			continue;
+		if (printed_cnt++ < HEALTH_PRINTED_MAX)
+			put_line(out, condition, p->path, p->since_ms, p->cause);
+		else
+			add_unlisted(&rest, 1, p->since_ms);
+	}
+	if (!rest.unlisted_cnt)
+		return;
+	snprintf(cause, sizeof(cause), "%s more not listed", health_count(rest.unlisted_cnt).text);
+	put_line(out, condition, "more", rest.unlisted_since_ms, cause);
+}
+
+void health_print(const struct health *h,
+		  bool (*may_describe)(void *ctx, const struct acl_object *on), void *ctx,
+		  struct buf *out)
+{
+	for (enum level level = 0; level < LEVEL_CNT; level++)
+		for (unsigned i = 0; i < HEALTH_CONDITION_CNT; i++)
+			if (conditions[i].level == level)
+				put_set(h, i, may_describe, ctx, out);
+}
+
+void health_put_metric(const struct health *h, struct buf *out)
+{
+	metrics_family(out, "topicfs_health_problems", "gauge", "",
+		       "Current problems that this broker reports in the health file.");
+	for (unsigned i = 0; i < HEALTH_CONDITION_CNT; i++)
+		buf_printf(out, "topicfs_health_problems{name=\"%s\",level=\"%s\"} %u\n",
+			   conditions[i].name, level_names[conditions[i].level],
+			   h->sets[i].cnt + h->sets[i].unlisted_cnt);
+}
+
+struct health_word health_age(int64_t ms)
+{
+	long long s = ms > 0 ? ms / 1000 : 0;
+	struct health_word w;
+
+	if (s < 120)
+		snprintf(w.text, sizeof(w.text), "%llds", s);
+	else if (s < 2 * 3600)
+		snprintf(w.text, sizeof(w.text), "%lldm", s / 60);
+	else if (s < 2 * 86400)
+		snprintf(w.text, sizeof(w.text), "%lldh", s / 3600);
+	else
+		snprintf(w.text, sizeof(w.text), "%lldd", s / 86400);
+	return w;
+}
+
+struct health_word health_count(uint64_t cnt)
+{
+	struct health_word w = { 0 };
+	char digits[24], *end = w.text;
+	int len = snprintf(digits, sizeof(digits), "%llu", (unsigned long long)cnt);
+
+	for (int i = 0; i < len; i++) {
+		if (i && (len - i) % 3 == 0)
+			*end++ = ',';
+		*end++ = digits[i];
+	}
+	return w;
+}
+
+struct health_word health_size(uint64_t bytes)
+{
+	static const char *const units[] = { "B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB" };
+	double value = (double)bytes;
+	struct health_word w;
+	unsigned unit = 0;
+
+	for (; value >= 1024; unit++)
+		value /= 1024;
+	snprintf(w.text, sizeof(w.text), "%.*f %s", unit ? 1 : 0, value, units[unit]);
+	return w;
+}

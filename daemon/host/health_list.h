@@ -1,0 +1,43 @@
+/*
+ * A bounded list of problems: the result of a scan, or the merged results of several brokers.
+ */
+#ifndef TOPICFS_DAEMON_HEALTH_LIST_H
+#define TOPICFS_DAEMON_HEALTH_LIST_H
+
+#include "base/buf.h"
+#include "daemon/host/health.h"
+
+/* A list has this many problems per condition, and only counts the rest. */
+#define HEALTH_LISTED_MAX 200U
+/* A reader gets this many lines per condition, and one more that counts the rest. */
+#define HEALTH_PRINTED_MAX 20U
+/* Longer paths and causes are truncated. */
+#define HEALTH_TEXT_MAX 600U
+
+struct health_problem;
+
+struct health_set {
+	struct health_problem *first; /* owned; the oldest first */
+	uint32_t cnt, unlisted_cnt;
+	int64_t unlisted_since_ms;
+};
+
+/* Zero-initialize it. */
+struct health {
+	struct health_set sets[HEALTH_CONDITION_CNT];
+	/* Only for health_report(). */
+	const struct health *previous; /* the last scan; may be NULL */
+	uint32_t node;
+	int64_t now_ms;
+};
+
+/* Empties the list. */
+void health_fini(struct health *h);
+/* Appends the lines of `health`, without the objects for which may_describe() returns false. */
+void health_print(const struct health *h,
+		  bool (*may_describe)(void *ctx, const struct acl_object *on), void *ctx,
+		  struct buf *out);
+/* Appends the metric, which has one series per condition. */
+void health_put_metric(const struct health *h, struct buf *out);
+
+#endif
