@@ -79,7 +79,7 @@ daemon/mirror_SRC := stage_peer_groups.c \
 	link.c link_control.c link_files.c link_request.c link_status.c mirror_metrics.c \
 	mirror_settings.c mirrors.c pull.c pull_import.c pull_state.c registry.c run.c \
 	stage_ends.c stage_offsets.c stage_schemas.c stage_topics.c steward.c survey.c \
-	survey_codec.c
+	survey_codec.c mirror_health.c
 daemon/mirror_USES := record protocol metadata replication fusefs mirror/core daemon/host \
 	daemon/access daemon/coordinator daemon/tier daemon/transactions
 
@@ -90,7 +90,8 @@ daemon/cluster_SRC := cluster.c cluster_addresses.c cluster_bootstrap.c \
 	cluster_links.c cluster_members.c cluster_metrics.c cluster_mounts.c cluster_parts.c \
 	cluster_plan.c cluster_rebalance.c cluster_scope.c cluster_throttle.c \
 	cluster_fitness.c cluster_peers.c cluster_rejoin.c cluster_send.c cluster_versions.c \
-	cluster_compress.c cluster_stop.c codec_queue.c wire.c wire_compressed.c wire_version.c
+	cluster_compress.c cluster_stop.c codec_queue.c wire.c wire_compressed.c wire_version.c \
+	cluster_health.c
 daemon/cluster_USES := daemon/config/version.h metadata/balance metadata/versions \
 	protocol store net raft metadata replication fusefs daemon/metalog \
 	daemon/host daemon/coordinator daemon/producers daemon/transactions daemon/access record

@@ -1,5 +1,8 @@
 # Prometheus alerts for the metrics in MOUNT/metrics. Scrape /metrics on `topicfs http`, or copy the
 # file for the node exporter. See docs/operations/monitoring.md.
+#
+# The file MOUNT/health has the cause and the fix. A rule selects a name in that file, or has the
+# name in a comment.
 groups:
   - name: topicfs
     rules:
@@ -53,6 +56,7 @@ groups:
           summary: Retention deleted unprocessed records of queue {{ $labels.group }}
           description: Add workers, or raise the retention of {{ $labels.topic }}.
 
+      # health: disk-used
       - alert: TopicfsDiskUsed
         expr: 1 - topicfs_disk_free_bytes / topicfs_disk_bytes > 0.8
         for: 5m
@@ -71,7 +75,73 @@ groups:
         annotations:
           summary: The disk on {{ $labels.instance }} is full
 
+      - alert: TopicfsDiskStalled
+        expr: topicfs_health_problems{name="disk-stalled"} > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: The disk on {{ $labels.instance }} does not complete syncs
+
+      - alert: TopicfsDiskSlow
+        expr: topicfs_health_problems{name="disk-slow"} > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: Writers on {{ $labels.instance }} wait for the disk
+
+      - alert: TopicfsRecordsCorrupt
+        expr: topicfs_health_problems{name="records-corrupt"} > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: A partition on {{ $labels.instance }} is corrupt
+
+      - alert: TopicfsIoErrors
+        expr: topicfs_health_problems{name="io-errors"} > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: Calls on {{ $labels.instance }} fail with EIO
+
+      - alert: TopicfsReadsStalled
+        expr: topicfs_health_problems{name="reads-stalled"} > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: Queues or transactions on {{ $labels.instance }} cannot read records
+
+      - alert: TopicfsCommitStopped
+        expr: topicfs_health_problems{name="commit-stopped"} > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: A commit on {{ $labels.instance }} is stopped
+
+      - alert: TopicfsQuarantined
+        expr: topicfs_health_problems{name="quarantined"} > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: The broker on {{ $labels.instance }} has quarantined an object
+
+      # The threshold is 80% of 1 Gbit/s. Set it for your network. Clients on the broker's own
+      # machine are included.
+      - alert: TopicfsNetworkThroughput
+        expr: sum without (topic) (rate(topicfs_topic_in_bytes_total[5m])) +
+          (rate(topicfs_replication_in_bytes_total[5m]) or 0 * topicfs_files_open) > 1e8 or
+          sum without (topic) (rate(topicfs_topic_out_bytes_total[5m])) +
+          (rate(topicfs_replication_out_bytes_total[5m]) or 0 * topicfs_files_open) > 1e8
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: The broker on {{ $labels.instance }} receives or sends more than 100 MB/s
+          description: Add brokers, or compress the records.
+
       # Consumers that wait for the next record are included. Raise the threshold if you have many.
+      # health: requests-waiting
       - alert: TopicfsRequestsWaiting
         expr: topicfs_requests_parked > 500
         for: 5m
@@ -85,6 +155,7 @@ groups:
   # Only brokers in a cluster report these metrics.
   - name: topicfs-cluster
     rules:
+      # health: broker-down
       - alert: TopicfsBrokerDown
         expr: topicfs_brokers{state="down"} > 0 and on (instance) topicfs_active_controller == 1
         for: 5m
@@ -95,6 +166,7 @@ groups:
           description: >-
             cluster/brokers on any mount lists them.
 
+      # health: no-quorum
       - alert: TopicfsNoController
         expr: topicfs_controller_node == 0
         for: 1m
@@ -106,6 +178,7 @@ groups:
             The broker cannot reach a majority of the voters. Metadata changes fail, and partitions
             that lost their leader accept no writes.
 
+      # health: partitions-offline
       - alert: TopicfsOfflinePartitions
         expr: topicfs_offline_partitions > 0 and on (instance) topicfs_active_controller == 1
         for: 1m
@@ -117,6 +190,7 @@ groups:
             These partitions have no leader. Start a broker with an in-sync replica, or force an
             election (see docs/operations/troubleshooting.md).
 
+      # health: under-min-isr
       - alert: TopicfsUnderMinIsr
         expr: topicfs_under_min_isr_partitions > 0
         for: 1m
@@ -127,6 +201,7 @@ groups:
           description: >-
             Fewer than min.insync.replicas replicas are in sync.
 
+      # health: under-replicated
       - alert: TopicfsUnderReplicated
         expr: topicfs_under_replicated_partitions > 0
         for: 10m
@@ -136,6 +211,22 @@ groups:
           summary: "Under-replicated partitions led by {{ $labels.instance }}: {{ $value }}"
           description: >-
             A broker is down or cannot keep up.
+
+      - alert: TopicfsReplicaUnopened
+        expr: topicfs_health_problems{name="replica-unopened"} > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: The broker on {{ $labels.instance }} cannot open a replica
+
+      - alert: TopicfsBrokerUnchecked
+        expr: topicfs_health_problems{name="broker-unchecked"} > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: The broker on {{ $labels.instance }} cannot ask another one for its problems
 
       # A restart shrinks the ISR only once. This alert is for replicas that lag repeatedly.
       - alert: TopicfsIsrShrinks
@@ -151,6 +242,7 @@ groups:
   # Only brokers with remote.storage.url report these metrics.
   - name: topicfs-tiered-storage
     rules:
+      # health: upload-lag
       - alert: TopicfsUploadLag
         expr: topicfs_topic_upload_lag_seconds - topicfs_topic_upload_interval_seconds > 600
         for: 5m
@@ -162,6 +254,7 @@ groups:
             Records have waited {{ $value | humanizeDuration }} longer than
             remote.upload.interval.ms. They stay on the local disk, and a restore would lack them.
 
+      # health: store-unavailable
       - alert: TopicfsStoreUnavailable
         expr: topicfs_remote_unavailable == 1
         for: 10m
@@ -173,6 +266,7 @@ groups:
             Its disk fills up, because it deletes no segments of tiered topics. The errors file has
             the cause.
 
+      # health: uploads-suspended
       - alert: TopicfsUploadsSuspended
         expr: topicfs_remote_suspended == 1
         for: 5m
@@ -184,6 +278,7 @@ groups:
             The object store is not this cluster's, has been taken over, or has a newer snapshot
             than the broker's metadata (see docs/operations/troubleshooting.md).
 
+      # health: snapshots-failing
       - alert: TopicfsSnapshotsFailing
         expr: topicfs_remote_snapshots_failing == 1
         for: 15m
@@ -194,6 +289,7 @@ groups:
           description: >-
             A restore would lack the changes since the last snapshot. The errors file has the cause.
 
+      # health: store-reads-failing
       - alert: TopicfsStoreReadsFailing
         expr: increase(topicfs_remote_read_failures_total[10m]) > 0
         labels:
@@ -203,6 +299,7 @@ groups:
           description: >-
             Consumers of old records cannot continue. The errors file has the details.
 
+      # health: store-repair-pending
       - alert: TopicfsStoreRepairPending
         expr: topicfs_remote_repairs_pending > 0
         for: 15m
@@ -213,6 +310,7 @@ groups:
           description: >-
             A restore could lack records until the repair ends. Check the errors file.
 
+      # health: store-lost-records
       - alert: TopicfsStoreLostRecords
         expr: topicfs_topic_remote_lost_records > 0
         for: 5m
@@ -223,6 +321,7 @@ groups:
           description: >-
             No replica could upload them again. The log has their offsets.
 
+      # health: bucket-mount-stale
       - alert: TopicfsBucketMountStale
         expr: topicfs_remote_mount_stale == 1
         for: 10m
@@ -236,6 +335,7 @@ groups:
   # Only brokers of a cluster with links report these metrics.
   - name: topicfs-mirrors
     rules:
+      # health: link-failing
       - alert: TopicfsLinkFailing
         expr: max without (instance) (topicfs_link_failing) == 1
         for: 5m
@@ -246,6 +346,7 @@ groups:
           description: >-
             The first line of links/{{ $labels.link }}/status has the reason.
 
+      # health: mirror-stopped
       - alert: TopicfsMirrorStopped
         expr: sum without (instance) (topicfs_mirror_partitions{
           state=~"diverged|overtaken|deleted|recreated|unusable|conflict"}) > 0
@@ -258,6 +359,7 @@ groups:
             links/{{ $labels.link }}/status has the partitions and the reason.
 
       # A first copy of old records also fires this alert.
+      # health: mirror-lag
       - alert: TopicfsMirrorLag
         expr: max without (instance) (topicfs_mirror_lag_seconds) > 300
         for: 10m
@@ -268,6 +370,7 @@ groups:
           description: >-
             The lag is {{ $value | humanizeDuration }}. A failover would lack those records.
 
+      # health: mirror-not-fetching
       - alert: TopicfsMirrorNotFetching
         expr: max without (instance, topic) (topicfs_mirror_fetch_age_seconds) > 120
         for: 5m
@@ -278,6 +381,7 @@ groups:
           description: >-
             Their last fetch was {{ $value | humanizeDuration }} ago, so their lag is unknown.
 
+      # health: mirror-split
       - alert: TopicfsMirrorSplit
         expr: sum without (instance) (topicfs_mirror_partitions{state="split"}) > 0
         for: 1m
@@ -288,6 +392,7 @@ groups:
           description: >-
             Stop the producers that still write to the source.
 
+      # health: mirror-offsets-stale
       - alert: TopicfsMirrorOffsetsStale
         expr: min without (instance) (topicfs_link_offsets_age_seconds) > 600
         for: 5m
@@ -298,6 +403,7 @@ groups:
           description: >-
             After a failover, consumers would repeat {{ $value | humanizeDuration }} of records.
 
+      # health: mirror-paused
       - alert: TopicfsMirrorPaused
         expr: sum without (instance) (topicfs_mirror_partitions{state="paused"}) > 0
         for: 1h
@@ -308,6 +414,7 @@ groups:
           description: >-
             Resume them before the source's retention overtakes them.
 
+      # health: mirror-demoting
       - alert: TopicfsMirrorDemoting
         expr: sum without (instance) (topicfs_mirror_partitions{state="demoting"}) > 0
         for: 15m

@@ -339,7 +339,7 @@ void broker_backend(struct broker *b, struct backend *ret)
 				 .timeout_ms = b->host.options->config.request_timeout_ms,
 				 .remote = cluster_remote,
 				 .broker_is_live = cluster_is_live };
-	broker_health_backend(ret);
+	broker_health_backend(b, ret);
 	b->tables.topics = (struct topic_backend){ .ctx = b };
 	broker_topic_changes_backend(&b->tables.topics);
 	broker_topics_backend(&b->tables.topics);

@@ -2,6 +2,7 @@
  * The callbacks through which the hosted modules reach the broker and each other.
  */
 #include "daemon/broker/broker.h"
+#include "daemon/broker/broker_health.h"
 #include "daemon/broker/schemas.h"
 #include "daemon/cluster/cluster.h"
 #include "daemon/coordinator/coordinator.h"
@@ -66,6 +67,10 @@ static void on_forwarded(struct host *host, uint32_t node, const struct forwarde
 	}
 	if (head->kind == FORWARDED_OFFSETS || head->kind == FORWARDED_OFFSETS_STORED) {
 		mirrors_on_offsets(host->mirrors, node, head, data, len);
+		return;
+	}
+	if (head->kind == FORWARDED_ASK_HEALTH || head->kind == FORWARDED_HEALTH) {
+		broker_health_on_message(broker_of(host), node, head, data, len);
 		return;
 	}
 	if (head->kind != FORWARDED_HOLD) {

@@ -2,14 +2,150 @@
  * The conditions of `health` that concern this broker's process, disk and replicas.
  */
 #include "daemon/broker/broker_problems.h"
+#include "replication/part_cursor.h"
+#include "replication/part_fitness.h"
+#include "store/log/segment.h"
 
-void broker_problems(struct broker *b, struct health *h)
+#include <errno.h>
+#include <stdio.h>
+
+/* The thresholds of the alerts TopicfsDiskUsed and TopicfsRequestsWaiting. */
+#define DISK_USED_PERCENT 80
+#define WAITING_MAX 500U
+
+/* The first value is only remembered, because a counter can outlive a reload. */
+static bool has_risen(const struct host *host, struct recent_count *r, uint64_t cnt)
+{
+	if (r->is_known && cnt > r->cnt)
+		r->risen_us = host->mono_us;
+	r->cnt = cnt;
+	r->is_known = true;
+	return r->risen_us && host->mono_us - r->risen_us < HEALTH_RECENT_MS * 1000LL;
+}
+
+static void check_disk(const struct host *host, struct recent_problems *recent, struct health *h)
+{
+	const char *data = host->options->data;
+	struct store_stats st;
+
+	store_stats(host->store, &st);
+	if (st.full)
+		health_report(h, HEALTH_DISK_FULL, HEALTH_SELF, 0,
+			      "it rejects writes until %s is free in %s, which has %s",
+			      health_size(st.reserve_bytes + st.reserve_bytes / 8).text, data,
+			      health_size(st.free_bytes).text);
+	else if (st.free_bytes < st.total_bytes / 100 * (100 - DISK_USED_PERCENT))
+		health_report(h, HEALTH_DISK_USED, HEALTH_SELF, 0,
+			      "only %s of %s is free in %s, and writes fail below %s",
+			      health_size(st.free_bytes).text, health_size(st.total_bytes).text,
+			      data, health_size(st.reserve_bytes).text);
+	if (store_is_stalled(host->store))
+		health_report(h, HEALTH_DISK_STALLED, HEALTH_SELF, 0,
+			      "a sync in %s has taken longer than replica.lag.time.max.ms", data);
+	if (has_risen(host, &recent->backlog_waits, st.backlog_waits) &&
+	    store_has_backlog(host->store))
+		health_report(h, HEALTH_DISK_SLOW, HEALTH_SELF, 0,
+			      "the heaviest writers wait for the disk of %s", data);
+}
+
+static bool has_corrupt_segment(const struct plog *log)
+{
+	for (uint32_t i = 0; i < log->seg_cnt; i++)
+		if (log->segs[i]->damage || log->segs[i]->is_suspect)
+			return true;
+	return log->missing.len;
+}
+
+static void check_replica(const struct host *host, const struct be_partition *p,
+			  bool checks_segments, struct health *h)
+{
+	enum part_unfit unfit = part_unfit(p);
+	struct acl_object topic;
+	char path[TOPIC_NAME_MAX + 64];
+	struct health_object object = { path, &topic };
+
+	if (checks_segments && p->log && has_corrupt_segment(p->log))
+		unfit = PART_DAMAGED;
+	if (!unfit)
+		return;
+	snprintf(path, sizeof(path), "brokers/%u/topics/%s/%u", host->options->node, p->topic->name,
+		 p->number);
+	topic = *ACL_OBJECT(ACL_TOPIC, p->topic);
+	if (unfit == PART_DAMAGED)
+		health_report(h, HEALTH_RECORDS_CORRUPT, object, 0, "the replica is corrupt%s%s",
+			      *p->log->fault ? ": " : "", p->log->fault);
+	else
+		health_report(h, HEALTH_REPLICA_UNOPENED, object, 0, "the log cannot be opened%s%s",
+			      p->open_why ? ": " : "", p->open_why ?: "");
+}
+
+static void check_replicas(const struct host *host, struct health *h)
 {
 	struct store_stats st;
 
-	store_stats(b->host.store, &st);
-	if (st.full)
-		health_report(h, HEALTH_DISK_FULL, HEALTH_SELF, 0,
-			      "writes fail because only %s is free, and the reserve is %s",
-			      health_size(st.free_bytes).text, health_size(st.reserve_bytes).text);
+	/* A single broker has no repairs that track its corrupt logs. */
+	store_stats(host->store, &st);
+	for (size_t i = 0; i < host->topics.cnt; i++) {
+		const struct be_topic *t = host->topics.v[i].what;
+
+		for (uint32_t k = 0; !topic_is_gone(t) && k < t->part_cnt; k++)
+			check_replica(host, t->parts[k], !host->cluster && st.damaged, h);
+	}
+}
+
+/* The owner of a quarantined object may be unknown, so only administrators see it. */
+static void check_quarantine(const struct host *host, struct health *h)
+{
+	struct acl_object cluster = host_cluster_object(host);
+	char path[TOPIC_NAME_MAX + 64];
+
+	cluster.mode = 0700;
+	for (size_t i = 0; quarantine_at(i); i++) {
+		snprintf(path, sizeof(path), "brokers/%u/%s", host->options->node,
+			 quarantine_at(i));
+		health_report(h, HEALTH_QUARANTINED, (struct health_object){ path, &cluster }, 0,
+			      "the broker has aborted on it repeatedly, and no longer serves it");
+	}
+}
+
+/* A consumer that waits for the next record or for a lock is not a problem. */
+static unsigned blocked_cnt(const struct fs *fs)
+{
+	unsigned cnt = 0;
+
+	LIST_FOREACH(pos, &fs->handles) {
+		LIST_FOREACH(at, &LIST_ENTRY(pos, const struct handle, link)->parked) {
+			enum park_kind kind = LIST_ENTRY(at, const struct parked, link)->kind;
+
+			cnt += kind != PARK_DATA && kind != PARK_LOCK;
+		}
+	}
+	return cnt;
+}
+
+void broker_problems(struct broker *b, struct recent_problems *recent, struct health *h)
+{
+	const struct host *host = &b->host;
+	unsigned corrupt_cnt = parts_cursors_stalled(host->parts, READ_DAMAGED);
+	unsigned unavailable_cnt = parts_cursors_stalled(host->parts, READ_UNAVAILABLE);
+	unsigned waiting_cnt = blocked_cnt(host->fs);
+
+	if (!broker_is_mount(b)) {
+		check_disk(host, recent, h);
+		check_replicas(host, h);
+	}
+	check_quarantine(host, h);
+	if (has_risen(host, &recent->io_errors, errors_cnt(host->fs->errors, EIO)))
+		health_report(h, HEALTH_IO_ERRORS, HEALTH_SELF, 0,
+			      "a call has failed with EIO in the last %s",
+			      health_age(HEALTH_RECENT_MS).text);
+	if (corrupt_cnt || unavailable_cnt)
+		health_report(h, HEALTH_READS_STALLED, HEALTH_SELF, 0,
+			      "queues, transactions or dead letters cannot read their records "
+			      "(corrupt: %u, unavailable: %u)",
+			      corrupt_cnt, unavailable_cnt);
+	if (waiting_cnt > WAITING_MAX)
+		health_report(h, HEALTH_REQUESTS_WAITING, HEALTH_SELF, 0,
+			      "%s requests wait for a disk or for other brokers",
+			      health_count(waiting_cnt).text);
 }

@@ -7,6 +7,24 @@
 #include "daemon/broker/broker.h"
 #include "daemon/host/health.h"
 
-void broker_problems(struct broker *b, struct health *h);
+/* When a scan last found that a counter had risen. */
+struct recent_count {
+	uint64_t cnt;
+	int64_t risen_us; /* monotonic; 0: never */
+	bool is_known;
+};
+
+/* What one scan leaves for the next. Zero-initialize it. */
+struct recent_problems {
+	struct recent_count io_errors, backlog_waits;
+};
+
+/* A client-only mount or a bucket mount, which stores no partitions. */
+static inline bool broker_is_mount(const struct broker *b)
+{
+	return b->follower || b->host.options->bootstrap;
+}
+
+void broker_problems(struct broker *b, struct recent_problems *recent, struct health *h);
 
 #endif

@@ -13,8 +13,9 @@ struct follower {
 	struct host *host;
 	struct tier_snapshot_name name; /* of the snapshot that is shown */
 	bool is_pinned;
-	int err;	    /* of the last poll; it has been reported */
-	bool is_requesting; /* req is in flight */
+	int err;		  /* of the last poll; it has been reported */
+	char cause[SENTENCE_MAX]; /* of err */
+	bool is_requesting;	  /* req is in flight */
 	struct timer poll;
 	struct bucket_req req;
 	char after[BUCKET_KEY_MAX + 1];
@@ -114,6 +115,7 @@ static void report(struct follower *f, int err)
 		 "the mount stays at its snapshot of %s, which is %lld s old: cannot %s %s: %s",
 		 time, (long long)(age_ms(f) / 1000), f->req.op == BUCKET_LIST ? "list" : "load",
 		 f->req.key, why);
+	snprintf(f->cause, sizeof(f->cause), "%.*s", SENTENCE_MAX - 1, why);
 	err = err == -EBADMSG ? -EIO : err;
 	LOG_AT(LOG_WARN, "bucket", err, "%s", text);
 	f->host->ops->note(f->host, err, 0, "topics", text);
@@ -206,6 +208,14 @@ void follower_put_status(const struct follower *f, struct buf *out)
 		   : f->err	? "stale"
 				: "following",
 		   id, time, (long long)age_ms(f));
+}
+
+void follower_health(const struct follower *f, struct health *h)
+{
+	if (f && f->err)
+		health_report(h, HEALTH_BUCKET_MOUNT_STALE, HEALTH_SELF, 0,
+			      "its snapshot is %s old, and it cannot load a newer one: %s",
+			      health_age(age_ms(f)).text, f->cause);
 }
 
 void follower_metrics(const struct follower *f, struct buf *out)

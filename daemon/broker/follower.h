@@ -9,6 +9,7 @@
 #ifndef TOPICFS_DAEMON_BROKER_FOLLOWER_H
 #define TOPICFS_DAEMON_BROKER_FOLLOWER_H
 
+#include "daemon/host/health.h"
 #include "daemon/host/host.h"
 #include "tier/snapshot.h"
 
@@ -28,6 +29,7 @@ void follower_free(struct follower *f);
 /* Appends the fields that a bucket mount adds to cluster/controller. Accepts NULL. */
 void follower_put_status(const struct follower *f, struct buf *out);
 /* Accepts NULL. */
+void follower_health(const struct follower *f, struct health *h);
 void follower_metrics(const struct follower *f, struct buf *out);
 
 #endif

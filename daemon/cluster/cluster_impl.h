@@ -301,6 +301,9 @@ bool members_is_duplicate(struct cluster *c, const struct peer *p);
 /* On the controller: takes one step toward the wanted Raft membership. */
 void members_step(struct cluster *c);
 
+/* cluster_metrics.c: the state that cluster/brokers shows. */
+bool cluster_is_up(const struct cluster *c, const struct metadata_broker *b);
+
 /* cluster_stop.c */
 void stop_on_message(struct cluster *c, struct peer *p, const struct wire_stop *m);
 

@@ -71,7 +71,7 @@ unsigned cluster_lagging_cnt(const struct cluster *c)
 }
 
 /* Without a quorum no session can end, so the connections are the better evidence. */
-static bool is_up(const struct cluster *c, const struct metadata_broker *b)
+bool cluster_is_up(const struct cluster *c, const struct metadata_broker *b)
 {
 	return c->host->parts->has_no_quorum ? cluster_is_reachable(c, b->node) : b->is_live;
 }
@@ -124,8 +124,8 @@ static void put_brokers(struct cluster *c, struct buf *out)
 	unsigned up = 0, down = 0, connected = 0, relayed = 0;
 
 	for (uint32_t i = 0; (b = metadata_broker_at(metalog_state(c->host->meta), i)); i++) {
-		up += is_up(c, b);
-		down += !is_up(c, b) && b->duty != DUTY_REMOVED;
+		up += cluster_is_up(c, b);
+		down += !cluster_is_up(c, b) && b->duty != DUTY_REMOVED;
 	}
 	for (unsigned i = 0; i < c->peer_cnt; i++) {
 		connected += c->peers[i].is_met && !net_is_mount(c->peers[i].node);
@@ -232,7 +232,7 @@ const struct kafka_place *cluster_gateway(struct cluster *c, uint32_t node, bool
 	/* A broker that is cut off keeps the others' addresses, so that clients can leave it. */
 	int64_t heard_ms = c->host->parts->has_no_quorum ? c->controller_ms : c->mono_ms;
 
-	*ret_is_down = !b || !is_up(c, b);
+	*ret_is_down = !b || !cluster_is_up(c, b);
 	if (node == c->self.node)
 		return kafka_place_get(&c->host->kafka, c->mono_ms);
 	return kafka_place_get(p ? &p->kafka : NULL, heard_ms);

@@ -35,7 +35,8 @@ bool mounts_may_say(const struct peer *p, const struct wire_message *m)
 		return m->remote.kind == REMOTE_REQUEST || m->remote.kind == REMOTE_FIRST;
 	case WIRE_FORWARDED:
 		return m->forwarded.kind == FORWARDED_REQUEST ||
-		       m->forwarded.kind == FORWARDED_SURVEY;
+		       m->forwarded.kind == FORWARDED_SURVEY ||
+		       m->forwarded.kind == FORWARDED_ASK_HEALTH;
 	case WIRE_PROPOSE:
 		/* Allow the changes that a user can request, but not a broker's own commands. */
 		if (metadata_cmd_decode(m->data, m->len, &cmd) ||

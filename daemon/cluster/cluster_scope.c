@@ -7,6 +7,7 @@
  * | remote read      | Some listed user may read the topic or, for offsets, describe it.  |
  * | metadata command | daemon/access/mount_commands.h                                     |
  * | Kafka request    | It runs as its user if that is listed, and else as ID_NO_USER.     |
+ * | health           | Some listed user may describe each object in the response.         |
  * | FUSE request     | fusefs/forward/guest_scope.h                                       |
  *
  * A denied message takes the usual path with a mark. Its retry is then still recognized as one, so
@@ -176,6 +177,7 @@ static bool restrict_forwarded(struct cluster *c, const struct id_scope *scope, 
 	}
 	h->groups = c->rewritten.data;
 	h->is_restricted = true;
+	h->scope = scope;
 	h->group_cnt = (uint32_t)(c->rewritten.len / sizeof(uint32_t));
 	return !buf_err(&c->rewritten);
 }

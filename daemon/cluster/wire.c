@@ -628,7 +628,7 @@ void wire_put_forwarded(struct buf *b, const struct forwarded *h)
 
 static void get_forwarded(struct cursor *c, struct forwarded *ret)
 {
-	ret->kind = (enum forwarded_kind)cur_get_u8(c);
+	*ret = (struct forwarded){ .kind = (enum forwarded_kind)cur_get_u8(c) };
 	ret->id = cur_get_le64(c);
 	ret->epoch = (int32_t)cur_get_le32(c);
 	ret->offset = (int64_t)cur_get_le64(c);

@@ -6,6 +6,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+struct id_scope;
+
 enum forwarded_kind {
 	FORWARDED_REQUEST,
 	FORWARDED_RESPONSE,
@@ -17,6 +19,8 @@ enum forwarded_kind {
 	FORWARDED_SURVEYED,
 	FORWARDED_OFFSETS, /* see daemon/mirror/group_offsets.h */
 	FORWARDED_OFFSETS_STORED,
+	FORWARDED_ASK_HEALTH, /* see daemon/broker/broker_health.c */
+	FORWARDED_HEALTH,
 	FORWARDED_KIND_CNT,
 };
 
@@ -32,6 +36,7 @@ struct forwarded {
 	uint16_t umask;
 	bool is_restricted; /* not sent; the receiver has found that the sender is a restricted
 			       mount */
+	const struct id_scope *scope; /* not sent; the users of that mount, or NULL */
 };
 
 #endif

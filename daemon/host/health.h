@@ -20,6 +20,9 @@
 enum health_condition { HEALTH_CONDITIONS(X) HEALTH_CONDITION_CNT };
 #undef X
 
+/* A failure that leaves no state behind is reported for this long. */
+#define HEALTH_RECENT_MS 300000
+
 struct health;
 
 /* The object of a problem. The strings are borrowed for the call, and need no escaping. */
@@ -44,6 +47,14 @@ struct health_object {
  */
 void health_report(struct health *h, enum health_condition condition, struct health_object object,
 		   int64_t since_ms, const char *fmt, ...) PRINTF_LIKE(5, 6);
+
+/* Whether periodic work is late by ten minutes, or by 120 intervals if that is less.
+ * Two seconds are always tolerated. */
+static inline bool health_is_overdue(int64_t age_ms, int64_t interval_ms)
+{
+	return age_ms > 2000 &&
+	       age_ms - interval_ms > (interval_ms < 5000 ? 120 * interval_ms : 600000);
+}
 
 /* Formats a duration for a cause, as in "45s", "12m", "3h" or "2d". Use health_age(ms).text as an
  * argument. */

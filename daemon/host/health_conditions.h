@@ -13,7 +13,74 @@
 /* clang-format off */
 #define HEALTH_OF_BROKERS(X) \
 	X(DISK_FULL, "disk-full", CRITICAL, \
-	  "enlarge the disk, or delete records with retention.bytes in a topic's config") \
+	  "enlarge the disk, or find the largest topics with 'grep retained_bytes metrics' on " \
+	  "that broker and lower their retention.bytes") \
+	X(DISK_STALLED, "disk-stalled", CRITICAL, \
+	  "check the disk with dmesg") \
+	X(NO_QUORUM, "no-quorum", CRITICAL, \
+	  "start the brokers that are down, or repair the network") \
+	X(PARTITIONS_OFFLINE, "partitions-offline", CRITICAL, \
+	  "start that broker, or force an election, which can lose records") \
+	X(UNDER_MIN_ISR, "under-min-isr", CRITICAL, \
+	  "start or repair its other replicas, or lower min.insync.replicas") \
+	X(RECORDS_CORRUPT, "records-corrupt", CRITICAL, \
+	  "start the other replicas so that they repair it, or restore it from a backup") \
+	X(QUARANTINED, "quarantined", CRITICAL, \
+	  "install a fixed release, then write 'resume all' to that broker's cluster/control") \
+	X(COMMIT_STOPPED, "commit-stopped", CRITICAL, \
+	  "repair the log, or write 'skip-corrupt ID' to that broker's cluster/control") \
+	X(UPLOADS_SUSPENDED, "uploads-suspended", CRITICAL, \
+	  "see 'Uploads fall behind' in the manual") \
+	X(STORE_LOST_RECORDS, "store-lost-records", CRITICAL, \
+	  "restore the objects that the log names, then write 'repair-store' to " \
+	  "cluster/control") \
+	X(MIRROR_STOPPED, "mirror-stopped", CRITICAL, \
+	  "the link's status has the details") \
+	X(MIRROR_SPLIT, "mirror-split", CRITICAL, \
+	  "stop the producers that still write to the source") \
+	X(MIRROR_DEMOTING, "mirror-demoting", CRITICAL, \
+	  "promote the topic on the other cluster, or fail over to end the demotion") \
+	X(BROKER_DOWN, "broker-down", WARNING, \
+	  "on its machine, read 'journalctl -u topicfs' and run 'systemctl start topicfs'") \
+	X(BROKER_UNCHECKED, "broker-unchecked", WARNING, \
+	  "read health and the log on its machine") \
+	X(DISK_USED, "disk-used", WARNING, \
+	  "enlarge the disk, or lower retention.bytes of the largest topics") \
+	X(DISK_SLOW, "disk-slow", WARNING, \
+	  "use a faster disk, or limit the producers with quotas") \
+	X(REPLICA_UNOPENED, "replica-unopened", WARNING, \
+	  "remove the cause that the broker's log names") \
+	X(UNDER_REPLICATED, "under-replicated", WARNING, \
+	  "start that broker, or wait until it has caught up") \
+	X(IO_ERRORS, "io-errors", WARNING, \
+	  "run 'grep EIO errors' on that mount") \
+	X(READS_STALLED, "reads-stalled", WARNING, \
+	  "read errors on that broker's mount") \
+	X(REQUESTS_WAITING, "requests-waiting", WARNING, \
+	  "check the disks and the network") \
+	X(STORE_UNAVAILABLE, "store-unavailable", WARNING, \
+	  "fix the store, its permissions or this broker's credentials, and uploads resume " \
+	  "automatically") \
+	X(SNAPSHOTS_FAILING, "snapshots-failing", WARNING, \
+	  "fix that cause, because a restore would lack recent changes") \
+	X(UPLOAD_LAG, "upload-lag", WARNING, \
+	  "check the object store, the bandwidth to it and the in-sync replicas") \
+	X(STORE_READS_FAILING, "store-reads-failing", WARNING, \
+	  "read errors on that mount") \
+	X(STORE_REPAIR_PENDING, "store-repair-pending", WARNING, \
+	  "if this lasts, read errors on that broker's mount") \
+	X(BUCKET_MOUNT_STALE, "bucket-mount-stale", WARNING, \
+	  "readers see no new records until that is fixed") \
+	X(LINK_FAILING, "link-failing", WARNING, \
+	  "check the source and the link's config") \
+	X(MIRROR_NOT_FETCHING, "mirror-not-fetching", WARNING, \
+	  "check the source and the network") \
+	X(MIRROR_LAG, "mirror-lag", WARNING, \
+	  "check the link's status and the bandwidth to the source") \
+	X(MIRROR_OFFSETS_STALE, "mirror-offsets-stale", WARNING, \
+	  "the first line of the link's status has the reason") \
+	X(MIRROR_PAUSED, "mirror-paused", WARNING, \
+	  "write 'resume' to the link's control before the source's retention overtakes it") \
 
 #define HEALTH_OF_GATEWAYS(X) \
 	/* Gateways and certificates. */ \

@@ -1,5 +1,6 @@
 /*
- * Collects problems, and formats them as the lines of `health` and as a metric.
+ * Collects and merges problems, and formats them as the lines of `health`, as a metric and as a
+ * message. docs/internals/wire-format.md specifies the message.
  */
 #include "daemon/host/health_list.h"
 
@@ -8,8 +9,12 @@
 #include "base/rfc3339.h"
 #include "base/utf8.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+
+/* In a message, the problems of one condition are only counted beyond this size. */
+#define ENCODED_SET_MAX 32768U
 
 enum level { CRITICAL, WARNING, LEVEL_CNT };
 
@@ -36,11 +41,11 @@ static uint64_t hash_path(const char *path)
 	return hash_xxh3(path, strlen(path));
 }
 
-static const struct health_problem *find(const struct health_set *set, const char *path)
+static struct health_problem *find(const struct health_set *set, const char *path)
 {
 	uint64_t hash = hash_path(path);
 
-	for (const struct health_problem *p = set->first; p; p = p->next)
+	for (struct health_problem *p = set->first; p; p = p->next)
 		if (p->hash == hash && !strcmp(p->path, path))
 			return p;
 	return NULL;
@@ -59,11 +64,21 @@ static bool is_before(const struct health_problem *a, const struct health_proble
 					  : strcmp(a->path, b->path) < 0;
 }
 
+static void link_sorted(struct health_set *set, struct health_problem *p)
+{
+	struct health_problem **link = &set->first;
+
+	while (*link && is_before(*link, p))
+		link = &(*link)->next;
+	p->next = *link;
+	*link = p;
+}
+
 /* Inserts a copy. Without memory, the problem is only counted. */
 static void insert(struct health_set *set, const struct health_problem *from)
 {
 	size_t len = strlen(from->path) + strlen(from->cause) + strlen(from->on.name) + 3;
-	struct health_problem *p = malloc(sizeof(*p) + len), **link = &set->first;
+	struct health_problem *p = malloc(sizeof(*p) + len);
 	char *end;
 
 	if (!p) {
@@ -76,10 +91,7 @@ static void insert(struct health_set *set, const struct health_problem *from)
 	p->cause = end = stpcpy(p->strings, from->path) + 1;
 	p->on.name = end = stpcpy(end, from->cause) + 1;
 	stpcpy(end, from->on.name);
-	while (*link && is_before(*link, p))
-		link = &(*link)->next;
-	p->next = *link;
-	*link = p;
+	link_sorted(set, p);
 	set->cnt++;
 }
 
@@ -88,6 +100,8 @@ static void format_path(const struct health *h, struct health_object object,
 {
 	if (object.path)
 		snprintf(ret, HEALTH_TEXT_MAX, "%s", object.path);
+	else if (!object.on && !h->node)
+		snprintf(ret, HEALTH_TEXT_MAX, "mount");
 	else if (!object.on)
 		snprintf(ret, HEALTH_TEXT_MAX, "brokers/%u", h->node);
 	else
@@ -136,6 +150,153 @@ void health_fini(struct health *h)
 	}
 }
 
+/* ---- Merging ---- */
+
+/* Every node derives these from its own metadata and connections. */
+static bool is_seen_everywhere(enum health_condition condition)
+{
+	return condition == HEALTH_NO_QUORUM || condition == HEALTH_BROKER_DOWN ||
+	       condition == HEALTH_BROKER_UNCHECKED || condition == HEALTH_PARTITIONS_OFFLINE ||
+	       condition == HEALTH_UNDER_REPLICATED;
+}
+
+static void lower_since(struct health_set *set, struct health_problem *p, int64_t since_ms)
+{
+	struct health_problem **link = &set->first;
+
+	if (since_ms >= p->since_ms)
+		return;
+	while (*link != p)
+		link = &(*link)->next;
+	*link = p->next;
+	p->since_ms = since_ms;
+	link_sorted(set, p);
+}
+
+static void merge_set(struct health_set *into, const struct health_set *from, bool adds)
+{
+	struct health_set rest = *from;
+
+	for (const struct health_problem *p = from->first; p; p = p->next) {
+		struct health_problem *known = find(into, p->path);
+
+		if (known)
+			lower_since(into, known, p->since_ms);
+		else if (adds && into->cnt < HEALTH_LISTED_MAX)
+			insert(into, p);
+		else
+			add_unlisted(&rest, 1, p->since_ms);
+	}
+	/* Both lists may have counted the same problems. */
+	if (adds && rest.unlisted_cnt)
+		add_unlisted(into, rest.unlisted_cnt - MIN(rest.unlisted_cnt, into->unlisted_cnt),
+			     rest.unlisted_since_ms);
+}
+
+void health_merge(struct health *into, const struct health *from, bool keeps_own_view)
+{
+	for (unsigned i = 0; i < HEALTH_CONDITION_CNT; i++)
+		merge_set(&into->sets[i], &from->sets[i],
+			  !keeps_own_view || !is_seen_everywhere(i));
+}
+
+/* ---- The message ---- */
+
+static void put_text(struct buf *out, const char *text)
+{
+	buf_put(out, text, strlen(text) + 1);
+}
+
+static void encode_set(const struct health *h, unsigned condition, health_filter *may_describe,
+		       void *ctx, struct buf *out)
+{
+	struct health_set rest = h->sets[condition];
+	size_t start = out->len;
+
+	put_text(out, conditions[condition].name);
+	for (const struct health_problem *p = rest.first; p; p = p->next) {
+		if (p->on.type && !may_describe(ctx, &p->on))
+			continue;
+		if (out->len - start > ENCODED_SET_MAX) {
+			add_unlisted(&rest, 1, p->since_ms);
+			continue;
+		}
+		buf_put_u8(out, 1);
+		put_text(out, p->path);
+		put_text(out, p->cause);
+		buf_put_le64(out, (uint64_t)p->since_ms);
+		buf_put_u8(out, (uint8_t)p->on.type);
+		put_text(out, p->on.name);
+		buf_put_le32(out, p->on.uid);
+		buf_put_le32(out, p->on.gid);
+		buf_put_le32(out, p->on.mode);
+	}
+	buf_put_u8(out, 0);
+	buf_put_le32(out, rest.unlisted_cnt);
+	buf_put_le64(out, (uint64_t)rest.unlisted_since_ms);
+}
+
+void health_encode(const struct health *h, health_filter *may_describe, void *ctx, struct buf *out)
+{
+	for (unsigned i = 0; i < HEALTH_CONDITION_CNT; i++)
+		if (h->sets[i].cnt || h->sets[i].unlisted_cnt)
+			encode_set(h, i, may_describe, ctx, out);
+}
+
+static const char *get_text(struct cursor *c)
+{
+	size_t max = MIN(cur_left(c), (size_t)HEALTH_TEXT_MAX);
+	size_t len = max ? strnlen((const char *)c->data + c->pos, max) : 0;
+
+	if (len < max)
+		return cur_get(c, len + 1);
+	c->err = -EBADMSG;
+	return "";
+}
+
+static void decode_problem(struct cursor *c, struct health_set *set)
+{
+	struct health_problem p = { .path = get_text(c) };
+
+	p.cause = get_text(c);
+	p.since_ms = (int64_t)cur_get_le64(c);
+	p.on.type = (enum acl_resource)cur_get_u8(c);
+	p.on.name = get_text(c);
+	p.on.uid = cur_get_le32(c);
+	p.on.gid = cur_get_le32(c);
+	p.on.mode = cur_get_le32(c);
+	if (!*p.path || (p.on.type && !acl_resource_name(p.on.type)))
+		c->err = -EBADMSG;
+	if (!c->err && set && set->cnt < HEALTH_LISTED_MAX && !find(set, p.path))
+		insert(set, &p);
+}
+
+int health_decode(const void *data, size_t len, struct health *h)
+{
+	struct cursor c;
+
+	cur_init(&c, data, len);
+	while (cur_left(&c)) {
+		const char *name = get_text(&c);
+		struct health_set *set = NULL; /* a later release has more conditions */
+		uint32_t unlisted_cnt;
+		int64_t since_ms;
+
+		for (unsigned i = 0; i < HEALTH_CONDITION_CNT; i++)
+			if (!strcmp(name, conditions[i].name))
+				set = &h->sets[i];
+		while (cur_get_u8(&c))
+			decode_problem(&c, set);
+		unlisted_cnt = cur_get_le32(&c);
+		since_ms = (int64_t)cur_get_le64(&c);
+		if (set && unlisted_cnt)
+			add_unlisted(set, unlisted_cnt, since_ms);
+	}
+	return c.err;
+}
+
+/* ---- The file and the metric ---- */
+
 /* Keeps a line one line of valid UTF-8, and a path one word. */
 static void put_escaped(struct buf *out, const char *text, bool is_path)
 {
@@ -172,9 +333,8 @@ static void put_line(struct buf *out, unsigned condition, const char *path, int6
 	buf_printf(out, "; %s\n", conditions[condition].advice);
 }
 
-static void put_set(const struct health *h, unsigned condition,
-		    bool (*may_describe)(void *ctx, const struct acl_object *on), void *ctx,
-		    struct buf *out)
+static void put_set(const struct health *h, unsigned condition, health_filter *may_describe,
+		    void *ctx, struct buf *out)
 {
 	struct health_set rest = h->sets[condition];
 	unsigned printed_cnt = 0;
@@ -190,13 +350,12 @@ static void put_set(const struct health *h, unsigned condition,
 	}
 	if (!rest.unlisted_cnt)
 		return;
-	snprintf(cause, sizeof(cause), "%s more not listed", health_count(rest.unlisted_cnt).text);
+	snprintf(cause, sizeof(cause), "at least %s more are not listed",
+		 health_count(rest.unlisted_cnt).text);
 	put_line(out, condition, "more", rest.unlisted_since_ms, cause);
 }
 
-void health_print(const struct health *h,
-		  bool (*may_describe)(void *ctx, const struct acl_object *on), void *ctx,
-		  struct buf *out)
+void health_print(const struct health *h, health_filter *may_describe, void *ctx, struct buf *out)
 {
 	for (enum level level = 0; level < LEVEL_CNT; level++)
 		for (unsigned i = 0; i < HEALTH_CONDITION_CNT; i++)

@@ -27,16 +27,22 @@ struct health {
 	struct health_set sets[HEALTH_CONDITION_CNT];
 	/* Only for health_report(). */
 	const struct health *previous; /* the last scan; may be NULL */
-	uint32_t node;
+	uint32_t node;		       /* 0: this is a client-only mount or a bucket mount */
 	int64_t now_ms;
 };
 
+typedef bool health_filter(void *ctx, const struct acl_object *on);
+
 /* Empties the list. */
 void health_fini(struct health *h);
+/* Adds the problems of `from`. One that is in both lists keeps its cause, and gets the earlier
+ * time. With keeps_own_view, `into` alone decides the conditions that every node can see. */
+void health_merge(struct health *into, const struct health *from, bool keeps_own_view);
+void health_encode(const struct health *h, health_filter *may_describe, void *ctx, struct buf *out);
+/* Fills an empty list. Call health_fini() also after -EBADMSG. */
+MUST_CHECK int health_decode(const void *data, size_t len, struct health *h);
 /* Appends the lines of `health`, without the objects for which may_describe() returns false. */
-void health_print(const struct health *h,
-		  bool (*may_describe)(void *ctx, const struct acl_object *on), void *ctx,
-		  struct buf *out);
+void health_print(const struct health *h, health_filter *may_describe, void *ctx, struct buf *out);
 /* Appends the metric, which has one series per condition. */
 void health_put_metric(const struct health *h, struct buf *out);
 

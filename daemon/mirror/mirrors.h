@@ -59,5 +59,7 @@ MUST_CHECK int mirrors_check_name(struct mirrors *all, const char *name, struct 
 
 void mirrors_backend(struct mirrors *all, struct link_backend *ret);
 void mirrors_metrics(struct mirrors *all, struct buf *out);
+struct health;
+void mirrors_health(struct mirrors *all, struct health *h);
 
 #endif

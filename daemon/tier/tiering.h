@@ -58,5 +58,7 @@ MUST_CHECK int tiering_trim(struct tiering *all, const struct part_trim *v, unsi
 /* Appends the fields of a tiered partition to its status line. has_ends: its view is reliable. */
 void tiering_status(struct tiering *all, struct be_partition *p, bool has_ends, struct buf *out);
 void tiering_metrics(struct tiering *all, struct buf *out);
+struct health;
+void tiering_health(struct tiering *all, struct health *h);
 
 #endif

@@ -15,6 +15,7 @@
 #define TOPICFS_DAEMON_TIERING_IMPL_H
 
 #include "base/time/backoff.h"
+#include "daemon/host/health.h"
 #include "daemon/tier/tiering.h"
 #include "tier/manifest.h"
 
@@ -148,6 +149,7 @@ struct tiering {
 	int64_t retry_ms;
 	unsigned failure_cnt;
 	enum bucket_op failed_op;
+	char outage[512]; /* why the last request failed */
 	bool is_calling;  /* a helper thread works for a job */
 	bool has_orphans; /* a failed job has left objects, and the controller does not know */
 	bool is_reporting;
@@ -169,9 +171,10 @@ struct tiering {
 		uint64_t cnt;
 		int64_t quiet_ms; /* no report before this time */
 	} read_failures[FAILURE_CNT];
-	int64_t expired_ms; /* when to log what retention has deleted; 0: nothing */
-	bool is_versioned;  /* the store keeps deleted objects */
-	int64_t skew_ms;    /* between the retention clock and the monotonic one */
+	int64_t read_failed_ms; /* the last of them; 0: there was none */
+	int64_t expired_ms;	/* when to log what retention has deleted; 0: nothing */
+	bool is_versioned;	/* the store keeps deleted objects */
+	int64_t skew_ms;	/* between the retention clock and the monotonic one */
 	bool is_suspended, is_stopped;
 	bool is_disk_low;		  /* less than twice the reserve is free */
 	struct list trims;		  /* tiering_trim.c */
@@ -346,6 +349,7 @@ bool snapshots_flush(struct tier_snapshots *s);
 /* Whether the store has a newer snapshot than the metadata, or a claim. */
 bool snapshots_are_foreign(const struct tier_snapshots *s);
 void snapshots_step(struct tier_snapshots *s);
+void snapshots_health(const struct tier_snapshots *s, struct health *h);
 void snapshots_metrics(const struct tier_snapshots *s, struct buf *out);
 
 #endif

@@ -170,6 +170,7 @@ bool tier_on_response(struct tiering *all, const struct bucket_req *req)
 			  "the object store is unavailable, so records stay on the local disk: %s",
 			  req->why);
 	all->failed_op = req->op;
+	snprintf(all->outage, sizeof(all->outage), "%s", req->why);
 	if (tier_now(all) >= all->retry_ms)
 		all->retry_ms = tier_now(all) + backoff_ms(all->failure_cnt++);
 	all->failure_cnt = MAX(all->failure_cnt, 1U);

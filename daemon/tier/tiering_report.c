@@ -1,4 +1,4 @@
-/* What tiered storage shows in `status`, `metrics`, `errors` and the log, without any request. */
+/* What tiered storage shows in `status`, `metrics`, `health`, `errors` and the log. */
 #include "daemon/tier/tiering_impl.h"
 
 #include "base/metrics.h"
@@ -40,6 +40,7 @@ void report_read_failure(struct tiering *all, const struct be_partition *p,
 							: FAILURE_UNAVAILABLE;
 
 	all->read_failures[cause].cnt++;
+	all->read_failed_ms = tier_now(all);
 	if (tier_now(all) < all->read_failures[cause].quiet_ms)
 		return;
 	all->read_failures[cause].quiet_ms = tier_now(all) + READ_REPORT_MS;
@@ -223,10 +224,28 @@ static void put_by_kind(struct buf *out, const char *name, const char *unit, con
 			   (unsigned long long)values[op]);
 }
 
+static uint64_t pending_cnt(const struct tiering *all)
+{
+	uint64_t pending = 0;
+
+	LIST_FOREACH(pos, &all->checks) {
+		const struct tier_part *tp = LIST_ENTRY(pos, struct tier_part, check.link);
+
+		pending += !tp->part->is_elsewhere && !all->is_stopped &&
+			   (tp->check.is_hurried || tp->repair.is_wanted ||
+			    tp->repair.must_replace || tp->repair.is_running);
+	}
+	return pending;
+}
+
+static bool is_unavailable(const struct tiering *all)
+{
+	return all->failure_cnt && tier_now(all) < all->retry_ms + OUTAGE_MS;
+}
+
 static void put_damage(const struct tiering *all, struct buf *out)
 {
 	static const char *const causes[FAILURE_CNT] = { "unavailable", "missing", "corrupt" };
-	uint64_t pending = 0;
 
 	metrics_family(out, "topicfs_remote_read_failures", "counter", "",
 		       "Downloads that a reader needed and that have failed.");
@@ -237,16 +256,9 @@ static void put_damage(const struct tiering *all, struct buf *out)
 		       "Bytes that the background check has downloaded.", all->checked_bytes);
 	metrics_number(out, "topicfs_remote_repairs", "counter", "",
 		       "Repairs that have replaced missing or corrupt objects.", all->repair_cnt);
-	LIST_FOREACH(pos, &all->checks) {
-		const struct tier_part *tp = LIST_ENTRY(pos, struct tier_part, check.link);
-
-		pending += !tp->part->is_elsewhere && !all->is_stopped &&
-			   (tp->check.is_hurried || tp->repair.is_wanted ||
-			    tp->repair.must_replace || tp->repair.is_running);
-	}
 	metrics_number(out, "topicfs_remote_repairs_pending", "gauge", "",
 		       "Partitions whose repair, or check after repair-store, has not ended.",
-		       pending);
+		       pending_cnt(all));
 }
 
 void tiering_metrics(struct tiering *all, struct buf *out)
@@ -263,8 +275,49 @@ void tiering_metrics(struct tiering *all, struct buf *out)
 	put_by_kind(out, "topicfs_remote_transferred_bytes", "bytes",
 		    "Bytes sent to or received from the object store.", b->bytes);
 	metrics_number(out, "topicfs_remote_unavailable", "gauge", "",
-		       "1 while the object store is unavailable.",
-		       all->failure_cnt && tier_now(all) < all->retry_ms + OUTAGE_MS);
+		       "1 while the object store is unavailable.", is_unavailable(all));
 	snapshots_metrics(all->snapshots, out);
 	put_damage(all, out);
+}
+
+static void check_topic(struct tiering *all, struct be_topic *t, struct health *h)
+{
+	uint64_t sums[METRIC_CNT] = { 0 };
+
+	sum_topic(all, t, sums);
+	if (sums[LOST_RECORDS])
+		health_report(h, HEALTH_STORE_LOST_RECORDS, HEALTH_OF(ACL_TOPIC, t), 0,
+			      "the object store has lost %s records, which broker %u cannot upload "
+			      "again",
+			      health_count(sums[LOST_RECORDS]).text, all->host->options->node);
+	if (health_is_overdue((int64_t)sums[LAG_SECONDS] * 1000, t->tiering->interval_ms))
+		health_report(h, HEALTH_UPLOAD_LAG, HEALTH_OF(ACL_TOPIC, t), 0,
+			      "%s has waited for an upload on broker %u for up to %s",
+			      health_size(sums[LAG_BYTES]).text, all->host->options->node,
+			      health_age((int64_t)sums[LAG_SECONDS] * 1000).text);
+}
+
+void tiering_health(struct tiering *all, struct health *h)
+{
+	const struct host *host = all->host;
+	uint64_t repair_cnt;
+
+	if (!host->bucket)
+		return;
+	if (is_unavailable(all))
+		health_report(h, HEALTH_STORE_UNAVAILABLE, HEALTH_SELF, 0,
+			      "records stay on the local disk: %s", all->outage);
+	snapshots_health(all->snapshots, h);
+	if (all->read_failed_ms && tier_now(all) - all->read_failed_ms < HEALTH_RECENT_MS)
+		health_report(h, HEALTH_STORE_READS_FAILING, HEALTH_SELF, 0,
+			      "a read from the object store failed %s ago",
+			      health_age(tier_now(all) - all->read_failed_ms).text);
+	repair_cnt = pending_cnt(all);
+	if (repair_cnt)
+		health_report(h, HEALTH_STORE_REPAIR_PENDING, HEALTH_SELF, 0,
+			      "partitions whose objects are being checked or repaired: %s",
+			      health_count(repair_cnt).text);
+	for (size_t i = 0; i < host->topics.cnt; i++)
+		if (tiered_at(host, i))
+			check_topic(all, tiered_at(host, i), h);
 }

@@ -51,6 +51,7 @@ struct tier_snapshots {
 	struct offsets_copy offsets, producers;
 	enum { FINAL_NONE, FINAL_WANTED, FINAL_RUNNING, FINAL_DONE } final; /* snapshots_flush() */
 	bool has_reported_lock;
+	char failure[SENTENCE_MAX]; /* if is_failing */
 
 	/* The current run. */
 	void (*next)(struct tier_snapshots *s);
@@ -131,6 +132,9 @@ static void end(struct tier_snapshots *s, int err)
 	if (err && err != -ECANCELED && !s->is_reported && !s->final)
 		tier_warn(s->all, NULL, err, "cannot update the snapshot in the object store: %s",
 			  *s->why.text ? s->why.text : log_errno_name(err));
+	if (err && (err != -ECANCELED || *s->why.text))
+		snprintf(s->failure, sizeof(s->failure), "%.*s", SENTENCE_MAX - 1,
+			 *s->why.text ? s->why.text : log_errno_name(err));
 	if (err != -ECANCELED)
 		s->is_failing = s->is_reported = err;
 	s->due_ms = clock_add(tier_now(s->all), host->options->config.snapshot_interval_ms);
@@ -457,6 +461,21 @@ bool snapshots_flush(struct tier_snapshots *s)
 		s->due_ms = 0;
 	}
 	return s->final == FINAL_DONE;
+}
+
+void snapshots_health(const struct tier_snapshots *s, struct health *h)
+{
+	const struct bucket *bucket = s->all->host->bucket;
+
+	if (snapshots_are_foreign(s) || s->all->marker.is_reported)
+		health_report(h, HEALTH_UPLOADS_SUSPENDED, HEALTH_SELF, 0, "%s %s", bucket->url,
+			      s->listed == TIER_CLAIM_NUMBER ? "was taken over by another cluster"
+			      : is_behind(s) ? "has a newer snapshot than this broker's metadata"
+			      : bucket->is_foreign ? "is not this cluster's store"
+						   : "has a marker that cannot be used");
+	if (s->is_failing && (s->is_controller || !s->is_checked))
+		health_report(h, HEALTH_SNAPSHOTS_FAILING, HEALTH_SELF, 0,
+			      "cannot update the snapshot in the object store: %s", s->failure);
 }
 
 void snapshots_metrics(const struct tier_snapshots *s, struct buf *out)

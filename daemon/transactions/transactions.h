@@ -75,6 +75,8 @@ void transactions_on_hold(struct txn_shards *shards, uint32_t node, const struct
 void transactions_look(struct txn_shards *shards);
 /* Does the work that is due. mono_ms is monotonic, and the wall clock now_ms decides expiry. */
 void transactions_tick(struct txn_shards *shards, int64_t now_ms, int64_t mono_ms);
+struct health;
+void transactions_health(const struct txn_shards *shards, struct health *h);
 /* Appends the transaction metrics, if this broker coordinates any transactional id. */
 void transactions_metrics(const struct txn_shards *shards, struct buf *out);
 /* The uncommitted bytes of the transactional ids that a user owns. Accepts NULL. */

@@ -6,6 +6,7 @@
 
 #include "base/clock.h"
 #include "base/metrics.h"
+#include "daemon/host/health.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -220,6 +221,29 @@ void transactions_tick(struct txn_shards *shards, int64_t now_ms, int64_t mono_m
 
 	EACH_SHARD(all, shards)
 	txn_tick(all, now_ms, mono_ms);
+}
+
+static void report_stopped(const struct txn_stage *st, struct health *h)
+{
+	struct acl_object on = { ACL_TRANSACTIONAL_ID, st->name, st->uid, .mode = 0700 };
+
+	if (st->id)
+		on = *ACL_OBJECT(ACL_TRANSACTIONAL_ID, &st->id->be);
+	health_report(h, HEALTH_COMMIT_STOPPED, (struct health_object){ .on = &on }, 0,
+		      "broker %u cannot read the staged records of a commit",
+		      st->all->host->options->node);
+}
+
+void transactions_health(const struct txn_shards *shards, struct health *h)
+{
+	const struct transactions *all;
+
+	EACH_SHARD(all, shards)
+	{
+		LIST_FOREACH(pos, &all->kafka.commits)
+			if (LIST_ENTRY(pos, struct txn_stage, link)->is_stopped)
+				report_stopped(LIST_ENTRY(pos, struct txn_stage, link), h);
+	}
 }
 
 void transactions_metrics(const struct txn_shards *shards, struct buf *out)

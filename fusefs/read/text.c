@@ -108,8 +108,8 @@ const char text_readme[] =
 	"Errors, monitoring, mirrors and cleanup\n"
 	"  tail errors            why your recent calls failed, and how much of a failed "
 	"write was stored\n"
-	"  cat metrics            metrics in OpenMetrics format; cluster/brokers shows which "
-	"brokers are up\n"
+	"  cat health             the cluster's current problems, worst first; metrics has the "
+	"numbers for Prometheus\n"
 	"  ls links               links mirror another cluster's topics; mkdir one, then read its "
 	"config and control\n"
 	"  rmdir topics/orders    delete the topic (rm -r fails and deletes nothing)\n"
@@ -280,6 +280,8 @@ static bool make_due(struct fs *fs, fuse_req_t req, struct handle *h, size_t siz
 		remote_read(fs, req, h, size, off, 0);
 		return false;
 	}
+	if (h->kind == NODE_HEALTH && fs_awaits_health(req))
+		return false;
 	fs_caller(req, &c);
 	if (h->kind == NODE_MEMBER)
 		c.tgid = handle_tgid(h, c.pid);

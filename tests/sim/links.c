@@ -2,7 +2,8 @@
  * Partial network partitions: links between brokers are cut, in one direction or both, while the
  * other links keep working. The cuts stay until the progress check is over. Every mount that still
  * has a path to the majority must acknowledge appends within a bound in virtual time, show them on
- * the other mounts, and change the metadata.
+ * the other mounts, and change the metadata. Every mount, even an isolated one, must return
+ * `health` within two seconds.
  *
  *   links 1 SEED     prints the history of that seed
  */
@@ -21,6 +22,7 @@
 #define SETTLED_US 1500000
 #define CUT_US 12000000
 #define PACE_US 200000
+#define HEALTH_US 2000000
 
 enum shape {
 	LEADER_FOLLOWER,   /* the leader and a follower that is not the controller */
@@ -127,6 +129,21 @@ static void read_all(struct program *p, struct fleet_broker *b, unsigned topic)
 	check_time(p, began_us, "a read");
 }
 
+/* Returns whether `health` contains the text. */
+static bool health_has(struct program *p, struct fleet_broker *b, const char *text)
+{
+	int64_t began_us = p->c->fleet.now_us;
+	bool has;
+	int len;
+
+	MUST(p, !program_open_at(p, b, NODE_ROOT, "health", O_RDONLY));
+	len = program_read(p, 0);
+	MUST(p, len >= 0 && p->c->fleet.now_us - began_us < HEALTH_US);
+	has = memmem(p->data, (size_t)len, text, strlen(text));
+	program_close(p);
+	return has;
+}
+
 static void work(struct program *p)
 {
 	struct simcluster *c = p->c;
@@ -135,8 +152,13 @@ static void work(struct program *p)
 	int64_t began_us;
 	char name[20];
 
-	if (mount == isolated)
+	if (mount == isolated) {
+		while (!health_has(p, b, "critical no-quorum cluster ")) {
+			MUST(p, c->fleet.now_us < cut_us + CUT_US);
+			program_sleep(p, PACE_US);
+		}
 		return;
+	}
 	for (unsigned n = p->number; c->fleet.now_us < cut_us + CUT_US; n++)
 		number = append(p, b, n % CLUSTER_TOPICS, number);
 	for (unsigned topic = 0; topic < CLUSTER_TOPICS; topic++)
@@ -145,6 +167,9 @@ static void work(struct program *p)
 	snprintf(name, sizeof(name), "made-on-%u", mount + 1);
 	MUST(p, !program_mkdir(p, b, name));
 	check_time(p, began_us, "mkdir");
+	/* The request is relayed around a broken link. */
+	MUST(p, !health_has(p, b, " broker-unchecked "));
+	MUST(p, isolated == FLEET_MAX || health_has(p, b, "warning broker-down "));
 }
 
 static bool prints;

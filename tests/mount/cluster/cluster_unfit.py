@@ -6,6 +6,7 @@ import errno
 import os
 import shutil
 
+from health import await_clear, await_problem
 from t import CASE_DIR, TOPICFS, allow_log, assert_eq, run, wait_until
 from three import Cluster
 
@@ -45,7 +46,9 @@ with Cluster() as cluster:
     two.append("topics/u/0", b"meanwhile\n")
     assert b'topicfs_unfit_replicas{reason="unopened"} 1\n' in one.read("metrics")
     assert b"until its log can be opened" in one.read("errors")
+    await_problem("replica-unopened", "brokers/1/topics/u/0", mount=two.mnt)
     os.unlink(stray)
+    await_clear("replica-unopened", mount=two.mnt)
     wait_until(lambda: b"unfit" not in two.read("topics/u/status"), 60, "the log is opened")
     cluster.wait_in_sync("u")
     assert_eq(LINES + b"meanwhile\n", one.read("topics/u/0"))

@@ -8,6 +8,7 @@ import os
 import re
 
 from corrupt import flip, unflip
+from health import await_problem
 from t import CASE_DIR, TOPICFS, allow_log, assert_eq, run, wait_until
 from three import Cluster, Node, release
 
@@ -131,6 +132,8 @@ def controller() -> Node:
 
 def check_mixed(prefix: str) -> None:
     cluster.converge()
+    await_problem("broker-unchecked", f"brokers/{old.number}", "older release", new.mnt)
+    assert "cannot decode" not in old.said()
     check_repairs(prefix)
     check_refusal(prefix + "-both")
     check_moves(prefix + "-moves")

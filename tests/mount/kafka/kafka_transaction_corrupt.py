@@ -11,6 +11,7 @@ from pathlib import Path
 
 from clients import Kafka
 from corrupt import flip, unflip
+from health import await_clear, await_problem
 from kafka_wire import (
     CONCURRENT,
     NOT_AVAILABLE,
@@ -100,6 +101,7 @@ def stopped_cnt() -> int:
 
 def assert_stopped(p: Transactional, name: str) -> None:
     wait_until(stopped_cnt)
+    await_problem("commit-stopped", "transactions/" + name)
     assert_errors_line(f"the commit of transaction {name} is stopped .* skip-corrupt")
     assert_eq([NOT_AVAILABLE, CONCURRENT], [p.commit(), p.begin()])
     assert_eq(FIRST, read(name + "/1"))
@@ -113,6 +115,7 @@ def assert_finished(p: Transactional, name: str, padding: int, without: int = -1
     assert lines(name + "debit", padding) == read(name + "/0")
     assert FIRST + lines(name + "credit", padding, without) == read(name + "/1")
     assert_eq(0, stopped_cnt())
+    await_clear("commit-stopped")
     p.via.close()
 
 

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # A link copies records at their offsets, follows topics, partitions and settings, and keeps writers
 # out until a promotion.
+from health import await_clear, await_problem
 from sites import *
 
 with Site("a") as a, Site("b") as b:
@@ -38,6 +39,7 @@ with Site("a") as a, Site("b") as b:
 
     link.do("pause orders")
     link.wait_state("orders", "paused", "paused", "paused")
+    await_problem("mirror-paused", "topics/orders", mount=mirror.mnt)
     source.append("topics/orders/2", b"while paused\n")
     source.append("topics/billing.eu/0", b"later\n")
     link.wait_copied(a, "billing.eu")
@@ -45,6 +47,7 @@ with Site("a") as a, Site("b") as b:
     link.fails("EBUSY", "orders-2 is paused", "promote orders")
     mirror.restart(kills=True)
     link.do("resume orders")
+    await_clear("mirror-paused", mount=mirror.mnt)
 
     link.do("promote orders")
     assert_eq(["promoted"] * 3, [row["state"] for row in link.rows("orders")])
@@ -59,6 +62,7 @@ with Site("a") as a, Site("b") as b:
     assert "result=EBADMSG" in report, report
     assert "differences: 0" in link.verify("billing.eu")
     link.wait_state("orders", "promoted", "promoted", "split")
+    await_problem("mirror-split", "topics/orders", "offsets 2 to 2", mirror.mnt)
     assert_eq(1, link.metric("mirror_partitions", ',state="split"'))
     assert b"split: the source has offsets 2 to 2 of orders-2" in mirror.read("errors")
     assert_eq(b"new\nwhile paused\nlocal\n", mirror.read("topics/orders/2"))
@@ -70,6 +74,7 @@ with Site("a") as a, Site("b") as b:
     assert "topic=billing.eu partitions=1 lag=0 unknown=0\n" in link.read("report")
     mirror.append("topics/billing.eu/0", b"local\n")
     os.rmdir(link.path(""))
+    await_clear("mirror-split", mount=mirror.mnt)
     mirror.restart()
     mirror.append("topics/billing.eu/0", b"again\n")
     assert_eq(b"eu\nlater\nlocal\nagain\n", mirror.read("topics/billing.eu/0"))

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # Two standalone brokers swap roles with reverse, and fail back after a failover. Records that only
 # the old primary has are saved before they are cut.
+from health import await_clear, await_problem
 from kafka_wire import Connection, Transactional, settled
 from sites import *
 
@@ -122,7 +123,9 @@ def check_abandon():
     for command in "promote mine", "reverse all":
         to_a.fails("EBUSY", "being demoted", command)
     assert_errno("EROFS", a.any.append, "topics/mine/0", b"x\n")
+    await_problem("mirror-demoting", "topics/mine", mount=a.any.mnt)
     to_a.do("failover mine")
+    await_clear("mirror-demoting", mount=a.any.mnt)
     assert "writable topics: 1" in to_a.read("report")
     a.any.append("topics/mine/0", b"x\n")
     to_b.wait_copied(a, "mine")

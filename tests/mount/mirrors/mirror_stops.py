@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # A mirror keeps its records and stops if its source is deleted, recreated, replaced or overtaken by
 # retention. Only a repartition topic follows the source's log start.
+from health import await_clear, await_problem
 from sites import *
 
 with Site("a") as a, Site("b") as b:
@@ -13,9 +14,11 @@ with Site("a") as a, Site("b") as b:
     link = b.link(a, "topics=.*")
     link.wait_copied(a, "gone", "late", "empty", "app-repartition")
     link.wait_state("taken", "conflict")
+    await_problem("mirror-stopped", "links/l", "topic taken", mirror.mnt)
     link.fails("EEXIST", "topic taken has no mirror", "promote all")
     os.rmdir(mirror.path("topics/taken"))
     link.wait_copied(a, "taken")
+    await_clear("mirror-stopped", mount=mirror.mnt)
 
     source.append("cluster/control", b"delete-records app-repartition 0 2\n")
     source.append("cluster/control", b"delete-records late 0 2\n")
@@ -30,6 +33,7 @@ with Site("a") as a, Site("b") as b:
     link.do("resume")
     assert "offsets 3 to 4" in link.wait_state("late", "overtaken")[0]["reason"]
     link.wait_state("empty", "overtaken")
+    await_problem("mirror-stopped", "topics/empty", "overtaken", mirror.mnt)
     link.wait_ends("app-repartition", [6])
     wait_until(lambda: b"overtaken" in mirror.read("errors"))
     assert_eq(2, link.metric("mirror_partitions", ',state="overtaken"'))

@@ -494,3 +494,23 @@ tests:
             exp_annotations:
               summary: Topics of link over are still being demoted
               description: They reject writes and copy nothing. Read links/over/report.
+
+  # A single broker receives 110 MB/s ("over"), and a broker of a cluster sends 90 MB/s.
+  - interval: 1m
+    input_series:
+      - series: 'topicfs_topic_in_bytes_total{instance="over",topic="t"}'
+        values: 0+6600000000x20
+      - series: 'topicfs_files_open{instance="over"}'
+        values: 1x20
+      - series: 'topicfs_topic_out_bytes_total{instance="under",topic="t"}'
+        values: 0+2700000000x20
+      - series: 'topicfs_replication_out_bytes_total{instance="under"}'
+        values: 0+2700000000x20
+    alert_rule_test:
+      - alertname: TopicfsNetworkThroughput
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: over}
+            exp_annotations:
+              summary: The broker on over receives or sends more than 100 MB/s
+              description: Add brokers, or compress the records.

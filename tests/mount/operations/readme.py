@@ -8,8 +8,8 @@ with Broker():
     assert len(text.splitlines()) <= 66, "one page"
     assert max(map(len, text.splitlines())) <= 110, "columns"
     for word in ("mkdir", ">>", "cat ", "tail -f", "rmdir", "all", "by-key/KEY", "config",
-                 "status", "errors", "metrics", "earliest", "latest", "-N", "json", "msg",
-                 "1044480", "fsync", "ESTALE", "cluster/", "groups/", "lag"):
+                 "status", "errors", "health", "metrics", "earliest", "latest", "-N", "json",
+                 "msg", "1044480", "fsync", "ESTALE", "cluster/", "groups/", "lag"):
         assert word in text, word
     # A command stands behind two blanks, what it does behind two more.
     commands = re.findall(r"^  ((?:mkdir|echo|cat|tail|rmdir|ls|grep) .*?)(?:  +\S.*)?$", text,

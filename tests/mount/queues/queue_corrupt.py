@@ -4,6 +4,7 @@
 import os
 
 from corrupt import flip, unflip
+from health import await_clear, await_problem
 from openmetrics import read_metrics
 from queues import Worker, ack, depth
 from t import allow_log, assert_eq, assert_errno, wait_until
@@ -31,6 +32,7 @@ with Cluster() as cluster:
         assert_errno("EIO", worker.read)
     assert b"cannot read t 0 at offset 2" in owner.read("errors")
     wait_until(lambda: read_metrics(owner.mnt)[0]['topicfs_reads_stalled{cause="corrupt"}'] == 1)
+    await_problem("reads-stalled", f"brokers/{owner.number}", "corrupt: 1", owner.mnt)
 
     home.stop()
     assert_eq(1, unflip(home.data, b"job-2"))
@@ -41,3 +43,4 @@ with Cluster() as cluster:
         'topicfs_queue_stalled{group="q",topic="t",partition="0"}') == 0)
     with Worker("q", request="records=2", mount=owner.mnt) as worker:
         assert_eq(["job-2", "job-3"], [record["value"] for record in worker.read()])
+    await_clear("reads-stalled", mount=owner.mnt)

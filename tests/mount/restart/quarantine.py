@@ -7,6 +7,7 @@ import re
 import signal
 
 from clients import Kafka
+from health import await_clear, await_problem
 from kafka_wire import NOT_AVAILABLE, Connection, Transactional, settled
 from t import (CASE_DIR, MNT, Broker, allow_log, append, assert_eq, assert_errno,
                assert_errors_line, make_topic, serving, wait_until)
@@ -34,6 +35,7 @@ def quarantined() -> int:
 
 def check_stopped(port: int) -> None:
     assert_eq(3, quarantined())
+    await_problem("quarantined", "brokers/1/groups/bad")
     for path in "groups/bad", "transactions/bad", "partitions/t-1":
         assert_errors_line(f" EIO .*{path} is quarantined")
     assert_errno("EIO", read, "groups/bad/lag")
@@ -77,6 +79,7 @@ with Aborting(env={"TOPICFS_FIXED": FIXED}), Kafka() as gateway:
     assert_eq(2, quarantined())
     assert read("groups/bad/offsets/t/0").startswith(b"1")
     write("cluster/control", b"resume all\n")
+    await_clear("quarantined")
     assert_eq(0, quarantined())
     assert_eq(b"two\n", read("topics/t/1"))
     wait_until(lambda: read("topics/results/0") == b"poison-commit\n")

@@ -75,5 +75,12 @@ try:
         fill("large", 1, b"x" * 999999 + b"\n")
         fill("wide", 8, b"x" * 65535 + b"\n")
         fill("synced", 40, b"x" * 32767 + b"\n", os.O_DSYNC)
+
+    with Broker(*SETTINGS, "--set", "disk.reserve.bytes=0"):
+        with open(DISK + "/other", "wb") as other:
+            os.posix_fallocate(other.fileno(), 0, free() - 12 * MIB)
+        await_problem("disk-used", "brokers/1", "of 72.0 MiB is free")
+        os.unlink(DISK + "/other")
+        await_clear("disk-used")
 finally:
     run("umount", "-l", DISK, cwd="/")

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # The scrubber rereads closed segments. Corruption appears in status, metrics and the log before a
 # client reads it, and intact data is still served.
+from health import await_clear, await_problem
 from t import *
 from web import Web
 
@@ -27,3 +28,10 @@ with Broker("--set", "log.scrub.interval.ms=500") as broker:
     with Web() as web:
         assert_eq(1, web.get("topics/t").json["partitions"][0]["damaged"])
     assert_eq(b"line 0 is a line\n", run("head -n 1 t/0"))
+    await_problem("records-corrupt", "brokers/1/topics/t/0")
+    assert_errno("EIO", read, "t/0")
+    await_problem("io-errors", "brokers/1")
+    append("../cluster/control", b"delete-records t 0 latest\n")
+    await_clear("records-corrupt")
+    broker.restart()
+    await_clear("io-errors")

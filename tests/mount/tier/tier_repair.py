@@ -4,6 +4,7 @@ ranges of its ancestors. It also moves to another store."""
 import shutil
 
 from backups import *
+from health import await_clear, await_problem
 from t import *
 
 
@@ -45,12 +46,14 @@ def an_empty_store_needs_the_administrator():
     with Broker(*OPTIONS):
         append("t/0", lines(30, 10))
         wait_until(lambda: metric("remote_suspended"), what="the rejection")
+        await_problem("uploads-suspended", "brokers/1", "is not this cluster's store")
         if os.getuid() == 0:
             assert_errno("EACCES", Child(repair_as, 1001).result)
         assert_eq([], glob.glob(f"{glob.escape(STORE)}/*"))
         repair_store()
         wait_until(lambda: has_backup(40), 30, "the backup")
         assert_eq(0, metric("remote_suspended"))
+        await_clear("uploads-suspended")
         configure("t", "local.retention.ms=1")
         wait_until(lambda: local_start(DATA, "t") == 40, what="eviction")
 

@@ -52,7 +52,8 @@ with Broker() as broker:
     children = [Child(write_and_check, me) for me in range(8)]
     assert all(c.result(30) for c in children)
     run(f'cp -a "{MNT}" "{CASE_DIR}/cp"', limit_s=30)
-    run(f'rsync -a --exclude=/errors --exclude=/metrics "{MNT}/" "{CASE_DIR}/rsync/"', limit_s=30)
+    run(f'rsync -a --exclude=/errors --exclude=/metrics --exclude=/health "{MNT}/" '
+        f'"{CASE_DIR}/rsync/"', limit_s=30)
     run(f'mkdir "{CASE_DIR}/tar"; tar -C "{MNT}" -cf - . | tar -C "{CASE_DIR}/tar" -xf -',
         limit_s=30)
     for program in PROGRAMS:

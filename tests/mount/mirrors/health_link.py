@@ -1,0 +1,25 @@
+#!/usr/bin/env python3
+# `health` reports a link whose source is down, and what that means for its mirrors.
+from health import await_clear, await_problem
+from sites import *
+
+with Site("a") as a, Site("b") as b:
+    a.create("t")
+    a.any.append("topics/t/0", b"record\n")
+    link = b.link(a, "topics=t", "groups=.*", "sync.interval.ms=10")
+    link.wait_copied(a, "t")
+    mnt = b.any.mnt
+    source = a.any
+    source.stop()
+    link.configure("request.timeout.ms=100")
+    await_problem("link-failing", "links/l", "127.0.0.1", mnt)
+    await_problem("mirror-not-fetching", "topics/t", mount=mnt)
+    await_problem("mirror-lag", "topics/t", mount=mnt)
+    await_problem("mirror-offsets-stale", "links/l", mount=mnt)
+    source.start()
+    source.wait_ready()
+    link.configure("request.timeout.ms=2000")
+    await_clear("link-failing", mount=mnt)
+    await_clear("mirror-not-fetching", mount=mnt)
+    await_clear("mirror-lag", mount=mnt)
+    await_clear("mirror-offsets-stale", mount=mnt)
