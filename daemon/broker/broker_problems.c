@@ -4,6 +4,7 @@
 #include "daemon/broker/broker_problems.h"
 #include "replication/part_cursor.h"
 #include "replication/part_fitness.h"
+#include "replication/part_replica.h"
 #include "store/log/segment.h"
 
 #include <errno.h>
@@ -56,21 +57,14 @@ static bool has_corrupt_segment(const struct plog *log)
 	return log->missing.len;
 }
 
-static void check_replica(const struct host *host, const struct be_partition *p,
-			  bool checks_segments, struct health *h)
+static void report_replica(const struct host *host, const struct be_partition *p,
+			   enum part_unfit unfit, struct health *h)
 {
-	enum part_unfit unfit = part_unfit(p);
-	struct acl_object topic;
 	char path[TOPIC_NAME_MAX + 64];
-	struct health_object object = { path, &topic };
+	struct health_object object = { path, ACL_OBJECT(ACL_TOPIC, p->topic) };
 
-	if (checks_segments && p->log && has_corrupt_segment(p->log))
-		unfit = PART_DAMAGED;
-	if (!unfit)
-		return;
 	snprintf(path, sizeof(path), "brokers/%u/topics/%s/%u", host->options->node, p->topic->name,
 		 p->number);
-	topic = *ACL_OBJECT(ACL_TOPIC, p->topic);
 	if (unfit == PART_DAMAGED)
 		health_report(h, HEALTH_RECORDS_CORRUPT, object, 0, "the replica is corrupt%s%s",
 			      *p->log->fault ? ": " : "", p->log->fault);
@@ -79,17 +73,29 @@ static void check_replica(const struct host *host, const struct be_partition *p,
 			      p->open_why ? ": " : "", p->open_why ?: "");
 }
 
+/* In a cluster, a replica is tended while it is unfit. */
 static void check_replicas(const struct host *host, struct health *h)
+{
+	LIST_FOREACH(pos, &host->parts->replicas_tended) {
+		const struct be_partition *p = LIST_ENTRY(pos, struct part_replica, tended)->part;
+
+		if (part_unfit(p) && !topic_is_gone(p->topic))
+			report_replica(host, p, part_unfit(p), h);
+	}
+}
+
+/* A single broker has no repairs that track its corrupt logs. */
+static void check_logs(const struct host *host, struct health *h)
 {
 	struct store_stats st;
 
-	/* A single broker has no repairs that track its corrupt logs. */
 	store_stats(host->store, &st);
-	for (size_t i = 0; i < host->topics.cnt; i++) {
+	for (size_t i = 0; st.damaged && i < host->topics.cnt; i++) {
 		const struct be_topic *t = host->topics.v[i].what;
 
 		for (uint32_t k = 0; !topic_is_gone(t) && k < t->part_cnt; k++)
-			check_replica(host, t->parts[k], !host->cluster && st.damaged, h);
+			if (t->parts[k]->log && has_corrupt_segment(t->parts[k]->log))
+				report_replica(host, t->parts[k], PART_DAMAGED, h);
 	}
 }
 
@@ -130,10 +136,12 @@ void broker_problems(struct broker *b, struct recent_problems *recent, struct he
 	unsigned unavailable_cnt = parts_cursors_stalled(host->parts, READ_UNAVAILABLE);
 	unsigned waiting_cnt = blocked_cnt(host->fs);
 
-	if (!broker_is_mount(b)) {
+	if (!broker_is_mount(b))
 		check_disk(host, recent, h);
+	if (host->cluster)
 		check_replicas(host, h);
-	}
+	else
+		check_logs(host, h);
 	check_quarantine(host, h);
 	if (has_risen(host, &recent->io_errors, errors_cnt(host->fs->errors, EIO)))
 		health_report(h, HEALTH_IO_ERRORS, HEALTH_SELF, 0,

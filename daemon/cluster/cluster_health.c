@@ -111,11 +111,12 @@ static void add(struct affected *a, const struct metadata_partition *mp, uint32_
 enum { OFFLINE, UNDER_MIN_ISR, UNDER_REPLICATED, AFFECTED_CNT };
 
 /* Counts a partition for its worst condition only. */
-static void check_partition(const struct metadata_topic *mt, const struct be_partition *p,
-			    const struct health_nodes *down, struct affected ret[AFFECTED_CNT])
+static void check_partition(const struct metadata_topic *mt, const struct be_topic *t,
+			    uint32_t number, const struct health_nodes *down,
+			    struct affected ret[AFFECTED_CNT])
 {
-	const struct metadata_partition *mp = &mt->partitions[p->number];
-	const struct replica *r = p->replica ? &p->replica->r : NULL;
+	const struct metadata_partition *mp = &mt->partitions[number];
+	unsigned min_cnt = metadata_min_insync(mt, number);
 	unsigned all = (1U << mp->replica_cnt) - 1, is_down = 0, leads = 0, sound, sound_cnt;
 
 	for (unsigned i = 0; i < mp->replica_cnt; i++) {
@@ -123,16 +124,21 @@ static void check_partition(const struct metadata_topic *mt, const struct be_par
 		leads |= (unsigned)(mp->replicas[i] == mp->leader) << i;
 	}
 	sound = mp->in_sync & (~mp->marked | leads) & ~is_down;
+	sound_cnt = (unsigned)__builtin_popcount(sound);
 	/* The ISR does not shrink below the minimum, so only the leader knows a late follower. */
-	sound_cnt = r && replica_leads(r) ? replica_sound_cnt(r) : REPLICA_MAX;
-	sound_cnt = MIN(sound_cnt, (unsigned)__builtin_popcount(sound));
+	if (sound_cnt == min_cnt && mp->leader == t->all->self) {
+		const struct part_replica *pr = t->parts[number]->replica;
+
+		if (pr && replica_leads(&pr->r))
+			sound_cnt = replica_sound_cnt(&pr->r);
+	}
 	if (!(leads & ~is_down))
-		add(&ret[OFFLINE], mp, p->number, mp->in_sync & is_down ?: mp->in_sync);
-	else if (sound_cnt < metadata_min_insync(mt, p->number))
-		add(&ret[UNDER_MIN_ISR], mp, p->number, all & ~sound);
+		add(&ret[OFFLINE], mp, number, mp->in_sync & is_down ?: mp->in_sync);
+	else if (sound_cnt < min_cnt)
+		add(&ret[UNDER_MIN_ISR], mp, number, all & ~sound);
 	/* A replica that is being added has never been in sync, and nothing depends on it yet. */
 	else if (mp->joined & all & ~sound)
-		add(&ret[UNDER_REPLICATED], mp, p->number, mp->joined & all & ~sound);
+		add(&ret[UNDER_REPLICATED], mp, number, mp->joined & all & ~sound);
 }
 
 static void report_topic(const struct metadata_topic *mt, const struct be_topic *t,
@@ -149,7 +155,7 @@ static void report_topic(const struct metadata_topic *mt, const struct be_topic 
 	struct affected affected[AFFECTED_CNT] = { 0 };
 
 	for (uint32_t i = 0; i < MIN(mt->partition_cnt, t->part_cnt); i++)
-		check_partition(mt, t->parts[i], down, affected);
+		check_partition(mt, t, i, down, affected);
 	for (unsigned i = 0; i < AFFECTED_CNT; i++) {
 		const struct affected *a = &affected[i];
 
