@@ -7,9 +7,11 @@ import shutil
 from collections.abc import Callable
 
 from clients import Kafka
+from corrupt import flip
+from health import await_problem, matching
 from kafka_wire import (Connection, Transactional, batch, compact, error_at, pack, produce_body,
                         settled)
-from t import CASE_DIR, TOPICFS, Child, assert_eq, assert_errno, run, skip, wait_until
+from t import CASE_DIR, TOPICFS, Child, allow_log, assert_eq, assert_errno, run, skip, wait_until
 from three import Cluster, Mount
 from web import Web
 
@@ -171,6 +173,16 @@ with Cluster("--certs", CERTS, nodes=(1,), listed=(1,)) as cluster:
         assert_errno("EACCES", web.append, "cluster/control", b"delete-records secret 0 1\n")
         assert_errno("EACCES", web.read, "topics/__topicfs_audit/0")
         assert_eq(b"record\n", broker.read("topics/secret/0"))
+
+        # The broker does not send the problems of a topic that no listed user may describe.
+        allow_log("hidden-0|unfit to lead")
+        make("topics/hidden", OTHER, OTHER, 0o700)
+        assert_eq(1, flip(broker.data + "/hidden-0", b"record"))
+        assert_errno("EIO", broker.read, "topics/hidden/0.json")
+        await_problem("records-corrupt", mount=broker.mnt)
+        await_problem("io-errors", "brokers/1", mount=web.mnt)
+        assert_eq([], matching("records-corrupt", mount=web.mnt))
+        os.rmdir(broker.path("topics/hidden"))
 
         # A rule takes effect although the broker has cached the denial.
         broker.append("cluster/acls", b"allow User:2999 read topic secret\n")
