@@ -11,3 +11,7 @@ FOLDERS += base/time
 PURE += base/time
 base/time_SRC := timer.c
 base/time_TESTS := test_timer.c
+
+# The expiry times of certificates, as processes report them to the broker.
+FOLDERS += base/cert
+base/cert_SRC := cert_list.c

@@ -122,6 +122,11 @@ daemon/kafka/groups_SRC := classic.c commit.c committed.c describe.c find.c grou
 	heartbeat.c list.c summary.c
 daemon/kafka/groups_USES := $(daemon/kafka_USES) daemon/kafka
 
+# What the broker reports about its gateways, certificates and busiest partitions.
+FOLDERS += daemon/report
+daemon/report_SRC := busiest.c certificates.c gateway_reports.c
+daemon/report_USES := protocol net/net.h daemon/host daemon/cluster daemon/mirror
+
 # Assembles the modules; topics, cluster/control, metrics and subjects.
 FOLDERS += daemon/broker
 daemon/broker_SRC := broker.c broker_host.c broker_propose.c broker_settings.c broker_sweep.c \
@@ -129,7 +134,7 @@ daemon/broker_SRC := broker.c broker_host.c broker_propose.c broker_settings.c b
 	counters.c metrics.c schema_cache.c schema_legacy.c schemas.c schemas_config.c \
 	schemas_register.c values.c broker_bucket.c control_trim.c follower.c forecast.c \
 	setting_log.c trash.c broker_topic_changes.c broker_health.c broker_problems.c
-daemon/broker_USES := quota \
+daemon/broker_USES := quota daemon/report \
 	record protocol store net metadata schema replication fusefs daemon/config \
 	daemon/metalog daemon/host daemon/coordinator daemon/producers daemon/transactions \
 	bucket/client daemon/cluster daemon/kafka daemon/tier tier daemon/access daemon/queue \
@@ -152,6 +157,7 @@ daemon/offline_USES := record store io metadata daemon/config daemon/metalog dae
 # Small subcommands: top, bench, cert, reload and starting a gateway.
 FOLDERS += daemon/commands
 daemon/commands_SRC := bench.c cert.c child.c file.c gateway.c pipe.c pipe_command.c \
+	\
 	pipe_commit.c pipe_input.c pipe_setup.c prepare_stop.c reload.c retry.c top.c work.c \
 	work_job.c
 daemon/commands_USES := record io/beside.h net daemon/config gateway/client

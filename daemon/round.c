@@ -5,6 +5,7 @@
 #include "daemon/coordinator/coordinator.h"
 #include "daemon/mirror/mirrors.h"
 #include "daemon/queue/queues.h"
+#include "daemon/report/gateway_reports.h"
 #include "daemon/tier/tiering.h"
 #include "daemon/transactions/transactions.h"
 #include "fusefs/forward/remote.h"
@@ -198,6 +199,7 @@ int round_turn(struct round *r, unsigned *ret_cnt)
 		end_step(r, "replication and messages of other brokers");
 	/* Other brokers may have acknowledged appends, or sent records. */
 	r->has_kafka_work = kafka_step(&b->front);
+	gateway_reports_step(b->reports);
 	/* A client may read `errors` as soon as it has its response. */
 	broker_flush_notes(b);
 	streams_flush(&b->streams);

@@ -140,6 +140,62 @@ groups:
           summary: The broker on {{ $labels.instance }} receives or sends more than 100 MB/s
           description: Add brokers, or compress the records.
 
+      - alert: TopicfsAuthorityExpired
+        expr: topicfs_health_problems{name="authority-expired"} > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: A certificate authority has expired on {{ $labels.instance }}
+
+      - alert: TopicfsCertificateExpired
+        expr: topicfs_health_problems{name="certificate-expired"} > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: A certificate has expired on {{ $labels.instance }}
+
+      - alert: TopicfsAuthorityExpiring
+        expr: topicfs_health_problems{name="authority-expiring"} > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: A certificate authority expires within 30 days on {{ $labels.instance }}
+
+      - alert: TopicfsCertificateExpiring
+        expr: topicfs_health_problems{name="certificate-expiring"} > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: A certificate expires within 30 days on {{ $labels.instance }}
+
+      - alert: TopicfsOidcUnavailable
+        expr: topicfs_health_problems{name="oidc-unavailable"} > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: A gateway cannot reach the OIDC provider on {{ $labels.instance }}
+
+      - alert: TopicfsConnectionsRejected
+        expr: topicfs_health_problems{name="connections-rejected"} > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: A gateway rejects connections on {{ $labels.instance }}
+
+      - alert: TopicfsTlsFailing
+        expr: topicfs_health_problems{name="tls-failing"} > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: TLS handshakes with a gateway fail on {{ $labels.instance }}
+
+      - alert: TopicfsLoginsFailing
+        expr: topicfs_health_problems{name="logins-failing"} > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: Logins at a gateway fail on {{ $labels.instance }}
+
       # Consumers that wait for the next record are included. Raise the threshold if you have many.
       # health: requests-waiting
       - alert: TopicfsRequestsWaiting

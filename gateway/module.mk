@@ -1,6 +1,6 @@
 # How a gateway uses the broker's files, on a mount or through the socket.
 FOLDERS += gateway/client
-gateway/client_SRC := budget.c cgroup.c liveness.c \
+gateway/client_SRC := budget.c cgroup.c liveness.c reporter.c \
 	address.c connect.c endpoint.c listeners.c mount.c mount_kernel.c \
 	mount_socket.c program.c refusal.c scan.c secret_file.c shares.c text.c usage.c user.c
 gateway/client_USES := record protocol quota
@@ -9,7 +9,8 @@ gateway/client_TESTS := test_cgroup.c test_scan.c
 # TLS connections and logins. The certificates and tokens are reloaded when their files change.
 FOLDERS += gateway/security
 gateway/security_SRC := backoff.c certificate.c client_ca.c directory.c jwt.c link.c logins.c \
-	name_map.c policy.c principal.c provider.c rewrite.c scram.c secrets.c verifiers.c
+	expiry.c name_map.c policy.c principal.c provider.c rewrite.c scram.c secrets.c \
+	verifiers.c
 gateway/security_USES := record gateway/client metadata/access metadata/catalog.h protocol/place.h
 gateway/security_LIBS := -lgnutls -ljose -ljansson -lcurl -lpthread
 gateway/security_TESTS := test_backoff.c test_scram.c

@@ -15,6 +15,7 @@ mirror/source_TESTS := test_convert.c
 
 # topicfs-mirror, which runs that client on sockets, with TLS and HTTP.
 FOLDERS += mirror/server
-mirror/server_SRC := channel.c secret.c secure.c web.c
-mirror/server_USES := mirror/core mirror/source/source.h net/resolver.h record/json_tree.h
+mirror/server_SRC := channel.c expiry.c secret.c secure.c web.c
+mirror/server_USES := mirror/core mirror/source/source.h net/resolver.h record/json_tree.h \
+	net/cert_file.h
 mirror/server_LIBS := -lcurl -lssl -lcrypto -lpthread

@@ -21,6 +21,8 @@
 #include <stdint.h>
 #include <sys/uio.h>
 
+struct cert_list;
+
 struct id_scope;
 
 /* Set in the node IDs of client-only mounts, and never in those of brokers. */
@@ -103,7 +105,7 @@ struct net_ops {
 	int64_t (*deadline)(const struct net *n);
 	int (*fd)(const struct net *n);
 	uint64_t (*rejected)(const struct net *n, unsigned reason, const char **ret_name);
-	bool (*certs_end)(const struct net *n, int64_t *ret_own, int64_t *ret_authority);
+	const struct cert_list *(*certs)(const struct net *n);
 	const struct id_scope *(*scope)(const struct net *n);
 	void (*hang_up)(struct net *n);
 	void (*free)(struct net *n);
@@ -195,11 +197,10 @@ static inline uint64_t net_rejected(const struct net *n, unsigned reason, const 
 	return n->ops->rejected(n, reason, ret_name);
 }
 
-/* Gets the expiry times of this broker's certificate and the CA's, in seconds since 1970. Returns
- * false if certificates are not in use. */
-static inline bool net_certs_end(const struct net *n, int64_t *ret_own, int64_t *ret_authority)
+/* The certificates in use, or NULL if there are none. Borrowed until the next net_step(). */
+static inline const struct cert_list *net_certs(const struct net *n)
 {
-	return n->ops->certs_end && n->ops->certs_end(n, ret_own, ret_authority);
+	return n->ops->certs ? n->ops->certs(n) : NULL;
 }
 
 /* The restriction in this mount's certificate, or NULL. Borrowed until the next net_step(). */

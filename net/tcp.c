@@ -476,13 +476,11 @@ static void tcp_free(struct net *n)
 	free(t);
 }
 
-static bool tcp_certs_end(const struct net *n, int64_t *ret_own, int64_t *ret_authority)
+static const struct cert_list *tcp_certs(const struct net *n)
 {
 	const struct tcp *t = CONTAINER_OF(n, struct tcp, net);
 
-	if (t->tls)
-		tls_ends(t->tls, ret_own, ret_authority);
-	return t->tls;
+	return t->tls ? tls_certs(t->tls) : NULL;
 }
 
 static const struct id_scope *tcp_scope(const struct net *n)
@@ -504,7 +502,7 @@ static const struct net_ops tcp_ops = {
 	.deadline = tcp_deadline,
 	.fd = tcp_fd,
 	.rejected = tcp_rejected,
-	.certs_end = tcp_certs_end,
+	.certs = tcp_certs,
 	.scope = tcp_scope,
 	.hang_up = tcp_hang_up,
 	.free = tcp_free,

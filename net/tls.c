@@ -1,6 +1,7 @@
 #include "net/tls.h"
 
 #include "base/hash.h"
+#include "net/cert_file.h"
 #include "net/cert_scope.h"
 #include "net/net.h"
 
@@ -21,6 +22,7 @@ struct tls {
 	SSL_CTX *ctx;
 	char *path[FILE_CNT];
 	struct stat seen[FILE_CNT];
+	struct cert_list certs;
 	struct id_scope scope; /* without uids if the certificate is unrestricted */
 };
 
@@ -63,6 +65,9 @@ static int load(struct tls *t, SSL_CTX *ctx, char ret_sentence[SENTENCE_MAX])
 		return sentence_refuse(ret_sentence, "%s has an invalid list of uids",
 				       t->path[OWN]);
 	t->scope = scope;
+	t->certs.cnt = 0;
+	cert_file_list(t->path[OWN], false, &t->certs);
+	cert_file_list(t->path[AUTHORITY], true, &t->certs);
 	return 0;
 }
 
@@ -179,23 +184,9 @@ void tls_free(struct tls *t)
 	free(t);
 }
 
-static int64_t expiry_of(const X509 *cert)
+const struct cert_list *tls_certs(const struct tls *t)
 {
-	struct tm tm;
-
-	return cert && ASN1_TIME_to_tm(X509_get0_notAfter(cert), &tm) == 1 ? timegm(&tm) : 0;
-}
-
-void tls_ends(const struct tls *t, int64_t *ret_own, int64_t *ret_authority)
-{
-	FILE *f = fopen(t->path[AUTHORITY], "re");
-	X509 *authority = f ? PEM_read_X509(f, NULL, NULL, NULL) : NULL;
-
-	*ret_own = expiry_of(SSL_CTX_get0_certificate(t->ctx));
-	*ret_authority = expiry_of(authority);
-	X509_free(authority);
-	if (f)
-		fclose(f);
+	return &t->certs;
 }
 
 const struct id_scope *tls_own_scope(const struct tls *t)

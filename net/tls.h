@@ -7,6 +7,7 @@
 #define TOPICFS_DAEMON_NET_TLS_H
 
 #include "base/assert.h"
+#include "base/cert/cert_list.h"
 #include "base/id_scope.h"
 #include "base/sentence.h"
 
@@ -32,8 +33,8 @@ void tls_free(struct tls *t);
 /* Reloads the files if they have changed; new connections then use them. Returns false if they are
  * invalid, and keeps the old ones. ret_sentence is empty if nothing has changed. */
 bool tls_refresh(struct tls *t, char ret_sentence[SENTENCE_MAX]);
-/* Gets the expiry times of this node's certificate and the CA's, in seconds since 1970. */
-void tls_ends(const struct tls *t, int64_t *ret_own, int64_t *ret_authority);
+/* This node's chain and the authorities, as they were loaded. Borrowed until tls_refresh(). */
+const struct cert_list *tls_certs(const struct tls *t);
 /* The restriction in this node's certificate, or NULL. Borrowed until tls_refresh(). */
 const struct id_scope *tls_own_scope(const struct tls *t);
 

@@ -10,6 +10,8 @@
  * The broker sends exactly one frame for each request, in the order of the requests. Negative
  * lengths are signals without a body; see below.
  *
+ * SOCKET_REPORTS carries the reports of gateways (report.h).
+ *
  * SOCKET_FILES carries file operations. SOCKET_KAFKA carries Kafka requests and responses for the
  * APIs with api.is_brokers. A frame of length 0 stands for no response, as after acks=0. Unless the
  * connection is lent (SOCKET_LEND), a record batch has one of three forms, which leave CRCs and
@@ -97,7 +99,7 @@ static inline bool socket_may_skip_codec(size_t codec_len, size_t len)
 	return codec_len <= 1024 || codec_len <= len / 16;
 }
 
-enum socket_service { SOCKET_KAFKA, SOCKET_FILES, SOCKET_SERVICE_CNT };
+enum socket_service { SOCKET_KAFKA, SOCKET_FILES, SOCKET_REPORTS, SOCKET_SERVICE_CNT };
 
 struct socket_hello {
 	enum socket_service service;

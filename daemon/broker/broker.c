@@ -10,6 +10,7 @@
 #include "daemon/mirror/mirrors.h"
 #include "daemon/producers/producers.h"
 #include "daemon/queue/queues.h"
+#include "daemon/report/gateway_reports.h"
 #include "daemon/tier/tiering.h"
 #include "daemon/transactions/transactions.h"
 #include "fusefs/restart/relay.h"
@@ -632,13 +633,15 @@ int broker_start(struct broker *b, const struct broker_options *options, struct 
 	b->host.front = &b->front;
 	kafka_init(&b->front, &b->host, &b->streams);
 	broker_clock(b);
+	b->busiest.sampled_us = b->host.mono_us;
 	config_topic_defaults(&options->config, &b->topic_defaults);
 	r = counters_open(&b->counters, options->relay);
 	r = r ?: broker_health_init(b);
+	b->reports = gateway_reports_new(&b->host, &b->streams, broker_text);
 	b->schemas = schemas_new(b);
 	b->host.tiering = tiering_new(&b->host);
 	b->host.mirrors = mirrors_new(&b->host);
-	if (!r && (!b->schemas || !b->host.tiering || !b->host.mirrors))
+	if (!r && (!b->schemas || !b->host.tiering || !b->host.mirrors || !b->reports))
 		r = -ENOMEM;
 	if (!r)
 		r = broker_bucket_open(b, sentence);
@@ -686,6 +689,8 @@ void broker_fini(struct broker *b)
 	parts_drop_waiters(b->host.parts);
 	if (b->front.host)
 		streams_fini(&b->streams);
+	gateway_reports_free(b->reports);
+	busiest_fini(&b->busiest);
 	kafka_fini(&b->front);
 	limiter_fini(&b->host.limiter);
 	transactions_free(b->host.transactions);

@@ -16,6 +16,7 @@
 #include "daemon/config/commands.h"
 #include "daemon/host/host.h"
 #include "daemon/kafka/front.h"
+#include "daemon/report/busiest.h"
 #include "fusefs/backend_groups.h"
 #include "fusefs/backend_links.h"
 #include "fusefs/backend_producers.h"
@@ -27,6 +28,7 @@
 
 struct broker_health;
 struct follower;
+struct gateway_reports;
 struct schemas;
 
 /* A line for /errors that came before there was one. */
@@ -85,6 +87,8 @@ struct broker {
 	struct list trims;
 	struct setting_log setting_log;
 	struct counters counters;
+	struct busiest busiest;
+	struct gateway_reports *reports;
 	struct kafka_front front;
 	struct streams streams;	 /* the connections to the socket */
 	const char *socket_path; /* borrowed; NULL if there is no socket */

@@ -16,6 +16,8 @@
 #include "daemon/transactions/transactions.h"
 #include "fusefs/session.h"
 #include "metadata/access/scope.h"
+#include "daemon/report/certificates.h"
+#include "daemon/report/gateway_reports.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -70,6 +72,8 @@ static void scan(struct broker *b, struct health *h)
 	mirrors_health(b->host.mirrors, h);
 
 	/* Gateways and certificates. */
+	certificates_health(&b->host, h);
+	gateway_reports_health(b->reports, h);
 
 	/* Groups and queues. */
 }

@@ -10,6 +10,7 @@
 #include "daemon/coordinator/coordinator.h"
 #include "daemon/mirror/mirrors.h"
 #include "daemon/producers/producers.h"
+#include "daemon/report/gateway_reports.h"
 #include "daemon/tier/tiering.h"
 #include "daemon/transactions/transactions.h"
 
@@ -254,6 +255,7 @@ static void put_socket(const struct broker *b, struct buf *out)
 	metrics_number(out, "topicfs_kafka_cached_bytes", "counter", "bytes",
 		       "Fetched bytes that came from the cache of compressed batches.",
 		       b->front.originals.sent_bytes);
+	gateway_reports_metrics(b->reports, out);
 }
 
 void broker_metrics(struct broker *b, struct buf *out)
@@ -264,6 +266,7 @@ void broker_metrics(struct broker *b, struct buf *out)
 	buf_printf(out, "topicfs_build_info{version=\"%s\",commit=\"%s\"} 1\n", TOPICFS_VERSION,
 		   version_commit());
 	put_topics(b, out);
+	busiest_metrics(&b->busiest, &b->host, out);
 	put_histogram(out, "topicfs_append_seconds", "Append latency inside the broker.",
 		      &b->host.parts->appends);
 	put_histogram(out, "topicfs_fsync_seconds", "Latency of fsync requests.",

@@ -115,5 +115,7 @@ void cluster_brokers(struct cluster *c, struct buf *out);
 unsigned cluster_lagging_cnt(const struct cluster *c);
 /* cluster_metrics.c: the cluster's part of /metrics. */
 void cluster_metrics(struct cluster *c, struct buf *out);
+/* See net_certs(). */
+const struct cert_list *cluster_certs(const struct cluster *c);
 
 #endif

@@ -193,18 +193,9 @@ static void put_rejected(struct cluster *c, struct buf *out)
 	}
 }
 
-static void put_certs(struct cluster *c, struct buf *out)
+const struct cert_list *cluster_certs(const struct cluster *c)
 {
-	int64_t own, authority, now = c->host->now_ms / 1000;
-
-	if (!net_certs_end(c->net, &own, &authority))
-		return;
-	metrics_family(out, "topicfs_certificate_expiry_days", "gauge", "",
-		       "Days until this broker's certificate or its CA certificate expires.");
-	buf_printf(out, "topicfs_certificate_expiry_days{of=\"broker\"} %lld\n",
-		   (long long)((own - now) / 86400));
-	buf_printf(out, "topicfs_certificate_expiry_days{of=\"authority\"} %lld\n",
-		   (long long)((authority - now) / 86400));
+	return net_certs(c->net);
 }
 
 void cluster_metrics(struct cluster *c, struct buf *out)
@@ -214,7 +205,6 @@ void cluster_metrics(struct cluster *c, struct buf *out)
 	put_brokers(c, out);
 	put_metadata(c, out);
 	put_rejected(c, out);
-	put_certs(c, out);
 }
 
 const char *cluster_refusal(struct cluster *c, uint32_t node)

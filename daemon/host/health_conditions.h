@@ -84,6 +84,26 @@
 
 #define HEALTH_OF_GATEWAYS(X) \
 	/* Gateways and certificates. */ \
+	X(AUTHORITY_EXPIRED, "authority-expired", CRITICAL, \
+	  "replace the authority as security.md describes, or remove it from the file if " \
+	  "nothing uses it") \
+	X(CERTIFICATE_EXPIRED, "certificate-expired", CRITICAL, \
+	  "renew it with its issuer or `topicfs cert DIR NAME@HOST` (DIR has ca.key; repeat any " \
+	  "--uids), and replace the file and its key, which needs no restart") \
+	X(OIDC_UNAVAILABLE, "oidc-unavailable", WARNING, \
+	  "check the provider and oidc.issuer, because tokens with new keys cannot log in") \
+	X(AUTHORITY_EXPIRING, "authority-expiring", WARNING, \
+	  "replace the authority as security.md describes") \
+	X(CERTIFICATE_EXPIRING, "certificate-expiring", WARNING, \
+	  "renew it with its issuer or `topicfs cert DIR NAME@HOST` (DIR has ca.key; repeat any " \
+	  "--uids), and replace the file and its key, which needs no restart") \
+	X(CONNECTIONS_REJECTED, "connections-rejected", WARNING, \
+	  "read errors on that broker as root, and fix the client or raise the limit") \
+	X(TLS_FAILING, "tls-failing", WARNING, \
+	  "read errors on that broker as root, and check that the client uses TLS and trusts " \
+	  "the authority") \
+	X(LOGINS_FAILING, "logins-failing", WARNING, \
+	  "read errors on that broker as root, and correct or block the client") \
 
 #define HEALTH_OF_GROUPS(X) \
 	/* Groups and queues. */ \

@@ -84,6 +84,7 @@ void channel_close(struct link *l)
 	if (c->process)
 		t->close(t->ctx, c->process);
 	c->process = NULL;
+	c->certs.cnt = 0;
 	buf_fini(&c->in);
 	buf_fini(&c->out);
 	c->in_pos = c->out_pos = 0;
@@ -178,7 +179,12 @@ static bool receive(struct link *l)
 
 static void on_pulse(struct channel *c, const struct mirror_message *m)
 {
+	struct cursor list;
+
 	sentence_refuse(c->failure, "%.*s", (int)m->text.len, m->text.text);
+	cur_init(&list, m->data.text, m->data.len);
+	if (m->data.len)
+		cert_list_decode(&list, &c->certs);
 }
 
 size_t channel_peek(struct link *l, struct mirror_message *ret)

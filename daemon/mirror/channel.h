@@ -5,6 +5,7 @@
 #ifndef TOPICFS_DAEMON_MIRROR_CHANNEL_H
 #define TOPICFS_DAEMON_MIRROR_CHANNEL_H
 
+#include "base/cert/cert_list.h"
 #include "base/list.h"
 #include "base/sentence.h"
 #include "mirror/core/mirror_message.h"
@@ -22,6 +23,7 @@ struct channel {
 	/* In bytes: the process's credit, what byte.rate allows, and what is not committed yet. */
 	int64_t credit, allowance, held_len;
 	char failure[SENTENCE_MAX]; /* why the source cannot be used, or "" */
+	struct cert_list certs;	    /* as the process has reported them */
 };
 
 /* A question to the source. It starts zeroed, and must not be moved while it is pending. */

@@ -11,6 +11,14 @@ static struct link *link_at(struct list *pos)
 	return LIST_ENTRY(pos, struct link, entry);
 }
 
+void mirrors_list_certs(const struct mirrors *all,
+			void (*visit)(void *ctx, const char *link, const struct cert_list *list),
+			void *ctx)
+{
+	LIST_FOREACH(pos, &all->links)
+		visit(ctx, link_at(pos)->name, &link_at(pos)->channel.certs);
+}
+
 static void put_seconds(struct buf *out, int64_t ms)
 {
 	buf_printf(out, " %lld.%03lld\n", (long long)ms / 1000, (long long)ms % 1000);

@@ -25,6 +25,7 @@ struct mirror_transport {
 	int64_t (*receive)(void *process, void *data, size_t len);
 };
 
+struct cert_list;
 struct mirrors;
 
 /* Returns NULL if out of memory. */
@@ -56,6 +57,11 @@ void mirrors_on_offsets(struct mirrors *all, uint32_t node, const struct forward
 MUST_CHECK int mirrors_list_commits(struct mirrors *all, struct buf *out, struct completion *token);
 /* Fails with -EROFS if a link may be about to create a mirror of that name. */
 MUST_CHECK int mirrors_check_name(struct mirrors *all, const char *name, struct be_why *why);
+
+/* Calls `visit` with the certificates of each link. Only a link that this broker runs has any. */
+void mirrors_list_certs(const struct mirrors *all,
+			void (*visit)(void *ctx, const char *link, const struct cert_list *list),
+			void *ctx);
 
 void mirrors_backend(struct mirrors *all, struct link_backend *ret);
 void mirrors_metrics(struct mirrors *all, struct buf *out);

@@ -1,5 +1,7 @@
 #include "gateway/client/shares.h"
 
+#include "gateway/client/reporter.h"
+
 #include <sys/resource.h>
 #include <sys/socket.h>
 
@@ -119,6 +121,7 @@ void seats_enter(struct seats *all, struct conn_seat *s, int fd)
 		shutdown(oldest->fd, SHUT_RDWR);
 		list_remove(&oldest->link);
 		all->stranger_cnt--;
+		reporter_count(GATEWAY_REJECTED, "because too many clients have not logged in");
 	}
 	list_init(&s->link);
 	list_put(&all->strangers, &s->link);

@@ -1,6 +1,7 @@
 #include "gateway/http/guard.h"
 
 #include "base/word.h"
+#include "gateway/client/reporter.h"
 #include "gateway/http/limits.h"
 #include "gateway/security/client_ca.h"
 
@@ -150,6 +151,11 @@ bool guard_user(struct request *q, struct conn *c, void *session, struct login *
 	} else if (!header && c->certificate_fault) {
 		fault = c->certificate_fault;
 	}
+	/* A browser's first request has no credentials, and is not a failure. */
+	if (result == LOGIN_LIMITED ||
+	    (result == LOGIN_FAILED && (header || *c->certificate_name || c->certificate_fault)))
+		reporter_count(GATEWAY_LOGIN_FAILED, "from %s: %s", c->peer,
+			       result == LOGIN_FAILED ? fault : "too many failed logins");
 	if (result == LOGIN_LIMITED) {
 		q->refusal.retry_s = 1;
 		return refuse_http(&q->refusal, 429, "too many failed logins from %s", c->peer);

@@ -6,6 +6,7 @@
 #include "gateway/client/address.h"
 #include "gateway/client/liveness.h"
 #include "gateway/client/program.h"
+#include "gateway/client/reporter.h"
 #include "gateway/http/append.h"
 #include "gateway/http/member.h"
 #include "gateway/http/server.h"
@@ -115,7 +116,7 @@ int main(int argc, char **argv)
 {
 	uint32_t idle_timeout_ms = 60000;
 	struct program_options o;
-	/* The thread of a liveness check can outlive main(). */
+	/* The threads of the reporter and of a liveness check can outlive main(). */
 	static struct http http;
 	struct budget budget;
 	struct secrets *secrets;
@@ -146,11 +147,13 @@ int main(int argc, char **argv)
 	http.appenders = appenders_new(&http.mount, http.users ? users_own(http.users) : NULL);
 	http.members = members_new(&http.mount);
 	http.liveness = liveness_new(&http.mount);
-	if (http.quit_fd < 0 || !http.appenders || !http.members || !http.liveness) {
+	if (http.quit_fd < 0 || !http.appenders || !http.members || !http.liveness ||
+	    !reporter_start(GATEWAY_HTTP, address_get_port(&o.address), &http.mount)) {
 		fprintf(stderr, "topicfs http: out of memory\n");
 		return 1;
 	}
 	status = run(&http, &o, idle_timeout_ms, fd, &ends);
+	reporter_stop();
 	members_free(http.members);
 	appenders_free(http.appenders);
 	secrets_stop(secrets);

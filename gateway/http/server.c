@@ -1,5 +1,6 @@
 #include "gateway/http/server.h"
 
+#include "gateway/client/reporter.h"
 #include "gateway/http/asset.h"
 #include "gateway/http/calls.h"
 #include "gateway/http/conns.h"
@@ -10,6 +11,7 @@
 #include "gateway/http/quota/admission.h"
 #include "gateway/http/route.h"
 #include "gateway/security/certificate.h"
+#include "gateway/security/link.h"
 
 #include <errno.h>
 #include <microhttpd.h>
@@ -339,6 +341,9 @@ static bool claim_connection(struct server *s, struct exchange *x, struct conn *
 	if (!x->q.user || x->is_over || seats_claim(&s->conns.seats, &c->seat, x->q.user->uid))
 		return true;
 	x->is_over = !is_probe(x->route->path);
+	if (x->is_over)
+		reporter_count(GATEWAY_REJECTED, "from %s: user %s has reached --max-connections",
+			       c->peer, x->q.user->name);
 	return !x->is_over ||
 	       refuse_http(&x->q.refusal, 503,
 			   "too many connections; the limit for one user is %u (--max-connections)",
@@ -352,10 +357,13 @@ static bool begin(struct server *s, struct exchange *x, struct conn *c, const ch
 	struct request *q = &x->q;
 
 	x->is_over = !c || c->is_over;
-	if (x->is_over && !is_probe(path))
+	if (x->is_over && !is_probe(path)) {
+		reporter_count(GATEWAY_REJECTED, "from %s: --max-connections is reached",
+			       c ? c->peer : "a client");
 		return refuse_http(&q->refusal, 503,
 				   "too many connections; the limit is %u (--max-connections)",
 				   s->conns.max);
+	}
 	if (MHD_get_connection_info(q->connection, MHD_CONNECTION_INFO_REQUEST_HEADER_SIZE)
 		    ->header_size > HTTP_HEADER_MAX)
 		return refuse_http(&q->refusal, 431, "the request headers exceed %u bytes",
@@ -465,14 +473,25 @@ static void on_connection(void *cls, struct MHD_Connection *connection, void **s
 			  enum MHD_ConnectionNotificationCode what)
 {
 	struct server *s = cls;
+	struct conn *c = *socket_context;
 
-	if (what == MHD_CONNECTION_NOTIFY_CLOSED)
-		conns_remove(&s->conns, *socket_context);
-	else
-		*socket_context = conns_add(
-			&s->conns,
-			MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)
-				->connect_fd);
+	if (what == MHD_CONNECTION_NOTIFY_CLOSED) {
+		/* libmicrohttpd does not pass on the reason. */
+		if (c && s->has_tls && !c->has_shaken_hands)
+			reporter_count_handshake(c->fd, c->peer,
+						 "the client may distrust the certificate, or use "
+						 "plain HTTP or an old version of TLS");
+		conns_remove(&s->conns, c);
+		return;
+	}
+	c = *socket_context = conns_add(
+		&s->conns,
+		MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd);
+	if (c && s->has_tls)
+		tls_watch_handshake(
+			MHD_get_connection_info(connection, MHD_CONNECTION_INFO_GNUTLS_SESSION)
+				->tls_session,
+			&c->has_shaken_hands);
 }
 
 /* ---- Startup and shutdown ---- */

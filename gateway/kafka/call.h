@@ -6,6 +6,7 @@
 #include "gateway/client/budget.h"
 #include "gateway/client/listeners.h"
 #include "gateway/client/mount.h"
+#include "gateway/client/reporter.h"
 #include "gateway/client/text.h"
 #include "gateway/kafka/error.h"
 #include "gateway/security/entrance.h"
@@ -32,6 +33,8 @@ struct kafka {
 	atomic_bool has_new_gateways; /* as metadata_has_new_gateways(), up to a second later */
 	_Atomic uint64_t cluster;     /* api_cluster_hash() of its ID, up to a second later */
 	bool is_denied; /* the broker does not accept this gateway's commands; for nodes_tell() */
+	pthread_mutex_t lock;  /* guards `brokers` */
+	struct buf brokers;    /* cluster/brokers from the last status; empty if there is none */
 	struct users *users;   /* NULL: no logins, so requests run as the process's user */
 	struct logins *logins; /* NULL if `users` is */
 	struct share_sessions *share_sessions;
@@ -53,6 +56,7 @@ struct client {
 	int fd; /* a handler that waits polls it, to notice that the client has left */
 	bool has_share_sessions; /* it has opened one; see share_sessions_end() */
 	bool is_known;		 /* the last authentication on the connection succeeded */
+	bool has_failed_login;	 /* a failure has been reported */
 	bool expects_token;	 /* the next frame is for login_take_token() */
 	/* The connection's user. NULL before the first login, or if the gateway requires none. */
 	const struct user *user;

@@ -188,6 +188,9 @@ static void log_close(const struct conn *c, const struct call *q)
 			     : q->in.err == -ENOMEM	 ? "out of memory"
 							 : NULL;
 
+	if (q->in.err == -EACCES && !c->client.has_failed_login)
+		reporter_count(GATEWAY_LOGIN_FAILED, "from %s: it sent a request without a login",
+			       c->peer);
 	if (reason)
 		fprintf(stderr, "topicfs kafka: closing the connection from %s: %s\n", c->peer,
 			reason);
@@ -340,6 +343,8 @@ static bool claim_seat(struct conn *c)
 	fprintf(stderr,
 		"topicfs kafka: closing the connection from %s: user %s has too many connections\n",
 		c->peer, user->name);
+	reporter_count(GATEWAY_REJECTED, "from %s: user %s has reached --max-connections", c->peer,
+		       user->name);
 	return false;
 }
 
@@ -622,6 +627,7 @@ static void shake_hands(struct conn *c)
 		on_open(c);
 	} else if (r < 0 || !loop_watch(c->loop, &c->watch, (uint32_t)r)) {
 		fprintf(stderr, "topicfs kafka: TLS handshake error from %s: %s\n", c->peer, why);
+		reporter_count_handshake(c->link.fd, c->peer, why);
 		close_conn(c);
 	}
 }

@@ -56,7 +56,7 @@
 #define KAFKA_UNPACKED_MAX (MESSAGE_MAX_LIMIT + MIB)
 /* How often the gateway registers its address. */
 #define KAFKA_TEND_MS 2000
-/* How often it checks whether its broker is cut off from the group coordinators. */
+/* How often a connection checks whether the broker is cut off from the group coordinators. */
 #define KAFKA_WATCH_MS 1000
 /* The topics, and the partitions, of one request. The broker has the same limit for its own. */
 #define KAFKA_OFFSETS_MAX 131072U

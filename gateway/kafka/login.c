@@ -22,6 +22,12 @@ static void restart_scram(struct client *c, enum scram_mechanism m)
 	c->sasl = SASL_SCRAM_FIRST;
 }
 
+static void count_failure(struct client *c, const char *why)
+{
+	c->has_failed_login = true;
+	reporter_count(GATEWAY_LOGIN_FAILED, "from %s: %s", c->peer, why);
+}
+
 static bool offers(const struct client *c, enum login_method m)
 {
 	return c->kafka->logins ? entrance_allows(c->entrance, m) : m == METHOD_PLAIN;
@@ -44,6 +50,8 @@ void call_sasl_handshake(struct call *q)
 	c->sasl = chosen == METHOD_OAUTHBEARER ? SASL_BEARER : SASL_PLAIN;
 	if (chosen <= METHOD_SCRAM_SHA_512)
 		restart_scram(c, (enum scram_mechanism)chosen);
+	if (chosen == METHOD_CNT)
+		count_failure(c, "the listener does not offer its SASL mechanism");
 	c->expects_token = chosen != METHOD_CNT && !q->version;
 	out_error(q, chosen != METHOD_CNT ? ERROR_NONE : ERROR_UNSUPPORTED_MECHANISM);
 	out_cnt(q, cnt);
@@ -118,6 +126,8 @@ static bool take_message(struct call *q, struct word sent, struct buf *out,
 		result = logins_begin_scram(all, &c->login, &c->scram, sent, out);
 	else
 		result = logins_finish_scram(all, &c->login, &c->scram, sent, out);
+	if (result == LOGIN_FAILED || result == LOGIN_LIMITED)
+		count_failure(c, result == LOGIN_FAILED ? ret_message : "too many failed logins");
 	if (result == LOGIN_LIMITED || result == LOGIN_UNAVAILABLE)
 		q->in.err = -ENOTCONN;
 	if (is_first && result == LOGIN_OK) {

@@ -129,22 +129,11 @@ static void *maintain(void *arg)
 	return NULL;
 }
 
-/* This has its own thread, because maintain() may wait for an unreachable controller. */
-static void *watch(void *arg)
-{
-	struct kafka *k = arg;
-	struct pollfd end = { k->quit_fd, POLLIN, 0 };
-
-	while (!poll(&end, 1, KAFKA_WATCH_MS))
-		nodes_watch(k);
-	return NULL;
-}
-
 static int run(struct kafka *k, const struct program_options *o)
 {
 	char why[512];
 	struct server *s = server_start(k, o, why, sizeof(why));
-	pthread_t maintainer, watcher;
+	pthread_t maintainer;
 
 	if (!s) {
 		fprintf(stderr, "topicfs kafka: %s\n", why);
@@ -152,8 +141,9 @@ static int run(struct kafka *k, const struct program_options *o)
 	}
 	name_place(k);
 	nodes_tell(k, false);
+	reporter_subscribe(nodes_on_status, k);
 	if (pthread_create(&maintainer, NULL, maintain, k) ||
-	    pthread_create(&watcher, NULL, watch, k)) {
+	    !reporter_start(GATEWAY_KAFKA, address_get_port(&k->listeners.v->address), &k->mount)) {
 		fprintf(stderr, "topicfs kafka: out of memory\n");
 		return 1;
 	}
@@ -162,7 +152,6 @@ static int run(struct kafka *k, const struct program_options *o)
 	/* If a call on the mount hangs, the alarm kills the process. */
 	alarm(STOP_S);
 	pthread_join(maintainer, NULL);
-	pthread_join(watcher, NULL);
 	nodes_tell(k, true);
 	server_stop(s);
 	return 0;
@@ -172,7 +161,8 @@ int main(int argc, char **argv)
 {
 	struct program_options o;
 	struct budget budget;
-	struct kafka k = { .budget = &budget };
+	/* The reporter's thread outlives main(). */
+	static struct kafka k = { .lock = PTHREAD_MUTEX_INITIALIZER };
 	struct secrets *secrets;
 	int status;
 
@@ -197,12 +187,14 @@ int main(int argc, char **argv)
 	k.share_sessions = share_sessions_new();
 	k.route = route_new();
 	budget_init(&budget, o.memory_bytes);
+	k.budget = &budget;
 	k.lends = o.has_flag;
 	if (k.quit_fd < 0 || !k.share_sessions || !k.route) {
 		fprintf(stderr, "topicfs kafka: out of memory\n");
 		return 1;
 	}
 	status = run(&k, &o);
+	reporter_stop();
 	share_sessions_free(k.share_sessions);
 	route_free(k.route);
 	budget_fini(&budget);

@@ -16,37 +16,39 @@ static struct word place_of(struct word line, bool *ret_is_down)
 
 /* Updates k->cluster and k->has_new_gateways. Returns whether clients must use another broker. A
  * rejoining broker has only the metadata that it saved before it restarted. */
-static bool read_controller(struct kafka *k)
+static bool take_controller(struct kafka *k, struct word line)
+{
+	if (!line.len)
+		return false;
+	line.len -= line.text[line.len - 1] == '\n';
+	k->cluster = api_cluster_hash(text_value(line, "cluster"));
+	if (word_is(text_value(line, "gateways"), "new"))
+		k->has_new_gateways = true;
+	return word_is(text_value(line, "coordinators"), "unreachable") ||
+	       word_is(text_value(line, "state"), "rejoining");
+}
+
+/* The first clients may connect before the first status arrives. */
+static bool has_new_gateways(struct kafka *k)
 {
 	struct refusal r = { 0 };
 	struct buf text = { 0 };
-	bool is_cut_off = false;
-	struct word line;
-	size_t pos = 0;
 
-	if (mount_read(&k->mount, &text, &r, "cluster/controller") &&
-	    text_line(&text, &pos, &line)) {
-		k->cluster = api_cluster_hash(text_value(line, "cluster"));
-		if (word_is(text_value(line, "gateways"), "new"))
-			k->has_new_gateways = true;
-		is_cut_off = word_is(text_value(line, "coordinators"), "unreachable") ||
-			     word_is(text_value(line, "state"), "rejoining");
-	}
+	if (!k->has_new_gateways && mount_read(&k->mount, &text, &r, "cluster/controller"))
+		take_controller(k, (struct word){ (const char *)text.data, text.len });
 	buf_fini(&text);
-	return is_cut_off;
-}
-
-static bool has_new_gateways(struct kafka *k)
-{
-	if (!k->has_new_gateways)
-		read_controller(k);
 	return k->has_new_gateways;
 }
 
-void nodes_watch(struct kafka *k)
+void nodes_on_status(void *ctx, const struct gateway_status *status, bool is_live)
 {
-	bool is_cut_off = read_controller(k);
+	struct kafka *k = ctx;
+	bool is_cut_off = take_controller(k, status->controller);
 
+	pthread_mutex_lock(&k->lock);
+	buf_reset(&k->brokers);
+	buf_put(&k->brokers, status->brokers.text, status->brokers.len);
+	pthread_mutex_unlock(&k->lock);
 	if (atomic_exchange(&k->is_cut_off, is_cut_off) != is_cut_off)
 		fprintf(stderr, "topicfs kafka: %s\n",
 			is_cut_off
@@ -91,6 +93,17 @@ static int32_t read_self(struct kafka *k, bool *ret_is_taken)
 	return id;
 }
 
+/* Whether the last status shows that this gateway is still registered with its broker. */
+static bool is_registered(struct kafka *k)
+{
+	bool is_taken = false, ret;
+
+	pthread_mutex_lock(&k->lock);
+	ret = k->node && find_self(k, &k->brokers, &is_taken) == k->node;
+	pthread_mutex_unlock(&k->lock);
+	return ret;
+}
+
 /* Writes to cluster/control, and frees the lines. */
 static int control(struct kafka *k, struct buf *lines)
 {
@@ -117,16 +130,18 @@ static int write_place(struct kafka *k, bool ends, const char *suffix)
 
 static void register_place(struct kafka *k, bool ends)
 {
-	bool is_taken;
-	int32_t self = read_self(k, &is_taken);
+	bool is_taken = false, renews = !ends && is_registered(k);
+	int32_t self = renews ? k->node : read_self(k, &is_taken);
 	int err;
 
 	/* The gateway that registered last keeps the broker's slot until it exits. */
-	if (!k->is_placed || (!self && (ends || is_taken)))
+	if (!self && (ends || is_taken))
 		return;
 	err = write_place(k, ends, " new");
 	if (err == -EINVAL) /* The broker has not been upgraded yet. */
 		err = write_place(k, ends, "");
+	if (!err && renews)
+		return;
 	if (!err) {
 		k->node = ends ? 0 : read_self(k, &is_taken);
 	} else if (k->is_denied || err == -EINVAL) {
@@ -139,7 +154,8 @@ void nodes_tell(struct kafka *k, bool ends)
 {
 	struct buf line = { 0 };
 
-	register_place(k, ends);
+	if (k->is_placed)
+		register_place(k, ends);
 	if (ends || has_new_gateways(k) || k->is_denied)
 		return;
 	buf_put_str(&line, "features\n");

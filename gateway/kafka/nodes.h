@@ -4,8 +4,9 @@
 
 #include "gateway/kafka/call.h"
 
-/* Updates k->is_cut_off, k->has_new_gateways and k->cluster. */
-void nodes_watch(struct kafka *k);
+/* A reporter_callback for the struct kafka. Updates is_cut_off, has_new_gateways, cluster and
+ * brokers. */
+void nodes_on_status(void *ctx, const struct gateway_status *status, bool is_live);
 /* Registers this gateway's address or, if `ends` is set, announces its shutdown. The first call
  * also sets k->cluster. Not thread-safe. */
 void nodes_tell(struct kafka *k, bool ends);

@@ -35,6 +35,7 @@ static bool accept_one(struct server *s, const struct gateway_listener *l)
 	why = conn_start(&s->conns, s->loops[s->next_loop++ % s->loop_cnt], l, fd, peer);
 	if (why) {
 		fprintf(stderr, "topicfs kafka: rejected a connection from %s: %s\n", peer, why);
+		reporter_count(GATEWAY_REJECTED, "from %s: %s", peer, why);
 		close(fd);
 	}
 	return true;
@@ -58,6 +59,8 @@ void server_accept(struct server *s)
 		if (s->is_starved && !was_starved)
 			fprintf(stderr, "topicfs kafka: cannot accept connections: %s\n",
 				strerror(errno));
+		if (s->is_starved)
+			reporter_count(GATEWAY_REJECTED, "for lack of file descriptors or memory");
 		/* The connection stays in the backlog, so the socket stays readable. */
 		if (s->is_starved)
 			poll(wait, 1, KAFKA_RETRY_MS);

@@ -125,6 +125,8 @@ static void on_welcome(struct uplink *u, struct word body)
 	} else if (err == -EDQUOT) {
 		fprintf(stderr, "topicfs kafka: closing the connection from %s: %.*s\n",
 			u->client->peer, (int)message.len, message.text);
+		reporter_count(GATEWAY_REJECTED, "from %s: %.*s", u->client->peer, (int)message.len,
+			       message.text);
 		fail(u);
 	} else if (u->dial.is_tunnel || u->client->kafka->mount.is_socket) {
 		give_up(u, err, message);

@@ -88,7 +88,28 @@ int link_handshake(struct link *l, const char **ret_why)
 		return gnutls_record_get_direction(l->session) ? EPOLLOUT : EPOLLIN;
 	l->is_open = !r;
 	*ret_why = gnutls_strerror(r);
+	/* OpenSSL does not encrypt the alert with which it rejects a certificate. */
+	if (r == GNUTLS_E_DECRYPTION_FAILED)
+		*ret_why = "decryption failed, so the client may distrust the certificate";
+	if (r == GNUTLS_E_FATAL_ALERT_RECEIVED)
+		*ret_why = gnutls_alert_get_name(gnutls_alert_get(l->session)) ?: *ret_why;
 	return r ? -1 : 0;
+}
+
+static int on_finished(gnutls_session_t session, unsigned type, unsigned when, unsigned is_incoming,
+		       const gnutls_datum_t *message)
+{
+	if (is_incoming)
+		*(bool *)gnutls_db_get_ptr(session) = true;
+	return 0;
+}
+
+/* The session's own pointer belongs to its library, but there is no session cache. */
+void tls_watch_handshake(void *session, bool *is_done)
+{
+	gnutls_db_set_ptr(session, is_done);
+	gnutls_handshake_set_hook_function(session, GNUTLS_HANDSHAKE_FINISHED, GNUTLS_HOOK_POST,
+					   on_finished);
 }
 
 bool link_has_pending(const struct link *l)

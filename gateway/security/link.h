@@ -16,6 +16,10 @@ struct tls *tls_new(char *ret_why, size_t why_len);
 /* Accepts NULL. */
 void tls_free(struct tls *t);
 
+/* For a gnutls_session_t of another library: sets *is_done when the client has finished the
+ * handshake. The flag is borrowed until the session ends. */
+void tls_watch_handshake(void *session, bool *is_done);
+
 struct link {
 	int fd;	       /* borrowed; non-blocking */
 	void *session; /* owned; NULL for plaintext */

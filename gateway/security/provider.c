@@ -2,6 +2,7 @@
 
 #include "base/limits.h"
 #include "gateway/client/mount.h"
+#include "gateway/client/reporter.h"
 #include "gateway/client/secret_file.h"
 
 #include <curl/curl.h>
@@ -189,6 +190,8 @@ static void report(struct provider *p, const char *failure)
 			p->name, p->keys ? ", so the previous ones stay in use" : "", failure);
 	else if (!*failure && *p->failure)
 		fprintf(stderr, "topicfs %s: fetched the keys of the OIDC provider\n", p->name);
+	if (!p->is_stopping)
+		reporter_set_oidc(failure);
 	snprintf(p->failure, sizeof(p->failure), "%s", failure);
 }
 

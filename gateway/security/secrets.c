@@ -6,9 +6,11 @@
  */
 #include "gateway/security/secrets.h"
 
+#include "gateway/client/reporter.h"
 #include "gateway/client/secret_file.h"
 #include "gateway/security/certificate.h"
 #include "gateway/security/client_ca.h"
+#include "gateway/security/expiry.h"
 #include "gateway/security/logins.h"
 #include "gateway/security/provider.h"
 
@@ -32,7 +34,7 @@ struct reading {
 	int err;
 };
 
-enum source_kind { SOURCE_TOKENS, SOURCE_CERTIFICATE, SOURCE_CLIENT_CA };
+enum source_kind { SOURCE_TOKENS, SOURCE_CERTIFICATE, SOURCE_CLIENT_CA, SOURCE_OIDC_CA };
 
 struct source {
 	enum source_kind kind;
@@ -40,8 +42,9 @@ struct source {
 	const char *option;
 	const char *paths[2]; /* NULL if unused */
 	struct reading last;
-	bool is_settled; /* `last` has been applied or rejected */
-	bool is_fixed;	 /* a pipe can be read only once */
+	struct cert_list certs; /* those in use */
+	bool is_settled;	/* `last` has been applied or rejected */
+	bool is_fixed;		/* a pipe can be read only once */
 };
 
 struct secrets {
@@ -52,7 +55,7 @@ struct secrets {
 	struct policy policy;
 	struct provider *provider; /* NULL without OIDC */
 	struct entrance entrances[ENTRANCE_SLOT_CNT];
-	struct source sources[1 + 2 * ENTRANCE_SLOT_CNT];
+	struct source sources[2 + 2 * ENTRANCE_SLOT_CNT];
 	unsigned source_cnt;
 	int stop_fd;
 	pthread_t thread;
@@ -88,6 +91,21 @@ static bool is_same(const struct reading *a, const struct reading *b)
 	return a->err == b->err;
 }
 
+/* Tells the broker about all certificates, after those of `s` have taken effect. */
+static void report_certs(const struct secrets *all, struct source *s)
+{
+	struct cert_list list = { 0 };
+
+	expiry_read(&s->last.texts[0], s->paths[0], s->kind != SOURCE_CERTIFICATE, &s->certs);
+	if (s->certs.cnt && s->certs.v->end_s <= mount_now_ms() / 1000)
+		fprintf(stderr, "topicfs %s: a certificate in %s has expired\n", all->name,
+			s->paths[0]);
+	for (const struct source *o = all->sources; o < all->sources + all->source_cnt; o++)
+		for (unsigned i = 0; i < o->certs.cnt; i++)
+			cert_list_add(&list, &o->certs.v[i]);
+	reporter_set_certs(&list);
+}
+
 /* Returns false after printing an error. */
 static bool apply(const struct secrets *all, struct source *s, bool is_reload)
 {
@@ -96,6 +114,11 @@ static bool apply(const struct secrets *all, struct source *s, bool is_reload)
 	const char *text;
 
 	s->is_settled = true;
+	/* The provider reads this file for each request, and reports its errors. */
+	if (s->kind == SOURCE_OIDC_CA) {
+		report_certs(all, s);
+		return true;
+	}
 	if (r->err) {
 		snprintf(why, sizeof(why), "cannot read %s: %s", r->failed, strerror(-r->err));
 	} else if (s->kind == SOURCE_CERTIFICATE) {
@@ -117,6 +140,8 @@ static bool apply(const struct secrets *all, struct source *s, bool is_reload)
 			is_reload ? "; the previous contents stay in use" : "");
 	else if (is_reload)
 		fprintf(stderr, "topicfs %s: reloaded %s\n", all->name, s->paths[0]);
+	if (!*why && s->kind != SOURCE_TOKENS)
+		report_certs(all, s);
 	return !*why;
 }
 
@@ -254,6 +279,8 @@ static bool load_all(struct secrets *all, const struct program_options *o)
 					 .paths = { o->client_ca } });
 	if (!load_policy(all, o))
 		return false;
+	add_source(all,
+		   (struct source){ SOURCE_OIDC_CA, .paths = { all->policy.oidc[OIDC_CA_FILE] } });
 	needs_thread = all->provider;
 	for (unsigned i = 0; i < all->source_cnt; i++) {
 		if (!load(all, &all->sources[i]))

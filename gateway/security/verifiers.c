@@ -1,5 +1,7 @@
 #include "gateway/security/verifiers.h"
 
+#include "gateway/client/reporter.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
@@ -7,6 +9,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+/* Only while the broker sends no status, or the file cannot be read. */
 #define POLL_MS 250
 #define REFRESH_WAIT_MS 500
 #define READ_BYTES (256U * 1024U)
@@ -25,6 +28,8 @@ struct verifiers {
 	pthread_cond_t is_wanted, is_done;
 	uint64_t started_cnt, done_cnt, wanted_cnt; /* polls */
 	bool is_stopping;
+	bool is_notified;    /* the broker reports each change of the metadata */
+	uint64_t generation; /* of its last status */
 };
 
 static struct timespec time_in(long ms)
@@ -90,12 +95,30 @@ static void *run(void *arg)
 		pthread_mutex_lock(&v->lock);
 		v->done_cnt++;
 		pthread_cond_broadcast(&v->is_done);
-		while (!v->is_stopping && v->wanted_cnt <= v->done_cnt &&
-		       !pthread_cond_clockwait(&v->is_wanted, &v->lock, CLOCK_MONOTONIC, &due))
-			;
+		while (!v->is_stopping && v->wanted_cnt <= v->done_cnt) {
+			if (v->is_notified && !v->is_failing)
+				pthread_cond_wait(&v->is_wanted, &v->lock);
+			else if (pthread_cond_clockwait(&v->is_wanted, &v->lock, CLOCK_MONOTONIC,
+							&due))
+				break;
+		}
 	}
 	pthread_mutex_unlock(&v->lock);
 	return NULL;
+}
+
+static void on_status(void *ctx, const struct gateway_status *status, bool is_live)
+{
+	struct verifiers *v = ctx;
+
+	pthread_mutex_lock(&v->lock);
+	if (is_live != v->is_notified || status->generation != v->generation) {
+		v->wanted_cnt = v->started_cnt + 1;
+		pthread_cond_signal(&v->is_wanted);
+	}
+	v->is_notified = is_live;
+	v->generation = status->generation;
+	pthread_mutex_unlock(&v->lock);
 }
 
 struct verifiers *verifiers_start(const char *name, const struct mount *m,
@@ -120,6 +143,8 @@ struct verifiers *verifiers_start(const char *name, const struct mount *m,
 	pthread_sigmask(SIG_SETMASK, &before, NULL);
 	if (r)
 		free(v);
+	else
+		reporter_subscribe(on_status, v);
 	return r ? NULL : v;
 }
 

@@ -1,5 +1,5 @@
-/* Follows the users in the cluster's metadata. A thread polls cluster/verifiers, so that no login
- * blocks on a broker that does not respond. */
+/* Follows the users in the cluster's metadata. A thread reads cluster/verifiers after each change,
+ * so that no login blocks on a broker that does not respond. */
 #ifndef TOPICFS_GATEWAY_SECURITY_VERIFIERS_H
 #define TOPICFS_GATEWAY_SECURITY_VERIFIERS_H
 
@@ -15,7 +15,7 @@ typedef void verifiers_callback(void *ctx, struct access table);
  * there is no memory or thread. */
 struct verifiers *verifiers_start(const char *name, const struct mount *m,
 				  verifiers_callback *on_change, void *ctx);
-/* Accepts NULL. */
+/* Accepts NULL. Call reporter_stop() first. */
 void verifiers_stop(struct verifiers *v);
 /* Polls now and waits for the result, but only briefly. A login then sees a user that has just been
  * created. */

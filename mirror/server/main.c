@@ -252,6 +252,7 @@ static int serve(struct server *v)
 			break;
 		while (source_next_action(v->source, &a))
 			perform(v, &a);
+		expiry_step(v);
 		len = write_broker(v);
 		if (len < 0)
 			return (int)len;

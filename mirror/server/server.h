@@ -45,7 +45,13 @@ struct server {
 	bool is_getting_token;
 	struct buf token;
 	int64_t token_until_ms;
+	/* For expiry_step(). */
+	int64_t expiry_due_ms;
+	uint64_t expiry_hash;
 };
+
+/* Tells the broker about the link's certificates if their files have changed. */
+void expiry_step(struct server *v);
 
 /* Returns NULL if the channel has closed. */
 struct channel *channel_find(const struct server *v, uint64_t id);

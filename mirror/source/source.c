@@ -126,6 +126,13 @@ void source_on_registry(struct source *s, uint32_t serial, int err, struct word 
 	source_reply(s, serial, err, result);
 }
 
+void source_on_certificates(struct source *s, struct word list)
+{
+	mirror_message_put(&s->out, &(struct mirror_message){ .type = MIRROR_PULSE,
+							      .text = word_of(s->pulse),
+							      .data = list });
+}
+
 static void pulse(struct source *s)
 {
 	const char *why = source_nodes_failure(s, 0) ?: "";

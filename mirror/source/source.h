@@ -70,6 +70,8 @@ MUST_CHECK int source_step(struct source *s, int64_t now_ms);
 int64_t source_due_ms(const struct source *s);
 /* Takes the oldest action. Returns false if there is none. */
 bool source_next_action(struct source *s, struct source_action *ret);
+/* The link's certificates have changed. The broker gets the encoded list. */
+void source_on_certificates(struct source *s, struct word list);
 /* The encoded messages for the broker, borrowed like an action's data. The client converts more
  * records only once the driver has reported most of these bytes as written. */
 struct word source_output(const struct source *s);

@@ -5,6 +5,7 @@ import hmac
 
 from t import *
 from clients import *
+from health import await_clear, await_problem
 from kafka_wire import Connection, batch
 from logins import list_users, write_users
 from oidc import Key, Provider, encode, log_in
@@ -89,8 +90,12 @@ def check_keys():
     assert_eq(503, me(old).status)
     assert_eq(None, log_in(Connection(kafka.port), old))
     accepted(provider.token("bob"))
+    for gateway in kafka, web:
+        await_problem("oidc-unavailable", f"brokers/1/{gateway.name}:{gateway.port}")
+    assert_errors_line("EHOSTUNREACH .*failed requests for OIDC keys")
     provider.is_down = False
     assert_eq(401, me(old).status)
+    await_clear("oidc-unavailable", f"brokers/1/http:{web.port}")
 
 
 allow_log("rejected a token")

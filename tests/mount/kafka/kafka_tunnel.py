@@ -4,6 +4,7 @@
 from t import *
 from clients import *
 from kafka_wire import Connection, batch, fetch_body, fetched
+from openmetrics import read_metrics
 
 VALUE = os.urandom(900000)
 OTHER = f"{CASE_DIR}/other"
@@ -29,10 +30,13 @@ def check(kafka, name, is_tunnel):
             run(TOPICFS, "reload", MNT)
         assert_eq(0, producer.produce(name.encode(), batch([VALUE])))
         assert_eq([VALUE], [r.value for b in fetched(consumer.receive()) for r in b])
-        assert_eq(2 if is_tunnel else 0, tunnel_cnt(kafka))
+        # After the reload, the gateway's reports use a tunnel too.
+        wanted = ((3,) if offset else (2, 3)) if is_tunnel else (0,)
+        wait_until(lambda wanted=wanted: tunnel_cnt(kafka) in wanted)
     producer.close()
     consumer.close()
-    wait_until(lambda: not tunnel_cnt(kafka))
+    wait_until(lambda: tunnel_cnt(kafka) == is_tunnel)
+    wait_until(lambda: read_metrics(MNT)[0]['topicfs_gateways{gateway="kafka"}'] == 1)
 
 
 with Broker(), Kafka("--mount", MNT, mount=None) as kafka:

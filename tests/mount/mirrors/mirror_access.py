@@ -3,6 +3,7 @@
 # continues once that is corrected. Only root may name files, and a new mirror is private.
 import socket
 
+from health import await_clear, await_problem
 from clients import Kafka
 from logins import make_certificates, write_users
 from quotas import as_user
@@ -38,6 +39,16 @@ def check_login(gateway):
     wait_reason("state=failing .*sasl.password.file")
     assert_eq(1, link.metric("link_failing"))
     save_password("open sesame 123")
+
+
+def check_certificates():
+    ca = CASE_DIR + "/tls/ca.pem"
+    run("sh", "-ec", "cp ca.pem good; openssl x509 -in good -signkey ca.key -days 5 >>ca.pem",
+        cwd=CASE_DIR + "/tls")
+    await_problem("authority-expiring", f"brokers/1/links/l:{ca}#2".replace(" ", "%20"),
+                  mount=mirror.mnt)
+    os.rename(CASE_DIR + "/tls/good", ca)
+    await_clear("authority-expiring", mount=mirror.mnt)
 
 
 def check_permissions():
@@ -82,5 +93,6 @@ with Site("a", 1, gateways=False) as a, Site("b") as b, socket.socket() as unuse
     with Kafka("--users", *make_certificates("ann"), mount=source.mnt) as kafka:
         check_login(kafka)
         check_permissions()
+        check_certificates()
         if not os.geteuid():
             check_local_users()

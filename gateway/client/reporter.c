@@ -1,0 +1,244 @@
+#include "gateway/client/reporter.h"
+
+#include "protocol/socket.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/tcp.h>
+#include <netinet/in.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#define RETRY_MS 1000
+/* A broker that has rejected the hello is asked again after this many retries. */
+#define REJECTED_RETRIES 5U
+
+/* Like the log, this is global, because events occur in every part of a gateway. */
+static struct {
+	const struct mount *mount;
+	pthread_mutex_t lock; /* guards the rest */
+	struct gateway_report report;
+	struct {
+		reporter_callback *call;
+		void *ctx;
+	} subscribers[2];
+	unsigned subscriber_cnt;
+} self = { .lock = PTHREAD_MUTEX_INITIALIZER };
+
+/* ---- The next report ---- */
+
+void reporter_count(enum gateway_event event, const char *fmt, ...)
+{
+	struct gateway_events *e = &self.report.events[event];
+	va_list args;
+
+	va_start(args, fmt);
+	pthread_mutex_lock(&self.lock);
+	e->cnt += e->cnt < UINT32_MAX;
+	vsnprintf(e->last, sizeof(e->last), fmt, args);
+	pthread_mutex_unlock(&self.lock);
+	va_end(args);
+}
+
+void reporter_count_handshake(int fd, const char *peer, const char *why)
+{
+	struct tcp_info info = { 0 };
+	socklen_t len = sizeof(info);
+
+	/* The kernel counts the FIN as one byte. */
+	if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len) || info.tcpi_bytes_received > 1)
+		reporter_count(GATEWAY_TLS_FAILED, "from %s: %s", peer, why);
+}
+
+void reporter_set_oidc(const char *failure)
+{
+	if (*failure)
+		reporter_count(GATEWAY_OIDC_FAILED, "to %s", failure);
+	pthread_mutex_lock(&self.lock);
+	snprintf(self.report.oidc_failure, sizeof(self.report.oidc_failure), "%s", failure);
+	pthread_mutex_unlock(&self.lock);
+}
+
+void reporter_set_certs(const struct cert_list *certs)
+{
+	pthread_mutex_lock(&self.lock);
+	self.report.certs = *certs;
+	pthread_mutex_unlock(&self.lock);
+}
+
+/* The events are lost if the broker exits before it has read the frame. */
+static void take_report(struct buf *out)
+{
+	size_t start = socket_frame_begin(out);
+
+	pthread_mutex_lock(&self.lock);
+	gateway_report_encode(&self.report, out);
+	memset(self.report.events, 0, sizeof(self.report.events));
+	pthread_mutex_unlock(&self.lock);
+	socket_frame_end(out, start);
+}
+
+/* ---- The connection ---- */
+
+static bool transfer(int fd, short direction, uint8_t *data, size_t len)
+{
+	while (len) {
+		ssize_t done = direction == POLLIN ? read(fd, data, len) : write(fd, data, len);
+
+		if (!done || (done < 0 && errno != EAGAIN && errno != EINTR))
+			return false;
+		if (done < 0)
+			poll(&(struct pollfd){ .fd = fd, .events = direction }, 1, -1);
+		data += MAX(done, 0);
+		len -= (size_t)MAX(done, 0);
+	}
+	return true;
+}
+
+/* Sends a frame, and replaces it with the body of the response. */
+static bool exchange(int fd, struct buf *frame)
+{
+	uint8_t prefix[4];
+	size_t len;
+
+	if (buf_err(frame) || !transfer(fd, POLLOUT, frame->data, frame->len) ||
+	    !transfer(fd, POLLIN, prefix, sizeof(prefix)))
+		return false;
+	/* A signal has a negative length, and ends the connection too. */
+	len = (uint32_t)socket_frame_len(prefix);
+	buf_reset(frame);
+	if (len > REPORT_FRAME_MAX || buf_reserve(frame, len))
+		return false;
+	frame->len = len;
+	return transfer(fd, POLLIN, frame->data, len);
+}
+
+/* Takes a descriptor or a negative errno. Returns the descriptor, or closes it and fails. */
+static int greet(int fd, uint64_t socket_id)
+{
+	struct buf frame = { 0 };
+	struct word message;
+	int r;
+
+	if (fd < 0)
+		return -ENOTCONN;
+	socket_put_hello(&frame, &(struct socket_hello){ .service = SOCKET_REPORTS,
+							 .socket_id = socket_id });
+	r = exchange(fd, &frame) ? socket_get_welcome(frame.data, frame.len, &message) : -ENOTCONN;
+	buf_fini(&frame);
+	if (r)
+		close(fd);
+	return r ? r : fd;
+}
+
+/* In another container, a mount's socket can be reached only through cluster/socket. */
+static int connect_to_broker(void)
+{
+	char path[PATH_MAX];
+	uint64_t id;
+	int fd = mount_connect(self.mount, &id);
+	bool has_connected = fd >= 0;
+
+	fd = greet(fd, id);
+	if (self.mount->is_socket || (has_connected && fd != -EXDEV))
+		return fd;
+	snprintf(path, sizeof(path), "%s/cluster/socket", self.mount->dir);
+	return greet(open(path, O_RDWR | O_NONBLOCK | O_NOCTTY | O_CLOEXEC), 0);
+}
+
+static void publish(const struct gateway_status *status, bool is_live)
+{
+	pthread_mutex_lock(&self.lock);
+	for (unsigned i = 0; i < self.subscriber_cnt; i++)
+		self.subscribers[i].call(self.subscribers[i].ctx, status, is_live);
+	pthread_mutex_unlock(&self.lock);
+}
+
+static void converse(int fd)
+{
+	struct gateway_status status;
+	struct buf frame = { 0 };
+
+	for (;;) {
+		buf_reset(&frame);
+		take_report(&frame);
+		if (!exchange(fd, &frame) || gateway_status_decode(frame.data, frame.len, &status))
+			break;
+		publish(&status, true);
+	}
+	buf_fini(&frame);
+	close(fd);
+}
+
+/* Only the Kafka gateway needs cluster/controller. */
+static void publish_from_file(void)
+{
+	struct gateway_status status = { 0 };
+	struct refusal ignored = { 0 };
+	struct buf text = { 0 };
+
+	if (self.report.kind == GATEWAY_KAFKA &&
+	    mount_read(self.mount, &text, &ignored, "cluster/controller"))
+		status.controller = (struct word){ (const char *)text.data, text.len };
+	publish(&status, false);
+	buf_fini(&text);
+}
+
+static void *run(void *arg)
+{
+	bool has_warned = false;
+
+	for (;;) {
+		int fd = connect_to_broker();
+
+		if (fd >= 0)
+			converse(fd);
+		if (fd == -EACCES && !has_warned)
+			fprintf(stderr,
+				"topicfs %s: the broker accepts no reports from this user, so "
+				"health omits this gateway\n",
+				self.report.kind == GATEWAY_KAFKA ? "kafka" : "http");
+		has_warned |= fd == -EACCES;
+		for (unsigned i = fd >= 0 || fd == -ENOTCONN ? 1 : REJECTED_RETRIES; i; i--) {
+			publish_from_file();
+			poll(NULL, 0, fd >= 0 ? REPORT_GAP_MS : RETRY_MS);
+		}
+	}
+	return NULL;
+}
+
+void reporter_subscribe(reporter_callback *call, void *ctx)
+{
+	PRE(self.subscriber_cnt < ARRAY_CNT(self.subscribers));
+	self.subscribers[self.subscriber_cnt].call = call;
+	self.subscribers[self.subscriber_cnt++].ctx = ctx;
+}
+
+bool reporter_start(enum gateway_kind kind, uint16_t port, const struct mount *m)
+{
+	sigset_t every, before;
+	pthread_t thread;
+	int r;
+
+	self.mount = m;
+	self.report.kind = kind;
+	self.report.port = port;
+	/* This also blocks the SIGPIPE of a write to a broker that has exited. */
+	sigfillset(&every);
+	pthread_sigmask(SIG_SETMASK, &every, &before);
+	r = pthread_create(&thread, NULL, run, NULL);
+	pthread_sigmask(SIG_SETMASK, &before, NULL);
+	if (!r)
+		pthread_detach(thread);
+	return !r;
+}
+
+void reporter_stop(void)
+{
+	pthread_mutex_lock(&self.lock);
+	self.subscriber_cnt = 0;
+	pthread_mutex_unlock(&self.lock);
+}

@@ -1,0 +1,72 @@
+#include "protocol/report.h"
+
+#include <errno.h>
+
+void gateway_report_encode(const struct gateway_report *r, struct buf *out)
+{
+	buf_put_u8(out, (uint8_t)r->kind);
+	buf_put_le16(out, r->port);
+	for (unsigned i = 0; i < GATEWAY_EVENT_CNT; i++) {
+		buf_put_le32(out, r->events[i].cnt);
+		short_text_put(out, r->events[i].last);
+	}
+	short_text_put(out, r->oidc_failure);
+	cert_list_encode(&r->certs, out);
+}
+
+int gateway_report_decode(const void *data, size_t len, struct gateway_report *ret)
+{
+	struct gateway_report r = { 0 };
+	struct cursor c;
+	uint8_t kind;
+
+	cur_init(&c, data, len);
+	kind = cur_get_u8(&c);
+	r.port = cur_get_le16(&c);
+	for (unsigned i = 0; i < GATEWAY_EVENT_CNT; i++) {
+		r.events[i].cnt = cur_get_le32(&c);
+		short_text_get(&c, r.events[i].last, sizeof(r.events[i].last));
+	}
+	short_text_get(&c, r.oidc_failure, sizeof(r.oidc_failure));
+	cert_list_decode(&c, &r.certs);
+	if (c.err || kind >= GATEWAY_KIND_CNT)
+		return -EBADMSG;
+	r.kind = (enum gateway_kind)kind;
+	*ret = r;
+	return 0;
+}
+
+static void put_file(struct buf *out, struct word text)
+{
+	buf_put_le32(out, (uint32_t)text.len);
+	buf_put(out, text.text, text.len);
+}
+
+static struct word get_file(struct cursor *c)
+{
+	size_t len = cur_get_le32(c);
+
+	return (struct word){ cur_get(c, len), len };
+}
+
+void gateway_status_encode(const struct gateway_status *s, struct buf *out)
+{
+	buf_put_le64(out, s->generation);
+	put_file(out, s->controller);
+	put_file(out, s->brokers);
+}
+
+int gateway_status_decode(const void *data, size_t len, struct gateway_status *ret)
+{
+	struct gateway_status s;
+	struct cursor c;
+
+	cur_init(&c, data, len);
+	s.generation = cur_get_le64(&c);
+	s.controller = get_file(&c);
+	s.brokers = get_file(&c);
+	if (c.err)
+		return -EBADMSG;
+	*ret = s;
+	return 0;
+}
