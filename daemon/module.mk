@@ -157,7 +157,7 @@ daemon/offline_USES := record store io metadata daemon/config daemon/metalog dae
 # Small subcommands: top, bench, cert, reload and starting a gateway.
 FOLDERS += daemon/commands
 daemon/commands_SRC := bench.c cert.c child.c file.c gateway.c pipe.c pipe_command.c \
-	\
+	find_mount.c health.c terminal.c \
 	pipe_commit.c pipe_input.c pipe_setup.c prepare_stop.c reload.c retry.c top.c work.c \
 	work_job.c
 daemon/commands_USES := record io/beside.h net daemon/config gateway/client

@@ -1,6 +1,6 @@
 /*
- * topicfs top: a plain client of a mount. It reads metrics and topics/TOPIC/status, and shows
- * rates. The lag of groups that other brokers coordinate comes from groups/GROUP/lag.
+ * topicfs top: a plain client of a mount. It reads health, metrics and topics/TOPIC/status, and
+ * shows rates. The lag of groups that other brokers coordinate comes from groups/GROUP/lag.
  *
  * A mount whose broker hangs must not hold the terminal: a thread reads, and the main thread waits
  * for it and for signals. Whoever waits in a FUSE request is only ended by the end of its process,
@@ -8,20 +8,20 @@
  */
 #include "base/buf.h"
 #include "base/limits.h"
+#include "daemon/commands/find_mount.h"
+#include "daemon/commands/terminal.h"
 #include "daemon/config/commands.h"
 #include "gateway/client/mount.h"
+#include "gateway/client/text.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
-#include <poll.h>
 #include <pthread.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
 #include <sys/ioctl.h>
-#include <sys/signalfd.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -36,17 +36,18 @@
 #define LAG_PREFIX "topicfs_group_lag_records{group=\""
 /* Every broker has this line for every group. */
 #define GROUP_PREFIX "topicfs_group_members{group=\""
+#define BUSIEST_PREFIX "topicfs_busiest_partition_bytes_per_second{"
+#define BUSIEST_MAX 10U
 /* The time that the first refresh may spend on the groups of other brokers. */
 #define FIRST_LAGS_MS 3000
 
-enum value { RECORDS_IN, BYTES_IN, RECORDS_OUT, BYTES_OUT, RETAINED, SEGMENTS, VALUE_CNT };
+enum value { RECORDS_IN, BYTES_IN, RECORDS_OUT, BYTES_OUT, SEGMENTS, VALUE_CNT };
 
 static const char *const VALUE_NAMES[VALUE_CNT] = {
 	[RECORDS_IN] = "topicfs_topic_records_in_total",
 	[BYTES_IN] = "topicfs_topic_in_bytes_total",
 	[RECORDS_OUT] = "topicfs_topic_records_out_total",
 	[BYTES_OUT] = "topicfs_topic_out_bytes_total",
-	[RETAINED] = "topicfs_topic_retained_bytes",
 	[SEGMENTS] = "topicfs_topic_segments",
 };
 
@@ -55,11 +56,9 @@ enum total {
 	FILES,
 	FREE,
 	RESERVE,
-	FULL,
 	JOURNAL,
 	JOURNAL_USED,
 	STARTED,
-	DAMAGE,
 	QUORUM,
 	COORDINATED,
 	UNAVAILABLE,
@@ -71,11 +70,9 @@ static const char *const TOTAL_NAMES[TOTAL_CNT] = {
 	[FILES] = "topicfs_files_open",
 	[FREE] = "topicfs_disk_free_bytes",
 	[RESERVE] = "topicfs_disk_reserve_bytes",
-	[FULL] = "topicfs_disk_full",
 	[JOURNAL] = "topicfs_journal_bytes",
 	[JOURNAL_USED] = "topicfs_journal_used_bytes",
 	[STARTED] = "topicfs_start_timestamp_seconds",
-	[DAMAGE] = "topicfs_damage_total",
 	[QUORUM] = "topicfs_has_quorum",
 	[COORDINATED] = "topicfs_groups_coordinated",
 	[UNAVAILABLE] = "topicfs_groups_unavailable",
@@ -85,7 +82,7 @@ struct row {
 	char name[TOPIC_NAME_MAX + 1];
 	double now[VALUE_CNT], before[VALUE_CNT];
 	bool seen, is_new;
-	double records; /* retained; from status, as the counts below */
+	double records, bytes; /* retained; from status, as the counts below */
 	unsigned partitions, out_of_sync, offline;
 };
 
@@ -99,6 +96,11 @@ struct group_lag {
 	double records;
 	bool is_queue;
 	double leased, delayed, age_ms;
+};
+
+struct busy_partition {
+	char name[TOPIC_NAME_MAX + 16];
+	double in, out; /* bytes per second */
 };
 
 struct top {
@@ -116,7 +118,9 @@ struct top {
 	int done_fd;  /* the thread's word to the main one */
 	int err;      /* what came of reading */
 	const char *failed;
-	struct buf text;
+	struct buf text, health;
+	struct busy_partition busiest[BUSIEST_MAX];
+	size_t busiest_cnt;
 	struct buf lags; /* of struct group_lag, largest lag first */
 	/* struct group_lag of all groups, now and at the last refresh, by name. `records` is the
 	 * total of the group's `lag` file, or -1. */
@@ -124,65 +128,6 @@ struct top {
 	struct buf queues; /* struct group_lag: the names of the queues in the metrics */
 	size_t turn;	   /* the group whose file is read next */
 };
-
-static int64_t mono_ms(void)
-{
-	struct timespec ts;
-
-	clock_gettime(CLOCK_MONOTONIC, &ts);
-	return (int64_t)ts.tv_sec * 1000 + ts.tv_nsec / 1000000;
-}
-
-/* ---- Finding the mount ---- */
-
-/* mountinfo writes blanks as \040. */
-static void unescape(char *s)
-{
-	char *to = s;
-
-	for (; *s; s++) {
-		if (s[0] == '\\' && s[1] >= '0' && s[1] <= '3' && s[2] && s[3]) {
-			*to++ = (char)((s[1] - '0') * 64 + (s[2] - '0') * 8 + (s[3] - '0'));
-			s += 3;
-		} else {
-			*to++ = *s;
-		}
-	}
-	*to = '\0';
-}
-
-static int find_mount(char *ret, size_t len)
-{
-	FILE *f = fopen("/proc/self/mountinfo", "re");
-	char *line = NULL, point[4096];
-	size_t cap = 0;
-	unsigned found = 0;
-
-	if (!f) {
-		fprintf(stderr, "topicfs: /proc/self/mountinfo: %s\n", strerror(errno));
-		return -EIO;
-	}
-	while (getline(&line, &cap, f) > 0) {
-		if (!strstr(line, " - fuse.topicfs ") ||
-		    sscanf(line, "%*s %*s %*s %*s %4095s", point) != 1)
-			continue;
-		unescape(point);
-		if (!found++ || strcmp(ret, point) != 0)
-			snprintf(ret, len, "%s", point);
-		else
-			found--;
-	}
-	free(line);
-	fclose(f);
-	if (found == 1)
-		return 0;
-	if (found)
-		fprintf(stderr, "topicfs: found %u topicfs mounts; choose one with --mount\n",
-			found);
-	else
-		fprintf(stderr, "topicfs: no topicfs mount found\n");
-	return -ENOENT;
-}
 
 /* ---- Reading ---- */
 
@@ -334,8 +279,8 @@ static int add_other_lags(struct top *t)
 {
 	struct group_lag *v = (struct group_lag *)t->groups.data;
 	size_t cnt = t->groups.len / sizeof(*v), own_len = t->lags.len;
-	int64_t end_ms =
-		mono_ms() + (t->is_first ? FIRST_LAGS_MS : MIN(t->interval_ms / 2, FIRST_LAGS_MS));
+	int64_t end_ms = terminal_now_ms() +
+			 (t->is_first ? FIRST_LAGS_MS : MIN(t->interval_ms / 2, FIRST_LAGS_MS));
 	bool may_read = t->totals[QUORUM] > 0 && !t->totals[UNAVAILABLE];
 
 	if (t->totals[COORDINATED] >= (double)cnt)
@@ -357,7 +302,7 @@ static int add_other_lags(struct top *t)
 		g->records = -1;
 		if (find_lag(&t->lags, own_len, g))
 			continue;
-		if (may_read && mono_ms() <= end_ms) {
+		if (may_read && terminal_now_ms() <= end_ms) {
 			read_lag(t, g);
 			t->turn = (first + i + 1) % cnt;
 		} else if (old) {
@@ -371,6 +316,22 @@ static int add_other_lags(struct top *t)
 	return buf_err(&t->lags) ? -ENOMEM : buf_err(&t->old_groups);
 }
 
+/* The metrics have the busiest partition first, and "in" before "out". */
+static void take_busiest(struct top *t, const char *labels)
+{
+	char topic[TOPIC_NAME_MAX + 1], partition[11], direction[4];
+	struct busy_partition *p = &t->busiest[t->busiest_cnt];
+	int pos = 0;
+
+	sscanf(labels, "topic=\"%249[^\"]\",partition=\"%10[0-9]\",direction=\"%3[a-z]\"}%n", topic,
+	       partition, direction, &pos);
+	if (!pos || t->busiest_cnt == BUSIEST_MAX)
+		return;
+	snprintf(p->name, sizeof(p->name), "%s/%s", topic, partition);
+	*(*direction == 'i' ? &p->in : &p->out) = strtod(labels + pos, NULL);
+	t->busiest_cnt += *direction != 'i';
+}
+
 /* One line of metrics. Lines of one family come topic after topic, so the row is near the hint. */
 static int take_line(struct top *t, const char *line, size_t *hint)
 {
@@ -378,6 +339,8 @@ static int take_line(struct top *t, const char *line, size_t *hint)
 	struct row *row = NULL;
 	double value;
 
+	if (!strncmp(line, BUSIEST_PREFIX, strlen(BUSIEST_PREFIX)))
+		take_busiest(t, line + strlen(BUSIEST_PREFIX));
 	if (!strncmp(line, LAG_PREFIX, strlen(LAG_PREFIX)))
 		return take_lag(&t->lags, line + strlen(LAG_PREFIX));
 	if (!strncmp(line, QUEUE_PREFIX, strlen(QUEUE_PREFIX)))
@@ -419,6 +382,7 @@ static int read_metrics(struct top *t)
 	buf_reset(&t->lags);
 	buf_reset(&t->groups);
 	buf_reset(&t->queues);
+	t->busiest_cnt = 0;
 	for (; !r && (end = strchr(line, '\n')); line = end + 1) {
 		*end = '\0';
 		r = take_line(t, line, &hint);
@@ -493,15 +457,20 @@ static int read_status(struct top *t, struct row *row)
 	r = read_text(t, name);
 	if (r)
 		return r == -ENOENT || r == -EACCES || r == -ESTALE ? 0 : r;
-	row->records = 0;
+	row->records = row->bytes = 0;
 	row->partitions = row->out_of_sync = row->offline = 0;
 	for (line = (char *)t->text.data; (end = strchr(line, '\n')); line = end + 1) {
 		const char *first = strstr(line, " start="), *last = strstr(line, " end=");
 		const char *all = strstr(line, " replicas="), *in_sync = strstr(line, " isr=");
+		struct word whole = { line, (size_t)(end - line) };
+		struct word local = text_status_value(whole, "local_bytes");
 
 		if (!first || !last || !all || !in_sync)
 			break;
 		row->records += strtod(last + 5, NULL) - strtod(first + 7, NULL);
+		/* As in the console. An unknown size is -1, which counts as 0. */
+		row->bytes +=
+			(double)word_uint(local.len ? local : text_status_value(whole, "size"));
 		row->partitions++;
 		row->out_of_sync += list_len(in_sync + 5) < list_len(all + 10);
 		row->offline +=
@@ -510,15 +479,30 @@ static int read_status(struct top *t, struct row *row)
 	return 0;
 }
 
+/* A broker of release 0.2.0 has no such file. */
+static int read_health(struct top *t)
+{
+	int r = read_text(t, "health");
+
+	t->failed = "health";
+	buf_reset(&t->health);
+	if (!r)
+		buf_put(&t->health, t->text.data, t->text.len - 1);
+	else if (r == -ENOENT)
+		buf_put_str(&t->health, "the broker is too old to report its health\n");
+	return r && r != -ENOENT ? r : buf_err(&t->health);
+}
+
 /* What the thread does for one picture. */
 static void *take_picture(void *arg)
 {
 	struct top *t = arg;
 	const uint64_t one = 1;
+	bool is_shown = !t->is_first;
 
 	t->failed = "metrics";
 	t->before_ms = t->at_ms;
-	t->at_ms = mono_ms();
+	t->at_ms = terminal_now_ms();
 	t->err = read_metrics(t);
 	if (!t->err)
 		t->err = rank_rows(t);
@@ -526,6 +510,8 @@ static void *take_picture(void *arg)
 		t->failed = "status";
 		t->err = read_status(t, t->ranks[i].row);
 	}
+	if (!t->err && is_shown)
+		t->err = read_health(t);
 	if (write(t->done_fd, &one, sizeof(one)) != sizeof(one))
 		t->err = t->err ? t->err : -EIO;
 	return NULL;
@@ -543,6 +529,21 @@ static const char *human(double v, char ret[16])
 		u++;
 	}
 	snprintf(ret, 16, u && v < 9.95 ? "%.1f%c" : "%.0f%c", v, u ? UNITS[u] : '\0');
+	return ret;
+}
+
+/* Like bytes() in the console's format.js, but without the space. */
+static const char *size(double v, char ret[16])
+{
+	static const char *const UNITS[] = { "B", "KiB", "MiB", "GiB", "TiB", "PiB" };
+	unsigned u = 0;
+	uint64_t tenths;
+
+	for (; v >= 1024 && u < ARRAY_CNT(UNITS) - 1; u++)
+		v /= 1024;
+	/* printf() would round a half to even. */
+	tenths = u && v < 100 ? (uint64_t)(v * 10 + 0.5) : (uint64_t)(v + 0.5) * 10;
+	snprintf(ret, 16, "%.*f%s", u && v < 100, (double)tenths / 10, UNITS[u]);
 	return ret;
 }
 
@@ -568,7 +569,7 @@ static void screen_measure(struct screen *s)
 /* One line, cut to the window, in place of what stood there. */
 static void put_line(struct screen *s, const char *fmt, ...)
 {
-	char line[1024];
+	char line[2048];
 	va_list args;
 
 	va_start(args, fmt);
@@ -578,6 +579,26 @@ static void put_line(struct screen *s, const char *fmt, ...)
 		line[s->width] = '\0';
 	printf("%s%s\n", line, s->is_tty ? "\033[K" : "");
 	s->lines++;
+}
+
+/* Problems get up to a third of a window. */
+static void show_health(const struct top *t, struct screen *s)
+{
+	size_t cnt = text_line_cnt(&t->health), max = s->is_tty ? MAX(s->height / 3, 2U) : cnt;
+	size_t shown = cnt > max ? max - 1 : cnt, pos = 0;
+	struct word line;
+
+	for (size_t i = 0; i < shown && text_line(&t->health, &pos, &line); i++) {
+		size_t width = s->width ? s->width : line.len;
+
+		/* The cause comes late in the line, so a few problems get a second row. */
+		put_line(s, "%.*s", (int)line.len, line.text);
+		if (line.len > width && 2 * cnt <= max)
+			put_line(s, "%.*s", (int)(line.len - width), line.text + width);
+	}
+	if (shown < cnt)
+		put_line(s, "%zu more problems: run topicfs health", cnt - shown);
+	put_line(s, "%s", "");
 }
 
 static void show_head(const struct top *t, struct screen *s)
@@ -592,18 +613,14 @@ static void show_head(const struct top *t, struct screen *s)
 		out += rate(t, &t->rows[i], BYTES_OUT);
 	}
 	strftime(now, sizeof(now), "%H:%M:%S", localtime_r(&clock, &tm));
-	put_line(s, "%s %s: %zu topics, in %sB/s, out %sB/s, %.0f waiting, %.0f files open", now,
-		 t->mount, t->cnt, human(in, a), human(out, b), t->totals[PARKED],
-		 t->totals[FILES]);
-	put_line(s, "disk %sB free (reserve %sB)%s, journal %sB of %sB%s",
-		 human(t->totals[FREE], a), human(t->totals[RESERVE], b),
-		 t->totals[FULL] > 0 ? ", FULL: writes are rejected" : "",
-		 human(t->totals[JOURNAL_USED], c), human(t->totals[JOURNAL], d),
-		 t->totals[DAMAGE] > 0 ? ", CORRUPTION: run topicfs verify" : "");
-	put_line(s, "%s",
-		 t->totals[QUORUM] > 0 ? "" : "NO QUORUM: these metrics may be out of date");
+	put_line(s, "%s %s: %zu topics, in %s/s, out %s/s, %.0f waiting, %.0f files open", now,
+		 t->mount, t->cnt, size(in, a), size(out, b), t->totals[PARKED], t->totals[FILES]);
+	put_line(s, "disk %s free (reserve %s), journal %s of %s", size(t->totals[FREE], a),
+		 size(t->totals[RESERVE], b), size(t->totals[JOURNAL_USED], c),
+		 size(t->totals[JOURNAL], d));
+	show_health(t, s);
 	put_line(s, "%-24s %5s %8s %8s %8s %8s %8s %8s %s", "TOPIC", "PARTS", "IN/s", "IN B/s",
-		 "OUT B/s", "RECORDS", "SIZE B", "SEGMENTS", "OUT OF SYNC");
+		 "OUT B/s", "RECORDS", "SIZE", "SEGMENTS", "OUT OF SYNC");
 }
 
 static void show_lags(const struct top *t, struct screen *s, size_t cnt)
@@ -624,20 +641,33 @@ static void show_lags(const struct top *t, struct screen *s, size_t cnt)
 			put_line(s, "%-24s %8s", g->name, human(g->records, a));
 }
 
+static void show_busiest(const struct top *t, struct screen *s, size_t cnt)
+{
+	char a[16], b[16];
+
+	put_line(s, "%s", "");
+	put_line(s, "%-39s %8s %8s", "BUSIEST PARTITION", "IN B/s", "OUT B/s");
+	for (const struct busy_partition *p = t->busiest; p < t->busiest + cnt; p++)
+		put_line(s, "%-39s %8s %8s", p->name, size(p->in, a), size(p->out, b));
+}
+
 static void show(const struct top *t, struct screen *s)
 {
 	unsigned before = s->lines;
-	size_t lines = s->height > HEAD_LINES + 1 ? s->height - HEAD_LINES - 1 : 1;
-	/* Groups get up to a third of a window. A pipe has no height, so it loses no topic to them.
-	 */
-	size_t groups = MIN(t->lags.len / sizeof(struct group_lag), lines > 3 ? lines / 3 : 0);
-	size_t rows = MIN(t->cnt, groups && s->is_tty ? lines - groups - 2 : lines);
+	size_t lines, groups, busiest, rows;
 
 	/* Up to where the last picture began. */
 	if (s->is_tty && before)
 		printf("\033[%uA\r", before);
 	s->lines = 0;
 	show_head(t, s);
+	lines = s->height > s->lines + 1 ? s->height - s->lines - 1 : 1;
+	/* Groups get up to a third of a window, and partitions a sixth. A pipe has no height, so it
+	 * loses no topic to them. */
+	groups = MIN(t->lags.len / sizeof(struct group_lag), lines > 3 ? lines / 3 : 0);
+	busiest = MIN(t->busiest_cnt, lines > 9 ? lines / 6 : 0);
+	lines -= (groups ? groups + 2 : 0) + (busiest ? busiest + 2 : 0);
+	rows = MIN(t->cnt, s->is_tty ? lines : ROW_MAX - 1);
 	for (size_t i = 0; i < rows; i++) {
 		const struct row *r = t->ranks[i].row;
 		char a[16], b[16], c[16], d[16], e[16], offline[32] = "";
@@ -645,10 +675,12 @@ static void show(const struct top *t, struct screen *s)
 		if (r->offline)
 			snprintf(offline, sizeof(offline), " (%u offline)", r->offline);
 		put_line(s, "%-24s %5u %8s %8s %8s %8s %8s %8.0f %u%s", r->name, r->partitions,
-			 human(rate(t, r, RECORDS_IN), a), human(rate(t, r, BYTES_IN), b),
-			 human(rate(t, r, BYTES_OUT), c), human(r->records, d),
-			 human(r->now[RETAINED], e), r->now[SEGMENTS], r->out_of_sync, offline);
+			 human(rate(t, r, RECORDS_IN), a), size(rate(t, r, BYTES_IN), b),
+			 size(rate(t, r, BYTES_OUT), c), human(r->records, d), size(r->bytes, e),
+			 r->now[SEGMENTS], r->out_of_sync, offline);
 	}
+	if (busiest)
+		show_busiest(t, s, busiest);
 	if (groups)
 		show_lags(t, s, groups);
 	if (s->is_tty)
@@ -665,49 +697,7 @@ static int tell(const struct top *t, const char *what)
 	return -EIO;
 }
 
-static int signals_open(void)
-{
-	const struct sigaction ignore = { .sa_handler = SIG_IGN };
-	sigset_t set;
-
-	if (sigaction(SIGPIPE, &ignore, NULL))
-		return -1;
-	sigemptyset(&set);
-	sigaddset(&set, SIGINT);
-	sigaddset(&set, SIGTERM);
-	sigaddset(&set, SIGWINCH);
-	if (pthread_sigmask(SIG_BLOCK, &set, NULL))
-		return -1;
-	return signalfd(-1, &set, SFD_CLOEXEC);
-}
-
-/* Waits for fd (-1: for the time alone) or a signal. 1: fd; 0: the time is over; -EINTR: to be
- * ended. */
-static int wait_for(int signal_fd, int fd, int64_t timeout_ms)
-{
-	int64_t end = mono_ms() + timeout_ms;
-
-	for (;;) {
-		struct pollfd p[2] = { { signal_fd, POLLIN, 0 }, { fd, POLLIN, 0 } };
-		int n = poll(p, 2, (int)MAX(0, end - mono_ms()));
-		struct signalfd_siginfo info;
-
-		if (n < 0 && errno != EINTR)
-			return -errno;
-		if (n > 0 && p[0].revents) {
-			if (read(signal_fd, &info, sizeof(info)) != sizeof(info) ||
-			    info.ssi_signo != SIGWINCH)
-				return -EINTR;
-			continue;
-		}
-		if (n > 0 && p[1].revents)
-			return 1;
-		if (mono_ms() >= end)
-			return 0;
-	}
-}
-
-static int picture(struct top *t, int signal_fd)
+static int picture(struct top *t, struct terminal *term)
 {
 	pthread_t thread;
 	uint64_t cnt;
@@ -715,7 +705,7 @@ static int picture(struct top *t, int signal_fd)
 
 	if (pthread_create(&thread, NULL, take_picture, t))
 		return -ENOMEM;
-	r = wait_for(signal_fd, t->done_fd, ANSWER_MS);
+	r = terminal_wait(term, t->done_fd, ANSWER_MS);
 	if (r == 0)
 		return tell(t, "is not responding");
 	if (r < 0)
@@ -733,7 +723,7 @@ static int picture(struct top *t, int signal_fd)
 	return 0;
 }
 
-static int run(struct top *t, int signal_fd, uint32_t cnt)
+static int run(struct top *t, struct terminal *term, uint32_t cnt)
 {
 	struct screen s = { .is_tty = isatty(STDOUT_FILENO) };
 	int r;
@@ -741,14 +731,14 @@ static int run(struct top *t, int signal_fd, uint32_t cnt)
 	screen_measure(&s);
 	t->shown = s.height;
 	/* The first one is only what the second is compared with. */
-	r = picture(t, signal_fd);
+	r = picture(t, term);
 	for (uint32_t i = 0; !r && (!cnt || i < cnt); i++) {
-		r = wait_for(signal_fd, -1, t->interval_ms);
+		r = terminal_wait(term, -1, t->interval_ms);
 		if (r < 0)
 			break;
 		screen_measure(&s);
 		t->shown = s.height;
-		r = picture(t, signal_fd);
+		r = picture(t, term);
 		if (r)
 			break;
 		show(t, &s);
@@ -766,10 +756,11 @@ static int run(struct top *t, int signal_fd, uint32_t cnt)
 int cmd_top(const struct top_options *options)
 {
 	struct top *t = calloc(1, sizeof(*t));
-	int signal_fd = signals_open();
+	const char *fault = NULL;
+	struct terminal term;
 	int r;
 
-	if (!t || signal_fd < 0) {
+	if (!t || !terminal_open(&term)) {
 		fprintf(stderr, "topicfs: top cannot start\n");
 		free(t);
 		return 1;
@@ -782,9 +773,12 @@ int cmd_top(const struct top_options *options)
 	if (!r && options->mount)
 		snprintf(t->mount, sizeof(t->mount), "%s", options->mount);
 	else if (!r)
-		r = find_mount(t->mount, sizeof(t->mount));
+		fault = find_mount(t->mount, sizeof(t->mount));
+	if (fault)
+		fprintf(stderr, "topicfs: %s\n", fault);
 	if (!r)
-		r = run(t, signal_fd, options->cnt);
+		r = fault ? -ENOENT : run(t, &term, options->cnt);
+	terminal_close(&term);
 	/* The thread may still use what t points at: the end of the process frees it. */
 	exit(r == -EINTR || !r ? 0 : 1);
 }

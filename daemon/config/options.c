@@ -185,6 +185,38 @@ static void parse_top(struct parse *p, int argc, char **argv)
 	p->ret->command = COMMAND_TOP;
 }
 
+/* A broker takes up to two seconds to ask the others, and Nagios waits for ten. */
+#define HEALTH_TIMEOUT_S 5
+
+static const struct option health_table[] = {
+	{ "timeout", required_argument, NULL, OPT_INTERVAL },
+	{ "help", no_argument, NULL, OPT_HELP },
+	{ NULL, 0, NULL, 0 },
+};
+
+static void parse_health(struct parse *p, int argc, char **argv)
+{
+	int option;
+
+	p->ret->timeout_s = HEALTH_TIMEOUT_S;
+	while ((option = getopt_long(argc, argv, ":", health_table, NULL)) != -1) {
+		if (option != OPT_INTERVAL) {
+			parse_fail_option(p, option, argv);
+			return;
+		}
+		if (!parse_u32(optarg, 1, 3600, &p->ret->timeout_s)) {
+			parse_fail(p, "--timeout must be between 1 and 3600 seconds");
+			return;
+		}
+	}
+	if (argc - optind > 1) {
+		parse_fail(p, "takes at most one mount point, data directory or socket");
+		return;
+	}
+	p->ret->path = optind < argc ? argv[optind] : NULL;
+	p->ret->command = COMMAND_HEALTH;
+}
+
 /* ---- The list ---- */
 
 #define HELP_ONLY "  --help\n"
@@ -350,8 +382,20 @@ static const struct subcommand subcommands[] = {
 	  parse_beside, NULL },
 	{ "kafka", "--mount DIR [OPTION]...", "Serve a mount to Kafka clients and tools", "",
 	  parse_beside, NULL },
+	{ "health", "[--timeout SECONDS] [MOUNT]", "Print the current problems of the cluster",
+	  "Prints one line per problem, worst first. Exit status: 0 no problems, 1 only warnings,\n"
+	  "2 a critical problem, or the broker is unreachable. For a broker without a mount, pass\n"
+	  "its data directory or socket.\n"
+	  "\n"
+	  "Example:\n"
+	  "  topicfs health /srv/topicfs\n"
+	  "\n"
+	  "  --timeout SECONDS    how long to wait for the broker (default 5)\n" HELP_ONLY,
+	  parse_health, NULL },
 	{ "top", "[--interval SECONDS] [--count N] [MOUNT]",
 	  "Show live throughput, lag and replication status",
+	  "Press q to quit.\n"
+	  "\n"
 	  "Example:\n"
 	  "  topicfs top --interval 5 mnt\n"
 	  "\n"
@@ -380,6 +424,7 @@ static bool wants_help(int argc, char **argv, const struct subcommand *c)
 	const struct option *table = c->parse == parse_broker	 ? broker_table
 				     : c->parse == parse_mount	 ? mount_table
 				     : c->parse == parse_top	 ? top_table
+				     : c->parse == parse_health	 ? health_table
 				     : c->parse == parse_rescue	 ? rescue_table
 				     : c->parse == parse_restore ? restore_table
 				     : c->parse == parse_verify	 ? verify_table

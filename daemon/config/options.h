@@ -36,6 +36,7 @@ enum command {
 	COMMAND_VERIFY_BUCKET,
 	COMMAND_WORK,
 	COMMAND_PIPE,
+	COMMAND_HEALTH,
 };
 
 /* How often --kafka and --advertise may be given. */
@@ -113,7 +114,8 @@ struct options {
 	int status; /* exit status where command is COMMAND_NONE */
 	struct broker_options broker;
 	struct top_options top;
-	const char *path; /* of VERIFY, DUMP, RELOAD and PREPARE_STOP */
+	const char *path;   /* of VERIFY, DUMP, RELOAD, PREPARE_STOP and HEALTH */
+	uint32_t timeout_s; /* of HEALTH */
 	struct backup_options backup;
 	struct work_options work;
 	struct pipe_options pipe;

@@ -87,6 +87,47 @@ bool call_metrics(struct request *q, struct answer *a)
 
 /* ---- Health ---- */
 
+static void put_field(const char *start, struct word value, struct buf *out)
+{
+	buf_put_str(out, start);
+	word_put(value, out);
+}
+
+/* Converts a line of `health`: "LEVEL NAME OBJECT since=TIME: MESSAGE". */
+static void put_problem(struct word line, struct buf *out)
+{
+	struct word level, name, object, since, key;
+
+	if (!text_word(&line, &level) || !text_word(&line, &name) || !text_word(&line, &object) ||
+	    !text_word(&line, &since))
+		return;
+	/* A colon and a space separate the time from the message. */
+	since.len--;
+	text_split(since, &key, &since);
+	if (line.len && *line.text == ' ')
+		line = (struct word){ line.text + 1, line.len - 1 };
+	put_field(out->data[out->len - 1] == '[' ? "{\"level\":" : ",{\"level\":", level, out);
+	put_field(",\"name\":", name, out);
+	put_field(",\"object\":", object, out);
+	put_field(",\"since\":", since, out);
+	put_field(",\"detail\":", line, out);
+	buf_put_u8(out, '}');
+}
+
+bool call_problems(struct request *q, struct answer *a)
+{
+	struct buf text = { 0 };
+	bool good = mount_read(&q->http->mount, &text, &q->refusal, "health");
+	struct word line;
+
+	buf_put_str(&a->body, "{\"problems\":[");
+	for (size_t pos = 0; good && !buf_err(&a->body) && text_line(&text, &pos, &line);)
+		put_problem(line, &a->body);
+	buf_put_str(&a->body, "]}\n");
+	buf_fini(&text);
+	return good;
+}
+
 static bool check_broker(struct request *q, bool needs_replicas)
 {
 	struct buf text;

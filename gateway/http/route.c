@@ -49,6 +49,7 @@ static const struct route routes[] = {
 	{ "DELETE", API "trash", "", false, call_trash_purge_all },
 	{ "DELETE", API "trash/*/*", "", false, call_trash_purge },
 	{ "POST", API "trash/*/*/restore", "", false, call_trash_restore },
+	{ "GET", API "health", "", false, call_problems },
 	{ "GET", API "errors", "max_errors", false, call_errors },
 	{ "GET", API "me", "", false, call_me },
 	{ "GET", API "users", "", false, call_user_list },

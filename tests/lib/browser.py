@@ -149,6 +149,15 @@ class Browser:
     def miss(self, text: str) -> None:
         wait_for(lambda: text not in self.text(), f"{text!r} is gone", self.text)
 
+    def see_health(self, mount: str) -> None:
+        """Waits until the overview has the problems that the mount's `health` has."""
+        def is_same() -> bool:
+            shown = self.js("""return document.querySelector(".problems") && [
+                ...document.querySelectorAll("td.problem strong")].map((e) => e.textContent)""")
+            with open(mount + "/health", encoding="utf-8") as f:
+                return bool(shown == [line.split()[1] for line in f])
+        wait_for(is_same, "the overview shows health", self.text)
+
     def picture(self, path: str) -> None:
         with open(path, "wb") as f:
             f.write(base64.b64decode(self._ask("GET", "/screenshot")))

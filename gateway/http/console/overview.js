@@ -5,7 +5,7 @@ import { chart } from "./chart.js";
 import { el, stay, table } from "./dom.js";
 import { bytes, count, plural, rate, time } from "./format.js";
 import { operationTable } from "./moves.js";
-import { lastSample, onSample, ratePoints } from "./samples.js";
+import { busiest, lastSample, onSample, ratePoints } from "./samples.js";
 
 const ERRORS = 12;
 
@@ -29,21 +29,14 @@ function total(partitions, field) {
   return partitions.reduce((sum, p) => sum + Math.max(p[field], 0), 0);
 }
 
-function storeProblem(sample) {
-  if (sample?.remote_suspended) return "uploads are suspended";
-  if (sample?.remote_unavailable) return "the store is unavailable";
-  return sample?.remote_snapshots_failing ? "snapshots are failing" : null;
-}
-
 /* The tiles of the tiered partitions among these, or null if there are none. */
 export function tierTiles(partitions) {
   const tiered = partitions.filter(isTiered);
   if (!tiered.length) return null;
-  const problem = storeProblem(lastSample());
   return [
     tile("Object store", bytes(total(tiered, "remote_bytes")),
       tiered.some((p) => p.borrowed) ? "borrowed from another cluster" : "compressed"),
-    tile("Upload lag", bytes(total(tiered, "upload_lag_bytes")), problem, problem !== null)];
+    tile("Upload lag", bytes(total(tiered, "upload_lag_bytes")))];
 }
 
 /* The size of one replica of each partition, without the records in the object store. */
@@ -54,24 +47,47 @@ export function localBytes(partitions) {
 function tiles(cluster) {
   const partitions = usersPartitions(cluster);
   const topics = new Set(partitions.map((p) => p.topic));
-  const under = cluster.partitions.filter((p) => p.isr.length < p.replicas.length).length;
-  const offline = cluster.partitions.filter((p) => p.state === "offline").length;
-  const isOnline = cluster.partitions.every((p) => !p.state);
   const up = cluster.brokers.filter((b) => b.state === "up").length;
   const sample = lastSample();
-  const isFull = sample?.disk_full === 1;
   return el("dl.tiles", {},
-    tile("Brokers up", `${up} of ${cluster.brokers.length}`, null, up < cluster.brokers.length),
-    !cluster.controller.id && tile("Quorum", "lost", "this page may be out of date", true),
-    offline > 0 && tile("Offline", count(offline), "partitions have no leader", true),
-    tile("Under-replicated", count(under),
-      under ? "partitions lack a replica" : isOnline && "all replicas in sync", under > 0),
+    tile("Brokers up", `${up} of ${cluster.brokers.length}`),
     tile("Topics", count(topics.size), plural(partitions.length, "partition")),
     tile(partitions.some(isTiered) ? "Stored locally" : "Stored", bytes(localBytes(partitions)),
       plural(partitions.reduce((sum, p) => sum + p.end - p.start, 0), "record")),
     tierTiles(partitions),
-    tile("Disk free", bytes(sample?.disk_free_bytes), isFull ? "writes are rejected"
-      : `writes are rejected below ${bytes(sample?.disk_reserve_bytes)}`, isFull));
+    tile("Disk free", bytes(sample?.disk_free_bytes),
+      `writes are rejected below ${bytes(sample?.disk_reserve_bytes)}`));
+}
+
+/* Returns null for a broker of release 0.2.0, which has no such file. */
+async function getProblems(signal) {
+  try {
+    return (await get("health", signal)).problems;
+  } catch (error) {
+    if (error.status === 404) return null;
+    throw error;
+  }
+}
+
+function problemTable(problems) {
+  return table("Problems", ["Level", "Problem", "Since", "Cause and fix"],
+    (problems ?? []).map((p) => el("tr", {},
+      el("td", {}, el(`span.state.${p.level === "critical" ? "bad" : "warn"}`, {}, p.level)),
+      el("td.problem", {}, el("strong", {}, p.name), el("bdi.mono", {}, p.object)),
+      el("td.mono", {}, time(p.since).slice(0, 19)),
+      el("td.wide", {}, el("bdi", {}, p.detail)))),
+    problems ? "No problems." : "The broker is too old to report its health.");
+}
+
+function busiestTable() {
+  return table("Busiest partitions", ["Topic", { text: "Partition", isNumber: true },
+    { text: "In per second", isNumber: true }, { text: "Out per second", isNumber: true }],
+    busiest().map((p) => el("tr", {},
+      el("th", { scope: "row" },
+        el("a", { href: `#/topics/${encodeURIComponent(p.topic)}` }, p.topic)),
+      el("td.number", {}, p.partition), el("td.number", {}, bytes(p.in)),
+      el("td.number", {}, bytes(p.out)))),
+    "No partition has traffic.");
 }
 
 function brokers(cluster) {
@@ -107,16 +123,18 @@ export async function overview({ signal }) {
   onSample(draw, signal);
   draw();
   return async () => {
-    const [cluster, { errors }, { operations }] = await Promise.all([
+    const [cluster, { errors }, { operations }, problems] = await Promise.all([
       get("cluster", signal), get(`errors?max_errors=${ERRORS}`, signal),
-      get("cluster/operations", signal)]);
+      get("cluster/operations", signal), getProblems(signal)]);
     return [
       el("h1", {}, "Overview"),
+      el("section.problems", {}, el("h2", {}, "Problems"), problemTable(problems)),
       tiles(cluster),
       el("div.charts", {}, stay(records), stay(traffic)),
       el("p.hint", {}, "The charts show up to an hour of samples collected by this tab. Reads in "
         + "the lines format are counted in bytes only.", cluster.brokers.length > 1
-        && " Bytes in, bytes out and records out cover only this mount's broker."),
+        && " Bytes, records out and the busiest partitions cover only this mount's broker."),
+      el("section", {}, el("h2", {}, "Busiest partitions"), busiestTable()),
       el("section", {}, el("h2", {}, "Brokers"), brokers(cluster)),
       operations.length > 0
         && el("section", {}, el("h2", {}, "Partition moves"), operationTable(operations)),

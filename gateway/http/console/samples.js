@@ -20,13 +20,15 @@ const FAMILIES = {
   topicfs_group_lag_records: "lag",
   topicfs_group_members: "members",
 };
-const PLAIN = new RegExp("^topicfs_(disk_free_bytes|disk_reserve_bytes|disk_full|groups_coordinated"
-  + "|remote_unavailable|remote_suspended|remote_snapshots_failing) (.*)$");
+const PLAIN = /^topicfs_(disk_free_bytes|disk_reserve_bytes|groups_coordinated) (.*)$/;
+const BUSIEST = new RegExp('^topicfs_busiest_partition_bytes_per_second\\{topic="(.+)",'
+  + 'partition="(\\d+)",direction="in"\\} (\\d+)\\n.* (\\d+)$', "gm");
 
 /* A sample has a time, the totals, the disk gauges and `series`, which maps names such as
  * "recordsIn/orders" or "lag/billing/orders/0" to values. Topic and group names contain no '/'. */
 let samples = [];
 let turn = 0;
+let partitions = [];
 /* Groups that the user may not read. Each attempt would add a line to the broker's errors. */
 const denied = new Set();
 const heard = new EventTarget();
@@ -87,7 +89,10 @@ async function addOthers(groups) {
 async function take() {
   try {
     const [metrics, { topics }] = await Promise.all([request("/metrics"), get("topics")]);
-    const [sample, others] = parse(await metrics.text(), topics, Date.now());
+    const text = await metrics.text();
+    const [sample, others] = parse(text, topics, Date.now());
+    partitions = [...text.matchAll(BUSIEST)].map(([, topic, partition, bytesIn, bytesOut]) => (
+      { topic, partition, in: Number(bytesIn), out: Number(bytesOut) }));
     add(sample);
     await addOthers(others);
     heard.dispatchEvent(new Event("sample"));
@@ -132,6 +137,11 @@ export function gaugePoints(name) {
 /* Calls `call` after each sample until the signal aborts. */
 export function onSample(call, signal) {
   heard.addEventListener("sample", call, { signal });
+}
+
+/* The partitions with the most bytes per second in the last sample, the busiest first. */
+export function busiest() {
+  return partitions;
 }
 
 export function lastSample() {

@@ -60,4 +60,6 @@ with Cluster("--set", "request.timeout.ms=1000000", "--set",
         assert_eq(2, two.read("cluster/brokers").count(b"state=down"))
         assert_errno("EHOSTUNREACH", two.read, "groups/g/lag")
         refused(504, web.get("consumer-groups"), "coordinator is unavailable")
-        assert "NO QUORUM" in top(two)
+        def names(text):
+            return re.findall(r"^critical (\S+)", text, re.M)
+        wait_until(lambda: names(top(two)) == names(two.read("health").decode()), 30)

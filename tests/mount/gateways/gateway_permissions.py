@@ -210,6 +210,7 @@ ROUTES: dict[str, tuple[str, str, object]] = {
     ),
     "GET cluster": ("", "", None),
     "GET errors": ("", "", None),
+    "GET health": ("", "", None),
     "GET me": ("", "", None),
     "GET sign-in": ("", "", None),
     "POST sign-in": ("none", "", {}),

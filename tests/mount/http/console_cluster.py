@@ -44,7 +44,7 @@ with Cluster() as cluster:
                    or cell(page, "orders", 5) not in (None, "–", "0"), 30, "records come in")
         page.js("location.hash = '#/'")
         page.see("2 of 3")
-        page.see("partitions lack a replica")
+        page.see_health(here.mnt)
 
         # A move away from the broker that is down stays in progress.
         page.js("location.hash = arguments[0]", f"#/brokers/{dead.number}")

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # Every console page works with a keyboard and a screen reader (axe-core finds no violations), in
 # the dark and light themes, on wide and narrow screens. The charts continue after a reload.
+from beside import Beside
 from browser import Browser
 from t import *
 from web import *
@@ -52,6 +53,18 @@ def look_at_all(page):
         look_at(page, path)
 
 
+def check_overview(page):
+    run(TOPICFS, "cert", "--days", "0", "certs", "gw@localhost", cwd=CASE_DIR)
+    with Beside("kafka", "--tls-cert", "certs/gw.pem", "--tls-key", "certs/gw.key"):
+        page.js("location.hash = '#/'")
+        page.see("certificate-expired")
+        page.see_health(MNT)
+        busiest = """return document.querySelector('[aria-label="Busiest partitions"] td')
+            ?.textContent"""
+        wait_until(lambda: append("orders/1", b"x" * 1000 + b"\n") or page.js(busiest) == "1", 30)
+        look_at(page, "the overview with a problem")
+
+
 with Broker(), Web() as web:
     make_topic("orders", 2)
     append("orders/0.json", b'{"key":"anna","value":{"n":[1,null,"x"]},"headers":{"a":"b"}}\n')
@@ -91,7 +104,8 @@ with Broker(), Web() as web:
         wait_until(lambda: page.js(count) > 1, 40, "the chart has a line")
         # Neither count includes the internal topics.
         page.see("3 partitions")
-        leads = page.js("return document.querySelector('section td:last-child').textContent")
+        leads = page.js("return document.querySelector('[aria-label=Brokers] td:last-child')"
+                        ".textContent")
         assert_eq("3", leads)
         before = page.js(count)
         page.reload()
@@ -103,6 +117,7 @@ with Broker(), Web() as web:
         colour = page.js("return getComputedStyle(document.body).backgroundColor")
         assert_eq("rgb(17, 23, 22)", colour)
         look_at_all(page)
+        check_overview(page)
     # The console asks for a token once, and again if the token is wrong.
     if os.geteuid() == 0:
         with open(CASE_DIR + "/tokens", "w") as f:

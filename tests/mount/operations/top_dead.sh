@@ -9,6 +9,9 @@ make_topic idle
 seq 1000 >>"$T/orders/0"
 "$TOPICFS" top --count 1 --mount "$MNT" >out
 assert_match '^orders +1 .* 1.0k ' "$(cat out)"
+# The console also shows the size in status, in binary units.
+kib=$(grep -o ' size=[0-9]*' "$T/orders/status" | awk -F= '{ printf "%.1f", $2 / 1024 + 1e-6 }')
+assert_match "^orders .* ${kib}KiB " "$(cat out)"
 assert_match '^idle +1 ' "$(cat out)"
 if grep -q $'\033' out; then
 	fail 'escape sequences into a pipe'

@@ -41,4 +41,5 @@ with (Cluster("--set", f"remote.storage.url=file://{STORE}", "--set", "request.t
         os.rename(STORE, STORE + ".away")
         client.append("topics/orders/config", b"remote.upload.interval.ms=20\n")
         page.go("#/")
-        page.see("Upload lag\n300 B\nthe store is unavailable")
+        page.see("Upload lag\n300 B")
+        page.see_health(leader.mnt)

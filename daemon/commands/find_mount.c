@@ -1,0 +1,47 @@
+#include "daemon/commands/find_mount.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* mountinfo writes spaces as \040. */
+static void unescape(char *s)
+{
+	char *to = s;
+
+	for (; *s; s++) {
+		if (s[0] == '\\' && s[1] >= '0' && s[1] <= '3' && s[2] && s[3]) {
+			*to++ = (char)((s[1] - '0') * 64 + (s[2] - '0') * 8 + (s[3] - '0'));
+			s += 3;
+		} else {
+			*to++ = *s;
+		}
+	}
+	*to = '\0';
+}
+
+const char *find_mount(char *ret, size_t len)
+{
+	FILE *f = fopen("/proc/self/mountinfo", "re");
+	char *line = NULL, point[4096];
+	size_t cap = 0;
+	unsigned found = 0;
+
+	if (!f)
+		return "cannot read /proc/self/mountinfo";
+	while (getline(&line, &cap, f) > 0) {
+		if (!strstr(line, " - fuse.topicfs ") ||
+		    sscanf(line, "%*s %*s %*s %*s %4095s", point) != 1)
+			continue;
+		unescape(point);
+		if (!found++ || strcmp(ret, point) != 0)
+			snprintf(ret, len, "%s", point);
+		else
+			found--;
+	}
+	free(line);
+	fclose(f);
+	if (found > 1)
+		return "found several topicfs mounts; pass the path of one";
+	return found ? NULL : "no topicfs mount found";
+}
