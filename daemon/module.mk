@@ -159,7 +159,7 @@ FOLDERS += daemon/commands
 daemon/commands_SRC := bench.c cert.c child.c file.c gateway.c pipe.c pipe_command.c \
 	find_mount.c health.c terminal.c \
 	pipe_commit.c pipe_input.c pipe_setup.c prepare_stop.c reload.c retry.c top.c work.c \
-	work_job.c
+	work_job.c child_errors.c
 daemon/commands_USES := record io/beside.h net daemon/config gateway/client
 
 # The process: main, the event loop and the supervisor.

@@ -30,7 +30,7 @@ static int open_input(struct word input)
 }
 
 /* In the child. A failure is reported as an errno on the descriptor `report`. */
-static _Noreturn void execute(char *const *argv, char *const *env, int input, int output,
+static _Noreturn void execute(char *const *argv, char *const *env, int input, int output, int error,
 			      int report, pid_t parent)
 {
 	sigset_t none;
@@ -39,13 +39,13 @@ static _Noreturn void execute(char *const *argv, char *const *env, int input, in
 	sigemptyset(&none);
 	if (!setpgid(0, 0) && !prctl(PR_SET_PDEATHSIG, SIGTERM) && getppid() == parent &&
 	    dup2(input, STDIN_FILENO) >= 0 && (output < 0 || dup2(output, STDOUT_FILENO) >= 0) &&
-	    !sigprocmask(SIG_SETMASK, &none, NULL))
+	    dup2(error, STDERR_FILENO) >= 0 && !sigprocmask(SIG_SETMASK, &none, NULL))
 		execvpe(argv[0], argv, env);
 	err = errno;
 	_exit(write(report, &err, sizeof(err)) < 0 ? 126 : 127);
 }
 
-static pid_t spawn(char *const *argv, char *const *env, int input, int output)
+static pid_t spawn(char *const *argv, char *const *env, int input, int output, int error)
 {
 	pid_t parent = getpid(), child;
 	int report[2], err;
@@ -54,7 +54,7 @@ static pid_t spawn(char *const *argv, char *const *env, int input, int output)
 		return -errno;
 	child = fork();
 	if (!child)
-		execute(argv, env, input, output, report[1], parent);
+		execute(argv, env, input, output, error, report[1], parent);
 	err = child < 0 ? errno : 0;
 	close(report[1]);
 	if (!err && read(report[0], &err, sizeof(err)) > 0)
@@ -63,14 +63,15 @@ static pid_t spawn(char *const *argv, char *const *env, int input, int output)
 	return err ? -err : child;
 }
 
-pid_t child_start(char *const *argv, char *const *env, struct word input, int output_fd)
+pid_t child_start(char *const *argv, char *const *env, struct word input, int output_fd,
+		  int error_fd)
 {
 	int fd = open_input(input);
 	pid_t child;
 
 	if (fd < 0)
 		return fd;
-	child = spawn(argv, env, fd, output_fd);
+	child = spawn(argv, env, fd, output_fd, error_fd);
 	close(fd);
 	return child;
 }

@@ -15,7 +15,8 @@ bool child_can_run(const char *program, struct refusal *r);
  * inherits the standard output. It gets SIGTERM if the calling thread exits first. It has its own
  * process group, so that Ctrl-C does not reach it.
  */
-pid_t child_start(char *const *argv, char *const *env, struct word input, int output_fd);
+pid_t child_start(char *const *argv, char *const *env, struct word input, int output_fd,
+		  int error_fd);
 /* Describes a wait status, as in "exit status 3". */
 void child_describe(int status, char *ret_text, size_t len);
 

@@ -55,7 +55,8 @@ static bool on_record_failed(struct pipe *p)
 		return give_up(p, "fix the command, or skip such records with --dead-letters");
 	if (p->failure_cnt + s->bad_cnt + 1 >= o->failure_max)
 		return give_up(p, "too many records in a row have failed (--max-failures)");
-	buf_printf(&s->reasons, "%.*s\n", (int)strcspn(p->refusal.detail, "\n"), p->refusal.detail);
+	buf_printf(&s->reasons, "%.*s%s%s\n", (int)strcspn(p->refusal.detail, "\n"),
+		   p->refusal.detail, *p->errors ? ": " : "", p->errors);
 	s->bad_cnt++;
 	s->attempt_cnt = 0;
 	return !buf_err(&s->reasons) || refuse(&p->refusal, ENOMEM, "out of memory");

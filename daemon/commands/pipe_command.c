@@ -46,7 +46,7 @@ static int wait_for(struct pipe *p, pid_t child, int *ret_status)
 	return ended < 0 ? -errno : 0;
 }
 
-static int run(struct pipe *p, struct word input, int *ret_status)
+static int run(struct pipe *p, struct word input, int error_fd, int *ret_status)
 {
 	int fds[2], r, waited;
 	pid_t child;
@@ -55,7 +55,7 @@ static int run(struct pipe *p, struct word input, int *ret_status)
 		return -errno;
 	fcntl(fds[0], F_SETPIPE_SZ, PIPE_LEN);
 	fcntl(fds[0], F_SETFL, O_NONBLOCK);
-	child = child_start(p->options->argv, environ, input, fds[1]);
+	child = child_start(p->options->argv, environ, input, fds[1], error_fd);
 	close(fds[1]);
 	r = child < 0 ? child : collect(p, fds[0]);
 	close(fds[0]);
@@ -70,12 +70,18 @@ static int run(struct pipe *p, struct word input, int *ret_status)
 enum pipe_result pipe_run(struct pipe *p, struct word input)
 {
 	struct buf *out = &p->output;
-	int status = 0, r;
+	struct child_errors *errors = NULL;
+	int status = 0, r = child_errors_begin(&errors);
 	char text[64];
 
 	buf_reset(out);
 	p->is_running = true;
-	r = run(p, input, &status);
+	if (r >= 0) {
+		r = run(p, input, r, &status);
+		child_errors_end(errors, p->errors);
+	}
+	if (!status)
+		*p->errors = '\0';
 	p->is_running = false;
 	if (r == -EMSGSIZE) {
 		refuse(&p->refusal, r, "the output exceeds %u bytes", (unsigned)PIPE_OUTPUT_MAX);

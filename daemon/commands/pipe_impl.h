@@ -16,6 +16,7 @@
 #define TOPICFS_DAEMON_PIPE_IMPL_H
 
 #include "base/limits.h"
+#include "daemon/commands/child_errors.h"
 #include "daemon/commands/retry.h"
 #include "daemon/config/options.h"
 
@@ -82,9 +83,10 @@ struct pipe {
 	struct retry retry;
 	struct pipe_session s;
 	struct buf output, text;
-	uint32_t batch_cnt;   /* the most records in the next run */
-	uint32_t success_cnt; /* full batches since batch_cnt changed */
-	uint32_t failure_cnt; /* bad records since the last successful run */
+	char errors[CHILD_ERRORS_LEN]; /* the end of the last run's standard error, if it failed */
+	uint32_t batch_cnt;	       /* the most records in the next run */
+	uint32_t success_cnt;	       /* full batches since batch_cnt changed */
+	uint32_t failure_cnt;	       /* bad records since the last successful run */
 };
 
 enum pipe_result {

@@ -29,6 +29,8 @@
 
 #define READ_LEN (32 * KIB)
 #define RENEW_MS 5000
+#define FAILURE_LEN 300
+#define REASON_LEN (FAILURE_LEN + 2 + CHILD_ERRORS_LEN)
 
 struct work {
 	const struct work_options *options;
@@ -46,8 +48,9 @@ struct worker {
 	struct buf lines, arena, text;
 	struct refusal refusal;
 	struct retry retry;
-	pthread_mutex_t lock; /* guards `renewal` */
-	struct buf renewal;   /* the line for `ack`; empty unless a job is running */
+	char reason[REASON_LEN]; /* why the last job has failed */
+	pthread_mutex_t lock;	 /* guards `renewal` */
+	struct buf renewal;	 /* the line for `ack`; empty unless a job is running */
 };
 
 static void stop(struct work *all)
@@ -112,8 +115,8 @@ static void report(const struct work_job *job, const char *what, const char *det
 static bool run(struct worker *w, const struct work_job *job)
 {
 	char *const *argv = w->work->options->argv;
-	int status = work_job_run(job, argv);
-	char text[300];
+	char text[FAILURE_LEN] = "", errors[CHILD_ERRORS_LEN] = "";
+	int status = work_job_run(job, argv, errors);
 
 	if (status < 0) {
 		snprintf(text, sizeof(text), "cannot run %.200s: %s", argv[0], strerror(-status));
@@ -125,15 +128,18 @@ static bool run(struct worker *w, const struct work_job *job)
 		child_describe(status, text, sizeof(text));
 		report(job, text, "");
 	}
+	snprintf(w->reason, sizeof(w->reason), "%s%s%s", text, *errors ? ": " : "", errors);
+	w->reason[strcspn(w->reason, "\n")] = '\0';
 	return !status;
 }
 
 static void put_ack(struct buf *out, const char *verb, const struct work_job *job,
-		    struct word lease)
+		    struct word lease, const char *reason)
 {
 	buf_reset(out);
-	buf_printf(out, "%s %s %u %lld lease=%.*s\n", verb, job->topic, job->partition,
-		   (long long)job->record.offset, (int)lease.len, lease.text);
+	buf_printf(out, "%s %s %u %lld lease=%.*s%s%s\n", verb, job->topic, job->partition,
+		   (long long)job->record.offset, (int)lease.len, lease.text,
+		   *reason ? " reason=" : "", reason);
 }
 
 /* If this fails, the job's acknowledgment reports that the lease has ended. */
@@ -148,11 +154,16 @@ static void renew(struct worker *w)
 	pthread_mutex_unlock(&w->lock);
 }
 
-static bool acknowledge(struct worker *w)
+static bool acknowledge(struct worker *w, const char *verb, const struct work_job *job,
+			struct word lease, const char *reason)
 {
-	ssize_t r =
-		mount_file_write(w->ack, w->text.data, w->text.len, MOUNT_POS_CURRENT, &w->refusal);
+	ssize_t r;
 
+	put_ack(&w->text, verb, job, lease, reason);
+	if (buf_err(&w->text))
+		return refuse(&w->refusal, ENOMEM, "out of memory");
+	w->refusal = (struct refusal){ 0 };
+	r = mount_file_write(w->ack, w->text.data, w->text.len, MOUNT_POS_CURRENT, &w->refusal);
 	if (r != -ENOTCONN || !w->work->mount.is_socket)
 		return r >= 0;
 	w->refusal = (struct refusal){ 0 };
@@ -171,16 +182,16 @@ static bool process(struct worker *w, struct word line)
 	if (!parse(w, line, &job, &lease))
 		return false;
 	pthread_mutex_lock(&w->lock);
-	put_ack(&w->renewal, "renew", &job, lease);
+	put_ack(&w->renewal, "renew", &job, lease, "");
 	pthread_mutex_unlock(&w->lock);
 	verb = run(w, &job) ? "accept" : "release";
 	pthread_mutex_lock(&w->lock);
 	buf_fini(&w->renewal);
 	pthread_mutex_unlock(&w->lock);
-	put_ack(&w->text, verb, &job, lease);
-	if (buf_err(&w->text))
-		return refuse(&w->refusal, ENOMEM, "out of memory");
-	if (acknowledge(w))
+	if (acknowledge(w, verb, &job, lease, w->reason))
+		return true;
+	/* A coordinator of release 0.2.0 accepts no reason. */
+	if (*w->reason && w->refusal.err == EINVAL && acknowledge(w, verb, &job, lease, ""))
 		return true;
 	report(&job, "not acknowledged, so it may run again: ", w->refusal.detail);
 	return w->refusal.err == ESTALE;

@@ -50,22 +50,28 @@ static char **new_environment(const struct buf *variables)
 	return v;
 }
 
-int work_job_run(const struct work_job *job, char *const *argv)
+int work_job_run(const struct work_job *job, char *const *argv, char ret_errors[CHILD_ERRORS_LEN])
 {
 	const struct record *r = &job->record;
 	struct word value = { (const char *)r->value,
 			      r->value_len == RECORD_NULL ? 0 : r->value_len };
 	struct buf variables = { 0 };
-	int status;
+	struct child_errors *errors = NULL;
+	int status = 0, error_fd = child_errors_begin(&errors);
 	pid_t child;
 	char **env;
 
+	if (error_fd < 0)
+		return error_fd;
 	put_variables(job, &variables);
 	env = new_environment(&variables);
-	child = env ? child_start(argv, env, value, -1) : -ENOMEM;
+	child = env ? child_start(argv, env, value, -1, error_fd) : -ENOMEM;
 	free(env);
 	buf_fini(&variables);
 	if (child < 0)
-		return child;
-	return waitpid(child, &status, 0) < 0 ? -errno : status;
+		status = child;
+	else if (waitpid(child, &status, 0) < 0)
+		status = -errno;
+	child_errors_end(errors, ret_errors);
+	return status;
 }

@@ -2,6 +2,7 @@
 #ifndef TOPICFS_DAEMON_WORK_JOB_H
 #define TOPICFS_DAEMON_WORK_JOB_H
 
+#include "daemon/commands/child_errors.h"
 #include "record/record.h"
 
 /* A leased record. It borrows its strings. */
@@ -12,7 +13,8 @@ struct work_job {
 	uint64_t deliveries;
 };
 
-/* Returns the command's wait status, or a negative errno if it could not be started. */
-int work_job_run(const struct work_job *job, char *const *argv);
+/* Returns the command's wait status, or a negative errno if it could not be started. In the
+ * first case, ret_errors has the end of its standard error. */
+int work_job_run(const struct work_job *job, char *const *argv, char ret_errors[CHILD_ERRORS_LEN]);
 
 #endif
