@@ -33,14 +33,15 @@ daemon/coordinator_SRC := coordinator.c coordinator_access.c coordinator_acks.c 
 	coordinator_kafka.c coordinator_mode.c coordinator_topics.c coordinator_text.c \
 	coordinator_load.c coordinator_transact.c hold_message.c offsets_view.c \
 	coordinator_resume.c coordinator_clients.c coordinator_roster.c coordinator_sender.c \
-	coordinator_expiry.c
+	coordinator_expiry.c coordinator_age.c coordinator_problems.c coordinator_watch.c \
+	coordinator_who.c coordinator_lag.c
 daemon/coordinator_USES := record groups metadata replication/part.h replication/part_cursor.h \
 	replication/part_import.h fusefs daemon/host protocol
 
 # Work queues: leases, acknowledgments and their stored state.
 FOLDERS += daemon/queue
 daemon/queue_SRC := queues.c queues_ack.c queues_feed.c queues_log.c queues_mounts.c \
-	queues_scan.c queues_text.c queues_worker.c
+	queues_problems.c queues_scan.c queues_text.c queues_worker.c
 daemon/queue_USES := $(daemon/coordinator_USES) daemon/coordinator
 
 # Resumable producers.

@@ -26,6 +26,7 @@ groups:
           summary: The event loop of {{ $labels.instance }} stalls
           description: All clients wait during a slow round. The log names the slow step.
 
+      # health: group-lag
       - alert: TopicfsGroupLag
         expr: sum without (topic, partition) (topicfs_group_lag_records) > 100000
         for: 5m
@@ -37,6 +38,39 @@ groups:
             The lag is {{ $value | humanize }} records. groups/{{ $labels.group }}/lag shows the lag
             and the consumer of each partition.
 
+      - alert: TopicfsGroupStuck
+        expr: topicfs_health_problems{name="group-stuck"} > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: A consumer makes no progress
+          description: The health file names the group and the record.
+
+      - alert: TopicfsGroupCrashLoop
+        expr: topicfs_health_problems{name="group-crash-loop"} > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: A consumer keeps exiting without progress
+          description: The health file names the group and the record.
+
+      - alert: TopicfsQueueJobHung
+        expr: topicfs_health_problems{name="queue-job-hung"} > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: A worker does not finish its job
+          description: The health file names the group and the record.
+
+      - alert: TopicfsQueuePoisonJob
+        expr: topicfs_health_problems{name="queue-poison-job"} > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: A job keeps failing
+          description: The health file names the group and the record.
+
+      # health: queue-stalled
       - alert: TopicfsQueueStalled
         expr: max without (partition) (topicfs_queue_stalled) == 1
         for: 5m
@@ -47,6 +81,7 @@ groups:
           description: The errors file has the cause.
 
       # After a restart or a failover, the first sample of a series can already be above 0.
+      # health: queue-lost-records
       - alert: TopicfsQueueLostRecords
         expr: sum without (partition) (increase(topicfs_queue_lost_records_total[1h]) > 0 or
           (topicfs_queue_lost_records_total > 0 unless topicfs_queue_lost_records_total offset 1h))

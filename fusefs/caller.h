@@ -14,6 +14,7 @@ struct caller {
 	int32_t tid;  /* negative while it is registered, otherwise 0 */
 	int32_t tgid; /* its process */
 	char comm[17];
+	int64_t read_ms;     /* wall clock; the last read of the file that it reopens, or 0 */
 	struct identity who; /* owned */
 	struct caller *next; /* private */
 };

@@ -50,8 +50,8 @@ fusefs/trash_USES := record replication/part.h fusefs
 
 # Forwarding FUSE requests to another broker, and serving them there.
 FOLDERS += fusefs/forward
-fusefs/forward_SRC := guest.c guest_scope.c remote.c remote_ids.c remote_members.c remote_ops.c \
-	remote_shards.c remote_transaction.c remote_workers.c
+fusefs/forward_SRC := guest.c guest_origin.c guest_scope.c remote.c remote_ids.c \
+	remote_members.c remote_ops.c remote_shards.c remote_transaction.c remote_workers.c
 fusefs/forward_USES := record replication/part.h fusefs
 
 # File operations for the clients of the broker's socket.

@@ -48,6 +48,8 @@ MUST_CHECK int session_groups(int32_t tid, uint32_t **ret, unsigned *ret_cnt);
 void session_comm(int32_t tid, char *ret, size_t len);
 /* Processes on other brokers' machines get IDs from here on. No local process has such an ID. */
 #define SESSION_FOREIGN (1 << 22)
+/* A hidden client of the socket gets an unused one of this many IDs below SESSION_FOREIGN. */
+#define SESSION_HIDDEN_CNT 65536U
 /* Whether the caller is outside the PID namespace of the mount that it uses. The kernel reports all
  * such callers as process 0, so none of them may be taken for an earlier caller. */
 static inline bool session_is_hidden(int32_t pid)

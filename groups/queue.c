@@ -330,6 +330,7 @@ static void grant(struct queue_entry *e, struct queue_holder *h, const struct qu
 	e->due_ms = 0;
 	e->holder = h;
 	e->lease = *lease;
+	e->leased_ms = mono_ms;
 	list_put(&h->leases, &e->of_holder);
 	list_put(&e->queue->leases, &e->link);
 	h->cnt++;
@@ -376,9 +377,24 @@ static void end_lease(struct queue_entry *e)
 	e->state = QUEUE_WAITING;
 }
 
+void queue_explain(struct queue_entry *e, const char *reason, size_t reason_len)
+{
+	if (is_exhausted(e) || e->queue->reason_bytes < QUEUE_REASONS_MAX)
+		entry_set_reason(e, reason, reason_len);
+}
+
+const struct queue_entry *queue_poison(const struct queue *q)
+{
+	return q->poison && q->poison->state != QUEUE_DEAD ? q->poison : NULL;
+}
+
 void queue_release(struct queue_entry *e, int64_t delay_ms, int64_t wall_ms)
 {
 	end_lease(e);
+	/* A worker that only asks for a delay has postponed the job on purpose. */
+	if (e->deliveries >= QUEUE_POISON_CNT && (delay_ms <= 0 || e->reason) &&
+	    !queue_poison(e->queue))
+		e->queue->poison = e;
 	if (delay_ms < 0)
 		delay_ms = backoff_ms(e);
 	e->due_ms = delay_ms ? clock_add(wall_ms, delay_ms) : 0;
@@ -402,25 +418,16 @@ void queue_renew(struct queue_entry *e, int64_t duration_ms, int64_t mono_ms)
 		store(e);
 	if (duration_ms >= 0)
 		e->lease.duration_ms = duration_ms;
+	if (mono_ms < INT64_MAX)
+		e->renewed_ms = mono_ms;
 	e->expiry_ms = e->lease.duration_ms ? clock_add(mono_ms, e->lease.duration_ms) : INT64_MAX;
 	e->queue->expiry_ms = MIN(e->queue->expiry_ms, e->expiry_ms);
 }
 
 void queue_reject(struct queue_entry *e, const char *reason, size_t reason_len)
 {
-	const struct list *dead = &e->queue->dead;
-	struct queue_reason *r = list_is_empty(dead)
-					 ? NULL
-					 : LIST_ENTRY(dead->prev, struct queue_entry, link)->reason;
-
-	/* One line can reject a million records. */
-	if (!r || strlen(r->text) != reason_len || memcmp(r->text, reason, reason_len) != 0) {
-		r = fund_calloc(1, sizeof(*r) + reason_len + 1);
-		memcpy(r->text, reason, reason_len);
-	}
-	r->refs++;
+	entry_set_reason(e, reason, reason_len);
 	end_lease(e);
-	e->reason = r;
 	add_dead(e);
 	store(e);
 }
@@ -633,6 +640,13 @@ void queue_seek(struct queue *q, int64_t start, int32_t epoch)
 	q->start = q->scan = q->top = start;
 	q->epoch = epoch;
 	q->has_moved = true;
+}
+
+const struct queue_entry *queue_next_lease(const struct queue *q, const struct queue_entry *e)
+{
+	const struct list *next = e ? e->link.next : q->leases.next;
+
+	return next == &q->leases ? NULL : LIST_ENTRY(next, const struct queue_entry, link);
 }
 
 void queue_stats(const struct queue *q, int64_t end, int64_t wall_ms, struct queue_stats *ret)

@@ -34,12 +34,17 @@
 #define QUEUE_CHUNK_LEN 512
 /* No stored offset is higher, so that adding the length of a chunk cannot overflow. */
 #define QUEUE_OFFSET_MAX (INT64_C(1) << 62)
+/* A record that has failed this often is a poison job. */
+#define QUEUE_POISON_CNT 3U
+/* While a partition's reasons take more memory, only a record's last failure keeps a new one. */
+#define QUEUE_REASONS_MAX (4U << 20)
 
 struct queue_settings {
 	bool is_ordered;	/* order=key */
 	int64_t max_deliveries; /* 0: no limit */
 	int64_t backoff_ms;
 	int64_t max_leases;
+	bool omits_reasons; /* they are not stored, because an older broker may load the chunks */
 };
 
 struct queue_time {
@@ -61,11 +66,14 @@ struct queue_lease {
 	uint64_t token;
 	uint64_t mark;	     /* for the holder: the stream position at which the record ends */
 	int64_t duration_ms; /* 0: the lease does not expire */
+	/* For the holder: the process that took the record, and its node. Not stored. */
+	int32_t pid;
+	uint32_t node;
 };
 
-/* Why records were rejected. */
+/* Why records were released or rejected. */
 struct queue_reason {
-	uint32_t refs;
+	uint32_t refs, len;
 	char text[];
 };
 
@@ -86,10 +94,10 @@ struct queue_entry {
 	struct queue_holder *holder;
 	struct queue_lease lease;
 	int64_t expiry_ms;
+	int64_t leased_ms, renewed_ms; /* monotonic; both start again with a new coordinator */
 	struct list of_holder;
-	struct list link; /* queue.leases or queue.dead */
-	struct queue_reason
-		*reason;   /* DEAD: a ref; NULL if it is not known or no deliveries are left */
+	struct list link;	     /* queue.leases or queue.dead */
+	struct queue_reason *reason; /* a ref; the last one that was given, or NULL */
 	char *holder_name; /* owned; set from the load of a stored lease until queue_restore() */
 };
 
@@ -135,6 +143,9 @@ struct queue {
 	struct list changed; /* the chunks that differ from their stored versions */
 	struct buf removed;  /* the int64_t bases of stored chunks that no longer exist */
 	bool has_moved;	     /* `start` has changed since it was stored */
+	struct queue_reason *last_reason; /* borrowed; the newest one, or NULL */
+	size_t reason_bytes;
+	const struct queue_entry *poison; /* see queue_poison() */
 };
 
 /* Follow with queue_load() for each stored chunk, and then with queue_begin(). */
@@ -185,6 +196,8 @@ void queue_postpone(struct queue *q, int64_t due_ms);
 /* Returns NULL if the record is done or was never delivered. */
 struct queue_entry *queue_find(const struct queue *q, int64_t off);
 bool queue_is_done(const struct queue *q, int64_t off);
+/* Call before queue_release() to say why the delivery has failed. */
+void queue_explain(struct queue_entry *e, const char *reason, size_t reason_len);
 /* The next five take an entry that has a holder, and may free it. */
 void queue_accept(struct queue_entry *e);
 /* A negative delay selects the backoff. */
@@ -247,6 +260,10 @@ struct queue_stats {
 	int64_t remaining, available, leased, delayed, blocked;
 	int64_t age_ms;
 };
+/* The lease after e in the order of their age, or the oldest for NULL. Returns NULL at the end. */
+const struct queue_entry *queue_next_lease(const struct queue *q, const struct queue_entry *e);
+/* A record that keeps failing and will be delivered again, or NULL. */
+const struct queue_entry *queue_poison(const struct queue *q);
 /* Takes constant time. `end` is the end of the log. */
 void queue_stats(const struct queue *q, int64_t end, int64_t wall_ms, struct queue_stats *ret);
 

@@ -7,10 +7,42 @@
 
 #include <stdlib.h>
 
-static void unref_reason(struct queue_reason *r)
+static void drop_reason(struct queue_entry *e)
 {
-	if (r && !--r->refs)
-		free(r);
+	struct queue_reason *r = e->reason;
+
+	e->reason = NULL;
+	if (!r || --r->refs)
+		return;
+	if (e->queue->last_reason == r)
+		e->queue->last_reason = NULL;
+	e->queue->reason_bytes -= sizeof(*r) + r->len;
+	free(r);
+}
+
+void entry_set_reason(struct queue_entry *e, const char *text, size_t len)
+{
+	struct queue *q = e->queue;
+	struct queue_reason *r = q->last_reason;
+
+	/* One line can name a million records. */
+	if (!r || r->len != len || memcmp(r->text, text, len) != 0) {
+		r = fund_calloc(1, sizeof(*r) + len + 1);
+		r->len = (uint32_t)len;
+		memcpy(r->text, text, len);
+		q->reason_bytes += sizeof(*r) + len;
+	}
+	r->refs++;
+	drop_reason(e);
+	e->reason = q->last_reason = r;
+}
+
+/* Removes the references to and from an entry that is about to be freed. */
+static void forget_entry(struct queue_entry *e)
+{
+	drop_reason(e);
+	if (e->queue->poison == e)
+		e->queue->poison = NULL;
 }
 
 static int64_t base_of(int64_t off)
@@ -88,7 +120,7 @@ void chunks_remove(struct queue *q, uint32_t idx)
 	if (c->is_stored)
 		note_removed(q, c->base);
 	for (uint32_t i = 0; i < c->entry_cnt; i++) {
-		unref_reason(c->entries[i]->reason);
+		forget_entry(c->entries[i]);
 		free(c->entries[i]->holder_name);
 		free(c->entries[i]);
 	}
@@ -196,7 +228,7 @@ void entry_free(struct queue_entry *e)
 		(--c->entry_cnt - i) * sizeof(struct queue_entry *));
 	if (e->is_counted)
 		touch(q, c);
-	unref_reason(e->reason);
+	forget_entry(e);
 	free(e->holder_name);
 	free(e);
 	remove_if_empty(q, idx);

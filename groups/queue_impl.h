@@ -42,6 +42,8 @@ uint32_t chunk_done_cnt(const struct queue_chunk *c);
 void chunks_touch(struct queue *q, int64_t off);
 /* Creates a waiting entry. The record must not be done. */
 struct queue_entry *entry_new(struct queue *q, int64_t off);
+/* Replaces the entry's reason. Consecutive equal reasons share their memory. */
+void entry_set_reason(struct queue_entry *e, const char *text, size_t len);
 /* The entry must not be in any list. */
 void entry_free(struct queue_entry *e);
 /* The first entry at or after `off`, or NULL. */

@@ -3,10 +3,14 @@
 
 #include "base/fund.h"
 #include "base/limits.h"
+#include "base/word.h"
 
 #include <errno.h>
 
 #define VERSION 1
+/* Each change rewrites the whole chunk, so it stores only this many bytes of reasons for its dead
+ * records, and as many for the others. */
+#define CHUNK_REASONS_MAX (32U << 10)
 
 /* The bits of an entry's state byte. */
 enum {
@@ -15,6 +19,13 @@ enum {
 	ENTRY_LEASE =
 		0x20, /* the lease follows; otherwise it is the last one in the chunk so far */
 	ENTRY_KEY = 0x40,
+	ENTRY_REASON = 0x80,
+};
+
+/* The reasons that a chunk has stored so far. */
+struct stored_reasons {
+	const struct queue_reason *last;
+	size_t dead_len, other_len;
 };
 
 struct stored_lease {
@@ -43,23 +54,50 @@ static bool has_stored_state(const struct queue_chunk *c)
 	return c->run_from < c->base || chunk_done_cnt(c);
 }
 
+static bool stores_reason(const struct queue_entry *e, struct stored_reasons *s)
+{
+	size_t *len = e->state == QUEUE_DEAD ? &s->dead_len : &s->other_len;
+
+	if (!e->reason || !e->reason->len || e->queue->set->omits_reasons)
+		return false;
+	if (e->reason == s->last)
+		return true;
+	if (*len + e->reason->len > CHUNK_REASONS_MAX)
+		return false;
+	*len += e->reason->len;
+	return true;
+}
+
+/* The length 0 repeats the previous reason. */
+static void encode_reason(const struct queue_reason *r, struct stored_reasons *s, struct buf *out)
+{
+	uint16_t len = r == s->last ? 0 : (uint16_t)r->len;
+
+	buf_put_le16(out, len);
+	buf_put(out, r->text, len);
+	s->last = r;
+}
+
 /* *last is the last entry whose lease was encoded, or NULL. */
 static void encode_entry(const struct queue_entry *e, const struct queue_entry **last,
-			 struct buf *out)
+			 struct stored_reasons *reasons, struct buf *out)
 {
 	const char *name = e->holder ? e->holder->name : NULL;
-	bool has_key = name && e->key;
+	bool has_key = name && e->key, has_reason = stores_reason(e, reasons);
 	bool has_lease = name && (!*last || (*last)->lease.token != e->lease.token ||
 				  (*last)->lease.duration_ms != e->lease.duration_ms);
 
 	buf_put_le16(out, (uint16_t)(e->off % QUEUE_CHUNK_LEN));
-	buf_put_u8(out, (uint8_t)(e->state | (name ? ENTRY_STORED : 0) |
-				  (has_lease ? ENTRY_LEASE : 0) | (has_key ? ENTRY_KEY : 0)));
+	buf_put_u8(out,
+		   (uint8_t)(e->state | (name ? ENTRY_STORED : 0) | (has_lease ? ENTRY_LEASE : 0) |
+			     (has_key ? ENTRY_KEY : 0) | (has_reason ? ENTRY_REASON : 0)));
 	buf_put_le32(out, e->deliveries);
 	if (e->state == QUEUE_WAITING)
 		buf_put_le64(out, (uint64_t)e->due_ms);
 	if (has_key)
 		buf_put_le64(out, e->key);
+	if (has_reason)
+		encode_reason(e->reason, reasons, out);
 	if (!has_lease)
 		return;
 	buf_put_le64(out, e->lease.token);
@@ -73,6 +111,7 @@ static void encode_entry(const struct queue_entry *e, const struct queue_entry *
 static void encode_chunk(const struct queue *q, const struct queue_chunk *c, struct buf *out)
 {
 	const struct queue_entry *last = NULL;
+	struct stored_reasons reasons = { 0 };
 
 	buf_put_u8(out, VERSION);
 	buf_put_le64(out, (uint64_t)q->top);
@@ -82,7 +121,7 @@ static void encode_chunk(const struct queue *q, const struct queue_chunk *c, str
 		buf_put_le64(out, c->done[i]);
 	for (uint32_t i = 0; i < c->entry_cnt; i++)
 		if (c->entries[i]->is_counted)
-			encode_entry(c->entries[i], &last, out);
+			encode_entry(c->entries[i], &last, &reasons, out);
 }
 
 /* Decodes the fields before the entries. ret->base is set. */
@@ -118,10 +157,21 @@ static bool decode_lease(struct cursor *cur, uint8_t flags, struct stored_lease 
 	       l->lease.token;
 }
 
+/* Updates *reason if the entry has a new one. Returns whether that is valid. */
+static bool decode_reason(struct cursor *cur, struct word *reason)
+{
+	uint16_t len = cur_get_le16(cur);
+
+	if (len)
+		*reason = (struct word){ cur_get(cur, len), len };
+	return reason->text && (!len || !memchr(reason->text, '\0', len));
+}
+
 /* Creates the entries in q, or only checks them if q is NULL. */
 static int decode_entries(struct cursor cur, const struct queue_chunk *c, struct queue *q)
 {
 	struct stored_lease l = { 0 };
+	struct word reason = { 0 };
 
 	for (int64_t last = -1; cur_left(&cur);) {
 		int64_t idx = cur_get_le16(&cur);
@@ -131,9 +181,10 @@ static int decode_entries(struct cursor cur, const struct queue_chunk *c, struct
 		uint64_t key = flags & ENTRY_KEY ? cur_get_le64(&cur) : 0;
 		struct queue_entry *e;
 
-		if (!decode_lease(&cur, flags, &l) || cur.err || idx <= last ||
-		    idx >= QUEUE_CHUNK_LEN || c->base + idx >= c->top || chunk_has_bit(c, idx) ||
-		    due_ms < 0)
+		if ((flags & ENTRY_REASON && !decode_reason(&cur, &reason)) ||
+		    !decode_lease(&cur, flags & (uint8_t)~ENTRY_REASON, &l) || cur.err ||
+		    idx <= last || idx >= QUEUE_CHUNK_LEN || c->base + idx >= c->top ||
+		    chunk_has_bit(c, idx) || due_ms < 0)
 			return -EBADMSG;
 		last = idx;
 		if (!q)
@@ -143,6 +194,8 @@ static int decode_entries(struct cursor cur, const struct queue_chunk *c, struct
 		e->deliveries = deliveries;
 		e->due_ms = due_ms;
 		e->is_counted = true;
+		if (flags & ENTRY_REASON)
+			entry_set_reason(e, reason.text, reason.len);
 		if (!(flags & ENTRY_STORED))
 			continue;
 		e->lease = l.lease;
@@ -322,7 +375,7 @@ void queue_claim_encode(uint32_t partition, const struct queue_claim *claim, str
 int queue_claim_decode(struct cursor *c, uint32_t *ret_partition, struct queue_claim *ret)
 {
 	uint32_t partition = cur_get_le32(c);
-	struct queue_claim claim;
+	struct queue_claim claim = { 0 };
 
 	claim.item.off = (int64_t)cur_get_le64(c);
 	claim.item.time_ms = (int64_t)cur_get_le64(c);

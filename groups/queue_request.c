@@ -129,8 +129,8 @@ static int take_ack_options(struct slice *line, unsigned number, struct ack_line
 		return refuse(ret_sentence, number, "lease= cannot be combined with holder=");
 	if (v[DELAY].p && !renews && a->verb != ACK_RELEASE)
 		return refuse(ret_sentence, number, "delay.ms= applies only to release and renew");
-	if (v[REASON].p && a->verb != ACK_REJECT)
-		return refuse(ret_sentence, number, "reason= applies only to reject");
+	if (v[REASON].p && a->verb != ACK_REJECT && a->verb != ACK_RELEASE)
+		return refuse(ret_sentence, number, "reason= applies only to release and reject");
 	a->reason = (struct word){ v[REASON].p, v[REASON].len };
 	if (v[LEASE].p)
 		r = parse_token(&v[LEASE], number, &a->token, ret_sentence);

@@ -256,6 +256,7 @@ enum join_word {
 	JOIN_SESSION,
 	JOIN_REBALANCE,
 	JOIN_POLL,
+	JOIN_ADDRESS,
 	JOIN_WORD_CNT
 };
 
@@ -269,6 +270,7 @@ static const char *const join_names[JOIN_WORD_CNT] = {
 	[JOIN_SESSION] = "session.timeout.ms",
 	[JOIN_REBALANCE] = "rebalance.timeout.ms",
 	[JOIN_POLL] = "max.poll.interval.ms",
+	[JOIN_ADDRESS] = "address",
 };
 
 /* In the order of struct join_request.strategy. */
@@ -342,7 +344,7 @@ static int check_topics(const struct join_words *w, char *ret_sentence)
 
 static int check_names(const struct join_words *w, char *ret_sentence)
 {
-	static const enum join_word names[] = { JOIN_MEMBER, JOIN_INSTANCE };
+	static const enum join_word names[] = { JOIN_MEMBER, JOIN_INSTANCE, JOIN_ADDRESS };
 	char name[GROUP_NAME_MAX + 1];
 
 	for (unsigned i = 0; i < ARRAY_CNT(names); i++) {
@@ -454,6 +456,7 @@ static int own_texts(const struct join_words *w, struct join_request *r)
 	end = (char *)(topics + cnt);
 	r->member = put_text(&end, &w->values[JOIN_MEMBER]);
 	r->instance = put_text(&end, &w->values[JOIN_INSTANCE]);
+	r->address = put_text(&end, &w->values[JOIN_ADDRESS]);
 	r->pattern = put_text(&end, &w->values[JOIN_PATTERN]);
 	if (!list->p)
 		return 0;

@@ -84,7 +84,8 @@ struct join_request {
 	bool is_sign;				 /* an empty line; nothing else is set */
 	const char *member, *instance, *pattern; /* NULL: not given; the pattern compiles, and is
 						  * GROUP_EXCLUSIVE for exclusive=yes */
-	const char *const *topics;		 /* topic_cnt, ascending, each once */
+	const char *address;	   /* of the client that a gateway joins for, or NULL */
+	const char *const *topics; /* topic_cnt, ascending, each once */
 	uint32_t topic_cnt;
 	int strategy; /* 0 range, 1 roundrobin, 2 sticky, 3 cooperative-sticky, or -1 */
 	int64_t session_timeout_ms, rebalance_timeout_ms, max_poll_interval_ms; /* -1: not given */

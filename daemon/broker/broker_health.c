@@ -10,6 +10,7 @@
 #include "daemon/broker/broker_problems.h"
 #include "daemon/broker/follower.h"
 #include "daemon/cluster/cluster_health.h"
+#include "daemon/coordinator/coordinator.h"
 #include "daemon/host/health_list.h"
 #include "daemon/mirror/mirrors.h"
 #include "daemon/tier/tiering.h"
@@ -75,7 +76,8 @@ static void scan(struct broker *b, struct health *h)
 	certificates_health(&b->host, h);
 	gateway_reports_health(b->reports, h);
 
-	/* Groups and queues. */
+	if (b->host.groups)
+		coordinator_problems(b->host.groups, h);
 }
 
 static void rescan(struct broker *b)

@@ -1,4 +1,4 @@
-#include "daemon/coordinator/coordinator_impl.h"
+#include "daemon/coordinator/coordinator_watch.h"
 #include "fusefs/restart/relay.h"
 
 #include "base/fund.h"
@@ -43,6 +43,7 @@ static void group_free_all(struct coordinator *c, struct coord_group *g)
 	list_remove(&g->link);
 	serials_remove(&c->by_serial, g->be.serial);
 	coord_roster_fini(g);
+	coord_watch_free(g);
 	group_free(g->core);
 	buf_fini(&g->label);
 	buf_fini(&g->loaded);
@@ -149,6 +150,7 @@ static void change_life(struct coordinator *c, struct coord_group *g,
 	put_in(c, g, mg);
 	refresh(g, mg);
 	group_rename(g->core, mg->name);
+	coord_watch_free(g);
 	if (g->be.key && coord_write_notices(c, g))
 		LOG_AT(LOG_INFO, g->be.name, 0, "lag monitors may miss the deletion");
 	/* A member may have joined since the deletion was proposed. */
@@ -639,8 +641,10 @@ int coord_settle(struct coordinator *c, struct coord_group *g)
 		coord_roster_wake(g);
 	if (!r && g->queue)
 		r = c->hooks->store(g->queue);
-	if (!r)
+	if (!r) {
 		list_remove(&g->link);
+		coord_watch_on_settled(g);
+	}
 	coord_on_events(c, g);
 	coord_charge(c, g);
 	timer_arm(timers, &g->deadline, MIN(group_deadline_ms(g->core), roster->due_ms));
@@ -714,6 +718,8 @@ int coordinator_open(struct host *host, bool clean, const struct queue_hooks *ho
 	c->retry.fire = on_retry;
 	/* Not at once: members come back after their broker. */
 	coord_schedule_expiry(c);
+	coord_probes_init(c);
+	coord_watch_start(c);
 	host->groups = c;
 	if (host->options->relay)
 		serials_keep(&c->by_serial, &host->options->relay->m->groups);
@@ -751,6 +757,8 @@ void coordinator_free(struct coordinator *c)
 		group_free_all(c, c->by_serial.v[c->by_serial.cnt - 1].what);
 	timer_cancel(&c->retry);
 	timer_cancel(&c->expiry);
+	timer_cancel(&c->watch_timer);
+	timer_cancel(&c->probes.timer);
 	timer_cancel(&c->roll_call);
 	serials_fini(&c->by_serial);
 	tally_fini(&c->letter_owners);

@@ -162,5 +162,8 @@ void coordinator_tell_kept(struct coordinator *c);
 void coordinator_step(struct coordinator *c);
 /* Appends the groups' part of /metrics. */
 void coordinator_metrics(struct coordinator *c, struct buf *out);
+struct health;
+/* Reports the problems that the last check of each group has found. */
+void coordinator_problems(struct coordinator *c, struct health *h);
 
 #endif

@@ -24,60 +24,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-bool coord_is_begun(const struct coord_group *g, const struct be_topic *t)
-{
-	for (uint32_t i = 0; i < t->part_cnt; i++) {
-		if (group_offset_find(g->core, t->id, i))
-			return true;
-	}
-	return false;
-}
-
-/* Whether the log has yet to reach an offset that a Kafka client committed past its end. */
-static bool is_out_of_reach(const struct group_offset *o, int64_t end)
-{
-	return o && o->is_past_end && o->offset > end;
-}
-
-/* The offset that a member would read first now, given the start and end of the log. */
-static int64_t next_offset(const struct coord_group *g, const struct be_partition *p, bool is_begun,
-			   int64_t start, int64_t end)
-{
-	const struct group_offset *o = group_offset_find(g->core, p->topic->id, p->number);
-
-	if (o && o->offset >= 0 && !is_out_of_reach(o, end))
-		return MAX(o->offset, start);
-	if (group_settings(g->core)->reset == GROUP_LATEST && (o || !is_begun))
-		return end;
-	return start;
-}
-
-int64_t coord_first_offset(const struct coord_group *g, const struct be_partition *p, int64_t start,
-			   int64_t end)
-{
-	return next_offset(g, p, true, start, end);
-}
-
-int coord_lag(const struct coord_group *g, struct be_partition *p, bool is_begun, int64_t start,
-	      int64_t end, int64_t *ret)
-{
-	int64_t next = next_offset(g, p, is_begun, start, end);
-	struct be_why why;
-	int r;
-
-	*ret = end - next;
-	/* A consumer that commits manually cannot advance past a skip or a gap at the end of the
-	 * log. Only the log can show whether any record is left. */
-	if (next < end && part_has_only_skips(p, next))
-		*ret = 0;
-	if (*ret <= 0 || !p->topic->wants_keys || p->far)
-		return 0;
-	r = part_open(p, &why);
-	if (!r && part_is_drained(p, next))
-		*ret = 0;
-	return r == -EAGAIN ? r : 0;
-}
-
 /* An offset that the broker chooses does not supersede that of an open transaction. */
 static struct group_offset reset_to(const struct coordinator *c, const struct coord_group *g,
 				    struct be_partition *p, int64_t offset)
@@ -223,9 +169,9 @@ static int position(void *ctx, struct be_member *m, struct be_partition *p, int6
 		r = begin_at_end(c, m->g, p);
 	if (r)
 		return r;
-	*ret_offset = next_offset(m->g, p, true, start, end);
+	*ret_offset = coord_next_offset(m->g, p, true, start, end);
 	o = group_offset_find(m->g->core, p->topic->id, p->number);
-	if (is_out_of_reach(o, end)) {
+	if (coord_is_out_of_reach(o, end)) {
 		snprintf(why->text, sizeof(why->text),
 			 "committed offset %lld is past the end of partition %u; the next read "
 			 "resumes at offset %lld",
@@ -273,8 +219,8 @@ static bool needs_reset(struct coordinator *c, const struct coord_group *g, stru
 	 * deleted records later. */
 	*ret_offset = 0;
 	is_known = coord_knows_ends(p, ret_offset, &end);
-	if (is_known && is_out_of_reach(o, end)) {
-		*ret_offset = next_offset(g, p, true, *ret_offset, end);
+	if (is_known && coord_is_out_of_reach(o, end)) {
+		*ret_offset = coord_next_offset(g, p, true, *ret_offset, end);
 		return true;
 	}
 	if (o && o->offset >= 0)

@@ -7,7 +7,7 @@
  * but only the coordinator serves their members. After a leader change, the new coordinator loads
  * the shard as it does at startup, and the members' mounts reopen their files there.
  */
-#include "daemon/coordinator/coordinator_impl.h"
+#include "daemon/coordinator/coordinator_watch.h"
 
 #include "base/fund.h"
 
@@ -125,6 +125,7 @@ static void unload_group(struct coordinator *c, struct coord_group *g)
 	list_remove(&g->link);
 	coord_roster_wake(g);
 	coord_roster_fini(g);
+	coord_watch_free(g);
 	group_free(g->core);
 	g->core = group_new(g->be.name, g->be.id, &set);
 	coord_roster_init(c, g);

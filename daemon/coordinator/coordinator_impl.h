@@ -76,6 +76,7 @@ struct coord_group {
 	struct list pending;	   /* struct pending_offsets */
 	struct buf label;	   /* the value of its LABEL record, or empty */
 	struct coord_queue *queue; /* owned; set for a queue that this broker coordinates */
+	struct coord_watch *watch; /* owned; may be NULL */
 };
 
 struct be_member {
@@ -107,6 +108,9 @@ struct be_member {
 	int64_t kept_end;
 	const struct be_partition *counted;
 	int64_t counted_off;
+	struct be_worker *worker;     /* of a queue's stream; it is closed first */
+	bool awaits_job;	      /* that stream is blocked in a read */
+	int64_t read_ms, accepted_ms; /* wall clock; its last read and accepted job, or 0 */
 };
 
 static inline enum group_commit_mode coord_commit_mode(const struct be_member *m)
@@ -190,8 +194,22 @@ struct queue_hooks {
 	/* Appends the columns of `lag` from LAG on. */
 	void (*put_lag)(struct coord_queue *q, struct be_partition *p, struct buf *out);
 	void (*put_state)(struct coord_queue *q, struct buf *out);
-	void (*put_leases)(struct coord_queue *q, const struct be_member *m, struct buf *out);
+	void (*put_leases)(struct coord_queue *q, const struct be_member *m, uint32_t max,
+			   struct buf *out);
 	void (*put_metrics)(struct coordinator *c, struct buf *out);
+	/* AGE_MS of `lag`, or -1. */
+	int64_t (*age_ms)(struct coord_queue *q, struct be_partition *p);
+	/* Calls coord_add_problem() for each problem. */
+	void (*find_problems)(struct coord_queue *q);
+};
+
+/* The background reads of coordinator_age.c. */
+struct coord_probes {
+	struct list due, loading;
+	struct timer timer;
+	uint32_t cnt, load_cnt;
+	uint64_t work; /* of the round that began at round_us */
+	int64_t round_us;
 };
 
 struct coordinator {
@@ -207,6 +225,9 @@ struct coordinator {
 	int64_t late_ms;		 /* of the write that is being tried again; 0: it is new */
 	struct list kept;		 /* who waits until others have what was written */
 	struct timer expiry;
+	struct timer watch_timer; /* continues with the group at watch_idx */
+	uint32_t watch_idx;
+	struct coord_probes probes;
 	bool making_offsets;   /* the topic */
 	bool is_clean;	       /* a single broker lost nothing at its last stop */
 	struct tenure *shards; /* owned; one, or one per partition of __consumer_offsets */
@@ -544,17 +565,28 @@ bool coord_await_members(struct coordinator *c, struct coord_group *g);
 bool coord_call_mount(struct coordinator *c, const struct coord_group *g, uint32_t node,
 		      struct buf *sent);
 
-/* coordinator_begin.c */
-void coord_begin_backend(struct group_backend *ret);
+/* coordinator_lag.c */
+/* Whether the log has yet to reach an offset that a Kafka client committed past its end. */
+static inline bool coord_is_out_of_reach(const struct group_offset *o, int64_t end)
+{
+	return o && o->is_past_end && o->offset > end;
+}
+
 /* Whether the group has anything of the topic: what `latest` does with the others depends on it. */
 bool coord_is_begun(const struct coord_group *g, const struct be_topic *t);
 /* The group's lag in p, whose log has these ends. -EAGAIN: the log is being opened, and *ret is an
  * upper bound. */
 int coord_lag(const struct coord_group *g, struct be_partition *p, bool is_begun, int64_t start,
 	      int64_t end, int64_t *ret);
+/* The offset that a member would read first now, given the start and end of the log. */
+int64_t coord_next_offset(const struct coord_group *g, const struct be_partition *p, bool is_begun,
+			  int64_t start, int64_t end);
 /* The offset at which the group starts in a partition of a topic that it has begun. */
 int64_t coord_first_offset(const struct coord_group *g, const struct be_partition *p, int64_t start,
 			   int64_t end);
+
+/* coordinator_begin.c */
+void coord_begin_backend(struct group_backend *ret);
 /* Like coord_begin(), for all partitions of a topic. */
 MUST_CHECK int coord_begin_topic(struct coordinator *c, struct coord_group *g, struct be_topic *t);
 /* The member was told its shares: those that begin at their ends do so at the ends of now. */

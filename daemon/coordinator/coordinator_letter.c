@@ -145,9 +145,9 @@ static void put_own_headers(struct buf *b, const struct record *rec)
 
 /* The letter about a record: what it was, and why it is here. headers is filled. */
 static int make_letter(const struct letter *l, const struct record *rec, uint32_t deliveries,
-		       struct buf *headers, struct record *ret)
+		       const char *reason, struct buf *headers, struct record *ret)
 {
-	size_t reason_len = strlen(l->reason);
+	size_t reason_len = strlen(reason);
 
 	/* A record that is rejected again and again must still fit in a batch. */
 	if (record_stored_len(rec) + reason_len <= SCALED(CLIENT_BATCH_MAX)) {
@@ -159,7 +159,7 @@ static int make_letter(const struct letter *l, const struct record *rec, uint32_
 	put_header(headers, "dlq.topic", l->from->name);
 	put_number(headers, "dlq.partition", l->partition);
 	put_number(headers, "dlq.offset", l->intent.offset);
-	record_header_put(headers, "dlq.reason", sizeof("dlq.reason") - 1, l->reason,
+	record_header_put(headers, "dlq.reason", sizeof("dlq.reason") - 1, reason,
 			  (uint32_t)reason_len);
 	put_number(headers, "dlq.deliveries", deliveries);
 	put_number(headers, "dlq.timestamp", rec->timestamp_ms);
@@ -171,14 +171,26 @@ static int make_letter(const struct letter *l, const struct record *rec, uint32_
 	return buf_err(headers);
 }
 
+static const struct queue_entry *entry_of(const struct coordinator *c, const struct letter *l)
+{
+	return l->g->queue ? c->hooks->find_dead(l->g->queue, l->from->parts[l->partition],
+						 l->intent.offset)
+			   : NULL;
+}
+
+/* A letter that was resumed has lost its reason, but a queue has stored it. */
+static const char *reason_of(const struct coordinator *c, const struct letter *l)
+{
+	const struct queue_entry *e = entry_of(c, l);
+
+	return e && e->reason ? e->reason->text : l->reason;
+}
+
 static uint32_t deliveries_of(const struct coordinator *c, const struct coord_group *g,
 			      const struct letter *l)
 {
 	const struct group_offset *o = group_offset_find(g->core, l->from->id, l->partition);
-	const struct queue_entry *e =
-		g->queue ? c->hooks->find_dead(g->queue, l->from->parts[l->partition],
-					       l->intent.offset)
-			 : NULL;
+	const struct queue_entry *e = entry_of(c, l);
 
 	if (e)
 		return e->deliveries;
@@ -235,7 +247,8 @@ static int store_letter(struct coordinator *c, struct letter *l, struct be_why *
 	/* The record's bytes are the cache's, which the append may use. */
 	r = record_copy(&rec, &copy);
 	if (!r)
-		r = make_letter(l, &rec, deliveries_of(c, l->g, l), &headers, &letter);
+		r = make_letter(l, &rec, deliveries_of(c, l->g, l), reason_of(c, l), &headers,
+				&letter);
 	if (!r && c->host->cluster) {
 		/* What the coordinator before sent may still come: one of the two is stored. */
 		part_send_again(to, &(struct part_sent){ number_of(l), 0 });

@@ -3,7 +3,9 @@
  */
 #include "daemon/coordinator/coordinator_impl.h"
 
+#include "fusefs/caller.h"
 #include "fusefs/session.h"
+#include "metadata/versions/table.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -44,6 +46,8 @@ int coord_member_new(struct coord_group *g, const struct be_caller *caller, void
 		free(m);
 		return -ENOMEM;
 	}
+	if (caller_find(caller->pid))
+		m->read_ms = MIN(MAX(caller_find(caller->pid)->read_ms, 0), g->c->host->now_ms);
 	session_comm(caller->pid, m->client_id, sizeof(m->client_id));
 	list_put(&g->members, &m->link);
 	*ret = m;
@@ -308,6 +312,12 @@ static int write_join(void *ctx, struct be_group *bg, const char *text, size_t l
 	if (bg->deleted) {
 		snprintf(why->text, sizeof(why->text), "the group was deleted");
 		r = -ESTALE;
+	} else if (req.address &&
+		   metadata_version(metalog_state(c->host->meta)) < SINCE_JOIN_ADDRESS) {
+		/* An older coordinator could not resume the member. */
+		snprintf(why->text, sizeof(why->text),
+			 "address= is not available until the upgrade is finalized");
+		r = -EINVAL;
 	} else if (req.is_sign) {
 		r = sign(c, *m, why);
 	} else if (*m) {
@@ -467,6 +477,7 @@ static int begin(void *ctx, struct be_member *m, int32_t tgid, struct be_why *wh
 	int r;
 
 	m->last_tgid = tgid;
+	m->read_ms = c->host->now_ms;
 	if (m->g->be.deleted || m->fenced) {
 		snprintf(why->text, sizeof(why->text), "%s",
 			 m->g->be.deleted ? "the group was deleted" : m->why);
@@ -513,6 +524,7 @@ static void interrupted(void *ctx, struct be_member *m)
 
 	if (m->slot == GROUP_NONE)
 		return;
+	m->read_ms = c->host->now_ms;
 	group_on_interrupt(m->g->core, mono_ms(c), m->slot);
 	timer_arm_by(&c->host->timers, &m->g->deadline, group_deadline_ms(m->g->core));
 }
@@ -523,6 +535,7 @@ static void answered(void *ctx, struct be_member *m)
 
 	if (m->slot == GROUP_NONE)
 		return;
+	m->read_ms = c->host->now_ms;
 	group_on_sign(m->g->core, mono_ms(c), m->slot);
 	timer_arm_by(&c->host->timers, &m->g->deadline, group_deadline_ms(m->g->core));
 }

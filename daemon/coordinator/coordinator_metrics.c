@@ -1,7 +1,7 @@
 /*
  * The groups' part of /metrics.
  */
-#include "daemon/coordinator/coordinator_impl.h"
+#include "daemon/coordinator/coordinator_watch.h"
 
 #include "base/metrics.h"
 
@@ -52,8 +52,17 @@ static uint64_t letters(const struct coord_group *g)
 	return g->letters;
 }
 
+static void put_age(const struct coord_group *g, const struct be_topic *t, int64_t age_ms,
+		    struct buf *out)
+{
+	buf_put_str(out, "topicfs_group_lag_seconds");
+	coord_put_group_label(out, g->be.name);
+	buf_printf(out, ",topic=\"%s\"} %lld.%03d\n", t->name, (long long)(age_ms / 1000),
+		   (int)(age_ms % 1000));
+}
+
 /* What `lag` says, for logs whose ends are known. This never waits for a log to open. */
-static void put_lag(struct coordinator *c, struct coord_group *g, struct buf *out)
+static void put_lag(struct coordinator *c, struct coord_group *g, struct buf *out, struct buf *ages)
 {
 	struct be_topic **topics;
 	struct buf buf;
@@ -63,10 +72,12 @@ static void put_lag(struct coordinator *c, struct coord_group *g, struct buf *ou
 	topics = coord_topics(c, g, &buf, &cnt);
 	for (uint32_t i = 0; i < cnt; i++) {
 		bool is_begun = coord_is_begun(g, topics[i]);
+		int64_t oldest_ms = -1;
+		bool has_lag = false, has_rows = false;
 
 		for (uint32_t k = 0; k < topics[i]->part_cnt; k++) {
 			struct be_partition *p = topics[i]->parts[k];
-			int64_t start, end, lag;
+			int64_t start, end, lag, age_ms;
 
 			if (!coord_knows_ends(p, &start, &end) || part_state(p) >= PART_STALE)
 				continue;
@@ -77,7 +88,16 @@ static void put_lag(struct coordinator *c, struct coord_group *g, struct buf *ou
 			coord_put_group_label(out, g->be.name);
 			buf_printf(out, ",topic=\"%s\",partition=\"%u\"} %lld\n", topics[i]->name,
 				   k, (long long)lag);
+			has_rows = true;
+			if (lag <= 0)
+				continue;
+			has_lag = true;
+			age_ms = g->queue ? c->hooks->age_ms(g->queue, p)
+					  : coord_age_ms(g, p, end - lag);
+			oldest_ms = MAX(oldest_ms, age_ms);
 		}
+		if (has_lag ? oldest_ms >= 0 : has_rows)
+			put_age(g, topics[i], MAX(oldest_ms, 0), ages);
 	}
 	if (buf.err)
 		out->err = buf.err;
@@ -104,6 +124,8 @@ static uint64_t unavailable_cnt(const struct coordinator *c)
 
 void coordinator_metrics(struct coordinator *c, struct buf *out)
 {
+	struct buf ages = { 0 };
+
 	put_numbers(c, out, "topicfs_group_members", "gauge", "Members of a group.", members);
 	put_numbers(c, out, "topicfs_group_rebalances", "counter",
 		    "Partition assignments computed for a group.", rebalances);
@@ -114,7 +136,13 @@ void coordinator_metrics(struct coordinator *c, struct buf *out)
 	metrics_family(out, "topicfs_group_lag_records", "gauge", "records",
 		       "Records not yet delivered to a group.");
 	for (uint32_t i = 0; coordinator_group_at(c, i); i++)
-		put_lag(c, c->groups[i], out);
+		put_lag(c, c->groups[i], out, &ages);
+	metrics_family(out, "topicfs_group_lag_seconds", "gauge", "seconds",
+		       "Age of the oldest record that a group has not processed.");
+	buf_put(out, ages.data, ages.len);
+	if (buf_err(&ages))
+		out->err = ages.err;
+	buf_fini(&ages);
 	metrics_family(out, "topicfs_group_commits_lowered", "counter", "",
 		       "Committed offsets that were past the end of the log at startup.");
 	buf_printf(out, "topicfs_group_commits_lowered_total %llu\n",

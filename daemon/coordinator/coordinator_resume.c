@@ -6,7 +6,7 @@
  * removed when the node has answered without reclaiming it, or has been dead for
  * broker.session.timeout.ms. Removing it too early is safe, because a later claim is rejected.
  */
-#include "daemon/coordinator/coordinator_impl.h"
+#include "daemon/coordinator/coordinator_watch.h"
 
 #include "fusefs/forward/remote.h"
 #include "fusefs/session.h"
@@ -211,6 +211,7 @@ static void close_member(void *ctx, struct be_member *m, enum be_close how)
 	struct group_member_view v;
 
 	coord_kept_forget_member(c, m);
+	coord_watch_on_close(m);
 	if (group_member_get(g->core, m->slot, &v) && v.mount.token &&
 	    (how == BE_CLOSE_SESSION || (how == BE_CLOSE_RESTART && v.mount.is_socket)))
 		await(c, g, m->slot);

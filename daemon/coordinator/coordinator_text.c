@@ -1,13 +1,16 @@
 /*
  * What can be read of groups: config, state, lag, members/ID, offsets/T/P, and metrics.
  */
-#include "daemon/coordinator/coordinator_impl.h"
+#include "daemon/coordinator/coordinator_watch.h"
 
 #include "record/json_text.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+
+/* `state` lists only the oldest leases of each member. */
+#define STATE_LEASES_MAX 10U
 
 static void put_text(struct buf *out, const char *s)
 {
@@ -63,8 +66,11 @@ void coord_line(struct coordinator *c, struct be_member *m, struct buf *out)
 }
 
 static void put_member(struct coordinator *c, struct buf *out, const struct coord_group *g,
-		       const struct group_member_view *v, bool with_generation)
+		       const struct group_member_view *v, const struct roster_member **hint,
+		       bool with_generation)
 {
+	struct coord_who who;
+
 	buf_put_str(out, "{\"member_id\":");
 	put_text(out, v->id);
 	if (v->instance) {
@@ -82,8 +88,11 @@ static void put_member(struct coordinator *c, struct buf *out, const struct coor
 	buf_put_str(out, "\"assignment\":{");
 	put_shares(out, g, v->slot, false);
 	buf_put_u8(out, '}');
-	if (g->queue && with_generation)
-		c->hooks->put_leases(g->queue, v->owner, out);
+	if (g->queue)
+		c->hooks->put_leases(g->queue, v->owner,
+				     with_generation ? UINT32_MAX : STATE_LEASES_MAX, out);
+	coord_who_of_view(g, v, hint, &who);
+	coord_put_who(g, &who, out);
 	buf_put_u8(out, '}');
 }
 
@@ -133,6 +142,7 @@ static void put_offsets(struct coordinator *c, const struct coord_group *g, stru
 
 static void put_state(struct coordinator *c, struct coord_group *g, struct buf *out)
 {
+	const struct roster_member *hint = NULL;
 	struct group_member_view v;
 
 	buf_put_str(out, "{\"group_id\":");
@@ -153,7 +163,7 @@ static void put_state(struct coordinator *c, struct coord_group *g, struct buf *
 		   (unsigned long long)group_generation(g->core));
 	for (v.slot = GROUP_NONE; group_member_next(g->core, v.slot, &v);) {
 		buf_put_str(out, v.is_leader ? "" : ",");
-		put_member(c, out, g, &v, false);
+		put_member(c, out, g, &v, &hint, false);
 	}
 	buf_put_str(out, "],\"offsets\":{");
 	put_offsets(c, g, out);
@@ -161,16 +171,27 @@ static void put_state(struct coordinator *c, struct coord_group *g, struct buf *
 	coord_put_pending(c, g, out);
 	if (g->queue)
 		c->hooks->put_state(g->queue, out);
+	coord_put_classic_members(g, out);
+	coord_watch_check(g);
+	coord_put_problems(g, out);
 	buf_put_str(out, "}\n");
 }
 
+static void put_age(int64_t age_ms, struct buf *out)
+{
+	if (age_ms < 0)
+		buf_put_str(out, " -");
+	else
+		buf_printf(out, " %lld", (long long)age_ms);
+}
+
 /* -EAGAIN: the log is being recovered. One that cannot be opened is left out. */
-static int put_lag_row(struct coordinator *c, const struct coord_group *g, struct be_partition *p,
-		       bool is_begun, struct buf *out)
+static int put_lag_row(struct coordinator *c, struct coord_group *g, struct be_partition *p,
+		       bool is_begun, bool is_retried, struct buf *out)
 {
 	const struct group_offset *o;
 	struct group_member_view v;
-	int64_t start, end, lag;
+	int64_t start, end = 0, lag = 0;
 	struct be_why why;
 	bool is_known = part_state(p) < PART_STALE;
 	int r = is_known ? coord_ends(p, &start, &end, &why) : 0;
@@ -200,13 +221,18 @@ static int put_lag_row(struct coordinator *c, const struct coord_group *g, struc
 		buf_put_str(out, v.id);
 	else
 		buf_put_str(out, "-");
+	/* A probe would take over the load that the request has to wait for. */
+	if (!g->queue && (!is_known || is_retried))
+		put_age(-1, out);
+	else if (!g->queue)
+		put_age(lag > 0 ? coord_age_ms(g, p, end - lag) : 0, out);
 	if (!is_known)
 		buf_printf(out, " %s", part_state_name(part_state(p)));
 	buf_put_u8(out, '\n');
 	return 0;
 }
 
-static int put_lag(struct coordinator *c, const struct coord_group *g, struct buf *out)
+static int put_lag(struct coordinator *c, struct coord_group *g, struct buf *out)
 {
 	struct be_topic **topics;
 	struct buf buf;
@@ -216,12 +242,13 @@ static int put_lag(struct coordinator *c, const struct coord_group *g, struct bu
 	buf_init(&buf);
 	topics = coord_topics(c, g, &buf, &cnt);
 	buf_put_str(out, "TOPIC PARTITION COMMITTED END LAG OWNER");
-	buf_put_str(out, g->queue ? " AVAILABLE LEASED DELAYED BLOCKED DEAD AGE_MS\n" : "\n");
+	buf_put_str(out,
+		    g->queue ? " AVAILABLE LEASED DELAYED BLOCKED DEAD AGE_MS\n" : " AGE_MS\n");
 	for (uint32_t i = 0; i < cnt; i++) {
 		bool is_begun = coord_is_begun(g, topics[i]);
 
 		for (uint32_t k = 0; k < topics[i]->part_cnt; k++)
-			if (put_lag_row(c, g, topics[i]->parts[k], is_begun, out))
+			if (put_lag_row(c, g, topics[i]->parts[k], is_begun, r, out))
 				r = -EAGAIN;
 	}
 	if (buf.err)
@@ -354,7 +381,7 @@ static int member_text(void *ctx, struct be_group *bg, const char *id,
 		if (!self || self->slot == GROUP_NONE || !group_member_get(g->core, self->slot, &v))
 			return -ENOENT;
 	}
-	put_member(c, out, g, &v, true);
+	put_member(c, out, g, &v, &(const struct roster_member *){ NULL }, true);
 	buf_put_u8(out, '\n');
 	return buf_err(out);
 }

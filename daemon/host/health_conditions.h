@@ -106,7 +106,22 @@
 	  "read errors on that broker as root, and correct or block the client") \
 
 #define HEALTH_OF_GROUPS(X) \
-	/* Groups and queues. */ \
+	X(QUEUE_LOST_RECORDS, "queue-lost-records", CRITICAL, \
+	  "add workers, or raise the topic's retention") \
+	X(QUEUE_STALLED, "queue-stalled", WARNING, \
+	  "fix the cause that the errors file names") \
+	X(QUEUE_POISON_JOB, "queue-poison-job", WARNING, \
+	  "fix the worker, or write max.deliveries=3 to the queue's config to make the job a " \
+	  "dead letter") \
+	X(GROUP_CRASH_LOOP, "group-crash-loop", WARNING, \
+	  "read the consumer's log, then fix the consumer or skip the record") \
+	X(QUEUE_JOB_HUNG, "queue-job-hung", WARNING, \
+	  "stop the worker or release the lease, or raise max.poll.interval.ms if jobs take " \
+	  "this long") \
+	X(GROUP_STUCK, "group-stuck", WARNING, \
+	  "restart that consumer, or raise max.poll.interval.ms if it is only slow") \
+	X(GROUP_LAG, "group-lag", WARNING, \
+	  "start more consumers, or delete the group if it is no longer used") \
 
 #define HEALTH_CONDITIONS(X) HEALTH_OF_BROKERS(X) HEALTH_OF_GATEWAYS(X) HEALTH_OF_GROUPS(X)
 /* clang-format on */

@@ -15,7 +15,10 @@
 static void apply_settings(struct coord_queue *q)
 {
 	const struct group_settings *set = group_settings(q->g->core);
-	bool was_ordered = q->set.is_ordered;
+	/* A scan finds the records that a lower max.deliveries has turned into dead letters. */
+	bool rescans = q->set.is_ordered != set->is_ordered ||
+		       (set->max_deliveries &&
+			(!q->set.max_deliveries || set->max_deliveries < q->set.max_deliveries));
 
 	q->set = (struct queue_settings){ .is_ordered = set->is_ordered,
 					  .max_deliveries = set->max_deliveries,
@@ -25,7 +28,7 @@ static void apply_settings(struct coord_queue *q)
 		struct coord_feed *f = LIST_ENTRY(pos, struct coord_feed, link);
 
 		for (uint32_t i = 0; i < f->part_cnt; i++) {
-			if (was_ordered != q->set.is_ordered)
+			if (rescans)
 				queue_rescan(&f->parts[i]->q);
 			f->parts[i]->letter_ms = 0;
 			qpart_wake_up(f->parts[i]);
@@ -499,6 +502,8 @@ const struct queue_hooks queue_hooks = {
 	.put_state = queue_put_state,
 	.put_leases = queue_put_leases,
 	.put_metrics = queues_put_metrics,
+	.age_ms = queue_age_ms,
+	.find_problems = queue_find_problems,
 };
 
 void queues_backend(struct queue_backend *ret)

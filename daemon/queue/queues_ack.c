@@ -220,12 +220,27 @@ static int check_line(struct acks *a)
 	return l->verb == ACK_REJECT ? check_reject(a) : 0;
 }
 
+/* Shortens a long reason without splitting a character. */
+static struct word cut_reason(struct word reason)
+{
+	size_t len = MIN(reason.len, (size_t)REASON_LEN_MAX);
+
+	while (len < reason.len && len > REASON_LEN_MAX - 3 && (reason.text[len] & 0xc0) == 0x80)
+		len--;
+	return (struct word){ reason.text, len };
+}
+
 static void apply_line(struct acks *a)
 {
 	const struct ack_line *l = &a->line;
-	struct word reason = l->reason.len ? l->reason : word_of("rejected");
+	struct word reason = l->reason.len ? cut_reason(l->reason) : word_of("rejected");
+	bool explains = l->verb == ACK_RELEASE && l->reason.len;
 	struct queue_time now = queue_now(a->q->c);
 
+	if (explains && !*l->topic && a->holder)
+		LIST_FOREACH(pos, &a->holder->leases)
+			queue_explain(LIST_ENTRY(pos, struct queue_entry, of_holder), reason.text,
+				      reason.len);
 	if (l->verb == ACK_RETURN && a->holder)
 		holder_return(a->holder, 0);
 	else if (!*l->topic && a->holder)
@@ -233,14 +248,16 @@ static void apply_line(struct acks *a)
 	for (int64_t off = l->from; off < l->to; off++) {
 		struct queue_entry *e = find_lease(a, off);
 
+		if (e && explains)
+			queue_explain(e, reason.text, reason.len);
 		if (e && l->verb == ACK_ACCEPT)
-			queue_accept(e);
+			worker_accept(a->q, e);
 		else if (e && l->verb == ACK_RELEASE)
 			queue_release(e, l->delay_ms, now.wall_ms);
 		else if (e && l->verb == ACK_RENEW)
 			queue_renew(e, l->delay_ms, now.mono_ms);
 		else if (e)
-			queue_reject(e, reason.text, MIN(reason.len, (size_t)REASON_LEN_MAX));
+			queue_reject(e, reason.text, reason.len);
 	}
 	/* A renewal changes nothing that is stored. Rewriting the head makes it wait for the
 	 * replicas, so that a deposed coordinator cannot confirm a lease. */

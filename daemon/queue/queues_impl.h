@@ -13,7 +13,7 @@
 #define TOPICFS_DAEMON_QUEUES_IMPL_H
 
 #include "base/identity.h"
-#include "daemon/coordinator/coordinator_impl.h"
+#include "daemon/coordinator/coordinator_watch.h"
 #include "daemon/queue/queues.h"
 #include "fusefs/backend_queues.h"
 #include "groups/queue_record.h"
@@ -98,6 +98,10 @@ struct coord_feed {
 	struct coord_notice loss;	     /* reported before any record */
 	struct coord_notice fault;	     /* reported if no record is available */
 	const struct coord_part *fault_part; /* its next successful read withdraws the fault */
+	/* For queues_problems.c. The times are monotonic. */
+	int64_t idle_ms;	   /* since when no worker has taken an available record, or 0 */
+	int64_t lost_cnt, lost_ms; /* the total of its partitions, and when it last rose */
+	int64_t old_lost_cnt;	   /* the part of that total that is no longer reported */
 };
 
 /* A mount that has streams, or may have leases to reclaim. */
@@ -117,6 +121,13 @@ struct coord_holder {
 	char name[GROUP_NAME_MAX + 1];
 };
 
+/* The streams that have closed with leases since a job was last accepted. */
+struct coord_crashes {
+	uint32_t cnt;
+	int64_t first_ms, last_ms; /* monotonic */
+	char worker[WHO_LEN];	   /* the last one */
+};
+
 struct coord_queue {
 	struct coordinator *c;
 	struct coord_group *g;
@@ -134,6 +145,8 @@ struct coord_queue {
 	bool is_loaded;	   /* all records are loaded, and queue_begin() was called */
 	bool is_restoring; /* leases are being reclaimed, so nothing is scanned or leased */
 	int64_t quiet_ms[NOTE_CNT]; /* monotonic; no such note is added before this time */
+	struct coord_crashes crashes;
+	int64_t poison_ms; /* monotonic; since when it has a poison job, or 0 */
 };
 
 struct be_worker {
@@ -146,6 +159,7 @@ struct be_worker {
 	struct identity who; /* owned */
 	uint32_t node;
 	int32_t opened_tgid, last_tgid;
+	int64_t opened_ms;		/* monotonic */
 	struct receive_request request; /* a stream has only the topic */
 	struct queue_holder leases;	/* of a stream */
 	bool polls, awaits_scan;
@@ -199,6 +213,17 @@ static inline uint32_t feed_ready_max(const struct coord_feed *f)
 static inline bool feed_is_settled(const struct coord_feed *f)
 {
 	return list_is_empty(&f->todo) && !f->loading_cnt;
+}
+
+/* Accepts a leased record, and notes the progress. */
+static inline void worker_accept(struct coord_queue *q, struct queue_entry *e)
+{
+	const struct be_worker *w = e->holder->owner;
+
+	if (w)
+		w->member->accepted_ms = q->c->host->now_ms;
+	q->crashes.cnt = 0;
+	queue_accept(e);
 }
 
 /* Adds the node to the list or removes it. A node that is in the list keeps its place. */
@@ -312,12 +337,22 @@ void worker_detach(struct be_worker *w, int err, const char *text);
 /* Wakes the workers whose takes are replicated now. Returns whether there are any. */
 bool workers_confirm(struct coordinator *c, bool wakes);
 
+/* ---- queues_problems.c ---- */
+
+void queue_find_problems(struct coord_queue *q);
+/* Call before the leases of a stream that was closed are released. */
+void queue_on_worker_closed(const struct be_worker *w);
+
 /* ---- queues_text.c: see struct queue_hooks ---- */
 
+/* Returns false if the end of the log is not known. */
+bool qpart_stats(struct coord_part *part, struct queue_stats *ret);
+int64_t queue_age_ms(struct coord_queue *q, struct be_partition *p);
 void queue_put_lag(struct coord_queue *q, struct be_partition *p, struct buf *out);
 int64_t queue_lag(struct coord_queue *q, struct be_partition *p, int64_t otherwise);
 void queue_put_state(struct coord_queue *q, struct buf *out);
-void queue_put_leases(struct coord_queue *q, const struct be_member *m, struct buf *out);
+void queue_put_leases(struct coord_queue *q, const struct be_member *m, uint32_t max,
+		      struct buf *out);
 void queues_put_metrics(struct coordinator *c, struct buf *out);
 
 #endif

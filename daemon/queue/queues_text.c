@@ -4,14 +4,23 @@
 #include "daemon/queue/queues_impl.h"
 
 #include "base/metrics.h"
+#include "record/json_text.h"
 
 #include <stddef.h>
 
 struct row {
 	const struct coord_part *part;
 	struct queue_stats stats;
-	int64_t letter_cnt, lost_cnt, is_full, is_stalled;
+	int64_t letter_cnt, lost_cnt, is_full, is_stalled, lease_age_ms;
 };
+
+/* `state` lists this many leases that belong to no member. */
+#define LEASES_LISTED_MAX 100U
+
+static int64_t lease_age_ms(const struct coord_queue *q, const struct queue_entry *e)
+{
+	return e ? MAX(queue_now(q->c).mono_ms - e->leased_ms, 0) : 0;
+}
 
 /* Brings the feed up to date, as far as that takes little time. */
 static struct coord_feed *current_feed(struct coord_queue *q, struct be_topic *t)
@@ -38,6 +47,7 @@ static bool get_row(struct coord_part *part, struct row *ret)
 			     .letter_cnt = (int64_t)part->q.letter_cnt,
 			     .lost_cnt = part->lost_cnt,
 			     .is_full = part->is_full,
+			     .lease_age_ms = lease_age_ms(q, queue_next_lease(&part->q, NULL)),
 			     .is_stalled = qpart_stalled_ms(part) > 0 };
 	queue_stats(&part->q, end, q->c->host->now_ms, &ret->stats);
 	/* The timestamp of an unreadable record is not known. */
@@ -47,6 +57,24 @@ static bool get_row(struct coord_part *part, struct row *ret)
 	lag = end - coord_first_offset(q->g, part->p, start, end);
 	ret->stats.remaining = ret->stats.available = lag;
 	return true;
+}
+
+bool qpart_stats(struct coord_part *part, struct queue_stats *ret)
+{
+	struct row row;
+
+	if (!get_row(part, &row))
+		return false;
+	*ret = row.stats;
+	return true;
+}
+
+int64_t queue_age_ms(struct coord_queue *q, struct be_partition *p)
+{
+	struct coord_feed *f = p->number ? feed_get(q, p->topic) : current_feed(q, p->topic);
+	struct row row;
+
+	return get_row(f->parts[p->number], &row) ? row.stats.age_ms : -1;
 }
 
 void queue_put_lag(struct coord_queue *q, struct be_partition *p, struct buf *out)
@@ -92,12 +120,54 @@ static const struct row *row_at(const struct buf *rows, size_t idx)
 		       : NULL;
 }
 
+/* Leaves the object open. */
+static void put_lease(const struct coord_queue *q, const struct queue_entry *e, bool is_first,
+		      struct buf *out)
+{
+	const struct be_partition *p = qpart_of_entry(e)->p;
+
+	buf_printf(out,
+		   "%s{\"topic\":\"%s\",\"partition\":%u,\"offset\":%lld,\"deliveries\":%u,"
+		   "\"lease\":\"%016llx\",\"age_ms\":%lld",
+		   is_first ? "" : ",", p->topic->name, p->number, (long long)e->off, e->deliveries,
+		   (unsigned long long)e->lease.token, (long long)lease_age_ms(q, e));
+}
+
+/* Lists the oldest leases of `receive` and take=. Each holder gets an equal part of the list. */
+static void put_holder_leases(const struct coord_queue *q, struct buf *out)
+{
+	uint32_t cnt = 0;
+
+	buf_put_str(out, ",\"leases\":[");
+	for (uint32_t i = 0; i < q->holder_cnt && cnt < LEASES_LISTED_MAX; i++) {
+		const struct coord_holder *h = q->holders[i];
+		uint32_t end =
+			MIN(cnt + MAX(LEASES_LISTED_MAX / q->holder_cnt, 1U), LEASES_LISTED_MAX);
+
+		LIST_FOREACH(pos, &h->leases.leases) {
+			const struct queue_entry *e =
+				LIST_ENTRY(pos, struct queue_entry, of_holder);
+
+			put_lease(q, e, !cnt, out);
+			if (*h->name) {
+				buf_put_str(out, ",\"holder\":");
+				json_put_string(out, h->name, strlen(h->name));
+			}
+			coord_put_process(q->c, coord_pid_of(e->lease.pid), e->lease.node, out);
+			buf_put_u8(out, '}');
+			if (++cnt == end)
+				break;
+		}
+	}
+	buf_put_u8(out, ']');
+}
+
 void queue_put_state(struct coord_queue *q, struct buf *out)
 {
 	struct queue_stats sum = { 0 };
 	struct buf rows = { 0 };
 	const struct row *row;
-	int64_t letter_cnt = 0;
+	int64_t letter_cnt = 0, oldest_ms = 0;
 
 	collect(q, &rows);
 	for (size_t i = 0; (row = row_at(&rows, i)); i++) {
@@ -107,38 +177,34 @@ void queue_put_state(struct coord_queue *q, struct buf *out)
 		sum.blocked += row->stats.blocked;
 		sum.age_ms = MAX(sum.age_ms, row->stats.age_ms);
 		letter_cnt += row->letter_cnt;
+		oldest_ms = MAX(oldest_ms, row->lease_age_ms);
 	}
 	buf_printf(out,
 		   ",\"mode\":\"queue\",\"queue\":{\"available\":%lld,\"leased\":%lld,"
-		   "\"delayed\":%lld,\"blocked\":%lld,\"dead_lettered\":%lld,\"age_ms\":%lld}",
+		   "\"delayed\":%lld,\"blocked\":%lld,\"dead_lettered\":%lld,\"age_ms\":%lld,"
+		   "\"lease_age_ms\":%lld}",
 		   (long long)sum.available, (long long)sum.leased, (long long)sum.delayed,
-		   (long long)sum.blocked, (long long)letter_cnt, (long long)sum.age_ms);
+		   (long long)sum.blocked, (long long)letter_cnt, (long long)sum.age_ms,
+		   (long long)oldest_ms);
+	put_holder_leases(q, out);
 	if (buf_err(&rows))
 		out->err = rows.err;
 	buf_fini(&rows);
 }
 
-static void put_worker_leases(const struct be_worker *w, struct buf *out)
+void queue_put_leases(struct coord_queue *q, const struct be_member *m, uint32_t max,
+		      struct buf *out)
 {
-	LIST_FOREACH(pos, &w->leases.leases) {
-		const struct queue_entry *e = LIST_ENTRY(pos, struct queue_entry, of_holder);
+	const struct be_worker *w = m ? m->worker : NULL;
+	uint32_t cnt = 0;
 
-		buf_printf(out,
-			   "%s{\"topic\":\"%s\",\"partition\":%u,\"offset\":%lld,\"deliveries\":%u,"
-			   "\"lease\":\"%016llx\"}",
-			   pos == w->leases.leases.next ? "" : ",", w->request.topic,
-			   qpart_of_entry(e)->p->number, (long long)e->off, e->deliveries,
-			   (unsigned long long)e->lease.token);
-	}
-}
-
-void queue_put_leases(struct coord_queue *q, const struct be_member *m, struct buf *out)
-{
 	buf_put_str(out, ",\"leases\":[");
-	LIST_FOREACH(pos, &q->workers)
-		if (m && LIST_ENTRY(pos, struct be_worker, link)->member == m)
-			put_worker_leases(LIST_ENTRY(pos, struct be_worker, link), out);
-	buf_put_u8(out, ']');
+	for (const struct list *pos = w ? w->leases.leases.next : NULL;
+	     w && pos != &w->leases.leases && cnt < max; pos = pos->next) {
+		put_lease(q, LIST_ENTRY(pos, const struct queue_entry, of_holder), !cnt++, out);
+		buf_put_u8(out, '}');
+	}
+	buf_printf(out, "],\"lease_count\":%u", w ? w->leases.cnt : 0);
 }
 
 struct family {
@@ -184,6 +250,8 @@ void queues_put_metrics(struct coordinator *c, struct buf *out)
 		  "Records that have become dead letters.", offsetof(struct row, letter_cnt) },
 		{ "topicfs_queue_age_seconds", "gauge", "seconds",
 		  "Age of the first available record.", offsetof(struct row, stats.age_ms) },
+		{ "topicfs_queue_lease_age_seconds", "gauge", "seconds", "Age of the oldest lease.",
+		  offsetof(struct row, lease_age_ms) },
 		{ "topicfs_queue_lookahead_full", "gauge", "",
 		  "1 if so many records are delayed or blocked that later ones have to wait.",
 		  offsetof(struct row, is_full) },

@@ -97,6 +97,7 @@ static int worker_new(struct coord_queue *q, const struct be_caller *c, void *ow
 	w->queue = q;
 	w->owner = owner;
 	w->node = c->node;
+	w->opened_ms = queue_now(q->c).mono_ms;
 	w->opened_tgid = w->last_tgid = c->tgid % SESSION_FOREIGN;
 	queue_holder_init(&w->leases);
 	w->leases.owner = w;
@@ -146,6 +147,8 @@ static void end_leases(struct be_worker *w, enum be_close how)
 		queue_holder_move(&w->leases, &w->mount->detached);
 		mount_await(q, w->mount);
 	}
+	if (how == BE_CLOSE_FINAL)
+		queue_on_worker_closed(w);
 	holder_release(q->c, &w->leases, -1);
 	if (w->mount) {
 		ASSERT(w->mount->stream_cnt);
@@ -163,6 +166,8 @@ static void close_worker(void *ctx, struct be_worker *w, enum be_close how)
 		end_leases(w, how);
 	/* A lease without a holder would never be released. */
 	ASSERT(!w->leases.cnt);
+	if (w->member)
+		w->member->worker = NULL;
 	leave_feed(w);
 	list_remove(&w->link);
 	list_remove(&w->of_confirming);
@@ -181,6 +186,7 @@ static int open_stream(void *ctx, struct be_member *m, const struct be_caller *c
 	if (r || !w)
 		return r;
 	w->member = m;
+	m->worker = w;
 	snprintf(w->request.topic, sizeof(w->request.topic), "%s", m->topic);
 	if (q->c->host->cluster) {
 		w->mount = mount_get(q, c->node);
@@ -277,6 +283,7 @@ static int request(void *ctx, struct be_group *bg, const char *text, size_t len,
 static void on_read(void *ctx, struct be_worker *w, int32_t tgid, uint64_t pos)
 {
 	w->member->last_tgid = tgid;
+	w->member->read_ms = ((struct host *)ctx)->now_ms;
 	w->last_tgid = tgid % SESSION_FOREIGN;
 	if (!w->queue || coord_commit_mode(w->member) != GROUP_NEXT_READ)
 		return;
@@ -286,7 +293,7 @@ static void on_read(void *ctx, struct be_worker *w, int32_t tgid, uint64_t pos)
 
 		if (e->lease.mark > pos || e->lease.token == w->token)
 			break;
-		queue_accept(e);
+		worker_accept(w->queue, e);
 		qpart_changed(part);
 	}
 }
@@ -373,7 +380,7 @@ static int take_from(struct taking *k, struct coord_part *part)
 		/* The acknowledgment of this lease finishes the record that was rendered. */
 		ASSERT(e->off == off && off >= part->q.start);
 		if (k->accepts)
-			queue_accept(e);
+			worker_accept(k->w->queue, e);
 		part->p->records_out++;
 		k->cnt++;
 	}
@@ -392,7 +399,10 @@ static int take_records(struct be_worker *w, struct be_take *t)
 			    .t = t,
 			    .holder = w->member ? &w->leases
 						: holder_find(q, w->request.holder, true),
-			    .lease = { .token = next_token(q), .duration_ms = set->lease_ms },
+			    .lease = { .token = next_token(q),
+				       .duration_ms = set->lease_ms,
+				       .pid = w->last_tgid,
+				       .node = w->node ?: q->c->host->options->node },
 			    .accepts = w->member && coord_commit_mode(w->member) == GROUP_ON_READ,
 			    .requested = worker_limit(w),
 			    .limit = worker_limit(w) };
@@ -410,6 +420,9 @@ static int take_records(struct be_worker *w, struct be_take *t)
 	if (!k.cnt)
 		return r ? r : -ENOMSG;
 	w->token = q->next_token++;
+	w->feed->idle_ms = 0;
+	if (w->member)
+		w->member->read_ms = q->c->host->now_ms;
 	/* With order=key, a new coordinator must not find the key's previous record unfinished. */
 	w->must_store = k.accepts || k.holder->name || q->set.max_deliveries || q->set.is_ordered;
 	w->stored_end = -1;
@@ -554,6 +567,8 @@ static void set_wait(void *ctx, struct be_worker *w, enum be_wait how)
 {
 	struct coord_feed *f = w->feed;
 
+	if (w->member)
+		w->member->awaits_job = how == BE_WAIT_RECORD;
 	if (!f)
 		return;
 	/* The worker may have been woken for a record that it does not take. */

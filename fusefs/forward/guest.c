@@ -715,6 +715,7 @@ void guest_on_request(struct fs *fs, uint32_t node, const struct id_scope *scope
 		guest_end(g);
 		fs->be.remote(fs->be.ctx, node, &unknown, NULL, 0);
 	} else {
+		guest_take_origin(g, path, path_len, &caller);
 		on_request(g, scope, head->serial, path, &m, &caller);
 		forget_answered(g, head->oldest);
 	}

@@ -6,10 +6,14 @@
 
 #include "fusefs/forward/remote.h"
 
+/* The size of a host name. */
+#define GUEST_HOST_LEN 65
+
 struct guest {
 	struct list link; /* fs->guests */
 	struct fs *fs;
 	uint32_t node;
+	char host[GUEST_HOST_LEN]; /* "" until it has opened a file, or if it runs release 0.2.0 */
 	uint64_t session;
 	uint32_t pid_base; /* added to the IDs of its processes; 0: all ranges were taken */
 	struct fuse_session *se;
@@ -49,6 +53,12 @@ static inline uint32_t guest_node(const struct fs *fs)
 
 	return g ? g->node : fs->be.node;
 }
+
+struct caller;
+/* Decodes what remote_put_path() has added to the path. The field ends with a NUL. */
+void guest_take_origin(struct guest *g, const char *path, size_t path_len, struct caller *caller);
+/* The host name of a node that has files open here, or "". The node 0 is this process. */
+void guest_host(const struct fs *fs, uint32_t node, char ret[GUEST_HOST_LEN]);
 
 /* The shard for which the current request was forwarded, or 0 if it was not. */
 static inline uint32_t guest_shard(const struct fs *fs)

@@ -144,13 +144,11 @@ static bool opens(const struct remote_req *a)
 
 static void put_message(const struct remote_req *a, struct buf *b)
 {
-	const char *path = a->path ? a->path : "";
 	struct fuse_in_header head = a->head;
 	size_t name_len = a->name ? strlen(a->name) + 1 : 0, at;
 
 	head.len = (uint32_t)(sizeof(head) + a->body.len + name_len);
-	buf_put_le16(b, (uint16_t)(strlen(path) + 1));
-	buf_put(b, path, strlen(path) + 1);
+	remote_put_path(b, a);
 	remote_put_caller(b, a);
 	buf_put(b, &head, sizeof(head));
 	at = b->len;
@@ -571,8 +569,10 @@ static void succeed(struct remote *r, struct remote_req *a, const uint8_t *body,
 	}
 	if (f && f->has_trailers && (a->head.opcode == FUSE_READ || a->head.opcode == FUSE_WRITE))
 		len = remote_take_trailer(f, body, len);
-	if (a->head.opcode == FUSE_READ && f)
+	if (a->head.opcode == FUSE_READ && f) {
+		f->read_ms = r->fs->be.now_ms(r->fs->be.ctx);
 		on_read(r, f, a, body, len);
+	}
 	if (a->head.opcode == FUSE_WRITE && f && r->what == REMOTE_FOR_PRODUCERS)
 		remote_producer_wrote(f, a, body);
 	else if (a->head.opcode == FUSE_WRITE && f && remote_is_of_transaction(f->h))

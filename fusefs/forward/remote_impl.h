@@ -28,6 +28,7 @@ struct remote_file {
 	bool is_opening;   /* the open, or the replay of `join`, is in flight */
 	bool is_refused;   /* reopening it on the coordinator failed */
 	uint64_t next;	   /* the position at which the last read ended */
+	int64_t read_ms;   /* wall clock; when that was, or 0 */
 	uint64_t base;	   /* the position that is 0 for the coordinator */
 	bool is_begun;	   /* the stream was read on this coordinator, so `base` is set */
 	bool is_torn;	   /* the last read ended inside a record or a text */
@@ -112,6 +113,10 @@ void remote_file_free(struct remote_file *f);
 void remote_set_who(fuse_req_t req, struct fuse_in_header *ret);
 /* Appends the caller's name and groups, which the coordinator cannot get from its own kernel. */
 void remote_put_caller(struct buf *b, const struct remote_req *a);
+/* Appends the path of a request. For an open, the same field continues with this machine's host
+ * name and the decimal time of the file's last read, each with a NUL. Older brokers read the field
+ * only up to its first NUL. */
+void remote_put_path(struct buf *b, const struct remote_req *a);
 /* Queues a request. req is the client's request and f is the open file; either may be NULL. If out
  * of memory, fails req with ENOMEM and returns NULL. */
 struct remote_req *remote_ask(struct remote *r, fuse_req_t req, struct remote_file *f,

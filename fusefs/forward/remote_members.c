@@ -4,11 +4,13 @@
  * the member, such as a commit or a look at members/self. They can come first, so they reopen those
  * files too.
  */
+#include "fusefs/forward/guest.h"
 #include "fusefs/forward/remote_impl.h"
 
 #include "fusefs/backend_groups.h"
 #include "fusefs/groups/group.h"
 
+#include <stdio.h>
 #include <string.h>
 
 void remote_member_open(const struct remote_file *f, struct remote_req *a)
@@ -141,4 +143,20 @@ bool remote_waits_for_member(struct remote *r, const struct remote_req *a)
 			(void)remote_open_there(r, f, NULL);
 	}
 	return waits;
+}
+
+void remote_put_path(struct buf *b, const struct remote_req *a)
+{
+	const char *path = a->path ? a->path : "";
+	char host[GUEST_HOST_LEN], more[GUEST_HOST_LEN + 24];
+	size_t len = 0;
+
+	if (a->head.opcode == FUSE_OPEN) {
+		guest_host(a->r->fs, 0, host);
+		len = 1 + (size_t)snprintf(more, sizeof(more), "%s%c%lld", host, 0,
+					   a->f ? (long long)a->f->read_ms : 0);
+	}
+	buf_put_le16(b, (uint16_t)(strlen(path) + 1 + len));
+	buf_put(b, path, strlen(path) + 1);
+	buf_put(b, more, len);
 }

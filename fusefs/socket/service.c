@@ -9,9 +9,6 @@
 
 #include <stdlib.h>
 
-/* A peer in another PID namespace has the process ID 0. It gets one of this many IDs instead, which
- * are the highest that the kernel could assign. */
-#define HIDDEN_PID_CNT 65536U
 /* A client runs at most this many steps before the others have a turn. */
 #define STEPS_MAX 32U
 
@@ -206,8 +203,9 @@ static int32_t choose_hidden_pid(const struct client *c)
 		if (other->is_hidden && other->caller.tgid && other->process == c->q.process)
 			return other->caller.tgid;
 	}
-	for (uint32_t i = 0; i < HIDDEN_PID_CNT; i++) {
-		int32_t pid = SESSION_FOREIGN - 1 - (int32_t)((c->q.process + i) % HIDDEN_PID_CNT);
+	for (uint32_t i = 0; i < SESSION_HIDDEN_CNT; i++) {
+		int32_t pid =
+			SESSION_FOREIGN - 1 - (int32_t)((c->q.process + i) % SESSION_HIDDEN_CNT);
 
 		if (!is_pid_taken(all, pid))
 			return pid;

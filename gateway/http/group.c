@@ -18,7 +18,7 @@ static void put_lag(const struct buf *text, struct buf *out)
 	static const char *const names[] = { "topic",	"partition", "committed",     "end",
 					     "lag",	"owner",     "available",     "leased",
 					     "delayed", "blocked",   "dead_lettered", "age_ms" };
-	enum { TOPIC = 0, OWNER = 5 };
+	enum { TOPIC = 0, OWNER = 5, AGE = ARRAY_CNT(names) - 1 };
 	struct word line = { 0 }, w;
 	size_t pos = 0, cnt = 0;
 	char mark = '[';
@@ -30,7 +30,11 @@ static void put_lag(const struct buf *text, struct buf *out)
 		buf_put_u8(out, (uint8_t)mark);
 		mark = ',';
 		for (size_t i = 0; i <= cnt && text_word(&line, &w); i++) {
-			buf_printf(out, "%s\"%s\":", i ? "," : "{", i < cnt ? names[i] : "state");
+			/* The age is the last column, also without the columns of a queue. */
+			size_t name = i > OWNER && i + 1 == cnt ? AGE : i;
+
+			buf_printf(out, "%s\"%s\":", i ? "," : "{",
+				   i < cnt ? names[name] : "state");
 			if (word_is(w, "-"))
 				buf_put_str(out, "null");
 			else if (i != TOPIC && i != OWNER && i < cnt)
@@ -86,12 +90,50 @@ static uint64_t lag_sum(const struct buf *text, uint64_t *ret_unknown)
 	return sum;
 }
 
+/* The greatest AGE_MS in a lag file, or -1 if it has none. */
+static int64_t lag_age_ms(const struct buf *text)
+{
+	struct word line = { 0 }, w = { 0 };
+	size_t pos = 0, cnt = 0;
+	int64_t age_ms = -1;
+
+	text_line(text, &pos, &line);
+	for (struct word name; text_word(&line, &name); cnt++)
+		w = name;
+	if (!word_is(w, "AGE_MS"))
+		return -1;
+	while (text_line(text, &pos, &line)) {
+		for (size_t i = 0; i < cnt; i++)
+			text_word(&line, &w);
+		if (word_is_int(w))
+			age_ms = MAX(age_ms, (int64_t)word_uint(w));
+	}
+	return age_ms;
+}
+
+/* Appends the names in the field "problems" of `state`, separated by commas. */
+static void take_problems(struct scan *s, struct buf *out)
+{
+	struct scan_value name, value;
+
+	for (scan_open(s, '['); scan_element(s);) {
+		for (scan_open(s, '{'); scan_member(s, &name) && scan_value(s, &value);) {
+			if (!scan_is(&name, "name"))
+				continue;
+			buf_put_str(out, out->len ? "," : "");
+			word_put((struct word){ value.text, value.len }, out);
+		}
+	}
+}
+
 /* Appends a group's summary: its state, number of members and lag. */
 static void put_summary(struct word group, const struct buf *state, const struct buf *lag,
 			struct buf *out)
 {
 	struct scan_value name, value;
 	uint64_t members = 0, unknown = 0;
+	int64_t age_ms = lag_age_ms(lag);
+	struct buf problems = { 0 };
 	struct scan s;
 
 	buf_put_str(out, out->data[out->len - 1] == '[' ? "" : ",");
@@ -103,6 +145,8 @@ static void put_summary(struct word group, const struct buf *state, const struct
 		if (scan_is(&name, "members")) {
 			for (scan_open(&s, '['); scan_element(&s) && scan_value(&s, &value);)
 				members++;
+		} else if (scan_is(&name, "problems")) {
+			take_problems(&s, &problems);
 		} else if (scan_value(&s, &value) && scan_is(&name, "state")) {
 			buf_put_str(out, ",\"state\":");
 			word_put((struct word){ value.text, value.len }, out);
@@ -112,6 +156,11 @@ static void put_summary(struct word group, const struct buf *state, const struct
 		   (unsigned long long)lag_sum(lag, &unknown));
 	if (unknown)
 		buf_printf(out, ",\"offline\":%llu", (unsigned long long)unknown);
+	if (age_ms > 0)
+		buf_printf(out, ",\"age_ms\":%lld", (long long)age_ms);
+	if (problems.len)
+		buf_printf(out, ",\"problems\":[%.*s]", (int)problems.len, problems.data);
+	buf_fini(&problems);
 	buf_put_u8(out, '}');
 }
 

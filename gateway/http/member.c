@@ -2,6 +2,7 @@
 
 #include "base/limits.h"
 #include "base/list.h"
+#include "gateway/client/address.h"
 #include "gateway/client/shares.h"
 #include "gateway/client/text.h"
 #include "gateway/http/feed.h"
@@ -36,6 +37,7 @@ struct member {
 	bool is_busy;	  /* a request owns the member and the fields below */
 	bool is_resuming; /* it is busy without a request */
 	int64_t last_request_ms, session_ms;
+	char address[ADDRESS_TEXT_LEN]; /* of the request that has joined */
 
 	struct feed join; /* closed if the member has not joined */
 	bool has_generation;
@@ -265,6 +267,34 @@ static bool open_join(const struct mount *mount, struct member *m, struct refusa
 	return m->join.file;
 }
 
+/* A cluster with a broker of release 0.2.0 rejects the client's address, so that is optional. */
+static bool write_join(struct member *m, struct buf *text, struct refusal *r)
+{
+	size_t len = text->len;
+
+	if (*m->address) {
+		buf_printf(text, " address=%s\n", m->address);
+		if (mount_file_write(m->join.file, text->data, text->len, MOUNT_POS_CURRENT, r) >=
+		    0)
+			return true;
+		if (r->err != EINVAL)
+			return false;
+		*r = (struct refusal){ 0 };
+		text->len = len;
+	}
+	buf_put_u8(text, '\n');
+	return mount_file_write(m->join.file, text->data, text->len, MOUNT_POS_CURRENT, r) >= 0;
+}
+
+static void set_address(struct member *m, const struct request *q)
+{
+	struct sockaddr_storage peer;
+	socklen_t len = sizeof(peer);
+
+	if (!getpeername(request_socket(q), (struct sockaddr *)&peer, &len))
+		address_print_host(&peer, m->address);
+}
+
 /* The broker sees only the gateway, so the gateway enforces the client's session timeout. The
  * broker's own limit, max.poll.interval.ms, is set to the maximum. */
 static bool join(const struct mount *mount, struct member *m, struct refusal *r)
@@ -287,9 +317,7 @@ static bool join(const struct mount *mount, struct member *m, struct refusal *r)
 		buf_printf(&text, "topics=%s max.poll.interval.ms=%d", m->topic, INT32_MAX);
 		if (*m->client)
 			buf_printf(&text, " member=%s@%s", m->client, m->topic);
-		buf_put_u8(&text, '\n');
-		good = mount_file_write(m->join.file, text.data, text.len, MOUNT_POS_CURRENT, r) >=
-		       0;
+		good = write_join(m, &text, r);
 	}
 	buf_fini(&text);
 	if (!good)
@@ -656,6 +684,8 @@ bool member_take(struct request *q, const char *group, const char *client, uint6
 		feed_close(&m->assignment[i].feed);
 	m->is_decoded = q->is_decoded;
 	was_joined = m->join.file;
+	if (!was_joined)
+		set_address(m, q);
 	good = (was_joined || join(all->mount, m, &q->refusal)) &&
 	       take_records(q, m, max, deadline_ms, out);
 	for (unsigned i = 0;

@@ -22,6 +22,8 @@
 #define FEATURE_VERSIONS(X) \
 	X(SNAPSHOT_ENDS, 10) /* "A restore moves groups back to their output" */ \
 	X(CONDITIONAL_APPEND, 10) /* "Appends at an expected offset" */ \
+	X(QUEUE_REASONS, 10) /* "The reason of a `release` survives a restart" */ \
+	X(JOIN_ADDRESS, 10) /* "`address=` in `join`" */ \
 	X(UNCLEAN_EPOCH, 10) /* The metadata has the unclean elections of tiered partitions */ \
 	X(FINALIZE_MODE, 10) /* WIRE_STATE ends with upgrade.finalize */
 

@@ -18,9 +18,9 @@ def lag(name: str, mount: str = MNT) -> list[dict[str, str]]:
 
 
 def depth(name: str, mount: str = MNT) -> dict[str, int]:
-    """The totals in `state` that are not zero, without the age."""
+    """The totals in `state` that are not zero, without the ages."""
     with open(f"{mount}/groups/{name}/state", encoding="utf-8") as f:
-        return {k: v for k, v in json.load(f)["queue"].items() if v and k != "age_ms"}
+        return {k: v for k, v in json.load(f)["queue"].items() if v and not k.endswith("age_ms")}
 
 
 def ack(name: str, verb: str, record: dict, *options: str, mount: str = MNT) -> None:

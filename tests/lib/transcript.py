@@ -33,6 +33,8 @@ VARYING = [
     (r"\d{4}-\d\d-\d\dT[\d:.]+Z", "TIME"),
     (r'"timestamp":\d{13}', '"timestamp":TIME'),
     (r'"dlq.timestamp":"\d{13}"', '"dlq.timestamp":TIME'),
+    # AGE_MS of a group that has lag.
+    (r"(?m)^(\S+ \d+ [-\d]+ \d+ [1-9]\d* \S+) \d+$", r"\1 AGE"),
     # A busy machine can cause another election. A partition's size includes its batch metadata,
     # which is written a few milliseconds after the records.
     (r"\b(epoch|size)=\d+", r"\1=N"),

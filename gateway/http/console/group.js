@@ -4,8 +4,8 @@ import { get, groupPath, send } from "./api.js";
 import { chart } from "./chart.js";
 import { field, openDialog } from "./dialog.js";
 import { el, say, stay, table, user } from "./dom.js";
-import { count, plural, span } from "./format.js";
-import { stateView, groupLink } from "./groups.js";
+import { count, plural, span, time } from "./format.js";
+import { groupLink, problemLabel, stateView } from "./groups.js";
 import { letters } from "./letters.js";
 import { tile } from "./overview.js";
 import { addLag, lagPoints, onSample } from "./samples.js";
@@ -32,16 +32,25 @@ function lagLines(group) {
 const QUEUE_COLUMNS = { available: "Available", leased: "Leased", delayed: "Delayed",
   blocked: "Blocked", dead_lettered: "Dead letters" };
 
+function ageCell(row) {
+  return el("td.number", {}, row.age_ms ? span(row.age_ms) : "");
+}
+
 function queueCells(row) {
   return [...Object.keys(QUEUE_COLUMNS).map((name) => el("td.number", {}, count(row[name]))),
-    el("td.number", {}, row.age_ms ? span(row.age_ms) : "")];
+    ageCell(row)];
+}
+
+function recordLink(topic, partition, offset) {
+  return `${topicLink(topic)}?start=offset&partition=${partition}&offset=${offset}`;
 }
 
 function queueTiles(queue) {
   return [
     tile("Available", count(queue.available),
       queue.available ? `the oldest for ${span(queue.age_ms)}` : "none waiting"),
-    tile("Leased", count(queue.leased)),
+    tile("Leased", count(queue.leased),
+      queue.lease_age_ms ? `the oldest for ${span(queue.lease_age_ms)}` : undefined),
     tile("Delayed", count(queue.delayed), `${count(queue.blocked)} blocked by their key`),
   ];
 }
@@ -50,10 +59,10 @@ function lagTable(group) {
   const numbers = (texts) => texts.map((text) => ({ text, isNumber: true }));
   return table("Lag by partition", ["Topic", "Partition",
     ...numbers([group.queue ? "Start" : "Committed", "End", "Lag"]),
-    ...(group.queue ? numbers([...Object.values(QUEUE_COLUMNS), "Age"]) : ["Consumer"])],
+    ...(group.queue ? numbers([...Object.values(QUEUE_COLUMNS), "Age"])
+      : ["Consumer", ...numbers(["Age"])])],
   group.lag.map((row) => {
-    const next = `${topicLink(row.topic)}?start=offset&partition=${row.partition}`
-      + `&offset=${row.committed ?? 0}`;
+    const next = recordLink(row.topic, row.partition, row.committed ?? 0);
     return el("tr", {},
       el("td", {}, el("a", { href: topicLink(row.topic) }, row.topic)), el("td", {}, row.partition),
       el("td.number", {}, el("a", { href: next,
@@ -61,19 +70,61 @@ function lagTable(group) {
       el("td.number", {}, count(row.end)),
       el("td.number", {}, row.state ? el("span.state.bad", {}, row.state) : count(row.lag)),
       group.queue ? queueCells(row)
-        : el("td", {}, row.owner === null ? el("span.faint", {}, "unassigned") : user(row.owner)));
+        : [el("td", {}, row.owner === null ? el("span.faint", {}, "unassigned") : user(row.owner)),
+          ageCell(row)]);
   }), "The group has no subscriptions and no committed offsets.");
 }
 
+function place({ address, pid, host, broker, client_host: clientHost }) {
+  if (address) return user(address);
+  if (!pid && !host && !broker) return user(clientHost ?? "");
+  return [user([pid && `pid ${pid}`, host].filter(Boolean).join(" on ")),
+    el("div.faint", {}, broker ? `broker ${broker}` : "client-only mount")];
+}
+
+function leaseView(lease) {
+  return el("div", {}, el("a", { href: recordLink(lease.topic, lease.partition, lease.offset) },
+    `${lease.topic} ${lease.partition} ${lease.offset}`),
+  ` for ${span(lease.age_ms)}${lease.deliveries > 1 ? `, delivery ${lease.deliveries}` : ""}`);
+}
+
+function leasesView({ leases, lease_count: cnt }) {
+  return [leases.map(leaseView),
+    cnt > leases.length && el("div.faint", {}, `and ${count(cnt - leases.length)} more`)];
+}
+
+function when(ms) {
+  return el("td", {}, ms ? time(ms).slice(0, -4) : "");
+}
+
 function members(group) {
-  return table("Members", ["Member", "Client", "Host", group.queue ? "Leases" : "Assignment"],
-    group.members.map((member) => el("tr", {},
-      el("th", { scope: "row" }, user(member.member_id)),
-      el("td", {}, user(member.client_id)), el("td", {}, user(member.client_host)),
-      el("td", {}, member.leases ? count(member.leases.length)
-        : Object.entries(member.assignment).map(([topic, held]) =>
-          el("div", {}, `${topic} ${held.join(", ")}`))))),
-    "The group has no active members.");
+  return table("Members", ["Member", "Client", "Process or address", "Last read", "Last commit",
+    group.queue ? "Leases" : "Assignment"],
+  group.members.map((member) => el("tr", {},
+    el("th", { scope: "row" }, user(member.member_id)),
+    el("td", {}, user(member.client_id)), el("td", {}, place(member)),
+    when(member.last_read), when(member.last_commit),
+    el("td", {}, member.leases ? leasesView(member)
+      : Object.entries(member.assignment).map(([topic, held]) =>
+        el("div", {}, `${topic} ${held.join(", ")}`))))),
+  "The group has no active members.");
+}
+
+function otherLeases(leases) {
+  return el("section", {}, el("h2", {}, "Leases without a member"),
+    table("Leases without a member", ["Job", "Holder", "Process"], leases.map((lease) =>
+      el("tr", {}, el("td", {}, leaseView(lease)), el("td", {}, user(lease.holder ?? "")),
+        el("td", {}, place(lease)))), ""));
+}
+
+function problemView({ name, cause }) {
+  return el("p", {}, el("span.state.bad", {}, `${problemLabel(name)}:`), " ", user(cause));
+}
+
+function lagTile(rows) {
+  const age = rows.reduce((top, row) => Math.max(top, row.age_ms ?? 0), 0);
+  return tile("Lag", count(rows.reduce((sum, row) => sum + (row.lag ?? 0), 0)),
+    plural(rows.length, "partition") + (age ? `, ${span(age)} old` : ""));
 }
 
 async function resetOffsets(group, page) {
@@ -84,10 +135,10 @@ async function resetOffsets(group, page) {
     ["offset", "an offset"], ["time", "a time"]]
     .map(([value, text]) => el("option", { value }, text)));
   const offset = el("input", { type: "number", min: 0, required: true });
-  const time = el("input", { type: "datetime-local", step: 1, required: true });
-  const parts = { offset: field("Offset", offset), time: field("Time", time) };
+  const moment = el("input", { type: "datetime-local", step: 1, required: true });
+  const parts = { offset: field("Offset", offset), time: field("Time", moment) };
   to.onchange = () => {
-    for (const [name, control] of [["offset", offset], ["time", time]]) {
+    for (const [name, control] of [["offset", offset], ["time", moment]]) {
       parts[name].hidden = to.value !== name;
       control.disabled = to.value !== name;
     }
@@ -101,7 +152,7 @@ async function resetOffsets(group, page) {
     topic: topic.value,
     partition: partition.value === "" ? null : Number(partition.value),
     position: to.value === "offset" ? offset.value
-      : to.value === "time" ? new Date(time.value).toISOString() : to.value,
+      : to.value === "time" ? new Date(moment.value).toISOString() : to.value,
   }));
   if (!isDone) return;
   say("Offsets reset.");
@@ -129,6 +180,8 @@ export async function group(page, name, tab = "lag") {
     const details = await get(groupPath(name), page.signal);
     addLag(name, details.lag);
     draw();
+    details.members = details.kafka_members ?? details.members;
+    const problems = details.problems ?? [];
     const isEmpty = !details.members.length;
     dead?.look(details.config.dlq);
     return [
@@ -140,17 +193,19 @@ export async function group(page, name, tab = "lag") {
       el("p.hint", {}, isEmpty ? "The group has no members, so you can reset its offsets or "
         + "delete it."
         : "Stop all members of the group before you reset its offsets or delete it."),
+      el("div", {}, problems.map(problemView)),
       el("dl.tiles", {},
-        tile("State", stateView(details.state), `generation ${details.generation}`),
+        tile("State", stateView(details.state, problems.map((problem) => problem.name)),
+          `${problems.length ? `${details.state}, ` : ""}generation ${details.generation}`),
         tile("Members", count(details.members.length)),
-        tile("Lag", count(details.lag.reduce((sum, row) => sum + (row.lag ?? 0), 0)),
-          plural(details.lag.length, "partition")),
+        lagTile(details.lag),
         details.queue && queueTiles(details.queue)),
       tabs(groupLink(name), tab, { lag: "Lag and members", letters: "Dead letters" }),
       dead ? stay(dead.node) : [
         el("div.charts", {}, stay(lag)),
         el("section", {}, el("h2", {}, "Partitions"), lagTable(details)),
         el("section", {}, el("h2", {}, "Members"), members(details)),
+        details.leases?.length > 0 && otherLeases(details.leases),
       ],
     ];
   };

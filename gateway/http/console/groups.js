@@ -2,25 +2,36 @@
 
 import { get } from "./api.js";
 import { el, table, user } from "./dom.js";
-import { count } from "./format.js";
+import { count, span } from "./format.js";
 
 export function groupLink(name) {
   return `#/groups/${encodeURIComponent(name)}`;
 }
 
-/* Only "Stable" is highlighted as good. "Empty" is neutral, and the other states are transient. */
-export function stateView(state) {
+const PROBLEMS = { "queue-lost-records": "Lost records", "queue-stalled": "Stalled",
+  "queue-poison-job": "Poison job", "group-crash-loop": "Crash loop", "queue-job-hung": "Hung job",
+  "group-stuck": "Stuck", "group-lag": "Far behind" };
+
+export function problemLabel(name) {
+  return PROBLEMS[name] ?? name;
+}
+
+/* A problem replaces the state. Otherwise only "Stable" is highlighted as good. "Empty" is neutral,
+ * and the other states are transient. */
+export function stateView(state, problems = []) {
+  if (problems.length) return el("span.state.bad", {}, problemLabel(problems[0]));
   return el(state === "Stable" ? "span.state.good" : "span.state", {}, state);
 }
 
 export function groupTable(all, whenEmpty) {
   return table("Consumer groups", ["Group", "State", { text: "Members", isNumber: true },
-    { text: "Lag", isNumber: true }], all.map((group) => el("tr", {},
+    { text: "Lag", isNumber: true }, { text: "Age", isNumber: true }], all.map((group) => el("tr", {},
     el("th", { scope: "row" }, el("a", { href: groupLink(group.group_id) }, user(group.group_id))),
-    el("td", {}, stateView(group.state)),
+    el("td", {}, stateView(group.state, group.problems)),
     el("td.number", {}, count(group.members)),
     el("td.number", {}, count(group.lag),
-      group.offline && el("span.state.bad", {}, `${group.offline} offline`)))), whenEmpty);
+      group.offline && el("span.state.bad", {}, `${group.offline} offline`)),
+    el("td.number", {}, group.age_ms ? span(group.age_ms) : ""))), whenEmpty);
 }
 
 export async function groups({ signal }) {

@@ -36,7 +36,7 @@ with Cluster("--set", "request.timeout.ms=1000000", "--set",
             wait_until(lambda node=node: states(node) == {"1": None, "2": None, "3": "offline"}, 20)
             assert_eq("-1", node.status("t")[lost]["end"])
             assert b" state=offline\n" in node.read("cluster/partitions")
-            assert b"\nt %d 40 - - - offline\n" % lost in node.read("groups/g/lag")
+            assert b"\nt %d 40 - - - - offline\n" % lost in node.read("groups/g/lag")
             assert_eq(b"40\n", node.read(f"groups/g/offsets/t/{lost}"))
         assert_errno("EHOSTUNREACH", os.read, stream, 4096)
         os.close(stream)

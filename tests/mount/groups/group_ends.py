@@ -110,7 +110,7 @@ def check_wait() -> None:
             append("slow/0", large)
             assert_eq(large, drain(fd))
             assert_eq(before, shares("wait"))
-            assert_eq("0", get("wait/lag").split()[-2])
+            assert_eq("0", get("wait/lag").split()[-3])
     with Child(lambda: os.read(os.open(group("wait/topics/slow@wait=1h"), os.O_RDONLY), 9)) as one:
         wait_until(one.is_waiting)
         append("slow/0", b"wakes\n")

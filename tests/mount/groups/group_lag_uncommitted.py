@@ -6,7 +6,8 @@ from web import *
 
 
 def assert_lag(name):
-    assert_eq(["t 0 - 4 4 -", "t 1 - 2 2 -"], get(name + "/lag").splitlines()[1:], name)
+    assert_eq(["t 0 - 4 4 -", "t 1 - 2 2 -"],
+              [row.rsplit(" ", 1)[0] for row in get(name + "/lag").splitlines()[1:]], name)
     with open(MNT + "/metrics") as f:
         assert f'lag_records{{group="{name}",topic="t",partition="0"}} 4\n' in f.read(), name
     assert_eq(({}, []), (state(name)["offsets"], os.listdir(group(name + "/offsets"))), name)

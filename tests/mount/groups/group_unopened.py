@@ -53,14 +53,14 @@ for turn, stop in enumerate((broker.kill, broker.stop, broker.kill)):
         assert_eq(end if i < CNT - 1 else end + turn + 1, committed(f"late{turn}", "t", i))
     lag = get("all/lag").splitlines()
     assert_eq(CNT + 1, len(lag))
-    assert_eq("t 0 2 2 0 -", lag[1])
-    assert_eq(f"t {CNT - 1} {end + turn + 1} {end + turn + 1} 0 -", lag[-1])
+    assert_eq("t 0 2 2 0 - 0", lag[1])
+    assert_eq(f"t {CNT - 1} {end + turn + 1} {end + turn + 1} 0 - 0", lag[-1])
     stop()
     broker.start()
     with opened(group("sought/commit"), os.O_WRONLY) as fd:
         assert_errno("EINVAL", os.write, fd, b"t 0 1\nt 1 3\n")
     put("sought/commit", "".join(f"t {i} 1\n" for i in range(CNT)))
-    assert_eq("t 5 1 2 1 -", get("sought/lag").splitlines()[6])
+    assert_eq("t 5 1 2 1 -", get("sought/lag").splitlines()[6].rsplit(" ", 1)[0])
     for position, want in (("earliest", 0), ("latest", 2), ("-1", 1), ("1", 1)):
         put("sought/seek", f"t {position}\n")
         assert_eq(want, committed("sought", "t", 7))

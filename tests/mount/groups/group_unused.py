@@ -27,7 +27,7 @@ with Broker():
     assert_errno("EINVAL", put, "g/seek", "t 2999 1\n")
     assert_errno("EINVAL", put, "g/reject", "t 2999 0\n")
     assert_eq(CNT + 1, len(get("g/lag").splitlines()))
-    assert_eq("t 2999 0 0 0 -", get("g/lag").splitlines()[-1])
+    assert_eq("t 2999 0 0 0 - 0", get("g/lag").splitlines()[-1])
     with opened(group("g/topics/t"), os.O_RDONLY | os.O_NONBLOCK) as one, \
             opened(group("late/topics/t.json"), os.O_RDONLY | os.O_NONBLOCK) as two, \
             opened(group("none/topics/t.msg"), os.O_RDONLY | os.O_NONBLOCK) as three:

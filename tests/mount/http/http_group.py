@@ -67,8 +67,11 @@ with Broker(), Web() as web:
     assert_eq({("one@t", "one"), ("two@t", "two")},
               {(m["member_id"], m["client_id"]) for m in group_told["members"]})
     assert_eq((2, 3, 1), tuple(group_told["lag"][0][k] for k in ("committed", "end", "lag")))
-    assert_eq([{"group_id": "g", "state": "Stable", "members": 2, "lag": 9}],
-              web.get("consumer-groups").json["consumer_groups"])
+    assert_eq(["127.0.0.1"] * 2, [m["address"] for m in group_told["members"]])
+    assert "age_ms" in group_told["lag"][0] and "available" not in group_told["lag"][0]
+    summary, = web.get("consumer-groups").json["consumer_groups"]
+    summary.pop("age_ms", None)
+    assert_eq({"group_id": "g", "state": "Stable", "members": 2, "lag": 9}, summary)
 
     # Requests without an ID belong to one client, so the second request waits for the first.
     make_topic("u")

@@ -68,13 +68,13 @@ def check_reload(kafka):
     for i in range(2):
         append(f"r/{i}", b"%d\n" % i)
     assert_eq([0, 1], take(both, 2, commits=False))
-    members = state("r")["members"]
+    members = shares("r")
     revoked.clear()
     run(TOPICFS, "reload", DATA)
     for i in range(2, 4):
         append(f"r/{i % 2}", b"%d\n" % i)
     assert_eq([2, 3], take(both, 2))
-    assert_eq(([], members), (revoked, state("r")["members"]))
+    assert_eq(([], members), (revoked, shares("r")))
     for c in both:
         c.close()
 

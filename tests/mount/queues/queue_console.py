@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""The console shows how many records of a queue are available, leased and delayed."""
+"""The console shows how many records of a queue are available, leased and delayed, and who
+holds a hung job."""
 from browser import Browser
 from t import *
 from web import *
@@ -23,3 +24,12 @@ with Broker(), Web() as web, Browser(web.port) as page:
         assert_eq(["3", "1"], page.js(
             """return [...document.querySelector("tbody tr").cells].slice(5, 7)
                 .map((cell) => cell.textContent)"""))
+        page.see("jobs 0 0 for ")
+        page.see(f"pid {os.getpid()} on ")
+        get("q/topics/jobs@take=1,lease=1h")
+        put("q/config", "max.poll.interval.ms=100\n")
+        wait_until(lambda: tiles()["State"] == "Hung job", 30, "the problem replaces the state")
+        page.see("Leases without a member")
+        page.go("#/groups")
+        page.see("Hung job")
+        page.miss("Stable")

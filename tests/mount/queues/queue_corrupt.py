@@ -13,7 +13,8 @@ from three import Cluster
 allow_log("ERROR")
 with Cluster() as cluster:
     os.mkdir(cluster[1].path("groups/q"))
-    cluster[1].append("groups/q/config", b"mode=queue\nauto.offset.reset=earliest\n")
+    cluster[1].append("groups/q/config", b"mode=queue\nauto.offset.reset=earliest\n"
+                      b"max.poll.interval.ms=100\n")
     cluster[1].append("cluster/control", b"create t replication.factor=1\n")
     owner = cluster[int(cluster[1].status("__consumer_offsets")[0]["leader"])]
     home = cluster[owner.number % 3 + 1]
@@ -33,6 +34,7 @@ with Cluster() as cluster:
     assert b"cannot read t 0 at offset 2" in owner.read("errors")
     wait_until(lambda: read_metrics(owner.mnt)[0]['topicfs_reads_stalled{cause="corrupt"}'] == 1)
     await_problem("reads-stalled", f"brokers/{owner.number}", "corrupt: 1", owner.mnt)
+    await_problem("queue-stalled", "groups/q", "topics/t/0", mount=owner.mnt)
 
     home.stop()
     assert_eq(1, unflip(home.data, b"job-2"))
@@ -41,6 +43,7 @@ with Cluster() as cluster:
     wait_until(lambda: depth("q", owner.mnt) == {"available": 2})
     wait_until(lambda: read_metrics(owner.mnt)[0].get(
         'topicfs_queue_stalled{group="q",topic="t",partition="0"}') == 0)
+    await_clear("queue-stalled", mount=owner.mnt)
     with Worker("q", request="records=2", mount=owner.mnt) as worker:
         assert_eq(["job-2", "job-3"], [record["value"] for record in worker.read()])
     await_clear("reads-stalled", mount=owner.mnt)

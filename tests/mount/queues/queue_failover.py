@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 # In a cluster, streams keep their leases when the coordinator dies, stops or is reloaded, and when
 # their own mount is reloaded. The leases of a dead mount end.
+import socket
+
 from queues import *
 from three import *
 
@@ -19,6 +21,10 @@ def check(workers, at, others):
     for _, record in workers:
         ack("q", "renew", record, mount=at.mnt)
     wait_until(lambda: depth("q", at.mnt) == {"leased": len(workers)} | others, what="the depth")
+    found = [m for m in json.loads(at.read("groups/q/state"))["members"] if m["leases"]]
+    assert_eq([(os.getpid(), socket.gethostname())] * len(workers),
+              [(m["pid"], m["host"]) for m in found])
+    assert len({m.get("broker") for m in found}) >= 3, found
     with Worker("q", mount=at.mnt) as idle:
         idle.assert_idle()
 

@@ -58,5 +58,13 @@ with Broker(), Web() as web:
     assert_eq(("b", 3), (expired["value"], expired["deliveries"]))
     refused(409, ack(entry(again, action="renew")))
 
+    make_topic("mails")
+    make_group("once", "mode=queue", "max.deliveries=1")
+    append("mails/0", b"a\n")
+    mail, = web.post("consumer-groups/once/receive", {"topic": "mails"}).json["messages"]
+    web.post("consumer-groups/once/ack", {"acks": [entry(mail, action="release", reason="busy")]})
+    wait_until(lambda: state("once")["queue"]["dead_lettered"])
+    assert_eq("busy", records("once.dlq/0.json")[0]["headers"]["dlq.reason"])
+
     append("jobs/0", b"x" * 600000 + b"\n")
     assert_eq({1, 600000}, {len(m["value"]) for m in receive() + receive()})

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # A queue counts the records that retention deletes, and checks delays against retention. A purge
 # is not a loss.
+from health import await_clear, await_problem
 from openmetrics import read_metrics
 from queues import *
 from web import Web, refused
@@ -30,6 +31,9 @@ with Broker("--set", "log.retention.check.interval.ms=20"), Web() as web:
     assert_eq(0, lost())
     configure("t", "retention.ms=1")
     wait_until(lambda: lost() == 2, 30)
+    await_problem("queue-lost-records", "groups/q", "deleted 2 unprocessed records of topics/t;")
+    put("q/config", "max.poll.interval.ms=100\n")
+    await_clear("queue-lost-records")
 
     configure("t", "retention.ms=-1")
     append("t/after/1h", b"delayed\n")

@@ -16,8 +16,10 @@ def rule_1_a_record_has_one_lease_and_survives_its_worker():
         again = other.take("a")
         assert_eq((1, 2), (a["deliveries"], again["deliveries"]))
         assert a["lease"] != again["lease"]
-        assert_eq([{k: again[k] for k in ("topic", "partition", "offset", "deliveries", "lease")}],
-                  json.loads(get("q/members/self"))["leases"])
+        (lease,) = json.loads(get("q/members/self"))["leases"]
+        assert lease.pop("age_ms") >= 0
+        assert_eq({k: again[k] for k in ("topic", "partition", "offset", "deliveries", "lease")},
+                  lease)
         assert_eq(0, committed("q", "t"))
         other.assert_idle()
         assert_eq(2, committed("q", "t"))

@@ -49,6 +49,26 @@ static unsigned store(void)
 	return cnt;
 }
 
+static void test_a_chunk_keeps_reasons(void **state)
+{
+	static const char *const reasons[] = { "full", "full", "busy" };
+	struct queue_entry *e[ARRAY_CNT(reasons)];
+	struct buf fitted = { 0 };
+
+	for (unsigned i = 0; i < ARRAY_CNT(e); i++) {
+		e[i] = lease_new(i);
+		queue_explain(e[i], reasons[i], 4);
+		queue_release(e[i], 1, 1000);
+	}
+	assert_int_equal(store(), 1);
+	assert_int_equal(out.len, 85 + 3 * (15 + 2) + 2 * 4);
+	assert_int_equal(queue_fit_chunk(0, out.data, out.len, 3, &fitted), 0);
+	assert_int_equal(fitted.len, out.len);
+	assert_memory_equal(fitted.data + 85, out.data + 85, out.len - 85);
+	assert_int_equal(queue_fit_chunk(0, out.data, out.len - 1, 3, &fitted), -EBADMSG);
+	buf_fini(&fitted);
+}
+
 static void test_a_chunk_has_its_bytes(void **state)
 {
 	static const uint8_t head[] = "\1\3\0\0\0\0\0\0\0\7\0\0\0\0\0\0\0\0\0\0\0\2";
@@ -87,7 +107,7 @@ static void test_the_other_records_have_their_bytes(void **state)
 	assert_int_equal(out.len, 22);
 	assert_memory_equal(out.data, "\1\11\0\0\0\0\0\0\0\3\0\0\0\1\4\0\0\0\0\0\0\0", 22);
 	buf_reset(&out);
-	queue_claim_encode(1, &(struct queue_claim){ { 2, 3, 4 }, 5, 6, { 7, 8, 9 } }, &out);
+	queue_claim_encode(1, &(struct queue_claim){ { 2, 3, 4 }, 5, 6, { 7, 8, 9, 0, 0 } }, &out);
 	assert_int_equal(out.len, 56);
 	assert_memory_equal(out.data,
 			    "\1\0\0\0\2\0\0\0\0\0\0\0\3\0\0\0\0\0\0\0\4\0\0\0\0\0\0\0\5\0\0\0"
@@ -167,6 +187,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(test_a_chunk_has_its_bytes),
+		TEST(test_a_chunk_keeps_reasons),
 		TEST(test_the_other_records_have_their_bytes),
 		TEST(test_rule_4_a_stuck_record_keeps_the_state_small),
 		TEST(test_rule_5_delayed_records_are_not_stored_and_hold_up_no_other),
