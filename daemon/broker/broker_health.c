@@ -13,12 +13,12 @@
 #include "daemon/coordinator/coordinator.h"
 #include "daemon/host/health_list.h"
 #include "daemon/mirror/mirrors.h"
+#include "daemon/report/certificates.h"
+#include "daemon/report/gateway_reports.h"
 #include "daemon/tier/tiering.h"
 #include "daemon/transactions/transactions.h"
 #include "fusefs/session.h"
 #include "metadata/access/scope.h"
-#include "daemon/report/certificates.h"
-#include "daemon/report/gateway_reports.h"
 
 #include <errno.h>
 #include <stdlib.h>

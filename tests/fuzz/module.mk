@@ -10,7 +10,7 @@ fuzz_TESTS := $(addprefix tests/fuzz/, batch.c broker_config.c checkpoint.c copy
 fuzz_SRC := daemon/config/config.c daemon/cluster/wire.c fusefs/view.c gateway/http/message.c \
 	gateway/http/filter/filter_match.c gateway/http/filter/filter_parse.c \
 	fusefs/write/schema_text.c net/frame.c daemon/producers/producer.c \
-	daemon/producers/producer_start.c \
+	daemon/producers/producer_start.c fusefs/groups/stream_name.c \
 	daemon/coordinator/hold_message.c daemon/access/user_text.c \
 	daemon/cluster/wire_compressed.c daemon/host/health_list.c \
 	daemon/transactions/transactions_sequence.c daemon/transactions/transactions_stage_record.c
