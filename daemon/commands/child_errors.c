@@ -6,10 +6,12 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <pthread.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #define READ_LEN 16384
@@ -136,6 +138,33 @@ static size_t escape(const uint8_t *data, size_t len, char *out)
 	return out_len - (out_len && out[out_len - 1] == ' ');
 }
 
+/* The command has left a process that has the pipe open, and that may outlive this one. Without a
+ * reader, its next write would raise SIGPIPE. */
+static void leave_reader(int fd)
+{
+	uint8_t data[READ_LEN];
+	pid_t child = fork();
+	sigset_t none;
+
+	if (child > 0)
+		waitpid(child, NULL, 0);
+	if (child)
+		return;
+	if (fork() || dup2(fd, STDIN_FILENO) < 0)
+		_exit(0);
+	close(STDOUT_FILENO);
+	close_range(STDERR_FILENO + 1, ~0U, 0);
+	sigemptyset(&none);
+	sigprocmask(SIG_SETMASK, &none, NULL);
+	for (ssize_t len; (len = read(STDIN_FILENO, data, sizeof(data)));) {
+		if (len > 0)
+			write_all(data, (size_t)len);
+		else
+			poll(&(struct pollfd){ STDIN_FILENO, POLLIN, 0 }, 1, -1);
+	}
+	_exit(0);
+}
+
 void child_errors_end(struct child_errors *e, char ret_text[CHILD_ERRORS_LEN])
 {
 	char text[ESCAPE_LEN * CHILD_ERRORS_LEN + 1];
@@ -151,6 +180,8 @@ void child_errors_end(struct child_errors *e, char ret_text[CHILD_ERRORS_LEN])
 	while (e->tail_len == sizeof(e->tail) && from < 3 && (e->tail[from] & 0xc0) == 0x80)
 		from++;
 	len = escape(e->tail + from, e->tail_len - from, text);
+	if (!poll(&(struct pollfd){ e->read_fd, 0, 0 }, 1, 0))
+		leave_reader(e->read_fd);
 	unlock_and_unref(e);
 	text[len] = '\0';
 	from = len < CHILD_ERRORS_LEN ? 0 : len - CHILD_ERRORS_LEN + 1;

@@ -162,6 +162,12 @@ static void examine(struct coord_group *g, struct be_partition *p, struct findin
 
 	if (!m || !m->lag)
 		return;
+	if (m->is_abandoned && watch_now_ms(g->c) - m->waits_ms >= watch_interval_ms(g))
+		coord_add_problem(
+			g, HEALTH_GROUP_STUCK, m->waits_ms,
+			"%s stopped making progress and has left, and no member reads the "
+			"records from topics/%s/%u@%lld",
+			g->watch->hung, p->topic->name, p->number, (long long)m->next);
 	if (m->fail_cnt >= CRASH_LOOP_CNT &&
 	    (!f->part || m->was_given > f->mark.was_given ||
 	     (m->was_given == f->mark.was_given && m->fail_cnt > f->mark.fail_cnt))) {

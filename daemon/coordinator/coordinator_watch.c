@@ -13,6 +13,9 @@
 /* The partitions that one round samples, except to finish a group, and the pause after that. */
 #define SLICE_PARTS 4096U
 #define SLICE_PAUSE_MS 50
+/* A member that leaves after this long without progress has hung. It is Kafka's shortest session,
+ * and longer than the interval of its automatic commits. */
+#define HUNG_MS INT64_C(6000)
 
 /* ---- Marks ---- */
 
@@ -155,6 +158,10 @@ static void count_failures(struct coord_watch *w, int64_t now_ms, int64_t interv
 			if (!owner || !owner->has_left)
 				continue;
 			m->owner = 0;
+			m->is_abandoned = m->lag && now_ms - MAX(m->waits_ms, owner->moved_ms) >=
+							    MIN(interval_ms, HUNG_MS);
+			if (m->is_abandoned)
+				memcpy(w->hung, owner->text, sizeof(w->hung));
 			if (!m->lag || owner->moved_ms || !w->has_joined)
 				continue;
 			m->fail_cnt++;
@@ -213,6 +220,7 @@ static void update_owner(struct coord_group *g, const struct coord_who *who, boo
 
 		if (m && m->owner != hash) {
 			m->owner = hash;
+			m->is_abandoned = false;
 			m->waits_ms = watch_now_ms(g->c);
 		}
 		/* Only a stream reads through this broker, and so keeps a remote end current. */
@@ -252,6 +260,7 @@ static void sample_part(struct coord_group *g, struct be_partition *p, bool is_b
 		m->waits_ms = watch_now_ms(g->c);
 	if (next != m->next || !lag) {
 		m->fail_cnt = 0;
+		m->is_abandoned &= lag && !has_moved;
 		m->was_given &= !has_moved;
 	}
 	owner = has_moved ? find_seen(&g->watch->members, m->owner) : NULL;

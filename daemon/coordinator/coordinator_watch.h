@@ -61,6 +61,7 @@ struct coord_mark {
 	uint64_t owner;	   /* coord_seen.hash of the last one, or 0 */
 	uint32_t fail_cnt; /* owners that have left without progress at this offset */
 	bool was_given;	   /* one of them had received the record */
+	bool is_abandoned; /* the last owner hung at this offset, and has left */
 	/* For coordinator_age.c: the last record that was read, and when. */
 	bool is_probing;
 	int64_t sample_off, sample_ts_ms, sampled_ms; /* wall clock */
@@ -99,6 +100,7 @@ struct coord_watch {
 	bool has_joined; /* a member has joined since the last failure */
 	int64_t first_failure_ms, last_failure_ms;
 	char failed[WHO_LEN];
+	char hung[WHO_LEN]; /* the last member that has abandoned a partition */
 };
 
 static inline int64_t watch_now_ms(const struct coordinator *c)

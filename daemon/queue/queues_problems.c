@@ -97,22 +97,15 @@ static void report_hung(struct coord_queue *q, const struct queue_entry *e)
 			  (unsigned long long)e->lease.token);
 }
 
-/* A long reason ends with the last output of the job, so its middle is left out. */
+/* The job's reason can quote its record, which a reader of `health` may not be allowed to read. */
 static void report_poison(struct coord_queue *q, const struct queue_entry *e)
 {
-	enum { HEAD = 40, TAIL = 160 };
 	const struct be_partition *p = qpart_of_entry(e)->p;
-	const char *reason = e->reason ? e->reason->text : "";
-	size_t len = strlen(reason);
-	bool is_long = len > HEAD + TAIL;
 
 	q->poison_ms = q->poison_ms ?: watch_now_ms(q->c);
 	coord_add_problem(q->g, HEALTH_QUEUE_POISON_JOB, q->poison_ms,
-			  "the job topics/%s/%u@%lld has failed %u times%s%.*s%s%s%s",
-			  p->topic->name, p->number, (long long)e->off,
-			  e->deliveries - (e->state == QUEUE_LEASED), len ? " (" : "",
-			  is_long ? HEAD : (int)len, reason, is_long ? " ... " : "",
-			  is_long ? reason + len - TAIL : "", len ? ")" : "");
+			  "the job topics/%s/%u@%lld has failed %u times", p->topic->name,
+			  p->number, (long long)e->off, e->deliveries - (e->state == QUEUE_LEASED));
 }
 
 static void check_part(struct coord_part *part, struct totals *all)

@@ -50,6 +50,8 @@ def hangs():
         if "TOPICFS_BINARY" not in os.environ:
             seconds = read_metrics(MNT)[0]['topicfs_group_lag_seconds{group="hung",topic="t"}']
             assert 3600 <= seconds < 7200
+    # Kafka's timeouts remove a hung member, which does not end the problem.
+    await_problem("group-stuck", "groups/hung", r"^member m-1 .* has left, .* topics/t/0@1;")
     drain("hung")
     await_clear("group-stuck", "groups/hung")
     assert_eq("0", age_ms("hung"))

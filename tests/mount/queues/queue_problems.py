@@ -48,7 +48,8 @@ def poison_job():
         for attempt in range(3):
             ack("poison", "release", worker.take(), f"reason=attempt {attempt}")
             ack("postponed", "release", patient.take(), "delay.ms=1")
-    await_problem("queue-poison-job", "groups/poison", r"t/0@0 has failed 3 times \(attempt 2\)")
+    await_problem("queue-poison-job", "groups/poison", "t/0@0 has failed 3 times;")
+    assert "attempt" not in get("poison/state"), "a reason can quote the record"
     assert "problems" not in state("postponed")
     broker.restart()
     with Worker("poison"):
@@ -72,6 +73,18 @@ def commands_explain():
                             letter["headers"]["dlq.reason"]), letter
 
 
+def background_process():
+    """A process that a job leaves behind can write to stderr after `work` has exited."""
+    make_queue("background")
+    os.mkfifo("go")
+    with subprocess.Popen([TOPICFS, "work", "--mount", MNT, "--once", "background", "t", "--", "sh",
+                           "-c", "(read -r x <go; echo late >&2) &"],
+                          stderr=subprocess.PIPE) as work:
+        assert_eq(0, work.wait(20))
+        run("echo >go", cwd=CASE_DIR)
+        assert_eq(b"late\n", work.stderr.read())
+
+
 with Broker() as broker:
     make_topic("t")
     append("t/0", b"job\n")
@@ -79,3 +92,4 @@ with Broker() as broker:
     crash_loop()
     poison_job()
     commands_explain()
+    background_process()
