@@ -191,6 +191,15 @@ static void test_the_version_of_old_mounts_follows_the_release(void **state)
 	assert_int_equal(got.state.mounts_version, 0);
 }
 
+/* The cluster decodes all messages into one struct, and marks those of restricted mounts. */
+static void test_a_forwarded_message_starts_unrestricted(void **state)
+{
+	wire_put_forwarded(&b, &(struct forwarded){ .kind = FORWARDED_REQUEST });
+	got.forwarded.is_restricted = true;
+	assert_int_equal(wire_get(b.data, b.len, &got), 0);
+	assert_false(got.forwarded.is_restricted);
+}
+
 static void test_a_kind_that_is_not_there_is_refused(void **state)
 {
 	for (unsigned kind = 0; kind < 256; kind++) {
@@ -628,6 +637,7 @@ int main(void)
 		TEST(test_unfit_replicas_round_trip),
 		TEST(test_a_release_is_one_short_word),
 		TEST(test_the_version_of_old_mounts_follows_the_release),
+		TEST(test_a_forwarded_message_starts_unrestricted),
 		TEST(test_a_kind_that_is_not_there_is_refused),
 		TEST(test_votes),
 		TEST(test_entries),
