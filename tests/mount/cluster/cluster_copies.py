@@ -42,7 +42,8 @@ with Cluster() as cluster, Mount("m", [node.port for node in cluster]) as mount:
     for i in range(5):
         os.mkdir(two.path(f"topics/topic-{i}"))
         three.append(f"topics/topic-{i}/0", b"x\n" * i)
-        one.append("groups/g/commit", f"topic-{i} 0 {i // 2} {200 * 'a note '}\n".encode())
+        # Without lag, no age changes between the reads.
+        one.append("groups/g/commit", f"topic-{i} 0 {i} {200 * 'a note '}\n".encode())
     os.mkdir(mount.path("schemas/s"))
     run("echo '{}' > schemas/s/1; echo compatibility=none > schemas/s/config", cwd=two.mnt)
     os.mkdir(mount.path("transactions/x"))

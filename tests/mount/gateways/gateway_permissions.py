@@ -297,7 +297,12 @@ def snapshot() -> list[object]:
         "cluster/acls",
         "cluster/quotas",
     )
-    return [[read("../" + name) for name in files], os.listdir(MNT + "/schemas/s")]
+    # A heartbeat's time is converted from another clock, so it varies by a millisecond.
+    texts = {name: re.sub(rb'"last_heartbeat":\d+', b"", read("../" + name)) for name in files}
+    # The last column of `lag` is an age.
+    for name in ("groups/g/lag", "groups/idle/lag"):
+        texts[name] = re.sub(rb"(?m) \S+$", b"", texts[name])
+    return [texts, os.listdir(MNT + "/schemas/s")]
 
 
 def set_modes(mode: int) -> None:

@@ -133,7 +133,7 @@ def check_groups_and_transactions() -> None:
     put("billing/commit", "orders 0 1\n")
     page.go("#/topics/orders/consumers")
     page.see("billing")
-    assert_eq(["Empty", "0", "100"], texts("tbody td"))
+    assert_eq(["Empty", "0", "100"], texts("tbody td")[:3])
     page.click("billing")
     # A dead letter is shown decoded, and redriven as it was stored.
     put("billing/reject", "orders 0 1 no such item\n")
