@@ -110,12 +110,15 @@ static void report(struct follower *f, int err)
 			  : err == -EPROTONOSUPPORT ? "it was written by a newer version of topicfs"
 						    : strerror(-err);
 
+	/* `health` shows the latest cause. The log gets one line for each error number. */
+	snprintf(f->cause, sizeof(f->cause), "%.*s", SENTENCE_MAX - 1, why);
+	if (err == f->err)
+		return;
 	rfc3339_encode(f->name.time_ms, time);
 	snprintf(text, sizeof(text),
 		 "the mount stays at its snapshot of %s, which is %lld s old: cannot %s %s: %s",
 		 time, (long long)(age_ms(f) / 1000), f->req.op == BUCKET_LIST ? "list" : "load",
 		 f->req.key, why);
-	snprintf(f->cause, sizeof(f->cause), "%.*s", SENTENCE_MAX - 1, why);
 	err = err == -EBADMSG ? -EIO : err;
 	LOG_AT(LOG_WARN, "bucket", err, "%s", text);
 	f->host->ops->note(f->host, err, 0, "topics", text);
@@ -123,9 +126,9 @@ static void report(struct follower *f, int err)
 
 static void end_poll(struct follower *f, int err)
 {
-	if (err && err != f->err)
+	if (err)
 		report(f, err);
-	else if (!err && f->err)
+	else if (f->err)
 		LOG_AT(LOG_INFO, "bucket", 0, "the mount is up to date again");
 	f->err = err;
 	f->is_requesting = false;

@@ -7,8 +7,10 @@ from health import await_clear, await_problem
 from three import BucketMount
 
 
-def deny(is_denied):
-    proxy.rule = lambda method, path: error(403, "AccessDenied") if is_denied(path) else None
+def deny(is_denied, only=None):
+    proxy.rule = lambda method, path: (
+        error(403, "AccessDenied") if only in (None, method) and is_denied(path.split("?")[0])
+        else None)
 
 
 def repair_store():
@@ -28,6 +30,9 @@ with S3Server() as server, Proxy(server.port) as proxy, Broker(*as_options(
     with BucketMount("bucket", f"s3://{BUCKET}/prod", *as_options(
             f"remote.storage.endpoint={proxy.endpoint}", "remote.snapshot.interval.ms=20")) as m:
         assert_eq(b"", m.read("health"))
+        deny(lambda path: ".snapshot" in path, "GET")
+        make_topic("unseen")
+        await_problem("bucket-mount-stale", "mount", "s3:GetObject", m.mnt)
         deny(lambda path: True)
         append("t/0", b"later\n")
         make_topic("changed")
