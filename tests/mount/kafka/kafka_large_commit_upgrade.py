@@ -19,8 +19,9 @@ def send_offsets(producer: Transactional, mark: bytes, per_request: int) -> None
     who = short(producer.name) + short(b"g") + pack("qh", producer.id, producer.epoch)
     for first in range(0, PARTITIONS, per_request):
         entries = (pack("iq", p, 0) + short(mark * 4096) for p in range(first, first + per_request))
-        response = producer.via.ask(28, 0, who + array(short(b"t") + array(*entries)))
-        assert_eq(0, error_at(response, -2))
+        body = who + array(short(b"t") + array(*entries))
+        # After a restart, a coordinator may return to its preferred broker during the request.
+        assert_eq(0, settled(lambda body=body: error_at(producer.via.ask(28, 0, body), -2)))
 
 
 def connect(node: Node) -> GroupClient:
