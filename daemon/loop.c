@@ -404,6 +404,10 @@ static int start(struct server *s, const struct broker_options *o)
 	}
 	s->broker.front.originals.max_bytes =
 		MIN(cgroup_usable_memory() / ORIGINALS_MEMORY_SHARE, (uint64_t)ORIGINALS_BYTES_MAX);
+	s->broker.front.tail = (struct originals){
+		.max_bytes = MIN(s->broker.front.originals.max_bytes, (size_t)ORIGINALS_TAIL_BYTES),
+		.min_len = ORIGINALS_TAIL_MIN,
+	};
 	if (!s->broker.host.memory.limit)
 		s->broker.host.memory.limit = cgroup_usable_memory() / 2;
 	s->broker.memory_bytes = MIN(cgroup_usable_memory(), data_limit());

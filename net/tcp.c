@@ -25,10 +25,9 @@
 static_assert(FRAME_HEAD_LEN + FRAME_SMALL_MAX <= READ_SMALL_MAX,
 	      "a handshake frame must fit in one read");
 #define EVENTS_MAX 64
-/* A message of at least this size is sent at once, not at the end of the round. */
-#define SEND_NOW_LEN (16 * KIB)
-/* From this size on, copying a message costs more than separate TLS records for its headers. */
-#define TLS_DIRECT_LEN (64 * KIB)
+/* This much is sent at once, not at the end of the round. A smaller message is copied to the queue,
+ * which costs less than a system call or a TLS record of its own. */
+#define SEND_NOW_LEN (64 * KIB)
 /* The interval for checking whether the certificate files have changed. */
 #define REFRESH_MS 1000
 /* The backlog for listen(2). */
@@ -149,8 +148,7 @@ static bool tcp_send(struct net *n, uint32_t node, const struct iovec *iov, int 
 	for (int i = 0; i < cnt; i++)
 		len += iov[i].iov_len;
 	/* Send a large message now, so that the peer processes it while the next one is built. */
-	if (len >= (c->conn.tls ? TLS_DIRECT_LEN : SEND_NOW_LEN) && c->state == CONTACT_UP &&
-	    !conn_waiting(&c->conn)) {
+	if (len >= SEND_NOW_LEN && c->state == CONTACT_UP && !conn_waiting(&c->conn)) {
 		if (conn_send(&c->conn, t->hash, iov, cnt))
 			return false;
 		if (conn_waiting(&c->conn))
@@ -162,8 +160,8 @@ static bool tcp_send(struct net *n, uint32_t node, const struct iovec *iov, int 
 		return false;
 	contact_send(t, c);
 	/* tcp_flush() handles errors and any remaining data. */
-	if (len >= SEND_NOW_LEN && !list_is_empty(&c->sending) && !conn_flush(&c->conn) &&
-	    !conn_waiting(&c->conn))
+	if (conn_waiting(&c->conn) >= SEND_NOW_LEN && !list_is_empty(&c->sending) &&
+	    !conn_flush(&c->conn) && !conn_waiting(&c->conn))
 		list_remove(&c->sending);
 	return true;
 }

@@ -28,6 +28,7 @@
  * follow a decompressed batch, with the length of that batch as its base offset. The broker does
  * not compare the two, so it uses originals only from root and from its own user. In Fetch, stored
  * and cached originals have the bit SOCKET_ORIGINAL in their magic byte, which the gateway clears.
+ * So do cached batches that were produced without compression.
  *
  * After SOCKET_SUMMARIZE, the gateway may replace both forms of a batch that is not transactional
  * with a *summary*: the base offset SOCKET_SUMMARY; the producer's ID, epoch and base sequence in

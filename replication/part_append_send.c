@@ -345,8 +345,8 @@ int part_send_records(struct be_partition *p, const struct append_head *h, bool 
 	s->head.is_compressed = what->batch;
 	if (what->batch)
 		compressed_put(&s->data, what->batch);
-	for (uint32_t i = 0; !what->batch && i < h->cnt; i++)
-		part_put_record(&s->data, &what->recs[i]);
+	else
+		part_put_records(&s->data, what->recs, h->cnt);
 	return begin(p->replica, s, ret, why);
 }
 
@@ -371,8 +371,7 @@ int part_send_at(struct be_partition *p, const struct record *recs, uint32_t cnt
 		s->head.sequence = sent.sequence;
 		p->replica->conditional_sequence = sequence_add(sent.sequence, cnt);
 	}
-	for (uint32_t i = 0; i < cnt; i++)
-		part_put_record(&s->data, &recs[i]);
+	part_put_records(&s->data, recs, cnt);
 	return begin(p->replica, s, ret, why);
 }
 

@@ -17,6 +17,8 @@
  * delay, a follower would leave and rejoin the ISR with each segment that retention deletes. */
 #define FULL_MS 500
 #define FOLLOWER_FULL_MS 5000
+/* The three lengths and the timestamp of a record in an append. */
+#define RECORD_HEAD_LEN 20U
 
 /* A response to another broker's append that cannot be sent yet. */
 struct pending_response {
@@ -92,17 +94,36 @@ void part_replica_on_full(struct part_replica *pr)
 
 /* ---- Encoding and storing records ---- */
 
-void part_put_record(struct buf *b, const struct record *r)
+static size_t field_len(uint32_t len)
 {
-	buf_put_le32(b, r->value_len);
-	buf_put_le32(b, r->key_len);
-	buf_put_le32(b, r->headers_len);
-	buf_put_le64(b, (uint64_t)r->timestamp_ms);
-	if (r->value_len != RECORD_NULL)
-		buf_put(b, r->value, r->value_len);
-	if (r->key_len != RECORD_NULL)
-		buf_put(b, r->key, r->key_len);
-	buf_put(b, r->headers, r->headers_len);
+	return len == RECORD_NULL ? 0 : len;
+}
+
+static uint8_t *store_field(uint8_t *p, const void *data, uint32_t len)
+{
+	return field_len(len) ? mempcpy(p, data, len) : p;
+}
+
+void part_put_records(struct buf *b, const struct record *recs, uint32_t cnt)
+{
+	size_t len = (size_t)cnt * RECORD_HEAD_LEN;
+	uint8_t *p;
+
+	for (const struct record *r = recs; r < recs + cnt; r++)
+		len += field_len(r->value_len) + field_len(r->key_len) + r->headers_len;
+	if (!len || buf_reserve(b, len))
+		return;
+	p = b->data + b->len;
+	b->len += len;
+	for (const struct record *r = recs; r < recs + cnt; r++) {
+		le32_store(p, r->value_len);
+		le32_store(p + 4, r->key_len);
+		le32_store(p + 8, r->headers_len);
+		le64_store(p + 12, (uint64_t)r->timestamp_ms);
+		p = store_field(p + RECORD_HEAD_LEN, r->value, r->value_len);
+		p = store_field(p, r->key, r->key_len);
+		p = store_field(p, r->headers, r->headers_len);
+	}
 }
 
 static bool get_record(struct cursor *c, struct record *ret)
@@ -126,8 +147,7 @@ static int append_records(struct part_replica *pr, const struct append_head *h, 
 	struct cursor c;
 	int r = 0;
 
-	/* Each record has a 20-byte header. */
-	if (h->cnt > len / 20)
+	if (h->cnt > len / RECORD_HEAD_LEN)
 		return -EBADMSG;
 	recs = calloc(h->cnt, sizeof(*recs));
 	if (!recs)

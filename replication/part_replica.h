@@ -332,8 +332,8 @@ MUST_CHECK int part_replica_check(const struct be_partition *p, struct be_why *w
 void part_replica_look_at_disk(struct part_replica *pr);
 /* Call after a write failed for lack of disk space. */
 void part_replica_on_full(struct part_replica *pr);
-/* Encodes a record for sending to a leader. */
-void part_put_record(struct buf *b, const struct record *r);
+/* Encodes records for sending to a leader. */
+void part_put_records(struct buf *b, const struct record *recs, uint32_t cnt);
 /* Appends to the leader's log, or finds that the append is already stored. *ret_end is the offset
  * after it. Errors are as in struct append_answer. */
 MUST_CHECK int part_lead_take(struct part_replica *pr, const struct append_head *h,

@@ -253,8 +253,8 @@ static void put_socket(const struct broker *b, struct buf *out)
 		       "Compressed batches that the broker appended without reading their records.",
 		       b->front.summarized_cnt);
 	metrics_number(out, "topicfs_kafka_cached_bytes", "counter", "bytes",
-		       "Fetched bytes that came from the cache of compressed batches.",
-		       b->front.originals.sent_bytes);
+		       "Fetched bytes that came from the cache of produced batches.",
+		       b->front.cached_bytes);
 	gateway_reports_metrics(b->reports, out);
 }
 

@@ -390,6 +390,9 @@ static void put_response(struct pass *x)
 	int32_t topic_cnt = 0, cnt;
 	struct fetch_entry *e;
 
+	/* Growing the buffer in steps would copy the records again, and into fresh pages. */
+	if (x->has_records)
+		stream_reserve(f->connection->stream, q->out, MIN(f->last_len, f->rendered_max));
 	put_head(q, ERROR_NONE, f->session->id);
 	for (e = next_entry(f, NULL); e; e = skip_topic(f, e, &cnt))
 		topic_cnt++;
@@ -458,13 +461,14 @@ static void on_sent(struct pass *x)
 		e->part->records_out += e->read_cnt;
 		e->part->bytes_out += e->read_bytes + e->saved_bytes;
 		bytes += e->read_bytes + e->saved_bytes;
-		f->front->originals.sent_bytes += e->original_bytes;
+		f->front->cached_bytes += e->original_bytes;
 		list_remove(&e->dirty_link);
 		list_put(&served, &e->dirty_link);
 	}
 	list_put_all(&f->session->dirty, &served);
 	if (x->request->allowance.rate)
 		limiter_charge(&f->front->host->limiter, &x->request->allowance, bytes);
+	f->last_len = MAX(x->request->response.len, f->last_len - f->last_len / 4);
 	fetch_ahead_drop(f, x->ahead_bytes);
 	if (x->bytes >= BACKLOG_BYTES && f->connection->reads_ahead)
 		plan_ahead(f);

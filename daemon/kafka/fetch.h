@@ -99,6 +99,7 @@ struct fetch {
 	struct fetch_ahead ahead;
 	struct fetch_session *kept;    /* owned; the one with an ID, or NULL */
 	struct fetch_session *session; /* of the current request; owned unless it is `kept` */
+	size_t last_len;	       /* of the last response */
 	/* The current request. */
 	int16_t version;
 	bool is_full; /* its response lists all entries */

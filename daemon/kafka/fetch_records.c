@@ -118,17 +118,25 @@ static struct word find_original(const struct rendering *x, const struct fetch *
 				 struct be_partition *p)
 {
 	const struct original_key key = intake_key(p, x->offset);
-	struct word batch = originals_get(&f->front->originals, &key);
-	uint16_t codec = batch.len ? batch.text[WIRE_AT_CODEC] & WIRE_COMPRESSION : WIRE_PLAIN;
+	struct word batch = originals_get(&f->front->tail, &key);
+	uint16_t codec;
 
-	if (!batch.len || (x->codec && codec != x->codec) ||
+	if (!batch.len)
+		batch = originals_get(&f->front->originals, &key);
+	if (!batch.len)
+		return batch;
+	codec = batch.text[WIRE_AT_CODEC] & WIRE_COMPRESSION;
+	/* The log can supply part of a plain batch. */
+	if (!codec && !x->done.cnt && x->writer.out->len + batch.len > x->limit)
+		return (struct word){ 0 };
+	if ((x->codec && codec != x->codec) ||
 	    (codec == WIRE_ZSTD && f->version < SOCKET_FETCH_ZSTD_SINCE) ||
 	    x->offset < part_view(p)->start || x->offset + wire_cnt(batch.text) > x->end)
 		return (struct word){ 0 };
 	return batch;
 }
 
-/* Completes the header of a compressed batch in the output, and counts its records. */
+/* Completes the header of a finished batch in the output, and counts its records. */
 static void place_original(struct rendering *x, uint8_t *batch, size_t len, int64_t base,
 			   int32_t epoch)
 {

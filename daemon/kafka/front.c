@@ -79,6 +79,7 @@ void kafka_init(struct kafka_front *front, struct host *host, struct streams *st
 void kafka_tick(struct kafka_front *front, int64_t mono_ms)
 {
 	timers_wake_at(&front->host->timers, originals_tick(&front->originals, mono_ms));
+	timers_wake_at(&front->host->timers, originals_tick(&front->tail, mono_ms));
 	pressure_tick(&front->pressure, front->host, mono_ms);
 	connections_tick(front, mono_ms);
 	forwarder_tick(front, mono_ms);
@@ -92,4 +93,5 @@ void kafka_fini(struct kafka_front *front)
 	requests_free(front);
 	forwarder_fini(&front->forwarder);
 	originals_clear(&front->originals);
+	originals_clear(&front->tail);
 }

@@ -36,11 +36,13 @@ struct kafka_front {
 	struct list reading_ahead; /* fetch_ahead.link: their pieces are planned but not sent */
 	size_t ahead_bytes;	   /* of all pieces that have been rendered */
 	uint64_t ahead_used_bytes;
-	uint64_t direct_cnt;	   /* requests from lent connections */
-	uint64_t summarized_cnt;   /* batches that were appended without their decompressed form */
-	uint64_t metadata_cnt;	   /* Metadata passes so far; see be_topic.listed */
-	bool has_silent_rejection; /* a producer with acks=0 has written to a cut-off partition */
-	struct originals originals;
+	uint64_t direct_cnt;	    /* requests from lent connections */
+	uint64_t summarized_cnt;    /* batches that were appended without their decompressed form */
+	uint64_t metadata_cnt;	    /* Metadata passes so far; see be_topic.listed */
+	bool has_silent_rejection;  /* a producer with acks=0 has written to a cut-off partition */
+	struct originals originals; /* compressed batches that are stored plain */
+	struct originals tail;	    /* other batches, of partitions that consumers are fetching */
+	uint64_t cached_bytes;	    /* fetched from those two */
 	struct id_block ids;
 	struct forwarder forwarder;
 	struct pressure pressure;

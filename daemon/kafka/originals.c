@@ -102,22 +102,24 @@ void originals_clear(struct originals *c)
 	if (c->ring)
 		munmap(c->ring, c->ring_len);
 	free(c->buckets);
-	*c = (struct originals){ .max_bytes = c->max_bytes, .sent_bytes = c->sent_bytes };
+	*c = (struct originals){ .max_bytes = c->max_bytes, .min_len = c->min_len };
 }
 
-void originals_put(struct originals *c, const struct original_key *key, struct word batch)
+void *originals_put(struct originals *c, const struct original_key *key, struct word batch)
 {
 	size_t size = (sizeof(struct original) + batch.len + alignof(struct original) - 1) /
 		      alignof(struct original) * alignof(struct original);
 	struct original *e;
 
-	if ((!c->ring && !create_ring(c)) || size > c->ring_len / 8 || *find(c, key))
-		return;
+	if (batch.len < c->min_len || (!c->ring && !create_ring(c)) || size > c->ring_len / 8 ||
+	    *find(c, key))
+		return NULL;
 	e = allocate(c, size);
 	*e = (struct original){ .key = *key, .age = c->age, .len = batch.len };
 	memcpy(e->batch, batch.text, batch.len);
 	*find(c, key) = e;
 	list_put(&c->entries, &e->link);
+	return e->batch;
 }
 
 struct word originals_get(const struct originals *c, const struct original_key *key)

@@ -1,6 +1,6 @@
 /*
- * A cache of recently produced batches in their *original*, compressed form (protocol/socket.h). A
- * Fetch sends an original instead of reading the log and having the gateway compress the records.
+ * A cache of recently produced batches in their *original* form (protocol/socket.h). A Fetch sends
+ * an original instead of reading the log, encoding the records and having them compressed.
  */
 #ifndef TOPICFS_DAEMON_KAFKA_ORIGINALS_H
 #define TOPICFS_DAEMON_KAFKA_ORIGINALS_H
@@ -14,6 +14,9 @@
 /* The cache takes at most this much, and this share of the memory. */
 #define ORIGINALS_BYTES_MAX (256U * MIB)
 #define ORIGINALS_MEMORY_SHARE 16U
+/* The limits of the cache for consumers at the end of a log. Smaller batches are better merged. */
+#define ORIGINALS_TAIL_BYTES (16U * MIB)
+#define ORIGINALS_TAIL_MIN (2U * KIB)
 /* An entry expires after one or two of these periods. */
 #define ORIGINALS_AGE_MS 30000
 
@@ -31,7 +34,7 @@ struct original;
 /* Zero-initialize it. It has memory only while it has entries. */
 struct originals {
 	size_t max_bytes; /* at least 2 MiB are used */
-	uint64_t sent_bytes;
+	size_t min_len;	  /* of a batch */
 
 	/* Private. The entries form a ring in one mapping, which causes almost no page faults. */
 	uint8_t *ring;
@@ -43,8 +46,9 @@ struct originals {
 };
 
 void originals_clear(struct originals *c);
-/* Stores a copy of the batch if there is memory, and evicts the oldest entries to make room. */
-void originals_put(struct originals *c, const struct original_key *key, struct word batch);
+/* Stores a copy of the batch, and evicts the oldest entries to make room. Returns that copy, or
+ * NULL if the batch is not stored. */
+void *originals_put(struct originals *c, const struct original_key *key, struct word batch);
 /* The result is empty if there is no entry. It is borrowed until the cache is changed. */
 struct word originals_get(const struct originals *c, const struct original_key *key);
 /* Drops the expired entries. Returns the next deadline. Times are monotonic. */

@@ -222,19 +222,44 @@ static void reject(struct append *a, int error, int err, const struct be_why *wh
 		fs_tell(r->host->fs, err, r->who.uid, path, why->text);
 }
 
-/* Caches the original for an `uncompressed` topic, if the append has just stored these very records
- * at `end` in the local log. It has not if it was a retry, or was sent to another broker. */
-static void keep_original(const struct append *a, const struct intake *in, int64_t end,
-			  const struct part_appended *done)
+/* A consumer gets no producer ID from the log, so it must not get one from the cache. */
+static void keep_plain(struct originals *tail, const struct original_key *key, struct word batch,
+		       struct wire_batch head)
+{
+	struct buf copy = { .cap = batch.len };
+
+	if (head.attributes || batch.len < tail->min_len || !wire_is_canonical(&head))
+		return;
+	copy.data = originals_put(tail, key, batch);
+	if (!copy.data)
+		return;
+	head.base_offset = 0;
+	head.producer_id = head.base_sequence = head.producer_epoch = -1;
+	wire_put_head(&copy, &head);
+	copy.len = batch.len;
+	wire_seal(&copy, 0);
+}
+
+/* Caches the batch, if the append has just stored these very records at `end` in the local log. It
+ * has not if it was a retry, or was sent to another broker. */
+static void keep_original(const struct append *a, const struct intake *in, struct word batch,
+			  int64_t end, const struct part_appended *done)
 {
 	const struct connection *c = a->request->connection;
-	const struct original_key key = intake_key(a->partition, end);
+	struct be_partition *p = a->partition;
+	const struct original_key key = intake_key(p, end);
+	bool is_fetched = !list_is_empty(&p->fetchers);
 
-	if (has_original(a, in) && !a->partition->topic->kept_codecs && !a->partition->far &&
-	    !done->is_stamped && done->offset == end &&
-	    part_written(a->partition) == end + in->head.cnt &&
-	    compressed_is_portable(in->original))
-		originals_put(&c->front->originals, &key, in->original);
+	if (!c || p->far || done->is_stamped || done->offset != end ||
+	    part_written(p) != end + in->head.cnt)
+		return;
+	if (!in->original.len && is_fetched)
+		keep_plain(&c->front->tail, &key, batch, in->head);
+	if (!has_original(a, in) || (p->topic->kept_codecs && !is_fetched) ||
+	    !compressed_is_portable(in->original))
+		return;
+	originals_put(p->topic->kept_codecs ? &c->front->tail : &c->front->originals, &key,
+		      in->original);
 }
 
 /* Summaries spare the gateway and the broker a copy of the decompressed records. */
@@ -284,7 +309,7 @@ static void submit_one(struct append *a, struct intake *in, int16_t acks)
 		reject(a, request_change_error(err), err, &why);
 		return;
 	}
-	keep_original(a, in, end, &done);
+	keep_original(a, in, batch, end, &done);
 	ask_for_summaries(a, in);
 	if (in->is_summarized)
 		r->connection->front->summarized_cnt++;

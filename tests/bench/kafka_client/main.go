@@ -239,6 +239,8 @@ func main() {
 		{"latency1", func(name string) { latency(name, 1) }},
 		{"latency100", func(name string) { latency(name, 100) }},
 		{"latency1000", func(name string) { latency(name, 1000) }},
+		{"load_plain", func(name string) { fanOut(name, kgo.NoCompression()) }},
+		{"load_lz4", func(name string) { fanOut(name, kgo.Lz4Compression()) }},
 		{"day", day},
 		{"rolling", rolling},
 		{"fill", fill},

@@ -23,12 +23,18 @@ func processCPU(pid int) float64 {
 	return float64(now.Nano())
 }
 
-// numberAfter returns the first number after a label in a file.
-func numberAfter(path, label string) float64 {
+// readNumberAfter returns the first number after a label in a file.
+func readNumberAfter(path, label string) (float64, error) {
 	text, err := os.ReadFile(path)
-	must(err)
+	if err != nil {
+		return 0, err
+	}
 	_, rest, _ := strings.Cut(string(text), label)
-	number, err := strconv.ParseFloat(strings.Fields(rest)[0], 64)
+	return strconv.ParseFloat(strings.Fields(rest)[0], 64)
+}
+
+func numberAfter(path, label string) float64 {
+	number, err := readNumberAfter(path, label)
 	must(err)
 	return number
 }

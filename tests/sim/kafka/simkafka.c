@@ -277,7 +277,7 @@ static int64_t check_records(struct program *p, unsigned topic, int64_t offset, 
 		if (b.base_offset != offset + (int64_t)(len / CLUSTER_LINE))
 			simcluster_fail(p->c, "a fetch at %lld returns a bad batch",
 					(long long)offset);
-		if (is_original)
+		if (is_original && b.attributes & WIRE_COMPRESSION)
 			unpack(p, &b, &unpacked);
 		cur_init(&c, b.records, b.records_len);
 		for (uint32_t i = 0; i < b.cnt; i++, len += CLUSTER_LINE) {
