@@ -139,6 +139,12 @@ static void put_forget(struct store *s, struct part *part)
 
 enum put_result { PUT_DONE, PUT_LATER, PUT_IN_PLACE };
 
+/* The journal writes data twice. That saves time only while the disk has bandwidth to spare. */
+static uint64_t journaled_max(const struct store *s)
+{
+	return s->syncs < STORE_SYNCS_BACKGROUND ? JOURNAL_FSYNC_MAX : JOURNAL_FSYNC_MAX / 4;
+}
+
 /* Tries to put all that the partition has not stable into the write being made. */
 static enum put_result put_part(struct store *s, struct part *part)
 {
@@ -152,7 +158,7 @@ static enum put_result put_part(struct store *s, struct part *part)
 	if (err)
 		return PUT_IN_PLACE;
 	cnt = plog_stretches(p, &p->synced, st, ARRAY_CNT(st), &bytes, &unsynced_head);
-	if (cnt < 0 || unsynced_head || bytes > JOURNAL_FSYNC_MAX)
+	if (cnt < 0 || unsynced_head || bytes > journaled_max(s))
 		return PUT_IN_PLACE;
 	need += bytes + (size_t)cnt * journal_entry_len(0);
 	if (need > journal_room(&s->journal, false))
