@@ -35,6 +35,7 @@ struct appender {
 	const struct user *user, *_Atomic own; /* NULL without tokens */
 	char topic[TOPIC_NAME_MAX + 1];
 	char file[32]; /* the name to write to, without its format */
+	int flags;     /* for open(2) */
 	unsigned refs; /* guarded by the lock of appenders */
 
 	pthread_mutex_t lock; /* guards the fields below */
@@ -105,7 +106,8 @@ void appenders_free(struct appenders *all)
 	free(all);
 }
 
-static struct appender *appender_new(struct appenders *all, const struct user *u, const char *topic)
+static struct appender *appender_new(struct appenders *all, const struct user *u, const char *topic,
+				     int flags)
 {
 	struct appender *a = calloc(1, sizeof(*a));
 
@@ -114,6 +116,7 @@ static struct appender *appender_new(struct appenders *all, const struct user *u
 	a->mount = all->mount;
 	a->user = u;
 	a->own = all->own;
+	a->flags = flags;
 	snprintf(a->topic, sizeof(a->topic), "%s", topic);
 	snprintf(a->file, sizeof(a->file), "all");
 	pthread_mutex_init(&a->lock, NULL);
@@ -123,21 +126,22 @@ static struct appender *appender_new(struct appenders *all, const struct user *u
 }
 
 struct appender *appender_get(struct appenders *all, const struct user *u, const char *topic,
-			      struct refusal *r)
+			      bool syncs, struct refusal *r)
 {
+	int flags = O_RDWR | (syncs ? O_DSYNC : 0);
 	struct appender *found = NULL;
 
 	pthread_mutex_lock(&all->lock);
 	LIST_FOREACH(pos, &all->all) {
 		struct appender *a = LIST_ENTRY(pos, struct appender, link);
 
-		if (a->user == u && !strcmp(a->topic, topic)) {
+		if (a->user == u && a->flags == flags && !strcmp(a->topic, topic)) {
 			found = a;
 			break;
 		}
 	}
 	if (!found)
-		found = appender_new(all, u, topic);
+		found = appender_new(all, u, topic, flags);
 	if (found) {
 		found->refs++;
 		list_remove(&found->link);
@@ -295,10 +299,10 @@ static struct mount_file *open_file(struct appender *a, struct batch *run)
 	if (a->user && !tried)
 		return NULL;
 	switch_user(a, a->own);
-	*f = mount_file_open(a->mount, O_RDWR, r, "topics/%s/%s%s", a->topic, a->file, format);
+	*f = mount_file_open(a->mount, a->flags, r, "topics/%s/%s%s", a->topic, a->file, format);
 	switch_user(a, a->user);
 	if (!*f && falls_back(a, r))
-		*f = mount_file_open(a->mount, O_RDWR, r, "topics/%s/%s%s", a->topic, a->file,
+		*f = mount_file_open(a->mount, a->flags, r, "topics/%s/%s%s", a->topic, a->file,
 				     format);
 	mount_file_close(tried);
 	if (*f && a->user)
@@ -513,9 +517,11 @@ static void write_combined(struct appender *a, struct batch *run, uint32_t cnt)
 
 bool append_at(struct appender *a, struct batch *b, uint32_t partition, uint64_t offset)
 {
-	struct appender alone = {
-		.mount = a->mount, .user = a->user, .own = a->own, .lock = PTHREAD_MUTEX_INITIALIZER
-	};
+	struct appender alone = { .mount = a->mount,
+				  .user = a->user,
+				  .own = a->own,
+				  .flags = a->flags,
+				  .lock = PTHREAD_MUTEX_INITIALIZER };
 	bool good;
 
 	PRE(b->cnt && b->parts && b->len <= ATOMIC_WRITE_MAX);

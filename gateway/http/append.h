@@ -58,9 +58,11 @@ struct appenders *appenders_new(const struct mount *m, const struct user *own);
 void appenders_free(struct appenders *all);
 
 /* Gets the appender for a topic and user (NULL: the process's user). Returns NULL with the error in
- * *r. Release it with appender_put(). */
+ * *r. Release it with appender_put(). If `syncs` is set, each write waits until the in-sync
+ * replicas have synced it. That is a separate appender, so other requests do not wait for the disk.
+ */
 struct appender *appender_get(struct appenders *all, const struct user *u, const char *topic,
-			      struct refusal *r);
+			      bool syncs, struct refusal *r);
 void appender_put(struct appenders *all, struct appender *a);
 
 /* Chooses a record's partition with Kafka's hash of the key. Records without a key (NULL) or with a

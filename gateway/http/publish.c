@@ -371,11 +371,12 @@ static bool parse_condition(struct records *rs)
 bool call_publish(struct request *q, struct answer *a)
 {
 	struct records rs = { .q = q };
-	bool good;
+	bool good, syncs = false;
 
-	if (!request_flag(q, "encode", &q->is_decoded) || !parse_condition(&rs))
+	if (!request_flag(q, "encode", &q->is_decoded) || !request_flag(q, "sync", &syncs) ||
+	    !parse_condition(&rs))
 		return false;
-	rs.to = appender_get(q->http->appenders, q->user, q->name, &q->refusal);
+	rs.to = appender_get(q->http->appenders, q->user, q->name, syncs, &q->refusal);
 	if (!rs.to)
 		return false;
 	good = publish(&rs, a);

@@ -9,7 +9,7 @@
 #define API "/api/v1/"
 
 static const struct route routes[] = {
-	{ "POST", API "topics/*/messages", "encode partition expected_offset", false,
+	{ "POST", API "topics/*/messages", "encode partition expected_offset sync", false,
 	  call_publish },
 	{ "GET", API "topics/*/messages",
 	  "partition offset from to filter timeout max_messages group_id client_id decode", false,
