@@ -4,6 +4,10 @@
 
 #include <errno.h>
 
+/* The numbers of the settings that are not defaults of topic settings. */
+#define OTHERS_FIRST 16U
+#define OTHERS_END 21U
+
 static const enum topic_setting topic_defaults[] = {
 	TOPIC_RETENTION_MS,
 	TOPIC_RETENTION_BYTES,
@@ -21,6 +25,8 @@ static const enum topic_setting topic_defaults[] = {
 	TOPIC_MAX_COMPACTION_LAG_MS,
 	[OVERRIDE_COMPRESSION] = TOPIC_COMPRESSION_TYPE,
 	TOPIC_ZSTD_LEVEL,
+	[OTHERS_END] = TOPIC_FLUSH_MESSAGES,
+	TOPIC_FLUSH_MS,
 };
 
 static const struct setting others[] = {
@@ -32,12 +38,18 @@ static const struct setting others[] = {
 	{ "replica.alter.log.dirs.io.max.bytes.per.second", SETTING_NUM, .max = INT64_MAX },
 };
 
-static_assert(ARRAY_CNT(topic_defaults) == OVERRIDE_TOPIC_CNT, "the tables match the header");
-static_assert(OVERRIDE_TOPIC_CNT + ARRAY_CNT(others) == OVERRIDE_CNT, "likewise");
+static_assert(ARRAY_CNT(topic_defaults) == OVERRIDE_CNT, "the tables match the header");
+static_assert(OTHERS_FIRST + ARRAY_CNT(others) == OTHERS_END, "the other settings fill the gap");
+
+bool override_is_topic_default(unsigned idx)
+{
+	PRE(idx < OVERRIDE_CNT);
+	return idx < OTHERS_FIRST || idx >= OTHERS_END;
+}
 
 enum topic_setting override_topic_setting(unsigned idx)
 {
-	PRE(idx < OVERRIDE_TOPIC_CNT);
+	PRE(override_is_topic_default(idx));
 	return topic_defaults[idx];
 }
 
@@ -45,9 +57,8 @@ struct setting override_setting(unsigned idx)
 {
 	struct setting s;
 
-	PRE(idx < OVERRIDE_CNT);
-	if (idx >= OVERRIDE_TOPIC_CNT)
-		return others[idx - OVERRIDE_TOPIC_CNT];
+	if (!override_is_topic_default(idx))
+		return others[idx - OTHERS_FIRST];
 	s = topic_settings[topic_defaults[idx]];
 	s.name = topic_setting_broker_name(topic_defaults[idx]);
 	/* As in Kafka, a retention time of 0 is valid only for a single topic. */

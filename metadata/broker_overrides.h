@@ -11,12 +11,10 @@
 
 #include "metadata/topic_config.h"
 
-/* The settings below OVERRIDE_TOPIC_CNT are defaults of topic settings. */
-#define OVERRIDE_TOPIC_CNT 16U
 #define OVERRIDE_COMPRESSION 14U
 #define OVERRIDE_LEADER_RATE 18U
 #define OVERRIDE_FOLLOWER_RATE 19U
-#define OVERRIDE_CNT 21U
+#define OVERRIDE_CNT 23U
 #define OVERRIDE_ALL ((1U << OVERRIDE_CNT) - 1)
 
 struct broker_overrides {
@@ -33,7 +31,8 @@ static inline bool overrides_have_new_compression(const struct broker_overrides 
 
 /* The name, type and bounds of a setting. Its other fields are meaningless. */
 struct setting override_setting(unsigned idx);
-/* The topic setting whose default it is. idx is below OVERRIDE_TOPIC_CNT. */
+/* Whether it is the default of a topic setting, and that setting. */
+bool override_is_topic_default(unsigned idx);
 enum topic_setting override_topic_setting(unsigned idx);
 /* The number of the setting with that name, or -1. */
 int override_find(const char *name, size_t len);

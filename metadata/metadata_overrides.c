@@ -18,7 +18,8 @@ const struct broker_overrides *metadata_find_overrides(const struct metadata *md
  */
 static bool must_be_uniform(enum topic_setting setting)
 {
-	return setting == TOPIC_CLEANUP_POLICY || setting == TOPIC_TIMESTAMP_TYPE;
+	return setting == TOPIC_CLEANUP_POLICY || setting == TOPIC_TIMESTAMP_TYPE ||
+	       setting == TOPIC_FLUSH_MESSAGES;
 }
 
 int metadata_check_overrides(const struct metadata *md, const struct metadata_cmd *cmd,
@@ -34,8 +35,9 @@ int metadata_check_overrides(const struct metadata *md, const struct metadata_cm
 		sentence_refuse(ret_sentence, "the broker's settings have changed");
 		return -EAGAIN;
 	}
-	for (unsigned i = 0; md->is_cluster && cmd->node && i < OVERRIDE_TOPIC_CNT; i++)
-		if (cmd->overrides.set >> i & 1 && must_be_uniform(override_topic_setting(i)))
+	for (unsigned i = 0; md->is_cluster && cmd->node && i < OVERRIDE_CNT; i++)
+		if (cmd->overrides.set >> i & 1 && override_is_topic_default(i) &&
+		    must_be_uniform(override_topic_setting(i)))
 			return sentence_refuse(ret_sentence,
 					       "%s must be the same on all replicas; set it as the "
 					       "default of all brokers",

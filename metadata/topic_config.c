@@ -8,8 +8,6 @@
 #define FIELD(f) .field = offsetof(struct topic_config, f)
 
 #define DAY_MS (24LL * 3600 * 1000)
-/* The store syncs in the background after about half of this time. */
-#define FLUSH_MS_MIN 60000
 #define NO_EFFECT "Stored for Kafka's tools; has no effect"
 
 static const char *const acks_choices[] = { "0", "1", "all", NULL };
@@ -141,11 +139,14 @@ const struct setting topic_settings[TOPIC_SETTING_CNT] = {
 		.name = "compression.lz4.level", .type = SETTING_NUM, .min = 1, .max = 17,
 		.def = 9, FIELD(lz4_level), .help = NO_EFFECT },
 	[TOPIC_FLUSH_MESSAGES] = {
-		.name = "flush.messages", .type = SETTING_NUM, .min = INT64_MAX, .max = INT64_MAX,
-		.def = INT64_MAX, FIELD(flush_messages), .help = NO_EFFECT },
+		.name = "flush.messages", .type = SETTING_NUM, .min = 1, .max = INT64_MAX,
+		.def = INT64_MAX, FIELD(flush_messages),
+		.help = "Sync a partition after this many records; with 1, a record is"
+			" acknowledged and visible only when every in-sync replica has synced it" },
 	[TOPIC_FLUSH_MS] = {
-		.name = "flush.ms", .type = SETTING_NUM, .min = FLUSH_MS_MIN, .max = INT64_MAX,
-		.def = INT64_MAX, FIELD(flush_ms), .help = NO_EFFECT },
+		.name = "flush.ms", .type = SETTING_NUM, .min = 0, .max = INT64_MAX,
+		.def = INT64_MAX, FIELD(flush_ms),
+		.help = "Sync a record at this age; the broker does so after 30 s in any case" },
 	[TOPIC_FOLLOWER_THROTTLED] = {
 		.name = "follower.replication.throttled.replicas", .type = SETTING_TEXT,
 		.max = THROTTLED_REPLICAS_MAX, FIELD(follower_throttled), .help = NO_EFFECT },
@@ -218,6 +219,8 @@ static const char *const broker_names[TOPIC_SETTING_CNT] = {
 	[TOPIC_MAX_COMPACTION_LAG_MS] = "log.cleaner.max.compaction.lag.ms",
 	[TOPIC_COMPRESSION_TYPE] = "compression.type",
 	[TOPIC_ZSTD_LEVEL] = "compression.zstd.level",
+	[TOPIC_FLUSH_MESSAGES] = "log.flush.interval.messages",
+	[TOPIC_FLUSH_MS] = "log.flush.interval.ms",
 };
 
 #define NOT_HERE "this setting was removed in Kafka 4"
@@ -337,13 +340,6 @@ int topic_change_parse(const struct setting_line *l, const struct topic_config *
 		err = setting_parse(&topic_settings[idx], l->value, l->value_len, &c.num,
 				    ret_sentence);
 	}
-	/* Ignoring these two would weaken the durability that the user has asked for. */
-	if (err && (c.setting == TOPIC_FLUSH_MESSAGES || c.setting == TOPIC_FLUSH_MS))
-		return sentence_refuse(ret_sentence,
-				       "%s must be at least %lld, because the broker syncs only "
-				       "about every 30 s; call fsync on the partition instead",
-				       topic_settings[idx].name,
-				       (long long)topic_settings[idx].min);
 	if (!err)
 		*ret = c;
 	return err;
@@ -510,6 +506,8 @@ static bool is_in_effect(const struct topic_config *c, enum topic_setting s)
 	if (s == TOPIC_LOCAL_RETENTION_BYTES || s == TOPIC_LOCAL_RETENTION_MS ||
 	    s == TOPIC_UPLOAD_INTERVAL_MS)
 		return c->remote_storage;
+	if (s == TOPIC_FLUSH_MESSAGES || s == TOPIC_FLUSH_MS)
+		return setting_get_num(&topic_settings[s], c) != INT64_MAX;
 	return !topic_setting_is_optional(s);
 }
 

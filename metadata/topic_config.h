@@ -47,7 +47,7 @@ enum topic_setting {
 	TOPIC_ZSTD_LEVEL,
 	TOPIC_UNCLEAN_LEADER_ELECTION,
 	TOPIC_SCHEMA,
-	/* The remaining settings are optional: they concern tiered storage, or have no effect. */
+	/* The remaining settings are optional: `config` lists them only if set or in effect. */
 	TOPIC_GZIP_LEVEL,
 	TOPIC_LZ4_LEVEL,
 	TOPIC_FLUSH_MESSAGES,

@@ -44,6 +44,7 @@ int parts_new(struct store *s, struct disk *d, const struct part_events *events,
 	list_init(&all->turns);
 	list_init(&all->held);
 	list_init(&all->reads);
+	list_init(&all->flushes);
 	list_init(&all->replicas);
 	list_init(&all->hosted);
 	list_init(&all->unhosted);
@@ -95,6 +96,7 @@ void parts_free(struct parts *all)
 		free(LIST_ENTRY(pos, struct cursor_load, link));
 	part_kept_drop(all);
 	parts_trim_free(all);
+	parts_flush_free(all);
 	LIST_FOREACH_SAFE(pos, tmp, &all->retired)
 		free(LIST_ENTRY(pos, struct part_replica, link));
 	buf_fini(&all->batches);
@@ -120,11 +122,9 @@ const struct part_view *part_view(struct be_partition *p)
 		return &p->view;
 	p->view.start = log->start_offset;
 	p->view.start_pos = log->start_pos;
-	if (!p->is_hidden) {
-		p->view.end = log->next_offset;
-		p->view.end_pos = log->end_pos;
+	if (!p->is_hidden)
 		p->view.max_ts_ms = log->max_ts_ms;
-	}
+	part_update_end(p);
 	if (p->replica) {
 		p->view.end = MAX(p->replica->seen, log->start_offset);
 		p->view.end_pos = MAX(p->replica->seen_pos, log->start_pos);
@@ -157,13 +157,15 @@ static int attach_log(struct be_partition *p, struct plog *log, int err, struct 
 		p->log = log;
 		p->first_offset = log->next_offset;
 		p->is_open = true;
+		err = part_flush_on_opened(p);
 		if (p->replica)
 			part_replica_opened(p);
 		else if (!all->self)
 			part_tier_take_over(p);
-		err = all->events.on_open(all->events.ctx, p);
+		err = err ?: all->events.on_open(all->events.ctx, p);
 		if (!err)
 			return 0;
+		part_flush_free(p);
 		p->is_open = false;
 		p->log = NULL;
 	}
@@ -501,6 +503,7 @@ void part_on_config(struct be_partition *p)
 {
 	if (p->log)
 		p->log->config = *p->topic->log_config;
+	part_flush_on_config(p);
 }
 
 void part_fini(struct be_partition *p)
@@ -516,6 +519,7 @@ void part_fini(struct be_partition *p)
 	part_far_free(p);
 	part_once_forget(p);
 	part_tier_free(p);
+	part_flush_free(p);
 	receipts_free(p);
 }
 
@@ -524,6 +528,7 @@ void part_leave_log(struct be_partition *p)
 	struct opening *o = p->opening;
 
 	part_resume_failed(p);
+	part_flush_free(p);
 	p->must_resume = false;
 	p->log = NULL;
 	p->opening = NULL;

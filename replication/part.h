@@ -76,7 +76,9 @@ struct be_topic {
 	uint32_t min_insync_replicas;
 	int64_t ts_before_max_ms, ts_after_max_ms; /* message.timestamp.*.max.ms */
 	int64_t retention_ms; /* over both tiers; -1 if records do not expire */
-	char **hot_keys;      /* hot_key_cnt entries */
+	/* flush.messages, and flush.ms if it shortens the background sync. 0: not in effect. */
+	int64_t flush_messages, flush_ms;
+	char **hot_keys; /* hot_key_cnt entries */
 	uint32_t hot_key_cnt;
 	bool log_append_time; /* message.timestamp.type */
 	bool wants_keys;      /* cleanup.policy is compact: records without a key are rejected */
@@ -124,6 +126,7 @@ struct append_head;
 struct look;
 struct look_answer;
 struct part_far;
+struct part_flush;
 
 /* Every broker has one for each partition of the cluster, so it must stay small. */
 struct be_partition {
@@ -134,6 +137,7 @@ struct be_partition {
 	bool is_elsewhere : 1;	/* only other brokers have replicas */
 	bool is_hidden : 1;	/* see part_hide() */
 	bool is_mirror : 1;	/* only part_import() may append */
+	bool shows_synced : 1;	/* it is unreplicated, and its view ends at the last sync */
 
 	/* Private to replication/. Other code may only test the pointers against NULL. */
 	bool is_dormant : 1;		  /* replica and far are placeholders (part_placement.c) */
@@ -154,8 +158,9 @@ struct be_partition {
 	struct part_replica *replica; /* owned; NULL if no other broker has a replica */
 	struct part_far *far;	      /* owned; remote read state, or NULL if reads are local */
 	struct part_tier *tier;	      /* owned; NULL unless the bucket has records */
-	int64_t first_offset;	      /* of the records appended in this run */
-	struct sequences *sequences;  /* owned; NULL until the first numbered append as leader */
+	struct part_flush *flush;    /* owned; NULL unless a flush setting has applied to the log */
+	int64_t first_offset;	     /* of the records appended in this run */
+	struct sequences *sequences; /* owned; NULL until the first numbered append as leader */
 
 	/* Owned; NULL until this mount has acknowledged an append (part_receipts.h). */
 	struct part_receipts *receipts;
@@ -450,7 +455,7 @@ MUST_CHECK int parts_take_turn(struct parts *all, struct completion *token);
 bool part_may_block(struct parts *all, bool may);
 
 /* How durable an append is when it is acknowledged. With one replica, the first three are the
- * same. */
+ * same. The middle two also wait for the sync that flush.messages requires. */
 enum part_until {
 	PART_TAKEN,	/* acks=0 */
 	PART_WRITTEN,	/* acks=1: in the leader's log */
@@ -571,6 +576,11 @@ int64_t part_written(const struct be_partition *p);
 bool part_is_copied(const struct be_partition *p, int64_t end);
 /* Whether they have also synced those records. If not, the leader asks them to. p is replicated. */
 bool part_sync_copies(struct be_partition *p, int64_t end);
+/* Whether flush.messages requires a sync before the records up to `end` are acknowledged. It is
+ * false for a replicated partition, whose leader decides. */
+bool part_must_flush(const struct be_partition *p, int64_t end);
+/* The end of the view, including the records of an unreplicated partition that await a sync. */
+int64_t part_next_offset(struct be_partition *p);
 /* Waits until everything appended to p so far is as durable as `until`. Returns 0 if it already is,
  * or -EINPROGRESS and completes the token later. */
 MUST_CHECK int part_wait(struct be_partition *p, enum part_until until, struct completion *token);

@@ -77,9 +77,15 @@ void part_show(struct be_partition *p)
 		return;
 	p->is_hidden = false;
 	all->hidden_cnt--;
+	part_view(p);
 	parts_let_go(all);
 	if (p->log)
 		all->events.on_risen(all->events.ctx, p, true);
+}
+
+int64_t part_next_offset(struct be_partition *p)
+{
+	return p->shows_synced && !p->is_hidden ? part_written(p) : part_view(p)->end;
 }
 
 void part_hurry(const struct be_partition *p)
@@ -128,15 +134,13 @@ static void explain_error(const struct be_partition *p, int r, struct be_why *wh
 static void appended(struct be_partition *p, const struct plog_appended *done, bool is_own,
 		     struct part_appended *ret)
 {
-	struct parts *all = p->topic->all;
-
 	*ret = (struct part_appended){ .offset = done->base_offset,
 				       .timestamp_ms = done->timestamp_ms,
 				       .is_stamped = p->log->config.log_append_time };
 	if (p->replica)
 		part_replica_appended(p);
-	else if (!p->is_hidden)
-		all->events.on_risen(all->events.ctx, p, is_own);
+	else
+		part_flush_on_appended(p, is_own);
 }
 
 int part_check_len(const struct record *recs, uint32_t cnt, uint64_t max, struct be_why *why)
@@ -380,7 +384,7 @@ int part_wait_internal(struct be_partition *p, enum part_until until, struct com
 
 	if (p->replica)
 		return part_send_wait(p, until, token);
-	if (until != PART_STABLE)
+	if (until == PART_TAKEN || (until != PART_STABLE && !part_must_flush(p, part_written(p))))
 		return 0;
 	return store_fsync(all->store, p->log, all->events.now_ms(all->events.ctx),
 			   completion_id(token));

@@ -69,8 +69,9 @@ struct parts {
 	uint32_t hidden_cnt;	 /* partitions with is_hidden */
 	/* May be NULL. */
 	bool (*is_quarantined)(const struct be_partition *p, struct be_why *why);
-	uint64_t own_bytes; /* the total of part_append_own() */
-	struct list reads;  /* disk reads in flight for part_fetch() */
+	uint64_t own_bytes;  /* the total of part_append_own() */
+	struct list reads;   /* disk reads in flight for part_fetch() */
+	struct list flushes; /* for part_flush.c */
 	struct stopwatch clock;
 	struct histogram appends, syncs;
 	/* For part_replica.c. */
@@ -126,7 +127,7 @@ struct parts {
 	unsigned looking_cnt; /* for part_remote_serve.c: pending requests from other brokers */
 	/* For part_cursor.c. The times are monotonic. */
 	struct list cursor_loads, cursor_pauses;
-	struct timers *timers; /* borrowed; only cursors with `wake` need it */
+	struct timers *timers; /* borrowed; for flush settings and cursors with `wake` */
 	/* For part_tier.c. */
 	struct bucket *bucket;	  /* borrowed; NULL if none is configured */
 	struct tier_cache *cache; /* owned; NULL until a partition has an extent */
@@ -195,6 +196,19 @@ int64_t parts_tier_tick(struct parts *all, int64_t mono_ms);
 void part_on_opened(struct parts *all, const struct store_event *ev);
 /* Handles a finished disk request whose owner is PART_OWNER. */
 void part_on_disk(struct parts *all, struct disk_req *req);
+
+/* part_flush.c */
+/* Call after an append to an unreplicated partition. See part_events.on_risen for is_late. */
+void part_flush_on_appended(struct be_partition *p, bool is_late);
+/* Starts or schedules the sync that the unsynced records require, if any. */
+void part_flush_step(struct be_partition *p);
+/* Updates the end of the view, unless the partition is replicated or hidden. Its log is open. */
+void part_update_end(struct be_partition *p);
+/* Fails with a disk error. */
+MUST_CHECK int part_flush_on_opened(struct be_partition *p);
+void part_flush_on_config(struct be_partition *p);
+void part_flush_free(struct be_partition *p);
+void parts_flush_free(struct parts *all);
 
 /* part_dedup.c */
 /* The part of an append that is already in the log. */

@@ -41,12 +41,10 @@ static int explain(struct be_partition *p, int err, struct be_why *why)
 
 static void announce(struct be_partition *p)
 {
-	struct parts *all = p->topic->all;
-
 	if (p->replica)
 		part_replica_appended(p);
 	else
-		all->events.on_risen(all->events.ctx, p, true);
+		part_flush_on_appended(p, true);
 }
 
 static int check_batch(const struct part_import *what, struct be_why *why)
@@ -184,6 +182,7 @@ int part_import_cut(struct be_partition *p, int64_t offset, struct be_why *why)
 		p->replica->r.elected_end = MIN(p->replica->r.elected_end, end);
 		part_replica_on_cut(p->replica);
 	}
+	part_view(p);
 	return 0;
 }
 

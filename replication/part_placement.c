@@ -220,6 +220,7 @@ int part_on_set(struct be_partition *p, uint64_t incarnation, const struct repli
 		p->replica = part_replica_new(p, incarnation);
 		if (!p->replica)
 			return -ENOMEM;
+		part_flush_on_config(p);
 		if (p->log)
 			part_replica_opened(p);
 	}

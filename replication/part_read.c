@@ -14,12 +14,16 @@
 /* A partition exposes only committed records, up to this offset and position. */
 static int64_t end_of(const struct be_partition *p)
 {
-	return p->replica ? p->replica->seen : p->is_hidden ? p->view.end : INT64_MAX;
+	if (p->replica)
+		return p->replica->seen;
+	return p->is_hidden || p->shows_synced ? p->view.end : INT64_MAX;
 }
 
 static uint64_t end_pos_of(const struct be_partition *p)
 {
-	return p->replica ? p->replica->seen_pos : p->is_hidden ? p->view.end_pos : UINT64_MAX;
+	if (p->replica)
+		return p->replica->seen_pos;
+	return p->is_hidden || p->shows_synced ? p->view.end_pos : UINT64_MAX;
 }
 
 /* A search that has passed this many blocks reports its progress instead of a miss. */

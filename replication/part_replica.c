@@ -114,9 +114,10 @@ static void report_log(struct part_replica *pr)
 
 bool part_replica_is_safe(const struct part_replica *pr, enum part_until until, int64_t end)
 {
-	return until == PART_STABLE	 ? pr->r.synced >= end
-	       : until == PART_COMMITTED ? pr->r.watermark >= end
-					 : true;
+	if (until == PART_STABLE)
+		return pr->r.synced >= end;
+	return replica_is_flushed(&pr->r, end) &&
+	       (until < PART_COMMITTED || pr->r.watermark >= end);
 }
 
 static void begin_sync(struct part_replica *pr)
@@ -541,7 +542,8 @@ int64_t part_written(const struct be_partition *p)
 
 bool part_is_copied(const struct be_partition *p, int64_t end)
 {
-	return !p->replica || (replica_leads(&p->replica->r) && p->replica->r.watermark >= end);
+	return p->replica ? replica_leads(&p->replica->r) && p->replica->r.watermark >= end
+			  : !part_must_flush(p, end);
 }
 
 bool part_is_current(const struct be_partition *p)

@@ -51,6 +51,7 @@ static void process(struct list *from)
 	pr->used_ms = pr->part->topic->all->mono_ms;
 	part_drop_step(pr);
 	part_replica_step(pr);
+	part_flush_step(pr->part);
 	if (is_idle(pr))
 		list_remove(&pr->tended);
 	else

@@ -204,6 +204,9 @@ int part_resume(struct be_partition *p, const void *senders, size_t len)
 		p->replica->has_invited = false;
 		part_replica_touch(p->replica);
 	}
+	/* Downloaded records are in the object store, so they are visible without a sync. */
+	p->shows_synced = false;
+	part_flush_on_config(p);
 	all->events.on_risen(all->events.ctx, p, true);
 	return 0;
 }
@@ -252,7 +255,7 @@ int part_evict(struct be_partition *p, int64_t offset)
 
 uint64_t part_committed_pos(const struct be_partition *p)
 {
-	if (p->is_hidden)
+	if (p->is_hidden || p->shows_synced)
 		return p->view.end_pos;
 	return p->replica ? MAX(p->replica->seen_pos, p->log->start_pos) : p->log->end_pos;
 }

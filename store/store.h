@@ -32,6 +32,8 @@
 #define STORE_OWNER 1U /* disk_req.owner of the store's own requests */
 /* The newest version. A directory has version 1 until it gets its first compressed batch. */
 #define STORE_FORMAT_VERSION 2
+/* The age at which the store syncs records in the background. */
+#define STORE_UNSYNCED_MS 30000
 
 struct store_config {
 	uint64_t journal_bytes;	    /* journal.bytes, 0: none */

@@ -57,11 +57,10 @@
 /* Bytes of the ring that are zeroed by one request. */
 #define STORE_ZERO_BYTES (1024U * 1024U)
 /*
- * What nobody asks an fsync for is synced in place at this age, or at so many bytes, so that
- * recovery has little to read and descriptors can be closed. A roll counts as many bytes as a
+ * What nobody asks an fsync for is synced in place at STORE_UNSYNCED_MS, or at so many bytes, so
+ * that recovery has little to read and descriptors can be closed. A roll counts as many bytes as a
  * sixteenth.
  */
-#define STORE_UNSYNCED_MS 30000
 #define STORE_UNSYNCED_BYTES (256U * MIB)
 /* The same of what is copied out of cleaned segments. */
 #define STORE_CLEANED_BYTES (4U * MIB)

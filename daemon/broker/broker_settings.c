@@ -23,10 +23,11 @@ void broker_settings_changed(struct broker *b)
 	const struct topic_config before = b->host.topic_defaults;
 
 	broker_settings_refresh(b);
-	for (unsigned i = 0; i < OVERRIDE_TOPIC_CNT; i++) {
-		const struct setting *s = &topic_settings[override_topic_setting(i)];
+	for (unsigned i = 0; i < TOPIC_SETTING_CNT; i++) {
+		const struct setting *s = &topic_settings[i];
 
-		if (setting_get_num(s, &before) != setting_get_num(s, &b->host.topic_defaults)) {
+		if (s->type != SETTING_TEXT &&
+		    setting_get_num(s, &before) != setting_get_num(s, &b->host.topic_defaults)) {
 			broker_topics_refresh(b);
 			break;
 		}

@@ -143,6 +143,16 @@ static void change_life(struct broker *b, struct be_topic *t, const struct metad
 	host_topic_renumber(&b->host, t);
 }
 
+/* The broker decides itself when it syncs an internal topic. */
+static void set_flush(struct be_topic *t, const struct topic_config *c)
+{
+	t->flush_messages = t->internal || c->flush_messages == INT64_MAX ? 0 : c->flush_messages;
+	t->flush_ms = t->internal || c->flush_ms >= STORE_UNSYNCED_MS ? 0 : MAX(c->flush_ms, 1);
+	/* A writer must wait for the leader, which applies flush.messages. */
+	if (t->flush_messages)
+		t->acks = t->flush_messages == 1 ? BE_ACKS_ALL : MAX(t->acks, BE_ACKS_1);
+}
+
 /* Takes over what the metadata say of the topic now. */
 void broker_topic_refresh(struct broker *b, struct be_topic *t, const struct metadata_topic *mt)
 {
@@ -159,6 +169,7 @@ void broker_topic_refresh(struct broker *b, struct be_topic *t, const struct met
 	t->created_ms = mt->created_ms;
 	t->changed_ms = t->entry ? mt->trash.changed_ms : MAX(mt->config_ms, mt->perms_ms);
 	t->acks = c.acks == ACKS_0 ? BE_ACKS_0 : c.acks == ACKS_1 ? BE_ACKS_1 : BE_ACKS_ALL;
+	set_flush(t, &c);
 	t->max_message_bytes = (uint32_t)c.max_message_bytes;
 	t->min_insync_replicas = (uint32_t)c.min_insync_replicas;
 	t->ts_before_max_ms = c.timestamp_before_max_ms;

@@ -61,6 +61,11 @@ static const struct setting settings[] = {
 	  "start a new segment at this age; if unset, log.roll.hours applies" },
 	{ "log.roll.hours", SETTING_NUM, 1, HOURS_MAX, 168, NULL, FIELD(roll_hours),
 	  "maximum segment age in hours" },
+	{ "log.flush.interval.messages", SETTING_NUM, 1, INT64_MAX, INT64_MAX, NULL,
+	  FIELD(flush_messages),
+	  "sync a partition after this many records (1: before each acknowledgment)" },
+	{ "log.flush.interval.ms", SETTING_NUM, 0, INT64_MAX, INT64_MAX, NULL, FIELD(flush_ms),
+	  "sync a record at this age, and after 30 s in any case" },
 	{ "message.max.bytes", SETTING_NUM, 0, MESSAGE_MAX_LIMIT, MESSAGE_MAX_DEFAULT, NULL,
 	  FIELD(message_max_bytes), "maximum size of a record" },
 	{ "log.index.interval.bytes", SETTING_NUM, 0, INT32_MAX, INDEX_INTERVAL_BYTES, NULL,
@@ -196,8 +201,7 @@ static const struct setting_refusal refusals[] = {
 	  "to elect an out-of-sync replica, write 'elect TOPIC' to cluster/control" },
 	{ "log.cleaner.enable", NULL, "compaction is controlled by cleanup.policy" },
 	{ "log.cleaner.threads", NULL, "one partition is compacted at a time" },
-	{ "log.flush.interval.messages", NULL, "not supported in this build" },
-	{ "log.flush.interval.ms", NULL, "not supported in this build" },
+	{ "log.flush.scheduler.interval.ms", NULL, "log.flush.interval.ms needs no scheduler" },
 };
 /* clang-format on */
 
@@ -213,7 +217,8 @@ static bool is_set(const struct config *c, const char *name)
 
 /*
  * Settings that Kafka leaves without a value unless somebody gives one; what counts then is another
- * setting. Their table default is never used, except that an unset rate is unlimited.
+ * setting. Their table default is never used, except that an unset rate or flush interval is
+ * unlimited.
  */
 static bool is_optional(const struct setting *s)
 {
@@ -222,6 +227,7 @@ static bool is_optional(const struct setting *s)
 	       s->field == offsetof(struct config, follower_rate) ||
 	       s->field == offsetof(struct config, retention_ms) ||
 	       s->field == offsetof(struct config, retention_minutes) ||
+	       s->field == offsetof(struct config, flush_ms) ||
 	       s->field == offsetof(struct config, roll_ms);
 }
 
@@ -474,6 +480,8 @@ void config_topic_defaults(const struct config *c, struct topic_config *ret)
 	t.max_compaction_lag_ms = c->max_compaction_lag_ms;
 	t.compression_type = c->compression_type;
 	t.zstd_level = c->zstd_level;
+	t.flush_messages = c->flush_messages;
+	t.flush_ms = c->flush_ms;
 	*ret = t;
 }
 

@@ -38,6 +38,7 @@ struct config {
 	int64_t cleanup_policy, delete_retention_ms;
 	int64_t min_dirty_ratio, min_compaction_lag_ms, max_compaction_lag_ms;
 	int64_t compression_type, zstd_level;
+	int64_t flush_messages, flush_ms;
 	/* What the broker itself does. */
 	int64_t auto_create_topics, deletes_topics, allows_everyone;
 	int64_t kernel_checks; /* false, true or KERNEL_CHECKS_AUTO */

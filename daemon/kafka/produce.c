@@ -159,6 +159,24 @@ static void on_replicated(struct completion *token, int err, const struct be_why
 	request_resume(a->request);
 }
 
+static void on_flushed(struct completion *token, int err, const struct be_why *why)
+{
+	request_resume(CONTAINER_OF(token, struct append, done)->request);
+}
+
+/* On a single broker the offset is final, but flush.messages may require a sync. */
+static void await_flush(struct append *a)
+{
+	int err;
+
+	a->done.done = on_flushed;
+	err = part_wait(a->partition, PART_COMMITTED, &a->done);
+	if (err == -EINPROGRESS)
+		request_suspend(a->request);
+	else if (err)
+		take_result(a, -EHOSTUNREACH, NULL);
+}
+
 /* The stricter one of the topic's and the producer's `acks` applies. */
 static void await_replicas(struct append *a, int16_t acks)
 {
@@ -317,6 +335,8 @@ static void submit_one(struct append *a, struct intake *in, int16_t acks)
 	a->ticket = done.ticket;
 	if (done.is_provisional)
 		await_replicas(a, acks);
+	else if (p->topic->flush_messages)
+		await_flush(a);
 }
 
 static void submit(struct request *r)

@@ -601,7 +601,7 @@ void producers_persist(struct producers *all)
 		struct producer *p = all->v[i];
 
 		if (!p->is_stored || !p->be.part->is_open || p->is_json || p->step ||
-		    p->is_behind || part_view(p->be.part)->end == p->s.at.end)
+		    p->is_behind || part_next_offset(p->be.part) == p->s.at.end)
 			continue;
 		producers_mark_current(p);
 		producers_set_dirty(all, p);

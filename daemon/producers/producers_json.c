@@ -202,7 +202,7 @@ static int assign_shares(struct producer *p, const struct lines *l, struct be_wh
 		if (!r)
 			p->shares[cnt++] = (struct producer_share){
 				.partition = part->number,
-				.from = part_view(part)->end,
+				.from = part_next_offset(part),
 				.state = SHARE_MISSING,
 			};
 	}

@@ -35,7 +35,7 @@ void producers_mark_current(struct producer *p)
 
 	/* The local view may not include an append that another broker has just committed. */
 	if (p->is_json || p->epoch == part_leader_epoch(p->be.part))
-		p->s.at.end = MAX(p->s.at.end, view->end);
+		p->s.at.end = MAX(p->s.at.end, part_next_offset(p->be.part));
 	p->seen_pos = view->end_pos;
 }
 

@@ -19,7 +19,9 @@
 
 int64_t tier_committed_end(const struct be_partition *p)
 {
-	return p->is_hidden ? p->view.end : MIN(p->log->watermark, p->log->next_offset);
+	if (p->is_hidden || p->shows_synced)
+		return p->view.end;
+	return MIN(p->log->watermark, p->log->next_offset);
 }
 
 /* ---- Retention ---- */

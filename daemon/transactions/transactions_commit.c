@@ -120,7 +120,8 @@ int txn_prepare(void *ctx, struct be_transaction *t, struct be_commit *ret, stru
 		c.number = (c.number & PRODUCER_ID_INTERNAL_MASK >> 1) | 1;
 	}
 	if (only && only->kind == TXN_RECORDS && only->link.prev == &s->parts &&
-	    !txn_persists_outcome(all, s->id, t->session) && !only->part->is_hidden) {
+	    !txn_persists_outcome(all, s->id, t->session) && !only->part->is_hidden &&
+	    !only->topic->flush_messages) {
 		c.topic = only->topic->serial;
 		c.partition = only->part->number;
 		c.from = part_view(only->part)->end;
@@ -456,7 +457,7 @@ static int set_heads(struct transactions *all, struct txn_session *s, const stru
 		if (p->kind == TXN_RECORDS) {
 			memcpy(h.id, p->topic->id, 16);
 			h.partition = p->part->number;
-			h.from = p->from = part_view(p->part)->end;
+			h.from = p->from = part_next_offset(p->part);
 		} else if (p->hold) {
 			h = (struct txn_head){ .kind = TXN_HELD, .number = c->number, .cnt = 1 };
 			memcpy(h.id, p->group->id, 16);

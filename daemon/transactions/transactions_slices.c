@@ -104,6 +104,20 @@ static int append_missing(struct txn_intent *i)
 	return 0;
 }
 
+/* Returns true if the response must wait for a sync that flush.messages requires. The intent is
+ * durable already, but its writer expects the records to be visible. */
+static bool awaits_flush(struct txn_intent *i)
+{
+	LIST_FOREACH(pos, &i->parts) {
+		const struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
+
+		if (i->session && p->topic && part_must_flush(p->part, p->end) &&
+		    part_wait_internal(p->part, PART_STABLE, &i->synced) == -EINPROGRESS)
+			return true;
+	}
+	return false;
+}
+
 void txn_finish(struct transactions *all, struct txn_intent *i)
 {
 	WORK_ON(OF_TRANSACTIONS, i->name);
@@ -119,6 +133,8 @@ void txn_finish(struct transactions *all, struct txn_intent *i)
 		txn_delay(i);
 		i->due_ms = now_of(all) + BACKOFF_SHORT_MS;
 		txn_answer_late(all, i);
+	} else if (awaits_flush(i)) {
+		i->due_ms = INT64_MAX;
 	} else {
 		end_delay(i);
 		txn_done(all, i);

@@ -482,7 +482,7 @@ static int64_t offset_of(const struct txn_lane *l, uint32_t sequence)
 static int64_t estimate_offset(const struct txn_lane *l)
 {
 	const struct staged_batch *last = l->cnt ? &l->batches[l->cnt - 1] : NULL;
-	int64_t offset = part_view(l->part)->end + l->record_cnt;
+	int64_t offset = part_next_offset(l->part) + l->record_cnt;
 
 	return last ? MAX(offset, last->offset + last->cnt) : offset;
 }

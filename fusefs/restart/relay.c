@@ -323,7 +323,7 @@ bool relay_append_begin_as(struct fs *fs, struct be_partition *p, uint32_t cnt,
 
 	if (!r || fs_is_from_socket(fs) || r->m->append_cnt >= ARRAY_CNT(r->m->appends))
 		return false;
-	end = part_view(p)->end;
+	end = part_next_offset(p);
 	if (r->again_idx < r->again_cnt) {
 		a = &r->m->appends[r->again_idx++];
 		if (a->topic != p->topic->serial || a->partition != p->number)

@@ -257,8 +257,12 @@ int produce_text(struct fs *fs, struct handle *h, const char *data, size_t len, 
 	return buf_err(tail);
 }
 
-static enum part_until until_of(enum be_acks acks)
+static enum part_until until_of(const struct handle *h)
 {
+	enum be_acks acks = h->topic->acks;
+
+	if (!shares(h))
+		return h->topic->flush_messages ? PART_COMMITTED : PART_TAKEN;
 	return acks == BE_ACKS_0 ? PART_TAKEN : acks == BE_ACKS_1 ? PART_WRITTEN : PART_COMMITTED;
 }
 
@@ -382,6 +386,17 @@ static bool is_done(struct fs *fs, struct handle *h, int *ret_answer)
 	return *ret_answer;
 }
 
+/* A write that the previous process has stored may be unsynced, in a log that is not open yet. */
+static int open_logs(struct handle *h, struct be_why *why)
+{
+	uint32_t end, i = parts_of(h, &end);
+	int r = 0;
+
+	for (; !r && i < end; i++)
+		r = part_open_now(h->topic->parts[i], why);
+	return r ? -EHOSTUNREACH : 0;
+}
+
 /* A write, or the end of the kept tail, and then the wait until it is safe. The request is parked
  * first: nothing is stored for one that cannot wait. */
 static void write_and_wait(struct fs *fs, fuse_req_t req, struct handle *h, const char *data,
@@ -406,7 +421,7 @@ static void write_and_wait(struct fs *fs, fuse_req_t req, struct handle *h, cons
 	/* An fsync that stores nothing has nothing to take back. */
 	r = stores ? prepare_sync(h) : fund_fill();
 	if (!r && done) {
-		r = before;
+		r = before ?: open_logs(h, &why);
 	} else if (!r && stores) {
 		producer_of(h)->at_once = until == PART_STABLE;
 		producer_of(h)->waits = true;
@@ -443,7 +458,8 @@ bool produce_at_once(struct fs *fs, struct handle *h, const char *data, size_t l
 		return false;
 	if (permission_is_due(fs, h))
 		return false;
-	if (append_text(fs, h, data, len, (uint32_t)hash_newline_cnt(data, len), &why))
+	if (h->topic->flush_messages ||
+	    append_text(fs, h, data, len, (uint32_t)hash_newline_cnt(data, len), &why))
 		return false;
 	relay_put_answers(fs, h);
 	fs->writes++;
@@ -452,7 +468,7 @@ bool produce_at_once(struct fs *fs, struct handle *h, const char *data, size_t l
 
 void produce_write(struct fs *fs, fuse_req_t req, struct handle *h, const struct file_write *wr)
 {
-	enum part_until until = shares(h) ? until_of(h->topic->acks) : PART_TAKEN;
+	enum part_until until = until_of(h);
 	struct be_why why = { 0 };
 	int r;
 

@@ -6,6 +6,7 @@
 #include "fusefs/write/produce.h"
 
 #include "base/fund.h"
+#include "base/hash.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -325,6 +326,19 @@ static bool is_topic_gone(const struct handle *h)
 	return handle_is_gone(h) || ((const struct producer_file *)h->priv)->is_stale;
 }
 
+/* Whether flush.messages requires a sync of this write. A producer that writes in steps, as in a
+ * cluster, waits for that in each step. */
+static bool must_flush(const struct handle *h, const struct file_write *wr)
+{
+	const struct be_producer *p = ((const struct producer_file *)h->priv)->p;
+	int64_t cnt;
+
+	if (!h->topic->flush_messages || p->is_spread || p->part->replica)
+		return false;
+	cnt = (int64_t)hash_newline_cnt(wr->data, wr->len);
+	return !p->part->is_open || part_must_flush(p->part, part_written(p->part) + cnt);
+}
+
 static void producer_file_write(struct fs *fs, fuse_req_t req, struct handle *h,
 				const struct file_write *wr)
 {
@@ -337,7 +351,7 @@ static void producer_file_write(struct fs *fs, fuse_req_t req, struct handle *h,
 		fs_refuse_handle(req, -ESTALE, h, "the topic was deleted");
 		return;
 	}
-	if (wr->flags & (O_SYNC | O_DSYNC)) {
+	if (wr->flags & (O_SYNC | O_DSYNC) || must_flush(h, wr)) {
 		write_durable(req, h, wr->data, wr->len, wr->off, wr->flags);
 		return;
 	}
@@ -354,7 +368,7 @@ bool producer_file_at_once(struct fs *fs, struct handle *h, uint64_t unique, con
 	const struct producer_file *f = h->priv;
 
 	if (h->is_resumed || flags & (O_SYNC | O_DSYNC) || fs->ends || handle_is_gone(h) ||
-	    remote_takes(fs, NULL, h))
+	    h->topic->flush_messages || remote_takes(fs, NULL, h))
 		return false;
 	if (flags & O_APPEND)
 		pos = place(fs, h, fs->relay ? unique : 0);

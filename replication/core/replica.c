@@ -104,6 +104,8 @@ static void advance_watermark(struct replica *r)
 
 	if (!replica_leads(r))
 		return;
+	if (r->flush_cnt && r->end - r->want_stable >= r->flush_cnt)
+		r->want_stable = r->end;
 	for (unsigned i = 0; i < r->set.cnt; i++) {
 		const struct replica_member *m = &r->set.v[i];
 		const struct replica_peer *p = &r->peers[i];
@@ -118,6 +120,8 @@ static void advance_watermark(struct replica *r)
 	/* A partition with a single replica commits regardless of min.insync.replicas. */
 	if (in_sync < r->set.min_insync && r->set.cnt > 1)
 		return;
+	if (r->flush_cnt == 1)
+		end = MIN(end, stable);
 	r->watermark = MAX(r->watermark, end);
 	r->synced = MAX(r->synced, MIN(r->watermark, stable));
 	POST(r->synced <= r->watermark);
@@ -221,6 +225,9 @@ void replica_on_log(struct replica *r, int64_t start, int64_t end, int64_t stabl
 	/* The replica was elected before its log was open. */
 	if (r->elected_end < 0)
 		r->elected_end = end;
+	/* A leader has truncated its log, and must request a sync of the new records again. */
+	if (replica_leads(r) && end < r->end)
+		r->want_stable = MIN(r->want_stable, end);
 	r->start = start;
 	r->end = end;
 	r->stable = stable;
@@ -235,6 +242,14 @@ void replica_on_log(struct replica *r, int64_t start, int64_t end, int64_t stabl
 void replica_on_watermark(struct replica *r, int64_t watermark)
 {
 	r->watermark = MAX(r->watermark, MIN(watermark, r->end));
+	check(r);
+}
+
+void replica_on_flush_cnt(struct replica *r, int64_t flush_cnt)
+{
+	PRE(flush_cnt >= 0);
+	r->flush_cnt = flush_cnt;
+	advance_watermark(r);
 	check(r);
 }
 

@@ -17,6 +17,9 @@
  * that update (replica_is_unsure()). Every in-sync mount therefore shows all acknowledged writes
  * without asking another broker.
  *
+ * With flush.messages=N, the leader requests a sync after every N records, in the response that
+ * carries them. If N is 1, the high watermark is the smallest synced offset in the ISR.
+ *
  * The rules were tested with a model, which lost or duplicated a record without any one of them,
  * however minor it looks. docs/internals/replication.md explains them.
  */
@@ -106,6 +109,7 @@ struct replica {
 	int64_t watermark;
 	int64_t synced;	     /* leader only: all in-sync replicas have synced up to here */
 	int64_t want_stable; /* see struct replica_answer */
+	int64_t flush_cnt;   /* flush.messages; 0: unlimited */
 	bool is_full;	     /* the local disk is full */
 	int64_t proposed_ms; /* when the pending proposal was last sent; INT64_MIN: none */
 };
@@ -136,6 +140,9 @@ void replica_on_watermark(struct replica *r, int64_t watermark);
 /* Whether to sync the local log now, because a client waits for that or because the replica must be
  * synced to rejoin the ISR. */
 bool replica_wants_sync(const struct replica *r);
+
+/* Applies a change of flush.messages. */
+void replica_on_flush_cnt(struct replica *r, int64_t flush_cnt);
 
 /* Reports whether the local disk is full. A replica with a full disk gives up leadership and leaves
  * the ISR, provided that enough others remain. */
@@ -189,6 +196,11 @@ int64_t replica_deadline(const struct replica *r);
 void replica_on_stuck(struct replica *r, uint32_t node);
 /* Records that a client waits for all in-sync replicas to sync up to `end`. */
 void replica_want_stable(struct replica *r, int64_t end);
+/* Whether flush.messages allows the records before `end` to be acknowledged. */
+static inline bool replica_is_flushed(const struct replica *r, int64_t end)
+{
+	return !r->flush_cnt || end - r->synced < r->flush_cnt;
+}
 
 /* ---- Follower ---- */
 

@@ -132,6 +132,23 @@ static const struct scenario in_place = {
 	.covers = covers_writers,
 };
 
+/* ---- With flush.messages=1, every acknowledged or visible record survives a power loss ---- */
+
+#define FLUSHED "num.partitions=3\nlog.segment.bytes=1500\nlog.flush.interval.messages=1\n"
+
+static const struct scenario flushed = {
+	.topics = { "orders", "b", "b", "c" },
+	.lives = { { writers_1, FLUSHED "journal.bytes=1048576\n", true },
+		   { writers_2, "", false } },
+	.covers = covers_writers,
+};
+
+static const struct scenario flushed_in_place = {
+	.topics = { "orders", "b", "b", "c" },
+	.lives = { { writers_1, FLUSHED "journal.bytes=0\n", false }, { writers_2, "", false } },
+	.covers = covers_writers,
+};
+
 /* ---- Writes that are answered when they are stable, and lines that fsync ends ---- */
 
 static const struct world_call synced[] = {
@@ -310,6 +327,14 @@ static void test_stop_without_a_journal(void **state)
 	sweep_stops(&in_place, "in place", 35);
 }
 
+static void test_stop_with_flush_messages(void **state)
+{
+	sweep_stops(&flushed, "flush.messages=1", 60);
+	sweep_stops(&flushed_in_place, "flush.messages=1, in place", 24);
+	sweep_fails(&flushed, "flush.messages=1, EIO", 30, -EIO);
+	sweep_fails(&flushed, "flush.messages=1, ENOMEM", 24, -ENOMEM);
+}
+
 static void test_stop_while_segments_roll_and_go(void **state)
 {
 	sweep_stops(&rolls, "rolls", 50);
@@ -377,6 +402,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_stop_at_each_call),
 		cmocka_unit_test(test_stop_without_a_journal),
+		cmocka_unit_test(test_stop_with_flush_messages),
 		cmocka_unit_test(test_stop_while_segments_roll_and_go),
 		cmocka_unit_test(test_stop_while_the_ring_fills),
 		cmocka_unit_test(test_stop_while_the_journal_is_made_anew),

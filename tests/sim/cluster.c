@@ -32,6 +32,7 @@
 #define DARK_EACH 16	  /* one seed in this many has a blackout */
 #define AGAIN_EACH 64	  /* one seed in this many runs twice */
 #define OLDER_EACH 8	  /* one seed in this many has a rolling upgrade */
+#define FLUSH_EACH 11	  /* one seed in this many has flush.messages=1 */
 #define KINDS 5		  /* workloads, which the seeds use in rotation */
 #define FAULTS_US 8000000
 
@@ -129,6 +130,7 @@ static void play(struct simcluster *c)
 
 	c->has_older = c->seed % OLDER_EACH == 2;
 	c->has_no_relays = c->seed % 3 == 0;
+	c->flushes = c->seed % FLUSH_EACH == 3;
 	choose_programs(c);
 	int64_t segment_bytes = fleet_rnd(f, 3) ? 1024 * 1024 : 1024;
 
@@ -137,6 +139,7 @@ static void play(struct simcluster *c)
 		f->v[i].options.config.segment_bytes = segment_bytes;
 		f->v[i].options.config.retention_check_ms = 100;
 		f->v[i].options.config.replica_compression = c->seed % 5 < 2;
+		f->v[i].options.config.flush_messages = c->flushes ? 1 : INT64_MAX;
 		f->v[i].m.ahead_us = (int64_t)fleet_rnd(f, 2000000);
 		simcluster_start(c, i);
 	}

@@ -112,7 +112,8 @@ static void check_node(struct world *w, struct node *n)
 		return;
 	CHECK(r->synced <= r->watermark);
 	w->answered = MAX(w->answered, r->watermark);
-	w->synced = MAX(w->synced, r->synced);
+	/* With flush.messages=1, even the loss of all power must keep the committed records. */
+	w->synced = MAX(w->synced, r->flush_cnt == 1 ? r->watermark : r->synced);
 }
 
 static void check_new_leader(const struct world *w, const struct node *n)
@@ -349,6 +350,7 @@ static void start(struct world *w, struct node *n)
 	n->sync_ms = -1;
 	memset(n->is_kept, 0, sizeof(n->is_kept));
 	replica_init(&n->r, id_of(w, n), n->incarnation, LAG_MS);
+	replica_on_flush_cnt(&n->r, w->seed % 8 == 5 ? 1 : w->seed % 8 == 6 ? 5 : 0);
 	controller_on_start(w, n);
 	learn(w, n);
 }

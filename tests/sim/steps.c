@@ -5,10 +5,12 @@
  * broker crashes at that point, and the cluster must recover with correct data. In every other pair
  * of seeds, all brokers lose power instead, under workers or Kafka producers (simtransact.h).
  * Of every twelve seeds, four spread the coordinators first, and four crash during that switch.
+ * In three further seeds, all brokers lose power under writers and readers with flush.messages=1.
  *
  *   steps 1 SEED [STEP]      prints the history of that seed, with the crash at that step
  */
 #include "tests/lib/seeds.h"
+#include "tests/sim/kafka/simkafka.h"
 #include "tests/sim/kafka/simtransact.h"
 #include "tests/sim/lib/simshippers.h"
 #include "tests/sim/lib/simworkers.h"
@@ -27,7 +29,7 @@
 #ifdef __SANITIZE_ADDRESS__
 #define SEEDS 8
 #else
-#define SEEDS 12
+#define SEEDS 15
 #endif
 #define DEATHS 6U /* crashes per seed, APART messages apart */
 #define APART 14U
@@ -137,18 +139,32 @@ static bool is_switching(struct simcluster *c)
 	return false;
 }
 
+static void begin_writers(struct simcluster *c)
+{
+	simcluster_program(c, simcluster_producer, 0);
+	simcluster_program(c, simkafka_producer, 1);
+	simcluster_program(c, simcluster_writer, 2);
+	simcluster_program(c, simcluster_writer, 3);
+	simcluster_program(c, simcluster_follower, 0);
+	simcluster_program(c, simkafka_consumer, 1);
+}
+
 static void play(uint64_t seed, bool prints)
 {
 	struct simcluster *c = &g->c;
 
 	simcluster_init(c, seed, 3, prints);
-	g->goes_dark = seed / 2 % 2;
-	if (seed % 2)
+	c->flushes = seed % 16 > 12;
+	g->goes_dark = c->flushes || seed / 2 % 2;
+	if (seed % 2 && !c->flushes)
 		workers_init(c, g->goes_dark);
 	else if (!g->goes_dark)
 		shippers_init(c, true);
 	for (unsigned i = 0; i < c->cnt; i++) {
 		c->fleet.v[i].options.config.session_timeout_ms = 700;
+		c->fleet.v[i].options.config.flush_messages = c->flushes ? 1 : INT64_MAX;
+		if (c->flushes && seed % 2)
+			simdisk_set_fate(c->fleet.v[i].sim, SIMDISK_LOSE);
 		simcluster_start(c, i);
 	}
 	simcluster_found(c);
@@ -156,14 +172,16 @@ static void play(uint64_t seed, bool prints)
 		consumers_begin(c);
 	else if (c->shippers)
 		shippers_begin(c);
+	else if (c->flushes)
+		begin_writers(c);
 	else
 		transactors_begin(c);
-	if (seed / 4 % 3 == 1 && !c->shippers) {
+	if (seed / 4 % 3 == 1 && !c->shippers && !c->flushes) {
 		simcluster_program(c, simcluster_spreader, 0);
 		simcluster_must(c, has_own_coordinators, "the groups are not spread");
 	}
 	simcluster_run(c, BEFORE_US + (int64_t)fleet_rnd(&c->fleet, 1000000), never);
-	if (seed / 4 % 3 == 2 && !c->shippers) {
+	if (seed / 4 % 3 == 2 && !c->shippers && !c->flushes) {
 		simcluster_program(c, simcluster_spreader, 0);
 		simcluster_must(c, is_switching, "the switch does not begin");
 	}

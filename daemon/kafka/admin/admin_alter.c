@@ -140,7 +140,7 @@ static bool take_override(struct admin_item *item, const struct operation *o, st
 	value = &cmd->overrides.values[idx];
 	if (o->op > SETTINGS_DELETE && setting.choices != topic_cleanup_choices)
 		return admin_fail(item, ERROR_INVALID_CONFIG, "%s is not a list", setting.name);
-	if ((unsigned)idx < OVERRIDE_TOPIC_CNT)
+	if (override_is_topic_default((unsigned)idx))
 		err = change_default(s, o, (unsigned)idx, value, message);
 	else if (o->op == SETTINGS_SET)
 		err = settings_parse_num(&setting, o->value, value, message);

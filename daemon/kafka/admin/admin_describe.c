@@ -63,7 +63,6 @@ static const char *const fixed_defaults[TOPIC_SETTING_CNT] = {
 	[TOPIC_UNCLEAN_LEADER_ELECTION] = "unclean.leader.election.enable",
 	[TOPIC_GZIP_LEVEL] = "compression.gzip.level",
 	[TOPIC_LZ4_LEVEL] = "compression.lz4.level",
-	[TOPIC_FLUSH_MESSAGES] = "log.flush.interval.messages",
 	[TOPIC_LOCAL_RETENTION_BYTES] = "log.local.retention.bytes",
 	[TOPIC_LOCAL_RETENTION_MS] = "log.local.retention.ms",
 	[TOPIC_PREALLOCATE] = "log.preallocate",

@@ -265,9 +265,12 @@ void settings_init_broker(struct settings *s, const struct host *host, uint32_t 
 	if (node)
 		config_override(&inherited, metadata_find_overrides(metalog_state(host->meta), 0));
 	config_topic_defaults(&inherited, &s->defaults);
-	for (unsigned i = 0; i < OVERRIDE_TOPIC_CNT; i++) {
-		enum topic_setting setting = override_topic_setting(i);
+	for (unsigned i = 0; i < OVERRIDE_CNT; i++) {
+		enum topic_setting setting;
 
+		if (!override_is_topic_default(i))
+			continue;
+		setting = override_topic_setting(i);
 		s->own |= (uint64_t)(own->set >> i & 1) << setting;
 		s->values[setting] =
 			(struct topic_change){ .setting = setting, .num = own->values[i] };

@@ -15,6 +15,9 @@ import { hasPolicy, settingsForm } from "./settings.js";
 import { tabs } from "./tabs.js";
 import { topicLink } from "./topics.js";
 
+// A topic's config omits these settings while they are unset, but the form must offer them.
+const UNSET = { "flush.messages": "", "flush.ms": "" };
+
 async function remove(name) {
   const typed = el("input", { required: true, autocomplete: "off", spellcheck: "false" });
   const isGone = await openDialog(`Delete ${name}?`, [
@@ -70,7 +73,8 @@ export async function topic(page, name, tab = "records") {
     const sum = (of) => details.partitions.reduce((all, p) => all + of(p), 0);
     const offline = details.partitions.filter((p) => p.state === "offline").length;
     records?.setPartitions(details.partitions);
-    if (tab === "settings") settings ??= settingsForm(details.config,
+    if (tab === "settings") settings ??= settingsForm(
+      { ...details.config, ...UNSET, ...details.config },
       (await get("topic-settings", page.signal)).settings, () => get(topicPath(name)),
       (changes) => send("PATCH", topicPath(name), { config: changes }));
     return [

@@ -53,6 +53,8 @@ with cluster, old:
     check_follows(old, "t")
     cluster.converge()
     assert_errno("ENOTSUP", one.append, "topics/t/0@1", b"expected\n")
+    for setting in b"flush.messages=1\n", b"flush.ms=100\n":
+        assert_errno("ENOTSUP", one.append, "topics/t/config", setting)
     with paused(old):
         upgrade(three)
         assert not accepts_new_format(three), "through a restarted broker"

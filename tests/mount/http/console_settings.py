@@ -49,6 +49,11 @@ with Broker(), Web() as web, Browser(web.port) as page:
         page.fill("retention.ms", value)
         save_and_cancel("retention.ms from unlimited to " + shown)
 
+    page.fill("retention.ms", "700000000")
+    page.fill("flush.messages", "1")
+    page.click("Save changes")
+    wait_until(lambda: b"flush.messages=1\n" in read("t/config"))
+
     make_topic("table", 1, "cleanup.policy=compact")
     page.go("#/topics/table/settings")
     page.see("does not apply: the topic is compacted")

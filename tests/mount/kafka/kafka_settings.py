@@ -15,7 +15,7 @@ RATE = "leader.replication.throttled.rate"
 WANTED = {
     POLICY: "delete,compact", THROTTLED: "0:1,1:2", "compression.type": "gzip",
     "compression.gzip.level": "9", "compression.lz4.level": "17", "file.delete.delay.ms": "60000",
-    "flush.messages": str(2**63 - 1), "flush.ms": "60000", "local.retention.bytes": "5",
+    "flush.messages": "1", "flush.ms": "0", "local.retention.bytes": "5",
     "follower.replication.throttled.replicas": "*", "local.retention.ms": "6",
     "max.message.bytes": "2147483647", "min.cleanable.dirty.ratio": "1.0E-7", "preallocate": "true",
     "remote.log.copy.disable": "true", "remote.log.delete.on.disable": "true",
@@ -43,7 +43,7 @@ def check_values(client):
         assert_eq(reported, client.own("u")[name])
     before = client.own("u")
     for name, value in (
-            ("flush.messages", "1"), ("flush.ms", "0"), ("remote.storage.enable", "true"),
+            ("flush.messages", "0"), ("flush.ms", "-1"), ("remote.storage.enable", "true"),
             (POLICY, "none"), (POLICY, "compact,"), ("retention.ms", ""), (THROTTLED, "0:1,*"),
             ("min.cleanable.dirty.ratio", "NaN"), ("compression.gzip.level", "0"), ("none", "1"),
             ("max.decompressed.message.bytes", "1000"),

@@ -463,7 +463,7 @@ void simcluster_on_blackout(struct simcluster *c)
 		workers_on_blackout(c);
 	if (c->transactors)
 		transactors_on_blackout(c);
-	for (unsigned w = 0; w < CLUSTER_WRITERS; w++)
+	for (unsigned w = 0; w < CLUSTER_WRITERS && !c->flushes; w++)
 		for (unsigned n = 0; n < CLUSTER_NUMBERS; n++)
 			if (c->writings[w][n].told == TOLD_WRITTEN)
 				c->writings[w][n].told = TOLD_ASKED;
@@ -483,6 +483,8 @@ void simcluster_end_blackout(struct simcluster *c)
 	if (!c->is_dark)
 		return;
 	c->is_dark = false;
+	if (c->flushes)
+		return;
 	for (unsigned t = 0; t < CLUSTER_TOPICS; t++)
 		c->parts[t] = (struct part_truth){ 0 };
 	for (unsigned w = 0; w < CLUSTER_WRITERS; w++)

@@ -135,6 +135,10 @@ static void observe(struct world *w)
 			if (log->next_offset > t->parts[i].cnt)
 				world_grow(w, k, i, log->next_offset - t->parts[i].cnt);
 			t->parts[i].start = MAX(t->parts[i].start, log->start_offset);
+			/* Every record that a reader can see must survive. */
+			if (bt->flush_messages == 1)
+				t->parts[i].acked =
+					MAX(t->parts[i].acked, part_view(bt->parts[i])->end);
 		}
 	}
 	world_kept_observe(w);
@@ -412,7 +416,7 @@ static void done_write(struct world *w, struct world_client *c, int err)
 	if (err)
 		return;
 	c->tail.id = 0;
-	if (c->is_sync)
+	if (c->is_sync || w->options.config.flush_messages == 1)
 		ack(w, c);
 }
 

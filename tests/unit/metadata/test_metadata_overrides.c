@@ -181,7 +181,8 @@ static void test_the_numbers_are_stable(void **state)
 		"compression.type compression.zstd.level log.cleaner.backoff.ms "
 		"log.cleaner.dedupe.buffer.size leader.replication.throttled.rate "
 		"follower.replication.throttled.rate "
-		"replica.alter.log.dirs.io.max.bytes.per.second ");
+		"replica.alter.log.dirs.io.max.bytes.per.second "
+		"log.flush.interval.messages log.flush.interval.ms ");
 	buf_fini(&names);
 }
 

@@ -133,8 +133,7 @@ static void test_refusals_say_what_is_wrong(void **state)
 		"min.cleanable.dirty.ratio must be 0 to 1, not \"half\"");
 	refused("compression.type=brotli", "compression.type must be uncompressed | zstd | "
 					   "producer | gzip | snappy | lz4, not \"brotli\"");
-	refused("flush.ms=5", "flush.ms must be at least 60000, because the broker syncs only "
-			      "about every 30 s; call fsync on the partition instead");
+	refused("flush.messages=0", "flush.messages must be 1 to 9223372036854775807, not \"0\"");
 	refused("leader.replication.throttled.replicas=0:1,2",
 		"leader.replication.throttled.replicas must be * or a list of PARTITION:BROKER, of "
 		"at most 32767 bytes");
