@@ -247,6 +247,9 @@ func main() {
 		{"read", read},
 		{"purge", purge},
 		{"mirrored", mirrored},
+		{"flush_single", flushSingle},
+		{"flush_bulk", func(name string) { flushBulk(name, true) }},
+		{"unsynced_bulk", func(name string) { flushBulk(name, false) }},
 	} {
 		if slices.Contains(flag.Args(), workload.name) {
 			workload.run(workload.name)
