@@ -14,6 +14,7 @@
 #include "daemon/notify.h"
 #include "daemon/offline/standalone.h"
 #include "daemon/paths.h"
+#include "daemon/polling.h"
 #include "daemon/producers/producers.h"
 #include "daemon/queue/queues.h"
 #include "daemon/round.h"
@@ -466,20 +467,6 @@ static bool has_finished(void *ctx)
 	return io_disk_has_finished(s->disk);
 }
 
-/* poll() refuses more entries than the descriptor limit, which an operator can lower at any time.
- * In that case this function checks one entry at a time, and waits at most a millisecond. */
-static int poll_within_limit(struct pollfd *pfd, size_t cnt, int timeout_ms)
-{
-	int r = poll(pfd, cnt, timeout_ms);
-
-	if (r >= 0 || errno != EINVAL)
-		return r;
-	r = poll(pfd, 1, MIN(timeout_ms, 1));
-	for (size_t i = 1; i < cnt && r >= 0; i++)
-		r = poll(&pfd[i], 1, 0);
-	return r;
-}
-
 static int sleep_until(struct server *s, int64_t deadline, bool *ret_stop)
 {
 	struct pollfd pfd[] = {
@@ -584,6 +571,7 @@ static int serve(struct server *s)
 				   .fs = &s->fs,
 				   .next_request = next_request,
 				   .has_finished = has_finished,
+				   .await_disk = poll_disk_briefly,
 				   .read_sockets = read_sockets,
 				   .burst_us = ROUND_BURST_US,
 				   .ctx = s };

@@ -149,9 +149,20 @@ static int serve_request(struct round *r)
 	return r->next_request(r->ctx);
 }
 
+/* A preallocation normally takes less time than copying the large writes that would have to be
+ * parked meanwhile. Returns true if the last request has started one, which ends the burst. */
+static bool awaits_allocation(const struct round *r, bool had_backlog)
+{
+	if (had_backlog || !r->await_disk || !store_has_backlog(r->broker->host.store))
+		return false;
+	r->await_disk(r->broker->host.disk);
+	return true;
+}
+
 int round_turn(struct round *r, unsigned *ret_cnt)
 {
 	struct broker *b = r->broker;
+	bool had_backlog = store_has_backlog(b->host.store);
 	unsigned socket_cnt;
 	int err;
 
@@ -167,7 +178,7 @@ int round_turn(struct round *r, unsigned *ret_cnt)
 		++*ret_cnt;
 		b->host.disk->round++; /* the request before holds no descriptor */
 		store_update_space(b->host.store);
-		if (is_burst_over(r))
+		if (awaits_allocation(r, had_backlog) || is_burst_over(r))
 			break;
 	}
 	end_step(r, "requests of the mount");

@@ -18,6 +18,8 @@ struct round {
 	int (*next_request)(void *ctx);
 	/* Whether disk_reap() may have something. */
 	bool (*has_finished)(void *ctx);
+	/* Optional. Waits briefly for any disk request to finish. */
+	void (*await_disk)(struct disk *d);
 	/* Reads from the socket's connections, and returns the number of events. May be NULL. */
 	unsigned (*read_sockets)(void *ctx);
 	void *ctx;
