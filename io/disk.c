@@ -31,7 +31,6 @@
 #define LOCK_WAIT_MS 3000U
 #define LOCK_POLL_MS 5U
 
-#define IO_POOL_THREADS_DEFAULT 3U
 /* Descriptors that are not given to files. */
 #define IO_FD_RESERVE 64U
 #define IO_FD_TABLE 32768U
@@ -662,6 +661,7 @@ int io_disk_open(const char *data_dir, const struct io_disk_config *config, stru
 	if (!io)
 		return -ENOMEM;
 	io->d.ops = &IO_DISK_OPS;
+	io->d.bulk_threads = pools_bulk_threads(config->cores);
 	io->fd_max = io_fd_max();
 	io->refuse_direct = config->refuse_direct;
 	io->event_fd = -1;
@@ -678,8 +678,7 @@ int io_disk_open(const char *data_dir, const struct io_disk_config *config, stru
 		err = -errno;
 		goto fail;
 	}
-	err = pools_init(&io->pools, config->threads ? config->threads : IO_POOL_THREADS_DEFAULT,
-			 io->event_fd, io_work, io);
+	err = pools_init(&io->pools, config->threads, config->cores, io->event_fd, io_work, io);
 	io->reclaimer = (struct reclaimer){ .dir_fd = io->dir_fd, .fd_max = io->fd_max / 4 * 3 };
 	if (!err)
 		err = reclaim_start(&io->reclaimer, io->event_fd);

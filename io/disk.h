@@ -17,7 +17,8 @@
 struct io_disk_config {
 	bool refuse_io_uring; /* as if the kernel had none */
 	bool refuse_direct;   /* as if the file system refused O_DIRECT */
-	unsigned threads;     /* of the pool, 1 to IO_POOL_THREADS_MAX; 0: the default of 3 */
+	unsigned threads;     /* of the pool, 1 to IO_POOL_THREADS_MAX; 0: by the cores */
+	unsigned cores;	      /* that the process may use; 0 counts as 1 */
 };
 
 /*

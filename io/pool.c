@@ -1,7 +1,5 @@
 #include "io/pool.h"
 
-#include "io/priority.h"
-
 #include <errno.h>
 #include <pthread.h>
 #include <signal.h>
@@ -9,7 +7,11 @@
 #include <stdlib.h>
 #include <sys/eventfd.h>
 
-#define COMPUTING_THREADS 3U
+/* One loop cannot keep more threads of one kind busy. */
+#define SIZED_THREADS_MAX 16U
+/* These threads often wait for the device, so even one core needs several. */
+#define DISK_THREADS_MIN 4U
+#define URGENT_THREADS_MIN 3U
 
 struct pool {
 	pthread_mutex_t lock; /* guards todo, done, stop and idle */
@@ -23,7 +25,7 @@ struct pool {
 	unsigned under_way, started, threads_max;
 	pthread_t threads[IO_POOL_THREADS_MAX];
 	int event_fd; /* borrowed */
-	bool is_bulk;
+	enum priority priority;
 	pool_work_fn *work;
 	void *ctx;
 };
@@ -40,8 +42,7 @@ static void *pool_thread(void *arg)
 {
 	struct pool *p = arg;
 
-	if (p->is_bulk)
-		priority_lower();
+	priority_lower(p->priority);
 	pthread_mutex_lock(&p->lock);
 	for (;;) {
 		struct list *node;
@@ -65,7 +66,7 @@ static void *pool_thread(void *arg)
 	return NULL;
 }
 
-int pool_new(unsigned threads, bool is_bulk, int event_fd, pool_work_fn *work, void *ctx,
+int pool_new(unsigned threads, enum priority priority, int event_fd, pool_work_fn *work, void *ctx,
 	     struct pool **ret)
 {
 	struct pool *p;
@@ -79,7 +80,7 @@ int pool_new(unsigned threads, bool is_bulk, int event_fd, pool_work_fn *work, v
 	list_init(&p->todo);
 	list_init(&p->done);
 	p->threads_max = threads;
-	p->is_bulk = is_bulk;
+	p->priority = priority;
 	p->event_fd = event_fd;
 	p->work = work;
 	p->ctx = ctx;
@@ -170,46 +171,65 @@ struct disk_req *pool_reap(struct pool *p)
 	return LIST_ENTRY(node, struct disk_req, link);
 }
 
-int pools_init(struct pools *p, unsigned disk_threads, int event_fd, pool_work_fn *work, void *ctx)
+unsigned pools_bulk_threads(unsigned cores)
 {
-	int r;
+	return MIN(MAX(cores, 2U) - 1, SIZED_THREADS_MAX);
+}
+
+int pools_init(struct pools *p, unsigned disk_threads, unsigned cores, int event_fd,
+	       pool_work_fn *work, void *ctx)
+{
+	unsigned sized = MIN(cores, SIZED_THREADS_MAX);
+	const struct {
+		unsigned threads;
+		enum priority priority;
+	} kinds[POOL_KIND_CNT] = {
+		[POOL_DISK] = { disk_threads ?: MAX(sized, DISK_THREADS_MIN), PRIORITY_NORMAL },
+		[POOL_URGENT] = { MAX(sized, URGENT_THREADS_MIN), PRIORITY_NORMAL },
+		[POOL_URGENT_BULK] = { pools_bulk_threads(cores), PRIORITY_BATCH },
+		[POOL_BULK] = { pools_bulk_threads(cores), PRIORITY_BACKGROUND },
+	};
+	int r = 0;
 
 	*p = (struct pools){ 0 };
-	r = pool_new(disk_threads, false, event_fd, work, ctx, &p->disk);
-	if (!r)
-		r = pool_new(COMPUTING_THREADS, true, event_fd, work, ctx, &p->bulk);
-	return r ? r : pool_new(COMPUTING_THREADS, false, event_fd, work, ctx, &p->urgent);
+	for (unsigned i = 0; i < POOL_KIND_CNT && !r; i++)
+		r = pool_new(kinds[i].threads, kinds[i].priority, event_fd, work, ctx, &p->v[i]);
+	return r;
 }
 
 void pools_fini(struct pools *p)
 {
-	pool_free(p->disk);
-	pool_free(p->bulk);
-	pool_free(p->urgent);
+	for (unsigned i = 0; i < POOL_KIND_CNT; i++)
+		pool_free(p->v[i]);
 	*p = (struct pools){ 0 };
 }
 
 int pools_submit(struct pools *p, struct disk_req *req)
 {
-	return pool_submit(req->is_bulk ? p->bulk : req->is_urgent ? p->urgent : p->disk, req);
+	if (req->is_bulk)
+		return pool_submit(p->v[req->is_urgent ? POOL_URGENT_BULK : POOL_BULK], req);
+	return pool_submit(p->v[req->is_urgent ? POOL_URGENT : POOL_DISK], req);
 }
 
 struct disk_req *pools_reap(struct pools *p)
 {
-	struct disk_req *req = pool_reap(p->disk);
+	struct disk_req *req = NULL;
 
-	if (!req)
-		req = pool_reap(p->urgent);
-	return req ? req : pool_reap(p->bulk);
+	for (unsigned i = 0; i < POOL_KIND_CNT && !req; i++)
+		req = pool_reap(p->v[i]);
+	return req;
 }
 
 bool pools_have_finished(const struct pools *p)
 {
-	return pool_has_finished(p->disk) || pool_has_finished(p->urgent) ||
-	       pool_has_finished(p->bulk);
+	for (unsigned i = 0; i < POOL_KIND_CNT; i++)
+		if (pool_has_finished(p->v[i]))
+			return true;
+	return false;
 }
 
 bool pools_are_computing(const struct pools *p)
 {
-	return p->bulk->under_way || p->urgent->under_way;
+	return p->v[POOL_URGENT]->under_way || p->v[POOL_URGENT_BULK]->under_way ||
+	       p->v[POOL_BULK]->under_way;
 }

@@ -22,13 +22,14 @@ struct scheduling {
 	uint64_t runtime_ns, deadline_ns, period_ns;
 };
 
-void priority_lower(void)
+void priority_lower(enum priority to)
 {
-	int nice = getpriority(PRIO_PROCESS, 0) + NICE_INCREMENT;
+	int nice = getpriority(PRIO_PROCESS, 0) + (to == PRIORITY_BACKGROUND ? NICE_INCREMENT : 0);
 	struct scheduling s = { .size = sizeof(s),
 				.policy = SCHED_BATCH,
 				.nice = nice < NICE_MAX ? nice : NICE_MAX,
 				.runtime_ns = SLICE_NS };
 
-	syscall(SYS_sched_setattr, 0, &s, 0);
+	if (to != PRIORITY_NORMAL)
+		syscall(SYS_sched_setattr, 0, &s, 0);
 }

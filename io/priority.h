@@ -1,9 +1,17 @@
-/* Scheduling for threads that do bulk work, such as compressing and copying objects. */
+/* The scheduling of helper threads. */
 #ifndef TOPICFS_IO_PRIORITY_H
 #define TOPICFS_IO_PRIORITY_H
 
-/* Lets other threads preempt the calling one as soon as they wake up. It still gets a share of a
- * busy machine. The threads that it starts inherit this. Best effort. */
-void priority_lower(void);
+enum priority {
+	PRIORITY_NORMAL,
+	/* A normal share of the CPU time, but a thread that wakes up usually goes first. */
+	PRIORITY_BATCH,
+	/* The same with a much smaller share. */
+	PRIORITY_BACKGROUND,
+};
+
+/* Applies to the calling thread, and to the threads and processes that it starts later. It cannot
+ * be undone without privileges. Failures are ignored. */
+void priority_lower(enum priority to);
 
 #endif

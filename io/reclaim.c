@@ -21,7 +21,7 @@ static void close_file(void *ctx, struct disk_req *req)
 int reclaim_start(struct reclaimer *r, int event_fd)
 {
 	/* It holds locks of the file system that syncs need, so its priority is not lowered. */
-	return pool_new(1, false, event_fd, close_file, NULL, &r->pool);
+	return pool_new(1, PRIORITY_NORMAL, event_fd, close_file, NULL, &r->pool);
 }
 
 void reclaim_reap(struct reclaimer *r)

@@ -5,8 +5,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Leaves the other helper threads to syncs. */
-#define DECODES_MAX 2U
 /* Without a quorum no confirmation arrives. The object is then reported as missing anyway. */
 #define CONFIRM_MS 5000
 
@@ -316,7 +314,9 @@ void tier_loads_step(struct tier_cache *c)
 		else if (it->load->chunk && it->load->chunk->state >= ITEM_READY)
 			take_from_chunk(c, it);
 	}
-	while (c->decode_cnt < DECODES_MAX && !list_is_empty(&c->items[ITEM_FETCHED])) {
+	/* One more call is queued, so that a thread need not wait for the loop. */
+	while (c->decode_cnt <= MAX(c->o.disk->bulk_threads, 1U) &&
+	       !list_is_empty(&c->items[ITEM_FETCHED])) {
 		struct tier_item *it = tier_item_of(c->items[ITEM_FETCHED].next);
 
 		it->load->call = (struct disk_req){ .op = DISK_OP_CALL,
@@ -324,6 +324,7 @@ void tier_loads_step(struct tier_cache *c)
 						    .call = decode,
 						    .buf = it->load,
 						    .is_bulk = true,
+						    .is_urgent = true,
 						    .owner = c->o.disk_owner };
 		/* The disk is busy. A later tick tries again. */
 		if (disk_submit(c->o.disk, &it->load->call))

@@ -176,7 +176,8 @@ static void *run_lane(void *ctx)
 	struct lane *l = ctx;
 
 	pthread_setname_np(pthread_self(), "bucket-lane");
-	priority_lower();
+	/* Any lane may start topicfs-bucket, which inherits the priority. */
+	priority_lower(PRIORITY_BATCH);
 	for (;;) {
 		bool is_stopping;
 

@@ -30,6 +30,7 @@ struct server {
 struct connection {
 	struct server *server;
 	int fd;
+	bool is_background;
 	struct http_session *session; /* NULL until the first S3 request */
 };
 
@@ -71,6 +72,11 @@ static int serve_request(struct connection *c)
 
 	if (!r)
 		r = bucket_request_decode(head, &j.request);
+	/* The connections of readers carry only GETs. */
+	if (!r && j.request.op != BUCKET_GET && !c->is_background) {
+		c->is_background = true;
+		priority_lower(PRIORITY_BACKGROUND);
+	}
 	if (!r)
 		r = transfer_receive_buf(c->fd, &j.in, j.request.body_len);
 	if (!r)
@@ -152,7 +158,7 @@ int main(int argc, char **argv)
 		return 2;
 	}
 	set_signals();
-	priority_lower();
+	priority_lower(PRIORITY_BATCH);
 	fcntl(BUCKET_CONTROL_FD, F_SETFD, FD_CLOEXEC);
 	s.directory.root = bucket_url_directory(s.settings.url);
 	if (!s.directory.root)

@@ -149,9 +149,9 @@ struct tiering {
 	int64_t retry_ms;
 	unsigned failure_cnt;
 	enum bucket_op failed_op;
-	char outage[512]; /* why the last request failed */
-	bool is_calling;  /* a helper thread works for a job */
-	bool has_orphans; /* a failed job has left objects, and the controller does not know */
+	char outage[512];  /* why the last request failed */
+	unsigned call_cnt; /* helper threads that work for jobs */
+	bool has_orphans;  /* a failed job has left objects, and the controller does not know */
 	bool is_reporting;
 	int64_t report_ms;
 	struct completion reported;

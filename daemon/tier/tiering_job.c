@@ -258,10 +258,9 @@ static void on_timer(struct timer *t)
 
 	if (!j->is_unsubmitted) {
 		job_continue(j);
-	} else if (!all->is_calling) {
-		/* One call runs at a time, which leaves the other helper threads to syncs. */
-		all->is_calling = !disk_submit(all->host->disk, &j->disk);
-		j->is_unsubmitted = !all->is_calling;
+	} else if (all->call_cnt < MAX(all->host->disk->bulk_threads, 1U)) {
+		j->is_unsubmitted = disk_submit(all->host->disk, &j->disk) != 0;
+		all->call_cnt += !j->is_unsubmitted;
 		if (j->is_unsubmitted)
 			job_sleep(j, SUBMIT_RETRY_MS, j->next);
 	}
@@ -282,6 +281,7 @@ void job_call(struct tier_job *j, void (*call)(struct disk *d, void *job),
 				     .call = call,
 				     .buf = j,
 				     .is_bulk = true,
+				     .is_urgent = j->req.is_urgent,
 				     .owner = TIERING_OWNER };
 	j->is_unsubmitted = true;
 	job_sleep(j, 0, next);
@@ -292,7 +292,7 @@ void tiering_on_disk(struct disk_req *req)
 	struct tier_job *j = req->buf;
 	struct tiering *all = j->all;
 
-	all->is_calling = false;
+	all->call_cnt--;
 	job_continue(j);
 	/* The oldest job gets the next turn. */
 	LIST_FOREACH(pos, &all->jobs) {

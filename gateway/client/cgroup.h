@@ -1,4 +1,4 @@
-/* The memory limit that control groups impose on this process. */
+/* The limits on memory and CPU time that control groups impose on this process. */
 #ifndef TOPICFS_CLIENT_CGROUP_H
 #define TOPICFS_CLIENT_CGROUP_H
 
@@ -9,5 +9,9 @@
 uint64_t cgroup_memory_limit(const char *root);
 /* The machine's memory, or the limit of the container or service if that is lower. */
 uint64_t cgroup_usable_memory(void);
+/* Like cgroup_memory_limit(), for the CPU quota in cores, rounded up. */
+uint64_t cgroup_core_limit(const char *root);
+/* The cores that the process's affinity and its CPU quota allow. At least 1. */
+unsigned cgroup_usable_cores(void);
 
 #endif

@@ -1,16 +1,15 @@
 #include "gateway/kafka/server.h"
 
 #include "gateway/client/address.h"
+#include "gateway/client/cgroup.h"
 #include "gateway/kafka/conn.h"
 #include "gateway/kafka/limits.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
-#include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/resource.h>
 #include <unistd.h>
 
 struct server {
@@ -92,35 +91,10 @@ void server_stop(struct server *s)
 	server_free(s);
 }
 
-/* A client needs a descriptor for its own connection and one for the broker. */
-static unsigned connections_max(void)
-{
-	struct rlimit files = { 0 };
-
-	getrlimit(RLIMIT_NOFILE, &files);
-	files.rlim_cur = MIN(files.rlim_cur, (rlim_t)INT_MAX);
-	return (unsigned)(files.rlim_cur - MIN(files.rlim_cur / 2, (rlim_t)KAFKA_SPARE_FILES)) / 2;
-}
-
-/* `wanted` is the limit for one user, or 0 for the default. */
-static void limit_connections(struct conns *all, unsigned wanted)
-{
-	unsigned max = connections_max(), share = wanted ? MIN(wanted, max) : max;
-
-	if (wanted > max)
-		fprintf(stderr,
-			"topicfs kafka: the limit on open files allows only %u connections\n", max);
-	all->max = all->kafka->logins ? MIN(seats_total(share), max) : share;
-	seats_init(&all->seats, share, all->max);
-}
-
 static bool start_loops(struct server *s)
 {
-	unsigned cnt = KAFKA_LOOPS_MAX;
-	cpu_set_t cpus;
+	unsigned cores = cgroup_usable_cores(), cnt = MIN(cores, KAFKA_LOOPS_MAX);
 
-	if (!sched_getaffinity(0, sizeof(cpus), &cpus))
-		cnt = MIN(cnt, (unsigned)CPU_COUNT(&cpus));
 	for (; s->loop_cnt < cnt; s->loop_cnt++) {
 		s->loops[s->loop_cnt] = loop_new();
 		if (!s->loops[s->loop_cnt])

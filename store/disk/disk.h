@@ -70,7 +70,7 @@ struct disk_req {
 	const char *dir, *dir2; /* borrowed until reaped */
 	void (*call)(struct disk *d, void *buf);
 	bool is_bulk;	  /* a call that only computes, and that appends and syncs may overtake */
-	bool is_urgent;	  /* a short call that clients wait for; it does not queue after syncs */
+	bool is_urgent;	  /* clients wait for the call, which is short unless is_bulk is set */
 	int64_t res;	  /* set when reaped: >= 0, or a negative errno */
 	unsigned owner;	  /* set by the submitter: the recipient */
 	void *ctx;	  /* the submitter's */
@@ -155,8 +155,9 @@ struct disk {
 	/* If is_limited, disk_allocate_ahead() may take only this many more bytes. */
 	bool is_limited;
 	uint64_t ahead_left;
-	bool is_congested;	    /* so much is being written that an allocation may wait long */
-	struct disk_req *back;	    /* of disk_put_back() */
+	bool is_congested;     /* so much is being written that an allocation may wait long */
+	unsigned bulk_threads; /* that run calls with is_bulk of either urgency; 0 counts as 1 */
+	struct disk_req *back; /* of disk_put_back() */
 	struct disk_req *in_flight; /* the submitted requests that have not been reaped */
 };
 

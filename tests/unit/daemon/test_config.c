@@ -103,7 +103,7 @@ static void test_refusals_name_the_nearest(void **state)
 		"unknown setting \"log.retention.m\" (did you mean \"log.retention.ms\"?)");
 	refused("io.refuze=splice", "unknown setting \"io.refuze\" (did you mean \"io.refuse\"?)");
 	refused("zzz=5", "unknown setting \"zzz\"; topicfs broker --help lists the settings");
-	refused("io.threads=0", "io.threads must be 1 to 64, not \"0\"");
+	refused("io.threads=65", "io.threads must be 0 to 64, not \"65\"");
 	refused("log.dirs=/x", "log.dirs: use --data instead");
 	refused("default.replication.factor=6",
 		"default.replication.factor must be 1 to 5, not \"6\"");

@@ -56,12 +56,31 @@ static void test_a_container_has_its_cgroup_at_the_top(void **state)
 	assert_int_equal(cgroup_memory_limit("none"), UINT64_MAX);
 }
 
+static void test_a_cpu_quota_is_rounded_up_to_cores(void **state)
+{
+	put("q2/proc/self/cgroup", "0::/a/b\n");
+	put("q2/sys/fs/cgroup/a/b/cpu.max", "max 100000\n");
+	assert_int_equal(cgroup_core_limit("q2"), UINT64_MAX);
+	put("q2/sys/fs/cgroup/a/b/cpu.max", "250000 100000\n");
+	assert_int_equal(cgroup_core_limit("q2"), 3);
+	put("q2/sys/fs/cgroup/a/cpu.max", "1000 50000\n");
+	assert_int_equal(cgroup_core_limit("q2"), 1);
+
+	put("q1/proc/self/cgroup", "6:cpuset:/other\n5:cpu,cpuacct:/own\n");
+	put("q1/sys/fs/cgroup/cpu/own/cpu.cfs_period_us", "100000\n");
+	put("q1/sys/fs/cgroup/cpu/own/cpu.cfs_quota_us", "-1\n");
+	assert_int_equal(cgroup_core_limit("q1"), UINT64_MAX);
+	put("q1/sys/fs/cgroup/cpu/own/cpu.cfs_quota_us", "400000\n");
+	assert_int_equal(cgroup_core_limit("q1"), 4);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_the_lowest_limit_of_all_ancestors_applies),
 		cmocka_unit_test(test_version_1_uses_the_memory_controller),
 		cmocka_unit_test(test_a_container_has_its_cgroup_at_the_top),
+		cmocka_unit_test(test_a_cpu_quota_is_rounded_up_to_cores),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
