@@ -75,8 +75,8 @@ gateway/kafka/relay_TESTS := test_batches.c test_relay.c
 
 # topicfs-kafka.
 FOLDERS += gateway/kafka
-gateway/kafka_SRC := account.c admin.c call.c conn.c error.c login.c loop.c nodes.c route.c \
-	server.c topic.c topic_id.c unregister.c uplink.c workers.c
+gateway/kafka_SRC := account.c admin.c call.c conn.c conns.c error.c login.c loop.c nodes.c \
+	route.c server.c topic.c topic_id.c unregister.c uplink.c workers.c
 gateway/kafka_USES := record protocol quota gateway/client gateway/security gateway/kafka
 gateway/kafka_LIBS := -lpthread
 gateway/kafka_TESTS := test_error.c test_workers.c

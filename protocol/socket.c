@@ -45,7 +45,9 @@ void socket_put_hello(struct buf *out, const struct socket_hello *hello)
 		for (uint32_t i = 0; i < hello->user.group_cnt; i++)
 			out_i32(&q, (int32_t)hello->user.groups[i]);
 	}
-	out_i8(&q, (int8_t)(hello->reads_ahead ? 1 + hello->can_summarize : 0));
+	out_i8(&q, (int8_t)(!hello->reads_ahead	    ? 0
+			    : !hello->can_summarize ? 1
+						    : 2 + hello->may_release));
 	out_i16(&q, (int16_t)hello->umask);
 	out_str(&q, hello->place);
 	out_str(&q, hello->address);
@@ -109,6 +111,7 @@ int socket_get_hello(const void *data, size_t len, struct socket_hello *ret)
 	level = in_i8(&q);
 	ret->reads_ahead = level;
 	ret->can_summarize = level >= 2;
+	ret->may_release = level >= 3;
 	ret->umask = (uint16_t)in_i16(&q);
 	in_address(&q, ret->place);
 	in_address(&q, ret->address);

@@ -90,6 +90,9 @@
  * hello with can_summarize gets these signals. */
 #define SOCKET_SUMMARIZE (-6)
 #define SOCKET_BOTH_FORMS (-7)
+/* No request is pending, and a new connection would serve the client equally well. The gateway may
+ * close this one, unless it has sent another request. Only a hello with may_release gets it. */
+#define SOCKET_STATELESS (-8)
 /* The longest request from a Kafka client: Kafka's socket.request.max.bytes. */
 #define SOCKET_CLIENT_REQUEST_MAX (100U * 1024U * 1024U)
 
@@ -115,6 +118,7 @@ struct socket_hello {
 	 * only such a connection counts against the user's quota. */
 	bool reads_ahead;
 	bool can_summarize; /* SOCKET_KAFKA, and only with reads_ahead */
+	bool may_release;   /* SOCKET_KAFKA, and only with can_summarize */
 	uint16_t umask;	    /* SOCKET_KAFKA: for the topics that Metadata creates */
 	/* SOCKET_KAFKA: HOST:PORT with which the gateway registers through cluster/control, or ""
 	 * if it does not register, and HOST:PORT at which this client reached the gateway. */

@@ -54,6 +54,22 @@ static void report_excess(const struct connection *c, const struct request *r)
 	r->host->ops->note(r->host, -EMSGSIZE, r->who.uid, "cluster/socket", text);
 }
 
+/* The requests that clients send on their otherwise idle connections. */
+static bool is_lookup(int16_t key)
+{
+	return key == API_METADATA || key == API_FIND_COORDINATOR || key == API_INIT_PRODUCER_ID ||
+	       key == API_LIST_OFFSETS || key == API_OFFSET_FOR_LEADER_EPOCH;
+}
+
+/* A quota counts the client only while it has this connection. */
+static bool is_stateless(const struct connection *c)
+{
+	return c->may_release && !c->request_cnt && !c->stream->loan && !c->stale_cnt &&
+	       !c->was_sent_away &&
+	       limiter_limit(&c->front->host->limiter, c->stream->who.uid, QUOTA_CONNECTIONS) ==
+		       QUOTA_UNLIMITED;
+}
+
 static void respond(struct connection *c, struct request *r)
 {
 	if (r->q.in.err == -EMSGSIZE)
@@ -67,7 +83,10 @@ static void respond(struct connection *c, struct request *r)
 	if (r->q.key == API_ADD_OFFSETS_TO_TXN)
 		offsets_watch_start(r);
 	stream_respond_with(c->stream, &r->response, &r->inserts);
+	c->may_release = c->may_release && is_lookup(r->q.key);
 	drop(c, r);
+	if (is_stateless(c))
+		stream_signal(c->stream, SOCKET_STATELESS);
 }
 
 static bool is_full(const struct connection *c)
@@ -295,7 +314,8 @@ static int on_open(void *ctx, struct socket_stream *s, const struct socket_hello
 				  .peer = strdup(hello->peer),
 				  .umask = hello->umask,
 				  .seen.epoch = -1,
-				  .reads_ahead = hello->reads_ahead };
+				  .reads_ahead = hello->reads_ahead,
+				  .may_release = hello->may_release };
 	if (hello->can_summarize)
 		c->summaries = SUMMARIES_POSSIBLE;
 	list_init(&c->requests);

@@ -148,6 +148,23 @@ bool seats_claim(struct seats *all, struct conn_seat *s, uint32_t uid)
 	return has_room;
 }
 
+bool seats_may_grow(struct seats *all, const struct conn_seat *s)
+{
+	bool has_room;
+
+	pthread_mutex_lock(&all->users.lock);
+	has_room = spares(&all->users.tally, s->uid, free_seats(all));
+	pthread_mutex_unlock(&all->users.lock);
+	return has_room;
+}
+
+void seats_set_max(struct seats *all, unsigned max)
+{
+	pthread_mutex_lock(&all->users.lock);
+	all->max = max;
+	pthread_mutex_unlock(&all->users.lock);
+}
+
 void seats_leave(struct seats *all, struct conn_seat *s)
 {
 	pthread_mutex_lock(&all->users.lock);

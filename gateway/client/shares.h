@@ -68,6 +68,9 @@ void seats_init(struct seats *all, unsigned share, unsigned max);
 void seats_enter(struct seats *all, struct conn_seat *s, int fd);
 /* Counts the connection for the user. Returns false instead if the user has too many. */
 MUST_CHECK bool seats_claim(struct seats *all, struct conn_seat *s, uint32_t uid);
+/* Whether the connection's user may use more of the room. */
+bool seats_may_grow(struct seats *all, const struct conn_seat *s);
+void seats_set_max(struct seats *all, unsigned max);
 /* Call it before the socket is closed. */
 void seats_leave(struct seats *all, struct conn_seat *s);
 

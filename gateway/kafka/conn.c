@@ -41,6 +41,7 @@ struct conn {
 	bool is_input_over;
 	bool is_output_over; /* a write has failed; responses are dropped */
 	bool must_close, is_closed;
+	bool is_resting;		/* see conns.h */
 	bool is_quota_known, has_quota; /* of connections; a worker sets has_quota */
 	char peer[ADDRESS_TEXT_LEN], own[ADDRESS_TEXT_LEN]; /* remote and local address */
 };
@@ -104,12 +105,10 @@ static void on_free(struct job *job)
 {
 	struct conn *c = CONTAINER_OF(job, struct conn, job);
 	struct conns *all = c->all;
+	bool is_resting = c->is_resting;
 
 	free(c);
-	pthread_mutex_lock(&all->lock);
-	if (!--all->cnt)
-		pthread_cond_signal(&all->is_empty);
-	pthread_mutex_unlock(&all->lock);
+	conns_leave(all, is_resting);
 }
 
 static void on_sessions_ended(struct job *job)
@@ -348,6 +347,19 @@ static bool claim_seat(struct conn *c)
 	return false;
 }
 
+/* Takes the second descriptor for a request. Returns false if there is none. */
+static bool wake(struct conn *c)
+{
+	c->is_resting = c->is_resting && !conns_wake(c->all, &c->seat);
+	if (c->is_resting) {
+		fprintf(stderr,
+			"topicfs kafka: closing the connection from %s: too many connections\n",
+			c->peer);
+		reporter_count(GATEWAY_REJECTED, "from %s: too many connections", c->peer);
+	}
+	return !c->is_resting;
+}
+
 /* ---- Dispatch ---- */
 
 static bool changes_metadata(int16_t key)
@@ -435,6 +447,8 @@ static bool dispatch(struct conn *c)
 	} else if (call_is_cut_off(c->all->kafka, q.key)) {
 		q.in.err = -ENOTCONN;
 		reject(c, &q);
+	} else if (needs_login && !wake(c)) {
+		end_input(c);
 	} else if (place == CALL_BROKER) {
 		return start_relayed(c, &q);
 	} else if (relay_is_empty(&c->uplink.relay) && (!needs_login || is_admitted(c))) {
@@ -649,7 +663,14 @@ static void on_event(struct watch *w, uint32_t events)
 
 static void on_uplink(struct uplink *u)
 {
-	step(CONTAINER_OF(u, struct conn, uplink));
+	struct conn *c = CONTAINER_OF(u, struct conn, uplink);
+
+	if (u->is_released && !c->is_working) {
+		c->is_resting = true;
+		conns_rest(c->all);
+	}
+	u->is_released = false;
+	step(c);
 }
 
 /* The gateway sees no request of a lent connection, but the kernel knows its last activity. */
@@ -718,7 +739,7 @@ static void conn_init(struct conn *c, const struct gateway_listener *l, int fd)
 	frames_init(&c->out);
 	c->uplink = (struct uplink){ .client = &c->client,
 				     .loop = c->loop,
-				     .workers = c->all->workers,
+				     .all = c->all,
 				     .out = &c->out,
 				     .on_change = on_uplink };
 	uplink_init(&c->uplink);
@@ -733,15 +754,10 @@ const char *conn_start(struct conns *all, struct loop *loop, const struct gatewa
 		       int fd, const char *peer)
 {
 	struct conn *c = calloc(1, sizeof(*c));
-	bool is_full;
 
 	if (!c)
 		return "out of memory";
-	pthread_mutex_lock(&all->lock);
-	is_full = all->cnt >= all->max;
-	all->cnt += !is_full;
-	pthread_mutex_unlock(&all->lock);
-	if (is_full) {
+	if (!conns_enter(all)) {
 		free(c);
 		return "too many connections";
 	}

@@ -11,23 +11,10 @@
 #ifndef TOPICFS_KAFKA_CONN_H
 #define TOPICFS_KAFKA_CONN_H
 
-#include "gateway/client/shares.h"
 #include "gateway/kafka/call.h"
+#include "gateway/kafka/conns.h"
 #include "gateway/kafka/loop.h"
 #include "gateway/security/link.h"
-
-#include <pthread.h>
-
-/* Shared by all connections. */
-struct conns {
-	struct kafka *kafka; /* borrowed */
-	struct tls *tls;     /* NULL if no listener has TLS */
-	struct workers *workers;
-	pthread_mutex_t lock; /* guards cnt */
-	pthread_cond_t is_empty;
-	unsigned cnt, max;
-	struct seats seats; /* unused without logins */
-};
 
 /* Hands an accepted, non-blocking socket to the loop. Takes fd on success. Returns an error
  * message, or NULL on success. */

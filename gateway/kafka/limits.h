@@ -33,6 +33,9 @@
 #define KAFKA_LEND_RESPONSE_BYTES (16U * KIB)
 /* Descriptors that the connection limit leaves for the event loops and the files of the mount. */
 #define KAFKA_SPARE_FILES 128U
+/* Connections rest (conns.h) once they have this fraction of the descriptors. The earlier ones keep
+ * their uplinks, so a larger fraction would leave room for fewer clients. */
+#define KAFKA_CROWDED_SHARE 4U
 /* Event loops. One broker thread cannot keep more of them busy. */
 #define KAFKA_LOOPS_MAX 16U
 /* One user's share of the worker threads. A ShareFetch occupies one while it waits for records. */

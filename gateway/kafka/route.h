@@ -15,6 +15,7 @@ struct dial {
 	uint64_t socket_id;
 	bool is_tunnel;
 	bool is_rejected; /* the socket with socket_id has rejected the hello */
+	bool may_release; /* for the hello */
 };
 
 struct route *route_new(void);

@@ -115,7 +115,7 @@ struct server *server_start(struct kafka *k, const struct program_options *o, ch
 	for (unsigned i = 0; i < k->listeners.cnt; i++)
 		fcntl(k->listeners.v[i].fd, F_SETFL, O_NONBLOCK);
 	s->conns = (struct conns){ .kafka = k, .workers = workers_new(KAFKA_WORKERS_MAX) };
-	limit_connections(&s->conns, o->connections_max);
+	conns_limit(&s->conns, o->connections_max, k->logins);
 	pthread_mutex_init(&s->conns.lock, NULL);
 	pthread_cond_init(&s->conns.is_empty, NULL);
 	for (unsigned i = 0; i < k->listeners.cnt; i++)

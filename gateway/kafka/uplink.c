@@ -61,6 +61,7 @@ static void greet(struct uplink *u, int fd)
 	} else {
 		u->watch.fd = fd;
 		u->state = UPLINK_GREETING;
+		u->dial.may_release = conns_are_crowded(u->all);
 		/* An idle client whose uplink stays open may have failed to log in again. */
 		if (login_is_missing(u->client))
 			fail(u);
@@ -98,7 +99,7 @@ static void locate(struct uplink *u)
 {
 	disconnect(u, UPLINK_LOCATING);
 	u->job.run = run_locate;
-	if (!workers_submit(u->workers, &u->job))
+	if (!workers_submit(u->all->workers, &u->job))
 		give_up(u, -ENOMEM, (struct word){ 0 });
 }
 
@@ -179,6 +180,15 @@ static void on_lent_frame(struct uplink *u, struct frame *f)
 	u->return_cnt -= u->return_cnt > 0;
 }
 
+/* The signal is outdated if the client has sent another request meanwhile. */
+static void on_stateless(struct uplink *u)
+{
+	if (u->state != UPLINK_OPEN || !relay_is_empty(&u->relay) || u->stays_open)
+		return;
+	disconnect(u, UPLINK_DOWN);
+	u->is_released = true;
+}
+
 /* Takes the frame. */
 static void on_frame(struct uplink *u, struct frame *f)
 {
@@ -204,6 +214,8 @@ static void on_frame(struct uplink *u, struct frame *f)
 		u->return_cnt = 2;
 	else if (len == SOCKET_SUMMARIZE || len == SOCKET_BOTH_FORMS)
 		u->summarizes = len == SOCKET_SUMMARIZE;
+	else if (len == SOCKET_STATELESS)
+		on_stateless(u);
 	else if (len == SOCKET_GOODBYE)
 		on_end(u, false);
 	else

@@ -1,6 +1,6 @@
 /*
  * One client's connection to the broker. It is opened for the first request, and opened again after
- * the broker has ended it, as soon as a request is pending.
+ * it has ended, as soon as a request is pending.
  *
  *	State     Waits for                      Next
  *	DOWN      a request                      GREETING, LOCATING, PAUSED
@@ -16,6 +16,7 @@
 #ifndef TOPICFS_KAFKA_UPLINK_H
 #define TOPICFS_KAFKA_UPLINK_H
 
+#include "gateway/kafka/conns.h"
 #include "gateway/kafka/loop.h"
 #include "gateway/kafka/relay/relay.h"
 #include "gateway/kafka/route.h"
@@ -34,7 +35,7 @@ struct uplink {
 	/* Set before uplink_init(). All are borrowed. */
 	const struct client *client;
 	struct loop *loop;
-	struct workers *workers;
+	struct conns *all;
 	struct frames *out; /* receives the responses */
 	/* Called from the loop after any event. */
 	void (*on_change)(struct uplink *u);
@@ -43,6 +44,8 @@ struct uplink {
 	enum uplink_state state;
 	bool summarizes; /* see SOCKET_SUMMARIZE */
 	bool stays_open; /* the owner wants a connection even while no request is pending */
+	/* Set when the connection is closed at SOCKET_STATELESS. The owner clears it. */
+	bool is_released;
 	/* The client's bytes that the broker has returned after a loan. The owner takes them. */
 	struct frame *unread;
 	struct splitter splitter; /* the owner may only read it */

@@ -250,6 +250,7 @@ func main() {
 		{"flush_single", flushSingle},
 		{"flush_bulk", func(name string) { flushBulk(name, true) }},
 		{"unsynced_bulk", func(name string) { flushBulk(name, false) }},
+		{"crowd", crowd},
 	} {
 		if slices.Contains(flag.Args(), workload.name) {
 			workload.run(workload.name)
