@@ -35,6 +35,8 @@ UNPROBED = {
     "kafka": (
         ("The broker's cache of compressed batches, for uncompressed topics",
          "evicts without an error", "unit/daemon/test_originals.c"),
+        ("The leader's cache of other batches, for consumers at the end of a log",
+         "evicts without an error", "mount/kafka/kafka_tail_cache.py"),
         ("Fetch session", "is local to one connection", "mount/kafka/kafka_memory.py"),
         ("Memory per connection outside the budget", "not visible to a client",
          "mount/kafka/kafka_memory.py")),
