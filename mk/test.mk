@@ -100,15 +100,25 @@ RELEASE_CFLAGS := -std=gnu17 -fno-strict-aliasing -w
 release_key = $(shell (gcc -v; cat /etc/os-release; echo $(RELEASE_CFLAGS)) 2>&1 | md5sum | \
 	head -c8)
 release_cache = $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/topicfs/release-$*-$(release_key).tar
-build/release/%/build/topicfs:
-	@rm -rf build/release/$* && mkdir -p build/release/$*
-	@cd build/release/$* || exit; cache='$(release_cache)'; \
+define build_release
+	@rm -rf $(@:/build/topicfs=) && mkdir -p $(@:/build/topicfs=)
+	@cd $(@:/build/topicfs=) || exit; cache='$(release_cache)'; \
 	if tar -xf "$$cache" 2>/dev/null; then exit; fi; \
 	git -C '$(CURDIR)' archive $* | tar -x && \
 	$(MAKE) --no-print-directory -s $(if $(findstring jobserver,$(MAKEFLAGS)),,-j$$(nproc)) \
 		SAN= COV= CFLAGS='$(RELEASE_CFLAGS)' all || exit; \
 	mkdir -p "$${cache%/*}" && tar -cf "$$cache.$$$$" build/topicfs* && \
 		mv "$$cache.$$$$" "$$cache" || echo 'topicfs: release $* is not cached' >&2
+endef
+build/release/%/build/topicfs:
+	$(build_release)
+
+# The benchmark compares with an optimized build of the previous release.
+PREVIOUS := build/optimized/fc7f0ee8/build/topicfs
+$(PREVIOUS): RELEASE_CFLAGS += -O2
+$(PREVIOUS): | setup-test
+build/optimized/%/build/topicfs:
+	$(build_release)
 
 .PHONY: screenshots
 screenshots: setup-test ## regenerate the console screenshots in docs/pictures
@@ -117,7 +127,7 @@ screenshots: setup-test ## regenerate the console screenshots in docs/pictures
 	@tools/screenshots $(B)/topicfs docs/pictures
 
 .PHONY: bench
-bench: $(DUCKDB) $(BEANSTALKD) setup-containers
+bench: $(DUCKDB) $(BEANSTALKD) $(PREVIOUS) setup-containers
 bench: setup-test ## run the benchmarks and compare with the native file system
 	@tools/need tests/bench/run 'there is no benchmark to run'
 	@$(MAKE) --no-print-directory -s all $(B)/tests/bench/ref $(B)/tests/bench/client \

@@ -160,9 +160,10 @@ class Server:
 
 
 class Topicfs(Server):
-    """`topicfs broker --kafka`, without a mount."""
+    """`topicfs broker --kafka`, without a mount. `program` can be bench.previous_path."""
 
-    def __init__(self, bench, preexec, size, certs=None, settings=()):
+    def __init__(self, bench, preexec, size, certs=None, settings=(), program=None):
+        program = program or bench.broker_path
         super().__init__(bench.sub("kafka-topicfs"), size, certs)
         secure = ["--users", "--tls-cert", certs / "gateway.pem", "--tls-key",
                   certs / "gateway.key"] if certs else []
@@ -175,13 +176,13 @@ class Topicfs(Server):
                        *(["--certs", certs] if certs else [])]
             self.addresses.append(kafka)
             self.processes.append(spawn(
-                [bench.broker_path, "broker", "--data", self.dirs[i], "--kafka", kafka, *secure,
+                [program, "broker", "--data", self.dirs[i], "--kafka", kafka, *secure,
                  "--set", "trash.retention.ms=0",
                  *(word for setting in settings for word in ("--set", setting)),
                  *(cluster if size > 1 else [])], preexec))
         if certs:
-            self.retry(lambda: output_of(bench.broker_path, "file", self.dirs[0], "write",
-                                         "cluster/users", input=f"{USER} password={PASSWORD}\n"))
+            self.retry(lambda: output_of(program, "file", self.dirs[0], "write", "cluster/users",
+                                         input=f"{USER} password={PASSWORD}\n"))
         self.wait_ready()
 
 
