@@ -84,7 +84,10 @@ $(KUBERNETES): tests/mount/containers/kubernetes.txt
 # MinIO and SeaweedFS, two real S3 servers.
 S3_SERVERS := build/s3-servers/installed
 $(S3_SERVERS): tests/mount/bucket/s3_servers.txt
-$(KUBERNETES) $(S3_SERVERS):
+# Debian's Go is too old for the benchmark's Kafka client.
+GO := build/go/installed
+$(GO): tests/bench/kafka_client/toolchain.txt
+$(KUBERNETES) $(S3_SERVERS) $(GO):
 	@[ -n '$(CONDA)' ] || { echo 'topicfs: install micromamba, mamba or conda' >&2; exit 1; }
 	@rm -rf $(@D)
 	@'$(CONDA)' create -q -y -p '$(CURDIR)/$(@D)' --override-channels -c conda-forge --file $<
@@ -127,12 +130,13 @@ screenshots: setup-test ## regenerate the console screenshots in docs/pictures
 	@tools/screenshots $(B)/topicfs docs/pictures
 
 .PHONY: bench
-bench: $(DUCKDB) $(BEANSTALKD) $(PREVIOUS) setup-containers
-bench: setup-test ## run the benchmarks and compare with the native file system
+bench: $(DUCKDB) $(BEANSTALKD) $(PREVIOUS) build/kafka-java/installed build/kafka-connect/installed
+bench: setup-test ## run the benchmarks that have targets, or [BENCH=list|all|row,...]
 	@tools/need tests/bench/run 'there is no benchmark to run'
 	@$(MAKE) --no-print-directory -s all $(B)/tests/bench/ref $(B)/tests/bench/client \
 		$(B)/tests/bench/fill $(B)/tests/bench/metadata
-	@B='$(B)' tests/bench/run
+	@go list -C tests/bench/kafka_client -m >/dev/null 2>&1 || $(MAKE) --no-print-directory -s $(GO)
+	@B='$(B)' PATH="$(CURDIR)/build/go/bin:$$PATH" tests/bench/run
 
 .PHONY: bench-page
 bench-page: ## put the results of the last `make bench` into the manual and the README

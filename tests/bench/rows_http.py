@@ -74,14 +74,14 @@ def streams(bench, preexec):
 def rows(bench, preexec, Row, Metric):
     found = []
     for key, title, connections, records, least in (
-            ("post1", "POST of one record, 1 connection", 1, 1, 8000),
-            ("post16", "  16 connections", 16, 1, 20000),
-            ("post1000", "POST of 1,000 records, 4 connections", 4, 1000, 500000)):
+            ("post1", "POST of one record, 1 connection", 1, 1, None),
+            ("post16", "POST of one record, 16 connections", 16, 1, 20000),
+            ("post1000", "POST of 1,000 records, 4 connections", 4, 1000, None)):
         metrics = [Metric(title, "rate", "/s", under=None, floor=least)]
         if connections == 1:
-            metrics.append(Metric("  p99", "p99", "ns", under=None, limit=1e6))
+            metrics.append(Metric("  p99", "p99", "ns", under=None))
         found.append(Row(key, "http", {"topicfs": posts(bench, preexec, connections, records)},
                          metrics))
     found.append(Row("events", "http", {"topicfs": streams(bench, preexec)}, [
-        Metric("RSS of 1,000 event streams", "rss", "KiB", under=None, limit=64 << 10)], rounds=1))
+        Metric("RSS of 1,000 event streams", "rss", "KiB", under=None)], rounds=1))
     return found

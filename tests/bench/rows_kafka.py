@@ -1,10 +1,12 @@
-"""Benchmarks that compare topicfs with Apache Kafka, as Kafka clients see them. They need Kafka,
-which `make check-long` installs (build/kafka-java). The franz-go rows also need Go."""
+"""Benchmarks that compare topicfs with Apache Kafka, as the franz-go client sees them. `make bench`
+installs Kafka (build/kafka-java) and Go."""
 import contextlib
+import functools
+import glob
+import itertools
 import json
 import os
 import pathlib
-import re
 import resource
 import select
 import shutil
@@ -17,17 +19,18 @@ from sides import Failed  # this import also makes tests/lib importable
 import apache
 
 JARS = "build/kafka-java"
-TOOLS = "org.apache.kafka.tools."
 TOPIC = "bench"
-RECORDS, SINGLES = 3000000, 20000
 LIMIT_S = 600
-# The JVM options of Kafka's own start script.
-HEAP = ["-Xms1G", "-Xmx1G", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20"]
+# The smallest heap that carries the load, according to the row kafka-heap.
+HEAP_MB = int(os.environ.get("KAFKA_HEAP_MB", "256"))
+HEAPS_MB = (1024, 512, 256, 192, 160)
 # The client reads the CPU time of the JIT compiler's threads, so they must not exit.
 FIXED_COMPILERS = "-XX:-UseDynamicNumberOfCompilerThreads"
 BULK = {"small": "100 B, 1 partition", "plain": "1 KB, 16 partitions",
-        "lz4": "1 KB, 16 partitions, lz4", "zstd": "1 KB, 100 partitions, zstd"}
-PLAIN = ("small", "plain")
+        "zstd": "1 KB, 100 partitions, zstd"}
+WORKLOADS = (*BULK, "single16", "latency100")
+PASS_S, JVM_WARM_UP_PASSES = 1.5, 2
+SERIALS = itertools.count()  # several servers can run at once
 WAYS = ("produce", "consume")
 WAITING, IDLE_S = 10000, 10
 USER, PASSWORD = "bench", "bench-password"
@@ -61,8 +64,10 @@ def spawn(argv, preexec):
                             stderr=subprocess.DEVNULL, preexec_fn=preexec)
 
 
-def java(name, *argv):
-    return output_of("java", "-cp", JARS + "/*", name, *argv)
+def jvm_options(heap_mb):
+    """Those of Kafka's start script, with another heap size. A JVM whose heap is full exits."""
+    return [f"-Xms{heap_mb}M", f"-Xmx{heap_mb}M", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20",
+            "-XX:+ExitOnOutOfMemoryError"]
 
 
 def certificates(bench):
@@ -89,11 +94,10 @@ class Server:
     """A cluster with the topic TOPIC, for one run. With `certs`, clients use TLS and SCRAM, and
     replication uses TLS."""
 
-    workloads = (*BULK, "single1", "single16", "latency1", "latency100", "latency1000")
-
-    def __init__(self, directory, size, certs=None):
-        self.dirs = [f"{directory}{node}" for node in range(1, size + 1)]
-        self.certs = certs
+    def __init__(self, bench, name, size, certs=None):
+        serial = next(SERIALS)
+        self.dirs = [bench.sub(f"{name}{serial}-{node}") for node in range(1, size + 1)]
+        self.client, self.certs = built_client(bench), certs
         self.processes, self.addresses = [], []
 
     def retry(self, step):
@@ -103,13 +107,12 @@ class Server:
                 return step()
             except Failed as why:
                 reason = why
+                time.sleep(0.1)
+        self.__exit__()
         raise Failed(f"the server does not start: {reason}")
 
     def wait_ready(self):
-        options = ["--command-config", self.certs / "client"] if self.certs else []
-        self.retry(lambda: java(TOOLS + "TopicCommand", "--bootstrap-server", self.addresses[0],
-                                "--create", "--topic", TOPIC, "--if-not-exists",
-                                "--replication-factor", len(self.dirs), *options))
+        self.retry(lambda: self.franz_go(self.client, 0, ("-topic", TOPIC, "ready")))
 
     def respawn(self, index, preexec):
         """Shuts down a broker, and starts it again."""
@@ -128,23 +131,32 @@ class Server:
 
     def franz_go(self, client, seconds, workloads):
         options = ["-ca", self.certs / "ca.pem", f"-login={USER}:{PASSWORD}"] if self.certs else []
-        return json.loads(output_of(client, "-brokers", ",".join(self.addresses), "-replicas",
-                                    len(self.dirs), "-seconds", seconds, "-pids",
-                                    ",".join(map(str, self.pids())), *options,
-                                    *(workloads or self.workloads)))
+        argv = [client, "-brokers", ",".join(self.addresses), "-replicas", min(len(self.dirs), 3),
+                "-seconds", seconds, "-pids", ",".join(map(str, self.pids())), *options, *workloads]
+        with subprocess.Popen([*map(str, argv)], stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+                              text=True) as process:
+            # The client would retry forever if a broker has exited.
+            for _ in range(LIMIT_S):
+                with contextlib.suppress(subprocess.TimeoutExpired):
+                    out, err = process.communicate(timeout=1)
+                    if process.returncode:
+                        raise Failed(f"kafka_client: {err.strip()[-200:]}")
+                    return json.loads(out)
+                if any(broker.poll() is not None for broker in self.processes):
+                    process.kill()
+                    raise Failed("a broker has exited")
+            process.kill()
+        raise Failed(f"kafka_client has not ended after {LIMIT_S} s")
 
-    def produce(self, cnt, *settings):
-        """Returns records per second."""
-        said = java(TOOLS + "ProducerPerformance", "--topic", TOPIC, "--num-records", cnt,
-                    "--record-size", 100, "--throughput", -1, "--producer-props",
-                    "bootstrap.servers=" + self.addresses[0], *settings)
-        return float(re.findall(r"([\d.]+) records/sec", said)[-1])
+    def disk_bytes(self, topic):
+        """Both servers preallocate files in the active segment. That space is not counted."""
+        files = [os.stat(path) for data in self.dirs
+                 for path in glob.glob(f"{data}/**/{topic}-*/*", recursive=True)]
+        return sum(min(file.st_size, file.st_blocks * 512) for file in files)
 
-    def consume(self, cnt):
-        """Returns records per second, excluding the time that the group takes to rebalance."""
-        said = java(TOOLS + "ConsumerPerformance", "--bootstrap-server", self.addresses[0],
-                    "--topic", TOPIC, "--messages", cnt)
-        return float(said.splitlines()[-1].split(",")[-1])
+    def resident_kib(self):
+        """Of the largest broker, with its supervisor and gateway."""
+        return max(usage(family(process))[1] for process in self.processes)
 
     def __enter__(self):
         return self
@@ -164,7 +176,7 @@ class Topicfs(Server):
 
     def __init__(self, bench, preexec, size, certs=None, settings=(), program=None):
         program = program or bench.broker_path
-        super().__init__(bench.sub("kafka-topicfs"), size, certs)
+        super().__init__(bench, "kafka-topicfs", size, certs)
         secure = ["--users", "--tls-cert", certs / "gateway.pem", "--tls-key",
                   certs / "gateway.key"] if certs else []
         with contextlib.ExitStack() as stack:
@@ -189,32 +201,23 @@ class Topicfs(Server):
 class Kafka(Server):
     """Apache Kafka on the same disk."""
 
-    def __init__(self, bench, preexec, size, certs=None, settings=(), host="127.0.0.1"):
-        super().__init__(bench.sub("kafka-apache"), size, certs)
+    def __init__(self, bench, preexec, size, certs=None, settings=(), host="127.0.0.1",
+                 heap_mb=HEAP_MB):
+        super().__init__(bench, "kafka-apache", size, certs)
         secure = {"settings": SECURE_BROKER.format(certs=certs, user=USER, password=PASSWORD,
                                                    prefix="listener.name.plaintext.scram-sha-256."),
                   "format_options": ["--add-scram",
                                      f"SCRAM-SHA-256=[name={USER},password={PASSWORD}]"]}
         how = secure if certs else {"settings": ""}
-        how["settings"] += "\n".join(settings)
+        # Kafka would otherwise delete a topic's files a minute later, during another measurement.
+        how["settings"] += "\n".join(("log.segment.delete.delay.ms=0", *settings))
         self.processes, self.addresses = zip(
-            *apache.start_cluster(self.dirs, JARS, *HEAP, FIXED_COMPILERS, preexec=preexec,
-                                  host=host, **how), strict=True)
+            *apache.start_cluster(self.dirs, JARS, *jvm_options(heap_mb), FIXED_COMPILERS,
+                                  preexec=preexec, host=host, **how), strict=True)
         self.wait_ready()
 
 
-class Baseline(Server):
-    """The no-op server in kafka_client/baseline.go, which shows the limit of the client."""
-
-    workloads = (*BULK, "single1", "single16")
-
-    def __init__(self, bench, preexec, size):
-        super().__init__(bench.sub("kafka-baseline"), size)
-        process = subprocess.Popen([built_client(bench), "-baseline"], stdin=subprocess.DEVNULL,
-                                   stdout=subprocess.PIPE, text=True, preexec_fn=preexec)
-        self.processes, self.addresses = [process], [process.stdout.readline().strip()]
-
-
+@functools.cache
 def built_client(bench):
     path = os.path.join(bench.build, "tests", "bench", "kafka_client")
     output_of("go", "build", "-buildvcs=false", "-o", path, ".",
@@ -258,82 +261,87 @@ def waiting_fetches(server, cnt):
     return {"rss": kib, "idle": (after - before) / IDLE_S * 100}
 
 
-def franz_go_metrics(Metric, prefix, has_baseline):
-    def against_kafka(title, key, unit, **target):
-        return Metric(prefix + title, key, unit, under="Kafka", **target)
+def warmed(start, workloads):
+    """Starts a server, and warms up the page cache and the JVM."""
+    with contextlib.ExitStack() as stack:
+        server = stack.enter_context(start())
+        for _ in range(JVM_WARM_UP_PASSES if isinstance(server, Kafka) else 1):
+            server.franz_go(server.client, PASS_S, workloads)
+        stack.pop_all()
+    return server
 
-    def rate(title, key, least):
-        limit = Metric("  the no-op baseline's ratio", key, "/s", over="baseline", under="Kafka")
-        return [against_kafka(title, key, "/s", least=least), *([limit] if has_baseline else [])]
 
-    metrics = []
-    for key, title in BULK.items():
-        for way in WAYS:
-            metrics += rate(f"{way} {title}", f"{way}_{key}", 1.3 if key in PLAIN else 1)
-    for n in (1, 16):
-        metrics += rate(f"one record per call, {n} clients", f"single{n}", 2)
-    for n in (1, 100, 1000):
-        metrics += [against_kafka(f"end-to-end p50, {n} partitions", f"latency{n}", "ns", most=0.5),
-                    Metric("  server CPU per record", f"latency{n}_cpu", "ns"),
-                    Metric("  client CPU per record", f"latency{n}_client_cpu", "ns")]
-    metrics += [Metric(f"{prefix}  {n} partitions / 1 partition", f"growth{n}", "", limit=1.5)
-                for n in (100, 1000)]
-    return metrics + [
-        against_kafka("server CPU per 1 KB record, produce", "produce_plain_cpu", "ns", most=0.5),
-        against_kafka("server CPU per 1 KB record, consume", "consume_plain_cpu", "ns", most=1)]
+def shared_arm(bench, start, workloads):
+    """Returns an arm whose rounds all use one warm server."""
+    def run():
+        server = bench.shared(start, lambda: warmed(start, workloads))
+        return server.franz_go(server.client, PASS_S, workloads) | {"rss": server.resident_kib()}
+    return run
+
+
+def one_broker_row(bench, preexec, Row, Metric):
+    def metric(title, key, unit, **target):
+        return Metric(title, key, unit, under="Kafka", **target)
+
+    least = {"produce_plain": 1.3, "consume_plain": 1.3, "consume_zstd": 1}
+    arms = {name: shared_arm(bench, functools.partial(kind, bench, preexec, 1), WORKLOADS)
+            for name, kind in (("topicfs", Topicfs), ("Kafka", Kafka))}
+    return Row("kafka-one", "kafka", arms, [
+        *(metric(f"{way} {title}", f"{way}_{key}", "/s", least=least.get(f"{way}_{key}"))
+          for key, title in BULK.items() for way in WAYS),
+        metric("one record per call, 16 clients", "single16", "/s", least=2),
+        metric("end-to-end p50, 100 partitions", "latency100", "ns", most=0.5),
+        metric("CPU per 1 KB record, produce", "produce_plain_warm_cpu", "ns"),
+        metric("CPU per 1 KB record, consume", "consume_plain_warm_cpu", "ns"),
+        metric("resident memory after the load", "rss", "KiB", limit=100 * 1024)], rounds=5)
+
+
+def three_brokers_row(bench, preexec, Row, Metric):
+    def run(kind):
+        workloads = ("plain", "latency100")
+        with warmed(lambda: kind(bench, preexec, 3), workloads) as server:
+            return (server.franz_go(server.client, PASS_S, (*workloads, "fill")) |
+                    {"disk": server.disk_bytes("stored")})
+
+    def starved(title, key, unit, **target):
+        return Metric("3 brokers: " + title, key, unit, under="Kafka", is_starved=True, **target)
+
+    arms = {"topicfs": lambda: run(Topicfs), "Kafka": lambda: run(Kafka)}
+    return Row("kafka-three", "kafka", arms, [
+        starved("produce 1 KB", "produce_plain", "/s", least=1.3),
+        starved("consume 1 KB", "consume_plain", "/s"),
+        starved("end-to-end p50, 100 partitions", "latency100", "ns"),
+        Metric("3 brokers: network, zstd", "fill_network", "MB", under="Kafka"),
+        Metric("3 brokers: disk, zstd", "disk", "MB", under="Kafka", most=1.1)], rounds=1)
+
+
+def heap_row(bench, preexec, Row, Metric):
+    """Compares Kafka with itself, to find HEAP_MB."""
+    arms = {f"{mb} MiB": shared_arm(bench, functools.partial(Kafka, bench, preexec, 1, heap_mb=mb),
+                                    WORKLOADS) for mb in HEAPS_MB}
+    largest, *others = arms
+    return Row("kafka-heap", "kafka", arms, [
+        Metric(f"Kafka with {heap}: {key}", key, unit, over=heap, under=largest) for heap in others
+        for key, unit in (*((f"{way}_{key}", "/s") for key in BULK for way in WAYS),
+                          ("single16", "/s"), ("latency100", "ns"), ("rss", "KiB"))], rounds=3)
 
 
 def rows(bench, preexec, Row, Metric):
-    def franz_go(kind, size, *workloads):
-        client = built_client(bench)
-        with kind(bench, preexec, size) as server:
-            server.franz_go(client, 2, workloads)  # warms up the JVM and the page cache
-            run = server.franz_go(client, 2, workloads)
-        return run | {f"growth{n}": run[f"latency{n}"] / run["latency1"] for n in (100, 1000)
-                      if "latency1" in run}
-
-    def server_limit():
-        run = franz_go(Topicfs, 1, "small", "encoded")
-        return run | {f"{way}_share": run[f"{way}_small"] / run[f"{way}_encoded"] for way in WAYS}
-
-    def batches(kind):
-        with kind(bench, preexec, 1) as server:
-            return {"produce": server.produce(RECORDS, "batch.size=65536", "linger.ms=5"),
-                    "consume": server.consume(RECORDS)}
-
-    def singles(kind):
-        with kind(bench, preexec, 1) as server:
-            return {"singles": server.produce(SINGLES, "batch.size=1", "linger.ms=0")}
-
     def waiting():
         with Topicfs(bench, preexec, 1) as server:
             return waiting_fetches(server, waiting_cnt)
 
-    def arms(run, *args):
-        return {"topicfs": lambda: run(Topicfs, *args), "Kafka": lambda: run(Kafka, *args)}
-
-    if not os.path.isdir(JARS):
-        return []
     # The gateway needs two descriptors for each connection.
     limit = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (limit, limit))
     waiting_cnt = min(WAITING, (limit - 200) // 2)
-    with_go = [
-        Row("kafka-one", "kafka", arms(franz_go, 1) | {"baseline": lambda: franz_go(Baseline, 1)},
-            franz_go_metrics(Metric, "", True), rounds=3),
-        Row("kafka-limit", "kafka", {"topicfs": server_limit}, [
-            metric for way in WAYS for metric in (
-                Metric(f"{way} 100 B, no client work per record", f"{way}_encoded", "/s"),
-                Metric("  franz-go's share of that rate", f"{way}_share", ""))], rounds=3),
-        Row("kafka-three", "kafka", arms(franz_go, 3),
-            franz_go_metrics(Metric, "3 brokers: ", False), rounds=1)]
-    return (with_go if shutil.which("go") else []) + [
+    encoded = shared_arm(bench, lambda: Topicfs(bench, preexec, 1), ["encoded"])
+    return [
+        *(row(bench, preexec, Row, Metric)
+          for row in (one_broker_row, three_brokers_row, heap_row)),
+        Row("kafka-limit", "kafka", {"topicfs": encoded}, [
+            Metric(f"{way} 100 B, no client work per record", f"{way}_encoded", "/s")
+            for way in WAYS], rounds=3),
         Row("kafka-waiting", "kafka", {"topicfs": waiting}, [
-            Metric(f"{waiting_cnt:,} waiting fetches, RSS", "rss", "KiB", limit=150 * 1024),
-            Metric("  idle CPU, % of a core", "idle", "", limit=5)], rounds=1),
-        Row("kafka-batches", "kafka", arms(batches), [
-            Metric("Java producer, batches of 64 KiB", "produce", "/s", under="Kafka", least=1.5),
-            Metric("Java consumer", "consume", "/s", under="Kafka", least=2)], rounds=1),
-        Row("kafka-singles", "kafka", arms(singles), [
-            Metric("Java producer, single records", "singles", "/s", under="Kafka", least=2)],
-            rounds=1)]
+            Metric(f"{waiting_cnt:,} waiting fetches, RSS", "rss", "KiB"),
+            Metric("  idle CPU, % of a core", "idle", "")], rounds=1)]

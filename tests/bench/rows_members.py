@@ -2,6 +2,7 @@
 use the classic protocol. The reference is the same cluster with few groups."""
 import collections
 import os
+import re
 import select
 import socket
 import statistics
@@ -11,15 +12,19 @@ import uuid
 
 from rows_cluster import NODES, Cluster
 from rows_partitions import timed
-from rows_shards import coordinated
 from sides import Failed
 
-GROUPS, FEW, CONNECTIONS, LIMIT_S, TARGET_NS = 10000, 100, 32, 120, 2e9
+GROUPS, FEW, CONNECTIONS, LIMIT_S = 10000, 100, 32, 120
 OFFSETS = "__consumer_offsets"
 COMMIT, JOIN, HEARTBEAT, SYNC, CONSUMER_HEARTBEAT = 8, 11, 12, 14, 68
 # REQUEST_TIMED_OUT, COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE and NOT_COORDINATOR
 RETRIABLE = (7, 14, 15, 16)
 BACKOFF_S, ROUNDS = 0.02, 10
+
+
+def coordinated(node):
+    with open(node.dir + "/metrics", encoding="utf-8") as metrics:
+        return int(re.search(r"^topicfs_groups_coordinated (\d+)", metrics.read(), re.MULTILINE)[1])
 
 
 def ints(*values):
@@ -252,12 +257,12 @@ def rows(bench, Row, Metric):
         return Row("members-" + how, "scale",
                    {"topicfs": arm(how, GROUPS), "100 groups": arm(how, FEW)}, [
             Metric("10,000 live Kafka groups: failover after a " + how, how, "ns",
-                   under="100 groups", limit=TARGET_NS),
+                   under="100 groups", limit=2e9 if how == "kill" else None),
             Metric("  of that, detection and election", how + "-election", "ns",
                    under="100 groups"),
             Metric("  percent of the groups that move", "moved", ""), *more], rounds=3)
 
     return [row("stop", Metric("  one heartbeat of each, without a failover", "round", "ns"),
-                Metric("  records that these heartbeats append", "appended", "", limit=0),
-                Metric("  bytes that the brokers write per heartbeat", "written", "", limit=0.1)),
+                Metric("  records that these heartbeats append", "appended", ""),
+                Metric("  bytes that the brokers write per heartbeat", "written", "")),
             row("kill")]

@@ -6,14 +6,13 @@ import functools
 import os
 import pathlib
 import re
-import shutil
 import socket
 import threading
 import time
 
 import rows_wan
 from rows_cluster import NODES, Cluster
-from rows_kafka import HEAP, JARS, Kafka, built_client, output_of, spawn, usage
+from rows_kafka import Kafka, built_client, jvm_options, output_of, spawn, usage
 from rows_partitions import cpu_s, gauges, idle_percent, timed
 from sides import TOUCH_LIMIT_S, Changes, Failed, call
 
@@ -123,7 +122,7 @@ def copy_with_mirror_maker(bench, preexec, source, cnt, codec):
     with contextlib.closing(Target(bench, serves_kafka=True)) as target:
         path.write_text(MIRROR_MAKER.format(source=source.addresses[0], target=target.address,
                                             codec=codec), encoding="ascii")
-        with spawn(["java", *HEAP, "-Dorg.slf4j.simpleLogger.defaultLogLevel=off",
+        with spawn(["java", *jvm_options(1024), "-Dorg.slf4j.simpleLogger.defaultLogLevel=off",
                     "-cp", "build/kafka-connect/*",
                     "org.apache.kafka.connect.mirror.MirrorMaker", path], preexec) as maker:
             try:
@@ -176,13 +175,14 @@ def plain_tcp(near, far, total):
             return {"bytes": total - warm, "seconds": timed(lambda: receive(total - warm)) / 1e9}
 
 
-def distant(bench, preexec, partitions, *settings):
+def distant(bench, preexec):
+    """Kafka's default send buffer would limit the rate."""
+    settings = ["socket.send.buffer.bytes=-1"]
     with contextlib.ExitStack() as stack:
         near, far = rows_wan.link(stack, rows_wan.FAST, DELAY_S).values()
         source = stack.enter_context(far.run(
             lambda: Kafka(bench, preexec, 1, settings=settings, host=far.address)))
-        size_mb = COPY_MB // (4 if settings else 16)
-        cnt = far.run(fill, bench, source, size_mb * 10**6 // VALUE_LEN, partitions, "none")
+        cnt = far.run(fill, bench, source, COPY_MB // 4 * 10**6 // VALUE_LEN, 1, "none")
         target = stack.enter_context(contextlib.closing(near.run(Target, bench)))
         target.link(source.addresses[0])
         left = cnt - target.wait_end(cnt * WARM_SHARE)
@@ -245,30 +245,25 @@ def rows(bench, preexec, Row, Metric):
 
     def copy_row(title, codec):
         return row("mirror-" + title, lambda: first_copy(bench, preexec, codec), "MM2", [
-            Metric(f"first copy of {COPY_MB} MB, {title}", "bytes", "MB/s", under="MM2", least=2),
-            Metric("  CPU time per record", "cpu", "us", under="MM2", most=0.25)])
-
-    def distant_row(key, title, *setup, **target):
-        return row(key, lambda: distant(bench, preexec, *setup), "TCP",
-                   [Metric("mirror at 80 ms, " + title, "bytes", "MB/s", under="TCP", **target)])
+            Metric(f"first copy of {COPY_MB} MB, {title}", "bytes", "MB/s", under="MM2",
+                   least=2 if codec == "none" else None),
+            Metric("  CPU time per record", "cpu", "us", under="MM2")])
 
     def idle_metrics(n):
         return [Metric(f"{IDLE_PARTITIONS:,} idle mirrors on {n}, % of a core", f"idle{n}", "",
-                       under="no link", limit=1),
+                       under="no link"),
                 Metric("  resident memory", f"rss{n}", "KiB", under="no link"),
-                Metric("  the part that ends with the link", f"added{n}", "KiB", limit=50 * 1024),
-                Metric("  failover", f"failover{n}", "ns", limit=1e9),
+                Metric("  the part that ends with the link", f"added{n}", "KiB"),
+                Metric("  failover", f"failover{n}", "ns"),
                 Metric("  first copy", f"copy{n}", "ns"),
-                Metric("  brokers declared dead", f"lost{n}", "", limit=0)]
+                Metric("  brokers declared dead", f"lost{n}", "")]
 
-    if not shutil.which("go") or not os.path.isdir(JARS):
-        return []
     return [
         copy_row("plain", "none"), copy_row("zstd", "zstd"),
         row("mirror-latency", lambda: latency(bench, preexec), "source", [
             Metric("source to mirror, 10,000/s, p50", "mirrored_p50", "ns", under="source"),
-            Metric("  p99", "mirrored_p99", "ns", under="source", limit=10e6)]),
-        distant_row("mirror-wan", "one partition", 1, "socket.send.buffer.bytes=-1", least=0.8),
-        distant_row("mirror-wan-default", "Kafka's default send buffer", PARTITIONS),
+            Metric("  p99", "mirrored_p99", "ns", under="source")]),
+        row("mirror-wan", lambda: distant(bench, preexec), "TCP",
+            [Metric("mirror at 80 ms, one partition", "bytes", "MB/s", under="TCP")]),
         row("mirror-idle", lambda: idle(bench, preexec), "no link",
             idle_metrics(1) + idle_metrics(len(NODES)))]

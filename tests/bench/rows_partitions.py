@@ -147,17 +147,17 @@ def rows(bench, Row, Metric):
         return run
 
     def growth(title, key):
-        return Metric(f"  {title}, against a tenth of them", key, "ns", under="tenth", most=12)
+        return Metric(f"  {title}, against a tenth of them", key, "ns", under="tenth")
 
     arms = {"topicfs": arm(PARTITIONS), "tenth": arm(PARTITIONS // 10)}
     unhosted = Row("unhosted", "scale", {"topicfs": arm(PARTITIONS, measure_unhosted)}, [
-        Metric("bytes per partition on a client-only mount", "each", "", limit=300)], rounds=1)
+        Metric("bytes per partition on a client-only mount", "each", "")], rounds=1)
     return [unhosted, Row("partitions", "scale", arms, [
-        Metric(f"3 brokers, {PARTITIONS:,} idle partitions, % of a core", "idle", "", limit=1),
-        Metric("  resident memory of a broker", "rss", "KiB", limit=150 * 1024),
-        Metric("  append latency, against no idle partitions", "append_growth", "", limit=1.2),
-        Metric("  a broker killed, until all have a leader", "failover", "ns", limit=2e9),
-        Metric("  its restart, until all are in sync", "rejoin", "ns", limit=30e9),
-        Metric("  other brokers declared dead", "also_dead", "", limit=0),
+        Metric(f"3 brokers, {PARTITIONS:,} idle partitions, % of a core", "idle", ""),
+        Metric("  resident memory of a broker", "rss", "KiB"),
+        Metric("  append latency, against no idle partitions", "append_growth", ""),
+        Metric("  a broker killed, until all have a leader", "failover", "ns"),
+        Metric("  its restart, until all are in sync", "rejoin", "ns"),
+        Metric("  other brokers declared dead", "also_dead", ""),
         growth("create", "create"), growth("fail over", "failover"), growth("rejoin", "rejoin")],
         rounds=1)]

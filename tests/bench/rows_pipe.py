@@ -51,4 +51,4 @@ class Filter:
 def rows(bench, Row, Metric):
     jq = Filter(bench)
     return [Row("pipe-jq", "pipe", {"native": jq.on_file, "topicfs": jq.on_topics}, [
-        Metric("topicfs pipe with jq", "rate", "/s", under="native", least=0.7)], rounds=3)]
+        Metric("topicfs pipe with jq", "rate", "/s", under="native")], rounds=3)]

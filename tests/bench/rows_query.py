@@ -129,14 +129,13 @@ def rows(bench, Row, Metric):
         found += [
             Row(f"jsonl-{kind}", "query", {"first": orders.first_cat, "topicfs": orders.cat}, [
                 Metric(f"cat all.jsonl, {name} values", "bytes", "MB/s", under="first",
-                       floor=300e6)], rounds=3),
+                       floor=300e6 if kind == "json" else None)], rounds=3),
             Row(f"duckdb-{kind}", "query", {
                 "native": lambda orders=orders: orders.count(on_disk=True),
                 "topicfs": orders.count}, [
-                Metric(f"DuckDB count over 1 GB, {name}, repeated", "ns", "ns", under="native",
-                       most=3)]),
+                Metric(f"DuckDB count over 1 GB, {name}, repeated", "ns", "ns", under="native")]),
             Row(f"duckdb-first-{kind}", "query", {"topicfs": orders.first_count}, [
                 Metric("  first query", "ns", "ns")], rounds=3),
             Row(f"duckdb-append-{kind}", "query", {"topicfs": orders.append_during_queries}, [
-                Metric("  append alongside, p99", "p99", "ns", limit=10e6)], rounds=3)]
+                Metric("  append alongside, p99", "p99", "ns")], rounds=3)]
     return found

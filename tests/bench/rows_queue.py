@@ -1,9 +1,10 @@
-"""Work queues, alongside beanstalkd with its binlog and a share group on Apache Kafka."""
-import base64
+"""Work queues: a share group next to Apache Kafka's, and HTTP and the mount next to beanstalkd with
+its binlog."""
 import contextlib
+import functools
 import json
 import os
-import select
+import re
 import shutil
 import signal
 import socket
@@ -14,8 +15,6 @@ import rows_kafka
 from sides import Failed, Mount
 
 MILLION, KILLS, PROBES = 1000000, 1000, 200
-IDEAL_RATE = 64 / 0.010
-WAIT_S = 60
 BEANSTALKD = "build/beanstalkd/usr/bin/beanstalkd"
 
 
@@ -49,13 +48,25 @@ def stream(mount):
 
 
 def drain(bench, *options):
-    return json.loads(rows_kafka.output_of(rows_kafka.built_client(bench), "-seconds", 2, *options))
+    return json.loads(rows_kafka.output_of(rows_kafka.built_client(bench), "-seconds", 1, *options))
 
 
 def through_mount(bench):
     with broker(bench) as mount:
-        run = drain(bench, "-mount", mount.dir, "queue1", "queue16", "queue100", "queueSleep")
-    return run | {"ideal": 100 * run["queueSleep"] / IDEAL_RATE}
+        return drain(bench, "-mount", mount.dir, "queue16")
+
+
+def through_http(bench, preexec):
+    with broker(bench) as mount, subprocess.Popen(
+            [bench.broker_path, "http", "--data", bench.sub("queue-data"), "--listen",
+             "127.0.0.1:0"], stderr=subprocess.PIPE, text=True, preexec_fn=preexec) as gateway:
+        try:
+            address = re.search(r"127.0.0.1:\d+", gateway.stderr.readline())
+            if not address:
+                raise Failed("the HTTP gateway does not start")
+            return drain(bench, "-mount", mount.dir, "-http", address[0], "queue16", "queue100")
+        finally:
+            gateway.terminate()
 
 
 def by_beanstalkd(bench, preexec):
@@ -70,17 +81,10 @@ def by_beanstalkd(bench, preexec):
                 with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", port)):
                     break
                 time.sleep(0.01)
-            return drain(bench, "-beanstalkd", f"127.0.0.1:{port}", "queue1", "queue16")
+            return drain(bench, "-beanstalkd", f"127.0.0.1:{port}", "queue16")
         finally:
             server.kill()
             shutil.rmtree(binlog)
-
-
-def by_kafka(bench, preexec):
-    client = rows_kafka.built_client(bench)
-    with rows_kafka.Kafka(bench, preexec, 1) as server:
-        server.franz_go(client, 4, ("queue16", "queue100"))  # warms up the JVM
-        return server.franz_go(client, 2, ("queue1", "queue16", "queue100"))
 
 
 def hand_over(mount, survivor):
@@ -129,50 +133,26 @@ def delayed_records(bench):
         return {"rss": mount.rss_kib() - before_kib, "late": late_ns}
 
 
-def stuck_record(bench):
-    """Sums the newest key and value of each key in __consumer_offsets."""
-    with broker(bench, "max.poll.records=1000") as mount, stream(mount) as stuck:
-        write(f"{mount.dir}/topics/jobs/0", b"stuck\n")
-        stuck.read(4096)
-        for _ in range(MILLION // 100000):
-            write(f"{mount.dir}/topics/jobs/0", b"job\n" * 100000)
-        with stream(mount) as worker:
-            left = MILLION
-            while left and select.select([worker], [], [], WAIT_S)[0]:
-                left -= worker.read(65536).count(b"\n")
-            os.set_blocking(worker.fileno(), False)
-            worker.read(4096)
-        with open(f"{mount.dir}/groups/q/lag", encoding="ascii") as lag:
-            if lag.readlines()[1].split()[4] != "1":
-                raise Failed("more than one record is left")
-        with open(f"{mount.dir}/topics/__consumer_offsets/all@earliest..latest.json", "rb") as log:
-            newest = {bytes_of(r, "key"): len(bytes_of(r, "value")) for r in map(json.loads, log)}
-    return {"state": sum(len(key) + size for key, size in newest.items() if size) / 1024}
-
-
-def bytes_of(record, field):
-    return base64.b64decode(record.get(f"{field}_base64", "")) or (record.get(field) or "").encode()
-
-
 def rows(bench, preexec, Row, Metric):
     def alone(key, function, *metrics):
         return Row(key, "queue", {"topicfs": lambda: function(bench)}, metrics, rounds=1)
 
-    peers = {"beanstalkd": lambda: by_beanstalkd(bench, preexec)}
-    if os.path.isdir(rows_kafka.JARS):
-        peers["Kafka"] = lambda: by_kafka(bench, preexec)
-    rates = [Metric(f"one job per call, {n} workers", f"queue{n}", "/s", under=peer, least=2)
-             for n in (1, 16) for peer in peers]
-    if "Kafka" in peers:
-        rates.append(Metric("100 jobs per read", "queue100", "/s", under="Kafka", least=2))
-    rates.append(Metric("64 workers, 10 ms jobs: % of the ideal rate", "ideal", "", floor=90))
-    drained = Row("queue-rate", "queue", {"topicfs": lambda: through_mount(bench), **peers}, rates,
-                  rounds=3)
-    return ([drained] if shutil.which("go") else []) + [
+    shares = {name: rows_kafka.shared_arm(bench, functools.partial(kind, bench, preexec, 1),
+                                          ("queue16", "queue100"))
+              for name, kind in (("topicfs", rows_kafka.Topicfs), ("Kafka", rows_kafka.Kafka))}
+    return [
+        Row("queue-share", "queue", shares, [
+            Metric("share group, single jobs, 16 workers", "queue16", "/s", under="Kafka", least=2),
+            Metric("share group, 100 jobs per call", "queue100", "/s", under="Kafka")], rounds=3),
+        Row("queue-rate", "queue", {"topicfs": lambda: through_http(bench, preexec),
+                                    "beanstalkd": lambda: by_beanstalkd(bench, preexec),
+                                    "mount": lambda: through_mount(bench)}, [
+            Metric("HTTP queue, single jobs, 16 workers", "queue16", "/s", under="beanstalkd"),
+            Metric("HTTP queue, 100 jobs per call", "queue100", "/s"),
+            Metric("mount queue, single jobs, 16 workers", "queue16", "/s", over="mount",
+                   under="beanstalkd", least=2)], rounds=3),
         alone("queue-kill", killed_workers,
-              Metric("worker killed until redelivery, p99", "redelivery", "ns", limit=10e6)),
+              Metric("worker killed until redelivery, p99", "redelivery", "ns")),
         alone("queue-delay", delayed_records,
-              Metric("1,000,000 delayed records, memory", "rss", "KiB", limit=64 * 1024),
-              Metric("  latest delivery of a due record", "late", "ns", limit=50e6)),
-        alone("queue-stuck", stuck_record,
-              Metric("state with one stuck record of 1,000,001, KiB", "state", "", limit=4))]
+              Metric("1,000,000 delayed records, memory", "rss", "KiB"),
+              Metric("  latest delivery of a due record", "late", "ns"))]

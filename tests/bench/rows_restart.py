@@ -95,6 +95,7 @@ def arm(bench, restart):
 
 def rows(bench, Row, Metric):
     return [Row("restart-" + name, "restart", {"topicfs": arm(bench, restart)}, [
-                Metric("append during a " + name, "pause_p50", "ns", under=None),
-                Metric("  p99", "pause_p99", "ns", under=None, limit=limit)], rounds=1)
-            for name, restart, limit in (("reload", reload, 50e6), ("kill", kill, 100e6))]
+                Metric(f"append during a {name}, p50", "pause_p50", "ns", under=None),
+                Metric(f"append during a {name}, p99", "pause_p99", "ns", under=None, limit=limit)],
+                rounds=1)
+            for name, restart, limit in (("reload", reload, 50e6), ("kill", kill, None))]

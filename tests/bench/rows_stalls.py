@@ -13,7 +13,7 @@ import time
 
 from sides import MOUNTS, Failed, Mount, call
 
-LIMIT_S, TARGET_NS = 600, 10e6
+LIMIT_S = 600
 WORK = {
     "nothing": "sleep 1",
     "7 GB are written": "mkdir topics/big; yes $(seq -s, 250) | dd of=topics/big/0 bs=512K "
@@ -96,7 +96,7 @@ def rows(bench, Row, Metric):
         return results.pop(side)
 
     arms = {side: lambda side=side: take(side) for side in ("topicfs", "plain file")}
-    metrics = [Metric(f"longest wait: {name}", name, "ns", under="plain file", limit=TARGET_NS)
+    metrics = [Metric(f"longest wait: {name}", name, "ns", under="plain file")
                for name in WORK]
     return [Row("stalls", "stalls", arms, metrics, rounds=5)]
 

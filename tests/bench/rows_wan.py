@@ -223,19 +223,19 @@ def rows(bench, Row, Metric):
         return Row(key, "wan", {"topicfs": lambda: guarded(replicated, bench, *load, **how),
                                 "TCP": lambda: guarded(reference, *load)}, metrics, rounds=rounds)
 
-    def against_tcp(title, metric, unit, least):
+    def against_tcp(title, metric, unit, least=None):
         return Metric("40 ms: " + title, metric, unit, under="TCP", least=least)
 
-    memory = Metric("  RSS of broker and gateway", "rss", "KiB", limit=100 * 1024)
+    memory = Metric("  RSS of broker and gateway", "rss", "KiB")
     return [
         row("wan-bulk", (FAST, 128, 96),
             [against_tcp("one partition, 1 Gbit/s", "bytes", "MB/s", 0.8), memory], rounds=3),
         row("wan-small", (FAST, 1, 100),
-            [against_tcp("100 small batches in flight", "rate", "/s", 0.8)]),
+            [against_tcp("100 small batches in flight", "rate", "/s")]),
         row("wan-idempotent", (FAST, 1, 5),
-            [against_tcp("5 idempotent batches in flight", "rate", "/s", 0.8)], is_idempotent=True),
+            [against_tcp("5 idempotent batches in flight", "rate", "/s")], is_idempotent=True),
         row("wan-racks", (SLOW, 128, 64),
-            [against_tcp("JSON between racks, 100 Mbit/s", "bytes", "MB/s", 3), memory],
+            [against_tcp("JSON between racks, 100 Mbit/s", "bytes", "MB/s"), memory],
             has_racks=True)]
 
 

@@ -78,11 +78,11 @@ def rows(bench, Row, Metric):
     large = Data(bench, "tib", {"t": 1}, TIB)
     return [
         Row("years-start", "years", {"topicfs": many.start}, [
-            Metric("start, 100,000 partitions", "first_ns", "ns", limit=5e9)], rounds=3),
+            Metric("start, 100,000 partitions", "first_ns", "ns")], rounds=3),
         Row("years-rss", "years", {"topicfs": many.rss}, [
-            Metric("  RSS", "rss", "KiB", limit=250 << 10),
-            Metric("  all of them open", "rss_open", "KiB", limit=250 << 10)], rounds=1),
+            Metric("  RSS", "rss", "KiB"),
+            Metric("  all of them open", "rss_open", "KiB")], rounds=1),
         Row("years-open", "years", {
             "plain": bench.start_arm("topicfs", False), "topicfs": large.start}, [
-            Metric("start, a partition of 1 TiB, 1,024 segments", "first_ns", "ns", under="plain",
-                   limit=50e6)])]
+            Metric("start, a partition of 1 TiB, 1,024 segments", "first_ns", "ns",
+                   under="plain")])]

@@ -18,7 +18,7 @@ import (
 )
 
 // Positions in a batch. The length counts the bytes after it, and so does the CRC.
-const lengthAt, afterLength, crcAt, afterCRC = 8, 12, 17, 21
+const lengthAt, afterLength, crcAt, afterCRC, lastDeltaAt = 8, 12, 17, 21, 23
 
 // As franz-go does by default: batches of almost 1 MB, and five requests in flight.
 const batchRecords, inFlight = 8000, 5

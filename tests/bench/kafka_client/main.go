@@ -2,7 +2,6 @@
 // Kafka-compatible cluster with franz-go, and prints the results as one JSON object.
 //
 //	kafka_client -brokers 127.0.0.1:9092 -replicas 3 -pids 12,13,14 WORKLOAD...
-//	kafka_client -baseline
 package main
 
 import (
@@ -33,7 +32,6 @@ var (
 	seconds    = flag.Float64("seconds", 3, "duration of each workload")
 	authority  = flag.String("ca", "", "use TLS and SCRAM, and trust this certificate")
 	login      = flag.String("login", "", "USER:PASSWORD for SCRAM")
-	isServer   = flag.Bool("baseline", false, "run the server in baseline.go instead")
 	mount      = flag.String("mount", "", "run the workloads of queue.go on this mount")
 	beanstalkd = flag.String("beanstalkd", "", "run them on the beanstalkd at this address")
 	ctx        = context.Background()
@@ -220,9 +218,6 @@ func latency(name string, partitions int) {
 
 func main() {
 	flag.Parse()
-	if *isServer {
-		serveBaseline()
-	}
 	for _, workload := range []struct {
 		name string
 		run  func(name string)
@@ -234,15 +229,14 @@ func main() {
 		{"snappy", func(name string) { bulk(name, 1000, 16, kgo.SnappyCompression()) }},
 		{"lz4", func(name string) { bulk(name, 1000, 16, kgo.Lz4Compression()) }},
 		{"zstd", func(name string) { bulk(name, 1000, 100, kgo.ZstdCompression()) }},
-		{"single1", func(name string) { single(name, 1) }},
 		{"single16", func(name string) { single(name, 16) }},
-		{"latency1", func(name string) { latency(name, 1) }},
 		{"latency100", func(name string) { latency(name, 100) }},
-		{"latency1000", func(name string) { latency(name, 1000) }},
 		{"load_plain", func(name string) { fanOut(name, kgo.NoCompression()) }},
 		{"load_lz4", func(name string) { fanOut(name, kgo.Lz4Compression()) }},
 		{"day", day},
 		{"rolling", rolling},
+		{"ready", ready},
+		{"scaling", scaling},
 		{"fill", fill},
 		{"read", read},
 		{"purge", purge},

@@ -1,27 +1,30 @@
-// Workers that drain a queue of 100-byte jobs: through a mount, from beanstalkd, or as a share
-// group. Each call acknowledges the previous call's jobs and receives the next ones.
+// Workers that drain a queue of 100-byte jobs: through a mount or HTTP, from beanstalkd, or as a
+// share group. Each call acknowledges the previous call's jobs and receives the next ones.
 package main
 
 import (
 	"bufio"
 	"bytes"
+	"encoding/json"
+	"flag"
 	"fmt"
+	"io"
 	"math/rand"
 	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-const jobSleep = 10 * time.Millisecond
+var httpAddress = flag.String("http", "", "drain the queue of -mount through this HTTP gateway")
 
 var job = bytes.Repeat([]byte("x"), 99)
 
@@ -45,6 +48,9 @@ func mountQueue(jobs, perCall int) (func() worker, func()) {
 		must(os.WriteFile(topic+"/0", lines, 0))
 	}
 	return func() worker {
+			if *httpAddress != "" {
+				return httpWorker(name, perCall)
+			}
 			// Go's own files would use epoll, and a shell or a C program does not.
 			fd, err := syscall.Open(group+"/topics/"+name, syscall.O_RDONLY|syscall.O_CLOEXEC, 0)
 			must(err)
@@ -59,6 +65,50 @@ func mountQueue(jobs, perCall int) (func() worker, func()) {
 		}, func() {
 			must(syscall.Rmdir(topic))
 		}
+}
+
+// httpWorker sends `ack` and `receive` together, as the worker of beanstalkdQueue does with its two
+// commands. Both use a plain connection, so that the client's cost is similar.
+func httpWorker(name string, perCall int) worker {
+	connection, err := net.Dial("tcp", *httpAddress)
+	must(err)
+	reader := bufio.NewReader(connection)
+	post := func(action string, body []byte) []byte {
+		return fmt.Appendf(nil, "POST /api/v1/consumer-groups/%s/%s HTTP/1.1\r\nHost: localhost\r\n"+
+			"Content-Type: application/json\r\nContent-Length: %d\r\n\r\n%s", name, action, len(body), body)
+	}
+	response := func() []byte {
+		answer, err := http.ReadResponse(reader, nil)
+		must(err)
+		body, err := io.ReadAll(answer.Body)
+		must(err)
+		if answer.StatusCode >= 300 {
+			must(fmt.Errorf("%s: %s", answer.Status, body))
+		}
+		return body
+	}
+	receive := post("receive", fmt.Appendf(nil, `{"topic":"%s","max_messages":%d}`, name, perCall))
+	var ack []byte
+	return worker{func() int {
+		_, err := connection.Write(append(ack, receive...))
+		must(err)
+		if ack != nil {
+			response()
+		}
+		var received struct {
+			Messages []struct {
+				Topic     string `json:"topic"`
+				Partition int    `json:"partition"`
+				Offset    int64  `json:"offset"`
+				Lease     string `json:"lease"`
+			}
+		}
+		must(json.Unmarshal(response(), &received))
+		body, err := json.Marshal(map[string]any{"acks": received.Messages})
+		must(err)
+		ack = post("ack", body)
+		return len(received.Messages)
+	}, func() { connection.Close() }}
 }
 
 // beanstalkdQueue sends `delete` and `reserve` together, so a job takes one round trip.
@@ -133,7 +183,7 @@ func shareQueue(jobs, perCall int) (func() worker, func()) {
 
 // drain measures from the time at which every worker has had a job. It stops before the queue is
 // empty, so that no worker blocks.
-func drain(name string, jobs, workers, perCall int, sleep time.Duration) {
+func drain(name string, jobs, workers, perCall int) {
 	var fill queue = shareQueue
 	if *mount != "" {
 		fill = mountQueue
@@ -159,7 +209,6 @@ func drain(name string, jobs, workers, perCall int, sleep time.Duration) {
 		each(func(w *worker) {
 			for !isOver() && count.Load() < int64(jobs*9/10) {
 				count.Add(int64(w.next()))
-				time.Sleep(sleep)
 			}
 		})
 		return int(count.Load())
@@ -168,8 +217,6 @@ func drain(name string, jobs, workers, perCall int, sleep time.Duration) {
 }
 
 var queueWorkloads = map[string]func(name string){
-	"queue1":     func(name string) { drain(name, 100000, 1, 1, 0) },
-	"queue16":    func(name string) { drain(name, 100000, 16, 1, 0) },
-	"queue100":   func(name string) { drain(name, 2000000, 1, 100, 0) },
-	"queueSleep": func(name string) { drain(name, 100000, 64, 1, jobSleep) },
+	"queue16":  func(name string) { drain(name, 100000, 16, 1) },
+	"queue100": func(name string) { drain(name, 1000000, 1, 100) },
 }

@@ -4,9 +4,13 @@
 package main
 
 import (
+	"errors"
 	"flag"
+	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -40,6 +44,23 @@ func storedRecord(values [][]byte, i int) *kgo.Record {
 }
 
 var started = time.Now()
+
+// ready fails until all brokers have joined, and the topic exists with one empty partition.
+func ready(string) {
+	admin := kadm.NewClient(newClient(kgo.RequestRetries(0)))
+	defer admin.Close()
+	joined, err := admin.ListBrokers(ctx)
+	must(err)
+	if len(joined) <= strings.Count(*brokers, ",") {
+		must(errors.New("a broker has not joined"))
+	}
+	_, err = admin.CreateTopic(ctx, 1, int16(*replicas), nil, *storedTopic)
+	if !errors.Is(err, kerr.TopicAlreadyExists) {
+		must(err)
+	}
+	ends, err := admin.ListEndOffsets(ctx, *storedTopic)
+	must(errors.Join(err, ends.Error()))
+}
 
 func fill(name string) {
 	createTopic(*storedTopic, *storedPartitions)
