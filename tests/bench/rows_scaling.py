@@ -1,6 +1,7 @@
 """The throughput of 3, 6 and 12 brokers. Each broker and its gateway have a small CPU quota, which
 stands for a machine of their own. The rows need root. See kafka_client/scaling.go."""
 import contextlib
+import mmap
 import os
 import pathlib
 import time
@@ -11,7 +12,8 @@ from sides import Failed
 SIZES = (3, 6, 12)
 # Twelve brokers use 0.6 of a core, which leaves enough for the client on two cores.
 QUOTA_US, PERIOD_US = 1000, 20000
-SECONDS, EXIT_LIMIT_S = 6, 30
+SECONDS, EXIT_LIMIT_S = 4, 30
+PAGE_CACHE_EACH = 200 << 20
 
 
 def cpu_hierarchy():
@@ -43,6 +45,12 @@ def cgroup(number):
         path.rmdir()
 
 
+def touch_memory(size):
+    """A virtual machine's host provides a page at its first use, and that time would count against
+    the quota. A large cluster writes more, so it would run out of recently used pages sooner."""
+    mmap.mmap(-1, size, mmap.MAP_PRIVATE | mmap.MAP_POPULATE).close()
+
+
 def measure(bench, preexec, size):
     with contextlib.ExitStack() as stack:
         lists = [stack.enter_context(cgroup(number)) for number in range(size)]
@@ -50,6 +58,7 @@ def measure(bench, preexec, size):
         for process, procs in zip(server.processes, lists, strict=True):
             for pid in family(process):
                 procs.write_text(str(pid))
+        touch_memory(size * PAGE_CACHE_EACH)
         run = server.franz_go(server.client, SECONDS, ["scaling"])
     each = run["scaling"] / size
     return run | {"each": each, "used": each * run["scaling_cpu"] / 1e7 * PERIOD_US / QUOTA_US}

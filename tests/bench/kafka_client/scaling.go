@@ -50,7 +50,7 @@ func scaling(name string) {
 				Partition: int32(count % partitions)}, func(_ *kgo.Record, err error) { must(err) })
 		}
 	}()
-	waitFor(func() bool { return delivered() > 2*brokerCount*scalingWindow })
+	waitFor(func() bool { return delivered() > brokerCount*scalingWindow })
 	measure(name, func(isOver func() bool) int {
 		before := delivered()
 		waitFor(isOver)
