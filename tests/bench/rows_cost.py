@@ -1,4 +1,4 @@
-"""The network traffic, disk space, CPU time and memory that Kafka clients cost, compared with
+"""The network traffic, disk space and CPU time that Kafka clients cost, compared with
 Apache Kafka. These rows need what rows_kafka.py needs. They count all traffic on loopback, so the
 machine must be idle."""
 import functools
@@ -58,7 +58,6 @@ def measure(bench, preexec, kind, size, is_secure):
         run = stored_bytes(server, client) if size > 1 and not is_secure else {}
         run |= medians([server.franz_go(client, SECONDS[size], workloads)
                         for _ in range(pass_cnt)][-measured_cnt:])
-        run["rss"] = server.resident_kib()
         if size == 1 and not is_secure:
             run |= after_restart(server, client, preexec)
     return run
@@ -86,7 +85,7 @@ def metrics(Metric, size, is_secure):
     if size == 1 and not is_secure:
         found += [metric(f"CPU after a restart, {title}", title, "us")
                   for title in BACKLOGS]
-    return [*found, metric("resident memory right after the load", "rss", "KiB")]
+    return found
 
 
 def rows(bench, preexec, Row, Metric):

@@ -21,9 +21,9 @@ import apache
 JARS = "build/kafka-java"
 TOPIC = "bench"
 LIMIT_S = 600
-# The smallest heap that carries the load, according to the row kafka-heap.
-HEAP_MB = int(os.environ.get("KAFKA_HEAP_MB", "256"))
-HEAPS_MB = (1024, 512, 256, 192, 160)
+# Memory is compared with the smallest heap that carries the load. That heap slows Kafka down, so
+# the other rows use the heap of its start script.
+SMALLEST_HEAP_MB, HEAP_MB = int(os.environ.get("KAFKA_HEAP_MB", "256")), 1024
 # The client reads the CPU time of the JIT compiler's threads, so they must not exit.
 FIXED_COMPILERS = "-XX:-UseDynamicNumberOfCompilerThreads"
 BULK = {"small": "100 B, 1 partition", "plain": "1 KB, 16 partitions",
@@ -64,8 +64,8 @@ def spawn(argv, preexec):
                             stderr=subprocess.DEVNULL, preexec_fn=preexec)
 
 
-def jvm_options(heap_mb):
-    """Those of Kafka's start script, with another heap size. A JVM whose heap is full exits."""
+def jvm_options(heap_mb=HEAP_MB):
+    """Those of Kafka's start script. In addition, a JVM whose heap is full exits."""
     return [f"-Xms{heap_mb}M", f"-Xmx{heap_mb}M", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20",
             "-XX:+ExitOnOutOfMemoryError"]
 
@@ -275,7 +275,7 @@ def shared_arm(bench, start, workloads):
     """Returns an arm whose rounds all use one warm server."""
     def run():
         server = bench.shared(start, lambda: warmed(start, workloads))
-        return server.franz_go(server.client, PASS_S, workloads) | {"rss": server.resident_kib()}
+        return server.franz_go(server.client, PASS_S, workloads)
     return run
 
 
@@ -292,8 +292,7 @@ def one_broker_row(bench, preexec, Row, Metric):
         metric("one record per call, 16 clients", "single16", "/s", least=2),
         metric("end-to-end p50, 100 partitions", "latency100", "ns", most=0.5),
         metric("CPU per 1 KB record, produce", "produce_plain_warm_cpu", "ns"),
-        metric("CPU per 1 KB record, consume", "consume_plain_warm_cpu", "ns"),
-        metric("resident memory after the load", "rss", "KiB", limit=100 * 1024)], rounds=5)
+        metric("CPU per 1 KB record, consume", "consume_plain_warm_cpu", "ns")], rounds=3)
 
 
 def three_brokers_row(bench, preexec, Row, Metric):
@@ -315,15 +314,16 @@ def three_brokers_row(bench, preexec, Row, Metric):
         Metric("3 brokers: disk, zstd", "disk", "MB", under="Kafka", most=1.1)], rounds=1)
 
 
-def heap_row(bench, preexec, Row, Metric):
-    """Compares Kafka with itself, to find HEAP_MB."""
-    arms = {f"{mb} MiB": shared_arm(bench, functools.partial(Kafka, bench, preexec, 1, heap_mb=mb),
-                                    WORKLOADS) for mb in HEAPS_MB}
-    largest, *others = arms
-    return Row("kafka-heap", "kafka", arms, [
-        Metric(f"Kafka with {heap}: {key}", key, unit, over=heap, under=largest) for heap in others
-        for key, unit in (*((f"{way}_{key}", "/s") for key in BULK for way in WAYS),
-                          ("single16", "/s"), ("latency100", "ns"), ("rss", "KiB"))], rounds=3)
+def memory_row(bench, preexec, Row, Metric):
+    def run(kind, **how):
+        with kind(bench, preexec, 1, **how) as server:
+            server.franz_go(server.client, PASS_S, WORKLOADS)
+            return {"rss": server.resident_kib()}
+
+    arms = {"topicfs": lambda: run(Topicfs), "Kafka": lambda: run(Kafka, heap_mb=SMALLEST_HEAP_MB)}
+    return Row("kafka-memory", "kafka", arms, [
+        Metric(f"memory after the load; Kafka's heap: {SMALLEST_HEAP_MB} MiB", "rss", "KiB",
+               under="Kafka", limit=100 * 1024)], rounds=1)
 
 
 def rows(bench, preexec, Row, Metric):
@@ -338,7 +338,7 @@ def rows(bench, preexec, Row, Metric):
     encoded = shared_arm(bench, lambda: Topicfs(bench, preexec, 1), ["encoded"])
     return [
         *(row(bench, preexec, Row, Metric)
-          for row in (one_broker_row, three_brokers_row, heap_row)),
+          for row in (one_broker_row, memory_row, three_brokers_row)),
         Row("kafka-limit", "kafka", {"topicfs": encoded}, [
             Metric(f"{way} 100 B, no client work per record", f"{way}_encoded", "/s")
             for way in WAYS], rounds=3),

@@ -122,7 +122,7 @@ def copy_with_mirror_maker(bench, preexec, source, cnt, codec):
     with contextlib.closing(Target(bench, serves_kafka=True)) as target:
         path.write_text(MIRROR_MAKER.format(source=source.addresses[0], target=target.address,
                                             codec=codec), encoding="ascii")
-        with spawn(["java", *jvm_options(1024), "-Dorg.slf4j.simpleLogger.defaultLogLevel=off",
+        with spawn(["java", *jvm_options(), "-Dorg.slf4j.simpleLogger.defaultLogLevel=off",
                     "-cp", "build/kafka-connect/*",
                     "org.apache.kafka.connect.mirror.MirrorMaker", path], preexec) as maker:
             try:

@@ -143,7 +143,7 @@ def rows(bench, preexec, Row, Metric):
     return [
         Row("queue-share", "queue", shares, [
             Metric("share group, single jobs, 16 workers", "queue16", "/s", under="Kafka", least=2),
-            Metric("share group, 100 jobs per call", "queue100", "/s", under="Kafka")], rounds=3),
+            Metric("share group, 100 jobs per call", "queue100", "/s", under="Kafka")], rounds=1),
         Row("queue-rate", "queue", {"topicfs": lambda: through_http(bench, preexec),
                                     "beanstalkd": lambda: by_beanstalkd(bench, preexec),
                                     "mount": lambda: through_mount(bench)}, [
