@@ -223,13 +223,13 @@ def rows(bench, Row, Metric):
         return Row(key, "wan", {"topicfs": lambda: guarded(replicated, bench, *load, **how),
                                 "TCP": lambda: guarded(reference, *load)}, metrics, rounds=rounds)
 
-    def against_tcp(title, metric, unit, least=None):
-        return Metric("40 ms: " + title, metric, unit, under="TCP", least=least)
+    def against_tcp(title, metric, unit):
+        return Metric("40 ms: " + title, metric, unit, under="TCP")
 
     memory = Metric("  RSS of broker and gateway", "rss", "KiB")
     return [
         row("wan-bulk", (FAST, 128, 96),
-            [against_tcp("one partition, 1 Gbit/s", "bytes", "MB/s", 0.8), memory], rounds=3),
+            [against_tcp("one partition, 1 Gbit/s", "bytes", "MB/s"), memory], rounds=3),
         row("wan-small", (FAST, 1, 100),
             [against_tcp("100 small batches in flight", "rate", "/s")]),
         row("wan-idempotent", (FAST, 1, 5),

@@ -220,10 +220,10 @@ class Reference(Side):
 
 
 class Topicfs(Side):
-    def __init__(self, bench, name, mount):
+    def __init__(self, bench, name, mount, data_name="data"):
         super().__init__(bench, name)
         self.mount = mount
-        self.data_dirs = [bench.sub("data")]
+        self.data_dirs = [bench.sub(data_name)]
         self.absent = None  # the reason, if there is no broker to measure
         self.kept = False
         if not os.access(mount.argv[0], os.X_OK):
