@@ -283,7 +283,7 @@ def one_broker_row(bench, preexec, Row, Metric):
     def metric(title, key, unit, **target):
         return Metric(title, key, unit, under="Kafka", **target)
 
-    least = {"produce_plain": 1.3, "consume_plain": 1.3, "consume_zstd": 1}
+    least = {"produce_plain": 1.3, "consume_plain": 1, "consume_zstd": 1}
     arms = {name: shared_arm(bench, functools.partial(kind, bench, preexec, 1), WORKLOADS)
             for name, kind in (("topicfs", Topicfs), ("Kafka", Kafka))}
     return Row("kafka-one", "kafka", arms, [

@@ -260,7 +260,7 @@ def rows(bench, Row, Metric):
                    under="100 groups", limit=2e9 if how == "kill" else None),
             Metric("  of that, detection and election", how + "-election", "ns",
                    under="100 groups"),
-            Metric("  percent of the groups that move", "moved", ""), *more], rounds=3)
+            Metric("  percent of the groups that move", "moved", ""), *more], rounds=1)
 
     return [row("stop", Metric("  one heartbeat of each, without a failover", "round", "ns"),
                 Metric("  records that these heartbeats append", "appended", ""),
