@@ -189,7 +189,7 @@ class Topicfs(Server):
             self.addresses.append(kafka)
             self.processes.append(spawn(
                 [program, "broker", "--data", self.dirs[i], "--kafka", kafka, *secure,
-                 "--set", "trash.retention.ms=0",
+                 *bench.no_trash(program),
                  *(word for setting in settings for word in ("--set", setting)),
                  *(cluster if size > 1 else [])], preexec))
         if certs:
