@@ -135,7 +135,8 @@ bench: setup-test ## run the benchmarks that have targets, or [BENCH=list|all|ro
 	@tools/need tests/bench/run 'there is no benchmark to run'
 	@$(MAKE) --no-print-directory -s all $(B)/tests/bench/ref $(B)/tests/bench/client \
 		$(B)/tests/bench/fill $(B)/tests/bench/metadata
-	@go list -C tests/bench/kafka_client -m >/dev/null 2>&1 || $(MAKE) --no-print-directory -s $(GO)
+	@go list -C tests/bench/kafka_client -m >/dev/null 2>&1 || \
+		$(MAKE) --no-print-directory -s $(GO)
 	@B='$(B)' PATH="$(CURDIR)/build/go/bin:$$PATH" tests/bench/run
 
 .PHONY: bench-page
