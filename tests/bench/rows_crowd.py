@@ -1,9 +1,7 @@
 """Thousands of franz-go producers on one broker with few descriptors, next to Apache Kafka."""
-import os
 import resource
-import shutil
 
-from rows_kafka import JARS, Kafka, Topicfs, built_client
+from rows_kafka import Kafka, Topicfs, built_client
 from sides import Failed
 
 PRODUCERS = 4000  # crowdSize in kafka_client/crowd.go
@@ -22,8 +20,6 @@ def rows(bench, preexec, Row, Metric):
         with kind(bench, limited, 1) as server:
             return server.franz_go(client, 1, ["crowd"])
 
-    if not os.path.isdir(JARS) or not shutil.which("go"):
-        return []
     arms = {"topicfs": lambda: run(Topicfs), "Kafka": lambda: run(Kafka)}
     return [Row("kafka-crowd", "kafka", arms, [
         Metric(f"producers served with {DESCRIPTORS:,} descriptors", "crowd_served", "",

@@ -1,10 +1,9 @@
 """Benchmarks of flush.messages=1, next to Apache Kafka and to the disk."""
 import os
-import shutil
 import statistics
 import time
 
-from rows_kafka import JARS, Kafka, Topicfs, built_client
+from rows_kafka import Kafka, Topicfs, built_client
 
 SECONDS, JVM_WARM_UP_S = 2, 4
 WORKLOADS = ("flush_single", "flush_bulk")
@@ -52,13 +51,12 @@ def rows(bench, preexec, Row, Metric):
         arms = {"topicfs": lambda: topicfs(size), "Kafka": lambda: kafka(size)}
         return Row(key, "flush", arms, [
             Metric(prefix + "flush.messages=1, 64 clients", "flush_single", "/s", under="Kafka",
-                   least=least),
-            Metric(prefix + "flush.messages=1, bulk, 1 KB", "flush_bulk", "/s", under="Kafka"),
+                   least=least, is_starved=size > 1),
+            Metric(prefix + "flush.messages=1, bulk, 1 KB", "flush_bulk", "/s", under="Kafka",
+                   is_starved=size > 1),
             Metric("  without the setting", "unsynced_bulk", "/s", under=None),
             Metric("  what the disk syncs", "disk", "/s", under=None),
             Metric("  bulk / the lower of these two", "share", "", under=None, floor=0.7)],
             rounds=1)
 
-    if not os.path.isdir(JARS) or not shutil.which("go"):
-        return []
     return [row("flush-one", 1, "", 2), row("flush-three", 3, "3 brokers: ", 5)]
