@@ -58,6 +58,7 @@ static int produce_resume(struct fs *fs, struct handle *h, const struct relay_fi
 
 	if (rdwr_resume(h, saved->has_answers) || producer_new(h))
 		return -ENOMEM;
+	producer_of(h)->is_inherited = true;
 	r = relay_get_line(fs->relay, h, false);
 	return r ? r : handle_resume_part(h);
 }
@@ -394,6 +395,7 @@ static int open_logs(struct handle *h, struct be_why *why)
 
 	for (; !r && i < end; i++)
 		r = part_open_now(h->topic->parts[i], why);
+	producer_of(h)->is_inherited = r;
 	return r ? -EHOSTUNREACH : 0;
 }
 
@@ -420,6 +422,9 @@ static void write_and_wait(struct fs *fs, fuse_req_t req, struct handle *h, cons
 		keep_old(producer_of(h));
 	/* An fsync that stores nothing has nothing to take back. */
 	r = stores ? prepare_sync(h) : fund_fill();
+	if (!r && until == PART_STABLE && h->ops->produces && !shares(h) && !h->transaction &&
+	    producer_of(h)->is_inherited)
+		r = open_logs(h, &why);
 	if (!r && done) {
 		r = before ?: open_logs(h, &why);
 	} else if (!r && stores) {

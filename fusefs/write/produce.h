@@ -47,7 +47,8 @@ struct producer {
 	/* A sync follows the append, so write the batch metadata immediately. Deferred work could
 	 * fail, and a rejected write must leave no record. */
 	bool at_once;
-	bool waits; /* the write in progress is acknowledged only after part_wait() */
+	bool is_inherited; /* the previous process may have written to logs that are not open */
+	bool waits;	   /* the write in progress is acknowledged only after part_wait() */
 	/* A long tail arrives in many writes. Each of the relay's two slots, and old_tail, already
 	 * holds this many bytes of it. */
 	size_t relayed_len[2], kept_len;
