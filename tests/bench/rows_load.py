@@ -5,9 +5,12 @@ import functools
 
 from rows_kafka import Kafka, Topicfs, certificates
 from rows_scaling import touch_memory
+from sides import Failed
 
 SECONDS = 2
 PAGE_CACHE = 1200 << 20
+# A run is repeated if a virtual machine's host has withheld this much CPU time.
+STOLEN_MAX_S, ATTEMPTS = 0.025, 20
 CODECS = ("plain", "lz4")
 
 
@@ -34,8 +37,15 @@ def rows(bench, preexec, Row, Metric):
         return Metric("busiest thread per record, " + title, f"load_{codec}_busiest", "ns", **how)
 
     def second_worst_p99():
+        p99s = []
         with Topicfs(bench, preexec, 3) as server:
-            return {"tail": sorted(load(server, "plain")["load_plain_p99"] for _ in range(5))[-2]}
+            for attempt in range(ATTEMPTS):
+                run = load(server, "plain")
+                if run["load_plain_stolen"] <= STOLEN_MAX_S:
+                    p99s.append(run["load_plain_p99"])
+                if len(p99s) == 5:
+                    return {"tail": sorted(p99s)[-2], "repeated": attempt - 4}
+        raise Failed("the host has paused the machine in nearly every run")
 
     arms = {"0.2.0": arm(CODECS, lambda: Topicfs(bench, preexec, 3, program=bench.previous_path)),
             "topicfs": arm(CODECS, lambda: Topicfs(bench, preexec, 3)),
@@ -46,7 +56,9 @@ def rows(bench, preexec, Row, Metric):
             busiest("lz4", "lz4", under="0.2.0", most=1),
             busiest("lz4, TLS", "lz4", over="TLS", under="0.2.0", most=1.15)], rounds=5),
         Row("load-p99", "load", {"topicfs": second_worst_p99}, [
-            Metric("end-to-end p99, in four of five runs", "tail", "ns", under=None, limit=50e6)],
+            Metric("end-to-end p99, in four of five runs", "tail", "ns", under=None, limit=50e6),
+            Metric("  runs repeated because the host paused the machine", "repeated", "",
+                   under=None)],
             rounds=1),
         Row("load-kafka", "load", {"topicfs": arms["topicfs"], "Kafka": kafka}, [
             *(busiest(codec, codec, under="Kafka", is_starved=True) for codec in CODECS),

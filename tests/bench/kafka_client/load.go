@@ -53,15 +53,22 @@ func fanOut(name string, codec kgo.CompressionCodec) {
 	producer := newClient(kgo.DefaultProduceTopic(topic), kgo.ProducerBatchCompression(codec),
 		kgo.ProducerLinger(10*time.Millisecond))
 	defer producer.Close()
+	// These records connect the producer to all brokers.
+	const warmUp = 10 * partitions
+	var first []*kgo.Record
+	for i := range warmUp {
+		first = append(first, &kgo.Record{Key: []byte{byte(i)}})
+	}
+	must(producer.ProduceSync(ctx, first...).FirstErr())
 	var group sync.WaitGroup
 	took := make([][]time.Duration, 3)
 	for i := range took {
 		consumer := newClient(kgo.ConsumeTopics(topic))
 		defer consumer.Close()
-		consume(consumer, partitions)
+		consume(consumer, partitions+warmUp)
 		group.Go(func() { took[i] = receive(consumer, count) })
 	}
-	before := threadCPU()
+	before, stolen := threadCPU(), stolenSeconds()
 	measure(name, func(func() bool) int {
 		start := time.Now()
 		for n := range count {
@@ -75,6 +82,7 @@ func fanOut(name string, codec kgo.CompressionCodec) {
 		group.Wait()
 		return count
 	})
+	results[name+"_stolen"] = stolenSeconds() - stolen
 	for thread, spent := range threadCPU() {
 		results[name+"_busiest"] = max(results[name+"_busiest"], (spent-before[thread])/float64(count))
 	}
