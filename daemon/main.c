@@ -41,6 +41,8 @@ int main(int argc, char **argv)
 		return cmd_work(&o.work);
 	case COMMAND_PIPE:
 		return cmd_pipe(&o.pipe);
+	case COMMAND_SANDBOX:
+		return cmd_sandbox(&o.sandbox);
 	case COMMAND_HEALTH:
 		return cmd_health(o.path, o.timeout_s);
 	case COMMAND_TOP:

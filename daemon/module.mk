@@ -159,7 +159,8 @@ daemon/offline_USES := record store io metadata daemon/config daemon/metalog dae
 FOLDERS += daemon/commands
 daemon/commands_SRC := bench.c cert.c child.c file.c gateway.c pipe.c pipe_command.c \
 	find_mount.c health.c terminal.c \
-	pipe_commit.c pipe_input.c pipe_setup.c prepare_stop.c reload.c retry.c top.c work.c \
+	pipe_commit.c pipe_input.c pipe_setup.c prepare_stop.c reload.c retry.c sandbox.c \
+	sandbox_keeper.c top.c work.c \
 	work_job.c child_errors.c
 daemon/commands_USES := record io/beside.h net daemon/config gateway/client
 

@@ -14,13 +14,13 @@
 #include "daemon/backup/backup.h"
 #include "daemon/broker/follower.h"
 #include "daemon/config/commands.h"
+#include "daemon/paths.h"
 #include "daemon/supervisor.h"
 #include "net/net.h"
 #include "net/tls.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <ftw.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -45,14 +45,6 @@ static int open_memory(void)
 	err = errno;
 	close(fs);
 	return fd < 0 ? -err : fd;
-}
-
-static int remove_one(const char *path, const struct stat *st, int flag, struct FTW *at)
-{
-	(void)st;
-	(void)flag;
-	(void)at;
-	return remove(path);
 }
 
 /* Creates a temporary directory, preferably in memory. */
@@ -162,7 +154,7 @@ int cmd_mount(const struct broker_options *options, char **argv)
 	r = r ? EXIT_FAILURE : cmd_supervise(&o, argv);
 	if (fd >= 0)
 		close(fd);
-	else if (nftw(path, remove_one, 16, FTW_DEPTH | FTW_PHYS))
+	else if (paths_remove(path))
 		LOG_AT(LOG_WARN, path, -errno, "cannot be removed");
 	return r;
 }

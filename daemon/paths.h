@@ -13,5 +13,7 @@ char *paths_absolute(const char *path);
 char *paths_canonical(const char *path);
 /* Whether the mount would lie over the data directory. */
 bool paths_hides(const char *mount, const char *data);
+/* Removes a directory tree without entering mounts. Returns -1 and sets errno on failure. */
+int paths_remove(const char *dir);
 
 #endif

@@ -297,8 +297,7 @@ static int block_signals(struct supervisor *s)
 
 /* ---- Restarting the broker ---- */
 
-/* Mirrors the child's termination: returns its exit status, or raises the signal that killed it. */
-static int mirror_exit(int status)
+int supervisor_mirror_exit(int status)
 {
 	struct rlimit none = { 0 };
 	struct sigaction plain = { .sa_handler = SIG_DFL };
@@ -486,7 +485,8 @@ static int supervise(struct supervisor *s)
 		if (!should_restart(s, status)) {
 			if (!s->is_stopping)
 				notify_forget("STOPPING=1");
-			return s->gateways.has_failed ? EXIT_FAILURE : mirror_exit(status);
+			return s->gateways.has_failed ? EXIT_FAILURE
+						      : supervisor_mirror_exit(status);
 		}
 		r = start_child(s);
 	}

@@ -27,6 +27,8 @@
 /* Runs cmd_broker() under a supervisor, or directly if supervision is disabled or unavailable. A
  * reload starts the new binary with argv. */
 int cmd_supervise(const struct broker_options *options, char **argv);
+/* Mirrors a child's termination: returns its exit status, or raises the signal that killed it. */
+int supervisor_mirror_exit(int status);
 /* Whether a supervisor has executed this binary as its child. */
 bool supervisor_has_executed(void);
 /* Notifies the supervisor, if there is one, that the broker is ready. Passes it the mount and the

@@ -11,7 +11,7 @@ _topicfs()
 	cur=${COMP_WORDS[COMP_CWORD]}
 	prev=${COMP_WORDS[COMP_CWORD - 1]}
 	commands='broker mount cert rescue restore verify dump file work reload bench top http kafka'
-	commands+=' pipe prepare-stop health'
+	commands+=' pipe prepare-stop health sandbox'
 	COMPREPLY=()
 
 	if ((COMP_CWORD == 1)); then
@@ -59,6 +59,7 @@ _topicfs()
 	verify) options='--snapshot --config --set --help' ;;
 	work) options='--mount --data --socket --jobs --once --help' ;;
 	pipe) options='--mount --data --socket --format --once --batch --attempts --dead-letters --max-failures --help' ;;
+	sandbox) options='--config --set --log-level --no-mount --help' ;;
 	health) options='--timeout --help' ;;
 	top) options='--mount --interval --count --help' ;;
 	http) options='--data --socket --mount --listen --users --client-ca --security --tokens --anonymous --max-connections --memory-budget --tls-cert --tls-key --idle-timeout --help' ;;

@@ -7,10 +7,10 @@
 #include "base/buf.h"
 #include "base/limits.h"
 #include "daemon/config/commands.h"
+#include "daemon/paths.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <ftw.h>
 #include <getopt.h>
 #include <poll.h>
 #include <signal.h>
@@ -163,15 +163,9 @@ static int make_dirs(struct bench *b, const char *dir)
 	return 0;
 }
 
-static int remove_one(const char *path, const struct stat *st, int kind, struct FTW *at)
-{
-	return remove(path) ? -1 : 0;
-}
-
 static int remove_dirs(struct bench *b)
 {
-	/* FTW_MOUNT: were the mount still there, nothing in it would be touched. */
-	if (!b->root[0] || !nftw(b->root, remove_one, 16, FTW_DEPTH | FTW_PHYS | FTW_MOUNT))
+	if (!b->root[0] || !paths_remove(b->root))
 		return 0;
 	fprintf(stderr, "topicfs: bench: %s could not be removed: %s\n", b->root, strerror(errno));
 	return -EIO;

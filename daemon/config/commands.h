@@ -35,6 +35,8 @@ int cmd_file(int argc, char **argv);
 /* Runs a command for each record of a queue. Returns 0 after SIGTERM or SIGINT, or 1. */
 int cmd_work(const struct work_options *options);
 int cmd_pipe(const struct pipe_options *options);
+/* Runs a command next to a temporary broker, and ends as that command did. */
+int cmd_sandbox(const struct sandbox_options *options);
 /* Prints the current problems. Returns 0, 1 or 2. If broker is NULL, it asks the only mount. */
 int cmd_health(const char *broker, uint32_t timeout_s);
 /* What flows, live. */

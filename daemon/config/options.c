@@ -13,9 +13,8 @@ struct subcommand {
 	const char *usage; /* what follows the name */
 	const char *about; /* one line, for the list of commands */
 	const char *help;  /* the options; printed by --help */
-	/* NULL: not in this build, and why says what then */
 	void (*parse)(struct parse *p, int argc, char **argv);
-	const char *why;
+	enum { SERVE, OPERATE, PROCESS, INSPECT } group;
 };
 
 /* Says what is wrong and that the command line is at its end. */
@@ -229,10 +228,10 @@ static void parse_health(struct parse *p, int argc, char **argv)
 
 static const struct subcommand subcommands[] = {
 	{ "broker", "--data DIR [--mount DIR] [OPTION]...",
-	  "Run a broker and mount its topics as directories", broker_help, parse_broker, NULL },
+	  "Run a broker and mount its topics as directories", broker_help, parse_broker, SERVE },
 	{ "mount", "--mount DIR --bootstrap HOST:PORT,...|--bucket URL [OPTION]...",
 	  "Mount a cluster's topics without storing data on this host", mount_help, parse_mount,
-	  NULL },
+	  SERVE },
 	{ "cert", "[--days N] [--uids LIST [--gids LIST]] DIR ID@HOST...",
 	  "Create certificates for brokers, gateways and client-only mounts",
 	  "Creates ca.pem and ca.key in DIR if they are missing, then ID.pem and ID.key for each\n"
@@ -248,7 +247,7 @@ static const struct subcommand subcommands[] = {
 	  "  --uids LIST    the only users that a client-only mount may act for, such as\n"
 	  "                 1000,2000-2999 (default: all, including root)\n"
 	  "  --gids LIST    the only groups that it may claim (default: as --uids)\n" HELP_ONLY,
-	  parse_cert, NULL },
+	  parse_cert, OPERATE },
 	{ "rescue", "DIR [--yes]", "Start a new cluster from the data of one surviving broker",
 	  "Use this if a majority of the cluster is permanently lost. Reports what the stopped\n"
 	  "broker's data directory contains and what may be lost. Exit status: 0 done, 1 nothing\n"
@@ -262,7 +261,7 @@ static const struct subcommand subcommands[] = {
 	  "  --from URL     with tiered storage: the store, whose newest snapshot is adopted\n"
 	  "  --ignore-bucket\n"
 	  "                 proceed without that snapshot\n" STORE_HELP,
-	  parse_rescue, NULL },
+	  parse_rescue, INSPECT },
 	{ "restore", "--from URL --data DIR [OPTION]...",
 	  "Start a new cluster from an object store",
 	  "Creates a data directory with the topics, settings, permissions, schemas and group\n"
@@ -280,7 +279,7 @@ static const struct subcommand subcommands[] = {
 	  "  --take-over    own the objects, and stop the old cluster's uploads; needs --yes\n"
 	  "  --remove ID    only delete this cluster's history from the store; needs --yes\n"
 	  "  --yes          confirm that no other cluster needs the objects\n" STORE_HELP,
-	  parse_restore, NULL },
+	  parse_restore, INSPECT },
 	{ "verify", "DIR|URL [OPTION]...",
 	  "Check a stopped broker's data directory, or an object store",
 	  "Prints one line per fault. Exit status: 0 no faults, 1 faults found, 2 the directory\n"
@@ -290,7 +289,7 @@ static const struct subcommand subcommands[] = {
 	  "  topicfs verify data\n"
 	  "  topicfs verify s3://logs/prod\n"
 	  "\n" SNAPSHOT_HELP STORE_HELP,
-	  parse_verify, NULL },
+	  parse_verify, INSPECT },
 	{ "dump", "DIR|FILE.meta", "Print batches and records as JSON lines",
 	  "Each line is an object whose first field is \"type\": segment, batch, record (in the\n"
 	  "mount's json format), command or snapshot (cluster metadata), or fault.\n"
@@ -299,7 +298,7 @@ static const struct subcommand subcommands[] = {
 	  "Example:\n"
 	  "  topicfs dump data | jq 'select(.type == \"record\")'\n"
 	  "\n" HELP_ONLY,
-	  parse_dump, NULL },
+	  parse_dump, INSPECT },
 	{ "file", "BROKER ACTION [ARGUMENT] PATH",
 	  "Read and write a broker's files without a mount",
 	  "BROKER is a data directory, a socket or a mount point. ACTION is cat, write (standard\n"
@@ -308,7 +307,7 @@ static const struct subcommand subcommands[] = {
 	  "Example:\n"
 	  "  echo 'drain 3' | topicfs file data write cluster/control\n"
 	  "\n" HELP_ONLY,
-	  parse_file, NULL },
+	  parse_file, OPERATE },
 	{ "work", "--mount DIR [--jobs N] [--once] GROUP TOPIC -- COMMAND [ARGUMENT]...",
 	  "Run a command for each record of a queue",
 	  "The value is on standard input. The variables TOPICFS_JOB_KEY, TOPICFS_JOB_OFFSET and\n"
@@ -321,7 +320,7 @@ static const struct subcommand subcommands[] = {
 	  "  --mount DIR    the mount point; without a mount, use --data DIR or --socket PATH\n"
 	  "  --jobs N       commands that run at a time, 1 to 200 (default 1)\n"
 	  "  --once         exit when no record is available\n" HELP_ONLY,
-	  parse_work, NULL },
+	  parse_work, PROCESS },
 	{ "pipe", "--mount DIR [OPTION]... GROUP FROM TO -- COMMAND [ARGUMENT]...",
 	  "Run a filter from one topic to another, exactly once",
 	  "The command gets batches of lines from the topic FROM. If it exits with 0, its output\n"
@@ -344,7 +343,24 @@ static const struct subcommand subcommands[] = {
 	  "  --max-failures N\n"
 	  "                 stop at this many bad records in a row, 2 to 10000 (default "
 	  "10)\n" HELP_ONLY,
-	  parse_pipe, NULL },
+	  parse_pipe, PROCESS },
+	{ "sandbox", "[OPTION]... [-- COMMAND [ARGUMENT]...]",
+	  "Run a command or a shell with a temporary broker",
+	  "The command gets KAFKA_BOOTSTRAP_SERVERS, SCHEMA_REGISTRY_URL, TOPICFS_URL, "
+	  "TOPICFS_DATA\n"
+	  "and, if FUSE is available, TOPICFS_MOUNT. When it ends, the broker and its records are\n"
+	  "deleted. The exit status is the command's, or 125 if the broker cannot start.\n"
+	  "\n"
+	  "Example:\n"
+	  "  topicfs sandbox --set num.partitions=3 -- pytest\n"
+	  "\n"
+	  "  --config FILE  settings, as for topicfs broker\n"
+	  "  --set NAME=VALUE\n"
+	  "                 one setting; may be repeated\n"
+	  "  --log-level LEVEL\n"
+	  "                 show the broker's log; by default, only its errors are shown\n"
+	  "  --no-mount     do not use FUSE\n" HELP_ONLY,
+	  parse_sandbox, SERVE },
 	{ "reload", "MOUNT", "Upgrade or reconfigure a running broker without unmounting",
 	  "Restarts the broker with the installed binary and returns when it is ready. Open files\n"
 	  "stay open, and calls on them block briefly. If the new process fails to start, the\n"
@@ -354,7 +370,7 @@ static const struct subcommand subcommands[] = {
 	  "Example:\n"
 	  "  topicfs reload mnt\n"
 	  "\n" HELP_ONLY,
-	  parse_reload, NULL },
+	  parse_reload, OPERATE },
 	{ "prepare-stop", "MOUNT", "Wait until the cluster can do without a broker",
 	  "Returns when the other brokers can keep the quorum and min.insync.replicas without\n"
 	  "this one. Stop the broker afterward. For a broker without a mount, pass its data\n"
@@ -363,7 +379,7 @@ static const struct subcommand subcommands[] = {
 	  "Example:\n"
 	  "  topicfs prepare-stop /srv/topicfs && systemctl stop topicfs\n"
 	  "\n" HELP_ONLY,
-	  parse_prepare_stop, NULL },
+	  parse_prepare_stop, OPERATE },
 	{ "bench", "[WORKLOAD] [OPTION]...", "Compare performance with the native file system",
 	  "Workloads (default: all):\n"
 	  "  append   one 100-byte line per write()\n"
@@ -377,11 +393,11 @@ static const struct subcommand subcommands[] = {
 	  "  --dir DIR      working directory (default $TMPDIR, or /tmp)\n"
 	  "  --pairs N      runs on each file system, 1 to 99 (default 5)\n"
 	  "  --seconds S    duration of one run, 0.05 to 60 (default 0.5)\n" HELP_ONLY,
-	  parse_bench, NULL },
+	  parse_bench, OPERATE },
 	{ "http", "--mount DIR [OPTION]...", "Serve a mount over HTTP: API, console, metrics", "",
-	  parse_beside, NULL },
+	  parse_beside, SERVE },
 	{ "kafka", "--mount DIR [OPTION]...", "Serve a mount to Kafka clients and tools", "",
-	  parse_beside, NULL },
+	  parse_beside, SERVE },
 	{ "health", "[--timeout SECONDS] [MOUNT]", "Print the current problems of the cluster",
 	  "Prints one line per problem, worst first. Exit status: 0 no problems, 1 only warnings,\n"
 	  "2 a critical problem, or the broker is unreachable. For a broker without a mount, pass\n"
@@ -391,7 +407,7 @@ static const struct subcommand subcommands[] = {
 	  "  topicfs health /srv/topicfs\n"
 	  "\n"
 	  "  --timeout SECONDS    how long to wait for the broker (default 5)\n" HELP_ONLY,
-	  parse_health, NULL },
+	  parse_health, OPERATE },
 	{ "top", "[--interval SECONDS] [--count N] [MOUNT]",
 	  "Show live throughput, lag and replication status",
 	  "Press q to quit.\n"
@@ -402,19 +418,27 @@ static const struct subcommand subcommands[] = {
 	  "  --mount DIR          a mount point, data directory or socket; the same as MOUNT\n"
 	  "  --interval SECONDS   time between refreshes (default 1)\n"
 	  "  --count N            exit after N refreshes (default 0: never)\n" HELP_ONLY,
-	  parse_top, NULL },
+	  parse_top, OPERATE },
 };
 
 static void print_global_help(FILE *out)
 {
+	static const char *const groups[] = { "Serve", "Operate", "Process records",
+					      "Inspect and recover" };
+
 	fputs("Usage: topicfs COMMAND [OPTION]...\n"
-	      "A log whose topics are directories and whose partitions are files.\n\n",
+	      "A log whose topics are directories and whose partitions are files.\n",
 	      out);
-	for (size_t i = 0; i < ARRAY_CNT(subcommands); i++)
-		fprintf(out, "  %-8s %s\n", subcommands[i].name, subcommands[i].about);
+	for (unsigned group = 0; group < ARRAY_CNT(groups); group++) {
+		fprintf(out, "\n%s:\n", groups[group]);
+		for (size_t i = 0; i < ARRAY_CNT(subcommands); i++)
+			if (subcommands[i].group == group)
+				fprintf(out, "  %-12s %s\n", subcommands[i].name,
+					subcommands[i].about);
+	}
 	fputs("\n"
-	      "  --help     show this help; for one command, run 'topicfs help COMMAND'\n"
-	      "  --version  show the version and the commit\n",
+	      "  --help       show this help; for one command, run 'topicfs help COMMAND'\n"
+	      "  --version    show the version and the commit\n",
 	      out);
 }
 
@@ -435,7 +459,7 @@ static bool wants_help(int argc, char **argv, const struct subcommand *c)
 	if (c->parse == parse_beside)
 		return false;
 	if (c->parse == parse_bench || c->parse == parse_cert || c->parse == parse_file ||
-	    c->parse == parse_work || c->parse == parse_pipe) {
+	    c->parse == parse_work || c->parse == parse_pipe || c->parse == parse_sandbox) {
 		for (int i = 1; i < argc && strcmp(argv[i], "--") != 0; i++)
 			found |= !strcmp(argv[i], "--help");
 		return found;
@@ -478,10 +502,7 @@ static void parse_subcommand(struct parse *p, int argc, char **argv)
 			print_help(p->out, c);
 			return;
 		}
-		if (c->parse)
-			c->parse(p, argc, argv);
-		else
-			parse_fail(p, "not in this build: %s", c->why);
+		c->parse(p, argc, argv);
 		return;
 	}
 	nearest = nearest_subcommand(name);

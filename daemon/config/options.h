@@ -37,6 +37,7 @@ enum command {
 	COMMAND_WORK,
 	COMMAND_PIPE,
 	COMMAND_HEALTH,
+	COMMAND_SANDBOX,
 };
 
 /* How often --kafka and --advertise may be given. */
@@ -109,6 +110,13 @@ struct pipe_options {
 	char **argv;
 };
 
+struct sandbox_options {
+	char **options; /* for the broker; elements that are NULL are skipped */
+	unsigned option_cnt;
+	bool has_no_mount, shows_log;
+	char **argv; /* empty: a shell */
+};
+
 struct options {
 	enum command command;
 	int status; /* exit status where command is COMMAND_NONE */
@@ -119,6 +127,7 @@ struct options {
 	struct backup_options backup;
 	struct work_options work;
 	struct pipe_options pipe;
+	struct sandbox_options sandbox;
 	int argc; /* of BENCH, CERT and HTTP: what follows, argv[0] is the command */
 	char **argv;
 	/* Storage for strings of the broker's options. */

@@ -94,5 +94,6 @@ void parse_rescue(struct parse *p, int argc, char **argv);
 /* options_work.c */
 void parse_work(struct parse *p, int argc, char **argv);
 void parse_pipe(struct parse *p, int argc, char **argv);
+void parse_sandbox(struct parse *p, int argc, char **argv);
 
 #endif

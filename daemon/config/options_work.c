@@ -1,4 +1,4 @@
-/* The command lines of `topicfs work` and `topicfs pipe`. */
+/* The command lines of `topicfs work`, `topicfs pipe` and `topicfs sandbox`. */
 #include "daemon/config/options_impl.h"
 
 #include "base/name.h"
@@ -144,4 +144,35 @@ void parse_pipe(struct parse *p, int argc, char **argv)
 		o->to = argv[optind + 2];
 		p->ret->command = COMMAND_PIPE;
 	}
+}
+
+static const struct option sandbox_table[] = {
+	{ "config", required_argument, NULL, OPT_CONFIG },
+	{ "set", required_argument, NULL, OPT_SET },
+	{ "log-level", required_argument, NULL, OPT_LOG_LEVEL },
+	{ "no-mount", no_argument, NULL, OPT_MOUNT },
+	{ NULL, 0, NULL, 0 },
+};
+
+/* The broker checks the values of its own options. */
+void parse_sandbox(struct parse *p, int argc, char **argv)
+{
+	struct sandbox_options *s = &p->ret->sandbox;
+	int end = find_command(argc, argv), option;
+
+	*s = (struct sandbox_options){ .options = argv + 1,
+				       .option_cnt = (unsigned)end - 1,
+				       .argv = argv + MIN(end + 1, argc) };
+	while ((option = getopt_long(end, argv, "+:", sandbox_table, NULL)) >= OPT_HELP) {
+		s->shows_log |= option == OPT_LOG_LEVEL;
+		s->has_no_mount |= option == OPT_MOUNT;
+		if (option == OPT_MOUNT)
+			argv[optind - 1] = NULL;
+	}
+	if (option != -1)
+		parse_fail_option(p, option, argv);
+	else if (optind < end)
+		parse_fail(p, "expected -- before the command '%s'", argv[optind]);
+	else
+		p->ret->command = COMMAND_SANDBOX;
 }
