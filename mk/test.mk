@@ -70,8 +70,13 @@ $(DUCKDB): tests/mount/schemas/data_tools.txt $(RUFF)
 	@build/ruff/bin/python -m pip --disable-pip-version-check install -q --no-deps --upgrade \
 		--target build/duckdb -c $< duckdb
 	@touch $@
+TESTCONTAINERS := build/testcontainers/installed build/kafka-testcontainers/installed
+build/testcontainers/installed: tests/mount/containers/testcontainers.txt $(RUFF)
+	@build/ruff/bin/python -m pip --disable-pip-version-check install -q --no-deps --upgrade \
+		--target $(@D) -r $<
+	@touch $@
 KAFKA_JAVA := $(patsubst %,build/kafka-%/installed,java old apps connect flink keycloak)
-$(KAFKA_JAVA): build/kafka-%/installed: tests/mount/kafka/kafka_%.xml
+$(KAFKA_JAVA) $(lastword $(TESTCONTAINERS)): build/kafka-%/installed: tests/mount/kafka/kafka_%.xml
 	@tools/setup java
 	@rm -rf $(@D)
 	@mvn -q -B -f $< dependency:copy-dependencies -DoutputDirectory='$(CURDIR)/$(@D)'
@@ -235,6 +240,7 @@ endif
 
 # What the parts of tests/lib/long need.
 .PHONY: long-java long-containers long-broken
+check-containers long-containers: $(TESTCONTAINERS)
 # Objects are compiled once here, instead of in each copy of the tree.
 long-broken: setup-test
 	@$(PARALLEL) slow-tools build-mount \

@@ -22,6 +22,8 @@
 
 #define DIR_PREFIX "/topicfs-sandbox."
 #define ANY_PORT "127.0.0.1:0"
+/* A new broker fills its journal with zeros, which every test run would pay for. */
+#define SMALL_JOURNAL "journal.bytes=4194304"
 #define DIR_MAX (PATH_MAX - 16)
 
 struct keeper {
@@ -109,8 +111,10 @@ static bool make_dir(struct keeper *k)
 /* Runs in the child. Returns only on failure. */
 static void exec_broker(const struct keeper *k)
 {
-	const char *const fixed[] = { "topicfs", "broker", "--data", k->places.data,
-				      "--kafka", ANY_PORT, "--http", ANY_PORT };
+	const char *const fixed[] = {
+		"topicfs", "broker", "--data", k->places.data, "--kafka",
+		ANY_PORT,  "--http", ANY_PORT, "--set",	       SMALL_JOURNAL
+	};
 	const struct sandbox_options *o = k->options;
 	const char **argv = calloc(ARRAY_CNT(fixed) + o->option_cnt + 3, sizeof(*argv)), **arg;
 	char self[PATH_MAX];
