@@ -4,6 +4,7 @@
 #include "daemon/supervisor.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -46,6 +47,21 @@ static int exec_command(char **argv, const struct sandbox_places *p)
 	return fail(*argv, errno == ENOENT ? EXIT_NOT_FOUND : EXIT_CANNOT_RUN);
 }
 
+/* A shell has its own process group. If it suspends itself, this process must stop too, or the
+ * outer shell would not take back the terminal. */
+static bool has_ended(pid_t pid, int *ret_status)
+{
+	if (waitpid(pid, ret_status, WNOHANG | WUNTRACED) != pid)
+		return false;
+	if (!WIFSTOPPED(*ret_status))
+		return true;
+	if (getpgid(pid) != getpgrp()) {
+		raise(SIGSTOP);
+		kill(pid, SIGCONT);
+	}
+	return false;
+}
+
 /* Returns the command's wait status. The signals stay blocked, so none interrupts the cleanup. */
 static int run_command(char **argv, const struct sandbox_places *places)
 {
@@ -67,7 +83,7 @@ static int run_command(char **argv, const struct sandbox_places *places)
 			_exit(EXIT_SANDBOX);
 		_exit(exec_command(argv, places));
 	}
-	while (waitpid(pid, &status, WNOHANG) != pid) {
+	while (!has_ended(pid, &status)) {
 		siginfo_t info;
 		int number = sigwaitinfo(&set, &info);
 
@@ -85,6 +101,10 @@ int cmd_sandbox(const struct sandbox_options *o)
 	struct sandbox_places places;
 	pid_t keeper;
 
+	/* The socket must not take the place of a closed standard stream. */
+	for (int fd = 0; fd <= STDERR_FILENO; fd++)
+		if (fcntl(fd, F_GETFD) < 0 && open("/dev/null", O_RDWR | O_CLOEXEC) < 0)
+			return EXIT_SANDBOX;
 	if (sigaction(SIGCHLD, &(struct sigaction){ .sa_handler = SIG_DFL }, NULL) ||
 	    socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, fds))
 		return fail("socketpair", EXIT_SANDBOX);

@@ -63,6 +63,7 @@ def check_statuses() -> None:
     assert_eq((7, "in\n", ""), finish(start("--", "sh", "-c", "cat; exit 7"), "in\n"))
     assert_eq(-signal.SIGUSR1, finish(start("--", "sh", "-c", "kill -USR1 $$"))[0])
     assert_eq(3, finish(start(), 'test -d "$TOPICFS_MOUNT/topics" && exit 3')[0])
+    assert_eq(0, finish(start("--", "true", before=("sh", "-c", '"$@" <&- >&- 2>&-', "sh")))[0])
     for argv, status, message in ((("--", "./missing"), 127, "missing"), (("true",), 2, "--"),
                                   (("--", "/"), 126, "denied"),
                                   (("--set", "no.such=1", "--", "true"), 125, "no.such")):
@@ -84,6 +85,10 @@ def check_signals() -> None:
     process = waiting("trap 'ls topics && exit 9' TERM;")
     process.terminate()
     assert_eq(9, process.wait(60), "the broker outlives the command")
+    process = start("--", "setsid", "sh", "-c", "kill -STOP $$; exit 5")
+    assert os.WIFSTOPPED(os.waitpid(process.pid, os.WUNTRACED)[1]), "it stops like a shell"
+    process.send_signal(signal.SIGCONT)
+    assert_eq(5, finish(process)[0])
     for kill in (os.kill, os.killpg):
         process = waiting()
         kill(process.pid, signal.SIGKILL)
