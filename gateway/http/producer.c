@@ -85,9 +85,11 @@ bool call_producer_write(struct request *q, struct answer *a)
 	const char *text = request_header(q, "Upload-Offset");
 	uint64_t pos, size;
 	char *end;
-	bool good;
+	bool good, syncs = false;
 	struct mount_file *f;
 
+	if (!request_flag(q, "sync", &syncs))
+		return false;
 	pos = text ? strtoull(text, &end, 10) : 0;
 	if (!text || *text < '0' || *text > '9' || *end)
 		return refuse_http(&q->refusal, 400,
@@ -95,7 +97,7 @@ bool call_producer_write(struct request *q, struct answer *a)
 				   "position of the body in this producer's stream");
 	/* Opening the file fences an earlier request that is still in flight. The size includes the
 	 * bytes that it stored. */
-	f = open_file(q, O_WRONLY, &size);
+	f = open_file(q, O_WRONLY | (syncs ? O_DSYNC : 0), &size);
 	if (!f)
 		return false;
 	good = pos <= size ? write_body(q, f, pos, &size)

@@ -15,7 +15,7 @@ static const struct route routes[] = {
 	  "partition offset from to filter timeout max_messages group_id client_id decode", false,
 	  call_consume },
 	{ "GET", API "topics/*/producers/*", "", false, call_producer_get },
-	{ "PATCH", API "topics/*/producers/*", "", false, call_producer_write },
+	{ "PATCH", API "topics/*/producers/*", "sync", false, call_producer_write },
 	{ "GET", API "topics/*/consumers", "", false, call_topic_consumers },
 	{ "POST", API "topics/*/reassignments", "", false, call_reassign },
 	{ "GET", API "topic-settings", "", false, call_setting_list },

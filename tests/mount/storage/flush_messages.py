@@ -76,6 +76,12 @@ def publish(query):
     return post
 
 
+def resume(value):
+    answer = web.another().ask("PATCH", "topics/t/producers/web?sync=true", value + b"\n",
+                               {"Upload-Offset": "0"})
+    assert_eq(200, answer.status)
+
+
 # Without a journal, a sync waits at the gate of the partition's directory.
 with GatedBroker("--set", "journal.bytes=0"), Kafka() as kafka, Web() as web:
     make_topic("t", 1, "flush.messages=1")
@@ -88,6 +94,7 @@ with GatedBroker("--set", "journal.bytes=0"), Kafka() as kafka, Web() as web:
     configure("t", "flush.messages=")
     check(publish("?sync=true"), b"requested", is_hidden=False)
     check(publish("?sync=true&partition=0&expected_offset=12"), b"expected", is_hidden=False)
+    check(resume, b"resumed", is_hidden=False)
     refused(400, web.post("topics/t/messages?sync=maybe", {"value": "x"}), "sync")
     with stopped_disk(DIRECTORY):
         publish("?sync=false")(b"unsynced")
