@@ -22,26 +22,28 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <linux/mount.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/mount.h>
 #include <sys/random.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 /* "NODE,DIRECTORY". Other releases read it, so its format must not change. */
 #define MOUNT_ENV "TOPICFS_RELAY_MOUNT"
 
 /* Creates a private tmpfs that is not attached anywhere. Returns its descriptor or a negative
- * errno, which is -EPERM unless the process runs as root. */
+ * errno, which is -EPERM unless the process runs as root. glibc has wrappers for these
+ * calls only since 2.36. */
 static int open_memory(void)
 {
-	int fs = fsopen("tmpfs", FSOPEN_CLOEXEC), fd = -1, err;
+	int fs = (int)syscall(SYS_fsopen, "tmpfs", FSOPEN_CLOEXEC), fd = -1, err;
 
 	if (fs < 0)
 		return -errno;
-	if (!fsconfig(fs, FSCONFIG_SET_STRING, "mode", "0700", 0) &&
-	    !fsconfig(fs, FSCONFIG_CMD_CREATE, NULL, NULL, 0))
-		fd = fsmount(fs, FSMOUNT_CLOEXEC, 0);
+	if (!syscall(SYS_fsconfig, fs, FSCONFIG_SET_STRING, "mode", "0700", 0) &&
+	    !syscall(SYS_fsconfig, fs, FSCONFIG_CMD_CREATE, NULL, NULL, 0))
+		fd = (int)syscall(SYS_fsmount, fs, FSMOUNT_CLOEXEC, 0);
 	err = errno;
 	close(fs);
 	return fd < 0 ? -err : fd;

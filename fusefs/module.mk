@@ -56,7 +56,7 @@ fusefs/forward_USES := record replication/part.h fusefs
 
 # File operations for the clients of the broker's socket.
 FOLDERS += fusefs/socket
-fusefs/socket_SRC := open_file.c path.c service.c
+fusefs/socket_SRC := custom_io.c open_file.c path.c service.c
 fusefs/socket_USES := record replication/part.h protocol fusefs
 
 # Open files that survive a restart of the broker.

@@ -10,6 +10,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <linux/fuse.h>
 #include <poll.h>
 #include <signal.h>
@@ -278,6 +279,22 @@ static bool user_allows_other(void)
 	return found;
 }
 
+/* libfuse tries its distribution's location, and then PATH. */
+static bool has_fusermount(void)
+{
+	char path[PATH_MAX];
+
+	for (const char *dirs = getenv("PATH") ?: "/bin"; *dirs; dirs += *dirs == ':') {
+		size_t len = strcspn(dirs, ":");
+
+		snprintf(path, sizeof(path), "%.*s/fusermount3", (int)len, dirs);
+		if (!access(path, X_OK))
+			return true;
+		dirs += len;
+	}
+	return !access("/usr/bin/fusermount3", X_OK);
+}
+
 static void why_not_mounted(const char *dir, struct session_why *why)
 {
 	if (access("/dev/fuse", R_OK | W_OK))
@@ -286,8 +303,7 @@ static void why_not_mounted(const char *dir, struct session_why *why)
 			"%s: /dev/fuse cannot be opened by this user (%s): run as root, or ask for "
 			"chmod 666 /dev/fuse",
 			dir, strerror(errno));
-	else if (geteuid() && access("/usr/bin/fusermount3", X_OK) &&
-		 access("/bin/fusermount3", X_OK))
+	else if (geteuid() && !has_fusermount())
 		snprintf(why->text, sizeof(why->text),
 			 "%s: fusermount3 is missing: install the package fuse3, or run as root",
 			 dir);
@@ -365,19 +381,20 @@ static ssize_t take_init(struct session *s, void *init, size_t len, uint8_t answ
 }
 
 /* Lets programs map ranges with MAP_SHARED, if the kernel offers that for files with direct I/O.
- * libfuse 3.14 does not know the flag. */
+ * libfuse 3.14 does not know the flag, and kernel headers before 5.17 lack the field `flags2`. */
 static void allow_shared_mmap(const void *request, size_t len, void *reply, size_t reply_len)
 {
-	const uint32_t direct_io_allow_mmap = 1U << 4;
-	const struct fuse_init_in *in = (const void *)((const struct fuse_in_header *)request + 1);
-	struct fuse_init_out *out = (void *)((struct fuse_out_header *)reply + 1);
+	enum { FLAGS = 3, IN_FLAGS2 = 4, OUT_FLAGS2 = 8 }; /* indexes of 32-bit words */
+	const uint32_t init_ext = 1U << 30, direct_io_allow_mmap = 1U << 4;
+	const uint32_t *in = (const void *)((const struct fuse_in_header *)request + 1);
+	uint32_t *out = (void *)((struct fuse_out_header *)reply + 1);
 
-	if (len < sizeof(struct fuse_in_header) + sizeof(*in) ||
-	    reply_len < sizeof(struct fuse_out_header) + sizeof(*out) ||
-	    !(in->flags & FUSE_INIT_EXT) || !(in->flags2 & direct_io_allow_mmap))
+	if (len < sizeof(struct fuse_in_header) + (IN_FLAGS2 + 1) * sizeof(*in) ||
+	    reply_len < sizeof(struct fuse_out_header) + sizeof(struct fuse_init_out) ||
+	    !(in[FLAGS] & init_ext) || !(in[IN_FLAGS2] & direct_io_allow_mmap))
 		return;
-	out->flags |= FUSE_INIT_EXT;
-	out->flags2 |= direct_io_allow_mmap;
+	out[FLAGS] |= init_ext;
+	out[OUT_FLAGS2] |= direct_io_allow_mmap;
 }
 
 /*

@@ -229,7 +229,7 @@ int seek_refuse(const struct request_lines *l, const struct seek_line *s, const 
 int reject_line_next(struct request_lines *l, struct reject_line *ret, char *ret_sentence)
 {
 	struct reject_line c = { 0 };
-	struct slice line, rest;
+	struct slice line = { 0 }, rest;
 	int r = take_line(l, &line, ret_sentence);
 
 	if (r <= 0)
@@ -525,7 +525,7 @@ int join_request_parse(const char *text, size_t len, struct join_request *ret, c
 					.max_poll_interval_ms = -1 };
 	struct join_words words = { 0 };
 	struct request_lines lines;
-	struct slice line, more;
+	struct slice line = { 0 }, more;
 	int r;
 
 	request_lines_init(&lines, text, len);

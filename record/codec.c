@@ -4,6 +4,7 @@
 
 #include <endian.h>
 #include <errno.h>
+#include <lz4.h>
 #include <lz4frame.h>
 #include <snappy-c.h>
 #include <stdlib.h>
@@ -129,17 +130,23 @@ static int unpack_snappy(struct word data, size_t end, struct buf *out)
 }
 
 /* Debian's liblz4 takes longer for this checksum than for the decompression, so libxxhash checks
- * it. */
-static bool has_only_content_checksum(struct word data)
+ * it. Returns true if the caller must do that. Only liblz4 1.9.4 and later have the option. */
+static bool skip_content_checksum(struct word data, LZ4F_decompressOptions_t *options)
 {
-	return data.len > 4 && le32_load(data.text) == LZ4_MAGIC &&
-	       (data.text[4] & (LZ4_BLOCK_CHECKSUM | LZ4_CONTENT_CHECKSUM)) == LZ4_CONTENT_CHECKSUM;
+#if LZ4_VERSION_NUMBER >= 10904
+	options->skipChecksums = data.len > 4 && le32_load(data.text) == LZ4_MAGIC &&
+				 (data.text[4] & (LZ4_BLOCK_CHECKSUM | LZ4_CONTENT_CHECKSUM)) ==
+					 LZ4_CONTENT_CHECKSUM;
+	return options->skipChecksums;
+#else
+	return false;
+#endif
 }
 
 static int unpack_lz4(struct codecs *c, struct word data, size_t end, struct buf *out)
 {
-	const LZ4F_decompressOptions_t options = { .skipChecksums =
-							   has_only_content_checksum(data) };
+	LZ4F_decompressOptions_t options = { 0 };
+	bool checks_content = skip_content_checksum(data, &options);
 	size_t pos = 0, left = 1, start = out->len;
 	int r = 0;
 
@@ -160,7 +167,7 @@ static int unpack_lz4(struct codecs *c, struct word data, size_t end, struct buf
 			pos += taken;
 		}
 	}
-	if (!r && options.skipChecksums &&
+	if (!r && checks_content &&
 	    hash_xxh32(out->data + start, out->len - start) != le32_load(data.text + pos - 4))
 		r = -EBADMSG;
 	c->took_all = pos == data.len;

@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/random.h>
 
 #define BACKOFF_MIN_MS 50
 #define BACKOFF_MAX_MS 3200
@@ -274,6 +275,7 @@ static int perform_with_retries(struct s3_call *c)
 	for (;;) {
 		int r = credentials_get(&c->s3->credentials, j, &c->keys, c->source);
 		int64_t wait_ms;
+		uint32_t jitter;
 
 		j->response.attempts++;
 		if (!r)
@@ -293,7 +295,8 @@ static int perform_with_retries(struct s3_call *c)
 		}
 		wait_ms = backoff_nth_ms(retry_cnt++, BACKOFF_MIN_MS, BACKOFF_MAX_MS);
 		/* The jitter keeps throttled clients from retrying together. */
-		wait_ms = wait_ms / 2 + arc4random_uniform((uint32_t)wait_ms / 2);
+		if (getrandom(&jitter, sizeof(jitter), GRND_NONBLOCK) == sizeof(jitter))
+			wait_ms -= jitter % (wait_ms / 2 + 1);
 		wait_ms = MIN(wait_ms, until_ms - job_mono_ms());
 		if (job_is_cancelled(j, (int)MAX(wait_ms, 0)))
 			return -ECANCELED;

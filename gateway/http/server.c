@@ -227,7 +227,7 @@ static ssize_t on_stream(void *cls, uint64_t pos, char *buf, size_t max)
 {
 	ssize_t len = follow_read(cls, buf, max);
 
-	return len > 0 ? len : MHD_CONTENT_READER_END_OF_STREAM;
+	return len > 0 ? len : (ssize_t)MHD_CONTENT_READER_END_OF_STREAM;
 }
 
 static void on_stream_end(void *cls)
