@@ -46,8 +46,12 @@ include $(MODULES:%=%/module.mk) mk/folders.mk
 all: $(B)/topicfs-http $(B)/topicfs-kafka $(B)/topicfs-bucket $(B)/topicfs-mirror
 all: $(B)/topicfs ## build the binaries; SAN=address,undefined or SAN=thread uses build-*/
 
+# With PROGRESS=1, prints each source with the number of objects that the current flags have built.
+progress = @echo "[$$(find $(addprefix $(B)/,$(MODULES)) -name '*.o' -newer $(B)/flags 2>/dev/null \
+	| wc -l)/$(words $(product_SRC))] $<"
 $(B)/%.o: %.c $(B)/flags
 	@mkdir -p "$(@D)"
+	$(if $(PROGRESS),$(progress))
 	$(CC) $(CPPFLAGS) $(CFLAGS) -MMD -MP -c -o $@ $<
 
 $(FOLDERS:%=$(B)/%.a) $(B)/tests/lib.a:
@@ -65,6 +69,10 @@ $(B)/topicfs-bucket: $(B)/bucket/server/main.o $(call archives,bucket/server)
 	$(call link,bucket/server)
 $(B)/topicfs-mirror: $(B)/mirror/server/main.o $(call archives,mirror/server)
 	$(call link,mirror/server)
+# The archive's launcher has no C library, and therefore no sanitizer or coverage either.
+$(B)/launcher: io/launcher.c io/bundle_layout.h $(B)/flags
+	$(CC) $(CPPFLAGS) $(filter -std=% -W%,$(CFLAGS)) -O2 -ffreestanding -fno-stack-protector \
+		-fno-tree-loop-distribute-patterns -fno-pie -no-pie -nostdlib -static -s -o $@ $<
 $(B)/gateway/http/asset.o: $(http_ASSETS:%=gateway/http/%)
 
 # Changing the flags (CI=true, another compiler) or the sysroot rebuilds everything.
@@ -86,24 +94,27 @@ always:
 
 # ---- Running ----
 
+# Options for a make that shows its progress, and uses all cores unless the caller has chosen -j.
+BUILD = --no-print-directory -s PROGRESS=1 $(if $(filter -j%,$(MAKEFLAGS)),,-j$$(nproc))
+
 .PHONY: setup
-setup: ## install the Debian packages needed to build and run
+setup: ## install the packages needed to build and run, or name them on another distribution
 	@tools/setup build
 
 .PHONY: run
 run: setup ## build and run a broker in the foreground, on ./mnt with data in ./data
-	@$(MAKE) --no-print-directory -s all
+	@$(MAKE) $(BUILD) all
 	@tools/run $(B)/topicfs mnt data
 
 .PHONY: cluster
 cluster: setup ## run three brokers on ./mnt/1 to ./mnt/3; [PORT=9311] is the first port
-	@$(MAKE) --no-print-directory -s all
+	@$(MAKE) $(BUILD) all
 	@tools/cluster $(B)/topicfs mnt data-cluster
 
 .PHONY: demo
 demo: setup ## play a guided tour that uses this machine's package log
 	@tools/need examples/demo 'the demo is missing'
-	@$(MAKE) --no-print-directory -s all
+	@$(MAKE) $(BUILD) all
 	@TOPICFS=$(B)/topicfs examples/demo
 
 include mk/test.mk mk/install.mk

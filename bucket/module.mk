@@ -14,5 +14,5 @@ bucket/client_LIBS := -lpthread
 # topicfs-bucket, which performs the requests on a directory or on S3.
 FOLDERS += bucket/server
 bucket/server_SRC := credentials.c directory.c http.c job.c roles.c s3.c s3_error.c sigv4.c
-bucket/server_USES := tier/bucket.h bucket/core bucket/client/transfer.h io/priority.h
+bucket/server_USES := tier/bucket.h bucket/core bucket/client/transfer.h io/bundle.h io/priority.h
 bucket/server_LIBS := -lcurl -lcrypto -lpthread

@@ -1,5 +1,6 @@
 #include "daemon/notify.h"
 #include "daemon/supervisor.h"
+#include "io/bundle.h"
 
 #include <stdlib.h>
 
@@ -7,6 +8,7 @@ int main(int argc, char **argv)
 {
 	struct options o;
 
+	bundle_init();
 	options_parse(argc, argv, getenv(CONFIG_REFUSE_ENV), stdout, stderr, &o);
 	switch (o.command) {
 	case COMMAND_NONE:

@@ -6,6 +6,8 @@
 #include "daemon/host/quarantine.h"
 #include "daemon/notify.h"
 #include "fusefs/restart/relay.h"
+#include "io/beside.h"
+#include "io/bundle.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -50,7 +52,7 @@ struct supervisor {
 	int signal_fd;
 	struct program program; /* the binary in use; none: the supervisor's own */
 	struct program newer;	/* the binary that a reload is trying */
-	char *path;		/* owned; the path of the supervisor's binary at startup */
+	char path[PATH_MAX];	/* of the supervisor's binary at startup */
 	pid_t child;
 	int socket;   /* receives the mount and the listener from the child; -1 afterward */
 	int listener; /* -1: none */
@@ -169,7 +171,7 @@ static void exec_program(const struct supervisor *s, const struct program *progr
 	    set_flags(s->listener, 0) || set_flags(program->settings, 0) ||
 	    setenv(RELAY_ENV, text, 1) || setenv(CONFIG_KEPT_ENV, settings, 1))
 		return;
-	fexecve(program->fd, s->argv, environ);
+	beside_exec(program->fd, s->path, s->argv);
 	LOG_AT(LOG_ERROR, s->path, -errno, "cannot be started");
 }
 
@@ -403,7 +405,7 @@ static void take_newer(struct supervisor *s)
 {
 	struct program *n = &s->newer;
 
-	n->fd = s->path ? open(s->path, O_RDONLY | O_CLOEXEC) : -1;
+	n->fd = open(s->path, O_RDONLY | O_CLOEXEC);
 	n->settings = n->fd >= 0 ? memfd_create("settings", MFD_CLOEXEC) : -1;
 	if (n->settings < 0)
 		close_program(n);
@@ -593,6 +595,7 @@ int cmd_supervise(const struct broker_options *options, char **argv)
 	 */
 	if (!gateway_processes_check(options))
 		return notify_has_kept() ? EXIT_FAILURE : EXIT_USAGE;
+	bundle_warn();
 	mind_terminal();
 	if (options->config.io_refuse & REFUSE_SUPERVISOR || take_relay(options, &s.relay)) {
 		if (!options->kafka && !options->http)
@@ -602,9 +605,8 @@ int cmd_supervise(const struct broker_options *options, char **argv)
 		return EXIT_FAILURE;
 	}
 	gateway_processes_init(&s.gateways, options);
-	s.path = realpath("/proc/self/exe", NULL);
+	beside_self(s.path);
 	r = supervise(&s);
-	free(s.path);
 	relay_free(s.relay);
 	return r;
 }

@@ -11,7 +11,8 @@ FOLDERS += gateway/security
 gateway/security_SRC := backoff.c certificate.c client_ca.c directory.c jwt.c link.c logins.c \
 	expiry.c name_map.c policy.c principal.c provider.c rewrite.c scram.c secrets.c \
 	verifiers.c
-gateway/security_USES := record gateway/client metadata/access metadata/catalog.h protocol/place.h
+gateway/security_USES := record gateway/client metadata/access metadata/catalog.h protocol/place.h \
+	io/bundle.h
 gateway/security_LIBS := -lgnutls -ljose -ljansson -lcurl -lpthread
 gateway/security_TESTS := test_backoff.c test_scram.c
 
@@ -26,7 +27,7 @@ gateway/http_SRC := append.c asset.c cluster.c conns.c consume.c encoding.c erro
 	follow.c group.c group_change.c guard.c member.c message.c \
 	offsets.c operations.c producer.c publish.c registry.c registry_change.c registry_config.c \
 	registry_sent.c route.c server.c settings.c topic.c
-gateway/http_USES := record gateway/client gateway/security gateway/http/filter \
+gateway/http_USES := record gateway/client gateway/security gateway/http/filter io/bundle.h \
 	metadata/topic_config.h mirror/core/link_settings.h gateway/http/quota
 gateway/http_LIBS := -lmicrohttpd -lz -lpthread
 # Compiled into asset.o.
@@ -77,7 +78,8 @@ gateway/kafka/relay_TESTS := test_batches.c test_relay.c
 FOLDERS += gateway/kafka
 gateway/kafka_SRC := account.c admin.c call.c conn.c conns.c error.c login.c loop.c nodes.c \
 	route.c server.c topic.c topic_id.c unregister.c uplink.c workers.c
-gateway/kafka_USES := record protocol quota gateway/client gateway/security gateway/kafka
+gateway/kafka_USES := record protocol quota gateway/client gateway/security gateway/kafka \
+	io/bundle.h
 gateway/kafka_LIBS := -lpthread
 gateway/kafka_TESTS := test_error.c test_workers.c
 

@@ -1,25 +1,52 @@
 #include "io/beside.h"
 
 #include "base/assert.h"
+#include "io/bundle.h"
+#include "io/bundle_layout.h"
 
 #include <errno.h>
 #include <spawn.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 /* Directories to search, relative to this binary: the build tree, then the package locations. */
 static const char *const places[] = { ".", "../libexec/topicfs", "../lib/topicfs" };
 
+void beside_self(char ret_path[PATH_MAX])
+{
+	ssize_t len;
+
+	if (bundle_root(ret_path)) {
+		len = (ssize_t)strlen(ret_path);
+		snprintf(ret_path + len, PATH_MAX - (size_t)len, BUNDLE_BIN "topicfs");
+		return;
+	}
+	len = readlink("/proc/self/exe", ret_path, PATH_MAX - 1);
+	ret_path[MAX(len, 0)] = 0;
+}
+
+void beside_exec(int fd, const char *path, char **argv)
+{
+	char root[PATH_MAX];
+	struct stat st;
+
+	if (bundle_root(root) && !fstat(fd, &st) && !st.st_nlink)
+		execv(path, argv);
+	else
+		fexecve(fd, argv, environ);
+}
+
 void beside_find(const char *name, char ret_path[PATH_MAX])
 {
-	char self[PATH_MAX - 64];
-	ssize_t len = readlink("/proc/self/exe", self, sizeof(self) - 1);
+	char self[PATH_MAX];
 
-	self[MAX(len, 0)] = 0;
+	beside_self(self);
 	*(strrchr(self, '/') ? strrchr(self, '/') : self) = 0;
 	for (size_t i = 0; i < ARRAY_CNT(places); i++) {
-		snprintf(ret_path, PATH_MAX, "%s/%s/topicfs-%s", self, places[i], name);
+		snprintf(ret_path, PATH_MAX, "%.*s/%s/topicfs-%s", PATH_MAX - 64, self, places[i],
+			 name);
 		if (!access(ret_path, F_OK) || errno != ENOENT)
 			break;
 	}

@@ -17,5 +17,5 @@ mirror/source_TESTS := test_convert.c
 FOLDERS += mirror/server
 mirror/server_SRC := channel.c expiry.c secret.c secure.c web.c
 mirror/server_USES := mirror/core mirror/source/source.h net/resolver.h record/json_tree.h \
-	net/cert_file.h
+	net/cert_file.h io/bundle.h
 mirror/server_LIBS := -lcurl -lssl -lcrypto -lpthread

@@ -26,7 +26,7 @@ link = $(CC) $(LDFLAGS) $(linker) -o $@ $(filter %.o,$^) -Wl,--start-group $(fil
 	-Wl,--end-group $(foreach f,$(needs),$($(f)_LIBS))
 
 product_SRC := $(foreach f,$(FOLDERS),$(call sources,$(f))) daemon/main.c gateway/http/main.c \
-	gateway/kafka/main.c bucket/server/main.c mirror/server/main.c
+	gateway/kafka/main.c bucket/server/main.c mirror/server/main.c io/launcher.c
 
 # For tests/tidy/tidy: one line per folder, with "pure" or "-", and what the folder may include.
 .PHONY: list-folders

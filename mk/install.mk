@@ -10,7 +10,7 @@ UNITDIR := $(PREFIX)/lib/systemd/system
 
 .PHONY: install
 install: setup ## install binaries, man page, completion, unit; [PREFIX=/usr/local] [DESTDIR=]
-	@$(MAKE) --no-print-directory -s all
+	@$(MAKE) $(BUILD) all
 	install -D -m 755 $(B)/topicfs "$(DESTDIR)$(BINDIR)/topicfs"
 	install -D -m 755 $(B)/topicfs-http "$(DESTDIR)$(LIBEXECDIR)/topicfs-http"
 	install -D -m 755 $(B)/topicfs-kafka "$(DESTDIR)$(LIBEXECDIR)/topicfs-kafka"
@@ -31,20 +31,37 @@ uninstall: ## remove the installed files; keeps data and settings
 .PHONY: image
 image: setup ## build the container image build/topicfs-image.tar; [ARCH=arm64]
 	@tools/setup image
-	@$(MAKE) --no-print-directory -s all
+	@$(MAKE) $(BUILD) all
 	@tools/image $(B) $(B)/topicfs-image.tar
 
 .PHONY: image-index
 image-index: setup ## build one image for amd64 and arm64, build/topicfs-index.tar
 	@tools/setup image
-	@for arch in $(ARCHES); do $(MAKE) --no-print-directory -s ARCH=$$arch all || exit; done
+	@for arch in $(ARCHES); do $(MAKE) $(BUILD) ARCH=$$arch all || exit; done
 	@tools/image $(patsubst build-$(NATIVE),build,$(ARCHES:%=build-%)) build/topicfs-index.tar
 
+.PHONY: dist
+dist: setup ## build build/topicfs-VERSION-linux-ARCH.tar.gz for amd64 and arm64, or for [ARCH=]
+	@tools/setup dist
+	@for arch in $(or $(ARCH),$(ARCHES)); do \
+		$(MAKE) $(BUILD) ARCH=$$arch archive || exit; done
+
+.PHONY: archive
+archive: all $(B)/launcher
+	@tools/dist $(B) build
+
 DEBDIR := .
+RELEASE :=
 .PHONY: deb
-deb: setup ## build the Debian package topicfs_*.deb in [DEBDIR=.]; [ARCH=arm64]
-	@tools/setup deb $(CROSS:%=cross-% qemu)
+deb: ## build the Debian package topicfs_*.deb in [DEBDIR=.]; [ARCH=arm64] or [RELEASE=trixie]
+ifneq ($(RELEASE),)
+	@$(if $(CROSS),$(error RELEASE and ARCH cannot be combined))
+	@tools/setup roots
+	@tools/deb-for '$(RELEASE)' '$(DEBDIR)'
+else
+	@tools/setup build deb $(CROSS:%=cross-% qemu)
 	@dh_clean
 	@DH_QUIET=1 DEB_RULES_REQUIRES_ROOT=no $(CROSS:%=dpkg-architecture -a % -c) \
 		debian/rules binary DEBDIR='$(DEBDIR)'
 	@dh_clean
+endif

@@ -7,6 +7,7 @@
 #include "bucket/core/settings.h"
 #include "bucket/server/directory.h"
 #include "bucket/server/s3.h"
+#include "io/bundle.h"
 #include "io/priority.h"
 
 #include <errno.h>
@@ -153,6 +154,7 @@ int main(int argc, char **argv)
 	struct server s = { 0 };
 	int fd;
 
+	bundle_init();
 	if (parse_arguments(argc, argv, &s.settings, sentence)) {
 		fprintf(stderr, "topicfs-bucket: %s\n", sentence);
 		return 2;

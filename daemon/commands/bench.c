@@ -8,6 +8,7 @@
 #include "base/limits.h"
 #include "daemon/config/commands.h"
 #include "daemon/paths.h"
+#include "io/beside.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -85,12 +86,14 @@ static void become_broker(const struct bench *b)
 {
 	char *argv[] = { "topicfs", "broker",		"--mount",     "",	"--data", "",
 			 "--set",   "num.partitions=1", "--log-level", "error", NULL };
+	char self[PATH_MAX];
 
 	argv[3] = (char *)b->mount;
 	argv[5] = (char *)b->data;
 	/* Whatever ends this program, no broker is left. */
 	prctl(PR_SET_PDEATHSIG, SIGTERM);
-	execv("/proc/self/exe", argv);
+	beside_self(self);
+	execv(self, argv);
 	_exit(127);
 }
 

@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "daemon/paths.h"
 #include "fusefs/session.h"
+#include "io/beside.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -121,8 +122,7 @@ static void exec_broker(const struct keeper *k)
 	sigset_t none;
 
 	sigemptyset(&none);
-	if (!argv || !realpath("/proc/self/exe", self) || unsetenv("NOTIFY_SOCKET") ||
-	    sigprocmask(SIG_SETMASK, &none, NULL))
+	if (!argv || unsetenv("NOTIFY_SOCKET") || sigprocmask(SIG_SETMASK, &none, NULL))
 		return;
 	arg = mempcpy(argv, fixed, sizeof(fixed));
 	for (unsigned i = 0; i < o->option_cnt; i++)
@@ -132,6 +132,7 @@ static void exec_broker(const struct keeper *k)
 		*arg++ = "--mount";
 		*arg = k->places.mount;
 	}
+	beside_self(self);
 	execv(self, (char **)argv);
 }
 

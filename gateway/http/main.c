@@ -11,6 +11,7 @@
 #include "gateway/http/member.h"
 #include "gateway/http/server.h"
 #include "gateway/security/secrets.h"
+#include "io/bundle.h"
 
 #include <malloc.h>
 #include <signal.h>
@@ -123,8 +124,10 @@ int main(int argc, char **argv)
 	sigset_t ends;
 	int status, fd;
 
+	bundle_init();
 	if (!program_parse(&program, argc, argv, &o, &idle_timeout_ms, &status))
 		return status;
+	bundle_warn();
 	secrets = secrets_start(&program, &o);
 	if (!secrets || !program_begin(&program, &o, &http.mount, &fd) ||
 	    !secrets_connect(secrets, &http.mount))

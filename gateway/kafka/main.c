@@ -12,6 +12,7 @@
 #include "gateway/kafka/server.h"
 #include "gateway/kafka/share/share.h"
 #include "gateway/security/secrets.h"
+#include "io/bundle.h"
 
 #include <malloc.h>
 #include <poll.h>
@@ -166,8 +167,10 @@ int main(int argc, char **argv)
 	struct secrets *secrets;
 	int status;
 
+	bundle_init();
 	if (!program_parse(&program, argc, argv, &o, NULL, &status))
 		return status;
+	bundle_warn();
 	secrets = secrets_start(&program, &o);
 	if (!secrets || !program_begin(&program, &o, &k.mount, NULL) ||
 	    !secrets_connect(secrets, &k.mount))

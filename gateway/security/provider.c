@@ -4,6 +4,7 @@
 #include "gateway/client/mount.h"
 #include "gateway/client/reporter.h"
 #include "gateway/client/secret_file.h"
+#include "io/bundle.h"
 
 #include <curl/curl.h>
 #include <errno.h>
@@ -14,6 +15,13 @@
 #include <stdlib.h>
 
 /* A key that the provider has withdrawn is accepted for at most this long. */
+#if LIBCURL_VERSION_NUM >= 0x075500
+#define ONLY_HTTP(e) curl_easy_setopt(e, CURLOPT_PROTOCOLS_STR, "http,https")
+#else
+#define ONLY_HTTP(e)                                                                               \
+	curl_easy_setopt(e, CURLOPT_PROTOCOLS, (long)(CURLPROTO_HTTP | CURLPROTO_HTTPS))
+#endif
+
 #define REFRESH_MS (5LL * 60 * 1000)
 #define RETRY_MS 5000
 /* The least time between two fetches, whatever tokens arrive. */
@@ -63,12 +71,11 @@ static int on_progress(void *arg, curl_off_t a, curl_off_t b, curl_off_t c, curl
 static long perform(struct provider *p, CURL *e, const char *url, struct buf *out,
 		    char ret_message[SENTENCE_MAX])
 {
-	const char *ca = p->policy->oidc[OIDC_CA_FILE];
+	const char *ca = p->policy->oidc[OIDC_CA_FILE] ?: bundle_ca_file();
 	CURLcode code = CURLE_OUT_OF_MEMORY;
 	long status = 0;
 
-	if (e && !curl_easy_setopt(e, CURLOPT_URL, url) &&
-	    !curl_easy_setopt(e, CURLOPT_PROTOCOLS_STR, "http,https") &&
+	if (e && !curl_easy_setopt(e, CURLOPT_URL, url) && !ONLY_HTTP(e) &&
 	    !curl_easy_setopt(e, CURLOPT_NOSIGNAL, 1L) &&
 	    !curl_easy_setopt(e, CURLOPT_TIMEOUT_MS, REQUEST_MS) &&
 	    !curl_easy_setopt(e, CURLOPT_USERAGENT, "topicfs") &&

@@ -2,6 +2,7 @@
  * topicfs-mirror reads the source of one link for the broker that started it. This file is the
  * event loop around mirror/source/source.h. The process exits when the broker closes its socket.
  */
+#include "io/bundle.h"
 #include "mirror/server/secret.h"
 #include "mirror/server/server.h"
 #include "mirror/server/web.h"
@@ -304,6 +305,7 @@ int main(int argc, char **argv)
 	struct server v = { 0 };
 	int r;
 
+	bundle_init();
 	if (argc != 3 || strcmp(argv[1], MIRROR_PROTOCOL) != 0) {
 		fprintf(stderr,
 			"topicfs-mirror: only topicfs of the same version can run this program\n");

@@ -1,5 +1,6 @@
 #include "mirror/server/secure.h"
 
+#include "io/bundle.h"
 #include "mirror/server/secret.h"
 
 #include <errno.h>
@@ -55,6 +56,14 @@ static int load_identity(SSL_CTX *ctx, const struct link_settings *s, char ret_w
 	return r;
 }
 
+void secure_trust_system(SSL_CTX *ctx)
+{
+	const char *file = bundle_ca_file();
+
+	if (!file || SSL_CTX_load_verify_file(ctx, file) != 1)
+		SSL_CTX_set_default_verify_paths(ctx);
+}
+
 static int configure(SSL_CTX *ctx, const struct link_settings *s, char ret_why[SENTENCE_MAX])
 {
 	char path[SETTING_TEXT_LEN];
@@ -69,7 +78,7 @@ static int configure(SSL_CTX *ctx, const struct link_settings *s, char ret_why[S
 	/* As in Java, an intermediate certificate can be the trust anchor. */
 	X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(ctx), X509_V_FLAG_PARTIAL_CHAIN);
 	if (!s->text[LINK_SSL_CA].len)
-		SSL_CTX_set_default_verify_paths(ctx);
+		secure_trust_system(ctx);
 	else if (secret_check_file(s, LINK_SSL_CA, ret_why))
 		return -EINVAL;
 	else if (SSL_CTX_load_verify_file(ctx, secret_setting(s, LINK_SSL_CA, path)) != 1)

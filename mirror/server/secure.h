@@ -17,6 +17,8 @@ struct secure_context {
 	int64_t loaded_ms;
 };
 
+/* Adds the host's trusted authorities. */
+void secure_trust_system(struct ssl_ctx_st *ctx);
 /* Returns a session for the socket, or NULL and a phrase. */
 struct ssl_st *secure_new(struct secure_context *c, const struct link_settings *s, int64_t now_ms,
 			  const char *host, int fd, char ret_why[SENTENCE_MAX]);

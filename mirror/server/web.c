@@ -1,7 +1,9 @@
 #include "mirror/server/web.h"
 
+#include "io/bundle.h"
 #include "mirror/core/mirror_message.h"
 #include "mirror/server/secret.h"
+#include "mirror/server/secure.h"
 #include "record/json_tree.h"
 
 #include <curl/curl.h>
@@ -9,6 +11,13 @@
 #include <pthread.h>
 #include <stdlib.h>
 #include <unistd.h>
+
+#if LIBCURL_VERSION_NUM >= 0x075500
+#define ONLY_HTTP(e) curl_easy_setopt(e, CURLOPT_PROTOCOLS_STR, "http,https")
+#else
+#define ONLY_HTTP(e)                                                                               \
+	curl_easy_setopt(e, CURLOPT_PROTOCOLS, (long)(CURLPROTO_HTTP | CURLPROTO_HTTPS))
+#endif
 
 #define TOKEN_RESPONSE_MAX (64U * KIB)
 #define REGISTRY_RESPONSE_MAX (32U * MIB)
@@ -32,23 +41,39 @@ static size_t on_data(char *data, size_t size, size_t cnt, void *arg)
 	return buf_err(&x->body) ? 0 : size * cnt;
 }
 
+static CURLcode on_tls_context(CURL *e, void *ctx, void *arg)
+{
+	secure_trust_system(ctx);
+	return CURLE_OK;
+}
+
+/* The system's certificates stay trusted for the token endpoint. It often has a public certificate,
+ * while the brokers have private ones. */
+static bool set_authorities(struct exchange *x)
+{
+	const struct link_settings *s = x->job->settings;
+	const char *system_file = bundle_ca_file();
+	char path[SETTING_TEXT_LEN];
+	CURL *e = x->curl;
+
+	if (!s->text[x->ca].len)
+		return !system_file || !curl_easy_setopt(e, CURLOPT_CAINFO, system_file);
+	if (curl_easy_setopt(e, CURLOPT_CAINFO, secret_setting(s, x->ca, path)))
+		return false;
+	if (!x->job->is_token)
+		return !curl_easy_setopt(e, CURLOPT_CAPATH, NULL);
+	return !system_file || !curl_easy_setopt(e, CURLOPT_SSL_CTX_FUNCTION, on_tls_context);
+}
+
 /* Redirects are not followed, because they would take the credentials to another address. */
 static int set_options(struct exchange *x)
 {
 	const struct link_settings *s = x->job->settings;
-	char path[SETTING_TEXT_LEN];
 	CURL *e = x->curl;
 
 	if (s->text[x->ca].len && secret_check_file(s, x->ca, x->job->why))
 		return -EINVAL;
-	/* The system's certificates stay trusted for the token endpoint. It often has a public
-	 * certificate, while the brokers have private ones. */
-	if (s->text[x->ca].len &&
-	    (curl_easy_setopt(e, CURLOPT_CAINFO, secret_setting(s, x->ca, path)) ||
-	     (!x->job->is_token && curl_easy_setopt(e, CURLOPT_CAPATH, NULL))))
-		return -ENOMEM;
-	if (curl_easy_setopt(e, CURLOPT_PROTOCOLS_STR, "http,https") ||
-	    curl_easy_setopt(e, CURLOPT_PATH_AS_IS, 1L) ||
+	if (!set_authorities(x) || ONLY_HTTP(e) || curl_easy_setopt(e, CURLOPT_PATH_AS_IS, 1L) ||
 	    curl_easy_setopt(e, CURLOPT_USERAGENT, "topicfs-mirror") ||
 	    curl_easy_setopt(e, CURLOPT_NOSIGNAL, 1L) ||
 	    curl_easy_setopt(e, CURLOPT_TIMEOUT_MS, (long)s->num[LINK_REQUEST_TIMEOUT_MS]) ||
