@@ -223,6 +223,15 @@ check-containers: image ## test the image, the compose files and the Helm chart,
 		tests/lib/run --layer containers --topicfs $(B)/topicfs --keep build/test-logs \
 			--case "$$case" tests/mount/cases_long || exit; done
 
+build/root-%/complete: tools/root
+	@tools/root $* $(@D) fuse3 libnss-extrausers
+.PHONY: long-archive
+long-archive: setup-test
+	@tools/setup dist roots
+	@$(PARALLEL) archive build/root-bullseye/complete build/root-trixie/complete
+	@rm -rf build/deb-trixie && mkdir build/deb-trixie
+	@tools/deb-for trixie build/deb-trixie
+
 # On an arm64 machine, the other targets run these tests natively.
 .PHONY: check-arm64 long-arm64
 ifeq ($(NATIVE),arm64)
