@@ -66,6 +66,8 @@ mkdir units
 for unit in topicfs.service topicfs@.service topicfs-http.service topicfs-kafka.service; do
 	sed 's|/usr/bin/topicfs|/bin/true|' "root/lib/systemd/system/$unit" >"units/$unit"
 	assert_eq '' "$(systemd-analyze verify --man=no "units/$unit" 2>&1)" "$unit"
+	page=$(sed -n 's/^Documentation=man:\(.*\)(1)$/\1/p' "units/$unit")
+	[ -e "root/usr/share/man/man1/$page.1.gz" ] || fail "$unit names the missing page $page"
 done
 
 # The file lists all settings. It is accepted as shipped, and with the defaults uncommented.
