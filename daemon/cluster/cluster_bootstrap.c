@@ -13,8 +13,8 @@
 /* The interval for requesting the peers' states. */
 #define STATE_RETRY_MS 1000
 
-/* Warns, after a delay, that the peers' cluster has not added this broker. */
-static void warn_not_added(struct cluster *c, const struct peer *p)
+/* A broker connects back to every peer and sends its state, even to one that was never added. */
+static void warn_not_reached(struct cluster *c, const struct peer *p)
 {
 	if (!c->waits_ms)
 		c->waits_ms = c->mono_ms;
@@ -22,9 +22,9 @@ static void warn_not_added(struct cluster *c, const struct peer *p)
 		return;
 	c->waits_ms = -1;
 	LOG_AT(LOG_WARN, "cluster", 0,
-	       "broker %u belongs to a cluster that does not include this broker: write 'add "
-	       "%u@%s' to cluster/control on a mount of that cluster",
-	       p->node, c->self.node, c->o->listen);
+	       "waiting for broker %u to connect back: it must be able to resolve and reach %s, "
+	       "and no other broker may be registered at that address",
+	       p->node, c->o->listen);
 }
 
 /* Whether the peer belongs to a cluster. */
@@ -70,7 +70,7 @@ int cluster_find(struct cluster *c, char *sentence)
 		if (p->is_met && !p->has_state && !net_is_mount(p->node) &&
 		    !cluster_is_none(p->self.cluster_id)) {
 			request_states(c);
-			warn_not_added(c, p);
+			warn_not_reached(c, p);
 			return -EAGAIN;
 		}
 		if (!p->is_listed || is_mount(c))

@@ -15,6 +15,17 @@
 /* How long startup waits for a majority of the voters to connect. */
 #define CONNECT_MS 2000
 
+/* Whether this broker's own metadata log, which may not be applied yet, lists it as a member. */
+static bool was_member(const struct cluster *c)
+{
+	const struct raft_members *m = raft_members(quorum_raft(c->host->meta));
+
+	for (unsigned i = 0; i < m->cnt; i++)
+		if (quorum_node(m->v[i].id) == c->self.node)
+			return true;
+	return metadata_find_broker(metalog_state(c->host->meta), c->self.node);
+}
+
 /* Logs once why startup is waiting. */
 static void warn_waiting(struct cluster *c)
 {
@@ -31,8 +42,9 @@ static void warn_waiting(struct cluster *c)
 	}
 	LOG_AT(LOG_WARN, "cluster", 0,
 	       "waiting for a controller: a majority of the voters must be running with their "
-	       "existing data directories");
-	if (!is_mount(c) && !metadata_find_broker(metalog_state(c->host->meta), c->self.node))
+	       "existing data directories%s%s",
+	       is_mount(c) ? "" : ", and be able to resolve and reach ", c->o->listen);
+	if (!is_mount(c) && !was_member(c))
 		LOG_AT(LOG_WARN, "cluster", 0,
 		       "if this broker is new, write 'add %u@%s' to cluster/control on another "
 		       "broker's mount",

@@ -109,6 +109,19 @@ def swap_addresses():
     write_and_read(b"swapped\n", *cluster, web)
 
 
+def replace_before_the_name_resolves():
+    """A member is never advised to add itself, even if it cannot start without a quorum."""
+    cluster[3].stop()
+    os.unlink(cluster[3].data + "/watermarks")
+    publish(NAMES[3])
+    cluster[3].start()
+    wait_log(cluster[3], "waiting for a controller")
+    publish(NAMES[3], "127.0.2.1")
+    cluster[3].wait_ready()
+    assert "write 'add" not in cluster[3].said()
+    cluster.wait_in_sync("t")
+
+
 def add_a_broker():
     assert_errno("EINVAL", control, cluster[1], f"add 4@{ADDRESSES[4]}0")
     assert_errno("EINVAL", control, cluster[1], "add 4@10.0.0.256:9311")
@@ -164,5 +177,6 @@ with contextlib.ExitStack() as stack:
     stack.enter_context(web)
     write_and_read(b"first\n", *cluster, web)
     swap_addresses()
+    replace_before_the_name_resolves()
     add_a_broker()
     hang_the_resolver()
