@@ -276,16 +276,28 @@ bool gateway_processes_has(const struct gateway_processes *all, pid_t pid)
 	return false;
 }
 
-bool gateway_processes_stop(struct gateway_processes *all)
+bool gateway_processes_stop(struct gateway_processes *all, int64_t mono_ms)
 {
 	bool is_any_running = false;
 
 	for (struct gateway_process *g = all->v; g < all->v + ARRAY_CNT(all->v); g++) {
-		if (g->pid && !g->is_signalled)
-			g->is_signalled = !kill(g->pid, SIGTERM);
+		if (g->pid && !g->signaled_ms && !kill(g->pid, SIGTERM))
+			g->signaled_ms = mono_ms;
 		if (g->pid && waitpid(g->pid, NULL, WNOHANG) == g->pid)
 			g->pid = 0;
 		is_any_running = is_any_running || g->pid;
 	}
 	return !is_any_running;
+}
+
+void gateway_processes_kill(struct gateway_processes *all, int64_t before_ms)
+{
+	for (struct gateway_process *g = all->v; g < all->v + ARRAY_CNT(all->v); g++) {
+		if (!g->pid || !g->signaled_ms || g->signaled_ms >= before_ms)
+			continue;
+		LOG_AT(LOG_ERROR, g->name, 0,
+		       "the gateway has not exited after SIGTERM; killing it");
+		if (!kill(g->pid, SIGKILL))
+			g->signaled_ms = INT64_MAX;
+	}
 }

@@ -15,7 +15,7 @@ struct gateway_process {
 	pid_t pid;		    /* 0: not running */
 	unsigned start_cnt;
 	int64_t started_ms;
-	bool is_signalled;
+	int64_t signaled_ms; /* when it got SIGTERM; 0: not yet */
 };
 
 struct gateway_processes {
@@ -34,6 +34,8 @@ int gateway_processes_run(struct gateway_processes *all, int64_t mono_ms);
 /* Whether the process is a gateway that has not been collected. */
 bool gateway_processes_has(const struct gateway_processes *all, pid_t pid);
 /* Asks the gateways to exit. Returns whether all have; if not, call it again after SIGCHLD. */
-bool gateway_processes_stop(struct gateway_processes *all);
+bool gateway_processes_stop(struct gateway_processes *all, int64_t mono_ms);
+/* Kills the gateways that were asked to exit before this time. */
+void gateway_processes_kill(struct gateway_processes *all, int64_t before_ms);
 
 #endif

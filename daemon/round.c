@@ -9,6 +9,7 @@
 #include "daemon/tier/tiering.h"
 #include "daemon/transactions/transactions.h"
 #include "fusefs/forward/remote.h"
+#include "fusefs/restart/relay.h"
 #include "fusefs/socket/service.h"
 
 /* If other brokers do not respond for this long, they see a restart as they would see a crash. */
@@ -159,6 +160,15 @@ static bool awaits_allocation(const struct round *r, bool had_backlog)
 	return true;
 }
 
+static void show_progress(const struct broker *b)
+{
+	const struct relay *relay = b->host.options->relay;
+
+	if (relay)
+		atomic_store_explicit(&relay->m->round_cnt, relay->m->round_cnt + 1,
+				      memory_order_relaxed);
+}
+
 int round_turn(struct round *r, unsigned *ret_cnt)
 {
 	struct broker *b = r->broker;
@@ -167,6 +177,7 @@ int round_turn(struct round *r, unsigned *ret_cnt)
 	int err;
 
 	*ret_cnt = 0;
+	show_progress(b);
 	begin_timing(r);
 	broker_clock(b);
 	b->host.timers.wake_ms = INT64_MAX;

@@ -38,6 +38,9 @@
 #define SIGNAL_RESTART SIGUSR2
 /* How often to check whether a starting broker is ready. */
 #define POLL_MS 20
+/* During a shutdown, a process that makes no progress for this long is killed. */
+#define SILENCE_MS 60000
+#define SILENCE_CHECK_MS 1000
 
 /* A binary and the settings that it has read (CONFIG_KEPT_ENV). */
 struct program {
@@ -67,6 +70,10 @@ struct supervisor {
 	int64_t flush_ms;  /* the end of the wait for SIGNAL_FLUSH; 0: it was not sent */
 	bool is_forwarded; /* that signal has been forwarded to the child */
 	int64_t since_ms;  /* when the mount last lost its broker */
+	bool is_stored;	   /* the service manager already holds the mount */
+	/* During a shutdown: the child's count of rounds, and when it last changed. */
+	uint32_t round_cnt;
+	int64_t progress_ms;
 };
 
 static int64_t now_ms(void)
@@ -247,13 +254,32 @@ static void forward_signal(struct supervisor *s)
 	if (!s->is_stopping || s->is_forwarded || (is_holding(s) && !s->relay->m->is_ready))
 		return;
 	/* The gateways go first, so that they can announce their exit through the broker. */
-	if (awaits_flush(s) || !gateway_processes_stop(&s->gateways))
+	if (awaits_flush(s) || !gateway_processes_stop(&s->gateways, now_ms()))
 		return;
 	info.si_pid = (pid_t)s->stop_signal.ssi_pid;
 	info.si_uid = s->stop_signal.ssi_uid;
 	s->is_forwarded = true;
 	if (syscall(SYS_rt_sigqueueinfo, s->child, info.si_signo, &info) && errno != ESRCH)
 		LOG_AT(LOG_WARN, "broker", -errno, "cannot forward a signal");
+}
+
+/* A hung broker never reads the shutdown signal. A slow one, such as one that completes a backup,
+ * keeps running rounds. The startup has its own limit. */
+static void kill_silent(struct supervisor *s, bool is_starting)
+{
+	uint32_t round_cnt = s->relay->m->round_cnt;
+
+	if (!s->progress_ms || is_starting || round_cnt != s->round_cnt)
+		s->progress_ms = now_ms();
+	s->round_cnt = round_cnt;
+	gateway_processes_kill(&s->gateways, now_ms() - SILENCE_MS);
+	if (now_ms() - s->progress_ms < SILENCE_MS)
+		return;
+	LOG_AT(LOG_ERROR, "broker", 0,
+	       "process %d has made no progress for %d s of the shutdown; killing it", s->child,
+	       SILENCE_MS / 1000);
+	if (!kill(s->child, SIGKILL))
+		s->progress_ms = 0;
 }
 
 static void take_signals(struct supervisor *s)
@@ -322,7 +348,7 @@ static void announce_ready(struct supervisor *s)
 {
 	const int fds[] = { s->relay->fd, s->relay->device };
 
-	if (!s->is_announced && s->relay->device >= 0)
+	if (!s->is_announced && s->relay->device >= 0 && !s->is_stored)
 		notify_keep("READY=1", fds);
 	else if (!s->is_announced)
 		notify_manager("READY=1");
@@ -375,6 +401,10 @@ static int wait_for_exit(struct supervisor *s)
 			announce_ready(s);
 			timeout_ms = tend_gateways(s);
 		}
+		if (s->is_stopping)
+			kill_silent(s, starts);
+		if (s->is_stopping && timeout_ms < 0)
+			timeout_ms = SILENCE_CHECK_MS;
 		if (s->flush_ms && !s->is_forwarded)
 			timeout_ms = POLL_MS;
 		reap_orphans(s);
@@ -534,6 +564,7 @@ static int take_relay(const struct broker_options *o, struct relay **ret)
 				       : o->bootstrap ? ""
 						      : o->data,
 				       *o->listen ? "cluster" : "" };
+	bool has_stored = notify_has_kept();
 	uint64_t number = 0;
 	int fds[2], r;
 
@@ -548,10 +579,12 @@ static int take_relay(const struct broker_options *o, struct relay **ret)
 		LOG_AT(LOG_WARN, o->mount ? o->mount : o->data, r,
 		       "remounting: the state left by the previous process belongs to another %s",
 		       r ? "version" : "mount");
-		notify_forget("STATUS=");
 		close(fds[0]);
 		close(fds[1]);
 	}
+	/* This also frees the store if the manager has dropped only an aborted mount from it. */
+	if (has_stored)
+		notify_forget("STATUS=");
 	r = relay_new(ret);
 	if (!r)
 		(*ret)->m->served = number;
@@ -604,6 +637,7 @@ int cmd_supervise(const struct broker_options *options, char **argv)
 		       "--kafka and --http need the supervisor, which is unavailable");
 		return EXIT_FAILURE;
 	}
+	s.is_stored = s.relay->device >= 0;
 	gateway_processes_init(&s.gateways, options);
 	beside_self(s.path);
 	r = supervise(&s);

@@ -5,6 +5,7 @@
  * notice only a pause.
  *
  *   SIGTERM, SIGINT, SIGHUP       forwarded; the supervisor then exits with the child's status
+ *   the child then hangs          it is killed after a minute without a round of its event loop
  *   the child is killed           a new child starts
  *   it exits with EXIT_LEAVES     a new child runs the newly installed binary, or the previous
  *                                 binary if the new one does not become ready

@@ -374,7 +374,7 @@ static const struct subcommand subcommands[] = {
 	{ "prepare-stop", "MOUNT", "Wait until the cluster can do without a broker",
 	  "Returns when the other brokers can keep the quorum and min.insync.replicas without\n"
 	  "this one. Stop the broker afterward. For a broker without a mount, pass its data\n"
-	  "directory or socket.\n"
+	  "directory or socket. Fails if the broker does not respond for 30 s.\n"
 	  "\n"
 	  "Example:\n"
 	  "  topicfs prepare-stop /srv/topicfs && systemctl stop topicfs\n"

@@ -127,6 +127,9 @@ struct relay_memory {
 	enum relay_reload reload;
 	/* The FUSE_INIT request, and the first broker process's reply. */
 	uint32_t init_len, agreed_len;
+	/* Rounds of the event loop, which show the supervisor that the broker is not hung. Release
+	 * 0.2.0 has padding here. */
+	_Atomic uint32_t round_cnt;
 	_Alignas(8) uint8_t init[RELAY_INIT_LEN];
 	_Alignas(8) uint8_t agreed[RELAY_INIT_LEN];
 	int64_t born_ms;

@@ -29,7 +29,7 @@ class Manager:
             fds.frombytes(what)
         if b"FDSTORE=1" in said.splitlines():
             assert b"FDNAME=topicfs" in said.splitlines()
-            self.drop()
+            assert not self.kept, "the store is full"
             self.kept = list(fds)
         if b"FDSTOREREMOVE=1" in said.splitlines():
             self.drop()
@@ -51,7 +51,8 @@ class Manager:
                 ["bash", "-c", script, "bash", TOPICFS, "broker", "--mount", MNT, "--data", DATA],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log, pass_fds=kept,
                 env=os.environ | {"NOTIFY_SOCKET": "notify"})
-        assert b"READY=1" in self.hear()
+        while b"READY=1" not in self.hear():
+            pass
 
     def end(self, number):
         self.process.send_signal(number)
@@ -94,6 +95,11 @@ with Child(follow) as reader, Child(write) as writer:
         manager.start()
     stop[0] = 1
     assert writer.result(20) == reader.result(20), "a reader has something else"
+# systemd drops an aborted mount from the store, but keeps the memory.
+assert_eq(0, manager.end(signal.SIGUSR2), "exit status")
+os.close(manager.kept.pop())
+manager.start()
+assert_eq(2, len(manager.kept))
 assert_eq(0, manager.end(signal.SIGTERM), "exit status")
 assert b"STOPPING=1" in manager.hear()
 assert not manager.kept and not is_mounted()
