@@ -15,9 +15,7 @@
 
 /* A proposal that has not taken effect after this long is repeated. */
 #define RETRY_MS 500
-/* The preferred replica leads again once it has been up this long. */
-#define PREFER_MS 5000
-/* The interval for checking that. */
+/* The interval for checking whether a preferred replica can lead again. */
 #define PREFER_CHECK_MS 1000
 
 /* Whether the broker has announced its shutdown. */
@@ -139,7 +137,7 @@ void lead_on_claim(struct cluster *c, struct be_partition *p, uint32_t node,
 		return;
 }
 
-/* Whether the broker has been up for PREFER_MS, as far as this controller knows. */
+/* Whether the broker has been up for leader.rebalance.delay.ms, as this controller sees it. */
 static bool is_steady(struct cluster *c, const struct metadata_broker *b)
 {
 	struct peer *p = cluster_peer(c, b->node);
@@ -148,7 +146,8 @@ static bool is_steady(struct cluster *c, const struct metadata_broker *b)
 		p->registered = b->incarnation;
 		p->registered_ms = c->mono_ms;
 	}
-	return c->mono_ms - MAX(c->leads_since_ms, p ? p->registered_ms : 0) >= PREFER_MS;
+	return c->mono_ms - MAX(c->leads_since_ms, p ? p->registered_ms : 0) >=
+	       c->o->config.leader_delay_ms;
 }
 
 /* The node's bit in the replica sets, or 0 if it has no replica. */
@@ -160,7 +159,7 @@ static unsigned bit_of(const struct metadata_partition *mp, uint32_t node)
 	return 0;
 }
 
-/* If the leader is leaving or unfit, its successor need not have been up for PREFER_MS. */
+/* If the leader is leaving or unfit, its successor need not be steady. */
 static bool can_lead(struct cluster *c, const struct metadata_topic *mt, uint32_t number,
 		     uint32_t node)
 {

@@ -70,7 +70,14 @@ struct fitness {
 };
 
 /* The progress of this broker's planned stop (cluster_stop.c). */
-enum stop_state { STOP_NONE, STOP_ASKING, STOP_NEEDS_QUORUM, STOP_NEEDS_REPLICAS, STOP_SAFE };
+enum stop_state {
+	STOP_NONE,
+	STOP_ASKING,
+	STOP_NEEDS_QUORUM,
+	STOP_NEEDS_REPLICAS,
+	STOP_DELAYED,
+	STOP_SAFE
+};
 
 struct peer {
 	uint32_t node;
@@ -187,6 +194,7 @@ struct cluster {
 	/* cluster_stop.c */
 	enum stop_state stop;
 	uint32_t stop_round;
+	int64_t delayed_ms; /* when that round first reached STOP_DELAYED */
 	/* Controller only. */
 	struct rebalance rebalance;
 	bool leads;

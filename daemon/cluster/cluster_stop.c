@@ -3,7 +3,8 @@
  * each partition. The broker does not wait for more than a healthy cluster could offer, so a topic
  * with one replica never delays it.
  *
- *	NONE -> ASKING <-> NEEDS_QUORUM <-> NEEDS_REPLICAS -> SAFE	(any state -> NONE: cancel)
+ *	NONE -> ASKING <-> NEEDS_QUORUM <-> NEEDS_REPLICAS <-> DELAYED -> SAFE
+ *	(any state -> NONE: cancel)
  *
  * Two brokers must not both stop on the assumption that the other one stays. A broker therefore
  * relies on a peer only after the peer has replied to its announcement. From then on each knows of
@@ -131,6 +132,21 @@ static bool are_all_stopping(const struct cluster *c)
 	return true;
 }
 
+/* A failover would move partitions to a broker whose new address clients may not know yet. A peer
+ * that keeps reconnecting cannot extend the wait beyond one delay. */
+static bool has_recent_peer(const struct cluster *c)
+{
+	struct config_value delay;
+
+	if (!config_find(&c->o->config, "leader.rebalance.delay.ms", &delay) || !delay.is_set)
+		return false;
+	for (const struct peer *p = c->peers; p < c->peers + c->peer_cnt; p++)
+		if (stays(c, p->node, true) &&
+		    c->mono_ms - MIN(p->met_ms, c->delayed_ms) < delay.num)
+			return true;
+	return false;
+}
+
 static enum stop_state decide(const struct cluster *c, char ret_message[SENTENCE_MAX])
 {
 	enum stop_state state;
@@ -140,6 +156,8 @@ static enum stop_state decide(const struct cluster *c, char ret_message[SENTENCE
 	state = find_obstacle(c, false, ret_message);
 	if (state != STOP_SAFE)
 		return state;
+	if (has_recent_peer(c))
+		return STOP_DELAYED;
 	return find_obstacle(c, true, ret_message) == STOP_SAFE ? STOP_SAFE : STOP_ASKING;
 }
 
@@ -150,15 +168,25 @@ bool cluster_prepare_stop(struct cluster *c, enum stop_request request,
 
 	PRE(!is_mount(c));
 	c->stop_round += old == STOP_NONE;
+	if (old == STOP_NONE)
+		c->delayed_ms = INT64_MAX;
 	if (request == STOP_CANCEL)
 		c->stop = STOP_NONE;
 	else if (request == STOP_FORCE)
 		c->stop = STOP_SAFE;
 	else if (old != STOP_SAFE)
 		c->stop = decide(c, ret_message);
+	if (c->stop == STOP_DELAYED)
+		c->delayed_ms = MIN(c->delayed_ms, c->mono_ms);
 	announce(c);
 	if (c->stop == old || c->stop == STOP_ASKING)
 		return false;
+	if (c->stop == STOP_DELAYED) {
+		LOG_AT(LOG_INFO, "cluster", 0,
+		       "waiting to stop: another broker connected less than "
+		       "leader.rebalance.delay.ms ago");
+		return false;
+	}
 	if (c->stop == STOP_NONE || c->stop == STOP_SAFE) {
 		LOG_AT(LOG_INFO, "cluster", 0, "the planned stop is %s",
 		       request == STOP_CANCEL  ? "canceled"
@@ -175,6 +203,7 @@ void cluster_put_stop(const struct cluster *c, struct buf *out)
 	static const char *const names[] = { [STOP_ASKING] = "asking",
 					     [STOP_NEEDS_QUORUM] = "needs-quorum",
 					     [STOP_NEEDS_REPLICAS] = "needs-replicas",
+					     [STOP_DELAYED] = "delayed",
 					     [STOP_SAFE] = "safe" };
 
 	if (c->stop != STOP_NONE)

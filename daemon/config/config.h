@@ -49,7 +49,7 @@ struct config {
 	int64_t trash_retention_ms, trash_disk_percent;
 	int64_t replica_lag_ms, session_timeout_ms;
 	int64_t replica_compression; /* false, true or COMPRESS_BETWEEN_RACKS */
-	int64_t auto_leader_rebalance, rebalance_interval_ms, rebalance_moves;
+	int64_t auto_leader_rebalance, leader_delay_ms, rebalance_interval_ms, rebalance_moves;
 	int64_t leader_rate, follower_rate; /* of moves, in bytes per second */
 	int64_t journal_bytes;		    /* 0: no journal */
 	int64_t disk_reserve_percent, disk_reserve_bytes;

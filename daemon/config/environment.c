@@ -7,6 +7,9 @@
 
 #define PREFIX "TOPICFS_"
 #define SET_PREFIX PREFIX "SET_"
+/* Like SET_PREFIX, which overrides it, but an unknown setting only causes a warning. The Helm chart
+ * needs that, because it must also work with the image of an older release. */
+#define OPTIONAL_PREFIX PREFIX "OPTIONAL_"
 /* A variable this close to an option's is reported as a likely misspelling. */
 #define DISTANCE_MAX 2U
 
@@ -70,14 +73,30 @@ static void setting_of(const char *suffix, char *ret, size_t len)
 		*c = (char)(*c == '_' ? '.' : tolower((unsigned char)*c));
 }
 
-static int apply_setting(struct config *c, const struct variable *v,
+static bool is_setting(const char *suffix)
+{
+	char setting[2 * ENVIRONMENT_NAME_MAX];
+	struct config_value value;
+	struct config c;
+
+	config_init(&c);
+	setting_of(suffix, setting, sizeof(setting));
+	return config_find(&c, setting, &value) || bucket_setting_find(setting, strlen(setting));
+}
+
+static bool is_optional_setting(const char *name)
+{
+	return starts_with(name, OPTIONAL_PREFIX) && is_setting(name + strlen(OPTIONAL_PREFIX));
+}
+
+static int apply_setting(struct config *c, const struct variable *v, const char *prefix,
 			 char ret_sentence[SENTENCE_MAX])
 {
 	char setting[sizeof(v->name)], sentence[SENTENCE_MAX] = "out of memory";
 	struct buf line;
 	int err;
 
-	setting_of(v->name + strlen(SET_PREFIX), setting, sizeof(setting));
+	setting_of(v->name + strlen(prefix), setting, sizeof(setting));
 	buf_init(&line);
 	buf_printf(&line, "%s=%s", setting, v->value);
 	err = buf_err(&line);
@@ -93,8 +112,11 @@ int environment_settings(struct config *c, char ret_sentence[SENTENCE_MAX])
 	int err = 0;
 
 	for (char **entry = environ; *entry && !err; entry++)
+		if (parse_variable(*entry, &v) && is_optional_setting(v.name))
+			err = apply_setting(c, &v, OPTIONAL_PREFIX, ret_sentence);
+	for (char **entry = environ; *entry && !err; entry++)
 		if (parse_variable(*entry, &v) && starts_with(v.name, SET_PREFIX))
-			err = apply_setting(c, &v, ret_sentence);
+			err = apply_setting(c, &v, SET_PREFIX, ret_sentence);
 	return err;
 }
 
@@ -116,17 +138,6 @@ static unsigned find_nearest(const struct option *table, const char *name, unsig
 	return best;
 }
 
-static bool is_setting(const char *suffix)
-{
-	char setting[2 * ENVIRONMENT_NAME_MAX];
-	struct config_value value;
-	struct config c;
-
-	config_init(&c);
-	setting_of(suffix, setting, sizeof(setting));
-	return config_find(&c, setting, &value) || bucket_setting_find(setting, strlen(setting));
-}
-
 /* The supervisor passes these to the next broker process. */
 static bool is_internal(const char *name)
 {
@@ -142,7 +153,8 @@ void environment_warn(const struct option *const *tables, FILE *out)
 		unsigned distance = UINT32_MAX;
 
 		if (!parse_variable(*entry, &v) || starts_with(v.name, SET_PREFIX) ||
-		    !strcmp(v.name, CONFIG_REFUSE_ENV) || is_internal(v.name))
+		    !strcmp(v.name, CONFIG_REFUSE_ENV) || is_internal(v.name) ||
+		    is_optional_setting(v.name))
 			continue;
 		for (const struct option *const *table = tables; *table; table++)
 			distance = find_nearest(*table, v.name, distance, nearest);

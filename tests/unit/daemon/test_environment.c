@@ -75,6 +75,18 @@ static void test_variables_give_options_and_settings(void **state)
 	assert_null(broker->data);
 }
 
+static void test_an_optional_setting_may_be_unknown_or_overridden(void **state)
+{
+	PARSE("broker --data d --from-env", "TOPICFS_SET_NUM_PARTITIONS=3",
+	      "TOPICFS_OPTIONAL_NUM_PARTITIONS=2", "TOPICFS_OPTIONAL_LEADER_REBALANCE_DELAY_MS=9");
+	assert_parsed(COMMAND_BROKER);
+	assert_int_equal(broker->config.num_partitions, 3);
+	assert_int_equal(broker->config.leader_delay_ms, 9);
+
+	PARSE("broker --data d --from-env", "TOPICFS_OPTIONAL_FUTURE=1");
+	assert_reported(COMMAND_BROKER, "ignoring the unknown variable TOPICFS_OPTIONAL_FUTURE");
+}
+
 static void test_the_command_line_overrides_variables_and_they_override_the_file(void **state)
 {
 	static const char text[] = "num.partitions=2\nio.threads=2\nlog.roll.hours=2\n";
@@ -165,6 +177,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_variables_need_the_option),
 		cmocka_unit_test(test_variables_give_options_and_settings),
+		cmocka_unit_test(test_an_optional_setting_may_be_unknown_or_overridden),
 		cmocka_unit_test(
 			test_the_command_line_overrides_variables_and_they_override_the_file),
 		cmocka_unit_test(test_errors_name_the_variable),
