@@ -83,8 +83,13 @@ initContainers: []
 sidecars: []
 
 # A deleted broker pod keeps running until the cluster can do without it, but at most this long.
-# The default is a year, so that a timeout does not cost the quorum.
-terminationGracePeriodSeconds: 31536000
+# After that, a rolling update stops it even if that costs the quorum. Keep this below the deadline
+# of a node autoscaler, such as Karpenter's terminationGracePeriod.
+terminationGracePeriodSeconds: 3600
+
+# A replaced pod has a new address. For this long it leads no partitions, and no other broker stops.
+# It must exceed the sum of the DNS caches: 30 s each in CoreDNS and in Java.
+minReadySeconds: 65
 
 # A second Kafka listener for clients outside Kubernetes, with one Service per broker.
 external:

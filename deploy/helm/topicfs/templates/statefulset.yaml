@@ -15,6 +15,7 @@
 {{- $name := include "topicfs.name" . }}
 {{- $internal := printf "$(POD_NAME).%s:9092" (include "topicfs.domain" .) }}
 {{- $scheme := ternary "HTTP" "HTTPS" (empty .Values.tlsSecret) }}
+{{- $minReady := ternary 65 .Values.minReadySeconds (kindIs "invalid" .Values.minReadySeconds) | int }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -26,6 +27,7 @@ spec:
   replicas: {{ int .Values.replicas }}
   # Brokers with empty volumes wait for each other, so they must start together.
   podManagementPolicy: Parallel
+  minReadySeconds: {{ $minReady }}
   updateStrategy:
     type: RollingUpdate
     # Without this, a pod that is deleted during an update comes back with the old template.
@@ -41,7 +43,7 @@ spec:
     spec:
       {{- include "topicfs.pod" . | nindent 6 }}
       # Kubernetes ends the preStop hook after this time, even if the cluster still needs the broker.
-      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds | default 31536000 | int }}
+      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds | default 3600 | int }}
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
@@ -67,6 +69,9 @@ spec:
           args: [broker, --from-env]
           env:
             {{- include "topicfs.env" . | nindent 12 }}
+            # `settings` overrides this, and the image of release 0.2.0 ignores it.
+            - name: TOPICFS_OPTIONAL_LEADER_REBALANCE_DELAY_MS
+              value: {{ mul $minReady 1000 | quote }}
             - name: TOPICFS_NODE
               value: hostname
             - name: TOPICFS_CLUSTER
