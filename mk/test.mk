@@ -82,7 +82,7 @@ $(KAFKA_JAVA) $(lastword $(TESTCONTAINERS)): build/kafka-%/installed: tests/moun
 	@mvn -q -B -f $< dependency:copy-dependencies -DoutputDirectory='$(CURDIR)/$(@D)'
 	@touch $@
 
-# Helm and a Kubernetes control plane, which Debian does not package.
+# Helm, Kubernetes and CoreDNS, which Debian does not package.
 CONDA = $(shell command -v micromamba || command -v mamba || command -v conda)
 KUBERNETES := build/kubernetes/installed
 $(KUBERNETES): tests/mount/containers/kubernetes.txt
@@ -97,6 +97,9 @@ $(KUBERNETES) $(S3_SERVERS) $(GO):
 	@rm -rf $(@D)
 	@'$(CONDA)' create -q -y -p '$(CURDIR)/$(@D)' --override-channels -c conda-forge --file $<
 	@touch $@
+.PHONY: setup-kubernetes
+setup-kubernetes: $(KUBERNETES) $(KAFKA) build/kafka-java/installed setup-containers
+	@tools/setup kubernetes java
 .PHONY: setup-containers
 setup-containers: setup-test
 	@tools/setup containers
@@ -217,11 +220,11 @@ check-socket: setup-test ## run the quick gateway cases, or [CASE=name], over th
 	@$(SUITE) $(if $(CASE),--case '$(CASE)') $(if $(SAN),--san '$(SAN)') mount-socket
 
 .PHONY: check-containers
-check-containers: $(KUBERNETES) setup-containers
+check-containers: setup-kubernetes
 check-containers: image ## test the image, the compose files and the Helm chart, or [CASE=name]
 	@for case in $(or $(CASE),$$(grep -o '^container_[a-z]*' tests/mount/cases_long)); do \
 		tests/lib/run --layer containers --topicfs $(B)/topicfs --keep build/test-logs \
-			--case "$$case" tests/mount/cases_long || exit; done
+			--verbose --case "$$case" tests/mount/cases_long || exit; done
 
 build/root-%/complete: tools/root
 	@tools/root $* $(@D) fuse3 libnss-extrausers
@@ -255,7 +258,7 @@ long-broken: setup-test
 	@$(PARALLEL) slow-tools build-mount \
 		$(call obj,$(all_TESTS:tests/fuzz/%=) $(filter tests/sim/%,$(other_SRC)))
 long-java: $(KAFKA_JAVA) $(QUIX) $(RELEASES)
-long-containers: $(KUBERNETES) setup-containers image
+long-containers: setup-kubernetes image
 
 .PHONY: check-long
 check-long: ## run the parts of the long run that have not passed yet, or [PART=name]; [SEED=n]

@@ -1,161 +1,145 @@
-"""A Kubernetes control plane for one case, and a stand-in for the kubelet.
+"""Runs a case on a real Kubernetes node (kubernetes_node), and installs the Helm chart there.
 
-ControlPlane runs the real etcd, API server and controllers on loopback. start_pod() runs a Pod
-object under podman with its arguments, environment, user, privileges and volumes. It does not
-emulate probes, restarts, Services or resource limits.
+    enter_node(has_dns_cache=True)
+    create_namespace("streams", "restricted")
+    create_certificates("streams", 3)
+    install("topicfs", "streams", {"certificatesSecret": "certs", "anonymous": True})
+    wait_for_rollout("streams")
 """
-import base64
+import glob
 import json
 import os
-import re
-import ssl
+import shutil
 import subprocess
-import urllib.request
+import sys
+import tempfile
 
-from container_checks import WAIT_S, http, wait_for_200
 from containers import SOURCE, call
-from t import CASE_DIR, fail, wait_until
+from t import CASE_DIR, TOPICFS, pause, serving, skip, wait_until
 
-BIN = f"{SOURCE}/build/kubernetes/bin"
-SERVER = "https://127.0.0.1:6443"
-TOKEN = "administrator"
-
-
-class ControlPlane:
-    def __init__(self, podman):
-        self.podman, self.processes = podman, []
-
-    def spawn(self, program, *argv):
-        with open(f"{CASE_DIR}/{program}.out", "wb") as out:
-            self.processes.append(subprocess.Popen([f"{BIN}/{program}", *argv], stdout=out,
-                                                   stderr=out, stdin=subprocess.DEVNULL))
-
-    def __enter__(self):
-        directory = f"{self.podman.directory}/kubernetes"
-        os.mkdir(directory)
-        self.podman.run("--user=0", f"--volume={directory}:/certs", self.podman.image, "cert",
-                        "/certs", "api@127.0.0.1")
-        self.context = ssl.create_default_context(cafile=f"{directory}/ca.pem")
-        tokens = self.podman.write("kubernetes/tokens", f"{TOKEN},admin,1,system:masters\n")
-        self.config = self.podman.write("kubernetes/config", json.dumps({
-            "apiVersion": "v1", "kind": "Config", "current-context": "test",
-            "clusters": [{"name": "test", "cluster": {
-                "server": SERVER, "certificate-authority": f"{directory}/ca.pem"}}],
-            "users": [{"name": "admin", "user": {"token": TOKEN}}],
-            "contexts": [{"name": "test", "context": {"cluster": "test", "user": "admin"}}]}))
-        self.spawn("etcd", f"--data-dir={directory}/etcd")
-        key = f"{directory}/accounts.key"
-        call("openssl", "genrsa", "-out", key)
-        self.spawn("kube-apiserver", "--etcd-servers=http://127.0.0.1:2379",
-                   "--bind-address=127.0.0.1", "--advertise-address=127.0.0.1",
-                   "--endpoint-reconciler-type=none",
-                   "--service-cluster-ip-range=10.96.0.0/24,fd00:96::/112",
-                   f"--tls-cert-file={directory}/api.pem",
-                   f"--tls-private-key-file={directory}/api.key",
-                   f"--token-auth-file={tokens}", f"--service-account-issuer={SERVER}",
-                   f"--service-account-key-file={key}", f"--service-account-signing-key-file={key}",
-                   "--allow-privileged", "--feature-gates=PodTopologyLabelsAdmission=true",
-                   "--disable-admission-plugins=TaintNodesByCondition")
-        wait_until(lambda: http(f"{SERVER}/readyz", TOKEN, self.context)[0] == 200, 3 * WAIT_S)
-        self.spawn("kube-controller-manager", f"--kubeconfig={self.config}", "--secure-port=0",
-                   "--leader-elect=false", "--controllers=statefulset,daemonset,serviceaccount")
-        wait_for_200(f"{SERVER}/api/v1/namespaces/default/serviceaccounts/default", token=TOKEN,
-                     context=self.context)
-        return self
-
-    def __exit__(self, kind, value, trace):
-        for process in self.processes:
-            process.kill()
-            process.wait()
-
-    def get(self, path):
-        status, body = http(SERVER + path, TOKEN, self.context)
-        return json.loads(body) if status == 200 else fail(f"GET {path}: {status} {body}")
-
-    def post(self, path, body):
-        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}),
-                                             urllib.request.HTTPSHandler(context=self.context))
-        headers = {"Authorization": f"Bearer {TOKEN}", "Content-Type": "application/json"}
-        opener.open(urllib.request.Request(SERVER + path, json.dumps(body).encode(), headers),
-                    timeout=WAIT_S).close()
-
-    def helm(self, *argv, **options):
-        environment = {"HOME": self.podman.directory, "KUBECONFIG": self.config}
-        return call(f"{BIN}/helm", *argv, env=environment, **options)
-
-    # ---- The kubelet's part ----
-
-    def make_volume(self, pod, volume):
-        """Returns the directory of a volume."""
-        metadata = pod["metadata"]
-        if "hostPath" in volume:
-            return volume["hostPath"]["path"]
-        name = volume.get("persistentVolumeClaim", {}).get("claimName")
-        path = f"{self.podman.directory}/volumes/{name or metadata['name'] + volume['name']}"
-        group = pod["spec"]["securityContext"].get("fsGroup", 0)
-        os.makedirs(f"{path}/lost+found" if name else path, exist_ok=True)
-        os.chown(path, 0, group)
-        os.chmod(path, 0o2775)
-        if "secret" in volume:
-            secret = self.get(f"/api/v1/namespaces/{metadata['namespace']}/secrets/"
-                              + volume["secret"]["secretName"])
-            for key, value in secret["data"].items():
-                with open(f"{path}/{key}", "wb") as f:
-                    f.write(base64.b64decode(value))
-                os.chmod(f"{path}/{key}", volume["secret"]["defaultMode"])
-        return path
-
-    def container_options(self, pod, container):
-        spec, security = pod["spec"], container["securityContext"]
-        options = ["--user={runAsUser}:{runAsGroup}".format(**spec["securityContext"])]
-        options += ["--pid=host"] * spec.get("hostPID", False)
-        options += ["--privileged"] * security.get("privileged", False)
-        if security.get("readOnlyRootFilesystem"):
-            options += ["--read-only", "--read-only-tmpfs=false"]
-        options += [f"--cap-drop={c}" for c in security.get("capabilities", {}).get("drop", [])]
-        volumes = {volume["name"]: volume for volume in spec["volumes"]}
-        for mount in container["volumeMounts"]:
-            path = os.path.join(self.make_volume(pod, volumes[mount["name"]]),
-                                mount.get("subPath", ""))
-            flags = "ro" if mount.get("readOnly") else "rw"
-            flags += ",rshared" * (mount.get("mountPropagation") == "Bidirectional")
-            options.append(f"--volume={path}:{mount['mountPath']}:{flags}")
-        variables = environment_of(pod, container)
-        options += [f"--env={name}={value}" for name, value in variables.items()]
-        return [*options, container["image"], *(expand(a, variables) for a in container["args"])]
-
-    def start_pod(self, pod):
-        name, spec = pod["metadata"]["name"], pod["spec"]
-        for container in spec.get("initContainers", []):
-            self.podman.run(*self.container_options(pod, container))
-        (container,) = spec["containers"]
-        options = [f"--hostname={spec.get('hostname', name)}"]
-        if "subdomain" in spec:
-            options.append(f"--network-alias={host_of(pod)}")
-        self.podman.start(name, *options, *self.container_options(pod, container))
-        if "subdomain" in spec:
-            self.podman.add_host(host_of(pod), self.podman.address(name))
+CHART = SOURCE + "/deploy/helm/topicfs"
+NODE = SOURCE + "/tests/lib/kubernetes_node"
+NAME_SERVERS = {"with a DNS cache": "127.0.0.2", "without a DNS cache": "127.0.0.3"}
+POD_S = 240
+ROLLOUT_S = 600
 
 
-def host_of(pod):
-    spec, namespace = pod["spec"], pod["metadata"]["namespace"]
-    return f"{spec['hostname']}.{spec['subdomain']}.{namespace}.svc.cluster.local"
+def print_logs(directory):
+    for path in glob.glob(f"{directory}/log/*") + glob.glob(f"{directory}/var/log/pods/*/*/*.log"):
+        with open(path, errors="replace") as f:
+            print(f"--- {path}\n{f.read()[-4000:]}")
 
 
-def expand(text, variables):
-    """Replaces $(NAME) and $$, as Kubernetes does in arguments and variables."""
-    return re.sub(r"\$\$|\$\((\w+)\)",
-                  lambda match: variables.get(match[1], match[0]) if match[1] else "$", text)
+def enter_node(has_dns_cache):
+    """Starts a node with the image, and runs this case again inside it. Only that run returns."""
+    if "TOPICFS_TEST_NODE" in os.environ:
+        return
+    if os.geteuid():
+        skip("only root can create the namespaces")
+    if not os.path.isdir("/sys/fs/cgroup/memory"):
+        skip("the Kubernetes node needs cgroup v1")
+    # The node's directory must not contain a space, as CASE_DIR does.
+    directory = tempfile.mkdtemp(prefix="topicfs-node-", dir="/tmp")
+    image = f"{CASE_DIR}/image.tar"
+    for name in [name for name in os.environ if name.lower().endswith("_proxy")]:
+        del os.environ[name]
+    os.environ.update(PATH=f"{SOURCE}/build/kubernetes/bin:{os.environ['PATH']}",
+                      DNS_CACHE="yes" if has_dns_cache else "no", TOPICFS_TEST_NODE=directory)
+    call(f"{SOURCE}/tools/image", os.path.dirname(TOPICFS), image)
+    status = 1
+    try:
+        call(NODE, "up", directory, limit_s=330)
+        call(NODE, "import", directory, image)
+        status = subprocess.call([NODE, "run", directory, sys.executable, "-u", *sys.argv])
+    finally:
+        if status:
+            print_logs(directory)
+        call(NODE, "down", directory, limit_s=120)
+        shutil.rmtree(directory)
+        os.unlink(image)
+    sys.exit(status)
 
 
-def environment_of(pod, container):
-    fields = {f"metadata.labels['{k}']": v for k, v in pod["metadata"]["labels"].items()}
-    fields["metadata.name"] = pod["metadata"]["name"]
-    variables = {}
-    for variable in container["env"]:
-        if "valueFrom" in variable:
-            value = fields.get(variable["valueFrom"]["fieldRef"]["fieldPath"], "")
-        else:
-            value = expand(variable.get("value", ""), variables)
-        variables[variable["name"]] = value
-    return variables
+def wait_for(condition, what, limit_s=POD_S):
+    """Like wait_until(), but checks less often, because each check starts kubectl."""
+    return wait_until(lambda: condition() or pause(1), limit_s, what)
+
+
+def write_file(name, text):
+    with open(f"{CASE_DIR}/{name}", "w") as f:
+        f.write(text)
+        return f.name
+
+
+def kubectl(*argv, **options):
+    return call("kubectl", *argv, **options).stdout.decode()
+
+
+def fetch(namespace, *what):
+    return json.loads(kubectl("-n", namespace, "get", "-o", "json", *what))
+
+
+def create(body):
+    kubectl("create", "-f", "-", stdin=json.dumps(body).encode())
+
+
+def create_namespace(name, security_level):
+    create({"apiVersion": "v1", "kind": "Namespace", "metadata": {
+        "name": name, "labels": {"pod-security.kubernetes.io/enforce": security_level}}})
+
+
+def create_secret(namespace, name, files):
+    kubectl("-n", namespace, "create", "secret", "generic", name,
+            *(f"--from-file={key}={path}" for key, path in files.items()))
+
+
+def domain(namespace):
+    return f"topicfs-brokers.{namespace}.svc.cluster.local"
+
+
+def create_certificates(namespace, count):
+    """Creates the Secret `certs` for the release `topicfs`, and returns the directory."""
+    certs = f"{CASE_DIR}/certs-{namespace}"
+    call(TOPICFS, "cert", certs,
+         *(f"{i + 1}@topicfs-{i}.{domain(namespace)}" for i in range(count)))
+    create_secret(namespace, "certs",
+                  {name: f"{certs}/{name}" for name in os.listdir(certs) if name != "ca.key"})
+    return certs
+
+
+def install(name, namespace, values, check=True):
+    return call("helm", "install", name, CHART, "--namespace", namespace, "--values",
+                write_file("values.json", json.dumps(values)), check=check)
+
+
+def wait_for_pods(namespace, component, count):
+    def pods():
+        found = fetch(namespace, "pods", "-l", f"app.kubernetes.io/component={component}")["items"]
+        return len(found) == count and found
+    return wait_for(pods, f"{count} pods of the {component}")
+
+
+def is_ready(pod):
+    return any(c["type"] == "Ready" and c["status"] == "True"
+               for c in pod["status"].get("conditions", []))
+
+
+def wait_for_rollout(namespace):
+    """Waits until all brokers have the current template and are ready."""
+    def is_done():
+        brokers = fetch(namespace, "statefulset", "topicfs")
+        status, count = brokers["status"], brokers["spec"]["replicas"]
+        return (status.get("observedGeneration") == brokers["metadata"]["generation"]
+                and status.get("updatedReplicas") == status.get("readyReplicas") == count)
+    wait_for(is_done, f"the brokers of {namespace} are ready", ROLLOUT_S)
+
+
+def pod_file(namespace, pod, path):
+    return kubectl("-n", namespace, "exec", pod, "--", "topicfs", "file", "/data", "cat", path)
+
+
+def broker_pid(namespace, pod):
+    """The process that serves in the pod. The container's first process is its supervisor."""
+    (container,) = fetch(namespace, "pod", pod)["status"]["containerStatuses"]
+    tasks = call("ctr", "-n", "k8s.io", "tasks", "list").stdout.decode().split()
+    return serving(int(tasks[tasks.index(container["containerID"].split("//")[1]) + 1]))
