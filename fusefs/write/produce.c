@@ -420,8 +420,10 @@ static void write_and_wait(struct fs *fs, fuse_req_t req, struct handle *h, cons
 	p->checks_losses = !is_write && until == PART_STABLE && !h->transaction && shares(h);
 	if (h->ops->produces && shares(h))
 		keep_old(producer_of(h));
-	/* An fsync that stores nothing has nothing to take back. */
-	r = stores ? prepare_sync(h) : fund_fill();
+	/* An fsync that stores nothing may wait for disk space, but not for descriptors. */
+	r = prepare_sync(h);
+	if (r && !stores && r != -EMFILE && r != -ENFILE)
+		r = fund_fill();
 	if (!r && until == PART_STABLE && h->ops->produces && !shares(h) && !h->transaction &&
 	    producer_of(h)->is_inherited)
 		r = open_logs(h, &why);
@@ -447,6 +449,7 @@ static void write_and_wait(struct fs *fs, fuse_req_t req, struct handle *h, cons
 	fs_refuse_handle(req, r, h, "%s",
 			 *why.text  ? why.text
 			 : is_write ? "the write was rejected"
+			 : !stores  ? "the records cannot be synced now"
 				    : "the last line was rejected");
 }
 

@@ -23,6 +23,23 @@ def write_all(what, may_fail):
             assert may_fail and e.errno == errno.EMFILE, e
 
 
+def sync_closed_line(name):
+    """The broker closes a log's files in search of a descriptor, before it has written the batch
+    metadata of the last line. The fsync must not wait for those files."""
+    with opened(topic("t/0"), os.O_WRONLY) as fd:
+        os.write(fd, b"opens\n")
+        set_limit(3)
+        os.write(fd, b"closes\n")
+        written[0] += b"opens\ncloses\n"
+        assert_errno("EMFILE", append, name + "/0", b"line\n")
+        try:
+            os.fsync(fd)
+        except OSError as e:
+            assert_eq(errno.EMFILE, e.errno)
+        set_limit(limit[0])
+        os.fsync(fd)
+
+
 # A partition that the broker opens by itself then is opened by who uses it first.
 allow_log("ERROR .*cannot be opened: EMFILE")
 for journal in (0, 1 << 20):
@@ -40,6 +57,7 @@ for journal in (0, 1 << 20):
         # The first line makes the files of a segment.
         assert_errno("EMFILE", append, name + "/0", b"line\n")
         set_limit(limit[0])
+        sync_closed_line(name)
         write_all(b"fourth\n", False)
         append(name + "/1", b"line\n")
         broker.restart()
