@@ -437,8 +437,11 @@ static void take_newer(struct supervisor *s)
 
 	n->fd = open(s->path, O_RDONLY | O_CLOEXEC);
 	n->settings = n->fd >= 0 ? memfd_create("settings", MFD_CLOEXEC) : -1;
-	if (n->settings < 0)
+	if (n->settings < 0) {
+		LOG_AT(LOG_WARN, s->path, -errno,
+		       "cannot be reloaded; the previous binary continues");
 		close_program(n);
+	}
 	s->relay->m->reload = n->fd >= 0 ? RELAY_DONE : RELAY_REFUSED;
 }
 

@@ -51,6 +51,11 @@ with Broker() as broker:
         if not os.geteuid():
             run("setpriv", "--reuid=1000", "--clear-groups", TOPICFS, "reload", MNT, cwd="/",
                 status=1)
+    # The binary is missing.
+    os.rename(BINARY, BINARY + ".away")
+    expect_log("WARN .*cannot be reloaded")
+    run(TOPICFS, "reload", MNT, cwd="/", status=1)
+    os.rename(BINARY + ".away", BINARY)
     # The data directory is missing.
     os.rename(DATA, DATA + ".away")
     with open(DATA, "w"):
