@@ -19,9 +19,8 @@ def send_offsets(producer: Transactional, mark: bytes, per_request: int) -> None
     who = short(producer.name) + short(b"g") + pack("qh", producer.id, producer.epoch)
     for first in range(0, PARTITIONS, per_request):
         entries = (pack("iq", p, 0) + short(mark * 4096) for p in range(first, first + per_request))
-        body = who + array(short(b"t") + array(*entries))
-        # After a restart, a coordinator may return to its preferred broker during the request.
-        assert_eq(0, settled(lambda body=body: error_at(producer.via.ask(28, 0, body), -2)))
+        response = producer.via.ask(28, 0, who + array(short(b"t") + array(*entries)))
+        assert_eq(0, error_at(response, -2))
 
 
 def connect(node: Node) -> GroupClient:
@@ -40,8 +39,8 @@ def has_offsets(node: Node, mark: str) -> bool:
     return bool(got == [(p, 0, -1, mark * 4096) for p in wanted])
 
 
-def coordinator() -> Node:
-    return cluster[int(cluster[1].status("__consumer_offsets")[0]["leader"])]
+def coordinator(name: str = "__consumer_offsets") -> Node:
+    return cluster[int(cluster[1].status(name)[0]["leader"])]
 
 
 def has_aborted(node: Node) -> bool:
@@ -90,7 +89,10 @@ with cluster:
     old.argv[0] = TOPICFS
     old.restart()
     cluster.wait_in_sync("__consumer_offsets")
-    leader = coordinator()
+    # If the coordinator moved during the request, a retry would exceed the transaction's limit.
+    wait_until(lambda: first is coordinator() is coordinator("__topicfs_transaction_data"), 60,
+               "the coordinator has returned to its preferred broker")
+    leader = first
     producer = Transactional(connect(leader), b"y", 600000)
     send_offsets(producer, b"b", PARTITIONS)
     assert_eq(0, settled(producer.commit))
