@@ -14,7 +14,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* A key that the provider has withdrawn is accepted for at most this long. */
 #if LIBCURL_VERSION_NUM >= 0x075500
 #define ONLY_HTTP(e) curl_easy_setopt(e, CURLOPT_PROTOCOLS_STR, "http,https")
 #else
@@ -22,6 +21,7 @@
 	curl_easy_setopt(e, CURLOPT_PROTOCOLS, (long)(CURLPROTO_HTTP | CURLPROTO_HTTPS))
 #endif
 
+/* A key that the provider has withdrawn is accepted for at most this long. */
 #define REFRESH_MS (5LL * 60 * 1000)
 #define RETRY_MS 5000
 /* The least time between two fetches, whatever tokens arrive. */
