@@ -236,8 +236,11 @@ struct part_events {
 	 * of a response that counts toward the limit. */
 	bool (*may_move)(void *ctx, uint32_t node);
 	void (*moved)(void *ctx, uint32_t node, size_t len);
-	/* Asks the leader to delete the records before this offset. */
+	/* Ask a replica to delete the records before this offset, and respond with the log start.
+	 * Only the leader deletes. There are no responses unless confirms_trims() is true. */
 	void (*trim)(void *ctx, struct be_partition *p, uint32_t node, int64_t offset);
+	void (*trimmed)(void *ctx, struct be_partition *p, uint32_t node, int64_t start);
+	bool (*confirms_trims)(void *ctx);
 	/* Ask another replica for the batch that is corrupt at this offset, and respond to such a
 	 * repair request. */
 	void (*lack)(void *ctx, struct be_partition *p, uint32_t node, int64_t offset);
@@ -372,8 +375,9 @@ void part_on_answer(struct be_partition *p, const struct append_answer *a);
 void part_on_look(struct be_partition *p, uint32_t node, const struct look *l);
 void part_on_seen(struct be_partition *p, const struct look_answer *a, const void *data,
 		  size_t len);
-/* Handles another mount's request to delete the records before this offset. */
-void part_on_trim(struct be_partition *p, int64_t offset);
+/* Handle another mount's request to delete the records before this offset, and a response. */
+void part_on_trim(struct be_partition *p, uint32_t node, int64_t offset);
+void part_on_trimmed(struct be_partition *p, uint32_t node, int64_t start);
 /* Handle another replica's repair request, and the response to a repair request of this one. */
 void part_on_lack(struct be_partition *p, uint32_t node, int64_t offset);
 void part_on_mend(struct be_partition *p, uint32_t node, const void *batches, size_t len);

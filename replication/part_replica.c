@@ -506,6 +506,7 @@ void part_replica_step(struct part_replica *pr)
 	part_lead_step(pr);
 	part_send_step(pr);
 	part_mend_step(pr);
+	part_trim_confirm(pr);
 }
 
 uint32_t part_leader(const struct be_partition *p)

@@ -126,8 +126,10 @@ struct part_replica {
 	/* A sync; a read for a follower, or a raise of the log start; a read for a remote reader.
 	 */
 	struct replica_wait sync_wait, read_wait, look_wait;
-	unsigned wait_cnt;     /* outstanding operations */
-	struct list trims;     /* for part_trim.c: the requests that wait for this partition */
+	unsigned wait_cnt;   /* outstanding operations */
+	struct list trims;   /* for part_trim.c: the requests that wait for this partition */
+	uint32_t trim_asker; /* the node that waits for the log start trim_offset, or 0 */
+	int64_t trim_offset;
 	struct claims *claims; /* owned; log end reports received as controller, or NULL */
 	uint64_t moved_bytes, move_bytes; /* part_on_move() */
 	int64_t used_ms;		  /* of the last part_wake() or processing */
@@ -267,6 +269,8 @@ void part_source_size(struct part_replica *pr, struct part_size *ret);
 void part_source_on_acked(struct part_replica *pr, int64_t end);
 
 /* part_trim.c */
+/* Responds to the pending request of another broker, if the records are deleted now. */
+void part_trim_confirm(struct part_replica *pr);
 void part_trim_step(struct parts *all);
 void parts_trim_free(struct parts *all);
 

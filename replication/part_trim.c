@@ -1,7 +1,8 @@
 /*
- * Deletes records from the start of partitions. In a replicated partition, the leader deletes them
- * and the followers do the same. The request is idempotent and has no response: the requesting
- * broker repeats it until its own view shows the new start.
+ * Deletes records from the start of partitions. In a replicated partition, the leader deletes them,
+ * and the followers do the same when they learn its log start. The request is idempotent. The
+ * requesting broker repeats it until its own view shows the new start, and each live in-sync
+ * replica has confirmed that start. Otherwise a failover could bring the records back.
  */
 #include "replication/part_replica.h"
 
@@ -25,39 +26,122 @@ struct trim_request {
 		struct list link; /* pr->trims; unlinked when the partition is deleted */
 		struct part_replica *pr;
 		int64_t offset;
+		uint32_t confirmed[REPLICA_MAX]; /* node IDs, indexed like the replica set */
 	} v[];
 };
 
-void part_on_trim(struct be_partition *p, int64_t offset)
+/* ---- Replicas ---- */
+
+static void apply_trim(struct part_replica *pr, int64_t offset)
+{
+	struct be_partition *p = pr->part;
+
+	/* A request that comes too early is ignored. The sender repeats it. */
+	if (!part_is_led(p))
+		return;
+	if (p->topic->tiering) {
+		p->topic->all->events.trim_tiered(p->topic->all->events.ctx, p, offset);
+	} else if (p->log->start_offset >= offset) {
+		/* The request is repeated, so a follower may have missed the log start. */
+		for (unsigned i = 0; i < pr->r.set.cnt; i++)
+			pr->followers[i].told_start = 0;
+		part_replica_touch(pr);
+	} else if (part_replica_raise_start(pr, offset)) {
+		pr->raised_start = 0;
+	}
+}
+
+/* The log start of a tiered partition is in the metadata, which survives a failover. */
+static bool needs_confirmations(const struct be_partition *p)
+{
+	const struct part_events *events = &p->topic->all->events;
+
+	return !p->topic->tiering && events->confirms_trims(events->ctx);
+}
+
+static bool has_deleted(const struct be_partition *p, int64_t offset)
+{
+	return p->log && p->log->start_offset >= offset;
+}
+
+void part_trim_confirm(struct part_replica *pr)
+{
+	struct be_partition *p = pr->part;
+	const struct part_events *events = &p->topic->all->events;
+
+	if (!pr->trim_asker || !has_deleted(p, pr->trim_offset))
+		return;
+	events->trimmed(events->ctx, p, pr->trim_asker, p->log->start_offset);
+	pr->trim_asker = 0;
+}
+
+void part_on_trim(struct be_partition *p, uint32_t node, int64_t offset)
 {
 	struct part_replica *pr = p->replica;
 
-	/* A request that comes too early is ignored. The sender repeats it. */
-	if (!pr || !part_is_led(p))
+	if (!pr || !p->log)
 		return;
-	if (p->topic->tiering)
-		p->topic->all->events.trim_tiered(p->topic->all->events.ctx, p, offset);
-	else if (part_replica_raise_start(pr, offset))
-		pr->raised_start = 0;
+	apply_trim(pr, offset);
+	if (!needs_confirmations(p))
+		return;
+	/* A sender that this one displaces is answered when it repeats its request. */
+	pr->trim_asker = node;
+	pr->trim_offset = offset;
+	part_trim_confirm(pr);
 }
 
-/* Whether the records before offset are deleted. If not, and `sends` is set, sends the request. */
-static bool is_trimmed(struct parts *all, const struct trim_entry *e, bool sends)
+/* ---- The requesting broker ---- */
+
+void part_on_trimmed(struct be_partition *p, uint32_t node, int64_t start)
 {
-	struct part_replica *pr = list_is_empty(&e->link) ? NULL : e->pr;
-	int64_t offset = e->offset;
+	struct part_replica *pr = p->replica;
+
+	if (!pr || p->is_dormant)
+		return;
+	LIST_FOREACH(pos, &pr->trims) {
+		struct trim_entry *e = LIST_ENTRY(pos, struct trim_entry, link);
+
+		for (unsigned i = 0; start >= e->offset && i < pr->r.set.cnt; i++)
+			if (pr->r.set.v[i].node == node)
+				e->confirmed[i] = node;
+	}
+}
+
+/* Whether member i of the replica set could become the leader with the records. */
+static bool is_awaited(const struct trim_entry *e, unsigned i)
+{
+	const struct replica *r = &e->pr->r;
+	const struct replica_member *m = &r->set.v[i];
+
+	if (!m->in_sync || !m->is_live || !needs_confirmations(e->pr->part))
+		return false;
+	return m->node == r->self ? !has_deleted(e->pr->part, e->offset)
+				  : e->confirmed[i] != m->node;
+}
+
+static bool is_trimmed(const struct trim_entry *e)
+{
+	/* A partition that was deleted with its topic has no records left. */
+	if (list_is_empty(&e->link))
+		return true;
+	for (unsigned i = 0; i < e->pr->r.set.cnt; i++)
+		if (is_awaited(e, i))
+			return false;
+	return e->pr->part->is_open && part_view(e->pr->part)->start >= e->offset;
+}
+
+static void send_requests(struct parts *all, const struct trim_entry *e)
+{
+	struct part_replica *pr = e->pr;
+	const struct replica_set *s = &pr->r.set;
 	struct be_why why;
 
-	/* A partition that was deleted with its topic has no records left. */
-	if (!pr || (pr->part->is_open && part_view(pr->part)->start >= offset))
-		return true;
-	if (sends && pr->part->far && part_far_open(pr->part, &why) == -EAGAIN)
+	if (pr->part->far && part_far_open(pr->part, &why) == -EAGAIN)
 		all->far_missing = NULL;
-	if (sends && replica_leads(&pr->r))
-		part_on_trim(pr->part, offset);
-	else if (sends && pr->r.set.leader)
-		all->events.trim(all->events.ctx, pr->part, pr->r.set.leader, offset);
-	return false;
+	apply_trim(pr, e->offset);
+	for (unsigned i = 0; i < s->cnt; i++)
+		if (s->v[i].node != pr->r.self && (s->v[i].node == s->leader || is_awaited(e, i)))
+			all->events.trim(all->events.ctx, pr->part, s->v[i].node, e->offset);
 }
 
 static void request_free(struct trim_request *t)
@@ -82,15 +166,20 @@ static void step_request(struct parts *all, struct trim_request *t)
 	struct be_why why;
 	unsigned left = 0;
 
-	for (unsigned i = 0; i < t->cnt; i++)
-		left += !is_trimmed(all, &t->v[i], sends);
+	for (unsigned i = 0; i < t->cnt; i++) {
+		if (is_trimmed(&t->v[i]))
+			continue;
+		left++;
+		if (sends)
+			send_requests(all, &t->v[i]);
+	}
 	if (sends)
 		t->asked_ms = all->mono_ms;
 	if (!left) {
 		finish(all, t, 0, NULL);
 	} else if (all->mono_ms - t->since_ms >= all->timeout_ms) {
 		snprintf(why.text, sizeof(why.text),
-			 "no leader responded within request.timeout.ms: the records of %u "
+			 "a replica did not respond within request.timeout.ms: the records of %u "
 			 "partitions may or may not have been deleted",
 			 left);
 		finish(all, t, -EHOSTUNREACH, &why);

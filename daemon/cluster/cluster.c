@@ -357,6 +357,7 @@ static void dispatch(struct cluster *c, struct peer *p, const struct wire_messag
 	case WIRE_APPENDED:
 	case WIRE_CLAIM:
 	case WIRE_TRIM:
+	case WIRE_TRIMMED:
 	case WIRE_LOOK:
 	case WIRE_SEEN:
 	case WIRE_LACK:

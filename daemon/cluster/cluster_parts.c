@@ -132,8 +132,23 @@ static void send_trim(void *ctx, struct be_partition *p, uint32_t node, int64_t 
 	struct wire_partition part;
 
 	put_partition(p, &part);
-	wire_put_trim(&c->out, &part, offset);
+	wire_put_offset(&c->out, WIRE_TRIM, &part, offset);
 	cluster_send(c, node);
+}
+
+static void send_trimmed(void *ctx, struct be_partition *p, uint32_t node, int64_t start)
+{
+	struct cluster *c = cluster_of(ctx);
+	struct wire_partition part;
+
+	put_partition(p, &part);
+	wire_put_offset(&c->out, WIRE_TRIMMED, &part, start);
+	cluster_send(c, node);
+}
+
+static bool confirms_trims(void *ctx)
+{
+	return metadata_version(metalog_state(cluster_of(ctx)->host->meta)) >= SINCE_WIRE_TRIMMED;
 }
 
 static void send_repair_request(void *ctx, struct be_partition *p, uint32_t node, int64_t offset)
@@ -142,7 +157,7 @@ static void send_repair_request(void *ctx, struct be_partition *p, uint32_t node
 	struct wire_partition part;
 
 	put_partition(p, &part);
-	wire_put_lack(&c->out, &part, offset);
+	wire_put_offset(&c->out, WIRE_LACK, &part, offset);
 	cluster_send(c, node);
 }
 
@@ -235,7 +250,9 @@ void parts_on_message(struct cluster *c, uint32_t node, const struct wire_messag
 	else if (m->kind == WIRE_CLAIM)
 		lead_on_claim(c, p, node, &m->claim);
 	else if (m->kind == WIRE_TRIM)
-		part_on_trim(p, m->trim);
+		part_on_trim(p, node, m->trim);
+	else if (m->kind == WIRE_TRIMMED)
+		part_on_trimmed(p, node, m->trim);
 	else if (m->kind == WIRE_LOOK)
 		part_on_look(p, node, &m->look);
 	else if (m->kind == WIRE_SEEN)
@@ -397,6 +414,8 @@ void cluster_part_events(struct part_events *events)
 	events->look = send_read_request;
 	events->seen = send_read_response;
 	events->trim = send_trim;
+	events->trimmed = send_trimmed;
+	events->confirms_trims = confirms_trims;
 	events->lack = send_repair_request;
 	events->mend = send_repair_response;
 	events->propose = send_propose;

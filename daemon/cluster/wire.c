@@ -404,16 +404,10 @@ static void get_claim(struct cursor *c, struct wire_claim *ret)
 	ret->end = (int64_t)cur_get_le64(c);
 }
 
-void wire_put_trim(struct buf *b, const struct wire_partition *p, int64_t offset)
+void wire_put_offset(struct buf *b, enum wire_kind kind, const struct wire_partition *p,
+		     int64_t offset)
 {
-	buf_put_u8(b, WIRE_TRIM);
-	put_partition(b, p);
-	buf_put_le64(b, (uint64_t)offset);
-}
-
-void wire_put_lack(struct buf *b, const struct wire_partition *p, int64_t offset)
-{
-	buf_put_u8(b, WIRE_LACK);
+	buf_put_u8(b, (uint8_t)kind);
 	put_partition(b, p);
 	buf_put_le64(b, (uint64_t)offset);
 }
@@ -707,6 +701,7 @@ static int get_of_partition(struct cursor *c, struct wire_message *ret)
 		get_claim(c, &ret->claim);
 		return 0;
 	case WIRE_TRIM:
+	case WIRE_TRIMMED:
 		get_offset(c, &ret->trim);
 		return 0;
 	case WIRE_LACK:

@@ -30,7 +30,7 @@ enum wire_kind {
 	WIRE_APPEND,	 /* to the leader: records written on a mount */
 	WIRE_APPENDED,	 /* the response to WIRE_APPEND */
 	WIRE_CLAIM,	 /* to the controller: the log end of a leaderless partition */
-	WIRE_TRIM,	 /* to the leader: delete the records before an offset */
+	WIRE_TRIM,	 /* to a replica: delete the records before an offset */
 	WIRE_REMOTE,	 /* forwarded requests and responses: fusefs/forward/remote.h */
 	WIRE_LOOK,	 /* to a replica: a remote read request */
 	WIRE_SEEN,	 /* the response to WIRE_LOOK */
@@ -48,6 +48,7 @@ enum wire_kind {
 	WIRE_UNFIT,	 /* to all peers: the sender's replicas that should not lead */
 	WIRE_COMPRESSED, /* WIRE_RECORDS or WIRE_APPEND with compressed data: wire_compressed.h */
 	WIRE_STOP,	 /* to all brokers: the sender plans to stop; or the reply */
+	WIRE_TRIMMED,	 /* the response to WIRE_TRIM: the log start */
 	WIRE_KIND_END,
 };
 
@@ -122,7 +123,7 @@ struct wire_message {
 	struct append_head append;
 	struct append_answer appended;
 	struct wire_claim claim;
-	int64_t trim; /* delete the records before this offset */
+	int64_t trim; /* the requested log start; in WIRE_TRIMMED, the current one */
 	int64_t lack; /* the offset of the corrupt batch */
 	struct remote_head remote;
 	struct look look;
@@ -197,8 +198,9 @@ void wire_put_unfit(struct buf *b, uint8_t reason_of_all);
 void wire_put_unfit_replica(struct buf *b, const struct wire_partition *p, uint8_t reason);
 /* Takes the next entry from the data of WIRE_UNFIT. Returns false at its end. */
 bool wire_next_unfit(struct cursor *c, struct wire_partition *ret, uint8_t *ret_reason);
-void wire_put_trim(struct buf *b, const struct wire_partition *p, int64_t offset);
-void wire_put_lack(struct buf *b, const struct wire_partition *p, int64_t offset);
+/* For WIRE_TRIM, WIRE_TRIMMED and WIRE_LACK. */
+void wire_put_offset(struct buf *b, enum wire_kind kind, const struct wire_partition *p,
+		     int64_t offset);
 /* Batches follow. */
 void wire_put_mend(struct buf *b, const struct wire_partition *p);
 

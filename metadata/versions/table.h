@@ -56,7 +56,8 @@
 	X(WIRE_SIZES, 8) \
 	X(WIRE_UNFIT, 9) \
 	X(WIRE_COMPRESSED, 9) \
-	X(WIRE_STOP, 9)
+	X(WIRE_STOP, 9) \
+	X(WIRE_TRIMMED, 10) /* "`delete-records` waits for the in-sync replicas" */
 
 /* enum forwarded_kind */
 #define FORWARDED_VERSIONS(X) \

@@ -28,7 +28,8 @@ static void put_partition(const struct wire_message *m, struct buf *b)
 		wire_put_claim(b, &m->part, &m->claim);
 		break;
 	case WIRE_TRIM:
-		wire_put_trim(b, &m->part, m->trim);
+	case WIRE_TRIMMED:
+		wire_put_offset(b, m->kind, &m->part, m->trim);
 		break;
 	case WIRE_LOOK:
 		wire_put_look(b, &m->part, &m->look);
@@ -37,7 +38,7 @@ static void put_partition(const struct wire_message *m, struct buf *b)
 		wire_put_seen(b, &m->part, &m->seen);
 		break;
 	case WIRE_LACK:
-		wire_put_lack(b, &m->part, m->lack);
+		wire_put_offset(b, WIRE_LACK, &m->part, m->lack);
 		break;
 	case WIRE_MEND:
 		wire_put_mend(b, &m->part);

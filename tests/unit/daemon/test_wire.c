@@ -206,7 +206,7 @@ static void test_a_kind_that_is_not_there_is_refused(void **state)
 		buf_reset(&b);
 		buf_put_u8(&b, (uint8_t)kind);
 		buf_put_zero(&b, 200);
-		if (!kind || kind > WIRE_STOP)
+		if (!kind || kind >= WIRE_KIND_END)
 			assert_int_equal(wire_get(b.data, b.len, &got), -EBADMSG);
 	}
 }
@@ -564,7 +564,7 @@ static void test_a_claim(void **state)
 
 static void test_a_trim(void **state)
 {
-	wire_put_trim(&b, &part, 3);
+	wire_put_offset(&b, WIRE_TRIM, &part, 3);
 	get_whole();
 	assert_int_equal(got.kind, WIRE_TRIM);
 	assert_part();

@@ -1,0 +1,106 @@
+/* Checks that no failover brings back the records of a successful delete-records. */
+#include "tests/sim/rules/simrules.h"
+
+#include <fcntl.h>
+
+#define TOPIC "trimmed"
+
+static unsigned leader(struct program *p)
+{
+	return script_leader(p->c, TOPIC, 0);
+}
+
+static int64_t start_on(struct program *p, unsigned i)
+{
+	return rules_log(p, TOPIC, i)->start_offset;
+}
+
+static void set_up(struct program *p)
+{
+	script_make_topic(p, TOPIC, 1);
+	script_put(p, TOPIC "/0", "a\nb\nc\n");
+	program_sleep(p, SETTLE_US);
+}
+
+static void delete_on(struct program *p, unsigned mount)
+{
+	static const char line[] = "delete-records " TOPIC " 0 2\n";
+
+	MUST(p, !program_open_at(p, &p->c->fleet.v[mount], NODE_CLUSTER, "control", O_WRONLY));
+	MUST(p, !program_write(p, line, sizeof(line) - 1));
+}
+
+static void check_blackout(struct program *p)
+{
+	bool has_replica[FLEET_MAX] = { 0 };
+
+	for (unsigned i = 0; i < p->c->cnt; i++)
+		has_replica[i] = script_copy(p->c, TOPIC, 0, i) == IN_SYNC;
+	for (unsigned i = 0; i < p->c->cnt; i++)
+		simcluster_kill(p->c, i, true);
+	for (unsigned i = 0; i < p->c->cnt; i++)
+		simcluster_start(p->c, i);
+	for (unsigned i = 0; i < p->c->cnt; i++) {
+		if (!has_replica[i])
+			continue;
+		UNTIL(p, p->c->fleet.v[i].is_mounted && rules_log(p, TOPIC, i));
+		MUST(p, start_on(p, i) == 2);
+	}
+}
+
+static void a_failover_keeps_the_deletion(struct program *p)
+{
+	unsigned old = leader(p);
+
+	delete_on(p, old);
+	script_isolate(p->c, old, true);
+	UNTIL(p, leader(p) != old && leader(p) < p->c->cnt);
+	MUST(p, start_on(p, leader(p)) == 2);
+}
+
+static void every_replica_has_stored_the_deletion(struct program *p)
+{
+	unsigned mount = 0;
+
+	/* With five brokers, this is one without a replica. */
+	while (mount == leader(p) ||
+	       (p->c->cnt > 3 && script_copy(p->c, TOPIC, 0, mount) != NO_COPY))
+		mount++;
+	delete_on(p, mount);
+	check_blackout(p);
+}
+
+static void reconnect_soon(struct program *p)
+{
+	program_sleep(p, SCRIPT_SESSION_MS * 1000 / 4);
+	script_isolate(p->c, p->number, false);
+}
+
+static void a_follower_that_missed_the_deletion_is_awaited(struct program *p)
+{
+	unsigned deaf = script_another(p->c, leader(p), leader(p));
+
+	script_isolate(p->c, deaf, true);
+	simcluster_program(p->c, reconnect_soon, deaf);
+	delete_on(p, leader(p));
+	MUST(p, start_on(p, deaf) == 2);
+}
+
+static void a_dead_follower_is_not_awaited(struct program *p)
+{
+	simcluster_kill(p->c, script_another(p->c, leader(p), leader(p)), false);
+	delete_on(p, leader(p));
+}
+
+static const struct script all[] = {
+	RULE(a_failover_keeps_the_deletion, 3),
+	RULE(every_replica_has_stored_the_deletion, 3),
+	RULE(every_replica_has_stored_the_deletion, 5),
+	RULE(a_follower_that_missed_the_deletion_is_awaited, 3),
+	RULE(a_dead_follower_is_not_awaited, 3),
+};
+
+int main(int argc, char **argv)
+{
+	return rules_main(argc, argv, all, ARRAY_CNT(all), set_up);
+}
