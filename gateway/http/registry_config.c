@@ -132,6 +132,14 @@ static void take_choice(struct scan *s, const struct scan_value *value, const ch
 	buf_put_u8(text, '\n');
 }
 
+/* Whether the field would add metadata or rules to later schemas, which this registry cannot do. */
+static bool adds_contract(const struct scan_value *name, const struct scan_value *value)
+{
+	return value->type != SCAN_NULL &&
+	       (scan_is(name, "defaultMetadata") || scan_is(name, "overrideMetadata") ||
+		scan_is(name, "defaultRuleSet") || scan_is(name, "overrideRuleSet"));
+}
+
 /* PUT /config takes compatibility and normalize, and PUT /mode takes mode. */
 static bool put_settings(struct request *q, struct answer *a, bool is_mode)
 {
@@ -152,6 +160,12 @@ static bool put_settings(struct request *q, struct answer *a, bool is_mode)
 			buf_printf(&text, "normalize=%.*s\n", (int)value.len, value.text);
 			registry_comma(&a->body);
 			buf_printf(&a->body, "\"normalize\":%.*s", (int)value.len, value.text);
+		} else if (!is_mode && adds_contract(&name, &value)) {
+			buf_fini(&text);
+			refuse_http(&q->refusal, 422,
+				    "default and override metadata and rules are not supported; "
+				    "send them with each schema");
+			return registry_refuse(q, invalid);
 		}
 	}
 	buf_put_str(&a->body, "}\n");

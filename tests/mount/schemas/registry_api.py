@@ -171,6 +171,7 @@ def checks() -> None:
         {"compatibilityLevel": "BACKWARD", "normalize": True}, web.get("/config/c").json
     )
     fails(42203, web.ask("PUT", "/config", {"compatibility": "NONE\nmode=import"}))
+    fails(42203, web.ask("PUT", "/config", {"compatibility": "NONE", "defaultRuleSet": {}}))
 
 
 def modes() -> None:
