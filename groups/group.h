@@ -77,6 +77,7 @@ struct group_settings {
 	/* A queue has only streams as members, and takes no commits (groups/queue.h). */
 	bool is_queue, is_ordered;
 	int64_t lease_ms, max_leases;
+	bool keeps_offsets; /* they never expire */
 };
 
 enum group_liveness {

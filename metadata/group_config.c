@@ -89,6 +89,11 @@ const struct setting group_setting_table[GROUP_SETTING_CNT] = {
 		.def = 10000, FIELD(max_leases),
 		.help = "Maximum number of records of one partition that a queue leases at a"
 			" time" },
+	[GROUP_OFFSETS_EXPIRE] = {
+		.name = "offsets.expire", .type = SETTING_CHOICE, .choices = setting_booleans,
+		.def = 1, FIELD(offsets_expire),
+		.help = "Whether the offsets of an unused group are deleted after"
+			" offsets.retention.minutes" },
 };
 
 /* What a Kafka consumer has and a group here has elsewhere, or has no use for. */
@@ -107,7 +112,7 @@ static const struct setting_refusal refusals[] = {
 	{ "group.instance.id", NULL, "write instance=NAME to join instead" },
 	{ "heartbeat.interval.ms", NULL, "not needed, because an open file requires no heartbeat" },
 	{ "isolation.level", NULL, "consumers always see only committed records" },
-	{ "offsets.retention.minutes", NULL, "this is a broker setting" },
+	{ "offsets.retention.minutes", NULL, "this is a broker setting; see offsets.expire" },
 	{ "partition.assignment.strategy", NULL, "use assignment.strategy" },
 };
 /* clang-format on */
@@ -290,7 +295,8 @@ void group_config_print(const struct group_config *effective, const char *group,
 			const struct setting *s = &group_setting_table[i];
 
 			if ((effective->set >> i & 1) == round ||
-			    (round && i >= GROUP_MODE && !effective->is_queue))
+			    (round &&
+			     i >= (effective->is_queue ? GROUP_OFFSETS_EXPIRE : GROUP_MODE)))
 				continue;
 			setting_print(s,
 				      s->type == SETTING_TEXT ? 0 : setting_get_num(s, effective),

@@ -29,10 +29,11 @@ enum group_setting {
 	GROUP_MAX_DELIVERIES,
 	GROUP_REDELIVERY_BACKOFF_MS,
 	GROUP_DLQ,
-	GROUP_MODE, /* this and the following settings are for queues */
+	GROUP_MODE, /* this and the next three settings are for queues */
 	GROUP_ORDER,
 	GROUP_LEASE_MS,
 	GROUP_MAX_LEASES,
+	GROUP_OFFSETS_EXPIRE,
 	GROUP_SETTING_CNT
 };
 
@@ -59,6 +60,7 @@ struct group_config {
 	int64_t is_queue, is_ordered;		  /* mode=queue and order=key */
 	int64_t lease_ms;			  /* 0: not set */
 	int64_t max_leases;
+	int64_t offsets_expire;
 };
 
 static_assert(GROUP_SETTING_CNT <= 32, "struct group_config.set needs one bit per setting");
@@ -116,7 +118,7 @@ MUST_CHECK int group_config_dlq(const struct group_config *config, const char *g
 				char ret_sentence[SENTENCE_MAX]);
 /*
  * Appends all settings, own ones first, as "name=value" lines that group_config_parse() takes back.
- * Only a queue shows the defaults of the settings for queues.
+ * Only a queue shows the defaults of the settings for queues. offsets.expire appears only if set.
  * effective: from group_config_merge(). dlq is shown as group_config_dlq() says it; empty where
  * there is none.
  */

@@ -67,6 +67,21 @@ static bool create_group(struct pipe *p)
 	return true;
 }
 
+/* If the offsets expired during a long pause, the next run would store its results again. A cluster
+ * that is not upgraded yet rejects the setting, and so does another user's group. */
+static void keep_offsets(struct pipe *p)
+{
+	const char *group = p->options->group;
+	struct refusal r = { 0 };
+
+	buf_reset(&p->text);
+	buf_put_str(&p->text, "offsets.expire=false\n");
+	if (!mount_write(&p->mount, &p->text, &r, "groups/%s/config", group))
+		fprintf(stderr,
+			"topicfs pipe: warning: cannot set offsets.expire=false for %s: %s\n",
+			group, r.detail);
+}
+
 static bool check_group(struct pipe *p)
 {
 	const char *group = p->options->group;
@@ -95,6 +110,8 @@ static bool check_group(struct pipe *p)
 	timeout_ms = MIN(timeout_ms, word_uint(text_setting(config, "session.timeout.ms")));
 	p->heartbeat_ms = (int64_t)MIN(timeout_ms / 4, (uint64_t)HEARTBEAT_MAX_MS);
 	p->backoff_ms = (int64_t)word_uint(text_setting(config, "redelivery.backoff.ms"));
+	if (!text_setting(config, "offsets.expire").len)
+		keep_offsets(p);
 	return true;
 }
 

@@ -33,7 +33,7 @@ static void expire(struct coordinator *c, struct coord_group *g, int64_t now_ms)
 	uint32_t cnt;
 
 	if (coord_is_away(c, g) || g->be.is_queue || g->be.key || group_member_cnt(g->core) ||
-	    now_ms - g->emptied_ms < keep_ms)
+	    group_settings(g->core)->keeps_offsets || now_ms - g->emptied_ms < keep_ms)
 		return;
 	buf_init(&buf);
 	topics = coord_topics(c, g, &buf, &cnt);

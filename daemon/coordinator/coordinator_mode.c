@@ -22,6 +22,7 @@ void coord_settings_of(const struct group_config *c, struct group_settings *ret)
 		.is_ordered = c->is_ordered,
 		.lease_ms = c->lease_ms,
 		.max_leases = c->max_leases,
+		.keeps_offsets = !c->offsets_expire,
 	};
 }
 

@@ -213,7 +213,8 @@
 	X(GROUP_MODE, 8, 0, 1) \
 	X(GROUP_ORDER, 8, 0, 1) \
 	X(GROUP_LEASE_MS, 8, 0, INT32_MAX) \
-	X(GROUP_MAX_LEASES, 8, 1, 1000000)
+	X(GROUP_MAX_LEASES, 8, 1, 1000000) \
+	X(GROUP_OFFSETS_EXPIRE, 10, 0, 1) /* "`offsets.expire`" */
 
 /* The dynamic broker settings, in the order of metadata/broker_overrides.c. */
 #define BROKER_SETTING_VERSIONS(X) \

@@ -46,7 +46,7 @@ static void check_config(const char *group, const struct group_config *own)
 	group_config_print(&effective, group, &a);
 	CHECK(!buf_err(&a));
 	CHECK(!group_config_parse((char *)a.data, a.len, changes, &cnt, sentence));
-	CHECK(effective.is_queue ? cnt == GROUP_SETTING_CNT : cnt >= GROUP_MODE);
+	CHECK(cnt >= (effective.is_queue ? GROUP_OFFSETS_EXPIRE : GROUP_MODE));
 	put_all(&again, changes, cnt);
 	group_config_merge(&again, &effective2);
 	effective2.set = effective.set;

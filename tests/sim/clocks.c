@@ -168,11 +168,8 @@ static bool has_offset(struct program *p)
 	       !strcmp(text, "1\n");
 }
 
-/* The coordinator's clock is behind during the commit, and later ahead. */
-static void offsets_outlast_a_wrong_clock(struct program *p)
+static void make_group(struct program *p)
 {
-	int64_t *ahead_us;
-
 	for (unsigned i = 0; i < BROKERS; i++)
 		restart(p, i);
 	UNTIL(p, simcluster_is_whole(p->c));
@@ -180,6 +177,27 @@ static void offsets_outlast_a_wrong_clock(struct program *p)
 	put(p, "in", "0", "record\n");
 	MUST(p, !program_make(p, program_mount(p), NODE_GROUPS, "g"));
 	UNTIL(p, script_coordinator(p->c) < BROKERS);
+}
+
+static void offsets_expire_unless_the_group_keeps_them(struct program *p)
+{
+	make_group(p);
+	MUST(p, !program_tell(p, NODE_GROUPS, "g/config", "offsets.expire=false\n"));
+	UNTIL(p, program_tell(p, NODE_GROUPS, "g/seek", "in 0 1\n") >= 0);
+	for (unsigned i = 0; i < BROKERS; i++)
+		p->c->fleet.v[i].options.config.offsets_retention_minutes = 0;
+	program_sleep(p, 5000000);
+	MUST(p, has_offset(p));
+	MUST(p, !program_tell(p, NODE_GROUPS, "g/config", "offsets.expire=\n"));
+	UNTIL(p, !has_offset(p));
+}
+
+/* The coordinator's clock is behind during the commit, and later ahead. */
+static void offsets_outlast_a_wrong_clock(struct program *p)
+{
+	int64_t *ahead_us;
+
+	make_group(p);
 	ahead_us = &p->c->fleet.v[script_coordinator(p->c)].m.ahead_us;
 	*ahead_us = -MONTH_US;
 	UNTIL(p, program_tell(p, NODE_GROUPS, "g/seek", "in 0 1\n") >= 0);
@@ -205,6 +223,8 @@ int main(int argc, char **argv)
 		{ "tiered_records_outlast_a_clock_that_is_ahead",
 		  tiered_records_outlast_a_clock_that_is_ahead, BROKERS },
 		{ "offsets_outlast_a_wrong_clock", offsets_outlast_a_wrong_clock, BROKERS },
+		{ "offsets_expire_unless_the_group_keeps_them",
+		  offsets_expire_unless_the_group_keeps_them, BROKERS },
 	};
 
 	return script_main(argc, argv, all, ARRAY_CNT(all), NULL);

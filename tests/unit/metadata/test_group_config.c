@@ -148,7 +148,7 @@ static void check_printed(const char *written, const char *group, const char *be
 	assert_int_equal(buf_err(&text), 0);
 	assert_ptr_equal(strstr((char *)text.data, begin), text.data);
 	assert_int_equal(parse((char *)text.data), 0);
-	assert_int_equal(change_cnt, merged.is_queue ? GROUP_SETTING_CNT : GROUP_MODE);
+	assert_int_equal(change_cnt, merged.is_queue ? GROUP_OFFSETS_EXPIRE : GROUP_MODE);
 	put_all(&again);
 	group_config_merge(&again, &merged2);
 	for (unsigned i = 0; i < GROUP_SETTING_CNT; i++)
