@@ -14,6 +14,7 @@
 /* After a signal, the process gets this many ticks without a running command to exit by itself. */
 #define STOP_TICKS 15
 #define STOP_TICK_NS 100000000
+#define STOPPED_EARLY "stopped by a signal before the end of the input"
 
 /* ---- Failures ---- */
 
@@ -120,6 +121,7 @@ static bool serve(struct pipe *p)
 		/* This also shows that a read of 0 did not come from a stopping broker. */
 		if ((pipe_record_cnt(p) || is_at_end) && pipe_verify(p, 0) == PIPE_ERROR)
 			return false;
+		p->is_at_end = is_at_end;
 		if (is_at_end || p->is_stopped)
 			break;
 		if (pipe_record_cnt(p) > s->bad_cnt) {
@@ -183,7 +185,10 @@ static void *watch_signals(void *pipe)
 		if (number > 0)
 			_exit(128 + number);
 	}
-	_exit(EXIT_SUCCESS);
+	if (!p->options->is_once)
+		_exit(EXIT_SUCCESS);
+	dprintf(STDERR_FILENO, "topicfs pipe: " STOPPED_EARLY "\n");
+	_exit(EXIT_FAILURE);
 }
 
 static bool catch_signals(struct pipe *p)
@@ -204,10 +209,22 @@ static bool catch_signals(struct pipe *p)
 	       refuse(&p->refusal, ENOMEM, "not enough resources to start");
 }
 
+/* A scheduler sees only the exit status of a run with --once. */
+static bool is_complete(struct pipe *p)
+{
+	if (!p->options->is_once)
+		return true;
+	if (!p->is_at_end)
+		return refuse(&p->refusal, EINTR, STOPPED_EARLY);
+	return !p->was_stale ||
+	       refuse(&p->refusal, ESTALE, "reached the end of %s, but may have missed records",
+		      p->options->from);
+}
+
 int cmd_pipe(const struct pipe_options *options)
 {
 	struct pipe p = { .options = options, .batch_cnt = options->batch_cnt };
-	bool good = catch_signals(&p) && pipe_set_up(&p) && run_sessions(&p);
+	bool good = catch_signals(&p) && pipe_set_up(&p) && run_sessions(&p) && is_complete(&p);
 
 	if (!good)
 		fprintf(stderr, "topicfs pipe: %s\n", p.refusal.detail);

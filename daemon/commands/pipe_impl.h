@@ -78,7 +78,9 @@ struct pipe {
 	int stop_fd;  /* readable once no more commands may start */
 	int child_fd; /* a signalfd for SIGCHLD */
 	atomic_bool is_stopped, is_running;
+	bool is_at_end;	 /* with --once: all records are processed */
 	bool has_failed; /* the error must not be retried */
+	bool was_stale;	 /* a read has failed with ESTALE, so records may have been skipped */
 	struct refusal refusal;
 	struct retry retry;
 	struct pipe_session s;

@@ -136,6 +136,7 @@ static bool read_once(struct pipe *p, size_t max)
 	/* The member has timed out, or retention has deleted records. The next read continues. */
 	if (in->is_stale && !was_stale) {
 		fprintf(stderr, "topicfs pipe: %s\n", in->error.detail);
+		p->was_stale = true;
 		buf_reset(&in->lines);
 		return true;
 	}

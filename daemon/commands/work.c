@@ -322,6 +322,8 @@ static void supervise(struct work *all, int signal_fd, struct worker *workers, u
 		if (is_signaled)
 			_exit(128 + (int)info.ssi_signo);
 		is_signaled = true;
+		if (all->options->is_once)
+			fail(all, "stopped by a signal before the end of the queue");
 		stop(all);
 	}
 }

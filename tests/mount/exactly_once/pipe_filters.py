@@ -171,6 +171,27 @@ def stops_while_the_broker_hangs(broker):
     assert_eq(0, status)
 
 
+def incomplete_runs():
+    """With --once, the exit status is all that a scheduler sees."""
+    prepare("late", b"1\n")
+    pipe("late", ["cat"])
+    assert "offsets.expire=false" in get("late/config")
+    append("late/0", b"2\n3\n")
+    with open(MNT + "/cluster/control", "w", encoding="ascii") as control:
+        control.write("delete-records late 0 2\n")
+    put("late/config", "offsets.expire=true\n")
+    assert "may have missed records" in pipe("late", ["cat"], status=1)
+    assert_eq(("", b"1\n3\n"), (pipe("late", ["cat"]), read("late-out/0")))
+    assert "offsets.expire=true" in get("late/config")
+    stop = ["sh", "-c", "kill $PPID; cat"]
+    prepare("cut", b"1\n" * 100)
+    assert "by a signal" in pipe("cut", stop, "--batch", "1", status=1)
+    prepare("jobs", b"1\n" * 100, group_settings=("mode=queue",))
+    done = subprocess.run([TOPICFS, "work", *WHERE, "--once", "jobs", "jobs", "--", *stop],
+                          capture_output=True, text=True, timeout=30, check=False)
+    assert done.returncode == 1 and "by a signal" in done.stderr, done
+
+
 def work_once():
     prepare("queue", b"1\n2\n3\n", group_settings=("mode=queue",))
     out = run(TOPICFS, "work", *WHERE, "--once", "--jobs", "2", "queue", "queue", "--", "cat")
@@ -180,7 +201,7 @@ def work_once():
 with Broker("--set", "transaction.buffer.bytes=1000000",
             "--set", "transaction.timeout.ms=30000") as running:
     for test in (refusals, odd_records, large_batches, bad_records, rejected_output, slow_command,
-                 partition_moves_during_a_run, work_once):
+                 partition_moves_during_a_run, incomplete_runs, work_once):
         test()
     assert_eq([], [name for name in os.listdir(MNT + "/transactions") if "returned" not in name])
     stops_while_the_broker_hangs(running)
