@@ -70,20 +70,19 @@ static void every_replica_has_stored_the_deletion(struct program *p)
 	check_blackout(p);
 }
 
-static void reconnect_soon(struct program *p)
+static void end_losses_soon(struct program *p)
 {
-	program_sleep(p, SCRIPT_SESSION_MS * 1000 / 4);
-	script_isolate(p->c, p->number, false);
+	program_sleep(p, 20000);
+	simnet_set_faults(p->c->fleet.net, &(struct simnet_faults){ 0 });
 }
 
 static void a_follower_that_missed_the_deletion_is_awaited(struct program *p)
 {
-	unsigned deaf = script_another(p->c, leader(p), leader(p));
-
-	script_isolate(p->c, deaf, true);
-	simcluster_program(p->c, reconnect_soon, deaf);
+	simnet_set_faults(p->c->fleet.net, &(struct simnet_faults){ .lose = 1 });
+	simcluster_program(p->c, end_losses_soon, 0);
 	delete_on(p, leader(p));
-	MUST(p, start_on(p, deaf) == 2);
+	for (unsigned i = 0; i < p->c->cnt; i++)
+		MUST(p, start_on(p, i) == 2);
 }
 
 static void a_dead_follower_is_not_awaited(struct program *p)
