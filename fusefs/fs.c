@@ -359,7 +359,10 @@ static void done_sync(struct fs *fs, struct parked *p, int err, const struct be_
 	if (p->h->ops->synced)
 		p->h->ops->synced(p->h, p->err);
 	if (p->is_write && is_conditional(p->h))
-		conditional_on_done(fs, p->h, p->err);
+		conditional_on_done(p->h, p->err);
+	/* A failure has restored the file's earlier state, which the next process needs too. */
+	if (p->err && p->h->ops->produces)
+		relay_put_line(fs, p->h, p->err, true);
 	relay_put_answers(fs, p->h);
 	if (!p->err && p->checks_losses) {
 		p->req = req;

@@ -26,14 +26,12 @@ MUST_CHECK int conditional_check_open(const struct fs *fs, struct be_why *why);
 MUST_CHECK int conditional_write(struct fs *fs, struct handle *h, const char *data, size_t len,
 				 struct be_why *why);
 
-static inline void conditional_on_done(struct fs *fs, struct handle *h, int err)
+static inline void conditional_on_done(struct handle *h, int err)
 {
 	struct producer *pr = producer_of(h);
 
-	if (err) {
+	if (err)
 		pr->appended_cnt -= pr->pending_cnt;
-		relay_put_line(fs, h, err, true);
-	}
 	pr->pending_cnt = 0;
 }
 
