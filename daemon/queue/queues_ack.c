@@ -172,10 +172,7 @@ static int check_delay(struct acks *a, const struct queue_entry *e)
 		return -ERANGE;
 	}
 	if (e->since_ms >= 0 && a->q->c->host->now_ms - e->since_ms > limit_ms - delay_ms)
-		queue_note(a->q, NOTE_DELAY, -ERANGE,
-			   "retention may delete %s %u %lld before its delay ends; raise "
-			   "retention.ms",
-			   p->topic->name, p->number, (long long)e->off);
+		queue_note_long_delay(a->q, p, e->off);
 	return 0;
 }
 

@@ -254,6 +254,8 @@ void queue_touch(struct coord_queue *q);
 /* Adds a line to `errors` for the group's owner, unless one was added recently. */
 void queue_note(struct coord_queue *q, enum queue_note kind, int err, const char *fmt, ...)
 	PRINTF_LIKE(4, 5);
+/* Warns that retention may delete this record before it is due. */
+void queue_note_long_delay(struct coord_queue *q, const struct be_partition *p, int64_t off);
 /* Schedules queue_step_letters(). */
 void queue_wake_letters(struct coord_queue *q, int64_t mono_ms);
 void worker_wake(const struct be_worker *w);

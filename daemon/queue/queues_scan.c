@@ -271,15 +271,25 @@ static int64_t due_of(struct coord_part *part, const struct record *rec)
 	return 0;
 }
 
+void queue_note_long_delay(struct coord_queue *q, const struct be_partition *p, int64_t off)
+{
+	queue_note(q, NOTE_DELAY, -ERANGE,
+		   "retention may delete %s %u %lld before its delay ends; raise retention.ms",
+		   p->topic->name, p->number, (long long)off);
+}
+
 static void scan_record(struct coord_part *part, const struct record *rec, int32_t epoch)
 {
 	struct coord_queue *q = part->feed->queue;
 	struct queue_item item = { .off = rec->offset, .time_ms = rec->timestamp_ms };
+	int64_t due_ms = rec->headers_len ? due_of(part, rec) : 0;
+	int64_t limit_ms = part->p->topic->retention_ms;
 
+	if (limit_ms >= 0 && due_ms > q->c->host->now_ms && due_ms - limit_ms > rec->timestamp_ms)
+		queue_note_long_delay(q, part->p, rec->offset);
 	if (rec->key_len != RECORD_NULL)
 		item.key = MAX(hash_xxh3_seed(rec->key, rec->key_len, le64_load(q->g->be.id)), 1U);
-	queue_scan(&part->q, &item, rec->headers_len ? due_of(part, rec) : 0, epoch,
-		   q->c->host->now_ms);
+	queue_scan(&part->q, &item, due_ms, epoch, q->c->host->now_ms);
 }
 
 static bool wants_records(const struct coord_part *part, int64_t budget)

@@ -13,6 +13,7 @@ def lost():
 
 
 expect_log("retention may delete t 0 0 before its delay ends")
+expect_log("retention may delete u 0 0 before its delay ends")
 expect_log("retention deleted 2 unacknowledged records")
 with Broker("--set", "log.retention.check.interval.ms=20"), Web() as web:
     make_topic("t", 1, "retention.ms=3600000")
@@ -43,3 +44,10 @@ with Broker("--set", "log.retention.check.interval.ms=20"), Web() as web:
     append("t/0", b"new\n")
     with Worker("q") as w:
         w.take("new")
+
+    make_topic("u", 1, "retention.ms=3600000")
+    make_queue("r")
+    due = str(int(time.time() + 7200) * 1000)
+    append_json("u/0", {"value": "late", "headers": {"deliver-at": due}}, {"value": "now"})
+    assert '"now"' in get("r/topics/u@take=1,wait=10s")
+    assert_errors_line(" ERANGE .*retention may delete u 0 0 before its delay ends")
