@@ -51,6 +51,7 @@ def check(language: str) -> None:
         pass
     run(*producer, VALUE, cwd=CASE_DIR)
     assert_eq(VALUE, records("jobs/0@-1..json")[0]["value"])
+    append("jobs/0", b"\xff binary\n")
     for n in range(ROUNDS + 1):
         names = [f"job-{n}-{i}-" for i in range(JOBS)]
         wanted.update(names)
@@ -72,6 +73,7 @@ def check(language: str) -> None:
     wait_until(lambda: not depth("workers"), 60, "the queue is empty")
     assert_eq(set(), wanted - set(re.findall(r"job-\d+-\d+-", output())), language + " has lost")
     assert "with ü and" in output()
+    assert re.search(" binary|/yBiaW5hcnk=", output()), language + " has lost a binary job"
     begin = time.monotonic()
     worker.terminate()
     assert worker.wait(20) in (0, 143), language
