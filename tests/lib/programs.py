@@ -96,6 +96,9 @@ def write_expecting(run: Run, node: Node, seed: int) -> tuple[list[Write], list[
         partition = rng.randrange(run.partitions)
         try:
             end = int(node.status(run.topic)[partition]["end"])
+            if end < 0:  # The mount does not know it yet.
+                pause()
+                continue
             with opened(run.path(node, partition, f"@{end}"), os.O_WRONLY | os.O_APPEND) as fd:
                 for offset in range(end, end + 3):
                     lines = (b"%s %d\n" % (client.encode(), len(writes)),)

@@ -138,11 +138,20 @@ def acls(rig):
 
 @probe("Partitions per topic", long=True)
 def partitions(rig):
+    def is_written():
+        """A follower can need longer than replica.lag.time.max.ms to create so many logs."""
+        try:
+            rig.node.append("topics/wide/65535", b"last\n")
+        except OSError as e:
+            assert_eq(errno.EROFS, e.errno)
+            return False
+        return True
+
     rig.limit(65536, lambda n: rig.control(f"create wide num.partitions={n} replication.factor=2"),
               "EINVAL", "65536")
     rig.rejects("EPERM", "reduced", rig.node.append, "topics/wide/config", b"num.partitions=65535")
     wait_whole(rig.cluster)
-    rig.node.append("topics/wide/65535", b"last\n")
+    wait_until(is_written, PATIENCE_S, "the last partition has both replicas")
     (described,) = rig.kafka().call("Metadata", 1, Topics=[{"Name": "wide"}])["Topics"]
     assert_eq(65536, len(described["Partitions"]))
     return lambda node: assert_eq(b"last\n", node.read("topics/wide/65535"))
