@@ -178,11 +178,12 @@ static bool on_joined(struct broker *b)
 	return true;
 }
 
-static void log_version(struct broker *b)
+/* The version can also rise with a snapshot, which is no upgrade. */
+static void log_version(struct broker *b, enum metadata_kind kind)
 {
 	unsigned version = metadata_version(metalog_state(b->host.meta));
 
-	if (b->host.ready && version > b->logged_version)
+	if (kind == METADATA_VERSION && b->host.ready && version > b->logged_version)
 		LOG_AT(LOG_INFO, "cluster", 0, "the upgrade to wire version %u is finalized",
 		       version);
 	b->logged_version = version;
@@ -212,10 +213,9 @@ static void on_applied(void *ctx, const struct metadata_result *res, struct comp
 			broker_settings_changed(b);
 		else if (res->kind == METADATA_ACCESS)
 			broker_access_changed(b);
-		else if (res->kind == METADATA_VERSION)
-			log_version(b);
 		else if (res->kind == METADATA_LINK)
 			mirrors_on_applied(b->host.mirrors);
+		log_version(b, res->kind);
 		if (res->kind == METADATA_OVERRIDES && was_ready)
 			LOG_AT(LOG_INFO, "cluster", 0,
 			       "broker settings changed; see cluster/overrides");
