@@ -134,6 +134,7 @@ struct be_partition {
 	uint32_t number;
 	bool is_open : 1;	/* part_open() succeeded, and the topic still exists */
 	bool may_have_lost : 1; /* a failover in this run may have lost committed records */
+	bool saw_unclean : 1;	/* such a failover, since the log last matched a leader's */
 	bool is_elsewhere : 1;	/* only other brokers have replicas */
 	bool is_hidden : 1;	/* see part_hide() */
 	bool is_mirror : 1;	/* only part_import() may append */

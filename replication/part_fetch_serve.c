@@ -381,7 +381,8 @@ static void serve_fetch(struct part_replica *pr, unsigned i, bool has_turn)
 		await_fetch(to);
 		return;
 	}
-	r = part_rebuild_check(pr, to, &a);
+	r = a.is_cut ? plog_gap_at(pr->part->log, a.cut_end, &a.cut_gap)
+		     : part_rebuild_check(pr, to, &a);
 	if (r) {
 		LOG_AT(LOG_ERROR, pr->part->log->dir, r, "cannot read the segment headers");
 		return;

@@ -1,5 +1,6 @@
 /*
- * Rebuilds a follower that has missed tombstones, because it would keep the deleted keys.
+ * Rebuilds a follower that has missed tombstones, because it would keep the deleted keys. Also
+ * distinguishes a truncation that compaction has caused from a loss of committed records.
  *
  * A follower has missed tombstones if its log ends before the offset up to which the leader has
  * removed them. That does not apply to tombstones that were already gone when the follower began to
@@ -8,6 +9,8 @@
  */
 #include "replication/part_replica.h"
 
+#include "store/copy.h"
+#include "store/replica/dropped.h"
 #include "store/replica/tombstones.h"
 
 int part_rebuild_check(struct part_replica *pr, struct follower *to, struct replica_answer *a)
@@ -19,8 +22,6 @@ int part_rebuild_check(struct part_replica *pr, struct follower *to, struct repl
 	int r;
 
 	/* The cleanup policy does not matter, because it can change and pauses in the trash. */
-	if (a->is_cut)
-		return 0;
 	was = part_may_block(all, true);
 	r = tombstones_removed_end(log, known, &end);
 	part_may_block(all, was);
@@ -60,4 +61,29 @@ void part_rebuild_step(struct part_replica *pr)
 		if (r->set.v[i].is_live && r->peers[i].end >= 0 && !r->peers[i].is_full)
 			offset = MIN(offset, MAX(r->peers[i].end, pr->followers[i].copied_past));
 	tombstones_hold(pr->part->topic->all->store, pr->part->log, offset);
+}
+
+/* Whether the logs certainly differ before `end`. An epoch also seems to end early if compaction
+ * has removed its last records from one of the logs. */
+static bool differs_before(struct plog *log, const struct replica_answer *a, int64_t own_end,
+			   int64_t end)
+{
+	int64_t own_gap = 0;
+
+	if (plog_gap_at(log, own_end, &own_gap))
+		own_gap = 0;
+	return end - a->cut_end > a->cut_gap || own_end + own_gap < MIN(end, a->cut_end);
+}
+
+bool part_keep_dropped(struct part_replica *pr, const struct replica_answer *a, int64_t own_end,
+		       int64_t to)
+{
+	struct plog *log = pr->part->log;
+	int64_t committed;
+
+	pr->part->saw_unclean &= a->is_cut;
+	/* The saved high watermark can be too low. */
+	committed = pr->part->saw_unclean ? log->next_offset : pr->r.watermark;
+	return !a->is_cut || committed <= to || !differs_before(log, a, own_end, committed) ||
+	       dropped_keep(pr->part->topic->all->store, log, to);
 }

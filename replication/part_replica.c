@@ -6,7 +6,6 @@
 #include "replication/part_receipts.h"
 #include "replication/part_tier_log.h"
 #include "store/copy.h"
-#include "store/replica/dropped.h"
 #include "store/sequences_log.h"
 
 #include <errno.h>
@@ -344,9 +343,7 @@ static int apply_response(struct part_replica *pr, const struct replica_answer *
 		pr->is_current = pr->is_settled = false;
 		return restart_log(pr, a, data, senders_len);
 	}
-	/* The saved high watermark can be too low. Each repeated fetch continues the copy. */
-	if (a->is_cut && (pr->r.watermark > to || pr->part->may_have_lost) &&
-	    !dropped_keep(all->store, log, to))
+	if (!part_keep_dropped(pr, a, own_end, to))
 		return 0;
 	/* Records before the leader's log start cannot be compared with the leader's. */
 	if (to > log->next_offset || to < log->start_offset ||
@@ -736,6 +733,7 @@ int part_replica_apply(struct part_replica *pr, uint64_t incarnation, const stru
 	update_blank(pr);
 	part_repair_on_set(pr);
 	p->may_have_lost |= replica_set_may_lose(&old, s);
+	p->saw_unclean |= replica_set_may_lose(&old, s);
 	receipts_on_election(p, old.epoch, s->epoch, replica_set_may_lose(&old, s));
 	part_report_change(pr, &old);
 	pr->asked_ms = INT64_MIN;

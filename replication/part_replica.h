@@ -153,6 +153,10 @@ struct part_replica {
 /* Changes the response if the follower has missed tombstones. Fails with a disk error. */
 MUST_CHECK int part_rebuild_check(struct part_replica *pr, struct follower *to,
 				  struct replica_answer *a);
+/* Call before applying a response that truncates the log to `to`, or not at all. Copies the records
+ * that an unclean election drops. If it returns false, the repeated fetch continues the copy. */
+bool part_keep_dropped(struct part_replica *pr, const struct replica_answer *a, int64_t own_end,
+		       int64_t to);
 /* Call before `s` and `followers`, which may be NULL, replace the current ones. */
 void part_rebuild_inherit(const struct part_replica *pr, const struct replica_set *s,
 			  struct follower *followers);

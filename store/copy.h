@@ -77,6 +77,8 @@ MUST_CHECK int plog_epoch_before(struct plog *p, int64_t offset, int32_t *ret);
 /* Gets the newest leader epoch in the log that is not above `epoch`, and the offset after its last
  * record. If there is no such epoch, the results are -1 and the log start offset. */
 MUST_CHECK int plog_epoch_end(struct plog *p, int32_t epoch, int32_t *ret_epoch, int64_t *ret_end);
+/* Gets the number of offsets from `offset` on that lie before the next batch or the log end. */
+MUST_CHECK int plog_gap_at(struct plog *p, int64_t offset, int64_t *ret_cnt);
 
 /* Finds the point at which the log would end if it were truncated at `offset`. For an offset inside
  * a batch or a gap, that is the end of the previous batch. The only side effect is that pending

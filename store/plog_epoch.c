@@ -86,3 +86,14 @@ int plog_epoch_end(struct plog *p, int32_t epoch, int32_t *ret_epoch, int64_t *r
 	*ret_end = lo;
 	return 0;
 }
+
+int plog_gap_at(struct plog *p, int64_t offset, int64_t *ret_cnt)
+{
+	struct batch_head h = { 0 };
+	int r = offset < p->next_offset ? head_at(p, offset, &h) : 0;
+
+	if (r < 0)
+		return r;
+	*ret_cnt = MAX((r ? h.base_offset : p->next_offset) - offset, 0);
+	return 0;
+}

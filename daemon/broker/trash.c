@@ -413,6 +413,7 @@ void trash_wake(struct trash *t)
 void trash_on_applied(struct trash *t, const struct metadata_result *res)
 {
 	const struct metadata_topic *mt;
+	struct be_partition *p;
 
 	if (res->kind == METADATA_TRASH || res->kind == METADATA_GROUP_TRASH)
 		trash_wake(t);
@@ -421,8 +422,10 @@ void trash_on_applied(struct trash *t, const struct metadata_result *res)
 	/* An unclean election leaves one in-sync replica. A broker that was down sees it only here,
 	 * and must keep the records that it drops. */
 	mt = metadata_find_topic_id(md_of(t->host), res->topic_id);
-	if (__builtin_popcount(mt->partitions[res->partition].in_sync) == 1)
-		host_stored_topic(t->host, mt->id)->parts[res->partition]->may_have_lost = true;
+	if (__builtin_popcount(mt->partitions[res->partition].in_sync) != 1)
+		return;
+	p = host_stored_topic(t->host, mt->id)->parts[res->partition];
+	p->may_have_lost = p->saw_unclean = true;
 }
 
 void trash_init(struct trash *t, struct host *host)

@@ -249,7 +249,7 @@ void wire_put_records(struct buf *b, const struct wire_partition *p, const struc
 	buf_put_le64(b, (uint64_t)a->watermark);
 	buf_put_le64(b, (uint64_t)a->start);
 	buf_put_le64(b, a->start_pos);
-	buf_put_le64(b, (uint64_t)a->want_stable);
+	buf_put_le64(b, (uint64_t)(a->cut_gap ? -a->cut_gap : a->want_stable));
 }
 
 static void get_answer(struct cursor *c, struct replica_answer *ret)
@@ -265,6 +265,8 @@ static void get_answer(struct cursor *c, struct replica_answer *ret)
 	ret->start = (int64_t)cur_get_le64(c);
 	ret->start_pos = cur_get_le64(c);
 	ret->want_stable = (int64_t)cur_get_le64(c);
+	/* Release 0.2.0 ignores that field in a truncation response. */
+	ret->cut_gap = ret->is_cut && ret->want_stable < 0 ? -MAX(ret->want_stable, -INT64_MAX) : 0;
 	if (ret->end < 0 || ret->cut_end < 0 || ret->watermark < -1 || ret->start < 0)
 		c->err = -EBADMSG;
 }

@@ -71,6 +71,7 @@ struct replica_answer {
 	bool is_cut;	     /* the logs have diverged, so the follower must truncate */
 	int32_t cut_epoch;   /* the leader's newest epoch that is not above last_epoch */
 	int64_t cut_end;     /* the end offset of cut_epoch */
+	int64_t cut_gap;     /* the offsets from cut_end on that compaction has removed */
 	int64_t watermark;   /* -1: the leader does not report one yet */
 	int64_t start;	     /* of the leader's log */
 	uint64_t start_pos;  /* the position of start, filled in by the caller */

@@ -219,6 +219,27 @@ static void compaction_alone_causes_no_rebuild(struct program *p)
 	MUST(p, !script_saw(p->c, "later tombstones"));
 }
 
+/* The third broker returns with records of an epoch that compaction has removed from the leader. */
+static void compaction_is_not_reported_as_a_loss(struct program *p)
+{
+	compact_soon(p);
+	MUST(p, !program_config(p, program_mount(p), "t", COMPACTED));
+	append_lines(p, "by-key/ben", 1);
+	/* It saves its high watermark meanwhile. */
+	program_sleep(p, 6000000);
+	simcluster_kill(p->c, 2, false);
+	for (unsigned i = 0; i < 2; i++) {
+		rules_restart(p, i, false);
+		EVENTUALLY(p, is_in_sync(p, 0) && is_in_sync(p, 1) && !is_in_sync(p, 2));
+	}
+	append_lines(p, "by-key/ben", 4);
+	EVENTUALLY(p, !shows(p, 0, NODE_TOPICS, "t/all.json", "\"offset\":0,") &&
+			      !shows(p, 1, NODE_TOPICS, "t/all.json", "\"offset\":0,"));
+	rejoin(p);
+	MUST(p, script_saw(p->c, "truncated from offset 1 to 0"));
+	MUST(p, !script_saw(p->c, "they are kept"));
+}
+
 /* A follower keeps its session through the controller, but cannot reach the leader. */
 static void tombstones_wait_for_a_running_follower(struct program *p)
 {
@@ -291,6 +312,7 @@ static const struct script all[] = {
 	RULE(nothing_is_kept_without_a_trash, 3),
 	RULE(a_replica_that_missed_a_tombstone_is_rebuilt, 3),
 	RULE(compaction_alone_causes_no_rebuild, 3),
+	RULE(compaction_is_not_reported_as_a_loss, 3),
 	RULE(tombstones_wait_for_a_running_follower, 3),
 	RULE(retention_trims_the_only_segment, 1),
 	RULE(retention_trims_the_only_segment, 3),

@@ -412,6 +412,12 @@ static void test_its_answer(void **state)
 	assert_refuses_le64(cut_end_at, -1);
 	assert_refuses_le64(cut_end_at + 8, -2); /* high watermark; -1 means none */
 	assert_refuses_le64(cut_end_at + 16, -1);
+	assert_int_equal(got.answer.cut_gap, 0);
+	a.cut_gap = 8;
+	buf_reset(&b);
+	wire_put_records(&b, &part, &a);
+	get(b.len);
+	assert_int_equal(got.answer.cut_gap, 8);
 }
 
 static void test_an_append(void **state)
