@@ -283,6 +283,7 @@ static void trim(struct memory *m, enum memory_use use)
 	while (used_bytes(m, use) > max) {
 		uint64_t total = 0, largest = 0;
 
+		// NOLINTNEXTLINE(clang-analyzer-core.NullDereference): a list has no null links.
 		LIST_FOREACH(pos, &p->on_peer) {
 			const struct memory_claim *c =
 				LIST_ENTRY(pos, struct memory_claim, peer_link);

@@ -369,6 +369,7 @@ static void serve_fetch(struct part_replica *pr, unsigned i, bool has_turn)
 
 	/* The follower would restart its log without the producers' state. */
 	if (pr->part->must_resume)
+		// NOLINTNEXTLINE(clang-analyzer-core.StackAddressEscape): work_end() resets it.
 		return;
 	if (!to->is_matched || f.end > pr->r.end)
 		r = compare(pr, &f, &own, &cut_epoch, &cut_end);

@@ -386,7 +386,7 @@ void part_on_records(struct be_partition *p, uint32_t node, const struct replica
 	int r;
 
 	if (!pr || !p->log || replica_leads(&pr->r) || pr->r.set.leader != node)
-		return;
+		return; // NOLINT(clang-analyzer-core.StackAddressEscape): work_end() resets it.
 	if (a->epoch == REPLICA_NOTHING)
 		part_send_refused(pr);
 	r = apply_response(pr, a, data, len);

@@ -127,9 +127,9 @@ struct part_replica {
 	 */
 	struct replica_wait sync_wait, read_wait, look_wait;
 	unsigned wait_cnt;   /* outstanding operations */
-	struct list trims;   /* for part_trim.c: the requests that wait for this partition */
 	uint32_t trim_asker; /* the node that waits for the log start trim_offset, or 0 */
 	int64_t trim_offset;
+	struct list trims;     /* for part_trim.c: the requests that wait for this partition */
 	struct claims *claims; /* owned; log end reports received as controller, or NULL */
 	uint64_t moved_bytes, move_bytes; /* part_on_move() */
 	int64_t used_ms;		  /* of the last part_wake() or processing */

@@ -310,6 +310,7 @@ int packing_step(struct store *s, struct packing *k, struct disk_req *ret_req, b
 		break;
 	}
 	*ret_has_req = !r && get_request(k, ret_req);
+	// NOLINTNEXTLINE(clang-analyzer-core.StackAddressEscape): work_end() resets it.
 	return r;
 }
 

@@ -566,6 +566,7 @@ int plog_import(struct plog *p, int64_t now_ms, const void *data, size_t len)
 		r = import_gap(p, now_ms, &in.head);
 	while (!r && at < in.head.descs_len)
 		r = import_run(p, now_ms, &in, &at, &values_at);
+	// NOLINTNEXTLINE(clang-analyzer-core.StackAddressEscape): work_end() resets it.
 	return r;
 }
 

@@ -13,6 +13,7 @@
 static inline int64_t backoff_nth_ms(unsigned cnt, int64_t first_ms, int64_t max_ms)
 {
 	cnt = cnt < 63 ? cnt : 63;
+	// NOLINTNEXTLINE(clang-analyzer-core.UndefinedBinaryOperatorResult): at most max_ms.
 	return first_ms > max_ms >> cnt ? max_ms : first_ms << cnt;
 }
 

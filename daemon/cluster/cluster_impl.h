@@ -138,6 +138,7 @@ struct scope_verdict {
 	bool is_allowed;
 };
 
+// NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): the fields are grouped by job.
 struct cluster {
 	const struct broker_options *o;
 	struct store *store;

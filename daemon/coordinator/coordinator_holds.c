@@ -122,6 +122,7 @@ static int write_hold(struct coordinator *c, struct coord_group *g, uint64_t tok
 			      .timestamp_ms = c->host->now_ms,
 			      .offset = -1 };
 
+	// NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): every hold has a group.
 	memcpy(key + 2, g->be.id, 16);
 	le64_store(key + 18, token);
 	return coord_append(c, g, &rec, 1);

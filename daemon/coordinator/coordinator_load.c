@@ -267,6 +267,7 @@ static int load_record(struct loader *l, struct be_partition *home, const struct
 					      : NULL;
 	WORK_ON_GROUP(g);
 
+	// NOLINTNEXTLINE(clang-analyzer-core.StackAddressEscape): work_end() resets it.
 	return g && g->is_quarantined ? 0 : load_owned(l, home, rec, is_lost);
 }
 

@@ -118,6 +118,7 @@ static bool awaits_flush(struct txn_intent *i)
 	return false;
 }
 
+// NOLINTBEGIN(clang-analyzer-core.StackAddressEscape): work_end() resets it.
 void txn_finish(struct transactions *all, struct txn_intent *i)
 {
 	WORK_ON(OF_TRANSACTIONS, i->name);
@@ -140,6 +141,7 @@ void txn_finish(struct transactions *all, struct txn_intent *i)
 		txn_done(all, i);
 	}
 }
+// NOLINTEND(clang-analyzer-core.StackAddressEscape)
 
 /* The caller appends the missing parts before any reader runs. */
 static void show(struct txn_intent *i)

@@ -119,7 +119,7 @@ int main(int argc, char **argv)
 	struct program_options o;
 	/* The threads of the reporter and of a liveness check can outlive main(). */
 	static struct http http;
-	struct budget budget;
+	static struct budget budget;
 	struct secrets *secrets;
 	sigset_t ends;
 	int status, fd;

@@ -161,7 +161,7 @@ static int run(struct kafka *k, const struct program_options *o)
 int main(int argc, char **argv)
 {
 	struct program_options o;
-	struct budget budget;
+	static struct budget budget;
 	/* The reporter's thread outlives main(). */
 	static struct kafka k = { .lock = PTHREAD_MUTEX_INITIALIZER };
 	struct secrets *secrets;

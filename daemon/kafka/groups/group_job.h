@@ -24,6 +24,7 @@
 struct group_job;
 typedef void group_step(struct group_job *j);
 
+// NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): the fields are grouped by job.
 struct group_job {
 	struct request *r;
 	struct call q; /* the item and its result */
