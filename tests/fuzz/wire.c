@@ -133,9 +133,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 		put(&m, &a);
 		CHECK(!buf_err(&a) && a.len + m.len <= len);
 		required_len = a.len;
-		/* Older brokers send neither their release nor the version of their mounts. */
-		if (m.kind == WIRE_STATE)
-			required_len -= strlen(m.state.release) + (m.state.mounts_version ? 3 : 0);
+		/* Older brokers send only the fields before the release. */
+		if (m.kind == WIRE_STATE) {
+			wire_put_state(&b, &(struct wire_state){ 0 });
+			required_len = b.len;
+			buf_reset(&b);
+		}
 		check_cut(data, required_len - 1);
 		check_cut(data, data[len - 1] % required_len);
 		buf_put(&a, m.data, m.len);
