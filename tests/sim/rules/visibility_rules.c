@@ -102,22 +102,30 @@ static void every_mount_syncs_at_once(struct program *p)
 	MUST(p, p->c->fleet.now_us - began_us < PROMPT_US * p->c->cnt * RECORD_CNT);
 }
 
+static void delete_record(struct program *p)
+{
+	MUST(p, !program_open_at(p, &p->c->fleet.v[4], NODE_CLUSTER, "control", O_WRONLY));
+	MUST(p, !program_write(p, "delete-records in 0 1\n", 22));
+}
+
 /* The followers raise their log starts late. The last broker asks all replicas in turn. */
 static void deleted_records_do_not_return(struct program *p)
 {
 	struct fleet_broker *b = &p->c->fleet.v[4];
 	struct be_partition *part = host_topic_find(b->m.fs->be.ctx, "in")->parts[0];
+	const struct program *deleter;
 
 	lead(p, 0);
 	script_put(p, "in/0", "a\n");
 	program_sleep(p, SETTLE_US);
-	MUST(p, !program_open_at(p, b, NODE_CLUSTER, "control", O_WRONLY));
 	for (unsigned i = 1; i < 3; i++)
 		simdisk_hold_syncs(p->c->fleet.v[i].sim, 1);
-	MUST(p, !program_write(p, "delete-records in 0 1\n", 22));
-	WHILE_MS(p, 3000, part_view(part)->start == 1);
+	deleter = simcluster_program(p->c, delete_record, 0);
+	UNTIL(p, part_view(part)->start == 1);
+	WHILE_MS(p, 8000, part_view(part)->start == 1 && !deleter->is_done);
 	for (unsigned i = 1; i < 3; i++)
 		simdisk_let_go(p->c->fleet.v[i].sim);
+	UNTIL(p, deleter->is_done);
 }
 
 static void set_up(struct program *p)
