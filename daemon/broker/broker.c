@@ -178,7 +178,7 @@ static bool on_joined(struct broker *b)
 	return true;
 }
 
-/* The version can also rise with a snapshot, which is no upgrade. */
+/* Loading a snapshot can also raise the version. That is not logged as an upgrade. */
 static void log_version(struct broker *b, enum metadata_kind kind)
 {
 	unsigned version = metadata_version(metalog_state(b->host.meta));
