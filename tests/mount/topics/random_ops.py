@@ -262,7 +262,11 @@ print(f"TOPICFS_SEED={SEED}", flush=True)
 with Broker(*options()) as broker:
     topics["a"] = [[], []]
     make_topic("a", 2)
-    for _ in range(LIVES):
+    for life in range(1, LIVES + 1):
+        # Otherwise, `verify` would spend most of a long run on the same deleted topics.
+        if life % 50 == 0:
+            with opened(f"{MNT}/cluster/control", os.O_WRONLY) as control:
+                os.write(control, b"purge all\n")
         live()
         check_all()
         outs, tails = end(broker)
