@@ -25,7 +25,8 @@ def is_deleted(name):
 
 
 allow_log("EMFILE")
-with Broker() as broker:
+# The trash would keep the directories, and give the new topics other ones.
+with Broker("--set", "trash.retention.ms=0") as broker:
     for name, parts in (("written", 1), ("unopened", 2), ("again", 3)):
         make_topic(name, parts)
         for part in range(parts):
@@ -46,6 +47,7 @@ with Broker() as broker:
             for part in range(parts):
                 assert_eq(b"", read(f"{name}/{part}"))
                 append(f"{name}/{part}", turn)
+        assert_eq([], [d for d in os.listdir(DATA) if d.endswith(".stray")])
     broker.restart()
     for name, parts in (("written", 2), ("unopened", 1), ("again", 3)):
         for part in range(parts):
@@ -54,7 +56,6 @@ with Broker() as broker:
     # What nobody takes the place of, the next start removes.
     limit(broker.pid, 3)
     os.rmdir(topic("again"))
-    append("../cluster/control", b"purge all\n")
     limit(broker.pid, 4096)
     broker.restart()
     wait_until(lambda: not [d for d in os.listdir(DATA) if d.startswith("again")])
