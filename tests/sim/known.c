@@ -88,6 +88,8 @@ static void kip_101_truncated_to_the_watermark(struct program *p)
 	script_read(p, T, A, 2);
 	simcluster_kill(c, B, false);
 	script_start(p, B);
+	/* B must open its log while it is still a follower. */
+	UNTIL(p, script_end(c, T, B) >= 0);
 	simcluster_kill(c, A, false);
 	UNTIL(p, leader(c) == B);
 	UNTIL(p, script_end(c, T, B) == 2);
@@ -516,6 +518,9 @@ static void mkdir_repeated_after_a_lost_answer(struct program *p)
 	struct fleet_broker *last = &c->fleet.v[2];
 	struct program *maker;
 
+	/* A topic in the trash keeps its ID, which would also reject the duplicate. */
+	for (unsigned i = 0; i < c->cnt; i++)
+		c->fleet.v[i].options.config.trash_retention_ms = 0;
 	script_cut(c, 0, 2, true);
 	maker = simcluster_program(c, make_late, 0);
 	program_sleep(p, 1500000);
