@@ -391,7 +391,10 @@ static void old_coordinator_misses_the_switch(struct program *p)
 	char path[40];
 
 	make_sources(p, true);
-	old = script_leader(c, FIRST_TOPIC, 0);
+	/* Otherwise, the switch would first move the producers to the groups' coordinator. */
+	MUST(p, !program_make(p, program_mount(p), NODE_GROUPS, "first"));
+	old = metadata_find_topic(script_metadata(c), OFFSETS_TOPIC)->partitions->replicas[0] - 1;
+	UNTIL(p, script_leader(c, FIRST_TOPIC, 0) == old);
 	controller = elect_elsewhere(p);
 	UNTIL(p, script_leader(c, FIRST_TOPIC, 0) == old);
 	start_shippers(p);

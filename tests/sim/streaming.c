@@ -153,15 +153,18 @@ static void compression_keeps_the_order(struct program *p)
 
 	set_compression(c);
 	begin(p, 1, 0);
-	bytes = counts(c).bytes;
-	for (unsigned i = 0; i < 40; i++)
-		write_lines(p, 0, 1, i % 2 ? 10 : LINE_LEN);
-	written_us = c->fleet.now_us;
-	UNTIL(p, committed(c, 0) == 41);
-	MUST(p, c->fleet.now_us - written_us < FETCH_RETRY_MS * 1000 / 2);
-	write_on(p, (script_leader(c, "bulk", 0) + 1) % c->cnt, 0, 8, LINE_LEN);
-	UNTIL(p, committed(c, 0) == 49);
-	MUST(p, counts(c).bytes - bytes < 4 * LINE_LEN);
+	/* Only about half of the rounds give a short record the chance. */
+	for (int64_t first = 1; first < 12 * 48; first += 48) {
+		bytes = counts(c).bytes;
+		for (unsigned i = 0; i < 40; i++)
+			write_lines(p, 0, 1, i % 2 ? 10 : LINE_LEN);
+		written_us = c->fleet.now_us;
+		UNTIL(p, committed(c, 0) == first + 40);
+		MUST(p, c->fleet.now_us - written_us < FETCH_RETRY_MS * 1000 / 2);
+		write_on(p, (script_leader(c, "bulk", 0) + 1) % c->cnt, 0, 8, LINE_LEN);
+		UNTIL(p, committed(c, 0) == first + 48);
+		MUST(p, counts(c).bytes - bytes < 4 * LINE_LEN);
+	}
 	end(p);
 }
 
