@@ -195,11 +195,7 @@ def largest_record(rig):
     rig.control(f"reassign moved 0 {({'1', '2', '3'} - set(old)).pop()},{old[0]}")
     wait_until(lambda: not rig.node.read("cluster/control"), PATIENCE_S, "the move")
     os.mkdir(rig.node.path("groups/g"))
-    try:
-        rig.node.append("groups/g/reject", b"plain 0 0 too large\n")
-    except OSError:
-        # The new group's coordinator can move meanwhile. Its successor finishes the dead letter.
-        assert re.search(rb" ESTALE .*already processed", rig.node.read("errors").splitlines()[-1])
+    rig.node.append("groups/g/reject", b"plain 0 0 too large\n")
     wait_until(lambda: all(int(node.status("compacted")[0].get("cleaned", 0)) > 1 and
                            sum(map(os.path.getsize, segments(node, "tiered"))) < MIB
                            for node in rig.cluster), PATIENCE_S, "compaction and eviction")
