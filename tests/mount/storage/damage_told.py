@@ -65,6 +65,8 @@ with Broker() as broker:
             except OSError as e:
                 assert e.errno in (errno.EIO, errno.EAGAIN, errno.ENODATA), (other, e)
         assert_eq(1, damage_total() - before, f"{way}: in other ways {file} is the same damage")
+        # After a restart, the lag metrics of this group would read the corrupt record again.
+        os.rmdir(group("g-" + name))
 
 for way, file in hurt.values():
     assert_eq(1, len(logged(file)), f"{way}: lines about {file}")
