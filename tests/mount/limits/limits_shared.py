@@ -53,8 +53,7 @@ def owned(rig: Rig, kind: str):
     return lambda node: assert_eq(SHARE + 1, sum(n[0] == "n" for n in os.listdir(node.path(kind))))
 
 
-@probe("Topics, groups and subjects that a user owns", long=True,
-       options=("--set", "default.replication.factor=1"))
+@probe("Topics, groups and subjects that a user owns", long=True)
 def topics(rig):
     return owned(rig, "topics")
 
