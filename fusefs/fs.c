@@ -1,4 +1,5 @@
 #include "fusefs/file_ops.h"
+#include "fusefs/groups/group.h"
 #include "fusefs/groups/member.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/session.h"
@@ -382,6 +383,7 @@ static void done_sync(struct fs *fs, struct parked *p, int err, const struct be_
 
 static void done_change(struct fs *fs, struct parked *p, int err, const struct be_why *why)
 {
+	const char *text = why && *why->text ? why->text : "the change failed";
 	struct where w;
 	fuse_req_t req = p->req;
 
@@ -390,12 +392,15 @@ static void done_change(struct fs *fs, struct parked *p, int err, const struct b
 	/* It was waited for, and is not to be tried again. */
 	if (err == -ETIMEDOUT)
 		err = -EHOSTUNREACH;
+	if (p->is_repeated && group_refusal_is_inconclusive(err)) {
+		err = -EHOSTUNREACH;
+		text = GROUP_REPEAT_TEXT;
+	}
 	if (err) {
 		p->req = NULL;
 		if (!node_find(fs, p->nodeid, &w))
 			w = (struct where){ .kind = NODE_ROOT };
-		fs_refuse(req, err, &w, *p->name ? p->name : NULL, "%s",
-			  why && *why->text ? why->text : "the change failed");
+		fs_refuse(req, err, &w, *p->name ? p->name : NULL, "%s", text);
 	} else if (p->finish) {
 		p->finish(fs, p, 0, why);
 		return;

@@ -309,6 +309,7 @@ struct parked {
 	struct timer timer;	    /* retries a read of a stream that can end */
 	int64_t wait_end_ms;	    /* of its wait=; 0: not started */
 	bool is_write;
+	bool is_repeated;   /* PARK_CHANGE: it may fail because of its own first attempt */
 	bool checks_losses; /* PARK_SYNC: lost_writes_check() follows */
 	/* Owned. PARK_REDO: NULL where it has been done again; PARK_CHANGE, PARK_OPEN: it is to be
 	 * where the groups have moved to another broker meanwhile. */
@@ -364,6 +365,7 @@ struct fs {
 	struct fuse_session *asks;	/* ... and whose it is */
 	bool is_at_once;		/* ... and that it is answered now, whatever is missing */
 	bool is_sure;			/* ... and that it has waited for ends: fs_makes_sure() */
+	bool is_repeated;		/* an earlier attempt may have taken effect */
 	unsigned redo_cnt;		/* earlier attempts of the current request */
 	enum fs_turn turn;
 	/* What was last said in `errors`, until its request is answered: for guest.c. */

@@ -14,7 +14,7 @@
 
 struct message {
 	struct fuse_session *se;
-	bool is_sure;
+	bool is_sure, is_repeated;
 	unsigned redo_cnt;
 	enum fs_turn turn;
 	uint64_t since; /* parts_begin() */
@@ -23,13 +23,15 @@ struct message {
 };
 
 static void process(struct fs *fs, struct fuse_session *se, void *data, size_t len, uint64_t since,
-		    enum fs_turn turn)
+		    enum fs_turn turn, bool is_repeated)
 {
 	struct fuse_buf b = { .mem = data, .size = len };
 	const struct fuse_buf *before = fs->message;
 	struct fuse_session *asked = fs->asks;
 	enum fs_turn old_turn = fs->turn;
+	bool was_repeated = fs->is_repeated;
 
+	fs->is_repeated = is_repeated;
 	fs->turn = turn;
 	fs->message = &b;
 	fs->asks = se;
@@ -40,6 +42,7 @@ static void process(struct fs *fs, struct fuse_session *se, void *data, size_t l
 	fs->message = before;
 	fs->asks = asked;
 	fs->turn = old_turn;
+	fs->is_repeated = was_repeated;
 	*fs->remark = '\0';
 }
 
@@ -52,7 +55,7 @@ static void retry(struct fs *fs, struct message *m)
 		relay_begin_retry(fs, m->data, m->len);
 	fs->is_sure = m->is_sure;
 	fs->redo_cnt = m->redo_cnt;
-	process(fs, m->se, m->data, m->len, m->since, m->turn);
+	process(fs, m->se, m->data, m->len, m->since, m->turn, m->is_repeated);
 	fs->is_sure = was_sure;
 	fs->redo_cnt = outer_cnt;
 	free(m);
@@ -89,7 +92,7 @@ void fs_process(struct fs *fs, struct fuse_session *se, void *data, size_t len)
 {
 	const struct fuse_in_header *in = data;
 
-	process(fs, se, data, len, 0, TURN_NONE);
+	process(fs, se, data, len, 0, TURN_NONE, se == fs->se && fs->relay && fs->relay->is_again);
 	if (in->opcode == FUSE_INTERRUPT && len >= sizeof(*in) + sizeof(struct fuse_interrupt_in))
 		on_interrupt(fs, se, ((const struct fuse_interrupt_in *)(in + 1))->unique);
 }
@@ -140,6 +143,7 @@ static void redo_after(fuse_req_t req, int (*start_wait)(void *ctx, struct compl
 	}
 	m->se = fs->asks;
 	m->is_sure = fs->is_sure;
+	m->is_repeated = fs->is_repeated;
 	m->redo_cnt = fs->redo_cnt + 1;
 	m->turn = fs->turn;
 	m->since = parts_since(fs->parts);
@@ -171,7 +175,9 @@ void redo_keep(struct fs *fs, struct parked *p)
 	/* If out of memory, the client gets the error instead of a retry. */
 	if (!p->message)
 		return;
-	*p->message = (struct message){ .se = fs->asks ? fs->asks : fs->se, .len = b->size };
+	*p->message = (struct message){ .se = fs->asks ? fs->asks : fs->se,
+					.is_repeated = fs->is_repeated,
+					.len = b->size };
 	memcpy(p->message->data, b->mem, b->size);
 }
 
@@ -184,6 +190,7 @@ bool redo_kept(struct fs *fs, struct parked *p, int err)
 
 	if (!p->message || (err != -EAGAIN && !has_moved))
 		return false;
+	p->message->is_repeated |= has_moved;
 	p->req = NULL;
 	fuse_reply_none(req);
 	redo_on_done(fs, p);

@@ -121,7 +121,7 @@ struct remote_req *remote_ask(struct remote *r, fuse_req_t req, struct remote_fi
 	a->req = req;
 	a->f = f;
 	a->head.opcode = opcode;
-	a->is_again = r->fs->relay && r->fs->relay->is_again;
+	a->is_again = r->fs->is_repeated;
 	if (req)
 		remote_set_who(req, &a->head);
 	else if (f)
@@ -667,6 +667,14 @@ static bool was_done(const struct remote_req *a, int err)
 			       (a->head.opcode == FUSE_MKDIR && err == -EEXIST));
 }
 
+static bool is_unsafe_repeat(const struct remote_req *a)
+{
+	size_t skip = sizeof(struct fuse_write_in);
+
+	return a->is_again && a->f && a->head.opcode == FUSE_WRITE &&
+	       group_is_unsafe_to_repeat(a->f->h->kind, a->body.data + skip, a->body.len - skip);
+}
+
 /* Returns the length of the reply without a member's state. */
 static size_t take_state(const struct remote_req *a, int err, const uint8_t *body, size_t len)
 {
@@ -734,6 +742,8 @@ static void on_answer(struct remote *r, struct remote_req *a, const void *data, 
 
 		remote_req_free(a);
 		fail_all(r, f, err, sentence);
+	} else if (is_unsafe_repeat(a) && group_refusal_is_inconclusive(err)) {
+		fail(r, a, -EHOSTUNREACH, GROUP_REPEAT_TEXT);
 	} else {
 		fail(r, a, err, sentence);
 	}

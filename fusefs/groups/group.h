@@ -23,6 +23,13 @@ bool group_is_control(enum node_kind kind);
 /* Appends what a group's file reads as; nothing where it has nothing to say. */
 MUST_CHECK int group_fill(struct fs *fs, const struct where *w, const struct be_caller *c,
 			  struct buf *out, struct be_why *why);
+/* A write is repeated after a change of coordinator, a reload or a crash. If both functions return
+ * true, the repetition may have been refused because the first attempt took effect. */
+bool group_is_unsafe_to_repeat(enum node_kind kind, const void *text, size_t len);
+bool group_refusal_is_inconclusive(int err);
+#define GROUP_REPEAT_TEXT                                                                          \
+	"the outcome is unknown: the coordinator changed or restarted, and refused the "           \
+	"repeated write, but the first attempt may have taken effect"
 /* Applies a write to `config`. If it changes the mode, the coordinator has consented. */
 void group_write_config(struct fs *fs, fuse_req_t req, struct handle *h,
 			const struct file_write *wr);

@@ -66,6 +66,21 @@ static enum be_group_file file_of(enum node_kind kind)
 	}
 }
 
+bool group_is_unsafe_to_repeat(enum node_kind kind, const void *text, size_t len)
+{
+	/* Only these two verbs fail once they have taken effect. A match in a name or a reason
+	 * merely makes an error less specific. */
+	if (kind == NODE_ACK)
+		return memmem(text, len, "release", 7) || memmem(text, len, "reject", 6);
+	return kind == NODE_COMMIT || kind == NODE_OFFSET || kind == NODE_SEEK ||
+	       kind == NODE_REJECT;
+}
+
+bool group_refusal_is_inconclusive(int err)
+{
+	return err == -ESTALE || err == -EBUSY || err == -ENOENT;
+}
+
 /* Answers the request when everything that the group has committed is durable. */
 static void group_sync_parked(struct fs *fs, struct parked *p, int err, const struct be_why *why)
 {
@@ -108,6 +123,7 @@ static void group_write(struct fs *fs, fuse_req_t req, struct handle *h,
 	p->is_write = true;
 	p->size = wr->len;
 	p->nodeid = wr->ino;
+	p->is_repeated = fs->is_repeated && group_is_unsafe_to_repeat(h->kind, wr->data, wr->len);
 	member_flush(fs);
 	fs_caller(req, &c);
 	if (h->kind == NODE_GROUP_CONFIG) {

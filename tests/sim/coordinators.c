@@ -60,13 +60,15 @@ static bool is_spread(struct simcluster *c)
 	return metadata_is_spread(script_metadata(c));
 }
 
-/* Rejects the second record and ignores the result. */
+/* The result of the last reject_second(). */
+static int rejected;
+
 static void reject_second(struct program *p)
 {
 	struct fleet_broker *b = &p->c->fleet.v[p->number];
 
-	if (!program_open_at(p, b, NODE_GROUPS, "g/reject", O_WRONLY))
-		(void)!program_write(p, "in 0 1 bad\n", 11);
+	MUST(p, !program_open_at(p, b, NODE_GROUPS, "g/reject", O_WRONLY));
+	rejected = program_write(p, "in 0 1 bad\n", 11);
 	program_close(p);
 }
 
@@ -105,15 +107,11 @@ static struct program *start_consumer(struct simcluster *c, unsigned broker)
 	return simcluster_program(c, consume, broker);
 }
 
-/*
- * The coordinator crashes while it writes a dead-letter record, and its successor finishes the
- * write. Until then, no member receives that record or the ones before it. Other partitions are
- * delivered as usual.
- */
-static void letter_of_the_coordinator_before(struct program *p)
+/* Prepares a group whose coordinator cannot reach the leader of its dead-letter topic. Returns that
+ * leader. */
+static unsigned block_letters(struct program *p)
 {
 	struct simcluster *c = p->c;
-	struct program *rejects;
 	unsigned own, to;
 
 	script_make_topic(p, "out", 2);
@@ -131,7 +129,20 @@ static void letter_of_the_coordinator_before(struct program *p)
 	script_put(p, "in/0", "one\ntwo\nthree\n");
 	script_put(p, "in/1", "other\n");
 	script_cut(c, own, to, true);
-	rejects = simcluster_program(c, reject_second, script_another(c, own, to));
+	return to;
+}
+
+/*
+ * The coordinator crashes while it writes a dead-letter record, and its successor finishes the
+ * write. Until then, no member receives that record or the ones before it. Other partitions are
+ * delivered as usual.
+ */
+static void letter_of_the_coordinator_before(struct program *p)
+{
+	struct simcluster *c = p->c;
+	unsigned to = block_letters(p), own = script_coordinator(c);
+	struct program *rejects = simcluster_program(c, reject_second, script_another(c, own, to));
+
 	program_sleep(p, 50000);
 	MUST(p, !rejects->is_done);
 	simcluster_kill(c, own, false);
@@ -143,6 +154,39 @@ static void letter_of_the_coordinator_before(struct program *p)
 	script_isolate(c, to, false);
 	UNTIL(p, !strcmp(given, "other\nthree\n"));
 	script_start(p, own);
+}
+
+/*
+ * The next coordinator finishes a rejection, and then refuses its repetition. The caller must not
+ * be told that its write had no effect.
+ */
+static void repeat_reject(struct program *p, bool is_at_coordinator)
+{
+	struct simcluster *c = p->c;
+	unsigned to = block_letters(p), own = script_coordinator(c);
+	unsigned mount = is_at_coordinator ? own : script_another(c, own, to);
+	struct program *rejects = simcluster_program(c, reject_second, mount);
+
+	program_sleep(p, 50000);
+	MUST(p, !rejects->is_done);
+	script_isolate(c, own, true);
+	UNTIL(p, script_end_of(c, "g.dlq", 0, to) == 1);
+	script_isolate(c, own, false);
+	UNTIL(p, rejects->is_done);
+	MUST(p, rejected >= 0 || rejected == -EHOSTUNREACH);
+	rejects = simcluster_program(c, reject_second, mount);
+	UNTIL(p, rejects->is_done);
+	MUST(p, rejected == -ESTALE && script_end_of(c, "g.dlq", 0, to) == 1);
+}
+
+static void repeated_forwarded_reject(struct program *p)
+{
+	repeat_reject(p, false);
+}
+
+static void repeated_local_reject(struct program *p)
+{
+	repeat_reject(p, true);
 }
 
 static void sit(struct program *p)
@@ -674,6 +718,8 @@ static void groups_in_a_snapshot(struct program *p)
 	}
 static const struct script all[] = {
 	BOTH(letter_of_the_coordinator_before, 5, "g"),
+	SCRIPT(repeated_forwarded_reject, 5),
+	SCRIPT(repeated_local_reject, 5),
 	BOTH(commit_at_the_last_coordinator, 3, "g"),
 	BOTH(partition_that_is_away, 5, "g"),
 	BOTH(lost_end_that_nobody_tells, 5, "g"),

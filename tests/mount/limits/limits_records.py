@@ -195,7 +195,13 @@ def largest_record(rig):
     rig.control(f"reassign moved 0 {({'1', '2', '3'} - set(old)).pop()},{old[0]}")
     wait_until(lambda: not rig.node.read("cluster/control"), PATIENCE_S, "the move")
     os.mkdir(rig.node.path("groups/g"))
-    rig.node.append("groups/g/reject", b"plain 0 0 too large\n")
+    try:
+        rig.node.append("groups/g/reject", b"plain 0 0 too large\n")
+    except OSError as e:
+        # A change of coordinator makes the outcome unknown. The checks require one dead letter.
+        if e.errno != errno.EHOSTUNREACH:
+            raise
+        assert "first attempt" in rig.node.read("errors").decode()
     wait_until(lambda: all(int(node.status("compacted")[0].get("cleaned", 0)) > 1 and
                            sum(map(os.path.getsize, segments(node, "tiered"))) < MIB
                            for node in rig.cluster), PATIENCE_S, "compaction and eviction")

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""A write that a kill interrupts takes effect once and succeeds, although it was delayed, or the
-state that its replay depends on has changed."""
+"""A write that a kill interrupts takes effect once, although it was delayed, or the state that its
+replay depends on has changed. An append also succeeds."""
 import glob
 import shutil
 
@@ -62,6 +62,19 @@ def a_delayed_write_is_stored_once():
     assert read("slow/0") == b"".join(LINES)
 
 
+def a_replayed_reject_is_not_refused():
+    """The kill comes between the commit and its response, so the replay finds no such record to
+    reject. ESTALE would claim that the write had no effect."""
+    make_topic("jobs")
+    append("jobs/0", b"bad\n")
+    make_group("g")
+    with opened(group("g/reject"), os.O_WRONLY) as fd:
+        with killed_in("writev"):
+            assert_errno("EHOSTUNREACH", os.write, fd, b"jobs 0 0\n")
+        assert_errno("ESTALE", os.write, fd, b"jobs 0 0\n")
+    assert_eq(b"bad\n", read("g.dlq/0"))
+
+
 def a_write_has_filled_the_disk():
     make_topic("full")
     line = b'{"value":"%s"}\n' % (b"x" * 900000)
@@ -83,6 +96,7 @@ NO_JOURNAL = {"TOPICFS_REFUSE": "io_uring,o_direct"}
 with GatedBroker(env=NO_JOURNAL) as broker:
     recovery_appends_to_the_same_partition()
     a_delayed_write_is_stored_once()
+    a_replayed_reject_is_not_refused()
 shutil.rmtree(DATA)
 os.mkdir(DATA)
 run("mount", "-t", "tmpfs", "-o", "size=16m", "none", DATA, cwd="/")

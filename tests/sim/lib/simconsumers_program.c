@@ -102,7 +102,7 @@ static struct taken take(struct program *p, int len)
 /* Checks that r is a permitted result of a member's commit, seek or rejection. */
 static void check_told(struct program *p, int r)
 {
-	if (r && r != -ESTALE && r != -ENOTCONN && r != -ENOSPC)
+	if (r && r != -ESTALE && r != -ENOTCONN && r != -ENOSPC && r != -EHOSTUNREACH)
 		simcluster_fail(p->c, "p%u is refused: %s", p->idx, log_errno_name(r));
 }
 
@@ -145,6 +145,7 @@ static void reject(struct program *p, const struct taken *t)
 	r = program_tell(p, NODE_GROUPS, "g/reject", text);
 	if (r != -EROFS && r != -ENOSPC)
 		check_told(p, r);
+	part->rejected[off] -= r == -ESTALE;
 	if (r)
 		return;
 	part->is_rejected[off] = true;

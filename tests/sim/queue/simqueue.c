@@ -106,11 +106,8 @@ static bool acknowledge(struct program *p, struct lease l, const char *verb)
 	job->end_cnt += accepts || rejects;
 	job->may_be_rejected |= rejects;
 	r = simqueue_ack(p, l, verb);
-	/* The other two may have taken effect before a failover repeated them. */
-	if (r == -ESTALE && accepts) {
-		MUST(p, model.is_cut_off[p->number]);
-		job->end_cnt--;
-	}
+	MUST(p, r != -ESTALE || !accepts || model.is_cut_off[p->number]);
+	job->end_cnt -= r == -ESTALE && (accepts || rejects);
 	job->is_done |= r >= 0 && (accepts || rejects);
 	job->is_rejected |=
 		r >= 0 && rejects && !(model.options.may_be_gone && model.options.may_be_gone(l));
