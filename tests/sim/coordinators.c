@@ -241,6 +241,7 @@ static void commit_at_the_last_coordinator(struct program *p)
 	struct program *sits, *commits, *busy;
 	unsigned own, next;
 	char text[20];
+	int r;
 
 	script_make_topic(p, "out", 1);
 	script_make_topic(p, "in", 1);
@@ -259,7 +260,9 @@ static void commit_at_the_last_coordinator(struct program *p)
 	busy = simcluster_program(c, be_busy, own);
 	script_isolate(c, own, false);
 	UNTIL(p, knows_of_another(c, own));
-	MUST(p, program_write(p, "in 0 1\n", 7) == -ESTALE);
+	r = program_write(p, "in 0 1\n", 7);
+	/* If it has stored the commit locally, it cannot know whether its successor has a copy. */
+	MUST(p, r == -ESTALE || r == -EHOSTUNREACH);
 	program_close(p);
 	is_busy = false;
 	UNTIL(p, busy->is_done && simcluster_is_whole(c));
