@@ -469,7 +469,8 @@ static void each_move(struct program *p)
 	for (unsigned kind = 0; kind < ARRAY_CNT(moves); kind++)
 		episode(&kind, 1);
 	MUST(p, r.committed_cnt && r.refused_cnt);
-	MUST(p, r.refusing != (1U << p->c->cnt) - 1);
+	/* Spread coordinators store the offsets of a request as one record, which limits them. */
+	MUST(p, (r.refusing == (1U << p->c->cnt) - 1) == metadata_is_spread(script_metadata(p->c)));
 }
 
 static void mixed_moves(struct program *p)
