@@ -108,8 +108,8 @@ static struct program *start_consumer(struct simcluster *c, unsigned broker)
 }
 
 /* Prepares a group whose coordinator cannot reach the leader of its dead-letter topic. Returns that
- * leader. */
-static unsigned block_letters(struct program *p)
+ * leader, which is broker `first` or a later one. */
+static unsigned block_letters(struct program *p, unsigned first)
 {
 	struct simcluster *c = p->c;
 	unsigned own, to;
@@ -120,7 +120,7 @@ static unsigned block_letters(struct program *p)
 	script_make_topic(p, "g.dlq", 1);
 	own = script_coordinator(c);
 	/* The leader of the dead-letter topic must have no other role. */
-	for (to = 0; script_copy(c, "__consumer_offsets", c->home, to);)
+	for (to = first; script_copy(c, "__consumer_offsets", c->home, to);)
 		to++;
 	lead_with(p, "g.dlq", 0, to);
 	for (unsigned i = 0; i < 3; i++)
@@ -140,7 +140,7 @@ static unsigned block_letters(struct program *p)
 static void letter_of_the_coordinator_before(struct program *p)
 {
 	struct simcluster *c = p->c;
-	unsigned to = block_letters(p), own = script_coordinator(c);
+	unsigned to = block_letters(p, 0), own = script_coordinator(c);
 	struct program *rejects = simcluster_program(c, reject_second, script_another(c, own, to));
 
 	program_sleep(p, 50000);
@@ -156,6 +156,22 @@ static void letter_of_the_coordinator_before(struct program *p)
 	script_start(p, own);
 }
 
+/* Hands the groups over to the coordinator's next replica. */
+static void rotate_home(struct program *p)
+{
+	struct simcluster *c = p->c;
+	const struct metadata_partition *home =
+		&metadata_find_topic(script_metadata(c), "__consumer_offsets")->partitions[c->home];
+	unsigned next = home->replicas[1] - 1;
+	char text[80];
+
+	MUST(p, home->leader == home->replicas[0]);
+	snprintf(text, sizeof(text), "reassign __consumer_offsets %u %u,%u,%u\n", c->home, next + 1,
+		 home->replicas[2], home->replicas[0]);
+	MUST(p, !control(p, next, text) && !control(p, next, "elect __consumer_offsets\n"));
+	UNTIL(p, script_coordinator(c) == next);
+}
+
 /*
  * The next coordinator finishes a rejection, and then refuses its repetition. The caller must not
  * be told that its write had no effect.
@@ -163,17 +179,24 @@ static void letter_of_the_coordinator_before(struct program *p)
 static void repeat_reject(struct program *p, bool is_at_coordinator)
 {
 	struct simcluster *c = p->c;
-	unsigned to = block_letters(p), own = script_coordinator(c);
-	unsigned mount = is_at_coordinator ? own : script_another(c, own, to);
-	struct program *rejects = simcluster_program(c, reject_second, mount);
+	struct program *rejects;
+	unsigned to, own, mount;
 
+	script_spread(p, "g");
+	/* The coordinator must have a replica of the dead letters, and still reach the controller.
+	 */
+	rotate_home(p);
+	to = block_letters(p, 1);
+	own = script_coordinator(c);
+	mount = is_at_coordinator ? own : script_another(c, own, to);
+	rejects = simcluster_program(c, reject_second, mount);
 	program_sleep(p, 50000);
 	MUST(p, !rejects->is_done);
-	script_isolate(c, own, true);
-	UNTIL(p, script_end_of(c, "g.dlq", 0, to) == 1);
-	script_isolate(c, own, false);
+	rotate_home(p);
 	UNTIL(p, rejects->is_done);
-	MUST(p, rejected >= 0 || rejected == -EHOSTUNREACH);
+	script_cut(c, own, to, false);
+	UNTIL(p, simcluster_is_whole(c));
+	MUST(p, rejected == -EHOSTUNREACH);
 	rejects = simcluster_program(c, reject_second, mount);
 	UNTIL(p, rejects->is_done);
 	MUST(p, rejected == -ESTALE && script_end_of(c, "g.dlq", 0, to) == 1);
