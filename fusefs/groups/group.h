@@ -7,6 +7,8 @@
 
 #include "fusefs/file_ops.h"
 
+#include <errno.h>
+
 /* group_names.c */
 /* The permission bits of a group's directory or file. */
 mode_t group_mode(const struct where *w);
@@ -26,7 +28,12 @@ MUST_CHECK int group_fill(struct fs *fs, const struct where *w, const struct be_
 /* A write is repeated after a change of coordinator, a reload or a crash. If both functions return
  * true, the repetition may have been refused because the first attempt took effect. */
 bool group_is_unsafe_to_repeat(enum node_kind kind, const void *text, size_t len);
-bool group_refusal_is_inconclusive(int err);
+
+static inline bool group_refusal_is_inconclusive(int err)
+{
+	return err == -ESTALE || err == -EBUSY || err == -ENOENT;
+}
+
 #define GROUP_REPEAT_TEXT                                                                          \
 	"the outcome is unknown: the coordinator changed or restarted, and refused the "           \
 	"repeated write, but the first attempt may have taken effect"

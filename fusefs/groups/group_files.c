@@ -76,11 +76,6 @@ bool group_is_unsafe_to_repeat(enum node_kind kind, const void *text, size_t len
 	       kind == NODE_REJECT;
 }
 
-bool group_refusal_is_inconclusive(int err)
-{
-	return err == -ESTALE || err == -EBUSY || err == -ENOENT;
-}
-
 /* Answers the request when everything that the group has committed is durable. */
 static void group_sync_parked(struct fs *fs, struct parked *p, int err, const struct be_why *why)
 {
