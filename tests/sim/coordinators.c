@@ -173,8 +173,8 @@ static void rotate_home(struct program *p)
 }
 
 /*
- * The next coordinator finishes a rejection, and then refuses its repetition. The caller must not
- * be told that its write had no effect.
+ * The next coordinator finishes a rejection, and then refuses its repetition. The write must not
+ * fail with an errno that promises that it had no effect.
  */
 static void repeat_reject(struct program *p, bool is_at_coordinator)
 {
