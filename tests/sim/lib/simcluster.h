@@ -429,6 +429,8 @@ bool simcluster_is_controller(const struct fleet_broker *b);
 bool simcluster_is_recovered(struct simcluster *c, struct fleet_broker *b);
 /* Whether all brokers are up, are in sync and have the same metadata. */
 bool simcluster_is_whole(struct simcluster *c);
+/* Like simcluster_is_whole(), and no broker treats a disk as full any longer. */
+bool simcluster_is_writable(struct simcluster *c);
 /* Like simcluster_is_whole(), and every high watermark has reached the log end offset. */
 bool simcluster_is_settled(struct simcluster *c);
 const char *simcluster_topic(unsigned topic);

@@ -165,6 +165,35 @@ bool simcluster_is_whole(struct simcluster *c)
 	return true;
 }
 
+/* Whether the broker still treats its own disk, or that of a follower, as full. */
+static bool sees_full_disk(struct host *b)
+{
+	struct store_stats stats;
+	bool is_full;
+
+	store_stats(b->store, &stats);
+	is_full = stats.full;
+	for (unsigned t = 0; t < CLUSTER_TOPICS; t++) {
+		const struct be_topic *topic = host_topic_find(b, simcluster_topic(t));
+		const struct part_replica *pr = topic ? topic->parts[0]->replica : NULL;
+
+		is_full |= pr && pr->r.is_full;
+		for (unsigned i = 0; pr && replica_leads(&pr->r) && i < pr->r.set.cnt; i++)
+			is_full |= pr->r.peers[i].is_full;
+	}
+	return is_full;
+}
+
+bool simcluster_is_writable(struct simcluster *c)
+{
+	if (!simcluster_is_whole(c))
+		return false;
+	for (unsigned i = 0; i < c->cnt; i++)
+		if (sees_full_disk(host_of(&c->fleet.v[i])))
+			return false;
+	return true;
+}
+
 bool simcluster_is_settled(struct simcluster *c)
 {
 	if (!simcluster_is_whole(c))
@@ -263,7 +292,8 @@ static void check_broker(struct simcluster *c, struct fleet_broker *b)
 
 	if (raft && raft_role(raft) == RAFT_LEADER)
 		claim(c, c->controllers, raft_term(raft), b->idx + 1, "controller of term");
-	for (unsigned t = 0; own && t < CLUSTER_TOPICS; t++) {
+	/* A broker that is shutting down has no file system during its last syncs. */
+	for (unsigned t = 0; own && own->fs && t < CLUSTER_TOPICS; t++) {
 		struct be_topic *topic =
 			own->fs->topics->find(own->fs->topics->ctx, simcluster_topic(t));
 		const struct part_replica *pr = topic ? topic->parts[0]->replica : NULL;

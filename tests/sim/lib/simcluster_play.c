@@ -186,7 +186,7 @@ void simcluster_finish(struct simcluster *c)
 {
 	simcluster_heal(c);
 	simcluster_must(c, have_room, "time does not pass");
-	simcluster_must(c, simcluster_is_whole, "the cluster is not whole again");
+	simcluster_must(c, simcluster_is_writable, "the cluster is not whole again");
 	if (c->consumers)
 		simcluster_must(c, consumers_are_done, "the group does not go on");
 	if (c->shippers)
