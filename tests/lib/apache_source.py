@@ -33,9 +33,15 @@ class Client:
 
     def retry(self, call, what: str):
         """Repeats a call while it fails or returns nothing, because brokers may be starting."""
+        seen = set()
+
         def attempt():
-            with contextlib.suppress(KafkaException):
+            try:
                 return call()
+            except KafkaException as e:
+                if str(e) not in seen:
+                    seen.add(str(e))
+                    print(f"waiting until {what}: {e}", flush=True)
             return pause(0.1)
         return wait_until(attempt, LIMIT_S, what)
 
@@ -47,10 +53,11 @@ class Client:
 
     def offsets(self, name: str, spec=None, is_stable: bool = False) -> list[int]:
         """The high watermarks, or the offsets of another OffsetSpec."""
-        places = [TopicPartition(name, p.id) for p in self.partitions(name)]
         level = IsolationLevel.READ_COMMITTED if is_stable else IsolationLevel.READ_UNCOMMITTED
 
         def ask() -> list[int]:
+            # This also refreshes the leaders that the client has cached.
+            places = [TopicPartition(name, p.id) for p in self.partitions(name)]
             found = self.admin.list_offsets(dict.fromkeys(places, spec or OffsetSpec.latest()),
                                             isolation_level=level)
             return [found[place].result().offset for place in places]
