@@ -129,6 +129,26 @@ void queue_begin(struct queue *q, int64_t start, int32_t epoch)
 
 /* ---- Waiting records ---- */
 
+static uint32_t waiting_cnt(const struct queue_heap *h)
+{
+	return h->cnt - h->done_cnt;
+}
+
+/* A heap cannot find an item, so a record that was accepted late stays until it is the first. */
+static void drop_done(const struct queue *q, struct queue_heap *h)
+{
+	for (; h->done_cnt && queue_is_done(q, h->v[0].off); h->done_cnt--)
+		heap_pop(h);
+}
+
+static struct queue_item pop_waiting(const struct queue *q, struct queue_heap *h)
+{
+	struct queue_item item = heap_pop(h);
+
+	drop_done(q, h);
+	return item;
+}
+
 static int64_t backoff_ms(const struct queue_entry *e)
 {
 	int64_t ms = e->queue->set->backoff_ms;
@@ -287,7 +307,8 @@ uint32_t queue_batch_limit(const struct queue *q, uint32_t deliveries, uint32_t 
 
 uint32_t queue_leasable(const struct queue *q)
 {
-	return (uint32_t)MAX(MIN(q->set->max_leases - q->lease_cnt, (int64_t)q->ready.cnt), 0);
+	return (uint32_t)MAX(
+		MIN(q->set->max_leases - q->lease_cnt, (int64_t)waiting_cnt(&q->ready)), 0);
 }
 
 bool queue_peek(struct queue *q, int64_t *ret_off, uint32_t *ret_deliveries)
@@ -297,7 +318,7 @@ bool queue_peek(struct queue *q, int64_t *ret_off, uint32_t *ret_deliveries)
 
 		/* max.deliveries may have been lowered. */
 		if (e && is_exhausted(e)) {
-			activate(q, heap_pop(&q->ready), e);
+			activate(q, pop_waiting(q, &q->ready), e);
 			continue;
 		}
 		*ret_off = q->ready.v[0].off;
@@ -310,7 +331,7 @@ bool queue_peek(struct queue *q, int64_t *ret_off, uint32_t *ret_deliveries)
 /* Takes the first ready record. */
 static struct queue_entry *pop_ready(struct queue *q)
 {
-	struct queue_item item = heap_pop(&q->ready);
+	struct queue_item item = pop_waiting(q, &q->ready);
 	struct queue_entry *e = queue_find(q, item.off);
 
 	if (e)
@@ -328,6 +349,7 @@ static void grant(struct queue_entry *e, struct queue_holder *h, const struct qu
 {
 	e->state = QUEUE_LEASED;
 	e->due_ms = 0;
+	e->has_expired = false;
 	e->holder = h;
 	e->lease = *lease;
 	e->leased_ms = mono_ms;
@@ -368,6 +390,25 @@ void queue_accept(struct queue_entry *e)
 {
 	PRE(e->holder);
 	finish(e);
+}
+
+bool queue_can_accept_late(const struct queue_entry *e, uint64_t token)
+{
+	return e->has_expired && e->state == QUEUE_WAITING && e->lease.token == token;
+}
+
+void queue_accept_late(struct queue_entry *e)
+{
+	struct queue *q = e->queue;
+	struct queue_heap *h = e->due_ms ? &q->delayed : &q->ready;
+
+	PRE(e->has_expired && e->state == QUEUE_WAITING);
+	/* In rare cases, an earlier rescan has given its key to another record. */
+	if (e->is_known && needs_key(q, e->key) && !e->holds_key)
+		queue_rescan(q);
+	h->done_cnt += e->is_known;
+	finish(e);
+	drop_done(q, h);
 }
 
 static void end_lease(struct queue_entry *e)
@@ -530,6 +571,7 @@ static uint32_t expire(struct queue *q, struct queue_time now)
 			q->expiry_ms = MIN(q->expiry_ms, e->expiry_ms);
 			continue;
 		}
+		e->has_expired = true;
 		queue_release(e, -1, now.wall_ms);
 		cnt++;
 	}
@@ -543,7 +585,7 @@ uint32_t queue_tick(struct queue *q, struct queue_time now)
 	for (uint32_t i = 0;
 	     i < TICK_RECORDS_MAX && q->delayed.cnt && q->delayed.v[0].time_ms <= now.wall_ms;
 	     i++) {
-		struct queue_item item = heap_pop(&q->delayed);
+		struct queue_item item = pop_waiting(q, &q->delayed);
 		struct queue_entry *e = queue_find(q, item.off);
 
 		if (e) {
@@ -653,12 +695,12 @@ void queue_stats(const struct queue *q, int64_t end, int64_t wall_ms, struct que
 {
 	struct queue_stats s = { .remaining = MAX(end, q->top) - q->start - q->done_cnt,
 				 .leased = q->lease_cnt,
-				 .delayed = q->delayed.cnt + q->dead_cnt,
+				 .delayed = waiting_cnt(&q->delayed) + q->dead_cnt,
 				 .blocked = q->keys.waiter_cnt };
 
 	s.available = s.remaining - s.leased - s.delayed - s.blocked;
 	if (q->ready.cnt && q->ready.v[0].time_ms >= 0)
 		s.age_ms = MAX(wall_ms - q->ready.v[0].time_ms, 0);
-	POST(s.available >= q->ready.cnt);
+	POST(s.available >= waiting_cnt(&q->ready));
 	*ret = s;
 }

@@ -12,6 +12,8 @@
  *     done <--- queue_on_letter() --- dead <--- rejected, or no deliveries left -----------+ |
  *       ^------------------------------------ queue_accept() --------------------------------+
  *
+ * After an expiry, queue_accept_late() can finish the record until it is leased again or dead.
+ *
  * With order=key, a record holds its key from `ready` until it is done.
  *
  * The stored state is `start` and the *chunks* (queue_record.h). They say which records are done,
@@ -89,7 +91,8 @@ struct queue_entry {
 	uint64_t key;
 	bool is_known; /* it was scanned, reclaimed or dead, so the scan skips it */
 	bool holds_key;
-	bool is_counted; /* the stored state has its delivery count */
+	bool is_counted;  /* the stored state has its delivery count */
+	bool has_expired; /* its last lease has expired; not stored */
 	/* LEASED. The holder is NULL if the lease was loaded and has not been reclaimed. */
 	struct queue_holder *holder;
 	struct queue_lease lease;
@@ -111,7 +114,8 @@ struct queue_item {
 struct queue_heap {
 	struct queue_item *v; /* owned */
 	uint32_t cnt, cap;
-	bool is_by_time; /* otherwise by offset */
+	uint32_t done_cnt; /* items that were accepted late; the first item is never one of them */
+	bool is_by_time;   /* otherwise by offset */
 };
 
 /* The keys that records hold, and the records that wait for them (queue_keys.c). */
@@ -207,6 +211,10 @@ void queue_return(struct queue_entry *e);
 /* A negative duration repeats the previous one. */
 void queue_renew(struct queue_entry *e, int64_t duration_ms, int64_t mono_ms);
 void queue_reject(struct queue_entry *e, const char *reason, size_t reason_len);
+/* Whether the record waits for another delivery because the lease with this token has expired. */
+bool queue_can_accept_late(const struct queue_entry *e, uint64_t token);
+/* Finishes such a record, and frees the entry. This may start the scan again. */
+void queue_accept_late(struct queue_entry *e);
 /* Moves all leases to another holder. */
 void queue_holder_move(struct queue_holder *from, struct queue_holder *to);
 

@@ -110,6 +110,26 @@ static struct queue_entry *find_lease(const struct acks *a, int64_t off)
 	return e->holder->owner && is_callers(e->holder->owner, a->caller) ? e : NULL;
 }
 
+/* The record's entry if the line accepts it with the token of its expired lease, or else NULL. */
+static struct queue_entry *find_late(const struct acks *a, int64_t off)
+{
+	bool applies = a->part && a->line.verb == ACK_ACCEPT && a->line.token;
+	struct queue_entry *e = applies ? queue_find(&a->part->q, off) : NULL;
+
+	return e && queue_can_accept_late(e, a->line.token) ? e : NULL;
+}
+
+static void accept_if_late(struct acks *a, int64_t off)
+{
+	struct queue_entry *e = find_late(a, off);
+
+	if (!e)
+		return;
+	a->q->crashes.cnt = 0;
+	queue_accept_late(e);
+	qpart_wake_up(a->part);
+}
+
 /* Whether an earlier write has had the same effect. */
 static bool is_repeated(const struct acks *a, int64_t off)
 {
@@ -210,7 +230,7 @@ static int check_line(struct acks *a)
 		return refuse_cnt(a);
 	a->record_cnt += l->to - l->from;
 	for (int64_t off = l->from; off < l->to; off++)
-		if (!find_lease(a, off) && !is_repeated(a, off))
+		if (!find_lease(a, off) && !find_late(a, off) && !is_repeated(a, off))
 			return refuse_stale(a, off);
 	if (l->verb == ACK_RELEASE && l->delay_ms > 0)
 		return check_release(a);
@@ -255,6 +275,8 @@ static void apply_line(struct acks *a)
 			queue_renew(e, l->delay_ms, now.mono_ms);
 		else if (e)
 			queue_reject(e, reason.text, reason.len);
+		else
+			accept_if_late(a, off);
 	}
 	/* A renewal changes nothing that is stored. Rewriting the head makes it wait for the
 	 * replicas, so that a deposed coordinator cannot confirm a lease. */

@@ -28,6 +28,7 @@ struct truth {
 	int64_t deliver_at_ms;
 	uint32_t deliveries;
 	struct queue_claim claim;
+	bool has_expired; /* its last lease has expired since the last failover */
 };
 
 struct world {
@@ -146,6 +147,7 @@ static struct queue_entry *lease(struct world *w)
 	check_delivery(w, off, deliveries);
 	e = queue_lease(&w->q, &w->holder, &l, w->now.mono_ms);
 	w->v[off].is_leased = true;
+	w->v[off].has_expired = false;
 	w->v[off].deliveries = deliveries;
 	queue_claim_of(e, &w->v[off].claim);
 	return e;
@@ -196,6 +198,24 @@ static void acknowledge(struct world *w)
 	store(w);
 }
 
+/* Tries the last token of every record, and an older one. */
+static void accept_late(struct world *w)
+{
+	for (int64_t off = w->start; off < w->end; off++) {
+		struct queue_entry *e = queue_find(&w->q, off);
+		struct truth *t = &w->v[off];
+		bool is_allowed = t->has_expired && !t->is_done &&
+				  (!w->set.max_deliveries || t->deliveries < w->set.max_deliveries);
+
+		MUST(is_allowed == (e && queue_can_accept_late(e, t->claim.lease.token)));
+		MUST(!e || !queue_can_accept_late(e, t->claim.lease.token - 1));
+		if (is_allowed && dice(w, 2)) {
+			t->is_done = true;
+			queue_accept_late(e);
+		}
+	}
+}
+
 static void write_letters(struct world *w)
 {
 	for (const struct queue_entry *e; (e = queue_next_dead(&w->q));) {
@@ -214,6 +234,7 @@ static void pass_time(struct world *w, int64_t ms)
 		const struct queue_entry *e = LIST_ENTRY(pos, struct queue_entry, of_holder);
 
 		w->v[e->off].is_leased = e->expiry_ms > w->now.mono_ms;
+		w->v[e->off].has_expired = !w->v[e->off].is_leased;
 	}
 	queue_tick(&w->q, w->now);
 }
@@ -255,7 +276,7 @@ static void fail_over(struct world *w)
 		bool was_leased = t->is_leased, is_back;
 
 		t->is_done = t->is_stored_done;
-		t->is_leased = false;
+		t->is_leased = t->has_expired = false;
 		if (!t->claim.deliveries || !dice(w, 4))
 			continue;
 		is_back = queue_reclaim(&w->q, &w->holder, &t->claim, true, w->now.mono_ms);
@@ -348,6 +369,8 @@ static void run(uint64_t seed)
 	queue_begin(&w->q, 0, -1);
 	for (unsigned i = 0; i < STEPS; i++) {
 		step(w);
+		if (!dice(w, 8))
+			accept_late(w);
 		if (i % 8 == 0)
 			check(w);
 	}

@@ -190,6 +190,43 @@ static void a_deposed_coordinator_renews_nothing(struct program *p)
 	program_close(p);
 }
 
+static struct lease outlast_lease(struct program *p, unsigned broker, uint64_t off)
+{
+	struct lease l;
+	int len;
+
+	MUST(p, !program_open_at(p, &p->c->fleet.v[broker], NODE_GROUPS,
+				 "g/topics/in@take=1,wait=9s,lease=1s", O_RDONLY));
+	len = program_read(p, 0);
+	MUST(p, len > 0);
+	p->data[len] = '\0';
+	l = simqueue_receive(p);
+	MUST(p, (uint64_t)l.off == off);
+	program_sleep(p, 2000000);
+	MUST(p, simqueue_ack(p, l, "renew") == -ESTALE);
+	return l;
+}
+
+/* A late accept survives a failover, but the next coordinator knows no expired token. */
+static void a_late_accept_needs_the_same_coordinator(struct program *p)
+{
+	unsigned old, other;
+	struct lease l;
+
+	set_up(p, "mode=queue\nredelivery.backoff.ms=0\n");
+	old = script_coordinator(p->c);
+	other = (old + 1) % p->c->cnt;
+	l = outlast_lease(p, other, 0);
+	MUST(p, simqueue_ack(p, l, "accept") >= 0);
+	program_close(p);
+	l = outlast_lease(p, other, 1);
+	restart(p, old, 3000000);
+	UNTIL(p, simcluster_is_whole(p->c));
+	MUST(p, simqueue_ack(p, l, "accept") == -ESTALE);
+	program_close(p);
+	MUST(p, look(p, NODE_GROUPS, "g/offsets/in/0") && !strcmp((char *)p->data, "1\n"));
+}
+
 static void delete_records(struct program *p)
 {
 	MUST(p, !program_administer(p, "control", "delete-records in 0 20062\n"));
@@ -234,6 +271,7 @@ static void deleted_records_are_not_a_lost_tail(struct program *p)
 static const struct script all[] = {
 	{ "deleted_records_are_not_a_lost_tail", deleted_records_are_not_a_lost_tail, 3 },
 	{ "a_deposed_coordinator_renews_nothing", a_deposed_coordinator_renews_nothing, 3 },
+	{ "a_late_accept_needs_the_same_coordinator", a_late_accept_needs_the_same_coordinator, 3 },
 	{ "leases_survive_failovers", leases_survive_failovers, 3 },
 	{ "keys_stay_in_order", keys_stay_in_order, 5 },
 	{ "leases_survive_failovers@g", leases_survive_failovers, 5 },

@@ -1,0 +1,59 @@
+#!/usr/bin/env python3
+# A job that outlasts its lease can still be accepted, and `work --renew` keeps its leases.
+from queues import *
+
+
+def expired(name: str, cnt: int = 1) -> list[dict]:
+    with Worker(name, request=f"records={cnt} lease.ms=1 holder=h") as w:
+        jobs = w.read()
+    wait_until(lambda: "leased" not in depth(name))
+    return jobs
+
+
+def check_accepted(name: str, *settings: str) -> None:
+    make_queue(name, *settings)
+    a, b, c = expired(name, 3)
+    for verb in ("release", "renew", "reject"):
+        assert_errno("ESTALE", ack, name, verb, b)
+    # Share groups acknowledge by holder.
+    assert_errno("ESTALE", put, name + "/ack", "accept t 0 1 holder=h\n")
+    assert_errno("ESTALE", put, name + "/ack", f"accept t 0 0..4 lease={a['lease']}\n")
+    for left, job in ((2, b), (2, b), (1, a), (0, c)):
+        ack(name, "accept", job)
+        assert_eq(left, sum(depth(name).values()))
+    with Worker(name) as w:
+        w.assert_idle()
+
+
+def check_refused() -> None:
+    make_queue("q")
+    (first,), (second,) = expired("q"), expired("q")
+    assert_errno("ESTALE", ack, "q", "accept", first)
+    put("q/seek", "t earliest\n")
+    assert_errno("ESTALE", ack, "q", "accept", second)
+    with Worker("q", request="") as w:
+        released = w.take("a")
+    ack("q", "release", released)
+    assert_errno("ESTALE", ack, "q", "accept", released)
+    assert_eq({"available": 3}, depth("q"))
+
+
+def check_work(name: str, condition: str, *options: str, lease: str) -> None:
+    """Runs one job, which ends when the jq condition holds for the queue's state."""
+    make_queue(name, "lease.ms=" + lease)
+    script = 'until jq -e "$1" "$0" >/dev/null; do sleep 0.05; done; echo ran'
+    assert_eq(b"ran\n", run(TOPICFS, "work", "--mount", MNT, "--once", *options, name, "one", "--",
+                            "sh", "-c", script, group(name + "/state"), condition))
+    assert_eq({}, depth(name))
+
+
+with Broker():
+    make_topic("t")
+    append("t/0", b"a\nb\nc\n")
+    check_accepted("ready")
+    check_accepted("delayed", "redelivery.backoff.ms=1h")
+    check_refused()
+    make_topic("one")
+    append("one/0", b"job\n")
+    check_work("late", ".queue.leased == 0", lease="50ms")
+    check_work("renewed", ".queue.lease_age_ms > 2500", "--renew", lease="2s")
