@@ -5,6 +5,7 @@
 #include <string.h>
 
 #define DIGITS "0123456789"
+#define TEXT_LEN_MAX 63U
 #define FRACTION_DIGITS_MAX 9U
 
 static const struct {
@@ -64,5 +65,20 @@ int duration_parse(const char *text, int64_t *ret_ms)
 			return -ERANGE;
 	} while (*text);
 	*ret_ms = total;
+	return 0;
+}
+
+int duration_parse_in(const char *text, size_t len, int64_t unit_ms, int64_t *ret_ms)
+{
+	char copy[TEXT_LEN_MAX + 1] = "";
+
+	if (!len || len > TEXT_LEN_MAX || memchr(text, 0, len))
+		return -EINVAL;
+	memcpy(copy, text, len);
+	if (!unit_ms || strspn(copy, DIGITS) < len)
+		return duration_parse(copy, ret_ms);
+	if (number_of(copy, len) > DURATION_MAX_MS / unit_ms)
+		return -ERANGE;
+	*ret_ms = number_of(copy, len) * unit_ms;
 	return 0;
 }

@@ -24,6 +24,9 @@ static void set_options(struct handle *h)
 	char why[STREAM_NAME_WHY_LEN];
 	enum view_format format;
 
+	if (h->kind == NODE_DATA && h->view.has_at && view_wait_ms(h->name) >= 0)
+		h->options = (struct stream_options){ .has_wait = true,
+						      .wait_ms = view_wait_ms(h->name) };
 	/* The lookup has checked the name. */
 	if (h->kind == NODE_STREAM && strchr(h->name, '@') &&
 	    stream_name_parse(h->name, &h->options, &format, why))

@@ -200,9 +200,12 @@ static void release(struct fs *fs, struct node *n)
 int node_new(struct fs *fs, const struct where *what, const struct view *view, const char *name,
 	     uint64_t *ret_nodeid)
 {
-	/* The kernel serializes the writes to an inode, so a writable name is never shared. */
-	bool shares =
-		view && view->has_at && !range_can_have_size(view) && !conditional_accepts(view);
+	bool has_age =
+		view && (view->from.kind == POSITION_AGE_MS || view->to.kind == POSITION_AGE_MS);
+	/* The kernel serializes the writes to an inode, so a writable name is never shared. Neither
+	 * is an age, which each lookup turns into a time. */
+	bool shares = view && view->has_at && !range_can_have_size(view) &&
+		      !conditional_accepts(view) && !has_age;
 	struct node *n;
 	char *copy;
 	int r;
@@ -230,6 +233,12 @@ int node_new(struct fs *fs, const struct where *what, const struct view *view, c
 			    .name = copy };
 	if (view)
 		n->view = *view;
+	if (has_age) {
+		int64_t now_ms = fs->be.now_ms(fs->be.ctx);
+
+		position_fix(&n->view.from, now_ms);
+		position_fix(&n->view.to, now_ms);
+	}
 	topic_ref(n->topic);
 	group_ref(n->group);
 	transaction_ref(n->transaction);

@@ -134,7 +134,7 @@ static int check_open(const struct fs *fs, const struct where *w, int flags, con
 		return -EPERM;
 	}
 	if (writes && w->kind == NODE_DATA && w->node->view.has_at &&
-	    !conditional_accepts(&w->node->view)) {
+	    (!conditional_accepts(&w->node->view) || view_wait_ms(w->node->name) >= 0)) {
 		*ret_why = "a name with this position is read-only: append to the name without @, "
 			   "or to PARTITION@OFFSET to expect an offset";
 		return -EPERM;

@@ -179,6 +179,12 @@ static void refuse_position(fuse_req_t req, const struct where *dir, const char 
 	const char *position = strchr(name, '@') + 1;
 	size_t len = strlen(position);
 
+	if (strchr(position, '=')) {
+		fs_refuse(req, -ENOENT, dir, name,
+			  "invalid position or option after @; expected POSITION,wait=DURATION, as "
+			  "in 0@42,wait=1s or all@latest,wait=30s.json; a range has no options");
+		return;
+	}
 	view_cut_format(position, &len);
 	fs_refuse(req, -ENOENT, dir, name,
 		  "invalid position \"%.*s\" after @; expected " POSITION_FORM

@@ -1,11 +1,14 @@
 #include "fusefs/view.h"
 
+#include "base/duration.h"
 #include "base/limits.h"
 #include "base/rfc3339.h"
 #include "record/json_time.h"
 
 #include <errno.h>
 #include <string.h>
+
+#define WAIT_OPTION ",wait="
 
 /* A decimal number without leading zeros, of exactly len characters and at most max. */
 static bool number(const char *text, size_t len, int64_t max, int64_t *ret)
@@ -50,6 +53,8 @@ int position_parse(const char *text, size_t len, bool allow_offset, struct posit
 		p.kind = POSITION_LATEST;
 	else if (len && text[0] == '-' && number(text + 1, len - 1, INT64_MAX, &p.value))
 		p.kind = POSITION_LAST_N;
+	else if (len && text[0] == '-' && !duration_parse_in(text + 1, len - 1, 0, &p.value))
+		p.kind = POSITION_AGE_MS;
 	else if (len && text[0] == 't' && number(text + 1, len - 1, INT64_MAX, &p.value) &&
 		 !json_time_unit(p.value))
 		p.kind = POSITION_TIME_MS;
@@ -62,6 +67,12 @@ int position_parse(const char *text, size_t len, bool allow_offset, struct posit
 	POST(p.kind != POSITION_NONE);
 	*ret_position = p;
 	return 0;
+}
+
+void position_fix(struct position *p, int64_t now_ms)
+{
+	if (p->kind == POSITION_AGE_MS)
+		*p = (struct position){ POSITION_TIME_MS, now_ms - p->value };
 }
 
 enum view_format view_cut_format(const char *name, size_t *len)
@@ -93,14 +104,43 @@ size_t view_stem_len(const char *name, enum view_format format)
 	return view_cut_format(name, &len) == format ? len : strlen(name);
 }
 
+/* Cuts a valid wait= off the end of the text, and returns its value or -1. A time can have a comma
+ * too. */
+static int64_t cut_wait(const char *text, size_t *len)
+{
+	const char *option = memmem(text, *len, WAIT_OPTION, strlen(WAIT_OPTION)), *value;
+	size_t value_len;
+	int64_t ms = 0;
+
+	if (!option)
+		return -1;
+	value = option + strlen(WAIT_OPTION);
+	value_len = *len - (size_t)(value - text);
+	if (!is_word(value, value_len, "0") && duration_parse_in(value, value_len, 0, &ms))
+		return -1;
+	*len = (size_t)(option - text);
+	return ms;
+}
+
+int64_t view_wait_ms(const char *name)
+{
+	size_t len = strlen(name);
+
+	view_cut_format(name, &len);
+	return cut_wait(name, &len);
+}
+
 /* What stands between "@" and the format. */
 static int parse_ends(const char *text, size_t len, struct view *v)
 {
+	bool waits = cut_wait(text, &len) >= 0;
 	const char *dots = memmem(text, len, "..", 2);
 	size_t from_len = dots ? (size_t)(dots - text) : len;
 	bool allow_offset = v->what == VIEW_PARTITION;
 	int rc = position_parse(text, from_len, allow_offset, &v->from);
 
+	if (waits && dots)
+		return -EINVAL;
 	v->has_at = true;
 	v->is_range = dots != NULL;
 	if (rc || !dots || from_len + 2 == len)

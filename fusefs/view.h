@@ -1,10 +1,10 @@
 /*
  * The names below a topic that select what of it is seen, where that starts, and in which format:
  *
- *   NAME     = PARTITION [ "@" POSITION [ ".." [ POSITION ] ] ] [ "." FORMAT ]
+ *   NAME     = PARTITION [ "@" POSITION [ ".." [ POSITION ] | ",wait=" DURATION ] ] [ "." FORMAT ]
  *   PARTITION= a number, or "all"
  *   POSITION = earliest | latest | OFFSET | -N | RFC 3339 time | tMILLISECONDS since 1970, unless
- *              their size tells that they are seconds or the like
+ *              their size tells that they are seconds or the like | -DURATION, an age
  *   FORMAT   = lines (the default) | json | jsonl | msg | batch
  *
  *   0  0.lines           the plain file: seekable, growing
@@ -36,6 +36,7 @@ enum position_kind {
 	POSITION_LAST_N,   /* value: how many of the last records, 0 or more */
 	POSITION_TIME_MS,  /* value: since the epoch, negative before it; the first record of that
 			    * time or later */
+	POSITION_AGE_MS,   /* value: the age; position_fix() must turn it into a time */
 };
 
 struct position {
@@ -65,7 +66,8 @@ struct view {
 
 /* For the sentence that refuses another one. */
 #define POSITION_FORM                                                                              \
-	"earliest, latest, an offset, -N, a time with its zone (2026-02-02T10:30:00Z or "          \
+	"earliest, latest, an offset, -N, an age (-5m), a time with its zone "                     \
+	"(2026-02-02T10:30:00Z or "                                                                \
 	"2026-02-02T10:30:00+01:00), or t and milliseconds since 1970 (t1770028200000)"
 
 /*
@@ -74,6 +76,9 @@ struct view {
  * exist.
  */
 MUST_CHECK int view_parse(const char *name, struct view *ret_view);
+
+/* The wait= of a valid name, or -1. It is not in struct view, because the relay stores that. */
+int64_t view_wait_ms(const char *name);
 
 /* Cuts ".FORMAT" off the end of a name of *len characters; one without it is lines. */
 enum view_format view_cut_format(const char *name, size_t *len);
@@ -86,5 +91,7 @@ size_t view_stem_len(const char *name, enum view_format format);
  */
 MUST_CHECK int position_parse(const char *text, size_t len, bool allow_offset,
 			      struct position *ret_position);
+/* Turns an age into a time, and leaves any other position unchanged. */
+void position_fix(struct position *p, int64_t now_ms);
 
 #endif

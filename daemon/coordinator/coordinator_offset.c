@@ -381,6 +381,7 @@ static int seek_line(struct coordinator *c, struct coord_group *g, int32_t tgid,
 		snprintf(why->text, sizeof(why->text), "%s", sentence);
 		return r;
 	}
+	position_fix(&pos, c->host->now_ms);
 	to = l->has_partition ? from + 1 : t->part_cnt;
 	p->seek_cnt += to - from;
 	if (p->seek_cnt > SEEKS_A_WRITE) {

@@ -58,6 +58,8 @@ int consume_position(struct be_partition *part, const struct position *pos, int6
 		return part_back(part, part_view(part)->end, pos->value, ret_offset, &cnt);
 	case POSITION_TIME_MS:
 		return part_offset_of_time(part, pos->value, ret_offset);
+	case POSITION_AGE_MS:
+		break;
 	}
 	return -EINVAL;
 }

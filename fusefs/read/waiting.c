@@ -8,6 +8,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 
 /* Many events can let a stream end, such as a rebalance or a partition that goes offline. */
 #define END_RECHECK_MS 100
@@ -100,9 +101,64 @@ static struct parked *park_read(struct fs *fs, fuse_req_t req, struct handle *h,
 	return p;
 }
 
+/* Returns 0 if the ends of the stream's partitions are up to date, -EAGAIN while another broker is
+ * asked, or -EHOSTUNREACH with why. */
+static int check_ends(struct handle *h, struct be_why *why)
+{
+	uint32_t cnt = h->part ? 1 : h->topic->part_cnt;
+	int r = 0;
+
+	for (uint32_t i = 0; i < cnt; i++) {
+		struct be_partition *part = h->part ?: h->topic->parts[i];
+		enum part_state state = part_state(part);
+		int err = state == PART_ONLINE ? part_open(part, why) : -EHOSTUNREACH;
+
+		if (err == -EAGAIN) {
+			r = err;
+		} else if (err || part_may_lack(part)) {
+			snprintf(
+				why->text, sizeof(why->text),
+				"cannot tell whether partition %u has new records; its state is %s",
+				part->number, part_state_name(state));
+			return -EHOSTUNREACH;
+		}
+	}
+	return r;
+}
+
+/* A stream with wait= and without a group has no record. Like a group's stream, it ignores
+ * O_NONBLOCK, and outlasts an outage for request.timeout.ms. */
+static void wait_or_end(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+			unsigned flags, struct parked *p)
+{
+	bool is_overdue =
+		p && p->wait_end_ms && fs->be.timers->now_ms - p->wait_end_ms >= fs->be.timeout_ms;
+	struct be_why why = { 0 };
+	int r;
+
+	flags &= ~(unsigned)O_NONBLOCK;
+	if (!h->options.wait_ms)
+		flags |= READ_HAS_WAITED;
+	r = flags & READ_HAS_WAITED ? check_ends(h, &why) : -ENOMSG;
+	if (!r) {
+		consume_unpark(fs, p);
+		fuse_reply_buf(req, NULL, 0);
+	} else if (r == -EAGAIN) {
+		consume_warm(fs, req, h, size, off, flags, p);
+	} else if (r == -EHOSTUNREACH && is_overdue) {
+		consume_fail(fs, req, h, p, r, why.text);
+	} else {
+		consume_park(fs, req, h, size, off, flags, p);
+	}
+}
+
 void consume_wait(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
 		  unsigned flags, struct parked *p)
 {
+	if (h->kind == NODE_DATA && h->options.has_wait) {
+		wait_or_end(fs, req, h, size, off, flags, p);
+		return;
+	}
 	if (flags & O_NONBLOCK) {
 		struct where w = { .kind = h->kind, .topic = h->topic };
 

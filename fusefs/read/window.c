@@ -174,6 +174,7 @@ static bool is_at_hand(const struct handle *h, const struct position *pos)
 		return !h->part;
 	case POSITION_OFFSET:
 	case POSITION_TIME_MS:
+	case POSITION_AGE_MS:
 		break;
 	}
 	return false;

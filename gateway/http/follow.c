@@ -1,5 +1,7 @@
 #include "gateway/http/follow.h"
 
+#include "base/duration.h"
+
 #include "base/limits.h"
 #include "gateway/http/feed.h"
 #include "gateway/http/filter/filter.h"
@@ -163,6 +165,7 @@ static struct stream *start_at_id(struct request *q, const struct follow_query *
 bool follow_start(struct request *q, struct answer *a, const struct follow_query *query)
 {
 	const char *id = request_header(q, "Last-Event-ID"), *from = query->from;
+	int64_t age_ms = 0;
 	struct stream *s;
 
 	a->type = "text/event-stream";
@@ -173,10 +176,11 @@ bool follow_start(struct request *q, struct answer *a, const struct follow_query
 	s = stream_new(q, query, 1, query->is_all);
 	if (!s)
 		return false;
-	/* "latest" and -N would mean something else on resume, so they become times. For -N, the
-	 * first record supplies the time. */
-	if (!strcmp(from, "latest"))
-		snprintf(s->base, sizeof(s->base), "t%lld", (long long)mount_now_ms());
+	/* "latest", an age and -N would mean something else on resume, so they become times. For
+	 * -N, the first record supplies the time. */
+	if (!strcmp(from, "latest") || (*from == '-' && !duration_parse(from + 1, &age_ms)))
+		snprintf(s->base, sizeof(s->base), "t%lld",
+			 (long long)MAX(mount_now_ms() - age_ms, 0));
 	else if (*from != '-')
 		snprintf(s->base, sizeof(s->base), "%s", from);
 	if (!feed_open(&s->feeds[0], &q->http->mount, q->name, query->name, q->is_decoded,

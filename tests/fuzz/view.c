@@ -28,6 +28,9 @@ static void put_position(struct buf *b, const struct position *p)
 	case POSITION_LAST_N:
 		buf_printf(b, "-%lld", (long long)p->value);
 		break;
+	case POSITION_AGE_MS:
+		buf_printf(b, "-%lldms", (long long)p->value);
+		break;
 	case POSITION_TIME_MS:
 		if (p->value >= 0 && !json_time_unit(p->value)) {
 			buf_printf(b, "t%lld", (long long)p->value);
@@ -120,6 +123,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 	CHECK(!err || err == -ENOENT || err == -EINVAL);
 	if (!err)
 		check_view(&v);
+	CHECK(err || view_wait_ms(name) < 0 || (v.has_at && !v.is_range));
 	CHECK(!err_with || (err_with == -EINVAL && err_without == -EINVAL));
 	if (!err_with)
 		CHECK(with.kind != POSITION_NONE && is_sane(&with, VIEW_PARTITION));
