@@ -46,7 +46,7 @@ int main(int argc, char **argv)
 	case COMMAND_SANDBOX:
 		return cmd_sandbox(&o.sandbox);
 	case COMMAND_HEALTH:
-		return cmd_health(o.path, o.timeout_s);
+		return cmd_health(o.path, o.timeout_ms);
 	case COMMAND_TOP:
 		return cmd_top(&o.top);
 	case COMMAND_BESIDE:

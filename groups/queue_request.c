@@ -53,13 +53,15 @@ static int take_options(struct slice *line, unsigned number, const char *const *
 static int parse_option(const struct slice *value, unsigned number, const char *name, int64_t min,
 			int64_t max, int64_t *ret, char *ret_sentence)
 {
+	bool is_ms = strstr(name, ".ms");
 	uint64_t v = 0;
 
 	if (!value->p)
 		return 0;
-	if (parse_num(value, (uint64_t)max, &v) || (int64_t)v < min)
-		return refuse(ret_sentence, number, "%s takes %lld to %lld, not \"%.*s\"", name,
-			      (long long)min, (long long)max, shown(value), value->p);
+	if ((is_ms ? parse_ms : parse_num)(value, (uint64_t)max, &v) || (int64_t)v < min)
+		return refuse(ret_sentence, number, "%s takes %lld to %lld, not \"%.*s\"%s", name,
+			      (long long)min, (long long)max, shown(value), value->p,
+			      is_ms ? "; units work too, as in 10m" : "");
 	*ret = (int64_t)v;
 	return 0;
 }

@@ -389,7 +389,7 @@ static int parse_timeout(const struct join_words *w, enum join_word word, int64_
 
 	if (!value->p)
 		return 0;
-	if (parse_num(value, INT32_MAX, &v) || v < GROUP_TIMEOUT_MIN_MS)
+	if (parse_ms(value, INT32_MAX, &v) || v < GROUP_TIMEOUT_MIN_MS)
 		return refuse(ret_sentence, w->line, "%s takes %d to %d, not \"%.*s\"",
 			      join_names[word], GROUP_TIMEOUT_MIN_MS, INT32_MAX, shown(value),
 			      value->p);

@@ -4,6 +4,7 @@
 #ifndef TOPICFS_GROUPS_REQUEST_WORDS_H
 #define TOPICFS_GROUPS_REQUEST_WORDS_H
 
+#include "base/duration.h"
 #include "base/name.h"
 #include "groups/request.h"
 
@@ -179,6 +180,19 @@ static inline bool is_word(const struct slice *word, const char *name, struct sl
 		return false;
 	*ret_value = (struct slice){ .p = word->p + len + 1, .len = word->len - len - 1 };
 	return true;
+}
+
+/* Like parse_num(), for a number of milliseconds or a duration with a unit. */
+static inline int parse_ms(const struct slice *s, uint64_t max, uint64_t *ret)
+{
+	int64_t ms;
+
+	if (duration_parse_in(s->p, s->len, 0, &ms))
+		return parse_num(s, max, ret);
+	if ((uint64_t)ms > max)
+		return -ERANGE;
+	*ret = (uint64_t)ms;
+	return 0;
 }
 
 #endif

@@ -5,6 +5,7 @@
  * The thorough instrument is tests/bench.
  */
 #include "base/buf.h"
+#include "base/duration.h"
 #include "base/limits.h"
 #include "daemon/config/commands.h"
 #include "daemon/paths.h"
@@ -325,11 +326,14 @@ static int parse(struct bench *b, int argc, char **argv, const char **ret_dir,
 	opterr = 0;
 	while ((option = getopt_long(argc, argv, "", table, NULL)) != -1) {
 		char *end = "";
+		int64_t ms;
 
 		if (option == 'd')
 			*ret_dir = optarg;
 		else if (option == 'p')
 			b->pairs = (unsigned)MIN(strtoul(optarg, &end, 10), PAIRS_MAX + 1UL);
+		else if (option == 's' && !duration_parse(optarg, &ms))
+			b->seconds = (double)ms / 1000;
 		else if (option == 's')
 			b->seconds = strtod(optarg, &end);
 		else

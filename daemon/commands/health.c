@@ -60,9 +60,9 @@ static void read_health(const char *broker, int fd)
 }
 
 /* Returns NULL, or why the text is incomplete. */
-static const char *collect(int fd, uint32_t timeout_s, struct buf *text)
+static const char *collect(int fd, uint32_t timeout_ms, struct buf *text)
 {
-	int64_t end_ms = terminal_now_ms() + timeout_s * 1000LL;
+	int64_t end_ms = terminal_now_ms() + timeout_ms;
 	char piece[16384];
 
 	while (!text->len || text->data[text->len - 1]) {
@@ -82,7 +82,7 @@ static const char *collect(int fd, uint32_t timeout_s, struct buf *text)
 	return NULL;
 }
 
-static const char *ask(const char *broker, uint32_t timeout_s, struct buf *text)
+static const char *ask(const char *broker, uint32_t timeout_ms, struct buf *text)
 {
 	const char *fault;
 	pid_t child;
@@ -94,7 +94,7 @@ static const char *ask(const char *broker, uint32_t timeout_s, struct buf *text)
 	if (!child)
 		read_health(broker, fds[1]);
 	close(fds[1]);
-	fault = child < 0 ? "cannot start a process" : collect(fds[0], timeout_s, text);
+	fault = child < 0 ? "cannot start a process" : collect(fds[0], timeout_ms, text);
 	close(fds[0]);
 	if (child > 0 && fault)
 		kill(child, SIGKILL);
@@ -103,7 +103,7 @@ static const char *ask(const char *broker, uint32_t timeout_s, struct buf *text)
 	return fault;
 }
 
-int cmd_health(const char *broker, uint32_t timeout_s)
+int cmd_health(const char *broker, uint32_t timeout_ms)
 {
 	struct buf text = { 0 };
 	char found[PATH_MAX] = "";
@@ -111,7 +111,7 @@ int cmd_health(const char *broker, uint32_t timeout_s)
 	int status = HEALTHY;
 
 	broker = broker ? broker : fault ? "" : found;
-	fault = fault ?: ask(broker, timeout_s, &text);
+	fault = fault ?: ask(broker, timeout_ms, &text);
 	if (fault)
 		put_unreachable(&text, broker, fault);
 	/* The worst problem comes first. */

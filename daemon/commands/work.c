@@ -6,7 +6,7 @@
  * cannot, it closes the stream instead, because the next read could accept a failed record.
  *
  * A stream on the socket ends when its broker restarts. Its lease then gets a duration, so the main
- * thread renews it until the job has ended.
+ * thread renews it until the job has ended. With --renew, it renews the lease of every running job.
  */
 #include "daemon/commands/child.h"
 #include "daemon/commands/retry.h"
@@ -29,6 +29,7 @@
 
 #define READ_LEN (32 * KIB)
 #define RENEW_MS 5000
+#define RENEW_MIN_MS 10
 #define FAILURE_LEN 300
 #define REASON_LEN (FAILURE_LEN + 2 + CHILD_ERRORS_LEN)
 
@@ -38,7 +39,8 @@ struct work {
 	int stop_fd;  /* readable once no more jobs may start */
 	int ended_fd; /* counts the workers that have ended */
 	atomic_bool is_stopped, has_failed;
-	bool renews; /* it uses the socket, and the queue sets no lease.ms */
+	bool renews; /* --renew, or it uses the socket and the queue sets no lease.ms */
+	int renew_ms;
 };
 
 struct worker {
@@ -148,10 +150,27 @@ static void renew(struct worker *w)
 	struct refusal r = { 0 };
 
 	pthread_mutex_lock(&w->lock);
-	if (w->renewal.len && mount_file_has_ended(w->stream))
+	if (w->renewal.len && (w->work->options->renews || mount_file_has_ended(w->stream)))
 		mount_write(&w->work->mount, &w->renewal, &r, "groups/%s/ack",
 			    w->work->options->group);
+	if (r.err == ESTALE)
+		buf_reset(&w->renewal);
 	pthread_mutex_unlock(&w->lock);
+}
+
+/* Renews three times per lease. The queue's lease.ms can change while the workers run. */
+static void update_renew_interval(struct work *all)
+{
+	struct refusal r = { 0 };
+	struct buf config = { 0 };
+
+	if (mount_read(&all->mount, &config, &r, "groups/%s/config", all->options->group)) {
+		int lease_ms = (int)word_uint(text_setting(&config, "lease.ms"));
+
+		all->renew_ms =
+			lease_ms ? MIN(MAX(lease_ms / 3, RENEW_MIN_MS), RENEW_MS) : RENEW_MS;
+	}
+	buf_fini(&config);
 }
 
 static bool acknowledge(struct worker *w, const char *verb, const struct work_job *job,
@@ -194,6 +213,8 @@ static bool process(struct worker *w, struct word line)
 	if (*w->reason && w->refusal.err == EINVAL && acknowledge(w, verb, &job, lease, ""))
 		return true;
 	report(&job, "not acknowledged, so it may run again: ", w->refusal.detail);
+	if (w->refusal.err == ESTALE && !o->renews)
+		report(&job, "use --renew if jobs take longer than the queue's lease.ms", "");
 	return w->refusal.err == ESTALE;
 }
 
@@ -296,6 +317,7 @@ static bool check_queue(struct work *all, struct refusal *r)
 			      o->group);
 	good = good && child_can_run(o->argv[0], r);
 	all->renews = good && all->mount.is_socket && !word_uint(text_setting(&config, "lease.ms"));
+	all->renews |= o->renews;
 	buf_fini(&config);
 	return good &&
 	       (mount_permits(&all->mount, R_OK, r, "topics/%s/all", o->topic) ||
@@ -311,7 +333,9 @@ static void supervise(struct work *all, int signal_fd, struct worker *workers, u
 	eventfd_t ended;
 
 	for (uint64_t cnt = worker_cnt; cnt;) {
-		if (poll(p, ARRAY_CNT(p), all->renews ? RENEW_MS : -1) < 0)
+		if (all->options->renews)
+			update_renew_interval(all);
+		if (poll(p, ARRAY_CNT(p), all->renews ? all->renew_ms : -1) < 0)
 			continue;
 		for (uint32_t i = 0; all->renews && i < worker_cnt; i++)
 			renew(&workers[i]);
@@ -331,6 +355,7 @@ static void supervise(struct work *all, int signal_fd, struct worker *workers, u
 int cmd_work(const struct work_options *options)
 {
 	struct work all = { .options = options,
+			    .renew_ms = RENEW_MS,
 			    .stop_fd = eventfd(0, EFD_CLOEXEC),
 			    .ended_fd = eventfd(0, EFD_CLOEXEC) };
 	struct refusal refusal = { 0 };

@@ -1,3 +1,4 @@
+#include "base/duration.h"
 #include "daemon/config/options_impl.h"
 
 #include "daemon/config/version.h"
@@ -141,6 +142,17 @@ static void parse_beside(struct parse *p, int argc, char **argv)
 	p->ret->command = COMMAND_BESIDE;
 }
 
+/* Parses a duration of at least one second. A number without a unit counts seconds. */
+static bool parse_seconds(const char *text, int64_t max_s, uint32_t *ret_ms)
+{
+	int64_t ms;
+
+	if (duration_parse_in(text, strlen(text), 1000, &ms) || ms < 1000 || ms > max_s * 1000)
+		return false;
+	*ret_ms = (uint32_t)ms;
+	return true;
+}
+
 static const struct option top_table[] = {
 	{ "help", no_argument, NULL, OPT_HELP },
 	{ "mount", required_argument, NULL, OPT_MOUNT },
@@ -152,7 +164,6 @@ static const struct option top_table[] = {
 static void parse_top(struct parse *p, int argc, char **argv)
 {
 	struct top_options *t = &p->ret->top;
-	uint32_t seconds = 0;
 	int option;
 
 	*t = (struct top_options){ .interval_ms = TOP_INTERVAL_MS };
@@ -164,12 +175,11 @@ static void parse_top(struct parse *p, int argc, char **argv)
 		if (option == OPT_MOUNT) {
 			t->mount = optarg;
 		} else if (option == OPT_INTERVAL) {
-			if (!parse_u32(optarg, 1, TOP_INTERVAL_MAX_S, &seconds)) {
+			if (!parse_seconds(optarg, TOP_INTERVAL_MAX_S, &t->interval_ms)) {
 				parse_fail(p, "--interval takes 1 to %d seconds, not '%s'",
 					   TOP_INTERVAL_MAX_S, optarg);
 				return;
 			}
-			t->interval_ms = seconds * 1000;
 		} else if (!parse_u32(optarg, 0, UINT32_MAX, &t->cnt)) {
 			parse_fail(p, "--count takes a number, not '%s'", optarg);
 			return;
@@ -185,7 +195,7 @@ static void parse_top(struct parse *p, int argc, char **argv)
 }
 
 /* A broker takes up to two seconds to ask the others, and Nagios waits for ten. */
-#define HEALTH_TIMEOUT_S 5
+#define HEALTH_TIMEOUT_MS 5000
 
 static const struct option health_table[] = {
 	{ "timeout", required_argument, NULL, OPT_INTERVAL },
@@ -197,13 +207,13 @@ static void parse_health(struct parse *p, int argc, char **argv)
 {
 	int option;
 
-	p->ret->timeout_s = HEALTH_TIMEOUT_S;
+	p->ret->timeout_ms = HEALTH_TIMEOUT_MS;
 	while ((option = getopt_long(argc, argv, ":", health_table, NULL)) != -1) {
 		if (option != OPT_INTERVAL) {
 			parse_fail_option(p, option, argv);
 			return;
 		}
-		if (!parse_u32(optarg, 1, 3600, &p->ret->timeout_s)) {
+		if (!parse_seconds(optarg, 3600, &p->ret->timeout_ms)) {
 			parse_fail(p, "--timeout must be between 1 and 3600 seconds");
 			return;
 		}
@@ -308,7 +318,7 @@ static const struct subcommand subcommands[] = {
 	  "  echo 'drain 3' | topicfs file data write cluster/control\n"
 	  "\n" HELP_ONLY,
 	  parse_file, OPERATE },
-	{ "work", "--mount DIR [--jobs N] [--once] GROUP TOPIC -- COMMAND [ARGUMENT]...",
+	{ "work", "--mount DIR [OPTION]... GROUP TOPIC -- COMMAND [ARGUMENT]...",
 	  "Run a command for each record of a queue",
 	  "The value is on standard input. The variables TOPICFS_JOB_KEY, TOPICFS_JOB_OFFSET and\n"
 	  "TOPICFS_JOB_DELIVERIES describe the record. Exit status 0 accepts the record, and any\n"
@@ -319,6 +329,7 @@ static const struct subcommand subcommands[] = {
 	  "\n"
 	  "  --mount DIR    the mount point; without a mount, use --data DIR or --socket PATH\n"
 	  "  --jobs N       commands that run at a time, 1 to 200 (default 1)\n"
+	  "  --renew        renew the leases of running jobs, so that they can outlast lease.ms\n"
 	  "  --once         exit when no record is available\n" HELP_ONLY,
 	  parse_work, PROCESS },
 	{ "pipe", "--mount DIR [OPTION]... GROUP FROM TO -- COMMAND [ARGUMENT]...",
@@ -392,7 +403,7 @@ static const struct subcommand subcommands[] = {
 	  "\n"
 	  "  --dir DIR      working directory (default $TMPDIR, or /tmp)\n"
 	  "  --pairs N      runs on each file system, 1 to 99 (default 5)\n"
-	  "  --seconds S    duration of one run, 0.05 to 60 (default 0.5)\n" HELP_ONLY,
+	  "  --seconds S    duration of one run, 50ms to 60s (default 0.5)\n" HELP_ONLY,
 	  parse_bench, OPERATE },
 	{ "http", "--mount DIR [OPTION]...", "Serve a mount over HTTP: API, console, metrics", "",
 	  parse_beside, SERVE },
@@ -406,7 +417,8 @@ static const struct subcommand subcommands[] = {
 	  "Example:\n"
 	  "  topicfs health /srv/topicfs\n"
 	  "\n"
-	  "  --timeout SECONDS    how long to wait for the broker (default 5)\n" HELP_ONLY,
+	  "  --timeout SECONDS    how long to wait for the broker, as in 30 or 1m (default "
+	  "5)\n" HELP_ONLY,
 	  parse_health, OPERATE },
 	{ "top", "[--interval SECONDS] [--count N] [MOUNT]",
 	  "Show live throughput, lag and replication status",
@@ -416,7 +428,7 @@ static const struct subcommand subcommands[] = {
 	  "  topicfs top --interval 5 mnt\n"
 	  "\n"
 	  "  --mount DIR          a mount point, data directory or socket; the same as MOUNT\n"
-	  "  --interval SECONDS   time between refreshes (default 1)\n"
+	  "  --interval SECONDS   time between refreshes, as in 30 or 1m (default 1)\n"
 	  "  --count N            exit after N refreshes (default 0: never)\n" HELP_ONLY,
 	  parse_top, OPERATE },
 };

@@ -98,7 +98,7 @@ struct work_options {
 	const char *broker; /* a mount point, a data directory or a socket */
 	const char *group, *topic;
 	uint32_t job_cnt;
-	bool is_once;
+	bool is_once, renews;
 	char **argv; /* the command; ends with NULL */
 };
 
@@ -122,8 +122,8 @@ struct options {
 	int status; /* exit status where command is COMMAND_NONE */
 	struct broker_options broker;
 	struct top_options top;
-	const char *path;   /* of VERIFY, DUMP, RELOAD, PREPARE_STOP and HEALTH */
-	uint32_t timeout_s; /* of HEALTH */
+	const char *path;    /* of VERIFY, DUMP, RELOAD, PREPARE_STOP and HEALTH */
+	uint32_t timeout_ms; /* of HEALTH */
 	struct backup_options backup;
 	struct work_options work;
 	struct pipe_options pipe;

@@ -18,6 +18,7 @@ static const struct option work_table[] = {
 	{ "socket", required_argument, NULL, OPT_MOUNT },
 	{ "jobs", required_argument, NULL, OPT_COUNT },
 	{ "once", no_argument, NULL, OPT_ONCE },
+	{ "renew", no_argument, NULL, OPT_RENEW },
 	{ NULL, 0, NULL, 0 },
 };
 
@@ -65,6 +66,8 @@ void parse_work(struct parse *p, int argc, char **argv)
 			w->broker = optarg;
 		else if (option == OPT_ONCE)
 			w->is_once = true;
+		else if (option == OPT_RENEW)
+			w->renews = true;
 		else if (!parse_count(p, "--jobs", 1, JOBS_MAX, &w->job_cnt))
 			return;
 	}

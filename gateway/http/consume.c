@@ -11,6 +11,7 @@
 #include "gateway/http/message.h"
 #include "gateway/http/offsets.h"
 
+#include "base/duration.h"
 #include "base/name.h"
 
 #include <errno.h>
@@ -26,6 +27,18 @@ struct selection {
 	char to[65];		      /* the end of a range, or empty */
 	char name[NODE_NAME_MAX + 1]; /* stream name: "5@100", "all@latest" */
 };
+
+/* The timeout is a number of milliseconds, or a duration with a unit. */
+static bool take_timeout(struct request *q, uint64_t default_ms, uint64_t *ret_ms)
+{
+	const char *text = request_arg(q, "timeout");
+	int64_t ms;
+
+	if (!text || duration_parse(text, &ms) || ms > HTTP_WAIT_MAX_MS)
+		return request_number(q, "timeout", 0, HTTP_WAIT_MAX_MS, default_ms, ret_ms);
+	*ret_ms = (uint64_t)ms;
+	return true;
+}
 
 /* Restores a time in a query. URL decoding turns '+' into a space, and people often write a space
  * instead of the 'T'. */
@@ -48,7 +61,7 @@ static bool refuse_position(struct request *q, const char *from)
 {
 	return refuse_http(&q->refusal, 400,
 			   "invalid position \"%.64s\"; expected earliest, latest, -N (the last N "
-			   "records) or a time such as 2026-02-02T10:30:00Z",
+			   "records), an age such as -5m, or a time such as 2026-02-02T10:30:00Z",
 			   from);
 }
 
@@ -326,8 +339,7 @@ bool call_consume(struct request *q, struct answer *a)
 
 	if (!request_flag(q, "decode", &q->is_decoded) ||
 	    !request_number(q, "max_messages", 1, HTTP_MESSAGES_MAX, HTTP_MESSAGES_DEFAULT, &max) ||
-	    !request_number(q, "timeout", 0, HTTP_WAIT_MAX_MS, group ? HTTP_WAIT_DEFAULT_MS : 0,
-			    &timeout_ms))
+	    !take_timeout(q, group ? HTTP_WAIT_DEFAULT_MS : 0, &timeout_ms))
 		return false;
 	deadline_ms = wait_now_ms() + (int64_t)timeout_ms;
 	if (request_arg(q, "to") && !follows)

@@ -3,6 +3,7 @@
  * program, started by the `topicfs` command, so that the broker contains neither its code nor its
  * libraries.
  */
+#include "base/duration.h"
 #include "gateway/client/address.h"
 #include "gateway/client/liveness.h"
 #include "gateway/client/program.h"
@@ -44,7 +45,8 @@ static const char help[] =
 	"  --tls-cert FILE, --tls-key FILE\n"
 	"                        serve HTTPS with this certificate and key (PEM)\n"
 	"  --max-connections N   serve at most N connections per user (default 1000)\n"
-	"  --idle-timeout S      close connections that are idle for S seconds (default 60)\n"
+	"  --idle-timeout S      close connections that are idle this long, as in 90 or 5m "
+	"(default 60s)\n"
 	"  --memory-budget BYTES memory for responses (default: a quarter of the machine\n"
 	"                        or cgroup)\n"
 	"  --help                show this help\n"
@@ -61,14 +63,13 @@ static const char help[] =
 static const char *take_idle_timeout(const char *value, void *ret)
 {
 	uint32_t *timeout_ms = ret;
-	unsigned long seconds;
-	char *end;
+	int64_t ms;
 
-	seconds = strtoul(value, &end, 10);
-	*timeout_ms = (uint32_t)(seconds * 1000);
-	return *value >= '0' && *value <= '9' && !*end && seconds && seconds <= IDLE_MAX_S
-		       ? NULL
-		       : "--idle-timeout must be between 1 and 86400 seconds";
+	if (duration_parse_in(value, strlen(value), 1000, &ms) || ms < 1000 ||
+	    ms > IDLE_MAX_S * 1000LL)
+		return "--idle-timeout must be between 1 and 86400 seconds, such as 90 or 5m";
+	*timeout_ms = (uint32_t)ms;
+	return NULL;
 }
 
 static const struct program program = {

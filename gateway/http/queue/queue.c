@@ -2,6 +2,7 @@
  * Receiving and acknowledging the records of a queue. The gateway keeps no state: a lease belongs
  * to its token, so the acknowledgment may go to any gateway.
  */
+#include "base/duration.h"
 #include "gateway/http/calls.h"
 #include "gateway/http/feed.h"
 #include "gateway/http/limits.h"
@@ -41,10 +42,33 @@ static bool put_number(struct scan *s, const struct scan_value *v, const char *p
 	uint64_t n;
 
 	if (!scan_uint(v, INT64_MAX, &n))
-		return scan_fail(s,
-				 "partition, offset and durations must be non-negative integers");
+		return scan_fail(s, "partition and offset must be non-negative integers");
 	buf_printf(out, "%s%llu", prefix, (unsigned long long)n);
 	return true;
+}
+
+/* A duration is a number of milliseconds, or a string with a unit. */
+static bool take_duration(const struct scan_value *v, int64_t max_ms, uint64_t *ret_ms)
+{
+	int64_t ms;
+
+	if (v->type != SCAN_STRING)
+		return scan_uint(v, (uint64_t)max_ms, ret_ms);
+	if (duration_parse_in(v->text, v->len, 0, &ms) || ms > max_ms)
+		return false;
+	*ret_ms = (uint64_t)ms;
+	return true;
+}
+
+static void put_duration(struct scan *s, const struct scan_value *v, const char *prefix,
+			 struct buf *out)
+{
+	uint64_t ms;
+
+	if (take_duration(v, INT64_MAX, &ms))
+		buf_printf(out, "%s%llu", prefix, (unsigned long long)ms);
+	else
+		scan_fail(s, "durations must be non-negative integers, or strings such as \"10m\"");
 }
 
 /* Reads an object whose fields have these names. A missing field has the type SCAN_NULL. */
@@ -89,10 +113,10 @@ static bool parse_receive(struct request *q, struct buf *options, uint64_t *ret_
 	    (!scan_uint(&v[MAX_MESSAGES], HTTP_MESSAGES_MAX, &max) || !max))
 		scan_fail(&s, "max_messages must be from 1 to 10000");
 	if (v[TIMEOUT].type != SCAN_NULL &&
-	    !scan_uint(&v[TIMEOUT], (uint64_t)HTTP_WAIT_MAX_MS, ret_timeout_ms))
+	    !take_duration(&v[TIMEOUT], HTTP_WAIT_MAX_MS, ret_timeout_ms))
 		scan_fail(&s, "timeout must be from 0 to 600000");
 	if (v[LEASE_MS].type != SCAN_NULL)
-		put_number(&s, &v[LEASE_MS], " lease.ms=", options);
+		put_duration(&s, &v[LEASE_MS], " lease.ms=", options);
 	buf_printf(options, " records=%llu format=%s\n", (unsigned long long)max,
 		   q->is_decoded ? "jsonl" : "json");
 	if (!scan_end(&s))
@@ -185,7 +209,7 @@ static bool take_ack(struct scan *s, struct buf *out)
 	buf_put_str(out, " lease=");
 	put_text(s, &v[LEASE], true, out);
 	if (v[DELAY_MS].type != SCAN_NULL)
-		put_number(s, &v[DELAY_MS], " delay.ms=", out);
+		put_duration(s, &v[DELAY_MS], " delay.ms=", out);
 	if (v[REASON].type != SCAN_NULL) {
 		buf_put_str(out, " reason=");
 		put_text(s, &v[REASON], false, out);
