@@ -47,7 +47,17 @@ def check_work(name: str, condition: str, *options: str, lease: str) -> None:
     assert_eq({}, depth(name))
 
 
-with Broker():
+def run_manual_example() -> None:
+    with open(os.environ["SOURCE"] + "/docs/guides/languages.md", encoding="utf-8") as page:
+        code = re.search(r"## Long jobs.*?```python\n(.*?)```", page.read(), re.S)[1]
+    make_topic("jobs")
+    append("jobs/0", b"job\n")
+    make_queue("workers", "max.deliveries=1")
+    run(sys.executable, "-c", code, cwd=CASE_DIR)
+    assert_eq((1, {}), (committed("workers", "jobs"), depth("workers")))
+
+
+with Broker(), Child(run_manual_example) as example:
     make_topic("t")
     append("t/0", b"a\nb\nc\n")
     check_accepted("ready")
@@ -57,3 +67,4 @@ with Broker():
     append("one/0", b"job\n")
     check_work("late", ".queue.leased == 0", lease="50ms")
     check_work("renewed", ".queue.lease_age_ms > 2500", "--renew", lease="2s")
+    example.result(30)
