@@ -84,7 +84,7 @@ const char text_readme[] =
 	"offsets/orders/0\n"
 	"  echo 'orders 0 earliest' > groups/billing/seek      reset an offset (stop the consumers "
 	"first)\n"
-	"  echo 'orders 0 1' > groups/billing/commit           commit an offset manually\n"
+	"  echo 'orders 0 2' > groups/billing/commit           commit an offset manually\n"
 	"  echo mode=queue > groups/billing/config             share single records (jobs) instead "
 	"of partitions\n"
 	"  cat groups/billing/topics/orders@take=1,wait=1s     lease a job, which repeats until "
