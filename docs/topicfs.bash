@@ -58,7 +58,7 @@ _topicfs()
 	restore) options='--from --data --list --snapshot --copy --drop-damaged --keep-damaged --take-over --remove --yes --config --set --help' ;;
 	verify) options='--snapshot --config --set --help' ;;
 	work) options='--mount --data --socket --jobs --renew --once --help' ;;
-	pipe) options='--mount --data --socket --format --once --batch --attempts --dead-letters --max-failures --help' ;;
+	pipe) options='--mount --data --socket --format --once --batch --attempts --allow-unread --dead-letters --max-failures --help' ;;
 	sandbox) options='--config --set --log-level --no-mount --help' ;;
 	health) options='--timeout --help' ;;
 	top) options='--mount --interval --count --help' ;;

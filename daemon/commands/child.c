@@ -12,7 +12,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-static int open_input(struct word input)
+int child_open_input(struct word input)
 {
 	int fd = memfd_create("input", MFD_CLOEXEC);
 
@@ -45,7 +45,7 @@ static _Noreturn void execute(char *const *argv, char *const *env, int input, in
 	_exit(write(report, &err, sizeof(err)) < 0 ? 126 : 127);
 }
 
-static pid_t spawn(char *const *argv, char *const *env, int input, int output, int error)
+pid_t child_spawn(char *const *argv, char *const *env, int input, int output, int error)
 {
 	pid_t parent = getpid(), child;
 	int report[2], err;
@@ -66,12 +66,12 @@ static pid_t spawn(char *const *argv, char *const *env, int input, int output, i
 pid_t child_start(char *const *argv, char *const *env, struct word input, int output_fd,
 		  int error_fd)
 {
-	int fd = open_input(input);
+	int fd = child_open_input(input);
 	pid_t child;
 
 	if (fd < 0)
 		return fd;
-	child = spawn(argv, env, fd, output_fd, error_fd);
+	child = child_spawn(argv, env, fd, output_fd, error_fd);
 	close(fd);
 	return child;
 }

@@ -17,6 +17,10 @@ bool child_can_run(const char *program, struct refusal *r);
  */
 pid_t child_start(char *const *argv, char *const *env, struct word input, int output_fd,
 		  int error_fd);
+/* The two steps of child_start(), for a caller that inspects the input file afterwards. The first
+ * returns a descriptor, which the caller closes, or a negative errno. */
+int child_open_input(struct word input);
+pid_t child_spawn(char *const *argv, char *const *env, int input, int output, int error);
 /* Describes a wait status, as in "exit status 3". */
 void child_describe(int status, char *ret_text, size_t len);
 

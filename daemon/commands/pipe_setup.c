@@ -1,4 +1,6 @@
 /* The checks that `topicfs pipe` makes at startup, and the creation of its group. */
+#include "base/hash.h"
+#include "base/name.h"
 #include "daemon/commands/child.h"
 #include "daemon/commands/pipe_impl.h"
 #include "gateway/client/text.h"
@@ -9,13 +11,27 @@
 #include <unistd.h>
 
 #define HEARTBEAT_MAX_MS 10000
+/* The most bytes of the group's name in a transactional ID. */
+#define ID_GROUP_MAX 200
 
 void pipe_name_id(const struct pipe *p, const char *suffix, char ret[PIPE_NAME_LEN])
 {
-	snprintf(ret, PIPE_NAME_LEN, "pipe.%s.%s", p->options->group, suffix);
-	/* An "@" would select a session. */
-	for (char *at = strchr(ret, '@'); at; at = strchr(at, '@'))
-		*at = '_';
+	const char *group = p->options->group;
+	bool needs_hash = strlen(group) > ID_GROUP_MAX;
+	size_t len = (size_t)snprintf(ret, PIPE_NAME_LEN, "pipe.%.*s", ID_GROUP_MAX, group);
+
+	/* An ID has the characters of a topic's name. Released versions replace "@" without a hash.
+	 */
+	for (char *c = ret; *c; c++) {
+		if (*c == '.' || !topic_name_check_len(c, 1))
+			continue;
+		needs_hash |= *c != '@';
+		*c = '_';
+	}
+	if (needs_hash)
+		len += (size_t)snprintf(ret + len, PIPE_NAME_LEN - len, "-%016llx",
+					(unsigned long long)hash_xxh3(group, strlen(group)));
+	snprintf(ret + len, PIPE_NAME_LEN - len, ".%s", suffix);
 }
 
 bool pipe_check_topics(struct pipe *p)

@@ -349,6 +349,7 @@ static const struct subcommand subcommands[] = {
 	  "  --once         exit after the records that exist at the start\n"
 	  "  --batch N      the most records per run, 1 to 1000000 (default 100000)\n"
 	  "  --attempts N   runs of a single record until it is bad, 1 to 1000 (default 3)\n"
+	  "  --allow-unread commit a batch even if the command has not read all of it\n"
 	  "  --dead-letters\n"
 	  "                 move a bad record to the dead-letter topic instead of stopping\n"
 	  "  --max-failures N\n"

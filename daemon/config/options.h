@@ -106,7 +106,7 @@ struct pipe_options {
 	const char *broker; /* as for work */
 	const char *group, *from, *to;
 	uint32_t batch_cnt, attempt_cnt, failure_max;
-	bool is_once, is_json, has_dead_letters;
+	bool is_once, is_json, has_dead_letters, allows_unread;
 	char **argv;
 };
 

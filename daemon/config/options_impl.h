@@ -61,6 +61,7 @@ enum long_option {
 	OPT_ATTEMPTS,
 	OPT_DEAD_LETTERS,
 	OPT_MAX_FAILURES,
+	OPT_ALLOW_UNREAD,
 };
 
 /* The sources of settings, which are applied after all options are known. */

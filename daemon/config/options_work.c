@@ -8,8 +8,6 @@
 #define BATCH_MAX 1000000U
 #define ATTEMPTS_MAX 1000U
 #define FAILURES_MAX 10000U
-/* The group's name is part of the transactional IDs. */
-#define PIPE_GROUP_MAX 200U
 
 static const struct option work_table[] = {
 	{ "help", no_argument, NULL, OPT_HELP },
@@ -33,6 +31,7 @@ static const struct option pipe_table[] = {
 	{ "attempts", required_argument, NULL, OPT_ATTEMPTS },
 	{ "dead-letters", no_argument, NULL, OPT_DEAD_LETTERS },
 	{ "max-failures", required_argument, NULL, OPT_MAX_FAILURES },
+	{ "allow-unread", no_argument, NULL, OPT_ALLOW_UNREAD },
 	{ NULL, 0, NULL, 0 },
 };
 
@@ -97,6 +96,9 @@ static bool parse_pipe_option(struct parse *p, int option)
 	case OPT_ONCE:
 		o->is_once = true;
 		return true;
+	case OPT_ALLOW_UNREAD:
+		o->allows_unread = true;
+		return true;
 	case OPT_DEAD_LETTERS:
 		o->has_dead_letters = true;
 		return true;
@@ -137,8 +139,6 @@ void parse_pipe(struct parse *p, int argc, char **argv)
 	} else if (group_name_check(argv[optind]) || topic_name_check(argv[optind + 1]) ||
 		   topic_name_check(argv[optind + 2])) {
 		parse_fail(p, "invalid group or topic name");
-	} else if (strlen(argv[optind]) > PIPE_GROUP_MAX) {
-		parse_fail(p, "the group's name is longer than %u bytes", PIPE_GROUP_MAX);
 	} else if (!strcmp(argv[optind + 1], argv[optind + 2])) {
 		parse_fail(p, "FROM and TO must differ, or the command would read its own output");
 	} else {

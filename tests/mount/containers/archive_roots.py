@@ -50,8 +50,8 @@ def check_commands(root: Root) -> None:
     env = {"LD_LIBRARY_PATH": "/nowhere", "not-a-name": "x"}
     root.run("cd /a/mnt; mkdir topics/out groups/w groups/p; echo mode=queue > groups/w/config;"
              "echo commit=manual > groups/p/config")
-    root.output("topicfs", "pipe", "--mount", "/a/mnt", "--once", "p", "t", "out", "--", "env",
-                env=env)
+    root.output("topicfs", "pipe", "--mount", "/a/mnt", "--once", "--allow-unread", "p", "t", "out",
+                "--", "env", env=env)
     worked = root.output("topicfs", "work", "--mount", "/a/mnt", "--once", "w", "t", "--", "env",
                          env=env)
     sandboxed = root.output("topicfs", "sandbox", "--", "env", env=env)

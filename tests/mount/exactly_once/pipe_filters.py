@@ -62,10 +62,32 @@ def large_batches():
     pipe("large", ["cat"])
     assert data == read("large-out/0")
     prepare("deaf", data)
-    pipe("deaf", ["true"])
+    pipe("deaf", ["true"], "--allow-unread")
     assert_eq((30000, b""), (committed("deaf", "deaf"), read("deaf-out/0")))
     prepare("endless", b"x\n")
     assert "output exceeds" in pipe("endless", ["yes"], "--attempts", "1", status=1)
+
+
+def unread_input():
+    prepare("unread", b"1\n2\n\n")
+    one = ["sh", "-c", 'read -r x; echo "$x"']
+    for command in ["true"], one, ["head", "-n", "2"], ["sh", "-c", ": </dev/stdin"]:
+        assert "--allow-unread" in pipe("unread", command, "--dead-letters", status=1)
+    pipe("unread", one, "--batch", "1")
+    for command in (["cat", "/dev/stdin"], ["awk", "1", "/dev/stdin"], ["sort"], ["grep", "."],
+                    [sys.executable, "-c", "import mmap, os; os.write(1, mmap.mmap(0, 0))"]):
+        append("unread/0", b"3\n4\n")
+        pipe("unread", command)
+    assert_eq(b"1\n2\n\n" + b"3\n4\n" * 5, read("unread-out/0"))
+
+
+def group_names():
+    names = ("my group", "my:group", "a@b", 'é "%s" #=,\\', "x.json", "x" * 249, "é" * 124)
+    prepare("names", b"1\n2\n")
+    for name in names:
+        run(TOPICFS, "pipe", *WHERE, "--once", name, "names", "names-out", "--", "cat")
+        assert_eq(2, committed(name, "names"), name)
+    assert_eq(b"1\n2\n" * len(names), read("names-out/0"))
 
 
 def bad_records():
@@ -201,7 +223,8 @@ def work_once():
 with Broker("--set", "transaction.buffer.bytes=1000000",
             "--set", "transaction.timeout.ms=30000") as running:
     for test in (refusals, odd_records, large_batches, bad_records, rejected_output, slow_command,
-                 partition_moves_during_a_run, incomplete_runs, work_once):
+                 partition_moves_during_a_run, incomplete_runs, work_once, unread_input,
+                 group_names):
         test()
     assert_eq([], [name for name in os.listdir(MNT + "/transactions") if "returned" not in name])
     stops_while_the_broker_hangs(running)
