@@ -50,7 +50,8 @@ static mode_t topic_mode(const struct where *w)
 	case NODE_PRODUCERS:
 	case NODE_TRANSACTION_TOPIC:
 	case NODE_TRANSACTION_BY_KEY:
-		return S_IFDIR | bits;
+		/* The stored mode of an internal topic is 0600, which identifies it as one. */
+		return S_IFDIR | bits | (w->topic->internal ? S_IXUSR : 0);
 	case NODE_CONFIG:
 		return S_IFREG | (bits & 0444) | (bits & 0200);
 	case NODE_STATUS:
