@@ -210,6 +210,9 @@ kill_broker() {
 serving() {
 	local children
 	read -r children _ <"/proc/$BROKER/task/$BROKER/children" || :
+	local name=
+	read -r name 2>/dev/null <"/proc/${children:-0}/comm" || :
+	[ "$name" != topicfs-notify ] || children=
 	echo "${children:-$BROKER}"
 }
 

@@ -309,13 +309,22 @@ def is_mounted():
         return any(line.split()[4] == MNT.replace(" ", "\\040") for line in f)
 
 
+def name_of_process(pid):
+    with contextlib.suppress(OSError), open(f"/proc/{pid}/comm") as f:
+        return f.read().strip()
+    return None
+
+
+def child_pids(pid, name=None):
+    """The children of the main thread, or only those with this name."""
+    with contextlib.suppress(OSError), open(f"/proc/{pid}/task/{pid}/children") as f:
+        return [int(c) for c in f.read().split() if not name or name_of_process(c) == name]
+    return []
+
+
 def serving(pid):
     """The broker that process pid is, or supervises."""
-    with contextlib.suppress(OSError), open(f"/proc/{pid}/task/{pid}/children") as f:
-        children = f.read().split()
-        if children:
-            return int(children[0])
-    return pid
+    return next((c for c in child_pids(pid) if name_of_process(c) != "topicfs-notify"), pid)
 
 
 def has_ended(pid):

@@ -19,7 +19,7 @@ with S3Server() as server, Proxy(server.port) as proxy:
         wait_until(lambda: errors_lines("ENXIO.*s3://absent: the bucket absent does not exist"))
         assert_eq(b"one\n", read("t/0"))
         assert b"libcurl" not in run("cat", f"/proc/{broker.pid}/maps")
-        (helper,) = helpers(broker.pid)
+        (helper,) = [pid for pid in helpers(broker.pid) if name_of_process(pid) == "topicfs-bucket"]
         assert SECRET.encode() not in run("cat", f"/proc/{helper}/cmdline", LOG, f"{MNT}/errors")
         assert b"/dev/fuse" not in run("ls", "-l", f"/proc/{helper}/fd")
     assert has_ended(helper)

@@ -7,8 +7,7 @@ from sites import *
 
 
 def link_processes(node):
-    with open(f"/proc/{node.pid}/task/{node.pid}/children", encoding="utf-8") as f:
-        return [int(pid) for pid in f.read().split()]
+    return child_pids(node.pid, "topicfs-mirror")
 
 
 def write(is_done):

@@ -4,8 +4,7 @@ from sites import *
 
 
 def link_process():
-    with open(f"/proc/{b.any.pid}/task/{b.any.pid}/children", encoding="utf-8") as f:
-        (pid,) = map(int, f.read().split())
+    (pid,) = child_pids(b.any.pid, "topicfs-mirror")
     return pid
 
 
