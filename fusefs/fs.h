@@ -27,6 +27,7 @@
 #include "fusefs/lock.h"
 #include "fusefs/read/gathered.h"
 #include "fusefs/read/range_index.h"
+#include "fusefs/read/reader_state.h"
 #include "fusefs/slots.h"
 #include "fusefs/view.h"
 
@@ -161,6 +162,7 @@ struct node {
 	/* Open files that may write, and the size that the last stat was told. */
 	uint32_t writers;
 	uint64_t told_size;
+	struct inode_size inode_size;
 	struct handle *ranges; /* its open ranges, the newest first (read/range.h) */
 };
 
@@ -233,6 +235,7 @@ struct handle {
 
 	/* reading */
 	enum read_mode mode;
+	struct reader_state reader;
 	struct position from; /* of a stream or a range */
 	bool is_range;
 	struct range *range; /* of a range that can have a size (read/range.h); owned, or NULL */
@@ -408,7 +411,10 @@ struct fs {
 	uint64_t lookups, reads, writes; /* requests of each kind so far */
 	struct list free_parked;
 	struct range_cache ranges;
-	uint8_t *scratch; /* SCRATCH_LEN, for copied reads */
+	struct list open_ranges;	    /* those whose end can move (read/range_follow.c) */
+	struct inode_size fixed_sizes[128]; /* of the fixed files, by kind */
+	bool has_kernel;		    /* false in a simulation, and without a mount */
+	uint8_t *scratch;		    /* SCRATCH_LEN, for copied reads */
 	struct {
 		uint64_t seed, pos; /* of a segment, and where in its .data */
 		size_t len;
@@ -439,7 +445,11 @@ static inline bool fs_is_from_socket(const struct fs *fs)
 	return fs->asks && fs->asks == fs->socket_se;
 }
 
+/* Whether a request comes from the kernel, and not from a socket or another mount. */
+bool fs_is_kernels(fuse_req_t req);
+
 /* node.c */
+uint64_t node_id(const struct node *n);
 /* Resolves a node id. False: unknown (answer ENOENT or ESTALE). */
 bool node_find(struct fs *fs, uint64_t nodeid, struct where *ret);
 /*
@@ -572,6 +582,8 @@ void fs_process(struct fs *fs, struct fuse_session *se, void *data, size_t len);
 /* After -EAGAIN: the request is done again when what it needs is there. Nothing has changed yet,
  * and every answer is given by then. */
 void fs_redo(fuse_req_t req);
+/* The same once other requests have had a turn. */
+void fs_redo_next_round(fuse_req_t req);
 /* Whether this attempt should wait for the disk, because a retry would fail or may not help. */
 bool fs_must_block(fuse_req_t req);
 /* The same of what bring() brings: -EINPROGRESS, and the token comes back. */

@@ -1,6 +1,7 @@
 #include "fusefs/backend_groups.h"
 #include "fusefs/backend_topics.h"
 #include "fusefs/file_ops.h"
+#include "fusefs/read/inode_size.h"
 #include "fusefs/read/render.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/session.h"
@@ -72,6 +73,8 @@ int handle_new(struct fs *fs, const struct where *w, int flags, uint32_t uid, ui
 	node_hold(fs, h->node);
 	if (h->node && h->can_write)
 		h->node->writers++;
+	inode_size_count_reader(fs, h, 1);
+	h->reader.has_read = fh;
 	h->life = life_of(w->topic, w->group);
 	h->topic = w->topic;
 	topic_ref(h->topic);
@@ -139,6 +142,7 @@ void handle_free(struct fs *fs, struct handle *h)
 	free(h->path);
 	if (h->node && h->can_write)
 		h->node->writers--;
+	inode_size_count_reader(fs, h, -1);
 	node_unhold(fs, h->node);
 	if (h->topic)
 		fs->topics->unref(fs->topics->ctx, h->topic);

@@ -21,7 +21,8 @@ fusefs/write_USES := record replication/part.h fusefs
 
 # Files that return records and status.
 FOLDERS += fusefs/read
-fusefs/read_SRC := answer.c bytes_range.c consume.c gathered.c range.c range_index.c \
+fusefs/read_SRC := answer.c bytes_range.c consume.c gathered.c inode_size.c range.c \
+	range_follow.c range_index.c reader.c \
 	range_size.c range_walk.c render.c text.c verifiers.c waiting.c window.c window_range.c \
 	window_wire.c
 fusefs/read_USES := record replication/part.h fusefs
@@ -50,7 +51,7 @@ fusefs/trash_USES := record replication/part.h fusefs
 
 # Forwarding FUSE requests to another broker, and serving them there.
 FOLDERS += fusefs/forward
-fusefs/forward_SRC := guest.c guest_origin.c guest_scope.c remote.c remote_ids.c \
+fusefs/forward_SRC := guest.c guest_origin.c guest_scope.c remote.c remote_attr.c remote_ids.c \
 	remote_members.c remote_ops.c remote_shards.c remote_transaction.c remote_workers.c
 fusefs/forward_USES := record replication/part.h fusefs
 

@@ -61,6 +61,7 @@ int fs_init(struct fs *fs, const struct backend *be)
 	list_init(&fs->free_parked);
 	list_init(&fs->guests);
 	list_init(&fs->ranges.entries);
+	list_init(&fs->open_ranges);
 	fs->born_ms = be->now_ms(be->ctx);
 	fs->scratch = malloc(SCRATCH_LEN);
 	fs->errors = errors_new();

@@ -26,6 +26,11 @@ static struct node *slot(struct fs *fs, uint32_t idx)
 	return &fs->node_chunks[idx / CHUNK][idx % CHUNK];
 }
 
+uint64_t node_id(const struct node *n)
+{
+	return NODE_TABLE_BIT | (uint64_t)n->gen << 32 | n->idx;
+}
+
 uint64_t node_dir_id(enum node_kind kind, uint64_t serial)
 {
 	PRE(serial < 1ULL << 56);
@@ -159,7 +164,7 @@ static bool find_shared(struct fs *fs, const struct be_topic *topic, const char 
 
 	*ret_nodeid = *shared_slot(fs, topic, name);
 	if (!*ret_nodeid || !node_find(fs, *ret_nodeid, &w) || !w.node || w.topic != topic ||
-	    where_is_gone(&w) || strcmp(w.node->name, name) != 0)
+	    where_is_gone(&w) || strcmp(w.node->name, name) != 0 || w.node->inode_size.was_revealed)
 		return false;
 	w.node->lookups++;
 	relay_put_node(fs, *ret_nodeid, w.node);
@@ -245,7 +250,7 @@ int node_new(struct fs *fs, const struct where *what, const struct view *view, c
 	put_idle(fs, n);
 	if (fs->relay)
 		fs->relay->m->node_gen = fs->node_gen;
-	*ret_nodeid = NODE_TABLE_BIT | (uint64_t)n->gen << 32 | n->idx;
+	*ret_nodeid = node_id(n);
 	relay_put_node(fs, *ret_nodeid, n);
 	if (shares)
 		*shared_slot(fs, n->topic, name) = *ret_nodeid;

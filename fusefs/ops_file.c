@@ -6,7 +6,9 @@
 #include "fusefs/forward/remote.h"
 #include "fusefs/groups/group.h"
 #include "fusefs/permission/permission.h"
+#include "fusefs/read/inode_size.h"
 #include "fusefs/read/range.h"
+#include "fusefs/read/reader.h"
 #include "fusefs/read/render.h"
 #include "fusefs/read/text.h"
 #include "fusefs/restart/relay.h"
@@ -41,6 +43,7 @@ static void answer_open(struct fs *fs, fuse_req_t req, struct handle *h)
 
 	if (h->ops->save)
 		h->ops->save(fs, h);
+	inode_size_on_open(req, h);
 	if (h->mode == READ_JOIN || (h->kind == NODE_RECEIVE && h->can_write) ||
 	    h->ops == &tunnel_file_ops)
 		out.open_flags |= FOPEN_STREAM | FOPEN_NONSEEKABLE;
@@ -267,6 +270,7 @@ static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	}
 	permission_on_open(req, h);
 	if (remote_takes(fs, req, h)) {
+		inode_size_on_open(req, h);
 		remote_open(fs, req, h, fi->flags);
 		return;
 	}
@@ -338,6 +342,7 @@ static void op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
 		return;
 	remember_reader(h, fuse_req_ctx(req)->pid);
 	if (refuse_lost(req, h) || refuse_revoked(req, h) ||
+	    reader_is_stopped(req, h, size, (uint64_t)off, flags) ||
 	    throttle_delays_read(fs, req, h, (uint64_t)off, flags))
 		return;
 	if (handle_is_gone(h))

@@ -7,7 +7,9 @@
 #include "fusefs/forward/remote.h"
 #include "fusefs/groups/group.h"
 #include "fusefs/links/link_names.h"
+#include "fusefs/read/inode_size.h"
 #include "fusefs/read/range.h"
+#include "fusefs/read/reader.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/session.h"
 #include "fusefs/transactions/transaction_file.h"
@@ -246,6 +248,7 @@ static void op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 	}
 	e.ino = id;
 	fs_attr(fs, &w, fuse_req_ctx(req)->uid, &e.attr);
+	inode_size_adjust(req, &w, &e.attr);
 	if (fuse_reply_entry(req, &e))
 		node_forget(fs, id, 1);
 }
@@ -277,18 +280,22 @@ static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 	if (wait_for_log(req, &w))
 		return;
 	if (remote_has_size(fs, &w)) {
-		remote_attr(fs, req, ino, &w);
+		remote_attr(fs, req, ino, &w, fi);
 		return;
 	}
 	range = range_of_request(req, w.node, fi);
 	if (range ? range_waits_for_size(req, range) : fs_makes_sure(req, &w))
+		return;
+	if (fi)
+		reader_on_seek_end(fs, fi->fh);
+	else if (range ? range_waits_for_end(req, range) : range_waits_for_followers(req, w.node))
 		return;
 	fs_attr(fs, &w, fuse_req_ctx(req)->uid, &st);
 	if (range)
 		fs_attr_size(&st, range_size(range));
 	if (w.node)
 		w.node->told_size = (uint64_t)st.st_size;
-	fuse_reply_attr(req, &st, 0);
+	inode_size_reply(req, &w, &st, fi);
 }
 
 static void finish_setattr(struct fs *fs, struct parked *p, int err, const struct be_why *why)
@@ -403,6 +410,7 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to
 	}
 	if (fi && to_set & FUSE_SET_ATTR_SIZE && slots_find(&fs->files, fi->fh))
 		((struct handle *)slots_find(&fs->files, fi->fh))->is_truncated = true;
+	inode_size_adjust(req, &w, &now);
 	/* Times are accepted and stay what they are. */
 	set_perm(req, ino, &w, attr, to_set, &now);
 }

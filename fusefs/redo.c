@@ -116,6 +116,16 @@ void fs_redo(fuse_req_t req)
 	fs_redo_after(req, fetch, fs_of(req)->parts);
 }
 
+static int take_turn(void *ctx, struct completion *token)
+{
+	return parts_take_turn(ctx, token);
+}
+
+void fs_redo_next_round(fuse_req_t req)
+{
+	fs_redo_after(req, take_turn, fs_of(req)->parts);
+}
+
 static void redo_after(fuse_req_t req, int (*start_wait)(void *ctx, struct completion *token),
 		       void *ctx, bool has_begun)
 {

@@ -530,6 +530,7 @@ int session_mount(struct fs *fs, const char *dir, bool no_splice, struct session
 		goto fail;
 	}
 	fs->se = s->se;
+	fs->has_kernel = true;
 	if (fs->relay && !*device) {
 		lock_keep(fs->locks, &fs->relay->m->locks);
 		relay_keep_receipts(fs);

@@ -40,6 +40,18 @@ MUST_CHECK int session_null_fd(void);
 void session_close_null_fd(int fd);
 /* The process of a thread (FUSE tells threads); the thread itself where /proc does not know it. */
 int32_t session_tgid(int32_t tid);
+/* Whether a local thread belongs to that process. */
+bool session_is_thread_of(int32_t tid, int32_t tgid);
+
+enum session_call {
+	SESSION_CALL_UNKNOWN,	 /* this process may not inspect the thread */
+	SESSION_CALL_RUNNING,	 /* the thread has not gone to sleep yet */
+	SESSION_CALL_FILLS_PIPE, /* splice(), or sendfile() to a pipe */
+	SESSION_CALL_OTHER,
+};
+/* The system call of a local thread, which must be waiting for the reply to its READ. Asking about
+ * a thread that is in execve() would block, while that thread may be waiting for this process. */
+enum session_call session_call_of(int32_t tid);
 /* Whether a process is that one, or a child of it, or a child's, and so on. */
 bool session_descends(int32_t tgid, int32_t from);
 /* The supplementary groups of a thread, owned by the caller, or IDENTITY_GROUPS_UNKNOWN alone if

@@ -8,6 +8,7 @@
 
 #include "base/buf.h"
 #include "fusefs/caller.h"
+#include "fusefs/fs.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -113,6 +114,50 @@ bool session_pid_exists(int32_t pid)
 	return !kill(pid, 0) || errno == EPERM;
 }
 
+bool fs_is_kernels(fuse_req_t req)
+{
+	const int32_t tid = fuse_req_ctx(req)->pid;
+	const struct fs *fs = fs_of(req);
+
+	return fs->has_kernel && (tid ? tid > 0 && tid < SESSION_FOREIGN : !fs_is_guest(fs));
+}
+
+bool session_is_thread_of(int32_t tid, int32_t tgid)
+{
+	return !syscall(SYS_tgkill, tgid, tid, 0) || errno == EPERM;
+}
+
+/* The descriptor may be a file of this mount, so its attributes must not be refreshed. */
+static bool may_be_pipe(int32_t tid, unsigned long fd)
+{
+	char name[32], path[64];
+	struct statx st;
+
+	snprintf(name, sizeof(name), "fd/%lu", fd);
+	proc_path(tid, name, path);
+	return statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, STATX_TYPE, &st) || S_ISFIFO(st.stx_mode);
+}
+
+enum session_call session_call_of(int32_t tid)
+{
+	enum session_call call = SESSION_CALL_OTHER;
+	char path[64], *line, *args;
+	long number;
+
+	proc_path(tid, "syscall", path);
+	line = read_field(path, "");
+	if (!line)
+		return SESSION_CALL_UNKNOWN;
+	number = strtol(line, &args, 10);
+	if (args == line)
+		call = SESSION_CALL_RUNNING;
+	else if (number == SYS_splice ||
+		 (number == SYS_sendfile && may_be_pipe(tid, strtoul(args, NULL, 16))))
+		call = SESSION_CALL_FILLS_PIPE;
+	free(line);
+	return call;
+}
+
 int32_t session_tgid(int32_t tid)
 {
 	int32_t ids[NAMESPACE_LEVELS];
@@ -124,7 +169,7 @@ int32_t session_tgid(int32_t tid)
 	if (!tid || tid >= SESSION_FOREIGN)
 		return tid;
 	/* Fast path: most callers are the main thread, which tgkill() confirms without /proc. */
-	if (!syscall(SYS_tgkill, tid, tid, 0) || errno == EPERM)
+	if (session_is_thread_of(tid, tid))
 		return tid;
 	depth = proc_depth();
 	proc_path(tid, "status", path);

@@ -66,7 +66,8 @@ bool remote_lists(const struct fs *fs, const struct where *dir);
 void remote_list(struct fs *fs, fuse_req_t req, const struct where *dir, size_t size, uint64_t off);
 /* Whether only the coordinator knows the size of this file. */
 bool remote_has_size(const struct fs *fs, const struct where *w);
-void remote_attr(struct fs *fs, fuse_req_t req, fuse_ino_t ino, const struct where *w);
+void remote_attr(struct fs *fs, fuse_req_t req, fuse_ino_t ino, const struct where *w,
+		 bool is_seek);
 /* Truncates a producer's file. Fails unless `size` is 0 or the current size. */
 void remote_cut(struct fs *fs, fuse_req_t req, fuse_ino_t ino, const struct where *w,
 		uint64_t size);

@@ -64,6 +64,7 @@ struct remote_req {
 	bool is_interrupted;
 	bool interrupt_sent; /* the interrupt was forwarded to the coordinator */
 	uint64_t cut;	     /* truncate: the required size; 0: any size */
+	bool is_seek;	     /* GETATTR: it comes from SEEK_END */
 	uint64_t group;	     /* rmdir: the group's serial; 0: none */
 	uint32_t hash;	     /* without a file: the hash that selects its shard */
 	bool lists_shards;   /* a listing of transactions/, at the shard `hash` */
@@ -182,5 +183,12 @@ bool remote_open_there(struct remote *r, struct remote_file *f, fuse_req_t req);
 /* For a request that no broker has accepted: the message to fail it with, or NULL to keep
  * waiting. */
 const char *remote_why_give_up(const struct remote *r, const struct remote_req *a);
+
+/* Whether the previous process looked up this node, so that its transactional id is unknown. */
+static inline bool is_nameless(const struct where *w)
+{
+	return (w->kind == NODE_TRANSACTION_CONTROL || w->kind == NODE_TRANSACTION_STATE) &&
+	       !w->transaction;
+}
 
 #endif

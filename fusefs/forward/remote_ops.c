@@ -546,13 +546,6 @@ void remote_end(struct fs *fs)
 
 /* ---- Requests by name ---- */
 
-/* Whether the previous process looked up this node, so that its transactional id is unknown. */
-static bool is_nameless(const struct where *w)
-{
-	return (w->kind == NODE_TRANSACTION_CONTROL || w->kind == NODE_TRANSACTION_STATE) &&
-	       !w->transaction;
-}
-
 static void path_of(const struct fs *fs, const struct where *w, char *buf, size_t len)
 {
 	const struct remote *r;
@@ -666,13 +659,16 @@ void remote_look_up(struct fs *fs, fuse_req_t req, fuse_ino_t dirid, const struc
 	forward_path(fs, req, FUSE_LOOKUP, dir, dirid, name, NULL, 0);
 }
 
-void remote_attr(struct fs *fs, fuse_req_t req, fuse_ino_t ino, const struct where *w)
+void remote_attr(struct fs *fs, fuse_req_t req, fuse_ino_t ino, const struct where *w, bool is_seek)
 {
 	struct fuse_getattr_in in = { 0 };
+	struct remote_req *a;
 
 	if (w->kind == NODE_MEMBER)
 		remote_adopt_streams(fs, req, w->group);
-	forward_path(fs, req, FUSE_GETATTR, w, ino, NULL, &in, sizeof(in));
+	a = forward_path(fs, req, FUSE_GETATTR, w, ino, NULL, &in, sizeof(in));
+	if (a)
+		a->is_seek = is_seek;
 }
 
 bool remote_lists(const struct fs *fs, const struct where *dir)
@@ -719,77 +715,4 @@ void remote_mkdir(struct fs *fs, fuse_req_t req, const char *name, mode_t mode)
 	struct fuse_mkdir_in in = { .mode = mode };
 
 	forward_path(fs, req, FUSE_MKDIR, &dir, NODE_TRANSACTIONS, name, &in, sizeof(in));
-}
-
-/* ---- Replies to lookup and getattr ---- */
-
-/* Combines the local owner and mode with the size and times from the coordinator. */
-static void take_attr(struct fs *fs, const struct where *w, const struct fuse_attr *there,
-		      struct stat *ret)
-{
-	fs_attr(fs, w, 0, ret);
-	ret->st_size = (off_t)there->size;
-	/* `cp` looks for holes if there are too few blocks. */
-	ret->st_blocks = (blkcnt_t)there->blocks;
-	if (w->node)
-		w->node->told_size = there->size;
-	if (is_nameless(w)) {
-		ret->st_mode = there->mode;
-		ret->st_uid = there->uid;
-		ret->st_gid = there->gid;
-	}
-	if (w->kind != NODE_PRODUCER && !w->transaction && !is_nameless(w))
-		return;
-	ret->st_mtim.tv_sec = (time_t)there->mtime;
-	ret->st_mtim.tv_nsec = there->mtimensec;
-	ret->st_ctim = ret->st_mtim;
-}
-
-void remote_on_name(struct remote *r, const struct remote_req *a, fuse_req_t req, const void *body)
-{
-	struct fuse_entry_param e = { 0 };
-	struct fuse_entry_out there;
-	struct where w;
-	int err = -ENOENT;
-
-	/* The directory may have been deleted in the meantime. */
-	if (!node_find(r->fs, a->head.nodeid, &w) || where_is_gone(&w)) {
-		fuse_reply_err(req, ESTALE);
-		return;
-	}
-	if (w.kind == NODE_MEMBERS || w.kind == NODE_PRODUCERS) {
-		w.kind = w.kind == NODE_MEMBERS ? NODE_MEMBER : NODE_PRODUCER;
-		err = node_new(r->fs, &w, NULL, a->name, &e.ino);
-	} else if (w.kind == NODE_TRANSACTIONS) {
-		e.ino = remote_transaction_named(r->fs, a->name, body);
-		err = e.ino ? 0 : -ENOMEM;
-	} else if (w.group) {
-		err = group_look_up(r->fs, req, &w, a->name, &e.ino);
-	}
-	if (err || !node_find(r->fs, e.ino, &w)) {
-		fuse_reply_err(req, -err);
-		return;
-	}
-	memcpy(&there, body, sizeof(there));
-	take_attr(r->fs, &w, &there.attr, &e.attr);
-	if (fuse_reply_entry(req, &e))
-		node_forget(r->fs, e.ino, 1);
-}
-
-void remote_on_attr(struct remote *r, const struct remote_req *a, fuse_req_t req, const void *body)
-{
-	struct fuse_attr_out there;
-	struct where w;
-	struct stat st;
-
-	if (!node_find(r->fs, a->head.nodeid, &w)) {
-		fuse_reply_err(req, ESTALE);
-		return;
-	}
-	memcpy(&there, body, sizeof(there));
-	take_attr(r->fs, &w, &there.attr, &st);
-	if (a->cut && a->cut != there.attr.size)
-		fs_refuse(req, -EPERM, &w, NULL, FS_NOT_CUT, (long long)st.st_size);
-	else
-		fuse_reply_attr(req, &st, 0);
 }

@@ -266,7 +266,10 @@ static int open_window(struct fs *fs, struct handle *h, const struct be_caller *
 {
 	int r = window_open(fs, h, why);
 
-	return r ? r : range_open(h, window_of(h)->feed_cnt, c->pid);
+	if (!r)
+		r = range_open(h, window_of(h)->feed_cnt, c->pid);
+	range_follow_open(fs, h, c->pid);
+	return r;
 }
 
 static int open_lines_file(struct fs *fs, struct handle *h, const struct where *w,

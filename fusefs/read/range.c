@@ -38,6 +38,8 @@ int range_open(struct handle *h, uint32_t part_cnt, int32_t tid)
 	r->first = r->ends;
 	r->stop = r->ends + part_cnt;
 	r->tid = tid;
+	r->h = h;
+	list_init(&r->open_link);
 	r->next = h->node->ranges;
 	h->node->ranges = h;
 	h->range = r;
@@ -54,6 +56,7 @@ void range_close(struct fs *fs, struct handle *h)
 	for (link = &h->node->ranges; *link != h;)
 		link = &(*link)->range->next;
 	*link = r->next;
+	list_remove(&r->open_link);
 	range_share_index(fs, r);
 	range_walk_fini(&r->walk);
 	buf_fini(&r->index.marks);
@@ -128,9 +131,13 @@ struct handle *range_of_request(fuse_req_t req, const struct node *n,
 	return newest;
 }
 
-static int take_turn(void *ctx, struct completion *token)
+bool range_retries(fuse_req_t req, int err)
 {
-	return parts_take_turn(ctx, token);
+	if (err == -EINPROGRESS)
+		fs_redo_next_round(req);
+	else if (err == -EAGAIN)
+		fs_redo(req);
+	return err == -EINPROGRESS || err == -EAGAIN;
 }
 
 static const char *error_text(const struct handle *h, int err)
@@ -169,11 +176,7 @@ bool range_waits_for_size(fuse_req_t req, struct handle *h)
 		err = range_compute_size(fs, h);
 		part_may_block(fs->parts, could_block);
 	}
-	if (err == -EINPROGRESS)
-		fs_redo_after(req, take_turn, fs->parts);
-	else if (err == -EAGAIN)
-		fs_redo(req);
-	else if (err)
+	if (err && !range_retries(req, err))
 		fs_refuse_handle(req, err, h, "the size is unknown: %s",
 				 *why.text ? why.text : error_text(h, err));
 	return err;
@@ -181,7 +184,9 @@ bool range_waits_for_size(fuse_req_t req, struct handle *h)
 
 uint64_t range_size(const struct handle *h)
 {
-	return h && h->range && h->range->s.has_size ? h->range->s.size : 0;
+	if (!h || !h->range || !h->range->s.has_size)
+		return 0;
+	return h->range->s.is_following ? range_followed_size(h) : h->range->s.size;
 }
 
 /* ---- Reads ---- */
@@ -216,7 +221,8 @@ static void on_overtaken(const struct request *q, const int64_t *next)
 	struct range *r = h->range;
 
 	/* The kernel discards the error of any part of a long read() but the first. */
-	if (!next || q->off != r->read_end || q->flags & READ_MAPPED || r->may_hide_error) {
+	if (!next || q->off != r->read_end || q->flags & READ_MAPPED || r->may_hide_error ||
+	    r->s.is_following) {
 		r->may_hide_error = false;
 		wait_or_fail(q, -ESTALE);
 		return;
@@ -236,6 +242,7 @@ static void count_read(const struct request *q, size_t len)
 
 	throttle_on_read(q->fs, q->req, q->h, len);
 	if (!(q->flags & READ_MAPPED)) {
+		range_on_read(q->fs, q->h, q->size, len);
 		r->read_end = q->off + len;
 		r->may_hide_error = len > STREAM_ANSWER_MAX;
 	}
@@ -365,6 +372,27 @@ static size_t cut_at_batch(const struct request *q, size_t len)
 	return r->batch_pos > q->off ? (size_t)(MIN(r->batch_pos, end) - q->off) : len;
 }
 
+/* A read that reaches the sized end continues with the bytes that the file has gained since. */
+static void reply_records(const struct request *q, size_t len)
+{
+	const struct range *r = q->h->range;
+	struct iovec iov[2] = { { r->text.data + (q->off - r->text_pos), len } };
+
+	if (q->off + len == r->s.size)
+		iov[1] = range_followed_bytes(q->h, r->s.size, q->size - len);
+	len += iov[1].iov_len;
+	if (q->flags & READ_MAPPED && len < q->size && q->off + len < range_size(q->h)) {
+		wait_or_fail(q, -ESPIPE);
+		return;
+	}
+	count_read(q, len);
+	if (iov[1].iov_len && !(q->flags & READ_MAPPED)) {
+		q->h->frontier = MAX(q->h->frontier, q->off + len);
+		relay_put_frontier(q->fs, q->h, q->h->frontier);
+	}
+	fuse_reply_iov(q->req, iov, 2);
+}
+
 static void read_records(const struct request *q, size_t len)
 {
 	struct range *r = q->h->range;
@@ -376,9 +404,7 @@ static void read_records(const struct request *q, size_t len)
 		r->is_cacheable = false;
 	}
 	if (!err || (ready_len(r, q->off) && may_be_short(q, err))) {
-		len = cut_at_batch(q, MIN(len, ready_len(r, q->off)));
-		count_read(q, len);
-		fuse_reply_buf(q->req, (const char *)r->text.data + (q->off - r->text_pos), len);
+		reply_records(q, cut_at_batch(q, MIN(len, ready_len(r, q->off))));
 	} else if (err == -ESTALE) {
 		m = range_index_find(&r->index, q->off);
 		on_overtaken(q, m->pos == q->off ? m->next : NULL);
@@ -417,6 +443,7 @@ static void read_sized(const struct request *q)
 		}
 		consume_fail_stale(q->fs, q->req, q->h, q->p);
 	} else if (!len) {
+		range_on_read(q->fs, q->h, q->size, 0);
 		consume_unpark(q->fs, q->p);
 		fuse_reply_buf(q->req, NULL, 0);
 	} else if (r->s.is_dense && q->h->part) {
@@ -447,6 +474,10 @@ void range_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, ui
 	struct range *r = h->range;
 	int err;
 
+	if (r->s.is_following && off >= r->s.size) {
+		range_read_followed(fs, req, h, size, off, flags, p);
+		return;
+	}
 	r->walk.work_left = READ_WORK_MAX;
 	/* The sequential reader may start later than an unfinished computation did. */
 	if (is_next && !h->frontier && r->s.phase < RANGE_SIZED)

@@ -43,6 +43,18 @@ bool range_waits_for_size(fuse_req_t req, struct handle *h);
 /* The size, or 0 if it has not been computed or the range has none. Accepts NULL. */
 uint64_t range_size(const struct handle *h);
 
+/* range_follow.c: the end of a name without a position can move. */
+/* Call when a window has been opened or resumed. */
+void range_follow_open(struct fs *fs, struct handle *h, int32_t tid);
+/* Call before the reply to a read of `size` bytes that returns `len`. Accepts any handle. */
+void range_on_read(struct fs *fs, const struct handle *h, size_t size, size_t len);
+/* For fstat(): moves the end if the caller follows the file. Returns true if the request will be
+ * retried. */
+bool range_waits_for_end(fuse_req_t req, struct handle *h);
+/* The same for stat() by path, and the files of that name that the calling process has opened. The
+ * tail of uutils never calls fstat(). n may be NULL. */
+bool range_waits_for_followers(fuse_req_t req, const struct node *n);
+
 /* Appends the state that the next broker process needs, if the handle has a range. */
 void range_save(const struct handle *h, struct buf *out);
 /* Recreates h->range from those bytes. Does nothing if there are none. -ENOMEM. */

@@ -28,13 +28,16 @@ enum range_phase {
 struct range_state {
 	uint32_t part_cnt;
 	uint8_t phase;
-	uint8_t has_ends;  /* `first` and `stop` are set */
-	uint8_t has_size;  /* `size` and `hash` are final */
-	uint8_t is_active; /* the sequential reader is no longer used */
-	uint8_t is_stale;  /* the next read fails with ESTALE */
-	uint8_t is_dense;  /* lines without gaps: the size follows from positions in the log */
-	uint8_t is_lost;   /* after a restart, the range is not what it was; every read fails */
-	uint8_t unused[5];
+	uint8_t has_ends;     /* `first` and `stop` are set */
+	uint8_t has_size;     /* `size` and `hash` are final */
+	uint8_t is_active;    /* the sequential reader is no longer used */
+	uint8_t is_stale;     /* the next read fails with ESTALE */
+	uint8_t is_dense;     /* lines without gaps: the size follows from positions in the log */
+	uint8_t is_lost;      /* after a restart, the range is not what it was; every read fails */
+	uint8_t has_met_end;  /* the last read returned 0 */
+	uint8_t is_tail;      /* every fstat() moves the end */
+	uint8_t is_following; /* the window serves the bytes after `size` */
+	uint8_t unused[2];
 	uint64_t size, hash;
 	uint64_t records, schemas; /* as in struct range_key, when the ends were set */
 	uint64_t
@@ -65,11 +68,24 @@ struct range {
 	uint64_t read_end;     /* the position after the last read */
 	uint64_t batch_pos;    /* `batch`: where the next batch of a sequential reader starts */
 	bool may_hide_error;   /* the last read may have been a part of a longer read() */
+	struct handle *h;
+	struct list open_link; /* fs->open_ranges */
+	bool has_error_ahead;  /* the end could not be moved */
 	int64_t ends[];
 };
 
 /* range.c: saves the state for the next broker process. */
 void range_changed(struct fs *fs, const struct handle *h);
+/* Returns true if it has scheduled a retry of the request, because err is -EINPROGRESS or -EAGAIN.
+ */
+bool range_retries(fuse_req_t req, int err);
+
+/* range_follow.c: the bytes after the end that was sized. */
+uint64_t range_followed_size(const struct handle *h);
+/* Returns up to `max` of those that are in memory. */
+struct iovec range_followed_bytes(const struct handle *h, uint64_t pos, size_t max);
+void range_read_followed(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+			 unsigned flags, struct parked *p);
 
 /* range_size.c. The first three return -EINPROGRESS when the walk's work is used up. */
 /* Records where the range starts. Does nothing once the file has returned data. */

@@ -14,6 +14,7 @@
  */
 #include "fusefs/read/window.h"
 
+#include "fusefs/read/range.h"
 #include "fusefs/read/render.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/throttle.h"
@@ -369,15 +370,14 @@ int window_open(struct fs *fs, struct handle *h, struct be_why *why)
 	return r ? r : begin_finding(fs, h, why);
 }
 
-/* A topic that grew: a stream of `all` follows the new partitions from their start. */
-static int feeds_grow(struct handle *h)
+int window_add_feeds(struct handle *h)
 {
 	struct window *w = window_of(h);
 	struct feed *feeds;
 	struct be_why why;
 	int r;
 
-	if (h->part || h->is_range || w->feed_cnt == h->topic->part_cnt)
+	if (h->part || w->feed_cnt == h->topic->part_cnt)
 		return 0;
 	r = part_open_all(h->topic);
 	if (r)
@@ -392,9 +392,10 @@ static int feeds_grow(struct handle *h)
 		r = part_open(p, &why);
 		if (r)
 			return r;
-		w->feeds[w->feed_cnt++] = (struct feed){
-			.part = p, .next = part_view(p)->start, .stop = -1, .wait_ts_ms = -1
-		};
+		w->feeds[w->feed_cnt++] = (struct feed){ .part = p,
+							 .next = part_view(p)->start,
+							 .stop = h->is_range ? 0 : -1,
+							 .wait_ts_ms = -1 };
 	}
 	return 0;
 }
@@ -591,7 +592,7 @@ static int fill(struct fs *fs, struct handle *h, size_t want)
 	struct window *w = window_of(h);
 	struct feed *f;
 	int64_t second;
-	int r = feeds_grow(h);
+	int r = h->is_range ? 0 : window_add_feeds(h);
 
 	while (!r && !full(h, want)) {
 		w->work += 1 + w->feed_cnt / 16;
@@ -607,6 +608,12 @@ static int fill(struct fs *fs, struct handle *h, size_t want)
 		return -ENOMEM;
 	}
 	return full(h, 1) ? 0 : r;
+}
+
+int window_fill(struct fs *fs, struct handle *h, size_t want)
+{
+	work_begin(h);
+	return fill(fs, h, want);
 }
 
 /* Forgets what lies more than a window behind. */
@@ -680,19 +687,6 @@ static int select_bytes(struct fs *fs, struct handle *h, size_t size, uint64_t o
 	return *ret_len > size ? -EMSGSIZE : 0;
 }
 
-static bool at_end(const struct handle *h)
-{
-	const struct window *w = window_of(h);
-
-	if (!h->is_range)
-		return false;
-	for (unsigned i = 0; i < w->feed_cnt; i++) {
-		if (!feed_is_done(&w->feeds[i]))
-			return false;
-	}
-	return true;
-}
-
 void window_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
 		 unsigned flags, struct parked *p)
 {
@@ -715,7 +709,7 @@ void window_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, u
 		consume_warm(fs, req, h, size, off, flags, p);
 		return;
 	}
-	if (r == -ENOMSG && !at_end(h)) {
+	if (r == -ENOMSG && !window_is_drained(h)) {
 		consume_wait(fs, req, h, size, off, flags, p);
 		return;
 	}
@@ -728,6 +722,7 @@ void window_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, u
 		return;
 	}
 	consume_unpark(fs, p);
+	range_on_read(fs, h, size, len);
 	relay_put_frontier(fs, h, MAX(h->frontier, off + len));
 	throttle_on_read(fs, req, h, len);
 	fuse_reply_buf(req, (char *)w->text.data + (off - w->text_start), len);

@@ -46,7 +46,10 @@ void window_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, u
 		 unsigned flags, struct parked *p);
 /* Continues the search for the start and the end. Returns 0, -EINPROGRESS, -EAGAIN or an error. */
 MUST_CHECK int window_find_ends(struct handle *h);
-extern const struct range_reader window_range_reader; /* window_range.c */
+/* Adds the partitions that the topic of `all` has gained. They are read from their start. */
+MUST_CHECK int window_add_feeds(struct handle *h);
+/* Renders up to about `want` unread bytes. Fails only if there are none: -ENODATA at the end. */
+MUST_CHECK int window_fill(struct fs *fs, struct handle *h, size_t want);
 bool window_ready(struct fs *fs, struct handle *h);
 /* Batch format: adds a record to the last Kafka batch in the window, or starts a new batch. Returns
  * false if more than `want` bytes would be unread, or if out of memory. */
@@ -55,6 +58,14 @@ bool window_put_wire(struct handle *h, const struct feed *f, int32_t epoch, cons
 /* Batch format: tells a stream that compaction removed the records from f->next to the log end. */
 MUST_CHECK int window_put_gap(struct handle *h, struct feed *f);
 void window_close(struct fs *fs, struct handle *h);
+
+/* window_range.c */
+extern const struct range_reader window_range_reader;
+/* Whether the file is a range, and all its records have been rendered. */
+bool window_is_drained(const struct handle *h);
+/* Moves the end of a range to the ends of its logs, and renders the first new records. Returns 0,
+ * -EINPROGRESS, -EAGAIN, or the error that the next read will get. */
+MUST_CHECK int window_extend(struct fs *fs, struct handle *h);
 
 /* window_restart.c */
 /* Saves the unread text and each partition's next offset for the next process. */

@@ -37,3 +37,48 @@ static void continue_at(struct handle *h, const int64_t *next)
 }
 
 const struct range_reader window_range_reader = { get_ends, holds, continue_at };
+
+bool window_is_drained(const struct handle *h)
+{
+	const struct window *w = window_of(h);
+
+	for (unsigned i = 0; h->is_range && i < w->feed_cnt; i++) {
+		if (w->feeds[i].next < w->feeds[i].stop)
+			return false;
+	}
+	return h->is_range && w->finding == FIND_DONE;
+}
+
+static void extend_feed(struct handle *h, struct feed *f)
+{
+	const int64_t end = part_view(f->part)->end;
+
+	f->stop = MAX(f->stop, end);
+	/* The log has lost records that this file has returned. */
+	if (f->next > end && part_is_settled(f->part)) {
+		h->is_beyond = f->stale = true;
+		h->met_end = f->next = f->stop = end;
+	}
+}
+
+int window_extend(struct fs *fs, struct handle *h)
+{
+	struct window *w = window_of(h);
+	struct be_why why;
+	int err = h->ops->reopen(h, &why);
+
+	if (!err)
+		err = window_add_feeds(h);
+	if (err)
+		return err;
+	for (unsigned i = 0; i < w->feed_cnt; i++) {
+		if (w->feeds[i].part->is_open)
+			extend_feed(h, &w->feeds[i]);
+	}
+	if (h->frontier < w->text_start + w->text.len)
+		return 0;
+	err = window_fill(fs, h, STREAM_WINDOW_BYTES);
+	/* A feed reports deleted records only once, and that report belongs to the next read. */
+	w->feeds[0].stale |= err == -ESTALE;
+	return err == -ENODATA ? 0 : err;
+}

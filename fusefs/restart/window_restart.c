@@ -113,6 +113,8 @@ static int take(struct handle *h, const struct buf *b, int32_t tid)
 					     .run_end = feeds[i].run_end,
 					     .stale = feeds[i].stale };
 	w->text_start = w->marks[0] = head->start;
+	/* The frontier is saved after the text, which can start past the previous frontier. */
+	h->frontier = MAX(h->frontier, head->start);
 	w->mark_cap = 1;
 	w->mark_cnt = head->is_found && head->len > 0;
 	if (head->is_found)
@@ -144,6 +146,8 @@ int window_resume(struct fs *fs, struct handle *h, const struct relay_file *save
 	r = relay_get_bytes(fs->relay, h, &b);
 	if (!r)
 		r = take(h, &b, c->pid);
+	if (!r)
+		range_follow_open(fs, h, c->pid);
 	buf_fini(&b);
 	return r;
 }

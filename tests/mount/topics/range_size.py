@@ -102,6 +102,9 @@ def check_reload():
         for name, wanted, fd, step in files:
             assert_eq(len(wanted), os.fstat(fd).st_size, name)
             assert read_on(fd) == wanted[100 * bool(step):], name
+            # The next fstat() moves the end of a name without a position.
+            if "@" not in name:
+                wanted += unsized(name.replace("all", "0@-1.."))
             check_open(fd, wanted, name)
 
 

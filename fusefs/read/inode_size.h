@@ -1,0 +1,28 @@
+/*
+ * The size that the kernel stores in an inode, which can differ from the size that stat() shows.
+ *
+ * splice() and sendfile() stop at the stored size, so a file of size 0 would look empty. While such
+ * a file is open for reading, its inode therefore has a huge *hidden size*. The kernel then asks
+ * for a page, that request fails, and the program falls back to read(). See
+ * docs/internals/decisions/shell-tools.md.
+ */
+#ifndef TOPICFS_FUSEFS_INODE_SIZE_H
+#define TOPICFS_FUSEFS_INODE_SIZE_H
+
+#include "fusefs/fs.h"
+
+/* Call with 1 when a handle has been created, and with -1 before it is freed. */
+void inode_size_count_reader(struct fs *fs, const struct handle *h, int change);
+/* Call before the reply to an OPEN. */
+void inode_size_on_open(fuse_req_t req, struct handle *h);
+/* Call before a read. Hides the size again after SEEK_END has revealed it. */
+void inode_size_on_read(struct fs *fs, const struct handle *h);
+/* Whether the file has no size, so that the page cache cannot hold its contents. */
+bool inode_size_is_unknown(struct fs *fs, const struct handle *h);
+
+/* Adjusts the attributes in a reply to LOOKUP or SETATTR, which only the kernel sees. */
+void inode_size_adjust(fuse_req_t req, const struct where *w, struct stat *st);
+/* Replies to GETATTR. is_seek is set if the request has a file handle, as it does for SEEK_END. */
+void inode_size_reply(fuse_req_t req, const struct where *w, const struct stat *st, bool is_seek);
+
+#endif

@@ -1,0 +1,149 @@
+#include "fusefs/read/reader.h"
+
+#include "fusefs/read/inode_size.h"
+#include "fusefs/session.h"
+
+#include <sched.h>
+
+/* The smallest page size. A splice asks for whole pages, unless its caller wants less. */
+#define PAGE_LEN 4096U
+/* The shell's `read` opens a stream for one short read, and should not pay for the splice check. */
+#define SHORT_READ_LEN 8192U
+/* How often a read lets the event loop run while its caller has not gone to sleep yet. */
+#define SYSCALL_TRIES_MAX 4096U
+
+static enum reader_program program_of(fuse_req_t req, struct handle *h)
+{
+	static const struct {
+		const char *name;
+		enum reader_program program;
+	} known[] = { { "cat", PROGRAM_CAT },	      { "tail", PROGRAM_TAIL },
+		      { "gtail", PROGRAM_TAIL },      { "gnutail", PROGRAM_TAIL },
+		      { "uu-cat", PROGRAM_CAT },      { "uu-tail", PROGRAM_TAIL },
+		      { "busybox", PROGRAM_BUSYBOX }, { "coreutils", PROGRAM_COREUTILS },
+		      { "", PROGRAM_HIDDEN } };
+	const int32_t tid = fuse_req_ctx(req)->pid;
+	struct reader_state *r = &h->reader;
+	char name[32];
+
+	if (!fs_is_kernels(req))
+		return PROGRAM_OTHER;
+	if (r->program != PROGRAM_NONE && (r->tid == tid || session_is_thread_of(tid, r->tgid)))
+		return r->program;
+	session_comm(tid, name, sizeof(name));
+	r->tid = tid;
+	r->tgid = session_tgid(tid);
+	r->program = PROGRAM_OTHER;
+	r->checked_size = 0;
+	for (unsigned i = 0; i < ARRAY_CNT(known); i++) {
+		if (!strcmp(name, known[i].name))
+			r->program = known[i].program;
+	}
+	return r->program;
+}
+
+bool reader_is_tail(fuse_req_t req, struct handle *h)
+{
+	const enum reader_program p = program_of(req, h);
+
+	if (p == PROGRAM_BUSYBOX || p == PROGRAM_COREUTILS || p == PROGRAM_HIDDEN)
+		return h->reader.has_sought_end_first;
+	return p == PROGRAM_TAIL;
+}
+
+bool reader_is_cat(fuse_req_t req, struct handle *h)
+{
+	const enum reader_program p = program_of(req, h);
+
+	return p == PROGRAM_CAT || p == PROGRAM_BUSYBOX;
+}
+
+void reader_on_seek_end(struct fs *fs, uint64_t fh)
+{
+	struct handle *h = slots_find(&fs->files, fh);
+
+	if (h && !h->reader.has_read)
+		h->reader.has_sought_end_first = true;
+}
+
+/* The page cache cannot report deleted records, and the readers of a fixed file share it. `cat`
+ * therefore never uses it. The fallback to read() is routine, so it is not listed in `errors`. */
+static bool stops_page_read(fuse_req_t req, struct handle *h)
+{
+	if (!inode_size_is_unknown(fs_of(req), h) && !reader_is_cat(req, h))
+		return false;
+	h->reader.splices_by_pages = true;
+	fuse_reply_err(req, EINVAL);
+	return true;
+}
+
+static bool stops_tail(fuse_req_t req, struct handle *h)
+{
+	if (h->kind != NODE_STREAM || h->options.commits_manually || h->options.take ||
+	    !reader_is_tail(req, h))
+		return false;
+	fs_refuse_handle(req, -EPERM, h,
+			 "tail would commit records that it does not show: consume with cat, look "
+			 "at the backlog with TOPIC@peek, or follow with tail -f topics/TOPIC/all");
+	return true;
+}
+
+static bool needs_splice_check(fuse_req_t req, struct handle *h, size_t size, uint64_t off)
+{
+	const struct reader_state *r = &h->reader;
+
+	if (r->splices_by_pages || (!off && size <= SHORT_READ_LEN))
+		return false;
+	/* This resets checked_size if another process has taken over the file. */
+	if (program_of(req, h) == PROGRAM_HIDDEN)
+		return false;
+	return !r->checked_size || (size < r->checked_size && size % PAGE_LEN == 0);
+}
+
+/*
+ * Some kernels splice by reading the file while they hold the pipe's lock. If that read waits, the
+ * pipe's reader cannot get the earlier records, which a group has committed by then.
+ */
+static bool stops_splice(fuse_req_t req, struct handle *h, size_t size, uint64_t off)
+{
+	struct fs *fs = fs_of(req);
+	struct reader_state *r = &h->reader;
+	enum session_call call;
+
+	if (!needs_splice_check(req, h, size, off))
+		return false;
+	call = session_call_of(fuse_req_ctx(req)->pid);
+	if (call == SESSION_CALL_RUNNING && fs->redo_cnt < SYSCALL_TRIES_MAX) {
+		sched_yield();
+		fs_redo_next_round(req);
+		return true;
+	}
+	if (call == SESSION_CALL_FILLS_PIPE) {
+		fuse_reply_err(req, EINVAL);
+		return true;
+	}
+	r->checked_size = (uint32_t)size;
+	if (call == SESSION_CALL_OTHER || size % PAGE_LEN ||
+	    !(reader_is_cat(req, h) || r->program == PROGRAM_COREUTILS))
+		return false;
+	/* The call is unknown. After EINTR, `cat` repeats a read() but abandons a splice. */
+	fuse_reply_err(req, EINTR);
+	return true;
+}
+
+static bool is_stream(const struct handle *h)
+{
+	return h->kind == NODE_STREAM ||
+	       (h->kind == NODE_DATA && !h->view.is_plain && !h->view.is_range);
+}
+
+bool reader_is_stopped(fuse_req_t req, struct handle *h, size_t size, uint64_t off, unsigned flags)
+{
+	if (h->can_write || !fs_is_kernels(req))
+		return false;
+	if (flags & READ_MAPPED)
+		return stops_page_read(req, h);
+	h->reader.has_read = true;
+	inode_size_on_read(fs_of(req), h);
+	return is_stream(h) && (stops_tail(req, h) || stops_splice(req, h, size, off));
+}

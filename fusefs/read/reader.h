@@ -1,0 +1,19 @@
+/*
+ * Recognizes how a local program reads a file, and rejects the reads that would lose records or
+ * never show them. See docs/internals/decisions/shell-tools.md.
+ */
+#ifndef TOPICFS_FUSEFS_READER_H
+#define TOPICFS_FUSEFS_READER_H
+
+#include "fusefs/fs.h"
+
+/* Whether the caller is `tail`. */
+bool reader_is_tail(fuse_req_t req, struct handle *h);
+/* Whether the caller may be `cat`. It maps no files, and falls back to read() if splice() fails. */
+bool reader_is_cat(fuse_req_t req, struct handle *h);
+/* Call for a GETATTR with a file handle, which comes from SEEK_END. */
+void reader_on_seek_end(struct fs *fs, uint64_t fh);
+/* Call before a READ has any effect. Returns true if the request has failed or will be retried. */
+bool reader_is_stopped(fuse_req_t req, struct handle *h, size_t size, uint64_t off, unsigned flags);
+
+#endif
