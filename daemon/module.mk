@@ -41,7 +41,7 @@ daemon/coordinator_USES := record groups metadata replication/part.h replication
 # Work queues: leases, acknowledgments and their stored state.
 FOLDERS += daemon/queue
 daemon/queue_SRC := queues.c queues_ack.c queues_feed.c queues_log.c queues_mounts.c \
-	queues_problems.c queues_scan.c queues_text.c queues_worker.c
+	queues_backlog.c queues_problems.c queues_scan.c queues_text.c queues_worker.c
 daemon/queue_USES := $(daemon/coordinator_USES) daemon/coordinator
 
 # Resumable producers.

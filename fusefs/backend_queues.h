@@ -4,6 +4,7 @@
 #ifndef TOPICFS_FUSEFS_BACKEND_QUEUES_H
 #define TOPICFS_FUSEFS_BACKEND_QUEUES_H
 
+#include "base/identity.h"
 #include "fusefs/backend_groups.h"
 #include "fusefs/view.h"
 
@@ -74,6 +75,17 @@ struct queue_backend {
 	void (*on_resumed)(void *ctx);
 	/* That mount has reopened all its streams of the shard. */
 	void (*on_reclaimed)(void *ctx, uint32_t node, uint32_t shard);
+
+	/* The next two serve the option `peek`, also for a group that is not a queue. Call the
+	 * first before each read. It fails with -EACCES, or with -EHOSTUNREACH if the coordinator
+	 * has moved. */
+	int (*check_peek)(void *ctx, struct be_group *g, const struct identity *who,
+			  const struct be_topic *t, struct be_why *why);
+	/* Opens the log, and raises *from to the next unfinished offset. The offsets up to *ret_to
+	 * are unfinished too, and there are none at the end of the log. Returns 0, -EAGAIN, -EBUSY
+	 * while the replica catches up, or an errno with why. */
+	int (*find_backlog)(void *ctx, struct be_group *g, struct be_partition *p, int64_t *from,
+			    int64_t *ret_to, struct be_why *why);
 
 	/* Whether this write to `config` needs the coordinator's consent, which check_mode() gives
 	 * or refuses with -EBUSY. */

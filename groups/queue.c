@@ -204,7 +204,7 @@ static void finish(struct queue_entry *e)
 
 int64_t queue_scan_next(struct queue *q)
 {
-	q->scan = chunks_skip_done(q, q->scan);
+	q->scan = queue_skip_done(q, q->scan);
 	return q->scan;
 }
 

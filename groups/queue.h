@@ -200,6 +200,8 @@ void queue_postpone(struct queue *q, int64_t due_ms);
 /* Returns NULL if the record is done or was never delivered. */
 struct queue_entry *queue_find(const struct queue *q, int64_t off);
 bool queue_is_done(const struct queue *q, int64_t off);
+/* The first offset at or after `off` that is not done. */
+int64_t queue_skip_done(const struct queue *q, int64_t off);
 /* Call before queue_release() to say why the delivery has failed. */
 void queue_explain(struct queue_entry *e, const char *reason, size_t reason_len);
 /* The next five take an entry that has a holder, and may free it. */

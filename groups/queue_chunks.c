@@ -245,7 +245,7 @@ bool queue_is_done(const struct queue *q, int64_t off)
 	return c && (off < c->base ? off >= c->run_from : chunk_has_bit(c, off - c->base));
 }
 
-int64_t chunks_skip_done(const struct queue *q, int64_t off)
+int64_t queue_skip_done(const struct queue *q, int64_t off)
 {
 	off = MAX(off, q->start);
 	for (uint32_t idx = chunks_search(q, off); idx < q->chunk_cnt; idx++) {
@@ -304,7 +304,7 @@ void chunks_cut_below(struct queue *q, int64_t start)
 
 static void advance(struct queue *q)
 {
-	int64_t start = chunks_skip_done(q, q->start);
+	int64_t start = queue_skip_done(q, q->start);
 
 	if (start > q->start)
 		chunks_cut_below(q, start);
@@ -340,7 +340,7 @@ void chunks_finish(struct queue *q, int64_t from, int64_t to)
 {
 	if (from <= q->start && to > q->start)
 		chunks_cut_below(q, to);
-	while ((from = chunks_skip_done(q, from)) < to) {
+	while ((from = queue_skip_done(q, from)) < to) {
 		const struct queue_chunk *next = chunk_at(q, from);
 		int64_t run_end = MIN(base_of(to), next ? next->run_from : INT64_MAX);
 

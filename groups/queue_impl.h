@@ -50,8 +50,6 @@ void entry_free(struct queue_entry *e);
 struct queue_entry *entry_next(const struct queue *q, int64_t off);
 /* Marks a range without entries as done, and advances the start. */
 void chunks_finish(struct queue *q, int64_t from, int64_t to);
-/* The first offset at or after `off` that is not done. */
-int64_t chunks_skip_done(const struct queue *q, int64_t off);
 /* These two forget the state before or from an offset. There must be no entries in that part. */
 void chunks_cut_below(struct queue *q, int64_t start);
 void chunks_cut_from(struct queue *q, int64_t end);

@@ -509,6 +509,7 @@ const struct queue_hooks queue_hooks = {
 void queues_backend(struct queue_backend *ret)
 {
 	queue_workers_backend(ret);
+	queue_backlog_backend(ret);
 	ret->on_resumed = on_resumed;
 	ret->on_reclaimed = mounts_on_reclaimed;
 	ret->changes_mode = coord_changes_mode;

@@ -339,6 +339,10 @@ void worker_detach(struct be_worker *w, int err, const char *text);
 /* Wakes the workers whose takes are replicated now. Returns whether there are any. */
 bool workers_confirm(struct coordinator *c, bool wakes);
 
+/* ---- queues_backlog.c ---- */
+
+void queue_backlog_backend(struct queue_backend *ret);
+
 /* ---- queues_problems.c ---- */
 
 void queue_find_problems(struct coord_queue *q);
