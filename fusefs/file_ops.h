@@ -126,6 +126,10 @@ extern const struct file_ops remote_file_ops; /* forward/remote_ops.c */
 /* handle.c: a file with no operations, because it is not open yet or could not be resumed. */
 extern const struct file_ops lost_file_ops;
 
+/* ops_file.c: the parts of WRITE and RELEASE that follow write/held_line.h. */
+void ops_write(fuse_req_t req, struct handle *h, const struct file_write *wr);
+void ops_release(struct fs *fs, struct handle *h);
+
 /* The table for a file that this broker serves. */
 const struct file_ops *file_ops_choose(const struct handle *h, bool in_transaction);
 

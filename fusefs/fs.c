@@ -8,6 +8,7 @@
 
 #include "base/identity.h"
 #include "base/log.h"
+#include "fusefs/transactions/transaction_guard.h"
 #include "fusefs/write/lost_writes.h"
 
 #include <errno.h>
@@ -88,7 +89,7 @@ void fs_refuse(fuse_req_t req, int err, const struct where *w, const char *child
 	explain_denial(err, &c, text, sizeof(text));
 	node_path(w, child, path, sizeof(path));
 	put_error(fs, err, &c, path, text);
-	fuse_reply_err(req, -err);
+	fs_reply_err(req, -err);
 	*fs->remark = '\0';
 }
 
@@ -106,7 +107,7 @@ void fs_refuse_handle(fuse_req_t req, int err, const struct handle *h, const cha
 	va_end(ap);
 	explain_denial(err, &c, text, sizeof(text));
 	fs_note(fs, err, &c, h, text);
-	fuse_reply_err(req, -err);
+	fs_reply_err(req, -err);
 	*fs->remark = '\0';
 }
 
@@ -120,6 +121,7 @@ void fs_note(struct fs *fs, int err, const struct be_caller *c, const struct han
 {
 	char path[600];
 
+	transaction_guard_reject(fs, h, err);
 	handle_path(h, path, sizeof(path));
 	put_error(fs, err, c, path, sentence);
 }
@@ -161,7 +163,9 @@ struct parked *park(struct fs *fs, fuse_req_t req, enum park_kind kind, struct h
 		fs_has_room(fs, &fs->user_parked, uid, PARKED_CNT_MAX) ? get_parked(fs) : NULL;
 
 	if (!p) {
-		fuse_reply_err(req, ENOMEM);
+		if (h)
+			transaction_guard_reject(fs, h, -ENOMEM);
+		fs_reply_err(req, ENOMEM);
 		return NULL;
 	}
 	memset(p, 0, sizeof(*p));
@@ -375,7 +379,7 @@ static void done_sync(struct fs *fs, struct parked *p, int err, const struct be_
 				 is_part ? "only some partitions stored their records: " : "",
 				 p->why ? p->why : "the sync failed; the outcome is unknown");
 	else if (p->is_write)
-		fuse_reply_write(req, p->size);
+		fs_reply_write(req, p->size);
 	else
 		fuse_reply_err(req, 0);
 	unpark(fs, p);
@@ -407,7 +411,7 @@ static void done_change(struct fs *fs, struct parked *p, int err, const struct b
 	} else {
 		p->req = NULL;
 		if (p->is_write)
-			fuse_reply_write(req, p->size);
+			fs_reply_write(req, p->size);
 		else
 			fuse_reply_err(req, 0);
 	}

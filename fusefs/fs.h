@@ -30,6 +30,7 @@
 #include "fusefs/read/reader_state.h"
 #include "fusefs/slots.h"
 #include "fusefs/view.h"
+#include "fusefs/write/reply.h"
 
 #include <errno.h>
 #include <fuse3/fuse_lowlevel.h>
@@ -232,6 +233,11 @@ struct handle {
 	/* Below transactions/: what is written goes there; holds a ref. transaction_file.c */
 	struct be_transaction *transaction;
 	struct list of_transaction; /* its `files` */
+	/* Of a transaction's `control` (transactions/transaction_guard.h). */
+	bool is_strict;
+	int rejected;			 /* the errno of a write that fails the commit */
+	struct interceptor *interceptor; /* of write/held_line.h; owned, or NULL */
+	int32_t opener; /* the process that opened a file that can hold lines; 0: unknown */
 
 	/* reading */
 	enum read_mode mode;
@@ -350,6 +356,7 @@ struct remover {
 /* How far a request has got with its byte rate (throttle.h). A retry keeps that state. */
 enum fs_turn { TURN_NONE, TURN_GRANTED, TURN_CHARGED };
 
+struct file_write;
 struct relay;
 
 struct fs {
@@ -384,7 +391,7 @@ struct fs {
 	struct errors *errors;
 	struct lock_table *locks;
 	struct slots files, dirs; /* what is open, by what the kernel was given */
-	struct list handles, changes;
+	struct list handles, changes, held_lines;
 	struct give *late; /* member.h: the broker is to be told of it; NULL: of nothing */
 	int64_t late_ms;   /* since when */
 	struct list again; /* reads and opens that are not done, but gave the others a turn */
@@ -405,6 +412,9 @@ struct fs {
 		uint64_t len;
 	} access_sizes[3];
 	struct fuse_lowlevel_ops unchecked; /* what permission.c calls after its checks */
+	/* ops_write() and ops_release(), for write/held_line.c. */
+	void (*write)(fuse_req_t req, struct handle *h, const struct file_write *wr);
+	void (*release)(struct fs *fs, struct handle *h);
 	int64_t born_ms;
 	bool no_splice;
 	bool ends;			 /* tails were ended: nothing is written any more */

@@ -134,6 +134,8 @@ void handle_free(struct fs *fs, struct handle *h)
 	if (h->poll)
 		fuse_pollhandle_destroy(h->poll);
 	handle_set_ops(fs, h, &lost_file_ops, NULL);
+	if (h->interceptor)
+		h->interceptor->free(h->interceptor);
 	rdwr_close(h);
 	render_close(h);
 	free(h->ends);

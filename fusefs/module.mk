@@ -15,7 +15,7 @@ fusefs/permission_USES := record replication/part.h fusefs protocol/group_file.h
 # Files that accept records and schemas.
 FOLDERS += fusefs/write
 fusefs/write_SRC := access_file.c batch.c conditional.c control_file.c json_line.c lost_writes.c \
-	partition.c produce.c \
+	held_line.c line_syntax.c partition.c produce.c reply.c session_close.c \
 	producer_file.c rdwr.c refused.c schema_file.c schema_text.c
 fusefs/write_USES := record replication/part.h fusefs
 
@@ -36,7 +36,8 @@ fusefs/groups_USES := record replication/part.h fusefs protocol
 
 # The files below transactions/ in the mount.
 FOLDERS += fusefs/transactions
-fusefs/transactions_SRC := transaction_file.c transaction_names.c
+fusefs/transactions_SRC := transaction_file.c transaction_errors.c transaction_guard.c \
+	transaction_names.c
 fusefs/transactions_USES := record replication/part.h fusefs
 
 # The files below links/ in the mount.
@@ -62,5 +63,5 @@ fusefs/socket_USES := record replication/part.h protocol fusefs
 
 # Open files that survive a restart of the broker.
 FOLDERS += fusefs/restart
-fusefs/restart_SRC := member_restart.c relay.c resume.c window_restart.c
+fusefs/restart_SRC := member_restart.c relay.c relay_held.c resume.c window_restart.c
 fusefs/restart_USES := record replication/part.h fusefs

@@ -7,6 +7,7 @@
 #include "fusefs/session.h"
 #include "fusefs/socket/custom_io.h"
 #include "fusefs/socket/service.h"
+#include "fusefs/write/held_line.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -19,6 +20,7 @@ static void shutdown_handle(struct fs *fs, struct handle *h)
 
 	if (r)
 		fs_note(fs, r, &no_caller, h, why.text);
+	held_line_discard(fs, h, "the broker is shutting down");
 	LIST_FOREACH_SAFE(pos, tmp, &h->parked) {
 		struct parked *p = LIST_ENTRY(pos, struct parked, link);
 
@@ -53,8 +55,11 @@ int fs_init(struct fs *fs, const struct backend *be)
 			   .transactions = be->transactions,
 			   .schemas = be->schemas,
 			   .links = be->links,
+			   .write = ops_write,
+			   .release = ops_release,
 			   .access_generation = 1 };
 	list_init(&fs->handles);
+	list_init(&fs->held_lines);
 	list_init(&fs->idle_nodes);
 	list_init(&fs->changes);
 	list_init(&fs->again);

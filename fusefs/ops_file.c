@@ -15,8 +15,10 @@
 #include "fusefs/session.h"
 #include "fusefs/throttle.h"
 #include "fusefs/transactions/transaction_file.h"
+#include "fusefs/transactions/transaction_guard.h"
 #include "fusefs/trash/trash.h"
 #include "fusefs/write/conditional.h"
+#include "fusefs/write/held_line.h"
 #include "fusefs/write/rdwr.h"
 #include "fusefs/write/schema_file.h"
 #include "protocol/files.h"
@@ -269,6 +271,7 @@ static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 		return;
 	}
 	permission_on_open(req, h);
+	held_line_open(req, h);
 	if (remote_takes(fs, req, h)) {
 		inode_size_on_open(req, h);
 		remote_open(fs, req, h, fi->flags);
@@ -340,6 +343,8 @@ static void op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
 	(void)ino;
 	if (!h)
 		return;
+	if (held_line_read(req, h))
+		return;
 	remember_reader(h, fuse_req_ctx(req)->pid);
 	if (refuse_lost(req, h) || refuse_revoked(req, h) ||
 	    reader_is_stopped(req, h, size, (uint64_t)off, flags) ||
@@ -378,34 +383,26 @@ static bool is_reload(const struct handle *h, const char *data, size_t len)
 	       (!memcmp(data, "reload", 6) || !memcmp(data, "resume", 6));
 }
 
-/* Every write appends, whatever the position. */
-static void op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t len, off_t off,
-		     struct fuse_file_info *fi)
+void ops_write(fuse_req_t req, struct handle *h, const struct file_write *wr)
 {
-	const struct file_write wr = { ino, data, len, (uint64_t)off, fi->flags };
-	struct handle *h = handle_of(req, fi);
 	WORK_ON(object_of(h).kind, object_of(h).name);
+	const char *data = wr->data;
 	const struct file_ops *ops;
+	size_t len = wr->len;
 	struct where w;
 
-	if (!h || refuse_lost(req, h) || refuse_revoked(req, h) ||
-	    refuse_group_change(req, h, data, len))
-		return;
-	if (fi->writepage) {
-		fs_refuse_handle(req, -EPERM, h,
-				 "changes to a shared mapping are discarded: use write() instead");
-		return;
-	}
-	if (throttle_delays_write(fs_of(req), req, h, len))
+	if (refuse_lost(req, h) || refuse_revoked(req, h) ||
+	    refuse_group_change(req, h, data, len) ||
+	    transaction_guard_refuses(req, h, (struct word){ data, len }) ||
+	    throttle_delays_write(fs_of(req), req, h, len))
 		return;
 	w = where_of(h);
 	ops = ops_for(req, h);
 	if (is_control(h->kind) && !is_reload(h, data, len) && ops != &remote_file_ops &&
 	    fs_makes_sure(req, &w))
 		return;
-	rdwr_wrote(h, (uint64_t)off, len, fi->flags);
 	if (fs_of(req)->ends)
-		fuse_reply_err(req, ENOTCONN);
+		fs_reply_err(req, ENOTCONN);
 	else if (is_control(h->kind) && handle_is_gone(h))
 		fs_refuse_handle(req, -ESTALE, h, "%s", gone_text(h->group));
 	else if (is_control(h->kind) && len > ATOMIC_WRITE_MAX)
@@ -416,9 +413,26 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t le
 				 "kernel splits longer writes",
 				 ATOMIC_WRITE_MAX);
 	else if (ops->write)
-		ops->write(fs_of(req), req, h, &wr);
+		ops->write(fs_of(req), req, h, wr);
 	else
-		fuse_reply_err(req, EBADF);
+		fs_reply_err(req, EBADF);
+}
+
+/* Every write appends, whatever the position. */
+static void op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t len, off_t off,
+		     struct fuse_file_info *fi)
+{
+	const struct file_write wr = { ino, data, len, (uint64_t)off, fi->flags };
+	struct handle *h = handle_of(req, fi);
+
+	if (h && fi->writepage) {
+		fs_refuse_handle(req, -EPERM, h,
+				 "changes to a shared mapping are discarded: use write() instead");
+	} else if (h) {
+		rdwr_wrote(h, wr.off, len, wr.flags);
+		if (!held_line_write(req, h, &wr, fi->lock_owner))
+			ops_write(req, h, &wr);
+	}
 }
 
 /* One file's locks, whatever node it was opened by. */
@@ -471,6 +485,8 @@ static void op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 		return;
 	drop_owner(fs, h, fi->lock_owner);
 	grant_locks(fs);
+	if (held_line_flush(req, h, fi->lock_owner))
+		return;
 	if (h->ops->flush)
 		h->ops->flush(fs, req, h);
 	else
@@ -482,17 +498,11 @@ static void op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
  * the pid of the task that dropped the last reference, which need not be the writer and gets no
  * error. A line in `errors` with that pid would be taken for the reason of its next failed call.
  */
-static void op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
+void ops_release(struct fs *fs, struct handle *h)
 {
-	struct fs *fs = fs_of(req);
-	struct handle *h = handle_of(req, fi);
 	struct be_why why = { 0 };
-	int r;
+	int r = h->ops->drain ? h->ops->drain(fs, h, &why) : 0;
 
-	(void)ino;
-	if (!h)
-		return;
-	r = h->ops->drain ? h->ops->drain(fs, h, &why) : 0;
 	if (r)
 		fs_note(fs, r, &(struct be_caller){ .uid = h->uid }, h, why.text);
 	lock_drop(fs->locks, lock_key(h), LOCK_SPACE_FLOCK, h->fh);
@@ -500,6 +510,15 @@ static void op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 		drop_owner(fs, h, h->lock_owners[0]);
 	grant_locks(fs);
 	handle_free(fs, h);
+}
+
+static void op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
+{
+	struct handle *h = handle_of(req, fi);
+
+	if (!h || held_line_release(req, h))
+		return;
+	ops_release(fs_of(req), h);
 	fuse_reply_err(req, 0);
 }
 
@@ -510,7 +529,7 @@ static void op_fsync(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_f
 
 	(void)ino;
 	(void)datasync;
-	if (!h || refuse_lost(req, h))
+	if (!h || refuse_lost(req, h) || held_line_fsync(req, h))
 		return;
 	ops = ops_for(req, h);
 	if (ops->fsync)
@@ -529,7 +548,7 @@ static void op_poll(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi,
 	bool other;
 
 	(void)ino;
-	if (!h) {
+	if (!h || held_line_read(req, h)) {
 		if (ph)
 			fuse_pollhandle_destroy(ph);
 		return;

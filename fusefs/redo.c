@@ -136,7 +136,7 @@ static void redo_after(fuse_req_t req, int (*start_wait)(void *ctx, struct compl
 	int r;
 
 	if (fs->ends || (!has_begun && fuse_req_interrupted(req))) {
-		fuse_reply_err(req, fs->ends ? ENOTCONN : EINTR);
+		fs_reply_err(req, fs->ends ? ENOTCONN : EINTR);
 		return;
 	}
 	p = park(fs, req, PARK_REDO, NULL);
@@ -148,7 +148,7 @@ static void redo_after(fuse_req_t req, int (*start_wait)(void *ctx, struct compl
 	if (r != -EINPROGRESS) {
 		free(m);
 		unpark(fs, p);
-		fuse_reply_err(req, -r);
+		fs_reply_err(req, -r);
 		return;
 	}
 	m->se = fs->asks;

@@ -82,6 +82,20 @@ void session_free(struct session *s);
 /* The first 32 effective capabilities of a local thread that makes a request as `uid`. If they are
  * unknown, root has all and other users have none. */
 uint32_t session_capabilities(int32_t tid, uint32_t uid);
+/* Builds the path of a thread's file in /proc. The path does not exist if the thread is unknown. */
+void session_proc_path(int32_t tid, const char *name, char ret[64]);
+/* The rest of that file's first line that starts with `name`, or NULL. The caller frees it. */
+char *session_proc_field(int32_t tid, const char *file, const char *name);
+
+enum session_close {
+	SESSION_CLOSE_LAST,	 /* the process has no other descriptor for writing the file */
+	SESSION_CLOSE_DUPLICATE, /* it has one */
+	SESSION_CLOSE_UNKNOWN,	 /* it keeps running, and may have one */
+	SESSION_CLOSE_KILLED,	 /* it exits with a signal or a status other than 0 */
+	SESSION_CLOSE_HIDDEN,	 /* /proc does not show it */
+};
+/* Call during a thread's FLUSH of the file with this st_ino, which is 0 if it is unknown. */
+enum session_close session_close_kind(int32_t tid, uint64_t ino);
 /* Whether this process can look up the groups and capabilities of every local caller. */
 bool session_sees_all_callers(void);
 

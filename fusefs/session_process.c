@@ -103,10 +103,17 @@ static int32_t proc_id(int32_t tid)
 	return cnt ? MAX(ids[0], 0) : 0;
 }
 
-/* Builds the path of a thread's file in /proc. The path does not exist if the thread is unknown. */
-static void proc_path(int32_t tid, const char *name, char ret[64])
+void session_proc_path(int32_t tid, const char *name, char ret[64])
 {
 	snprintf(ret, 64, "/proc/%d/%s", proc_id(tid), name);
+}
+
+char *session_proc_field(int32_t tid, const char *file, const char *name)
+{
+	char path[64];
+
+	session_proc_path(tid, file, path);
+	return read_field(path, name);
 }
 
 bool session_pid_exists(int32_t pid)
@@ -134,7 +141,7 @@ static bool may_be_pipe(int32_t tid, unsigned long fd)
 	struct statx st;
 
 	snprintf(name, sizeof(name), "fd/%lu", fd);
-	proc_path(tid, name, path);
+	session_proc_path(tid, name, path);
 	return statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, STATX_TYPE, &st) || S_ISFIFO(st.stx_mode);
 }
 
@@ -144,7 +151,7 @@ enum session_call session_call_of(int32_t tid)
 	char path[64], *line, *args;
 	long number;
 
-	proc_path(tid, "syscall", path);
+	session_proc_path(tid, "syscall", path);
 	line = read_field(path, "");
 	if (!line)
 		return SESSION_CALL_UNKNOWN;
@@ -172,7 +179,7 @@ int32_t session_tgid(int32_t tid)
 	if (session_is_thread_of(tid, tid))
 		return tid;
 	depth = proc_depth();
-	proc_path(tid, "status", path);
+	session_proc_path(tid, "status", path);
 	return depth >= 0 && read_ids(path, depth ? "NStgid:" : "Tgid:", ids) > depth ? ids[depth]
 										      : tid;
 }
@@ -259,7 +266,7 @@ int session_groups(int32_t tid, uint32_t **ret, unsigned *ret_cnt)
 	/* A forwarded request has no registered caller if that caller has no groups. */
 	if (tid >= SESSION_FOREIGN && !session_is_hidden(tid))
 		return 0;
-	proc_path(tid, "status", path);
+	session_proc_path(tid, "status", path);
 	field = read_field(path, "Groups:");
 	r = field ? parse_groups(field, ret, ret_cnt) : unknown_groups(ret, ret_cnt);
 	free(field);
@@ -273,10 +280,10 @@ static bool has_own_credentials(int32_t tid, uint32_t uid)
 	struct stat own, other;
 	char path[64];
 
-	proc_path(tid, "ns/user", path);
+	session_proc_path(tid, "ns/user", path);
 	if (stat(path, &other) || stat("/proc/self/ns/user", &own) || own.st_ino != other.st_ino)
 		return false;
-	proc_path(tid, "status", path);
+	session_proc_path(tid, "status", path);
 	return read_ids(path, "Uid:", ids) == 4 && (uint32_t)ids[3] == uid;
 }
 
@@ -308,7 +315,7 @@ void session_comm(int32_t tid, char *ret, size_t len)
 		snprintf(ret, len, "%s", caller_find(tid) ? caller_find(tid)->comm : "");
 		return;
 	}
-	proc_path(tid, "comm", path);
+	session_proc_path(tid, "comm", path);
 	f = fopen(path, "re");
 	if (f && fgets(ret, (int)len, f))
 		ret[strcspn(ret, "\n")] = 0;

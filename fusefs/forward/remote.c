@@ -110,7 +110,7 @@ struct remote_req *remote_ask(struct remote *r, fuse_req_t req, struct remote_fi
 	if (!a || buf_err(&a->body)) {
 		free(a);
 		if (req)
-			fuse_reply_err(req, ENOMEM);
+			fs_reply_err(req, ENOMEM);
 		return NULL;
 	}
 	/* Serials are even, as in FUSE. The following odd number is the request's interrupt. */
@@ -288,7 +288,7 @@ static void refuse(struct remote_req *a, int err, const char *sentence)
 	if (a->head.nodeid && !node_find(a->r->fs, a->head.nodeid, &w))
 		w = (struct where){ .kind = NODE_GROUPS };
 	if (!*sentence)
-		fuse_reply_err(req, -err);
+		fs_reply_err(req, -err);
 	else if (a->f)
 		fs_refuse_handle(req, err, a->f->h, "%s", sentence);
 	else
@@ -594,7 +594,7 @@ static void succeed(struct remote *r, struct remote_req *a, const uint8_t *body,
 	else if (a->lists_shards)
 		remote_transactions_listed(a, req, body, len);
 	else if (len || a->head.opcode == FUSE_READ || a->head.opcode == FUSE_READDIR)
-		fuse_reply_buf(req, (const char *)body, len);
+		fs_reply_buf(req, (const char *)body, len);
 	else
 		fuse_reply_err(req, 0);
 	/* Reads of `join` have no position, so a crash must repeat a line rather than lose it. */

@@ -316,7 +316,7 @@ static void remote_write(struct fs *fs, fuse_req_t req, struct handle *h,
 	struct remote_req *a;
 
 	if (!f) {
-		fuse_reply_err(req, ENOMEM);
+		fs_reply_err(req, ENOMEM);
 		return;
 	}
 	if (refuse_deleted(req, h) ||

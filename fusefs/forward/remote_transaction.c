@@ -7,6 +7,7 @@
 #include "fusefs/backend_transactions.h"
 #include "fusefs/session.h"
 #include "fusefs/transactions/transaction_file.h"
+#include "fusefs/transactions/transaction_guard.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -140,6 +141,7 @@ void remote_transaction_wrote(struct remote_file *f, const struct remote_req *a)
 	}
 	if (len < strlen(begin) || memcmp(text, begin, strlen(begin)) != 0)
 		return;
+	transaction_guard_begin(a->r->fs, f->h, (struct word){ text, len });
 	f->pos++;
 	remote_put(a->r->fs, f);
 }

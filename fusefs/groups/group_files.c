@@ -162,7 +162,7 @@ static void config_write(struct fs *fs, fuse_req_t req, struct handle *h,
 	if (fs_is_guest(fs) && changes && queues->check_mode(fs->groups->ctx, h->group, &why))
 		fs_refuse_handle(req, -EBUSY, h, "%s", why.text);
 	else if (fs_is_guest(fs))
-		fuse_reply_write(req, wr->len);
+		fs_reply_write(req, wr->len);
 	else if (changes && remote_is_away(fs, h->group))
 		remote_file_ops.write(fs, req, h, wr);
 	else

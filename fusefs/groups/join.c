@@ -221,7 +221,7 @@ static void join_write(struct fs *fs, fuse_req_t req, struct handle *h, const st
 		buf_put(text, wr->data, wr->len);
 	}
 	put_join(fs, h);
-	fuse_reply_write(req, wr->len);
+	fs_reply_write(req, wr->len);
 }
 
 /* Replies with the unread part of the line. */

@@ -220,7 +220,7 @@ static void worker_write(struct fs *fs, fuse_req_t req, struct handle *h,
 	else if (r)
 		fs_refuse_handle(req, r, h, "%s", *why.text ? why.text : log_errno_name(r));
 	else
-		fuse_reply_write(req, wr->len);
+		fs_reply_write(req, wr->len);
 }
 
 /* ---- Reading ---- */

@@ -28,6 +28,8 @@
 #define LONG_KEPT (256 * KIB)
 #define PARKED_KEPT 8U
 
+static_assert(MESSAGES_POS + PARKED_CNT_MAX * MESSAGE_ROOM <= RELAY_HELD_POS,
+	      "held lines follow the messages");
 static_assert(APPENDS_POS + PARTITION_CNT_MAX * sizeof(struct relay_append) < MESSAGE_ROOM,
 	      "a message fits, and what it appends");
 

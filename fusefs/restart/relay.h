@@ -41,6 +41,8 @@
 #define RELAY_LINE_LEN 320U
 #define RELAY_MESSAGE_LEN 360U
 #define RELAY_INIT_LEN 256U
+/* The position of the held lines in the relay's file (relay_held.h). */
+#define RELAY_HELD_POS (1ULL << 46)
 /* Space for the store's state of PARTITION_CNT_MAX partitions. */
 #define RELAY_STORE_LEN (9U * MIB)
 /* Space for the counters of TOPIC_CNT_MAX topics. */

@@ -12,6 +12,7 @@
 #include "fusefs/read/render.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/transactions/transaction_file.h"
+#include "fusefs/write/held_line.h"
 
 #include "base/log.h"
 
@@ -160,7 +161,9 @@ static int restore_file(struct resume *re, struct relay_file *f)
 	h->is_allowed_by_rule = f->is_allowed_by_rule;
 	h->tid = f->tid;
 	h->tgid = f->tgid;
-	r = !is_gone && f->mode != READ_LOST ? begin(re, f, h) : -ECONNABORTED;
+	r = held_line_resume(re->fs, h);
+	if (!r)
+		r = !is_gone && f->mode != READ_LOST ? begin(re, f, h) : -ECONNABORTED;
 	if (r) {
 		handle_set_ops(re->fs, h, &lost_file_ops, NULL);
 		h->mode = f->mode = READ_LOST;

@@ -4,6 +4,7 @@
 #include "fusefs/forward/guest.h"
 #include "fusefs/read/text.h"
 #include "fusefs/restart/relay.h"
+#include "fusefs/transactions/transaction_guard.h"
 #include "fusefs/write/produce.h"
 
 #include <errno.h>
@@ -171,22 +172,30 @@ static int resume_session(struct fs *fs, struct handle *h, struct transaction_fi
 
 enum command { COMMAND_BEGIN, COMMAND_COMMIT, COMMAND_ABORT, COMMAND_RESERVE };
 
+static bool is_begin_option(const char *option, long long *timeout_ms)
+{
+	char rest;
+
+	return !strcmp(option, "strict") ||
+	       (!*timeout_ms && sscanf(option, "timeout.ms=%18lld%c", timeout_ms, &rest) == 1 &&
+		*timeout_ms > 0);
+}
+
 static int parse(const char *data, size_t len, enum command *ret, int64_t *ret_timeout_ms,
 		 struct be_why *why)
 {
 	static const char *const words[] = { "begin", "commit", "abort", "reserve" };
-	char text[80], word[16], setting[64], rest;
+	char text[80], word[16], options[2][64], rest;
 	long long ms = 0;
 	int n = -1;
 
 	if (len < sizeof(text)) {
 		memcpy(text, data, len);
 		text[len] = '\0';
-		n = sscanf(text, "%15s %63s %c", word, setting, &rest);
+		n = sscanf(text, "%15s %63s %63s %c", word, options[0], options[1], &rest);
 	}
-	if (n == 2 && !strcmp(word, "begin") &&
-	    sscanf(setting, "timeout.ms=%18lld%c", &ms, &rest) == 1 && ms > 0)
-		n = 1;
+	while ((n == 2 || n == 3) && !strcmp(word, "begin") && is_begin_option(options[n - 2], &ms))
+		n--;
 	for (unsigned i = 0; n == 1 && i < ARRAY_CNT(words); i++) {
 		if (strcmp(word, words[i]) != 0)
 			continue;
@@ -195,8 +204,8 @@ static int parse(const char *data, size_t len, enum command *ret, int64_t *ret_t
 		return 0;
 	}
 	snprintf(why->text, sizeof(why->text),
-		 "expected one command per write: begin, begin timeout.ms=N, commit, abort or "
-		 "reserve");
+		 "expected one command per write: begin [strict] [timeout.ms=N], commit, abort "
+		 "or reserve");
 	return -EINVAL;
 }
 
@@ -242,7 +251,7 @@ static void reply(fuse_req_t req, const struct handle *h, size_t len, int r,
 	else if (r)
 		fs_refuse_handle(req, r, h, "%s", *why->text ? why->text : "refused");
 	else
-		fuse_reply_write(req, len);
+		fs_reply_write(req, len);
 }
 
 /* If this commit is a replay from the previous process, replies with its outcome and returns
@@ -289,7 +298,7 @@ static void commit(fuse_req_t req, fuse_ino_t ino, struct handle *h, size_t len)
 	if (is_redone(req, h, len))
 		return;
 	if (was_committed(fs, h)) {
-		fuse_reply_write(req, len);
+		fs_reply_write(req, len);
 		return;
 	}
 	r = fs->transactions->check(fs->transactions->ctx, h->transaction, &why);
@@ -363,6 +372,8 @@ static void command(struct fs *fs, fuse_req_t req, struct handle *h, const struc
 	case COMMAND_BEGIN:
 		r = fs->transactions->begin(fs->transactions->ctx, h->transaction, timeout_ms,
 					    &why);
+		if (!r)
+			transaction_guard_begin(fs, h, (struct word){ wr->data, wr->len });
 		break;
 	case COMMAND_ABORT:
 		r = fs->transactions->abort(fs->transactions->ctx, h->transaction, &caller,

@@ -1,9 +1,7 @@
 /*
  * The files cluster/users, cluster/acls and cluster/quotas.
  *
- * The complete lines of each write are one metadata change. `cat` splits a long file at any byte,
- * and half a line could be a valid rule with another meaning. An incomplete last line therefore
- * waits for the next write or for close(), and a file with a failed write accepts no more.
+ * Each write is one metadata change. It has only whole lines (held_line.h).
  *
  * Only a `remove` line removes an entry. An editor truncates the file and writes the remaining
  * lines instead, so the last close() of a truncated file reports the lines that were left out.
@@ -16,14 +14,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define LINE_LEN_MAX 65536U
-
 struct access_handle {
-	struct buf text; /* the listing at the time of open() */
-	struct buf tail; /* the incomplete last line */
-	size_t line_cnt; /* the complete lines that were written */
-	bool is_torn;	 /* a write that ended inside a line has failed */
-	bool has_failed; /* the last write has failed */
+	struct buf text;  /* the listing at the time of open() */
+	struct buf lines; /* of the current write */
+	size_t line_cnt;  /* the complete lines that were written */
+	bool has_failed;  /* the last write has failed */
 	bool is_after_cr;
 	/* Of a truncated file: the listing before the first write, and the hashes of the lines that
 	 * were written. */
@@ -41,7 +36,7 @@ static int open_file(struct fs *fs, struct handle *h, const struct where *w, str
 	return f ? buf_err(&f->text) : -ENOMEM;
 }
 
-/* The previous process may have had an incomplete line. */
+/* The listing is not saved, and neither is the incomplete line of an older release. */
 static int resume_file(struct fs *fs, struct handle *h, const struct relay_file *saved,
 		       const struct be_caller *c)
 {
@@ -55,7 +50,7 @@ static void release_file(struct fs *fs, struct handle *h)
 	if (!f)
 		return;
 	buf_fini(&f->text);
-	buf_fini(&f->tail);
+	buf_fini(&f->lines);
 	buf_fini(&f->old);
 	buf_fini(&f->hashes);
 	free(f);
@@ -76,8 +71,8 @@ static void finish_write(struct fs *fs, struct parked *p, int err, const struct 
 	struct access_handle *f = h ? h->priv : NULL;
 
 	if (f)
-		f->is_torn = f->has_failed = false;
-	fuse_reply_write(p->req, p->size);
+		f->has_failed = false;
+	fs_reply_write(p->req, p->size);
 	p->req = NULL;
 	unpark(fs, p);
 }
@@ -142,7 +137,7 @@ static int drain_file(struct fs *fs, struct handle *h, struct be_why *why)
 	struct word line, first = { 0 };
 	size_t cnt = 0;
 
-	if (!h->is_truncated || f->has_failed || f->is_torn)
+	if (!h->is_truncated || f->has_failed)
 		return 0;
 	if (!f->line_cnt && !f->hashes.len)
 		fs->be.access->print(fs->be.access->ctx, h->kind - NODE_USERS, &f->old);
@@ -166,85 +161,56 @@ static int drain_file(struct fs *fs, struct handle *h, struct be_why *why)
 	return -EEXIST;
 }
 
-/* Appends the data with LF in place of CR and CR LF. */
+/* Copies the data, with LF in place of CR and CR LF. */
 static void put_data(struct access_handle *f, const char *data, size_t len)
 {
-	size_t pos = f->tail.len;
+	size_t pos = 0;
 
-	buf_put(&f->tail, data, len);
-	if (f->tail.err)
+	buf_reset(&f->lines);
+	buf_put(&f->lines, data, len);
+	if (f->lines.err)
 		return;
 	for (size_t i = 0; i < len; i++) {
 		if (data[i] != '\n' || !f->is_after_cr)
-			f->tail.data[pos++] = data[i] == '\r' ? '\n' : (uint8_t)data[i];
+			f->lines.data[pos++] = data[i] == '\r' ? '\n' : (uint8_t)data[i];
 		f->is_after_cr = data[i] == '\r';
 	}
-	f->tail.len = pos;
-}
-
-/* Applies the first len bytes of the tail. `size` is that of the write, or 0 for close(). */
-static void submit(struct fs *fs, fuse_req_t req, struct handle *h, size_t len, size_t size)
-{
-	struct access_handle *f = h->priv;
-	struct word text = { (char *)f->tail.data, len };
-	struct parked *p = park(fs, req, PARK_CHANGE, NULL);
-	struct be_why why = { 0 };
-	int r;
-
-	f->is_torn = len < f->tail.len || !p;
-	if (!p)
-		return;
-	p->nodeid = h->kind;
-	p->is_write = size;
-	p->size = size;
-	p->reply_fh = h->fh;
-	p->finish = size ? finish_write : NULL;
-	f->has_failed = size;
-	if (h->is_truncated && !f->line_cnt && !f->hashes.len)
-		fs->be.access->print(fs->be.access->ctx, h->kind - NODE_USERS, &f->old);
-	if (h->is_truncated)
-		put_hashes(&f->tail, len, &f->hashes);
-	r = fs->be.access->write(fs->be.access->ctx, h->kind - NODE_USERS, h->uid, text,
-				 f->line_cnt + 1, &p->done, &why);
-	for (size_t i = 0; i < len; i++)
-		f->line_cnt += text.text[i] == '\n';
-	buf_consume(&f->tail, len);
-	if (r != -EINPROGRESS)
-		fs_on_done(fs, &p->done, r, &why);
+	f->lines.len = pos;
 }
 
 static void write_file(struct fs *fs, fuse_req_t req, struct handle *h, const struct file_write *wr)
 {
 	struct access_handle *f = h->priv;
-	size_t old_len = f->tail.len, rest;
-	const uint8_t *end = NULL;
+	struct be_why why = { 0 };
+	struct parked *p;
+	struct word text;
+	int r;
 
-	if (f->is_torn) {
-		fs_refuse_handle(req, -EINVAL, h,
-				 "an earlier write failed inside a line: reopen the file");
+	put_data(f, wr->data, wr->len);
+	text = (struct word){ (char *)f->lines.data, f->lines.len };
+	f->has_failed = true;
+	if (f->lines.err) {
+		fs_reply_err(req, ENOMEM);
 		return;
 	}
-	put_data(f, wr->data, wr->len);
-	if (f->tail.len > old_len)
-		end = memrchr(f->tail.data + old_len, '\n', f->tail.len - old_len);
-	rest = f->tail.len - (end ? (size_t)(end + 1 - f->tail.data) : 0);
-	f->is_torn = rest > LINE_LEN_MAX || f->tail.err;
-	if (f->is_torn)
-		fs_refuse_handle(req, f->tail.err ?: -EMSGSIZE, h, "the line is too long");
-	else if (end)
-		submit(fs, req, h, f->tail.len - rest, wr->len);
-	else
-		fuse_reply_write(req, wr->len);
-}
-
-static void flush_file(struct fs *fs, fuse_req_t req, struct handle *h)
-{
-	struct access_handle *f = h->priv;
-
-	if (f->tail.len && !f->is_torn)
-		submit(fs, req, h, f->tail.len, 0);
-	else
-		fuse_reply_err(req, 0);
+	p = park(fs, req, PARK_CHANGE, NULL);
+	if (!p)
+		return;
+	p->nodeid = h->kind;
+	p->is_write = true;
+	p->size = wr->len;
+	p->reply_fh = h->fh;
+	p->finish = finish_write;
+	if (h->is_truncated && !f->line_cnt && !f->hashes.len)
+		fs->be.access->print(fs->be.access->ctx, h->kind - NODE_USERS, &f->old);
+	if (h->is_truncated)
+		put_hashes(&f->lines, text.len, &f->hashes);
+	r = fs->be.access->write(fs->be.access->ctx, h->kind - NODE_USERS, h->uid, text,
+				 f->line_cnt + 1, &p->done, &why);
+	for (size_t i = 0; i < text.len; i++)
+		f->line_cnt += text.text[i] == '\n';
+	if (r != -EINPROGRESS)
+		fs_on_done(fs, &p->done, r, &why);
 }
 
 const struct file_ops access_file_ops = {
@@ -254,6 +220,4 @@ const struct file_ops access_file_ops = {
 	.release = release_file,
 	.read = read_file,
 	.write = write_file,
-	.flush = flush_file,
-	.fsync = flush_file,
 };

@@ -1,7 +1,7 @@
 /*
  * Appends at an expected offset: writes to a name such as `0@42`. These files use produce_file_ops,
- * but never buffer a tail or skip a rejected line. Each write is one batch, and waits for the
- * in-sync replicas. See docs/internals/decisions/conditional-appends.md.
+ * but never skip a rejected line, and held_line.h buffers their tail. Each write is one batch, and
+ * waits for the in-sync replicas. See docs/internals/decisions/conditional-appends.md.
  */
 #ifndef TOPICFS_FUSEFS_CONDITIONAL_H
 #define TOPICFS_FUSEFS_CONDITIONAL_H

@@ -9,7 +9,7 @@
 static void finish_unique(struct fs *fs, struct parked *p, int err, const struct be_why *why)
 {
 	text_reply_unique(fs, slots_find(&fs->files, p->reply_fh), why->unique);
-	fuse_reply_write(p->req, p->size);
+	fs_reply_write(p->req, p->size);
 	p->req = NULL;
 	unpark(fs, p);
 }

@@ -33,6 +33,7 @@ with Broker():
         assert_errno("EMSGSIZE", os.write, fd, padded(2 << 20, b"topics=t"))
         assert_errno("EINVAL", os.read, fd, 100)
         assert_eq(MOST, os.write(fd, padded(MOST, b"topics=t")))
+        os.fsync(fd)
         assert_eq([{"t": [0]}], list(shares("g").values()))
     with opened(group("g/commit"), os.O_WRONLY) as fd:
         assert_eq(MOST, os.write(fd, padded(MOST, b"t 0 1234")))

@@ -43,8 +43,12 @@ def check_descriptor(name):
 def check_bad_input():
     make_topic("bad", 1, "max.message.bytes=1000")
     batch = read("source/0.batch")
-    rejected("bad/0@0", b"no newline", "EINVAL", "complete line")
-    rejected("bad/0@0.json", b'{"value":"x"}', "EINVAL", "complete line")
+    for name in "bad/0@0", "bad/0@0.json":
+        fd = os.open(topic(name), APPEND)
+        os.write(fd, b'{"value":"x"}')
+        assert_errno("EINVAL", os.fsync, fd)
+        assert_errno("EINVAL", os.close, fd)
+        assert_errors_line(f" EINVAL .*topics/{name}: .*must end with a newline")
     rejected("bad/0@0.json", b"\n", "EINVAL", "must contain a record")
     rejected("bad/0@0.batch", batch + batch[:-1], "EINVAL", "complete batch")
     rejected("bad/0@0", b"x" * 1001 + b"\n", "EMSGSIZE", "max.message.bytes")
@@ -54,8 +58,8 @@ def check_bad_input():
         for _ in range(2):  # The partition file would skip the bad line the second time.
             assert_errno("EINVAL", os.write, fd, b'{"value":"good"}\nbad\n')
     with opened(topic("bad/0@0"), APPEND) as fd:
-        for piece in b"whole\nhalf", b" and its rest\n":
-            assert_errno("EINVAL", os.write, fd, piece)
+        assert_errno("EMSGSIZE", os.write, fd, b"x" * 1001 + b"\nhalf")
+        assert_errno("EINVAL", os.write, fd, b" and its rest\n")
     run("echo " + "x" * 9000 + " >> bad/0@0", status=1)  # bash writes this line in pieces.
     assert_eq(b"", read("bad/0"))
     for position in "0..", "0..1", "-1", "latest", "earliest", "2026-02-02T10:30:00Z":

@@ -1,0 +1,58 @@
+/*
+ * Records failed writes in the `control` of their transaction; see transaction_guard.h.
+ */
+#include "fusefs/transactions/transaction_file.h"
+#include "fusefs/transactions/transaction_guard.h"
+
+#define DIRECTORY "transactions/"
+
+/* The transactional ID of a file that is forwarded, or was lost at a restart. */
+static struct word id_of(const struct handle *h)
+{
+	const char *name = h->transaction ? h->transaction->name : "";
+
+	if (h->path && !strncmp(h->path, DIRECTORY, strlen(DIRECTORY)))
+		name = h->path + strlen(DIRECTORY);
+	return (struct word){ name, strcspn(name, "@/") };
+}
+
+static bool adds_to_transaction(const struct handle *h)
+{
+	return h->can_write && h->kind != NODE_TRANSACTION_CONTROL && id_of(h).len;
+}
+
+bool transaction_guard_covers(const struct handle *h, const struct handle *control)
+{
+	if (!transaction_file_is_owner(control) || !adds_to_transaction(h))
+		return false;
+	if (h->transaction)
+		return h->transaction == control->transaction;
+	return !word_compare(id_of(h), id_of(control));
+}
+
+static void mark(struct fs *fs, const struct handle *h, int err, bool only_strict)
+{
+	if (!adds_to_transaction(h))
+		return;
+	/* These come from the coordinator, which knows whether the file's session is current. */
+	if (only_strict && !h->transaction && h->mode != READ_LOST && !handle_is_gone(h) &&
+	    (err == -ESTALE || err == -ECONNABORTED || err == -ETIMEDOUT))
+		return;
+	LIST_FOREACH(pos, &fs->handles) {
+		struct handle *control = LIST_ENTRY(pos, struct handle, link);
+
+		if ((control->is_strict || !only_strict) && !control->rejected &&
+		    transaction_guard_covers(h, control))
+			control->rejected = err;
+	}
+}
+
+void transaction_guard_reject(struct fs *fs, const struct handle *h, int err)
+{
+	mark(fs, h, err, true);
+}
+
+void transaction_guard_lose(struct fs *fs, const struct handle *h, int err)
+{
+	mark(fs, h, err, false);
+}

@@ -1,0 +1,49 @@
+/*
+ * The checks before a commit; see transaction_guard.h.
+ */
+#include "fusefs/transactions/transaction_guard.h"
+
+#include "base/log.h"
+#include "fusefs/transactions/transaction_file.h"
+#include "fusefs/write/held_line.h"
+
+/* The coordinator has checked the syntax, or will do so. */
+static bool mentions(struct word command, const char *word)
+{
+	return memmem(command.text, command.len, word, strlen(word));
+}
+
+void transaction_guard_begin(struct fs *fs, struct handle *control, struct word command)
+{
+	for (struct handle *h = NULL; (h = held_line_next(fs, h));)
+		if (transaction_guard_covers(h, control))
+			held_line_discard(fs, h, "its transaction has ended");
+	control->is_strict = mentions(command, "strict");
+	control->rejected = 0;
+}
+
+bool transaction_guard_refuses(fuse_req_t req, const struct handle *h, struct word command)
+{
+	struct fs *fs = fs_of(req);
+
+	/* A repeated commit may have succeeded, and must report that. */
+	if (!transaction_file_is_owner(h) || !mentions(command, "commit") || fs->is_repeated)
+		return false;
+	if (h->rejected) {
+		fs_refuse_handle(req, -ECANCELED, h,
+				 "the transaction cannot commit, because one of its writes failed "
+				 "with %s: write abort",
+				 log_errno_name(h->rejected));
+		return true;
+	}
+	for (const struct handle *file = NULL; (file = held_line_next(fs, file));) {
+		if (!transaction_guard_covers(file, h))
+			continue;
+		fs_refuse_handle(
+			req, -EINVAL, h,
+			"offsets/%s has an incomplete line: write its newline, and commit again",
+			file->name);
+		return true;
+	}
+	return false;
+}

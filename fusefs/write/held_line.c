@@ -1,0 +1,563 @@
+/*
+ * Held lines; see held_line.h.
+ *
+ * A request that completes a line passes the joined text to ops_write(), even if it is not a WRITE.
+ * Its reply comes back through fs_reply_write() or fs_reply_err(), which translate it. The state
+ * changes only then, so a retry or the next broker process builds the same text again.
+ */
+#include "fusefs/write/held_line.h"
+
+#include "base/hash.h"
+#include "fusefs/restart/relay_held.h"
+#include "fusefs/session.h"
+#include "fusefs/transactions/transaction_guard.h"
+#include "fusefs/write/conditional.h"
+#include "fusefs/write/line_syntax.h"
+
+#include <fcntl.h>
+#include <linux/fuse.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+/* A write of this length may be a full buffer, which can end anywhere. */
+#define BUFFER_LEN_MIN 4000U
+#define RULE_LEN_MAX 65536U
+
+struct held_line {
+	struct interceptor interceptor;
+	struct fs *fs;
+	struct handle *h;
+	struct list link; /* fs->held_lines */
+	struct held_state state;
+	struct buf text;
+	struct relay_held saved;
+	struct timer release;
+
+	/* The request in flight. `unique` is 0 if there is none. */
+	uint64_t unique;
+	uint32_t opcode;
+	struct held_state next; /* the state after its success */
+	struct buf rest;	/* the end of its data, which is then held */
+	struct read_message {
+		struct fuse_in_header head;
+		struct fuse_read_in body; /* that of POLL is shorter */
+	} read;
+	size_t len;
+	uint64_t hash;
+	bool continues; /* it continues `text` */
+	bool submits;	/* it completes a line */
+};
+
+static enum line_syntax syntax_of(const struct handle *h)
+{
+	switch (h->kind) {
+	case NODE_DATA:
+		return is_conditional(h) && h->view.format != VIEW_MSG &&
+				       h->view.format != VIEW_BATCH
+			       ? LINE_RECORD
+			       : LINE_NONE;
+	case NODE_CONFIG:
+	case NODE_GROUP_CONFIG:
+	case NODE_SUBJECT_CONFIG:
+	case NODE_LINK_CONFIG:
+		return LINE_SETTING;
+	case NODE_JOIN:
+	case NODE_RECEIVE:
+		return LINE_OPTIONS;
+	case NODE_COMMIT:
+	case NODE_REJECT:
+	case NODE_TRANSACTION_GROUP:
+		return LINE_POSITION;
+	case NODE_OFFSET:
+		return LINE_OFFSET;
+	case NODE_SEEK:
+		return LINE_SEEK;
+	case NODE_ACK:
+		return LINE_ACK;
+	case NODE_CONTROL:
+		return LINE_CLUSTER;
+	case NODE_LINK_CONTROL:
+		return LINE_LINK;
+	case NODE_TRANSACTION_CONTROL:
+		return LINE_TRANSACTION;
+	default:
+		return node_is_access(h->kind) ? LINE_RULE : LINE_NONE;
+	}
+}
+
+/* Other mounts and the clients of the socket send whole requests. */
+static bool can_hold(const struct fs *fs, const struct handle *h)
+{
+	return h->can_write && syntax_of(h) != LINE_NONE && fs->asks == fs->se;
+}
+
+static bool has_line(const struct held_line *l)
+{
+	return l && l->text.len && !l->state.failed_len;
+}
+
+static struct word text_of(const struct buf *b)
+{
+	return (struct word){ (const char *)b->data, b->len };
+}
+
+static const struct fuse_in_header *header_of(const struct fs *fs)
+{
+	return fs->message->mem;
+}
+
+static struct held_line *line_of(const struct handle *h)
+{
+	return h->interceptor ? CONTAINER_OF(h->interceptor, struct held_line, interceptor) : NULL;
+}
+
+/* ---- State ---- */
+
+static void on_released(struct timer *t)
+{
+	struct held_line *l = CONTAINER_OF(t, struct held_line, release);
+
+	l->fs->release(l->fs, l->h);
+}
+
+static void finish(struct held_line *l, int err);
+
+static void on_reply(struct interceptor *i, int err)
+{
+	finish(CONTAINER_OF(i, struct held_line, interceptor), err);
+}
+
+static void free_line(struct interceptor *i)
+{
+	struct held_line *l = CONTAINER_OF(i, struct held_line, interceptor);
+
+	relay_held_drop(l->fs, l->h);
+	timer_cancel(&l->release);
+	list_remove(&l->link);
+	buf_fini(&l->text);
+	buf_fini(&l->rest);
+	free(l);
+}
+
+static struct held_line *get_line(struct fs *fs, struct handle *h)
+{
+	struct held_line *l;
+
+	if (h->interceptor)
+		return line_of(h);
+	l = malloc(sizeof(*l));
+	if (!l)
+		return NULL;
+	*l = (struct held_line){ .interceptor = { .reply = on_reply, .free = free_line },
+				 .fs = fs,
+				 .h = h,
+				 .release.fire = on_released };
+	list_init(&l->link);
+	list_put(&fs->held_lines, &l->link);
+	h->interceptor = &l->interceptor;
+	return l;
+}
+
+static void clear_text(struct held_line *l)
+{
+	buf_reset(&l->text);
+	l->saved.is_replaced = true;
+}
+
+static void save(struct held_line *l)
+{
+	l->saved.state = l->state;
+	relay_held_put(l->fs, l->h, &l->saved, &l->text);
+}
+
+void held_line_open(fuse_req_t req, struct handle *h)
+{
+	if (can_hold(fs_of(req), h))
+		h->opener = handle_tgid(h, fuse_req_ctx(req)->pid);
+}
+
+int held_line_resume(struct fs *fs, struct handle *h)
+{
+	struct relay_held saved;
+	struct held_line *l;
+	int r;
+
+	h->opener = h->tgid;
+	if (!h->can_write || syntax_of(h) == LINE_NONE || !relay_held_find(fs, h, &saved))
+		return 0;
+	l = get_line(fs, h);
+	if (!l)
+		return -ENOMEM;
+	l->saved = saved;
+	l->state = saved.state;
+	r = relay_held_get(fs, h, &saved, &l->text);
+	if (r)
+		clear_text(l);
+	return r;
+}
+
+struct handle *held_line_next(struct fs *fs, const struct handle *after)
+{
+	struct list *pos = after ? line_of(after)->link.next : fs->held_lines.next;
+
+	for (; pos != &fs->held_lines; pos = pos->next) {
+		const struct held_line *l = LIST_ENTRY(pos, struct held_line, link);
+
+		if (has_line(l))
+			return l->h;
+	}
+	return NULL;
+}
+
+void held_line_discard(struct fs *fs, struct handle *h, const char *cause)
+{
+	struct held_line *l = line_of(h);
+	char text[200];
+
+	if (!has_line(l) || l->unique)
+		return;
+	snprintf(text, sizeof(text),
+		 "a line without a newline (%zu bytes) is discarded, because %s", l->text.len,
+		 cause);
+	transaction_guard_lose(fs, h, -EINVAL);
+	fs_note(fs, -EINVAL, &(struct be_caller){ .uid = h->uid }, h, text);
+	clear_text(l);
+	l->state.is_torn = true;
+	save(l);
+}
+
+/* ---- Replies ---- */
+
+static void track(struct held_line *l, fuse_req_t req)
+{
+	l->unique = header_of(l->fs)->unique;
+	l->opcode = header_of(l->fs)->opcode;
+	fs_intercept(req, l->h);
+}
+
+static void end_write(struct held_line *l, int err)
+{
+	if (!l->continues || (!err && l->submits))
+		clear_text(l);
+	if (!err) {
+		buf_put(&l->text, l->rest.data, l->rest.len);
+		l->state = l->next;
+		return;
+	}
+	/* The text stays only for a repetition of this write. In `join`, that is a heartbeat. */
+	if (l->h->kind == NODE_JOIN && l->len == 1 && err != -EINTR)
+		clear_text(l);
+	l->state = (struct held_state){ .failed_len = l->len,
+					.failed_hash = l->hash,
+					.is_torn = l->rest.len || buf_err(&l->rest) };
+}
+
+static void reply(fuse_req_t req, int err, bool is_write, size_t len)
+{
+	if (!err && is_write)
+		fuse_reply_write(req, len);
+	else
+		fuse_reply_err(req, -err);
+}
+
+/* The line has taken effect, so the READ or POLL starts again. */
+static void restart_read(struct held_line *l, fuse_req_t req)
+{
+	struct read_message read = l->read;
+
+	if (fuse_req_interrupted(req)) {
+		fuse_reply_err(req, EINTR);
+		return;
+	}
+	fuse_reply_none(req);
+	fs_process(l->fs, l->fs->se, &read, read.head.len);
+}
+
+static void finish(struct held_line *l, int err)
+{
+	fuse_req_t req = l->interceptor.req;
+
+	if (l->opcode == FUSE_WRITE) {
+		end_write(l, err);
+	} else if (err != -EINTR || l->opcode == FUSE_FLUSH) {
+		clear_text(l);
+		l->state = (struct held_state){ .lacks_newline = !err };
+		if (err)
+			transaction_guard_lose(l->fs, l->h, err);
+	}
+	l->state.unique = l->unique;
+	l->state.err = err;
+	l->unique = 0;
+	l->interceptor.req = NULL;
+	save(l);
+	/* The caller still uses the handle. */
+	if (l->opcode == FUSE_RELEASE)
+		timer_arm(l->fs->be.timers, &l->release, 0);
+	if (!err && (l->opcode == FUSE_READ || l->opcode == FUSE_POLL))
+		restart_read(l, req);
+	else
+		reply(req, err, l->opcode == FUSE_WRITE, l->len);
+}
+
+/* Replies if the previous process has finished this request. */
+static bool repeat_reply(const struct held_line *l, fuse_req_t req, size_t len)
+{
+	if (!l || l->state.unique != header_of(l->fs)->unique)
+		return false;
+	reply(req, l->state.err, header_of(l->fs)->opcode == FUSE_WRITE, len);
+	return true;
+}
+
+static bool is_busy(const struct held_line *l)
+{
+	return l->unique && l->unique != header_of(l->fs)->unique;
+}
+
+/* ---- Writing ---- */
+
+static bool is_retry(const struct held_state *s, struct word data)
+{
+	return s->failed_len && data.len >= s->failed_len &&
+	       hash_xxh3(data.text, s->failed_len) == s->failed_hash;
+}
+
+/* The number of bytes at the end of a write that wait for the rest of their line. */
+static size_t len_to_hold(enum line_syntax syntax, struct word data, bool is_in_line)
+{
+	struct word tail = { data.text + data.len, 0 };
+
+	while (tail.len < data.len && tail.text[-1] != '\n' &&
+	       (syntax != LINE_RULE || tail.text[-1] != '\r'))
+		tail.text--, tail.len++;
+	if ((is_in_line && tail.len == data.len) || line_is_incomplete(syntax, tail))
+		return tail.len;
+	return (is_in_line || data.len >= BUFFER_LEN_MIN) && !line_is_blank(tail) ? tail.len : 0;
+}
+
+/* Returns true if it has failed the write. */
+static bool refuse_write(struct held_line *l, fuse_req_t req, struct word data)
+{
+	enum line_syntax syntax = syntax_of(l->h);
+
+	if (is_busy(l)) {
+		fs_refuse_handle(req, -EBUSY, l->h,
+				 "another write to this file is still in flight");
+		return true;
+	}
+	if (l->state.lacks_newline && *data.text == ' ' && !memchr(data.text, '\n', data.len) &&
+	    (line_is_blank(data) || line_is_incomplete(syntax, data))) {
+		fs_refuse_handle(req, -EINVAL, l->h,
+				 "the start of this line was a whole command, and has taken "
+				 "effect: write such a line with one call");
+		return true;
+	}
+	if (!l->state.is_torn || is_retry(&l->state, data) || line_starts_with_verb(syntax, data))
+		return false;
+	fs_refuse_handle(req, -EINVAL, l->h,
+			 "an earlier write failed inside a line, and this one may be its rest: "
+			 "reopen the file");
+	return true;
+}
+
+/* Passes on the held text if the write continues it, and then the write's whole lines. */
+static void submit(struct held_line *l, struct file_write wr, bool ends_held)
+{
+	struct buf joined = { 0 };
+
+	if (l->continues) {
+		buf_put(&joined, l->text.data, l->text.len);
+		buf_put(&joined, "\n", ends_held);
+		buf_put(&joined, wr.data, wr.len);
+		wr.data = (const char *)joined.data;
+		wr.len = joined.len;
+	}
+	if (buf_err(&joined))
+		finish(l, -ENOMEM);
+	else
+		l->fs->write(l->interceptor.req, l->h, &wr);
+	buf_fini(&joined);
+}
+
+/* Whether the write only ends a command that has taken effect. */
+static bool is_late_newline(const struct held_line *l, struct word data)
+{
+	return l->state.lacks_newline && l->h->kind != NODE_JOIN &&
+	       (word_is(data, "\n") || word_is(data, "\r\n"));
+}
+
+static void split_write(struct held_line *l, struct file_write wr)
+{
+	enum line_syntax syntax = syntax_of(l->h);
+	size_t max = syntax == LINE_RULE ? RULE_LEN_MAX : ATOMIC_WRITE_MAX, rest_len;
+	struct word data = { wr.data, wr.len };
+	bool ends_held;
+
+	l->len = data.len;
+	l->hash = hash_xxh3(data.text, data.len);
+	l->continues = has_line(l) || (l->text.len && is_retry(&l->state, data));
+	ends_held = l->continues && line_is_followed(syntax, text_of(&l->text), data);
+	rest_len = len_to_hold(syntax, data, l->continues && !ends_held);
+	/* These files take one request per write, and would reject blank lines before it. */
+	if (rest_len && !l->continues && (syntax == LINE_OPTIONS || syntax == LINE_TRANSACTION) &&
+	    line_is_blank(data))
+		rest_len = data.len;
+	wr.len -= rest_len;
+	l->submits = ends_held || (wr.len && !is_late_newline(l, data));
+	l->next.lacks_newline = !rest_len && syntax != LINE_RULE &&
+				data.text[data.len - 1] != '\n' && !line_is_blank(data);
+	l->next.needs_newline = l->state.needs_newline;
+	buf_reset(&l->rest);
+	buf_put(&l->rest, data.text + wr.len, rest_len);
+	if (data.len > ATOMIC_WRITE_MAX ||
+	    rest_len + (l->continues && !l->submits ? l->text.len : 0) > max)
+		fs_refuse_handle(l->interceptor.req, -EMSGSIZE, l->h,
+				 "the line is too long: the limit is %zu bytes", max);
+	else if (buf_err(&l->rest) || buf_reserve(&l->text, rest_len))
+		finish(l, -ENOMEM);
+	else if (l->submits)
+		submit(l, wr, ends_held);
+	else
+		finish(l, 0);
+}
+
+bool held_line_write(fuse_req_t req, struct handle *h, const struct file_write *wr, uint64_t owner)
+{
+	const struct fuse_ctx *ctx = fuse_req_ctx(req);
+	struct word data = { wr->data, wr->len };
+	struct fs *fs = fs_of(req);
+	struct held_line *l;
+
+	if (!can_hold(fs, h) || !wr->len || (!line_of(h) && wr->data[wr->len - 1] == '\n'))
+		return false;
+	/* ops_write() rejects these writes. */
+	if (h->mode == READ_LOST || handle_is_gone(h) || fs->ends ||
+	    (wr->len > ATOMIC_WRITE_MAX && !has_line(line_of(h))))
+		return false;
+	l = get_line(fs, h);
+	if (!l) {
+		fs_refuse_handle(req, -ENOMEM, h, "out of memory for an incomplete line");
+	} else if (!repeat_reply(l, req, wr->len) && !refuse_write(l, req, data)) {
+		l->next = (struct held_state){
+			.writer = { ctx->uid, ctx->gid, ctx->pid, handle_tgid(h, ctx->pid) },
+			.owner = owner,
+			.ino = wr->ino,
+		};
+		track(l, req);
+		split_write(l, *wr);
+	}
+	return true;
+}
+
+/* ---- Other requests that end a line ---- */
+
+static void apply(struct held_line *l, fuse_req_t req, int flags)
+{
+	struct fuse_ctx *ctx = fs_context(req);
+
+	if (syntax_of(l->h) == LINE_RECORD) {
+		fs_refuse_handle(req, -EINVAL, l->h,
+				 "the last line is not stored: at an expected offset, a line must "
+				 "end with a newline");
+		return;
+	}
+	/* The line has its writer's permissions. RELEASE has no caller, and would pass for root. */
+	if (header_of(l->fs)->opcode == FUSE_RELEASE || ctx->uid != l->state.writer.uid)
+		ctx->pid = l->state.writer.tgid;
+	ctx->uid = l->state.writer.uid;
+	ctx->gid = l->state.writer.gid;
+	track(l, req);
+	l->continues = true;
+	submit(l, (struct file_write){ .ino = l->state.ino, .data = "", .flags = flags }, false);
+}
+
+bool held_line_read(fuse_req_t req, struct handle *h)
+{
+	struct held_line *l = line_of(h);
+
+	if (!has_line(l) || syntax_of(h) != LINE_OPTIONS || is_busy(l))
+		return false;
+	/* One thread may keep reading while another one changes the options. */
+	if (!l->unique && h->last_reader && fuse_req_ctx(req)->pid != l->state.writer.tid)
+		return false;
+	memcpy(&l->read, header_of(l->fs), MIN(l->fs->message->size, sizeof(l->read)));
+	l->read.head.len = (uint32_t)MIN(l->fs->message->size, sizeof(l->read));
+	apply(l, req, 0);
+	return true;
+}
+
+bool held_line_fsync(fuse_req_t req, struct handle *h)
+{
+	if (repeat_reply(line_of(h), req, 0))
+		return true;
+	if (!has_line(line_of(h)) || is_busy(line_of(h)))
+		return false;
+	apply(line_of(h), req, O_SYNC);
+	return true;
+}
+
+/* The file's st_ino, or 0 if it is unknown. */
+static uint64_t inode_of(const struct held_line *l)
+{
+	struct where w;
+
+	if (!node_find(l->fs, l->state.ino, &w) ||
+	    (w.kind == NODE_TRANSACTION_CONTROL && !w.transaction))
+		return 0;
+	return node_ino(&w);
+}
+
+/* FLUSH comes for every descriptor, including those that a shell duplicates for one command. If it
+ * may not be the last one, the line waits for RELEASE, which cannot return an error. */
+bool held_line_flush(fuse_req_t req, struct handle *h, uint64_t owner)
+{
+	int32_t tid = fuse_req_ctx(req)->pid, tgid;
+	struct held_line *l = line_of(h);
+	bool is_writer, is_opener, is_last;
+	enum session_close how;
+
+	if (repeat_reply(l, req, 0))
+		return true;
+	if (!has_line(l) || is_busy(l))
+		return false;
+	if (l->unique) {
+		apply(l, req, 0); /* a retry */
+		return true;
+	}
+	tgid = session_tgid(tid);
+	is_writer = owner == l->state.owner || (tgid && tgid == l->state.writer.tgid);
+	is_opener = tgid && tgid == h->opener;
+	if (!is_writer && !is_opener)
+		return false;
+	how = session_close_kind(tid, inode_of(l));
+	if (how == SESSION_CLOSE_KILLED && is_writer) {
+		held_line_discard(l->fs, h, "its writer was killed or has failed");
+		return false;
+	}
+	l->state.needs_newline |= how == SESSION_CLOSE_KILLED || how == SESSION_CLOSE_HIDDEN;
+	l->state.has_writer_closed |= is_writer && how == SESSION_CLOSE_LAST;
+	save(l);
+	is_last = how == SESSION_CLOSE_LAST && is_opener && l->state.has_writer_closed;
+	if (how != SESSION_CLOSE_DUPLICATE && l->state.needs_newline)
+		fs_refuse_handle(req, -EINVAL, h,
+				 "the last line is not applied, because the broker cannot tell "
+				 "whether its writer has finished: end it with a newline");
+	else if (is_last || (syntax_of(h) == LINE_RECORD && how != SESSION_CLOSE_DUPLICATE))
+		apply(l, req, 0);
+	else
+		return false;
+	return true;
+}
+
+bool held_line_release(fuse_req_t req, struct handle *h)
+{
+	struct held_line *l = line_of(h);
+
+	if (!has_line(l))
+		return false;
+	if (l->state.needs_newline || syntax_of(h) == LINE_RECORD || is_busy(l)) {
+		held_line_discard(l->fs, h, "it may be incomplete");
+		return false;
+	}
+	apply(l, req, 0);
+	return true;
+}

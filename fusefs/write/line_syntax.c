@@ -1,0 +1,199 @@
+/*
+ * The shapes of the commands of control files; see line_syntax.h.
+ */
+#include "fusefs/write/line_syntax.h"
+
+#define DIGITS "0123456789"
+#define NAME_BYTES "abcdefghijklmnopqrstuvwxyz._-" DIGITS
+
+/* A verb that is missing here still works if its first write has the space after it. */
+static const struct verb {
+	const char *name;
+	enum line_syntax syntax;
+	unsigned argument_cnt; /* the minimum */
+} verbs[] = {
+	{ "accept", LINE_ACK, 3 },
+	{ "release", LINE_ACK, 3 },
+	{ "renew", LINE_ACK, 3 },
+	{ "reject", LINE_ACK, 3 },
+	{ "return", LINE_ACK, 1 },
+	{ "create", LINE_CLUSTER, 1 },
+	{ "delete-records", LINE_CLUSTER, 3 },
+	{ "prefer", LINE_CLUSTER, 1 },
+	{ "elect", LINE_CLUSTER, 1 },
+	{ "reassign", LINE_CLUSTER, 3 },
+	{ "add", LINE_CLUSTER, 1 },
+	{ "drain", LINE_CLUSTER, 1 },
+	{ "remove", LINE_CLUSTER, 1 },
+	{ "purge", LINE_CLUSTER, 1 },
+	{ "restore", LINE_CLUSTER, 1 },
+	{ "resume", LINE_CLUSTER, 1 },
+	{ "skip-corrupt", LINE_CLUSTER, 1 },
+	{ "audit", LINE_CLUSTER, 1 },
+	{ "kafka", LINE_CLUSTER, 1 },
+	{ "promote", LINE_LINK, 1 },
+	{ "failover", LINE_LINK, 1 },
+	{ "demote", LINE_LINK, 1 },
+	{ "reverse", LINE_LINK, 1 },
+	{ "accept", LINE_LINK, 1 },
+	{ "begin", LINE_TRANSACTION, 0 },
+	{ "commit", LINE_TRANSACTION, 0 },
+	{ "abort", LINE_TRANSACTION, 0 },
+	{ NULL, LINE_NONE, 0 },
+};
+
+static bool starts_with(struct word w, const char *prefix)
+{
+	return w.len >= strlen(prefix) && !memcmp(w.text, prefix, strlen(prefix));
+}
+
+static struct word skip(struct word w, size_t len)
+{
+	return (struct word){ w.text + len, w.len - len };
+}
+
+/* The number of leading bytes that are in the set. */
+static size_t span(struct word w, const char *set)
+{
+	size_t len = 0;
+
+	while (len < w.len && w.text[len] && strchr(set, w.text[len]))
+		len++;
+	return len;
+}
+
+/* Returns an empty word at the end of the first line. */
+static struct word take_word(struct word *rest)
+{
+	struct word w = skip(*rest, starts_with(*rest, "\xef\xbb\xbf") ? 3 : 0);
+	size_t len = 0;
+
+	w = skip(w, span(w, " \t\r"));
+	while (len < w.len && (!w.text[len] || !strchr(" \t\r\n", w.text[len])))
+		len++;
+	*rest = skip(w, len);
+	return (struct word){ w.text, len };
+}
+
+static bool has_words(struct word rest, unsigned cnt)
+{
+	while (cnt && take_word(&rest).len)
+		cnt--;
+	return !cnt;
+}
+
+static bool is_number(struct word w)
+{
+	return w.len && span(w, DIGITS) == w.len;
+}
+
+static bool is_assignment(struct word w)
+{
+	return memchr(w.text, '=', w.len);
+}
+
+/* Skips member= and generation=. */
+static struct word skip_assignments(struct word line)
+{
+	for (struct word rest = line; is_assignment(take_word(&rest));)
+		line = rest;
+	return line;
+}
+
+static bool lacks_arguments(enum line_syntax syntax, struct word line)
+{
+	struct word name = take_word(&line), rest = line;
+
+	if (syntax == LINE_ACK && starts_with(take_word(&rest), "holder="))
+		return false;
+	for (const struct verb *v = verbs; v->name; v++) {
+		if (v->syntax != syntax || strncmp(v->name, name.text, name.len) != 0)
+			continue;
+		return word_is(name, v->name) ? !has_words(line, v->argument_cnt) : !line.len;
+	}
+	return false;
+}
+
+bool line_is_blank(struct word line)
+{
+	return !has_words(line, 1);
+}
+
+bool line_is_incomplete(enum line_syntax syntax, struct word line)
+{
+	struct word last = { 0 };
+	bool is_open;
+	char end;
+
+	if (syntax == LINE_RECORD || syntax == LINE_RULE)
+		return true;
+	for (struct word rest = line; !line_is_blank(rest);)
+		last = take_word(&rest);
+	if (!last.len)
+		return false;
+	end = line.text[line.len - 1];
+	if (end == ' ')
+		return true;
+	is_open = end == '=' || end == ',';
+	switch (syntax) {
+	case LINE_SETTING:
+		/* Only the first `=` counts, because a value in base64 can end with another one. */
+		return !is_assignment((struct word){ line.text, line.len - 1 });
+	case LINE_OPTIONS:
+		return is_open || span(last, NAME_BYTES) == last.len;
+	case LINE_POSITION:
+		return !has_words(skip_assignments(line), 3);
+	case LINE_SEEK:
+		return !has_words(line, 2) || word_is(last, "-") || word_is(last, "t");
+	case LINE_ACK:
+		if (memmem(line.text, line.len - 1, " reason=", 8))
+			return false;
+		return is_open || word_is(skip(last, span(last, DIGITS)), "..") ||
+		       lacks_arguments(syntax, line);
+	case LINE_CLUSTER:
+	case LINE_LINK:
+	case LINE_TRANSACTION:
+		return is_open || lacks_arguments(syntax, line);
+	case LINE_OFFSET:
+	case LINE_RECORD:
+	case LINE_RULE:
+	case LINE_NONE:
+		break;
+	}
+	return false;
+}
+
+bool line_starts_with_verb(enum line_syntax syntax, struct word data)
+{
+	for (const struct verb *v = verbs; v->name; v++)
+		if (v->syntax == syntax && starts_with(data, v->name) &&
+		    starts_with(skip(data, strlen(v->name)), " "))
+			return true;
+	return false;
+}
+
+static bool starts_with_position(struct word line)
+{
+	struct word topic, partition;
+
+	line = skip_assignments(line);
+	topic = take_word(&line);
+	partition = take_word(&line);
+	return !is_number(topic) && is_number(partition) && is_number(take_word(&line));
+}
+
+bool line_is_followed(enum line_syntax syntax, struct word held, struct word next)
+{
+	size_t name_len = span(next, NAME_BYTES);
+
+	if (syntax == LINE_SETTING)
+		return is_assignment(held) && name_len && !span(next, DIGITS) &&
+		       starts_with(skip(next, name_len), "=");
+	if (syntax == LINE_POSITION)
+		return starts_with_position(held) && starts_with_position(next);
+	if (syntax != LINE_ACK || lacks_arguments(syntax, held) ||
+	    !line_starts_with_verb(syntax, next))
+		return false;
+	take_word(&next);
+	return starts_with_position(next) || starts_with(next, " holder=");
+}
