@@ -16,12 +16,16 @@ def build(language: str, name: str, code: str) -> list[str]:
     """Returns the command that runs a block of the page."""
     suffix, interpreter = {"bash": ("sh", "bash"), "Python": ("py", "python3"),
                            "asyncio": ("py", "python3"), "Node.js": ("mjs", "node"),
-                           "Go": ("go", None), "Java": ("java", None)}[language]
+                           "Go": ("go", None), "Java": ("java", None),
+                           "Rust": ("rs", None)}[language]
     with open(f"{name}.{suffix}", "w", encoding="utf-8") as f:
         f.write(code)
     if language == "Go":
         run("go", "build", "-o", name, name + ".go", cwd=CASE_DIR, limit_s=200,
             env={"GOCACHE": os.environ["BUILD"] + "/go-cache", "CGO_ENABLED": "0"})
+        return ["./" + name]
+    if language == "Rust":
+        run("rustc", "--edition", "2021", name + ".rs", cwd=CASE_DIR, limit_s=60)
         return ["./" + name]
     if language == "Java":
         run("javac", "-J-XX:TieredStopAtLevel=1", name + ".java", cwd=CASE_DIR, limit_s=60)
@@ -91,5 +95,5 @@ allow_log("was killed by signal 9")
 with Broker("--set", "journal.bytes=1048576") as broker:
     make_topic("jobs")
     make_queue("workers", "lease.ms=1000", "max.deliveries=0")
-    for each in ("bash", "Python", "asyncio", "Node.js", "Go", "Java"):
+    for each in ("bash", "Python", "asyncio", "Node.js", "Go", "Java", "Rust"):
         check(each)
