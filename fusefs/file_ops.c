@@ -35,6 +35,8 @@ const struct file_ops *file_ops_choose(const struct handle *h, bool in_transacti
 	case NODE_SOCKET:
 		return h->can_write ? &tunnel_file_ops : &text_file_ops;
 	case NODE_STREAM:
+		if (h->options.peeks)
+			return &peek_file_ops;
 		/* A resumed file already has its mode. */
 		if (h->mode == READ_QUEUE || h->options.take ||
 		    (h->mode == READ_NONE && h->group->is_queue))

@@ -116,6 +116,7 @@ extern const struct file_ops group_control_ops, group_config_ops; /* groups/grou
 extern const struct file_ops join_file_ops;			  /* groups/join.c */
 extern const struct file_ops stream_file_ops;			  /* groups/member.c */
 extern const struct file_ops worker_file_ops;			  /* groups/worker.c */
+extern const struct file_ops peek_file_ops;			  /* groups/peek.c */
 /* transactions/transaction_file.c */
 extern const struct file_ops transaction_control_ops, transaction_state_ops,
 	transaction_offsets_ops, transaction_data_ops;

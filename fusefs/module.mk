@@ -30,7 +30,7 @@ fusefs/read_USES := record replication/part.h fusefs
 # The files below groups/ in the mount.
 FOLDERS += fusefs/groups
 fusefs/groups_SRC := group_files.c group_names.c join.c member.c member_lines.c member_span.c \
-	member_state.c member_window.c stream_end.c stream_name.c worker.c worker_render.c
+	member_state.c member_window.c peek.c stream_end.c stream_name.c worker.c worker_render.c
 fusefs/groups_TESTS := test_stream_name.c
 fusefs/groups_USES := record replication/part.h fusefs protocol
 

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum option { UNTIL, WAIT, COMMIT, TAKE, LEASE, OPTION_CNT };
+enum option { UNTIL, WAIT, COMMIT, TAKE, LEASE, PEEK, OPTION_CNT };
 
 static const struct {
 	const char *prefix, *expected;
@@ -18,6 +18,7 @@ static const struct {
 	[COMMIT] = { "commit=", "manual" },
 	[TAKE] = { "take=", "a number from 1 to 65536" },
 	[LEASE] = { "lease=", "a duration from 1ms to 24d, such as 30s or 10m" },
+	[PEEK] = { "peek", "peek without a value" },
 };
 
 static bool set_option(struct stream_options *o, enum option which, const char *value)
@@ -41,6 +42,9 @@ static bool set_option(struct stream_options *o, enum option which, const char *
 	case LEASE:
 		return !duration_parse(value, &o->lease_ms) && o->lease_ms &&
 		       o->lease_ms <= INT32_MAX;
+	case PEEK:
+		o->peeks = o->until_end = true;
+		return !*value;
 	case OPTION_CNT:
 		break;
 	}
@@ -57,7 +61,8 @@ static int parse_option(const char *text, unsigned *seen, struct stream_options 
 	if (which == OPTION_CNT)
 		snprintf(why, STREAM_NAME_WHY_LEN,
 			 "unknown option \"%.64s\"; a group's stream accepts until=end, "
-			 "wait=DURATION, commit=manual, take=N and lease=DURATION, but no position",
+			 "wait=DURATION, commit=manual, take=N, lease=DURATION and peek, but no "
+			 "position",
 			 text);
 	else if (*seen & 1U << which)
 		snprintf(why, STREAM_NAME_WHY_LEN, "the option %s is given twice",
@@ -73,6 +78,10 @@ static const char *find_conflict(const struct stream_options *o, enum view_forma
 {
 	if (format == VIEW_BATCH)
 		return "a group's stream has the formats lines, json, jsonl and msg";
+	if (o->peeks && (o->has_wait || o->commits_manually || o->take || o->lease_ms))
+		return "peek cannot be combined with wait=, commit=, take= or lease=";
+	if (o->peeks && format == VIEW_MSG)
+		return "peek needs the format lines, json or jsonl";
 	if (o->take && !view_is_json(format))
 		return "take= needs the format json or jsonl, because only they have the lease "
 		       "token";

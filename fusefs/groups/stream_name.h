@@ -2,7 +2,7 @@
  * The name of a group's stream:
  *
  *   NAME   = TOPIC [ "@" OPTION { "," OPTION } ] [ "." FORMAT ]
- *   OPTION = until=end | wait=DURATION | commit=manual | take=N | lease=DURATION
+ *   OPTION = until=end | wait=DURATION | commit=manual | take=N | lease=DURATION | peek
  *
  * A topic's name has no "@". An open file keeps only its name across restarts and forwarding, so
  * each process parses the options again.
@@ -17,6 +17,7 @@
 
 struct stream_options {
 	bool until_end, commits_manually, has_wait;
+	bool peeks;    /* implies until_end */
 	uint32_t take; /* 0: it is a stream */
 	int64_t wait_ms;
 	int64_t lease_ms; /* 0: the default */

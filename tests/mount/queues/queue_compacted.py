@@ -30,6 +30,7 @@ with Broker("--set", "log.cleaner.backoff.ms=20") as broker:
         write(*"yz")
         configure("t", "min.compaction.lag.ms=0")
         wait_until(lambda: records("t/0.json")[0]["offset"] == 5, what="compaction")
+        assert_eq(read("t/0.json"), run("cat", group("q/topics/t@peek.json")))
         ack("q", "accept", accepted)
         ack("q", "reject", rejected)
         drain("q", w, range(5, 12))

@@ -44,6 +44,8 @@ with Broker("--set", f"remote.storage.url=file://{STORE}",
         ack("q", "accept", w.take(value(0, 1)))
         ack("q", "reject", w.take(value(0, 2)))
     broker.restart()
+    assert_eq([value(0, offset) for offset in (0, *range(3, 40))],
+              run(TOPICFS, "file", DATA, "cat", "groups/q/topics/t@peek").decode().splitlines())
     with Worker("q") as w:
         drain("q", w, [value(0, offset) for offset in (0, *range(3, 40))])
     assert_eq((40, value(0, 2) + "\n"), (committed("q", "t"), read("q.dlq/0").decode()))
