@@ -36,6 +36,10 @@ $(BEANSTALKD): | setup-test
 	@cd build/beanstalkd && apt-get -qq -o APT::Sandbox::User=root download beanstalkd
 	@dpkg-deb -x build/beanstalkd/beanstalkd_*.deb build/beanstalkd
 
+UUTILS := build/uutils/bin/coreutils
+$(UUTILS): tests/lib/shell_tools.txt | setup-test
+	@tools/uutils build/uutils
+
 # Clients for testing `topicfs kafka`.
 KAFKA := build/kafka-clients/installed
 $(KAFKA): tests/mount/kafka/kafka_clients.txt $(RUFF)
@@ -159,7 +163,7 @@ cluster_LAYERS := mount-follower mount-remote mount-socket
 
 .PHONY: test test-slow test-all test-tools slow-tools
 test-tools: $(RUFF) $(AXE) $(KAFKA) $(REGISTRY) $(PROMTOOL)
-slow-tools: test-tools setup-languages $(DATA_TOOLS) $(S3_SERVERS) $(RELEASES)
+slow-tools: test-tools setup-languages $(DATA_TOOLS) $(S3_SERVERS) $(RELEASES) $(UUTILS)
 test: setup-test ## run the fixed set of tests; [SEED=1]
 	@$(PARALLEL) test-tools build-mount
 	@$(SHORT) --plain --except lint mount mount-refused $(cluster_LAYERS) golden tidy unit sim
@@ -200,6 +204,7 @@ case-tools: $(if $(findstring metrics,$(CASE)),$(PROMTOOL))
 case-tools: $(if $(findstring data_tools,$(CASE)),$(DATA_TOOLS))
 case-tools: $(if $(call case_names,fc7f0ee8),$(RELEASES))
 case-tools: $(if $(findstring languages,$(CASE)),setup-languages)
+case-tools: $(if $(call case_names,uutils),$(UUTILS))
 case-tools: $(if $(CASE),,slow-tools)
 check-mount: case-tools
 check-mount: setup-test ## run the mount cases, or [CASE=name]; [REFUSE=io_uring,...] disables those
