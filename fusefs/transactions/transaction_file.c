@@ -7,6 +7,8 @@
 #include "fusefs/transactions/transaction_guard.h"
 #include "fusefs/write/produce.h"
 
+#include "base/duration.h"
+
 #include <errno.h>
 #include <linux/fuse.h>
 #include <stdio.h>
@@ -174,8 +176,15 @@ enum command { COMMAND_BEGIN, COMMAND_COMMIT, COMMAND_ABORT, COMMAND_RESERVE };
 
 static bool is_begin_option(const char *option, long long *timeout_ms)
 {
+	static const char name[] = "timeout.ms=";
+	int64_t ms;
 	char rest;
 
+	if (!*timeout_ms && !strncmp(option, name, strlen(name)) &&
+	    !duration_parse(option + strlen(name), &ms)) {
+		*timeout_ms = ms;
+		return ms > 0;
+	}
 	return !strcmp(option, "strict") ||
 	       (!*timeout_ms && sscanf(option, "timeout.ms=%18lld%c", timeout_ms, &rest) == 1 &&
 		*timeout_ms > 0);

@@ -31,5 +31,11 @@ with Broker(), Web("--idle-timeout", "5m") as web:
         os.write(fd, b"topics=t session.timeout.ms=2m max.poll.interval.ms=1h\n")
         assert_eq(120000, state("g")["members"][0]["session_timeout"])
 
+    os.mkdir(MNT + "/transactions/x")
+    with opened(MNT + "/transactions/x/control", os.O_RDWR) as fd:
+        assert_errno("EINVAL", os.write, fd, b"begin timeout.ms=0s\n")
+        os.write(fd, b"begin timeout.ms=45s\n")
+        assert_eq(45000, json.loads(read("../transactions/x/state"))["timeout"])
+
     run(TOPICFS, "top", "--interval", "1000ms", "--count", "1", MNT)
     run(TOPICFS, "health", "--timeout", "1m", MNT)
