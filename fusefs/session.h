@@ -47,6 +47,7 @@ enum session_call {
 	SESSION_CALL_UNKNOWN,	 /* this process may not inspect the thread */
 	SESSION_CALL_RUNNING,	 /* the thread has not gone to sleep yet */
 	SESSION_CALL_FILLS_PIPE, /* splice(), or sendfile() to a pipe */
+	SESSION_CALL_IO_URING,
 	SESSION_CALL_OTHER,
 };
 /* The system call of a local thread, which must be waiting for the reply to its READ. Asking about

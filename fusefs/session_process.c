@@ -158,6 +158,8 @@ enum session_call session_call_of(int32_t tid)
 	number = strtol(line, &args, 10);
 	if (args == line)
 		call = SESSION_CALL_RUNNING;
+	else if (number == SYS_io_uring_enter)
+		call = SESSION_CALL_IO_URING;
 	else if (number == SYS_splice ||
 		 (number == SYS_sendfile && may_be_pipe(tid, strtoul(args, NULL, 16))))
 		call = SESSION_CALL_FILLS_PIPE;

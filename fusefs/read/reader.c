@@ -80,7 +80,7 @@ static bool stops_page_read(fuse_req_t req, struct handle *h)
 static bool stops_tail(fuse_req_t req, struct handle *h)
 {
 	if (h->kind != NODE_STREAM || h->options.commits_manually || h->options.take ||
-	    h->options.peeks || !reader_is_tail(req, h))
+	    h->options.peeks || h->options.peeks || !reader_is_tail(req, h))
 		return false;
 	fs_refuse_handle(req, -EPERM, h,
 			 "tail would commit records that it does not show: consume with cat, look "
@@ -88,11 +88,19 @@ static bool stops_tail(fuse_req_t req, struct handle *h)
 	return true;
 }
 
-static bool needs_splice_check(fuse_req_t req, struct handle *h, size_t size, uint64_t off)
+static bool is_stream(const struct handle *h)
+{
+	return h->kind == NODE_STREAM ||
+	       (h->kind == NODE_DATA && !h->view.is_plain && !h->view.is_range);
+}
+
+static bool needs_call_check(fuse_req_t req, struct handle *h, size_t size, uint64_t off)
 {
 	const struct reader_state *r = &h->reader;
 
-	if (r->splices_by_pages || (!off && size <= SHORT_READ_LEN))
+	/* io_uring polls a file before it reads. */
+	if (h->is_polled ? !inode_size_is_unknown(fs_of(req), h)
+			 : !is_stream(h) || r->splices_by_pages || (!off && size <= SHORT_READ_LEN))
 		return false;
 	/* This resets checked_size if another process has taken over the file. */
 	if (program_of(req, h) == PROGRAM_HIDDEN)
@@ -104,13 +112,13 @@ static bool needs_splice_check(fuse_req_t req, struct handle *h, size_t size, ui
  * Some kernels splice by reading the file while they hold the pipe's lock. If that read waits, the
  * pipe's reader cannot get the earlier records, which a group has committed by then.
  */
-static bool stops_splice(fuse_req_t req, struct handle *h, size_t size, uint64_t off)
+static bool stops_call(fuse_req_t req, struct handle *h, size_t size, uint64_t off)
 {
 	struct fs *fs = fs_of(req);
 	struct reader_state *r = &h->reader;
 	enum session_call call;
 
-	if (!needs_splice_check(req, h, size, off))
+	if (!needs_call_check(req, h, size, off))
 		return false;
 	call = session_call_of(fuse_req_ctx(req)->pid);
 	if (call == SESSION_CALL_RUNNING && fs->redo_cnt < SYSCALL_TRIES_MAX) {
@@ -122,6 +130,11 @@ static bool stops_splice(fuse_req_t req, struct handle *h, size_t size, uint64_t
 		fuse_reply_err(req, EINVAL);
 		return true;
 	}
+	if (call == SESSION_CALL_IO_URING) {
+		fs_refuse_handle(req, -EINVAL, h,
+				 "io_uring would repeat the bytes of a short read: use read()");
+		return true;
+	}
 	r->checked_size = (uint32_t)size;
 	if (call == SESSION_CALL_OTHER || size % PAGE_LEN ||
 	    !(reader_is_cat(req, h) || r->program == PROGRAM_COREUTILS))
@@ -129,12 +142,6 @@ static bool stops_splice(fuse_req_t req, struct handle *h, size_t size, uint64_t
 	/* The call is unknown. After EINTR, `cat` repeats a read() but abandons a splice. */
 	fuse_reply_err(req, EINTR);
 	return true;
-}
-
-static bool is_stream(const struct handle *h)
-{
-	return h->kind == NODE_STREAM ||
-	       (h->kind == NODE_DATA && !h->view.is_plain && !h->view.is_range);
 }
 
 bool reader_is_stopped(fuse_req_t req, struct handle *h, size_t size, uint64_t off, unsigned flags)
@@ -145,5 +152,5 @@ bool reader_is_stopped(fuse_req_t req, struct handle *h, size_t size, uint64_t o
 		return stops_page_read(req, h);
 	h->reader.has_read = true;
 	inode_size_on_read(fs_of(req), h);
-	return is_stream(h) && (stops_tail(req, h) || stops_splice(req, h, size, off));
+	return stops_tail(req, h) || stops_call(req, h, size, off);
 }

@@ -1,8 +1,11 @@
 #!/usr/bin/env python3
 # splice() and sendfile() either copy a file or fail, so that a program falls back to read(). They
 # never report a false end, commit a record, or wait while they lock a pipe. stat() shows no change.
+import ctypes
+import mmap
 import resource
 import shutil
+import struct
 
 from t import *
 
@@ -24,6 +27,24 @@ def check_fallback(path, first):
         assert_errno("EINVAL", CALLS[0], fd, pipe)
 
 
+def check_io_uring(path):
+    """The kernel would fill the buffer with repeated bytes, so the read fails."""
+    call = ctypes.CDLL(None).syscall
+    params, buffer = (ctypes.c_uint32 * 30)(), ctypes.create_string_buffer(100)
+    setup, enter, read_op = 425, 426, 22
+    ring = call(setup, 1, params)
+    if ring < 0 or os.geteuid():
+        return
+    with (opened(path, os.O_RDONLY) as fd, mmap.mmap(ring, 4096) as queues,
+          mmap.mmap(ring, 64, offset=0x10000000) as entries):
+        struct.pack_into("=B3xiQQI", entries, 0, read_op, fd, 0, ctypes.addressof(buffer), 100)
+        struct.pack_into("=I", queues, params[11], 1)  # the tail of the submission queue
+        assert_eq(1, call(enter, ring, 1, 1, 1, None, None))
+        assert_eq((-errno.EINVAL,), struct.unpack_from("=i", queues, params[25] + 8))
+    os.close(ring)
+    assert_errors_line(" EINVAL .*io_uring")
+
+
 def append_below_limit():
     resource.setrlimit(resource.RLIMIT_FSIZE, (1 << 20, 1 << 20))
     append("t/all", b"three\n")
@@ -38,6 +59,7 @@ with Broker():
         check_fallback(path, b"one\n")
     assert not committed("g", "t")
     check_fallback(topic("t/0.msg"), b"one")
+    check_io_uring(topic("t/all"))
     check_fallback(MNT + "/metrics", b"#")
     for path in topic("t/0"), topic("t/all"), group("copy/topics/t@until=end"):
         shutil.copyfile(path, CASE_DIR + "/copy")
