@@ -41,7 +41,7 @@ def check_refused() -> None:
 def check_work(name: str, condition: str, *options: str, lease: str) -> None:
     """Runs one job, which ends when the jq condition holds for the queue's state."""
     make_queue(name, "lease.ms=" + lease)
-    script = 'until jq -e "$1" "$0" >/dev/null; do sleep 0.05; done; echo ran'
+    script = 'until jq -e "$1" "$0" >/dev/null; do :; done; echo ran'
     assert_eq(b"ran\n", run(TOPICFS, "work", "--mount", MNT, "--once", *options, name, "one", "--",
                             "sh", "-c", script, group(name + "/state"), condition))
     assert_eq({}, depth(name))
