@@ -420,6 +420,17 @@ static void split_write(struct held_line *l, struct file_write wr)
 		finish(l, 0);
 }
 
+/* The HTTP gateway of release 0.3.0 ends `create` with a space, and keeps running after a reload.
+ * It needs the result, which close() cannot give while its other threads have the file open. */
+static bool is_gateway_create(const struct handle *h, const struct file_write *wr)
+{
+	static const char verb[] = "create ";
+
+	return h->kind == NODE_CONTROL && !line_of(h) && !wr->off && !h->can_read &&
+	       !h->is_truncated && !(wr->flags & O_APPEND) && wr->len > strlen(verb) &&
+	       !memcmp(wr->data, verb, strlen(verb)) && wr->data[wr->len - 1] == ' ';
+}
+
 bool held_line_write(fuse_req_t req, struct handle *h, const struct file_write *wr, uint64_t owner)
 {
 	const struct fuse_ctx *ctx = fuse_req_ctx(req);
@@ -427,7 +438,8 @@ bool held_line_write(fuse_req_t req, struct handle *h, const struct file_write *
 	struct fs *fs = fs_of(req);
 	struct held_line *l;
 
-	if (!can_hold(fs, h) || !wr->len || (!line_of(h) && wr->data[wr->len - 1] == '\n'))
+	if (!can_hold(fs, h) || !wr->len || is_gateway_create(h, wr) ||
+	    (!line_of(h) && wr->data[wr->len - 1] == '\n'))
 		return false;
 	/* ops_write() rejects these writes. */
 	if (h->mode == READ_LOST || handle_is_gone(h) || fs->ends ||

@@ -282,6 +282,7 @@ static bool create_topic(struct request *q, const char *name, const struct buf *
 					   "a setting that contains whitespace must be set with "
 					   "PATCH after the topic is created");
 	}
+	buf_put_u8(&line, '\n');
 	if (good && buf_err(&line))
 		good = refuse(&q->refusal, ENOMEM, "not enough memory for the settings");
 	good = good && mount_write(&q->http->mount, &line, &q->refusal, "cluster/control");

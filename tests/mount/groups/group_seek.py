@@ -30,7 +30,7 @@ with Broker():
         assert_eq([want, want], [committed("g", "t", p) for p in range(2)], position)
     put("g/seek", "t 1 3\nt 0 4\n")
     assert_eq([4, 3], [committed("g", "t", p) for p in range(2)])
-    for name, what in (("EINVAL", "t 0 sometime"), ("EINVAL", "t"), ("ENOENT", "t 2 latest"),
+    for name, what in (("EINVAL", "t 0 sometime"), ("EINVAL", "t\n"), ("ENOENT", "t 2 latest"),
                        ("ENOENT", "none earliest"), ("EINVAL", "t 0 7 8"), ("EINVAL", "t 21")):
         refuse(name, what)
     assert_eq([4, 3], [committed("g", "t", p) for p in range(2)])

@@ -41,3 +41,9 @@ with Broker(under=(sys.executable, "-c", IN_NAMESPACE)):
         assert_eq(4, committed("g", "t"))
     put("g/seek", "t 0 2")
     assert_eq(2, committed("g", "t"))
+    # The broker cannot tell this close() from that of a killed writer.
+    assert_errno("EINVAL", put, "g/commit", "t 0 3 ")
+    wait_until(lambda: errors_lines("is discarded"))
+    assert_eq(2, committed("g", "t"))
+    run("exec 3> ../groups/g/commit; printf 't 0 ' >&3; echo 3 >&3")
+    assert_eq(3, committed("g", "t"))

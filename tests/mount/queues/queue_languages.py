@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # The producers and workers of the page "From your language" lose no job while the workers and the
 # broker are killed at random. Each worker exits on SIGTERM, and leaves no lease.
+import pwd
 import random
 
 from queues import *
@@ -25,7 +26,9 @@ def build(language: str, name: str, code: str) -> list[str]:
             env={"GOCACHE": os.environ["BUILD"] + "/go-cache", "CGO_ENABLED": "0"})
         return ["./" + name]
     if language == "Rust":
-        run("rustc", "--edition", "2021", name + ".rs", cwd=CASE_DIR, limit_s=60)
+        # A rustc from rustup looks for its toolchain in HOME, which the runner replaces.
+        run("rustc", "--edition", "2021", name + ".rs", cwd=CASE_DIR, limit_s=60,
+            env={"HOME": pwd.getpwuid(os.getuid()).pw_dir})
         return ["./" + name]
     if language == "Java":
         run("javac", "-J-XX:TieredStopAtLevel=1", name + ".java", cwd=CASE_DIR, limit_s=60)

@@ -35,6 +35,10 @@ def check_other_files() -> None:
 
 
 def check_whole_commands() -> None:
+    with opened(MNT + "/cluster/control", os.O_WRONLY) as fd:
+        assert_errno("EEXIST", send, fd, "create t ")  # as from an older HTTP gateway
+    with opened(MNT + "/cluster/control", os.O_WRONLY | os.O_APPEND) as fd:
+        send(fd, "create u |retention.ms=-1|\n")
     with opened(CONFIG, os.O_WRONLY) as fd:
         send(fd, "retention.ms=70000")
         assert_eq("70000", setting(CONFIG))
