@@ -35,6 +35,11 @@ assert_eq one "$(cat "$T/t/0")"
 assert_eq "$(id -u nobody)" "$(stat -c %u "$T")"
 assert_eq fuse.topicfs "$(findmnt -no FSTYPE "$MNT")"
 python3 "$LIB/sys" open "$T/t/0" wronly , write "two\n" , fsync
+echo retention.ms=-1 >"$T/t/config"
+bash -c "exec >\"\$0\"; printf retention.ms=; kill -KILL \$\$" "$T/t/config" || :
+assert_errors_line "its writer was killed"
+bash -c "exec >\"\$0\"; printf segment.ms=; printf 700000" "$T/t/config"
+assert_eq 2 "$(grep -cx -e retention.ms=-1 -e segment.ms=700000 "$T/t/config")"
 job cat "$T/t/0@latest" >"$CASE_DIR/cat"
 wait_until is_waiting "$JOB"
 stop_broker

@@ -215,6 +215,27 @@ bool session_pid_exists(int32_t pid)
 	return false;
 }
 
+bool fs_is_kernels(fuse_req_t req)
+{
+	return false;
+}
+
+bool session_is_thread_of(int32_t tid, int32_t tgid)
+{
+	return session_tgid(tid) == tgid;
+}
+
+enum session_call session_call_of(int32_t tid)
+{
+	return SESSION_CALL_OTHER;
+}
+
+/* A simulated process duplicates no descriptors. */
+enum session_close session_close_kind(int32_t tid, uint64_t ino)
+{
+	return SESSION_CLOSE_LAST;
+}
+
 bool session_descends(int32_t tgid, int32_t from)
 {
 	return tgid == from;
