@@ -11,6 +11,7 @@
 #include "daemon/covered.h"
 #include "daemon/listener.h"
 #include "daemon/mirror_process.h"
+#include "daemon/notifier.h"
 #include "daemon/notify.h"
 #include "daemon/offline/standalone.h"
 #include "daemon/paths.h"
@@ -81,6 +82,7 @@ struct server {
 	int signal_fd;
 	struct round round;
 	struct mirror_processes mirrors;
+	struct notifier notifier;
 	int64_t looked_ms; /* when signals were looked for last, on the monotonic clock */
 	int64_t leave_ms;  /* when it leaves in any case; 0: it was not asked to */
 	bool has_fs;
@@ -436,7 +438,7 @@ static int start(struct server *s, const struct broker_options *o)
 	}
 	r = open_socket(s, o);
 	if (!r && s->mount)
-		r = open_mount(s, o);
+		r = notifier_init(&s->notifier, &s->fs, s->mount) ?: open_mount(s, o);
 	s->is_serving = !r;
 	mirrors_start(s->broker.host.mirrors, &s->mirrors.transport);
 	return r;
@@ -707,6 +709,7 @@ static int finish(struct server *s, int r)
 	/* ... and what is read for partitions, theirs. */
 	if (s->disk)
 		io_disk_stop(s->disk);
+	notifier_stop(&s->notifier);
 	session_free(s->session);
 	broker_fini(&s->broker);
 	mirror_processes_fini(&s->mirrors);

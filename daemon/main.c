@@ -1,3 +1,4 @@
+#include "daemon/notifier.h"
 #include "daemon/notify.h"
 #include "daemon/supervisor.h"
 #include "io/bundle.h"
@@ -9,6 +10,8 @@ int main(int argc, char **argv)
 	struct options o;
 
 	bundle_init();
+	if (argc == 3 && !strcmp(argv[1], NOTIFIER_ARGUMENT))
+		return notifier_main(argv[2]);
 	options_parse(argc, argv, getenv(CONFIG_REFUSE_ENV), stdout, stderr, &o);
 	switch (o.command) {
 	case COMMAND_NONE:

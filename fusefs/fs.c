@@ -9,6 +9,7 @@
 #include "base/identity.h"
 #include "base/log.h"
 #include "fusefs/transactions/transaction_guard.h"
+#include "fusefs/watch/watch.h"
 #include "fusefs/write/lost_writes.h"
 
 #include <errno.h>
@@ -287,6 +288,7 @@ void fs_wake_later(struct fs *fs, struct be_partition *part)
 
 void fs_on_risen(struct fs *fs, struct be_partition *part, bool is_late)
 {
+	watch_on_records(fs, part);
 	if (is_late) {
 		fs_wake_later(fs, part);
 		return;

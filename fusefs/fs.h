@@ -388,6 +388,7 @@ struct fs {
 	struct fuse_session *socket_se; /* the session of its clients */
 	struct list known;		/* remote_ids.c: transactional ids, known_cnt of them */
 	unsigned known_cnt;
+	struct watches *watches; /* watch/watch.h; NULL: there is no kernel mount */
 	struct errors *errors;
 	struct lock_table *locks;
 	struct slots files, dirs; /* what is open, by what the kernel was given */

@@ -45,6 +45,11 @@ FOLDERS += fusefs/links
 fusefs/links_SRC := link_file.c link_names.c
 fusefs/links_USES := record replication/part.h fusefs
 
+# inotify events for new records.
+FOLDERS += fusefs/watch
+fusefs/watch_SRC := watch_events.c watch_ops.c watch_table.c
+fusefs/watch_USES := record replication/part.h fusefs
+
 # The directories of the trash.
 FOLDERS += fusefs/trash
 fusefs/trash_SRC := trash.c

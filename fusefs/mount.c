@@ -7,6 +7,7 @@
 #include "fusefs/session.h"
 #include "fusefs/socket/custom_io.h"
 #include "fusefs/socket/service.h"
+#include "fusefs/watch/watch.h"
 #include "fusefs/write/held_line.h"
 
 #include <errno.h>
@@ -128,6 +129,7 @@ void fs_fini(struct fs *fs)
 		p->req = NULL;
 		unpark(fs, p);
 	}
+	watch_stop(fs);
 	remote_free(fs);
 	guest_free_all(fs);
 	files_free(fs);

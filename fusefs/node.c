@@ -6,6 +6,7 @@
 #include "fusefs/links/link_names.h"
 #include "fusefs/read/range.h"
 #include "fusefs/restart/relay.h"
+#include "fusefs/watch/watch.h"
 #include "fusefs/write/conditional.h"
 
 #include "base/hash.h"
@@ -308,6 +309,7 @@ void node_forget(struct fs *fs, uint64_t nodeid, uint64_t lookups)
 {
 	struct where w;
 
+	watch_on_forget(fs, nodeid, lookups);
 	if (!(nodeid & NODE_TABLE_BIT) || !node_find(fs, nodeid, &w))
 		return;
 	w.node->lookups -= MIN(w.node->lookups, lookups);

@@ -14,6 +14,7 @@
 #include "fusefs/session.h"
 #include "fusefs/transactions/transaction_file.h"
 #include "fusefs/trash/trash.h"
+#include "fusefs/watch/watch.h"
 #include "fusefs/write/producer_file.h"
 #include "fusefs/write/schema_file.h"
 
@@ -246,6 +247,7 @@ static void op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 		node_forget(fs, id, 1);
 		return;
 	}
+	watch_on_lookup(req, id, &w);
 	e.ino = id;
 	fs_attr(fs, &w, fuse_req_ctx(req)->uid, &e.attr);
 	inode_size_adjust(req, &w, &e.attr);

@@ -4,6 +4,7 @@
 #include "fusefs/permission/permission.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/throttle.h"
+#include "fusefs/watch/watch.h"
 #include "fusefs/write/produce.h"
 #include "fusefs/write/producer_file.h"
 #include "fusefs/write/rdwr.h"
@@ -327,6 +328,7 @@ static void set_ops(struct fs *fs, struct fuse_lowlevel_ops *ops)
 	ops_set_files(ops);
 	ops_set_read_only(fs, ops);
 	permission_set_ops(fs, ops);
+	watch_set_ops(fs, ops);
 }
 
 /*
@@ -643,6 +645,7 @@ int session_step(struct session *s)
 			       "cannot respond to the kernel's FUSE_INIT request");
 		return r ? r : 1;
 	}
+	watch_on_request(s->fs, s->buf.mem);
 	if (!write_at_once(s))
 		fs_process(s->fs, s->se, s->buf.mem, s->buf.size);
 	return 1;

@@ -16,6 +16,7 @@
 
 #include "base/log.h"
 #include "base/metrics.h"
+#include "fusefs/watch/watch.h"
 #include "replication/part_cursor.h"
 
 #include <errno.h>
@@ -233,6 +234,19 @@ static unsigned waiting_cnt(const struct fs *fs)
 	return cnt;
 }
 
+static void put_watches(const struct broker *b, struct buf *out)
+{
+	struct watch_stats stats = watch_stats(b->host.fs);
+
+	metrics_number(out, "topicfs_inotify_watches", "gauge", "",
+		       "Files and directories that may have an inotify watch.", stats.watch_cnt);
+	metrics_number(out, "topicfs_inotify_events", "counter", "",
+		       "inotify events raised for new records.", stats.event_cnt);
+	metrics_number(out, "topicfs_inotify_failures", "counter", "",
+		       "Failures to follow an inotify watch or to raise an event.",
+		       stats.failure_cnt);
+}
+
 static void put_socket(const struct broker *b, struct buf *out)
 {
 	uint64_t cnt = 0;
@@ -287,6 +301,7 @@ void broker_metrics(struct broker *b, struct buf *out)
 		       "Requests that are currently blocked.", waiting_cnt(b->host.fs));
 	metrics_number(out, "topicfs_files_open", "gauge", "", "Open files on the mount.",
 		       b->host.fs->user_handles.total);
+	put_watches(b, out);
 	put_socket(b, out);
 	put_store(b, out);
 	metrics_number(out, "topicfs_clock_error_seconds", "gauge", "",

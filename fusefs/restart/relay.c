@@ -13,6 +13,7 @@
 #include <linux/fuse.h>
 #include <stdlib.h>
 #include <sys/mman.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #define PAGE_LEN 4096U
@@ -21,6 +22,7 @@
 #define LINES_POS ((sizeof(struct relay_memory) + MIB - 1) / MIB * MIB)
 #define MESSAGES_POS (LINES_POS + 2ULL * HANDLE_CNT_MAX * MESSAGE_MAX_LIMIT)
 #define MESSAGE_ROOM (6 * MIB)
+#define WATCHES_POS (MESSAGES_POS + (uint64_t)PARKED_CNT_MAX * MESSAGE_ROOM)
 /* The position in a message's overflow area of a parked request's appends after the first. */
 #define APPENDS_POS RELAY_REQUEST_LEN
 /* Open files and the first PARKED_KEPT parked slots keep this much overflow memory for reuse.
@@ -155,6 +157,21 @@ int relay_map(int fd, struct relay **ret)
 	}
 	*ret = r;
 	return 0;
+}
+
+void *relay_map_watches(struct relay *r, size_t len)
+{
+	void *area = MAP_FAILED;
+	struct rlimit limit;
+
+	/* Extending the file beyond the limit would raise SIGXFSZ. */
+	if (!getrlimit(RLIMIT_FSIZE, &limit) && limit.rlim_cur > WATCHES_POS + len &&
+	    !put_long(r, WATCHES_POS + len, "", 1))
+		area = mmap(NULL, len, PROT_READ | PROT_WRITE, MAP_SHARED, r->fd, WATCHES_POS);
+	if (area != MAP_FAILED)
+		return area;
+	LOG_AT(LOG_WARN, "mount", 0, "inotify watches will not survive a reload; check ulimit -f");
+	return NULL;
 }
 
 bool relay_settle_checks(struct relay *r, bool wanted)

@@ -191,6 +191,10 @@ void relay_free(struct relay *r);
  * with -ENOMEM. */
 MUST_CHECK int relay_begin(struct relay *r);
 
+/* Maps the table of inotify watches, which follows the overflow areas and is initially zero.
+ * Returns NULL on failure. */
+void *relay_map_watches(struct relay *r, size_t len);
+
 /* Returns whether the kernel checks permissions. That is `wanted` unless the mount exists. */
 bool relay_settle_checks(struct relay *r, bool wanted);
 
