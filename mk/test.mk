@@ -128,8 +128,8 @@ endef
 build/release/%/build/topicfs:
 	$(build_release)
 
-# The benchmark compares with an optimized build of the previous release.
-PREVIOUS := build/optimized/fc7f0ee8/build/topicfs
+# The benchmark compares with optimized builds of releases 0.2.0 and 0.3.0.
+PREVIOUS := build/optimized/fc7f0ee8/build/topicfs build/optimized/fd1a0434/build/topicfs
 $(PREVIOUS): RELEASE_CFLAGS += -O2
 $(PREVIOUS): | setup-test
 build/optimized/%/build/topicfs:
