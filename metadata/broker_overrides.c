@@ -4,66 +4,40 @@
 
 #include <errno.h>
 
-/* The numbers of the settings that are not defaults of topic settings. */
-#define OTHERS_FIRST 16U
-#define OTHERS_END 21U
-
-static const enum topic_setting topic_defaults[] = {
-	TOPIC_RETENTION_MS,
-	TOPIC_RETENTION_BYTES,
-	TOPIC_SEGMENT_BYTES,
-	TOPIC_SEGMENT_MS,
-	TOPIC_MAX_MESSAGE_BYTES,
-	TOPIC_TIMESTAMP_TYPE,
-	TOPIC_TIMESTAMP_BEFORE_MAX_MS,
-	TOPIC_TIMESTAMP_AFTER_MAX_MS,
-	TOPIC_INDEX_INTERVAL_BYTES,
-	TOPIC_CLEANUP_POLICY,
-	TOPIC_DELETE_RETENTION_MS,
-	TOPIC_MIN_DIRTY_RATIO,
-	TOPIC_MIN_COMPACTION_LAG_MS,
-	TOPIC_MAX_COMPACTION_LAG_MS,
-	[OVERRIDE_COMPRESSION] = TOPIC_COMPRESSION_TYPE,
-	TOPIC_ZSTD_LEVEL,
-	[OTHERS_END] = TOPIC_FLUSH_MESSAGES,
-	TOPIC_FLUSH_MS,
+/* Here, `field` is the topic setting whose default it is, or TOPIC_SETTING_CNT. */
+#define DEFAULT_ROW(id, member, text, broker, version, ...)                                        \
+	{ SETTING_OF_DEFAULT(id, broker), .field = (id), __VA_ARGS__ },
+#define ROW(member, text, ...) { .name = (text), .field = TOPIC_SETTING_CNT, __VA_ARGS__ },
+/* clang-format off */
+static const struct setting settings[] = {
+	TOPIC_SETTINGS(SETTING_SKIP, SETTING_SKIP, DEFAULT_ROW)
+	BROKER_SETTINGS(ROW)
+	/* Kafka's reassignment tool sets this one. It has no effect and no static counterpart. */
+	ROW(none, "replica.alter.log.dirs.io.max.bytes.per.second", AS_NUM(BYTES, 0, INT64_MAX, 0),
+	    DYNAMIC(20, 8))
 };
+/* clang-format on */
 
-static const struct setting others[] = {
-	{ "log.cleaner.backoff.ms", SETTING_NUM, .min = 1, .max = INT64_MAX },
-	{ "log.cleaner.dedupe.buffer.size", SETTING_NUM, .min = 64 * KIB, .max = 32 * GIB },
-	/* Kafka's reassignment tool sets these three. The last one has no effect. */
-	{ "leader.replication.throttled.rate", SETTING_NUM, .max = INT64_MAX },
-	{ "follower.replication.throttled.rate", SETTING_NUM, .max = INT64_MAX },
-	{ "replica.alter.log.dirs.io.max.bytes.per.second", SETTING_NUM, .max = INT64_MAX },
-};
+struct setting override_setting(unsigned idx)
+{
+	unsigned i = 0;
 
-static_assert(ARRAY_CNT(topic_defaults) == OVERRIDE_CNT, "the tables match the header");
-static_assert(OTHERS_FIRST + ARRAY_CNT(others) == OTHERS_END, "the other settings fill the gap");
+	while (!settings[i].override_since || settings[i].override != idx) {
+		i++;
+		ASSERT(i < ARRAY_CNT(settings));
+	}
+	return settings[i];
+}
 
 bool override_is_topic_default(unsigned idx)
 {
-	PRE(idx < OVERRIDE_CNT);
-	return idx < OTHERS_FIRST || idx >= OTHERS_END;
+	return override_setting(idx).field < TOPIC_SETTING_CNT;
 }
 
 enum topic_setting override_topic_setting(unsigned idx)
 {
 	PRE(override_is_topic_default(idx));
-	return topic_defaults[idx];
-}
-
-struct setting override_setting(unsigned idx)
-{
-	struct setting s;
-
-	if (!override_is_topic_default(idx))
-		return others[idx - OTHERS_FIRST];
-	s = topic_settings[topic_defaults[idx]];
-	s.name = topic_setting_broker_name(topic_defaults[idx]);
-	/* As in Kafka, a retention time of 0 is valid only for a single topic. */
-	s.is_nonzero |= topic_defaults[idx] == TOPIC_RETENTION_MS;
-	return s;
+	return (enum topic_setting)override_setting(idx).field;
 }
 
 int override_find(const char *name, size_t len)

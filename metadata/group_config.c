@@ -7,95 +7,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define FIELD(f) .field = offsetof(struct group_config, f)
-
-static const char *const strategy_choices[] = { "range", "roundrobin", "sticky",
-						"cooperative-sticky", NULL };
-static const char *const reset_choices[] = { "earliest", "latest", "none", NULL };
-static const char *const commit_choices[] = { "next-read", "on-read", "manual", NULL };
-static const char *const mode_choices[] = { "group", "queue", NULL };
-static const char *const order_choices[] = { "none", "key", NULL };
+#define ROW(id, ...) SETTING_ROW(struct group_config, __VA_ARGS__)
+const struct setting group_setting_table[GROUP_SETTING_CNT] = { GROUP_SETTINGS(ROW, ROW) };
 
 /* clang-format off */
-const struct setting group_setting_table[GROUP_SETTING_CNT] = {
-	[GROUP_ASSIGNMENT_STRATEGY] = {
-		.name = "assignment.strategy", .type = SETTING_CHOICE,
-		.choices = strategy_choices, .def = STRATEGY_COOPERATIVE_STICKY, FIELD(strategy),
-		.help = "How partitions are assigned to members; a member can request another"
-			" strategy in join" },
-	[GROUP_AUTO_OFFSET_RESET] = {
-		.name = "auto.offset.reset", .type = SETTING_CHOICE, .choices = reset_choices,
-		.def = RESET_EARLIEST, FIELD(auto_offset_reset),
-		.help = "Where to start in a partition that has no committed offset; with none,"
-			" the first read fails with ESTALE" },
-	[GROUP_COMMIT] = {
-		.name = "commit", .type = SETTING_CHOICE, .choices = commit_choices,
-		.def = COMMIT_NEXT_READ, FIELD(commit),
-		.help = "When a record is committed: at the next read (at least once), at the"
-			" read that returns it (at most once), or only by a write to the commit"
-			" file" },
-	[GROUP_SESSION_TIMEOUT_MS] = {
-		.name = "session.timeout.ms", .type = SETTING_NUM,
-		.min = GROUP_TIMEOUT_MIN_MS, .max = INT32_MAX,
-		.def = 45000, FIELD(session_timeout_ms),
-		.help = "How long a member keeps its partitions after its blocking read is"
-			" interrupted or, if it is a static member, after it closes its file" },
-	[GROUP_REBALANCE_TIMEOUT_MS] = {
-		.name = "rebalance.timeout.ms", .type = SETTING_NUM,
-		.min = GROUP_TIMEOUT_MIN_MS, .max = INT32_MAX,
-		.def = 60000, FIELD(rebalance_timeout_ms),
-		.help = "How long a member may take to release a revoked partition" },
-	[GROUP_MAX_POLL_INTERVAL_MS] = {
-		.name = "max.poll.interval.ms", .type = SETTING_NUM,
-		.min = GROUP_TIMEOUT_MIN_MS, .max = INT32_MAX,
-		.def = 300000, FIELD(max_poll_interval_ms),
-		.help = "How long a member may process the records it received before it must"
-			" read again" },
-	[GROUP_MAX_POLL_RECORDS] = {
-		.name = "max.poll.records", .type = SETTING_NUM, .min = 0, .max = INT32_MAX,
-		.def = 0, FIELD(max_poll_records),
-		.help = "Maximum number of records that one read returns; 0 means no limit" },
-	[GROUP_MAX_DELIVERIES] = {
-		.name = "max.deliveries", .type = SETTING_NUM, .min = 0, .max = INT32_MAX,
-		.def = 0, FIELD(max_deliveries),
-		.help = "Deliveries without a commit after which a record goes to the"
-			" dead-letter topic; 0 means no limit. With a limit, each read returns"
-			" one record" },
-	[GROUP_REDELIVERY_BACKOFF_MS] = {
-		.name = "redelivery.backoff.ms", .type = SETTING_NUM, .min = 0, .max = INT32_MAX,
-		.def = 1000, FIELD(redelivery_backoff_ms),
-		.help = "With max.deliveries or in a queue, the delay before a failed record is"
-			" redelivered; it doubles on each retry, up to one minute; 0 means no"
-			" delay" },
-	[GROUP_DLQ] = {
-		.name = "dlq", .type = SETTING_TEXT, .max = TOPIC_NAME_MAX, FIELD(dlq),
-		.help = "The dead-letter topic, created if it does not exist; defaults to"
-			" GROUP.dlq" },
-	[GROUP_MODE] = {
-		.name = "mode", .type = SETTING_CHOICE, .choices = mode_choices, FIELD(is_queue),
-		.help = "Whether members are assigned partitions, or lease single records from a"
-			" queue" },
-	[GROUP_ORDER] = {
-		.name = "order", .type = SETTING_CHOICE, .choices = order_choices,
-		FIELD(is_ordered),
-		.help = "With key, a queue leases one record per key at a time, in offset order" },
-	[GROUP_LEASE_MS] = {
-		.name = "lease.ms", .type = SETTING_NUM, .min = 0, .max = INT32_MAX,
-		FIELD(lease_ms),
-		.help = "How long a lease of a queue lasts; with 0, until its stream is closed, or"
-			" 30 seconds for Kafka and HTTP clients" },
-	[GROUP_MAX_LEASES] = {
-		.name = "max.leases", .type = SETTING_NUM, .min = 1, .max = 1000000,
-		.def = 10000, FIELD(max_leases),
-		.help = "Maximum number of records of one partition that a queue leases at a"
-			" time" },
-	[GROUP_OFFSETS_EXPIRE] = {
-		.name = "offsets.expire", .type = SETTING_CHOICE, .choices = setting_booleans,
-		.def = 1, FIELD(offsets_expire),
-		.help = "Whether the offsets of an unused group are deleted after"
-			" offsets.retention.minutes" },
-};
-
 /* What a Kafka consumer has and a group here has elsewhere, or has no use for. */
 static const struct setting_refusal refusals[] = {
 	{ "auto.commit.interval.ms", NULL,
@@ -172,7 +87,7 @@ int group_config_parse(const char *text, size_t len,
 {
 	struct group_change changes[GROUP_SETTING_CNT], change;
 	struct setting_line line;
-	uint32_t seen = 0;
+	bool seen[GROUP_SETTING_CNT] = { 0 };
 	unsigned cnt = 0;
 	size_t pos = 0;
 	int more, err;
@@ -182,12 +97,12 @@ int group_config_parse(const char *text, size_t len,
 		if (err)
 			return err;
 		changes[change.setting] = change;
-		seen |= 1U << change.setting;
+		seen[change.setting] = true;
 	}
 	if (more < 0)
 		return more;
 	for (unsigned i = 0; i < GROUP_SETTING_CNT; i++)
-		if (seen >> i & 1)
+		if (seen[i])
 			ret_changes[cnt++] = changes[i];
 	*ret_cnt = cnt;
 	return 0;
@@ -256,21 +171,18 @@ void group_config_put(struct group_config *own, const struct group_change *chang
 	} else {
 		*setting_num(s, own) = reset ? 0 : change->num;
 	}
-	if (reset)
-		own->set &= ~(1U << change->setting);
-	else
-		own->set |= 1U << change->setting;
+	own->set[change->setting] = !reset;
 }
 
 void group_config_merge(const struct group_config *own, struct group_config *ret)
 {
-	struct group_config c = { .set = own->set, .dlq = own->dlq };
+	struct group_config c = *own;
 
 	for (unsigned i = 0; i < GROUP_SETTING_CNT; i++) {
 		const struct setting *s = &group_setting_table[i];
 
 		if (s->type != SETTING_TEXT)
-			*setting_num(s, &c) = own->set >> i & 1 ? setting_get_num(s, own) : s->def;
+			*setting_num(s, &c) = own->set[i] ? setting_get_num(s, own) : s->def;
 	}
 	*ret = c;
 }
@@ -294,7 +206,7 @@ void group_config_print(const struct group_config *effective, const char *group,
 		for (unsigned i = 0; i < GROUP_SETTING_CNT; i++) {
 			const struct setting *s = &group_setting_table[i];
 
-			if ((effective->set >> i & 1) == round ||
+			if (effective->set[i] == round ||
 			    (round &&
 			     i >= (effective->is_queue ? GROUP_OFFSETS_EXPIRE : GROUP_MODE)))
 				continue;

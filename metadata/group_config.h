@@ -15,27 +15,9 @@
 #ifndef TOPICFS_RAFT_GROUP_CONFIG_H
 #define TOPICFS_RAFT_GROUP_CONFIG_H
 
-#include "base/limits.h"
-#include "metadata/setting.h"
+#include "metadata/setting_table.h"
 
-enum group_setting {
-	GROUP_ASSIGNMENT_STRATEGY,
-	GROUP_AUTO_OFFSET_RESET,
-	GROUP_COMMIT,
-	GROUP_SESSION_TIMEOUT_MS,
-	GROUP_REBALANCE_TIMEOUT_MS,
-	GROUP_MAX_POLL_INTERVAL_MS,
-	GROUP_MAX_POLL_RECORDS,
-	GROUP_MAX_DELIVERIES,
-	GROUP_REDELIVERY_BACKOFF_MS,
-	GROUP_DLQ,
-	GROUP_MODE, /* this and the next three settings are for queues */
-	GROUP_ORDER,
-	GROUP_LEASE_MS,
-	GROUP_MAX_LEASES,
-	GROUP_OFFSETS_EXPIRE,
-	GROUP_SETTING_CNT
-};
+enum group_setting { GROUP_SETTINGS(SETTING_ID, SETTING_ID) GROUP_SETTING_CNT };
 
 /* The values of assignment.strategy, auto.offset.reset and commit; in the order of groups/.
  */
@@ -49,21 +31,11 @@ enum group_config_reset { RESET_EARLIEST, RESET_LATEST, RESET_NONE };
 enum group_config_commit { COMMIT_NEXT_READ, COMMIT_ON_READ, COMMIT_MANUAL };
 
 struct group_config {
-	uint32_t set;		   /* bit i: setting i is the group's own */
-	int64_t strategy;	   /* enum group_config_strategy */
-	int64_t auto_offset_reset; /* enum group_config_reset */
-	int64_t commit;		   /* enum group_config_commit */
-	int64_t session_timeout_ms, rebalance_timeout_ms, max_poll_interval_ms;
-	int64_t max_poll_records, max_deliveries; /* 0: no limit */
-	int64_t redelivery_backoff_ms;		  /* 0: none */
-	char *dlq;				  /* a topic's name; NULL: GROUP.dlq */
-	int64_t is_queue, is_ordered;		  /* mode=queue and order=key */
-	int64_t lease_ms;			  /* 0: not set */
-	int64_t max_leases;
-	int64_t offsets_expire;
+	bool set[GROUP_SETTING_CNT]; /* the settings that are the group's own */
+	GROUP_SETTINGS(SETTING_NUM_FIELD, SETTING_TEXT_FIELD)
 };
 
-static_assert(GROUP_SETTING_CNT <= 32, "struct group_config.set needs one bit per setting");
+static_assert(GROUP_SETTING_CNT <= UINT8_MAX, "the metadata stores their count in a byte");
 
 /* The table, indexed by enum group_setting. */
 extern const struct setting group_setting_table[GROUP_SETTING_CNT];

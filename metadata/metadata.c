@@ -181,7 +181,7 @@ uint64_t metadata_basis(const struct metadata_topic *t)
 		struct topic_change c;
 		uint64_t hash;
 
-		if (!(t->own.set >> i & 1))
+		if (!t->own.set[i])
 			continue;
 		topic_config_get(&t->own, i, &c);
 		hash = hash_xxh3_seed(name, strlen(name), (uint64_t)c.num);

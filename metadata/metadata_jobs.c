@@ -300,13 +300,12 @@ void metadata_spread(struct metadata *md, const struct metadata_cmd *cmd)
 
 static uint32_t own_factor(const struct metadata_topic *t)
 {
-	return t->own.set >> TOPIC_REPLICATION_FACTOR & 1 ? (uint32_t)t->own.replication_factor : 0;
+	return t->own.set[TOPIC_REPLICATION_FACTOR] ? (uint32_t)t->own.replication_factor : 0;
 }
 
 static uint32_t own_min_insync(const struct metadata_topic *t)
 {
-	return t->own.set >> TOPIC_MIN_INSYNC_REPLICAS & 1 ? (uint32_t)t->own.min_insync_replicas
-							   : 0;
+	return t->own.set[TOPIC_MIN_INSYNC_REPLICAS] ? (uint32_t)t->own.min_insync_replicas : 0;
 }
 
 /* A topic in the trash never blocks a drain. It loses the settings that would. */

@@ -40,9 +40,8 @@ static uint8_t all_of(const struct metadata_partition *p)
 
 unsigned metadata_factor(const struct metadata *md, const struct metadata_topic *t)
 {
-	unsigned wanted = t->own.set >> TOPIC_REPLICATION_FACTOR & 1
-				  ? (unsigned)t->own.replication_factor
-				  : FACTOR_DEFAULT;
+	unsigned wanted = t->own.set[TOPIC_REPLICATION_FACTOR] ? (unsigned)t->own.replication_factor
+							       : FACTOR_DEFAULT;
 
 	return md->is_cluster ? MIN(wanted, metadata_keeper_cnt(md)) : 1;
 }
@@ -57,7 +56,7 @@ static unsigned staying_cnt(const struct metadata_partition *p)
  * never makes a topic read-only. A leaving replica and its replacement count as one. */
 static unsigned min_insync(const struct metadata_topic *t, const struct metadata_partition *p)
 {
-	return t->own.set >> TOPIC_MIN_INSYNC_REPLICAS & 1
+	return t->own.set[TOPIC_MIN_INSYNC_REPLICAS]
 		       ? (unsigned)t->own.min_insync_replicas
 		       : MIN(cnt_of(p->joined), staying_cnt(p)) / 2 + 1;
 }

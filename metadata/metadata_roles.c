@@ -157,7 +157,7 @@ struct metadata_topic *metadata_displaced(const struct metadata *md, const struc
 
 static bool is_set(const struct metadata_topic *t, enum topic_setting setting)
 {
-	return t->own.set >> setting & 1;
+	return t->own.set[setting];
 }
 
 /* Compare create_data_topic() and host_state_topic(). Only the data topic ever changes: it grows.

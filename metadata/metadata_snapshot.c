@@ -145,8 +145,10 @@ static bool is_extended(const struct metadata *md)
 		if (md->brokers[i].overrides.set)
 			return true;
 	for (uint32_t i = 0; (t = metadata_topic_at(md, i)); i++) {
-		for (uint64_t left = t->own.set; left; left &= left - 1) {
-			topic_config_get(&t->own, (enum topic_setting)__builtin_ctzll(left), &c);
+		for (unsigned s = 0; s < TOPIC_SETTING_CNT; s++) {
+			if (!t->own.set[s])
+				continue;
+			topic_config_get(&t->own, s, &c);
 			if (topic_change_is_extended(&c))
 				return true;
 		}

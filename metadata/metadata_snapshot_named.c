@@ -7,7 +7,7 @@
 
 void metadata_put_topic(struct buf *out, const struct metadata_topic *t, bool has_trash)
 {
-	unsigned cnt = (unsigned)__builtin_popcountll(t->own.set);
+	unsigned cnt = setting_count(t->own.set, 0, TOPIC_SETTING_CNT);
 
 	metadata_put_str(out, t->name);
 	buf_put(out, t->id, 16);
@@ -22,7 +22,7 @@ void metadata_put_topic(struct buf *out, const struct metadata_topic *t, bool ha
 	for (unsigned i = 0; i < TOPIC_SETTING_CNT; i++) {
 		struct topic_change c;
 
-		if (!(t->own.set >> i & 1))
+		if (!t->own.set[i])
 			continue;
 		topic_config_get(&t->own, i, &c);
 		if (i == TOPIC_NUM_PARTITIONS)
@@ -43,11 +43,11 @@ void metadata_put_group(struct buf *out, const struct metadata_group *g, bool ha
 	buf_put_le64(out, (uint64_t)g->created_ms);
 	buf_put_le64(out, (uint64_t)g->config_ms);
 	buf_put_le64(out, (uint64_t)g->perms_ms);
-	buf_put_u8(out, (uint8_t)__builtin_popcount(g->own.set));
+	buf_put_u8(out, (uint8_t)setting_count(g->own.set, 0, GROUP_SETTING_CNT));
 	for (unsigned i = 0; i < GROUP_SETTING_CNT; i++) {
 		struct group_change c = { .setting = (enum group_setting)i };
 
-		if (!(g->own.set >> i & 1))
+		if (!g->own.set[i])
 			continue;
 		if (group_setting_table[i].type == SETTING_TEXT) {
 			c.text = g->own.dlq;
@@ -82,11 +82,12 @@ static int get_own(struct cursor *c, struct metadata_topic *t)
 			return err;
 		if (change.reset ||
 		    (topic_settings[change.setting].type == SETTING_TEXT && change.num) ||
-		    topic_change_check(&change, sentence) || t->own.set >> change.setting ||
+		    topic_change_check(&change, sentence) ||
+		    setting_count(t->own.set, change.setting, TOPIC_SETTING_CNT) ||
 		    (change.setting == TOPIC_NUM_PARTITIONS && change.num != t->partition_cnt))
 			return -EBADMSG;
 		topic_config_put(&t->own, &change);
-		if (!(t->own.set >> change.setting))
+		if (!t->own.set[change.setting])
 			return -EBADMSG;
 	}
 	return 0;
@@ -154,10 +155,11 @@ static int get_group_own(struct cursor *c, struct metadata_group *g)
 		if (change.reset ||
 		    !is_canonical(&group_setting_table[change.setting], change.num,
 				  change.text_len) ||
-		    group_change_check(&change, sentence) || g->own.set >> change.setting)
+		    group_change_check(&change, sentence) ||
+		    setting_count(g->own.set, change.setting, GROUP_SETTING_CNT))
 			return -EBADMSG;
 		group_config_put(&g->own, &change);
-		if (!(g->own.set >> change.setting))
+		if (!g->own.set[change.setting])
 			return -EBADMSG;
 	}
 	return 0;

@@ -9,7 +9,7 @@ static void keep_replication(const struct metadata *md, struct metadata_topic *t
 {
 	t->own.min_insync_replicas = metadata_min_insync(t, 0);
 	t->own.replication_factor = metadata_factor(md, t);
-	t->own.set |= 1ULL << TOPIC_MIN_INSYNC_REPLICAS | 1ULL << TOPIC_REPLICATION_FACTOR;
+	t->own.set[TOPIC_MIN_INSYNC_REPLICAS] = t->own.set[TOPIC_REPLICATION_FACTOR] = true;
 }
 
 void metadata_make_view(struct metadata *md)

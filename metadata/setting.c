@@ -44,27 +44,6 @@ static bool parse_num(const char *text, size_t len, int64_t *ret)
 	return true;
 }
 
-static bool name_ends_in(const struct setting *s, const char *suffix)
-{
-	size_t len = strlen(s->name), suffix_len = strlen(suffix);
-
-	return len >= suffix_len && !strcmp(s->name + len - suffix_len, suffix);
-}
-
-/* The milliseconds in one unit of a duration, or 0. As in Kafka, the name states the unit. */
-static int64_t unit_ms_of(const struct setting *s)
-{
-	if (name_ends_in(s, ".ms"))
-		return 1;
-	return name_ends_in(s, ".minutes") ? 60000 : name_ends_in(s, ".hours") ? 3600000 : 0;
-}
-
-static bool is_size(const struct setting *s)
-{
-	return strstr(s->name, "byte") || name_ends_in(s, ".size") ||
-	       name_ends_in(s, ".throttled.rate");
-}
-
 /* Returns 0 for an unknown unit. As in dd, K, M, G and T are powers of 1,024. */
 static int64_t bytes_of(const char *unit)
 {
@@ -109,11 +88,12 @@ static int parse_size(const char *text, int64_t *ret_bytes)
 static const char *parse_with_unit(const struct setting *s, const char *text, size_t len,
 				   int64_t *ret)
 {
-	int64_t unit_ms = unit_ms_of(s), ms = 0;
+	int64_t unit_ms = setting_unit_ms(s), ms = 0;
 	char copy[64];
 	int r;
 
-	if ((!unit_ms && !is_size(s)) || !len || len >= sizeof(copy) || memchr(text, 0, len))
+	if ((!unit_ms && s->unit != UNIT_BYTES) || !len || len >= sizeof(copy) ||
+	    memchr(text, 0, len))
 		return "";
 	snprintf(copy, sizeof(copy), "%.*s", (int)len, text);
 	if (!copy[strspn(copy, "-0123456789")])

@@ -20,6 +20,8 @@ enum setting_type {
 	SETTING_TEXT,	/* any text without a line feed, at most max bytes */
 };
 
+enum setting_unit { UNIT_COUNT, UNIT_BYTES, UNIT_MS, UNIT_MINUTES, UNIT_HOURS };
+
 #define RATIO_ONE 1000000
 
 struct setting {
@@ -30,9 +32,43 @@ struct setting {
 	size_t field;		    /* offset of the value in the owner's struct */
 	const char *help;	    /* one line, ends without a full stop */
 	const char *const
-		*aliases; /* CHOICE: pairs of what is taken, too, and what it means; NULL */
-	bool is_nonzero;  /* NUM: 0 is out of bounds */
+		*aliases;   /* CHOICE: pairs of what is taken, too, and what it means; NULL */
+	bool is_nonzero;    /* NUM: 0 is out of bounds */
+	bool is_optional;   /* the broker's setting has no value unless it is set */
+	bool is_not_kafkas; /* Kafka's topics do not have it */
+	enum setting_unit unit;
+	uint8_t since;			  /* the wire version that introduced it */
+	uint8_t override, override_since; /* see DYNAMIC() in setting_table.h */
+	const char *broker_name;	  /* of the broker setting that is its default, or NULL */
+	const char *page;		  /* the manual's section about it, or NULL */
 };
+
+/* These initialize the type, the unit, the range and the default. */
+#define AS_NUM(of, low, high, value)                                                               \
+	.type = SETTING_NUM, .unit = UNIT_##of, .min = (low), .max = (high), .def = (value)
+#define AS_RATIO(value) .type = SETTING_RATIO, .def = (value)
+#define AS_TEXT(len) .type = SETTING_TEXT, .max = (len)
+#define AS_CHOICE_OF(value, list) .type = SETTING_CHOICE, .choices = (list), .def = (value)
+#define AS_CHOICE(value, ...) AS_CHOICE_OF(value, ((const char *const[]){ __VA_ARGS__, NULL }))
+#define AS_BOOL(value) AS_CHOICE_OF(value, setting_booleans)
+
+/* The milliseconds in one unit of a duration, or 0. */
+static inline int64_t setting_unit_ms(const struct setting *s)
+{
+	return s->unit == UNIT_HOURS	 ? 3600000
+	       : s->unit == UNIT_MINUTES ? 60000
+					 : s->unit == UNIT_MS;
+}
+
+/* How many settings are set among those from `first` to `end`. */
+static inline unsigned setting_count(const bool *set, unsigned first, unsigned end)
+{
+	unsigned cnt = 0;
+
+	while (first < end)
+		cnt += set[first++];
+	return cnt;
+}
 
 /* The choices "false" and "true". */
 extern const char *const setting_booleans[];

@@ -5,7 +5,7 @@
  * Three kinds of struct topic_config, one type:
  *   - *defaults*: every field has a value, from the broker's configuration (daemon/config/config.h)
  * or topic_config_defaults(); set is 0.
- *   - a topic's *own*: only the fields whose bit is in set have a value, the others are 0. It owns
+ *   - a topic's *own*: only the fields marked in set have a value, the others are 0. It owns
  *     its text and is kept in the metadata (metadata/metadata.h).
  *   - *effective*: own values over defaults, made by topic_config_merge(); borrows its text.
  *
@@ -18,57 +18,12 @@
 #ifndef TOPICFS_RAFT_TOPIC_CONFIG_H
 #define TOPICFS_RAFT_TOPIC_CONFIG_H
 
-#include "base/limits.h"
-#include "metadata/setting.h"
+#include "metadata/setting_table.h"
 #include "metadata/versions/table.h"
 
-enum topic_setting {
-	TOPIC_NUM_PARTITIONS,
-	TOPIC_REPLICATION_FACTOR,
-	TOPIC_MIN_INSYNC_REPLICAS,
-	TOPIC_ACKS,
-	TOPIC_RETENTION_MS,
-	TOPIC_RETENTION_BYTES,
-	TOPIC_SEGMENT_BYTES,
-	TOPIC_SEGMENT_MS,
-	TOPIC_MAX_MESSAGE_BYTES,
-	TOPIC_TIMESTAMP_TYPE,
-	TOPIC_TIMESTAMP_BEFORE_MAX_MS,
-	TOPIC_TIMESTAMP_AFTER_MAX_MS,
-	TOPIC_INDEX_INTERVAL_BYTES,
-	TOPIC_HOT_KEYS,
-	TOPIC_CLEANUP_POLICY,
-	TOPIC_DELETE_RETENTION_MS,
-	TOPIC_MIN_DIRTY_RATIO,
-	TOPIC_MIN_COMPACTION_LAG_MS,
-	TOPIC_MAX_COMPACTION_LAG_MS,
-	TOPIC_FILE_DELETE_DELAY_MS,
-	TOPIC_COMPRESSION_TYPE,
-	TOPIC_ZSTD_LEVEL,
-	TOPIC_UNCLEAN_LEADER_ELECTION,
-	TOPIC_SCHEMA,
-	/* The remaining settings are optional: `config` lists them only if set or in effect. */
-	TOPIC_GZIP_LEVEL,
-	TOPIC_LZ4_LEVEL,
-	TOPIC_FLUSH_MESSAGES,
-	TOPIC_FLUSH_MS,
-	TOPIC_FOLLOWER_THROTTLED,
-	TOPIC_LEADER_THROTTLED,
-	TOPIC_LOCAL_RETENTION_BYTES,
-	TOPIC_LOCAL_RETENTION_MS,
-	TOPIC_PREALLOCATE,
-	TOPIC_REMOTE_COPY_DISABLE,
-	TOPIC_REMOTE_DELETE_ON_DISABLE,
-	TOPIC_REMOTE_STORAGE,
-	TOPIC_SEGMENT_INDEX_BYTES,
-	TOPIC_SEGMENT_JITTER_MS,
-	TOPIC_UPLOAD_INTERVAL_MS,
-	TOPIC_DLQ_GROUP_ENABLE,
-	TOPIC_REMOTE_COPY_LAG_BYTES,
-	TOPIC_REMOTE_COPY_LAG_MS,
-	TOPIC_SETTING_CNT
-};
+enum topic_setting { TOPIC_SETTINGS(SETTING_ID, SETTING_ID, SETTING_ID) TOPIC_SETTING_CNT };
 
+/* `config` lists these settings only if they are set or in effect. */
 static inline bool topic_setting_is_optional(enum topic_setting s)
 {
 	return s > TOPIC_SCHEMA;
@@ -107,31 +62,8 @@ enum topic_timestamp_type { TIMESTAMP_CREATE, TIMESTAMP_LOG_APPEND };
 #define SPELLING_MAX 31
 
 struct topic_config {
-	uint64_t set; /* bit i: setting i is the topic's own */
-	int64_t num_partitions;
-	int64_t replication_factor;
-	int64_t min_insync_replicas;
-	int64_t acks;			       /* enum topic_acks */
-	int64_t retention_ms, retention_bytes; /* -1: no bound */
-	int64_t segment_bytes, segment_ms;
-	int64_t max_message_bytes;
-	int64_t timestamp_type;					 /* enum topic_timestamp_type */
-	int64_t timestamp_before_max_ms, timestamp_after_max_ms; /* INT64_MAX: no bound */
-	int64_t index_interval_bytes;
-	char *hot_keys;		/* "a,b", without empty items; NULL: none */
-	char *schema;		/* a subject; NULL: values are anything */
-	int64_t cleanup_policy; /* enum topic_cleanup */
-	int64_t delete_retention_ms, file_delete_delay_ms;
-	int64_t compression_type; /* enum topic_compression */
-	int64_t zstd_level, unclean_leader_election;
-	int64_t min_dirty_ratio; /* of RATIO_ONE */
-	int64_t min_compaction_lag_ms, max_compaction_lag_ms;
-	int64_t gzip_level, lz4_level, flush_messages, flush_ms;
-	char *follower_throttled, *leader_throttled; /* "*" or "0:1,0:2"; NULL: none */
-	int64_t local_retention_bytes, local_retention_ms, preallocate;
-	int64_t remote_copy_disable, remote_delete_on_disable, remote_storage;
-	int64_t segment_index_bytes, segment_jitter_ms, upload_interval_ms;
-	int64_t dlq_group_enable, remote_copy_lag_bytes, remote_copy_lag_ms;
+	bool set[TOPIC_SETTING_CNT]; /* the settings that are the topic's own */
+	TOPIC_SETTINGS(SETTING_NUM_FIELD, SETTING_TEXT_FIELD, SETTING_NUM_FIELD)
 	char *spellings[TOPIC_SETTING_CNT]; /* NULL: none */
 };
 
@@ -140,7 +72,7 @@ static inline bool topic_config_uploads(const struct topic_config *c)
 	return c->remote_storage && !c->remote_copy_disable;
 }
 
-static_assert(TOPIC_SETTING_CNT <= 64, "struct topic_config.set needs one bit per setting");
+static_assert(TOPIC_SETTING_CNT <= UINT8_MAX, "the metadata stores their count in a byte");
 
 /* The table, indexed by enum topic_setting. */
 extern const struct setting topic_settings[TOPIC_SETTING_CNT];

@@ -155,6 +155,11 @@ bench: setup-test ## run the benchmarks that have targets, or [BENCH=list|all|ro
 bench-page: ## put the results of the last `make bench` into the manual and the README
 	@tests/bench/page $(B)/bench.json
 
+.PHONY: settings-page
+settings-page: $(B)/tests/mount/settings_page ## regenerate the manual's tables of settings
+	@for page in $$(grep -rlE '^(<!--|\.\\") settings-page' docs); do \
+		$< <"$$page" >$(B)/page && cp $(B)/page "$$page" || exit; done
+
 SUITE = tests/lib/suite --make '$(MAKE)'
 # Builds its goals in parallel. One more job than cores compiles while another one downloads.
 PARALLEL = $(MAKE) --no-print-directory -s -j$$(($$(nproc) + 1))

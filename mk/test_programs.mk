@@ -76,7 +76,8 @@ $(call bin,$(fuzz_TESTS)): $(B)/%: $(B)/%.o $(call obj,$(fuzz_SRC)) $(TESTLIB) \
 	$(call link,$(fuzz_USES))
 
 $(B)/tests/golden/make_golden $(B)/tests/bench/fill $(B)/tests/bench/metadata \
-		$(B)/tests/mount/bucket_tool: %: %.o $(call archives,daemon)
+		$(B)/tests/mount/bucket_tool $(B)/tests/mount/settings_page: \
+		%: %.o $(call archives,daemon)
 	$(call link,daemon)
 $(B)/tests/schemas/suite $(B)/tests/schemas/convert: %: %.o $(call archives,schema)
 	$(call link,schema) -lcmocka

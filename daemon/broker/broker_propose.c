@@ -45,7 +45,7 @@ static void drop_idle_resets(struct broker *b, struct metadata_cmd *cmd)
 		const struct topic_change *c = &cmd->changes[i];
 		bool is_new = c->setting == TOPIC_SCHEMA || topic_setting_is_optional(c->setting);
 
-		if (!is_new || !c->reset || (t && t->own.set >> c->setting & 1))
+		if (!is_new || !c->reset || (t && t->own.set[c->setting]))
 			cmd->changes[cnt++] = *c;
 	}
 	cmd->change_cnt = cnt;
@@ -75,7 +75,7 @@ static void add_default_policy(const struct broker *b, struct metadata_cmd *cmd,
 	int64_t policy = b->host.topic_defaults.cleanup_policy;
 
 	if (policy == CLEANUP_DELETE ||
-	    (c ? !c->reset : t && (t->remote || t->own.set >> TOPIC_CLEANUP_POLICY & 1)))
+	    (c ? !c->reset : t && (t->remote || t->own.set[TOPIC_CLEANUP_POLICY])))
 		return;
 	if (!c)
 		c = &cmd->changes[cmd->change_cnt++];
@@ -118,7 +118,7 @@ static void avoid_down_brokers(const struct metadata *md, struct metadata_cmd *c
 		adds |= c->setting == TOPIC_NUM_PARTITIONS && c->num > t.partition_cnt;
 		if (c->setting != TOPIC_REPLICATION_FACTOR)
 			continue;
-		t.own.set = c->reset ? 0 : 1ULL << c->setting;
+		t.own = (struct topic_config){ .set[TOPIC_REPLICATION_FACTOR] = !c->reset };
 		t.own.replication_factor = c->num;
 	}
 	for (uint32_t i = 0; (b = metadata_broker_at(md, i)); i++)
@@ -159,7 +159,7 @@ static uint64_t added_bytes(const struct broker *b, const struct metadata *md,
 	    t.is_internal || wanted <= t.partition_cnt || wanted > PARTITION_CNT_MAX)
 		return 0;
 	if (factor && !factor->reset) {
-		t.own.set |= 1ULL << TOPIC_REPLICATION_FACTOR;
+		t.own.set[TOPIC_REPLICATION_FACTOR] = true;
 		t.own.replication_factor = factor->num;
 	}
 	return (uint64_t)(wanted - t.partition_cnt) * partition_bytes(b, md, &t);

@@ -6,181 +6,21 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#define FIELD(f) .field = offsetof(struct config, f)
-
 #define HOUR_MS (3600LL * 1000)
 #define MINUTE_MS (60LL * 1000)
 
 /* Most bytes of a --config file: some hundred settings with long comments. */
 #define CONFIG_FILE_MAX (1024U * 1024U)
 
-/* The broker's view of a day is bounded so that hours and minutes fit into milliseconds. */
-#define HOURS_MAX INT32_MAX
-
-static const char *const finalize_choices[] = { "auto", "manual", NULL };
-static const char *const auto_choices[] = { "false", "true", "auto", NULL };
-static const char *const timestamp_choices[] = { "CreateTime", "LogAppendTime", NULL };
 /* The one setting whose value is no number here: a list, kept as bits. */
 #define REFUSE_NAME "io.refuse"
 
 /* clang-format off */
-static const struct setting settings[] = {
-	{ "num.partitions", SETTING_NUM, 1, PARTITION_CNT_MAX, 1, NULL, FIELD(num_partitions),
-	  "default number of partitions for a new topic" },
-	{ "default.replication.factor", SETTING_NUM, 1, FACTOR_MAX, 1, NULL,
-	  FIELD(replication_factor),
-	  "replicas of a new topic; if unset or 1, one on each broker, up to 3" },
-	{ "auto.create.topics.enable", SETTING_CHOICE, 0, 0, 1, setting_booleans,
-	  FIELD(auto_create_topics),
-	  "whether a Kafka client creates a missing topic by requesting its metadata" },
-	{ "delete.topic.enable", SETTING_CHOICE, 0, 0, 1, setting_booleans, FIELD(deletes_topics),
-	  "whether topics can be deleted; false also binds root" },
-	{ "allow.everyone.if.no.acl.found", SETTING_CHOICE, 0, 0, 1, setting_booleans,
-	  FIELD(allows_everyone), "whether the mode bits for others grant permissions" },
-	{ "mount.kernel.permissions", SETTING_CHOICE, 0, 0, KERNEL_CHECKS_AUTO,
-	  auto_choices, FIELD(kernel_checks),
-	  "whether the kernel also checks the mode bits, which overrides allow rules" },
-	{ "min.insync.replicas", SETTING_NUM, 1, INT32_MAX, 1, NULL, FIELD(min_insync_replicas),
-	  "in-sync replicas that an append requires; ignored in a cluster" },
-	{ "log.retention.ms", SETTING_NUM, -1, INT64_MAX, -1, NULL, FIELD(retention_ms),
-	  "delete segments older than this (-1: never); if unset,"
-	  " log.retention.minutes applies", .is_nonzero = true },
-	{ "log.retention.minutes", SETTING_NUM, -1, INT32_MAX, -1, NULL,
-	  FIELD(retention_minutes),
-	  "retention time in minutes; if unset, log.retention.hours applies",
-	  .is_nonzero = true },
-	{ "log.retention.hours", SETTING_NUM, -1, HOURS_MAX, 168, NULL, FIELD(retention_hours),
-	  "retention time in hours", .is_nonzero = true },
-	{ "log.retention.bytes", SETTING_NUM, -1, INT64_MAX, -1, NULL, FIELD(retention_bytes),
-	  "delete the oldest segments while a partition is larger than this (-1: no limit)" },
-	{ "log.retention.check.interval.ms", SETTING_NUM, 1, INT64_MAX, 300000, NULL,
-	  FIELD(retention_check_ms), "interval between retention checks" },
-	{ "log.segment.bytes", SETTING_NUM, 1024, SEGMENT_BYTES_MAX, GIB, NULL,
-	  FIELD(segment_bytes), "start a new segment at this size" },
-	{ "log.roll.ms", SETTING_NUM, 1, INT64_MAX, 168 * HOUR_MS, NULL, FIELD(roll_ms),
-	  "start a new segment at this age; if unset, log.roll.hours applies" },
-	{ "log.roll.hours", SETTING_NUM, 1, HOURS_MAX, 168, NULL, FIELD(roll_hours),
-	  "maximum segment age in hours" },
-	{ "log.flush.interval.messages", SETTING_NUM, 1, INT64_MAX, INT64_MAX, NULL,
-	  FIELD(flush_messages),
-	  "sync a partition after this many records (1: before each acknowledgment)" },
-	{ "log.flush.interval.ms", SETTING_NUM, 0, INT64_MAX, INT64_MAX, NULL, FIELD(flush_ms),
-	  "sync a record at this age, and after 30 s in any case" },
-	{ "message.max.bytes", SETTING_NUM, 0, MESSAGE_MAX_LIMIT, MESSAGE_MAX_DEFAULT, NULL,
-	  FIELD(message_max_bytes), "maximum size of a record" },
-	{ "log.index.interval.bytes", SETTING_NUM, 0, INT32_MAX, INDEX_INTERVAL_BYTES, NULL,
-	  FIELD(index_interval_bytes), "bytes of a segment per index entry" },
-	{ "log.message.timestamp.type", SETTING_CHOICE, 0, 0, TIMESTAMP_CREATE,
-	  timestamp_choices, FIELD(timestamp_type),
-	  "whether a record's timestamp comes from the producer or the broker" },
-	{ "log.message.timestamp.before.max.ms", SETTING_NUM, 0, INT64_MAX, INT64_MAX, NULL,
-	  FIELD(timestamp_before_max_ms), "how far in the past a producer's timestamp may be" },
-	{ "log.message.timestamp.after.max.ms", SETTING_NUM, 0, INT64_MAX, INT64_MAX, NULL,
-	  FIELD(timestamp_after_max_ms), "how far in the future a producer's timestamp may be" },
-	{ "log.cleanup.policy", SETTING_CHOICE, 0, 0, CLEANUP_DELETE, topic_cleanup_choices,
-	  FIELD(cleanup_policy), "whether old segments are deleted, compacted or both",
-	  .aliases = topic_cleanup_aliases },
-	{ "log.cleaner.delete.retention.ms", SETTING_NUM, 0, INT64_MAX, 24 * HOUR_MS, NULL,
-	  FIELD(delete_retention_ms), "how long compaction keeps tombstones" },
-	{ "log.cleaner.min.cleanable.ratio", SETTING_RATIO, 0, 0, RATIO_ONE / 2, NULL,
-	  FIELD(min_dirty_ratio), "compact a partition when this fraction of it is uncompacted" },
-	{ "log.cleaner.min.compaction.lag.ms", SETTING_NUM, 0, INT64_MAX, 0, NULL,
-	  FIELD(min_compaction_lag_ms), "minimum age of a record before it can be compacted" },
-	{ "log.cleaner.max.compaction.lag.ms", SETTING_NUM, 1, INT64_MAX, INT64_MAX, NULL,
-	  FIELD(max_compaction_lag_ms),
-	  "compact records older than this regardless of the uncompacted fraction" },
-	{ "compression.type", SETTING_CHOICE, 0, 0, COMPRESSION_PRODUCER, topic_compression_choices,
-	  FIELD(compression_type),
-	  "how records are stored; a cluster from an older release defaults to uncompressed" },
-	{ "compression.zstd.level", SETTING_NUM, -131072, 22, ZSTD_LEVEL_DEFAULT, NULL,
-	  FIELD(zstd_level), "zstd compression level" },
-	{ "log.cleaner.backoff.ms", SETTING_NUM, 1, INT64_MAX, 15000, NULL,
-	  FIELD(clean_check_ms),
-	  "interval between checks for segments to compact or compress" },
-	{ "log.cleaner.dedupe.buffer.size", SETTING_NUM, 64 * KIB, 32 * GIB, 128 * MIB, NULL,
-	  FIELD(clean_map_bytes),
-	  "memory for keys during compaction; if they do not fit, it takes several passes" },
-	{ "log.scrub.interval.ms", SETTING_NUM, 0, INT64_MAX, 7 * 24 * HOUR_MS, NULL,
-	  FIELD(scrub_ms),
-	  "check each closed segment for corruption once per interval (0: never)" },
-	{ "request.timeout.ms", SETTING_NUM, 1, INT32_MAX, 30000, NULL,
-	  FIELD(request_timeout_ms), "how long a call waits for other brokers or a restart" },
-	{ "replica.lag.time.max.ms", SETTING_NUM, 1, INT32_MAX, 10000, NULL,
-	  FIELD(replica_lag_ms), "remove a replica from the ISR after it lags for this long" },
-	{ "replica.compression.enable", SETTING_CHOICE, 0, 0, COMPRESS_BETWEEN_RACKS, auto_choices,
-	  FIELD(replica_compression),
-	  "whether records are compressed for other brokers (auto: for those in another rack)" },
-	{ "trash.retention.ms", SETTING_NUM, 0, INT64_MAX, 24 * HOUR_MS, NULL,
-	  FIELD(trash_retention_ms),
-	  "how long a deleted topic or group can be restored (0: no trash)" },
-	{ "trash.max.disk.percent", SETTING_NUM, 0, 100, 80, NULL, FIELD(trash_disk_percent),
-	  "purge deleted topics early if the disk is fuller than this" },
-	{ "upgrade.finalize", SETTING_CHOICE, 0, 0, 0, finalize_choices, FIELD(finalizes_manually),
-	  "whether new formats are enabled automatically, which prevents a downgrade" },
-	{ "broker.session.timeout.ms", SETTING_NUM, 100, INT32_MAX, 3000, NULL,
-	  FIELD(session_timeout_ms), "consider a broker dead after this long without a heartbeat" },
-	{ "auto.leader.rebalance.enable", SETTING_CHOICE, 0, 0, 1, setting_booleans,
-	  FIELD(auto_leader_rebalance),
-	  "whether a preferred replica leads again after it returns" },
-	{ "leader.rebalance.delay.ms", SETTING_NUM, 0, INT32_MAX, 5000, NULL,
-	  FIELD(leader_delay_ms), "how long a broker must be up before leadership returns to it" },
-	{ "rebalance.interval.ms", SETTING_NUM, 0, INT64_MAX, 0, NULL,
-	  FIELD(rebalance_interval_ms),
-	  "interval between checks that rebalance an uneven cluster (0: never)" },
-	{ "rebalance.max.moves", SETTING_NUM, 1, 1024, 100, NULL, FIELD(rebalance_moves),
-	  "a rebalance starts no move while this many partitions are moving" },
-	{ "leader.replication.throttled.rate", SETTING_NUM, 0, INT64_MAX, INT64_MAX, NULL,
-	  FIELD(leader_rate),
-	  "bytes per second that a broker sends for moves; unlimited if unset" },
-	{ "follower.replication.throttled.rate", SETTING_NUM, 0, INT64_MAX, INT64_MAX, NULL,
-	  FIELD(follower_rate),
-	  "bytes per second that a broker receives for moves; unlimited if unset" },
-	{ "journal.bytes", SETTING_NUM, 0, 16 * GIB, 64 * MIB, NULL, FIELD(journal_bytes),
-	  "size of the journal, which speeds up fsync of small appends (0: no journal)" },
-	{ "disk.reserve.percent", SETTING_NUM, 0, 90, 2, NULL, FIELD(disk_reserve_percent),
-	  "appends fail with ENOSPC while less than this percentage of the disk is free" },
-	{ "disk.reserve.bytes", SETTING_NUM, 0, INT64_MAX, 64 * MIB, NULL,
-	  FIELD(disk_reserve_bytes),
-	  "appends fail with ENOSPC while fewer bytes than this are free" },
-	{ "io.threads", SETTING_NUM, 0, 64, 0, NULL, FIELD(io_threads),
-	  "threads for blocking disk calls (0: one per core, from 4 to 16)" },
-	{ "memory.budget.bytes", SETTING_NUM, 0, INT64_MAX, 0, NULL, FIELD(memory_bytes),
-	  "memory for requests, responses and groups (0: half of the machine or cgroup)" },
-	{ "coordinator.state.byte.rate", SETTING_NUM, 0, INT64_MAX, 64 * MIB, NULL,
-	  FIELD(state_byte_rate),
-	  "bytes of group and transaction state per user and second (0: no limit)" },
-	{ "offsets.topic.num.partitions", SETTING_NUM, 1, PARTITION_CNT_MAX, 50, NULL,
-	  FIELD(offsets_partitions),
-	  "number of partitions that __consumer_offsets is created with" },
-	{ "offsets.topic.segment.bytes", SETTING_NUM, 1024, SEGMENT_BYTES_MAX, 4 * MIB, NULL,
-	  FIELD(offsets_segment_bytes),
-	  "segment size of __consumer_offsets; small segments compact and load sooner" },
-	{ "offsets.retention.minutes", SETTING_NUM, 1, INT32_MAX, 10080, NULL,
-	  FIELD(offsets_retention_minutes),
-	  "how long the offsets of a group without members are kept" },
-	{ "offsets.retention.check.interval.ms", SETTING_NUM, 1, INT64_MAX, 600000, NULL,
-	  FIELD(offsets_retention_check_ms), "interval between checks for expired offsets" },
-	{ "group.initial.rebalance.delay.ms", SETTING_NUM, 0, INT32_MAX, 0, NULL,
-	  FIELD(initial_rebalance_delay_ms),
-	  "how long an empty classic Kafka group waits for more members" },
-	{ "producer.id.expiration.ms", SETTING_NUM, 1, INT64_MAX, 604800000, NULL,
-	  FIELD(producer_expiration_ms),
-	  "forget a resumable or idempotent producer after it is idle for this long" },
-	{ "remote.check.interval.ms", SETTING_NUM, 0, INT32_MAX, 60000, NULL,
-	  FIELD(remote_check_ms), "time between the background checks of two objects; 0: never" },
-	{ "remote.shutdown.timeout.ms", SETTING_NUM, 0, INT32_MAX, 10000, NULL,
-	  FIELD(remote_shutdown_ms), "how long a shutdown may take to complete the backup" },
-	{ "remote.snapshot.interval.ms", SETTING_NUM, 1, INT64_MAX, 60000, NULL,
-	  FIELD(snapshot_interval_ms), "shortest time between two snapshots in the object store" },
-	{ "remote.snapshot.retention.ms", SETTING_NUM, 0, INT64_MAX, 86400000, NULL,
-	  FIELD(snapshot_retention_ms), "how long a superseded snapshot and its objects are kept" },
-	{ "transaction.timeout.ms", SETTING_NUM, 1, INT32_MAX, 900000, NULL,
-	  FIELD(transaction_timeout_ms), "maximum timeout.ms that a transaction may request" },
-	{ "transaction.buffer.bytes", SETTING_NUM, 1, 512 * MIB, 64 * MIB, NULL,
-	  FIELD(transaction_bytes), "memory for a user's uncommitted transactions" },
-	{ "transactional.id.expiration.ms", SETTING_NUM, 1, INT64_MAX, 604800000, NULL,
-	  FIELD(transactional_id_expiration_ms),
-	  "remove a transactional ID after this long without a session" },
+#define DEFAULT_ROW(id, member, text, broker, version, ...) \
+	{ SETTING_OF_DEFAULT(id, broker), .field = offsetof(struct config, member), __VA_ARGS__ },
+#define ROW(member, text, ...) SETTING_ROW(struct config, member, text, 0, __VA_ARGS__)
+static const struct setting settings[CONFIG_SETTING_CNT] = {
+	TOPIC_SETTINGS(SETTING_SKIP, SETTING_SKIP, DEFAULT_ROW) BROKER_SETTINGS(ROW)
 };
 
 static const struct { const char *name; unsigned bit; } refusables[] = {
@@ -207,30 +47,12 @@ static const struct setting_refusal refusals[] = {
 };
 /* clang-format on */
 
-static_assert(ARRAY_CNT(settings) <= 64, "struct config.set has a bit for each");
-
 static bool is_set(const struct config *c, const char *name)
 {
 	int idx = setting_find(settings, ARRAY_CNT(settings), name, strlen(name));
 
 	ASSERT(idx >= 0);
-	return c->set >> idx & 1;
-}
-
-/*
- * Settings that Kafka leaves without a value unless somebody gives one; what counts then is another
- * setting. Their table default is never used, except that an unset rate or flush interval is
- * unlimited.
- */
-static bool is_optional(const struct setting *s)
-{
-	return s->field == offsetof(struct config, replication_factor) ||
-	       s->field == offsetof(struct config, leader_rate) ||
-	       s->field == offsetof(struct config, follower_rate) ||
-	       s->field == offsetof(struct config, retention_ms) ||
-	       s->field == offsetof(struct config, retention_minutes) ||
-	       s->field == offsetof(struct config, flush_ms) ||
-	       s->field == offsetof(struct config, roll_ms);
+	return c->set[idx];
 }
 
 void config_init(struct config *c)
@@ -327,7 +149,7 @@ static int set_line(struct config *c, const struct setting_line *l, char ret_sen
 		return refuse_unknown(l, ret_sentence);
 	if (!l->value_len) {
 		*setting_num(s, c) = s->def;
-		c->set &= ~(1ULL << idx);
+		c->set[idx] = false;
 		return 0;
 	}
 	if (refusal)
@@ -337,7 +159,7 @@ static int set_line(struct config *c, const struct setting_line *l, char ret_sen
 	if (err)
 		return err;
 	*setting_num(s, c) = value;
-	c->set |= 1ULL << idx;
+	c->set[idx] = true;
 	return 0;
 }
 
@@ -450,7 +272,7 @@ void config_override(struct config *c, const struct broker_overrides *o)
 		if (idx < 0 || !(o->set >> i & 1))
 			continue;
 		*setting_num(&settings[idx], c) = o->values[i];
-		c->set |= 1ULL << idx;
+		c->set[idx] = true;
 	}
 }
 
@@ -459,31 +281,18 @@ void config_topic_defaults(const struct config *c, struct topic_config *ret)
 	struct topic_config t;
 
 	topic_config_defaults(&t);
-	t.num_partitions = c->num_partitions;
-	t.min_insync_replicas = c->min_insync_replicas;
+#define COPY(id, member, ...) t.member = c->member;
+	TOPIC_SETTINGS(SETTING_SKIP, SETTING_SKIP, COPY)
+	/* config_factor() applies only when a topic is created. */
+	t.replication_factor = 1;
 	if (is_set(c, "log.retention.ms"))
 		t.retention_ms = c->retention_ms;
 	else if (is_set(c, "log.retention.minutes"))
 		t.retention_ms = c->retention_minutes < 0 ? -1 : c->retention_minutes * MINUTE_MS;
 	else
 		t.retention_ms = c->retention_hours < 0 ? -1 : c->retention_hours * HOUR_MS;
-	t.retention_bytes = c->retention_bytes;
-	t.segment_bytes = c->segment_bytes;
-	t.segment_ms = is_set(c, "log.roll.ms") ? c->roll_ms : c->roll_hours * HOUR_MS;
-	t.max_message_bytes = c->message_max_bytes;
-	t.timestamp_type = c->timestamp_type;
-	t.timestamp_before_max_ms = c->timestamp_before_max_ms;
-	t.timestamp_after_max_ms = c->timestamp_after_max_ms;
-	t.index_interval_bytes = c->index_interval_bytes;
-	t.cleanup_policy = c->cleanup_policy;
-	t.delete_retention_ms = c->delete_retention_ms;
-	t.min_dirty_ratio = c->min_dirty_ratio;
-	t.min_compaction_lag_ms = c->min_compaction_lag_ms;
-	t.max_compaction_lag_ms = c->max_compaction_lag_ms;
-	t.compression_type = c->compression_type;
-	t.zstd_level = c->zstd_level;
-	t.flush_messages = c->flush_messages;
-	t.flush_ms = c->flush_ms;
+	if (!is_set(c, "log.roll.ms"))
+		t.segment_ms = c->roll_hours * HOUR_MS;
 	*ret = t;
 }
 
@@ -508,8 +317,8 @@ bool config_at(const struct config *c, int idx, struct config_value *ret)
 	s = &settings[idx];
 	*ret = (struct config_value){ .setting = s,
 				      .num = setting_get_num(s, c),
-				      .is_set = c->set >> idx & 1,
-				      .has_default = !is_optional(s) };
+				      .is_set = c->set[idx],
+				      .has_default = !s->is_optional };
 	return true;
 }
 
@@ -523,7 +332,7 @@ void config_help(struct buf *out)
 	for (size_t i = 0; i < ARRAY_CNT(settings); i++) {
 		const struct setting *s = &settings[i];
 
-		if (is_optional(s))
+		if (s->is_optional)
 			buf_printf(out, "  %s=  [", s->name);
 		else if (s->type == SETTING_CHOICE)
 			buf_printf(out, "  %s=%s  [", s->name, s->choices[s->def]);

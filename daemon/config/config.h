@@ -25,50 +25,22 @@ enum config_refuse {
  * that take over its mount behind a crash go by that, whatever has been written there since. */
 #define CONFIG_KEPT_ENV "TOPICFS_CONFIG_KEPT"
 
-#define KERNEL_CHECKS_AUTO 2
-#define COMPRESS_BETWEEN_RACKS 2
+#define CONFIG_FIELD(member, ...) int64_t member;
+#define CONFIG_ONE(...) 1,
+enum {
+	CONFIG_SETTING_CNT = sizeof((char[]){ TOPIC_SETTINGS(SETTING_SKIP, SETTING_SKIP, CONFIG_ONE)
+						      BROKER_SETTINGS(CONFIG_ONE) })
+};
 
 struct config {
-	/* What topics start from; see config_topic_defaults(). */
-	int64_t num_partitions, replication_factor, min_insync_replicas;
-	int64_t retention_ms, retention_minutes, retention_hours, retention_bytes;
-	int64_t segment_bytes, roll_ms, roll_hours;
-	int64_t message_max_bytes, index_interval_bytes;
-	int64_t timestamp_type, timestamp_before_max_ms, timestamp_after_max_ms;
-	int64_t cleanup_policy, delete_retention_ms;
-	int64_t min_dirty_ratio, min_compaction_lag_ms, max_compaction_lag_ms;
-	int64_t compression_type, zstd_level;
-	int64_t flush_messages, flush_ms;
-	/* What the broker itself does. */
-	int64_t auto_create_topics, deletes_topics, allows_everyone;
-	int64_t kernel_checks; /* false, true or KERNEL_CHECKS_AUTO */
-	int64_t retention_check_ms;
-	int64_t clean_check_ms, clean_map_bytes, scrub_ms;
-	int64_t request_timeout_ms;
-	int64_t finalizes_manually;
-	int64_t trash_retention_ms, trash_disk_percent;
-	int64_t replica_lag_ms, session_timeout_ms;
-	int64_t replica_compression; /* false, true or COMPRESS_BETWEEN_RACKS */
-	int64_t auto_leader_rebalance, leader_delay_ms, rebalance_interval_ms, rebalance_moves;
-	int64_t leader_rate, follower_rate; /* of moves, in bytes per second */
-	int64_t journal_bytes;		    /* 0: no journal */
-	int64_t disk_reserve_percent, disk_reserve_bytes;
-	int64_t io_threads;
-	int64_t state_byte_rate; /* 0: unlimited */
-	int64_t memory_bytes;	 /* 0: daemon/loop.c derives it from the machine */
-	/* Of __consumer_offsets, when it is made; and how long offsets of empty groups are kept. */
-	int64_t offsets_partitions, offsets_segment_bytes;
-	int64_t offsets_retention_minutes, offsets_retention_check_ms;
-	int64_t initial_rebalance_delay_ms;
-	int64_t producer_expiration_ms;
-	int64_t transaction_timeout_ms, transaction_bytes;
-	int64_t transactional_id_expiration_ms;
-	int64_t snapshot_interval_ms, snapshot_retention_ms, remote_check_ms, remote_shutdown_ms;
+	/* The defaults of topic settings; see config_topic_defaults(). */
+	TOPIC_SETTINGS(SETTING_SKIP, SETTING_SKIP, SETTING_NUM_FIELD)
+	BROKER_SETTINGS(CONFIG_FIELD)
 	struct bucket_settings bucket; /* see config_bucket() */
 	unsigned io_refuse;	       /* of enum config_refuse */
-	/* Bit i: setting i of the table was given by hand. Which of log.retention.ms, .minutes and
+	/* Whether setting i of the table was given by hand. Which of log.retention.ms, .minutes and
 	 * .hours counts depends on it. */
-	uint64_t set;
+	bool set[CONFIG_SETTING_CNT];
 };
 
 /* All defaults. Nothing is owned. */

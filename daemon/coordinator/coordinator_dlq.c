@@ -29,7 +29,7 @@ static void inherit_tiering(struct host *host, struct coord_group *g, const stru
 	int r;
 
 	if (!source || !dlq || !topic_config_uploads(&source->own) ||
-	    dlq->own.set >> TOPIC_REMOTE_STORAGE & 1 || host->mono_us / 1000 < g->dlq_tiering_ms)
+	    dlq->own.set[TOPIC_REMOTE_STORAGE] || host->mono_us / 1000 < g->dlq_tiering_ms)
 		return;
 	g->dlq_tiering_ms = host->mono_us / 1000 + TIERING_RETRY_MS;
 	cmd = (struct metadata_cmd){ .kind = METADATA_CONFIG,

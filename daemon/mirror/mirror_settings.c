@@ -166,7 +166,7 @@ static bool is_in_effect(const struct metadata_topic *t, const struct topic_chan
 {
 	struct topic_change own;
 
-	if (!t || !(t->own.set >> wanted->setting & 1))
+	if (!t || !t->own.set[wanted->setting])
 		return wanted->reset;
 	topic_config_get(&t->own, wanted->setting, &own);
 	if (topic_settings[wanted->setting].type != SETTING_TEXT)

@@ -4,40 +4,20 @@
 
 VERSIONS_COVER(COMMAND_VERSIONS, METADATA_KIND_LAST);
 VERSIONS_COVER(QUOTA_KEY_VERSIONS, QUOTA_KEY_CNT);
-VERSIONS_COVER(TOPIC_SETTING_VERSIONS, TOPIC_SETTING_CNT);
-VERSIONS_COVER(GROUP_SETTING_VERSIONS, GROUP_SETTING_CNT);
-VERSIONS_COVER(BROKER_SETTING_VERSIONS, OVERRIDE_CNT);
 
 #define CHECK_KEY(key, version)                                                                    \
 	static_assert((version) <= WIRE_OLDEST, "metadata_settings_since() must check " #key);
 QUOTA_KEY_VERSIONS(CHECK_KEY)
 
-#define NAME(name, ...) name,
-enum { BROKER_SETTING_VERSIONS(NAME) };
-static_assert(BROKER_COMPRESSION_TYPE == OVERRIDE_COMPRESSION, "the rows are in order");
-
-struct value_range {
+#define TOPIC_RANGE(...) { SETTING_OF_TOPIC, __VA_ARGS__ },
+#define GROUP_RANGE(...) { SETTING_OF_GROUP, __VA_ARGS__ },
+#define BROKER_RANGE(...) { SETTING_OF_BROKER, __VA_ARGS__ },
+static const struct value_range {
+	enum setting_owner owner;
 	unsigned setting, version;
 	int64_t min, max;
-};
-
-/* The first row of a setting has the version of the setting itself. */
-#define RANGE(setting, version, min, max) { setting, version, min, max },
-static const struct value_range topic_ranges[] = { TOPIC_SETTING_VERSIONS(RANGE)
-							   TOPIC_VALUE_VERSIONS(RANGE) };
-static const struct value_range group_ranges[] = { GROUP_SETTING_VERSIONS(RANGE)
-							   GROUP_VALUE_VERSIONS(RANGE) };
-static const struct value_range broker_ranges[] = { BROKER_SETTING_VERSIONS(RANGE)
-							    BROKER_VALUE_VERSIONS(RANGE) };
-
-static const struct {
-	const struct value_range *ranges;
-	size_t cnt;
-} owners[] = {
-	[SETTING_OF_TOPIC] = { topic_ranges, ARRAY_CNT(topic_ranges) },
-	[SETTING_OF_GROUP] = { group_ranges, ARRAY_CNT(group_ranges) },
-	[SETTING_OF_BROKER] = { broker_ranges, ARRAY_CNT(broker_ranges) },
-};
+} ranges[] = { TOPIC_VALUE_VERSIONS(TOPIC_RANGE) GROUP_VALUE_VERSIONS(GROUP_RANGE)
+		       BROKER_VALUE_VERSIONS(BROKER_RANGE) };
 
 unsigned metadata_kind_since(enum metadata_kind kind)
 {
@@ -48,28 +28,34 @@ unsigned metadata_kind_since(enum metadata_kind kind)
 	return versions[kind];
 }
 
-/* If `value` is NULL, returns the version of the setting itself. */
-static unsigned find_version(enum setting_owner owner, unsigned setting, const int64_t *value)
+static unsigned setting_since(enum setting_owner owner, unsigned setting)
 {
-	for (size_t i = 0; i < owners[owner].cnt; i++) {
-		const struct value_range *r = &owners[owner].ranges[i];
-
-		if (r->setting == setting && (!value || (*value >= r->min && *value <= r->max)))
-			return r->version;
-	}
-	return 0;
+	if (owner == SETTING_OF_BROKER)
+		return override_setting(setting).override_since;
+	return (owner == SETTING_OF_TOPIC ? topic_settings : group_setting_table)[setting].since;
 }
 
 unsigned metadata_value_since(enum setting_owner owner, unsigned setting, int64_t value)
 {
-	return find_version(owner, setting, &value);
+	const unsigned since = setting_since(owner, setting);
+
+	if (owner == SETTING_OF_BROKER && override_is_topic_default(setting)) {
+		owner = SETTING_OF_TOPIC;
+		setting = override_topic_setting(setting);
+	}
+	for (const struct value_range *r = ranges; r < ranges + ARRAY_CNT(ranges); r++) {
+		if (r->owner == owner && r->setting == setting && value >= r->min &&
+		    value <= r->max)
+			return MAX(since, r->version);
+	}
+	return since;
 }
 
 static unsigned change_since(enum setting_owner owner, unsigned setting, bool is_reset,
 			     int64_t value)
 {
-	return (is_reset ? 0 : metadata_value_since(owner, setting, value))
-		       ?: find_version(owner, setting, NULL);
+	return is_reset ? setting_since(owner, setting)
+			: metadata_value_since(owner, setting, value);
 }
 
 static int64_t value_of(const struct setting *s, int64_t num, size_t text_len)

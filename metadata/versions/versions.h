@@ -8,7 +8,7 @@
 enum setting_owner { SETTING_OF_TOPIC, SETTING_OF_GROUP, SETTING_OF_BROKER };
 
 unsigned metadata_kind_since(enum metadata_kind kind);
-/* The version that introduced this value of a setting, or 0 if the table does not have it. */
+/* The version that introduced this value of a setting. */
 unsigned metadata_value_since(enum setting_owner owner, unsigned setting, int64_t value);
 /* The version that the settings of a command and their values require. */
 unsigned metadata_settings_since(const struct metadata_cmd *cmd);

@@ -19,8 +19,7 @@ static const char *const mechanisms[] = { "PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-5
 static const char *const identifications[] = { "none", "https", NULL };
 
 #define TEXT(setting_name, len) .name = (setting_name), .type = SETTING_TEXT, .max = (len)
-#define NUM(setting_name, low, high, value)                                                        \
-	.name = (setting_name), .type = SETTING_NUM, .min = (low), .max = (high), .def = (value)
+#define NUM(setting_name, ...) .name = (setting_name), AS_NUM(__VA_ARGS__)
 #define CHOICE(setting_name, names)                                                                \
 	.name = (setting_name), .type = SETTING_CHOICE, .choices = (names)
 
@@ -38,17 +37,17 @@ const struct setting link_setting_table[LINK_SETTING_CNT] = {
 		.help = "Patterns of the groups to leave out" },
 	[LINK_FOLLOW_LOG_START] = { TEXT("follow.log.start", LIST_MAX),
 		.help = "Patterns of the mirrors that delete records when the source does" },
-	[LINK_BYTE_RATE] = { NUM("byte.rate", 0, INT64_MAX / 1000000, 0),
+	[LINK_BYTE_RATE] = { NUM("byte.rate", BYTES, 0, INT64_MAX / 1000000, 0),
 		.help = "Bytes per second that the link may copy; 0 means no limit" },
-	[LINK_SYNC_INTERVAL_MS] = { NUM("sync.interval.ms", 10, 24 * HOUR_MS, 5000),
+	[LINK_SYNC_INTERVAL_MS] = { NUM("sync.interval.ms", MS, 10, 24 * HOUR_MS, 5000),
 		.help = "How often topics, settings, group offsets and schemas are compared" },
-	[LINK_PROMOTE_QUIET_MS] = { NUM("promote.quiet.ms", 0, HOUR_MS, 2000),
+	[LINK_PROMOTE_QUIET_MS] = { NUM("promote.quiet.ms", MS, 0, HOUR_MS, 2000),
 		.help = "How long the source must get no record before promote succeeds" },
-	[LINK_PROMOTE_TIMEOUT_MS] = { NUM("promote.timeout.ms", 100, 24 * HOUR_MS, 30000),
+	[LINK_PROMOTE_TIMEOUT_MS] = { NUM("promote.timeout.ms", MS, 100, 24 * HOUR_MS, 30000),
 		.help = "How long promote and reverse wait before they fail" },
 	[LINK_CLIENT_ID] = { TEXT("client.id", 255),
 		.help = "The client ID in requests to the source" },
-	[LINK_REQUEST_TIMEOUT_MS] = { NUM("request.timeout.ms", 100, HOUR_MS, 15000),
+	[LINK_REQUEST_TIMEOUT_MS] = { NUM("request.timeout.ms", MS, 100, HOUR_MS, 15000),
 		.help = "How long the source may be silent while a response is due" },
 	[LINK_SECURITY_PROTOCOL] = { CHOICE("security.protocol", protocols),
 		.aliases = protocol_aliases, .help = "How the link connects to the source" },
@@ -137,7 +136,7 @@ static bool starts_with(struct word w, const char *prefix)
 
 bool link_split_address(struct word item, struct word *ret_host, uint16_t *ret_port)
 {
-	static const struct setting port = { NUM("port", 1, UINT16_MAX, 0) };
+	static const struct setting port = { NUM("port", COUNT, 1, UINT16_MAX, 0) };
 	const char *scheme = memmem(item.text, item.len, "://", 3), *end = item.text + item.len;
 	const char *start = scheme ? scheme + 3 : item.text;
 	const char *colon = memrchr(start, ':', (size_t)(end - start));

@@ -49,7 +49,7 @@ static void check_config(const char *group, const struct group_config *own)
 	CHECK(cnt >= (effective.is_queue ? GROUP_OFFSETS_EXPIRE : GROUP_MODE));
 	put_all(&again, changes, cnt);
 	group_config_merge(&again, &effective2);
-	effective2.set = effective.set;
+	memcpy(effective2.set, effective.set, sizeof(effective.set));
 	group_config_print(&effective2, group, &b);
 	CHECK(!buf_err(&b) && fuzz_equal(a.data, a.len, b.data, b.len));
 	group_config_fini(&again);

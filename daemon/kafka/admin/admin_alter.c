@@ -24,9 +24,7 @@ static void in_operation(struct call *q, struct operation *ret)
 		q->in.err = -EBADMSG;
 }
 
-/* idx is the setting's position in its table, or -1. `seen` has a bit for each position. */
-static bool check_operation(struct admin_item *item, const struct operation *o, int idx,
-			    uint64_t *seen)
+static bool check_operation(struct admin_item *item, const struct operation *o, bool is_repeated)
 {
 	int len = (int)MIN(o->name.len, (size_t)64);
 
@@ -35,10 +33,9 @@ static bool check_operation(struct admin_item *item, const struct operation *o, 
 	if (!o->value.text && o->op != SETTINGS_DELETE)
 		return admin_fail(item, ERROR_INVALID_REQUEST, "the value of %.*s is null", len,
 				  o->name.text);
-	if (idx >= 0 && *seen >> idx & 1)
+	if (is_repeated)
 		return admin_fail(item, ERROR_INVALID_REQUEST, "%.*s is listed twice", len,
 				  o->name.text);
-	*seen |= idx >= 0 ? 1ULL << idx : 0;
 	return true;
 }
 
@@ -48,21 +45,23 @@ static bool take_operations(struct call *q, struct admin_item *item, struct sett
 {
 	char message[SENTENCE_MAX];
 	struct operation o;
-	uint64_t seen = 0;
+	bool seen[TOPIC_SETTING_CNT] = { 0 };
 
 	for (int32_t cnt = in_cnt(q); cnt > 0; cnt--) {
+		int idx;
+
 		in_operation(q, &o);
-		if (!check_operation(item, &o,
-				     setting_find(topic_settings, TOPIC_SETTING_CNT, o.name.text,
-						  o.name.len),
-				     &seen))
+		idx = setting_find(topic_settings, TOPIC_SETTING_CNT, o.name.text, o.name.len);
+		if (!check_operation(item, &o, idx >= 0 && seen[idx]))
 			return false;
+		if (idx >= 0)
+			seen[idx] = true;
 		if (settings_change(s, (enum settings_op)o.op, o.name, o.value, message))
 			return admin_fail(item, ERROR_INVALID_CONFIG, "%s", message);
 		*ret_is_relative |= o.op == SETTINGS_APPEND || o.op == SETTINGS_SUBTRACT;
 	}
 	/* The request would also reset the retention, and so delete the remote records. */
-	if (q->key == API_ALTER_CONFIGS && !(seen >> TOPIC_REMOTE_STORAGE & 1) &&
+	if (q->key == API_ALTER_CONFIGS && !seen[TOPIC_REMOTE_STORAGE] &&
 	    settings_get(s, TOPIC_REMOTE_STORAGE).num)
 		return admin_fail(
 			item, ERROR_INVALID_CONFIG,
@@ -72,7 +71,7 @@ static bool take_operations(struct call *q, struct admin_item *item, struct sett
 	for (unsigned i = 0; q->key == API_ALTER_CONFIGS && i < TOPIC_SETTING_CNT; i++) {
 		const struct word name = { topic_settings[i].name, strlen(topic_settings[i].name) };
 
-		if (!(seen >> i & 1) && settings_is_kafkas(i) &&
+		if (!seen[i] && settings_is_kafkas(i) &&
 		    settings_change(s, SETTINGS_DELETE, name, (struct word){ 0 }, message))
 			return admin_fail(item, ERROR_INVALID_CONFIG, "%s", message);
 	}
@@ -123,12 +122,11 @@ static bool take_override(struct admin_item *item, const struct operation *o, st
 			  struct metadata_cmd *cmd)
 {
 	int idx = override_find(o->name.text, o->name.len), err = 0;
-	uint64_t seen = cmd->override_mask;
 	char message[SENTENCE_MAX];
 	struct setting setting;
 	int64_t *value;
 
-	if (!check_operation(item, o, idx, &seen))
+	if (!check_operation(item, o, idx >= 0 && cmd->override_mask >> idx & 1))
 		return false;
 	if (idx < 0)
 		return o->op == SETTINGS_DELETE ||

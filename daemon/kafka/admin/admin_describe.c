@@ -231,7 +231,7 @@ static void add_topic_setting(struct report *rep, const struct settings *all,
 {
 	const struct setting *s = &topic_settings[i];
 	struct topic_change value = settings_get(all, i);
-	bool is_own = all->own >> i & 1;
+	bool is_own = all->own[i];
 	struct config_value inherited;
 	struct entry e;
 
@@ -291,7 +291,7 @@ static void describe_topic(struct admin_job *job, struct admin_item *item, struc
 	layout = (struct layout){ mt->partition_cnt, metadata_factor(md, mt), 1, mt->is_internal };
 	/* An own min.insync.replicas hides the majority of the replicas that have been in sync. */
 	if (mt->partitions)
-		layout.majority = mt->own.set >> TOPIC_MIN_INSYNC_REPLICAS & 1
+		layout.majority = mt->own.set[TOPIC_MIN_INSYNC_REPLICAS]
 					  ? layout.factor / 2 + 1
 					  : metadata_min_insync(mt, 0);
 	settings_init(&settings, rep->host, mt);

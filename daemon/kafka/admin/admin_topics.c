@@ -154,8 +154,8 @@ static bool take_name(struct admin_job *job, struct admin_item *item, struct met
 /* Takes the setting out of the changes. Returns its value, or `otherwise`. */
 static int32_t take_argument(struct settings *s, enum topic_setting setting, int32_t otherwise)
 {
-	s->changed &= ~(1ULL << setting);
-	return s->own >> setting & 1 ? (int32_t)s->values[setting].num : otherwise;
+	s->changed[setting] = false;
+	return s->own[setting] ? (int32_t)s->values[setting].num : otherwise;
 }
 
 static bool take_settings(struct admin_item *item, struct creation *c)

@@ -242,14 +242,14 @@ static int parse_value(const struct settings *all, struct word value, struct top
 
 bool settings_is_kafkas(enum topic_setting setting)
 {
-	return setting != TOPIC_NUM_PARTITIONS && setting != TOPIC_REPLICATION_FACTOR &&
-	       setting != TOPIC_ACKS && setting != TOPIC_HOT_KEYS && setting != TOPIC_SCHEMA &&
-	       setting != TOPIC_UPLOAD_INTERVAL_MS;
+	return !topic_settings[setting].is_not_kafkas;
 }
 
 void settings_init(struct settings *s, const struct host *host, const struct metadata_topic *t)
 {
-	*s = (struct settings){ .defaults = host->topic_defaults, .own = t ? t->own.set : 0 };
+	*s = (struct settings){ .defaults = host->topic_defaults };
+	if (t)
+		memcpy(s->own, t->own.set, sizeof(s->own));
 	if (t && t->is_internal)
 		config_topic_defaults(&host->options->config, &s->defaults);
 	for (unsigned i = 0; t && i < TOPIC_SETTING_CNT; i++)
@@ -271,7 +271,7 @@ void settings_init_broker(struct settings *s, const struct host *host, uint32_t 
 		if (!override_is_topic_default(i))
 			continue;
 		setting = override_topic_setting(i);
-		s->own |= (uint64_t)(own->set >> i & 1) << setting;
+		s->own[setting] = own->set >> i & 1;
 		s->values[setting] =
 			(struct topic_change){ .setting = setting, .num = own->values[i] };
 	}
@@ -287,7 +287,7 @@ struct topic_change settings_get(const struct settings *s, enum topic_setting se
 {
 	struct topic_change value = s->values[setting];
 
-	if (!(s->own >> setting & 1))
+	if (!s->own[setting])
 		topic_config_get(&s->defaults, setting, &value);
 	return value;
 }
@@ -329,24 +329,24 @@ int settings_change(struct settings *s, enum settings_op op, struct word name, s
 	buf_fini(&s->texts[idx]);
 	s->texts[idx] = text;
 	s->values[idx] = c;
-	s->changed |= 1ULL << idx;
-	s->own = c.reset ? s->own & ~(1ULL << idx) : s->own | 1ULL << idx;
+	s->changed[idx] = true;
+	s->own[idx] = !c.reset;
 	return 0;
 }
 
 int settings_finish(const struct settings *s, struct metadata_cmd *cmd,
 		    char ret_message[SENTENCE_MAX])
 {
-	const uint64_t lags =
-		1ULL << TOPIC_MIN_COMPACTION_LAG_MS | 1ULL << TOPIC_MAX_COMPACTION_LAG_MS;
+	const bool has_new_lag =
+		s->changed[TOPIC_MIN_COMPACTION_LAG_MS] || s->changed[TOPIC_MAX_COMPACTION_LAG_MS];
 
-	if (s->changed & lags && settings_get(s, TOPIC_MIN_COMPACTION_LAG_MS).num >
-					 settings_get(s, TOPIC_MAX_COMPACTION_LAG_MS).num)
+	if (has_new_lag && settings_get(s, TOPIC_MIN_COMPACTION_LAG_MS).num >
+				   settings_get(s, TOPIC_MAX_COMPACTION_LAG_MS).num)
 		return sentence_refuse(ret_message,
 				       "min.compaction.lag.ms exceeds max.compaction.lag.ms");
 	cmd->change_cnt = 0;
 	for (unsigned i = 0; i < TOPIC_SETTING_CNT; i++)
-		if (s->changed >> i & 1)
+		if (s->changed[i])
 			cmd->changes[cmd->change_cnt++] = s->values[i];
 	return 0;
 }

@@ -21,7 +21,7 @@ enum settings_op { SETTINGS_SET, SETTINGS_DELETE, SETTINGS_APPEND, SETTINGS_SUBT
 /* A topic's own settings, and a request's changes to them. */
 struct settings {
 	struct topic_config defaults;
-	uint64_t own, changed; /* one bit for each setting */
+	bool own[TOPIC_SETTING_CNT], changed[TOPIC_SETTING_CNT];
 	struct topic_change values[TOPIC_SETTING_CNT];
 	struct buf texts[TOPIC_SETTING_CNT]; /* of the changed values */
 };

@@ -31,19 +31,16 @@ for command in "" broker verify dump bench top mount cert rescue; do
 	grep -q '^Usage: topicfs' "$CASE_DIR/help" || fail "$(cat "$CASE_DIR/help")"
 done
 # The pages have every setting, with its default and its bounds as the program has them.
-"$TOPICFS" broker --help |
-	sed -En 's/^  ([a-z.]+)=([^ ]*)  \[(.*)\]$/\1\t\2\t\3/; T; s/ \| /, /g; p' |
-	sort >"$CASE_DIR/told"
+for page in reference/configuration.md operations/upgrade.md topicfs.1; do
+	"$BUILD/tests/mount/settings_page" <"$SOURCE/docs/$page" >"$CASE_DIR/page"
+	diff "$SOURCE/docs/$page" "$CASE_DIR/page" || fail "run make settings-page"
+done
+"$TOPICFS" broker --help | sed -En 's/^  ([a-z.]+)=[^ ]*  \[.*\]$/\1/p' >"$CASE_DIR/told"
 [ "$(wc -l <"$CASE_DIR/told")" -gt 20 ] || fail "no settings: $(cat "$CASE_DIR/told")"
-# The default of a topic setting is in that setting's row, with its name in the second column.
-sed -En -e '1,/^## A topic/s/^\| `([a-z.]+)` \| ([^|]*) \| ([^|]*) \|.*/\1\t\2\t\3/p' \
-	-e 's/^\| `[a-z.]+` \| `([a-z.]+)` \| ([^|]*) \| ([^|]*) \|.*/\1\t\2\t\3/p' \
-	"$SOURCE/docs/reference/configuration.md" | sed 's/\t \t/\t\t/' | sort >"$CASE_DIR/page"
-assert_same "$CASE_DIR/told" "$CASE_DIR/page"
-sed -n '/^name\tdefault/,/^\.TE/p' "$SOURCE/docs/topicfs.1" | sed '1d; $d; s/\\-/-/g' |
-	sed 's/2^63-1/9223372036854775807/g; s/\t-\t/\t\t/' | sort >"$CASE_DIR/page"
-sed -i 's/a list of io_uring, o_direct, splice, supervisor/a list/' "$CASE_DIR/told"
-assert_same "$CASE_DIR/told" "$CASE_DIR/page"
+while read -r name; do
+	grep -q "^|.*\`$name\`" "$SOURCE/docs/reference/configuration.md" || fail "no row for $name"
+	grep -q "^$name	" "$SOURCE/docs/topicfs.1" || fail "the man page lacks $name"
+done <"$CASE_DIR/told"
 assert_match '[0-9]' "$("$TOPICFS" --version)" "the version"
 assert_fails "$TOPICFS" nonsense
 assert_fails "$TOPICFS"

@@ -125,7 +125,7 @@ static void test_reset_returns_to_the_default(void **state)
 	assert_int_equal(parse("auto.offset.reset=\nmax.deliveries=\ndlq="), 0);
 	put_all(&own);
 	group_config_merge(&own, &merged);
-	assert_int_equal(own.set, 0);
+	assert_int_equal(setting_count(own.set, 0, GROUP_SETTING_CNT), 0);
 	assert_int_equal(merged.auto_offset_reset, RESET_EARLIEST);
 	assert_int_equal(merged.max_deliveries, 0);
 	assert_null(own.dlq);
@@ -155,7 +155,7 @@ static void check_printed(const char *written, const char *group, const char *be
 		if (group_setting_table[i].type != SETTING_TEXT)
 			assert_int_equal(setting_get_num(&group_setting_table[i], &merged),
 					 setting_get_num(&group_setting_table[i], &merged2));
-	merged2.set = merged.set;
+	memcpy(merged2.set, merged.set, sizeof(merged.set));
 	group_config_print(&merged2, group, &text2);
 	buf_put_u8(&text2, 0);
 	assert_int_equal(buf_err(&text2), 0);

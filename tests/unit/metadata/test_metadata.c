@@ -138,7 +138,8 @@ static void test_partitions_only_grow(void **state)
 	assert_int_equal(set_num(md, "t", TOPIC_NUM_PARTITIONS, true, 1), -EPERM);
 	assert_int_equal(set_num(md, "t", TOPIC_NUM_PARTITIONS, false, 1 << 20), -EINVAL);
 	assert_int_equal(set_num(md, "t", TOPIC_NUM_PARTITIONS, true, 4), 0);
-	assert_int_equal(metadata_find_topic(md, "t")->own.set, 0);
+	assert_int_equal(setting_count(metadata_find_topic(md, "t")->own.set, 0, TOPIC_SETTING_CNT),
+			 0);
 	assert_int_equal(metadata_find_topic(md, "t")->partition_cnt, 4);
 	/* Nor within one command. */
 	cmd = topic_cmd(md, "t", METADATA_CONFIG);
@@ -161,7 +162,8 @@ static void test_settings_are_all_or_none(void **state)
 	cmd.changes[0] = (struct topic_change){ .setting = TOPIC_RETENTION_MS, .num = 5 };
 	cmd.changes[1] = (struct topic_change){ .setting = TOPIC_SEGMENT_MS, .num = 0 };
 	assert_int_equal(apply(md, &cmd), -EINVAL);
-	assert_int_equal(metadata_find_topic(md, "t")->own.set, 0);
+	assert_int_equal(setting_count(metadata_find_topic(md, "t")->own.set, 0, TOPIC_SETTING_CNT),
+			 0);
 	cmd.changes[1].num = 9;
 	assert_int_equal(apply(md, &cmd), 0);
 	assert_int_equal(metadata_find_topic(md, "t")->own.retention_ms, 5);

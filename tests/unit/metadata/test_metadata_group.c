@@ -121,7 +121,8 @@ static void test_a_deleted_group_is_gone(void **state)
 	assert_int_equal(apply(md, &cmd), -ENOENT);
 	assert_string_equal(result.sentence, "the group no longer exists");
 	assert_int_equal(create(md, "g", 2), 0);
-	assert_int_equal(metadata_find_group(md, "g")->own.set, 0);
+	assert_int_equal(setting_count(metadata_find_group(md, "g")->own.set, 0, GROUP_SETTING_CNT),
+			 0);
 	assert_int_equal(apply(md, &cmd), -ENOENT);
 	metadata_free(md);
 }
@@ -160,7 +161,8 @@ static void test_settings_are_all_or_none(void **state)
 	cmd.group_changes[1] =
 		(struct group_change){ .setting = GROUP_SESSION_TIMEOUT_MS, .num = 99 };
 	assert_int_equal(apply(md, &cmd), -EINVAL);
-	assert_int_equal(metadata_find_group(md, "g")->own.set, 0);
+	assert_int_equal(setting_count(metadata_find_group(md, "g")->own.set, 0, GROUP_SETTING_CNT),
+			 0);
 	cmd.group_changes[1].num = 100;
 	assert_int_equal(apply(md, &cmd), 0);
 	assert_int_equal(metadata_find_group(md, "g")->own.max_deliveries, 3);
@@ -400,7 +402,8 @@ static void test_an_internal_topic_comes_with_its_settings_and_stays(void **stat
 	assert_non_null(t);
 	assert_int_equal(t->own.cleanup_policy, CLEANUP_COMPACT);
 	assert_int_equal(t->own.retention_ms, -1);
-	assert_int_equal(t->own.set, 1U << TOPIC_RETENTION_MS | 1U << TOPIC_CLEANUP_POLICY);
+	assert_int_equal(setting_count(t->own.set, 0, TOPIC_SETTING_CNT), 2);
+	assert_true(t->own.set[TOPIC_RETENTION_MS] && t->own.set[TOPIC_CLEANUP_POLICY]);
 	for (unsigned i = 0; i < ARRAY_CNT(changes); i++) {
 		cmd = topic_cmd(copy, "__consumer_offsets", changes[i]);
 		assert_int_equal(apply(copy, &cmd), -EPERM);

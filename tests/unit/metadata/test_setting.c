@@ -9,7 +9,7 @@
 
 static int64_t parsed(const char *text)
 {
-	static const struct setting s = { "retention.bytes", SETTING_NUM, .max = INT64_MAX };
+	static const struct setting s = { "retention.bytes", AS_NUM(BYTES, 0, INT64_MAX, 0) };
 	char message[SENTENCE_MAX];
 	int64_t bytes;
 	int r = setting_parse(&s, text, strlen(text), &bytes, message);

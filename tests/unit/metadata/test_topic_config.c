@@ -238,7 +238,7 @@ static void test_reset_returns_to_the_default(void **state)
 	assert_int_equal(parse("retention.ms=\nhot.keys=\nnum.partitions="), 0);
 	put_all(&own);
 	topic_config_merge(&own, &defaults, 4, &merged);
-	assert_int_equal(own.set, 0);
+	assert_int_equal(setting_count(own.set, 0, TOPIC_SETTING_CNT), 0);
 	assert_int_equal(merged.retention_ms, 77);
 	assert_null(merged.hot_keys);
 	assert_null(own.hot_keys);
@@ -273,7 +273,7 @@ static void test_print_is_parsed_back(void **state)
 		topic_config_put(&again, &changes[i]);
 	}
 	topic_config_merge(&again, &defaults, 3, &merged2);
-	merged2.set = merged.set;
+	memcpy(merged2.set, merged.set, sizeof(merged.set));
 	topic_config_print(&merged2, &text2);
 	buf_put_u8(&text2, 0);
 	assert_string_equal((char *)text.data, (char *)text2.data);

@@ -8,36 +8,48 @@
 
 #include <cmocka.h>
 
+#include "base/hash.h"
 #include "metadata/versions/versions.h"
 
-static void check_value(enum setting_owner owner, unsigned idx, const struct setting *s,
-			int64_t value)
-{
-	if (!metadata_value_since(owner, idx, value))
-		fail_msg("the value %lld of %s has no row in metadata/versions/table.h",
-			 (long long)value, s->name);
-}
+#define RELEASED 10U
 
-static void check_values(enum setting_owner owner, unsigned idx, struct setting s)
+/* Adds the name, the version and the bounds that the last release accepts to a hash. */
+static void add_setting(uint64_t *hash, enum setting_owner owner, unsigned idx, struct setting s)
 {
-	if (s.type == SETTING_CHOICE) {
-		for (int64_t i = 0; s.choices[i]; i++)
-			check_value(owner, idx, &s, i);
+	const unsigned since = owner == SETTING_OF_BROKER ? s.override_since : s.since;
+	int64_t bounds[] = { s.min, s.max };
+
+	if (since > RELEASED)
 		return;
+	while (s.type == SETTING_CHOICE && s.choices[bounds[1] + 1])
+		bounds[1]++;
+	/* Values that have a row of a later version do not count. */
+	for (int bit = 62; bit >= 0; bit--) {
+		const int64_t step = 1LL << bit;
+
+		if (bounds[1] > s.def && (uint64_t)bounds[1] - s.def >= (uint64_t)step &&
+		    metadata_value_since(owner, idx, bounds[1] - step + 1) > RELEASED)
+			bounds[1] -= step;
+		if (bounds[0] < s.def && (uint64_t)s.def - bounds[0] >= (uint64_t)step &&
+		    metadata_value_since(owner, idx, bounds[0] + step - 1) > RELEASED)
+			bounds[0] += step;
 	}
-	check_value(owner, idx, &s, s.min);
-	check_value(owner, idx, &s, s.type == SETTING_RATIO ? RATIO_ONE : s.max);
+	*hash = hash_xxh3_seed(s.name, strlen(s.name), *hash + since + 256ULL * idx);
+	*hash = hash_xxh3_seed(bounds, sizeof(bounds), *hash);
 }
 
-static void test_every_value_has_a_version(void **state)
+/* This fails if a released setting is moved, or accepts a value that has no row in table.h. */
+static void test_released_settings_stay(void **state)
 {
+	uint64_t hash = 0;
+
 	for (unsigned i = 0; i < TOPIC_SETTING_CNT; i++)
-		check_values(SETTING_OF_TOPIC, i, topic_settings[i]);
+		add_setting(&hash, SETTING_OF_TOPIC, i, topic_settings[i]);
 	for (unsigned i = 0; i < GROUP_SETTING_CNT; i++)
-		check_values(SETTING_OF_GROUP, i, group_setting_table[i]);
+		add_setting(&hash, SETTING_OF_GROUP, i, group_setting_table[i]);
 	for (unsigned i = 0; i < OVERRIDE_CNT; i++)
-		check_values(SETTING_OF_BROKER, i, override_setting(i));
-	assert_int_equal(metadata_value_since(SETTING_OF_TOPIC, TOPIC_ACKS, ACKS_ALL + 1), 0);
+		add_setting(&hash, SETTING_OF_BROKER, i, override_setting(i));
+	assert_int_equal(hash, 0x65ae53da0392aa5a);
 }
 
 /* Forgetting to raise the version in a copied row would add a name to a release. */
@@ -48,14 +60,13 @@ static void test_releases_gain_no_rows(void **state)
 	static const unsigned versions[] = {
 		FEATURE_VERSIONS(VERSION) MESSAGE_VERSIONS(VERSION) FORWARDED_VERSIONS(VERSION)
 		REMOTE_VERSIONS(VERSION) COMMAND_VERSIONS(VERSION) QUOTA_KEY_VERSIONS(VERSION)
-		TOPIC_SETTING_VERSIONS(VERSION) GROUP_SETTING_VERSIONS(VERSION)
-		BROKER_SETTING_VERSIONS(VERSION) TOPIC_VALUE_VERSIONS(VERSION)
+		TOPIC_VALUE_VERSIONS(VERSION)
 		GROUP_VALUE_VERSIONS(VERSION) BROKER_VALUE_VERSIONS(VERSION)
 	};
 	/* clang-format on */
 	static const struct {
 		unsigned version, row_cnt;
-	} releases[] = { { 2, 87 }, { 8, 158 }, { 9, 172 } };
+	} releases[] = { { 2, 53 }, { 8, 84 }, { 9, 97 } };
 
 	for (size_t r = 0; r < ARRAY_CNT(releases); r++) {
 		unsigned cnt = 0;
@@ -107,7 +118,7 @@ static void test_a_command_needs_its_newest_setting_or_value(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(test_every_value_has_a_version),
+		cmocka_unit_test(test_released_settings_stay),
 		cmocka_unit_test(test_releases_gain_no_rows),
 		cmocka_unit_test(test_a_command_needs_its_newest_setting_or_value),
 	};
