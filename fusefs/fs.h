@@ -459,8 +459,13 @@ static inline bool fs_is_from_socket(const struct fs *fs)
 /* Whether a request comes from the kernel, and not from a socket or another mount. */
 bool fs_is_kernels(fuse_req_t req);
 
+#define NODE_TABLE_BIT (1ULL << 63)
+static inline uint64_t node_id(const struct node *n)
+{
+	return NODE_TABLE_BIT | (uint64_t)n->gen << 32 | n->idx;
+}
+
 /* node.c */
-uint64_t node_id(const struct node *n);
 /* Resolves a node id. False: unknown (answer ENOENT or ESTALE). */
 bool node_find(struct fs *fs, uint64_t nodeid, struct where *ret);
 /*

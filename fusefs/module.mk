@@ -22,7 +22,7 @@ fusefs/write_USES := record replication/part.h fusefs
 # Files that return records and status.
 FOLDERS += fusefs/read
 fusefs/read_SRC := answer.c bytes_range.c consume.c gathered.c inode_size.c range.c \
-	range_follow.c range_index.c reader.c \
+	range_follow.c range_index.c reader.c reader_program.c \
 	range_size.c range_walk.c render.c text.c verifiers.c waiting.c window.c window_range.c \
 	window_wire.c
 fusefs/read_USES := record replication/part.h fusefs

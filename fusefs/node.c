@@ -16,7 +16,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define NODE_TABLE_BIT (1ULL << 63)
 #define CHUNK 256U
 /* Two serials in one node id. */
 #define PAIR_BITS 28
@@ -25,11 +24,6 @@
 static struct node *slot(struct fs *fs, uint32_t idx)
 {
 	return &fs->node_chunks[idx / CHUNK][idx % CHUNK];
-}
-
-uint64_t node_id(const struct node *n)
-{
-	return NODE_TABLE_BIT | (uint64_t)n->gen << 32 | n->idx;
 }
 
 uint64_t node_dir_id(enum node_kind kind, uint64_t serial)

@@ -6,7 +6,6 @@
 #include "fusefs/forward/remote.h"
 #include "fusefs/groups/group.h"
 #include "fusefs/permission/permission.h"
-#include "fusefs/read/inode_size.h"
 #include "fusefs/read/range.h"
 #include "fusefs/read/reader.h"
 #include "fusefs/read/render.h"
@@ -45,7 +44,7 @@ static void answer_open(struct fs *fs, fuse_req_t req, struct handle *h)
 
 	if (h->ops->save)
 		h->ops->save(fs, h);
-	inode_size_on_open(req, h);
+	reader_on_open(req, h);
 	if (h->mode == READ_JOIN || (h->kind == NODE_RECEIVE && h->can_write) ||
 	    h->ops == &tunnel_file_ops)
 		out.open_flags |= FOPEN_STREAM | FOPEN_NONSEEKABLE;
@@ -273,7 +272,7 @@ static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	permission_on_open(req, h);
 	held_line_open(req, h);
 	if (remote_takes(fs, req, h)) {
-		inode_size_on_open(req, h);
+		reader_on_open(req, h);
 		remote_open(fs, req, h, fi->flags);
 		return;
 	}

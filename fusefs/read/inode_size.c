@@ -1,9 +1,5 @@
 #include "fusefs/read/inode_size.h"
 
-#include "fusefs/read/range.h"
-#include "fusefs/read/reader.h"
-#include "fusefs/read/text.h"
-
 #include <sys/random.h>
 
 /* No stream gets this far, and the kernel can add to it without an overflow. */
@@ -57,19 +53,14 @@ void inode_size_count_reader(struct fs *fs, const struct handle *h, int change)
 		find(fs, h->kind, h->node)->reader_cnt += change;
 }
 
-void inode_size_on_open(fuse_req_t req, struct handle *h)
+void inode_size_on_open(struct fs *fs, const struct handle *h, uint64_t least)
 {
-	struct fs *fs = fs_of(req);
 	struct inode_size *s = find(fs, h->kind, h->node);
 
-	if (h->can_write || !fs_is_kernels(req))
+	if (s->shown >= least && !is_hidden(s))
 		return;
-	/* The text has grown since the lookup. */
-	if (h->ops->read == text_read && text_end(h) > s->shown)
-		s->shown = 0;
-	/* A follower's lookup can precede a partition's first records, for which a read waits. */
-	if (is_hidden(s) || (!s->shown && fs->remote && reader_is_cat(req, h)))
-		hide_size(fs, id_of(h->kind, h->node));
+	s->shown = 0;
+	hide_size(fs, id_of(h->kind, h->node));
 }
 
 void inode_size_on_read(struct fs *fs, const struct handle *h)
@@ -81,9 +72,9 @@ void inode_size_on_read(struct fs *fs, const struct handle *h)
 	s->is_revealed = false;
 }
 
-bool inode_size_is_unknown(struct fs *fs, const struct handle *h)
+bool inode_size_is_hidden(struct fs *fs, const struct handle *h)
 {
-	return h->range ? !range_size(h) : is_hidden(find(fs, h->kind, h->node));
+	return is_hidden(find(fs, h->kind, h->node));
 }
 
 void inode_size_adjust(fuse_req_t req, const struct where *w, struct stat *st)

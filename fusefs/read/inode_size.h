@@ -13,12 +13,13 @@
 
 /* Call with 1 when a handle has been created, and with -1 before it is freed. */
 void inode_size_count_reader(struct fs *fs, const struct handle *h, int change);
-/* Call before the reply to an OPEN. */
-void inode_size_on_open(fuse_req_t req, struct handle *h);
+/* Call before the reply to a reader's OPEN. A size below `least` is out of date, and is hidden too.
+ */
+void inode_size_on_open(struct fs *fs, const struct handle *h, uint64_t least);
 /* Call before a read. Hides the size again after SEEK_END has revealed it. */
 void inode_size_on_read(struct fs *fs, const struct handle *h);
 /* Whether the file has no size, so that the page cache cannot hold its contents. */
-bool inode_size_is_unknown(struct fs *fs, const struct handle *h);
+bool inode_size_is_hidden(struct fs *fs, const struct handle *h);
 
 /* Adjusts the attributes in a reply to LOOKUP or SETATTR, which only the kernel sees. */
 void inode_size_adjust(fuse_req_t req, const struct where *w, struct stat *st);

@@ -1,6 +1,8 @@
 #include "fusefs/read/reader.h"
 
 #include "fusefs/read/inode_size.h"
+#include "fusefs/read/range.h"
+#include "fusefs/read/text.h"
 #include "fusefs/session.h"
 
 #include <sched.h>
@@ -12,50 +14,31 @@
 /* How often a read lets the event loop run while its caller has not gone to sleep yet. */
 #define SYSCALL_TRIES_MAX 4096U
 
-static enum reader_program program_of(fuse_req_t req, struct handle *h)
+/* `cat` maps no files, and falls back to read() if splice() fails. */
+static bool may_be_cat(fuse_req_t req, struct handle *h)
 {
-	static const struct {
-		const char *name;
-		enum reader_program program;
-	} known[] = { { "cat", PROGRAM_CAT },	      { "tail", PROGRAM_TAIL },
-		      { "gtail", PROGRAM_TAIL },      { "gnutail", PROGRAM_TAIL },
-		      { "uu-cat", PROGRAM_CAT },      { "uu-tail", PROGRAM_TAIL },
-		      { "busybox", PROGRAM_BUSYBOX }, { "coreutils", PROGRAM_COREUTILS },
-		      { "", PROGRAM_HIDDEN } };
-	const int32_t tid = fuse_req_ctx(req)->pid;
-	struct reader_state *r = &h->reader;
-	char name[32];
-
-	if (!fs_is_kernels(req))
-		return PROGRAM_OTHER;
-	if (r->program != PROGRAM_NONE && (r->tid == tid || session_is_thread_of(tid, r->tgid)))
-		return r->program;
-	session_comm(tid, name, sizeof(name));
-	r->tid = tid;
-	r->tgid = session_tgid(tid);
-	r->program = PROGRAM_OTHER;
-	r->checked_size = 0;
-	for (unsigned i = 0; i < ARRAY_CNT(known); i++) {
-		if (!strcmp(name, known[i].name))
-			r->program = known[i].program;
-	}
-	return r->program;
-}
-
-bool reader_is_tail(fuse_req_t req, struct handle *h)
-{
-	const enum reader_program p = program_of(req, h);
-
-	if (p == PROGRAM_BUSYBOX || p == PROGRAM_COREUTILS || p == PROGRAM_HIDDEN)
-		return h->reader.has_sought_end_first;
-	return p == PROGRAM_TAIL;
-}
-
-bool reader_is_cat(fuse_req_t req, struct handle *h)
-{
-	const enum reader_program p = program_of(req, h);
+	const enum reader_program p = reader_program(req, h);
 
 	return p == PROGRAM_CAT || p == PROGRAM_BUSYBOX;
+}
+
+void reader_on_open(fuse_req_t req, struct handle *h)
+{
+	struct fs *fs = fs_of(req);
+
+	if (h->can_write || !fs_is_kernels(req))
+		return;
+	/* A text may have grown since the lookup. On a follower, the lookup can also precede the
+	 * first records of a partition, for which a read waits. */
+	if (h->ops->read == text_read)
+		inode_size_on_open(fs, h, text_end(h));
+	else
+		inode_size_on_open(fs, h, h->view.is_plain && fs->remote && may_be_cat(req, h));
+}
+
+static bool has_no_size(struct fs *fs, const struct handle *h)
+{
+	return h->range ? !range_size(h) : inode_size_is_hidden(fs, h);
 }
 
 void reader_on_seek_end(struct fs *fs, uint64_t fh)
@@ -70,7 +53,7 @@ void reader_on_seek_end(struct fs *fs, uint64_t fh)
  * therefore never uses it. The fallback to read() is routine, so it is not listed in `errors`. */
 static bool stops_page_read(fuse_req_t req, struct handle *h)
 {
-	if (!inode_size_is_unknown(fs_of(req), h) && !reader_is_cat(req, h))
+	if (!has_no_size(fs_of(req), h) && !may_be_cat(req, h))
 		return false;
 	h->reader.splices_by_pages = true;
 	fuse_reply_err(req, EINVAL);
@@ -99,11 +82,11 @@ static bool needs_call_check(fuse_req_t req, struct handle *h, size_t size, uint
 	const struct reader_state *r = &h->reader;
 
 	/* io_uring polls a file before it reads. */
-	if (h->is_polled ? !inode_size_is_unknown(fs_of(req), h)
+	if (h->is_polled ? !has_no_size(fs_of(req), h)
 			 : !is_stream(h) || r->splices_by_pages || (!off && size <= SHORT_READ_LEN))
 		return false;
 	/* This resets checked_size if another process has taken over the file. */
-	if (program_of(req, h) == PROGRAM_HIDDEN)
+	if (reader_program(req, h) == PROGRAM_HIDDEN)
 		return false;
 	return !r->checked_size || (size < r->checked_size && size % PAGE_LEN == 0);
 }
@@ -137,7 +120,7 @@ static bool stops_call(fuse_req_t req, struct handle *h, size_t size, uint64_t o
 	}
 	r->checked_size = (uint32_t)size;
 	if (call == SESSION_CALL_OTHER || size % PAGE_LEN ||
-	    !(reader_is_cat(req, h) || r->program == PROGRAM_COREUTILS))
+	    !(may_be_cat(req, h) || r->program == PROGRAM_COREUTILS))
 		return false;
 	/* The call is unknown. After EINTR, `cat` repeats a read() but abandons a splice. */
 	fuse_reply_err(req, EINTR);

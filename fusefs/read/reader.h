@@ -7,10 +7,12 @@
 
 #include "fusefs/fs.h"
 
+/* The calling program. The handle remembers it until another process calls. */
+enum reader_program reader_program(fuse_req_t req, struct handle *h);
 /* Whether the caller is `tail`. */
 bool reader_is_tail(fuse_req_t req, struct handle *h);
-/* Whether the caller may be `cat`. It maps no files, and falls back to read() if splice() fails. */
-bool reader_is_cat(fuse_req_t req, struct handle *h);
+/* Call before the reply to an OPEN. */
+void reader_on_open(fuse_req_t req, struct handle *h);
 /* Call for a GETATTR with a file handle, which comes from SEEK_END. */
 void reader_on_seek_end(struct fs *fs, uint64_t fh);
 /* Call before a READ has any effect. Returns true if the request has failed or will be retried. */
