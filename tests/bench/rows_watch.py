@@ -87,7 +87,8 @@ def rows(bench, row, metric):
     return [
         row("inotify-delay", "inotify", {"topicfs": lambda: delays(bench)}, delay, rounds=3),
         row("inotify-none", "inotify", append_arms(bench), rate("append 100 B, no watch")),
-        row("inotify-append", "inotify", append_arms(bench, "0", "all", ""), rate("append 100 B, three watches")),
+        row("inotify-append", "inotify", append_arms(bench, "0", "all", ""),
+            rate("append 100 B, three watches")),
     ]
 
 

@@ -4,7 +4,8 @@
 import os
 
 from clients import Kafka
-from t import CASE_DIR, DATA, MNT, TOPICFS, Broker, append, assert_eq, assert_errors_line, configure, errors_lines, make_topic, opened, read, run, topic, wait_until
+from t import (CASE_DIR, DATA, MNT, TOPICFS, Broker, append, assert_eq, assert_errors_line,
+               configure, errors_lines, make_topic, opened, read, run, topic, wait_until)
 from watchers import Watcher, inotify_metric
 
 WATCH_CNT_MAX = 16384
@@ -28,7 +29,8 @@ def every_source():
     sources = {
         "kafka": produce,
         "mount": lambda name: append(name + "/0.json", b'{"value":"new"}\n'),
-        "transaction": lambda name: run(TOPICFS, "pipe", "--data", DATA, "--once", "g", "plain", name, "--", "cat"),
+        "transaction": lambda name: run(TOPICFS, "pipe", "--data", DATA, "--once", "g",
+                                        "plain", name, "--", "cat"),
     }
     for name, write in sources.items():
         make_topic(name)

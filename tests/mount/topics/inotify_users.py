@@ -7,7 +7,8 @@ import pathlib
 import stat
 import sys
 
-from t import CASE_DIR, DATA, MNT, Broker, append, assert_eq, errors_lines, make_group, make_topic, run, skip, topic, wait_until
+from t import (CASE_DIR, DATA, MNT, Broker, append, assert_eq, errors_lines, make_group, make_topic,
+               run, skip, topic, wait_until)
 from watchers import Watcher, inotify_metric
 
 NOBODY, OTHER = 65534, 1234
