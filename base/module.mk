@@ -1,7 +1,8 @@
 # Buffers, hashes, lists, logging, names, patterns and limits.
 FOLDERS += base
-base_SRC := acl.c assert.c buf.c duration.c fund.c hash.c id_scope.c identity.c log.c metrics.c \
-	name.c pattern.c pattern_ecma.c rfc3339.c sentence.c serials.c stopwatch.c utf8.c
+base_SRC := acl.c assert.c buf.c cert_list.c duration.c fund.c hash.c id_scope.c \
+	identity.c log.c metrics.c name.c pattern.c pattern_ecma.c rfc3339.c sentence.c serials.c \
+	stopwatch.c utf8.c
 base_LIBS := -lxxhash -lisal -lpcre2-8
 base_TESTS := test_blockpool.c test_buf.c test_duration.c test_hash.c test_id_scope.c \
 	test_name.c test_pattern.c test_rfc3339.c test_serials.c test_utf8.c
@@ -11,7 +12,3 @@ FOLDERS += base/time
 PURE += base/time
 base/time_SRC := timer.c
 base/time_TESTS := test_timer.c
-
-# The expiry times of certificates, as processes report them to the broker.
-FOLDERS += base/cert
-base/cert_SRC := cert_list.c

@@ -93,7 +93,7 @@ daemon/cluster_SRC := cluster.c cluster_addresses.c cluster_bootstrap.c \
 	cluster_fitness.c cluster_peers.c cluster_rejoin.c cluster_send.c cluster_versions.c \
 	cluster_compress.c cluster_stop.c codec_queue.c wire.c wire_compressed.c wire_version.c \
 	cluster_health.c
-daemon/cluster_USES := daemon/config/version.h metadata/balance metadata/versions \
+daemon/cluster_USES := daemon/config/version.h metadata/versions \
 	protocol store net raft metadata replication fusefs daemon/metalog \
 	daemon/host daemon/coordinator daemon/producers daemon/transactions daemon/access record
 
@@ -139,7 +139,7 @@ daemon/broker_USES := quota daemon/report \
 	record protocol store net metadata schema replication fusefs daemon/config \
 	daemon/metalog daemon/host daemon/coordinator daemon/producers daemon/transactions \
 	bucket/client daemon/cluster daemon/kafka daemon/tier tier daemon/access daemon/queue \
-	daemon/mirror metadata/versions schema/contract
+	daemon/mirror metadata/versions
 
 # restore, and the verification of an object store.
 FOLDERS += daemon/backup

@@ -1,8 +1,8 @@
 # The FUSE session, names, open files and parked requests.
 FOLDERS += fusefs
-fusefs_SRC := attr.c caller.c errors.c file_ops.c fs.c handle.c listing.c lock.c mount.c node.c \
-	ops_create.c ops_dir.c ops_file.c ops_name.c ops_read_only.c redo.c session.c \
-	session_process.c slots.c throttle.c tunnel.c usage_file.c view.c
+fusefs_SRC := attr.c caller.c errors.c file_ops.c fs.c handle.c listing.c lock.c mount.c \
+	node.c ops_create.c ops_dir.c ops_file.c ops_name.c ops_read_only.c redo.c session.c \
+	session_process.c slots.c throttle.c trash.c tunnel.c usage_file.c view.c
 fusefs_USES := record replication/part.h protocol fusefs quota
 fusefs_LIBS := -lfuse3
 fusefs_TESTS := test_errors.c test_lock.c test_range_index.c test_slots.c test_view.c
@@ -49,11 +49,6 @@ fusefs/links_USES := record replication/part.h fusefs
 FOLDERS += fusefs/watch
 fusefs/watch_SRC := watch_events.c watch_ops.c watch_table.c
 fusefs/watch_USES := record replication/part.h fusefs
-
-# The directories of the trash.
-FOLDERS += fusefs/trash
-fusefs/trash_SRC := trash.c
-fusefs/trash_USES := record replication/part.h fusefs
 
 # Forwarding FUSE requests to another broker, and serving them there.
 FOLDERS += fusefs/forward

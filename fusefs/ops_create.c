@@ -2,7 +2,7 @@
  * Creating, renaming and linking files. Only the files of a schema subject can be created.
  */
 #include "fusefs/groups/group.h"
-#include "fusefs/trash/trash.h"
+#include "fusefs/trash.h"
 #include "fusefs/write/schema_file.h"
 
 static void refuse_name(fuse_req_t req, fuse_ino_t parent, const char *name, const char *what)

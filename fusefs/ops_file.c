@@ -15,7 +15,7 @@
 #include "fusefs/throttle.h"
 #include "fusefs/transactions/transaction_file.h"
 #include "fusefs/transactions/transaction_guard.h"
-#include "fusefs/trash/trash.h"
+#include "fusefs/trash.h"
 #include "fusefs/write/conditional.h"
 #include "fusefs/write/held_line.h"
 #include "fusefs/write/rdwr.h"

@@ -13,7 +13,7 @@
 #include "fusefs/restart/relay.h"
 #include "fusefs/session.h"
 #include "fusefs/transactions/transaction_file.h"
-#include "fusefs/trash/trash.h"
+#include "fusefs/trash.h"
 #include "fusefs/watch/watch.h"
 #include "fusefs/write/producer_file.h"
 #include "fusefs/write/schema_file.h"

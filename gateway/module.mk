@@ -23,12 +23,12 @@ gateway/http/filter_USES := gateway/client gateway/http/limits.h
 
 # topicfs-http, with the console in console/.
 FOLDERS += gateway/http
-gateway/http_SRC := append.c asset.c cluster.c conns.c consume.c encoding.c errors.c feed.c \
-	follow.c group.c group_change.c guard.c member.c message.c \
-	offsets.c operations.c producer.c publish.c registry.c registry_change.c registry_config.c \
-	registry_sent.c route.c server.c settings.c topic.c
-gateway/http_USES := record gateway/client gateway/security gateway/http/filter io/bundle.h \
-	metadata/topic_config.h mirror/core/link_settings.h gateway/http/quota
+gateway/http_SRC := admission.c append.c asset.c cluster.c conns.c consume.c encoding.c \
+	errors.c feed.c follow.c group.c group_change.c guard.c member.c message.c offsets.c \
+	operations.c producer.c publish.c queue.c route.c server.c settings.c topic.c \
+	trash_calls.c
+gateway/http_USES := record gateway/client gateway/security gateway/http/filter \
+	io/bundle.h metadata/topic_config.h mirror/core/link_settings.h
 gateway/http_LIBS := -lmicrohttpd -lz -lpthread
 # Compiled into asset.o.
 http_ASSETS := openapi.json console/api.js console/broker.js console/browse.js \
@@ -43,10 +43,11 @@ http_ASSETS := openapi.json console/api.js console/broker.js console/browse.js \
 	console/access.js console/acls.js console/quotas.js console/users.js \
 	console/link.js console/linkcommands.js console/links.js console/linktables.js
 
-# Its endpoints for work queues.
-FOLDERS += gateway/http/queue
-gateway/http/queue_SRC := queue.c
-gateway/http/queue_USES := gateway/client gateway/http
+# Its endpoints for the schema registry.
+FOLDERS += gateway/http/registry
+gateway/http/registry_SRC := registry.c registry_change.c registry_config.c \
+	registry_sent.c
+gateway/http/registry_USES := record gateway/client gateway/http
 
 # Its endpoints for users, ACLs and quotas.
 FOLDERS += gateway/http/access
@@ -57,16 +58,6 @@ gateway/http/access_USES := record gateway/client gateway/security gateway/http 
 FOLDERS += gateway/http/links
 gateway/http/links_SRC := link_calls.c link_command.c link_status.c
 gateway/http/links_USES := gateway/client gateway/http
-
-# The endpoints of the trash.
-FOLDERS += gateway/http/trash
-gateway/http/trash_SRC := trash_calls.c
-gateway/http/trash_USES := gateway/client gateway/http
-
-# Its check of a request against the user's quotas.
-FOLDERS += gateway/http/quota
-gateway/http/quota_SRC := admission.c
-gateway/http/quota_USES := gateway/client gateway/http
 
 # The frames that topicfs-kafka relays to the broker, and the conversion of their batches.
 FOLDERS += gateway/kafka/relay

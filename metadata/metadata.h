@@ -130,7 +130,7 @@ struct metadata_schema {
 	uint64_t hash;
 	bool is_extended;    /* it needs wire version 8 */
 	uint8_t *references; /* owned; read with metadata_next_reference() */
-	uint8_t *contract;   /* owned; as schema/contract/contract.h encodes it */
+	uint8_t *contract;   /* owned; as schema/contract.h encodes it */
 	uint32_t references_len, contract_len;
 	uint32_t len;
 	char text[];

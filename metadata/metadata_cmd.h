@@ -90,10 +90,10 @@
 #include "metadata/audit/audit.h"
 #include "metadata/broker_overrides.h"
 #include "metadata/group_config.h"
-#include "metadata/metadata_link.h"
+#include "metadata/links/metadata_link.h"
 #include "metadata/metadata_tier.h"
 #include "metadata/topic_config.h"
-#include "metadata/upgrade/upgrade.h"
+#include "metadata/upgrade.h"
 #include "raft/raft.h"
 
 #define METADATA_CMD_VERSION 1

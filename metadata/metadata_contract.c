@@ -1,5 +1,5 @@
 /*
- * The contracts of schemas (schema/contract/contract.h), which need wire version 10. They are
+ * The contracts of schemas (schema/contract.h), which need wire version 10. They are
  * opaque here. A contract is part of a schema's identity, so all versions with one id have the same
  * contract.
  *

@@ -1,29 +1,29 @@
 # The state machine that Raft replicates: topics, brokers, placement and settings.
 FOLDERS += metadata
 PURE += metadata
-metadata_SRC := broker_overrides.c catalog.c group_config.c metadata.c \
+metadata_SRC := balance.c broker_overrides.c catalog.c group_config.c metadata.c \
 	metadata_audit.c metadata_audit_record.c metadata_balance.c metadata_check.c \
-	metadata_cmd.c metadata_fields.c metadata_forwarder.c metadata_jobs.c metadata_kind.c \
-	metadata_link.c metadata_link_codec.c metadata_mirror.c \
-	metadata_contract.c metadata_demotion.c metadata_snapshot_named.c metadata_trash.c \
-	metadata_overrides.c metadata_placement.c metadata_quota.c metadata_registry.c \
-	metadata_replica.c metadata_rescue.c metadata_roles.c metadata_snapshot.c \
-	metadata_subject.c metadata_tier.c metadata_view.c setting.c topic_config.c
-metadata_USES := raft tier/extent.h record/json_text.h metadata/access metadata/audit quota \
-	metadata/upgrade metadata/versions/table.h
-metadata_TESTS := test_group_config.c test_metadata.c \
-	test_metadata_audit.c test_metadata_cluster.c test_metadata_group.c test_metadata_jobs.c \
-	test_metadata_overrides.c test_metadata_registry.c test_metadata_replica.c \
-	test_metadata_rescue.c test_metadata_roles.c test_metadata_subject.c \
-	test_metadata_link.c test_metadata_quota.c test_metadata_tier.c test_placement.c \
-	test_metadata_trash.c test_setting.c test_topic_config.c
+	metadata_cmd.c metadata_contract.c metadata_fields.c metadata_forwarder.c metadata_jobs.c \
+	metadata_kind.c metadata_overrides.c metadata_placement.c metadata_quota.c \
+	metadata_registry.c metadata_replica.c metadata_rescue.c metadata_roles.c \
+	metadata_snapshot.c metadata_snapshot_named.c metadata_subject.c metadata_tier.c \
+	metadata_trash.c metadata_view.c setting.c topic_config.c upgrade.c
+metadata_USES := raft tier/extent.h record/json_text.h metadata/access metadata/audit \
+	quota metadata/versions/table.h metadata/links
+metadata_TESTS := test_balance.c test_group_config.c test_metadata.c test_metadata_audit.c \
+	test_metadata_cluster.c test_metadata_group.c test_metadata_jobs.c \
+	test_metadata_overrides.c test_metadata_quota.c test_metadata_registry.c \
+	test_metadata_replica.c test_metadata_rescue.c test_metadata_roles.c \
+	test_metadata_subject.c test_metadata_tier.c test_metadata_trash.c test_placement.c \
+	test_setting.c test_topic_config.c
 
-# Plans a rebalance.
-FOLDERS += metadata/balance
-PURE += metadata/balance
-metadata/balance_SRC := balance.c
-metadata/balance_USES := metadata
-metadata/balance_TESTS := test_balance.c
+# Its links and mirrors.
+FOLDERS += metadata/links
+PURE += metadata/links
+metadata/links_SRC := metadata_demotion.c metadata_link.c metadata_link_codec.c \
+	metadata_mirror.c
+metadata/links_TESTS := test_metadata_link.c
+metadata/links_USES := metadata
 
 # Users, ACLs and quotas.
 FOLDERS += metadata/access
@@ -37,11 +37,6 @@ metadata/access_TESTS := test_acls.c test_quotas.c test_removed.c test_users.c
 FOLDERS += metadata/audit
 PURE += metadata/audit
 metadata/audit_SRC := audit.c outbox.c
-
-# The cluster's wire version, and the registered versions of brokers and mounts.
-FOLDERS += metadata/upgrade
-PURE += metadata/upgrade
-metadata/upgrade_SRC := upgrade.c
 
 # The table of every versioned feature, with the wire version that introduced it.
 FOLDERS += metadata/versions

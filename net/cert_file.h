@@ -2,7 +2,7 @@
 #ifndef TOPICFS_NET_CERT_FILE_H
 #define TOPICFS_NET_CERT_FILE_H
 
-#include "base/cert/cert_list.h"
+#include "base/cert_list.h"
 
 /* Adds the file's certificates to the list. It adds none if the path is not a readable regular
  * file, or if the file has more than CERT_LIST_FILE_MAX. */

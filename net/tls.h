@@ -7,7 +7,7 @@
 #define TOPICFS_DAEMON_NET_TLS_H
 
 #include "base/assert.h"
-#include "base/cert/cert_list.h"
+#include "base/cert_list.h"
 #include "base/id_scope.h"
 #include "base/sentence.h"
 

@@ -4,7 +4,7 @@
  * It holds back each later one until the metadata or the registered Kafka gateway changes, but for
  * at least REPORT_GAP_MS and at most REPORT_PERIOD_MS. That also limits the rate of reports.
  *
- * Numbers are little-endian, and texts are as in base/cert/cert_list.h. A decoder ignores bytes
+ * Numbers are little-endian, and texts are as in base/cert_list.h. A decoder ignores bytes
  * after the last field, so a later version can append fields.
  *
  *   report: u8 kind, u16 port, for each event a u32 count and a text, the OIDC failure as a text,
@@ -14,7 +14,7 @@
 #ifndef TOPICFS_PROTOCOL_REPORT_H
 #define TOPICFS_PROTOCOL_REPORT_H
 
-#include "base/cert/cert_list.h"
+#include "base/cert_list.h"
 #include "base/word.h"
 
 #define REPORT_GAP_MS 50

@@ -3,11 +3,11 @@
 #include "base/hash.h"
 #include "base/pattern.h"
 #include "record/json_scan.h"
-#include "schema/avro.h"
+#include "schema/avro/avro.h"
 #include "schema/canonical.h"
-#include "schema/json_schema.h"
+#include "schema/json/json_schema.h"
 #include "schema/plain.h"
-#include "schema/proto.h"
+#include "schema/proto/proto.h"
 #include "schema/steps.h"
 
 #include <errno.h>

@@ -12,12 +12,6 @@ store/log_SRC := clean.c cleaner.c damage.c debt.c index.c marker.c pack.c plog.
 store/log_USES := record store/disk
 store/log_LIBS := -lzstd
 
-# Work of the store that only wraps blocking calls for a helper thread.
-FOLDERS += store/jobs
-PURE += store/jobs
-store/jobs_SRC := allocation.c saving.c
-store/jobs_USES := store
-
 # The records that a replica must keep: those that it drops, and tombstones that others lack.
 FOLDERS += store/replica
 PURE += store/replica
@@ -27,14 +21,14 @@ store/replica_USES := store
 # One data directory: journal, checkpoint, recovery, background jobs, export and import.
 FOLDERS += store
 PURE += store
-store_SRC := checkpoint.c cleaning.c copy.c delete.c files.c journal.c journaling.c kept.c \
-	opening.c packing.c part_table.c plog_copy.c plog_epoch.c plog_repair.c plog_truncate.c \
-	recovery.c recovery_debts.c repair.c repair_schedule.c retention.c scrubbing.c \
-	sequences.c sequences_job.c sequences_log.c snapshot.c stall.c store.c sync.c texts.c \
-	events.c placeholder.c settle.c unopened.c upkeep.c backlog.c
-store_USES := record store/disk store/log store/jobs store/replica
-store_TESTS := test_checkpoint.c test_clean.c test_clean_damage.c test_cleaning.c test_copy.c \
-	test_cut.c test_debt.c test_index.c test_journal.c test_marker.c test_opening.c \
-	test_owed.c test_pack.c test_plog.c test_plog_damage.c test_plog_time.c test_retention.c \
-	test_scrub.c test_sequences.c test_sequences_log.c test_store.c test_store_end.c \
-	test_plog_compressed.c test_unopened.c test_helpers.c test_skips.c
+store_SRC := allocation.c backlog.c checkpoint.c cleaning.c copy.c delete.c events.c \
+	files.c journal.c journaling.c kept.c opening.c packing.c part_table.c placeholder.c \
+	plog_copy.c plog_epoch.c plog_repair.c plog_truncate.c recovery.c recovery_debts.c \
+	repair.c repair_schedule.c retention.c saving.c scrubbing.c sequences.c sequences_job.c \
+	sequences_log.c settle.c snapshot.c stall.c store.c sync.c texts.c unopened.c upkeep.c
+store_USES := record store/disk store/log store/replica
+store_TESTS := test_checkpoint.c test_clean.c test_clean_damage.c test_cleaning.c \
+	test_copy.c test_cut.c test_debt.c test_helpers.c test_index.c test_journal.c \
+	test_marker.c test_opening.c test_owed.c test_pack.c test_plog.c test_plog_compressed.c \
+	test_plog_damage.c test_plog_time.c test_retention.c test_scrub.c test_sequences.c \
+	test_sequences_log.c test_skips.c test_store.c test_store_end.c test_unopened.c

@@ -1,7 +1,7 @@
 #include "daemon/broker/schemas_impl.h"
 
 #include "base/pattern.h"
-#include "schema/contract/contract.h"
+#include "schema/contract.h"
 #include "schema/steps.h"
 
 #include <errno.h>

@@ -12,7 +12,7 @@
 #include "base/identity.h"
 #include "daemon/broker/schema_legacy.h"
 #include "fusefs/session.h"
-#include "schema/contract/contract.h"
+#include "schema/contract.h"
 
 #include <errno.h>
 #include <stdlib.h>

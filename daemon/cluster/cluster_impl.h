@@ -8,7 +8,7 @@
 #include "daemon/cluster/cluster.h"
 #include "daemon/cluster/codec_queue.h"
 #include "daemon/cluster/wire.h"
-#include "metadata/balance/balance.h"
+#include "metadata/balance.h"
 #include "net/net.h"
 #include "replication/part_fitness.h"
 

@@ -1,5 +1,5 @@
 /*
- * Computes a rebalance plan (metadata/balance/balance.h), for the controller or for a dry run.
+ * Computes a rebalance plan (metadata/balance.h), for the controller or for a dry run.
  *
  * The metadata has no sizes, so the planning broker first asks every broker for the sizes of the
  * partitions that it leads. A request has no number, because a late response is just as useful.

@@ -5,7 +5,7 @@
 #ifndef TOPICFS_DAEMON_MIRROR_CHANNEL_H
 #define TOPICFS_DAEMON_MIRROR_CHANNEL_H
 
-#include "base/cert/cert_list.h"
+#include "base/cert_list.h"
 #include "base/list.h"
 #include "base/sentence.h"
 #include "mirror/core/mirror_message.h"

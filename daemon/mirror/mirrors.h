@@ -1,10 +1,10 @@
 /*
  * Links and their mirrors on a broker. docs/internals/decisions/mirrors.md has the reasons.
  *
- * The metadata decides which topics are mirrors (metadata/metadata_link.h). A partition's leader
- * pulls its records. The controller is the *steward* of every link: it follows the source's topics,
- * group offsets and schemas, and carries out commands. Both reach the source through the link's
- * topicfs-mirror process on their own broker.
+ * The metadata decides which topics are mirrors (metadata/links/metadata_link.h). A partition's
+ * leader pulls its records. The controller is the *steward* of every link: it follows the source's
+ * topics, group offsets and schemas, and carries out commands. Both reach the source through the
+ * link's topicfs-mirror process on their own broker.
  */
 #ifndef TOPICFS_DAEMON_MIRRORS_H
 #define TOPICFS_DAEMON_MIRRORS_H

@@ -1,4 +1,5 @@
-/* A leader's part in turning an ordinary topic into a mirror; see metadata/metadata_link.h. */
+/* A leader's part in turning an ordinary topic into a mirror; see metadata/links/metadata_link.h.
+ */
 #include "daemon/mirror/pull.h"
 
 #include "replication/part_import.h"

@@ -2,7 +2,7 @@
 #ifndef TOPICFS_DAEMON_REPORT_CERTIFICATES_H
 #define TOPICFS_DAEMON_REPORT_CERTIFICATES_H
 
-#include "base/cert/cert_list.h"
+#include "base/cert_list.h"
 #include "daemon/host/health.h"
 #include "daemon/host/host.h"
 

@@ -3,7 +3,7 @@
 #include "fusefs/backend_access.h"
 #include "fusefs/forward/guest.h"
 #include "fusefs/session.h"
-#include "fusefs/trash/trash.h"
+#include "fusefs/trash.h"
 #include "protocol/group_file.h"
 
 #include <fcntl.h>

@@ -1,6 +1,7 @@
 #include "gateway/http/server.h"
 
 #include "gateway/client/reporter.h"
+#include "gateway/http/admission.h"
 #include "gateway/http/asset.h"
 #include "gateway/http/calls.h"
 #include "gateway/http/conns.h"
@@ -8,7 +9,6 @@
 #include "gateway/http/follow.h"
 #include "gateway/http/guard.h"
 #include "gateway/http/limits.h"
-#include "gateway/http/quota/admission.h"
 #include "gateway/http/route.h"
 #include "gateway/security/certificate.h"
 #include "gateway/security/link.h"

@@ -2,7 +2,7 @@
 #ifndef TOPICFS_GATEWAY_SECURITY_EXPIRY_H
 #define TOPICFS_GATEWAY_SECURITY_EXPIRY_H
 
-#include "base/cert/cert_list.h"
+#include "base/cert_list.h"
 
 /* Replaces the list with the certificates in the contents of the file at `path`. It is empty if the
  * file is invalid or has more than CERT_LIST_FILE_MAX. */

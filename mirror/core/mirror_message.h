@@ -77,7 +77,7 @@ enum mirror_type {
 	 * the failure; kind: 1 if the source is topicfs; data: rows. */
 	MIRROR_REPLY,
 	/* text: why no broker of the source can be used, or "". It is also sent on each change.
-	 * data: the link's certificates (base/cert/cert_list.h) if they have changed, or nothing.
+	 * data: the link's certificates (base/cert_list.h) if they have changed, or nothing.
 	 */
 	MIRROR_PULSE,
 	MIRROR_TYPE_CNT,

@@ -14,5 +14,5 @@ fuzz_SRC := daemon/config/config.c daemon/cluster/wire.c fusefs/view.c gateway/h
 	daemon/coordinator/hold_message.c daemon/access/user_text.c \
 	daemon/cluster/wire_compressed.c daemon/host/health_list.c \
 	daemon/transactions/transactions_sequence.c daemon/transactions/transactions_stage_record.c
-fuzz_USES := mirror/source bucket/core gateway/kafka metadata schema schema/contract groups \
+fuzz_USES := mirror/source bucket/core gateway/kafka metadata schema groups \
 	store tier
