@@ -40,7 +40,7 @@ unsigned cluster_common_version(const struct cluster *c)
 uint16_t versions_oldest_mount(const struct cluster *c)
 {
 	for (const struct peer *p = c->peers; p < c->peers + c->peer_cnt; p++)
-		if (net_is_mount(p->node) && p->is_met && p->self.version < SINCE_METADATA_VERSION)
+		if (net_is_mount(p->node) && p->is_met && p->self.version < c->self.version)
 			return p->self.version;
 	return 0;
 }

@@ -13,7 +13,7 @@
 
 #include "base/assert.h"
 
-/* The version of the previous release, from which a rolling upgrade works. */
+/* The oldest version from which a rolling upgrade works. */
 #define WIRE_OLDEST 9U
 
 /* clang-format off */
