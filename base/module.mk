@@ -2,10 +2,10 @@
 FOLDERS += base
 base_SRC := acl.c assert.c buf.c cert_list.c duration.c fund.c hash.c id_scope.c \
 	identity.c log.c metrics.c name.c pattern.c pattern_ecma.c rfc3339.c sentence.c serials.c \
-	stopwatch.c utf8.c
+	stopwatch.c table.c utf8.c
 base_LIBS := -lxxhash -lisal -lpcre2-8
 base_TESTS := test_blockpool.c test_buf.c test_duration.c test_hash.c test_id_scope.c \
-	test_name.c test_pattern.c test_rfc3339.c test_serials.c test_utf8.c
+	test_containers.c test_name.c test_pattern.c test_rfc3339.c test_serials.c test_utf8.c
 
 # Timers and backoff.
 FOLDERS += base/time

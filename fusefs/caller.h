@@ -9,14 +9,15 @@
 #define TOPICFS_FUSEFS_CALLER_H
 
 #include "base/identity.h"
+#include "base/table.h"
 
 struct caller {
 	int32_t tid;  /* negative while it is registered, otherwise 0 */
 	int32_t tgid; /* its process */
 	char comm[17];
-	int64_t read_ms;     /* wall clock; the last read of the file that it reopens, or 0 */
-	struct identity who; /* owned */
-	struct caller *next; /* private */
+	int64_t read_ms;	/* wall clock; the last read of the file that it reopens, or 0 */
+	struct identity who;	/* owned */
+	struct table_link link; /* private */
 };
 
 /* Assigns c->tid. The caller must not move in memory until caller_fini(). */

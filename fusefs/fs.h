@@ -486,7 +486,12 @@ void node_hold(struct fs *fs, struct node *n);
 void node_unhold(struct fs *fs, struct node *n);
 void node_fini(struct fs *fs);
 /* The node of a directory of a topic or a group. */
-uint64_t node_dir_id(enum node_kind kind, uint64_t serial);
+static inline uint64_t node_dir_id(enum node_kind kind, uint64_t serial)
+{
+	PRE(serial < 1ULL << 56);
+	return (uint64_t)kind << 56 | serial;
+}
+
 /* The kind of a topic's subdirectory, or NODE_NONE. Only by-key is listed. A program that copies a
  * topic would find sizes without bytes in producers. */
 enum node_kind node_topic_dir(const char *name);

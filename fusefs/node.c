@@ -26,12 +26,6 @@ static struct node *slot(struct fs *fs, uint32_t idx)
 	return &fs->node_chunks[idx / CHUNK][idx % CHUNK];
 }
 
-uint64_t node_dir_id(enum node_kind kind, uint64_t serial)
-{
-	PRE(serial < 1ULL << 56);
-	return (uint64_t)kind << 56 | serial;
-}
-
 uint64_t node_pair_id(enum node_kind kind, uint64_t first, uint64_t second)
 {
 	if (first > PAIR_MASK || second > PAIR_MASK)

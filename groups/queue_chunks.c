@@ -3,6 +3,7 @@
  */
 #include "groups/queue_impl.h"
 
+#include "base/array.h"
 #include "base/fund.h"
 
 #include <stdlib.h>
@@ -52,17 +53,7 @@ static int64_t base_of(int64_t off)
 
 uint32_t chunks_search(const struct queue *q, int64_t off)
 {
-	uint32_t lo = 0, hi = q->chunk_cnt;
-
-	while (lo < hi) {
-		uint32_t mid = lo + (hi - lo) / 2;
-
-		if (q->chunks[mid]->base + QUEUE_CHUNK_LEN <= off)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
-	return lo;
+	return ARRAY_SEARCH(i, 0, q->chunk_cnt, q->chunks[i]->base + QUEUE_CHUNK_LEN <= off);
 }
 
 /* The first chunk that ends after `off`, or NULL. */
@@ -88,12 +79,8 @@ struct queue_chunk *chunks_insert(struct queue *q, uint32_t idx, int64_t base)
 {
 	struct queue_chunk *c = fund_calloc(1, sizeof(*c));
 
-	if (q->chunk_cnt == q->chunk_cap) {
-		q->chunk_cap = MAX(q->chunk_cap * 2, 4U);
-		q->chunks = fund_realloc(q->chunks, q->chunk_cap, sizeof(struct queue_chunk *));
-	}
-	memmove(q->chunks + idx + 1, q->chunks + idx,
-		(q->chunk_cnt++ - idx) * sizeof(struct queue_chunk *));
+	ARRAY_RESERVE_FUNDED(q->chunks, q->chunk_cnt, q->chunk_cap, 4);
+	ARRAY_OPEN_GAP(q->chunks, q->chunk_cnt, idx);
 	q->chunks[idx] = c;
 	c->run_from = c->base = base;
 	list_init(&c->link);
@@ -105,10 +92,7 @@ static void note_removed(struct queue *q, int64_t base)
 	struct buf *b = &q->removed;
 
 	/* The removal cannot fail, or the stored chunk would stay. */
-	if (b->len == b->cap) {
-		b->cap = MAX(b->cap * 2, 8 * sizeof(base));
-		b->data = fund_realloc(b->data, b->cap, 1);
-	}
+	ARRAY_RESERVE_FUNDED(b->data, b->len, b->cap, 8 * sizeof(base));
 	le64_store(b->data + b->len, (uint64_t)base);
 	b->len += sizeof(base);
 }
@@ -163,17 +147,7 @@ static struct queue_chunk *get_chunk(struct queue *q, int64_t off)
 /* The index of the first entry at or after `off`. */
 static uint32_t entry_search(const struct queue_chunk *c, int64_t off)
 {
-	uint32_t lo = 0, hi = c->entry_cnt;
-
-	while (lo < hi) {
-		uint32_t mid = (lo + hi) / 2;
-
-		if (c->entries[mid]->off < off)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
-	return lo;
+	return ARRAY_SEARCH(i, 0, c->entry_cnt, c->entries[i]->off < off);
 }
 
 struct queue_entry *queue_find(const struct queue *q, int64_t off)
@@ -202,12 +176,8 @@ struct queue_entry *entry_new(struct queue *q, int64_t off)
 	struct queue_entry *e = fund_calloc(1, sizeof(*e));
 	uint32_t i = entry_search(c, off);
 
-	if (c->entry_cnt == c->entry_cap) {
-		c->entry_cap = MAX(c->entry_cap * 2, 4U);
-		c->entries = fund_realloc(c->entries, c->entry_cap, sizeof(struct queue_entry *));
-	}
-	memmove(c->entries + i + 1, c->entries + i,
-		(c->entry_cnt++ - i) * sizeof(struct queue_entry *));
+	ARRAY_RESERVE_FUNDED(c->entries, c->entry_cnt, c->entry_cap, 4);
+	ARRAY_OPEN_GAP(c->entries, c->entry_cnt, i);
 	c->entries[i] = e;
 	e->queue = q;
 	e->off = off;

@@ -4,6 +4,7 @@
  */
 #include "groups/queue_impl.h"
 
+#include "base/array.h"
 #include "base/fund.h"
 
 #include <stdlib.h>
@@ -138,10 +139,7 @@ static uint32_t new_waiter(struct queue_keys *k)
 		k->free_waiter = k->waiters[n - 1].next;
 		return n;
 	}
-	if (k->waiter_top == k->waiter_cap) {
-		k->waiter_cap = MAX(k->waiter_cap * 2, CAP_MIN);
-		k->waiters = fund_realloc(k->waiters, k->waiter_cap, sizeof(*k->waiters));
-	}
+	ARRAY_RESERVE_FUNDED(k->waiters, k->waiter_top, k->waiter_cap, CAP_MIN);
 	return ++k->waiter_top;
 }
 

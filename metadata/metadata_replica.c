@@ -17,6 +17,7 @@
  *
  * Some rules look minor, but a model of this protocol lost records without them.
  */
+#include "base/array.h"
 #include "base/fund.h"
 #include "base/name.h"
 #include "metadata/metadata_state.h"
@@ -146,10 +147,8 @@ static uint8_t narrow(uint8_t set, unsigned idx)
 static void add_replica(struct metadata_partition *p, uint32_t node, unsigned idx)
 {
 	PRE(p->replica_cnt < REPLICA_MAX && idx <= p->replica_cnt);
-	memmove(p->replicas + idx + 1, p->replicas + idx,
-		(p->replica_cnt - idx) * sizeof(*p->replicas));
+	ARRAY_OPEN_GAP(p->replicas, p->replica_cnt, idx);
 	p->replicas[idx] = node;
-	p->replica_cnt++;
 	p->in_sync = widen(p->in_sync, idx);
 	p->marked = widen(p->marked, idx);
 	p->joined = widen(p->joined, idx);

@@ -12,6 +12,7 @@
  *
  *     u64 serial, str8 subject, u32 uid, u32 gid, u16 mode, the schema as above
  */
+#include "base/array.h"
 #include "base/fund.h"
 #include "base/hash.h"
 #include "metadata/metadata_state.h"
@@ -52,17 +53,7 @@ const struct metadata_subject *metadata_subject_at(const struct metadata *md, ui
 /* The idx of the first version that is not below this one. */
 static uint32_t schema_idx(const struct metadata_subject *s, uint32_t version)
 {
-	uint32_t low = 0, high = s->schema_cnt;
-
-	while (low < high) {
-		uint32_t mid = low + (high - low) / 2;
-
-		if (s->schemas[mid]->version < version)
-			low = mid + 1;
-		else
-			high = mid;
-	}
-	return low;
+	return ARRAY_SEARCH(i, 0, s->schema_cnt, s->schemas[i]->version < version);
 }
 
 const struct metadata_schema *metadata_schema_from(const struct metadata_subject *s,
@@ -88,17 +79,7 @@ static const struct metadata_schema *find_schema(const struct metadata_subject *
 /* The index of the first soft-deleted version whose serial is not below this one. */
 static uint32_t deleted_idx(const struct metadata *md, uint64_t serial)
 {
-	uint32_t low = 0, high = md->deleted_cnt;
-
-	while (low < high) {
-		uint32_t mid = low + (high - low) / 2;
-
-		if (md->deleted[mid].serial < serial)
-			low = mid + 1;
-		else
-			high = mid;
-	}
-	return low;
+	return ARRAY_SEARCH(i, 0, md->deleted_cnt, md->deleted[i].serial < serial);
 }
 
 const struct metadata_deleted *metadata_deleted_from(const struct metadata *md, uint64_t serial)

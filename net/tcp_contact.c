@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/time/backoff.h"
 
 #include <errno.h>
 #include <netinet/tcp.h>
@@ -99,7 +100,7 @@ static void peer_on_close(struct tcp *t, struct peer *p, int64_t lasted_ms, int 
 	/* A timeout has already delayed the retry, so it needs no backoff. */
 	p->dial_ms = clock_add(t->now_ms, err == -ETIMEDOUT ? 0 : p->pause_ms);
 	p->pause_ms =
-		MIN(MAX(2 * p->pause_ms, p->was_up ? PROBE_MS : REDIAL_MIN_MS), REDIAL_MAX_MS);
+		backoff_next_ms(p->pause_ms, p->was_up ? PROBE_MS : REDIAL_MIN_MS, REDIAL_MAX_MS);
 	tcp_due(t, p->dial_ms);
 }
 

@@ -1,5 +1,6 @@
 #include "quota/limiter.h"
 
+#include "base/array.h"
 #include "base/metrics.h"
 
 #include <stdlib.h>
@@ -39,18 +40,10 @@ static uint64_t owner_of(const struct allowance *a)
 static uint32_t position(const struct limiter *l, const struct allowance *a)
 {
 	uint64_t owner = owner_of(a);
-	uint32_t lo = 0, hi = l->cnt;
+	struct budget **v = l->budgets;
 
-	while (lo < hi) {
-		uint32_t mid = lo + (hi - lo) / 2;
-		const struct budget *b = l->budgets[mid];
-
-		if (b->owner != owner ? b->owner < owner : b->key < a->key)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
-	return lo;
+	return ARRAY_SEARCH(i, 0, l->cnt,
+			    v[i]->owner != owner ? v[i]->owner < owner : v[i]->key < a->key);
 }
 
 static bool applies(const struct limiter *l, const struct allowance *a)
@@ -71,15 +64,8 @@ static struct budget *add(struct limiter *l, const struct allowance *a)
 	uint32_t idx = position(l, a);
 	struct budget *b;
 
-	if (l->cnt == l->cap) {
-		uint32_t cap = MAX(2 * l->cap, 8U);
-		struct budget **v = reallocarray((void *)l->budgets, cap, sizeof(struct budget *));
-
-		if (!v)
-			return NULL;
-		l->budgets = v;
-		l->cap = cap;
-	}
+	if (ARRAY_RESERVE(l->budgets, l->cnt, l->cap, 8))
+		return NULL;
 	b = malloc(sizeof(*b));
 	if (!b)
 		return NULL;
@@ -88,8 +74,7 @@ static struct budget *add(struct limiter *l, const struct allowance *a)
 			      .paid_ns = now_ns(l) - BURST_NS };
 	list_init(&b->waiters);
 	list_init(&b->link);
-	memmove((void *)(l->budgets + idx + 1), (void *)(l->budgets + idx),
-		(l->cnt++ - idx) * sizeof(struct budget *));
+	ARRAY_OPEN_GAP(l->budgets, l->cnt, idx);
 	l->budgets[idx] = b;
 	return b;
 }

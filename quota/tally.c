@@ -1,5 +1,6 @@
 #include "quota/tally.h"
 
+#include "base/array.h"
 #include "base/fund.h"
 
 #include <stdlib.h>
@@ -13,16 +14,8 @@ struct tally_entry {
 /* Returns whether the user has an entry. *ret_idx is its position, or the one for a new entry. */
 static bool find(const struct tally *t, uint32_t uid, uint32_t *ret_idx)
 {
-	uint32_t lo = 0, hi = t->cnt;
+	uint32_t lo = ARRAY_SEARCH(i, 0, t->cnt, t->v[i].uid < uid);
 
-	while (lo < hi) {
-		uint32_t mid = lo + (hi - lo) / 2;
-
-		if (t->v[mid].uid < uid)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
 	*ret_idx = lo;
 	return lo < t->cnt && t->v[lo].uid == uid;
 }
@@ -47,11 +40,8 @@ void tally_add(struct tally *t, uint32_t uid, uint64_t amount)
 	if (!amount)
 		return;
 	if (!find(t, uid, &idx)) {
-		if (t->cnt == t->cap) {
-			t->cap = MAX(2 * t->cap, 8U);
-			t->v = fund_realloc(t->v, t->cap, sizeof(*t->v));
-		}
-		memmove(t->v + idx + 1, t->v + idx, (t->cnt++ - idx) * sizeof(*t->v));
+		ARRAY_RESERVE_FUNDED(t->v, t->cnt, t->cap, 8);
+		ARRAY_OPEN_GAP(t->v, t->cnt, idx);
 		t->v[idx] = (struct tally_entry){ .uid = uid };
 	}
 	t->v[idx].amount += amount;

@@ -3,6 +3,8 @@
  */
 #include "raft/raft_impl.h"
 
+#include "base/array.h"
+
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -67,15 +69,8 @@ void raft_free(struct raft *r)
 
 struct raft_message *raft_send(struct raft *r, enum raft_message_kind kind, uint64_t to)
 {
-	if (r->out_cnt == r->out_cap) {
-		unsigned cap = r->out_cap ? r->out_cap * 2 : 16;
-		struct raft_message *out = reallocarray(r->out, cap, sizeof(*out));
-
-		if (!out)
-			return NULL;
-		r->out = out;
-		r->out_cap = cap;
-	}
+	if (ARRAY_RESERVE(r->out, r->out_cnt, r->out_cap, 16))
+		return NULL;
 	r->out[r->out_cnt] =
 		(struct raft_message){ .kind = kind, .from = r->o.id, .to = to, .term = r->term };
 	return &r->out[r->out_cnt++];

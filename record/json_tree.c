@@ -1,5 +1,6 @@
 #include "record/json_tree.h"
 
+#include "base/array.h"
 #include "base/utf8.h"
 #include "record/json.h"
 
@@ -23,15 +24,9 @@ static struct json_node *add(struct builder *b, enum json_type type)
 {
 	struct json_tree *t = b->tree;
 
-	if (t->cnt == t->cap) {
-		uint32_t cap = t->cap ? t->cap * 2 : 64;
-		struct json_node *nodes = realloc(t->nodes, cap * sizeof(*nodes));
-
-		b->is_out_of_memory = !nodes;
-		if (!nodes)
-			return NULL;
-		t->nodes = nodes;
-		t->cap = cap;
+	if (ARRAY_RESERVE(t->nodes, t->cnt, t->cap, 64)) {
+		b->is_out_of_memory = true;
+		return NULL;
 	}
 	t->nodes[t->cnt] = (struct json_node){ .type = type, .next = t->cnt + 1 };
 	return &t->nodes[t->cnt++];

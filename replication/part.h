@@ -24,6 +24,7 @@
 #include "base/completion.h"
 #include "base/limits.h"
 #include "base/list.h"
+#include "base/table.h"
 #include "record/batch.h"
 
 #include <stdbool.h>
@@ -62,8 +63,9 @@ enum be_acks { BE_ACKS_0, BE_ACKS_1, BE_ACKS_ALL };
 struct be_topic {
 	char name[TOPIC_NAME_MAX + 1];
 	char home[TOPIC_NAME_MAX + 1]; /* the name of its directories, objects and shard */
-	char *entry;		       /* owned; its name in the trash, or NULL */
-	uint64_t life;		       /* rises when it is moved to the trash or restored */
+	struct table_link by_id;
+	char *entry;   /* owned; its name in the trash, or NULL */
+	uint64_t life; /* rises when it is moved to the trash or restored */
 	uint8_t id[16];
 	uint64_t serial; /* unique in this process; part of directory node ids */
 	struct parts *all;

@@ -18,6 +18,7 @@
 #include "replication/part_replica.h"
 
 #include "base/log.h"
+#include "base/time/backoff.h"
 #include "store/copy.h"
 #include "store/repair_schedule.h"
 
@@ -73,7 +74,7 @@ static bool pause_is_over(struct part_replica *pr, int64_t max_ms)
 	int64_t now_ms = all_of(pr)->mono_ms;
 
 	if (!rp->retry_ms) {
-		rp->pause_ms = MIN(MAX(2 * rp->pause_ms, (int64_t)RETRY_MS), max_ms);
+		rp->pause_ms = backoff_next_ms(rp->pause_ms, RETRY_MS, max_ms);
 		rp->retry_ms = now_ms + rp->pause_ms;
 	}
 	if (now_ms < rp->retry_ms)

@@ -6,8 +6,6 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#define STORE_BUCKETS_MIN 256U
-
 /* The partitions of a topic get consecutive buckets, so a pass over them stays in the cache. */
 static uint32_t part_hash(const uint8_t topic_id[16], uint32_t partition)
 {
@@ -16,53 +14,23 @@ static uint32_t part_hash(const uint8_t topic_id[16], uint32_t partition)
 
 struct part *store_part_find(const struct store *s, const uint8_t topic_id[16], uint32_t partition)
 {
-	uint32_t h = part_hash(topic_id, partition) & (s->bucket_cnt - 1);
+	TABLE_FOREACH(pos, &s->table, part_hash(topic_id, partition)) {
+		struct part *p = CONTAINER_OF(pos, struct part, by_id);
 
-	for (struct part *p = s->buckets[h]; p; p = p->hash_next)
 		if (p->e.partition == partition && !memcmp(p->e.topic_id, topic_id, 16))
 			return p;
-	return NULL;
-}
-
-static int buckets_grow(struct store *s, uint32_t cnt)
-{
-	struct part **buckets = calloc(cnt, sizeof(struct part *));
-
-	if (!buckets)
-		return -ENOMEM;
-	free(s->buckets);
-	s->buckets = buckets;
-	s->bucket_cnt = cnt;
-	LIST_FOREACH(node, &s->parts) {
-		struct part *p = LIST_ENTRY(node, struct part, all);
-		uint32_t h = part_hash(p->e.topic_id, p->e.partition) & (cnt - 1);
-
-		p->hash_next = buckets[h];
-		buckets[h] = p;
 	}
-	return 0;
-}
-
-int store_part_table_init(struct store *s)
-{
-	return buckets_grow(s, STORE_BUCKETS_MIN);
+	return NULL;
 }
 
 int store_part_get(struct store *s, const uint8_t topic_id[16], uint32_t partition,
 		   struct part **ret)
 {
 	struct part *p = store_part_find(s, topic_id, partition);
-	uint32_t h;
 
 	if (p) {
 		*ret = p;
 		return 0;
-	}
-	if (s->part_cnt >= s->bucket_cnt) {
-		int err = buckets_grow(s, s->bucket_cnt * 2);
-
-		if (err)
-			return err;
 	}
 	p = calloc(1, sizeof(*p));
 	if (!p)
@@ -82,9 +50,7 @@ int store_part_get(struct store *s, const uint8_t topic_id[16], uint32_t partiti
 	list_init(&p->raise_link);
 	list_init(&p->sequences_link);
 	list_init(&p->opening_link);
-	h = part_hash(topic_id, partition) & (s->bucket_cnt - 1);
-	p->hash_next = s->buckets[h];
-	s->buckets[h] = p;
+	hash_table_add(&s->table, &p->by_id, part_hash(topic_id, partition));
 	list_put(&s->parts, &p->all);
 	s->part_cnt++;
 	*ret = p;
@@ -94,12 +60,7 @@ int store_part_get(struct store *s, const uint8_t topic_id[16], uint32_t partiti
 /* Removes the partition from the table without freeing it. */
 void store_part_unlink(struct store *s, struct part *part)
 {
-	struct part **at =
-		&s->buckets[part_hash(part->e.topic_id, part->e.partition) & (s->bucket_cnt - 1)];
-
-	while (*at != part)
-		at = &(*at)->hash_next;
-	*at = part->hash_next;
+	hash_table_remove(&s->table, &part->by_id);
 	if (s->retention.next == &part->all)
 		s->retention.next = part->all.next;
 	list_remove(&part->all);

@@ -1,5 +1,6 @@
 #include "store/sequences.h"
 
+#include "base/array.h"
 #include "base/hash.h"
 
 #include <errno.h>
@@ -29,17 +30,7 @@ static uint64_t key_of(int64_t id)
 /* The index of the first sender whose key is not less than that of id. */
 static unsigned position(const struct sequences *t, int64_t id)
 {
-	unsigned lo = 0, hi = t->cnt;
-
-	while (lo < hi) {
-		unsigned mid = (lo + hi) / 2;
-
-		if (key_of(t->v[mid]->id) < key_of(id))
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
-	return lo;
+	return ARRAY_SEARCH(i, 0, t->cnt, key_of(t->v[i]->id) < key_of(id));
 }
 
 struct sender *sequences_find(const struct sequences *t, int64_t id)
@@ -152,21 +143,14 @@ static struct sender *get_sender(struct sequences *t, int64_t id)
 		return s;
 	if (t->cnt == SENDERS_MAX)
 		evict(t);
-	if (t->cnt == t->cap) {
-		unsigned cap = t->cap ? t->cap * 2 : 4;
-		struct sender **v = reallocarray(t->v, cap, sizeof(struct sender *));
-
-		if (!v)
-			return NULL;
-		t->v = v;
-		t->cap = cap;
-	}
+	if (ARRAY_RESERVE(t->v, t->cnt, t->cap, 4))
+		return NULL;
 	s = calloc(1, sizeof(*s));
 	if (!s)
 		return NULL;
 	s->id = id;
 	i = position(t, id);
-	memmove(t->v + i + 1, t->v + i, (t->cnt++ - i) * sizeof(struct sender *));
+	ARRAY_OPEN_GAP(t->v, t->cnt, i);
 	t->v[i] = s;
 	return s;
 }

@@ -116,7 +116,7 @@ static struct store *store_new(struct disk *d, const struct store_config *config
 	buf_init(&s->removed);
 	s->cache = batch_cache_new();
 	s->scratch = malloc(JOURNAL_FSYNC_MAX);
-	if (!s->scratch || !s->cache || store_part_table_init(s)) {
+	if (!s->scratch || !s->cache) {
 		store_free(s);
 		return NULL;
 	}
@@ -177,7 +177,7 @@ void store_free(struct store *s)
 	batch_cache_free(s->cache);
 	free(s->zeros);
 	free(s->scratch);
-	free(s->buckets);
+	hash_table_fini(&s->table);
 	free(s);
 }
 

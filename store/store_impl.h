@@ -26,6 +26,7 @@
 #define TOPICFS_STORE_STORE_IMPL_H
 
 #include "base/sentence.h"
+#include "base/table.h"
 #include "store/checkpoint.h"
 #include "store/journal.h"
 #include "store/log/cleaner.h"
@@ -121,7 +122,7 @@ struct plog_box {
 
 /* What the store knows of a partition; of most, only the entry. */
 struct part {
-	struct part *hash_next;
+	struct table_link by_id;
 	struct list all;
 	struct checkpoint_entry e; /* what the next checkpoint says; e.point: stable in place */
 	struct plog *plog;	   /* owned; NULL: not opened in this life */
@@ -271,8 +272,8 @@ struct store {
 	void *debt_mem;			  /* the mapping */
 	int debt_fd;
 
-	struct part **buckets;
-	uint32_t bucket_cnt, part_cnt, plog_cnt;
+	struct hash_table table;
+	uint32_t part_cnt, plog_cnt;
 	uint32_t unmade_cnt; /* of part_cnt; no checkpoint knows them */
 	struct list parts;
 	struct list want, points, writing, journaled, raising, dirty, owing, gone, opening;
@@ -405,7 +406,6 @@ int64_t deletion_deadline(const struct store *s);
 void deletion_on_disk(struct store *s);
 
 /* part_table.c */
-MUST_CHECK int store_part_table_init(struct store *s);
 struct part *store_part_find(const struct store *s, const uint8_t topic_id[16], uint32_t partition);
 MUST_CHECK int store_part_get(struct store *s, const uint8_t topic_id[16], uint32_t partition,
 			      struct part **ret);

@@ -1,6 +1,7 @@
 /* The lookups of the cache, and its memory bound; see cache.h. */
 #include "tier/cache_impl.h"
 
+#include "base/array.h"
 #include "base/hash.h"
 #include "store/copy.h"
 
@@ -447,17 +448,7 @@ int tier_cache_manifest(struct tier_cache *c, const struct tier_owner *o,
 
 static uint32_t find_batch(const struct tier_decoded *d, struct tier_point point)
 {
-	uint32_t lo = 0, hi = d->batch_cnt;
-
-	while (lo < hi) {
-		uint32_t mid = lo + (hi - lo) / 2;
-
-		if (tier_ends_after(&d->batches[mid], point))
-			hi = mid;
-		else
-			lo = mid + 1;
-	}
-	return lo;
+	return ARRAY_SEARCH(i, 0, d->batch_cnt, !tier_ends_after(&d->batches[i], point));
 }
 
 static bool still_has(const struct tier_decoded *d, struct tier_point point)

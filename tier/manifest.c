@@ -1,6 +1,7 @@
 /* Encodes, decodes and changes manifests; see manifest.h. */
 #include "tier/manifest.h"
 
+#include "base/array.h"
 #include "base/hash.h"
 
 #include <errno.h>
@@ -271,14 +272,8 @@ int tier_manifest_append(struct tier_manifest *root, const struct tier_entry *ra
 	if (e.span.end <= root->start ||
 	    (last && (last->span.end != e.span.start || last->span.end_pos != e.span.start_pos)))
 		return -ERANGE;
-	if (root->cnt == root->cap) {
-		struct tier_entry *v = realloc(root->v, (2 * (size_t)root->cap + 4) * sizeof(*v));
-
-		if (!v)
-			return -ENOMEM;
-		root->v = v;
-		root->cap = 2 * root->cap + 4;
-	}
+	if (ARRAY_RESERVE(root->v, root->cnt, root->cap, 4))
+		return -ENOMEM;
 	e.blocks = malloc(e.block_cnt * sizeof(*e.blocks));
 	if (!e.blocks)
 		return -ENOMEM;

@@ -10,6 +10,7 @@
  */
 #include "tier/reader_impl.h"
 
+#include "base/array.h"
 #include "store/copy.h"
 
 #include <errno.h>
@@ -271,17 +272,7 @@ static void count_back(const struct query *q, const struct tier_decoded *d, stru
 /* The index of the record that contains the position. */
 static uint32_t record_at(const struct batch *b, uint64_t pos)
 {
-	uint32_t lo = 0, hi = b->head.cnt;
-
-	while (hi - lo > 1) {
-		uint32_t mid = lo + (hi - lo) / 2;
-
-		if (b->head.plain_pos + b->value_pos[mid] <= pos)
-			lo = mid;
-		else
-			hi = mid;
-	}
-	return lo;
+	return ARRAY_SEARCH(i, 1, b->head.cnt, b->head.plain_pos + b->value_pos[i] <= pos) - 1;
 }
 
 /* Moves *idx past skips. Returns false if d, which may be a part of a block, has no more records.

@@ -17,4 +17,11 @@ static inline int64_t backoff_nth_ms(unsigned cnt, int64_t first_ms, int64_t max
 	return first_ms > max_ms >> cnt ? max_ms : first_ms << cnt;
 }
 
+/* The delay that follows last_ms, which is 0 before the first retry. */
+static inline int64_t backoff_next_ms(int64_t last_ms, int64_t first_ms, int64_t max_ms)
+{
+	return 2 * last_ms < first_ms ? backoff_nth_ms(0, first_ms, max_ms)
+				      : backoff_nth_ms(1, last_ms, max_ms);
+}
+
 #endif

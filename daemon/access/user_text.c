@@ -1,5 +1,6 @@
 #include "daemon/access/user_text.h"
 
+#include "base/array.h"
 #include "base/utf8.h"
 
 #include <stdio.h>
@@ -72,7 +73,7 @@ static const char *parse_groups(struct word list, struct user_change *c)
 			continue;
 		if (c->group_cnt == ACCESS_USER_GROUPS_MAX)
 			return "a user can have at most 64 groups";
-		memmove(c->groups + idx + 1, c->groups + idx, (c->group_cnt++ - idx) * sizeof(gid));
+		ARRAY_OPEN_GAP(c->groups, c->group_cnt, idx);
 		c->groups[idx] = gid;
 	}
 	return NULL;

@@ -6,6 +6,7 @@
  */
 #include "daemon/backup/restore.h"
 
+#include "base/array.h"
 #include "base/producer_id.h"
 #include "daemon/producers/producer.h"
 #include "daemon/producers/producer_start.h"
@@ -46,16 +47,8 @@ static int compare(const void *a, const void *b)
 static struct resumed *find(const struct table *all, const struct backup_part *p, int64_t number)
 {
 	const struct resumed want = { p->topic, p->owner.partition, .s.number = number };
-	size_t lo = 0, hi = all->cnt;
+	size_t lo = ARRAY_SEARCH(i, 0, all->cnt, compare(&all->v[i], &want) < 0);
 
-	while (lo < hi) {
-		size_t mid = (lo + hi) / 2;
-
-		if (compare(&all->v[mid], &want) < 0)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
 	if (lo == all->cnt || all->v[lo].topic != want.topic ||
 	    all->v[lo].partition != want.partition)
 		return NULL;

@@ -288,8 +288,6 @@ int broker_topics_init(struct broker *b)
 {
 	struct metadata *md = metalog_state(b->host.meta);
 
-	if (host_topics_init(&b->host))
-		return -ENOMEM;
 	broker_settings_refresh(b);
 	quota_refresh(&b->host);
 	if (b->host.options->relay)

@@ -1,5 +1,6 @@
 #include "daemon/broker/schema_cache.h"
 
+#include "base/array.h"
 #include "base/hash.h"
 
 #include <errno.h>
@@ -169,16 +170,9 @@ static uint64_t key_of(const struct metadata_schema *m)
 static struct cached_schema *find(const struct schema_cache *c, const struct metadata_schema *m,
 				  uint32_t *ret_idx)
 {
-	uint32_t low = 0, high = c->cnt;
+	uint32_t low = ARRAY_SEARCH(
+		i, 0, c->cnt, c->v[i].id != m->id ? c->v[i].id < m->id : c->v[i].key < key_of(m));
 
-	while (low < high) {
-		uint32_t mid = low + (high - low) / 2;
-
-		if (c->v[mid].id != m->id ? c->v[mid].id < m->id : c->v[mid].key < key_of(m))
-			low = mid + 1;
-		else
-			high = mid;
-	}
 	*ret_idx = low;
 	return low < c->cnt && c->v[low].id == m->id && c->v[low].key == key_of(m) ? &c->v[low]
 										   : NULL;
@@ -222,7 +216,7 @@ static struct cached_schema *entry_of(struct schema_cache *c, const struct metad
 		c->cap = 2 * c->cnt + 16;
 		find(c, m, &idx);
 	}
-	memmove(c->v + idx + 1, c->v + idx, (c->cnt++ - idx) * sizeof(*c->v));
+	ARRAY_OPEN_GAP(c->v, c->cnt, idx);
 	c->v[idx] = (struct cached_schema){ .id = m->id, .key = key_of(m) };
 	return &c->v[idx];
 }

@@ -1,5 +1,6 @@
 #include "daemon/broker/values.h"
 
+#include "base/array.h"
 #include "base/hash.h"
 #include "daemon/broker/broker.h"
 #include "daemon/broker/schemas.h"
@@ -84,16 +85,8 @@ static struct value_schema *find_readable(const struct broker *b, const struct i
 					  uint32_t id)
 {
 	const struct values *v = &b->values;
-	size_t low = 0, high = v->cnt;
+	size_t low = ARRAY_SEARCH(i, 0, v->cnt, v->schemas[i].id < id);
 
-	while (low < high) {
-		size_t mid = low + (high - low) / 2;
-
-		if (v->schemas[mid].id < id)
-			low = mid + 1;
-		else
-			high = mid;
-	}
 	for (; low < v->cnt && v->schemas[low].id == id; low++) {
 		if (may_read(b, who, &v->schemas[low]))
 			return &v->schemas[low];

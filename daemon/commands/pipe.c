@@ -2,6 +2,8 @@
 #include "daemon/commands/pipe_impl.h"
 #include "daemon/config/commands.h"
 
+#include "base/time/backoff.h"
+
 #include <errno.h>
 #include <poll.h>
 #include <signal.h>
@@ -20,8 +22,8 @@
 
 static void back_off(struct pipe *p)
 {
-	int64_t delay_ms = p->backoff_ms << MIN(p->s.attempt_cnt - 1, 16U);
-	int64_t end_ms = pipe_now_ms() + MIN(delay_ms, (int64_t)BACKOFF_MAX_MS);
+	int64_t end_ms =
+		pipe_now_ms() + backoff_nth_ms(p->s.attempt_cnt - 1, p->backoff_ms, BACKOFF_MAX_MS);
 
 	while (!p->is_stopped && pipe_now_ms() < end_ms)
 		pipe_input_wait(p, -1, end_ms - pipe_now_ms());

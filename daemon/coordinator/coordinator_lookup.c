@@ -1,23 +1,15 @@
 /* Finds groups, their topics and their labels. It calls no other part of the coordinator. */
 #include "daemon/coordinator/coordinator_impl.h"
 
+#include "base/array.h"
+
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 uint32_t coord_position(const struct coordinator *c, const char *name)
 {
-	uint32_t lo = 0, hi = c->group_cnt;
-
-	while (lo < hi) {
-		uint32_t mid = (lo + hi) / 2;
-
-		if (strcmp(coord_key(c->groups[mid]), name) < 0)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
-	return lo;
+	return ARRAY_SEARCH(i, 0, c->group_cnt, strcmp(coord_key(c->groups[i]), name) < 0);
 }
 
 struct coord_group *coord_find(struct coordinator *c, const char *name)

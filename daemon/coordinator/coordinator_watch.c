@@ -4,6 +4,8 @@
  */
 #include "daemon/coordinator/coordinator_watch.h"
 
+#include "base/array.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -36,20 +38,12 @@ static struct coord_marks *marks_at(const struct coord_watch *w, size_t idx)
 /* Finds or inserts the marks of a topic. */
 static struct coord_marks *get_marks(struct coord_watch *w, const uint8_t id[16])
 {
-	size_t cnt = w->topics.len / sizeof(struct coord_marks), low = 0, high = cnt;
+	size_t cnt = w->topics.len / sizeof(struct coord_marks);
 	struct coord_marks *all = (void *)w->topics.data;
+	size_t low = ARRAY_SEARCH(i, 0, cnt, memcmp(all[i].topic_id, id, 16) < 0);
 
-	while (low < high) {
-		size_t middle = low + (high - low) / 2;
-		int order = memcmp(all[middle].topic_id, id, 16);
-
-		if (!order)
-			return &all[middle];
-		if (order < 0)
-			low = middle + 1;
-		else
-			high = middle;
-	}
+	if (low < cnt && !memcmp(all[low].topic_id, id, 16))
+		return &all[low];
 	w->topics.err = 0;
 	if (buf_reserve(&w->topics, sizeof(*all)))
 		return NULL;

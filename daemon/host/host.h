@@ -28,7 +28,6 @@ struct kafka_front;
 struct mirrors;
 struct producer_shards;
 struct tiering;
-struct topic_map; /* host_topics.c */
 struct txn_shards;
 
 /* The addresses of a broker's Kafka gateway. The gateway announces them periodically. */
@@ -114,7 +113,7 @@ struct host {
 	struct mirrors *mirrors;
 	struct kafka_front *front;
 	struct serials topics; /* be_topics, including deleted ones that are still referenced */
-	struct topic_map *map; /* topics that are not deleted, by id */
+	struct hash_table map; /* topics that are not deleted, by id */
 	/* This broker's membership. */
 	struct store_open_report report;
 	uint64_t incarnation;
@@ -231,7 +230,6 @@ MUST_CHECK bool host_choose_leader(struct host *host, const struct metadata_topi
 void host_log_election(const struct metadata_topic *mt, const struct metadata_cmd *cmd);
 
 /* host_topics.c */
-MUST_CHECK int host_topics_init(struct host *host);
 /* Frees the table and every topic. */
 void host_topics_fini(struct host *host);
 /* Takes ownership of t, whose id must be set, and assigns its serial. */

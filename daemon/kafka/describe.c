@@ -6,6 +6,8 @@
 #include "daemon/kafka/handlers.h"
 #include "protocol/place.h"
 
+#include "base/array.h"
+
 #include <errno.h>
 #include <stdlib.h>
 
@@ -497,18 +499,13 @@ static void in_page(struct call *q, struct page *p)
 static void list_from_start(struct request *r, struct page *p)
 {
 	struct metadata *md = metalog_state(r->host->meta);
-	uint32_t first = 0, end = metadata_live_topic_cnt(md);
+	uint32_t first, end = metadata_live_topic_cnt(md);
 	const struct metadata_topic *mt;
 
-	while (first < end) {
-		uint32_t mid = first + (end - first) / 2;
-		const char *name = metadata_live_topic_at(md, mid)->name;
-
-		if (by_name(&(struct word){ name, strlen(name) }, &p->start.topic) < 0)
-			first = mid + 1;
-		else
-			end = mid;
-	}
+	first = ARRAY_SEARCH(
+		i, 0, end,
+		by_name((struct word[]){ word_of(metadata_live_topic_at(md, i)->name) },
+			&p->start.topic) < 0);
 	end = first + (uint32_t)p->limit + 2;
 	for (; first < end && (mt = metadata_live_topic_at(md, first)); first++) {
 		const struct word name = { mt->name, strlen(mt->name) };

@@ -13,6 +13,8 @@
 
 #include "daemon/kafka/connection.h"
 
+#include "base/table.h"
+
 /* The bytes that a session renders in one round, which keeps the event loop responsive. A session
  * can afford a limit because it serves its partitions in turn. */
 #define FETCH_RENDERED_MAX (4U * MIB)
@@ -56,7 +58,7 @@ struct fetch_entry {
 	size_t held_pos;  /* their position in the response */
 	int64_t sent_start, sent_end;
 	struct list link, dirty_link, watch_link; /* session.entries, .dirty, part->fetchers */
-	struct fetch_entry *next_in_bucket;
+	struct table_link by_key;
 };
 
 struct fetch_session {
@@ -65,9 +67,8 @@ struct fetch_session {
 	bool has_topic_ids;
 	struct list entries, dirty;
 	uint32_t cnt;
-	size_t bytes, charged;	      /* its memory, and how much of that the budget has counted */
-	struct fetch_entry **buckets; /* only if it has an ID */
-	uint32_t bucket_cnt;
+	size_t bytes, charged;	 /* its memory, and how much of that the budget has counted */
+	struct hash_table table; /* only if it has an ID */
 	uint64_t pass;
 	int64_t checked_ms; /* when all entries were last made dirty */
 };

@@ -50,41 +50,21 @@ bool fetch_topic_equals(const struct fetch_topic *a, const struct fetch_topic *b
 
 /* ---- Entries ---- */
 
-static struct fetch_entry **bucket_of(const struct fetch_session *s, const struct fetch_topic *t,
+static uint32_t hash_of(const struct fetch_topic *t, int32_t number)
+{
+	return (uint32_t)hash_xxh3_seed(&number, sizeof(number), t->hash);
+}
+
+static struct fetch_entry *entry_find(const struct fetch_session *s, const struct fetch_topic *t,
 				      int32_t number)
 {
-	return &s->buckets[hash_xxh3_seed(&number, sizeof(number), t->hash) & (s->bucket_cnt - 1)];
-}
+	TABLE_FOREACH(pos, &s->table, hash_of(t, number)) {
+		struct fetch_entry *e = CONTAINER_OF(pos, struct fetch_entry, by_key);
 
-/* Returns the pointer to the entry, or the NULL pointer at the end of its bucket. */
-static struct fetch_entry **slot_of(const struct fetch_session *s, const struct fetch_topic *t,
-				    int32_t number)
-{
-	struct fetch_entry **slot = bucket_of(s, t, number);
-
-	while (*slot && ((*slot)->number != number || !fetch_topic_equals((*slot)->topic, t)))
-		slot = &(*slot)->next_in_bucket;
-	return slot;
-}
-
-static bool grow_buckets(struct fetch_session *s)
-{
-	uint32_t cnt = MAX(2 * s->bucket_cnt, 4U);
-	struct fetch_entry **buckets = calloc(cnt, sizeof(struct fetch_entry *));
-
-	if (!buckets)
-		return false;
-	free(s->buckets);
-	s->buckets = buckets;
-	s->bucket_cnt = cnt;
-	LIST_FOREACH(pos, &s->entries) {
-		struct fetch_entry *e = LIST_ENTRY(pos, struct fetch_entry, link);
-		struct fetch_entry **bucket = bucket_of(s, e->topic, e->number);
-
-		e->next_in_bucket = *bucket;
-		*bucket = e;
+		if (e->number == number && fetch_topic_equals(e->topic, t))
+			return e;
 	}
-	return true;
+	return NULL;
 }
 
 static void entry_free(struct fetch_entry *e)
@@ -101,14 +81,10 @@ static void entry_free(struct fetch_entry *e)
 /* Finds or creates an entry. Returns NULL if the session is full or there is no memory. */
 static struct fetch_entry *entry_get(struct fetch_session *s, struct fetch_topic *t, int32_t number)
 {
-	struct fetch_entry **slot = NULL, *e;
+	struct fetch_entry *e = entry_find(s, t, number);
 
-	if (s->id && s->cnt == s->bucket_cnt && !grow_buckets(s))
-		return NULL;
-	if (s->id)
-		slot = slot_of(s, t, number);
-	if (slot && *slot)
-		return *slot;
+	if (e)
+		return e;
 	e = s->cnt < REQUEST_PARTITIONS_MAX ? malloc(sizeof(*e)) : NULL;
 	if (!e)
 		return NULL;
@@ -124,8 +100,8 @@ static struct fetch_entry *entry_get(struct fetch_session *s, struct fetch_topic
 	list_init(&e->watch_link);
 	s->cnt++;
 	s->bytes += sizeof(*e);
-	if (slot)
-		*slot = e;
+	if (s->id)
+		hash_table_add(&s->table, &e->by_key, hash_of(t, number));
 	return e;
 }
 
@@ -172,12 +148,11 @@ static void in_partition(struct fetch_session *s, struct fetch_topic *t, struct 
 static void in_forgotten(struct fetch_session *s, struct fetch_topic *t, struct call *q)
 {
 	int32_t number = in_i32(q);
-	struct fetch_entry **slot = s->bucket_cnt ? slot_of(s, t, number) : NULL;
-	struct fetch_entry *e = slot ? *slot : NULL;
+	struct fetch_entry *e = entry_find(s, t, number);
 
 	if (!e)
 		return;
-	*slot = e->next_in_bucket;
+	hash_table_remove(&s->table, &e->by_key);
 	entry_free(e);
 }
 
@@ -248,6 +223,6 @@ void fetch_session_free(struct fetch_session *s)
 	LIST_FOREACH_SAFE(pos, tmp, &s->entries)
 		entry_free(LIST_ENTRY(pos, struct fetch_entry, link));
 	set_charge(s, 0);
-	free(s->buckets);
+	hash_table_fini(&s->table);
 	free(s);
 }

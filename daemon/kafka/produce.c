@@ -8,6 +8,7 @@
  */
 #include "daemon/kafka/produce.h"
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/sequence.h"
 #include "daemon/kafka/connection.h"
@@ -59,18 +60,12 @@ static bool is_sequence_error(int error)
 static size_t take_failure(struct buf *all, const struct append *a, struct failure *ret)
 {
 	struct failure *v = (struct failure *)all->data;
-	size_t cnt = all->len / sizeof(*v), lo = 0, hi = cnt;
+	size_t cnt = all->len / sizeof(*v), lo;
 
 	*ret = (struct failure){ .sender = -1 };
-	while (lo < hi) {
-		size_t mid = (lo + hi) / 2;
-
-		if (v[mid].topic != a->topic ? v[mid].topic < a->topic
-					     : v[mid].partition < a->part->partition)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
+	lo = ARRAY_SEARCH(i, 0, cnt,
+			  v[i].topic != a->topic ? v[i].topic < a->topic
+						 : v[i].partition < a->part->partition);
 	if (lo < cnt && v[lo].topic == a->topic && v[lo].partition == a->part->partition) {
 		*ret = v[lo];
 		memmove(v + lo, v + lo + 1, (cnt - lo - 1) * sizeof(*v));

@@ -9,6 +9,8 @@
 #include "daemon/transactions/transactions_describe.h"
 #include "replication/part_inspect.h"
 
+#include "base/array.h"
+
 #include <errno.h>
 #include <stdlib.h>
 
@@ -71,16 +73,9 @@ static void out_writers(struct call *q, const struct writers *all, const struct 
 {
 	const struct txn_writer key = { .topic_serial = le64_load(p->topic->id),
 					.partition = p->number };
-	size_t first = 0, end = all->cnt;
+	size_t first = ARRAY_SEARCH(i, 0, all->cnt, by_partition(&all->v[i], &key) < 0),
+	       end = first;
 
-	while (first < end) {
-		size_t mid = first + (end - first) / 2;
-
-		if (by_partition(&all->v[mid], &key) < 0)
-			first = mid + 1;
-		else
-			end = mid;
-	}
 	while (end < all->cnt && !by_partition(&all->v[end], &key))
 		end++;
 	out_head(q, (int32_t)p->number, ERROR_NONE, NULL, end - first);

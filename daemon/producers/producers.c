@@ -1,5 +1,6 @@
 #include "daemon/producers/producers_impl.h"
 
+#include "base/array.h"
 #include "base/clock.h"
 #include "base/hash.h"
 #include "base/log.h"
@@ -30,17 +31,7 @@ static int compare(const struct producer *p, const uint8_t topic_id[16], const c
 uint32_t producers_position(const struct producers *all, const uint8_t topic_id[16],
 			    const char *name)
 {
-	uint32_t lo = 0, hi = all->cnt;
-
-	while (lo < hi) {
-		uint32_t mid = (lo + hi) / 2;
-
-		if (compare(all->v[mid], topic_id, name) < 0)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
-	return lo;
+	return ARRAY_SEARCH(i, 0, all->cnt, compare(all->v[i], topic_id, name) < 0);
 }
 
 struct producer *producers_find(const struct producers *all, const struct be_topic *t,
@@ -104,9 +95,8 @@ struct producer *producers_add(struct producers *all, struct be_topic *t, const 
 	list_init(&p->by_part);
 	list_put(producers_near(all, p->be.part), &p->by_part);
 	buf_init(&p->tail);
-	memmove(all->v + at + 1, all->v + at, (all->cnt - at) * sizeof(struct producer *));
+	ARRAY_OPEN_GAP(all->v, all->cnt, at);
 	all->v[at] = p;
-	all->cnt++;
 	return p;
 }
 

@@ -3,6 +3,7 @@
  */
 #include "daemon/queue/queues_impl.h"
 
+#include "base/array.h"
 #include "base/fund.h"
 
 #include <stdarg.h>
@@ -337,17 +338,7 @@ void feed_dispatch(struct coord_feed *f)
 
 static uint32_t holder_search(const struct coord_queue *q, const char *name)
 {
-	uint32_t lo = 0, hi = q->holder_cnt;
-
-	while (lo < hi) {
-		uint32_t mid = (lo + hi) / 2;
-
-		if (strcmp(q->holders[mid]->name, name) < 0)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
-	return lo;
+	return ARRAY_SEARCH(i, 0, q->holder_cnt, strcmp(q->holders[i]->name, name) < 0);
 }
 
 /* Frees the holders without leases, and leaves at least half of the table free. */
@@ -382,8 +373,7 @@ struct queue_holder *holder_find(struct coord_queue *q, const char *name, bool c
 	h = fund_calloc(1, sizeof(*h));
 	queue_holder_init(&h->leases);
 	snprintf(h->name, sizeof(h->name), "%s", name);
-	memmove(q->holders + idx + 1, q->holders + idx,
-		(q->holder_cnt++ - idx) * sizeof(struct coord_holder *));
+	ARRAY_OPEN_GAP(q->holders, q->holder_cnt, idx);
 	q->holders[idx] = h;
 	return &h->leases;
 }

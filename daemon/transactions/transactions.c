@@ -3,6 +3,7 @@
  */
 #include "daemon/transactions/transactions_impl.h"
 
+#include "base/array.h"
 #include "base/log.h"
 #include "base/name.h"
 #include "fusefs/session.h"
@@ -19,17 +20,7 @@
 
 static uint32_t position(const struct transactions *all, const char *name)
 {
-	uint32_t lo = 0, hi = all->id_cnt;
-
-	while (lo < hi) {
-		uint32_t mid = (lo + hi) / 2;
-
-		if (strcmp(all->ids[mid]->be.name, name) < 0)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
-	return lo;
+	return ARRAY_SEARCH(i, 0, all->id_cnt, strcmp(all->ids[i]->be.name, name) < 0);
 }
 
 struct txn_id *txn_find(const struct transactions *all, const char *name)
@@ -44,24 +35,16 @@ struct txn_id *txn_add(struct transactions *all, const char *name)
 	uint32_t at = position(all, name);
 	struct txn_id *id;
 
-	if (all->id_cnt == all->id_cap) {
-		uint32_t cap = all->id_cap ? all->id_cap * 2 : 16;
-		struct txn_id **v = realloc(all->ids, cap * sizeof(struct txn_id *));
-
-		if (!v)
-			return NULL;
-		all->ids = v;
-		all->id_cap = cap;
-	}
+	if (ARRAY_RESERVE(all->ids, all->id_cnt, all->id_cap, 16))
+		return NULL;
 	id = calloc(1, sizeof(*id));
 	if (!id)
 		return NULL;
 	snprintf(id->be.name, sizeof(id->be.name), "%s", name);
 	list_init(&id->be.files);
 	id->all = all;
-	memmove(all->ids + at + 1, all->ids + at, (all->id_cnt - at) * sizeof(struct txn_id *));
+	ARRAY_OPEN_GAP(all->ids, all->id_cnt, at);
 	all->ids[at] = id;
-	all->id_cnt++;
 	return id;
 }
 

@@ -1,5 +1,6 @@
 #include "daemon/transactions/transactions_sequence.h"
 
+#include "base/array.h"
 #include "base/name.h"
 #include "replication/core/senders.h"
 
@@ -30,17 +31,7 @@ static int compare(const struct txn_sequence *s, const struct txn_batch *b)
 
 static uint32_t position(const struct txn_sequences *all, const struct txn_batch *b)
 {
-	uint32_t lo = 0, hi = all->cnt;
-
-	while (lo < hi) {
-		uint32_t mid = (lo + hi) / 2;
-
-		if (compare(&all->v[mid], b) < 0)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
-	return lo;
+	return ARRAY_SEARCH(i, 0, all->cnt, compare(&all->v[i], b) < 0);
 }
 
 static int insert(struct txn_sequences *all, uint32_t idx, const struct txn_batch *b,
@@ -50,26 +41,18 @@ static int insert(struct txn_sequences *all, uint32_t idx, const struct txn_batc
 
 	if (all->cnt == TRANSACTION_SEQUENCES_MAX)
 		return -ENOBUFS;
-	if (all->cnt == all->cap) {
-		uint32_t cap = all->cap ? all->cap * 2 : 4;
-		struct txn_sequence *v = reallocarray(all->v, cap, sizeof(*v));
-
-		if (!v)
-			return -ENOMEM;
-		all->v = v;
-		all->cap = cap;
-	}
+	if (ARRAY_RESERVE(all->v, all->cnt, all->cap, 4))
+		return -ENOMEM;
 	topic = strdup(b->topic);
 	if (!topic)
 		return -ENOMEM;
-	memmove(all->v + idx + 1, all->v + idx, (all->cnt - idx) * sizeof(*all->v));
+	ARRAY_OPEN_GAP(all->v, all->cnt, idx);
 	all->v[idx] = (struct txn_sequence){ .topic = topic,
 					     .topic_serial = b->topic_serial,
 					     .partition = b->partition,
 					     .producer = b->producer,
 					     .first = start,
 					     .next = start };
-	all->cnt++;
 	return 0;
 }
 

@@ -7,6 +7,7 @@
  */
 #include "daemon/transactions/transactions_stage.h"
 
+#include "base/array.h"
 #include "base/hash.h"
 #include "base/sequence.h"
 
@@ -215,16 +216,8 @@ static struct txn_lane *lane_new(struct txn_stage *st, const uint8_t id[16], uin
 static struct txn_lane *find_lane(const struct txn_stage *st, const uint8_t id[16],
 				  uint32_t partition, uint32_t *ret_idx)
 {
-	uint32_t lo = 0, hi = st->lane_cnt;
+	uint32_t lo = ARRAY_SEARCH(i, 0, st->lane_cnt, compare(st->lanes[i], id, partition) < 0);
 
-	while (lo < hi) {
-		uint32_t mid = (lo + hi) / 2;
-
-		if (compare(st->lanes[mid], id, partition) < 0)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
 	*ret_idx = lo;
 	return lo < st->lane_cnt && !compare(st->lanes[lo], id, partition) ? st->lanes[lo] : NULL;
 }
@@ -236,43 +229,24 @@ struct txn_lane *stage_lane(struct txn_stage *st, const uint8_t id[16], uint32_t
 
 	if (l)
 		return l;
-	if (st->lane_cnt == st->lane_cap) {
-		uint32_t cap = st->lane_cap ? st->lane_cap * 2 : 4;
-		struct txn_lane **v = reallocarray(st->lanes, cap, sizeof(struct txn_lane *));
-
-		if (!v)
-			return NULL;
-		st->lanes = v;
-		st->lane_cap = cap;
-	}
+	if (ARRAY_RESERVE(st->lanes, st->lane_cnt, st->lane_cap, 4))
+		return NULL;
 	l = lane_new(st, id, partition);
 	if (!l)
 		return NULL;
-	memmove(st->lanes + lo + 1, st->lanes + lo,
-		(st->lane_cnt - lo) * sizeof(struct txn_lane *));
-	st->lane_cnt++;
+	ARRAY_OPEN_GAP(st->lanes, st->lane_cnt, lo);
 	return st->lanes[lo] = l;
 }
 
 int lane_reserve(struct txn_lane *l, const struct stage_record *r)
 {
-	uint32_t cap = l->cap ? l->cap * 2 : 2;
-	struct staged_batch *v;
-
 	if (r->kind == TXN_OFFSETS) {
 		int err = buf_reserve(&l->offsets.entries, r->len);
 
 		l->offsets.entries.err = 0;
 		return err;
 	}
-	if (r->kind == TXN_HELD || l->cnt < l->cap)
-		return 0;
-	v = reallocarray(l->batches, cap, sizeof(*v));
-	if (!v)
-		return -ENOMEM;
-	l->batches = v;
-	l->cap = cap;
-	return 0;
+	return r->kind == TXN_HELD ? 0 : ARRAY_RESERVE(l->batches, l->cnt, l->cap, 2);
 }
 
 void lane_put(struct txn_lane *l, const struct stage_record *r, int64_t at)
@@ -463,17 +437,10 @@ bool transactions_has_batches(struct transactions *all, const struct txn_client 
 /* The offset that was reported for a record that the lane holds. */
 static int64_t offset_of(const struct txn_lane *l, uint32_t sequence)
 {
-	uint32_t lo = 0, hi = l->cnt;
+	uint32_t lo;
 
 	PRE(l->cnt && sequence_diff(sequence, l->batches[0].sequence) >= 0);
-	while (hi - lo > 1) {
-		uint32_t mid = (lo + hi) / 2;
-
-		if (sequence_diff(sequence, l->batches[mid].sequence) >= 0)
-			lo = mid;
-		else
-			hi = mid;
-	}
+	lo = ARRAY_SEARCH(i, 1, l->cnt, sequence_diff(sequence, l->batches[i].sequence) >= 0) - 1;
 	return l->batches[lo].offset + sequence_diff(sequence, l->batches[lo].sequence);
 }
 

@@ -1,22 +1,16 @@
 #include "fusefs/read/range_index.h"
 
+#include "base/array.h"
+
 #include <errno.h>
 #include <stdlib.h>
 
 const struct range_mark *range_index_find(const struct range_index *x, uint64_t pos)
 {
-	size_t low = 0, high = range_index_cnt(x);
+	const size_t cnt = range_index_cnt(x);
 
-	PRE(high);
-	while (high - low > 1) {
-		size_t mid = low + (high - low) / 2;
-
-		if (range_index_at(x, mid)->pos <= pos)
-			low = mid;
-		else
-			high = mid;
-	}
-	return range_index_at(x, low);
+	PRE(cnt);
+	return range_index_at(x, ARRAY_SEARCH(i, 1, cnt, range_index_at(x, i)->pos <= pos) - 1);
 }
 
 static void drop_every_other(struct range_index *x)

@@ -1,5 +1,7 @@
 #include "gateway/security/jwt.h"
 
+#include "base/array.h"
+
 #include <errno.h>
 #include <jose/jose.h>
 #include <stdio.h>
@@ -334,7 +336,7 @@ static int add_group(struct jwt_identity *who, uint32_t gid, char ret_message[SE
 		return 0;
 	if (who->group_cnt == ACCESS_USER_GROUPS_MAX)
 		return REJECT("the token maps to more than %u groups", ACCESS_USER_GROUPS_MAX);
-	memmove(who->groups + idx + 1, who->groups + idx, (who->group_cnt++ - idx) * sizeof(gid));
+	ARRAY_OPEN_GAP(who->groups, who->group_cnt, idx);
 	who->groups[idx] = gid;
 	return 0;
 }

@@ -5,6 +5,7 @@
  */
 #include "metadata/access/acls.h"
 
+#include "base/array.h"
 #include "base/fund.h"
 #include "base/hash.h"
 #include "base/name.h"
@@ -91,17 +92,7 @@ static struct pattern *pattern_of_rule(const struct acls *t, const struct acl_ru
 /* The index of the principal's grant, or of the place for it. */
 static uint32_t grant_idx(const struct pattern *p, const char *principal)
 {
-	uint32_t low = 0, high = p->cnt;
-
-	while (low < high) {
-		uint32_t mid = low + (high - low) / 2;
-
-		if (strcmp(p->grants[mid].principal, principal) < 0)
-			low = mid + 1;
-		else
-			high = mid;
-	}
-	return low;
+	return ARRAY_SEARCH(i, 0, p->cnt, strcmp(p->grants[i].principal, principal) < 0);
 }
 
 static uint32_t bits_of(const struct pattern *p, const char *principal)
@@ -358,8 +349,7 @@ static void add_rule(struct acls *t, const struct acl_rule *rule)
 
 	if (!bits_of(p, rule->principal)) {
 		p->grants = fund_realloc(p->grants, p->cnt + 1, sizeof(*p->grants));
-		memmove(p->grants + idx + 1, p->grants + idx,
-			(p->cnt++ - idx) * sizeof(*p->grants));
+		ARRAY_OPEN_GAP(p->grants, p->cnt, idx);
 		p->grants[idx] = (struct grant){
 			.principal = fund_strndup(rule->principal, ACL_PRINCIPAL_MAX),
 			.gid = (uint32_t)strtoul(strchr(rule->principal, ':') + 1, NULL, 10),

@@ -1,5 +1,6 @@
 #include "metadata/access/quotas.h"
 
+#include "base/array.h"
 #include "base/fund.h"
 #include "base/utf8.h"
 #include "metadata/access/removed.h"
@@ -177,23 +178,12 @@ static int compare(const struct quota_name *a, const struct quota_name *b)
 static struct quota *find(const struct quotas *all, const struct quota_name *entity,
 			  uint32_t *ret_idx)
 {
-	uint32_t lo = 0, hi = all ? all->cnt : 0;
+	const uint32_t cnt = all ? all->cnt : 0;
+	const uint32_t idx = ARRAY_SEARCH(i, 0, cnt, compare(all->v[i]->quota.entity, entity) < 0);
 
-	while (lo < hi) {
-		uint32_t mid = lo + (hi - lo) / 2;
-		int order = compare(all->v[mid]->quota.entity, entity);
-
-		if (!order) {
-			*ret_idx = mid;
-			return &all->v[mid]->quota;
-		}
-		if (order < 0)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
-	*ret_idx = lo;
-	return NULL;
+	*ret_idx = idx;
+	return idx < cnt && !compare(all->v[idx]->quota.entity, entity) ? &all->v[idx]->quota
+									: NULL;
 }
 
 const struct quota *quotas_at(const struct access *a, uint32_t idx)
@@ -319,13 +309,8 @@ static struct quota *insert(struct quotas *all, uint32_t idx, const struct quota
 			memcpy(at, name.text, name.len);
 		at += name.len;
 	}
-	if (all->cnt == all->cap) {
-		all->cap = MAX(2 * all->cap, 8U);
-		all->v = (struct quota_entry **)fund_realloc((void *)all->v, all->cap,
-							     sizeof(struct quota_entry *));
-	}
-	memmove((void *)(all->v + idx + 1), (void *)(all->v + idx),
-		(all->cnt++ - idx) * sizeof(struct quota_entry *));
+	ARRAY_RESERVE_FUNDED(all->v, all->cnt, all->cap, 8);
+	ARRAY_OPEN_GAP(all->v, all->cnt, idx);
 	all->v[idx] = e;
 	return &e->quota;
 }

@@ -1,5 +1,6 @@
 #include "metadata/access/removed.h"
 
+#include "base/array.h"
 #include "base/fund.h"
 
 #include <errno.h>
@@ -22,17 +23,7 @@ static const struct removed *table_of(const struct access *a)
 /* The number of entries with a lower uid. */
 static uint32_t count_below(const struct removed *t, uint32_t uid)
 {
-	uint32_t low = 0, high = t->cnt;
-
-	while (low < high) {
-		uint32_t mid = low + (high - low) / 2;
-
-		if (t->v[mid]->uid < uid)
-			low = mid + 1;
-		else
-			high = mid;
-	}
-	return low;
+	return ARRAY_SEARCH(i, 0, t->cnt, t->v[i]->uid < uid);
 }
 
 static void drop(struct removed *t, uint32_t idx)
@@ -84,7 +75,7 @@ static void add(struct removed *t, const struct user_change *c)
 			return;
 	if (t->cnt == t->cap)
 		grow(t);
-	memmove(t->v + idx + 1, t->v + idx, (t->cnt++ - idx) * sizeof(struct access_user *));
+	ARRAY_OPEN_GAP(t->v, t->cnt, idx);
 	t->v[idx] = entry_new(c);
 	if (t->cnt > REMOVED_USERS_MAX)
 		drop(t, count_below(t, ACCESS_UID_FIRST));

@@ -1,5 +1,6 @@
 #include "metadata/audit/outbox.h"
 
+#include "base/array.h"
 #include "base/fund.h"
 
 #include <errno.h>
@@ -17,10 +18,7 @@ void audit_outbox_put(struct audit_outbox *o, int64_t time_ms, uint32_t weight, 
 
 	*r = (struct audit_record){ .time_ms = time_ms, .weight = weight, .len = len };
 	memcpy(r->text, text, len);
-	if (o->cnt == o->cap) {
-		o->cap = MAX(2 * o->cap, 16U);
-		o->v = fund_realloc(o->v, o->cap, sizeof(struct audit_record *));
-	}
+	ARRAY_RESERVE_FUNDED(o->v, o->cnt, o->cap, 16);
 	o->v[o->cnt++] = r;
 	o->weight += weight;
 }

@@ -1,5 +1,6 @@
 #include "mirror/source/convert.h"
 
+#include "base/array.h"
 #include "record/codec.h"
 
 #include <endian.h>
@@ -345,17 +346,10 @@ static int convert_records(struct converter *v, struct buf *out, const char **re
 static struct aborted *find_aborted(const struct converter *v)
 {
 	const struct aborted key = { v->batch.producer_id, batch_end(&v->batch) - 1, false };
-	size_t low = 0, high = v->in.aborted_cnt;
+	size_t low = ARRAY_SEARCH(i, 0, v->in.aborted_cnt,
+				  compare_aborted(&v->in.aborted[i], &key) <= 0);
 	struct aborted *a;
 
-	while (low < high) {
-		size_t mid = low + (high - low) / 2;
-
-		if (compare_aborted(&v->in.aborted[mid], &key) <= 0)
-			low = mid + 1;
-		else
-			high = mid;
-	}
 	a = low ? &v->in.aborted[low - 1] : NULL;
 	return a && key.producer_id >= 0 && a->producer_id == key.producer_id && !a->has_ended
 		       ? a

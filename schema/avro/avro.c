@@ -1,5 +1,6 @@
 #include "schema/avro/avro_impl.h"
 
+#include "base/array.h"
 #include "base/buf.h"
 #include "schema/decimal.h"
 
@@ -42,15 +43,8 @@ static struct avro_type *add_type(struct compile *c, enum avro_kind kind, uint32
 	struct avro *a = c->a;
 	struct avro_type *t;
 
-	if (a->type_cnt == a->type_cap) {
-		uint32_t cap = a->type_cap ? 2 * a->type_cap : 16;
-		struct avro_type **types = realloc(a->types, cap * sizeof(struct avro_type *));
-
-		if (!types)
-			return NULL;
-		a->types = types;
-		a->type_cap = cap;
-	}
+	if (ARRAY_RESERVE(a->types, a->type_cnt, a->type_cap, 16))
+		return NULL;
 	t = calloc(1, sizeof(*t));
 	if (!t)
 		return NULL;

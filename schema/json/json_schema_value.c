@@ -4,6 +4,7 @@
  */
 #include "schema/json/json_schema_impl.h"
 
+#include "base/array.h"
 #include "base/hash.h"
 
 #include <errno.h>
@@ -149,16 +150,8 @@ bool values_has(const struct json_tree *all, const struct hashed_value *v, uint3
 		const struct json_tree *t, uint32_t at, uint64_t *steps)
 {
 	uint64_t hash = value_hash(t, at, steps);
-	uint32_t low = 0, high = cnt;
+	uint32_t low = ARRAY_SEARCH(i, 0, cnt, v[i].hash < hash);
 
-	while (low < high) {
-		uint32_t middle = low + (high - low) / 2;
-
-		if (v[middle].hash < hash)
-			low = middle + 1;
-		else
-			high = middle;
-	}
 	for (; low < cnt && v[low].hash == hash && *steps; low++)
 		if (value_is_equal(t, at, all, v[low].at, steps))
 			return true;

@@ -1,6 +1,8 @@
 /* Loads a Protobuf schema and its imports, and owns their memory. */
 #include "schema/proto/proto_impl.h"
 
+#include "base/array.h"
+
 #include <ctype.h>
 #include <errno.h>
 #include <search.h>
@@ -124,20 +126,13 @@ void proto_put_camel(struct buf *out, const char *name, bool is_capital)
 const struct proto_node *proto_find_number(const struct proto_node *type, int64_t number)
 {
 	struct proto_node **v = type->by_number;
-	uint32_t low = 0, high = type->member_cnt;
+	uint32_t low, high = type->member_cnt;
 
 	/* Most fields are numbered from 1 without gaps. */
 	if (type->kind == PROTO_MESSAGE && number > 0 && number <= high &&
 	    v[number - 1]->number == number)
 		return v[number - 1];
-	while (low < high) {
-		uint32_t middle = low + (high - low) / 2;
-
-		if (v[middle]->number < number)
-			low = middle + 1;
-		else
-			high = middle;
-	}
+	low = ARRAY_SEARCH(i, 0, high, v[i]->number < number);
 	return low < type->member_cnt && v[low]->number == number ? v[low] : NULL;
 }
 

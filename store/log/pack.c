@@ -1,5 +1,7 @@
 #include "store/log/pack.h"
 
+#include "base/array.h"
+
 #include <errno.h>
 #include <stdlib.h>
 #include <zstd.h>
@@ -74,17 +76,7 @@ int pack_get(struct disk *d, int fd, uint64_t file_len, struct pack **ret)
 /* Returns the index of the frame that contains pos, which must be before the end of the data. */
 static uint32_t find_frame(const struct pack *pk, uint64_t pos)
 {
-	uint32_t from = 0, to = pk->cnt;
-
-	while (to - from > 1) {
-		uint32_t mid = from + (to - from) / 2;
-
-		if (pk->frames[mid].data_pos <= pos)
-			from = mid;
-		else
-			to = mid;
-	}
-	return from;
+	return ARRAY_SEARCH(i, 1, pk->cnt, pk->frames[i].data_pos <= pos) - 1;
 }
 
 uint64_t pack_frame_end(const struct pack *pk, uint64_t pos)

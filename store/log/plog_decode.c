@@ -1,6 +1,8 @@
 /* Reads and decodes single batches, and caches the results. */
 #include "store/log/plog_impl.h"
 
+#include "base/array.h"
+
 #include <errno.h>
 #include <malloc.h>
 #include <stdlib.h>
@@ -303,17 +305,7 @@ const struct batch *segment_cached_compressed(const struct segment *seg, uint64_
 
 uint32_t batch_record_at(const struct batch *b, uint64_t pos)
 {
-	uint32_t lo = 0, hi = b->head.cnt;
-
-	while (hi - lo > 1) {
-		uint32_t mid = lo + (hi - lo) / 2;
-
-		if (b->value_pos[mid] <= pos - b->head.plain_pos)
-			lo = mid;
-		else
-			hi = mid;
-	}
-	return lo;
+	return ARRAY_SEARCH(i, 1, b->head.cnt, b->value_pos[i] <= pos - b->head.plain_pos) - 1;
 }
 
 int segment_match_time(const struct meta_scan *s, const struct batch_head *h, int64_t min_ms,

@@ -1,5 +1,6 @@
 #include "daemon/kafka/admin/admin_job.h"
 
+#include "base/array.h"
 #include "base/name.h"
 #include "daemon/access/access_file.h"
 #include "daemon/kafka/gateways.h"
@@ -61,17 +62,8 @@ struct admin_item *admin_add(struct admin_job *job)
 	/* A request for partitions also has an item for each topic. */
 	if (job->cnt == REQUEST_PARTITIONS_MAX + ALL_SHARES(TOPIC_CNT_MAX))
 		in->err = -EMSGSIZE;
-	if (!in->err && job->cnt == job->cap) {
-		struct admin_item *items =
-			reallocarray(job->items, 2 * (size_t)job->cap + 1, sizeof(*items));
-
-		if (!items) {
-			in->err = -ENOMEM;
-			return NULL;
-		}
-		job->items = items;
-		job->cap = 2 * job->cap + 1;
-	}
+	if (!in->err)
+		in->err = ARRAY_RESERVE(job->items, job->cnt, job->cap, 1);
 	if (in->err)
 		return NULL;
 	job->items[job->cnt] = (struct admin_item){ .job = job };

@@ -2,6 +2,8 @@
 #include "daemon/kafka/groups/group_job.h"
 #include "daemon/kafka/groups/summary.h"
 
+#include "base/array.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -173,17 +175,8 @@ static int by_target(const void *a, const void *b)
 static size_t find_target(const struct buf *all, uint32_t slot)
 {
 	const struct group_share *v = (const struct group_share *)all->data;
-	size_t low = 0, high = all->len / sizeof(*v);
 
-	while (low < high) {
-		size_t middle = low + (high - low) / 2;
-
-		if (v[middle].target < slot)
-			low = middle + 1;
-		else
-			high = middle;
-	}
-	return low;
+	return ARRAY_SEARCH(i, 0, all->len / sizeof(*v), v[i].target < slot);
 }
 
 static void out_target(struct call *q, const struct buf *all, uint32_t slot)

@@ -8,6 +8,8 @@
 #include "gateway/kafka/topic_id.h"
 #include "protocol/offset_list.h"
 
+#include "base/array.h"
+
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -59,17 +61,8 @@ static int by_partition(const void *a, const void *b)
 static size_t find_start(const struct offsets *o, struct word topic, int32_t number)
 {
 	const struct start key = { .topic = topic, .number = number };
-	size_t low = 0, high = start_cnt(o);
 
-	while (low < high) {
-		size_t middle = low + (high - low) / 2;
-
-		if (by_partition(start_at(o, middle), &key) < 0)
-			low = middle + 1;
-		else
-			high = middle;
-	}
-	return low;
+	return ARRAY_SEARCH(i, 0, start_cnt(o), by_partition(start_at(o, i), &key) < 0);
 }
 
 static bool is_of_topic(const struct offsets *o, size_t idx, struct word topic)
