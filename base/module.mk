@@ -6,9 +6,11 @@ base_SRC := acl.c assert.c buf.c cert_list.c duration.c fund.c hash.c id_scope.c
 base_LIBS := -lxxhash -lisal -lpcre2-8
 base_TESTS := test_blockpool.c test_buf.c test_duration.c test_hash.c test_id_scope.c \
 	test_containers.c test_name.c test_pattern.c test_rfc3339.c test_serials.c test_utf8.c
+base_CHECKS := produce_programs sweep_broker test_store
 
 # Timers and backoff.
 FOLDERS += base/time
 PURE += base/time
 base/time_SRC := timer.c
 base/time_TESTS := test_timer.c
+base/time_CHECKS := consume_waits clocks

@@ -6,11 +6,16 @@ fusefs_SRC := attr.c caller.c errors.c file_ops.c fs.c handle.c listing.c lock.c
 fusefs_USES := record replication/part.h protocol fusefs quota
 fusefs_LIBS := -lfuse3
 fusefs_TESTS := test_errors.c test_lock.c test_range_index.c test_slots.c test_view.c
+fusefs_CHECKS := produce_programs consume_programs names_forgotten cluster consume_poll \
+	consume_waits control_split coordinators group_access mixed mode_checks \
+	produce_large_pages relay_replays service_stopped slow_disk topic_internal turns \
+	visibility_rules
 
 # The permission checks of the mount and the socket.
 FOLDERS += fusefs/permission
 fusefs/permission_SRC := permission.c recheck.c target.c
 fusefs/permission_USES := record replication/part.h fusefs protocol/group_file.h
+fusefs/permission_CHECKS := acl_table mode_checks acl_rules link_files mixed
 
 # Files that accept records and schemas.
 FOLDERS += fusefs/write
@@ -18,6 +23,9 @@ fusefs/write_SRC := access_file.c batch.c conditional.c control_file.c json_line
 	held_line.c line_syntax.c partition.c produce.c reply.c session_close.c \
 	producer_file.c rdwr.c refused.c schema_file.c schema_text.c
 fusefs/write_USES := record replication/part.h fusefs
+fusefs/write_CHECKS := produce_programs control_pieces produce_tail produce_repeated turns \
+	acl_rules cluster_acked_offset compact_table produce_answers produce_json_refused \
+	produce_long refusal_tail relay_moved_state relay_replays same_calls
 
 # Files that return records and status.
 FOLDERS += fusefs/read
@@ -26,6 +34,8 @@ fusefs/read_SRC := answer.c bytes_range.c consume.c gathered.c inode_size.c rang
 	range_size.c range_walk.c render.c text.c verifiers.c waiting.c window.c window_range.c \
 	window_wire.c
 fusefs/read_USES := record replication/part.h fusefs
+fusefs/read_CHECKS := consume_programs shell_tools range_size range_follow retention_stale \
+	compact_end compact_holes consume_msg consume_poll consume_seek group_batches turns
 
 # The files below groups/ in the mount.
 FOLDERS += fusefs/groups
@@ -33,35 +43,44 @@ fusefs/groups_SRC := group_files.c group_names.c join.c member.c member_lines.c 
 	member_state.c member_window.c peek.c stream_end.c stream_name.c worker.c worker_render.c
 fusefs/groups_TESTS := test_stream_name.c
 fusefs/groups_USES := record replication/part.h fusefs protocol
+fusefs/groups_CHECKS := group_streams queue_streams group_away group_batches \
+	group_commit_modes group_ends group_large group_seek group_topics relay_moved_state \
+	relay_replays
 
 # The files below transactions/ in the mount.
 FOLDERS += fusefs/transactions
 fusefs/transactions_SRC := transaction_file.c transaction_errors.c transaction_guard.c \
 	transaction_names.c
 fusefs/transactions_USES := record replication/part.h fusefs
+fusefs/transactions_CHECKS := transaction_*
 
 # The files below links/ in the mount.
 FOLDERS += fusefs/links
 fusefs/links_SRC := link_file.c link_names.c
 fusefs/links_USES := record replication/part.h fusefs
+fusefs/links_CHECKS := link_files
 
 # inotify events for new records.
 FOLDERS += fusefs/watch
 fusefs/watch_SRC := watch_events.c watch_ops.c watch_table.c
 fusefs/watch_USES := record replication/part.h fusefs
+fusefs/watch_CHECKS := inotify_*
 
 # Forwarding FUSE requests to another broker, and serving them there.
 FOLDERS += fusefs/forward
 fusefs/forward_SRC := guest.c guest_origin.c guest_scope.c remote.c remote_attr.c remote_ids.c \
 	remote_members.c remote_ops.c remote_shards.c remote_transaction.c remote_workers.c
 fusefs/forward_USES := record replication/part.h fusefs
+fusefs/forward_CHECKS := cluster_pieces cluster coordinators
 
 # File operations for the clients of the broker's socket.
 FOLDERS += fusefs/socket
 fusefs/socket_SRC := custom_io.c open_file.c path.c service.c
 fusefs/socket_USES := record replication/part.h protocol fusefs
+fusefs/socket_CHECKS := socket_*
 
 # Open files that survive a restart of the broker.
 FOLDERS += fusefs/restart
 fusefs/restart_SRC := member_restart.c relay.c relay_held.c resume.c window_restart.c
 fusefs/restart_USES := record replication/part.h fusefs
+fusefs/restart_CHECKS := cluster_relay queue_unclean_election relay_moments relay_replays

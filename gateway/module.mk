@@ -5,6 +5,7 @@ gateway/client_SRC := budget.c cgroup.c liveness.c reporter.c \
 	mount_socket.c program.c refusal.c scan.c secret_file.c shares.c text.c usage.c user.c
 gateway/client_USES := record protocol quota
 gateway/client_TESTS := test_cgroup.c test_scan.c
+gateway/client_CHECKS := http_publish kafka_topics gateway_hung_broker shares_connections
 
 # TLS connections and logins. The certificates and tokens are reloaded when their files change.
 FOLDERS += gateway/security
@@ -15,11 +16,13 @@ gateway/security_USES := record gateway/client metadata/access metadata/catalog.
 	io/bundle.h
 gateway/security_LIBS := -lgnutls -ljose -ljansson -lcurl -lpthread
 gateway/security_TESTS := test_backoff.c test_scram.c
+gateway/security_CHECKS := users_logins oidc_*
 
 # The filter language of topicfs-http.
 FOLDERS += gateway/http/filter
 gateway/http/filter_SRC := filter_match.c filter_parse.c
 gateway/http/filter_USES := gateway/client gateway/http/limits.h
+gateway/http/filter_CHECKS := http_filter*
 
 # topicfs-http, with the console in console/.
 FOLDERS += gateway/http
@@ -42,28 +45,34 @@ http_ASSETS := openapi.json console/api.js console/broker.js console/browse.js \
 	console/transactions.js console/trash.js console/value.js \
 	console/access.js console/acls.js console/quotas.js console/users.js \
 	console/link.js console/linkcommands.js console/links.js console/linktables.js
+gateway/http_CHECKS := http_publish http_users console_groups console_records http_consume \
+	http_group http_joined
 
 # Its endpoints for the schema registry.
 FOLDERS += gateway/http/registry
 gateway/http/registry_SRC := registry.c registry_change.c registry_config.c \
 	registry_sent.c
 gateway/http/registry_USES := record gateway/client gateway/http
+gateway/http/registry_CHECKS := schemas_*
 
 # Its endpoints for users, ACLs and quotas.
 FOLDERS += gateway/http/access
 gateway/http/access_SRC := acl_calls.c quota_calls.c sign_in.c table.c user_calls.c
 gateway/http/access_USES := record gateway/client gateway/security gateway/http metadata/access
+gateway/http/access_CHECKS := access_http
 
 # Its endpoints for links.
 FOLDERS += gateway/http/links
 gateway/http/links_SRC := link_calls.c link_command.c link_status.c
 gateway/http/links_USES := gateway/client gateway/http
+gateway/http/links_CHECKS := http_links
 
 # The frames that topicfs-kafka relays to the broker, and the conversion of their batches.
 FOLDERS += gateway/kafka/relay
 gateway/kafka/relay_SRC := batches.c frame.c relay.c
 gateway/kafka/relay_USES := record protocol gateway/kafka/limits.h
 gateway/kafka/relay_TESTS := test_batches.c test_relay.c
+gateway/kafka/relay_CHECKS := kafka_summaries
 
 # topicfs-kafka.
 FOLDERS += gateway/kafka
@@ -73,9 +82,11 @@ gateway/kafka_USES := record protocol quota gateway/client gateway/security gate
 	io/bundle.h
 gateway/kafka_LIBS := -lpthread
 gateway/kafka_TESTS := test_error.c test_workers.c
+gateway/kafka_CHECKS := kafka_share_users kafka_users
 
 # Its share groups, which are the queues of the mount.
 FOLDERS += gateway/kafka/share
 gateway/kafka/share_SRC := acknowledge.c acquire.c session.c share_configs.c share_fetch.c \
 	share_group.c share_offsets.c
 gateway/kafka/share_USES := record protocol gateway/client gateway/kafka
+gateway/kafka/share_CHECKS := kafka_share*

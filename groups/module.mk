@@ -6,6 +6,7 @@ groups_SRC := assign.c assign_flow.c assign_sticky.c group.c group_managed.c gro
 	queue.c queue_chunks.c queue_keys.c queue_record.c queue_request.c request.c
 groups_TESTS := test_assign.c test_assign_sticky.c test_group.c test_group_members.c \
 	test_group_offsets.c test_group_record.c test_queue.c test_request.c
+groups_CHECKS := group_shares model_groups model_queue queue_poison resumed_members
 
 # The members of a group that are Kafka clients.
 FOLDERS += groups/kafka
@@ -14,3 +15,4 @@ groups/kafka_SRC := roster.c roster_classic.c roster_consumer.c roster_core.c ro
 	roster_record.c roster_step.c
 groups/kafka_USES := groups protocol
 groups/kafka_TESTS := test_roster.c
+groups/kafka_CHECKS := kafka_members members rude

@@ -4,3 +4,4 @@ io_SRC := beside.c bundle.c disk.c machine.c own.c pool.c priority.c reclaim.c r
 io_USES := store/disk
 io_LIBS := -luring -lpthread
 io_TESTS := test_io_disk.c test_large_pages.c test_overlay.c test_pool.c test_reclaim.c
+io_CHECKS := restart_killed service_descriptors

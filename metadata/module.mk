@@ -16,6 +16,7 @@ metadata_TESTS := test_balance.c test_group_config.c test_metadata.c test_metada
 	test_metadata_replica.c test_metadata_rescue.c test_metadata_roles.c \
 	test_metadata_subject.c test_metadata_tier.c test_metadata_trash.c test_placement.c \
 	test_setting.c test_topic_config.c
+metadata_CHECKS := topic_config cluster_relay known tiered
 
 # Its links and mirrors.
 FOLDERS += metadata/links
@@ -24,6 +25,7 @@ metadata/links_SRC := metadata_demotion.c metadata_link.c metadata_link_codec.c 
 	metadata_mirror.c
 metadata/links_TESTS := test_metadata_link.c
 metadata/links_USES := metadata
+metadata/links_CHECKS := link_files mirror_reverse mirrors
 
 # Users, ACLs and quotas.
 FOLDERS += metadata/access
@@ -32,11 +34,13 @@ metadata/access_SRC := access.c acl_binding.c acl_text.c acls.c quota_text.c quo
 	scope.c user_change.c users.c
 metadata/access_USES := metadata/catalog.h quota
 metadata/access_TESTS := test_acls.c test_quotas.c test_removed.c test_users.c
+metadata/access_CHECKS := acl_rules acl_indirect
 
 # The outbox of audit records, and the command that manages it.
 FOLDERS += metadata/audit
 PURE += metadata/audit
 metadata/audit_SRC := audit.c outbox.c
+metadata/audit_CHECKS := audit*
 
 # The table of every versioned feature, with the wire version that introduced it.
 FOLDERS += metadata/versions
@@ -44,3 +48,4 @@ PURE += metadata/versions
 metadata/versions_SRC := versions.c
 metadata/versions_USES := metadata quota
 metadata/versions_TESTS := test_versions.c
+metadata/versions_CHECKS := cluster_finalize

@@ -4,6 +4,7 @@
 #   F_USES    what it may include besides itself and base: a folder with its subfolders, or a header
 #   F_LIBS    the libraries that it links
 #   F_TESTS   its unit tests, in tests/unit/F
+#   F_CHECKS  the other tests that `make check` runs for it, the most important first; * is allowed
 #
 # A folder in PURE makes no system calls and reads no clock. tests/tidy/tidy checks USES and PURE.
 
@@ -33,3 +34,8 @@ product_SRC := $(foreach f,$(FOLDERS),$(call sources,$(f))) daemon/main.c gatewa
 list-folders:
 	@printf '%s\n' \
 		$(foreach f,$(FOLDERS),'$(f) $(if $(filter $(f),$(PURE)),pure,-) $($(f)_USES)')
+
+# For tests/lib/affected.py.
+.PHONY: list-checks
+list-checks:
+	@printf '%s\n' $(foreach f,$(FOLDERS),'$(f) $($(f)_CHECKS)')

@@ -3,3 +3,4 @@ FOLDERS += quota
 PURE += quota
 quota_SRC := limiter.c memory.c tally.c
 quota_TESTS := test_limiter.c test_memory.c test_tally.c
+quota_CHECKS := quota_* shares_connections

@@ -6,3 +6,4 @@ record_SRC := codec.c compressed.c format.c framing.c framing_zstd.c json.c json
 record_LIBS := -lyajl -lz -lsnappy -llz4 -lzstd
 record_TESTS := test_format.c test_json.c test_json_time.c test_json_tree.c test_record_wire.c \
 	test_codec.c test_framing.c
+record_CHECKS := produce_json produce_batch kafka_stored test_copy

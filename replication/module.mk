@@ -2,6 +2,8 @@
 FOLDERS += replication/core
 PURE += replication/core
 replication/core_SRC := flights.c replica.c
+replication/core_CHECKS := cluster_relay cluster known model_replica test_replica \
+	flush_rules streaming
 
 # A partition, wherever its replicas are: append, read, fetch and repair.
 FOLDERS += replication
@@ -15,3 +17,7 @@ replication_SRC := part.c part_append.c part_append_send.c part_append_serve.c \
 replication_USES := record store tier replication/core
 replication_TESTS := test_part_cursor.c test_part_opening.c test_part_send.c \
 	test_flights.c test_part_tier.c test_replica.c
+replication_CHECKS := cluster_relay cluster known transaction_rules fsync_rules \
+	kafka_sequences tiered trim_rules cluster_slow_disk commit_rules conditional idle \
+	kafka_cluster_sequences mirror_reverse pause_rules sequence_rules skip_rules streaming \
+	tier_rules turns visibility_rules

@@ -2,6 +2,7 @@
 FOLDERS += store/disk
 PURE += store/disk
 store/disk_SRC := disk.c overlay.c
+store/disk_CHECKS := verify_use
 
 # One partition's log: segments, indexes, compaction and compression.
 FOLDERS += store/log
@@ -11,12 +12,17 @@ store/log_SRC := clean.c cleaner.c damage.c debt.c index.c marker.c pack.c plog.
 	plog_back.c plog_decode.c plog_records.c rewrite.c scrub.c segment.c segment_pack.c
 store/log_USES := record store/disk
 store/log_LIBS := -lzstd
+store/log_CHECKS := data_files test_clean test_plog test_plog_compressed test_skips \
+	test_clean_damage test_plog_damage sweep_store sweep_clean test_cleaning test_index \
+	damage_matrix group_descriptors model_plog sweep_copy sweep_import test_debt test_store \
+	test_store_end tier_local_retention
 
 # The records that a replica must keep: those that it drops, and tombstones that others lack.
 FOLDERS += store/replica
 PURE += store/replica
 store/replica_SRC := dropped.c tombstones.c
 store/replica_USES := store
+store/replica_CHECKS := cluster_relay cluster
 
 # One data directory: journal, checkpoint, recovery, background jobs, export and import.
 FOLDERS += store
@@ -32,3 +38,6 @@ store_TESTS := test_checkpoint.c test_clean.c test_clean_damage.c test_cleaning.
 	test_marker.c test_opening.c test_owed.c test_pack.c test_plog.c test_plog_compressed.c \
 	test_plog_damage.c test_plog_time.c test_retention.c test_scrub.c test_sequences.c \
 	test_sequences_log.c test_skips.c test_store.c test_store_end.c test_unopened.c
+store_CHECKS := restart_killed sweep_store sweep_copy sweep_clean sweep_full \
+	cluster_full_vote commit_rules damage_matrix kafka_stored refusal_deleted sweep_import \
+	sweep_topics test_metalog test_verify

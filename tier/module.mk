@@ -6,3 +6,4 @@ tier_SRC := cache.c cache_load.c cache_spill.c extent.c key.c manifest.c range.c
 tier_USES := record store
 tier_LIBS := -lzstd
 tier_TESTS := test_formats.c test_signs.c test_snapshot.c
+tier_CHECKS := tier_restore tier_repair_sources tier_rules

@@ -5,6 +5,7 @@ all programs of `make build-mount`. A script also depends on the modules that it
 paths that it quotes. A quoted directory includes all of its files, except for cases.
 """
 import dataclasses
+import fnmatch
 import functools
 import hashlib
 import os
@@ -16,10 +17,13 @@ LISTS = {"mount": "tests/mount/cases", "golden": "tests/golden/cases",
          "mount-long": "tests/mount/cases_long"}
 # The folders of tests/mount whose cases test how records are written to disk and read from it.
 STORAGE_FOLDERS = ("storage", "topics", "restart", "tier", "exactly_once")
+VERSION = "daemon/config/version.h"
 BUILD_RULES = ("Makefile", "mk/", "tests/lib/suite")
 CASE_RUNNER = ("tests/lib/run", "tests/lib/waits.py", "tests/lib/lib.sh", "tests/lib/sys")
 QUOTED_PATH = re.compile(r"""["'/]((?:docs|examples|deploy|debian|tools)(?=["'/])[\w./-]*"""
                          r"""|tests/(?!mount/\W)[\w./-]+|README\.md)""")
+# What only `make slow-tools` installs.
+SLOW_TOOLS = re.compile(r"release\(\"|uutils|data-tools|MinIO|Minio|Seaweed|javac|rustc")
 # The assumed seconds of a test that has not been timed yet.
 SECONDS = {"unit": 2, "fuzz": 5, "sim": 25, "fault": 35, "mount": 4, "golden": 4, "slow": 20,
            "mount-long": 600}
@@ -38,7 +42,8 @@ class Tree:
         self.root = root
         files = files or self.output(*"git ls-files -z -co --exclude-standard".split()).split("\0")
         self.files = {name for name in files if os.path.isfile(f"{root}/{name}")}
-        for method in ("text", "direct", "closure", "under", "digest", "own", "built_from"):
+        for method in ("text", "direct", "closure", "under", "digest", "own", "built_from",
+                       "patches", "named", "inputs"):
             setattr(self, method, functools.cache(getattr(self, method)))
 
     def output(self, *argv: str) -> str:
@@ -144,9 +149,24 @@ class Tree:
                 for name in sorted(self.under("tests/broken/")) if name.endswith(".patch")}
 
     def patch_inputs(self) -> dict[str, frozenset[str]]:
-        """A patch depends only on itself, the files that it changes, and the code of its tests."""
-        return {name: frozenset((name, *files)).union(*map(self.own, tests))
+        """A patch depends on itself, the files that it changes, and the code of its tests. A change
+        elsewhere can blind a test too, so for a release it depends on all inputs of its tests."""
+        inputs = self.inputs if os.environ.get("RELEASE") else self.own
+        return {name: frozenset((name, *files, VERSION)).union(*map(inputs, tests))
                 for name, (files, tests) in self.patches().items()}
+
+    @functools.cached_property
+    def checks(self) -> dict[str, list[str]]:
+        """The patterns of test names that each folder lists in its module.mk."""
+        lines = self.output("make", "-s", "list-checks").splitlines()
+        return {folder: patterns for folder, *patterns in map(str.split, lines)}
+
+    def named(self, file: str) -> list[Test]:
+        """Returns the tests that a file's folder names, in their order, and then its unit tests."""
+        folder = max((f for f in self.checks if file.startswith(f + "/")), key=len, default="")
+        return [test for pattern in self.checks.get(folder, ()) for test in self.tests
+                if fnmatch.fnmatch(test.name, pattern)] + \
+            [test for test in self.tests if os.path.dirname(test.file) == "tests/unit/" + folder]
 
     def changed(self, base: str) -> set[str]:
         """Returns the files that differ from the merge base with `base`, and untracked files."""
@@ -160,23 +180,28 @@ class Tree:
                ) -> tuple[list[Test], list[Test]]:
         """Returns the affected tests that fit into the budget, and the other affected tests. The
         tests closest to the change come first."""
-        product = {name for name in changed if not name.startswith("tests/")}
         headers = {os.path.splitext(name)[0] + ".h" for name in changed}
-        folders = {"tests/unit/" + os.path.dirname(name) for name in product}
-        words = {word.rstrip("s") for name in product for word in re.findall("[a-z]{3,}", name)}
+        places = {test: place for name in sorted(changed)
+                  for place, test in enumerate(self.named(name))}
         detectors = {test for files, tests in self.patches().values() if changed & set(files)
                      for test in tests}
 
-        def shared_words(test: Test) -> int:
-            return len(words & {word.rstrip("s") for word in re.split("[/_.]", test.file)})
-
         def distance(test: Test) -> int:
             return [test.file in changed,
-                    test in detectors or bool(headers & self.direct(test.file)),
-                    os.path.dirname(test.file) in folders or bool(changed & self.own(test)),
-                    shared_words(test) > 0,
+                    test in detectors or places.get(test) == 0
+                    or test.layer == "unit" and bool(headers & self.direct(test.file)),
+                    test in places,
+                    bool(changed & self.own(test)),
                     "quick" in test.flags,
                     True].index(True)
+
+        def max_distance(test: Test) -> int:
+            """The fuzzers need a build of their own, and some slow cases need more tools."""
+            if test.layer == "mount-long":
+                return -1
+            if "slow" in test.flags:
+                return 0 if SLOW_TOOLS.search(self.text(test.file)) else 2
+            return 0 if test.layer == "fuzz" else 4
 
         def seconds(test: Test) -> float:
             """Includes one second to link or start the test."""
@@ -185,11 +210,9 @@ class Tree:
 
         chosen, left = [], []
         for test in sorted((t for t in self.tests if changed & self.inputs(t)),
-                           key=lambda t: (distance(t), -shared_words(t), seconds(t))):
-            # The fuzzers need a build of their own, and slow cases may need more tools.
-            max_distance = -1 if test.layer == "mount-long" else \
-                0 if test.layer == "fuzz" or "slow" in test.flags else 4
-            is_chosen = distance(test) <= max_distance and seconds(test) <= budget_s
+                           key=lambda t: (distance(t), t.layer != "unit", places.get(t, 0),
+                                          seconds(t))):
+            is_chosen = distance(test) <= max_distance(test) and seconds(test) <= budget_s
             budget_s -= seconds(test) if is_chosen else 0
             (chosen if is_chosen else left).append(test)
         return chosen, left
