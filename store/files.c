@@ -322,7 +322,7 @@ int store_mend_partition_id(struct store *s, const char *dir, const uint8_t id[1
 	char path[SEGMENT_PATH_MAX];
 	uint8_t got[16];
 	struct buf b;
-	bool same, is_unread;
+	bool same, is_unread, is_blank;
 	int err;
 
 	partition_id_path(dir, path);
@@ -330,14 +330,17 @@ int store_mend_partition_id(struct store *s, const char *dir, const uint8_t id[1
 	err = store_read_file(s, path, &b);
 	same = !err && !texts_get_partition((const char *)b.data, b.len, got) &&
 	       !memcmp(got, id, 16);
+	/* The file is never synced, so a power loss can leave it empty or filled with zeros. */
+	is_blank = !err && (!b.len || (!*b.data && !memcmp(b.data, b.data + 1, b.len - 1)));
 	buf_fini(&b);
 	if (same || (err && err != -EIO && !store_is_missing(err)))
 		return err;
 	is_unread = err == -EIO;
 	LOG_AT(LOG_WARN, path, 0, "%s: recreated from the topic ID",
-	       is_unread ? "read error from the device"
-	       : err	 ? "missing"
-			 : "corrupt at position 0");
+	       is_unread  ? "read error from the device"
+	       : err	  ? "missing"
+	       : is_blank ? "no data at position 0, as after a power loss"
+			  : "corrupt at position 0");
 	if (!store_put_partition_id(s->disk, dir, id))
 		return 0;
 	/* Without it the heads of segments tell; a full disk must not keep the log from readers. */

@@ -102,8 +102,9 @@ static int dir_repair(struct store *s, const char *dir, const uint8_t topic_id[1
 {
 	int err;
 
+	/* The file is never synced, so this is normal after a power loss. */
 	LOG_AT(LOG_WARN, dir, 0,
-	       "partition.metadata is missing or corrupt at position 0; recreated");
+	       "partition.metadata is missing or has no topic ID at position 0; recreated");
 	err = store_put_partition_id(s->disk, dir, topic_id);
 	/* The name is neither a directory nor a link to one. */
 	if (err == -ENOTDIR || err == -ELOOP || err == -ENOENT) {

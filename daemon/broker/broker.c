@@ -523,6 +523,25 @@ static int register_broker(struct broker *b, char *sentence)
 	return 0;
 }
 
+/* The controller checks this at the registration too, but brokers that have each other's
+ * directories cannot elect a controller. */
+static int check_node(const struct host *host, char *ret_message)
+{
+	const struct raft_members *members = raft_members(quorum_raft(host->meta));
+	uint32_t owner = 0;
+
+	for (unsigned i = 0; i < members->cnt && owner != host->options->node; i++) {
+		uint32_t node = quorum_node(members->v[i].id);
+
+		if (members->v[i].id == quorum_id(node, store_directory_id(host->store)))
+			owner = node;
+	}
+	if (!owner || owner == host->options->node)
+		return 0;
+	return sentence_refuse(ret_message, "this data directory belongs to node %u, not %u", owner,
+			       host->options->node);
+}
+
 static int open_metadata(struct broker *b, char *sentence)
 {
 	struct quorum_options quorum;
@@ -530,8 +549,9 @@ static int open_metadata(struct broker *b, char *sentence)
 
 	if (b->host.cluster) {
 		cluster_serve(b->host.cluster, &b->host, &quorum);
-		return metalog_open_quorum(b->host.store, on_applied, b, &quorum,
-					   b->host.mono_us / 1000, &b->host.meta, sentence);
+		r = metalog_open_quorum(b->host.store, on_applied, b, &quorum,
+					b->host.mono_us / 1000, &b->host.meta, sentence);
+		return r ?: check_node(&b->host, sentence);
 	}
 	r = metalog_open(b->host.store, on_applied, b, &b->host.meta, sentence);
 	if (!r && b->host.options->bucket) {
