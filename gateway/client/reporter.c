@@ -9,7 +9,9 @@
 #include <poll.h>
 #include <signal.h>
 #include <stdarg.h>
+#include <stdatomic.h>
 #include <stdio.h>
+#include <time.h>
 #include <unistd.h>
 
 #define RETRY_MS 1000
@@ -19,7 +21,8 @@
 /* Like the log, this is global, because events occur in every part of a gateway. */
 static struct {
 	const struct mount *mount;
-	pthread_mutex_t lock; /* guards the rest */
+	_Atomic int64_t status_ms; /* when this connection received its last status; 0: never */
+	pthread_mutex_t lock;	   /* guards the rest */
 	struct gateway_report report;
 	struct {
 		reporter_callback *call;
@@ -157,6 +160,21 @@ static void publish(const struct gateway_status *status, bool is_live)
 	pthread_mutex_unlock(&self.lock);
 }
 
+static int64_t now_ms(void)
+{
+	struct timespec now;
+
+	clock_gettime(CLOCK_MONOTONIC, &now);
+	return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+}
+
+int64_t reporter_silence_ms(void)
+{
+	int64_t status_ms = self.status_ms;
+
+	return status_ms ? now_ms() - status_ms : 0;
+}
+
 static void converse(int fd)
 {
 	struct gateway_status status;
@@ -167,8 +185,10 @@ static void converse(int fd)
 		take_report(&frame);
 		if (!exchange(fd, &frame) || gateway_status_decode(frame.data, frame.len, &status))
 			break;
+		self.status_ms = now_ms();
 		publish(&status, true);
 	}
+	self.status_ms = 0;
 	buf_fini(&frame);
 	close(fd);
 }

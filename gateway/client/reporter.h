@@ -23,6 +23,9 @@ void reporter_subscribe(reporter_callback *call, void *ctx);
 MUST_CHECK bool reporter_start(enum gateway_kind kind, uint16_t port, const struct mount *m);
 /* No callback runs afterwards. The thread is not joined, because a mount can block it. */
 void reporter_stop(void);
+/* The age of the running broker's last status, which it sends every REPORT_PERIOD_MS. Returns 0
+ * while the broker is stopped, starting or reloading, and if it accepts no reports. */
+int64_t reporter_silence_ms(void);
 
 /* Counts an event. The broker gets the description of the last one. */
 void reporter_count(enum gateway_event event, const char *fmt, ...) PRINTF_LIKE(2, 3);

@@ -163,6 +163,9 @@ static void close_conn(struct conn *c)
 		loop_watch(c->loop, &c->watch, 0);
 		return;
 	}
+	/* A stalled broker would keep its descriptor of the connection open. */
+	if (c->uplink.state == UPLINK_LENT)
+		shutdown(c->watch.fd, SHUT_RDWR);
 	login_end(&c->client);
 	c->is_closed = true;
 	end_input(c);

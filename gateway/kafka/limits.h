@@ -61,6 +61,9 @@
 #define KAFKA_TEND_MS 2000
 /* How often a connection checks whether the broker is cut off from the group coordinators. */
 #define KAFKA_WATCH_MS 1000
+/* A broker is stalled if it sends no status for this long. With the default session timeout, other
+ * brokers have taken over by then. */
+#define KAFKA_SILENCE_MS 7000
 /* The topics, and the partitions, of one request. The broker has the same limit for its own. */
 #define KAFKA_OFFSETS_MAX 131072U
 /* One user's share of a gateway's share sessions. Each can occupy a worker thread. Kafka's default

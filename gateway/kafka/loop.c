@@ -4,6 +4,7 @@
 #include "quota/memory.h"
 
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
 #include <time.h>
@@ -25,7 +26,8 @@ struct loop {
 	int64_t now_ms;
 	struct list timers[TIMER_KIND_CNT];
 	struct watch wakeup; /* an eventfd */
-	struct job end, stop;
+	struct job end, dismiss, stop;
+	atomic_bool is_dismiss_posted;
 	pthread_mutex_t lock; /* guards `jobs` */
 	struct list jobs;
 	struct codecs *codecs;
@@ -173,6 +175,15 @@ static void on_end(struct job *job)
 	run_timers(l, TIMER_IDLE, INT64_MAX);
 }
 
+static void on_dismiss(struct job *job)
+{
+	struct loop *l = CONTAINER_OF(job, struct loop, dismiss);
+
+	l->is_dismiss_posted = false;
+	on_end(&l->end);
+	l->is_ending = false;
+}
+
 static void on_stop(struct job *job)
 {
 	CONTAINER_OF(job, struct loop, stop)->is_stopped = true;
@@ -189,6 +200,7 @@ struct loop *loop_new(void)
 	for (int kind = 0; kind < TIMER_KIND_CNT; kind++)
 		list_init(&l->timers[kind]);
 	l->end.run = on_end;
+	l->dismiss.run = on_dismiss;
 	l->stop.run = on_stop;
 	l->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
 	l->wakeup = (struct watch){ eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK), 0, on_wakeup };
@@ -204,6 +216,12 @@ struct loop *loop_new(void)
 void loop_end(struct loop *l)
 {
 	loop_post(l, &l->end);
+}
+
+void loop_dismiss(struct loop *l)
+{
+	if (!atomic_exchange(&l->is_dismiss_posted, true))
+		loop_post(l, &l->dismiss);
 }
 
 void loop_free(struct loop *l)

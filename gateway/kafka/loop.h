@@ -33,6 +33,8 @@ struct loop;
 struct loop *loop_new(void);
 /* Makes all idle timers expire, with loop_is_ending() set. Any thread may call it. */
 void loop_end(struct loop *l);
+/* Like loop_end(), but only for the current connections. Do not call it after loop_end(). */
+void loop_dismiss(struct loop *l);
 /* Stops the thread. Accepts NULL. */
 void loop_free(struct loop *l);
 bool loop_is_ending(const struct loop *l);

@@ -57,6 +57,18 @@ void nodes_on_status(void *ctx, const struct gateway_status *status, bool is_liv
 				: "serving the members of groups again");
 }
 
+bool nodes_are_several(struct kafka *k)
+{
+	struct word line;
+	unsigned cnt = 0;
+
+	pthread_mutex_lock(&k->lock);
+	for (size_t pos = 0; text_line(&k->brokers, &pos, &line);)
+		cnt++;
+	pthread_mutex_unlock(&k->lock);
+	return cnt > 1;
+}
+
 /* Returns the node ID of the broker that this gateway is registered with, or 0. Sets *ret_is_taken
  * if another gateway has replaced it there. */
 static int32_t find_self(const struct kafka *k, const struct buf *brokers, bool *ret_is_taken)

@@ -4,6 +4,7 @@
 #include "gateway/client/cgroup.h"
 #include "gateway/kafka/conn.h"
 #include "gateway/kafka/limits.h"
+#include "gateway/kafka/nodes.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -17,7 +18,29 @@ struct server {
 	struct loop *loops[KAFKA_LOOPS_MAX];
 	unsigned loop_cnt, next_loop;
 	bool is_starved; /* the last accept failed for lack of descriptors or memory */
+	bool is_stalled; /* the broker is silent, so clients must use other gateways */
 };
+
+/* Closes all connections when the broker stalls. The clients of a single broker have nowhere else
+ * to go, so they keep waiting for the outcome of their requests. */
+static void watch_broker(struct server *s)
+{
+	bool was_stalled = s->is_stalled;
+
+	s->is_stalled =
+		reporter_silence_ms() >= KAFKA_SILENCE_MS && nodes_are_several(s->conns.kafka);
+	if (was_stalled && !s->is_stalled)
+		fprintf(stderr, "topicfs kafka: accepting connections again\n");
+	if (was_stalled || !s->is_stalled)
+		return;
+	for (unsigned i = 0; i < s->loop_cnt; i++)
+		loop_dismiss(s->loops[i]);
+	reporter_count(GATEWAY_REJECTED, "because the broker was not responding");
+	fprintf(stderr,
+		"topicfs kafka: the broker has not responded for %d s; closing all connections, so "
+		"that clients use other gateways\n",
+		KAFKA_SILENCE_MS / 1000);
+}
 
 /* Accepts one connection. Returns false if a resource has run out. */
 static bool accept_one(struct server *s, const struct gateway_listener *l)
@@ -31,6 +54,11 @@ static bool accept_one(struct server *s, const struct gateway_listener *l)
 	if (fd < 0)
 		return errno != EMFILE && errno != ENFILE && errno != ENOBUFS && errno != ENOMEM;
 	address_print_host(&from, peer);
+	if (s->is_stalled) {
+		reporter_count(GATEWAY_REJECTED, "from %s: the broker was not responding", peer);
+		close(fd);
+		return true;
+	}
 	why = conn_start(&s->conns, s->loops[s->next_loop++ % s->loop_cnt], l, fd, peer);
 	if (why) {
 		fprintf(stderr, "topicfs kafka: rejected a connection from %s: %s\n", peer, why);
@@ -50,8 +78,9 @@ void server_accept(struct server *s)
 	while (!wait[0].revents) {
 		bool was_starved = s->is_starved;
 
-		if (poll(wait, 1 + all->cnt, -1) < 0)
+		if (poll(wait, 1 + all->cnt, KAFKA_WATCH_MS) < 0)
 			continue;
+		watch_broker(s);
 		s->is_starved = false;
 		for (unsigned i = 0; i < all->cnt && !s->is_starved; i++)
 			s->is_starved = wait[1 + i].revents && !accept_one(s, &all->v[i]);
