@@ -144,6 +144,7 @@ static void request_votes(struct raft *r, enum raft_message_kind kind, uint64_t 
 /* Starts a new term as a candidate. Votes are requested once the term is saved. */
 static void start_election(struct raft *r)
 {
+	PRE(r->role == RAFT_PRECANDIDATE);
 	r->role = RAFT_CANDIDATE;
 	r->term++;
 	r->vote = r->o.id;
@@ -267,8 +268,12 @@ static int take_entries(struct raft *r, const struct raft_message *m)
 		uint64_t index = m->index + 1 + i;
 		int err;
 
-		if (index <= r->snap_index || raft_term_at(r, index) == e->term)
+		if (index <= r->snap_index ||
+		    (index <= raft_last(r) && raft_term_at(r, index) == e->term))
 			continue;
+		/* Only a faulty leader contradicts a committed entry. */
+		if (index <= r->commit)
+			return -EBADMSG;
 		if (index <= raft_last(r))
 			raft_log_cut(r, index);
 		err = raft_log_put(r, e->term, e->kind, e->data, e->len);
@@ -418,6 +423,7 @@ void raft_on_saved(struct raft *r, uint64_t number)
 	if (r->vote_for) {
 		struct raft_message *a = raft_send(r, RAFT_VOTE, r->vote_for);
 
+		ASSERT(r->vote_for == r->vote);
 		if (a)
 			a->ok = true;
 		r->vote_for = 0;
@@ -430,6 +436,7 @@ void raft_on_written(struct raft *r, uint64_t write, uint64_t index)
 	PRE(write <= r->write_cnt);
 	if (write <= r->write_void || index <= r->stable)
 		return;
+	ASSERT(index <= raft_last(r));
 	r->stable = index;
 	if (r->role == RAFT_LEADER)
 		raft_lead_commit(r);
@@ -517,6 +524,19 @@ int64_t raft_deadline(const struct raft *r)
 
 /* ---- Output ---- */
 
+/* Checks the state before the caller acts on it. These invariants hold whatever a peer sends. */
+static void check(const struct raft *r)
+{
+	ASSERT(r->snap_index <= r->commit && r->commit <= raft_last(r));
+	ASSERT(r->snap_index <= r->stable && r->stable <= raft_last(r));
+	ASSERT(r->matched <= raft_last(r));
+	ASSERT(r->snap_index <= r->members_index && r->members_index <= raft_last(r));
+	ASSERT(r->save_done <= r->save_cnt && r->write_void <= r->write_cnt);
+	ERGO(r->role == RAFT_CANDIDATE, r->vote == r->o.id && !r->leader);
+	ERGO(r->role == RAFT_LEADER, r->vote == r->o.id && r->leader == r->o.id);
+	ERGO(r->role == RAFT_LEADER, raft_term_at(r, raft_last(r)) == r->term);
+}
+
 /* Fills in a queued message's entries. Returns false to drop it, if it is from an earlier term or
  * this node is no longer the leader. */
 static bool finish_message(struct raft *r, struct raft_message *m)
@@ -547,6 +567,7 @@ void raft_take(struct raft *r, struct raft_update *ret)
 {
 	unsigned cnt = 0;
 
+	check(r);
 	raft_take_save(r, ret);
 	ret->commit = r->commit;
 	if (r->role == RAFT_LEADER)

@@ -39,6 +39,8 @@ static void update_peers(struct raft *r)
 
 void raft_lead_begin(struct raft *r)
 {
+	/* A vote that a power loss could undo would allow a second leader in this term. */
+	PRE(r->role == RAFT_CANDIDATE && raft_is_saved(r));
 	r->role = RAFT_LEADER;
 	r->leader = r->o.id;
 	r->peer_cnt = 0;
@@ -69,6 +71,7 @@ void raft_lead_commit(struct raft *r)
 	unsigned cnt = 0;
 	bool is_member = false;
 
+	PRE(r->role == RAFT_LEADER);
 	for (unsigned i = 0; i < r->members.cnt; i++) {
 		const struct raft_peer *p = peer_of(r, r->members.v[i].id);
 		bool is_self = r->members.v[i].id == r->o.id;
@@ -168,6 +171,7 @@ void raft_lead_send(struct raft *r)
 		bool is_due = r->now_ms - p->sent_ms >= r->o.heartbeat_ms;
 		bool has_news = p->next <= raft_last(r) || p->told < r->commit;
 
+		ASSERT(p->match < p->next && p->match <= raft_last(r));
 		if (!is_due && (p->sent || !has_news))
 			continue;
 		if (p->next <= r->snap_index)
@@ -207,6 +211,9 @@ void raft_lead_on_answer(struct raft *r, const struct raft_message *m)
 		p->sent = 0;
 		return;
 	}
+	/* This leader has sent no such entry. */
+	if (m->index > raft_last(r))
+		return;
 	p->refused = UINT64_MAX;
 	if (m->index > p->match) {
 		p->match = m->index;

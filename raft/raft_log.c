@@ -123,6 +123,7 @@ int raft_log_put(struct raft *r, uint64_t term, enum raft_entry_kind kind, const
 void raft_log_cut(struct raft *r, uint64_t index)
 {
 	PRE(index > r->commit && index > r->snap_index);
+	PRE(r->role != RAFT_LEADER);
 	r->write_void = r->write_cnt;
 	while (raft_last(r) >= index)
 		free(r->log[--r->log_cnt].data);
@@ -156,6 +157,7 @@ static void drop_first(struct raft *r, size_t cnt)
 void raft_log_reset(struct raft *r, uint64_t index, uint64_t term,
 		    const struct raft_members *members)
 {
+	PRE(index > r->commit);
 	drop_first(r, r->log_cnt);
 	r->snap_index = r->stable = r->commit = r->matched = index;
 	r->snap_term = term;

@@ -94,6 +94,25 @@ static void have(struct fixture *f, uint64_t from, uint64_t index)
 			.kind = RAFT_APPENDED, .from = from, .ok = true, .index = index });
 }
 
+static void test_impossible_messages_are_rejected(void **state)
+{
+	struct raft_entry other = { .term = 3, .kind = RAFT_NOOP };
+	struct raft_message append = { .kind = RAFT_APPEND,
+				       .from = 2,
+				       .to = SELF,
+				       .term = 3,
+				       .entries = &other,
+				       .entry_cnt = 1 };
+	struct fixture *f = *state;
+
+	assert_true(raft_restore_commit(f->r, 2, 2));
+	assert_int_equal(raft_on_message(f->r, 0, &append), -EBADMSG);
+	assert_int_equal(raft_last_index(f->r), 2);
+	elect(f);
+	have(f, 2, UINT64_MAX);
+	assert_int_equal(raft_match(f->r, 2), 0);
+}
+
 /* Figure 8 of the Raft paper: a majority has entry 2, but a leader of term 3 could overwrite it. */
 static void test_an_old_entry_is_agreed_on_with_one_of_the_term(void **state)
 {
@@ -335,6 +354,8 @@ static void test_members_as_bytes(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(test_impossible_messages_are_rejected, setup,
+						teardown),
 		CASE(test_an_old_entry_is_agreed_on_with_one_of_the_term),
 		CASE(test_members_change_one_by_one_and_not_before_the_term_has_begun),
 		CASE(test_a_leader_that_is_removed_leads_until_that_is_agreed_on),
