@@ -114,7 +114,7 @@ daemon/cluster_SRC := cluster.c cluster_addresses.c cluster_bootstrap.c \
 	cluster_plan.c cluster_rebalance.c cluster_scope.c cluster_throttle.c \
 	cluster_fitness.c cluster_peers.c cluster_rejoin.c cluster_send.c cluster_versions.c \
 	cluster_compress.c cluster_stop.c codec_queue.c wire.c wire_compressed.c wire_version.c \
-	cluster_health.c
+	cluster_health.c cluster_loss.c
 daemon/cluster_USES := daemon/config/version.h metadata/versions \
 	protocol store net raft metadata replication fusefs daemon/metalog \
 	daemon/host daemon/coordinator daemon/producers daemon/transactions daemon/access record

@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "io/machine.h"
+#include "io/mount_id.h"
 #include "io/own.h"
 #include "io/pool.h"
 #include "io/reclaim.h"
@@ -598,6 +599,11 @@ static int io_os_fd(struct disk *d, int fd)
 	return fd;
 }
 
+static uint64_t io_mount_id(struct disk *d)
+{
+	return mount_id_of(io_disk_of(d)->dir_fd);
+}
+
 static const struct disk_ops IO_DISK_OPS = {
 	.open = io_open,
 	.close = io_close,
@@ -621,6 +627,7 @@ static const struct disk_ops IO_DISK_OPS = {
 	.space_of = io_space_of,
 	.open_on_device = io_open_on_device,
 	.boot_id = io_boot_id,
+	.mount_id = io_mount_id,
 	.random = io_random,
 	.submit = io_submit,
 	.reap = io_reap,

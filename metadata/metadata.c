@@ -457,6 +457,10 @@ static void move(struct metadata *md, const struct metadata_cmd *cmd, struct met
 		move_group(md, cmd, ret);
 	else
 		move_topic(md, cmd, ret);
+	if (cmd->kind == METADATA_OVERRIDES ||
+	    (cmd->kind == METADATA_VERSION && !cmd->upgrade.node))
+		for (uint32_t i = 0; i < md->topics.cnt; i++)
+			ret->placements |= metadata_update_flush(md, metadata_topic_at(md, i));
 	md->generation++;
 }
 

@@ -50,6 +50,13 @@ enum metadata_duty {
 	DUTY_REMOVED, /* nothing: it is none any more, and only its number is remembered */
 };
 
+/* How far flush.messages=1 covers the committed records of a partition. */
+enum metadata_flush {
+	METADATA_FLUSH_OFF,
+	METADATA_FLUSH_PENDING,	 /* older records may still be unsynced */
+	METADATA_FLUSH_COMPLETE, /* every ISR member has synced every committed record */
+};
+
 /*
  * Who keeps a partition of a cluster, and who leads it. Bit i of the sets stands for replicas[i].
  * metadata_replica.c has the rules.
@@ -57,13 +64,18 @@ enum metadata_duty {
 struct metadata_partition {
 	uint32_t replicas[REPLICA_MAX]; /* node ids, in the order of preference */
 	uint8_t replica_cnt;
-	uint8_t in_sync;  /* has all that was acknowledged */
-	uint8_t marked;	  /* it may have lost some of it, and has not caught up since */
-	uint8_t joined;	  /* was in sync once */
-	uint8_t leaving;  /* goes when enough others are in sync */
-	uint32_t leader;  /* node; 0: none */
-	int32_t epoch;	  /* rises with each leader, and when a replica is added */
-	uint32_t version; /* rises with each change of anything here, and when a replica starts */
+	uint8_t in_sync;    /* has all that was acknowledged */
+	uint8_t marked;	    /* it may have lost some of it, and has not caught up since */
+	uint8_t joined;	    /* was in sync once */
+	uint8_t leaving;    /* goes when enough others are in sync */
+	uint8_t has_synced; /* is marked, but has kept all that it had synced */
+	uint8_t flush;	    /* enum metadata_flush */
+	uint32_t leader;    /* node; 0: none */
+	int32_t epoch;	    /* rises with each leader, and when a replica is added */
+	uint32_t version;   /* rises with each change of anything here, and when a replica starts */
+	/* The last delete-records that some replica may have missed, and its leader epoch. */
+	int32_t trim_epoch;
+	int64_t trim_offset;
 };
 
 /* The internal topics whose usual name a user may have taken. See metadata_roles.c. */
@@ -400,6 +412,12 @@ bool metadata_has_shares(const struct metadata *md);
 uint32_t metadata_kept_cnt(const struct metadata *md, uint32_t node);
 /* Of a topic of a cluster: how many replicas have to be in sync for appends to be taken. */
 unsigned metadata_min_insync(const struct metadata_topic *t, uint32_t partition);
+/* The live ISR members that have lost nothing but their page cache. */
+uint8_t metadata_survivors(const struct metadata *md, const struct metadata_partition *p);
+/* For a message that has named a missing broker: the cost of continuing without it, and the remedy.
+ * NULL if the partition has no survivor, so that any record is at risk. */
+const char *metadata_risk(const struct metadata *md, const struct metadata_topic *t,
+			  const struct metadata_partition *p);
 
 /*
  * Makes the state that of a broker alone, in another cluster and one index further; the caller

@@ -397,7 +397,7 @@ void metadata_cmd_encode(const struct metadata_cmd *cmd, struct buf *out)
 		flags |= METADATA_CMD_NEW_COMPRESSION;
 	if (metadata_cmd_creates_mirror(cmd))
 		flags |= METADATA_CMD_MIRROR;
-	if (cmd->uses_shares)
+	if (cmd->kind == METADATA_JOIN ? cmd->has_synced : cmd->uses_shares)
 		flags |= METADATA_CMD_SHARES;
 	buf_put_u8(out, version_of(cmd) | flags);
 	buf_put_u8(out, (uint8_t)cmd->kind);
@@ -481,7 +481,7 @@ static int get_insync(struct cursor *c, struct metadata_cmd *cmd)
 	if (c->err)
 		return -EBADMSG;
 	for (unsigned i = 0; i < cmd->insync_cnt; i++)
-		if (cmd->insync[(i + 1) * METADATA_INSYNC_LEN - 1] > METADATA_INSYNC_DROP)
+		if (cmd->insync[(i + 1) * METADATA_INSYNC_LEN - 1] > METADATA_INSYNC_TRIM)
 			return -EPROTONOSUPPORT;
 	return 0;
 }
@@ -692,7 +692,8 @@ int metadata_cmd_decode(const void *data, size_t len, struct metadata_cmd *ret)
 	if (cmd.kind == METADATA_BROKER || cmd.kind == METADATA_JOIN)
 		cmd.defaults_to_producer = has_new_compression;
 	is_mirror = version & METADATA_CMD_MIRROR;
-	cmd.uses_shares = version & METADATA_CMD_SHARES;
+	cmd.has_synced = cmd.kind == METADATA_JOIN && version & METADATA_CMD_SHARES;
+	cmd.uses_shares = cmd.kind != METADATA_JOIN && version & METADATA_CMD_SHARES;
 	version &= METADATA_CMD_SHARES - 1;
 	if (c.err)
 		return -EBADMSG;

@@ -23,7 +23,8 @@
  *   DOWN      u32 node, u64 incarnation
  *   MEMBERS   u16 length, members as raft_members_encode() writes them
  *   INSYNC    u32 node of the leader, u16 count, for each: 16 topic id, u32 partition, i32 epoch,
- *             u32 version, u32 node, u8 0 join or 1 drop
+ *             u32 version, u32 node, u8 0 join, 1 drop, 2 flushed or 3 trim; a trim has an
+ *             i64 offset in place of the version and the node
  *   LEAD      16 topic id, u32 partition, u32 version, u32 node
  *   ELECT     likewise
  *   ASSIGN    u16 count, for each: 16 topic id, u32 partition, 5 times u32 node, 0 behind the last
@@ -75,6 +76,7 @@
  *
  * The flag 16 marks a command to which the limits apply per user (uses_shares), or which has a
  * quota key of wire version 9. An older broker would decide it differently, so it stops instead.
+ * In a JOIN, the flag means has_synced, and brokers before wire version 11 ignore it.
  *
  * A change is str8 setting, u8 reset, i64 value, u16 length and text.
  *
@@ -216,8 +218,14 @@ struct metadata_insync {
 	uint32_t partition;
 	int32_t epoch;
 	uint32_t version;
-	uint32_t node;						  /* whom it is about */
-	enum { METADATA_INSYNC_JOIN, METADATA_INSYNC_DROP } what; /* a join also unmarks */
+	uint32_t node; /* whom it is about */
+	enum {
+		METADATA_INSYNC_JOIN, /* it also unmarks */
+		METADATA_INSYNC_DROP,
+		METADATA_INSYNC_FLUSHED, /* reports METADATA_FLUSH_COMPLETE */
+		METADATA_INSYNC_TRIM,	 /* records a deletion; it has no version and no node */
+	} what;
+	int64_t offset; /* of a trim */
 };
 #define METADATA_INSYNC_LEN 33U
 
@@ -259,6 +267,7 @@ struct metadata_cmd {
 	char address[METADATA_STR_MAX + 1]; /* BROKER JOIN ADD */
 	char rack[METADATA_STR_MAX + 1];
 	bool may_have_lost;	   /* JOIN: records, since its last registration */
+	bool has_synced;	   /* JOIN: but only unsynced ones */
 	bool defaults_to_producer; /* BROKER JOIN: see metadata_default_compression() */
 
 	uint64_t life; /* TRASH to GROUP_PURGE fail unless this is the current trash_state.life */

@@ -59,8 +59,12 @@ void metadata_put_insync(struct buf *out, const struct metadata_insync *change)
 	buf_put(out, change->topic_id, 16);
 	buf_put_le32(out, change->partition);
 	buf_put_le32(out, (uint32_t)change->epoch);
-	buf_put_le32(out, change->version);
-	buf_put_le32(out, change->node);
+	if (change->what == METADATA_INSYNC_TRIM) {
+		buf_put_le64(out, (uint64_t)change->offset);
+	} else {
+		buf_put_le32(out, change->version);
+		buf_put_le32(out, change->node);
+	}
 	buf_put_u8(out, (uint8_t)change->what);
 }
 
@@ -75,6 +79,7 @@ void metadata_get_insync(const struct metadata_cmd *cmd, unsigned idx, struct me
 	ret->version = le32_load(data + 24);
 	ret->node = le32_load(data + 28);
 	ret->what = data[32];
+	ret->offset = ret->what == METADATA_INSYNC_TRIM ? (int64_t)le64_load(data + 24) : 0;
 }
 
 void metadata_put_assign(struct buf *out, const struct metadata_assign *a)

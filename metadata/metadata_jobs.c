@@ -215,6 +215,7 @@ static void put_replica(struct metadata_partition *p, const struct metadata_part
 	p->replicas[p->replica_cnt++] = node;
 	p->in_sync |= old->in_sync & was ? bit : 0;
 	p->marked |= old->marked & was ? bit : 0;
+	p->has_synced |= old->has_synced & was ? bit : 0;
 	p->joined |= old->joined & was ? bit : 0;
 	p->leaving |= leaves ? bit : 0;
 }
@@ -227,6 +228,9 @@ static void assign(struct metadata *md, const struct metadata_assign *a)
 	const struct metadata_partition old = *p;
 
 	*p = (struct metadata_partition){ .leader = old.leader,
+					  .flush = old.flush,
+					  .trim_epoch = old.trim_epoch,
+					  .trim_offset = old.trim_offset,
 					  /* A follower must know the new replica list. */
 					  .epoch = old.epoch + 1,
 					  .version = old.version + 1 };
@@ -399,6 +403,17 @@ static int check_other_replicas(const struct metadata *md, uint32_t node,
 	EACH_PARTITION(md, t, p) {
 		uint8_t bit = metadata_replica(p, node);
 
+		if (bit && !(p->in_sync & ~p->marked & ~bit) && metadata_risk(md, t, p) &&
+		    bit & p->in_sync)
+			return REFUSE(-EBUSY, "partition %u of topic %s waits for broker %u; %s",
+				      (unsigned)(p - t->partitions), t->name, node,
+				      metadata_risk(md, t, p));
+		if (bit && !(p->in_sync & ~p->marked))
+			return REFUSE(-EBUSY,
+				      "partition %u of topic %s has no replica that is known to be "
+				      "complete: start its brokers, or accept a loss with %s",
+				      (unsigned)(p - t->partitions), t->name,
+				      t->trash.key ? "purge" : "elect");
 		if (bit && !(p->in_sync & (uint8_t)~p->marked & (uint8_t)~bit))
 			return REFUSE(-EBUSY,
 				      "only broker %u has all records of partition %u of topic %s: "

@@ -126,6 +126,7 @@ static void add_to_isr(struct metadata_partition *p, uint8_t bit)
 	p->in_sync |= bit;
 	p->joined |= bit;
 	p->marked &= (uint8_t)~bit;
+	p->has_synced &= (uint8_t)~bit;
 }
 
 /* widen() inserts a clear bit at idx, and narrow() removes the bit at idx. */
@@ -151,6 +152,7 @@ static void add_replica(struct metadata_partition *p, uint32_t node, unsigned id
 	p->replicas[idx] = node;
 	p->in_sync = widen(p->in_sync, idx);
 	p->marked = widen(p->marked, idx);
+	p->has_synced = widen(p->has_synced, idx);
 	p->joined = widen(p->joined, idx);
 	p->leaving = widen(p->leaving, idx);
 	p->epoch++;
@@ -165,6 +167,7 @@ void metadata_drop_replica(struct metadata_partition *p, unsigned idx)
 	p->replicas[p->replica_cnt] = 0;
 	p->in_sync = narrow(p->in_sync, idx);
 	p->marked = narrow(p->marked, idx);
+	p->has_synced = narrow(p->has_synced, idx);
 	p->joined = narrow(p->joined, idx);
 	p->leaving = narrow(p->leaving, idx);
 	p->version++;
@@ -314,6 +317,7 @@ void metadata_place(struct metadata *md, struct metadata_topic *t, uint32_t old_
 			metadata_get_assign(cmd, i - old_cnt, &a);
 		place(md, t, &t->partitions[i], is_assigned ? &a : NULL, cmd);
 	}
+	metadata_update_flush(md, t);
 }
 
 /* ---- Commands ---- */
@@ -347,15 +351,25 @@ void metadata_take_share(struct metadata *md, const struct metadata_topic *t,
 						   : md->turn++ % (p->replica_cnt + 1));
 }
 
+/* A replica that may already lack synced records does not regain them by another restart. */
+static void mark(struct metadata_partition *p, uint8_t set, bool has_synced)
+{
+	if (has_synced)
+		p->has_synced |= set & (uint8_t)~p->marked;
+	else
+		p->has_synced &= (uint8_t)~set;
+	p->marked |= set;
+	POST(!(p->has_synced & ~p->marked));
+}
+
 /* Updates a partition for a broker that has started. */
 static void start_replica(struct metadata *md, const struct metadata_topic *t,
-			  struct metadata_partition *p, uint32_t node, bool has_lost)
+			  struct metadata_partition *p, uint32_t node)
 {
 	uint8_t bit = metadata_replica(p, node);
 
 	if (bit) {
 		p->version++;
-		p->marked |= has_lost ? bit : 0;
 		if (p->leader == node)
 			set_leader(p, 0);
 	} else {
@@ -368,6 +382,8 @@ static void join(struct metadata *md, const struct metadata_cmd *cmd)
 {
 	const struct metadata_broker *b = metadata_broker(md, cmd->node);
 	bool is_other_disk = b && memcmp(b->directory_id, cmd->directory_id, 16) != 0;
+	bool has_synced =
+		cmd->has_synced && !is_other_disk && metadata_version(md) >= SINCE_SURVIVORS;
 
 	metadata_register(md, cmd)->is_live = true;
 	for (uint32_t i = 0; i < md->topics.cnt; i++) {
@@ -377,8 +393,9 @@ static void join(struct metadata *md, const struct metadata_cmd *cmd)
 			struct metadata_partition *p = &t->partitions[k];
 
 			/* A sole replica is not marked, because no other has the lost records. */
-			start_replica(md, t, p, cmd->node,
-				      is_other_disk || (cmd->may_have_lost && p->replica_cnt > 1));
+			if (is_other_disk || (cmd->may_have_lost && p->replica_cnt > 1))
+				mark(p, metadata_replica(p, cmd->node), has_synced);
+			start_replica(md, t, p, cmd->node);
 		}
 	}
 }
@@ -395,6 +412,25 @@ static void end_session(struct metadata *md, const struct metadata_cmd *cmd)
 	}
 }
 
+/* Applies what a leader reports about its log. Returns false if the report is outdated. */
+static bool take_report(const struct metadata *md, struct metadata_partition *p,
+			const struct metadata_insync *c)
+{
+	if (c->what == METADATA_INSYNC_FLUSHED) {
+		if (c->version != p->version || p->flush != METADATA_FLUSH_PENDING)
+			return false;
+		p->flush = METADATA_FLUSH_COMPLETE;
+		p->version++;
+		return true;
+	}
+	if (metadata_version(md) < SINCE_RECORDED_TRIM ||
+	    c->offset <= (c->epoch == p->trim_epoch ? p->trim_offset : 0))
+		return false;
+	p->trim_epoch = c->epoch;
+	p->trim_offset = c->offset;
+	return true;
+}
+
 /* Returns false if the change is outdated or would leave too few members. */
 static bool change_insync(struct metadata *md, uint32_t leader, const struct metadata_insync *c)
 {
@@ -405,6 +441,8 @@ static bool change_insync(struct metadata *md, uint32_t leader, const struct met
 	if (!t || c->partition >= t->partition_cnt)
 		return false;
 	p = &t->partitions[c->partition];
+	if (c->what >= METADATA_INSYNC_FLUSHED)
+		return c->epoch == p->epoch && leader == p->leader && take_report(md, p, c);
 	bit = metadata_replica(p, c->node);
 	if (c->epoch != p->epoch || c->version != p->version || leader != p->leader ||
 	    c->node == leader || !bit)
@@ -440,6 +478,12 @@ static void lead(struct metadata *md, const struct metadata_cmd *cmd, struct met
 	uint8_t bit = metadata_replica(p, cmd->node);
 	bool is_unfit = !(metadata_fit(md, p) & bit);
 
+	if (is_unfit && cmd->kind == METADATA_ELECT && p->flush == METADATA_FLUSH_COMPLETE)
+		p->flush = METADATA_FLUSH_PENDING;
+	/* A missing member must not lead later, with records that this survivor has lost. */
+	if (cmd->kind == METADATA_LEAD && p->has_synced & bit &&
+	    p->flush != METADATA_FLUSH_COMPLETE)
+		mark(p, p->in_sync, true);
 	/* After an unclean election the other replicas may have diverged. They rejoin the ISR when
 	 * they have caught up. */
 	if (cmd->kind == METADATA_ELECT && is_unfit)

@@ -66,6 +66,9 @@
  *   the section that metadata_contract.c describes, and a struct upgrade_state. Each topic and
  *   group ends with the fields that metadata_trash.c describes
  *
+ *   of version 15, which a cluster writes once it has wire version 11: all of version 14, and each
+ *   partition ends with u8 has_synced, u8 flush, i32 trim epoch, i64 trim offset
+ *
  * Otherwise a single broker writes version 2. Version 1 had no groups, and ended with the
  * forwarders; it is still read.
  *
@@ -93,6 +96,7 @@
 #define SNAPSHOT_VERSION_ACCESS 12
 #define SNAPSHOT_VERSION_FLAGS 13
 #define SNAPSHOT_VERSION_FINALIZED 14
+#define SNAPSHOT_VERSION_SURVIVORS 15
 #define FLAG_ACCESS 1U
 #define FLAG_NEW_GATEWAYS 2U
 #define FLAG_PRODUCER 4U
@@ -272,6 +276,8 @@ static int get_tail(struct cursor *c, uint32_t version, struct metadata *md)
 
 static uint32_t version_of(const struct metadata *md)
 {
+	if (md->is_cluster && md->upgrade.version >= SINCE_SURVIVORS)
+		return SNAPSHOT_VERSION_SURVIVORS;
 	if (md->upgrade.version || md->contract_cnt)
 		return SNAPSHOT_VERSION_FINALIZED;
 	if (removed_user_at(&md->access, 0) || md->has_new_gateways || has_new_compression(md) ||
@@ -311,6 +317,12 @@ static void put_partition(struct buf *out, uint32_t version, const struct metada
 	buf_put_le32(out, p->leader);
 	buf_put_le32(out, (uint32_t)p->epoch);
 	buf_put_le32(out, p->version);
+	if (version < SNAPSHOT_VERSION_SURVIVORS)
+		return;
+	buf_put_u8(out, p->has_synced);
+	buf_put_u8(out, p->flush);
+	buf_put_le32(out, (uint32_t)p->trim_epoch);
+	buf_put_le64(out, (uint64_t)p->trim_offset);
 }
 
 static void put_cluster(struct buf *out, uint32_t version, const struct metadata *md)
@@ -484,6 +496,14 @@ static int get_partition(struct cursor *c, uint32_t version, const struct metada
 	p->leader = cur_get_le32(c);
 	p->epoch = (int32_t)cur_get_le32(c);
 	p->version = cur_get_le32(c);
+	if (version >= SNAPSHOT_VERSION_SURVIVORS) {
+		p->has_synced = cur_get_u8(c);
+		p->flush = cur_get_u8(c);
+		p->trim_epoch = (int32_t)cur_get_le32(c);
+		p->trim_offset = (int64_t)cur_get_le64(c);
+	}
+	if (p->has_synced & ~p->marked || p->flush > METADATA_FLUSH_COMPLETE || p->trim_offset < 0)
+		return -EBADMSG;
 	all = (uint8_t)((1U << cnt) - 1);
 	if (c->err || !p->in_sync || p->in_sync & ~p->joined ||
 	    (p->joined | p->marked | p->leaving) & ~all || !are_kept(md, p))
@@ -587,7 +607,7 @@ static int open_envelope(const uint8_t *data, size_t len, uint32_t *ret_version,
 	payload_len = cur_get_le64(&c);
 	if (c.err || magic != SNAPSHOT_MAGIC || !version)
 		return -EBADMSG;
-	if (version > SNAPSHOT_VERSION_FINALIZED)
+	if (version > SNAPSHOT_VERSION_SURVIVORS)
 		return -EPROTONOSUPPORT;
 	if (len < SNAPSHOT_HEAD_LEN + SNAPSHOT_SUM_LEN ||
 	    payload_len != len - SNAPSHOT_HEAD_LEN - SNAPSHOT_SUM_LEN ||

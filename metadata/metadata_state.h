@@ -374,6 +374,8 @@ void metadata_drop_replica(struct metadata_partition *p, unsigned idx);
 uint8_t metadata_replica(const struct metadata_partition *p, uint32_t node);
 /* Those who can lead: in sync, live and unmarked. */
 uint8_t metadata_fit(const struct metadata *md, const struct metadata_partition *p);
+/* Applies a change of flush.messages to the partitions. Returns whether any has changed. */
+bool metadata_update_flush(const struct metadata *md, const struct metadata_topic *t);
 /*
  * Those whom the controller may appoint. Where nobody is fit, that is any live member; and where
  * all members are marked any live replica, for people to choose: a member may have come back with

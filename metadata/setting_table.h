@@ -293,6 +293,10 @@
 	X(auto_leader_rebalance, "auto.leader.rebalance.enable", AS_BOOL(true), \
 	  .page = "../operations/scaling.md#preferred-leaders", \
 	  .help = "Whether a preferred replica leads again after it returns") \
+	X(internal_election_ms, "internal.election.delay.ms", AS_NUM(MS, -1, INT32_MAX, -1), \
+	  .page = "../operations/troubleshooting.md#a-broker-stays-down-after-a-power-loss", \
+	  .help = "After a power loss, how long internal topics wait for a missing replica" \
+		  " (-1: forever); an election without it can repeat records") \
 	X(leader_delay_ms, "leader.rebalance.delay.ms", AS_NUM(MS, 0, INT32_MAX, 5000), \
 	  .help = "How long a broker must be up before leadership returns to it") \
 	X(rebalance_interval_ms, "rebalance.interval.ms", AS_NUM(MS, 0, INT64_MAX, 0), \

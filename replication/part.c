@@ -126,8 +126,10 @@ const struct part_view *part_view(struct be_partition *p)
 		p->view.max_ts_ms = log->max_ts_ms;
 	part_update_end(p);
 	if (p->replica) {
-		p->view.end = MAX(p->replica->seen, log->start_offset);
-		p->view.end_pos = MAX(p->replica->seen_pos, log->start_pos);
+		p->view.start = MAX(p->view.start, p->replica->missed_trim.offset);
+		p->view.start_pos = MAX(p->view.start_pos, p->replica->missed_trim.pos);
+		p->view.end = MAX(p->replica->seen, p->view.start);
+		p->view.end_pos = MAX(p->replica->seen_pos, p->view.start_pos);
 	}
 	if (p->tier)
 		part_tier_view(p, &p->view);

@@ -244,6 +244,8 @@ struct part_events {
 	void (*trim)(void *ctx, struct be_partition *p, uint32_t node, int64_t offset);
 	void (*trimmed)(void *ctx, struct be_partition *p, uint32_t node, int64_t start);
 	bool (*confirms_trims)(void *ctx);
+	/* Whether the cluster's version allows REPLICA_TRIM. */
+	bool (*records_trims)(void *ctx);
 	/* Ask another replica for the batch that is corrupt at this offset, and respond to such a
 	 * repair request. */
 	void (*lack)(void *ctx, struct be_partition *p, uint32_t node, int64_t offset);

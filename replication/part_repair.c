@@ -140,7 +140,7 @@ static bool may_drop_records(struct part_replica *pr)
 	if (!self || self->incarnation != r->incarnation || !has_other_source(r))
 		return false;
 	/* No leader has accepted a fetch from this log, so none is about to add it to the ISR. */
-	if (!self->in_sync || self->is_marked)
+	if (!self->in_sync || (self->is_marked && !self->has_synced))
 		return true;
 	if (pr->repair.lost_incarnation != r->incarnation)
 		all_of(pr)->has_lost = true;

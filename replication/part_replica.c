@@ -79,6 +79,7 @@ void part_replica_show(struct part_replica *pr)
 	bool has_risen, is_settled;
 	int64_t to;
 
+	part_trim_catch_up(pr);
 	/* A new leader may be unable to commit for a long time, and must not hide its own mount's
 	 * writes until then. The previous leader committed them. */
 	if (replica_leads(&pr->r))
@@ -420,15 +421,6 @@ void part_on_records(struct be_partition *p, uint32_t node, const struct replica
 	part_replica_touch(pr);
 }
 
-/* Whether the controller must compare the logs to elect a leader. */
-static bool needs_claims(const struct replica_set *s)
-{
-	for (unsigned i = 0; i < s->cnt; i++)
-		if (s->v[i].in_sync && !s->v[i].is_marked)
-			return false;
-	return !s->leader;
-}
-
 /* Whether the fetch need not be repeated, because the leader will ask for it if necessary. */
 static bool can_rest(const struct part_replica *pr)
 {
@@ -438,7 +430,7 @@ static bool can_rest(const struct part_replica *pr)
 
 bool part_follow_is_idle(const struct part_replica *pr)
 {
-	return can_rest(pr) && pr->asked_ms != INT64_MIN && !needs_claims(&pr->r.set);
+	return can_rest(pr) && pr->asked_ms != INT64_MIN && !replica_set_needs_claims(&pr->r.set);
 }
 
 static void follow(struct part_replica *pr)
@@ -447,7 +439,7 @@ static void follow(struct part_replica *pr)
 	int64_t end = pr->part->log->next_offset;
 	int32_t last;
 
-	if (needs_claims(&pr->r.set) && all->mono_ms - pr->claimed_ms >= REPORT_MS &&
+	if (replica_set_needs_claims(&pr->r.set) && all->mono_ms - pr->claimed_ms >= REPORT_MS &&
 	    (pr->asked_ms == INT64_MIN || part_replica_may_retry(pr)) && !last_epoch(pr, &last)) {
 		pr->claimed_ms = all->mono_ms;
 		/* Only an empty blank replica reports -1. One with records fetched them from
@@ -625,12 +617,14 @@ void part_replica_opened(struct be_partition *p)
 	 * until the other brokers know of the loss. */
 	if (log->has_lost) {
 		log->has_lost = false;
-		all_of(pr)->has_lost = true;
+		all_of(pr)->has_torn_log = true;
+		all_of(pr)->has_lost |= log->is_damaged;
 		pr->r.incarnation = 0;
 		if (replica_leads(&pr->r))
 			pr->r.set.leader = 0;
 	}
 	part_repair_on_opened(pr);
+	pr->missed_trim = (struct missed_trim){ 0 };
 	if (replica_leads(&pr->r))
 		part_tier_take_over(p);
 	pr->end_cnt = 0;
@@ -719,6 +713,7 @@ int part_replica_apply(struct part_replica *pr, uint64_t incarnation, const stru
 	part_feed_end(pr);
 	pr->followers = followers;
 	pr->has_invited = false;
+	pr->missed_trim = (struct missed_trim){ 0 };
 	pr->r.incarnation = incarnation;
 	replica_on_set(&pr->r, s, peers, all->mono_ms);
 	free(old_peers);

@@ -129,6 +129,12 @@ struct part_replica {
 	unsigned wait_cnt;   /* outstanding operations */
 	uint32_t trim_asker; /* the node that waits for the log start trim_offset, or 0 */
 	int64_t trim_offset;
+	/* Leader only: the start of the view while the log still has deleted records. */
+	struct missed_trim {
+		bool is_known;
+		int64_t offset;
+		uint64_t pos;
+	} missed_trim;
 	struct list trims;     /* for part_trim.c: the requests that wait for this partition */
 	struct claims *claims; /* owned; log end reports received as controller, or NULL */
 	uint64_t moved_bytes, move_bytes; /* part_on_move() */
@@ -273,6 +279,8 @@ void part_source_size(struct part_replica *pr, struct part_size *ret);
 void part_source_on_acked(struct part_replica *pr, int64_t end);
 
 /* part_trim.c */
+/* Makes a leader apply the deletion that the metadata records. */
+void part_trim_catch_up(struct part_replica *pr);
 /* Responds to the pending request of another broker, if the records are deleted now. */
 void part_trim_confirm(struct part_replica *pr);
 void part_trim_step(struct parts *all);

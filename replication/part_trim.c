@@ -3,11 +3,15 @@
  * and the followers do the same when they learn its log start. The request is idempotent. The
  * requesting broker repeats it until its own view shows the new start, and each live in-sync
  * replica has confirmed that start. Otherwise a failover could bring the records back.
+ *
+ * If any other replica exists, the leader also records the deletion in the metadata. Each later
+ * leader applies it from there.
  */
 #include "replication/part_replica.h"
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "store/copy.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -26,11 +30,83 @@ struct trim_request {
 		struct list link; /* pr->trims; unlinked when the partition is deleted */
 		struct part_replica *pr;
 		int64_t offset;
+		int32_t epoch;			 /* the leader epoch when the request began */
 		uint32_t confirmed[REPLICA_MAX]; /* node IDs, indexed like the replica set */
 	} v[];
 };
 
 /* ---- Replicas ---- */
+
+/* Whether the partition has a replica that will not confirm a deletion. */
+static bool needs_metadata(const struct part_replica *pr)
+{
+	const struct part_events *events = &pr->part->topic->all->events;
+
+	for (unsigned i = 0; i < pr->r.set.cnt; i++)
+		if (!pr->r.set.v[i].in_sync || !pr->r.set.v[i].is_live)
+			return !pr->part->topic->tiering && events->records_trims(events->ctx);
+	return false;
+}
+
+static bool is_recorded(const struct replica_set *s, int32_t epoch, int64_t offset)
+{
+	return offset <= 0 || (s->trim_epoch >= epoch && s->trim_offset >= offset);
+}
+
+static void record_trim(struct part_replica *pr, int64_t offset)
+{
+	const struct part_events *events = &pr->part->topic->all->events;
+	struct replica_proposal trim = { .what = REPLICA_TRIM, .epoch = pr->r.set.epoch };
+
+	PRE(replica_leads(&pr->r));
+	/* This entry replaces the previous one, so it must cover that deletion too. */
+	trim.offset = MIN(offset, pr->r.watermark);
+	trim.offset = MAX(trim.offset, part_view(pr->part)->start);
+	if (needs_metadata(pr) && !is_recorded(&pr->r.set, trim.epoch, trim.offset))
+		events->propose(events->ctx, pr->part, &trim);
+}
+
+/* After an unclean election, new records can have the offsets of deleted ones. They must stay. */
+static void find_missed_trim(struct part_replica *pr)
+{
+	struct parts *all = pr->part->topic->all;
+	struct missed_trim found = { .is_known = true };
+	struct plog *log = pr->part->log;
+	bool was = part_may_block(all, true);
+	int32_t epoch;
+	int r = plog_epoch_end(log, pr->r.set.trim_epoch, &epoch, &found.offset);
+
+	found.offset = MIN(found.offset, pr->r.set.trim_offset);
+	if (!r)
+		r = plog_offset_to_pos(log, found.offset, &found.pos);
+	part_may_block(all, was);
+	/* The store reports corruption, and the next step tries again. */
+	if (r)
+		return;
+	POST(found.offset <= log->next_offset && found.pos <= log->end_pos);
+	pr->missed_trim = found;
+}
+
+void part_trim_catch_up(struct part_replica *pr)
+{
+	struct missed_trim *missed = &pr->missed_trim;
+	const struct plog *log = pr->part->log;
+
+	if (!pr->r.set.trim_offset || !replica_leads(&pr->r))
+		return;
+	if (pr->part->topic->tiering || pr->r.set.trim_offset <= log->start_offset ||
+	    (missed->is_known &&
+	     (missed->offset <= log->start_offset || missed->offset > log->next_offset))) {
+		*missed = (struct missed_trim){ .is_known = true };
+		return;
+	}
+	if (!missed->is_known)
+		find_missed_trim(pr);
+	/* Only committed records can have been deleted. */
+	replica_on_watermark(&pr->r, missed->offset);
+	if (part_replica_raise_start(pr, missed->offset))
+		pr->raised_start = 0;
+}
 
 static void apply_trim(struct part_replica *pr, int64_t offset)
 {
@@ -39,6 +115,7 @@ static void apply_trim(struct part_replica *pr, int64_t offset)
 	/* A request that comes too early is ignored. The sender repeats it. */
 	if (!part_is_led(p))
 		return;
+	record_trim(pr, offset);
 	if (p->topic->tiering) {
 		p->topic->all->events.trim_tiered(p->topic->all->events.ctx, p, offset);
 	} else if (p->log->start_offset >= offset) {
@@ -124,6 +201,8 @@ static bool is_trimmed(const struct trim_entry *e)
 	/* A partition that was deleted with its topic has no records left. */
 	if (list_is_empty(&e->link))
 		return true;
+	if (needs_metadata(e->pr) && !is_recorded(&e->pr->r.set, e->epoch, e->offset))
+		return false;
 	for (unsigned i = 0; i < e->pr->r.set.cnt; i++)
 		if (is_awaited(e, i))
 			return false;
@@ -213,6 +292,7 @@ static int begin(struct parts *all, const struct part_trim *v, unsigned cnt,
 		}
 		e->pr = v[t->cnt].part->replica;
 		e->offset = v[t->cnt].offset;
+		e->epoch = e->pr->r.set.epoch;
 		list_put(&e->pr->trims, &e->link);
 	}
 	return -EINPROGRESS;

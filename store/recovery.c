@@ -172,6 +172,19 @@ static void tell_slot(const struct buf *b, int slot)
 		       pos);
 }
 
+/* Releases up to 0.3.0 recorded the boot ID alone. */
+static bool is_same_mount(const struct store *s, const uint8_t id[16])
+{
+	uint64_t difference = le64_load(id + 8) ^ le64_load(s->boot_id + 8);
+
+	return !memcmp(id, s->boot_id, 8) && (!difference || difference == s->mount_id);
+}
+
+bool store_has_cache_of(const struct store *s, const uint8_t id[16])
+{
+	return is_same_mount(s, id) && (s->mount_id != DISK_MOUNT_UNKNOWN || s->goes_on);
+}
+
 static int load_checkpoint(struct store *s, const struct buf *marker, struct store_open_report *rep)
 {
 	struct checkpoint_head h;
@@ -194,6 +207,7 @@ static int load_checkpoint(struct store *s, const struct buf *marker, struct sto
 		s->ckpt_sequence = h.sequence;
 		s->incarnation = h.incarnation;
 		s->marker_epoch = h.marker_epoch;
+		rep->is_remounted = !is_same_mount(s, h.boot_id);
 		/* A marker of another life came here with a copy, or a start went no further. */
 		if (s->clean_start && !store_marker_fits(marker, h.incarnation, h.boot_id)) {
 			s->clean_start = false;
@@ -633,6 +647,8 @@ int store_recover(struct store *s, struct store_open_report *rep)
 	bool goes_on = false;
 	int err = disk_boot_id(s->disk, s->boot_id);
 
+	s->mount_id = disk_mount_id(s->disk);
+	le64_store(s->boot_id + 8, le64_load(s->boot_id + 8) ^ s->mount_id);
 	buf_init(&marker);
 	if (!err)
 		err = load_marker(s, &marker, rep);
@@ -643,6 +659,9 @@ int store_recover(struct store *s, struct store_open_report *rep)
 	/* The directory is new, or an older release has written the checkpoint. */
 	if (!s->marker_epoch)
 		s->marker_epoch = (uint32_t)(s->ckpt_sequence % UINT32_MAX) + 1;
+	/* The supervisor's memory has outlived the page cache that it describes. */
+	if (rep->is_remounted)
+		kept_forget(s);
 	if (!err)
 		err = kept_resume(s, &goes_on);
 	if (goes_on) {

@@ -68,6 +68,7 @@ struct store_open_report {
 	bool clean;		   /* the marker was there */
 	bool fresh;		   /* the directory was empty: ids were made now */
 	bool goes_on;		   /* where the process before was killed: nothing is lost */
+	bool is_remounted;	   /* the previous run had another store_boot_id() */
 	uint64_t put_back_entries; /* of the journal */
 	uint64_t put_back_bytes;
 	uint64_t cut_bytes, described_records; /* sums over partitions, as they are opened */
@@ -327,7 +328,10 @@ unsigned store_format_version(const struct store *s);
 /* Rises with every opening. */
 uint64_t store_incarnation(const struct store *s);
 /* Of this start of the machine. */
+/* The machine's boot ID, with disk_mount_id() XORed into its second half. */
 const uint8_t *store_boot_id(const struct store *s);
+/* Whether the unsynced writes of a run with this store_boot_id() are proven to have survived. */
+bool store_has_cache_of(const struct store *s, const uint8_t id[16]);
 /* Whether the start of a log is being raised: records are removed when a request has finished. */
 bool store_is_raising(const struct store *s);
 /* The metadata log's snapshots and other small files are written whole: NAME.new, synced, renamed,

@@ -227,6 +227,7 @@ struct store {
 	struct disk *disk; /* borrowed */
 	struct store_config config;
 	uint8_t cluster_id[16], directory_id[16], boot_id[16];
+	uint64_t mount_id;	/* boot_id includes it; see store_boot_id() */
 	bool allows_compressed; /* the directory has version 2 */
 	bool clean_start, failed;
 	bool goes_on; /* where a process that was killed has ended: see kept.c */

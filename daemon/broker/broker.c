@@ -575,7 +575,7 @@ static bool goes_on(struct broker *b)
 		metadata_find_broker(metalog_state(b->host.meta), b->host.options->node);
 
 	if (b->host.cluster || !b->host.options->relay || b->host.options->relay->device < 0 ||
-	    !self || strcmp(self->rack, b->host.options->rack) != 0)
+	    b->host.report.is_remounted || !self || strcmp(self->rack, b->host.options->rack) != 0)
 		return false;
 	b->host.incarnation = self->incarnation;
 	b->host.ready = true;

@@ -593,21 +593,6 @@ void cluster_serve(struct cluster *c, struct host *host, struct quorum_options *
 			      PRODUCER_ID_INTERNAL_MASK;
 }
 
-/* Whether this run has lost records that no applied registration has reported yet. */
-static bool has_lost(struct cluster *c, const struct metadata_broker *self)
-{
-	if (self && self->incarnation >= c->lost)
-		c->lost = 0;
-	if (c->host->parts->has_lost)
-		c->lost = c->host->incarnation;
-	/* Without a quorum, this process may exit before the registration reaches a peer. */
-	if (c->host->parts->has_lost && c->host->parts->is_rejoining &&
-	    quorum_on_lost(c->host->meta))
-		LOG_AT(LOG_WARN, "cluster", 0, "cannot record that a replica has lost records");
-	c->host->parts->has_lost = false;
-	return c->lost;
-}
-
 int cluster_register(struct cluster *c)
 {
 	struct host *host = c->host;
@@ -625,8 +610,7 @@ int cluster_register(struct cluster *c)
 	host->incarnation = MAX(host->incarnation, self ? self->incarnation + 1 : 0);
 	host->incarnation = MAX(host->incarnation, (uint64_t)(host->now_ms / 1000));
 	cmd.incarnation = host->incarnation;
-	cmd.may_have_lost =
-		has_lost(c, self) || quorum_may_have_lost(host->meta, host->report.clean);
+	loss_describe(c, self, &cmd);
 	memcpy(cmd.directory_id, c->self.directory_id, 16);
 	snprintf(cmd.address, sizeof(cmd.address), "%s", c->o->listen);
 	snprintf(cmd.rack, sizeof(cmd.rack), "%s", c->o->rack);
@@ -678,7 +662,7 @@ static bool has_to_register(const struct cluster *c)
 	const struct metadata_broker *self =
 		metadata_find_broker(metalog_state(c->host->meta), c->self.node);
 
-	return c->host->parts->has_lost ||
+	return c->host->parts->has_lost || c->host->parts->has_torn_log ||
 	       (self && self->duty != DUTY_REMOVED &&
 		(c->is_unregistered ||
 		 (!self->is_live && self->incarnation == c->host->incarnation)));

@@ -71,6 +71,9 @@ static void end_sessions(struct cluster *c)
 struct claims {
 	struct wire_claim v[REPLICA_MAX]; /* indexed like metadata_partition.replicas */
 	uint32_t node[REPLICA_MAX];	  /* 0: no report yet */
+	/* The first report in this leader epoch. */
+	int32_t epoch;
+	int64_t since_ms;
 };
 
 static bool is_longer(const struct wire_claim *a, const struct wire_claim *b)
@@ -100,6 +103,45 @@ static bool choose_longest_log(const struct metadata_partition *mp, const struct
 	return true;
 }
 
+/* Every survivor has all synced records, so the other ISR members need not report. */
+static bool choose_survivor(const struct cluster *c, const struct metadata_topic *mt,
+			    const struct metadata_partition *mp, const struct claims *all,
+			    uint32_t *ret_node)
+{
+	int64_t delay_ms = c->o->config.internal_election_ms;
+	struct metadata_partition survivors = *mp;
+
+	if (mt->is_internal ? delay_ms < 0 || c->mono_ms - all->since_ms < delay_ms
+			    : mp->flush != METADATA_FLUSH_COMPLETE)
+		return false;
+	survivors.in_sync = metadata_survivors(metalog_state(c->host->meta), mp);
+	return choose_longest_log(&survivors, all, ret_node);
+}
+
+/* Returns the node to elect, and logs the reason. Returns 0 if the partition must wait. */
+static uint32_t choose_leader(struct cluster *c, const struct metadata_topic *mt, uint32_t number,
+			      const struct claims *all)
+{
+	const struct metadata_partition *mp = &mt->partitions[number];
+	uint32_t node = 0;
+
+	if (choose_longest_log(mp, all, &node)) {
+		LOG_AT(LOG_WARN, mt->name, 0,
+		       "all in-sync replicas of partition %u may have lost records: electing "
+		       "broker %u, which has the longest log",
+		       number, node);
+	} else if (choose_survivor(c, mt, mp, all, &node)) {
+		c->internal_elections += mt->is_internal;
+		LOG_AT(LOG_WARN, mt->name, 0,
+		       "an in-sync replica of partition %u is missing: electing broker %u, %s",
+		       number, node,
+		       mt->is_internal ? "because internal.election.delay.ms has passed; consumers "
+					 "may repeat records"
+				       : "which has synced every committed record");
+	}
+	return node;
+}
+
 void lead_on_claim(struct cluster *c, struct be_partition *p, uint32_t node,
 		   const struct wire_claim *claim)
 {
@@ -115,21 +157,23 @@ void lead_on_claim(struct cluster *c, struct be_partition *p, uint32_t node,
 	pr = p->replica;
 	if (!pr->claims)
 		pr->claims = calloc(1, sizeof(*pr->claims));
-	for (unsigned i = 0; pr->claims && i < mp->replica_cnt; i++) {
+	if (!pr->claims)
+		return;
+	if (pr->claims->epoch != mp->epoch || !pr->claims->since_ms)
+		*pr->claims = (struct claims){ .epoch = mp->epoch, .since_ms = c->mono_ms };
+	for (unsigned i = 0; i < mp->replica_cnt; i++) {
 		if (mp->replicas[i] != node)
 			continue;
 		pr->claims->v[i] = *claim;
 		pr->claims->node[i] = node;
 	}
-	if (!pr->claims || !choose_longest_log(mp, pr->claims, &cmd.node) ||
-	    quorum_unapplied_cnt(c->host->meta) >= ELECTIONS_MAX)
+	if (quorum_unapplied_cnt(c->host->meta) >= ELECTIONS_MAX)
+		return;
+	cmd.node = choose_leader(c, mt, p->number, pr->claims);
+	if (!cmd.node)
 		return;
 	memcpy(cmd.topic_id, p->topic->id, 16);
 	cmd.version = mp->version;
-	LOG_AT(LOG_WARN, p->topic->name, 0,
-	       "all in-sync replicas of partition %u may have lost records: electing broker %u, "
-	       "which has the longest log",
-	       p->number, cmd.node);
 	free(pr->claims);
 	pr->claims = NULL;
 	/* If the proposal is lost, the replicas report again. */

@@ -141,8 +141,28 @@ static void check_partition(const struct metadata_topic *mt, const struct be_top
 		add(&ret[UNDER_REPLICATED], mp, number, mp->joined & all & ~sound);
 }
 
-static void report_topic(const struct metadata_topic *mt, const struct be_topic *t,
-			 const struct health_nodes *down, struct health *h)
+/* The greatest risk among the partitions without a leader, or NULL if the metadata shows none. */
+static const char *worst_risk(const struct metadata *md, const struct metadata_topic *mt)
+{
+	const char *worst = NULL;
+
+	for (uint32_t i = 0; i < mt->partition_cnt; i++) {
+		const struct metadata_partition *mp = &mt->partitions[i];
+
+		if (mp->leader)
+			continue;
+		if (!metadata_survivors(md, mp))
+			return "even synced records are at risk: start it with its data, or use "
+			       "elect if it returns empty";
+		if (!worst || mp->flush != METADATA_FLUSH_COMPLETE)
+			worst = metadata_risk(md, mt, mp);
+	}
+	return worst;
+}
+
+static void report_topic(const struct metadata *md, const struct metadata_topic *mt,
+			 const struct be_topic *t, const struct health_nodes *down,
+			 struct health *h)
 {
 	static const struct {
 		enum health_condition condition;
@@ -158,11 +178,14 @@ static void report_topic(const struct metadata_topic *mt, const struct be_topic 
 		check_partition(mt, t, i, down, affected);
 	for (unsigned i = 0; i < AFFECTED_CNT; i++) {
 		const struct affected *a = &affected[i];
+		const char *risk = i == OFFLINE && a->cnt ? worst_risk(md, mt) : NULL;
 
 		if (a->cnt && a->node)
-			health_report(h, kinds[i].condition, HEALTH_OF(ACL_TOPIC, t), 0,
-				      "%s in %u of %u partitions, and partition %u lacks broker %u",
-				      kinds[i].what, a->cnt, t->part_cnt, a->partition, a->node);
+			health_report(
+				h, kinds[i].condition, HEALTH_OF(ACL_TOPIC, t), 0,
+				"%s in %u of %u partitions, and partition %u lacks broker %u%s%s",
+				kinds[i].what, a->cnt, t->part_cnt, a->partition, a->node,
+				risk ? "; " : "", risk ?: "");
 		else if (a->cnt)
 			health_report(
 				h, kinds[i].condition, HEALTH_OF(ACL_TOPIC, t), 0,
@@ -192,6 +215,6 @@ void cluster_health(struct cluster *c, const struct health_nodes *unheard, struc
 		const struct be_topic *t = host_topic_by_id(c->host, mt->id);
 
 		if (t && mt->partitions)
-			report_topic(mt, t, &down, h);
+			report_topic(md, mt, t, &down, h);
 	}
 }

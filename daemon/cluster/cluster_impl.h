@@ -172,8 +172,10 @@ struct cluster {
 	int64_t routed_ms, heartbeat_ms; /* when routes were last chosen, and heartbeats due */
 	uint32_t told_node;
 	uint64_t told_applied;
-	uint64_t lost;	    /* the registration that must report lost records; 0: none */
-	uint64_t committed; /* the metadata commit index that controllers have reported */
+	uint64_t lost;	      /* the registration that must report lost records; 0: none */
+	bool has_lost_synced; /* those records may have been synced */
+	bool has_lost_cache;  /* this run began without the unsynced writes of an earlier one */
+	uint64_t committed;   /* the metadata commit index that controllers have reported */
 	/* cluster_feed.c */
 	uint32_t feeder; /* without a vote: the broker that sends the metadata; 0: none */
 	unsigned feeder_turn;
@@ -204,8 +206,8 @@ struct cluster {
 	uint64_t preferred_index; /* a metadata index at which no leader was to be moved */
 	bool has_more_elections;  /* the last check has reached ELECTIONS_MAX */
 	uint64_t everywhere;
-	int64_t everywhere_ms;		   /* when `everywhere` was last broadcast */
-	uint64_t elections, sessions_lost; /* counters for metrics */
+	int64_t everywhere_ms; /* when `everywhere` was last broadcast */
+	uint64_t elections, sessions_lost, internal_elections; /* counters for metrics */
 	struct buf out;
 	struct buf changes; /* ISR changes to propose, as struct metadata_insync */
 	struct wire_message in;
@@ -406,5 +408,8 @@ void parts_tell_moves(struct cluster *c);
 void parts_on_insync(void *ctx, const struct metadata_cmd *cmd);
 /* Proposes the ISR changes collected so far. */
 void parts_propose(struct cluster *c);
+
+/* cluster_loss.c: sets may_have_lost and has_synced in a registration. self may be NULL. */
+void loss_describe(struct cluster *c, const struct metadata_broker *self, struct metadata_cmd *cmd);
 
 #endif

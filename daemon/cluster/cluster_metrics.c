@@ -170,6 +170,9 @@ static void put_metadata(struct cluster *c, struct buf *out)
 		cluster_controller(c) && c->host->ready);
 	metrics_number(out, "topicfs_controller_elections", "counter", "",
 		       "Times that this broker became the controller.", c->elections);
+	metrics_number(out, "topicfs_unsynced_internal_elections", "counter", "",
+		       "Elections that this controller proposed after internal.election.delay.ms.",
+		       c->internal_elections);
 	metrics_number(out, "topicfs_metadata_applied_records", "gauge", "",
 		       "Metadata log records that this broker has applied.", applied);
 	metrics_number(out, "topicfs_metadata_lag_records", "gauge", "",

@@ -151,6 +151,11 @@ static bool confirms_trims(void *ctx)
 	return metadata_version(metalog_state(cluster_of(ctx)->host->meta)) >= SINCE_WIRE_TRIMMED;
 }
 
+static bool records_trims(void *ctx)
+{
+	return metadata_version(metalog_state(cluster_of(ctx)->host->meta)) >= SINCE_RECORDED_TRIM;
+}
+
 static void send_repair_request(void *ctx, struct be_partition *p, uint32_t node, int64_t offset)
 {
 	struct cluster *c = cluster_of(ctx);
@@ -269,14 +274,19 @@ void parts_on_message(struct cluster *c, uint32_t node, const struct wire_messag
 
 static void send_propose(void *ctx, struct be_partition *p, const struct replica_proposal *what)
 {
+	static const uint8_t changes[] = {
+		[REPLICA_JOIN] = METADATA_INSYNC_JOIN,
+		[REPLICA_DROP] = METADATA_INSYNC_DROP,
+		[REPLICA_FLUSHED] = METADATA_INSYNC_FLUSHED,
+		[REPLICA_TRIM] = METADATA_INSYNC_TRIM,
+	};
 	struct cluster *c = cluster_of(ctx);
 	struct metadata_insync change = { .partition = p->number,
 					  .epoch = what->epoch,
 					  .version = what->version,
 					  .node = what->node,
-					  .what = what->what == REPLICA_DROP
-							  ? METADATA_INSYNC_DROP
-							  : METADATA_INSYNC_JOIN };
+					  .what = changes[what->what],
+					  .offset = what->offset };
 	struct metadata_cmd cmd = { .kind = METADATA_LEAD,
 				    .partition = p->number,
 				    .version = what->version,
@@ -365,7 +375,11 @@ static void fill_set(const struct metadata *md, const struct metadata_topic *mt,
 				     .epoch = mp->epoch,
 				     .version = mp->version,
 				     .min_insync = metadata_min_insync(mt, number),
-				     .cnt = mp->replica_cnt };
+				     .cnt = mp->replica_cnt,
+				     .trim_epoch = mp->trim_epoch,
+				     .trim_offset = mp->trim_offset };
+	ret->awaits_flush = mp->flush == METADATA_FLUSH_PENDING;
+	ret->elects_survivor = mp->flush == METADATA_FLUSH_COMPLETE || mt->is_internal;
 	for (unsigned i = 0; i < mp->replica_cnt; i++) {
 		const struct metadata_broker *b = metadata_find_broker(md, mp->replicas[i]);
 
@@ -373,6 +387,7 @@ static void fill_set(const struct metadata *md, const struct metadata_topic *mt,
 						     .incarnation = b ? b->incarnation : 0,
 						     .in_sync = mp->in_sync >> i & 1,
 						     .is_marked = mp->marked >> i & 1,
+						     .has_synced = mp->has_synced >> i & 1,
 						     .is_live = b && b->is_live };
 		ret->v[i].is_moving = mp->leaving && !((mp->joined | mp->leaving) >> i & 1);
 	}
@@ -416,6 +431,7 @@ void cluster_part_events(struct part_events *events)
 	events->trim = send_trim;
 	events->trimmed = send_trimmed;
 	events->confirms_trims = confirms_trims;
+	events->records_trims = records_trims;
 	events->lack = send_repair_request;
 	events->mend = send_repair_response;
 	events->propose = send_propose;

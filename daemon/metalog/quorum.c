@@ -63,14 +63,19 @@ static int save_state(struct metalog *m)
 	return quorum_state_save(m->store, &m->quorum->state);
 }
 
-bool quorum_may_have_lost(const struct metalog *m, bool clean)
+enum quorum_loss quorum_loss(const struct metalog *m, bool clean)
 {
 	const struct quorum_state *st = &m->quorum->state;
+	uint64_t run = store_incarnation(m->store);
 
 	/* A broker that was standalone reports no loss, because no other broker has its records. */
-	if (!st->start || !memcmp(st->boot_id, store_boot_id(m->store), 16))
-		return false;
-	return !clean || store_incarnation(m->store) != st->start + 1;
+	if (!st->start || (st->start == run && !memcmp(st->boot_id, store_boot_id(m->store), 16)))
+		return QUORUM_LOST_NOTHING;
+	if (le64_load(st->boot_id) == UINT64_MAX)
+		return QUORUM_LOST_SYNCED;
+	if (store_has_cache_of(m->store, st->boot_id) || (clean && run == st->start + 1))
+		return QUORUM_LOST_NOTHING;
+	return QUORUM_LOST_CACHE;
 }
 
 bool quorum_is_old_copy(const struct metalog *m, uint32_t node)
@@ -100,7 +105,7 @@ int quorum_on_registered(struct metalog *m, uint64_t number)
 
 int quorum_on_lost(struct metalog *m)
 {
-	/* The same as a restart of the machine after a run that did not register. */
+	/* No machine has this boot ID. */
 	memset(m->quorum->state.boot_id, 0xff, 16);
 	return save_state(m);
 }
@@ -557,6 +562,7 @@ void quorum_on_message(struct metalog *m, int64_t mono_ms, const struct raft_mes
 {
 	struct quorum *q = m->quorum;
 	struct raft_message copy = *msg;
+	int err;
 
 	if (msg->kind == RAFT_APPEND || msg->kind == RAFT_SNAPSHOT)
 		q->heard_ms = mono_ms;
@@ -570,9 +576,11 @@ void quorum_on_message(struct metalog *m, int64_t mono_ms, const struct raft_mes
 			return;
 		copy.data = q->piece.data;
 	}
-	/* Without memory, the message is treated as lost. */
-	if (raft_on_message(q->raft, mono_ms, &copy))
-		LOG_AT(LOG_WARN, METALOG_TOPIC, -ENOMEM, "dropped a Raft message");
+	/* The message is treated as lost without memory, or if it contradicts the committed log. */
+	err = raft_on_message(q->raft, mono_ms, &copy);
+	if (err)
+		LOG_AT(err == -ENOMEM ? LOG_WARN : LOG_ERROR, METALOG_TOPIC, err,
+		       "dropped a Raft message");
 }
 
 void quorum_on_gone(struct metalog *m, int64_t mono_ms, uint64_t id)

@@ -81,13 +81,13 @@ void quorum_on_everywhere(struct metalog *m, uint64_t index);
  * previous change is still pending. */
 MUST_CHECK int quorum_set_members(struct metalog *m, const struct raft_members *members);
 
-/* Whether this broker may have lost records since it last registered: the machine has rebooted, and
- * the run that registered did not shut down cleanly. clean: the last shutdown was clean. */
-bool quorum_may_have_lost(const struct metalog *m, bool clean);
+enum quorum_loss { QUORUM_LOST_NOTHING, QUORUM_LOST_CACHE, QUORUM_LOST_SYNCED };
+/* What this broker may have lost since it last registered. clean: the last shutdown was clean. */
+enum quorum_loss quorum_loss(const struct metalog *m, bool clean);
 /* Whether the metadata has a newer registration of this data directory than the directory itself
  * records. It is then an old copy, such as a restored backup, and lacks later records. */
 bool quorum_is_old_copy(const struct metalog *m, uint32_t node);
-/* Records that data was lost, so that quorum_may_have_lost() is true at the next startup unless
+/* Records that data was lost, so that quorum_loss() reports it at the next startup unless
  * this broker registers first. Blocks to write a small file. */
 MUST_CHECK int quorum_on_lost(struct metalog *m);
 /* As raft_restore_commit(). quorum_step() then applies the entries. */

@@ -218,19 +218,23 @@ static void put_members(struct buf *b, const struct raft_members *m)
 
 static void put_insync(struct buf *b, const struct metadata_cmd *c)
 {
+	static const char *const names[] = { "join", "drop", "flushed", "trim" };
 	struct metadata_insync change;
 
 	put_name(b, "changes");
 	buf_put_u8(b, '[');
 	for (unsigned i = 0; i < c->insync_cnt; i++) {
 		metadata_get_insync(c, i, &change);
-		buf_printf(b, "%s{\"change\":\"%s\"", i ? "," : "",
-			   change.what == METADATA_INSYNC_JOIN ? "join" : "drop");
-		put_i64(b, "node", change.node);
+		buf_printf(b, "%s{\"change\":\"%s\"", i ? "," : "", names[change.what]);
+		if (change.what != METADATA_INSYNC_TRIM)
+			put_i64(b, "node", change.node);
 		put_id(b, "topic_id", change.topic_id);
 		put_i64(b, "partition", change.partition);
 		put_i64(b, "epoch", change.epoch);
-		put_i64(b, "version", change.version);
+		if (change.what == METADATA_INSYNC_TRIM)
+			put_i64(b, "offset", change.offset);
+		else
+			put_i64(b, "version", change.version);
 		buf_put_u8(b, '}');
 	}
 	buf_put_u8(b, ']');
@@ -397,6 +401,8 @@ static void put_registration(struct buf *b, const struct metadata_cmd *c)
 	put_str(b, "rack", c->rack);
 	if (c->kind == METADATA_JOIN)
 		put_bool(b, "may_have_lost", c->may_have_lost);
+	if (c->has_synced)
+		put_bool(b, "has_synced", true);
 }
 
 static void put_trash(struct buf *b, const struct metadata_cmd *c)

@@ -291,7 +291,7 @@ static int restore_open(struct txn_stage *st)
 	all->kafka.timeout_ms = MIN(all->kafka.timeout_ms, st->due_ms);
 	if (st->missing_cnt)
 		return txn_producer_fail(all, st->id, "the coordinator's log is corrupt");
-	if (host->cluster || !memcmp(s.boot_id, store_boot_id(host->store), 16))
+	if (host->cluster || store_has_cache_of(host->store, s.boot_id))
 		return 0;
 	if (!host->report.clean)
 		return txn_producer_fail(all, st->id,

@@ -21,6 +21,7 @@ static void check(const struct replica *r)
 {
 	ERGO(r->end >= 0, r->start <= r->watermark && r->watermark <= r->end);
 	ERGO(replica_leads(r), r->peers && find_member(&r->set, r->self) >= 0);
+	ERGO(r->end >= 0, r->stable <= r->end && r->synced <= r->watermark);
 }
 
 /* ---- Follower lag ---- */
@@ -99,7 +100,7 @@ static void renew_goals(struct replica *r, int64_t now_ms)
  */
 static void advance_watermark(struct replica *r)
 {
-	int64_t end = r->end, stable = r->stable;
+	int64_t end = r->end, stable = r->stable, old_watermark = r->watermark;
 	unsigned in_sync = 0;
 
 	if (!replica_leads(r))
@@ -125,6 +126,8 @@ static void advance_watermark(struct replica *r)
 	r->watermark = MAX(r->watermark, end);
 	r->synced = MAX(r->synced, MIN(r->watermark, stable));
 	POST(r->synced <= r->watermark);
+	/* The election of a survivor relies on this. */
+	ERGO(r->flush_cnt == 1 && r->watermark > old_watermark, r->synced == r->watermark);
 }
 
 /* ---- Events for both roles ---- */
@@ -143,7 +146,8 @@ void replica_init(struct replica *r, uint32_t self, uint64_t incarnation, int64_
 bool replica_set_equals(const struct replica_set *a, const struct replica_set *b)
 {
 	if (a->leader != b->leader || a->epoch != b->epoch || a->version != b->version ||
-	    a->min_insync != b->min_insync || a->cnt != b->cnt)
+	    a->min_insync != b->min_insync || a->cnt != b->cnt || a->trim_epoch != b->trim_epoch ||
+	    a->trim_offset != b->trim_offset)
 		return false;
 	for (unsigned i = 0; i < a->cnt; i++) {
 		const struct replica_member *x = &a->v[i], *y = &b->v[i];
@@ -154,6 +158,19 @@ bool replica_set_equals(const struct replica_set *a, const struct replica_set *b
 			return false;
 	}
 	return true;
+}
+
+bool replica_set_needs_claims(const struct replica_set *s)
+{
+	bool has_unmarked = false, has_survivor = false;
+
+	if (s->leader)
+		return false;
+	for (unsigned i = 0; i < s->cnt; i++) {
+		has_unmarked |= s->v[i].in_sync && !s->v[i].is_marked;
+		has_survivor |= s->v[i].in_sync && s->v[i].has_synced;
+	}
+	return !has_unmarked || (has_survivor && s->elects_survivor);
 }
 
 bool replica_set_may_lose(const struct replica_set *old, const struct replica_set *s)
@@ -189,6 +206,9 @@ void replica_on_set(struct replica *r, const struct replica_set *s, struct repli
 		int was = find_member(&old, s->v[i].node);
 		struct replica_peer *p = &updated[i];
 
+		/* A replica that may lack committed records never leads. */
+		ERGO(s->v[i].node == s->leader, s->v[i].in_sync && !s->v[i].is_marked);
+		ERGO(s->v[i].has_synced, s->v[i].is_marked);
 		if (is_new || !r->peers || was < 0 ||
 		    old.v[was].incarnation != s->v[i].incarnation) {
 			*p = unknown;
@@ -443,6 +463,17 @@ static unsigned find_change(const struct replica *r)
 	return i;
 }
 
+/* The previous leader may have committed the whole initial log without a sync. */
+static bool propose_flushed(struct replica *r, int64_t now_ms, struct replica_proposal *ret)
+{
+	if (!r->set.awaits_flush || r->flush_cnt != 1 ||
+	    r->synced < MAX(r->watermark, r->elected_end))
+		return false;
+	ret->what = REPLICA_FLUSHED;
+	r->proposed_ms = now_ms;
+	return true;
+}
+
 bool replica_propose(struct replica *r, int64_t now_ms, struct replica_proposal *ret)
 {
 	unsigned i;
@@ -465,12 +496,13 @@ bool replica_propose(struct replica *r, int64_t now_ms, struct replica_proposal 
 	if (i == r->set.cnt) {
 		i = find_change(r);
 		if (i == r->set.cnt)
-			return false;
+			return propose_flushed(r, now_ms, ret);
 		r->peers[i].is_pending = is_to_join(r, i);
 		ret->what = r->peers[i].is_pending ? REPLICA_JOIN : REPLICA_DROP;
 	}
 	/* The in-sync replicas never shrink below min.insync.replicas. */
 	ERGO(ret->what == REPLICA_DROP, is_spare(r, i));
+	ERGO(ret->what == REPLICA_LEAD, r->set.v[i].in_sync && !r->set.v[i].is_marked);
 	ret->node = r->set.v[i].node;
 	r->proposed_ms = now_ms;
 	return true;

@@ -44,10 +44,16 @@ struct replica_set {
 		uint64_t incarnation;
 		uint32_t node;
 		bool in_sync;
-		bool is_marked; /* it may have lost records, and has not caught up since */
+		bool is_marked;	 /* it may have lost records, and has not caught up since */
+		bool has_synced; /* it is marked, but has kept all that it had synced */
 		bool is_live;
 		bool is_moving; /* it replaces a leaving replica, and has never been in sync */
 	} v[REPLICA_MAX];
+	bool awaits_flush;    /* the metadata waits for REPLICA_FLUSHED */
+	bool elects_survivor; /* a member with has_synced may be elected without the others */
+	/* The records before this offset are deleted, unless they have a later epoch. */
+	int32_t trim_epoch;
+	int64_t trim_offset;
 };
 
 /* A follower's fetch request. */
@@ -86,7 +92,14 @@ struct replica_proposal {
 	uint32_t version; /* of the set that the proposal is based on */
 	uint32_t node;
 	/* REPLICA_JOIN also says that a marked member has caught up. */
-	enum { REPLICA_JOIN, REPLICA_DROP, REPLICA_LEAD } what;
+	enum {
+		REPLICA_JOIN,
+		REPLICA_DROP,
+		REPLICA_LEAD,
+		REPLICA_FLUSHED, /* every ISR member has synced every committed record */
+		REPLICA_TRIM,	 /* the records before `offset` are deleted */
+	} what;
+	int64_t offset;
 };
 
 /* The leader's view of a follower. */
@@ -124,6 +137,8 @@ void replica_on_set(struct replica *r, const struct replica_set *s, struct repli
 		    int64_t now_ms);
 
 bool replica_set_equals(const struct replica_set *a, const struct replica_set *b);
+/* Whether the controller must compare the logs to elect a leader. */
+bool replica_set_needs_claims(const struct replica_set *s);
 /* Whether the new leader was elected although it may lack committed records. */
 bool replica_set_may_lose(const struct replica_set *old, const struct replica_set *s);
 

@@ -261,6 +261,11 @@ void disk_set_mtime(struct disk *d, const char *path, int64_t mtime_ms)
 		d->ops->set_mtime(d, path, mtime_ms);
 }
 
+uint64_t disk_mount_id(struct disk *d)
+{
+	return d->ops->mount_id ? d->ops->mount_id(d) : 0;
+}
+
 int disk_boot_id(struct disk *d, uint8_t ret[16])
 {
 	return d->ops->boot_id(d, ret);

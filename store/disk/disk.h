@@ -119,6 +119,7 @@ struct disk_ops {
 	int (*lock)(struct disk *d, int fd);
 	int (*space)(struct disk *d, struct disk_space *ret);
 	int (*boot_id)(struct disk *d, uint8_t ret[16]);
+	uint64_t (*mount_id)(struct disk *d); /* may be NULL: it is never mounted again */
 	int (*random)(struct disk *d, void *buf, size_t len);
 	int (*submit)(struct disk *d, struct disk_req *req);
 	struct disk_req *(*reap)(struct disk *d);
@@ -235,6 +236,10 @@ void disk_sync_all(struct disk *d);
 void disk_set_mtime(struct disk *d, const char *path, int64_t mtime_ms);
 /* What identifies this boot of the machine (/proc/sys/kernel/random/boot_id). */
 MUST_CHECK int disk_boot_id(struct disk *d, uint8_t ret[16]);
+#define DISK_MOUNT_UNKNOWN UINT64_MAX
+/* Within one boot, equal results other than DISK_MOUNT_UNKNOWN prove that the file system has
+ * stayed mounted. */
+uint64_t disk_mount_id(struct disk *d);
 /* Seeds and ids (getrandom); the simulated disk draws them from its own seed. */
 MUST_CHECK int disk_random(struct disk *d, void *buf, size_t len);
 /* Begins a request. -EAGAIN where too many are under way (submit again after a reap). */

@@ -220,6 +220,7 @@ static void open_store(struct golden *g, const char *dir)
 	ops = *g->disk->ops;
 	ops.random = fixed_random;
 	ops.boot_id = fixed_boot_id;
+	ops.mount_id = NULL;
 	g->disk->ops = &ops;
 	g->now_ms = NOW_MS;
 	MUST(store_open(g->disk, &sc, g->now_ms, &g->store, &rep));

@@ -45,6 +45,8 @@ static void stop_one(struct simcluster *c, unsigned i)
 	case 1:
 	case 2:
 		if (loses && c->cnt > 1) {
+			if ((c->seed + b->lives) % 2)
+				simdisk_remount_next(b->sim);
 			simcluster_kill(c, i, true);
 			c->has_lost[i] = true;
 			c->seen.lost_power++;

@@ -751,6 +751,7 @@ static const struct disk_ops sim_ops = {
 	.lock = sim_lock,
 	.space = sim_space,
 	.boot_id = sim_boot_id,
+	.mount_id = sim_mount_id,
 	.random = sim_random,
 	.submit = sim_submit,
 	.reap = sim_reap,

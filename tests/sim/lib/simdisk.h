@@ -27,6 +27,8 @@ void simdisk_free(struct simdisk *d);
 struct disk *simdisk_disk(struct simdisk *d);
 
 void simdisk_crash(struct simdisk *d, uint64_t seed);
+/* Makes the next simdisk_crash() a failed file system that is mounted again in the same boot. */
+void simdisk_remount_next(struct simdisk *d);
 /* What becomes of what was not synced, at every crash from now on. */
 enum simdisk_fate { SIMDISK_MIXED, SIMDISK_LOSE, SIMDISK_KEEP, SIMDISK_GARBLE };
 void simdisk_set_fate(struct simdisk *d, enum simdisk_fate fate);

@@ -244,8 +244,24 @@ void simdisk_crash(struct simdisk *d, uint64_t seed)
 	for (size_t i = 0; i < d->name_cnt; i++)
 		if (d->names[i].cur && !d->names[i].cur->is_dir)
 			file_crash(d, d->names[i].cur);
-	for (size_t i = 0; i < sizeof(d->boot_id); i++)
-		d->boot_id[i] = (uint8_t)sim_rnd(d);
+	for (size_t i = 0; i < sizeof(d->boot_id); i++) {
+		uint8_t byte = (uint8_t)sim_rnd(d);
+
+		if (!d->remounts)
+			d->boot_id[i] = byte;
+	}
+	d->remount_cnt += d->remounts;
+	d->remounts = false;
+}
+
+void simdisk_remount_next(struct simdisk *d)
+{
+	d->remounts = true;
+}
+
+uint64_t sim_mount_id(struct disk *disk)
+{
+	return CONTAINER_OF(disk, struct simdisk, disk)->remount_cnt + 1;
 }
 
 void simdisk_fail(struct simdisk *d, uint64_t nth, uint64_t cnt, int err)

@@ -61,6 +61,8 @@ struct simdisk {
 	unsigned late_cnt;
 	int64_t now_ms;
 	uint8_t boot_id[16];
+	uint64_t remount_cnt;
+	bool remounts;
 	struct buf *trace;
 	struct list pending, held;
 	uint64_t blocked_cnt;
@@ -92,5 +94,7 @@ void sim_name_sync(struct simname *n);
 void sim_close_all(struct simdisk *d);
 /* The calls end here: keeps what is in memory that the process may still change. */
 void sim_stop(struct simdisk *d);
+
+uint64_t sim_mount_id(struct disk *disk);
 
 #endif

@@ -91,12 +91,61 @@ static void a_dead_follower_is_not_awaited(struct program *p)
 	delete_on(p, leader(p));
 }
 
+static int64_t shown_start(struct program *p, unsigned i)
+{
+	return part_view(host_topic_find(p->c->fleet.v[i].m.fs->be.ctx, TOPIC)->parts[0])->start;
+}
+
+/* The ISR cannot shrink, so the absent replica is elected cleanly. */
+static void a_replica_that_was_down_leads(struct program *p)
+{
+	unsigned old = leader(p), absent = script_another(p->c, old, old);
+
+	MUST(p, !program_config(p, &p->c->fleet.v[old], TOPIC, "min.insync.replicas=3\n"));
+	simcluster_kill(p->c, absent, false);
+	delete_on(p, old);
+	simcluster_kill(p->c, old, false);
+	rules_restart(p, script_another(p->c, old, absent), true);
+	script_start(p, absent);
+	UNTIL(p, p->c->fleet.v[absent].is_mounted && rules_log(p, TOPIC, absent) &&
+			 part_leader(host_topic_find(p->c->fleet.v[absent].m.fs->be.ctx, TOPIC)
+					     ->parts[0]) == absent + 1);
+	MUST(p, shown_start(p, absent) == 2);
+	UNTIL(p, start_on(p, absent) == 2);
+}
+
+static void new_records_at_deleted_offsets_stay(struct program *p)
+{
+	unsigned old = leader(p), absent = script_another(p->c, old, old);
+	unsigned third = script_another(p->c, old, absent);
+
+	simcluster_kill(p->c, absent, false);
+	UNTIL(p, script_copy(p->c, TOPIC, 0, absent) == OLD_COPY);
+	script_put(p, TOPIC "/0", "d\ne\nf\n");
+	MUST(p, !program_administer(p, "control", "delete-records " TOPIC " 0 6\n"));
+	simcluster_kill(p->c, old, false);
+	rules_restart(p, third, true);
+	script_start(p, absent);
+	UNTIL(p, leader(p) == p->c->cnt);
+	program_sleep(p, SETTLE_US);
+	MUST(p, !program_open_at(p, &p->c->fleet.v[absent], NODE_CLUSTER, "control", O_WRONLY));
+	MUST(p, !program_write(p, "elect all\n", 10));
+	MUST(p, leader(p) == absent && shown_start(p, absent) == 3);
+	UNTIL(p, script_copy(p->c, TOPIC, 0, third) == IN_SYNC);
+	script_put(p, TOPIC "/0", "new\n");
+	rules_restart(p, absent, false);
+	UNTIL(p, leader(p) < p->c->cnt && rules_log(p, TOPIC, absent));
+	WHILE_MS(p, 500, shown_start(p, absent) == 3 && shown_start(p, third) == 3);
+}
+
 static const struct script all[] = {
 	RULE(a_failover_keeps_the_deletion, 3),
 	RULE(every_replica_has_stored_the_deletion, 3),
 	RULE(every_replica_has_stored_the_deletion, 5),
 	RULE(a_follower_that_missed_the_deletion_is_awaited, 3),
 	RULE(a_dead_follower_is_not_awaited, 3),
+	RULE(a_replica_that_was_down_leads, 3),
+	RULE(new_records_at_deleted_offsets_stay, 3),
 };
 
 int main(int argc, char **argv)

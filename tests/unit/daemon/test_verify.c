@@ -425,7 +425,7 @@ static void test_dump_tells_what_happened_in_a_cluster(void **state)
 		"\"nodes\":[3]}]}\n",
 		"\"kind\":\"remove\",\"time\":0,\"node\":4}\n",
 	};
-	static const struct metadata_insync drop = { { 5 }, 6, 7, 8, 4, METADATA_INSYNC_DROP };
+	static const struct metadata_insync drop = { { 5 }, 6, 7, 8, 4, METADATA_INSYNC_DROP, 0 };
 	struct metadata_cmd cmds[] = {
 		{ .kind = METADATA_JOIN, .node = 3, .incarnation = 1, .may_have_lost = true },
 		{ .kind = METADATA_MEMBERS, .members = { .cnt = 1, .v = { { 11, true } } } },

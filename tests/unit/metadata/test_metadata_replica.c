@@ -256,6 +256,57 @@ static void test_who_may_have_lost_records_does_not_lead(void **state)
 	metadata_free(md);
 }
 
+static void joins_without_cache(struct metadata *md, uint32_t node, const char *disk)
+{
+	struct metadata_cmd cmd = join_cmd(node, disk);
+
+	cmd.may_have_lost = cmd.has_synced = true;
+	assert_int_equal(apply(md, &cmd), 0);
+}
+
+static void finalize(struct metadata *md)
+{
+	struct metadata_cmd cmd = { .kind = METADATA_VERSION, .upgrade.version = SINCE_SURVIVORS };
+
+	assert_int_equal(apply(md, &cmd), 0);
+}
+
+static void test_a_survivor_has_lost_only_its_cache(void **state)
+{
+	struct metadata *md = three();
+
+	assert_int_equal(set(md, "t", TOPIC_MIN_INSYNC_REPLICAS, 3), 0);
+	joins_without_cache(md, 1, "disk");
+	finalize(md);
+	joins_without_cache(md, 1, "disk");
+	joins_without_cache(md, 2, "other disk");
+	joins_without_cache(md, 3, "disk");
+	joins_without_cache(md, 3, "disk");
+	assert_int_equal(metadata_survivors(md, partition(md, "t", 0)), 1 << 2);
+	joins_after_power_loss(md, 3);
+	assert_int_equal(metadata_survivors(md, partition(md, "t", 0)), 0);
+	metadata_free(md);
+}
+
+static void test_a_gap_in_flushing_invalidates_the_report(void **state)
+{
+	struct metadata *md = three();
+	struct metadata_insync report;
+
+	assert_int_equal(set(md, "t", TOPIC_FLUSH_MESSAGES, 1), 0);
+	finalize(md);
+	assert_int_equal(partition(md, "t", 0)->flush, METADATA_FLUSH_PENDING);
+	report = insync(md, "t", 0);
+	report.what = METADATA_INSYNC_FLUSHED;
+	assert_int_equal(set(md, "t", TOPIC_FLUSH_MESSAGES, 2), 0);
+	assert_int_equal(set(md, "t", TOPIC_FLUSH_MESSAGES, 1), 0);
+	assert_false(says(md, 1, &report));
+	report.version = partition(md, "t", 0)->version;
+	assert_false(says(md, 2, &report));
+	assert_true(says(md, 1, &report));
+	metadata_free(md);
+}
+
 static void test_where_all_are_marked_the_controller_appoints_one(void **state)
 {
 	struct metadata *md = three();
@@ -541,6 +592,8 @@ int main(void)
 		cmocka_unit_test(test_leadership_moves_when_a_session_ends),
 		cmocka_unit_test(test_a_start_begins_a_new_version),
 		cmocka_unit_test(test_who_may_have_lost_records_does_not_lead),
+		cmocka_unit_test(test_a_survivor_has_lost_only_its_cache),
+		cmocka_unit_test(test_a_gap_in_flushing_invalidates_the_report),
 		cmocka_unit_test(test_where_all_are_marked_the_controller_appoints_one),
 		cmocka_unit_test(test_where_nobody_is_whole_any_replica_may_be_appointed),
 		cmocka_unit_test(test_the_only_replica_leads_with_what_is_left),

@@ -1,0 +1,175 @@
+/* Checks the elections after replicas have lost their page cache. */
+#include "tests/sim/rules/simrules.h"
+
+#include "base/name.h"
+
+#include <errno.h>
+
+#define TOPIC "t"
+#define OFFLINE 3U
+#define WAIT_MS 3000
+
+/* The first leader and its followers. */
+static unsigned first, second, third;
+
+static unsigned leader(struct program *p)
+{
+	return script_leader(p->c, TOPIC, 0);
+}
+
+static const struct metadata_partition *placement(struct program *p)
+{
+	return metadata_find_topic(script_metadata(p->c), TOPIC)->partitions;
+}
+
+static void configure(struct program *p, const char *text)
+{
+	MUST(p, !program_config(p, &p->c->fleet.v[first], TOPIC, text));
+}
+
+static void set_up(struct program *p)
+{
+	script_make_topic(p, TOPIC, 1);
+	program_sleep(p, SETTLE_US);
+	script_put(p, TOPIC "/0", "a\n");
+	first = leader(p);
+	second = script_another(p->c, first, first);
+	third = script_another(p->c, first, second);
+}
+
+static void enable_flush(struct program *p)
+{
+	configure(p, "flush.messages=1\n");
+	UNTIL(p, placement(p)->flush == METADATA_FLUSH_COMPLETE);
+}
+
+static void lose_site(struct program *p)
+{
+	for (unsigned i = 0; i < p->c->cnt; i++) {
+		simcluster_kill(p->c, i, true);
+		p->c->fleet.v[i].slowness = 0;
+	}
+	simcluster_start(p->c, second);
+	simcluster_start(p->c, third);
+	UNTIL(p, p->c->fleet.v[second].is_mounted && p->c->fleet.v[third].is_mounted);
+	UNTIL(p, !metadata_find_broker(script_metadata(p->c), first + 1)->is_live);
+}
+
+static void expect_text(struct program *p, const char *path, const char *text)
+{
+	struct buf b = { 0 };
+
+	MUST(p, !script_cat(p, second, NODE_ROOT, path, &b));
+	MUST(p, b.len && memmem(b.data, b.len, text, strlen(text)));
+	buf_fini(&b);
+}
+
+static void expect_both_records(struct program *p)
+{
+	UNTIL(p, leader(p) != OFFLINE && !(placement(p)->marked & placement(p)->in_sync));
+	program_sleep(p, SETTLE_US);
+	script_put(p, TOPIC "/0", "c\n");
+	expect_text(p, "topics/" TOPIC "/0", "a\nb\nc\n");
+}
+
+static void a_remounted_leader_does_not_lead(struct program *p)
+{
+	simcluster_kill(p->c, third, false);
+	UNTIL(p, script_copy(p->c, TOPIC, 0, third) == OLD_COPY);
+	script_put(p, TOPIC "/0", "b\n");
+	simdisk_remount_next(p->c->fleet.v[first].sim);
+	rules_restart(p, first, true);
+	MUST(p, script_saw(p->c, "not known to have stayed mounted"));
+	expect_both_records(p);
+}
+
+static void a_synced_survivor_is_elected(struct program *p)
+{
+	struct metadata *copy;
+
+	enable_flush(p);
+	script_put(p, TOPIC "/0", "b\n");
+	lose_site(p);
+	MUST(p, !metadata_copy(script_metadata(p->c), &copy));
+	MUST(p, metadata_find_topic(copy, TOPIC)->partitions->flush == METADATA_FLUSH_COMPLETE);
+	MUST(p, metadata_find_topic(copy, TOPIC)->partitions->has_synced == placement(p)->marked);
+	metadata_free(copy);
+	expect_both_records(p);
+}
+
+static void older_records_are_synced_first(struct program *p)
+{
+	script_put(p, TOPIC "/0", "b\n");
+	configure(p, "min.insync.replicas=3\n");
+	simcluster_kill(p->c, third, true);
+	UNTIL(p, !metadata_find_broker(script_metadata(p->c), third + 1)->is_live);
+	configure(p, "flush.messages=1\n");
+	WHILE_MS(p, WAIT_MS, placement(p)->flush == METADATA_FLUSH_PENDING);
+	lose_site(p);
+	WHILE_MS(p, WAIT_MS, leader(p) == OFFLINE);
+}
+
+static void an_unsynced_topic_waits(struct program *p)
+{
+	char remove[] = "remove 1\n";
+
+	enable_flush(p);
+	script_put(p, TOPIC "/0", "b\n");
+	configure(p, "flush.messages=1000\n");
+	lose_site(p);
+	WHILE_MS(p, WAIT_MS, leader(p) == OFFLINE);
+	expect_text(p, "health", "only unsynced records are at risk");
+	remove[7] = (char)('1' + first);
+	MUST(p, program_tell(p, NODE_CLUSTER, "control", remove) == -EBUSY);
+	expect_text(p, "errors", "start it empty to elect the longest log");
+	simcluster_wipe(p->c, first);
+	simcluster_start(p->c, first);
+	expect_both_records(p);
+}
+
+static unsigned coordinator(struct program *p)
+{
+	return script_leader(p->c, OFFSETS_TOPIC, 0);
+}
+
+static void lose_site_with_group(struct program *p, int64_t delay_ms)
+{
+	MUST(p, !program_make(p, &p->c->fleet.v[first], NODE_GROUPS, "g"));
+	UNTIL(p, metadata_find_topic(script_metadata(p->c), OFFSETS_TOPIC));
+	program_sleep(p, SETTLE_US);
+	for (unsigned i = 0; delay_ms && i < p->c->cnt; i++)
+		p->c->fleet.v[i].options.config.internal_election_ms = delay_ms;
+	lose_site(p);
+}
+
+static void internal_topics_wait_by_default(struct program *p)
+{
+	lose_site_with_group(p, 0);
+	WHILE_MS(p, WAIT_MS, coordinator(p) == OFFLINE);
+	expect_text(p, "health", "consumers may repeat records");
+}
+
+static void internal_topics_are_elected_after_the_delay(struct program *p)
+{
+	lose_site_with_group(p, WAIT_MS);
+	WHILE_MS(p, WAIT_MS / 2, coordinator(p) == OFFLINE);
+	UNTIL(p, coordinator(p) != OFFLINE);
+	MUST(p, script_saw(p->c, "internal.election.delay.ms has passed"));
+	WHILE_MS(p, WAIT_MS, leader(p) == OFFLINE);
+	script_start(p, first);
+	UNTIL(p, script_copy(p->c, OFFSETS_TOPIC, 0, first) == IN_SYNC);
+}
+
+static const struct script all[] = {
+	RULE(a_remounted_leader_does_not_lead, 3),
+	RULE(a_synced_survivor_is_elected, 3),
+	RULE(older_records_are_synced_first, 3),
+	RULE(an_unsynced_topic_waits, 3),
+	RULE(internal_topics_wait_by_default, 3),
+	RULE(internal_topics_are_elected_after_the_delay, 3),
+};
+
+int main(int argc, char **argv)
+{
+	return rules_main(argc, argv, all, ARRAY_CNT(all), set_up);
+}
