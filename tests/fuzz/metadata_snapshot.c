@@ -102,7 +102,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 		data += HEAD_LEN;
 		len -= HEAD_LEN + SUM_LEN;
 	}
-	for (uint32_t version = 1; version <= 14; version++)
+	for (uint32_t version = 1; version <= 15; version++)
 		try_payload(version, data, len);
 	return 0;
 }
