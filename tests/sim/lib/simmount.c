@@ -1,6 +1,7 @@
 #include "tests/sim/lib/simmount.h"
 
 #include "daemon/config/commands.h"
+#include "daemon/notifier.h"
 #include "fusefs/caller.h"
 #include "fusefs/permission/permission.h"
 #include "fusefs/session.h"
@@ -377,4 +378,14 @@ int simmount_verify(struct simmount *m, struct buf *out)
 	out->data[out->len] = 0;
 	fclose(f);
 	return status;
+}
+
+/* The simulated kernel has no inotify. The real notifier would run the test program again. */
+int notifier_init(struct notifier *n, struct fs *fs, const char *mount)
+{
+	return 0;
+}
+
+void notifier_stop(struct notifier *n)
+{
 }
