@@ -203,7 +203,7 @@ check-formats: setup-test ## compare with protoc and fastavro; also the .proto f
 .PHONY: check-mount case-tools
 case_names = $(if $(CASE),$(shell grep -ohsE '$(1)' tests/mount/*/'$(CASE).py'))
 case-tools: $(if $(findstring console,$(CASE)),$(AXE))
-case-tools: $(if $(findstring kafka,$(CASE))$(call case_names,from clients),$(KAFKA))
+case-tools: $(if $(findstring kafka,$(CASE))$(call case_names,from (clients|hosts)),$(KAFKA))
 case-tools: $(if $(findstring schemas,$(CASE)),$(REGISTRY))
 case-tools: $(if $(findstring metrics,$(CASE)),$(PROMTOOL))
 case-tools: $(if $(findstring data_tools,$(CASE)),$(DATA_TOOLS))
@@ -261,7 +261,7 @@ check-arm64: long-arm64 ## cross-build for arm64, and test under qemu-user; [SEE
 endif
 
 # What the parts of tests/lib/long need.
-.PHONY: long-java long-containers long-broken
+.PHONY: long-java long-hosts long-containers long-broken
 check-containers long-containers: $(TESTCONTAINERS)
 # Objects are compiled once here, instead of in each copy of the tree.
 long-broken: setup-test
@@ -269,6 +269,10 @@ long-broken: setup-test
 		$(call obj,$(all_TESTS:tests/fuzz/%=) $(filter tests/sim/%,$(other_SRC)))
 long-java: $(KAFKA_JAVA) $(QUIX) $(RELEASES)
 long-containers: setup-kubernetes image
+long-hosts: build/kafka-java/installed build/linear
+# Checks a history with Porcupine.
+build/linear: $(addprefix tests/mount/hosts/linear/,main.go go.mod go.sum) | setup-languages
+	@cd $(<D) && go build -buildvcs=false -o '$(CURDIR)/$@' .
 
 .PHONY: check-long
 check-long: ## run the parts of the long run that have not passed yet, or [PART=name]; [SEED=n]

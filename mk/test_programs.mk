@@ -81,7 +81,7 @@ $(B)/tests/golden/make_golden $(B)/tests/bench/fill $(B)/tests/bench/metadata \
 	$(call link,daemon)
 $(B)/tests/schemas/suite $(B)/tests/schemas/convert: %: %.o $(call archives,schema)
 	$(call link,schema) -lcmocka
-$(B)/tests/bench/ref: $(B)/tests/bench/ref.o
+$(B)/tests/bench/ref $(B)/tests/mount/hosts/drive: %: %.o
 	$(CC) $(LDFLAGS) -o $@ $^ -lfuse3
 $(B)/tests/bench/client: $(B)/tests/bench/client.o $(B)/tests/bench/client_wake.o \
 		$(B)/tests/bench/client_group.o $(B)/tests/bench/client_web.o

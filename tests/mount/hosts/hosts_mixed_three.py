@@ -1,0 +1,7 @@
+#!/usr/bin/env python3
+# Even unsynced data survives if one of three hosts fails, or if its volume is mounted again.
+from hosts_faults import MINORITY, remount
+from hosts_scenario import ALL_WORKLOADS, scenario
+
+with scenario(ALL_WORKLOADS, broker_cnt=3) as s:
+    s.inject([remount, *MINORITY, remount], durations_s=(1, 4, 7, 13))
