@@ -226,15 +226,11 @@ static void put_insync(struct buf *b, const struct metadata_cmd *c)
 	for (unsigned i = 0; i < c->insync_cnt; i++) {
 		metadata_get_insync(c, i, &change);
 		buf_printf(b, "%s{\"change\":\"%s\"", i ? "," : "", names[change.what]);
-		if (change.what != METADATA_INSYNC_TRIM)
-			put_i64(b, "node", change.node);
+		put_i64(b, "node", change.node);
 		put_id(b, "topic_id", change.topic_id);
 		put_i64(b, "partition", change.partition);
 		put_i64(b, "epoch", change.epoch);
-		if (change.what == METADATA_INSYNC_TRIM)
-			put_i64(b, "offset", change.offset);
-		else
-			put_i64(b, "version", change.version);
+		put_i64(b, change.offset ? "offset" : "version", change.offset ?: change.version);
 		buf_put_u8(b, '}');
 	}
 	buf_put_u8(b, ']');

@@ -45,10 +45,8 @@ static void enable_flush(struct program *p)
 
 static void lose_site(struct program *p)
 {
-	for (unsigned i = 0; i < p->c->cnt; i++) {
+	for (unsigned i = 0; i < p->c->cnt; i++)
 		simcluster_kill(p->c, i, true);
-		p->c->fleet.v[i].slowness = 0;
-	}
 	simcluster_start(p->c, second);
 	simcluster_start(p->c, third);
 	UNTIL(p, p->c->fleet.v[second].is_mounted && p->c->fleet.v[third].is_mounted);
@@ -78,8 +76,13 @@ static void a_remounted_leader_does_not_lead(struct program *p)
 	UNTIL(p, script_copy(p->c, TOPIC, 0, third) == OLD_COPY);
 	script_put(p, TOPIC "/0", "b\n");
 	simdisk_remount_next(p->c->fleet.v[first].sim);
-	rules_restart(p, first, true);
-	MUST(p, script_saw(p->c, "not known to have stayed mounted"));
+	simcluster_kill(p->c, first, true);
+	simcluster_kill(p->c, second, false);
+	simcluster_start(p->c, first);
+	script_start(p, third);
+	UNTIL(p, p->c->fleet.v[first].is_mounted);
+	UNTIL(p, !metadata_find_broker(script_metadata(p->c), second + 1)->is_live);
+	script_start(p, second);
 	expect_both_records(p);
 }
 
