@@ -6,7 +6,6 @@ metadata_SRC := balance.c broker_overrides.c catalog.c group_config.c metadata.c
 	metadata_cmd.c metadata_contract.c metadata_fields.c metadata_forwarder.c metadata_jobs.c \
 	metadata_kind.c metadata_overrides.c metadata_placement.c metadata_quota.c \
 	metadata_registry.c metadata_replica.c metadata_rescue.c metadata_roles.c \
-	metadata_survivor.c \
 	metadata_snapshot.c metadata_snapshot_named.c metadata_subject.c metadata_tier.c \
 	metadata_trash.c metadata_view.c setting.c topic_config.c upgrade.c
 metadata_USES := raft tier/extent.h record/json_text.h metadata/access metadata/audit \
