@@ -708,6 +708,8 @@ void consume_fail(struct fs *fs, fuse_req_t req, struct handle *h, struct parked
  * partitions, and an offline one must not delay the others. */
 bool consume_fail_offline(struct fs *fs, fuse_req_t req, struct handle *h, unsigned flags,
 			  struct parked *p);
+/* Returns -EHOSTUNREACH if an outage would make a partition file or a range end too early. */
+MUST_CHECK int consume_check_end(const struct handle *h, struct be_why *why);
 /* ESTALE, and why: retention removed what was asked for, or the log ends before it. */
 void consume_fail_stale(struct fs *fs, fuse_req_t req, struct handle *h, struct parked *p);
 /* Where the asked offset lies behind the end of the log, remembers that. */

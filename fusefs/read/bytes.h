@@ -17,6 +17,7 @@ struct bytes {
 	struct segment *held[2]; /* refs */
 	/* The partition file: */
 	bool begun, streaming; /* it was read; the first read was at position 0 */
+	bool has_met_end;      /* a read has returned 0 */
 	/* Streams and ranges: */
 	bool resolved; /* the first position is known */
 	bool stale_due;

@@ -243,7 +243,7 @@ static int open_reader(struct handle *h, struct be_why *why)
 			 part_state_name(part_state(h->part)));
 		return -EHOSTUNREACH;
 	}
-	return 0;
+	return h->view.is_plain || h->view.is_range ? consume_check_end(h, why) : 0;
 }
 
 static int bytes_new(struct handle *h)
@@ -562,6 +562,7 @@ static void read_plain(struct fs *fs, fuse_req_t req, struct handle *h, size_t s
 	struct bytes *by = h->priv;
 	struct answer a = { .earlier = p ? gathered_rewind(&p->gathered, size) : NULL };
 	uint64_t plain = off;
+	struct be_why why;
 	int r;
 
 	if (!by->begun && !(flags & READ_MAPPED)) {
@@ -585,6 +586,12 @@ static void read_plain(struct fs *fs, fuse_req_t req, struct handle *h, size_t s
 	} else if (!a.len) {
 		if (!p && fs_makes_sure(req, &(struct where){ .kind = h->kind, .topic = h->topic }))
 			return;
+		/* A reader that polls the end, such as tail -f, outlasts an outage. */
+		if (!by->has_met_end && !(flags & READ_MAPPED) && consume_check_end(h, &why)) {
+			consume_fail(fs, req, h, p, -EHOSTUNREACH, why.text);
+			return;
+		}
+		by->has_met_end = true;
 		consume_unpark(fs, p);
 		fuse_reply_buf(req, NULL, 0);
 	} else {

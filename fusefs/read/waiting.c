@@ -44,6 +44,34 @@ bool consume_fail_offline(struct fs *fs, fuse_req_t req, struct handle *h, unsig
 	return true;
 }
 
+/* A replica's saved high watermark can be far behind, and only a leader can raise it. */
+static bool is_end_unknown(struct be_partition *p)
+{
+	if (part_is_offline(p))
+		return true;
+	return part_state(p) == PART_STALE && !p->far && p->is_open &&
+	       parts_are_rejoining(p->topic->all) && part_view(p)->end < part_written(p);
+}
+
+int consume_check_end(const struct handle *h, struct be_why *why)
+{
+	const struct position *to = &h->view.to;
+	uint32_t cnt = h->part ? 1 : h->topic->part_cnt;
+
+	for (uint32_t i = 0; i < cnt; i++) {
+		struct be_partition *p = h->part ?: h->topic->parts[i];
+
+		if (!is_end_unknown(p) ||
+		    (to->kind == POSITION_OFFSET && to->value <= part_view(p)->end))
+			continue;
+		snprintf(why->text, sizeof(why->text),
+			 "cannot read to the end, because partition %u has the state %s", p->number,
+			 part_state_name(part_state(p)));
+		return -EHOSTUNREACH;
+	}
+	return 0;
+}
+
 static void interrupted(struct fs *fs, struct handle *h)
 {
 	if (h->ops->interrupted)

@@ -15,6 +15,7 @@
 #include "base/name.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -112,6 +113,18 @@ static bool select_records(struct request *q, const char *def, struct selection 
 }
 
 /* ---- Reading without a group ---- */
+
+/* A stream of an offline partition only waits, which must not look like an empty result. */
+static bool is_end_known(struct request *q, const struct selection *s)
+{
+	struct refusal r = { 0 };
+
+	mount_file_close(mount_file_open(&q->http->mount, O_RDONLY, &r, "topics/%s/%.*s@latest..",
+					 q->name, (int)strcspn(s->name, "@"), s->name));
+	if (r.err == EHOSTUNREACH)
+		q->refusal = r;
+	return r.err != EHOSTUNREACH;
+}
 
 struct reading {
 	struct request *q;
@@ -290,7 +303,7 @@ static bool read_records(struct request *q, struct answer *a, const struct selec
 	good = find_start(&rd, s) &&
 	       feed_open(&rd.feed, &q->http->mount, q->name, s->name, q->is_decoded, &q->refusal);
 	if (good) {
-		good = take_records(&rd, &a->body);
+		good = take_records(&rd, &a->body) && (rd.scanned || is_end_known(q, s));
 		feed_close(&rd.feed);
 	}
 	filter_free(rd.filter);
