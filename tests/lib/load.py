@@ -215,7 +215,25 @@ class Load:
             fail(f"{client.name} has lost acknowledged lines")
         return len(lines)
 
+    @staticmethod
+    def check_fatal_errors(events):
+        """An abort with unacknowledged records can make librdkafka fail, also with Kafka. The abort
+        gets INVALID_TXN_STATE if AddPartitionsToTxn was lost. If a Produce response was lost, that
+        producer's next batch for the partition gets OUT_OF_ORDER_SEQUENCE_NUMBER."""
+        aborts = set()
+        for kind, tag, *rest in events:
+            if kind == "aborting" and int(rest[0]):
+                aborts.add(tag)
+            elif kind == "fatal":
+                causes = {"INVALID_TXN_STATE": aborts & {tag},
+                          "OUT_OF_ORDER_SEQUENCE_NUMBER": aborts - {tag}}
+                if not causes.get(rest[0]):
+                    fail(f"transaction {tag} failed with {rest[0]}, which no abort explains")
+                aborts.clear()
+
     def check_transactions(self):
+        for client in self.of("transactional"):
+            self.check_fatal_errors(client.events())
         visible = collections.Counter(value.rsplit("/", 1)[0] for (name, _), log in
                                       self.logs.items() if name == "txn" for value in log)
         outcomes, sizes = collections.Counter(), {}
@@ -223,8 +241,10 @@ class Load:
             if kind == "begun":
                 sizes[tag] = int(rest[0])
                 continue
+            if kind == "aborting":
+                continue
             size = sizes.get(tag, 0)
-            allowed = {"committed": (size,), "aborted": (0,), "fatal": (0, size)}[kind]
+            allowed = {"committed": (size,), "aborted": (0,), "fatal": (0,)}[kind]
             if visible.pop(tag, 0) not in allowed:
                 fail(f"transaction {tag} of {size} records is {kind}, but the topic disagrees")
             outcomes[" ".join([kind, *rest])] += 1

@@ -106,11 +106,13 @@ def transact(producer, tag):
     """Returns the outcome that the client reports."""
     cnt = random.randint(1, 12)
     note("begun", tag, cnt)
+    results = []
     try:
         producer.begin_transaction()
         for i in range(cnt):
             producer.produce("txn", f"{tag}/{i}".encode(),
                              headers={} if random.randrange(4) else {"padding": "x" * 5000},
+                             on_delivery=lambda error, _: results.append(error),
                              partition=random.randrange(PARTITIONS["txn"]))
             producer.poll(random.choice((0, 0, 0.005)))
         if random.randrange(5):
@@ -120,6 +122,8 @@ def transact(producer, tag):
     except KafkaException as e:
         if e.args[0].fatal():
             raise
+    unanswered = cnt - results.count(None)
+    note("aborting", tag, unanswered)
     retrying(producer.abort_transaction)
     return "aborted"
 
