@@ -5,6 +5,7 @@
 #include "base/time/backoff.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -90,11 +91,34 @@ static void on_committed(struct pipe *p, uint32_t cnt)
 		p->batch_cnt = MIN(2 * cnt, p->options->batch_cnt);
 }
 
+/* Syncs the next cnt records, so that a power loss cannot leave a result without its input. The
+ * broker rejects the commit if they were lost before this sync. */
+static bool sync_input(struct pipe *p, uint32_t cnt)
+{
+	for (uint32_t i = 0; i < cnt; i++) {
+		const struct pipe_record *rec = &pipe_records(p)[i];
+		struct pipe_partition *part = &pipe_partitions(p)[rec->partition];
+		struct mount_file *f;
+		bool good;
+
+		if (rec->off < part->synced_to)
+			continue;
+		f = mount_file_open(&p->mount, O_RDONLY, &p->refusal, "topics/%s/%u",
+				    p->options->from, rec->partition);
+		good = f && mount_file_sync(f, &p->refusal);
+		mount_file_close(f);
+		if (!good)
+			return false;
+		part->synced_to = part->read_to;
+	}
+	return true;
+}
+
 static bool process(struct pipe *p)
 {
 	struct word input;
 	uint32_t cnt = choose_batch(p, &input);
-	enum pipe_result r = pipe_run(p, input);
+	enum pipe_result r = sync_input(p, p->s.bad_cnt + cnt) ? pipe_run(p, input) : PIPE_ERROR;
 
 	if (r == PIPE_DONE)
 		r = pipe_commit(p, cnt);

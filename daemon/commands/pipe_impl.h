@@ -38,7 +38,8 @@ struct pipe_record {
 };
 
 struct pipe_partition {
-	int64_t read_to; /* the offset after the last record read; 0: none */
+	int64_t read_to;   /* the offset after the last record read; 0: none */
+	int64_t synced_to; /* read_to at the last sync of the partition */
 	/* Scratch values of pipe_verify() and pipe_commit(). */
 	int64_t next;
 	bool is_assigned, has_next;

@@ -434,6 +434,11 @@ void mount_file_write_as(struct mount_file *f, uint32_t uid)
 	f->writer = uid;
 }
 
+bool mount_file_sync(struct mount_file *f, struct refusal *r)
+{
+	return call_file(f, (struct files_request){ .op = FILES_FSYNC }, NULL, r) >= 0;
+}
+
 int64_t mount_file_size(struct mount_file *f, struct refusal *r)
 {
 	return call_file(f, (struct files_request){ .op = FILES_FSTAT }, NULL, r);

@@ -121,6 +121,7 @@ ssize_t mount_file_write(struct mount_file *f, const void *data, size_t len, uin
 /* On a mount, a write counts against the quota of the thread's user. Through the socket it counts
  * against the user who opened the file, unless this names another one. */
 void mount_file_write_as(struct mount_file *f, uint32_t uid);
+bool mount_file_sync(struct mount_file *f, struct refusal *r);
 int64_t mount_file_size(struct mount_file *f, struct refusal *r);
 /* Returns a descriptor to poll for POLLIN, which means that a read may not block. Call it again
  * after any other use of the file. Returns -1 for NULL. */
