@@ -245,6 +245,16 @@ void group_tick(struct group *g, int64_t now_ms);
 /* ---- What members hold ---- */
 
 /* One share as its holder sees it. */
+/* What the coordinator knows about a stream's reads of one assigned partition. */
+struct group_read {
+	int64_t end;   /* the offset after the last record read; 0: none */
+	int32_t epoch; /* no record before `end` had a later leader epoch when it was read */
+	bool has_loss, is_loss_reported;
+	int64_t lost_off; /* if has_loss: the log lost delivered records from this offset on */
+};
+/* Returns NULL unless the partition is assigned. The state is cleared when its owner changes. */
+struct group_read *group_read_find(struct group *g, const uint8_t topic_id[16], uint32_t partition);
+
 struct group_share {
 	const char *topic; /* borrowed until the topic goes */
 	const uint8_t *topic_id;

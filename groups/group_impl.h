@@ -54,6 +54,7 @@ struct group_part {
 	uint32_t holder, target; /* slots or GROUP_NONE */
 	bool is_leaving;
 	int64_t given, dealt;
+	struct group_read read;
 	uint64_t stamp;
 	int64_t leave_ms;   /* since when it leaves */
 	uint64_t leave_gen; /* the generation that first shows it gone from its holder */

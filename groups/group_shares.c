@@ -29,6 +29,7 @@ void group_part_forget(struct group *g, struct group_part *p)
 	if (p->given > p->dealt)
 		g->slots[p->holder]->undealt_cnt--;
 	p->given = p->dealt = -1;
+	p->read = (struct group_read){ 0 };
 }
 
 void group_part_release(struct group *g, struct group_part *p)
@@ -369,6 +370,14 @@ void group_on_given(struct group *g, uint32_t slot, const uint8_t topic_id[16], 
 	set_progress(g, p, off, p->dealt);
 }
 
+struct group_read *group_read_find(struct group *g, const uint8_t topic_id[16], uint32_t partition)
+{
+	uint32_t slot = group_holder(g, topic_id, partition);
+	struct group_part *p = slot == GROUP_NONE ? NULL : held(g, slot, topic_id, partition);
+
+	return p ? &p->read : NULL;
+}
+
 void group_on_dealt(struct group *g, uint32_t slot, const uint8_t topic_id[16], uint32_t partition,
 		    int64_t off)
 {
@@ -385,6 +394,7 @@ void group_on_seek(struct group *g, uint32_t slot, const uint8_t topic_id[16], u
 	if (!p)
 		return;
 	set_progress(g, p, -1, -1);
+	p->read.end = 0;
 	p->stamp = ++g->slots[slot]->stamp;
 	g->is_changed |= g->slots[slot]->is_stream && g->slots[slot]->mount.token;
 }

@@ -14,6 +14,7 @@ struct ack_wait {
 	struct list link; /* in coordinator.kept */
 	struct coord_group *g;
 	int64_t end;		  /* end of the group's offsets partition when the wait began */
+	int64_t sync_end;	  /* the part of it that must also be synced */
 	struct completion *token; /* the waiting change; NULL for a read */
 	struct be_member *m;	  /* the member whose read is waiting */
 	int64_t since_ms;	  /* monotonic time */
@@ -29,15 +30,29 @@ static int wait_for(struct coordinator *c, struct coord_group *g, int64_t end,
 	*w = (struct ack_wait){
 		.g = g, .end = end, .token = token, .m = m, .since_ms = c->host->mono_us / 1000
 	};
+	w->sync_end = m ? 0 : g->sync_end;
 	list_init(&w->link);
 	list_put(&c->kept, &w->link);
 	return -EINPROGRESS;
+}
+
+static bool is_synced(struct be_partition *home, int64_t end)
+{
+	if (!end)
+		return true;
+	return home->replica ? part_sync_copies(home, end) : home->log->synced.next_offset >= end;
 }
 
 int coord_keep(struct coordinator *c, struct coord_group *g, struct completion *token)
 {
 	int64_t end = g->home ? part_written(g->home) : 0;
 
+	/* The log may have been truncated while another broker was the coordinator. */
+	g->sync_end = MIN(g->sync_end, end);
+	if (g->home && !is_synced(g->home, g->sync_end))
+		return g->home->replica ? wait_for(c, g, end, token, NULL)
+					: part_wait_internal(g->home, PART_STABLE, token);
+	g->sync_end = 0;
 	return !g->home || part_is_copied(g->home, end) ? 0 : wait_for(c, g, end, token, NULL);
 }
 
@@ -77,7 +92,7 @@ void coordinator_tell_kept(struct coordinator *c)
 	LIST_FOREACH_SAFE(pos, tmp, &c->kept) {
 		struct ack_wait *w = LIST_ENTRY(pos, struct ack_wait, link);
 
-		if (part_is_copied(w->g->home, w->end))
+		if (part_is_copied(w->g->home, w->end) && is_synced(w->g->home, w->sync_end))
 			end(c, w, 0);
 		else if (w->token && w->since_ms <= expired_ms)
 			end(c, w, -ETIMEDOUT);

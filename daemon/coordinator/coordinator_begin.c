@@ -144,6 +144,9 @@ int coord_check_shares(struct coordinator *c, struct be_member *m)
 	}
 	if (is_known)
 		m->far_leaders = now;
+	for (unsigned i = 0; i < m->share_cnt; i++)
+		if (coord_check_read(c, m->g, m->shares[i].part) == -EAGAIN)
+			return -EAGAIN;
 	return 0;
 }
 
@@ -295,6 +298,8 @@ int coordinator_on_opened(struct coordinator *c, struct be_partition *p)
 		if (coord_is_away(c, g))
 			continue;
 		r = coord_lower_offset(c, g, p);
+		if (!r && !p->far)
+			r = coord_check_read(c, g, p);
 		if (r)
 			return r;
 		coord_begin_late(c, g, p);

@@ -66,6 +66,7 @@ struct coord_group {
 	bool asked_for_dlq;	/* the topic of its letters is being made */
 	int64_t dlq_tiering_ms; /* monotonic; no attempt to tier that topic starts earlier */
 	struct letter_failed failed;
+	int64_t sync_end; /* responses wait until `home` is synced up to this offset */
 	uint64_t commits, letters;
 	struct state_charge charge;
 	struct buf loaded;   /* during a load: the time and the value of the newest state record */
@@ -428,6 +429,21 @@ MUST_CHECK int coord_lower_offsets(struct coordinator *c, struct coord_group *g)
 /* The same for one open log. */
 MUST_CHECK int coord_lower_offset(struct coordinator *c, struct coord_group *g,
 				  struct be_partition *p);
+/* Gives a new commit the epoch in which its last record was read, and lowers it if the local log
+ * shows that the record was lost. coord_check_far() does that later for a remote log. */
+void coord_set_epoch(struct coordinator *c, const struct coord_group *g, struct be_partition *p,
+		     int32_t epoch, struct group_offset *o);
+/* Like coord_set_epoch(), with the epoch of the last read by the partition's stream, if any. */
+void coord_set_read_epoch(struct coordinator *c, struct coord_group *g, struct be_partition *p,
+			  struct group_offset *o);
+/* Records that the partition's stream receives the records before `end`. */
+void coord_note_read(struct coord_group *g, struct be_partition *p, int64_t end);
+/* Moves that stream back if the log has lost records that it received. Can return -EAGAIN. */
+MUST_CHECK int coord_check_read(struct coordinator *c, struct coord_group *g,
+				struct be_partition *p);
+/* Returns -ESTALE if a manual commit of this offset may refer to such records, or -EAGAIN. */
+MUST_CHECK int coord_check_loss(struct coordinator *c, struct coord_group *g,
+				struct be_partition *p, int64_t offset, struct be_why *why);
 
 /* coordinator_kafka.c */
 MUST_CHECK int coord_write_kafka(struct coordinator *c, struct coord_group *g,
@@ -500,6 +516,8 @@ void coord_free_holds(struct coordinator *c);
 /* 0: the next coordinator will know what was written of the group; -EINPROGRESS: the token comes
  * back when it does, or with -EHOSTUNREACH. -ENOMEM. */
 MUST_CHECK int coord_keep(struct coordinator *c, struct coord_group *g, struct completion *token);
+/* Starts a sync of the group's records so far. coord_keep() then also waits for that sync. */
+void coord_sync(struct coord_group *g);
 /* The same for a member's read, which is done again then. has_written: for it. */
 MUST_CHECK int coord_keep_read(struct coordinator *c, struct be_member *m, bool has_written);
 void coord_kept_forget(struct coordinator *c, const struct coord_group *g, int err);

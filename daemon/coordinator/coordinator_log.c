@@ -132,6 +132,35 @@ static int make_room(struct coordinator *c, uint32_t cnt)
 	return 0;
 }
 
+void coord_sync(struct coord_group *g)
+{
+	int r = 0;
+
+	g->sync_end = part_written(g->home);
+	if (g->home->replica)
+		part_sync_copies(g->home, g->sync_end);
+	else
+		r = part_wait_internal(g->home, PART_STABLE, NULL);
+	/* coord_keep() tries again, and reports the error to the client. */
+	if (r && r != -EINPROGRESS)
+		LOG_AT(LOG_WARN, g->be.name, r, "cannot start to sync the offsets");
+}
+
+/* Whether the group could skip records if a power loss undid one of these commits. */
+static bool needs_sync(const struct coord_group *g, const struct group_offset *offsets,
+		       uint32_t cnt)
+{
+	for (uint32_t i = 0; i < cnt; i++) {
+		const struct group_offset *o = &offsets[i];
+		const struct group_offset *now =
+			group_offset_find(g->core, o->topic_id, o->partition);
+
+		if (now && now->offset >= 0 ? o->offset < now->offset : o->offset >= 0)
+			return true;
+	}
+	return false;
+}
+
 static int write_batch(struct coordinator *c, struct coord_group *g,
 		       const struct group_offset *offsets, uint32_t cnt,
 		       const struct record *others, uint32_t other_cnt)
@@ -168,6 +197,8 @@ static int write_batch(struct coordinator *c, struct coord_group *g,
 	r = coord_append(c, g, c->recs, n);
 	if (r)
 		return r;
+	if (needs_sync(g, offsets, cnt))
+		coord_sync(g);
 	for (uint32_t i = 0; i < cnt; i++) {
 		if (group_offset_put(g->core, &offsets[i]))
 			ASSERT(!"room was made for it");

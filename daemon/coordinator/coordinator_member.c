@@ -610,6 +610,7 @@ static int commit_to(struct coordinator *c, struct be_member *m, struct be_parti
 	if (group_offset_reaches(now, off))
 		return 0;
 	o = coord_commit(c, m->g, p, off);
+	coord_set_read_epoch(c, m->g, p, &o);
 	r = coord_write_offsets(c, m->g, &o, 1);
 	if (!r) {
 		c->commits++;
@@ -648,6 +649,7 @@ static int given(void *ctx, struct be_member *m, struct be_partition *p, int64_t
 	}
 	m->counted = NULL;
 	group_on_given(m->g->core, m->slot, p->topic->id, p->number, off);
+	coord_note_read(m->g, p, off);
 	return 0;
 }
 

@@ -200,7 +200,12 @@ int pending_put_line(struct coordinator *c, struct coord_group *g, const struct 
 			explain_hidden(caller->tgid, ": send member= and generation=", why);
 		return r;
 	}
-	return pending_put(c, g, p, part, l->offset, l);
+	r = coord_check_loss(c, g, part, l->offset, why);
+	if (!r)
+		r = pending_put(c, g, p, part, l->offset, l);
+	if (!r)
+		coord_set_read_epoch(c, g, part, pending_find(p, part));
+	return r;
 }
 
 /* "TOPIC PARTITION -" adds the topic to the group's lag without committing an offset. With `latest`
@@ -470,6 +475,8 @@ static int write_seek(struct coordinator *c, struct coord_group *g, const struct
 		list_old_offsets(g, &p, &old);
 		r = pending_store(c, g, &p, why);
 	}
+	if (!r && p.cnt)
+		coord_sync(g);
 	if (!r)
 		log_seek(g, &old);
 	buf_fini(&old);

@@ -24,12 +24,13 @@ static int encode(const struct pending *p, struct buf *out)
 {
 	for (uint32_t i = 0; i < p->cnt; i++) {
 		const struct group_offset *o = &p->offsets[i];
+		const struct kafka_commit k = { .offset = o->offset,
+						.leader_epoch = o->leader_epoch,
+						.metadata = { o->metadata, o->metadata_len } };
 
-		buf_put(out, o->topic_id, 16);
-		buf_put_le32(out, o->partition);
-		buf_put_le64(out, (uint64_t)o->offset);
-		buf_put_le32(out, o->metadata_len);
-		buf_put(out, o->metadata, o->metadata_len);
+		/* Without the epoch, a resumed commit could not tell lost records from new ones. */
+		ASSERT(!o->is_past_end && o->partition == p->parts[i]->number);
+		coordinator_encode_offset(p->parts[i]->topic, o->partition, &k, out);
 	}
 	return buf_err(out);
 }
@@ -113,6 +114,29 @@ static bool is_passed(const struct coord_group *g, const struct be_partition *p,
 	return group_offset_is_committed(now) && now->log_offset >= from;
 }
 
+static int put_offset(struct coordinator *c, struct coord_group *g, struct pending *p,
+		      struct be_partition *part, const struct kafka_commit *k)
+{
+	int r = coord_put_kafka_commit(c, g, p, part, k);
+	struct group_offset *o;
+
+	if (r)
+		return r;
+	o = pending_find(p, part);
+	/* Only Kafka transactions have an order. The epoch of any other is the broker's own. */
+	if (!k->order) {
+		o->has_client_epoch = false;
+		coord_set_epoch(c, g, part, k->leader_epoch, o);
+		/* A later epoch would hide a loss from every later check. */
+		ERGO(k->leader_epoch >= 0 && o->offset > 0 && o->offset == k->offset,
+		     o->leader_epoch <= k->leader_epoch);
+	}
+	/* A transaction never commits more than it has read. */
+	POST(o->offset <= MAX(k->offset, -1));
+	ERGO(o->is_past_end, k->is_past_end);
+	return 0;
+}
+
 /* Those of topics that are there. */
 static int decode(struct coordinator *c, struct coord_group *g, struct cursor *cur, uint32_t cnt,
 		  int64_t from, struct pending *p)
@@ -138,8 +162,9 @@ static int decode(struct coordinator *c, struct coord_group *g, struct cursor *c
 			c->may_be_ahead = true;
 		else if (!k.is_past_end && coord_knows_ends(t->parts[partition], &start, &end) &&
 			 k.offset > end)
-			k = (struct kafka_commit){ end, -1, false, k.metadata, k.order };
-		r = coord_put_kafka_commit(c, g, p, t->parts[partition], &k);
+			k = (struct kafka_commit){ end, k.order ? -1 : k.leader_epoch, false,
+						   k.metadata, k.order };
+		r = put_offset(c, g, p, t->parts[partition], &k);
 		if (!r)
 			r = coord_begin_by_hand(c, g, t);
 	}
