@@ -23,7 +23,7 @@ CASE_RUNNER = ("tests/lib/run", "tests/lib/waits.py", "tests/lib/lib.sh", "tests
 QUOTED_PATH = re.compile(r"""["'/]((?:docs|examples|deploy|debian|tools)(?=["'/])[\w./-]*"""
                          r"""|tests/(?!mount/\W)[\w./-]+|README\.md)""")
 # What only `make slow-tools` installs.
-SLOW_TOOLS = re.compile(r"release\(\"|uutils|data-tools|MinIO|Minio|Seaweed|javac|rustc")
+SLOW_TOOLS = re.compile(r"release\(\"|uutils|data-tools|real_server|javac|rustc")
 # The assumed seconds of a test that has not been timed yet.
 SECONDS = {"unit": 2, "fuzz": 5, "sim": 25, "fault": 35, "mount": 4, "golden": 4, "slow": 20,
            "mount-long": 600}
@@ -77,6 +77,8 @@ class Tree:
 
     def direct(self, name: str) -> set[str]:
         """Returns what a target or a file refers to."""
+        if name.startswith("@/world/"):  # a pattern rule, which make does not print
+            return {name.replace("/world", "", 1)}
         if name not in self.files:
             source = [name[2:-1] + "c"] if name.endswith(".o") else []
             return {*self.rules.get(name, ()), *source}
