@@ -162,6 +162,13 @@ static struct channel *current(struct peer *p)
 	return stream_is_lent(p->stream) ? &p->client : &p->socket;
 }
 
+/* A gateway closes a connection with pending requests only if it has sent the client away. The
+ * client may since have continued elsewhere, and a late commit would move its offset back. */
+static bool ends_at_hang_up(const struct peer *p)
+{
+	return p->stream->service == &p->listener->streams->services[SOCKET_KAFKA];
+}
+
 static void send_output(struct peer *p)
 {
 	for (struct word out; (out = stream_output(p->stream)).len;) {
@@ -190,6 +197,8 @@ static void on_change(struct socket_stream *s)
 	if (!s->has_client)
 		channel_close(&p->client);
 	events = (stream_wants_input(s) ? EPOLLIN : 0) | (stream_output(s).len ? EPOLLOUT : 0);
+	if (ends_at_hang_up(p) && !stream_is_lent(s))
+		events |= EPOLLHUP;
 	if (stream_is_over(s) || !watch(current(p), events) ||
 	    (stream_is_lent(s) && !watch(&p->socket, EPOLLIN)))
 		peer_free(p);
@@ -249,9 +258,10 @@ static void on_event(struct channel *c, uint32_t events)
 {
 	struct peer *p = c->peer;
 	bool has_input = events & ~(uint32_t)EPOLLOUT;
+	bool has_left = events & EPOLLHUP && ends_at_hang_up(p);
 
 	/* A gateway sends nothing during a loan, so an event means that it has left. */
-	if (c == &p->socket && has_input && (c != current(p) || !receive(c))) {
+	if (c == &p->socket && has_input && (has_left || c != current(p) || !receive(c))) {
 		peer_free(p);
 		return;
 	}

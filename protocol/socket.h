@@ -10,6 +10,9 @@
  * The broker sends exactly one frame for each request, in the order of the requests. Negative
  * lengths are signals without a body; see below.
  *
+ * If the client closes a SOCKET_KAFKA connection, the broker drops the requests that it has not
+ * read.
+ *
  * SOCKET_REPORTS carries the reports of gateways (report.h).
  *
  * SOCKET_FILES carries file operations. SOCKET_KAFKA carries Kafka requests and responses for the
