@@ -1,4 +1,5 @@
 """Workloads of groups, queues and pipes; see hosts_workload.py."""
+from hosts_faults import LOSSY
 from hosts_workload import *
 
 INPUTS = {"jobs": FLUSHED, "jobs-plain": PLAIN}
@@ -20,8 +21,10 @@ class Commits(Workload):
     def use_mounts(self, name):
         while running():
             reader, writer = random.choices(self.site.mounts, k=2)
+            t0 = now()
             for line in try_lines(reader, f"groups/{name}/offsets/counter/0"):
-                self.log("read", now(), "read", group=name, offset=int(line.split()[0]))
+                self.log("read", t0, "read", group=name, node=reader.number,
+                         offset=int(line.split()[0]))
             offset, t0 = next(serial), now()
             result = try_write(writer, f"groups/{name}/commit", f"counter 0 {offset}\n",
                                name == "c-fsync")
@@ -44,10 +47,12 @@ class Commits(Workload):
             acknowledged, moved_back = -1, []
             for row in self.history(group=name):
                 if row["op"] == "read" and row["offset"] < acknowledged:
-                    moved_back.append((acknowledged, row))
+                    moved_back.append(row | {"acknowledged": acknowledged})
                 elif row["result"] == "ok":
                     acknowledged = row["offset"]
-            self.forbid(f"{name}: offsets that moved back", moved_back, name == "c-fsync")
+            self.forbid(f"{name}: offsets that moved back",
+                        (row for row in moved_back if not self.scenario.may_be_stale(row, LOSSY)),
+                        name == "c-fsync")
 
 
 class Deliveries(Workload):

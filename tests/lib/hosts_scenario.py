@@ -91,11 +91,11 @@ class Scenario:
     def may_lose_unsynced(self) -> bool:
         return any(fault.kind in hosts_faults.LOSSY for fault in self.faults)
 
-    def may_be_stale(self, row: dict) -> bool:
+    def may_be_stale(self, row: dict, unless: tuple = ()) -> bool:
         """Whether a broker that was cut off may have served this read. The client-only mount can
-        read from any broker."""
-        return any(row["node"] in (*fault.nodes, "client") and fault.start <= row["t1"]
-                   and row["t0"] <= fault.end for fault in self.faults)
+        read from any broker. The kinds of faults in `unless` are no excuse."""
+        return any(row.get("node") in (*fault.nodes, "client") and fault.start <= row["t1"]
+                   and row["t0"] <= fault.end and fault.kind not in unless for fault in self.faults)
 
     def finish(self) -> None:
         os.mknod(DRAIN)

@@ -17,6 +17,8 @@ from java_apps import JAVA, SOURCE
 UNKNOWN = {errno.EHOSTUNREACH, errno.EIO, errno.ECONNABORTED, errno.ENOTCONN}
 PARTITIONS = range(3)
 PLAIN, FLUSHED = "num.partitions=3", "num.partitions=3 flush.messages=1"
+# As the manual suggests. By default, librdkafka waits a minute for a host that has lost power.
+SHORT_TIMEOUTS = "socket.timeout.ms=10000 socket.connection.setup.timeout.ms=5000"
 DRAIN, STOP = CASE_DIR + "/drain", CASE_DIR + "/stop"
 now = time.monotonic
 serial = itertools.count()
@@ -78,6 +80,7 @@ def try_http(host: Host, url: str, body: dict | None = None) -> tuple[str, dict]
 
 class Workload:
     topics: dict[str, str] = {}  # with their settings
+    librdkafka_settings = SHORT_TIMEOUTS + " reconnect.backoff.max.ms=1000"
 
     def __init__(self, scenario) -> None:
         self.scenario, self.site = scenario, scenario.site
@@ -125,8 +128,9 @@ class Workload:
         os.write(self.fd, json.dumps(row).encode() + b"\n")
 
     def kafka(self, kind, settings: str):
+        words = f"{self.librdkafka_settings} {settings}".split()
         return kind({"bootstrap.servers": self.site.addresses(9092), "log_level": 0,
-                     **dict(word.split("=") for word in settings.split())})
+                     **dict(word.split("=") for word in words)})
 
     def write_to_mount(self, node: Node, name: str, syncs: bool = False) -> None:
         while running(until=DRAIN):

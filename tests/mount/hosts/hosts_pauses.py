@@ -6,8 +6,7 @@ from hosts_scenario import *
 
 # Some faults take effect late, so only a write that starts after this time ends a fault.
 SHORTEST_FAULT_S = 12
-LIBRDKAFKA = {"librdkafka": "", "librdkafka-tuned": "socket.timeout.ms=10000 "
-              "socket.connection.setup.timeout.ms=5000"}
+LIBRDKAFKA = {"librdkafka": "", "librdkafka-tuned": SHORT_TIMEOUTS}
 JAVA_CLIENTS = {"java": "", "java-tuned": "request.timeout.ms=10000 "
                 "socket.connection.setup.timeout.ms=5000"}
 
@@ -16,6 +15,7 @@ class Probes(Workload):
     """A source is a column of the results, a node and a partition."""
 
     topics = {"plain": PLAIN} | dict.fromkeys(["flushed", *LIBRDKAFKA, *JAVA_CLIENTS], FLUSHED)
+    librdkafka_settings = ""
     files = {(name, p): (f"topics/{name}/{p}", "p\n")
              for name in ("plain", "flushed") for p in PARTITIONS}
     files["commit", 0] = "groups/probe/commit", "plain 0 0\n"
