@@ -684,10 +684,9 @@ int broker_start(struct broker *b, const struct broker_options *options, struct 
 		*sentence = '\0';
 	if (!r)
 		b->host.parts->leader_epoch = (int32_t)metalog_term(b->host.meta);
-	if (!r)
-		r = broker_topics_init(b);
 	if (r)
 		return r;
+	broker_topics_init(b);
 	metalog_watch(b->host.meta, setting_log_on_applying);
 	broker_settings_warn(b);
 	/* What a cluster has agreed on is known when the broker is ready. */

@@ -180,7 +180,7 @@ void broker_settings_text(struct broker *b, struct buf *out);
 /* broker_topics.c */
 /* Fills in the lookup functions of the table. Its context must be the broker. */
 void broker_topics_backend(struct topic_backend *ret);
-MUST_CHECK int broker_topics_init(struct broker *b);
+void broker_topics_init(struct broker *b);
 /* The topic that the metadata say is there now. */
 struct be_topic *broker_topic_add(struct broker *b, const struct metadata_topic *mt);
 /* What is in force for a topic. Borrows its text. */

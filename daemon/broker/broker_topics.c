@@ -284,7 +284,7 @@ void broker_topics_replaced(struct broker *b)
 	}
 }
 
-int broker_topics_init(struct broker *b)
+void broker_topics_init(struct broker *b)
 {
 	struct metadata *md = metalog_state(b->host.meta);
 
@@ -297,7 +297,6 @@ int broker_topics_init(struct broker *b)
 	/* In a cluster most of them follow. */
 	if (!b->host.cluster)
 		serials_settle(&b->host.topics);
-	return 0;
 }
 
 static struct be_topic *find(void *ctx, const char *name)

@@ -120,7 +120,7 @@ static const struct scenario writers = {
 		     "num.partitions=3\nlog.segment.bytes=1500\n"
 		     "journal.bytes=1048576\n",
 		     false },
-		   { writers_2, "", false } },
+		   { writers_2, NO_TRASH, false } },
 	.covers = covers_writers,
 };
 
@@ -128,7 +128,7 @@ static const struct scenario in_place = {
 	.topics = { "orders", "b", "b", "c" },
 	.lives = { { writers_1, "num.partitions=3\nlog.segment.bytes=1500\njournal.bytes=0\n",
 		     false },
-		   { writers_2, "", false } },
+		   { writers_2, NO_TRASH, false } },
 	.covers = covers_writers,
 };
 

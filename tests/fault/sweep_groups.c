@@ -132,7 +132,7 @@ static const struct scenario commits = {
 	.lives = { { commits_1,
 		     "num.partitions=2\noffsets.topic.num.partitions=1\njournal.bytes=1048576\n",
 		     false },
-		   { commits_2, "", false } },
+		   { commits_2, NO_TRASH, false } },
 	.after = after_groups,
 	.covers = covers_commits,
 };

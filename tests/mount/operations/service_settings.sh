@@ -31,9 +31,9 @@ for command in "" broker verify dump bench top mount cert rescue; do
 	grep -q '^Usage: topicfs' "$CASE_DIR/help" || fail "$(cat "$CASE_DIR/help")"
 done
 # The pages have every setting, with its default and its bounds as the program has them.
-for page in reference/configuration.md operations/upgrade.md topicfs.1; do
-	"$BUILD/tests/mount/settings_page" <"$SOURCE/docs/$page" >"$CASE_DIR/page"
-	diff "$SOURCE/docs/$page" "$CASE_DIR/page" || fail "run make settings-page"
+for page in "docs/reference/configuration.md" "docs/operations/upgrade.md" "docs/topicfs.1"; do
+	"$BUILD/tests/mount/settings_page" <"$SOURCE/$page" >"$CASE_DIR/page"
+	diff "$SOURCE/$page" "$CASE_DIR/page" || fail "run make settings-page"
 done
 "$TOPICFS" broker --help | sed -En 's/^  ([a-z.]+)=[^ ]*  \[.*\]$/\1/p' >"$CASE_DIR/told"
 [ "$(wc -l <"$CASE_DIR/told")" -gt 20 ] || fail "no settings: $(cat "$CASE_DIR/told")"

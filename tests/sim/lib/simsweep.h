@@ -135,6 +135,9 @@
 		CALL_STREAM_CLOSE, 0, NULL, 0, 0, g                                                \
 	}
 
+/* The trash is on by default. With this setting, it is purged, and a deletion removes the files. */
+#define NO_TRASH "trash.retention.ms=0\n"
+
 struct scenario {
 	const char *topics[WORLD_TOPICS];
 	struct {

@@ -724,8 +724,6 @@ struct world *world_new(uint64_t seed, const char *const *topics)
 					      .cluster = "",
 					      .log_level = LOG_NONE };
 	config_init(&w->options.config);
-	/* The checks read every stored partition, and expect a deletion to remove its files. */
-	w->options.config.trash_retention_ms = 0;
 	for (unsigned g = 0; g < WORLD_GROUPS; g++)
 		for (unsigned k = 0; k < WORLD_TOPICS; k++)
 			for (unsigned i = 0; i < WORLD_PARTS; i++)

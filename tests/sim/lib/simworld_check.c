@@ -171,6 +171,10 @@ void world_check(struct world *w)
 		for (unsigned k = 0; k < WORLD_TOPICS; k++)
 			if ((w->topics[k].state >= TOPIC_THERE) == known && !bts[k])
 				bts[k] = check_state(w, k);
+	/* A topic in the trash keeps its records. */
+	for (unsigned k = 0; k < WORLD_TOPICS; k++)
+		if (w->topics[k].state == TOPIC_GONE)
+			bts[k] = host_stored_topic(w->m.fs->be.ctx, w->topics[k].id);
 	for (unsigned k = 0; k < WORLD_TOPICS; k++)
 		for (uint32_t i = 0; bts[k] && i < bts[k]->part_cnt && i < WORLD_PARTS; i++)
 			check_part(w, k, i, bts[k]->parts[i]);

@@ -1,6 +1,7 @@
 /*
  * What groups keep over stops: see tests/fault/sweep_groups.c.
  */
+#include "daemon/coordinator/offsets_view.h"
 #include "tests/sim/lib/simworld_impl.h"
 
 #include "daemon/coordinator/coordinator_impl.h"
@@ -339,6 +340,13 @@ static void check_value(struct world *w, const struct record *rec)
 			   (long long)rec->offset, (int)rec->value_len, strerror(-r));
 }
 
+/* It tells lag monitors that a topic or a group has been moved to the trash. */
+static bool is_notice(const struct record *rec)
+{
+	return rec->value_len == RECORD_NULL && rec->key_len > 1 &&
+	       ((const uint8_t *)rec->key)[1] == OFFSETS_NOTICE_TYPE;
+}
+
 /* What is kept there is of groups and topics that are there. */
 static void check_keys(struct world *w)
 {
@@ -367,9 +375,11 @@ static void check_keys(struct world *w)
 			for (uint32_t n = 0; n < b->head.cnt; n++) {
 				if (b->recs[n].offset < at)
 					continue;
+				at = b->recs[n].offset + 1;
+				if (is_notice(&b->recs[n]))
+					continue;
 				check_value(w, &b->recs[n]);
 				note_key(keys, &cnt, &b->recs[n]);
-				at = b->recs[n].offset + 1;
 			}
 		}
 	}
@@ -385,7 +395,7 @@ static void check_keys(struct world *w)
 		if (!metadata_find_group_id(md, k.group_id))
 			world_fail(w, "a record of kind %d of the deleted group %02x%02x is kept",
 				   k.type, k.group_id[0], k.group_id[1]);
-		if (k.type != GROUP_KEY_STATE && !host_topic_by_id(host_of(w), k.topic_id))
+		if (k.type != GROUP_KEY_STATE && !host_stored_topic(host_of(w), k.topic_id))
 			world_fail(w, "a record of kind %d of a deleted topic is kept", k.type);
 	}
 	free(keys);

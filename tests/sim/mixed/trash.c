@@ -465,6 +465,22 @@ void mix_trash_snapshot(struct program *p)
 
 /* ---- The end ---- */
 
+struct directory {
+	struct disk *disk;
+	const char *name;
+};
+
+/* Returns nonzero for a segment's file that may have records. */
+static int has_data(void *ctx, const char *file)
+{
+	const struct directory *dir = ctx;
+	struct disk_stat st;
+	char path[200];
+
+	snprintf(path, sizeof(path), "%s/%s", dir->name, file);
+	return strstr(file, ".data") && (disk_stat(dir->disk, path, &st) || st.size) ? -EEXIST : 0;
+}
+
 /* Returns nonzero for a directory of a topic that no longer exists. */
 static int is_left_over(void *ctx, const char *dir)
 {
@@ -476,10 +492,11 @@ static int is_left_over(void *ctx, const char *dir)
 	snprintf(home, sizeof(home), "%.*s", (int)strcspn(dir, "-"), dir);
 	if (strncmp(dir, PREFIX, strlen(PREFIX)) != 0)
 		return 0;
-	/* The broker keeps a directory whose topic ID was lost in a power failure. */
+	/* The broker keeps an empty directory whose topic ID was lost in a power failure. */
 	if (!strchr(dir + strlen(home), '.') &&
 	    (metadata_find_home(script_metadata(simcluster_now()), home) ||
-	     store_get_owner(host->store, dir, id, &partition) == -ENOENT))
+	     (store_get_owner(host->store, dir, id, &partition) == -ENOENT &&
+	      !disk_list(host->disk, dir, has_data, &(struct directory){ host->disk, dir }))))
 		return 0;
 	simcluster_note(simcluster_now(), "trash", "the directory %s remains", dir);
 	return -EEXIST;
