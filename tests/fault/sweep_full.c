@@ -77,7 +77,7 @@ static const struct world_call *const full_life[] = { at_full, NULL };
 static const struct scenario ring = {
 	.topics = { "t", "b", "c", "d", "e" },
 	.lives = { { before,
-		     "num.partitions=2\nlog.segment.bytes=1500\njournal.bytes=1048576\n"
+		     "num.partitions=2\nlog.segment.bytes=1500\njournal.bytes=1048576\n" NO_TRASH
 		     "disk.reserve.percent=0\ndisk.reserve.bytes=0\n",
 		     false },
 		   { full_life, "", false } },
@@ -86,7 +86,7 @@ static const struct scenario ring = {
 static const struct scenario in_place = {
 	.topics = { "t", "b", "c", "d", "e" },
 	.lives = { { before,
-		     "num.partitions=2\nlog.segment.bytes=1500\njournal.bytes=0\n" NO_TRASH
+		     "num.partitions=2\nlog.segment.bytes=1500\njournal.bytes=0\n"
 		     "disk.reserve.percent=0\ndisk.reserve.bytes=0\n",
 		     false },
 		   { full_life, "", false } },
