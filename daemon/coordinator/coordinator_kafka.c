@@ -25,18 +25,6 @@ static int refuse(struct be_why *why, int err, const char *text)
 
 /* ---- Commits ---- */
 
-/* A client can send any epoch, so it is used only if a loss is possible. Epochs start at 1. */
-static bool may_have_lost(const struct coordinator *c, const struct be_partition *p)
-{
-	const struct metadata *md = metalog_state(c->host->meta);
-	const struct metadata_topic *t = metadata_find_topic_id(md, p->topic->id);
-
-	if (!c->host->cluster)
-		return !c->host->report.clean;
-	/* The metadata does not record that a partition's only replica has lost power. */
-	return p->may_have_lost || (t && metadata_factor(md, t) == 1);
-}
-
 int coord_put_kafka_commit(struct coordinator *c, struct coord_group *g, struct pending *p,
 			   struct be_partition *part, const struct kafka_commit *k)
 {
@@ -55,7 +43,8 @@ int coord_put_kafka_commit(struct coordinator *c, struct coord_group *g, struct 
 	o->client_epoch = o->has_client_epoch ? k->leader_epoch : 0;
 	if (k->offset < 0 || k->is_past_end)
 		o->leader_epoch = -1;
-	if (k->leader_epoch > 0 && may_have_lost(c, part))
+	/* Epochs start at 1. Some clients send 0 if they have none. */
+	if (k->leader_epoch > 0)
 		coord_set_epoch(c, g, part, k->leader_epoch, o);
 	return 0;
 }
