@@ -285,7 +285,10 @@ static void in_topic(struct call *q, struct topic_key *ret)
 	if (q->version >= 10)
 		in_id(q, ret->id);
 	ret->name = in_text(q);
-	if (ret->name.text)
+	/* The ID wins. The Java client sends an empty name with it. */
+	if (q->version >= 12 && (le64_load(ret->id) || le64_load(ret->id + 8)))
+		ret->name = (struct word){ 0 };
+	else if (ret->name.text)
 		memset(ret->id, 0, sizeof(ret->id));
 	else if (q->version < 10)
 		ret->name.text = "";

@@ -56,6 +56,9 @@ def metadata(s):
         describe("unknown topic", {"Name": s.name("none")})
     if s.versions["Metadata"] >= 12:
         describe("by ID", {"Name": None, "TopicId": topic_id})
+        describe("ID and empty name", {"Name": "", "TopicId": topic_id})
+        describe("ID and other name", {"Name": "other", "TopicId": topic_id})
+        describe("unknown ID and empty name", {"Name": "", "TopicId": UNKNOWN_ID})
         describe("unknown ID", {"Name": None, "TopicId": UNKNOWN_ID})
 
 

@@ -4,6 +4,7 @@
 from t import *
 from clients import *
 from kafka_wire import *
+from kafka_group_client import GroupClient
 from kafka_inspection import Inspector, admin, metadata
 
 if os.geteuid():
@@ -11,6 +12,15 @@ if os.geteuid():
 UNKNOWN, INVALID_TOPIC, DENIED, INVALID, ID_DENIED, NOT_FOUND, BAD_PATTERN = (
     3, 17, 29, 42, 53, 105, 128)
 ODD = "odd id/\n\0é"
+
+
+def check_lookup_by_id():
+    c = GroupClient(kafka.port, "root", "root-token")
+    for name in None, "", "other":
+        for wanted, result in (c.topic_id("t"), (0, "t")), (b"x" * 16, (100, None)):
+            (got,) = c.call("Metadata", 12, Topics=[{"Name": name, "TopicId": wanted}])["Topics"]
+            assert_eq((*result, wanted), (got["ErrorCode"], got["Name"], got["TopicId"]))
+    assert not os.path.exists(topic("other"))
 
 
 def check_pages():
@@ -142,6 +152,7 @@ with Broker(), Kafka("--tokens", "tokens") as kafka:
         os.chmod(topic(name), mode)
     root = Inspector(kafka.port, "root", "root-token")
     user = Inspector(kafka.port, "nobody", "user-token")
+    check_lookup_by_id()
     check_pages()
     check_operations()
     check_log_dirs()
