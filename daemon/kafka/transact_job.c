@@ -334,12 +334,39 @@ static int abortable_error(const struct call *q)
 								  : ERROR_UNKNOWN_PRODUCER_ID;
 }
 
+/* Kafka Streams survives an expiry only with Kafka's errors, which are fatal for librdkafka. The
+ * versions tell them apart, except that older Streams sends the same Produce as librdkafka. */
+static bool expects_fencing(const struct call *q)
+{
+	static const char streams[] = "-StreamThread-";
+
+	if (q->version >= MIN(versions[q->key].fenced, versions[q->key].abortable))
+		return true;
+	return q->key == API_PRODUCE && q->client_id.len &&
+	       memmem(q->client_id.text, q->client_id.len, streams, strlen(streams));
+}
+
+static enum txn_expiry expiry_of(const struct request *r, int err)
+{
+	const struct transact_job *job = r->state;
+	struct transactions *all = shard_of(r, job);
+
+	if (err != -ESRCH && err != -ECONNABORTED && err != -EPROTO)
+		return TXN_NOT_EXPIRED;
+	return all && expects_fencing(&r->q) ? transactions_expiry(all, &job->client)
+					     : TXN_NOT_EXPIRED;
+}
+
 int transact_error(const struct request *r, int err)
 {
 	const struct call *q = &r->q;
 	bool adds = q->key == API_PRODUCE || q->key == API_TXN_OFFSET_COMMIT;
+	enum txn_expiry expiry = expiry_of(r, err);
 
-	switch (err) {
+	/* The Java client does not expect this error from TxnOffsetCommit. */
+	if (expiry == TXN_ID_EXPIRED && q->key != API_TXN_OFFSET_COMMIT)
+		return ERROR_INVALID_PRODUCER_ID_MAPPING;
+	switch (expiry == TXN_NOT_EXPIRED ? err : -EIDRM) {
 	case 0:
 		return ERROR_NONE;
 	case -EACCES:

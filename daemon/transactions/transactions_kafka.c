@@ -248,13 +248,34 @@ static int set_outcome(struct transactions *all, struct txn_id *id, enum txn_pha
 	return txn_set_status(all, id, &s, NULL);
 }
 
-int txn_producer_fail(struct transactions *all, struct txn_id *id, const char *why)
+static int fail(struct transactions *all, struct txn_id *id, bool has_expired, const char *why)
 {
-	int r = id->producer->stage ? set_outcome(all, id, PHASE_FAILED, false) : -ENOENT;
+	struct txn_status s = txn_ended_status(id, PHASE_FAILED, false);
+	int r;
 
+	if (has_expired)
+		s.slot = SLOT_EXPIRED;
+	r = id->producer->stage ? txn_set_status(all, id, &s, NULL) : -ENOENT;
 	if (!r)
 		LOG_AT(LOG_INFO, id->be.name, 0, "transaction aborted: %s", why);
 	return r == -ENOENT ? 0 : r;
+}
+
+int txn_producer_fail(struct transactions *all, struct txn_id *id, const char *why)
+{
+	return fail(all, id, false, why);
+}
+
+enum txn_expiry transactions_expiry(struct transactions *all, const struct txn_client *c)
+{
+	const struct txn_id *id = txn_find(all, c->name);
+	const struct txn_status *s = id && id->producer ? &id->producer->s : NULL;
+
+	if (!id)
+		return TXN_ID_EXPIRED;
+	return s && s->phase == PHASE_FAILED && s->slot == SLOT_EXPIRED && s->epoch == c->epoch
+		       ? TXN_EXPIRED
+		       : TXN_NOT_EXPIRED;
 }
 
 bool txn_producer_is_open(const struct txn_id *id)
@@ -613,6 +634,12 @@ int transactions_end(struct transactions *all, struct txn_client *c, bool commit
 
 /* ---- Background work ---- */
 
+static int expire(struct txn_stage *st)
+{
+	return fail(st->all, st->id, true,
+		    "it was open for longer than the producer's transaction.timeout.ms");
+}
+
 static void time_out(struct transactions *all, int64_t mono_ms)
 {
 	all->kafka.timeout_ms = INT64_MAX;
@@ -623,11 +650,7 @@ static void time_out(struct transactions *all, int64_t mono_ms)
 			work.name && txn_is_quarantined(work.name) ? INT64_MAX : st->due_ms;
 
 		if (mono_ms >= due_ms)
-			due_ms = txn_producer_fail(all, st->id,
-						   "it was open for longer than the producer's "
-						   "transaction.timeout.ms")
-					 ? mono_ms + BACKOFF_LONG_MS
-					 : INT64_MAX;
+			due_ms = expire(st) ? mono_ms + BACKOFF_LONG_MS : INT64_MAX;
 		all->kafka.timeout_ms = MIN(all->kafka.timeout_ms, due_ms);
 	}
 }

@@ -67,6 +67,15 @@ MUST_CHECK int transactions_create_topics(struct transactions *all, struct compl
  * transactional ID as the client sent it. With c->is_v2, this counts as an abort by EndTxn. */
 MUST_CHECK int transactions_init_producer(struct transactions *all, struct txn_client *c,
 					  struct word text, int32_t timeout_ms, uint32_t mode);
+
+enum txn_expiry {
+	TXN_NOT_EXPIRED,
+	TXN_EXPIRED,	/* the coordinator has aborted the transaction because it took too long */
+	TXN_ID_EXPIRED, /* the transactional ID does not exist */
+};
+
+/* Explains why a request of the client was rejected. */
+enum txn_expiry transactions_expiry(struct transactions *all, const struct txn_client *c);
 /* Checks only that the user may use the id. */
 MUST_CHECK int transactions_check_permission(struct transactions *all, const struct txn_client *c);
 /* Records whether a TxnOffsetCommit has followed the client's last AddOffsetsToTxn. */

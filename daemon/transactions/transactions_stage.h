@@ -58,6 +58,8 @@
 /* The partition of a lane that holds a group's offsets. */
 #define LANE_OF_GROUP UINT32_MAX
 #define SLOT_OF_SHARD UINT32_MAX
+/* The slot in the status of a FAILED transaction that is TXN_EXPIRED. Older releases ignore it. */
+#define SLOT_EXPIRED UINT32_MAX
 enum { SHARD_MARKER, SHARD_BASE };
 #define DATA_OFFSET_BITS 48
 
@@ -93,7 +95,7 @@ struct txn_status {
 	/* The producer id of the committed batches in their partitions. It changes whenever
 	 * sequence numbers are skipped or restart, so a sender's numbers have no gaps. */
 	int64_t sender;
-	uint32_t slot; /* of the open transaction */
+	uint32_t slot; /* of the open transaction, or SLOT_EXPIRED */
 	uint8_t boot_id[16];
 };
 

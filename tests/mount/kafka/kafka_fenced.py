@@ -38,7 +38,7 @@ def failed_commits(via: Connection) -> None:
     late = Transactional(via, b"late", 1)
     assert_eq(0, late.begin())
     wait_until(lambda: state("late")["state"] == "none")
-    assert_eq([TO_ABORT, 0], [late.commit_v4(), late.abort()])
+    assert_eq([FENCED, 0], [late.commit_v4(), late.abort()])
     assert_eq(b"0\n1\n", read("t/0"))
 
 

@@ -10,7 +10,9 @@ from kafka_wire import INVALID_STATE, OUT_OF_ORDER, Connection, TransactionalV2,
 from t import Broker, assert_eq, make_topic, read, topic, wait_until
 from three import Cluster
 
-OLD_EPOCH, FENCED, ABORTABLE = 47, 90, 120
+from confluent_kafka import KafkaException, Producer  # isort: skip
+
+OLD_EPOCH, UNKNOWN_ID, FENCED, ABORTABLE = 47, 49, 90, 120
 
 
 def delayed(p: TransactionalV2, age: int = 1) -> TransactionalV2:
@@ -56,15 +58,48 @@ def check_timeout() -> None:
     p = TransactionalV2(Connection(kafka.port), b"slow", timeout_ms=50)
     assert_eq(0, p.produce(0, b"lost"))
     wait_until(lambda: b'"none"' in read("../transactions/slow/state"))
-    assert_eq([ABORTABLE] * 3, [p.produce(1, b"rest"), p.offsets(3), p.commit()])
+    for fault in (lambda: None, crash):
+        fault()
+        assert_eq([OLD_EPOCH, OLD_EPOCH, FENCED],
+                  [p.produce(1, b"rest"), p.offsets(3), settled(p.commit)])
     assert_eq((0, 1), (p.abort(), p.epoch))
+
+
+def check_librdkafka_continues() -> None:
+    p = Producer({"bootstrap.servers": kafka.address, "transactional.id": "rd", "log_level": 0,
+                  "transaction.timeout.ms": 1500})
+
+    def commits(value: bytes, fault=lambda: None) -> bool:
+        p.begin_transaction()
+        try:
+            p.produce("t", value)
+            fault()
+            p.commit_transaction(30)
+        except KafkaException as e:
+            assert e.args[0].txn_requires_abort(), e
+            p.abort_transaction(30)
+            return False
+        return True
+
+    def time_out() -> None:
+        p.flush()
+        wait_until(lambda: b'"none"' in read("../transactions/rd/state"))
+        p.produce("t", b"late")
+
+    before = read("t/0")
+    p.list_topics("t")
+    p.init_transactions(30)
+    assert not commits(b"lost", time_out)
+    wait_until(lambda: commits(b"kept"), 30)
+    assert_eq(before + b"kept\n", read("t/0"))
 
 
 def check_removed_id() -> None:
     before, p = read("t/0"), TransactionalV2(Connection(kafka.port), b"removed")
     os.rmdir(topic("../transactions/removed"))
     retry = copy.copy(p)
-    assert_eq((ABORTABLE, 0, 0), (p.produce(0, b"lost"), p.abort(), retry.abort()))
+    assert_eq((OLD_EPOCH, UNKNOWN_ID), (p.offsets(3), p.commit()))
+    assert_eq((UNKNOWN_ID, 0, 0), (p.produce(0, b"lost"), p.abort(), retry.abort()))
     assert_eq((p.id, p.epoch), (retry.id, retry.epoch))
     assert_eq((0, 0), (p.produce(0, b"again"), p.commit()))
     assert_eq(before + b"again\n", read("t/0"))
@@ -103,6 +138,7 @@ with Broker() as broker:
         check_delayed_requests(b"crash", crash, lambda: read("t/0"))
         check_aborts()
         check_timeout()
+        check_librdkafka_continues()
         check_removed_id()
         check_older_protocol()
 with Cluster() as cluster, Kafka(mount=cluster[1].mnt) as kafka:
