@@ -675,18 +675,6 @@ static bool is_unsafe_repeat(const struct remote_req *a)
 	       group_is_unsafe_to_repeat(a->f->h->kind, a->body.data + skip, a->body.len - skip);
 }
 
-/* Returns the length of the reply without a member's state. */
-static size_t take_state(const struct remote_req *a, int err, const uint8_t *body, size_t len)
-{
-	if (!a->f || !a->f->gets_state ||
-	    (a->head.opcode != FUSE_READ && a->head.opcode != FUSE_WRITE))
-		return len;
-	len = member_take_trailer(&a->f->state, body, len);
-	if (err)
-		remote_put(a->r->fs, a->f);
-	return len;
-}
-
 static void on_answer(struct remote *r, struct remote_req *a, const void *data, size_t len)
 {
 	char sentence[512] = "";
@@ -703,7 +691,7 @@ static void on_answer(struct remote *r, struct remote_req *a, const void *data, 
 	if (c.err || err > 0 || text_len >= sizeof(sentence))
 		return;
 	memcpy(sentence, text, text_len);
-	len = take_state(a, err, (const uint8_t *)data + len - cur_left(&c), cur_left(&c));
+	len = remote_take_state(a, err, (const uint8_t *)data + len - cur_left(&c), cur_left(&c));
 	/* The coordinator is moving. Resend the request to the next one. */
 	if (err == -EHOSTUNREACH) {
 		a->is_again = true;
@@ -731,7 +719,11 @@ static void on_answer(struct remote *r, struct remote_req *a, const void *data, 
 		*sentence = '\0';
 		err = 0;
 	}
-	if (!err) {
+	if (!err && remote_is_sync_in_doubt(a)) {
+		fail(r, a, -EHOSTUNREACH,
+		     "the session with the group coordinator ended before the sync, so the outcome "
+		     "is unknown: repeat the writes since the last fsync");
+	} else if (!err) {
 		list_remove(&a->link);
 		if (*sentence && a->req && a->f)
 			remark(r, a, note, sentence);

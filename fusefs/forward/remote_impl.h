@@ -39,7 +39,8 @@ struct remote_file {
 	bool gets_state;   /* it is a member's file there, and the replies carry its state */
 	struct buf state;  /* of a member's file; empty: the member cannot be resumed */
 	/* For a producer, `session` is the writer's session and `next` is the size. For a
-	 * transaction's `control`, `session` is its number and `pos` counts its transactions. */
+	 * transaction's `control`, `session` is its number and `pos` counts its transactions. For
+	 * a group's control file, `pos` is the remote session of its first unsynced write, or 0. */
 	uint64_t session;
 	uint64_t unique, pos; /* the request id and position of the last O_APPEND write */
 	bool is_in_doubt;     /* a write was abandoned, and may have been stored */
@@ -140,6 +141,11 @@ void remote_member_check_wait(struct remote_req *a);
 /* As file_ops.put_state and file_ops.drain. */
 void remote_put_state(struct fs *fs, const struct handle *h, struct buf *out);
 int remote_drain(struct fs *fs, struct handle *h, struct be_why *why);
+/* Returns the length of the reply without a member's state. */
+size_t remote_take_state(const struct remote_req *a, int err, const uint8_t *body, size_t len);
+/* Call this once for each successful reply, to track the unsynced writes of a group's control file.
+ * Returns true for an fsync that may have come too late for them. */
+bool remote_is_sync_in_doubt(const struct remote_req *a);
 /* remote_workers.c */
 /* Returns the length of a reply without its trailer. */
 size_t remote_take_trailer(struct remote_file *f, const uint8_t *body, size_t len);

@@ -10,6 +10,7 @@
 #include "fusefs/backend_groups.h"
 #include "fusefs/groups/group.h"
 
+#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -159,4 +160,37 @@ void remote_put_path(struct buf *b, const struct remote_req *a)
 	buf_put_le16(b, (uint16_t)(strlen(path) + 1 + len));
 	buf_put(b, path, strlen(path) + 1);
 	buf_put(b, more, len);
+}
+
+size_t remote_take_state(const struct remote_req *a, int err, const uint8_t *body, size_t len)
+{
+	if (!a->f || !a->f->gets_state ||
+	    (a->head.opcode != FUSE_READ && a->head.opcode != FUSE_WRITE))
+		return len;
+	len = member_take_trailer(&a->f->state, body, len);
+	if (err)
+		remote_put(a->r->fs, a->f);
+	return len;
+}
+
+/* A write that was not synced is lost if all replicas lose power, and the next coordinator cannot
+ * tell. Syncing what remains would then report a false success. */
+bool remote_is_sync_in_doubt(const struct remote_req *a)
+{
+	struct remote_file *f = a->f;
+	struct fuse_write_in in;
+	uint64_t unsynced;
+
+	if (!f || !group_is_control(f->h->kind) || f->h->kind == NODE_GROUP_CONFIG)
+		return false;
+	unsynced = f->pos;
+	if (a->head.opcode == FUSE_WRITE && !unsynced) {
+		memcpy(&in, a->body.data, sizeof(in));
+		f->pos = in.flags & (O_SYNC | O_DSYNC) ? 0 : a->r->session;
+	} else if (a->head.opcode == FUSE_FSYNC) {
+		f->pos = 0;
+	}
+	if (f->pos != unsynced)
+		remote_put(a->r->fs, f);
+	return a->head.opcode == FUSE_FSYNC && unsynced && unsynced != a->r->session;
 }

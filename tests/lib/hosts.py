@@ -140,6 +140,8 @@ class Host(Node):
         pids = [self.process.pid] if self.process and self.process.poll() is None else []
         for pid in pids:
             pids += child_pids(pid)  # noqa: B909, the loop also visits the children
+        # Children come first, because those of an exiting process get another parent.
+        for pid in reversed(pids):
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, number)
         return pids
