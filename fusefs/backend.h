@@ -38,6 +38,7 @@ struct be_group {
 	uint32_t hash; /* of its first name; selects its shard and its partition of the offsets */
 	int64_t max_poll_records; /* 0: no limit */
 	bool counts_deliveries;	  /* max.deliveries is set: one read gives one record */
+	bool commits_manually;	  /* the group has commit=manual */
 	bool is_queue;
 	bool deleted;
 	unsigned refs;

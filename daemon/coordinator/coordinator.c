@@ -86,6 +86,7 @@ static void refresh(struct coord_group *g, const struct metadata_group *mg)
 	g->be.changed_ms = mg->trash.key ? mg->trash.changed_ms : MAX(mg->config_ms, mg->perms_ms);
 	g->be.max_poll_records = set.max_poll_records;
 	g->be.counts_deliveries = set.max_deliveries > 0;
+	g->be.commits_manually = set.commit == GROUP_MANUAL;
 	g->be.is_queue = set.is_queue;
 	g->kafka.roster.is_stale = true;
 }

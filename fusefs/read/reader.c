@@ -63,7 +63,7 @@ static bool stops_page_read(fuse_req_t req, struct handle *h)
 static bool stops_tail(fuse_req_t req, struct handle *h)
 {
 	if (h->kind != NODE_STREAM || h->options.commits_manually || h->options.take ||
-	    h->options.peeks || h->options.peeks || !reader_is_tail(req, h))
+	    h->options.peeks || h->group->commits_manually || !reader_is_tail(req, h))
 		return false;
 	fs_refuse_handle(req, -EPERM, h,
 			 "tail would commit records that it does not show: consume with cat, look "

@@ -112,6 +112,11 @@ def check_tail_of_group(name, *tail):
         assert_errors_line(f" EPERM .*groups/{name}{mode[5:]}/topics/{name}: tail .* cat")
         assert_eq(b"record\n" * 10, run(*tail, stream + "@peek"))
         assert_eq(b"record\n" * 30, run("cat", stream + "@until=end"))
+    # Reading this group commits nothing, so tail may read it.
+    make_group(name + "manual", "commit=manual")
+    stream = group(f"{name}manual/topics/{name}")
+    assert_eq(b"record\n" * 10, run(*tail, stream + "@until=end"))
+    assert_eq(b"record\n" * 30, run("cat", stream + "@peek"))
 
 
 def check_family(name, produce=lambda t, value: append(f"{t}/0", value + b"\n")):
