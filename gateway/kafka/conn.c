@@ -22,6 +22,8 @@ struct conn {
 	struct link link;
 	struct watch watch;
 	struct loop_timer idle, stall; /* stall runs while a worker serves a request */
+	struct loop_timer waking;      /* runs while a resting connection waits for a descriptor */
+	unsigned wake_cnt;	       /* its expiries in the current wait */
 	struct splitter splitter;
 	struct frames in, out; /* requests that have not started, and unsent responses */
 	struct uplink uplink;
@@ -173,6 +175,7 @@ static void close_conn(struct conn *c)
 	frames_clear(&c->out);
 	account_close(&c->account);
 	list_remove(&c->idle.link);
+	list_remove(&c->waking.link);
 	list_remove(&c->stall.link);
 	loop_watch(c->loop, &c->watch, 0);
 	link_fini(&c->link);
@@ -350,11 +353,24 @@ static bool claim_seat(struct conn *c)
 	return false;
 }
 
+static void on_waking(struct loop_timer *t)
+{
+	struct conn *c = CONTAINER_OF(t, struct conn, waking);
+
+	c->wake_cnt++;
+	step(c);
+}
+
 /* Takes the second descriptor for a request. Returns false if there is none. */
 static bool wake(struct conn *c)
 {
 	c->is_resting = c->is_resting && !conns_wake(c->all, &c->seat);
-	if (c->is_resting) {
+	if (!c->is_resting) {
+		c->wake_cnt = 0;
+	} else if (c->wake_cnt < KAFKA_WAKES_MAX) {
+		loop_set_timer(c->loop, &c->waking, TIMER_RETRY);
+	} else {
+		end_input(c);
 		fprintf(stderr,
 			"topicfs kafka: closing the connection from %s: too many connections\n",
 			c->peer);
@@ -451,7 +467,7 @@ static bool dispatch(struct conn *c)
 		q.in.err = -ENOTCONN;
 		reject(c, &q);
 	} else if (needs_login && !wake(c)) {
-		end_input(c);
+		return false;
 	} else if (place == CALL_BROKER) {
 		return start_relayed(c, &q);
 	} else if (relay_is_empty(&c->uplink.relay) && (!needs_login || is_admitted(c))) {
@@ -738,6 +754,8 @@ static void conn_init(struct conn *c, const struct gateway_listener *l, int fd)
 	list_init(&c->idle.link);
 	c->stall.on_due = on_stall;
 	list_init(&c->stall.link);
+	c->waking.on_due = on_waking;
+	list_init(&c->waking.link);
 	frames_init(&c->in);
 	frames_init(&c->out);
 	c->uplink = (struct uplink){ .client = &c->client,

@@ -4,7 +4,7 @@
  * A connection counts as two descriptors: the client's socket and the uplink. Most clients also
  * keep connections that only look up metadata now and then. On a crowded gateway, such a connection
  * *rests* between its requests: its uplink is closed, and it counts as one descriptor. Its next
- * request needs the second descriptor again, and can be rejected like a new connection.
+ * request needs the second descriptor again, and waits for it for a limited time.
  */
 #ifndef TOPICFS_KAFKA_CONNS_H
 #define TOPICFS_KAFKA_CONNS_H

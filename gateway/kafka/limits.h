@@ -36,6 +36,9 @@
 /* Connections rest (conns.h) once they have this fraction of the descriptors. The earlier ones keep
  * their uplinks, so a larger fraction would leave room for fewer clients. */
 #define KAFKA_CROWDED_SHARE 4U
+/* How often a resting connection looks for a descriptor, KAFKA_RETRY_MS apart, before it is closed.
+ * Busy connections may never release theirs. */
+#define KAFKA_WAKES_MAX 200U
 /* Event loops. One broker thread cannot keep more of them busy. */
 #define KAFKA_LOOPS_MAX 16U
 /* One user's share of the worker threads. A ShareFetch occupies one while it waits for records. */
