@@ -546,6 +546,7 @@ struct part_numbers {
 	bool is_checked; /* Kafka's rules apply; otherwise the client may skip numbers */
 	bool is_commit;	 /* the sender is the commit of a Kafka transaction */
 	uint8_t codec;	 /* as for part_append_hinted() */
+	bool resumes;	 /* is_checked, but this retry after -ESRCH may start at any number */
 };
 /* Idempotent append: the records are stored once however often they are retried. If the numbers are
  * checked, it fails with -EILSEQ for a gap, -ESRCH for an unknown producer and -EIDRM for an old

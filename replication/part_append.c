@@ -2,7 +2,6 @@
  * Appends to a partition and waits for durability; see part.h. Without replication, a record is
  * committed as soon as it is written. part_append_send.c handles replicated partitions.
  */
-#include "base/producer_id.h"
 #include "replication/part_replica.h"
 
 #include "base/assert.h"
@@ -281,26 +280,19 @@ int part_append_at(struct be_partition *p, const struct record *recs, uint32_t c
 	return part_append(p, recs, cnt, ret, why);
 }
 
-/* A Kafka producer that has seen the topic's deletion starts again at sequence number 0. After a
- * restore it is another sender, or its new records would be taken for duplicates. */
-static int64_t sender_in_life(const struct be_topic *t, int64_t sender)
-{
-	return sender ^ (int64_t)(t->life * 0x9e3779b97f4a7c15ULL & PRODUCER_ID_IDEMPOTENT_MASK);
-}
-
 static int append_numbered(struct be_partition *p, const struct part_payload *what, uint32_t cnt,
 			   const struct part_numbers *n, struct part_appended *ret,
 			   struct be_why *why)
 {
 	struct append_head h = {
-		.sender = n->is_checked ? sender_in_life(p->topic, n->sender) : n->sender,
+		.sender = n->is_checked ? part_once_sender(p->topic, n->sender) : n->sender,
 		.sequence = n->sequence,
 		.oldest = n->sequence,
 		.cnt = cnt,
 		.term = -1,
-		.origin = n->is_checked	 ? APPEND_IDEMPOTENT
-			  : n->is_commit ? APPEND_COMMIT
-					 : APPEND_UNCHECKED,
+		.origin = n->is_checked && !n->resumes ? APPEND_IDEMPOTENT
+			  : n->is_commit	       ? APPEND_COMMIT
+						       : APPEND_UNCHECKED,
 		.producer_epoch = n->epoch,
 		.codec = what->batch ? compressed_codec(what->batch->bytes.text) : n->codec
 	};

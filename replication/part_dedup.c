@@ -6,6 +6,7 @@
 #include "replication/part_impl.h"
 
 #include "base/assert.h"
+#include "base/producer_id.h"
 #include "replication/core/senders.h"
 #include "store/sequences_log.h"
 
@@ -42,6 +43,40 @@ static int load(struct be_partition *p)
 				p->topic->all->events.now_ms(p->topic->all->events.ctx);
 	p->has_sequences = true;
 	return 0;
+}
+
+/* ---- Restored topics ---- */
+
+#define LIFE_FACTOR 0x9e3779b97f4a7c15ULL
+#define LIFE_INVERSE 0xf1de83e19937733dULL
+_Static_assert(1 == LIFE_FACTOR * LIFE_INVERSE, "a sender must reveal its life");
+
+/* A Kafka producer that has seen the topic's deletion starts again at sequence number 0. After a
+ * restore it is another sender, or its new records would be taken for duplicates. */
+int64_t part_once_sender(const struct be_topic *t, int64_t sender)
+{
+	return sender ^ (int64_t)(t->life * LIFE_FACTOR & PRODUCER_ID_IDEMPOTENT_MASK);
+}
+
+/* Finds the sender of an append. A producer that continues its numbers after a restore may repeat
+ * a batch from before the deletion, so it is compared with its sender of that life. */
+static struct sender *find_sender(const struct be_partition *p, const struct append_head *h)
+{
+	struct sender *found = sequences_find(p->sequences, h->sender);
+	int64_t producer = part_once_sender(p->topic, h->sender);
+
+	if (found || h->origin != APPEND_UNCHECKED || !h->sequence || !p->topic->life)
+		return found;
+	for (unsigned i = 0; i < p->sequences->cnt; i++) {
+		struct sender *s = p->sequences->v[i];
+		uint64_t mixed = (uint64_t)(s->id ^ producer);
+
+		if (s->is_client && mixed <= PRODUCER_ID_IDEMPOTENT_MASK &&
+		    (mixed * LIFE_INVERSE & PRODUCER_ID_IDEMPOTENT_MASK) < p->topic->life &&
+		    (!found || s->end > found->end))
+			found = s;
+	}
+	return found;
 }
 
 /* ---- Finding a stored record ---- */
@@ -161,10 +196,7 @@ static int check_idempotent(struct be_partition *p, const struct append_head *h,
 	case SEQUENCE_GAP:
 		break;
 	case SEQUENCE_UNKNOWN:
-		return reject(
-			h, -ESRCH,
-			"the producer is unknown to this partition and must start at sequence 0",
-			why);
+		return reject(h, -ESRCH, "the producer is unknown to this partition", why);
 	case SEQUENCE_FENCED:
 		return reject(h, -EIDRM, "the producer was fenced by a newer epoch", why);
 	}
@@ -181,7 +213,7 @@ static bool is_only_append(const struct sender *s, const struct append_head *h)
 static int check_sender(struct be_partition *p, const struct append_head *h,
 			struct part_stored *ret, struct be_why *why)
 {
-	struct sender *s = sequences_find(p->sequences, h->sender);
+	struct sender *s = find_sender(p, h);
 	enum sequence_verdict verdict = sequences_check(s, h->sequence, h->term < 0 ? h->cnt : 1);
 	int r;
 

@@ -234,6 +234,8 @@ void part_once_put(struct be_partition *p, const struct append_head *h,
 		   const struct part_stored *stored, size_t len);
 /* Drops the sequence table, because the log was replaced or another leader may append to it. */
 void part_once_forget(struct be_partition *p);
+/* The sender that stands for an idempotent producer in the topic's current life. */
+int64_t part_once_sender(const struct be_topic *t, int64_t sender);
 
 /* Adds a token to a list of waiters. Returns -EINPROGRESS, or 0 if out of memory. */
 int waiter_put(struct list *waiters, struct completion *token);

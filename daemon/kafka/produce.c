@@ -22,6 +22,8 @@
 
 /* The partitions for which a connection remembers a failed batch. */
 #define FAILURES_MAX 16384U
+/* Older requests get UNKNOWN_PRODUCER_ID instead of the retry that track_failure() describes. */
+#define RESUMES_SINCE 7
 
 /* The append for one struct produce_part. */
 struct append {
@@ -49,11 +51,43 @@ struct failure {
 	int error;
 	int64_t sender;
 	uint32_t next_sequence;
+	int32_t resume_at; /* the sequence number at which an unknown producer may continue, or -1
+			    */
 };
 
 static bool is_sequence_error(int error)
 {
 	return error == ERROR_OUT_OF_ORDER_SEQUENCE || error == ERROR_UNKNOWN_PRODUCER_ID;
+}
+
+/* Returns NULL if the partition has no entry. *ret_idx is its place in either case. */
+static struct failure *find_failure(const struct buf *all, const struct append *a, size_t *ret_idx)
+{
+	struct failure *v = (struct failure *)all->data;
+	size_t cnt = all->len / sizeof(*v);
+	size_t lo = ARRAY_SEARCH(i, 0, cnt,
+				 v[i].topic != a->topic ? v[i].topic < a->topic
+							: v[i].partition < a->part->partition);
+
+	*ret_idx = lo;
+	return lo < cnt && v[lo].topic == a->topic && v[lo].partition == a->part->partition ? &v[lo]
+											    : NULL;
+}
+
+/* Whether the batch is the awaited retry of an unknown producer. An earlier batch ends the wait. */
+static bool resumes(const struct append *a)
+{
+	const struct connection *c = a->request->connection;
+	size_t idx;
+	struct failure *f = c ? find_failure(&c->failures, a, &idx) : NULL;
+	int32_t ahead;
+
+	if (!f || f->sender != a->sender || f->resume_at < 0)
+		return false;
+	ahead = sequence_diff(a->sequence, (uint32_t)f->resume_at);
+	if (ahead <= 0)
+		f->resume_at = -1;
+	return !ahead;
 }
 
 /* Removes the partition's entry, if it has one. Returns the position for a new entry. */
@@ -63,10 +97,7 @@ static size_t take_failure(struct buf *all, const struct append *a, struct failu
 	size_t cnt = all->len / sizeof(*v), lo;
 
 	*ret = (struct failure){ .sender = -1 };
-	lo = ARRAY_SEARCH(i, 0, cnt,
-			  v[i].topic != a->topic ? v[i].topic < a->topic
-						 : v[i].partition < a->part->partition);
-	if (lo < cnt && v[lo].topic == a->topic && v[lo].partition == a->part->partition) {
+	if (find_failure(all, a, &lo)) {
 		*ret = v[lo];
 		memmove(v + lo, v + lo + 1, (cnt - lo - 1) * sizeof(*v));
 		all->len -= sizeof(*v);
@@ -78,16 +109,27 @@ static size_t take_failure(struct buf *all, const struct append *a, struct failu
  * The leader rejects the batches in flight after a failed one as out of order. They get a retriable
  * error instead. Otherwise librdkafka would start a new epoch and renumber the failed batch too,
  * which duplicates that batch if an earlier attempt has stored it.
+ *
+ * UNKNOWN_PRODUCER_ID is fatal for a batch that librdkafka has sent before. Accepting the batch
+ * at once, as Kafka does, could skip an earlier one that has failed elsewhere. It gets a retriable
+ * error instead. A client retries its oldest batch first, so that retry is accepted.
  */
 static void track_failure(struct buf *all, const struct append *a)
 {
 	struct produce_part *part = a->part;
 	struct failure f, *v;
 	size_t pos = take_failure(all, a, &f), cnt = all->len / sizeof(f);
+	int32_t resume_at =
+		f.sender == a->sender && f.next_sequence == a->sequence ? f.resume_at : -1;
 
 	if (is_sequence_error(part->error) && f.sender == a->sender &&
 	    f.next_sequence == a->sequence)
 		produce_fail(part, f.error, "the previous batch of this producer failed");
+	if (part->error == ERROR_UNKNOWN_PRODUCER_ID && a->request->q.version >= RESUMES_SINCE) {
+		produce_fail(part, ERROR_NOT_LEADER,
+			     "the producer is unknown; send the batch again");
+		resume_at = (int32_t)a->sequence;
+	}
 	if (!part->error || is_sequence_error(part->error) ||
 	    part->error == ERROR_INVALID_PRODUCER_EPOCH || cnt == FAILURES_MAX ||
 	    buf_reserve(all, sizeof(f)))
@@ -100,6 +142,7 @@ static void track_failure(struct buf *all, const struct append *a)
 		.error = part->error == ERROR_REQUEST_TIMED_OUT ? part->error : ERROR_NOT_LEADER,
 		.sender = a->sender,
 		.next_sequence = a->next_sequence,
+		.resume_at = resume_at,
 	};
 	all->len += sizeof(f);
 }
@@ -200,6 +243,7 @@ static int append(struct append *a, const struct intake *in, struct part_appende
 					      .sequence = a->sequence,
 					      .epoch = (uint16_t)in->head.producer_epoch,
 					      .is_checked = true,
+					      .resumes = resumes(a),
 					      .codec = codec };
 	struct compressed batch = in->summary;
 

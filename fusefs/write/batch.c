@@ -273,7 +273,7 @@ static int append_part(struct fs *fs, struct handle *h, struct be_partition *p,
 	else if (n->is_once)
 		r = part_append_once(p, recs, cnt,
 				     &(struct part_numbers){ n->producer, n->sequence, n->epoch,
-							     n->is_checked, false, 0 },
+							     n->is_checked, false, 0, false },
 				     &done, why);
 	else if (!relay_append_begin(fs, p, cnt, &done))
 		r = part_append(p, recs, cnt, &done, why);

@@ -4,6 +4,7 @@
 # producer expires. librdkafka recovers if the broker does not know its producer.
 from t import *
 from clients import *
+from kafka_wire import Connection
 
 import confluent_kafka
 
@@ -74,11 +75,28 @@ def test_removed_records():
         assert_eq((OUT_OF_ORDER, -1), send(name, numbered(5, key=b"k")), name)
 
 
+def test_unknown_producer_resumes():
+    def results(*numbers):
+        return [via.produce(b"u", numbered(n), 7) for n in numbers]
+
+    via = Connection(kafka.port)
+    make_topic("u")
+    assert_eq([NOT_LEADER] * 5, results(6, 7, 5, 6, 7), "6 must not overtake 5")
+    assert_eq([0, 0, 0, OUT_OF_ORDER], results(5, 6, 7, 9))
+    for last in 7, 8:
+        os.rmdir(topic("u"))
+        (entry,) = os.listdir(topic("../trash/topics"))
+        os.rename(topic("../trash/topics/" + entry), topic("u"))
+        assert_eq([NOT_LEADER, 0] * 2, results(last, last, last + 1, last + 1))
+    assert_eq(b"5 6 7 8 9".split(), read("u/0").split())
+
+
 def test_librdkafka_recovers():
-    def deliver(first):
+    def deliver(first, meanwhile=lambda: None):
         for i in range(first, first + 20):
             producer.produce("r", value=b"%d" % i, partition=0,
                              on_delivery=lambda error, _: errors.append(error))
+        meanwhile()
         assert_eq(0, producer.flush(60))
         assert_eq([None] * (first + 20), errors)
 
@@ -86,7 +104,7 @@ def test_librdkafka_recovers():
     make_topic("r")
     producer = confluent_kafka.Producer({
         "bootstrap.servers": kafka.address, "enable.idempotence": True, "batch.num.messages": 2,
-        "retry.backoff.ms": 20, "log_level": 0})
+        "retry.backoff.ms": 20, "allow.auto.create.topics": False, "log_level": 0})
     deliver(0)
     # This producer wrote last, so it expires last. The probe is a gap until then.
     assert_eq(0, send(b"r", numbered(0))[0])
@@ -98,12 +116,23 @@ def test_librdkafka_recovers():
     deliver(40)
     assert_eq([*range(40, 60)], [int(x) for x in read("r/0").split()])
 
+    def recreate():
+        wait_until(lambda: errors_lines("topics/r/.*min.insync.replicas"))
+        os.rmdir(topic("r"))
+        make_topic("r")
+
+    # These batches are already retries when they reach the new topic.
+    configure("r", "min.insync.replicas=2")
+    deliver(60, recreate)
+    assert_eq([*range(60, 80)], [int(x) for x in read("r/0").split()])
+
 
 with Broker(*FAST) as broker, Kafka() as kafka:
     test_gaps_and_epochs()
     test_split_and_merged_retries()
     test_pipelined_batches_get_their_own_errors()
     test_removed_records()
+    test_unknown_producer_resumes()
 with Broker("--set", "producer.id.expiration.ms=2000"), Kafka() as kafka:
     test_librdkafka_recovers()
 assert b"is not a topicfs file" not in run(TOPICFS, "verify", DATA, cwd=CASE_DIR)

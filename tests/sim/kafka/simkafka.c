@@ -166,7 +166,8 @@ static bool send_window(struct program *p, struct simsocket *s, struct kafka_pro
 			m->epoch++;
 			m->sequence = m->cnt = 0;
 		}
-		is_good = is_good && !error;
+		/* A producer that the blackout has made unknown must retry on its connection. */
+		is_good = is_good && (!error || (m->has_seen_blackout && program_rnd(p, 4)));
 	}
 	return is_good;
 }
