@@ -116,6 +116,10 @@ struct pending_offsets {
 	struct list link;
 	struct buf entries; /* from coordinator_encode_offset() */
 	uint32_t cnt;
+	uint64_t member; /* sender_member() of the last member that has added offsets, or 0 */
+	struct be_group *awaited; /* set once a successor in this group has waited for them */
+	/* That member has left, and its successor waits. It must not settle the offsets itself. */
+	void (*on_orphaned)(struct pending_offsets *p);
 };
 
 /* Takes no reference. Returns NULL if there is no such group. */

@@ -5,7 +5,8 @@
  * group's partition, so it survives a failover, and only the transaction coordinator can end it.
  *
  *   key    u8 version (1), u8 type (13), 16 group id, u64 token
- *   value  u8 version (1), u8 1 if it blocks all reads of offsets, u32 count, entries
+ *   value  u8 version (1), u8 1 if it blocks all reads of offsets, u32 count, entries,
+ *          and optionally u64 pending_offsets.member, which older releases ignore
  *
  * A successful response waits until a record of this leader is synced on all in-sync replicas, so a
  * deposed coordinator confirms nothing.
@@ -31,7 +32,7 @@ struct coord_hold {
 	struct coord_group *g;
 	uint64_t token;
 	int64_t instance;
-	bool blocks;
+	bool blocks, is_orphaned;
 	struct pending_offsets offsets;
 	int64_t ask_ms;
 	unsigned ask_cnt;
@@ -76,6 +77,21 @@ static void hold_free(struct coordinator *c, struct coord_hold *h)
 	free(h);
 }
 
+static void on_orphaned(struct pending_offsets *p)
+{
+	CONTAINER_OF(p, struct coord_hold, offsets)->is_orphaned = true;
+}
+
+static uint64_t member_after(struct cursor entries, uint32_t cnt)
+{
+	struct kafka_commit unused;
+	uint32_t partition;
+
+	while (cnt && coord_decode_offset(&entries, &partition, &unused))
+		cnt--;
+	return !cnt && cur_left(&entries) == sizeof(uint64_t) ? cur_get_le64(&entries) : 0;
+}
+
 /* Puts the hold in that record value into effect. */
 static int hold_new(struct coordinator *c, struct coord_group *g, uint64_t token, int64_t instance,
 		    struct cursor *value, struct coord_hold **ret)
@@ -95,6 +111,9 @@ static int hold_new(struct coordinator *c, struct coord_group *g, uint64_t token
 				  .instance = instance,
 				  .blocks = blocks,
 				  .ask_ms = now_of(c) + ASK_MIN_MS };
+	h->offsets.on_orphaned = on_orphaned;
+	h->offsets.member = member_after(*value, cnt);
+	len -= h->offsets.member ? sizeof(uint64_t) : 0;
 	list_init(&h->offsets.link);
 	list_put(&c->holds, &h->link);
 	if (blocks)
@@ -203,6 +222,8 @@ static int validate(struct coordinator *c, struct hold_request *q, struct buf *e
 	if (m->flags & HOLD_SETS_LABEL)
 		(void)!coordinator_set_label(c, g, &(struct group_label){ .id = m->label });
 	coordinator_order_offsets(c, g, m->data.text, m->data.len, entries);
+	if (m->flags & HOLD_IS_MEMBER && sender_member(m->words))
+		buf_put_le64(entries, sender_member(m->words));
 	return coordinator_check_member(c, g, m->words, m->flags & HOLD_IS_MEMBER, m->data);
 }
 
@@ -355,7 +376,9 @@ void coordinator_step_holds(struct coordinator *c)
 		advance(c, LIST_ENTRY(pos, struct hold_request, link));
 	LIST_FOREACH(pos, &c->holds) {
 		struct coord_hold *h = LIST_ENTRY(pos, struct coord_hold, link);
-		struct hold_message ask = { .op = HOLD_ASK, .token = h->token };
+		struct hold_message ask = { .op = HOLD_ASK,
+					    .flags = h->is_orphaned ? HOLD_IS_ORPHANED : 0,
+					    .token = h->token };
 
 		if (now_of(c) >= h->ask_ms) {
 			h->ask_ms =

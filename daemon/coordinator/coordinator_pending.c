@@ -3,7 +3,8 @@
  *
  * Membership is checked when the offsets join the transaction, and not at its commit, which must
  * succeed even after a restart. The next owner of a partition therefore must not start from the
- * committed offset until that transaction has ended.
+ * committed offset until that transaction has ended. A classic member does not even get its
+ * assignment until then, because it may first restore its state from the transaction's topics.
  *
  * Of two commits, the one that arrives later wins, whenever their transactions end. A group numbers
  * its TxnOffsetCommit requests, and each offset is stored with such a number, its *order*. Any
@@ -103,12 +104,26 @@ void coordinator_add_offsets(struct be_group *g, struct pending_offsets *p, cons
 		coord_group_of(g)->order = MAX(coord_group_of(g)->order, first.order);
 }
 
+/* The successor's response waits for the roster's record, which makes an abort durable too. */
+static void resume_handover(struct coordinator *c, struct coord_group *g)
+{
+	struct roster *roster = &g->kafka.roster;
+
+	roster->is_unwritten |= roster->cnt && roster->state == GROUP_STABLE;
+	roster->has_results = true;
+	if (!coord_is_away(c, g))
+		coord_touch(c, g);
+	host_wake(c->host);
+}
+
 void coordinator_settle_offsets(struct coordinator *c, struct pending_offsets *p)
 {
 	if (list_is_empty(&p->link))
 		return;
 	list_remove(&p->link);
 	parts_let_go(c->host->parts);
+	if (p->awaited)
+		resume_handover(c, coord_group_of(p->awaited));
 }
 
 /* Reads the next entry. Returns its topic id, or NULL at the end. */
@@ -159,6 +174,48 @@ int coord_wait_pending(struct coordinator *c, const struct coord_group *g,
 		}
 	}
 	return 0;
+}
+
+static bool is_any_assigned(const struct coordinator *c, struct cursor entries,
+			    const struct roster_member *m)
+{
+	const uint8_t *id;
+	uint32_t partition;
+
+	while ((id = next_entry(&entries, &partition))) {
+		const struct be_topic *t = host_topic_by_id(c->host, id);
+
+		if (t && roster_has_share(m, t->name, id, partition))
+			return true;
+	}
+	return false;
+}
+
+static bool has_member(const struct roster *roster, uint64_t id_hash)
+{
+	ROSTER_FOREACH(m, roster)
+		if (m->id_hash == id_hash)
+			return true;
+	return false;
+}
+
+bool coordinator_delays_handover(struct coordinator *c, struct be_group *g,
+				 const struct roster_member *m)
+{
+	bool delays = false;
+
+	LIST_FOREACH(pos, &coord_group_of(g)->pending) {
+		struct pending_offsets *p = LIST_ENTRY(pos, struct pending_offsets, link);
+
+		if (!p->member || p->member == m->id_hash ||
+		    !is_any_assigned(c, entries_of(pos), m))
+			continue;
+		delays = true;
+		p->awaited = g;
+		if (!has_member(&coord_group_of(g)->kafka.roster, p->member))
+			p->on_orphaned(p);
+	}
+	return delays;
 }
 
 void coord_visit_pending(struct coordinator *c, const struct coord_group *g,

@@ -63,6 +63,10 @@ MUST_CHECK int coordinator_prepare_offsets(struct coordinator *c, struct be_grou
 void coordinator_visit_pending(struct coordinator *c, struct be_group *g,
 			       void (*visit)(void *ctx, struct be_topic *t, uint32_t partition),
 			       void *ctx);
+/* Whether another member's unfinished transaction has an offset for one of the member's partitions.
+ * If so, coordinator_await_roster() reports its end, and it is aborted if that member has left. */
+bool coordinator_delays_handover(struct coordinator *c, struct be_group *g,
+				 const struct roster_member *m);
 /* The message for a topic of group_excess_topic(). */
 void coord_explain_excess(const char *topic, struct be_why *why);
 void coordinator_count_fenced(struct coordinator *c);
@@ -71,6 +75,8 @@ void coordinator_count_fenced(struct coordinator *c);
 
 /* Appends the words for coordinator_check_member() that name a member of the roster. */
 void sender_put_words(const struct roster_request *q, struct buf *out);
+/* The roster_member.id_hash that such words name, or 0. */
+uint64_t sender_member(struct word words);
 /* Whether the text is such words, or those of an older gateway. */
 bool sender_is_words(struct word text);
 /* The Kafka error for a result of coordinator_check_member() that rejects the sender, or 0. */

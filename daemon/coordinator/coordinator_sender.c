@@ -64,24 +64,40 @@ void sender_put_words(const struct roster_request *q, struct buf *out)
 	out_text(&words, q->text[MEMBER_INSTANCE]);
 }
 
+static void get_words(struct word words, struct roster_request *ret)
+{
+	struct call in = { .is_flexible = true };
+
+	cur_init(&in.in, words.text + strlen(ROSTER_WORDS), words.len - strlen(ROSTER_WORDS));
+	ret->epoch = in_i32(&in);
+	ret->text[MEMBER_ID] = in_text(&in);
+	ret->text[MEMBER_INSTANCE] = in_text(&in);
+}
+
+uint64_t sender_member(struct word words)
+{
+	struct roster_request q = { 0 };
+
+	if (starts_with(words, ROSTER_WORDS))
+		get_words(words, &q);
+	return q.text[MEMBER_ID].len ? hash_xxh3(q.text[MEMBER_ID].text, q.text[MEMBER_ID].len) : 0;
+}
+
 static int check_roster(struct coordinator *c, struct coord_group *g, struct word words,
 			struct word entries)
 {
 	struct roster_request q = { .now_ms = c->host->mono_us / 1000 };
-	struct call in = { .is_flexible = true };
+	struct cursor in;
 	struct roster_member *m = NULL;
 	struct kafka_commit unused;
 	uint32_t partition;
 	const uint8_t *id;
 	int error;
 
-	cur_init(&in.in, words.text + strlen(ROSTER_WORDS), words.len - strlen(ROSTER_WORDS));
-	q.epoch = in_i32(&in);
-	q.text[MEMBER_ID] = in_text(&in);
-	q.text[MEMBER_INSTANCE] = in_text(&in);
+	get_words(words, &q);
 	error = roster_check_commit(&g->kafka.roster, &q, true, &m);
-	cur_init(&in.in, entries.text, entries.len);
-	while (!error && (id = coord_decode_offset(&in.in, &partition, &unused))) {
+	cur_init(&in, entries.text, entries.len);
+	while (!error && (id = coord_decode_offset(&in, &partition, &unused))) {
 		const struct be_topic *t = host_topic_by_id(c->host, id);
 
 		/* Either this broker or the transaction's coordinator has older metadata. */

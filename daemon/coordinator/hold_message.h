@@ -28,8 +28,9 @@ enum hold_op {
 };
 
 enum hold_flag {
-	HOLD_IS_MEMBER = 1,  /* the sender claims to be a member */
-	HOLD_SETS_LABEL = 2, /* the request has created the group */
+	HOLD_IS_MEMBER = 1,   /* the sender claims to be a member */
+	HOLD_SETS_LABEL = 2,  /* the request has created the group */
+	HOLD_IS_ORPHANED = 4, /* HOLD_ASK: abort the transaction if it is still open */
 };
 
 /* From its highest bits down, a token has the leader epoch of the transaction's shard (20 bits),

@@ -197,6 +197,7 @@ static int run_offsets(struct request *r, struct transact_job *job)
 	struct offsets_job *o = CONTAINER_OF(job, struct offsets_job, job);
 	bool uses_holds = transactions_use_holds(job->all);
 	struct be_group *g;
+	uint64_t member;
 	int err = transactions_check_open(job->all, &job->client);
 
 	transactions_note_offsets(job->all, &job->client, true);
@@ -230,7 +231,9 @@ static int run_offsets(struct request *r, struct transact_job *job)
 					       word_of_buf(&o->entries));
 	if (err)
 		return check_membership(r, o, err);
-	return o->cnt ? transactions_stage_offsets(job->all, &job->client, g, &o->entries) : 0;
+	member = o->is_member ? sender_member(r->q.client_id) : 0;
+	return o->cnt ? transactions_stage_offsets(job->all, &job->client, g, member, &o->entries)
+		      : 0;
 }
 
 static int result_of(struct request *r, const struct offset_entry *e, size_t idx)

@@ -116,8 +116,10 @@ static void put_writers(const struct txn_id *id, struct buf *out)
 	const struct txn_producer *p = id->producer;
 	size_t from = out->len;
 
-	for (uint32_t i = 0; i < p->sequences.cnt; i++) {
-		const struct txn_sequence *s = &p->sequences.v[i];
+	for (uint32_t i = 0; i < p->sequences.cnt + p->earlier.cnt; i++) {
+		bool is_current = i < p->sequences.cnt;
+		const struct txn_sequence *s =
+			is_current ? &p->sequences.v[i] : &p->earlier.v[i - p->sequences.cnt];
 		const struct txn_writer w = { .topic = s->topic,
 					      .topic_serial = s->topic_serial,
 					      .partition = s->partition,
@@ -127,7 +129,8 @@ static void put_writers(const struct txn_id *id, struct buf *out)
 					      .changed_ms = id->be.changed_ms,
 					      .start_offset = -1 };
 
-		buf_put(out, &w, sizeof(w));
+		if (is_current || !txn_sequences_have(&p->sequences, s))
+			buf_put(out, &w, sizeof(w));
 	}
 	if (p->stage && p->sequences.cnt && !buf_err(out))
 		set_start_offsets(p->stage, (struct txn_writer *)(void *)(out->data + from),

@@ -234,6 +234,8 @@ void txn_on_hold(struct transactions *all, uint32_t node, const struct hold_mess
 	if (!h) {
 		if (m->op == HOLD_ASK)
 			schedule_abort(all, node, m);
+	} else if (m->op == HOLD_ASK && m->flags & HOLD_IS_ORPHANED && h->stage) {
+		stage_orphan(h->stage);
 	} else if (m->op == HOLD_COMMITTED && h->state == TXN_HOLD_COMMITTING) {
 		end_hold(all, h, 0, m->data);
 	} else if (m->op == HOLD_RESULT && h->state == TXN_HOLD_ASKING && m->err) {

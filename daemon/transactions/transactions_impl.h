@@ -96,8 +96,9 @@ enum txn_hold_state { TXN_HOLD_ASKING, TXN_HOLD_HELD, TXN_HOLD_COMMITTING, TXN_H
 
 /* A request to a group's coordinator, and the hold that results from it (transactions_holds.c). */
 struct txn_hold {
-	struct list link;     /* in all->holds until it is over */
-	struct list of_owner; /* in a lane's holds or a session's checks */
+	struct list link;	 /* in all->holds until it is over */
+	struct list of_owner;	 /* in a lane's holds or a session's checks */
+	struct txn_stage *stage; /* of that lane, or NULL */
 	enum txn_hold_state state;
 	bool is_recorded; /* the log refers to it, so it does not time out */
 	uint64_t token;

@@ -133,6 +133,7 @@ void txn_producer_free(struct txn_producer *p)
 		stage_discard(p->stage);
 	}
 	txn_sequences_fini(&p->sequences);
+	txn_sequences_fini(&p->earlier);
 	free(p->text);
 	free(p);
 }
@@ -205,7 +206,9 @@ int txn_set_status(struct transactions *all, struct txn_id *id, const struct txn
 	if (s->phase == PHASE_OPEN)
 		return 0;
 	if (s->phase == PHASE_READY)
-		txn_sequences_fini(&p->sequences);
+		txn_sequences_retire(&p->sequences, &p->earlier);
+	if (s->producer != old.producer)
+		txn_sequences_fini(&p->earlier);
 	txn_sequences_on_end(&p->sequences);
 	if (p->stage && !head)
 		stage_discard(p->stage);
@@ -636,8 +639,11 @@ int transactions_end(struct transactions *all, struct txn_client *c, bool commit
 
 static int expire(struct txn_stage *st)
 {
-	return fail(st->all, st->id, true,
-		    "it was open for longer than the producer's transaction.timeout.ms");
+	return fail(
+		st->all, st->id, true,
+		st->is_orphaned
+			? "its consumer has left the group, and another member has its partitions"
+			: "it was open for longer than the producer's transaction.timeout.ms");
 }
 
 static void time_out(struct transactions *all, int64_t mono_ms)

@@ -70,7 +70,7 @@ MUST_CHECK int transactions_init_producer(struct transactions *all, struct txn_c
 
 enum txn_expiry {
 	TXN_NOT_EXPIRED,
-	TXN_EXPIRED,	/* the coordinator has aborted the transaction because it took too long */
+	TXN_EXPIRED,	/* the transaction has outlived its timeout or its group member */
 	TXN_ID_EXPIRED, /* the transactional ID does not exist */
 };
 
@@ -85,9 +85,11 @@ void transactions_note_offsets(struct transactions *all, const struct txn_client
 MUST_CHECK int transactions_begin(struct transactions *all, const struct txn_client *c);
 /* Fails unless the client has an open transaction, or its request can begin one. */
 MUST_CHECK int transactions_check_open(struct transactions *all, const struct txn_client *c);
-/* Adds offsets, encoded with coordinator_encode_offset(), to the open transaction. */
+/* Adds offsets, encoded with coordinator_encode_offset(), to the open transaction. `member` is
+ * from sender_member(). */
 MUST_CHECK int transactions_stage_offsets(struct transactions *all, const struct txn_client *c,
-					  struct be_group *g, const struct buf *entries);
+					  struct be_group *g, uint64_t member,
+					  const struct buf *entries);
 
 struct hold_message;
 struct txn_hold;

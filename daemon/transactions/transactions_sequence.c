@@ -73,6 +73,33 @@ void txn_sequences_on_end(struct txn_sequences *all)
 		all->v[i].first = all->v[i].next;
 }
 
+static struct txn_batch key_of(const struct txn_sequence *s)
+{
+	return (struct txn_batch){ .topic = s->topic,
+				   .partition = s->partition,
+				   .producer = s->producer };
+}
+
+void txn_sequences_retire(struct txn_sequences *all, struct txn_sequences *earlier)
+{
+	for (uint32_t i = 0; i < all->cnt; i++) {
+		const struct txn_batch key = key_of(&all->v[i]);
+		struct txn_sequence *s;
+
+		if (!txn_sequences_get(earlier, &key, 0, &s))
+			s->topic_serial = all->v[i].topic_serial;
+	}
+	txn_sequences_fini(all);
+}
+
+bool txn_sequences_have(const struct txn_sequences *all, const struct txn_sequence *s)
+{
+	const struct txn_batch key = key_of(s);
+	uint32_t idx = position(all, &key);
+
+	return idx < all->cnt && !compare(&all->v[idx], &key);
+}
+
 void txn_sequences_encode(const struct txn_sequences *all, bool is_ended, struct buf *out)
 {
 	buf_put_le32(out, all->cnt);

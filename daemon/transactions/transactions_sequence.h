@@ -42,6 +42,10 @@ MUST_CHECK int txn_sequences_get(struct txn_sequences *all, const struct txn_bat
 				 uint32_t start, struct txn_sequence **ret);
 /* The transaction was committed or aborted. The next one continues each sequence. */
 void txn_sequences_on_end(struct txn_sequences *all);
+/* Empties the table, and adds its partitions to `earlier` as far as that has room. */
+void txn_sequences_retire(struct txn_sequences *all, struct txn_sequences *earlier);
+/* Whether the table has an entry with the same key. */
+bool txn_sequences_have(const struct txn_sequences *all, const struct txn_sequence *s);
 
 /* Encodes a table that has only producer 0, as transactions_stage.h describes. Unless is_ended is
  * set, the open transaction's batches are left out. */

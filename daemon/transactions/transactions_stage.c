@@ -183,6 +183,11 @@ static int compare(const struct txn_lane *l, const uint8_t id[16], uint32_t part
 	return r ? r : (l->partition > partition) - (l->partition < partition);
 }
 
+static void on_orphaned(struct pending_offsets *p)
+{
+	stage_orphan(CONTAINER_OF(p, struct txn_lane, offsets)->stage);
+}
+
 static struct txn_lane *lane_new(struct txn_stage *st, const uint8_t id[16], uint32_t partition)
 {
 	struct host *host = st->all->host;
@@ -197,6 +202,7 @@ static struct txn_lane *lane_new(struct txn_stage *st, const uint8_t id[16], uin
 	l->from = INT64_MAX;
 	part_cursor_init(&l->search, CURSOR_TO_COMMITTED | CURSOR_PASSES_DAMAGE, on_search_due);
 	list_init(&l->offsets.link);
+	l->offsets.on_orphaned = on_orphaned;
 	list_init(&l->holds);
 	if (t && partition < t->part_cnt) {
 		topic_ref(t);
@@ -265,6 +271,7 @@ void lane_put(struct txn_lane *l, const struct stage_record *r, int64_t at)
 	if (r->kind == TXN_OFFSETS) {
 		coordinator_add_offsets(l->group, &l->offsets, r->entries, r->len, r->cnt);
 		charge(st, r->len);
+		l->offsets.member = r->hash ?: l->offsets.member;
 		return;
 	}
 	PRE(l->cnt < l->cap);
@@ -288,6 +295,7 @@ void lane_put(struct txn_lane *l, const struct stage_record *r, int64_t at)
 void lane_put_hold(struct txn_lane *l, struct txn_hold *h)
 {
 	h->is_recorded = true;
+	h->stage = l->stage;
 	buf_fini(&h->request);
 	list_put(&l->holds, &h->of_owner);
 	l->record_cnt += h->cnt;
@@ -364,7 +372,7 @@ static int stage_for_group(struct transactions *all, const struct txn_client *c,
 }
 
 int transactions_stage_offsets(struct transactions *all, const struct txn_client *c,
-			       struct be_group *g, const struct buf *entries)
+			       struct be_group *g, uint64_t member, const struct buf *entries)
 {
 	struct buf ordered = { 0 };
 	struct txn_stage *st;
@@ -379,7 +387,7 @@ int transactions_stage_offsets(struct transactions *all, const struct txn_client
 	if (!r)
 		r = check_limits(st, rest.len, rest.len + rest.len / KIB, &why);
 	while (!r && rest.len) {
-		struct stage_record rec = { .kind = TXN_OFFSETS };
+		struct stage_record rec = { .kind = TXN_OFFSETS, .hash = member };
 		struct word some =
 			coordinator_take_offsets(&rest, SCALED(TXN_BATCH_BYTES), &rec.cnt);
 		struct txn_lane *l;

@@ -21,6 +21,7 @@
  *            log (-1: the entries follow), u32 length and u64 XXH3-64 of the entries. Version 2
  *            is a compressed batch. It has one more field, u32 the length of its records as
  *            entries, and has the output of compressed_put() in place of the entries.
+ *            Offsets have pending_offsets.member in place of the hash.
  *   STAGE 0  the decision to commit: u8 version (1), i64 sender, u32 number of STAGE n records,
  *            u8 name length, the name, and for each group: 16 id, i64 the end of its log
  *
@@ -108,12 +109,13 @@ static inline enum txn_phase txn_newest_phase(const struct txn_status *s)
 struct txn_producer {
 	struct txn_status s;
 	struct txn_sequences sequences;
-	struct txn_stage *stage; /* set exactly in PHASE_OPEN */
-	int64_t changed_end;	 /* the end of the home log after its last change, except batches */
-	int64_t begun_end;	 /* for transactions_doubt_end(); 0: no request is doubted */
-	int64_t status_end;	 /* the end of the home log after the record with `s` */
-	bool may_hide_begin;	 /* the home log is corrupt after that record */
-	bool has_offsets;	 /* see transactions_note_offsets(); not stored */
+	struct txn_sequences earlier; /* of earlier epochs, for DescribeProducers; not stored */
+	struct txn_stage *stage;      /* set exactly in PHASE_OPEN */
+	int64_t changed_end; /* the end of the home log after its last change, except batches */
+	int64_t begun_end;   /* for transactions_doubt_end(); 0: no request is doubted */
+	int64_t status_end;  /* the end of the home log after the record with `s` */
+	bool may_hide_begin; /* the home log is corrupt after that record */
+	bool has_offsets;    /* see transactions_note_offsets(); not stored */
 	char *text; /* owned; the transactional ID if it differs from the name, otherwise NULL */
 	uint16_t text_len;
 };
@@ -190,6 +192,7 @@ struct txn_stage {
 	uint32_t uid;		     /* the user whom both count against */
 	int64_t data_from, data_end; /* its range in the data log; INT64_MAX and 0 if none */
 	int64_t due_ms;		     /* monotonic; the timeout, or the next step of the commit */
+	bool is_orphaned;	     /* see stage_orphan() */
 
 	/* The commit. */
 	char name[TOPIC_NAME_MAX + 1];
@@ -267,6 +270,16 @@ MUST_CHECK int txn_find_stage(struct transactions *all, const struct txn_client 
 struct txn_stage *stage_new(struct transactions *all, uint32_t slot);
 /* Sets st->id, and makes the stage count against its owner. Accepts NULL. */
 void stage_set_id(struct txn_stage *st, struct txn_id *id);
+/* Makes the transaction expire now, unless it may be decided: its group member was replaced. */
+static inline void stage_orphan(struct txn_stage *st)
+{
+	if (!st->id || !st->id->producer || st->id->producer->stage != st || st->is_in_doubt)
+		return;
+	st->is_orphaned = true;
+	st->due_ms = st->all->kafka.timeout_ms = 0;
+	host_wake(st->all->host);
+}
+
 /* Releases the lanes, and schedules the removal of the stage's records. */
 void stage_discard(struct txn_stage *st);
 void stage_free(struct txn_stage *st);

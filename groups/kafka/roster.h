@@ -176,6 +176,9 @@ bool roster_is_elsewhere(const struct roster *r, struct word *ret_place);
 /* Checks the sender of a commit. roster_check_offset() must follow for each partition. */
 int roster_check_commit(struct roster *r, const struct roster_request *q, bool is_transactional,
 			struct roster_member **ret);
+/* Whether the member may be reading the partition. */
+bool roster_has_share(const struct roster_member *m, const char *topic, const uint8_t topic_id[16],
+		      uint32_t partition);
 /* Returns UNKNOWN_TOPIC_ID if the member was assigned an earlier topic of that name. */
 int roster_check_offset(const struct roster_member *m, int32_t epoch, const char *topic,
 			const uint8_t topic_id[16], uint32_t partition);

@@ -167,8 +167,13 @@ static int sync_member(struct group_job *j, const struct roster_request *w, stru
 	error = group_job_settle(j, roster_sync(j->roster, w, assignments));
 	if (error)
 		return error;
-	return j->roster->state == GROUP_COMPLETING ? group_job_wait_for_roster(j)
-						    : roster_get_synced(j->roster, w, out);
+	if (j->roster->state == GROUP_COMPLETING ||
+	    (!roster_find(j->roster, w, &m) &&
+	     coordinator_delays_handover(j->r->host->groups, j->group, m)))
+		return group_job_wait_for_roster(j);
+	/* A failover must not undo an abort that has removed pending offsets. */
+	j->has_offsets = true;
+	return roster_get_synced(j->roster, w, out);
 }
 
 static void serve_sync(struct group_job *j)

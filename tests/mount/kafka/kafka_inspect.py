@@ -129,6 +129,15 @@ def check_transactions():
     assert_eq(ID_DENIED, user.transaction("private").error_code)
 
 
+def check_producer_between_transactions():
+    p = TransactionalV2(root, b"between")
+    assert_eq((0, 0), (p.produce(0, b"1", topic=b"a"), p.commit()))
+    assert_eq([[(p.id, 1, -1, -1)], []], root.producers("a", 0, 1))
+    assert_eq((0, 0), (p.produce(0, b"2", topic=b"a", partition=1), p.abort()))
+    assert_eq(0, p.produce(0, b"3", topic=b"a", partition=1))
+    assert_eq([[(p.id, 2, -1, -1)], [(p.id, 2, 0, 0)]], root.producers("a", 0, 1))
+
+
 def check_filters(x):
     only = [("x", "Ongoing")]
     for version in range(3):
@@ -159,3 +168,4 @@ with Broker(), Kafka("--tokens", "tokens") as kafka:
     check_quorum()
     check_features()
     check_transactions()
+    check_producer_between_transactions()
