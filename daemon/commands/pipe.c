@@ -1,6 +1,7 @@
 /* The main loop of `topicfs pipe`. pipe_impl.h has the overview. */
 #include "daemon/commands/pipe_impl.h"
 #include "daemon/config/commands.h"
+#include "gateway/client/text.h"
 
 #include "base/time/backoff.h"
 
@@ -91,10 +92,28 @@ static void on_committed(struct pipe *p, uint32_t cnt)
 		p->batch_cnt = MIN(2 * cnt, p->options->batch_cnt);
 }
 
-/* Syncs the next cnt records, so that a power loss cannot leave a result without its input. The
- * broker rejects the commit if they were lost before this sync. */
+/* The sum of the input's leader epochs, which changes at every election. */
+static bool read_epochs(struct pipe *p, uint64_t *ret)
+{
+	struct word line;
+
+	buf_reset(&p->text);
+	if (!mount_read(&p->mount, &p->text, &p->refusal, "topics/%s/status", p->options->from))
+		return false;
+	*ret = 0;
+	for (size_t pos = 0; text_line(&p->text, &pos, &line);)
+		*ret += word_uint(text_value(line, "epoch"));
+	return true;
+}
+
+/* Syncs the next cnt records, so that a power loss cannot leave a result without its input. An
+ * election before the sync may have lost them, and a new coordinator does not know what this member
+ * has read. In that case, the session ends, and the next one reads them again. */
 static bool sync_input(struct pipe *p, uint32_t cnt)
 {
+	uint64_t epochs = p->s.epochs;
+	bool has_synced = false;
+
 	for (uint32_t i = 0; i < cnt; i++) {
 		const struct pipe_record *rec = &pipe_records(p)[i];
 		struct pipe_partition *part = &pipe_partitions(p)[rec->partition];
@@ -110,8 +129,12 @@ static bool sync_input(struct pipe *p, uint32_t cnt)
 		if (!good)
 			return false;
 		part->synced_to = part->read_to;
+		has_synced = true;
 	}
-	return true;
+	if (has_synced && !read_epochs(p, &epochs))
+		return false;
+	p->s.is_outdated = epochs != p->s.epochs;
+	return !p->s.is_outdated || refuse(&p->refusal, ESTALE, "the input has a new leader");
 }
 
 static bool process(struct pipe *p)
@@ -169,11 +192,15 @@ static bool serve(struct pipe *p)
 static bool run_sessions(struct pipe *p)
 {
 	while (!p->is_stopped) {
-		bool is_done = pipe_check_topics(p) && pipe_join(p) && serve(p);
+		bool is_done = pipe_check_topics(p) && read_epochs(p, &p->s.epochs) &&
+			       pipe_join(p) && serve(p);
+		bool is_outdated = p->s.is_outdated;
 
 		pipe_leave(p);
 		if (is_done)
 			break;
+		if (is_outdated)
+			continue;
 		if (p->has_failed || !retry_allows(&p->retry, "pipe", &p->mount, &p->refusal, true))
 			return false;
 		/* Instances that have failed together must not join together again. */
