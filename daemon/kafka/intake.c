@@ -11,6 +11,8 @@
 /* Every range of invalid timestamps is wider than this, so it cannot lie between two valid
  * timestamps that are this close. */
 #define SUMMARY_SPAN_MS INT32_MAX
+/* Bounds a response. If a batch has more invalid records, none is named. */
+#define INVALID_RECORDS_MAX 1024U
 
 static int reject(struct be_why *why, int error, const char *message)
 {
@@ -91,8 +93,21 @@ static int decode_records(struct intake *in)
 	return wire_get_records(&in->head, &in->headers, in->recs);
 }
 
+/* Clients tell the application which records were rejected only because of the others. */
+static void list_invalid(struct intake *in, const struct be_topic *t, int64_t now_ms)
+{
+	const size_t max_len = INVALID_RECORDS_MAX * sizeof(uint32_t);
+	struct be_why why;
+
+	for (uint32_t i = 0; i < in->head.cnt && in->invalid.len <= max_len; i++)
+		if (batch_check_content(t, &in->recs[i], true, now_ms, &why))
+			buf_put_le32(&in->invalid, i);
+	if (buf_err(&in->invalid) || in->invalid.len > max_len)
+		buf_reset(&in->invalid);
+}
+
 /* A batch satisfies max.message.bytes if it fits as it was sent, or if each of its records fits. */
-static int check_records(const struct intake *in, const struct be_topic *t, int64_t now_ms,
+static int check_records(struct intake *in, const struct be_topic *t, int64_t now_ms,
 			 struct be_why *why)
 {
 	int64_t sent_len = in->head.base_offset ? in->head.base_offset : (int64_t)in->head.len;
@@ -104,6 +119,10 @@ static int check_records(const struct intake *in, const struct be_topic *t, int6
 		if (!r)
 			r = batch_check_content(t, &in->recs[i], true, now_ms, why);
 	}
+	buf_reset(&in->invalid);
+	if (r && (request_error(r) == ERROR_INVALID_RECORD ||
+		  request_error(r) == ERROR_INVALID_TIMESTAMP))
+		list_invalid(in, t, now_ms);
 	return r;
 }
 
@@ -231,6 +250,7 @@ void intake_fini(struct intake *in)
 {
 	free(in->recs);
 	buf_fini(&in->headers);
+	buf_fini(&in->invalid);
 	expansion_fini(&in->expansion);
 	*in = (struct intake){ 0 };
 }

@@ -13,6 +13,8 @@ struct intake {
 	struct record *recs;
 	uint32_t cap;
 	struct buf headers;
+	/* The indexes (le32) of the records for which the last batch was rejected, if known. */
+	struct buf invalid;
 	struct word original; /* borrowed from the batch; empty if there is none */
 	/* If is_summarized, the partition keeps `summary`, and `recs` is not valid. */
 	struct compressed summary;

@@ -359,6 +359,7 @@ static void submit_one(struct append *a, struct intake *in, int16_t acks)
 	take_numbers(a, &in->head);
 	if (error) {
 		reject(a, error, error == ERROR_MESSAGE_TOO_LARGE ? -EMSGSIZE : -EINVAL, &why);
+		produce_name_records(a->part, &in->invalid);
 		return;
 	}
 	err = append(a, in, &done, &why);

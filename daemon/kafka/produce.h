@@ -12,6 +12,7 @@ struct produce_part {
 	size_t batch_pos, batch_len; /* in request.bytes */
 	size_t field_pos;	     /* of the length before the batch */
 	int error;
+	struct buf invalid;			   /* see produce_name_records() */
 	char *message;				   /* owned; may be NULL */
 	int64_t offset, append_time_ms, log_start; /* -1 until they are set */
 };
@@ -29,6 +30,8 @@ struct produce {
 void produce_decode(struct request *r, struct produce *ret);
 /* Sets the error of a partition. message may be NULL. */
 void produce_fail(struct produce_part *part, int error, const char *message);
+/* After produce_fail(): takes intake.invalid. The message is about the first of those records. */
+void produce_name_records(struct produce_part *part, struct buf *invalid);
 /* Writes the response from the results of the partitions. */
 void produce_respond(struct request *r, const struct produce *p);
 void produce_fini(struct produce *p);

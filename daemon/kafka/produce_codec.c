@@ -139,8 +139,28 @@ bool produce_is_plain(struct call *q)
 void produce_fail(struct produce_part *part, int error, const char *message)
 {
 	part->error = error;
+	buf_fini(&part->invalid);
 	free(part->message);
 	part->message = message && *message ? strdup(message) : NULL;
+}
+
+void produce_name_records(struct produce_part *part, struct buf *invalid)
+{
+	part->invalid = *invalid;
+	*invalid = (struct buf){ 0 };
+}
+
+static void out_record_errors(struct call *q, const struct produce_part *part)
+{
+	/* Small compressed batches must not cause a large response. */
+	size_t len = q->out->len < MIB ? part->invalid.len : 0;
+
+	out_cnt(q, (int32_t)(len / sizeof(uint32_t)));
+	for (size_t pos = 0; pos < len; pos += sizeof(uint32_t)) {
+		out_i32(q, (int32_t)le32_load(part->invalid.data + pos));
+		out_str(q, pos ? "the record is invalid" : part->message);
+		out_tags(q);
+	}
 }
 
 /* Replaces an error code that is newer than the request's version. */
@@ -166,7 +186,7 @@ static void out_part(struct call *q, const struct produce_part *part)
 				   ? -1
 				   : MAX(part->log_start, 0));
 	if (q->version >= 8) {
-		out_cnt(q, 0); /* errors of single records */
+		out_record_errors(q, part);
 		out_str(q, part->error ? part->message : NULL);
 	}
 	out_tags(q);
@@ -196,8 +216,10 @@ void produce_respond(struct request *r, const struct produce *p)
 
 void produce_fini(struct produce *p)
 {
-	for (uint32_t i = 0; i < p->cnt; i++)
+	for (uint32_t i = 0; i < p->cnt; i++) {
 		free(p->parts[i].message);
+		buf_fini(&p->parts[i].invalid);
+	}
 	free(p->parts);
 	buf_fini(&p->names);
 	*p = (struct produce){ 0 };

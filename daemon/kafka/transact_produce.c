@@ -240,6 +240,7 @@ static void submit_one(struct request *r, struct produce_job *p, uint32_t idx, s
 	if (error) {
 		reject(r, p, idx, error, error == ERROR_MESSAGE_TOO_LARGE ? -EMSGSIZE : -EINVAL,
 		       &why);
+		produce_name_records(&p->produce.parts[idx], &in->invalid);
 		return;
 	}
 	/* A batch that is reported as failed must not join the transaction. */
