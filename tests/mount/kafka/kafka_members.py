@@ -60,10 +60,10 @@ with Broker() as broker, contextlib.ExitStack() as gateways:
                             MemberId=new["member"])["ErrorCode"])
     assert_eq("Empty", state("classic")["state"])
     assert_eq([UNKNOWN_MEMBER], c.commit_in(producer, "classic", "t", at(7), **new))
+    # The transaction can commit until the member has a successor; see kafka_handover.py.
+    assert_eq(0, settled(producer.commit))
     lead(other, "classic")
     assert_eq([UNKNOWN_MEMBER], c.commit_in(producer, "classic", "t", at(7), **new))
-    # EndTxn does not check the member again.
-    assert_eq(0, settled(producer.commit))
     assert_eq([at(5)], c.fetch("classic", is_stable=True))
     lead(other, "static", GroupInstanceId="i")
     assert_eq([FENCED_INSTANCE],
