@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "io/bundle_layout.h"
 
+#include <dlfcn.h>
 #include <nss.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -106,23 +107,47 @@ void bundle_init(void)
 	}
 }
 
+static void warn_ignored(const char *database, const char *sources, const char *cause)
+{
+	LOG_AT(LOG_WARN, "/etc/nsswitch.conf", 0,
+	       "ignoring \"%s\" for %s, because %s%s; to use these sources, build topicfs on this "
+	       "host",
+	       sources, database, cause,
+	       strstr(database, "group")
+		       ? "; ACLs that deny their groups do not apply to users in token files"
+		       : "");
+}
+
+/* A module gets the archive's version of a library, which may be too old for it. glibc would skip
+ * the module silently. */
+static void check_module(const char *database, const char *source)
+{
+	char name[SOURCES_LEN + 16], cause[256];
+	const char *error;
+
+	snprintf(name, sizeof(name), "libnss_%s.so.2", source);
+	error = dlopen(name, RTLD_NOW) ? NULL : dlerror();
+	/* The error starts with the bare name if the host does not have the module either. */
+	if (!error || !strncmp(error, name, strlen(name)))
+		return;
+	snprintf(cause, sizeof(cause), "its module cannot be loaded (%.200s)", error);
+	warn_ignored(database, source, cause);
+}
+
 void bundle_warn(void)
 {
-	if (!has_own_glibc())
-		return;
-	for (size_t i = 0; i < ARRAY_CNT(databases); i++) {
-		char built_in[SOURCES_LEN] = "", modules[SOURCES_LEN] = "";
+	char root[PATH_MAX], cause[64];
+
+	snprintf(cause, sizeof(cause), "this host lacks glibc %d.%d or later", __GLIBC__,
+		 __GLIBC_MINOR__);
+	for (size_t i = 0; bundle_root(root) && i < ARRAY_CNT(databases); i++) {
+		char built_in[SOURCES_LEN] = "", modules[SOURCES_LEN] = "", *rest = modules;
 
 		read_sources(databases[i].name, built_in, modules);
-		if (!*modules)
-			continue;
-		LOG_AT(LOG_WARN, "/etc/nsswitch.conf", 0,
-		       "ignoring \"%s\" for %s, because this host lacks glibc %d.%d or later%s; to "
-		       "use these sources, build topicfs on this host",
-		       modules, databases[i].name, __GLIBC__, __GLIBC_MINOR__,
-		       strstr(databases[i].name, "group") ? "; ACLs that deny their groups do not "
-							    "apply to users in token files"
-							  : "");
+		if (*modules && has_own_glibc())
+			warn_ignored(databases[i].name, modules, cause);
+		while (*modules && !has_own_glibc() && rest)
+			check_module(databases[i].name, strsep(&rest, " "));
 	}
 }
 
