@@ -8,17 +8,27 @@ import jsonschema
 from t import fail
 
 with open(os.environ["SOURCE"] + "/gateway/http/openapi.json", encoding="utf-8") as source:
-    DOC = json.load(source)
+    TEXT = source.read()
+PUBLISHED = json.loads(TEXT)
+# Clients must accept new fields, but this release must document every field that it returns.
+DOC = json.loads(TEXT.replace('"x-lists-all-fields": true', '"additionalProperties": false'))
 seen = set()  # (path, method, status) of every response
 
 
-def resolved(part):
+def resolved(part, doc=DOC):
     while "$ref" in part:
-        found = DOC
+        found = doc
         for name in part["$ref"].removeprefix("#/").split("/"):
             found = found[name]
         part = found
     return part
+
+
+def forbids_new_fields(part):
+    if isinstance(part, dict):
+        part = resolved(part, PUBLISHED)
+        return part.get("additionalProperties") is False or forbids_new_fields([*part.values()])
+    return isinstance(part, list) and any(map(forbids_new_fields, part))
 
 
 def fault(schema, value):

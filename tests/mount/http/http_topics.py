@@ -78,7 +78,10 @@ with Broker("--rack", "7", "--set", "log.cleaner.backoff.ms=20") as broker, Web(
     assert answer.body.endswith(b"\n# EOF\n") and "version=1.0.0" in answer.headers["Content-Type"]
     assert_eq({"status": "ok"}, web.get("/healthz").json)
     # Every operation in the specification exists.
-    assert_eq(web.get("openapi.json").json, schema.DOC)
+    assert_eq(web.get("openapi.json").json, schema.PUBLISHED)
+    for path, operations in schema.PUBLISHED["paths"].items():
+        responses = [o["responses"] for o in operations.values() if "responses" in o]
+        assert not schema.forbids_new_fields(responses), path
     for path, operations in schema.DOC["paths"].items():
         for method in operations.keys() - {"parameters"}:
             answer = web.ask(method.upper(), re.sub(r"\{\w+\}", "x", path),
