@@ -49,7 +49,7 @@ int main(int argc, char **argv)
 	case COMMAND_SANDBOX:
 		return cmd_sandbox(&o.sandbox);
 	case COMMAND_HEALTH:
-		return cmd_health(o.path, o.timeout_ms);
+		return cmd_health(o.path, o.timeout_ms, o.prints_ok);
 	case COMMAND_TOP:
 		return cmd_top(&o.top);
 	case COMMAND_BESIDE:

@@ -103,7 +103,7 @@ static const char *ask(const char *broker, uint32_t timeout_ms, struct buf *text
 	return fault;
 }
 
-int cmd_health(const char *broker, uint32_t timeout_ms)
+int cmd_health(const char *broker, uint32_t timeout_ms, bool prints_ok)
 {
 	struct buf text = { 0 };
 	char found[PATH_MAX] = "";
@@ -117,6 +117,8 @@ int cmd_health(const char *broker, uint32_t timeout_ms)
 	/* The worst problem comes first. */
 	if (text.len)
 		status = *text.data == 'w' ? WARNING : CRITICAL;
+	else if (prints_ok)
+		buf_put_str(&text, "ok: no problems\n");
 	if (buf_err(&text) || (text.len && !fwrite(text.data, text.len, 1, stdout)) ||
 	    fflush(stdout))
 		status = CRITICAL;

@@ -38,7 +38,7 @@ int cmd_pipe(const struct pipe_options *options);
 /* Runs a command next to a temporary broker, and ends as that command did. */
 int cmd_sandbox(const struct sandbox_options *options);
 /* Prints the current problems. Returns 0, 1 or 2. If broker is NULL, it asks the only mount. */
-int cmd_health(const char *broker, uint32_t timeout_ms);
+int cmd_health(const char *broker, uint32_t timeout_ms, bool prints_ok);
 /* What flows, live. */
 int cmd_top(const struct top_options *options);
 /* A mount over HTTP, or for Kafka's clients. argv[0] is "http" or "kafka"; becomes the program

@@ -199,6 +199,7 @@ static void parse_top(struct parse *p, int argc, char **argv)
 
 static const struct option health_table[] = {
 	{ "timeout", required_argument, NULL, OPT_INTERVAL },
+	{ "print-ok", no_argument, NULL, OPT_PRINT_OK },
 	{ "help", no_argument, NULL, OPT_HELP },
 	{ NULL, 0, NULL, 0 },
 };
@@ -209,6 +210,10 @@ static void parse_health(struct parse *p, int argc, char **argv)
 
 	p->ret->timeout_ms = HEALTH_TIMEOUT_MS;
 	while ((option = getopt_long(argc, argv, ":", health_table, NULL)) != -1) {
+		if (option == OPT_PRINT_OK) {
+			p->ret->prints_ok = true;
+			continue;
+		}
 		if (option != OPT_INTERVAL) {
 			parse_fail_option(p, option, argv);
 			return;
@@ -410,7 +415,8 @@ static const struct subcommand subcommands[] = {
 	  parse_beside, SERVE },
 	{ "kafka", "--mount DIR [OPTION]...", "Serve a mount to Kafka clients and tools", "",
 	  parse_beside, SERVE },
-	{ "health", "[--timeout SECONDS] [MOUNT]", "Print the current problems of the cluster",
+	{ "health", "[--timeout SECONDS] [--print-ok] [MOUNT]",
+	  "Print the current problems of the cluster",
 	  "Prints one line per problem, worst first. Exit status: 0 no problems, 1 only warnings,\n"
 	  "2 a critical problem, or the broker is unreachable. For a broker without a mount, pass\n"
 	  "its data directory or socket.\n"
@@ -418,6 +424,7 @@ static const struct subcommand subcommands[] = {
 	  "Example:\n"
 	  "  topicfs health /srv/topicfs\n"
 	  "\n"
+	  "  --print-ok           print a line if there are no problems, as Nagios requires\n"
 	  "  --timeout SECONDS    how long to wait for the broker, as in 30 or 1m (default "
 	  "5)\n" HELP_ONLY,
 	  parse_health, OPERATE },

@@ -124,6 +124,7 @@ struct options {
 	struct top_options top;
 	const char *path;    /* of VERIFY, DUMP, RELOAD, PREPARE_STOP and HEALTH */
 	uint32_t timeout_ms; /* of HEALTH */
+	bool prints_ok;
 	struct backup_options backup;
 	struct work_options work;
 	struct pipe_options pipe;

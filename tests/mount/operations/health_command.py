@@ -21,6 +21,8 @@ def check_status():
     for path in MNT, DATA:
         shown = run(TOPICFS, "health", path, status=status).decode().splitlines()
         assert_eq([p[:4] for p in lines], [LINE.fullmatch(s).groups()[:4] for s in shown])
+        first = run(TOPICFS, "health", "--print-ok", path, status=status).decode().split()[0]
+        assert_eq(lines[0].level if lines else "ok:", first)
 
 
 def check_unreachable(cause=""):
