@@ -86,11 +86,13 @@ static bool directs_files(enum link_setting i)
 }
 
 /* A link sends the content of its files to an address that its administrator chooses. */
-static int check_paths(const struct host *host, const struct be_caller *c,
+static int check_paths(const struct host *host, const struct be_caller *c, struct word text,
 		       const struct link_settings *old, const struct link_settings *s,
 		       char ret_message[SENTENCE_MAX])
 {
-	if (!c->uid || c->uid == host_cluster_object(host).uid)
+	text.len = MIN(text.len, strlen(LINK_ANONYMOUS_LINE));
+	if ((!c->uid || c->uid == host_cluster_object(host).uid) &&
+	    !word_is(text, LINK_ANONYMOUS_LINE))
 		return 0;
 	for (unsigned i = 0; i < LINK_SETTING_CNT; i++) {
 		bool is_path = link_setting_is_path(i) && s->text[i].len;
@@ -100,7 +102,9 @@ static int check_paths(const struct host *host, const struct be_caller *c,
 			     ? !word_compare(s->text[i], old->text[i])
 			     : s->num[i] == old->num[i]))
 			continue;
-		sentence_refuse(ret_message, "only root and the broker's user can set %s%s",
+		sentence_refuse(ret_message,
+				"only root and the broker's user can set %s%s, and not through a "
+				"gateway without logins",
 				link_setting_table[i].name,
 				is_path ? "" : " while the link has a password or token file");
 		return -EACCES;
@@ -121,7 +125,7 @@ static int configure(struct mirrors *all, const struct metadata_link *ml, const 
 	r = link_settings_apply(&old, word_of(ml->settings), message);
 	s = old;
 	r = r ?: link_settings_apply(&s, text, message);
-	r = r ?: check_paths(all->host, c, &old, &s, message);
+	r = r ?: check_paths(all->host, c, text, &old, &s, message);
 	link_settings_print(&s, false, &stored);
 	if (!r && stored.len > LINK_SETTINGS_MAX)
 		r = sentence_refuse(message, "a link's settings are limited to %u bytes",

@@ -477,7 +477,7 @@ static int prove_jwt(struct logins *all, struct word name, struct word token,
 	u = r ? NULL : find_user(all, &who);
 	if (!u)
 		return r ?: -EAGAIN;
-	if (!u->uid || u->uid == geteuid()) {
+	if (!u->uid || u->uid == geteuid() || u->uid == verifiers_broker_uid(all->verifiers)) {
 		sentence_refuse(ret_message, "user %.100s has uid %u, which no token can log in as",
 				who.name, u->uid);
 		return -EACCES;

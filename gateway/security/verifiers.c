@@ -7,6 +7,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <time.h>
 
 /* Only while the broker sends no status, or the file cannot be read. */
@@ -17,6 +18,7 @@
 struct verifiers {
 	const char *name;
 	const struct mount *mount;
+	_Atomic uint32_t broker_uid;
 	verifiers_callback *on_change;
 	void *ctx;
 	pthread_t thread;
@@ -63,7 +65,13 @@ static void poll_once(struct verifiers *v)
 	struct access table = { 0 };
 	struct buf bytes = { 0 };
 	bool is_good = read_file(v, &bytes, &r);
+	struct stat st;
 
+	/* The broker's user owns the socket and the top directory of the mount. */
+	if (is_good && !stat(v->mount->dir, &st))
+		v->broker_uid = st.st_uid;
+	else if (is_good)
+		is_good = refuse(&r, errno, "cannot find out the broker's user");
 	if (is_good && bytes.len && access_verifiers_decode(bytes.data, bytes.len, &table))
 		is_good = refuse(&r, EBADMSG, "cluster/verifiers has an unknown format");
 	if (is_good && bytes.len) {
@@ -172,4 +180,9 @@ void verifiers_refresh(struct verifiers *v)
 	       !pthread_cond_clockwait(&v->is_done, &v->lock, CLOCK_MONOTONIC, &due))
 		;
 	pthread_mutex_unlock(&v->lock);
+}
+
+uint32_t verifiers_broker_uid(const struct verifiers *v)
+{
+	return v->broker_uid;
 }

@@ -20,5 +20,7 @@ void verifiers_stop(struct verifiers *v);
 /* Polls now and waits for the result, but only briefly. A login then sees a user that has just been
  * created. */
 void verifiers_refresh(struct verifiers *v);
+/* The uid of the broker's user. It is known before the first callback. */
+uint32_t verifiers_broker_uid(const struct verifiers *v);
 
 #endif

@@ -4,6 +4,7 @@
 #include "gateway/http/links/link_status.h"
 
 #include "base/name.h"
+#include "mirror/core/link_settings.h"
 
 #include <errno.h>
 
@@ -138,13 +139,28 @@ static bool check_name(struct request *q, const struct buf *name)
 		      text, TOPIC_NAME_MAX);
 }
 
+/* A client without a login acts as this process's user, but must not reach that user's files. */
+static bool write_config(struct request *q, const char *name, const struct buf *config)
+{
+	struct buf text = { 0 };
+	bool good;
+
+	buf_put_str(&text, q->user ? "" : LINK_ANONYMOUS_LINE);
+	buf_put(&text, config->data, config->len);
+	good = buf_err(&text)
+		       ? refuse(&q->refusal, ENOMEM, "not enough memory for the settings")
+		       : mount_write(&q->http->mount, &text, &q->refusal, "links/%s/config", name);
+	buf_fini(&text);
+	return good;
+}
+
 /* If the broker rejects the settings, this removes the new link again. */
 static bool configure_new(struct request *q, const char *name, const struct buf *config)
 {
 	const struct mount *m = &q->http->mount;
 	struct refusal ignored;
 
-	if (!config->len || mount_write(m, config, &q->refusal, "links/%s/config", name))
+	if (!config->len || write_config(q, name, config))
 		return true;
 	if (q->refusal.outcome != OUTCOME_NOT_DONE || !mount_rmdir(m, &ignored, "links/%s", name))
 		refusal_set_partial(&q->refusal);
@@ -173,8 +189,7 @@ bool call_link_change(struct request *q, struct answer *a)
 
 	if (good && !config.len)
 		good = refuse_http(&q->refusal, 400, "the request body contains no settings");
-	good = good &&
-	       mount_write(&q->http->mount, &config, &q->refusal, "links/%s/config", q->name) &&
+	good = good && write_config(q, q->name, &config) &&
 	       (put_link(q, q->name, &a->body) || refusal_set_done(&q->refusal));
 	buf_fini(&config);
 	return good;
