@@ -124,6 +124,24 @@ static int refuse_unknown(const struct setting_line *l, char ret_sentence[SENTEN
 			       nearest ? "\"?)" : "; topicfs broker --help lists the settings");
 }
 
+static bool is_transaction_timeout(const struct setting *s)
+{
+	return s->field == offsetof(struct config, transaction_timeout_ms) ||
+	       s->field == offsetof(struct config, transaction_alias_ms);
+}
+
+/* Stores the value under each of the setting's names. */
+static void assign(struct config *c, const struct setting *s, int64_t value, bool is_given)
+{
+	for (size_t i = 0; i < ARRAY_CNT(settings); i++) {
+		if (&settings[i] == s ||
+		    (is_transaction_timeout(s) && is_transaction_timeout(&settings[i]))) {
+			*setting_num(&settings[i], c) = value;
+			c->set[i] = is_given;
+		}
+	}
+}
+
 static int set_line(struct config *c, const struct setting_line *l, char ret_sentence[SENTENCE_MAX])
 {
 	int idx = setting_find(settings, ARRAY_CNT(settings), l->name, l->name_len);
@@ -148,8 +166,7 @@ static int set_line(struct config *c, const struct setting_line *l, char ret_sen
 	if (idx < 0)
 		return refuse_unknown(l, ret_sentence);
 	if (!l->value_len) {
-		*setting_num(s, c) = s->def;
-		c->set[idx] = false;
+		assign(c, s, s->def, false);
 		return 0;
 	}
 	if (refusal)
@@ -158,8 +175,7 @@ static int set_line(struct config *c, const struct setting_line *l, char ret_sen
 	err = setting_parse(s, l->value, l->value_len, &value, ret_sentence);
 	if (err)
 		return err;
-	*setting_num(s, c) = value;
-	c->set[idx] = true;
+	assign(c, s, value, true);
 	return 0;
 }
 

@@ -518,7 +518,8 @@ static int begin(void *ctx, struct be_transaction *t, int64_t timeout_ms, struct
 	}
 	if (timeout_ms > max_ms) {
 		snprintf(why->text, sizeof(why->text),
-			 "timeout.ms=%lld is more than the broker's transaction.timeout.ms, %lld",
+			 "timeout.ms=%lld is more than the broker's transaction.max.timeout.ms, "
+			 "%lld",
 			 (long long)timeout_ms, (long long)max_ms);
 		return -EINVAL;
 	}

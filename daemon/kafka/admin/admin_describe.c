@@ -370,8 +370,6 @@ static void add_facts(struct report *rep, int32_t self)
 	add_fact(rep, "node.id", TYPE_INT, text, SOURCE_STATIC);
 	add_fact(rep, "broker.rack", TYPE_STRING, *options->rack ? options->rack : NULL,
 		 *options->rack ? SOURCE_STATIC : SOURCE_DEFAULT);
-	snprintf(text, sizeof(text), "%lld", (long long)options->config.transaction_timeout_ms);
-	add_fact(rep, "transaction.max.timeout.ms", TYPE_INT, text, SOURCE_DEFAULT);
 	for (unsigned i = 0; i < TOPIC_SETTING_CNT; i++) {
 		const struct setting *s = &topic_settings[i];
 
