@@ -244,8 +244,7 @@ void group_tick(struct group *g, int64_t now_ms);
 
 /* ---- What members hold ---- */
 
-/* One share as its holder sees it. */
-/* What the coordinator knows about a stream's reads of one assigned partition. */
+/* The state of a stream's reads of one assigned partition. */
 struct group_read {
 	int64_t end;   /* the offset after the last record read; 0: none */
 	int32_t epoch; /* no record before `end` had a later leader epoch when it was read */
@@ -255,6 +254,7 @@ struct group_read {
 /* Returns NULL unless the partition is assigned. The state is cleared when its owner changes. */
 struct group_read *group_read_find(struct group *g, const uint8_t topic_id[16], uint32_t partition);
 
+/* One share as its holder sees it. */
 struct group_share {
 	const char *topic; /* borrowed until the topic goes */
 	const uint8_t *topic_id;
