@@ -152,6 +152,9 @@ struct group_backend {
 	/* Whether the member has had p without a seek or an interruption since that stamp. */
 	bool (*member_has_kept)(void *ctx, const struct be_member *m, const struct be_partition *p,
 				uint64_t stamp);
+	/* Under the previous coordinator, it has read p up to `end`, in that leader epoch. */
+	void (*member_has_read)(const struct be_member *m, const struct be_partition *p,
+				int64_t end, int32_t epoch);
 	/* The node has answered a roll call: it has reopened all its files of the shard. */
 	void (*members_reclaimed)(void *ctx, uint32_t node, uint32_t shard);
 	/* The leader epoch of the record before off, or -1. */

@@ -244,7 +244,8 @@ void coord_note_read(struct coord_group *g, struct be_partition *p, int64_t end)
 	/* The streams of a single broker do not outlive its power loss. */
 	struct group_read *read = p->replica ? find_read(g, p) : NULL;
 
-	if (!read)
+	/* A resumed stream reports its last read again, which must keep its epoch. */
+	if (!read || read->end == end)
 		return;
 	if (!read->end || read->epoch != part_leader_epoch(p))
 		read->epoch = coord_epoch_before(p, end);

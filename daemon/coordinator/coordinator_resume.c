@@ -444,6 +444,18 @@ static bool has_kept(void *ctx, const struct be_member *m, const struct be_parti
 	return group_holds(m->g->core, m->slot, p->topic->id, p->number, &s) && s.stamp <= stamp;
 }
 
+/* A manual commit may refer to those records. The stream itself checks its automatic commits. */
+static void has_read(const struct be_member *m, const struct be_partition *p, int64_t end,
+		     int32_t epoch)
+{
+	struct group_read *read = group_read_find(m->g->core, p->topic->id, p->number);
+
+	if (!read || read->end || coord_commit_mode(m) != GROUP_MANUAL)
+		return;
+	read->end = end;
+	read->epoch = epoch;
+}
+
 void coord_resume_backend(struct group_backend *ret)
 {
 	ret->member_id = id_of;
@@ -456,6 +468,7 @@ void coord_resume_backend(struct group_backend *ret)
 	ret->member_reclaim = reclaim;
 	ret->member_caller = caller_of;
 	ret->member_has_kept = has_kept;
+	ret->member_has_read = has_read;
 	ret->members_reclaimed = on_reclaimed;
 	ret->epoch_before = coord_epoch_before;
 }

@@ -396,6 +396,7 @@ static struct give *claim_give(struct fs *fs, struct handle *h, struct be_partit
 		g->next = k->next;
 		g->told = k->told;
 		g->epoch = epoch;
+		fs->groups->member_has_read(h->member, p, k->next, epoch);
 		return g;
 	}
 	g = give_new(h, &(struct be_share){ .part = p });

@@ -96,6 +96,36 @@ static void a_manual_commit_fails(struct program *p)
 	program_close(p);
 }
 
+/* The next coordinator learns the epoch of the last read from the member's mount. */
+static void a_manual_commit_fails_after_a_failover(struct program *p)
+{
+	struct simcluster *c = p->c;
+	unsigned coordinator, leader;
+	struct fleet_broker *mount;
+	struct open_file file;
+
+	set_up(p, "commit=manual\n");
+	coordinator = script_coordinator(c);
+	leader = script_leader(c, "in", 0);
+	for (mount = c->fleet.v; mount->idx == coordinator || mount->idx == leader;)
+		mount++;
+	MUST(p, !program_open_at(p, mount, NODE_GROUPS, "g/topics/in", O_RDONLY));
+	MUST(p, reads(p, 0, OLD));
+	replace_input(p);
+	file = program_put_aside(p);
+	simcluster_kill(c, coordinator, false);
+	UNTIL(p, script_coordinator(c) < c->cnt && script_coordinator(c) != coordinator);
+	script_start(p, coordinator);
+	UNTIL(p, simcluster_is_whole(c));
+	p->b = mount;
+	p->life = mount->lives;
+	program_take_up(p, &file);
+	MUST(p, program_tell(p, NODE_GROUPS, "g/commit", "in 0 3\n") == -ESTALE);
+	MUST(p, reads(p, strlen(OLD), NEW));
+	MUST(p, program_tell(p, NODE_GROUPS, "g/commit", "in 0 5\n") >= 0);
+	program_close(p);
+}
+
 static void a_commit_fails_after_reading_ahead(struct program *p)
 {
 	read_and_lose(p, "commit=manual\n");
@@ -190,6 +220,7 @@ static void first_and_lower_offsets_are_synced(struct program *p)
 static const struct script all[] = {
 	{ "a_stream_moves_back", a_stream_moves_back, 5 },
 	{ "a_manual_commit_fails", a_manual_commit_fails, 5 },
+	{ "a_manual_commit_fails_after_a_failover", a_manual_commit_fails_after_a_failover, 5 },
 	{ "a_commit_fails_after_reading_ahead", a_commit_fails_after_reading_ahead, 5 },
 	{ "a_kafka_commit_is_lowered", a_kafka_commit_is_lowered, 5 },
 	{ "a_transaction_is_lowered", a_transaction_is_lowered, 5 },
