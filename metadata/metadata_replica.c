@@ -159,10 +159,10 @@ const char *metadata_risk(const struct metadata *md, const struct metadata_topic
 	if (metadata_survivors(md, p))
 		return t->is_internal
 			       ? "only unsynced changes are at risk, so consumers may repeat "
-				 "records: start it, or start it empty to elect the "
-				 "longest log"
-			       : "only unsynced records are at risk: start it, or start it "
-				 "empty to elect the longest log";
+				 "records: without its data, start it empty at its old address, or "
+				 "use elect all"
+			       : "only unsynced records are at risk: without its data, start it "
+				 "empty at its old address, or use elect all";
 	return NULL;
 }
 

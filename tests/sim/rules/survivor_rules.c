@@ -4,6 +4,7 @@
 #include "base/name.h"
 
 #include <errno.h>
+#include <fcntl.h>
 
 #define TOPIC "t"
 #define OFFLINE 3U
@@ -124,9 +125,32 @@ static void an_unsynced_topic_waits(struct program *p)
 	expect_text(p, "health", "only unsynced records are at risk");
 	remove[7] = (char)('1' + first);
 	MUST(p, program_tell(p, NODE_CLUSTER, "control", remove) == -EBUSY);
-	expect_text(p, "errors", "start it empty to elect the longest log");
+	expect_text(p, "errors", "start it empty at its old address, or use elect all");
 	simcluster_wipe(p->c, first);
 	simcluster_start(p->c, first);
+	expect_both_records(p);
+}
+
+static void elect_prefers_a_survivor(struct program *p)
+{
+	simcluster_kill(p->c, second, false);
+	UNTIL(p, script_copy(p->c, TOPIC, 0, second) == OLD_COPY);
+	MUST(p, !program_open(p, &p->c->fleet.v[first], TOPIC, "0", O_WRONLY));
+	MUST(p, !program_write(p, "b\n", 2) && !program_fsync(p));
+	program_close(p);
+	simcluster_kill(p->c, first, true);
+	simcluster_kill(p->c, third, true);
+	simcluster_start(p->c, second);
+	script_start(p, third);
+	program_sleep(p, SETTLE_US);
+	UNTIL(p, p->c->fleet.v[second].is_mounted && leader(p) == OFFLINE);
+	WHILE_MS(p, WAIT_MS, leader(p) == OFFLINE);
+	p->b = &p->c->fleet.v[second];
+	p->life = p->b->lives;
+	MUST(p, program_tell(p, NODE_CLUSTER, "control", "elect all\n") >= 0);
+	UNTIL(p, leader(p) != OFFLINE);
+	MUST(p, leader(p) == third);
+	script_start(p, first);
 	expect_both_records(p);
 }
 
@@ -168,6 +192,7 @@ static const struct script all[] = {
 	RULE(a_synced_survivor_is_elected, 3),
 	RULE(older_records_are_synced_first, 3),
 	RULE(an_unsynced_topic_waits, 3),
+	RULE(elect_prefers_a_survivor, 3),
 	RULE(internal_topics_wait_by_default, 3),
 	RULE(internal_topics_are_elected_after_the_delay, 3),
 };
