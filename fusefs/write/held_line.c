@@ -553,7 +553,9 @@ bool held_line_flush(fuse_req_t req, struct handle *h, uint64_t owner)
 		fs_refuse_handle(req, -EINVAL, h,
 				 "the last line is not applied, because the broker cannot tell "
 				 "whether its writer has finished: end it with a newline");
-	else if (is_last || (syntax_of(h) == LINE_RECORD && how != SESSION_CLOSE_DUPLICATE))
+	/* Another open file of the same name looks like a duplicate. A record's close() must fail
+	 * all the same, and its line stays held. */
+	else if (is_last || syntax_of(h) == LINE_RECORD)
 		apply(l, req, 0);
 	else
 		return false;
