@@ -390,7 +390,7 @@ static void reply_records(const struct request *q, size_t len)
 		q->h->frontier = MAX(q->h->frontier, q->off + len);
 		relay_put_frontier(q->fs, q->h, q->h->frontier);
 	}
-	fuse_reply_iov(q->req, iov, 2);
+	fuse_reply_iov(q->req, iov, iov[1].iov_len ? 2 : 1);
 }
 
 static void read_records(const struct request *q, size_t len)

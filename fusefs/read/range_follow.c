@@ -140,7 +140,7 @@ void range_read_followed(struct fs *fs, fuse_req_t req, struct handle *h, size_t
 		const struct iovec bytes = range_followed_bytes(h, off, size);
 
 		consume_unpark(fs, p);
-		fuse_reply_iov(req, &bytes, 1);
+		fuse_reply_buf(req, bytes.iov_base, bytes.iov_len);
 		return;
 	}
 	h->range->has_error_ahead = false;
