@@ -61,6 +61,9 @@ def check_reserve():
         for connection in bob:
             with contextlib.suppress(ConnectionError):
                 connection.send(16, 0, b"")
+        # The others wait for a descriptor, until the gateway closes them.
+        for connection in bob:
+            with contextlib.suppress(ConnectionError):
                 connection.responses.peek(1)
         assert all(look_up(connect(stack, kafka, ANNA)) for _ in range(3))
 
