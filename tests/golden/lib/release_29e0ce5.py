@@ -89,8 +89,12 @@ def check_producers(node: Node) -> None:
             assert_eq(error, settled(lambda batch=batch: via.produce(b"once", batch)))
         assert_eq("33", node.status("once")[0]["end"])
         for name in ("deleted", "compacted"):
-            error = settled(lambda n=name: via.produce(n.encode(), numbered(1, key=b"k"), 7))
-            assert_eq(UNKNOWN_PRODUCER, error, name)
+            end = int(node.status(name)[0]["end"])
+            # From version 7, a forgotten producer continues, and its retry is not stored again.
+            for version, error in ((6, UNKNOWN_PRODUCER), (7, 0), (7, 0)):
+                assert_eq(error, settled(lambda n=name, v=version:
+                                         via.produce(n.encode(), numbered(1, key=b"k"), v)), name)
+            assert_eq(end + 1, int(node.status(name)[0]["end"]), name)
         p = Transactional(via, b"p")
         for request in (p.begin, lambda: p.produce(0, LARGE, topic=TAKEN[1].encode()), p.commit):
             assert_eq(0, settled(request))

@@ -269,6 +269,14 @@ def check_old_defaults(cluster: Cluster, _: dict) -> None:
     assert b"compression.type=uncompressed\n" in cluster[1].read("topics/once/config")
 
 
+def wait_until_online(cluster: Cluster) -> None:
+    """After a power loss of all replicas, a partition is offline until an election."""
+    for node in cluster:
+        for name in os.listdir(node.path("topics")):
+            wait_until(lambda n=node, t=name: not any("state" in p for p in n.status(t)), 30,
+                       f"{name} is online")
+
+
 def check_directories(release: str, name: str, boot: str,
                       check_more: Callable[[Cluster, dict], None] = check_old_defaults) -> None:
     print(name, boot, flush=True)
@@ -278,6 +286,7 @@ def check_directories(release: str, name: str, boot: str,
     set_boot(boot)
     verify(*targets)
     with cluster:
+        wait_until_online(cluster)
         check_more(cluster, shown)
         for node in cluster:
             check_files(node, shown, RECORDS)
