@@ -114,27 +114,42 @@ static void a_replica_that_was_down_leads(struct program *p)
 	UNTIL(p, start_on(p, absent) == 2);
 }
 
+static unsigned another_replica(struct program *p, unsigned a, unsigned b)
+{
+	unsigned i = 0;
+
+	while (i < p->c->cnt && (i == a || i == b || script_copy(p->c, TOPIC, 0, i) != IN_SYNC))
+		i++;
+	MUST(p, i < p->c->cnt);
+	return i;
+}
+
+/* The outdated replica is elected only while the whole ISR is down, which needs five voters. */
 static void new_records_at_deleted_offsets_stay(struct program *p)
 {
-	unsigned old = leader(p), absent = script_another(p->c, old, old);
-	unsigned third = script_another(p->c, old, absent);
+	unsigned old = leader(p), absent = another_replica(p, old, old);
+	unsigned third = another_replica(p, old, absent);
 
 	simcluster_kill(p->c, absent, false);
 	UNTIL(p, script_copy(p->c, TOPIC, 0, absent) == OLD_COPY);
 	script_put(p, TOPIC "/0", "d\ne\nf\n");
 	MUST(p, !program_administer(p, "control", "delete-records " TOPIC " 0 6\n"));
 	simcluster_kill(p->c, old, false);
-	rules_restart(p, third, true);
+	simcluster_kill(p->c, third, true);
 	script_start(p, absent);
 	UNTIL(p, leader(p) == p->c->cnt);
 	program_sleep(p, SETTLE_US);
 	MUST(p, !program_open_at(p, &p->c->fleet.v[absent], NODE_CLUSTER, "control", O_WRONLY));
 	MUST(p, !program_write(p, "elect all\n", 10));
 	MUST(p, leader(p) == absent && shown_start(p, absent) == 3);
+	script_start(p, third);
 	UNTIL(p, script_copy(p->c, TOPIC, 0, third) == IN_SYNC);
 	script_put(p, TOPIC "/0", "new\n");
 	rules_restart(p, absent, false);
 	UNTIL(p, leader(p) < p->c->cnt && rules_log(p, TOPIC, absent));
+	/* A replica that has returned updates its view of the leader's log when it is read. */
+	MUST(p, !program_open(p, &p->c->fleet.v[third], TOPIC, "0", O_RDONLY));
+	MUST(p, program_read(p, 0) == 4 && !memcmp(p->data, "new\n", 4));
 	WHILE_MS(p, 500, shown_start(p, absent) == 3 && shown_start(p, third) == 3);
 }
 
@@ -145,7 +160,7 @@ static const struct script all[] = {
 	RULE(a_follower_that_missed_the_deletion_is_awaited, 3),
 	RULE(a_dead_follower_is_not_awaited, 3),
 	RULE(a_replica_that_was_down_leads, 3),
-	RULE(new_records_at_deleted_offsets_stay, 3),
+	RULE(new_records_at_deleted_offsets_stay, 5),
 };
 
 int main(int argc, char **argv)
