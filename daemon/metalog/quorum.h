@@ -82,7 +82,8 @@ void quorum_on_everywhere(struct metalog *m, uint64_t index);
 MUST_CHECK int quorum_set_members(struct metalog *m, const struct raft_members *members);
 
 enum quorum_loss { QUORUM_LOST_NOTHING, QUORUM_LOST_CACHE, QUORUM_LOST_SYNCED };
-/* What this broker may have lost since it last registered. clean: the last shutdown was clean. */
+/* Classifies this broker's possible data loss since its last registration. Set clean if the last
+ * shutdown was clean. */
 enum quorum_loss quorum_loss(const struct metalog *m, bool clean);
 /* Whether the metadata has a newer registration of this data directory than the directory itself
  * records. It is then an old copy, such as a restored backup, and lacks later records. */

@@ -144,7 +144,7 @@ int remote_drain(struct fs *fs, struct handle *h, struct be_why *why);
 /* Returns the length of the reply without a member's state. */
 size_t remote_take_state(const struct remote_req *a, int err, const uint8_t *body, size_t len);
 /* Call this once for each successful reply, to track the unsynced writes of a group's control file.
- * Returns true for an fsync that may have come too late for them. */
+ * Returns true if the request is an fsync and those writes may already be lost. */
 bool remote_is_sync_in_doubt(const struct remote_req *a);
 /* remote_workers.c */
 /* Returns the length of a reply without its trailer. */

@@ -3,7 +3,7 @@
  *
  * inotify_add_watch() looks up its path, sends no further request, and keeps the kernel from
  * forgetting the inode. So every lookup counts as a watch until a request uses its result or the
- * kernel forgets it. A wrong guess only costs events that nobody receives.
+ * kernel forgets it. If the file is not watched, the kernel discards its events.
  */
 #include "fusefs/restart/relay.h"
 #include "fusefs/session.h"

@@ -121,6 +121,7 @@ class Pipes(Workload):
         return [(self.pipe, node, name) for node in self.site.mounts for name in INPUTS]
 
     def pipe(self, node, name):
+        # The command is slow so that faults are likely to interrupt an open transaction.
         argv = [TOPICFS, "pipe", "--mount", node.mnt, "pipe-" + name, name, name + "-out", "--",
                 "sh", "-c", "sleep 0.5; cat"]
         while running(0.5):

@@ -30,7 +30,7 @@ public class HostsClient {
                 String value = "java-" + start;
                 producer.send(new ProducerRecord<>(topic, partition, null, value), (sent, error) ->
                     log("put", start, error == null, partition, sent.offset(), value));
-                Thread.sleep(70);
+                Thread.sleep(70); // Limits the rate of the background load.
             }
         }
     }
