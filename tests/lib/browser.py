@@ -56,11 +56,7 @@ class Browser:
         self.base = f"http://127.0.0.1:{port}/"
         self.home = tempfile.mkdtemp(prefix="topicfs-browser-")
         self.log = open(f"{self.home}/driver.log", "w+")
-        self.driver = subprocess.Popen(
-            ["chromedriver", "--port=0"], stdin=subprocess.DEVNULL, stdout=self.log,
-            stderr=self.log, start_new_session=True, cwd=self.home,
-            # It creates a socket in TMPDIR, and a socket path must be short.
-            env=os.environ | {"HOME": self.home, "TMPDIR": "/proc/self/cwd"})
+        self._start_driver()
         self.session = ""
         try:
             self.http = http.client.HTTPConnection("127.0.0.1", self._driver_port(), timeout=60)
@@ -78,11 +74,26 @@ class Browser:
             self.close()
             raise
 
+    def _start_driver(self) -> None:
+        self.log.seek(0)
+        self.log.truncate()
+        self.driver = subprocess.Popen(
+            ["chromedriver", "--port=0"], stdin=subprocess.DEVNULL, stdout=self.log,
+            stderr=self.log, start_new_session=True, cwd=self.home,
+            # It creates a socket in TMPDIR, and a socket path must be short.
+            env=os.environ | {"HOME": self.home, "TMPDIR": "/proc/self/cwd"})
+
     def _driver_port(self) -> int:
-        def said() -> Any:
+        def output() -> str:
             with open(self.log.name) as f:
-                return re.search(r"started successfully on port (\d+)", f.read())
-        return int(wait_for(said, "chromedriver is ready")[1])
+                return f.read()
+
+        def find_port() -> Any:
+            # The driver picks a free IPv6 port, and exits if IPv4 already uses that number.
+            if self.driver.poll() is not None and "IPv4 port not available" in output():
+                self._start_driver()
+            return re.search(r"started successfully on port (\d+)", output())
+        return int(wait_for(find_port, "chromedriver is ready", output)[1])
 
     def _ask(self, method: str, path: str, body: Any = None) -> Any:
         self.http.request(method, self.session + path, None if body is None else json.dumps(body),
