@@ -510,7 +510,10 @@ enum login_result logins_by_jwt(struct logins *all, struct login *l, struct word
 	if (result != LOGIN_LIMITED)
 		fprintf(stderr, "topicfs %s: rejected a token from %s: %s\n", all->gateway_name,
 			l->address, ret_message);
-	return result == LOGIN_FAILED && r == -EAGAIN ? LOGIN_UNAVAILABLE : result;
+	/* A bad token stays bad, even if the gateway has yet to load the users. */
+	if (result == LOGIN_LIMITED || !r)
+		return result;
+	return r == -EAGAIN ? LOGIN_UNAVAILABLE : LOGIN_FAILED;
 }
 
 /* ---- Certificates ---- */

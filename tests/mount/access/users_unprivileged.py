@@ -8,6 +8,7 @@ from beside import Beside
 from clients import *
 from kafka_wire import Connection
 from logins import *
+from oidc import Provider
 from web import Client, refused
 
 if os.geteuid():
@@ -78,5 +79,11 @@ write_as(4000, "nobody password=stolen", 1)
 expect_log("cannot read the cluster's users")
 with Beside("http", "--socket", SOCKET, "--users", mount=None, binary=binary_of(4000)) as other:
     refused(503, Client(other.port).get("topics", **basic("anna", "pw")))
+# A gateway needs no list of users to reject a bad token.
+provider = Provider()
+options = provider.options()
+with Beside("http", "--socket", SOCKET, *options, mount=None, binary=binary_of(4000)) as other:
+    refused(401, Client(other.port, provider.token("anna", aud="other")).get("topics"), "audience")
+    refused(503, Client(other.port, provider.token("anna")).get("topics"))
 broker.terminate()
 assert_eq(0, broker.wait(STOP_S))
