@@ -155,6 +155,10 @@ struct group_backend {
 	/* Under the previous coordinator, it has read p up to `end`, in that leader epoch. */
 	void (*member_has_read)(const struct be_member *m, const struct be_partition *p,
 				int64_t end, int32_t epoch);
+	/* Whether its next manual commit of p may cover records that the log has lost.
+	 * member_keep_loss() passes that on to the next coordinator. */
+	bool (*member_has_loss)(const struct be_member *m, const struct be_partition *p);
+	void (*member_keep_loss)(const struct be_member *m, const struct be_partition *p);
 	/* The node has answered a roll call: it has reopened all its files of the shard. */
 	void (*members_reclaimed)(void *ctx, uint32_t node, uint32_t shard);
 	/* The leader epoch of the record before off, or -1. */

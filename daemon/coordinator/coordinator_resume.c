@@ -456,6 +456,29 @@ static void has_read(const struct be_member *m, const struct be_partition *p, in
 	read->epoch = epoch;
 }
 
+static bool has_loss(const struct be_member *m, const struct be_partition *p)
+{
+	const struct group_read *read =
+		p->replica && coord_commit_mode(m) == GROUP_MANUAL
+			? group_read_find(m->g->core, p->topic->id, p->number)
+			: NULL;
+
+	return read && read->has_loss;
+}
+
+/* The loss is somewhere after the committed offset. */
+static void keep_loss(const struct be_member *m, const struct be_partition *p)
+{
+	const struct group_offset *o = group_offset_find(m->g->core, p->topic->id, p->number);
+	struct group_read *read = group_read_find(m->g->core, p->topic->id, p->number);
+
+	if (!read || read->has_loss)
+		return;
+	read->has_loss = true;
+	read->is_loss_reported = false;
+	read->lost_off = o ? MAX(o->offset, (int64_t)0) : 0;
+}
+
 void coord_resume_backend(struct group_backend *ret)
 {
 	ret->member_id = id_of;
@@ -469,6 +492,8 @@ void coord_resume_backend(struct group_backend *ret)
 	ret->member_caller = caller_of;
 	ret->member_has_kept = has_kept;
 	ret->member_has_read = has_read;
+	ret->member_has_loss = has_loss;
+	ret->member_keep_loss = keep_loss;
 	ret->members_reclaimed = on_reclaimed;
 	ret->epoch_before = coord_epoch_before;
 }

@@ -29,10 +29,14 @@ struct saved_head {
 /* A value of saved_give.positioned: the stream has yet to move to `next`. */
 #define POSITIONED_BY_SEEK 2
 
+/* Bits of saved_give.flags. */
+#define GIVE_IS_LATE 1U	 /* member_dealt() may not have been called yet */
+#define GIVE_HAS_LOSS 2U /* see member_has_loss() */
+
 struct saved_give {
 	uint64_t topic; /* serial */
 	uint32_t partition;
-	uint16_t positioned, is_late; /* is_late: member_dealt() may not have been called yet */
+	uint16_t positioned, flags;
 	int64_t next, told;
 };
 
@@ -47,10 +51,12 @@ static void put_give(struct buf *out, const struct fs *fs, const struct give *g)
 	struct saved_give k = { .topic = g->part->topic->serial,
 				.partition = g->part->number,
 				.positioned = g->seek_to >= 0 ? POSITIONED_BY_SEEK : g->positioned,
-				.is_late = fs->late == g,
+				.flags = fs->late == g ? GIVE_IS_LATE : 0,
 				.next = g->seek_to >= 0 ? g->seek_to : g->next,
 				.told = g->told };
 
+	if (g->held && fs->groups->member_has_loss(g->h->member, g->part))
+		k.flags |= GIVE_HAS_LOSS;
 	buf_put(out, &k, sizeof(k));
 }
 
@@ -295,7 +301,7 @@ static int take_all(struct fs *fs, struct handle *h, const struct saved_head *he
 		while (k < head->give_cnt && all[k] != g)
 			k++;
 		if (k < head->give_cnt)
-			r = repeat_progress(fs, h, g, gives[k].is_late, owes[k]);
+			r = repeat_progress(fs, h, g, gives[k].flags & GIVE_IS_LATE, owes[k]);
 	}
 	free(all);
 	free(owes);
@@ -391,6 +397,8 @@ static struct give *claim_give(struct fs *fs, struct handle *h, struct be_partit
 {
 	struct give *g = member_find_give(h, p);
 
+	if (g && (k->flags & GIVE_HAS_LOSS))
+		fs->groups->member_keep_loss(h->member, p);
 	if (g && epoch >= 0 && fs->groups->member_has_kept(fs->groups->ctx, h->member, p, stamp)) {
 		g->positioned = g->is_unchecked = true;
 		g->next = k->next;

@@ -97,7 +97,7 @@ static void a_manual_commit_fails(struct program *p)
 }
 
 /* The next coordinator learns the epoch of the last read from the member's mount. */
-static void a_manual_commit_fails_after_a_failover(struct program *p)
+static void commit_after_a_failover(struct program *p, bool reads_ahead)
 {
 	struct simcluster *c = p->c;
 	unsigned coordinator, leader;
@@ -112,6 +112,7 @@ static void a_manual_commit_fails_after_a_failover(struct program *p)
 	MUST(p, !program_open_at(p, mount, NODE_GROUPS, "g/topics/in", O_RDONLY));
 	MUST(p, reads(p, 0, OLD));
 	replace_input(p);
+	MUST(p, !reads_ahead || reads(p, strlen(OLD), NEW));
 	file = program_put_aside(p);
 	simcluster_kill(c, coordinator, false);
 	UNTIL(p, script_coordinator(c) < c->cnt && script_coordinator(c) != coordinator);
@@ -121,9 +122,19 @@ static void a_manual_commit_fails_after_a_failover(struct program *p)
 	p->life = mount->lives;
 	program_take_up(p, &file);
 	MUST(p, program_tell(p, NODE_GROUPS, "g/commit", "in 0 3\n") == -ESTALE);
-	MUST(p, reads(p, strlen(OLD), NEW));
+	MUST(p, reads_ahead || reads(p, strlen(OLD), NEW));
 	MUST(p, program_tell(p, NODE_GROUPS, "g/commit", "in 0 5\n") >= 0);
 	program_close(p);
+}
+
+static void a_manual_commit_fails_after_a_failover(struct program *p)
+{
+	commit_after_a_failover(p, false);
+}
+
+static void a_known_loss_survives_a_failover(struct program *p)
+{
+	commit_after_a_failover(p, true);
 }
 
 static void a_commit_fails_after_reading_ahead(struct program *p)
@@ -221,6 +232,7 @@ static const struct script all[] = {
 	{ "a_stream_moves_back", a_stream_moves_back, 5 },
 	{ "a_manual_commit_fails", a_manual_commit_fails, 5 },
 	{ "a_manual_commit_fails_after_a_failover", a_manual_commit_fails_after_a_failover, 5 },
+	{ "a_known_loss_survives_a_failover", a_known_loss_survives_a_failover, 5 },
 	{ "a_commit_fails_after_reading_ahead", a_commit_fails_after_reading_ahead, 5 },
 	{ "a_kafka_commit_is_lowered", a_kafka_commit_is_lowered, 5 },
 	{ "a_transaction_is_lowered", a_transaction_is_lowered, 5 },
