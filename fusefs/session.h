@@ -59,6 +59,9 @@ bool session_descends(int32_t tgid, int32_t from);
  * they cannot be read. Fails with -ENOMEM. session_comm() returns its name as ps shows it. */
 MUST_CHECK int session_groups(int32_t tid, uint32_t **ret, unsigned *ret_cnt);
 void session_comm(int32_t tid, char *ret, size_t len);
+/* The command that a local busybox or coreutils runs. After -EAGAIN, call again in a later round.
+ */
+MUST_CHECK int session_command(int32_t tid, char *ret, size_t len);
 /* Processes on other brokers' machines get IDs from here on. No local process has such an ID. */
 #define SESSION_FOREIGN (1 << 22)
 /* A hidden client of the socket gets an unused one of this many IDs below SESSION_FOREIGN. */

@@ -13,6 +13,8 @@
 #define SHORT_READ_LEN 8192U
 /* How often a read lets the event loop run while its caller has not gone to sleep yet. */
 #define SYSCALL_TRIES_MAX 4096U
+/* The same while the caller's command line is being read. */
+#define COMMAND_TRIES_MAX 16384U
 
 /* `cat` maps no files, and falls back to read() if splice() fails. */
 static bool may_be_cat(fuse_req_t req, struct handle *h)
@@ -28,6 +30,7 @@ void reader_on_open(fuse_req_t req, struct handle *h)
 
 	if (h->can_write || !fs_is_kernels(req))
 		return;
+	h->reader.opener = fuse_req_ctx(req)->pid;
 	/* A text may have grown since the lookup. On a follower, the lookup can also precede the
 	 * first records of a partition, for which a read waits. */
 	if (h->ops->read == text_read)
@@ -60,10 +63,16 @@ static bool stops_page_read(fuse_req_t req, struct handle *h)
 	return true;
 }
 
-static bool stops_tail(fuse_req_t req, struct handle *h)
+static bool is_stream(const struct handle *h)
 {
-	if (h->kind != NODE_STREAM || h->options.commits_manually || h->options.take ||
-	    h->options.peeks || h->group->commits_manually || !reader_is_tail(req, h))
+	return h->kind == NODE_STREAM ||
+	       (h->kind == NODE_DATA && !h->view.is_plain && !h->view.is_range);
+}
+
+static bool stops_tail(fuse_req_t req, struct handle *h, enum reader_program command)
+{
+	if (h->options.commits_manually || h->options.take || h->group->commits_manually ||
+	    (command != PROGRAM_TAIL && !reader_is_tail(req, h)))
 		return false;
 	fs_refuse_handle(req, -EPERM, h,
 			 "tail would commit records that it does not show: consume with cat, look "
@@ -71,10 +80,62 @@ static bool stops_tail(fuse_req_t req, struct handle *h)
 	return true;
 }
 
-static bool is_stream(const struct handle *h)
+/* GNU tac starts at the end, and takes the first short read for the whole file. */
+static bool stops_tac(fuse_req_t req, struct handle *h)
 {
-	return h->kind == NODE_STREAM ||
-	       (h->kind == NODE_DATA && !h->view.is_plain && !h->view.is_range);
+	if (!h->reader.has_sought_end_first || !is_stream(h) ||
+	    reader_program(req, h) != PROGRAM_TAC)
+		return false;
+	fs_refuse_handle(req, -EPERM, h,
+			 "this tac would show only a part of a stream: use cat FILE | tac");
+	return true;
+}
+
+static bool is_open_twice(struct fs *fs, const struct handle *h)
+{
+	LIST_FOREACH(pos, &fs->handles) {
+		const struct handle *other = LIST_ENTRY(pos, struct handle, link);
+
+		if (other != h && other->kind == NODE_STREAM && other->group == h->group &&
+		    other->reader.opener == h->reader.opener && !other->reader.has_read)
+			return true;
+	}
+	return false;
+}
+
+/* uutils cp discards a trial read, which it does not repeat after EINTR. It then opens its source
+ * twice, and the member that never reads would keep some of the partitions. */
+static bool stops_cp(fuse_req_t req, struct handle *h)
+{
+	if (h->reader.was_interrupted)
+		return false;
+	if (is_open_twice(fs_of(req), h)) {
+		fs_refuse_handle(req, -EPERM, h,
+				 "this cp joins the group twice, and would miss records: use cat");
+		return true;
+	}
+	h->reader.was_interrupted = true;
+	fuse_reply_err(req, EINTR);
+	return true;
+}
+
+/* Stops the commands that would take records from a group without passing them on. */
+static bool stops_member(fuse_req_t req, struct handle *h)
+{
+	enum reader_program command;
+
+	if (h->kind != NODE_STREAM || h->options.peeks)
+		return false;
+	command = reader_command(req, h);
+	if (command != PROGRAM_NONE)
+		return command == PROGRAM_CP ? stops_cp(req, h) : stops_tail(req, h, command);
+	if (fs_of(req)->redo_cnt < COMMAND_TRIES_MAX)
+		fs_redo_next_round(req);
+	else
+		fs_refuse_handle(req, -EPERM, h,
+				 "cannot tell which command this program runs: call the command by "
+				 "its own name");
+	return true;
 }
 
 static bool needs_call_check(fuse_req_t req, struct handle *h, size_t size, uint64_t off)
@@ -135,5 +196,5 @@ bool reader_is_stopped(fuse_req_t req, struct handle *h, size_t size, uint64_t o
 		return stops_page_read(req, h);
 	h->reader.has_read = true;
 	inode_size_on_read(fs_of(req), h);
-	return stops_tail(req, h) || stops_call(req, h, size, off);
+	return stops_tac(req, h) || stops_member(req, h) || stops_call(req, h, size, off);
 }

@@ -9,6 +9,9 @@
 
 /* The calling program. The handle remembers it until another process calls. */
 enum reader_program reader_program(fuse_req_t req, struct handle *h);
+/* The same, but for a multi-call program, the command that it runs. After PROGRAM_NONE, call again
+ * in a later round. */
+enum reader_program reader_command(fuse_req_t req, struct handle *h);
 /* Whether the caller is `tail`. */
 bool reader_is_tail(fuse_req_t req, struct handle *h);
 /* Call before the reply to an OPEN. */

@@ -5,7 +5,7 @@
 
 #include "fusefs/session.h"
 
-enum reader_program reader_program(fuse_req_t req, struct handle *h)
+static enum reader_program find_program(const char *name)
 {
 	static const struct {
 		const char *name;
@@ -14,7 +14,19 @@ enum reader_program reader_program(fuse_req_t req, struct handle *h)
 		      { "gtail", PROGRAM_TAIL },      { "gnutail", PROGRAM_TAIL },
 		      { "uu-cat", PROGRAM_CAT },      { "uu-tail", PROGRAM_TAIL },
 		      { "busybox", PROGRAM_BUSYBOX }, { "coreutils", PROGRAM_COREUTILS },
-		      { "", PROGRAM_HIDDEN } };
+		      { "tac", PROGRAM_TAC },	      { "gtac", PROGRAM_TAC },
+		      { "gnutac", PROGRAM_TAC },      { "cp", PROGRAM_CP },
+		      { "uu-cp", PROGRAM_CP },	      { "", PROGRAM_HIDDEN } };
+
+	for (unsigned i = 0; i < ARRAY_CNT(known); i++) {
+		if (!strcmp(name, known[i].name))
+			return known[i].program;
+	}
+	return PROGRAM_OTHER;
+}
+
+enum reader_program reader_program(fuse_req_t req, struct handle *h)
+{
 	const int32_t tid = fuse_req_ctx(req)->pid;
 	struct reader_state *r = &h->reader;
 	char name[32];
@@ -26,13 +38,23 @@ enum reader_program reader_program(fuse_req_t req, struct handle *h)
 	session_comm(tid, name, sizeof(name));
 	r->tid = tid;
 	r->tgid = session_tgid(tid);
-	r->program = PROGRAM_OTHER;
+	r->program = find_program(name);
+	r->command = PROGRAM_NONE;
 	r->checked_size = 0;
-	for (unsigned i = 0; i < ARRAY_CNT(known); i++) {
-		if (!strcmp(name, known[i].name))
-			r->program = known[i].program;
-	}
 	return r->program;
+}
+
+enum reader_program reader_command(fuse_req_t req, struct handle *h)
+{
+	const enum reader_program p = reader_program(req, h);
+	struct reader_state *r = &h->reader;
+	char name[32];
+
+	if (p != PROGRAM_BUSYBOX && p != PROGRAM_COREUTILS)
+		return p;
+	if (r->command == PROGRAM_NONE && !session_command(r->tid, name, sizeof(name)))
+		r->command = find_program(name);
+	return r->command;
 }
 
 bool reader_is_tail(fuse_req_t req, struct handle *h)

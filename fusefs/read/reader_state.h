@@ -20,6 +20,8 @@ enum reader_program {
 	PROGRAM_OTHER,
 	PROGRAM_CAT,
 	PROGRAM_TAIL,
+	PROGRAM_TAC,
+	PROGRAM_CP,
 	PROGRAM_BUSYBOX, /* these two run the command that their first argument names */
 	PROGRAM_COREUTILS,
 	PROGRAM_HIDDEN, /* /proc does not show it */
@@ -28,9 +30,11 @@ enum reader_program {
 /* The local program that reads an open file (read/reader.h). */
 struct reader_state {
 	enum reader_program program;
+	enum reader_program command; /* the same, or the command that a multi-call program runs */
 	int32_t tid, tgid;
+	int32_t opener;	       /* the thread that opened the file */
 	uint32_t checked_size; /* of its last read that was known not to be a splice; 0: none */
-	bool has_read, has_sought_end_first;
+	bool has_read, has_sought_end_first, was_interrupted;
 	bool splices_by_pages; /* a splice has used the page cache */
 };
 

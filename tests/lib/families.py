@@ -106,7 +106,8 @@ def check_tail_of_group(name, *tail):
     for mode in "", "mode=queue":
         make_group(name + mode[5:], *mode.split())
         stream = group(f"{name}{mode[5:]}/topics/{name}")
-        for options in ["-f", stream], ["-c", "5", stream], [stream + "@until=end"]:
+        for options in (["-f", stream], ["-c", "5", stream], [stream + "@until=end"],
+                        ["-n", "+5", stream + "@until=end"]):
             with Follower(*tail, *options) as follower:
                 assert b"record" not in follower.wait_for(b"\n")
         assert_errors_line(f" EPERM .*groups/{name}{mode[5:]}/topics/{name}: tail .* cat")
@@ -119,11 +120,32 @@ def check_tail_of_group(name, *tail):
     assert_eq(b"record\n" * 30, run("cat", stream + "@peek"))
 
 
+def check_whole_or_rejected(name):
+    """`cp` and `tac` of a stream either give all its records, or fail without taking one."""
+    make_topic(name, 4)
+    for partition in range(4):
+        append(f"{name}/{partition}", b"record\n" * 3000)
+    for tool, target in ("cp", [CASE_DIR + "/copy"]), ("tac", []):
+        for mode, options, cnt in (("commit=on-read", "until=end", 12000),
+                                   ("commit=manual", "peek", 12000), ("mode=queue", "take=3", 3)):
+            make_group(f"{name}-{tool}-{options[:4]}", mode)
+            stream = group(f"{name}-{tool}-{options[:4]}/topics/{name}@{options}")
+            done = subprocess.run([tool, stream, *target], capture_output=True, check=False)
+            if done.returncode:
+                assert_errors_line(f" EPERM .*groups/{name}-{tool}-.*: this {tool} .* cat")
+                shown = run("cat", stream)
+            else:
+                shown = run("cat", *target) if target else done.stdout
+            assert_eq(cnt, shown.count(b"record"), f"{tool} {options}")
+            assert cnt != 3 or b'"offset":0' in shown, shown
+
+
 def check_family(name, produce=lambda t, value: append(f"{t}/0", value + b"\n")):
     """cat and tail of one family, on a running broker. produce() appends to partition 0."""
     with family(name):
         check_cat(name + "-cat")
         check_tail(name + "-tail", produce)
         check_tail_of_group(name + "-group", "tail")
+        check_whole_or_rejected(name + "-whole")
         if name != "gnu":
             check_tail_of_group(name + "-multicall", PROGRAMS[name], "tail")

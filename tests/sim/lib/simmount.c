@@ -265,6 +265,12 @@ void session_comm(int32_t tid, char *ret, size_t len)
 	snprintf(ret, len, "sim%d", session_tgid(tid));
 }
 
+int session_command(int32_t tid, char *ret, size_t len)
+{
+	session_comm(tid, ret, len);
+	return 0;
+}
+
 void session_detach(struct session *s)
 {
 }
