@@ -12,6 +12,8 @@
 #define TICK_RECORDS_MAX 8192U
 /* The wall clock may jump, so the next due time is looked at this often. */
 #define CLOCK_CHECK_MS 1000
+/* An entry with its pointer and the overhead of its allocation. */
+#define ENTRY_BYTES (sizeof(struct queue_entry) + 3 * sizeof(void *))
 
 void queue_init(struct queue *q, const struct queue_settings *set)
 {
@@ -21,6 +23,7 @@ void queue_init(struct queue *q, const struct queue_settings *set)
 	list_init(&q->leases);
 	list_init(&q->dead);
 	list_init(&q->changed);
+	queue_set_room(q, UINT64_MAX);
 }
 
 void queue_holder_init(struct queue_holder *h)
@@ -200,6 +203,29 @@ static void finish(struct queue_entry *e)
 	chunks_finish(q, off, off + 1);
 }
 
+/* ---- Memory ---- */
+
+uint64_t queue_bytes(const struct queue *q)
+{
+	return ((uint64_t)q->ready.cap + q->delayed.cap) * sizeof(struct queue_item) +
+	       keys_bytes(&q->keys) + q->entry_cnt * ENTRY_BYTES +
+	       q->chunk_cnt * sizeof(struct queue_chunk) + q->reason_bytes;
+}
+
+void queue_set_room(struct queue *q, uint64_t bytes)
+{
+	q->lookahead_max = (uint32_t)MIN(QUEUE_ROOM_MIN + bytes / sizeof(struct queue_item),
+					 QUEUE_LOOKAHEAD_MAX);
+	q->entry_max = (uint32_t)MIN(QUEUE_ROOM_MIN + bytes / ENTRY_BYTES, UINT32_MAX);
+}
+
+/* If no record is under way, nothing would free an entry, so the limit does not apply. */
+bool queue_lacks_entry(const struct queue *q)
+{
+	return q->entry_cnt >= q->entry_max && q->ready.cnt && !queue_find(q, q->ready.v[0].off) &&
+	       (q->lease_cnt || q->dead_cnt || q->delayed.cnt);
+}
+
 /* ---- Scanning ---- */
 
 int64_t queue_scan_next(struct queue *q)
@@ -210,7 +236,7 @@ int64_t queue_scan_next(struct queue *q)
 
 bool queue_is_full(const struct queue *q)
 {
-	return q->delayed.cnt + q->keys.waiter_cnt + q->dead_cnt >= QUEUE_LOOKAHEAD_MAX;
+	return q->delayed.cnt + q->keys.waiter_cnt + q->dead_cnt >= q->lookahead_max;
 }
 
 void queue_scan_gap(struct queue *q, int64_t end, int32_t epoch)
@@ -307,6 +333,8 @@ uint32_t queue_batch_limit(const struct queue *q, uint32_t deliveries, uint32_t 
 
 uint32_t queue_leasable(const struct queue *q)
 {
+	if (queue_lacks_entry(q))
+		return 0;
 	return (uint32_t)MAX(
 		MIN(q->set->max_leases - q->lease_cnt, (int64_t)waiting_cnt(&q->ready)), 0);
 }
@@ -420,7 +448,9 @@ static void end_lease(struct queue_entry *e)
 
 void queue_explain(struct queue_entry *e, const char *reason, size_t reason_len)
 {
-	if (is_exhausted(e) || e->queue->reason_bytes < QUEUE_REASONS_MAX)
+	const struct queue *q = e->queue;
+
+	if (is_exhausted(e) || q->reason_bytes < MIN(QUEUE_REASONS_MAX, q->entry_max * ENTRY_BYTES))
 		entry_set_reason(e, reason, reason_len);
 }
 

@@ -32,6 +32,8 @@
 /* The scan stops while this many records of a partition are delayed, blocked, or wait for their
  * dead letters. */
 #define QUEUE_LOOKAHEAD_MAX (1U << 21)
+/* Without any spare memory, a partition still tracks this many waiting and delivered records. */
+#define QUEUE_ROOM_MIN 32U
 /* The number of offsets in the bitmap of one chunk. */
 #define QUEUE_CHUNK_LEN 512
 /* No stored offset is higher, so that adding the length of a chunk cannot overflow. */
@@ -132,7 +134,8 @@ struct queue {
 	int64_t top;   /* no state refers to this offset or a later one */
 	int32_t epoch; /* no record below `top` had a higher leader epoch; -1: unknown */
 	uint64_t letter_cnt;
-	uint32_t lease_cnt, dead_cnt;
+	uint32_t lease_cnt, dead_cnt, entry_cnt;
+	uint32_t lookahead_max, entry_max; /* see queue_set_room() */
 	struct queue_heap ready;
 
 	const struct queue_settings *set; /* borrowed */
@@ -160,11 +163,20 @@ void queue_fini(struct queue *q);
 void queue_begin(struct queue *q, int64_t start, int32_t epoch);
 void queue_holder_init(struct queue_holder *h);
 
+/* ---- Memory ---- */
+
+/* The memory that the queue has allocated. */
+uint64_t queue_bytes(const struct queue *q);
+/* Limits the look-ahead, and the delivered records that are not done, to about this much each. */
+void queue_set_room(struct queue *q, uint64_t bytes);
+/* Whether that limit keeps the next ready record from being leased. */
+bool queue_lacks_entry(const struct queue *q);
+
 /* ---- Scanning ---- */
 
 /* The next offset to scan. */
 int64_t queue_scan_next(struct queue *q);
-/* Whether the scan has to wait, because of QUEUE_LOOKAHEAD_MAX. */
+/* Whether the scan has to wait, because of QUEUE_LOOKAHEAD_MAX or queue_set_room(). */
 bool queue_is_full(const struct queue *q);
 /* Adds a record at or after queue_scan_next(). The offsets before it have no records. due_ms is its
  * deliver-at time, or 0. */

@@ -108,6 +108,7 @@ void chunks_remove(struct queue *q, uint32_t idx)
 		free(c->entries[i]->holder_name);
 		free(c->entries[i]);
 	}
+	q->entry_cnt -= c->entry_cnt;
 	free(c->entries);
 	list_remove(&c->link);
 	free(c);
@@ -179,6 +180,7 @@ struct queue_entry *entry_new(struct queue *q, int64_t off)
 	ARRAY_RESERVE_FUNDED(c->entries, c->entry_cnt, c->entry_cap, 4);
 	ARRAY_OPEN_GAP(c->entries, c->entry_cnt, i);
 	c->entries[i] = e;
+	q->entry_cnt++;
 	e->queue = q;
 	e->off = off;
 	list_init(&e->of_holder);
@@ -196,6 +198,7 @@ void entry_free(struct queue_entry *e)
 	PRE(c->entries[i] == e && list_is_empty(&e->link));
 	memmove(c->entries + i, c->entries + i + 1,
 		(--c->entry_cnt - i) * sizeof(struct queue_entry *));
+	q->entry_cnt--;
 	if (e->is_counted)
 		touch(q, c);
 	forget_entry(e);

@@ -66,6 +66,7 @@ bool keys_acquire(struct queue_keys *k, const struct queue_item *item);
 void keys_force(struct queue_keys *k, uint64_t key);
 /* Returns true with the next record if that one holds the key now. */
 bool keys_release(struct queue_keys *k, uint64_t key, struct queue_item *ret);
+size_t keys_bytes(const struct queue_keys *k);
 void keys_clear(struct queue_keys *k);
 
 #endif

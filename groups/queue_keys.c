@@ -197,6 +197,11 @@ bool keys_release(struct queue_keys *k, uint64_t key, struct queue_item *ret)
 	return true;
 }
 
+size_t keys_bytes(const struct queue_keys *k)
+{
+	return k->cap * sizeof(*k->slots) + k->waiter_cap * sizeof(*k->waiters);
+}
+
 void keys_clear(struct queue_keys *k)
 {
 	free(k->slots);

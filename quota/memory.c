@@ -63,6 +63,11 @@ static uint64_t size_of(const struct memory_claim *c)
 	return c ? c->held + c->reserved : 0;
 }
 
+uint64_t memory_spare_bytes(const struct memory *m)
+{
+	return m->limit ? minus(m->limit / 4 * 3, m->held[MEMORY_STATE].total) / 2 : UINT64_MAX;
+}
+
 uint64_t memory_pool_bytes(const struct memory *m)
 {
 	uint64_t limit = m->limit ? m->limit : (uint64_t)INT64_MAX;

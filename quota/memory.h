@@ -29,7 +29,7 @@
 enum memory_use {
 	MEMORY_REQUESTS,
 	MEMORY_RESPONSES,
-	MEMORY_STATE, /* groups with their members and offsets, and fetch sessions */
+	MEMORY_STATE, /* groups, queues, resumable producers and fetch sessions */
 	MEMORY_USE_CNT,
 };
 #define MEMORY_POOL_CNT MEMORY_STATE
@@ -83,6 +83,10 @@ void memory_release(struct memory *m, enum memory_use use, uint32_t uid, uint64_
  * so a single user never causes the rejection of a small one.
  */
 bool memory_may_grow(const struct memory *m, uint32_t uid, uint64_t bytes);
+/* The most that one structure may hold if its growth can wait or fail, such as a queue's index.
+ * It shrinks as the state grows, so the largest structures stop first. It is 0 once a quarter of
+ * the limit is left, which remains for commits, requests and responses. */
+uint64_t memory_spare_bytes(const struct memory *m);
 
 /* ---- Sizes ---- */
 

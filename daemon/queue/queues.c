@@ -81,6 +81,7 @@ static void queue_free(struct coord_queue *q, int err, const char *text)
 	for (uint32_t i = 0; i < q->holder_cnt; i++)
 		free(q->holders[i]);
 	free(q->holders);
+	host_set_state(q->c->host, &q->holders_charge, 0, 0);
 	list_remove(&q->link);
 	list_remove(&q->of_changed);
 	list_remove(&q->of_dead);

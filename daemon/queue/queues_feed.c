@@ -6,6 +6,7 @@
 #include "base/array.h"
 #include "base/fund.h"
 
+#include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -125,6 +126,7 @@ void feed_free(struct coord_feed *f)
 		list_remove(&part->of_changed);
 		list_remove(&part->of_dead);
 		queue_fini(&part->q);
+		host_set_state(f->queue->c->host, &part->charge, 0, 0);
 		free(part);
 	}
 	while (*link != f)
@@ -135,6 +137,36 @@ void feed_free(struct coord_feed *f)
 	timer_cancel(&f->timer);
 	free(f->parts);
 	free(f);
+}
+
+/* ---- Limits ---- */
+
+void qpart_charge(struct coord_part *part)
+{
+	const struct coord_queue *q = part->feed->queue;
+
+	host_set_state(q->c->host, &part->charge, q->g->be.uid,
+		       sizeof(*part) + queue_bytes(&part->q));
+	queue_set_room(&part->q, memory_spare_bytes(&q->c->host->memory));
+}
+
+static void report_limit(struct coord_part *part)
+{
+	bool is_full = (part->has_more && queue_is_full(&part->q)) || queue_lacks_entry(&part->q);
+	bool is_new = is_full && !part->is_full;
+
+	part->is_full = is_full;
+	if (is_new && part->q.lookahead_max == QUEUE_LOOKAHEAD_MAX && queue_is_full(&part->q))
+		queue_note(part->feed->queue, NOTE_FULL, -ENOBUFS,
+			   "%s %u has %u delayed, blocked or rejected records; later records are "
+			   "not delivered until some of these are",
+			   part->p->topic->name, part->p->number, QUEUE_LOOKAHEAD_MAX);
+	else if (is_new)
+		queue_note(
+			part->feed->queue, NOTE_FULL, -ENOMEM,
+			"%s %u has no memory for more leased, delayed or blocked records, so later "
+			"records wait: finish some, or raise memory.budget.bytes",
+			part->p->topic->name, part->p->number);
 }
 
 /* ---- Scheduling ---- */
@@ -163,6 +195,9 @@ static void schedule_tick(struct coord_part *part)
 	struct coord_feed *f = part->feed;
 	int64_t due_ms = queue_deadline(&part->q, queue_now(f->queue->c));
 
+	/* Memory may be freed elsewhere. */
+	if (part->is_full)
+		due_ms = MIN(due_ms, queue_now(f->queue->c).mono_ms + QUEUE_FAULT_MS);
 	list_set(&f->timed, &part->of_timed, due_ms < INT64_MAX);
 	schedule_feed(f, due_ms);
 }
@@ -170,7 +205,7 @@ static void schedule_tick(struct coord_part *part)
 /* Whether the log has unscanned records, and at most half of the look-ahead is ready. */
 static bool needs_scan(struct coord_part *part)
 {
-	return part->q.ready.cnt <= feed_ready_max(part->feed) / 2 && !queue_is_full(&part->q) &&
+	return part->q.ready.cnt <= qpart_ready_max(part) / 2 && !queue_is_full(&part->q) &&
 	       part->has_more;
 }
 
@@ -181,6 +216,8 @@ void qpart_changed(struct coord_part *part)
 	bool is_trashed = q->g->be.key || f->topic->entry;
 	bool can_read = !part_cursor_is_waiting(&part->scan) && !q->is_restoring && !is_trashed;
 
+	qpart_charge(part);
+	report_limit(part);
 	f->loading_cnt -= part->is_loading;
 	part->is_loading =
 		part_cursor_is_loading(&part->scan) || part_cursor_is_loading(&part->get);
@@ -375,6 +412,7 @@ struct queue_holder *holder_find(struct coord_queue *q, const char *name, bool c
 	snprintf(h->name, sizeof(h->name), "%s", name);
 	ARRAY_OPEN_GAP(q->holders, q->holder_cnt, idx);
 	q->holders[idx] = h;
+	host_set_state(q->c->host, &q->holders_charge, q->g->be.uid, q->holder_cnt * sizeof(*h));
 	return &h->leases;
 }
 

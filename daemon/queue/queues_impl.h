@@ -69,7 +69,8 @@ struct coord_part {
 	int64_t letter_ms;	      /* monotonic; no dead letter starts earlier */
 	uint64_t stored_letter_cnt;
 	int64_t lost_cnt; /* waiting records that were deleted since the queue was loaded */
-	bool is_full;	  /* reaching the look-ahead limit was reported */
+	bool is_full;	  /* a limit holds up its records, and that was reported */
+	struct state_charge charge;
 	struct coord_stall stall;
 };
 
@@ -139,6 +140,7 @@ struct coord_queue {
 	struct list rejects;	       /* writes that wait for their dead letters */
 	struct coord_holder **holders; /* owned; in the order of their names */
 	uint32_t holder_cnt, holder_cap;
+	struct state_charge holders_charge;
 	uint64_t next_token, token_limit;
 	bool is_head_changed, is_head_stored;
 	int64_t head_end;  /* the end of the group's log after the head was written */
@@ -204,9 +206,9 @@ static inline struct queue_time queue_now(const struct coordinator *c)
 	return (struct queue_time){ c->host->now_ms, c->host->mono_us / 1000 };
 }
 
-static inline uint32_t feed_ready_max(const struct coord_feed *f)
+static inline uint32_t qpart_ready_max(const struct coord_part *part)
 {
-	return MAX(FEED_READY_MAX / f->topic->part_cnt, 32U);
+	return MIN(MAX(FEED_READY_MAX / part->feed->topic->part_cnt, 32U), part->q.lookahead_max);
 }
 
 /* Whether the feed has found all records that it can deliver now. */
@@ -247,6 +249,8 @@ void feed_free(struct coord_feed *f);
 /* Schedules a step for the feed. */
 void feed_touch(struct coord_feed *f);
 void qpart_changed(struct coord_part *part);
+/* Counts the partition against the memory budget, and limits its growth. */
+void qpart_charge(struct coord_part *part);
 /* The log has changed, so the partition is scanned again. */
 void qpart_wake_up(struct coord_part *part);
 /* Schedules storing the queue's changes. */

@@ -294,8 +294,7 @@ static void scan_record(struct coord_part *part, const struct record *rec, int32
 
 static bool wants_records(const struct coord_part *part, int64_t budget)
 {
-	return budget > 0 && part->q.ready.cnt < feed_ready_max(part->feed) &&
-	       !queue_is_full(&part->q);
+	return budget > 0 && part->q.ready.cnt < qpart_ready_max(part) && !queue_is_full(&part->q);
 }
 
 /* The leader epoch of what the scan has read, or -1. Without that of a gap, the next check would
@@ -410,18 +409,6 @@ static enum part_result scan_part(struct coord_part *part, int64_t *budget,
 	return part_cursor_fail(&part->scan, -ENODATA, got);
 }
 
-static void report_limit(struct coord_part *part)
-{
-	bool is_full = part->has_more && queue_is_full(&part->q);
-
-	if (is_full && !part->is_full)
-		queue_note(part->feed->queue, NOTE_FULL, -ENOBUFS,
-			   "%s %u has %u delayed, blocked or rejected records; later records are "
-			   "not delivered until some of these are",
-			   part->p->topic->name, part->p->number, QUEUE_LOOKAHEAD_MAX);
-	part->is_full = is_full;
-}
-
 void feed_scan(struct coord_feed *f)
 {
 	for (int64_t budget = SCAN_RECORDS_MAX; budget > 0 && !list_is_empty(&f->todo);) {
@@ -433,6 +420,7 @@ void feed_scan(struct coord_feed *f)
 		/* The scan takes a lease that has not been reclaimed for a failed delivery. */
 		ASSERT(!f->queue->is_restoring);
 		part->is_woken = false;
+		qpart_charge(part);
 		result = scan_part(part, &budget, &got);
 		report(part, result, &got);
 		if (result != READ_NOT_YET)
@@ -440,7 +428,6 @@ void feed_scan(struct coord_feed *f)
 		part_may_block(f->topic->all, was);
 		budget -= SCAN_VISIT_COST;
 		list_remove(&part->of_todo);
-		report_limit(part);
 		qpart_changed(part);
 	}
 }

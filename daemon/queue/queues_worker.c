@@ -36,6 +36,9 @@ static int worker_attach(struct be_worker *w, struct be_why *why)
 	if (r || !t || (w->feed && w->feed->has_had_worker))
 		return r;
 	f = feed_find(q, t);
+	if (!f && host_check_state(q->c->host, q->g->be.uid,
+				   t->part_cnt * sizeof(struct coord_part), "groups", why))
+		return -ENOMEM;
 	r = f && f->has_had_worker ? 0 : coord_begin_topic(q->c, q->g, t);
 	if (r) {
 		snprintf(why->text, sizeof(why->text), "cannot store the queue's start offsets: %s",
