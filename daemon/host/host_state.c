@@ -16,8 +16,8 @@ void host_set_state(struct host *host, struct state_charge *c, uint32_t uid, uin
 int host_refuse_state(struct host *host, uint32_t uid, const char *path, struct be_why *why)
 {
 	snprintf(why->text, sizeof(why->text),
-		 "the groups and transactions of uid %u have used up the coordinator's memory: "
-		 "delete some, or raise memory.budget.bytes",
+		 "the coordinator has no memory left for the groups, transactions and resumable "
+		 "producers of uid %u: delete some, or raise memory.budget.bytes",
 		 uid);
 	host->state_refusals++;
 	LOG_AT(LOG_WARN, path, -ENOMEM, "%s", why->text);

@@ -10,6 +10,7 @@
 #define RECORD_VERSION 1
 #define RECORD_VERSION_SESSION 2
 #define TYPE_PRODUCER 1
+#define TYPE_PIECE 5
 #define SEQUENCE_BITS 31
 #define SEQUENCE_MASK ((1U << SEQUENCE_BITS) - 1)
 
@@ -161,8 +162,8 @@ size_t producer_key_encode(const uint8_t topic_id[16], const char *name,
 	return 18 + len;
 }
 
-int producer_key_decode(const void *data, size_t len, uint8_t ret_topic_id[16],
-			char ret_name[NODE_NAME_MAX + 1])
+static int decode_key(uint8_t type, const void *data, size_t len, uint8_t ret_topic_id[16],
+		      char ret_name[NODE_NAME_MAX + 1])
 {
 	char name[NODE_NAME_MAX + 1] = "";
 	const uint8_t *bytes = data;
@@ -172,7 +173,7 @@ int producer_key_decode(const void *data, size_t len, uint8_t ret_topic_id[16],
 		return -EBADMSG;
 	if (bytes[0] != RECORD_VERSION)
 		return -EPROTONOSUPPORT;
-	if (bytes[1] != TYPE_PRODUCER)
+	if (bytes[1] != type)
 		return -ENOENT;
 	if (len <= 18 || len >= PRODUCER_KEY_MAX)
 		return -EBADMSG;
@@ -182,6 +183,32 @@ int producer_key_decode(const void *data, size_t len, uint8_t ret_topic_id[16],
 	memcpy(ret_topic_id, bytes + 2, 16);
 	memcpy(ret_name, name, sizeof(name));
 	return 0;
+}
+
+int producer_key_decode(const void *data, size_t len, uint8_t ret_topic_id[16],
+			char ret_name[NODE_NAME_MAX + 1])
+{
+	return decode_key(TYPE_PRODUCER, data, len, ret_topic_id, ret_name);
+}
+
+size_t producer_piece_key_encode(const uint8_t topic_id[16], const char *name, uint32_t idx,
+				 uint8_t ret[PRODUCER_PIECE_KEY_MAX])
+{
+	size_t len = producer_key_encode(topic_id, name, ret);
+
+	ret[1] = TYPE_PIECE;
+	le32_store(ret + len, idx);
+	return len + sizeof(idx);
+}
+
+int producer_piece_key_decode(const void *data, size_t len, uint8_t ret_topic_id[16],
+			      char ret_name[NODE_NAME_MAX + 1], uint32_t *ret_idx)
+{
+	if (len < sizeof(*ret_idx))
+		return -ENOENT;
+	len -= sizeof(*ret_idx);
+	*ret_idx = le32_load((const uint8_t *)data + len);
+	return decode_key(TYPE_PIECE, data, len, ret_topic_id, ret_name);
 }
 
 static void put_at(struct buf *b, const struct producer_at *at)

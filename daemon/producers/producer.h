@@ -32,6 +32,12 @@
  *          end offset of each run of lines that may not be durable (producers_receipts.c)
  *   header "start" (optional): checksums of the stream's first bytes (producer_start.h)
  *
+ * A long tail continues in *pieces*, so that a write does not store all of it again. They follow
+ * the producer's record, and the batch with its next record has their tombstones.
+ *
+ *   key    u8 version (1), u8 type (5), 16 bytes topic id, name, u32 index
+ *   value  i64 number, u64 position, the bytes of the tail from that position
+ *
  * Each partition of __topicfs_producers also has an import marker (producers_import.c). Its key is
  * u8 version (1), u8 type (255), and its value is empty.
  *
@@ -57,6 +63,10 @@
 
 /* Includes room for the name's NUL, which is not part of the key. */
 #define PRODUCER_KEY_MAX (18 + NODE_NAME_MAX + 1)
+#define PRODUCER_PIECE_KEY_MAX (PRODUCER_KEY_MAX + sizeof(uint32_t))
+#define PRODUCER_PIECE_HEAD_LEN 16U
+/* Their tombstones must fit in one batch with the longest tail. */
+#define PRODUCER_PIECES_MAX SCALED(4096U)
 
 /* A checkpoint: the log holds the first `pos` bytes of the stream before offset `end`. */
 struct producer_at {
@@ -119,6 +129,11 @@ size_t producer_key_encode(const uint8_t topic_id[16], const char *name,
 /* Returns -ENOENT if the key is not a producer's, and otherwise 0, -EBADMSG or -EPROTONOSUPPORT. */
 MUST_CHECK int producer_key_decode(const void *data, size_t len, uint8_t ret_topic_id[16],
 				   char ret_name[NODE_NAME_MAX + 1]);
+/* The same for the key of a piece. */
+size_t producer_piece_key_encode(const uint8_t topic_id[16], const char *name, uint32_t idx,
+				 uint8_t ret[PRODUCER_PIECE_KEY_MAX]);
+MUST_CHECK int producer_piece_key_decode(const void *data, size_t len, uint8_t ret_topic_id[16],
+					 char ret_name[NODE_NAME_MAX + 1], uint32_t *ret_idx);
 void producer_state_encode(const struct producer_state *s, const void *tail, size_t tail_len,
 			   struct buf *out);
 /* *ret_tail points into data. Fails with -EBADMSG or -EPROTONOSUPPORT. */

@@ -97,12 +97,14 @@ struct producer *producers_add(struct producers *all, struct be_topic *t, const 
 	buf_init(&p->tail);
 	ARRAY_OPEN_GAP(all->v, all->cnt, at);
 	all->v[at] = p;
+	producers_charge(p);
 	return p;
 }
 
 static void producer_free(struct producer *p)
 {
 	list_remove(&p->dirty);
+	host_set_state(p->all->host, &p->charge, 0, 0);
 	buf_fini(&p->tail);
 	buf_fini(&p->receipts);
 	free(p->shares);
@@ -277,6 +279,7 @@ static int resume_one(void *ctx, struct be_topic *t, const char *name, uint64_t 
 
 void producers_release(struct producers *all, struct producer *p)
 {
+	producers_charge(p);
 	if (--p->opens)
 		return;
 	p->expiry_ms = clock_add(all->host->mono_us / 1000,
@@ -408,7 +411,7 @@ static int take(struct producers *all, struct producer *p, const char *data, siz
 	buf_put(&p->tail, data + complete, fit - complete);
 	r = buf_err(&p->tail);
 	if (!r)
-		r = producers_write_record(all, p, false);
+		r = producers_write_tail(all, p);
 	if (!r) {
 		*ret_len = fit;
 		return 0;
@@ -486,7 +489,7 @@ static int write_by_steps(struct producers *all, struct producer *p, uint64_t se
 			p->new_to = pos + len;
 		}
 		r = producers_take_step(all, p, data + known, len - known, why);
-		if (r && !produce_is_for_bytes(r))
+		if (r && r != -ENOMEM && !produce_is_for_bytes(r))
 			return r;
 		if (r)
 			break;
@@ -496,7 +499,8 @@ static int write_by_steps(struct producers *all, struct producer *p, uint64_t se
 	/* Report a short write. The next write gets the error. */
 	if (!r || known)
 		return 0;
-	producers_on_refused(all, p, data, len, why);
+	if (r != -ENOMEM)
+		producers_on_refused(all, p, data, len, why);
 	return r;
 }
 
@@ -517,6 +521,7 @@ static int write_some(void *ctx, struct be_producer *be, uint64_t session, uint6
 	if (known < len)
 		r = take_all(all, p, data + known, len - known, &taken, why);
 	be->size = p->s.at.pos + p->tail.len;
+	producers_charge(p);
 	if (taken)
 		be->written_ms = all->host->now_ms;
 	*ret_len = known + taken;

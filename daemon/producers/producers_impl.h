@@ -27,6 +27,14 @@ struct producer_backup {
 	bool is_tracked;	     /* all of them are known */
 };
 
+/* The stored part of a producer's tail (producers_tail.c). */
+struct producer_pieces {
+	uint64_t tail_pos; /* where the tail starts */
+	size_t len;	   /* 0 if no piece may follow */
+	size_t last_start; /* of the last piece, in the tail */
+	uint32_t cnt;
+};
+
 struct producer {
 	struct be_producer be;
 	struct producers *all;	/* its shard */
@@ -37,6 +45,8 @@ struct producer {
 	struct producer_state s;
 	struct producer_at mark; /* becomes s.safe once it is durable */
 	struct buf tail;	 /* the incomplete last line, or PRODUCER_PASSING */
+	struct producer_pieces pieces;
+	struct state_charge charge;
 	struct producer_refused refused;
 	struct producer_start start; /* covers no byte past the size */
 	struct producer_mark resent; /* see producer_start_differs() */
@@ -267,7 +277,24 @@ void producers_end_steps(struct producers *all, const struct be_topic *t);
 void producers_retry_scans(struct producers *all);
 void producers_free_steps(struct producers *all);
 
+/* producers_tail.c */
+/* Counts the producer against the memory budget, for the owner of its topic. */
+void producers_charge(struct producer *p);
+/* Fails with -ENOMEM if the budget has no room for the state that this new data leaves. */
+MUST_CHECK int producers_check_memory(const struct producer *p, const char *data, size_t len,
+				      struct be_why *why);
+/* Like producers_write_record(), but writes a piece if only a long tail has grown. */
+MUST_CHECK int producers_write_tail(struct producers *all, struct producer *p);
+/* Appends the producer's record together with the tombstones of its pieces. */
+MUST_CHECK int producers_replace_pieces(struct producer *p, const struct record *rec);
+/* The producer's record has the whole tail. */
+void producers_forget_pieces(struct producer *p);
+/* Ignores other kinds of records. */
+MUST_CHECK int producers_load_piece(struct producers *all, const struct record *rec);
+
 /* producers_log.c */
+/* Opens all->home for writing. */
+MUST_CHECK int producers_open_home(struct producers *all);
 /* Marks the producer's state as current up to the end of its partition's log. */
 void producers_mark_current(struct producer *p);
 /* Writes the producer's record, or a tombstone if is_end. */

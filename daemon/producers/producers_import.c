@@ -97,8 +97,11 @@ static int copy_record(struct producer_shards *shards, struct record rec)
 	struct producers *all;
 	struct be_topic *t;
 	uint8_t topic_id[16];
+	uint32_t idx;
 
-	if (rec.key_len == RECORD_NULL || producer_key_decode(rec.key, rec.key_len, topic_id, name))
+	if (rec.key_len == RECORD_NULL ||
+	    (producer_key_decode(rec.key, rec.key_len, topic_id, name) &&
+	     producer_piece_key_decode(rec.key, rec.key_len, topic_id, name, &idx)))
 		return 0;
 	t = host_stored_topic(shards->host, topic_id);
 	all = t ? producers_of(shards, t) : NULL;

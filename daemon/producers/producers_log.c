@@ -29,6 +29,14 @@ static int find_home(struct producers *all)
 	return part_open_now(all->home, &why);
 }
 
+int producers_open_home(struct producers *all)
+{
+	int r = find_home(all);
+
+	/* A former coordinator must not write. */
+	return !r && all->host->cluster && !part_is_led(all->home) ? -EHOSTUNREACH : r;
+}
+
 void producers_mark_current(struct producer *p)
 {
 	const struct part_view *view = part_view(p->be.part);
@@ -63,18 +71,14 @@ int producers_write_record(struct producers *all, struct producer *p, bool is_en
 {
 	struct buf *scratch = &all->shards->scratch;
 	uint8_t key[PRODUCER_KEY_MAX];
-	struct part_appended done;
 	struct record rec = { .key = key,
 			      .key_len = (uint32_t)producer_key_encode(p->topic->id, p->name, key),
 			      .value_len = RECORD_NULL,
 			      .timestamp_ms =
 				      p->be.written_ms ? p->be.written_ms : all->host->now_ms,
 			      .offset = -1 };
-	int r = find_home(all);
+	int r = producers_open_home(all);
 
-	/* A former coordinator must not write. */
-	if (!r && all->host->cluster && !part_is_led(all->home))
-		r = -EHOSTUNREACH;
 	/* The checkpoint must be at the end of a closed batch, which no later line can extend. */
 	if (!r && !is_end && p->be.part->is_open)
 		r = part_describe(p->be.part);
@@ -103,7 +107,7 @@ int producers_write_record(struct producers *all, struct producer *p, bool is_en
 		rec.value = scratch->data + rec.headers_len;
 		rec.value_len = (uint32_t)scratch->len - rec.headers_len;
 	}
-	r = part_append_own(all->home, &rec, 1, &done);
+	r = producers_replace_pieces(p, &rec);
 	if (r)
 		return r;
 	p->be.home = all->home;
@@ -150,7 +154,7 @@ static int load_record(struct producers *all, const struct record *rec)
 		all->is_imported = true;
 	r = producer_key_decode(rec->key, rec->key_len, topic_id, name);
 	if (r)
-		return r == -ENOENT ? 0 : r;
+		return r == -ENOENT ? producers_load_piece(all, rec) : r;
 	t = host_stored_topic(all->host, topic_id);
 	if (!t)
 		return 0;
@@ -192,6 +196,8 @@ static int load_record(struct producers *all, const struct record *rec)
 		       MIN(all->host->options->config.producer_expiration_ms, PRODUCERS_RETURN_MS);
 	p->is_stored = true;
 	p->is_behind = all->host->cluster;
+	producers_forget_pieces(p);
+	producers_charge(p);
 	return buf_err(&p->tail);
 }
 
@@ -408,6 +414,7 @@ static void settle(struct producers *all, struct producer *p)
 	p->mark = p->s.safe;
 	p->be.size = p->s.at.pos + p->tail.len;
 	p->is_behind = false;
+	producers_charge(p);
 	if (all->host->cluster || p->s.at.end != part_view(p->be.part)->end)
 		put_dirty(all, p);
 	producers_mark_current(p);

@@ -315,7 +315,8 @@ int producers_put_bytes(struct producers *all, struct producer *p, const char *d
 	buf_put(&p->tail, data, len);
 	r = buf_err(&p->tail);
 	if (!r)
-		r = p->is_stored ? producers_write_record(all, p, false) : producers_begin(all, p);
+		r = p->is_stored ? producers_write_tail(all, p) : producers_begin(all, p);
+	producers_charge(p);
 	if (!r)
 		return producers_step_begun(s,
 					    all->host->cluster ? wait_for_record(s, is_first) : 0);

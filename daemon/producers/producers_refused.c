@@ -126,7 +126,7 @@ int producers_next_lines(struct producers *all, struct producer *p, const char *
 		return r == -EBADMSG && *ret_len ? 0 : r;
 	}
 	if (!has_long(p, data, len))
-		return 0;
+		return producers_check_memory(p, data, len, why);
 	snprintf(why->text, sizeof(why->text), "a line is longer than max.message.bytes, %u",
 		 p->topic->max_message_bytes);
 	return -EMSGSIZE;

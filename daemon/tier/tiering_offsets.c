@@ -14,6 +14,8 @@
 
 /* The records that one call reads. */
 #define WORK_MAX 4096U
+/* The longest incomplete line of a producer that a snapshot has. */
+#define TAIL_MAX 256U
 
 static int by_key(const void *a, const void *b)
 {
@@ -71,6 +73,19 @@ static int apply(struct offsets_copy *c, const struct record *rec)
 	return 0;
 }
 
+/* Leaves out a long incomplete line, which the producer sends again after a restore. The tail of a
+ * JSON producer keeps its number of shares. */
+static size_t backed_up_len(const struct record *rec, const char *name)
+{
+	struct producer_state s;
+	const void *tail;
+	size_t len;
+
+	if (producer_state_decode(rec->value, rec->value_len, &s, &tail, &len) || len <= TAIL_MAX)
+		return rec->value_len;
+	return rec->value_len - len + (producer_is_json(name) ? sizeof(uint32_t) : 0);
+}
+
 static int apply_producer(struct offsets_copy *c, const struct record *rec)
 {
 	char name[NODE_NAME_MAX + 1];
@@ -88,7 +103,7 @@ static int apply_producer(struct offsets_copy *c, const struct record *rec)
 		buf_put(&value, rec->key, rec->key_len);
 		buf_put_le32(&value, rec->headers_len);
 		buf_put(&value, rec->headers, rec->headers_len);
-		buf_put(&value, rec->value, rec->value_len);
+		buf_put(&value, rec->value, backed_up_len(rec, name));
 	}
 	r = buf_err(&value);
 	if (!r)

@@ -25,6 +25,7 @@
 	X(QUEUE_REASONS, 10) /* "The reason of a `release` survives a restart" */ \
 	X(JOIN_ADDRESS, 10) /* "`address=` in `join`" */ \
 	X(UNCLEAN_EPOCH, 10) /* The metadata has the unclean elections of tiered partitions */ \
+	X(PRODUCER_PIECES, 11) /* A long incomplete line of a producer is stored in pieces */ \
 	X(SURVIVORS, 11) /* "Elections after a power loss do not wait for every replica" */ \
 	X(RECORDED_TRIM, 11) /* "`delete-records` also covers replicas that are down" */ \
 	X(FINALIZE_MODE, 10) /* WIRE_STATE ends with upgrade.finalize */

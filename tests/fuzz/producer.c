@@ -16,9 +16,13 @@ static bool is_refused(int r)
 
 static void check_key(const uint8_t *data, size_t len)
 {
-	uint8_t id[16], again[PRODUCER_KEY_MAX];
+	uint8_t id[16], again[PRODUCER_PIECE_KEY_MAX];
 	char name[NODE_NAME_MAX + 1];
+	uint32_t idx;
 
+	if (!is_refused(producer_piece_key_decode(data, len, id, name, &idx)))
+		CHECK(fuzz_equal(again, producer_piece_key_encode(id, name, idx, again), data,
+				 len));
 	if (!is_refused(producer_key_decode(data, len, id, name)))
 		CHECK(fuzz_equal(again, producer_key_encode(id, name, again), data, len));
 }
