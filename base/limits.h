@@ -59,6 +59,9 @@ extern const unsigned limit_shift;
 /* Of session.timeout.ms and the like: shorter ones would expel members that merely wait for a
  * processor. */
 #define GROUP_TIMEOUT_MIN_MS 100
+/* The default heartbeat interval and session timeout in Kafka's consumer and share protocols. */
+#define GROUP_BEAT_MS 1000
+#define GROUP_SESSION_MS 45000
 /* Topics that one member subscribes by name, and bytes of a pattern instead. */
 #define GROUP_TOPIC_MAX 1024U
 #define GROUP_PATTERN_MAX 1024U

@@ -67,6 +67,11 @@ enum group_commit_mode { GROUP_NEXT_READ, GROUP_ON_READ, GROUP_MANUAL };
 enum group_reset { GROUP_EARLIEST, GROUP_LATEST, GROUP_RESET_NONE };
 
 /* The group's configuration in force. */
+/* For the members of one of Kafka's protocols. 0 selects the default. */
+struct group_heartbeats {
+	int32_t interval_ms, session_ms;
+};
+
 struct group_settings {
 	enum assign_strategy strategy;
 	enum group_reset reset;
@@ -78,6 +83,7 @@ struct group_settings {
 	bool is_queue, is_ordered;
 	int64_t lease_ms, max_leases;
 	bool keeps_offsets; /* they never expire */
+	struct group_heartbeats consumer, share;
 };
 
 enum group_liveness {

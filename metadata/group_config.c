@@ -15,9 +15,6 @@ const struct setting group_setting_table[GROUP_SETTING_CNT] = { GROUP_SETTINGS(R
 static const struct setting_refusal refusals[] = {
 	{ "auto.commit.interval.ms", NULL,
 	  "offsets are committed by the next read; see the commit setting" },
-	{ "consumer.heartbeat.interval.ms", NULL,
-	  "not needed, because an open file requires no heartbeat" },
-	{ "consumer.session.timeout.ms", NULL, "use session.timeout.ms" },
 	{ "enable.auto.commit", NULL, "use commit=next-read, or commit=manual" },
 	{ "fetch.max.bytes", NULL, "the size of the read buffer sets this limit" },
 	{ "fetch.max.wait.ms", NULL,

@@ -90,7 +90,7 @@ MUST_CHECK int group_config_dlq(const struct group_config *config, const char *g
 				char ret_sentence[SENTENCE_MAX]);
 /*
  * Appends all settings, own ones first, as "name=value" lines that group_config_parse() takes back.
- * Only a queue shows the defaults of the settings for queues. offsets.expire appears only if set.
+ * Only a queue shows the defaults of the settings for queues. Later settings appear only if set.
  * effective: from group_config_merge(). dlq is shown as group_config_dlq() says it; empty where
  * there is none.
  */

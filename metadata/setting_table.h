@@ -235,7 +235,25 @@
 	  .help = "Maximum number of records of one partition that a queue leases at a time") \
 	X(GROUP_OFFSETS_EXPIRE, offsets_expire, "offsets.expire", 10, AS_BOOL(true), \
 	  .help = "Whether the offsets of an unused group are deleted after" \
-		  " offsets.retention.minutes")
+		  " offsets.retention.minutes") \
+	X(GROUP_CONSUMER_SESSION_MS, consumer_session_ms, "consumer.session.timeout.ms", 11, \
+	  AS_NUM(MS, GROUP_TIMEOUT_MIN_MS, INT32_MAX, GROUP_SESSION_MS), \
+	  .help = "The session timeout of a Kafka consumer with group.protocol=consumer") \
+	X(GROUP_CONSUMER_BEAT_MS, consumer_beat_ms, "consumer.heartbeat.interval.ms", 11, \
+	  AS_NUM(MS, 1, INT32_MAX, GROUP_BEAT_MS), \
+	  .help = "The heartbeat interval of a Kafka consumer with group.protocol=consumer") \
+	X(GROUP_CONSUMER_ASSIGN_MS, consumer_assign_ms, "consumer.assignment.interval.ms", 11, \
+	  AS_NUM(MS, 0, INT32_MAX, 1000), .help = SETTING_NO_EFFECT) \
+	X(GROUP_SHARE_SESSION_MS, share_session_ms, "share.session.timeout.ms", 11, \
+	  AS_NUM(MS, GROUP_TIMEOUT_MIN_MS, INT32_MAX, GROUP_SESSION_MS), \
+	  .help = "The session timeout of a Kafka share consumer") \
+	X(GROUP_SHARE_BEAT_MS, share_beat_ms, "share.heartbeat.interval.ms", 11, \
+	  AS_NUM(MS, 1, INT32_MAX, GROUP_BEAT_MS), \
+	  .help = "The heartbeat interval of a Kafka share consumer") \
+	X(GROUP_SHARE_ASSIGN_MS, share_assign_ms, "share.assignment.interval.ms", 11, \
+	  AS_NUM(MS, 0, INT32_MAX, 1000), .help = SETTING_NO_EFFECT) \
+	X(GROUP_SHARE_RENEWS, share_renews, "share.renew.acknowledge.enable", 11, AS_BOOL(true), \
+	  .help = "Whether a Kafka share consumer can renew its locks")
 
 #define BROKER_SETTINGS(X) \
 	X(auto_create_topics, "auto.create.topics.enable", AS_BOOL(true), \

@@ -7,25 +7,36 @@
 #define QUOTE(number) #number
 #define TEXT_OF(number) QUOTE(number)
 
+/* clang-format off */
+#define OPTIONAL(name, standard, min, max, help) { name, name, standard, max, help, min, true }
+#define TIMES_OF(protocol) \
+	OPTIONAL(protocol ".heartbeat.interval.ms", TEXT_OF(GROUP_BEAT_MS), 1, INT32_MAX, \
+		 "How often a member sends a heartbeat."), \
+	OPTIONAL(protocol ".session.timeout.ms", TEXT_OF(GROUP_SESSION_MS), GROUP_TIMEOUT_MIN_MS, \
+		 INT32_MAX, "How long a member stays in the group without a heartbeat."), \
+	OPTIONAL(protocol ".assignment.interval.ms", "1000", 0, INT32_MAX, \
+		 "Has no effect, because partitions are assigned without a delay.")
+/* clang-format on */
+
 static const struct share_setting settings[] = {
 	{ "share.record.lock.duration.ms", "lease.ms", TEXT_OF(SHARE_LEASE_MS), INT32_MAX,
-	  "How long a record stays leased to a consumer." },
+	  "How long a record stays leased to a consumer.", .min = 1 },
 	{ "share.auto.offset.reset", "auto.offset.reset", "latest", 0,
-	  "Where the group starts in a partition that has no start offset: earliest or latest." },
+	  .help = "Where the group starts in a partition that has no start offset: earliest or "
+		  "latest." },
 	{ "share.delivery.count.limit", "max.deliveries", "5", INT16_MAX,
-	  "The deliveries after which a record goes to the dead-letter topic." },
+	  "The deliveries after which a record goes to the dead-letter topic.", .min = 1 },
 	{ "share.partition.max.record.locks", "max.leases", "2000", 1000000,
-	  "The most records of one partition that are leased at a time." },
+	  "The most records of one partition that are leased at a time.", .min = 1 },
 	{ "errors.deadletterqueue.topic.name", "dlq", NULL, 0,
-	  "The dead-letter topic, which is created if it does not exist." },
-	{ "share.heartbeat.interval.ms", NULL, TEXT_OF(GROUP_BEAT_MS), INT32_MAX,
-	  "How often a member sends a heartbeat." },
-	{ "share.session.timeout.ms", NULL, TEXT_OF(GROUP_SESSION_MS), INT32_MAX,
-	  "How long a member stays in the group without a heartbeat." },
+	  .help = "The dead-letter topic, which is created if it does not exist." },
+	TIMES_OF("share"),
 	{ "share.isolation.level", NULL, "read_committed", 0,
-	  "Consumers receive only committed records." },
+	  .help = "Consumers receive only committed records." },
 	{ "errors.deadletterqueue.copy.record.enable", NULL, "true", 0,
-	  "A dead letter has the key, value and headers of the original record." },
+	  .help = "A dead letter has the key, value and headers of the original record." },
+	OPTIONAL(SHARE_RENEWS, "true", 0, 0, "Whether a consumer can renew its locks."),
+	TIMES_OF("consumer"),
 };
 
 const struct share_setting *share_setting_at(unsigned idx)

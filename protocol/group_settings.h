@@ -1,25 +1,26 @@
-/* Kafka's settings of groups, and the settings of a queue that they stand for. */
+/* Kafka's settings of groups, and the settings in `config` that they stand for. */
 #ifndef TOPICFS_PROTOCOL_GROUP_SETTINGS_H
 #define TOPICFS_PROTOCOL_GROUP_SETTINGS_H
 
 #include "base/buf.h"
+#include "base/limits.h"
 #include "protocol/call.h"
 
-/* The heartbeat interval and the session timeout in the consumer and share protocols. */
-#define GROUP_BEAT_MS 1000
-#define GROUP_SESSION_MS 45000
 /* The longest member ID that is generated or belongs to a share group, with its NUL. */
 #define MEMBER_ID_LEN 300
 /* The duration of a lease in a queue with lease.ms=0. */
 #define SHARE_LEASE_MS 30000
+#define SHARE_RENEWS "share.renew.acknowledge.enable"
 #define SHARE_DLQ_LEN (TOPIC_TEXT_LEN + sizeof(".dlq"))
 
 struct share_setting {
 	const char *kafka_name;
 	const char *name;     /* in `config`; NULL if the value is fixed */
 	const char *standard; /* Kafka's default, or the fixed value; NULL: share_default_dlq() */
-	int32_t max;	      /* of a number, whose minimum is 1; 0 for a text */
+	int32_t max;	      /* of a number; 0 for a text */
 	const char *help;
+	int32_t min;
+	bool is_optional; /* `config` lists it only if it is set */
 };
 
 /* Returns NULL past the end. */

@@ -23,7 +23,12 @@ void coord_settings_of(const struct group_config *c, struct group_settings *ret)
 		.lease_ms = c->lease_ms,
 		.max_leases = c->max_leases,
 		.keeps_offsets = !c->offsets_expire,
+		.consumer.interval_ms = (int32_t)c->consumer_beat_ms,
+		.share = { (int32_t)c->share_beat_ms, (int32_t)c->share_session_ms },
 	};
+	/* Otherwise session.timeout.ms applies to a static member that has left. */
+	if (c->set[GROUP_CONSUMER_SESSION_MS])
+		ret->consumer.session_ms = (int32_t)c->consumer_session_ms;
 }
 
 int coord_refuse_group(struct be_why *why)

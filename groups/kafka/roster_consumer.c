@@ -90,6 +90,16 @@ static int upgrade(struct roster *r, struct roster_request *q)
 
 /* ---- Heartbeats ---- */
 
+struct group_heartbeats roster_heartbeats(const struct roster *r)
+{
+	const struct group_settings *set = group_settings(r->core);
+	struct group_heartbeats h = set->is_queue ? set->share : set->consumer;
+
+	h.session_ms = h.session_ms ?: GROUP_SESSION_MS;
+	h.interval_ms = MIN(h.interval_ms ?: GROUP_BEAT_MS, h.session_ms / 2);
+	return h;
+}
+
 /* A static member's partitions wait in the core for the next member with its instance ID. */
 static void suspend(struct roster *r, struct roster_member *m, int64_t now_ms)
 {
@@ -115,7 +125,6 @@ static int join(struct roster *r, enum roster_kind protocol, struct roster_reque
 		suspend(r, rival, q->now_ms);
 	if (m)
 		suspend(r, m, q->now_ms);
-	q->session_ms = GROUP_SESSION_MS;
 	error = roster_add(r, protocol, q, &m);
 	if (error)
 		return error;
@@ -182,6 +191,7 @@ int roster_beat(struct roster *r, enum roster_kind protocol, struct roster_reque
 			roster_remove(r, m);
 		return ERROR_NONE;
 	}
+	q->session_ms = roster_heartbeats(r).session_ms;
 	if (q->epoch == EPOCH_JOINS && (!m || protocol != ROSTER_SHARE))
 		error = join(r, protocol, q, &m);
 	else if (q->epoch != EPOCH_JOINS && is_fenced(m, q->epoch))
@@ -190,6 +200,9 @@ int roster_beat(struct roster *r, enum roster_kind protocol, struct roster_reque
 		error = roster_subscribe(r, m, q);
 	if (error)
 		return error;
+	/* A new timeout applies only from the response that has the matching interval. */
+	r->is_unwritten |= m->session_ms != q->session_ms;
+	m->session_ms = q->session_ms;
 	m->heard = MAX(m->heard, q->epoch);
 	roster_touch(r, m, q->now_ms);
 	if (protocol == ROSTER_SHARE)

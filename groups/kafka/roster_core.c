@@ -141,6 +141,8 @@ int roster_subscribe(struct roster *r, struct roster_member *m, struct roster_re
 		text[i] = q->text[i].text ? q->text[i] : m->text[i];
 	j.strategy = q->strategy < 0 ? m->strategy : q->strategy;
 	j.rebalance_timeout_ms = rebalance_ms < GROUP_TIMEOUT_MIN_MS ? -1 : rebalance_ms;
+	if (m->protocol == ROSTER_CONSUMER)
+		j.session_timeout_ms = group_settings(r->core)->consumer.session_ms ?: -1;
 	topics = text[MEMBER_TOPICS];
 	if (text[MEMBER_REGEX].len || !topics.len) {
 		error = put_pattern(topics, text[MEMBER_REGEX], &scratch, q->message);

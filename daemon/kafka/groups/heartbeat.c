@@ -279,7 +279,7 @@ static void serve(struct group_job *j)
 	out_str(q, error && *b.w.message ? b.w.message : NULL);
 	out_text(q, error ? word_of(NULL) : b.w.text[MEMBER_ID]);
 	out_i32(q, epoch);
-	out_i32(q, m ? GROUP_BEAT_MS : 0);
+	out_i32(q, m ? roster_heartbeats(j->roster).interval_ms : 0);
 	out_i8(q, has_assignment ? 1 : -1);
 	if (has_assignment)
 		out_assignment(j, m, epoch);

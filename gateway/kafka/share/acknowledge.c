@@ -77,6 +77,10 @@ static int put_lines(const struct exchange *x, struct share_part *p, struct buf 
 		struct ack_batch b = in_batch(&in);
 
 		good = is_valid(x, &b, min_off);
+		if (good && !x->may_renew && memchr(b.types.text, TYPE_RENEW, b.types.len)) {
+			out->len = p->lines_pos;
+			return ERROR_INVALID_RECORD_STATE;
+		}
 		if (good) {
 			put_batch(t, p->key.number, &b, out);
 			min_off = b.last + 1;

@@ -27,7 +27,7 @@ struct exchange {
 	struct call *q;
 	struct share_session *session;
 	int32_t wait_ms, max_bytes, max_records, lease_ms;
-	bool renews;
+	bool renews, may_renew;
 	struct buf parts; /* struct share_part, sorted by key */
 	struct buf frames, batches;
 	struct refusal ack_why; /* the first write to `ack` whose outcome is unknown */

@@ -2,7 +2,7 @@
  * DescribeConfigs and IncrementalAlterConfigs for groups. The broker serves these requests unless
  * they name a group. The gateway then serves the groups, and asks the broker about the rest.
  *
- * A group's settings are those of its queue, so changing one creates the group.
+ * A group's settings are in its `config`, so changing one creates the group.
  */
 #include "base/duration.h"
 #include "base/name.h"
@@ -27,6 +27,13 @@ struct configs {
 	int32_t cnt, group_cnt;
 	struct buf others; /* the resources that are not groups */
 	bool wants_synonyms, wants_documentation, validates_only;
+};
+
+/* The operations on one group. */
+struct alteration {
+	struct buf config, lines; /* the current `config`, and the lines to write to it */
+	unsigned seen;		  /* a bit for each setting */
+	bool needs_queue;
 };
 
 static bool is_describe(const struct call *q)
@@ -86,24 +93,37 @@ static int8_t type_of(const struct share_setting *s)
 	return strcmp(s->standard, "true") != 0 ? TYPE_STRING : TYPE_BOOLEAN;
 }
 
+static void out_synonym(struct call *q, const char *name, struct word value, int8_t source)
+{
+	out_str(q, name);
+	out_text(q, value);
+	out_i8(q, source);
+	out_tags(q);
+}
+
+/* A group that is not a queue has Kafka's defaults for the settings of a queue. */
 static void out_setting(struct call *q, const struct configs *c, const struct share_setting *s,
 			const struct buf *config)
 {
-	struct word value = share_setting_get(s, config);
-	int8_t source = word_is(value, s->standard) ? SOURCE_DEFAULT : SOURCE_GROUP;
+	bool applies = s->is_optional || word_is(text_setting(config, "mode"), "queue");
+	struct word value = applies ? share_setting_get(s, config) : word_of(s->standard);
+	bool is_set = s->is_optional ? text_setting(config, s->name).len > 0
+				     : !word_is(value, s->standard);
+	int8_t source = is_set ? SOURCE_GROUP : SOURCE_DEFAULT;
+	char default_name[64];
 
 	out_str(q, s->kafka_name);
 	out_text(q, value);
 	out_i8(q, (int8_t)!s->name); /* read-only */
 	out_i8(q, source);
 	out_i8(q, 0); /* not sensitive */
-	out_cnt(q, c->wants_synonyms);
-	if (c->wants_synonyms) {
-		out_str(q, s->kafka_name);
-		out_text(q, value);
-		out_i8(q, source);
-		out_tags(q);
-	}
+	out_cnt(q, c->wants_synonyms ? 1 + is_set : 0);
+	/* In Kafka, the default of each number is a broker setting. */
+	snprintf(default_name, sizeof(default_name), "%s%s", s->max ? "group." : "", s->kafka_name);
+	if (c->wants_synonyms && is_set)
+		out_synonym(q, s->kafka_name, value, SOURCE_GROUP);
+	if (c->wants_synonyms)
+		out_synonym(q, default_name, word_of(s->standard), SOURCE_DEFAULT);
 	if (q->version >= 3) {
 		out_i8(q, type_of(s));
 		out_str(q, c->wants_documentation ? s->help : NULL);
@@ -120,7 +140,15 @@ static int find_setting(struct word name)
 	return -1;
 }
 
-/* A group that is not a share group has Kafka's defaults. */
+/* The text stays empty if the group is missing. */
+static int read_config(const struct call *q, const struct group_ref *g, struct buf *out,
+		       struct refusal *why)
+{
+	int error = share_group_read(q, g->name, out, why);
+
+	return error == ERROR_GROUP_ID_NOT_FOUND ? ERROR_NONE : error;
+}
+
 static void describe_group(struct call *q, const struct configs *c, const struct group_ref *g,
 			   int error, struct refusal *why)
 {
@@ -134,11 +162,7 @@ static void describe_group(struct call *q, const struct configs *c, const struct
 		wanted |= idx < 0 ? 0 : 1U << idx;
 	}
 	if (!error)
-		error = share_group_read(q, g->name, &config, why);
-	if (error == ERROR_GROUP_ID_NOT_FOUND) {
-		buf_reset(&config);
-		error = ERROR_NONE;
-	}
+		error = read_config(q, g, &config, why);
 	out_error(q, error);
 	out_str(q, error ? why->detail : "");
 	out_i8(q, RESOURCE_GROUP);
@@ -184,16 +208,20 @@ static bool check_value(const struct share_setting *s, struct word value, struct
 	if (!s->name)
 		return word_is(value, s->standard) ||
 		       refuse(why, EINVAL, "%s is always %s", s->kafka_name, s->standard);
+	if (type_of(s) == TYPE_BOOLEAN)
+		return word_is(value, "true") || word_is(value, "false") ||
+		       refuse(why, EINVAL, "%s must be true or false", s->kafka_name);
 	if (!s->max)
 		return word_is(value, "earliest") || word_is(value, "latest") ||
 		       refuse(why, EINVAL, "%s must be earliest or latest", s->kafka_name);
-	return (word_is_int(value) && word_uint(value) && word_uint(value) <= (uint64_t)s->max) ||
-	       refuse(why, EINVAL, "%s must be from 1 to %d", s->kafka_name, s->max);
+	return (word_is_int(value) && *value.text != '-' && word_uint(value) >= (uint64_t)s->min &&
+		word_uint(value) <= (uint64_t)s->max) ||
+	       refuse(why, EINVAL, "%s must be from %d to %d", s->kafka_name, s->min, s->max);
 }
 
-/* Appends the line for `config`. `seen` has a bit for each setting of earlier operations. */
-static int take_operation(struct call *q, const struct group_ref *g, unsigned *seen,
-			  struct buf *lines, struct refusal *why)
+/* Appends the line for `config`. */
+static int take_operation(struct call *q, const struct group_ref *g, struct alteration *a,
+			  struct refusal *why)
 {
 	struct word name = in_text(q), value;
 	int8_t operation = in_i8(q);
@@ -204,15 +232,22 @@ static int take_operation(struct call *q, const struct group_ref *g, unsigned *s
 	value = in_text(q);
 	in_tags(q);
 	if (idx < 0) {
-		refuse(why, EINVAL, "a group has only the settings that it describes");
+		refuse(why, EINVAL, "unknown group setting \"%.*s\"",
+		       (int)MIN(name.len, (size_t)64), name.text ?: "");
 		return ERROR_INVALID_CONFIG;
 	}
 	s = share_setting_at((unsigned)idx);
-	if (*seen >> idx & 1 || (operation == OPERATION_SET && !value.text)) {
+	if (a->seen >> idx & 1 || (operation == OPERATION_SET && !value.text)) {
 		refuse(why, EINVAL, "%s is repeated or has no value", s->kafka_name);
 		return ERROR_INVALID_REQUEST;
 	}
-	*seen |= 1U << idx;
+	a->seen |= 1U << idx;
+	if (operation == OPERATION_DELETE && s->is_optional) {
+		if (text_setting(&a->config, s->name).len)
+			buf_printf(&a->lines, "%s=\n", s->name);
+		return ERROR_NONE;
+	}
+	a->needs_queue |= strncmp(s->kafka_name, "consumer.", strlen("consumer.")) != 0;
 	/* In Kafka, an empty topic name is the default, and disables dead letters. */
 	if (operation == OPERATION_DELETE ||
 	    (operation == OPERATION_SET && !s->standard && !value.len)) {
@@ -225,24 +260,27 @@ static int take_operation(struct call *q, const struct group_ref *g, unsigned *s
 	if (!check_value(s, value, why))
 		return ERROR_INVALID_CONFIG;
 	if (s->name)
-		buf_printf(lines, "%s=%.*s\n", s->name, (int)value.len, value.text);
+		buf_printf(&a->lines, "%s=%.*s\n", s->name, (int)value.len, value.text);
 	return ERROR_NONE;
 }
 
 static int change_group(struct call *q, const struct configs *c, const struct group_ref *g,
-			const struct buf *lines, struct refusal *why)
+			const struct alteration *a, struct refusal *why)
 {
 	const struct mount *m = &client_of(q)->kafka->mount;
 	int error;
 
 	if (!mount_permits(m, W_OK, why, "groups/%s/config", g->name) && why->err != ENOENT)
 		return error_of_group(why->err);
-	if (c->validates_only || !lines->len)
-		return share_group_check(q, g->name, why);
-	error = share_group_create(q, g, why);
-	if (error || mount_write(m, lines, why, "groups/%s/config", g->name))
+	if (c->validates_only || !a->lines.len)
+		return a->needs_queue ? share_group_check(q, g->name, why) : ERROR_NONE;
+	if (a->needs_queue)
+		error = share_group_create(q, g, why);
+	else
+		error = a->config.len ? ERROR_NONE : share_group_mkdir(q, g, why);
+	if (error || mount_write(m, &a->lines, why, "groups/%s/config", g->name))
 		return error;
-	if (why->err == EINVAL)
+	if (why->err == EINVAL || why->err == EOPNOTSUPP)
 		return ERROR_INVALID_CONFIG;
 	return refusal_outcome(why->err) == OUTCOME_NOT_DONE ? error_of_group(why->err)
 							     : ERROR_REQUEST_TIMED_OUT;
@@ -251,18 +289,20 @@ static int change_group(struct call *q, const struct configs *c, const struct gr
 static void alter_group(struct call *q, const struct configs *c, const struct group_ref *g,
 			int error, struct refusal *why)
 {
-	struct buf lines = { 0 };
-	unsigned seen = 0;
+	struct alteration a = { 0 };
 
-	for (int32_t cnt = in_cnt(q); cnt > 0 && !error; cnt--)
-		error = take_operation(q, g, &seen, &lines, why);
 	if (!error)
-		error = buf_err(&lines) ? ERROR_COORDINATOR_NOT_AVAILABLE
-					: change_group(q, c, g, &lines, why);
+		error = read_config(q, g, &a.config, why);
+	for (int32_t cnt = in_cnt(q); cnt > 0 && !error; cnt--)
+		error = take_operation(q, g, &a, why);
+	if (!error)
+		error = buf_err(&a.lines) ? ERROR_COORDINATOR_NOT_AVAILABLE
+					  : change_group(q, c, g, &a, why);
 	out_share_error(q, error, why);
 	out_i8(q, RESOURCE_GROUP);
 	out_text(q, g->id);
-	buf_fini(&lines);
+	buf_fini(&a.config);
+	buf_fini(&a.lines);
 }
 
 /* ---- The request ---- */

@@ -210,7 +210,9 @@ static void resolve_topics(struct exchange *x)
 static void out_ack_error(const struct exchange *x, int error)
 {
 	out_error(x->q, error);
-	if (error == ERROR_INVALID_RECORD_STATE)
+	if (error == ERROR_INVALID_RECORD_STATE && x->renews && !x->may_renew)
+		out_str(x->q, "the group has " SHARE_RENEWS "=false");
+	else if (error == ERROR_INVALID_RECORD_STATE)
 		out_str(x->q, "a record is not leased to this member; its lock may have expired");
 	else
 		out_str(x->q, error == ERROR_REQUEST_TIMED_OUT ? x->ack_why.detail : NULL);
@@ -305,6 +307,7 @@ static int authorize(struct exchange *x, const struct share_head *h)
 		return error;
 	error = share_group_read(x->q, h->group.name, &config, &r);
 	x->lease_ms = share_lease_ms(&config);
+	x->may_renew = !word_is(text_setting(&config, SHARE_RENEWS), "false");
 	buf_fini(&config);
 	return error == ERROR_GROUP_AUTHORIZATION_FAILED ? error : ERROR_NONE;
 }

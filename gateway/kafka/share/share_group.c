@@ -114,15 +114,25 @@ static void set_label(const struct call *q, const struct group_ref *g)
 	buf_fini(&change);
 }
 
+int share_group_mkdir(const struct call *q, const struct group_ref *g, struct refusal *r)
+{
+	const struct mount *m = &client_of(q)->kafka->mount;
+
+	if (mount_mkdir(m, r, "groups/%s", g->name) || r->err == EEXIST)
+		return ERROR_NONE;
+	/* A bucket mount stays read-only, so its clients must not retry. */
+	return error_of_group(r->err == EROFS && is_bucket_mount(m) ? EPERM : r->err);
+}
+
 static int make_queue(const struct call *q, const struct group_ref *g, struct refusal *r)
 {
 	const struct mount *m = &client_of(q)->kafka->mount;
 	struct buf text = { 0 };
+	int error = share_group_mkdir(q, g, r);
 	bool good;
 
-	/* A bucket mount stays read-only, so its clients must not retry. */
-	if (!mount_mkdir(m, r, "groups/%s", g->name) && r->err != EEXIST)
-		return error_of_group(r->err == EROFS && is_bucket_mount(m) ? EPERM : r->err);
+	if (error)
+		return error;
 	share_put_defaults(g->name, &text);
 	good = !buf_err(&text) && mount_write(m, &text, r, "groups/%s/config", g->name);
 	buf_fini(&text);

@@ -28,6 +28,8 @@ int share_group_read(const struct call *q, const char *group, struct buf *ret_co
 		     struct refusal *r);
 /* Succeeds if the group is a queue or can become one. */
 int share_group_check(const struct call *q, const char *group, struct refusal *r);
+/* Creates the group if it is missing, without making it a queue. */
+int share_group_mkdir(const struct call *q, const struct group_ref *g, struct refusal *r);
 /* Makes a missing or unused group a queue with Kafka's defaults. */
 int share_group_create(const struct call *q, const struct group_ref *g, struct refusal *r);
 

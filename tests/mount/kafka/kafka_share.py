@@ -198,7 +198,7 @@ def offsets():
 
 def settings():
     for bad in ({"auto_offset_reset": "latest\nmode=group"}, {"record_lock_duration_ms": 0},
-                {"delivery_count_limit": "-1"}, {"heartbeat_interval_ms": 7}, {"none": 1}):
+                {"delivery_count_limit": "-1"}, {"heartbeat_interval_ms": 0}, {"none": 1}):
         assert_eq(BAD_CONFIG, c.configure("unset", **bad), bad)
     assert not os.path.exists(group("unset"))
     results = c.call("DescribeConfigs", 4, Resources=[
