@@ -13,6 +13,7 @@
 
 #include "base/limits.h"
 #include "quota/limiter.h"
+#include "quota/memory.h"
 #include "replication/part.h"
 
 struct be_caller {
@@ -138,6 +139,7 @@ struct backend {
 	const struct link_backend *links;
 	struct parts *parts;
 	struct limiter *limiter;
+	struct memory *memory;
 	struct timers *timers;
 	struct streams *streams;      /* protocol/stream.h */
 	int64_t (*now_ms)(void *ctx); /* CLOCK_REALTIME */

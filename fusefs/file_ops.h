@@ -49,6 +49,8 @@ struct file_ops {
 	int (*drain)(struct fs *fs, struct handle *h, struct be_why *why);
 	/* Frees handle.priv. Also called after open() or resume() has failed. */
 	void (*release)(struct fs *fs, struct handle *h);
+	/* The memory of handle.priv, if a client can make it large (file_memory.h). */
+	size_t (*bytes)(const struct handle *h);
 
 	/* ---- Requests ---- */
 	/* Default for both: EBADF. */

@@ -8,6 +8,7 @@
 
 #include "base/identity.h"
 #include "base/log.h"
+#include "fusefs/file_memory.h"
 #include "fusefs/transactions/transaction_guard.h"
 #include "fusefs/watch/watch.h"
 #include "fusefs/write/lost_writes.h"
@@ -172,6 +173,7 @@ struct parked *park(struct fs *fs, fuse_req_t req, enum park_kind kind, struct h
 	memset(p, 0, sizeof(*p));
 	p->uid = uid;
 	tally_add(&fs->user_parked, uid, 1);
+	file_memory_set(fs, uid, &p->charged, fs->message ? 2 * fs->message->size : 0);
 	p->done.done = on_parked_done;
 	p->fs = fs;
 	p->magic = PARKED_MAGIC;
@@ -191,6 +193,7 @@ void unpark(struct fs *fs, struct parked *p)
 	PRE(p->magic == PARKED_MAGIC && !p->req);
 	relay_unpark(fs, p->relay_place);
 	tally_subtract(&fs->user_parked, p->uid, 1);
+	file_memory_set(fs, p->uid, &p->charged, 0);
 	free(p->message);
 	free(p->why);
 	gathered_fini(&p->gathered);

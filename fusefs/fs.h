@@ -275,6 +275,7 @@ struct handle {
 
 	struct waiter poll_wait;
 	struct fuse_pollhandle *poll;
+	size_t charged;	    /* file_memory.h */
 	struct list parked; /* this handle's parked requests */
 };
 
@@ -312,6 +313,7 @@ struct parked {
 	struct gathered gathered;
 	struct buf text; /* owned; the content of a link's file, or a command for the link */
 	int err;
+	size_t charged; /* file_memory.h */
 	uint32_t relay_place;
 	uint32_t uid;		    /* of the request */
 	struct limiter_waiter turn; /* PARK_REDO: throttle.h */
@@ -402,6 +404,7 @@ struct fs {
 	uint32_t idle_cnt;
 	uint64_t shared_nodes[SHARED_NODE_CNT]; /* node ids by the hash of topic and name */
 	struct tally user_handles, user_parked;
+	struct tally user_bytes; /* file_memory.h */
 	struct remover removers[REMOVER_CNT];
 	unsigned remover_next;
 	uint32_t uid, gid;	    /* of the mount's own directories */

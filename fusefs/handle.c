@@ -1,5 +1,6 @@
 #include "fusefs/backend_groups.h"
 #include "fusefs/backend_topics.h"
+#include "fusefs/file_memory.h"
 #include "fusefs/file_ops.h"
 #include "fusefs/read/inode_size.h"
 #include "fusefs/read/render.h"
@@ -151,6 +152,7 @@ void handle_free(struct fs *fs, struct handle *h)
 	if (h->group)
 		fs->groups->unref(fs->groups->ctx, h->group);
 	tally_subtract(&fs->user_handles, h->uid, 1);
+	file_memory_set(fs, h->uid, &h->charged, 0);
 	h->magic = 0;
 	free(h);
 }

@@ -10,6 +10,8 @@
  * served from memory. */
 struct listing {
 	uint64_t fh; /* its key in fs->dirs */
+	uint32_t uid;
+	size_t charged; /* file_memory.h */
 	struct buf text;
 	size_t next; /* the position after the last entry that was returned */
 };

@@ -1,6 +1,7 @@
 # The FUSE session, names, open files and parked requests.
 FOLDERS += fusefs
-fusefs_SRC := attr.c caller.c errors.c file_ops.c fs.c handle.c listing.c lock.c mount.c \
+fusefs_SRC := attr.c caller.c errors.c file_memory.c \
+	file_ops.c fs.c handle.c listing.c lock.c mount.c \
 	node.c ops_create.c ops_dir.c ops_file.c ops_name.c ops_read_only.c redo.c session.c \
 	session_process.c slots.c throttle.c trash.c tunnel.c usage_file.c view.c
 fusefs_USES := record replication/part.h protocol fusefs quota

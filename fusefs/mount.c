@@ -146,6 +146,7 @@ void fs_fini(struct fs *fs)
 	lock_free(fs->locks);
 	tally_fini(&fs->user_handles);
 	tally_fini(&fs->user_parked);
+	tally_fini(&fs->user_bytes);
 	free(fs->scratch);
 	fs->scratch = NULL;
 }

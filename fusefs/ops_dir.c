@@ -1,6 +1,7 @@
 /*
  * Opens and reads directories. ops_name.c and group_names.c decide which entries each one has.
  */
+#include "fusefs/file_memory.h"
 #include "fusefs/forward/remote.h"
 #include "fusefs/listing.h"
 #include "fusefs/restart/relay.h"
@@ -11,6 +12,7 @@
 static void listing_free(struct fs *fs, struct listing *l)
 {
 	slots_remove(&fs->dirs, l->fh);
+	file_memory_set(fs, l->uid, &l->charged, 0);
 	buf_fini(&l->text);
 	free(l);
 }
@@ -23,6 +25,20 @@ void ops_free_listings(struct fs *fs)
 		listing_free(fs, l);
 }
 
+/* Even an empty listing counts, because nothing else limits their number. */
+static void charge(struct fs *fs, struct listing *l)
+{
+	file_memory_set(fs, l->uid, &l->charged, KIB + l->text.cap);
+}
+
+static bool lacks_memory(fuse_req_t req, const struct where *w)
+{
+	if (!file_memory_refuses(fs_of(req), fuse_req_ctx(req)->uid, w->kind == NODE_ROOT))
+		return false;
+	fs_refuse(req, -ENOMEM, w, NULL, FILE_MEMORY_TEXT);
+	return true;
+}
+
 static void op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	struct fs *fs = fs_of(req);
@@ -33,6 +49,8 @@ static void op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 		fuse_reply_err(req, ESTALE);
 		return;
 	}
+	if (lacks_memory(req, &w))
+		return;
 	l = calloc(1, sizeof(*l));
 	if (!l || slots_add(&fs->dirs, l, &l->fh)) {
 		free(l);
@@ -41,6 +59,8 @@ static void op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 	}
 	if (fs->relay)
 		fs->relay->m->dir_gen = MAX(fs->relay->m->dir_gen, (uint32_t)(l->fh >> 32));
+	l->uid = fuse_req_ctx(req)->uid;
+	charge(fs, l);
 	fi->fh = l->fh;
 	if (fuse_reply_open(req, fi))
 		listing_free(fs, l);
@@ -94,7 +114,11 @@ static void op_readdir(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
 		remote_list(fs_of(req), req, &w, size, (uint64_t)off);
 		return;
 	}
+	if (!off && node_find(fs_of(req), ino, &w) && lacks_memory(req, &w))
+		return;
 	r = off && l ? 0 : relist(req, l ? l : &once, ino);
+	if (l)
+		charge(fs_of(req), l);
 	l = l ? l : &once;
 	if (r) {
 		buf_fini(&l->text);

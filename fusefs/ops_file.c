@@ -2,6 +2,7 @@
  * Open files: open, read, write, flush, fsync, release, poll, lseek and locks.
  */
 #include "fusefs/backend_groups.h"
+#include "fusefs/file_memory.h"
 #include "fusefs/file_ops.h"
 #include "fusefs/forward/remote.h"
 #include "fusefs/groups/group.h"
@@ -44,6 +45,7 @@ static void answer_open(struct fs *fs, fuse_req_t req, struct handle *h)
 
 	if (h->ops->save)
 		h->ops->save(fs, h);
+	file_memory_update(fs, h->fh);
 	reader_on_open(req, h);
 	if (h->mode == READ_JOIN || (h->kind == NODE_RECEIVE && h->can_write) ||
 	    h->ops == &tunnel_file_ops)
@@ -183,7 +185,9 @@ static int begin(struct fs *fs, fuse_req_t req, struct handle *h, const struct w
 
 	fs_caller(req, &c);
 	h->ops = file_ops_choose(h, w->transaction);
-	r = render_open(fs, h, &c) ? -ENOMEM : h->ops->open(fs, h, w, &c, why);
+	r = file_memory_check_open(fs, h, why);
+	if (!r)
+		r = render_open(fs, h, &c) ? -ENOMEM : h->ops->open(fs, h, w, &c, why);
 	part_may_block(fs->parts, could_block);
 	return r;
 }
@@ -359,6 +363,7 @@ static void op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
 		h->ops->read(fs, req, h, size, (uint64_t)off, flags);
 	else
 		fuse_reply_err(req, EBADF);
+	file_memory_update(fs, fi->fh);
 }
 
 /* The table that serves a request. A file that was opened locally is forwarded from the moment
@@ -422,6 +427,7 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t le
 		     struct fuse_file_info *fi)
 {
 	const struct file_write wr = { ino, data, len, (uint64_t)off, fi->flags };
+	struct fs *fs = fs_of(req);
 	struct handle *h = handle_of(req, fi);
 
 	if (h && fi->writepage) {
@@ -431,6 +437,7 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t le
 		rdwr_wrote(h, wr.off, len, wr.flags);
 		if (!held_line_write(req, h, &wr, fi->lock_owner))
 			ops_write(req, h, &wr);
+		file_memory_update(fs, fi->fh);
 	}
 }
 

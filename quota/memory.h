@@ -29,7 +29,7 @@
 enum memory_use {
 	MEMORY_REQUESTS,
 	MEMORY_RESPONSES,
-	MEMORY_STATE, /* groups, queues, resumable producers and fetch sessions */
+	MEMORY_STATE, /* whatever outlives a request, such as groups and open files */
 	MEMORY_USE_CNT,
 };
 #define MEMORY_POOL_CNT MEMORY_STATE
@@ -66,6 +66,7 @@ struct memory {
 	uint64_t limit; /* in bytes; 0: unlimited */
 	struct tally held[MEMORY_USE_CNT];
 	uint64_t events[MEMORY_EVENT_CNT];
+	uint64_t refusals; /* requests that failed because the state could not grow */
 
 	/* Private. */
 	struct memory_pool pools[MEMORY_POOL_CNT];

@@ -274,6 +274,11 @@ int64_t part_done_end(const struct be_partition *p);
 
 MUST_CHECK int parts_new(struct store *s, struct disk *d, const struct part_events *events,
 			 struct parts **ret);
+/* Returns the memory of the pending appends and the remembered producers. While is_short is set, a
+ * partition that remembers many producers rejects new ones with -ENOMEM. */
+uint64_t parts_report_memory(struct parts *all, bool is_short);
+/* Whether so many appends are pending that writers must wait for theirs, even with acks=0 or 1. */
+bool parts_are_congested(const struct parts *all);
 /* Accepts NULL. All partitions must be closed. */
 void parts_free(struct parts *all);
 /* Call this at shutdown before any waiter is freed. No token is completed afterwards. */

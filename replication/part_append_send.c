@@ -20,6 +20,7 @@
 #define REJECTED_RETRY_MS 20
 
 struct pending_append {
+	size_t charged; /* its part of parts.pending_bytes */
 	struct list link;
 	struct append_head head;
 	struct buf data;
@@ -70,6 +71,7 @@ static void pending_free(struct part_replica *pr, struct pending_append *s)
 		all_of(pr)->waiting_cnt--;
 	}
 	list_remove(&s->link);
+	all_of(pr)->pending_bytes -= s->charged;
 	buf_fini(&s->data);
 	free(s);
 }
@@ -308,9 +310,16 @@ static int begin(struct part_replica *pr, struct pending_append *s, struct part_
 			 pr->part->topic->acks != BE_ACKS_ALL;
 	if (s->is_promised)
 		receipts_promise(pr->part);
+	s->charged = sizeof(*s) + s->data.cap;
+	all_of(pr)->pending_bytes += s->charged;
 	list_put(&pr->sendings, &s->link);
 	part_replica_touch(pr);
 	return 0;
+}
+
+bool parts_are_congested(const struct parts *all)
+{
+	return all->lacks_memory && all->pending_bytes > MIB;
 }
 
 int part_send_lines(struct be_partition *p, const struct iovec *iov, int iov_cnt, size_t len,

@@ -6,6 +6,7 @@
 #include "replication/part_impl.h"
 
 #include "base/assert.h"
+#include "base/log.h"
 #include "base/producer_id.h"
 #include "replication/core/senders.h"
 #include "store/sequences_log.h"
@@ -19,6 +20,42 @@
 #define SEARCH_MIN 1000
 #define SEARCH_MAX_CLIENT 100000
 #define SEARCH_MAX_BROKER 10000000
+/* A partition accepts this many producers even without spare memory. */
+#define SENDERS_MIN 256U
+#define NO_ROOM_TEXT                                                                               \
+	"too many producers are remembered; raise memory.budget.bytes, or lower "                  \
+	"producer.id.expiration.ms"
+
+uint64_t parts_report_memory(struct parts *all, bool is_short)
+{
+	all->lacks_memory = is_short;
+	return all->pending_bytes + all->sender_cnt * (sizeof(struct sender) + 3 * sizeof(void *));
+}
+
+static void expire(struct be_partition *p)
+{
+	struct parts *all = p->topic->all;
+	struct sequences_expiry e = store_sequences_expiry(all->store, p->log);
+
+	all->sender_cnt -= p->sequences->cnt;
+	sequences_expire(p->sequences, &e);
+	all->sender_cnt += p->sequences->cnt;
+}
+
+/* Forgetting a producer early would let its retries through, so a new one has to wait. */
+static bool has_room(struct be_partition *p)
+{
+	unsigned cnt = p->sequences->cnt;
+
+	if (!p->topic->all->lacks_memory || cnt < SENDERS_MIN)
+		return true;
+	expire(p);
+	if (p->sequences->cnt < cnt)
+		return true;
+	LOG_AT(LOG_WARN, p->topic->name, -ENOMEM,
+	       "partition %u rejects new idempotent producers: %s", p->number, NO_ROOM_TEXT);
+	return false;
+}
 
 static int load(struct be_partition *p)
 {
@@ -42,6 +79,7 @@ static int load(struct be_partition *p)
 			p->sequences->v[i]->used_ms =
 				p->topic->all->events.now_ms(p->topic->all->events.ctx);
 	p->has_sequences = true;
+	p->topic->all->sender_cnt += p->sequences->cnt;
 	return 0;
 }
 
@@ -183,7 +221,7 @@ static int check_idempotent(struct be_partition *p, const struct append_head *h,
 		return -ERANGE;
 	switch (verdict) {
 	case SEQUENCE_NEXT:
-		return 0;
+		return s || has_room(p) ? 0 : reject(h, -ENOMEM, NO_ROOM_TEXT, why);
 	case SEQUENCE_DUPLICATE:
 		r = locate_stored(p->log, s, h, h->cnt, ret);
 		break;
@@ -316,18 +354,19 @@ void part_once_put(struct be_partition *p, const struct append_head *h,
 				.producer_epoch = producer.epoch };
 	struct sequences *t = p->sequences;
 	const struct sender *s;
+	int r;
 
 	PRE(p->has_sequences && b.cnt);
 	b.base_offset = p->log->next_offset - b.cnt;
 	PRE(b.base_offset >= t->offset);
-	if (sequences_is_expiry_due(t, p->log->next_offset)) {
-		struct sequences_expiry e = store_sequences_expiry(p->topic->all->store, p->log);
-
-		sequences_expire(t, &e);
-	}
+	if (sequences_is_expiry_due(t, p->log->next_offset))
+		expire(p);
 	t->offset = p->log->next_offset;
+	p->topic->all->sender_cnt -= t->cnt;
+	r = sequences_put(t, &b, p->log->mtime_ms);
+	p->topic->all->sender_cnt += t->cnt;
 	/* Without memory, the next append rebuilds the table from the log. */
-	if (sequences_put(t, &b, p->log->mtime_ms)) {
+	if (r) {
 		part_once_forget(p);
 		return;
 	}
@@ -338,6 +377,8 @@ void part_once_put(struct be_partition *p, const struct append_head *h,
 
 void part_once_forget(struct be_partition *p)
 {
+	if (p->sequences && p->has_sequences)
+		p->topic->all->sender_cnt -= p->sequences->cnt;
 	if (p->sequences)
 		sequences_fini(p->sequences);
 	free(p->sequences);

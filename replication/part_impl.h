@@ -109,6 +109,8 @@ struct parts {
 	int32_t term;		/* owner term if `again` is a resumable producer's; otherwise -1 */
 	/* For part_receipts.c. A general loss may concern any partition. */
 	uint32_t loss_cnt, general_loss_cnt;
+	uint64_t pending_bytes, sender_cnt; /* see parts_report_memory() */
+	bool lacks_memory;
 	unsigned waiting_cnt;		/* writers that wait for other brokers */
 	struct receipt_table *receipts; /* borrowed, or NULL */
 	struct list trimmings;		/* for part_trim.c */

@@ -321,6 +321,7 @@ void broker_backend(struct broker *b, struct backend *ret)
 				 .parts = b->host.parts,
 				 .streams = &b->streams,
 				 .limiter = &b->host.limiter,
+				 .memory = &b->host.memory,
 				 .timers = &b->host.timers,
 				 .now_ms = now,
 				 .is_restricted = is_restricted,

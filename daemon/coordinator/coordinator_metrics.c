@@ -150,10 +150,9 @@ void coordinator_metrics(struct coordinator *c, struct buf *out)
 	metrics_family(out, "topicfs_group_commits_fenced", "counter", "",
 		       "Commits rejected as stale.");
 	buf_printf(out, "topicfs_group_commits_fenced_total %llu\n", (unsigned long long)c->fenced);
-	metrics_number(
-		out, "topicfs_state_rejected_requests", "counter", "",
-		"Requests rejected because groups and transactions have used up their memory.",
-		c->host->state_refusals);
+	metrics_number(out, "topicfs_state_rejected_requests", "counter", "",
+		       "Requests rejected because state has used up the memory budget.",
+		       c->host->memory.refusals);
 	metrics_number(out, "topicfs_groups_coordinated", "gauge", "",
 		       "Groups that this broker coordinates.", coordinated_cnt(c));
 	metrics_number(out, "topicfs_groups_unavailable", "gauge", "",

@@ -122,7 +122,6 @@ struct host {
 	struct kafka_place kafka;
 	struct limiter limiter;
 	struct memory memory;
-	uint64_t state_refusals; /* see host_check_state() */
 	/* The clocks, read once per round of the loop: a read costs a tenth of an append. */
 	int64_t now_ms, mono_us;
 	int64_t wall_ms; /* now_ms without the correction of store_stamp_ms() */

@@ -19,7 +19,7 @@ int host_refuse_state(struct host *host, uint32_t uid, const char *path, struct 
 		 "the coordinator has no memory left for the groups, transactions and resumable "
 		 "producers of uid %u: delete some, or raise memory.budget.bytes",
 		 uid);
-	host->state_refusals++;
+	host->memory.refusals++;
 	LOG_AT(LOG_WARN, path, -ENOMEM, "%s", why->text);
 	host->ops->note(host, -ENOMEM, uid, path, why->text);
 	return -ENOMEM;

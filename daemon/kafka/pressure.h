@@ -12,6 +12,7 @@ struct pressure {
 	/* The events that the log has reported, and the earliest time for its next line. */
 	uint64_t logged[PRESSURE_SOURCE_CNT][MEMORY_EVENT_CNT];
 	int64_t next_ms[PRESSURE_SOURCE_CNT];
+	struct state_charge partitions; /* see parts_report_memory(); it belongs to no user */
 };
 
 /* Runs memory_step(), and reports new events in the log and in `errors`. */

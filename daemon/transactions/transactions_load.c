@@ -2,7 +2,7 @@
  * Writes the records of transactional ids, loads ids and intents from the log, and completes
  * interrupted commits at startup.
  */
-#include "daemon/transactions/transactions_impl.h"
+#include "daemon/transactions/transactions_stage.h"
 
 #include "base/log.h"
 #include "daemon/producers/producers.h"
@@ -49,7 +49,12 @@ static void put_id(const struct transactions *all, const struct txn_id *id, stru
 /* The record has the producer's text and sequence numbers, which take more space in memory. */
 static void charge(struct txn_id *id, size_t record_len)
 {
-	host_set_state(id->all->host, &id->charge, id->be.uid, sizeof(*id) + 4 * record_len);
+	const struct txn_producer *p = id->producer;
+	size_t cnt = p ? p->sequences.cnt + p->earlier.cnt : 0;
+
+	/* Each sequence has a copy of its topic's name. */
+	host_set_state(id->all->host, &id->charge, id->be.uid,
+		       sizeof(*id) + 4 * record_len + cnt * TOPIC_NAME_MAX);
 }
 
 static int write_id(struct transactions *all, struct txn_id *id, bool is_end,

@@ -183,6 +183,7 @@ static void group_fsync(struct fs *fs, fuse_req_t req, struct handle *h)
 const struct file_ops group_control_ops = {
 	.open = text_open,
 	.release = text_close,
+	.bytes = text_bytes,
 	.read = text_read,
 	.save = text_put,
 	.resume = text_resume,
@@ -193,6 +194,7 @@ const struct file_ops group_control_ops = {
 const struct file_ops group_config_ops = {
 	.open = text_open,
 	.release = text_close,
+	.bytes = text_bytes,
 	.read = text_read,
 	.save = text_put,
 	.resume = text_resume,

@@ -3,6 +3,7 @@
  * generation and returns its assignment as one line.
  */
 #include "fusefs/backend_groups.h"
+#include "fusefs/file_memory.h"
 #include "fusefs/forward/remote.h"
 #include "fusefs/groups/member.h"
 #include "fusefs/restart/relay.h"
@@ -204,7 +205,10 @@ static void join_write(struct fs *fs, fuse_req_t req, struct handle *h, const st
 	fs_caller(req, &c);
 	member_set_caller(fs, h, &c);
 	text = h->member ? &j->last : &j->first;
-	r = h->has_lost_member ? -EHOSTUNREACH : buf_reserve(text, wr->len);
+	r = wr->len > KIB ? file_memory_check_write(fs, h, (struct word){ wr->data, wr->len }, &why)
+			  : 0;
+	if (!r)
+		r = h->has_lost_member ? -EHOSTUNREACH : buf_reserve(text, wr->len);
 	if (!r)
 		r = fs->groups->member_join(fs->groups->ctx, h->group, wr->data, wr->len, &c, h,
 					    &h->member, &why);
@@ -304,9 +308,17 @@ static void join_hand_over(const struct handle *h, struct handover *state)
 	buf_put(state->join, request->data, request->len);
 }
 
+static size_t join_bytes(const struct handle *h)
+{
+	const struct join *j = h->priv;
+
+	return j->line.cap + j->first.cap + j->last.cap;
+}
+
 const struct file_ops join_file_ops = {
 	.open = join_open,
 	.release = join_close,
+	.bytes = join_bytes,
 	.drain = member_drain,
 	.put_state = join_put_state,
 	.write = join_write,

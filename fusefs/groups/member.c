@@ -651,9 +651,19 @@ static void hand_over(const struct handle *h, struct handover *state)
 	state->is_torn = member_is_half(h);
 }
 
+static size_t member_bytes(const struct handle *h)
+{
+	const struct stream *s = stream_of(h);
+
+	/* The relay has a copy of the text. */
+	return s->text.cap + s->text.len + s->span_cap * sizeof(*s->spans) +
+	       s->held_cnt * sizeof(struct give);
+}
+
 const struct file_ops stream_file_ops = {
 	.open = member_open,
 	.release = member_close,
+	.bytes = member_bytes,
 	.drain = member_drain,
 	.put_state = member_put_state,
 	.is_readable = member_has_more,

@@ -382,9 +382,15 @@ static void put_trailer(struct handle *h, struct buf *out)
 	buf_put_u8(out, false);
 }
 
+static size_t peek_bytes(const struct handle *h)
+{
+	return ((const struct peek *)h->priv)->text.cap;
+}
+
 const struct file_ops peek_file_ops = {
 	.open = peek_open,
 	.release = peek_close,
+	.bytes = peek_bytes,
 	.write = peek_write,
 	.read = consume_begin_read,
 	.forward_read = remote_takes_read,

@@ -542,9 +542,17 @@ static void put_trailer(struct handle *h, struct buf *out)
 	f->is_state_new = false;
 }
 
+static size_t worker_bytes(const struct handle *h)
+{
+	const struct worker_file *f = h->priv;
+
+	return f->text.cap + f->state.cap;
+}
+
 const struct file_ops worker_file_ops = {
 	.open = worker_open,
 	.release = worker_close,
+	.bytes = worker_bytes,
 	.write = worker_write,
 	.is_readable = worker_is_readable,
 	.read = consume_begin_read,

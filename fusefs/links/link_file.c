@@ -205,6 +205,7 @@ static void write_file(struct fs *fs, fuse_req_t req, struct handle *h, const st
 const struct file_ops link_file_ops = {
 	.open = open_file,
 	.release = text_close,
+	.bytes = text_bytes,
 	.read = read_file,
 	.write = write_file,
 	.save = text_put,

@@ -748,6 +748,11 @@ static void close_window_file(struct fs *fs, struct handle *h)
 	window_close(fs, h);
 }
 
+static size_t lines_file_bytes(const struct handle *h)
+{
+	return ((const struct bytes *)h->priv)->run_cap * sizeof(struct run) + range_bytes(h);
+}
+
 const struct file_ops plain_file_ops = {
 	.open = open_plain_file,
 	.release = consume_close,
@@ -762,6 +767,7 @@ const struct file_ops plain_file_ops = {
 const struct file_ops lines_file_ops = {
 	.open = open_lines_file,
 	.release = close_lines_file,
+	.bytes = lines_file_bytes,
 	.read = begin_read,
 	.fsync = produce_fsync,
 	.reopen = reopen_logs,
@@ -776,6 +782,7 @@ const struct file_ops lines_file_ops = {
 const struct file_ops window_file_ops = {
 	.open = open_window_file,
 	.release = close_window_file,
+	.bytes = window_file_bytes,
 	.read = begin_read,
 	.fsync = produce_fsync,
 	.reopen = reopen_logs,

@@ -46,6 +46,13 @@ int range_open(struct handle *h, uint32_t part_cnt, int32_t tid)
 	return 0;
 }
 
+size_t range_bytes(const struct handle *h)
+{
+	const struct range *r = h->range;
+
+	return r ? r->text.cap + r->index.marks.cap + 2 * sizeof(int64_t) * r->index.part_cnt : 0;
+}
+
 void range_close(struct fs *fs, struct handle *h)
 {
 	struct range *r = h->range;

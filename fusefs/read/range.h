@@ -31,6 +31,8 @@ static inline bool range_can_have_size(const struct view *v)
 /* Creates h->range if the file can have a size. tid is the thread that opens it. -ENOMEM. */
 MUST_CHECK int range_open(struct handle *h, uint32_t part_cnt, int32_t tid);
 void range_close(struct fs *fs, struct handle *h);
+/* The memory of the file's range, or 0 if it has none. */
+size_t range_bytes(const struct handle *h);
 /* Implements file_ops.try_read_range(). */
 void range_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
 		unsigned flags, struct parked *p);

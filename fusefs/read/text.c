@@ -398,9 +398,15 @@ uint64_t text_len(struct fs *fs, const struct where *w, uint32_t uid)
 	return len;
 }
 
+size_t text_bytes(const struct handle *h)
+{
+	return ((const struct text *)h->priv)->buf.cap;
+}
+
 const struct file_ops text_file_ops = {
 	.open = text_open,
 	.release = text_close,
+	.bytes = text_bytes,
 	.read = text_read,
 	.save = text_put,
 	.resume = text_resume,

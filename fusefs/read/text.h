@@ -32,6 +32,7 @@ void text_put(struct fs *fs, const struct handle *h);
 void text_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
 	       unsigned flags);
 void text_close(struct fs *fs, struct handle *h);
+size_t text_bytes(const struct handle *h);
 
 /* The position after the last byte of the text. */
 uint64_t text_end(const struct handle *h);

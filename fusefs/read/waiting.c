@@ -3,6 +3,7 @@
  * other requests to have a turn. Each is parked until fs.c retries it or a signal interrupts it.
  */
 #include "fusefs/backend_groups.h"
+#include "fusefs/file_memory.h"
 #include "fusefs/file_ops.h"
 #include "fusefs/permission/permission.h"
 
@@ -301,6 +302,7 @@ static bool open_again(struct fs *fs, fuse_req_t req, struct handle *h, size_t s
 void consume_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
 		  unsigned flags, struct parked *p)
 {
+	const uint64_t fh = h->fh;
 	bool was; /* saved because one read may wake another */
 	struct be_why why;
 
@@ -319,11 +321,17 @@ void consume_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, 
 	}
 	if (h->ops->forward_read && h->ops->forward_read(fs, req, h, size, off, flags, p))
 		return;
+	if (h->ops->bytes && h->mode != READ_JOIN &&
+	    file_memory_refuses(fs, h->uid, h->charged >= size)) {
+		consume_fail(fs, req, h, p, -ENOMEM, FILE_MEMORY_TEXT);
+		return;
+	}
 	if (h->is_resumed && !open_again(fs, req, h, size, off, flags, p))
 		return;
 	was = part_may_block(fs->parts, p && p->tries >= DISK_MISSES_MAX);
 	(h->range ? h->ops->try_read_range : h->ops->try_read)(fs, req, h, size, off, flags, p);
 	part_may_block(fs->parts, was);
+	file_memory_update(fs, fh);
 }
 
 void consume_begin_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,

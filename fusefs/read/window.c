@@ -30,6 +30,14 @@
 /* A window is cut down to STREAM_WINDOW_BYTES when it has grown to this. */
 #define WINDOW_CUT (2 * STREAM_WINDOW_BYTES)
 
+size_t window_file_bytes(const struct handle *h)
+{
+	const struct window *w = window_of(h);
+
+	return w->text.cap + w->feed_cnt * sizeof(*w->feeds) + w->mark_cap * sizeof(*w->marks) +
+	       range_bytes(h);
+}
+
 void window_close(struct fs *fs, struct handle *h)
 {
 	struct window *w = window_of(h);

@@ -58,6 +58,7 @@ bool window_put_wire(struct handle *h, const struct feed *f, int32_t epoch, cons
 /* Batch format: tells a stream that compaction removed the records from f->next to the log end. */
 MUST_CHECK int window_put_gap(struct handle *h, struct feed *f);
 void window_close(struct fs *fs, struct handle *h);
+size_t window_file_bytes(const struct handle *h);
 
 /* window_range.c */
 extern const struct range_reader window_range_reader;

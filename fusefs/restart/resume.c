@@ -7,6 +7,7 @@
  */
 #include "fusefs/backend_queues.h"
 #include "fusefs/backend_topics.h"
+#include "fusefs/file_memory.h"
 #include "fusefs/file_ops.h"
 #include "fusefs/forward/remote.h"
 #include "fusefs/read/render.h"
@@ -170,6 +171,7 @@ static int restore_file(struct resume *re, struct relay_file *f)
 		transaction_file_lost(re->fs, h);
 		LOG_AT(LOG_DEBUG, "mount", r, "cannot restore the open file %.200s", f->name);
 	}
+	file_memory_update(re->fs, h->fh);
 	return 0;
 }
 

@@ -213,11 +213,19 @@ static void write_file(struct fs *fs, fuse_req_t req, struct handle *h, const st
 		fs_on_done(fs, &p->done, r, &why);
 }
 
+static size_t file_bytes(const struct handle *h)
+{
+	const struct access_handle *f = h->priv;
+
+	return f->text.cap + f->old.cap + f->hashes.cap;
+}
+
 const struct file_ops access_file_ops = {
 	.open = open_file,
 	.resume = resume_file,
 	.drain = drain_file,
 	.release = release_file,
+	.bytes = file_bytes,
 	.read = read_file,
 	.write = write_file,
 };

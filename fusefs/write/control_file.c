@@ -52,6 +52,7 @@ static void write_control(struct fs *fs, fuse_req_t req, struct handle *h,
 const struct file_ops control_file_ops = {
 	.open = text_open,
 	.release = text_close,
+	.bytes = text_bytes,
 	.read = text_read,
 	.save = text_put,
 	.resume = text_resume,

@@ -8,6 +8,7 @@
 #include "fusefs/write/held_line.h"
 
 #include "base/hash.h"
+#include "fusefs/file_memory.h"
 #include "fusefs/restart/relay_held.h"
 #include "fusefs/session.h"
 #include "fusefs/transactions/transaction_guard.h"
@@ -139,6 +140,14 @@ static void free_line(struct interceptor *i)
 	free(l);
 }
 
+static size_t line_bytes(struct interceptor *i)
+{
+	const struct held_line *l = CONTAINER_OF(i, struct held_line, interceptor);
+
+	/* The relay has a copy of the text. */
+	return l->text.cap + l->text.len + l->rest.cap;
+}
+
 static struct held_line *get_line(struct fs *fs, struct handle *h)
 {
 	struct held_line *l;
@@ -148,10 +157,12 @@ static struct held_line *get_line(struct fs *fs, struct handle *h)
 	l = malloc(sizeof(*l));
 	if (!l)
 		return NULL;
-	*l = (struct held_line){ .interceptor = { .reply = on_reply, .free = free_line },
-				 .fs = fs,
-				 .h = h,
-				 .release.fire = on_released };
+	*l = (struct held_line){
+		.interceptor = { .reply = on_reply, .free = free_line, .bytes = line_bytes },
+		.fs = fs,
+		.h = h,
+		.release.fire = on_released
+	};
 	list_init(&l->link);
 	list_put(&fs->held_lines, &l->link);
 	h->interceptor = &l->interceptor;
@@ -412,6 +423,9 @@ static void split_write(struct held_line *l, struct file_write wr)
 	    rest_len + (l->continues && !l->submits ? l->text.len : 0) > max)
 		fs_refuse_handle(l->interceptor.req, -EMSGSIZE, l->h,
 				 "the line is too long: the limit is %zu bytes", max);
+	else if (rest_len && !l->fs->redo_cnt &&
+		 file_memory_refuses(l->fs, l->h->uid, data.len < KIB))
+		fs_refuse_handle(l->interceptor.req, -ENOMEM, l->h, FILE_MEMORY_TEXT);
 	else if (buf_err(&l->rest) || buf_reserve(&l->text, rest_len))
 		finish(l, -ENOMEM);
 	else if (l->submits)

@@ -12,6 +12,7 @@
 #include "fusefs/write/produce.h"
 
 #include "fusefs/backend_transactions.h"
+#include "fusefs/file_memory.h"
 #include "fusefs/permission/permission.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/write/conditional.h"
@@ -264,6 +265,8 @@ static enum part_until until_of(const struct handle *h)
 
 	if (!shares(h))
 		return h->topic->flush_messages ? PART_COMMITTED : PART_TAKEN;
+	if (parts_are_congested(h->topic->all))
+		return PART_COMMITTED;
 	return acks == BE_ACKS_0 ? PART_TAKEN : acks == BE_ACKS_1 ? PART_WRITTEN : PART_COMMITTED;
 }
 
@@ -311,9 +314,13 @@ static void wait_parked(struct fs *fs, struct parked *p, bool is_known)
 static int write_any(struct fs *fs, struct handle *h, const char *data, size_t len,
 		     struct be_why *why)
 {
-	int r;
+	int r = file_memory_check_write(fs, h, (struct word){ data, len }, why);
 
 	buf_reset(&producer_of(h)->written);
+	if (r) {
+		producer_of(h)->tail_err = has_tail(h) && !is_conditional(h) ? r : 0;
+		return r;
+	}
 	if (is_conditional(h))
 		return conditional_write(fs, h, data, len, why);
 	if (h->kind == NODE_DATA && h->view.format == VIEW_MSG)
@@ -620,12 +627,21 @@ static bool has_answers(struct fs *fs, struct handle *h)
 	return rdwr_has_answers(h);
 }
 
+size_t produce_bytes(const struct handle *h)
+{
+	const struct producer *pr = producer_of(h);
+
+	/* The relay has up to two more copies of the tail. */
+	return pr->tail.cap + pr->old_tail.cap + 2 * pr->tail.len + pr->written.cap;
+}
+
 const struct file_ops produce_file_ops = {
 	.produces = true,
 	.open = produce_open,
 	.flush = produce_flush,
 	.drain = produce_close_tail,
 	.release = produce_close,
+	.bytes = produce_bytes,
 	.write = produce_write,
 	.fsync = produce_fsync,
 	.synced = produce_on_done,

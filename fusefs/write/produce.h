@@ -81,6 +81,7 @@ static inline void produce_clear_tail(struct producer *pr)
 MUST_CHECK int produce_open(struct fs *fs, struct handle *h, const struct where *w,
 			    struct be_caller *c, struct be_why *why);
 void produce_close(struct fs *fs, struct handle *h);
+size_t produce_bytes(const struct handle *h);
 void produce_write(struct fs *fs, fuse_req_t req, struct handle *h, const struct file_write *wr);
 void produce_flush(struct fs *fs, fuse_req_t req, struct handle *h);
 /* Also accepts a read-only file. */

@@ -15,6 +15,7 @@ struct interceptor {
 	fuse_req_t req; /* NULL: none. It is stale while the request waits for a retry. */
 	void (*reply)(struct interceptor *i, int err);
 	void (*free)(struct interceptor *i);
+	size_t (*bytes)(struct interceptor *i);
 };
 
 /* Passes the request's result to h->interceptor. Call it again for a retry. */

@@ -739,9 +739,16 @@ static void schema_file_close(struct fs *fs, struct handle *h)
 	text_close(fs, h);
 }
 
+static size_t schema_file_bytes(const struct handle *h)
+{
+	/* A piece of a schema is never rejected, so the whole draft counts from the start. */
+	return MAX(((const struct schema_text *)h->priv)->text.cap, h->can_write ? MIB : 0);
+}
+
 const struct file_ops schema_file_ops = {
 	.open = schema_file_open,
 	.release = schema_file_close,
+	.bytes = schema_file_bytes,
 	.read = schema_file_read,
 	.save = text_put,
 	.resume = schema_file_resume,
@@ -753,6 +760,7 @@ const struct file_ops schema_file_ops = {
 const struct file_ops subject_config_ops = {
 	.open = text_open,
 	.release = text_close,
+	.bytes = text_bytes,
 	.read = text_read,
 	.save = text_put,
 	.resume = text_resume,

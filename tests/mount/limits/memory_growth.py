@@ -3,16 +3,18 @@
 # The broker stays near the budget, says what it has stopped, still serves a modest client, loses
 # nothing, and has its memory back afterward.
 import errno
-import shutil
+import threading
 
-from t import *
+from three import *
+from clients import Kafka, numbered
+from kafka_wire import Connection
 
 MIB = 1 << 20
 BUDGET = 8 * MIB
 
 
-def used():
-    with open(MNT + "/metrics", encoding="utf-8") as f:
+def used(mount=MNT):
+    with open(mount + "/metrics", encoding="utf-8") as f:
         return int(re.search(r'memory_used_bytes{use="state"} (\d+)', f.read())[1])
 
 
@@ -90,10 +92,115 @@ def leases():
         assert accepted
 
 
+@contextlib.contextmanager
+def many_open(path, flags, use):
+    """Opens and uses the file until that fails. Yields the descriptors that were used."""
+    with contextlib.ExitStack() as stack:
+        fds = []
+
+        def grow(_):
+            fd = os.open(path, flags)
+            stack.callback(close_quietly, fd)
+            use(fd)
+            fds.append(fd)
+        until_refused(grow, 900)
+        yield fds
+
+
+def close_quietly(fd):
+    """An incomplete command or line is reported at its close."""
+    with contextlib.suppress(OSError):
+        os.close(fd)
+
+
+def incomplete_lines():
+    def write_twice(fd):
+        os.write(fd, b"x" * 30000)
+        os.write(fd, b"y" * 1000)
+
+    with many_open(topic("t/0"), os.O_WRONLY | os.O_APPEND, write_twice) as fds:
+        yield
+        for fd in fds:
+            os.write(fd, b"\n")
+    wait_until(lambda: used() < BUDGET // 64)
+    assert_eq(len(fds) * (b"x" * 30000 + b"y" * 1000 + b"\n"), read("t/0"))
+
+
+def held_lines():
+    with many_open(topic("t/config"), os.O_WRONLY, lambda fd: os.write(fd, b"x" * 100000)):
+        yield
+
+
+def acknowledgments():
+    with many_open(topic("t/0.json"), os.O_RDWR | os.O_APPEND,
+                   lambda fd: os.write(fd, b'{"value":"j"}\n' * 2000)):
+        yield
+
+
+def readers():
+    append("t/0", (b"x" * 999 + b"\n") * 300)
+    make_group("g")
+    for path in topic("t/0@0.json"), topic("t/all.json"), group("g/topics/t@peek.json"):
+        with many_open(path, os.O_RDONLY, lambda fd: os.read(fd, 200000)):
+            yield
+        wait_until(lambda: used() < BUDGET // 64)
+
+
+def texts_and_listings():
+    make_topic("wide", 1000)
+    with many_open(topic("wide/status"), os.O_RDONLY, lambda fd: os.read(fd, 1)):
+        yield
+    wait_until(lambda: used() < BUDGET // 64)
+    with many_open(topic("wide"), os.O_RDONLY, os.listdir):
+        yield
+
+
+def idempotent_producers():
+    """Producers that the partition knows continue, and their retries are still recognized."""
+    with Kafka() as kafka:
+        client = Connection(kafka.port)
+        # Open files use most of the budget, to keep the test short.
+        with many_open(topic("modest/0"), os.O_WRONLY | os.O_APPEND,
+                       lambda fd: os.write(fd, b"x" * 30000)):
+            cnt = next(n for n in range(1000) if client.produce(b"t", numbered(0, producer=n)))
+            yield
+            for sequence in 0, 1:
+                assert_eq(0, client.produce(b"t", numbered(sequence, producer=0)))
+            assert_eq(cnt + 1, read("t/0").count(b"\n"))
+        wait_until(lambda: client.produce(b"t", numbered(0, producer=cnt)) == 0)
+        client.close()
+
+
+def check_unacknowledged_appends():
+    """With acks=0 and a leader that does not respond, the writer has to wait in the end."""
+    with Cluster("--set", f"memory.budget.bytes={BUDGET}",
+                 "--set", "broker.session.timeout.ms=12000") as cluster:
+        cluster[1].append("cluster/control", b"create t num.partitions=1 acks=0\n")
+        cluster.wait_in_sync("t")
+        leader = cluster[int(cluster[1].status("t")[0]["leader"])]
+        other, pid = cluster[leader.number % 3 + 1], leader.pid
+        line = b"x" * 99999 + b"\n"
+        other.append("topics/t/0", line)
+        with opened(other.path("topics/t/0"), os.O_WRONLY | os.O_APPEND) as fd:
+            writer = threading.Thread(target=lambda: [os.write(fd, line) for _ in range(499)])
+            os.kill(pid, signal.SIGSTOP)
+            try:
+                writer.start()
+                wait_until(lambda: used(other.mnt) > BUDGET * 3 // 4)
+                assert max(used(other.mnt) for _ in range(100)) < 2 * BUDGET
+            finally:
+                os.kill(pid, signal.SIGCONT)
+            writer.join()
+            os.fsync(fd)
+        assert_eq(500 * len(line), len(other.read("topics/t/0")))
+
+
 allow_log("memory")
-for grower in producer_lines, producers, delayed_jobs, leases:
+for grower in (producer_lines, producers, delayed_jobs, leases, incomplete_lines, held_lines,
+               acknowledgments, readers, texts_and_listings, idempotent_producers):
     print(grower.__name__, flush=True)
-    with Broker("--set", f"memory.budget.bytes={BUDGET}", "--set", "trash.retention.ms=0") as broker:
+    with Broker("--set", f"memory.budget.bytes={BUDGET}",
+                "--set", "trash.retention.ms=0") as broker:
         make_topic("t")
         make_topic("modest")
         make_group("modest", "mode=queue")
@@ -108,3 +215,4 @@ for grower in producer_lines, producers, delayed_jobs, leases:
         os.rmdir(topic("t"))
         wait_until(lambda: used() < BUDGET // 64, what="the memory is free")
     shutil.rmtree(DATA)
+check_unacknowledged_appends()
