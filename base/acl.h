@@ -36,15 +36,18 @@ enum acl_op {
 /* In addition to MAY_READ and the like: the user must be the owner. */
 enum { MAY_OWN = 8 };
 
+struct acl_frozen;
+
 struct acl_object {
 	enum acl_resource type;
 	const char *name; /* borrowed */
 	uint32_t uid, gid, mode;
+	const struct acl_frozen *frozen; /* borrowed; NULL unless it is in the trash */
 };
 
 /* A pointer to a temporary object for anything that has the fields name, uid, gid and mode. */
 #define ACL_OBJECT(type, x)                                                                        \
-	(&(struct acl_object){ (type), (x)->name, (x)->uid, (x)->gid, (x)->mode })
+	(&(struct acl_object){ (type), (x)->name, (x)->uid, (x)->gid, (x)->mode, NULL })
 /* The same for a name that is to be created. */
 #define ACL_NEW(kind, text) (&(struct acl_object){ .type = (kind), .name = (text) })
 

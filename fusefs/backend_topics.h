@@ -4,6 +4,7 @@
 #ifndef TOPICFS_FUSEFS_BACKEND_TOPICS_H
 #define TOPICFS_FUSEFS_BACKEND_TOPICS_H
 
+#include "base/acl.h"
 #include "fusefs/backend.h"
 
 struct be_group;
@@ -34,6 +35,10 @@ struct topic_backend {
 	/* The name of an entry of the trash, which is a topic or a group. NULL past the end. */
 	const char *(*trash_at)(void *ctx, uint32_t idx, struct be_topic **ret_topic,
 				struct be_group **ret_group);
+	/* The index of an entry. It is past the end if there is no such entry. */
+	uint32_t (*trash_find)(void *ctx, const char *entry);
+	/* For acl_object.frozen. Borrowed until the metadata changes. */
+	const struct acl_frozen *(*frozen)(void *ctx, enum acl_resource type, const uint8_t id[16]);
 	int (*restore)(void *ctx, const char *entry, const char *name, const struct be_caller *c,
 		       struct completion *token, struct be_why *why);
 };

@@ -19,17 +19,14 @@ static const char *next_entry(struct fs *fs, enum node_kind dir, uint32_t *idx, 
 
 int trash_look_up(struct fs *fs, enum node_kind dir, const char *name, uint64_t *ret_id)
 {
-	const char *entry;
-	uint32_t idx = 0;
+	uint32_t idx = fs->topics->trash_find(fs->topics->ctx, name);
 	struct where w;
+	const char *entry = next_entry(fs, dir, &idx, &w);
 
-	while ((entry = next_entry(fs, dir, &idx, &w))) {
-		if (strcmp(entry, name) != 0)
-			continue;
-		*ret_id = node_dir_id(w.kind, w.topic ? w.topic->serial : w.group->serial);
-		return 0;
-	}
-	return -ENOENT;
+	if (!entry || strcmp(entry, name) != 0)
+		return -ENOENT;
+	*ret_id = node_dir_id(w.kind, w.topic ? w.topic->serial : w.group->serial);
+	return 0;
 }
 
 void trash_list(fuse_req_t req, struct listing *l, enum node_kind dir)

@@ -32,6 +32,7 @@ void metadata_free_topic(struct metadata_topic *t)
 	topic_config_fini(&t->own);
 	free(t->trash.key);
 	free(t->trash.home);
+	free(t->trash.frozen);
 	free(t->partitions);
 	free(t->remote);
 	metadata_free_mirror(t->mirror);
@@ -45,6 +46,7 @@ void metadata_free_group(struct metadata_group *g)
 	group_config_fini(&g->own);
 	free(g->trash.key);
 	free(g->trash.home);
+	free(g->trash.frozen);
 	free(g);
 }
 
@@ -457,6 +459,8 @@ static void move(struct metadata *md, const struct metadata_cmd *cmd, struct met
 		move_group(md, cmd, ret);
 	else
 		move_topic(md, cmd, ret);
+	ret->is_requested_purge =
+		(cmd->kind == METADATA_PURGE || cmd->kind == METADATA_GROUP_PURGE) && !*cmd->name;
 	if (cmd->kind == METADATA_OVERRIDES ||
 	    (cmd->kind == METADATA_VERSION && !cmd->upgrade.node))
 		for (uint32_t i = 0; i < md->topics.cnt; i++)

@@ -89,6 +89,7 @@ struct trash_state {
 	/* The name that its directories, objects and shards go by, which never changes. NULL stands
 	 * for its current name. */
 	char *home;
+	struct acl_frozen *frozen; /* owned; NULL unless it was deleted since SINCE_SAFE_TRASH */
 };
 
 struct metadata_topic {
@@ -223,6 +224,7 @@ struct metadata_result {
 	/* Partitions of any topic may have changed: their versions say which. Where it is false,
 	 * only those of the topic above may. */
 	bool placements;
+	bool is_requested_purge;     /* it is a purge, and not an eviction */
 	char sentence[SENTENCE_MAX]; /* why refused, else "" */
 };
 
@@ -275,6 +277,13 @@ const struct metadata_topic *metadata_find_home(const struct metadata *md, const
 /* The topics in the trash, and then the groups. Returns false past the end. */
 bool metadata_trash_at(const struct metadata *md, uint32_t idx, struct trash_entry *ret);
 uint32_t metadata_trash_cnt(const struct metadata *md);
+/* The index of the entry with this name, or metadata_trash_cnt(). */
+uint32_t metadata_trash_find(const struct metadata *md, const char *entry);
+/* The most topics that the trash keeps for all owners, and the most groups. */
+uint32_t metadata_trash_max(const struct metadata *md);
+/* The frozen rules of the topic or group with this ID, or NULL. */
+const struct acl_frozen *metadata_frozen(const struct metadata *md, enum acl_resource type,
+					 const uint8_t id[16]);
 /* The idx of the first topic whose name is behind the given one (which need not exist): where a
  * listing that was interrupted there goes on. */
 uint32_t metadata_topic_after(const struct metadata *md, const char *name);

@@ -322,7 +322,7 @@ static const char *resource_of(const struct writer *w)
 {
 	const struct catalog_entry *group = catalog_find_id(&w->md->groups, w->cmd->group_id);
 
-	if (*w->cmd->name)
+	if (*w->cmd->name && strcmp(w->cmd->name, METADATA_EVICTION) != 0)
 		return w->cmd->name;
 	return group ? CONTAINER_OF(group, struct metadata_group, entry)->name
 		     : topic_name(w, w->cmd->topic_id);

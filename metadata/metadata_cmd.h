@@ -350,6 +350,9 @@ static inline bool metadata_cmd_creates_mirror(const struct metadata_cmd *cmd)
 	return cmd->kind == METADATA_CREATE_SET && cmd->link.serial;
 }
 
+/* Since SINCE_SAFE_TRASH, a purge that no user has requested has this name. */
+#define METADATA_EVICTION "/evicted"
+
 static inline bool metadata_kind_is_trash(enum metadata_kind kind)
 {
 	return kind >= METADATA_TRASH && kind <= METADATA_GROUP_PURGE;

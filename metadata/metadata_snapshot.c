@@ -67,7 +67,9 @@
  *   group ends with the fields that metadata_trash.c describes
  *
  *   of version 15, which a cluster writes once it has wire version 11: all of version 14, and each
- *   partition ends with u8 has_synced, u8 flush, i32 trim epoch, i64 trim offset
+ *   partition ends with u8 has_synced, u8 flush, i32 trim epoch, i64 trim offset. The frozen rules
+ *   (access/frozen.h) of each entry of the trash follow last. A single broker writes this version
+ *   only if its trash has entries
  *
  * Otherwise a single broker writes version 2. Version 1 had no groups, and ended with the
  * forwarders; it is still read.
@@ -276,7 +278,7 @@ static int get_tail(struct cursor *c, uint32_t version, struct metadata *md)
 
 static uint32_t version_of(const struct metadata *md)
 {
-	if (md->is_cluster && md->upgrade.version >= SINCE_SURVIVORS)
+	if ((md->is_cluster || metadata_trash_cnt(md)) && md->upgrade.version >= SINCE_SURVIVORS)
 		return SNAPSHOT_VERSION_SURVIVORS;
 	if (md->upgrade.version || md->contract_cnt)
 		return SNAPSHOT_VERSION_FINALIZED;
@@ -384,6 +386,8 @@ void metadata_encode(const struct metadata *md, struct buf *out)
 	if (version >= SNAPSHOT_VERSION_CLUSTER)
 		put_cluster(out, version, md);
 	put_tail(out, version, md);
+	if (version >= SNAPSHOT_VERSION_SURVIVORS)
+		metadata_put_frozen(md, out);
 	if (out->err)
 		return;
 	buf_set_le64(out, start + 8, out->len - start - SNAPSHOT_HEAD_LEN);
@@ -586,7 +590,7 @@ static int get_named(struct cursor *c, struct metadata *md, uint32_t version, ui
 		     int (*get)(struct cursor *, struct metadata *, bool))
 {
 	uint32_t cnt = cur_get_le32(c);
-	int err = cnt > ALL_SHARES(share) + 2 * TRASH_CNT_MAX ? -EBADMSG : 0;
+	int err = cnt > ALL_SHARES(share) + TRASH_STORED_MAX ? -EBADMSG : 0;
 
 	for (uint32_t i = 0; i < cnt && !err; i++)
 		err = get(c, md, version >= SNAPSHOT_VERSION_FINALIZED);
@@ -646,6 +650,8 @@ int metadata_decode(const void *data, size_t len, struct metadata **ret)
 		err = get_cluster(&c, version, md);
 	if (!err && version >= SNAPSHOT_VERSION_SUBJECTS)
 		err = get_tail(&c, version, md);
+	if (!err && version >= SNAPSHOT_VERSION_SURVIVORS)
+		metadata_get_frozen(&c, md);
 	metadata_count_registry(md);
 	if (!err && (c.err || cur_left(&c) || !have_disks(md) ||
 		     (MAX(version, version_of(md)) >= SNAPSHOT_VERSION_EXTENDED &&

@@ -104,6 +104,10 @@ void metadata_move_trash(struct metadata *md, const struct metadata_cmd *cmd,
 /* Gives a new topic another home if its name is the home of an older one. */
 void metadata_choose_home(const struct metadata *md, struct metadata_topic *t);
 void metadata_unlink_topic(struct metadata *md, struct metadata_topic *t);
+/* With this many entries, a deletion fails until the controller has evicted some. */
+#define TRASH_STORED_MAX (2 * ALL_SHARES(TOPIC_CNT_MAX) + TRASH_CNT_MAX)
+void metadata_put_frozen(const struct metadata *md, struct buf *out);
+void metadata_get_frozen(struct cursor *c, struct metadata *md);
 void trash_state_encode(const struct trash_state *s, struct buf *out);
 void trash_state_decode(struct cursor *c, const char *name, struct trash_state *ret);
 

@@ -144,12 +144,22 @@ static int check_create(const struct metadata *md, const struct metadata_cmd *cm
 static int check_unused(const struct metadata *md, const struct metadata_subject *s,
 			char ret_sentence[SENTENCE_MAX])
 {
-	for (uint32_t i = 0; i < metadata_live_topic_cnt(md); i++) {
+	uint32_t cnt = md->upgrade.version >= SINCE_SAFE_TRASH ? md->topics.cnt
+							       : metadata_live_topic_cnt(md);
+
+	for (uint32_t i = 0; i < cnt; i++) {
 		const struct metadata_topic *t = metadata_topic_at(md, i);
 
 		if (!t->own.schema || strcmp(t->own.schema, s->name) != 0)
 			continue;
-		sentence_refuse(ret_sentence,
+		if (t->trash.key)
+			sentence_refuse(
+				ret_sentence,
+				"trash/topics/%s has schema=%s in its config: purge it first",
+				t->trash.key + 1, s->name);
+		else
+			sentence_refuse(
+				ret_sentence,
 				"topic %s has schema=%s in its config: remove that setting first",
 				t->name, s->name);
 		return -EBUSY;

@@ -9,6 +9,7 @@
 #include "metadata/metadata_state.h"
 
 #include "base/name.h"
+#include "metadata/access/frozen.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -48,17 +49,21 @@ bool metadata_trash_at(const struct metadata *md, uint32_t idx, struct trash_ent
 
 	if (idx < topic_cnt) {
 		t = metadata_catalog_topic_at(md, first + idx);
-		*ret = (struct trash_entry){
-			t, t->id, &t->trash, { ACL_TOPIC, t->name, t->uid, t->gid, t->mode }
-		};
+		*ret = (struct trash_entry){ t,
+					     t->id,
+					     &t->trash,
+					     { ACL_TOPIC, t->name, t->uid, t->gid, t->mode,
+					       t->trash.frozen } };
 		return true;
 	}
 	first = catalog_after(&md->groups, KEY_MARK);
 	g = group_of(catalog_at(&md->groups, first + idx - topic_cnt));
 	if (g)
-		*ret = (struct trash_entry){
-			NULL, g->id, &g->trash, { ACL_GROUP, g->name, g->uid, g->gid, g->mode }
-		};
+		*ret = (struct trash_entry){ NULL,
+					     g->id,
+					     &g->trash,
+					     { ACL_GROUP, g->name, g->uid, g->gid, g->mode,
+					       g->trash.frozen } };
 	return g;
 }
 
@@ -66,6 +71,40 @@ uint32_t metadata_trash_cnt(const struct metadata *md)
 {
 	return md->topics.cnt - metadata_live_topic_cnt(md) + md->groups.cnt -
 	       catalog_after(&md->groups, KEY_MARK);
+}
+
+uint32_t metadata_trash_find(const struct metadata *md, const char *entry)
+{
+	const struct catalog *catalogs[] = { &md->topics, &md->groups };
+	char key[TRASH_KEY_LEN];
+	uint32_t idx = 0;
+
+	snprintf(key, sizeof(key), KEY_MARK "%s", entry);
+	for (unsigned i = 0; i < ARRAY_CNT(catalogs); i++) {
+		const struct catalog_entry *e = catalog_find(catalogs[i], key);
+		uint32_t first = catalog_after(catalogs[i], KEY_MARK);
+
+		if (e && !strcmp(e->name + 1, entry))
+			return idx + catalog_after(catalogs[i], key) - 1 - first;
+		idx += catalogs[i]->cnt - first;
+	}
+	return idx;
+}
+
+uint32_t metadata_trash_max(const struct metadata *md)
+{
+	return md->upgrade.version >= SINCE_SAFE_TRASH ? ALL_SHARES(TOPIC_CNT_MAX)
+						       : TRASH_CNT_MAX / 8 * 7;
+}
+
+const struct acl_frozen *metadata_frozen(const struct metadata *md, enum acl_resource type,
+					 const uint8_t id[16])
+{
+	const struct metadata_topic *t = type == ACL_TOPIC ? metadata_catalog_topic(md, id) : NULL;
+	const struct metadata_group *g =
+		type == ACL_GROUP ? group_of(catalog_find_id(&md->groups, id)) : NULL;
+
+	return t ? t->trash.frozen : g ? g->trash.frozen : NULL;
 }
 
 /* ---- Homes ---- */
@@ -179,7 +218,9 @@ int metadata_check_trash(const struct metadata *md, const struct metadata_cmd *c
 		return -EPERM;
 	}
 	/* The controller evicts entries long before this. */
-	if (deletes && metadata_trash_cnt(md) >= 2 * TRASH_CNT_MAX) {
+	if (deletes && metadata_trash_cnt(md) >= (md->upgrade.version >= SINCE_SAFE_TRASH
+							  ? TRASH_STORED_MAX
+							  : 2 * TRASH_CNT_MAX)) {
 		sentence_refuse(ret_message, "the trash is full; try again, or purge it");
 		return -EBUSY;
 	}
@@ -209,10 +250,16 @@ static void flip(const struct metadata *md, const struct metadata_cmd *cmd, stru
 		s->home = fund_strndup(name, TOPIC_NAME_MAX);
 	if (!s->key) {
 		set_key(s, name);
+		if (md->upgrade.version >= SINCE_SAFE_TRASH)
+			s->frozen = acls_freeze(
+				&md->access,
+				metadata_kind_is_group(cmd->kind) ? ACL_GROUP : ACL_TOPIC, name);
 		return;
 	}
 	free(s->key);
+	free(s->frozen);
 	s->key = NULL;
+	s->frozen = NULL;
 	snprintf(name, TOPIC_NAME_MAX + 1, "%s", cmd->name);
 }
 
@@ -244,6 +291,22 @@ void metadata_move_trash(struct metadata *md, const struct metadata_cmd *cmd,
 }
 
 /* ---- Snapshots ---- */
+
+void metadata_put_frozen(const struct metadata *md, struct buf *out)
+{
+	struct trash_entry e;
+
+	for (uint32_t i = 0; metadata_trash_at(md, i, &e); i++)
+		frozen_encode(e.state->frozen, out);
+}
+
+void metadata_get_frozen(struct cursor *c, struct metadata *md)
+{
+	struct trash_entry e;
+
+	for (uint32_t i = 0; metadata_trash_at(md, i, &e); i++)
+		((struct trash_state *)e.state)->frozen = frozen_decode(c);
+}
 
 void trash_state_encode(const struct trash_state *s, struct buf *out)
 {

@@ -30,7 +30,8 @@ metadata/links_CHECKS := link_files mirror_reverse mirrors
 # Users, ACLs and quotas.
 FOLDERS += metadata/access
 PURE += metadata/access
-metadata/access_SRC := access.c acl_binding.c acl_text.c acls.c quota_text.c quotas.c removed.c \
+metadata/access_SRC := frozen.c \
+	access.c acl_binding.c acl_text.c acls.c quota_text.c quotas.c removed.c \
 	scope.c user_change.c users.c
 metadata/access_USES := metadata/catalog.h quota
 metadata/access_TESTS := test_acls.c test_quotas.c test_removed.c test_users.c

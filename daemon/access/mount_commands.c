@@ -1,5 +1,6 @@
 #include "daemon/access/mount_commands.h"
 
+#include "metadata/access/frozen.h"
 #include "metadata/access/scope.h"
 #include "metadata/access/users.h"
 
@@ -12,7 +13,7 @@ struct proposal {
 	bool ignores_others;
 };
 
-#define OBJECT(kind, x) ((struct acl_object){ (kind), (x)->name, (x)->uid, (x)->gid, (x)->mode })
+#define OBJECT(kind, x) (*ACL_OBJECT(kind, x))
 
 static bool may(const struct proposal *p, struct acl_object on, enum acl_op op, unsigned want)
 {
@@ -107,6 +108,7 @@ static bool may_use_trash(const struct proposal *p)
 {
 	const struct metadata_cmd *cmd = p->cmd;
 	struct trash_entry e;
+	struct acl_rule lost;
 
 	for (uint32_t i = 0; metadata_trash_at(p->md, i, &e); i++) {
 		if (e.state->life != cmd->life)
@@ -114,6 +116,7 @@ static bool may_use_trash(const struct proposal *p)
 		return may(p, e.on, ACL_DELETE, MAY_OWN) &&
 		       (cmd->kind == METADATA_GROUP_PURGE ||
 			(may(p, *ACL_NEW(e.on.type, cmd->name), ACL_CREATE, 0) &&
+			 !acls_find_lost_denial(metadata_access(p->md), &e.on, cmd->name, &lost) &&
 			 (!strcmp(cmd->name, e.on.name) || may(p, e.on, ACL_READ, MAY_READ))));
 	}
 	return false;
@@ -121,7 +124,7 @@ static bool may_use_trash(const struct proposal *p)
 
 static struct acl_object deleted_object(const struct metadata_deleted *d)
 {
-	return (struct acl_object){ ACL_SUBJECT, d->subject, d->uid, d->gid, d->mode };
+	return (struct acl_object){ ACL_SUBJECT, d->subject, d->uid, d->gid, d->mode, NULL };
 }
 
 /* A reference keeps a version from being deleted. */

@@ -85,13 +85,14 @@ static int check_removable(const struct metadata *md, const struct metadata_subj
 {
 	const struct metadata_topic *t;
 
-	for (uint32_t i = 0; (t = metadata_live_topic_at(md, i)); i++) {
-		if (!t->own.schema || strcmp(t->own.schema, s->name) != 0)
+	for (uint32_t i = 0; (t = metadata_topic_at(md, i)); i++) {
+		if ((t->trash.key && metadata_version(md) < SINCE_SAFE_TRASH) || !t->own.schema ||
+		    strcmp(t->own.schema, s->name) != 0)
 			continue;
 		sentence_refuse(message,
 				"topic %s has schema=%s in its config: write compatibility= here "
 				"instead",
-				t->name, s->name);
+				t->trash.key ? t->trash.key + 1 : t->name, s->name);
 		return -EBUSY;
 	}
 	return metadata_check_writable(md, s, message);

@@ -478,7 +478,7 @@ static int search(struct draft *d, bool with_deleted, bool by_form, struct found
 		if (!strcmp(old->subject, d->sent->subject) &&
 		    host_allows(&d->b->host, &d->who,
 				&(struct acl_object){ ACL_SUBJECT, old->subject, old->uid, old->gid,
-						      old->mode },
+						      old->mode, NULL },
 				ACL_READ, MAY_READ | MAY_SEARCH))
 			r = is_wanted(d, old->schema, by_form);
 	}

@@ -4,6 +4,7 @@
 #include "base/metrics.h"
 #include "base/time/backoff.h"
 #include "daemon/coordinator/coordinator.h"
+#include "metadata/access/frozen.h"
 #include "net/net.h"
 #include "quota/tally.h"
 #include "store/replica/dropped.h"
@@ -81,18 +82,28 @@ static int check_delete(const struct host *host, const struct trash_entry *e,
 static int restore_entry(struct host *host, const struct trash_entry *e, const char *name,
 			 const struct be_caller *c, struct completion *token, struct be_why *why)
 {
+	struct acl_rule lost;
+
 	if (!*name || !strcmp(name, name_of(e)))
 		name = e->on.name;
 	if (strlen(name) > TOPIC_NAME_MAX) {
 		sentence_refuse(why->text, "a name must be at most %d bytes long", TOPIC_NAME_MAX);
 		return -ENAMETOOLONG;
 	}
-	/* Another name escapes the rules of the original one. */
+	/* Another name may have more allow rules. */
 	if (check_delete(host, e, c, why) ||
 	    host_check_caller(host, c, ACL_NEW(e->on.type, name), ACL_CREATE, 0, why) ||
 	    (strcmp(name, e->on.name) != 0 &&
 	     host_check_caller(host, c, &e->on, ACL_READ, MAY_READ, why)))
 		return -EACCES;
+	if (acls_find_lost_denial(host_access(host), &e->on, name, &lost)) {
+		sentence_refuse(why->text,
+				"the restore would escape a deny rule; first add this to "
+				"cluster/acls: deny %s %s %s %s",
+				lost.principal, acl_op_name(lost.op), acl_resource_name(lost.type),
+				name);
+		return -EACCES;
+	}
 	return propose(host, e, c, name, token, why);
 }
 
@@ -100,9 +111,11 @@ static int restore_entry(struct host *host, const struct trash_entry *e, const c
 static bool find_entry(const struct host *host, const char *text, size_t len,
 		       struct trash_entry *ret, struct be_why *why)
 {
-	for (uint32_t i = 0; metadata_trash_at(md_of(host), i, ret); i++)
-		if (!strncmp(name_of(ret), text, len) && !name_of(ret)[len])
-			return true;
+	char entry[TRASH_KEY_LEN + 1];
+
+	snprintf(entry, sizeof(entry), "%.*s", (int)len, text);
+	if (metadata_trash_at(md_of(host), metadata_trash_find(md_of(host), entry), ret))
+		return true;
 	sentence_refuse(why->text,
 			"the trash has no such entry; see trash/topics and trash/groups");
 	return false;
@@ -478,8 +491,20 @@ static int restore(void *ctx, const char *entry, const char *name, const struct 
 		       : -ENOENT;
 }
 
+static uint32_t find(void *ctx, const char *entry)
+{
+	return metadata_trash_find(md_of(ctx), entry);
+}
+
+static const struct acl_frozen *frozen(void *ctx, enum acl_resource type, const uint8_t id[16])
+{
+	return metadata_frozen(md_of(ctx), type, id);
+}
+
 void trash_backend(struct topic_backend *ret)
 {
 	ret->trash_at = entry_at;
+	ret->trash_find = find;
+	ret->frozen = frozen;
 	ret->restore = restore;
 }

@@ -60,9 +60,9 @@ static int update_index(struct broker *b)
 			add_schema(&all, s->schemas[k], ACL_OBJECT(ACL_SUBJECT, s));
 	}
 	for (d = metadata_deleted_from(md, 0); d; d = metadata_deleted_from(md, d->serial + 1))
-		add_schema(
-			&all, d->schema,
-			&(struct acl_object){ ACL_SUBJECT, d->subject, d->uid, d->gid, d->mode });
+		add_schema(&all, d->schema,
+			   &(struct acl_object){ ACL_SUBJECT, d->subject, d->uid, d->gid, d->mode,
+						 NULL });
 	if (buf_err(&all)) {
 		buf_fini(&all);
 		return -ENOMEM;

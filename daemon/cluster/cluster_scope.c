@@ -40,6 +40,7 @@ static bool may_use_topic(struct cluster *c, const struct id_scope *scope, const
 	if (v->scope_hash != key.scope_hash || v->serial != key.serial ||
 	    v->generation != key.generation || v->op != key.op) {
 		*v = key;
+		on.frozen = metadata_frozen(metalog_state(c->host->meta), ACL_TOPIC, t->id);
 		v->is_allowed = scope_allows(host_access(c->host), scope, NULL, &on, op, want);
 	}
 	return v->is_allowed;

@@ -118,7 +118,7 @@ int letter_topic(struct coordinator *c, struct coord_group *g, const struct be_t
 	struct be_caller owner = { .uid = g->be.uid, .gid = g->be.gid };
 	struct be_why denial;
 	char name[TOPIC_NAME_MAX + 1], sentence[SENTENCE_MAX] = "";
-	struct acl_object dlq = { ACL_TOPIC, name, g->be.uid, g->be.gid, g->be.mode & 0777 };
+	struct acl_object dlq = { ACL_TOPIC, name, g->be.uid, g->be.gid, g->be.mode & 0777, NULL };
 	int r;
 
 	if (!mg)

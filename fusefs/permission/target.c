@@ -1,4 +1,5 @@
 /* Maps each file in the mount to a resource, and its read, write and search to operations. */
+#include "fusefs/backend_topics.h"
 #include "fusefs/permission/permission.h"
 
 #include "fusefs/backend_groups.h"
@@ -62,9 +63,13 @@ static void choose_resource(struct fs *fs, const struct where *w, struct target 
 	if (w->group) {
 		t->on.type = ACL_GROUP;
 		t->on.name = w->group->name;
+		if (w->group->key)
+			t->on.frozen = fs->topics->frozen(fs->topics->ctx, ACL_GROUP, w->group->id);
 	} else if (w->topic) {
 		t->on.type = ACL_TOPIC;
 		t->on.name = w->topic->name;
+		if (w->topic->entry)
+			t->on.frozen = fs->topics->frozen(fs->topics->ctx, ACL_TOPIC, w->topic->id);
 	} else if (w->transaction) {
 		/* A session is called ID@N. */
 		t->on.type = ACL_TRANSACTIONAL_ID;

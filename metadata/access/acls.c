@@ -9,6 +9,7 @@
 #include "base/fund.h"
 #include "base/hash.h"
 #include "base/name.h"
+#include "metadata/access/acls_impl.h"
 #include "metadata/access/copies.h"
 #include "metadata/access/removed.h"
 #include "metadata/access/users.h"
@@ -48,12 +49,6 @@ struct acls {
 	uint32_t rule_cnt;
 	uint32_t prefix_cnts[TOPIC_NAME_MAX + 1]; /* patterns, by the length of their prefix */
 };
-
-#define DENY_SHIFT 16U
-#define DENY_BITS (UINT32_MAX << DENY_SHIFT)
-#define ALLOW_READ_BITS (1U << ACL_ALL | 1U << ACL_READ)
-#define DENY_READ_BITS ((ALLOW_READ_BITS | 1U << ACL_DESCRIBE) << DENY_SHIFT)
-static_assert(ACL_OP_END <= DENY_SHIFT, "allow and deny rules have separate bits");
 
 static uint32_t rule_bit(const struct acl_rule *rule)
 {
@@ -457,6 +452,7 @@ bool acls_has(const struct access *a, const struct acl_rule *rule)
 /* A position in a walk over the grants of some matches. It starts zeroed. */
 struct grant_walk {
 	uint32_t match_idx, grant_idx;
+	uint32_t bits; /* of the last grant */
 };
 
 /* Returns the principal of the next grant that has one of these rules, or NULL. */
@@ -468,23 +464,43 @@ static const char *next_principal(const struct matches *m, struct grant_walk *w,
 		while (w->grant_idx < at->pattern->cnt) {
 			const struct grant *g = &at->pattern->grants[w->grant_idx++];
 
-			if (g->bits & at->mask & bits)
+			w->bits = g->bits & at->mask;
+			if (w->bits & bits)
 				return g->principal;
 		}
 	}
 	return NULL;
 }
 
-void acls_principals(const struct access *a, enum acl_resource type, const char *name,
-		     struct buf *out)
+bool acls_find_grant(const struct access *a, const struct acl_object *on, acl_grant_fn *fn,
+		     void *ctx)
 {
 	struct grant_walk w = { 0 };
 	const char *principal;
 	struct matches m;
+	uint32_t bits;
+
+	find_matches(a, on->type, on->name, &m);
+	while ((principal = next_principal(&m, &w, UINT32_MAX)))
+		if (fn(ctx, principal, w.bits))
+			return true;
+	for (size_t pos = 0; (principal = frozen_next(on->frozen, &pos, &bits));)
+		if (fn(ctx, principal, bits))
+			return true;
+	return false;
+}
+
+uint32_t acls_denied_ops(const struct access *a, enum acl_resource type, const char *name,
+			 const char *principal)
+{
+	uint32_t bits = 0;
+	struct matches m;
 
 	find_matches(a, type, name, &m);
-	while ((principal = next_principal(&m, &w, UINT32_MAX)))
-		buf_put(out, principal, strlen(principal) + 1);
+	for (const struct match *at = m.v; at < m.v + m.cnt; at++)
+		bits |= (bits_of(at->pattern, principal) | bits_of(at->pattern, USER_TYPE "*")) &
+			at->mask;
+	return bits >> DENY_SHIFT;
 }
 
 bool acls_next(const struct access *a, struct acl_walk *w, struct acl_rule *ret)
@@ -572,7 +588,8 @@ enum acl_escape acls_find_escape(const struct access *a, const char *original, c
 
 struct subject {
 	const struct identity *who;
-	const struct access_user *user; /* NULL if the uid is not in the table of users */
+	const struct acl_frozen *frozen; /* takes the place of the table, unless it is NULL */
+	const struct access_user *user;	 /* NULL if the uid is not in the table of users */
 	/* The user's principals. Both are set when by_uid is. */
 	char by_uid[sizeof(USER_TYPE) + 10], by_name[sizeof(USER_TYPE) + ACCESS_USER_NAME_MAX];
 };
@@ -623,12 +640,26 @@ static uint32_t pattern_bits(struct subject *s, const struct pattern *p)
 	return bits | bits_of(p, s->by_uid) | (s->user ? bits_of(p, s->by_name) : 0);
 }
 
+static uint32_t frozen_bits(struct subject *s)
+{
+	uint32_t bits = 0;
+	struct grant g;
+
+	for (size_t pos = 0; (g.principal = (char *)frozen_next(s->frozen, &pos, &g.bits));) {
+		g.gid = (uint32_t)strtoul(strchr(g.principal, ':') + 1, NULL, 10);
+		bits |= pattern_bits(s, &(struct pattern){ .grants = &g, .cnt = 1 });
+	}
+	return bits;
+}
+
 static uint32_t resource_bits(const struct access *a, struct subject *s, enum acl_resource type,
 			      const char *name)
 {
 	uint32_t bits = 0;
 	struct matches m;
 
+	if (s->frozen && type != ACL_CLUSTER)
+		return frozen_bits(s);
 	find_matches(a, type, name, &m);
 	for (unsigned i = 0; i < m.cnt; i++)
 		bits |= pattern_bits(s, m.v[i].pattern) & m.v[i].mask;
@@ -675,8 +706,10 @@ static enum acl_verdict decide_as(const struct access *a, const struct identity 
 
 	s.who = who;
 	s.user = user;
+	s.frozen = on->frozen;
 	*s.by_uid = '\0';
-	if (on->type && acls_cnt(a) && (on->type != ACL_CLUSTER || who->uid != on->uid)) {
+	if (on->type && (acls_cnt(a) || on->frozen) &&
+	    (on->type != ACL_CLUSTER || who->uid != on->uid)) {
 		if (decide_by_rules(a, &s, on->type, on->name, op, &verdict))
 			return verdict;
 		/* As in Kafka, `create` on the cluster is the default for all topics. */
@@ -693,8 +726,8 @@ static enum acl_verdict decide_as(const struct access *a, const struct identity 
 		       : ACL_DENIED_BY_MODE;
 }
 
-enum acl_verdict acls_decide(const struct access *a, const struct identity *who,
-			     const struct acl_object *on, enum acl_op op, unsigned want)
+static enum acl_verdict decide(const struct access *a, const struct identity *who,
+			       const struct acl_object *on, enum acl_op op, unsigned want)
 {
 	const struct access_user *removed;
 	enum acl_verdict verdict;
@@ -713,6 +746,16 @@ enum acl_verdict acls_decide(const struct access *a, const struct identity *who,
 			verdict = former;
 	}
 	return verdict;
+}
+
+enum acl_verdict acls_decide(const struct access *a, const struct identity *who,
+			     const struct acl_object *on, enum acl_op op, unsigned want)
+{
+	enum acl_verdict then = decide(a, who, on, op, want);
+	enum acl_verdict now =
+		on->frozen ? decide(a, who, ACL_OBJECT(on->type, on), op, want) : then;
+
+	return MIN(then, now);
 }
 
 static bool find_team(const struct subject *s, const struct pattern *p, uint32_t *ret)

@@ -55,9 +55,6 @@ struct acl_walk {
 bool acls_next(const struct access *a, struct acl_walk *w, struct acl_rule *ret);
 bool acls_has(const struct access *a, const struct acl_rule *rule);
 uint32_t acls_cnt(const struct access *a);
-/* Appends the principals of the rules for a resource, each with a NUL. They may repeat. */
-void acls_principals(const struct access *a, enum acl_resource type, const char *name,
-		     struct buf *out);
 
 /* acl_text.c: the lines of cluster/acls, such as `allow User:anna read topic billing.*`. */
 

@@ -6,6 +6,7 @@
 #include "metadata/access/scope.h"
 
 #include "metadata/access/acls.h"
+#include "metadata/access/acls_impl.h"
 #include "metadata/access/removed.h"
 #include "metadata/access/users.h"
 
@@ -27,24 +28,17 @@ static void add_id(struct buf *ids, const struct id_list *list, uint32_t id)
 }
 
 /* Users with a name are in the table, which is searched anyway. */
-static void add_principals(struct search *s, enum acl_resource type, const char *name)
+static bool add_principal(void *ctx, const char *principal, uint32_t bits)
 {
-	struct buf found = { 0 };
+	struct search *s = ctx;
+	char *end;
+	uint32_t id = (uint32_t)strtoul(strchr(principal, ':') + 1, &end, 10);
 
-	acls_principals(s->a, type, name, &found);
-	for (size_t pos = 0; pos < found.len && !found.err;) {
-		const char *principal = (const char *)found.data + pos;
-		char *end;
-		uint32_t id = (uint32_t)strtoul(strchr(principal, ':') + 1, &end, 10);
-
-		if (!*end && *principal == 'U')
-			add_id(&s->uids, &s->scope->uids, id);
-		else if (!*end)
-			add_id(&s->gids, &s->scope->gids, id);
-		pos += strlen(principal) + 1;
-	}
-	s->uids.err = s->uids.err ?: found.err;
-	buf_fini(&found);
+	if (!*end && *principal == 'U')
+		add_id(&s->uids, &s->scope->uids, id);
+	else if (!*end)
+		add_id(&s->gids, &s->scope->gids, id);
+	return false;
 }
 
 static bool allows(const struct search *s, const struct identity *who)
@@ -116,9 +110,9 @@ bool scope_allows(const struct access *a, const struct id_scope *scope, const ui
 	add_id(&s.uids, &scope->uids, 0);
 	add_id(&s.uids, &scope->uids, on->uid);
 	add_id(&s.gids, &scope->gids, on->gid);
-	add_principals(&s, on->type, on->name);
+	acls_find_grant(a, on, add_principal, &s);
 	if (op == ACL_CREATE)
-		add_principals(&s, ACL_CLUSTER, ACL_CLUSTER_NAME);
+		acls_find_grant(a, ACL_NEW(ACL_CLUSTER, ACL_CLUSTER_NAME), add_principal, &s);
 	is_allowed = !s.uids.err && !s.gids.err && (uid ? allows_uid(&s, *uid) : allows_any(&s));
 	buf_fini(&s.uids);
 	buf_fini(&s.gids);

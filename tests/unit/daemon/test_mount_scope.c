@@ -76,7 +76,7 @@ static void add_rule(const char *line)
 
 static bool may_read(const char *name, uint32_t uid, uint32_t gid, uint32_t mode)
 {
-	struct acl_object on = { ACL_TOPIC, name, uid, gid, mode };
+	struct acl_object on = { ACL_TOPIC, name, uid, gid, mode, NULL };
 
 	return scope_allows(metadata_access(md), &scope, NULL, &on, ACL_READ, MAY_READ);
 }

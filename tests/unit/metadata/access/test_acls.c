@@ -52,8 +52,8 @@ static void add(const char *line)
 static enum acl_verdict on_topic(const struct identity *who, const char *name, uint32_t mode,
 				 enum acl_op op)
 {
-	return acls_decide(&state, who, &(struct acl_object){ ACL_TOPIC, name, 9, 9, mode }, op,
-			   MAY_READ);
+	return acls_decide(&state, who, &(struct acl_object){ ACL_TOPIC, name, 9, 9, mode, NULL },
+			   op, MAY_READ);
 }
 
 static int teardown(void **unused)

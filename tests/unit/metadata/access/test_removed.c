@@ -106,7 +106,7 @@ struct powers {
 
 static struct powers powers_now(void)
 {
-	static const uint32_t modes[] = { 0700, 0740, 0704, 0744 };
+	static const uint32_t modes[] = { 0700, 0740, 0704, 0744, NULL };
 	struct powers p = { 0 };
 
 	for (uint32_t u = 0; u < IDS; u++) {
@@ -114,8 +114,8 @@ static struct powers powers_now(void)
 		for (uint32_t i = 0; i < 64; i++) {
 			const char name[] = { 't', (char)('1' + i % IDS), '\0' };
 			const struct identity who = { .uid = u + 1, .gid = 1 + i / 4 % IDS };
-			const struct acl_object on = { ACL_TOPIC, name, 9, 1 + i % IDS,
-						       modes[i / 16] };
+			const struct acl_object on = { ACL_TOPIC, name, 9, .gid = 1 + i % IDS,
+						       .mode = modes[i / 16] };
 
 			if (acl_is_allowed(acls_decide(&state, &who, &on, ACL_READ, MAY_READ)))
 				p.allowed[u] |= 1ULL << i;
