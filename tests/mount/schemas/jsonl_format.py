@@ -135,7 +135,7 @@ def check_permissions(anna):
         assert_eq(None, as_user([], last_value))
         assert_eq(anna, as_user([77], last_value))
         os.rmdir(topic("avro"))
-    append("../cluster/control", b"purge all\n")
+        append("../cluster/control", b"purge all\n")
         os.unlink(f"{MNT}/schemas/order/1")
         assert_eq([None, anna], [as_user(groups, last_value) for groups in ([], [77])])
     with open(f"{MNT}/schemas/@deleted") as f:
