@@ -90,14 +90,18 @@ static int check_paths(const struct host *host, const struct be_caller *c, struc
 		       const struct link_settings *old, const struct link_settings *s,
 		       char ret_message[SENTENCE_MAX])
 {
-	text.len = MIN(text.len, strlen(LINK_ANONYMOUS_LINE));
-	if ((!c->uid || c->uid == host_cluster_object(host).uid) &&
-	    !word_is(text, LINK_ANONYMOUS_LINE))
+	bool is_anonymous =
+		word_is((struct word){ text.text, MIN(text.len, strlen(LINK_ANONYMOUS_LINE)) },
+			LINK_ANONYMOUS_LINE);
+	/* A key is not sent, but it would log in at any server that the client chooses. */
+	bool has_secret = sends_file(s) || (is_anonymous && s->text[LINK_SSL_KEY].len);
+
+	if ((!c->uid || c->uid == host_cluster_object(host).uid) && !is_anonymous)
 		return 0;
 	for (unsigned i = 0; i < LINK_SETTING_CNT; i++) {
 		bool is_path = link_setting_is_path(i) && s->text[i].len;
 
-		if (!(is_path || (sends_file(s) && directs_files(i))) ||
+		if (!(is_path || (has_secret && directs_files(i))) ||
 		    (link_setting_table[i].type == SETTING_TEXT
 			     ? !word_compare(s->text[i], old->text[i])
 			     : s->num[i] == old->num[i]))
@@ -106,7 +110,7 @@ static int check_paths(const struct host *host, const struct be_caller *c, struc
 				"only root and the broker's user can set %s%s, and not through a "
 				"gateway without logins",
 				link_setting_table[i].name,
-				is_path ? "" : " while the link has a password or token file");
+				is_path ? "" : " while the link has a file with credentials");
 		return -EACCES;
 	}
 	return 0;

@@ -19,6 +19,8 @@ with Broker(), Web() as web:
     run("echo sasl.password.file=/secret > ../links/l/config")
     refused(403, change({"bootstrap.servers": "127.0.0.1:1"}), "bootstrap.servers")
     assert_eq("/secret", change({"byte.rate": 5}).json["config"]["sasl.password.file"])
+    run("printf '%s\\n' sasl.password.file= ssl.key.location=/key > ../links/l/config")
+    refused(403, change({"bootstrap.servers": "127.0.0.1:1"}), "bootstrap.servers")
 
 home = CASE_DIR + "/home"
 os.mkdir(home)
