@@ -1,9 +1,9 @@
 # How a gateway uses the broker's files, on a mount or through the socket.
 FOLDERS += gateway/client
-gateway/client_SRC := budget.c cgroup.c liveness.c reporter.c \
+gateway/client_SRC := getent.c budget.c cgroup.c liveness.c reporter.c \
 	address.c connect.c endpoint.c listeners.c mount.c mount_kernel.c \
 	mount_socket.c program.c refusal.c scan.c secret_file.c shares.c text.c usage.c user.c
-gateway/client_USES := record protocol quota
+gateway/client_USES := record protocol quota io/bundle.h
 gateway/client_TESTS := test_cgroup.c test_scan.c
 gateway/client_CHECKS := http_publish kafka_topics gateway_hung_broker shares_connections
 

@@ -113,25 +113,48 @@ static void warn_ignored(const char *database, const char *sources, const char *
 	       "ignoring \"%s\" for %s, because %s%s; to use these sources, build topicfs on this "
 	       "host",
 	       sources, database, cause,
-	       strstr(database, "group")
-		       ? "; ACLs that deny their groups do not apply to users in token files"
-		       : "");
+	       strcmp(database, "hosts") ? "; token files get their users from getent instead"
+					 : "");
 }
 
 /* A module gets the archive's version of a library, which may be too old for it. glibc would skip
  * the module silently. */
-static void check_module(const char *database, const char *source)
+static const char *load_error(const char *source)
 {
-	char name[SOURCES_LEN + 16], cause[256];
+	char name[SOURCES_LEN + 16];
 	const char *error;
 
 	snprintf(name, sizeof(name), "libnss_%s.so.2", source);
 	error = dlopen(name, RTLD_NOW) ? NULL : dlerror();
 	/* The error starts with the bare name if the host does not have the module either. */
-	if (!error || !strncmp(error, name, strlen(name)))
+	return error && strncmp(error, name, strlen(name)) != 0 ? error : NULL;
+}
+
+static void check_module(const char *database, const char *source)
+{
+	const char *error = load_error(source);
+	char cause[256];
+
+	if (!error)
 		return;
 	snprintf(cause, sizeof(cause), "its module cannot be loaded (%.200s)", error);
 	warn_ignored(database, source, cause);
+}
+
+bool bundle_misses_accounts(void)
+{
+	char root[PATH_MAX];
+
+	for (size_t i = 0; bundle_root(root) && i < ARRAY_CNT(databases); i++) {
+		char built_in[SOURCES_LEN] = "", modules[SOURCES_LEN] = "", *rest = modules;
+
+		if (strcmp(databases[i].name, "hosts") != 0)
+			read_sources(databases[i].name, built_in, modules);
+		while (*modules && rest)
+			if (has_own_glibc() || load_error(strsep(&rest, " ")))
+				return true;
+	}
+	return false;
 }
 
 void bundle_warn(void)

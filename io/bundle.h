@@ -14,6 +14,8 @@
 void bundle_init(void);
 /* Logs a warning if bundle_init() has disabled a source that /etc/nsswitch.conf names. */
 void bundle_warn(void);
+/* Whether this process cannot use one of the host's sources of users or groups. */
+bool bundle_misses_accounts(void);
 /* Returns the archive's directory, under the name that it had when the process started. */
 bool bundle_root(char ret_path[PATH_MAX]);
 /* Returns the file with the host's trusted authorities. The archive's libraries know only the

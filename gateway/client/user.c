@@ -1,5 +1,11 @@
 #include "gateway/client/user.h"
 
+#include "base/identity.h"
+#include "base/log.h"
+#include "gateway/client/getent.h"
+#include "io/bundle.h"
+
+#include <errno.h>
 #include <grp.h>
 #include <pthread.h>
 #include <pwd.h>
@@ -95,15 +101,41 @@ static bool get_numeric(struct user *u, const char *text)
 	return true;
 }
 
+/* Makes every deny rule for a group apply to the user. */
+static bool add_unknown_groups(struct user *u)
+{
+	gid_t *groups = reallocarray(u->groups, (size_t)u->group_cnt + 1, sizeof(*groups));
+
+	if (!groups)
+		return false;
+	u->groups = groups;
+	u->groups[u->group_cnt++] = IDENTITY_GROUPS_UNKNOWN;
+	LOG_AT(LOG_WARN, u->name, 0,
+	       "getent cannot list this user's groups, so every deny rule for a group applies; "
+	       "install getent, or write UID:GID,... in the token file");
+	return true;
+}
+
+static bool resolve(struct user *u, const char *text)
+{
+	int r = !strchr(text, ':') && bundle_misses_accounts() ? getent_user(text, u) : -ENOENT;
+	const struct passwd *entry;
+
+	if (!r)
+		return true;
+	entry = getpwnam(text);
+	return (entry ? get_account(u, entry) : get_numeric(u, text)) &&
+	       (r == -ENOENT || add_unknown_groups(u));
+}
+
 static struct user *user_new(const char *text)
 {
 	struct user *u = calloc(1, sizeof(*u));
-	const struct passwd *entry = getpwnam(text);
 
 	if (!u)
 		return NULL;
 	u->name = strndup(text, strcspn(text, ":"));
-	if (u->name && (entry ? get_account(u, entry) : get_numeric(u, text)))
+	if (u->name && resolve(u, text))
 		return u;
 	user_free(u);
 	return NULL;
@@ -164,6 +196,9 @@ static const char *take_line(struct users *all, struct tokens *t, char *line)
 	u = get_user(all, name);
 	if (!u)
 		return "no such user on this system; expected TOKEN USER or TOKEN UID[:GID,...]";
+	/* The kernel cannot pass unknown groups to a mount. */
+	if (!u->is_named && u->groups[u->group_cnt - 1] == IDENTITY_GROUPS_UNKNOWN)
+		return "the user's groups are unknown; install getent, or write TOKEN UID:GID,...";
 	/* On the socket, the broker decides who may act as another user. */
 	if (!u->is_named && u->uid != geteuid() && geteuid())
 		return "only root can act as another user";

@@ -67,7 +67,7 @@ def check_groups(root: Root, log: str, has_glibc: bool) -> None:
     """anna is in group 2000 only through an NSS module."""
     root.write("/a/mnt/cluster/acls", "deny Group:2000 read topic t\n", "a")
     client = Client(8080, "a" * 32)
-    assert_eq(403 if has_glibc else 200, client.get("topics/t/messages").status)
+    assert_eq(403, client.get("topics/t/messages").status)
     client.close()
     assert_eq(not has_glibc, 'ignoring "extrausers" for group' in log, log)
 
