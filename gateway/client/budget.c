@@ -65,6 +65,23 @@ void budget_charge(struct budget *b, uint32_t uid, size_t before, size_t after)
 	pthread_mutex_unlock(&b->lock);
 }
 
+bool budget_set_state(struct budget *b, uint32_t uid, size_t *charged, size_t bytes)
+{
+	bool fits;
+
+	if (bytes == *charged)
+		return true;
+	pthread_mutex_lock(&b->lock);
+	fits = bytes < *charged || bytes <= memory_spare_bytes(&b->memory);
+	if (fits) {
+		memory_charge(&b->memory, MEMORY_STATE, uid, bytes);
+		memory_release(&b->memory, MEMORY_STATE, uid, *charged);
+		*charged = bytes;
+	}
+	pthread_mutex_unlock(&b->lock);
+	return fits;
+}
+
 void budget_report(struct budget *b, const char *name, const struct mount *m)
 {
 	uint64_t events[MEMORY_EVENT_CNT];

@@ -25,6 +25,9 @@ int32_t budget_fetch_bytes(struct budget *b, uint32_t uid, int32_t wanted);
 int32_t budget_take(struct budget *b, uint32_t uid, int32_t wanted);
 /* Changes the bytes of a response from `before` to `after`. */
 void budget_charge(struct budget *b, uint32_t uid, size_t before, size_t after);
+/* Changes the charge *charged for state that outlives a request. Returns false, and changes
+ * nothing, if the budget has no room for it to grow. */
+bool budget_set_state(struct budget *b, uint32_t uid, size_t *charged, size_t bytes);
 /* Reports new events in the log, and to the broker unless m is NULL. It limits its own rate. Only
  * one thread may call it. `name` is "kafka" or "http". */
 void budget_report(struct budget *b, const char *name, const struct mount *m);

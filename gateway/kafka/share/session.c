@@ -65,6 +65,7 @@ static void session_free(struct share_session *s)
 		close(s->wake_fd);
 	if (s->descriptors)
 		shares_give_back(s->descriptors, s->uid, 1);
+	budget_set_state(s->budget, s->uid, &s->charged, 0);
 	buf_fini(&s->member);
 	buf_fini(&s->partitions);
 	buf_fini(&s->topics);
@@ -116,6 +117,7 @@ static struct share_session *add(struct share_sessions *all, const struct client
 
 	if (!s)
 		return NULL;
+	s->budget = c->kafka->budget;
 	s->user = user;
 	s->uid = shares_uid(user);
 	snprintf(s->group, sizeof(s->group), "%s", group);

@@ -39,6 +39,7 @@ struct share_session {
 	const struct user *user;
 	uint32_t uid;		    /* whose share it takes */
 	struct shares *descriptors; /* counts wake_fd; NULL until it does */
+	struct budget *budget;
 	uint64_t random_bits;
 	int wake_fd; /* readable while another request waits for the session */
 	/* For the request that holds the session. */
@@ -46,6 +47,7 @@ struct share_session {
 	unsigned turn;	       /* rotates the topic that is read first */
 	struct buf partitions; /* struct share_key: those that the client fetches */
 	struct buf topics;     /* struct session_topic: all that it has ever named */
+	size_t charged;	       /* to the budget, for these two */
 	int64_t unlimited_ms;  /* when its user was last found to have no byte rate */
 };
 

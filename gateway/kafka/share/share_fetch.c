@@ -314,9 +314,15 @@ static int authorize(struct exchange *x, const struct share_head *h)
 
 static int serve(struct exchange *x, struct share_head *h)
 {
+	struct share_session *s = x->session;
+
 	if (!update_session(x)) {
 		refuse(&h->why, EINVAL, "the session has too many topics or partitions");
 		return ERROR_INVALID_REQUEST;
+	}
+	if (!budget_set_state(s->budget, s->uid, &s->charged, s->partitions.cap + s->topics.cap)) {
+		refuse(&h->why, ENOMEM, "share sessions have used up the gateway's memory budget");
+		return ERROR_SHARE_SESSION_LIMIT_REACHED;
 	}
 	resolve_topics(x);
 	acknowledge_all(x);

@@ -14,7 +14,7 @@ from web import API, Web
 
 MIB = 1 << 20
 PARTITIONS, LINES = 20, 1000
-SESSION_NOT_FOUND = 70
+SESSION_NOT_FOUND, SESSION_LIMIT_REACHED = 70, 133
 
 
 def metric(name):
@@ -91,6 +91,21 @@ def check_share_fetches():
     assert_eq(0, client.configure("q", auto_offset_reset="earliest"))
     leased = Session(client, "q", "m", "t", range(PARTITIONS)).fetch(20000, MaxBytes=16 * MIB)
     assert 0 < len(leased) < LINES, len(leased)
+
+
+def check_share_sessions():
+    """Wide sessions stop at the budget, and leave room for a small one."""
+    def error(member, cnt, epoch=0):
+        partitions = [{"PartitionIndex": i} for i in range(cnt)]
+        return client.call("ShareFetch", 1, GroupId="q", MemberId=member, Epoch=epoch, Topics=[
+            {"TopicId": b"\1" * 16, "Partitions": partitions}] if cnt else [])["ErrorCode"]
+
+    with Kafka("--memory-budget", str(MIB)) as small:
+        client = ShareClient(small.port)
+        assert_eq({0, SESSION_LIMIT_REACHED}, {error(f"wide{i}", 3000) for i in range(20)})
+        assert_eq(0, error("narrow", 1))
+        assert_eq((0, 0), (error("wide0", 0, -1), error("wide1", 0, -1)))
+        assert_eq(0, error("again", 3000))
 
 
 def check_http():
@@ -193,6 +208,7 @@ with Broker("--set", f"memory.budget.bytes={16 * MIB}") as broker:
         check_large_records(is_lent=True)
         check_large_records(is_lent=False)
         check_share_fetches()
+        check_share_sessions()
         check_half_sent_requests()
         check_compressed_pipeline()
         check_growing_session()
