@@ -46,6 +46,11 @@ static const struct kafka_place *gateway(const struct host *host, uint32_t node,
 			     : kafka_place_get(&host->kafka, host->mono_us / 1000);
 }
 
+static const struct kafka_place *last_gateway(const struct host *host, uint32_t node)
+{
+	return host->cluster ? cluster_last_gateway(host->cluster, node) : NULL;
+}
+
 static uint32_t controller(const struct host *host)
 {
 	return cluster_controller(host->cluster);
@@ -134,6 +139,7 @@ const struct host_ops broker_host_ops = {
 	.topic_create = topic_create,
 	.note = note,
 	.gateway = gateway,
+	.last_gateway = last_gateway,
 	.controller = controller,
 	.scope = scope,
 	.forward = cluster_forward,

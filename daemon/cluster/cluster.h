@@ -106,6 +106,7 @@ const char *cluster_refusal(struct cluster *c, uint32_t node);
 void kafka_place_put(const struct kafka_place *p, struct buf *out);
 /* See host_ops.gateway. */
 const struct kafka_place *cluster_gateway(struct cluster *c, uint32_t node, bool *ret_is_down);
+const struct kafka_place *cluster_last_gateway(struct cluster *c, uint32_t node);
 /* Announces the address of this broker's Kafka gateway to all peers. */
 void cluster_tell_kafka(struct cluster *c);
 /* Appends the lines of cluster/brokers. */

@@ -23,6 +23,13 @@ void kafka_place_put(const struct kafka_place *p, struct buf *out)
 		buf_printf(out, " listeners=%s", p->listeners);
 }
 
+const struct kafka_place *cluster_last_gateway(struct cluster *c, uint32_t node)
+{
+	const struct peer *p = cluster_peer(c, node);
+
+	return p && *p->kafka.address ? &p->kafka : NULL;
+}
+
 static void announce(struct cluster *c, uint32_t node)
 {
 	const struct kafka_place *own = &c->host->kafka;

@@ -72,6 +72,8 @@ struct host_ops {
 	/* The addresses of a broker's Kafka gateway, and whether that broker is down. */
 	const struct kafka_place *(*gateway)(const struct host *host, uint32_t node,
 					     bool *ret_is_down);
+	/* The last addresses that another broker has announced, however old, or NULL. */
+	const struct kafka_place *(*last_gateway)(const struct host *host, uint32_t node);
 	/* See cluster_controller(). */
 	uint32_t (*controller)(const struct host *host);
 	/* Sends a forwarded Kafka request or its response; see cluster_forward(). */

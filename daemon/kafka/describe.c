@@ -75,6 +75,8 @@ static bool is_listed(const struct call *q, const struct gateways *all, const st
 {
 	bool lingers = q->key == API_METADATA && (!all->hides_down || g->id == all->self);
 
+	if (all->lists_fenced && g->is_down)
+		return true;
 	return g->place.len && (lingers || !g->is_down);
 }
 
@@ -89,11 +91,11 @@ static void out_brokers(struct call *q, const struct gateways *all)
 		if (!is_listed(q, all, g))
 			continue;
 		out_i32(q, g->id);
-		place_put(q, g->place);
+		place_put(q, g->place.len ? g->place : word_of(":0"));
 		if (q->key != API_METADATA || q->version >= 1)
 			out_str(q, *g->rack ? g->rack : NULL);
 		if (q->key != API_METADATA && q->version >= 2)
-			out_i8(q, 0); /* not fenced */
+			out_i8(q, (int8_t)g->is_down); /* fenced */
 		out_tags(q);
 	}
 }
@@ -140,6 +142,8 @@ void describe_cluster(struct request *r)
 	}
 	if (!describe_get_gateways(r, &all))
 		return;
+	if (q->version >= 2 && in_i8(q))
+		gateways_add_fenced(&all, r->connection);
 	out_i32(q, 0); /* throttle time */
 	out_error(q, ERROR_NONE);
 	out_str(q, NULL);

@@ -54,6 +54,25 @@ int gateways_get(const struct connection *c, struct gateways *ret)
 	return 0;
 }
 
+void gateways_add_fenced(struct gateways *all, const struct connection *c)
+{
+	const struct host *host = c->front->host;
+
+	all->lists_fenced = true;
+	for (struct gateway *g = all->v; g < all->v + all->cnt; g++) {
+		const struct kafka_place *last =
+			g->place.len ? NULL : host->ops->last_gateway(host, (uint32_t)g->id);
+
+		if (!last)
+			continue;
+		g->place = word_of(last->address);
+		place_take_ended(&g->place);
+		if (*c->listener)
+			g->place = place_find_listener(word_of(last->listeners), c->listener);
+		g->is_down |= g->place.len > 0;
+	}
+}
+
 void gateways_fini(struct gateways *all)
 {
 	free(all->v);

@@ -33,10 +33,13 @@ struct gateways {
 	bool is_alone;
 	bool hides_leaders; /* of the partitions from which this broker is cut off */
 	bool hides_down;    /* Metadata omits the other gateways that are down */
+	bool lists_fenced;  /* see gateways_add_fenced() */
 };
 
 /* The gateways as the connection's client sees them. Fails with -ENOMEM. */
 MUST_CHECK int gateways_get(const struct connection *c, struct gateways *ret);
+/* Gives each gateway that is down its last known place, which stays empty if there is none. */
+void gateways_add_fenced(struct gateways *all, const struct connection *c);
 void gateways_fini(struct gateways *all);
 /* Returns NULL if there is no such broker. */
 const struct gateway *gateways_find(const struct gateways *all, uint32_t node);

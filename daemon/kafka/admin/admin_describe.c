@@ -446,7 +446,9 @@ static void describe_broker(struct admin_job *job, struct admin_item *item, stru
 		else
 			add_broker_values(&e, rep->host, &v);
 		add_coarser_units(&e, s->name, rep->host);
-		report_add(rep, &e);
+		/* Kafka omits a throttle that is not set, and its tools cannot parse a null. */
+		if (e.synonym_cnt || !strstr(s->name, ".throttled.rate"))
+			report_add(rep, &e);
 	}
 }
 

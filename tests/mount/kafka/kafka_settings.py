@@ -104,6 +104,7 @@ def check_sources(client):
     assert_eq(BAD_REQUEST, client.describe("2", BROKER))
     assert_eq(BAD_REQUEST, client.alter("1", ("num.partitions", SET, "2"), kind=BROKER))
     assert_eq(BAD_CONFIG, client.alter("g", ("a", SET, "2"), kind=GROUP))
+    assert RATE not in client.describe("1", BROKER)
     assert_eq(0, client.alter("1", (RATE, SET, "5"), kind=BROKER))
     assert_eq(0, client.alter("", (RATE, SET, "6"), kind=BROKER))
     assert_eq([RATE], list(client.describe("", BROKER)))
