@@ -3,7 +3,7 @@
  *
  * Membership is checked when the offsets join the transaction, and not at its commit, which must
  * succeed even after a restart. The next owner of a partition therefore must not start from the
- * committed offset until that transaction has ended. A classic member does not even get its
+ * committed offset until that transaction has ended. A Kafka consumer does not even get its
  * assignment until then, because it may first restore its state from the transaction's topics.
  *
  * Of two commits, the one that arrives later wins, whenever their transactions end. A group numbers
@@ -109,7 +109,8 @@ static void resume_handover(struct coordinator *c, struct coord_group *g)
 {
 	struct roster *roster = &g->kafka.roster;
 
-	roster->is_unwritten |= roster->cnt && roster->state == GROUP_STABLE;
+	roster->is_unwritten |=
+		roster->cnt && (roster->kind == ROSTER_CONSUMER || roster->state == GROUP_STABLE);
 	roster->has_results = true;
 	if (!coord_is_away(c, g))
 		coord_touch(c, g);
@@ -177,7 +178,7 @@ int coord_wait_pending(struct coordinator *c, const struct coord_group *g,
 }
 
 static bool is_any_assigned(const struct coordinator *c, struct cursor entries,
-			    const struct roster_member *m)
+			    const struct roster_member *m, int32_t epoch)
 {
 	const uint8_t *id;
 	uint32_t partition;
@@ -185,7 +186,7 @@ static bool is_any_assigned(const struct coordinator *c, struct cursor entries,
 	while ((id = next_entry(&entries, &partition))) {
 		const struct be_topic *t = host_topic_by_id(c->host, id);
 
-		if (t && roster_has_share(m, t->name, id, partition))
+		if (t && roster_has_share(m, epoch, t->name, id, partition))
 			return true;
 	}
 	return false;
@@ -200,7 +201,7 @@ static bool has_member(const struct roster *roster, uint64_t id_hash)
 }
 
 bool coordinator_delays_handover(struct coordinator *c, struct be_group *g,
-				 const struct roster_member *m)
+				 const struct roster_member *m, int32_t epoch)
 {
 	bool delays = false;
 
@@ -208,7 +209,7 @@ bool coordinator_delays_handover(struct coordinator *c, struct be_group *g,
 		struct pending_offsets *p = LIST_ENTRY(pos, struct pending_offsets, link);
 
 		if (!p->member || p->member == m->id_hash ||
-		    !is_any_assigned(c, entries_of(pos), m))
+		    !is_any_assigned(c, entries_of(pos), m, epoch))
 			continue;
 		delays = true;
 		p->awaited = g;

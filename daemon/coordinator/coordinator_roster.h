@@ -63,10 +63,11 @@ MUST_CHECK int coordinator_prepare_offsets(struct coordinator *c, struct be_grou
 void coordinator_visit_pending(struct coordinator *c, struct be_group *g,
 			       void (*visit)(void *ctx, struct be_topic *t, uint32_t partition),
 			       void *ctx);
-/* Whether another member's unfinished transaction has an offset for one of the member's partitions.
- * If so, coordinator_await_roster() reports its end, and it is aborted if that member has left. */
+/* Whether another member's unfinished transaction has an offset for a partition that the member was
+ * assigned after `epoch`. If so, coordinator_await_roster() reports its end, and it is aborted if
+ * that member has left. */
 bool coordinator_delays_handover(struct coordinator *c, struct be_group *g,
-				 const struct roster_member *m);
+				 const struct roster_member *m, int32_t epoch);
 /* The message for a topic of group_excess_topic(). */
 void coord_explain_excess(const char *topic, struct be_why *why);
 void coordinator_count_fenced(struct coordinator *c);

@@ -334,16 +334,18 @@ static int abortable_error(const struct call *q)
 								  : ERROR_UNKNOWN_PRODUCER_ID;
 }
 
+bool transact_is_streams(const struct call *q)
+{
+	return q->client_id.len &&
+	       memmem(q->client_id.text, q->client_id.len, STREAMS_MARK, strlen(STREAMS_MARK));
+}
+
 /* Kafka Streams survives an expiry only with Kafka's errors, which are fatal for librdkafka. The
  * versions tell them apart, except that older Streams sends the same Produce as librdkafka. */
 static bool expects_fencing(const struct call *q)
 {
-	static const char streams[] = "-StreamThread-";
-
-	if (q->version >= MIN(versions[q->key].fenced, versions[q->key].abortable))
-		return true;
-	return q->key == API_PRODUCE && q->client_id.len &&
-	       memmem(q->client_id.text, q->client_id.len, streams, strlen(streams));
+	return q->version >= MIN(versions[q->key].fenced, versions[q->key].abortable) ||
+	       (q->key == API_PRODUCE && transact_is_streams(q));
 }
 
 static enum txn_expiry expiry_of(const struct request *r, int err)
@@ -366,6 +368,9 @@ int transact_error(const struct request *r, int err)
 	/* The Java client does not expect this error from TxnOffsetCommit. */
 	if (expiry == TXN_ID_EXPIRED && q->key != API_TXN_OFFSET_COMMIT)
 		return ERROR_INVALID_PRODUCER_ID_MAPPING;
+	/* Streams shuts down after an abortable error, but starts a new epoch if it is fenced. */
+	if (err == -ECONNABORTED && transact_is_streams(q))
+		err = -EIDRM;
 	switch (expiry == TXN_NOT_EXPIRED ? err : -EIDRM) {
 	case 0:
 		return ERROR_NONE;

@@ -68,4 +68,8 @@ void transact_limit_response(struct request *r);
 /* The error code for a result, among those that the request's version has. */
 int transact_error(const struct request *r, int err);
 
+/* Kafka Streams has this in the client ID of each producer. */
+#define STREAMS_MARK "-StreamThread-"
+bool transact_is_streams(const struct call *q);
+
 #endif

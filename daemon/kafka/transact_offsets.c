@@ -267,6 +267,9 @@ static void name_sender(struct request *r, const struct offsets_job *o)
 	struct buf words = { 0 };
 
 	sender_put_words(&o->sender, &words);
+	/* The words replace the client ID, and their readers ignore what follows them. */
+	if (transact_is_streams(&r->q))
+		buf_put_str(&words, STREAMS_MARK);
 	r->q.in.err = words.len > INT16_MAX ? -EMSGSIZE : buf_err(&words);
 	if (!r->q.in.err)
 		request_set_client_id(r, word_of_buf(&words));

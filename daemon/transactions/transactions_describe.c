@@ -114,8 +114,12 @@ static void set_start_offsets(const struct txn_stage *st, struct txn_writer *v, 
 static void put_writers(const struct txn_id *id, struct buf *out)
 {
 	const struct txn_producer *p = id->producer;
+	const struct host *host = id->all->host;
 	size_t from = out->len;
 
+	if (!p->stage &&
+	    host->now_ms - id->be.changed_ms > host->options->config.producer_expiration_ms)
+		return;
 	for (uint32_t i = 0; i < p->sequences.cnt + p->earlier.cnt; i++) {
 		bool is_current = i < p->sequences.cnt;
 		const struct txn_sequence *s =

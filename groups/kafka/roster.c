@@ -281,13 +281,15 @@ int roster_check_commit(struct roster *r, const struct roster_request *q, bool i
 	return r->state == GROUP_COMPLETING ? ERROR_REBALANCE_IN_PROGRESS : ERROR_NONE;
 }
 
-bool roster_has_share(const struct roster_member *m, const char *topic, const uint8_t topic_id[16],
-		      uint32_t partition)
+bool roster_has_share(const struct roster_member *m, int32_t epoch, const char *topic,
+		      const uint8_t topic_id[16], uint32_t partition)
 {
 	struct roster_share key = { .name_hash = share_name_hash(topic), .partition = partition };
+	const struct roster_share *s;
 
 	memcpy(key.topic_id, topic_id, 16);
-	return shares_find(&m->shares, &key);
+	s = shares_find(&m->shares, &key);
+	return s && s->since > epoch;
 }
 
 int roster_check_offset(const struct roster_member *m, int32_t epoch, const char *topic,

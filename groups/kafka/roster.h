@@ -178,9 +178,9 @@ struct group_heartbeats roster_heartbeats(const struct roster *r);
 /* Checks the sender of a commit. roster_check_offset() must follow for each partition. */
 int roster_check_commit(struct roster *r, const struct roster_request *q, bool is_transactional,
 			struct roster_member **ret);
-/* Whether the member may be reading the partition. */
-bool roster_has_share(const struct roster_member *m, const char *topic, const uint8_t topic_id[16],
-		      uint32_t partition);
+/* Whether the member was assigned the partition after that epoch, and may be reading it. */
+bool roster_has_share(const struct roster_member *m, int32_t epoch, const char *topic,
+		      const uint8_t topic_id[16], uint32_t partition);
 /* Returns UNKNOWN_TOPIC_ID if the member was assigned an earlier topic of that name. */
 int roster_check_offset(const struct roster_member *m, int32_t epoch, const char *topic,
 			const uint8_t topic_id[16], uint32_t partition);
@@ -219,6 +219,9 @@ bool roster_get_subscribed(const struct roster *r, struct buf *ret);
 int roster_beat(struct roster *r, enum roster_kind protocol, struct roster_request *q);
 /* Returns the epoch for the response to a consumer that has sent `epoch`. */
 int32_t roster_get_epoch(struct roster *r, struct roster_member *m, int32_t epoch);
+/* Like roster_get_epoch(), but the response assigns no new partition. */
+int32_t roster_hold_epoch(struct roster *r, struct roster_member *m,
+			  const struct roster_request *q);
 
 static inline bool share_is_assigned(const struct roster_share *s, int32_t epoch)
 {

@@ -212,6 +212,17 @@ int roster_beat(struct roster *r, enum roster_kind protocol, struct roster_reque
 	return ERROR_NONE;
 }
 
+int32_t roster_hold_epoch(struct roster *r, struct roster_member *m, const struct roster_request *q)
+{
+	int32_t epoch = MAX(q->epoch, m->epoch);
+
+	/* The member cannot learn of a later revocation either, so its time has not begun. */
+	if (m->revoking_ms < INT64_MAX)
+		m->revoking_ms = q->now_ms;
+	roster_tell(r, m, epoch);
+	return epoch;
+}
+
 /* A client reports its partitions only when they change. If it has missed the response that
  * assigned a partition, it would never confirm the revocation, so it gets that assignment first. */
 int32_t roster_get_epoch(struct roster *r, struct roster_member *m, int32_t epoch)

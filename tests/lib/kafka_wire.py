@@ -84,6 +84,8 @@ def fetched(response: bytes, version: int = 4) -> list[DefaultRecordBatch]:
 
 
 class Connection:
+    client_id = b"c"
+
     def __init__(self, port: int, user: str = "", token: str = "", ca_file: str = "") -> None:
         self.socket = socket.create_connection(("127.0.0.1", port), 60)
         if ca_file:
@@ -102,7 +104,7 @@ class Connection:
         return error_at(self.ask(36, 0, sized(f"{acts_as}\0{user}\0{token}".encode())), 0)
 
     def send(self, key: int, version: int, body: bytes) -> None:
-        self.socket.sendall(sized(pack("hhi", key, version, 77) + short(b"c") + body))
+        self.socket.sendall(sized(pack("hhi", key, version, 77) + short(self.client_id) + body))
 
     def receive(self) -> bytes:
         response = answer_of(self.responses)

@@ -169,7 +169,7 @@ static int sync_member(struct group_job *j, const struct roster_request *w, stru
 		return error;
 	if (j->roster->state == GROUP_COMPLETING ||
 	    (!roster_find(j->roster, w, &m) &&
-	     coordinator_delays_handover(j->r->host->groups, j->group, m)))
+	     coordinator_delays_handover(j->r->host->groups, j->group, m, -1)))
 		return group_job_wait_for_roster(j);
 	/* A failover must not undo an abort that has removed pending offsets. */
 	j->has_offsets = true;

@@ -255,6 +255,18 @@ static void out_assignment(struct group_job *j, const struct roster_member *m, i
 	buf_fini(&shares);
 }
 
+/* New partitions wait for the transactions of their previous owners. */
+static int32_t next_epoch(struct group_job *j, const struct beat *b, struct roster_member *m)
+{
+	if (b->protocol == ROSTER_CONSUMER && m->changed > b->w.epoch) {
+		if (coordinator_delays_handover(j->r->host->groups, j->group, m, b->w.epoch))
+			return roster_hold_epoch(j->roster, m, &b->w);
+		/* A failover must not undo an abort that has removed pending offsets. */
+		j->has_offsets = true;
+	}
+	return roster_get_epoch(j->roster, m, b->w.epoch);
+}
+
 static void serve(struct group_job *j)
 {
 	struct call *q = &j->q;
@@ -272,7 +284,7 @@ static void serve(struct group_job *j)
 	error = check_beat(&b) ?: beat(j, &b, &m);
 	if (error)
 		m = NULL;
-	epoch = m ? roster_get_epoch(j->roster, m, b.w.epoch) : error ? 0 : b.w.epoch;
+	epoch = m ? next_epoch(j, &b, m) : error ? 0 : b.w.epoch;
 	has_assignment = m && (epoch != b.w.epoch || b.topic_cnt >= 0);
 	out_i32(q, 0); /* throttle time */
 	out_error(q, error);

@@ -1,16 +1,17 @@
 #!/usr/bin/env python3
-# A classic member gets a partition only after the previous owner's transaction has ended, so the
+# A group member gets a partition only after the previous owner's transaction has ended, so the
 # state that it restores matches its offset (KAFKA-10167). The transaction is aborted if that owner
 # has left, also after a restart and with spread coordinators. Other transactions can still commit.
 import os
 from concurrent.futures import ThreadPoolExecutor
 
-from clients import FENCED, Kafka
-from kafka_group_client import GroupClient, assignment, subscription
+from clients import FENCED, OLD_EPOCH, Kafka
+from kafka_group_client import GroupClient, Subscriber, assignment, subscription
 from kafka_wire import Transactional, settled
 from t import Broker, assert_eq, make_topic, read, wait_until
 from three import Cluster
 
+ABORTABLE = 120
 READS_T = subscription(["t"]), assignment(["t"])
 
 
@@ -68,6 +69,38 @@ def check_live_owner() -> None:
         assert restored.result().endswith(b"live\nlast\n")
 
 
+def check_subscribers(group: str) -> None:
+    c = connect(group)
+    old = Subscriber(c, group, SubscribedTopicNames=["t"])
+    old.wait_for("t")
+    p = stage(group, **old.who())
+    assert_eq(0, old.beat(SubscribedTopicNames=[]))
+    old.wait_for()
+    new = Subscriber(c, group, SubscribedTopicNames=["t"])
+    assert_eq((0, []), (new.beat(), new.owned), "the live owner's transaction is open")
+    assert_eq(0, settled(p.commit))
+    new.wait_for("t")
+    p = stage(group, **new.who())
+    assert_eq((0, 0), (new.beat(MemberEpoch=-1), old.beat(SubscribedTopicNames=["t"])))
+    old.wait_for("t")
+    assert_eq(FENCED, settled(p.commit_v4))
+
+
+def check_streams_is_fenced() -> None:
+    """Streams would shut down after the abortable error that other clients get."""
+    member = connect("app").lead("app", *READS_T)
+    p = stage("app", **member)
+    one.append("transactions/app/control", b"abort\n")
+    assert_eq(ABORTABLE, settled(p.commit_v4))
+    p.via.client_id = b"app-StreamThread-1-producer"
+    assert_eq(OLD_EPOCH, settled(lambda: p.produce(1, b"x")))
+    assert_eq(OLD_EPOCH, settled(lambda: p.via.call(
+        "TxnOffsetCommit", 4, TransactionalId=p.name, ProducerId=p.id, ProducerEpoch=p.epoch,
+        GroupId="app", MemberId=member["member"], GenerationId=member["generation"],
+        Topics=[{"Name": "t", "Partitions": [{}]}])["Topics"][0]["Partitions"][0]["ErrorCode"]))
+    assert_eq(FENCED, settled(p.commit_v4))
+
+
 def crash() -> None:
     broker.kill()
     broker.start()
@@ -85,6 +118,7 @@ with Broker(*NO_DELAY) as broker, Kafka() as kafka:
     check_replaced("crash", crash)
     check_without_member()
     check_live_owner()
+    check_subscribers("subscribers")
 with Cluster(*NO_DELAY) as cluster, Kafka(mount=cluster[1].mnt) as kafka:
     one = cluster[1]
     os.mkdir(one.path("topics/t"))
@@ -92,3 +126,5 @@ with Cluster(*NO_DELAY) as cluster, Kafka(mount=cluster[1].mnt) as kafka:
     one.append("cluster/control", b"spread\n")
     wait_until(lambda: len({p["leader"] for p in one.status("__consumer_offsets")}) == 3, 60)
     check_replaced("spread", reload_all)
+    check_subscribers("subscribers")
+    check_streams_is_fenced()

@@ -4,7 +4,8 @@
 # producer expires. librdkafka recovers if the broker does not know its producer.
 from t import *
 from clients import *
-from kafka_wire import Connection
+from kafka_inspection import Inspector
+from kafka_wire import Connection, Transactional
 
 import confluent_kafka
 
@@ -77,9 +78,9 @@ def test_removed_records():
 
 def test_unknown_producer_resumes():
     def results(*numbers):
-        return [via.produce(b"u", numbered(n), 7) for n in numbers]
+        return [via.produce(b"u", numbered(n, at_ms=now_ms), 7) for n in numbers]
 
-    via = Connection(kafka.port)
+    via, now_ms = Connection(kafka.port), int(time.time() * 1000)
     make_topic("u")
     assert_eq([NOT_LEADER] * 5, results(6, 7, 5, 6, 7), "6 must not overtake 5")
     assert_eq([0, 0, 0, OUT_OF_ORDER], results(5, 6, 7, 9))
@@ -134,5 +135,11 @@ with Broker(*FAST) as broker, Kafka() as kafka:
     test_removed_records()
     test_unknown_producer_resumes()
 with Broker("--set", "producer.id.expiration.ms=2000"), Kafka() as kafka:
+    inspector = Inspector(kafka.port)
+    idle = Transactional(inspector, b"idle")
+    make_topic("idle")
+    assert_eq((0, 0), (idle.begin(), idle.produce(0, b"a", topic=b"idle")))
+    assert_eq((1, 0), (len(inspector.producers("idle", 0)[0]), idle.commit()))
     test_librdkafka_recovers()
+    wait_until(lambda: inspector.producers("idle", 0) == [[]], 30, "its producer ID has expired")
 assert b"is not a topicfs file" not in run(TOPICFS, "verify", DATA, cwd=CASE_DIR)

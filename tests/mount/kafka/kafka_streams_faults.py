@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 # Two instances of a Kafka Streams application with exactly_once_v2 count exactly, and keep running,
-# through a record that outlasts its transaction, a suspension just before a commit, a killed
-# coordinator and expired transactional IDs. The transaction timeout is first below the session
-# timeout, and then above it with spread coordinators.
+# through a record that outlasts its transaction, a suspension just before a commit, an operator's
+# abort, a killed coordinator and expired transactional IDs. The transaction timeout is first below
+# the session timeout, and then above it with spread coordinators.
 import contextlib
 import glob
 import os
@@ -91,6 +91,9 @@ def check(name: str, timeout_ms: int) -> None:
         before = timeout_cnt()
         with app.held_at("slow"):
             app.wait_for(lambda: timeout_cnt() > before, "the transaction has timed out")
+        with app.held_at("suspend"):
+            for txn in os.listdir(c.cluster[1].path("transactions")):
+                c.cluster[1].append(f"transactions/{txn}/control", b"abort\n")
         with app.held_at("suspend"):
             lost = c.cluster[int(c.cluster[1].status("__consumer_offsets")[0]["leader"])]
             lost.restart(kills=True)
