@@ -308,6 +308,8 @@ static int append_numbered(struct be_partition *p, const struct part_payload *wh
 	do
 		r = part_once_look(p, &h, &stored, why);
 	while (r == -EAGAIN);
+	if (!r && stored.is_restored)
+		r = part_once_verify(p, &h, what, &stored);
 	explain_error(p, r, why);
 	if (!r && stored.cnt < cnt) {
 		producer = part_once_producer(&h, &stored);

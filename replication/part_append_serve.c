@@ -139,44 +139,60 @@ static bool get_record(struct cursor *c, struct record *ret)
 	return !c->err;
 }
 
+/* The decoded data of an append. `what` points to one of the other fields. */
+struct decoded {
+	struct part_payload what;
+	struct compressed batch;
+	struct record *recs; /* the caller frees them, even after a failure */
+};
+
+static int decode(const struct append_head *h, const void *data, size_t len, struct decoded *ret)
+{
+	struct cursor c;
+
+	*ret = (struct decoded){ 0 };
+	cur_init(&c, data, len);
+	if (h->is_compressed) {
+		ret->what = (struct part_payload){ .batch = &ret->batch,
+						   .is_unchecked = h->is_restricted };
+		return compressed_get(&c, &ret->batch) || cur_left(&c) || ret->batch.cnt != h->cnt
+			       ? -EBADMSG
+			       : 0;
+	}
+	if (h->cnt > len / RECORD_HEAD_LEN)
+		return -EBADMSG;
+	ret->what.recs = ret->recs = calloc(h->cnt, sizeof(*ret->recs));
+	if (!ret->recs)
+		return -ENOMEM;
+	for (uint32_t i = 0; i < h->cnt; i++)
+		if (!get_record(&c, &ret->recs[i]))
+			return -EBADMSG;
+	return cur_left(&c) ? -EBADMSG : 0;
+}
+
 static int append_records(struct part_replica *pr, const struct append_head *h, const void *data,
 			  size_t len, const struct part_stored *stored, struct plog_appended *done)
 {
 	struct plog_producer producer = part_once_producer(h, stored);
-	struct record *recs;
-	struct cursor c;
-	int r = 0;
+	struct decoded d;
+	int r = decode(h, data, len, &d);
 
-	if (h->cnt > len / RECORD_HEAD_LEN)
-		return -EBADMSG;
-	recs = calloc(h->cnt, sizeof(*recs));
-	if (!recs)
-		return -ENOMEM;
-	cur_init(&c, data, len);
-	for (uint32_t i = 0; !r && i < h->cnt; i++)
-		r = get_record(&c, &recs[i]) ? 0 : -EBADMSG;
-	if (!r && cur_left(&c))
-		r = -EBADMSG;
 	if (!r)
-		r = part_store_payload(pr->part, &(struct part_payload){ .recs = recs },
-				       stored->cnt, h->cnt, &producer, done);
-	free(recs);
+		r = part_store_payload(pr->part, &d.what, stored->cnt, h->cnt, &producer, done);
+	free(d.recs);
 	return r;
 }
 
-static int append_compressed(struct part_replica *pr, const struct append_head *h, const void *data,
-			     size_t len, const struct part_stored *stored,
-			     struct plog_appended *done)
+static int verify_retry(struct part_replica *pr, const struct append_head *h, const void *data,
+			size_t len, struct part_stored *stored)
 {
-	struct plog_producer producer = part_once_producer(h, stored);
-	struct compressed batch;
-	const struct part_payload what = { .batch = &batch, .is_unchecked = h->is_restricted };
-	struct cursor c;
+	struct decoded d;
+	int r = decode(h, data, len, &d);
 
-	cur_init(&c, data, len);
-	if (compressed_get(&c, &batch) || cur_left(&c) || batch.cnt != h->cnt)
-		return -EBADMSG;
-	return part_store_payload(pr->part, &what, stored->cnt, h->cnt, &producer, done);
+	if (!r)
+		r = part_once_verify(pr->part, h, &d.what, stored);
+	free(d.recs);
+	return r;
 }
 
 static int append_lines(struct part_replica *pr, const struct append_head *h, const void *data,
@@ -221,9 +237,8 @@ static int store(struct part_replica *pr, const struct append_head *h, const voi
 	if (!r && h->origin == APPEND_CONDITIONAL)
 		r = part_check_offset(pr->part, h->expected_off, why);
 	if (!r)
-		r = h->is_lines	       ? append_lines(pr, h, data, len, &done)
-		    : h->is_compressed ? append_compressed(pr, h, data, len, stored, &done)
-				       : append_records(pr, h, data, len, stored, &done);
+		r = h->is_lines ? append_lines(pr, h, data, len, &done)
+				: append_records(pr, h, data, len, stored, &done);
 	if (disk_is_full(r) && !*why->text) {
 		part_replica_on_full(pr);
 		r = part_replica_check(pr->part, why);
@@ -260,6 +275,8 @@ int part_lead_take(struct part_replica *pr, const struct append_head *h, const v
 	if (h->term >= 0 && h->term != all_of(pr)->events.term(all_of(pr)->events.ctx, pr->part))
 		return -EAGAIN;
 	r = part_once_look(pr->part, h, &stored, why);
+	if (!r && stored.is_restored)
+		r = verify_retry(pr, h, data, len, &stored);
 	if (!r && stored.cnt < h->cnt)
 		r = store(pr, h, data, len, &stored, ret, why);
 	if (!r && !h->cnt && len) {

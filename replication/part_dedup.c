@@ -103,7 +103,8 @@ static struct sender *find_sender(const struct be_partition *p, const struct app
 	struct sender *found = sequences_find(p->sequences, h->sender);
 	int64_t producer = part_once_sender(p->topic, h->sender);
 
-	if (found || h->origin != APPEND_UNCHECKED || !h->sequence || !p->topic->life)
+	if (found || !p->topic->life ||
+	    h->origin != (h->sequence ? APPEND_UNCHECKED : APPEND_IDEMPOTENT))
 		return found;
 	for (unsigned i = 0; i < p->sequences->cnt; i++) {
 		struct sender *s = p->sequences->v[i];
@@ -115,6 +116,54 @@ static struct sender *find_sender(const struct be_partition *p, const struct app
 			found = s;
 	}
 	return found;
+}
+
+struct comparison {
+	const struct record *sent;
+	const struct part_stored *stored;
+	bool differs, has_own_time;
+};
+
+static bool is_same(const void *a, uint32_t a_len, const void *b, uint32_t b_len)
+{
+	return a_len == b_len && (!a_len || a_len == RECORD_NULL || !memcmp(a, b, a_len));
+}
+
+static int compare_record(void *comparison, const struct batch_head *b, const struct record *rec)
+{
+	struct comparison *c = comparison;
+	const struct record *sent;
+
+	if (rec->offset >= c->stored->end)
+		return 1;
+	sent = &c->sent[rec->offset - c->stored->at.offset];
+	c->has_own_time = sent->timestamp_ms >= 0 && !(b->attr & BATCH_LOG_APPEND_TIME);
+	c->differs = (c->has_own_time && sent->timestamp_ms != rec->timestamp_ms) ||
+		     !is_same(sent->key, sent->key_len, rec->key, rec->key_len) ||
+		     !is_same(sent->value, sent->value_len, rec->value, rec->value_len) ||
+		     !is_same(sent->headers, sent->headers_len, rec->headers, rec->headers_len);
+	return c->differs;
+}
+
+/* Sequence number 0 also begins the new records of a producer that has seen the deletion. Dropping
+ * those would lose them, so only the producer's own timestamps prove that batch to be a retry. */
+int part_once_verify(struct be_partition *p, const struct append_head *h,
+		     const struct part_payload *what, struct part_stored *stored)
+{
+	struct expansion x = { 0 };
+	int r = what->batch ? compressed_records(&x, what->batch) : 0;
+	struct comparison c = { .sent = what->batch ? x.recs : what->recs, .stored = stored };
+	bool was = part_may_block(p->topic->all, true);
+	int64_t next;
+
+	if (!r && stored->at.offset >= p->log->start_offset &&
+	    stored->end - stored->at.offset == h->cnt)
+		r = plog_walk(p->log, stored->at.offset, compare_record, &c, &next);
+	part_may_block(p->topic->all, was);
+	expansion_fini(&x);
+	if (c.differs || (!h->sequence && !c.has_own_time))
+		*stored = (struct part_stored){ 0 };
+	return r == -EIO ? 0 : MIN(r, 0);
 }
 
 /* ---- Finding a stored record ---- */
@@ -304,6 +353,23 @@ static int check_conditional(struct be_partition *p, const struct append_head *h
 	return r == -ENOENT ? 0 : MIN(r, 0);
 }
 
+/* Finds the first batch of a producer among the records from before the topic's restore. */
+static int check_restored(struct be_partition *p, const struct append_head *h,
+			  struct part_stored *ret)
+{
+	const struct sender *s = find_sender(p, h);
+	int r = 0;
+
+	if (!s || s->id == h->sender)
+		return 0;
+	if (!h->sequence && sequences_check(s, 0, h->cnt) == SEQUENCE_DUPLICATE)
+		r = locate_stored(p->log, s, h, h->cnt, ret);
+	if (r)
+		*ret = (struct part_stored){ 0 };
+	ret->is_restored = ret->cnt;
+	return r == -ENOENT ? 0 : r;
+}
+
 int part_once_look(struct be_partition *p, const struct append_head *h, struct part_stored *ret,
 		   struct be_why *why)
 {
@@ -315,6 +381,8 @@ int part_once_look(struct be_partition *p, const struct append_head *h, struct p
 		r = h->origin == APPEND_IDEMPOTENT    ? check_idempotent(p, h, ret, why)
 		    : h->origin == APPEND_CONDITIONAL ? check_conditional(p, h, ret, why)
 						      : check_sender(p, h, ret, why);
+	if (!r && p->topic->life && h->cnt && !h->is_lines)
+		r = check_restored(p, h, ret);
 	part_may_block(p->topic->all, was);
 	POST(r || (ret->cnt <= h->cnt && ret->end <= p->log->next_offset));
 	/* Only an idempotent producer's batch can be completed after a part of it was stored. */

@@ -44,6 +44,7 @@ struct cursor_load {
 
 /* Describes the contents of parts.batches. Serial 0 means that they cannot be reused. */
 struct part_exported {
+	uint32_t max_len;
 	uint64_t serial; /* part_replica.serial */
 	int32_t epoch;
 	int64_t offset, next; /* the range of offsets */
@@ -218,7 +219,8 @@ void parts_flush_free(struct parts *all);
 struct part_stored {
 	uint32_t cnt; /* number of leading records; 0: none */
 	struct part_appended at;
-	int64_t end; /* the offset after them */
+	int64_t end;	  /* the offset after them */
+	bool is_restored; /* they precede the topic's restore, so part_once_verify() must follow */
 };
 /*
  * Checks the sequence numbers of an append. On success the caller appends the records that are not
@@ -228,6 +230,9 @@ struct part_stored {
  */
 MUST_CHECK int part_once_look(struct be_partition *p, const struct append_head *h,
 			      struct part_stored *ret, struct be_why *why);
+/* Clears *stored if its records only have the same sequence numbers as these. May block. */
+MUST_CHECK int part_once_verify(struct be_partition *p, const struct append_head *h,
+				const struct part_payload *what, struct part_stored *stored);
 /* The producer fields for the batch that holds the rest of the append. */
 struct plog_producer part_once_producer(const struct append_head *h,
 					const struct part_stored *stored);
