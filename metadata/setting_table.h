@@ -359,6 +359,12 @@
 	  AS_NUM(MS, 0, INT32_MAX, 0), \
 	  .help = "How long the first rebalance of an empty classic Kafka group waits after" \
 		  " each new member, up to the rebalance timeout") \
+	X(classic_max_size, "group.max.size", AS_NUM(COUNT, 1, INT32_MAX, INT32_MAX), \
+	  .help = "Maximum number of Kafka consumers in a group of the classic protocol") \
+	X(consumer_max_size, "group.consumer.max.size", AS_NUM(COUNT, 1, INT32_MAX, INT32_MAX), \
+	  .help = "Maximum number of Kafka consumers in a group of the consumer protocol") \
+	X(share_max_size, "group.share.max.size", AS_NUM(COUNT, 1, INT32_MAX, INT32_MAX), \
+	  .help = "Maximum number of Kafka consumers in a group of the share protocol") \
 	X(producer_expiration_ms, "producer.id.expiration.ms", \
 	  AS_NUM(MS, 1, INT64_MAX, 7 * SETTING_DAY), \
 	  .help = "Forget a resumable or idempotent producer after it is idle for this long") \

@@ -104,10 +104,11 @@ int roster_set_texts(struct roster *r, struct roster_member *m, const struct wor
 int roster_add(struct roster *r, enum roster_kind protocol, const struct roster_request *q,
 	       struct roster_member **ret)
 {
+	int64_t max_size = q->max_size[r->kind];
 	struct roster_member *m;
 	int error;
 
-	if (r->cnt == GROUP_MEMBER_MAX)
+	if (r->cnt == GROUP_MEMBER_MAX || (max_size && r->cnt >= max_size))
 		return ERROR_GROUP_MAX_SIZE_REACHED;
 	m = malloc(sizeof(*m));
 	if (!m)

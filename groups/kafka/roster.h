@@ -134,6 +134,7 @@ struct roster_request {
 	int32_t session_ms, rebalance_ms;
 	int strategy;
 	struct buf *owned; /* struct roster_share with only IDs and partitions; may be NULL */
+	int64_t max_size[ROSTER_SHARE + 1]; /* the members of each kind of roster; 0: no limit */
 	/* Classic. */
 	struct word type, place;
 	bool is_new;		    /* the member ID was generated for this request */

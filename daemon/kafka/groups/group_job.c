@@ -529,6 +529,9 @@ struct roster_request group_job_request(const struct group_job *j)
 		.text[MEMBER_HOST] = j->client_host,
 		.rebalance_ms = -1,
 		.strategy = -1,
+		.max_size[ROSTER_CLASSIC] = host->options->config.classic_max_size,
+		.max_size[ROSTER_CONSUMER] = host->options->config.consumer_max_size,
+		.max_size[ROSTER_SHARE] = host->options->config.share_max_size,
 		.place = j->place,
 		.delay_ms = host->options->config.initial_rebalance_delay_ms,
 	};

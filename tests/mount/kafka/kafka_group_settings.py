@@ -1,15 +1,16 @@
 #!/usr/bin/env python3
 # Kafka's admin requests set a group's session timeout and heartbeat interval, and can forbid the
-# renewal of locks. The settings reach live members, and survive a restart.
+# renewal of locks. The settings reach live members, and survive a restart. Broker settings limit
+# the size of a group.
 import os
 
 from clients import Kafka
-from kafka_group_client import Subscriber
+from kafka_group_client import Subscriber, assignment, subscription
 from share_client import ACCEPT, GROUP, RECORD_STATE, RENEW, Session, ShareClient
 from t import Broker, append, assert_eq, get, group, make_topic, put, wait_until
 
 SESSION, INTERVAL = "consumer.session.timeout.ms", "consumer.heartbeat.interval.ms"
-INVALID_CONFIG, FROM_DEFAULT, FROM_GROUP = 40, 5, 8
+INVALID_CONFIG, FROM_DEFAULT, FROM_GROUP, FULL = 40, 5, 8, 81
 
 
 def alter(name: str, value, **more) -> tuple[int, str]:
@@ -70,9 +71,20 @@ def check_share_consumers() -> None:
     wait_until(lambda: not c.described("s")["Members"], 30, "the member expires")
 
 
-with Broker() as broker, Kafka() as kafka:
+def check_sizes() -> None:
+    c.lead("classic", subscription(["t"]), assignment(["t"]))
+    assert_eq(FULL, c.join("classic", subscription(["t"]), 3)["ErrorCode"])
+    m, _ = (Subscriber(c, "consumer", SubscribedTopicNames=["t"]) for _ in range(2))
+    assert_eq([FULL, 0], [m.beat(MemberId=name, MemberEpoch=0, TopicPartitions=[],
+                                 SubscribedTopicNames=["t"]) for name in ("third", m.id)])
+    assert_eq([0, 0, 0, FULL, 0], [c.beat("share", n, 0, ["t"])["ErrorCode"] for n in "abcda"])
+
+
+with Broker("--set", "group.max.size=1", "--set", "group.consumer.max.size=2",
+            "--set", "group.share.max.size=3") as broker, Kafka() as kafka:
     make_topic("t")
     c = ShareClient(kafka.port)
     check_rejected()
     check_consumers()
     check_share_consumers()
+    check_sizes()
