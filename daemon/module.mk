@@ -154,7 +154,7 @@ daemon/kafka/groups_CHECKS := kafka_members kafka_group* members
 
 # What the broker reports about its gateways, certificates and busiest partitions.
 FOLDERS += daemon/report
-daemon/report_SRC := busiest.c certificates.c gateway_reports.c
+daemon/report_SRC := busiest.c certificates.c gateway_reports.c gateway_lives.c
 daemon/report_USES := protocol net/net.h daemon/host daemon/cluster daemon/mirror
 daemon/report_CHECKS := gateway_* health_*
 
@@ -164,7 +164,8 @@ daemon/broker_SRC := broker.c broker_host.c broker_propose.c broker_settings.c b
 	broker_text.c broker_topics.c control.c control_create.c control_elect.c control_jobs.c \
 	counters.c metrics.c schema_cache.c schema_legacy.c schemas.c schemas_config.c \
 	schemas_register.c values.c broker_bucket.c control_trim.c follower.c forecast.c \
-	setting_log.c trash.c broker_topic_changes.c broker_health.c broker_problems.c
+	setting_log.c trash.c broker_topic_changes.c broker_health.c broker_problems.c \
+	gathering.c
 daemon/broker_USES := quota daemon/report \
 	record protocol store net metadata schema replication fusefs daemon/config \
 	daemon/metalog daemon/host daemon/coordinator daemon/producers daemon/transactions \

@@ -46,6 +46,62 @@ groups:
           summary: A consumer makes no progress
           description: The health file names the group and the record.
 
+      - alert: TopicfsGatewayDown
+        expr: topicfs_health_problems{name="gateway-down"} > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: A gateway has died or hangs
+          description: The health file has the cause and the fix.
+
+      - alert: TopicfsBrokerUntrusted
+        expr: topicfs_health_problems{name="broker-untrusted"} > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: A certificate keeps a broker out of the cluster
+          description: The health file has the cause and the fix.
+
+      - alert: TopicfsInodesExhausted
+        expr: topicfs_health_problems{name="inodes-exhausted"} > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: A disk has run out of inodes
+          description: The health file has the cause and the fix.
+
+      - alert: TopicfsInodesLow
+        expr: topicfs_health_problems{name="inodes-low"} > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: A disk is running out of inodes
+          description: The health file has the cause and the fix.
+
+      - alert: TopicfsRetentionBlocked
+        expr: topicfs_health_problems{name="retention-blocked"} > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: A future timestamp blocks retention
+          description: The health file has the cause and the fix.
+
+      - alert: TopicfsMoveStalled
+        expr: topicfs_health_problems{name="move-stalled"} > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: A partition move makes no progress
+          description: The health file has the cause and the fix.
+
+      - alert: TopicfsStopBlocked
+        expr: topicfs_health_problems{name="stop-blocked"} > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: A planned stop waits for another broker
+          description: The health file has the cause and the fix.
+
       - alert: TopicfsGroupCrashLoop
         expr: topicfs_health_problems{name="group-crash-loop"} > 0
         labels:

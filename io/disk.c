@@ -366,6 +366,8 @@ static int io_space_of(struct disk *d, int fd, struct disk_space *ret)
 		return -errno;
 	ret->total_bytes = (uint64_t)st.f_blocks * st.f_frsize;
 	ret->free_bytes = (uint64_t)st.f_bavail * st.f_frsize;
+	ret->total_inodes = st.f_files;
+	ret->free_inodes = st.f_favail;
 	return 0;
 }
 

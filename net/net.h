@@ -106,6 +106,7 @@ struct net_ops {
 	int (*fd)(const struct net *n);
 	uint64_t (*rejected)(const struct net *n, unsigned reason, const char **ret_name);
 	const struct cert_list *(*certs)(const struct net *n);
+	const char *(*distrust)(const struct net *n, uint32_t node);
 	const struct id_scope *(*scope)(const struct net *n);
 	void (*hang_up)(struct net *n);
 	void (*free)(struct net *n);
@@ -201,6 +202,13 @@ static inline uint64_t net_rejected(const struct net *n, unsigned reason, const 
 static inline const struct cert_list *net_certs(const struct net *n)
 {
 	return n->ops->certs ? n->ops->certs(n) : NULL;
+}
+
+/* Why the last attempt to connect to the peer failed in the TLS handshake, or "". Borrowed until
+ * the next net_step(). */
+static inline const char *net_distrust(const struct net *n, uint32_t node)
+{
+	return n->ops->distrust ? n->ops->distrust(n, node) : "";
 }
 
 /* The restriction in this mount's certificate, or NULL. Borrowed until the next net_step(). */

@@ -481,6 +481,13 @@ static const struct cert_list *tcp_certs(const struct net *n)
 	return t->tls ? tls_certs(t->tls) : NULL;
 }
 
+static const char *tcp_distrust(const struct net *n, uint32_t node)
+{
+	const struct peer *p = tcp_find_peer(CONTAINER_OF(n, struct tcp, net), node);
+
+	return p ? p->distrust : "";
+}
+
 static const struct id_scope *tcp_scope(const struct net *n)
 {
 	const struct tcp *t = CONTAINER_OF(n, struct tcp, net);
@@ -501,6 +508,7 @@ static const struct net_ops tcp_ops = {
 	.fd = tcp_fd,
 	.rejected = tcp_rejected,
 	.certs = tcp_certs,
+	.distrust = tcp_distrust,
 	.scope = tcp_scope,
 	.hang_up = tcp_hang_up,
 	.free = tcp_free,

@@ -73,6 +73,8 @@ static void peer_on_close(struct tcp *t, struct peer *p, int64_t lasted_ms, int 
 	bool is_last = lasted_ms >= 0 || ++p->tried_cnt >= p->addresses.cnt;
 
 	p->out = NULL;
+	if (err == -ECONNREFUSED || err == -ETIMEDOUT || err == -EHOSTUNREACH)
+		*p->distrust = '\0';
 	if (lasted_ms >= 0) {
 		p->events &= ~(1U << NET_MEETS);
 		if (p->is_met)
@@ -426,6 +428,9 @@ void contact_shake(struct tcp *t, struct contact *c)
 	else if (!r && c->peer && c->peer->node && c->certified != c->peer->node)
 		r = sentence_refuse(sentence, "the peer's certificate belongs to broker %u",
 				    c->certified);
+	/* A peer that exits during the handshake causes a TLS error too. */
+	if (c->peer && (!r || r == -EKEYREJECTED))
+		snprintf(c->peer->distrust, sizeof(c->peer->distrust), "%.127s", sentence);
 	if (r == -EAGAIN) {
 		contact_watch(t, c, sends);
 	} else if (r && *sentence) {

@@ -85,6 +85,7 @@ struct peer {
 	bool was_brief;	 /* the last connection ended within GOOD_MS */
 	bool is_missed;	 /* a connection failure has been logged */
 	char sentence[SENTENCE_MAX];
+	char distrust[128]; /* see net_distrust() */
 };
 
 /* Reasons for dropping a connection. */

@@ -314,7 +314,7 @@ int tls_shake(struct tls_conn *c, bool *ret_sends, uint32_t *ret_node,
 	sentence_refuse(ret_sentence, "%s",
 			verified == X509_V_OK ? reason_of(ERR_peek_last_error())
 					      : X509_verify_cert_error_string(verified));
-	return -EACCES;
+	return verified == X509_V_OK ? -EACCES : -EKEYREJECTED;
 }
 
 ssize_t tls_read(struct tls_conn *c, void *ret_data, size_t max)

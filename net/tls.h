@@ -44,7 +44,8 @@ struct tls_conn *tls_begin(struct tls *t, int fd, bool dials);
 void tls_end(struct tls_conn *c);
 /* Continues the handshake. Returns 0 when it is complete, with the peer's node ID in *ret_node.
  * Returns -EAGAIN until then, and sets *ret_sends if it waits to write. Fails with -EACCES and an
- * error message if authentication fails, or with another error if the connection broke. */
+ * error message if authentication fails, or with -EKEYREJECTED and a message if the certificate
+ * cannot be verified. Any other error means that the connection broke. */
 MUST_CHECK int tls_shake(struct tls_conn *c, bool *ret_sends, uint32_t *ret_node,
 			 char ret_sentence[SENTENCE_MAX]);
 /* After the handshake: the restriction in the peer's certificate, or NULL. */

@@ -12,6 +12,8 @@ void gateway_report_encode(const struct gateway_report *r, struct buf *out)
 	}
 	short_text_put(out, r->oidc_failure);
 	cert_list_encode(&r->certs, out);
+	buf_put_le64(out, r->instance);
+	buf_put_u8(out, r->is_ending);
 }
 
 int gateway_report_decode(const void *data, size_t len, struct gateway_report *ret)
@@ -29,6 +31,10 @@ int gateway_report_decode(const void *data, size_t len, struct gateway_report *r
 	}
 	short_text_get(&c, r.oidc_failure, sizeof(r.oidc_failure));
 	cert_list_decode(&c, &r.certs);
+	if (cur_left(&c) > sizeof(r.instance)) {
+		r.instance = cur_get_le64(&c);
+		r.is_ending = cur_get_u8(&c);
+	}
 	if (c.err || kind >= GATEWAY_KIND_CNT)
 		return -EBADMSG;
 	r.kind = (enum gateway_kind)kind;

@@ -8,7 +8,7 @@
  * after the last field, so a later version can append fields.
  *
  *   report: u8 kind, u16 port, for each event a u32 count and a text, the OIDC failure as a text,
- *           and a list of certificates
+ *           a list of certificates, and after release 0.3.0 u64 instance and u8 is_ending
  *   status: u64 generation, and cluster/controller and cluster/brokers, each with a u32 length
  */
 #ifndef TOPICFS_PROTOCOL_REPORT_H
@@ -42,6 +42,8 @@ struct gateway_report {
 	struct gateway_events events[GATEWAY_EVENT_CNT];
 	char oidc_failure[REPORT_TEXT_LEN]; /* why the provider is unavailable now, or "" */
 	struct cert_list certs;
+	uint64_t instance; /* identifies the process; 0 in release 0.3.0 */
+	bool is_ending;	   /* it exits on request */
 };
 
 /* The texts are borrowed. */

@@ -507,6 +507,8 @@ void store_stats(const struct store *s, struct store_stats *ret)
 	ret->journal_used = s->ring == RING_ON ? journal_used(&s->journal) : 0;
 	ret->total_bytes = s->space.total_bytes;
 	ret->free_bytes = s->space.free_bytes;
+	ret->total_inodes = s->space.total_inodes;
+	ret->free_inodes = s->space.free_inodes;
 	ret->plogs = s->plog_cnt;
 	ret->full = s->space_full;
 }

@@ -312,6 +312,7 @@ struct store_stats {
 	uint64_t syncs_in_place, checkpoints;
 	uint64_t backlog_waits;
 	uint64_t total_bytes, free_bytes, reserve_bytes; /* of the file system */
+	uint64_t total_inodes, free_inodes;
 	uint64_t put_back_bytes, cut_bytes, described_records, damaged;
 	uint64_t segments_deleted, bytes_deleted;
 	uint64_t segments_cleaned, bytes_cleaned; /* written anew; what that saved */

@@ -13,6 +13,9 @@
 /* The thresholds of the alerts TopicfsDiskUsed and TopicfsRequestsWaiting. */
 #define DISK_USED_PERCENT 80
 #define WAITING_MAX 500U
+#define INODES_USED_PERCENT 90
+/* A new partition or segment needs several files. */
+#define INODES_MIN 16U
 
 /* The first value is only remembered, because a counter can outlive a reload. */
 static bool has_risen(const struct host *host, struct recent_count *r, uint64_t cnt)
@@ -22,6 +25,22 @@ static bool has_risen(const struct host *host, struct recent_count *r, uint64_t 
 	r->cnt = cnt;
 	r->is_known = true;
 	return r->risen_us && host->mono_us - r->risen_us < HEALTH_RECENT_MS * 1000LL;
+}
+
+static void check_inodes(const struct store_stats *st, const char *data, struct health *h)
+{
+	if (!st->total_inodes)
+		return;
+	if (st->free_inodes < INODES_MIN)
+		health_report(h, HEALTH_INODES_EXHAUSTED, HEALTH_SELF, 0,
+			      "the file system of %s has run out of inodes, so writes that need a "
+			      "new file fail",
+			      data);
+	else if (st->free_inodes < st->total_inodes / 100 * (100 - INODES_USED_PERCENT))
+		health_report(h, HEALTH_INODES_LOW, HEALTH_SELF, 0,
+			      "only %s of %s inodes are free in %s",
+			      health_count(st->free_inodes).text,
+			      health_count(st->total_inodes).text, data);
 }
 
 static void check_disk(const struct host *host, struct recent_problems *recent, struct health *h)
@@ -40,6 +59,7 @@ static void check_disk(const struct host *host, struct recent_problems *recent, 
 			      "only %s of %s is free in %s, and writes fail below %s",
 			      health_size(st.free_bytes).text, health_size(st.total_bytes).text,
 			      data, health_size(st.reserve_bytes).text);
+	check_inodes(&st, data, h);
 	if (store_is_stalled(host->store))
 		health_report(h, HEALTH_DISK_STALLED, HEALTH_SELF, 0,
 			      "a sync in %s has taken longer than replica.lag.time.max.ms", data);
@@ -61,7 +81,7 @@ static void report_replica(const struct host *host, const struct be_partition *p
 			   enum part_unfit unfit, struct health *h)
 {
 	char path[TOPIC_NAME_MAX + 64];
-	struct health_object object = { path, ACL_OBJECT(ACL_TOPIC, p->topic) };
+	struct health_object object = { .path = path, .on = ACL_OBJECT(ACL_TOPIC, p->topic) };
 
 	snprintf(path, sizeof(path), "brokers/%u/topics/%s/%u", host->options->node, p->topic->name,
 		 p->number);
@@ -99,6 +119,17 @@ static void check_logs(const struct host *host, struct health *h)
 	}
 }
 
+static void check_retention(const struct be_topic *t, struct health *h)
+{
+	for (uint32_t i = 0; !topic_is_gone(t) && t->retention_ms >= 0 && i < t->part_cnt; i++) {
+		const struct plog *log = t->parts[i]->log;
+
+		if (log && log->future_end > log->start_offset)
+			health_report_future(h, HEALTH_OF(ACL_TOPIC, t), i, log->future_end,
+					     log->future_ts_ms);
+	}
+}
+
 /* The owner of a quarantined object may be unknown, so only administrators see it. */
 static void check_quarantine(const struct host *host, struct health *h)
 {
@@ -109,7 +140,8 @@ static void check_quarantine(const struct host *host, struct health *h)
 	for (size_t i = 0; quarantine_at(i); i++) {
 		snprintf(path, sizeof(path), "brokers/%u/%s", host->options->node,
 			 quarantine_at(i));
-		health_report(h, HEALTH_QUARANTINED, (struct health_object){ path, &cluster }, 0,
+		health_report(h, HEALTH_QUARANTINED,
+			      (struct health_object){ .path = path, .on = &cluster }, 0,
 			      "the broker has aborted on it repeatedly, and no longer serves it");
 	}
 }
@@ -142,6 +174,8 @@ void broker_problems(struct broker *b, struct recent_problems *recent, struct he
 		check_replicas(host, h);
 	else
 		check_logs(host, h);
+	for (size_t i = 0; i < host->topics.cnt; i++)
+		check_retention(host->topics.v[i].what, h);
 	check_quarantine(host, h);
 	if (has_risen(host, &recent->io_errors, errors_cnt(host->fs->errors, EIO)))
 		health_report(h, HEALTH_IO_ERRORS, HEALTH_SELF, 0,

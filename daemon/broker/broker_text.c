@@ -160,6 +160,7 @@ static void put_controller(struct broker *b, struct buf *out)
 {
 	struct cluster *c = b->host.cluster;
 	unsigned lagging = c ? cluster_lagging_cnt(c) : 0;
+	uint32_t blocker = c ? cluster_stop_blocker(c) : 0;
 	char id[CLUSTER_ID_TEXT_LEN + 1];
 
 	buf_printf(out, "id=%u term=%llu%s%s", c ? cluster_controller(c) : b->host.options->node,
@@ -174,10 +175,13 @@ static void put_controller(struct broker *b, struct buf *out)
 	if (c)
 		cluster_put_stop(c, out);
 	host_cluster_id_text(&b->host, id);
-	buf_printf(out, " cluster=%s%s\n", id,
+	buf_printf(out, " cluster=%s%s", id,
 		   !b->follower && metadata_version(metalog_state(b->host.meta)) < wire_newest()
 			   ? " upgrade=unfinalized"
 			   : "");
+	if (blocker)
+		buf_printf(out, " waits_for=%u", blocker);
+	buf_put_u8(out, '\n');
 }
 
 /* A client-only mount has its files below /proc/self, which other processes cannot use. The

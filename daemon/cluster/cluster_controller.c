@@ -11,6 +11,7 @@
 
 #include <errno.h>
 #include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 /* A proposal that has not taken effect after this long is repeated. */
@@ -118,6 +119,20 @@ static bool choose_survivor(const struct cluster *c, const struct metadata_topic
 	return choose_longest_log(&survivors, all, ret_node);
 }
 
+static void note_internal_election(struct cluster *c, const char *topic, uint32_t number,
+				   uint32_t node)
+{
+	char path[TOPIC_NAME_MAX + 32], text[SENTENCE_MAX];
+
+	c->internal_elections++;
+	snprintf(path, sizeof(path), "topics/%s/%u", topic, number);
+	snprintf(text, sizeof(text),
+		 "electing broker %u without a missing in-sync replica, because "
+		 "internal.election.delay.ms has passed; consumers may repeat records",
+		 node);
+	c->host->ops->note(c->host, -ESTALE, 0, path, text);
+}
+
 /* Returns the node to elect, and logs the reason. Returns 0 if the partition must wait. */
 static uint32_t choose_leader(struct cluster *c, const struct metadata_topic *mt, uint32_t number,
 			      const struct claims *all)
@@ -131,7 +146,8 @@ static uint32_t choose_leader(struct cluster *c, const struct metadata_topic *mt
 		       "broker %u, which has the longest log",
 		       number, node);
 	} else if (choose_survivor(c, mt, mp, all, &node)) {
-		c->internal_elections += mt->is_internal;
+		if (mt->is_internal)
+			note_internal_election(c, mt->name, number, node);
 		LOG_AT(LOG_WARN, mt->name, 0,
 		       "an in-sync replica of partition %u is missing: electing broker %u, %s",
 		       number, node,

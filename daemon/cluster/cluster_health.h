@@ -13,13 +13,22 @@ struct health_nodes {
 	unsigned cnt;
 };
 
-/* `unheard` has the brokers that did not respond to the last request. */
-void cluster_health(struct cluster *c, const struct health_nodes *unheard, struct health *h);
+/* The epoch of FORWARDED_ASK_HEALTH, which the response echoes. Release 0.3.0 sends only the first
+ * one, and treats every request as that. */
+enum health_question { ASK_PLAIN_PROBLEMS, ASK_PROBLEMS, ASK_STATS };
+
+/* `unheard` has the brokers that did not respond to the last request, and `restarting` has those
+ * that the responses named as cluster_health_restarting(). */
+void cluster_health(struct cluster *c, const struct health_nodes *unheard,
+		    const struct health_nodes *restarting, struct health *h);
+/* The broker that has most recently announced a planned stop, while it has time to return, or 0. */
+uint32_t cluster_health_restarting(const struct cluster *c);
 /* All brokers except this one. */
 void cluster_health_list_others(const struct cluster *c, struct health_nodes *ret);
 /* False if the broker is down, or too old for the request. */
 bool cluster_health_is_expected(const struct cluster *c, uint32_t node);
 /* Sends the request if that is possible now. */
-void cluster_health_ask(struct cluster *c, uint32_t node, uint64_t id);
+void cluster_health_ask(struct cluster *c, uint32_t node, enum health_question question,
+			uint64_t id);
 
 #endif

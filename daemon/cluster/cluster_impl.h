@@ -117,6 +117,12 @@ struct peer {
 	/* cluster_stop.c */
 	enum wire_intent stop_intent;
 	uint32_t stop_round; /* our last planned stop that it has replied to */
+	uint64_t stopping;   /* the registration in which it found its stop safe; 0: none */
+	int64_t stopping_ms;
+	/* cluster_health.c: the sum of its log ends in the moves from here, and when that changed
+	 */
+	uint64_t move_sum;
+	int64_t move_sum_ms;
 	/* cluster_links.c */
 	int64_t met_ms, heard_ms; /* when it connected, and when it last sent a message directly */
 	struct buf links;	  /* the links in its last heartbeat */

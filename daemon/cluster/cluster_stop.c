@@ -42,6 +42,15 @@ static void announce(struct cluster *c)
 
 void stop_on_message(struct cluster *c, struct peer *p, const struct wire_stop *m)
 {
+	const struct metadata_broker *b =
+		c->host ? metadata_find_broker(metalog_state(c->host->meta), p->node) : NULL;
+
+	if (b && m->intent == WIRE_GOES) {
+		p->stopping = b->incarnation;
+		p->stopping_ms = c->mono_ms;
+	} else if (!m->is_reply) {
+		p->stopping = 0;
+	}
 	p->stop_intent = m->intent;
 	if (m->is_reply)
 		p->stop_round = m->round;
@@ -63,7 +72,8 @@ static bool stays(const struct cluster *c, uint32_t node, bool needs_reply)
 	       (p->stop_intent == WIRE_WAITS && node < c->self.node);
 }
 
-static bool keeps_quorum(const struct cluster *c, bool needs_reply)
+/* If these two return false, *ret_node is a broker that is missing. */
+static bool keeps_quorum(const struct cluster *c, bool needs_reply, uint32_t *ret_node)
 {
 	const struct raft_members *m = metadata_members(metalog_state(c->host->meta));
 	unsigned voters = 0, staying = 0;
@@ -73,14 +83,18 @@ static bool keeps_quorum(const struct cluster *c, bool needs_reply)
 		if (!m->v[i].votes)
 			continue;
 		voters++;
-		votes |= quorum_node(m->v[i].id) == c->self.node;
-		staying += stays(c, quorum_node(m->v[i].id), needs_reply);
+		if (quorum_node(m->v[i].id) == c->self.node)
+			votes = true;
+		else if (stays(c, quorum_node(m->v[i].id), needs_reply))
+			staying++;
+		else
+			*ret_node = quorum_node(m->v[i].id);
 	}
 	return !votes || staying >= MIN(voters / 2 + 1, voters - 1);
 }
 
 static bool keeps_partition(const struct cluster *c, const struct metadata_topic *t,
-			    uint32_t number, bool needs_reply)
+			    uint32_t number, bool needs_reply, uint32_t *ret_node)
 {
 	const struct metadata_partition *mp = &t->partitions[number];
 	unsigned factor = MIN(metadata_factor(metalog_state(c->host->meta), t), mp->replica_cnt);
@@ -91,28 +105,35 @@ static bool keeps_partition(const struct cluster *c, const struct metadata_topic
 		is_in_sync |= sound >> i & 1 && mp->replicas[i] == c->self.node;
 	if (!is_in_sync || !mp->leader)
 		return true;
-	for (unsigned i = 0; i < mp->replica_cnt; i++)
-		staying += sound >> i & 1 && stays(c, mp->replicas[i], needs_reply);
+	for (unsigned i = 0; i < mp->replica_cnt; i++) {
+		if (sound >> i & 1 && stays(c, mp->replicas[i], needs_reply))
+			staying++;
+		else if (mp->replicas[i] != c->self.node)
+			*ret_node = mp->replicas[i];
+	}
 	return staying >= MIN((unsigned)metadata_min_insync(t, number), factor - 1);
 }
 
-static enum stop_state find_obstacle(const struct cluster *c, bool needs_reply,
+static enum stop_state find_obstacle(const struct cluster *c, bool needs_reply, uint32_t *ret_node,
 				     char ret_message[SENTENCE_MAX])
 {
 	const struct metadata_topic *t;
 
-	if (!keeps_quorum(c, needs_reply)) {
+	*ret_node = 0;
+	if (!keeps_quorum(c, needs_reply, ret_node)) {
 		snprintf(ret_message, SENTENCE_MAX,
-			 "waiting to stop: the quorum needs this broker until another one is back");
+			 "waiting to stop: the quorum needs this broker until broker %u is back",
+			 *ret_node);
 		return STOP_NEEDS_QUORUM;
 	}
 	for (uint32_t i = 0; (t = metadata_live_topic_at(metalog_state(c->host->meta), i)); i++) {
 		for (uint32_t k = 0; t->partitions && k < t->partition_cnt; k++) {
-			if (keeps_partition(c, t, k, needs_reply))
+			if (keeps_partition(c, t, k, needs_reply, ret_node))
 				continue;
 			snprintf(ret_message, SENTENCE_MAX,
-				 "waiting to stop: too few other replicas of %.200s %u are in sync",
-				 t->name, k);
+				 "waiting to stop: too few other replicas of %.200s %u are in sync "
+				 "until broker %u is back",
+				 t->name, k, *ret_node);
 			return STOP_NEEDS_REPLICAS;
 		}
 	}
@@ -150,15 +171,16 @@ static bool has_recent_peer(const struct cluster *c)
 static enum stop_state decide(const struct cluster *c, char ret_message[SENTENCE_MAX])
 {
 	enum stop_state state;
+	uint32_t node;
 
 	if (cluster_is_isolated(c->host) || are_all_stopping(c))
 		return STOP_SAFE;
-	state = find_obstacle(c, false, ret_message);
+	state = find_obstacle(c, false, &node, ret_message);
 	if (state != STOP_SAFE)
 		return state;
 	if (has_recent_peer(c))
 		return STOP_DELAYED;
-	return find_obstacle(c, true, ret_message) == STOP_SAFE ? STOP_SAFE : STOP_ASKING;
+	return find_obstacle(c, true, &node, ret_message) == STOP_SAFE ? STOP_SAFE : STOP_ASKING;
 }
 
 bool cluster_prepare_stop(struct cluster *c, enum stop_request request,
@@ -196,6 +218,16 @@ bool cluster_prepare_stop(struct cluster *c, enum stop_request request,
 	}
 	LOG_AT(LOG_WARN, "cluster", 0, "%s", ret_message);
 	return true;
+}
+
+uint32_t cluster_stop_blocker(const struct cluster *c)
+{
+	char message[SENTENCE_MAX];
+	uint32_t node;
+
+	if (c->stop != STOP_NEEDS_QUORUM && c->stop != STOP_NEEDS_REPLICAS)
+		return 0;
+	return find_obstacle(c, false, &node, message) == STOP_SAFE ? 0 : node;
 }
 
 void cluster_put_stop(const struct cluster *c, struct buf *out)

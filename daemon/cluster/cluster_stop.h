@@ -12,5 +12,7 @@ bool cluster_prepare_stop(struct cluster *c, enum stop_request request,
 			  char ret_message[SENTENCE_MAX]);
 /* Appends the stop= field of cluster/controller, unless no stop is being prepared. */
 void cluster_put_stop(const struct cluster *c, struct buf *out);
+/* The broker that this broker's planned stop is waiting for, or 0. */
+uint32_t cluster_stop_blocker(const struct cluster *c);
 
 #endif

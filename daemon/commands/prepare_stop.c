@@ -22,11 +22,12 @@
 /* The command fails if the broker does not respond for this long. */
 #define SILENCE_S 30
 
-/* Stores the value of stop= in cluster/controller. It is empty if the broker has just restarted. */
+/* Stores the value of stop= in cluster/controller, and any broker that it waits for. It is empty if
+ * the broker has just restarted. */
 static bool ask(const struct mount *m, struct refusal *r, char *ret_state, size_t len)
 {
 	struct buf text = { 0 };
-	struct word line, state = { .text = "" };
+	struct word line = { .text = "" }, blocker, state = { .text = "" };
 	size_t pos = 0;
 	bool good;
 
@@ -37,14 +38,17 @@ static bool ask(const struct mount *m, struct refusal *r, char *ret_state, size_
 	good = good && mount_read(m, &text, r, "cluster/controller");
 	if (good && text_line(&text, &pos, &line))
 		state = text_value(line, "stop");
-	snprintf(ret_state, len, "%.*s", (int)state.len, state.len ? state.text : "");
+	blocker = text_value(line, "waits_for");
+	snprintf(ret_state, len, "%.*s%s%.*s", (int)state.len, state.len ? state.text : "",
+		 blocker.len ? ", blocked by broker " : "", (int)blocker.len,
+		 blocker.len ? blocker.text : "");
 	buf_fini(&text);
 	return good;
 }
 
 static int ask_until_safe(const char *broker)
 {
-	char state[32], shown[sizeof(state)] = "";
+	char state[64], shown[sizeof(state)] = "";
 	struct refusal r = { 0 };
 	struct mount m;
 

@@ -29,6 +29,8 @@ struct health;
 struct health_object {
 	const char *path;	     /* NULL: the directory of `on`, or else brokers/NODE */
 	const struct acl_object *on; /* a reader must be allowed to describe it; NULL: public */
+	/* Another object that the cause names, or NULL. Only its readers get the cause. */
+	const struct acl_object *named;
 };
 
 /* This broker. */
@@ -47,6 +49,10 @@ struct health_object {
  */
 void health_report(struct health *h, enum health_condition condition, struct health_object object,
 		   int64_t since_ms, const char *fmt, ...) PRINTF_LIKE(5, 6);
+/* Reports that retention keeps a partition's records from before `end` because of this timestamp,
+ * unless that ends soon. */
+void health_report_future(struct health *h, struct health_object topic, uint32_t partition,
+			  int64_t end, int64_t ts_ms);
 
 /* Whether periodic work is late by ten minutes, or by 120 intervals if that is less.
  * Two seconds are always tolerated. */

@@ -15,14 +15,18 @@
 	X(DISK_FULL, "disk-full", CRITICAL, \
 	  "enlarge the disk, or find the largest topics with 'grep retained_bytes metrics' on " \
 	  "that broker and lower their retention.bytes") \
+	X(INODES_EXHAUSTED, "inodes-exhausted", CRITICAL, \
+	  "find the files with 'du --inodes' and delete some, or enlarge the file system") \
 	X(DISK_STALLED, "disk-stalled", CRITICAL, \
 	  "check the disk with dmesg") \
+	X(BROKER_UNTRUSTED, "broker-untrusted", CRITICAL, \
+	  "renew that certificate or its authority, and replace the files on its machine") \
 	X(NO_QUORUM, "no-quorum", CRITICAL, \
-	  "start the brokers that are down, or repair the network") \
+	  "bring back the brokers that the other lines name, or repair the network") \
 	X(PARTITIONS_OFFLINE, "partitions-offline", CRITICAL, \
-	  "start that broker, or force an election, which can lose records") \
+	  "bring that broker back, or see 'Recover an offline partition' in the manual") \
 	X(UNDER_MIN_ISR, "under-min-isr", CRITICAL, \
-	  "start or repair its other replicas, or lower min.insync.replicas") \
+	  "bring its other replicas back, or lower min.insync.replicas") \
 	X(RECORDS_CORRUPT, "records-corrupt", CRITICAL, \
 	  "start the other replicas so that they repair it, or restore it from a backup") \
 	X(QUARANTINED, "quarantined", CRITICAL, \
@@ -46,12 +50,22 @@
 	  "read health and the log on its machine") \
 	X(DISK_USED, "disk-used", WARNING, \
 	  "enlarge the disk, or lower retention.bytes of the largest topics") \
+	X(INODES_LOW, "inodes-low", WARNING, \
+	  "find the files with 'du --inodes' and delete some, or enlarge the file system") \
+	X(RETENTION_BLOCKED, "retention-blocked", WARNING, \
+	  "write 'delete-records TOPIC PARTITION OFFSET' to cluster/control, and set the " \
+	  "topic's message.timestamp.after.max.ms") \
 	X(DISK_SLOW, "disk-slow", WARNING, \
 	  "use a faster disk, or limit the producers with quotas") \
 	X(REPLICA_UNOPENED, "replica-unopened", WARNING, \
 	  "remove the cause that the broker's log names") \
 	X(UNDER_REPLICATED, "under-replicated", WARNING, \
-	  "start that broker, or wait until it has caught up") \
+	  "bring that broker back, or wait until it has caught up") \
+	X(MOVE_STALLED, "move-stalled", WARNING, \
+	  "check that broker and its disk, or reassign the partitions in cluster/control") \
+	X(STOP_BLOCKED, "stop-blocked", WARNING, \
+	  "bring that broker back, or stop the command and write 'prepare-stop cancel' to the " \
+	  "waiting broker's cluster/control") \
 	X(IO_ERRORS, "io-errors", WARNING, \
 	  "run 'grep EIO errors' on that mount") \
 	X(READS_STALLED, "reads-stalled", WARNING, \
@@ -90,6 +104,8 @@
 	X(CERTIFICATE_EXPIRED, "certificate-expired", CRITICAL, \
 	  "renew it with its issuer or `topicfs cert DIR NAME@HOST` (DIR has ca.key; repeat any " \
 	  "--uids), and replace the file and its key, which needs no restart") \
+	X(GATEWAY_DOWN, "gateway-down", CRITICAL, \
+	  "read the gateway's log on that machine, and restart the gateway") \
 	X(OIDC_UNAVAILABLE, "oidc-unavailable", WARNING, \
 	  "check the provider and oidc.issuer, because tokens with new keys cannot log in") \
 	X(AUTHORITY_EXPIRING, "authority-expiring", WARNING, \

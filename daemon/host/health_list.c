@@ -15,6 +15,11 @@
 
 /* In a message, the problems of one condition are only counted beyond this size. */
 #define ENCODED_SET_MAX 32768U
+/* A timestamp that is less far ahead needs no action. */
+#define FUTURE_MS 3600000
+
+/* The first byte of a problem in a message. */
+enum tag { TAG_END, TAG_PROBLEM, TAG_WITH_NAMED };
 
 enum level { CRITICAL, WARNING, LEVEL_CNT };
 
@@ -31,9 +36,9 @@ struct health_problem {
 	struct health_problem *next;
 	int64_t since_ms;
 	uint64_t hash; /* of the path */
-	struct acl_object on;
+	struct acl_object on, named;
 	const char *path, *cause;
-	char strings[]; /* path, cause and on.name */
+	char strings[]; /* path, cause, on.name and named.name */
 };
 
 static uint64_t hash_path(const char *path)
@@ -77,7 +82,8 @@ static void link_sorted(struct health_set *set, struct health_problem *p)
 /* Inserts a copy. Without memory, the problem is only counted. */
 static void insert(struct health_set *set, const struct health_problem *from)
 {
-	size_t len = strlen(from->path) + strlen(from->cause) + strlen(from->on.name) + 3;
+	size_t len = strlen(from->path) + strlen(from->cause) + strlen(from->on.name) +
+		     strlen(from->named.name) + 4;
 	struct health_problem *p = malloc(sizeof(*p) + len);
 	char *end;
 
@@ -90,7 +96,8 @@ static void insert(struct health_set *set, const struct health_problem *from)
 	p->path = p->strings;
 	p->cause = end = stpcpy(p->strings, from->path) + 1;
 	p->on.name = end = stpcpy(end, from->cause) + 1;
-	stpcpy(end, from->on.name);
+	p->named.name = end = stpcpy(end, from->on.name) + 1;
+	stpcpy(end, from->named.name);
 	link_sorted(set, p);
 	set->cnt++;
 }
@@ -118,7 +125,7 @@ void health_report(struct health *h, enum health_condition condition, struct hea
 	const struct health_set *old = h->previous ? &h->previous->sets[condition] : NULL;
 	struct health_set *set = &h->sets[condition];
 	char path[HEALTH_TEXT_MAX], cause[HEALTH_TEXT_MAX];
-	struct health_problem p = { .path = path, .cause = cause, .on.name = "" };
+	struct health_problem p = { .path = path, .cause = cause, .on.name = "", .named.name = "" };
 	const struct health_problem *known;
 	va_list args;
 
@@ -133,10 +140,30 @@ void health_report(struct health *h, enum health_condition condition, struct hea
 	p.since_ms = known ? known->since_ms : since_ms > 0 ? since_ms : h->now_ms;
 	if (object.on)
 		p.on = *object.on;
+	if (object.named)
+		p.named = *object.named;
 	va_start(args, fmt);
 	vsnprintf(cause, sizeof(cause), fmt, args);
 	va_end(args);
 	insert(set, &p);
+}
+
+void health_report_future(struct health *h, struct health_object topic, uint32_t partition,
+			  int64_t end, int64_t ts_ms)
+{
+	if (ts_ms > h->now_ms + FUTURE_MS)
+		health_report(h, HEALTH_RETENTION_BLOCKED, topic, 0,
+			      "retention.ms deletes nothing in partition %u, because a record "
+			      "before offset %lld has a timestamp %s in the future",
+			      partition, (long long)end, health_age(ts_ms - h->now_ms).text);
+}
+
+/* What a reader gets in place of a cause that names an object that it may not see. */
+static const char hidden_cause[] = "the details name an object that you may not describe";
+
+static bool is_hidden(const struct acl_object *on, health_filter *may_describe, void *ctx)
+{
+	return on->type && !may_describe(ctx, on);
 }
 
 void health_fini(struct health *h)
@@ -157,7 +184,7 @@ static bool is_seen_everywhere(enum health_condition condition)
 {
 	return condition == HEALTH_NO_QUORUM || condition == HEALTH_BROKER_DOWN ||
 	       condition == HEALTH_BROKER_UNCHECKED || condition == HEALTH_PARTITIONS_OFFLINE ||
-	       condition == HEALTH_UNDER_REPLICATED;
+	       condition == HEALTH_UNDER_REPLICATED || condition == HEALTH_BROKER_UNTRUSTED;
 }
 
 static void lower_since(struct health_set *set, struct health_problem *p, int64_t since_ms)
@@ -207,40 +234,55 @@ static void put_text(struct buf *out, const char *text)
 	buf_put(out, text, strlen(text) + 1);
 }
 
-static void encode_set(const struct health *h, unsigned condition, health_filter *may_describe,
-		       void *ctx, struct buf *out)
+static void put_object(struct buf *out, const struct acl_object *on)
+{
+	buf_put_u8(out, (uint8_t)on->type);
+	put_text(out, on->name);
+	buf_put_le32(out, on->uid);
+	buf_put_le32(out, on->gid);
+	buf_put_le32(out, on->mode);
+}
+
+static void encode_problem(const struct health_problem *p, bool has_named, bool hides_cause,
+			   struct buf *out)
+{
+	has_named = has_named && p->named.type && !hides_cause;
+	buf_put_u8(out, has_named ? TAG_WITH_NAMED : TAG_PROBLEM);
+	put_text(out, p->path);
+	put_text(out, hides_cause ? hidden_cause : p->cause);
+	buf_put_le64(out, (uint64_t)p->since_ms);
+	put_object(out, &p->on);
+	if (has_named)
+		put_object(out, &p->named);
+}
+
+static void encode_set(const struct health *h, unsigned condition, bool has_named,
+		       health_filter *may_describe, void *ctx, struct buf *out)
 {
 	struct health_set rest = h->sets[condition];
 	size_t start = out->len;
 
 	put_text(out, conditions[condition].name);
 	for (const struct health_problem *p = rest.first; p; p = p->next) {
-		if (p->on.type && !may_describe(ctx, &p->on))
+		if (is_hidden(&p->on, may_describe, ctx))
 			continue;
 		if (out->len - start > ENCODED_SET_MAX) {
 			add_unlisted(&rest, 1, p->since_ms);
 			continue;
 		}
-		buf_put_u8(out, 1);
-		put_text(out, p->path);
-		put_text(out, p->cause);
-		buf_put_le64(out, (uint64_t)p->since_ms);
-		buf_put_u8(out, (uint8_t)p->on.type);
-		put_text(out, p->on.name);
-		buf_put_le32(out, p->on.uid);
-		buf_put_le32(out, p->on.gid);
-		buf_put_le32(out, p->on.mode);
+		encode_problem(p, has_named, is_hidden(&p->named, may_describe, ctx), out);
 	}
-	buf_put_u8(out, 0);
+	buf_put_u8(out, TAG_END);
 	buf_put_le32(out, rest.unlisted_cnt);
 	buf_put_le64(out, (uint64_t)rest.unlisted_since_ms);
 }
 
-void health_encode(const struct health *h, health_filter *may_describe, void *ctx, struct buf *out)
+void health_encode(const struct health *h, bool has_named, health_filter *may_describe, void *ctx,
+		   struct buf *out)
 {
 	for (unsigned i = 0; i < HEALTH_CONDITION_CNT; i++)
 		if (h->sets[i].cnt || h->sets[i].unlisted_cnt)
-			encode_set(h, i, may_describe, ctx, out);
+			encode_set(h, i, has_named, may_describe, ctx, out);
 }
 
 static const char *get_text(struct cursor *c)
@@ -254,18 +296,27 @@ static const char *get_text(struct cursor *c)
 	return "";
 }
 
-static void decode_problem(struct cursor *c, struct health_set *set)
+static void get_object(struct cursor *c, struct acl_object *ret)
 {
-	struct health_problem p = { .path = get_text(c) };
+	ret->type = (enum acl_resource)cur_get_u8(c);
+	ret->name = get_text(c);
+	ret->uid = cur_get_le32(c);
+	ret->gid = cur_get_le32(c);
+	ret->mode = cur_get_le32(c);
+	if (ret->type && !acl_resource_name(ret->type))
+		c->err = -EBADMSG;
+}
+
+static void decode_problem(struct cursor *c, uint8_t tag, struct health_set *set)
+{
+	struct health_problem p = { .path = get_text(c), .named.name = "" };
 
 	p.cause = get_text(c);
 	p.since_ms = (int64_t)cur_get_le64(c);
-	p.on.type = (enum acl_resource)cur_get_u8(c);
-	p.on.name = get_text(c);
-	p.on.uid = cur_get_le32(c);
-	p.on.gid = cur_get_le32(c);
-	p.on.mode = cur_get_le32(c);
-	if (!*p.path || (p.on.type && !acl_resource_name(p.on.type)))
+	get_object(c, &p.on);
+	if (tag == TAG_WITH_NAMED)
+		get_object(c, &p.named);
+	if (!*p.path)
 		c->err = -EBADMSG;
 	if (!c->err && set && set->cnt < HEALTH_LISTED_MAX && !find(set, p.path))
 		insert(set, &p);
@@ -285,8 +336,8 @@ int health_decode(const void *data, size_t len, struct health *h)
 		for (unsigned i = 0; i < HEALTH_CONDITION_CNT; i++)
 			if (!strcmp(name, conditions[i].name))
 				set = &h->sets[i];
-		while (cur_get_u8(&c))
-			decode_problem(&c, set);
+		for (uint8_t tag; (tag = cur_get_u8(&c)) != TAG_END;)
+			decode_problem(&c, tag, set);
 		unlisted_cnt = cur_get_le32(&c);
 		since_ms = (int64_t)cur_get_le64(&c);
 		if (set && unlisted_cnt)
@@ -341,10 +392,11 @@ static void put_set(const struct health *h, unsigned condition, health_filter *m
 	char cause[80];
 
 	for (const struct health_problem *p = rest.first; p; p = p->next) {
-		if (p->on.type && !may_describe(ctx, &p->on))
+		if (is_hidden(&p->on, may_describe, ctx))
 			continue;
 		if (printed_cnt++ < HEALTH_PRINTED_MAX)
-			put_line(out, condition, p->path, p->since_ms, p->cause);
+			put_line(out, condition, p->path, p->since_ms,
+				 is_hidden(&p->named, may_describe, ctx) ? hidden_cause : p->cause);
 		else
 			add_unlisted(&rest, 1, p->since_ms);
 	}

@@ -11,11 +11,20 @@
 
 #define WORD_ARGS(w) (int)(w).len, (w).len ? (w).text : ""
 
+struct acl_object mirrors_link_object(const struct host *host)
+{
+	struct acl_object on = host_cluster_object(host);
+
+	on.mode = 0755;
+	return on;
+}
+
 static void check_row(const struct link *l, const struct be_topic *t, const struct survey_row *row,
 		      struct health *h)
 {
 	int64_t timeout_ms = l->settings.num[LINK_REQUEST_TIMEOUT_MS];
-	struct health_object topic = HEALTH_OF(ACL_TOPIC, t);
+	struct acl_object link = mirrors_link_object(l->all->host);
+	struct health_object topic = { .on = ACL_OBJECT(ACL_TOPIC, t), .named = &link };
 
 	if (row->status >= STATUS_DIVERGED && row->status <= STATUS_UNUSABLE) {
 		health_report(h, HEALTH_MIRROR_STOPPED, topic, 0,
@@ -55,6 +64,19 @@ static void check_topic(const struct mirror_topic *t, struct health *h)
 	}
 }
 
+static void report_conflict(const struct link *l, struct health_object link,
+			    const struct survey_row *row, struct health *h)
+{
+	char name[TOPIC_NAME_MAX + 1];
+	const struct be_topic *t;
+
+	snprintf(name, sizeof(name), "%.*s", WORD_ARGS(row->name));
+	t = host_topic_find(l->all->host, name);
+	link.named = t ? ACL_OBJECT(ACL_TOPIC, t) : NULL;
+	health_report(h, HEALTH_MIRROR_STOPPED, link, 0, "cannot mirror topic %s: %.*s", name,
+		      WORD_ARGS(row->reason));
+}
+
 /* Only the controller has a steward. */
 static void check_steward(const struct link *l, struct health_object link, struct health *h)
 {
@@ -64,8 +86,7 @@ static void check_steward(const struct link *l, struct health_object link, struc
 
 	cur_init(&c, s->conflicts.data, s->conflicts.len);
 	if (survey_next_row(&c, &row))
-		health_report(h, HEALTH_MIRROR_STOPPED, link, 0, "cannot mirror topic %.*s: %.*s",
-			      WORD_ARGS(row.name), WORD_ARGS(row.reason));
+		report_conflict(l, link, &row, h);
 	cur_init(&c, s->splits.data, s->splits.len);
 	while (survey_next_row(&c, &row)) {
 		const struct be_topic *t = host_topic_by_id(l->all->host, row.topic_id);
@@ -78,12 +99,11 @@ static void check_steward(const struct link *l, struct health_object link, struc
 static void check_link(const struct link *l, struct health *h)
 {
 	const struct metadata_link *ml = link_metadata(l);
-	struct acl_object on = host_cluster_object(l->all->host);
+	struct acl_object on = mirrors_link_object(l->all->host);
 	char path[TOPIC_NAME_MAX + 8];
-	struct health_object link = { path, &on };
+	struct health_object link = { .path = path, .on = &on };
 	int64_t age_ms;
 
-	on.mode = 0755;
 	snprintf(path, sizeof(path), "links/%s", l->name);
 	if (l->steward)
 		check_steward(l, link, h);

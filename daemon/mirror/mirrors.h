@@ -67,5 +67,7 @@ void mirrors_backend(struct mirrors *all, struct link_backend *ret);
 void mirrors_metrics(struct mirrors *all, struct buf *out);
 struct health;
 void mirrors_health(struct mirrors *all, struct health *h);
+/* A user who may describe this object may read the links. */
+struct acl_object mirrors_link_object(const struct host *host);
 
 #endif

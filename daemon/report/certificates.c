@@ -20,6 +20,7 @@ void owner_path_init(struct owner_path *p, const struct host *host, const char *
 	va_list args;
 	int len;
 
+	p->on = NULL;
 	if (!net_is_mount(o->node))
 		len = snprintf(p->text, sizeof(p->text), "brokers/%u", o->node);
 	else if (o->name)
@@ -50,7 +51,8 @@ static void report_one(const struct host *host, const struct cert_expiry *c,
 	snprintf(path, sizeof(path), "%s:%s%s", owner->text, c->path, position);
 	gethostname(machine, sizeof(machine) - 1);
 	rfc3339_encode(end_ms, end);
-	health_report(h, conditions[c->role == CERT_OWN][has_expired], HEALTH_AT(path),
+	health_report(h, conditions[c->role == CERT_OWN][has_expired],
+		      (struct health_object){ .path = path, .on = owner->on },
 		      has_expired ? end_ms : 0, "the %s's %s %s%s%s in %s on %s %s at %.19sZ", user,
 		      nouns[c->role], c->name, *c->hosts ? "@" : "", c->hosts, c->path, machine,
 		      has_expired ? "expired" : "expires", end);
@@ -72,6 +74,7 @@ struct link_scan {
 static void on_link(void *ctx, const char *link, const struct cert_list *list)
 {
 	struct link_scan *scan = ctx;
+	struct acl_object on = mirrors_link_object(scan->host);
 	struct owner_path owner;
 
 	if (list->cnt)
@@ -79,6 +82,7 @@ static void on_link(void *ctx, const char *link, const struct cert_list *list)
 	if (!scan->health)
 		return;
 	owner_path_init(&owner, scan->host, "/links/%s", link);
+	owner.on = &on;
 	certificates_report(scan->host, list, &owner, "link", scan->health);
 }
 

@@ -8,6 +8,7 @@
 
 /* The object in `health` of this broker or mount, or of a process that belongs to it. */
 struct owner_path {
+	const struct acl_object *on; /* borrowed; as in struct health_object */
 	char text[400];
 };
 

@@ -2,13 +2,14 @@
 
 #include "base/metrics.h"
 #include "daemon/report/certificates.h"
+#include "daemon/report/gateway_lives.h"
 
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#define SESSIONS_MAX 64U
+#define SESSIONS_MAX GATEWAY_LIVES_MAX
 /* The least time between two lines in `errors` about one kind of gateway and event. */
 #define NOTE_GAP_MS 10000
 /* `health` considers the events of the current window and the previous one. */
@@ -44,6 +45,7 @@ struct gateway_reports {
 	gateway_reports_text *text;
 	struct list sessions;
 	unsigned session_cnt;
+	struct gateway_lives lives;
 	bool has_notes; /* some events are not in `errors` yet */
 	struct event_total totals[GATEWAY_KIND_CNT][GATEWAY_EVENT_CNT];
 };
@@ -67,6 +69,11 @@ static struct session *session_at(const struct list *pos)
 	return LIST_ENTRY(pos, struct session, link);
 }
 
+static struct gateway_life *session_life(const struct session *s)
+{
+	return gateway_lives_find(&s->all->lives, s->report.instance);
+}
+
 /* ---- Statuses ---- */
 
 static void send_status(struct session *s)
@@ -76,6 +83,8 @@ static void send_status(struct session *s)
 
 	s->is_waiting = false;
 	s->sent_ms = host->mono_us / 1000;
+	if (session_life(s))
+		session_life(s)->owes_ms = s->sent_ms;
 	s->generation = metadata_generation(metalog_state(host->meta));
 	snprintf(s->place, sizeof(s->place), "%s", host->kafka.address);
 	frame.err = s->all->text(host, BE_TEXT_CONTROLLER, NULL, &controller)
@@ -156,9 +165,13 @@ static void on_request(struct socket_stream *stream, const uint8_t *data, size_t
 	struct session *s = stream->session;
 
 	if (!may_report(s->all, stream) || gateway_report_decode(data, len, &s->report)) {
+		/* The gateway may keep running without its reports. */
+		if (session_life(s))
+			*session_life(s) = (struct gateway_life){ 0 };
 		stream_hang_up(stream);
 		return;
 	}
+	gateway_lives_on_report(&s->all->lives, &s->report);
 	count_events(s);
 	s->is_waiting = true;
 	stream_pause(stream, true);
@@ -179,7 +192,12 @@ static void on_drain(struct socket_stream *stream)
 static void on_close(struct socket_stream *stream)
 {
 	struct session *s = stream->session;
+	struct gateway_life *life = session_life(s);
 
+	if (life) {
+		life->is_connected = false;
+		life->owes_ms = life->owes_ms ?: s->all->host->mono_us / 1000;
+	}
 	s->all->session_cnt--;
 	list_remove(&s->link);
 	free(s);
@@ -283,10 +301,26 @@ static void report_problems(const struct session *s, struct health *h)
 	certificates_report(s->all->host, &r->certs, &path, name, h);
 }
 
+static void check_life(const struct host *host, const struct gateway_life *l, struct health *h)
+{
+	int64_t now_ms = host->mono_us / 1000;
+	struct owner_path path;
+
+	if (!gateway_life_is_overdue(l, now_ms))
+		return;
+	owner_path_init(&path, host, "/%s:%u", kind_labels[l->kind], l->port);
+	health_report(h, HEALTH_GATEWAY_DOWN, HEALTH_AT(path.text),
+		      host->now_ms - (now_ms - l->owes_ms), "the %s on port %u %s",
+		      kind_names[l->kind], l->port,
+		      l->is_connected ? "hangs or is suspended" : "has exited unexpectedly");
+}
+
 void gateway_reports_health(const struct gateway_reports *all, struct health *h)
 {
 	LIST_FOREACH(pos, &all->sessions)
 		report_problems(session_at(pos), h);
+	for (unsigned i = 0; i < GATEWAY_LIVES_MAX; i++)
+		check_life(all->host, &all->lives.v[i], h);
 }
 
 struct gateway_reports *gateway_reports_new(struct host *host, struct streams *streams,

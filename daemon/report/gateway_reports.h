@@ -1,5 +1,5 @@
 /* The broker's side of protocol/report.h. It passes the gateways' reports on to `errors`, `metrics`
- * and `health`. A gateway's problems clear when it disconnects. */
+ * and `health`. The problems in a report clear when its gateway disconnects. */
 #ifndef TOPICFS_DAEMON_REPORT_GATEWAY_REPORTS_H
 #define TOPICFS_DAEMON_REPORT_GATEWAY_REPORTS_H
 

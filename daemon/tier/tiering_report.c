@@ -280,11 +280,31 @@ void tiering_metrics(struct tiering *all, struct buf *out)
 	put_damage(all, out);
 }
 
+/* The time of an upload is not known, so only a timestamp that doubles the retention is reported.
+ */
+static void check_retention(const struct tiering *all, const struct be_topic *t, struct health *h)
+{
+	const struct metadata_topic *mt =
+		metadata_find_topic_id(metalog_state(all->host->meta), t->id);
+
+	for (uint32_t i = 0; mt && mt->remote && t->retention_ms >= 0 && i < mt->partition_cnt;
+	     i++) {
+		const struct metadata_remote *r = &mt->remote[i];
+
+		if (r->extent.start < MIN(r->extent.end, r->oldest.end) &&
+		    r->oldest.max_ts_ms > all->host->now_ms &&
+		    r->oldest.max_ts_ms - all->host->now_ms > t->retention_ms)
+			health_report_future(h, HEALTH_OF(ACL_TOPIC, t), i, r->oldest.end,
+					     r->oldest.max_ts_ms);
+	}
+}
+
 static void check_topic(struct tiering *all, struct be_topic *t, struct health *h)
 {
 	uint64_t sums[METRIC_CNT] = { 0 };
 
 	sum_topic(all, t, sums);
+	check_retention(all, t, h);
 	if (sums[LOST_RECORDS])
 		health_report(h, HEALTH_STORE_LOST_RECORDS, HEALTH_OF(ACL_TOPIC, t), 0,
 			      "the object store has lost %s records, which broker %u cannot upload "

@@ -17,10 +17,13 @@
 #define RETRY_MS 1000
 /* A broker that has rejected the hello is asked again after this many retries. */
 #define REJECTED_RETRIES 5U
+/* An exiting gateway waits this long for the broker to take its last report. */
+#define GOODBYE_S 2
 
 /* Like the log, this is global, because events occur in every part of a gateway. */
 static struct {
 	const struct mount *mount;
+	atomic_bool has_reported;
 	_Atomic int64_t status_ms; /* when this connection received its last status; 0: never */
 	pthread_mutex_t lock;	   /* guards the rest */
 	struct gateway_report report;
@@ -183,6 +186,7 @@ static void converse(int fd)
 	for (;;) {
 		buf_reset(&frame);
 		take_report(&frame);
+		self.has_reported = true;
 		if (!exchange(fd, &frame) || gateway_status_decode(frame.data, frame.len, &status))
 			break;
 		self.status_ms = now_ms();
@@ -237,28 +241,59 @@ void reporter_subscribe(reporter_callback *call, void *ctx)
 	self.subscribers[self.subscriber_cnt++].ctx = ctx;
 }
 
-bool reporter_start(enum gateway_kind kind, uint16_t port, const struct mount *m)
+static bool start_thread(void *(*body)(void *), pthread_t *ret)
 {
 	sigset_t every, before;
-	pthread_t thread;
 	int r;
+
+	/* This also blocks the SIGPIPE of a write to a broker that has exited. */
+	sigfillset(&every);
+	pthread_sigmask(SIG_SETMASK, &every, &before);
+	r = pthread_create(ret, NULL, body, NULL);
+	pthread_sigmask(SIG_SETMASK, &before, NULL);
+	return !r;
+}
+
+bool reporter_start(enum gateway_kind kind, uint16_t port, const struct mount *m)
+{
+	pthread_t thread;
 
 	self.mount = m;
 	self.report.kind = kind;
 	self.report.port = port;
-	/* This also blocks the SIGPIPE of a write to a broker that has exited. */
-	sigfillset(&every);
-	pthread_sigmask(SIG_SETMASK, &every, &before);
-	r = pthread_create(&thread, NULL, run, NULL);
-	pthread_sigmask(SIG_SETMASK, &before, NULL);
-	if (!r)
-		pthread_detach(thread);
-	return !r;
+	/* Gateways in different containers can have the same process ID. */
+	self.report.instance = (uint64_t)now_ms() << 38 | (uint64_t)getpid() << 16 | port;
+	return start_thread(run, &thread) && !pthread_detach(thread);
+}
+
+/* This uses a new connection, on which the broker does not delay the report. */
+static void *send_last_report(void *arg)
+{
+	struct buf frame = { 0 };
+	int fd = connect_to_broker();
+
+	if (fd < 0)
+		return NULL;
+	take_report(&frame);
+	exchange(fd, &frame);
+	buf_fini(&frame);
+	close(fd);
+	return NULL;
 }
 
 void reporter_stop(void)
 {
+	struct timespec limit;
+	pthread_t thread;
+
 	pthread_mutex_lock(&self.lock);
 	self.subscriber_cnt = 0;
+	self.report.is_ending = true;
 	pthread_mutex_unlock(&self.lock);
+	if (!self.has_reported || !start_thread(send_last_report, &thread))
+		return;
+	clock_gettime(CLOCK_REALTIME, &limit);
+	limit.tv_sec += GOODBYE_S;
+	if (pthread_timedjoin_np(thread, NULL, &limit))
+		pthread_detach(thread);
 }

@@ -91,7 +91,8 @@ struct disk_stat {
 };
 
 struct disk_space {
-	uint64_t total_bytes, free_bytes; /* free: for an ordinary user */
+	uint64_t total_bytes, free_bytes;   /* free: for an ordinary user */
+	uint64_t total_inodes, free_inodes; /* both 0 if there is no fixed number */
 };
 
 /* Called for each name of a directory ("." and ".." left out), in no order. Nonzero stops the walk

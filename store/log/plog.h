@@ -116,7 +116,10 @@ struct plog {
 	int64_t start_offset, next_offset;
 	uint64_t start_pos, end_pos;
 	int64_t max_ts_ms; /* of all records ever, -1: none */
-	int64_t mtime_ms;  /* clock of the last append (or of creation) */
+	/* The last retention check has kept the segment that ends at this offset only because of
+	 * this future timestamp. The offset is 0 otherwise. */
+	int64_t future_end, future_ts_ms;
+	int64_t mtime_ms; /* clock of the last append (or of creation) */
 	/* Of one copy of several the high watermark, which its owner sets: what stands behind it
 	 * may be cut yet, so neither retention nor cleaning looks at it. INT64_MAX: there is one
 	 * alone. */

@@ -90,6 +90,12 @@ static int is_due(struct plog *p, uint32_t idx, int64_t now_ms, uint64_t left, b
 	}
 	if (!r && p->is_evicting)
 		newest_ms = MIN(newest_ms, closed_ms(p, idx));
+	if (!r && !p->is_evicting && newest_ms > now_ms &&
+	    now_ms - closed_ms(p, idx) > p->config.retention_ms) {
+		p->future_end =
+			idx + 1 < p->seg_cnt ? p->segs[idx + 1]->base_offset : p->next_offset;
+		p->future_ts_ms = newest_ms;
+	}
 	/* Records of the future stay; so do all while the clock stands before the epoch. */
 	if (!r)
 		*ret = newest_ms < now_ms &&
@@ -122,6 +128,7 @@ int plog_retention(struct plog *p, int64_t now_ms, int64_t *ret_offset, uint64_t
 	bool stays = p->config.compact && !p->config.expires;
 	int r = stays ? 0 : plog_describe(p);
 
+	p->future_end = 0;
 	if (r || stays)
 		return r;
 	/* With what was just described: no segment has more bytes than all of them. */

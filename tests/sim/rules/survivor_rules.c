@@ -176,12 +176,24 @@ static void internal_topics_wait_by_default(struct program *p)
 	expect_text(p, "health", "consumers may repeat records");
 }
 
+static bool has_error(struct program *p, unsigned broker, const char *text)
+{
+	struct buf b = { 0 };
+	bool has = !script_cat(p, broker, NODE_ROOT, "errors", &b) && b.len &&
+		   memmem(b.data, b.len, text, strlen(text));
+
+	buf_fini(&b);
+	return has;
+}
+
 static void internal_topics_are_elected_after_the_delay(struct program *p)
 {
 	lose_site_with_group(p, WAIT_MS);
 	WHILE_MS(p, WAIT_MS / 2, coordinator(p) == OFFLINE);
 	UNTIL(p, coordinator(p) != OFFLINE);
 	MUST(p, script_saw(p->c, "internal.election.delay.ms has passed"));
+	MUST(p,
+	     has_error(p, second, "election.delay.ms") || has_error(p, third, "election.delay.ms"));
 	WHILE_MS(p, WAIT_MS, leader(p) == OFFLINE);
 	script_start(p, first);
 	UNTIL(p, script_copy(p->c, OFFSETS_TOPIC, 0, first) == IN_SYNC);
