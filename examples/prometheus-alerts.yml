@@ -102,6 +102,46 @@ groups:
           summary: A planned stop waits for another broker
           description: The health file has the cause and the fix.
 
+      - alert: TopicfsGroupLostRecords
+        expr: topicfs_health_problems{name="group-lost-records"} > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: Records were deleted before a group processed them
+          description: The health file has the cause and the fix.
+
+      - alert: TopicfsGroupNoMembers
+        expr: topicfs_health_problems{name="group-no-members"} > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: The backlog of a group grows without members
+          description: The health file has the cause and the fix.
+
+      - alert: TopicfsQueueNoWorkers
+        expr: topicfs_health_problems{name="queue-no-workers"} > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: A queue has jobs but no workers
+          description: The health file has the cause and the fix.
+
+      - alert: TopicfsGroupNearRetention
+        expr: topicfs_health_problems{name="group-near-retention"} > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: Retention will soon delete unprocessed records
+          description: The health file has the cause and the fix.
+
+      - alert: TopicfsDeadLetterSurge
+        expr: topicfs_health_problems{name="dead-letter-surge"} > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: Many records become dead letters
+          description: The health file has the cause and the fix.
+
       - alert: TopicfsGroupCrashLoop
         expr: topicfs_health_problems{name="group-crash-loop"} > 0
         labels:

@@ -82,6 +82,7 @@ struct group_settings {
 	/* A queue has only streams as members, and takes no commits (groups/queue.h). */
 	bool is_queue, is_ordered;
 	int64_t lease_ms, max_leases;
+	int64_t health_idle_ms;
 	bool keeps_offsets; /* they never expire */
 	struct group_heartbeats consumer, share;
 };

@@ -253,7 +253,12 @@
 	X(GROUP_SHARE_ASSIGN_MS, share_assign_ms, "share.assignment.interval.ms", 11, \
 	  AS_NUM(MS, 0, INT32_MAX, 1000), .help = SETTING_NO_EFFECT) \
 	X(GROUP_SHARE_RENEWS, share_renews, "share.renew.acknowledge.enable", 11, AS_BOOL(true), \
-	  .help = "Whether a Kafka share consumer can renew its locks")
+	  .help = "Whether a Kafka share consumer can renew its locks") \
+	X(GROUP_HEALTH_IDLE_MS, health_idle_ms, "health.idle.ms", 11, \
+	  AS_NUM(MS, -1, INT64_MAX, 0), \
+	  .page = "../operations/monitoring.md#groups-without-consumers", \
+	  .help = "How long records may wait without a consumer before health reports it; 0" \
+		  " chooses automatically, and -1 silences a group that has no consumer")
 
 #define BROKER_SETTINGS(X) \
 	X(auto_create_topics, "auto.create.topics.enable", AS_BOOL(true), \

@@ -18,7 +18,7 @@
  * offset that the log has not reached. The new position is then committed, so the error does not
  * recur after a reopen or a broker restart.
  */
-#include "daemon/coordinator/coordinator_impl.h"
+#include "daemon/coordinator/coordinator_watch.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -184,6 +184,8 @@ static int position(void *ctx, struct be_member *m, struct be_partition *p, int6
 	if (o && o->offset >= 0) {
 		if (o->offset >= start)
 			return 0;
+		/* The reader may commit before the next sample. */
+		coord_note_deleted(m->g, p, start);
 		snprintf(why->text, sizeof(why->text),
 			 "retention removed the records at committed offset %lld of partition %u; "
 			 "the next read resumes at the oldest record",

@@ -68,6 +68,7 @@ struct coord_group {
 	struct letter_failed failed;
 	int64_t sync_end; /* responses wait until `home` is synced up to this offset */
 	uint64_t commits, letters;
+	uint64_t checked_letters; /* `letters` at the last check for problems */
 	struct state_charge charge;
 	struct buf loaded;   /* during a load: the time and the value of the newest state record */
 	bool is_quarantined; /* this process neither loads nor changes it */

@@ -22,6 +22,7 @@ void coord_settings_of(const struct group_config *c, struct group_settings *ret)
 		.is_ordered = c->is_ordered,
 		.lease_ms = c->lease_ms,
 		.max_leases = c->max_leases,
+		.health_idle_ms = c->health_idle_ms,
 		.keeps_offsets = !c->offsets_expire,
 		.consumer.interval_ms = (int32_t)c->consumer_beat_ms,
 		.share = { (int32_t)c->share_beat_ms, (int32_t)c->share_session_ms },

@@ -8,8 +8,6 @@
 
 /* The threshold of the alert TopicfsGroupLag. */
 #define LAG_RECORDS_MAX 100000
-/* For this long, a group that had caught up when its last member left is between two runs. */
-#define BETWEEN_RUNS_MS (INT64_C(25) * 3600 * 1000)
 
 static const struct coord_problem *problem_at(const struct coord_group *g, size_t idx)
 {
@@ -18,20 +16,44 @@ static const struct coord_problem *problem_at(const struct coord_group *g, size_
 		       : NULL;
 }
 
-void coord_add_problem(struct coord_group *g, enum health_condition condition, int64_t since_ms,
-		       const char *fmt, ...)
+bool coord_has_problem(const struct coord_group *g, enum health_condition condition)
 {
-	struct coord_problem problem = { .condition = condition, .since_ms = since_ms };
-	const struct coord_problem *other;
+	const struct coord_problem *p;
+
+	for (size_t i = 0; (p = problem_at(g, i)); i++)
+		if (p->condition == condition)
+			return true;
+	return false;
+}
+
+void coord_add_problem(struct coord_group *g, enum health_condition condition,
+		       const struct be_topic *t, int64_t since_ms, const char *fmt, ...)
+{
+	struct coord_problem problem = { .condition = condition,
+					 .since_ms = since_ms,
+					 .has_topic = t };
 	va_list args;
 
-	for (size_t i = 0; (other = problem_at(g, i)); i++)
-		if (other->condition == condition)
-			return;
+	if (coord_has_problem(g, condition))
+		return;
+	if (t)
+		memcpy(problem.topic_id, t->id, sizeof(problem.topic_id));
 	va_start(args, fmt);
 	vsnprintf(problem.cause, sizeof(problem.cause), fmt, args);
 	va_end(args);
 	buf_put(&g->watch->problems, &problem, sizeof(problem));
+}
+
+static void report(const struct coord_group *g, const struct coord_problem *p, struct health *h)
+{
+	struct host *host = g->c->host;
+	const struct be_topic *t = p->has_topic ? host_topic_by_id(host, p->topic_id) : NULL;
+	struct health_object object = { .on = ACL_OBJECT(ACL_GROUP, &g->be),
+					.named = t ? ACL_OBJECT(ACL_TOPIC, t) : NULL };
+
+	if (t || !p->has_topic)
+		health_report(h, p->condition, object,
+			      host->now_ms - (watch_now_ms(g->c) - p->since_ms), "%s", p->cause);
 }
 
 void coordinator_problems(struct coordinator *c, struct health *h)
@@ -41,9 +63,7 @@ void coordinator_problems(struct coordinator *c, struct health *h)
 		const struct coord_problem *p;
 
 		for (size_t k = 0; (p = problem_at(g, k)); k++)
-			health_report(h, p->condition, HEALTH_OF(ACL_GROUP, &g->be),
-				      c->host->now_ms - (watch_now_ms(c) - p->since_ms), "%s",
-				      p->cause);
+			report(g, p, h);
 	}
 }
 
@@ -68,7 +88,8 @@ static bool is_between_runs(const struct coord_group *g, int64_t age_ms)
 {
 	int64_t empty_ms = g->c->host->now_ms - g->emptied_ms;
 
-	return !group_member_cnt(g->core) && empty_ms < BETWEEN_RUNS_MS && age_ms <= empty_ms;
+	return !group_member_cnt(g->core) && empty_ms < coord_pause_limit_ms(g) &&
+	       age_ms <= empty_ms;
 }
 
 void coord_check_lag(struct coord_group *g, int64_t lag, int64_t age_ms)
@@ -79,7 +100,8 @@ void coord_check_lag(struct coord_group *g, int64_t lag, int64_t age_ms)
 
 	/* A fast group can be that many records behind and still keep up. */
 	if (lag <= LAG_RECORDS_MAX || (age_ms >= 0 && age_ms < watch_interval_ms(g)) ||
-	    is_between_runs(g, age_ms)) {
+	    is_between_runs(g, age_ms) || coord_has_problem(g, HEALTH_GROUP_NO_MEMBERS) ||
+	    coord_has_problem(g, HEALTH_QUEUE_NO_WORKERS)) {
 		w->behind_ms = 0;
 		return;
 	}
@@ -88,7 +110,7 @@ void coord_check_lag(struct coord_group *g, int64_t lag, int64_t age_ms)
 		return;
 	if (age_ms >= 0)
 		snprintf(age, sizeof(age), ", the oldest is %s old", health_age(age_ms).text);
-	coord_add_problem(g, HEALTH_GROUP_LAG, w->behind_ms,
+	coord_add_problem(g, HEALTH_GROUP_LAG, NULL, w->behind_ms,
 			  "%s records wait%s, and the group has %u member%s",
 			  health_count((uint64_t)lag).text, age, group_member_cnt(g->core),
 			  group_member_cnt(g->core) == 1 ? "" : "s");
@@ -137,7 +159,7 @@ static void check_member(struct coord_group *g, const struct coord_who *who)
 	if (!b.part || stuck_ms < who->interval_ms)
 		return;
 	coord_describe(g->c, who, text);
-	coord_add_problem(g, HEALTH_GROUP_STUCK, since_ms,
+	coord_add_problem(g, HEALTH_GROUP_STUCK, b.part->topic, since_ms,
 			  "%s %s for %s, and %s record%s, starting with topics/%s/%u@%lld", text,
 			  hangs	      ? "has not read"
 			  : is_stream ? "keeps reading but has not committed"
@@ -149,22 +171,38 @@ static void check_member(struct coord_group *g, const struct coord_who *who)
 
 /* ---- All partitions ---- */
 
-/* The partition on which members have failed most, and the age of the group's lag. */
+/* The partition on which members have failed most, and the group's totals. */
 struct findings {
 	const struct be_partition *part;
 	struct coord_mark mark;
-	int64_t age_ms;
+	struct coord_backlog backlog;
 };
+
+/* Finding the age costs a read, which a group that keeps up does not need. */
+static bool needs_age(const struct coord_group *g, struct be_partition *p,
+		      const struct coord_mark *m)
+{
+	int64_t before_ms = watch_now_ms(g->c) - watch_interval_ms(g);
+	const struct coord_watch *w = g->watch;
+
+	return w->lag > LAG_RECORDS_MAX || m->waits_ms <= before_ms ||
+	       (w->runs.waits_ms && w->runs.waits_ms <= before_ms &&
+		m->lag > m->next - part_view(p)->start);
+}
 
 static void examine(struct coord_group *g, struct be_partition *p, struct findings *f)
 {
 	const struct coord_mark *m = coord_mark_of(g, p);
+	int64_t lag = m ? m->lag : 0;
 
-	if (!m || !m->lag)
+	if (!lag) {
+		if (m && m->next >= 0)
+			coord_backlog_add(g, p, 0, -1, &f->backlog);
 		return;
+	}
 	if (m->is_abandoned && watch_now_ms(g->c) - m->waits_ms >= watch_interval_ms(g))
 		coord_add_problem(
-			g, HEALTH_GROUP_STUCK, m->waits_ms,
+			g, HEALTH_GROUP_STUCK, p->topic, m->waits_ms,
 			"%s stopped making progress and has left, and no member reads the "
 			"records from topics/%s/%u@%lld",
 			g->watch->hung, p->topic->name, p->number, (long long)m->next);
@@ -174,26 +212,26 @@ static void examine(struct coord_group *g, struct be_partition *p, struct findin
 		f->part = p;
 		f->mark = *m;
 	}
-	if (g->watch->lag > LAG_RECORDS_MAX) {
-		int64_t age_ms = coord_age_ms(g, p, m->next);
-
-		f->age_ms = MAX(f->age_ms, age_ms);
-	}
+	coord_backlog_add(g, p, lag, needs_age(g, p, m) ? coord_age_ms(g, p, m->next) : -1,
+			  &f->backlog);
 }
 
 void coord_find_problems(struct coord_group *g)
 {
-	struct findings f = { .age_ms = -1 };
+	struct findings f = { .backlog.age_ms = -1 };
 	struct buf scratch = { 0 };
 	uint32_t cnt;
 	struct be_topic **topics = coord_topics(g->c, g, &scratch, &cnt);
 	const struct coord_who *all;
 
-	for (uint32_t i = 0; g->watch->lag && i < cnt; i++)
+	for (uint32_t i = 0; i < cnt; i++) {
 		for (uint32_t k = 0; k < topics[i]->part_cnt; k++)
 			examine(g, topics[i]->parts[k], &f);
+		coord_report_lost(g, topics[i]);
+	}
 	if (f.part)
-		coord_add_problem(g, HEALTH_GROUP_CRASH_LOOP, g->watch->first_failure_ms,
+		coord_add_problem(g, HEALTH_GROUP_CRASH_LOOP, f.part->topic,
+				  g->watch->first_failure_ms,
 				  "%u members in a row have left without committing "
 				  "topics/%s/%u@%lld, most recently %s",
 				  f.mark.fail_cnt, f.part->topic->name, f.part->number,
@@ -205,5 +243,6 @@ void coord_find_problems(struct coord_group *g)
 	for (size_t i = 0; i < scratch.len / sizeof(*all); i++)
 		check_member(g, &all[i]);
 	buf_fini(&scratch);
-	coord_check_lag(g, g->watch->lag, f.age_ms);
+	coord_check_backlog(g, &f.backlog);
+	coord_check_lag(g, g->watch->lag, f.backlog.age_ms);
 }

@@ -201,7 +201,31 @@ static void update_members(struct coord_group *g, const struct coord_who *all, s
 	w->members = members;
 }
 
-static void update_owner(struct coord_group *g, const struct coord_who *who, bool refreshes)
+static bool lacks_offset(const struct coord_group *g, struct be_partition *p)
+{
+	const struct group_offset *o = group_offset_find(g->core, p->topic->id, p->number);
+
+	return !o || o->offset < part_view(p)->start;
+}
+
+/* m is invalid afterwards. */
+static void assign(struct coord_group *g, const struct coord_who *who, struct be_partition *p,
+		   struct coord_mark *m)
+{
+	m->owner = hash_of(who);
+	m->is_abandoned = false;
+	m->waits_ms = watch_now_ms(g->c);
+	m->is_kafkas = who->kafka;
+	m->joined_end = m->next < 0 || p->is_elsewhere ? -1 : m->end;
+	if (!m->is_kafkas || !lacks_offset(g, p))
+		return;
+	g->watch->lag -= m->lag;
+	m->lag = 0;
+	if (p->is_elsewhere)
+		coord_refresh_end(g, p);
+}
+
+static void update_owner(struct coord_group *g, const struct coord_who *who)
 {
 	uint64_t hash = hash_of(who);
 	struct buf parts = { 0 };
@@ -212,15 +236,8 @@ static void update_owner(struct coord_group *g, const struct coord_who *who, boo
 	for (size_t i = 0; i < parts.len / sizeof(struct be_partition *); i++) {
 		struct coord_mark *m = coord_mark_of(g, v[i]);
 
-		if (m && m->owner != hash) {
-			m->owner = hash;
-			m->is_abandoned = false;
-			m->waits_ms = watch_now_ms(g->c);
-		}
-		/* Only a stream reads through this broker, and so keeps a remote end current. */
-		if (refreshes && m && !m->lag && v[i]->is_elsewhere &&
-		    !(who->file && who->file->is_stream))
-			coord_refresh_end(g, v[i]);
+		if (m && m->owner != hash)
+			assign(g, who, v[i], m);
 	}
 	buf_fini(&parts);
 }
@@ -234,7 +251,7 @@ static void sample_part(struct coord_group *g, struct be_partition *p, bool is_b
 	const struct group_offset *o;
 	int64_t start, end, next, lag;
 	struct coord_seen *owner;
-	bool has_moved;
+	bool has_moved, is_guessed;
 
 	if (!m)
 		return;
@@ -248,11 +265,25 @@ static void sample_part(struct coord_group *g, struct be_partition *p, bool is_b
 	lag = MAX(end - next, 0);
 	if (lag && is_exact && p->is_open)
 		coord_lag(g, p, is_begun, start, end, &lag);
+	coord_note_deleted(g, p, start);
+	if (!lag)
+		m->accounted = end;
+	else if (next < m->next)
+		m->accounted = next;
+	g->watch->runs.has_grown |= m->next >= 0 && end > m->end;
+	m->end = end;
+	if (m->joined_end < 0 && !m->is_probing)
+		m->joined_end = end;
+	is_guessed = m->is_kafkas && lacks_offset(g, p);
+	if (is_guessed) {
+		next = MAX(next, m->joined_end < 0 ? end : MIN(m->joined_end, end));
+		lag = MIN(lag, end - next);
+	}
 	/* If retention has moved the next offset, the group has made no progress. */
 	has_moved = m->next >= 0 && next != m->next && o && o->offset == next;
 	if (has_moved || !m->lag)
 		m->waits_ms = watch_now_ms(g->c);
-	if (next != m->next || !lag) {
+	if (!is_guessed && (next != m->next || !lag)) {
 		m->fail_cnt = 0;
 		m->is_abandoned &= lag && !has_moved;
 		m->was_given &= !has_moved;
@@ -277,8 +308,13 @@ static void sample(struct coord_group *g, bool is_exact, bool refreshes)
 	for (uint32_t i = 0; i < cnt; i++) {
 		bool is_begun = coord_is_begun(g, topics[i]);
 
-		for (uint32_t k = 0; k < topics[i]->part_cnt; k++)
-			sample_part(g, topics[i]->parts[k], is_begun, is_exact);
+		for (uint32_t k = 0; k < topics[i]->part_cnt; k++) {
+			struct be_partition *p = topics[i]->parts[k];
+
+			sample_part(g, p, is_begun, is_exact);
+			if (refreshes && p->is_elsewhere)
+				coord_refresh_end(g, p);
+		}
 		w->part_cnt += topics[i]->part_cnt;
 	}
 	prune(w);
@@ -288,7 +324,8 @@ static void sample(struct coord_group *g, bool is_exact, bool refreshes)
 	if (!buf_err(&scratch)) {
 		update_members(g, all, scratch.len / sizeof(*all));
 		for (size_t i = 0; i < scratch.len / sizeof(*all); i++)
-			update_owner(g, &all[i], refreshes);
+			update_owner(g, &all[i]);
+		coord_note_attendance(g, scratch.len || group_member_cnt(g->core));
 	}
 	buf_fini(&scratch);
 }
@@ -338,6 +375,8 @@ static void check(struct coord_group *g, bool is_periodic)
 		sample(g, true, refreshes);
 		coord_find_problems(g);
 	}
+	if (!w->runs.is_attended && group_settings(g->core)->health_idle_ms < 0)
+		buf_reset(&w->problems);
 	part_may_block(parts, may_block);
 }
 

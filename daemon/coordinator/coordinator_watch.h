@@ -4,6 +4,7 @@
  *   coordinator_who.c       identifies the members, whatever their protocol
  *   coordinator_watch.c     samples the progress of each partition, and counts failed members
  *   coordinator_problems.c  turns these samples into the problems of `health` and `state`
+ *   coordinator_backlog.c   finds missing consumers, lost records and surges of dead letters
  *   coordinator_age.c       reads the timestamp of the oldest unprocessed record
  *
  * None of this is stored, and no decision of the coordinator depends on it. Without memory, a
@@ -17,6 +18,8 @@
 
 /* So many members in a row must leave without progress for a crash loop. */
 #define CRASH_LOOP_CNT 3U
+/* Lost records are reported for this many times max.poll.interval.ms: an hour by default. */
+#define LOSS_INTERVALS 12
 /* The size of a text from coord_describe() or coord_describe_process(). */
 #define WHO_LEN 200
 
@@ -62,6 +65,14 @@ struct coord_mark {
 	uint32_t fail_cnt; /* owners that have left without progress at this offset */
 	bool was_given;	   /* one of them had received the record */
 	bool is_abandoned; /* the last owner hung at this offset, and has left */
+	/* Without a usable offset, a Kafka client chooses its own start. It must process only the
+	 * records from joined_end on, the end at its assignment, which is -1 until it is known. */
+	bool is_kafkas;
+	int64_t joined_end;
+	int64_t end;	   /* at the last sample */
+	int64_t accounted; /* earlier offsets were processed, had no record, or were counted as lost
+			    */
+	int64_t lost_cnt, lost_ms;
 	/* For coordinator_age.c: the last record that was read, and when. */
 	bool is_probing;
 	int64_t sample_off, sample_ts_ms, sampled_ms; /* wall clock */
@@ -85,7 +96,27 @@ struct coord_seen {
 struct coord_problem {
 	enum health_condition condition;
 	int64_t since_ms;
+	bool has_topic; /* the cause names this topic */
+	uint8_t topic_id[16];
 	char cause[512];
+};
+
+/* When the group has had consumers; see coordinator_backlog.c. A time of 0 means never. */
+struct coord_runs {
+	bool is_attended;
+	bool is_service;  /* the last run was not that of a periodic job */
+	bool has_grown;	  /* records have arrived since seen_ms */
+	int64_t seen_ms;  /* when it last had a consumer */
+	int64_t pause_ms; /* the length of the pause before the last run */
+	int64_t goal,
+		caught_up_ms; /* coord_backlog.end when that run began, and when it got there */
+	int64_t waits_ms;     /* since when it has had a lag */
+};
+
+/* The processed records and the dead letters at the start of a window. */
+struct coord_window {
+	int64_t start_ms, done;
+	uint64_t letters;
 };
 
 struct coord_watch {
@@ -101,6 +132,10 @@ struct coord_watch {
 	int64_t first_failure_ms, last_failure_ms;
 	char failed[WHO_LEN];
 	char hung[WHO_LEN]; /* the last member that has abandoned a partition */
+	struct coord_runs runs;
+	struct coord_window windows[2];
+	double risk;	 /* the lowest coord_backlog.risk since it became too high */
+	int64_t risk_ms; /* when it had that value, or 0 */
 };
 
 static inline int64_t watch_now_ms(const struct coordinator *c)
@@ -137,13 +172,42 @@ void coord_watch_free(struct coord_group *g);
 
 /* Finds the problems of a group that is not a queue, after a sample. */
 void coord_find_problems(struct coord_group *g);
-/* Adds a problem, unless the group already has one of this condition. */
-void coord_add_problem(struct coord_group *g, enum health_condition condition, int64_t since_ms,
-		       const char *fmt, ...) PRINTF_LIKE(4, 5);
+/* Adds a problem, unless the group already has one of this condition. If the cause names a topic, t
+ * must be that topic. */
+void coord_add_problem(struct coord_group *g, enum health_condition condition,
+		       const struct be_topic *t, int64_t since_ms, const char *fmt, ...)
+	PRINTF_LIKE(5, 6);
+bool coord_has_problem(const struct coord_group *g, enum health_condition condition);
 /* Adds group-lag if that applies. age_ms is that of the oldest unprocessed record, or -1. */
 void coord_check_lag(struct coord_group *g, int64_t lag, int64_t age_ms);
 /* Appends the field "problems" of `state`, if there are any. */
 void coord_put_problems(const struct coord_group *g, struct buf *out);
+
+/* ---- coordinator_backlog.c ---- */
+
+/* The totals of the partitions whose ends are known. Start with an age_ms of -1. */
+struct coord_backlog {
+	uint32_t part_cnt;
+	int64_t end, lag, age_ms;
+	int64_t commit_ms; /* wall clock */
+	/* The largest part of a retention limit that unprocessed records have reached. */
+	double risk;
+	const struct be_partition *risk_part;
+	const char *risk_limit;
+};
+
+/* age_ms is that of the oldest unprocessed record, or -1. */
+void coord_backlog_add(const struct coord_group *g, struct be_partition *p, int64_t lag,
+		       int64_t age_ms, struct coord_backlog *b);
+/* Adds the problems that groups and queues share. Check for lost records first. */
+void coord_check_backlog(struct coord_group *g, const struct coord_backlog *b);
+/* Records whether the group has a consumer now. g->watch must exist. */
+void coord_note_attendance(struct coord_group *g, bool is_attended);
+/* How long the group may be without a consumer. */
+int64_t coord_pause_limit_ms(const struct coord_group *g);
+/* Counts the records between the committed offset and the log start as lost, once. */
+void coord_note_deleted(struct coord_group *g, struct be_partition *p, int64_t start);
+void coord_report_lost(struct coord_group *g, const struct be_topic *t);
 
 /* ---- coordinator_age.c ---- */
 

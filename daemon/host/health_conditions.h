@@ -124,6 +124,18 @@
 #define HEALTH_OF_GROUPS(X) \
 	X(QUEUE_LOST_RECORDS, "queue-lost-records", CRITICAL, \
 	  "add workers, or raise the topic's retention") \
+	X(GROUP_LOST_RECORDS, "group-lost-records", CRITICAL, \
+	  "start its consumers or raise the topic's retention, or write health.idle.ms=-1 to " \
+	  "its config if it is unused") \
+	X(GROUP_NO_MEMBERS, "group-no-members", WARNING, \
+	  "start its consumer, or write health.idle.ms=-1 to its config if it is unused") \
+	X(QUEUE_NO_WORKERS, "queue-no-workers", WARNING, \
+	  "start a worker, or write health.idle.ms=-1 to its config if it is unused") \
+	X(GROUP_NEAR_RETENTION, "group-near-retention", WARNING, \
+	  "start more consumers or raise the topic's retention, or write health.idle.ms=-1 to " \
+	  "its config if it is unused") \
+	X(DEAD_LETTER_SURGE, "dead-letter-surge", WARNING, \
+	  "read the reasons in its dead-letter topic, fix the consumer, and redrive the records") \
 	X(QUEUE_STALLED, "queue-stalled", WARNING, \
 	  "fix the cause that the errors file names") \
 	X(QUEUE_POISON_JOB, "queue-poison-job", WARNING, \

@@ -3,14 +3,14 @@
 
 #include <stdio.h>
 
-/* Lost records are reported for this many times max.poll.interval.ms: an hour by default. */
-#define LOSS_INTERVALS 12
 /* The search for a hung job skips this many leases of a partition that are being renewed. */
 #define RENEWED_MAX 1024U
 
 /* The totals of the partitions whose ends are known. */
 struct totals {
-	int64_t remaining, lag, age_ms;
+	int64_t remaining;
+	bool has_leases;
+	struct coord_backlog backlog;
 	const struct queue_entry *hung, *poison;
 };
 
@@ -48,6 +48,9 @@ void queue_on_worker_closed(const struct be_worker *w)
 	struct coord_crashes *crashes = &w->queue->crashes;
 	int64_t now_ms = watch_now_ms(w->queue->c);
 
+	/* A worker can come and go between two checks. */
+	if (w->queue->g->watch)
+		coord_note_attendance(w->queue->g, true);
 	/* Workers that stop one after another do not form a loop. */
 	if (!w->member || !w->leases.cnt || w->member->accepted_ms ||
 	    w->opened_ms < crashes->last_ms)
@@ -66,7 +69,7 @@ static void check_crashes(struct coord_queue *q, const struct totals *all)
 
 	if (crashes->cnt >= CRASH_LOOP_CNT && all->remaining &&
 	    watch_now_ms(q->c) - crashes->last_ms <= watch_interval_ms(q->g))
-		coord_add_problem(q->g, HEALTH_GROUP_CRASH_LOOP, crashes->first_ms,
+		coord_add_problem(q->g, HEALTH_GROUP_CRASH_LOOP, NULL, crashes->first_ms,
 				  "%u workers in a row have left without finishing a job, most "
 				  "recently %s",
 				  crashes->cnt, crashes->worker);
@@ -90,7 +93,7 @@ static void report_hung(struct coord_queue *q, const struct queue_entry *e)
 	char holder[WHO_LEN];
 
 	describe_holder(q, e, holder);
-	coord_add_problem(q->g, HEALTH_QUEUE_JOB_HUNG, e->renewed_ms,
+	coord_add_problem(q->g, HEALTH_QUEUE_JOB_HUNG, p->topic, e->renewed_ms,
 			  "%s has held the job topics/%s/%u@%lld for %s with lease=%016llx", holder,
 			  p->topic->name, p->number, (long long)e->off,
 			  health_age(watch_now_ms(q->c) - e->leased_ms).text,
@@ -103,7 +106,7 @@ static void report_poison(struct coord_queue *q, const struct queue_entry *e)
 	const struct be_partition *p = qpart_of_entry(e)->p;
 
 	q->poison_ms = q->poison_ms ?: watch_now_ms(q->c);
-	coord_add_problem(q->g, HEALTH_QUEUE_POISON_JOB, q->poison_ms,
+	coord_add_problem(q->g, HEALTH_QUEUE_POISON_JOB, p->topic, q->poison_ms,
 			  "the job topics/%s/%u@%lld has failed %u times", p->topic->name,
 			  p->number, (long long)e->off, e->deliveries - (e->state == QUEUE_LEASED));
 }
@@ -119,9 +122,8 @@ static void check_part(struct coord_part *part, struct totals *all)
 		return;
 	all->remaining += stats.remaining;
 	/* Delayed records are not late. */
-	all->lag += stats.available + stats.leased + stats.blocked;
-	if (part->q.ready.cnt)
-		all->age_ms = MAX(all->age_ms, stats.age_ms);
+	coord_backlog_add(q->g, part->p, stats.available + stats.leased + stats.blocked,
+			  part->q.ready.cnt ? stats.age_ms : -1, &all->backlog);
 	hung = find_hung(part, now_ms - interval_ms);
 	if (hung && (!all->hung || hung->renewed_ms < all->hung->renewed_ms))
 		all->hung = hung;
@@ -130,7 +132,7 @@ static void check_part(struct coord_part *part, struct totals *all)
 		all->poison = poison;
 	if (qpart_stalled_ms(part) >= interval_ms)
 		coord_add_problem(
-			q->g, HEALTH_QUEUE_STALLED, now_ms - qpart_stalled_ms(part),
+			q->g, HEALTH_QUEUE_STALLED, part->p->topic, now_ms - qpart_stalled_ms(part),
 			"the queue has been unable to read records of topics/%s/%u for %s",
 			part->p->topic->name, part->p->number,
 			health_age(qpart_stalled_ms(part)).text);
@@ -147,7 +149,7 @@ static void check_loss(struct coord_feed *f, int64_t lost_cnt)
 	if (now_ms - f->lost_ms > LOSS_INTERVALS * watch_interval_ms(q->g))
 		f->old_lost_cnt = lost_cnt;
 	if (lost_cnt > f->old_lost_cnt)
-		coord_add_problem(q->g, HEALTH_QUEUE_LOST_RECORDS, f->lost_ms,
+		coord_add_problem(q->g, HEALTH_QUEUE_LOST_RECORDS, f->topic, f->lost_ms,
 				  "retention has deleted %s unprocessed records of topics/%s",
 				  health_count((uint64_t)(lost_cnt - f->old_lost_cnt)).text,
 				  f->topic->name);
@@ -170,7 +172,7 @@ static void check_idle(struct coord_feed *f, bool is_idle)
 		if (!w->member || w->feed != f || now_ms - since_ms < watch_interval_ms(q->g))
 			continue;
 		describe_worker(w, text);
-		coord_add_problem(q->g, HEALTH_GROUP_STUCK, since_ms,
+		coord_add_problem(q->g, HEALTH_GROUP_STUCK, f->topic, since_ms,
 				  "%s has not read for %s, and jobs of topics/%s wait", text,
 				  health_age(now_ms - since_ms).text, f->topic->name);
 		return;
@@ -188,13 +190,14 @@ static void check_feed(struct coord_feed *f, struct totals *all)
 		has_leases |= f->parts[i]->q.lease_cnt > 0;
 	}
 	f->queue->g->watch->part_cnt += f->part_cnt;
+	all->has_leases |= has_leases;
 	check_loss(f, lost_cnt);
 	check_idle(f, !has_leases && !list_is_empty(&f->ready));
 }
 
 void queue_find_problems(struct coord_queue *q)
 {
-	struct totals all = { .age_ms = -1 };
+	struct totals all = { .backlog.age_ms = -1 };
 
 	if (!q->is_loaded || q->is_restoring)
 		return;
@@ -212,5 +215,8 @@ void queue_find_problems(struct coord_queue *q)
 	check_crashes(q, &all);
 	if (all.hung)
 		report_hung(q, all.hung);
-	coord_check_lag(q->g, all.lag, all.age_ms);
+	coord_note_attendance(q->g, all.has_leases || !list_is_empty(&q->workers) ||
+					    group_member_cnt(q->g->core));
+	coord_check_backlog(q->g, &all.backlog);
+	coord_check_lag(q->g, all.backlog.lag, all.backlog.age_ms);
 }

@@ -26,10 +26,13 @@ with Broker("--set", "group.initial.rebalance.delay.ms=0"), Kafka() as gateway:
     append("t/0", b"a\n")
     for name, field in (("classic", "kafka_members"), ("consumer", "members")):
         make_group(name)
+        # Without an offset, a consumer owes only the records that arrive after it has joined.
         for _ in range(3):
             with consuming(name):
-                pass
+                state(name)
+                append("t/0", b"a\n")
         await_problem("group-crash-loop", "groups/" + name, "biller, Kafka client at 127.0.0.1")
+        put(name + "/seek", f"t 0 {len(read('t/0').split()) - 1}\n")
         put(name + "/config", "max.poll.interval.ms=300\n")
         with consuming(name) as stuck:
             await_problem("group-stuck", "groups/" + name,
