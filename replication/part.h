@@ -235,9 +235,9 @@ struct part_events {
 	 * third broker relays them. */
 	bool (*has_room)(void *ctx, uint32_t node);
 	bool (*is_relayed)(void *ctx, uint32_t node);
-	/* Whether the bandwidth limit of moves allows a response to that broker now, and the size
-	 * of a response that counts toward the limit. */
-	bool (*may_move)(void *ctx, uint32_t node);
+	/* The size that the bandwidth limit of moves allows for a response to that broker now,
+	 * which can be 0, and the size of a response that counts toward the limit. */
+	int64_t (*may_move)(void *ctx, uint32_t node);
 	void (*moved)(void *ctx, uint32_t node, size_t len);
 	/* Ask a replica to delete the records before this offset, and respond with the log start.
 	 * Only the leader deletes. There are no responses unless confirms_trims() is true. */

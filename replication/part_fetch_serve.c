@@ -64,11 +64,12 @@ static int compare(struct part_replica *pr, const struct replica_fetch *f, int32
 
 /* Exports the batches from this offset into all->batches. An export for another follower is reused
  * if nothing was appended since. */
-static int export_batches(struct part_replica *pr, int64_t offset)
+static int export_batches(struct part_replica *pr, int64_t offset, uint32_t max_len)
 {
 	struct parts *all = all_of(pr);
 	struct plog *log = pr->part->log;
-	struct part_exported is = { .serial = pr->serial,
+	struct part_exported is = { .max_len = max_len,
+				    .serial = pr->serial,
 				    .epoch = pr->r.set.epoch,
 				    .offset = offset,
 				    .end = log->next_offset };
@@ -76,12 +77,13 @@ static int export_batches(struct part_replica *pr, int64_t offset)
 	int r;
 
 	if (all->exported.serial == is.serial && all->exported.epoch == is.epoch &&
-	    all->exported.offset == is.offset && all->exported.end == is.end)
+	    all->exported.offset == is.offset && all->exported.end == is.end &&
+	    all->exported.max_len == max_len)
 		return 0;
 	all->exported.serial = 0;
 	buf_reset(&all->batches);
 	was = part_may_block(all, false);
-	r = store_export(all->store, log, offset, RESPONSE_BYTES, &all->batches, &is.next);
+	r = store_export(all->store, log, offset, max_len, &all->batches, &is.next);
 	part_may_block(all, was);
 	if (!r)
 		all->exported = is;
@@ -142,12 +144,13 @@ static bool is_limited(const struct part_replica *pr, const struct follower *f)
 	       replica_sound_cnt(r) >= r->set.min_insync;
 }
 
-/* A throttled fetch stays pending, so the periodic check serves it again. */
-static bool is_throttled(const struct part_replica *pr, const struct follower *f)
+/* Returns 0 for a throttled fetch. It stays pending, so the periodic check serves it again. */
+static uint32_t response_limit(const struct part_replica *pr, const struct follower *f)
 {
 	const struct part_events *events = &all_of(pr)->events;
+	int64_t len = is_limited(pr, f) ? events->may_move(events->ctx, f->fetch.node) : INT64_MAX;
 
-	return is_limited(pr, f) && !events->may_move(events->ctx, f->fetch.node);
+	return (uint32_t)MIN(len, (int64_t)RESPONSE_BYTES);
 }
 
 static void count_sent(const struct part_replica *pr, const struct follower *to, size_t len)
@@ -312,6 +315,7 @@ static void respond(struct part_replica *pr, unsigned i, struct replica_answer *
 	/* If all records were deleted, the response carries only the log start. */
 	int64_t from = MAX(f.end, log->start_offset);
 	bool has_more = !a->is_cut && from < log->next_offset && replica_is_fed(&pr->r, &f);
+	uint32_t max_len = has_more ? response_limit(pr, &pr->followers[i]) : 0;
 	struct buf with_senders = { 0 };
 	size_t len;
 	int r = 0;
@@ -323,14 +327,14 @@ static void respond(struct part_replica *pr, unsigned i, struct replica_answer *
 	a->last_epoch = f.last_epoch;
 	a->start = log->start_offset;
 	a->start_pos = log->start_pos;
-	if (has_more && is_throttled(pr, &pr->followers[i]))
+	if (has_more && !max_len)
 		return;
 	if (has_more && !has_turn && must_queue(all, f.node)) {
 		enqueue(pr, i);
 		return;
 	}
 	if (has_more)
-		r = export_batches(pr, from);
+		r = export_batches(pr, from, max_len);
 	if (r == -EAGAIN) {
 		part_prefetch(pr);
 		return;

@@ -393,7 +393,7 @@ void dry_run_step(struct cluster *c);
 void rebalance_step(struct cluster *c);
 
 /* cluster_throttle.c: implement part_events.may_move and part_events.moved. */
-bool throttle_allows(void *ctx, uint32_t node);
+int64_t throttle_allows(void *ctx, uint32_t node);
 void throttle_charge(void *ctx, uint32_t node, size_t len);
 
 /* cluster_kafka_address.c */

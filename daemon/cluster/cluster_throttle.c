@@ -84,14 +84,16 @@ static int64_t share_of(struct cluster *c, const struct peer *p)
 	return p->move_cnt ? (rate + p->move_cnt - 1) / p->move_cnt * p->led_move_cnt : 0;
 }
 
-bool throttle_allows(void *ctx, uint32_t node)
+/* A response has one second's worth, or a small partition would escape a low limit. */
+int64_t throttle_allows(void *ctx, uint32_t node)
 {
 	struct cluster *c = ((struct host *)ctx)->cluster;
 	int64_t rate = rate_of(c, c->self.node, OVERRIDE_LEADER_RATE, c->o->config.leader_rate);
 	struct peer *p = cluster_peer(c, node);
 	bool can_send = has_credit(&c->throttle, rate, c->mono_ms);
+	int64_t share = p ? share_of(c, p) : 0;
 
-	return p && has_credit(&p->throttle, share_of(c, p), c->mono_ms) && can_send;
+	return p && has_credit(&p->throttle, share, c->mono_ms) && can_send ? MIN(rate, share) : 0;
 }
 
 void throttle_charge(void *ctx, uint32_t node, size_t len)

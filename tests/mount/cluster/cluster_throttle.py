@@ -63,10 +63,10 @@ def check_dynamic(client):
     control("reassign d 0 1,3")
     assert_eq(0, copied_after_fill(32))
 
-    # One response overdraws this rate for days.
+    # A response has only one batch, which overdraws this rate for days.
     set_rate(client, "1", "leader", "1")
     wait_until(lambda: int(cluster[1].read("cluster/control").split()[-3]), 10, "it has begun")
-    assert 0 < copied_after_fill(48) < 8 * len(CHUNK)
+    assert 0 < copied_after_fill(48) < 2 * len(CHUNK)
 
     set_rate(client, "", "follower", "0")
     set_rate(client, "1", "leader", str(2**63 - 1))
