@@ -202,6 +202,10 @@ static void out_partition(struct request *r, const struct gateways *all,
 	bool is_offline = (placed && !placed->leader) || part_is_offline(p) ||
 			  (all->hides_leaders && r->host->ops->is_cut_off(r->host, p));
 	int32_t leader = gateways_has(all, mp->leader) ? (int32_t)mp->leader : all->self;
+	unsigned offline = offline_replicas(all, mp);
+	/* The stored ISR keeps dead replicas to stay at min.insync.replicas. Kafka calls those
+	 * eligible leader replicas, and monitors expect the ISR to shrink. */
+	unsigned eligible = r->host->parts->has_no_quorum ? 0 : mp->in_sync & offline;
 	struct call *q = &r->q;
 
 	out_error(q, is_offline && is_metadata ? ERROR_LEADER_NOT_AVAILABLE : ERROR_NONE);
@@ -210,13 +214,13 @@ static void out_partition(struct request *r, const struct gateways *all,
 	if (!is_metadata || q->version >= 7)
 		out_i32(q, placed ? placed->epoch : request_leader_epoch(r, p));
 	out_replicas(q, mp, ~0U);
-	out_replicas(q, mp, mp->in_sync);
+	out_replicas(q, mp, mp->in_sync & ~eligible);
 	if (!is_metadata) {
-		out_cnt(q, 0); /* eligible leader replicas */
-		out_cnt(q, 0); /* the last known ones */
+		out_replicas(q, mp, eligible);
+		out_cnt(q, 0); /* the last known eligible leader replicas */
 	}
 	if (!is_metadata || q->version >= 5)
-		out_replicas(q, mp, offline_replicas(all, mp));
+		out_replicas(q, mp, offline);
 	out_tags(q);
 }
 
