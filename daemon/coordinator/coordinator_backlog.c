@@ -64,9 +64,13 @@ static void follow_run(struct coord_group *g, const struct coord_backlog *b)
 	int64_t now_ms = watch_now_ms(g->c);
 
 	r->waits_ms = !b->lag ? 0 : r->waits_ms ?: now_ms;
-	if (!r->is_attended || !b->part_cnt)
+	if (!r->is_attended)
 		return;
-	r->goal = r->goal ?: b->end;
+	/* At first, its topics may be empty or not known. */
+	if (!r->goal && b->end) {
+		r->goal = b->end;
+		r->caught_up_ms = b->lag ? 0 : r->caught_up_ms;
+	}
 	if (!r->caught_up_ms && b->end - b->lag >= r->goal)
 		r->caught_up_ms = now_ms;
 }
@@ -152,7 +156,6 @@ void coord_backlog_add(const struct coord_group *g, struct be_partition *p, int6
 
 	/* Unsigned, because the offsets of a mirror can be arbitrarily high. */
 	b->end = (int64_t)(((uint64_t)b->end + (uint64_t)part_view(p)->end) & INT64_MAX);
-	b->part_cnt++;
 	b->lag += lag;
 	b->age_ms = MAX(b->age_ms, age_ms);
 	/* Retention advances the offsets of a queue too. */

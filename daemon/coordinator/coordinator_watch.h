@@ -187,7 +187,6 @@ void coord_put_problems(const struct coord_group *g, struct buf *out);
 
 /* The totals of the partitions whose ends are known. Start with an age_ms of -1. */
 struct coord_backlog {
-	uint32_t part_cnt;
 	int64_t end, lag, age_ms;
 	int64_t commit_ms; /* wall clock */
 	/* The largest part of a retention limit that unprocessed records have reached. */

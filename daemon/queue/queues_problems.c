@@ -118,6 +118,10 @@ static void check_part(struct coord_part *part, struct totals *all)
 	const struct queue_entry *hung, *poison;
 	struct queue_stats stats;
 
+	/* Without a worker, nothing else keeps the end of a remote partition current. */
+	if (part->p->is_elsewhere && q->g->watch->refreshed_ms == now_ms &&
+	    list_is_empty(&q->workers))
+		coord_refresh_end(q->g, part->p);
 	if (watch_skips(part->p) || !qpart_stats(part, &stats))
 		return;
 	all->remaining += stats.remaining;
@@ -195,12 +199,30 @@ static void check_feed(struct coord_feed *f, struct totals *all)
 	check_idle(f, !has_leases && !list_is_empty(&f->ready));
 }
 
+/* After a load, only a worker or a reader of `lag` would create the feed of a topic with jobs. */
+static void add_feeds(struct coord_queue *q)
+{
+	const struct group_offset *o;
+
+	for (uint32_t i = 0; (o = group_offset_at(q->g->core, i)); i++) {
+		struct be_topic *t = host_topic_by_id(q->c->host, o->topic_id);
+		struct be_partition *p =
+			t && o->partition < t->part_cnt ? t->parts[o->partition] : NULL;
+
+		if (p && !watch_skips(p) &&
+		    (p->is_elsewhere || part_view(p)->end > MAX(o->offset, 0)))
+			feed_get(q, t);
+	}
+}
+
 void queue_find_problems(struct coord_queue *q)
 {
 	struct totals all = { .backlog.age_ms = -1 };
 
 	if (!q->is_loaded || q->is_restoring)
 		return;
+	if (list_is_empty(&q->workers))
+		add_feeds(q);
 	q->g->watch->part_cnt = 0;
 	LIST_FOREACH(pos, &q->feeds) {
 		struct coord_feed *f = LIST_ENTRY(pos, struct coord_feed, link);
