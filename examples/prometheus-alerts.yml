@@ -213,6 +213,21 @@ groups:
         annotations:
           summary: The disk on {{ $labels.instance }} does not complete syncs
 
+      - alert: TopicfsTrashPurged
+        expr: topicfs_health_problems{name="trash-purged"} > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: A deleted topic or group was purged early on {{ $labels.instance }}
+
+      - alert: TopicfsTrashOff
+        expr: topicfs_health_problems{name="trash-off"} > 0
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: Deletions cannot be undone until the upgrade is finalized
+
       - alert: TopicfsDiskSlow
         expr: topicfs_health_problems{name="disk-slow"} > 0
         for: 5m

@@ -308,6 +308,9 @@
 	  .help = "How long a deleted topic or group can be restored (0: no trash)") \
 	X(trash_disk_percent, "trash.max.disk.percent", AS_NUM(COUNT, 0, 100, 80), \
 	  .help = "Purge deleted topics early if the disk is fuller than this") \
+	X(trash_partitions, "trash.max.partitions", AS_NUM(COUNT, 0, INT32_MAX, 0), \
+	  .page = "../guides/trash.md#early-purges", \
+	  .help = "Partitions that one owner can have in the trash (0: one per 32 KiB of memory)") \
 	X(finalizes_manually, "upgrade.finalize", AS_CHOICE(0, "auto", "manual"), \
 	  .page = "../operations/upgrade.md#finalize", \
 	  .help = "Whether new formats are enabled automatically, which prevents a downgrade") \

@@ -95,6 +95,12 @@ struct be_topic {
 	uint8_t kept_codecs; /* batches in these stay compressed: 1 << enum wire_compression */
 	uint64_t listed;     /* for Kafka's Metadata: the pass that has listed it last */
 	bool deleted;	     /* for good */
+	/* For the eviction of the trash, which checks whether the topic has records. */
+	struct topic_probe {
+		uint64_t life, since;
+		uint32_t empty_cnt; /* the first partitions, which have none */
+		bool has_records;
+	} probe;
 	unsigned refs;
 	/* For the mount: the partition that took the last keyless write, and its turn at that
 	 * time. */

@@ -51,6 +51,7 @@ static int is_ready(struct store *s, struct plog *p, uint32_t idx, bool *ret)
 	if (r)
 		return r;
 	*ret = p->watermark == INT64_MAX || next->generation || next->bad_head ||
+	       seg->base_offset < store_part_of(p)->erase_end ||
 	       next->created_ms <= s->now_ms - s->config.clean_copies_ms;
 	if (!*ret || !lag_ms || !clean_is_dirty(seg->generation, seg->created_ms))
 		return 0;
@@ -123,7 +124,8 @@ static bool is_due(struct store *s, struct part *part, const struct look *l, int
 		   uint64_t *ret_weight)
 {
 	const struct plog *p = part->plog;
-	bool is_dirty = clean_is_due(&l->st, &p->config, store_steady_ms(s));
+	bool is_dirty = clean_is_due(&l->st, &p->config, store_steady_ms(s)) ||
+			(l->st.dirty_bytes && l->dirty < part->erase_end);
 
 	*ret_end = is_dirty ? l->ready_end : l->expired_end;
 	*ret_weight = is_dirty ? l->st.dirty_bytes : 1;

@@ -134,14 +134,16 @@ void journal_rewind(struct journal *j, size_t payload_len)
 
 unsigned journal_finish(struct journal *j, struct journal_piece ret[2])
 {
-	size_t cnt = MAX(1, (j->payload_len + JOURNAL_PAYLOAD - 1) / JOURNAL_PAYLOAD);
+	size_t cnt =
+		MAX(j->pad_blocks ?: 1, (j->payload_len + JOURNAL_PAYLOAD - 1) / JOURNAL_PAYLOAD);
 	uint64_t slot = j->next_block % j->block_cnt;
 	size_t first = MIN(cnt, j->block_cnt - slot);
 
 	PRE(cnt <= j->block_cnt - (j->next_block - j->usable));
 	for (size_t i = 0; i < cnt; i++) {
 		uint8_t *b = j->mem + i * JOURNAL_BLOCK;
-		size_t len = MIN(JOURNAL_PAYLOAD, j->payload_len - i * JOURNAL_PAYLOAD);
+		size_t pos = MIN(j->payload_len, i * JOURNAL_PAYLOAD);
+		size_t len = MIN(JOURNAL_PAYLOAD, j->payload_len - pos);
 
 		memset(b, 0, JOURNAL_BLOCK_HEAD);
 		memset(b + JOURNAL_BLOCK_HEAD + len, 0, JOURNAL_PAYLOAD - len);
@@ -158,7 +160,7 @@ unsigned journal_finish(struct journal *j, struct journal_piece ret[2])
 	j->next_block += cnt;
 	j->next_write++;
 	j->told = j->start;
-	j->payload_len = 0;
+	j->payload_len = j->pad_blocks = 0;
 	ret[0] = (struct journal_piece){ j->mem, first * JOURNAL_BLOCK,
 					 JOURNAL_HEAD_LEN + slot * JOURNAL_BLOCK };
 	ret[1] = (struct journal_piece){ j->mem + first * JOURNAL_BLOCK,

@@ -295,7 +295,7 @@ void journal_kick(struct store *s)
 	}
 	put_all(s);
 	/* A moved start frees room only when it has been told. */
-	if (j->payload_len ||
+	if (j->payload_len || j->pad_blocks ||
 	    (j->start > j->usable && journal_used(j) > j->block_cnt / 2 * JOURNAL_BLOCK))
 		ring_write(s);
 }

@@ -27,7 +27,7 @@ store/replica_CHECKS := cluster_relay cluster
 # One data directory: journal, checkpoint, recovery, background jobs, export and import.
 FOLDERS += store
 PURE += store
-store_SRC := allocation.c backlog.c checkpoint.c cleaning.c copy.c delete.c events.c \
+store_SRC := allocation.c backlog.c checkpoint.c cleaning.c copy.c delete.c erase.c events.c \
 	files.c journal.c journaling.c kept.c opening.c packing.c part_table.c placeholder.c \
 	plog_copy.c plog_epoch.c plog_repair.c plog_truncate.c recovery.c recovery_debts.c \
 	repair.c repair_schedule.c retention.c saving.c scrubbing.c sequences.c sequences_job.c \

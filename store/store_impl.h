@@ -184,6 +184,7 @@ struct part {
 	bool cleaning;		/* it is store->clean.part; while raise, the start stays */
 	int64_t clean_base;	/* segments below are to be cleaned */
 	int64_t clean_after_ms; /* mono: not before that again */
+	int64_t erase_end;	/* store_erase_log(): the records before it are due */
 	int64_t hold_offset;	/* tombstones_hold(); 0: none */
 	struct plog *dropped;	/* owned; the last copy of dropped_keep(), or NULL */
 };
@@ -348,6 +349,11 @@ struct store {
 		unsigned miss_cnt;
 	} retention;
 
+	struct {
+		bool is_wanted;
+		uint64_t seed, end_block; /* it is complete when this ring reaches this block */
+	} erasure;
+
 	struct saving savings[STORE_SAVE_CNT];
 	struct list notes, free_notes;
 	unsigned reqs_under_way;
@@ -396,6 +402,9 @@ void allocation_on_append(struct store *s, struct plog *p, size_t len);
 void allocation_on_disk(struct store *s);
 /* Returns false if the request is of another kind. */
 bool saving_on_disk(struct store *s, struct disk_req *req);
+
+/* erase.c */
+void erasure_tick(struct store *s);
 
 /* stall.c */
 void stall_tick(struct store *s);

@@ -493,6 +493,7 @@ void store_tick(struct store *s, int64_t now_ms, int64_t mono_ms)
 	ring_step(s);
 	sync_aged(s);
 	deletion_tick(s);
+	erasure_tick(s);
 	store_kick(s);
 }
 

@@ -48,6 +48,7 @@ static void scan(struct broker *b, struct health *h)
 	if (b->host.cluster)
 		cluster_health(b->host.cluster, &b->health->unheard, &b->health->restarting, h);
 	transactions_health(b->host.transactions, h);
+	trash_health(&b->trash, h);
 	tiering_health(b->host.tiering, h);
 	follower_health(b->follower, h);
 	mirrors_health(b->host.mirrors, h);

@@ -227,6 +227,7 @@ struct be_topic *broker_topic_add(struct broker *b, const struct metadata_topic 
 
 void broker_topic_remove(struct broker *b, struct be_topic *t)
 {
+	trash_on_removed(&b->trash, t);
 	host_topic_unlink(&b->host, t);
 	end_clients(b, t);
 	producers_on_deleted(b->host.producers, t);

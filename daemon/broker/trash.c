@@ -3,15 +3,21 @@
 #include "base/log.h"
 #include "base/metrics.h"
 #include "base/time/backoff.h"
+#include "daemon/broker/broker.h"
 #include "daemon/coordinator/coordinator.h"
 #include "metadata/access/frozen.h"
 #include "net/net.h"
-#include "quota/tally.h"
+#include "store/erase.h"
 #include "store/replica/dropped.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+
+/* By default, an owner's partitions in the trash take about an eighth of the memory. */
+#define MEMORY_PER_PARTITION (32 * KIB)
+/* Constant deletions delay the relief of a full disk by at most this many plans. */
+#define UNSETTLED_MAX 60U
 
 /* A write of `purge all`. It purges one entry at a time, and none that is newer than the write. */
 struct purge {
@@ -69,6 +75,8 @@ static int propose(struct host *host, const struct trash_entry *e, const struct 
 		   : name   ? METADATA_GROUP_RESTORE
 			    : METADATA_GROUP_PURGE;
 	memcpy(e->topic ? cmd.topic_id : cmd.group_id, e->id, 16);
+	if (!c && metadata_version(md_of(host)) >= SINCE_SAFE_TRASH)
+		name = METADATA_EVICTION;
 	snprintf(cmd.name, sizeof(cmd.name), "%s", name ?: "");
 	return host_propose(host, &cmd, token, why);
 }
@@ -243,153 +251,122 @@ int trash_control(struct trash *t, const struct be_caller *c, struct word text,
 
 /* ---- Eviction ---- */
 
-/* The totals and conditions that decide an eviction. */
-struct survey {
-	struct tally entries, partitions; /* by owner */
-	uint64_t most;			  /* the entries of the owner with the most */
-	bool is_controller, is_disk_full;
+static const char *const reasons[] = {
+	[EVICT_EMPTY] = "it is empty, and its owner has too many entries in the trash",
+	[EVICT_EXCESS] = "its owner has too many entries in the trash (trash.max.partitions)",
+	[EVICT_DRAIN] = "it blocks a drain",
+	[EVICT_DISK] = "the disk is fuller than trash.max.disk.percent",
 };
 
-static bool is_disk_full(const struct host *host)
+static void note_loss(struct trash *t, enum eviction reason)
 {
-	uint64_t free_percent = 100 - (uint64_t)host->options->config.trash_disk_percent;
-	struct disk_space s;
-
-	return store_check_space(host->store) ||
-	       (!disk_space(host->disk, &s) && s.free_bytes < s.total_bytes / 100 * free_percent);
-}
-
-static bool is_on_this_disk(struct host *host, const struct metadata_topic *mt)
-{
-	const struct be_topic *t = host_stored_topic(host, mt->id);
-
-	for (uint32_t i = 0; t && i < t->part_cnt; i++)
-		if (!t->parts[i]->is_elsewhere)
-			return true;
-	return false;
-}
-
-/* Whether a replica must leave a draining broker, and cannot. */
-static bool blocks_drain(const struct metadata *md, const struct metadata_topic *t)
-{
-	for (uint32_t i = 0; t->partitions && i < t->partition_cnt; i++) {
-		const struct metadata_partition *p = &t->partitions[i];
-		bool drains = false, is_stuck = !p->leader;
-
-		for (unsigned k = 0; k < p->replica_cnt; k++) {
-			const struct metadata_broker *b = metadata_find_broker(md, p->replicas[k]);
-
-			drains |= b->duty == DUTY_DRAINS;
-			is_stuck |= b->duty == DUTY_KEEPS && !b->is_live;
-		}
-		if (drains && is_stuck)
-			return true;
-	}
-	return false;
-}
-
-/* Why the entry must be purged before its time, or NULL. */
-static const char *early_reason(struct host *host, const struct survey *s,
-				const struct trash_entry *e)
-{
-	uint64_t cnt = tally_get(&s->entries, e->on.uid);
-
-	if (s->is_disk_full && e->topic && is_on_this_disk(host, e->topic))
-		return "the disk is fuller than trash.max.disk.percent";
-	if (!s->is_controller)
-		return NULL;
-	if (cnt > TRASH_OWNER_CNT_MAX || (s->entries.total > TRASH_CNT_MAX && cnt == s->most))
-		return "its owner has too many entries in the trash";
-	if (e->topic && tally_get(&s->partitions, e->on.uid) > PARTITION_CNT_MAX)
-		return "its owner has too many partitions in the trash";
-	return e->topic && blocks_drain(md_of(host), e->topic) ? "it blocks a drain" : NULL;
-}
-
-static void take_survey(struct host *host, struct survey *ret)
-{
-	struct trash_entry e;
-
-	*ret = (struct survey){ .is_controller = !host->cluster ||
-						 host->ops->controller(host) == host->options->node,
-				.is_disk_full = is_disk_full(host) };
-	for (uint32_t i = 0; metadata_trash_at(md_of(host), i, &e); i++) {
-		tally_add(&ret->entries, e.on.uid, 1);
-		if (e.topic)
-			tally_add(&ret->partitions, e.on.uid, e.topic->partition_cnt);
-		ret->most = MAX(ret->most, tally_get(&ret->entries, e.on.uid));
-	}
+	t->loss_reason = reasons[reason];
+	t->loss_us = t->host->mono_us;
 }
 
 static void on_evicted(struct completion *token, int err, const struct be_why *why)
 {
 	struct trash *t = CONTAINER_OF(token, struct trash, evicted);
-	struct host *host = t->host;
+	enum eviction reason = t->plan.victims[t->plan.next - 1].reason;
+	char message[SENTENCE_MAX];
 
-	if (!err && t->is_early) {
+	if (!err && reason != EVICT_EXPIRED) {
 		t->eviction_cnt++;
-		LOG_AT(LOG_WARN, t->path, 0, "%s", t->message);
-		host->ops->note(host, -ENOSPC, t->uid, t->path, t->message);
+		snprintf(message, sizeof(message), "purged early, because %s", reasons[reason]);
+		LOG_AT(LOG_WARN, t->path, 0, "%s", message);
+		t->host->ops->note(t->host, -ENOSPC, t->uid, t->path, message);
+		if (reason != EVICT_EMPTY)
+			note_loss(t, reason);
 	} else if (err && err != -ENOENT) {
 		LOG_AT(LOG_WARN, t->path, err, "cannot be purged; retrying");
+		t->plan.next = t->plan.cnt;
 	}
-	*t->message = '\0';
-	/* The files are removed in the background, so free space appears a moment later. */
-	timer_arm(&host->timers, &t->timer,
-		  host->mono_us / 1000 + (err		? BACKOFF_LONG_MS
-					  : t->is_early ? BACKOFF_SHORT_MS
-							: 0));
+	if (!err && t->plan.next == TRASH_PLAN_MAX && reason != EVICT_DISK)
+		t->plan_due_ms = 0;
+	*t->path = '\0';
+	trash_wake(t);
 }
 
-/* Proposes to purge the oldest entry that has expired or must go early. */
-static void evict(struct trash *t)
+/* Proposes the purge, unless it has become unnecessary. */
+static void evict(struct trash *t, const struct trash_victim *v)
 {
-	struct host *host = t->host;
-	struct trash_entry e, oldest = { 0 };
-	const char *reason = NULL;
-	struct survey s;
+	const struct metadata *md = md_of(t->host);
+	const struct metadata_topic *mt = v->is_topic ? metadata_find_topic_id(md, v->id) : NULL;
+	const struct metadata_group *mg = v->is_topic ? NULL : metadata_find_group_id(md, v->id);
+	struct trash_entry e = { .topic = mt, .id = v->id };
 	int r;
 
-	take_survey(host, &s);
-	for (uint32_t i = 0; metadata_trash_at(md_of(host), i, &e); i++) {
-		int64_t retention_ms = host->options->config.trash_retention_ms;
-		bool has_expired = !retention_ms || store_steady_ms(host->store) - retention_ms >=
-							    e.state->changed_ms;
-		const char *early;
-
-		if (oldest.state && oldest.state->life < e.state->life)
-			continue;
-		early = has_expired ? NULL : early_reason(host, &s, &e);
-		if (!early && !(has_expired && s.is_controller))
-			continue;
-		oldest = e;
-		reason = early;
-	}
-	tally_fini(&s.entries);
-	tally_fini(&s.partitions);
-	if (!oldest.state)
+	if (!mt && !mg)
 		return;
-	t->uid = oldest.on.uid;
-	t->is_early = reason;
-	snprintf(t->path, sizeof(t->path), "trash/%s/%s", oldest.topic ? "topics" : "groups",
-		 name_of(&oldest));
-	snprintf(t->message, sizeof(t->message), "purged early, because %s", reason ?: "");
-	r = propose(host, &oldest, NULL, NULL, &t->evicted, NULL);
+	e.state = mt ? &mt->trash : &mg->trash;
+	if (e.state->life != v->life || (v->reason == EVICT_DISK && !t->plan.wanted_bytes))
+		return;
+	t->uid = mt ? mt->uid : mg->uid;
+	snprintf(t->path, sizeof(t->path), "trash/%s/%s", mt ? "topics" : "groups", name_of(&e));
+	r = propose(t->host, &e, NULL, NULL, &t->evicted, NULL);
 	if (r != -EINPROGRESS)
 		on_evicted(&t->evicted, r, NULL);
 }
 
+/* Whether the free space includes all earlier deletions. A file system may release the blocks of a
+ * file some time after its removal. */
+static bool is_space_settled(struct trash *t)
+{
+	bool is_deleting = store_is_deleting(t->host->store), is_rising;
+	struct disk_space s;
+
+	if (disk_space(t->host->disk, &s))
+		return false;
+	is_rising = !t->has_sample || s.free_bytes > t->free_bytes;
+	t->free_bytes = s.free_bytes;
+	t->has_sample = !is_deleting;
+	if ((is_deleting || is_rising) && ++t->unsettled_cnt < UNSETTLED_MAX)
+		return false;
+	t->unsettled_cnt = 0;
+	return true;
+}
+
+/* The sizes of the entries are unknown until the broker has opened its logs after startup. */
+static bool are_logs_open(struct broker *b)
+{
+	struct be_topic *topic;
+
+	for (uint64_t at = b->open_serial; (topic = serials_from(&b->host.topics, at));
+	     at = topic->serial + 1)
+		if (topic->entry)
+			return false;
+	return !store_is_opening_logs(b->host.store);
+}
+
+static void make_plan(struct trash *t)
+{
+	struct broker *b = CONTAINER_OF(t, struct broker, trash);
+	struct host *host = t->host;
+	uint64_t automatic = b->memory_bytes / MEMORY_PER_PARTITION ?: PARTITION_CNT_MAX;
+
+	t->plan.cnt = t->plan.next = 0;
+	if (!host->cluster || host->ops->controller(host) == host->options->node)
+		trash_plan_limits(host,
+				  (uint64_t)host->options->config.trash_partitions ?: automatic,
+				  &t->plan);
+	t->knows_sizes = t->knows_sizes || are_logs_open(b);
+	if (is_space_settled(t) && t->knows_sizes)
+		trash_plan_disk(host, &t->plan);
+}
+
 static bool is_dropped_due(void *ctx, const char *dir, const uint8_t topic_id[16], int64_t time_ms)
 {
-	struct host *host = ctx;
+	struct trash *t = ctx;
+	struct host *host = t->host;
 	int64_t retention_ms = host->options->config.trash_retention_ms;
 
 	if (!retention_ms || store_steady_ms(host->store) - retention_ms >= time_ms ||
 	    !metadata_find_topic_id(md_of(host), topic_id))
 		return true;
-	if (!is_disk_full(host))
+	if (store_is_deleting(host->store) || !store_check_space(host->store))
 		return false;
-	host_tell(host, -ENOSPC, 0, dir,
-		  "purged early, because the disk is fuller than trash.max.disk.percent");
+	note_loss(t, EVICT_DISK);
+	host_tell(host, -ENOSPC, 0, dir, "purged early, because the disk is full");
 	return true;
 }
 
@@ -405,15 +382,18 @@ static void on_timer(struct timer *timer)
 	    is_mount(host) || host->options->bucket)
 		return;
 	timer_arm_by(&host->timers, timer, host->mono_us / 1000 + BACKOFF_LONG_MS);
-	if (!host->fs || !host->ready || host->parts->is_rejoining || *t->message)
+	if (!host->fs || !host->ready || host->parts->is_rejoining || *t->path)
 		return;
-	/* Dropped records go first. The entries wait until that space is free. */
-	if (dropped_exists(host->store)) {
-		dropped_sweep(host->store, is_dropped_due, host);
-		if (!dropped_exists(host->store))
-			return;
+	if (t->plan.next == t->plan.cnt && host->mono_us / 1000 >= t->plan_due_ms) {
+		t->plan_due_ms = host->mono_us / 1000 + BACKOFF_LONG_MS;
+		/* Dropped records go first. The entries wait until that space is free. */
+		if (dropped_exists(host->store))
+			dropped_sweep(host->store, is_dropped_due, t);
+		make_plan(t);
 	}
-	evict(t);
+	timer_arm_by(&host->timers, timer, MAX(t->plan_due_ms, host->mono_us / 1000 + 1));
+	while (!*t->path && t->plan.next < t->plan.cnt)
+		evict(t, &t->plan.victims[t->plan.next++]);
 }
 
 /* ---- The broker's calls ---- */
@@ -430,6 +410,8 @@ void trash_on_applied(struct trash *t, const struct metadata_result *res)
 
 	if (res->kind == METADATA_TRASH || res->kind == METADATA_GROUP_TRASH)
 		trash_wake(t);
+	if (res->is_requested_purge || (res->kind == METADATA_GROUP_PURGE && !res->err))
+		erasure_request(&t->erasure, res->is_requested_purge);
 	if (res->kind != METADATA_ELECT || res->err || res->repeated)
 		return;
 	/* An unclean election leaves one in-sync replica. A broker that was down sees it only here,
@@ -441,10 +423,34 @@ void trash_on_applied(struct trash *t, const struct metadata_result *res)
 	p->may_have_lost = p->saw_unclean = true;
 }
 
+void trash_on_removed(struct trash *t, const struct be_topic *topic)
+{
+	uint64_t bytes = trash_local_bytes(topic);
+
+	t->plan.wanted_bytes -= MIN(t->plan.wanted_bytes, bytes);
+	t->has_sample &= !bytes;
+	erasure_request(&t->erasure, false);
+}
+
+/* The reports name no entry, because every user sees them. */
+void trash_health(const struct trash *t, struct health *h)
+{
+	const struct host *host = t->host;
+
+	if (t->loss_reason && host->mono_us - t->loss_us < HEALTH_RECENT_MS * 1000LL)
+		health_report(h, HEALTH_TRASH_PURGED, HEALTH_SELF, 0,
+			      "an entry of the trash was purged early, because %s", t->loss_reason);
+	if (host->options->config.trash_retention_ms && host->ready && !is_mount(host) &&
+	    !host->options->bucket && metadata_version(md_of(host)) < SINCE_METADATA_TRASH)
+		health_report(h, HEALTH_TRASH_OFF, HEALTH_AT("trash"), 0,
+			      "deletions cannot be undone, because the upgrade is not finalized");
+}
+
 void trash_init(struct trash *t, struct host *host)
 {
 	*t = (struct trash){ .host = host, .timer.fire = on_timer, .evicted.done = on_evicted };
 	list_init(&t->purges);
+	erasure_init(&t->erasure, host);
 	if (host->options->config.trash_retention_ms)
 		dropped_enable(host->store);
 	trash_wake(t);
@@ -455,6 +461,7 @@ void trash_fini(struct trash *t)
 	if (!t->host)
 		return;
 	timer_cancel(&t->timer);
+	erasure_fini(&t->erasure);
 	LIST_FOREACH_SAFE(pos, tmp, &t->purges)
 		free(LIST_ENTRY(pos, struct purge, link));
 }

@@ -2,6 +2,9 @@
 #ifndef TOPICFS_DAEMON_BROKER_TRASH_H
 #define TOPICFS_DAEMON_BROKER_TRASH_H
 
+#include "daemon/broker/erasure.h"
+#include "daemon/broker/trash_plan.h"
+#include "daemon/host/health.h"
 #include "daemon/host/host.h"
 #include "fusefs/backend_topics.h"
 
@@ -9,12 +12,21 @@ struct trash {
 	struct host *host;
 	struct timer timer;
 	struct list purges; /* the writes of `purge all` that are in progress */
-	/* The eviction in flight, if `message` is not empty. */
+	struct erasure erasure;
+	struct trash_plan plan;
+	int64_t plan_due_ms;
+	bool knows_sizes;
+	uint64_t free_bytes;	/* at the last plan */
+	bool has_sample;	/* no files have been removed since then */
+	unsigned unsettled_cnt; /* the consecutive plans that have waited for removals */
+	/* The eviction in flight, if `path` is not empty. */
 	struct completion evicted;
-	char path[TRASH_KEY_LEN + 16], message[SENTENCE_MAX];
+	char path[TRASH_KEY_LEN + 16];
 	uint32_t uid;
-	bool is_early;
 	uint64_t eviction_cnt; /* the early ones */
+	/* The last early purge that has lost records or offsets, if loss_reason is set. */
+	const char *loss_reason;
+	int64_t loss_us;
 };
 
 void trash_init(struct trash *t, struct host *host);
@@ -22,6 +34,9 @@ void trash_fini(struct trash *t);
 /* Call it when the metadata of the trash may have changed. */
 void trash_wake(struct trash *t);
 void trash_on_applied(struct trash *t, const struct metadata_result *res);
+/* Call it before the files of a topic are removed. */
+void trash_on_removed(struct trash *t, const struct be_topic *topic);
+void trash_health(const struct trash *t, struct health *h);
 /* Turns a command that deletes a topic or group into one that moves it to the trash, if it should.
  * Returns false if only an unfinalized upgrade prevents that. */
 bool trash_prepare(const struct host *host, struct metadata_cmd *cmd);

@@ -55,6 +55,10 @@
 	X(RETENTION_BLOCKED, "retention-blocked", WARNING, \
 	  "write 'delete-records TOPIC PARTITION OFFSET' to cluster/control, and set the " \
 	  "topic's message.timestamp.after.max.ms") \
+	X(TRASH_PURGED, "trash-purged", WARNING, \
+	  "find it with 'grep purged errors' on that broker, and restore any entry that you need") \
+	X(TRASH_OFF, "trash-off", WARNING, \
+	  "upgrade every broker and mount, then write 'finalize' to cluster/control") \
 	X(DISK_SLOW, "disk-slow", WARNING, \
 	  "use a faster disk, or limit the producers with quotas") \
 	X(REPLICA_UNOPENED, "replica-unopened", WARNING, \

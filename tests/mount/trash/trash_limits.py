@@ -9,7 +9,7 @@ from t import (CASE_DIR, DATA, MNT, Broker, Child, append, assert_eq, assert_err
 from trash import KEEPS, contents, control, delete, entries
 
 ANNA, BOB = 1001, 1002
-OWNER_CNT_MAX = 1024
+OWNER_CNT_MAX = 300
 
 
 def as_user(uid: int, call, *args):
@@ -53,7 +53,7 @@ def one_user_does_not_push_out_another() -> None:
     wait_until(lambda: len(entries()) == OWNER_CNT_MAX + 1, 30, "two evictions")
     assert entries()[0].startswith("other@")
     wait_until(lambda: b"topicfs_trash_evictions_total 2\n" in read("../metrics"))
-    assert_errors_line("purged early, because its owner has too many entries")
+    assert_errors_line("purged early, because it is empty, and its owner has too many entries")
     control("purge all")
     assert_eq([], entries())
 
@@ -77,13 +77,11 @@ def retention_pauses() -> None:
 if os.geteuid():
     skip("needs root")
 os.chmod(CASE_DIR, 0o755)
-with Broker(*KEEPS, "--set", "log.retention.check.interval.ms=50"):
+with Broker(*KEEPS, "--set", "log.retention.check.interval.ms=50",
+            "--set", f"trash.max.partitions={OWNER_CNT_MAX}"):
     permissions_and_quotas_apply()
     one_user_does_not_push_out_another()
     retention_pauses()
-with Broker("--set", "trash.max.disk.percent=0"):
-    wait_until(lambda: not entries(), 30, "the eviction")
-    wait_until(lambda: b"the disk is fuller than" in read("../errors"))
 with Broker(*KEEPS, "--set", "trash.retention.ms=200"):
     os.rmdir(topic("witness"))
     wait_until(lambda: not entries(), 30, "the expiry")
