@@ -2,6 +2,8 @@
 
 #include <errno.h>
 
+enum { FLAG_ENDING = 1, FLAG_STALLED = 2 };
+
 void gateway_report_encode(const struct gateway_report *r, struct buf *out)
 {
 	buf_put_u8(out, (uint8_t)r->kind);
@@ -13,14 +15,14 @@ void gateway_report_encode(const struct gateway_report *r, struct buf *out)
 	short_text_put(out, r->oidc_failure);
 	cert_list_encode(&r->certs, out);
 	buf_put_le64(out, r->instance);
-	buf_put_u8(out, r->is_ending);
+	buf_put_u8(out, (r->is_ending ? FLAG_ENDING : 0) | (r->is_stalled ? FLAG_STALLED : 0));
 }
 
 int gateway_report_decode(const void *data, size_t len, struct gateway_report *ret)
 {
 	struct gateway_report r = { 0 };
 	struct cursor c;
-	uint8_t kind;
+	uint8_t kind, flags;
 
 	cur_init(&c, data, len);
 	kind = cur_get_u8(&c);
@@ -33,7 +35,9 @@ int gateway_report_decode(const void *data, size_t len, struct gateway_report *r
 	cert_list_decode(&c, &r.certs);
 	if (cur_left(&c) > sizeof(r.instance)) {
 		r.instance = cur_get_le64(&c);
-		r.is_ending = cur_get_u8(&c);
+		flags = cur_get_u8(&c);
+		r.is_ending = flags & FLAG_ENDING;
+		r.is_stalled = flags & FLAG_STALLED;
 	}
 	if (c.err || kind >= GATEWAY_KIND_CNT)
 		return -EBADMSG;

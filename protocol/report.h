@@ -8,7 +8,8 @@
  * after the last field, so a later version can append fields.
  *
  *   report: u8 kind, u16 port, for each event a u32 count and a text, the OIDC failure as a text,
- *           a list of certificates, and after release 0.3.0 u64 instance and u8 is_ending
+ *           a list of certificates, and after release 0.3.0 u64 instance and u8 flags
+ *           (1: is_ending, 2: is_stalled)
  *   status: u64 generation, and cluster/controller and cluster/brokers, each with a u32 length
  */
 #ifndef TOPICFS_PROTOCOL_REPORT_H
@@ -44,6 +45,7 @@ struct gateway_report {
 	struct cert_list certs;
 	uint64_t instance; /* identifies the process; 0 in release 0.3.0 */
 	bool is_ending;	   /* it exits on request */
+	bool is_stalled;   /* one of its event loops does not respond */
 };
 
 /* The texts are borrowed. */

@@ -46,7 +46,8 @@ void gateway_lives_on_report(struct gateway_lives *all, const struct gateway_rep
 	l = gateway_lives_find(all, r->instance) ?: add(all, r);
 	l->is_connected = true;
 	l->has_ended |= r->is_ending;
-	l->owes_ms = 0;
+	if (!r->is_stalled)
+		l->owes_ms = 0;
 }
 
 bool gateway_life_is_overdue(const struct gateway_life *l, int64_t now_ms)

@@ -14,7 +14,7 @@ struct gateway_life {
 	enum gateway_kind kind;
 	uint16_t port;
 	bool is_connected, has_ended;
-	int64_t owes_ms; /* monotonic; since when it owes a report, or 0 */
+	int64_t owes_ms; /* monotonic; since when it owes a report without a stall, or 0 */
 };
 
 /* Zero-initialize it. */

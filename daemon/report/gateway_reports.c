@@ -83,7 +83,7 @@ static void send_status(struct session *s)
 
 	s->is_waiting = false;
 	s->sent_ms = host->mono_us / 1000;
-	if (session_life(s))
+	if (session_life(s) && !session_life(s)->owes_ms)
 		session_life(s)->owes_ms = s->sent_ms;
 	s->generation = metadata_generation(metalog_state(host->meta));
 	snprintf(s->place, sizeof(s->place), "%s", host->kafka.address);

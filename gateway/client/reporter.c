@@ -68,6 +68,13 @@ void reporter_set_oidc(const char *failure)
 	pthread_mutex_unlock(&self.lock);
 }
 
+void reporter_set_stalled(bool is_stalled)
+{
+	pthread_mutex_lock(&self.lock);
+	self.report.is_stalled = is_stalled;
+	pthread_mutex_unlock(&self.lock);
+}
+
 void reporter_set_certs(const struct cert_list *certs)
 {
 	pthread_mutex_lock(&self.lock);

@@ -1,6 +1,6 @@
 /*
  * The gateway's side of protocol/report.h. There is one reporter per process. Any thread may call
- * these functions, also before reporter_start(), and none of them waits for the broker.
+ * these functions, also before reporter_start(), and only reporter_stop() waits for the broker.
  */
 #ifndef TOPICFS_CLIENT_REPORTER_H
 #define TOPICFS_CLIENT_REPORTER_H
@@ -21,7 +21,8 @@ typedef void reporter_callback(void *ctx, const struct gateway_status *status, b
 void reporter_subscribe(reporter_callback *call, void *ctx);
 /* The mount is borrowed until the process exits. Returns false if there is no thread. */
 MUST_CHECK bool reporter_start(enum gateway_kind kind, uint16_t port, const struct mount *m);
-/* No callback runs afterwards. The thread is not joined, because a mount can block it. */
+/* Tells the broker that this exit is intended, which takes at most two seconds. No callback runs
+ * afterwards. The thread is not joined, because a mount can block it. */
 void reporter_stop(void);
 /* The age of the running broker's last status, which it sends every REPORT_PERIOD_MS. Returns 0
  * while the broker is stopped, starting or reloading, and if it accepts no reports. */
@@ -34,6 +35,7 @@ void reporter_count(enum gateway_event event, const char *fmt, ...) PRINTF_LIKE(
 void reporter_count_handshake(int fd, const char *peer, const char *why);
 /* Sets the result of the last request for the OIDC provider's keys: a message, or "". */
 void reporter_set_oidc(const char *failure);
+void reporter_set_stalled(bool is_stalled);
 void reporter_set_certs(const struct cert_list *certs);
 
 #endif

@@ -27,7 +27,7 @@ struct loop {
 	struct list timers[TIMER_KIND_CNT];
 	struct watch wakeup; /* an eventfd */
 	struct job end, dismiss, stop;
-	atomic_bool is_dismiss_posted;
+	atomic_bool is_dismiss_posted, is_pinged;
 	pthread_mutex_t lock; /* guards `jobs` */
 	struct list jobs;
 	struct codecs *codecs;
@@ -128,6 +128,7 @@ static void run_jobs(struct loop *l)
 	struct list jobs;
 
 	l->has_jobs = false;
+	l->is_pinged = false;
 	pthread_mutex_lock(&l->lock);
 	list_put(&l->jobs, &jobs);
 	list_remove(&l->jobs);
@@ -207,8 +208,10 @@ struct loop *loop_new(void)
 	l->codecs = codecs_new();
 	l->has_thread = l->codecs && loop_watch(l, &l->wakeup, EPOLLIN) &&
 			!pthread_create(&l->thread, NULL, run, l);
-	if (l->has_thread)
+	if (l->has_thread) {
+		pthread_setname_np(l->thread, "kafka-loop");
 		return l;
+	}
 	loop_free(l);
 	return NULL;
 }
@@ -222,6 +225,14 @@ void loop_dismiss(struct loop *l)
 {
 	if (!atomic_exchange(&l->is_dismiss_posted, true))
 		loop_post(l, &l->dismiss);
+}
+
+bool loop_ping(struct loop *l)
+{
+	if (atomic_exchange(&l->is_pinged, true))
+		return false;
+	eventfd_write(l->wakeup.fd, 1);
+	return true;
 }
 
 void loop_free(struct loop *l)

@@ -35,6 +35,8 @@ struct loop *loop_new(void);
 void loop_end(struct loop *l);
 /* Like loop_end(), but only for the current connections. Do not call it after loop_end(). */
 void loop_dismiss(struct loop *l);
+/* Returns false if the loop has not run since the previous call. Any thread may call it. */
+bool loop_ping(struct loop *l);
 /* Stops the thread. Accepts NULL. */
 void loop_free(struct loop *l);
 bool loop_is_ending(const struct loop *l);

@@ -117,12 +117,19 @@ static void print_ready(const struct listeners *all)
 	fprintf(stderr, "topicfs kafka: ready: %s\n", address);
 }
 
+struct maintenance {
+	struct kafka *k;
+	struct server *server;
+};
+
 static void *maintain(void *arg)
 {
-	struct kafka *k = arg;
+	const struct maintenance *m = arg;
+	struct kafka *k = m->k;
 	struct pollfd end = { k->quit_fd, POLLIN, 0 };
 
 	while (!poll(&end, 1, KAFKA_TEND_MS)) {
+		reporter_set_stalled(!server_ping(m->server));
 		malloc_trim(0);
 		nodes_tell(k, false);
 		budget_report(k->budget, "kafka", k->is_denied ? NULL : &k->mount);
@@ -134,6 +141,7 @@ static int run(struct kafka *k, const struct program_options *o)
 {
 	char why[512];
 	struct server *s = server_start(k, o, why, sizeof(why));
+	struct maintenance m = { k, s };
 	pthread_t maintainer;
 
 	if (!s) {
@@ -143,7 +151,7 @@ static int run(struct kafka *k, const struct program_options *o)
 	name_place(k);
 	nodes_tell(k, false);
 	reporter_subscribe(nodes_on_status, k);
-	if (pthread_create(&maintainer, NULL, maintain, k) ||
+	if (pthread_create(&maintainer, NULL, maintain, &m) ||
 	    !reporter_start(GATEWAY_KAFKA, address_get_port(&k->listeners.v->address), &k->mount)) {
 		fprintf(stderr, "topicfs kafka: out of memory\n");
 		return 1;

@@ -120,6 +120,15 @@ void server_stop(struct server *s)
 	server_free(s);
 }
 
+bool server_ping(struct server *s)
+{
+	bool responds = true;
+
+	for (unsigned i = 0; i < s->loop_cnt; i++)
+		responds &= loop_ping(s->loops[i]);
+	return responds;
+}
+
 static bool start_loops(struct server *s)
 {
 	unsigned cores = cgroup_usable_cores(), cnt = MIN(cores, KAFKA_LOOPS_MAX);

@@ -13,6 +13,8 @@ struct server *server_start(struct kafka *k, const struct program_options *o, ch
 			    size_t why_len);
 /* Accepts connections until k->quit_fd is readable. */
 void server_accept(struct server *s);
+/* Returns false if an event loop has not run since the previous call. */
+bool server_ping(struct server *s);
 /* Closes all connections, waits for their workers and frees s. */
 void server_stop(struct server *s);
 

@@ -45,6 +45,24 @@ def check_paused():
     await_clear("broker-unchecked", mount=first.mnt)
 
 
+def check_hidden_topic():
+    """The coordinator, which may have no replica, sends the topic's permissions with the line."""
+    os.mkdir(first.path("groups/g"))
+    os.chmod(first.path("groups/g"), 0o755)
+    first.append("groups/g/config", b"max.poll.interval.ms=1000\n")
+    first.append("topics/strict/0", b"a\nb\n")
+    first.append("groups/g/seek", b"strict 0 0\n")
+    first.append("cluster/control", b"delete-records strict 0 2\n")
+    cluster.converge("strict")
+    for node in *cluster, client:
+        await_problem("group-lost-records", "groups/g", "2 records of topics/strict", node.mnt)
+        if os.getuid() == 0:
+            seen = wait_until(lambda node=node: as_user(
+                3000, matching, "group-lost-records", "groups/g", node.mnt), 30)
+            assert "strict" not in seen[0].text, seen
+    client.append("groups/g/config", b"health.idle.ms=-1\n")
+
+
 def check_down():
     third.kill()
     down = f"brokers/{third.number}"
@@ -87,6 +105,7 @@ with cluster, Mount("c", [cluster[1].port]) as client:
     create("alone", third)
     create("strict", first, third, settings="min.insync.replicas=2")
     os.chmod(first.path("topics/strict"), 0o700)
+    check_hidden_topic()
     for number in range(22):
         os.mkdir(first.path(f"topics/t{number}"))
     await_health(*cluster)

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # `health` reports a link whose source is down, and what that means for its mirrors.
-from health import await_clear, await_problem
+from health import await_clear, await_problem, problems
+from quotas import as_user
 from sites import *
 
 with Site("a") as a, Site("b") as b:
@@ -16,6 +17,11 @@ with Site("a") as a, Site("b") as b:
     await_problem("mirror-not-fetching", "topics/t", mount=mnt)
     await_problem("mirror-lag", "topics/t", mount=mnt)
     await_problem("mirror-offsets-stale", "links/l", mount=mnt)
+    if os.getuid() == 0:
+        os.chmod(b.any.path("topics/t"), 0o755)
+        b.any.append("cluster/acls", b"deny User:3000 describe cluster\n")
+        seen = str(as_user(3000, problems, mnt))
+        assert "topics/t" in seen and not re.search(r"links?[ /]l\b", seen), seen
     source.start()
     source.wait_ready()
     link.configure("request.timeout.ms=2000")
