@@ -167,7 +167,7 @@ daemon/broker_SRC := broker.c broker_host.c broker_propose.c broker_settings.c b
 	schemas_register.c values.c broker_bucket.c control_trim.c follower.c forecast.c \
 	erasure.c trash_plan.c \
 	setting_log.c trash.c broker_topic_changes.c broker_health.c broker_problems.c \
-	gathering.c
+	gathering.c broker_stats.c
 daemon/broker_USES := quota daemon/report \
 	record protocol store net metadata schema replication fusefs daemon/config \
 	daemon/metalog daemon/host daemon/coordinator daemon/producers daemon/transactions \

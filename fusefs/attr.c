@@ -135,7 +135,7 @@ void fs_attr(struct fs *fs, const struct where *w, uint32_t uid, struct stat *re
 	} else if (!node_appends(w->kind) && w->kind != NODE_STREAM &&
 		   w->kind != NODE_GROUP_KAFKA) {
 		fs_attr_size(&st, text_len(fs, w, uid));
-		if (w->kind == NODE_METRICS || w->kind == NODE_ERRORS || w->kind == NODE_HEALTH)
+		if (w->kind == NODE_METRICS || w->kind == NODE_ERRORS || node_is_gathered(w->kind))
 			set_ms(&st.st_mtim, fs->be.now_ms(fs->be.ctx));
 	}
 	*ret = st;

@@ -155,6 +155,9 @@ struct backend {
 	int (*health_gather)(void *ctx, struct completion *token);
 	/* Appends the lines of `health` that the caller may see. 0 or -ENOMEM. */
 	int (*health_print)(void *ctx, const struct be_caller *c, struct buf *out);
+	/* The same two for cluster/stats. */
+	int (*stats_gather)(void *ctx, struct completion *token);
+	int (*stats_print)(void *ctx, struct buf *out);
 	/* For statfs. */
 	void (*space)(void *ctx, uint64_t *ret_total, uint64_t *ret_free);
 

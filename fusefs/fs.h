@@ -114,9 +114,16 @@ enum node_kind {
 	NODE_TRASH, /* three fixed directories */
 	NODE_TRASH_TOPICS,
 	NODE_TRASH_GROUPS,
-	NODE_HEALTH, /* a fixed file */
+	NODE_HEALTH, /* two fixed files */
+	NODE_STATS,
 };
 static_assert(NODE_DIR_END <= NODE_DATA, "directories and files have separate kinds");
+
+/* Whether its contents come from all brokers. */
+static inline bool node_is_gathered(enum node_kind kind)
+{
+	return kind == NODE_HEALTH || kind == NODE_STATS;
+}
 
 static inline bool node_is_link_file(enum node_kind kind)
 {
@@ -621,7 +628,7 @@ bool fs_makes_sure(fuse_req_t req, const struct where *w);
  * so that the reader can continue with those. */
 bool fs_awaits_topic(fuse_req_t req, const char *name);
 /* Whether the request is retried when the other brokers have reported their problems. */
-bool fs_awaits_health(fuse_req_t req);
+bool fs_awaits_brokers(fuse_req_t req, enum node_kind kind);
 void redo_on_done(struct fs *fs, struct parked *p);
 /* The same for a request that has waited for the limiter. */
 void redo_on_turn(struct fs *fs, struct parked *p, bool has_turn);

@@ -107,7 +107,7 @@ bool node_find(struct fs *fs, uint64_t nodeid, struct where *ret)
 	}
 	if (nodeid < NODE_FIXED_END || nodeid == NODE_OVERRIDES || nodeid == NODE_PLAN ||
 	    node_is_access(nodeid) || nodeid == NODE_USAGE || nodeid == NODE_VERIFIERS ||
-	    nodeid == NODE_LINKS || (nodeid >= NODE_TRASH && nodeid <= NODE_HEALTH)) {
+	    nodeid == NODE_LINKS || (nodeid >= NODE_TRASH && nodeid <= NODE_STATS)) {
 		ret->kind = (enum node_kind)nodeid;
 		return nodeid != 0;
 	}
@@ -345,6 +345,8 @@ static const char *fixed_path(enum node_kind kind)
 		return "README";
 	case NODE_METRICS:
 		return "metrics";
+	case NODE_STATS:
+		return "cluster/stats";
 	case NODE_HEALTH:
 		return "health";
 	case NODE_ERRORS:

@@ -55,6 +55,7 @@ static const struct {
 	{ NODE_CLUSTER, NODE_QUOTAS, "quotas", false },
 	{ NODE_CLUSTER, NODE_USAGE, "usage", false },
 	{ NODE_CLUSTER, NODE_VERIFIERS, "verifiers", false },
+	{ NODE_CLUSTER, NODE_STATS, "stats", false },
 };
 
 /* A size that is not known must not be taken for another one. */

@@ -258,14 +258,15 @@ bool fs_makes_sure(fuse_req_t req, const struct where *w)
 	return has_ends(w, &topic) && awaits_barrier(req, topic, is_status(w->kind));
 }
 
-bool fs_awaits_health(fuse_req_t req)
+bool fs_awaits_brokers(fuse_req_t req, enum node_kind kind)
 {
 	struct fs *fs = fs_of(req);
 
 	if (fs->is_sure || !fs->be.health_gather)
 		return false;
 	fs->is_sure = true;
-	fs_redo_after(req, fs->be.health_gather, fs->be.ctx);
+	fs_redo_after(req, kind == NODE_STATS ? fs->be.stats_gather : fs->be.health_gather,
+		      fs->be.ctx);
 	fs->is_sure = false;
 	return true;
 }

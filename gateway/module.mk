@@ -38,6 +38,7 @@ http_ASSETS := openapi.json console/api.js console/broker.js console/browse.js \
 	console/chart.js console/dialog.js console/diff.js console/dom.js console/export.js \
 	console/format.js console/group.js console/groups.js console/icon.svg console/index.html \
 	console/json.js console/letters.js console/main.js console/moves.js console/overview.js \
+	console/problems.js \
 	console/publish.js console/record.js console/records.js console/redrive.js \
 	console/samples.js console/schemas.js console/search.js console/searchform.js \
 	console/settings.js console/signin.js \

@@ -7,6 +7,7 @@
  */
 #include "daemon/broker/broker_health.h"
 #include "daemon/broker/broker_problems.h"
+#include "daemon/broker/broker_stats.h"
 #include "daemon/broker/follower.h"
 #include "daemon/broker/gathering.h"
 #include "daemon/cluster/cluster_health.h"
@@ -38,6 +39,8 @@ struct broker_health {
 	struct gathering gathering;
 	struct health others; /* the responses so far */
 	struct health_nodes others_restarting;
+
+	struct broker_stats stats; /* cluster/stats uses the same messages */
 };
 
 /* ---- This broker ---- */
@@ -156,10 +159,14 @@ void broker_health_on_message(struct broker *b, uint32_t node, const struct forw
 
 	if (head->kind == FORWARDED_HEALTH) {
 		gathering_on_response(&b->health->gathering, node, head, data, len);
+		gathering_on_response(&b->health->stats.gathering, node, head, data, len);
 		return;
 	}
-	health_encode(refresh(b), head->epoch != ASK_PLAIN_PROBLEMS, may_send,
-		      &(struct asker){ &b->host, head->scope }, &out);
+	if (head->epoch == ASK_STATS)
+		broker_stats_put_own(b, &out);
+	else
+		health_encode(refresh(b), head->epoch != ASK_PLAIN_PROBLEMS, may_send,
+			      &(struct asker){ &b->host, head->scope }, &out);
 	if (!buf_err(&out))
 		cluster_forward(&b->host, node, &response, out.data, out.len);
 	buf_fini(&out);
@@ -205,10 +212,27 @@ static int print(void *ctx, const struct be_caller *c, struct buf *out)
 	return buf_err(out);
 }
 
+static int gather_stats(void *ctx, struct completion *token)
+{
+	return gathering_wait(&((struct broker *)ctx)->health->stats.gathering, token);
+}
+
+static int print_stats(void *ctx, struct buf *out)
+{
+	struct broker *b = ctx;
+	const struct buf *others = &b->health->stats.others;
+
+	broker_stats_put_own(b, out);
+	buf_put(out, others->data, others->len);
+	return buf_err(others) ?: buf_err(out);
+}
+
 void broker_health_backend(const struct broker *b, struct backend *ret)
 {
 	ret->health_gather = b->host.cluster ? gather : NULL;
 	ret->health_print = print;
+	ret->stats_gather = b->host.cluster ? gather_stats : NULL;
+	ret->stats_print = print_stats;
 }
 
 void broker_health_metrics(struct broker *b, struct buf *out)
@@ -222,6 +246,7 @@ int broker_health_init(struct broker *b)
 	if (!b->health)
 		return -ENOMEM;
 	b->health->broker = b;
+	broker_stats_init(&b->health->stats, &b->host);
 	b->health->gathering = (struct gathering){ .host = &b->host,
 						   .question = ASK_PROBLEMS,
 						   .on_response = on_response,
@@ -236,6 +261,7 @@ void broker_health_fini(struct broker *b)
 	if (!bh)
 		return;
 	gathering_fini(&bh->gathering);
+	broker_stats_fini(&bh->stats);
 	health_fini(&bh->own);
 	health_fini(&bh->all);
 	health_fini(&bh->others);

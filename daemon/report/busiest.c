@@ -80,6 +80,21 @@ void busiest_metrics(struct busiest *all, struct host *host, struct buf *out)
 	}
 }
 
+void busiest_put_lines(struct busiest *all, struct host *host, uint32_t node, struct buf *out)
+{
+	if (host->mono_us - all->sampled_us >= INTERVAL_MIN_US)
+		take_sample(all, host);
+	for (const struct traffic *t = all->top; t < all->top + all->cnt; t++) {
+		const struct be_topic *topic = host_topic_by_serial(host, t->topic);
+		double seconds = (double)all->interval_us / 1e6;
+
+		if (topic && !topic_is_gone(topic))
+			buf_printf(out, "id=%u topic=%s partition=%u in_rate=%.0f out_rate=%.0f\n",
+				   node, topic->name, t->partition, (double)t->in / seconds,
+				   (double)t->out / seconds);
+	}
+}
+
 void busiest_fini(struct busiest *all)
 {
 	buf_fini(&all->sample);

@@ -23,6 +23,8 @@ struct busiest {
 };
 
 void busiest_metrics(struct busiest *all, struct host *host, struct buf *out);
+/* The same as lines of cluster/stats. */
+void busiest_put_lines(struct busiest *all, struct host *host, uint32_t node, struct buf *out);
 void busiest_fini(struct busiest *all);
 
 #endif

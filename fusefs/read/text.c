@@ -135,6 +135,8 @@ static int fill(struct fs *fs, const struct where *w, const struct be_caller *c,
 	case NODE_ERRORS:
 		*ret_seq = errors_text_since(fs->errors, *ret_seq, c->uid, c->uid == 0, out);
 		return buf_err(out);
+	case NODE_STATS:
+		return fs->be.stats_print(fs->be.ctx, out);
 	case NODE_HEALTH:
 		member_flush(fs);
 		return fs->be.health_print(fs->be.ctx, c, out);
@@ -281,7 +283,7 @@ static bool make_due(struct fs *fs, fuse_req_t req, struct handle *h, size_t siz
 		remote_read(fs, req, h, size, off, 0);
 		return false;
 	}
-	if (h->kind == NODE_HEALTH && fs_awaits_health(req))
+	if (node_is_gathered(h->kind) && fs_awaits_brokers(req, h->kind))
 		return false;
 	fs_caller(req, &c);
 	if (h->kind == NODE_MEMBER)
@@ -390,7 +392,7 @@ uint64_t text_len(struct fs *fs, const struct where *w, uint32_t uid)
 	/* Made anew at each look: like the files of /proc, metrics has no size. Nor have others as
 	 * long as logs are to be opened for them. */
 	if (w->kind == NODE_METRICS || w->kind == NODE_USAGE || w->kind == NODE_VERIFIERS ||
-	    w->kind == NODE_HEALTH || node_is_link_file(w->kind))
+	    node_is_gathered(w->kind) || node_is_link_file(w->kind))
 		return 0;
 	buf_init(&text);
 	len = fill(fs, w, &c, &text, &seq, NULL) ? 0 : text.len;

@@ -48,6 +48,7 @@ INCLUDE_SCRIPT(linktables);
 INCLUDE_SCRIPT(main);
 INCLUDE_SCRIPT(moves);
 INCLUDE_SCRIPT(overview);
+INCLUDE_SCRIPT(problems);
 INCLUDE_SCRIPT(publish);
 INCLUDE_SCRIPT(quotas);
 INCLUDE_SCRIPT(record);
@@ -94,6 +95,7 @@ static const struct asset assets[] = {
 	SCRIPT(main),
 	SCRIPT(moves),
 	SCRIPT(overview),
+	SCRIPT(problems),
 	SCRIPT(publish),
 	SCRIPT(quotas),
 	SCRIPT(record),

@@ -119,6 +119,7 @@ bool call_errors(struct request *q, struct answer *a);
 
 /* cluster.c */
 bool call_cluster(struct request *q, struct answer *a);
+bool call_stats(struct request *q, struct answer *a);
 bool call_metrics(struct request *q, struct answer *a);
 bool call_problems(struct request *q, struct answer *a);
 bool call_health(struct request *q, struct answer *a);

@@ -29,6 +29,18 @@ bool call_cluster(struct request *q, struct answer *a)
 	return good;
 }
 
+bool call_stats(struct request *q, struct answer *a)
+{
+	struct buf text = { 0 };
+	bool good = mount_read(&q->http->mount, &text, &q->refusal, "cluster/stats");
+
+	buf_put_str(&a->body, "{\"stats\":");
+	text_put_lines(&text, &a->body);
+	buf_put_str(&a->body, "}\n");
+	buf_fini(&text);
+	return good;
+}
+
 /* ---- Metrics ---- */
 
 /* Converts a metadata line from OpenMetrics, which the mount uses, to the Prometheus text format.

@@ -43,6 +43,7 @@ static const struct route routes[] = {
 	{ "GET", API "links/*/report", "", false, call_link_report },
 	{ "POST", API "links/*/commands", "", false, call_link_command },
 	{ "GET", API "cluster", "", false, call_cluster },
+	{ "GET", API "cluster/stats", "", false, call_stats },
 	{ "GET", API "cluster/operations", "", false, call_operation_list },
 	{ "GET", API "transactions", "", false, call_transaction_list },
 	{ "GET", API "trash", "", false, call_trash_list },

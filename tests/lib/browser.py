@@ -164,9 +164,9 @@ class Browser:
         """Waits until the overview has the problems that the mount's `health` has."""
         def is_same() -> bool:
             shown = self.js("""return document.querySelector(".problems") && [
-                ...document.querySelectorAll("td.problem strong")].map((e) => e.textContent)""")
+                ...document.querySelectorAll("[data-problem]")].map((e) => e.dataset.problem)""")
             with open(mount + "/health", encoding="utf-8") as f:
-                return bool(shown == [line.split()[1] for line in f])
+                return shown is not None and sorted(shown) == sorted(line.split()[1] for line in f)
         wait_for(is_same, "the overview shows health", self.text)
 
     def picture(self, path: str) -> None:

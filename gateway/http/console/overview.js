@@ -5,7 +5,8 @@ import { chart } from "./chart.js";
 import { el, stay, table } from "./dom.js";
 import { bytes, count, plural, rate, time } from "./format.js";
 import { operationTable } from "./moves.js";
-import { busiest, lastSample, onSample, ratePoints } from "./samples.js";
+import { problemTable } from "./problems.js";
+import { brokerDisks, busiest, lastSample, onSample, ratePoints } from "./samples.js";
 
 const ERRORS = 12;
 
@@ -48,14 +49,16 @@ function tiles(cluster) {
   const partitions = usersPartitions(cluster);
   const topics = new Set(partitions.map((p) => p.topic));
   const up = cluster.brokers.filter((b) => b.state === "up").length;
-  const sample = lastSample();
+  const fullest = [...brokerDisks()].sort((a, b) => a.disk_free_bytes - b.disk_free_bytes)[0];
+  const sample = fullest ?? lastSample();
   return el("dl.tiles", {},
     tile("Brokers up", `${up} of ${cluster.brokers.length}`),
     tile("Topics", count(topics.size), plural(partitions.length, "partition")),
     tile(partitions.some(isTiered) ? "Stored locally" : "Stored", bytes(localBytes(partitions)),
       plural(partitions.reduce((sum, p) => sum + p.end - p.start, 0), "record")),
     tierTiles(partitions),
-    tile("Disk free", bytes(sample?.disk_free_bytes),
+    tile(brokerDisks().length > 1 ? "Least disk free" : "Disk free",
+      bytes(sample?.disk_free_bytes),
       `writes are rejected below ${bytes(sample?.disk_reserve_bytes)}`));
 }
 
@@ -69,16 +72,6 @@ async function getProblems(signal) {
   }
 }
 
-function problemTable(problems) {
-  return table("Problems", ["Level", "Problem", "Since", "Cause and fix"],
-    (problems ?? []).map((p) => el("tr", {},
-      el("td", {}, el(`span.state.${p.level === "critical" ? "bad" : "warn"}`, {}, p.level)),
-      el("td.problem", {}, el("strong", {}, p.name), el("bdi.mono", {}, p.object)),
-      el("td.mono", {}, time(p.since).slice(0, 19)),
-      el("td.wide", {}, el("bdi", {}, p.detail)))),
-    problems ? "No problems." : "The broker is too old to report its health.");
-}
-
 function busiestTable() {
   return table("Busiest partitions", ["Topic", { text: "Partition", isNumber: true },
     { text: "In per second", isNumber: true }, { text: "Out per second", isNumber: true }],
@@ -90,15 +83,23 @@ function busiestTable() {
     "No partition has traffic.");
 }
 
+function diskUse(broker) {
+  const disk = brokerDisks().find(({ id }) => id === broker.id);
+  if (!disk?.disk_bytes) return "–";
+  const percent = Math.round(100 * (1 - disk.disk_free_bytes / disk.disk_bytes));
+  return `${percent}% of ${bytes(disk.disk_bytes)}`;
+}
+
 function brokers(cluster) {
-  return table("Brokers", ["Broker", "State", "Address", "Rack",
-    { text: "Leader partitions", isNumber: true }],
+  return table("Brokers", ["Broker", "State", "Address", "Rack", "Version",
+    { text: "Disk used", isNumber: true }, { text: "Leader partitions", isNumber: true }],
     cluster.brokers.map((broker) => el("tr", {},
       el("th", { scope: "row" },
         el("a", { href: `#/brokers/${broker.id}` }, `Broker ${broker.id}`),
         cluster.controller.id === broker.id && el("span.tag", {}, "controller")),
       el("td", {}, el(`span.state.${broker.state === "up" ? "good" : "bad"}`, {}, broker.state)),
       el("td", {}, broker.address || "–"), el("td", {}, broker.rack || "–"),
+      el("td", {}, broker.version ?? "–"), el("td.number", {}, diskUse(broker)),
       el("td.number", {}, count(
         usersPartitions(cluster).filter((p) => p.leader === broker.id).length)))));
 }
@@ -128,12 +129,13 @@ export async function overview({ signal }) {
       get("cluster/operations", signal), getProblems(signal)]);
     return [
       el("h1", {}, "Overview"),
-      el("section.problems", {}, el("h2", {}, "Problems"), problemTable(problems)),
+      el("section.problems", {}, el("h2", {}, "Problems"), problemTable(problems, cluster)),
       tiles(cluster),
       el("div.charts", {}, stay(records), stay(traffic)),
       el("p.hint", {}, "The charts show up to an hour of samples collected by this tab. Reads in "
-        + "the lines format are counted in bytes only.", cluster.brokers.length > 1
-        && " Bytes, records out and the busiest partitions cover only this mount's broker."),
+        + "the lines format are counted in bytes only.", lastSample()
+        && cluster.brokers.length > Math.max(brokerDisks().length, 1)
+        && " Bytes and records out omit the brokers that are down or run an older release."),
       el("section", {}, el("h2", {}, "Busiest partitions"), busiestTable()),
       el("section", {}, el("h2", {}, "Brokers"), brokers(cluster)),
       operations.length > 0

@@ -1,6 +1,6 @@
 // Polls the server every few seconds and keeps the last hour of samples. The samples survive a
 // reload of the tab, but a new tab starts empty. /metrics covers only one broker, so cluster-wide
-// incoming records and group lag come from files that every broker has.
+// traffic and group lag come from files that every broker has.
 
 import { get, request } from "./api.js";
 
@@ -20,6 +20,8 @@ const FAMILIES = {
   topicfs_group_lag_records: "lag",
   topicfs_group_members: "members",
 };
+const STATS = { records_out: "recordsOut", in_bytes: "bytesIn", out_bytes: "bytesOut" };
+const BUSIEST_MAX = 10;
 const PLAIN = /^topicfs_(disk_free_bytes|disk_reserve_bytes|groups_coordinated) (.*)$/;
 const BUSIEST = new RegExp('^topicfs_busiest_partition_bytes_per_second\\{topic="(.+)",'
   + 'partition="(\\d+)",direction="in"\\} (\\d+)\\n.* (\\d+)$', "gm");
@@ -29,6 +31,7 @@ const BUSIEST = new RegExp('^topicfs_busiest_partition_bytes_per_second\\{topic=
 let samples = [];
 let turn = 0;
 let partitions = [];
+let disks = [];
 /* Groups that the user may not read. Each attempt would add a line to the broker's errors. */
 const denied = new Set();
 const heard = new EventTarget();
@@ -64,6 +67,41 @@ function parse(text, topics, when) {
   return [sample, isAll ? [] : [...groups].filter((group) => !own.has(group) && !denied.has(group))];
 }
 
+/* Returns null for a broker of release 0.3.0, which has only its own metrics. */
+async function getStats() {
+  try {
+    return (await get("cluster/stats")).stats;
+  } catch (error) {
+    if (error.status === 404) return null;
+    throw error;
+  }
+}
+
+/* Replaces one broker's traffic with the sums of all brokers. */
+function applyStats(sample, topics, stats) {
+  const counters = stats.filter((line) => "in_bytes" in line && !line.topic.startsWith("__"));
+  const rates = new Map();
+  disks = stats.filter((line) => "disk_bytes" in line);
+  sample.brokers = disks.map(({ id }) => id).sort().join();
+  for (const [field, kind] of Object.entries(STATS)) {
+    sample[kind] = 0;
+    for (const { topic } of [...topics, ...counters])
+      if (!topic.startsWith("__")) sample.series[`${kind}/${topic}`] = 0;
+    for (const line of counters) {
+      sample[kind] += line[field];
+      sample.series[`${kind}/${line.topic}`] += line[field];
+    }
+  }
+  for (const line of stats.filter((one) => "partition" in one)) {
+    const key = `${line.topic}/${line.partition}`;
+    const sum = rates.get(key)
+      ?? { topic: line.topic, partition: `${line.partition}`, in: 0, out: 0 };
+    rates.set(key, { ...sum, in: sum.in + line.in_rate, out: sum.out + line.out_rate });
+  }
+  partitions = [...rates.values()].sort((a, b) => b.in + b.out - a.in - a.out)
+    .slice(0, BUSIEST_MAX);
+}
+
 function add(sample) {
   const isMany = Object.keys(sample.series).length > SERIES_MAX;
   samples = samples.filter(({ time }) => time > sample.time - KEPT_MS);
@@ -88,11 +126,13 @@ async function addOthers(groups) {
 
 async function take() {
   try {
-    const [metrics, { topics }] = await Promise.all([request("/metrics"), get("topics")]);
+    const [metrics, { topics }, stats] = await Promise.all([
+      request("/metrics"), get("topics"), getStats()]);
     const text = await metrics.text();
     const [sample, others] = parse(text, topics, Date.now());
     partitions = [...text.matchAll(BUSIEST)].map(([, topic, partition, bytesIn, bytesOut]) => (
       { topic, partition, in: Number(bytesIn), out: Number(bytesOut) }));
+    if (stats) applyStats(sample, topics, stats);
     add(sample);
     await addOthers(others);
     heard.dispatchEvent(new Event("sample"));
@@ -144,6 +184,11 @@ export function busiest() {
   return partitions;
 }
 
+/* The disks of the brokers that have responded for the last sample. */
+export function brokerDisks() {
+  return disks;
+}
+
 export function lastSample() {
   return samples.at(-1) ?? null;
 }
@@ -152,12 +197,18 @@ function valueOf(sample, name) {
   return sample[name] ?? sample.series[name];
 }
 
+/* Returns -1 if the samples are sums over different brokers. */
+function growth(a, b, name) {
+  return a.brokers === b.brokers || name.startsWith("recordsIn")
+    ? valueOf(b, name) - valueOf(a, name) : -1;
+}
+
 /* The per-second rate of a counter, as chart points. */
 export function ratePoints(name) {
   const points = [];
   for (let i = 1; i < samples.length; i++) {
     const [a, b] = [samples[i - 1], samples[i]];
-    const grown = valueOf(b, name) - valueOf(a, name);
+    const grown = growth(a, b, name);
     // Counters restart at 0 when the broker restarts.
     points.push([b.time, grown >= 0 ? (grown * 1000) / (b.time - a.time) : null]);
   }
@@ -167,7 +218,7 @@ export function ratePoints(name) {
 /* The current per-second rate of a counter, or null if it is not known yet. */
 export function rateNow(name) {
   const [a, b] = samples.slice(-2);
-  const grown = b ? valueOf(b, name) - valueOf(a, name) : -1;
+  const grown = b ? growth(a, b, name) : -1;
   return grown >= 0 ? (grown * 1000) / (b.time - a.time) : null;
 }
 

@@ -27,10 +27,20 @@ with Cluster() as cluster:
     here.append("cluster/control", b"reassign single 0 %d\n" % dead.number)
     wait_until(lambda: here.status("single")[0]["replicas"] == str(dead.number), 30)
     with Web(mount=here.mnt) as web, Browser(web.port) as page:
+        # Each broker leads one partition, and every byte is counted once.
+        def bytes_in(node):
+            return int(re.search(rb'in_bytes_total{topic="orders"} (\d+)', node.read("metrics"))[1])
+        total = sum(map(bytes_in, cluster))
+        assert 0 < total <= 3 * len(LINES), total
+        wait_until(lambda: total == sum(
+            s["in_bytes"] for s in web.get("cluster/stats").json["stats"]
+            if s.get("topic") == "orders" and "in_bytes" in s), 30)
         page.go("#/groups")
         wait_until(lambda: cell(page, "billing", 3) == "30", 20, "the lag is told")
         sampled = "return import('./samples.js').then((m) => Object.keys(m.lagPoints('billing')))"
         wait_until(lambda: len(page.js(sampled)) == 3, 20, "another broker's group is sampled")
+        summed = "return import('./samples.js').then((m) => m.lastSample().bytesIn)"
+        wait_until(lambda: page.js(summed) == total, 20, "the bytes of all brokers are sampled")
         page.click("billing")
         legend = "return [...document.querySelectorAll('.legend li')].map((e) => e.textContent)"
         wait_until(lambda: page.js(legend) == [f"orders {p} 10" for p in range(3)], 20, "a chart")
@@ -45,9 +55,18 @@ with Cluster() as cluster:
         page.js("location.hash = '#/'")
         page.see("2 of 3")
         page.see_health(here.mnt)
+        wait_until(lambda: len(re.findall(r"\d\.\d+\.\d+\s+\d+% of ", page.text())) == 2, 20,
+                   "the version and the disk use of the running brokers")
+
+        # The topics that miss the broker are in its row.
+        rows = """return [...document.querySelectorAll("td.problem:not([data-problem^=disk])")]
+            .map((e) => [...e.parentNode.querySelectorAll("a")].map((a) => a.hash))"""
+        links = {f"#/brokers/{dead.number}", "#/topics/orders", "#/topics/single"}
+        wait_until(lambda: [links <= set(row) for row in page.js(rows)] == [True], 20, "one row")
+        page.inspect("problems")
 
         # A move away from the broker that is down stays in progress.
-        page.js("location.hash = arguments[0]", f"#/brokers/{dead.number}")
+        page.click(f"brokers/{dead.number}")
         page.click("Move single 0")
         page.fill("Preferred leader", f"broker {there.number}")
         page.click("Start move")
