@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# In the archive's directory layout, an NSS module that cannot be loaded causes a warning. Deny rules
+# In the archive's layout, an NSS module that cannot be loaded causes a warning. Deny rules
 # for its groups still apply: the gateway asks getent, or else treats the groups as unknown.
 import ctypes
 import shutil

@@ -41,6 +41,7 @@ def a_full_disk_purges_what_helps() -> None:
     use_disk(83)
     await_problem("trash-purged", "brokers/1", "trash.max.disk.percent")
     assert_eq(["cold", "tiny", "new"], names())
+    wait_until(lambda: b"purged early, because the disk is fuller" in read("../errors"))
     use_disk(95)
     wait_until(lambda: "new" not in names(), 60)
     # The purge of another topic shows that the broker has considered the others again.

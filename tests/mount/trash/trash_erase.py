@@ -41,6 +41,10 @@ def check(site: Site) -> None:
     assert_eq(0, settled(lambda: transaction.produce(1, b"secret-large" + b"." * 300000)))
     assert_eq(0, settled(transaction.commit))
     wait_until(lambda: b"secret-large" in node.read("topics/t/0"), 60)
+    if len(site.nodes) > 1:
+        # The producer's old record stays in __transaction_state, which no coordinator owns.
+        control("spread", node.mnt)
+        wait_until(lambda: b"/__topicfs_producers" in leftovers(site), 60, "the import")
     assert b"/__" in leftovers(site)
     os.rmdir(node.path("topics/t"))
     control("purge all", node.mnt)

@@ -134,6 +134,9 @@ static void dropped_records_leave_a_full_disk(struct program *p)
 	lose_records(p);
 	p->c->is_damaged[1] = true; /* it logs an error */
 	simdisk_set_free(p->c->fleet.v[1].sim, 5 * RESERVE_BYTES);
+	program_sleep(p, 4 * SETTLE_US);
+	MUST(p, keeps(p, "b\nc\n"));
+	simdisk_set_free(p->c->fleet.v[1].sim, RESERVE_BYTES / 2);
 	EVENTUALLY(p, !keeps(p, NULL) && shows(p, 1, NODE_ROOT, "errors", "purged early"));
 }
 

@@ -106,7 +106,7 @@ struct powers {
 
 static struct powers powers_now(void)
 {
-	static const uint32_t modes[] = { 0700, 0740, 0704, 0744, NULL };
+	static const uint32_t modes[] = { 0700, 0740, 0704, 0744 };
 	struct powers p = { 0 };
 
 	for (uint32_t u = 0; u < IDS; u++) {
@@ -176,7 +176,7 @@ static void test_only_a_new_user_with_the_uid_replaces_a_removed_one(void **unus
 {
 	struct user_change bob = { USER_PUT, "bob", USER_HAS_UID | USER_HAS_GID, .uid = 5,
 				   .gid = 7 };
-	const struct acl_object on = { ACL_TOPIC, "t", 9, 9, 0744 };
+	const struct acl_object on = { ACL_TOPIC, "t", 9, 9, 0744, NULL };
 	const struct identity who = { .uid = 5, .gid = 5 };
 
 	assert_int_equal(change_user(&bob), 0);
