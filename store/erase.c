@@ -18,7 +18,7 @@ void store_erase_journal(struct store *s)
 
 void store_erase_log(struct store *s, struct plog *p)
 {
-	struct part *part = store_part_of(p);
+	struct part *part = CONTAINER_OF(p, struct plog_box, plog)->part;
 
 	if (s->failed)
 		return;
@@ -53,14 +53,14 @@ static void truncate_unused(struct store *s)
 	s->erasure.is_wanted = false;
 }
 
-void erasure_tick(struct store *s)
+bool erasure_tick(struct store *s)
 {
 	struct journal *j = &s->journal;
 
 	if (s->erasure.is_wanted && s->ring == RING_NONE)
 		truncate_unused(s);
 	if (!s->erasure.is_wanted || s->ring != RING_ON || s->ring_pending)
-		return;
+		return false;
 	/* A renewed ring starts again at its first block. */
 	if (s->erasure.seed != j->seed) {
 		s->erasure.seed = j->seed;
@@ -70,5 +70,5 @@ void erasure_tick(struct store *s)
 	/* ring_step() frees space once half of the ring is used. The rest is left to fsync. */
 	if (s->erasure.is_wanted && journal_used(j) <= j->block_cnt / 2 * JOURNAL_BLOCK)
 		j->pad_blocks = MIN(j->mem_blocks, (size_t)PAD_BLOCKS);
-	journal_kick(s);
+	return true;
 }

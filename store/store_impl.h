@@ -404,7 +404,8 @@ void allocation_on_disk(struct store *s);
 bool saving_on_disk(struct store *s, struct disk_req *req);
 
 /* erase.c */
-void erasure_tick(struct store *s);
+/* If it returns true, call journal_kick() next. */
+bool erasure_tick(struct store *s);
 
 /* stall.c */
 void stall_tick(struct store *s);

@@ -493,7 +493,8 @@ void store_tick(struct store *s, int64_t now_ms, int64_t mono_ms)
 	ring_step(s);
 	sync_aged(s);
 	deletion_tick(s);
-	erasure_tick(s);
+	if (erasure_tick(s))
+		journal_kick(s);
 	store_kick(s);
 }
 
