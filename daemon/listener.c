@@ -2,6 +2,7 @@
 
 #include "base/limits.h"
 #include "base/log.h"
+#include "daemon/sent_files.h"
 #include "quota/tally.h"
 
 #include <errno.h>
@@ -169,15 +170,24 @@ static bool ends_at_hang_up(const struct peer *p)
 	return p->stream->service == &p->listener->streams->services[SOCKET_KAFKA];
 }
 
+static ssize_t send_some(const struct channel *c, struct word out)
+{
+	const struct socket_stream *s = c->peer->stream;
+	struct stream_range range;
+
+	/* The short headers between the pieces of a response need no packets of their own. */
+	if (out.text)
+		return send(c->fd, out.text, out.len,
+			    MSG_NOSIGNAL | (stream_unsent_len(s) > out.len ? MSG_MORE : 0));
+	range = stream_output_range(s);
+	return sent_files_send(c->fd, &range, c->events & EPOLLOUT);
+}
+
 static void send_output(struct peer *p)
 {
 	for (struct word out; (out = stream_output(p->stream)).len;) {
 		struct channel *c = current(p);
-		/* The short headers between the pieces of a response need no packets of their own.
-		 */
-		int more = stream_unsent_len(p->stream) > out.len ? MSG_MORE : 0;
-		ssize_t sent = c->is_deaf ? (ssize_t)out.len
-					  : send(c->fd, out.text, out.len, MSG_NOSIGNAL | more);
+		ssize_t sent = c->is_deaf ? (ssize_t)out.len : send_some(c, out);
 
 		c->is_deaf = c->is_deaf || (sent < 0 && errno != EAGAIN && errno != EINTR);
 		if (sent > 0)

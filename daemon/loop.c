@@ -19,6 +19,7 @@
 #include "daemon/producers/producers.h"
 #include "daemon/queue/queues.h"
 #include "daemon/round.h"
+#include "daemon/sent_files.h"
 #include "daemon/supervisor.h"
 #include "daemon/tier/tiering.h"
 #include "fusefs/forward/remote.h"
@@ -74,7 +75,8 @@ struct server {
 	struct fs fs;
 	struct disk *disk;
 	struct store *store;
-	struct session *session;   /* NULL: there is no mount */
+	struct session *session; /* NULL: there is no mount */
+	struct sent_files sent_files;
 	struct listener *listener; /* NULL: there is no socket */
 	bool may_have_input;	   /* on the socket's connections */
 	bool is_serving, is_stopping;
@@ -351,6 +353,8 @@ static int open_socket(struct server *s, const struct broker_options *o)
 	if (r >= 0)
 		r = listener_new(r, &s->broker.streams, &s->listener);
 	if (!r) {
+		sent_files_init(&s->sent_files, s->broker.host.disk);
+		s->broker.streams.files = &s->sent_files.ops;
 		s->broker.socket_path = s->socket;
 		s->fs.uid = geteuid();
 		s->fs.gid = getegid();

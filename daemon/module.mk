@@ -125,7 +125,8 @@ daemon/cluster_CHECKS := cluster_relay cluster known cluster_prepare_stop stream
 # The Kafka requests that the broker serves on its socket.
 FOLDERS += daemon/kafka
 daemon/kafka_SRC := connection.c describe.c describe_quorum.c fetch.c \
-	fetch_ahead.c fetch_records.c fetch_session.c fetch_wait.c forward.c front.c gateways.c \
+	fetch_ahead.c \
+	fetch_file.c fetch_records.c fetch_session.c fetch_wait.c forward.c front.c gateways.c \
 	intake.c mirror_peer.c pressure.c \
 	offsets.c originals.c produce.c produce_codec.c producer_id.c request.c \
 	offsets_watch.c state_turn.c \
@@ -206,7 +207,7 @@ daemon/commands_CHECKS := queue_late_accept pipe_filters
 # The process: main, the event loop and the supervisor.
 FOLDERS += daemon
 daemon_SRC := covered.c gateway_process.c listener.c loop.c mirror_process.c mount.c notifier.c \
-	notify.c paths.c polling.c round.c supervisor.c
+	notify.c paths.c polling.c round.c sent_files.c supervisor.c
 daemon_USES := quota protocol io bucket/client net fusefs daemon gateway/client \
 	replication/part_cursor.h mirror/core
 daemon_TESTS := test_cluster.c test_config.c test_covered.c test_environment.c \

@@ -411,6 +411,11 @@ bool metadata_has_new_gateways(const struct metadata *md)
 	return md->has_new_gateways;
 }
 
+enum topic_storage metadata_default_storage(const struct metadata *md)
+{
+	return md->defaults_to_batches ? STORAGE_BATCHES : STORAGE_LINES;
+}
+
 enum topic_compression metadata_default_compression(const struct metadata *md)
 {
 	return md->defaults_to_producer ? COMPRESSION_PRODUCER : COMPRESSION_NONE;
@@ -426,6 +431,15 @@ const struct upgrade_state *metadata_upgrade(const struct metadata *md)
 	return &md->upgrade;
 }
 
+/* A new cluster gets its first version before its first topic. */
+static void move_version(struct metadata *md, const struct node_version *v)
+{
+	bool is_new = !md->upgrade.version && !metadata_topic_cnt(md);
+
+	upgrade_apply(&md->upgrade, v);
+	md->defaults_to_batches |= is_new && md->upgrade.version >= SINCE_BARE_BATCHES;
+}
+
 /* Moves the state by a checked command and tells about the topic or group. */
 static void move(struct metadata *md, const struct metadata_cmd *cmd, struct metadata_result *ret)
 {
@@ -436,7 +450,7 @@ static void move(struct metadata *md, const struct metadata_cmd *cmd, struct met
 	else if (cmd->kind == METADATA_NEW_GATEWAYS)
 		md->has_new_gateways = true;
 	else if (cmd->kind == METADATA_VERSION)
-		upgrade_apply(&md->upgrade, &cmd->upgrade);
+		move_version(md, &cmd->upgrade);
 	else if (cmd->kind == METADATA_OVERRIDES)
 		metadata_move_overrides(md, cmd);
 	else if (cmd->kind == METADATA_BALANCE)

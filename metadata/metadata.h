@@ -370,6 +370,8 @@ bool metadata_has_new_gateways(const struct metadata *md);
 /* The compression.type if no setting names one. The first registration decides it permanently:
  * producer if all of the first brokers had wire version 9, and otherwise uncompressed. */
 enum topic_compression metadata_default_compression(const struct metadata *md);
+/* The default of storage.format. Users of an upgraded cluster may rely on `cat *.data`. */
+enum topic_storage metadata_default_storage(const struct metadata *md);
 /* The cluster's wire version. Only its formats may be written. It never falls. */
 unsigned metadata_version(const struct metadata *md);
 const struct upgrade_state *metadata_upgrade(const struct metadata *md);

@@ -103,6 +103,7 @@
 #define FLAG_NEW_GATEWAYS 2U
 #define FLAG_PRODUCER 4U
 #define FLAG_LINKS 8U
+#define FLAG_BATCHES 16U
 #define SNAPSHOT_HEAD_LEN 16
 #define SNAPSHOT_SUM_LEN 8
 
@@ -221,6 +222,7 @@ static void put_tail(struct buf *out, uint32_t version, const struct metadata *m
 		buf_put_u8(out, (md->audit.is_on ? FLAG_ACCESS : 0) |
 					(md->has_new_gateways ? FLAG_NEW_GATEWAYS : 0) |
 					(md->defaults_to_producer ? FLAG_PRODUCER : 0) |
+					(md->defaults_to_batches ? FLAG_BATCHES : 0) |
 					(metadata_has_links(md) ? FLAG_LINKS : 0));
 	if (md->audit.is_on)
 		put_access(out, md);
@@ -237,10 +239,12 @@ static int get_flagged(struct cursor *c, uint32_t version, struct metadata *md)
 	uint8_t flags = version >= SNAPSHOT_VERSION_FLAGS ? cur_get_u8(c) : FLAG_ACCESS;
 	int err;
 
-	if (flags > (FLAG_ACCESS | FLAG_NEW_GATEWAYS | FLAG_PRODUCER | FLAG_LINKS))
+	if (flags > (FLAG_ACCESS | FLAG_NEW_GATEWAYS | FLAG_PRODUCER | FLAG_LINKS |
+		     (version >= SNAPSHOT_VERSION_SURVIVORS ? FLAG_BATCHES : 0)))
 		return -EBADMSG;
 	md->has_new_gateways = flags & FLAG_NEW_GATEWAYS;
 	md->defaults_to_producer = flags & FLAG_PRODUCER;
+	md->defaults_to_batches = flags & FLAG_BATCHES;
 	err = flags & FLAG_ACCESS ? get_access(c, md) : 0;
 	return !err && flags & FLAG_LINKS ? metadata_get_links(c, md) : err;
 }
@@ -278,7 +282,8 @@ static int get_tail(struct cursor *c, uint32_t version, struct metadata *md)
 
 static uint32_t version_of(const struct metadata *md)
 {
-	if ((md->is_cluster || metadata_trash_cnt(md)) && md->upgrade.version >= SINCE_SURVIVORS)
+	if (md->defaults_to_batches ||
+	    ((md->is_cluster || metadata_trash_cnt(md)) && md->upgrade.version >= SINCE_SURVIVORS))
 		return SNAPSHOT_VERSION_SURVIVORS;
 	if (md->upgrade.version || md->contract_cnt)
 		return SNAPSHOT_VERSION_FINALIZED;

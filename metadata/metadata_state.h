@@ -53,6 +53,7 @@ struct metadata {
 	uint32_t link_cnt;
 	struct upgrade_state upgrade;
 	bool has_new_gateways;
+	bool defaults_to_batches;  /* metadata_default_storage() */
 	bool defaults_to_producer; /* metadata_default_compression() */
 	bool is_cluster;
 	bool is_spread; /* metadata_is_spread() */

@@ -180,7 +180,12 @@
 	X(TOPIC_REMOTE_COPY_LAG_BYTES, remote_copy_lag_bytes, "remote.copy.lag.bytes", 10, \
 	  AS_NUM(BYTES, -1, INT64_MAX, -1), .help = SETTING_NO_EFFECT) \
 	X(TOPIC_REMOTE_COPY_LAG_MS, remote_copy_lag_ms, "remote.copy.lag.ms", 10, \
-	  AS_NUM(MS, -1, INT64_MAX, 0), .help = SETTING_NO_EFFECT)
+	  AS_NUM(MS, -1, INT64_MAX, 0), .help = SETTING_NO_EFFECT) \
+	D(TOPIC_STORAGE_FORMAT, storage_format, "storage.format", "log.storage.format", 11, \
+	  AS_CHOICE(STORAGE_BATCHES, "lines", "batches"), .is_not_kafkas = true, \
+	  .page = "../guides/retention.md#storage-format", \
+	  .help = "How large uncompressed batches of Kafka producers are stored; in a cluster" \
+		  " that was created before 0.4.0, the default is lines")
 
 #define GROUP_SETTINGS(X, T) \
 	X(GROUP_ASSIGNMENT_STRATEGY, strategy, "assignment.strategy", 1, \

@@ -36,6 +36,8 @@ static inline bool topic_cleanup_compacts(int64_t policy)
 	return policy == CLEANUP_COMPACT || policy == CLEANUP_BOTH;
 }
 
+enum topic_storage { STORAGE_LINES, STORAGE_BATCHES };
+
 /* The values after COMPRESSION_ZSTD require wire version 9. Older releases store them as spellings:
  * producer of COMPRESSION_NONE, and the codecs of COMPRESSION_ZSTD. */
 enum topic_compression {

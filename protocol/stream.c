@@ -122,8 +122,10 @@ void stream_inserts_fini(struct buf *inserts)
 {
 	struct stream_insert *v = (struct stream_insert *)inserts->data;
 
-	for (size_t i = 0; i < inserts->len / sizeof(*v); i++)
+	for (size_t i = 0; i < inserts->len / sizeof(*v); i++) {
 		buf_fini(&v[i].bytes);
+		stream_range_release(&v[i].range);
+	}
 	buf_fini(inserts);
 }
 
@@ -133,11 +135,22 @@ struct word stream_output(const struct socket_stream *s)
 
 	if (buf_err(&s->out) || !s->out.len)
 		return (struct word){ 0 };
+	if (insert && insert->pos == s->out_pos && insert->range.len)
+		return (struct word){ NULL, insert->range.len - s->insert_pos };
 	if (insert && insert->pos == s->out_pos)
 		return (struct word){ (const char *)insert->bytes.data + s->insert_pos,
 				      insert->bytes.len - s->insert_pos };
 	return (struct word){ (const char *)s->out.data + s->out_pos,
 			      (insert ? insert->pos : s->out.len) - s->out_pos };
+}
+
+struct stream_range stream_output_range(const struct socket_stream *s)
+{
+	struct stream_range rest = ((const struct stream_insert *)s->inserts.data)->range;
+
+	rest.pos += s->insert_pos;
+	rest.len -= s->insert_pos;
+	return rest;
 }
 
 size_t stream_unsent_len(const struct socket_stream *s)
@@ -146,7 +159,7 @@ size_t stream_unsent_len(const struct socket_stream *s)
 	size_t len = s->out.len - s->out_pos;
 
 	for (size_t i = 0; i < s->inserts.len / sizeof(*v); i++)
-		len += v[i].bytes.len;
+		len += v[i].bytes.len + v[i].range.len;
 	return len - s->insert_pos;
 }
 
@@ -157,7 +170,8 @@ static void consume_output(struct socket_stream *s, size_t len)
 	PRE(len <= stream_output(s).len);
 	if (!insert || insert->pos != s->out_pos) {
 		s->out_pos += len;
-	} else if ((s->insert_pos += len) == insert->bytes.len) {
+	} else if ((s->insert_pos += len) == insert->bytes.len + insert->range.len) {
+		stream_range_release(&insert->range);
 		recycle(s->streams, &insert->bytes);
 		buf_consume(&s->inserts, sizeof(*insert));
 		s->insert_pos = 0;
@@ -201,7 +215,7 @@ static void count_output(struct socket_stream *s, size_t sent)
 	size_t bytes = s->out.cap;
 
 	for (size_t i = 0; i < s->inserts.len / sizeof(*v); i++)
-		bytes += v[i].bytes.cap;
+		bytes += v[i].bytes.cap + v[i].range.len; /* put_return() may copy it */
 	if (s->streams->memory && !memory_is_idle(&s->responses, bytes))
 		memory_hold(s->streams->memory, &s->responses, bytes, sent, s->out.len);
 }
@@ -270,8 +284,13 @@ static void put_return(struct socket_stream *s, struct word unread)
 
 	buf_put_le32(&out, htobe32((uint32_t)SOCKET_RETURN));
 	start = socket_frame_begin(&out);
-	for (struct word w; (w = stream_output(s)).len; consume_output(s, w.len))
-		buf_put(&out, w.text, w.len);
+	for (struct word w; (w = stream_output(s)).len; consume_output(s, w.len)) {
+		if (w.text)
+			buf_put(&out, w.text, w.len);
+		else
+			s->streams->files->copy((struct stream_range[]){ stream_output_range(s) },
+						&out);
+	}
 	socket_frame_end(&out, start);
 	start = socket_frame_begin(&out);
 	buf_put(&out, unread.text, unread.len);
@@ -597,7 +616,7 @@ static void take_inserts(struct socket_stream *s, struct buf *frame, struct buf 
 	size_t len = frame->len - 4;
 
 	for (size_t i = 0; i < inserts->len / sizeof(*v); i++) {
-		len += v[i].bytes.len;
+		len += v[i].bytes.len + v[i].range.len;
 		v[i].pos += s->out.len;
 	}
 	buf_put(&s->inserts, v, inserts->len);

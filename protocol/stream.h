@@ -49,18 +49,37 @@ enum stream_loan {
 	LOAN_ENDING, /* it ends when no request is pending; no request may wait for an event */
 };
 
+/* Bytes of a file that do not change. A zeroed range is empty. */
+struct stream_range {
+	struct stream_files *files;
+	int fd; /* owned */
+	uint64_t pos;
+	size_t len;
+};
+
+/* The operations of a transport that can send ranges to lent connections. */
+struct stream_files {
+	/* Returns a descriptor for a range of the same file, or -1 if there is no room. */
+	int (*hold)(struct stream_files *files, int fd);
+	void (*release)(struct stream_files *files, int fd);
+	/* Appends the bytes, or sets out->err. */
+	void (*copy)(const struct stream_range *range, struct buf *out);
+};
+
 /* Bytes that are sent as part of a response without being copied into it. */
 struct stream_insert {
-	size_t pos;	  /* in the frame */
-	struct buf bytes; /* owned; not empty */
+	size_t pos;		   /* in the frame */
+	struct buf bytes;	   /* owned */
+	struct stream_range range; /* exactly one of these two is empty */
 };
 
 /* All connections of one broker. */
 struct streams {
 	struct stream_service services[SOCKET_SERVICE_CNT]; /* open is NULL if it is not offered */
 	uint64_t socket_id;
-	uint32_t own_uid;      /* the broker's user */
-	struct memory *memory; /* borrowed; NULL: no budget */
+	uint32_t own_uid;	    /* the broker's user */
+	struct memory *memory;	    /* borrowed; NULL: no budget */
+	struct stream_files *files; /* borrowed, or NULL */
 	bool is_draining;
 	struct list all;
 	struct list runnable; /* streams that may be able to dispatch buffered requests */
@@ -129,8 +148,10 @@ void stream_receive(struct socket_stream *s, const void *data, size_t len);
 /* Saves a copy while a large request arrives: returns the place for its next *ret_len bytes, or
  * NULL. Pass that pointer to stream_receive(). */
 void *stream_room(struct socket_stream *s, size_t *ret_len);
-/* The next bytes to send. Report progress with stream_sent(). */
+/* The next bytes to send. Report progress with stream_sent(). If they are in a file, the text is
+ * NULL, and stream_output_range() lends their range. */
 struct word stream_output(const struct socket_stream *s);
+struct stream_range stream_output_range(const struct socket_stream *s);
 /* The length of all output, of which stream_output() may be only the first part. */
 size_t stream_unsent_len(const struct socket_stream *s);
 void stream_sent(struct socket_stream *s, size_t len);
@@ -169,5 +190,19 @@ bool stream_has_memory(struct socket_stream *s);
 void stream_forgo_memory(struct socket_stream *s);
 /* Stops or resumes the dispatch of requests. */
 void stream_pause(struct socket_stream *s, bool is_paused);
+
+/* Returns NULL unless the next response may have ranges. */
+static inline struct stream_files *stream_files_of(const struct socket_stream *s)
+{
+	return s->loan == LOAN_ACTIVE ? s->streams->files : NULL;
+}
+
+/* Leaves the range empty. */
+static inline void stream_range_release(struct stream_range *range)
+{
+	if (range->files)
+		range->files->release(range->files, range->fd);
+	*range = (struct stream_range){ 0 };
+}
 
 #endif

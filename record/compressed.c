@@ -14,17 +14,24 @@
 
 uint64_t compressed_unpacked_len(const void *bytes)
 {
+	if (!compressed_codec(bytes))
+		return (uint64_t)wire_batch_len(bytes, RECORD_WIRE_HEAD_LEN);
 	return be64toh(le64_load(bytes));
 }
 
 /* Decodes the Kafka header and compares it with c. `flags` are its attributes besides the codec. */
 static bool get_head(const struct compressed *c, uint16_t flags, struct wire_batch *ret)
 {
+	bool is_bare = c->bytes.len > RECORD_WIRE_HEAD_LEN && !compressed_codec(c->bytes.text);
 	const char *why;
 	struct batch_head h;
 
-	if (wire_get_batch(c->bytes.text, c->bytes.len, ret, &why) || ret->len != c->bytes.len)
+	if ((is_bare ? wire_get_unpacked : wire_get_batch)(c->bytes.text, c->bytes.len, ret,
+							   &why) ||
+	    ret->len != c->bytes.len)
 		return false;
+	if (is_bare)
+		ret->base_offset = (int64_t)ret->len;
 	h = (struct batch_head){ 0 };
 	compressed_fill_head(c, &h);
 	return format_is_compressed_head(&h) && ret->attributes == (h.codec | flags) &&
@@ -74,7 +81,7 @@ bool compressed_is_portable(struct word bytes)
 	if (bytes.len < RECORD_WIRE_HEAD_LEN)
 		return false;
 	wire_first(bytes.text, &len, &ts_ms, &mark);
-	return mark == PORTABLE_MARK ||
+	return mark == PORTABLE_MARK || !compressed_codec(bytes.text) ||
 	       framing_is_portable(compressed_codec(bytes.text),
 				   (struct word){ bytes.text + RECORD_WIRE_HEAD_LEN,
 						  bytes.len - RECORD_WIRE_HEAD_LEN });
@@ -152,6 +159,27 @@ int compressed_stamp(struct compressed *c, int64_t ts_ms, struct buf *mem)
 	return buf_err(mem);
 }
 
+int compressed_place(struct compressed *c, int64_t offset, int32_t leader_epoch, struct buf *mem)
+{
+	struct wire_batch head;
+	const char *why;
+	int r = wire_get_unpacked(c->bytes.text, c->bytes.len, &head, &why);
+
+	PRE(!r && !compressed_codec(c->bytes.text));
+	head.base_offset = offset;
+	head.leader_epoch = leader_epoch;
+	head.producer_id = head.base_sequence = head.producer_epoch = -1;
+	buf_reset(mem);
+	wire_put_head(mem, &head);
+	if (c->bytes.text == (const char *)mem->data)
+		mem->len = c->bytes.len;
+	else
+		buf_put(mem, head.records, head.records_len);
+	wire_seal(mem, 0);
+	c->bytes.text = (const char *)mem->data;
+	return buf_err(mem);
+}
+
 /* ---- Decompression ---- */
 
 void expansion_fini(struct expansion *x)
@@ -185,7 +213,9 @@ static int unpack(struct expansion *x, struct wire_batch *b)
 
 	if (!r)
 		r = buf_reserve(&x->unpacked, len + 1);
-	if (!r)
+	if (!r && !(b->attributes & WIRE_COMPRESSION))
+		buf_put(&x->unpacked, packed.text, packed.len);
+	else if (!r)
 		r = codec_unpack(x->codecs, b->attributes & WIRE_COMPRESSION, packed, len,
 				 &x->unpacked);
 	if (r || x->unpacked.len != len)
@@ -267,7 +297,9 @@ bool compressed_build(struct expansion *x, enum wire_compression codec, const st
 			       w.out->len - RECORD_WIRE_HEAD_LEN };
 	buf_reset(mem);
 	buf_put(mem, w.out->data, RECORD_WIRE_HEAD_LEN);
-	if (!codec_pack(x->codecs, codec, plain, mem))
+	if (!codec)
+		buf_put(mem, plain.text, plain.len);
+	if (codec ? !codec_pack(x->codecs, codec, plain, mem) : buf_err(mem) != 0)
 		return false;
 	wire_seal(mem, 0);
 	return compressed_describe((struct word){ (const char *)mem->data, mem->len }, recs, cnt,

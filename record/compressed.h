@@ -7,6 +7,10 @@
  * hold a mark for compressed_is_portable(). The CRC covers neither, so wire_place() alone prepares
  * the batch for a Fetch.
  *
+ * A *bare* batch is the same form without a codec. In the log, it has its real base offset and
+ * leader epoch, so that consecutive ones can be sent straight from the file. Until its append, it
+ * has the producer's header, and its CRC is ignored.
+ *
  * To *expand* a batch is to convert it to the uncompressed batch with the same records, offsets and
  * positions.
  */
@@ -16,6 +20,9 @@
 #include "base/word.h"
 #include "record/format.h"
 #include "record/record_wire.h"
+
+/* A shorter batch is stored as lines. */
+#define BARE_LEN_MIN (4U * KIB)
 
 /* A batch before its append, with the facts that the log would otherwise decompress it for. */
 struct compressed {
@@ -55,6 +62,10 @@ void compressed_fill_head(const struct compressed *c, struct batch_head *h);
 /* For LogAppendTime: gives all records this timestamp. The bytes move to `mem`. Fails with -ENOMEM.
  */
 MUST_CHECK int compressed_stamp(struct compressed *c, int64_t ts_ms, struct buf *mem);
+/* Gives a bare batch the header that consumers get. The bytes move to `mem`, unless they are there
+ * already. Fails with -ENOMEM. */
+MUST_CHECK int compressed_place(struct compressed *c, int64_t offset, int32_t leader_epoch,
+				struct buf *mem);
 
 /* The memory of decompressed records. It starts zeroed, can be reused, and belongs to one thread at
  * a time. */

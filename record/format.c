@@ -205,7 +205,7 @@ int format_put_records(struct buf *desc, struct buf *values, struct batch_head *
 
 bool format_is_compressed_head(const struct batch_head *h)
 {
-	return !(h->attr & (BATCH_PLAIN | BATCH_CONTROL)) && h->codec && h->codec <= WIRE_ZSTD &&
+	return !(h->attr & (BATCH_PLAIN | BATCH_CONTROL)) && h->codec <= WIRE_ZSTD &&
 	       !h->table_len && !h->keys_len && h->cnt && h->plain_len >= h->cnt &&
 	       h->plain_len <= COMPRESSED_RECORDS_MAX && h->data_len > RECORD_WIRE_HEAD_LEN &&
 	       h->data_len <= 2 * COMPRESSED_RECORDS_MAX &&

@@ -59,6 +59,8 @@
 #include "record/record.h"
 
 #define FORMAT_VERSION 1
+/* The versions of a data directory that allow compressed or mirrored batches, and bare ones. */
+enum { DIRECTORY_COMPRESSED = 2, DIRECTORY_BARE };
 #define FORMAT_HEAD_LEN 256U
 #define FORMAT_BATCH_LEN 120U
 #define FORMAT_ENTRY_LEN 24U
@@ -144,6 +146,12 @@ static inline uint64_t format_expanded_len(const struct batch_head *h)
 
 /* Whether the codec and the lengths are valid for a compressed batch. */
 bool format_is_compressed_head(const struct batch_head *h);
+
+/* Whether .data has a Kafka batch without a codec (compressed.h). */
+static inline bool format_is_bare(const struct batch_head *h)
+{
+	return h->attr & BATCH_COMPRESSED && !h->codec;
+}
 
 /*
  * Which sequence record `cnt` of a batch has, whose value stands `bytes` behind the first one's. By

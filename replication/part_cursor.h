@@ -118,6 +118,8 @@ void part_cursor_cancel(struct part_cursor *c);
 /* Like plog_read_run(), for the committed records in the local log. If it appends nothing, read
  * with a cursor. */
 void part_read_run(struct be_partition *p, struct stored_run *run, struct buf *out);
+/* The same for plog_find_range(). */
+bool part_find_range(struct be_partition *p, struct stored_run *run, struct stored_range *ret);
 
 /* Whether another replica may still repair corruption in the partition. */
 bool part_may_repair(const struct be_partition *p);

@@ -60,8 +60,9 @@ static int check_batch(const struct part_import *what, struct be_why *why)
 	if (!c && what->recs &&
 	    (cnt > UINT32_MAX || part_check_len(what->recs, (uint32_t)cnt, BATCH_LEN_MAX, why)))
 		return reject(-EMSGSIZE, "the batch is too large to be replicated", why);
-	if (c && (c->cnt != cnt || !(compressed_is_valid(c, false) ||
-				     (what->is_append_time && compressed_is_valid(c, true)))))
+	if (c && (c->cnt != cnt || !compressed_codec(c->bytes.text) ||
+		  !(compressed_is_valid(c, false) ||
+		    (what->is_append_time && compressed_is_valid(c, true)))))
 		return reject(-EMSGSIZE, "the header of the compressed batch is invalid", why);
 	return 0;
 }

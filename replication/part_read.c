@@ -626,12 +626,24 @@ int part_batch_stored(struct be_partition *p, int64_t offset, const struct batch
 	return get_batch(p, offset, plog_batch_stored, ret);
 }
 
-void part_read_run(struct be_partition *p, struct stored_run *run, struct buf *out)
+/* Limits the run to the committed records. Returns false if the local log does not have it. */
+static bool limit_run(struct be_partition *p, struct stored_run *run)
 {
 	if (p->far || !p->is_open || run->offset < part_local_start(p))
-		return;
+		return false;
 	run->end = MIN(run->end, end_of(p));
-	plog_read_run(p->log, run, out);
+	return true;
+}
+
+void part_read_run(struct be_partition *p, struct stored_run *run, struct buf *out)
+{
+	if (limit_run(p, run))
+		plog_read_run(p->log, run, out);
+}
+
+bool part_find_range(struct be_partition *p, struct stored_run *run, struct stored_range *ret)
+{
+	return limit_run(p, run) && plog_find_range(p->log, run, ret);
 }
 
 void part_batch_done(struct be_partition *p, const struct batch *b)

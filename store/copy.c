@@ -37,8 +37,8 @@ int store_import(struct store *s, struct plog *p, int64_t now_ms, const void *da
 
 	if (!err && !is_internal)
 		err = space_check_copy(s);
-	if (!err && !s->allows_compressed && copy_needs_version_2(data, len))
-		err = store_allow_compressed(s);
+	if (!err && s->version < STORE_FORMAT_VERSION)
+		err = store_require_version(s, copy_directory_version(data, len));
 	if (!err)
 		err = store_part_make(s, p);
 	if (!err)

@@ -62,9 +62,10 @@ MUST_CHECK int copy_reader_next(struct copy_reader *r);
 MUST_CHECK int copy_reader_records(const struct copy_reader *r, struct expansion *x,
 				   struct record *recs, uint32_t *value_pos);
 
+/* Bare batches do not count. */
 bool copy_has_compressed(const void *data, size_t len);
-/* Whether it has a compressed or mirrored batch, which a directory of version 1 cannot hold. */
-bool copy_needs_version_2(const void *data, size_t len);
+/* The lowest version of a data directory that may hold the export. */
+unsigned copy_directory_version(const void *data, size_t len);
 /* Expands the compressed batches of an export, if it has any. The result keeps at least one batch,
  * and as many more as fit in max_bytes; *next then changes to its end. It can run on any thread.
  * Fails with -EBADMSG or -ENOMEM. */

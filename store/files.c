@@ -148,7 +148,7 @@ static int parse_meta(struct store *s, const struct buf *b, struct store_open_re
 		return err;
 	memcpy(s->cluster_id, m.cluster_id, 16);
 	memcpy(s->directory_id, m.directory_id, 16);
-	s->allows_compressed = m.version > 1;
+	s->version = m.version;
 	return 0;
 }
 
@@ -172,7 +172,7 @@ int store_read_meta(struct store *s, bool *ret_found, struct store_open_report *
 
 unsigned store_format_version(const struct store *s)
 {
-	return s->allows_compressed ? STORE_FORMAT_VERSION : 1;
+	return MAX(s->version, 1U);
 }
 
 int store_write_meta(struct store *s)
@@ -185,15 +185,17 @@ int store_write_meta(struct store *s)
 	return files_write(s->disk, "meta.properties", text, texts_put_meta(&m, text));
 }
 
-int store_allow_compressed(struct store *s)
+int store_require_version(struct store *s, unsigned version)
 {
+	const unsigned old = store_format_version(s);
 	int err;
 
-	if (s->allows_compressed)
+	if (version <= old)
 		return 0;
-	s->allows_compressed = true;
+	s->version = version;
 	err = store_write_meta(s);
-	s->allows_compressed = !err;
+	if (err)
+		s->version = old;
 	/* The modification time is the last trusted time (retention.c). */
 	if (s->steady.told_ms > 0)
 		disk_set_mtime(s->disk, "meta.properties", s->steady.told_ms);

@@ -631,7 +631,8 @@ static void set_end(struct buf *export, size_t descs_len, const struct batch_hea
 				      .cleaned_ms = (int64_t)le64_load(export->data + 32) });
 }
 
-static bool has_attr(const void *data, size_t len, uint16_t attr)
+/* `codecs` has a bit for each codec to look for. */
+static bool has_attr(const void *data, size_t len, uint16_t attr, unsigned codecs)
 {
 	struct copy_reader r;
 	struct batch_head h;
@@ -641,7 +642,7 @@ static bool has_attr(const void *data, size_t len, uint16_t attr)
 	for (size_t at = 0; at < r.descs_len; at += h.total_len) {
 		if (format_get_batch(r.descs + at, r.descs_len - at, 0, &h))
 			return false;
-		if (h.attr & attr)
+		if (h.attr & attr && codecs >> (h.codec & WIRE_COMPRESSION) & 1)
 			return true;
 	}
 	return false;
@@ -649,12 +650,15 @@ static bool has_attr(const void *data, size_t len, uint16_t attr)
 
 bool copy_has_compressed(const void *data, size_t len)
 {
-	return has_attr(data, len, BATCH_COMPRESSED);
+	return has_attr(data, len, BATCH_COMPRESSED, ~(1U << WIRE_PLAIN));
 }
 
-bool copy_needs_version_2(const void *data, size_t len)
+unsigned copy_directory_version(const void *data, size_t len)
 {
-	return has_attr(data, len, BATCH_COMPRESSED | BATCH_MIRRORED);
+	if (!has_attr(data, len, BATCH_COMPRESSED | BATCH_MIRRORED, ~0U))
+		return 1;
+	return has_attr(data, len, BATCH_COMPRESSED, 1U << WIRE_PLAIN) ? DIRECTORY_BARE
+								       : DIRECTORY_COMPRESSED;
 }
 
 /* Appends the reader's current batch, uncompressed. */
@@ -680,7 +684,7 @@ int copy_expand(struct buf *export, size_t max_bytes, int64_t *next)
 	size_t descs_len;
 	int err;
 
-	if (!copy_has_compressed(export->data, export->len))
+	if (!has_attr(export->data, export->len, BATCH_COMPRESSED, ~0U))
 		return 0;
 	buf_put(&out, export->data, COPY_HEAD_LEN);
 	err = copy_reader_init(&r, export->data, export->len);

@@ -151,12 +151,25 @@ static int remove_last(struct plog *p, bool in_order)
 	return 0;
 }
 
+/* A truncation zeroes pages that sendfile() may have left in a socket, so the log continues in a
+ * copy of the file. A lack of space must not stop every later process too. */
+static int leave_sent_file(struct plog *p, const struct plog_point *at)
+{
+	int r = at->next_offset < MAX(p->sent_end, p->visible_end)
+			? segment_unpack(plog_active(p), at->data_len)
+			: 0;
+
+	return r == -ENOSPC && at->next_offset >= p->sent_end ? 0 : r;
+}
+
 static int truncate_last(struct plog *p, const struct plog_point *at, bool syncs)
 {
 	struct segment *seg = plog_active(p);
 	bool is_whole = at->data_len == seg->data_len;
-	int r = seg->is_packed && !is_whole ? segment_unpack(seg, at->data_len) : 0;
+	int r = 0;
 
+	if (!is_whole)
+		r = seg->is_packed ? segment_unpack(seg, at->data_len) : leave_sent_file(p, at);
 	seg->was_cut = true;
 	if (!r && !seg->is_packed)
 		r = disk_truncate(p->disk, seg->data_fd, at->data_len);
@@ -221,6 +234,8 @@ int plog_truncate(struct plog *p, const struct plog_point *at, bool syncs)
 		forget_batches(p, last);
 		segment_index_drop(last);
 	}
+	p->sent_end = MIN(p->sent_end, at->next_offset);
+	p->visible_end = 0;
 	p->next_offset = at->next_offset;
 	p->end_pos = at->end_pos;
 	p->max_ts_ms = at->max_ts_ms;

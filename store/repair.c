@@ -421,8 +421,8 @@ int mending_put(struct store *s, struct mending *m, const void *data, size_t len
 	int err = copy_reader_init(&r, data, len);
 
 	PRE(m->state == M_WAIT);
-	if (!err && !s->allows_compressed && copy_needs_version_2(data, len))
-		err = store_allow_compressed(s);
+	if (!err && s->version < STORE_FORMAT_VERSION)
+		err = store_require_version(s, copy_directory_version(data, len));
 	if (err)
 		return err;
 	/* This is the response to an earlier request. */

@@ -340,7 +340,9 @@ int store_append_compressed(struct store *s, struct plog *p, int64_t now_ms,
 	int err = s->failed ? -EIO : space_check(s);
 
 	if (!err)
-		err = store_allow_compressed(s);
+		err = store_require_version(s, compressed_codec(batch->bytes.text)
+						       ? DIRECTORY_COMPRESSED
+						       : DIRECTORY_BARE);
 	if (!err)
 		err = store_part_make(s, p);
 	if (!err)
@@ -360,7 +362,7 @@ int store_append_mirrored(struct store *s, struct plog *p, int64_t now_ms,
 	int err = s->failed ? -EIO : space_check(s);
 
 	if (!err)
-		err = store_allow_compressed(s);
+		err = store_require_version(s, DIRECTORY_COMPRESSED);
 	if (!err)
 		err = store_part_make(s, p);
 	if (!err)

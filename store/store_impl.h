@@ -228,8 +228,8 @@ struct store {
 	struct disk *disk; /* borrowed */
 	struct store_config config;
 	uint8_t cluster_id[16], directory_id[16], boot_id[16];
-	uint64_t mount_id;	/* boot_id includes it; see store_boot_id() */
-	bool allows_compressed; /* the directory has version 2 */
+	uint64_t mount_id; /* boot_id includes it; see store_boot_id() */
+	unsigned version;  /* of the directory; 0 if it is new */
 	bool clean_start, failed;
 	bool goes_on; /* where a process that was killed has ended: see kept.c */
 	bool kept_is_full;
@@ -458,9 +458,9 @@ MUST_CHECK int files_stand_by(struct disk *d, const char *path, const void *data
 void store_hex(const uint8_t id[16], char ret[33]);
 MUST_CHECK int store_read_meta(struct store *s, bool *ret_found, struct store_open_report *rep);
 MUST_CHECK int store_write_meta(struct store *s);
-/* Raises the directory's version before its first compressed or mirrored batch, which an older
+/* Raises the directory's version before the first batch of a newer form, which an older
  * release would truncate as a torn write. Only that first call blocks. */
-MUST_CHECK int store_allow_compressed(struct store *s);
+MUST_CHECK int store_require_version(struct store *s, unsigned version);
 /* At a start: it is not there any more, once the directory is synced; its room on the disk is. */
 MUST_CHECK int store_put_marker_by(struct store *s);
 MUST_CHECK int store_write_marker(struct store *s);

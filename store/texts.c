@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define META_VERSION 2
+#define META_VERSION 3
 
 static const char BASE64URL[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 

@@ -209,7 +209,7 @@ static void on_applied(void *ctx, const struct metadata_result *res, struct comp
 		if (*res->topic)
 			topic_changed(b, res);
 		else if (res->kind == METADATA_OVERRIDES || res->kind == METADATA_BROKER ||
-			 res->kind == METADATA_JOIN)
+			 res->kind == METADATA_JOIN || res->kind == METADATA_VERSION)
 			broker_settings_changed(b);
 		else if (res->kind == METADATA_ACCESS)
 			broker_access_changed(b);

@@ -11,6 +11,9 @@ void broker_settings_refresh(struct broker *b)
 	struct config c = b->host.options->config;
 
 	config_default_compression(&c, metadata_default_compression(md));
+	config_default_storage(&c, metadata_default_storage(md));
+	if (metadata_version(md) < SINCE_BARE_BATCHES)
+		c.storage_format = STORAGE_LINES;
 	config_topic_defaults(&c, &b->topic_defaults);
 	config_override(&c, metadata_find_overrides(md, 0));
 	config_override(&c, metadata_find_overrides(md, b->host.options->node));

@@ -180,6 +180,9 @@ void broker_topic_refresh(struct broker *b, struct be_topic *t, const struct met
 	t->log_append_time = c.timestamp_type == TIMESTAMP_LOG_APPEND;
 	t->compresses = topic_compression_is_codec(c.compression_type);
 	t->kept_codecs = t->internal ? 0 : kept_codecs[c.compression_type];
+	if (!t->internal && c.compression_type == COMPRESSION_PRODUCER &&
+	    c.storage_format == STORAGE_BATCHES)
+		t->kept_codecs |= 1 << WIRE_PLAIN;
 	set_hot_keys(t, c.hot_keys);
 	free(t->schema);
 	t->schema = c.schema ? fund_strndup(c.schema, TOPIC_NAME_MAX) : NULL;

@@ -269,6 +269,9 @@ static void put_socket(const struct broker *b, struct buf *out)
 	metrics_number(out, "topicfs_kafka_cached_bytes", "counter", "bytes",
 		       "Fetched bytes that came from the cache of produced batches.",
 		       b->front.cached_bytes);
+	metrics_number(out, "topicfs_kafka_sendfile_bytes", "counter", "bytes",
+		       "Fetched bytes that were sent from the page cache without a copy.",
+		       b->front.file_bytes);
 	gateway_reports_metrics(b->reports, out);
 }
 

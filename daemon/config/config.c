@@ -278,6 +278,12 @@ void config_default_compression(struct config *c, enum topic_compression type)
 		c->compression_type = type;
 }
 
+void config_default_storage(struct config *c, enum topic_storage format)
+{
+	if (!is_set(c, "log.storage.format"))
+		c->storage_format = format;
+}
+
 void config_override(struct config *c, const struct broker_overrides *o)
 {
 	for (unsigned i = 0; o && i < OVERRIDE_CNT; i++) {

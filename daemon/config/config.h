@@ -64,6 +64,7 @@ MUST_CHECK int config_refuse(struct config *c, const char *list, size_t len,
 			     char ret_sentence[SENTENCE_MAX]);
 /* Applies the cluster's default, unless compression.type is set. */
 void config_default_compression(struct config *c, enum topic_compression type);
+void config_default_storage(struct config *c, enum topic_storage format);
 /* Applies dynamic settings on top of the others. o may be NULL. */
 void config_override(struct config *c, const struct broker_overrides *o);
 /* What topics get where nothing is set: as Kafka derives it (milliseconds before minutes before

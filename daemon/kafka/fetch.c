@@ -22,6 +22,8 @@
 #define CHECK_MS 1000
 /* The space for the length of a partition's records. It fits lengths from 16 KiB to 2 MiB. */
 #define LENGTH_GUESS 3U
+/* A response takes no more ranges of files beyond this size, which bounds the time to send it. */
+#define FILE_BYTES_MAX (16U * MIB)
 
 /* Session epochs with a special meaning. */
 enum { EPOCH_INITIAL = 0, EPOCH_FINAL = -1 };
@@ -37,6 +39,7 @@ struct pass {
 	bool is_urgent;	    /* there is an error or a redirection, or a size limit was reached */
 	size_t bytes;	    /* of the records in the response */
 	size_t ahead_bytes; /* those that were read ahead */
+	size_t file_bytes;  /* those that stay in their files */
 	size_t codec_bytes; /* those that should be compressed */
 	size_t saved_bytes; /* what compression has saved */
 	bool needs_gateway; /* the connection is lent, and gets no more records until it is returned
@@ -247,8 +250,12 @@ static int put_records(struct pass *x, struct fetch_entry *e)
 		x->is_urgent = true;
 		return ERROR_NONE;
 	}
-	len = fetch_ahead_take(f, e, max, q, &got);
+	e->is_from_file = x->bytes < FILE_BYTES_MAX &&
+			  fetch_file_take(f, e, MIN(max, FILE_BYTES_MAX - x->bytes), &got);
+	len = e->is_from_file ? 0 : fetch_ahead_take(f, e, max, q, &got);
 	x->ahead_bytes += len;
+	x->file_bytes += e->range.len;
+	len += e->range.len;
 	/* The first record is always returned, even if it exceeds the size limits. */
 	if (!len && fetch_has_room(f->rendered_max, x->bytes, e->max_bytes)) {
 		max = MIN(max, f->rendered_max - x->bytes);
@@ -273,6 +280,7 @@ static int put_records(struct pass *x, struct fetch_entry *e)
 		x->needs_gateway = x->is_urgent = true;
 		q->out->len = start;
 		e->held = NULL;
+		stream_range_release(&e->range);
 		stream_end_loan(f->connection->stream);
 		return ERROR_NONE;
 	}
@@ -314,6 +322,7 @@ static void put_entry(struct pass *x, struct fetch_entry *e)
 
 	e->read_cnt = e->read_bytes = 0;
 	e->held = NULL;
+	stream_range_release(&e->range);
 	out_i32(q, e->number);
 	out_error(q,
 		  e->error == ERROR_KAFKA_STORAGE && q->version < 6 ? ERROR_NOT_LEADER : e->error);
@@ -338,9 +347,9 @@ static void put_entry(struct pass *x, struct fetch_entry *e)
 		put_entry(x, e);
 		return;
 	}
-	if (e->held) {
+	if (e->held || e->range.len) {
 		q->out->len = start - room;
-		out_cnt(q, (int32_t)e->held->len);
+		out_cnt(q, (int32_t)e->read_bytes);
 		e->held_pos = q->out->len;
 	} else {
 		set_length(q, start, room);
@@ -425,21 +434,25 @@ static void plan_ahead(struct fetch *f)
 {
 	f->is_full = !f->session->id;
 	for (const struct fetch_entry *e = next_entry(f, NULL); e; e = next_entry(f, e))
-		if (has_records(e))
+		if (has_records(e) && !e->is_from_file)
 			fetch_ahead_plan(f, e, e->read_bytes ? e->read_end : e->offset);
 }
 
-/* Moves the entry's piece into the response. */
+/* Moves the entry's piece or range into the response. */
 static void insert_held(struct request *r, struct fetch_entry *e)
 {
-	const struct stream_insert insert = { e->held_pos, *e->held };
+	const struct stream_insert insert = { e->held_pos, e->held ? *e->held : (struct buf){ 0 },
+					      e->range };
 
 	buf_put(&r->inserts, &insert, sizeof(insert));
-	if (buf_err(&r->inserts))
+	if (buf_err(&r->inserts)) {
 		r->q.in.err = -ENOMEM;
-	else
+		stream_range_release(&e->range);
+	} else if (e->held) {
 		buf_init(e->held);
+	}
 	e->held = NULL;
+	e->range = (struct stream_range){ 0 };
 }
 
 /* Records what the client now knows. Partitions that were served go last in the next response. */
@@ -456,7 +469,8 @@ static void on_sent(struct pass *x)
 		e->sent_end = e->error ? -1 : e->end;
 		if (!e->read_bytes)
 			continue;
-		if (e->held)
+		f->front->file_bytes += e->range.len;
+		if (e->held || e->range.len)
 			insert_held(x->request, e);
 		e->part->records_out += e->read_cnt;
 		e->part->bytes_out += e->read_bytes + e->saved_bytes;
@@ -470,7 +484,7 @@ static void on_sent(struct pass *x)
 		limiter_charge(&f->front->host->limiter, &x->request->allowance, bytes);
 	f->last_len = MAX(x->request->response.len, f->last_len - f->last_len / 4);
 	fetch_ahead_drop(f, x->ahead_bytes);
-	if (x->bytes >= BACKLOG_BYTES && f->connection->reads_ahead)
+	if (x->bytes >= x->file_bytes + BACKLOG_BYTES && f->connection->reads_ahead)
 		plan_ahead(f);
 	end_request(f);
 }
@@ -535,6 +549,8 @@ static void serve(struct request *r)
 		on_sent(&x);
 		return;
 	}
+	for (struct fetch_entry *e = next_entry(f, NULL); x.file_bytes && e; e = next_entry(f, e))
+		stream_range_release(&e->range);
 	discard_response(r);
 	stream_forgo_memory(r->connection->stream);
 	request_then(r, serve);

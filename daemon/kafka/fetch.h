@@ -54,8 +54,10 @@ struct fetch_entry {
 	/* In the response that is being written. */
 	size_t read_cnt, read_bytes, original_bytes, saved_bytes;
 	int64_t read_end;
-	struct buf *held; /* the records, if they are a piece of a lent connection */
-	size_t held_pos;  /* their position in the response */
+	struct buf *held;	   /* the records, if they are a piece of a lent connection */
+	struct stream_range range; /* or if they stay in their file; valid during one pass */
+	bool is_from_file;
+	size_t held_pos; /* their position in the response */
 	int64_t sent_start, sent_end;
 	struct list link, dirty_link, watch_link; /* session.entries, .dirty, part->fetchers */
 	struct table_link by_key;
@@ -165,6 +167,11 @@ size_t fetch_ahead_take(struct fetch *f, struct fetch_entry *e, size_t max, stru
 void fetch_ahead_drop(struct fetch *f, size_t used_bytes);
 /* Forgets the pieces without counting them as wasted. */
 void fetch_ahead_reset(struct fetch *f);
+
+/* ---- fetch_file.c ---- */
+/* Sets e->range to at most `max` bytes of the entry's records. Returns false if they need a copy.
+ */
+bool fetch_file_take(const struct fetch *f, struct fetch_entry *e, size_t max, struct fetched *ret);
 
 /* ---- fetch_records.c ---- */
 /* Appends the records from `offset` as Kafka batches: finished ones if the connection is lent, and

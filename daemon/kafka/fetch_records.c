@@ -189,7 +189,7 @@ static int put_run(struct rendering *x, const struct fetch *f, struct be_partiti
 		}
 		place_original(x, out->data + pos, len, x->offset, run.leader_epoch);
 	}
-	if (run.is_full && (x->done.cnt || !x->takes_first))
+	if (run.is_full && (x->done.cnt || !(x->takes_first || run.is_bare)))
 		return 0;
 	if (out->len > start)
 		return 1;
@@ -204,9 +204,12 @@ static int put_stored(struct rendering *x, const struct fetch *f, struct be_part
 {
 	const struct batch_head *h = &b->head;
 	const struct word bytes = { (const char *)b->compressed, h->data_len };
+	/* A part of a bare batch costs no more than one of lines. */
+	bool is_part = !h->codec && !x->done.cnt &&
+		       (h->base_offset < x->offset || x->writer.out->len + bytes.len > x->limit);
 	int r;
 
-	if (b->compressed && h->base_offset >= part_view(p)->start &&
+	if (b->compressed && !is_part && h->base_offset >= part_view(p)->start &&
 	    h->base_offset + h->cnt <= x->end && (h->base_offset == x->offset || !x->done.cnt) &&
 	    (h->codec != WIRE_ZSTD || f->version >= SOCKET_FETCH_ZSTD_SINCE) &&
 	    compressed_is_portable(bytes))

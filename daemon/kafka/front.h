@@ -43,6 +43,7 @@ struct kafka_front {
 	struct originals originals; /* compressed batches that are stored plain */
 	struct originals tail;	    /* other batches, of partitions that consumers are fetching */
 	uint64_t cached_bytes;	    /* fetched from those two */
+	uint64_t file_bytes;	    /* fetched with sendfile() */
 	struct id_block ids;
 	struct forwarder forwarder;
 	struct pressure pressure;

@@ -159,7 +159,7 @@ static bool get_summary(struct word batch, struct wire_batch *ret_head, bool *re
 	head.producer_epoch = (int16_t)cur_get_le16(&c);
 	head.base_sequence = (int32_t)cur_get_le32(&c);
 	*ret_has_keys = cur_get_u8(&c);
-	if (compressed_get(&c, ret) || cur_left(&c))
+	if (compressed_get(&c, ret) || cur_left(&c) || !compressed_codec(ret->bytes.text))
 		return false;
 	head.base_offset = (int64_t)ret->bytes.len;
 	head.len = compressed_unpacked_len(ret->bytes.text);

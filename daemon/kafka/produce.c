@@ -235,8 +235,30 @@ static bool has_original(const struct append *a, const struct intake *in)
 	return in->original.len && c && c->stream->is_trusted;
 }
 
-static int append(struct append *a, const struct intake *in, struct part_appended *ret,
-		  struct be_why *why)
+static bool may_stay_bare(const struct append *a, const struct intake *in)
+{
+	return !in->head.attributes && !in->original.len && in->head.len >= BARE_LEN_MIN &&
+	       part_keeps_compressed(a->partition, WIRE_PLAIN);
+}
+
+/* Returns whether the batch is stored as it was sent. The broker has decoded the very bytes of a
+ * bare batch, so that needs no trust. */
+static bool describe(const struct append *a, const struct intake *in, struct word sent,
+		     struct compressed *ret)
+{
+	const uint8_t codec = in->head.attributes & WIRE_COMPRESSION;
+
+	if (may_stay_bare(a, in))
+		return wire_is_canonical(&in->head) &&
+		       compressed_describe(sent, in->recs, in->head.cnt, ret);
+	*ret = in->summary;
+	return codec && has_original(a, in) && part_keeps_compressed(a->partition, codec) &&
+	       (in->is_summarized ||
+		compressed_describe(in->original, in->recs, in->head.cnt, ret));
+}
+
+static int append(struct append *a, const struct intake *in, struct word sent,
+		  struct part_appended *ret, struct be_why *why)
 {
 	const uint8_t codec = in->head.attributes & WIRE_COMPRESSION;
 	const struct part_numbers numbers = { .sender = a->sender,
@@ -245,11 +267,9 @@ static int append(struct append *a, const struct intake *in, struct part_appende
 					      .is_checked = true,
 					      .resumes = resumes(a),
 					      .codec = codec };
-	struct compressed batch = in->summary;
+	struct compressed batch;
 
-	if (has_original(a, in) && part_keeps_compressed(a->partition, codec) &&
-	    (in->is_summarized ||
-	     compressed_describe(in->original, in->recs, in->head.cnt, &batch)))
+	if (describe(a, in, sent, &batch))
 		return part_append_compressed(a->partition, &batch, a->sender < 0 ? NULL : &numbers,
 					      ret, why);
 	if (a->sender < 0)
@@ -310,7 +330,7 @@ static void keep_original(const struct append *a, const struct intake *in, struc
 	if (!c || p->far || done->is_stamped || done->offset != end ||
 	    part_written(p) != end + in->head.cnt)
 		return;
-	if (!in->original.len && is_fetched)
+	if (!in->original.len && is_fetched && !may_stay_bare(a, in))
 		keep_plain(&c->front->tail, &key, batch, in->head);
 	if (!has_original(a, in) || (p->topic->kept_codecs && !is_fetched) ||
 	    !compressed_is_portable(in->original))
@@ -362,7 +382,7 @@ static void submit_one(struct append *a, struct intake *in, int16_t acks)
 		produce_name_records(a->part, &in->invalid);
 		return;
 	}
-	err = append(a, in, &done, &why);
+	err = append(a, in, batch, &done, &why);
 	if (err) {
 		reject(a, request_change_error(err), err, &why);
 		return;

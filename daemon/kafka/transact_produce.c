@@ -76,7 +76,8 @@ static bool put_checked(const struct request *r, const struct produce_part *part
 	if (!r->connection->stream->is_trusted ||
 	    (r->host->cluster && r->host->ops->scope(r->host)))
 		return false;
-	if (!to || !part_keeps_compressed(to, head->attributes & WIRE_COMPRESSION) ||
+	if (!to || !(head->attributes & WIRE_COMPRESSION) ||
+	    !part_keeps_compressed(to, head->attributes & WIRE_COMPRESSION) ||
 	    intake_decode(in, r, to->topic, batch_of(r, part), true, &why) ||
 	    !compressed_describe(in->original, in->recs, head->cnt, &checked.batch))
 		return false;

@@ -241,7 +241,7 @@ static const void *compress_run(struct clean_out *out, struct batch_head *n,
 {
 	struct compressed c;
 
-	if (n->plain_len + n->cnt * FORMAT_ENTRY_LEN < COMPRESSED_RUN_MIN ||
+	if (!n->codec || n->plain_len + n->cnt * FORMAT_ENTRY_LEN < COMPRESSED_RUN_MIN ||
 	    !compressed_build(&out->encoded, n->codec, recs, n->cnt, &out->run, &c) ||
 	    c.bytes.len >= c.plain_len + c.sections_len ||
 	    (n->attr & BATCH_LOG_APPEND_TIME && compressed_stamp(&c, c.max_ts_ms, &out->stamped)))

@@ -174,6 +174,10 @@ struct plog {
 	struct buf missing; /* the base offsets of segments that a fault has reported as missing */
 	struct list store_link, debt_link; /* store.c's */
 	void *owner;			   /* the broker's: the partition that this log is of */
+	/* Sockets may still refer to the pages of the records before these offsets. This process
+	 * has sent the first ones from the file, and an earlier process may have sent the second.
+	 */
+	int64_t sent_end, visible_end;
 };
 
 /* NULL: no memory. Takes little until it is used. */

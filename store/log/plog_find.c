@@ -333,6 +333,7 @@ static bool copy_run(struct segment *seg, const struct batch_head *heads, unsign
 		if (hash_xxh3(bytes, h->data_len) != h->values_hash ||
 		    wire_batch_len(bytes, h->data_len) != h->data_len || wire_cnt(bytes) != h->cnt)
 			return false;
+		segment_set_sendable(seg, h, bytes);
 		out->len += h->data_len;
 	}
 	return true;
@@ -352,9 +353,57 @@ void plog_read_run(struct plog *p, struct stored_run *run, struct buf *out)
 	if (!seems_compressed(p->segs[idx], run->offset) || find(p, idx, &w, &f) <= 0)
 		return;
 	run->leader_epoch = f.head.leader_epoch;
+	run->is_bare = format_is_bare(&f.head);
 	cnt = plan_run(&f, run, heads);
 	if (cnt && !copy_run(f.seg, heads, cnt, out))
 		run->is_full = false;
+}
+
+static void plan_range(struct found *f, struct stored_run *run, struct stored_range *ret)
+{
+	struct batch_head h = f->head, last = h;
+
+	*ret = (struct stored_range){ .pos = h.data_pos, .next = run->offset };
+	f->scan.strict = true;
+	while (h.base_offset == ret->next && ret->next + h.cnt <= run->end &&
+	       h.data_pos == ret->pos + ret->len && segment_is_sendable(f->seg, &h)) {
+		run->is_full = ret->len + h.data_len > run->max_len;
+		if (run->is_full)
+			break;
+		ret->len += h.data_len;
+		ret->next += h.cnt;
+		last = h;
+		if (ret->next == run->end || meta_scan_next(&f->scan, &h) <= 0)
+			break;
+	}
+	run->leader_epoch = last.leader_epoch;
+	f->scan.pos = last.meta_pos + last.total_len;
+	if (ret->len)
+		meta_scan_found(&f->scan, &last);
+}
+
+bool plog_find_range(struct plog *p, struct stored_run *run, struct stored_range *ret)
+{
+	const struct want w = { .kind = WANT_OFFSET, .offset = run->offset, .takes_skip = true };
+	struct found f;
+	uint32_t idx;
+
+	if (begin(p, run->offset))
+		return false;
+	idx = plog_seg_of_offset(p, run->offset);
+	if (!p->segs[idx]->sendable.len || find(p, idx, &w, &f) <= 0 || f.seg->is_packed)
+		return false;
+	plan_range(&f, run, ret);
+	if (!ret->len || segment_fd(f.seg, SEGMENT_DATA) < 0)
+		return false;
+	/* The bytes will come from the disk again. */
+	if (!disk_is_warm(p->disk, f.seg->data_fd, ret->pos, ret->len)) {
+		buf_fini(&f.seg->sendable);
+		return false;
+	}
+	p->sent_end = MAX(p->sent_end, ret->next);
+	ret->fd = disk_os_fd(p->disk, f.seg->data_fd);
+	return true;
 }
 
 int plog_pass_damage(struct plog *p, int64_t offset, int64_t *ret_from, int64_t *ret_next,

@@ -707,6 +707,7 @@ int segment_set_verified(struct segment *seg, uint32_t granule)
 
 void segment_distrust(struct segment *seg)
 {
+	buf_fini(&seg->sendable);
 	free(seg->verified);
 	seg->verified = NULL;
 	seg->verified_cap = 0;

@@ -86,6 +86,7 @@ struct segment {
 	bool index_tried;   /* by segment_index_wake() */
 	uint64_t *verified; /* one bit a closed granule; owned */
 	uint32_t verified_cap;
+	struct buf sendable; /* segment_sent.c */
 	/* In the last granule: checked up to this description and this position (relative to
 	 * base_pos); counts where it lies behind the granule's begin. */
 	uint64_t tail_meta, tail_plain;
@@ -146,7 +147,7 @@ void segment_set_packed(struct segment *seg, uint64_t packed_len);
  * packing. Then SEGMENT_DATA is there where values are, and SEGMENT_PACKED where they are packed.
  */
 MUST_CHECK int segment_settle_packed(struct plog *p, int64_t base_offset, unsigned *files);
-/* The first len bytes of packed values are .data again, and stable. Blocking. */
+/* Copies the first len bytes of the values, packed or not, to a new and stable .data. Blocking. */
 MUST_CHECK int segment_unpack(struct segment *seg, uint64_t len);
 /* Makes .meta with its head, and .data. On failure nothing is left, or seg->leftover says that a
  * segment_unlink() is owed. */
@@ -194,5 +195,9 @@ static inline bool segment_is_verified(const struct segment *seg, uint32_t granu
 }
 /* -ENOMEM. */
 MUST_CHECK int segment_set_verified(struct segment *seg, uint32_t granule);
+/* Whether this is a bare batch that was verified, or that this process has written. */
+bool segment_is_sendable(const struct segment *seg, const struct batch_head *h);
+/* Call with the bytes of such a batch. Other batches are ignored. */
+void segment_set_sendable(struct segment *seg, const struct batch_head *h, const void *bytes);
 
 #endif

@@ -109,9 +109,10 @@ int segment_unpack(struct segment *seg, uint64_t len)
 {
 	char from[SEGMENT_PATH_MAX], to[SEGMENT_PATH_MAX], packed[SEGMENT_PATH_MAX];
 	struct disk *d = seg->plog->disk;
+	const bool was_packed = seg->is_packed;
 	int fd, r;
 
-	PRE(seg->is_packed && len <= seg->data_len);
+	PRE(len <= seg->data_len);
 	segment_path(seg, SEGMENT_PACKING, from);
 	segment_path(seg, SEGMENT_PACKED, packed);
 	r = disk_open(d, from, DISK_CREATE, &fd);
@@ -120,7 +121,7 @@ int segment_unpack(struct segment *seg, uint64_t len)
 	r = write_plain(seg, len, fd);
 	seg->is_packed = false;
 	segment_path(seg, SEGMENT_DATA, to);
-	seg->is_packed = true;
+	seg->is_packed = was_packed;
 	if (!r)
 		r = disk_rename(d, from, to);
 	if (!r)
@@ -129,6 +130,7 @@ int segment_unpack(struct segment *seg, uint64_t len)
 		int r2 = disk_close(d, fd);
 
 		ERGO(r2, r2 != -EBADF);
+		(void)!disk_unlink(d, from);
 		return r;
 	}
 	change_file(seg, fd, false);

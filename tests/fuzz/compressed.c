@@ -64,7 +64,7 @@ static void patch(struct fuzz_input *in, uint8_t *data, size_t len)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 {
 	struct fuzz_input in = { data, len };
-	enum wire_compression codec = WIRE_GZIP + fuzz_u8(&in) % 4;
+	enum wire_compression codec = fuzz_u8(&in) % (WIRE_ZSTD + 1);
 	struct buf batch = { 0 }, encoded = { 0 }, headers = { 0 }, *plain = &encoder.unpacked;
 	uint32_t cnt = 1 + fuzz_u8(&in) % CNT_MAX;
 	struct record recs[CNT_MAX];
@@ -87,8 +87,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 	buf_consume(plain, RECORD_WIRE_HEAD_LEN);
 	patch(&in, plain->data, plain->len);
 	batch.len = RECORD_WIRE_HEAD_LEN;
-	CHECK(codec_pack(encoder.codecs, codec, (struct word){ (char *)plain->data, plain->len },
-			 &batch));
+	if (!codec)
+		buf_put(&batch, plain->data, plain->len);
+	CHECK(!codec || codec_pack(encoder.codecs, codec,
+				   (struct word){ (char *)plain->data, plain->len }, &batch));
 	patch(&in, batch.data, batch.len);
 	wire_seal(&batch, 0);
 	c.bytes = (struct word){ (char *)batch.data, batch.len };

@@ -15,7 +15,7 @@ static inline int append_mixed(struct store *s, struct plog *p, int64_t now_ms,
 	struct compressed c;
 	int r;
 
-	if (choice % 2 && compressed_build(&x, WIRE_GZIP + choice / 2 % 4, recs, cnt, &mem, &c))
+	if (choice % 2 && compressed_build(&x, choice / 2 % (WIRE_ZSTD + 1), recs, cnt, &mem, &c))
 		r = s ? store_append_compressed(s, p, now_ms, &c, NULL, ret)
 		      : plog_append_compressed(p, now_ms, &c, NULL, ret);
 	else

@@ -121,6 +121,8 @@ static void add_broker_values(struct entry *e, const struct host *host,
 
 	if (v->setting->choices == topic_compression_choices)
 		def = metadata_default_compression(metalog_state(host->meta));
+	if (!strcmp(v->setting->name, "log.storage.format"))
+		def = metadata_default_storage(metalog_state(host->meta));
 	if (v->is_set)
 		add_number(e, v->setting->name, v->setting, v->num, SOURCE_STATIC);
 	if (v->has_default)

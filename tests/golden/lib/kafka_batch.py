@@ -89,8 +89,9 @@ def records(batch: bytes, codec: int) -> list[tuple]:
 
     unpacked, rest, _, magic, _, flags, last, base_ts, max_ts, *producer, cnt = \
         HEAD.unpack_from(batch)
-    data = (gzip.decompress, snappy, lz4, zstd)[codec - 1](batch[HEAD.size:])
-    assert (unpacked, rest, magic) == (HEAD.size + len(data), len(batch) - 12, 2)
+    data = (bytes, gzip.decompress, snappy, lz4, zstd)[codec](batch[HEAD.size:])
+    assert (rest, magic) == (len(batch) - 12, 2)
+    assert not codec or unpacked == HEAD.size + len(data)
     assert (flags & ~APPEND_TIME, last, producer) == (codec, cnt - 1, [-1, -1, -1])
     f, out = io.BytesIO(data), []
     for i in range(cnt):

@@ -68,7 +68,7 @@ def read_properties(text):
         above = text[:text.rindex(b"checksum=")]
         need(lines[3] == f"checksum={xxh3_64(above):016x}", "meta.properties", "checksum")
     values = dict(line.split("=", 1) for line in lines)
-    need(values["version"] in ("1", "2"), "version", values["version"])
+    need(values["version"] in ("1", "2", "3"), "version", values["version"])
     return get_id(values["cluster.id"]), get_id(values["directory.id"])
 
 
@@ -234,6 +234,7 @@ def records_of(b, values):
         return []
     if b["attr"] & COMPRESSED:
         out = kafka_batch.records(values, b["codec"])
+        need(b["codec"] or struct.unpack_from(">q", values)[0] == b["base"], "bare batch")
         need((b["cnt"], b["plain_len"], b["sections_len"], b["base_ts"], b["max_ts"]) == (
             len(out), sum(len(r[0] or b"") + 1 for r in out),
             sum(24 + len(r[1] or b"") + len(r[2]) for r in out),
@@ -620,7 +621,7 @@ def put_back(ring, partitions, floors):
                 p.put_back(e["numbers"][0], e["file"], e["numbers"][1], e["bytes"])
 
 
-def main(path):
+def main(path, *topics):
     top, partitions = read_dir(path)
     read_properties(top["meta.properties"])
     checkpoint = read_checkpoint(top["checkpoint"])
@@ -634,7 +635,7 @@ def main(path):
         if marker is None:
             put_back(ring, partitions, floors)
     debts = read_debts(top["debts"]) if marker is None else []
-    for p in partitions:
+    for p in (p for p in partitions if not topics or p.topic in topics):
         entry = checkpoint["entries"].get((p.id, p.number), {"flags": 0, "start": 0})
         exact = marker is not None and entry["flags"] & 1
         print_partition(p, p.walk(entry["start"], floors.get((p.id, p.number)), exact, debts))

@@ -21,7 +21,8 @@ def dumped(name):
             if line.startswith(b'{"type":"record","topic":"%s"' % name)]
 
 
-with Broker("--set", "log.cleaner.backoff.ms=20") as broker, Kafka() as kafka:
+with (Broker("--set", "log.cleaner.backoff.ms=20", "--set", "log.storage.format=lines") as broker,
+      Kafka() as kafka):
     for twin, setting in TWINS.items():
         make_topic(twin, 1, setting)
     via = Connection(kafka.port)

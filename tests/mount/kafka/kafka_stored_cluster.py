@@ -93,7 +93,7 @@ with cluster:
         via = Connection(kafka.port)
         sent = [produce(via, orders(n, n % 5)) for n in range(20)]
         bodies = [batch[61:] for n, batch in enumerate(sent) if n % 5]
-        assert all(has_all(node) and directory_version(node.data) == 2 for node in cluster)
+        assert all(has_all(node) and directory_version(node.data) == 3 for node in cluster)
         check(client)
         assert bodies[0] in via.ask(1, 10, fetch_body(b"kept", 100, 10))
 

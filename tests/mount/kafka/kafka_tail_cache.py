@@ -3,11 +3,12 @@
 # consumer of the log sees.
 import os
 import re
+import shutil
 
 from clients import Kafka, short
 from kafka.record.default_records import DefaultRecordBatchBuilder
 from kafka_wire import Connection, Fetcher, array, batch, fetch_body, fetched, pack
-from t import MNT, Broker, append, assert_eq, make_topic
+from t import DATA, MNT, Broker, append, assert_eq, make_topic
 
 GZIP = 1
 VALUES = [os.urandom(500).hex().encode() for _ in range(10)]
@@ -49,7 +50,7 @@ def check_same_as_the_log() -> None:
                        (b"packed", batch(VALUES, codec=GZIP))):
         produce(name, data)
         cached, is_cached = fetch(name)
-        assert is_cached, name
+        assert_eq(storage == "lines" or name == b"packed", is_cached, name.decode())
         stored, is_cached = fetch(name, 1)
         assert not is_cached, name
         assert_eq(stored[-9:], cached[1:])
@@ -80,8 +81,10 @@ def check_limits() -> None:
 
 
 watchers: list[Fetcher] = []
-with Broker(), Kafka() as kafka:
-    via = Connection(kafka.port)
-    check_same_as_the_log()
-    check_batches_that_the_broker_changes()
-    check_limits()
+for storage in "lines", "batches":
+    with Broker("--set", "log.storage.format=" + storage), Kafka() as kafka:
+        via = Connection(kafka.port)
+        check_same_as_the_log()
+        check_batches_that_the_broker_changes()
+        check_limits()
+    shutil.rmtree(DATA)

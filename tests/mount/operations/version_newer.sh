@@ -15,13 +15,13 @@ start_broker
 stop_broker
 assert_eq "$properties" "$(sort "$DATA/meta.properties" | grep -v '^#')" "after a restart"
 
-sed -i 's/^version=1$/version=3/' "$DATA/meta.properties"
+sed -i 's/^version=1$/version=4/' "$DATA/meta.properties"
 sums() {
 	(cd "$DATA" && find . -print0 | sort -z | xargs -0 stat -c '%n %s %Y' &&
 		find . -type f -print0 | sort -z | xargs -0 md5sum)
 }
 before=$(sums)
-assert_refuses '[Vv]ersion 3|version=3|newer'
+assert_refuses '[Vv]ersion 4|version=4|newer'
 assert_eq "$before" "$(sums)" "left untouched"
 ! is_mounted || fail "it mounted"
 for tool in verify dump; do
@@ -31,7 +31,7 @@ for tool in verify dump; do
 	grep -qiE 'version|newer' "$CASE_DIR/said" || fail "$tool: $(cat "$CASE_DIR/said")"
 done
 assert_eq "$before" "$(sums)" "left untouched by verify and dump"
-sed -i 's/^version=3$/version=1/' "$DATA/meta.properties"
+sed -i 's/^version=4$/version=1/' "$DATA/meta.properties"
 start_broker
 assert_eq one "$(cat "$T/t/0")"
 # Foreign files are left alone and noted.

@@ -27,7 +27,7 @@ assert_match 'in use' "$(cat err)"
 refused "$CASE_DIR/absent" 'No such file'
 refused nothing 'not a topicfs data directory'
 stop_broker
-sed -i s/version=1/version=3/ "$DATA/meta.properties"
+sed -i s/version=1/version=4/ "$DATA/meta.properties"
 find "$DATA" -type f -exec sha256sum {} + >before
-refused "$DATA" 'version 3'
+refused "$DATA" 'version 4'
 sha256sum --quiet -c before

@@ -10,7 +10,8 @@
 static uint8_t text[LEN];
 
 /* Appends cnt batches of one record each. */
-static void append_large(struct bench *b, unsigned cnt, uint32_t key_len, uint32_t value_len)
+static void append_in(enum wire_compression codec, struct bench *b, unsigned cnt, uint32_t key_len,
+		      uint32_t value_len)
 {
 	const struct record rec = {
 		.key = text, .key_len = key_len, .value = text, .value_len = value_len
@@ -21,11 +22,16 @@ static void append_large(struct bench *b, unsigned cnt, uint32_t key_len, uint32
 	struct compressed c;
 
 	memset(text, 'x', sizeof(text));
-	assert_true(compressed_build(&x, WIRE_ZSTD, &rec, 1, &mem, &c));
+	assert_true(compressed_build(&x, codec, &rec, 1, &mem, &c));
 	while (cnt--)
 		assert_int_equal(plog_append_compressed(&b->log, 1, &c, NULL, &a), 0);
 	expansion_fini(&x);
 	buf_fini(&mem);
+}
+
+static void append_large(struct bench *b, unsigned cnt, uint32_t key_len, uint32_t value_len)
+{
+	append_in(WIRE_ZSTD, b, cnt, key_len, value_len);
 }
 
 static void overwrite(struct bench *b, const char *path, uint64_t pos)
@@ -184,6 +190,58 @@ static void test_where_a_run_ends(void **state)
 	assert_int_equal(read_run(b, 1, 10, MIB, false), 0);
 }
 
+/* Returns the number of records that can be sent from the file. */
+static int64_t find_range(struct bench *b, int64_t offset, int64_t end, size_t max_len)
+{
+	struct stored_run run = { .offset = offset, .end = end, .max_len = max_len };
+	struct stored_range range;
+
+	return plog_find_range(&b->log, &run, &range) ? range.next - offset : 0;
+}
+
+static void test_a_range_has_only_verified_batches(void **state)
+{
+	struct bench *b = *state;
+	size_t len;
+
+	append_in(WIRE_PLAIN, b, 4, 1, 5000);
+	len = plog_data_bytes(&b->log) / 4;
+	append_large(b, 1, 1, 999);
+	assert_int_equal(find_range(b, 0, 5, MIB), 4);
+	assert_int_equal(find_range(b, 0, 3, MIB), 3);
+	assert_int_equal(find_range(b, 1, 5, 3 * len - 1), 2);
+	restart(b);
+	overwrite(b, path_of(0, "data"), 3 * len - 100);
+	assert_int_equal(find_range(b, 0, 5, MIB), 0);
+	assert_int_equal(read_byte(b, 0), 'x');
+	assert_int_equal(find_range(b, 0, 5, MIB), 1);
+	assert_int_equal(read_run(b, 0, 5, MIB, false), 2);
+	assert_int_equal(find_range(b, 0, 5, MIB), 2);
+}
+
+static void test_truncation_leaves_a_sent_file_unchanged(void **state)
+{
+	struct bench *b = *state;
+	struct plog_point at;
+	uint64_t len;
+	uint8_t byte;
+	int fd;
+
+	append_in(WIRE_PLAIN, b, 4, 1, 5000);
+	len = plog_data_bytes(&b->log);
+	assert_int_equal(find_range(b, 0, 4, MIB), 4);
+	assert_int_equal(disk_open(b->log.disk, path_of(0, "data"), 0, &fd), 0);
+	assert_int_equal(plog_find_end(&b->log, 2, &at), 0);
+	assert_int_equal(plog_truncate(&b->log, &at, true), 0);
+	assert_int_equal(disk_read_full(b->log.disk, fd, &byte, 1, len - 100), 0);
+	assert_int_equal(byte, 'x');
+	assert_int_equal(disk_close(b->log.disk, fd), 0);
+	append_in(WIRE_PLAIN, b, 1, 1, 6000);
+	restart(b);
+	assert_int_equal(read_byte(b, 0), 'x');
+	assert_int_equal(read_run(b, 0, 3, MIB, false), 3);
+}
+
 static void test_unused_batches_are_freed(void **state)
 {
 	struct bench *b = *state;
@@ -244,6 +302,8 @@ int main(void)
 		CASE(test_corrupt_header_after_compressed_segment),
 		CASE(test_retention_after_two_corrupt_headers),
 		CASE(test_where_a_run_ends),
+		CASE(test_a_range_has_only_verified_batches),
+		CASE(test_truncation_leaves_a_sent_file_unchanged),
 		CASE(test_unused_batches_are_freed),
 		CLEAN_CASE(test_corrupt_batch_is_never_returned),
 		CASE(test_batch_as_long_as_its_values),

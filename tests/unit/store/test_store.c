@@ -35,7 +35,7 @@ static void test_a_newer_version_is_left_untouched(void **state)
 {
 	struct fixture *f = *state;
 	struct store_open_report rep;
-	const char *text = "version=3\ncluster.id=x\n";
+	const char *text = "version=4\ncluster.id=x\n";
 	unsigned names = 0;
 	int fd;
 
@@ -43,7 +43,7 @@ static void test_a_newer_version_is_left_untouched(void **state)
 	assert_int_equal(disk_write(f->d, fd, text, strlen(text), 0), 0);
 	assert_int_equal(disk_close(f->d, fd), 0);
 	assert_int_equal(store_open(f->d, &f->config, NOW, &f->s, &rep), -EPROTONOSUPPORT);
-	assert_non_null(strstr(rep.sentence, "version 3"));
+	assert_non_null(strstr(rep.sentence, "version 4"));
 	assert_int_equal(disk_list(f->d, ".", count_name, &names), 0);
 	assert_int_equal(names, 1);
 }
