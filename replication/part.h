@@ -77,7 +77,8 @@ struct be_topic {
 	uint32_t max_message_bytes;
 	uint32_t min_insync_replicas;
 	int64_t ts_before_max_ms, ts_after_max_ms; /* message.timestamp.*.max.ms */
-	int64_t retention_ms; /* over both tiers; -1 if records do not expire */
+	int64_t retention_ms;	 /* over both tiers; -1 if records do not expire */
+	int64_t retention_bytes; /* likewise */
 	/* flush.messages, and flush.ms if it shortens the background sync. 0: not in effect. */
 	int64_t flush_messages, flush_ms;
 	char **hot_keys; /* hot_key_cnt entries */

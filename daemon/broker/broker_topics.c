@@ -177,6 +177,9 @@ void broker_topic_refresh(struct broker *b, struct be_topic *t, const struct met
 	t->retention_ms = c.cleanup_policy == CLEANUP_DELETE || c.cleanup_policy == CLEANUP_BOTH
 				  ? c.retention_ms
 				  : -1;
+	t->retention_bytes = c.cleanup_policy == CLEANUP_DELETE || c.cleanup_policy == CLEANUP_BOTH
+				     ? c.retention_bytes
+				     : -1;
 	t->log_append_time = c.timestamp_type == TIMESTAMP_LOG_APPEND;
 	t->compresses = topic_compression_is_codec(c.compression_type);
 	t->kept_codecs = t->internal ? 0 : kept_codecs[c.compression_type];

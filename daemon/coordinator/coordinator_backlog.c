@@ -1,13 +1,11 @@
 /*
- * Finds a group or queue whose records nobody processes, that is about to lose records or has lost
+ * Finds a group or queue that has no consumer, that is about to lose records or has lost
  * some, or that turns them into dead letters. docs/internals/decisions/stuck-groups.md has the
  * reasons for the rules.
  *
  * A *run* is a time in which the group has a consumer, and a *pause* is the time between two runs.
  */
 #include "daemon/coordinator/coordinator_watch.h"
-
-#include "store/log/plog.h"
 
 /* A pause of this length is always normal for a job that runs periodically. */
 #define DAILY_PAUSE_MS (INT64_C(25) * 3600 * 1000)
@@ -49,7 +47,7 @@ int64_t coord_pause_limit_ms(const struct coord_group *g)
 					 : MAX(DAILY_PAUSE_MS, g->watch->runs.pause_ms / 2 * 3);
 }
 
-/* A consumer that assigns its own partitions is no member, and shows only in its commits. */
+/* A consumer that assigns its own partitions is not a member, and shows only in its commits. */
 static int64_t paused_ms(const struct coord_group *g, const struct coord_backlog *b)
 {
 	const struct coord_runs *r = &g->watch->runs;
@@ -136,15 +134,16 @@ void coord_report_lost(struct coord_group *g, const struct be_topic *t)
 /* Estimates the part of retention.bytes that the last `lag` records occupy. */
 static double size_risk(struct be_partition *p, int64_t lag)
 {
-	const struct plog_config *config = p->topic->log_config;
 	const struct part_view *v = part_view(p);
-	uint64_t bytes;
+	int64_t limit = p->topic->retention_bytes;
+	struct part_size size;
 
-	if (config->retention_bytes < 0 || (config->compact && !config->expires))
+	/* The limit of a tiered topic applies to compressed objects, whose size is not known here.
+	 */
+	if (limit < 0 || p->topic->tiering || !(p->log || p->far) || part_size(p, &size))
 		return 0;
-	bytes = p->log && !p->far ? plog_bytes(p->log) : v->end_pos - v->start_pos;
-	return (double)bytes * (double)lag / (double)MAX(v->end - v->start, lag) /
-	       (double)MAX(config->retention_bytes, 1);
+	return (double)size.bytes * (double)lag / (double)MAX(v->end - v->start, lag) /
+	       (double)MAX(limit, 1);
 }
 
 void coord_backlog_add(const struct coord_group *g, struct be_partition *p, int64_t lag,
