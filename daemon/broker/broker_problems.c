@@ -113,7 +113,7 @@ static void check_logs(const struct host *host, struct health *h)
 	for (size_t i = 0; st.damaged && i < host->topics.cnt; i++) {
 		const struct be_topic *t = host->topics.v[i].what;
 
-		for (uint32_t k = 0; !topic_is_gone(t) && k < t->part_cnt; k++)
+		for (uint32_t k = 0; t && !topic_is_gone(t) && k < t->part_cnt; k++)
 			if (t->parts[k]->log && has_corrupt_segment(t->parts[k]->log))
 				report_replica(host, t->parts[k], PART_DAMAGED, h);
 	}
@@ -175,7 +175,8 @@ void broker_problems(struct broker *b, struct recent_problems *recent, struct he
 	else
 		check_logs(host, h);
 	for (size_t i = 0; i < host->topics.cnt; i++)
-		check_retention(host->topics.v[i].what, h);
+		if (host->topics.v[i].what)
+			check_retention(host->topics.v[i].what, h);
 	check_quarantine(host, h);
 	if (has_risen(host, &recent->io_errors, errors_cnt(host->fs->errors, EIO)))
 		health_report(h, HEALTH_IO_ERRORS, HEALTH_SELF, 0,

@@ -31,7 +31,8 @@ void broker_stats_put_own(struct broker *b, struct buf *out)
 			   " disk_reserve_bytes=%" PRIu64 "\n",
 			   node, st.total_bytes, st.free_bytes, st.reserve_bytes);
 	for (size_t i = 0; i < b->host.topics.cnt; i++)
-		put_topic(node, b->host.topics.v[i].what, out);
+		if (b->host.topics.v[i].what)
+			put_topic(node, b->host.topics.v[i].what, out);
 	busiest_put_lines(&b->busiest, &b->host, node, out);
 }
 

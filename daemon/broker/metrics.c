@@ -106,14 +106,15 @@ static void put_topics(struct broker *b, struct buf *out)
 		return;
 	}
 	for (size_t i = 0; i < b->host.topics.cnt; i++)
-		sum_topic(b->host.topics.v[i].what, &sums[i]);
+		if (b->host.topics.v[i].what)
+			sum_topic(b->host.topics.v[i].what, &sums[i]);
 	for (int m = 0; m < METRIC_CNT; m++) {
 		metrics_family(out, topic_metrics[m].name, topic_metrics[m].type,
 			       topic_metrics[m].unit, topic_metrics[m].help);
 		for (size_t i = 0; i < b->host.topics.cnt; i++) {
 			const struct be_topic *t = b->host.topics.v[i].what;
 
-			if (topic_is_gone(t))
+			if (!t || topic_is_gone(t))
 				continue;
 			buf_printf(out, "%s%s{topic=\"%s\"} %llu\n", topic_metrics[m].name,
 				   topic_metrics[m].suffix, t->name,

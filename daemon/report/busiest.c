@@ -47,7 +47,7 @@ static void take_sample(struct busiest *all, const struct host *host)
 	for (size_t i = 0; i < host->topics.cnt; i++) {
 		const struct be_topic *t = host->topics.v[i].what;
 
-		for (uint32_t k = 0; !topic_is_gone(t) && k < t->part_cnt; k++) {
+		for (uint32_t k = 0; t && !topic_is_gone(t) && k < t->part_cnt; k++) {
 			struct traffic now = { t->serial, k, t->parts[k]->bytes_in,
 					       t->parts[k]->bytes_out };
 
