@@ -181,6 +181,7 @@ ROUTES: dict[str, tuple[str, str, object]] = {
     "POST topics/*/reassignments": ("w", "t", {"partition": 0, "replicas": [1]}),
     "GET topic-settings": ("", "", None),
     "GET cluster/operations": ("", "", None),
+    "GET cluster/stats": ("", "", None),
     "GET transactions": ("", "", None),
     "GET trash": ("", "", None),
     "DELETE trash": ("", "", None),
