@@ -42,9 +42,8 @@ extern const unsigned limit_shift;
  * users together may have twice as much (metadata/metadata_quota.c). */
 #define ALL_SHARES(max) (2 * (max))
 #define TOPIC_CNT_MAX (1U << 16)
-/* The entries of the trash, in total and of one owner. */
+/* Before wire version 11, the trash can have twice this many entries. */
 #define TRASH_CNT_MAX 8192U
-#define TRASH_OWNER_CNT_MAX 1024U
 /* An entry is called NAME@NUMBER, with at most this much of the name. Its key has one byte more. */
 #define TRASH_STEM_MAX 228
 #define TRASH_KEY_LEN 251U
