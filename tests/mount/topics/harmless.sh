@@ -19,7 +19,7 @@ bounded() {
 }
 bounded find "$MNT" >"$CASE_DIR/found"
 assert_eq "" "$(sort "$CASE_DIR/found" | uniq -d)"
-assert_eq 121 "$(wc -l <"$CASE_DIR/found")" "$(cat "$CASE_DIR/found")"
+assert_eq 122 "$(wc -l <"$CASE_DIR/found")" "$(cat "$CASE_DIR/found")"
 assert_eq 26 "$(bounded find "$MNT" -type d | wc -l)"
 bounded find "$MNT" -type f -exec cat {} + >/dev/null
 bounded ls -lR "$MNT" >/dev/null
