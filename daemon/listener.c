@@ -2,6 +2,7 @@
 
 #include "base/limits.h"
 #include "base/log.h"
+#include "daemon/output_job.h"
 #include "daemon/sent_files.h"
 #include "quota/tally.h"
 
@@ -33,6 +34,8 @@ struct listener {
 	bool is_rejecting;  /* the last connection was dropped, and that has been logged */
 	struct epoll_event events[EVENTS_MAX]; /* those that listener_step() is handling */
 	int event_cnt;
+	struct sender_pool *sender; /* borrowed, or NULL */
+	size_t job_bytes, job_bytes_max;
 	uint8_t scratch[READ_BYTES];
 };
 
@@ -43,6 +46,7 @@ struct channel {
 	uint32_t events; /* 0: not in the epoll set */
 	/* The other side no longer reads. The requests that it has sent are still handled. */
 	bool is_deaf;
+	bool has_waited; /* for room, since its output was last empty */
 };
 
 struct peer {
@@ -50,6 +54,7 @@ struct peer {
 	struct listener *listener;
 	struct socket_stream *stream;
 	uint32_t uid; /* for which it is counted; 0 until it has been admitted */
+	struct output_job output;
 	struct channel socket;
 	struct channel client; /* the connection that the peer has lent; its fd is -1 if none */
 	/* Closing a descriptor of another user's choice could block, so only some peers may lend.
@@ -146,10 +151,30 @@ static void channel_close(struct channel *c)
 	l->cnt--;
 }
 
+/* Returns the bytes that the job has sent. */
+static size_t end_job(struct peer *p)
+{
+	p->listener->job_bytes -= p->output.bytes.len;
+	output_job_clear(&p->output);
+	return p->output.sent;
+}
+
+static size_t end_send(struct socket_stream *s)
+{
+	struct peer *p = s->transport;
+
+	if (!p->output.job.is_busy)
+		return 0;
+	sender_take_back(p->listener->sender, &p->output.job);
+	return end_job(p);
+}
+
 static void peer_free(struct peer *p)
 {
-	if (p->stream)
+	if (p->stream) {
+		end_send(p->stream);
 		stream_free(p->stream);
+	}
 	channel_close(&p->client);
 	channel_close(&p->socket);
 	tally_subtract(&p->listener->users, p->uid, 1);
@@ -179,12 +204,36 @@ static ssize_t send_some(const struct channel *c, struct word out)
 	if (out.text)
 		return send(c->fd, out.text, out.len,
 			    MSG_NOSIGNAL | (stream_unsent_len(s) > out.len ? MSG_MORE : 0));
-	range = stream_output_range(s);
-	return sent_files_send(c->fd, &range, c->events & EPOLLOUT);
+	stream_output_at(s, 0, &range);
+	return sent_files_send(c->fd, &range, c->has_waited);
+}
+
+static void on_job_done(struct send_job *job);
+
+/* Returns false if the loop may send the output itself. */
+static bool start_job(struct peer *p)
+{
+	struct listener *l = p->listener;
+	const struct channel *c = current(p);
+
+	if (!l->sender || !stream_output(p->stream).len ||
+	    !sender_wants(l->sender, stream_unsent_len(p->stream)))
+		return false;
+	if (c->is_deaf || l->job_bytes >= l->job_bytes_max ||
+	    !output_job_prepare(&p->output, p->stream, c->fd, c->has_waited)) {
+		sender_settle(l->sender);
+		return false;
+	}
+	l->job_bytes += p->output.bytes.len;
+	p->output.job.done = on_job_done;
+	sender_submit(l->sender, &p->output.job);
+	return true;
 }
 
 static void send_output(struct peer *p)
 {
+	if (p->output.job.is_busy || start_job(p))
+		return;
 	for (struct word out; (out = stream_output(p->stream)).len;) {
 		struct channel *c = current(p);
 		ssize_t sent = c->is_deaf ? (ssize_t)out.len : send_some(c, out);
@@ -197,21 +246,40 @@ static void send_output(struct peer *p)
 	}
 }
 
-/* Sends what it can, and then updates the epoll set or closes the connection. */
-static void on_change(struct socket_stream *s)
+/* Updates the epoll set, or closes the connection. */
+static void update(struct peer *p)
 {
-	struct peer *p = s->transport;
+	const struct socket_stream *s = p->stream;
+	bool has_output = stream_output(s).len, awaits_room = has_output && !p->output.job.is_busy;
 	uint32_t events;
 
-	send_output(p);
+	current(p)->has_waited = awaits_room || (has_output && current(p)->has_waited);
 	if (!s->has_client)
 		channel_close(&p->client);
-	events = (stream_wants_input(s) ? EPOLLIN : 0) | (stream_output(s).len ? EPOLLOUT : 0);
+	events = (stream_wants_input(s) ? EPOLLIN : 0) | (awaits_room ? EPOLLOUT : 0);
 	if (ends_at_hang_up(p) && !stream_is_lent(s))
 		events |= EPOLLHUP;
 	if (stream_is_over(s) || !watch(current(p), events) ||
 	    (stream_is_lent(s) && !watch(&p->socket, EPOLLIN)))
 		peer_free(p);
+}
+
+static void on_change(struct socket_stream *s)
+{
+	send_output(s->transport);
+	update(s->transport);
+}
+
+static void on_job_done(struct send_job *job)
+{
+	struct peer *p = CONTAINER_OF(job, struct peer, output.job);
+	const int err = p->output.err;
+
+	current(p)->is_deaf = err && err != -EAGAIN;
+	stream_sent(p->stream, end_job(p));
+	if (err != -EAGAIN)
+		send_output(p);
+	update(p);
 }
 
 /* Like recv(), but also accepts the descriptor of SOCKET_LEND. Without room for a descriptor, the
@@ -351,6 +419,7 @@ static int peer_new(struct listener *l, int fd)
 		setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &size, sizeof(size));
 	p->stream->transport = p;
 	p->stream->on_change = on_change;
+	p->stream->end_send = end_send;
 	p->stream->admits = admits;
 	if (!admits(p->stream)) {
 		peer_free(p);
@@ -424,6 +493,8 @@ int listener_new(int fd, struct streams *streams, struct listener **ret)
 	l->cnt = 0;
 	l->users = (struct tally){ 0 };
 	l->event_cnt = 0;
+	l->sender = NULL;
+	l->job_bytes = l->job_bytes_max = 0;
 	l->max = (unsigned)MIN(limit.rlim_cur - limit.rlim_cur / SPARE_DESCRIPTOR_SHARE, UINT_MAX);
 	l->is_rejecting = false;
 	list_init(&l->peers);
@@ -452,6 +523,12 @@ void listener_free(struct listener *l)
 	close(l->fd);
 	tally_fini(&l->users);
 	free(l);
+}
+
+void listener_use_sender(struct listener *l, struct sender_pool *sender, size_t max_bytes)
+{
+	l->sender = sender;
+	l->job_bytes_max = max_bytes;
 }
 
 int listener_socket(const struct listener *l)

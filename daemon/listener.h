@@ -5,6 +5,7 @@
 #ifndef TOPICFS_DAEMON_LISTENER_H
 #define TOPICFS_DAEMON_LISTENER_H
 
+#include "io/sender.h"
 #include "protocol/stream.h"
 
 struct listener;
@@ -16,6 +17,8 @@ MUST_CHECK int listener_bind(const char *path, unsigned mode);
 MUST_CHECK int listener_new(int fd, struct streams *streams, struct listener **ret);
 /* Closes all connections. Accepts NULL. */
 void listener_free(struct listener *l);
+/* Passes large responses to these threads, with about max_bytes of copies at a time. */
+void listener_use_sender(struct listener *l, struct sender_pool *sender, size_t max_bytes);
 /* The listening socket. */
 int listener_socket(const struct listener *l);
 /* A descriptor that is readable when listener_step() has work to do. */

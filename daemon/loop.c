@@ -9,7 +9,7 @@
 #include "daemon/cluster/cluster.h"
 #include "daemon/coordinator/coordinator.h"
 #include "daemon/covered.h"
-#include "daemon/listener.h"
+#include "daemon/io_threads.h"
 #include "daemon/mirror_process.h"
 #include "daemon/notifier.h"
 #include "daemon/notify.h"
@@ -20,6 +20,7 @@
 #include "daemon/queue/queues.h"
 #include "daemon/round.h"
 #include "daemon/sent_files.h"
+#include "daemon/signals.h"
 #include "daemon/supervisor.h"
 #include "daemon/tier/tiering.h"
 #include "fusefs/forward/remote.h"
@@ -77,6 +78,7 @@ struct server {
 	struct store *store;
 	struct session *session; /* NULL: there is no mount */
 	struct sent_files sent_files;
+	struct io_threads threads;
 	struct listener *listener; /* NULL: there is no socket */
 	bool may_have_input;	   /* on the socket's connections */
 	bool is_serving, is_stopping;
@@ -91,58 +93,6 @@ struct server {
 	bool owes_flush; /* the supervisor waits for SIGNAL_FLUSH */
 	char *mount, *data, *socket;
 };
-
-/* Nothing is served yet, and recovery bears an end at any point. */
-static void on_early_signal(int number)
-{
-	static const char text[] = "INFO broker: ended by a signal before it was ready\n";
-
-	(void)number;
-	_exit(write(STDERR_FILENO, text, sizeof(text) - 1) < 0);
-}
-
-static void signal_set(sigset_t *ret)
-{
-	struct sigaction hup;
-
-	sigemptyset(ret);
-	sigaddset(ret, SIGINT);
-	sigaddset(ret, SIGTERM);
-	/* Its terminal was closed; nohup says that this does not concern it. */
-	if (!sigaction(SIGHUP, NULL, &hup) && hup.sa_handler != SIG_IGN)
-		sigaddset(ret, SIGHUP);
-}
-
-/* Until take_signals() a signal ends the process at once, whatever it waits for: a handler does so
- * even for the first process of a container. */
-static int catch_early_signals(bool supervised)
-{
-	struct sigaction early = { .sa_handler = on_early_signal },
-			 ignored = { .sa_handler = SIG_IGN };
-	sigset_t set;
-	int r = sigaction(SIGPIPE, &ignored, NULL);
-
-	signal_set(&set);
-	for (int number = 1; !r && number < NSIG; number++)
-		if (sigismember(&set, number) == 1)
-			r = sigaction(number, &early, NULL);
-	/* The supervisor has blocked them until here. */
-	if (!r && supervised)
-		r = sigprocmask(SIG_UNBLOCK, &set, NULL);
-	return r ? -errno : 0;
-}
-
-/* From now on they are read from a descriptor. */
-static int take_signals(void)
-{
-	sigset_t set;
-
-	signal_set(&set);
-	sigaddset(&set, SIGNAL_FLUSH);
-	if (sigprocmask(SIG_BLOCK, &set, NULL))
-		return -errno;
-	return signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
-}
 
 static void raise_file_limit(void)
 {
@@ -440,7 +390,7 @@ static int start(struct server *s, const struct broker_options *o)
 		LOG_AT(LOG_ERROR, "broker", s->signal_fd, "cannot create a signalfd");
 		return s->signal_fd;
 	}
-	r = open_socket(s, o);
+	r = open_socket(s, o) ?: io_threads_start(&s->threads, &s->broker.host, s->listener);
 	if (!r && s->mount)
 		r = notifier_init(&s->notifier, &s->fs, s->mount) ?: open_mount(s, o);
 	s->is_serving = !r;
@@ -526,6 +476,7 @@ static unsigned spin_max(const struct server *s, unsigned vain)
 /* Finishes the socket's pending requests, and then tells its clients to connect again. */
 static void drain_socket(struct server *s)
 {
+	io_threads_stop(&s->threads, s->disk);
 	if (s->listener)
 		listener_stop_accepting(s->listener);
 	limiter_stop(&s->broker.host.limiter);
@@ -585,6 +536,7 @@ static int serve(struct server *s)
 	broker_clock(&s->broker);
 	round_tick(&s->round);
 	while (!may_stop(s, stop) && !leaves(s) && !s->broker.host.is_removed) {
+		io_threads_step(&s->threads);
 		r = round_turn(&s->round, &cnt);
 		if (r)
 			break;
@@ -602,6 +554,7 @@ static int serve(struct server *s)
 			continue;
 		if (!cnt)
 			round_tick(&s->round);
+		cnt += io_threads_step(&s->threads);
 		r = sleep_until(s, cnt || round_has_more(&s->round) ? 0 : s->round.deadline_ms,
 				&stop);
 		if (r)
@@ -677,6 +630,7 @@ static int finish(struct server *s, int r)
 {
 	int r2 = 0;
 
+	io_threads_stop(&s->threads, s->disk);
 	if (s->is_serving && r != -EIO) {
 		r = stop(s) || (!s->cluster && complete_backup(s)) ? -EIO : r;
 	} else {
@@ -718,6 +672,7 @@ static int finish(struct server *s, int r)
 	broker_fini(&s->broker);
 	mirror_processes_fini(&s->mirrors);
 	cluster_free(s->cluster);
+	io_threads_fini(&s->threads);
 	io_disk_free(s->disk);
 	free(s->mount);
 	free(s->data);

@@ -207,7 +207,8 @@ daemon/commands_CHECKS := queue_late_accept pipe_filters
 # The process: main, the event loop and the supervisor.
 FOLDERS += daemon
 daemon_SRC := covered.c gateway_process.c listener.c loop.c mirror_process.c mount.c notifier.c \
-	notify.c paths.c polling.c round.c sent_files.c supervisor.c
+	notify.c paths.c polling.c round.c sent_files.c supervisor.c io_threads.c output_job.c \
+	signals.c
 daemon_USES := quota protocol io bucket/client net fusefs daemon gateway/client \
 	replication/part_cursor.h mirror/core
 daemon_TESTS := test_cluster.c test_config.c test_covered.c test_environment.c \

@@ -35,7 +35,7 @@ static void release(struct stream_files *ops, int fd)
 	(void)!disk_close(all_of(ops)->disk, fd);
 }
 
-static bool is_cached(const struct stream_range *range)
+bool sent_files_is_cached(const struct stream_range *range)
 {
 	return disk_is_warm(all_of(range->files)->disk, range->fd, range->pos, range->len);
 }
@@ -44,8 +44,8 @@ static void copy(const struct stream_range *range, struct buf *out)
 {
 	if (buf_reserve(out, range->len))
 		return;
-	if (is_cached(range) && pread(range->fd, out->data + out->len, range->len,
-				      (off_t)range->pos) == (ssize_t)range->len)
+	if (sent_files_is_cached(range) && pread(range->fd, out->data + out->len, range->len,
+						 (off_t)range->pos) == (ssize_t)range->len)
 		out->len += range->len;
 	else
 		out->err = -EIO;
@@ -65,7 +65,7 @@ void sent_files_init(struct sent_files *all, struct disk *d)
 ssize_t sent_files_send(int socket_fd, const struct stream_range *range, bool has_waited)
 {
 	off_t pos = (off_t)range->pos;
-	ssize_t sent = !has_waited || is_cached(range)
+	ssize_t sent = !has_waited || sent_files_is_cached(range)
 			       ? sendfile(socket_fd, range->fd, &pos, range->len)
 			       : 0;
 

@@ -20,6 +20,7 @@ struct sent_files {
 };
 
 void sent_files_init(struct sent_files *all, struct disk *d);
+bool sent_files_is_cached(const struct stream_range *range);
 /* Like send(). If the range has left the page cache while it waited, it is no longer verified, and
  * reading it would block. The connection is then shut down, so that the client asks again. */
 ssize_t sent_files_send(int socket_fd, const struct stream_range *range, bool has_waited);

@@ -31,6 +31,8 @@ static void process(struct fs *fs, struct fuse_session *se, void *data, size_t l
 	enum fs_turn old_turn = fs->turn;
 	bool was_repeated = fs->is_repeated;
 
+	if (se == fs->se)
+		parts_settle_disk(fs->parts);
 	fs->is_repeated = is_repeated;
 	fs->turn = turn;
 	fs->message = &b;

@@ -1,4 +1,5 @@
 #include "io/pool.h"
+#include "io/thread.h"
 
 #include <errno.h>
 #include <pthread.h>
@@ -112,13 +113,9 @@ void pool_free(struct pool *p)
 /* A further thread, with all signals blocked: they are the owner's. */
 static int pool_start_thread(struct pool *p)
 {
-	sigset_t all, old;
 	int err;
 
-	sigfillset(&all);
-	pthread_sigmask(SIG_SETMASK, &all, &old);
-	err = -pthread_create(&p->threads[p->started], NULL, pool_thread, p);
-	pthread_sigmask(SIG_SETMASK, &old, NULL);
+	err = thread_start(&p->threads[p->started], pool_thread, p);
 	if (!err)
 		p->started++;
 	return err;

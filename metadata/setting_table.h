@@ -350,6 +350,10 @@
 	  .help = "Appends fail with ENOSPC while fewer bytes than this are free") \
 	X(io_threads, "io.threads", AS_NUM(COUNT, 0, 64, 0), \
 	  .help = "Threads for blocking disk calls (0: one per core, from 4 to 16)") \
+	X(io_send_threads, "io.send.threads", AS_NUM(COUNT, 0, 16, 0), \
+	  .page = "../operations/scaling.md#io-threads", \
+	  .help = "Threads for large sends; unless it is 0, one more thread does the large" \
+		  " appends") \
 	X(memory_bytes, "memory.budget.bytes", AS_NUM(BYTES, 0, INT64_MAX, 0), \
 	  .page = "../operations/scaling.md#memory-budget", \
 	  .help = "Memory for requests, responses and groups (0: half of the machine or cgroup)") \

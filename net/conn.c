@@ -8,6 +8,8 @@
 
 /* The limit per send call, so that large messages do not delay other peers or the mount. */
 #define SEND_MAX (256 * KIB)
+/* The send calls of one job on an I/O thread. */
+#define JOB_SENDS_MAX 8U
 /* Maximum number of pieces for conn_send(). */
 #define SEND_PIECES 3
 /* A buffer that has grown past this size is freed when it becomes empty. */
@@ -17,6 +19,10 @@ static ssize_t conn_receive(struct conn *c, void *ret_data, size_t len)
 {
 	ssize_t r;
 
+	if (c->tls && c->job.is_busy) {
+		sender_take_back(c->sender, &c->job);
+		c->job.done(&c->job);
+	}
 	if (c->tls)
 		return tls_read(c->tls, ret_data, len);
 	r = recv(c->fd, ret_data, len, MSG_DONTWAIT);
@@ -40,6 +46,7 @@ void conn_init(struct conn *c, int fd)
 
 void conn_close(struct conn *c)
 {
+	sender_take_back(c->sender, &c->job);
 	tls_end(c->tls);
 	c->tls = NULL;
 	if (c->fd >= 0)
@@ -52,6 +59,7 @@ void conn_fini(struct conn *c)
 	conn_close(c);
 	buf_fini(&c->in);
 	buf_fini(&c->out);
+	buf_fini(&c->front);
 }
 
 /* The first bytes of a connection always fit in the socket buffer. */
@@ -81,7 +89,7 @@ int conn_send(struct conn *c, struct hash_run *h, const struct iovec *iov, int c
 	size_t len = sizeof(head), sent;
 	ssize_t r;
 
-	PRE(!conn_waiting(c) && cnt <= SEND_PIECES);
+	PRE(!conn_waiting(c) && !c->sender && cnt <= SEND_PIECES);
 	for (int i = 0; i < cnt; i++) {
 		all[i + 1] = iov[i];
 		len += iov[i].iov_len;
@@ -104,18 +112,58 @@ int conn_send(struct conn *c, struct hash_run *h, const struct iovec *iov, int c
 	return 0;
 }
 
-int conn_flush(struct conn *c)
+static int flush_some(struct conn *c, struct buf *b, size_t *pos)
 {
-	size_t len = MIN(c->out.len - c->out_pos, (size_t)SEND_MAX);
-	ssize_t r = conn_waiting(c) ? conn_transmit(c, c->out.data + c->out_pos, len) : 0;
+	size_t len = MIN(b->len - *pos, (size_t)SEND_MAX);
+	ssize_t r = conn_transmit(c, b->data + *pos, len);
 
 	if (r < 0)
 		return (int)r;
-	c->out_pos += (size_t)r;
+	*pos += (size_t)r;
 	/* Compact only when the rest is no larger than the sent part, to amortize the copy. */
-	if (c->out_pos >= c->out.len - c->out_pos)
-		trim(&c->out, &c->out_pos);
+	if (*pos >= b->len - *pos && (b == &c->out || *pos == b->len))
+		trim(b, pos);
 	return (size_t)r < len || (c->tls && tls_unsent(c->tls)) ? -EAGAIN : 0;
+}
+
+static void run_job(struct send_job *job)
+{
+	struct conn *c = CONTAINER_OF(job, struct conn, job);
+
+	for (unsigned i = 0; i < JOB_SENDS_MAX && !c->job_err && (!i || c->front.len); i++)
+		c->job_err = flush_some(c, &c->front, &c->front_pos);
+}
+
+static int start_job(struct conn *c)
+{
+	if (!c->front.len) {
+		const struct buf empty = c->front;
+
+		c->front = c->out;
+		c->front_pos = c->out_pos;
+		c->out = empty;
+		c->out_pos = 0;
+	}
+	c->job_len = conn_waiting(c) - (c->out.len - c->out_pos);
+	c->job.run = run_job;
+	sender_submit(c->sender, &c->job);
+	return -EINPROGRESS;
+}
+
+int conn_flush(struct conn *c)
+{
+	int r;
+
+	if (c->job.is_busy)
+		return -EINPROGRESS;
+	r = c->job_err;
+	c->job_err = 0;
+	if (r || !conn_waiting(c))
+		return r;
+	if (sender_wants(c->sender, conn_waiting(c)))
+		return start_job(c);
+	return c->front.len ? flush_some(c, &c->front, &c->front_pos)
+			    : flush_some(c, &c->out, &c->out_pos);
 }
 
 int conn_read(struct conn *c, size_t max)

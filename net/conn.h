@@ -4,6 +4,7 @@
 #ifndef TOPICFS_DAEMON_NET_CONN_H
 #define TOPICFS_DAEMON_NET_CONN_H
 
+#include "io/sender.h"
 #include "net/frame.h"
 #include "net/tls.h"
 
@@ -12,6 +13,13 @@ struct conn {
 	struct tls_conn *tls;	/* owned; NULL: plaintext */
 	struct buf in, out;	/* receive and send buffers */
 	size_t in_pos, out_pos; /* bytes already consumed from each buffer */
+	/* With I/O threads. While the job is busy, it owns `tls` and the next three fields. */
+	struct sender_pool *sender; /* borrowed, or NULL */
+	struct send_job job; /* the owner sets `done`, and calls conn_flush() again afterward */
+	struct buf front;    /* the bytes that precede `out` */
+	size_t front_pos;
+	int job_err;
+	size_t job_len; /* the unsent bytes that the job has taken */
 };
 
 void conn_init(struct conn *c, int fd);
@@ -31,10 +39,14 @@ MUST_CHECK int conn_send(struct conn *c, struct hash_run *h, const struct iovec 
 /* The number of bytes queued for sending. */
 static inline size_t conn_waiting(const struct conn *c)
 {
-	return c->out.len - c->out_pos + (c->tls ? tls_unsent(c->tls) : 0);
+	if (c->job.is_busy)
+		return c->out.len - c->out_pos + c->job_len;
+	return c->out.len - c->out_pos + c->front.len - c->front_pos +
+	       (c->tls ? tls_unsent(c->tls) : 0);
 }
 /* Sends about as many queued bytes as the kernel accepts in one call. Returns 0, -EAGAIN if the
- * socket buffer is full, or another negative errno if the connection broke. */
+ * socket buffer is full, -EINPROGRESS while the job is busy, or another negative errno if the
+ * connection broke. */
 MUST_CHECK int conn_flush(struct conn *c);
 
 /* Reads at most `max` bytes, and invalidates the frames returned so far. Returns 0, -EAGAIN if

@@ -1,4 +1,5 @@
 #include "net/resolver.h"
+#include "io/thread.h"
 
 #include "base/list.h"
 
@@ -69,14 +70,9 @@ static void *run_job(void *arg)
 /* The thread takes the job on success. It blocks all signals, which the event loop handles. */
 static int start_thread(struct job *job)
 {
-	sigset_t all, old;
 	pthread_t thread;
-	int r;
+	int r = thread_start(&thread, run_job, job);
 
-	sigfillset(&all);
-	pthread_sigmask(SIG_SETMASK, &all, &old);
-	r = -pthread_create(&thread, NULL, run_job, job);
-	pthread_sigmask(SIG_SETMASK, &old, NULL);
 	if (!r)
 		pthread_detach(thread);
 	return r;

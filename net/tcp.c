@@ -148,7 +148,8 @@ static bool tcp_send(struct net *n, uint32_t node, const struct iovec *iov, int 
 	for (int i = 0; i < cnt; i++)
 		len += iov[i].iov_len;
 	/* Send a large message now, so that the peer processes it while the next one is built. */
-	if (len >= SEND_NOW_LEN && c->state == CONTACT_UP && !conn_waiting(&c->conn)) {
+	if (!t->sender && len >= SEND_NOW_LEN && c->state == CONTACT_UP &&
+	    !conn_waiting(&c->conn)) {
 		if (conn_send(&c->conn, t->hash, iov, cnt))
 			return false;
 		if (conn_waiting(&c->conn))
@@ -160,7 +161,7 @@ static bool tcp_send(struct net *n, uint32_t node, const struct iovec *iov, int 
 		return false;
 	contact_send(t, c);
 	/* tcp_flush() handles errors and any remaining data. */
-	if (conn_waiting(&c->conn) >= SEND_NOW_LEN && !list_is_empty(&c->sending) &&
+	if (!t->sender && conn_waiting(&c->conn) >= SEND_NOW_LEN && !list_is_empty(&c->sending) &&
 	    !conn_flush(&c->conn) && !conn_waiting(&c->conn))
 		list_remove(&c->sending);
 	return true;
@@ -179,17 +180,24 @@ static void tcp_flush(struct net *n)
 
 	LIST_FOREACH_SAFE(pos, tmp, &t->sending) {
 		struct contact *c = LIST_ENTRY(pos, struct contact, sending);
-		int r = conn_flush(&c->conn);
+		int r;
 
-		if (r && r != -EAGAIN) {
+		c->conn.sender = t->sender;
+		r = conn_flush(&c->conn);
+		if (r && r != -EAGAIN && r != -EINPROGRESS) {
 			contact_close(t, c, r);
 			continue;
 		}
-		if (r)
+		if (r == -EAGAIN)
 			contact_watch(t, c, true);
 		if (r || !conn_waiting(&c->conn))
 			list_remove(&c->sending);
 	}
+}
+
+void tcp_use_sender(struct net *n, struct sender_pool *sender)
+{
+	tcp_of(n)->sender = sender;
 }
 
 /* ---- Steps ---- */

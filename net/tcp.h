@@ -6,6 +6,8 @@
 
 #include "net/net.h"
 
+struct sender_pool;
+
 /*
  * Listens on "HOST:PORT". A client-only mount (net_is_mount(self->node)) does not listen, and
  * passes NULL. If HOST is a name, listening starts later, and failures are logged and retried.
@@ -20,6 +22,8 @@ MUST_CHECK int tcp_open(const char *listen, const char *certs, const char *name,
 			const struct net_self *self, net_admit_fn *admit, void *admit_ctx,
 			struct net **ret, char ret_sentence[SENTENCE_MAX]);
 
+/* Sends through these threads from now on. They must outlive the network. */
+void tcp_use_sender(struct net *n, struct sender_pool *sender);
 /* The listening port. The kernel chooses it if port 0 was requested. */
 uint16_t tcp_port(const struct net *n);
 

@@ -121,6 +121,13 @@ static bool is_in_handshake(const struct contact *c)
 	return c->state == CONTACT_SHAKING || c->state == CONTACT_GREETING;
 }
 
+static void on_sent(struct send_job *job)
+{
+	struct contact *c = CONTAINER_OF(job, struct contact, conn.job);
+
+	contact_send(c->tcp, c);
+}
+
 void contact_close(struct tcp *t, struct contact *c, int err)
 {
 	int64_t lasted_ms = c->state == CONTACT_UP ? t->now_ms - c->up_ms : -1;
@@ -212,6 +219,8 @@ static struct contact *contact_new(struct tcp *t, int fd, const struct address *
 	setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &on, sizeof(on));
 	setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof(on));
 	conn_init(&c->conn, fd);
+	c->conn.job.done = on_sent;
+	c->tcp = t;
 	c->state = p ? CONTACT_CONNECTING : CONTACT_GREETING;
 	c->peer = p;
 	c->address = *a;

@@ -50,6 +50,7 @@ enum contact_state {
 };
 
 struct contact {
+	struct tcp *tcp;
 	struct conn conn;
 	enum contact_state state;
 	struct peer *peer;	/* of an outgoing contact; NULL if accepted or closed */
@@ -103,6 +104,7 @@ enum cut {
 
 struct tcp {
 	struct net net;
+	struct sender_pool *sender;	  /* borrowed, or NULL */
 	int epoll_fd, asker;		  /* owned */
 	int listen_fds[ADDRESS_LIST_MAX]; /* owned */
 	unsigned listen_cnt;

@@ -1,114 +1,21 @@
 #include "protocol/stream.h"
 
 #include "base/limits.h"
+#include "protocol/spares.h"
 
 #include <endian.h>
 #include <errno.h>
-#include <malloc.h>
 #include <stdlib.h>
 
 /* Requests are held back while a stream has this much unsent output or this many pending
  * requests. */
 #define OUTPUT_MAX (1U * MIB)
 #define PENDING_MAX 256U
-/* stream_room() is for requests that lack at least this many bytes. */
-#define ROOM_MIN (16U * KIB)
-/* The size of all spare buffers, and how long they are kept. */
-#define SPARE_MAX (32U * MIB)
-#define SPARE_MS 1000
-/* A spare is at most this many times as large as needed, because a stalled peer keeps it. */
-#define SPARE_EXCESS 8U
-/* This much traffic has probably left free memory in the heap, which the next pause releases. */
-#define BURST_BYTES (32U * MIB)
 
 static void mark_changed(struct socket_stream *s)
 {
 	if (list_is_empty(&s->change_link))
 		list_put(&s->streams->changed, &s->change_link);
-}
-
-/* ---- Spare buffers ---- */
-
-static struct buf take_spare(struct streams *all, unsigned idx)
-{
-	const struct buf b = all->spares[idx];
-
-	memmove(&all->spares[idx], &all->spares[idx + 1], (--all->spare_cnt - idx) * sizeof(b));
-	return b;
-}
-
-static size_t spare_bytes(const struct streams *all)
-{
-	size_t total = 0;
-
-	for (unsigned i = 0; i < all->spare_cnt; i++)
-		total += all->spares[i].cap;
-	return total;
-}
-
-static void drop_spares(struct streams *all)
-{
-	while (all->spare_cnt)
-		buf_fini(&all->spares[--all->spare_cnt]);
-	if (all->recycled_bytes >= BURST_BYTES) {
-		all->recycled_bytes = 0;
-		malloc_trim(0);
-	}
-}
-
-/* Like buf_fini(), but keeps a large buffer as a spare. */
-static void recycle(struct streams *all, struct buf *b)
-{
-	if (b->cap <= ROOM_MIN || b->cap > SPARE_MAX) {
-		buf_fini(b);
-		return;
-	}
-	while (all->spare_cnt == STREAM_SPARES_MAX || spare_bytes(all) + b->cap > SPARE_MAX) {
-		struct buf oldest = take_spare(all, 0);
-
-		buf_fini(&oldest);
-	}
-	buf_reset(b);
-	all->spares[all->spare_cnt++] = *b;
-	all->spare_due_ms = 0;
-	all->recycled_bytes += b->cap;
-	buf_init(b);
-}
-
-/* If b has no room for len more bytes, moves its contents to the smallest spare that has. Among
- * equal spares, the newest is the most likely to be in the CPU's cache. */
-static void use_spare(struct streams *all, struct buf *b, size_t len)
-{
-	const struct buf *best = NULL;
-	struct buf spare;
-
-	if (b->cap - b->len >= len || buf_err(b))
-		return;
-	for (const struct buf *v = all->spares; v < all->spares + all->spare_cnt; v++)
-		if (v->cap >= b->len + len && v->cap / SPARE_EXCESS <= b->len + len &&
-		    (!best || v->cap <= best->cap))
-			best = v;
-	if (!best)
-		return;
-	spare = take_spare(all, (unsigned)(best - all->spares));
-	buf_put(&spare, b->data, b->len);
-	buf_fini(b);
-	*b = spare;
-}
-
-int stream_reserve(struct socket_stream *s, struct buf *b, size_t len)
-{
-	use_spare(s->streams, b, len);
-	return buf_reserve(b, len);
-}
-
-int64_t streams_tick(struct streams *all, int64_t mono_ms)
-{
-	if (!all->spare_due_ms)
-		all->spare_due_ms = mono_ms + SPARE_MS;
-	if (mono_ms >= all->spare_due_ms)
-		drop_spares(all);
-	return all->spare_cnt ? all->spare_due_ms : INT64_MAX;
 }
 
 /* ---- Output ---- */
@@ -129,28 +36,34 @@ void stream_inserts_fini(struct buf *inserts)
 	buf_fini(inserts);
 }
 
-struct word stream_output(const struct socket_stream *s)
+struct word stream_output_at(const struct socket_stream *s, size_t skipped,
+			     struct stream_range *ret_range)
 {
-	const struct stream_insert *insert = first_insert(s);
+	const struct stream_insert *v = (const struct stream_insert *)s->inserts.data;
+	size_t cnt = s->inserts.len / sizeof(*v), pos = s->out_pos + s->insert_pos + skipped, i;
 
+	*ret_range = (struct stream_range){ 0 };
 	if (buf_err(&s->out) || !s->out.len)
 		return (struct word){ 0 };
-	if (insert && insert->pos == s->out_pos && insert->range.len)
-		return (struct word){ NULL, insert->range.len - s->insert_pos };
-	if (insert && insert->pos == s->out_pos)
-		return (struct word){ (const char *)insert->bytes.data + s->insert_pos,
-				      insert->bytes.len - s->insert_pos };
-	return (struct word){ (const char *)s->out.data + s->out_pos,
-			      (insert ? insert->pos : s->out.len) - s->out_pos };
+	for (i = 0; i < cnt && pos >= v[i].pos; i++) {
+		size_t done = pos - v[i].pos, len = v[i].bytes.len + v[i].range.len;
+
+		if (done < v[i].bytes.len)
+			return (struct word){ (const char *)v[i].bytes.data + done, len - done };
+		if (done < len) {
+			*ret_range = v[i].range;
+			ret_range->pos += done;
+			return (struct word){ NULL, ret_range->len -= done };
+		}
+		pos -= len;
+	}
+	return (struct word){ (const char *)s->out.data + pos,
+			      (i < cnt ? v[i].pos : s->out.len) - pos };
 }
 
-struct stream_range stream_output_range(const struct socket_stream *s)
+struct word stream_output(const struct socket_stream *s)
 {
-	struct stream_range rest = ((const struct stream_insert *)s->inserts.data)->range;
-
-	rest.pos += s->insert_pos;
-	rest.len -= s->insert_pos;
-	return rest;
+	return stream_output_at(s, 0, &(struct stream_range){ 0 });
 }
 
 size_t stream_unsent_len(const struct socket_stream *s)
@@ -163,7 +76,7 @@ size_t stream_unsent_len(const struct socket_stream *s)
 	return len - s->insert_pos;
 }
 
-static void consume_output(struct socket_stream *s, size_t len)
+static void consume_piece(struct socket_stream *s, size_t len)
 {
 	struct stream_insert *insert = first_insert(s);
 
@@ -172,7 +85,7 @@ static void consume_output(struct socket_stream *s, size_t len)
 		s->out_pos += len;
 	} else if ((s->insert_pos += len) == insert->bytes.len + insert->range.len) {
 		stream_range_release(&insert->range);
-		recycle(s->streams, &insert->bytes);
+		spares_put(s->streams, &insert->bytes);
 		buf_consume(&s->inserts, sizeof(*insert));
 		s->insert_pos = 0;
 	}
@@ -180,12 +93,20 @@ static void consume_output(struct socket_stream *s, size_t len)
 		return;
 	buf_fini(&s->inserts);
 	if (s->out_pos == s->out.len && !buf_err(&s->out)) {
-		recycle(s->streams, &s->out);
+		spares_put(s->streams, &s->out);
 		s->out_pos = 0;
 	} else if (s->out_pos >= OUTPUT_MAX && s->out_pos > s->out.len / 4 * 3) {
 		buf_consume(&s->out, s->out_pos);
 		s->out_pos = 0;
 	}
+}
+
+/* An eviction may have ended the output since it was sent. */
+static void consume_output(struct socket_stream *s, size_t len)
+{
+	for (size_t piece; (piece = MIN(len, stream_output(s).len)); len -= piece)
+		consume_piece(s, piece);
+	POST(!len || buf_err(&s->out));
 }
 
 /* ---- The memory budget ---- */
@@ -280,16 +201,18 @@ void stream_end_loan(struct socket_stream *s)
 static void put_return(struct socket_stream *s, struct word unread)
 {
 	struct buf out = { .err = buf_err(&s->out) };
+	struct stream_range range;
 	size_t start;
 
+	if (s->end_send)
+		consume_output(s, s->end_send(s));
 	buf_put_le32(&out, htobe32((uint32_t)SOCKET_RETURN));
 	start = socket_frame_begin(&out);
-	for (struct word w; (w = stream_output(s)).len; consume_output(s, w.len)) {
+	for (struct word w; (w = stream_output_at(s, 0, &range)).len; consume_output(s, w.len)) {
 		if (w.text)
 			buf_put(&out, w.text, w.len);
 		else
-			s->streams->files->copy((struct stream_range[]){ stream_output_range(s) },
-						&out);
+			s->streams->files->copy(&range, &out);
 	}
 	socket_frame_end(&out, start);
 	start = socket_frame_begin(&out);
@@ -501,7 +424,7 @@ static void keep_rest(struct socket_stream *s)
 
 	if (s->in.cap > 2 * MEMORY_SMALL_BYTES) {
 		buf_put(&rest, s->in.data + s->in_pos, s->in.len - s->in_pos);
-		recycle(s->streams, &s->in);
+		spares_put(s->streams, &s->in);
 		s->in = rest;
 	} else {
 		buf_consume(&s->in, s->in_pos);
@@ -538,7 +461,7 @@ static void dispatch_buffered(struct socket_stream *s)
 		end_reservation(s, &s->requests);
 	if (s->in_pos == s->in.len) {
 		/* An idle connection holds no buffer. */
-		recycle(s->streams, &s->in);
+		spares_put(s->streams, &s->in);
 		s->in_pos = 0;
 	} else if (s->in_pos && !has_frame(s)) {
 		keep_rest(s);
@@ -557,7 +480,7 @@ void *stream_room(struct socket_stream *s, size_t *ret_len)
 
 	if (whole < have + ROOM_MIN)
 		return NULL;
-	use_spare(s->streams, &s->in, whole - have);
+	spares_use(s->streams, &s->in, whole - have);
 	/* The buffer grows with the data received, not with the declared length. */
 	*ret_len = MIN(whole - have, MAX(have, (size_t)MIB));
 	return buf_reserve(&s->in, *ret_len) ? NULL : s->in.data + s->in.len;
@@ -732,7 +655,7 @@ void streams_init(struct streams *all, uint64_t socket_id, uint32_t own_uid)
 
 void streams_fini(struct streams *all)
 {
-	drop_spares(all);
+	spares_drop(all);
 	LIST_FOREACH_SAFE(pos, tmp, &all->all)
 		stream_free(LIST_ENTRY(pos, struct socket_stream, link));
 }

@@ -105,6 +105,9 @@ struct socket_stream {
 	void (*on_change)(struct socket_stream *s);
 	/* Optional; called at the hello. Whether there is room for a connection of `who`. */
 	bool (*admits)(struct socket_stream *s);
+	/* Optional; called before the output is replaced. Ends any send in the background, and
+	 * returns the bytes that were sent but not reported. */
+	size_t (*end_send)(struct socket_stream *s);
 	void *transport;
 	bool has_client; /* it holds the descriptor for the next or current loan */
 
@@ -149,9 +152,11 @@ void stream_receive(struct socket_stream *s, const void *data, size_t len);
  * NULL. Pass that pointer to stream_receive(). */
 void *stream_room(struct socket_stream *s, size_t *ret_len);
 /* The next bytes to send. Report progress with stream_sent(). If they are in a file, the text is
- * NULL, and stream_output_range() lends their range. */
+ * NULL. */
 struct word stream_output(const struct socket_stream *s);
-struct stream_range stream_output_range(const struct socket_stream *s);
+/* The same after the first `skipped` bytes. *ret_range borrows the range of bytes in a file. */
+struct word stream_output_at(const struct socket_stream *s, size_t skipped,
+			     struct stream_range *ret_range);
 /* The length of all output, of which stream_output() may be only the first part. */
 size_t stream_unsent_len(const struct socket_stream *s);
 void stream_sent(struct socket_stream *s, size_t len);

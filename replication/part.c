@@ -203,6 +203,11 @@ uint64_t parts_since(const struct parts *all)
 	return all->since ? all->since : all->round;
 }
 
+void parts_settle_disk(const struct parts *all)
+{
+	disk_settle(all->disk);
+}
+
 uint64_t parts_begin(struct parts *all, uint64_t since)
 {
 	uint64_t was = all->since;

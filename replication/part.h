@@ -286,6 +286,8 @@ MUST_CHECK int parts_new(struct store *s, struct disk *d, const struct part_even
 uint64_t parts_report_memory(struct parts *all, bool is_short);
 /* Whether so many appends are pending that writers must wait for theirs, even with acks=0 or 1. */
 bool parts_are_congested(const struct parts *all);
+/* See disk_settle(). */
+void parts_settle_disk(const struct parts *all);
 /* Accepts NULL. All partitions must be closed. */
 void parts_free(struct parts *all);
 /* Call this at shutdown before any waiter is freed. No token is completed afterwards. */

@@ -83,7 +83,9 @@ static int export_batches(struct part_replica *pr, int64_t offset, uint32_t max_
 	all->exported.serial = 0;
 	buf_reset(&all->batches);
 	was = part_may_block(all, false);
+	all->disk->reads_pending = true;
 	r = store_export(all->store, log, offset, max_len, &all->batches, &is.next);
+	all->disk->reads_pending = false;
 	part_may_block(all, was);
 	if (!r)
 		all->exported = is;

@@ -643,7 +643,13 @@ void part_read_run(struct be_partition *p, struct stored_run *run, struct buf *o
 
 bool part_find_range(struct be_partition *p, struct stored_run *run, struct stored_range *ret)
 {
-	return limit_run(p, run) && plog_find_range(p->log, run, ret);
+	struct disk *d = p->topic->all->disk;
+	bool is_found;
+
+	d->reads_pending = true;
+	is_found = limit_run(p, run) && plog_find_range(p->log, run, ret);
+	d->reads_pending = false;
+	return is_found;
 }
 
 void part_batch_done(struct be_partition *p, const struct batch *b)

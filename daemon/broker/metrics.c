@@ -273,6 +273,9 @@ static void put_socket(const struct broker *b, struct buf *out)
 	metrics_number(out, "topicfs_kafka_sendfile_bytes", "counter", "bytes",
 		       "Fetched bytes that were sent from the page cache without a copy.",
 		       b->front.file_bytes);
+	metrics_number(out, "topicfs_io_thread_written_bytes", "counter", "bytes",
+		       "Bytes that the I/O thread has appended to the logs.",
+		       b->host.disk->behind ? b->host.disk->behind->total_bytes : 0);
 	gateway_reports_metrics(b->reports, out);
 }
 

@@ -186,6 +186,11 @@ void cluster_free(struct cluster *c)
 	free(c);
 }
 
+void cluster_use_sender(struct cluster *c, struct sender_pool *sender)
+{
+	tcp_use_sender(c->net, sender);
+}
+
 int cluster_fd(const struct cluster *c)
 {
 	return net_fd(c->net);

@@ -45,6 +45,9 @@ int64_t cluster_deadline(const struct cluster *c);
 /* Notifies the controller of the shutdown and closes all connections, so that the others take over
  * at once. Do not call cluster_step() again. */
 void cluster_leave(struct cluster *c);
+/* See tcp_use_sender(). The network must be the real one. */
+struct sender_pool;
+void cluster_use_sender(struct cluster *c, struct sender_pool *sender);
 
 /* Call at a data directory's first registration. If this node ID is in an ISR, it was with a
  * previous directory, so that replica is blank. Blocks to record this in a small file. */

@@ -307,6 +307,7 @@ void consume_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, 
 	struct be_why why;
 
 	fs->reads++;
+	parts_settle_disk(fs->parts);
 	if (p && permission_recheck_waiting(req, h, &why)) {
 		consume_fail(fs, req, h, p, -EACCES, why.text);
 		return;

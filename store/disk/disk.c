@@ -8,11 +8,29 @@
 
 /* A helper thread may take the descriptors that were just closed, so one try is not enough. */
 #define RELIEVE_TRIES 8U
+/* A shorter append takes less time than handing it over. */
+#define DEFERRED_LEN_MIN (8U * KIB)
+/* A deferred append cannot report a full disk, so it needs this much of disk.ahead_left. */
+#define DEFERRED_SPACE_MIN (64U * MIB)
+
+static uint64_t first_pending(const struct disk *d, int fd)
+{
+	return d->behind ? d->behind->first(d->behind, fd) : UINT64_MAX;
+}
+
+/* Waits if the file has pending bytes before `end`. */
+static void settle_file(const struct disk *d, int fd, uint64_t end)
+{
+	if (first_pending(d, fd) < end)
+		disk_settle(d);
+}
 
 int disk_open(struct disk *d, const char *path, unsigned flags, int *ret_fd)
 {
-	int err = d->ops->open(d, path, flags, ret_fd);
+	int err;
 
+	disk_settle(d);
+	err = d->ops->open(d, path, flags, ret_fd);
 	for (unsigned i = 0; i < RELIEVE_TRIES && (err == -EMFILE || err == -ENFILE) &&
 			     d->relieve && d->relieve(d->relieve_ctx);
 	     i++)
@@ -60,6 +78,7 @@ bool disk_is_closing(const struct disk *d, int fd)
 
 int disk_close(struct disk *d, int fd)
 {
+	settle_file(d, fd, UINT64_MAX);
 	if (d->cold.fd == fd)
 		d->cold.fd = -1;
 	/* One request takes over the close. When it is reaped, it passes the close to the next. */
@@ -73,12 +92,24 @@ int disk_close(struct disk *d, int fd)
 	return d->ops->close(d, fd);
 }
 
+static ssize_t read_some(struct disk *d, int fd, void *buf, size_t len, uint64_t pos)
+{
+	uint64_t first = first_pending(d, fd);
+
+	if (pos < first || !d->behind)
+		return d->ops->read(d, fd, buf, d->behind ? MIN(len, first - pos) : len, pos);
+	if (d->reads_pending)
+		return (ssize_t)d->behind->get(d->behind, fd, buf, len, pos);
+	disk_settle(d);
+	return d->ops->read(d, fd, buf, len, pos);
+}
+
 ssize_t disk_read(struct disk *d, int fd, void *buf, size_t len, uint64_t pos)
 {
 	size_t done = 0;
 
 	while (done < len) {
-		ssize_t n = d->ops->read(d, fd, (char *)buf + done, len - done, pos + done);
+		ssize_t n = read_some(d, fd, (char *)buf + done, len - done, pos + done);
 
 		if (n == -EINTR)
 			continue;
@@ -106,6 +137,7 @@ int disk_writev(struct disk *d, int fd, const struct iovec *iov, int cnt, uint64
 	int first = 0;
 
 	PRE(cnt > 0 && cnt <= (int)ARRAY_CNT(left));
+	disk_settle(d);
 	for (int i = 0; i < cnt; i++)
 		left[i] = iov[i];
 	while (first < cnt) {
@@ -136,13 +168,29 @@ int disk_write(struct disk *d, int fd, const void *buf, size_t len, uint64_t pos
 	return disk_writev(d, fd, &iov, 1, pos);
 }
 
+bool disk_defers(const struct disk *d, size_t len)
+{
+	return d->behind && len >= DEFERRED_LEN_MIN &&
+	       (!d->is_limited || d->ahead_left >= DEFERRED_SPACE_MIN);
+}
+
+int disk_append(struct disk *d, int fd, const struct iovec *iov, int cnt, uint64_t pos,
+		bool may_defer)
+{
+	return may_defer && d->behind->put(d->behind, fd, iov, cnt, pos)
+		       ? 0
+		       : disk_writev(d, fd, iov, cnt, pos);
+}
+
 int disk_truncate(struct disk *d, int fd, uint64_t len)
 {
+	disk_settle(d);
 	return d->ops->truncate(d, fd, len);
 }
 
 int disk_allocate(struct disk *d, int fd, uint64_t pos, uint64_t len)
 {
+	disk_settle(d);
 	return d->ops->allocate(d, fd, pos, len);
 }
 
@@ -165,41 +213,49 @@ int disk_allocate_ahead(struct disk *d, int fd, uint64_t pos, uint64_t end, uint
 
 int disk_fsync(struct disk *d, int fd)
 {
+	disk_settle(d);
 	return d->ops->fsync(d, fd);
 }
 
 int disk_stat(struct disk *d, const char *path, struct disk_stat *ret)
 {
+	disk_settle(d);
 	return d->ops->stat(d, path, ret);
 }
 
 int disk_fstat(struct disk *d, int fd, struct disk_stat *ret)
 {
+	disk_settle(d);
 	return d->ops->fstat(d, fd, ret);
 }
 
 int disk_rename(struct disk *d, const char *from, const char *to)
 {
+	disk_settle(d);
 	return d->ops->rename(d, from, to);
 }
 
 int disk_unlink(struct disk *d, const char *path)
 {
+	disk_settle(d);
 	return d->ops->unlink(d, path);
 }
 
 int disk_mkdir(struct disk *d, const char *path)
 {
+	disk_settle(d);
 	return d->ops->mkdir(d, path);
 }
 
 int disk_rmdir(struct disk *d, const char *path)
 {
+	disk_settle(d);
 	return d->ops->rmdir(d, path);
 }
 
 int disk_sync_dir(struct disk *d, const char *path)
 {
+	disk_settle(d);
 	return d->ops->sync_dir(d, path);
 }
 
@@ -252,6 +308,7 @@ int disk_space(struct disk *d, struct disk_space *ret)
 
 bool disk_own(struct disk *d, int fd, uint64_t pos)
 {
+	disk_settle(d);
 	return !d->shares || !d->ops->own || d->ops->own(d, fd, pos);
 }
 
@@ -278,8 +335,10 @@ int disk_random(struct disk *d, void *buf, size_t len)
 
 int disk_submit(struct disk *d, struct disk_req *req)
 {
-	int err = d->ops->submit(d, req);
+	int err;
 
+	disk_settle(d);
+	err = d->ops->submit(d, req);
 	if (err)
 		return err;
 	req->closes[0] = req->closes[1] = false;
@@ -335,6 +394,7 @@ void disk_put_back(struct disk *d, struct disk_req *req)
 
 bool disk_is_warm(struct disk *d, int fd, uint64_t pos, size_t len)
 {
+	settle_file(d, fd, pos + len);
 	return d->ops->is_warm(d, fd, pos, len);
 }
 

@@ -21,6 +21,7 @@
 
 #include "base/assert.h"
 #include "base/list.h"
+#include "store/disk/behind.h"
 
 #include <errno.h>
 #include <stdbool.h>
@@ -160,8 +161,18 @@ struct disk {
 	bool is_congested;     /* so much is being written that an allocation may wait long */
 	unsigned bulk_threads; /* that run calls with is_bulk of either urgency; 0 counts as 1 */
 	struct disk_req *back; /* of disk_put_back() */
-	struct disk_req *in_flight; /* the submitted requests that have not been reaped */
+	struct disk_req *in_flight;  /* the submitted requests that have not been reaped */
+	struct write_behind *behind; /* borrowed, or NULL */
+	/* Reads may get pending appends without waiting, because only a sender gets the result. */
+	bool reads_pending;
 };
+
+/* Waits for the pending appends. Call it before revealing the state of a log, except in a send. */
+static inline void disk_settle(const struct disk *d)
+{
+	if (d->behind)
+		d->behind->settle(d->behind);
+}
 
 /* Opens a file (read-write unless DISK_RDONLY). -ENOENT, -EEXIST, -EMFILE, -ENOSPC, -EIO, -EINVAL
  * (DISK_DIRECT where the file system refuses it). What is no file: -EISDIR, -ELOOP (a symbolic
@@ -195,6 +206,11 @@ MUST_CHECK int disk_read_full(struct disk *d, int fd, void *buf, size_t len, uin
  * are repeated inside). */
 MUST_CHECK int disk_writev(struct disk *d, int fd, const struct iovec *iov, int cnt, uint64_t pos);
 MUST_CHECK int disk_write(struct disk *d, int fd, const void *buf, size_t len, uint64_t pos);
+/* Like disk_writev(), at the end of the file. With may_defer, the append may stay pending. */
+MUST_CHECK int disk_append(struct disk *d, int fd, const struct iovec *iov, int cnt, uint64_t pos,
+			   bool may_defer);
+/* Whether the appends of a batch with this length should be deferred. */
+bool disk_defers(const struct disk *d, size_t len);
 MUST_CHECK int disk_truncate(struct disk *d, int fd, uint64_t len);
 /* fallocate with FALLOC_FL_KEEP_SIZE. 0 where the file system cannot (then nothing is promised). */
 MUST_CHECK int disk_allocate(struct disk *d, int fd, uint64_t pos, uint64_t len);

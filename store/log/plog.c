@@ -557,11 +557,14 @@ static int append_batch(struct plog *p, int64_t now_ms, struct batch_head *h,
 			struct plog_appended *ret)
 {
 	struct segment *seg = plog_active(p);
+	/* No reply of the mount acknowledges such a batch. */
+	bool defers = h->attr & BATCH_COMPRESSED && disk_defers(p->disk, h->data_len);
 	int r;
 
-	r = disk_write(p->disk, seg->meta_fd, desc->data, desc->len, seg->meta_len);
+	r = disk_append(p->disk, seg->meta_fd, &(struct iovec){ desc->data, desc->len }, 1,
+			seg->meta_len, defers);
 	if (!r && h->data_len)
-		r = write_pieces(p, iov, iov_cnt);
+		r = disk_append(p->disk, seg->data_fd, iov, iov_cnt, seg->data_len, defers);
 	if (r)
 		return plog_undone(p, r);
 	*ret = (struct plog_appended){
