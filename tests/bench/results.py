@@ -80,15 +80,24 @@ def absolute(samples, metric):
     return pooled(samples, metric) if None in values else statistics.median(values)
 
 
-def ratio(over, under, metric):
-    """Returns the median of the ratios within each round. If a run has too few events for a
-    percentile, all rounds are pooled."""
+def median_round(over, under, metric, target=()):
+    """Returns both figures of the round with the median ratio, or with the median figure if the
+    target bounds that. Of two middle rounds, it takes the one that is worse for the target. If a
+    run has too few events for a percentile, all rounds are pooled. Returns None without a ratio."""
     pairs = [(metric_of(a, metric), metric_of(b, metric))
              for a, b in zip(over.runs, under.runs) if a and b]
-    if pairs and all(a is not None and b for a, b in pairs):
-        return statistics.median(a / b for a, b in pairs)
-    a, b = pooled(over, metric), pooled(under, metric)
-    return a / b if a and b else None
+    if not pairs or not all(a is not None and b for a, b in pairs):
+        pair = pooled(over, metric), pooled(under, metric)
+        return pair if all(pair) else None
+    is_absolute = "limit" in target or "floor" in target
+    pairs.sort(key=lambda pair: pair[0] if is_absolute else pair[0] / pair[1],
+               reverse="least" in target or "floor" in target)
+    return pairs[len(pairs) // 2]
+
+
+def ratio(over, under, metric):
+    pair = median_round(over, under, metric)
+    return pair[0] / pair[1] if pair else None
 
 
 def verdict(target, value, quotient):
@@ -103,8 +112,10 @@ def verdict(target, value, quotient):
 
 def result_of(row, metric, is_fuse_slow):
     over, under = row.samples[metric.over], row.samples.get(metric.under)
-    value = absolute(over, metric.metric)
-    quotient = ratio(over, under, metric.metric) if under else None
+    pair = median_round(over, under, metric.metric, metric.target) if under else None
+    value, reference = pair or (absolute(over, metric.metric),
+                                absolute(under, metric.metric) if under else None)
+    quotient = value / reference if pair else None
     judged = verdict(metric.target, value, quotient)
     if metric.target and over.why:
         judged = NO_RESULT  # the remaining rounds must not hide a crash
@@ -112,7 +123,7 @@ def result_of(row, metric, is_fuse_slow):
         judged = NO_CLAIM
     return {"row": row.key, "title": metric.title, "unit": metric.unit, "value": value,
             "under": metric.under if under else None, "ratio": quotient,
-            "reference": absolute(under, metric.metric) if under else None,
+            "reference": reference,
             "figures": {name: [metric_of(run, metric.metric) for run in samples.good()]
                         for name, samples in row.samples.items()},
             "target": metric.target, "verdict": judged, "is_starved": metric.is_starved,

@@ -283,7 +283,7 @@ def one_broker_row(bench, preexec, Row, Metric):
     def metric(title, key, unit, **target):
         return Metric(title, key, unit, under="Kafka", **target)
 
-    least = {"produce_plain": 1.3, "consume_plain": 1, "consume_zstd": 1}
+    least = {"produce_plain": 1.3, "consume_plain": 1.2, "consume_zstd": 1}
     arms = {name: shared_arm(bench, functools.partial(kind, bench, preexec, 1), WORKLOADS)
             for name, kind in (("topicfs", Topicfs), ("Kafka", Kafka))}
     return Row("kafka-one", "kafka", arms, [
@@ -292,7 +292,7 @@ def one_broker_row(bench, preexec, Row, Metric):
         metric("one record per call, 16 clients", "single16", "/s", least=2),
         metric("end-to-end p50, 100 partitions", "latency100", "ns", most=0.5),
         metric("CPU per 1 KB record, produce", "produce_plain_warm_cpu", "ns"),
-        metric("CPU per 1 KB record, consume", "consume_plain_warm_cpu", "ns")], rounds=3)
+        metric("CPU per 1 KB record, consume", "consume_plain_warm_cpu", "ns", most=0.6)], rounds=3)
 
 
 def three_brokers_row(bench, preexec, Row, Metric):

@@ -23,12 +23,12 @@ const lengthAt, afterLength, crcAt, afterCRC, lastDeltaAt = 8, 12, 17, 21, 23
 // As franz-go does by default: batches of almost 1 MB, and five requests in flight.
 const batchRecords, inFlight = 8000, 5
 
-func encodeBatch(values [][]byte) []byte {
+func encodeBatch(values [][]byte, count int) []byte {
 	now := time.Now().UnixMilli()
-	batch := kmsg.RecordBatch{PartitionLeaderEpoch: -1, Magic: 2, LastOffsetDelta: batchRecords - 1,
+	batch := kmsg.RecordBatch{PartitionLeaderEpoch: -1, Magic: 2, LastOffsetDelta: int32(count - 1),
 		FirstTimestamp: now, MaxTimestamp: now, ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1,
-		NumRecords: batchRecords}
-	for i := range batchRecords {
+		NumRecords: int32(count)}
+	for i := range count {
 		record := kmsg.Record{OffsetDelta: int32(i), Key: values[i%4093][12:22], Value: values[i%4096]}
 		body := record.AppendTo(nil)[1:] // without the length of 0
 		batch.Records = append(kbin.AppendVarint(batch.Records, int32(len(body))), body...)
@@ -59,7 +59,12 @@ func fetchBatches(client *kgo.Client, topic kadm.TopicDetail, offset int64) int6
 	response, err := request.RequestWith(ctx, client.SeedBrokers()[0])
 	must(err)
 	must(kerr.ErrorForCode(response.Topics[0].Partitions[0].ErrorCode))
-	for rest := response.Topics[0].Partitions[0].RecordBatches; len(rest) >= afterLength; {
+	return offsetAfter(response.Topics[0].Partitions[0].RecordBatches, offset)
+}
+
+// offsetAfter returns the offset after the last complete batch, or `offset` if there is none.
+func offsetAfter(batches []byte, offset int64) int64 {
+	for rest := batches; len(rest) >= afterLength; {
 		size := afterLength + int(binary.BigEndian.Uint32(rest[lengthAt:]))
 		if size > len(rest) {
 			break
@@ -79,7 +84,7 @@ func encoded(name string, size int) {
 	defer client.Close()
 	topics, err := kadm.NewClient(client).ListTopics(ctx, topicName)
 	must(err)
-	topic, batch := topics[topicName], encodeBatch(newValues(size, 4096))
+	topic, batch := topics[topicName], encodeBatch(newValues(size, 4096), batchRecords)
 	var count atomic.Int64
 	measure("produce_"+name, func(isOver func() bool) int {
 		var group sync.WaitGroup

@@ -34,6 +34,7 @@ var (
 	login      = flag.String("login", "", "USER:PASSWORD for SCRAM")
 	mount      = flag.String("mount", "", "run the workloads of queue.go on this mount")
 	beanstalkd = flag.String("beanstalkd", "", "run them on the beanstalkd at this address")
+	setting    = flag.String("setting", "", "NAME=VALUE for the topics that the workloads create")
 	ctx        = context.Background()
 	results    = map[string]float64{}
 )
@@ -81,7 +82,11 @@ func createTopic(name string, partitions int) (drop func()) {
 	admin := kadm.NewClient(client)
 	// Kafka creates fewer than 10,000 partitions per request.
 	const step = 5000
-	_, err := admin.CreateTopic(ctx, int32(min(partitions, step)), int16(*replicas), nil, name)
+	settings := map[string]*string{}
+	if key, value, found := strings.Cut(*setting, "="); found {
+		settings[key] = &value
+	}
+	_, err := admin.CreateTopic(ctx, int32(min(partitions, step)), int16(*replicas), settings, name)
 	must(err)
 	for count := step; count < partitions; count += step {
 		responses, err := admin.UpdatePartitions(ctx, min(partitions, count+step), name)
@@ -233,6 +238,9 @@ func main() {
 		{"latency100", func(name string) { latency(name, 100) }},
 		{"load_plain", func(name string) { fanOut(name, kgo.NoCompression()) }},
 		{"load_lz4", func(name string) { fanOut(name, kgo.Lz4Compression()) }},
+		{"light_produce", lightProduce.run},
+		{"light_single", lightSingle.run},
+		{"light_fan_out", lightFanOut.run},
 		{"day", day},
 		{"rolling", rolling},
 		{"ready", ready},
