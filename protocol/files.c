@@ -12,6 +12,7 @@ bool files_is_change(const struct files_request *q)
 	case FILES_OPEN:
 		return q->flags & O_CREAT;
 	case FILES_PUT:
+		return !files_is_query(q);
 	case FILES_MKDIR:
 	case FILES_RMDIR:
 	case FILES_UNLINK:

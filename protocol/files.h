@@ -38,6 +38,12 @@
 /* As `size` of the FILES_OPEN of a `join` file: after a restart of the broker, the client opens the
  * file again with its last state as `data`, and continues as the same member. */
 #define FILES_RESUMABLE 1U
+/*
+ * A FILES_PUT with a `size` is a *query*, which only a queue's `receive` accepts. After the write,
+ * it reads up to `size` bytes without blocking. Unless that returns an error or whole lines, the
+ * file stays open, and the response has this `mode`. Older brokers only write and close.
+ */
+#define FILES_STILL_OPEN 1U
 
 /* An ioctl on any file of a mount. It returns the caller's thread ID as /errors shows it, which is
  * 0 if the caller is outside the broker's PID namespace. Older brokers fail with ENOTTY. */
@@ -93,6 +99,11 @@ struct files_response {
 static inline bool files_op_has_path(enum files_op op)
 {
 	return op < FILES_READ;
+}
+
+static inline bool files_is_query(const struct files_request *q)
+{
+	return q->op == FILES_PUT && q->size;
 }
 
 /* Whether repeating the request can have a further effect. */

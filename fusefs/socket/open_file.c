@@ -131,9 +131,23 @@ static uint64_t write_position(const struct client *c)
 	return c->flags & O_APPEND ? c->node.size : position(c);
 }
 
+static void on_queried(struct client *c)
+{
+	bool has_data = c->err != -EAGAIN && take_data(c);
+
+	if (has_data ? c->data.data[c->data.len - 1] == '\n' : c->a.err || buf_err(&c->data)) {
+		on_flushed(c); /* `receive` has nothing to flush */
+		return;
+	}
+	c->a.mode = FILES_STILL_OPEN;
+	client_finish(c, 0);
+}
+
 static void end_write(struct client *c)
 {
-	if (c->q.op == FILES_PUT)
+	if (files_is_query(&c->q) && !c->a.err)
+		ask_read(c, c->q.size, on_queried);
+	else if (c->q.op == FILES_PUT)
 		open_file_close(c);
 	else
 		client_finish(c, 0);

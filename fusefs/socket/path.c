@@ -118,10 +118,25 @@ static void create(struct client *c)
 		ask_name(c, FUSE_MKNOD, &file, sizeof(file), on_file_made);
 }
 
+/* Whether the path is groups/GROUP/receive. A topic or a producer can have that name too. */
+static bool is_receive(const struct client *c)
+{
+	struct word path = c->q.path;
+	unsigned slash_cnt = 0;
+
+	for (size_t i = 0; i < path.len; i++)
+		slash_cnt += path.text[i] == '/';
+	return slash_cnt == 2 &&
+	       word_is((struct word){ path.text, MIN(path.len, strlen("groups/")) }, "groups/") &&
+	       !strcmp(c->name, "receive");
+}
+
 static int check_open(const struct client *c)
 {
 	uint32_t flags = c->q.flags;
 
+	if (files_is_query(&c->q) && !is_receive(c))
+		return -EINVAL;
 	if (creates_file(c) && flags & O_EXCL)
 		return -EEXIST;
 	if (flags & O_DIRECTORY && !S_ISDIR(c->node.mode))
@@ -289,6 +304,8 @@ void path_begin(struct client *c)
 		*flags = c->q.op == FILES_LIST ? O_RDONLY | O_DIRECTORY : O_RDONLY;
 	if (c->q.op == FILES_PUT)
 		*flags = (*flags & ~(uint32_t)(O_ACCMODE | O_PATH)) | O_WRONLY;
+	if (files_is_query(&c->q))
+		*flags = O_RDWR | O_NONBLOCK;
 	path_forget(c, &c->dir);
 	path_forget(c, &c->node);
 	c->node.id = FUSE_ROOT_ID;

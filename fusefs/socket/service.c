@@ -353,6 +353,9 @@ static void on_drain(struct socket_stream *s)
 	c->is_draining = true;
 	if (c->is_busy && files_is_change(&c->q))
 		return;
+	/* A query that may have leased records delivers them. */
+	if (c->is_busy && files_is_query(&c->q) && (c->is_answered || c->data.len))
+		return;
 	if (c->is_busy && !c->is_gone)
 		stream_withdraw(s);
 	c->is_gone = true;

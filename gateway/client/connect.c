@@ -1,11 +1,13 @@
 /* Finds the broker's socket and connects to it. */
-#include "gateway/client/mount.h"
+#include "gateway/client/mount_impl.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <sys/fsuid.h>
 #include <sys/socket.h>
+#include <sys/statvfs.h>
 #include <sys/un.h>
 #include <unistd.h>
 
@@ -65,4 +67,22 @@ int mount_connect(const struct mount *m, uint64_t *ret_socket_id)
 	int r = mount_find_socket(m, path, ret_socket_id);
 
 	return r ? r : mount_connect_path(path, 0);
+}
+
+/* The thread's user must be able to reach the mount, and only the process needs to reach the
+ * socket. The broker does not know of a read-only bind mount, so that is left to the kernel. */
+int mount_connect_shortcut(const struct mount *m, uint64_t *ret_socket_id)
+{
+	char path[PATH_MAX];
+	struct statvfs st;
+	int r = mount_find_socket(m->fallback, path, ret_socket_id), uid;
+
+	if (r)
+		return r;
+	if (statvfs(m->dir, &st) || st.f_flag & ST_RDONLY)
+		return -EROFS;
+	uid = setfsuid(geteuid());
+	r = mount_connect_path(path, 0);
+	setfsuid((uid_t)uid);
+	return r;
 }

@@ -15,6 +15,7 @@ bool mount_init(struct mount *m, const char *dir)
 	size_t len = 0;
 
 	m->is_socket = false;
+	m->shortcut = m->fallback = NULL;
 	m->files = &m->own_files;
 	shares_init(m->files);
 	if (*dir != '/') {
@@ -39,6 +40,21 @@ bool mount_init_socket(struct mount *m, const char *path)
 	m->own_pool = (struct mount_pool){ .lock = PTHREAD_MUTEX_INITIALIZER };
 	m->pool = &m->own_pool;
 	return getrandom(&m->process, sizeof(m->process), 0) == sizeof(m->process);
+}
+
+bool mount_init_shortcut(struct mount *m, struct mount *ret)
+{
+	if (!mount_init_socket(ret, m->dir))
+		return false;
+	ret->files = m->files;
+	ret->fallback = m;
+	m->shortcut = ret;
+	return true;
+}
+
+const struct mount *mount_shortcut(const struct mount *m)
+{
+	return m->shortcut ? m->shortcut : m;
 }
 
 static bool has_entry(const char *dir, const char *name)
@@ -86,12 +102,25 @@ int64_t mount_now_ms(void)
 
 /* ---- Calls and their errors ---- */
 
+/* Moves the call, and the file that it opens, from a shortcut to its mount. */
+static int fall_back(struct mount_call *c)
+{
+	c->mount = c->mount->fallback;
+	if (c->file)
+		c->file->mount = c->mount;
+	c->needs_fallback = c->is_unreachable = false;
+	*c->message = '\0';
+	return mount_kernel_call(c);
+}
+
 static int call(struct mount_call *c)
 {
 	int r;
 
 	c->begin_ms = mount_now_ms();
 	r = c->mount->is_socket ? mount_socket_call(c) : mount_kernel_call(c);
+	if (c->needs_fallback)
+		r = fall_back(c);
 	return r || !c->out ? r : buf_err(c->out);
 }
 
@@ -105,7 +134,7 @@ bool mount_answers(const struct mount *m, struct refusal *r)
 	struct mount_call c = { .mount = m, .path = "", .q.op = FILES_STAT };
 	int err;
 
-	if (!m->is_socket)
+	if (!m->is_socket || m->fallback)
 		return mount_kernel_answers(m, r);
 	err = -call(&c);
 	if (*c.message)
@@ -354,9 +383,9 @@ static bool take_descriptor(struct mount_file *f)
 }
 
 static struct mount_file *open_file(const struct mount *m, struct files_request q, const char *name,
-				    struct refusal *r)
+				    struct buf *out, struct refusal *r)
 {
-	struct mount_call c = { .mount = m, .q = q };
+	struct mount_call c = { .mount = m, .q = q, .out = out };
 
 	c.file = malloc(sizeof(*c.file) + strlen(name) + 1);
 	if (!c.file) {
@@ -366,7 +395,8 @@ static struct mount_file *open_file(const struct mount *m, struct files_request 
 	*c.file = (struct mount_file){ .mount = m, .fd = -1 };
 	c.path = memcpy(c.file->path, name, strlen(name) + 1);
 	if (!try_call(&c, r)) {
-		free(c.file);
+		/* A query can have opened the file before `out` ran out of memory. */
+		mount_file_close(c.file);
 		return NULL;
 	}
 	if (take_descriptor(c.file))
@@ -383,7 +413,30 @@ struct mount_file *mount_file_open(const struct mount *m, int flags, struct refu
 	char name[FILES_PATH_LEN];
 
 	FORMAT_PATH(name, path);
-	return open_file(m, q, name, r);
+	return open_file(m, q, name, NULL, r);
+}
+
+struct mount_file *mount_file_query(const struct mount *m, const char *path, const struct buf *text,
+				    size_t max, struct buf *out, struct refusal *r)
+{
+	struct files_request q = { .op = FILES_PUT,
+				   .flags = O_RDWR | O_NONBLOCK,
+				   .pos = FILES_POS_CURRENT,
+				   .size = (uint32_t)MIN(max, (size_t)FILES_DATA_MAX),
+				   .data = { (const char *)text->data, text->len } };
+	struct mount_file *f;
+
+	PRE(max && !out->len);
+	f = open_file(m, q, path, out, r);
+	if (!f || f->fd >= 0 || out->len)
+		return f;
+	/* An older broker has closed the file without reading it. */
+	mount_file_close(f);
+	f = mount_file_open(m, (int)q.flags, r, "%s", path);
+	if (!f || mount_file_write(f, text->data, text->len, MOUNT_POS_CURRENT, r) >= 0)
+		return f;
+	mount_file_close(f);
+	return NULL;
 }
 
 /* Returns the response's value, or a negative errno. */
@@ -405,7 +458,8 @@ void mount_file_close(struct mount_file *f)
 {
 	if (!f)
 		return;
-	call_file(f, (struct files_request){ .op = FILES_CLOSE }, NULL, NULL);
+	if (f->fd >= 0)
+		call_file(f, (struct files_request){ .op = FILES_CLOSE }, NULL, NULL);
 	shares_give_back(f->mount->files, f->uid, f->uid != 0);
 	buf_fini(&f->state);
 	free(f);
@@ -466,7 +520,7 @@ struct mount_file *mount_join_open(const struct mount *m, const char *group, str
 	char name[FILES_PATH_LEN];
 
 	snprintf(name, sizeof(name), "groups/%s/join", group);
-	return open_file(m, open_join, name, r);
+	return open_file(m, open_join, name, NULL, r);
 }
 
 void mount_join_save(struct mount_file *f)

@@ -28,7 +28,13 @@ struct mount_pool {
 		const struct user *user;
 	} idle[MOUNT_IDLE_MAX]; /* the most recently used one is last */
 	unsigned cnt;
+	_Atomic int64_t failed_ms; /* when a shortcut last failed to connect */
 };
+
+/* Returns an idle connection of the user that has not ended, or -1. */
+int mount_pool_take(struct mount_pool *p, const struct user *user);
+/* Takes a connection without a pending request. A full pool closes its oldest one. */
+void mount_pool_put(struct mount_pool *p, const struct user *user, int fd);
 
 /* Must not be copied. */
 struct mount {
@@ -39,6 +45,8 @@ struct mount {
 	/* Private; for the socket. */
 	uint32_t umask, process;
 	struct mount_pool *pool, own_pool;
+	/* Private; a mount and its shortcut point to each other. */
+	const struct mount *shortcut, *fallback;
 };
 
 /* The directory and the broker need not exist yet. Returns false and sets errno if the path is too
@@ -49,6 +57,12 @@ bool mount_init_socket(struct mount *m, const char *path);
 /* The same for a path that is a socket, a data directory with a socket, or else a mount point.
  * Fails with the reason in *r, as for a data directory without a socket. */
 bool mount_init_any(struct mount *m, const char *path, struct refusal *r);
+/* Gives a mount a *shortcut*, which reaches the same files through the socket that cluster/socket
+ * names. A call by path then takes one round trip instead of several FUSE requests. If the socket
+ * cannot be used, as from another container, the shortcut uses the mount. m borrows *ret. */
+bool mount_init_shortcut(struct mount *m, struct mount *ret);
+/* Returns the shortcut, or m if it has none. The caller must reopen a file that has ended. */
+const struct mount *mount_shortcut(const struct mount *m);
 /* Connects to the broker's socket. On a mount, cluster/socket names it. Returns a blocking
  * descriptor or a negative errno, and stores the ID for the hello. */
 int mount_connect(const struct mount *m, uint64_t *ret_socket_id);
@@ -110,6 +124,11 @@ struct mount_file;
 /* Returns NULL with the error in *r. */
 struct mount_file *mount_file_open(const struct mount *m, int flags, struct refusal *r,
 				   const char *path, ...) PRINTF_LIKE(4, 5);
+/* Opens a file without blocking reads, and writes a request. Through the socket, the same round
+ * trip appends up to max bytes of the result to out, which must be empty. If those are whole lines,
+ * the file can then only be closed. */
+struct mount_file *mount_file_query(const struct mount *m, const char *path, const struct buf *text,
+				    size_t max, struct buf *out, struct refusal *r);
 /* Accepts NULL. */
 void mount_file_close(struct mount_file *f);
 /* Appends up to max bytes to out, and returns their number. Leaves *r unchanged for EAGAIN and

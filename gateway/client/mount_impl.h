@@ -21,13 +21,15 @@ struct mount_file {
 
 struct mount_call {
 	const struct mount *mount;
-	struct mount_file *file; /* for FILES_OPEN and the requests without a path */
+	struct mount_file *file; /* for FILES_OPEN, a query and the requests without a path */
 	const char *path;
 	struct files_request q; /* without a path; its data may have any length */
 	struct buf *out;	/* the response's data is appended to it */
 	uint64_t value;
+	uint32_t mode;
 	int64_t begin_ms;
 	bool is_unreachable; /* no broker accepted a connection, so the request was not sent */
+	bool needs_fallback; /* the request was not sent, because a shortcut could not connect */
 	char message[sizeof((struct refusal){ 0 }.detail)]; /* empty if there is none */
 };
 
@@ -39,6 +41,8 @@ void mount_kernel_find_message(struct mount_call *c, int err);
 /* Whether the mount point is an ordinary directory at the moment. */
 bool mount_kernel_is_bare(const struct mount *m);
 bool mount_kernel_answers(const struct mount *m, struct refusal *r);
+/* Like mount_connect(), for a shortcut. */
+int mount_connect_shortcut(const struct mount *m, uint64_t *ret_socket_id);
 /* Makes the connection readable when the file is. */
 void mount_socket_wait(struct mount_file *f);
 

@@ -216,6 +216,10 @@ static int open_and_use(struct mount_call *c, const char *full)
 	do
 		r = c->q.op == FILES_PUT ? write_some(c, fd) : read_some(c, fd, READ_BYTES);
 	while (!r && c->q.op == FILES_GET && c->value);
+	if (!r && files_is_query(&c->q)) {
+		c->file->fd = fd;
+		return 0;
+	}
 	closed = result(close(fd));
 	return r || c->q.op == FILES_GET ? r : closed;
 }

@@ -11,6 +11,7 @@
 #include <errno.h>
 #include <poll.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -18,6 +19,8 @@
 /* How often a call by path is tried if its connection ends. Each further try needs another broker
  * process to end. */
 #define TRIES_MAX 4U
+/* After a shortcut has failed to connect, it opens no connection for this long. */
+#define SHORTCUT_PAUSE_MS 1000
 
 /* ---- Frames ---- */
 
@@ -54,6 +57,8 @@ static int receive_frame(int fd, struct buf *body)
 	int32_t len;
 
 	buf_reset(body);
+	/* A thread that sleeps in recv() is also woken when the broker reads the request. */
+	poll(&(struct pollfd){ .fd = fd, .events = POLLIN }, 1, -1);
 	if (!receive_all(fd, prefix, sizeof(prefix)))
 		return -ECONNABORTED;
 	len = socket_frame_len(prefix);
@@ -74,9 +79,11 @@ static void set_message(struct mount_call *c, struct word w)
 
 /* Waits for the welcome, so that no request has an unknown outcome if the broker drops the
  * connection at once. */
-static int greet(struct mount_call *c, const struct mount_file *f)
+static int greet(struct mount_call *c, const struct mount_file *f, uint64_t socket_id)
 {
-	struct socket_hello hello = { .service = SOCKET_FILES, .has_user = f->user };
+	struct socket_hello hello = { .service = SOCKET_FILES,
+				      .socket_id = socket_id,
+				      .has_user = f->user };
 	struct word message = { 0 };
 	struct buf frame = { 0 };
 	int r;
@@ -110,10 +117,19 @@ static int take_idle(struct mount_pool *p, const struct user *user)
 	return fd;
 }
 
-/* Returns a connection without an open file to the pool. */
-static void put_idle(struct mount_file *f)
+int mount_pool_take(struct mount_pool *p, const struct user *user)
 {
-	struct mount_pool *p = f->mount->pool;
+	int fd;
+
+	/* An idle connection is readable only if it has ended. */
+	while ((fd = take_idle(p, user)) >= 0 &&
+	       poll(&(struct pollfd){ .fd = fd, .events = POLLIN }, 1, 0))
+		close(fd);
+	return fd;
+}
+
+void mount_pool_put(struct mount_pool *p, const struct user *user, int fd)
+{
 	int oldest = -1;
 
 	pthread_mutex_lock(&p->lock);
@@ -121,10 +137,9 @@ static void put_idle(struct mount_file *f)
 		oldest = p->idle[0].fd;
 		memmove(&p->idle[0], &p->idle[1], --p->cnt * sizeof(*p->idle));
 	}
-	p->idle[p->cnt].fd = f->fd;
-	p->idle[p->cnt++].user = f->user;
+	p->idle[p->cnt].fd = fd;
+	p->idle[p->cnt++].user = user;
 	pthread_mutex_unlock(&p->lock);
-	f->fd = -1;
 	if (oldest >= 0)
 		close(oldest);
 }
@@ -139,6 +154,7 @@ static void disconnect(struct mount_file *f)
 
 static int get_connection(struct mount_call *c, struct mount_file *f)
 {
+	const struct mount *m = c->mount;
 	uint64_t socket_id;
 	int r;
 
@@ -147,17 +163,18 @@ static int get_connection(struct mount_call *c, struct mount_file *f)
 		disconnect(f);
 	else
 		f->user = user_named();
-	/* An idle connection is readable only if it has ended. */
-	while ((f->fd = take_idle(c->mount->pool, f->user)) >= 0) {
-		if (!poll(&(struct pollfd){ .fd = f->fd, .events = POLLIN }, 1, 0))
-			return 0;
-		disconnect(f);
-	}
-	r = mount_connect(c->mount, &socket_id);
+	f->fd = mount_pool_take(m->pool, f->user);
+	if (f->fd >= 0)
+		return 0;
+	if (m->fallback && llabs(c->begin_ms - m->pool->failed_ms) < SHORTCUT_PAUSE_MS)
+		return -EAGAIN;
+	r = m->fallback ? mount_connect_shortcut(m, &socket_id) : mount_connect(m, &socket_id);
 	if (r >= 0) {
 		f->fd = r;
-		r = greet(c, f);
+		r = greet(c, f, socket_id);
 	}
+	if (r && m->fallback)
+		m->pool->failed_ms = c->begin_ms;
 	if (r && f->fd >= 0)
 		disconnect(f);
 	c->is_unreachable = r && !*c->message && r != -EMFILE && r != -ENFILE && r != -ENOMEM;
@@ -198,6 +215,7 @@ static int exchange(struct mount_call *c, struct mount_file *f, struct files_req
 	} else {
 		r = a.err;
 		c->value = q.op == FILES_READ ? a.data.len : a.value;
+		c->mode = a.mode;
 		if (r)
 			set_message(c, a.message);
 		if (c->out)
@@ -281,7 +299,8 @@ static void release(struct mount_file *f)
 	if (f->is_broken)
 		disconnect(f);
 	else
-		put_idle(f);
+		mount_pool_put(f->mount->pool, f->user, f->fd);
+	f->fd = -1;
 }
 
 static int call_path(struct mount_call *c)
@@ -296,12 +315,13 @@ static int call_path(struct mount_call *c)
 		int r = get_connection(c, f);
 		bool may_repeat = r == -ENOTCONN;
 
+		c->needs_fallback = r && c->mount->fallback;
 		f->is_broken = false;
 		if (!r) {
 			r = try_path(c, f);
 			may_repeat =
 				r && f->is_broken && (r == -ENOTCONN || !files_is_change(&c->q));
-			if (r || !c->file)
+			if (r || !c->file || (files_is_query(&c->q) && c->mode != FILES_STILL_OPEN))
 				release(f);
 		}
 		if (!may_repeat || tries == TRIES_MAX)

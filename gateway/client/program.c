@@ -220,10 +220,11 @@ bool program_parse(const struct program *p, int argc, char **argv, struct progra
 
 static bool init_mount(const struct program_options *o, struct mount *ret)
 {
+	static struct mount shortcut; /* a process serves one mount */
 	char path[PATH_MAX];
 
 	if (o->mount)
-		return mount_init(ret, o->mount);
+		return mount_init(ret, o->mount) && mount_init_shortcut(ret, &shortcut);
 	/* A truncated path is too long for mount_init_socket() as well. */
 	if (o->data)
 		snprintf(path, sizeof(path), "%s/" SOCKET_NAME, o->data);

@@ -382,10 +382,9 @@ bool user_enter(const struct user *u)
 	bool is_other = u->uid != geteuid() || !geteuid();
 
 	entered_uid = u->uid;
-	if (u->is_named) {
-		entered = u;
+	entered = u;
+	if (u->is_named)
 		return true;
-	}
 	if (is_other && syscall(SYS_setgroups, u->group_cnt, u->groups))
 		return false;
 	syscall(SYS_setfsgid, u->gid);

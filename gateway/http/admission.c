@@ -64,7 +64,7 @@ void admission_free(struct admission *a)
 }
 
 /* A read that is admitted although the budget is overdrawn waits in the broker until that is paid
- * for. Reads come in batches, so they can afford to look for a new quota each time. */
+ * for. A read therefore looks for a new quota each time. */
 static unsigned keys_of(struct admission *a, const struct mount *m, uint32_t uid, bool reads)
 {
 	_Atomic uint64_t *slot = &a->known[uid % ARRAY_CNT(a->known)];
@@ -72,7 +72,7 @@ static unsigned keys_of(struct admission *a, const struct mount *m, uint32_t uid
 	uint64_t entry = atomic_load_explicit(slot, memory_order_relaxed);
 
 	if ((entry & ~KEYS_MASK) != tag || (reads && !(entry >> QUOTA_CONSUME & 1))) {
-		entry = tag | (usage_keys(m) & CHECKED_KEYS);
+		entry = tag | (usage_keys(reads ? mount_shortcut(m) : m) & CHECKED_KEYS);
 		atomic_store_explicit(slot, entry, memory_order_relaxed);
 	}
 	return entry & KEYS_MASK;

@@ -11,11 +11,12 @@
 #include "base/name.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 
 /* The most bytes of records in one response, except that the first record is always returned. */
 #define RECEIVE_BYTES ((size_t)256 * KIB)
+/* Each further try of a request needs another broker process to end. */
+#define RECEIVE_TRIES_MAX 16U
 
 /* Appends a string that becomes part of a line in a control file. A text such as a stack trace
  * gets spaces instead of its control characters. */
@@ -157,22 +158,38 @@ static bool take_records(struct request *q, struct feed *f, int64_t deadline_ms,
 	return true;
 }
 
+/* Opens `receive` again if the broker process is replaced. Records of an incomplete response are
+ * redelivered when their leases expire. */
+static bool receive(struct request *q, const struct buf *options, int64_t deadline_ms,
+		    struct buf *out)
+{
+	const struct mount *m = mount_shortcut(&q->http->mount);
+	char path[GROUP_NAME_MAX + 32];
+
+	snprintf(path, sizeof(path), "groups/%s/receive", q->name);
+	for (unsigned tries = 1;; tries++) {
+		struct feed f = { 0 };
+		bool good, has_ended;
+
+		f.file = mount_file_query(m, path, options, RECEIVE_BYTES, &f.buf, &q->refusal);
+		good = f.file && take_records(q, &f, deadline_ms, out);
+		has_ended = !good && (q->refusal.err == ENOTCONN || q->refusal.err == ECONNABORTED);
+		feed_close(&f);
+		if (!has_ended || tries == RECEIVE_TRIES_MAX)
+			return good;
+		q->refusal = (struct refusal){ 0 };
+		buf_reset(out);
+	}
+}
+
 bool call_queue_receive(struct request *q, struct answer *a)
 {
 	uint64_t timeout_ms = HTTP_WAIT_DEFAULT_MS;
-	char path[GROUP_NAME_MAX + 32];
 	struct buf options = { 0 };
-	struct feed f = { 0 };
-	bool good;
+	bool good = request_flag(q, "decode", &q->is_decoded) &&
+		    parse_receive(q, &options, &timeout_ms) &&
+		    receive(q, &options, wait_now_ms() + (int64_t)timeout_ms, &a->body);
 
-	snprintf(path, sizeof(path), "groups/%s/receive", q->name);
-	good = request_flag(q, "decode", &q->is_decoded) &&
-	       parse_receive(q, &options, &timeout_ms) &&
-	       feed_open_path(&f, &q->http->mount, O_RDWR, path, &q->refusal) &&
-	       mount_file_write(f.file, options.data, options.len, MOUNT_POS_CURRENT,
-				&q->refusal) >= 0 &&
-	       take_records(q, &f, wait_now_ms() + (int64_t)timeout_ms, &a->body);
-	feed_close(&f);
 	buf_fini(&options);
 	return good;
 }
@@ -245,8 +262,8 @@ static bool parse_acks(struct request *q, struct buf *lines)
 bool call_queue_ack(struct request *q, struct answer *a)
 {
 	struct buf lines = { 0 };
-	bool good = parse_acks(q, &lines) &&
-		    mount_write(&q->http->mount, &lines, &q->refusal, "groups/%s/ack", q->name);
+	bool good = parse_acks(q, &lines) && mount_write(mount_shortcut(&q->http->mount), &lines,
+							 &q->refusal, "groups/%s/ack", q->name);
 
 	/* A rejection takes effect before its dead letter is stored, which can still fail. */
 	if (!good && lines.len && memmem(lines.data, lines.len, "reject ", strlen("reject ")) &&

@@ -16,22 +16,34 @@ struct route {
 	char path[PATH_MAX];  /* "": unknown */
 	uint64_t socket_id;
 	atomic_int last_err;
+	struct mount_pool pool;
 };
 
 struct route *route_new(void)
 {
 	struct route *r = calloc(1, sizeof(*r));
 
-	if (r)
+	if (r) {
 		pthread_mutex_init(&r->lock, NULL);
+		pthread_mutex_init(&r->pool.lock, NULL);
+	}
 	return r;
 }
 
 void route_free(struct route *r)
 {
-	if (r)
-		pthread_mutex_destroy(&r->lock);
+	if (!r)
+		return;
+	for (unsigned i = 0; i < r->pool.cnt; i++)
+		close(r->pool.idle[i].fd);
+	pthread_mutex_destroy(&r->pool.lock);
+	pthread_mutex_destroy(&r->lock);
 	free(r);
+}
+
+struct mount_pool *route_pool(struct route *r)
+{
+	return &r->pool;
 }
 
 static int connect_to(const struct kafka *k, const char *path)

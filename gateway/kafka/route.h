@@ -21,6 +21,8 @@ struct dial {
 struct route *route_new(void);
 /* Accepts NULL. */
 void route_free(struct route *r);
+/* The idle connections for the gateway's own requests. */
+struct mount_pool *route_pool(struct route *r);
 
 /* These two return a non-blocking descriptor or a negative errno. -EAGAIN means that the socket's
  * backlog is full. */

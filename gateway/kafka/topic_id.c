@@ -183,8 +183,9 @@ static bool wait_for(const struct kafka *k, int fd, short events, int timeout_ms
 	return !wait[0].revents;
 }
 
-/* Collects the welcome and the response in `got`, or as much as arrives before the end. */
-static void exchange(const struct kafka *k, int fd, const struct buf *request, struct frames *got)
+/* Collects frame_cnt frames in `got`, or as many as arrive before the end. */
+static void exchange(const struct kafka *k, int fd, const struct buf *request, size_t frame_cnt,
+		     struct frames *got)
 {
 	struct splitter in = { 0 };
 	uint8_t scratch[4096];
@@ -198,7 +199,7 @@ static void exchange(const struct kafka *k, int fd, const struct buf *request, s
 		else if (!len || errno != EAGAIN || !wait_for(k, fd, POLLOUT, -1))
 			break;
 	}
-	while (got->cnt < 2 && wait_for(k, fd, POLLIN, -1)) {
+	while (got->cnt < frame_cnt && wait_for(k, fd, POLLIN, -1)) {
 		int cnt = splitter_room(&in, (struct iovec){ scratch, sizeof(scratch) }, room);
 
 		len = cnt < 0 ? 0 : readv(fd, room, cnt);
@@ -208,6 +209,40 @@ static void exchange(const struct kafka *k, int fd, const struct buf *request, s
 			break;
 	}
 	splitter_fini(&in);
+}
+
+static bool is_response(const struct frame *f)
+{
+	return f && frame_declared(f) >= 0;
+}
+
+static void release(const struct client *c, int fd, bool is_reusable)
+{
+	if (is_reusable)
+		mount_pool_put(route_pool(c->kafka->route), c->user, fd);
+	else
+		close(fd);
+}
+
+/* Asks on an idle connection of the same user. Its hello may name another listener, so the
+ * addresses in the response are not for this client. Returns the response, or NULL. */
+static struct frame *ask_pooled(const struct client *c, const struct buf *request)
+{
+	int fd = mount_pool_take(route_pool(c->kafka->route), c->user);
+	struct frame *response;
+	struct frames got;
+
+	if (fd < 0)
+		return NULL;
+	frames_init(&got);
+	exchange(c->kafka, fd, request, 1, &got);
+	response = frames_take(&got);
+	release(c, fd, is_response(response) && !got.cnt);
+	frames_clear(&got);
+	if (is_response(response))
+		return response;
+	frame_free(response);
+	return NULL;
 }
 
 /* Returns the response, or NULL. Sets *ret_again if another attempt may succeed. */
@@ -224,10 +259,11 @@ static struct frame *ask(const struct client *c, struct dial *d, const struct bu
 		return NULL;
 	frames_init(&got);
 	if (!route_greet(c, d, fd, true))
-		exchange(c->kafka, fd, request, &got);
-	close(fd);
+		exchange(c->kafka, fd, request, 2, &got);
 	welcome = frames_take(&got);
 	response = frames_take(&got);
+	/* An idle tunnel would keep the mount busy. */
+	release(c, fd, is_response(response) && !got.cnt && !d->is_tunnel);
 	frames_clear(&got);
 	if (welcome && frame_declared(welcome) >= 0 &&
 	    socket_get_welcome(frame_body(welcome).text, frame_body(welcome).len, &message)) {
@@ -269,7 +305,7 @@ bool topic_refs_resolve(const struct client *c, struct buf *refs, enum topic_ord
 	if (!refs->len || buf_err(refs))
 		return !buf_err(refs);
 	put_request(refs, by, &request);
-	response = broker_ask(c, &request);
+	response = buf_err(&request) ? NULL : ask_pooled(c, &request) ?: broker_ask(c, &request);
 	good = response && take_response(frame_body(response), refs, by);
 	frame_free(response);
 	buf_fini(&request);

@@ -143,26 +143,29 @@ static void fail(const struct source *s, int err)
 			p->error = error;
 }
 
-static void read_topic(struct exchange *x, const struct source *s)
+/* Returns 0, or a negative errno if it has no records. */
+static int read_topic(struct exchange *x, const struct source *s)
 {
 	size_t idx = x->frames.len / sizeof(struct share_frame);
 	int r = read_frames(x, s->topic->receive);
 
 	take_frames(x, s, idx);
 	if (r && x->frames.len == idx * sizeof(struct share_frame))
-		fail(s, -r);
-	else if (r)
+		return r;
+	if (r)
 		session_close_topic(s->topic);
+	return 0;
 }
 
 /* Tells `receive` what to lease, which also checks the permissions again. Closes the file if no
- * partition of the topic is fetched. */
-static void request_topic(const struct exchange *x, const struct source *s)
+ * partition of the topic is fetched. Returns 0 or a negative errno. */
+static int request_topic(const struct exchange *x, const struct source *s)
 {
 	struct session_topic *t = s->topic;
 	struct refusal r = { 0 };
 	struct buf line = { 0 };
 	unsigned cnt = 0;
+	int err = 0;
 
 	buf_printf(&line, "topic=%s format=batch holder=%s records=%d bytes=%d lease.ms=%d",
 		   t->ref.name, t->holder, x->max_records, MAX(x->max_bytes, 1), x->lease_ms);
@@ -171,28 +174,46 @@ static void request_topic(const struct exchange *x, const struct source *s)
 			buf_printf(&line, "%s%d", cnt++ ? "," : " partitions=", p->key.number);
 	buf_put_u8(&line, '\n');
 	if (cnt && !t->receive)
-		t->receive = mount_file_open(&client_of(x->q)->kafka->mount, O_RDWR | O_NONBLOCK,
-					     &r, "groups/%s/receive", x->session->group);
+		t->receive = mount_file_open(mount_shortcut(&client_of(x->q)->kafka->mount),
+					     O_RDWR | O_NONBLOCK, &r, "groups/%s/receive",
+					     x->session->group);
 	if (!cnt)
 		session_close_topic(t);
 	else if (!t->receive || buf_err(&line) ||
 		 mount_file_write(t->receive, line.data, line.len, MOUNT_POS_CURRENT, &r) < 0)
-		fail(s, r.err);
+		err = r.err ? -r.err : -ENOTCONN;
 	buf_fini(&line);
+	return err;
 }
 
-/* Reads the topic's records within the memory budget. is_requested: `receive` has the limits. */
-static void lease_topic(struct exchange *x, const struct source *s, bool is_requested)
+static int try_lease(struct exchange *x, const struct source *s, bool is_requested)
+{
+	int r = is_requested ? 0 : request_topic(x, s);
+
+	return r || !s->topic->receive ? r : read_topic(x, s);
+}
+
+/* Reads the topic's records within the memory budget. is_waiting: `receive` has the limits. */
+static void lease_topic(struct exchange *x, const struct source *s, bool is_waiting)
 {
 	const struct client *c = client_of(x->q);
 	int32_t bytes = budget_take(c->kafka->budget, client_uid(c), x->max_bytes);
+	bool is_requested = is_waiting && bytes == x->max_bytes;
+	int r;
 
-	is_requested = is_requested && bytes == x->max_bytes;
 	x->max_bytes = bytes;
-	if (!is_requested)
-		request_topic(x, s);
-	if (s->topic->receive)
-		read_topic(x, s);
+	r = try_lease(x, s, is_requested);
+	/* The leases belong to the holder, so they outlive a file that has ended with the broker.
+	 */
+	if (r && s->topic->receive && mount_file_has_ended(s->topic->receive)) {
+		session_close_topic(s->topic);
+		/* A fetch that has waited must not reopen it, because the name may have a new ID.
+		 */
+		r = is_waiting ? 0 : try_lease(x, s, false);
+		x->wait_ms = is_waiting ? 0 : x->wait_ms;
+	}
+	if (r)
+		fail(s, -r);
 	budget_charge(c->kafka->budget, client_uid(c), (size_t)bytes, 0);
 }
 
