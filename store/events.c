@@ -70,3 +70,23 @@ int store_submit(struct store *s, struct disk_req *req, void *ctx)
 		s->reqs_under_way++;
 	return err;
 }
+
+struct disk_req *store_reap(struct store *s)
+{
+	struct disk_req *req = disk_reap(s->disk);
+
+	while (req && req->owner != STORE_OWNER)
+		req = disk_reap(s->disk);
+	s->reqs_under_way -= req != NULL;
+	return req;
+}
+
+struct disk_req *store_reap_wait(struct store *s)
+{
+	struct disk_req *req;
+
+	PRE(s->reqs_under_way);
+	while (!(req = store_reap(s)))
+		disk_wait(s->disk);
+	return req;
+}

@@ -360,12 +360,12 @@ static int first_meta(void *ctx, const char *name)
 	return 0;
 }
 
-static int id_of_segments(struct store *s, const char *dir, uint8_t ret[16], uint32_t *partition)
+static int id_of_segments(struct disk *d, const char *dir, uint8_t ret[16], uint32_t *partition)
 {
 	char first[32] = "", path[SEGMENT_PATH_MAX];
 	uint8_t head[FORMAT_HEAD_LEN];
 	struct segment_head h;
-	int fd, close_err, err = disk_list(s->disk, dir, first_meta, first);
+	int fd, close_err, err = disk_list(d, dir, first_meta, first);
 
 	/* What is no directory, or a link to none, is nobody's. */
 	if (err)
@@ -373,17 +373,17 @@ static int id_of_segments(struct store *s, const char *dir, uint8_t ret[16], uin
 	if (!*first)
 		return -ENOENT;
 	snprintf(path, sizeof(path), "%s/%s", dir, first);
-	err = disk_open(s->disk, path, DISK_RDONLY, &fd);
+	err = disk_open(d, path, DISK_RDONLY, &fd);
 	if (err)
 		return store_is_missing(err) ? -ENOENT : err;
-	err = disk_read_full(s->disk, fd, head, sizeof(head), 0);
+	err = disk_read_full(d, fd, head, sizeof(head), 0);
 	if (!err)
 		err = format_get_head(head, sizeof(head), &h);
 	if (!err) {
 		memcpy(ret, h.topic_id, 16);
 		*partition = h.partition;
 	}
-	close_err = disk_close(s->disk, fd);
+	close_err = disk_close(d, fd);
 	if (err == -EBADMSG || err == -EPROTONOSUPPORT)
 		return -ENOENT;
 	return err ? err : close_err;
@@ -398,15 +398,20 @@ int store_get_partition_id(struct store *s, const char *dir, uint8_t ret[16])
 
 int store_get_owner(struct store *s, const char *dir, uint8_t ret[16], uint32_t *partition)
 {
+	return files_get_owner(s->disk, dir, ret, partition);
+}
+
+int files_get_owner(struct disk *d, const char *dir, uint8_t ret[16], uint32_t *partition)
+{
 	char path[SEGMENT_PATH_MAX];
 	struct buf b;
-	int err = id_of_segments(s, dir, ret, partition);
+	int err = id_of_segments(d, dir, ret, partition);
 
 	if (err != -ENOENT)
 		return err;
 	buf_init(&b);
 	partition_id_path(dir, path);
-	err = store_read_file(s, path, &b);
+	err = files_read(d, path, &b);
 	/* What the device does not give is damage as any other. */
 	if (store_is_missing(err) || err == -ENOTDIR || err == -EIO ||
 	    (!err && texts_get_partition((const char *)b.data, b.len, ret)))

@@ -32,10 +32,11 @@ store_SRC := allocation.c backlog.c checkpoint.c cleaning.c copy.c delete.c eras
 	files.c journal.c journaling.c kept.c opening.c packing.c part_table.c placeholder.c \
 	plog_copy.c plog_epoch.c plog_repair.c plog_truncate.c recovery.c recovery_debts.c \
 	repair.c repair_schedule.c retention.c saving.c scrubbing.c sequences.c sequences_job.c \
-	sequences_log.c settle.c snapshot.c stall.c store.c sync.c texts.c unopened.c upkeep.c
+	sequences_log.c settle.c snapshot.c stall.c store.c sync.c texts.c unopened.c upkeep.c \
+	descriptors.c recovery_dirs.c
 store_USES := record store/disk store/log store/replica
 store_TESTS := test_checkpoint.c test_clean.c test_clean_damage.c test_cleaning.c \
-	test_copy.c test_cut.c test_debt.c test_helpers.c test_index.c test_journal.c \
+	test_copy.c test_cut.c test_debt.c test_helpers.c test_index.c test_journal.c test_many.c \
 	test_marker.c test_opening.c test_owed.c test_pack.c test_plog.c test_plog_compressed.c \
 	test_plog_damage.c test_plog_time.c test_retention.c test_scrub.c test_sequences.c \
 	test_sequences_log.c test_skips.c test_store.c test_store_end.c test_unopened.c

@@ -47,6 +47,7 @@ int store_part_get(struct store *s, const uint8_t topic_id[16], uint32_t partiti
 	list_init(&p->ring_link);
 	list_init(&p->dirty_link);
 	list_init(&p->unsynced_link);
+	list_init(&p->written_link);
 	list_init(&p->raise_link);
 	list_init(&p->sequences_link);
 	list_init(&p->opening_link);
@@ -63,6 +64,11 @@ void store_part_unlink(struct store *s, struct part *part)
 	hash_table_remove(&s->table, &part->by_id);
 	if (s->retention.next == &part->all)
 		s->retention.next = part->all.next;
+	if (s->descriptors.idle_next == &part->all)
+		s->descriptors.idle_next = part->all.next;
+	if (s->descriptors.search_next == &part->all)
+		s->descriptors.search_next = part->all.next;
+	list_remove(&part->written_link);
 	list_remove(&part->all);
 	s->part_cnt--;
 	s->unmade_cnt -= part->unmade;

@@ -359,6 +359,7 @@ static int put_back_entry(void *ctx, const struct journal_entry *e)
 
 	if (err)
 		return err;
+	part->is_replayed |= e->kind == JOURNAL_BYTES;
 	if (pb->second) {
 		if (e->kind != JOURNAL_BYTES || e->segment_base < part->raise_offset)
 			return 0;
@@ -369,43 +370,6 @@ static int put_back_entry(void *ctx, const struct journal_entry *e)
 	else if (e->kind == JOURNAL_POINT)
 		part->target = e->point;
 	return 0;
-}
-
-/* An operator's copy of a directory has the same ID. The topics' names are not known yet, so the
- * journal is replayed into every directory with that ID. */
-static int add_recover_dir(struct part *part, const char *name)
-{
-	size_t len = 0, name_len = strlen(name) + 1;
-	char *dirs;
-
-	while (part->recover_dir && part->recover_dir[len])
-		len += strlen(part->recover_dir + len) + 1;
-	dirs = realloc(part->recover_dir, len + name_len + 1);
-	if (!dirs)
-		return -ENOMEM;
-	memcpy(dirs + len, name, name_len);
-	dirs[len + name_len] = '\0';
-	part->recover_dir = dirs;
-	return 0;
-}
-
-static int find_dir(void *ctx, const char *name)
-{
-	struct store *s = ctx;
-	struct part *part;
-	uint32_t partition;
-	uint8_t id[16];
-	int err;
-
-	if (!store_is_partition_dir(name, &partition))
-		return 0;
-	err = store_get_partition_id(s, name, id);
-	if (err == -ENOENT || err == -ENOTDIR)
-		return 0;
-	if (err)
-		return err;
-	part = store_part_find(s, id, partition);
-	return part ? add_recover_dir(part, name) : 0;
 }
 
 /* The points of the ring become floors; the marks of the passes go. */
@@ -440,7 +404,7 @@ static int put_back_all(struct store *s, const uint8_t *ring, const struct journ
 	pb->rep = rep;
 	err = journal_scan(ring, h, put_back_entry, pb, &scan);
 	if (!err && scan.entries)
-		err = disk_list(s->disk, ".", find_dir, s);
+		err = store_find_recover_dirs(s);
 	pb->second = true;
 	if (!err)
 		err = journal_scan(ring, h, put_back_entry, pb, &scan);

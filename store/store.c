@@ -62,26 +62,6 @@ void store_fail(struct store *s, int err, const char *what, const char *name)
 	kept_forget(s);
 }
 
-struct disk_req *store_reap(struct store *s)
-{
-	struct disk_req *req = disk_reap(s->disk);
-
-	while (req && req->owner != STORE_OWNER)
-		req = disk_reap(s->disk);
-	s->reqs_under_way -= req != NULL;
-	return req;
-}
-
-struct disk_req *store_reap_wait(struct store *s)
-{
-	struct disk_req *req;
-
-	PRE(s->reqs_under_way);
-	while (!(req = store_reap(s)))
-		disk_wait(s->disk);
-	return req;
-}
-
 static struct store *store_new(struct disk *d, const struct store_config *config)
 {
 	struct store *s = calloc(1, sizeof(*s));
@@ -105,6 +85,7 @@ static struct store *store_new(struct disk *d, const struct store_config *config
 	list_init(&s->sequences.queue);
 	list_init(&s->dirty);
 	list_init(&s->unsynced);
+	list_init(&s->descriptors.written);
 	list_init(&s->owing);
 	list_init(&s->gone);
 	list_init(&s->asks);

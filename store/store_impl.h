@@ -77,12 +77,6 @@
 #define STORE_CLOCK_JUMP_MS 2000
 /* After a jump forward the clock counts for what expires when it has been steady for so long. */
 #define STORE_STEADY_MS (3600 * 1000LL)
-/* Descriptors that are closed at a time where all are taken. */
-#define STORE_RELIEVE 1024U
-/* And partitions that are synced for it, with everything waiting, where no other can be closed. */
-#define STORE_RELIEVE_SYNCS 16U
-/* With many partitions, the pause after a search that found few descriptors to close. */
-#define STORE_RELIEVE_SEARCH_MS 500
 /* Closed segments are read again from so long after a start on, when its logs are open; where there
  * is none, it is looked again after that time. */
 #define STORE_SCRUB_LOOK_MS 60000
@@ -130,6 +124,7 @@ struct part {
 	bool touched;		   /* appended to in this life */
 	bool unmade;		   /* open and empty; its directory comes with the first append */
 	bool deleted;		   /* in store->gone: freed when nothing is on its way */
+	bool is_replayed;	   /* the journal had bytes for it at startup */
 	char *recover_dir;	   /* owned; during replay only: names, ended by an empty one */
 	int debt_slot;		   /* of the life before, not opened since: the first; -1: none */
 	struct opening *opening;   /* owned; a helper thread recovers it; or NULL */
@@ -145,9 +140,9 @@ struct part {
 	bool has_unsynced_cut; /* the running sync makes a truncation durable */
 
 	bool syncing, sync_again;
-	bool is_relieved;      /* synced for lack of descriptors, and not appended to since */
-	struct list sync_link; /* in store->sync_queue while it waits for a free request, in
-				* ->sync_late while there is no room for a description */
+	bool closes_after_sync; /* because descriptors are scarce */
+	struct list sync_link;	/* in store->sync_queue while it waits for a free request, in
+				 * ->sync_late while there is no room for a description */
 	struct plog_point sync_target;
 	int64_t sync_base;	  /* segments below are done */
 	struct segment *sync_seg; /* referred to while its request is under way */
@@ -169,6 +164,7 @@ struct part {
 	int64_t unsynced_ms;   /* mono: since when; INT64_MIN: it is much */
 	int64_t unsynced_base; /* the segment that was appended to last */
 	uint64_t unsynced_bytes;
+	struct list written_link; /* in store->descriptors.written */
 
 	int64_t debt_since_ms;
 
@@ -350,6 +346,12 @@ struct store {
 	} retention;
 
 	struct {
+		struct list *idle_next, *search_next; /* in store.parts, or NULL */
+		struct list written; /* the parts whose files need a sync to close, oldest first */
+		unsigned early_cnt;  /* how many of them sync_early() still takes */
+	} descriptors;
+
+	struct {
 		bool is_wanted;
 		uint64_t seed, end_block; /* it is complete when this ring reaches this block */
 	} erasure;
@@ -372,7 +374,7 @@ struct store {
 	} steady;
 	struct list asks;   /* starts that are to be raised */
 	struct buf removed; /* what retention has deleted and not told yet */
-	int64_t retention_due_ms, space_due_ms, idle_due_ms, relieve_search_ms;
+	int64_t retention_due_ms, space_due_ms, idle_due_ms;
 	int64_t describe_due_ms; /* not before; 0 unless the last try met a full disk or table */
 	uint64_t space_bytes;	 /* appended since statfs was asked */
 	uint64_t space_left;	 /* what appends may still take before statfs is asked again */
@@ -484,6 +486,9 @@ MUST_CHECK int store_get_partition_id(struct store *s, const char *dir, uint8_t 
 /* Like store_get_partition_id(). If a segment names its partition, that replaces *partition. */
 MUST_CHECK int store_get_owner(struct store *s, const char *dir, uint8_t ret[16],
 			       uint32_t *partition);
+/* The same for helper threads. */
+MUST_CHECK int files_get_owner(struct disk *d, const char *dir, uint8_t ret[16],
+			       uint32_t *partition);
 
 /* recovery.c */
 MUST_CHECK int store_lock(struct store *s, struct store_open_report *rep);
@@ -515,6 +520,9 @@ bool kept_floor(const struct part *part, struct plog_point *floor);
 MUST_CHECK int kept_unsettle(struct plog *p, const struct checkpoint_entry *in_place, bool *ret);
 /* Syncs what logs have in the ring alone that this process has not opened. Blocking. */
 MUST_CHECK int kept_settle(struct store *s);
+
+/* recovery_dirs.c: sets recover_dir of the parts with is_replayed. Blocking. */
+MUST_CHECK int store_find_recover_dirs(struct store *s);
 
 /* recovery_debts.c */
 MUST_CHECK int store_open_debts(struct store *s, struct store_open_report *rep);
@@ -685,9 +693,12 @@ void retention_done(struct store *s, struct part *part, uint64_t records, uint64
 void asks_step(struct store *s);
 void asks_free(struct store *s);
 
-/* upkeep.c */
+/* descriptors.c */
+void idle_tick(struct store *s);
 /* disk->relieve */
 bool store_relieve(void *ctx);
+
+/* upkeep.c */
 /* After an append of len bytes: the partition is synced in place one day, asked or not. */
 void sync_later(struct store *s, struct part *part, size_t len);
 /* Begins the syncs that are due by that. */

@@ -98,6 +98,9 @@ static void sync_done(struct store *s, struct part *part)
 			fsync_answer(s, part);
 		}
 	}
+	if (part->closes_after_sync)
+		plog_relieve(part->plog);
+	part->closes_after_sync = false;
 	if (part->raise == R_SYNC)
 		part->raise = R_SEQUENCES;
 	sequences_job_on_synced(s, part);
@@ -165,6 +168,7 @@ void sync_begin(struct store *s, struct part *part)
 		part->sync_again = true;
 		return;
 	}
+	list_remove(&part->written_link);
 	list_remove(&part->sync_link);
 	err = plog_point(part->plog, &part->sync_target);
 	if (describes_later(err)) {

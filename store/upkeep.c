@@ -107,75 +107,24 @@ int store_fsync(struct store *s, struct plog *p, int64_t now_ms, uint64_t token)
 	return -EINPROGRESS;
 }
 
-/*
- * Syncs what a partition has written, where it stands: only then may its descriptors go. 1: there
- * was something to sync.
- */
-static int sync_here(struct store *s, struct plog *p)
+/* Starts background syncs that free descriptors, if the process has run out of them. */
+static void sync_early(struct store *s)
 {
-	int err = 0, synced = 0;
+	struct list *written = &s->descriptors.written;
 
-	for (uint32_t i = 0; i < p->seg_cnt && !err; i++) {
-		struct segment *seg = p->segs[i];
+	while (s->descriptors.early_cnt && s->syncs < STORE_SYNCS_BACKGROUND && !s->failed) {
+		struct part *part;
 
-		if (seg->write_seq == seg->synced_seq)
-			continue;
-		/* A file that is not open was synced before it was closed. */
-		if (seg->meta_fd >= 0)
-			err = disk_fsync(s->disk, seg->meta_fd);
-		if (!err && seg->data_fd >= 0)
-			err = disk_fsync(s->disk, seg->data_fd);
-		if (!err)
-			segment_set_synced(seg, seg->write_seq);
-		synced = 1;
-	}
-	return err ? err : synced;
-}
-
-/* Where all descriptors are those of unsynced partitions, the oldest of these are synced now. */
-static unsigned relieve_unsynced(struct store *s, bool skips_relieved)
-{
-	unsigned cnt = 0, syncs = 0;
-
-	LIST_FOREACH(node, &s->unsynced) {
-		struct part *part = LIST_ENTRY(node, struct part, unsynced_link);
-		int err;
-
-		if (syncs == STORE_RELIEVE_SYNCS || s->failed)
-			break;
-		if ((skips_relieved && part->is_relieved) || part->syncing || !part->plog)
-			continue;
-		err = sync_here(s, part->plog);
-		if (err < 0) {
-			store_fail(s, err, "fsync", part->plog->dir);
-			break;
+		if (list_is_empty(written)) {
+			s->descriptors.early_cnt = 0;
+			return;
 		}
-		syncs += (unsigned)err;
-		cnt += plog_relieve(part->plog);
-		part->is_relieved = true;
+		part = LIST_ENTRY(written->next, struct part, written_link);
+		s->descriptors.early_cnt--;
+		list_remove(&part->written_link);
+		part->closes_after_sync = true;
+		sync_begin(s, part);
 	}
-	return cnt;
-}
-
-bool store_relieve(void *ctx)
-{
-	struct store *s = ctx;
-	/* A search visits every partition, so one that found little is not repeated at once. */
-	unsigned cnt = s->mono_ms < s->relieve_search_ms ? relieve_unsynced(s, true) : 0;
-
-	if (cnt)
-		return true;
-	LIST_FOREACH(node, &s->parts) {
-		struct part *part = LIST_ENTRY(node, struct part, all);
-
-		if (part->plog && cnt < STORE_RELIEVE)
-			cnt += plog_relieve(part->plog);
-	}
-	if (cnt < STORE_RELIEVE && s->part_cnt > STORE_RELIEVE)
-		s->relieve_search_ms = s->mono_ms + STORE_RELIEVE_SEARCH_MS;
-	if (!cnt)
-		cnt = relieve_unsynced(s, false);
-	return cnt > 0;
 }
 
 /* Each damaged place is told once, when it is met first. */
@@ -257,6 +206,7 @@ void store_on_disk(struct store *s, struct disk_req *req)
 		sync_on_disk(s, req->ctx);
 		ring_step(s);
 		sync_aged(s);
+		sync_early(s);
 	}
 	asks_step(s);
 	store_kick(s);
@@ -396,7 +346,8 @@ void sync_later(struct store *s, struct part *part, size_t len)
 		part->unsynced_base = base;
 		list_put(&s->unsynced, &part->unsynced_link);
 	}
-	part->is_relieved = false;
+	if (list_is_empty(&part->written_link))
+		list_put(&s->descriptors.written, &part->written_link);
 	part->unsynced_bytes += len;
 	if (base != part->unsynced_base)
 		part->unsynced_bytes += STORE_UNSYNCED_BYTES / 16;
@@ -455,17 +406,6 @@ static void watch_clock(struct store *s, int64_t now_ms, int64_t mono_ms)
 		LIST_ENTRY(node, struct part, unsynced_link)->unsynced_ms = mono_ms;
 }
 
-static void close_idle(struct store *s)
-{
-	s->idle_due_ms = s->mono_ms + STORE_IDLE_MS;
-	LIST_FOREACH(node, &s->parts) {
-		struct part *part = LIST_ENTRY(node, struct part, all);
-
-		if (part->plog && !part->syncing)
-			plog_close_idle(part->plog);
-	}
-}
-
 void store_tick(struct store *s, int64_t now_ms, int64_t mono_ms)
 {
 	s->disk->round++;
@@ -479,8 +419,7 @@ void store_tick(struct store *s, int64_t now_ms, int64_t mono_ms)
 	if (mono_ms >= s->space_due_ms)
 		space_refresh(s);
 	retention_tick(s);
-	if (mono_ms >= s->idle_due_ms)
-		close_idle(s);
+	idle_tick(s);
 	batch_cache_age(s->cache, mono_ms);
 	if (s->ckpt_wanted || (s->ckpt_due_ms && mono_ms >= s->ckpt_due_ms))
 		ckpt_begin(s);
@@ -492,6 +431,7 @@ void store_tick(struct store *s, int64_t now_ms, int64_t mono_ms)
 	asks_step(s);
 	ring_step(s);
 	sync_aged(s);
+	sync_early(s);
 	deletion_tick(s);
 	if (erasure_tick(s))
 		journal_kick(s);

@@ -256,6 +256,12 @@ int plog_flush_indexes(struct plog *p)
 	return r;
 }
 
+/* One read rebuilds such an index, so it is not worth two files. */
+static bool has_tiny_index(const struct segment *seg)
+{
+	return seg->index.cnt == 1 && seg->meta_len <= 4096;
+}
+
 unsigned plog_close_idle(struct plog *p)
 {
 	unsigned cnt = 0;
@@ -270,7 +276,7 @@ unsigned plog_close_idle(struct plog *p)
 		}
 		if (p->undo_owed && seg == plog_active(p))
 			continue;
-		if (seg->index.loaded && !segment_index_flush(seg))
+		if (seg->index.loaded && (has_tiny_index(seg) || !segment_index_flush(seg)))
 			segment_index_drop(seg);
 		free(seg->pack);
 		seg->pack = NULL;
