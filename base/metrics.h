@@ -6,6 +6,10 @@
 
 #include "base/buf.h"
 
+struct metrics_family {
+	const char *name, *type, *unit, *help;
+};
+
 /* Writes the TYPE, UNIT and HELP lines of a metric family. Pass "" if it has no unit. */
 void metrics_family(struct buf *out, const char *name, const char *type, const char *unit,
 		    const char *help);

@@ -12,17 +12,44 @@
 #include "fusefs/restart/relay.h"
 #include "fusefs/socket/service.h"
 
+#include <time.h>
+
 /* If other brokers do not respond for this long, they see a restart as they would see a crash. */
 #define HAND_OVER_MS 500
 /* A longer round is logged. */
 #define SLOW_US 100000
 /* A shorter round without a request is not counted, because the loop spins while it waits. */
 #define IDLE_US 100
+/* Reading the CPU time takes a system call, so a round may start from a reading of this age. */
+#define CPU_AGE_US 1000
+
+static int64_t thread_cpu_us(void)
+{
+	struct timespec ts;
+
+	clock_gettime(CLOCK_THREAD_CPUTIME_ID, &ts);
+	return ts.tv_sec * 1000000LL + ts.tv_nsec / 1000;
+}
 
 static void begin_timing(struct round *r)
 {
 	r->began = r->step_began = stopwatch_ticks();
 	r->longest = 0;
+	if (r->burst_us &&
+	    r->began - r->cpu_ticks > CPU_AGE_US * r->broker->host.parts->clock.per_us) {
+		r->cpu_us = thread_cpu_us();
+		r->cpu_ticks = r->began;
+	}
+}
+
+static void count_cpu(struct round *r, int64_t elapsed_us)
+{
+	int64_t *max_us = &r->broker->round_cpu_max_us, used_us;
+
+	if (!r->burst_us || elapsed_us <= *max_us)
+		return;
+	used_us = thread_cpu_us() - r->cpu_us;
+	*max_us = MAX(*max_us, MIN(used_us, elapsed_us));
 }
 
 static void end_step(struct round *r, const char *name)
@@ -43,6 +70,7 @@ static void end_timing(struct round *r, bool had_requests)
 	if (!per_us || (!had_requests && ticks < IDLE_US * per_us))
 		return;
 	histogram_put(&r->broker->rounds, (int64_t)(ticks / per_us));
+	count_cpu(r, (int64_t)(ticks / per_us));
 	if (ticks > SLOW_US * per_us)
 		LOG_AT(LOG_WARN, "broker", 0, "a round took %llu ms, of which %llu ms in %s",
 		       (unsigned long long)(ticks / per_us / 1000),

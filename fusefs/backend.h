@@ -158,6 +158,10 @@ struct backend {
 	/* The same two for cluster/stats. */
 	int (*stats_gather)(void *ctx, struct completion *token);
 	int (*stats_print)(void *ctx, struct buf *out);
+	/* Optional. If true, a reader calls metrics_prepare(), which returns -EINPROGRESS, and
+	 * takes BE_TEXT_METRICS when the token completes. */
+	bool (*metrics_are_sliced)(void *ctx);
+	int (*metrics_prepare)(void *ctx, struct completion *token);
 	/* For statfs. */
 	void (*space)(void *ctx, uint64_t *ret_total, uint64_t *ret_free);
 

@@ -627,8 +627,8 @@ bool fs_makes_sure(fuse_req_t req, const struct where *w);
 /* Like fs_makes_sure(), before a group's reader gets EAGAIN. It waits only for online partitions,
  * so that the reader can continue with those. */
 bool fs_awaits_topic(fuse_req_t req, const char *name);
-/* Whether the request is retried when the other brokers have reported their problems. */
-bool fs_awaits_brokers(fuse_req_t req, enum node_kind kind);
+/* Whether the request is retried when the text of `health`, `stats` or `metrics` is ready. */
+bool fs_awaits_text(fuse_req_t req, enum node_kind kind);
 void redo_on_done(struct fs *fs, struct parked *p);
 /* The same for a request that has waited for the limiter. */
 void redo_on_turn(struct fs *fs, struct parked *p, bool has_turn);

@@ -281,8 +281,8 @@ static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 		return;
 	}
 	/* The plain file is asked for its end when it is read. */
-	if (node_is_gathered(w.kind) ? fs_awaits_brokers(req, w.kind)
-				     : h->can_read && !h->view.is_plain && fs_makes_sure(req, &w)) {
+	if (fs_awaits_text(req, w.kind) ||
+	    (h->can_read && !h->view.is_plain && fs_makes_sure(req, &w))) {
 		handle_free(fs, h);
 		return;
 	}

@@ -6,6 +6,7 @@
  */
 #include "fusefs/backend_topics.h"
 #include "fusefs/fs.h"
+#include "fusefs/groups/member.h"
 #include "fusefs/restart/relay.h"
 
 #include <errno.h>
@@ -260,15 +261,22 @@ bool fs_makes_sure(fuse_req_t req, const struct where *w)
 	return has_ends(w, &topic) && awaits_barrier(req, topic, is_status(w->kind));
 }
 
-bool fs_awaits_brokers(fuse_req_t req, enum node_kind kind)
+bool fs_awaits_text(fuse_req_t req, enum node_kind kind)
 {
 	struct fs *fs = fs_of(req);
+	const struct backend *be = &fs->be;
+	int (*prepare)(void *ctx, struct completion *token) = NULL;
 
-	if (fs->is_sure || !fs->be.health_gather)
+	if (node_is_gathered(kind))
+		prepare = kind == NODE_STATS ? be->stats_gather : be->health_gather;
+	else if (kind == NODE_METRICS && be->metrics_are_sliced && be->metrics_are_sliced(be->ctx))
+		prepare = be->metrics_prepare;
+	if (fs->is_sure || !prepare)
 		return false;
+	/* The text includes the offsets that groups have committed. */
+	member_flush(fs);
 	fs->is_sure = true;
-	fs_redo_after(req, kind == NODE_STATS ? fs->be.stats_gather : fs->be.health_gather,
-		      fs->be.ctx);
+	fs_redo_after(req, prepare, be->ctx);
 	fs->is_sure = false;
 	return true;
 }

@@ -3,6 +3,7 @@
 #include "daemon/broker/control.h"
 #include "daemon/broker/follower.h"
 #include "daemon/broker/schemas.h"
+#include "daemon/broker/scrape.h"
 #include "daemon/cluster/cluster.h"
 #include "daemon/cluster/codec_queue.h"
 #include "daemon/cluster/wire.h"
@@ -342,6 +343,7 @@ void broker_backend(struct broker *b, struct backend *ret)
 				 .remote = cluster_remote,
 				 .broker_is_live = cluster_is_live };
 	broker_health_backend(b, ret);
+	scrape_backend(ret);
 	b->tables.topics = (struct topic_backend){ .ctx = b };
 	broker_topic_changes_backend(&b->tables.topics);
 	broker_topics_backend(&b->tables.topics);
@@ -657,7 +659,7 @@ int broker_start(struct broker *b, const struct broker_options *options, struct 
 	b->busiest.sampled_us = b->host.mono_us;
 	config_topic_defaults(&options->config, &b->topic_defaults);
 	r = counters_open(&b->counters, options->relay);
-	r = r ?: broker_health_init(b);
+	r = r ?: broker_health_init(b) ?: scrape_init(b);
 	b->reports = gateway_reports_new(&b->host, &b->streams, broker_text);
 	b->schemas = schemas_new(b);
 	b->host.tiering = tiering_new(&b->host);
@@ -703,6 +705,7 @@ void broker_fini(struct broker *b)
 	if (b->trims.next)
 		control_trims_free(b);
 	broker_health_fini(b);
+	scrape_fini(b);
 	trash_fini(&b->trash);
 	setting_log_fini(&b->setting_log);
 	counters_fini(&b->counters);

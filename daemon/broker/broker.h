@@ -75,6 +75,7 @@ struct broker {
 
 	/* The durations of the event loop's rounds. */
 	struct histogram rounds;
+	int64_t round_cpu_max_us;
 
 	uint64_t memory_bytes; /* that the process can use; 0: unknown */
 	/* The memory for the partitions of this broker's proposals that may still be pending. */
@@ -86,6 +87,7 @@ struct broker {
 	 * link first. */
 	struct list trims;
 	struct setting_log setting_log;
+	struct scrape *scrape;
 	struct counters counters;
 	struct busiest busiest;
 	struct gateway_reports *reports;
@@ -200,7 +202,7 @@ extern const struct host_ops broker_host_ops;
 
 /* broker_text.c */
 int broker_text(void *ctx, enum be_text what, struct be_topic *t, struct buf *out);
-/* metrics.c */
+/* scrape.c */
 void broker_metrics(struct broker *b, struct buf *out);
 
 #endif

@@ -113,21 +113,29 @@ static void put_line(const struct counters *c, struct saved *k, const char *line
 		k->v[k->cnt++] = now;
 }
 
-void counters_go_on(struct counters *c, struct relay *r, struct buf *text)
+void counters_begin(struct relay *r)
 {
-	const char *line = (const char *)text->data, *all_end = line + text->len, *end;
-	struct saved *k = r ? saved_at(r, !r->m->counters_at) : NULL;
-	struct buf out;
+	if (r)
+		saved_at(r, !r->m->counters_at)->cnt = 0;
+}
 
-	if (!k || buf_err(text))
+void counters_put(const struct counters *c, struct relay *r, const struct buf *lines,
+		  struct buf *out)
+{
+	const char *line = (const char *)lines->data, *all_end = line + lines->len, *end;
+
+	if (!r) {
+		buf_put(out, lines->data, lines->len);
 		return;
-	buf_init(&out);
-	k->cnt = 0;
-	for (; line && line < all_end && (end = memchr(line, '\n', (size_t)(all_end - line)));
+	}
+	for (; line < all_end && (end = memchr(line, '\n', (size_t)(all_end - line)));
 	     line = end + 1)
-		put_line(c, k, line, end, &out);
+		put_line(c, saved_at(r, !r->m->counters_at), line, end, out);
+}
+
+void counters_save(struct relay *r)
+{
 	relay_order();
-	r->m->counters_at = !r->m->counters_at;
-	buf_fini(text);
-	*text = out;
+	if (r)
+		r->m->counters_at = !r->m->counters_at;
 }

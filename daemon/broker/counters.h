@@ -25,7 +25,12 @@ struct counters {
 /* Loads the values that the previous process saved. Fails with -ENOMEM. */
 MUST_CHECK int counters_open(struct counters *c, const struct relay *r);
 void counters_fini(struct counters *c);
-/* Adds the earlier totals to the counters in `text`, which may grow, and saves the new values. */
-void counters_go_on(struct counters *c, struct relay *r, struct buf *text);
+/* A scrape calls these three in order, and may start again at any time. r may be NULL. */
+void counters_begin(struct relay *r);
+/* Appends whole lines to `out`, with the earlier totals added to their counters. */
+void counters_put(const struct counters *c, struct relay *r, const struct buf *lines,
+		  struct buf *out);
+/* Leaves the new values for the next process. */
+void counters_save(struct relay *r);
 
 #endif

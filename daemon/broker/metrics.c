@@ -5,6 +5,7 @@
 #include "daemon/broker/broker.h"
 #include "daemon/broker/broker_health.h"
 #include "daemon/broker/follower.h"
+#include "daemon/broker/scrape.h"
 #include "daemon/cluster/cluster.h"
 #include "daemon/config/version.h"
 #include "daemon/coordinator/coordinator.h"
@@ -21,108 +22,6 @@
 
 #include <errno.h>
 #include <stdlib.h>
-
-struct topic_sum {
-	uint64_t records_in, bytes_in, records_out, bytes_out, retained_bytes, partitions;
-	uint64_t segments;
-};
-
-static void sum_topic(const struct be_topic *t, struct topic_sum *ret)
-{
-	*ret = (struct topic_sum){ .partitions = t->part_cnt };
-	for (uint32_t i = 0; i < t->part_cnt; i++) {
-		struct be_partition *p = t->parts[i];
-
-		ret->records_in += p->records_in;
-		ret->bytes_in += p->bytes_in;
-		ret->records_out += p->records_out;
-		ret->bytes_out += p->bytes_out;
-		if (p->log && !plog_describe(p->log)) {
-			ret->retained_bytes += plog_bytes(p->log);
-			ret->segments += p->log->seg_cnt;
-		}
-	}
-}
-
-enum topic_metric {
-	RECORDS_IN,
-	BYTES_IN,
-	RECORDS_OUT,
-	BYTES_OUT,
-	RETAINED,
-	PARTITIONS,
-	SEGMENTS,
-	METRIC_CNT
-};
-
-static const struct {
-	const char *name, *suffix, *type, *unit, *help;
-} topic_metrics[METRIC_CNT] = {
-	[RECORDS_IN] = { "topicfs_topic_records_in", "_total", "counter", "",
-			 "Records appended since startup." },
-	[BYTES_IN] = { "topicfs_topic_in_bytes", "_total", "counter", "bytes",
-		       "Value bytes appended since startup." },
-	[RECORDS_OUT] = { "topicfs_topic_records_out", "_total", "counter", "",
-			  "Records delivered individually (json, msg, all). Reads of lines are "
-			  "counted in bytes only." },
-	[BYTES_OUT] = { "topicfs_topic_out_bytes", "_total", "counter", "bytes",
-			"Bytes delivered to readers of single partitions since startup." },
-	[RETAINED] = { "topicfs_topic_retained_bytes", "", "gauge", "bytes",
-		       "Total size of the segments of open logs." },
-	[PARTITIONS] = { "topicfs_topic_partitions", "", "gauge", "", "Partitions." },
-	[SEGMENTS] = { "topicfs_topic_segments", "", "gauge", "",
-		       "Number of segments in open logs." },
-};
-
-static uint64_t topic_value(const struct topic_sum *s, enum topic_metric m)
-{
-	switch (m) {
-	case RECORDS_IN:
-		return s->records_in;
-	case BYTES_IN:
-		return s->bytes_in;
-	case RECORDS_OUT:
-		return s->records_out;
-	case BYTES_OUT:
-		return s->bytes_out;
-	case RETAINED:
-		return s->retained_bytes;
-	case PARTITIONS:
-		return s->partitions;
-	case SEGMENTS:
-		return s->segments;
-	case METRIC_CNT:
-		break;
-	}
-	return 0;
-}
-
-static void put_topics(struct broker *b, struct buf *out)
-{
-	struct topic_sum *sums = calloc(b->host.topics.cnt + 1, sizeof(*sums));
-
-	if (!sums) {
-		out->err = -ENOMEM;
-		return;
-	}
-	for (size_t i = 0; i < b->host.topics.cnt; i++)
-		if (b->host.topics.v[i].what)
-			sum_topic(b->host.topics.v[i].what, &sums[i]);
-	for (int m = 0; m < METRIC_CNT; m++) {
-		metrics_family(out, topic_metrics[m].name, topic_metrics[m].type,
-			       topic_metrics[m].unit, topic_metrics[m].help);
-		for (size_t i = 0; i < b->host.topics.cnt; i++) {
-			const struct be_topic *t = b->host.topics.v[i].what;
-
-			if (!t || topic_is_gone(t))
-				continue;
-			buf_printf(out, "%s%s{topic=\"%s\"} %llu\n", topic_metrics[m].name,
-				   topic_metrics[m].suffix, t->name,
-				   (unsigned long long)topic_value(&sums[i], (enum topic_metric)m));
-		}
-	}
-	free(sums);
-}
 
 static void put_histogram(struct buf *out, const char *name, const char *help,
 			  const struct histogram *h)
@@ -279,14 +178,17 @@ static void put_socket(const struct broker *b, struct buf *out)
 	gateway_reports_metrics(b->reports, out);
 }
 
-void broker_metrics(struct broker *b, struct buf *out)
+static void put_build(struct broker *b, struct buf *out)
 {
 	/* OpenMetrics has a type for this, at which readers of the older text format drop the file.
 	 */
 	metrics_family(out, "topicfs_build_info", "gauge", "", "Version and commit.");
 	buf_printf(out, "topicfs_build_info{version=\"%s\",commit=\"%s\"} 1\n", TOPICFS_VERSION,
 		   version_commit());
-	put_topics(b, out);
+}
+
+static void put_traffic(struct broker *b, struct buf *out)
+{
 	busiest_metrics(&b->busiest, &b->host, out);
 	put_histogram(out, "topicfs_append_seconds", "Append latency inside the broker.",
 		      &b->host.parts->appends);
@@ -294,7 +196,13 @@ void broker_metrics(struct broker *b, struct buf *out)
 		      &b->host.parts->syncs);
 	put_histogram(out, "topicfs_round_seconds", "Duration of the event loop's rounds.",
 		      &b->rounds);
-	broker_health_metrics(b, out);
+	metrics_family(out, "topicfs_round_cpu_max_seconds", "gauge", "seconds",
+		       "The most CPU time that one round of this process has used.");
+	buf_printf(out, "topicfs_round_cpu_max_seconds %.6f\n", (double)b->round_cpu_max_us / 1e6);
+}
+
+static void put_modules(struct broker *b, struct buf *out)
+{
 	put_refusals(b, out);
 	put_stalled_reads(b->host.parts, out);
 	metrics_family(out, "topicfs_requests", "counter", "", "File system requests, by kind.");
@@ -333,6 +241,15 @@ void broker_metrics(struct broker *b, struct buf *out)
 		cluster_metrics(b->host.cluster, out);
 	metrics_number(out, "topicfs_start_timestamp_seconds", "gauge", "seconds",
 		       "Start time of this broker.", (uint64_t)(b->started_ms / 1000));
-	counters_go_on(&b->counters, b->host.options->relay, out);
 	buf_put_str(out, "# EOF\n");
+}
+
+bool broker_metrics_section(struct broker *b, unsigned idx, struct buf *out)
+{
+	static void (*const sections[])(struct broker *, struct buf *) = { put_build, put_traffic,
+									   broker_health_metrics,
+									   put_modules };
+
+	sections[idx](b, out);
+	return idx + 1 < ARRAY_CNT(sections);
 }

@@ -9,6 +9,7 @@
 #ifndef TOPICFS_DAEMON_TIERING_H
 #define TOPICFS_DAEMON_TIERING_H
 
+#include "base/metrics.h"
 #include "daemon/host/host.h"
 
 #define TIERING_OWNER 4U /* disk_req.owner */
@@ -57,6 +58,11 @@ MUST_CHECK int tiering_trim(struct tiering *all, const struct part_trim *v, unsi
 
 /* Appends the fields of a tiered partition to its status line. has_ends: its view is reliable. */
 void tiering_status(struct tiering *all, struct be_partition *p, bool has_ends, struct buf *out);
+#define TIERING_TOPIC_METRICS 5U
+extern const struct metrics_family tiering_topic_metrics[TIERING_TOPIC_METRICS];
+/* Adds a topic's values of these metrics to `sums`. Returns false if the topic is not tiered. */
+bool tiering_topic_values(struct tiering *all, struct be_topic *t, uint64_t *sums);
+/* The metrics that are not per topic. */
 void tiering_metrics(struct tiering *all, struct buf *out);
 struct health;
 void tiering_health(struct tiering *all, struct health *h);

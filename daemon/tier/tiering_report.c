@@ -117,18 +117,16 @@ enum topic_metric {
 	METRIC_CNT
 };
 
-static const struct {
-	const char *name, *unit, *help;
-} topic_metrics[METRIC_CNT] = {
-	[REMOTE_BYTES] = { "topicfs_topic_remote_bytes", "bytes",
+const struct metrics_family tiering_topic_metrics[METRIC_CNT] = {
+	[REMOTE_BYTES] = { "topicfs_topic_remote_bytes", "gauge", "bytes",
 			   "Size of the led partitions' ranges in the object store." },
-	[LAG_BYTES] = { "topicfs_topic_upload_lag_bytes", "bytes",
+	[LAG_BYTES] = { "topicfs_topic_upload_lag_bytes", "gauge", "bytes",
 			"Committed values of led partitions that are not uploaded yet." },
-	[LAG_SECONDS] = { "topicfs_topic_upload_lag_seconds", "seconds",
+	[LAG_SECONDS] = { "topicfs_topic_upload_lag_seconds", "gauge", "seconds",
 			  "How long the oldest of those values has waited." },
-	[INTERVAL_SECONDS] = { "topicfs_topic_upload_interval_seconds", "seconds",
+	[INTERVAL_SECONDS] = { "topicfs_topic_upload_interval_seconds", "gauge", "seconds",
 			       "The topic's remote.upload.interval.ms." },
-	[LOST_RECORDS] = { "topicfs_topic_remote_lost_records", "",
+	[LOST_RECORDS] = { "topicfs_topic_remote_lost_records", "gauge", "",
 			   "Uploaded records of led partitions that a repair could not recover." },
 };
 
@@ -186,28 +184,12 @@ void reports_step(struct tiering *all)
 	}
 }
 
-static void put_topics(struct tiering *all, struct buf *out)
+bool tiering_topic_values(struct tiering *all, struct be_topic *t, uint64_t *sums)
 {
-	const struct host *host = all->host;
-	uint64_t(*sums)[METRIC_CNT] = calloc(host->topics.cnt + 1, sizeof(*sums));
-
-	if (!sums) {
-		out->err = -ENOMEM;
-		return;
-	}
-	for (size_t i = 0; i < host->topics.cnt; i++)
-		if (tiered_at(host, i))
-			sum_topic(all, tiered_at(host, i), sums[i]);
-	for (unsigned m = 0; m < METRIC_CNT; m++) {
-		metrics_family(out, topic_metrics[m].name, "gauge", topic_metrics[m].unit,
-			       topic_metrics[m].help);
-		for (size_t i = 0; i < host->topics.cnt; i++)
-			if (tiered_at(host, i))
-				buf_printf(out, "%s{topic=\"%s\"} %llu\n", topic_metrics[m].name,
-					   tiered_at(host, i)->name,
-					   (unsigned long long)sums[i][m]);
-	}
-	free(sums);
+	if (!all->host->bucket || !t->tiering || t->deleted)
+		return false;
+	sum_topic(all, t, sums);
+	return true;
 }
 
 static void put_by_kind(struct buf *out, const char *name, const char *unit, const char *help,
@@ -267,7 +249,6 @@ void tiering_metrics(struct tiering *all, struct buf *out)
 
 	if (!b)
 		return;
-	put_topics(all, out);
 	put_by_kind(out, "topicfs_remote_requests", "",
 		    "Requests to the object store, including retries.", b->requests);
 	put_by_kind(out, "topicfs_remote_failures", "", "Failed requests to the object store.",

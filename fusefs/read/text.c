@@ -283,7 +283,7 @@ static bool make_due(struct fs *fs, fuse_req_t req, struct handle *h, size_t siz
 		remote_read(fs, req, h, size, off, 0);
 		return false;
 	}
-	if (node_is_gathered(h->kind) && fs_awaits_brokers(req, h->kind))
+	if (fs_awaits_text(req, h->kind))
 		return false;
 	fs_caller(req, &c);
 	if (h->kind == NODE_MEMBER)
