@@ -90,3 +90,12 @@ struct disk_req *store_reap_wait(struct store *s)
 		disk_wait(s->disk);
 	return req;
 }
+
+void store_fail(struct store *s, int err, const char *what, const char *name)
+{
+	if (!s->failed)
+		store_tell(s, STORE_FAILED, NULL, err,
+			   "%s of %s failed: the process must stop and recover", what, name);
+	s->failed = true;
+	kept_forget(s);
+}

@@ -53,15 +53,6 @@ void store_note_free(struct store *s, struct store_note *n)
 }
 
 /* A sync or a write of the journal failed: what the disk has is not known any more. */
-void store_fail(struct store *s, int err, const char *what, const char *name)
-{
-	if (!s->failed)
-		store_tell(s, STORE_FAILED, NULL, err,
-			   "%s of %s failed: the process must stop and recover", what, name);
-	s->failed = true;
-	kept_forget(s);
-}
-
 static struct store *store_new(struct disk *d, const struct store_config *config)
 {
 	struct store *s = calloc(1, sizeof(*s));
