@@ -91,6 +91,7 @@ struct disk_req *store_reap_wait(struct store *s)
 	return req;
 }
 
+/* After a failed sync or journal write, the contents of the disk are unknown. */
 void store_fail(struct store *s, int err, const char *what, const char *name)
 {
 	if (!s->failed)

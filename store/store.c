@@ -52,7 +52,6 @@ void store_note_free(struct store *s, struct store_note *n)
 	list_put(&s->free_notes, &n->link);
 }
 
-/* A sync or a write of the journal failed: what the disk has is not known any more. */
 static struct store *store_new(struct disk *d, const struct store_config *config)
 {
 	struct store *s = calloc(1, sizeof(*s));
