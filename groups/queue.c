@@ -50,6 +50,7 @@ static void clear_waiting(struct queue *q)
 {
 	heap_clear(&q->ready);
 	heap_clear(&q->delayed);
+	q->backoff_cnt = 0;
 	keys_clear(&q->keys);
 }
 
@@ -169,6 +170,7 @@ static void activate(struct queue *q, struct queue_item item, struct queue_entry
 		store(e);
 	} else if (e && e->due_ms) {
 		item.time_ms = e->due_ms;
+		q->backoff_cnt++;
 		heap_push(&q->delayed, &item);
 	} else {
 		heap_push(&q->ready, &item);
@@ -219,11 +221,11 @@ void queue_set_room(struct queue *q, uint64_t bytes)
 	q->entry_max = (uint32_t)MIN(QUEUE_ROOM_MIN + bytes / ENTRY_BYTES, UINT32_MAX);
 }
 
-/* If no record is under way, nothing would free an entry, so the limit does not apply. */
+/* Ready entries do not count, because they may be waiting behind this very record. */
 bool queue_lacks_entry(const struct queue *q)
 {
-	return q->entry_cnt >= q->entry_max && q->ready.cnt && !queue_find(q, q->ready.v[0].off) &&
-	       (q->lease_cnt || q->dead_cnt || q->delayed.cnt);
+	return q->lease_cnt + q->dead_cnt + q->backoff_cnt >= q->entry_max && q->ready.cnt &&
+	       !queue_find(q, q->ready.v[0].off);
 }
 
 /* ---- Scanning ---- */
@@ -435,6 +437,7 @@ void queue_accept_late(struct queue_entry *e)
 	if (e->is_known && needs_key(q, e->key) && !e->holds_key)
 		queue_rescan(q);
 	h->done_cnt += e->is_known;
+	q->backoff_cnt -= e->is_known && e->due_ms;
 	finish(e);
 	drop_done(q, h);
 }
@@ -619,6 +622,8 @@ uint32_t queue_tick(struct queue *q, struct queue_time now)
 		struct queue_entry *e = queue_find(q, item.off);
 
 		if (e) {
+			ASSERT(q->backoff_cnt);
+			q->backoff_cnt--;
 			e->due_ms = 0;
 			item = item_of(e);
 		}

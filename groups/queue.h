@@ -143,6 +143,7 @@ struct queue {
 	int64_t done_cnt;		  /* at or after `start` */
 	int64_t expiry_ms;		  /* no lease expires earlier */
 	struct queue_heap delayed;
+	uint32_t backoff_cnt; /* its items that have an entry */
 	struct queue_keys keys;
 	struct list leases, dead;
 	struct queue_chunk **chunks; /* owned; in offset order */

@@ -146,6 +146,19 @@ static void test_rule_5_delayed_records_are_not_stored_and_hold_up_no_other(void
 	assert_int_equal(queue_leasable(&q), 1);
 }
 
+static void test_without_memory_ready_records_are_still_leased(void **state)
+{
+	queue_set_room(&q, 0);
+	queue_scan(&q, &(struct queue_item){ .off = 0 }, 2000, 7, 1000);
+	queue_scan(&q, &(struct queue_item){ .off = 1 }, 1000000, 7, 1000);
+	for (int64_t off = 2; off < 2 + QUEUE_ROOM_MIN; off++)
+		queue_release(lease_new(off), 2000, 1000);
+	queue_tick(&q, (struct queue_time){ 2000, 1 });
+	assert_int_equal(queue_leasable(&q), 0);
+	queue_tick(&q, (struct queue_time){ 3000, 2 });
+	assert_int_equal(queue_leasable(&q), settings.max_leases);
+}
+
 static bool reclaim(uint64_t token, bool may_restore)
 {
 	const struct queue_claim claim = { .deliveries = 1, .lease.token = token };
@@ -194,6 +207,7 @@ int main(void)
 		TEST(test_the_higher_token_wins_between_two_claims),
 		TEST(test_a_claim_after_the_roll_call_is_refused),
 		TEST(test_a_rejection_is_stored),
+		TEST(test_without_memory_ready_records_are_still_leased),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
