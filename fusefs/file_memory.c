@@ -1,5 +1,6 @@
 #include "fusefs/file_memory.h"
 
+#include "base/hash.h"
 #include "base/log.h"
 #include "fusefs/file_ops.h"
 #include "fusefs/write/rdwr.h"
@@ -75,4 +76,23 @@ int file_memory_check_write(struct fs *fs, const struct handle *h, struct word d
 			    struct be_why *why)
 {
 	return check(fs, h, !h->can_read && data.len && data.text[data.len - 1] == '\n', why);
+}
+
+void file_memory_note_refusal(struct handle *h, struct word data)
+{
+	if (!h->starved_hash)
+		h->starved_hash = hash_xxh3(data.text, data.len) | 1;
+}
+
+int file_memory_check_repeat(struct handle *h, struct word data, struct be_why *why)
+{
+	if (!h->starved_hash || h->starved_hash == (hash_xxh3(data.text, data.len) | 1)) {
+		h->starved_hash = 0;
+		return 0;
+	}
+	snprintf(why->text, sizeof(why->text),
+		 "an earlier write failed inside a line because of memory.budget.bytes, and this "
+		 "one "
+		 "may be its rest: repeat that write, or reopen the file");
+	return -ENOMEM;
 }

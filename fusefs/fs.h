@@ -282,8 +282,9 @@ struct handle {
 
 	struct waiter poll_wait;
 	struct fuse_pollhandle *poll;
-	size_t charged;	    /* file_memory.h */
-	struct list parked; /* this handle's parked requests */
+	size_t charged;	       /* file_memory.h */
+	uint64_t starved_hash; /* see file_memory_note_refusal(); 0: none */
+	struct list parked;    /* this handle's parked requests */
 };
 
 enum park_kind {

@@ -45,6 +45,8 @@ int producers_check_memory(const struct producer *p, const char *data, size_t le
 	size_t tail_len = nl ? len - (size_t)(nl + 1 - data) : p->tail.len + len;
 	struct host *host = p->all->host;
 
+	if (p->is_stored && tail_len <= p->tail.len)
+		return 0;
 	if (tail_len > MAX(memory_spare_bytes(&host->memory), SLACK_LEN))
 		return host_refuse_state(host, p->topic->uid, "topics", why);
 	return host_check_state(host, p->topic->uid, p->is_stored ? tail_len : p->charge.bytes,

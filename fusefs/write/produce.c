@@ -311,16 +311,27 @@ static void wait_parked(struct fs *fs, struct parked *p, bool is_known)
 	fs_on_done(fs, &p->done, 0, NULL);
 }
 
+static int check_memory(struct fs *fs, struct handle *h, struct word data, struct be_why *why)
+{
+	int r = file_memory_check_repeat(h, data, why) ?: file_memory_check_write(fs, h, data, why);
+
+	if (!r || !data.len || h->view.format == VIEW_MSG || h->view.format == VIEW_BATCH)
+		return r;
+	if (has_tail(h) || data.text[data.len - 1] != '\n')
+		file_memory_note_refusal(h, data);
+	if (has_tail(h) && !is_conditional(h))
+		producer_of(h)->tail_err = r;
+	return r;
+}
+
 static int write_any(struct fs *fs, struct handle *h, const char *data, size_t len,
 		     struct be_why *why)
 {
-	int r = file_memory_check_write(fs, h, (struct word){ data, len }, why);
+	int r = check_memory(fs, h, (struct word){ data, len }, why);
 
 	buf_reset(&producer_of(h)->written);
-	if (r) {
-		producer_of(h)->tail_err = has_tail(h) && !is_conditional(h) ? r : 0;
+	if (r)
 		return r;
-	}
 	if (is_conditional(h))
 		return conditional_write(fs, h, data, len, why);
 	if (h->kind == NODE_DATA && h->view.format == VIEW_MSG)
@@ -471,7 +482,7 @@ bool produce_at_once(struct fs *fs, struct handle *h, const char *data, size_t l
 	    handle_is_gone(h) || pr->tail.len || pr->refused.minds || !len ||
 	    data[len - 1] != '\n' || len > h->topic->max_message_bytes || len >= ATOMIC_WRITE_MAX)
 		return false;
-	if (permission_is_due(fs, h))
+	if (h->starved_hash || permission_is_due(fs, h))
 		return false;
 	if (h->topic->flush_messages ||
 	    append_text(fs, h, data, len, (uint32_t)hash_newline_cnt(data, len), &why))

@@ -1,6 +1,7 @@
 #include "fusefs/write/producer_file.h"
 
 #include "fusefs/backend_producers.h"
+#include "fusefs/file_memory.h"
 #include "fusefs/forward/remote.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/write/produce.h"
@@ -284,14 +285,17 @@ static int write_some(struct fs *fs, struct handle *h, const char *data, size_t 
 		      int flags, size_t *ret_len, struct be_why *why)
 {
 	const struct producer_file *f = h->priv;
-	int r = open_again(h, why);
+	int r = open_again(h, why) ?: file_memory_check_repeat(h, (struct word){ data, len }, why);
 
 	if (r)
 		return r;
 	if (flags & O_APPEND)
 		pos = place(fs, h, relay_unique(fs, NULL));
-	return fs->producers->write(fs->producers->ctx, f->p, f->session, pos, data, len, ret_len,
-				    why);
+	r = fs->producers->write(fs->producers->ctx, f->p, f->session, pos, data, len, ret_len,
+				 why);
+	if (r == -ENOMEM && flags & O_APPEND)
+		file_memory_note_refusal(h, (struct word){ data, len });
+	return r;
 }
 
 /* Writes and syncs, or only syncs if data is NULL. The request is parked first, so that nothing is
@@ -367,8 +371,8 @@ bool producer_file_at_once(struct fs *fs, struct handle *h, uint64_t unique, con
 {
 	const struct producer_file *f = h->priv;
 
-	if (h->is_resumed || flags & (O_SYNC | O_DSYNC) || fs->ends || handle_is_gone(h) ||
-	    h->topic->flush_messages || remote_takes(fs, NULL, h))
+	if (h->is_resumed || h->starved_hash || flags & (O_SYNC | O_DSYNC) || fs->ends ||
+	    handle_is_gone(h) || h->topic->flush_messages || remote_takes(fs, NULL, h))
 		return false;
 	if (flags & O_APPEND)
 		pos = place(fs, h, fs->relay ? unique : 0);

@@ -46,6 +46,7 @@ def producer_lines():
         assert_eq(0, os.stat(topic(f"t/producers/p{cnt}{suffix}")).st_size)
         yield
         serve_modest_client()
+        append(f"t/producers/p0{suffix}", end + start + b"x" * 200000)
         before = len(read("t/0"))
         for n in range(cnt):
             append(f"t/producers/p{n}{suffix}", end)
@@ -120,6 +121,14 @@ def incomplete_lines():
 
     with many_open(topic("t/0"), os.O_WRONLY | os.O_APPEND, write_twice) as fds:
         yield
+        # bash discards a rejected piece of a long line, and goes on with the next one.
+        careless = fds.pop()
+        for piece in b"middle", b"end\n":
+            assert_errno("ENOMEM", os.write, careless, piece)
+        for name in "t/0", "t/producers/p":
+            with opened(topic(name), os.O_WRONLY | os.O_APPEND) as fd:
+                for piece in b"start" * 1000, b"end\n":
+                    assert_errno("ENOMEM", os.write, fd, piece)
         for fd in fds:
             os.write(fd, b"\n")
     wait_until(lambda: used() < BUDGET // 64)
