@@ -241,6 +241,14 @@ void part_once_put(struct be_partition *p, const struct append_head *h,
 		   const struct part_stored *stored, size_t len);
 /* Drops the sequence table, because the log was replaced or another leader may append to it. */
 void part_once_forget(struct be_partition *p);
+
+/* Call before a truncation; see plog.visible_end. */
+static inline void part_note_visible(struct be_partition *p)
+{
+	if (store_format_version(p->topic->all->store) >= DIRECTORY_BARE)
+		p->log->visible_end = MAX(p->log->visible_end, part_view(p)->end);
+}
+
 /* The sender that stands for an idempotent producer in the topic's current life. */
 int64_t part_once_sender(const struct be_topic *t, int64_t sender);
 

@@ -172,6 +172,7 @@ int part_import_cut(struct be_partition *p, int64_t offset, struct be_why *why)
 	if (reason)
 		return reject(-EPERM, reason, why);
 	part_once_forget(p);
+	part_note_visible(p);
 	r = store_cut(p->topic->all->store, p->log, offset, &end);
 	if (r)
 		return r;

@@ -157,6 +157,7 @@ int part_cut_damaged(struct part_replica *pr, int32_t epoch, int64_t offset)
 	if (!may_drop_records(pr))
 		return -EAGAIN;
 	PRE(!replica_leads(&pr->r) && !pr->part->has_sequences);
+	part_note_visible(pr->part);
 	r = store_cut_damaged(all_of(pr)->store, log, epoch, offset);
 	if (r)
 		return r;

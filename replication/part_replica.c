@@ -242,8 +242,7 @@ static int truncate_log(struct part_replica *pr, int64_t to)
 
 	/* A leader never truncates, and only a leader has a sequence table to invalidate. */
 	PRE(!replica_leads(&pr->r) && !pr->part->has_sequences);
-	if (store_format_version(all->store) >= DIRECTORY_BARE)
-		log->visible_end = MAX(log->visible_end, part_view(pr->part)->end);
+	part_note_visible(pr->part);
 	r = store_cut_soon(all->store, log, to);
 	/* Once the store is ready, the fetch is repeated, and the leader decides again. */
 	pr->cut_offset = r == -EINPROGRESS ? to : INT64_MAX;

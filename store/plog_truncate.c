@@ -152,14 +152,16 @@ static int remove_last(struct plog *p, bool in_order)
 }
 
 /* A truncation zeroes pages that sendfile() may have left in a socket, so the log continues in a
- * copy of the file. A lack of space must not stop every later process too. */
+ * copy of the file. A failure to copy must not stop every later process too. */
 static int leave_sent_file(struct plog *p, const struct plog_point *at)
 {
+	struct segment *seg = plog_active(p);
+	const int old_fd = seg->data_fd;
 	int r = at->next_offset < MAX(p->sent_end, p->visible_end)
-			? segment_unpack(plog_active(p), at->data_len)
+			? segment_unpack(seg, at->data_len)
 			: 0;
 
-	return r == -ENOSPC && at->next_offset >= p->sent_end ? 0 : r;
+	return seg->data_fd == old_fd && at->next_offset >= p->sent_end ? 0 : r;
 }
 
 static int truncate_last(struct plog *p, const struct plog_point *at, bool syncs)

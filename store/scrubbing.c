@@ -95,6 +95,8 @@ static void scrub_begin(struct store *s, struct segment *seg)
 	/* Unlike a reference, a hold does not prevent the segment's files from being replaced. */
 	segment_hold(seg);
 	s->scrub.seg = seg;
+	/* The scrub loads the pages from the disk again. */
+	buf_fini(&s->scrub.seg->sendable);
 	s->scrub.was_packed = seg->is_packed;
 	seg->was_cut = false;
 	s->scrub.req = (struct disk_req){

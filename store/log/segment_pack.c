@@ -36,6 +36,16 @@ int segment_unpacked_len(struct segment *seg)
 	return r == -EIO ? 0 : r;
 }
 
+static ssize_t read_plain(struct segment *seg, int fd, void *buf, size_t len, uint64_t pos)
+{
+	ssize_t n = disk_read(seg->plog->disk, fd, buf, len, pos);
+
+	/* The kernel reads ahead, so other batches may come from the disk again too. */
+	if (n == -EAGAIN)
+		buf_fini(&seg->sendable);
+	return n;
+}
+
 ssize_t segment_read(struct segment *seg, void *buf, size_t len, uint64_t pos)
 {
 	struct batch_cache *c = plog_cache(seg->plog);
@@ -46,7 +56,7 @@ ssize_t segment_read(struct segment *seg, void *buf, size_t len, uint64_t pos)
 	if (f.fd < 0)
 		return f.fd;
 	if (!seg->is_packed)
-		return disk_read(f.disk, f.fd, buf, len, pos);
+		return read_plain(seg, f.fd, buf, len, pos);
 	r = c ? get_frames(seg, f.fd) : -ENOMEM;
 	if (r)
 		return r;
@@ -124,8 +134,6 @@ int segment_unpack(struct segment *seg, uint64_t len)
 	seg->is_packed = was_packed;
 	if (!r)
 		r = disk_rename(d, from, to);
-	if (!r)
-		r = disk_sync_dir(d, seg->plog->dir);
 	if (r) {
 		int r2 = disk_close(d, fd);
 
@@ -135,7 +143,7 @@ int segment_unpack(struct segment *seg, uint64_t len)
 	}
 	change_file(seg, fd, false);
 	seg->data_len = len;
-	r = disk_unlink(d, packed);
+	r = disk_sync_dir(d, seg->plog->dir) ?: disk_unlink(d, packed);
 	return r == -ENOENT ? 0 : r;
 }
 

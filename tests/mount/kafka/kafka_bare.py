@@ -55,7 +55,7 @@ def check_forms():
     broker.start()
     via = lent(kafka.port)
     assert_eq(0, sent_from_file(lambda: consumed(via, "kept", 5)))
-    assert_eq(sum(map(len, sent)), sent_from_file(lambda: consumed(via, "kept", 5)))
+    wait_until(lambda: sent_from_file(lambda: consumed(via, "kept", 5)) == sum(map(len, sent)), 30)
     for n, setting in enumerate(("storage.format=lines", "storage.format=batches",
                                  "compression.type=uncompressed", "compression.type=producer")):
         configure("kept", setting)
