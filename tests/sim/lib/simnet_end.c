@@ -384,6 +384,12 @@ static const struct net_ops end_ops = {
 	.free = end_free,
 };
 
+/* The simulation has no threads. */
+void tcp_use_sender(struct net *n, struct sender_pool *sender)
+{
+	ASSERT(!sender);
+}
+
 int tcp_open(const char *listen, const char *certs, const char *name, const struct net_self *self,
 	     net_admit_fn *admit, void *admit_ctx, struct net **ret,
 	     char ret_sentence[SENTENCE_MAX])
