@@ -65,7 +65,7 @@ gateway/http/access_CHECKS := access_http
 # Its endpoints for links.
 FOLDERS += gateway/http/links
 gateway/http/links_SRC := link_calls.c link_command.c link_status.c
-gateway/http/links_USES := gateway/client gateway/http mirror/core/link_settings.h
+gateway/http/links_USES := gateway/client gateway/http
 gateway/http/links_CHECKS := http_links
 
 # The frames that topicfs-kafka relays to the broker, and the conversion of their batches.

@@ -1,6 +1,7 @@
 #include "daemon/access/access_file.h"
 #include "daemon/access/quota_file.h"
 
+#include "base/anonymous.h"
 #include "metadata/access/users.h"
 
 #include <errno.h>
@@ -113,7 +114,9 @@ static int parse_line(const struct access_file *f, struct access_draft *d, struc
 static int write_file(void *ctx, unsigned table, uint32_t uid, struct word text, size_t line_no,
 		      struct completion *token, struct be_why *why)
 {
-	struct access_draft d = { .host = ctx, .uid = uid };
+	struct access_draft d = { .host = ctx,
+				  .uid = uid,
+				  .is_anonymous = is_anonymous_write(text) };
 	char message[SENTENCE_MAX] = "";
 	int r = files[table] ? 0 : -EOPNOTSUPP;
 

@@ -16,6 +16,7 @@ struct access_draft {
 	uint32_t uid; /* of the user who makes the changes */
 	struct buf changes[ACCESS_TABLE_CNT];
 	struct accounts accounts;
+	bool is_anonymous;     /* the changes come from a client that has not logged in */
 	bool protects_users;   /* see user_draft_add() */
 	unsigned password_cnt; /* passwords from which keys were derived */
 };

@@ -12,9 +12,9 @@ static void begin(const struct access_draft *d, struct buf *changes)
 	struct user_change broker = { .type = USER_PROTECT,
 				      .uid = host_cluster_object(d->host).uid };
 
-	if (d->uid)
+	if (d->uid || d->is_anonymous)
 		user_change_encode(&root, changes);
-	if (d->uid && broker.uid && d->uid != broker.uid)
+	if (broker.uid && (d->is_anonymous || (d->uid && d->uid != broker.uid)))
 		user_change_encode(&broker, changes);
 	if (access_users_decoy_key(host_access(d->host)))
 		return;

@@ -313,6 +313,7 @@ static int on_open(void *ctx, struct socket_stream *s, const struct socket_hello
 				  .listener = strdup(hello->listener),
 				  .peer = strdup(hello->peer),
 				  .umask = hello->umask,
+				  .is_anonymous = hello->is_anonymous,
 				  .seen.epoch = -1,
 				  .reads_ahead = hello->reads_ahead,
 				  .may_release = hello->may_release };

@@ -18,7 +18,7 @@ struct connection {
 	size_t request_bytes;			 /* the sum of their weights */
 	char *place, *address, *listener, *peer; /* owned; as in struct socket_hello */
 	uint16_t umask;
-	bool reads_ahead;
+	bool reads_ahead, is_anonymous;
 	bool may_release; /* the hello has set it, and all requests so far were lookups */
 	enum { SUMMARIES_NEVER, SUMMARIES_POSSIBLE, SUMMARIES_WANTED } summaries; /* produce.c */
 	bool was_sent_away;  /* FindCoordinator has named another gateway, as this one is cut off */

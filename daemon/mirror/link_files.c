@@ -1,6 +1,8 @@
 /* The table through which the mount uses links. */
 #include "daemon/mirror/link_request.h"
 
+#include "base/anonymous.h"
+
 #include <errno.h>
 #include <stdio.h>
 
@@ -90,9 +92,7 @@ static int check_paths(const struct host *host, const struct be_caller *c, struc
 		       const struct link_settings *old, const struct link_settings *s,
 		       char ret_message[SENTENCE_MAX])
 {
-	bool is_anonymous =
-		word_is((struct word){ text.text, MIN(text.len, strlen(LINK_ANONYMOUS_LINE)) },
-			LINK_ANONYMOUS_LINE);
+	bool is_anonymous = is_anonymous_write(text);
 	/* A key is not sent, but it would log in at any server that the client chooses. */
 	bool has_secret = sends_file(s) || (is_anonymous && s->text[LINK_SSL_KEY].len);
 

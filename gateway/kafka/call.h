@@ -81,6 +81,8 @@ void client_print_address(const struct client *c, char ret[SOCKET_ADDRESS_LEN]);
 /* ---- Permissions ---- */
 /* Whether the client has yet to authenticate. */
 bool login_is_missing(const struct client *c);
+/* Whether anyone who can reach the listener can act as the client's user. */
+bool login_is_anonymous(const struct client *c);
 /* Whether its token has expired, so that it must authenticate again. */
 bool login_has_expired(const struct client *c);
 /* Logs the client in if it has a valid certificate, or else as its listener's user if there is one.

@@ -222,6 +222,13 @@ bool login_is_missing(const struct client *c)
 	return c->kafka->users && !c->is_known;
 }
 
+bool login_is_anonymous(const struct client *c)
+{
+	const char *name = c->user && c->entrance ? c->entrance->policy->text[LISTENER_USER] : NULL;
+
+	return !c->user || (name && !strcmp(name, c->user->name));
+}
+
 int login_authorize_group(const struct call *q, const char *group, int mode)
 {
 	struct refusal r = { 0 };

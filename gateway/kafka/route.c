@@ -120,6 +120,7 @@ int route_greet(const struct client *c, const struct dial *d, int fd, bool is_in
 	hello.has_user = u && (!geteuid() || u->uid != geteuid());
 	if (hello.has_user)
 		hello.user = (struct identity){ u->uid, u->gid, u->groups, (uint32_t)u->group_cnt };
+	hello.is_anonymous = login_is_anonymous(c);
 	hello.umask = c->kafka->umask;
 	if (c->kafka->is_placed)
 		snprintf(hello.place, sizeof(hello.place), "%s", c->kafka->place);

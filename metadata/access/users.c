@@ -220,7 +220,9 @@ static bool is_protected(const struct draft *d, uint32_t uid)
 
 static int reject_protected(struct draft *d, const char *name, uint32_t uid)
 {
-	return REJECT(d, EPERM, "user %s: only root%s can create or change a user with uid %u",
+	return REJECT(d, EPERM,
+		      "user %s: only root%s can create or change a user with uid %u, and a "
+		      "client without a login cannot",
 		      name, uid ? " or the broker's user" : "", uid);
 }
 

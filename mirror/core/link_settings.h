@@ -63,9 +63,6 @@ MUST_CHECK int link_settings_apply(struct link_settings *s, struct word text,
 MUST_CHECK int link_settings_check(const struct link_settings *s, char ret_message[SENTENCE_MAX]);
 /* Appends the stored form. With with_defaults, the defaults follow as comments. */
 void link_settings_print(const struct link_settings *s, bool with_defaults, struct buf *out);
-/* A gateway starts a write to a link's config with this line if its client has not logged in. */
-#define LINK_ANONYMOUS_LINE "# written for a client without a login\n"
-
 /* Whether the setting's value is the path of a file that the brokers read. */
 bool link_setting_is_path(enum link_setting s);
 /* Splits one item of bootstrap.servers. The host has no brackets. */

@@ -3,6 +3,7 @@
 #include "daemon/access/user_draft.h"
 #include "daemon/kafka/admin.h"
 #include "daemon/kafka/admin/admin_job.h"
+#include "daemon/kafka/connection.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -206,6 +207,8 @@ static void alter_user(struct admin_job *job, struct admin_item *item)
 			   access_user_name_fault(item->key.name));
 		return;
 	}
+	/* The login of a client that has left is no longer known. */
+	d.is_anonymous = !job->r->connection || job->r->connection->is_anonymous;
 	if (item->number)
 		user_draft_add(&d, &c);
 	while (add_alteration(&d, item, next, c, &seen) && ++next < end && next->is_repeat)

@@ -1,4 +1,5 @@
 /* Endpoints for cluster/users, and the one that describes the caller. */
+#include "base/anonymous.h"
 #include "gateway/client/usage.h"
 #include "gateway/http/access/table.h"
 #include "gateway/http/calls.h"
@@ -135,13 +136,14 @@ static void take_credentials(struct table_change *c)
 		table_fail(c, "credentials and their names cannot be empty");
 }
 
-static void finish_line(struct table_change *c, const char *name)
+static void finish_line(struct table_change *c, const struct request *q, const char *name)
 {
 	const char *fault = access_user_name_fault(word_of(name));
 	struct buf line = { .err = buf_err(&c->lines) };
 
 	if (fault)
 		table_fail(c, "%s", fault);
+	buf_put_str(&line, q->user ? "" : ANONYMOUS_LINE);
 	buf_printf(&line, "%s%s", c->is_removal ? "remove " : "", name);
 	buf_put(&line, c->lines.data, c->lines.len);
 	buf_put_u8(&line, '\n');
@@ -191,7 +193,7 @@ bool call_user_put(struct request *q, struct answer *a)
 				   "password or generate_token");
 		}
 	}
-	finish_line(&c, name);
+	finish_line(&c, q, name);
 	if (!table_commit(&c, q, "cluster/users", NULL))
 		return false;
 	a->status = has_token ? 200 : 204;
@@ -216,7 +218,7 @@ bool call_user_delete(struct request *q, struct answer *a)
 		else
 			table_fail(&c, "unknown field; expected name or credentials");
 	}
-	finish_line(&c, name);
+	finish_line(&c, q, name);
 	a->status = 204;
 	return table_commit(&c, q, "cluster/users", NULL);
 }

@@ -3,8 +3,8 @@
 #include "gateway/http/calls.h"
 #include "gateway/http/links/link_status.h"
 
+#include "base/anonymous.h"
 #include "base/name.h"
-#include "mirror/core/link_settings.h"
 
 #include <errno.h>
 
@@ -145,7 +145,7 @@ static bool write_config(struct request *q, const char *name, const struct buf *
 	struct buf text = { 0 };
 	bool good;
 
-	buf_put_str(&text, q->user ? "" : LINK_ANONYMOUS_LINE);
+	buf_put_str(&text, q->user ? "" : ANONYMOUS_LINE);
 	buf_put(&text, config->data, config->len);
 	good = buf_err(&text)
 		       ? refuse(&q->refusal, ENOMEM, "not enough memory for the settings")
