@@ -552,6 +552,7 @@ void part_delete(struct be_partition *p)
 	part_view(p);
 	p->is_open = false;
 	part_leave_log(p);
+	part_tier_erase(p);
 	part_fini(p);
 	p->open_err = 0;
 }

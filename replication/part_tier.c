@@ -73,6 +73,13 @@ void part_tier_free(struct be_partition *p)
 	p->tier = NULL;
 }
 
+void part_tier_erase(struct be_partition *p)
+{
+	if (p->tier)
+		tier_cache_erase(p->topic->all->cache, &p->tier->reader.owner);
+	part_tier_free(p);
+}
+
 int part_on_remote(struct be_partition *p, const struct tier_extent *extent)
 {
 	int r = extent && !p->tier ? tier_new(p) : 0;
@@ -80,7 +87,7 @@ int part_on_remote(struct be_partition *p, const struct tier_extent *extent)
 	/* The ends of a closed log are looked up again. */
 	p->has_asked = false;
 	if (!extent)
-		part_tier_free(p);
+		part_tier_erase(p);
 	else if (!r)
 		tier_reader_set(&p->tier->reader, extent);
 	return r;

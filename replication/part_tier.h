@@ -23,6 +23,8 @@ void part_tier_defer(struct be_partition *p);
 /* Extends a view of the local log by the records in the bucket. */
 void part_tier_view(const struct be_partition *p, struct part_view *v);
 void part_tier_free(struct be_partition *p);
+/* The same, and it removes the downloaded records from the disk. */
+void part_tier_erase(struct be_partition *p);
 void parts_tier_step(struct parts *all);
 
 #endif

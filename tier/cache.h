@@ -84,6 +84,9 @@ bool tier_cache_on_disk(struct tier_cache *c, struct disk_req *req);
 struct list *tier_cache_waiters(struct tier_cache *c);
 /* At shutdown: fails all downloads, including later ones. */
 void tier_cache_give_up(struct tier_cache *c);
+/* Removes the partition's records from the disk. That discards the whole spill file, because a slot
+ * also has the remains of its earlier blocks. */
+void tier_cache_erase(struct tier_cache *c, const struct tier_owner *o);
 size_t tier_cache_bytes(const struct tier_cache *c);
 
 /* The rest is for reader.c. */

@@ -54,6 +54,7 @@ struct tier_item {
 	enum item_state state;
 	bool is_wanted; /* a reader has asked for it, and has not used it yet */
 	bool is_shrunk;
+	bool is_erased;	 /* it must not be written to the spill file */
 	unsigned refs;	 /* blocks that are decoded from this chunk */
 	uint32_t cursor; /* the batch that was read last; UINT32_MAX: none */
 	size_t cost;
@@ -79,6 +80,7 @@ struct tier_spill {
 	int64_t used_ms;
 	struct disk_req warm; /* loads a slot into the page cache */
 	bool is_warming;
+	bool must_close;     /* as soon as `warm` has ended */
 	struct list waiters; /* for `warm` */
 };
 

@@ -85,6 +85,20 @@ void tier_spill_close(struct tier_cache *c)
 	if (f->fd >= 0)
 		(void)!disk_close(c->o.disk, f->fd);
 	f->fd = -1;
+	f->must_close = false;
+}
+
+void tier_cache_erase(struct tier_cache *c, const struct tier_owner *o)
+{
+	uint64_t seed = tier_seed(o);
+
+	for (unsigned i = 0; i < ITEM_STATE_CNT; i++)
+		LIST_FOREACH(pos, &c->items[i])
+			tier_item_of(pos)->is_erased |= tier_item_of(pos)->seed == seed;
+	if (c->spill.is_warming)
+		c->spill.must_close = true;
+	else
+		tier_spill_close(c);
 }
 
 void tier_spill_tick(struct tier_cache *c)
@@ -156,7 +170,8 @@ bool tier_spill_put(struct tier_cache *c, const struct tier_item *it)
 
 	if (tier_spill_find(c, it->node.key))
 		return true;
-	if (it->is_shrunk || !d->batch_cnt || iov[0].iov_len + iov[1].iov_len > c->o.slot_bytes)
+	if (it->is_shrunk || it->is_erased || !d->batch_cnt ||
+	    iov[0].iov_len + iov[1].iov_len > c->o.slot_bytes)
 		return false;
 	s = choose_slot(c);
 	if (!s)
@@ -314,7 +329,7 @@ bool tier_spill_on_disk(struct tier_cache *c, const struct disk_req *req)
 		return false;
 	f->is_warming = false;
 	list_put_all(&c->woken, &f->waiters);
-	if (req->res < 0)
+	if (req->res < 0 || f->must_close)
 		tier_spill_close(c);
 	c->is_due = c->has_ended = true;
 	return true;

@@ -88,6 +88,37 @@ def read_http():
         assert_eq(200, web.get("topics/t/messages?from=earliest&max_messages=1000").status)
 
 
+def spilled():
+    """The contents of the broker's temporary files."""
+    found = b""
+    for link in glob.glob(f"/proc/{broker.pid}/fd/*"):
+        with contextlib.suppress(FileNotFoundError):
+            if re.search(r"/(remote\.spill.*|#\d+) \(deleted\)", os.readlink(link)):
+                with open(link, "rb") as f:
+                    found += f.read()
+    return found
+
+
+def check_purge():
+    """A purged topic leaves the spill file, and its blocks in memory do not enter it later."""
+    broker.restart()
+    write("cluster/control", "create secret num.partitions=20 retention.ms=-1\n")
+    for p in range(20):
+        write(f"topics/secret/{p}", ("secret-" * 100 + "\n") * 1400)
+    write("topics/secret/config", "remote.storage.enable=true\nlocal.retention.ms=1\n")
+    wait_until(lambda: not glob.glob(f"{DATA}/secret-*/{0:020}.*"), 120, "eviction")
+    for p in range(20):
+        take(f"{MNT}/topics/secret/{p}", 1)
+    assert b"secret-" in spilled()
+    os.rmdir(f"{MNT}/topics/secret")
+    write("cluster/control", "purge all\n")
+    assert b"secret-" not in spilled()
+    for p in range(PARTITIONS):
+        take(f"{MNT}/topics/t/{p}", 1)
+    later = spilled()
+    assert later and b"secret-" not in later
+
+
 os.mkdir(STORE)
 ports = free_ports(1)
 with Broker("--set", f"remote.storage.url={URL}", "--set", "log.retention.check.interval.ms=100",
@@ -116,6 +147,7 @@ with Broker("--set", f"remote.storage.url={URL}", "--set", "log.retention.check.
         with Mount(f"client-{name}", ports) as client, downloads(f"{name} elsewhere", once):
             assert_eq(wanted, take(member(client.mnt, "far") if name == "group"
                                    else client.path("topics/t/all@earliest")))
+    check_purge()
 os.environ["TMPDIR"] = CASE_DIR
 with BucketMount("history", URL) as history, downloads("bucket mount", once, history.mnt):
     assert_eq(wanted, take(history.path("topics/t/all@earliest")))
