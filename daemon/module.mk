@@ -174,7 +174,8 @@ daemon/broker_USES := quota daemon/report \
 	daemon/metalog daemon/host daemon/coordinator daemon/producers daemon/transactions \
 	bucket/client daemon/cluster daemon/kafka daemon/tier tier daemon/access daemon/queue \
 	daemon/mirror metadata/versions
-daemon/broker_CHECKS := mixed control_create group_access group_watched kafka_stop_order
+daemon/broker_CHECKS := mixed control_create group_access group_watched kafka_stop_order \
+	expiry_rules
 
 # restore, and the verification of an object store.
 FOLDERS += daemon/backup
