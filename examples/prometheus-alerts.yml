@@ -213,6 +213,13 @@ groups:
         annotations:
           summary: The disk on {{ $labels.instance }} does not complete syncs
 
+      - alert: TopicfsMemoryExhausted
+        expr: topicfs_health_problems{name="memory-exhausted"} > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: Requests fail at the memory budget on {{ $labels.instance }}
+
       - alert: TopicfsTrashPurged
         expr: topicfs_health_problems{name="trash-purged"} > 0
         labels:

@@ -69,6 +69,19 @@ static void check_disk(const struct host *host, struct recent_problems *recent, 
 			      "the heaviest writers wait for the disk of %s", data);
 }
 
+/* The problem clears early once the state takes at most half of the budget. */
+static void check_memory(const struct host *host, struct recent_count *refusals, struct health *h)
+{
+	const struct memory *m = &host->memory;
+
+	/* This counter starts at zero in every process. */
+	refusals->is_known = true;
+	if (has_risen(host, refusals, m->refusals) && memory_spare_bytes(m) < m->limit / 8)
+		health_report(h, HEALTH_MEMORY_EXHAUSTED, HEALTH_SELF, 0,
+			      "requests have failed because the memory budget of %s is used up",
+			      health_size(m->limit).text);
+}
+
 static bool has_corrupt_segment(const struct plog *log)
 {
 	for (uint32_t i = 0; i < log->seg_cnt; i++)
@@ -178,6 +191,7 @@ void broker_problems(struct broker *b, struct recent_problems *recent, struct he
 		if (host->topics.v[i].what)
 			check_retention(host->topics.v[i].what, h);
 	check_quarantine(host, h);
+	check_memory(host, &recent->memory_refusals, h);
 	if (has_risen(host, &recent->io_errors, errors_cnt(host->fs->errors, EIO)))
 		health_report(h, HEALTH_IO_ERRORS, HEALTH_SELF, 0,
 			      "a call has failed with EIO in the last %s",

@@ -16,7 +16,7 @@ struct recent_count {
 
 /* What one scan leaves for the next. Zero-initialize it. */
 struct recent_problems {
-	struct recent_count io_errors, backlog_waits;
+	struct recent_count io_errors, backlog_waits, memory_refusals;
 };
 
 /* A client-only mount or a bucket mount, which stores no partitions. */

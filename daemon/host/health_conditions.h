@@ -55,6 +55,8 @@
 	X(RETENTION_BLOCKED, "retention-blocked", WARNING, \
 	  "write 'delete-records TOPIC PARTITION OFFSET' to cluster/control, and set the " \
 	  "topic's message.timestamp.after.max.ms") \
+	X(MEMORY_EXHAUSTED, "memory-exhausted", WARNING, \
+	  "find the user with 'grep ENOMEM errors' there, or raise memory.budget.bytes") \
 	X(TRASH_PURGED, "trash-purged", WARNING, \
 	  "find it with 'grep purged errors' on that broker, and restore any entry that you need") \
 	X(TRASH_OFF, "trash-off", WARNING, \

@@ -17,7 +17,8 @@ int host_refuse_state(struct host *host, uint32_t uid, const char *path, struct 
 {
 	snprintf(why->text, sizeof(why->text),
 		 "the coordinator has no memory left for the groups, transactions and resumable "
-		 "producers of uid %u: delete some, or raise memory.budget.bytes",
+		 "producers of uid %u: delete some, purge them from the trash, or raise "
+		 "memory.budget.bytes",
 		 uid);
 	host->memory.refusals++;
 	LOG_AT(LOG_WARN, path, -ENOMEM, "%s", why->text);

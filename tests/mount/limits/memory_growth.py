@@ -7,6 +7,7 @@ import threading
 
 from three import *
 from clients import Kafka, numbered
+from health import await_clear, await_problem
 from kafka_wire import Connection
 
 MIB = 1 << 20
@@ -44,6 +45,7 @@ def producer_lines():
         cnt = until_refused(lambda n: append(f"t/producers/p{n}{suffix}", start + b"x" * 200000),
                             400)
         assert_eq(0, os.stat(topic(f"t/producers/p{cnt}{suffix}")).st_size)
+        await_problem("memory-exhausted", "brokers/1")
         yield
         serve_modest_client()
         append(f"t/producers/p0{suffix}", end + start + b"x" * 200000)
@@ -51,6 +53,7 @@ def producer_lines():
         for n in range(cnt):
             append(f"t/producers/p{n}{suffix}", end)
         assert_eq(cnt * 200001, len(read("t/0")) - before)
+        await_clear("memory-exhausted")
 
 
 def producers():
@@ -137,6 +140,7 @@ def incomplete_lines():
 
 def held_lines():
     with many_open(topic("t/config"), os.O_WRONLY, lambda fd: os.write(fd, b"x" * 100000)):
+        await_problem("memory-exhausted", "brokers/1")
         yield
 
 
