@@ -142,10 +142,13 @@ struct asker {
 static bool may_send(void *ctx, const struct acl_object *on)
 {
 	const struct asker *a = ctx;
-	struct acl_object effective = acl_effective(*on, host_ignores_others(a->host));
+	struct acl_object effective;
 
-	return !a->scope || scope_allows(host_access(a->host), a->scope, NULL, &effective,
-					 ACL_DESCRIBE, MAY_SEARCH);
+	if (!a->scope || !on)
+		return !a->scope;
+	effective = acl_effective(*on, host_ignores_others(a->host));
+	return scope_allows(host_access(a->host), a->scope, NULL, &effective, ACL_DESCRIBE,
+			    MAY_SEARCH);
 }
 
 void broker_health_on_message(struct broker *b, uint32_t node, const struct forwarded *head,
@@ -199,6 +202,10 @@ static bool may_describe(void *ctx, const struct acl_object *on)
 	if (!r->has_groups && session_groups(r->pid, &r->who.groups, &r->who.group_cnt))
 		r->who.uid = ID_NO_USER;
 	r->has_groups = true;
+	/* Only a restricted mount can deny root an object. */
+	if (!on)
+		return !r->who.uid && host_allows(r->host, &r->who, ACL_NEW(ACL_TOPIC, ""),
+						  ACL_DESCRIBE, MAY_SEARCH);
 	return host_allows(r->host, &r->who, on, ACL_DESCRIBE, MAY_SEARCH);
 }
 

@@ -13,7 +13,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* In a message, the problems of one condition are only counted beyond this size. */
+/* In a message, the problems of one condition are only counted beyond this size, or beyond
+ * twice this size for the first problem of an owner. */
 #define ENCODED_SET_MAX 32768U
 /* A timestamp that is less far ahead needs no action. */
 #define FUTURE_MS 3600000
@@ -63,6 +64,22 @@ static void add_unlisted(struct health_set *set, uint32_t cnt, int64_t since_ms)
 	set->unlisted_cnt += cnt;
 }
 
+static void add_owner(struct health_owners *o, uint32_t uid)
+{
+	o->bits[uid / 8 % sizeof(o->bits)] |= (uint8_t)(1U << uid % 8);
+}
+
+/* One owner's problems must not hide from other owners that they have the same problem. */
+static size_t limit_for(const struct health_owners *o, uint32_t uid, size_t limit)
+{
+	return o->bits[uid / 8 % sizeof(o->bits)] >> uid % 8 & 1 ? limit : 2 * limit;
+}
+
+static bool has_room(const struct health_set *set, uint32_t uid)
+{
+	return set->cnt < limit_for(&set->owners, uid, HEALTH_LISTED_MAX);
+}
+
 static bool is_before(const struct health_problem *a, const struct health_problem *b)
 {
 	return a->since_ms != b->since_ms ? a->since_ms < b->since_ms
@@ -99,6 +116,7 @@ static void insert(struct health_set *set, const struct health_problem *from)
 	p->named.name = end = stpcpy(end, from->on.name) + 1;
 	stpcpy(end, from->named.name);
 	link_sorted(set, p);
+	add_owner(&set->owners, p->on.uid);
 	set->cnt++;
 }
 
@@ -129,7 +147,7 @@ void health_report(struct health *h, enum health_condition condition, struct hea
 	const struct health_problem *known;
 	va_list args;
 
-	if (set->cnt == HEALTH_LISTED_MAX) {
+	if (!has_room(set, object.on ? object.on->uid : 0)) {
 		add_unlisted(set, 1, old && old->unlisted_cnt ? old->unlisted_since_ms : h->now_ms);
 		return;
 	}
@@ -164,6 +182,17 @@ static const char hidden_cause[] = "the details name an object that you may not 
 static bool is_hidden(const struct acl_object *on, health_filter *may_describe, void *ctx)
 {
 	return on->type && !may_describe(ctx, on);
+}
+
+/* The objects of unlisted problems are unknown, so any of them may be hidden from the reader. */
+static struct health_set without_hidden_count(struct health_set set, health_filter *may_describe,
+					      void *ctx)
+{
+	if (set.unlisted_cnt && !may_describe(ctx, NULL)) {
+		set.unlisted_cnt = 0;
+		set.unlisted_since_ms = 0;
+	}
+	return set;
 }
 
 void health_fini(struct health *h)
@@ -209,7 +238,7 @@ static void merge_set(struct health_set *into, const struct health_set *from, bo
 
 		if (known)
 			lower_since(into, known, p->since_ms);
-		else if (adds && into->cnt < HEALTH_LISTED_MAX)
+		else if (adds && has_room(into, p->on.uid))
 			insert(into, p);
 		else
 			add_unlisted(&rest, 1, p->since_ms);
@@ -259,17 +288,19 @@ static void encode_problem(const struct health_problem *p, bool has_named, bool 
 static void encode_set(const struct health *h, unsigned condition, bool has_named,
 		       health_filter *may_describe, void *ctx, struct buf *out)
 {
-	struct health_set rest = h->sets[condition];
+	struct health_set rest = without_hidden_count(h->sets[condition], may_describe, ctx);
+	struct health_owners owners = { 0 };
 	size_t start = out->len;
 
 	put_text(out, conditions[condition].name);
 	for (const struct health_problem *p = rest.first; p; p = p->next) {
 		if (is_hidden(&p->on, may_describe, ctx))
 			continue;
-		if (out->len - start > ENCODED_SET_MAX) {
+		if (out->len - start > limit_for(&owners, p->on.uid, ENCODED_SET_MAX)) {
 			add_unlisted(&rest, 1, p->since_ms);
 			continue;
 		}
+		add_owner(&owners, p->on.uid);
 		encode_problem(p, has_named, is_hidden(&p->named, may_describe, ctx), out);
 	}
 	buf_put_u8(out, TAG_END);
@@ -318,7 +349,7 @@ static void decode_problem(struct cursor *c, uint8_t tag, struct health_set *set
 		get_object(c, &p.named);
 	if (!*p.path)
 		c->err = -EBADMSG;
-	if (!c->err && set && set->cnt < HEALTH_LISTED_MAX && !find(set, p.path))
+	if (!c->err && set && set->cnt < 2 * HEALTH_LISTED_MAX && !find(set, p.path))
 		insert(set, &p);
 }
 
@@ -387,7 +418,7 @@ static void put_line(struct buf *out, unsigned condition, const char *path, int6
 static void put_set(const struct health *h, unsigned condition, health_filter *may_describe,
 		    void *ctx, struct buf *out)
 {
-	struct health_set rest = h->sets[condition];
+	struct health_set rest = without_hidden_count(h->sets[condition], may_describe, ctx);
 	unsigned printed_cnt = 0;
 	char cause[80];
 

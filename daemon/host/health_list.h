@@ -7,7 +7,8 @@
 #include "base/buf.h"
 #include "daemon/host/health.h"
 
-/* A list has this many problems per condition, and only counts the rest. */
+/* A list has this many problems per condition, and as many again that are the first of their
+ * owner. It only counts the rest. */
 #define HEALTH_LISTED_MAX 200U
 /* A reader gets this many lines per condition, and one more that counts the rest. */
 #define HEALTH_PRINTED_MAX 20U
@@ -16,10 +17,16 @@
 
 struct health_problem;
 
+/* A set of uids, by their low bits. */
+struct health_owners {
+	uint8_t bits[128];
+};
+
 struct health_set {
 	struct health_problem *first; /* owned; the oldest first */
 	uint32_t cnt, unlisted_cnt;
 	int64_t unlisted_since_ms;
+	struct health_owners owners; /* of the listed problems */
 };
 
 /* Zero-initialize it. */
@@ -31,6 +38,7 @@ struct health {
 	int64_t now_ms;
 };
 
+/* If `on` is NULL, it returns whether the reader may describe every object. */
 typedef bool health_filter(void *ctx, const struct acl_object *on);
 
 /* Empties the list. */
