@@ -7,6 +7,7 @@
  */
 #include "bucket/client/client.h"
 #include "daemon/cluster/cluster.h"
+#include "daemon/cluster/cluster_stop.h"
 #include "daemon/coordinator/coordinator.h"
 #include "daemon/covered.h"
 #include "daemon/io_threads.h"
@@ -706,6 +707,7 @@ static void leave(struct server *s)
 	}
 	/* The others need not wait to find out. */
 	if (s->cluster) {
+		cluster_announce_reload(s->cluster);
 		cluster_leave(s->cluster);
 		parts_keep(s->broker.host.parts);
 	}

@@ -83,15 +83,22 @@ void cluster_health_ask(struct cluster *c, uint32_t node, enum health_question q
 
 /* ---- Brokers ---- */
 
+static bool has_time_to_return(const struct cluster *c, const struct peer *p)
+{
+	int64_t limit_ms = p->is_reloading ? c->o->config.replica_lag_ms : patience_ms(c);
+
+	return p->stopping && c->mono_ms - p->stopping_ms <= limit_ms;
+}
+
 uint32_t cluster_health_restarting(const struct cluster *c)
 {
 	const struct metadata_broker *b;
 	const struct peer *last = NULL;
 
 	for (const struct peer *p = c->peers; p < c->peers + c->peer_cnt; p++)
-		if (p->stopping && (!last || p->stopping_ms > last->stopping_ms))
+		if (has_time_to_return(c, p) && (!last || p->stopping_ms > last->stopping_ms))
 			last = p;
-	if (!last || c->mono_ms - last->stopping_ms > patience_ms(c))
+	if (!last)
 		return 0;
 	/* If it fails again after its return, that was not planned. */
 	b = metadata_find_broker(metalog_state(c->host->meta), last->node);

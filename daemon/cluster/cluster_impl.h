@@ -119,6 +119,7 @@ struct peer {
 	uint32_t stop_round; /* our last planned stop that it has replied to */
 	uint64_t stopping;   /* the registration in which it found its stop safe; 0: none */
 	int64_t stopping_ms;
+	bool is_reloading; /* that stop is only a reload */
 	/* cluster_health.c: the sum of its log ends in the moves from here, and when that changed
 	 */
 	uint64_t move_sum;

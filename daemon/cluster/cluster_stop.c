@@ -18,6 +18,7 @@
 
 #include "base/log.h"
 #include "daemon/cluster/cluster_impl.h"
+#include "metadata/versions/table.h"
 
 #include <stdio.h>
 
@@ -40,17 +41,32 @@ static void announce(struct cluster *c)
 			send_intent(c, p->node, false, c->stop_round);
 }
 
+void cluster_announce_reload(struct cluster *c)
+{
+	for (const struct peer *p = c->peers; !is_mount(c) && p < c->peers + c->peer_cnt; p++) {
+		if (net_is_mount(p->node) || !p->is_met ||
+		    cluster_peer_version(c, p->node) < SINCE_RELOAD_NOTICE)
+			continue;
+		wire_put_stop(&c->out, &(struct wire_stop){ .intent = WIRE_RELOADS });
+		cluster_send(c, p->node);
+	}
+}
+
 void stop_on_message(struct cluster *c, struct peer *p, const struct wire_stop *m)
 {
 	const struct metadata_broker *b =
 		c->host ? metadata_find_broker(metalog_state(c->host->meta), p->node) : NULL;
 
-	if (b && m->intent == WIRE_GOES) {
+	if (b && (m->intent == WIRE_GOES || m->intent == WIRE_RELOADS)) {
+		p->is_reloading = m->intent == WIRE_RELOADS;
 		p->stopping = b->incarnation;
 		p->stopping_ms = c->mono_ms;
 	} else if (!m->is_reply) {
 		p->stopping = 0;
 	}
+	/* A broker that reloads must not count as one that stops with the whole cluster. */
+	if (m->intent == WIRE_RELOADS)
+		return;
 	p->stop_intent = m->intent;
 	if (m->is_reply)
 		p->stop_round = m->round;

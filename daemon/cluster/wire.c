@@ -83,7 +83,7 @@ static void get_stop(struct cursor *c, struct wire_stop *ret)
 	uint8_t intent = cur_get_u8(c), is_reply = cur_get_u8(c);
 
 	*ret = (struct wire_stop){ (enum wire_intent)intent, is_reply, cur_get_le32(c) };
-	if (intent > WIRE_GOES || is_reply > 1)
+	if (intent > WIRE_RELOADS || is_reply > 1)
 		c->err = -EBADMSG;
 }
 

@@ -82,7 +82,7 @@ struct wire_everywhere {
 	uint64_t term, applied;
 };
 
-enum wire_intent { WIRE_STAYS, WIRE_WAITS, WIRE_GOES };
+enum wire_intent { WIRE_STAYS, WIRE_WAITS, WIRE_GOES, WIRE_RELOADS };
 
 struct wire_stop {
 	enum wire_intent intent; /* of the sender */

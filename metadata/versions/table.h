@@ -26,6 +26,7 @@
 	X(JOIN_ADDRESS, 10) /* "`address=` in `join`" */ \
 	X(UNCLEAN_EPOCH, 10) /* The metadata has the unclean elections of tiered partitions */ \
 	X(PRODUCER_PIECES, 11) /* A long incomplete line of a producer is stored in pieces */ \
+	X(RELOAD_NOTICE, 11) /* A broker announces its reload, so that `health` ignores it */ \
 	X(BARE_BATCHES, 11) /* Uncompressed Kafka batches are stored as they were sent */ \
 	X(SURVIVORS, 11) /* "Elections after a power loss do not wait for every replica" */ \
 	X(SAFE_TRASH, 11) /* "Entries of the trash keep their ACLs and schemas" */ \
