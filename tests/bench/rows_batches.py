@@ -105,11 +105,11 @@ def rows(bench, preexec, Row, Metric):
         return {"topicfs": lambda: run(settings=settings),
                 "0.3.0": lambda: run(program=os.path.abspath(RELEASE))}
 
-    servers = {name: functools.partial(one_broker, bench, functools.partial(kind, bench, preexec, 1))
-               for name, kind in (("topicfs", Topicfs), ("Kafka", Kafka))}
+    light = {name: functools.partial(one_broker, bench, functools.partial(kind, bench, preexec, 1))
+             for name, kind in (("topicfs", Topicfs), ("Kafka", Kafka))}
     formats = {"topicfs": lambda: cat(bench, "batches"), "lines": lambda: cat(bench, "lines")}
     return [
-        Row("kafka-light", "batches", servers, [
+        Row("kafka-light", "batches", light, [
             Metric("light client: produce 1 KB", "light_produce", "/s", under="Kafka", least=1.5),
             Metric("light client: one record per call, 16 clients", "light_single", "/s",
                    under="Kafka", least=1.5),

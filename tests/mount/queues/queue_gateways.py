@@ -114,4 +114,4 @@ with Broker() as broker:
             make_group("q", "mode=queue")
             assert_eq((b"new", 1), http_job())
         for path in (group("q"), group("s"), topic("jobs")):
-            wait_until(lambda path=path: not subprocess.run(["rmdir", path], check=False).returncode)
+            wait_until(lambda p=path: not subprocess.run(["rmdir", p], check=False).returncode)
