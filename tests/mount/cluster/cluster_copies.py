@@ -19,6 +19,14 @@ def looks(path: str) -> tuple:
     return tuple(what)
 
 
+def steady(path: str, text: bytes) -> bytes:
+    """Leaves out rates, internal topics and free space, which change between two reads."""
+    if path != "cluster/stats":
+        return text
+    lines = re.sub(rb" disk_free_bytes=\d+", b"", text).splitlines()
+    return b"\n".join(sorted(line for line in lines if not re.search(b"_rate=|topic=__", line)))
+
+
 def walk(node) -> dict[str, tuple]:
     copy = f"{CASE_DIR}/copy"
     run("cp", "-r", *(node.path(name) for name in STARTS), copy, cwd=os.makedirs(copy) or "/")
@@ -27,11 +35,11 @@ def walk(node) -> dict[str, tuple]:
         for top, dirs, files in os.walk(node.path(start)):
             for name in dirs + files:
                 path = os.path.relpath(f"{top}/{name}", node.mnt)
-                text = node.read(path) if name in files else None
+                text = steady(path, node.read(path)) if name in files else None
                 found[path] = (text, *looks(node.path(path)))
                 if name in files:
                     with open(f"{copy}/{path}", "rb") as f:
-                        assert_eq(text, f.read(), f"a copy of {path} from {node.mnt}")
+                        assert_eq(text, steady(path, f.read()), f"a copy of {path} from {node.mnt}")
     shutil.rmtree(copy)
     return found
 
@@ -55,8 +63,11 @@ with Cluster() as cluster, Mount("m", [node.port for node in cluster]) as mount:
             got = walk(node)
             assert_eq(sorted(wanted), sorted(got), f"names on {node.mnt}")
             for path, what in wanted.items():
+                # The size of this file changes with its rates.
+                if path == "cluster/stats":
+                    assert_eq(what[:2], got[path][:2], f"{path} on {node.mnt}")
                 # Each broker shows its own progress and its own socket.
-                if path not in ("cluster/partitions", "cluster/socket"):
+                elif path not in ("cluster/partitions", "cluster/socket"):
                     assert_eq(what, got[path], f"{path} on {node.mnt}")
 
     # An open file is still the same file after its broker is killed.
