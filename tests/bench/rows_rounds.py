@@ -1,6 +1,7 @@
 """The longest round of brokers whose many partitions are created, written, left idle and scraped.
 
 TOPICS and REPLICAS set the sizes. Run as a program, this file creates and writes the topics."""
+import glob
 import os
 import re
 import shutil
@@ -16,6 +17,7 @@ TOPICS = int(os.environ.get("TOPICS", "60000"))
 REPLICAS = int(os.environ.get("REPLICAS", "30000"))
 WIDTH = 100  # the partitions of each replicated topic
 WRITERS = 8
+REMOVERS = 32
 LIMIT_S = 900
 SCRAPE_S = 5
 IDLE_FILES = 200  # a broker that has closed its idle partitions has fewer descriptors
@@ -66,6 +68,13 @@ def kill(node):
     node.proc.wait()
 
 
+def remove(data):
+    """Removes the partitions in parallel, because each file can wait for the disk."""
+    with ThreadPoolExecutor(REMOVERS) as pool:
+        list(pool.map(shutil.rmtree, glob.glob(glob.escape(data) + "/t*-*")))
+    shutil.rmtree(data, ignore_errors=True)
+
+
 def one_broker(bench):
     node = Mount(bench.broker_argv("rounds", "rounds-data"), bench.sub("rounds"),
                  bench.sub("rounds.log"))
@@ -80,7 +89,7 @@ def one_broker(bench):
     finally:
         node.stop()
         MOUNTS.remove(node)
-        shutil.rmtree(bench.sub("rounds-data"), ignore_errors=True)
+        remove(bench.sub("rounds-data"))
 
 
 def three_brokers(bench):
@@ -101,6 +110,10 @@ def three_brokers(bench):
         run["failover"] = timed(fail_over)
         return run | {"failover_round": longest_round_ns(nodes[:-1])}
     finally:
+        for node in nodes:
+            node.stop()
+        for data in cluster.data_dirs:
+            remove(data)
         cluster.close()
 
 
