@@ -2,6 +2,7 @@
 # A full disk purges only entries that free useful space, and no more than it needs. Empty topics do
 # not push out records, even those on other brokers. Every mount reports an early purge.
 import os
+import shutil
 
 from health import await_clear, await_problem, matching
 from t import (CASE_DIR, DATA, Broker, append, assert_eq, make_topic, read, run, skip, wait_until)
@@ -24,8 +25,15 @@ def fill(name: str, mib: int) -> None:
 def use_disk(percent: int) -> None:
     space = os.statvfs(DATA)
     blocks = space.f_bavail - space.f_blocks * (100 - percent) // 100
-    with open(f"{DATA}/other{percent}", "wb") as f:
-        os.posix_fallocate(f.fileno(), 0, blocks * space.f_frsize)
+    if blocks > 0:
+        with open(f"{DATA}/other", "ab") as f:
+            os.posix_fallocate(f.fileno(), f.tell(), blocks * space.f_frsize)
+
+
+def is_purged_when_full(name: str) -> bool:
+    """Fills the disk at each call, because an earlier purge frees its space in the background."""
+    use_disk(95)
+    return name not in names()
 
 
 def a_full_disk_purges_what_helps() -> None:
@@ -33,22 +41,22 @@ def a_full_disk_purges_what_helps() -> None:
             f"segment.bytes={MIB} local.retention.bytes={MIB}")
     fill("cold", 8)
     wait_until(lambda: int(read("cold/status").split(b"local_bytes=")[1].split()[0]) < 3 * MIB, 60)
+    wait_until(lambda: shutil.disk_usage(DATA).used < 3 * MIB, 60)
     delete("cold")
     for name, mib in ("tiny", 0), ("old", 4), ("new", 6):
         make_topic(name)
         fill(name, mib)
         delete(name)
-    use_disk(83)
+    use_disk(84)
     await_problem("trash-purged", "brokers/1", "trash.max.disk.percent")
     assert_eq(["cold", "tiny", "new"], names())
     wait_until(lambda: b"purged early, because the disk is fuller" in read("../errors"))
-    use_disk(95)
-    wait_until(lambda: "new" not in names(), 60)
+    wait_until(lambda: is_purged_when_full("new"), 60)
     # The purge of another topic shows that the broker has considered the others again.
     make_topic("witness")
     fill("witness", 1)
     run("rmdir witness")
-    wait_until(lambda: "witness" not in names(), 60)
+    wait_until(lambda: is_purged_when_full("witness"), 60)
     assert_eq(["cold", "tiny"], names())
 
 
