@@ -17,6 +17,12 @@ UNPROBED = {
          "mount/limits/limits_transactions.py"),
         ("Dead letters in flight, by the group's owner", "not visible to a client", None),
         ("Kafka requests that the gateway itself is serving", "needs 12,288 threads", None),
+        *((row, "needs a small memory budget", "mount/limits/memory_growth.py") for row in (
+            "Idempotent producers that a partition remembers",
+            "Appends with acks=0 or 1 that are not replicated yet",
+            "The buffers of open files and directories",
+            "A queue's delayed, blocked and leased records",
+            "A resumable producer and its incomplete line")),
         ("Waiting calls per mount", "needs 61,440 threads", None)),
     "cluster": (
         ("Brokers per cluster", "needs 256 brokers", "unit/metadata/test_metadata_jobs.c"),
