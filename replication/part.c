@@ -39,6 +39,7 @@ int parts_new(struct store *s, struct disk *d, const struct part_events *events,
 	all->store = s;
 	all->disk = d;
 	all->events = *events;
+	all->pending_max = UINT64_MAX;
 	list_init(&all->openings);
 	list_init(&all->unasked);
 	list_init(&all->turns);

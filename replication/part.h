@@ -281,9 +281,9 @@ int64_t part_done_end(const struct be_partition *p);
 
 MUST_CHECK int parts_new(struct store *s, struct disk *d, const struct part_events *events,
 			 struct parts **ret);
-/* Returns the memory of the pending appends and the remembered producers. While is_short is set, a
+/* Returns the memory of the pending appends and the remembered producers. Without spare bytes, a
  * partition that remembers many producers rejects new ones with -ENOMEM. */
-uint64_t parts_report_memory(struct parts *all, bool is_short);
+uint64_t parts_report_memory(struct parts *all, uint64_t spare_bytes);
 /* Whether so many appends are pending that writers must wait for theirs, even with acks=0 or 1. */
 bool parts_are_congested(const struct parts *all);
 /* See disk_settle(). */

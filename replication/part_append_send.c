@@ -319,7 +319,7 @@ static int begin(struct part_replica *pr, struct pending_append *s, struct part_
 
 bool parts_are_congested(const struct parts *all)
 {
-	return all->lacks_memory && all->pending_bytes > MIB;
+	return all->pending_bytes > MIB && all->pending_bytes >= all->pending_max;
 }
 
 int part_send_lines(struct be_partition *p, const struct iovec *iov, int iov_cnt, size_t len,

@@ -26,9 +26,10 @@
 	"too many producers are remembered; raise memory.budget.bytes, or lower "                  \
 	"producer.id.expiration.ms"
 
-uint64_t parts_report_memory(struct parts *all, bool is_short)
+uint64_t parts_report_memory(struct parts *all, uint64_t spare_bytes)
 {
-	all->lacks_memory = is_short;
+	all->lacks_memory = !spare_bytes;
+	all->pending_max = all->pending_bytes + MIN(spare_bytes, (uint64_t)INT64_MAX);
 	return all->pending_bytes + all->sender_cnt * (sizeof(struct sender) + 3 * sizeof(void *));
 }
 

@@ -111,6 +111,7 @@ struct parts {
 	/* For part_receipts.c. A general loss may concern any partition. */
 	uint32_t loss_cnt, general_loss_cnt;
 	uint64_t pending_bytes, sender_cnt; /* see parts_report_memory() */
+	uint64_t pending_max;		    /* the limit until the next report */
 	bool lacks_memory;
 	unsigned waiting_cnt;		/* writers that wait for other brokers */
 	struct receipt_table *receipts; /* borrowed, or NULL */

@@ -36,7 +36,7 @@ static void report(struct pressure *p, struct host *host, enum pressure_source s
 void pressure_tick(struct pressure *p, struct host *host, int64_t mono_ms)
 {
 	host_set_state(host, &p->partitions, UINT32_MAX,
-		       parts_report_memory(host->parts, !memory_spare_bytes(&host->memory)));
+		       parts_report_memory(host->parts, memory_spare_bytes(&host->memory)));
 	timers_wake_at(&host->timers, memory_step(&host->memory, mono_ms));
 	for (enum pressure_source source = 0; source < PRESSURE_SOURCE_CNT; source++) {
 		if (!memcmp(events_of(p, host, source), p->logged[source],

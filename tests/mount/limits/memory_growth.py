@@ -199,8 +199,8 @@ def check_unacknowledged_appends():
             os.kill(pid, signal.SIGSTOP)
             try:
                 writer.start()
-                wait_until(lambda: used(other.mnt) > BUDGET * 3 // 4)
-                assert max(used(other.mnt) for _ in range(100)) < 2 * BUDGET
+                wait_until(lambda: used(other.mnt) > BUDGET // 3)
+                assert max(used(other.mnt) for _ in range(100)) < BUDGET * 7 // 8
             finally:
                 os.kill(pid, signal.SIGCONT)
             writer.join()
