@@ -170,7 +170,6 @@ int segment_stored_batch(struct segment *seg, const struct batch_head *h, const 
 	seg->plog->cache->work += h->data_len / 64;
 	w->batch =
 		(struct batch){ .head = *h, .compressed = w->bytes.data + (h->data_pos - w->pos) };
-	segment_set_sendable(seg, h, w->batch.compressed);
 	*ret = &w->batch;
 	return 0;
 }

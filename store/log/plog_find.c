@@ -333,7 +333,6 @@ static bool copy_run(struct segment *seg, const struct batch_head *heads, unsign
 		if (hash_xxh3(bytes, h->data_len) != h->values_hash ||
 		    wire_batch_len(bytes, h->data_len) != h->data_len || wire_cnt(bytes) != h->cnt)
 			return false;
-		segment_set_sendable(seg, h, bytes);
 		out->len += h->data_len;
 	}
 	return true;
@@ -359,6 +358,16 @@ void plog_read_run(struct plog *p, struct stored_run *run, struct buf *out)
 		run->is_full = false;
 }
 
+/* Verifies a bare batch at its first read. The reader that copies it instead reports an error. */
+static bool may_send(struct segment *seg, const struct batch_head *h)
+{
+	const struct batch *b;
+
+	if (format_is_bare(h) && !segment_is_sendable(seg, h) && !segment_stored_batch(seg, h, &b))
+		segment_set_sendable(seg, h, b->compressed);
+	return segment_is_sendable(seg, h);
+}
+
 static void plan_range(struct found *f, struct stored_run *run, struct stored_range *ret)
 {
 	struct batch_head h = f->head, last = h;
@@ -366,7 +375,7 @@ static void plan_range(struct found *f, struct stored_run *run, struct stored_ra
 	*ret = (struct stored_range){ .pos = h.data_pos, .next = run->offset };
 	f->scan.strict = true;
 	while (h.base_offset == ret->next && ret->next + h.cnt <= run->end &&
-	       h.data_pos == ret->pos + ret->len && segment_is_sendable(f->seg, &h)) {
+	       h.data_pos == ret->pos + ret->len && may_send(f->seg, &h)) {
 		run->is_full = ret->len + h.data_len > run->max_len;
 		if (run->is_full)
 			break;
@@ -391,8 +400,11 @@ bool plog_find_range(struct plog *p, struct stored_run *run, struct stored_range
 	if (begin(p, run->offset))
 		return false;
 	idx = plog_seg_of_offset(p, run->offset);
-	if (!p->segs[idx]->sendable.len || find(p, idx, &w, &f) <= 0 || f.seg->is_packed)
+	if (!seems_compressed(p->segs[idx], run->offset) || find(p, idx, &w, &f) <= 0 ||
+	    f.seg->is_packed || !format_is_bare(&f.head))
 		return false;
+	/* An earlier copy does not prove that the file is intact. */
+	buf_reset(&p->cache->stored.bytes);
 	plan_range(&f, run, ret);
 	if (!ret->len || segment_fd(f.seg, SEGMENT_DATA) < 0)
 		return false;

@@ -114,7 +114,6 @@ int plog_append_records(struct plog *p, int64_t now_ms, const struct record *rec
 static int append_compressed(struct plog *p, int64_t now_ms, struct compressed *c,
 			     struct batch_head h, struct plog_appended *ret)
 {
-	int r;
 
 	compressed_fill_head(c, &h);
 	/* Recovery would take any other header for a torn write. */
@@ -122,10 +121,7 @@ static int append_compressed(struct plog *p, int64_t now_ms, struct compressed *
 	if (!h.codec && compressed_place(c, p->next_offset, p->leader_epoch, &p->cache->out_values))
 		return -ENOMEM;
 	h.values_hash = hash_xxh3(c->bytes.text, c->bytes.len);
-	r = plog_append_batch(p, now_ms, &h, NULL, c->bytes.text, ret);
-	if (!r)
-		segment_set_sendable(plog_active(p), &h, c->bytes.text);
-	return r;
+	return plog_append_batch(p, now_ms, &h, NULL, c->bytes.text, ret);
 }
 
 int plog_append_compressed(struct plog *p, int64_t now_ms, const struct compressed *batch,

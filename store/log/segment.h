@@ -195,7 +195,7 @@ static inline bool segment_is_verified(const struct segment *seg, uint32_t granu
 }
 /* -ENOMEM. */
 MUST_CHECK int segment_set_verified(struct segment *seg, uint32_t granule);
-/* Whether this is a bare batch that was verified, or that this process has written. */
+/* Whether this is a bare batch that was read and verified. */
 bool segment_is_sendable(const struct segment *seg, const struct batch_head *h);
 /* Call with the bytes of such a batch. Other batches are ignored. */
 void segment_set_sendable(struct segment *seg, const struct batch_head *h, const void *bytes);

@@ -34,7 +34,7 @@ struct stored_range {
 	int64_t next; /* the offset after its last record */
 };
 
-/* Finds bare batches that are verified and in the page cache, and returns whether there are any.
+/* Finds and verifies bare batches in the page cache, and returns whether there are any.
  * These bytes of that file never change afterward. run->leader_epoch is that of the last batch. */
 bool plog_find_range(struct plog *p, struct stored_run *run, struct stored_range *ret);
 

@@ -50,11 +50,9 @@ def check_forms():
     assert_eq(sum(map(len, sent)), sent_from_file(lambda: consumed(via, "kept", 5)))
     assert_eq({-1}, {b.producer_id for b in fetched(via.ask(1, 4, fetch_body(b"kept", 5)))})
     check_twins()
-    # The next process verifies each batch before it sends it from the file.
     broker.kill()
     broker.start()
     via = lent(kafka.port)
-    assert_eq(0, sent_from_file(lambda: consumed(via, "kept", 5)))
     wait_until(lambda: sent_from_file(lambda: consumed(via, "kept", 5)) == sum(map(len, sent)), 30)
     for n, setting in enumerate(("storage.format=lines", "storage.format=batches",
                                  "compression.type=uncompressed", "compression.type=producer")):
@@ -95,20 +93,20 @@ def delete():
     wait_until(lambda: not [name for name in os.listdir(DATA) if name.startswith("deleted")])
 
 
-def check_corruption():
-    make_topic("bad")
-    via = lent(kafka.port)
+def check_corruption(name, restarts):
+    make_topic(name)
+    via, raw = lent(kafka.port), name.encode()
     for n in range(3):
-        assert_eq(0, via.produce(b"bad", orders(n, 0)))
-    broker.stop()
-    with opened(f"{DATA}/bad-0/{0:020}.data", os.O_RDWR) as fd:
-        os.pwrite(fd, b"!", on_disk(DATA, "bad").index(b"order 1.50"))
-    allow_log("bad")
-    broker.start()
+        assert_eq(0, via.produce(raw, orders(n, 0)))
+    if restarts:
+        broker.restart()
+    with opened(f"{DATA}/{name}-0/{0:020}.data", os.O_RDWR) as fd:
+        os.pwrite(fd, b"!", on_disk(DATA, name).index(b"order 1.50"))
+    allow_log(name)
     via = lent(kafka.port)
     for _ in range(3):
-        assert_eq([0], [b.base_offset for b in fetched(via.ask(1, 4, fetch_body(b"bad", 0)))])
-        assert Fetcher(via).fetch({(b"bad", 0): 100})[b"bad", 0].error
+        assert_eq([0], [b.base_offset for b in fetched(via.ask(1, 4, fetch_body(raw, 0)))])
+        assert Fetcher(via).fetch({(raw, 0): 100})[raw, 0].error
 
 
 def check_cluster():
@@ -141,5 +139,6 @@ with (Broker("--set", "log.cleaner.backoff.ms=20", "--set", "trash.retention.ms=
     check_append_time()
     check_queued_response("deleted", delete)
     check_queued_response("reloaded", lambda: run(TOPICFS, "reload", MNT))
-    check_corruption()
+    check_corruption("bad-old", restarts=True)
+    check_corruption("bad-new", restarts=False)
 check_cluster()

@@ -212,9 +212,9 @@ static void test_a_range_has_only_verified_batches(void **state)
 	assert_int_equal(find_range(b, 1, 5, 3 * len - 1), 2);
 	restart(b);
 	overwrite(b, path_of(0, "data"), 3 * len - 100);
-	assert_int_equal(find_range(b, 0, 5, MIB), 0);
 	assert_int_equal(read_byte(b, 0), 'x');
-	assert_int_equal(find_range(b, 0, 5, MIB), 1);
+	assert_int_equal(find_range(b, 0, 5, MIB), 2);
+	assert_int_equal(find_range(b, 2, 5, MIB), 0);
 	assert_int_equal(read_run(b, 0, 5, MIB, false), 2);
 	assert_int_equal(find_range(b, 0, 5, MIB), 2);
 }
