@@ -291,7 +291,8 @@ void session_free(struct session *s)
 int clock_gettime(clockid_t id, struct timespec *ret)
 {
 	int64_t us = id == CLOCK_REALTIME ? EPOCH_US : 1000000000;
-	struct simmount *m = mount_now;
+	/* How often the broker reads its CPU time depends on the real processor. */
+	struct simmount *m = id == CLOCK_THREAD_CPUTIME_ID ? NULL : mount_now;
 
 	if (m) {
 		m->now_us += 3;
