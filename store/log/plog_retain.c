@@ -256,10 +256,10 @@ int plog_flush_indexes(struct plog *p)
 	return r;
 }
 
-/* One read rebuilds such an index, so it is not worth two files. */
+/* One read rebuilds such an index, so it is not worth two new files. */
 static bool has_tiny_index(const struct segment *seg)
 {
-	return seg->index.cnt == 1 && seg->meta_len <= 4096;
+	return seg->index.cnt == 1 && seg->meta_len <= 4096 && !seg->has_index_file;
 }
 
 unsigned plog_close_idle(struct plog *p)

@@ -525,6 +525,7 @@ static int read_index_file(struct segment *seg, enum segment_file file, struct b
 		if (r)
 			return r == -ENOENT ? 0 : r;
 	}
+	seg->has_index_file = true;
 	r = disk_fstat(d, *fd, &st);
 	if (!r && st.size > SEGMENT_BYTES_MAX)
 		st.size = 0;
@@ -732,6 +733,7 @@ static int append_file(struct segment *seg, enum segment_file file, const struct
 	r = open_path(seg, path, DISK_CREATE, &fd);
 	if (r)
 		return r;
+	seg->has_index_file = true;
 	r = disk_write(d, fd, b->data, b->len, pos);
 	if (!r) /* what stood behind is of no use */
 		r = disk_truncate(d, fd, pos + b->len);

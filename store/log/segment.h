@@ -83,8 +83,9 @@ struct segment {
 	uint64_t sections_len;
 
 	struct index index;
-	bool index_tried;   /* by segment_index_wake() */
-	uint64_t *verified; /* one bit a closed granule; owned */
+	bool has_index_file; /* one was seen, and may be corrupt */
+	bool index_tried;    /* by segment_index_wake() */
+	uint64_t *verified;  /* one bit a closed granule; owned */
 	uint32_t verified_cap;
 	struct buf sendable; /* segment_sent.c */
 	/* In the last granule: checked up to this description and this position (relative to
