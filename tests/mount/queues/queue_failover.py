@@ -16,12 +16,18 @@ def reload(node):
     run(TOPICFS, "reload", node.mnt, cwd="/")
 
 
+def holders(at):
+    return [m for m in json.loads(at.read("groups/q/state"))["members"] if m["leases"]]
+
+
 def check(workers, at, others):
     """Each worker still has its record, and nobody else gets one."""
     for _, record in workers:
         ack("q", "renew", record, mount=at.mnt)
     wait_until(lambda: depth("q", at.mnt) == {"leased": len(workers)} | others, what="the depth")
-    found = [m for m in json.loads(at.read("groups/q/state"))["members"] if m["leases"]]
+    # A mount reclaims its leases in the background, after it has become ready.
+    wait_until(lambda: len(holders(at)) >= len(workers), what="the reclaimed leases")
+    found = holders(at)
     assert_eq([(os.getpid(), socket.gethostname())] * len(workers),
               [(m["pid"], m["host"]) for m in found])
     assert len({m.get("broker") for m in found}) >= 3, found
