@@ -24,7 +24,7 @@ bool file_memory_refuses(struct fs *fs, uint32_t uid, bool is_modest);
 MUST_CHECK int file_memory_check_open(struct fs *fs, const struct handle *h, struct be_why *why);
 MUST_CHECK int file_memory_check_write(struct fs *fs, const struct handle *h, struct word data,
 				       struct be_why *why);
-/* Call if an append has failed for lack of memory. A program may go on with the rest of that line,
+/* Call if an append has failed for lack of memory. The next write may be the rest of that line,
  * so file_memory_check_repeat() fails every other write until this one is repeated. */
 void file_memory_note_refusal(struct handle *h, struct word data);
 MUST_CHECK int file_memory_check_repeat(struct handle *h, struct word data, struct be_why *why);

@@ -37,7 +37,7 @@ struct writer {
 
 /* ---- The thread ---- */
 
-/* The logs have counted the append, but nobody has heard of it. Ending the process keeps it so. */
+/* The log already counts the append, so a failure exits before it can be acknowledged. */
 static void perform(const struct append *a)
 {
 	for (size_t done = 0; done < a->len;) {

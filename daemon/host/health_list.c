@@ -176,7 +176,7 @@ void health_report_future(struct health *h, struct health_object topic, uint32_t
 			      partition, (long long)end, health_age(ts_ms - h->now_ms).text);
 }
 
-/* What a reader gets in place of a cause that names an object that it may not see. */
+/* Replaces the cause if it names an object that the reader may not see. */
 static const char hidden_cause[] = "the details name an object that you may not describe";
 
 static bool is_hidden(const struct acl_object *on, health_filter *may_describe, void *ctx)

@@ -1,6 +1,6 @@
 /*
  * Remembers the gateways that have reported to this process, so that `health` can name one that
- * has died or hangs. A gateway that exits on request says so first, and is no problem.
+ * has died or hangs. A gateway that announces its shutdown is not reported.
  */
 #ifndef TOPICFS_DAEMON_REPORT_GATEWAY_LIVES_H
 #define TOPICFS_DAEMON_REPORT_GATEWAY_LIVES_H
