@@ -38,4 +38,7 @@ with Broker(), Web("--idle-timeout", "5m") as web:
         assert_eq(45000, json.loads(read("../transactions/x/state"))["timeout"])
 
     run(TOPICFS, "top", "--interval", "1000ms", "--count", "1", MNT)
-    run(TOPICFS, "health", "--timeout", "1m", MNT)
+    # The host's disk may be nearly full.
+    status, shown = run(TOPICFS, "health", "--print-ok", "--timeout", "1m", MNT, status=None)
+    assert re.fullmatch(rb"ok: no problems\n|warning disk-used .*\n", shown), shown
+    assert_eq(int(shown.startswith(b"warning")), status)
