@@ -104,10 +104,23 @@ static bool strangers_fill(const struct seats *all, struct places p)
 	return p.left <= tally_reserve(p.max) && p.left <= all->stranger_cnt;
 }
 
+/* A new connection reuses the descriptor of a closed one, below those of the other strangers. */
+static struct places descriptors_after_strangers(const struct seats *all, int fd)
+{
+	struct places p = descriptors_after(fd);
+
+	if (p.left > tally_reserve(p.max) + all->stranger_cnt)
+		return p;
+	LIST_FOREACH(pos, &all->strangers)
+		p.left -= p.left && LIST_ENTRY(pos, const struct conn_seat, link)->fd > fd;
+	return p;
+}
+
 static bool has_too_many_strangers(const struct seats *all, int fd)
 {
 	return all->stranger_cnt >= MAX(all->share, SEATS_STRANGERS_MIN) ||
-	       strangers_fill(all, free_seats(all)) || strangers_fill(all, descriptors_after(fd));
+	       strangers_fill(all, free_seats(all)) ||
+	       strangers_fill(all, descriptors_after_strangers(all, fd));
 }
 
 void seats_enter(struct seats *all, struct conn_seat *s, int fd)

@@ -59,6 +59,17 @@ def check_kafka():
     assert "has too many connections" in text_of(LOG)
 
 
+def holds_only(web, idle):
+    """Returns whether the gateway has accepted these connections, and closed the ended ones."""
+    directory, cnt = f"/proc/{web.process.pid}/fd", 0
+    for name in os.listdir(directory):
+        with contextlib.suppress(FileNotFoundError):
+            if os.readlink(f"{directory}/{name}").startswith("socket:"):
+                cnt += os.getxattr(f"{directory}/{name}", "system.sockprotoname") == b"TCP\0"
+    # The other two are the listener and Bob's connection.
+    return cnt == 2 + len(idle) - len(select.select(idle, [], [], 0)[0])
+
+
 def check_gateway_descriptors():
     with Web("--tokens", TOKENS) as web, contextlib.ExitStack() as stack:
         resource.prlimit(web.process.pid, resource.RLIMIT_NOFILE, (160, 160))
@@ -68,12 +79,15 @@ def check_gateway_descriptors():
             if answer.status != 200:
                 break
         assert b"the user has too many open files" in answer.body, answer.body
-        idle = [keep(stack, socket.create_connection(("127.0.0.1", web.port), 10))
-                for _ in range(8)]
+        idle = []
+        for _ in range(16):
+            idle.append(keep(stack, socket.create_connection(("127.0.0.1", web.port), 10)))
+            # The next connection then gets the descriptor of the one that was closed.
+            wait_until(lambda: holds_only(web, idle))
         assert_eq(b"", idle[0].recv(1))
         anna = keep(stack, web.another(str(ANNA)))
         wait_until(lambda: anna.get("topics").status == 200)
-        assert_eq(200, anna.get("topics/t/messages?group_id=a&timeout=0").status)
+        wait_until(lambda: anna.get("topics/t/messages?group_id=a&timeout=0").status == 200)
 
 
 def check_socket():
