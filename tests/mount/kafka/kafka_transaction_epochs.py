@@ -72,7 +72,7 @@ def check_librdkafka_continues() -> None:
     def commits(value: bytes, fault=lambda: None) -> bool:
         p.begin_transaction()
         try:
-            p.produce("t", value)
+            p.produce("t", value, on_delivery=lambda error, _: errors.append(error))
             fault()
             p.commit_transaction(30)
         except KafkaException as e:
@@ -83,13 +83,20 @@ def check_librdkafka_continues() -> None:
 
     def time_out() -> None:
         p.flush()
-        wait_until(lambda: b'"none"' in read("../transactions/rd/state"))
-        p.produce("t", b"late")
+        if not errors[-1]:
+            wait_until(lambda: b'"none"' in read("../transactions/rd/state"))
+            p.produce("t", b"late")
 
+    def expires_after_delivery() -> bool:
+        """The timeout also limits the first delivery, which can fail on a slow machine."""
+        assert not commits(b"lost", time_out)
+        return not errors[-1]
+
+    errors: list = []
     before = read("t/0")
     p.list_topics("t")
     p.init_transactions(30)
-    assert not commits(b"lost", time_out)
+    wait_until(expires_after_delivery, 30)
     wait_until(lambda: commits(b"kept"), 30)
     assert_eq(before + b"kept\n", read("t/0"))
 
