@@ -56,6 +56,12 @@ def free_ports(cnt: int) -> list[int]:
     return [ports_in_a_row(1) for _ in range(cnt)]
 
 
+def reserved_address() -> str:
+    """Returns an address on which a gateway can restart. Any process could take an ephemeral port
+    while the gateway is down."""
+    return f"127.0.0.1:{ports_in_a_row(1)}"
+
+
 class Node:
     """One broker. Its stderr goes to CASE_DIR/log.N."""
 

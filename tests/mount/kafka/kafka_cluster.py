@@ -129,7 +129,8 @@ def begins_anew(node, server):
 
 
 with Cluster() as cluster, contextlib.ExitStack() as stack:
-    kafka = {node: stack.enter_context(Kafka(mount=cluster[node].path(""))) for node in NODES}
+    kafka = {node: stack.enter_context(Kafka(mount=cluster[node].path(""),
+                                             listen=reserved_address())) for node in NODES}
     os.mkdir(cluster[1].path("topics/t"))
     with open(cluster[1].path("topics/t/config"), "w", encoding="utf-8") as f:
         f.write("num.partitions=3\n")

@@ -101,7 +101,7 @@ def wait_copied(copier, node):
 
 
 with Cluster() as cluster, contextlib.ExitStack() as stack:
-    kafka = {node: Kafka(mount=cluster[node].path("")) for node in NODES}
+    kafka = {node: Kafka(mount=cluster[node].path(""), listen=reserved_address()) for node in NODES}
     stack.callback(lambda: [k.stop() for k in kafka.values() if k.process.poll() is None])
     for name in ("in", "out"):
         os.mkdir(cluster[1].path("topics/" + name))

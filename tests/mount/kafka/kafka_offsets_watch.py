@@ -12,7 +12,7 @@ import threading
 from clients import Kafka
 from kafka_wire import Connection, Transactional, settled
 from t import assert_eq, wait_until
-from three import Cluster
+from three import Cluster, reserved_address
 
 # isort: split
 import confluent_kafka
@@ -77,7 +77,8 @@ with Cluster("--set", "default.replication.factor=2", "--set", "min.insync.repli
     os.mkdir(cluster[1].path("topics/t"))
     cluster[1].append("topics/t/0", b"one\ntwo\n")
     with contextlib.ExitStack() as stack:
-        running = [stack.enter_context(Kafka(mount=node.path(""))) for node in cluster]
+        running = [stack.enter_context(Kafka(mount=node.path(""), listen=reserved_address()))
+                   for node in cluster]
         wait_until(lambda: all(n.read("cluster/brokers").count(b" kafka=1") == 3 for n in cluster))
         check_connections([g.port for g in running])
 

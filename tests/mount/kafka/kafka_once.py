@@ -3,6 +3,7 @@
 # it responds and the batch is retried at another gateway.
 from t import *
 from clients import *
+from three import reserved_address
 
 import confluent_kafka
 
@@ -12,7 +13,7 @@ CNT = 3000
 
 def ship():
     """Produces while its gateway is killed repeatedly."""
-    kafka = Kafka()
+    kafka = Kafka(listen=reserved_address())
     producer = confluent_kafka.Producer({"bootstrap.servers": kafka.address, "linger.ms": 0,
                                          "enable.idempotence": True, "batch.num.messages": 2,
                                          "reconnect.backoff.ms": 20, "retry.backoff.ms": 20,

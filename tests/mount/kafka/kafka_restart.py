@@ -4,6 +4,7 @@ import threading
 
 from t import *
 from clients import *
+from three import reserved_address
 
 import confluent_kafka
 
@@ -44,7 +45,7 @@ def ask_on(kafka):
 
 with Broker() as broker:
     make_topic("t")
-    with Kafka() as kafka:
+    with Kafka(listen=reserved_address()) as kafka:
         producer = confluent_kafka.Producer({"bootstrap.servers": kafka.address,
                                              "enable.idempotence": True})
         consumer = confluent_kafka.Consumer({"bootstrap.servers": kafka.address, "group.id": "g",

@@ -7,6 +7,7 @@ import threading
 
 from t import *
 from clients import *
+from three import reserved_address
 
 import confluent_kafka
 from kafka import KafkaProducer
@@ -119,7 +120,7 @@ def zombie(kafka):
     p.abort_transaction(30)
 
 
-with Broker() as broker, Kafka() as kafka:
+with Broker() as broker, Kafka(listen=reserved_address()) as kafka:
     make_topic("in")
     make_topic("out", 2)
     append("in/0", b"one\ntwo\n")
