@@ -6,6 +6,7 @@ import os
 import struct
 import subprocess
 
+from hosts import enter_mount_namespace, release_other_cases
 from t import CASE_DIR, allow_log, assert_eq, opened, run, skip, wait_until
 from three import Cluster, Node
 
@@ -59,6 +60,9 @@ def check(cluster: Cluster) -> None:
 
 if os.geteuid() or not os.path.isdir("/sys/fs/ext4"):
     skip("needs root, ext4 and sysfs")
+# Another case that copied this mount into its namespace would keep the failed file system alive.
+enter_mount_namespace()
+release_other_cases()
 allow_log("incomplete write")
 run("mkdir data1 && truncate -s 1G image && mkfs.ext4 -q -J size=4 image && "
     "mount -o loop image data1 && rmdir data1/lost+found", cwd=CASE_DIR)
