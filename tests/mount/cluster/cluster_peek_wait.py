@@ -18,8 +18,7 @@ def finish(fd: int, got: bytearray) -> bool:
     return True
 
 
-with Cluster("--set", "broker.session.timeout.ms=2000", "--set", "request.timeout.ms=2000") \
-        as cluster, Mount("m", [n.port for n in cluster], "--set", "request.timeout.ms=2000") as m:
+with Cluster() as cluster, Mount("m", [n.port for n in cluster]) as m:
     os.mkdir(m.path("topics/t"))
     os.mkdir(m.path("groups/g"))
     m.append("cluster/control", b"create single num.partitions=3 replication.factor=1\n")
@@ -54,6 +53,20 @@ with Cluster("--set", "broker.session.timeout.ms=2000", "--set", "request.timeou
     dead.kill()
     for mount in files:
         check_file(mount)
+
+    # The short timeout starts only here, because it also limits the setup and a reload.
+    for mount in (dead, *(node for node in cluster if node is not dead), m):
+        if mount is not dead:
+            mount.stop()
+        mount.argv += ["--set", "request.timeout.ms=2000"]
+        mount.start()
+        mount.wait_ready()
+        cluster.converge(mounts=(m,))
+        cluster.wait_in_sync("__consumer_offsets")
+        cluster.wait_in_sync("t")
+    dead.kill()
+    wait_until(lambda: any(part["leader"] == "0" for part in m.status("single")), 30)
+    cluster.converge(mounts=(m,))
 
     names = ("topics/single/all@earliest,wait=10ms", "groups/g/topics/single@peek")
     for reader in [Child(mount.read, name) for mount in files for name in names]:
