@@ -18,6 +18,7 @@ for name, cnt, how in (("single-clean", 1, ["--copy"]),
     original = run(TOPICFS, "restore", "--from", golden.URL, "--list", cwd=CASE_DIR)[:32].decode()
     run(TOPICFS, "restore", "--from", golden.URL, "--data", one.data, *how, cwd=CASE_DIR)
     with cluster, Kafka("--users", mount=one.mnt) as gateway:
+        golden.wait_until_online(cluster)
         for node in cluster:
             golden.check_tiered(node, shown)
         golden.check_metadata(one, shown, gateway)

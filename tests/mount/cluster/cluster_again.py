@@ -20,4 +20,5 @@ with Cluster() as cluster:
         node.wait_ready()
     cluster.wait_in_sync("t")
     for node in cluster:
+        wait_until(lambda node=node: "state" not in node.status("t")[0], 20, "t is online")
         assert_eq(b"0\n1\n2\n", node.read("topics/t/0"))

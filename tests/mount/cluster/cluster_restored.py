@@ -34,6 +34,8 @@ with Cluster() as cluster:
     assert_eq("0", restored.status("pair")[0]["leader"])
     leader.start()
     leader.wait_ready()
+    wait_until(lambda: all(node.status("pair")[0]["leader"] != "0" for node in (leader, restored)),
+               20, "the partition has a leader")
     wait_until(lambda: restored.read("topics/pair/0") == b"old\nnew\n", 20, "it has all")
     assert_eq(b"old\nnew\n", leader.read("topics/pair/0"))
     cluster.wait_in_sync("pair", 2)
