@@ -27,15 +27,27 @@ def steady(path: str, text: bytes) -> bytes:
     return b"\n".join(sorted(line for line in lines if not re.search(b"_rate=|topic=__", line)))
 
 
+def complete_stats(read_stats) -> bytes:
+    """cluster/stats omits a broker that responds late, so this waits for a read with all three."""
+    return wait_until(lambda: (text := read_stats()).count(b" disk_bytes=") == len(NODES) and text,
+                      30, "cluster/stats has all brokers")
+
+
+def read_file(node, path: str) -> bytes:
+    return complete_stats(lambda: node.read(path)) if path == "cluster/stats" else node.read(path)
+
+
 def walk(node) -> dict[str, tuple]:
     copy = f"{CASE_DIR}/copy"
     run("cp", "-r", *(node.path(name) for name in STARTS), copy, cwd=os.makedirs(copy) or "/")
+    complete_stats(lambda: run("sh", "-c", 'cp -f "$0" stats && cat stats',
+                               node.path("cluster/stats"), cwd=f"{copy}/cluster"))
     found = {}
     for start in STARTS:
         for top, dirs, files in os.walk(node.path(start)):
             for name in dirs + files:
                 path = os.path.relpath(f"{top}/{name}", node.mnt)
-                text = steady(path, node.read(path)) if name in files else None
+                text = steady(path, read_file(node, path)) if name in files else None
                 found[path] = (text, *looks(node.path(path)))
                 if name in files:
                     with open(f"{copy}/{path}", "rb") as f:

@@ -6,7 +6,7 @@ The thresholds of groups are multiples of max.poll.interval.ms, and an hour has 
 default. The test shortens that interval. Its clients are never late, however slow the machine is:
 a cron job runs with the default, and the other consumers have nothing to do."""
 from clients import Kafka
-from health import problems
+from health import await_clear, problems
 from three import *
 
 # isort: split
@@ -18,15 +18,27 @@ CRON_JOBS = "report", "mailer"
 PROTOCOLS = "classic", "consumer"
 
 
+def complete_report(node):
+    """Waits for a read to which all brokers respond in time, because only their responses tell a
+    client-only mount or a new process that a restart is planned."""
+    found = []
+
+    def is_complete():
+        found[:] = problems(node.mnt)
+        return not any("did not respond in time" in p.text for p in found)
+    wait_until(is_complete, 30, "all brokers respond")
+    return found
+
+
 def assert_silent(*, without=None):
-    """The machine that runs the test may have a full disk, or delay a broker's response."""
+    """The machine that runs the test may have a full disk."""
     for consumer in consumers:
         message = consumer.poll(0)
         assert not message or message.error()
     for node in *cluster, client:
         if node is not without:
-            assert_eq([], [p[1:] for p in problems(node.mnt) if p.name != "disk-used"
-                           and "did not respond in time" not in p.text], node.mnt[-4:])
+            assert_eq([], [p[1:] for p in complete_report(node) if p.name != "disk-used"],
+                      node.mnt[-4:])
 
 
 def let_pass(intervals):
@@ -51,6 +63,8 @@ def restart(node):
     assert_silent(without=node)
     node.start()
     wait_until(lambda: assert_silent(without=node) or node.is_ready(), 60)
+    # A broker is ready once it reaches a majority, so it may still be connecting to the third one.
+    await_clear("broker-unchecked", mount=node.mnt)
     gateways[node] = Kafka(mount=node.mnt)
     assert_silent()
     for name in "orders", "quiet", "__consumer_offsets":

@@ -20,6 +20,8 @@ with Site("a") as a, Site("b") as b:
     if os.getuid() == 0:
         os.chmod(b.any.path("topics/t"), 0o755)
         b.any.append("cluster/acls", b"deny User:3000 describe cluster\n")
+        # A cached scan can still have the topic's previous mode.
+        wait_until(lambda: "topics/t" in str(as_user(3000, problems, mnt)))
         seen = str(as_user(3000, problems, mnt))
         assert "topics/t" in seen and not re.search(r"links?[ /]l\b", seen), seen
     source.start()
