@@ -1,12 +1,15 @@
 #!/usr/bin/env python3
 """With storage.format=batches, uncompressed batches are stored as they were sent, and consumers
 get them from the page cache. No reader sees a difference, or a corrupt record."""
+import itertools
+
 from three import *
-from clients import Kafka
+from clients import Kafka, answer_of
 from kafka_wire import Connection, Fetcher, batch, fetch_body, fetched
 from twins import assert_same, consumed, directory_version, on_disk, orders, produce
 
 MIB = 1 << 20
+LEAVE_S = 1  # a reloading broker waits this long for a gateway to take its connections back
 
 
 def metric(name, mount=MNT):
@@ -76,7 +79,8 @@ def check_append_time():
 
 
 def check_queued_response(name, disturb):
-    """A response that is larger than the socket's buffers arrives whole."""
+    """A response that is larger than the socket's buffers arrives whole. Returns false if the
+    connection was closed instead, which is valid only if disturb() returns true."""
     make_topic(name)
     via, big = lent(kafka.port), batch([os.urandom(100000)] * 9)
     for _ in range(16):
@@ -84,8 +88,17 @@ def check_queued_response(name, disturb):
     wanted, before = on_disk(DATA, name), metric("sendfile_bytes")
     via.send(1, 4, fetch_body(name.encode(), 0).replace(MIB.to_bytes(4), (16 * MIB).to_bytes(4)))
     wait_until(lambda: metric("sendfile_bytes") == before + len(wanted))
-    disturb()
-    assert via.receive().endswith(wanted)
+    may_close = disturb()
+    response = answer_of(via.responses) if may_close else via.receive()
+    assert response is None or response.endswith(wanted)
+    return response is not None
+
+
+def reload():
+    """Returns whether the broker may have stopped waiting for the gateway."""
+    start = time.monotonic()
+    run(TOPICFS, "reload", MNT)
+    return time.monotonic() - start >= LEAVE_S
 
 
 def delete():
@@ -138,7 +151,9 @@ with (Broker("--set", "log.cleaner.backoff.ms=20", "--set", "trash.retention.ms=
     check_forms()
     check_append_time()
     check_queued_response("deleted", delete)
-    check_queued_response("reloaded", lambda: run(TOPICFS, "reload", MNT))
+    numbers = itertools.count()
+    wait_until(lambda: check_queued_response(f"reloaded{next(numbers)}", reload), 30,
+               "a response survives a reload")
     check_corruption("bad-old", restarts=True)
     check_corruption("bad-new", restarts=False)
 check_cluster()
