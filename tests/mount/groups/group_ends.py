@@ -120,13 +120,15 @@ def check_wait() -> None:
 def check_idle_member_stays() -> None:
     """It times out only when it leaves records unread."""
     make_topic("idle", 2)
-    make_group("idle", "max.poll.interval.ms=500")
+    make_group("idle")
     with stream("idle/idle@wait=0") as idle:
         os.read(idle, 100)
         (name,) = shares("idle")
-        with Child(cat, "idle/idle"), stream("idle/idle"):
+        with Child(cat, "idle/idle") as reader, stream("idle/idle"):
             # The third member never reads, so its removal shows that the interval has passed.
             wait_until(lambda: state("idle")["generation"] > 1 and len(shares("idle")) == 3)
+            wait_until(reader.is_waiting)
+            put("idle/config", "max.poll.interval.ms=500\n")
             wait_until(lambda: len(shares("idle")) == 2)
             (partition,) = shares("idle")[name]["idle"]
             append(f"idle/{partition}", b"unread\n")

@@ -71,12 +71,14 @@ def crashes():
 
 def falls_behind():
     make_topic("large")
-    make_group("cron", INTERVAL)
+    make_group("cron")
     make_group("behind", INTERVAL)
     append("large/0", b"first\n")
     drain("cron", "large")
     ended = time.time()
     wait_until(lambda: not state("cron")["members"] and time.time() > ended + 0.1)
+    # Set only now, because a consumer that stays for a whole interval counts as a service.
+    put("cron/config", INTERVAL + "\n")
     append("large/0", b"x\n" * 100001)
     run("head", "-n", "1", group("behind/topics/large"))
     await_problem("group-lag", "groups/behind", r"^100,002 records wait, the oldest is \d+s old")
