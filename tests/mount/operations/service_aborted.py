@@ -29,6 +29,8 @@ with Broker() as broker:
     append("t/0", b"three\n")
     assert_eq(b"one\ntwo\ntail\nthree\n", read("t/0"))
     run("umount", "-l", MNT)
+    # This also removes the mount from any mount namespace that another case has just created.
+    os.rmdir(MNT)
     assert_eq(0, broker.process.wait(10), "exit status after umount")
     broker.process = None
     broker.start()

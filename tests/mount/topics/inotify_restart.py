@@ -24,7 +24,9 @@ def begin_wake_up(name):
         append(name + "/0.lines", b"x\n")
         os.kill(broker.pid, signal.SIGSTOP)
         wait_until(lambda: is_stopped(broker.pid))
-        return [pid for pid in child_pids(broker.pid, "topicfs-notify") if sleep_in_mount(pid)]
+        pids = [pid for pid in child_pids(broker.pid, "topicfs-notify") if sleep_in_mount(pid)]
+        # A batch that has already reached the file watchers may have no further event for them.
+        return not (watchers[0].take() | watchers[1].take()) and pids
 
     (notifier,) = wait_until(is_caught, 20, "the notifier is in a request")
     for watcher in watchers:
@@ -69,6 +71,8 @@ def stop():
 
 def unmount():
     run("umount", "-c", MNT, cwd="/")
+    # This also removes the mount from any mount namespace that another case has just created.
+    os.rmdir(MNT)
     os.kill(broker.pid, signal.SIGCONT)
     assert_eq(0, broker.process.wait(STOP_S))
 
