@@ -38,12 +38,17 @@ def check_refused() -> None:
     assert_eq({"available": 3}, depth("q"))
 
 
-def check_work(name: str, condition: str, *options: str, lease: str) -> None:
-    """Runs one job, which ends when the jq condition holds for the queue's state."""
+def check_work(name: str, condition, *options: str, lease: str) -> None:
+    """Runs one job, which ends when the condition holds for the queue's totals."""
     make_queue(name, "lease.ms=" + lease)
-    script = 'until jq -e "$1" "$0" >/dev/null; do :; done; echo ran'
-    assert_eq(b"ran\n", run(TOPICFS, "work", "--mount", MNT, "--once", *options, name, "one", "--",
-                            "sh", "-c", script, group(name + "/state"), condition))
+    fifo = f"{CASE_DIR}/{name}"
+    os.mkfifo(fifo)
+    with Child(run, TOPICFS, "work", "--mount", MNT, "--once", *options, name, "one", "--",
+               "cat", fifo) as work:
+        with opened(fifo, os.O_WRONLY) as job:
+            wait_until(lambda: condition(state(name)["queue"]), 15, name)
+            os.write(job, b"ran\n")
+        assert_eq(b"ran\n", work.result())
     assert_eq({}, depth(name))
 
 
@@ -65,6 +70,6 @@ with Broker(), Child(run_manual_example) as example:
     check_refused()
     make_topic("one")
     append("one/0", b"job\n")
-    check_work("late", ".queue.leased == 0", lease="50ms")
-    check_work("renewed", ".queue.lease_age_ms > 2500", "--renew", lease="2s")
+    check_work("late", lambda queue: queue["leased"] == 0, lease="50ms")
+    check_work("renewed", lambda queue: queue["lease_age_ms"] > 5000, "--renew", lease="4500ms")
     example.result(30)

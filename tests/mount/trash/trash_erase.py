@@ -5,7 +5,7 @@ import os
 
 from clients import Kafka  # noqa: F401 (it puts the client libraries on the path)
 from kafka_wire import Connection, Transactional, settled
-from sites import Site
+from sites import Node, Site
 from t import allow_log, assert_eq, run, wait_until
 from trash import KEEPS, control
 
@@ -25,7 +25,7 @@ echo together >> transactions/x/topics/other/0
 echo commit >&3"""
 
 
-def leftovers(site: Site) -> bytes:
+def leftovers(site: Site | list[Node]) -> bytes:
     return run("grep", "-rsaoE", "-m1", "secret-[a-z]+", *(node.data for node in site),
                status=None, cwd="/")[1]
 
@@ -44,7 +44,8 @@ def check(site: Site) -> None:
     if len(site.nodes) > 1:
         # The producer's old record stays in __transaction_state, which no coordinator owns.
         control("spread", node.mnt)
-        wait_until(lambda: b"/__topicfs_producers" in leftovers(site), 60, "the import")
+        wait_until(lambda: all(b"/__topicfs_producers" in leftovers([each]) for each in site), 60,
+                   "the import")
     assert b"/__" in leftovers(site)
     os.rmdir(node.path("topics/t"))
     control("purge all", node.mnt)

@@ -5,7 +5,7 @@ import os
 import shutil
 
 from t import (CASE_DIR, DATA, MNT, Broker, Child, append, assert_eq, assert_errno,
-               assert_errors_line, configure, make_topic, read, skip, topic, wait_until)
+               assert_errors_line, make_topic, read, skip, topic, wait_until)
 from trash import KEEPS, contents, control, delete, entries
 
 ANNA, BOB = 1001, 1002
@@ -60,9 +60,9 @@ def one_user_does_not_push_out_another() -> None:
 
 def retention_pauses() -> None:
     for name in ("paused", "witness"):
-        make_topic(name)
+        # The record must not expire while the deletion waits for the disk.
+        make_topic(name, 1, "retention.ms=3000")
         append(name + "/0", b"old\n")
-        configure(name, "retention.ms=1000")
         if name == "paused":
             entry = delete(name)
     wait_until(lambda: b"start=1 " in read("witness/status"), 30, "retention has run")
