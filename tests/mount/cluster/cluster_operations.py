@@ -56,7 +56,8 @@ def is_said_full():
 
 
 def mount_disk():
-    run(f"truncate -s 64M image && mkfs.ext4 -q -F -b 4096 -m 0 image && "
+    """Uses a new image, because the mount namespace of another case may still hold the old one."""
+    run(f"rm -f image && truncate -s 64M image && mkfs.ext4 -q -F -b 4096 -m 0 image && "
         f"mount -o loop image '{disk}'", cwd=CASE_DIR)
 
 
