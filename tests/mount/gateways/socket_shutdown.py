@@ -9,6 +9,8 @@ from t import DATA, LOG, MNT, STOP_S, Broker, assert_eq, fail, make_topic, read,
 
 def unmount(broker):
     run("fusermount3", "-u", MNT)
+    # This also removes the mount from any mount namespace that another case has just created.
+    os.rmdir(MNT)
     assert_eq(0, broker.process.wait(STOP_S))
 
 
