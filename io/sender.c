@@ -73,6 +73,12 @@ void sender_settle(struct sender_pool *s)
 	writer_await(s->writer, writer_mark(s->writer));
 }
 
+void sender_lend(struct sender_pool *s, const void *data, size_t len)
+{
+	if (s)
+		writer_lend(s->writer, data, len);
+}
+
 bool sender_wants(struct sender_pool *s, size_t len)
 {
 	if (s && s->is_off)

@@ -1,5 +1,5 @@
 /*
- * Threads that send for the event loop (docs/internals/decisions/io-threads.md).
+ * Threads that send and receive for the event loop (docs/internals/decisions/io-threads.md).
  *
  * A *job* is one attempt on a non-blocking socket, so a slow peer never holds a thread. It starts
  * only after all appends that were pending at its submission, so nothing overtakes its write.
@@ -34,6 +34,9 @@ void sender_free(struct sender_pool *s);
 bool sender_wants(struct sender_pool *s, size_t len);
 /* Waits until the caller may send in any case. */
 void sender_settle(struct sender_pool *s);
+/* Calls writer_lend(). A later job may change the bytes, because it starts after their appends.
+ * Accepts NULL. */
+void sender_lend(struct sender_pool *s, const void *data, size_t len);
 void sender_submit(struct sender_pool *s, struct send_job *job);
 /* Wakes the threads. Call it once per round, because a wake-up costs as much as a small job. */
 void sender_kick(struct sender_pool *s);

@@ -16,7 +16,8 @@ struct append {
 	int fd;
 	uint64_t pos;
 	size_t len;
-	uint8_t *data; /* owned */
+	const uint8_t *data;
+	uint8_t *copy; /* owned; NULL if the data is lent */
 };
 
 struct writer {
@@ -26,6 +27,7 @@ struct writer {
 	/* For the owner. freed_cnt <= done_cnt <= put_cnt. */
 	uint64_t freed_cnt;
 	size_t bytes, max_bytes;
+	uintptr_t lent, lent_end;
 
 	pthread_mutex_t lock; /* guards the changes of the rest */
 	pthread_cond_t has_work, has_progress;
@@ -100,16 +102,30 @@ static struct writer *reaped(struct write_behind *ops)
 		const struct append *a = &w->ring[w->freed_cnt % APPENDS_MAX];
 
 		w->bytes -= a->len;
-		free(a->data);
+		free(a->copy);
 	}
 	return w;
+}
+
+static bool take_data(const struct writer *w, const struct iovec *iov, int cnt, struct append *a)
+{
+	uintptr_t start = (uintptr_t)iov->iov_base;
+	uint8_t *end;
+
+	if (cnt == 1 && start >= w->lent && start + a->len <= w->lent_end) {
+		a->data = iov->iov_base;
+		return true;
+	}
+	a->data = end = a->copy = malloc(a->len);
+	for (int i = 0; end && i < cnt; i++)
+		end = mempcpy(end, iov[i].iov_base, iov[i].iov_len);
+	return a->data;
 }
 
 static bool put(struct write_behind *ops, int fd, const struct iovec *iov, int cnt, uint64_t pos)
 {
 	struct writer *w = reaped(ops);
 	struct append a = { .fd = fd, .pos = pos };
-	uint8_t *end;
 
 	for (int i = 0; i < cnt; i++)
 		a.len += iov[i].iov_len;
@@ -119,11 +135,8 @@ static bool put(struct write_behind *ops, int fd, const struct iovec *iov, int c
 		writer_await(w, (w->freed_cnt + w->put_cnt + 1) / 2);
 		reaped(ops);
 	}
-	end = a.data = malloc(a.len);
-	if (!a.data)
+	if (!take_data(w, iov, cnt, &a))
 		return false;
-	for (int i = 0; i < cnt; i++)
-		end = mempcpy(end, iov[i].iov_base, iov[i].iov_len);
 	w->ring[w->put_cnt % APPENDS_MAX] = a;
 	w->bytes += a.len;
 	ops->total_bytes += a.len;
@@ -164,6 +177,12 @@ static size_t get(struct write_behind *ops, int fd, void *buf, size_t len, uint6
 		return len;
 	}
 	return 0;
+}
+
+void writer_lend(struct writer *w, const void *data, size_t len)
+{
+	w->lent = (uintptr_t)data;
+	w->lent_end = w->lent + len;
 }
 
 uint64_t writer_mark(struct writer *w)

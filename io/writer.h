@@ -12,6 +12,9 @@ MUST_CHECK int writer_new(size_t max_bytes, struct writer **ret);
 /* Waits for the pending appends. Accepts NULL. */
 void writer_free(struct writer *w);
 struct write_behind *writer_ops(struct writer *w);
+/* Until the next call, an append from these bytes does not copy them. They must then stay unchanged
+ * until that append is done. */
+void writer_lend(struct writer *w, const void *data, size_t len);
 /* Returns a mark for all appends so far, or 0 if they are done. */
 uint64_t writer_mark(struct writer *w);
 /* Waits until the appends up to the mark are in the page cache. */

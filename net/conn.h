@@ -13,13 +13,18 @@ struct conn {
 	struct tls_conn *tls;	/* owned; NULL: plaintext */
 	struct buf in, out;	/* receive and send buffers */
 	size_t in_pos, out_pos; /* bytes already consumed from each buffer */
-	/* With I/O threads. While the job is busy, it owns `tls` and the next three fields. */
+	size_t out_sealed;	/* later frames of `out` get their hash just before they are sent */
+	/* With I/O threads. While the job is busy, it owns `tls`, `front` and `job_err`. */
 	struct sender_pool *sender; /* borrowed, or NULL */
 	struct send_job job; /* the owner sets `done`, and calls conn_flush() again afterward */
 	struct buf front;    /* the bytes that precede `out` */
-	size_t front_pos;
+	size_t front_pos, front_sealed;
 	int job_err;
 	size_t job_len; /* the unsent bytes that the job has taken */
+	/* While this job is busy, it owns `tls`, the receive buffer and the next two fields. */
+	struct send_job read_job; /* the owner sets `done` */
+	size_t checked_len;	  /* the valid frames at the start of `in` */
+	int read_err;		  /* why the connection broke during the job */
 };
 
 void conn_init(struct conn *c, int fd);
@@ -53,6 +58,9 @@ MUST_CHECK int conn_flush(struct conn *c);
  * there is no data, or another negative errno if the connection broke. A close by the peer is
  * -ECONNRESET. */
 MUST_CHECK int conn_read(struct conn *c, size_t max);
+/* Starts read_job in place of conn_read(), and returns true, if there is much input or if pending
+ * appends may still use the frames. The connection must send only with conn_say(). */
+bool conn_start_read(struct conn *c);
 /* Gets the next frame, borrowed until conn_read(). Returns 1, 0 if no frame is complete, or an
  * error of frame_decode(). */
 MUST_CHECK int conn_next(struct conn *c, struct frame *ret);

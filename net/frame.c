@@ -13,9 +13,9 @@ static bool is_kind(uint32_t kind)
 	       kind == FRAME_MESSAGE;
 }
 
-int frame_put(struct buf *b, enum frame_kind kind, const struct iovec *iov, int cnt)
+int frame_put_unsealed(struct buf *b, enum frame_kind kind, const struct iovec *iov, int cnt)
 {
-	size_t begin = b->len, len = 0;
+	size_t len = 0;
 
 	for (int i = 0; i < cnt; i++)
 		len += iov[i].iov_len;
@@ -29,10 +29,27 @@ int frame_put(struct buf *b, enum frame_kind kind, const struct iovec *iov, int 
 	buf_put_zero(b, 8);
 	for (int i = 0; i < cnt; i++)
 		buf_put(b, iov[i].iov_base, iov[i].iov_len);
-	buf_set_le64(
-		b, begin + 8,
-		hash_xxh3_seed(b->data + begin + FRAME_HEAD_LEN, len, le64_load(b->data + begin)));
 	return 0;
+}
+
+void frame_seal(struct buf *b, size_t pos)
+{
+	while (pos < b->len) {
+		uint8_t *head = b->data + pos;
+		size_t len = le32_load(head + 4);
+
+		le64_store(head + 8, hash_xxh3_seed(head + FRAME_HEAD_LEN, len, le64_load(head)));
+		pos += FRAME_HEAD_LEN + len;
+	}
+}
+
+int frame_put(struct buf *b, enum frame_kind kind, const struct iovec *iov, int cnt)
+{
+	size_t pos = b->len;
+	int r = frame_put_unsealed(b, kind, iov, cnt);
+
+	frame_seal(b, pos);
+	return r;
 }
 
 void frame_encode_head(enum frame_kind kind, const struct iovec *iov, int cnt, struct hash_run *h,
@@ -65,6 +82,14 @@ int frame_put_greeting(struct buf *b, enum frame_kind kind, const struct greetin
 	memcpy(raw + 28, g->self.cluster_id, 16);
 	le64_store(raw + 44, g->self.incarnation);
 	return frame_put(b, kind, &iov, 1);
+}
+
+void frame_get_checked(const void *data, struct frame *ret)
+{
+	const uint8_t *p = data;
+
+	*ret = (struct frame){ (enum frame_kind)le32_load(p), p + FRAME_HEAD_LEN,
+			       le32_load(p + 4) };
 }
 
 int frame_decode(const void *data, size_t len, struct frame *ret)

@@ -42,6 +42,10 @@ struct greeting {
 
 /* Appends a frame with the pieces as its payload. On -ENOMEM, b is unchanged. */
 MUST_CHECK int frame_put(struct buf *b, enum frame_kind kind, const struct iovec *iov, int cnt);
+/* The same without the hash, which frame_seal() computes for all frames from `pos` on. */
+MUST_CHECK int frame_put_unsealed(struct buf *b, enum frame_kind kind, const struct iovec *iov,
+				  int cnt);
+void frame_seal(struct buf *b, size_t pos);
 /* Encodes only the header, for a caller that sends the payload itself. h is scratch space. */
 void frame_encode_head(enum frame_kind kind, const struct iovec *iov, int cnt, struct hash_run *h,
 		       uint8_t ret[FRAME_HEAD_LEN]);
@@ -51,6 +55,8 @@ MUST_CHECK int frame_put_greeting(struct buf *b, enum frame_kind kind, const str
 /* Decodes the frame at the start of data. Returns its length, or 0 if it is incomplete. Fails with
  * -EPROTO if it is not a frame, -EMSGSIZE if it is too long, or -EBADMSG if the hash is wrong. */
 MUST_CHECK int frame_decode(const void *data, size_t len, struct frame *ret);
+/* The same for a frame that frame_decode() has already accepted. */
+void frame_get_checked(const void *data, struct frame *ret);
 /* Fails with -EPROTO if the frame is not a valid handshake, or with -EPROTONOSUPPORT if the sender
  * supports only newer versions. In that case only the versions in *ret are set. */
 MUST_CHECK int frame_decode_greeting(const struct frame *f, struct greeting *ret);

@@ -4,5 +4,6 @@ net_SRC := address.c cert.c cert_scope.c conn.c digest.c frame.c resolver.c tcp.
 	cert_file.c tcp_names.c tls.c
 net_USES := io/sender.h io/thread.h
 net_LIBS := -lssl -lcrypto
-net_TESTS := test_address.c test_contact.c test_frame.c test_greeting.c test_tcp.c
+net_TESTS := test_address.c test_contact.c test_frame.c test_greeting.c test_tcp.c \
+	test_tcp_threads.c
 net_CHECKS := cluster_relay cluster_net

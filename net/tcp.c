@@ -157,7 +157,7 @@ static bool tcp_send(struct net *n, uint32_t node, const struct iovec *iov, int 
 		return true;
 	}
 	if (conn_waiting(&c->conn) + len > NET_QUEUE_MAX ||
-	    frame_put(&c->conn.out, FRAME_MESSAGE, iov, cnt))
+	    frame_put_unsealed(&c->conn.out, FRAME_MESSAGE, iov, cnt))
 		return false;
 	contact_send(t, c);
 	/* tcp_flush() handles errors and any remaining data. */
@@ -182,7 +182,6 @@ static void tcp_flush(struct net *n)
 		struct contact *c = LIST_ENTRY(pos, struct contact, sending);
 		int r;
 
-		c->conn.sender = t->sender;
 		r = conn_flush(&c->conn);
 		if (r && r != -EAGAIN && r != -EINPROGRESS) {
 			contact_close(t, c, r);
@@ -197,7 +196,11 @@ static void tcp_flush(struct net *n)
 
 void tcp_use_sender(struct net *n, struct sender_pool *sender)
 {
-	tcp_of(n)->sender = sender;
+	struct tcp *t = tcp_of(n);
+
+	t->sender = sender;
+	LIST_FOREACH(pos, &t->contacts)
+		LIST_ENTRY(pos, struct contact, link)->conn.sender = sender;
 }
 
 /* ---- Steps ---- */
@@ -208,7 +211,7 @@ static void on_event(struct tcp *t, struct contact *c, uint32_t events)
 		tcp_accept(t);
 		return;
 	}
-	if (c->state == CONTACT_CLOSED)
+	if (c->state == CONTACT_CLOSED || c->conn.read_job.is_busy)
 		return;
 	if (c->state == CONTACT_CONNECTING) {
 		contact_on_connected(t, c);
@@ -366,14 +369,36 @@ static void tcp_pause(struct net *n, uint32_t node, bool is_paused)
 	contact_watch(t, c, c->is_blocked);
 }
 
+/* Another broker's connection carries messages only in this direction. */
+static bool may_read_on_thread(const struct contact *c)
+{
+	return c->conn.sender && c->state == CONTACT_UP && !c->peer && !c->mount;
+}
+
+static bool start_read(struct tcp *t, struct contact *c)
+{
+	if (!may_read_on_thread(c) || !conn_start_read(&c->conn))
+		return false;
+	list_remove(&c->ready);
+	c->due_ms = INT64_MAX;
+	contact_watch(t, c, c->is_blocked);
+	return true;
+}
+
 /* Called when no complete frame is buffered. Reads once per step, to be fair to other peers. */
 static void read_more(struct tcp *t, struct contact *c)
 {
 	bool is_receiver = receives_messages(t, c);
 	int r;
 
+	if (c->conn.read_err) {
+		contact_close(t, c, c->conn.read_err);
+		return;
+	}
 	if (!c->was_read) {
 		c->was_read = true;
+		if (start_read(t, c))
+			return;
 		r = conn_read(&c->conn, is_receiver ? READ_MAX : READ_SMALL_MAX);
 		if (r && r != -EAGAIN)
 			contact_close(t, c, r);
@@ -404,6 +429,8 @@ static bool next_of_contact(struct tcp *t, struct contact *c, struct net_event *
 					   .peer = c->self,
 					   .data = f.data,
 					   .len = f.len };
+		if (may_read_on_thread(c))
+			sender_lend(t->sender, f.data, f.len);
 		c->has_late_messages = c->is_orphan;
 		if (c->conn.tls)
 			ret->scope = tls_peer_scope(c->conn.tls);
@@ -418,6 +445,7 @@ static bool tcp_next(struct net *n, struct net_event *ret)
 {
 	struct tcp *t = tcp_of(n);
 
+	sender_lend(t->sender, NULL, 0);
 	free_closed(t);
 	for (;;) {
 		if (t->has_news && next_of_peers(t, ret))

@@ -128,6 +128,14 @@ static void on_sent(struct send_job *job)
 	contact_send(c->tcp, c);
 }
 
+static void on_read(struct send_job *job)
+{
+	struct contact *c = CONTAINER_OF(job, struct contact, conn.read_job);
+
+	contact_watch(c->tcp, c, c->is_blocked);
+	list_put(&c->tcp->ready, &c->ready);
+}
+
 void contact_close(struct tcp *t, struct contact *c, int err)
 {
 	int64_t lasted_ms = c->state == CONTACT_UP ? t->now_ms - c->up_ms : -1;
@@ -182,7 +190,8 @@ void contact_cut_for(struct tcp *t, struct contact *c, int err)
 
 void contact_watch(struct tcp *t, struct contact *c, bool is_blocked)
 {
-	uint32_t events = (c->is_paused ? 0 : EPOLLIN) | (is_blocked ? EPOLLOUT : 0);
+	bool reads = !c->is_paused && !c->conn.read_job.is_busy;
+	uint32_t events = (reads ? EPOLLIN : 0) | (is_blocked ? EPOLLOUT : 0);
 	struct epoll_event ev = { .events = events, .data.ptr = c };
 	int r = epoll_ctl(t->epoll_fd, EPOLL_CTL_MOD, c->conn.fd, &ev);
 
@@ -219,7 +228,9 @@ static struct contact *contact_new(struct tcp *t, int fd, const struct address *
 	setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &on, sizeof(on));
 	setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof(on));
 	conn_init(&c->conn, fd);
+	c->conn.sender = t->sender;
 	c->conn.job.done = on_sent;
+	c->conn.read_job.done = on_read;
 	c->tcp = t;
 	c->state = p ? CONTACT_CONNECTING : CONTACT_GREETING;
 	c->peer = p;

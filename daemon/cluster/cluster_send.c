@@ -11,6 +11,9 @@
 /* No more records are fetched into a send queue that has this many bytes of them. Other messages do
  * not count, because remote reads could otherwise starve the followers. */
 #define RECORDS_QUEUED_MAX (128U * KIB)
+/* I/O threads empty the queue only once per round. If it takes a round's records, all followers
+ * share one read of the log. */
+#define THREADED_QUEUED_MAX (1U * MIB)
 /* The same limit for records that are being compressed. It allows two full responses. */
 #define COMPRESSING_MAX (768U * KIB)
 
@@ -29,7 +32,8 @@ bool cluster_has_room(const struct cluster *c, uint32_t node)
 		return false;
 	if (p && p->via)
 		p = cluster_peer(c, p->via);
-	return !p || records_queued(c, p) < RECORDS_QUEUED_MAX;
+	return !p || records_queued(c, p) <
+			     (c->host->disk->behind ? THREADED_QUEUED_MAX : RECORDS_QUEUED_MAX);
 }
 
 /* A lost message is retried by its protocol. */
