@@ -31,6 +31,7 @@ def evict(server, topic):
 def one_broker(bench, start):
     """The workload "plain" warms up the code that serves the cold read."""
     server = bench.shared(start, lambda: warmed(start, (*LIGHT, "plain")))
+    touch_memory(PAGE_CACHE)
     run, topic = server.franz_go(server.client, PASS_S, LIGHT), f"cold{next(SERIALS)}"
     server.franz_go(server.client, 0, ("-topic", topic, *BACKLOG, "fill"))
     evict(server, topic)

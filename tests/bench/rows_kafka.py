@@ -292,7 +292,8 @@ def one_broker_row(bench, preexec, Row, Metric):
         metric("one record per call, 16 clients", "single16", "/s", least=2),
         metric("end-to-end p50, 100 partitions", "latency100", "ns", most=0.5),
         metric("CPU per 1 KB record, produce", "produce_plain_warm_cpu", "ns"),
-        metric("CPU per 1 KB record, consume", "consume_plain_warm_cpu", "ns", most=0.6)], rounds=3)
+        metric("CPU per 1 KB record, consume", "consume_plain_warm_cpu", "ns", most=0.6),
+        metric("  a second consumer", "reread_plain_warm_cpu", "ns")], rounds=3)
 
 
 def three_brokers_row(bench, preexec, Row, Metric):

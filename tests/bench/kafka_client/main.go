@@ -153,6 +153,10 @@ func bulk(name string, size, partitions int, codec kgo.CompressionCodec) {
 	})
 	producer.Close()
 	consumeAll("consume_"+name, topic, partitions+1+count)
+	// topicfs verifies these batches only for their first consumer.
+	if name == "plain" {
+		consumeAll("reread_plain", topic, partitions+1+count)
+	}
 }
 
 func consumeAll(name, topic string, count int) {
