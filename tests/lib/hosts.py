@@ -131,7 +131,7 @@ class Host(Node):
             'mount --bind "$0" /proc/sys/kernel/random/boot_id && exec "$@"', self.dir + "/boot_id",
             TOPICFS, "broker", "--node", str(self.number), "--listen", f"{self.name}:9311",
             "--cluster", self.members, "--certs", CERTS, "--data", self.data, "--mount", self.mnt,
-            "--kafka", f"{self.ip}:9092", "--advertise", f"{self.name}:9092",
+            *THREADED, "--kafka", f"{self.ip}:9092", "--advertise", f"{self.name}:9092",
             "--http", f"{self.ip}:8080", "--anonymous", *(f"--set={s}" for s in SETTINGS)]
         super().start(**how)
 

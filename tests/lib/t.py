@@ -32,6 +32,8 @@ LIB = os.environ["LIB"]
 MNT = CASE_DIR + "/mnt"
 DATA = CASE_DIR + "/data"
 LOG = CASE_DIR + "/log"
+# The options of every broker under `suite --threads`.
+THREADED = ("--set", "io.send.threads=2") if "TOPICFS_THREADED" in os.environ else ()
 READY_S = 20
 STOP_S = 30  # a shutdown may spend 10 s on the backup alone (remote.shutdown.timeout.ms)
 
@@ -382,7 +384,8 @@ class Broker:
         with open(LOG, "ab") as log:
             begin = log.tell()
             self.process = subprocess.Popen(
-                [*self.under, self.binary, "broker", "--mount", MNT, "--data", DATA, *self.options],
+                [*self.under, self.binary, "broker", "--mount", MNT, "--data", DATA, *THREADED,
+                 *self.options],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=os.environ | self.env)
         wait_until(lambda: self._is_ready(begin), READY_S, "the broker is ready")
         if "TOPICFS_BINARY" in os.environ:

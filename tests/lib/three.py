@@ -74,7 +74,7 @@ class Node:
         self.group = None  # group ID of its process; None to inherit it
         self.argv = [TOPICFS, "broker", "--mount", self.mnt, "--data", self.data, "--node",
                      str(number), "--listen", listen, "--cluster", cluster, *SMALL_JOURNAL,
-                     *options]
+                     *THREADED, *options]
         self.process = None
 
     def path(self, name: str) -> str:

@@ -10,7 +10,8 @@ from kafka_wire import Connection, batch, error_at, fetch_body, produce_body
 
 import confluent_kafka
 
-THREADS = ("--set", "io.send.threads=2")
+# Under `suite --threads`, this case fails unless the suite has turned the threads on.
+THREADS = () if "TOPICFS_THREADED" in os.environ else ("--set", "io.send.threads=2")
 VALUES = [b"x" * 999] * 64
 
 
