@@ -12,8 +12,8 @@
 #include <sys/uio.h>
 
 struct write_behind {
-	/* Copies the bytes, which continue the file. Returns false if the caller must write them.
-	 */
+	/* Queues the bytes, which continue the file. It copies them unless they are lent (see
+	 * io/writer.h). Returns false if the caller must write them. */
 	bool (*put)(struct write_behind *w, int fd, const struct iovec *iov, int cnt, uint64_t pos);
 	/* Waits for all appends. It does not return if one of them has failed. */
 	void (*settle)(struct write_behind *w);
