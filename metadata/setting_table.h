@@ -185,7 +185,11 @@
 	  AS_CHOICE(STORAGE_BATCHES, "lines", "batches"), .is_not_kafkas = true, \
 	  .page = "../guides/retention.md#storage-format", \
 	  .help = "How large uncompressed batches of Kafka producers are stored; in a cluster" \
-		  " that was created before 0.4.0, the default is lines")
+		  " that was created before 0.4.0, the default is lines") \
+	X(TOPIC_KEY_INDEX, key_index, "key.index", 11, AS_BOOL(false), .is_not_kafkas = true, \
+	  .page = "../guides/keys.md", \
+	  .help = "Index the records by key, so that each key can be read as a stream; the" \
+		  " number of partitions is then fixed")
 
 #define GROUP_SETTINGS(X, T) \
 	X(GROUP_ASSIGNMENT_STRATEGY, strategy, "assignment.strategy", 1, \

@@ -85,6 +85,7 @@ struct be_topic {
 	uint32_t hot_key_cnt;
 	bool log_append_time; /* message.timestamp.type */
 	bool wants_keys;      /* cleanup.policy is compact: records without a key are rejected */
+	bool has_key_index;   /* key.index */
 	char *schema;	      /* owned; the subject that values are validated against, or NULL */
 	struct plog_config *log_config; /* owned; private to part.c */
 	struct tier_topic *tiering;  /* daemon/tier's; NULL if tiered storage was never enabled */

@@ -72,6 +72,7 @@ struct plog_config {
 	/* Other brokers can repair the log, so an unknown header version is treated as corruption.
 	 */
 	bool is_in_cluster;
+	bool key_index; /* key.index */
 };
 
 /* A place in the log between two appends: everything before it is meant. Of a log without segments
