@@ -10,7 +10,7 @@ PURE += store/log
 store/log_SRC := clean.c cleaner.c damage.c debt.c index.c marker.c pack.c plog.c plog_clean.c \
 	plog_find.c plog_open.c plog_owed.c plog_read.c plog_retain.c plog_scan.c plog_time.c \
 	plog_back.c plog_decode.c plog_records.c rewrite.c scrub.c segment.c segment_pack.c \
-	segment_sent.c
+	segment_sent.c plog_keys.c
 store/log_USES := record store/disk
 store/log_LIBS := -lzstd
 store/log_CHECKS := data_files test_clean test_plog test_plog_compressed test_skips \

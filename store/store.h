@@ -198,6 +198,7 @@ enum store_event_kind {
 	STORE_STALL,	    /* a stall has begun (err) or ended: sentence */
 	STORE_DRAINED,	    /* a log may no longer be backlogged */
 	STORE_OPENED,	    /* token; plog and err as store_plog() gives them; sentence */
+	STORE_KEYS_READY,   /* lookups in plog that failed with -EBUSY can be repeated */
 };
 
 struct store_event {

@@ -416,6 +416,7 @@ int broker_step(struct broker *b)
 		case STORE_DRAINED:
 			parts_on_drained(b->host.parts);
 			break;
+		case STORE_KEYS_READY:
 		case STORE_SPACE:
 		case STORE_NONE:
 			break;

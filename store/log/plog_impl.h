@@ -50,6 +50,7 @@ struct stored_window {
 
 struct batch_cache {
 	struct stored_window stored;
+	struct batch keyed;
 	struct codecs *codecs;
 	struct buf meta; /* the scanner's */
 	struct last_found last;

@@ -138,6 +138,7 @@ static void run_events(struct run *r)
 		case STORE_START_RAISED:
 			r->model[e.plog->partition].start = e.plog->start_offset;
 			break;
+		case STORE_KEYS_READY:
 		case STORE_SPACE:
 		case STORE_DRAINED:
 		case STORE_CLOCK:
