@@ -142,6 +142,40 @@ static int check_factor(const struct metadata *md, int64_t factor, char ret_sent
 		(long long)factor, cnt == 1 ? "is" : "are", cnt, cnt == 1 ? "" : "s");
 }
 
+/* Each key of an indexed topic must stay in one partition. t is NULL for a new topic. */
+static int check_key_index(const struct metadata_topic *t, const struct metadata_cmd *cmd,
+			   uint32_t new_partition_cnt, char ret_message[SENTENCE_MAX])
+{
+	bool was_indexed = t && t->own.key_index, is_indexed = was_indexed;
+	bool has_hot_keys = t && t->own.hot_keys;
+
+	for (const struct topic_change *c = cmd->changes; c < cmd->changes + cmd->change_cnt; c++) {
+		if (c->setting == TOPIC_KEY_INDEX)
+			is_indexed = !c->reset && c->num;
+		if (c->setting == TOPIC_HOT_KEYS)
+			has_hot_keys = !c->reset && c->text_len;
+	}
+	if (is_indexed && has_hot_keys)
+		return sentence_refuse(ret_message, "key.index cannot be combined with hot.keys, "
+						    "which spreads a key over all partitions");
+	if (!was_indexed || !is_indexed || new_partition_cnt == t->partition_cnt)
+		return 0;
+	return sentence_refuse(ret_message, "a topic with key.index cannot get more partitions, "
+					    "because its keys would move");
+}
+
+bool metadata_needs_empty_topic(const struct metadata *md, const struct metadata_cmd *cmd)
+{
+	const struct metadata_topic *t = metadata_topic(md, cmd->topic_id);
+	bool enables = false, has_several = t && t->partition_cnt > 1;
+
+	for (const struct topic_change *c = cmd->changes; c < cmd->changes + cmd->change_cnt; c++) {
+		enables |= c->setting == TOPIC_KEY_INDEX && !c->reset && c->num;
+		has_several |= c->setting == TOPIC_NUM_PARTITIONS && c->num > 1;
+	}
+	return t && !t->own.key_index && enables && has_several;
+}
+
 /* Changes of a topic that has so many partitions. */
 static int check_changes(const struct metadata *md, uint32_t partition_cnt,
 			 const struct metadata_cmd *cmd, char ret_sentence[SENTENCE_MAX])
@@ -168,7 +202,8 @@ static int check_changes(const struct metadata *md, uint32_t partition_cnt,
 				(long long)c->num);
 		return -EPERM;
 	}
-	if (metadata_check_tier_settings(metadata_topic(md, cmd->topic_id), cmd, ret_sentence))
+	if (check_key_index(metadata_topic(md, cmd->topic_id), cmd, partition_cnt, ret_sentence) ||
+	    metadata_check_tier_settings(metadata_topic(md, cmd->topic_id), cmd, ret_sentence))
 		return -EINVAL;
 	return cmd->assign_cnt ? metadata_check_assignments(md, cmd, ret_sentence) : 0;
 }

@@ -111,6 +111,12 @@ int metadata_check_tier_settings(const struct metadata_topic *t, const struct me
 			return sentence_refuse(ret_sentence,
 					       "the topic cannot be compacted, because some of its "
 					       "records may exist only in the object store");
+		if (t && c->setting == TOPIC_KEY_INDEX && !c->reset && c->num &&
+		    !t->own.key_index && !topic_cleanup_compacts(t->own.cleanup_policy) &&
+		    has_ranges(t))
+			return sentence_refuse(
+				ret_sentence, "key.index cannot be turned on, because some of the "
+					      "topic's records may exist only in the object store");
 	}
 	return 0;
 }

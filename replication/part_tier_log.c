@@ -91,7 +91,7 @@ bool part_must_download(const struct be_partition *p)
 {
 	const struct tier_extent *e = p->must_resume ? part_remote(p) : NULL;
 
-	return e && p->topic->wants_keys && e->start < e->end;
+	return e && (p->topic->wants_keys || p->topic->has_key_index) && e->start < e->end;
 }
 
 /* Empties the log, unless it already is empty at that place. */

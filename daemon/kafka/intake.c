@@ -2,6 +2,7 @@
 
 #include "daemon/kafka/connection.h"
 #include "fusefs/write/produce.h"
+#include "replication/part_key_home.h"
 
 #include <endian.h>
 #include <errno.h>
@@ -93,23 +94,31 @@ static int decode_records(struct intake *in)
 	return wire_get_records(&in->head, &in->headers, in->recs);
 }
 
+static int check_content(const struct be_partition *p, const struct record *rec, int64_t now_ms,
+			 struct be_why *why)
+{
+	return batch_check_content(p->topic, rec, true, now_ms, why)
+		       ?: topic_check_home(p->topic, p->number, rec, why);
+}
+
 /* Clients tell the application which records were rejected only because of the others. */
-static void list_invalid(struct intake *in, const struct be_topic *t, int64_t now_ms)
+static void list_invalid(struct intake *in, const struct be_partition *p, int64_t now_ms)
 {
 	const size_t max_len = INVALID_RECORDS_MAX * sizeof(uint32_t);
 	struct be_why why;
 
 	for (uint32_t i = 0; i < in->head.cnt && in->invalid.len <= max_len; i++)
-		if (batch_check_content(t, &in->recs[i], true, now_ms, &why))
+		if (check_content(p, &in->recs[i], now_ms, &why))
 			buf_put_le32(&in->invalid, i);
 	if (buf_err(&in->invalid) || in->invalid.len > max_len)
 		buf_reset(&in->invalid);
 }
 
 /* A batch satisfies max.message.bytes if it fits as it was sent, or if each of its records fits. */
-static int check_records(struct intake *in, const struct be_topic *t, int64_t now_ms,
+static int check_records(struct intake *in, const struct be_partition *p, int64_t now_ms,
 			 struct be_why *why)
 {
+	const struct be_topic *t = p->topic;
 	int64_t sent_len = in->head.base_offset ? in->head.base_offset : (int64_t)in->head.len;
 	uint32_t max = sent_len <= t->max_message_bytes ? MESSAGE_MAX_LIMIT : t->max_message_bytes;
 	int r = part_check_len(in->recs, in->head.cnt, CLIENT_BATCH_MAX, why);
@@ -117,16 +126,16 @@ static int check_records(struct intake *in, const struct be_topic *t, int64_t no
 	for (uint32_t i = 0; !r && i < in->head.cnt; i++) {
 		r = batch_check_size(&in->recs[i], max, why);
 		if (!r)
-			r = batch_check_content(t, &in->recs[i], true, now_ms, why);
+			r = check_content(p, &in->recs[i], now_ms, why);
 	}
 	buf_reset(&in->invalid);
 	if (r && (request_error(r) == ERROR_INVALID_RECORD ||
 		  request_error(r) == ERROR_INVALID_TIMESTAMP))
-		list_invalid(in, t, now_ms);
+		list_invalid(in, p, now_ms);
 	return r;
 }
 
-int intake_decode(struct intake *in, const struct request *r, const struct be_topic *t,
+int intake_decode(struct intake *in, const struct request *r, const struct be_partition *p,
 		  struct word batch, bool is_transactional, struct be_why *why)
 {
 	int error = check_head(&in->head, batch, is_transactional, why), err;
@@ -139,7 +148,7 @@ int intake_decode(struct intake *in, const struct request *r, const struct be_to
 		return reject(why, request_error(err),
 			      err == -ENOMEM ? "out of memory"
 					     : "a record of the batch is malformed");
-	err = check_records(in, t, r->host->now_ms, why);
+	err = check_records(in, p, r->host->now_ms, why);
 	return err ? request_error(err) : ERROR_NONE;
 }
 
@@ -180,7 +189,7 @@ static bool is_enough(const struct compressed *c, bool has_keys, const struct be
 	struct be_why why;
 
 	newest.timestamp_ms = c->max_ts_ms;
-	return !t->schema && c->bytes.len <= t->max_message_bytes &&
+	return !t->schema && !topic_checks_homes(t) && c->bytes.len <= t->max_message_bytes &&
 	       c->max_ts_ms - c->min_ts_ms <= SUMMARY_SPAN_MS &&
 	       !batch_check_content(t, &oldest, true, now_ms, &why) &&
 	       !batch_check_content(t, &newest, true, now_ms, &why);
@@ -209,7 +218,7 @@ int intake_take(struct intake *in, const struct request *r, const struct be_part
 
 	in->is_summarized = false;
 	if (!get_summary(batch, &in->head, &has_keys, &in->summary))
-		return intake_decode(in, r, p->topic, batch, false, why);
+		return intake_decode(in, r, p, batch, false, why);
 	in->original = in->summary.bytes;
 	in->is_summarized = r->connection && r->connection->stream->is_trusted &&
 			    part_keeps_compressed(p, in->head.attributes) &&
@@ -221,7 +230,7 @@ int intake_take(struct intake *in, const struct request *r, const struct be_part
 	err = expand(in);
 	if (err)
 		return reject(why, request_error(err), "cannot decompress the batch");
-	err = check_records(in, p->topic, r->host->now_ms, why);
+	err = check_records(in, p, r->host->now_ms, why);
 	return err ? request_error(err) : ERROR_NONE;
 }
 

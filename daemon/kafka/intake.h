@@ -26,7 +26,7 @@ struct intake {
 /* `batch` is in the form that protocol/socket.h describes. Checks the encoding, the size limits,
  * keys, timestamps and the topic's schema, and that the batch is transactional if and only if
  * is_transactional is set. Returns a Kafka error code, with a message in why. */
-int intake_decode(struct intake *in, const struct request *r, const struct be_topic *t,
+int intake_decode(struct intake *in, const struct request *r, const struct be_partition *p,
 		  struct word batch, bool is_transactional, struct be_why *why);
 /* Like intake_decode() for a batch that is not transactional, but also accepts a summary. */
 int intake_take(struct intake *in, const struct request *r, const struct be_partition *p,

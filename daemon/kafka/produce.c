@@ -345,7 +345,7 @@ static void ask_for_summaries(const struct append *a, const struct intake *in)
 	struct connection *c = a->request->connection;
 
 	if (has_original(a, in) && c->summaries == SUMMARIES_POSSIBLE &&
-	    !a->partition->topic->schema &&
+	    !a->partition->topic->schema && !a->partition->topic->has_key_index &&
 	    part_keeps_compressed(a->partition, compressed_codec(in->original.text))) {
 		c->summaries = SUMMARIES_WANTED;
 		stream_signal(c->stream, SOCKET_SUMMARIZE);

@@ -78,7 +78,7 @@ static bool put_checked(const struct request *r, const struct produce_part *part
 		return false;
 	if (!to || !(head->attributes & WIRE_COMPRESSION) ||
 	    !part_keeps_compressed(to, head->attributes & WIRE_COMPRESSION) ||
-	    intake_decode(in, r, to->topic, batch_of(r, part), true, &why) ||
+	    intake_decode(in, r, to, batch_of(r, part), true, &why) ||
 	    !compressed_describe(in->original, in->recs, head->cnt, &checked.batch))
 		return false;
 	memcpy(checked.topic_id, to->topic->id, 16);
@@ -202,7 +202,7 @@ static void take_result(struct request *r, struct produce_job *p, uint32_t idx, 
 
 /* Returns a Kafka error code. For a plain batch, ret->batch has only a count, and `in` has the
  * records. */
-static int decode_batch(const struct request *r, const struct be_topic *t, struct word batch,
+static int decode_batch(const struct request *r, const struct be_partition *p, struct word batch,
 			struct intake *in, struct txn_checked *ret, struct be_why *why)
 {
 	int error;
@@ -211,9 +211,9 @@ static int decode_batch(const struct request *r, const struct be_topic *t, struc
 		if (txn_checked_decode(batch, ret))
 			return ERROR_CORRUPT_MESSAGE;
 		/* If the topic was recreated after the check, the producer must send it again. */
-		return memcmp(ret->topic_id, t->id, 16) != 0 ? ERROR_NOT_LEADER : ERROR_NONE;
+		return memcmp(ret->topic_id, p->topic->id, 16) != 0 ? ERROR_NOT_LEADER : ERROR_NONE;
 	}
-	error = intake_decode(in, r, t, batch, true, why);
+	error = intake_decode(in, r, p, batch, true, why);
 	*ret = (struct txn_checked){ .producer = in->head.producer_id,
 				     .epoch = in->head.producer_epoch,
 				     .sequence = (uint32_t)in->head.base_sequence,
@@ -228,7 +228,7 @@ static void submit_one(struct request *r, struct produce_job *p, uint32_t idx, s
 	struct staging *s = &p->stagings[idx];
 	struct be_why why = { 0 };
 	struct txn_checked got;
-	int err, error = decode_batch(r, s->upload.part->topic, batch_of(r, part), in, &got, &why);
+	int err, error = decode_batch(r, s->upload.part, batch_of(r, part), in, &got, &why);
 
 	if (!error && (got.sequence > SEQUENCE_MASK || got.producer != client->producer ||
 		       got.epoch != client->epoch)) {

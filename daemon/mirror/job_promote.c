@@ -111,6 +111,12 @@ int stage_check_sources(struct run *r)
 				r, -ENOENT,
 				"topic %s was %s on the source: use failover to keep the copy",
 				t->name, s ? "recreated" : "deleted or hidden");
+		if (mirror_is_importing(t->mirror) && t->own.key_index && s &&
+		    s->partition_cnt > t->partition_cnt)
+			return run_fail(r, -EEXIST,
+					"topic %s lacks the source's new partitions: set "
+					"key.index=false in its config",
+					t->name);
 	}
 	cur_init(&c, conflicts->data, conflicts->len);
 	if (link_metadata(r->link)->job.topic_cnt || !survey_next_row(&c, &row))

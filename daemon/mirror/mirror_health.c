@@ -26,7 +26,7 @@ static void check_row(const struct link *l, const struct be_topic *t, const stru
 	struct acl_object link = mirrors_link_object(l->all->host);
 	struct health_object topic = { .on = ACL_OBJECT(ACL_TOPIC, t), .named = &link };
 
-	if (row->status >= STATUS_DIVERGED && row->status <= STATUS_UNUSABLE) {
+	if (row->status >= STATUS_DIVERGED && row->status <= STATUS_CONFLICT) {
 		health_report(h, HEALTH_MIRROR_STOPPED, topic, 0,
 			      "link %s has stopped partition %d (%s): %.*s", l->name,
 			      row->partition, status_name(row->status), WORD_ARGS(row->reason));

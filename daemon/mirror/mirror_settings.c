@@ -31,6 +31,7 @@ static const uint8_t following[TOPIC_SETTING_CNT] = {
 	[TOPIC_SEGMENT_BYTES] = IF_SET,
 	[TOPIC_SEGMENT_MS] = IF_SET,
 	[TOPIC_COMPRESSION_TYPE] = IF_SET,
+	[TOPIC_KEY_INDEX] = IF_SET,
 	[TOPIC_REMOTE_STORAGE] = IF_STORE,
 	[TOPIC_LOCAL_RETENTION_MS] = IF_STORE,
 	[TOPIC_LOCAL_RETENTION_BYTES] = IF_STORE,
@@ -115,6 +116,9 @@ static bool is_followed(const struct link *l, int i, const struct mirror_row *ro
 
 	if (i < 0 || following[i] == IGNORED || (following[i] == IF_STORE && !l->all->host->bucket))
 		return false;
+	if (i == TOPIC_KEY_INDEX &&
+	    metadata_version(metalog_state(l->all->host->meta)) < topic_settings[i].since)
+		return false;
 	/* Turning it off could delete the only copy of old records. */
 	if (i == TOPIC_REMOTE_STORAGE && (read_value(i, row->text, &value) || !value))
 		return false;
@@ -175,6 +179,15 @@ static bool is_in_effect(const struct metadata_topic *t, const struct topic_chan
 			     (struct word){ wanted->text, wanted->text_len });
 }
 
+/* An existing mirror keeps its own key.index=false, which resolves a conflict. Its records are
+ * known to be in the right partitions only if it has one partition, or if the source has the index
+ * too. */
+static bool may_index(const struct metadata_topic *t, struct word at_source)
+{
+	return !t || (!t->own.set[TOPIC_KEY_INDEX] && !t->remote && !t->own.hot_keys &&
+		      (t->partition_cnt == 1 || word_is(at_source, "true")));
+}
+
 int mirror_settings_follow(const struct link *l, const struct metadata_topic *t, const char *name,
 			   struct cursor rows, struct metadata_cmd *cmd,
 			   char ret_message[SENTENCE_MAX])
@@ -220,6 +233,8 @@ int mirror_settings_follow(const struct link *l, const struct metadata_topic *t,
 				ret_message,
 				"cannot copy a setting of topic %s, so set topic.%s: %s", name,
 				topic_settings[i].name, why);
+		if (i == TOPIC_KEY_INDEX && change.num && !may_index(t, values[i]))
+			continue;
 		if (!err && !is_in_effect(t, &change))
 			cmd->changes[cmd->change_cnt++] = change;
 	}

@@ -380,8 +380,11 @@ static int reconcile_partition(struct mirror_topic *t, const struct metadata_top
 		/* Another leader may have truncated the log in the meantime. */
 		p->caught_up_ms = p->sample_ms = p->sync_end = 0;
 		p->placement_epoch = mp->epoch;
-	} else if (has_new_mode || ((p->phase == PULL_STOPPED || t->mode == MODE_DEMOTE) &&
-				    t->version != mt->mirror->version)) {
+	} else if (has_new_mode ||
+		   (p->phase == PULL_STOPPED && p->trouble == STATUS_CONFLICT &&
+		    !mt->own.key_index) ||
+		   ((p->phase == PULL_STOPPED || t->mode == MODE_DEMOTE) &&
+		    t->version != mt->mirror->version)) {
 		pull_retry(p, 0);
 	}
 	if (has_new_mode)

@@ -3,6 +3,7 @@
 
 #include "record/compressed.h"
 #include "replication/part_import.h"
+#include "replication/part_key_home.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -18,6 +19,8 @@ static void on_failed(struct pull *p, int err, const struct be_why *why)
 
 	if (err == -ESTALE || err == -EAGAIN) {
 		pull_retry(p, 1);
+	} else if (err == -EXDEV) {
+		pull_stop(p, STATUS_CONFLICT, "%s", why->text);
 	} else if (err == -EMSGSIZE || err == -EBADMSG) {
 		pull_stop(p, STATUS_UNUSABLE, "cannot store the batch at offset %lld: %.200s",
 			  (long long)part_written(p->part), why->text);
@@ -83,6 +86,42 @@ static bool may_miss_tombstones(const struct pull *p)
 	       p->link->all->host->now_ms - complete_ms > log->config.delete_retention_ms;
 }
 
+static int decompress(struct expansion *x, const struct part_import *what)
+{
+	struct batch_head head = { 0 };
+
+	compressed_fill_head(what->batch, &head);
+	head.attr |= what->is_append_time ? BATCH_LOG_APPEND_TIME : 0;
+	return compressed_decode(x, &head, what->batch->bytes.text);
+}
+
+/* Fails with -EXDEV if the source has a key in another partition than key.index requires. */
+static int check_homes(const struct be_partition *p, const struct part_import *what,
+		       struct be_why *why)
+{
+	struct expansion x = { 0 };
+	const struct record *recs;
+	int r;
+
+	if (!topic_checks_homes(p->topic))
+		return 0;
+	r = what->batch ? decompress(&x, what) : 0;
+	if (r)
+		snprintf(why->text, sizeof(why->text), "it cannot be decompressed");
+	recs = what->batch ? x.recs : what->recs;
+	for (int64_t off = what->offset; recs && !r && off < what->end; off++) {
+		if (!topic_check_home(p->topic, p->number, &recs[off - what->offset], why))
+			continue;
+		snprintf(why->text, sizeof(why->text),
+			 "the key at offset %lld is not in its murmur2 partition: set "
+			 "key.index=false in the mirror's config",
+			 (long long)off);
+		r = -EXDEV;
+	}
+	expansion_fini(&x);
+	return r;
+}
+
 static void hold_credit(struct pull *p, int64_t len)
 {
 	if (!len)
@@ -121,7 +160,7 @@ static void import(struct pull *p, const struct mirror_message *m)
 		snprintf(why.text, sizeof(why.text), "%s",
 			 r == -ENOMEM ? "out of memory" : "it is malformed");
 	else
-		r = part_import(p->part, &what, &why);
+		r = check_homes(p->part, &what, &why) ?: part_import(p->part, &what, &why);
 	if (r) {
 		on_failed(p, r, &why);
 		return;

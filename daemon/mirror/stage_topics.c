@@ -331,7 +331,11 @@ static int update(struct run *r, const struct source_topic *s, const struct meta
 	int err = 0;
 
 	memcpy(cmd.topic_id, t->id, 16);
-	if (s->partition_cnt > t->partition_cnt) {
+	if (s->partition_cnt > t->partition_cnt && t->own.key_index)
+		add_conflict(r, s,
+			     "the source has more partitions now, which moves its keys: set "
+			     "key.index=false in the mirror's config");
+	if (s->partition_cnt > t->partition_cnt && !t->own.key_index) {
 		cmd.changes[cmd.change_cnt++] =
 			(struct topic_change){ TOPIC_NUM_PARTITIONS, .num = s->partition_cnt };
 	} else if (has_new_perms(r, s, t)) {

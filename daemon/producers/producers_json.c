@@ -14,6 +14,7 @@
 
 #include "base/hash.h"
 #include "record/json.h"
+#include "replication/part_key_home.h"
 #include "replication/part_receipts.h"
 
 #include <errno.h>
@@ -168,7 +169,8 @@ static int check(struct producers *all, const struct producer *p, const struct l
 
 	for (uint32_t i = 0; !r && i < l->cnt; i++)
 		r = batch_check_record(p->topic, &l->recs[i], l->jsons[i].is_loose_time,
-				       all->host->now_ms, why);
+				       all->host->now_ms, why)
+			    ?: topic_check_home(p->topic, l->parts[i], &l->recs[i], why);
 	return r;
 }
 

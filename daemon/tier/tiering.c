@@ -179,7 +179,7 @@ static void set_limits(struct tier_topic *tt, const struct topic_config *c, bool
 	tt->local_ms = c->local_retention_ms == -2 ? tt->retention_ms : c->local_retention_ms;
 	tt->local_bytes =
 		c->local_retention_bytes == -2 ? tt->retention_bytes : c->local_retention_bytes;
-	if (!tt->uploads || tt->is_compacted)
+	if (!tt->uploads || tt->is_compacted || c->key_index)
 		tt->local_ms = tt->local_bytes = -1;
 }
 

@@ -105,7 +105,8 @@ static void check_limits(struct tiering *all, struct tier_part *tp, const struct
 	tp->has_grown = false;
 	tp->expiry_ms = INT64_MAX;
 	tp->evict_to = check_segments(all, tp, tt->local_ms, tt->local_bytes, true);
-	if (all->is_disk_low && tt->uploads && !tt->is_compacted) {
+	if (all->is_disk_low && tt->uploads && !tt->is_compacted &&
+	    !tp->part->topic->has_key_index) {
 		offset = evict_early(all, tp);
 		tp->evict_to = MAX(tp->evict_to, offset);
 	}

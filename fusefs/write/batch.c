@@ -18,6 +18,7 @@
 #include "record/json.h"
 #include "record/json_time.h"
 #include "record/record_wire.h"
+#include "replication/part_key_home.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -173,6 +174,8 @@ static int place_json(struct fs *fs, struct handle *h, const struct buf *arena,
 		*ret_part = j->partition;
 	else
 		*ret_part = part_of_key(t, r);
+	if (topic_check_home(t, *ret_part, r, why))
+		return -EINVAL;
 	err = check_time(t, fs->be.now_ms(fs->be.ctx), j->timestamp_ms, j->is_loose_time, why);
 	return err ? err : check_value(t, r, why);
 }
@@ -604,6 +607,8 @@ static int decode_wire(struct fs *fs, struct handle *h, const struct wire_batch 
 		if (!r)
 			r = check_time(h->topic, fs->be.now_ms(fs->be.ctx), rec->timestamp_ms,
 				       is_new, why);
+		if (!r && h->part)
+			r = topic_check_home(h->topic, h->part->number, rec, why);
 		b->parts[b->cnt++] = h->part ? h->part->number : part_of_key(h->topic, rec);
 	}
 	if (r != -EBADMSG && (r || !cur_left(&c)))
