@@ -27,11 +27,11 @@ gateway/http/filter_CHECKS := http_filter*
 # topicfs-http, with the console in console/.
 FOLDERS += gateway/http
 gateway/http_SRC := admission.c append.c asset.c cluster.c conns.c consume.c encoding.c \
-	errors.c feed.c follow.c group.c group_change.c guard.c member.c message.c offsets.c \
+	errors.c feed.c follow.c group.c group_change.c guard.c key.c member.c message.c offsets.c \
 	operations.c producer.c publish.c queue.c route.c server.c settings.c topic.c \
 	trash_calls.c
 gateway/http_USES := record gateway/client gateway/security gateway/http/filter \
-	io/bundle.h metadata/topic_config.h mirror/core/link_settings.h
+	io/bundle.h metadata/topic_config.h mirror/core/link_settings.h protocol/files.h
 gateway/http_LIBS := -lmicrohttpd -lz -lpthread
 # Compiled into asset.o.
 http_ASSETS := openapi.json console/api.js console/broker.js console/browse.js \

@@ -81,9 +81,11 @@ static unsigned keys_of(struct admission *a, const struct mount *m, uint32_t uid
 /* Returns QUOTA_CONNECTIONS if the request transfers no records. */
 static enum quota_key rate_of(const struct route *route)
 {
-	if (route->call == call_publish || route->call == call_producer_write)
+	if (route->call == call_publish || route->call == call_producer_write ||
+	    route->call == call_key_publish)
 		return QUOTA_PRODUCE;
-	if (route->call == call_consume || route->call == call_queue_receive)
+	if (route->call == call_consume || route->call == call_queue_receive ||
+	    route->call == call_key_consume || route->call == call_key_value)
 		return QUOTA_CONSUME;
 	return QUOTA_CONNECTIONS;
 }

@@ -34,9 +34,9 @@ struct appender {
 	const struct mount *mount;
 	const struct user *user, *_Atomic own; /* NULL without tokens */
 	char topic[TOPIC_NAME_MAX + 1];
-	char file[32]; /* the name to write to, without its format */
-	int flags;     /* for open(2) */
-	unsigned refs; /* guarded by the lock of appenders */
+	const char *file; /* the name to write to, without its format */
+	int flags;	  /* for open(2) */
+	unsigned refs;	  /* guarded by the lock of appenders */
 
 	pthread_mutex_t lock; /* guards the fields below */
 	struct batch *first, *last;
@@ -118,7 +118,7 @@ static struct appender *appender_new(struct appenders *all, const struct user *u
 	a->own = all->own;
 	a->flags = flags;
 	snprintf(a->topic, sizeof(a->topic), "%s", topic);
-	snprintf(a->file, sizeof(a->file), "all");
+	a->file = "all";
 	pthread_mutex_init(&a->lock, NULL);
 	list_init(&a->link);
 	all->cnt++;
@@ -515,18 +515,18 @@ static void write_combined(struct appender *a, struct batch *run, uint32_t cnt)
 	}
 }
 
-bool append_at(struct appender *a, struct batch *b, uint32_t partition, uint64_t offset)
+bool append_at(struct appender *a, struct batch *b, const char *file)
 {
 	struct appender alone = { .mount = a->mount,
 				  .user = a->user,
 				  .own = a->own,
+				  .file = file,
 				  .flags = a->flags,
 				  .lock = PTHREAD_MUTEX_INITIALIZER };
 	bool good;
 
 	PRE(b->cnt && b->parts && b->len <= ATOMIC_WRITE_MAX);
 	memcpy(alone.topic, a->topic, sizeof(alone.topic));
-	snprintf(alone.file, sizeof(alone.file), "%u@%llu", partition, (unsigned long long)offset);
 	good = write_run(&alone, b, b->lines, b->len, b->cnt);
 	close_files(&alone);
 	buf_fini(&alone.acks);

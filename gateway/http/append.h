@@ -78,8 +78,8 @@ uint32_t appender_json_max(const struct appender *a);
 
 /* Blocks until the records are stored or the write has failed. */
 bool append(struct appender *a, struct batch *b);
-/* The same for json lines whose first record must get this offset. The write is never combined with
- * others, and does not wait for them. */
-bool append_at(struct appender *a, struct batch *b, uint32_t partition, uint64_t offset);
+/* The same for json lines and a file with an expected offset, such as "0@42". The write is never
+ * combined with others, and does not wait for them. */
+bool append_at(struct appender *a, struct batch *b, const char *file);
 
 #endif

@@ -14,6 +14,11 @@ bool call_producer_write(struct request *q, struct answer *a);
 /* consume.c */
 bool call_consume(struct request *q, struct answer *a);
 
+/* key.c */
+bool call_key_value(struct request *q, struct answer *a);
+bool call_key_consume(struct request *q, struct answer *a);
+bool call_key_publish(struct request *q, struct answer *a);
+
 /* topic.c */
 bool call_topic_list(struct request *q, struct answer *a);
 bool call_topic_get(struct request *q, struct answer *a);

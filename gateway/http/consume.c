@@ -2,16 +2,19 @@
  * GET /api/v1/topics/T/messages: a stateless read, a stream of server-sent events, or a poll by a
  * group member.
  */
+#include "gateway/client/text.h"
 #include "gateway/http/calls.h"
 #include "gateway/http/feed.h"
 #include "gateway/http/filter/filter.h"
 #include "gateway/http/follow.h"
+#include "gateway/http/key.h"
 #include "gateway/http/limits.h"
 #include "gateway/http/member.h"
 #include "gateway/http/message.h"
 #include "gateway/http/offsets.h"
 
 #include "base/duration.h"
+#include "base/hash.h"
 #include "base/name.h"
 
 #include <errno.h>
@@ -84,6 +87,19 @@ static bool select_end(struct request *q, struct selection *s)
 	return true;
 }
 
+static bool select_key_partition(struct request *q, struct selection *s)
+{
+	struct buf config = { 0 };
+	uint32_t cnt;
+
+	s->has_partition =
+		mount_read(&q->http->mount, &config, &q->refusal, "topics/%s/config", q->name);
+	cnt = (uint32_t)word_uint(text_setting(&config, "num.partitions"));
+	s->partition = hash_partition(q->key->bytes.data, q->key->bytes.len, MAX(cnt, 1U));
+	buf_fini(&config);
+	return s->has_partition;
+}
+
 /* def is the position to use if the request has none. */
 static bool select_records(struct request *q, const char *def, struct selection *ret)
 {
@@ -97,7 +113,11 @@ static bool select_records(struct request *q, const char *def, struct selection 
 	*ret = (struct selection){ .has_partition = partition, .partition = (uint32_t)number };
 	if (partition)
 		snprintf(where, sizeof(where), "%u", ret->partition);
-	if (offset && (!partition || from))
+	if (q->key && !select_key_partition(q, ret))
+		return false;
+	if (offset && from && q->key)
+		return refuse_http(&q->refusal, 400, "offset cannot be combined with from");
+	if (offset && (!ret->has_partition || from))
 		return refuse_http(&q->refusal, 400,
 				   "offset requires partition and cannot be combined with from");
 	if (!request_number(q, "offset", 0, INT64_MAX, 0, &number))
@@ -120,7 +140,7 @@ static bool is_end_known(struct request *q, const struct selection *s)
 	struct refusal r = { 0 };
 
 	mount_file_close(mount_file_open(&q->http->mount, O_RDONLY, &r, "topics/%s/%.*s@latest..",
-					 q->name, (int)strcspn(s->name, "@"), s->name));
+					 request_dir(q), (int)strcspn(s->name, "@"), s->name));
 	if (r.err == EHOSTUNREACH)
 		q->refusal = r;
 	return r.err != EHOSTUNREACH;
@@ -164,7 +184,7 @@ static bool refuse_read(struct reading *rd)
 /* The stream has no more records, so the reader has reached the end of every partition. */
 static void reach_ends(struct reading *rd)
 {
-	if (rd->selection->offset >= 0)
+	if (rd->selection->offset >= 0 && !rd->q->key)
 		offsets_skip_removed(&rd->next, &rd->q->http->mount, rd->q->name,
 				     rd->selection->partition);
 	for (uint32_t i = 0; i < rd->ends.cnt; i++)
@@ -259,7 +279,8 @@ static bool find_start(struct reading *rd, const struct selection *s)
 {
 	if (s->offset >= 0) {
 		offsets_set(&rd->next, s->partition, s->offset);
-		return true;
+		/* The reader of an idle key must keep ahead of retention. */
+		return !rd->q->key || read_selected(rd, "end", &rd->ends);
 	}
 	if (!strcmp(s->from, "latest"))
 		return read_selected(rd, "end", &rd->next);
@@ -300,8 +321,8 @@ static bool read_records(struct request *q, struct answer *a, const struct selec
 
 	if (filter && !(rd.filter = filter_new(filter, &q->refusal)))
 		return false;
-	good = find_start(&rd, s) &&
-	       feed_open(&rd.feed, &q->http->mount, q->name, s->name, q->is_decoded, &q->refusal);
+	good = find_start(&rd, s) && feed_open(&rd.feed, &q->http->mount, request_dir(q), s->name,
+					       q->is_decoded, &q->refusal);
 	if (good) {
 		good = take_records(&rd, &a->body) && (rd.scanned || is_end_known(q, s));
 		feed_close(&rd.feed);
@@ -369,6 +390,7 @@ bool call_consume(struct request *q, struct answer *a)
 				       .from = s.from,
 				       .to = s.to,
 				       .filter = request_arg(q, "filter"),
+				       .partition = s.partition,
 				       .is_all = !s.has_partition };
 	if (follows ? follow_start(q, a, &query) : read_records(q, a, &s, max, deadline_ms))
 		return true;

@@ -24,7 +24,7 @@ bool feed_open_path(struct feed *f, const struct mount *m, int flags, const char
 bool feed_open(struct feed *f, const struct mount *m, const char *topic, const char *name,
 	       bool is_decoded, struct refusal *r)
 {
-	char path[TOPIC_NAME_MAX + NAME_MAX + 16];
+	char path[PATH_MAX];
 
 	snprintf(path, sizeof(path), "topics/%s/%s.json%s", topic, name, is_decoded ? "l" : "");
 	if (!strstr(name, ".."))

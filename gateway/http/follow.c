@@ -5,6 +5,7 @@
 #include "base/limits.h"
 #include "gateway/http/feed.h"
 #include "gateway/http/filter/filter.h"
+#include "gateway/http/key.h"
 #include "gateway/http/message.h"
 #include "gateway/http/offsets.h"
 
@@ -162,6 +163,29 @@ static struct stream *start_at_id(struct request *q, const struct follow_query *
 	return NULL;
 }
 
+static struct stream *start_key_at_id(struct request *q, const struct follow_query *query,
+				      const char *id)
+{
+	struct stream *s = stream_new(q, query, 1, false);
+	char name[192];
+	int64_t next;
+
+	if (!s)
+		return NULL;
+	next = !strpbrk(id, ";,") && parse_id(s, id) ? offsets_get(&s->next, query->partition) : -1;
+	snprintf(name, sizeof(name), "all@%lld%s", (long long)next, s->to);
+	if (next < 0)
+		refuse_http(&q->refusal, 400,
+			    "invalid Last-Event-ID; send an event ID of this key");
+	else
+		s->cnt = feed_open(&s->feeds[0], &q->http->mount, request_dir(q), name,
+				   q->is_decoded, &q->refusal);
+	if (s->cnt)
+		return s;
+	follow_free(s);
+	return NULL;
+}
+
 bool follow_start(struct request *q, struct answer *a, const struct follow_query *query)
 {
 	const char *id = request_header(q, "Last-Event-ID"), *from = query->from;
@@ -170,7 +194,7 @@ bool follow_start(struct request *q, struct answer *a, const struct follow_query
 
 	a->type = "text/event-stream";
 	if (id && *id) {
-		a->stream = start_at_id(q, query, id);
+		a->stream = q->key ? start_key_at_id(q, query, id) : start_at_id(q, query, id);
 		return a->stream;
 	}
 	s = stream_new(q, query, 1, query->is_all);
@@ -183,7 +207,7 @@ bool follow_start(struct request *q, struct answer *a, const struct follow_query
 			 (long long)MAX(mount_now_ms() - age_ms, 0));
 	else if (*from != '-')
 		snprintf(s->base, sizeof(s->base), "%s", from);
-	if (!feed_open(&s->feeds[0], &q->http->mount, q->name, query->name, q->is_decoded,
+	if (!feed_open(&s->feeds[0], &q->http->mount, request_dir(q), query->name, q->is_decoded,
 		       &q->refusal)) {
 		follow_free(s);
 		return false;

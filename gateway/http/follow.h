@@ -22,6 +22,7 @@ struct follow_query {
 	const char *name;      /* a stream or a range, such as "all@latest" or "5@100..200" */
 	const char *from, *to; /* its positions; to is empty for a stream */
 	const char *filter;    /* NULL: all records */
+	uint32_t partition;    /* unless is_all */
 	bool is_all;
 };
 

@@ -9,11 +9,13 @@
  */
 #include "gateway/http/append.h"
 #include "gateway/http/calls.h"
+#include "gateway/http/key.h"
 #include "gateway/http/limits.h"
 
 #include "record/json_text.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 /* The records of one request. The arrays are stored in buffers. */
@@ -44,6 +46,39 @@ struct key {
 
 /* ---- Reading the body ---- */
 
+/* Puts the message's key, if it has one, into rs->scratch. */
+static bool decode_key(struct records *rs, const struct message *m)
+{
+	bool has_key = m->key.type != SCAN_NULL;
+
+	buf_reset(&rs->scratch);
+	if (has_key && !m->is_key_base64)
+		scan_decode(&m->key, &rs->scratch);
+	else if (has_key && !json_text_get_base64(&rs->scratch, m->key.text, m->key.len))
+		return refuse_http(&rs->q->refusal, 400,
+				   "message %u: key_base64 is not valid base64", rs->cnt + 1);
+	return true;
+}
+
+/* Gives the message the key in the URL. */
+static bool set_key(struct records *rs, struct message *m)
+{
+	const struct request_key *k = rs->q->key;
+	struct scan s;
+
+	if (!decode_key(rs, m))
+		return false;
+	if (m->key.type != SCAN_NULL &&
+	    (rs->scratch.len != k->bytes.len ||
+	     (k->bytes.len && memcmp(rs->scratch.data, k->bytes.data, k->bytes.len) != 0)))
+		return refuse_http(&rs->q->refusal, 400,
+				   "message %u: its key differs from the key in the URL",
+				   rs->cnt + 1);
+	m->is_key_base64 = k->is_base64;
+	scan_init(&s, k->json.data, k->json.len);
+	return scan_value(&s, &m->key);
+}
+
 static bool choose(struct records *rs, const struct message *m, uint32_t *ret)
 {
 	bool has_key = m->key.type != SCAN_NULL;
@@ -53,25 +88,18 @@ static bool choose(struct records *rs, const struct message *m, uint32_t *ret)
 		*ret = (uint32_t)given;
 		return true;
 	}
-	if (rs->is_conditional) {
+	if (rs->is_conditional && !rs->q->key) {
 		*ret = (uint32_t)rs->partition;
 		return true;
 	}
-	buf_reset(&rs->scratch);
-	if (has_key && !m->is_key_base64)
-		scan_decode(&m->key, &rs->scratch);
-	else if (has_key && !json_text_get_base64(&rs->scratch, m->key.text, m->key.len))
-		return refuse_http(&rs->q->refusal, 400,
-				   "message %u: key_base64 is not valid base64", rs->cnt + 1);
-	return appender_choose(rs->to, has_key ? &rs->scratch : NULL, m->value.len, ret,
-			       &rs->q->refusal);
+	return decode_key(rs, m) && appender_choose(rs->to, has_key ? &rs->scratch : NULL,
+						    m->value.len, ret, &rs->q->refusal);
 }
 
 /* Adds a message. Returns false on error, or without an error if the message cannot be a plain line
  * and the request must be parsed again as JSON. */
-static bool take(struct records *rs, const struct message *m)
+static bool take(struct records *rs, struct message *m)
 {
-	struct key key = { .text = m->key, .is_base64 = m->is_key_base64 };
 	uint32_t part = 0;
 
 	if (rs->cnt == HTTP_RECORDS_MAX)
@@ -84,11 +112,11 @@ static bool take(struct records *rs, const struct message *m)
 			return false;
 		message_put_line(m, &rs->lines);
 	} else {
-		if (!choose(rs, m, &part))
+		if ((rs->q->key && !set_key(rs, m)) || !choose(rs, m, &part))
 			return false;
 		message_put_json(m, part, rs->q->is_decoded, &rs->lines);
 		buf_put(&rs->parts, &part, sizeof(part));
-		buf_put(&rs->keys, &key, sizeof(key));
+		buf_put(&rs->keys, &(struct key){ m->key, m->is_key_base64 }, sizeof(struct key));
 	}
 	buf_put(&rs->ends, &rs->lines.len, sizeof(rs->lines.len));
 	rs->cnt++;
@@ -184,6 +212,19 @@ static bool take_body(struct records *rs, bool *ret_is_list)
 
 /* ---- Writing ---- */
 
+static bool send_conditional(struct records *rs, struct batch *b)
+{
+	unsigned long long offset = rs->expected_offset;
+	char file[PATH_MAX];
+
+	if (rs->q->key)
+		snprintf(file, sizeof(file), "%s/all@%llu",
+			 request_dir(rs->q) + strlen(rs->q->name) + 1, offset);
+	else
+		snprintf(file, sizeof(file), "%u@%llu", (uint32_t)rs->partition, offset);
+	return append_at(rs->to, b, file);
+}
+
 static bool send_batch(struct records *rs, const uint8_t *lines, size_t len, uint32_t cnt,
 		       const uint32_t *parts, struct place *places)
 {
@@ -194,8 +235,7 @@ static bool send_batch(struct records *rs, const uint8_t *lines, size_t len, uin
 			   .is_encoded = rs->q->is_decoded,
 			   .places = places };
 
-	if (rs->is_conditional ? append_at(rs->to, &b, (uint32_t)rs->partition, rs->expected_offset)
-			       : append(rs->to, &b)) {
+	if (rs->is_conditional ? send_conditional(rs, &b) : append(rs->to, &b)) {
 		rs->stored += cnt;
 		return true;
 	}
@@ -325,7 +365,7 @@ static bool publish(struct records *rs, struct answer *a)
 {
 	bool is_list = false, good;
 
-	rs->is_json = rs->q->is_decoded || rs->is_conditional;
+	rs->is_json = rs->q->is_decoded || rs->is_conditional || rs->q->key;
 	rs->is_stale = false;
 	buf_reset(&rs->parts);
 	buf_reset(&rs->keys);
@@ -360,7 +400,7 @@ static bool parse_condition(struct records *rs)
 	struct request *q = rs->q;
 
 	rs->is_conditional = request_arg(q, "expected_offset");
-	if (rs->is_conditional != (request_arg(q, "partition") != NULL))
+	if (!q->key && rs->is_conditional != (request_arg(q, "partition") != NULL))
 		return refuse_http(
 			&q->refusal, 400,
 			"the parameters partition and expected_offset must be used together");

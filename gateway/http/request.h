@@ -37,6 +37,9 @@ struct request {
 	const char *name;	 /* the topic or group in the path; validated */
 	const char *more;	 /* the second name in the path */
 	const struct user *user; /* NULL: the process's user */
+	/* The key in the path, as it was sent and decoded. `key` is NULL for other endpoints. */
+	struct word key_text;
+	const struct request_key *key;
 	enum body_type body_type;
 	bool is_decoded; /* records are read or written in the jsonl format */
 	struct buf body;

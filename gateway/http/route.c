@@ -14,6 +14,11 @@ static const struct route routes[] = {
 	{ "GET", API "topics/*/messages",
 	  "partition offset from to filter timeout max_messages group_id client_id decode", false,
 	  call_consume },
+	{ "GET", API "topics/*/keys/*/value", "decode", false, call_key_value },
+	{ "POST", API "topics/*/keys/*/messages", "encode expected_offset sync", false,
+	  call_key_publish },
+	{ "GET", API "topics/*/keys/*/messages",
+	  "offset from to filter timeout max_messages decode", false, call_key_consume },
 	{ "GET", API "topics/*/producers/*", "", false, call_producer_get },
 	{ "PATCH", API "topics/*/producers/*", "sync", false, call_producer_write },
 	{ "GET", API "topics/*/consumers", "", false, call_topic_consumers },
@@ -101,9 +106,19 @@ static const struct route routes[] = {
 	{ "GET", "/readyz", "", true, call_ready },
 };
 
+bool route_has_key(const char *path)
+{
+	const size_t len = strlen(API "topics/");
+
+	return !strncmp(path, API "topics/", len) &&
+	       !strncmp(strchrnul(path + len, '/'), "/keys/", strlen("/keys/"));
+}
+
 /* Whether path matches the pattern. Copies the names that match '*' to ret. */
 static bool is_path(const char *pattern, const char *path, struct route_names *ret)
 {
+	const bool has_key = route_has_key(pattern);
+
 	for (unsigned i = 0;; i++) {
 		size_t head = strcspn(pattern, "*"), len;
 
@@ -115,6 +130,11 @@ static bool is_path(const char *pattern, const char *path, struct route_names *r
 		pattern += head + 1;
 		path += head;
 		len = strcspn(path, "/");
+		if (has_key && i == 1) {
+			ret->key = (struct word){ path, len };
+			path += len;
+			continue;
+		}
 		/* The name becomes a path component, so reject "." and "..". */
 		if (!len || len > ROUTE_NAME_MAX || (len <= 2 && strspn(path, ".") == len))
 			return false;

@@ -18,7 +18,11 @@ struct route {
 /* The names that matched '*' in a path. */
 struct route_names {
 	char v[2][ROUTE_NAME_MAX + 1];
+	struct word key; /* borrows from the path */
 };
+
+/* Whether the path has a key. A key can contain any byte, so such a path must stay encoded. */
+bool route_has_key(const char *path);
 
 /* Finds the route and extracts the names from the path. Returns NULL with the error in *r.
  * ret_allow is then the Allow header for a 405, or empty. */

@@ -379,6 +379,7 @@ static bool begin(struct server *s, struct exchange *x, struct conn *c, const ch
 		return false;
 	q->name = x->names.v[0];
 	q->more = x->names.v[1];
+	q->key_text = x->names.key;
 	MHD_get_connection_values(q->connection, MHD_GET_ARGUMENT_KIND, on_arg, x);
 	return !q->refusal.status &&
 	       (x->route->is_open || guard_user(q, c, tls_session(q), &x->login)) &&
@@ -511,6 +512,8 @@ static size_t on_unescape(void *cls, struct MHD_Connection *connection, char *te
 	bool keeps_slash = *text == '/' && strncmp(text, "/api/", 5) != 0;
 	char *to = text;
 
+	if (route_has_key(text))
+		return strlen(text);
 	for (const char *p = text; *p; to++) {
 		int high = *p == '%' ? hex_digit(p[1]) : -1, low = high < 0 ? -1 : hex_digit(p[2]);
 

@@ -55,8 +55,9 @@ function isSearch(what) {
   return Boolean(what.find || what.filter);
 }
 
-function summary({ found, seen }, what, isNewest) {
-  return plural(found, "record") + (isSearch(what) ? ` found in ${count(seen)} scanned` : "")
+function summary({ found, seen, isIndexed }, what, isNewest) {
+  const source = isIndexed ? "the key index" : `${count(seen)} scanned`;
+  return plural(found, "record") + (isSearch(what) ? ` found in ${source}` : "")
     + (isNewest && found > ROWS_MAX ? `; showing the newest ${ROWS_MAX}` : "");
 }
 
@@ -75,7 +76,7 @@ async function showNewest(view, what, back, news = undefined, newest = []) {
   view.list.replace(newest.toReversed(), what.find);
   view.setStatus(summary(news, what, true));
   // A compacted range has fewer records than offsets.
-  const isAll = news.seen < back && back >= view.total(what.partition);
+  const isAll = news.seen < back && (news.isIndexed || back >= view.total(what.partition));
   if (isAll || newest.length === ROWS_MAX) return;
   view.offerMore(isSearch(what) ? "Search further back" : "Show more", (signal) =>
     showNewest(view, { ...what, signal }, back * (isSearch(what) ? 10 : 2)));

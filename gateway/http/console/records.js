@@ -87,15 +87,17 @@ function isRecoverable(problem, isLive) {
 /* Yields { text, id, scanned, isEnd } for each event, and null whenever the stream is briefly idle.
  * text is a record, or null for a progress report. scanned is the number of records that the server
  * has read since the previous event. `from` and `to` are positions (-50, earliest, a time), and
- * `after` is the last ID seen. If isLive is set, retries while the gateway or broker is down. */
-export async function* follow(topic, { after, signal, isLive = false, ...query }) {
+ * `after` is the last ID seen. If isLive is set, retries while the gateway or broker is down.
+ * `key` selects one key of an indexed topic. */
+export async function* follow(topic, { after, signal, key, isLive = false, ...query }) {
+  const path = topicPath(topic) + (key ? `/keys/${encodeURIComponent(key)}` : "");
   const where = new URLSearchParams(
     Object.entries(query).filter(([, value]) => value !== null && value !== ""));
   for (;;) {
     const headers = { Accept: "text/event-stream", ...(after && { "Last-Event-ID": after }) };
     let response = null, counted = 0;
     try {
-      response = await request(`${topicPath(topic)}/messages?${where}`, { headers, signal });
+      response = await request(`${path}/messages?${where}`, { headers, signal });
     } catch (error) {
       if (error.name === "AbortError" || !isRecoverable(error, isLive)) throw error;
     }

@@ -4,6 +4,7 @@ import { get, topicPath } from "./api.js";
 import { follow, parseRecord } from "./records.js";
 
 const REPORT_EVERY_MS = 100;
+const KEY_MAX = 1024;
 
 /* Combines the form's Find and Filter fields into one filter, or "" for all records. */
 async function filterOf(topic, { find, where, filter, signal }) {
@@ -15,21 +16,41 @@ async function filterOf(topic, { find, where, filter, signal }) {
   return `(${filter}) and ${text}`;
 }
 
+/* Whether the topic's index can serve the search. A browser cannot put "." or ".." in a URL's path.
+ * The index compares stored bytes, so it does not find a key that is shown decoded with a schema.
+ * Only the newest record is checked for such a key. */
+async function usesIndex(topic, { find, where, signal }) {
+  if (where !== "key" || /^\.{0,2}$/.test(find) || encodeURIComponent(find).length > KEY_MAX)
+    return false;
+  const { config } = await get(topicPath(topic), signal);
+  if (String(config["key.index"]) !== "true") return false;
+  const { messages } = await get(`${topicPath(topic)}/messages?from=-1&decode=true`, signal);
+  return messages.every((message) => message.key_decoded === undefined);
+}
+
+/* The parameters of follow() that select the records. */
+async function selectionOf(topic, what) {
+  const { partition, find } = what, filter = await filterOf(topic, what);
+  if (!await usesIndex(topic, what)) return { partition, filter };
+  return { key: find,
+    filter: partition === null ? filter : `${filter} and partition = ${partition}` };
+}
+
 /* Reads until max records match or the range ends, or forever if isLive is set. earlier is the last
  * report of a search to continue. Periodically yields a report with the new matches, the numbers of
  * records seen and found, the position to continue after, and whether the range has ended. */
 export async function* search(topic, what, earlier = { seen: 0, found: 0, after: null }) {
-  const { partition, from, signal, isLive, max = Infinity } = what;
-  const to = isLive ? null : what.to ?? "latest", filter = await filterOf(topic, what);
+  const { from, signal, isLive, max = Infinity } = what;
+  const to = isLive ? null : what.to ?? "latest", selection = await selectionOf(topic, what);
   let { seen, found, after } = earlier, records = [], reportedAt = 0, isEnd = false;
   const report = () => {
-    const news = { records, seen, found, after, isEnd };
+    const news = { records, seen, found, after, isEnd, isIndexed: Boolean(selection.key) };
     records = [];
     reportedAt = performance.now();
     return news;
   };
   for await (const item of follow(topic,
-    { partition, from, to, filter, after, signal, isLive, decode: true })) {
+    { ...selection, from, to, after, signal, isLive, decode: true })) {
     signal.throwIfAborted();
     if (item) {
       ({ id: after, isEnd } = item);
