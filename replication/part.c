@@ -62,6 +62,7 @@ int parts_new(struct store *s, struct disk *d, const struct part_events *events,
 	list_init(&all->deferred);
 	list_init(&all->cursor_loads);
 	list_init(&all->cursor_pauses);
+	list_init(&all->key_watches);
 	all->round = 1;
 	buf_init(&all->batches);
 	buf_init(&all->kept);
@@ -95,6 +96,8 @@ void parts_free(struct parts *all)
 		free(LIST_ENTRY(pos, struct part_read, link));
 	LIST_FOREACH_SAFE(pos, tmp, &all->cursor_loads)
 		free(LIST_ENTRY(pos, struct cursor_load, link));
+	LIST_FOREACH_SAFE(pos, tmp, &all->key_watches)
+		free(pos);
 	part_kept_drop(all);
 	parts_trim_free(all);
 	parts_flush_free(all);

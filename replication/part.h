@@ -157,7 +157,8 @@ struct be_partition {
 	/* The producers' state must be loaded first, and requests wait for that (part_tier_log.h).
 	 */
 	bool must_resume : 1, holds_requests : 1;
-	int open_err; /* error of the last open, reported to the next caller */
+	bool was_truncated : 1; /* since its key watches last checked */
+	int open_err;		/* error of the last open, reported to the next caller */
 	struct {
 		uint32_t leader;
 		int32_t epoch, view_epoch;
@@ -175,6 +176,8 @@ struct be_partition {
 
 	/* Owned; NULL until this mount has acknowledged an append (part_receipts.h). */
 	struct part_receipts *receipts;
+	/* NULL unless a key is being watched (part_keys.h). */
+	struct key_watches *key_watches;
 
 	/* For the mount: parked reads and poll handles that wait for new records, and the group
 	 * streams that are assigned this partition. */
@@ -573,6 +576,9 @@ MUST_CHECK int part_append_once(struct be_partition *p, const struct record *rec
 struct part_condition {
 	int64_t offset;	 /* that the first record must get */
 	uint32_t writer; /* a small number that no pending append of this mount uses */
+	/* All records have one key, and `offset` follows that key's newest record instead. 0
+	 * expects no record or a tombstone. Every mismatch is -EEXIST. See part_key_prepare(). */
+	bool is_by_key;
 };
 /* Appends the records as one batch if the log ends at c->offset. Otherwise this call or its wait
  * fails with -EEXIST, or with -ERANGE if the log is shorter. The caller must call part_wait() next,

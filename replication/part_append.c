@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/log.h"
+#include "replication/part_key_log.h"
 #include "replication/part_tier_log.h"
 
 #include <errno.h>
@@ -264,6 +265,20 @@ int part_append_hinted(struct be_partition *p, const struct record *recs, uint32
 					   ret, why);
 }
 
+static int check_key(struct be_partition *p, const struct record *recs, uint32_t cnt,
+		     int64_t expected_off, struct be_why *why)
+{
+	bool was = part_may_block(p->topic->all, true);
+	struct record_key key;
+	int64_t end;
+	int r = part_common_key(recs, cnt, &key, why);
+
+	if (!r)
+		r = key_log_compare(p, part_view(p), key, expected_off, &end, why);
+	part_may_block(p->topic->all, was);
+	return r == -EDOM ? -EEXIST : r;
+}
+
 int part_append_at(struct be_partition *p, const struct record *recs, uint32_t cnt,
 		   const struct part_condition *c, struct part_appended *ret, struct be_why *why)
 {
@@ -274,7 +289,10 @@ int part_append_at(struct be_partition *p, const struct record *recs, uint32_t c
 	if (p->replica)
 		return part_send_at(p, recs, cnt, c, ret, why);
 	part_hurry(p);
-	r = part_check(p, why) ?: part_check_offset(p, c->offset, why);
+	r = part_check(p, why);
+	if (!r)
+		r = c->is_by_key ? check_key(p, recs, cnt, c->offset, why)
+				 : part_check_offset(p, c->offset, why);
 	if (r)
 		return r == -EDOM ? -ERANGE : r;
 	return part_append(p, recs, cnt, ret, why);

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/producer_id.h"
+#include "replication/part_key_log.h"
 #include "replication/part_receipts.h"
 #include "store/sequences.h"
 
@@ -36,6 +37,9 @@ struct pending_append {
 	bool is_promised;	   /* see receipts_promise() */
 	int32_t first_epoch;	   /* the leader epoch in which it began */
 	struct list waiters;
+	/* For an append by key: the committed end when it began, and this leader's rejection. */
+	int64_t known_end, conflict_end;
+	int conflict_err;
 };
 
 /* An element of part_replica.answers. */
@@ -256,7 +260,28 @@ static uint32_t oldest(const struct part_replica *pr, const struct pending_appen
 
 static bool is_conflict_committed(const struct part_replica *pr, const struct pending_append *s)
 {
+	if (s->conflict_err)
+		return pr->r.watermark >= s->conflict_end;
 	return s->is_taken && pr->r.watermark > s->head.expected_off;
+}
+
+static int64_t retry_off(const struct part_replica *pr, const struct pending_append *s)
+{
+	bool is_end_void = pr->part->may_have_lost && s->first_epoch != pr->r.set.epoch;
+
+	return s->tries ? MAX(s->head.expected_off, is_end_void ? 0 : s->known_end) : -1;
+}
+
+/* The decision is not made again, because a busy key's newest record may never be committed yet. */
+static int report_key_conflict(struct part_replica *pr, struct pending_append *s,
+			       struct be_why *why)
+{
+	if (s->conflict_err == -EDOM && !s->confirmation)
+		s->confirmation = part_lead_confirm(all_of(pr));
+	if (s->confirmation && !part_lead_is_confirmed(all_of(pr), s->confirmation))
+		return -EAGAIN;
+	key_log_explain_conflict(s->head.expected_off, s->conflict_end, why);
+	return is_conflict_committed(pr, s) ? s->conflict_err : -EAGAIN;
 }
 
 /* Appends to the local log, as the leader. */
@@ -267,10 +292,18 @@ static int append_locally(struct part_replica *pr, struct pending_append *s, str
 	PRE(s->end < 0);
 	s->head.epoch = pr->r.set.epoch;
 	s->head.oldest = oldest(pr, s);
+	s->head.retry_off = retry_off(pr, s);
 	s->tries++;
+	if (s->conflict_err)
+		return report_key_conflict(pr, s, why);
 	r = part_lead_take(pr, &s->head, s->data.data, s->data.len, &s->done, &s->end, why);
 	/* An append with an end offset is acknowledged, and one without is repeated. */
 	POST(r ? s->end < 0 : s->end >= 0);
+	if (append_is_key_conflict(&s->head, r)) {
+		s->conflict_err = r;
+		s->conflict_end = pr->conflict_end;
+		return report_key_conflict(pr, s, why);
+	}
 	s->is_taken = append_is_taken(&s->head, r);
 	if (s->is_taken && !is_conflict_committed(pr, s))
 		return -EAGAIN;
@@ -371,6 +404,7 @@ int part_send_at(struct be_partition *p, const struct record *recs, uint32_t cnt
 	s->head.cnt = cnt;
 	s->head.origin = APPEND_CONDITIONAL;
 	s->head.expected_off = c->offset;
+	s->head.is_by_key = c->is_by_key;
 	if (is_replay) {
 		/* The previous process may have made an attempt, in any epoch. */
 		s->tries = 1;
@@ -378,6 +412,8 @@ int part_send_at(struct be_partition *p, const struct record *recs, uint32_t cnt
 	} else {
 		s->head.sender = sent.sender;
 		s->head.sequence = sent.sequence;
+		s->known_end =
+			MAX(p->far ? part_far_end(p) : p->replica->seen, p->replica->acked_end);
 		p->replica->conditional_sequence = sequence_add(sent.sequence, cnt);
 	}
 	part_put_records(&s->data, recs, cnt);
@@ -511,6 +547,7 @@ void part_send_anew(struct part_replica *pr)
 		s->end = -1;
 		s->confirmation = 0;
 		s->is_taken = false;
+		s->conflict_err = 0;
 		s->due_ms = INT64_MIN;
 	}
 }
@@ -532,6 +569,8 @@ static bool is_final(const struct pending_append *s, int err)
 {
 	if (err == -EAGAIN || err == -ERANGE)
 		return false;
+	if (s->head.is_by_key && err == -EHOSTUNREACH)
+		return true;
 	/* An idempotent producer does its own retries. Retrying does not resolve a conflict. */
 	return !err || s->tries < 2 || s->head.origin == APPEND_IDEMPOTENT ||
 	       append_is_taken(&s->head, err) || err == -EDOM;
@@ -545,7 +584,7 @@ static void conclude(struct part_replica *pr, struct pending_append *s, int err,
 	struct be_why unknown;
 
 	if (!err || s->tries < 2 || append_is_taken(&s->head, err)) {
-		finish(pr, s, err == -EDOM ? -ERANGE : err, why);
+		finish(pr, s, err != -EDOM ? err : s->head.is_by_key ? -EEXIST : -ERANGE, why);
 		return;
 	}
 	snprintf(unknown.text, sizeof(unknown.text),
@@ -590,6 +629,7 @@ static void send_out(struct part_replica *pr, struct pending_append *s)
 	PRE(!replica_leads(&pr->r) && s->end < 0);
 	s->head.epoch = pr->r.set.epoch;
 	s->head.oldest = oldest(pr, s);
+	s->head.retry_off = retry_off(pr, s);
 	s->due_ms = all->mono_ms + RETRY_MS;
 	s->tries++;
 	all->events.send(all->events.ctx, pr->part, pr->r.set.leader, &s->head, s->data.data,

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/log.h"
+#include "replication/part_key_log.h"
 #include "replication/part_receipts.h"
 
 #include <errno.h>
@@ -17,8 +18,8 @@
  * delay, a follower would leave and rejoin the ISR with each segment that retention deletes. */
 #define FULL_MS 500
 #define FOLLOWER_FULL_MS 5000
-/* The three lengths and the timestamp of a record in an append. */
-#define RECORD_HEAD_LEN 20U
+/* The disk reads in flight for the appends by key of one partition. */
+#define KEY_LOADS_MAX 8U
 
 /* A response to another broker's append that cannot be sent yet. */
 struct pending_response {
@@ -26,7 +27,7 @@ struct pending_response {
 	uint32_t node;
 	enum part_until until;
 	int64_t end;
-	uint64_t confirmation; /* the leadership confirmation to wait for instead, or 0 */
+	uint64_t confirmation; /* the leadership confirmation to wait for, or 0 */
 	struct append_answer answer;
 };
 
@@ -92,52 +93,7 @@ void part_replica_on_full(struct part_replica *pr)
 	part_replica_touch(pr);
 }
 
-/* ---- Encoding and storing records ---- */
-
-static size_t field_len(uint32_t len)
-{
-	return len == RECORD_NULL ? 0 : len;
-}
-
-static uint8_t *store_field(uint8_t *p, const void *data, uint32_t len)
-{
-	return field_len(len) ? mempcpy(p, data, len) : p;
-}
-
-void part_put_records(struct buf *b, const struct record *recs, uint32_t cnt)
-{
-	size_t len = (size_t)cnt * RECORD_HEAD_LEN;
-	uint8_t *p;
-
-	for (const struct record *r = recs; r < recs + cnt; r++)
-		len += field_len(r->value_len) + field_len(r->key_len) + r->headers_len;
-	if (!len || buf_reserve(b, len))
-		return;
-	p = b->data + b->len;
-	b->len += len;
-	for (const struct record *r = recs; r < recs + cnt; r++) {
-		le32_store(p, r->value_len);
-		le32_store(p + 4, r->key_len);
-		le32_store(p + 8, r->headers_len);
-		le64_store(p + 12, (uint64_t)r->timestamp_ms);
-		p = store_field(p + RECORD_HEAD_LEN, r->value, r->value_len);
-		p = store_field(p, r->key, r->key_len);
-		p = store_field(p, r->headers, r->headers_len);
-	}
-}
-
-static bool get_record(struct cursor *c, struct record *ret)
-{
-	ret->value_len = cur_get_le32(c);
-	ret->key_len = cur_get_le32(c);
-	ret->headers_len = cur_get_le32(c);
-	ret->timestamp_ms = (int64_t)cur_get_le64(c);
-	ret->value = ret->value_len != RECORD_NULL ? cur_get(c, ret->value_len) : NULL;
-	ret->key = ret->key_len != RECORD_NULL ? cur_get(c, ret->key_len) : NULL;
-	ret->headers = cur_get(c, ret->headers_len);
-	ret->offset = -1;
-	return !c->err;
-}
+/* ---- Decoding and storing records ---- */
 
 /* The decoded data of an append. `what` points to one of the other fields. */
 struct decoded {
@@ -165,7 +121,7 @@ static int decode(const struct append_head *h, const void *data, size_t len, str
 	if (!ret->recs)
 		return -ENOMEM;
 	for (uint32_t i = 0; i < h->cnt; i++)
-		if (!get_record(&c, &ret->recs[i]))
+		if (!part_get_record(&c, &ret->recs[i]))
 			return -EBADMSG;
 	return cur_left(&c) ? -EBADMSG : 0;
 }
@@ -212,6 +168,60 @@ static int append_lines(struct part_replica *pr, const struct append_head *h, co
 	return r;
 }
 
+static void on_key_loaded(struct part_replica *pr)
+{
+	pr->key_load_cnt--;
+	pr->key_miss_cnt++;
+	part_send_refused(pr);
+}
+
+/* Keeps nothing while it waits for the disk or the index. The sender retries after -EAGAIN, so the
+ * lookup that decides is in the same step as the append. */
+static int compare_key(struct part_replica *pr, struct record_key key, int64_t expected_off,
+		       struct be_why *why)
+{
+	struct be_partition *p = pr->part;
+	struct parts *all = all_of(pr);
+	bool was = part_may_block(all, pr->key_miss_cnt >= DISK_MISSES_MAX);
+	int r = key_log_compare(p, part_view(p), key, expected_off, &pr->conflict_end, why);
+
+	part_may_block(all, was);
+	if (r != -EAGAIN) {
+		pr->key_miss_cnt = 0;
+	} else if (pr->key_load_cnt < KEY_LOADS_MAX) {
+		parts_miss(all, NULL, NULL, false);
+		replica_wait_init(&pr->key_wait, pr, on_key_loaded);
+		if (replica_wait_begin(pr, part_fetch(all, &pr->key_wait.done)))
+			pr->key_load_cnt++;
+		else
+			pr->key_miss_cnt = DISK_MISSES_MAX;
+	}
+	return r == -EBUSY ? -EAGAIN : r;
+}
+
+static int check_key(struct part_replica *pr, const struct append_head *h, const void *data,
+		     size_t len, const struct part_stored *stored, struct be_why *why)
+{
+	struct record_key key;
+	struct decoded d;
+	int r = decode(h, data, len, &d);
+
+	if (!r)
+		r = d.recs ? part_common_key(d.recs, h->cnt, &key, why) : -EBADMSG;
+	/* A new leader may still have the view of another broker. */
+	if (!r)
+		r = pr->part->far ? -EAGAIN : compare_key(pr, key, h->expected_off, why);
+	free(d.recs);
+	/* An earlier attempt may be the conflict, or may have been deleted since. Only a newest
+	 * record at the expected offset proves that there was none. */
+	if (stored->is_unknown && (r ? r == -EEXIST || r == -EDOM : !h->expected_off)) {
+		snprintf(why->text, sizeof(why->text),
+			 "the log no longer shows whether this write was already stored");
+		return -EHOSTUNREACH;
+	}
+	return r;
+}
+
 static int store(struct part_replica *pr, const struct append_head *h, const void *data, size_t len,
 		 const struct part_stored *stored, struct part_appended *ret, struct be_why *why)
 {
@@ -235,7 +245,8 @@ static int store(struct part_replica *pr, const struct append_head *h, const voi
 		snprintf(why->text, sizeof(why->text),
 			 h->is_denied ? SCOPE_DENIED_TEXT : MIRROR_TEXT);
 	if (!r && h->origin == APPEND_CONDITIONAL)
-		r = part_check_offset(pr->part, h->expected_off, why);
+		r = h->is_by_key ? check_key(pr, h, data, len, stored, why)
+				 : part_check_offset(pr->part, h->expected_off, why);
 	if (!r)
 		r = h->is_lines ? append_lines(pr, h, data, len, &done)
 				: append_records(pr, h, data, len, stored, &done);
@@ -395,7 +406,11 @@ void part_on_append(struct be_partition *p, uint32_t node, const struct append_h
 	};
 	list_init(&due->link);
 	list_put(&pr->answers_due, &due->link);
-	if (append_is_taken(h, a.err)) {
+	if (append_is_key_conflict(h, a.err)) {
+		due->until = PART_COMMITTED;
+		due->end = pr->conflict_end;
+		due->confirmation = a.err == -EDOM ? part_lead_confirm(all_of(pr)) : 0;
+	} else if (append_is_taken(h, a.err)) {
 		due->until = PART_COMMITTED;
 		due->end = h->expected_off + 1;
 	} else if (a.err) {
@@ -416,6 +431,8 @@ void part_lead_step(struct part_replica *pr)
 
 		if (due->confirmation ? !part_lead_is_confirmed(all_of(pr), due->confirmation)
 				      : !part_replica_is_safe(pr, due->until, due->end))
+			continue;
+		if (due->confirmation && pr->r.watermark < due->end)
 			continue;
 		/* A follower's high watermark says nothing about records that it took as leader. */
 		ASSERT(!pr->r.set.leader || replica_leads(&pr->r));

@@ -332,6 +332,45 @@ static int check_sender(struct be_partition *p, const struct append_head *h,
 	return -EHOSTUNREACH;
 }
 
+struct key_search {
+	struct search search;
+	int64_t next; /* the batches before this offset were all there */
+	unsigned batch_cnt;
+};
+
+static int search_without_gaps(void *key_search, const struct batch_head *b)
+{
+	struct key_search *f = key_search;
+
+	if (b->base_offset > f->next || ++f->batch_cnt > SEARCH_MAX_CLIENT)
+		return -ENOENT;
+	f->next = b->base_offset + b->cnt;
+	return search_batch(&f->search, b);
+}
+
+/* An append by key can be at any offset from retry_off on. If the table may have missed it, only an
+ * unbroken log proves that it is not stored. */
+static int check_by_key(struct be_partition *p, const struct append_head *h,
+			struct part_stored *ret, struct be_why *why)
+{
+	const struct sender *s = sequences_find(p->sequences, h->sender);
+	struct sender assumed = { .id = h->sender, .end = INT64_MAX };
+	struct key_search f = { .search = { .sender = &assumed, .sequence = h->sequence },
+				.next = h->retry_off };
+	int r = s ? check_sender(p, h, ret, why) : 0;
+
+	if (r || ret->cnt || h->retry_off < 0 || (s && s->end >= p->sequences->hole_end))
+		return r;
+	if (f.next >= p->log->start_offset && f.next < p->log->next_offset)
+		r = plog_walk_heads(p->log, f.next, search_without_gaps, &f);
+	if (r > 0) {
+		*ret = f.search.found;
+		ret->cnt = h->cnt;
+	}
+	ret->is_unknown = r <= 0 && f.next < p->log->next_offset;
+	return r == -ENOENT ? 0 : MIN(r, 0);
+}
+
 /* The sender's entry may have expired or been evicted. A retry is then found at its expected
  * offset, or it would be reported as a conflict with itself. */
 static int check_conditional(struct be_partition *p, const struct append_head *h,
@@ -341,6 +380,8 @@ static int check_conditional(struct be_partition *p, const struct append_head *h
 	struct search f = { .sender = &assumed, .sequence = h->sequence };
 	int r;
 
+	if (h->is_by_key)
+		return check_by_key(p, h, ret, why);
 	if (sequences_find(p->sequences, h->sender))
 		return check_sender(p, h, ret, why);
 	if (h->expected_off < p->log->start_offset || h->expected_off >= p->log->next_offset)

@@ -133,6 +133,8 @@ struct parts {
 	/* For part_cursor.c. The times are monotonic. */
 	struct list cursor_loads, cursor_pauses;
 	struct timers *timers; /* borrowed; for flush settings and cursors with `wake` */
+	/* For part_key_watch.c. */
+	struct list key_watches;
 	/* For part_tier.c. */
 	struct bucket *bucket;	  /* borrowed; NULL if none is configured */
 	struct tier_cache *cache; /* owned; NULL until a partition has an extent */
@@ -222,6 +224,7 @@ struct part_stored {
 	struct part_appended at;
 	int64_t end;	  /* the offset after them */
 	bool is_restored; /* they precede the topic's restore, so part_once_verify() must follow */
+	bool is_unknown;  /* a retry by key was not found, but may have been stored */
 };
 /*
  * Checks the sequence numbers of an append. On success the caller appends the records that are not
@@ -246,6 +249,7 @@ void part_once_forget(struct be_partition *p);
 /* Call before a truncation; see plog.visible_end. */
 static inline void part_note_visible(struct be_partition *p)
 {
+	p->was_truncated = true;
 	if (store_format_version(p->topic->all->store) >= DIRECTORY_BARE)
 		p->log->visible_end = MAX(p->log->visible_end, part_view(p)->end);
 }

@@ -55,7 +55,7 @@ bool part_has_waiters(const struct be_partition *p)
 {
 	return !list_is_empty(&p->waiting) || !list_is_empty(&p->feeds) ||
 	       !list_is_empty(&p->fetchers) || !list_is_empty(&p->topic->waiting) ||
-	       p->topic->queues;
+	       p->topic->queues || p->key_watches;
 }
 
 /* Without the previous ISR, any election may have been an unclean one. */

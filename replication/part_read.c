@@ -4,6 +4,7 @@
  * If the bucket has only a gap from there on, the call continues in the local log.
  */
 #include "replication/part_cursor.h"
+#include "replication/part_key_log.h"
 #include "replication/part_replica.h"
 #include "replication/part_tier.h"
 #include "store/copy.h"
@@ -741,6 +742,8 @@ const char *part_fault(const struct be_partition *p)
 
 const char *part_error(const struct be_partition *p, int err)
 {
+	if (err == -EOPNOTSUPP)
+		return key_log_explain(p);
 	if (err == -EACCES && p->far)
 		return SCOPE_DENIED_TEXT;
 	if (err == -EHOSTUNREACH && p->far)

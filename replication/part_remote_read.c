@@ -14,8 +14,7 @@
  * While a local reader waits for records or polls the view, one *watch* request for changes of the
  * view is always in flight.
  */
-#include "replication/part_remote_batch.h"
-#include "replication/part_replica.h"
+#include "replication/part_remote_impl.h"
 #include "store/copy.h"
 
 #include <errno.h>
@@ -38,45 +37,12 @@
 /* The cache limit for bytes and batches. Responses used within RECENT_MS may exceed it. */
 #define CACHE_BYTES_MAX (64U * MIB)
 #define RECENT_MS 2000
+/* Each key has requests of its own. Above this number, their responses are kept only for
+ * KEY_KEPT_MS plus a few round trips, so that the list stays short. */
+#define REQUESTS_MANY 128U
+#define KEY_KEPT_MS 20
 /* The minimum size of a random read. Read-ahead uses LOOK_BYTES_MAX. */
 #define FIRST_BYTES (128U * KIB)
-
-struct question {
-	struct list link; /* far->requests */
-	struct look look;
-	uint64_t round; /* the round in which it was first sent; 0: not sent yet */
-	int64_t since_ms, due_ms;
-	int64_t used_ms; /* when the response was last used */
-	unsigned tries;
-	bool is_done;
-	bool is_slow; /* no response within PARTS_STATUS_MS */
-	bool is_cold; /* the replica is waiting for the bucket */
-	bool is_busy; /* it has said so since the last attempt */
-	struct look_answer answer;
-	struct buf data;
-	int64_t from, to; /* the range of positions or offsets in data */
-	struct list waiters;
-};
-
-struct part_far {
-	struct be_partition *part;
-	struct list link; /* all->fars, while the partition is active */
-	struct list requests;
-	bool is_away; /* no replica is available */
-	bool can_ask; /* part_source_can_ask(), as of the last check */
-	bool has_view;
-	bool is_confirmed;   /* the view came from another broker, in this leader epoch */
-	uint64_t view_round; /* the round in which the view was requested */
-	struct part_view view;
-	struct part_size size;
-	int64_t fail_fast_ms; /* after a timeout, new requests fail until then */
-	char fault[256];
-	struct look watch; /* the watch in flight; id 0: none */
-	int64_t watch_ms;  /* when to send the next watch */
-	int64_t viewed_ms; /* when the view was last used */
-	unsigned watch_tries;
-	struct remote_batch decoded;
-};
 
 const struct part_far part_far_placeholder;
 
@@ -102,10 +68,11 @@ bool part_far_is_active(const struct be_partition *p)
 
 static bool has_data(const struct question *q)
 {
-	return q->look.what == LOOK_BYTES || q->look.what == LOOK_BATCHES;
+	return q->look.what == LOOK_BYTES || q->look.what == LOOK_BATCHES ||
+	       q->look.what == LOOK_KEY_RECORDS;
 }
 
-static void request_free(struct part_far *far, struct question *q)
+void part_far_forget(struct part_far *far, struct question *q)
 {
 	struct parts *all = all_of(far);
 
@@ -114,6 +81,7 @@ static void request_free(struct part_far *far, struct question *q)
 	if (far->decoded.source == &q->data)
 		far->decoded.source = NULL;
 	all->far_bytes -= q->data.len;
+	far->request_cnt--;
 	waiters_free(&q->waiters);
 	list_remove(&q->link);
 	buf_fini(&q->data);
@@ -123,11 +91,13 @@ static void request_free(struct part_far *far, struct question *q)
 static struct question *request_new(struct part_far *far, const struct look *l)
 {
 	struct parts *all = all_of(far);
-	struct question *q = calloc(1, sizeof(*q));
+	struct question *q = calloc(1, sizeof(*q) + l->key.len);
 
 	if (!q)
 		return NULL;
 	q->look = *l;
+	look_keep_key(&q->look, q->key);
+	far->request_cnt++;
 	q->look.id = ++all->look_id;
 	q->since_ms = all->mono_ms;
 	q->due_ms = INT64_MIN;
@@ -142,8 +112,11 @@ static struct question *request_new(struct part_far *far, const struct look *l)
 /* Whether the response to q is recent enough for the current caller. */
 static bool is_fresh(const struct part_far *far, const struct question *q)
 {
+	/* Each read of an idle key would otherwise add an empty range that the next one follows. */
+	bool is_empty = q->look.what == LOOK_KEY_RECORDS && !q->data.len;
+
 	return !q->round || q->round >= parts_since(all_of(far)) ||
-	       (has_data(q) && !(q->is_done && q->answer.err));
+	       (has_data(q) && !is_empty && !(q->is_done && q->answer.err));
 }
 
 /* Whether q requests, or has received, the data that l asks for. */
@@ -151,7 +124,8 @@ static bool covers(const struct question *q, const struct look *l)
 {
 	int64_t at = l->v[0];
 
-	if (q->look.what != l->what)
+	if (q->look.what != l->what || q->look.key.len != l->key.len ||
+	    (l->key.len && memcmp(q->key, l->key.data, l->key.len)))
 		return false;
 	if (!has_data(q) || (q->is_done && q->answer.err))
 		return !memcmp(q->look.v, l->v, sizeof(l->v));
@@ -184,8 +158,7 @@ static void explain_timeout(struct part_far *far)
 		 far->part->topic->name, far->part->number);
 }
 
-/* Returns -EAGAIN while the request is pending. Otherwise sets *ret and returns its result. */
-static int ask(struct part_far *far, const struct look *l, struct question **ret)
+int part_far_ask(struct part_far *far, const struct look *l, struct question **ret)
 {
 	struct parts *all = all_of(far);
 	struct question *q = find(far, l);
@@ -211,14 +184,14 @@ static int ask(struct part_far *far, const struct look *l, struct question **ret
 	return q->answer.err;
 }
 
-/* Like ask(), for a request that returns only numbers. */
+/* Like part_far_ask(), for a request that returns only numbers. */
 static int ask_for(struct be_partition *p, const struct look *l, int64_t *ret)
 {
 	struct question *q = NULL;
 	int r = part_wake(p);
 
 	if (!r)
-		r = ask(p->far, l, &q);
+		r = part_far_ask(p->far, l, &q);
 	if (q)
 		memcpy(ret, q->answer.v, sizeof(q->answer.v));
 	return r;
@@ -252,6 +225,8 @@ static void finish(struct part_far *far, struct question *q)
 {
 	q->is_done = true;
 	q->used_ms = all_of(far)->mono_ms;
+	q->took_ms = q->used_ms - q->since_ms;
+	q->done_round = all_of(far)->round;
 	wake(far, q);
 }
 
@@ -279,6 +254,16 @@ static void give_up(struct part_far *far, struct question *q)
 	finish(far, q);
 }
 
+/* The waiters use a response in the round after its arrival, however late that is. */
+static bool is_surplus(const struct part_far *far, const struct question *q)
+{
+	const struct parts *all = all_of(far);
+
+	return look_is_by_key(q->look.what) && far->request_cnt > REQUESTS_MANY &&
+	       all->round > q->done_round + 2 &&
+	       all->mono_ms - q->used_ms >= KEY_KEPT_MS + 4 * q->took_ms;
+}
+
 static void step_request(struct part_far *far, struct question *q)
 {
 	struct parts *all = all_of(far);
@@ -299,9 +284,9 @@ static void step_request(struct part_far *far, struct question *q)
 		q->is_busy = false;
 		send_out(far, &q->look, &q->tries);
 	} else if (q->is_done &&
-		   (all->mono_ms - q->used_ms >= FORGET_MS ||
+		   (all->mono_ms - q->used_ms >= FORGET_MS || is_surplus(far, q) ||
 		    (!is_recent && (!has_data(q) || all->far_bytes > CACHE_BYTES_MAX)))) {
-		request_free(far, q);
+		part_far_forget(far, q);
 	}
 }
 
@@ -381,7 +366,7 @@ void part_far_anew(struct be_partition *p)
 		q->tries = 0;
 		/* A power loss or an unclean election may have replaced these records. */
 		if (q->is_done && has_data(q) && !q->answer.err)
-			request_free(p->far, q);
+			part_far_forget(p->far, q);
 	}
 	p->far->watch_ms = INT64_MIN;
 	p->far->watch_tries = 0;
@@ -471,9 +456,14 @@ static int take_data(struct question *q, const void *data, size_t len)
 	if (buf_err(&q->data))
 		return -ENOMEM;
 	q->from = q->look.v[0];
-	q->to = q->from + (int64_t)len;
-	if (q->look.what == LOOK_BYTES)
+	if (q->look.what == LOOK_BYTES) {
+		q->to = q->from + (int64_t)len;
 		return len ? 0 : -EBADMSG;
+	}
+	if (look_is_by_key(q->look.what)) {
+		q->to = MIN(q->answer.v[0], q->answer.view.end);
+		return !has_data(q) || q->to > q->from ? 0 : -EBADMSG;
+	}
 	if (copy_reader_init(&r, q->data.data, q->data.len))
 		return -EBADMSG;
 	/* Uncommitted records may be replaced, so do not cache them. */
@@ -510,13 +500,14 @@ static void take_response(struct part_far *far, struct question *q, const struct
 		return;
 	}
 	q->answer = *a;
-	if (!a->err && has_data(q))
+	if (!a->err && (has_data(q) || look_is_by_key(q->look.what)))
 		q->answer.err = take_data(q, data, len);
 	if (q->answer.err)
 		buf_reset(&q->data);
 	all->far_bytes += q->data.len;
 	take_view(far, a, q->round);
-	if (a->err == -ENODATA && q->look.what == LOOK_BATCHES && !take_gap(far, q, a)) {
+	if (a->err == -ENODATA && has_data(q) && q->look.what != LOOK_BYTES &&
+	    !take_gap(far, q, a)) {
 		q->due_ms = all->mono_ms + REDIRECT_RETRY_MS;
 		return;
 	}
@@ -568,7 +559,7 @@ int part_far_open(struct be_partition *p, struct be_why *why)
 	if (p->log && far->has_view && !part_source_can_ask(p) &&
 	    far->view.end >= p->replica->acked_end)
 		return 0;
-	r = ask(far, &l, &q);
+	r = part_far_ask(far, &l, &q);
 	if (r && r != -EAGAIN)
 		snprintf(why->text, sizeof(why->text), "%s", far->fault);
 	return r;
@@ -652,7 +643,7 @@ int part_far_bytes(struct be_partition *p, uint64_t pos, size_t max_len, struct 
 		*ret_next = far->view.start_pos;
 		return -ESTALE;
 	}
-	r = ask(far, &l, &q);
+	r = part_far_ask(far, &l, &q);
 	if (r && q)
 		*ret_next = (uint64_t)q->answer.v[0];
 	if (r)
@@ -682,11 +673,11 @@ static int find_batch(struct be_partition *p, int64_t off, struct batch_epochs *
 			return -ENODATA;
 		if (far->has_view && off < far->view.start)
 			return -ESTALE;
-		r = ask(far, &l, &q);
+		r = part_far_ask(far, &l, &q);
 		/* The view has risen past the offset since that response. */
 		if (r == -ENODATA && far->has_view) {
-			request_free(far, q);
-			r = ask(far, &l, &q);
+			part_far_forget(far, q);
+			r = part_far_ask(far, &l, &q);
 		}
 		if (!r && q->data.len)
 			r = ret_epochs ? remote_batch_epochs(&q->data, off, q->to, ret_epochs)
@@ -775,7 +766,7 @@ void part_far_free(struct be_partition *p)
 		struct question *q = LIST_ENTRY(pos, struct question, link);
 
 		finish(far, q);
-		request_free(far, q);
+		part_far_forget(far, q);
 	}
 	list_remove(&far->link);
 	remote_batch_release(&far->decoded);

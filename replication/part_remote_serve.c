@@ -7,6 +7,7 @@
  * watch waits until the view changes. While a request waits for the bucket, each of its retries
  * gets -EBUSY, so that the requester neither times out nor considers this replica slow.
  */
+#include "replication/part_key_log.h"
 #include "replication/part_replica.h"
 #include "replication/part_tier.h"
 #include "store/copy.h"
@@ -29,8 +30,9 @@ struct remote_read {
 	int64_t since_ms;
 	unsigned warm_cnt;
 	bool is_cold;	/* its bytes are being read from disk */
-	bool is_busy;	/* it has had to wait for the bucket */
+	bool is_busy;	/* it has had to wait for the bucket or the key index */
 	bool may_block; /* reading in the background failed, so the next attempt blocks */
+	uint8_t key[];
 };
 
 static int get_bytes(struct be_partition *p, uint64_t pos, uint64_t max, struct buf *out,
@@ -152,6 +154,13 @@ static int look(struct be_partition *p, const struct look *l, int64_t *ret, stru
 	case LOOK_BATCHES:
 		r = get_batches(p, v[0], out);
 		break;
+	case LOOK_KEY_RECORDS:
+	case LOOK_KEY_LAST:
+	case LOOK_KEY_BACK:
+	case LOOK_KEY_HASHES:
+		parts_miss(p->topic->all, NULL, NULL, false);
+		r = key_log_look(p, part_view(p), l, ret, out);
+		break;
 	case LOOK_WHAT_CNT:
 		break;
 	}
@@ -255,6 +264,8 @@ static void serve(struct part_replica *pr, struct remote_read *k)
 	part_may_block(all, was);
 	if (a.err == -EAGAIN)
 		prefetch(pr, k);
+	else if (a.err == -EBUSY)
+		k->is_busy = true;
 	else
 		respond(pr->part, k, &a, &out);
 	buf_fini(&out);
@@ -275,10 +286,11 @@ void part_on_look(struct be_partition *p, uint32_t node, const struct look *l)
 			return;
 		}
 	}
-	k = malloc(sizeof(*k));
+	k = malloc(sizeof(*k) + l->key.len);
 	if (!k)
 		return;
 	*k = (struct remote_read){ .node = node, .look = *l, .since_ms = all->mono_ms };
+	look_keep_key(&k->look, k->key);
 	list_init(&k->link);
 	list_put(&p->replica->lookings, &k->link);
 	all->looking_cnt++;

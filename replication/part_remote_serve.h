@@ -5,7 +5,7 @@
 #ifndef TOPICFS_DAEMON_PART_REMOTE_SERVE_H
 #define TOPICFS_DAEMON_PART_REMOTE_SERVE_H
 
-#include "replication/part.h"
+#include "replication/part_keys.h"
 
 /* Maximum size of a response, unless a single batch is larger. */
 #define LOOK_BYTES_MAX (1U * MIB)
@@ -22,8 +22,18 @@ enum look_what {
 	LOOK_PASS_DAMAGE,    /* offset */
 	LOOK_BYTES,	     /* position, length: returns these bytes of the partition file */
 	LOOK_BATCHES,	     /* offset: returns an export (store/copy.h) */
+	/* The rest require key.index, and therefore wire version 11. */
+	LOOK_KEY_RECORDS, /* offset: returns the key's records up to the offset in the result */
+	LOOK_KEY_LAST,	  /* returns the key's newest record */
+	LOOK_KEY_BACK,	  /* offset, n */
+	LOOK_KEY_HASHES,  /* offset: returns the hashes of all keys, likewise up to an offset */
 	LOOK_WHAT_CNT,
 };
+
+static inline bool look_is_by_key(enum look_what what)
+{
+	return what >= LOOK_KEY_RECORDS;
+}
 
 struct look {
 	uint64_t id; /* echoed in the response */
@@ -31,12 +41,21 @@ struct look {
 	enum look_what what;
 	int64_t v[5];
 	bool is_denied; /* not sent; the receiver has found that the requester may not read */
+	struct record_key key; /* borrowed; empty unless look_is_by_key() */
 };
+
+/* Copies the key to `room`, so that the request can be kept. */
+static inline void look_keep_key(struct look *l, uint8_t *room)
+{
+	if (l->key.len)
+		memcpy(room, l->key.data, l->key.len);
+	l->key.data = room;
+}
 
 struct look_answer {
 	uint64_t id;
 	/* The call's return value. -EAGAIN: try another replica. -EBUSY: the replica is waiting for
-	 * the bucket, and another response follows. */
+	 * the bucket or for its key index, and another response follows. */
 	int32_t err;
 	int64_t v[3]; /* the call's results */
 	struct part_view view;

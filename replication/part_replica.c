@@ -285,6 +285,7 @@ static int restart_log(struct part_replica *pr, const struct replica_answer *a, 
 		return r;
 	all_of(pr)->copies.truncations++;
 	pr->end_cnt = 0;
+	pr->part->was_truncated = true;
 	pr->seen = 0;
 	pr->seen_pos = 0;
 	all_of(pr)->has_unsaved = true;

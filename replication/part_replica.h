@@ -111,6 +111,10 @@ struct part_replica {
 	struct append_result *answers; /* owned; of the most recent appends, or NULL */
 	int64_t done_end;	       /* part_done_end() */
 	struct list answers_due;       /* for part_append_serve.c: the leader's pending responses */
+	/* For its appends by key: disk reads in flight, and those since the last decision. */
+	struct replica_wait key_wait;
+	unsigned key_load_cnt, key_miss_cnt;
+	int64_t conflict_end; /* the offset after the record that caused the last conflict */
 	/* part_read_barrier.c */
 	struct list unsure, askings;
 	unsigned unsure_since; /* parts.tended_cnt when it was last current or made progress */
@@ -317,6 +321,15 @@ bool part_kept_on_disk(struct parts *all, struct disk_req *req);
  * -ERANGE reports a gap in the sequence numbers. */
 MUST_CHECK int part_check_offset(const struct be_partition *p, int64_t expected_off,
 				 struct be_why *why);
+/* Gets the key of cnt > 0 records. Fails with -EINVAL unless all have the same one. */
+MUST_CHECK int part_common_key(const struct record *recs, uint32_t cnt, struct record_key *ret,
+			       struct be_why *why);
+/* The three lengths and the timestamp of an encoded record. */
+#define RECORD_HEAD_LEN 20U
+/* Encodes records for sending to another broker. */
+void part_put_records(struct buf *b, const struct record *recs, uint32_t cnt);
+/* Decodes one of them, and borrows its bytes. Returns false if it is malformed. */
+bool part_get_record(struct cursor *c, struct record *ret);
 
 /* part_append_send.c */
 MUST_CHECK int part_send_lines(struct be_partition *p, const struct iovec *iov, int iov_cnt,
@@ -348,8 +361,6 @@ MUST_CHECK int part_replica_check(const struct be_partition *p, struct be_why *w
 void part_replica_look_at_disk(struct part_replica *pr);
 /* Call after a write failed for lack of disk space. */
 void part_replica_on_full(struct part_replica *pr);
-/* Encodes records for sending to a leader. */
-void part_put_records(struct buf *b, const struct record *recs, uint32_t cnt);
 /* Appends to the leader's log, or finds that the append is already stored. *ret_end is the offset
  * after it. Errors are as in struct append_answer. */
 MUST_CHECK int part_lead_take(struct part_replica *pr, const struct append_head *h,
@@ -367,6 +378,12 @@ bool part_lead_must_confirm(int err);
 static inline bool append_is_taken(const struct append_head *h, int err)
 {
 	return err == -EEXIST && h->origin == APPEND_CONDITIONAL;
+}
+/* Whether the error is a mismatch of key_log_compare(). The rejection waits until the records
+ * before pr->conflict_end are committed, and -EDOM also waits for a confirmation. */
+static inline bool append_is_key_conflict(const struct append_head *h, int err)
+{
+	return h->is_by_key && (err == -EEXIST || err == -EDOM);
 }
 /* Asks for a round trip that starts after this call. Returns its number. */
 uint64_t part_lead_confirm(struct parts *all);

@@ -19,6 +19,7 @@
 
 #include "base/hash.h"
 #include "base/log.h"
+#include "replication/part_keys.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -264,6 +265,7 @@ static void on_risen(void *ctx, struct be_partition *p, bool is_late)
 		tiering_on_risen(b->host.tiering, p);
 	if (p->topic->queues)
 		queues_on_risen(p);
+	part_keys_on_change(p);
 	kafka_on_change(p);
 	if (b->host.fs)
 		fs_on_risen(b->host.fs, p, is_late);
@@ -413,10 +415,10 @@ int broker_step(struct broker *b)
 			if (ev.err)
 				broker_note(b, ev.err, 0, "clock", ev.sentence);
 			break;
+		case STORE_KEYS_READY:
 		case STORE_DRAINED:
 			parts_on_drained(b->host.parts);
 			break;
-		case STORE_KEYS_READY:
 		case STORE_SPACE:
 		case STORE_NONE:
 			break;

@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "base/fund.h"
 #include "base/name.h"
+#include "replication/part_keys.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -209,6 +210,7 @@ void broker_topic_refresh(struct broker *b, struct be_topic *t, const struct met
 	}
 	for (uint32_t i = 0; i < t->part_cnt; i++)
 		part_on_config(t->parts[i]);
+	part_keys_on_topic(t);
 	tiering_on_topic(b->host.tiering, t, mt, &c);
 	mirrors_on_topic(b->host.mirrors, t, mt);
 	if (has_moved && !t->entry && b->host.groups)
@@ -242,6 +244,7 @@ void broker_topic_remove(struct broker *b, struct be_topic *t)
 	mirrors_on_deleted(b->host.mirrors, t);
 	for (uint32_t i = 0; i < t->part_cnt; i++)
 		part_delete(t->parts[i]);
+	part_keys_on_topic(t);
 	store_delete_topic(b->host.store, t->home, t->id, t->part_cnt);
 	host_topic_free_unused(&b->host, t);
 }

@@ -52,7 +52,7 @@ static bool may_look(struct cluster *c, const struct id_scope *scope, const stru
 	/* Every user can find the ends of all partitions in `metrics`. */
 	if (what == LOOK_VIEW || may_use_topic(c, scope, t, ACL_READ, MAY_READ))
 		return true;
-	return what != LOOK_BYTES && what != LOOK_BATCHES &&
+	return what != LOOK_BYTES && what != LOOK_BATCHES && !look_is_by_key(what) &&
 	       may_use_topic(c, scope, t, ACL_DESCRIBE, MAY_SEARCH);
 }
 

@@ -1,6 +1,7 @@
 #include "daemon/cluster/wire.h"
 
 #include "base/identity.h"
+#include "daemon/cluster/wire_look.h"
 
 #include <errno.h>
 
@@ -282,11 +283,15 @@ static void get_answer(struct cursor *c, struct replica_answer *ret)
 /* Since version 10. The header then ends with the expected offset. Older brokers reject the term.
  */
 #define TERM_CONDITIONAL (INT32_MIN + 1)
+/* Since version 11. The expected offset is followed by retry_off. */
+#define TERM_BY_KEY (INT32_MIN + 2)
 
 static int32_t encode_term(const struct append_head *h)
 {
 	if (h->term >= 0)
 		return h->term;
+	if (h->is_by_key)
+		return TERM_BY_KEY;
 	if (h->origin == APPEND_COMMIT || h->origin == APPEND_CONDITIONAL)
 		return h->origin == APPEND_COMMIT ? TERM_COMMIT : TERM_CONDITIONAL;
 	if (h->origin == APPEND_IDEMPOTENT)
@@ -299,7 +304,8 @@ static void decode_term(struct cursor *c, struct append_head *ret)
 	int32_t term = (int32_t)cur_get_le32(c);
 
 	ret->term = MAX(term, -1);
-	if (term == TERM_COMMIT || term == TERM_CONDITIONAL) {
+	ret->is_by_key = term == TERM_BY_KEY;
+	if (term == TERM_COMMIT || term == TERM_CONDITIONAL || ret->is_by_key) {
 		ret->origin = term == TERM_COMMIT ? APPEND_COMMIT : APPEND_CONDITIONAL;
 		ret->producer_epoch = 0;
 		return;
@@ -327,6 +333,8 @@ void wire_put_append(struct buf *b, const struct wire_partition *p, const struct
 	buf_put_u8(b, (uint8_t)(h->is_lines | h->codec << 1 | h->is_compressed << 7));
 	if (h->origin == APPEND_CONDITIONAL)
 		buf_put_le64(b, (uint64_t)h->expected_off);
+	if (h->is_by_key)
+		buf_put_le64(b, (uint64_t)h->retry_off);
 }
 
 static void get_append(struct cursor *c, struct append_head *ret)
@@ -347,6 +355,7 @@ static void get_append(struct cursor *c, struct append_head *ret)
 	ret->is_compressed = form >> 7;
 	ret->is_restricted = ret->is_denied = false;
 	ret->expected_off = ret->origin == APPEND_CONDITIONAL ? (int64_t)cur_get_le64(c) : 0;
+	ret->retry_off = ret->is_by_key ? (int64_t)cur_get_le64(c) : 0;
 	if (ret->sender < 0 || ret->expected_off < 0 ||
 	    (ret->sequence | ret->oldest) > SEQUENCE_MASK ||
 	    ((ret->origin == APPEND_IDEMPOTENT || ret->origin == APPEND_CONDITIONAL) &&
@@ -450,23 +459,7 @@ void wire_put_look(struct buf *b, const struct wire_partition *p, const struct l
 {
 	buf_put_u8(b, WIRE_LOOK);
 	put_partition(b, p);
-	buf_put_u8(b, (uint8_t)l->what);
-	buf_put_le64(b, l->id);
-	buf_put_le64(b, (uint64_t)l->end);
-	for (unsigned i = 0; i < ARRAY_CNT(l->v); i++)
-		buf_put_le64(b, (uint64_t)l->v[i]);
-}
-
-static void get_look(struct cursor *c, struct look *ret)
-{
-	ret->what = (enum look_what)cur_get_u8(c);
-	ret->id = cur_get_le64(c);
-	ret->end = (int64_t)cur_get_le64(c);
-	for (unsigned i = 0; i < ARRAY_CNT(ret->v); i++)
-		ret->v[i] = (int64_t)cur_get_le64(c);
-	ret->is_denied = false;
-	if (ret->what >= LOOK_WHAT_CNT)
-		c->err = -EBADMSG;
+	look_encode(b, l);
 }
 
 void wire_put_seen(struct buf *b, const struct wire_partition *p, const struct look_answer *a)
@@ -712,7 +705,7 @@ static int get_of_partition(struct cursor *c, struct wire_message *ret)
 	case WIRE_MEND:
 		return 0;
 	case WIRE_LOOK:
-		get_look(c, &ret->look);
+		look_decode(c, &ret->look);
 		return 0;
 	case WIRE_SEEN:
 		get_seen(c, &ret->seen);

@@ -56,6 +56,10 @@ struct append_head {
 	bool is_denied;	    /* not sent; the receiver has found that the sender may not write */
 	bool is_restricted; /* not sent; the sender is a restricted mount */
 	bool is_compressed; /* the data is the output of compressed_put() */
+	/* Of APPEND_CONDITIONAL; see struct part_condition. */
+	bool is_by_key;
+	/* With is_by_key: the lowest offset at which an earlier attempt may be stored, or -1. */
+	int64_t retry_off;
 };
 
 struct append_answer {
@@ -63,7 +67,7 @@ struct append_answer {
 	uint32_t id;
 	/* 0, -EAGAIN if this is not the leader, or -ERANGE if earlier records are missing. Any
 	 * other error is a rejection, and nothing was stored. The conflicts of a conditional append
-	 * are -EEXIST, and -EDOM if the log is shorter. */
+	 * are -EEXIST, and -EDOM if its condition may still come true. */
 	int32_t err;
 	/* Of the first record. If cnt was 0: the log end, and receipts_count_lost(). */
 	int64_t offset, timestamp_ms;

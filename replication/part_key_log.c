@@ -1,0 +1,259 @@
+/*
+ * Lookups by key in the local log; see part_key_log.h. docs/internals/wire-format.md has the layout
+ * of the responses.
+ */
+#include "replication/part_key_log.h"
+
+#include "base/log.h"
+#include "replication/part_replica.h"
+
+#include <errno.h>
+#include <stdio.h>
+
+/* The records in one response. The requester searches it from the start for each of them. */
+#define RECORDS_MAX 256U
+/* The work for one response, as plog_work() counts it: a few milliseconds. */
+#define WORK_MAX 100000U
+
+int key_log_check(const struct be_partition *p)
+{
+	return p->topic->has_key_index && !p->topic->all->is_read_only ? 0 : -EOPNOTSUPP;
+}
+
+const char *key_log_explain(const struct be_partition *p)
+{
+	if (p->topic->all->is_read_only)
+		return "a mount of an object store has no key index: read the partition, or "
+		       "restore "
+		       "the topic";
+	if (!p->topic->has_key_index)
+		return "the topic has no key index: set key.index=true";
+	return "the key index does not cover the records that are only in the object store";
+}
+
+/* ---- Lookups ---- */
+
+int key_log_next(struct be_partition *p, const struct part_view *v, struct record_key key,
+		 int64_t offset, const struct batch **ret)
+{
+	int r;
+
+	if (offset < v->start)
+		return -ESTALE;
+	if (offset >= v->end)
+		return -ENODATA;
+	if (offset < p->log->start_offset)
+		return -EOPNOTSUPP;
+	r = plog_key_next(p->log, key, offset, v->end, ret);
+	POST(r || ((*ret)->head.base_offset >= offset && (*ret)->head.base_offset < v->end));
+	return r;
+}
+
+int key_log_last(struct be_partition *p, const struct part_view *v, struct record_key key,
+		 int64_t before, const struct batch **ret)
+{
+	int r;
+
+	before = MIN(before, v->end);
+	if (before <= v->start)
+		return -ENODATA;
+	r = plog_key_last(p->log, key, v->start, before, ret);
+	POST(r || ((*ret)->head.base_offset >= v->start && (*ret)->head.base_offset < before));
+	return r == -ENODATA && v->start < p->log->start_offset ? -EOPNOTSUPP : r;
+}
+
+int key_log_back(struct be_partition *p, const struct part_view *v, struct record_key key,
+		 int64_t offset, int64_t n, int64_t ret[2])
+{
+	if (n > PART_KEY_BACK_MAX)
+		return -EINVAL;
+	ret[0] = MAX(MIN(offset, v->end), v->start);
+	for (ret[1] = 0; ret[1] < n; ret[1]++) {
+		const struct batch *b;
+		const int r = key_log_last(p, v, key, ret[0], &b);
+
+		if (r)
+			return r == -ENODATA ? 0 : r;
+		ret[0] = b->head.base_offset;
+	}
+	return 0;
+}
+
+/* ---- Responses ---- */
+
+static void put_record(struct buf *out, const struct batch *b)
+{
+	buf_put_le64(out, (uint64_t)b->head.base_offset);
+	buf_put_le32(out, (uint32_t)b->head.leader_epoch);
+	buf_put_le32(out, (uint32_t)b->head.source_epoch);
+	buf_put_le16(out, b->head.attr);
+	part_put_records(out, b->recs, 1);
+}
+
+static bool has_valid_headers(const struct record *rec)
+{
+	const uint8_t *name, *value;
+	uint32_t name_len, value_len;
+	struct cursor c;
+
+	cur_init(&c, rec->headers, rec->headers_len);
+	while (cur_left(&c))
+		if (record_header_next(&c, &name, &name_len, &value, &value_len))
+			return false;
+	return true;
+}
+
+int key_record_find(const struct buf *response, int64_t offset, struct key_record *ret)
+{
+	struct batch_head h = {
+		.cnt = 1, .producer_id = -1, .base_sequence = -1, .producer_epoch = -1
+	};
+	struct cursor c;
+
+	cur_init(&c, response->data, response->len);
+	do {
+		if (!cur_left(&c))
+			return -ENODATA;
+		h.base_offset = (int64_t)cur_get_le64(&c);
+		h.leader_epoch = (int32_t)cur_get_le32(&c);
+		h.source_epoch = (int32_t)cur_get_le32(&c);
+		h.attr = cur_get_le16(&c) & (BATCH_LOG_APPEND_TIME | BATCH_MIRRORED);
+		if (!part_get_record(&c, &ret->rec) || h.base_offset == INT64_MAX)
+			return -EBADMSG;
+	} while (h.base_offset < offset);
+	ret->rec.offset = h.base_offset;
+	h.base_ts_ms = h.max_ts_ms = ret->rec.timestamp_ms;
+	h.plain_len = (ret->rec.value_len == RECORD_NULL ? 0 : ret->rec.value_len) + 1;
+	ret->value_pos[0] = 0;
+	ret->value_pos[1] = h.plain_len;
+	ret->batch = (struct batch){ .head = h, .recs = &ret->rec, .value_pos = ret->value_pos };
+	return has_valid_headers(&ret->rec) ? 0 : -EBADMSG;
+}
+
+static int put_records(struct be_partition *p, const struct part_view *v, const struct look *l,
+		       struct buf *out, int64_t *ret_next)
+{
+	const uint64_t work_max = plog_work(p->log) + WORK_MAX;
+
+	*ret_next = l->v[0];
+	if (*ret_next >= v->end)
+		return -ENODATA;
+	for (unsigned i = 0; i < RECORDS_MAX && plog_work(p->log) < work_max; i++) {
+		const struct batch *b;
+		const int r = key_log_next(p, v, l->key, *ret_next, &b);
+
+		if (r == -ENODATA)
+			*ret_next = v->end;
+		/* Return the records found so far. The next request gets the error. */
+		if (r)
+			return i || r == -ENODATA ? 0 : r;
+		if (i && out->len + record_stored_len(b->recs) > LOOK_BYTES_MAX)
+			break;
+		put_record(out, b);
+		*ret_next = b->head.base_offset + 1;
+	}
+	return 0;
+}
+
+struct hash_walk {
+	const struct plog *log;
+	struct buf *out;
+	uint64_t work_max;
+	int64_t next, end;
+};
+
+static int put_hash(void *ctx, const struct batch_head *head, const struct record *rec)
+{
+	struct hash_walk *w = ctx;
+	const bool ends_batch = rec->offset == head->base_offset + head->cnt - 1;
+
+	w->next = MIN(rec->offset + 1, w->end);
+	if (rec->offset < w->end && rec->key_len != RECORD_NULL) {
+		buf_put_le64(w->out, (uint64_t)rec->offset);
+		buf_put_le64(w->out,
+			     record_key_hash((struct record_key){ rec->key, rec->key_len }));
+	}
+	return w->next == w->end || w->out->len >= LOOK_BYTES_MAX ||
+	       (ends_batch && plog_work(w->log) >= w->work_max);
+}
+
+static int put_hashes(struct be_partition *p, const struct part_view *v, int64_t offset,
+		      struct buf *out, int64_t *ret_next)
+{
+	struct hash_walk w = { .log = p->log,
+			       .out = out,
+			       .work_max = plog_work(p->log) + WORK_MAX,
+			       .next = offset,
+			       .end = v->end };
+	int r;
+
+	if (offset < MAX(v->start, p->log->start_offset))
+		return -ESTALE;
+	if (offset >= v->end)
+		return -ENODATA;
+	r = plog_walk(p->log, offset, put_hash, &w, ret_next);
+	*ret_next = !r || r == -ENODATA ? v->end : w.next;
+	return *ret_next > offset ? 0 : r;
+}
+
+int key_log_look(struct be_partition *p, const struct part_view *v, const struct look *l,
+		 int64_t ret[3], struct buf *out)
+{
+	const struct batch *b;
+	int r = key_log_check(p);
+
+	if (r)
+		return r;
+	if (l->what == LOOK_KEY_BACK)
+		return key_log_back(p, v, l->key, l->v[0], l->v[1], ret);
+	if (l->what == LOOK_KEY_RECORDS)
+		return put_records(p, v, l, out, &ret[0]) ?: buf_err(out);
+	if (l->what == LOOK_KEY_HASHES)
+		return put_hashes(p, v, l->v[0], out, &ret[0]) ?: buf_err(out);
+	r = key_log_last(p, v, l->key, INT64_MAX, &b);
+	if (!r)
+		put_record(out, b);
+	return r ?: buf_err(out);
+}
+
+/* ---- Conditional appends ---- */
+
+void key_log_explain_conflict(int64_t expected_off, int64_t end, struct be_why *why)
+{
+	if (end)
+		snprintf(why->text, sizeof(why->text),
+			 "the key's newest record has offset %lld, so a write at @%lld conflicts: "
+			 "read the key and try again",
+			 (long long)end - 1, (long long)expected_off);
+	else
+		snprintf(why->text, sizeof(why->text),
+			 "the key has no record, so a write at @%lld conflicts: write at @0",
+			 (long long)expected_off);
+}
+
+static int explain_failure(const struct be_partition *p, int err, struct be_why *why)
+{
+	snprintf(why->text, sizeof(why->text), "cannot look up the key: %.300s",
+		 err == -EOPNOTSUPP		 ? key_log_explain(p)
+		 : err == -EBUSY		 ? "the key index is being built"
+		 : err == -EIO && *p->log->fault ? p->log->fault
+						 : log_errno_name(err));
+	/* Building the index can fail with any error, which must not pass for a conflict. */
+	return err == -EEXIST || err == -EDOM || err == -ERANGE ? -EIO : err;
+}
+
+int key_log_compare(struct be_partition *p, const struct part_view *v, struct record_key key,
+		    int64_t expected_off, int64_t *ret_end, struct be_why *why)
+{
+	const struct part_view whole = { .start = v->start, .end = p->log->next_offset };
+	const struct batch *b = NULL;
+	const int r = key_log_check(p) ?: key_log_last(p, &whole, key, INT64_MAX, &b);
+
+	if (r && r != -ENODATA)
+		return explain_failure(p, r, why);
+	*ret_end = r ? 0 : b->head.base_offset + 1;
+	if (*ret_end == expected_off || (!r && !expected_off && b->recs->value_len == RECORD_NULL))
+		return 0;
+	key_log_explain_conflict(expected_off, *ret_end, why);
+	return expected_off && *ret_end > expected_off ? -EEXIST : -EDOM;
+}
