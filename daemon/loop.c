@@ -377,6 +377,9 @@ static int start(struct server *s, const struct broker_options *o)
 	s->has_fs = true;
 	relay_take(&s->fs, s->mount ? o->relay : NULL);
 	s->broker.host.fs = &s->fs;
+	r = s->fs.relay ? key_dirs_load(&s->fs.keys, s->fs.relay->fd) : 0;
+	if (r)
+		return r;
 	r = wait_ready(s, sentence);
 	if (!r && s->cluster)
 		r = broker_take_up(&s->broker, sentence);

@@ -14,6 +14,7 @@ static bool is_dir(enum node_kind kind)
 	return kind == NODE_ROOT || kind == NODE_TOPICS || kind == NODE_CLUSTER ||
 	       kind == NODE_GROUPS || kind == NODE_TRANSACTIONS || kind == NODE_SCHEMAS ||
 	       kind == NODE_LINKS || kind == NODE_TRASH || node_is_trash(kind) ||
+	       kind == NODE_KEYS || kind == NODE_KEY_DIR ||
 	       (kind >= NODE_TOPIC && kind < NODE_DIR_END);
 }
 
@@ -45,6 +46,8 @@ static mode_t topic_mode(const struct where *w)
 
 	switch (w->kind) {
 	case NODE_TOPIC:
+	case NODE_KEYS:
+	case NODE_KEY_DIR:
 	case NODE_BY_KEY:
 	case NODE_AFTER:
 	case NODE_PRODUCERS:
@@ -126,6 +129,9 @@ void fs_attr(struct fs *fs, const struct where *w, uint32_t uid, struct stat *re
 	} else if (w->kind == NODE_DATA && w->node->view.is_plain &&
 		   w->node->view.partition < w->topic->part_cnt) {
 		plain_attr(fs, w, &st);
+	} else if (w->kind == NODE_DATA && w->node->view.what == VIEW_VALUE) {
+		fs_attr_size(&st, w->node->value.size);
+		set_ms(&st.st_mtim, MAX(w->node->value.time_ms, 0));
 	} else if (w->kind == NODE_DATA && w->node->ranges) {
 		fs_attr_size(&st, range_size(w->node->ranges));
 	} else if (w->kind == NODE_PRODUCER) {

@@ -2,12 +2,16 @@
  * Maps each kind of file to its table of operations.
  */
 #include "fusefs/file_ops.h"
+#include "fusefs/keys/key_files.h"
 
 static const struct file_ops *choose_reader(const struct view *v)
 {
 	if (v->is_plain)
 		return &plain_file_ops;
-	return v->format == VIEW_LINES && v->what != VIEW_ALL ? &lines_file_ops : &window_file_ops;
+	if (v->what == VIEW_VALUE)
+		return &key_value_ops;
+	return v->format == VIEW_LINES && v->what == VIEW_PARTITION ? &lines_file_ops
+								    : &window_file_ops;
 }
 
 const struct file_ops *file_ops_choose(const struct handle *h, bool in_transaction)

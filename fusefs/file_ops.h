@@ -133,6 +133,12 @@ extern const struct file_ops lost_file_ops;
 void ops_write(fuse_req_t req, struct handle *h, const struct file_write *wr);
 void ops_release(struct fs *fs, struct handle *h);
 
+/* open_check.c. Rejects an access mode that this kind of file does not have. */
+MUST_CHECK int open_check(const struct fs *fs, const struct where *w, int flags,
+			  const char **ret_why);
+/* Whether it is a file that accepts commands or settings. */
+bool node_is_control(enum node_kind kind);
+
 /* The table for a file that this broker serves. */
 const struct file_ops *file_ops_choose(const struct handle *h, bool in_transaction);
 

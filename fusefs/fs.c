@@ -369,7 +369,7 @@ static void done_sync(struct fs *fs, struct parked *p, int err, const struct be_
 	if (p->h->ops->synced)
 		p->h->ops->synced(p->h, p->err);
 	if (p->is_write && is_conditional(p->h))
-		conditional_on_done(p->h, p->err);
+		conditional_on_done(fs, p->h, p->err);
 	/* A failure has restored the file's earlier state, which the next process needs too. */
 	if (p->err && p->h->ops->produces)
 		relay_put_line(fs, p->h, p->err, true);
@@ -483,4 +483,12 @@ void fs_on_topic_deleted(struct fs *fs, struct be_topic *t)
 			wake_later(fs, &member_of_feed(pos)->waiting);
 	}
 	fs_wake_list(fs, &t->waiting);
+	if (!t->has_key_index)
+		return;
+	LIST_FOREACH(pos, &fs->handles) {
+		struct handle *h = LIST_ENTRY(pos, struct handle, link);
+
+		if (h->key && h->topic == t)
+			wake_later(fs, &h->waiting);
+	}
 }

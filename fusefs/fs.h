@@ -24,6 +24,7 @@
 #include "fusefs/backend_links.h"
 #include "fusefs/errors.h"
 #include "fusefs/groups/stream_name.h"
+#include "fusefs/keys/key_dir.h"
 #include "fusefs/lock.h"
 #include "fusefs/read/gathered.h"
 #include "fusefs/read/range_index.h"
@@ -116,6 +117,8 @@ enum node_kind {
 	NODE_TRASH_GROUPS,
 	NODE_HEALTH, /* two fixed files */
 	NODE_STATS,
+	NODE_KEYS,    /* topics/T/keys, by the topic's serial */
+	NODE_KEY_DIR, /* keys/key_dir.h */
 };
 static_assert(NODE_DIR_END <= NODE_DATA, "directories and files have separate kinds");
 
@@ -164,6 +167,11 @@ struct node {
 	struct be_topic *topic; /* hold refs, or NULL */
 	struct be_group *group;
 	struct be_transaction *transaction;
+	struct key_dir *key;
+	struct node_value {
+		uint64_t size;
+		int64_t time_ms;
+	} value;	  /* of keys/KEY/value, as of its lookup or open */
 	struct view view; /* NODE_DATA, NODE_STREAM, NODE_OFFSET */
 	char *name;	  /* owned; the name it was looked up by */
 	uint32_t idx, next_free;
@@ -180,6 +188,7 @@ struct where {
 	struct be_topic *topic; /* borrowed from the request's node; NULL where it is of none */
 	struct be_group *group; /* the same */
 	struct be_transaction *transaction; /* the same */
+	struct key_dir *key;		    /* the same */
 	struct be_subject subject;	    /* NODE_SUBJECT */
 	struct be_link link;		    /* NODE_LINK */
 	struct node *node;		    /* NULL for directories and fixed files */
@@ -198,6 +207,7 @@ enum read_mode {
 	READ_REMOTE,  /* of a group that another broker coordinates */
 	READ_LOST,    /* nothing works: of the broker before, and what it was is not known */
 	READ_QUEUE,   /* a queue's stream, or `receive` */
+	READ_VALUE,   /* keys/KEY/value */
 };
 
 #define HANDLE_MAGIC 0x68646c65U
@@ -218,6 +228,7 @@ struct handle {
 	struct be_topic *topic; /* hold refs, or NULL */
 	struct be_group *group;
 	struct be_partition *part; /* NODE_DATA of one partition */
+	struct key_dir *key;	   /* that of its node, or NULL */
 	struct view view;
 	char *name; /* owned copy, for by-key and sentences */
 	char *path; /* owned; NULL: what is above says it */
@@ -411,6 +422,7 @@ struct fs {
 	struct list idle_nodes; /* the oldest first */
 	uint32_t idle_cnt;
 	uint64_t shared_nodes[SHARED_NODE_CNT]; /* node ids by the hash of topic and name */
+	struct key_dirs keys;
 	struct tally user_handles, user_parked;
 	struct tally user_bytes; /* file_memory.h */
 	struct remover removers[REMOVER_CNT];
@@ -719,6 +731,8 @@ void consume_fail(struct fs *fs, fuse_req_t req, struct handle *h, struct parked
  * partitions, and an offline one must not delay the others. */
 bool consume_fail_offline(struct fs *fs, fuse_req_t req, struct handle *h, unsigned flags,
 			  struct parked *p);
+/* Whether an outage may hide committed records past the view. */
+bool consume_is_end_unknown(struct be_partition *p);
 /* Returns -EHOSTUNREACH if an outage would make a partition file or a range end too early. */
 MUST_CHECK int consume_check_end(const struct handle *h, struct be_why *why);
 /* ESTALE, and why: retention removed what was asked for, or the log ends before it. */

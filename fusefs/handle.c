@@ -71,6 +71,7 @@ int handle_new(struct fs *fs, const struct where *w, int flags, uint32_t uid, ui
 		h->view = w->node->view;
 	set_options(h);
 	h->node = w->node;
+	h->key = w->key;
 	node_hold(fs, h->node);
 	if (h->node && h->can_write)
 		h->node->writers++;
@@ -97,9 +98,9 @@ void handle_set_ops(struct fs *fs, struct handle *h, const struct file_ops *ops,
 
 int handle_open_part(struct handle *h, struct be_why *why)
 {
-	if (h->kind != NODE_DATA || h->view.what != VIEW_PARTITION)
+	if (h->kind != NODE_DATA || h->view.what == VIEW_ALL)
 		return 0;
-	h->part = h->topic->parts[h->view.partition];
+	h->part = h->key ? key_dir_part(h->key, h->topic) : h->topic->parts[h->view.partition];
 	return part_open(h->part, why);
 }
 
@@ -181,6 +182,7 @@ void handle_path(const struct handle *h, char *buf, size_t len)
 	struct where w = { .kind = h->kind,
 			   .topic = h->topic,
 			   .group = h->group,
+			   .key = h->key,
 			   .transaction = h->node ? h->node->transaction : NULL,
 			   .node = node_is_access(h->kind) ? NULL : &n };
 

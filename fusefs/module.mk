@@ -2,7 +2,8 @@
 FOLDERS += fusefs
 fusefs_SRC := attr.c caller.c errors.c file_memory.c \
 	file_ops.c fs.c handle.c listing.c lock.c mount.c \
-	node.c ops_create.c ops_dir.c ops_file.c ops_name.c ops_read_only.c redo.c session.c \
+	node.c open_check.c \
+	ops_create.c ops_dir.c ops_file.c ops_name.c ops_read_only.c redo.c session.c \
 	session_process.c slots.c throttle.c trash.c tunnel.c usage_file.c view.c
 fusefs_USES := record replication/part.h protocol fusefs quota
 fusefs_LIBS := -lfuse3
@@ -37,6 +38,12 @@ fusefs/read_SRC := answer.c bytes_range.c consume.c gathered.c inode_size.c rang
 fusefs/read_USES := record replication/part.h fusefs
 fusefs/read_CHECKS := consume_programs shell_tools range_size range_follow retention_stale \
 	compact_end compact_holes consume_msg consume_poll consume_seek group_batches turns
+
+# The files below topics/TOPIC/keys/ in the mount.
+FOLDERS += fusefs/keys
+fusefs/keys_SRC := key_dir.c key_feed.c key_names.c key_value.c
+fusefs/keys_USES := record replication/part.h replication/part_keys.h fusefs
+fusefs/keys_CHECKS := key_*
 
 # The files below groups/ in the mount.
 FOLDERS += fusefs/groups

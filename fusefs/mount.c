@@ -68,6 +68,7 @@ int fs_init(struct fs *fs, const struct backend *be)
 	list_init(&fs->guests);
 	list_init(&fs->ranges.entries);
 	list_init(&fs->open_ranges);
+	key_dirs_init(&fs->keys);
 	fs->born_ms = be->now_ms(be->ctx);
 	fs->scratch = malloc(SCRATCH_LEN);
 	fs->errors = errors_new();
@@ -137,6 +138,7 @@ void fs_fini(struct fs *fs)
 	slots_fini(&fs->files);
 	slots_fini(&fs->dirs);
 	node_fini(fs);
+	key_dirs_fini(&fs->keys);
 	range_cache_fini(&fs->ranges);
 	remote_transactions_free(fs);
 	LIST_FOREACH_SAFE(pos, tmp, &fs->free_parked)

@@ -51,7 +51,13 @@ static bool find_dir(struct fs *fs, uint64_t nodeid, struct where *ret)
 
 	ret->kind = (enum node_kind)(nodeid >> 56);
 	switch (ret->kind) {
+	case NODE_KEY_DIR:
+		ret->key = key_dir_find(&fs->keys, nodeid);
+		if (ret->key)
+			ret->topic = fs->topics->by_serial(fs->topics->ctx, ret->key->topic);
+		return ret->topic != NULL;
 	case NODE_TOPIC:
+	case NODE_KEYS:
 	case NODE_BY_KEY:
 	case NODE_AFTER:
 	case NODE_PRODUCERS:
@@ -102,6 +108,7 @@ bool node_find(struct fs *fs, uint64_t nodeid, struct where *ret)
 				       .topic = n->topic,
 				       .group = n->group,
 				       .transaction = n->transaction,
+				       .key = n->key,
 				       .node = n };
 		return true;
 	}
@@ -140,20 +147,23 @@ static int grow(struct fs *fs)
 	return 0;
 }
 
-static uint64_t *shared_slot(struct fs *fs, const struct be_topic *topic, const char *name)
+static uint64_t *shared_slot(struct fs *fs, const struct where *dir, const char *name)
 {
-	return &fs->shared_nodes[(hash_xxh3(name, strlen(name)) + topic->serial) % SHARED_NODE_CNT];
+	const uint64_t parent = dir->key ? dir->key->id : dir->topic->serial;
+
+	return &fs->shared_nodes[(hash_xxh3(name, strlen(name)) + parent) % SHARED_NODE_CNT];
 }
 
 /* A thousand programs that open `0@latest` at once would else undo each other's look-ups. */
-static bool find_shared(struct fs *fs, const struct be_topic *topic, const char *name,
+static bool find_shared(struct fs *fs, const struct where *dir, const char *name,
 			uint64_t *ret_nodeid)
 {
 	struct where w;
 
-	*ret_nodeid = *shared_slot(fs, topic, name);
-	if (!*ret_nodeid || !node_find(fs, *ret_nodeid, &w) || !w.node || w.topic != topic ||
-	    where_is_gone(&w) || strcmp(w.node->name, name) != 0 || w.node->inode_size.was_revealed)
+	*ret_nodeid = *shared_slot(fs, dir, name);
+	if (!*ret_nodeid || !node_find(fs, *ret_nodeid, &w) || !w.node || w.topic != dir->topic ||
+	    w.key != dir->key || where_is_gone(&w) || strcmp(w.node->name, name) != 0 ||
+	    w.node->inode_size.was_revealed)
 		return false;
 	w.node->lookups++;
 	relay_put_node(fs, *ret_nodeid, w.node);
@@ -186,6 +196,7 @@ static void release(struct fs *fs, struct node *n)
 		fs->groups->unref(fs->groups->ctx, n->group);
 	if (n->transaction)
 		fs->transactions->unref(fs->transactions->ctx, n->transaction);
+	key_dir_unref(&fs->keys, n->key);
 	free(n->name);
 	*n = (struct node){ .idx = n->idx, .next_free = fs->node_free };
 	fs->node_free = n->idx + 1;
@@ -204,7 +215,7 @@ int node_new(struct fs *fs, const struct where *what, const struct view *view, c
 	char *copy;
 	int r;
 
-	if (shares && find_shared(fs, what->topic, name, ret_nodeid))
+	if (shares && find_shared(fs, what, name, ret_nodeid))
 		return 0;
 	if (fs->idle_cnt >= IDLE_NODES_MAX)
 		release(fs, LIST_ENTRY(fs->idle_nodes.next, struct node, idle));
@@ -223,6 +234,7 @@ int node_new(struct fs *fs, const struct where *what, const struct view *view, c
 			    .kind = what->kind,
 			    .topic = what->topic,
 			    .group = what->group,
+			    .key = what->key,
 			    .transaction = what->transaction,
 			    .name = copy };
 	if (view)
@@ -235,6 +247,7 @@ int node_new(struct fs *fs, const struct where *what, const struct view *view, c
 	}
 	topic_ref(n->topic);
 	group_ref(n->group);
+	key_dir_ref(&fs->keys, n->key);
 	transaction_ref(n->transaction);
 	put_idle(fs, n);
 	if (fs->relay)
@@ -242,7 +255,7 @@ int node_new(struct fs *fs, const struct where *what, const struct view *view, c
 	*ret_nodeid = node_id(n);
 	relay_put_node(fs, *ret_nodeid, n);
 	if (shares)
-		*shared_slot(fs, n->topic, name) = *ret_nodeid;
+		*shared_slot(fs, what, name) = *ret_nodeid;
 	return 0;
 }
 
@@ -268,6 +281,7 @@ int node_restore(struct fs *fs, uint64_t nodeid, const struct where *what, const
 			    .kind = what->kind,
 			    .topic = what->topic,
 			    .group = what->group,
+			    .key = what->key,
 			    .view = *view,
 			    .name = strdup(name) };
 	if (!n->name) {
@@ -276,6 +290,7 @@ int node_restore(struct fs *fs, uint64_t nodeid, const struct where *what, const
 	}
 	topic_ref(n->topic);
 	group_ref(n->group);
+	key_dir_ref(&fs->keys, n->key);
 	put_idle(fs, n);
 	return 0;
 }
@@ -408,6 +423,8 @@ static const char *topic_path(enum node_kind kind)
 	case NODE_TRANSACTION_BY_KEY:
 	case NODE_TRANSACTION_KEY:
 		return "/by-key";
+	case NODE_KEYS:
+		return "/keys";
 	case NODE_AFTER:
 	case NODE_DELAY:
 		return "/after";
@@ -491,8 +508,9 @@ void node_path(const struct where *w, const char *child, char *buf, size_t len)
 		snprintf(buf, len, "%s%s%s", fixed_path(w->kind), *fixed_path(w->kind) ? sep : "",
 			 name);
 	else
-		snprintf(buf, len, "%stopics/%s%s%s%s%s%s", is_trashed ? "trash/" : "",
-			 is_trashed ? w->topic->entry : w->topic->name, topic_path(w->kind),
+		snprintf(buf, len, "%stopics/%s%s%s%s%s%s%s", is_trashed ? "trash/" : "",
+			 is_trashed ? w->topic->entry : w->topic->name,
+			 w->key ? "/keys/" : topic_path(w->kind), w->key ? w->key->path : "",
 			 w->node ? "/" : "", file, sep, name);
 }
 
@@ -514,6 +532,12 @@ uint64_t node_ino(const struct where *w)
 	}
 	if (w->transaction) {
 		le64_store(key + len, w->transaction->serial);
+		len += 8;
+	}
+	/* Each spelling of a key is a directory of its own, but has the same files and locks. */
+	if (w->key) {
+		le64_store(key + len,
+			   w->node ? hash_xxh3(w->key->key.data, w->key->key.len) : w->key->id);
 		len += 8;
 	}
 	if (w->subject.name || w->link.name) {

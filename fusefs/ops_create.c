@@ -2,6 +2,7 @@
  * Creating, renaming and linking files. Only the files of a schema subject can be created.
  */
 #include "fusefs/groups/group.h"
+#include "fusefs/keys/key_files.h"
 #include "fusefs/trash.h"
 #include "fusefs/write/schema_file.h"
 
@@ -51,6 +52,8 @@ static void refuse_create(fuse_req_t req, const struct where *w, const char *nam
 			  "cannot create files in a topic; it has partitions 0 to %u, "
 			  "and num.partitions in config adds more",
 			  w->topic->part_cnt - 1);
+	else if (w->key)
+		fs_refuse(req, -EPERM, w, name, KEY_FILES_TEXT);
 	else if (w->kind == NODE_PRODUCERS)
 		fs_refuse(req, -EPERM, w, name,
 			  "invalid producer name: use 1 to %d bytes of printable text, without a "

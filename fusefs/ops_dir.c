@@ -59,6 +59,7 @@ static void op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 	}
 	if (fs->relay)
 		fs->relay->m->dir_gen = MAX(fs->relay->m->dir_gen, (uint32_t)(l->fh >> 32));
+	key_dir_enter(&fs->keys, w.key);
 	l->uid = fuse_req_ctx(req)->uid;
 	charge(fs, l);
 	fi->fh = l->fh;

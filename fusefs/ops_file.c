@@ -6,6 +6,7 @@
 #include "fusefs/file_ops.h"
 #include "fusefs/forward/remote.h"
 #include "fusefs/groups/group.h"
+#include "fusefs/keys/key_feed.h"
 #include "fusefs/permission/permission.h"
 #include "fusefs/read/range.h"
 #include "fusefs/read/reader.h"
@@ -16,11 +17,8 @@
 #include "fusefs/throttle.h"
 #include "fusefs/transactions/transaction_file.h"
 #include "fusefs/transactions/transaction_guard.h"
-#include "fusefs/trash.h"
-#include "fusefs/write/conditional.h"
 #include "fusefs/write/held_line.h"
 #include "fusefs/write/rdwr.h"
-#include "fusefs/write/schema_file.h"
 #include "protocol/files.h"
 
 #include "base/hash.h"
@@ -60,20 +58,6 @@ static void reply_open(struct fs *fs, fuse_req_t req, struct handle *h, int flag
 	answer_open(fs, req, h);
 }
 
-static bool is_text(enum node_kind kind)
-{
-	return !node_appends(kind) && kind != NODE_STREAM && kind != NODE_PRODUCER;
-}
-
-static bool is_control(enum node_kind kind)
-{
-	return kind == NODE_CONFIG || kind == NODE_CONTROL || kind == NODE_JOIN ||
-	       kind == NODE_RECEIVE || kind == NODE_TRANSACTION_CONTROL ||
-	       kind == NODE_TRANSACTION_GROUP || kind == NODE_SCHEMA ||
-	       kind == NODE_SUBJECT_CONFIG || group_is_control(kind) || node_is_access(kind) ||
-	       kind == NODE_LINK_CONFIG || kind == NODE_LINK_CONTROL;
-}
-
 /* Whether it was of the process before, which has not left what it takes to go on. */
 static bool refuse_lost(fuse_req_t req, const struct handle *h)
 {
@@ -109,68 +93,6 @@ static bool refuse_group_change(fuse_req_t req, struct handle *h, const char *da
 static const char *gone_text(const struct be_group *g)
 {
 	return g && (g->deleted || g->key) ? "the group was deleted" : "the topic was deleted";
-}
-
-static bool is_all_mirrored(const struct be_topic *t)
-{
-	for (uint32_t i = 0; i < t->part_cnt; i++)
-		if (!t->parts[i]->is_mirror)
-			return false;
-	return true;
-}
-
-/* What this kind of file can be opened for. */
-static int check_open(const struct fs *fs, const struct where *w, int flags, const char **ret_why)
-{
-	bool writes = (flags & O_ACCMODE) != O_RDONLY, reads = (flags & O_ACCMODE) != O_WRONLY;
-
-	if (writes && w->kind != NODE_CONTROL && w->kind != NODE_SOCKET && w->kind != NODE_USAGE &&
-	    parts_are_read_only(fs->parts)) {
-		*ret_why = READ_ONLY_TEXT;
-		return -EROFS;
-	}
-	if (where_is_trashed(w) &&
-	    (writes || w->kind == NODE_STREAM || w->kind == NODE_RECEIVE || w->kind == NODE_JOIN)) {
-		*ret_why = TRASH_TEXT;
-		return -EROFS;
-	}
-	if (w->transaction && reads && !is_text(w->kind)) {
-		*ret_why =
-			"a transaction's files are write-only: read committed records in topics/";
-		return -EPERM;
-	}
-	if (writes && w->kind == NODE_DATA && w->node->view.has_at &&
-	    (!conditional_accepts(&w->node->view) || view_wait_ms(w->node->name) >= 0)) {
-		*ret_why = "a name with this position is read-only: append to the name without @, "
-			   "or to PARTITION@OFFSET to expect an offset";
-		return -EPERM;
-	}
-	if (writes && node_appends(w->kind) && w->topic->internal) {
-		*ret_why = "this is an internal topic: only the broker can write to it";
-		return -EPERM;
-	}
-	if (writes && node_appends(w->kind) && w->topic->mirror && is_all_mirrored(w->topic)) {
-		*ret_why = MIRROR_TEXT;
-		return -EROFS;
-	}
-	if (writes && w->kind == NODE_STREAM) {
-		*ret_why = "a group's stream is read-only: append records to the topic";
-		return -EPERM;
-	}
-	if (writes && is_text(w->kind) && w->kind != NODE_SOCKET && w->kind != NODE_USAGE &&
-	    (!is_control(w->kind) || schema_file_is_deleted(w))) {
-		*ret_why = "this file is read only";
-		return -EPERM;
-	}
-	if (reads && !writes && (w->kind == NODE_KEY || w->kind == NODE_DELAY)) {
-		*ret_why = "this file is write-only: read records from the partitions";
-		return -EPERM;
-	}
-	if (w->kind == NODE_KEY && !*w->node->name) {
-		*ret_why = "this key is not a valid file name: write the record to all.json";
-		return -ENOENT;
-	}
-	return 0;
 }
 
 /* Prepares the handle for what it was opened for. 0 or an errno with why. */
@@ -261,7 +183,7 @@ static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 		fuse_reply_err(req, ESTALE);
 		return;
 	}
-	r = check_open(fs, &w, fi->flags, &text);
+	r = open_check(fs, &w, fi->flags, &text);
 	if (r) {
 		fs_refuse(req, r, &w, NULL, "%s", text);
 		return;
@@ -402,14 +324,14 @@ void ops_write(fuse_req_t req, struct handle *h, const struct file_write *wr)
 		return;
 	w = where_of(h);
 	ops = ops_for(req, h);
-	if (is_control(h->kind) && !is_reload(h, data, len) && ops != &remote_file_ops &&
+	if (node_is_control(h->kind) && !is_reload(h, data, len) && ops != &remote_file_ops &&
 	    fs_makes_sure(req, &w))
 		return;
 	if (fs_of(req)->ends)
 		fs_reply_err(req, ENOTCONN);
-	else if (is_control(h->kind) && handle_is_gone(h))
+	else if (node_is_control(h->kind) && handle_is_gone(h))
 		fs_refuse_handle(req, -ESTALE, h, "%s", gone_text(h->group));
-	else if (is_control(h->kind) && len > ATOMIC_WRITE_MAX)
+	else if (node_is_control(h->kind) && len > ATOMIC_WRITE_MAX)
 		/* The first piece of a longer one is longer than that, too: none of it is applied.
 		 */
 		fs_refuse_handle(req, -EMSGSIZE, h,
@@ -445,7 +367,7 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t le
 static uint64_t lock_key(const struct handle *h)
 {
 	struct node n = { .name = h->name };
-	struct where w = { .kind = h->kind, .topic = h->topic, .group = h->group };
+	struct where w = { .kind = h->kind, .topic = h->topic, .group = h->group, .key = h->key };
 
 	if (h->topic || h->group || h->node)
 		w.node = &n;
@@ -544,6 +466,16 @@ static void op_fsync(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_f
 		fuse_reply_err(req, 0);
 }
 
+/* Only a lookup shows whether a key has records. During an outage, the file counts as readable. */
+static bool waits_for_key(fuse_req_t req, const struct handle *h)
+{
+	if (!h->key || h->mode != READ_WINDOW || handle_is_gone(h) || fs_must_block(req) ||
+	    part_state(h->part) != PART_ONLINE || key_feed_poll(fs_of(req), h) != -EAGAIN)
+		return false;
+	fs_redo(req);
+	return true;
+}
+
 static void op_poll(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi,
 		    struct fuse_pollhandle *ph)
 {
@@ -554,7 +486,7 @@ static void op_poll(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi,
 	bool other;
 
 	(void)ino;
-	if (!h || held_line_read(req, h)) {
+	if (!h || held_line_read(req, h) || waits_for_key(req, h)) {
 		if (ph)
 			fuse_pollhandle_destroy(ph);
 		return;
@@ -610,6 +542,8 @@ static void op_lseek(fuse_req_t req, fuse_ino_t ino, off_t off, int whence,
 		return;
 	if (h->mode == READ_TEXT)
 		end = text_end(h);
+	else if (h->mode == READ_VALUE)
+		end = h->node->value.size;
 	else if (h->range)
 		end = range_size(h);
 	else if (h->view.is_plain && h->part && h->part->is_open)
@@ -620,7 +554,7 @@ static void op_lseek(fuse_req_t req, fuse_ino_t ino, off_t off, int whence,
 		fuse_reply_err(req, ENXIO);
 	} else if (whence == SEEK_HOLE) {
 		fuse_reply_lseek(req, (off_t)end);
-	} else if (h->mode == READ_TEXT || h->range) {
+	} else if (h->mode == READ_TEXT || h->mode == READ_VALUE || h->range) {
 		fuse_reply_lseek(req, off);
 	} else {
 		r = part_seek_data(h->part, (uint64_t)off, &pos);

@@ -6,6 +6,7 @@
 #include "fusefs/backend_topics.h"
 #include "fusefs/forward/remote.h"
 #include "fusefs/groups/group.h"
+#include "fusefs/keys/key_files.h"
 #include "fusefs/links/link_names.h"
 #include "fusefs/read/inode_size.h"
 #include "fusefs/read/range.h"
@@ -209,6 +210,9 @@ static void not_found(fuse_req_t req, int err, const struct where *dir, const ch
 		fs_refuse(req, -ENOENT, dir, name, "%s", why);
 	else if (err == -ENOENT && dir->kind == NODE_TOPIC && view_parse(name, &view) == -EINVAL)
 		refuse_position(req, dir, name);
+	else if (dir->kind == NODE_TRANSACTION_TOPIC && !strcmp(name, "keys"))
+		fs_refuse(req, err, dir, name,
+			  "a transaction has no conditional writes: append to by-key/KEY");
 	else if (err == -ENOENT && may_be_new(fs_of(req), dir, name))
 		fs_refuse(req, -EHOSTUNREACH, dir, name,
 			  "the broker has not rejoined the quorum, so it does not know whether "
@@ -226,7 +230,7 @@ static void op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 	struct fuse_entry_param e = { 0 };
 	struct where dir, w;
 	uint64_t id;
-	int r;
+	int r = 0;
 
 	fs->lookups++;
 	if (!node_find(fs, parent, &dir)) {
@@ -237,7 +241,10 @@ static void op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 		remote_look_up(fs, req, parent, &dir, name);
 		return;
 	}
-	r = look_up(fs, req, &dir, name, &id);
+	if (!key_has_name(&dir, name) || where_is_gone(&dir))
+		r = look_up(fs, req, &dir, name, &id);
+	else if (!key_look_up(req, &dir, name, &id))
+		return;
 	if (r) {
 		not_found(req, r, &dir, name);
 		return;
@@ -693,6 +700,9 @@ static void list_topic(fuse_req_t req, struct listing *l, struct be_topic *t)
 	char name[16];
 
 	ops_list_name(req, l, "by-key", node_ino(&w), true);
+	w.kind = NODE_KEYS;
+	if (t->has_key_index)
+		ops_list_name(req, l, "keys", node_ino(&w), true);
 	w.node = &n;
 	for (unsigned i = 0; i < ARRAY_CNT(files); i++) {
 		n.name = (char *)files[i].name;
@@ -719,6 +729,10 @@ void ops_list_dir(fuse_req_t req, struct listing *l, const struct where *w)
 	}
 	if (w->kind == NODE_TOPIC)
 		list_topic(req, l, w->topic);
+	if (w->key && !w->key->is_partial)
+		ops_list_file(req, l,
+			      (struct where){ .kind = NODE_DATA, .topic = w->topic, .key = w->key },
+			      "all");
 	if (node_is_trash(w->kind))
 		trash_list(req, l, w->kind);
 	if (w->kind == NODE_PRODUCERS)

@@ -136,7 +136,7 @@ static int parse_ends(const char *text, size_t len, struct view *v)
 	bool waits = cut_wait(text, &len) >= 0;
 	const char *dots = memmem(text, len, "..", 2);
 	size_t from_len = dots ? (size_t)(dots - text) : len;
-	bool allow_offset = v->what == VIEW_PARTITION;
+	bool allow_offset = v->what != VIEW_ALL;
 	int rc = position_parse(text, from_len, allow_offset, &v->from);
 
 	if (waits && dots)
@@ -148,7 +148,7 @@ static int parse_ends(const char *text, size_t len, struct view *v)
 	return position_parse(dots + 2, len - from_len - 2, allow_offset, &v->to);
 }
 
-int view_parse(const char *name, struct view *ret_view)
+static int parse(const char *name, enum view_what all, struct view *ret_view)
 {
 	struct view v = { .from = { .kind = POSITION_EARLIEST } };
 	size_t len = strlen(name), what_len;
@@ -163,8 +163,8 @@ int view_parse(const char *name, struct view *ret_view)
 	at = memchr(name, '@', len);
 	what_len = at ? (size_t)(at - name) : len;
 	if (is_word(name, what_len, "all"))
-		v.what = VIEW_ALL;
-	else if (number(name, what_len, PARTITION_CNT_MAX - 1, &partition))
+		v.what = all;
+	else if (all == VIEW_ALL && number(name, what_len, PARTITION_CNT_MAX - 1, &partition))
 		v.what = VIEW_PARTITION;
 	else
 		return -ENOENT;
@@ -178,5 +178,21 @@ int view_parse(const char *name, struct view *ret_view)
 	}
 	POST(v.partition < PARTITION_CNT_MAX);
 	*ret_view = v;
+	return 0;
+}
+
+int view_parse(const char *name, struct view *ret_view)
+{
+	return parse(name, VIEW_ALL, ret_view);
+}
+
+int view_parse_key(const char *name, struct view *ret_view)
+{
+	size_t len = strlen(name);
+	const enum view_format format = view_cut_format(name, &len);
+
+	if (!is_word(name, len, "value") || format == VIEW_BATCH)
+		return parse(name, VIEW_KEY, ret_view);
+	*ret_view = (struct view){ .what = VIEW_VALUE, .format = format };
 	return 0;
 }

@@ -44,7 +44,8 @@ struct position {
 	int64_t value; /* 0 where the kind has none */
 };
 
-enum view_what { VIEW_PARTITION, VIEW_ALL };
+/* The last two are keys/KEY/all and keys/KEY/value. */
+enum view_what { VIEW_PARTITION, VIEW_ALL, VIEW_KEY, VIEW_VALUE };
 /* The relay stores these values, so they must not change. */
 enum view_format { VIEW_LINES, VIEW_JSON, VIEW_MSG, VIEW_BATCH, VIEW_JSONL };
 
@@ -55,7 +56,10 @@ static inline bool view_is_json(enum view_format format)
 
 struct view {
 	enum view_what what;
-	uint32_t partition; /* below PARTITION_CNT_MAX; 0 with VIEW_ALL */
+	union {
+		uint32_t partition; /* below PARTITION_CNT_MAX; 0 with VIEW_ALL */
+		uint32_t key_tag;   /* of a key's file (keys/key_dir.h) */
+	};
 	enum view_format format;
 	bool is_plain;	      /* "N" or "N.lines": the seekable, growing file */
 	bool has_at;	      /* an "@" was given */
@@ -76,6 +80,8 @@ struct view {
  * exist.
  */
 MUST_CHECK int view_parse(const char *name, struct view *ret_view);
+/* The same below keys/KEY/: `all`, which has offsets here, or `value` with a format but `batch`. */
+MUST_CHECK int view_parse_key(const char *name, struct view *ret_view);
 
 /* The wait= of a valid name, or -1. It is not in struct view, because the relay stores that. */
 int64_t view_wait_ms(const char *name);

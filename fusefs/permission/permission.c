@@ -2,6 +2,7 @@
 
 #include "fusefs/backend_access.h"
 #include "fusefs/forward/guest.h"
+#include "fusefs/keys/key_files.h"
 #include "fusefs/session.h"
 #include "fusefs/trash.h"
 #include "protocol/group_file.h"
@@ -265,6 +266,9 @@ static void op_access(fuse_req_t req, fuse_ino_t ino, int mask)
 		fuse_reply_err(req, ESTALE);
 		return;
 	}
+	/* chdir() sends this request. */
+	if (k.target.is_dir)
+		key_dir_enter(&k.fs->keys, k.w.key);
 	if (mask & MAY_WRITE)
 		choose_write(&k);
 	require_bits(&k, (unsigned)mask);
@@ -337,12 +341,25 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to
 
 /* ---- Directories ---- */
 
+/* The kernel's own check of a lookup does not include the read bit. */
+static void require_records(struct check *k)
+{
+	const struct acl_object *on = &k->target.on;
+	const enum acl_verdict v = decide(k, &k->caller, on, ACL_READ, MAY_READ);
+
+	if (!k->err && !acl_is_allowed(v) &&
+	    (v != ACL_DENIED_BY_MODE || !overrides(k, on, MAY_READ)))
+		deny(k, on, ACL_READ, MAY_READ, v);
+}
+
 static void op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
 	struct check k;
 
 	if (begin(&k, req, parent) && k.target.on.type)
 		require_bits(&k, MAY_SEARCH);
+	if (key_is_value_name(&k.w, name))
+		require_records(&k);
 	if (passes(&k, name))
 		k.fs->unchecked.lookup(req, parent, name);
 }

@@ -104,8 +104,8 @@ bool range_waits_for_followers(fuse_req_t req, const struct node *n)
 	LIST_FOREACH(pos, &fs_of(req)->open_ranges) {
 		struct handle *h = LIST_ENTRY(pos, struct range, open_link)->h;
 
-		if (h->topic != n->topic || h->uid != fuse_req_ctx(req)->uid || handle_is_gone(h) ||
-		    strcmp(h->name, n->name) != 0)
+		if (h->topic != n->topic || h->key != n->key || h->uid != fuse_req_ctx(req)->uid ||
+		    handle_is_gone(h) || strcmp(h->name, n->name) != 0)
 			continue;
 		if (tgid < 0)
 			tgid = session_tgid(fuse_req_ctx(req)->pid);

@@ -85,7 +85,7 @@ static int begin(struct fs *fs, struct handle *h)
 	err = range_walk_init(w);
 	if (err)
 		return err;
-	r->may_have_gaps = w->is_timed || h->topic->wants_keys;
+	r->may_have_gaps = w->is_timed || h->topic->wants_keys || h->key;
 	buf_reset(&r->text);
 	r->measured = 0;
 	r->span_bytes = 0;
@@ -112,7 +112,7 @@ static int measure_partition(struct handle *h, uint32_t idx)
 	uint64_t from, to;
 	int err;
 
-	if (!cnt)
+	if (!cnt || h->key)
 		return 0;
 	err = pos_of(part, first, &from);
 	if (!err)
@@ -136,6 +136,7 @@ static int make_key(struct fs *fs, struct handle *h)
 	const uint64_t what[] = { h->topic->serial,
 				  h->view.format,
 				  h->part ? h->part->number : UINT64_MAX,
+				  h->key ? h->key->id : 0,
 				  w->is_timed,
 				  w->is_timed ? (uint64_t)w->span.from_ms : 0,
 				  w->is_timed ? (uint64_t)w->span.to_ms : 0 };
@@ -278,13 +279,13 @@ void range_share_index(struct fs *fs, const struct range *r)
 
 /* Compaction can change a range at any moment, also between the fstat and the first read of `cat`.
  * A short range therefore keeps the bytes that were sized. jsonl always shows the current state of
- * the schemas instead. */
+ * the schemas instead. For a key, this saves a second lookup of each record. */
 static void keep_piece(struct handle *h)
 {
 	struct range *r = h->range;
 	const struct buf *piece = &r->walk.piece;
 
-	if (h->topic->wants_keys && !h->renderer && r->walk.at->pos < CACHE_MIN_BYTES &&
+	if ((h->topic->wants_keys || h->key) && !h->renderer && r->walk.at->pos < CACHE_MIN_BYTES &&
 	    r->walk.at->pos == r->text.len + piece->len)
 		buf_put(&r->text, piece->data, piece->len);
 }

@@ -1,6 +1,7 @@
 #include "fusefs/read/range_walk.h"
 
 #include "base/hash.h"
+#include "fusefs/keys/key_feed.h"
 #include "fusefs/read/render.h"
 
 #include <stdlib.h>
@@ -96,14 +97,15 @@ static int next_batch(struct range_walk *w, uint32_t idx, const struct batch **r
 		return -EINPROGRESS;
 	if (*next < stop && *next < part_view(part)->start)
 		return -ESTALE;
-	if (*next < stop && w->is_outside)
+	if (*next < stop && w->is_outside && !w->h->key)
 		r = part_find_time(part, &w->span, true, *next, stop, work + (uint64_t)w->work_left,
 				   next);
 	if (!r) {
 		w->is_outside = false;
-		r = *next < stop ? part_batch(part, *next, ret) : -ENODATA;
+		r = *next < stop ? feed_batch(w->h, part, *next, ret) : -ENODATA;
 	}
-	w->work_left -= 1 + (int64_t)(MAX(part_work(part), work) - work);
+	w->work_left -=
+		(w->h->key ? KEY_LOOKUP_WORK : 1) + (int64_t)(MAX(part_work(part), work) - work);
 	if (r && r != -ENODATA)
 		return r;
 	found = r ? stop : MIN(MAX(*next, (*ret)->head.base_offset), stop);

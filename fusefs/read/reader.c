@@ -35,6 +35,8 @@ void reader_on_open(fuse_req_t req, struct handle *h)
 	 * first records of a partition, for which a read waits. */
 	if (h->ops->read == text_read)
 		inode_size_on_open(fs, h, text_end(h));
+	else if (h->mode == READ_VALUE)
+		inode_size_on_open(fs, h, h->node->value.size);
 	else
 		inode_size_on_open(fs, h, h->view.is_plain && fs->remote && may_be_cat(req, h));
 }
@@ -66,7 +68,7 @@ static bool stops_page_read(fuse_req_t req, struct handle *h)
 static bool is_stream(const struct handle *h)
 {
 	return h->kind == NODE_STREAM ||
-	       (h->kind == NODE_DATA && !h->view.is_plain && !h->view.is_range);
+	       (h->kind == NODE_DATA && h->view.has_at && !h->view.is_range);
 }
 
 static bool stops_tail(fuse_req_t req, struct handle *h, enum reader_program command)

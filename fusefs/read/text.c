@@ -44,6 +44,7 @@ const char text_readme[] =
 	"  all             On a write, the broker chooses the partition. A read merges all "
 	"partitions by time.\n"
 	"  by-key/KEY      Appends records with this key.\n"
+	"  keys/KEY/all    One key's records, with key.index=true; keys/KEY/value is the latest.\n"
 	"  after/10m       Appends records that work queues deliver ten minutes later.\n"
 	"  config, status  Settings as name=value lines; each partition's leader, offsets and "
 	"size.\n"

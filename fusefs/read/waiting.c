@@ -5,6 +5,7 @@
 #include "fusefs/backend_groups.h"
 #include "fusefs/file_memory.h"
 #include "fusefs/file_ops.h"
+#include "fusefs/keys/key_files.h"
 #include "fusefs/permission/permission.h"
 
 #include <errno.h>
@@ -46,7 +47,7 @@ bool consume_fail_offline(struct fs *fs, fuse_req_t req, struct handle *h, unsig
 }
 
 /* A replica's saved high watermark can be far behind, and only a leader can raise it. */
-static bool is_end_unknown(struct be_partition *p)
+bool consume_is_end_unknown(struct be_partition *p)
 {
 	if (part_is_offline(p))
 		return true;
@@ -62,7 +63,7 @@ int consume_check_end(const struct handle *h, struct be_why *why)
 	for (uint32_t i = 0; i < cnt; i++) {
 		struct be_partition *p = h->part ?: h->topic->parts[i];
 
-		if (!is_end_unknown(p) ||
+		if (!consume_is_end_unknown(p) ||
 		    (to->kind == POSITION_OFFSET && to->value <= part_view(p)->end))
 			continue;
 		snprintf(why->text, sizeof(why->text),
@@ -105,7 +106,7 @@ static void on_interrupt(fuse_req_t req, void *data)
 
 struct list *consume_list(struct handle *h)
 {
-	if (handle_is_consumer(h))
+	if (handle_is_consumer(h) || h->key)
 		return &h->waiting;
 	return h->part ? &h->part->waiting : &h->topic->waiting;
 }
@@ -318,6 +319,10 @@ void consume_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, 
 	}
 	if (h->group && handle_is_gone(h)) {
 		consume_fail(fs, req, h, p, -ESTALE, "the group was deleted");
+		return;
+	}
+	if (key_check_open_file(h, &why)) {
+		consume_fail(fs, req, h, p, -EOPNOTSUPP, why.text);
 		return;
 	}
 	if (h->ops->forward_read && h->ops->forward_read(fs, req, h, size, off, flags, p))

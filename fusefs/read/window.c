@@ -14,6 +14,7 @@
  */
 #include "fusefs/read/window.h"
 
+#include "fusefs/keys/key_feed.h"
 #include "fusefs/read/range.h"
 #include "fusefs/read/render.h"
 #include "fusefs/restart/relay.h"
@@ -44,6 +45,7 @@ void window_close(struct fs *fs, struct handle *h)
 
 	if (!w)
 		return;
+	part_key_unwatch(&w->key.watch);
 	free(w->feeds);
 	free(w->marks);
 	buf_fini(&w->text);
@@ -126,6 +128,8 @@ static int feeds_last_n(struct handle *h, int64_t *n)
 	int64_t off, cnt;
 	int r;
 
+	if (h->key)
+		return key_feed_back(h, n);
 	while (*n > 0) {
 		struct feed *best = NULL;
 		int64_t lower = INT64_MIN, higher = INT64_MIN; /* the others' latest times */
@@ -180,7 +184,7 @@ static bool is_at_hand(const struct handle *h, const struct position *pos)
 	case POSITION_LATEST:
 		return true;
 	case POSITION_LAST_N:
-		return !h->part;
+		return !h->part || h->key;
 	case POSITION_OFFSET:
 	case POSITION_TIME_MS:
 	case POSITION_AGE_MS:
@@ -255,7 +259,7 @@ static void find_last_n(struct handle *h)
 	struct window *w = window_of(h);
 
 	w->finding = FIND_DONE;
-	if (h->part)
+	if (h->part && !h->key)
 		return;
 	if (h->is_range && h->view.to.kind == POSITION_LAST_N) {
 		w->finding = FIND_STOP;
@@ -339,10 +343,10 @@ static int begin_finding(struct fs *fs, struct handle *h, struct be_why *why)
 		find_last_n(h);
 	else
 		window_of(h)->finding = FIND_EACH;
-	was = part_may_block(fs->parts, h->part);
+	was = part_may_block(fs->parts, h->part && !h->key);
 	r = window_find_ends(h);
 	part_may_block(fs->parts, was);
-	if (r == -EINPROGRESS || (r == -EAGAIN && !h->part))
+	if (r == -EINPROGRESS || (r == -EAGAIN && (!h->part || h->key)))
 		return 0; /* reads go on with it */
 	if (r)
 		snprintf(why->text, sizeof(why->text), "%s", sentence(h, r));
@@ -375,7 +379,7 @@ int window_open(struct fs *fs, struct handle *h, struct be_why *why)
 		if (!r)
 			feed_open(h, f);
 	}
-	return r ? r : begin_finding(fs, h, why);
+	return r ?: key_feed_watch(fs, h) ?: begin_finding(fs, h, why);
 }
 
 int window_add_feeds(struct handle *h)
@@ -438,6 +442,7 @@ static int feed_peek(struct handle *h, struct feed *f)
 	int64_t off;
 	int r;
 
+	key_feed_skip(h);
 	/* The records that it has given last are no more. */
 	if (!feed_is_done(f) && f->next > part_view(part)->end && part_is_settled(part)) {
 		h->is_beyond = true;
@@ -452,7 +457,7 @@ static int feed_peek(struct handle *h, struct feed *f)
 		f->next = MAX(f->next, part_view(part)->start);
 		return -ESTALE;
 	}
-	if (!feed_is_done(f) && consume_is_timed(h, &t) && f->next >= f->run_end) {
+	if (!h->key && !feed_is_done(f) && consume_is_timed(h, &t) && f->next >= f->run_end) {
 		r = feed_run(h, f, &t);
 		if (r)
 			return r;
@@ -470,6 +475,8 @@ static int feed_peek(struct handle *h, struct feed *f)
 	}
 	if (f->has_ts)
 		return 0;
+	if (h->key)
+		return key_feed_peek(h);
 	r = record_time(part, f->next, &f->ts_ms, &off);
 	/* What remains are gaps. */
 	if (r == -ENODATA && h->view.format == VIEW_BATCH && h->part && !h->is_range)
@@ -557,7 +564,7 @@ static int render_run(struct handle *h, struct feed *f, int64_t second, size_t w
 
 	if (consume_is_timed(h, &t))
 		stop = f->run_end;
-	r = part_batch(f->part, f->next, &b);
+	r = feed_batch(h, f->part, f->next, &b);
 	/* Compaction has removed it since its time was learnt. */
 	if (r == -ENODATA || (!r && f->next < b->head.base_offset)) {
 		f->has_ts = false;
@@ -770,7 +777,8 @@ bool window_ready(struct fs *fs, struct handle *h)
 {
 	struct window *w = window_of(h);
 
-	(void)fs;
+	if (h->key)
+		return key_feed_poll(fs, h);
 	if (h->frontier < w->text_start + w->text.len || h->is_range)
 		return true;
 	for (unsigned i = 0; i < w->feed_cnt; i++) {

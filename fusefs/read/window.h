@@ -34,6 +34,11 @@ struct window {
 	const struct feed *wire_feed;
 	uint64_t *marks; /* msg format: the start of each record */
 	size_t mark_cnt, mark_cap;
+	/* For keys/key_feed.h: the watch moves the file's waiting requests to fs.again. */
+	struct {
+		struct part_key_watch watch;
+		struct list *waiting, *again;
+	} key;
 };
 
 static inline struct window *window_of(const struct handle *h)

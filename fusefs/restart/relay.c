@@ -32,6 +32,7 @@
 
 static_assert(MESSAGES_POS + PARKED_CNT_MAX * MESSAGE_ROOM <= RELAY_HELD_POS,
 	      "held lines follow the messages");
+static_assert(WATCHES_POS + GIB <= RELAY_KEYS_POS, "key directories follow the watches");
 static_assert(APPENDS_POS + PARTITION_CNT_MAX * sizeof(struct relay_append) < MESSAGE_ROOM,
 	      "a message fits, and what it appends");
 

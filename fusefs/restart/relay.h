@@ -43,6 +43,8 @@
 #define RELAY_INIT_LEN 256U
 /* The position of the held lines in the relay's file (relay_held.h). */
 #define RELAY_HELD_POS (1ULL << 46)
+/* The position of the key directories (keys/key_dir.h). */
+#define RELAY_KEYS_POS (3ULL << 44)
 /* Space for the store's state of PARTITION_CNT_MAX partitions. */
 #define RELAY_STORE_LEN (9U * MIB)
 /* Space for the counters of TOPIC_CNT_MAX topics. */
@@ -252,6 +254,14 @@ static inline void relay_put_count(struct fs *fs, const struct handle *h, uint64
 {
 	if (fs->relay)
 		fs->relay->m->files[(uint32_t)h->fh].line_cnt = line_cnt;
+}
+/* Corrects the count that relay_put_line() has saved for a conditional write. */
+static inline void relay_put_appended(struct fs *fs, const struct handle *h, uint64_t cnt)
+{
+	struct relay_file *f = fs->relay ? &fs->relay->m->files[(uint32_t)h->fh] : NULL;
+
+	if (f && f->fh == h->fh)
+		f->lines[f->written & 1].left_cnt = cnt;
 }
 static inline void relay_put_frontier(struct fs *fs, const struct handle *h, uint64_t pos)
 {

@@ -134,6 +134,15 @@ static int begin(struct resume *re, const struct relay_file *f, struct handle *h
 	return render_open(re->fs, h, &c) ? -ENOMEM : h->ops->resume(re->fs, h, f, &c);
 }
 
+/* Returns false if the file is a key's, and its directory is no longer known. */
+static bool find_key(const struct fs *fs, const struct view *view, struct where *w)
+{
+	if (view->what != VIEW_KEY && view->what != VIEW_VALUE)
+		return true;
+	w->key = w->topic ? key_dir_by_tag(&fs->keys, view->key_tag, w->topic->serial) : NULL;
+	return w->key;
+}
+
 /* The kernel has the file open, so it always gets a handle. If it cannot be resumed, the handle
  * fails every request. */
 static int restore_file(struct resume *re, struct relay_file *f)
@@ -146,7 +155,7 @@ static int restore_file(struct resume *re, struct relay_file *f)
 
 	w.topic = f->topic ? fs->topics->by_serial(fs->topics->ctx, f->topic) : NULL;
 	w.group = f->group ? fs->groups->by_serial(fs->groups->ctx, f->group) : NULL;
-	is_gone = (f->topic && !w.topic) || (f->group && !w.group);
+	is_gone = (f->topic && !w.topic) || (f->group && !w.group) || !find_key(fs, &f->view, &w);
 	if (is_gone)
 		w.topic = NULL, w.group = NULL;
 	if (!is_gone && f->nodeid & NODE_TABLE_BIT) {
@@ -189,7 +198,8 @@ static int restore_nodes(struct resume *re)
 
 		w.topic = n->topic ? fs->topics->by_serial(fs->topics->ctx, n->topic) : NULL;
 		w.group = n->group ? fs->groups->by_serial(fs->groups->ctx, n->group) : NULL;
-		if (n->nodeid && (w.topic || !n->topic) && (w.group || !n->group))
+		if (n->nodeid && (w.topic || !n->topic) && (w.group || !n->group) &&
+		    find_key(fs, &n->view, &w))
 			r = node_restore(re->fs, n->nodeid, &w, &n->view, n->name);
 	}
 	return r == -EEXIST ? 0 : r;

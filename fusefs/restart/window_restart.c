@@ -6,6 +6,7 @@
  *
  * While the search for the start or the end is unfinished, its state takes the place of the text.
  */
+#include "fusefs/keys/key_feed.h"
 #include "fusefs/read/range.h"
 #include "fusefs/read/window.h"
 #include "fusefs/restart/relay.h"
@@ -145,7 +146,7 @@ int window_resume(struct fs *fs, struct handle *h, const struct relay_file *save
 	buf_init(&b);
 	r = relay_get_bytes(fs->relay, h, &b);
 	if (!r)
-		r = take(h, &b, c->pid);
+		r = take(h, &b, c->pid) ?: key_feed_watch(fs, h);
 	if (!r)
 		range_follow_open(fs, h, c->pid);
 	buf_fini(&b);

@@ -59,7 +59,7 @@ void watch_on_records(struct fs *fs, const struct be_partition *part)
 	struct watched_topic *wt =
 		all && all->stats.watch_cnt ? watch_find_topic(all, part->topic->serial) : NULL;
 
-	if (!wt)
+	if (!wt || !wt->plain_cnt)
 		return;
 	if (grow(wt, part->number + 1))
 		wt->parts[part->number].has_news = true;
@@ -98,7 +98,8 @@ static void confirm_news(struct watched_topic *wt, const struct be_topic *t)
 static void put_name(struct watches *all, struct watched_topic *wt, uint32_t partition,
 		     uint32_t suffix)
 {
-	struct watch_target event = { WATCH_PLACEHOLDER_ID, wt->serial, partition, suffix };
+	struct watch_target event = { WATCH_PLACEHOLDER_ID, wt->serial, partition, (uint8_t)suffix,
+				      0 };
 	struct watched_partition *p = news_of(wt, partition);
 
 	if (!p || p->suffixes & 1U << suffix)
@@ -112,19 +113,50 @@ static bool has_directory_watch(struct watches *all, uint64_t serial)
 	return watch_find(all, node_dir_id(NODE_TOPIC, serial));
 }
 
+static void put_key_name(struct watches *all, const struct watch *w, uint32_t file, uint32_t suffix)
+{
+	struct watch_target event = w->entry->target;
+
+	event.nodeid = WATCH_PLACEHOLDER_ID;
+	event.partition = file;
+	event.suffix = (uint8_t)suffix;
+	buf_put(&all->events, &event, sizeof(event));
+}
+
+static void put_key(struct watches *all, struct watch *w)
+{
+	const struct watch_target *target = &w->entry->target;
+
+	if (target->partition == WATCH_DIRECTORY) {
+		for (uint32_t bits = w->key->read_suffixes | 1U, i = 0; bits; bits >>= 1, i++) {
+			if (bits & 1)
+				put_key_name(all, w, WATCH_ALL, i);
+		}
+		put_key_name(all, w, WATCH_VALUE, 0);
+	} else {
+		buf_put(&all->events, target, sizeof(*target));
+		put_key_name(all, w, target->partition, target->suffix);
+	}
+	w->has_news = buf_err(&all->events);
+}
+
 static void put_files(struct watches *all, struct watched_topic *wt)
 {
 	LIST_FOREACH(pos, &wt->watches) {
-		const struct watch_entry *e = LIST_ENTRY(pos, struct watch, of_topic)->entry;
+		struct watch *w = LIST_ENTRY(pos, struct watch, of_topic);
+		const struct watch_entry *e = w->entry;
 
-		if (news_of(wt, e->target.partition))
+		if (w->key && w->has_news)
+			put_key(all, w);
+		else if (!w->key && news_of(wt, e->target.partition))
 			buf_put(&all->events, &e->target, sizeof(e->target));
 	}
 	/* The placeholder takes over each name, so that only a watch keeps an inode in memory. */
 	LIST_FOREACH(pos, &wt->watches) {
 		const struct watch_entry *e = LIST_ENTRY(pos, struct watch, of_topic)->entry;
 
-		put_name(all, wt, e->target.partition, e->target.suffix);
+		if (!e->target.key_slot)
+			put_name(all, wt, e->target.partition, e->target.suffix);
 	}
 }
 
@@ -134,8 +166,8 @@ static void put_open_names(struct watches *all)
 	LIST_FOREACH(pos, &all->fs->handles) {
 		const struct handle *h = LIST_ENTRY(pos, struct handle, link);
 
-		if (h->kind == NODE_DATA && h->topic && !h->can_write && !h->view.has_at &&
-		    has_directory_watch(all, h->topic->serial))
+		if (h->kind == NODE_DATA && h->topic && !h->key && !h->can_write &&
+		    !h->view.has_at && has_directory_watch(all, h->topic->serial))
 			put_name(all, watch_find_topic(all, h->topic->serial),
 				 watch_partition_of(&h->view), watch_suffix_of(&h->view, h->name));
 	}

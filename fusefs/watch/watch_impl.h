@@ -12,6 +12,7 @@
 /* In place of a partition number. */
 #define WATCH_ALL UINT32_MAX
 #define WATCH_DIRECTORY (UINT32_MAX - 1)
+#define WATCH_VALUE (UINT32_MAX - 2)
 
 /* Two nodes that only the notifier can look up. The link points to the file of the next event. The
  * placeholder stands for a file whose event is only for the watchers of its directory. */
@@ -24,7 +25,8 @@ struct watch_target {
 	uint64_t nodeid; /* written last; 0: the entry is free */
 	uint64_t topic;	 /* serial */
 	uint32_t partition;
-	uint32_t suffix; /* 0: the name has none; otherwise 1 + enum view_format */
+	uint32_t suffix : 8;	/* 0: the name has none; otherwise 1 + enum view_format */
+	uint32_t key_slot : 24; /* below keys/KEY/: 1 + the slot of that directory; otherwise 0 */
 };
 
 struct watch_entry {
@@ -45,6 +47,11 @@ struct watch {
 	struct list link;     /* watches.by_node, or watches.unused */
 	struct list of_topic; /* watched_topic.watches */
 	int64_t renew_ms;     /* when its remote partitions must be viewed again */
+	/* Only below keys/KEY/: */
+	struct key_dir *key; /* holds a ref */
+	struct part_key_watch records;
+	struct watches *all;
+	bool has_news;
 };
 
 struct watched_partition {
@@ -60,7 +67,8 @@ struct watched_topic {
 	struct list watches;
 	struct watched_partition *parts, all; /* parts is owned, and grows on demand */
 	uint32_t part_cnt;
-	bool is_all_new; /* every partition has news */
+	uint32_t plain_cnt; /* the watches that are not below keys/ */
+	bool is_all_new;    /* every partition has news */
 };
 
 struct watches {
@@ -99,7 +107,16 @@ static inline bool watch_is_notifier(const struct watches *all, int32_t pid)
 
 static inline uint32_t watch_partition_of(const struct view *view)
 {
-	return view->what == VIEW_ALL ? WATCH_ALL : view->partition;
+	if (view->what == VIEW_VALUE)
+		return WATCH_VALUE;
+	return view->what == VIEW_PARTITION ? view->partition : WATCH_ALL;
+}
+
+static inline struct key_dir *watch_key_of(const struct watches *all, const struct watch_target *t)
+{
+	const struct key_dirs *keys = &all->fs->keys;
+
+	return t->key_slot && t->key_slot <= keys->slot_cnt ? keys->slots[t->key_slot - 1] : NULL;
 }
 
 static inline uint32_t watch_suffix_of(const struct view *view, const char *name)

@@ -10,6 +10,7 @@
  */
 #include "fusefs/read/inode_size.h"
 #include "fusefs/watch/watch_impl.h"
+#include "record/key_path.h"
 
 #include <stdio.h>
 
@@ -34,6 +35,8 @@ static void name_of(const struct watch_target *target, char ret[NAME_LEN])
 
 	if (target->partition == WATCH_ALL)
 		snprintf(ret, NAME_LEN, "all%s", suffix);
+	else if (target->partition == WATCH_VALUE)
+		snprintf(ret, NAME_LEN, "value%s", suffix);
 	else
 		snprintf(ret, NAME_LEN, "%u%s", target->partition, suffix);
 }
@@ -72,6 +75,17 @@ static uint64_t take_node(struct watches *all)
 	return all->current.nodeid;
 }
 
+static bool is_directory(struct fs *fs, fuse_ino_t parent, const char *name)
+{
+	struct where dir;
+
+	if (parent == NODE_ROOT)
+		return !strcmp(name, "topics");
+	return node_find(fs, parent, &dir) &&
+	       (dir.kind == NODE_TOPICS || dir.kind == NODE_KEYS ||
+		(dir.key ? dir.key->is_partial : !strcmp(name, "keys")));
+}
+
 static void op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
 	struct fs *fs = fs_of(req);
@@ -79,7 +93,7 @@ static void op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 
 	if (!is_from_notifier(req)) {
 		fs->watches->inner.lookup(req, parent, name);
-	} else if (parent == NODE_TOPICS || (parent == NODE_ROOT && !strcmp(name, "topics"))) {
+	} else if (is_directory(fs, parent, name)) {
 		fs->unchecked.lookup(req, parent, name);
 	} else {
 		e.ino = parent == NODE_ROOT ? WATCH_LINK_ID : take_node(fs->watches);
@@ -90,16 +104,21 @@ static void op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 
 static void op_readlink(fuse_req_t req, fuse_ino_t ino)
 {
-	char name[NAME_LEN], path[sizeof("topics//") + TOPIC_NAME_MAX + NAME_LEN];
+	char name[NAME_LEN],
+		path[sizeof("topics//keys//") + TOPIC_NAME_MAX + KEY_PATH_MAX + NAME_LEN];
 	struct watches *all = fs_of(req)->watches;
 
 	while (is_from_notifier(req) && watch_next_event(all)) {
 		const struct be_topic *t = watch_live_topic(all, all->current.topic);
+		const struct key_dir *key = watch_key_of(all, &all->current);
 
-		if (!t)
+		if (!t || (key && !t->has_key_index)) {
+			all->current.nodeid = 0;
 			continue;
+		}
 		name_of(&all->current, name);
-		snprintf(path, sizeof(path), "topics/%s/%s", t->name, name);
+		snprintf(path, sizeof(path), "topics/%s%s%s/%s", t->name, key ? "/keys/" : "",
+			 key ? key->path : "", name);
 		fuse_reply_readlink(req, path);
 		return;
 	}

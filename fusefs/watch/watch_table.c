@@ -70,14 +70,37 @@ static void init_slot(struct watches *all, uint64_t idx)
 	list_put(&all->unused, &all->slots[idx].link);
 }
 
+static void on_key_records(struct part_key_watch *records)
+{
+	struct watch *w = CONTAINER_OF(records, struct watch, records);
+
+	w->has_news = true;
+	watch_set_due(w->all, w->topic);
+}
+
+static bool follow_key(struct watches *all, struct watch *w, const struct watch_target *target)
+{
+	const struct be_topic *t = target->key_slot ? watch_live_topic(all, target->topic) : NULL;
+
+	w->key = watch_key_of(all, target);
+	w->all = all;
+	w->has_news = false;
+	w->records = (struct part_key_watch){ .fire = on_key_records };
+	return !w->key || !t || !part_key_watch(key_dir_part(w->key, t), w->key->key, &w->records);
+}
+
 /* Adds an unused slot to the indexes. Returns false if out of memory. */
 static bool attach(struct watches *all, struct watch *w, const struct watch_target *target)
 {
 	struct timers *timers = all->fs->be.timers;
 
-	w->topic = get_topic(all, target->topic);
-	if (!w->topic)
+	w->topic = follow_key(all, w, target) ? get_topic(all, target->topic) : NULL;
+	if (!w->topic) {
+		part_key_unwatch(&w->records);
 		return false;
+	}
+	key_dir_ref(&all->fs->keys, w->key);
+	w->topic->plain_cnt += !w->key;
 	list_remove(&w->link);
 	list_put(&all->by_node[target->nodeid % WATCH_BUCKET_CNT], &w->link);
 	list_put(&w->topic->watches, &w->of_topic);
@@ -91,6 +114,9 @@ static void detach(struct watches *all, struct watch *w)
 {
 	struct watched_topic *wt = w->topic;
 
+	part_key_unwatch(&w->records);
+	key_dir_unref(&all->fs->keys, w->key);
+	wt->plain_cnt -= !w->key;
 	w->topic = NULL;
 	list_remove(&w->of_topic);
 	list_remove(&w->link);
@@ -122,7 +148,8 @@ static struct watch *add(struct watches *all, const struct watch_target *target)
 	}
 	*w->entry = (struct watch_entry){ .target = { .topic = target->topic,
 						      .partition = target->partition,
-						      .suffix = target->suffix } };
+						      .suffix = target->suffix,
+						      .key_slot = target->key_slot } };
 	relay_order();
 	w->entry->target.nodeid = target->nodeid;
 	return w;
@@ -170,19 +197,20 @@ void watch_on_lookup(fuse_req_t req, uint64_t nodeid, const struct where *w)
 	if (w->kind == NODE_DATA && !w->node->view.has_at) {
 		target.partition = watch_partition_of(&w->node->view);
 		target.suffix = watch_suffix_of(&w->node->view, w->node->name);
-	} else if (w->kind != NODE_TOPIC) {
+	} else if (w->kind != NODE_TOPIC && (w->kind != NODE_KEY_DIR || w->key->is_partial)) {
 		return;
 	}
 	if (is_lister(all, tid))
 		return;
 	target.topic = w->topic->serial;
+	target.key_slot = w->key ? 1 + w->key->tag % (1U << KEY_TAG_SLOT_BITS) : 0;
 	watch = watch_find(all, nodeid) ?: add(all, &target);
 	if (!watch)
 		return;
 	watch->entry->lookup_cnt++;
 	/* The next request proves nothing if it may come through an open descriptor, from another
 	 * hidden process, or after a chdir() that the kernel has checked itself. */
-	if (w->kind == NODE_TOPIC && !watch->entry->open_cnt && tid && !fs->kernel_checks)
+	if (!w->node && !watch->entry->open_cnt && tid && !fs->kernel_checks)
 		all->threads[(uint32_t)tid % WATCH_THREAD_CNT] =
 			(struct watch_thread){ (uint32_t)tid, nodeid };
 }
@@ -224,6 +252,8 @@ void watch_on_request(struct fs *fs, const void *message)
 	/* The kernel's own permission check of inotify_add_watch() sends a GETATTR. */
 	if (!w || (in->opcode == FUSE_GETATTR && fs->kernel_checks))
 		return;
+	/* There are too many keys to follow each one whose lookup cannot be matched to a thread. */
+	follows_lookup |= w->key && !w->key->is_entered && in->opcode == FUSE_LOOKUP;
 	if (w->entry->target.partition == WATCH_DIRECTORY)
 		on_directory_request(all, w, in->opcode, follows_lookup);
 	else
@@ -255,7 +285,7 @@ static void renew(struct watches *all, struct watch *w)
 		drop(all, w);
 		return;
 	}
-	if (!all->fs->remote)
+	if (!all->fs->remote || w->key)
 		return;
 	for (uint32_t i = partition < WATCH_DIRECTORY ? partition : 0;
 	     i < t->part_cnt && i <= partition; i++)
@@ -291,7 +321,7 @@ static int restore(struct watches *all)
 			continue;
 		if (!attach(all, w, &w->entry->target))
 			return -ENOMEM;
-		w->topic->is_all_new = true;
+		w->has_news = w->topic->is_all_new = true;
 		watch_set_due(all, w->topic);
 	}
 	return 0;

@@ -142,6 +142,25 @@ static uint32_t part_of_key(const struct be_topic *t, const struct record *r)
 				r->value_len == RECORD_NULL ? 0 : r->value_len);
 }
 
+/* Gives a record the key of keys/KEY/, if the file is there. */
+static int set_key(const struct handle *h, struct record *r, struct be_why *why)
+{
+	const struct record_key *key = h->key ? &h->key->key : NULL;
+
+	if (!key)
+		return 0;
+	if (r->key_len != RECORD_NULL &&
+	    (r->key_len != key->len || (key->len && memcmp(r->key, key->data, key->len) != 0))) {
+		snprintf(why->text, sizeof(why->text),
+			 "the record's key is not this directory's: omit it, or write to the "
+			 "topic's all.json");
+		return -EINVAL;
+	}
+	r->key = key->data;
+	r->key_len = (uint32_t)key->len;
+	return 0;
+}
+
 /* Validates a JSON record and selects its partition (UINT32_MAX: any). */
 static int place_json(struct fs *fs, struct handle *h, const struct buf *arena,
 		      const struct json_record *j, struct record *r, uint32_t *ret_part,
@@ -152,7 +171,7 @@ static int place_json(struct fs *fs, struct handle *h, const struct buf *arena,
 	int err;
 
 	json_record_view(j, arena, r);
-	err = batch_check_size(r, t->max_message_bytes, why);
+	err = set_key(h, r, why) ?: batch_check_size(r, t->max_message_bytes, why);
 	if (err)
 		return err;
 	if (r->key_len == RECORD_NULL && produce_check_keyless(h->topic, why))
@@ -422,12 +441,12 @@ static int append_like(struct fs *fs, struct handle *h, const struct record *mod
 	return r;
 }
 
-/* Appends the lines written to by-key/KEY, each as a record with that key. */
+/* Appends the lines written to by-key/KEY or keys/KEY/all, each as a record with that key. */
 int batch_append_keyed(struct fs *fs, struct handle *h, const char *data, size_t len, uint32_t cnt,
 		       struct be_why *why)
 {
-	const struct record model = { .key = (const uint8_t *)h->name,
-				      .key_len = (uint32_t)strlen(h->name) };
+	const struct record model = { .key = produce_key(h).data,
+				      .key_len = (uint32_t)produce_key(h).len };
 
 	return append_like(fs, h, &model, 0, (struct word){ data, len }, cnt, why);
 }
@@ -506,7 +525,11 @@ int batch_append_msg(struct fs *fs, struct handle *h, const char *data, size_t l
 			 len, MIN(ATOMIC_WRITE_MAX, h->topic->max_message_bytes));
 		return -EMSGSIZE;
 	}
-	r = produce_check_keyless(h->topic, why);
+	if (h->key)
+		r = set_key(h, &rec, why)
+			    ?: batch_check_size(&rec, h->topic->max_message_bytes, why);
+	else
+		r = produce_check_keyless(h->topic, why);
 	if (!r)
 		r = check_value(h->topic, &rec, why);
 	if (r)
@@ -599,7 +622,7 @@ static int decode_wire(struct fs *fs, struct handle *h, const struct wire_batch 
 	for (uint32_t i = 0; !r && i < w->cnt; i++) {
 		struct record *rec = &b->recs[b->cnt];
 
-		r = wire_get_record(&c, w, &b->arena, rec);
+		r = wire_get_record(&c, w, &b->arena, rec) ?: set_key(h, rec, why);
 		if (!r)
 			r = batch_check_size(rec, h->topic->max_message_bytes, why);
 		if (!r && rec->key_len == RECORD_NULL)

@@ -3,6 +3,7 @@
  *
  * An open file expects the offset in its name plus producer.appended_cnt. That count includes the
  * write in flight, because the relay saves it before the write waits. A failure takes it back.
+ * A key's file also counts the offsets that other keys have taken, once the leader has told them.
  */
 #include "fusefs/write/conditional.h"
 
@@ -29,13 +30,31 @@ int conditional_reject_partial(struct handle *h, const char *unit, struct be_why
 	return -EINVAL;
 }
 
+static int64_t expected_offset(const struct handle *h)
+{
+	return (int64_t)((uint64_t)h->view.from.value + producer_of(h)->appended_cnt);
+}
+
+bool conditional_needs_fetch(const struct fs *fs, const struct handle *h)
+{
+	struct be_why why;
+	int answer;
+
+	/* A retry would forget what the previous process has already done for this write. */
+	if (!h->key || (fs->relay && fs->relay->again_cnt) || relay_has_written(fs, h, &answer))
+		return false;
+	return !part_open_to_append(h->part, &why) &&
+	       part_key_prepare(h->part, h->key->key, expected_offset(h)) == -EAGAIN;
+}
+
 int conditional_append(struct fs *fs, struct handle *h, const struct record *recs, uint32_t cnt,
 		       struct part_appended *ret, struct be_why *why)
 {
 	struct producer *pr = producer_of(h);
 	/* The low bits of the file handle are its slot, which a later file reuses. */
-	const struct part_condition c = { .offset = h->view.from.value + (int64_t)pr->appended_cnt,
-					  .writer = (uint32_t)h->fh };
+	const struct part_condition c = { .offset = expected_offset(h),
+					  .writer = (uint32_t)h->fh,
+					  .is_by_key = h->key };
 	int r = 0;
 
 	PRE(!pr->pending_cnt);
@@ -43,8 +62,11 @@ int conditional_append(struct fs *fs, struct handle *h, const struct record *rec
 		r = part_append_at(h->part, recs, cnt, &c, ret, why);
 	if (r)
 		return r;
-	pr->appended_cnt += cnt;
+	pr->pending = *ret;
 	pr->pending_cnt = cnt;
+	if (h->key && !ret->is_provisional)
+		pr->pending_cnt += (uint64_t)(ret->offset - c.offset);
+	pr->appended_cnt += pr->pending_cnt;
 	return 0;
 }
 

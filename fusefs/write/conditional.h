@@ -1,7 +1,8 @@
 /*
- * Appends at an expected offset: writes to a name such as `0@42`. These files use produce_file_ops,
- * but never skip a rejected line, and held_line.h buffers their tail. Each write is one batch, and
- * waits for the in-sync replicas. See docs/internals/decisions/conditional-appends.md.
+ * Appends at an expected offset: writes to a name such as `0@42` or `keys/KEY/all@42`. These files
+ * use produce_file_ops, but never skip a rejected line, and held_line.h buffers their tail. Each
+ * write is one batch, and waits for the in-sync replicas. See
+ * docs/internals/decisions/conditional-appends.md.
  */
 #ifndef TOPICFS_FUSEFS_CONDITIONAL_H
 #define TOPICFS_FUSEFS_CONDITIONAL_H
@@ -22,16 +23,24 @@ static inline bool is_conditional(const struct handle *h)
 
 /* Fails with -EOPNOTSUPP while a broker that lacks this feature could become the leader. */
 MUST_CHECK int conditional_check_open(const struct fs *fs, struct be_why *why);
+/* Whether a write must be retried after part_fetch(), because its key cannot be looked up yet. */
+bool conditional_needs_fetch(const struct fs *fs, const struct handle *h);
 /* Validates and appends one write. After success, call conditional_on_done() when its wait ends. */
 MUST_CHECK int conditional_write(struct fs *fs, struct handle *h, const char *data, size_t len,
 				 struct be_why *why);
 
-static inline void conditional_on_done(struct handle *h, int err)
+static inline void conditional_on_done(struct fs *fs, struct handle *h, int err)
 {
 	struct producer *pr = producer_of(h);
 
-	if (err)
+	if (err) {
 		pr->appended_cnt -= pr->pending_cnt;
+	} else if (h->key && pr->pending_cnt && pr->pending.is_provisional &&
+		   part_answer(h->part, pr->pending.ticket, &pr->pending)) {
+		pr->appended_cnt =
+			(uint64_t)(pr->pending.offset - h->view.from.value) + pr->pending_cnt;
+		relay_put_appended(fs, h, pr->appended_cnt);
+	}
 	pr->pending_cnt = 0;
 }
 

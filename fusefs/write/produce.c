@@ -13,6 +13,7 @@
 
 #include "fusefs/backend_transactions.h"
 #include "fusefs/file_memory.h"
+#include "fusefs/keys/key_files.h"
 #include "fusefs/permission/permission.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/write/conditional.h"
@@ -89,7 +90,7 @@ struct be_partition *produce_open_part(struct fs *fs, struct handle *h, uint32_t
 {
 	struct be_partition *p = h->topic->parts[number];
 
-	*ret_err = part_open_to_append(p, why);
+	*ret_err = key_check_open_file(h, why) ?: part_open_to_append(p, why);
 	if (*ret_err)
 		return NULL;
 	return p;
@@ -107,7 +108,7 @@ int produce_check_keyless(const struct be_topic *t, struct be_why *why)
 /* Whether what is written here are lines, which have no keys. */
 static bool takes_lines(const struct handle *h)
 {
-	return h->kind == NODE_DATA && h->view.format == VIEW_LINES;
+	return h->kind == NODE_DATA && h->view.format == VIEW_LINES && !h->key;
 }
 
 /* Whether other brokers have a say in what is appended: then a write waits for them. */
@@ -184,7 +185,7 @@ static int append_text(struct fs *fs, struct handle *h, const char *data, size_t
 	r = buf_err(&joined);
 	if (!r && h->kind == NODE_DELAY)
 		r = batch_append_delayed(fs, h, data, len, cnt, why);
-	else if (!r && h->kind == NODE_KEY)
+	else if (!r && produce_takes_keyed_lines(h))
 		r = batch_append_keyed(fs, h, data, len, cnt, why);
 	else if (!r && takes_lines(h))
 		r = batch_append_lines(fs, h, data, len, cnt, why);
@@ -203,8 +204,8 @@ size_t produce_line_max(const struct handle *h)
 {
 	size_t max = h->topic->max_message_bytes;
 
-	if (h->kind == NODE_KEY)
-		return max - MIN(strlen(h->name), max);
+	if (produce_takes_keyed_lines(h))
+		return max - MIN(produce_key(h).len, max);
 	if (h->kind == NODE_DELAY)
 		return max - MIN(BATCH_DELAY_HEADER_LEN, max);
 	if (view_is_json(h->view.format))
@@ -477,10 +478,10 @@ bool produce_at_once(struct fs *fs, struct handle *h, const char *data, size_t l
 	struct be_why why;
 
 	why.text[0] = 0;
-	if (!h->ops->produces || shares(h) || h->kind != NODE_DATA || is_conditional(h) ||
-	    h->view.format != VIEW_LINES || flags & (O_SYNC | O_DSYNC) || fs->ends ||
-	    handle_is_gone(h) || pr->tail.len || pr->refused.minds || !len ||
-	    data[len - 1] != '\n' || len > h->topic->max_message_bytes || len >= ATOMIC_WRITE_MAX)
+	if (!h->ops->produces || shares(h) || !takes_lines(h) || is_conditional(h) ||
+	    flags & (O_SYNC | O_DSYNC) || fs->ends || handle_is_gone(h) || pr->tail.len ||
+	    pr->refused.minds || !len || data[len - 1] != '\n' ||
+	    len > h->topic->max_message_bytes || len >= ATOMIC_WRITE_MAX)
 		return false;
 	if (h->starved_hash || permission_is_due(fs, h))
 		return false;
@@ -506,6 +507,10 @@ void produce_write(struct fs *fs, fuse_req_t req, struct handle *h, const struct
 	if (producer_of(h)->pending_cnt) {
 		fs_refuse_handle(req, -EBUSY, h,
 				 "the expected offset depends on a write that is still in flight");
+		return;
+	}
+	if (is_conditional(h) && conditional_needs_fetch(fs, h)) {
+		fs_redo(req);
 		return;
 	}
 	if (is_conditional(h))

@@ -52,11 +52,23 @@ struct producer {
 	/* A long tail arrives in many writes. Each of the relay's two slots, and old_tail, already
 	 * holds this many bytes of it. */
 	size_t relayed_len[2], kept_len;
-	/* For conditional.c: the records appended through this open file, and those of them that
-	 * belong to the write in flight. */
+	/* For conditional.c: how far this open file's writes have moved the expected offset, how
+	 * much of that belongs to the write in flight, and that write's append. */
 	uint64_t appended_cnt;
-	uint32_t pending_cnt;
+	uint64_t pending_cnt;
+	struct part_appended pending;
 };
+
+/* Whether each line becomes a record with produce_key(). */
+static inline bool produce_takes_keyed_lines(const struct handle *h)
+{
+	return h->kind == NODE_KEY || (h->key && h->view.format == VIEW_LINES);
+}
+
+static inline struct record_key produce_key(const struct handle *h)
+{
+	return h->key ? h->key->key : (struct record_key){ h->name, strlen(h->name) };
+}
 
 /* Requires h->ops->produces. */
 static inline struct producer *producer_of(const struct handle *h)

@@ -78,9 +78,9 @@ static int check_line(struct fs *fs, struct handle *h, const char *data, size_t 
 		snprintf(why->text, sizeof(why->text),
 			 "%zu bytes%s are more than max.message.bytes (%u)%s", len,
 			 is_whole ? "" : " without a newline", h->topic->max_message_bytes,
-			 h->kind == NODE_KEY	 ? ", which includes the key"
-			 : h->kind == NODE_DELAY ? ", which includes the header"
-						 : "");
+			 produce_takes_keyed_lines(h) ? ", which includes the key"
+			 : h->kind == NODE_DELAY      ? ", which includes the header"
+						      : "");
 		return -EMSGSIZE;
 	}
 	if (!is_whole)

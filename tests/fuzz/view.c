@@ -4,6 +4,7 @@
 #include "base/rfc3339.h"
 #include "fusefs/groups/stream_name.h"
 #include "record/json_time.h"
+#include "record/key_path.h"
 #include "tests/lib/fuzz.h"
 
 #include <errno.h>
@@ -112,6 +113,23 @@ static void check_stream_name(const char *name)
 	CHECK(o.wait_ms >= 0 && o.lease_ms >= 0 && o.lease_ms <= INT32_MAX);
 }
 
+static void check_key(const char *name, const uint8_t *data, size_t len)
+{
+	uint8_t key[KEY_PATH_KEY_MAX];
+	struct buf path = { 0 };
+	struct view v;
+	size_t key_len;
+
+	CHECK(view_parse_key(name, &v) || v.what == VIEW_KEY || v.what == VIEW_VALUE);
+	CHECK(key_path_get(name, key, &key_len) || key_len <= len);
+	len = MIN(len, sizeof(key));
+	key_path_put(&path, data, len);
+	buf_put_u8(&path, 0);
+	CHECK(!key_path_get((const char *)path.data, key, &key_len));
+	CHECK(key_len == len && (!len || !memcmp(key, data, len)));
+	buf_fini(&path);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 {
 	char *name = fuzz_string(data, len), *text = fuzz_copy(data, len);
@@ -131,6 +149,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 		CHECK(position_is(&with, &without) && is_sane(&without, VIEW_ALL));
 	if (strchr(name, '@'))
 		check_stream_name(name);
+	check_key(name, data, len);
 	free(name);
 	free(text);
 	return 0;

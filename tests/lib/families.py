@@ -100,6 +100,23 @@ def check_tail(name, produce):
                 assert_eq(wanted, tail.wait_for(wanted), str(tail.argv))
 
 
+def check_keys(name):
+    make_topic(name, 1, "key.index=true")
+    append(f"{name}/keys/k/all", b"earlier\nold\n")
+    with (Follower("tail", "-f", "-n", "1", topic(f"{name}/keys/k/all")) as tail,
+          Follower("tail", "-f", "-n", "1", topic(f"{name}/keys/k/all.json")) as json_tail):
+        tail.wait_for(b"old\n")
+        json_tail.wait_for(b"}\n")
+        append(f"{name}/keys/other/all", b"other\n")
+        append(f"{name}/keys/k/all", b"new\n")
+        assert_eq(b"old\nnew\n", tail.wait_for(b"new\n"))
+        json_tail.wait_for(read(f"{name}/keys/k/all@-2..json"))
+    for file in "all", "value", "value.json":
+        wanted = read(f"{name}/keys/k/{file}")
+        run("cp", f"{name}/keys/k/{file}", CASE_DIR + "/copy")
+        assert_eq(wanted * 2, run("cat", f"{name}/keys/k/{file}", CASE_DIR + "/copy"), file)
+
+
 def check_tail_of_group(name, *tail):
     make_topic(name)
     append(f"{name}/0", b"record\n" * 30)
@@ -145,6 +162,7 @@ def check_family(name, produce=lambda t, value: append(f"{t}/0", value + b"\n"))
     with family(name):
         check_cat(name + "-cat")
         check_tail(name + "-tail", produce)
+        check_keys(name + "-keys")
         check_tail_of_group(name + "-group", "tail")
         check_whole_or_rejected(name + "-whole")
         if name != "gnu":

@@ -27,6 +27,16 @@ def record(rig):
     return has("record/0", b"v" * 1048585 + b"\n")
 
 
+@probe("Key in a path below keys/")
+def key_path(rig):
+    def path(length):
+        return "key/keys/%" + ("%2F" * 80 + "+/") * 12 + "%2F" * (length - 960) + "/all"
+
+    rig.create("key", "key.index=true")
+    rig.limit(1024, lambda n: rig.node.append("topics/" + path(n), b"v\n"), "ENAMETOOLONG", "1024")
+    return has(path(1024), b"v\n")
+
+
 @probe("Atomic write()", "Atomic writev()")
 def atomic(rig):
     """A bad last line rejects an atomic write as a whole, but not the start of a split one."""

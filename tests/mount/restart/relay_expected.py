@@ -15,20 +15,26 @@ def killed_in(calls, *options):
         killer.wait(30)
 
 
-if os.geteuid():
-    skip("strace cannot be attached here")
-allow_log("killed by signal 9")
-with Broker() as broker:
-    make_topic("t")
-    with opened(topic("t/0@0"), os.O_WRONLY) as fd:
+def check(name, file, *settings):
+    make_topic(name, 1, *settings)
+    with opened(topic(f"{name}/{file}@0"), os.O_WRONLY) as fd:
         os.write(fd, b"a\nb\n")
         with killed_in("writev"):
             os.write(fd, b"c\n")
         run(TOPICFS, "reload", MNT, cwd="/")
-        with killed_in("write,writev,pwrite64,pwritev,pwritev2", "-P", f"{DATA}/t-0/{0:020}.data"):
+        with killed_in("write,writev,pwrite64,pwritev,pwritev2", "-P",
+                       f"{DATA}/{name}-0/{0:020}.data"):
             os.write(fd, b"d\n")
-        append("t/0", b"other\n")
+        append(f"{name}/{file}", b"other\n")
         with killed_in("writev"):
             assert_errno("EEXIST", os.write, fd, b"e\n")
         assert_errno("EEXIST", os.write, fd, b"f\n")
-    assert_eq(b"a\nb\nc\nd\nother\n", read("t/0"))
+    assert_eq(b"a\nb\nc\nd\nother\n", read(name + "/0"))
+
+
+if os.geteuid():
+    skip("strace cannot be attached here")
+allow_log("killed by signal 9")
+with Broker() as broker:
+    check("t", "0")
+    check("indexed", "keys/k/all", "key.index=true")

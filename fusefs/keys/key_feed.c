@@ -1,0 +1,111 @@
+#include "fusefs/keys/key_feed.h"
+
+#include "fusefs/watch/watch_impl.h"
+
+static void on_records(struct part_key_watch *watch)
+{
+	struct window *w = CONTAINER_OF(watch, struct window, key.watch);
+
+	list_put_all(w->key.again, w->key.waiting);
+}
+
+int key_feed_watch(struct fs *fs, struct handle *h)
+{
+	struct window *w = window_of(h);
+
+	if (!h->key || (h->view.is_range && h->view.has_at))
+		return 0;
+	if (!h->view.has_at)
+		h->key->read_suffixes |= (uint8_t)(1U << watch_suffix_of(&h->view, h->name));
+	w->key.again = &fs->again;
+	w->key.waiting = &h->waiting;
+	w->key.watch.fire = on_records;
+	return part_key_watch(h->part, h->key->key, &w->key.watch);
+}
+
+void key_feed_skip(const struct handle *h)
+{
+	struct window *w = window_of(h);
+	struct feed *f = w->feeds;
+	int64_t next;
+
+	if (!w->key.watch.fire || w->finding)
+		return;
+	next = part_key_skip(&w->key.watch, f->next);
+	f->next = MAX(f->next, f->stop < 0 ? next : MIN(next, f->stop));
+	if (f->next == part_view(f->part)->end)
+		part_key_drained(&w->key.watch, f->next, f->next);
+}
+
+int key_feed_back(const struct handle *h, int64_t *n)
+{
+	struct feed *f = window_of(h)->feeds;
+	const int64_t want = MIN(*n, (int64_t)PART_KEY_BACK_MAX);
+	int64_t offset, cnt = 0;
+	const int r = want && f->back > part_view(f->part)->start
+			      ? part_key_back(f->part, h->key->key, f->back, want, &offset, &cnt)
+			      : 0;
+
+	if (r)
+		return r;
+	if (cnt)
+		f->back = offset;
+	*n = cnt < want ? 0 : *n - cnt;
+	return *n ? -EINPROGRESS : 0;
+}
+
+int key_feed_peek(const struct handle *h)
+{
+	struct window *w = window_of(h);
+	struct feed *f = w->feeds;
+	const int64_t stop = f->stop < 0 ? INT64_MAX : f->stop;
+	struct time_span span;
+	const bool is_timed = consume_is_timed(h, &span);
+
+	for (unsigned i = 0; i < PART_KEY_BACK_MAX; i++) {
+		const struct batch *b;
+		int64_t end = stop;
+		const int r = part_key_batch(f->part, h->key->key, f->next, &b, &end);
+
+		w->work += KEY_LOOKUP_WORK;
+		if (r == -ENODATA)
+			part_key_drained(&w->key.watch, f->next, end);
+		if (r == -ENODATA || (!r && b->recs->offset >= stop)) {
+			f->next = MAX(f->next, r ? MIN(end, stop) : stop);
+			return -ENODATA;
+		}
+		if (r)
+			return r;
+		f->ts_ms = b->recs->timestamp_ms;
+		f->has_ts = !is_timed || (f->ts_ms >= span.from_ms && f->ts_ms < span.to_ms);
+		f->run_end = b->recs->offset + 1;
+		f->next = f->has_ts ? b->recs->offset : f->run_end;
+		if (f->has_ts)
+			return 0;
+	}
+	return -EINPROGRESS;
+}
+
+int key_feed_poll(struct fs *fs, const struct handle *h)
+{
+	const struct window *w = window_of(h);
+	const struct part_view *v = part_view(h->part);
+	const struct feed *f = w->feeds;
+	struct be_why why;
+	bool could_block;
+	int r;
+
+	if (h->is_range || w->finding || f->stale || f->has_ts || !h->topic->has_key_index ||
+	    h->frontier < w->text_start + w->text.len)
+		return true;
+	r = h->part->is_open ? 0 : part_open(h->part, &why);
+	if (r)
+		return r == -EAGAIN ? r : true;
+	key_feed_skip(h);
+	if (f->next >= v->end || f->wait_ts_ms > v->max_ts_ms)
+		return false;
+	could_block = part_may_block(fs->parts, false);
+	r = f->wait_ts_ms < 0 ? key_feed_peek(h) : 0;
+	part_may_block(fs->parts, could_block);
+	return r == -EAGAIN ? r : r != -ENODATA;
+}

@@ -1,0 +1,36 @@
+/*
+ * The parts of a window (read/window.h) that differ for keys/KEY/all. It has one feed, and sees the
+ * records of other keys as gaps.
+ */
+#ifndef TOPICFS_FUSEFS_KEY_FEED_H
+#define TOPICFS_FUSEFS_KEY_FEED_H
+
+#include "fusefs/read/window.h"
+
+/* The cost of one lookup, in the unit of part_work(). */
+#define KEY_LOOKUP_WORK 32
+
+/* part_batch(), for the records that the file shows. */
+MUST_CHECK static inline int feed_batch(const struct handle *h, struct be_partition *part,
+					int64_t offset, const struct batch **ret)
+{
+	int64_t end;
+
+	return h->key ? part_key_batch(part, h->key->key, offset, ret, &end)
+		      : part_batch(part, offset, ret);
+}
+
+/* Makes the key's new records wake the file, if it is a key's. Fails with -ENOMEM. */
+MUST_CHECK int key_feed_watch(struct fs *fs, struct handle *h);
+/* Moves the feed past offsets that are known to lack the key, so that their deletion is no loss. */
+void key_feed_skip(const struct handle *h);
+/* Moves feed.back over up to *n records of the key, and subtracts them. Returns -EINPROGRESS until
+ * *n is 0. */
+MUST_CHECK int key_feed_back(const struct handle *h, int64_t *n);
+/* Finds the next record that belongs to the file. Returns -ENODATA at the end, and -EINPROGRESS
+ * after skipping many records that are outside its time span. */
+MUST_CHECK int key_feed_peek(const struct handle *h);
+/* Whether a read of the stream would not wait. -EAGAIN: the answer needs part_fetch(). */
+int key_feed_poll(struct fs *fs, const struct handle *h);
+
+#endif

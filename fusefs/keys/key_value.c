@@ -1,0 +1,118 @@
+/*
+ * keys/KEY/value. The record is rendered at open(), so neither a newer record nor compaction can
+ * change what an open file returns.
+ */
+#include "fusefs/keys/key_files.h"
+
+#include "fusefs/read/render.h"
+#include "fusefs/restart/relay.h"
+#include "fusefs/throttle.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+int key_value_find(struct be_partition *p, const struct key_dir *d, const struct record **ret,
+		   struct be_why *why)
+{
+	const struct batch *b;
+	int r = part_open(p, why);
+
+	if (r)
+		return r;
+	if (consume_is_end_unknown(p)) {
+		snprintf(why->text, sizeof(why->text),
+			 "the latest value is unknown, because partition %u has the state %s",
+			 p->number, part_state_name(part_state(p)));
+		return -EHOSTUNREACH;
+	}
+	r = part_key_last(p, d->key, &b);
+	if (r == -ENODATA || (!r && b->recs[0].value_len == RECORD_NULL))
+		return -ENOENT;
+	if (r)
+		snprintf(why->text, sizeof(why->text), "%s", fs_log_fault(p, r));
+	else
+		*ret = b->recs;
+	return r;
+}
+
+static int value_open(struct fs *fs, struct handle *h, const struct where *w, struct be_caller *c,
+		      struct be_why *why)
+{
+	struct buf *text = calloc(1, sizeof(*text));
+	const struct record *rec;
+	int r;
+
+	h->priv = text;
+	h->mode = READ_VALUE;
+	h->part = key_dir_part(h->key, h->topic);
+	r = text ? key_value_find(h->part, h->key, &rec, why) : -ENOMEM;
+	if (r == -ENOENT)
+		snprintf(why->text, sizeof(why->text), "the key no longer has a value");
+	if (r)
+		return r;
+	h->node->value.time_ms = rec->timestamp_ms;
+	render_record(h, text, h->part, rec);
+	h->node->value.size = text->len;
+	h->part->records_out++;
+	return buf_err(text);
+}
+
+static void value_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+		       unsigned flags)
+{
+	const struct buf *text = h->priv;
+	const size_t len = off < text->len ? MIN(text->len - (size_t)off, size) : 0;
+
+	throttle_on_read(fs, req, h, len);
+	h->part->bytes_out += len;
+	fuse_reply_buf(req, len ? (const char *)text->data + off : NULL, len);
+}
+
+static void value_save(struct fs *fs, const struct handle *h)
+{
+	const struct buf *text = h->priv;
+	const struct iovec iov[] = { { &h->node->value, sizeof(h->node->value) },
+				     { text->data, text->len } };
+
+	if (fs->relay)
+		relay_put_bytes(fs, h, iov, ARRAY_CNT(iov));
+}
+
+static int value_resume(struct fs *fs, struct handle *h, const struct relay_file *saved,
+			const struct be_caller *c)
+{
+	struct buf *text = calloc(1, sizeof(*text));
+	const int r = text ? relay_get_bytes(fs->relay, h, text) : -ENOMEM;
+
+	h->priv = text;
+	if (r)
+		return r;
+	h->part = key_dir_part(h->key, h->topic);
+	memcpy(&h->node->value, text->data, sizeof(h->node->value));
+	buf_consume(text, sizeof(h->node->value));
+	return 0;
+}
+
+static void value_release(struct fs *fs, struct handle *h)
+{
+	if (h->priv)
+		buf_fini(h->priv);
+	free(h->priv);
+}
+
+static size_t value_bytes(const struct handle *h)
+{
+	const struct buf *text = h->priv;
+
+	/* The relay has a copy. */
+	return text->cap + text->len;
+}
+
+const struct file_ops key_value_ops = {
+	.open = value_open,
+	.release = value_release,
+	.bytes = value_bytes,
+	.read = value_read,
+	.save = value_save,
+	.resume = value_resume,
+};

@@ -1,0 +1,38 @@
+#!/usr/bin/env python3
+# A key's open files, watches and directory survive a reload, a crash, and lookups of many keys.
+from t import *
+from watchers import Watcher, inotify_metric
+
+KEY = "t/keys/%" + "k" * 200 + "+/long"
+
+
+def crash():
+    pid = broker.pid
+    os.kill(pid, signal.SIGKILL)
+    wait_until(lambda: has_ended(pid))
+
+
+def look_up_many():
+    for n in range(5000):
+        assert not os.path.exists(topic(f"t/keys/{n}/value"))
+    assert inotify_metric("watches") < 10
+
+
+allow_log("killed by signal 9")
+with Broker() as broker:
+    make_topic("t", 1, "key.index=true")
+    append("t/keys/v/all", b"old\n")
+    watcher = Watcher(topic(KEY + "/all"))
+    with (opened(topic(KEY + "/all@0"), os.O_WRONLY) as writer,
+          opened(topic(KEY + "/all@latest"), os.O_RDONLY) as reader,
+          opened(topic("t/keys/v/value"), os.O_RDONLY) as value,
+          opened(topic("t/keys/unused"), os.O_RDONLY) as directory):
+        for step in look_up_many, crash, lambda: run(TOPICFS, "reload", MNT, cwd="/"), crash:
+            append("t/keys/v/all", b"newer\n")
+            step()
+            watcher.take()
+            os.write(writer, b"x\n")
+            assert_eq(b"x\n", os.read(reader, 99))
+            watcher.wait()
+            assert_eq((4, b"old\n"), (os.fstat(value).st_size, os.pread(value, 99, 0)))
+            assert_eq(["all"], os.listdir(directory))
