@@ -41,7 +41,7 @@ def path_of(path):
     """Returns the path template of the specification that matches this path, or None."""
     path = path.split("?")[0]
     for pattern in DOC["paths"]:
-        if re.fullmatch(re.sub(r"\{\w+\}", "[^/]+", pattern), path):
+        if re.fullmatch(re.sub(r"\{\w+\}", "[^/]+", pattern.replace("{key}", "[^/]*")), path):
             return pattern
     return None
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# The bank account of the manual is never overdrawn by writers that compete on three brokers and a
+# No bank account of the manual is ever overdrawn by writers that compete on three brokers and a
 # client-only mount, although the leader crashes. A write that waits for replicas blocks no other
 # writer of the same name, and reports its true outcome after a crash of its own broker.
 from three import *
@@ -9,33 +9,37 @@ with open(os.environ["SOURCE"] + "/docs/guides/expected-offset.md", encoding="ut
     exec(re.search(r"(?ms)^```python\n(.*?)^```$", page.read())[1], guide)
 
 DEPOSIT = 100
+ACCOUNTS = ("topics/account/keys/anna", "topics/account/keys/ben")
 
 
 def leader(name):
     return cluster[int(cluster[1].status(name)[0]["leader"])]
 
 
-def spend(node, writer):
+def spend(node, account, writer):
     """Withdraws 1 until the account is empty. Returns the IDs of the accepted withdrawals."""
     accepted = []
-    while guide["transfer"](node.path("topics/account/0"), f"{writer}-{len(accepted)}", -1):
+    while guide["transfer"](node.path(account), f"{writer}-{len(accepted)}", -1):
         accepted.append(f"{writer}-{len(accepted)}")
     return accepted
 
 
 def check_account(mount):
-    os.mkdir(mount.path("topics/account"))
-    assert guide["transfer"](mount.path("topics/account/0"), "deposit", DEPOSIT)
+    mount.append("cluster/control", b"create account key.index=true\n")
+    for account in ACCOUNTS:
+        assert guide["transfer"](mount.path(account), "deposit", DEPOSIT)
     cluster.converge("account", mounts=(mount,))
     with contextlib.ExitStack() as stack:
-        writers = [stack.enter_context(Child(spend, node, number))
-                   for number, node in enumerate([*cluster, mount] * 2)]
+        writers = {account: [stack.enter_context(Child(spend, node, account, number))
+                             for number, node in enumerate([*cluster, mount] * 2)]
+                   for account in ACCOUNTS}
         wait_until(lambda: mount.read("topics/account/0").count(b"\n") > DEPOSIT // 10)
         os.kill(leader("account").pid, signal.SIGKILL)
-        accepted = [name for writer in writers for name in writer.result(40)]
-    assert_eq(DEPOSIT, len(accepted))
-    stored_ids = [json.loads(line)["id"] for line in mount.read("topics/account/0").splitlines()]
-    assert_eq(sorted(["deposit", *accepted]), sorted(stored_ids))
+        for account in ACCOUNTS:
+            accepted = [name for writer in writers[account] for name in writer.result(40)]
+            assert_eq(DEPOSIT, len(accepted))
+            ids = [json.loads(line)["id"] for line in mount.read(f"{account}/all").splitlines()]
+            assert_eq(sorted(["deposit", *accepted]), sorted(ids))
 
 
 def has_record(node, name):

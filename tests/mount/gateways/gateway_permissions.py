@@ -175,6 +175,9 @@ def kafka_requests(p: Transactional, member: bytes) -> list[Request]:
 ROUTES: dict[str, tuple[str, str, object]] = {
     "POST topics/*/messages": ("w", "t", {"value": "x"}),
     "GET topics/*/messages": ("r", "t", None),
+    "GET topics/*/keys/*/value": ("r", "t k", None),
+    "GET topics/*/keys/*/messages": ("r", "t k", None),
+    "POST topics/*/keys/*/messages": ("w", "t k", {"value": "x"}),
     "GET topics/*/producers/*": ("r", "t p", None),
     "PATCH topics/*/producers/*": ("w", "t p", "x\n"),
     "GET topics/*/consumers": ("r", "t", None),
@@ -359,12 +362,12 @@ with (
     Kafka("--tokens", "tokens") as kafka,
     Web("--tokens", "tokens", token="first") as http,
 ):
-    make_topic("t")
+    make_topic("t", 1, "key.index=true")
     make_topic("open")
     make_topic("deleted")
     os.rmdir(topic("deleted"))
     os.mkdir(MNT + "/links/l")
-    append("t/0", b"secret\n")
+    append("t/by-key/k", b"secret\n")
     make_group("open", "commit=manual")
     make_group("idle")
     make_group("jobs", "mode=queue")

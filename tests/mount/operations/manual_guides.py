@@ -3,7 +3,7 @@
 from transcript import *
 
 for name in ("producing", "consuming", "consumer-groups", "queues", "exactly-once", "schemas",
-             "retention", "expected-offset", "migrate-from-kafka"):
+             "retention", "keys", "expected-offset", "job-service", "migrate-from-kafka"):
     with make_run() as directory:
         check_page(f"docs/guides/{name}.md", directory)
 check_page("docs/operations/disaster-recovery.md", checkout())

@@ -1,0 +1,47 @@
+#!/usr/bin/env python3
+# A mirror takes key.index from its source or its link. It stops if the source has a key in another
+# partition or gains partitions, and continues without the index.
+from health import await_problem
+from sites import *
+
+VALUE = b"v" * 5000 + b"\n"
+
+
+def produce(name, partition, codec):
+    run("kcat", "-b", a.address, "-P", "-t", name, "-p", str(partition), "-k", "anna", "-z", codec,
+        stdin=VALUE, cwd="/")
+
+
+with Site("a") as a, Site("b", 3) as b:
+    a.create("indexed", 2, "key.index=true", "message.timestamp.type=LogAppendTime")
+    a.create("late", 2)
+    for codec in "none", "zstd":
+        produce("indexed", 1, codec)
+    link = b.link(a, "topics=indexed,late", name="plain")
+    link.wait_copied(a, "indexed", "late")
+    assert_eq(VALUE * 2, b.any.read("topics/indexed/keys/anna/all"))
+    a.any.append("topics/late/config", b"key.index=true\n")
+    produce("late", 1, "zstd")
+    wait_until(lambda: os.path.exists(b.any.path("topics/late/keys/anna/value")))
+
+    names = "none", "zstd", "grown"
+    for name in names:
+        a.create(name, 2)
+        produce(name, 1, "zstd")
+    link = b.link(a, "topics=" + ",".join(names), "topic.key.index=true")
+    link.wait_copied(a, *names)
+    for codec in "none", "zstd":
+        produce(codec, 0, codec)
+        assert "offset 0" in link.wait_state(codec, "conflict", "mirroring")[0]["reason"]
+        assert_eq([0, 1], b.ends(codec))
+        await_problem("mirror-stopped", f"topics/{codec}", "conflict", b.any.mnt)
+        link.fails("EBUSY", "conflict", f"promote {codec}")
+    a.any.append("topics/grown/config", b"num.partitions=3\n")
+    produce("grown", 2, "none")
+    await_problem("mirror-stopped", "links/l", "more partitions", b.any.mnt)
+    link.fails("EEXIST", "new partitions", "promote grown")
+    for name in names:
+        b.any.append(f"topics/{name}/config", b"key.index=false\n")
+    link.wait_copied(a, *names)
+    for name in names:
+        assert_errno("ENOTSUP", b.any.read, f"topics/{name}/keys/anna/all")
