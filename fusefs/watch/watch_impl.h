@@ -52,6 +52,7 @@ struct watch {
 	struct part_key_watch records;
 	struct watches *all;
 	bool has_news;
+	bool is_unmatched; /* any thread's next lookup in this directory uses its last lookup */
 };
 
 struct watched_partition {

@@ -208,6 +208,7 @@ void watch_on_lookup(fuse_req_t req, uint64_t nodeid, const struct where *w)
 	if (!watch)
 		return;
 	watch->entry->lookup_cnt++;
+	watch->is_unmatched = w->key && !w->key->is_entered && (!tid || fs->kernel_checks);
 	/* The next request proves nothing if it may come through an open descriptor, from another
 	 * hidden process, or after a chdir() that the kernel has checked itself. */
 	if (!w->node && !watch->entry->open_cnt && tid && !fs->kernel_checks)
@@ -253,7 +254,10 @@ void watch_on_request(struct fs *fs, const void *message)
 	if (!w || (in->opcode == FUSE_GETATTR && fs->kernel_checks))
 		return;
 	/* There are too many keys to follow each one whose lookup cannot be matched to a thread. */
-	follows_lookup |= w->key && !w->key->is_entered && in->opcode == FUSE_LOOKUP;
+	if (w->is_unmatched && in->opcode == FUSE_LOOKUP) {
+		w->is_unmatched = false;
+		follows_lookup = true;
+	}
 	if (w->entry->target.partition == WATCH_DIRECTORY)
 		on_directory_request(all, w, in->opcode, follows_lookup);
 	else
