@@ -189,7 +189,7 @@ static bool is_enough(const struct compressed *c, bool has_keys, const struct be
 	struct be_why why;
 
 	newest.timestamp_ms = c->max_ts_ms;
-	return !t->schema && !topic_checks_homes(t) && c->bytes.len <= t->max_message_bytes &&
+	return !t->schema && c->bytes.len <= t->max_message_bytes &&
 	       c->max_ts_ms - c->min_ts_ms <= SUMMARY_SPAN_MS &&
 	       !batch_check_content(t, &oldest, true, now_ms, &why) &&
 	       !batch_check_content(t, &newest, true, now_ms, &why);
@@ -222,6 +222,7 @@ int intake_take(struct intake *in, const struct request *r, const struct be_part
 	in->original = in->summary.bytes;
 	in->is_summarized = r->connection && r->connection->stream->is_trusted &&
 			    part_keeps_compressed(p, in->head.attributes) &&
+			    !topic_checks_homes(p->topic) &&
 			    is_enough(&in->summary, has_keys, p->topic, r->host->now_ms);
 	if (in->is_summarized)
 		return ERROR_NONE;

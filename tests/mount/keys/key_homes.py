@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # No interface stores a key of an indexed topic in the wrong partition, and no setting moves a key.
 from clients import *
-from confluent_kafka import KafkaError, KafkaException, Producer
+from confluent_kafka import KafkaError, Producer
 from confluent_kafka.admin import (AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource,
                                    NewPartitions, NewTopic)
 from sites import *
@@ -31,7 +31,8 @@ def check_settings():
             [ConfigResource("topic", name, incremental_configs=[entry])]))
 
     admin = AdminClient({"bootstrap.servers": site.address})
-    assert_eq(None, kafka_error(admin.create_topics([NewTopic("t", 2, config={"key.index": "true"})])))
+    new = NewTopic("t", 2, config={"key.index": "true"})
+    assert_eq(None, kafka_error(admin.create_topics([new])))
     site.converge()
     rejects("topics/t/config", b"num.partitions=3\n", "keys would move")
     assert "keys would move" in kafka_error(admin.create_partitions([NewPartitions("t", 3)]))
@@ -79,7 +80,8 @@ def check_files():
 
 def send(producer, name, **where):
     errors = []
-    producer.produce(name, b"v" * 70000, b"anna", on_delivery=lambda e, _: errors.append(e), **where)
+    producer.produce(name, b"v" * 70000, b"anna", on_delivery=lambda e, _: errors.append(e),
+                     **where)
     assert_eq(0, producer.flush(30))
     return errors[0] and errors[0].code()
 
@@ -104,8 +106,7 @@ def check_kafka(codec):
     producer.commit_transaction(30)
     producer.begin_transaction()
     assert_eq(KafkaError.INVALID_RECORD, send(producer, "t", partition=0))
-    with contextlib.suppress(KafkaException):
-        producer.commit_transaction(30)
+    producer.abort_transaction(30)
     return 2
 
 

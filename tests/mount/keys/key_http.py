@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# HTTP reads, follows and appends to a key, on the leader, a follower and a broker without a replica,
-# with the permissions of the topic.
+# HTTP reads, follows and appends to a key, on the leader, a follower and a broker without a
+# replica, with the permissions of the topic.
 import base64
 import urllib.parse
 
@@ -38,7 +38,8 @@ def events(path, last_id=""):
 
     with contextlib.closing(web.another()) as client:
         client.http.request("GET", API + path, headers={
-            "Accept": "text/event-stream", "Authorization": "Bearer root", "Last-Event-ID": last_id})
+            "Accept": "text/event-stream", "Authorization": "Bearer root",
+            "Last-Event-ID": last_id})
         with client.http.getresponse() as response:
             assert_eq(200, response.status)
             yield take
