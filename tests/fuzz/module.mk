@@ -12,6 +12,7 @@ fuzz_SRC := daemon/config/config.c daemon/cluster/wire.c fusefs/view.c gateway/h
 	fusefs/write/schema_text.c net/frame.c daemon/producers/producer.c \
 	daemon/producers/producer_start.c fusefs/groups/stream_name.c \
 	daemon/coordinator/hold_message.c daemon/access/user_text.c \
+	replication/part_key_log.c replication/part_payload.c \
 	daemon/cluster/wire_compressed.c daemon/host/health_list.c \
 	daemon/transactions/transactions_sequence.c daemon/transactions/transactions_stage_record.c
 fuzz_USES := mirror/source bucket/core gateway/kafka metadata schema groups \

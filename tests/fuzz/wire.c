@@ -3,6 +3,7 @@
  * a required field is missing.
  */
 #include "daemon/cluster/wire.h"
+#include "replication/part_key_log.h"
 #include "tests/lib/fuzz.h"
 
 #include <errno.h>
@@ -117,6 +118,22 @@ static void check_cut(const uint8_t *data, size_t len)
 	free(part);
 }
 
+/* Decodes the data of a response as the records of a key. */
+static void check_key_records(const struct wire_message *m)
+{
+	const struct buf response = { .data = (uint8_t *)(uintptr_t)m->data, .len = m->len };
+	struct key_record found;
+	int64_t offset = 0;
+	int r;
+
+	while (!(r = key_record_find(&response, offset, &found))) {
+		CHECK(found.rec.offset >= offset);
+		CHECK(found.rec.headers + found.rec.headers_len <= response.data + response.len);
+		offset = found.rec.offset + 1;
+	}
+	CHECK(r == -ENODATA || r == -EBADMSG);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 {
 	static struct wire_message m, again;
@@ -130,6 +147,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 	if (!r) {
 		size_t required_len;
 
+		if (m.kind == WIRE_SEEN)
+			check_key_records(&m);
 		put(&m, &a);
 		CHECK(!buf_err(&a) && a.len + m.len <= len);
 		required_len = a.len;

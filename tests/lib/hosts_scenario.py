@@ -11,12 +11,13 @@ import dataclasses
 
 import hosts_faults
 from hosts_consumers import Commits, Deliveries, Pipes
+from hosts_keys import KeyWrites
 from hosts_retention import Compaction, DeleteRecords, Tiering, Trash
 from hosts_workload import *
 from hosts_writers import Appends, ConditionalAppends, JavaAppends, Transactions
 
 ALL_WORKLOADS = (Appends, JavaAppends, ConditionalAppends, Transactions, Commits, Deliveries, Pipes,
-                 Compaction, Tiering, Trash, DeleteRecords)
+                 Compaction, Tiering, Trash, DeleteRecords, KeyWrites)
 ROLES = ("controller", "other")
 
 

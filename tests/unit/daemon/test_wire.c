@@ -514,6 +514,33 @@ static void test_a_question_about_a_partition(void **state)
 	assert_refuses_u8(FIELDS_AT, LOOK_WHAT_CNT);
 }
 
+static void test_requests_by_key(void **state)
+{
+	static const char key[PART_KEY_LEN_MAX + 1] = "key";
+	const struct append_head h = { .cnt = 1,
+				       .term = -1,
+				       .origin = APPEND_CONDITIONAL,
+				       .expected_off = 7,
+				       .is_by_key = true,
+				       .retry_off = 9 };
+	struct look l = { .what = LOOK_KEY_RECORDS, .key = { key, PART_KEY_LEN_MAX } };
+
+	wire_put_look(&b, &part, &l);
+	get_whole();
+	assert_int_equal(got.look.key.len, PART_KEY_LEN_MAX);
+	assert_memory_equal(got.look.key.data, key, PART_KEY_LEN_MAX);
+	buf_reset(&b);
+	l.key.len++;
+	wire_put_look(&b, &part, &l);
+	assert_int_equal(wire_get(b.data, b.len, &got), -EBADMSG);
+	buf_reset(&b);
+	wire_put_append(&b, &part, &h);
+	assert_int_equal(wire_get(b.data, b.len, &got), 0);
+	assert_true(got.append.is_by_key && got.append.origin == APPEND_CONDITIONAL);
+	assert_int_equal(got.append.expected_off, 7);
+	assert_int_equal(got.append.retry_off, 9);
+}
+
 static void test_what_was_seen_there(void **state)
 {
 	struct look_answer a = {
@@ -655,6 +682,7 @@ int main(void)
 		TEST(test_what_came_of_it),
 		TEST(test_a_claim),
 		TEST(test_a_question_about_a_partition),
+		TEST(test_requests_by_key),
 		TEST(test_what_was_seen_there),
 		TEST(test_a_trim),
 		TEST(test_a_request_about_a_group),
