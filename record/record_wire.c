@@ -242,6 +242,23 @@ int wire_get_record(struct cursor *c, const struct wire_batch *b, struct buf *he
 	return r;
 }
 
+const uint8_t *wire_get_key(struct cursor *c, uint32_t *ret_len)
+{
+	struct cursor in = { .data = get_bytes(c, ret_len), .pos = 1 };
+	const uint8_t *key;
+
+	if (!in.data || !*ret_len) {
+		c->err = -EBADMSG;
+		return NULL;
+	}
+	in.len = *ret_len;
+	get_varint(&in);
+	get_varint(&in);
+	key = get_bytes(&in, ret_len);
+	c->err = in.err;
+	return key;
+}
+
 int wire_get_records(const struct wire_batch *b, struct buf *headers, struct record *recs)
 {
 	size_t headers_pos = 0;

@@ -5,6 +5,7 @@
 #include "replication/part_tier_log.h"
 
 #include "base/log.h"
+#include "store/log/key_index.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -158,6 +159,7 @@ static int attach_log(struct be_partition *p, struct plog *log, int err, struct 
 	if (log && (!err || err == -EIO)) {
 		/* The settings may have changed while a helper thread opened the log. */
 		log->config = *p->topic->log_config;
+		plog_keys_wake(log);
 		log->owner = p;
 		log->leader_epoch = all->leader_epoch;
 		p->log = log;
@@ -512,8 +514,10 @@ void part_on_opened(struct parts *all, const struct store_event *ev)
 
 void part_on_config(struct be_partition *p)
 {
-	if (p->log)
+	if (p->log) {
 		p->log->config = *p->topic->log_config;
+		plog_keys_wake(p->log);
+	}
 	part_flush_on_config(p);
 }
 

@@ -75,8 +75,10 @@ static void part_delete(struct store *s, struct part *part)
 	sequences_job_cancel(s, part);
 	clean_deleted(s, part);
 	backlog_drop(s, part);
-	if (part->plog)
+	if (part->plog) {
 		list_remove(&part->plog->debt_link);
+		plog_keys_detach(part->plog);
+	}
 	store_debts_give_back(s, part);
 	list_put(&s->gone, &part->all);
 	asks_step(s);

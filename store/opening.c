@@ -315,6 +315,7 @@ static int opening_take(struct store *s, struct opening *o)
 	}
 	p->cache = s->cache;
 	p->cache_owned = false;
+	plog_keys_attach(p, &s->indexing.pool);
 	p->disk = s->disk;
 	p->debts = s->debt_mem ? &s->debts : NULL;
 	store_debts_give_back(s, part);

@@ -464,16 +464,20 @@ static int prepare_compacted(struct plog *p, int64_t cleaned_ms)
 }
 
 /* Advances the log past batches that have just been written to the active segment. */
-static void advance_log(struct plog *p, int64_t now_ms, const struct buf *descs)
+static void advance_log(struct plog *p, int64_t now_ms, const struct buf *descs,
+			const uint8_t *values)
 {
 	struct segment *seg = plog_active(p);
 	struct batch_head h = { 0 };
 
+	seg->write_seq++;
 	for (size_t at = 0; at < descs->len; at += h.total_len) {
 		int r = format_get_batch(descs->data + at, descs->len - at, seg->meta_len, &h);
 
 		ASSERT(!r);
 		segment_add_batch(seg, &h);
+		segment_keys_append(seg, &h, descs->data + at, values);
+		values += h.data_len;
 		p->next_offset = h.base_offset + h.cnt;
 		p->end_pos = h.plain_pos + h.plain_len;
 		p->max_ts_ms = MAX(p->max_ts_ms, h.max_ts_ms);
@@ -482,7 +486,6 @@ static void advance_log(struct plog *p, int64_t now_ms, const struct buf *descs)
 	p->last_epoch_end = p->next_offset;
 	p->mtime_ms = now_ms;
 	p->dirty = true;
-	seg->write_seq++;
 }
 
 /* Writes the batch metadata first, then the values. */
@@ -502,7 +505,7 @@ static int write_run(struct plog *p, int64_t now_ms, const uint8_t *values, size
 				seg->data_len, defers);
 	if (r)
 		return plog_undone(p, r);
-	advance_log(p, now_ms, descs);
+	advance_log(p, now_ms, descs, values);
 	return 0;
 }
 

@@ -220,7 +220,7 @@ int plog_truncate(struct plog *p, const struct plog_point *at, bool syncs)
 	}
 	if (r < 0)
 		return r;
-	r = 0;
+	r = last ? segment_keys_cut(last, at->meta_len, syncs) : 0;
 	for (uint32_t i = keep ? keep - 1 : 0; !r && i < p->seg_cnt; i++)
 		r = segment_unlink_index(p->segs[i]);
 	while (!r && p->seg_cnt > keep)

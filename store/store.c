@@ -30,7 +30,8 @@ void store_part_free(struct store *s, struct part *part)
 	LIST_FOREACH(pos, &s->notes) {
 		struct store_note *n = LIST_ENTRY(pos, struct store_note, link);
 
-		if (n->kind == STORE_START_RAISED && n->plog == part->plog)
+		if ((n->kind == STORE_START_RAISED || n->kind == STORE_KEYS_READY) &&
+		    n->plog == part->plog)
 			n->plog = NULL;
 	}
 	if (part->sync_seg)
@@ -82,6 +83,7 @@ static struct store *store_new(struct disk *d, const struct store_config *config
 	list_init(&s->opening);
 	list_init(&s->notes);
 	list_init(&s->free_notes);
+	key_pool_init(&s->indexing.pool);
 	buf_init(&s->ckpt_buf);
 	buf_init(&s->unswept);
 	buf_init(&s->removed);
@@ -145,6 +147,7 @@ void store_free(struct store *s)
 	buf_fini(&s->deletion.names);
 	buf_fini(&s->unswept);
 	buf_fini(&s->removed);
+	key_pool_fini(&s->indexing.pool);
 	batch_cache_free(s->cache);
 	free(s->zeros);
 	free(s->scratch);
@@ -387,6 +390,7 @@ static int part_write(struct part *part)
 	struct plog *p = part->plog;
 	int err = plog_describe(p);
 
+	plog_keys_flush(p);
 	if (!err && plog_flush_indexes(p))
 		LOG_AT(LOG_WARN, p->dir, 0, "an index could not be written");
 	return err;

@@ -346,6 +346,14 @@ struct store {
 	} retention;
 
 	struct {
+		struct key_pool pool;
+		struct disk_req req; /* loads uncached bytes */
+		bool is_reading;
+		unsigned miss_cnt;
+		int64_t retry_ms; /* mono */
+	} indexing;
+
+	struct {
 		struct list *idle_next, *search_next; /* in store.parts, or NULL */
 		struct list written; /* the parts whose files need a sync to close, oldest first */
 		unsigned early_cnt;  /* how many of them sync_early() still takes */
@@ -408,6 +416,10 @@ bool saving_on_disk(struct store *s, struct disk_req *req);
 /* erase.c */
 /* If it returns true, call journal_kick() next. */
 bool erasure_tick(struct store *s);
+
+/* indexing.c */
+void indexing_tick(struct store *s);
+int64_t indexing_deadline(const struct store *s);
 
 /* stall.c */
 void stall_tick(struct store *s);

@@ -197,6 +197,8 @@ void store_on_disk(struct store *s, struct disk_req *req)
 		allocation_on_disk(s);
 	} else if (req == &s->retention.req) {
 		s->retention.is_reading = false;
+	} else if (req == &s->indexing.req) {
+		s->indexing.is_reading = false;
 	} else if (req == &s->cuts.req) {
 		s->cuts.synced = s->cuts.submitted;
 		if (req->res < 0)
@@ -426,6 +428,7 @@ void store_tick(struct store *s, int64_t now_ms, int64_t mono_ms)
 	write_out(s);
 	clean_tick(s);
 	scrub_tick(s);
+	indexing_tick(s);
 	stall_tick(s);
 	sequences_job_tick(s);
 	asks_step(s);
@@ -443,6 +446,7 @@ int64_t store_deadline(const struct store *s)
 	int64_t due = MIN(MIN(retention_deadline(s), s->idle_due_ms), clean_deadline(s));
 
 	due = MIN(due, MIN(scrub_deadline(s), stall_deadline(s)));
+	due = MIN(due, indexing_deadline(s));
 	if (!s->ticked || s->ring == RING_WANTED)
 		return s->mono_ms;
 	if (!list_is_empty(&s->owing)) {

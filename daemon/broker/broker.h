@@ -58,6 +58,7 @@ struct broker {
 	struct values values;
 	struct broker_health *health;
 	struct follower *follower; /* NULL unless this is a bucket mount */
+	uint64_t key_index_bytes;  /* charged to the memory budget */
 	/* Where the opening of logs in the background has got to. */
 	uint64_t open_serial; /* the topic's */
 	int64_t open_due_us;  /* mono: when the next of them are opened */

@@ -19,6 +19,7 @@
 #include "base/metrics.h"
 #include "fusefs/watch/watch.h"
 #include "replication/part_cursor.h"
+#include "store/log/key_index.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -60,6 +61,18 @@ static void put_refusals(struct broker *b, struct buf *out)
 			buf_printf(out, "topicfs_refusals_total{errno=\"%s\"} %llu\n",
 				   log_errno_name(err), (unsigned long long)cnt);
 	}
+}
+
+static void put_key_indexes(const struct key_pool *pool, struct buf *out)
+{
+	metrics_number(out, "topicfs_key_index_building", "gauge", "",
+		       "Partitions whose key index is incomplete.", pool->building_cnt);
+	metrics_number(out, "topicfs_key_index_memory_bytes", "gauge", "bytes",
+		       "Memory that the key indexes use.", key_pool_memory(pool));
+	metrics_number(out, "topicfs_key_index_discards", "counter", "",
+		       "Corrupt or outdated key indexes of segments.", pool->discard_cnt);
+	metrics_number(out, "topicfs_key_index_failures", "counter", "",
+		       "Failed attempts to update a key index.", pool->failure_cnt);
 }
 
 static void put_store(struct broker *b, struct buf *out)
@@ -108,6 +121,7 @@ static void put_store(struct broker *b, struct buf *out)
 		       "Bytes freed by compression.", st.bytes_packed);
 	metrics_number(out, "topicfs_scrubbed_bytes", "counter", "bytes",
 		       "Bytes of closed segments checked for corruption.", st.bytes_scrubbed);
+	put_key_indexes(store_key_pool(b->host.store), out);
 	metrics_number(out, "topicfs_recovery_put_back_bytes", "gauge", "bytes",
 		       "Bytes replayed from the journal at the last startup.", st.put_back_bytes);
 	metrics_number(out, "topicfs_recovery_cut_bytes", "gauge", "bytes",

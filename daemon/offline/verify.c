@@ -8,7 +8,9 @@
 #include "daemon/offline/verify.h"
 
 #include "daemon/config/commands.h"
+#include "store/log/key_file.h"
 #include "store/log/marker.h"
+#include "store/log/segment.h"
 #include "store/texts.h"
 
 #include <errno.h>
@@ -130,7 +132,8 @@ static int on_dir_name(void *ctx, const char *name)
 	const char *dot = strrchr(name, '.');
 	int64_t base;
 
-	if (is_one_of(name, KNOWN, ARRAY_CNT(KNOWN)) || marker_is_name(name))
+	if (is_one_of(name, KNOWN, ARRAY_CNT(KNOWN)) || marker_is_name(name) ||
+	    key_file_is_name(name))
 		return 0;
 	if (offline_get_base(name, &base) && (is_one_of(name + 20, SUFFIXES, ARRAY_CNT(SUFFIXES)) ||
 					      (dot && !strcmp(dot, ".checkpoint"))))
@@ -175,6 +178,21 @@ static int on_odd_name(void *ctx, const char *name)
 	if (disk_is_no_file(r))
 		verify_fault(n->v, path, 0, "is not a regular file");
 	return 0;
+}
+
+/* These files are never synced, so a power loss may leave them incomplete. That is no fault. */
+static void check_key_indexes(struct verify *v, const struct offline_dir *d)
+{
+	for (uint32_t i = 0; d->plog->keys.has_files && i < d->plog->seg_cnt; i++) {
+		struct segment *seg = d->plog->segs[i];
+
+		if (!segment_load(seg) && segment_keys_verify(seg) == -EBADMSG)
+			verify_note(
+				v, d->name,
+				"the key index of segment %lld is corrupt; the broker rebuilds it",
+				(long long)seg->base_offset);
+		segment_close(seg, false);
+	}
 }
 
 static bool is_partition_metadata(const struct buf *b, uint8_t ret_id[16])
@@ -258,6 +276,8 @@ static int check_dir(struct verify *v, struct offline_dir *d)
 		r = check_partition_metadata(v, d);
 	if (!r)
 		r = verify_partition(v, d);
+	if (!r && d->plog)
+		check_key_indexes(v, d);
 	/* What the walk has named need not be named twice. */
 	if (!r && d->err && v->faults == before)
 		verify_fault(v, d->name, 0, "%s",

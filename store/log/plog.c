@@ -51,6 +51,7 @@ void plog_fini(struct plog *p)
 {
 	if (!p)
 		return;
+	plog_keys_detach(p);
 	for (uint32_t i = 0; i < p->seg_cnt; i++) {
 		PRE(p->segs[i]->refs == 1);
 		segment_unref(p->segs[i]);
@@ -340,6 +341,7 @@ int plog_new_segment(struct plog *p, uint32_t generation, int64_t created_ms)
 	p->tail_missing = false;
 	r = plog_put_segment(p, seg);
 	POST(!r);
+	plog_keys_wake(p);
 	return 0;
 }
 
@@ -574,6 +576,7 @@ static int append_batch(struct plog *p, int64_t now_ms, struct batch_head *h,
 	};
 	segment_add_batch(seg, h);
 	advance(p, now_ms, h->cnt, h->plain_len, h->max_ts_ms);
+	segment_keys_append(seg, h, desc->data, iov->iov_base);
 	return 0;
 }
 

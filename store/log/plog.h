@@ -72,7 +72,8 @@ struct plog_config {
 	/* Other brokers can repair the log, so an unknown header version is treated as corruption.
 	 */
 	bool is_in_cluster;
-	bool key_index; /* key.index */
+	bool key_index;		/* key.index */
+	uint32_t partition_cnt; /* of the topic, for plog.has_misplaced_key; 0: unknown */
 };
 
 /* A place in the log between two appends: everything before it is meant. Of a log without segments
@@ -100,6 +101,18 @@ struct plog_producer {
 };
 /* The high byte of plog_producer.attr is the batch's codec hint. Lines have no hint. */
 #define PLOG_CODEC(codec) ((uint16_t)((codec) << 8))
+
+/* A log's part of key_index.h. */
+struct plog_keys {
+	struct key_pool *pool; /* borrowed; NULL: the log has no index */
+	struct list link;      /* in the pool's `queue` or `failed` */
+	int64_t removed_end;   /* the files of the segments before it have been removed */
+	int logged_err;
+	bool has_files; /* the directory may have index files */
+	bool is_used;	/* there may be an index, in memory or in files */
+	bool is_building;
+	bool is_awaited; /* a lookup has failed with -EBUSY */
+};
 
 struct plog {
 	struct disk *disk;	  /* borrowed */
@@ -179,6 +192,9 @@ struct plog {
 	 * has sent the first ones from the file, and an earlier process may have sent the second.
 	 */
 	int64_t sent_end, visible_end;
+	struct plog_keys keys;
+	/* The index has seen a key that belongs in another partition. STORE_KEYS_READY follows. */
+	bool has_misplaced_key;
 };
 
 /* NULL: no memory. Takes little until it is used. */

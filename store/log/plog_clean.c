@@ -25,6 +25,8 @@ static uint32_t idx_of(const struct plog *p, const struct segment *seg)
 
 void plog_retire(struct plog *p, struct segment *seg, uint64_t end_pos)
 {
+	segment_keys_forget(seg);
+	plog_keys_wake(p);
 	seg->leaving = true;
 	seg->gone_end_pos = end_pos;
 	if (seg->refs > 1)
@@ -37,6 +39,8 @@ void plog_replace_segment(struct plog *p, struct segment *old, struct segment *s
 	uint32_t idx = idx_of(p, old);
 
 	PRE(idx + 1 < p->seg_cnt && seg->generation > old->generation);
+	/* Files that remain have the old seed, so they are discarded when they are loaded. */
+	(void)!segment_keys_unlink(old);
 	p->segs[idx] = seg;
 	seg->is_marked = old->is_marked;
 	p->rewrite_cnt++;

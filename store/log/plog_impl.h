@@ -50,7 +50,6 @@ struct stored_window {
 
 struct batch_cache {
 	struct stored_window stored;
-	struct batch keyed;
 	struct codecs *codecs;
 	struct buf meta; /* the scanner's */
 	struct last_found last;

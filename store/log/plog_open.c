@@ -10,6 +10,8 @@
  * is owed, written over what stands there; .meta. Each step leaves a state from which the next
  * start comes to the same end.
  */
+#include "base/array.h"
+#include "store/log/key_file.h"
 #include "store/log/marker.h"
 #include "store/log/plog_impl.h"
 
@@ -26,7 +28,7 @@ struct names {
 	struct name *v;
 	uint32_t cnt, cap;
 	bool was_cleaned; /* a stop left something of cleaning */
-	bool has_markers;
+	bool has_markers, has_keys;
 };
 
 /* A file system stamps its files with the kernel's last tick, up to 10 ms ago; and the write comes
@@ -67,6 +69,7 @@ static int on_name(void *ctx, const char *name)
 	uint32_t generation;
 
 	n->was_cleaned |= plog_is_cleaning_name(name, &base, &generation);
+	n->has_keys |= key_file_is_name(name);
 	n->has_markers |= marker_is_name(name);
 	base = 0;
 	for (unsigned i = 0; i < 20; i++) {
@@ -79,15 +82,8 @@ static int on_name(void *ctx, const char *name)
 	for (unsigned i = 0; i < ARRAY_CNT(kinds); i++) {
 		if (strcmp(name + 20, kinds[i].suffix))
 			continue;
-		if (n->cnt == n->cap) {
-			uint32_t cap = n->cap ? n->cap * 2 : 8;
-			struct name *v = realloc(n->v, cap * sizeof(*v));
-
-			if (!v)
-				return -ENOMEM;
-			n->v = v;
-			n->cap = cap;
-		}
+		if (ARRAY_RESERVE(n->v, n->cnt, n->cap, 8))
+			return -ENOMEM;
 		n->v[n->cnt++] = (struct name){ .base = base, .files = 1U << kinds[i].file };
 	}
 	return 0;
@@ -133,6 +129,7 @@ static int read_names(struct plog *p, struct names *n)
 		if (!r)
 			r = disk_list(p->disk, p->dir, on_name, n);
 	}
+	p->keys.has_files = n->has_keys;
 	names_merge(n);
 	for (uint32_t i = 0; !r && i < n->cnt; i++)
 		r = segment_settle_packed(p, n->v[i].base, &n->v[i].files);
@@ -487,11 +484,11 @@ static int recover_segment(struct recovery *r, const struct names *n, uint32_t i
 			return rc;
 	}
 	is_torn = r->meta_size != r->meta_end || r->data_size != r->data_end;
-	if (files_of(n, seg->base_offset) & HAS_INDEXES) {
+	rc = segment_keys_cut(seg, r->meta_end, true);
+	if (!rc && files_of(n, seg->base_offset) & HAS_INDEXES)
 		rc = segment_unlink_index(seg);
-		if (rc)
-			return rc;
-	}
+	if (rc)
+		return rc;
 	if (is_torn) {
 		rc = is_short ? 0 : cut_segments(r, idx + 1);
 		if (!rc)

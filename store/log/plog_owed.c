@@ -64,5 +64,6 @@ int plog_describe(struct plog *p)
 	/* Of thousands that were written once each would keep one. */
 	hash_run_free(p->debt_hash);
 	p->debt_hash = NULL;
+	segment_keys_append(seg, &h, mem, NULL);
 	return 0;
 }

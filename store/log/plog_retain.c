@@ -300,6 +300,8 @@ unsigned plog_relieve(struct plog *p)
 		struct segment *seg = p->segs[i];
 		int open = (seg->meta_fd >= 0) + (seg->data_fd >= 0);
 
+		cnt += (unsigned)((seg->key_fd[0] >= 0) + (seg->key_fd[1] >= 0));
+		segment_keys_close(seg);
 		if (!open || seg->refs - seg->readers > 1 || segment_is_in_hand(seg) ||
 		    (p->undo_owed && seg == plog_active(p)))
 			continue;

@@ -19,6 +19,7 @@
 #define TOPICFS_STORE_SEGMENT_H
 
 #include "store/log/index.h"
+#include "store/log/key_index.h"
 #include "store/log/plog.h"
 
 /* Directory, slash, 20 digits, suffix. */
@@ -91,6 +92,11 @@ struct segment {
 	/* In the last granule: checked up to this description and this position (relative to
 	 * base_pos); counts where it lies behind the granule's begin. */
 	uint64_t tail_meta, tail_plain;
+
+	struct key_index *keys;	 /* owned; NULL: not loaded */
+	int key_fd[2];		 /* of its files; -1: not open */
+	int key_err;		 /* why the background work could not complete it */
+	uint8_t key_discard_cnt; /* since the last lookup that ended */
 
 	struct list gone_link; /* in plog->gone */
 	uint64_t gone_end_pos; /* where it is gone: behind its last byte */

@@ -171,7 +171,7 @@ static void do_append_records(struct model *m)
 		};
 		for (uint32_t k = 0; k < 16; k++)
 			keys[i][k] = (uint8_t)rnd(m);
-		if (m->config.compact && recs[i].key_len != RECORD_NULL) {
+		if ((m->config.compact || m->has_keys) && recs[i].key_len != RECORD_NULL) {
 			recs[i].key_len = below(m, 4);
 			memset(keys[i], (int)below(m, 3), sizeof(keys[i]));
 		}
@@ -545,6 +545,7 @@ static void open_log(struct model *m, bool clean, struct plog_open_report *ret)
 		      ret);
 	CHECK_EQ(m, r, 0);
 	CHECK(m, !ret->damaged);
+	plog_keys_attach(&m->log, &m->keys);
 	debt_table_init(&m->debts, m->debt_mem);
 	begin_ring(m, &m->floor);
 	r = disk_open(m->disk, "ring", DISK_CREATE, &m->ring_fd);
@@ -650,6 +651,10 @@ static void step(struct model *m)
 		do_journal(m);
 	if (!below(m, 4))
 		do_fsyncs(m);
+	if (m->has_keys && below(m, 2) && m->cnt + 64 < RECORDS_MAX)
+		do_append_records(m);
+	if (m->has_keys)
+		do_keys(m);
 	switch (below(m, m->stopping ? 20 : 32)) {
 	case 0 ... 7:
 		if (m->cnt + 64 < RECORDS_MAX)
@@ -721,6 +726,7 @@ static void run(struct model *m, uint64_t seed)
 	};
 	m->floor = (struct plog_point){ .segment_base = -1, .max_ts_ms = -1 };
 	begin_ring(m, &m->floor);
+	init_keys(m);
 	simdisk_set_cold(m->sd, below(m, 2) ? 0 : 3);
 	/* The store makes the directory and the slots stable before anything is appended. */
 	open_log(m, true, &report);
@@ -735,6 +741,7 @@ static void run(struct model *m, uint64_t seed)
 	do_kill(m);
 	plog_fini(&m->log);
 	begin_ring(m, &m->floor);
+	key_pool_fini(&m->keys);
 	simdisk_free(m->sd);
 	forget_from(m, 0);
 }

@@ -69,6 +69,8 @@ struct model {
 	bool stopping;		 /* the disk is about to be gone */
 	struct cleaner *cleaner; /* a pass is under way */
 	enum cleaner_need need;	 /* before its next step */
+	struct key_pool keys;
+	bool has_keys; /* this seed uses the key index */
 };
 
 uint32_t below(struct model *m, uint64_t n);
@@ -114,6 +116,11 @@ void take_fates(struct model *m);
 void expect_hole(struct model *m, uint64_t pos, uint64_t next);
 /* That got is the first record from offset on that is there. */
 void expect_next(struct model *m, int64_t offset, int64_t got);
+
+/* model_keys.c */
+void init_keys(struct model *m);
+/* Runs some background work, may damage an index, and compares lookups with a scan. */
+void do_keys(struct model *m);
 
 /* model_journal.c: an fsync goes into the journal, or one that is under way ends. */
 void do_journal(struct model *m);

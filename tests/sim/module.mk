@@ -75,7 +75,7 @@ other_SRC += $(simmirrors_SRC)
 simsweep_SRC := tests/sim/lib/simsweep.c
 # The environment of a group, the rest of the log model, and the controller of the replica model.
 simgroup_SRC := $(addprefix tests/sim/lib/, simgroup.c simgroup_client.c)
-model_SRC := $(addprefix tests/sim/, model_clean.c model_journal.c)
+model_SRC := $(addprefix tests/sim/, model_clean.c model_journal.c model_keys.c)
 replica_SRC := tests/sim/model_controller.c
 mixed_SRC := $(addprefix tests/sim/mixed/, ledger.c readers.c replicas.c tenants.c trash.c \
 	writers.c)

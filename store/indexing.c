@@ -1,0 +1,56 @@
+/* Runs the background work of the key indexes (store/log/key_index.h), one slice per tick. */
+#include "store/store_impl.h"
+
+#define RETRY_MS 1000
+/* After this many page cache misses without progress, a slice waits for the disk. */
+#define MISSES_MAX 16U
+#define READ_AHEAD_LEN ((size_t)256 * KIB)
+
+struct key_pool *store_key_pool(struct store *s)
+{
+	return &s->indexing.pool;
+}
+
+static void read_cold(struct store *s)
+{
+	const struct disk *d = s->disk;
+
+	s->indexing.req = (struct disk_req){ .op = DISK_OP_READ,
+					     .fd = d->cold.fd,
+					     .pos = d->cold.pos,
+					     .len = MAX(d->cold.len, READ_AHEAD_LEN) };
+	s->indexing.is_reading = !store_submit(s, &s->indexing.req, s);
+}
+
+void indexing_tick(struct store *s)
+{
+	struct key_pool *pool = &s->indexing.pool;
+	const uint64_t work = pool->work;
+	const bool nowait = s->disk->nowait;
+	struct plog *ready;
+	int r;
+
+	/* Like replicas, the indexes may use half of the reserve. */
+	pool->is_disk_full = s->space_full && s->space.free_bytes < s->stats.reserve_bytes / 2;
+	if (s->mono_ms >= s->indexing.retry_ms) {
+		s->indexing.retry_ms = s->mono_ms + RETRY_MS;
+		key_pool_retry(pool);
+	}
+	if (s->indexing.is_reading || !key_pool_has_work(pool))
+		return;
+	s->disk->nowait = s->indexing.miss_cnt < MISSES_MAX;
+	r = key_pool_step(pool, &ready);
+	s->disk->nowait = nowait;
+	s->indexing.miss_cnt = r && pool->work == work ? s->indexing.miss_cnt + 1 : 0;
+	if (r)
+		read_cold(s);
+	if (ready)
+		store_tell(s, STORE_KEYS_READY, ready, 0, "%s", "");
+}
+
+int64_t indexing_deadline(const struct store *s)
+{
+	if (key_pool_has_work(&s->indexing.pool) && !s->indexing.is_reading && !s->failed)
+		return s->mono_ms;
+	return list_is_empty(&s->indexing.pool.failed) ? INT64_MAX : s->indexing.retry_ms;
+}
