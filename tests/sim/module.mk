@@ -6,7 +6,7 @@ cluster_TESTS := $(addprefix tests/sim/, cluster.c cluster_net.c cluster_fleet.c
 	exactly_once.c coordinators.c producer_shards.c steps.c links.c idle.c kafka/mutations.c \
 	transaction_shards.c tier/tiered.c queue/queue_workers.c access/audit.c clocks.c repair.c \
 	mixed/mixed.c)
-cluster_TESTS += tests/sim/conditional.c
+cluster_TESTS += tests/sim/conditional.c tests/sim/keys.c
 cluster_TESTS += tests/sim/founding.c tests/sim/groups/resumed_members.c
 cluster_TESTS += tests/sim/groups/lost_input.c
 sim_TESTS += $(cluster_TESTS)
@@ -15,7 +15,7 @@ simprograms_TESTS := $(addprefix tests/sim/, cluster.c known.c growth.c exactly_
 	coordinators.c producer_shards.c steps.c links.c idle.c kafka/mutations.c \
 	transaction_shards.c tier/tiered.c queue/queue_workers.c access/audit.c clocks.c repair.c \
 	mixed/mixed.c)
-simprograms_TESTS += tests/sim/conditional.c tests/sim/groups/lost_input.c
+simprograms_TESTS += tests/sim/conditional.c tests/sim/keys.c tests/sim/groups/lost_input.c
 simprograms_TESTS += tests/sim/founding.c tests/sim/groups/resumed_members.c
 
 # The simulated disk.
