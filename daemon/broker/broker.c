@@ -417,6 +417,9 @@ int broker_step(struct broker *b)
 				broker_note(b, ev.err, 0, "clock", ev.sentence);
 			break;
 		case STORE_KEYS_READY:
+			key_guard_on_index(b, ev.plog);
+			parts_on_drained(b->host.parts);
+			break;
 		case STORE_DRAINED:
 			parts_on_drained(b->host.parts);
 			break;
@@ -517,6 +520,7 @@ void broker_tick(struct broker *b)
 	if (b->host.ready && b->host.fs)
 		finalize_alone(b);
 	broker_health_tick(b);
+	key_guard_tick(b);
 	if (open_some(b))
 		timers_wake_at(timers, MAX(mono + 2, b->open_due_us / 1000));
 	if (b->host.cluster)

@@ -68,6 +68,7 @@ struct broker {
 	bool is_old_copy;	  /* its directory: see quorum_is_old_copy() */
 	bool leaves;		  /* the next broker is to take over the mount */
 	struct trash trash;
+	int64_t key_guard_ms; /* mono: when key_guard_tick() has work; 0: never */
 	unsigned logged_version;
 	bool has_finalized;	/* a single broker has tried to finalize its upgrade */
 	bool has_failed_reload; /* this process runs because the new binary did not start */
@@ -148,6 +149,11 @@ MUST_CHECK int broker_topic_create(void *ctx, const char *name, const struct be_
 void broker_topic_set_aside(struct broker *b, struct be_topic *t);
 
 int64_t broker_now_ms(void); /* CLOCK_REALTIME */
+
+/* key_guard.c */
+/* Handles STORE_KEYS_READY. Accepts NULL. */
+void key_guard_on_index(struct broker *b, const struct plog *log);
+void key_guard_tick(struct broker *b);
 
 /* broker_propose.c */
 /* Checks and appends a command to the metadata log: as metalog_propose(), at the round's time. */

@@ -110,6 +110,7 @@ static void test_a_command_needs_its_newest_setting_or_value(void **state)
 	assert_int_equal(topic_since("cleanup.policy="), 1);
 	assert_int_equal(topic_since("acks=1\npreallocate="), 8);
 	assert_int_equal(topic_since("compression.type=lz4"), 9);
+	assert_int_equal(topic_since("key.index=true"), 11);
 	assert_int_equal(group_since("commit=manual\ndlq=failed"), 1);
 	assert_int_equal(group_since("commit=manual\nmode=queue"), 8);
 	assert_int_equal(metadata_settings_since(&cmd), 8);

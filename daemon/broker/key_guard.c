@@ -1,0 +1,75 @@
+/*
+ * Turns key.index off for a topic that has a key outside its home partition.
+ *
+ * Writers check each key (replication/part_key_home.h), but a record that was accepted before the
+ * setting was turned on can arrive afterwards. The partition cannot reject it, because it may be
+ * part of a committed transaction. Reads of its key would miss it, so they must fail instead.
+ *
+ * The index of every replica notices such a record, also after a restart.
+ */
+#include "daemon/broker/broker.h"
+
+#include "base/log.h"
+
+#include <errno.h>
+#include <stdio.h>
+
+#define RETRY_MS 1000
+
+void key_guard_on_index(struct broker *b, const struct plog *log)
+{
+	char path[TOPIC_NAME_MAX + 16], message[SENTENCE_MAX];
+	const struct be_topic *t;
+
+	t = log && log->has_misplaced_key ? host_stored_topic(&b->host, log->topic_id) : NULL;
+	if (!t || !t->has_key_index)
+		return;
+	snprintf(path, sizeof(path), "topics/%s/config", t->name);
+	snprintf(message, sizeof(message),
+		 "setting key.index=false: partition %u has a key that belongs in another "
+		 "partition, "
+		 "from a write that began before the index was turned on",
+		 log->partition);
+	LOG_AT(LOG_WARN, path, -EINVAL, "%s", message);
+	broker_note(b, -EINVAL, 0, path, message);
+	b->key_guard_ms = 1;
+}
+
+static bool has_misplaced_key(const struct be_topic *t)
+{
+	for (uint32_t i = 0; t && t->has_key_index && i < t->part_cnt; i++)
+		if (t->parts[i]->log && t->parts[i]->log->has_misplaced_key)
+			return true;
+	return false;
+}
+
+static void turn_off(struct broker *b, const struct metadata_topic *mt)
+{
+	struct metadata_cmd cmd = { .kind = METADATA_CONFIG,
+				    .basis = metadata_basis(mt),
+				    .changes = { { .setting = TOPIC_KEY_INDEX } },
+				    .change_cnt = 1 };
+	struct be_why why;
+	int r;
+
+	memcpy(cmd.topic_id, mt->id, sizeof(cmd.topic_id));
+	r = broker_propose(b, &cmd, NULL, &why);
+	if (r && r != -EINPROGRESS)
+		LOG_AT(LOG_WARN, mt->name, r, "cannot set key.index=false yet: %s", why.text);
+}
+
+void key_guard_tick(struct broker *b)
+{
+	const struct metadata_topic *mt;
+
+	if (!b->key_guard_ms || !b->host.ready || !timers_is_due(&b->host.timers, b->key_guard_ms))
+		return;
+	b->key_guard_ms = 0;
+	for (uint32_t i = 0; (mt = metadata_topic_at(metalog_state(b->host.meta), i)); i++) {
+		if (!has_misplaced_key(host_stored_topic(&b->host, mt->id)))
+			continue;
+		b->key_guard_ms = b->host.timers.now_ms + RETRY_MS;
+		if (!mt->trash.key)
+			turn_off(b, mt);
+	}
+}
