@@ -24,7 +24,8 @@ FOLDERS += fusefs/write
 fusefs/write_SRC := access_file.c batch.c conditional.c control_file.c json_line.c lost_writes.c \
 	held_line.c line_syntax.c partition.c produce.c reply.c session_close.c \
 	producer_file.c rdwr.c refused.c schema_file.c schema_text.c
-fusefs/write_USES := record replication/part.h fusefs
+fusefs/write_USES := replication/part_key_home.h \
+	record replication/part.h fusefs
 fusefs/write_CHECKS := produce_programs control_pieces produce_tail produce_repeated turns \
 	acl_rules cluster_acked_offset compact_table produce_answers produce_json_refused \
 	produce_long refusal_tail relay_moved_state relay_replays same_calls
