@@ -1,0 +1,136 @@
+/*
+ * The service SOCKET_THIN: the file service (files.h) for *thin clients*, which reach it from other
+ * machines through the HTTP gateway. See docs/internals/decisions/thin-clients.md.
+ *
+ * Nothing in a request is trusted. `process` is a *label*, which has a meaning only for one user
+ * and one socket_hello.client_id. If a connection ends without FILES_CLOSE, the broker discards the
+ * file's incomplete input.
+ *
+ * Commands send the requests of files.h. A thin mount sends *extended* requests, and gets extended
+ * responses. Their frames have a prefix before the body of files.h. Numbers are little-endian.
+ *
+ *	request:   u8 THIN_EXTENDED + op, u32 thread, u64 lock owner, u8 call, u8 close,
+ *	           16 bytes command, u8 count, u32 for each ancestor, u32 file flags, u32 hints,
+ *	           u32 extra length, extra
+ *	response:  u64 inode, u32 links, u32 block size, u64 blocks, u32 traits, u8 recovery,
+ *	           u32 held length, u64 frontier, u32 state length, state
+ *
+ * Flags, modes, poll events and errnos have Linux's generic values.
+ */
+#ifndef TOPICFS_PROTOCOL_THIN_H
+#define TOPICFS_PROTOCOL_THIN_H
+
+#include "protocol/files.h"
+
+#include <errno.h>
+#include <fcntl.h>
+
+#define THIN_ROUTE "/api/v1/files"
+/* The WebSocket subprotocol. It is the version of this file, files.h and gateway/client/mux.h. */
+#define THIN_PROTOCOL "files.v1.topicfs"
+#define THIN_EXTENDED 0x80U
+/* Deeper descendants of a transaction's owner cannot write to it. */
+#define THIN_ANCESTORS_MAX 32U
+/* A state includes the unread rest of a record. */
+#define THIN_STATE_MAX (4U * FILES_DATA_MAX)
+#define THIN_REQUEST_MAX (THIN_STATE_MAX + 2U * FILES_PATH_LEN)
+
+/* The broker ignores other flags. O_DIRECTORY, for one, differs between amd64 and arm64. */
+#define THIN_OPEN_FLAGS                                                                            \
+	(O_ACCMODE | O_CREAT | O_EXCL | O_TRUNC | O_APPEND | O_NONBLOCK | O_SYNC | O_PATH)
+static_assert(THIN_OPEN_FLAGS == 014017303 && EAGAIN == 11 && ESTALE == 116,
+	      "this architecture must translate flags and errnos");
+
+/* Each operation refines the files_op in its comment, and is malformed with any other. */
+enum thin_op {
+	/*
+	 * Any files_op, with these differences:
+	 *
+	 *	FILES_OPEN   value is the length of a text, or the size of a producer.
+	 *	FILES_LIST   A u64 inode and a u8 DT_ type precede each name.
+	 *	FILES_READ   As for FILES_WRITE, pos is the kernel's, even in a stream.
+	 *	FILES_WAIT   It waits for the notification that THIN_POLL has asked for, or for the
+	 *	             next request. value is 1 if there was a notification since that poll.
+	 *	FILES_CLOSE  It does not flush.
+	 */
+	THIN_BASIC,
+	THIN_LOOKUP, /* FILES_STAT without the read barrier of the last name */
+	THIN_STATFS, /* FILES_STAT -> data: u64 total bytes, u64 free bytes */
+	THIN_RENAME, /* FILES_UNLINK: path, the new path as extra, RENAME_ flags */
+	/* FILES_CHMOD by path, or FILES_FSYNC on the open file: the size as pos */
+	THIN_TRUNCATE,
+	THIN_REOPEN,   /* FILES_OPEN: the last state as extra, the last frontier as pos */
+	THIN_FLUSH,    /* FILES_FSYNC: one descriptor is being closed */
+	THIN_SEEK_END, /* FILES_FSTAT for a GETATTR that has a file handle */
+	THIN_LSEEK,    /* FILES_FSTAT: pos, SEEK_DATA or SEEK_HOLE as mode -> value */
+	THIN_POLL,     /* FILES_FSTAT: flags is 1 to ask for a notification -> events as value */
+	/* FILES_WAIT, with or without an open file: interrupts the previous request, as a signal
+	 * would. Both requests get a response. */
+	THIN_INTERRUPT,
+	/* FILES_ACCESS: adds a line to `errors`: path, the errno as mode, the message as extra */
+	THIN_NOTE,
+	THIN_OP_CNT,
+};
+
+/* What the broker would read from /proc for a local caller. It never grants a permission. */
+struct thin_caller {
+	uint32_t thread;
+	uint64_t lock_owner;	      /* 0 in a read that fills the page cache */
+	uint8_t call;		      /* FILES_READ: enum session_call */
+	uint8_t close;		      /* THIN_FLUSH: enum session_close */
+	char command[FILES_NAME_LEN]; /* FILES_READ: what busybox or coreutils runs */
+	uint8_t ancestor_cnt;
+	uint32_t ancestors[THIN_ANCESTORS_MAX]; /* labels, for paths below transactions/ */
+};
+
+/* As `hints`: the client's inode has a hidden size (fusefs/read/inode_size.h). */
+#define THIN_SIZE_IS_HIDDEN 1U
+
+struct thin_request {
+	struct files_request base;
+	bool is_extended; /* otherwise the remaining fields are zero */
+	enum thin_op op;
+	struct thin_caller caller;
+	uint32_t file_flags; /* of a read or a write, since fcntl() can change them */
+	uint32_t hints;
+	struct word extra; /* borrowed */
+};
+
+enum thin_trait {
+	THIN_IS_STREAM = 1 << 0,  /* FOPEN_STREAM and FOPEN_NONSEEKABLE */
+	THIN_NEEDS_SIZE = 1 << 1, /* a size of 0 must be hidden while the file is open */
+	THIN_IS_TORN = 1 << 2,	  /* this read has ended inside a record */
+};
+
+/* How an open file continues if its connection ends after this response. */
+enum thin_recovery {
+	THIN_LOST,    /* it cannot; calls fail with ECONNABORTED */
+	THIN_RESUME,  /* THIN_REOPEN keeps the positions; the held bytes are written again */
+	THIN_RESEND,  /* a resumable producer: the same, and an unanswered write is repeated */
+	THIN_REJOIN,  /* a member or worker: FILES_OPEN, and the broker's positions start at 0 */
+	THIN_REFRESH, /* a text: FILES_OPEN, and it can be read only from its start */
+	THIN_RECOVERY_CNT,
+};
+
+struct thin_response {
+	struct files_response base;
+	/* With the attributes of FILES_STAT and FILES_FSTAT. */
+	uint64_t ino, block_cnt;
+	uint32_t link_cnt, block_len;
+	/* While a file is open, even if the request has failed. */
+	uint32_t traits;
+	enum thin_recovery recovery;
+	uint32_t held_len; /* the last bytes of the accepted writes that are only buffered */
+	uint64_t frontier;
+	struct word state; /* borrowed and opaque; empty if it has not changed */
+};
+
+/* These two append a whole extended frame. */
+void thin_put_request(struct buf *out, const struct thin_request *q);
+void thin_put_response(struct buf *out, const struct thin_response *a);
+/* These two decode the body of a frame, and fail with -EBADMSG. The first one also accepts a
+ * request that is not extended. */
+MUST_CHECK int thin_get_request(const void *data, size_t len, struct thin_request *ret);
+MUST_CHECK int thin_get_response(const void *data, size_t len, struct thin_response *ret);
+
+#endif
