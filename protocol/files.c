@@ -49,10 +49,8 @@ static struct word get_bytes(struct cursor *c, size_t len)
 	return (struct word){ text, text ? len : 0 };
 }
 
-void files_put_request(struct buf *out, const struct files_request *q)
+void files_put_request_body(struct buf *out, const struct files_request *q)
 {
-	size_t start = socket_frame_begin(out);
-
 	buf_put_u8(out, (uint8_t)q->op);
 	buf_put_le32(out, q->process);
 	buf_put(out, q->name, sizeof(q->name));
@@ -64,6 +62,13 @@ void files_put_request(struct buf *out, const struct files_request *q)
 	buf_put_le32(out, q->size);
 	put_text(out, q->path);
 	buf_put(out, q->data.text, q->data.len);
+}
+
+void files_put_request(struct buf *out, const struct files_request *q)
+{
+	size_t start = socket_frame_begin(out);
+
+	files_put_request_body(out, q);
 	socket_frame_end(out, start);
 }
 
@@ -108,10 +113,8 @@ int files_get_request(const void *data, size_t len, struct files_request *ret)
 	return 0;
 }
 
-void files_put_response(struct buf *out, const struct files_response *a)
+void files_put_response_body(struct buf *out, const struct files_response *a)
 {
-	size_t start = socket_frame_begin(out);
-
 	buf_put_le32(out, (uint32_t)a->err);
 	buf_put_le64(out, a->value);
 	buf_put_le32(out, a->mode);
@@ -119,6 +122,13 @@ void files_put_response(struct buf *out, const struct files_response *a)
 	buf_put_le32(out, a->gid);
 	put_text(out, a->message);
 	buf_put(out, a->data.text, a->data.len);
+}
+
+void files_put_response(struct buf *out, const struct files_response *a)
+{
+	size_t start = socket_frame_begin(out);
+
+	files_put_response_body(out, a);
 	socket_frame_end(out, start);
 }
 

@@ -112,6 +112,9 @@ bool files_is_change(const struct files_request *q);
 /* These two append a whole frame. */
 void files_put_request(struct buf *out, const struct files_request *q);
 void files_put_response(struct buf *out, const struct files_response *a);
+/* These two append only its body. */
+void files_put_request_body(struct buf *out, const struct files_request *q);
+void files_put_response_body(struct buf *out, const struct files_response *a);
 /* These two decode the body of a frame. They fail with -EBADMSG, also if a limit is exceeded. */
 MUST_CHECK int files_get_request(const void *data, size_t len, struct files_request *ret);
 MUST_CHECK int files_get_response(const void *data, size_t len, struct files_response *ret);

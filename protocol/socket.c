@@ -39,6 +39,8 @@ void socket_put_hello(struct buf *out, const struct socket_hello *hello)
 	out_i16(&q, VERSION);
 	out_i8(&q, (int8_t)hello->service);
 	out_i64(&q, (int64_t)hello->socket_id);
+	if (hello->service == SOCKET_THIN)
+		out_i64(&q, (int64_t)hello->client_id);
 	out_i8(&q, hello->has_user ? 1 : 0);
 	if (hello->has_user) {
 		out_i32(&q, (int32_t)hello->user.uid);
@@ -105,6 +107,8 @@ int socket_get_hello(const void *data, size_t len, struct socket_hello *ret)
 		return -EPROTONOSUPPORT;
 	ret->service = (enum socket_service)service;
 	ret->socket_id = (uint64_t)in_i64(&q);
+	if (service == SOCKET_THIN)
+		ret->client_id = (uint64_t)in_i64(&q);
 	has_user = in_i8(&q);
 	ret->has_user = has_user;
 	if (has_user)

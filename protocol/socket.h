@@ -13,7 +13,8 @@
  * If the client closes a SOCKET_KAFKA connection, the broker drops the requests that it has not
  * read.
  *
- * SOCKET_REPORTS carries the reports of gateways (report.h).
+ * SOCKET_REPORTS carries the reports of gateways (report.h), and SOCKET_THIN the file operations
+ * of thin clients (thin.h).
  *
  * SOCKET_FILES carries file operations. SOCKET_KAFKA carries Kafka requests and responses for the
  * APIs with api.is_brokers. A frame of length 0 stands for no response, as after acks=0. Unless the
@@ -106,13 +107,14 @@ static inline bool socket_may_skip_codec(size_t codec_len, size_t len)
 	return codec_len <= 1024 || codec_len <= len / 16;
 }
 
-enum socket_service { SOCKET_KAFKA, SOCKET_FILES, SOCKET_REPORTS, SOCKET_SERVICE_CNT };
+enum socket_service { SOCKET_KAFKA, SOCKET_FILES, SOCKET_REPORTS, SOCKET_THIN, SOCKET_SERVICE_CNT };
 
 struct socket_hello {
 	enum socket_service service;
 	/* The socket that the client expects, as cluster/socket names it; 0: any. A path can lead
 	 * to another broker in another mount namespace. */
 	uint64_t socket_id;
+	uint64_t client_id; /* SOCKET_THIN: the same for all connections of one thin client */
 	/* Whether the connection acts as `user` instead of the peer. Only root and the broker's
 	 * user may set it. */
 	bool has_user;
