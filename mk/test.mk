@@ -36,6 +36,12 @@ $(BEANSTALKD): | setup-test
 	@cd build/beanstalkd && apt-get -qq -o APT::Sandbox::User=root download beanstalkd
 	@dpkg-deb -x build/beanstalkd/beanstalkd_*.deb build/beanstalkd
 
+NATS_SERVER := build/nats/usr/sbin/nats-server
+$(NATS_SERVER): | setup-test
+	@rm -rf build/nats && mkdir -p build/nats
+	@cd build/nats && apt-get -qq -o APT::Sandbox::User=root download nats-server
+	@dpkg-deb -x build/nats/nats-server_*.deb build/nats
+
 UUTILS := build/uutils/bin/coreutils
 $(UUTILS): tests/lib/shell_tools.txt | setup-test
 	@tools/uutils build/uutils
@@ -143,6 +149,7 @@ screenshots: setup-test ## regenerate the console screenshots in docs/pictures
 
 .PHONY: bench
 bench: $(DUCKDB) $(BEANSTALKD) $(PREVIOUS) build/kafka-java/installed build/kafka-connect/installed
+bench: $(NATS_SERVER)
 bench: setup-test ## run the benchmarks that have targets, or [BENCH=list|all|row,...]
 	@tools/need tests/bench/run 'there is no benchmark to run'
 	@$(MAKE) --no-print-directory -s all $(B)/tests/bench/ref $(B)/tests/bench/client \

@@ -257,6 +257,12 @@ func main() {
 		{"flush_bulk", func(name string) { flushBulk(name, true) }},
 		{"unsynced_bulk", func(name string) { flushBulk(name, false) }},
 		{"crowd", crowd},
+		{"key_fill_plain", func(string) { keyFill(kgo.NoCompression()) }},
+		{"key_fill_zstd", func(string) { keyFill(kgo.ZstdCompression()) }},
+		{"key_read", keyRead},
+		{"key_follow", keyFollow},
+		{"nats_fill", natsFill},
+		{"nats_read", natsRead},
 	} {
 		if slices.Contains(flag.Args(), workload.name) {
 			workload.run(workload.name)
