@@ -11,6 +11,12 @@ struct key_pool *store_key_pool(struct store *s)
 	return &s->indexing.pool;
 }
 
+void store_rest_indexing(struct store *s, int64_t mono_ms)
+{
+	if (s->indexing.has_worked)
+		s->indexing.rest_ms = mono_ms;
+}
+
 static void read_cold(struct store *s)
 {
 	const struct disk *d = s->disk;
@@ -36,12 +42,14 @@ void indexing_tick(struct store *s)
 		s->indexing.retry_ms = s->mono_ms + RETRY_MS;
 		key_pool_retry(pool);
 	}
-	if (s->indexing.is_reading || !key_pool_has_work(pool))
+	s->indexing.has_worked = false;
+	if (s->indexing.is_reading || s->mono_ms < s->indexing.rest_ms || !key_pool_has_work(pool))
 		return;
 	s->disk->nowait = s->indexing.miss_cnt < MISSES_MAX;
 	r = key_pool_step(pool, &ready);
 	s->disk->nowait = nowait;
 	s->indexing.miss_cnt = r && pool->work == work ? s->indexing.miss_cnt + 1 : 0;
+	s->indexing.has_worked = pool->work - work >= pool->slice_work / 2;
 	if (r)
 		read_cold(s);
 	if (ready)
@@ -51,6 +59,6 @@ void indexing_tick(struct store *s)
 int64_t indexing_deadline(const struct store *s)
 {
 	if (key_pool_has_work(&s->indexing.pool) && !s->indexing.is_reading && !s->failed)
-		return s->mono_ms;
+		return MAX(s->mono_ms, s->indexing.rest_ms);
 	return list_is_empty(&s->indexing.pool.failed) ? INT64_MAX : s->indexing.retry_ms;
 }

@@ -307,6 +307,8 @@ MUST_CHECK int store_sweep(struct store *s, const struct store_sweeper *sweeper)
 
 /* The limits and counters of the key indexes (store/log/key_index.h). */
 struct key_pool *store_key_pool(struct store *s);
+/* If the last tick has spent much time on them, their work pauses until mono_ms. */
+void store_rest_indexing(struct store *s, int64_t mono_ms);
 
 /* What is being cleaned goes on at mono_ms, where it is not to wait longer anyway. */
 void store_rest_cleaning(struct store *s, int64_t mono_ms);

@@ -350,7 +350,8 @@ struct store {
 		struct disk_req req; /* loads uncached bytes */
 		bool is_reading;
 		unsigned miss_cnt;
-		int64_t retry_ms; /* mono */
+		bool has_worked;	   /* in the last tick */
+		int64_t retry_ms, rest_ms; /* mono */
 	} indexing;
 
 	struct {

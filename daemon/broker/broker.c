@@ -513,8 +513,10 @@ void broker_tick(struct broker *b)
 	store_tick(b->host.store, b->host.wall_ms, mono);
 	charge_key_indexes(b);
 	spent_us = host_mono_us() - began_us;
-	if (b->host.mono_us - b->request_us < OPEN_QUIET_US)
+	if (b->host.mono_us - b->request_us < OPEN_QUIET_US) {
 		store_rest_cleaning(b->host.store, mono + 1 + CLEAN_REST_BUSY * spent_us / 1000);
+		store_rest_indexing(b->host.store, mono + 1 + 2 * spent_us / 1000);
+	}
 	producers_tick(b->host.producers, store_steady_ms(b->host.store), mono);
 	transactions_tick(b->host.transactions, store_steady_ms(b->host.store), mono);
 	if (b->host.ready && b->host.fs)

@@ -109,27 +109,33 @@ int key_table_flush(struct key_index *x)
 	return 0;
 }
 
-void plog_keys_flush(struct plog *p)
-{
-	for (uint32_t i = 0; i < p->seg_cnt; i++)
-		if (p->segs[i]->keys && key_table_flush(p->segs[i]->keys))
-			return;
-}
-
-static bool is_full(const struct key_index *x)
+/* Whether the table has reached this fraction of its limits. */
+static bool is_filled(const struct key_index *x, unsigned divisor)
 {
 	const struct key_coverage *from = &x->stored.covered, *to = &x->covered;
 
-	return x->table.cnt >= key_pool_of(x)->table_entries ||
+	return x->table.cnt >= key_pool_of(x)->table_entries / divisor ||
 	       (uint64_t)(to->meta_end - from->meta_end) + (to->data_end - from->data_end) >=
-		       TABLE_LOG_BYTES;
+		       TABLE_LOG_BYTES / divisor;
+}
+
+void plog_keys_flush(struct plog *p)
+{
+	for (uint32_t i = 0; i < p->seg_cnt; i++) {
+		struct key_index *x = p->segs[i]->keys;
+
+		/* A few reads rebuild a tiny table, and thousands of them would delay a shutdown.
+		 */
+		if (x && is_filled(x, 256) && key_table_flush(x))
+			return;
+	}
 }
 
 /* Afterward, the table and the pool are within their limits. */
 static int make_room(struct key_index *x)
 {
 	struct key_pool *pool = key_pool_of(x);
-	int r = is_full(x) ? key_table_flush(x) : 0;
+	int r = is_filled(x, 1) ? key_table_flush(x) : 0;
 
 	while (!r && pool->bytes > pool->bytes_max) {
 		struct key_index *oldest = LIST_ENTRY(pool->tables.next, struct key_index, link);

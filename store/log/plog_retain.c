@@ -302,6 +302,7 @@ unsigned plog_relieve(struct plog *p)
 
 		cnt += (unsigned)((seg->key_fd[0] >= 0) + (seg->key_fd[1] >= 0));
 		segment_keys_close(seg);
+
 		if (!open || seg->refs - seg->readers > 1 || segment_is_in_hand(seg) ||
 		    (p->undo_owed && seg == plog_active(p)))
 			continue;
