@@ -46,7 +46,8 @@ class KeyWrites(Workload):
             value, deletes, t0 = f"v{next(serial)}", random.random() < 0.2, now()
             body = {"value": None if deletes else value, "headers": {"id": value}}
             if via == "mount":
-                result = try_write(node, f"{directory}/all@{expected}.json", json.dumps(body) + "\n")
+                result = try_write(node, f"{directory}/all@{expected}.json",
+                                   json.dumps(body) + "\n")
             else:
                 result = try_http(node, f"{directory}/messages?expected_offset={expected}", body)[0]
             self.log("put", t0, result, topic=name, key=key, expected=expected, value=value,

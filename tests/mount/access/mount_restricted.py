@@ -108,9 +108,14 @@ with Cluster("--certs", CERTS, nodes=(1,), listed=(1,)) as cluster:
     make("topics/t", ANNA, ANNA, 0o700)
     make("topics/team", 0, TEAM, 0o750)
     make("topics/public", OTHER, OTHER, 0o755)
+    make("topics/keyed", OTHER, OTHER, 0o771)
+    for name in "keyed", "team":
+        broker.append(f"topics/{name}/config", b"key.index=true\n")
+    broker.append("topics/keyed/keys/k/all", b"secret\n")
     with Mount("web", [broker.port], "--certs", CERTS, "--name", "web") as web:
         as_user(ANNA, use_everything)
         assert_eq(b"record\n", as_user(ANNA, web.read, "topics/team/0", groups=(TEAM,)))
+        assert_eq(b"", as_user(ANNA, web.read, "topics/team/keys/k/all", groups=(TEAM,)))
         for uid in 0, OTHER:
             assert_errno("EACCES", as_user, uid, web.read, "topics/public/0")
             assert_errno("EACCES", as_user, uid, os.mkdir, web.path("topics/new"))
@@ -148,6 +153,9 @@ with Cluster("--certs", CERTS, nodes=(1,), listed=(1,)) as cluster:
                 attempts = [
                     (web.read, "topics/secret/0"),
                     (web.read, "topics/secret/0.json"),
+                    (web.read, "topics/keyed/keys/k/all"),
+                    (web.read, "topics/keyed/keys/k/value"),
+                    (web.append, "topics/keyed/keys/k/all@0", b"x\n"),
                     (web.append, "topics/secret/0", b"x\n"),
                     (web.append, "topics/secret/producers/p", b"x\n"),
                     (read_one, "groups/theirs/topics/public"),
