@@ -86,6 +86,7 @@ struct be_topic {
 	bool log_append_time; /* message.timestamp.type */
 	bool wants_keys;      /* cleanup.policy is compact: records without a key are rejected */
 	bool has_key_index;   /* key.index */
+	bool has_stray_key;   /* a local log has a key of another partition (part_key_home.h) */
 	char *schema;	      /* owned; the subject that values are validated against, or NULL */
 	struct plog_config *log_config; /* owned; private to part.c */
 	struct tier_topic *tiering;  /* daemon/tier's; NULL if tiered storage was never enabled */

@@ -17,15 +17,18 @@
 
 int key_log_check(const struct be_partition *p)
 {
-	return p->topic->has_key_index && !p->topic->all->is_read_only ? 0 : -EOPNOTSUPP;
+	const struct be_topic *t = p->topic;
+
+	return t->has_key_index && !t->has_stray_key && !t->all->is_read_only ? 0 : -EOPNOTSUPP;
 }
 
 const char *key_log_explain(const struct be_partition *p)
 {
 	if (p->topic->all->is_read_only)
 		return "a mount of an object store has no key index: read the partition, or "
-		       "restore "
-		       "the topic";
+		       "restore the topic";
+	if (p->topic->has_stray_key)
+		return "a key is in the wrong partition, so key.index is being turned off";
 	if (!p->topic->has_key_index)
 		return "the topic has no key index: set key.index=true";
 	return "the key index does not cover the records that are only in the object store";

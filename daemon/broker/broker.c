@@ -266,6 +266,7 @@ static void on_risen(void *ctx, struct be_partition *p, bool is_late)
 		tiering_on_risen(b->host.tiering, p);
 	if (p->topic->queues)
 		queues_on_risen(p);
+	key_guard_on_index(b, p->log);
 	part_keys_on_change(p);
 	kafka_on_change(p);
 	if (b->host.fs)

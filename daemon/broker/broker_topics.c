@@ -200,6 +200,7 @@ void broker_topic_refresh(struct broker *b, struct be_topic *t, const struct met
 		t->log_config->kept_until_ms =
 			clock_add(MAX(mt->trash.changed_ms, 0), RESTORE_GRACE_MS);
 	t->has_key_index = t->log_config->key_index = c.key_index;
+	t->has_stray_key &= c.key_index;
 	t->log_config->partition_cnt = t->part_cnt;
 	t->log_config->is_users = !t->internal;
 	t->log_config->is_in_cluster = b->host.cluster;

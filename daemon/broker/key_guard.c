@@ -19,28 +19,20 @@
 void key_guard_on_index(struct broker *b, const struct plog *log)
 {
 	char path[TOPIC_NAME_MAX + 16], message[SENTENCE_MAX];
-	const struct be_topic *t;
+	struct be_topic *t;
 
 	t = log && log->has_misplaced_key ? host_stored_topic(&b->host, log->topic_id) : NULL;
-	if (!t || !t->has_key_index)
+	if (!t || !t->has_key_index || t->has_stray_key)
 		return;
+	t->has_stray_key = true;
 	snprintf(path, sizeof(path), "topics/%s/config", t->name);
 	snprintf(message, sizeof(message),
 		 "setting key.index=false: partition %u has a key that belongs in another "
-		 "partition, "
-		 "from a write that began before the index was turned on",
+		 "partition, from a write that began before the index was turned on",
 		 log->partition);
 	LOG_AT(LOG_WARN, path, -EINVAL, "%s", message);
 	broker_note(b, -EINVAL, 0, path, message);
 	b->key_guard_ms = 1;
-}
-
-static bool has_misplaced_key(const struct be_topic *t)
-{
-	for (uint32_t i = 0; t && t->has_key_index && i < t->part_cnt; i++)
-		if (t->parts[i]->log && t->parts[i]->log->has_misplaced_key)
-			return true;
-	return false;
 }
 
 static void turn_off(struct broker *b, const struct metadata_topic *mt)
@@ -66,7 +58,9 @@ void key_guard_tick(struct broker *b)
 		return;
 	b->key_guard_ms = 0;
 	for (uint32_t i = 0; (mt = metadata_topic_at(metalog_state(b->host.meta), i)); i++) {
-		if (!has_misplaced_key(host_stored_topic(&b->host, mt->id)))
+		const struct be_topic *t = host_stored_topic(&b->host, mt->id);
+
+		if (!t || !t->has_stray_key)
 			continue;
 		b->key_guard_ms = b->host.timers.now_ms + RETRY_MS;
 		if (!mt->trash.key)

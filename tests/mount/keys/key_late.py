@@ -27,6 +27,8 @@ for broker_cnt in 1, 3:
         os.mkdir(node.path("transactions/x"))
         commit_late("right", 1)
         commit_late("wrong", 0)
+        if broker_cnt == 1:
+            assert_errno("ENOTSUP", node.read, "topics/wrong/keys/anna/value")
         check_is_off("wrong")
         assert any(b"belongs in another partition" in other.read("errors") for other in site)
         commit_late("crashed", 0)
