@@ -72,7 +72,8 @@ int key_feed_peek(const struct handle *h)
 			part_key_drained(&w->key.watch, f->next, end);
 		if (r == -ENODATA || (!r && b->recs->offset >= stop)) {
 			f->next = MAX(f->next, r ? MIN(end, stop) : stop);
-			return -ENODATA;
+			/* Another broker's response can be older than the end of a range. */
+			return f->next < f->stop ? -EINPROGRESS : -ENODATA;
 		}
 		if (r)
 			return r;
