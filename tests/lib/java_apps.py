@@ -78,18 +78,21 @@ class Program:
         with open(self.path, encoding="utf-8", errors="replace") as f:
             return f.read()
 
+    def failure(self) -> str:
+        causes = [line for line in self.output().splitlines() if "Exception" in line]
+        return "\n".join([*causes[:20], self.output()[-3000:]])
+
     def wait_for(self, condition: Callable[[], object], what: str) -> None:
         def is_met() -> object:
             if self.process.poll() is not None:
-                fail(f"the program exited before {what}: {self.output()[-3000:]}")
+                fail(f"the program exited before {what}: {self.failure()}")
             return condition()
         wait_until(is_met, 120, what)
 
     def finish(self) -> str:
         """Closes its stdin, waits until it has succeeded, and returns its output."""
         self.process.communicate(timeout=180)
-        causes = [line for line in self.output().splitlines() if "Exception" in line]
-        assert_eq(0, self.process.returncode, "\n".join([*causes[:20], self.output()[-3000:]]))
+        assert_eq(0, self.process.returncode, self.failure())
         return self.output()
 
     def __enter__(self) -> "Program":
