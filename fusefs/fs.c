@@ -1,3 +1,4 @@
+#include "fusefs/caller.h"
 #include "fusefs/file_ops.h"
 #include "fusefs/groups/group.h"
 #include "fusefs/groups/member.h"
@@ -49,6 +50,10 @@ static void put_error(struct fs *fs, int err, const struct be_caller *c, const c
 	int32_t pid = c->tgid || !c->pid ? c->tgid : session_tgid(c->pid);
 	struct errors_who who = { c->uid, (uint32_t)pid, (uint32_t)(c->pid < 0 ? pid : c->pid) };
 
+	if (caller_thin(c->pid)) {
+		who.pid = caller_thin(c->pid)->base.process;
+		who.tid = (uint32_t)caller_thread(c->pid);
+	}
 	/* Who is on another mount reads it there. */
 	if (pid < SESSION_FOREIGN)
 		errors_put(fs->errors, fs->be.now_ms(fs->be.ctx), err, &who, path, sentence);

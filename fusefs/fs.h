@@ -235,6 +235,7 @@ struct handle {
 	bool can_read, can_write;
 	bool is_truncated;	    /* by O_TRUNC or ftruncate() */
 	bool is_guests;		    /* another mount has opened it */
+	bool is_thin;		    /* a thin client has opened it */
 	bool is_allowed_by_rule;    /* permission.h */
 	uint32_t access_generation; /* that of the mount when the permission was last checked */
 	uint32_t uid;

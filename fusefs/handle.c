@@ -169,7 +169,7 @@ struct handle *handle_of(fuse_req_t req, const struct fuse_file_info *fi)
 
 int32_t handle_tgid(struct handle *h, int32_t tid)
 {
-	if (h->tid != tid) {
+	if (h->tid != tid || h->is_thin) {
 		h->tid = tid;
 		h->tgid = session_tgid(tid);
 	}

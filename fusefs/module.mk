@@ -4,6 +4,7 @@ fusefs_SRC := attr.c caller.c errors.c file_memory.c \
 	file_ops.c fs.c handle.c listing.c lock.c mount.c \
 	node.c open_check.c \
 	ops_create.c ops_dir.c ops_file.c ops_name.c ops_read_only.c redo.c session.c \
+	session_describe.c \
 	session_process.c slots.c throttle.c trash.c tunnel.c usage_file.c view.c
 fusefs_USES := record replication/part.h protocol fusefs quota
 fusefs_LIBS := -lfuse3
@@ -84,9 +85,10 @@ fusefs/forward_CHECKS := cluster_pieces cluster coordinators
 
 # File operations for the clients of the broker's socket.
 FOLDERS += fusefs/socket
-fusefs/socket_SRC := custom_io.c open_file.c path.c service.c
+fusefs/socket_SRC := custom_io.c labels.c open_file.c path.c reader_resume.c service.c \
+	thin_ops.c thin_state.c
 fusefs/socket_USES := record replication/part.h protocol fusefs
-fusefs/socket_CHECKS := socket_*
+fusefs/socket_CHECKS := socket_* thin_resume thin_service
 
 # Open files that survive a restart of the broker.
 FOLDERS += fusefs/restart

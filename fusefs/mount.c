@@ -17,7 +17,8 @@ static void shutdown_handle(struct fs *fs, struct handle *h)
 {
 	struct be_caller no_caller = { .uid = h->uid };
 	struct be_why why = { 0 };
-	int r = h->ops->drain ? h->ops->drain(fs, h, &why) : 0;
+	/* A thin client continues its incomplete line on the next broker. */
+	int r = h->ops->drain && !(h->is_thin && h->ops->produces) ? h->ops->drain(fs, h, &why) : 0;
 
 	if (r)
 		fs_note(fs, r, &no_caller, h, why.text);

@@ -228,16 +228,18 @@ static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 /* FUSE tells threads; what counts are processes, which are looked up for files that are polled. */
 static void remember_reader(struct handle *h, int32_t tid)
 {
-	if (h->last_reader == tid)
+	if (h->last_reader == tid && !h->is_thin)
 		return;
 	h->last_reader = tid;
-	h->last_tgid = h->is_polled ? session_tgid(tid) : 0;
+	h->last_tgid = h->is_polled || h->is_thin ? session_tgid(tid) : 0;
 }
 
 /* Whether thread tid is of another process than the last reader. */
 static bool is_other_reader(struct handle *h, int32_t tid)
 {
 	h->is_polled = true;
+	if (h->is_thin)
+		return h->last_reader && session_tgid(tid) != h->last_tgid;
 	if (!h->last_reader || h->last_reader == tid)
 		return false;
 	if (!h->last_tgid)

@@ -43,6 +43,7 @@ int32_t session_tgid(int32_t tid);
 /* Whether a local thread belongs to that process. */
 bool session_is_thread_of(int32_t tid, int32_t tgid);
 
+/* Thin mounts send these values, so they must not change. */
 enum session_call {
 	SESSION_CALL_UNKNOWN,	 /* this process may not inspect the thread */
 	SESSION_CALL_RUNNING,	 /* the thread has not gone to sleep yet */
@@ -53,6 +54,12 @@ enum session_call {
 /* The system call of a local thread, which must be waiting for the reply to its READ. Asking about
  * a thread that is in execve() would block, while that thread may be waiting for this process. */
 enum session_call session_call_of(int32_t tid);
+/* How often a read lets the event loop run while its caller has not gone to sleep yet. */
+#define SESSION_CALL_TRIES_MAX 4096U
+/* The same while the caller's command line is being read. */
+#define SESSION_COMMAND_TRIES_MAX 16384U
+/* Lists up to `max` ancestors of a local process, its parent first. Returns their number. */
+unsigned session_ancestors(int32_t tgid, unsigned max, uint32_t *ret);
 /* Whether a process is that one, or a child of it, or a child's, and so on. */
 bool session_descends(int32_t tgid, int32_t from);
 /* The supplementary groups of a thread, owned by the caller, or IDENTITY_GROUPS_UNKNOWN alone if
@@ -91,6 +98,7 @@ void session_proc_path(int32_t tid, const char *name, char ret[64]);
 /* The rest of that file's first line that starts with `name`, or NULL. The caller frees it. */
 char *session_proc_field(int32_t tid, const char *file, const char *name);
 
+/* Thin mounts send these values too. */
 enum session_close {
 	SESSION_CLOSE_LAST,	 /* the process has no other descriptor for writing the file */
 	SESSION_CLOSE_DUPLICATE, /* it has one */

@@ -5,9 +5,10 @@
 #include "protocol/thin.h"
 
 /*
- * Sets the request's process, name and caller, except for the lock owner. Both of its operations
- * must be set, and the thread must be waiting for the reply. path and ino are those of the file.
- * After -EAGAIN, call again in a later round with the next try_cnt. The tries are bounded.
+ * Sets the request's process, name and caller. Both of its operations and its lock owner must
+ * already be set, and the thread must be waiting for the reply. path is never NULL, and ino is the
+ * file's st_ino. Only a read can return -EAGAIN. Then call again in a later round with the next
+ * try_cnt, which starts at 0. The tries are bounded.
  */
 MUST_CHECK int session_describe(int32_t tid, const char *path, uint64_t ino, unsigned try_cnt,
 				struct thin_request *q);

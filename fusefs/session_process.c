@@ -5,6 +5,7 @@
  * in child namespaces. All others are *hidden* (session_is_hidden()), and nothing is known of them.
  */
 #include "fusefs/session.h"
+#include "fusefs/socket/labels.h"
 
 #include "base/buf.h"
 #include "fusefs/caller.h"
@@ -186,33 +187,46 @@ int32_t session_tgid(int32_t tid)
 										      : tid;
 }
 
+/* Both IDs are those of /proc. Returns 0 if the parent is unknown. */
+static int32_t parent_of(int32_t id)
+{
+	int32_t ids[NAMESPACE_LEVELS];
+	char path[64];
+
+	snprintf(path, sizeof(path), "/proc/%d/status", id);
+	return read_ids(path, "PPid:", ids) ? ids[0] : 0;
+}
+
+unsigned session_ancestors(int32_t tgid, unsigned max, uint32_t *ret)
+{
+	const int depth = proc_depth();
+	unsigned cnt = 0;
+
+	for (int32_t id = parent_of(proc_id(tgid)); id > 0 && cnt < max; id = parent_of(id)) {
+		int32_t ids[NAMESPACE_LEVELS] = { id };
+		char path[64];
+
+		snprintf(path, sizeof(path), "/proc/%d/status", id);
+		if (depth < 0 || (depth && read_ids(path, "NStgid:", ids) <= depth))
+			break;
+		ret[cnt++] = (uint32_t)ids[depth];
+	}
+	return cnt;
+}
+
 bool session_descends(int32_t tgid, int32_t from)
 {
-	char path[64], line[512];
-
 	if (session_is_hidden(tgid) || session_is_hidden(from))
 		return false;
 	if (tgid == from)
 		return true;
+	if (labels_find(tgid))
+		return labels_has_ancestor(labels_find(tgid), from);
 	tgid = proc_id(tgid);
 	from = proc_id(from);
 	/* Bound the walk, because processes can be reparented while it runs. */
-	for (int depth = 0; tgid > 0 && tgid != from && depth < 1000; depth++) {
-		const char *end;
-		FILE *f;
-		int n = 0;
-
-		snprintf(path, sizeof(path), "/proc/%d/stat", tgid);
-		f = fopen(path, "re");
-		if (!f)
-			return false;
-		/* The command name in parentheses may contain any character. */
-		end = fgets(line, sizeof(line), f) ? strrchr(line, ')') : NULL;
-		fclose(f);
-		if (!end || sscanf(end + 1, " %*c %d", &n) != 1)
-			return false;
-		tgid = n;
-	}
+	for (int depth = 0; tgid > 0 && tgid != from && depth < 1000; depth++)
+		tgid = parent_of(tgid);
 	return tgid > 0 && tgid == from;
 }
 

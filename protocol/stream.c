@@ -1,5 +1,7 @@
 #include "protocol/stream.h"
 
+#include "protocol/thin.h"
+
 #include "base/limits.h"
 #include "protocol/spares.h"
 
@@ -383,6 +385,8 @@ static size_t on_signal(struct socket_stream *s, const uint8_t *data, size_t len
 
 static size_t request_max(const struct socket_stream *s)
 {
+	if (s->service == &s->streams->services[SOCKET_THIN])
+		return THIN_REQUEST_MAX;
 	return s->loan	    ? SOCKET_CLIENT_REQUEST_MAX
 	       : s->service ? SOCKET_FRAME_MAX
 			    : SOCKET_HELLO_MAX;

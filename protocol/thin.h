@@ -15,6 +15,9 @@
  *	response:  u64 inode, u32 links, u32 block size, u64 blocks, u32 traits, u8 recovery,
  *	           u32 held length, u64 frontier, u32 state length, state
  *
+ * All requests on one open file are extended, or none is. A malformed request gets SOCKET_HANG_UP.
+ * FILES_AS_UID, FILES_RESUMABLE, and opening cluster/socket or cluster/verifiers fail with EPERM.
+ *
  * Flags, modes, poll events and errnos have Linux's generic values.
  */
 #ifndef TOPICFS_PROTOCOL_THIN_H
@@ -44,14 +47,18 @@ static_assert(THIN_OPEN_FLAGS == 014017303 && EAGAIN == 11 && ESTALE == 116,
 /* Each operation refines the files_op in its comment, and is malformed with any other. */
 enum thin_op {
 	/*
-	 * Any files_op, with these differences:
+	 * Any files_op except FILES_GET and FILES_PUT, with these differences:
 	 *
-	 *	FILES_OPEN   value is the length of a text, or the size of a producer.
+	 *	FILES_OPEN   value is the size of a producer that is opened for writing. For a
+	 *	             read-only file, a size in the inode that is less must be hidden.
 	 *	FILES_LIST   A u64 inode and a u8 DT_ type precede each name.
-	 *	FILES_READ   As for FILES_WRITE, pos is the kernel's, even in a stream.
+	 *	FILES_READ   As for FILES_WRITE, pos is the kernel's, even in a stream. It is
+	 *	             never FILES_POS_CURRENT. Only file_flags has O_APPEND, O_NONBLOCK and
+	 *	             O_SYNC; those of the open do not apply.
 	 *	FILES_WAIT   It waits for the notification that THIN_POLL has asked for, or for the
-	 *	             next request. value is 1 if there was a notification since that poll.
-	 *	FILES_CLOSE  It does not flush.
+	 *	             next request. value is 1 if there was a notification that no earlier
+	 *	             FILES_WAIT has reported.
+	 *	FILES_CLOSE  It does not flush, and needs no caller.
 	 */
 	THIN_BASIC,
 	THIN_LOOKUP, /* FILES_STAT without the read barrier of the last name */
@@ -59,32 +66,41 @@ enum thin_op {
 	THIN_RENAME, /* FILES_UNLINK: path, the new path as extra, RENAME_ flags */
 	/* FILES_CHMOD by path, or FILES_FSYNC on the open file: the size as pos */
 	THIN_TRUNCATE,
-	THIN_REOPEN,   /* FILES_OPEN: the last state as extra, the last frontier as pos */
+	/* FILES_OPEN: the last state as extra, the last frontier as pos. Besides the errors of an
+	 * open, it fails with ESTALE if the topic was recreated or has lost the records of a range,
+	 * and with EBADMSG. No file is open then. */
+	THIN_REOPEN,
 	THIN_FLUSH,    /* FILES_FSYNC: one descriptor is being closed */
 	THIN_SEEK_END, /* FILES_FSTAT for a GETATTR that has a file handle */
 	THIN_LSEEK,    /* FILES_FSTAT: pos, SEEK_DATA or SEEK_HOLE as mode -> value */
 	THIN_POLL,     /* FILES_FSTAT: flags is 1 to ask for a notification -> events as value */
 	/* FILES_WAIT, with or without an open file: interrupts the previous request, as a signal
-	 * would. Both requests get a response. */
+	 * would. Both requests get a response. It needs no caller. */
 	THIN_INTERRUPT,
 	/* FILES_ACCESS: adds a line to `errors`: path, the errno as mode, the message as extra */
 	THIN_NOTE,
 	THIN_OP_CNT,
 };
 
+/* As `command`: the command line could not be read in time. */
+#define THIN_COMMAND_UNKNOWN "/"
+
 /* What the broker would read from /proc for a local caller. It never grants a permission. */
 struct thin_caller {
 	uint32_t thread;
-	uint64_t lock_owner;	      /* 0 in a read that fills the page cache */
+	uint64_t lock_owner;	      /* of a read, write or flush; 0 in a page cache read */
 	uint8_t call;		      /* FILES_READ: enum session_call */
 	uint8_t close;		      /* THIN_FLUSH: enum session_close */
 	char command[FILES_NAME_LEN]; /* FILES_READ: what busybox or coreutils runs */
 	uint8_t ancestor_cnt;
-	uint32_t ancestors[THIN_ANCESTORS_MAX]; /* labels, for paths below transactions/ */
+	uint32_t ancestors[THIN_ANCESTORS_MAX]; /* labels, for an open below transactions/ */
 };
 
 /* As `hints`: the client's inode has a hidden size (fusefs/read/inode_size.h). */
 #define THIN_SIZE_IS_HIDDEN 1U
+/* As `hints` of the writes that repeat the held bytes after a recovery, as their last writer.
+ * Without it, the start of a command could take effect as a whole command. */
+#define THIN_WAS_HELD 2U
 
 struct thin_request {
 	struct files_request base;
@@ -99,13 +115,18 @@ struct thin_request {
 enum thin_trait {
 	THIN_IS_STREAM = 1 << 0,  /* FOPEN_STREAM and FOPEN_NONSEEKABLE */
 	THIN_NEEDS_SIZE = 1 << 1, /* a size of 0 must be hidden while the file is open */
-	THIN_IS_TORN = 1 << 2,	  /* this read has ended inside a record */
+	THIN_IS_TORN = 1 << 2,	  /* a member's last data has ended inside a record */
+	/* A stream with take= or until=end has returned 0. After a lost connection, the mount keeps
+	 * returning 0 instead of recovering it. */
+	THIN_HAS_ENDED = 1 << 3,
 };
 
-/* How an open file continues if its connection ends after this response. */
+/* How an open file continues if its connection ends after this response. Any later response can
+ * change that, even from THIN_LOST. After every kind of recovery, the held bytes are written again.
+ */
 enum thin_recovery {
 	THIN_LOST,    /* it cannot; calls fail with ECONNABORTED */
-	THIN_RESUME,  /* THIN_REOPEN keeps the positions; the held bytes are written again */
+	THIN_RESUME,  /* THIN_REOPEN keeps the positions */
 	THIN_RESEND,  /* a resumable producer: the same, and an unanswered write is repeated */
 	THIN_REJOIN,  /* a member or worker: FILES_OPEN, and the broker's positions start at 0 */
 	THIN_REFRESH, /* a text: FILES_OPEN, and it can be read only from its start */
@@ -114,13 +135,16 @@ enum thin_recovery {
 
 struct thin_response {
 	struct files_response base;
-	/* With the attributes of FILES_STAT and FILES_FSTAT. */
+	/* With the attributes of FILES_STAT and FILES_FSTAT. FILES_OPEN also sets the inode. */
 	uint64_t ino, block_cnt;
 	uint32_t link_cnt, block_len;
 	/* While a file is open, even if the request has failed. */
 	uint32_t traits;
 	enum thin_recovery recovery;
-	uint32_t held_len; /* the last bytes of the accepted writes that are only buffered */
+	/* The last bytes of the accepted writes that are only buffered. They can exceed
+	 * FILES_DATA_MAX, and then take several writes to repeat. */
+	uint32_t held_len;
+	/* Only with THIN_RESUME and THIN_RESEND. The first such response has a state. */
 	uint64_t frontier;
 	struct word state; /* borrowed and opaque; empty if it has not changed */
 };

@@ -225,6 +225,24 @@ static const char *next(void *ctx, struct be_topic *t, const char *after)
 	return NULL;
 }
 
+/* Takes a session that an open continues, or 0, and removes its flag. */
+static int admit_session(struct producers *all, uint64_t *session, struct be_why *why)
+{
+	const bool is_trusted = !(*session & BE_SESSION_UNTRUSTED);
+
+	/* A single broker stores no sessions, but those of thin mounts outlive it. */
+	if (!all->host->cluster)
+		all->session = MAX(all->session, (uint64_t)all->host->now_ms << 10);
+	*session &= ~BE_SESSION_UNTRUSTED;
+	if (!is_trusted && *session > all->session) {
+		snprintf(why->text, sizeof(why->text),
+			 "the producer's session is unknown: reopen the file");
+		return -EBADMSG;
+	}
+	all->session = MAX(all->session, *session);
+	return 0;
+}
+
 static int open_one(void *ctx, struct be_topic *t, const char *name, bool writes, uint64_t session,
 		    struct be_producer **ret, struct be_why *why)
 {
@@ -242,7 +260,7 @@ static int open_one(void *ctx, struct be_topic *t, const char *name, bool writes
 	if (!p)
 		return -ENOMEM;
 	p->opens++;
-	all->session = MAX(all->session, session);
+	r = admit_session(all, &session, why);
 	if (writes && !session && all->host->cluster)
 		r = producers_new_session(all, p, &session);
 	else if (writes && !session)

@@ -5,6 +5,7 @@
 
 #include "fusefs/backend_groups.h"
 #include "fusefs/backend_topics.h"
+#include "fusefs/caller.h"
 #include "fusefs/groups/group.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/session.h"
@@ -196,6 +197,7 @@ void remote_open(struct fs *fs, fuse_req_t req, struct handle *h, int flags)
 		buf_put(&f->state, o.state, o.state_len);
 	}
 	if (f) {
+		f->session = caller_session(fuse_req_ctx(req)->pid);
 		attach(fs, h, f);
 		remote_set_who(req, &f->who);
 		remote_transaction_who(f->r, f);

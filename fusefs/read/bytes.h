@@ -15,6 +15,7 @@ struct bytes {
 	struct run *runs; /* owned */
 	unsigned run_cnt, run_cap;
 	struct segment *held[2]; /* refs */
+	uint64_t torn_pos;	 /* the frontier, if a thin mount has read a part of a line there */
 	/* The partition file: */
 	bool begun, streaming; /* it was read; the first read was at position 0 */
 	bool has_met_end;      /* a read has returned 0 */
@@ -28,6 +29,20 @@ struct bytes {
 static inline struct bytes *bytes_of(const struct handle *h)
 {
 	return h->priv;
+}
+
+/* After a failover, no held segment has the rest of such a line. */
+static inline bool bytes_is_torn(const struct handle *h, uint64_t pos)
+{
+	return pos && pos == bytes_of(h)->torn_pos;
+}
+
+/* The message for a read at this position that fails with ESTALE. */
+static inline const char *bytes_stale_text(const struct handle *h, uint64_t pos, const char *usual)
+{
+	return bytes_is_torn(h, pos) && h->topic->wants_keys
+		       ? "a partly read record was removed; the next read resumes after it"
+		       : usual;
 }
 
 /* bytes_range.c */

@@ -523,8 +523,8 @@ static int gather_stream(struct fs *fs, struct handle *h, struct answer *a, size
 			return -ESPIPE;
 		if (run_begin(h, off + a->len, next))
 			return a->len ? 0 : -ENOMEM;
-		if (r == -ESTALE)
-			return r;
+		if (r == -ESTALE || (!a->len && bytes_is_torn(h, off)))
+			return -ESTALE;
 	}
 	return a->len ? 0 : -ESPIPE;
 }
@@ -556,6 +556,9 @@ static int gather_plain(struct fs *fs, struct handle *h, struct answer *a, size_
 	return 0;
 }
 
+static const char overtaken_text[] =
+	"retention deleted the next records; the next read resumes at the oldest record";
+
 static void read_plain(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
 		       unsigned flags, struct parked *p)
 {
@@ -580,8 +583,7 @@ static void read_plain(struct fs *fs, fuse_req_t req, struct handle *h, size_t s
 		consume_warm(fs, req, h, size, off, flags, p);
 	} else if (r) {
 		consume_fail(fs, req, h, p, r,
-			     r == -ESTALE ? "retention deleted the next records; the next read "
-					    "resumes at the oldest record"
+			     r == -ESTALE ? bytes_stale_text(h, off, overtaken_text)
 					  : fs_log_fault(h->part, r));
 	} else if (!a.len) {
 		if (!p && fs_makes_sure(req, &(struct where){ .kind = h->kind, .topic = h->topic }))
@@ -662,7 +664,7 @@ static void read_lines(struct fs *fs, fuse_req_t req, struct handle *h, size_t s
 		consume_wait(fs, req, h, size, off, flags, p);
 	} else if (r) {
 		consume_fail(fs, req, h, p, r,
-			     r == -ESTALE   ? stale_text
+			     r == -ESTALE   ? bytes_stale_text(h, off, stale_text)
 			     : r == -ESPIPE ? "cannot seek back that far in a stream"
 					    : fs_log_fault(h->part, r));
 	} else if (!a.len) {

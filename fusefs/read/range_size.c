@@ -272,8 +272,8 @@ int range_next_piece(struct range *r, bool *ret_is_end)
 
 void range_share_index(struct fs *fs, const struct range *r)
 {
-	if (r->is_cacheable && r->s.phase >= RANGE_SIZING && r->index.marks.len &&
-	    range_index_last(&r->index)->pos >= CACHE_MIN_BYTES)
+	if (r->is_cacheable && !r->is_untrusted && r->s.phase >= RANGE_SIZING &&
+	    r->index.marks.len && range_index_last(&r->index)->pos >= CACHE_MIN_BYTES)
 		range_cache_put(&fs->ranges, &r->key, &r->index, r->stop);
 }
 

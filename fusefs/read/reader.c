@@ -1,5 +1,6 @@
 #include "fusefs/read/reader.h"
 
+#include "fusefs/caller.h"
 #include "fusefs/read/inode_size.h"
 #include "fusefs/read/range.h"
 #include "fusefs/read/text.h"
@@ -11,10 +12,11 @@
 #define PAGE_LEN 4096U
 /* The shell's `read` opens a stream for one short read, and should not pay for the splice check. */
 #define SHORT_READ_LEN 8192U
-/* How often a read lets the event loop run while its caller has not gone to sleep yet. */
-#define SYSCALL_TRIES_MAX 4096U
-/* The same while the caller's command line is being read. */
-#define COMMAND_TRIES_MAX 16384U
+
+static const struct thin_request *thin_of(fuse_req_t req)
+{
+	return caller_thin_mount(fuse_req_ctx(req)->pid);
+}
 
 /* `cat` maps no files, and falls back to read() if splice() fails. */
 static bool may_be_cat(fuse_req_t req, struct handle *h)
@@ -27,23 +29,29 @@ static bool may_be_cat(fuse_req_t req, struct handle *h)
 void reader_on_open(fuse_req_t req, struct handle *h)
 {
 	struct fs *fs = fs_of(req);
+	const int32_t tid = fuse_req_ctx(req)->pid;
 
-	if (h->can_write || !fs_is_kernels(req))
+	if (h->can_write || !(fs_is_kernels(req) || thin_of(req)))
 		return;
-	h->reader.opener = fuse_req_ctx(req)->pid;
+	h->reader.opener = thin_of(req) ? session_tgid(tid) : tid;
 	/* A text may have grown since the lookup. On a follower, the lookup can also precede the
 	 * first records of a partition, for which a read waits. */
 	if (h->ops->read == text_read)
-		inode_size_on_open(fs, h, text_end(h));
+		h->reader.least_size = text_end(h);
 	else if (h->mode == READ_VALUE)
-		inode_size_on_open(fs, h, h->node->value.size);
+		h->reader.least_size = h->node->value.size;
 	else
-		inode_size_on_open(fs, h, h->view.is_plain && fs->remote && may_be_cat(req, h));
+		h->reader.least_size = h->view.is_plain && fs->remote && may_be_cat(req, h);
+	if (!thin_of(req))
+		inode_size_on_open(fs, h, h->reader.least_size);
 }
 
-static bool has_no_size(struct fs *fs, const struct handle *h)
+static bool has_no_size(fuse_req_t req, const struct handle *h)
 {
-	return h->range ? !range_size(h) : inode_size_is_hidden(fs, h);
+	if (h->range)
+		return !range_size(h);
+	return thin_of(req) ? thin_of(req)->hints & THIN_SIZE_IS_HIDDEN
+			    : inode_size_is_hidden(fs_of(req), h);
 }
 
 void reader_on_seek_end(struct fs *fs, uint64_t fh)
@@ -58,7 +66,7 @@ void reader_on_seek_end(struct fs *fs, uint64_t fh)
  * therefore never uses it. The fallback to read() is routine, so it is not listed in `errors`. */
 static bool stops_page_read(fuse_req_t req, struct handle *h)
 {
-	if (!has_no_size(fs_of(req), h) && !may_be_cat(req, h))
+	if (!has_no_size(req, h) && !may_be_cat(req, h))
 		return false;
 	h->reader.splices_by_pages = true;
 	fuse_reply_err(req, EINVAL);
@@ -131,7 +139,7 @@ static bool stops_member(fuse_req_t req, struct handle *h)
 	command = reader_command(req, h);
 	if (command != PROGRAM_NONE)
 		return command == PROGRAM_CP ? stops_cp(req, h) : stops_tail(req, h, command);
-	if (fs_of(req)->redo_cnt < COMMAND_TRIES_MAX)
+	if (fs_of(req)->redo_cnt < SESSION_COMMAND_TRIES_MAX && !thin_of(req))
 		fs_redo_next_round(req);
 	else
 		fs_refuse_handle(req, -EPERM, h,
@@ -145,7 +153,7 @@ static bool needs_call_check(fuse_req_t req, struct handle *h, size_t size, uint
 	const struct reader_state *r = &h->reader;
 
 	/* io_uring polls a file before it reads. */
-	if (h->is_polled ? !has_no_size(fs_of(req), h)
+	if (h->is_polled ? !has_no_size(req, h)
 			 : !is_stream(h) || r->splices_by_pages || (!off && size <= SHORT_READ_LEN))
 		return false;
 	/* This resets checked_size if another process has taken over the file. */
@@ -166,8 +174,8 @@ static bool stops_call(fuse_req_t req, struct handle *h, size_t size, uint64_t o
 
 	if (!needs_call_check(req, h, size, off))
 		return false;
-	call = session_call_of(fuse_req_ctx(req)->pid);
-	if (call == SESSION_CALL_RUNNING && fs->redo_cnt < SYSCALL_TRIES_MAX) {
+	call = thin_of(req) ? thin_of(req)->caller.call : session_call_of(fuse_req_ctx(req)->pid);
+	if (call == SESSION_CALL_RUNNING && fs->redo_cnt < SESSION_CALL_TRIES_MAX) {
 		sched_yield();
 		fs_redo_next_round(req);
 		return true;
@@ -192,11 +200,12 @@ static bool stops_call(fuse_req_t req, struct handle *h, size_t size, uint64_t o
 
 bool reader_is_stopped(fuse_req_t req, struct handle *h, size_t size, uint64_t off, unsigned flags)
 {
-	if (h->can_write || !fs_is_kernels(req))
+	if (h->can_write || !(fs_is_kernels(req) || thin_of(req)))
 		return false;
 	if (flags & READ_MAPPED)
 		return stops_page_read(req, h);
 	h->reader.has_read = true;
-	inode_size_on_read(fs_of(req), h);
+	if (!thin_of(req))
+		inode_size_on_read(fs_of(req), h);
 	return stops_tac(req, h) || stops_member(req, h) || stops_call(req, h, size, off);
 }

@@ -1,6 +1,7 @@
 /*
  * Identifies the program that reads a file.
  */
+#include "fusefs/caller.h"
 #include "fusefs/read/reader.h"
 
 #include "fusefs/session.h"
@@ -25,15 +26,22 @@ static enum reader_program find_program(const char *name)
 	return PROGRAM_OTHER;
 }
 
+static bool is_same_process(const struct reader_state *r, int32_t tid)
+{
+	if (caller_thin(tid))
+		return session_tgid(tid) == r->tgid;
+	return r->tid == tid || session_is_thread_of(tid, r->tgid);
+}
+
 enum reader_program reader_program(fuse_req_t req, struct handle *h)
 {
 	const int32_t tid = fuse_req_ctx(req)->pid;
 	struct reader_state *r = &h->reader;
 	char name[32];
 
-	if (!fs_is_kernels(req))
+	if (!fs_is_kernels(req) && !caller_thin_mount(tid))
 		return PROGRAM_OTHER;
-	if (r->program != PROGRAM_NONE && (r->tid == tid || session_is_thread_of(tid, r->tgid)))
+	if (r->program != PROGRAM_NONE && is_same_process(r, tid))
 		return r->program;
 	session_comm(tid, name, sizeof(name));
 	r->tid = tid;
@@ -47,11 +55,16 @@ enum reader_program reader_program(fuse_req_t req, struct handle *h)
 enum reader_program reader_command(fuse_req_t req, struct handle *h)
 {
 	const enum reader_program p = reader_program(req, h);
+	const struct thin_request *q = caller_thin_mount(fuse_req_ctx(req)->pid);
 	struct reader_state *r = &h->reader;
 	char name[32];
 
 	if (p != PROGRAM_BUSYBOX && p != PROGRAM_COREUTILS)
 		return p;
+	if (q)
+		return strcmp(q->caller.command, THIN_COMMAND_UNKNOWN) != 0
+			       ? find_program(q->caller.command)
+			       : PROGRAM_NONE;
 	if (r->command == PROGRAM_NONE && !session_command(r->tid, name, sizeof(name)))
 		r->command = find_program(name);
 	return r->command;

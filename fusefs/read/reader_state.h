@@ -32,8 +32,9 @@ struct reader_state {
 	enum reader_program program;
 	enum reader_program command; /* the same, or the command that a multi-call program runs */
 	int32_t tid, tgid;
-	int32_t opener;	       /* the thread that opened the file */
+	int32_t opener;	       /* the thread that opened the file; on a thin mount, its process */
 	uint32_t checked_size; /* of its last read that was known not to be a splice; 0: none */
+	uint64_t least_size;   /* at the open, a smaller size in the inode had to be hidden */
 	bool has_read, has_sought_end_first, was_interrupted;
 	bool splices_by_pages; /* a splice has used the page cache */
 };

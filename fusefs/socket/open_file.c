@@ -21,7 +21,15 @@ static void ask(struct client *c, uint32_t opcode, const void *in, size_t len, c
 /* Each client owns its locks. A read without an owner would be taken for a page fault. */
 static uint64_t lock_owner(const struct client *c)
 {
-	return (uint32_t)c->caller.tid;
+	return client_is_extended(c) ? c->thin->q.caller.lock_owner : (uint32_t)c->caller.tid;
+}
+
+/* The flags of a read or a write. */
+static uint32_t transfer_flags(const struct client *c)
+{
+	if (!client_is_extended(c))
+		return c->flags;
+	return (c->flags & O_ACCMODE) | (c->thin->q.file_flags & (O_APPEND | O_NONBLOCK | O_SYNC));
 }
 
 static void on_done(struct client *c)
@@ -39,21 +47,28 @@ static void on_released(struct client *c)
 	client_finish(c, 0);
 }
 
-static void on_flushed(struct client *c)
+static void release(struct client *c)
 {
 	struct fuse_release_in in = { .fh = c->fh, .flags = c->flags };
 
-	if (c->is_draining && c->q.op != FILES_CLOSE)
+	if (c->is_draining && c->q.op != FILES_CLOSE && !client_is_extended(c))
 		in.release_flags = MEMBER_RELEASE_RESTART;
-	client_take(c, NULL, 0);
 	ask(c, FUSE_RELEASE, &in, sizeof(in), on_released);
+}
+
+static void on_flushed(struct client *c)
+{
+	client_take(c, NULL, 0);
+	release(c);
 }
 
 void open_file_close(struct client *c)
 {
 	struct fuse_flush_in in = { .fh = c->fh, .lock_owner = lock_owner(c) };
 
-	if (c->fh)
+	if (c->fh && client_is_extended(c))
+		release(c);
+	else if (c->fh)
 		ask(c, FUSE_FLUSH, &in, sizeof(in), on_flushed);
 	else
 		on_released(c);
@@ -83,7 +98,7 @@ static int check_transfer(const struct client *c, uint32_t wrong_access)
 		return -EBADF;
 	if (!c->fh)
 		return -EISDIR;
-	return uses_position(c) || c->is_seekable ? 0 : -ESPIPE;
+	return uses_position(c) || c->is_seekable || client_is_extended(c) ? 0 : -ESPIPE;
 }
 
 static void ask_read(struct client *c, size_t size, client_step *next)
@@ -93,7 +108,7 @@ static void ask_read(struct client *c, size_t size, client_step *next)
 				   .size = (uint32_t)size,
 				   .read_flags = FUSE_READ_LOCKOWNER,
 				   .lock_owner = lock_owner(c),
-				   .flags = c->flags };
+				   .flags = transfer_flags(c) };
 
 	ask(c, FUSE_READ, &in, sizeof(in), next);
 }
@@ -128,7 +143,7 @@ static void on_got(struct client *c)
 
 static uint64_t write_position(const struct client *c)
 {
-	return c->flags & O_APPEND ? c->node.size : position(c);
+	return c->flags & O_APPEND && !client_is_extended(c) ? c->node.size : position(c);
 }
 
 static void on_queried(struct client *c)
@@ -164,6 +179,9 @@ static void on_written(struct client *c)
 		c->node.size = MAX(c->node.size, end);
 		move_to(c, end);
 	}
+	if (c->thin)
+		c->thin->file.may_have_tail = c->q.data.text[c->q.data.len - 1] != '\n' ||
+					      (c->err && c->thin->file.may_have_tail);
 	end_write(c);
 }
 
@@ -172,7 +190,8 @@ static void write_data(struct client *c)
 	struct fuse_write_in in = { .fh = c->fh,
 				    .offset = write_position(c),
 				    .size = (uint32_t)c->q.data.len,
-				    .flags = c->flags };
+				    .lock_owner = lock_owner(c),
+				    .flags = transfer_flags(c) };
 
 	if (in.size)
 		client_ask(c, FUSE_WRITE, c->node.id, &in, sizeof(in), c->q.data, on_written);
@@ -198,10 +217,12 @@ void open_file_wait(struct client *c)
 				   .flags = FUSE_POLL_SCHEDULE_NOTIFY,
 				   .events = POLLIN };
 
+	/* A thin mount polls by itself, and waits only for the notification. */
+	c->a.value = client_is_extended(c) && c->is_notified;
 	c->is_notified = false;
-	if (c->queued.len || !c->fh)
+	if (c->queued.len || !c->fh || c->is_gone || c->a.value)
 		client_finish(c, 0);
-	else
+	else if (!client_is_extended(c))
 		ask(c, FUSE_POLL, &in, sizeof(in), on_polled);
 }
 
@@ -265,7 +286,10 @@ static void on_opened(struct client *c)
 	c->fh = out.fh;
 	c->is_seekable = !(out.open_flags & FOPEN_NONSEEKABLE);
 	c->flags &= ~(uint32_t)O_TRUNC;
-	if (c->q.op == FILES_GET)
+	c->is_notified = false;
+	if (c->thin && thin_state_on_open(c))
+		release(c);
+	else if (c->q.op == FILES_GET)
 		ask_read(c, CHUNK_LEN, on_got);
 	else if (c->q.op == FILES_PUT)
 		write_data(c);
@@ -294,6 +318,10 @@ void open_file_open(struct client *c)
 {
 	struct fuse_open_in in = { .flags = c->q.flags & OPEN_FLAGS };
 
+	if (c->thin && thin_state_check_open(c)) {
+		client_finish(c, 0);
+		return;
+	}
 	c->flags = c->q.flags & O_PATH ? O_PATH : in.flags;
 	c->pos = c->fh = 0;
 	if (!(c->flags & O_PATH) && !S_ISDIR(c->node.mode)) {
@@ -327,6 +355,10 @@ static bool take_entries(struct client *c)
 		if (name.len > c->reply.len - pos - FUSE_NAME_OFFSET)
 			break;
 		if (!word_is(name, ".") && !word_is(name, "..")) {
+			if (client_is_extended(c)) {
+				buf_put_le64(&c->data, e->ino);
+				buf_put_u8(&c->data, (uint8_t)e->type);
+			}
 			buf_put(&c->data, name.text, name.len);
 			buf_put_u8(&c->data, 0);
 		}

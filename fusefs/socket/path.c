@@ -29,6 +29,10 @@ static void set_attr(struct client_node *n, const struct fuse_attr *attr)
 	n->uid = attr->uid;
 	n->gid = attr->gid;
 	n->size = attr->size;
+	n->ino = attr->ino;
+	n->link_cnt = attr->nlink;
+	n->block_len = attr->blksize;
+	n->block_cnt = attr->blocks;
 	n->mtime_ms = attr->mtime * 1000 + attr->mtimensec / 1000000;
 }
 
@@ -164,6 +168,8 @@ static int check(const struct client *c)
 		return -EEXIST;
 	if (c->q.path.len && c->q.path.text[c->q.path.len - 1] == '/' && !S_ISDIR(c->node.mode))
 		return -ENOTDIR;
+	if (client_op(c) == THIN_RENAME)
+		return c->dir.id ? 0 : -EBUSY;
 	if (op == FILES_ACCESS)
 		return c->q.mode & ~(uint32_t)(R_OK | W_OK | X_OK) ? -EINVAL : 0;
 	if (op == FILES_RMDIR || op == FILES_UNLINK)
@@ -206,6 +212,16 @@ static void set_owner_or_mode(struct client *c)
 	client_ask(c, FUSE_SETATTR, c->node.id, &in, sizeof(in), (struct word){ 0 }, on_changed);
 }
 
+/* The source of a rename exists. The walk continues with its target. */
+static void walk_to_target(struct client *c)
+{
+	c->thin->old_dir = c->dir;
+	memcpy(c->thin->old_name, c->name, sizeof(c->name));
+	c->dir.id = 0;
+	c->q.path = c->thin->q.extra;
+	path_begin(c);
+}
+
 static void on_resolved(struct client *c)
 {
 	enum files_op op = c->q.op;
@@ -213,6 +229,10 @@ static void on_resolved(struct client *c)
 
 	if (r || (op == FILES_ACCESS && !c->q.mode))
 		client_finish(c, r);
+	else if (client_op(c) == THIN_RENAME)
+		walk_to_target(c);
+	else if (client_op(c) == THIN_TRUNCATE)
+		thin_truncate(c);
 	else if (op == FILES_ACCESS)
 		ask_access(c, c->q.mode, on_access);
 	else if (op == FILES_STAT)
@@ -249,6 +269,15 @@ static void on_attr(struct client *c)
 		client_finish(c, 0);
 }
 
+/* Whether the kernel would use the last name without asking for its attributes. */
+static bool needs_only_lookup(const struct client *c)
+{
+	enum files_op op = c->q.op;
+
+	return op == FILES_MKDIR || op == FILES_RMDIR || op == FILES_UNLINK ||
+	       client_op(c) == THIN_LOOKUP || (op == FILES_OPEN && client_is_extended(c));
+}
+
 static void on_lookup(struct client *c)
 {
 	enum files_op op = c->q.op;
@@ -259,7 +288,7 @@ static void on_lookup(struct client *c)
 		create(c);
 	else if (!take_entry(c))
 		client_finish(c, 0);
-	else if (is_at_end(c) && (op == FILES_MKDIR || op == FILES_RMDIR || op == FILES_UNLINK))
+	else if (is_at_end(c) && needs_only_lookup(c))
 		on_resolved(c);
 	else /* As on a mount, this passes the read barrier, which a lookup does not. */
 		path_ask_attr(c, on_attr);
@@ -292,7 +321,10 @@ static void walk(struct client *c)
 		path_forget(c, &c->dir);
 		c->dir = c->node;
 		c->node.id = 0;
-		ask_name(c, FUSE_LOOKUP, NULL, 0, on_lookup);
+		if (c->thin && c->thin->old_dir.id && is_at_end(c))
+			thin_rename(c);
+		else
+			ask_name(c, FUSE_LOOKUP, NULL, 0, on_lookup);
 	}
 }
 

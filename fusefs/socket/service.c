@@ -14,7 +14,7 @@
 
 struct files {
 	struct list clients, runnable;
-	struct stream_service *service; /* borrowed */
+	struct streams *streams; /* borrowed */
 };
 
 static void set_runnable(struct client *c)
@@ -65,6 +65,7 @@ void client_ask(struct client *c, uint32_t opcode, uint64_t nodeid, const void *
 	c->next = next;
 	c->serial++;
 	c->is_interrupted = false;
+	c->is_release = releases;
 	free(c->remark);
 	c->remark = NULL;
 	buf_reset(&c->reply);
@@ -170,21 +171,30 @@ void client_finish(struct client *c, int err)
 	if (!c->a.err)
 		c->a.data = (struct word){ (const char *)c->data.data, c->data.len };
 	if (!c->is_gone) {
-		files_put_response(&frame, &c->a);
+		if (client_is_extended(c))
+			thin_state_respond(c, &frame);
+		else
+			files_put_response(&frame, &c->a);
 		stream_respond(c->stream, &frame);
 		stream_pause(c->stream, c->queued.len);
 	}
 	path_forget(c, &c->dir);
 	if (!c->is_open)
 		path_forget(c, &c->node);
+	if (c->thin && !c->is_open) {
+		path_forget(c, &c->thin->old_dir);
+		thin_unpin(c->thin);
+	}
 	free_request(c);
 	c->is_busy = false;
 	c->is_gone |= c->is_draining;
 }
 
-static bool is_pid_taken(const struct files *all, int32_t pid)
+static bool is_pid_taken(const struct fs *fs, int32_t pid)
 {
-	LIST_FOREACH(pos, &all->clients) {
+	if (labels_find(pid))
+		return true;
+	LIST_FOREACH(pos, &fs->socket_files->clients) {
 		if (LIST_ENTRY(pos, struct client, link)->caller.tgid == pid)
 			return true;
 	}
@@ -207,7 +217,7 @@ static int32_t choose_hidden_pid(const struct client *c)
 		int32_t pid =
 			SESSION_FOREIGN - 1 - (int32_t)((c->q.process + i) % SESSION_HIDDEN_CNT);
 
-		if (!is_pid_taken(all, pid))
+		if (!is_pid_taken(c->fs, pid))
 			return pid;
 	}
 	return 0;
@@ -215,25 +225,43 @@ static int32_t choose_hidden_pid(const struct client *c)
 
 static void begin_queued(struct client *c)
 {
+	struct thin_request q;
+	int r = 0;
+
 	c->frame = c->queued;
 	buf_init(&c->queued);
-	if (files_get_request(c->frame.data, c->frame.len, &c->q))
+	if (thin_get_request(c->frame.data, c->frame.len, &q))
 		ASSERT(!"the request was validated when it arrived");
+	c->q = q.base;
 	c->is_busy = true;
 	c->is_retry = false;
-	/* Only a wait must see the next request. */
-	stream_pause(c->stream, c->q.op != FILES_WAIT);
-	memcpy(c->caller.comm, c->q.name, sizeof(c->q.name));
-	if (!c->caller.tgid) {
+	/* Only a wait, or a request that can be interrupted, must see the next request. */
+	stream_pause(c->stream, c->q.op != FILES_WAIT && !q.is_extended);
+	if (c->q.op != FILES_CLOSE || !q.is_extended)
+		memcpy(c->caller.comm, c->q.name, sizeof(c->q.name));
+	if (c->thin) {
+		c->thin->q = q;
+		r = thin_admit(c, is_pid_taken);
+	} else if (!c->caller.tgid) {
 		c->caller.tgid = choose_hidden_pid(c);
 		c->process = c->q.process;
 	}
-	if (files_op_has_path(c->q.op) == c->is_open)
+	if (r || q.op == THIN_INTERRUPT)
+		client_finish(c, r);
+	else if (files_op_has_path(c->q.op) == c->is_open)
 		client_finish(c, c->is_open ? -EBUSY : -EBADF);
+	else if (q.op != THIN_BASIC)
+		thin_begin(c);
 	else if (c->is_open)
 		open_file_begin(c);
 	else
 		path_begin(c);
+}
+
+static bool must_interrupt(const struct client *c)
+{
+	return c->is_gone || (c->queued.len && *c->queued.data == THIN_EXTENDED + THIN_INTERRUPT &&
+			      !c->is_release);
 }
 
 /* Runs one step. Returns false if the client has to wait. */
@@ -245,7 +273,7 @@ static bool advance(struct client *c)
 		c->next = NULL;
 		next(c);
 	} else if (next) {
-		if (!c->is_gone || c->is_interrupted)
+		if (!must_interrupt(c) || c->is_interrupted)
 			return false;
 		interrupt(c);
 	} else if (c->is_busy) {
@@ -255,6 +283,8 @@ static bool advance(struct client *c)
 		open_file_wait(c);
 	} else if (c->is_gone && c->is_open) {
 		c->is_busy = true;
+		if (c->thin)
+			thin_state_abandon(c);
 		open_file_close(c);
 	} else if (!c->is_gone && c->queued.len) {
 		begin_queued(c);
@@ -271,6 +301,9 @@ static void client_free(struct client *c)
 	list_remove(&c->link);
 	list_remove(&c->run_link);
 	caller_fini(&c->caller);
+	if (c->thin)
+		thin_unpin(c->thin);
+	free(c->thin);
 	free_request(c);
 	buf_fini(&c->queued);
 	free(c);
@@ -321,13 +354,33 @@ static int on_open(void *ctx, struct socket_stream *s, const struct socket_hello
 	return 0;
 }
 
+static int on_thin_open(void *ctx, struct socket_stream *s, const struct socket_hello *hello)
+{
+	struct thin_channel *t = calloc(1, sizeof(*t));
+	struct client *c;
+
+	if (!t || on_open(ctx, s, hello)) {
+		free(t);
+		return -ENOMEM;
+	}
+	/* The peer is a gateway, but all further bytes come from its client. */
+	s->is_trusted = false;
+	t->client_id = hello->client_id;
+	c = s->session;
+	c->thin = t;
+	c->caller.thin = &t->q;
+	c->caller.tgid = 0;
+	c->is_hidden = false;
+	return 0;
+}
+
 /* Only queues the request, because a transport may call this inside a FUSE request. */
 static void on_request(struct socket_stream *s, const uint8_t *data, size_t len)
 {
 	struct client *c = s->session;
-	struct files_request q;
+	struct thin_request q;
 
-	if (!c || files_get_request(data, len, &q)) {
+	if (!c || thin_get_request(data, len, &q) || (q.is_extended && !c->thin)) {
 		stream_hang_up(s);
 		return;
 	}
@@ -340,7 +393,8 @@ static void on_request(struct socket_stream *s, const uint8_t *data, size_t len)
 }
 
 /* A change that has started gets its response. Any other client closes its file now, so that an
- * incomplete last line is stored, and members and leases are handed over. */
+ * incomplete last line is stored, and members and leases are handed over. A thin client
+ * keeps such a line itself. */
 static void on_drain(struct socket_stream *s)
 {
 	struct client *c = s->session;
@@ -396,7 +450,9 @@ int files_start(struct fs *fs, struct streams *streams)
 								   .request = on_request,
 								   .drain = on_drain,
 								   .close = on_close };
-	fs->socket_files->service = &streams->services[SOCKET_FILES];
+	streams->services[SOCKET_THIN] = streams->services[SOCKET_FILES];
+	streams->services[SOCKET_THIN].open = on_thin_open;
+	fs->socket_files->streams = streams;
 	return 0;
 }
 
@@ -404,10 +460,13 @@ void files_free(struct fs *fs)
 {
 	if (!fs->socket_files)
 		return;
-	if (fs->socket_files->service)
-		fs->socket_files->service->open = NULL;
+	if (fs->socket_files->streams) {
+		fs->socket_files->streams->services[SOCKET_FILES].open = NULL;
+		fs->socket_files->streams->services[SOCKET_THIN].open = NULL;
+	}
 	LIST_FOREACH_SAFE(pos, tmp, &fs->socket_files->clients)
 		client_free(LIST_ENTRY(pos, struct client, link));
+	labels_free_idle();
 	if (fs->socket_se)
 		fuse_session_destroy(fs->socket_se);
 	free(fs->socket_files);

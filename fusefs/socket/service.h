@@ -4,6 +4,8 @@
  * and turns each request into FUSE requests. The code that serves the mount handles those, so both
  * kinds of client see the same files, also in a cluster.
  *
+ * SOCKET_THIN (protocol/thin.h) is the same service for clients on other machines.
+ *
  * Open files do not survive the broker process.
  */
 #ifndef TOPICFS_FUSEFS_SOCKET_SERVICE_H

@@ -12,7 +12,7 @@
 
 #include "fusefs/caller.h"
 #include "fusefs/fs.h"
-#include "protocol/files.h"
+#include "fusefs/socket/labels.h"
 
 #include <linux/fuse.h>
 
@@ -24,7 +24,29 @@ typedef void client_step(struct client *c);
 struct client_node {
 	uint64_t id; /* 0: none */
 	uint32_t mode, uid, gid;
-	uint64_t size, mtime_ms;
+	uint64_t size, mtime_ms, ino, block_cnt;
+	uint32_t link_cnt, block_len;
+};
+
+/* The processes whose labels a connection keeps. */
+enum thin_pin { PIN_CALLER, PIN_OPENER, PIN_READER, PIN_WRITER, PIN_CNT };
+
+struct thin_file {
+	bool is_extended;   /* a thin mount has opened it */
+	bool may_have_tail; /* the writes so far may end inside a line */
+	bool has_read, has_ended, is_torn;
+	uint64_t state_hash; /* of the last state that was sent, or 0 */
+};
+
+/* The additional state of a connection to SOCKET_THIN. */
+struct thin_channel {
+	uint64_t client_id;
+	struct thin_request q; /* the current or last request */
+	struct label *pins[PIN_CNT];
+	struct thin_file file;
+	/* The source of a rename, while its target is resolved. */
+	struct client_node old_dir;
+	char old_name[NODE_NAME_MAX + 1];
 };
 
 struct client {
@@ -35,6 +57,7 @@ struct client {
 	bool is_draining;	      /* the current request is its last */
 	bool is_hidden;		      /* its process is outside the broker's PID namespace */
 	uint32_t process;	      /* if so, the number that identifies that process */
+	struct thin_channel *thin;    /* owned; NULL for SOCKET_FILES */
 	struct list link, run_link;
 
 	/* The current request, and the frame that it points into. */
@@ -49,7 +72,7 @@ struct client {
 	/* The last FUSE request. */
 	client_step *next; /* NULL: nothing is pending */
 	uint32_t serial;
-	bool is_answered, is_interrupted;
+	bool is_answered, is_interrupted, is_release;
 	int err;
 	char *remark; /* owned; the message for err, or NULL */
 	struct buf reply;
@@ -67,6 +90,16 @@ struct client {
 	uint64_t fh; /* 0: a directory or O_PATH, which have no handle */
 	uint64_t pos;
 };
+
+static inline bool client_is_extended(const struct client *c)
+{
+	return c->thin && c->thin->q.is_extended;
+}
+
+static inline enum thin_op client_op(const struct client *c)
+{
+	return c->thin ? c->thin->q.op : THIN_BASIC;
+}
 
 /* service.c */
 /* Sends a FUSE request about a node. Its body is `in`, followed by `more`. */
@@ -100,5 +133,26 @@ void open_file_begin(struct client *c);
 void open_file_wait(struct client *c);
 /* Closes the file and finishes the request. */
 void open_file_close(struct client *c);
+
+/* thin_ops.c */
+/* Checks a new request, and sets its process. */
+MUST_CHECK int thin_admit(struct client *c, label_pid_check *is_taken);
+void thin_unpin(struct thin_channel *t);
+/* Makes err the request's error, adds it to `errors`, and returns it. */
+int thin_refuse(struct client *c, int err, const char *message);
+/* Starts any operation but THIN_BASIC and THIN_INTERRUPT. */
+void thin_begin(struct client *c);
+/* These two continue a request whose paths were resolved. */
+void thin_truncate(struct client *c);
+void thin_rename(struct client *c);
+
+/* thin_state.c */
+/* Call these before and after an open. If the second one fails, close the file. */
+MUST_CHECK int thin_state_check_open(struct client *c);
+MUST_CHECK int thin_state_on_open(struct client *c);
+/* Appends c->a as an extended response. */
+void thin_state_respond(struct client *c, struct buf *frame);
+/* Discards the incomplete input of a file that its client has not closed. */
+void thin_state_abandon(struct client *c);
 
 #endif

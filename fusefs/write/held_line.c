@@ -8,6 +8,7 @@
 #include "fusefs/write/held_line.h"
 
 #include "base/hash.h"
+#include "fusefs/caller.h"
 #include "fusefs/file_memory.h"
 #include "fusefs/restart/relay_held.h"
 #include "fusefs/session.h"
@@ -86,10 +87,13 @@ static enum line_syntax syntax_of(const struct handle *h)
 	}
 }
 
-/* Other mounts and the clients of the socket send whole requests. */
-static bool can_hold(const struct fs *fs, const struct handle *h)
+/* Other mounts and the clients of the socket send whole requests, except for thin mounts. */
+static bool can_hold(fuse_req_t req, const struct handle *h)
 {
-	return h->can_write && syntax_of(h) != LINE_NONE && fs->asks == fs->se;
+	const struct fs *fs = fs_of(req);
+
+	return h->can_write && syntax_of(h) != LINE_NONE &&
+	       (fs->asks == fs->se || caller_thin_mount(fuse_req_ctx(req)->pid));
 }
 
 static bool has_line(const struct held_line *l)
@@ -132,7 +136,8 @@ static void free_line(struct interceptor *i)
 {
 	struct held_line *l = CONTAINER_OF(i, struct held_line, interceptor);
 
-	relay_held_drop(l->fs, l->h);
+	if (!l->h->is_thin)
+		relay_held_drop(l->fs, l->h);
 	timer_cancel(&l->release);
 	list_remove(&l->link);
 	buf_fini(&l->text);
@@ -178,12 +183,13 @@ static void clear_text(struct held_line *l)
 static void save(struct held_line *l)
 {
 	l->saved.state = l->state;
-	relay_held_put(l->fs, l->h, &l->saved, &l->text);
+	if (!l->h->is_thin)
+		relay_held_put(l->fs, l->h, &l->saved, &l->text);
 }
 
 void held_line_open(fuse_req_t req, struct handle *h)
 {
-	if (can_hold(fs_of(req), h))
+	if (can_hold(req, h))
 		h->opener = handle_tgid(h, fuse_req_ctx(req)->pid);
 }
 
@@ -205,6 +211,19 @@ int held_line_resume(struct fs *fs, struct handle *h)
 	if (r)
 		clear_text(l);
 	return r;
+}
+
+size_t held_line_len(const struct handle *h)
+{
+	return has_line(line_of(h)) ? line_of(h)->text.len : 0;
+}
+
+bool held_line_can_move(const struct handle *h)
+{
+	const struct held_line *l = line_of(h);
+
+	return !l || !(l->state.is_torn ||
+		       (l->text.len && (l->state.failed_len || l->state.needs_newline)));
 }
 
 struct handle *held_line_next(struct fs *fs, const struct handle *after)
@@ -281,7 +300,7 @@ static void restart_read(struct held_line *l, fuse_req_t req)
 		return;
 	}
 	fuse_reply_none(req);
-	fs_process(l->fs, l->fs->se, &read, read.head.len);
+	fs_process(l->fs, l->h->is_thin ? l->fs->socket_se : l->fs->se, &read, read.head.len);
 }
 
 static void finish(struct held_line *l, int err)
@@ -396,6 +415,14 @@ static bool is_late_newline(const struct held_line *l, struct word data)
 	       (word_is(data, "\n") || word_is(data, "\r\n"));
 }
 
+/* Whether a thin mount repeats what its last broker held. That may look like a whole command. */
+static bool was_held(const struct held_line *l)
+{
+	const struct thin_request *q = caller_thin_mount((int32_t)header_of(l->fs)->pid);
+
+	return q && q->hints & THIN_WAS_HELD;
+}
+
 static void split_write(struct held_line *l, struct file_write wr)
 {
 	enum line_syntax syntax = syntax_of(l->h);
@@ -407,7 +434,7 @@ static void split_write(struct held_line *l, struct file_write wr)
 	l->hash = hash_xxh3(data.text, data.len);
 	l->continues = has_line(l) || (l->text.len && is_retry(&l->state, data));
 	ends_held = l->continues && line_is_followed(syntax, text_of(&l->text), data);
-	rest_len = len_to_hold(syntax, data, l->continues && !ends_held);
+	rest_len = len_to_hold(syntax, data, (l->continues && !ends_held) || was_held(l));
 	/* These files take one request per write, and would reject blank lines before it. */
 	if (rest_len && !l->continues && (syntax == LINE_OPTIONS || syntax == LINE_TRANSACTION) &&
 	    line_is_blank(data))
@@ -440,7 +467,7 @@ static bool is_gateway_create(const struct handle *h, const struct file_write *w
 {
 	static const char verb[] = "create ";
 
-	return h->kind == NODE_CONTROL && !line_of(h) && !wr->off && !h->can_read &&
+	return h->kind == NODE_CONTROL && !h->is_thin && !line_of(h) && !wr->off && !h->can_read &&
 	       !h->is_truncated && !(wr->flags & O_APPEND) && wr->len > strlen(verb) &&
 	       !memcmp(wr->data, verb, strlen(verb)) && wr->data[wr->len - 1] == ' ';
 }
@@ -452,7 +479,7 @@ bool held_line_write(fuse_req_t req, struct handle *h, const struct file_write *
 	struct fs *fs = fs_of(req);
 	struct held_line *l;
 
-	if (!can_hold(fs, h) || !wr->len || is_gateway_create(h, wr) ||
+	if (!can_hold(req, h) || !wr->len || is_gateway_create(h, wr) ||
 	    (!line_of(h) && wr->data[wr->len - 1] == '\n'))
 		return false;
 	/* ops_write() rejects these writes. */
@@ -464,7 +491,8 @@ bool held_line_write(fuse_req_t req, struct handle *h, const struct file_write *
 		fs_refuse_handle(req, -ENOMEM, h, "out of memory for an incomplete line");
 	} else if (!repeat_reply(l, req, wr->len) && !refuse_write(l, req, data)) {
 		l->next = (struct held_state){
-			.writer = { ctx->uid, ctx->gid, ctx->pid, handle_tgid(h, ctx->pid) },
+			.writer = { ctx->uid, ctx->gid, caller_thread(ctx->pid),
+				    handle_tgid(h, ctx->pid) },
 			.owner = owner,
 			.ino = wr->ino,
 		};
@@ -487,7 +515,8 @@ static void apply(struct held_line *l, fuse_req_t req, int flags)
 		return;
 	}
 	/* The line has its writer's permissions. RELEASE has no caller, and would pass for root. */
-	if (header_of(l->fs)->opcode == FUSE_RELEASE || ctx->uid != l->state.writer.uid)
+	if (!l->h->is_thin &&
+	    (header_of(l->fs)->opcode == FUSE_RELEASE || ctx->uid != l->state.writer.uid))
 		ctx->pid = l->state.writer.tgid;
 	ctx->uid = l->state.writer.uid;
 	ctx->gid = l->state.writer.gid;
@@ -503,7 +532,8 @@ bool held_line_read(fuse_req_t req, struct handle *h)
 	if (!has_line(l) || syntax_of(h) != LINE_OPTIONS || is_busy(l))
 		return false;
 	/* One thread may keep reading while another one changes the options. */
-	if (!l->unique && h->last_reader && fuse_req_ctx(req)->pid != l->state.writer.tid)
+	if (!l->unique && h->last_reader &&
+	    caller_thread(fuse_req_ctx(req)->pid) != l->state.writer.tid)
 		return false;
 	memcpy(&l->read, header_of(l->fs), MIN(l->fs->message->size, sizeof(l->read)));
 	l->read.head.len = (uint32_t)MIN(l->fs->message->size, sizeof(l->read));
@@ -554,7 +584,8 @@ bool held_line_flush(fuse_req_t req, struct handle *h, uint64_t owner)
 	is_opener = tgid && tgid == h->opener;
 	if (!is_writer && !is_opener)
 		return false;
-	how = session_close_kind(tid, inode_of(l));
+	how = caller_thin(tid) ? caller_thin(tid)->caller.close
+			       : session_close_kind(tid, inode_of(l));
 	if (how == SESSION_CLOSE_KILLED && is_writer) {
 		held_line_discard(l->fs, h, "its writer was killed or has failed");
 		return false;

@@ -37,6 +37,11 @@ bool held_line_fsync(fuse_req_t req, struct handle *h);
 bool held_line_flush(fuse_req_t req, struct handle *h, uint64_t owner);
 bool held_line_release(fuse_req_t req, struct handle *h);
 
+/* The bytes that the file holds. */
+size_t held_line_len(const struct handle *h);
+/* Whether a new file that holds the same bytes can safely take the next write. */
+bool held_line_can_move(const struct handle *h);
+
 /* Iterates over the files that hold a line. Start with NULL. */
 struct handle *held_line_next(struct fs *fs, const struct handle *after);
 /* Discards a held line, if any, and gives the cause in `errors`. */

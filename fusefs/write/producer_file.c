@@ -1,6 +1,7 @@
 #include "fusefs/write/producer_file.h"
 
 #include "fusefs/backend_producers.h"
+#include "fusefs/caller.h"
 #include "fusefs/file_memory.h"
 #include "fusefs/forward/remote.h"
 #include "fusefs/restart/relay.h"
@@ -77,7 +78,8 @@ struct producer_file {
 	uint64_t syncing_pos, synced_pos;
 };
 
-/* A guest's OPEN ends with a u64 session and, from wire version 8, the ID of the topic. */
+/* A guest's OPEN ends with a u64 session and, from wire version 8, the ID of the topic. One
+ * more byte means that a thin mount has supplied the session. */
 #define OPEN_SESSION_POS (sizeof(struct fuse_in_header) + sizeof(struct fuse_open_in))
 #define OPEN_TOPIC_POS (OPEN_SESSION_POS + 8)
 
@@ -124,11 +126,14 @@ static int producer_file_open(struct fs *fs, struct handle *h, const struct wher
 			      struct be_caller *c, struct be_why *why)
 {
 	struct producer_file *f = calloc(1, sizeof(*f));
-	uint64_t session = session_before(fs);
+	uint64_t session = caller_session(c->pid) ?: session_before(fs);
 	/* The open succeeds, because only the later requests can fail with ESTALE. */
 	bool is_stale = session && is_recreated(fs, h->topic);
-	int r = f ? fs->producers->open(fs->producers->ctx, h->topic, h->name,
-					h->can_write && !is_stale, session, &f->p, why)
+	bool is_untrusted = session && (!fs_is_guest(fs) ||
+					fs->message->size > OPEN_TOPIC_POS + sizeof(h->topic->id));
+	int r = f ? fs->producers->open(
+			    fs->producers->ctx, h->topic, h->name, h->can_write && !is_stale,
+			    session | (is_untrusted ? BE_SESSION_UNTRUSTED : 0), &f->p, why)
 		  : -ENOMEM;
 
 	if (r) {

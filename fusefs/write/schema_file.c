@@ -390,6 +390,11 @@ static struct schema_text *written_of(const struct handle *h)
 	return &f->written;
 }
 
+bool schema_file_is_pending(const struct handle *h)
+{
+	return h->ops == &schema_file_ops && written_of(h)->text.len && !written_of(h)->is_done;
+}
+
 /* The state saved for the next process. The text follows it. */
 struct saved_schema {
 	uint64_t unique, before;
@@ -509,11 +514,11 @@ static int32_t writer_of(fuse_req_t req)
 {
 	const struct fuse_buf *message = fs_of(req)->message;
 	const struct fuse_in_header *in = message ? message->mem : NULL;
-	int32_t tid = fuse_req_ctx(req)->pid;
+	int32_t tgid = session_tgid(fuse_req_ctx(req)->pid);
 	uint64_t owner = 0;
 
-	if (!session_is_hidden(tid))
-		return session_tgid(tid);
+	if (!session_is_hidden(tgid))
+		return tgid;
 	if (in && in->opcode == FUSE_WRITE)
 		owner = ((const struct fuse_write_in *)(in + 1))->lock_owner;
 	else if (in && in->opcode == FUSE_FLUSH)

@@ -41,5 +41,7 @@ void schema_file_unlink(fuse_req_t req, fuse_ino_t parent, const struct where *d
 MUST_CHECK int schema_file_fill(struct fs *fs, const struct where *w, struct buf *out);
 /* Gets the name of the subject that a node belongs to. Returns false if there is none. */
 bool schema_file_subject(struct fs *fs, const struct where *w, char ret[NODE_NAME_MAX + 1]);
+/* Whether the file has the start of a schema. Accepts any handle. */
+bool schema_file_is_pending(const struct handle *h);
 
 #endif

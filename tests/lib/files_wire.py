@@ -28,16 +28,24 @@ def framed(body: bytes) -> bytes:
 
 
 def request(op, path="", data=b"", flags=0, mode=0, uid=-1, gid=-1, pos=CURRENT, size=0,
-            process=0) -> bytes:
-    name = path.encode()
-    return framed(struct.pack("<BI16sIIiiQIH", op, process, b"wire", flags, mode, uid, gid, pos,
-                              size, len(name)) + name + data)
+            process=0, name=b"wire") -> bytes:
+    text = path.encode()
+    return framed(struct.pack("<BI16sIIiiQIH", op, process, name, flags, mode, uid, gid, pos,
+                              size, len(text)) + text + data)
+
+
+def response(body: bytes) -> Response:
+    err, value, mode, uid, gid, length = struct.unpack_from("<iQIIIH", body)
+    if err:
+        raise OSError(-err, body[26:26 + length].decode())
+    return Response(value, mode, uid, gid, body[26 + length:])
 
 
 class Files:
-    """One connection. `user` is (uid, gid, groups), which the hello then names."""
+    """One connection. `user` is (uid, gid, groups), which the hello then names. With a
+    `client` ID, it uses the service for thin clients."""
 
-    def __init__(self, path: str, user=None) -> None:
+    def __init__(self, path: str, user=None, client=0) -> None:
         self.socket = socket.socket(socket.AF_UNIX)
         self.socket.settimeout(20)
         # The path may be too long for a socket address.
@@ -50,7 +58,8 @@ class Files:
         if user:
             uid, gid, groups = user
             named = struct.pack(f">BIII{len(groups)}I", 1, uid, gid, len(groups), *groups)
-        self.socket.sendall(framed(struct.pack(">4shbq", b"TFSK", 1, 1, 0) + named + bytes(7)))
+        service = struct.pack(">bqq", 3, 0, client) if client else struct.pack(">bq", 1, 0)
+        self.socket.sendall(framed(struct.pack(">4sh", b"TFSK", 1) + service + named + bytes(7)))
         welcome = self.frame()
         if err := -struct.unpack_from(">h", welcome)[0]:
             self.socket.close()
@@ -76,11 +85,7 @@ class Files:
 
     def receive(self) -> Response:
         """Raises OSError, with the broker's message, if the request has failed."""
-        body = self.frame()
-        err, value, mode, uid, gid, length = struct.unpack_from("<iQIIIH", body)
-        if err:
-            raise OSError(-err, body[26:26 + length].decode())
-        return Response(value, mode, uid, gid, body[26 + length:])
+        return response(self.frame())
 
     def ask(self, *args, **fields) -> Response:
         self.send(*args, **fields)

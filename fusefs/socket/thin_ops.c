@@ -1,0 +1,211 @@
+/*
+ * The requests of thin clients (protocol/thin.h): their callers, what they may not do, and the
+ * operations that the file service lacks.
+ */
+#include "fusefs/socket/service_impl.h"
+
+#include "fusefs/session.h"
+
+#include <stdio.h>
+#include <unistd.h>
+
+static void ask(struct client *c, uint32_t opcode, const void *in, size_t len, client_step *next)
+{
+	client_ask(c, opcode, c->node.id, in, len, (struct word){ 0 }, next);
+}
+
+static void on_done(struct client *c)
+{
+	client_take(c, NULL, 0);
+	client_finish(c, 0);
+}
+
+static void put_error(const struct client *c, int err, const char *message)
+{
+	const struct errors_who who = { c->caller.who.uid, c->q.process,
+					(uint32_t)caller_thread(c->caller.tid) };
+	char path[FILES_PATH_LEN];
+
+	snprintf(path, sizeof(path), "%.*s", (int)c->q.path.len, c->q.path.text);
+	errors_put(c->fs->errors, c->fs->be.now_ms(c->fs->be.ctx), err, &who, path, message);
+}
+
+int thin_refuse(struct client *c, int err, const char *message)
+{
+	PRE(!c->a.err && !c->message);
+	put_error(c, err, message);
+	c->message = strdup(message);
+	c->a.err = err;
+	return err;
+}
+
+/* ---- Callers ---- */
+
+static int set_process(struct client *c, label_pid_check *is_taken)
+{
+	struct thin_channel *t = c->thin;
+	const struct label_key key = { t->client_id, c->caller.who.uid, c->q.process };
+	struct label *l = NULL;
+	int r = 0;
+
+	/* The last close has no caller. A line that it ends belongs to its writer. */
+	if (c->q.op == FILES_CLOSE)
+		l = t->pins[PIN_WRITER] ?: t->pins[PIN_OPENER];
+	else if (key.process)
+		r = labels_get(c->fs, &key, is_taken, &l);
+	if (r)
+		return r;
+	labels_pin(&t->pins[PIN_CALLER], l);
+	c->caller.tgid = l ? l->pid : 0;
+	if (!c->is_open)
+		labels_pin(&t->pins[PIN_OPENER], l);
+	else if (c->q.op == FILES_READ || c->q.op == FILES_WRITE)
+		labels_pin(&t->pins[c->q.op == FILES_READ ? PIN_READER : PIN_WRITER], l);
+	/* Another thread of the process may be opening a transaction's file. */
+	if (l && t->q.caller.ancestor_cnt) {
+		l->ancestor_cnt = t->q.caller.ancestor_cnt;
+		memcpy(l->ancestors, t->q.caller.ancestors, sizeof(l->ancestors));
+	}
+	return 0;
+}
+
+void thin_unpin(struct thin_channel *t)
+{
+	for (unsigned i = 0; i < PIN_CNT; i++)
+		labels_pin(&t->pins[i], NULL);
+}
+
+int thin_admit(struct client *c, label_pid_check *is_taken)
+{
+	struct thin_channel *t = c->thin;
+	struct thin_caller *who = &t->q.caller;
+	int r;
+
+	if (who->call == SESSION_CALL_RUNNING || who->call > SESSION_CALL_OTHER)
+		who->call = SESSION_CALL_UNKNOWN;
+	if (who->close > SESSION_CLOSE_HIDDEN)
+		who->close = SESSION_CLOSE_UNKNOWN;
+	if (c->q.op == FILES_OPEN || c->q.op == FILES_PUT)
+		c->q.flags &= THIN_OPEN_FLAGS;
+	if (c->q.op == FILES_WRITE && c->q.flags & FILES_AS_UID)
+		return thin_refuse(c, -EPERM, "a thin client cannot write as another user");
+	if (c->q.op == FILES_OPEN && c->q.size == FILES_RESUMABLE)
+		return thin_refuse(c, -EPERM, "a thin client cannot resume a member: join again");
+	if (c->is_open && t->q.is_extended != t->file.is_extended)
+		return thin_refuse(c, -EINVAL,
+				   "an open file cannot mix plain and extended requests");
+	r = set_process(c, is_taken);
+	return r == -ENFILE
+		       ? thin_refuse(c, r, "too many processes of thin clients have open files")
+		       : r;
+}
+
+/* ---- Operations ---- */
+
+static void note(struct client *c)
+{
+	const struct word text = c->thin->q.extra;
+	const bool is_errno = c->q.mode && c->q.mode <= EHWPOISON;
+	char message[FILES_PATH_LEN];
+
+	snprintf(message, sizeof(message), "%.*s", (int)text.len, text.text);
+	if (is_errno)
+		put_error(c, -(int)c->q.mode, message);
+	client_finish(c, is_errno ? 0 : -EINVAL);
+}
+
+static void on_statfs(struct client *c)
+{
+	struct fuse_statfs_out out;
+
+	if (client_take(c, &out, sizeof(out))) {
+		buf_put_le64(&c->data, out.st.blocks * out.st.frsize);
+		buf_put_le64(&c->data, out.st.bavail * out.st.frsize);
+	}
+	client_finish(c, 0);
+}
+
+void thin_truncate(struct client *c)
+{
+	const struct fuse_setattr_in in = { .valid = FATTR_SIZE | (c->fh ? FATTR_FH : 0),
+					    .fh = c->fh,
+					    .size = c->q.pos };
+
+	if (S_ISDIR(c->node.mode))
+		client_finish(c, -EISDIR);
+	else if (c->is_open && (c->flags & O_ACCMODE) == O_RDONLY)
+		client_finish(c, -EINVAL);
+	else
+		ask(c, FUSE_SETATTR, &in, sizeof(in), on_done);
+}
+
+void thin_rename(struct client *c)
+{
+	const struct fuse_rename2_in in = { .newdir = c->dir.id, .flags = c->q.flags };
+	char names[2 * sizeof(c->name)];
+	const char *end = stpcpy(stpcpy(names, c->thin->old_name) + 1, c->name) + 1;
+
+	client_ask(c, FUSE_RENAME2, c->thin->old_dir.id, &in, sizeof(in),
+		   (struct word){ names, (size_t)(end - names) }, on_done);
+}
+
+static void on_attr(struct client *c)
+{
+	path_take_attr(c);
+	path_finish_stat(c);
+}
+
+static void on_sought(struct client *c)
+{
+	struct fuse_lseek_out out;
+
+	if (client_take(c, &out, sizeof(out)))
+		c->a.value = out.offset;
+	client_finish(c, 0);
+}
+
+static void on_polled(struct client *c)
+{
+	struct fuse_poll_out out;
+
+	if (client_take(c, &out, sizeof(out)))
+		c->a.value = out.revents;
+	client_finish(c, 0);
+}
+
+static void begin_on_file(struct client *c, const struct thin_request *q)
+{
+	const struct fuse_flush_in flush = { .fh = c->fh, .lock_owner = q->caller.lock_owner };
+	const struct fuse_getattr_in attr = { .getattr_flags = FUSE_GETATTR_FH, .fh = c->fh };
+	const struct fuse_lseek_in seek = { .fh = c->fh, .offset = c->q.pos, .whence = c->q.mode };
+	const struct fuse_poll_in poll = { .fh = c->fh,
+					   .kh = (uint32_t)c->caller.tid,
+					   .flags = c->q.flags & FUSE_POLL_SCHEDULE_NOTIFY };
+
+	if (!c->fh)
+		client_finish(c, -EBADF);
+	else if (q->op == THIN_TRUNCATE)
+		thin_truncate(c);
+	else if (q->op == THIN_FLUSH)
+		ask(c, FUSE_FLUSH, &flush, sizeof(flush), on_done);
+	else if (q->op == THIN_SEEK_END)
+		ask(c, FUSE_GETATTR, &attr, sizeof(attr), on_attr);
+	else if (q->op == THIN_POLL)
+		ask(c, FUSE_POLL, &poll, sizeof(poll), on_polled);
+	else if (seek.whence == SEEK_DATA || seek.whence == SEEK_HOLE)
+		ask(c, FUSE_LSEEK, &seek, sizeof(seek), on_sought);
+	else
+		client_finish(c, -EINVAL);
+}
+
+void thin_begin(struct client *c)
+{
+	if (c->is_open)
+		begin_on_file(c, &c->thin->q);
+	else if (client_op(c) == THIN_NOTE)
+		note(c);
+	else if (client_op(c) == THIN_STATFS)
+		client_ask(c, FUSE_STATFS, FUSE_ROOT_ID, NULL, 0, (struct word){ 0 }, on_statfs);
+	else
+		path_begin(c);
+}

@@ -1,0 +1,327 @@
+/*
+ * How a thin client's open file continues after its connection has ended (protocol/thin.h).
+ *
+ *	state:     u8 version, u8 enum state_kind, 16 bytes topic ID or zeros, and one of:
+ *	reader:    see reader_resume.c
+ *	appender:  u64 lines, u64 skipped lines, u64 conditional offsets, u8 has acknowledgements
+ *	producer:  u64 session
+ *
+ * The state is not trusted. It is applied to a file that has passed all checks of an ordinary open.
+ */
+#include "fusefs/socket/service_impl.h"
+
+#include "base/hash.h"
+#include "fusefs/backend_producers.h"
+#include "fusefs/file_memory.h"
+#include "fusefs/forward/remote_impl.h"
+#include "fusefs/socket/reader_resume.h"
+#include "fusefs/transactions/transaction_guard.h"
+#include "fusefs/write/held_line.h"
+#include "fusefs/write/produce.h"
+#include "fusefs/write/rdwr.h"
+#include "fusefs/write/schema_file.h"
+
+#include <stdio.h>
+
+#define VERSION 1
+#define ID_LEN sizeof(((struct be_topic *)0)->id)
+#define HEADER_LEN (2 + ID_LEN)
+#define LOSS_CAUSE "the thin client's connection has ended"
+
+enum state_kind { STATE_NONE, STATE_READER, STATE_APPENDER, STATE_PRODUCER, STATE_CONTROL };
+
+static struct handle *handle_of_client(const struct client *c)
+{
+	return c->is_open && c->fh ? slots_find(&c->fs->files, c->fh) : NULL;
+}
+
+static struct remote_file *forwarded(const struct handle *h)
+{
+	return h->ops == &remote_file_ops ? h->priv : NULL;
+}
+
+static const uint8_t *id_of(const struct be_topic *t)
+{
+	static const uint8_t none[ID_LEN];
+
+	return t ? t->id : none;
+}
+
+static bool is_member(const struct handle *h)
+{
+	if (h->kind == NODE_STREAM)
+		return !h->options.peeks;
+	return h->can_write && (h->kind == NODE_JOIN || h->kind == NODE_RECEIVE);
+}
+
+static enum state_kind kind_of(const struct handle *h)
+{
+	if (remote_is_of_transaction(h) || is_member(h))
+		return STATE_NONE;
+	if (!h->can_write)
+		return h->kind == NODE_DATA ? STATE_READER : STATE_NONE;
+	if (h->kind == NODE_PRODUCER)
+		return STATE_PRODUCER;
+	if (h->ops->produces)
+		return STATE_APPENDER;
+	return h->can_read ? STATE_NONE : STATE_CONTROL;
+}
+
+/* ---- Responses ---- */
+
+/* Whether a new file would misread the next write, for example as the start of a line. */
+static bool is_input_lost(const struct handle *h)
+{
+	if (h->starved_hash || !held_line_can_move(h) || schema_file_is_pending(h))
+		return true;
+	return h->ops->produces &&
+	       (producer_of(h)->tail_err ||
+		producer_of(h)->refused.minds & ~(unsigned)(MIND_PIECE | MIND_REPEAT));
+}
+
+static enum thin_recovery recovery_of(const struct thin_file *f, const struct handle *h)
+{
+	if (handle_is_gone(h) || is_input_lost(h) || (h->can_write && remote_is_of_transaction(h)))
+		return THIN_LOST;
+	if (is_member(h))
+		return h->options.take && f->has_read ? THIN_LOST : THIN_REJOIN;
+	if (kind_of(h) == STATE_NONE)
+		return THIN_REFRESH;
+	return kind_of(h) == STATE_PRODUCER ? THIN_RESEND : THIN_RESUME;
+}
+
+/* Appends the session, and returns the size. */
+static uint64_t put_producer(const struct handle *h, struct buf *out)
+{
+	if (forwarded(h)) {
+		buf_put_le64(out, forwarded(h)->session);
+		return forwarded(h)->next;
+	}
+	h->ops->describe(h, out);
+	if (buf_err(out))
+		return 0;
+	out->len -= sizeof(uint64_t);
+	return le64_load(out->data + out->len);
+}
+
+static bool put_state(const struct handle *h, struct buf *out, uint64_t *ret_frontier)
+{
+	const enum state_kind kind = kind_of(h);
+
+	buf_put_u8(out, VERSION);
+	buf_put_u8(out, (uint8_t)kind);
+	buf_put(out, id_of(h->topic), ID_LEN);
+	*ret_frontier = kind == STATE_PRODUCER ? put_producer(h, out) : h->frontier;
+	if (kind == STATE_APPENDER) {
+		buf_put_le64(out, producer_of(h)->line_cnt);
+		buf_put_le64(out, producer_of(h)->left_cnt);
+		buf_put_le64(out, producer_of(h)->appended_cnt);
+		buf_put_u8(out, h->rdwr && rdwr_has_answers(h));
+	}
+	return (kind != STATE_READER || reader_put_state(h, (size_t)THIN_STATE_MAX, out)) &&
+	       !buf_err(out);
+}
+
+static bool is_torn(const struct handle *h, struct word data)
+{
+	struct buf unused = { 0 };
+	struct handover state = { .join = &unused };
+
+	if (forwarded(h))
+		return forwarded(h)->is_torn;
+	if (h->kind == NODE_JOIN)
+		return data.text[data.len - 1] != '\n';
+	h->ops->hand_over(h, &state);
+	buf_fini(&unused);
+	return state.is_torn;
+}
+
+static void note_read(struct client *c, struct handle *h)
+{
+	struct thin_file *f = &c->thin->file;
+
+	f->has_ended = !c->a.data.len && (h->options.take || h->options.until_end);
+	if (!c->a.data.len)
+		return;
+	f->has_read = true;
+	f->is_torn = is_member(h) && is_torn(h, c->a.data);
+	reader_note_read(h, c->q.pos, c->a.data);
+}
+
+static void describe(struct client *c, struct handle *h, struct thin_response *a, struct buf *state)
+{
+	const bool needs_size = !h->can_write && !(h->kind == NODE_DATA && h->view.is_plain);
+	struct thin_file *f = &c->thin->file;
+	uint64_t hash;
+
+	if (c->q.op == FILES_READ && c->q.size && !c->a.err)
+		note_read(c, h);
+	a->traits = (c->is_seekable ? 0 : THIN_IS_STREAM) | (needs_size ? THIN_NEEDS_SIZE : 0) |
+		    (f->is_torn ? THIN_IS_TORN : 0) | (f->has_ended ? THIN_HAS_ENDED : 0);
+	a->held_len =
+		(uint32_t)(held_line_len(h) + (h->ops->produces ? producer_of(h)->tail.len : 0));
+	a->recovery = recovery_of(f, h);
+	/* The state of a value never changes. */
+	if ((a->recovery != THIN_RESUME && a->recovery != THIN_RESEND) ||
+	    (h->mode == READ_VALUE && f->state_hash))
+		return;
+	if (!put_state(h, state, &a->frontier)) {
+		a->recovery = h->mode == READ_VALUE ? THIN_REFRESH : THIN_LOST;
+		return;
+	}
+	hash = hash_xxh3(state->data, state->len);
+	if (hash != f->state_hash)
+		a->state = (struct word){ (const char *)state->data, state->len };
+	f->state_hash = hash;
+}
+
+void thin_state_respond(struct client *c, struct buf *frame)
+{
+	struct thin_response a = { .base = c->a,
+				   .recovery = c->is_open ? THIN_REFRESH : THIN_LOST };
+	struct handle *h = handle_of_client(c);
+	struct buf state = { 0 };
+
+	if (c->node.id && !c->a.err) {
+		a.ino = c->node.ino;
+		a.link_cnt = c->node.link_cnt;
+		a.block_len = c->node.block_len;
+		a.block_cnt = c->node.block_cnt;
+	}
+	if (h)
+		describe(c, h, &a, &state);
+	if (h && c->q.op == FILES_OPEN)
+		a.base.value = a.recovery == THIN_RESEND ? a.frontier : h->reader.least_size;
+	thin_put_response(frame, &a);
+	buf_fini(&state);
+}
+
+/* ---- Opening ---- */
+
+static int refuse_state(struct client *c, int err)
+{
+	if (err == -ESTALE)
+		return thin_refuse(c, err,
+				   "the open file cannot continue, because its topic was recreated "
+				   "or has lost records: reopen it");
+	return thin_refuse(c, err,
+			   err == -ENOMEM ? "out of memory for the state of an open file"
+					  : "the state of the open file is invalid, or is from a "
+					    "newer version of topicfs: reopen the file");
+}
+
+int thin_state_check_open(struct client *c)
+{
+	const struct word state = c->thin->q.extra;
+	struct where w;
+
+	c->thin->file = (struct thin_file){ .is_extended = c->thin->q.is_extended };
+	c->caller.session = 0;
+	/* The open then fails with ESTALE, and is retried. */
+	if (!node_find(c->fs, c->node.id, &w))
+		return 0;
+	if (w.kind == NODE_SOCKET || w.kind == NODE_VERIFIERS)
+		return thin_refuse(c, -EPERM, "this file is not available to thin clients");
+	if (client_op(c) != THIN_REOPEN)
+		return 0;
+	/* Merely opening a transaction's `control` would fence its owner. */
+	if (state.len < HEADER_LEN || state.text[0] != VERSION || w.transaction ||
+	    c->q.flags & O_PATH || S_ISDIR(c->node.mode))
+		return refuse_state(c, -EBADMSG);
+	if (memcmp(state.text + 2, id_of(w.topic), ID_LEN) != 0)
+		return refuse_state(c, -ESTALE);
+	if (w.kind != NODE_PRODUCER)
+		return 0;
+	if (state.len == HEADER_LEN + sizeof(uint64_t))
+		c->caller.session = le64_load(state.text + HEADER_LEN);
+	return c->caller.session && c->caller.session < BE_SESSION_UNTRUSTED
+		       ? 0
+		       : refuse_state(c, -EBADMSG);
+}
+
+static int take_appender(struct handle *h, struct cursor *state)
+{
+	struct producer *pr = producer_of(h);
+
+	pr->line_cnt = cur_get_le64(state);
+	pr->left_cnt = cur_get_le64(state);
+	pr->appended_cnt = cur_get_le64(state);
+	if (cur_get_u8(state) && h->rdwr)
+		h->rdwr->is_lost = true;
+	return pr->appended_cnt > (uint64_t)INT64_MAX - (uint64_t)h->view.from.value ? -EBADMSG : 0;
+}
+
+static int take_state(struct client *c, struct handle *h)
+{
+	const struct word text = c->thin->q.extra;
+	const enum state_kind kind = kind_of(h);
+	struct cursor state;
+	int r = 0;
+
+	if (kind == STATE_NONE || (uint8_t)text.text[1] != kind)
+		return -EBADMSG;
+	if (kind == STATE_PRODUCER) {
+		/* An fsync compares this size with the stored one. */
+		if (forwarded(h))
+			forwarded(h)->next = c->q.pos;
+		return 0;
+	}
+	cur_init(&state, text.text + HEADER_LEN, text.len - HEADER_LEN);
+	if (kind == STATE_READER)
+		r = reader_take_state(c->fs, h, &state, c->q.pos);
+	else if (kind == STATE_APPENDER)
+		r = take_appender(h, &state);
+	return !r && (state.err || cur_left(&state)) ? -EBADMSG : r;
+}
+
+int thin_state_on_open(struct client *c)
+{
+	struct handle *h = handle_of_client(c);
+	int r;
+
+	if (!h)
+		return 0;
+	h->is_thin = true;
+	if (client_op(c) != THIN_REOPEN)
+		return 0;
+	r = take_state(c, h);
+	if (r)
+		return refuse_state(c, r);
+	file_memory_update(c->fs, h->fh);
+	return 0;
+}
+
+/* ---- Lost connections ---- */
+
+/* The coordinator adds such a line to the transaction. It rejects an incomplete batch by itself. */
+static bool has_forwarded_tail(const struct client *c, const struct handle *h)
+{
+	return forwarded(h) && node_appends(h->kind) && h->view.format != VIEW_MSG &&
+	       h->view.format != VIEW_BATCH && c->thin->file.may_have_tail;
+}
+
+void thin_state_abandon(struct client *c)
+{
+	struct handle *h = handle_of_client(c);
+	char text[160];
+
+	if (!h)
+		return;
+	held_line_discard(c->fs, h, LOSS_CAUSE);
+	/* The client may not have written all lines yet, so none counts as left out. */
+	h->is_truncated = false;
+	if (h->ops->produces && producer_of(h)->tail.len) {
+		snprintf(text, sizeof(text),
+			 "an incomplete record (%zu bytes) is discarded, because " LOSS_CAUSE,
+			 producer_of(h)->tail.len);
+		produce_clear_tail(producer_of(h));
+		producer_of(h)->tail_err = 0;
+	} else if (has_forwarded_tail(c, h)) {
+		snprintf(text, sizeof(text),
+			 "the transaction cannot commit, because " LOSS_CAUSE " inside a line");
+	} else {
+		return;
+	}
+	transaction_guard_lose(c->fs, h, -ECONNABORTED);
+	fs_note(c->fs, -ECONNABORTED, &(struct be_caller){ .uid = h->uid }, h, text);
+}
