@@ -8,7 +8,8 @@ fusefs_SRC := attr.c caller.c errors.c file_memory.c \
 	session_process.c slots.c throttle.c trash.c tunnel.c usage_file.c view.c
 fusefs_USES := record replication/part.h protocol fusefs quota
 fusefs_LIBS := -lfuse3
-fusefs_TESTS := test_errors.c test_lock.c test_range_index.c test_slots.c test_view.c
+fusefs_TESTS := test_errors.c test_lock.c test_range_index.c test_session_describe.c \
+	test_slots.c test_view.c
 fusefs_CHECKS := produce_programs consume_programs names_forgotten cluster consume_poll \
 	consume_waits control_split coordinators group_access mixed mode_checks \
 	produce_large_pages relay_replays service_stopped slow_disk topic_internal turns \
