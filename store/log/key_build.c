@@ -205,6 +205,13 @@ static int consolidate(struct key_index *x)
 	return key_merge_begin(x);
 }
 
+static void log_failure(struct plog *p, int err)
+{
+	if (err != p->keys.logged_err)
+		LOG_AT(LOG_WARN, p->dir, err, "cannot update the key index; retrying");
+	p->keys.logged_err = err;
+}
+
 static void set_building(struct plog *p, bool is_building)
 {
 	if (is_building == p->keys.is_building)
@@ -248,6 +255,8 @@ static int maintain(struct plog *p, uint64_t work_max, bool *ret_is_ready)
 			r = seg->key_err = later;
 			*ret_is_ready = true;
 		}
+		if (seg->key_err)
+			log_failure(p, seg->key_err);
 		if (!was_complete)
 			key_segment_release(p, i);
 		r = r ?: later;
@@ -285,9 +294,7 @@ static void postpone(struct plog *p, int err)
 {
 	struct plog_keys *k = &p->keys;
 
-	if (err != k->logged_err)
-		LOG_AT(LOG_WARN, p->dir, err, "cannot update the key index; retrying");
-	k->logged_err = err;
+	log_failure(p, err);
 	k->pool->failure_cnt++;
 	list_remove(&k->link);
 	list_put(&k->pool->failed, &k->link);
