@@ -219,8 +219,10 @@ static void set_building(struct plog *p, bool is_building)
 	p->keys.pool->building_cnt -= p->keys.is_building;
 	p->keys.pool->building_cnt += is_building;
 	p->keys.is_building = is_building;
-	LOG_AT(LOG_INFO, p->dir, 0, "%s building the key index",
-	       is_building ? "started" : "finished");
+	if (is_building)
+		LOG_AT(LOG_INFO, p->dir, 0, "started building the key index");
+	else if (p->config.key_index)
+		LOG_AT(LOG_INFO, p->dir, 0, "finished building the key index");
 }
 
 /* Fails with -EBUSY if work remains. Sets *ret_is_ready if a lookup may now get further. The newest
