@@ -205,7 +205,7 @@ int plog_finish_cleaning(struct plog *p)
 
 int plog_settle_lone_data(struct plog *p, int64_t base, bool *ret_settled)
 {
-	struct segment seg = { .plog = p, .base_offset = base };
+	struct segment seg = { .plog = p, .base_offset = base, .key_fd = { -1, -1 } };
 	struct segment *prev = p->seg_cnt ? p->segs[plog_seg_of_offset(p, base)] : NULL;
 	char path[SEGMENT_PATH_MAX];
 	struct disk_stat st = { 0 };
