@@ -1,6 +1,6 @@
 # How a gateway uses the broker's files, on a mount or through the socket.
 FOLDERS += gateway/client
-gateway/client_SRC := getent.c budget.c cgroup.c liveness.c reporter.c \
+gateway/client_SRC := getent.c budget.c cgroup.c liveness.c mux.c reporter.c \
 	address.c connect.c endpoint.c listeners.c mount.c mount_kernel.c \
 	mount_socket.c program.c refusal.c scan.c secret_file.c shares.c text.c usage.c user.c
 gateway/client_USES := record protocol quota io/bundle.h
@@ -29,9 +29,9 @@ FOLDERS += gateway/http
 gateway/http_SRC := admission.c append.c asset.c cluster.c conns.c consume.c encoding.c \
 	errors.c feed.c follow.c group.c group_change.c guard.c key.c member.c message.c offsets.c \
 	operations.c producer.c publish.c queue.c route.c server.c settings.c topic.c \
-	trash_calls.c
+	files.c trash_calls.c upgrade.c
 gateway/http_USES := record gateway/client gateway/security gateway/http/filter \
-	io/bundle.h metadata/topic_config.h mirror/core/link_settings.h protocol/files.h
+	io/bundle.h metadata/topic_config.h mirror/core/link_settings.h protocol
 gateway/http_LIBS := -lmicrohttpd -lz -lpthread
 # Compiled into asset.o.
 http_ASSETS := openapi.json console/api.js console/broker.js console/browse.js \

@@ -7,9 +7,9 @@
  * Numbers are little-endian, and texts are as in base/cert_list.h. A decoder ignores bytes
  * after the last field, so a later version can append fields.
  *
- *   report: u8 kind, u16 port, for each event a u32 count and a text, the OIDC failure as a text,
+ *   report: u8 kind, u16 port, four events (a u32 count and a text), the OIDC failure as a text,
  *           a list of certificates, and after release 0.3.0 u64 instance and u8 flags
- *           (1: is_ending, 2: is_stalled)
+ *           (1: is_ending, 2: is_stalled), and the events from GATEWAY_THIN_DROPPED on
  *   status: u64 generation, and cluster/controller and cluster/brokers, each with a u32 length
  */
 #ifndef TOPICFS_PROTOCOL_REPORT_H
@@ -29,6 +29,7 @@ enum gateway_event {
 	GATEWAY_TLS_FAILED,
 	GATEWAY_REJECTED,
 	GATEWAY_OIDC_FAILED,
+	GATEWAY_THIN_DROPPED,
 	GATEWAY_EVENT_CNT
 };
 

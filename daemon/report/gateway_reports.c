@@ -30,6 +30,8 @@ static const struct {
 			       HEALTH_CONNECTIONS_REJECTED, 1 },
 	[GATEWAY_OIDC_FAILED] = { "oidc", "failed requests for OIDC keys", -EHOSTUNREACH,
 				  HEALTH_OIDC_UNAVAILABLE, 0 },
+	[GATEWAY_THIN_DROPPED] = { "thin", "disconnected thin clients", -ECONNABORTED,
+				   HEALTH_CONNECTIONS_REJECTED, 0 },
 };
 
 /* The events of one kind, from all gateways of one kind. */
@@ -268,7 +270,8 @@ void gateway_reports_metrics(const struct gateway_reports *all, struct buf *out)
 		buf_printf(out, "topicfs_gateways{gateway=\"%s\"} %u\n", kind_labels[kind],
 			   cnts[kind]);
 	metrics_family(out, "topicfs_gateway_failures", "counter", "",
-		       "Failed logins, TLS handshakes, connections and requests for OIDC keys.");
+		       "Failed logins, TLS handshakes, connections, requests for OIDC keys "
+		       "and thin clients.");
 	for (unsigned kind = 0; kind < GATEWAY_KIND_CNT; kind++)
 		for (unsigned i = 0; i < GATEWAY_EVENT_CNT; i++)
 			buf_printf(out,

@@ -39,14 +39,11 @@ static void *call_broker(void *arg)
 	return NULL;
 }
 
-bool liveness_is_hung(struct liveness *l)
+/* The lock is held. */
+static void start_call(struct liveness *l)
 {
-	struct timespec deadline;
 	pthread_t thread;
-	uint64_t call;
-	bool is_hung;
 
-	pthread_mutex_lock(&l->lock);
 	/* A lack of threads says nothing about the broker. */
 	if (l->started_cnt == l->finished_cnt && !pthread_create(&thread, NULL, call_broker, l)) {
 		pthread_detach(thread);
@@ -54,6 +51,33 @@ bool liveness_is_hung(struct liveness *l)
 		clock_gettime(CLOCK_MONOTONIC, &l->deadline);
 		l->deadline.tv_sec += LIVENESS_WAIT_S;
 	}
+}
+
+int64_t liveness_unanswered_ms(struct liveness *l)
+{
+	struct timespec now;
+	int64_t age_ms;
+	bool is_in_flight;
+
+	pthread_mutex_lock(&l->lock);
+	clock_gettime(CLOCK_MONOTONIC, &now);
+	age_ms = (int64_t)(now.tv_sec - l->deadline.tv_sec + LIVENESS_WAIT_S) * 1000 +
+		 (now.tv_nsec - l->deadline.tv_nsec) / 1000000;
+	is_in_flight = l->started_cnt != l->finished_cnt;
+	if (age_ms >= 1000)
+		start_call(l);
+	pthread_mutex_unlock(&l->lock);
+	return is_in_flight ? age_ms : 0;
+}
+
+bool liveness_is_hung(struct liveness *l)
+{
+	struct timespec deadline;
+	uint64_t call;
+	bool is_hung;
+
+	pthread_mutex_lock(&l->lock);
+	start_call(l);
 	call = l->started_cnt;
 	deadline = l->deadline;
 	while (l->finished_cnt < call &&

@@ -17,5 +17,8 @@ struct liveness *liveness_new(const struct mount *m);
 /* Whether a request to the broker has gone without a response for LIVENESS_WAIT_S. A broker that is
  * not running does not hang. Any thread may call this. */
 bool liveness_is_hung(struct liveness *l);
+/* Never waits. Returns the age of the request in flight, or 0. If there is none, it starts one,
+ * but at most once per second. */
+int64_t liveness_unanswered_ms(struct liveness *l);
 
 #endif

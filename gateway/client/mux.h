@@ -25,6 +25,8 @@
 #define MUX_DATA_MAX (256U * 1024U)
 /* Each channel costs a descriptor in the gateway and in the broker. */
 #define MUX_CHANNELS_MAX 4096U
+/* The text of MUX_LOGIN, which is as long as the headers of an HTTP request. */
+#define MUX_LOGIN_MAX 16384U
 
 enum mux_kind {
 	MUX_OPEN,
@@ -52,8 +54,10 @@ struct mux_options {
 	 * the whole connection instead. */
 	int (*on_open)(void *ctx);
 	void (*on_close)(void *ctx);
-	/* If one of these returns false, the connection ends. len is the total of all buffers. */
+	/* If it returns false, the connection ends with -EACCES. */
 	bool (*on_login)(void *ctx, struct word authorization);
+	/* len is the total of all buffers. While it returns false, they do not grow, and a full
+	 * channel delays the others. */
 	bool (*may_buffer)(void *ctx, size_t len);
 };
 
@@ -66,6 +70,11 @@ void mux_free(struct mux *m);
 /* Waits up to timeout_ms, and moves the bytes that are ready. After a failure, such as -ETIMEDOUT,
  * -ECONNRESET or -EBADMSG, the multiplexer can only be freed. */
 MUST_CHECK int mux_step(struct mux *m, int timeout_ms);
+/* After a step: whether wake_fd was readable. */
+bool mux_was_woken(const struct mux *m);
+/* Tells the peer that the connection ends for this negative errno, unless the transport is full.
+ * It may follow a failed step, and only mux_free() may follow it. */
+void mux_send_close(struct mux *m, int err);
 
 /* Opens a channel. Takes the non-blocking socket on success. Fails with -EMFILE or -ENOMEM. */
 MUST_CHECK int mux_open(struct mux *m, int fd);

@@ -119,6 +119,9 @@ bool call_link_report(struct request *q, struct answer *a);
 bool call_link_setting_list(struct request *q, struct answer *a);
 bool call_setting_list(struct request *q, struct answer *a);
 
+/* files.c */
+bool call_files(struct request *q, struct answer *a);
+
 /* errors.c */
 bool call_errors(struct request *q, struct answer *a);
 

@@ -110,9 +110,10 @@ static const char *after_scheme(const char *header, const char *scheme)
 		       : NULL;
 }
 
-bool guard_user(struct request *q, struct conn *c, void *session, struct login *login)
+static bool log_in(struct request *q, const char *header)
 {
-	const char *header = request_header(q, "Authorization");
+	struct conn *c = q->conn;
+	struct login *login = q->login;
 	const char *basic = after_scheme(header, "Basic "),
 		   *token = after_scheme(header, "Bearer ");
 	const char *fault = "authentication required: send `Authorization: Bearer TOKEN`, or "
@@ -128,9 +129,11 @@ bool guard_user(struct request *q, struct conn *c, void *session, struct login *
 		return refuse_http(&q->refusal, 503, "not enough memory for the connection");
 	if (!header && !c->has_checked_certificate)
 		c->certificate_fault =
-			client_ca_verify(q->http->entrance, session, c->certificate_name);
+			client_ca_verify(q->http->entrance, q->tls_session, c->certificate_name);
 	c->has_checked_certificate |= !header;
-	login->fd = c->fd;
+	/* Other threads read the descriptor of an active login. */
+	if (!login->proof.user)
+		login->fd = c->fd;
 	login->address = c->peer;
 	if (basic) {
 		result = take_basic(all, login, basic);
@@ -164,6 +167,62 @@ bool guard_user(struct request *q, struct conn *c, void *session, struct login *
 		return refuse_http(&q->refusal, 503, "%s", why);
 	q->user = login->proof.user;
 	return result == LOGIN_OK || refuse_http(&q->refusal, 401, "%s", fault);
+}
+
+bool guard_user(struct request *q)
+{
+	return log_in(q, request_header(q, "Authorization"));
+}
+
+/* The gateway of `topicfs sandbox` has no logins, but one token for thin clients. */
+static bool check_sandbox_token(struct request *q, const char *header)
+{
+	const char *wanted = getenv("TOPICFS_SANDBOX_TOKEN");
+	const char *token = after_scheme(header, "Bearer ");
+
+	if (!wanted || !*wanted)
+		return refuse_http(&q->refusal, 403,
+				   "thin clients need a login; start the gateway with --users or "
+				   "--tokens");
+	if (token && strlen(token) == strlen(wanted) &&
+	    scram_is_equal(token, wanted, strlen(wanted)))
+		return true;
+	return refuse_http(&q->refusal, 401, "the sandbox needs the token in TOPICFS_TOKEN_FILE");
+}
+
+bool guard_thin_client(struct request *q)
+{
+	const char *header = request_header(q, "Authorization");
+
+	/* Any page can open a WebSocket, and the browser adds its certificate or password. */
+	if (request_header(q, "Origin"))
+		return refuse_http(&q->refusal, 403,
+				   "web pages cannot use this route; send no Origin header");
+	if (!q->http->logins)
+		return check_sandbox_token(q, header);
+	return header || guard_certificate(q);
+}
+
+bool guard_renew(struct request *q, const char *authorization)
+{
+	if (!q->http->logins)
+		return check_sandbox_token(q, authorization);
+	q->login->required = q->user;
+	if (!log_in(q, authorization) && q->refusal.status == 401)
+		return false;
+	q->refusal = (struct refusal){ 0 };
+	/* Even a failed attempt can have switched the thread to the gateway's own user. */
+	return guard_enter(q);
+}
+
+bool guard_certificate(struct request *q)
+{
+	char name[ACCESS_USER_NAME_MAX + 1];
+	const char *fault = client_ca_verify(q->http->entrance, q->tls_session, name);
+
+	if (!fault && strcmp(name, q->conn->certificate_name) != 0)
+		fault = "the client certificate now maps to another user";
+	return !fault || refuse_http(&q->refusal, 401, "%s", fault);
 }
 
 bool guard_head(struct request *q, const char *method)

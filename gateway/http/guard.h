@@ -26,8 +26,15 @@ bool guard_origin(struct request *q, const char *method);
 /* HEAD must not change anything. */
 bool guard_head(struct request *q, const char *method);
 /* Authenticates the request and sets q->user. A request without Authorization uses the client's
- * certificate. The caller ends the login. `session` is the TLS session, or NULL. */
-bool guard_user(struct request *q, struct conn *c, void *session, struct login *login);
+ * certificate. The caller ends the login. */
+bool guard_user(struct request *q);
+/* Follows guard_user() for a thin client, which needs a login and must not be a browser. */
+bool guard_thin_client(struct request *q);
+/* Replaces the credential of a running request with another of the same user. If that cannot be
+ * checked at the moment, the old one stays in effect. */
+bool guard_renew(struct request *q, const char *authorization);
+/* Whether the certificate that the request logged in with is still valid for its user. */
+bool guard_certificate(struct request *q);
 /* Checks the body's type and declared length. Sets q->body_type. */
 bool guard_body(struct request *q, const char *method, const char *path);
 /* Whether the body may be too long to read and discard after an error. */

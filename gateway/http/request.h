@@ -26,7 +26,8 @@ struct http {
 	struct members *members;
 	struct liveness *liveness;
 	struct budget *budget;
-	int quit_fd; /* becomes readable at shutdown */
+	uint32_t idle_ms; /* --idle-timeout */
+	int quit_fd;	  /* becomes readable at shutdown */
 };
 
 enum body_type { BODY_NONE, BODY_JSON, BODY_LINES /* NDJSON */, BODY_TEXT };
@@ -34,6 +35,9 @@ enum body_type { BODY_NONE, BODY_JSON, BODY_LINES /* NDJSON */, BODY_TEXT };
 struct request {
 	const struct http *http;
 	void *connection;	 /* libmicrohttpd's */
+	void *tls_session;	 /* NULL for plaintext */
+	struct conn *conn;	 /* NULL if memory was short */
+	struct login *login;	 /* lasts as long as the request */
 	const char *name;	 /* the topic or group in the path; validated */
 	const char *more;	 /* the second name in the path */
 	const struct user *user; /* NULL: the process's user */
@@ -41,6 +45,7 @@ struct request {
 	struct word key_text;
 	const struct request_key *key;
 	enum body_type body_type;
+	bool is_head;
 	bool is_decoded; /* records are read or written in the jsonl format */
 	struct buf body;
 	struct refusal refusal;
@@ -53,7 +58,7 @@ struct request {
 struct stream;
 
 struct answer {
-	unsigned status;  /* default: 200 */
+	unsigned status;  /* default: 200; after 101, the connection is only closed */
 	const char *type; /* default: application/json */
 	struct buf body;
 	struct stream *stream; /* replaces the body; owned */

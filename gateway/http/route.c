@@ -38,6 +38,7 @@ static const struct route routes[] = {
 	{ "POST", API "consumer-groups/*/seek", "", false, call_group_seek },
 	{ "POST", API "consumer-groups/*/receive", "decode", false, call_queue_receive },
 	{ "POST", API "consumer-groups/*/ack", "", false, call_queue_ack },
+	{ "GET", API "files", "", false, call_files },
 	{ "GET", API "link-settings", "", false, call_link_setting_list },
 	{ "GET", API "links", "", false, call_link_list },
 	{ "POST", API "links", "", false, call_link_make },

@@ -10,6 +10,7 @@
 #include "gateway/http/guard.h"
 #include "gateway/http/limits.h"
 #include "gateway/http/route.h"
+#include "gateway/http/upgrade.h"
 #include "gateway/security/certificate.h"
 #include "gateway/security/link.h"
 
@@ -171,6 +172,10 @@ static enum MHD_Result send_error(struct exchange *x)
 		add_header(response, "WWW-Authenticate", "Bearer");
 	if (r->status == 405)
 		add_header(response, "Allow", x->allow);
+	if (r->status == 426) {
+		add_header(response, "Upgrade", "websocket");
+		add_header(response, "Sec-WebSocket-Version", UPGRADE_VERSION);
+	}
 	if (x->is_bad_encoding)
 		add_header(response, "Accept-Encoding", ENCODINGS);
 	if (refusal_retry_s(r)) {
@@ -276,6 +281,8 @@ static enum MHD_Result answer(struct server *s, struct exchange *x)
 	       (is_probe(x->route->path) ||
 		admission_check(s->admission, &x->q, x->route, &x->is_over)) &&
 	       x->route->call(&x->q, &a);
+	if (a.status == 101)
+		return MHD_NO;
 	if (good && buf_err(&a.body)) {
 		good = refuse(&x->q.refusal, ENOMEM, "not enough memory for the response");
 		if (strcmp(x->route->method, "GET") != 0)
@@ -381,8 +388,7 @@ static bool begin(struct server *s, struct exchange *x, struct conn *c, const ch
 	q->more = x->names.v[1];
 	q->key_text = x->names.key;
 	MHD_get_connection_values(q->connection, MHD_GET_ARGUMENT_KIND, on_arg, x);
-	return !q->refusal.status &&
-	       (x->route->is_open || guard_user(q, c, tls_session(q), &x->login)) &&
+	return !q->refusal.status && (x->route->is_open || guard_user(q)) &&
 	       claim_connection(s, x, c) && guard_origin(q, method) && guard_head(q, method) &&
 	       guard_body(q, method, path) && check_encoding(x);
 }
@@ -431,6 +437,10 @@ static enum MHD_Result on_request(void *cls, struct MHD_Connection *connection, 
 			return MHD_NO;
 		x->q.http = s->http;
 		x->q.connection = connection;
+		x->q.tls_session = tls_session(&x->q);
+		x->q.conn = c;
+		x->q.login = &x->login;
+		x->q.is_head = !strcmp(method, "HEAD");
 		conns_touch(&s->conns, c, false);
 		/* If a request with a long body is rejected, respond immediately, which closes the
 		 * connection. A short body is read first, so the connection stays open. */
@@ -591,6 +601,7 @@ struct server *server_start(struct http *http, const struct program_options *o,
 		snprintf(ret_why, why_len, "out of memory");
 		return NULL;
 	}
+	http->idle_ms = idle_timeout_ms;
 	s->http = http;
 	shares_init(&s->body_bytes);
 	conns_init(&s->conns, o->connections_max ? o->connections_max : HTTP_CONNECTIONS_MAX,

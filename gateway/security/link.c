@@ -4,6 +4,7 @@
 #include "gateway/security/certificate.h"
 
 #include <errno.h>
+#include <gnutls/crypto.h>
 #include <gnutls/gnutls.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -110,6 +111,11 @@ void tls_watch_handshake(void *session, bool *is_done)
 	gnutls_db_set_ptr(session, is_done);
 	gnutls_handshake_set_hook_function(session, GNUTLS_HANDSHAKE_FINISHED, GNUTLS_HOOK_POST,
 					   on_finished);
+}
+
+bool tls_sha1(const void *data, size_t len, unsigned char ret[TLS_SHA1_LEN])
+{
+	return !gnutls_hash_fast(GNUTLS_DIG_SHA1, data, len, ret);
 }
 
 bool link_has_pending(const struct link *l)

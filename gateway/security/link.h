@@ -20,6 +20,10 @@ void tls_free(struct tls *t);
  * handshake. The flag is borrowed until the session ends. */
 void tls_watch_handshake(void *session, bool *is_done);
 
+#define TLS_SHA1_LEN 20U
+/* For the WebSocket handshake, whose security does not depend on the hash. */
+MUST_CHECK bool tls_sha1(const void *data, size_t len, unsigned char ret[TLS_SHA1_LEN]);
+
 struct link {
 	int fd;	       /* borrowed; non-blocking */
 	void *session; /* owned; NULL for plaintext */
