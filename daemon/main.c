@@ -22,6 +22,8 @@ int main(int argc, char **argv)
 		return cmd_supervise(&o.broker, argv);
 	case COMMAND_MOUNT:
 		return cmd_mount(&o.broker, argv);
+	case COMMAND_THIN_MOUNT:
+		break;
 	case COMMAND_VERIFY:
 		return cmd_verify(o.path);
 	case COMMAND_DUMP:
@@ -41,7 +43,7 @@ int main(int argc, char **argv)
 	case COMMAND_CERT:
 		return cmd_cert(o.argc, o.argv);
 	case COMMAND_FILE:
-		return cmd_file(o.argc, o.argv);
+		return cmd_file(&o.bridge, o.argc, o.argv);
 	case COMMAND_WORK:
 		return cmd_work(&o.work);
 	case COMMAND_PIPE:
@@ -49,7 +51,7 @@ int main(int argc, char **argv)
 	case COMMAND_SANDBOX:
 		return cmd_sandbox(&o.sandbox);
 	case COMMAND_HEALTH:
-		return cmd_health(o.path, o.timeout_ms, o.prints_ok);
+		return cmd_health(o.path, &o.bridge, o.timeout_ms, o.prints_ok);
 	case COMMAND_TOP:
 		return cmd_top(&o.top);
 	case COMMAND_BESIDE:

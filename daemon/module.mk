@@ -1,8 +1,8 @@
 # The command line and the broker's settings.
 FOLDERS += daemon/config
 daemon/config_SRC := cluster_list.c config.c environment.c options.c options_backup.c \
-	options_broker.c options_work.c version.c
-daemon/config_USES := metadata net/address.h bucket/core/settings.h
+	options_broker.c options_thin.c options_work.c version.c
+daemon/config_USES := metadata net/address.h bucket/core/settings.h gateway/bridge/options.h
 daemon/config_CHECKS := service_settings
 
 # The metadata log on disk, and the code that drives Raft.
@@ -197,12 +197,12 @@ daemon/offline_CHECKS := test_verify dump_records verify_flips
 # Small subcommands: top, bench, cert, reload and starting a gateway.
 FOLDERS += daemon/commands
 daemon/commands_SRC := bench.c cert.c child.c file.c gateway.c pipe.c pipe_command.c \
-	find_mount.c health.c terminal.c \
+	find_mount.c health.c reach.c terminal.c \
 	pipe_commit.c pipe_input.c pipe_setup.c prepare_stop.c reload.c retry.c sandbox.c \
 	sandbox_keeper.c top.c work.c \
 	work_job.c child_errors.c
 daemon/commands_USES := record io/beside.h net daemon/config gateway/client daemon/paths.h \
-	daemon/supervisor.h fusefs/session.h
+	daemon/supervisor.h fusefs/session.h gateway/bridge
 daemon/commands_CHECKS := queue_late_accept pipe_filters
 
 # The process: main, the event loop and the supervisor.
@@ -211,7 +211,7 @@ daemon_SRC := covered.c gateway_process.c listener.c loop.c mirror_process.c mou
 	notify.c paths.c polling.c round.c sent_files.c supervisor.c io_threads.c output_job.c \
 	signals.c
 daemon_USES := quota protocol io bucket/client net fusefs daemon gateway/client \
-	replication/part_cursor.h mirror/core
+	replication/part_cursor.h mirror/core gateway/bridge
 daemon_TESTS := test_cluster.c test_config.c test_covered.c test_environment.c \
 	test_metalog.c test_mount_scope.c test_mounts.c test_options.c test_originals.c \
 	test_producer.c test_quorum.c test_quorum_snapshot.c test_transactions.c \

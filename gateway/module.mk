@@ -7,6 +7,13 @@ gateway/client_USES := record protocol quota io/bundle.h
 gateway/client_TESTS := test_cgroup.c test_scan.c
 gateway/client_CHECKS := http_publish kafka_topics gateway_hung_broker shares_connections
 
+# A thin client's connection to the HTTP gateways.
+FOLDERS += gateway/bridge
+gateway/bridge_SRC := bridge.c dial.c login.c transport.c url.c
+gateway/bridge_USES := protocol gateway/client io/bundle.h
+gateway/bridge_LIBS := -lssl -lcrypto -lpthread
+gateway/bridge_CHECKS := thin_*
+
 # TLS connections and logins. The certificates and tokens are reloaded when their files change.
 FOLDERS += gateway/security
 gateway/security_SRC := backoff.c certificate.c client_ca.c directory.c jwt.c link.c logins.c \

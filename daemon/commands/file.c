@@ -1,8 +1,8 @@
 /*
  * `topicfs file`: file operations for a broker that has no mount.
  */
+#include "daemon/commands/reach.h"
 #include "daemon/config/commands.h"
-#include "gateway/client/mount.h"
 
 #include "base/limits.h"
 
@@ -129,22 +129,32 @@ static const struct action {
 	{ "chmod", true, do_chmod },  { "chown", true, do_chown },
 };
 
-int cmd_file(int argc, char **argv)
+static const struct action *find_action(int argc, char **argv)
 {
-	const struct action *a = NULL;
-	struct job j = { .path = argv[argc - 1] };
+	for (size_t i = 0; i < ARRAY_CNT(actions); i++)
+		if (argc == 2 + actions[i].has_arg && !strcmp(argv[0], actions[i].name))
+			return &actions[i];
+	return NULL;
+}
+
+int cmd_file(const struct bridge_options *bridge, int argc, char **argv)
+{
+	const struct action *a = bridge->urls ? NULL : find_action(argc - 1, argv + 1);
+	const char *broker = a ? argv[0] : NULL;
+	struct job j = { 0 };
 	bool good;
 
-	for (size_t i = 0; argc > 2 && i < ARRAY_CNT(actions); i++)
-		if (!strcmp(argv[2], actions[i].name) && argc == 4 + actions[i].has_arg)
-			a = &actions[i];
+	if (!a && bridge_urls(bridge))
+		a = find_action(argc, argv);
 	if (!a) {
-		fprintf(stderr, "topicfs file: expected BROKER ACTION [ARGUMENT] PATH\n"
+		fprintf(stderr, "topicfs file: expected BROKER ACTION [ARGUMENT] PATH, or --url "
+				"and its login in place of BROKER\n"
 				"Try 'topicfs file --help'.\n");
 		return EXIT_USAGE;
 	}
-	j.arg = argv[3];
-	good = mount_init_any(&j.mount, argv[1], &j.refusal) && a->run(&j);
+	j.arg = argv[argc - 2];
+	j.path = argv[argc - 1];
+	good = reach_broker(&j.mount, broker, bridge, &j.refusal) && a->run(&j);
 	if (!good)
 		fprintf(stderr, "topicfs file: %s\n",
 			j.refusal.status ? j.refusal.detail : "the read was interrupted");

@@ -20,15 +20,16 @@ static void unescape(char *s)
 	*to = '\0';
 }
 
-const char *find_mount(char *ret, size_t len)
+const char *find_mount(const struct bridge_options *bridge, char *ret, size_t len)
 {
-	FILE *f = fopen("/proc/self/mountinfo", "re");
+	FILE *f = bridge->urls ? NULL : fopen("/proc/self/mountinfo", "re");
 	char *line = NULL, point[4096];
 	size_t cap = 0;
 	unsigned found = 0;
 
+	*ret = '\0';
 	if (!f)
-		return "cannot read /proc/self/mountinfo";
+		return bridge_urls(bridge) ? NULL : "cannot read /proc/self/mountinfo";
 	while (getline(&line, &cap, f) > 0) {
 		if (!strstr(line, " - fuse.topicfs ") ||
 		    sscanf(line, "%*s %*s %*s %*s %4095s", point) != 1)
@@ -43,5 +44,5 @@ const char *find_mount(char *ret, size_t len)
 	fclose(f);
 	if (found > 1)
 		return "found several topicfs mounts; pass the path of one";
-	return found ? NULL : "no topicfs mount found";
+	return found || bridge_urls(bridge) ? NULL : "no topicfs mount found";
 }

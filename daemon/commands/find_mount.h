@@ -2,10 +2,11 @@
 #ifndef TOPICFS_DAEMON_COMMANDS_FIND_MOUNT_H
 #define TOPICFS_DAEMON_COMMANDS_FIND_MOUNT_H
 
-#include <stddef.h>
+#include "gateway/bridge/bridge.h"
 
 /* Gets the path of the machine's only topicfs mount, without calling it. Returns NULL, or an error
- * message. */
-const char *find_mount(char *ret, size_t len);
+ * message. The path is empty if the command must use gateways instead: those of the options, or
+ * those of the environment if there is no mount. */
+const char *find_mount(const struct bridge_options *bridge, char *ret, size_t len);
 
 #endif

@@ -6,9 +6,9 @@
  */
 #include "base/rfc3339.h"
 #include "daemon/commands/find_mount.h"
+#include "daemon/commands/reach.h"
 #include "daemon/commands/terminal.h"
 #include "daemon/config/commands.h"
-#include "gateway/client/mount.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -21,7 +21,7 @@
 
 enum { HEALTHY, WARNING, CRITICAL };
 
-/* Replaces the text with a problem that no broker can report. */
+/* Replaces the text with a problem that no broker can report. broker is NULL for gateways. */
 static void put_unreachable(struct buf *out, const char *broker, const char *cause)
 {
 	char now[RFC3339_LEN + 1], text[SENTENCE_MAX];
@@ -30,16 +30,16 @@ static void put_unreachable(struct buf *out, const char *broker, const char *cau
 	sentence_refuse(text, "%s", cause);
 	buf_reset(out);
 	buf_put_str(out, "critical broker-unreachable ");
-	for (const uint8_t *c = (const uint8_t *)(*broker ? broker : "-"); *c; c++)
+	for (const uint8_t *c = (const uint8_t *)(broker && *broker ? broker : "-"); *c; c++)
 		buf_printf(out, *c <= ' ' || *c == '%' || *c >= 0x7f ? "%%%02X" : "%c", *c);
-	buf_printf(out,
-		   " since=%.19sZ: %s; check the path, and the broker with `systemctl status "
-		   "topicfs`\n",
-		   now, text);
+	buf_printf(
+		out,
+		" since=%.19sZ: %s; check the %s, and the broker with `systemctl status topicfs`\n",
+		now, text, broker ? "path" : "URL and the login");
 }
 
 /* Runs in the child. A NUL marks the end of the text, because the child may die before it. */
-static void read_health(const char *broker, int fd)
+static void read_health(const char *broker, const struct bridge_options *bridge, int fd)
 {
 	struct refusal r = { 0 };
 	struct buf text = { 0 };
@@ -49,7 +49,7 @@ static void read_health(const char *broker, int fd)
 	for (int i = 0, null = open("/dev/null", O_RDWR | O_CLOEXEC); i <= STDERR_FILENO; i++)
 		if (i != fd)
 			dup2(null, i);
-	if (!mount_init_any(&m, broker, &r) || !mount_answers(&m, &r))
+	if (!reach_broker(&m, broker, bridge, &r) || !mount_answers(&m, &r))
 		put_unreachable(&text, broker, r.detail);
 	else if (!mount_read(&m, &text, &r, "health"))
 		put_unreachable(&text, broker,
@@ -82,7 +82,8 @@ static const char *collect(int fd, uint32_t timeout_ms, struct buf *text)
 	return NULL;
 }
 
-static const char *ask(const char *broker, uint32_t timeout_ms, struct buf *text)
+static const char *ask(const char *broker, const struct bridge_options *bridge, uint32_t timeout_ms,
+		       struct buf *text)
 {
 	const char *fault;
 	pid_t child;
@@ -92,7 +93,7 @@ static const char *ask(const char *broker, uint32_t timeout_ms, struct buf *text
 		return strerror(errno);
 	child = fork();
 	if (!child)
-		read_health(broker, fds[1]);
+		read_health(broker, bridge, fds[1]);
 	close(fds[1]);
 	fault = child < 0 ? "cannot start a process" : collect(fds[0], timeout_ms, text);
 	close(fds[0]);
@@ -103,15 +104,17 @@ static const char *ask(const char *broker, uint32_t timeout_ms, struct buf *text
 	return fault;
 }
 
-int cmd_health(const char *broker, uint32_t timeout_ms, bool prints_ok)
+int cmd_health(const char *broker, const struct bridge_options *bridge, uint32_t timeout_ms,
+	       bool prints_ok)
 {
 	struct buf text = { 0 };
 	char found[PATH_MAX] = "";
-	const char *fault = broker ? NULL : find_mount(found, sizeof(found));
+	const char *fault = broker ? NULL : find_mount(bridge, found, sizeof(found));
 	int status = HEALTHY;
 
-	broker = broker ? broker : fault ? "" : found;
-	fault = fault ?: ask(broker, timeout_ms, &text);
+	if (!broker && (fault || *found))
+		broker = fault ? "" : found;
+	fault = fault ?: ask(broker, bridge, timeout_ms, &text);
 	if (fault)
 		put_unreachable(&text, broker, fault);
 	/* The worst problem comes first. */

@@ -3,6 +3,7 @@
 #include "base/name.h"
 #include "daemon/commands/child.h"
 #include "daemon/commands/pipe_impl.h"
+#include "daemon/commands/reach.h"
 #include "gateway/client/text.h"
 
 #include <errno.h>
@@ -145,6 +146,6 @@ static bool check_writable(struct pipe *p)
 bool pipe_set_up(struct pipe *p)
 {
 	return child_can_run(p->options->argv[0], &p->refusal) &&
-	       mount_init_any(&p->mount, p->options->broker, &p->refusal) && pipe_check_topics(p) &&
-	       check_writable(p) && create_group(p) && check_group(p);
+	       reach_broker(&p->mount, p->options->broker, &p->options->bridge, &p->refusal) &&
+	       pipe_check_topics(p) && check_writable(p) && create_group(p) && check_group(p);
 }

@@ -11,6 +11,9 @@ static bool is_transient(const struct mount *m, int err)
 	if (err == ESTALE || err == EHOSTUNREACH || err == EROFS || err == ENOSPC ||
 	    err == EAGAIN || err == ETIMEDOUT)
 		return true;
+	/* No broker answers a rejected login, however long the client waits. */
+	if (m->bridge && err == EACCES)
+		return false;
 	return !mount_answers(m, &(struct refusal){ 0 });
 }
 

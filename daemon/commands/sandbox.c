@@ -29,8 +29,13 @@ static int fail(const char *what, int status)
 static int exec_command(char **argv, const struct sandbox_places *p)
 {
 	char *shell[] = { getenv("SHELL"), NULL };
+	const char *const logins[] = { BRIDGE_LOGIN_VARIABLES };
 
-	if (setenv("KAFKA_BOOTSTRAP_SERVERS", p->kafka, 1) || setenv("TOPICFS_URL", p->url, 1) ||
+	/* A login in the environment belongs to another cluster. */
+	for (size_t i = 0; i < ARRAY_CNT(logins); i++)
+		unsetenv(logins[i]);
+	if (setenv("TOPICFS_TOKEN_FILE", p->token_file, 1) ||
+	    setenv("KAFKA_BOOTSTRAP_SERVERS", p->kafka, 1) || setenv("TOPICFS_URL", p->url, 1) ||
 	    setenv("SCHEMA_REGISTRY_URL", p->url, 1) || setenv("TOPICFS_DATA", p->data, 1) ||
 	    (*p->mount ? setenv("TOPICFS_MOUNT", p->mount, 1) : unsetenv("TOPICFS_MOUNT")))
 		return fail("setenv", EXIT_SANDBOX);

@@ -16,6 +16,7 @@
 struct sandbox_places {
 	char kafka[SANDBOX_ADDRESS_MAX], url[SANDBOX_ADDRESS_MAX];
 	char data[PATH_MAX], mount[PATH_MAX]; /* mount is empty without FUSE */
+	char token_file[PATH_MAX];
 };
 
 /* Runs the keeper until the socket `parent` closes. Returns false after printing an error. */

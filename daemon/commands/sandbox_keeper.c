@@ -16,6 +16,7 @@
 #include <stdlib.h>
 #include <sys/file.h>
 #include <sys/prctl.h>
+#include <sys/random.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
@@ -108,6 +109,27 @@ static bool make_dir(struct keeper *k)
 }
 
 /* ---- The broker ---- */
+
+/* Thin clients need a login. The gateway has no users, but accepts the token in this variable. */
+static bool make_token(struct keeper *k)
+{
+	unsigned long long bits[2];
+	char token[2 * sizeof(bits) + 1];
+	bool is_written;
+	int fd;
+
+	if (getrandom(bits, sizeof(bits), 0) != sizeof(bits))
+		return fail("getrandom");
+	snprintf(token, sizeof(token), "%016llx%016llx", bits[0], bits[1]);
+	snprintf(k->places.token_file, PATH_MAX, "%s/token", k->dir);
+	fd = open(k->places.token_file, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+	if (fd < 0)
+		return fail(k->places.token_file);
+	is_written = dprintf(fd, "%s\n", token) > 0;
+	if (close(fd) || !is_written)
+		return fail(k->places.token_file);
+	return !setenv("TOPICFS_SANDBOX_TOKEN", token, 1) || fail("setenv");
+}
 
 /* Runs in the child. Returns only on failure. */
 static void exec_broker(const struct keeper *k)
@@ -250,7 +272,7 @@ bool sandbox_keep(const struct sandbox_options *o, int parent)
 	remove_abandoned(k.dir);
 	if (o->has_no_mount)
 		*k.places.mount = '\0';
-	is_good = serve(&k);
+	is_good = make_token(&k) && serve(&k);
 	if (!is_good && k.has_mount_failed) {
 		*k.places.mount = '\0';
 		buf_reset(&k.early_log);

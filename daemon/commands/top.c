@@ -9,9 +9,9 @@
 #include "base/buf.h"
 #include "base/limits.h"
 #include "daemon/commands/find_mount.h"
+#include "daemon/commands/reach.h"
 #include "daemon/commands/terminal.h"
 #include "daemon/config/commands.h"
-#include "gateway/client/mount.h"
 #include "gateway/client/text.h"
 
 #include <errno.h>
@@ -118,6 +118,7 @@ struct top {
 	int done_fd;  /* the thread's word to the main one */
 	int err;      /* what came of reading */
 	const char *failed;
+	struct refusal refusal; /* of the last read through a socket */
 	struct buf text, health;
 	struct busy_partition busiest[BUSIEST_MAX];
 	size_t busiest_cnt;
@@ -133,10 +134,8 @@ struct top {
 
 static int read_from_socket(struct top *t, const char *name)
 {
-	struct refusal r = { 0 };
-
-	if (!mount_read(&t->broker, &t->text, &r, "%s", name))
-		return r.err ? -r.err : -ECONNREFUSED;
+	if (!mount_read(&t->broker, &t->text, &t->refusal, "%s", name))
+		return t->refusal.err ? -t->refusal.err : -ECONNREFUSED;
 	buf_put_u8(&t->text, 0);
 	return buf_err(&t->text);
 }
@@ -712,6 +711,10 @@ static int picture(struct top *t, struct terminal *term)
 		return r;
 	if (pthread_join(thread, NULL) || read(t->done_fd, &cnt, sizeof(cnt)) != sizeof(cnt))
 		return -EIO;
+	if (t->err && t->broker.bridge && t->refusal.status) {
+		fprintf(stderr, "topicfs top: %s\n", t->refusal.detail);
+		return t->err;
+	}
 	if (t->err == -ENOTCONN || t->err == -ECONNABORTED)
 		return tell(t, "is disconnected: its broker exited without unmounting");
 	if (t->err == -ENOENT || t->err == -ENOTDIR)
@@ -773,7 +776,12 @@ int cmd_top(const struct top_options *options)
 	if (!r && options->mount)
 		snprintf(t->mount, sizeof(t->mount), "%s", options->mount);
 	else if (!r)
-		fault = find_mount(t->mount, sizeof(t->mount));
+		fault = find_mount(&options->bridge, t->mount, sizeof(t->mount));
+	if (!r && !fault && !options->mount && !*t->mount) {
+		t->has_broker = reach_broker(&t->broker, NULL, &options->bridge, &t->refusal);
+		fault = t->has_broker ? NULL : t->refusal.detail;
+		snprintf(t->mount, sizeof(t->mount), "%s", t->broker.dir);
+	}
 	if (fault)
 		fprintf(stderr, "topicfs: %s\n", fault);
 	if (!r)

@@ -9,10 +9,10 @@
  * thread renews it until the job has ended. With --renew, it renews the lease of every running job.
  */
 #include "daemon/commands/child.h"
+#include "daemon/commands/reach.h"
 #include "daemon/commands/retry.h"
 #include "daemon/commands/work_job.h"
 #include "daemon/config/commands.h"
-#include "gateway/client/mount.h"
 #include "gateway/client/text.h"
 
 #include "record/json.h"
@@ -24,12 +24,14 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
-#include <sys/signalfd.h>
 #include <unistd.h>
 
 #define READ_LEN (32 * KIB)
 #define RENEW_MS 5000
 #define RENEW_MIN_MS 10
+/* After a signal, the process waits this long for a silent gateway. */
+#define STOP_SILENCE_MS 3000
+#define STOP_TICK_NS 100000000
 #define FAILURE_LEN 300
 #define REASON_LEN (FAILURE_LEN + 2 + CHILD_ERRORS_LEN)
 
@@ -38,7 +40,9 @@ struct work {
 	struct mount mount;
 	int stop_fd;  /* readable once no more jobs may start */
 	int ended_fd; /* counts the workers that have ended */
+	sigset_t signals;
 	atomic_bool is_stopped, has_failed;
+	atomic_uint running_cnt, unacknowledged_cnt; /* of jobs; the second includes the first */
 	bool renews; /* --renew, or it uses the socket and the queue sets no lease.ms */
 	int renew_ms;
 };
@@ -203,7 +207,9 @@ static bool process(struct worker *w, struct word line)
 	pthread_mutex_lock(&w->lock);
 	put_ack(&w->renewal, "renew", &job, lease, "");
 	pthread_mutex_unlock(&w->lock);
+	w->work->running_cnt++;
 	verb = run(w, &job) ? "accept" : "release";
+	w->work->running_cnt--;
 	pthread_mutex_lock(&w->lock);
 	buf_fini(&w->renewal);
 	pthread_mutex_unlock(&w->lock);
@@ -213,7 +219,7 @@ static bool process(struct worker *w, struct word line)
 	if (*w->reason && w->refusal.err == EINVAL && acknowledge(w, verb, &job, lease, ""))
 		return true;
 	report(&job, "not acknowledged, so it may run again: ", w->refusal.detail);
-	if (w->refusal.err == ESTALE && !o->renews)
+	if (w->refusal.err == ESTALE && !o->renews && !mount_file_has_ended(w->stream))
 		report(&job, "use --renew if jobs take longer than the queue's lease.ms", "");
 	return w->refusal.err == ESTALE;
 }
@@ -258,9 +264,15 @@ static bool serve(struct worker *w)
 		retry_reset(&w->retry);
 		if (w->lines.data[w->lines.len - 1] != '\n')
 			continue;
-		for (size_t pos = 0; text_line(&w->lines, &pos, &line);)
-			if (!process(w, line))
+		for (size_t pos = 0; text_line(&w->lines, &pos, &line);) {
+			bool good;
+
+			w->work->unacknowledged_cnt++;
+			good = process(w, line);
+			w->work->unacknowledged_cnt--;
+			if (!good)
 				return false;
+		}
 		buf_reset(&w->lines);
 	}
 	return true;
@@ -300,14 +312,14 @@ static bool check_queue(struct work *all, struct refusal *r)
 {
 	const struct work_options *o = all->options;
 	struct buf config = { 0 };
-	bool good = mount_init_any(&all->mount, o->broker, r) &&
+	bool good = reach_broker(&all->mount, o->broker, &o->bridge, r) &&
 		    mount_read(&all->mount, &config, r, "groups/%s/config", o->group);
 
 	if (r->err == ENOENT || (good && !word_is(text_setting(&config, "mode"), "queue")))
 		good = refuse(
 			r, ENOENT,
 			"%s has no queue %s; create the group and write mode=queue to its config",
-			o->broker, o->group);
+			o->broker ?: all->mount.dir, o->group);
 	if (good && word_is(text_setting(&config, "commit"), "on-read"))
 		good = refuse(r, EINVAL, "%s has commit=on-read, which would lose failed jobs",
 			      o->group);
@@ -324,31 +336,45 @@ static bool check_queue(struct work *all, struct refusal *r)
 		(r->err == ENOENT && refuse(r, ENOENT, "the topic %s does not exist", o->topic)));
 }
 
-/* The first signal lets the running jobs finish, and the second one does not. */
-static void supervise(struct work *all, int signal_fd, struct worker *workers, uint32_t worker_cnt)
+/* The first signal lets the running jobs finish, and the second one does not. This is a thread of
+ * its own, because all others may be waiting for a gateway. */
+static void *watch_signals(void *arg)
 {
-	struct pollfd p[] = { { all->ended_fd, POLLIN, 0 }, { signal_fd, POLLIN, 0 } };
-	struct signalfd_siginfo info;
-	bool is_signaled = false;
+	struct work *all = arg;
+	int number;
+
+	sigwait(&all->signals, &number);
+	if (all->options->is_once)
+		fail(all, "stopped by a signal before the end of the queue");
+	stop(all);
+	do {
+		number = sigtimedwait(&all->signals, NULL, &(struct timespec){ 0, STOP_TICK_NS });
+		if (number > 0)
+			_exit(128 + number);
+	} while (!all->mount.bridge || bridge_probe_ms(all->mount.bridge) < STOP_SILENCE_MS ||
+		 all->running_cnt);
+	if (all->unacknowledged_cnt)
+		fputs("topicfs work: the gateway does not respond, so finished jobs may run "
+		      "again\n",
+		      stderr);
+	_exit(all->has_failed ? EXIT_FAILURE : EXIT_SUCCESS);
+}
+
+/* Renews leases until all workers have ended. */
+static void supervise(struct work *all, struct worker *workers, uint32_t worker_cnt)
+{
+	struct pollfd p = { all->ended_fd, POLLIN, 0 };
 	eventfd_t ended;
 
 	for (uint64_t cnt = worker_cnt; cnt;) {
 		if (all->options->renews)
 			update_renew_interval(all);
-		if (poll(p, ARRAY_CNT(p), all->renews ? all->renew_ms : -1) < 0)
+		if (poll(&p, 1, all->renews ? all->renew_ms : -1) < 0)
 			continue;
 		for (uint32_t i = 0; all->renews && i < worker_cnt; i++)
 			renew(&workers[i]);
-		if (p[0].revents && !eventfd_read(all->ended_fd, &ended))
+		if (p.revents && !eventfd_read(all->ended_fd, &ended))
 			cnt -= ended;
-		if (!p[1].revents || read(signal_fd, &info, sizeof(info)) < 0)
-			continue;
-		if (is_signaled)
-			_exit(128 + (int)info.ssi_signo);
-		is_signaled = true;
-		if (all->options->is_once)
-			fail(all, "stopped by a signal before the end of the queue");
-		stop(all);
 	}
 }
 
@@ -361,8 +387,8 @@ int cmd_work(const struct work_options *options)
 	struct refusal refusal = { 0 };
 	struct worker *workers;
 	uint32_t cnt = 0;
-	sigset_t signals;
-	int signal_fd;
+	pthread_t watcher;
+	bool can_start;
 
 	if (!check_queue(&all, &refusal)) {
 		fail(&all, refusal.detail);
@@ -370,22 +396,23 @@ int cmd_work(const struct work_options *options)
 	}
 	/* If SIGCHLD is ignored, waitpid() gets no status. */
 	sigaction(SIGCHLD, &(struct sigaction){ .sa_handler = SIG_DFL }, NULL);
-	sigemptyset(&signals);
-	sigaddset(&signals, SIGTERM);
-	sigaddset(&signals, SIGINT);
-	sigprocmask(SIG_BLOCK, &signals, NULL);
-	signal_fd = signalfd(-1, &signals, SFD_CLOEXEC);
+	sigemptyset(&all.signals);
+	sigaddset(&all.signals, SIGTERM);
+	sigaddset(&all.signals, SIGINT);
+	sigprocmask(SIG_BLOCK, &all.signals, NULL);
+	can_start = all.ended_fd >= 0 && !pthread_create(&watcher, NULL, watch_signals, &all);
 	workers = calloc(options->job_cnt, sizeof(*workers));
-	for (; workers && signal_fd >= 0 && cnt < options->job_cnt; cnt++) {
+	for (; workers && can_start && cnt < options->job_cnt; cnt++) {
 		workers[cnt] = (struct worker){ .work = &all, .lock = PTHREAD_MUTEX_INITIALIZER };
 		if (pthread_create(&workers[cnt].thread, NULL, work, &workers[cnt]))
 			break;
 	}
 	if (cnt < options->job_cnt)
 		fail(&all, "not enough resources for that many jobs");
-	supervise(&all, signal_fd, workers, cnt);
+	supervise(&all, workers, cnt);
 	while (cnt)
 		pthread_join(workers[--cnt].thread, NULL);
 	free(workers);
-	return all.has_failed ? EXIT_FAILURE : EXIT_SUCCESS;
+	/* The signal thread still uses `all`. */
+	exit(all.has_failed ? EXIT_FAILURE : EXIT_SUCCESS);
 }

@@ -30,15 +30,16 @@ int cmd_prepare_stop(const char *broker);
 int cmd_bench(int argc, char **argv);
 /* Certificates for brokers. argv[0] is "cert"; parses its own arguments. */
 int cmd_cert(int argc, char **argv);
-/* File operations without a mount. argv[0] is "file"; parses its own arguments. */
-int cmd_file(int argc, char **argv);
+/* File operations without a mount. argv has the arguments that follow the options. */
+int cmd_file(const struct bridge_options *bridge, int argc, char **argv);
 /* Runs a command for each record of a queue. Returns 0 after SIGTERM or SIGINT, or 1. */
 int cmd_work(const struct work_options *options);
 int cmd_pipe(const struct pipe_options *options);
 /* Runs a command next to a temporary broker, and ends as that command did. */
 int cmd_sandbox(const struct sandbox_options *options);
-/* Prints the current problems. Returns 0, 1 or 2. If broker is NULL, it asks the only mount. */
-int cmd_health(const char *broker, uint32_t timeout_ms, bool prints_ok);
+/* Prints the current problems. Returns 0, 1 or 2. If broker is NULL, find_mount() decides. */
+int cmd_health(const char *broker, const struct bridge_options *bridge, uint32_t timeout_ms,
+	       bool prints_ok);
 /* What flows, live. */
 int cmd_top(const struct top_options *options);
 /* A mount over HTTP, or for Kafka's clients. argv[0] is "http" or "kafka"; becomes the program

@@ -1,5 +1,7 @@
 #include "daemon/config/environment.h"
 
+#include "gateway/bridge/options.h"
+
 #include <ctype.h>
 #include <errno.h>
 #include <stdlib.h>
@@ -144,6 +146,18 @@ static bool is_internal(const char *name)
 	return !strcmp(name, CONFIG_KEPT_ENV) || !strcmp(name, PREFIX "RELAY");
 }
 
+/* A container may set these for the commands that run next to its broker. */
+static bool is_for_thin_clients(const char *name)
+{
+	static const char *const names[] = { "TOPICFS_URL", BRIDGE_LOGIN_VARIABLES };
+
+	/* A misspelled TOPICFS_TOKENS or TOPICFS_USERS must still be reported. */
+	for (size_t i = 0; getenv("TOPICFS_URL") && i < ARRAY_CNT(names); i++)
+		if (!strcmp(name, names[i]))
+			return true;
+	return false;
+}
+
 void environment_warn(const struct option *const *tables, FILE *out)
 {
 	char nearest[ENVIRONMENT_NAME_MAX];
@@ -154,7 +168,7 @@ void environment_warn(const struct option *const *tables, FILE *out)
 
 		if (!parse_variable(*entry, &v) || starts_with(v.name, SET_PREFIX) ||
 		    !strcmp(v.name, CONFIG_REFUSE_ENV) || is_internal(v.name) ||
-		    is_optional_setting(v.name))
+		    is_optional_setting(v.name) || is_for_thin_clients(v.name))
 			continue;
 		for (const struct option *const *table = tables; *table; table++)
 			distance = find_nearest(*table, v.name, distance, nearest);

@@ -65,6 +65,14 @@ bool parse_u32(const char *text, uint32_t min, uint32_t max, uint32_t *ret)
 	return true;
 }
 
+bool parse_log_level(struct parse *p, enum log_level *ret)
+{
+	if (!log_parse_level(optarg, ret))
+		return true;
+	parse_fail(p, "--log-level takes debug, info, warn or error, not '%s'", optarg);
+	return false;
+}
+
 static void print_help(FILE *out, const struct subcommand *c)
 {
 	struct buf b;
@@ -129,12 +137,6 @@ static void parse_cert(struct parse *p, int argc, char **argv)
 	p->ret->command = COMMAND_CERT;
 }
 
-static void parse_file(struct parse *p, int argc, char **argv)
-{
-	parse_bench(p, argc, argv);
-	p->ret->command = COMMAND_FILE;
-}
-
 /* The program behind it parses the rest, --help too. */
 static void parse_beside(struct parse *p, int argc, char **argv)
 {
@@ -158,6 +160,7 @@ static const struct option top_table[] = {
 	{ "mount", required_argument, NULL, OPT_MOUNT },
 	{ "interval", required_argument, NULL, OPT_INTERVAL },
 	{ "count", required_argument, NULL, OPT_COUNT },
+	URL_OPTIONS,
 	{ NULL, 0, NULL, 0 },
 };
 
@@ -167,7 +170,7 @@ static void parse_top(struct parse *p, int argc, char **argv)
 	int option;
 
 	*t = (struct top_options){ .interval_ms = TOP_INTERVAL_MS };
-	while ((option = getopt_long(argc, argv, ":", top_table, NULL)) != -1) {
+	while ((option = parse_next(p, argc, argv, ":", top_table)) != -1) {
 		if (option == '?' || option == ':') {
 			parse_fail_option(p, option, argv);
 			return;
@@ -191,7 +194,9 @@ static void parse_top(struct parse *p, int argc, char **argv)
 	}
 	if (optind < argc)
 		t->mount = argv[optind];
-	p->ret->command = COMMAND_TOP;
+	if (parse_check_broker(p, t->mount, false))
+		p->ret->command = COMMAND_TOP;
+	t->bridge = p->ret->bridge;
 }
 
 /* A broker takes up to two seconds to ask the others, and Nagios waits for ten. */
@@ -200,6 +205,7 @@ static void parse_top(struct parse *p, int argc, char **argv)
 static const struct option health_table[] = {
 	{ "timeout", required_argument, NULL, OPT_INTERVAL },
 	{ "print-ok", no_argument, NULL, OPT_PRINT_OK },
+	URL_OPTIONS,
 	{ "help", no_argument, NULL, OPT_HELP },
 	{ NULL, 0, NULL, 0 },
 };
@@ -209,7 +215,7 @@ static void parse_health(struct parse *p, int argc, char **argv)
 	int option;
 
 	p->ret->timeout_ms = HEALTH_TIMEOUT_MS;
-	while ((option = getopt_long(argc, argv, ":", health_table, NULL)) != -1) {
+	while ((option = parse_next(p, argc, argv, ":", health_table)) != -1) {
 		if (option == OPT_PRINT_OK) {
 			p->ret->prints_ok = true;
 			continue;
@@ -228,7 +234,8 @@ static void parse_health(struct parse *p, int argc, char **argv)
 		return;
 	}
 	p->ret->path = optind < argc ? argv[optind] : NULL;
-	p->ret->command = COMMAND_HEALTH;
+	if (parse_check_broker(p, p->ret->path, false))
+		p->ret->command = COMMAND_HEALTH;
 }
 
 /* ---- The list ---- */
@@ -244,7 +251,7 @@ static void parse_health(struct parse *p, int argc, char **argv)
 static const struct subcommand subcommands[] = {
 	{ "broker", "--data DIR [--mount DIR] [OPTION]...",
 	  "Run a broker and mount its topics as directories", broker_help, parse_broker, SERVE },
-	{ "mount", "--mount DIR --bootstrap HOST:PORT,...|--bucket URL [OPTION]...",
+	{ "mount", "--mount DIR --url URL,...|--bootstrap HOST:PORT,...|--bucket URL [OPTION]...",
 	  "Mount a cluster's topics without storing data on this host", mount_help, parse_mount,
 	  SERVE },
 	{ "cert", "[--days N] [--uids LIST [--gids LIST]] DIR ID@HOST...",
@@ -314,16 +321,16 @@ static const struct subcommand subcommands[] = {
 	  "  topicfs dump data | jq 'select(.type == \"record\")'\n"
 	  "\n" HELP_ONLY,
 	  parse_dump, INSPECT },
-	{ "file", "BROKER ACTION [ARGUMENT] PATH",
+	{ "file", "BROKER|--url URL ACTION [ARGUMENT] PATH",
 	  "Read and write a broker's files without a mount",
 	  "BROKER is a data directory, a socket or a mount point. ACTION is cat, write (standard\n"
 	  "input, as one write), ls, mkdir, rmdir, rm, chmod MODE or chown [USER][:GROUP].\n"
 	  "\n"
 	  "Example:\n"
 	  "  echo 'drain 3' | topicfs file data write cluster/control\n"
-	  "\n" HELP_ONLY,
+	  "\n" HELP_ONLY URL_HELP,
 	  parse_file, OPERATE },
-	{ "work", "--mount DIR [OPTION]... GROUP TOPIC -- COMMAND [ARGUMENT]...",
+	{ "work", "--mount DIR|--url URL [OPTION]... GROUP TOPIC -- COMMAND [ARGUMENT]...",
 	  "Run a command for each record of a queue",
 	  "The value is on standard input. The variables TOPICFS_JOB_KEY, TOPICFS_JOB_OFFSET and\n"
 	  "TOPICFS_JOB_DELIVERIES describe the record. Exit status 0 accepts the record, and any\n"
@@ -335,9 +342,9 @@ static const struct subcommand subcommands[] = {
 	  "  --mount DIR    the mount point; without a mount, use --data DIR or --socket PATH\n"
 	  "  --jobs N       commands that run at a time, 1 to 200 (default 1)\n"
 	  "  --renew        renew the leases of running jobs, so that they can outlast lease.ms\n"
-	  "  --once         exit when no record is available\n" HELP_ONLY,
+	  "  --once         exit when no record is available\n" HELP_ONLY URL_HELP,
 	  parse_work, PROCESS },
-	{ "pipe", "--mount DIR [OPTION]... GROUP FROM TO -- COMMAND [ARGUMENT]...",
+	{ "pipe", "--mount DIR|--url URL [OPTION]... GROUP FROM TO -- COMMAND [ARGUMENT]...",
 	  "Run a filter from one topic to another, exactly once",
 	  "The command gets batches of lines from the topic FROM. If it exits with 0, its output\n"
 	  "is appended to TO, and the offsets of GROUP are committed in the same transaction.\n"
@@ -359,14 +366,14 @@ static const struct subcommand subcommands[] = {
 	  "                 move a bad record to the dead-letter topic instead of stopping\n"
 	  "  --max-failures N\n"
 	  "                 stop at this many bad records in a row, 2 to 10000 (default "
-	  "10)\n" HELP_ONLY,
+	  "10)\n" HELP_ONLY URL_HELP,
 	  parse_pipe, PROCESS },
 	{ "sandbox", "[OPTION]... [-- COMMAND [ARGUMENT]...]",
 	  "Run a command or a shell with a temporary broker",
-	  "The command gets KAFKA_BOOTSTRAP_SERVERS, SCHEMA_REGISTRY_URL, TOPICFS_URL, "
-	  "TOPICFS_DATA\n"
-	  "and, if FUSE is available, TOPICFS_MOUNT. When it ends, the broker and its records are\n"
-	  "deleted. The exit status is the command's, or 125 if the broker cannot start.\n"
+	  "The command gets KAFKA_BOOTSTRAP_SERVERS, SCHEMA_REGISTRY_URL, TOPICFS_URL,\n"
+	  "TOPICFS_TOKEN_FILE, TOPICFS_DATA and, if FUSE is available, TOPICFS_MOUNT. When it\n"
+	  "ends, the broker and its records are deleted. The exit status is the command's, or\n"
+	  "125 if the broker cannot start.\n"
 	  "\n"
 	  "Example:\n"
 	  "  topicfs sandbox --set num.partitions=3 -- pytest\n"
@@ -426,7 +433,7 @@ static const struct subcommand subcommands[] = {
 	  "\n"
 	  "  --print-ok           print a line if there are no problems, as Nagios requires\n"
 	  "  --timeout SECONDS    how long to wait for the broker, as in 30 or 1m (default "
-	  "5)\n" HELP_ONLY,
+	  "5)\n" HELP_ONLY URL_HELP,
 	  parse_health, OPERATE },
 	{ "top", "[--interval SECONDS] [--count N] [MOUNT]",
 	  "Show live throughput, lag and replication status",
@@ -437,7 +444,7 @@ static const struct subcommand subcommands[] = {
 	  "\n"
 	  "  --mount DIR          a mount point, data directory or socket; the same as MOUNT\n"
 	  "  --interval SECONDS   time between refreshes, as in 30 or 1m (default 1)\n"
-	  "  --count N            exit after N refreshes (default 0: never)\n" HELP_ONLY,
+	  "  --count N            exit after N refreshes (default 0: never)\n" HELP_ONLY URL_HELP,
 	  parse_top, OPERATE },
 };
 
@@ -486,7 +493,7 @@ static bool wants_help(int argc, char **argv, const struct subcommand *c)
 	}
 	optind = 0;
 	opterr = 0;
-	while (!found && (option = getopt_long(argc, argv, ":", table, NULL)) != -1)
+	while (!found && (option = getopt_long(argc, argv, "-:", table, NULL)) != -1)
 		found = option == OPT_HELP;
 	optind = 0;
 	return found;

@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "daemon/config/cluster_list.h"
 #include "daemon/config/config.h"
+#include "gateway/bridge/options.h"
 
 #include <stdio.h>
 
@@ -38,6 +39,7 @@ enum command {
 	COMMAND_PIPE,
 	COMMAND_HEALTH,
 	COMMAND_SANDBOX,
+	COMMAND_THIN_MOUNT,
 };
 
 /* How often --kafka and --advertise may be given. */
@@ -80,7 +82,15 @@ struct broker_options {
 	int listener;
 };
 
+struct thin_options {
+	struct bridge_options bridge;
+	const char *mount;
+	bool allows_others;
+	enum log_level log_level;
+};
+
 struct top_options {
+	struct bridge_options bridge;
 	const char *mount;    /* NULL: the one topicfs mount of this machine */
 	uint32_t interval_ms; /* between two pictures */
 	uint32_t cnt;	      /* pictures; 0: until it is stopped */
@@ -95,7 +105,8 @@ struct backup_options {
 };
 
 struct work_options {
-	const char *broker; /* a mount point, a data directory or a socket */
+	const char *broker; /* a mount point, a data directory or a socket; NULL: use `bridge` */
+	struct bridge_options bridge;
 	const char *group, *topic;
 	uint32_t job_cnt;
 	bool is_once, renews;
@@ -104,6 +115,7 @@ struct work_options {
 
 struct pipe_options {
 	const char *broker; /* as for work */
+	struct bridge_options bridge;
 	const char *group, *from, *to;
 	uint32_t batch_cnt, attempt_cnt, failure_max;
 	bool is_once, is_json, has_dead_letters, allows_unread;
@@ -121,6 +133,8 @@ struct options {
 	enum command command;
 	int status; /* exit status where command is COMMAND_NONE */
 	struct broker_options broker;
+	struct thin_options thin;
+	struct bridge_options bridge; /* of FILE and HEALTH */
 	struct top_options top;
 	const char *path;    /* of VERIFY, DUMP, RELOAD, PREPARE_STOP and HEALTH */
 	uint32_t timeout_ms; /* of HEALTH */

@@ -97,15 +97,18 @@ const char mount_help[] =
 	"                       'topicfs restore --list'; if S has a time, stay at that snapshot\n"
 	"  --config FILE        settings, as for topicfs broker\n"
 	"  --set NAME=VALUE     one setting; overrides the file, may be repeated\n"
-	"  --log-level LEVEL    debug, info (default), warn or error\n" FROM_ENV_HELP "  --help\n"
+	"  --log-level LEVEL    debug, info (default), warn or error\n" FROM_ENV_HELP
+	"  --help\n" URL_HELP "  --allow-other        let all local users act as that login\n"
+	"Of the other options, such a thin mount takes only --mount and --log-level.\n"
 	"\n"
 	"Example:\n"
+	"  topicfs mount --mount topics --url https://broker1:8443 --token-file token\n"
 	"  topicfs mount --mount mnt --bootstrap 127.0.0.1:9311,127.0.0.1:9312\n"
 	"  topicfs mount --mount history --bucket s3://logs/prod\n"
 	"\n"
 	"Nothing is stored on this host. The process runs in the foreground and logs to stderr.\n"
 	"It logs 'ready' when the mount is usable, and exits on SIGTERM or SIGINT.\n"
-	"Open files survive a crash of the serving process, and topicfs reload.\n";
+	"Without --url, open files survive a crash of the serving process, and topicfs reload.\n";
 
 /* A rack is printed as one field of a line. */
 static bool is_rack(const char *text)
@@ -194,10 +197,7 @@ static bool take_broker_option(struct parse *p, int option, struct broker_source
 		sources->sets[sources->set_cnt++] = optarg;
 		return true;
 	case OPT_LOG_LEVEL:
-		if (!log_parse_level(optarg, &b->log_level))
-			return true;
-		parse_fail(p, "--log-level takes debug, info, warn or error, not '%s'", optarg);
-		return false;
+		return parse_log_level(p, &b->log_level);
 	default:
 		if (field)
 			*field = optarg;
@@ -357,6 +357,10 @@ void parse_mount(struct parse *p, int argc, char **argv)
 	struct broker_options *b = &p->ret->broker;
 	struct broker_sources sources;
 
+	if (parse_is_thin_mount(argc, argv)) {
+		parse_thin_mount(p, argc, argv);
+		return;
+	}
 	begin_broker(p, argc, &sources);
 	if (take_broker_options(p, mount_table, argc, argv, &sources)) {
 		const char *source = b->bucket ? b->bucket : b->bootstrap;
@@ -366,7 +370,7 @@ void parse_mount(struct parse *p, int argc, char **argv)
 		if (!b->mount || !source || !*b->mount || !*source)
 			parse_fail(p,
 				   "--mount DIR and either --bootstrap HOST:PORT,... or --bucket "
-				   "URL are required");
+				   "URL are required, or --url URL for a thin mount");
 		else if (b->bucket && (b->bootstrap || b->certs || b->name))
 			parse_fail(p,
 				   "--bucket cannot be used with --bootstrap, --certs or --name");

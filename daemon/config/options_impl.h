@@ -11,6 +11,7 @@ struct parse {
 	const char *name;	/* of the subcommand, "" before it is known */
 	const char *refuse_env; /* the value of CONFIG_REFUSE_ENV, or NULL */
 	const char *variable;	/* the environment variable that is being parsed, or NULL */
+	bool has_url_option, has_secret; /* see parse_next() */
 	struct options *ret;
 };
 
@@ -63,7 +64,41 @@ enum long_option {
 	OPT_DEAD_LETTERS,
 	OPT_MAX_FAILURES,
 	OPT_ALLOW_UNREAD,
+	OPT_ALLOW_OTHER,
+	/* These are in the order of struct bridge_options. */
+	OPT_URL,
+	OPT_TOKEN_FILE,
+	OPT_USER,
+	OPT_PASSWORD_FILE,
+	OPT_CA_FILE,
+	OPT_CERT_FILE,
+	OPT_KEY_FILE,
+	OPT_SECRET, /* rejected; getopt would otherwise take --token for --token-file */
 };
+
+// clang-format off
+#define URL_OPTIONS \
+	{ "url", required_argument, NULL, OPT_URL }, \
+	{ "token-file", required_argument, NULL, OPT_TOKEN_FILE }, \
+	{ "user", required_argument, NULL, OPT_USER }, \
+	{ "password-file", required_argument, NULL, OPT_PASSWORD_FILE }, \
+	{ "ca-file", required_argument, NULL, OPT_CA_FILE }, \
+	{ "cert-file", required_argument, NULL, OPT_CERT_FILE }, \
+	{ "key-file", required_argument, NULL, OPT_KEY_FILE }, \
+	{ "token", required_argument, NULL, OPT_SECRET }, \
+	{ "password", required_argument, NULL, OPT_SECRET }
+// clang-format on
+
+#define URL_HELP                                                                                   \
+	"\n"                                                                                       \
+	"To connect from any machine (defaults: TOPICFS_URL, TOPICFS_TOKEN_FILE and so on):\n"     \
+	"  --url URL,...        HTTP gateways, as in https://broker1:8443\n"                       \
+	"  --ca-file FILE       authorities to trust (default: those of the system)\n"             \
+	"  --token-file FILE    log in with a token; the file is read again if it changes\n"       \
+	"  --user NAME, --password-file FILE\n"                                                    \
+	"                       log in with a password\n"                                          \
+	"  --cert-file FILE, --key-file FILE\n"                                                    \
+	"                       log in with a certificate\n"
 
 /* The sources of settings, which are applied after all options are known. */
 struct broker_sources {
@@ -77,6 +112,8 @@ struct broker_sources {
 void parse_fail(struct parse *p, const char *fmt, ...) PRINTF_LIKE(2, 3);
 void parse_fail_option(struct parse *p, int answer, char **argv);
 MUST_CHECK bool parse_u32(const char *text, uint32_t min, uint32_t max, uint32_t *ret);
+/* Parses optarg. Returns false after parse_fail(). */
+MUST_CHECK bool parse_log_level(struct parse *p, enum log_level *ret);
 
 /* options_broker.c */
 extern const struct option broker_table[], mount_table[];
@@ -93,6 +130,17 @@ extern const struct option restore_table[], verify_table[], rescue_table[];
 void parse_restore(struct parse *p, int argc, char **argv);
 void parse_verify(struct parse *p, int argc, char **argv);
 void parse_rescue(struct parse *p, int argc, char **argv);
+
+/* options_thin.c */
+/* Like getopt_long(), but stores the values of URL_OPTIONS in p->ret->bridge and skips them. */
+int parse_next(struct parse *p, int argc, char **argv, const char *flags,
+	       const struct option *table);
+/* Checks those options against the local broker, which may be NULL. Sets bridge.urls if the command
+ * must use gateways. Returns false after parse_fail(). */
+MUST_CHECK bool parse_check_broker(struct parse *p, const char *broker, bool is_required);
+bool parse_is_thin_mount(int argc, char **argv);
+void parse_thin_mount(struct parse *p, int argc, char **argv);
+void parse_file(struct parse *p, int argc, char **argv);
 
 /* options_work.c */
 void parse_work(struct parse *p, int argc, char **argv);

@@ -17,6 +17,7 @@ static const struct option work_table[] = {
 	{ "jobs", required_argument, NULL, OPT_COUNT },
 	{ "once", no_argument, NULL, OPT_ONCE },
 	{ "renew", no_argument, NULL, OPT_RENEW },
+	URL_OPTIONS,
 	{ NULL, 0, NULL, 0 },
 };
 
@@ -32,6 +33,7 @@ static const struct option pipe_table[] = {
 	{ "dead-letters", no_argument, NULL, OPT_DEAD_LETTERS },
 	{ "max-failures", required_argument, NULL, OPT_MAX_FAILURES },
 	{ "allow-unread", no_argument, NULL, OPT_ALLOW_UNREAD },
+	URL_OPTIONS,
 	{ NULL, 0, NULL, 0 },
 };
 
@@ -60,7 +62,7 @@ void parse_work(struct parse *p, int argc, char **argv)
 	int end = find_command(argc, argv), option;
 
 	*w = (struct work_options){ .job_cnt = 1, .argv = argv + end + 1 };
-	while ((option = getopt_long(end, argv, ":", work_table, NULL)) >= OPT_HELP) {
+	while ((option = parse_next(p, end, argv, ":", work_table)) >= OPT_HELP) {
 		if (option == OPT_MOUNT)
 			w->broker = optarg;
 		else if (option == OPT_ONCE)
@@ -74,11 +76,12 @@ void parse_work(struct parse *p, int argc, char **argv)
 		parse_fail_option(p, option, argv);
 	} else if (end - optind != 2 || end + 1 >= argc) {
 		parse_fail(p, "expected GROUP TOPIC -- COMMAND [ARGUMENT]...");
-	} else if (!w->broker) {
-		parse_fail(p, "--mount, --data or --socket is required");
+	} else if (!parse_check_broker(p, w->broker, true)) {
+		return;
 	} else if (group_name_check(argv[optind]) || topic_name_check(argv[optind + 1])) {
 		parse_fail(p, "invalid group or topic name");
 	} else {
+		w->bridge = p->ret->bridge;
 		w->group = argv[optind];
 		w->topic = argv[optind + 1];
 		p->ret->command = COMMAND_WORK;
@@ -127,21 +130,22 @@ void parse_pipe(struct parse *p, int argc, char **argv)
 	*o = (struct pipe_options){
 		.batch_cnt = 100000, .attempt_cnt = 3, .failure_max = 10, .argv = argv + end + 1
 	};
-	while ((option = getopt_long(end, argv, ":", pipe_table, NULL)) >= OPT_HELP)
+	while ((option = parse_next(p, end, argv, ":", pipe_table)) >= OPT_HELP)
 		if (!parse_pipe_option(p, option))
 			return;
 	if (option != -1 && end < argc) {
 		parse_fail_option(p, option, argv);
 	} else if (end - optind != 3 || end + 1 >= argc) {
 		parse_fail(p, "expected GROUP FROM TO -- COMMAND [ARGUMENT]...");
-	} else if (!o->broker) {
-		parse_fail(p, "--mount, --data or --socket is required");
+	} else if (!parse_check_broker(p, o->broker, true)) {
+		return;
 	} else if (group_name_check(argv[optind]) || topic_name_check(argv[optind + 1]) ||
 		   topic_name_check(argv[optind + 2])) {
 		parse_fail(p, "invalid group or topic name");
 	} else if (!strcmp(argv[optind + 1], argv[optind + 2])) {
 		parse_fail(p, "FROM and TO must differ, or the command would read its own output");
 	} else {
+		o->bridge = p->ret->bridge;
 		o->group = argv[optind];
 		o->from = argv[optind + 1];
 		o->to = argv[optind + 2];

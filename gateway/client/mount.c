@@ -15,6 +15,7 @@ bool mount_init(struct mount *m, const char *dir)
 	size_t len = 0;
 
 	m->is_socket = false;
+	m->bridge = NULL;
 	m->shortcut = m->fallback = NULL;
 	m->files = &m->own_files;
 	shares_init(m->files);
@@ -137,6 +138,8 @@ bool mount_answers(const struct mount *m, struct refusal *r)
 	if (!m->is_socket || m->fallback)
 		return mount_kernel_answers(m, r);
 	err = -call(&c);
+	if (*c.message && m->bridge)
+		return refuse_http(r, 503, "%s", c.message);
 	if (*c.message)
 		return refuse_http(r, 503, "%s: %s", m->dir, c.message);
 	return !err || refuse_unreachable(m, r, err);

@@ -36,12 +36,18 @@ int mount_pool_take(struct mount_pool *p, const struct user *user);
 /* Takes a connection without a pending request. A full pool closes its oldest one. */
 void mount_pool_put(struct mount_pool *p, const struct user *user, int fd);
 
+struct bridge;
+
 /* Must not be copied. */
 struct mount {
 	char dir[PATH_MAX - NAME_MAX * 4]; /* absolute path of the mount point, or of the socket */
 	bool is_socket;			   /* file operations use the broker's socket */
 	/* The descriptors that the process holds for each user. */
 	struct shares *files, own_files;
+	/* If set, channels of this bridge replace the socket, and `dir` has its URLs. The function
+	 * is bridge_open(), which the gateways do not link. */
+	struct bridge *bridge;
+	int (*open_channel)(struct bridge *b);
 	/* Private; for the socket. */
 	uint32_t umask, process;
 	struct mount_pool *pool, own_pool;

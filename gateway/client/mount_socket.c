@@ -64,7 +64,8 @@ static int receive_frame(int fd, struct buf *body)
 	len = socket_frame_len(prefix);
 	if (len == SOCKET_GOODBYE)
 		return -ENOTCONN;
-	if (len < 0 || buf_reserve(body, (size_t)len) || !receive_all(fd, body->data, (size_t)len))
+	if (len < 0 || (uint32_t)len > SOCKET_FRAME_MAX || buf_reserve(body, (size_t)len) ||
+	    !receive_all(fd, body->data, (size_t)len))
 		return -ECONNABORTED;
 	body->len = (size_t)len;
 	return 0;
@@ -91,7 +92,9 @@ static int greet(struct mount_call *c, const struct mount_file *f, uint64_t sock
 	if (f->user)
 		hello.user = (struct identity){ f->user->uid, f->user->gid, f->user->groups,
 						(uint32_t)f->user->group_cnt };
-	socket_put_hello(&frame, &hello);
+	/* The gateway sends the hello of a channel. */
+	if (!c->mount->bridge)
+		socket_put_hello(&frame, &hello);
 	r = buf_err(&frame);
 	if (!r && (send_all(f->fd, &frame) || receive_frame(f->fd, &frame)))
 		r = -ENOTCONN;
@@ -155,7 +158,7 @@ static void disconnect(struct mount_file *f)
 static int get_connection(struct mount_call *c, struct mount_file *f)
 {
 	const struct mount *m = c->mount;
-	uint64_t socket_id;
+	uint64_t socket_id = 0;
 	int r;
 
 	/* A file that is resumed replaces its connection, and keeps its user. */
@@ -168,7 +171,11 @@ static int get_connection(struct mount_call *c, struct mount_file *f)
 		return 0;
 	if (m->fallback && llabs(c->begin_ms - m->pool->failed_ms) < SHORTCUT_PAUSE_MS)
 		return -EAGAIN;
-	r = m->fallback ? mount_connect_shortcut(m, &socket_id) : mount_connect(m, &socket_id);
+	if (m->bridge)
+		r = m->open_channel(m->bridge);
+	else
+		r = m->fallback ? mount_connect_shortcut(m, &socket_id)
+				: mount_connect(m, &socket_id);
 	if (r >= 0) {
 		f->fd = r;
 		r = greet(c, f, socket_id);

@@ -388,7 +388,7 @@ class Broker:
                  *self.options],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=os.environ | self.env)
         wait_until(lambda: self._is_ready(begin), READY_S, "the broker is ready")
-        if "TOPICFS_BINARY" in os.environ:
+        if "TOPICFS_BINARY" in os.environ and os.environ.get("TOPICFS_FOLLOWER") != "thin":
             wait_until(lambda: others_ready_cnt() >= before + 2, READY_S, "the others are ready")
 
     def _is_ready(self, begin):

@@ -6,25 +6,16 @@
  * All channels reach the same broker. If the WebSocket fails, they all end, and the next channel
  * starts a round of attempts with the following URL. Any thread may call these functions.
  */
-#ifndef TOPICFS_CLIENT_BRIDGE_H
-#define TOPICFS_CLIENT_BRIDGE_H
+#ifndef TOPICFS_BRIDGE_BRIDGE_H
+#define TOPICFS_BRIDGE_BRIDGE_H
 
+#include "gateway/bridge/options.h"
 #include "gateway/client/refusal.h"
-
-/* A field that is NULL defaults to the variable in its comment. TOPICFS_TOKEN and TOPICFS_PASSWORD
- * can hold a secret that has no file. */
-struct bridge_options {
-	const char *urls;	   /* TOPICFS_URL; separated by commas */
-	const char *token_file;	   /* TOPICFS_TOKEN_FILE */
-	const char *user;	   /* TOPICFS_USER */
-	const char *password_file; /* TOPICFS_PASSWORD_FILE */
-	const char *ca_file;	   /* TOPICFS_CA_FILE; without it, the system's authorities */
-	const char *cert_file;	   /* TOPICFS_CERT_FILE */
-	const char *key_file;	   /* TOPICFS_KEY_FILE */
-};
 
 struct bridge;
 
+/* Returns the list of URLs from the options or the environment, or NULL. */
+const char *bridge_urls(const struct bridge_options *o);
 /* Checks the options, and starts the thread with all signals blocked. It does not connect yet, and
  * does not survive fork(). Borrows the strings. Returns NULL with the reason in *r. */
 struct bridge *bridge_new(const struct bridge_options *o, struct refusal *r);

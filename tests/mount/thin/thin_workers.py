@@ -1,0 +1,59 @@
+#!/usr/bin/env python3
+# work and pipe keep their guarantees while gateways and brokers are killed and reloaded. They stop
+# at SIGTERM although their gateway is silent, and fail when their login is revoked.
+from thin import *
+
+sent = []
+
+
+def start(urls):
+    options = client_options(urls)
+    with open(CASE_DIR + "/jobs", "ab") as jobs, open(CASE_DIR + "/stderr", "ab") as errors:
+        return [subprocess.Popen([TOPICFS, name, *options, *argv], stdout=jobs, stderr=errors)
+                for name, *argv in (("work", "--jobs=3", "--renew", "q", "in", "--", "grep", ""),
+                                    ("pipe", "--batch=3", "p", "in", "out", "--", "cat"))]
+
+
+def text_of(name):
+    with open(f"{CASE_DIR}/{name}", "rb") as f:
+        return f.read()
+
+
+def process(fault=lambda: None):
+    """Causes the fault when the first of some new records has been processed."""
+    new = [b"%d" % (len(sent) + i) for i in range(40)]
+    sent.extend(new)
+    cluster[3].append("topics/in/0", b"\n".join(new) + b"\n")
+    wait_until(lambda: new[0] in text_of("jobs").split(), 60, "the first job")
+    fault()
+    wait_until(lambda: set(text_of("jobs").split()) == set(sent), 60, "all jobs")
+    wait_until(lambda: sent[-1] in cluster[3].read("topics/out/0").split(), 60, "all output")
+    assert_eq(sent, cluster[3].read("topics/out/0").split())
+
+
+allow_log("login.*failed")
+with Cluster() as cluster:
+    for name in "topics/in", "topics/out", "groups/q":
+        os.mkdir(cluster[3].path(name))
+    cluster[3].append("groups/q/config", b"mode=queue\n")
+    cluster.wait_in_sync("out")
+    with Gateway(data=cluster[1].data) as first, Gateway(data=cluster[2].data) as second:
+        commands = start(f"{first.url},{second.url}")
+        process()
+        process(first.kill)
+        process(cluster[2].reload)
+        first.start()
+        process(cluster[2].kill)
+
+        first.process.send_signal(signal.SIGSTOP)
+        for command in commands:
+            command.terminate()
+        assert_eq([0, 0], [command.wait(15) for command in commands])
+        first.process.send_signal(signal.SIGCONT)
+
+        commands = start(first.url)
+        process()
+        os.truncate(TOKENS, 0)
+        assert_eq([1, 1], [command.wait(30) for command in commands])
+        assert_eq(2, text_of("stderr").count(b"the login was rejected"), text_of("stderr").decode())
+        print(text_of("stderr").decode())
