@@ -23,7 +23,8 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 TESTS = os.path.dirname(os.path.dirname(HERE))
 NAMES = {"29e0ce5": ("cluster-killed", "cluster-clean"),
          "a5058bed": ("single-killed", "single-clean", "cluster-killed", "cluster-clean"),
-         "fc7f0ee8": ("single-killed", "cluster-killed")}[RELEASE]
+         "fc7f0ee8": ("single-killed", "cluster-killed"),
+         "fd1a0434": ("single-killed", "cluster-killed")}[RELEASE]
 
 
 def wait_for_backup(node) -> None:
@@ -54,8 +55,10 @@ def fill(name: str, cluster):
     if name == "single-clean":
         add_commands(one, 4900)
     with golden.fill(one, BINARY) as shown, contextlib.ExitStack() as stack:
-        if RELEASE == "fc7f0ee8":
-            shown |= stack.enter_context(newest.fill(cluster))
+        if RELEASE in ("fc7f0ee8", "fd1a0434"):
+            shown |= stack.enter_context(second.fill(cluster))
+        if RELEASE == "fd1a0434":
+            shown |= third.fill(one)
         if name == "single-clean":
             add_commands(one, 100)
         wait_for_backup(one)
@@ -90,9 +93,11 @@ os.environ |= {"CASE_DIR": os.getcwd(), "TOPICFS": BINARY, "LIB": TESTS + "/lib"
                "SOURCE": os.path.dirname(TESTS)}
 sys.dont_write_bytecode = True
 sys.path += [TESTS + "/lib", TESTS + "/golden"]
-t, golden, oldest, newest = map(importlib.import_module, (
-    "t", "lib.releases", "lib.release_29e0ce5", "lib.release_fc7f0ee8"))
+t, golden, oldest, second, third = map(importlib.import_module, (
+    "t", "lib.releases", "lib.release_29e0ce5", "lib.release_fc7f0ee8", "lib.release_fd1a0434"))
 golden.isolate()
+if RELEASE == "fd1a0434":
+    third.keep_trash()
 for each in NAMES:
     make(each)
 t.run(HERE + "/pack", OUT, *(name for name in NAMES for _ in range(2)), cwd=".", limit_s=300)

@@ -1,4 +1,4 @@
-"""The contents that a5058bed.tar.xz and fc7f0ee8.tar.xz have in common: fill() writes them with the
+"""The contents that the archives from a5058bed on have in common: fill() writes them with the
 release, and the check_*() functions read them with this version. make_release.py describes the
 directories."""
 import contextlib

@@ -16,7 +16,11 @@ from t import (CASE_DIR, TOPICFS, Child, assert_eq, assert_errno, opened, pause,
                wait_until)
 from three import Cluster, Mount, Node, free_ports, release
 
-OLD = release("fc7f0ee8")
+# The release, its wire version, and a setting that it cannot read. cluster_upgrade_previous.py
+# passes those of another release.
+COMMIT, WIRE_VERSION, NEW_SETTING = globals().get(
+    "UPGRADE_FROM", ("fc7f0ee8", 9, b"errors.deadletterqueue.group.enable=true\n"))
+OLD = release(COMMIT)
 STORE = CASE_DIR + "/store"
 OPTIONS = ("--set", f"remote.storage.url=file://{STORE}",
            "--set", "log.retention.check.interval.ms=500",
@@ -27,8 +31,7 @@ PASSWORD = "correct-horse"
 ANNA, BOB = 1001, 1002
 # The modes let anna write to no topic, and let bob read all of them.
 ACLS = b"allow User:anna write topic *\ndeny User:bob read topic t\n"
-# Release 0.2.0 cannot read this setting.
-NEW_FORMAT = ("topics/t/config", b"errors.deadletterqueue.group.enable=true\n")
+NEW_FORMAT = ("topics/t/config", NEW_SETTING)
 
 
 def start_gateway(node: Node, binary: str) -> None:
@@ -80,7 +83,7 @@ def reload(node: Node) -> None:
 
 
 def is_finalized(node: Node) -> bool:
-    return read_metrics(node.mnt)[0]["topicfs_finalized_wire_version"] > 9
+    return read_metrics(node.mnt)[0]["topicfs_finalized_wire_version"] > WIRE_VERSION
 
 
 def roll(binary: str, *options: str) -> None:
