@@ -8,6 +8,7 @@ _topicfs_settings()
 _topicfs()
 {
 	local cur prev command commands options
+	local actions='cat write ls mkdir rmdir rm chmod chown'
 	cur=${COMP_WORDS[COMP_CWORD]}
 	prev=${COMP_WORDS[COMP_CWORD - 1]}
 	commands='broker mount cert rescue restore verify dump file work reload bench top http kafka'
@@ -26,7 +27,7 @@ _topicfs()
 		mapfile -t COMPREPLY < <(compgen -d -- "$cur")
 		return
 		;;
-	--config | --client-ca | --security | --tokens | --tls-cert | --tls-key)
+	--config | --client-ca | --security | --tokens | --tls-cert | --tls-key | --*-file)
 		compopt -o filenames 2>/dev/null
 		mapfile -t COMPREPLY < <(compgen -f -- "$cur")
 		return
@@ -45,14 +46,14 @@ _topicfs()
 		return
 		;;
 	--bucket | --bootstrap | --name | --node | --rack | --interval | --count | --pairs | --seconds | --listen | --cluster | --days | --uids | --gids | \
-		--advertise | --idle-timeout | --jobs | --batch | --attempts | --max-failures | --from | --snapshot | --remove)
+		--advertise | --idle-timeout | --jobs | --batch | --attempts | --max-failures | --from | --snapshot | --remove | --url | --user)
 		return
 		;;
 	esac
 
 	case $command in
 	broker) options='--mount --data --socket --kafka --http --users --client-ca --security --tokens --anonymous --max-connections --tls-cert --tls-key --advertise --node --rack --listen --cluster --certs --config --set --log-level --from-env --help' ;;
-	mount) options='--mount --bootstrap --bucket --snapshot --certs --name --config --set --log-level --from-env --help' ;;
+	mount) options='--mount --allow-other --bootstrap --bucket --snapshot --certs --name --config --set --log-level --from-env --help' ;;
 	cert) options='--days --uids --gids --help' ;;
 	rescue) options='--yes --from --ignore-bucket --config --set --help' ;;
 	restore) options='--from --data --list --snapshot --copy --drop-damaged --keep-damaged --take-over --remove --yes --config --set --help' ;;
@@ -67,6 +68,11 @@ _topicfs()
 	bench) options='--dir --pairs --seconds --help' ;;
 	*) options='--help' ;;
 	esac
+	case $command in
+	mount | file | work | pipe | health | top)
+		options+=' --url --token-file --user --password-file --ca-file --cert-file --key-file'
+		;;
+	esac
 	if [[ $cur == -* ]]; then
 		mapfile -t COMPREPLY < <(compgen -W "$options" -- "$cur")
 		return
@@ -79,9 +85,9 @@ _topicfs()
 	file)
 		if ((COMP_CWORD == 2)); then
 			compopt -o filenames 2>/dev/null
-			mapfile -t COMPREPLY < <(compgen -d -- "$cur")
-		elif ((COMP_CWORD == 3)); then
-			mapfile -t COMPREPLY < <(compgen -W 'cat write ls mkdir rmdir rm chmod chown' -- "$cur")
+			mapfile -t COMPREPLY < <(compgen -d -W "${TOPICFS_URL:+$actions}" -- "$cur")
+		elif [[ ! " ${COMP_WORDS[*]:2:COMP_CWORD-2} " =~ \ (${actions// /|})\  ]]; then
+			mapfile -t COMPREPLY < <(compgen -W "$actions" -- "$cur")
 		fi
 		;;
 	bench)
