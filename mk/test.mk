@@ -36,6 +36,12 @@ $(BEANSTALKD): | setup-test
 	@cd build/beanstalkd && apt-get -qq -o APT::Sandbox::User=root download beanstalkd
 	@dpkg-deb -x build/beanstalkd/beanstalkd_*.deb build/beanstalkd
 
+NGINX := build/nginx/usr/sbin/nginx
+$(NGINX): | setup-test
+	@rm -rf build/nginx && mkdir -p build/nginx
+	@cd build/nginx && apt-get -qq -o APT::Sandbox::User=root download nginx
+	@dpkg-deb -x build/nginx/nginx_*.deb build/nginx
+
 NATS_SERVER := build/nats/usr/sbin/nats-server
 $(NATS_SERVER): | setup-test
 	@rm -rf build/nats && mkdir -p build/nats
@@ -176,6 +182,7 @@ cluster_LAYERS := mount-follower mount-remote mount-socket
 .PHONY: test test-slow test-all test-tools slow-tools
 test-tools: $(RUFF) $(AXE) $(KAFKA) $(REGISTRY) $(PROMTOOL)
 slow-tools: test-tools setup-languages $(DATA_TOOLS) $(S3_SERVERS) $(RELEASES) $(UUTILS)
+slow-tools: $(NGINX)
 test: setup-test ## run the fixed set of tests; [SEED=1]
 	@$(PARALLEL) test-tools build-mount
 	@$(SHORT) --plain --except lint mount mount-refused $(cluster_LAYERS) golden tidy unit sim
@@ -212,6 +219,7 @@ case_names = $(if $(CASE),$(shell grep -ohsE '$(1)' tests/mount/*/'$(CASE).py'))
 case-tools: $(if $(findstring console,$(CASE)),$(AXE))
 case-tools: $(if $(findstring kafka,$(CASE))$(call case_names,from (clients|hosts)),$(KAFKA))
 case-tools: $(if $(findstring schemas,$(CASE)),$(REGISTRY))
+case-tools: $(if $(findstring thin,$(CASE)),$(NGINX))
 case-tools: $(if $(findstring metrics,$(CASE)),$(PROMTOOL))
 case-tools: $(if $(findstring data_tools,$(CASE)),$(DATA_TOOLS))
 case-tools: $(if $(call case_names,fc7f0ee8)$(call case_names,fd1a0434),$(RELEASES))

@@ -39,7 +39,7 @@ enum { POLL_TRANSPORT, POLL_WAKE, POLL_CHANNELS };
 
 struct channel {
 	uint32_t id;
-	int fd; /* -1: closed, and removed at the end of the step */
+	int fd; /* -1: closed, and removed by the end of the step */
 	short revents;
 	bool is_closing; /* the peer has closed it, and only its backlog remains */
 	bool is_broken;	 /* a write has failed, but the socket may still have bytes to read */
@@ -50,7 +50,7 @@ struct channel {
 struct mux {
 	struct mux_options o;
 	struct channel *channels; /* sorted by ID */
-	size_t channel_cnt, channel_cap, turn_idx;
+	size_t channel_cnt, channel_cap, open_cnt, turn_idx;
 	uint32_t last_id;
 	struct pollfd *polls;
 	size_t poll_cap;
@@ -148,9 +148,22 @@ static int flush(struct mux *m)
 
 /* ---- Channels ---- */
 
+static void remove_closed(struct mux *m)
+{
+	size_t kept = 0;
+
+	if (m->open_cnt == m->channel_cnt)
+		return;
+	for (size_t i = 0; i < m->channel_cnt; i++)
+		if (m->channels[i].fd >= 0)
+			m->channels[kept++] = m->channels[i];
+	m->channel_cnt = kept;
+}
+
 static int reserve_channel(struct mux *m)
 {
-	if (m->channel_cnt >= MUX_CHANNELS_MAX)
+	remove_closed(m);
+	if (m->open_cnt >= MUX_CHANNELS_MAX)
 		return -EMFILE;
 	if (ARRAY_RESERVE(m->channels, m->channel_cnt, m->channel_cap, 4))
 		return -ENOMEM;
@@ -161,6 +174,7 @@ static void add_channel(struct mux *m, int fd)
 {
 	if (!m->is_tight)
 		setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &(int){ MUX_DATA_MAX }, sizeof(int));
+	m->open_cnt++;
 	m->channels[m->channel_cnt++] = (struct channel){ .id = m->last_id, .fd = fd };
 }
 
@@ -178,6 +192,7 @@ static void close_channel(struct mux *m, struct channel *c)
 		return;
 	close(c->fd);
 	c->fd = -1;
+	m->open_cnt--;
 	buf_fini(&c->backlog);
 	if (m->o.on_close)
 		m->o.on_close(m->o.ctx);
@@ -250,7 +265,7 @@ static bool has_output_space(const struct mux *m)
 /* Returns whether a channel was ready. */
 static bool serve_channels(struct mux *m)
 {
-	size_t first = m->turn_idx, kept = 0;
+	size_t first = m->turn_idx;
 	bool was_ready = false;
 
 	for (size_t i = 0; i < m->channel_cnt; i++) {
@@ -270,10 +285,7 @@ static bool serve_channels(struct mux *m)
 				break;
 		}
 	}
-	for (size_t i = 0; i < m->channel_cnt; i++)
-		if (m->channels[i].fd >= 0)
-			m->channels[kept++] = m->channels[i];
-	m->channel_cnt = kept;
+	remove_closed(m);
 	return was_ready;
 }
 

@@ -121,6 +121,8 @@ bool call_setting_list(struct request *q, struct answer *a);
 
 /* files.c */
 bool call_files(struct request *q, struct answer *a);
+/* At shutdown, lets the WebSockets end properly before libmicrohttpd shuts their sockets down. */
+void thin_clients_await_end(void);
 
 /* errors.c */
 bool call_errors(struct request *q, struct answer *a);

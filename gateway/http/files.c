@@ -17,6 +17,7 @@
 #include "gateway/http/upgrade.h"
 #include "protocol/thin.h"
 
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/random.h>
@@ -25,6 +26,11 @@
 
 /* The longest time between two checks of the broker. */
 #define CHECK_MS 5000
+/* How long a shutdown waits for the close frames. */
+#define STOP_MS 3000
+
+/* The WebSockets of this process. */
+static atomic_uint client_cnt;
 
 struct thin_client {
 	struct request *q;
@@ -202,6 +208,19 @@ static const char *describe_end(const struct request *q, int err)
 	}
 }
 
+/* A network failure ends many connections at once, so the log gets one line per second. */
+static void report_end(const struct request *q, const char *why)
+{
+	static _Atomic int64_t logged_s;
+	const char *user = q->user ? q->user->name : "(own)";
+	int64_t now_s = wait_now_ms() / 1000;
+
+	reporter_count(GATEWAY_THIN_DROPPED, "from %s, user %s: %s", q->conn->peer, user, why);
+	if (atomic_exchange(&logged_s, now_s) != now_s)
+		fprintf(stderr, "topicfs http: disconnected a thin client from %s, user %s: %s\n",
+			q->conn->peer, user, why);
+}
+
 static void serve(struct thin_client *t, struct mux *m)
 {
 	const struct request *q = t->q;
@@ -213,8 +232,7 @@ static void serve(struct thin_client *t, struct mux *m)
 	mux_send_close(m, r);
 	why = describe_end(q, r);
 	if (why)
-		reporter_count(GATEWAY_THIN_DROPPED, "from %s, user %s: %s", q->conn->peer,
-			       q->user ? q->user->name : "(own)", why);
+		report_end(q, why);
 }
 
 bool call_files(struct request *q, struct answer *a)
@@ -250,9 +268,17 @@ bool call_files(struct request *q, struct answer *a)
 	if (!m)
 		return refuse(&q->refusal, ENOMEM, "not enough memory for the connection");
 	a->status = 101;
+	client_cnt++;
 	if (upgrade_accept(q, &t.link, THIN_PROTOCOL))
 		serve(&t, m);
 	mux_free(m);
 	may_buffer(&t, 0);
+	client_cnt--;
 	return true;
+}
+
+void thin_clients_await_end(void)
+{
+	for (int64_t end_ms = wait_now_ms() + STOP_MS; client_cnt && wait_now_ms() < end_ms;)
+		poll(NULL, 0, 5);
 }

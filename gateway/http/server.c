@@ -619,6 +619,7 @@ void server_tick(struct server *s)
 
 void server_stop(struct server *s)
 {
+	thin_clients_await_end();
 	if (s->daemon)
 		MHD_stop_daemon(s->daemon);
 	admission_free(s->admission);

@@ -3,6 +3,7 @@
 import urllib.parse
 
 from limits import *
+from thin_wire import Channel, WebSocket
 from web import refused
 
 TEXT, PACKED = {"Content-Type": "text/plain"}, {"Content-Encoding": "gzip"}
@@ -88,6 +89,17 @@ def connections(rig):
     clients = [rig.keep(web.another()) for _ in range(6)]
     assert_eq([200] * 5 + [503], [c.get("topics").status for c in clients])
     assert_eq(200, rig.keep(web.another()).get("/healthz").status)
+
+
+@probe("Open files and concurrent calls of a thin client")
+def thin_channels(rig):
+    with opened(CASE_DIR + "/thin-tokens", os.O_WRONLY | os.O_CREAT) as fd:
+        os.write(fd, b"thin %d\n" % os.getuid())
+    with WebSocket(rig.web("--tokens", CASE_DIR + "/thin-tokens").port, "thin") as via:
+        channels = [Channel(via) for _ in range(4096)]
+        assert_errno("EMFILE", Channel, via)
+        channels[0].close()
+        Channel(via)
 
 
 @probe("Tokens in --tokens, on either gateway")

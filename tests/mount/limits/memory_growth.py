@@ -5,10 +5,13 @@
 import errno
 import threading
 
+import files_wire
 from three import *
 from clients import Kafka, numbered
 from health import await_clear, await_problem
 from kafka_wire import Connection
+from thin_wire import Channel, WebSocket
+from web import Web
 
 MIB = 1 << 20
 BUDGET = 8 * MIB
@@ -184,6 +187,45 @@ def idempotent_producers():
         client.close()
 
 
+def thin_clients():
+    """They grow the broker's buffers, and then the gateway's with requests behind a waiting read."""
+    def hold_line(_):
+        file = Channel(via)
+        file.ask(files_wire.OPEN, "topics/t/0", flags=appends)
+        file.ask(files_wire.WRITE, data=b"x" * 100000)
+
+    def peak_kib():
+        with open(f"/proc/{web.process.pid}/status", encoding="utf-8") as f:
+            return int(re.search(r"VmHWM:\s*(\d+)", f.read())[1])
+
+    appends, lines = os.O_WRONLY | os.O_APPEND, (b"x" * 999 + b"\n") * 1000
+    with opened(CASE_DIR + "/tokens", os.O_WRONLY | os.O_CREAT) as fd:
+        os.write(fd, b"thin %d\n" % os.getuid())
+    with (Web("--tokens", "tokens", "--memory-budget", str(BUDGET)) as web,
+          contextlib.ExitStack() as stack):
+        with WebSocket(web.port, "thin") as via:
+            until_refused(hold_line, 400)
+            yield
+        wait_until(lambda: used() < BUDGET // 64)
+        before_kib = peak_kib()
+        for _ in range(8):
+            rude = Channel(stack.enter_context(WebSocket(web.port, "thin")))
+            rude.ask(files_wire.OPEN, "groups/modest/topics/modest")
+            for _ in range(3):
+                rude.send(files_wire.READ, size=100)
+            rude.via.socket.settimeout(0.1)
+            with contextlib.suppress(TimeoutError):
+                for _ in range(40):
+                    rude.send(files_wire.WRITE, data=lines)
+        modest = Channel(stack.enter_context(WebSocket(web.port, "thin")))
+        modest.ask(files_wire.PUT, "topics/t/0", lines, flags=appends)
+        modest.ask(files_wire.OPEN, "topics/t/0")
+        assert b"".join(iter(lambda: modest.ask(files_wire.READ, size=MIB).data, b"")) == lines
+        grown_kib = peak_kib() - before_kib
+        print(grown_kib, "KiB resident in the gateway")
+        assert grown_kib * 1024 < 2 * BUDGET or broker.keeps_what_is_freed(), grown_kib
+
+
 def check_unacknowledged_appends():
     """With acks=0 and a leader that does not respond, the writer has to wait in the end."""
     with Cluster("--set", f"memory.budget.bytes={BUDGET}",
@@ -210,7 +252,7 @@ def check_unacknowledged_appends():
 
 allow_log("memory")
 for grower in (producer_lines, producers, delayed_jobs, leases, incomplete_lines, held_lines,
-               acknowledgments, readers, texts_and_listings, idempotent_producers):
+               acknowledgments, readers, texts_and_listings, idempotent_producers, thin_clients):
     print(grower.__name__, flush=True)
     with Broker("--set", f"memory.budget.bytes={BUDGET}",
                 "--set", "trash.retention.ms=0") as broker:
