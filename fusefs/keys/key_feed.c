@@ -2,6 +2,9 @@
 
 #include "fusefs/watch/watch_impl.h"
 
+/* Each lookup may decompress a batch or wait for the disk. */
+#define SLICE_LOOKUP_CNT 16
+
 static void on_records(struct part_key_watch *watch)
 {
 	struct window *w = CONTAINER_OF(watch, struct window, key.watch);
@@ -40,7 +43,7 @@ void key_feed_skip(const struct handle *h)
 int key_feed_back(const struct handle *h, int64_t *n)
 {
 	struct feed *f = window_of(h)->feeds;
-	const int64_t want = MIN(*n, (int64_t)PART_KEY_BACK_MAX);
+	const int64_t want = MIN(*n, (int64_t)SLICE_LOOKUP_CNT);
 	int64_t offset, cnt = 0;
 	const int r = want && f->back > part_view(f->part)->start
 			      ? part_key_back(f->part, h->key->key, f->back, want, &offset, &cnt)
@@ -62,7 +65,7 @@ int key_feed_peek(const struct handle *h)
 	struct time_span span;
 	const bool is_timed = consume_is_timed(h, &span);
 
-	for (unsigned i = 0; i < PART_KEY_BACK_MAX; i++) {
+	for (unsigned i = 0; i < SLICE_LOOKUP_CNT; i++) {
 		const struct batch *b;
 		int64_t end = stop;
 		const int r = part_key_batch(f->part, h->key->key, f->next, &b, &end);

@@ -48,7 +48,8 @@ struct watch {
 	struct list of_topic; /* watched_topic.watches */
 	int64_t renew_ms;     /* when its remote partitions must be viewed again */
 	/* Only below keys/KEY/: */
-	struct key_dir *key; /* holds a ref */
+	struct key_dir *key;	   /* holds a ref */
+	struct be_partition *part; /* of `records`, or NULL; holds a ref of its topic */
 	struct part_key_watch records;
 	struct watches *all;
 	bool has_news;

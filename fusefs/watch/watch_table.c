@@ -80,13 +80,28 @@ static void on_key_records(struct part_key_watch *records)
 
 static bool follow_key(struct watches *all, struct watch *w, const struct watch_target *target)
 {
-	const struct be_topic *t = target->key_slot ? watch_live_topic(all, target->topic) : NULL;
+	struct be_topic *t;
 
 	w->key = watch_key_of(all, target);
 	w->all = all;
 	w->has_news = false;
 	w->records = (struct part_key_watch){ .fire = on_key_records };
-	return !w->key || !t || !part_key_watch(key_dir_part(w->key, t), w->key->key, &w->records);
+	t = w->key ? watch_live_topic(all, target->topic) : NULL;
+	if (!t)
+		return true;
+	if (part_key_watch(key_dir_part(w->key, t), w->key->key, &w->records))
+		return false;
+	w->part = key_dir_part(w->key, t);
+	topic_ref(t);
+	return true;
+}
+
+static void unfollow_key(struct watches *all, struct watch *w)
+{
+	part_key_unwatch(&w->records);
+	if (w->part)
+		all->fs->topics->unref(all->fs->topics->ctx, w->part->topic);
+	w->part = NULL;
 }
 
 /* Adds an unused slot to the indexes. Returns false if out of memory. */
@@ -96,7 +111,7 @@ static bool attach(struct watches *all, struct watch *w, const struct watch_targ
 
 	w->topic = follow_key(all, w, target) ? get_topic(all, target->topic) : NULL;
 	if (!w->topic) {
-		part_key_unwatch(&w->records);
+		unfollow_key(all, w);
 		return false;
 	}
 	key_dir_ref(&all->fs->keys, w->key);
@@ -114,7 +129,7 @@ static void detach(struct watches *all, struct watch *w)
 {
 	struct watched_topic *wt = w->topic;
 
-	part_key_unwatch(&w->records);
+	unfollow_key(all, w);
 	key_dir_unref(&all->fs->keys, w->key);
 	wt->plain_cnt -= !w->key;
 	w->topic = NULL;
@@ -288,6 +303,12 @@ static void renew(struct watches *all, struct watch *w)
 	if (!t) {
 		drop(all, w);
 		return;
+	}
+	/* The topic can gain partitions while its index is off. */
+	if (w->key && w->part != key_dir_part(w->key, t)) {
+		unfollow_key(all, w);
+		if (follow_key(all, w, &w->entry->target))
+			on_key_records(&w->records);
 	}
 	if (!all->fs->remote || w->key)
 		return;

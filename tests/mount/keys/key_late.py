@@ -37,5 +37,8 @@ for broker_cnt in 1, 3:
             other.start()
         for other in site:
             other.wait_ready()
+        wait_until(lambda: not any("state" in part for other in site
+                                   for name in ("right", "crashed")
+                                   for part in other.status(name)), 60)
         check_is_off("crashed")
         wait_until(lambda: node.read("topics/right/keys/anna/all") == b"1\n", 30)

@@ -18,8 +18,22 @@ def look_up_many():
     assert inotify_metric("watches") < 10
 
 
+def check_changed_topic():
+    """The watch follows its key to another partition, and ends with its topic."""
+    make_topic("grown", 1, "key.index=true")
+    watcher = Watcher(topic("grown/keys/anna"))
+    for setting in "key.index=false", "num.partitions=2", "key.index=true":
+        configure("grown", setting)
+    for _ in range(4):
+        append("grown/keys/anna/all", b"x\n")
+        watcher.wait("all", "value")
+    os.rmdir(topic("grown"))
+    wait_until(lambda: not inotify_metric("watches"))
+
+
 allow_log("killed by signal 9")
-with Broker() as broker:
+with Broker("--set", "trash.retention.ms=0") as broker:
+    check_changed_topic()
     make_topic("t", 1, "key.index=true")
     append("t/keys/v/all", b"old\n")
     watcher = Watcher(topic(KEY + "/all"))
