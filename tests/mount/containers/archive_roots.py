@@ -139,6 +139,13 @@ def check(name: str, ca_file: str) -> None:
     root.write("/etc/nsswitch.conf", "passwd: files\ngroup: files [SUCCESS=merge] extrausers\n")
     root.write("/var/lib/extrausers/group", "team:x:2000:anna\n")
     root.write("/tokens", f"{'a' * 32} anna\n")
+    # Without getent, anna's groups are unknown, and the gateway must not ignore their deny rules.
+    if name == "busybox":
+        root.run("mkdir -p /c/mnt")
+        assert "groups are unknown" in root.output(
+            "/tmp/link broker --data /c/data --mount /c/mnt --http default --tokens /tokens",
+            status=1)
+        root.write("/tokens", f"{'a' * 32} 1001:1001,2000\n")
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(root.path + "/certs/s.pem", root.path + "/certs/s.key")
     with S3Server(tls) as s3, broker(

@@ -54,6 +54,7 @@ with Cluster("--set", "log.scrub.interval.ms=500", "--set", "log.cleaner.backoff
     for turn in range(43, 60):
         write(turn)
         check(turn, has_history=False)
-    wait_until(lambda: int(one.status("t")[0].get("cleaned", 0)) > 800, 60, "compaction")
+    # A replica compacts a segment only after its appends can no longer be retried.
+    wait_until(lambda: int(one.status("t")[0].get("cleaned", 0)) > 800, 150, "compaction")
     history = one.read("topics/t/keys/k0/all").splitlines()
     assert b"0 of k0" not in history and history[-1] == b"59 of k0", history
