@@ -188,7 +188,7 @@ def idempotent_producers():
 
 
 def thin_clients():
-    """They grow the broker's buffers, and then the gateway's with requests behind a waiting read."""
+    """They grow the broker's buffers, then the gateway's with requests behind a waiting read."""
     def hold_line(_):
         file = Channel(via)
         file.ask(files_wire.OPEN, "topics/t/0", flags=appends)
