@@ -23,7 +23,7 @@ int main(int argc, char **argv)
 	case COMMAND_MOUNT:
 		return cmd_mount(&o.broker, argv);
 	case COMMAND_THIN_MOUNT:
-		break;
+		return cmd_thin_mount(&o.thin);
 	case COMMAND_VERIFY:
 		return cmd_verify(o.path);
 	case COMMAND_DUMP:

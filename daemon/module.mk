@@ -209,9 +209,9 @@ daemon/commands_CHECKS := queue_late_accept pipe_filters
 FOLDERS += daemon
 daemon_SRC := covered.c gateway_process.c listener.c loop.c mirror_process.c mount.c notifier.c \
 	notify.c paths.c polling.c round.c sent_files.c supervisor.c io_threads.c output_job.c \
-	signals.c
+	signals.c thin_mount.c
 daemon_USES := quota protocol io bucket/client net fusefs daemon gateway/client \
-	replication/part_cursor.h mirror/core gateway/bridge
+	replication/part_cursor.h mirror/core gateway/bridge gateway/bridge
 daemon_TESTS := test_cluster.c test_config.c test_covered.c test_environment.c \
 	test_metalog.c test_mount_scope.c test_mounts.c test_options.c test_originals.c \
 	test_producer.c test_quorum.c test_quorum_snapshot.c test_transactions.c \

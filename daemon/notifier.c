@@ -59,15 +59,21 @@ static int ring(struct watch_notifier *base, uint32_t cnt)
 	return r;
 }
 
-int notifier_init(struct notifier *n, struct fs *fs, const char *mount)
+void notifier_prepare(struct notifier *n, const char *mount)
 {
 	char root[PATH_MAX];
-	int r;
 
 	/* This path still works after an upgrade has replaced the file. */
 	*n = (struct notifier){ .base.ring = ring, .mount = mount, .program = "/proc/self/exe" };
 	if (bundle_root(root))
 		beside_self(n->program);
+}
+
+int notifier_init(struct notifier *n, struct fs *fs, const char *mount)
+{
+	int r;
+
+	notifier_prepare(n, mount);
 	r = watch_start(fs, &n->base);
 	if (r)
 		LOG_AT(LOG_ERROR, "mount", r, "cannot allocate the table of inotify watches");

@@ -20,7 +20,8 @@ struct notifier {
 	int fd; /* the socket to the process, while it runs */
 };
 
-/* Calls watch_start(), and logs its error. */
+void notifier_prepare(struct notifier *n, const char *mount);
+/* Also calls watch_start(), and logs its error. */
 MUST_CHECK int notifier_init(struct notifier *n, struct fs *fs, const char *mount);
 /* Ends the process. Accepts a zeroed struct. */
 void notifier_stop(struct notifier *n);

@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <stdatomic.h>
 #include <stdlib.h>
+#include <sys/file.h>
 
 /* A lock in force or a waiter, or free. */
 struct entry {
@@ -592,4 +593,40 @@ void lock_cnt(const struct lock_table *t, uint32_t *ret_set, uint32_t *ret_waiti
 {
 	*ret_set = t->set_cnt;
 	*ret_waiting = t->waiting_cnt;
+}
+
+void lock_test(const struct lock_table *t, const struct lock *want, struct flock *ret)
+{
+	struct lock found;
+
+	lock_find(t, want, &found);
+	if (found.kind == LOCK_KIND_NONE) {
+		ret->l_type = F_UNLCK;
+		return;
+	}
+	ret->l_type = found.kind == LOCK_KIND_EXCLUSIVE ? F_WRLCK : F_RDLCK;
+	ret->l_start = (off_t)found.start;
+	ret->l_len = found.end == INT64_MAX ? 0 : (off_t)(found.end - found.start + 1);
+	ret->l_pid = (pid_t)found.pid;
+}
+
+struct lock lock_from_fcntl(struct lock l, const struct flock *lk)
+{
+	l.space = LOCK_SPACE_POSIX;
+	l.kind = lk->l_type == F_UNLCK	 ? LOCK_KIND_NONE
+		 : lk->l_type == F_WRLCK ? LOCK_KIND_EXCLUSIVE
+					 : LOCK_KIND_SHARED;
+	l.pid = (uint32_t)lk->l_pid;
+	l.start = (uint64_t)lk->l_start;
+	l.end = lk->l_len ? (uint64_t)(lk->l_start + lk->l_len - 1) : INT64_MAX;
+	return l;
+}
+
+struct lock lock_from_flock(struct lock l, int op)
+{
+	l.space = LOCK_SPACE_FLOCK;
+	l.kind = (op & ~LOCK_NB) == LOCK_UN   ? LOCK_KIND_NONE
+		 : (op & ~LOCK_NB) == LOCK_EX ? LOCK_KIND_EXCLUSIVE
+					      : LOCK_KIND_SHARED;
+	return l;
 }

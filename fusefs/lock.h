@@ -76,6 +76,13 @@ void lock_free(struct lock_table *t);
 /* F_GETLK: the first lock in force that keeps want from being set; kind NONE where none does. */
 void lock_find(const struct lock_table *t, const struct lock *want, struct lock *ret_lock);
 
+struct flock;
+/* The same, with the result as fcntl() returns it. */
+void lock_test(const struct lock_table *t, const struct lock *want, struct flock *ret);
+/* These two complete a lock with the arguments of the system call. */
+struct lock lock_from_fcntl(struct lock l, const struct flock *lk);
+struct lock lock_from_flock(struct lock l, int op);
+
 /* Sets or removes (kind NONE) a lock without waiting. 0; -EAGAIN where another's is in the way;
  * -ENOLCK where the table is full (removing the middle of a range needs a place, too). Frees. */
 MUST_CHECK int lock_set(struct lock_table *t, const struct lock *want);

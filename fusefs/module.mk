@@ -91,6 +91,13 @@ fusefs/socket_SRC := custom_io.c labels.c open_file.c path.c reader_resume.c ser
 fusefs/socket_USES := record replication/part.h protocol fusefs
 fusefs/socket_CHECKS := socket_* thin_resume thin_service
 
+# The mount of a thin client.
+FOLDERS += fusefs/thin
+fusefs/thin_SRC := channel.c files.c listings.c locks.c loop.c names.c nodes.c recover.c \
+	removers.c
+fusefs/thin_USES := protocol fusefs
+fusefs/thin_CHECKS := thin_*
+
 # Open files that survive a restart of the broker.
 FOLDERS += fusefs/restart
 fusefs/restart_SRC := member_restart.c relay.c relay_held.c resume.c window_restart.c

@@ -631,38 +631,23 @@ static void do_lock(struct fs *fs, fuse_req_t req, struct handle *h, const struc
 static struct lock posix_lock(const struct handle *h, const struct fuse_file_info *fi,
 			      const struct flock *lk)
 {
-	return (struct lock){ .key = lock_key(h),
-			      .space = LOCK_SPACE_POSIX,
-			      .kind = lk->l_type == F_UNLCK   ? LOCK_KIND_NONE
-				      : lk->l_type == F_WRLCK ? LOCK_KIND_EXCLUSIVE
-							      : LOCK_KIND_SHARED,
-			      .owner = fi->lock_owner,
-			      .pid = (uint32_t)lk->l_pid,
-			      .uid = h->uid,
-			      .file = h->fh,
-			      .start = (uint64_t)lk->l_start,
-			      .end = lk->l_len ? (uint64_t)(lk->l_start + lk->l_len - 1)
-					       : INT64_MAX };
+	const struct lock l = {
+		.key = lock_key(h), .owner = fi->lock_owner, .uid = h->uid, .file = h->fh
+	};
+
+	return lock_from_fcntl(l, lk);
 }
 
 static void op_getlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct flock *lk)
 {
 	struct handle *h = handle_of(req, fi);
-	struct lock want, found;
+	struct lock want;
 
 	(void)ino;
 	if (!h)
 		return;
 	want = posix_lock(h, fi, lk);
-	lock_find(fs_of(req)->locks, &want, &found);
-	if (found.kind == LOCK_KIND_NONE) {
-		lk->l_type = F_UNLCK;
-	} else {
-		lk->l_type = found.kind == LOCK_KIND_EXCLUSIVE ? F_WRLCK : F_RDLCK;
-		lk->l_start = (off_t)found.start;
-		lk->l_len = found.end == INT64_MAX ? 0 : (off_t)(found.end - found.start + 1);
-		lk->l_pid = (pid_t)found.pid;
-	}
+	lock_test(fs_of(req)->locks, &want, lk);
 	fuse_reply_lock(req, lk);
 }
 
@@ -686,16 +671,14 @@ static void op_setlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, 
 static void op_flock(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, int op)
 {
 	struct handle *h = handle_of(req, fi);
-	struct lock want = { .space = LOCK_SPACE_FLOCK, .owner = fi->fh, .file = fi->fh };
+	struct lock want = { .owner = fi->fh, .file = fi->fh };
 
 	(void)ino;
 	if (!h)
 		return;
 	want.key = lock_key(h);
 	want.uid = h->uid;
-	want.kind = (op & ~LOCK_NB) == LOCK_UN	 ? LOCK_KIND_NONE
-		    : (op & ~LOCK_NB) == LOCK_EX ? LOCK_KIND_EXCLUSIVE
-						 : LOCK_KIND_SHARED;
+	want = lock_from_flock(want, op);
 	do_lock(fs_of(req), req, h, &want, !(op & LOCK_NB));
 }
 

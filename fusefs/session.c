@@ -41,21 +41,19 @@ static_assert(PAGE_LEN + REQUEST_LEN_MAX <= RELAY_REQUEST_LEN, "there is as much
 
 struct session {
 	struct fuse_session *se;
-	struct fs *fs;
+	struct fs *fs; /* NULL in a thin mount */
+	struct session_thin thin;
 	void *room; /* owned: where requests are read to; NULL: the relay has the room */
 	struct fuse_buf buf;
 	char *dir;
 	bool detached, ended;
 };
 
-static void on_init(void *userdata, struct fuse_conn_info *conn)
+static void on_common_init(void *userdata, struct fuse_conn_info *conn)
 {
-	struct fs *fs = userdata;
 	unsigned want = FUSE_CAP_ATOMIC_O_TRUNC | FUSE_CAP_POSIX_LOCKS | FUSE_CAP_FLOCK_LOCKS |
 			FUSE_CAP_ASYNC_READ | FUSE_CAP_PARALLEL_DIROPS;
 
-	if (!fs->no_splice)
-		want |= FUSE_CAP_SPLICE_WRITE | FUSE_CAP_SPLICE_MOVE;
 	/* Requests are read into memory, since every byte of a write is looked at. */
 	conn->want = want & conn->capable;
 	conn->max_write = FUSE_WRITE_MAX;
@@ -63,6 +61,15 @@ static void on_init(void *userdata, struct fuse_conn_info *conn)
 	/* RELEASE is a background request: it must never queue behind others. */
 	conn->max_background = 65535;
 	conn->congestion_threshold = 65535;
+}
+
+static void on_init(void *userdata, struct fuse_conn_info *conn)
+{
+	const struct fs *fs = userdata;
+
+	on_common_init(userdata, conn);
+	if (!fs->no_splice)
+		conn->want |= (FUSE_CAP_SPLICE_WRITE | FUSE_CAP_SPLICE_MOVE) & conn->capable;
 }
 
 static void on_log(enum fuse_log_level level, const char *fmt, va_list ap)
@@ -339,7 +346,7 @@ static void set_ops(struct fs *fs, struct fuse_lowlevel_ops *ops)
 static int make_room(struct session *s)
 {
 	size_t lines = (WRITE_HEAD_LEN + CACHE_LINE_LEN - 1) / CACHE_LINE_LEN;
-	struct relay *r = s->fs->relay;
+	struct relay *r = s->fs ? s->fs->relay : NULL;
 	char *room;
 
 	if (!r)
@@ -370,7 +377,10 @@ static ssize_t take_init(struct session *s, void *init, size_t len, uint8_t answ
 	n = dup3(fds[1], fd, O_CLOEXEC) < 0 ? -errno : 0;
 	close(fds[1]);
 	if (!n) {
-		fs_process(s->fs, s->se, init, len);
+		if (s->fs)
+			fs_process(s->fs, s->se, init, len);
+		else
+			fuse_session_process_buf(s->se, &s->buf);
 		n = read(fds[0], answer, RELAY_INIT_LEN);
 		if (n < 0)
 			n = -errno;
@@ -415,7 +425,7 @@ static void keep_writes_atomic(void *reply, size_t reply_len)
 /* The first request of a mount. The relay keeps it and libfuse's reply for the next broker. */
 static int answer_init(struct session *s, size_t len)
 {
-	struct relay_memory *m = s->fs->relay ? s->fs->relay->m : NULL;
+	struct relay_memory *m = s->fs && s->fs->relay ? s->fs->relay->m : NULL;
 	_Alignas(8) uint8_t reply[RELAY_INIT_LEN];
 	ssize_t n = take_init(s, s->buf.mem, len, reply);
 
@@ -561,6 +571,55 @@ fail:
 	return *why->text ? -EPERM : -ENOMEM;
 }
 
+int session_mount_thin(const struct session_thin *thin, const char *dir, struct session **ret,
+		       struct session_why *why)
+{
+	char opts[128];
+	char *argv[] = { "topicfs", "-o", opts, NULL };
+	struct fuse_args args = FUSE_ARGS_INIT(3, argv);
+	struct fuse_lowlevel_ops ops = *thin->ops;
+	struct session *s;
+
+	if (thin->allows_others && geteuid() && !user_allows_other()) {
+		snprintf(why->text, sizeof(why->text),
+			 "--allow-other requires root, or user_allow_other in /etc/fuse.conf");
+		return -EPERM;
+	}
+	s = calloc(1, sizeof(*s));
+	if (!s)
+		return -ENOMEM;
+	s->thin = *thin;
+	s->dir = strdup(dir);
+	snprintf(opts, sizeof(opts), "fsname=topicfs,subtype=topicfs,max_read=%u%s", FUSE_WRITE_MAX,
+		 thin->allows_others ? ",allow_other" : "");
+	fuse_set_log_func(on_log);
+	ops.init = on_common_init;
+	if (s->dir && !make_room(s))
+		s->se = fuse_session_new(&args, &ops, sizeof(ops), thin->userdata);
+	fuse_opt_free_args(&args);
+	if (s->se && !fuse_session_mount(s->se, dir)) {
+		if (begin_serving(s, true, why)) {
+			session_free(s);
+			return -EPERM;
+		}
+		*ret = s;
+		return 0;
+	}
+	if (s->se) {
+		fuse_session_destroy(s->se);
+		why_not_mounted(dir, why);
+	}
+	free(s->room);
+	free(s->dir);
+	free(s);
+	return *why->text ? -EPERM : -ENOMEM;
+}
+
+struct fuse_session *session_fuse(const struct session *s)
+{
+	return s->se;
+}
+
 int session_null_fd(void)
 {
 	int fd = open("/dev/null", O_RDWR | O_CLOEXEC);
@@ -627,7 +686,7 @@ int session_step(struct session *s)
 
 	if (s->ended)
 		return -ENODEV;
-	if (s->fs->relay)
+	if (s->fs && s->fs->relay)
 		relay_end_request(s->fs->relay);
 	n = read(fuse_session_fd(s->se), s->buf.mem, REQUEST_LEN_MAX);
 	if (n < 0 && (errno == EAGAIN || errno == EINTR || errno == ENOENT))
@@ -644,6 +703,12 @@ int session_step(struct session *s)
 			LOG_AT(LOG_ERROR, s->dir, r,
 			       "cannot respond to the kernel's FUSE_INIT request");
 		return r ? r : 1;
+	}
+	if (!s->fs) {
+		if (s->thin.on_request)
+			s->thin.on_request(s->thin.userdata, s->buf.mem);
+		fuse_session_process_buf(s->se, &s->buf);
+		return 1;
 	}
 	watch_on_request(s->fs, s->buf.mem);
 	if (!write_at_once(s))

@@ -28,6 +28,18 @@ MUST_CHECK int session_prepare(const char *dir, struct session_why *why);
 /* Mounts. -EPERM with a sentence; -ENOMEM. The session is the caller's; fs outlives it. */
 MUST_CHECK int session_mount(struct fs *fs, const char *dir, bool no_splice, struct session **ret,
 			     struct session_why *why);
+
+struct session_thin {
+	const struct fuse_lowlevel_ops *ops;
+	void *userdata;
+	/* Sees each message of the kernel before libfuse does. It may be NULL. */
+	void (*on_request)(void *userdata, const void *message);
+	bool allows_others;
+};
+/* The same for a thin mount, which has its own operations. */
+MUST_CHECK int session_mount_thin(const struct session_thin *thin, const char *dir,
+				  struct session **ret, struct session_why *why);
+struct fuse_session *session_fuse(const struct session *s);
 /* The descriptor to poll for requests. */
 int session_fd(const struct session *s);
 /* Handles one request without waiting. 1: one was handled; 0: none is there. Nothing more will

@@ -10,6 +10,8 @@
 int cmd_broker(const struct broker_options *options);
 /* The same without a data directory: the brokers elsewhere have the topics. */
 int cmd_mount(const struct broker_options *options, char **argv);
+/* The same through an HTTP gateway. */
+int cmd_thin_mount(const struct thin_options *options);
 /* Checks every batch of a data directory; a line on stdout for each fault. 0; 1: faults; 2: the
  * directory is in use or absent. */
 int cmd_verify(const char *dir);

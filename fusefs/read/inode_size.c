@@ -22,28 +22,28 @@ static bool needs_size(const struct handle *h)
 	return !h->can_write && !(h->kind == NODE_DATA && h->view.is_plain);
 }
 
-static bool is_hidden(const struct inode_size *s)
+bool inode_size_hides(const struct inode_size *s)
 {
 	return s->reader_cnt && !s->shown;
 }
 
 /* The kernel then does not store the attributes of requests in flight, but only passes them on to
  * stat(). Returns false if it does not have the inode. */
-static bool keep_size(struct fs *fs, uint64_t nodeid)
+static bool keep_size(struct fuse_session *se, uint64_t nodeid)
 {
-	return !fuse_lowlevel_notify_inval_inode(fs->se, nodeid, -1, 0);
+	return !fuse_lowlevel_notify_inval_inode(se, nodeid, -1, 0);
 }
 
 /* Storing a byte raises the size. It would deadlock if a read of that page were waiting for this
  * process, so the position is random. */
-static void hide_size(struct fs *fs, uint64_t nodeid)
+static void hide_size(struct fuse_session *se, uint64_t nodeid)
 {
 	struct fuse_bufvec byte = FUSE_BUFVEC_INIT(1);
 	uint64_t pos;
 
 	byte.buf[0].mem = "";
-	if (getrandom(&pos, sizeof(pos), 0) == sizeof(pos) && keep_size(fs, nodeid))
-		fuse_lowlevel_notify_store(fs->se, nodeid, (off_t)(HIDDEN_SIZE + pos % HIDDEN_SIZE),
+	if (getrandom(&pos, sizeof(pos), 0) == sizeof(pos) && keep_size(se, nodeid))
+		fuse_lowlevel_notify_store(se, nodeid, (off_t)(HIDDEN_SIZE + pos % HIDDEN_SIZE),
 					   &byte, FUSE_BUF_NO_SPLICE);
 }
 
@@ -53,56 +53,70 @@ void inode_size_count_reader(struct fs *fs, const struct handle *h, int change)
 		find(fs, h->kind, h->node)->reader_cnt += change;
 }
 
-void inode_size_on_open(struct fs *fs, const struct handle *h, uint64_t least)
+void inode_size_open(struct fuse_session *se, uint64_t nodeid, struct inode_size *s, uint64_t least)
 {
-	struct inode_size *s = find(fs, h->kind, h->node);
-
-	if (s->shown >= least && !is_hidden(s))
+	if (s->shown >= least && !inode_size_hides(s))
 		return;
 	s->shown = 0;
-	hide_size(fs, id_of(h->kind, h->node));
+	hide_size(se, nodeid);
+}
+
+void inode_size_read(struct fuse_session *se, uint64_t nodeid, struct inode_size *s)
+{
+	if (s->is_revealed && inode_size_hides(s))
+		hide_size(se, nodeid);
+	s->is_revealed = false;
+}
+
+void inode_size_store(struct inode_size *s, struct stat *st)
+{
+	s->shown = (uint64_t)st->st_size;
+	if (inode_size_hides(s))
+		st->st_size = HIDDEN_SIZE;
+}
+
+void inode_size_show(struct fuse_session *se, uint64_t nodeid, struct inode_size *s,
+		     const struct stat *st, bool is_seek)
+{
+	const bool has_visible_size = s->is_revealed || s->shown;
+
+	s->shown = (uint64_t)st->st_size;
+	/* SEEK_END uses the stored size, which must therefore be the visible one. */
+	s->is_revealed = is_seek;
+	s->was_revealed |= is_seek;
+	if (!is_seek && inode_size_hides(s) && has_visible_size)
+		hide_size(se, nodeid);
+	else if (!is_seek && inode_size_hides(s))
+		keep_size(se, nodeid);
+}
+
+void inode_size_on_open(struct fs *fs, const struct handle *h, uint64_t least)
+{
+	inode_size_open(fs->se, id_of(h->kind, h->node), find(fs, h->kind, h->node), least);
 }
 
 void inode_size_on_read(struct fs *fs, const struct handle *h)
 {
-	struct inode_size *s = find(fs, h->kind, h->node);
-
-	if (s->is_revealed && is_hidden(s))
-		hide_size(fs, id_of(h->kind, h->node));
-	s->is_revealed = false;
+	inode_size_read(fs->se, id_of(h->kind, h->node), find(fs, h->kind, h->node));
 }
 
 bool inode_size_is_hidden(struct fs *fs, const struct handle *h)
 {
-	return is_hidden(find(fs, h->kind, h->node));
+	return inode_size_hides(find(fs, h->kind, h->node));
 }
 
 void inode_size_adjust(fuse_req_t req, const struct where *w, struct stat *st)
 {
-	struct inode_size *s;
-
-	if (!S_ISREG(st->st_mode) || !fs_is_kernels(req))
-		return;
-	s = find(fs_of(req), w->kind, w->node);
-	s->shown = (uint64_t)st->st_size;
-	if (is_hidden(s))
-		st->st_size = HIDDEN_SIZE;
+	if (S_ISREG(st->st_mode) && fs_is_kernels(req))
+		inode_size_store(find(fs_of(req), w->kind, w->node), st);
 }
 
 void inode_size_reply(fuse_req_t req, const struct where *w, const struct stat *st, bool is_seek)
 {
-	if (S_ISREG(st->st_mode) && fs_is_kernels(req)) {
-		struct inode_size *s = find(fs_of(req), w->kind, w->node);
-		const bool has_visible_size = s->is_revealed || s->shown;
+	struct fs *fs = fs_of(req);
 
-		s->shown = (uint64_t)st->st_size;
-		/* SEEK_END uses the stored size, which must therefore be the visible one. */
-		s->is_revealed = is_seek;
-		s->was_revealed |= is_seek;
-		if (!is_seek && is_hidden(s) && has_visible_size)
-			hide_size(fs_of(req), id_of(w->kind, w->node));
-		else if (!is_seek && is_hidden(s))
-			keep_size(fs_of(req), id_of(w->kind, w->node));
-	}
+	if (S_ISREG(st->st_mode) && fs_is_kernels(req))
+		inode_size_show(fs->se, id_of(w->kind, w->node), find(fs, w->kind, w->node), st,
+				is_seek);
 	fuse_reply_attr(req, st, 0);
 }

@@ -26,4 +26,14 @@ void inode_size_adjust(fuse_req_t req, const struct where *w, struct stat *st);
 /* Replies to GETATTR. is_seek is set if the request has a file handle, as it does for SEEK_END. */
 void inode_size_reply(fuse_req_t req, const struct where *w, const struct stat *st, bool is_seek);
 
+/* The last five functions, in the same order, for a mount without a struct fs. The caller counts
+ * the readers and sends the replies. */
+void inode_size_open(struct fuse_session *se, uint64_t nodeid, struct inode_size *s,
+		     uint64_t least);
+void inode_size_read(struct fuse_session *se, uint64_t nodeid, struct inode_size *s);
+bool inode_size_hides(const struct inode_size *s);
+void inode_size_store(struct inode_size *s, struct stat *st);
+void inode_size_show(struct fuse_session *se, uint64_t nodeid, struct inode_size *s,
+		     const struct stat *st, bool is_seek);
+
 #endif

@@ -1,0 +1,319 @@
+/* The operations on names and attributes. */
+#include "fusefs/thin/thin_impl.h"
+
+#include "fusefs/read/inode_size.h"
+
+#define BLOCK_LEN 4096U
+
+/* Starts a call about a node, through its open file if f is not NULL. */
+static void ask(fuse_req_t req, const struct tm_node *n, const struct tm_file *f,
+		const struct thin_request *q, tm_done *done)
+{
+	struct tm_call *c = tm_call_new(tm_of(req), req, n->path, q, done);
+
+	if (c)
+		c->id = n->id;
+	tm_call_start(c, f ? f->channel : NULL);
+}
+
+static void ask_name(fuse_req_t req, fuse_ino_t parent, const char *name,
+		     const struct thin_request *q, tm_done *done)
+{
+	char path[FILES_PATH_LEN];
+
+	if (tm_node_path(req, parent, name, path))
+		tm_call_start(tm_call_new(tm_of(req), req, path, q, done), NULL);
+}
+
+/* ---- Lookups ---- */
+
+static const struct thin_request lookup = { .op = THIN_LOOKUP, .base.op = FILES_STAT };
+
+static void on_entry(struct tm_call *c, const struct thin_response *a)
+{
+	struct tm_node *n = a->base.err ? NULL : tm_node_get(c->m, c->path, a);
+	struct fuse_entry_param e;
+
+	if (!n) {
+		fuse_reply_err(c->req, -a->base.err ?: ENOMEM);
+		return;
+	}
+	e = tm_node_entry(n);
+	if (fuse_reply_entry(c->req, &e))
+		tm_node_forget(c->m, n, 1);
+}
+
+static void op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
+{
+	ask_name(req, parent, name, &lookup, on_entry);
+}
+
+static void op_forget(fuse_req_t req, fuse_ino_t ino, uint64_t cnt)
+{
+	struct tm_node *n = tm_node_find(tm_of(req), ino);
+
+	if (n)
+		tm_node_forget(tm_of(req), n, cnt);
+	fuse_reply_none(req);
+}
+
+/* ---- Attributes ---- */
+
+/* fstat() does not name its open file. If the node has several, the caller's own is preferred. */
+static struct tm_file *open_file(fuse_req_t req, const struct tm_node *n,
+				 const struct fuse_file_info *fi)
+{
+	struct tm_file *found = NULL;
+
+	LIST_FOREACH(pos, &n->files) {
+		struct tm_file *f = LIST_ENTRY(pos, struct tm_file, link);
+
+		if (tm_file_is_over(f) || (fi && fi->fh != f->fh))
+			continue;
+		if (!found ||
+		    session_is_thread_of(fuse_req_ctx(req)->pid, (int32_t)f->opener.base.process))
+			found = f;
+	}
+	return found;
+}
+
+/* Fails the request if it returns NULL. After ESTALE, the kernel looks the path up again. */
+static struct tm_node *take_attr(struct tm_call *c, const struct thin_response *a)
+{
+	struct tm_node *n = tm_node_of(c->req, c->id);
+	int err = a->base.err;
+
+	if (!n)
+		return NULL;
+	if (err == -ENOENT || (!err && c->q.base.op == FILES_STAT && !tm_node_is_same(n, a->ino)))
+		err = -ESTALE;
+	if (err) {
+		fuse_reply_err(c->req, -err);
+		return NULL;
+	}
+	tm_node_set_attr(n, a);
+	return n;
+}
+
+static void on_attr(struct tm_call *c, const struct thin_response *a)
+{
+	struct tm_node *n = take_attr(c, a);
+
+	if (!n)
+		return;
+	if (!n->is_directory)
+		inode_size_show(c->m->se, n->id, &n->size, &n->attr, c->q.op == THIN_SEEK_END);
+	fuse_reply_attr(c->req, &n->attr, 0);
+}
+
+static void ask_attr(fuse_req_t req, const struct tm_node *n, const struct fuse_file_info *fi,
+		     tm_done *done)
+{
+	const struct tm_file *f = open_file(req, n, fi);
+	const struct thin_request q = { .op = f && fi ? THIN_SEEK_END : THIN_BASIC,
+					.base.op = f ? FILES_FSTAT : FILES_STAT };
+
+	ask(req, n, f, &q, done);
+}
+
+static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
+{
+	const struct tm_node *n = tm_node_of(req, ino);
+
+	if (n)
+		ask_attr(req, n, fi, on_attr);
+}
+
+static void reply_set(fuse_req_t req, struct tm_node *n)
+{
+	const struct fuse_entry_param e = tm_node_entry(n);
+
+	fuse_reply_attr(req, &e.attr, 0);
+}
+
+static void on_new_attr(struct tm_call *c, const struct thin_response *a)
+{
+	struct tm_node *n = take_attr(c, a);
+
+	if (n)
+		reply_set(c->req, n);
+}
+
+static void on_set(struct tm_call *c, const struct thin_response *a)
+{
+	const struct tm_node *n = tm_node_of(c->req, c->id);
+
+	if (n && a->base.err)
+		tm_reply_status(c, a);
+	else if (n)
+		ask_attr(c->req, n, NULL, on_new_attr);
+}
+
+static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to_set,
+		       struct fuse_file_info *fi)
+{
+	const int owner = FUSE_SET_ATTR_UID | FUSE_SET_ATTR_GID;
+	struct tm_node *n = tm_node_of(req, ino);
+	struct thin_request q = { .base.op = FILES_CHMOD };
+	const struct tm_file *f;
+
+	if (!n)
+		return;
+	f = open_file(req, n, fi);
+	if (to_set & FUSE_SET_ATTR_SIZE) {
+		q.op = THIN_TRUNCATE;
+		q.base.op = f && fi ? FILES_FSYNC : FILES_CHMOD;
+		q.base.pos = (uint64_t)attr->st_size;
+	} else if (!(to_set & (owner | FUSE_SET_ATTR_MODE)) || (f && f->can_write)) {
+		/* Times never change. A copy must not fail after it has stored its records. */
+		ask_attr(req, n, NULL, on_new_attr);
+		return;
+	} else if (to_set & owner) {
+		q.base.op = FILES_CHOWN;
+		q.base.uid = to_set & FUSE_SET_ATTR_UID ? attr->st_uid : FILES_ID_KEEP;
+		q.base.gid = to_set & FUSE_SET_ATTR_GID ? attr->st_gid : FILES_ID_KEEP;
+	} else {
+		q.base.mode = attr->st_mode & 07777;
+	}
+	ask(req, n, q.base.op == FILES_FSYNC ? f : NULL, &q, on_set);
+}
+
+static void op_access(fuse_req_t req, fuse_ino_t ino, int mask)
+{
+	const struct thin_request q = { .base = { .op = FILES_ACCESS, .mode = (uint32_t)mask } };
+	const struct tm_node *n = tm_node_of(req, ino);
+
+	if (n)
+		ask(req, n, NULL, &q, tm_reply_status);
+}
+
+static void on_statfs(struct tm_call *c, const struct thin_response *a)
+{
+	struct statvfs st = { .f_bsize = BLOCK_LEN,
+			      .f_frsize = BLOCK_LEN,
+			      .f_namemax = NODE_NAME_MAX };
+	struct cursor data;
+
+	cur_init(&data, a->base.data.text, a->base.data.len);
+	st.f_blocks = cur_get_le64(&data) / BLOCK_LEN;
+	st.f_bfree = st.f_bavail = cur_get_le64(&data) / BLOCK_LEN;
+	if (a->base.err)
+		tm_reply_status(c, a);
+	else
+		fuse_reply_statfs(c->req, &st);
+}
+
+static void op_statfs(fuse_req_t req, fuse_ino_t ino)
+{
+	const struct thin_request q = { .op = THIN_STATFS, .base.op = FILES_STAT };
+
+	ask(req, &tm_of(req)->root, NULL, &q, on_statfs);
+}
+
+/* ---- Changing names ---- */
+
+/* The directory exists, so a failure of this lookup must not read as "not done". */
+static void on_made_entry(struct tm_call *c, const struct thin_response *a)
+{
+	if (a->base.err && a->base.err != -ENOENT)
+		fuse_reply_err(c->req, EHOSTUNREACH);
+	else
+		on_entry(c, a);
+}
+
+static void on_made(struct tm_call *c, const struct thin_response *a)
+{
+	if (a->base.err)
+		tm_reply_status(c, a);
+	else
+		tm_call_start(tm_call_new(c->m, c->req, c->path, &lookup, on_made_entry),
+			      c->channel);
+}
+
+static void op_mkdir(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode)
+{
+	const struct thin_request q = { .base = { .op = FILES_MKDIR, .mode = mode } };
+
+	ask_name(req, parent, name, &q, on_made);
+}
+
+static void on_removed(struct tm_call *c, const struct thin_response *a)
+{
+	struct tm_node *n = a->base.err ? NULL : tm_node_directory(c->m, c->path);
+
+	/* The kernel's inode is dead, even if the directory returns from the trash. */
+	if (n)
+		n->is_replaced = true;
+	tm_removers_add(c, a->base.err);
+	tm_reply_status(c, a);
+}
+
+static void op_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
+{
+	ask_name(req, parent, name, &(struct thin_request){ .base.op = FILES_RMDIR }, on_removed);
+}
+
+static void op_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
+{
+	ask_name(req, parent, name, &(struct thin_request){ .base.op = FILES_UNLINK }, on_removed);
+}
+
+static void on_renamed(struct tm_call *c, const struct thin_response *a)
+{
+	if (!a->base.err)
+		tm_nodes_rename(c->m, c->path, c->q.extra);
+	tm_reply_status(c, a);
+}
+
+static void op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t newparent,
+		      const char *newname, unsigned flags)
+{
+	struct thin_request q = { .op = THIN_RENAME,
+				  .base = { .op = FILES_UNLINK, .flags = flags } };
+	char target[FILES_PATH_LEN];
+
+	if (!tm_node_path(req, newparent, newname, target))
+		return;
+	q.extra = word_of(target);
+	ask_name(req, parent, name, &q, on_renamed);
+}
+
+static void refuse_name(fuse_req_t req, fuse_ino_t parent, const char *name, const char *text)
+{
+	char path[FILES_PATH_LEN];
+
+	if (tm_node_path(req, parent, name, path))
+		tm_refuse(req, path, -EPERM, text);
+}
+
+static void op_mknod(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, dev_t rdev)
+{
+	refuse_name(req, parent, name, "cannot create files here");
+}
+
+static void op_symlink(fuse_req_t req, const char *link, fuse_ino_t parent, const char *name)
+{
+	refuse_name(req, parent, name, "links are not supported");
+}
+
+static void op_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t newparent, const char *newname)
+{
+	refuse_name(req, newparent, newname, "links are not supported");
+}
+
+void tm_names_set_ops(struct fuse_lowlevel_ops *ops)
+{
+	ops->lookup = op_lookup;
+	ops->forget = op_forget;
+	ops->getattr = op_getattr;
+	ops->setattr = op_setattr;
+	ops->access = op_access;
+	ops->statfs = op_statfs;
+	ops->mkdir = op_mkdir;
+	ops->rmdir = op_rmdir;
+	ops->unlink = op_unlink;
+	ops->rename = op_rename;
+	ops->mknod = op_mknod;
+	ops->symlink = op_symlink;
+	ops->link = op_link;
+}

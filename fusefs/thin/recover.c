@@ -1,0 +1,282 @@
+/*
+ * Continues an open file on a new connection. Each response says how (enum thin_recovery), so this
+ * file only keeps what the broker cannot: the bytes that it had merely buffered, a member's options
+ * and the kernel's positions. A file is reopened when a call or a poller needs it.
+ */
+#include "fusefs/thin/thin_impl.h"
+
+#include <poll.h>
+
+/* ---- Following the responses ---- */
+
+static bool has_command(const struct buf *b, size_t len)
+{
+	for (size_t i = 0; i < len; i++) {
+		if (b->data[i] > ' ')
+			return true;
+	}
+	return false;
+}
+
+/* Keeps the last held_len bytes of all accepted writes. */
+static void track_input(struct tm_file *f, struct word data, const struct thin_response *a)
+{
+	const int err = a->base.err;
+	size_t used_len;
+
+	if (a->recovery != THIN_REJOIN && data.len >= a->held_len) {
+		buf_fini(&f->held);
+		if (a->held_len)
+			buf_put(&f->held, data.text + data.len - a->held_len, a->held_len);
+	} else {
+		buf_put(&f->held, data.text, data.len);
+	}
+	if (buf_err(&f->held) || f->held.len < a->held_len) {
+		f->recovery = THIN_LOST;
+		return;
+	}
+	used_len = f->held.len - a->held_len;
+	/* A read also applies a held line, even if it then finds no data. */
+	if (a->recovery == THIN_REJOIN && (!err || err == -EAGAIN || err == -EINTR) &&
+	    has_command(&f->held, used_len)) {
+		buf_reset(&f->options);
+		buf_put(&f->options, f->held.data, used_len);
+		buf_put(&f->options, "\n", f->held.data[used_len - 1] != '\n');
+	}
+	if (used_len)
+		buf_consume(&f->held, used_len);
+}
+
+static void on_written(struct tm_file *f, const struct tm_call *c, uint64_t len)
+{
+	const uint64_t end = c->q.base.pos + len;
+
+	f->write_end = f->recovery == THIN_RESEND ? MAX(f->write_end, end) : end;
+	f->writer = c->q;
+	f->writer.base.path = f->writer.base.data = (struct word){ 0 };
+	f->may_be_split = len > ATOMIC_WRITE_MAX;
+	f->is_unsynced = true;
+	f->was_written = true;
+	if (f->recovery == THIN_REFRESH)
+		f->is_stale = f->is_cut = false;
+}
+
+static void on_read(struct tm_file *f, const struct tm_call *c, size_t len)
+{
+	f->read_end = c->pos + len;
+	/* A short read ends a text, but not TOPIC@peek. */
+	f->is_at_end = !len || (len < c->q.base.size && !strchr(f->path, '@'));
+	f->is_stale = f->was_written = false;
+}
+
+static void on_response(struct tm_call *c, const struct thin_response *a)
+{
+	struct tm_file *f = c->channel->file;
+	const enum files_op op = c->q.base.op;
+	const int err = a->base.err;
+	const bool has_written = op == FILES_WRITE && !err;
+
+	f->traits = a->traits;
+	f->recovery = a->recovery;
+	f->frontier = a->frontier;
+	track_input(f, (struct word){ c->q.base.data.text, has_written ? a->base.value : 0 }, a);
+	if (has_written)
+		on_written(f, c, a->base.value);
+	else if (op == FILES_WRITE && (err == -EHOSTUNREACH || err == -ETIMEDOUT || c->is_in_doubt))
+		f->is_append_in_doubt = true;
+	else if (op == FILES_READ && !err)
+		on_read(f, c, a->base.data.len);
+	else if (op == FILES_FSYNC && c->q.op == THIN_BASIC && !err)
+		f->is_unsynced = false;
+}
+
+static bool needs_place(const struct tm_file *f, const struct tm_call *c)
+{
+	return c->q.base.op == FILES_WRITE && f->recovery == THIN_RESEND &&
+	       c->q.file_flags & O_APPEND;
+}
+
+static void on_send(struct tm_call *c)
+{
+	struct tm_file *f = c->channel->file;
+
+	/* Only with a position can the broker recognize a write that it gets twice. */
+	if (needs_place(f, c)) {
+		c->q.base.pos = f->write_end;
+		c->q.file_flags &= ~(uint32_t)O_APPEND;
+	}
+	if (c->q.base.op != FILES_READ || !c->q.caller.lock_owner)
+		return;
+	if (f->needs_base)
+		f->base = MIN(c->pos, f->read_end);
+	f->needs_base = false;
+	c->q.base.pos = c->pos - f->base;
+}
+
+/* ---- Losing a connection ---- */
+
+static void on_loss(struct tm_channel *ch)
+{
+	struct tm_file *f = ch->file;
+
+	f->step = TM_STEP_OPEN;
+	f->replayed_len = 0;
+	if (ch->must_reopen)
+		return;
+	ch->must_reopen = true;
+	if (buf_err(&f->state) || buf_err(&f->options))
+		f->recovery = THIN_LOST;
+	f->owes_sync_error |= f->recovery == THIN_RESUME && f->is_unsynced;
+	f->needs_base = f->recovery == THIN_REJOIN && !(f->traits & THIN_IS_STREAM);
+	f->is_stale = f->recovery == THIN_REFRESH && (f->read_end || f->was_written);
+	f->is_cut |= f->traits & THIN_IS_TORN || (f->is_stale && f->was_written);
+	f->traits &= ~(uint32_t)THIN_IS_TORN;
+	f->is_unsynced = false;
+}
+
+/* The writes of a member have ended with it. Any other change can apply the held bytes. */
+static bool may_repeat(const struct tm_call *c)
+{
+	const struct tm_file *f = c->channel->file;
+
+	if (f->recovery == THIN_RESEND || f->recovery == THIN_REJOIN)
+		return true;
+	return c->q.base.op != FILES_WRITE && !f->held.len && f->recovery != THIN_LOST;
+}
+
+static bool ends_record(const struct tm_file *f, struct word data)
+{
+	const char *suffix = strrchr(f->path, '.');
+
+	return !data.len || data.text[data.len - 1] == '\n' || (suffix && !strcmp(suffix, ".msg"));
+}
+
+/* The file must not continue if it could join the parts of different lines. If a later piece of a
+ * long write fails, the kernel reports a short write, and the program would repeat that piece. */
+static void on_failure(struct tm_call *c, int err)
+{
+	struct tm_channel *ch = c->channel;
+	struct tm_file *f = ch->file;
+	const bool is_write = c->q.base.op == FILES_WRITE;
+
+	if (f->recovery == THIN_RESEND) {
+		f->is_append_in_doubt |= c->is_in_doubt;
+		return;
+	}
+	if (!c->is_in_doubt && (!is_write || err == -EINTR))
+		return;
+	f->is_broken |= f->held.len || f->may_be_split || !ends_record(f, c->q.base.data);
+}
+
+/* ---- Calls that need no broker ---- */
+
+static bool refuse(struct thin_response *a, int err, const char *text)
+{
+	a->base.err = err;
+	a->base.message = word_of(text);
+	return true;
+}
+
+static bool answer_read(struct tm_file *f, const struct tm_call *c, struct thin_response *a)
+{
+	const bool is_cut = f->is_cut;
+
+	if (!c->q.caller.lock_owner && f->recovery == THIN_REJOIN)
+		return false;
+	f->is_cut = false;
+	if (f->is_stale && !is_cut && c->pos && f->is_at_end && c->pos >= f->read_end)
+		return true;
+	if (f->is_stale && (c->pos || is_cut))
+		return refuse(a, -ESTALE,
+			      "the connection to the broker was lost: read this file again from "
+			      "the start");
+	/* A reader that has seeked back, as bash does, has used only complete records. */
+	if (is_cut && (f->traits & THIN_IS_STREAM || c->pos >= f->read_end))
+		return refuse(a, -ESTALE,
+			      "the connection to the broker was lost in the middle of a record; "
+			      "the stream resumes at the committed offset");
+	return c->pos < f->base &&
+	       refuse(a, -ESPIPE, "the member has rejoined, so earlier data cannot be read again");
+}
+
+static bool answer(struct tm_call *c, struct thin_response *a)
+{
+	const struct tm_channel *ch = c->channel;
+	const enum files_op op = c->q.base.op;
+	struct tm_file *f = ch->file;
+
+	if (tm_file_is_over(f)) {
+		a->base.value = POLLIN | (f->can_write ? POLLOUT : 0);
+		if (c->q.op == THIN_POLL || (op == FILES_READ && f->traits & THIN_HAS_ENDED))
+			return true;
+		return refuse(a, -ECONNABORTED,
+			      "the connection to the broker was lost, and this open file cannot "
+			      "continue: reopen it");
+	}
+	if (op == FILES_CLOSE || c->q.op == THIN_FLUSH)
+		return ch->must_reopen && !f->held.len;
+	if (op == FILES_FSYNC && c->q.op == THIN_BASIC && f->owes_sync_error) {
+		f->owes_sync_error = false;
+		return refuse(a, -EHOSTUNREACH,
+			      "the connection to the broker was lost, so it is unknown whether "
+			      "the earlier writes are on disk");
+	}
+	if (needs_place(f, c) && f->is_append_in_doubt)
+		return refuse(a, -ESTALE,
+			      "the outcome of the last write is unknown: reopen the file to "
+			      "append after the stored data");
+	return op == FILES_READ && answer_read(f, c, a);
+}
+
+/* ---- Reopening ---- */
+
+static void on_step(struct tm_call *c, const struct thin_response *a)
+{
+	struct tm_channel *ch = c->channel;
+	struct tm_file *f = ch->file;
+	const int err = a->base.err;
+
+	if (f->step == TM_STEP_OPEN &&
+	    (err == -ENOENT || (!err && f->recovery == THIN_REJOIN && a->ino != f->ino))) {
+		tm_channel_reject(ch, -ESTALE, word_of("the open file has been deleted"));
+		return;
+	}
+	/* The previous broker may not have noticed yet that this file's connection has ended. */
+	if (err) {
+		tm_channel_reject(ch, err == -EBUSY ? -EAGAIN : err, a->base.message);
+		return;
+	}
+	if (f->step == TM_STEP_HELD)
+		f->replayed_len += a->base.value;
+	f->step = f->step == TM_STEP_OPEN && f->options.len ? TM_STEP_OPTIONS : TM_STEP_HELD;
+	ch->must_reopen = f->step != TM_STEP_HELD || f->replayed_len < f->held.len;
+}
+
+static struct tm_call *reopen(struct tm_channel *ch)
+{
+	const struct tm_file *f = ch->file;
+	const size_t left = f->held.len - f->replayed_len;
+	struct thin_request q = f->step == TM_STEP_OPEN ? f->opener : f->writer;
+
+	if (f->step == TM_STEP_OPTIONS) {
+		q.base.data = tm_bytes(&f->options);
+	} else if (f->step == TM_STEP_HELD) {
+		q.hints = THIN_WAS_HELD;
+		q.base.pos = f->write_end - MIN(f->write_end, (uint64_t)left);
+		q.base.data = (struct word){ (const char *)f->held.data + f->replayed_len,
+					     MIN(left, (size_t)ATOMIC_WRITE_MAX) };
+	} else if (f->recovery == THIN_RESUME || f->recovery == THIN_RESEND) {
+		q.op = THIN_REOPEN;
+		q.base.pos = f->recovery == THIN_RESEND ? f->write_end : f->frontier;
+		q.extra = tm_bytes(&f->state);
+	}
+	return tm_call_new(ch->m, NULL, f->path, &q, on_step);
+}
+
+const struct tm_file_hooks tm_recovery_hooks = { .answer = answer,
+						 .reopen = reopen,
+						 .on_send = on_send,
+						 .on_response = on_response,
+						 .may_repeat = may_repeat,
+						 .on_failure = on_failure,
+						 .on_loss = on_loss };
