@@ -124,7 +124,7 @@ static void put_empty_message(struct mux *m, enum mux_kind kind, uint32_t id)
 	end_frame(m, begin_message(m, kind, id), WEBSOCKET_BINARY);
 }
 
-static int flush(struct mux *m)
+static int write_output(struct mux *m)
 {
 	while (m->out.len || m->owes_pong) {
 		ssize_t len;
@@ -144,6 +144,18 @@ static int flush(struct mux *m)
 			m->out_pos = m->out.len = 0;
 	}
 	return buf_err(&m->out);
+}
+
+/* A client's TLS sends each record separately. The cork combines them into large packets. */
+static int flush(struct mux *m)
+{
+	bool is_corked = m->o.is_client && m->out.len > 4 * SMALL_LEN &&
+			 !setsockopt(m->o.fd, IPPROTO_TCP, TCP_CORK, &(int){ 1 }, sizeof(int));
+	int r = write_output(m);
+
+	if (is_corked)
+		setsockopt(m->o.fd, IPPROTO_TCP, TCP_CORK, &(int){ 0 }, sizeof(int));
+	return r;
 }
 
 /* ---- Channels ---- */
@@ -417,22 +429,35 @@ static int take_input(struct mux *m, size_t len)
 	return r == -EAGAIN ? 0 : r;
 }
 
+/* TLS may return one record at a time. Collecting them saves wakeups of a channel's reader. The
+ * bytes that *len counts are valid even after a failure. */
+static int fill_input(struct mux *m, size_t max, size_t *len)
+{
+	ssize_t got;
+
+	do {
+		got = m->o.receive(m->o.ctx, m->in.data + *len, max - *len);
+		*len += (size_t)MAX(got, 0);
+	} while (got >= (ssize_t)SMALL_LEN && *len < max);
+	m->may_have_input = got != -EAGAIN;
+	return got > 0 || got == -EAGAIN || got == -EINTR ? 0 : (int)got ?: -ECONNRESET;
+}
+
 static int read_transport(struct mux *m)
 {
 	int r = 0;
 
 	for (unsigned i = 0; !r && i < READS_MAX && m->may_have_input && !m->is_paused; i++) {
-		size_t max = read_len(m);
-		ssize_t len = buf_reserve(&m->in, max) ?: m->o.receive(m->o.ctx, m->in.data, max);
+		size_t max = read_len(m), len = 0;
 
+		r = buf_reserve(&m->in, max) ?: fill_input(m, max, &len);
 		m->idle_due_ms = m->now_ms + IDLE_MS;
-		m->may_have_input = len != -EAGAIN;
-		if (len <= 0)
-			return len == -EAGAIN || len == -EINTR ? 0 : (int)len ?: -ECONNRESET;
+		if (!len)
+			break;
 		m->received_ms = m->now_ms;
 		m->ping_ms = 0;
-		m->is_bulk |= (size_t)len == max;
-		r = take_input(m, (size_t)len);
+		m->is_bulk |= len == max;
+		r = take_input(m, len) ?: r;
 		account(m);
 	}
 	return r;
