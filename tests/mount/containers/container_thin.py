@@ -11,7 +11,6 @@ from t import *
 SERVICE = "topicfs.streams.svc.cluster.local"
 SECURITY = """
 oidc.issuer=https://kubernetes.default.svc
-oidc.jwks.url=https://10.77.0.1:6443/openid/v1/jwks
 oidc.ca.file=/etc/topicfs/security/ca.crt
 oidc.audience=topicfs
 oidc.required.claim=kubernetes.io.namespace=shop

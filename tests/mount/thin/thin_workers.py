@@ -1,13 +1,15 @@
 #!/usr/bin/env python3
 # work and pipe keep their guarantees while gateways and brokers are killed and reloaded. They stop
-# at SIGTERM although their gateway is silent, and fail when their login is revoked.
+# at SIGTERM although their gateway is silent, and fail when their login is revoked. `file write`
+# stores a line without a newline as a whole, or reports a failure.
+from concurrent.futures import ThreadPoolExecutor
+
 from thin import *
 
 sent = []
 
 
-def start(urls):
-    options = client_options(urls)
+def start():
     with open(CASE_DIR + "/jobs", "ab") as jobs, open(CASE_DIR + "/stderr", "ab") as errors:
         return [subprocess.Popen([TOPICFS, name, *options, *argv], stdout=jobs, stderr=errors)
                 for name, *argv in (("work", "--jobs=3", "--renew", "q", "in", "--", "grep", ""),
@@ -19,13 +21,30 @@ def text_of(name):
         return f.read()
 
 
+def write_during(fault):
+    def write():
+        line = os.urandom(100000).hex().encode()
+        status, _ = run(TOPICFS, "file", *options, "write", "topics/file/0", stdin=line,
+                        status=None, cwd="/", limit_s=60)
+        assert status in (0, 1), status
+        return None if status else line
+
+    with ThreadPoolExecutor(3) as pool:
+        writes = [pool.submit(write) for _ in range(9)]
+        assert writes[0].result()
+        fault()
+    lines = {each.result() for each in writes} - {None}
+    wait_until(lambda: lines <= set(cluster[3].read("topics/file/0").split()), 30, "all lines")
+    assert_eq({200000}, set(map(len, cluster[3].read("topics/file/0").split())))
+
+
 def process(fault=lambda: None):
     """Causes the fault when the first of some new records has been processed."""
     new = [b"%d" % (len(sent) + i) for i in range(40)]
     sent.extend(new)
     cluster[3].append("topics/in/0", b"\n".join(new) + b"\n")
     wait_until(lambda: new[0] in text_of("jobs").split(), 60, "the first job")
-    fault()
+    write_during(fault)
     wait_until(lambda: set(text_of("jobs").split()) == set(sent), 60, "all jobs")
     wait_until(lambda: sent[-1] in cluster[3].read("topics/out/0").split(), 60, "all output")
     assert_eq(sent, cluster[3].read("topics/out/0").split())
@@ -33,16 +52,22 @@ def process(fault=lambda: None):
 
 allow_log("login.*failed")
 with Cluster() as cluster:
-    for name in "topics/in", "topics/out", "groups/q":
+    for name in "topics/in", "topics/file", "topics/out", "groups/q":
         os.mkdir(cluster[3].path(name))
     cluster[3].append("groups/q/config", b"mode=queue\n")
     cluster.wait_in_sync("out")
     with Gateway(data=cluster[1].data) as first, Gateway(data=cluster[2].data) as second:
-        commands = start(f"{first.url},{second.url}")
+        options = client_options(f"{first.url},{second.url}")
+        commands = start()
         process()
         process(first.kill)
         process(cluster[2].reload)
         first.start()
+        if "TOPICFS_SHORT" not in os.environ:
+            process(lambda: second.process.send_signal(signal.SIGSTOP))
+            second.process.send_signal(signal.SIGCONT)
+            process(first.kill)
+            first.start()
         process(cluster[2].kill)
 
         first.process.send_signal(signal.SIGSTOP)
@@ -51,9 +76,9 @@ with Cluster() as cluster:
         assert_eq([0, 0], [command.wait(15) for command in commands])
         first.process.send_signal(signal.SIGCONT)
 
-        commands = start(first.url)
+        commands = start()
         process()
         os.truncate(TOKENS, 0)
         assert_eq([1, 1], [command.wait(30) for command in commands])
-        assert_eq(2, text_of("stderr").count(b"the login was rejected"), text_of("stderr").decode())
-        print(text_of("stderr").decode())
+        for name in b"work", b"pipe":
+            assert re.search(name + b": .*login was rejected", text_of("stderr")), text_of("stderr")

@@ -142,7 +142,7 @@ static void test_unknown_commands(void **state)
 	refused("rescue d --no", "topicfs rescue: unknown option '--no'");
 	refused("mount --mount m",
 		"topicfs mount: --mount DIR and either --bootstrap HOST:PORT,... or --bucket URL "
-		"are required");
+		"are required, or --url URL for a thin mount");
 	refused("mount --mount m --bootstrap h:1 --bucket s3://logs",
 		"topicfs mount: --bucket cannot be used with --bootstrap, --certs or --name");
 	refused("mount --mount m --bootstrap h:1 --snapshot a",
@@ -151,6 +151,26 @@ static void test_unknown_commands(void **state)
 		"topicfs mount: unknown option '--data'");
 	refused("mount --mount m --bootstrap h:1 --certs c",
 		"topicfs mount: --certs requires --name ID, the name in this mount's certificate");
+}
+
+static void test_a_thin_mount(void **state)
+{
+	parse("mount --url https://h --token-file t --mount m --allow-other");
+	assert_int_equal(options.command, COMMAND_THIN_MOUNT);
+	assert_string_equal(options.thin.bridge.urls, "https://h");
+	assert_string_equal(options.thin.bridge.token_file, "t");
+	assert_string_equal(options.thin.mount, "m");
+	assert_true(options.thin.allows_others);
+	refused("mount --mount m --user u", "topicfs mount: a login requires --url or TOPICFS_URL");
+	refused("mount --mount m --bootstrap h:1 --url https://h",
+		"topicfs mount: option '--bootstrap' cannot be used with --url");
+	setenv("TOPICFS_URL", "https://other", 1);
+	parse("mount --mount m");
+	assert_int_equal(options.command, COMMAND_THIN_MOUNT);
+	assert_false(options.thin.allows_others);
+	parse("mount --mount m --bootstrap h:1");
+	assert_int_equal(options.command, COMMAND_MOUNT);
+	unsetenv("TOPICFS_URL");
 }
 
 static void test_a_mount_without_a_broker(void **state)
@@ -249,6 +269,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(test_broker_refusals, clear, clear),
 		cmocka_unit_test_setup_teardown(test_unknown_commands, clear, clear),
 		cmocka_unit_test_setup_teardown(test_a_mount_without_a_broker, clear, clear),
+		cmocka_unit_test_setup_teardown(test_a_thin_mount, clear, clear),
 		cmocka_unit_test_setup_teardown(test_help_and_version, clear, clear),
 		cmocka_unit_test_setup_teardown(test_the_other_commands, clear, clear),
 	};
