@@ -128,7 +128,7 @@ def rows(bench, Row, Metric):
     return [compare("thin-read", bulk_read, "bulk reads", "bytes", "MB/s", 0.5),
             compare("thin-write", bulk_write, "64 KiB writes", "bytes", "MB/s", 0.5),
             compare("thin-append", appends, "single appends", "rate", "/s"),
-            compare("thin-queue", queue, "queue with 16 workers", "rate", "/s"),
+            compare("thin-queue", queue, "queue with 16 workers", "queue16", "/s"),
             Row("thin-idle", "thin", {"topicfs": functools.partial(idle_workers, bench)}, [
                 Metric("HTTP gateway with 2,000 idle workers", "rss", "KiB", limit=200 * 1024)],
                 rounds=1)]
