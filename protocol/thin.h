@@ -101,6 +101,8 @@ struct thin_caller {
 /* As `hints` of the writes that repeat the held bytes after a recovery, as their last writer.
  * Without it, the start of a command could take effect as a whole command. */
 #define THIN_WAS_HELD 2U
+/* As `hints` of THIN_LOOKUP: the client waits for new records; see THIN_HAS_ENDS. */
+#define THIN_WATCHES 4U
 
 struct thin_request {
 	struct files_request base;
@@ -119,6 +121,13 @@ enum thin_trait {
 	/* A stream with take= or until=end has returned 0. After a lost connection, the mount keeps
 	 * returning 0 instead of recovering it. */
 	THIN_HAS_ENDED = 1 << 3,
+	THIN_APPENDS = 1 << 4, /* its writes are records, outside of a transaction */
+	THIN_IS_GONE = 1 << 5, /* its topic or group has been deleted */
+	/* THIN_LOOKUP of a name that inotify can watch. The state has a u64 end offset for each of
+	 * its partitions. Without THIN_WATCHES, offsets that are costly to find are 0 or missing.
+	 */
+	THIN_HAS_ENDS = 1 << 6,
+	THIN_IS_OF_KEY = 1 << 7, /* with THIN_HAS_ENDS: the name is in a topic's keys/ */
 };
 
 /* How an open file continues if its connection ends after this response. Any later response can

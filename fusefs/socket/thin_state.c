@@ -11,9 +11,11 @@
 #include "fusefs/socket/service_impl.h"
 
 #include "base/hash.h"
+#include "fusefs/backend_access.h"
 #include "fusefs/backend_producers.h"
 #include "fusefs/file_memory.h"
 #include "fusefs/forward/remote_impl.h"
+#include "fusefs/permission/permission.h"
 #include "fusefs/socket/reader_resume.h"
 #include "fusefs/transactions/transaction_guard.h"
 #include "fusefs/write/held_line.h"
@@ -26,6 +28,8 @@
 #define VERSION 1
 #define ID_LEN sizeof(((struct be_topic *)0)->id)
 #define HEADER_LEN (2 + ID_LEN)
+/* The most end offsets in the response to an ordinary lookup. */
+#define CHEAP_ENDS_MAX 64U
 #define LOSS_CAUSE "the thin client's connection has ended"
 
 enum state_kind { STATE_NONE, STATE_READER, STATE_APPENDER, STATE_PRODUCER, STATE_CONTROL };
@@ -158,6 +162,8 @@ static void describe(struct client *c, struct handle *h, struct thin_response *a
 		note_read(c, h);
 	a->traits = (c->is_seekable ? 0 : THIN_IS_STREAM) | (needs_size ? THIN_NEEDS_SIZE : 0) |
 		    (f->is_torn ? THIN_IS_TORN : 0) | (f->has_ended ? THIN_HAS_ENDED : 0);
+	a->traits |= (kind_of(h) == STATE_APPENDER ? THIN_APPENDS : 0) |
+		     (handle_is_gone(h) ? THIN_IS_GONE : 0);
 	a->held_len =
 		(uint32_t)(held_line_len(h) + (h->ops->produces ? producer_of(h)->tail.len : 0));
 	a->recovery = recovery_of(f, h);
@@ -175,6 +181,50 @@ static void describe(struct client *c, struct handle *h, struct thin_response *a
 	f->state_hash = hash;
 }
 
+/* The lookup of any name inside the topic has passed this check. */
+static bool may_search(struct client *c, const struct where *w)
+{
+	const struct be_caller who = { .uid = c->caller.who.uid,
+				       .gid = c->caller.who.gid,
+				       .pid = c->caller.tid };
+	struct target t;
+
+	target_of(c->fs, w, &t);
+	return acl_is_allowed(
+		c->fs->be.access->decide(c->fs->be.access->ctx, &who, &t.on, t.search, MAY_SEARCH));
+}
+
+/* Looking at a remote partition makes this broker follow it. */
+static void put_end(struct be_partition *p, bool may_follow, struct buf *out)
+{
+	const bool is_known = p->far ? may_follow : p->is_open || part_has_ends(p);
+
+	buf_put_le64(out, is_known ? (uint64_t)part_view(p)->end : 0);
+}
+
+static void describe_ends(struct client *c, struct thin_response *a, struct buf *ends)
+{
+	const bool watches = c->thin->q.hints & THIN_WATCHES;
+	struct where w;
+
+	if (!node_find(c->fs, c->node.id, &w) || !w.topic || w.group || w.transaction ||
+	    where_is_gone(&w))
+		return;
+	if (!(w.kind == NODE_DATA && !w.node->view.has_at) &&
+	    !(w.kind == NODE_KEY_DIR && !w.key->is_partial) &&
+	    !(w.kind == NODE_TOPIC && may_search(c, &w)))
+		return;
+	if (w.key)
+		put_end(key_dir_part(w.key, w.topic), true, ends);
+	else if (w.node && w.node->view.what == VIEW_PARTITION)
+		put_end(w.topic->parts[w.node->view.partition], true, ends);
+	else if (watches || w.topic->part_cnt <= CHEAP_ENDS_MAX)
+		for (uint32_t i = 0; i < w.topic->part_cnt; i++)
+			put_end(w.topic->parts[i], watches, ends);
+	a->traits = THIN_HAS_ENDS | (w.key ? THIN_IS_OF_KEY : 0);
+	a->state = (struct word){ (const char *)ends->data, ends->len };
+}
+
 void thin_state_respond(struct client *c, struct buf *frame)
 {
 	struct thin_response a = { .base = c->a,
@@ -190,6 +240,8 @@ void thin_state_respond(struct client *c, struct buf *frame)
 	}
 	if (h)
 		describe(c, h, &a, &state);
+	else if (client_op(c) == THIN_LOOKUP && !c->a.err)
+		describe_ends(c, &a, &state);
 	if (h && c->q.op == FILES_OPEN)
 		a.base.value = a.recovery == THIN_RESEND ? a.frontier : h->reader.least_size;
 	thin_put_response(frame, &a);

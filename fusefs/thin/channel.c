@@ -139,14 +139,14 @@ static void on_interrupt(fuse_req_t req, void *data)
 	set_due(c->channel);
 }
 
-void tm_call_start(struct tm_call *c, struct tm_channel *ch)
+struct tm_channel *tm_call_start(struct tm_call *c, struct tm_channel *ch)
 {
 	if (!c)
-		return;
+		return NULL;
 	c->channel = ch ?: take_channel(c->m);
 	if (!c->channel) {
 		finish(c, &(struct thin_response){ .base.err = -ENOMEM });
-		return;
+		return NULL;
 	}
 	list_put(&c->channel->calls, &c->link);
 	if (c->q.base.op == FILES_CLOSE || c->q.op == THIN_NOTE)
@@ -154,6 +154,7 @@ void tm_call_start(struct tm_call *c, struct tm_channel *ch)
 	if (c->req)
 		fuse_req_interrupt_func(c->req, on_interrupt, c);
 	set_due(c->channel);
+	return c->channel;
 }
 
 void tm_reply_status(struct tm_call *c, const struct thin_response *a)
@@ -181,8 +182,7 @@ void tm_note(struct thin_mount *m, fuse_req_t req, const char *path, int err, co
 	if (!c)
 		return;
 	m->note_cnt++;
-	m->notes = m->notes ?: take_channel(m);
-	tm_call_start(c, m->notes);
+	m->notes = tm_call_start(c, m->notes);
 }
 
 void tm_refuse(fuse_req_t req, const char *path, int err, const char *text)

@@ -40,20 +40,20 @@ static void take_requests(struct thin_mount *m)
 		return;
 	m->end = r;
 	m->is_stopping = true;
-	epoll_ctl(m->epoll_fd, EPOLL_CTL_DEL, session_fd(m->session), NULL);
 }
 
-static int timeout_ms(const struct thin_mount *m)
+static int timeout_ms(const struct thin_mount *m, int watch_ms)
 {
 	if (!list_is_empty(&m->due))
 		return 0;
-	return m->is_stopping || !list_is_empty(&m->later) ? TICK_MS : -1;
+	return m->is_stopping || !list_is_empty(&m->later) ? TICK_MS : watch_ms;
 }
 
 static void run_round(struct thin_mount *m)
 {
 	struct epoll_event events[EVENTS_MAX];
-	const int cnt = epoll_wait(m->epoll_fd, events, EVENTS_MAX, timeout_ms(m));
+	const int watch_ms = m->watches ? tm_watch_step(m) : -1;
+	const int cnt = epoll_wait(m->epoll_fd, events, EVENTS_MAX, timeout_ms(m, watch_ms));
 
 	read_clock(m);
 	for (int i = 0; i < cnt; i++) {
@@ -104,6 +104,7 @@ static int mount_session(struct thin_mount *m, struct session_why *why)
 	struct fuse_lowlevel_ops ops = { 0 };
 	const struct session_thin thin = { .ops = &ops,
 					   .userdata = m,
+					   .on_request = tm_watch_on_request,
 					   .allows_others = m->host.allows_others };
 	int r;
 
@@ -111,7 +112,9 @@ static int mount_session(struct thin_mount *m, struct session_why *why)
 	tm_listings_set_ops(&ops);
 	tm_files_set_ops(&ops);
 	tm_locks_set_ops(&ops);
-	r = session_mount_thin(&thin, m->host.dir, &m->session, why);
+	r = tm_watch_start(m, &ops);
+	if (!r)
+		r = session_mount_thin(&thin, m->host.dir, &m->session, why);
 	if (r)
 		return r;
 	m->se = session_fuse(m->session);
@@ -157,11 +160,11 @@ int thin_mount_serve(struct thin_mount *m)
 	while (!m->is_stopping)
 		run_round(m);
 	until_ms = m->now_ms + DRAIN_MS;
-	/* After an unmount every file has been closed, but the kernel drops its unread RELEASEs. */
-	if (m->end == -ENODEV)
-		tm_files_release(m);
-	else if (!m->end)
+	if (!m->end)
 		take_requests(m);
+	epoll_ctl(m->epoll_fd, EPOLL_CTL_DEL, session_fd(m->session), NULL);
+	/* After an unmount every file has been closed, but the kernel drops its unread RELEASEs. */
+	tm_files_release(m, m->end == -ENODEV);
 	while (!list_is_empty(&m->barriers) && m->now_ms < until_ms)
 		run_round(m);
 	return m->end == -ENODEV ? 0 : m->end;
@@ -176,6 +179,7 @@ void thin_mount_free(struct thin_mount *m)
 	session_free(m->session);
 	tm_files_free(m);
 	tm_listings_free(m);
+	tm_watch_stop(m);
 	tm_nodes_free(m);
 	slots_fini(&m->lock_waits);
 	lock_free(m->locks);

@@ -38,6 +38,8 @@ static void on_entry(struct tm_call *c, const struct thin_response *a)
 		fuse_reply_err(c->req, -a->base.err ?: ENOMEM);
 		return;
 	}
+	if (c->done == on_entry)
+		tm_watch_on_lookup(c, n, a);
 	e = tm_node_entry(n);
 	if (fuse_reply_entry(c->req, &e))
 		tm_node_forget(c->m, n, 1);

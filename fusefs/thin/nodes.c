@@ -131,6 +131,7 @@ void tm_node_forget(struct thin_mount *m, struct tm_node *n, uint64_t cnt)
 	n->lookup_cnt -= MIN(cnt, n->lookup_cnt);
 	if (n == &m->root || n->lookup_cnt || !list_is_empty(&n->files))
 		return;
+	m->on_forget(m, n);
 	if (n->is_directory)
 		hash_table_remove(&m->directories, &n->by_path);
 	slots_remove(&m->nodes, n->id);

@@ -7,6 +7,8 @@
 
 #include <poll.h>
 
+#define DELETED_TEXT "the topic or group of this open file was deleted"
+
 /* ---- Following the responses ---- */
 
 static bool has_command(const struct buf *b, size_t len)
@@ -55,7 +57,7 @@ static void on_written(struct tm_file *f, const struct tm_call *c, uint64_t len)
 	f->writer = c->q;
 	f->writer.base.path = f->writer.base.data = (struct word){ 0 };
 	f->may_be_split = len > ATOMIC_WRITE_MAX;
-	f->is_unsynced = true;
+	f->is_unsynced |= f->traits & THIN_APPENDS && !(c->q.file_flags & O_DSYNC);
 	f->was_written = true;
 	if (f->recovery == THIN_REFRESH)
 		f->is_stale = f->is_cut = false;
@@ -134,12 +136,14 @@ static void on_loss(struct tm_channel *ch)
 	f->is_unsynced = false;
 }
 
-/* The writes of a member have ended with it. Any other change can apply the held bytes. */
+/* The writes of a member have ended with it. Any other change can apply the held bytes, except that
+ * a flush never ends a record. */
 static bool may_repeat(const struct tm_call *c)
 {
 	const struct tm_file *f = c->channel->file;
 
-	if (f->recovery == THIN_RESEND || f->recovery == THIN_REJOIN)
+	if (f->recovery == THIN_RESEND || f->recovery == THIN_REJOIN ||
+	    (c->q.op == THIN_FLUSH && f->traits & THIN_APPENDS))
 		return true;
 	return c->q.base.op != FILES_WRITE && !f->held.len && f->recovery != THIN_LOST;
 }
@@ -209,6 +213,9 @@ static bool answer(struct tm_call *c, struct thin_response *a)
 		a->base.value = POLLIN | (f->can_write ? POLLOUT : 0);
 		if (c->q.op == THIN_POLL || (op == FILES_READ && f->traits & THIN_HAS_ENDED))
 			return true;
+		if (f->traits & THIN_IS_GONE)
+			return (c->q.op == THIN_FLUSH && !f->held.len) ||
+			       refuse(a, -ESTALE, DELETED_TEXT);
 		return refuse(a, -ECONNABORTED,
 			      "the connection to the broker was lost, and this open file cannot "
 			      "continue: reopen it");
@@ -238,7 +245,7 @@ static void on_step(struct tm_call *c, const struct thin_response *a)
 
 	if (f->step == TM_STEP_OPEN &&
 	    (err == -ENOENT || (!err && f->recovery == THIN_REJOIN && a->ino != f->ino))) {
-		tm_channel_reject(ch, -ESTALE, word_of("the open file has been deleted"));
+		tm_channel_reject(ch, -ESTALE, word_of(DELETED_TEXT));
 		return;
 	}
 	/* The previous broker may not have noticed yet that this file's connection has ended. */

@@ -165,6 +165,7 @@ struct thin_mount {
 	struct tm_remover removers[TM_REMOVER_CNT];
 	unsigned remover_next;
 	struct tm_watches *watches;
+	void (*on_forget)(struct thin_mount *m, struct tm_node *n); /* before n is freed */
 };
 
 static inline struct thin_mount *tm_of(fuse_req_t req)
@@ -189,8 +190,9 @@ static inline bool tm_file_is_over(const struct tm_file *f)
 /* Copies the request. Without memory, it fails req and returns NULL. */
 struct tm_call *tm_call_new(struct thin_mount *m, fuse_req_t req, const char *path,
 			    const struct thin_request *q, tm_done *done);
-/* Queues the call, on any free channel if ch is NULL. Takes c, which may be NULL. */
-void tm_call_start(struct tm_call *c, struct tm_channel *ch);
+/* Queues the call, on any free channel if ch is NULL. Takes c, which may be NULL. Returns the
+ * channel, or NULL if the call has failed. */
+struct tm_channel *tm_call_start(struct tm_call *c, struct tm_channel *ch);
 /* Replies with only the response's error. */
 tm_done tm_reply_status;
 /* Adds a line to `errors`, as soon as a broker can be reached. req may be NULL. */
@@ -240,12 +242,23 @@ void tm_names_set_ops(struct fuse_lowlevel_ops *ops);
 void tm_listings_set_ops(struct fuse_lowlevel_ops *ops);
 void tm_listings_free(struct thin_mount *m);
 void tm_files_set_ops(struct fuse_lowlevel_ops *ops);
-void tm_files_release(struct thin_mount *m);
+/* Closes all files, or only those that hold the start of a record. */
+void tm_files_release(struct thin_mount *m, bool closes_all);
 void tm_files_free(struct thin_mount *m);
 void tm_locks_set_ops(struct fuse_lowlevel_ops *ops);
 void tm_locks_on_flush(struct thin_mount *m, struct tm_file *f, uint64_t owner);
 void tm_locks_on_release(struct thin_mount *m, struct tm_file *f);
 /* Ends the waits that a signal has interrupted, or all of them. */
 void tm_locks_end_waits(struct thin_mount *m, bool ends_all);
+
+/* ---- watch.c ---- */
+
+/* Call after all other operations have been set. */
+MUST_CHECK int tm_watch_start(struct thin_mount *m, struct fuse_lowlevel_ops *ops);
+void tm_watch_stop(struct thin_mount *m);
+void tm_watch_on_request(void *mount, const void *message);
+void tm_watch_on_lookup(const struct tm_call *c, struct tm_node *n, const struct thin_response *a);
+/* Returns the time in ms until its next step, or -1. */
+int tm_watch_step(struct thin_mount *m);
 
 #endif
