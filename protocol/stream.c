@@ -702,6 +702,22 @@ bool streams_have_more(const struct streams *all)
 	return !list_is_empty(&all->runnable) || !list_is_empty(&all->changed);
 }
 
+unsigned streams_abort(struct streams *all, enum socket_service service, int32_t pid)
+{
+	unsigned cnt = 0;
+
+	LIST_FOREACH(pos, &all->all) {
+		struct socket_stream *s = LIST_ENTRY(pos, struct socket_stream, link);
+
+		if (s->service != &all->services[service] || s->pid != pid)
+			continue;
+		s->out.err = -ECONNABORTED;
+		mark_changed(s);
+		cnt++;
+	}
+	return cnt;
+}
+
 void streams_drain(struct streams *all)
 {
 	all->is_draining = true;

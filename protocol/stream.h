@@ -139,6 +139,8 @@ int64_t streams_tick(struct streams *all, int64_t mono_ms);
 bool streams_have_more(const struct streams *all);
 /* Stops dispatching. Each stream sends SOCKET_GOODBYE as soon as it has no pending request. */
 void streams_drain(struct streams *all);
+/* Ends a peer's connections to a service without sending their output. Returns their number. */
+unsigned streams_abort(struct streams *all, enum socket_service service, int32_t pid);
 
 /* ---- For transports ---- */
 

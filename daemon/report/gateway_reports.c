@@ -1,5 +1,6 @@
 #include "daemon/report/gateway_reports.h"
 
+#include "base/log.h"
 #include "base/metrics.h"
 #include "daemon/report/certificates.h"
 #include "daemon/report/gateway_lives.h"
@@ -14,6 +15,8 @@
 #define NOTE_GAP_MS 10000
 /* `health` considers the events of the current window and the previous one. */
 #define WINDOW_MS 60000
+/* Thin clients leave a gateway that has been silent for this long. */
+#define HUNG_MS 20000
 
 static const char *const kind_labels[GATEWAY_KIND_CNT] = { "kafka", "http" };
 static const char *const kind_names[GATEWAY_KIND_CNT] = { "Kafka gateway", "HTTP gateway" };
@@ -44,6 +47,7 @@ struct event_total {
 
 struct gateway_reports {
 	struct host *host;
+	struct streams *streams;
 	gateway_reports_text *text;
 	struct list sessions;
 	unsigned session_cnt;
@@ -56,7 +60,7 @@ struct session {
 	struct list link;
 	struct gateway_reports *all;
 	struct socket_stream *stream;
-	bool has_report, is_waiting;
+	bool has_report, is_waiting, is_hung;
 	struct gateway_report report; /* the last one */
 	uint64_t recent[GATEWAY_EVENT_CNT], older[GATEWAY_EVENT_CNT];
 	int64_t window_end_ms;
@@ -176,6 +180,7 @@ static void on_request(struct socket_stream *stream, const uint8_t *data, size_t
 	gateway_lives_on_report(&s->all->lives, &s->report);
 	count_events(s);
 	s->is_waiting = true;
+	s->is_hung = false;
 	stream_pause(stream, true);
 	if (!s->has_report)
 		send_status(s);
@@ -227,6 +232,30 @@ static bool note_events(struct gateway_reports *all, enum gateway_kind kind,
 	return false;
 }
 
+/* A hung gateway cannot close the files of the thin clients that have left it, so they would keep
+ * their partitions, leases and transactions. A client that is disconnected by mistake reconnects,
+ * as happens if several gateways are outside the broker's PID namespace. */
+static void release_thin_clients(struct session *s)
+{
+	struct host *host = s->all->host;
+	char text[REPORT_TEXT_LEN];
+	unsigned cnt;
+
+	if (!s->has_report || s->report.kind != GATEWAY_HTTP || s->is_waiting || s->is_hung ||
+	    !timers_is_due(&host->timers, s->sent_ms + HUNG_MS))
+		return;
+	s->is_hung = true;
+	cnt = streams_abort(s->all->streams, SOCKET_THIN, s->stream->pid);
+	if (!cnt)
+		return;
+	snprintf(
+		text, sizeof(text),
+		"the HTTP gateway on port %u does not respond; closed %u files of its thin clients",
+		s->report.port, cnt);
+	LOG_AT(LOG_WARN, "broker", 0, "%s", text);
+	host->ops->note(host, -ECONNABORTED, 0, "cluster/socket", text);
+}
+
 void gateway_reports_step(struct gateway_reports *all)
 {
 	LIST_FOREACH(pos, &all->sessions) {
@@ -234,6 +263,7 @@ void gateway_reports_step(struct gateway_reports *all)
 
 		if (s->is_waiting && timers_is_due(&all->host->timers, status_due_ms(s)))
 			send_status(s);
+		release_thin_clients(s);
 	}
 	if (!all->has_notes)
 		return;
@@ -334,6 +364,7 @@ struct gateway_reports *gateway_reports_new(struct host *host, struct streams *s
 	if (!all)
 		return NULL;
 	all->host = host;
+	all->streams = streams;
 	all->text = text;
 	list_init(&all->sessions);
 	streams->services[SOCKET_REPORTS] = (struct stream_service){ .ctx = all,

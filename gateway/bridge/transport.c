@@ -29,7 +29,9 @@ static const char *tls_reason(void)
 {
 	unsigned long e = ERR_peek_error();
 
-	return ERR_SYSTEM_ERROR(e) ? strerror(ERR_GET_REASON(e)) : ERR_reason_error_string(e) ?: "unknown error";
+	if (ERR_SYSTEM_ERROR(e))
+		return strerror(ERR_GET_REASON(e));
+	return ERR_reason_error_string(e) ?: "unknown error";
 }
 
 static bool load_files(SSL_CTX *ctx, const struct bridge_options *o, struct refusal *r)

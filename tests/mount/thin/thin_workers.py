@@ -65,6 +65,7 @@ with Cluster() as cluster:
         first.start()
         if "TOPICFS_SHORT" not in os.environ:
             process(lambda: second.process.send_signal(signal.SIGSTOP))
+            wait_until(lambda: b"files of its thin clients" in cluster[2].read("errors"))
             second.process.send_signal(signal.SIGCONT)
             process(first.kill)
             first.start()
