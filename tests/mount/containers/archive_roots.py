@@ -143,8 +143,8 @@ def check(name: str, ca_file: str) -> None:
     if name == "busybox":
         root.run("mkdir -p /c/mnt")
         assert "groups are unknown" in root.output(
-            "/tmp/link broker --data /c/data --mount /c/mnt --http default --tokens /tokens",
-            status=1)
+            "/tmp/link", "broker", "--data", "/c/data", "--mount", "/c/mnt", "--http", "default",
+            "--tokens", "/tokens", status=1)
         root.write("/tokens", f"{'a' * 32} 1001:1001,2000\n")
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(root.path + "/certs/s.pem", root.path + "/certs/s.key")
