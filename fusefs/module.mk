@@ -94,7 +94,7 @@ fusefs/socket_CHECKS := socket_* thin_resume thin_service
 # The mount of a thin client.
 FOLDERS += fusefs/thin
 fusefs/thin_SRC := channel.c files.c listings.c locks.c loop.c names.c nodes.c recover.c \
-	removers.c watch.c
+	read_ahead.c removers.c watch.c
 fusefs/thin_USES := protocol fusefs
 fusefs/thin_CHECKS := thin_*
 

@@ -177,7 +177,7 @@ SUITE = tests/lib/suite --make '$(MAKE)'
 # Builds its goals in parallel. One more job than cores compiles while another one downloads.
 PARALLEL = $(MAKE) --no-print-directory -s -j$$(($$(nproc) + 1))
 SHORT = $(SUITE) --short $(if $(SEED),--seed '$(SEED)')
-cluster_LAYERS := mount-follower mount-remote mount-socket
+cluster_LAYERS := mount-follower mount-remote mount-socket mount-thin
 
 .PHONY: test test-slow test-all test-tools slow-tools
 test-tools: $(RUFF) $(AXE) $(KAFKA) $(REGISTRY) $(PROMTOOL)
@@ -238,6 +238,11 @@ check-follower: setup-test ## run the quick mount cases, or [CASE=name], on a fo
 .PHONY: check-remote
 check-remote: setup-test ## run the quick mount cases, or [CASE=name], on a client-only mount
 	@$(SUITE) $(if $(CASE),--case '$(CASE)') $(if $(SEED),--seed '$(SEED)') mount-remote
+
+.PHONY: check-thin
+check-thin: $(if $(CASE),case-tools)
+check-thin: setup-test ## run the quick mount cases, or [CASE=name], on a thin mount
+	@$(SUITE) $(if $(CASE),--case '$(CASE)') $(if $(SAN),--san '$(SAN)') mount-thin
 
 .PHONY: check-socket
 check-socket: $(KAFKA) $(AXE) $(REGISTRY)

@@ -343,6 +343,12 @@ static void ask_entries(struct client *c)
 	ask(c, FUSE_READDIR, &in, sizeof(in), on_listed);
 }
 
+/* A thin client cannot open these files, which would make a recursive copy or search fail. */
+static bool is_unlisted(const struct client *c, const struct fuse_dirent *e)
+{
+	return c->thin && (e->ino == NODE_SOCKET || e->ino == NODE_VERIFIERS);
+}
+
 /* Returns false if the reply has no entry. */
 static bool take_entries(struct client *c)
 {
@@ -354,7 +360,7 @@ static bool take_entries(struct client *c)
 
 		if (name.len > c->reply.len - pos - FUSE_NAME_OFFSET)
 			break;
-		if (!word_is(name, ".") && !word_is(name, "..")) {
+		if (!word_is(name, ".") && !word_is(name, "..") && !is_unlisted(c, e)) {
 			if (client_is_extended(c)) {
 				buf_put_le64(&c->data, e->ino);
 				buf_put_u8(&c->data, (uint8_t)e->type);

@@ -33,6 +33,7 @@ static void set_attr(struct client_node *n, const struct fuse_attr *attr)
 	n->link_cnt = attr->nlink;
 	n->block_len = attr->blksize;
 	n->block_cnt = attr->blocks;
+	n->ctime_ms = attr->ctime * 1000 + attr->ctimensec / 1000000;
 	n->mtime_ms = attr->mtime * 1000 + attr->mtimensec / 1000000;
 }
 
@@ -71,6 +72,8 @@ void path_finish_stat(struct client *c)
 	c->a.gid = c->node.gid;
 	c->a.value = c->node.size;
 	buf_put_le64(&c->data, c->node.mtime_ms);
+	if (client_is_extended(c))
+		buf_put_le64(&c->data, c->node.ctime_ms);
 	client_finish(c, 0);
 }
 

@@ -24,7 +24,7 @@ typedef void client_step(struct client *c);
 struct client_node {
 	uint64_t id; /* 0: none */
 	uint32_t mode, uid, gid;
-	uint64_t size, mtime_ms, ino, block_cnt;
+	uint64_t size, mtime_ms, ctime_ms, ino, block_cnt;
 	uint32_t link_cnt, block_len;
 };
 

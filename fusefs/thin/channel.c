@@ -272,6 +272,9 @@ void tm_channel_reject(struct tm_channel *ch, int err, struct word message)
 		LOG_AT(LOG_WARN, "mount", err, "waiting for a broker: %s", text);
 		ch->m->is_down = true;
 	}
+	/* One file that a running broker keeps rejecting must not hold up the whole mount. */
+	if (ch->is_welcomed && first_call(ch) && ch->m->now_ms - ch->dial_ms >= TM_OUTAGE_MS)
+		list_remove(&LIST_ENTRY(ch->calls.prev, struct tm_call, link)->barrier_link);
 	tm_channel_disconnect(ch);
 	if (may_pass(err) && ch->m->session)
 		return;
@@ -289,7 +292,9 @@ static void dial(struct tm_channel *ch)
 	struct thin_mount *m = ch->m;
 	int r = m->host.open(m->host.ctx);
 
-	ch->dial_ms = ch->dial_ms ?: m->now_ms;
+	/* An outage may have ended while the file was not in use. */
+	if (!ch->dial_ms || (!m->is_down && m->now_ms - ch->retry_ms > PATIENCE_MS))
+		ch->dial_ms = m->now_ms;
 	if (r >= 0) {
 		ch->fd = r;
 		r = epoll_ctl(m->epoll_fd, EPOLL_CTL_ADD, ch->fd, &event) ? -errno : 0;

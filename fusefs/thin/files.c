@@ -1,4 +1,4 @@
-/* The operations on open files. Nothing is read ahead, because a read commits the previous one. */
+/* The operations on open files. */
 #include "fusefs/thin/thin_impl.h"
 
 #include "base/log.h"
@@ -26,6 +26,7 @@ static void set_poll(struct tm_channel *ch, struct fuse_pollhandle *ph)
 static void free_file(struct tm_file *f)
 {
 	buf_fini(&f->lock_owners);
+	buf_fini(&f->ahead.bytes);
 	buf_fini(&f->state);
 	buf_fini(&f->held);
 	buf_fini(&f->options);
@@ -57,6 +58,7 @@ static void release(struct thin_mount *m, struct tm_file *f)
 	struct tm_call *c = f->close;
 
 	tm_locks_on_release(m, f);
+	tm_ahead_drop(f);
 	set_poll(f->channel, NULL);
 	list_remove(&f->link);
 	if (f->node) {
@@ -227,8 +229,6 @@ static void on_result(struct tm_call *c, const struct thin_response *a)
 {
 	if (a->base.err)
 		tm_reply_status(c, a);
-	else if (c->q.base.op == FILES_READ)
-		fuse_reply_buf(c->req, a->base.data.text, a->base.data.len);
 	else if (c->q.base.op == FILES_WRITE)
 		fuse_reply_write(c->req, a->base.value);
 	else
@@ -242,19 +242,35 @@ static struct thin_request transfer(enum files_op op, off_t off, const struct fu
 				      .file_flags = (uint32_t)fi->flags & THIN_OPEN_FLAGS };
 }
 
+static void on_read(struct tm_call *c, const struct thin_response *a)
+{
+	if (a->base.err) {
+		tm_reply_status(c, a);
+		return;
+	}
+	fuse_reply_buf(c->req, a->base.data.text, MIN(a->base.data.len, c->size));
+	if (c->q.caller.lock_owner)
+		tm_ahead_keep(c->channel->file, c->pos, c->size, a->base.data);
+}
+
+/* A read without a lock owner fills the page cache. */
 static void op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
 		    struct fuse_file_info *fi)
 {
 	struct thin_request q = transfer(FILES_READ, off, fi);
-	const struct tm_file *f = tm_file_of(req, fi);
+	struct tm_file *f = tm_file_of(req, fi);
+	struct tm_call *c;
 
-	if (!f)
+	if (!f || (fi->lock_owner && tm_ahead_reply(req, f, q.base.pos, size)))
 		return;
 	if (fi->lock_owner && !f->can_write)
 		inode_size_read(tm_of(req)->se, ino, &f->node->size);
-	q.base.size = (uint32_t)size;
+	q.base.size = (uint32_t)(fi->lock_owner ? tm_ahead_size(f, q.base.pos, size) : size);
 	q.hints = inode_size_hides(&f->node->size) ? THIN_SIZE_IS_HIDDEN : 0;
-	ask(req, f, &q, on_result);
+	c = tm_call_new(tm_of(req), req, f->path, &q, on_read);
+	if (c)
+		c->size = size;
+	tm_call_start(c, f->channel);
 }
 
 static void op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t len, off_t off,
@@ -296,7 +312,9 @@ static void on_polled(struct tm_call *c, const struct thin_response *a)
 {
 	const int err = a->base.err;
 
-	if (err == -EAGAIN || err == -EINTR) {
+	if (tm_ahead_has_unread(c->channel->file)) {
+		fuse_reply_poll(c->req, POLLIN);
+	} else if (err == -EAGAIN || err == -EINTR) {
 		c->channel->owes_wakeup = true;
 		fuse_reply_poll(c->req, 0);
 	} else {

@@ -97,15 +97,47 @@ static struct tm_node *take_attr(struct tm_call *c, const struct thin_response *
 	return n;
 }
 
-static void on_attr(struct tm_call *c, const struct thin_response *a)
+static void reply_attr(const struct tm_call *c, struct tm_node *n)
 {
-	struct tm_node *n = take_attr(c, a);
-
-	if (!n)
-		return;
 	if (!n->is_directory)
 		inode_size_show(c->m->se, n->id, &n->size, &n->attr, c->q.op == THIN_SEEK_END);
 	fuse_reply_attr(c->req, &n->attr, 0);
+}
+
+/* A stat() by path extends the caller's open range of that name, which uutils' tail relies on.
+ * Returns such a file if the broker could not do that, because it has not been reopened yet. */
+static const struct tm_file *unopened_range(const struct tm_call *c)
+{
+	const struct tm_file *f;
+
+	if (c->q.base.op != FILES_STAT || !c->m->loss_cnt)
+		return NULL;
+	for (uint32_t i = 0; (f = slots_from(&c->m->files, &i)); i++) {
+		if (f->node && f->needs_size && f->recovery == THIN_RESUME &&
+		    f->channel->must_reopen && f->opener.base.process == c->q.base.process &&
+		    !strcmp(f->path, c->path))
+			return f;
+	}
+	return NULL;
+}
+
+static void on_extended(struct tm_call *c, const struct thin_response *a)
+{
+	struct tm_node *n = tm_node_of(c->req, c->id);
+
+	if (n)
+		reply_attr(c, n);
+}
+
+static void on_attr(struct tm_call *c, const struct thin_response *a)
+{
+	struct tm_node *n = take_attr(c, a);
+	const struct tm_file *f = n ? unopened_range(c) : NULL;
+
+	if (f)
+		ask(c->req, n, f, &(struct thin_request){ .base.op = FILES_FSTAT }, on_extended);
+	else if (n)
+		reply_attr(c, n);
 }
 
 static void ask_attr(fuse_req_t req, const struct tm_node *n, const struct fuse_file_info *fi,

@@ -73,11 +73,16 @@ bool tm_node_is_same(const struct tm_node *n, uint64_t ino)
 		strncmp(n->path, "groups/", strlen("groups/")) != 0);
 }
 
+static struct timespec time_at(struct word data, size_t idx)
+{
+	const size_t pos = idx * sizeof(uint64_t);
+	const uint64_t ms = data.len >= pos + sizeof(ms) ? le64_load(data.text + pos) : 0;
+
+	return (struct timespec){ (time_t)(ms / 1000), (long)(ms % 1000 * 1000000) };
+}
+
 void tm_node_set_attr(struct tm_node *n, const struct thin_response *a)
 {
-	const uint64_t ms = a->base.data.len >= sizeof(ms) ? le64_load(a->base.data.text) : 0;
-	const struct timespec time = { (time_t)(ms / 1000), (long)(ms % 1000 * 1000000) };
-
 	n->attr = (struct stat){ .st_ino = n->attr.st_ino ?: a->ino,
 				 .st_mode = (n->is_directory ? S_IFDIR : S_IFREG) |
 					    (a->base.mode & 01777),
@@ -87,9 +92,9 @@ void tm_node_set_attr(struct tm_node *n, const struct thin_response *a)
 				 .st_size = (off_t)a->base.value,
 				 .st_blksize = (blksize_t)a->block_len,
 				 .st_blocks = (blkcnt_t)a->block_cnt,
-				 .st_atim = time,
-				 .st_mtim = time,
-				 .st_ctim = time };
+				 .st_atim = time_at(a->base.data, 1),
+				 .st_mtim = time_at(a->base.data, 0),
+				 .st_ctim = time_at(a->base.data, 1) };
 }
 
 static struct tm_node *new_node(struct thin_mount *m, const char *path, bool is_directory)
@@ -154,13 +159,16 @@ void tm_nodes_rename(struct thin_mount *m, const char *from, struct word to)
 {
 	const size_t len = strlen(from);
 	struct tm_node *n;
-	char *path;
+	char text[FILES_PATH_LEN], *path;
+	int text_len;
 
 	for (uint32_t i = 0; (n = slots_from(&m->nodes, &i)); i++) {
 		if (strncmp(n->path, from, len) != 0 || (n->path[len] && n->path[len] != '/'))
 			continue;
-		if (to.len + strlen(n->path + len) >= FILES_PATH_LEN ||
-		    asprintf(&path, "%.*s%s", (int)to.len, to.text, n->path + len) < 0) {
+		text_len =
+			snprintf(text, sizeof(text), "%.*s%s", (int)to.len, to.text, n->path + len);
+		path = text_len < (int)sizeof(text) ? strdup(text) : NULL;
+		if (!path) {
 			n->is_replaced = true;
 			continue;
 		}

@@ -36,6 +36,7 @@ struct tm_call {
 	uint64_t serial;
 	uint64_t id;  /* of a node or a listing, for `done` */
 	uint64_t pos; /* the kernel's position of a read */
+	size_t size;  /* and its size */
 	int64_t since_ms;
 	unsigned try_cnt; /* of session_describe() */
 	bool is_described, is_interrupted;
@@ -97,6 +98,13 @@ struct tm_node {
 /* The steps of reopening a file, in their order. */
 enum tm_step { TM_STEP_OPEN, TM_STEP_OPTIONS, TM_STEP_HELD };
 
+struct tm_ahead {
+	struct buf bytes;
+	uint64_t pos;  /* of the bytes */
+	uint64_t next; /* where the program's last read has ended */
+	bool was_full;
+};
+
 struct tm_file {
 	struct list link;     /* tm_node.files */
 	struct tm_node *node; /* NULL after RELEASE */
@@ -106,6 +114,7 @@ struct tm_file {
 	bool can_write, needs_size;
 	struct thin_request opener, writer; /* their callers and flags, without borrowed bytes */
 	struct buf lock_owners;		    /* u64 each */
+	struct tm_ahead ahead;
 
 	/* From the last response. */
 	uint32_t traits;
@@ -154,7 +163,7 @@ struct thin_mount {
 	struct list due, later; /* channels to advance now, and at the next tick */
 	struct list barriers;	/* calls that all later ones wait for */
 	struct tm_channel *notes;
-	unsigned idle_cnt, note_cnt;
+	unsigned idle_cnt, note_cnt, ahead_cnt;
 	uint64_t serial, loss_cnt;
 
 	struct tm_node root;
@@ -224,6 +233,16 @@ void tm_nodes_rename(struct thin_mount *m, const char *from, struct word to);
 void tm_nodes_free(struct thin_mount *m);
 /* Fails the request if it returns NULL. */
 struct tm_file *tm_file_of(fuse_req_t req, const struct fuse_file_info *fi);
+
+/* ---- read_ahead.c ---- */
+
+/* Replies to a read if all of its bytes are buffered. */
+bool tm_ahead_reply(fuse_req_t req, struct tm_file *f, uint64_t pos, size_t size);
+/* Otherwise, this is the size to request, and tm_ahead_keep() takes the response. */
+size_t tm_ahead_size(const struct tm_file *f, uint64_t pos, size_t size);
+void tm_ahead_keep(struct tm_file *f, uint64_t pos, size_t size, struct word data);
+bool tm_ahead_has_unread(const struct tm_file *f);
+void tm_ahead_drop(struct tm_file *f);
 
 /* ---- removers.c ---- */
 

@@ -14,7 +14,7 @@ def source_of(mount):
     """The options that point a gateway at this mount. With TOPICFS_SOCKET=1 they name the socket
     of its broker instead: the data directory of mnt is data, and that of mntN is dataN."""
     head, name = os.path.split(mount)
-    if USES_SOCKET and mount == MNT:
+    if (USES_SOCKET or t.IS_THIN) and mount == MNT:
         return ["--data", t.DATA]
     if USES_SOCKET and re.fullmatch(r"mnt\d*", name):
         return ["--data", f"{head}/data{name[3:]}"]

@@ -34,6 +34,9 @@ DATA = CASE_DIR + "/data"
 LOG = CASE_DIR + "/log"
 # The options of every broker under `suite --threads`.
 THREADED = ("--set", "io.send.threads=2") if "TOPICFS_THREADED" in os.environ else ()
+# Whether MNT is a thin mount (tests/mount/cases_thin). All users then act as one login, and a
+# reload of the broker is a failover.
+IS_THIN = os.environ.get("TOPICFS_FOLLOWER") == "thin"
 READY_S = 20
 STOP_S = 30  # a shutdown may spend 10 s on the backup alone (remote.shutdown.timeout.ms)
 
@@ -365,7 +368,7 @@ class Broker:
     @property
     def pid(self):
         """The process that serves: the child of its supervisor, where it has one."""
-        return serving(self.process.pid)
+        return serving(serving(self.process.pid) if IS_THIN else self.process.pid)
 
     def rss_kib(self):
         with open(f"/proc/{self.pid}/statm") as f:
@@ -388,7 +391,7 @@ class Broker:
                  *self.options],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=os.environ | self.env)
         wait_until(lambda: self._is_ready(begin), READY_S, "the broker is ready")
-        if "TOPICFS_BINARY" in os.environ and os.environ.get("TOPICFS_FOLLOWER") != "thin":
+        if "TOPICFS_BINARY" in os.environ and not IS_THIN:
             wait_until(lambda: others_ready_cnt() >= before + 2, READY_S, "the others are ready")
 
     def _is_ready(self, begin):

@@ -146,7 +146,8 @@ with Broker("--set", "transaction.buffer.bytes=5500000") as broker:
     os.mkdir(ID)
     delayed_commit()
     other_processes()
-    aborted_by_an_operator()
-    broker_forgets_the_beginning(broker)
+    if not IS_THIN:
+        aborted_by_an_operator()
+        broker_forgets_the_beginning(broker)
     topic_deleted_in_the_middle()
     more_than_memory()

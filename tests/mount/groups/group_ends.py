@@ -3,6 +3,9 @@
 # skips a record, or ends in the middle of one.
 from t import *
 
+# A member on a thin mount rejoins at the committed offset.
+AFTER_RELOAD = 0 if IS_THIN else 1
+
 
 def stream(name: str, flags: int = os.O_RDONLY):
     return opened(group(name.replace("/", "/topics/")), flags)
@@ -144,7 +147,7 @@ def check_manual() -> None:
         with stream(mode + "/t@commit=manual,wait=10ms") as fd:
             assert_eq(b"0\n", os.read(fd, 2))
             run(TOPICFS, "reload", MNT)
-            assert_eq(lines(1, 10), drain(fd))
+            assert_eq(lines(AFTER_RELOAD, 10), drain(fd))
             assert_eq(None, committed(mode, "t"))
             put(mode + "/commit", "t 0 4\n")
         assert_eq(lines(4, 10), cat(mode + "/t@until=end"))
@@ -172,7 +175,7 @@ def check_reload() -> None:
     with stream("reload/t@until=end") as fd:
         assert_eq(b"0\n", os.read(fd, 2))
         run(TOPICFS, "reload", MNT)
-        assert_eq(lines(1, 10), drain(fd))
+        assert_eq(lines(AFTER_RELOAD, 10), drain(fd))
     assert_eq(10, committed("reload", "t"))
 
 

@@ -54,7 +54,10 @@ def check_reload() -> None:
         first = f.read(200005)
         run(TOPICFS, "reload", MNT)
         append("long/0", b"later\n")
-        assert first + f.read() == text
+        if IS_THIN:
+            assert_errno("ESTALE", f.read)
+        else:
+            assert first + f.read() == text
 
 
 def check_access() -> None:
@@ -88,5 +91,5 @@ with Broker():
     check_group()
     check_queue()
     check_reload()
-    if not os.geteuid():
+    if not os.geteuid() and not IS_THIN:
         check_access()

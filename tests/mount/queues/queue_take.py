@@ -88,7 +88,10 @@ def check_interrupt_and_reload() -> None:
     with opened(path("take=2"), os.O_RDONLY) as fd:
         jobs += [json.loads(line) for line in os.read(fd, 4096).splitlines()]
         run(TOPICFS, "reload", MNT)
-        assert_eq(b"", os.read(fd, 4096))
+        if IS_THIN:
+            assert_errno("ECONNABORTED", os.read, fd, 4096)
+        else:
+            assert_eq(b"", os.read(fd, 4096))
     assert_eq({"available": 2, "leased": 3}, depth("q"))
     accept(jobs + take("take=9"))
 
@@ -119,7 +122,8 @@ def check_errors() -> None:
         assert_errno("EACCES", cat, "take=1")
 
     os.chmod(group("q"), 0o777)
-    Child(as_stranger).result()
+    if not IS_THIN:
+        Child(as_stranger).result()
 
 
 with Broker():

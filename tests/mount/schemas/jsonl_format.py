@@ -159,5 +159,5 @@ with Broker():
     check_input()
     order = check_schemas()
     check_streams()
-    if os.getuid() == 0:
+    if os.getuid() == 0 and not IS_THIN:
         check_permissions(order)

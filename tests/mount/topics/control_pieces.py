@@ -35,8 +35,9 @@ def check_other_files() -> None:
 
 
 def check_whole_commands() -> None:
-    with opened(MNT + "/cluster/control", os.O_WRONLY) as fd:
-        assert_errno("EEXIST", send, fd, "create t ")  # as from an older HTTP gateway
+    if not IS_THIN:
+        with opened(MNT + "/cluster/control", os.O_WRONLY) as fd:
+            assert_errno("EEXIST", send, fd, "create t ")  # as from an older HTTP gateway
     with opened(MNT + "/cluster/control", os.O_WRONLY | os.O_APPEND) as fd:
         send(fd, "create u |retention.ms=-1|\n")
     with opened(CONFIG, os.O_WRONLY) as fd:
@@ -146,10 +147,11 @@ with Broker() as broker:
     check_whole_commands()
     check_failures()
     check_closes()
-    if not os.geteuid():
+    if not os.geteuid() and not IS_THIN:
         Child(delete_as_nobody).result()
         wait_until(lambda: errors_lines("EACCES uid=65534 .*cluster/control"))
         assert read("t/0").startswith(b"ab\n")
     check_restarts()
-    broker.restart()
-    check_kills_during_writes()
+    if not IS_THIN:
+        broker.restart()
+        check_kills_during_writes()

@@ -19,7 +19,10 @@ bounded() {
 }
 bounded find "$MNT" >"$CASE_DIR/found"
 assert_eq "" "$(sort "$CASE_DIR/found" | uniq -d)"
-assert_eq 122 "$(wc -l <"$CASE_DIR/found")" "$(cat "$CASE_DIR/found")"
+# A thin mount lacks cluster/socket and cluster/verifiers.
+names=122
+[ "${TOPICFS_FOLLOWER-}" != thin ] || names=120
+assert_eq "$names" "$(wc -l <"$CASE_DIR/found")" "$(cat "$CASE_DIR/found")"
 assert_eq 26 "$(bounded find "$MNT" -type d | wc -l)"
 bounded find "$MNT" -type f -exec cat {} + >/dev/null
 bounded ls -lR "$MNT" >/dev/null

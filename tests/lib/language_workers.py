@@ -1,0 +1,99 @@
+"""The kill test of the producers and workers on the page "From your language"."""
+import os
+import pwd
+import random
+import re
+import signal
+import subprocess
+import time
+
+from queues import depth, make_queue
+from t import CASE_DIR, append, assert_eq, make_topic, put, records, run, wait_until
+
+ROUNDS = 4
+VALUE = 'first "job", \\ with ü and "lease":"00"}'
+rnd = random.Random(int(os.environ.get("TOPICFS_SEED") or 1))
+with open(os.environ["SOURCE"] + "/docs/guides/languages.md", encoding="utf-8") as page:
+    SECTIONS = dict(part.split("\n", 1) for part in page.read().split("\n## ")[1:])
+
+
+def build(language: str, name: str, code: str) -> list[str]:
+    """Returns the command that runs a block of the page."""
+    suffix, interpreter = {"bash": ("sh", "bash"), "Python": ("py", "python3"),
+                           "asyncio": ("py", "python3"), "Node.js": ("mjs", "node"),
+                           "Go": ("go", None), "Java": ("java", None),
+                           "Rust": ("rs", None)}[language]
+    with open(f"{name}.{suffix}", "w", encoding="utf-8") as f:
+        f.write(code)
+    if language == "Go":
+        run("go", "build", "-o", name, name + ".go", cwd=CASE_DIR, limit_s=200,
+            env={"GOCACHE": os.environ["BUILD"] + "/go-cache", "CGO_ENABLED": "0"})
+        return ["./" + name]
+    if language == "Rust":
+        # A rustc from rustup looks for its toolchain in HOME, which the runner replaces.
+        run("rustc", "--edition", "2021", name + ".rs", cwd=CASE_DIR, limit_s=60,
+            env={"HOME": pwd.getpwuid(os.getuid()).pw_dir})
+        return ["./" + name]
+    if language == "Java":
+        run("javac", "-J-XX:TieredStopAtLevel=1", name + ".java", cwd=CASE_DIR, limit_s=60)
+        return ["java", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData", name]
+    return [interpreter, f"{name}.{suffix}"]
+
+
+def output() -> str:
+    with open("done", encoding="utf-8", errors="replace") as f:
+        return f.read()
+
+
+def start(command: list[str]) -> subprocess.Popen:
+    """Returns when the worker has done a job."""
+    before = len(output())
+    with open("done", "ab") as out:
+        worker = subprocess.Popen(command, stdout=out, start_new_session=True)
+    wait_until(lambda: len(output()) > before, 30, "the worker runs")
+    return worker
+
+
+def check(language: str, fault, jobs: int) -> None:
+    blocks = re.findall(r"^```\w+\n(.*?)^```", SECTIONS[language], re.M | re.S)
+    producer, command = (build(language, *pair) for pair in
+                         zip(("Producer", "Worker"), blocks, strict=False))
+    wanted = set()
+    with open("done", "w", encoding="utf-8"):
+        pass
+    run(*producer, VALUE, cwd=CASE_DIR)
+    assert_eq(VALUE, records("jobs/0@-1..json")[0]["value"])
+    append("jobs/0", b"\xff binary\n")
+    for n in range(ROUNDS + 1):
+        names = [f"job-{n}-{i}-" for i in range(jobs)]
+        wanted.update(names)
+        append("jobs/0", "".join(name + "\n" for name in names).encode())
+        worker = start(command)
+        if n == ROUNDS:
+            break
+        fault(n if n < 3 else rnd.randrange(3))
+        os.killpg(worker.pid, signal.SIGKILL)
+        worker.wait()
+    wait_until(lambda: not depth("workers"), 60, "the queue is empty")
+    assert_eq(set(), wanted - set(re.findall(r"job-\d+-\d+-", output())), language + " has lost")
+    assert "with ü and" in output()
+    assert re.search(" binary|/yBiaW5hcnk=", output()), language + " has lost a binary job"
+    begin = time.monotonic()
+    worker.terminate()
+    assert worker.wait(20) in (0, 143), language
+    print(f"{language} exits {time.monotonic() - begin:.2f} s after SIGTERM")
+
+    append("jobs/0", b"busy\n" * jobs)
+    worker = start(command)
+    worker.terminate()
+    assert worker.wait(20) in (0, 143), language
+    assert "leased" not in depth("workers"), language + " has left a job unfinished"
+    put("workers/seek", "jobs latest\n")
+
+
+def check_languages(fault, jobs: int = 150) -> None:
+    """Calls fault() with 0, 1 or 2 before each kill of a worker."""
+    make_topic("jobs")
+    make_queue("workers", "lease.ms=1000", "max.deliveries=0")
+    for language in ("bash", "Python", "asyncio", "Node.js", "Go", "Java", "Rust"):
+        check(language, fault, jobs)

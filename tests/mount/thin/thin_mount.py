@@ -1,0 +1,111 @@
+#!/usr/bin/env python3
+"""An ordinary user's thin mount acts as its login, and keeps all other users out."""
+
+import os
+import pwd
+import stat
+import subprocess
+
+from hosts import command, enter_mount_namespace, release_other_cases
+from t import (CASE_DIR, Broker, Child, append, assert_eq, assert_errno, make_topic,
+               read, run, skip, topic)
+from thin import Gateway, ThinMount
+from three import reserved_address
+from watchers import Watcher
+
+# fusermount3 requires a user who has a name.
+USER = pwd.getpwnam("nobody")
+AS_USER = ("setpriv", f"--reuid={USER.pw_uid}", f"--regid={USER.pw_gid}", "--clear-groups")
+LOGIN = 1001
+
+
+def use_private_device():
+    """Gives only this case a /dev/fuse that everybody can open, as distributions have it."""
+    enter_mount_namespace()
+    release_other_cases()
+    os.mknod(CASE_DIR + "/fuse", stat.S_IFCHR, os.stat("/dev/fuse").st_rdev)
+    os.chmod(CASE_DIR + "/fuse", 0o666)
+    command("mount --bind", CASE_DIR + "/fuse", "/dev/fuse")
+
+
+def as_user(call, *args):
+    def switch():
+        os.setgid(USER.pw_gid)
+        os.setuid(USER.pw_uid)
+        return call(*args)
+
+    return Child(switch).result(40)
+
+
+def start():
+    """Node.start() would look at the mount point, which only its user can."""
+    with open(mount.log, "ab") as log:
+        mount.begin = log.tell()
+        mount.process = subprocess.Popen([*AS_USER, *mount.argv], stderr=log)
+    mount.wait_ready()
+
+
+def is_mounted():
+    return b"/mnt-own " in run("cat", "/proc/self/mountinfo")
+
+
+def assert_rejected(reason, *options):
+    done = subprocess.run([*AS_USER, *mount.argv, *options], capture_output=True, timeout=30,
+                          check=False)
+    assert done.returncode == 1 and reason in done.stderr and not is_mounted(), done
+
+
+def use_files():
+    os.mkdir(mount.path("topics/mine"))
+    mount.append("topics/mine/0", b"one\ntwo")
+    assert_eq(b"one\ntwo\n", run("busybox", "cat", mount.path("topics/mine/all")))
+    assert_errno("EACCES", mount.read, "topics/private/0")
+    assert_errno("EPERM", os.symlink, "0", mount.path("topics/mine/link"))
+    assert b"links are not supported" in mount.read("errors")
+
+
+def watch():
+    files = [Watcher(mount.path("topics/public/" + name)) for name in ("1", "all", "1.json")]
+    directory, quiet = (Watcher(mount.path("topics/public" + name)) for name in ("", "/0"))
+    for _ in range(2):
+        append("public/1", b"through another mount\n")
+        assert "0" not in directory.wait("1", "all")
+        for watcher in files:
+            watcher.wait()
+    assert_eq(set(), quiet.take())
+
+
+if os.geteuid():
+    skip("only root can act as another user")
+use_private_device()
+os.chmod(CASE_DIR, 0o755)
+with Broker(), Gateway() as gateway:
+    for name, mode in ("private", 0o700), ("public", 0o777):
+        make_topic(name, 2)
+        os.chmod(topic(name), mode)
+        append(name + "/0", b"old\n")
+    mount = ThinMount("own", gateway.url, uid=LOGIN)
+    os.mkdir(mount.mnt)
+    os.chown(mount.mnt, USER.pw_uid, USER.pw_gid)
+    with open(CASE_DIR + "/wrong", "w", encoding="utf-8") as f:
+        print("0" * 32, file=f)
+    assert_rejected(b"EACCES", "--token-file", CASE_DIR + "/wrong")
+    assert_rejected(b"EHOSTUNREACH", "--url", "https://" + reserved_address())
+
+    start()
+    as_user(use_files)
+    assert_eq((LOGIN, b"one\ntwo\n"), (os.stat(topic("mine")).st_uid, read("mine/0")))
+    assert_errno("EACCES", os.listdir, mount.mnt)
+    as_user(watch)
+
+    # The next process replaces the mount of a killed one.
+    mount.process.kill()
+    mount.process.wait()
+    start()
+    as_user(mount.append, "topics/mine/0", b"unmounted")
+    run(*AS_USER, "fusermount3", "-u", mount.mnt)
+    assert_eq(0, mount.process.wait(20))
+    start()
+    mount.stop()
+    assert not is_mounted()
+    assert_eq(b"one\ntwo\nunmounted\n", read("mine/0"))
