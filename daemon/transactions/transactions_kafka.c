@@ -274,8 +274,10 @@ enum txn_expiry transactions_expiry(struct transactions *all, const struct txn_c
 	const struct txn_id *id = txn_find(all, c->name);
 	const struct txn_status *s = id && id->producer ? &id->producer->s : NULL;
 
+	/* Flink repeats its last commit after it has moved from Kafka, and must survive that. */
 	if (!id)
-		return TXN_ID_EXPIRED;
+		return c->producer < PRODUCER_ID_TRANSACTIONAL_MIN ? TXN_NOT_EXPIRED
+								   : TXN_ID_EXPIRED;
 	return s && s->phase == PHASE_FAILED && s->slot == SLOT_EXPIRED && s->epoch == c->epoch
 		       ? TXN_EXPIRED
 		       : TXN_NOT_EXPIRED;

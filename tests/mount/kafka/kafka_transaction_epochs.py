@@ -104,6 +104,10 @@ def check_librdkafka_continues() -> None:
 def check_removed_id() -> None:
     before, p = read("t/0"), TransactionalV2(Connection(kafka.port), b"removed")
     os.rmdir(topic("../transactions/removed"))
+    # A Flink job that has moved from Kafka commits its last transaction again.
+    foreign = copy.copy(p)
+    foreign.id = 1001
+    assert_eq(INVALID_STATE, foreign.commit())
     retry = copy.copy(p)
     assert_eq((OLD_EPOCH, UNKNOWN_ID), (p.offsets(3), p.commit()))
     assert_eq((UNKNOWN_ID, 0, 0), (p.produce(0, b"lost"), p.abort(), retry.abort()))

@@ -6,8 +6,16 @@ import threading
 
 from apache_source import *
 from java_apps import Program, compile_program
+from kafka import KafkaAdminClient
 
 STEP, CUSTOMERS, CITIES = 20, 10, 5
+
+
+def offsets(cluster):
+    """confluent-kafka can return stray bytes after the metadata of an offset."""
+    with contextlib.closing(KafkaAdminClient(bootstrap_servers=cluster.address)) as admin:
+        return {place: (found.offset, found.metadata)
+                for place, found in admin.list_group_offsets("shop")["shop"].items()}
 
 
 def order(cluster):
@@ -84,9 +92,8 @@ with Site("new", 3) as new:
         assert "differences: 0" in report_of(link, "verify")
         report_of(link, "promote all")
         here = Client(new.address)
-        for name in names:
-            assert_eq(*([(p.offset, p.metadata) for p in side.committed("shop", name)]
-                        for side in (old, here)), f"offsets in {name}")
+        assert offsets(old)
+        assert_eq(offsets(old), offsets(here))
 
     with Program("after", "kafka-apps", "StreamsApp", new.address, "after") as app:
         order(here)
