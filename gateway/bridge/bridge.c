@@ -35,8 +35,9 @@ struct bridge {
 	atomic_bool wants_ping, must_quit;
 	_Atomic int64_t asked_ms; /* the time of the unanswered ping or round of attempts, or 0 */
 
-	struct buf urls; /* struct bridge_url */
-	size_t turn;	 /* the number of attempts, which selects the next URL */
+	struct buf urls;		   /* struct bridge_url */
+	size_t turn;			   /* the number of attempts, which selects the next URL */
+	const struct bridge_url *accepted; /* the last URL that has accepted the login, or NULL */
 	struct bridge_login login;
 	SSL_CTX *tls; /* NULL if no URL needs it */
 	struct transport transport;
@@ -148,9 +149,13 @@ static bool dial_round(struct bridge *b)
 		size_t len = strlen(reasons);
 
 		bridge_login_refresh(&b->login);
-		if (bridge_dial(&b->transport, url, b->tls, &b->login, &r))
+		if (bridge_dial(&b->transport, url, b->tls, &b->login, &r)) {
+			b->accepted = url;
 			return true;
-		if (err != EACCES && r.err != EPROTONOSUPPORT)
+		}
+		/* Another gateway may be misconfigured, which must not turn an outage into an exit.
+		 */
+		if (b->accepted ? url == b->accepted : err != EACCES && r.err != EPROTONOSUPPORT)
 			err = r.err;
 		snprintf(reasons + len, sizeof(reasons) - len, "%s%.*s: %.400s", len ? "; " : "",
 			 (int)url->text.len, url->text.text, r.detail);

@@ -208,7 +208,7 @@ bool guard_renew(struct request *q, const char *authorization)
 	if (!q->http->logins)
 		return check_sandbox_token(q, authorization);
 	q->login->required = q->user;
-	if (!log_in(q, authorization) && q->refusal.status == 401)
+	if (!log_in(q, authorization) && (q->refusal.status == 401 || q->login->has_new_groups))
 		return false;
 	q->refusal = (struct refusal){ 0 };
 	/* Even a failed attempt can have switched the thread to the gateway's own user. */

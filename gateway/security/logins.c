@@ -495,7 +495,9 @@ enum login_result logins_by_jwt(struct logins *all, struct login *l, struct word
 
 	r = prove_jwt(all, name, token, &p, ret_message);
 	/* The connection has the previous token's groups, so the client must open another one. */
-	if (!r && l->required && l->required != p.user && l->required->uid == p.user->uid)
+	l->has_new_groups =
+		!r && l->required && l->required != p.user && l->required->uid == p.user->uid;
+	if (l->has_new_groups)
 		return LOGIN_UNAVAILABLE;
 	if (!r)
 		sentence_refuse(ret_message, "the connection belongs to another user");

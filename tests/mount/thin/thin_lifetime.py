@@ -43,10 +43,13 @@ def check_rotation(web, old, new, foreign, end_old):
 def check_credentials():
     provider, kept = Provider(), (f"new {ANNA}:{ANNA}", "root 0:0")
     set_tokens(f"old {ANNA}:{ANNA}", *kept)
-    with Web("--tokens", TOKENS, *provider.options()) as web:
+    with Web("--tokens", TOKENS, *provider.options("oidc.group=admins:2000")) as web:
         check_rotation(web, lambda: "old", "new", "root", lambda: set_tokens(*kept))
-        check_rotation(web, lambda: provider.token("dora", 4), provider.token("dora"),
+        check_rotation(web, lambda: provider.token("dora", 10), provider.token("dora"),
                        provider.token("emil"), lambda: None)
+        with WebSocket(web.port, provider.token("dora", groups=["admins"])) as via:
+            via.log_in(provider.token("dora", groups=["guests"]))
+            assert_eq(1008, via.await_end())
         write_users("fred uid=5006 password=fred-password")
         with WebSocket(web.port, headers=basic("fred", "fred-password")) as via:
             use(via)
@@ -95,7 +98,7 @@ def check_hung_broker(web, pid):
 prepare_users()
 set_tokens("root 0:0")
 with Broker() as broker:
-    with Web("--tokens", TOKENS, "--idle-timeout", "3", *SOCKET, mount=None) as gateway:
+    with Web("--tokens", TOKENS, "--idle-timeout", "8", *SOCKET, mount=None) as gateway:
         check_silence(gateway)
         check_hung_broker(gateway, broker.pid)
     check_credentials()

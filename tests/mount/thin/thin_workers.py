@@ -83,3 +83,21 @@ with Cluster() as cluster:
         assert_eq([1, 1], [command.wait(30) for command in commands])
         for name in b"work", b"pipe":
             assert re.search(name + b": .*login was rejected", text_of("stderr")), text_of("stderr")
+
+    # A gateway that never accepted the login does not end a worker during an outage.
+    with open(TOKENS, "w", encoding="utf-8") as f, open(token_file(), encoding="utf-8") as token:
+        print(token.read().strip(), os.getuid(), file=f)
+    with (Gateway(data=cluster[1].data) as good,
+          Beside("http", "--data", cluster[3].data, "--users", *gateway_options()[2:],
+                 listen=(address := reserved_address()), mount=None)):
+        options = client_options(f"{good.url},https://{address}")
+        os.truncate(CASE_DIR + "/stderr", 0)
+        commands = start()
+        process()
+        good.kill()
+        wait_until(lambda: re.search(b"work: .*rejected.*retrying", text_of("stderr")), 30)
+        good.start()
+        process()
+        for command in commands:
+            command.terminate()
+        assert_eq([0, 0], [command.wait(30) for command in commands])
