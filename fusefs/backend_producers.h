@@ -26,8 +26,8 @@ struct be_producer {
 	unsigned file_cnt; /* the mount counts its open files here */
 };
 
-/* Added to a session that a thin mount has supplied. open() then fails with -EBADMSG if that
- * session cannot have been assigned yet. */
+/* Added to the session, or the 0, that a thin mount has supplied. open() then fails with -EBADMSG
+ * if that session cannot have been assigned yet. */
 #define BE_SESSION_UNTRUSTED (1ULL << 63)
 
 struct producer_backend {

@@ -230,7 +230,7 @@ static int admit_session(struct producers *all, uint64_t *session, struct be_why
 {
 	const bool is_trusted = !(*session & BE_SESSION_UNTRUSTED);
 
-	/* A single broker stores no sessions, but those of thin mounts outlive it. */
+	/* A single broker does not store every session, but those of thin mounts outlive it. */
 	if (!all->host->cluster)
 		all->session = MAX(all->session, (uint64_t)all->host->now_ms << 10);
 	*session &= ~BE_SESSION_UNTRUSTED;
@@ -247,6 +247,7 @@ static int open_one(void *ctx, struct be_topic *t, const char *name, bool writes
 		    struct be_producer **ret, struct be_why *why)
 {
 	struct producers *all = shard_of(ctx, t);
+	const bool is_thin = session & BE_SESSION_UNTRUSTED;
 	struct producer *p;
 	int r = get(all, t, name, &p, why);
 
@@ -261,7 +262,7 @@ static int open_one(void *ctx, struct be_topic *t, const char *name, bool writes
 		return -ENOMEM;
 	p->opens++;
 	r = admit_session(all, &session, why);
-	if (writes && !session && all->host->cluster)
+	if (writes && !session && (all->host->cluster || is_thin || p->s.session))
 		r = producers_new_session(all, p, &session);
 	else if (writes && !session)
 		session = ++all->session;
@@ -272,6 +273,8 @@ static int open_one(void *ctx, struct be_topic *t, const char *name, bool writes
 	if (writes) {
 		p->be.session = MAX(p->be.session, session);
 		p->resent = (struct producer_mark){ 0 };
+		/* A thin mount can return after its file has been closed here. */
+		p->is_fenced &= !is_thin;
 	}
 	p->new_to = 0;
 	*ret = &p->be;

@@ -2,6 +2,7 @@
 #include "fusefs/forward/remote_impl.h"
 
 #include "fusefs/backend_groups.h"
+#include "fusefs/caller.h"
 #include "fusefs/groups/group.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/session.h"
@@ -195,8 +196,8 @@ bool remote_open_there(struct remote *r, struct remote_file *f, fuse_req_t req)
 	if (r->what == REMOTE_FOR_PRODUCERS) {
 		buf_put_le64(&a->body, f->session);
 		buf_put(&a->body, f->h->topic->id, sizeof(f->h->topic->id));
-		/* Only a thin mount's first open has a session. */
-		buf_put(&a->body, "\1", req && f->session);
+		/* This byte marks the open of a thin mount. */
+		buf_put(&a->body, "\1", req && caller_thin_mount(fuse_req_ctx(req)->pid));
 	}
 	remote_transaction_open(f, a);
 	remote_member_open(f, a);

@@ -147,6 +147,13 @@ bool client_take(struct client *c, void *ret, size_t len)
 
 /* ---- Requests ---- */
 
+/* A thin client can leave a large request waiting on each of its channels. */
+static void charge_frames(struct client *c)
+{
+	if (c->thin && c->stream)
+		stream_park(c->stream, c->stream->parked_bytes, c->frame.len + c->queued.len);
+}
+
 /* An idle client holds no buffers. */
 static void free_request(struct client *c)
 {
@@ -186,6 +193,7 @@ void client_finish(struct client *c, int err)
 		thin_unpin(c->thin);
 	}
 	free_request(c);
+	charge_frames(c);
 	c->is_busy = false;
 	c->is_gone |= c->is_draining;
 }
@@ -386,6 +394,7 @@ static void on_request(struct socket_stream *s, const uint8_t *data, size_t len)
 	}
 	PRE(!c->queued.len);
 	buf_put(&c->queued, data, len);
+	charge_frames(c);
 	if (buf_err(&c->queued))
 		stream_hang_up(s);
 	stream_pause(s, true);

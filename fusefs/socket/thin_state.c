@@ -286,7 +286,8 @@ int thin_state_check_open(struct client *c)
 		return 0;
 	if (state.len == HEADER_LEN + sizeof(uint64_t))
 		c->caller.session = le64_load(state.text + HEADER_LEN);
-	return c->caller.session && c->caller.session < BE_SESSION_UNTRUSTED
+	/* A coordinator of release 0.3.0 counts on from any session that it gets. */
+	return c->caller.session && c->caller.session < BE_SESSION_UNTRUSTED / 2
 		       ? 0
 		       : refuse_state(c, -EBADMSG);
 }

@@ -129,8 +129,9 @@ static int producer_file_open(struct fs *fs, struct handle *h, const struct wher
 	uint64_t session = caller_session(c->pid) ?: session_before(fs);
 	/* The open succeeds, because only the later requests can fail with ESTALE. */
 	bool is_stale = session && is_recreated(fs, h->topic);
-	bool is_untrusted = session && (!fs_is_guest(fs) ||
-					fs->message->size > OPEN_TOPIC_POS + sizeof(h->topic->id));
+	bool is_untrusted = fs_is_guest(fs)
+				    ? fs->message->size > OPEN_TOPIC_POS + sizeof(h->topic->id)
+				    : session || caller_thin_mount(c->pid);
 	int r = f ? fs->producers->open(
 			    fs->producers->ctx, h->topic, h->name, h->can_write && !is_stale,
 			    session | (is_untrusted ? BE_SESSION_UNTRUSTED : 0), &f->p, why)

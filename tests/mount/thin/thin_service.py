@@ -2,6 +2,7 @@
 # The broker's service for thin clients: refusals, labels, the extended requests, the facts about a
 # caller, and input that a lost connection leaves incomplete.
 import os
+import re
 import select
 import struct
 
@@ -177,7 +178,10 @@ def tails(broker):
     c.write(b"b\nsp")
     assert_eq(2, c.held)
     zombie = channel().open("topics/w/producers/p", os.O_WRONLY)
+    fenced = channel().open("topics/w/producers/q", os.O_WRONLY)
+    append("w/producers/q", b"")
     broker.restart()
+    fails("ESTALE", fenced.move(DATA).write, b"zombie\n")
     c = c.move(DATA)
     fails("ESTALE", c.read)  # The acknowledgement of "b" was not read.
     c.write(b"sp", hints=x.WAS_HELD)
@@ -190,6 +194,18 @@ def tails(broker):
     c.open("topics/w/0.json", os.O_WRONLY)
     fails("EINVAL", c.write, b'nonsense\n{"val')
     assert_eq(x.LOST, c.recovery)
+
+
+def queued_memory():
+    def used():
+        return int(re.search(rb'memory_used_bytes{use="requests"} (\d+)', read("../metrics"))[1])
+
+    with channel().open("topics/t/0@latest") as c:
+        c.send(w.READ, size=100, pos=0)
+        c.send(w.WRITE, data=bytes(100000), pos=0)
+        channel().ask(w.STAT, "topics")
+        wait_until(lambda: used() >= 100000)
+    wait_until(lambda: used() < 100000)
 
 
 def compaction():
@@ -223,4 +239,5 @@ with Broker("--set", "log.cleaner.backoff.ms=50") as running:
     held_lines()
     transactions()
     compaction()
+    queued_memory()
     tails(running)
