@@ -117,6 +117,13 @@ demo: setup ## play a guided tour that uses this machine's package log
 	@$(MAKE) $(BUILD) all
 	@TOPICFS=$(B)/topicfs examples/demo
 
+# Debian's Python has the packages, even if another one comes first in PATH.
+.PHONY: site
+site: ## build the manual as a website with offline search, in build/site
+	@tools/setup site
+	@$(firstword $(wildcard /usr/bin/python3) python3) -B -m mkdocs build
+	@echo 'topicfs: open build/site/index.html in a browser'
+
 include mk/test.mk mk/install.mk
 
 .PHONY: clean

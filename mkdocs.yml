@@ -1,0 +1,19 @@
+# `make site` builds the manual. The navigation comes from docs/README.md.
+site_name: topicfs
+site_dir: build/site
+strict: true
+# Links name HTML files, so the site also works without a web server.
+use_directory_urls: false
+hooks:
+  - tools/site/hooks.py
+theme:
+  name: material
+  custom_dir: tools/site/theme
+  # The default fonts are loaded from another host.
+  font: false
+  features:
+    - navigation.tabs
+plugins:
+  - search:
+      # Dots and underscores stay in a word, so that settings and metrics are found by name.
+      separator: '[\s\-/=@,:"()]+'
