@@ -26,6 +26,7 @@
 #include "daemon/tier/tiering.h"
 #include "fusefs/forward/remote.h"
 #include "fusefs/groups/member.h"
+#include "fusefs/keys/key_feed.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/session.h"
 #include "fusefs/socket/service.h"
@@ -699,6 +700,7 @@ static void leave(struct server *s)
 	broker_metrics(&s->broker, &metrics);
 	buf_fini(&metrics);
 	member_flush(&s->fs);
+	key_feeds_save(&s->fs);
 	queues_store(s->broker.host.groups);
 	while (!metalog_is_idle(s->broker.host.meta) && host_mono_us() / 1000 < until) {
 		broker_clock(&s->broker);

@@ -139,6 +139,7 @@ void fs_fini(struct fs *fs)
 	slots_fini(&fs->files);
 	slots_fini(&fs->dirs);
 	node_fini(fs);
+	timer_cancel(&fs->key_timer);
 	key_dirs_fini(&fs->keys);
 	range_cache_fini(&fs->ranges);
 	remote_transactions_free(fs);

@@ -658,8 +658,8 @@ static void op_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
 		return;
 	}
 	remember_remover(fs, req, &w);
-	fs_refuse(req, -EPERM, &w, name, "this directory is part of every %s",
-		  noun_of(&w, "mount"));
+	fs_refuse(req, -EPERM, &w, name, "this directory is part of every %s%s",
+		  noun_of(&w, "mount"), w.kind == NODE_KEYS ? KEY_DELETE_TEXT : "");
 }
 
 static void op_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
@@ -683,7 +683,8 @@ static void op_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
 	}
 	remember_remover(fs, req, &w);
 	fs_refuse(req, -EPERM, &w, name, "files here cannot be removed%s",
-		  w.group	? "; rmdir deletes the group"
+		  w.key		? KEY_DELETE_TEXT
+		  : w.group	? "; rmdir deletes the group"
 		  : w.topic	? "; rmdir deletes the topic, retention removes old records"
 		  : w.link.name ? "; rmdir deletes the link"
 				: "");

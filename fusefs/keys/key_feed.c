@@ -1,15 +1,55 @@
 #include "fusefs/keys/key_feed.h"
 
+#include "fusefs/read/range_impl.h"
 #include "fusefs/watch/watch_impl.h"
 
 /* Each lookup may decompress a batch or wait for the disk. */
 #define SLICE_LOOKUP_CNT 16
+#define SAVE_MS 5000
 
 static void on_records(struct part_key_watch *watch)
 {
 	struct window *w = CONTAINER_OF(watch, struct window, key.watch);
 
 	list_put_all(w->key.again, w->key.waiting);
+}
+
+static void save_quiet_end(struct fs *fs, const struct handle *h)
+{
+	const struct part_view *v = part_view(h->part);
+	struct window *w = window_of(h);
+	struct feed *f = w->feeds;
+	/* The window of a sized range starts to read at the range's end. */
+	const bool is_sized = h->range && h->range->s.is_active && !h->range->s.is_following;
+	const int64_t known = MAX(is_sized ? f->stop : f->next, f->quiet_end);
+	int64_t end;
+
+	/* Retention does not reach the newer half of the log soon. */
+	if (w->finding || known - v->start > v->end - known)
+		return;
+	end = part_key_skip(&w->key.watch, known);
+	if (end == known)
+		return;
+	f->quiet_end = end;
+	window_put(fs, h);
+}
+
+void key_feeds_save(struct fs *fs)
+{
+	LIST_FOREACH(pos, &fs->handles) {
+		const struct handle *h = LIST_ENTRY(pos, struct handle, link);
+
+		if (!h->key || h->mode != READ_WINDOW || !window_of(h)->key.watch.fire ||
+		    handle_is_gone(h))
+			continue;
+		save_quiet_end(fs, h);
+		timer_arm_by(fs->be.timers, &fs->key_timer, fs->be.timers->now_ms + SAVE_MS);
+	}
+}
+
+static void on_save_timer(struct timer *t)
+{
+	key_feeds_save(CONTAINER_OF(t, struct fs, key_timer));
 }
 
 int key_feed_watch(struct fs *fs, struct handle *h)
@@ -20,6 +60,8 @@ int key_feed_watch(struct fs *fs, struct handle *h)
 		return 0;
 	if (!h->view.has_at)
 		h->key->read_suffixes |= (uint8_t)(1U << watch_suffix_of(&h->view, h->name));
+	fs->key_timer.fire = on_save_timer;
+	timer_arm_by(fs->be.timers, &fs->key_timer, fs->be.timers->now_ms + SAVE_MS);
 	w->key.again = &fs->again;
 	w->key.waiting = &h->waiting;
 	w->key.watch.fire = on_records;
@@ -34,7 +76,9 @@ void key_feed_skip(const struct handle *h)
 
 	if (!w->key.watch.fire || w->finding)
 		return;
-	next = part_key_skip(&w->key.watch, f->next);
+	/* Retained offsets are looked up again, because a failover may have replaced them. */
+	next = MAX(f->next, MIN(f->quiet_end, part_view(f->part)->start));
+	next = part_key_skip(&w->key.watch, next);
 	f->next = MAX(f->next, f->stop < 0 ? next : MIN(next, f->stop));
 	if (f->next == part_view(f->part)->end)
 		part_key_drained(&w->key.watch, f->next, f->next);
@@ -82,8 +126,9 @@ int key_feed_peek(const struct handle *h)
 			return r;
 		f->ts_ms = b->recs->timestamp_ms;
 		f->has_ts = !is_timed || (f->ts_ms >= span.from_ms && f->ts_ms < span.to_ms);
-		f->run_end = b->recs->offset + 1;
-		f->next = f->has_ts ? b->recs->offset : f->run_end;
+		f->next = b->recs->offset + !f->has_ts;
+		if (is_timed)
+			f->run_end = b->recs->offset + 1;
 		if (f->has_ts)
 			return 0;
 	}

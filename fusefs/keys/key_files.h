@@ -8,6 +8,7 @@
 #include "fusefs/file_ops.h"
 
 #define KEY_NO_INDEX_TEXT "this topic has no key index: create it with key.index=true"
+#define KEY_DELETE_TEXT "; to delete a key's value, append {\"value\":null} to keys/KEY/all.json"
 #define KEY_FILES_TEXT                                                                             \
 	"to write a key, append to keys/KEY/all, or to keys/KEY/all@OFFSET for a conditional "     \
 	"write"

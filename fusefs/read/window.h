@@ -14,8 +14,12 @@ struct feed {
 	int64_t next, stop; /* offsets; stop is -1 for a stream */
 	int64_t end, back;  /* the log's end at open; how far find_ends() has walked back from it */
 	int64_t wait_ts_ms; /* skip records before this time, which is in the future; -1: none */
-	int64_t run_end;    /* for a range that ends at a time: all records before this are in it */
-	bool stale;	    /* the next read fails with ESTALE */
+	union {
+		int64_t run_end;   /* for a range that ends at a time: all earlier records are in it
+				    */
+		int64_t quiet_end; /* for a watched key: no unread record is before this offset */
+	};
+	bool stale; /* the next read fails with ESTALE */
 	bool has_ts;
 	int64_t ts_ms; /* the timestamp of record `next`, if has_ts */
 };

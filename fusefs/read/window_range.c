@@ -31,7 +31,9 @@ static void continue_at(struct handle *h, const int64_t *next)
 	for (unsigned i = 0; i < w->feed_cnt; i++) {
 		struct feed *f = &w->feeds[i];
 
-		f->next = f->run_end = next[i];
+		if (!h->key || next[i] != f->stop)
+			f->run_end = next[i];
+		f->next = next[i];
 		f->stale = f->has_ts = false;
 	}
 }

@@ -152,6 +152,8 @@ static void put_feed(const struct handle *h, const struct feed *f, struct buf *o
 	put_number(out, f->next);
 	put_number(out, f->wait_ts_ms);
 	buf_put_u8(out, f->stale);
+	if (h->key)
+		put_number(out, f->quiet_end);
 	if (h->is_range)
 		put_number(out, f->stop);
 	if (window_of(h)->finding) {
@@ -168,6 +170,8 @@ static void take_feed(const struct handle *h, struct feed *f, struct cursor *c)
 	f->next = get_number(c, 0, INT64_MAX);
 	f->wait_ts_ms = (int64_t)cur_get_le64(c);
 	f->stale = get_flag(c);
+	if (h->key)
+		f->quiet_end = get_number(c, 0, INT64_MAX);
 	if (h->is_range)
 		f->stop = get_offset(c, f->part);
 	if (window_of(h)->finding) {

@@ -176,9 +176,10 @@ static bool refuse_read(struct reading *rd)
 			      "offset %lld is past the end of the partition, which is %lld; use "
 			      "from=earliest to restart",
 			      (long long)s->offset, (long long)end);
-	return refuse(r, ESTALE,
-		      "the requested records were deleted by retention or truncation; use "
-		      "from=earliest to restart");
+	return refuse(
+		r, ESTALE,
+		"the requested records were deleted by retention or truncation, or the offset "
+		"is past the end; use from=earliest to restart");
 }
 
 /* The stream has no more records, so the reader has reached the end of every partition. */

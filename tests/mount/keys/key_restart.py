@@ -31,9 +31,28 @@ def check_changed_topic():
     wait_until(lambda: not inotify_metric("watches"))
 
 
+def check_idle_followers():
+    """A reload does not forget that the deleted records had other keys."""
+    make_topic("idle", 1, "key.index=true")
+    append("idle/keys/quiet/all", b"old\n")
+    with (opened(topic("idle/keys/quiet/all@earliest"), os.O_RDONLY) as stream,
+          opened(topic("idle/keys/quiet/all"), os.O_RDONLY) as tail,
+          opened(topic("idle/keys/busy/all@earliest"), os.O_RDONLY) as behind):
+        os.fstat(tail)
+        assert_eq([b"old\n", b"old\n", b""], [os.read(fd, 99) for fd in (stream, tail, tail)])
+        append("idle/keys/busy/all", b"x\n" * 9)
+        run("echo delete-records idle 0 5 > ../cluster/control")
+        run(TOPICFS, "reload", MNT, cwd="/")
+        append("idle/keys/quiet/all", b"new\n")
+        os.fstat(tail)
+        assert_eq([b"new\n"] * 2, [os.read(fd, 99) for fd in (stream, tail)])
+        assert_errno("ESTALE", os.read, behind, 99)
+
+
 allow_log("killed by signal 9")
 with Broker("--set", "trash.retention.ms=0") as broker:
     check_changed_topic()
+    check_idle_followers()
     make_topic("t", 1, "key.index=true")
     append("t/keys/v/all", b"old\n")
     watcher = Watcher(topic(KEY + "/all"))
