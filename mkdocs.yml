@@ -13,6 +13,7 @@ theme:
   font: false
   features:
     - navigation.tabs
+    - toc.integrate
 plugins:
   - search:
       # Dots and underscores stay in a word, so that settings and metrics are found by name.

@@ -79,7 +79,7 @@ with Browser(0) as page:
     page.base = SITE.as_uri() + "/"
     page.go("index.html")
     picture("home")
-    search("reset offsets", "guides/managing.html")
+    search("--reset-offsets", "guides/managing.html")
     picture("guide")
     search("offsets.retention.minutes", "reference/configuration.html")
     picture("reference")
