@@ -11,6 +11,7 @@ argument is the transactional ID, and each running worker needs its own. Restart
 the same ID aborts the transaction that its previous run left open. The worker fails if no broker
 is running, so run it under a service manager.
 """
+
 import errno
 import json
 import os
@@ -45,8 +46,9 @@ def main(mount: str, group_name: str, source: str, target: str, name: str) -> No
     group, work = f"{mount}/groups/{group_name}", f"{mount}/transactions/{name}"
     if not os.path.isdir(work):
         os.mkdir(work)
-    with open(f"{work}/control", "r+b", buffering=0) as control, \
-            open(f"{group}/topics/{source}.json", "rb", buffering=0) as stream:
+    with open(f"{work}/control", "r+b", buffering=0) as control, open(
+        f"{group}/topics/{source}.json", "rb", buffering=0
+    ) as stream:
         while True:
             # A read ends at a record boundary, unless one record exceeds the buffer.
             data = stream.read(1 << 20)
@@ -60,10 +62,14 @@ def main(mount: str, group_name: str, source: str, target: str, name: str) -> No
                 ends = {r["partition"]: r["offset"] + 1 for r in records}
                 try:
                     control.write(b"begin strict")
-                    write(f"{work}/topics/{target}/all",
-                          "".join(f"{line}\n" for r in records for line in handle(r)))
-                    write(f"{work}/offsets/{group_name}",
-                          "".join(f"{who} {source} {p} {end}\n" for p, end in ends.items()))
+                    write(
+                        f"{work}/topics/{target}/all",
+                        "".join(f"{line}\n" for r in records for line in handle(r)),
+                    )
+                    write(
+                        f"{work}/offsets/{group_name}",
+                        "".join(f"{who} {source} {p} {end}\n" for p, end in ends.items()),
+                    )
                     control.write(b"commit")
                     break
                 except OSError as e:

@@ -9,6 +9,7 @@ succeeds. If retention deleted records before they were read, the worker reports
 continues. TOPICFS_TOKEN, if set, is sent as the bearer token.
 Needs: Python's standard library and a running `topicfs http`.
 """
+
 import base64
 import json
 import os
@@ -18,7 +19,7 @@ import urllib.error
 import urllib.request
 
 
-def ask(url: str, body: object = None) -> dict:
+def request(url: str, body: object = None) -> dict:
     """Sends one request. Returns {} on ESTALE, which means that records were deleted or a partition
     was reassigned. Any other error exits the program with the server's message."""
     headers = {"Content-Type": "application/json"}
@@ -51,14 +52,15 @@ def main() -> None:
         sys.exit(__doc__)
     server, group, topic, *command = sys.argv[1:]
     api = server.rstrip("/") + "/api/v1"
-    me = f"{os.uname().nodename.split('.')[0]}-{os.getpid()}"
+    client = f"{os.uname().nodename.split('.')[0]}-{os.getpid()}"
     while True:
-        got = ask(f"{api}/topics/{topic}/messages?group_id={group}&client_id={me}")
-        for record in got.get("messages", ()):
+        response = request(f"{api}/topics/{topic}/messages?group_id={group}&client_id={client}")
+        for record in response.get("messages", ()):
             if subprocess.run(command, input=value_of(record), check=False).returncode:
                 sys.exit(1)  # not committed, so the record is delivered again
-            if not ask(f"{api}/consumer-groups/{group}/offsets", {"topic": topic, "partitions": [
-                    {"partition": record["partition"], "offset": record["offset"] + 1}]}):
+            position = {"partition": record["partition"], "offset": record["offset"] + 1}
+            commit = {"topic": topic, "partitions": [position]}
+            if not request(f"{api}/consumer-groups/{group}/offsets", commit):
                 break
 
 

@@ -6,6 +6,7 @@
 The request's key names the run. See docs/guides/job-service.md.
 Needs: Python's standard library, and a topic with key.index=true.
 """
+
 import json
 import os
 import sys

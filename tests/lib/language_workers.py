@@ -1,42 +1,61 @@
 """The kill test of the producers and workers on the page "From your language"."""
+import fcntl
 import os
 import pwd
 import random
 import re
+import shutil
 import signal
 import subprocess
 import time
+from pathlib import Path
 
 from queues import depth, make_queue
 from t import CASE_DIR, append, assert_eq, make_topic, put, records, run, wait_until
 
 ROUNDS = 4
+CLASS_PATH = "/usr/share/java/gson.jar:."
 VALUE = 'first "job", \\ with ü and "lease":"00"}'
 rnd = random.Random(int(os.environ.get("TOPICFS_SEED") or 1))
 with open(os.environ["SOURCE"] + "/docs/guides/languages.md", encoding="utf-8") as page:
     SECTIONS = dict(part.split("\n", 1) for part in page.read().split("\n## ")[1:])
 
 
+def build_rust(name: str, code: str) -> list[str]:
+    """Builds with Debian's crates. The cases share the compiled crates, but not the programs."""
+    Path("src/bin").mkdir(parents=True, exist_ok=True)
+    Path(f"src/bin/{name}.rs").write_text(code, encoding="utf-8")
+    Path("Cargo.toml").write_text(re.search(r"```toml\n(.*?)```", SECTIONS["Rust"], re.S)[1])
+    target = os.environ["BUILD"] + "/cargo"
+    with open(target + ".lock", "wb") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        # A cargo from rustup looks for its toolchain in HOME, which the runner replaces.
+        run("cargo", "build", "--quiet", "--offline", "--bin", name, "--target-dir", target,
+            "--config", "profile.dev.debug=false",
+            "--config", 'source.crates-io.replace-with="debian"',
+            "--config", 'source.debian.directory="/usr/share/cargo/registry"',
+            cwd=CASE_DIR, limit_s=200, env={"HOME": pwd.getpwuid(os.getuid()).pw_dir})
+        shutil.copy(f"{target}/debug/{name}", name)
+    return ["./" + name]
+
+
 def build(language: str, name: str, code: str) -> list[str]:
     """Returns the command that runs a block of the page."""
+    if language == "Rust":
+        return build_rust(name.lower(), code)
     suffix, interpreter = {"bash": ("sh", "bash"), "Python": ("py", "python3"),
                            "asyncio": ("py", "python3"), "Node.js": ("mjs", "node"),
-                           "Go": ("go", None), "Java": ("java", None),
-                           "Rust": ("rs", None)}[language]
+                           "Go": ("go", None), "Java": ("java", None)}[language]
     with open(f"{name}.{suffix}", "w", encoding="utf-8") as f:
         f.write(code)
     if language == "Go":
         run("go", "build", "-o", name, name + ".go", cwd=CASE_DIR, limit_s=200,
             env={"GOCACHE": os.environ["BUILD"] + "/go-cache", "CGO_ENABLED": "0"})
         return ["./" + name]
-    if language == "Rust":
-        # A rustc from rustup looks for its toolchain in HOME, which the runner replaces.
-        run("rustc", "--edition", "2021", name + ".rs", cwd=CASE_DIR, limit_s=60,
-            env={"HOME": pwd.getpwuid(os.getuid()).pw_dir})
-        return ["./" + name]
     if language == "Java":
-        run("javac", "-J-XX:TieredStopAtLevel=1", name + ".java", cwd=CASE_DIR, limit_s=60)
-        return ["java", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData", name]
+        run("javac", "-J-XX:TieredStopAtLevel=1", "-cp", CLASS_PATH, name + ".java", cwd=CASE_DIR,
+            limit_s=60)
+        return ["java", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData", "-cp", CLASS_PATH, name]
     return [interpreter, f"{name}.{suffix}"]
 
 
@@ -55,7 +74,7 @@ def start(command: list[str]) -> subprocess.Popen:
 
 
 def check(language: str, fault, jobs: int) -> None:
-    blocks = re.findall(r"^```\w+\n(.*?)^```", SECTIONS[language], re.M | re.S)
+    blocks = re.findall(r"^```(?!toml)\w+\n(.*?)^```", SECTIONS[language], re.M | re.S)
     producer, command = (build(language, *pair) for pair in
                          zip(("Producer", "Worker"), blocks, strict=False))
     wanted = set()
