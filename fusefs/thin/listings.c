@@ -41,6 +41,9 @@ static void on_opened(struct tm_call *c, const struct thin_response *a)
 	struct fuse_file_info fi = { 0 };
 	int r = l ? fill(l, a) : -ENOMEM;
 
+	/* rm -r goes straight to rmdir if it cannot open a directory. */
+	if (r == -EHOSTUNREACH || !c->is_described)
+		tm_removers_add(c, r);
 	if (!r)
 		r = slots_add(&c->m->listings, l, &fi.fh);
 	if (r)

@@ -42,18 +42,20 @@ static void take_requests(struct thin_mount *m)
 	m->is_stopping = true;
 }
 
-static int timeout_ms(const struct thin_mount *m, int watch_ms)
+static int timeout_ms(const struct thin_mount *m, int next_ms)
 {
 	if (!list_is_empty(&m->due))
 		return 0;
-	return m->is_stopping || !list_is_empty(&m->later) ? TICK_MS : watch_ms;
+	return m->is_stopping || !list_is_empty(&m->later) ? TICK_MS : next_ms;
 }
 
 static void run_round(struct thin_mount *m)
 {
 	struct epoll_event events[EVENTS_MAX];
+	const int refresh_ms = tm_recovery_step(m);
 	const int watch_ms = m->watches ? tm_watch_step(m) : -1;
-	const int cnt = epoll_wait(m->epoll_fd, events, EVENTS_MAX, timeout_ms(m, watch_ms));
+	const int cnt = epoll_wait(m->epoll_fd, events, EVENTS_MAX,
+				   timeout_ms(m, watch_ms < 0 ? refresh_ms : watch_ms));
 
 	read_clock(m);
 	for (int i = 0; i < cnt; i++) {

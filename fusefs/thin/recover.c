@@ -7,6 +7,7 @@
 
 #include <poll.h>
 
+#define REFRESH_MS 20000
 #define DELETED_TEXT "the topic or group of this open file was deleted"
 
 /* ---- Following the responses ---- */
@@ -68,7 +69,7 @@ static void on_read(struct tm_file *f, const struct tm_call *c, size_t len)
 	f->read_end = c->pos + len;
 	/* A short read ends a text, but not TOPIC@peek. */
 	f->is_at_end = !len || (len < c->q.base.size && !strchr(f->path, '@'));
-	f->is_stale = f->was_written = false;
+	f->is_stale = f->was_written = f->skips_refresh = false;
 }
 
 static void on_response(struct tm_call *c, const struct thin_response *a)
@@ -113,6 +114,39 @@ static void on_send(struct tm_call *c)
 		f->base = MIN(c->pos, f->read_end);
 	f->needs_base = false;
 	c->q.base.pos = c->pos - f->base;
+}
+
+static void on_refreshed(struct tm_call *c, const struct thin_response *a)
+{
+	c->channel->file->skips_refresh = a->base.err == -ESTALE || a->traits & THIN_IS_GONE;
+}
+
+/* A key's reader passes the records of other keys without any response. With an old state, the next
+ * broker would take their deletion for a loss. Interrupting a read would restart its wait=. */
+static bool needs_refresh(const struct tm_file *f)
+{
+	return f->node && !f->can_write && f->recovery == THIN_RESUME && !f->skips_refresh &&
+	       strstr(f->path, "/keys/") &&
+	       !(f->channel->sent && strstr(strrchr(f->path, '/'), "wait="));
+}
+
+int tm_recovery_step(struct thin_mount *m)
+{
+	struct tm_file *f;
+
+	if (m->now_ms < m->refresh_ms)
+		return (int)(m->refresh_ms - m->now_ms);
+	m->refresh_ms = m->now_ms + REFRESH_MS;
+	for (uint32_t i = 0; (f = slots_from(&m->files, &i)); i++) {
+		const struct thin_request q = { .op = THIN_POLL,
+						.base = { .op = FILES_FSTAT,
+							  .process = f->opener.base.process } };
+
+		if (needs_refresh(f))
+			f->skips_refresh = tm_call_start(
+				tm_call_new(m, NULL, f->path, &q, on_refreshed), f->channel);
+	}
+	return REFRESH_MS;
 }
 
 /* ---- Losing a connection ---- */

@@ -135,7 +135,8 @@ struct tm_file {
 	bool may_be_split;	 /* the kernel may continue the last write */
 	bool is_append_in_doubt; /* the size of a producer is unknown */
 	bool is_unsynced, owes_sync_error;
-	bool is_broken; /* a write has failed inside a line, without the broker knowing */
+	bool skips_refresh; /* one is pending, or has found the file stale */
+	bool is_broken;	    /* a write has failed inside a line, without the broker knowing */
 	char path[];
 };
 
@@ -153,7 +154,7 @@ struct thin_mount {
 	struct session *session;
 	struct fuse_session *se;
 	int epoll_fd;
-	int64_t now_ms, tick_ms;
+	int64_t now_ms, tick_ms, refresh_ms;
 	int end; /* the error of session_step() */
 	bool is_stopping, is_down;
 	struct session_why *why; /* until the first response */
@@ -254,6 +255,8 @@ MUST_CHECK int tm_removers_check(const struct tm_call *c);
 /* ---- recover.c ---- */
 
 extern const struct tm_file_hooks tm_recovery_hooks;
+/* Keeps the states of idle readers current. Returns the time in ms until its next step. */
+int tm_recovery_step(struct thin_mount *m);
 
 /* ---- names.c, listings.c, files.c and locks.c ---- */
 

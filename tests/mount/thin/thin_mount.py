@@ -3,13 +3,15 @@
 
 import os
 import pwd
+import select
+import shutil
 import stat
 import subprocess
 
 from hosts import command, enter_mount_namespace, release_other_cases
 from t import (CASE_DIR, Broker, Child, append, assert_eq, assert_errno, make_topic,
-               read, run, skip, topic)
-from thin import Gateway, ThinMount
+               opened, read, run, skip, topic, wait_until)
+from thin import Gateway, ThinMount, token_file
 from three import reserved_address
 from watchers import Watcher
 
@@ -75,6 +77,25 @@ def watch():
     assert_eq(set(), quiet.take())
 
 
+def outage():
+    """An open file outlasts a missing gateway and a rejected login."""
+    token = shutil.copy(token_file(), CASE_DIR + "/token")
+    with (ThinMount("root", gateway.url, "--token-file", token) as other,
+          opened(other.path("topics/public/0@latest"), os.O_RDONLY | os.O_NONBLOCK) as fd):
+        gateway.kill()
+        append("public/0", b"meanwhile\n")
+        assert_errno("EAGAIN", os.read, fd, 99)
+        assert not select.select([fd], [], [], 0)[0]
+        shutil.copy(CASE_DIR + "/wrong", token)
+        gateway.start()
+        assert select.select([fd], [], [], 30)[0]
+        os.set_blocking(fd, True)
+        assert_errno("EACCES", os.read, fd, 99)
+        shutil.copy(token_file(), token)
+        wait_until(lambda: os.path.exists(other.path("topics/public")), 30)
+        assert_eq(b"meanwhile\n", os.read(fd, 99))
+
+
 if os.geteuid():
     skip("only root can act as another user")
 use_private_device()
@@ -109,3 +130,4 @@ with Broker(), Gateway() as gateway:
     mount.stop()
     assert not is_mounted()
     assert_eq(b"one\ntwo\nunmounted\n", read("mine/0"))
+    outage()

@@ -1,0 +1,57 @@
+#!/usr/bin/env python3
+"""Idle followers on a thin mount get the first record after a reload, even if retention has deleted
+the records of other keys meanwhile."""
+
+import os
+import pathlib
+import re
+
+from families import Follower
+from t import MNT, TOPICFS, Broker, append, make_topic, read, run, skip, sleep_in_mount, wait_until
+from thin import Gateway, ThinMount
+
+UUTILS = os.environ["SOURCE"] + "/build/uutils/bin/coreutils"
+
+
+def wakeups():
+    status = pathlib.Path(f"/proc/{mount.process.pid}/status").read_text(encoding="utf-8")
+    return int(re.findall(r"\nvoluntary_ctxt_switches:\s*(\d+)", status)[0])
+
+
+def wait_for_refresh():
+    """Nothing else wakes an idle mount. A refresh takes a timeout and a response."""
+    before = wakeups()
+    wait_until(lambda: wakeups() > before + 1, 60, "the mount refreshes its readers")
+
+
+def stream_passes_deleted_records():
+    with Follower("cat", mount.path("topics/t/keys/a/all@earliest")) as cat:
+        append("t/keys/a/all", b"first\n")
+        cat.wait_for(b"first\n")
+        wait_until(lambda: sleep_in_mount(cat.process.pid))
+        os.statvfs(mount.mnt)
+        append("t/keys/b/all", b"other\n")
+        run("echo delete-records t 0 latest > ../cluster/control")
+        wait_until(lambda: not read("t/0"))
+        wait_for_refresh()
+        run(TOPICFS, "reload", MNT, cwd="/")
+        append("t/keys/a/all", b"second\n")
+        cat.wait_for(b"second\n")
+
+
+def tail_continues():
+    with Follower(UUTILS, "tail", "-f", mount.path("topics/t/keys/a/all")) as tail:
+        tail.wait_for(b"second\n")
+        for record in b"third\n", b"fourth\n":
+            run(TOPICFS, "reload", MNT, cwd="/")
+            os.statvfs(mount.mnt)
+            append("t/keys/a/all", record)
+            tail.wait_for(record)
+
+
+if not os.path.exists(UUTILS):
+    skip("make test-slow builds uutils")
+with Broker(), Gateway() as gateway, ThinMount("thin", gateway.url) as mount:
+    make_topic("t", 1, "key.index=true")
+    stream_passes_deleted_records()
+    tail_continues()
