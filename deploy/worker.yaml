@@ -1,5 +1,5 @@
 # Workers that log in with their service account, under the `restricted` Pod Security Standard.
-# docs/operations/deploy.md explains the setup. Replace the image and the command with your own.
+# docs/operations/kubernetes.md explains the setup. Replace the image and the command with your own.
 apiVersion: v1
 kind: ServiceAccount
 metadata: {name: worker}

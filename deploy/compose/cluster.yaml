@@ -1,4 +1,4 @@
-# Three brokers for development. See docs/operations/deploy.md.
+# Three brokers for development. See docs/operations/containers.md.
 #
 #   docker compose -f deploy/compose/cluster.yaml up
 #

@@ -1,4 +1,4 @@
-# One broker for development. See docs/operations/deploy.md.
+# One broker for development. See docs/operations/containers.md.
 #
 #   docker compose -f deploy/compose/single.yaml up
 #

@@ -1,4 +1,4 @@
-# docs/operations/deploy.md explains how to create the Secrets and install the chart.
+# docs/operations/kubernetes.md explains how to create the Secrets and install the chart.
 
 image:
   # Push the image from `make image` to your registry, and name it here.
@@ -31,7 +31,8 @@ tlsSecret: ""
 # IRSA and EKS Pod Identity need only serviceAccount instead.
 awsSecret: ""
 
-# The file of --security, with the settings for OIDC, certificate names and listeners (docs/operations/security.md).
+# The file of --security, with the settings for OIDC, certificate names and listeners.
+# See single-sign-on.md and authentication.md in docs/operations/.
 # Name a Secret or a ConfigMap, which is mounted at /etc/topicfs/security. Requires users.
 security:
   secret: ""

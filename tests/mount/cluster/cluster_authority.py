@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # health reports the authorities and chains of brokers and client-only mounts. The procedure in
-# security.md replaces the authority, and a node can connect after each of its steps.
+# tls.md replaces the authority, and a node can connect after each of its steps.
 from health import await_clear, await_problem
 from three import *
 
