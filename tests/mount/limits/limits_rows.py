@@ -64,8 +64,6 @@ def probed(name: str) -> set[str]:
 faults = []
 for section in (SOURCE / "docs/reference/limits.md").read_text().split("\n## ")[1:]:
     title = section.split("\n")[0]
-    if title == "Programs that need a workaround":
-        continue
     name = SECTIONS[title]
     unprobed = UNPROBED.get(name, ())
     known = probed(name) | {row for row, _, _ in unprobed}
