@@ -1,5 +1,5 @@
 /*
- * Writes the audit records of a command as JSON; docs/operations/security.md describes the fields.
+ * Writes the audit records of a command as JSON; docs/operations/audit.md describes the fields.
  * It runs before the command is applied, so it still finds the name of a topic or a user that the
  * command removes.
  *

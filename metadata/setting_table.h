@@ -175,7 +175,7 @@
 	  AS_NUM(MS, 1, INT64_MAX, SETTING_HOUR), .is_not_kafkas = true, \
 	  .help = "With tiered storage, upload new records at least this often") \
 	X(TOPIC_DLQ_GROUP_ENABLE, dlq_group_enable, "errors.deadletterqueue.group.enable", 10, \
-	  AS_BOOL(false), .page = "../operations/security.md#dead-letters", \
+	  AS_BOOL(false), .page = "../operations/authorization.md#dead-letters", \
 	  .help = SETTING_NO_EFFECT) \
 	X(TOPIC_REMOTE_COPY_LAG_BYTES, remote_copy_lag_bytes, "remote.copy.lag.bytes", 10, \
 	  AS_NUM(BYTES, -1, INT64_MAX, -1), .help = SETTING_NO_EFFECT) \
@@ -276,11 +276,11 @@
 	  .help = "Whether topics can be deleted. With false on every broker, a deletion fails" \
 		  " with EPERM, even for root, or with EACCES on a client-only mount") \
 	X(allows_everyone, "allow.everyone.if.no.acl.found", AS_BOOL(true), \
-	  .page = "../operations/security.md#deny-by-default", \
+	  .page = "../operations/authorization.md#deny-by-default", \
 	  .help = "Whether the mode bits for others grant permissions") \
 	X(kernel_checks, "mount.kernel.permissions", \
 	  AS_CHOICE(KERNEL_CHECKS_AUTO, "false", "true", "auto"), \
-	  .page = "../operations/security.md#mounts-in-containers", \
+	  .page = "../operations/authorization.md#mounts-in-containers", \
 	  .help = "Whether the kernel also checks the mode bits, which overrides allow rules") \
 	X(retention_minutes, "log.retention.minutes", AS_NUM(MINUTES, -1, INT32_MAX, -1), \
 	  .is_optional = true, .is_nonzero = true, \
@@ -404,7 +404,7 @@
 	X(transaction_alias_ms, "transaction.timeout.ms", AS_NUM(MS, 1, INT32_MAX, 900000), \
 	  .help = "Another name for transaction.max.timeout.ms") \
 	X(transaction_bytes, "transaction.buffer.bytes", AS_NUM(BYTES, 1, 512 * MIB, 64 * MIB), \
-	  .page = "../operations/security.md#transactions", \
+	  .page = "../operations/quotas.md#transactions", \
 	  .help = "Memory for a user's uncommitted transactions through the mount") \
 	X(transactional_id_expiration_ms, "transactional.id.expiration.ms", \
 	  AS_NUM(MS, 1, INT64_MAX, 7 * SETTING_DAY), \

@@ -105,7 +105,7 @@
 #define HEALTH_OF_GATEWAYS(X) \
 	/* Gateways and certificates. */ \
 	X(AUTHORITY_EXPIRED, "authority-expired", CRITICAL, \
-	  "replace the authority as security.md describes, or remove it from the file if " \
+	  "replace the authority as tls.md describes, or remove it from the file if " \
 	  "nothing uses it") \
 	X(CERTIFICATE_EXPIRED, "certificate-expired", CRITICAL, \
 	  "renew it with its issuer or `topicfs cert DIR NAME@HOST` (DIR has ca.key; repeat any " \
@@ -115,7 +115,7 @@
 	X(OIDC_UNAVAILABLE, "oidc-unavailable", WARNING, \
 	  "check the provider and oidc.issuer, because tokens with new keys cannot log in") \
 	X(AUTHORITY_EXPIRING, "authority-expiring", WARNING, \
-	  "replace the authority as security.md describes") \
+	  "replace the authority as tls.md describes") \
 	X(CERTIFICATE_EXPIRING, "certificate-expiring", WARNING, \
 	  "renew it with its issuer or `topicfs cert DIR NAME@HOST` (DIR has ca.key; repeat any " \
 	  "--uids), and replace the file and its key, which needs no restart") \
