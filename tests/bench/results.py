@@ -33,11 +33,11 @@ class Row:
     """A benchmark. `arms` maps the name of each side to a function that makes one run. The row is
     in the default set if one of its metrics has a target."""
 
-    def __init__(self, key, group, arms, metrics, rounds=None):
+    def __init__(self, key, group, arms, metrics, rounds=None, is_reported=False):
         self.key, self.group, self.arms, self.metrics = key, group, arms, metrics
         self.rounds, self.seconds = rounds, 0
         self.samples = {name: Samples() for name in arms}
-        self.is_default = any(metric.target for metric in metrics)
+        self.is_default = is_reported or any(metric.target for metric in metrics)
 
 
 def percentile(hist, share):

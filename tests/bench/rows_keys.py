@@ -97,7 +97,8 @@ def rows(bench):
         return Row("keys-" + codec, "keys", {"topicfs": run, "no index": lambda: run("false")}, [
             Metric(f"key index: produce 100 B records, {codec}", "fill", "/s", under="no index",
                    **target),
-            Metric("  CPU per record", "fill_cpu", "ns", under="no index")], rounds=3)
+            Metric("  CPU per record", "fill_cpu", "ns", under="no index")], rounds=3,
+            is_reported=True)
 
     read = functools.partial(topicfs, bench, "key_fill_plain", reads=True)
     return [

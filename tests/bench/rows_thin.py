@@ -123,7 +123,8 @@ def rows(bench, Row, Metric):
         arms = {name: functools.partial(on_mount, bench, name == "topicfs", measure)
                 for name in ("client-only", "topicfs")}
         return Row(key, "thin", arms, [Metric("thin mount: " + title, metric, unit,
-                                              under="client-only", least=least)], rounds=3)
+                                              under="client-only", least=least)], rounds=3,
+                   is_reported=True)
 
     return [compare("thin-read", bulk_read, "bulk reads", "bytes", "MB/s", 0.5),
             compare("thin-write", bulk_write, "64 KiB writes", "bytes", "MB/s", 0.5),
