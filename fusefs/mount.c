@@ -115,9 +115,13 @@ void fs_fini(struct fs *fs)
 
 		LIST_FOREACH_SAFE(pp, ptmp, &h->parked) {
 			struct parked *p = LIST_ENTRY(pp, struct parked, link);
+			/* Gateways repeat an append after ENOTCONN, so it must have had no effect.
+			 */
+			const bool may_be_stored =
+				p->kind == PARK_SYNC && node_appends(h->kind) && !h->transaction;
 
 			if (p->req)
-				fuse_reply_err(p->req, ENOTCONN);
+				fuse_reply_err(p->req, may_be_stored ? ECONNABORTED : ENOTCONN);
 			p->req = NULL;
 			unpark(fs, p);
 		}

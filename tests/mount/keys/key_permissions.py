@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# A user who may only write a topic cannot read a key, or find out whether it has a value.
+# A user who may only write a topic cannot read a key, or look up its value.
 from t import *
 
 
