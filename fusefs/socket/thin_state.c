@@ -131,6 +131,10 @@ static bool is_torn(const struct handle *h, struct word data)
 	struct buf unused = { 0 };
 	struct handover state = { .join = &unused };
 
+	/* After a seek back, a read can end inside a record although the frontier does not. */
+	if (h->kind == NODE_STREAM && h->view.format != VIEW_MSG && h->view.format != VIEW_BATCH &&
+	    data.text[data.len - 1] != '\n')
+		return true;
 	if (forwarded(h))
 		return forwarded(h)->is_torn;
 	if (h->kind == NODE_JOIN)

@@ -345,7 +345,7 @@ static void on_welcome(struct tm_channel *ch, const uint8_t *data, size_t len)
 	const int err = socket_get_welcome(data, len, &message);
 
 	if (err) {
-		tm_channel_reject(ch, err, message);
+		tm_channel_reject(ch, err < -EHWPOISON ? -EPROTO : err, message);
 		return;
 	}
 	if (ch->m->is_down)
@@ -372,7 +372,7 @@ static void on_response(struct tm_channel *ch, struct thin_response *a)
 {
 	struct tm_call *c = ch->is_waiting ? NULL : ch->sent;
 
-	if (c && c->is_in_doubt && a->base.err == -EINTR)
+	if (c && c->is_in_doubt && a->base.err)
 		a->base.err = -EHOSTUNREACH;
 	if (ch->file && a->state.len) {
 		buf_reset(&ch->file->state);
@@ -391,7 +391,7 @@ static void on_response(struct tm_channel *ch, struct thin_response *a)
 	}
 	ch->sent = NULL;
 	if (ch->file && !c->is_recovery)
-		ch->m->hooks->on_response(c, a);
+		a->base.err = ch->m->hooks->on_response(c, a);
 	if (a->base.err == -EINTR && ch->is_interrupting && !c->is_interrupted)
 		postpone_reads(ch);
 	else

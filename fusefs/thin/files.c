@@ -27,6 +27,7 @@ static void free_file(struct tm_file *f)
 {
 	buf_fini(&f->lock_owners);
 	buf_fini(&f->ahead.bytes);
+	buf_fini(&f->doubtful);
 	buf_fini(&f->state);
 	buf_fini(&f->held);
 	buf_fini(&f->options);
@@ -253,6 +254,15 @@ static void on_read(struct tm_call *c, const struct thin_response *a)
 		tm_ahead_keep(c->channel->file, c->pos, c->size, a->base.data);
 }
 
+/* Such a stream ignores O_NONBLOCK, also while there is no broker. */
+static bool can_end(const struct tm_file *f)
+{
+	const char *options = strrchr(f->path, '@');
+
+	return options && !strchr(options, '/') &&
+	       (strstr(options, "until=") || strstr(options, "wait=") || strstr(options, "take="));
+}
+
 /* A read without a lock owner fills the page cache. */
 static void op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
 		    struct fuse_file_info *fi)
@@ -266,6 +276,8 @@ static void op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
 	if (fi->lock_owner && !f->can_write)
 		inode_size_read(tm_of(req)->se, ino, &f->node->size);
 	q.base.size = (uint32_t)(fi->lock_owner ? tm_ahead_size(f, q.base.pos, size) : size);
+	if (!f->can_write && can_end(f))
+		q.file_flags &= ~(uint32_t)O_NONBLOCK;
 	q.hints = inode_size_hides(&f->node->size) ? THIN_SIZE_IS_HIDDEN : 0;
 	c = tm_call_new(tm_of(req), req, f->path, &q, on_read);
 	if (c)

@@ -8,6 +8,9 @@
 #include <poll.h>
 
 #define REFRESH_MS 20000
+/* The kernel splits a writev() after this many buffers, which can have one byte each. */
+#define PIECE_LEN_MIN 256U
+#define DOUBTFUL_LEN 64U
 #define DELETED_TEXT "the topic or group of this open file was deleted"
 
 /* ---- Following the responses ---- */
@@ -55,9 +58,11 @@ static void on_written(struct tm_file *f, const struct tm_call *c, uint64_t len)
 	const uint64_t end = c->q.base.pos + len;
 
 	f->write_end = f->recovery == THIN_RESEND ? MAX(f->write_end, end) : end;
+	if (f->doubtful_thread == c->q.caller.thread)
+		buf_fini(&f->doubtful);
 	f->writer = c->q;
 	f->writer.base.path = f->writer.base.data = (struct word){ 0 };
-	f->may_be_split = len > ATOMIC_WRITE_MAX;
+	f->may_be_split = len >= PIECE_LEN_MIN;
 	f->is_unsynced |= f->traits & THIN_APPENDS && !(c->q.file_flags & O_DSYNC);
 	f->was_written = true;
 	if (f->recovery == THIN_REFRESH)
@@ -72,7 +77,18 @@ static void on_read(struct tm_file *f, const struct tm_call *c, size_t len)
 	f->is_stale = f->was_written = f->skips_refresh = false;
 }
 
-static void on_response(struct tm_call *c, const struct thin_response *a)
+/* A broker that has lost power can have less of a producer than it had accepted. */
+static int on_synced(struct tm_file *f, const struct tm_call *c)
+{
+	f->is_unsynced = false;
+	if (f->recovery != THIN_RESEND || !f->was_lost || f->frontier >= f->write_end)
+		return 0;
+	tm_note(c->m, c->req, f->path, -EIO,
+		"a failover has lost data: write it again from the file's current size");
+	return -EIO;
+}
+
+static int on_response(struct tm_call *c, const struct thin_response *a)
 {
 	struct tm_file *f = c->channel->file;
 	const enum files_op op = c->q.base.op;
@@ -90,7 +106,8 @@ static void on_response(struct tm_call *c, const struct thin_response *a)
 	else if (op == FILES_READ && !err)
 		on_read(f, c, a->base.data.len);
 	else if (op == FILES_FSYNC && c->q.op == THIN_BASIC && !err)
-		f->is_unsynced = false;
+		return on_synced(f, c);
+	return err;
 }
 
 static bool needs_place(const struct tm_file *f, const struct tm_call *c)
@@ -159,7 +176,7 @@ static void on_loss(struct tm_channel *ch)
 	f->replayed_len = 0;
 	if (ch->must_reopen)
 		return;
-	ch->must_reopen = true;
+	ch->must_reopen = f->was_lost = true;
 	if (buf_err(&f->state) || buf_err(&f->options))
 		f->recovery = THIN_LOST;
 	f->owes_sync_error |= f->recovery == THIN_RESUME && f->is_unsynced;
@@ -189,8 +206,7 @@ static bool ends_record(const struct tm_file *f, struct word data)
 	return !data.len || data.text[data.len - 1] == '\n' || (suffix && !strcmp(suffix, ".msg"));
 }
 
-/* The file must not continue if it could join the parts of different lines. If a later piece of a
- * long write fails, the kernel reports a short write, and the program would repeat that piece. */
+/* The file must not continue if it could join the parts of different lines. */
 static void on_failure(struct tm_call *c, int err)
 {
 	struct tm_channel *ch = c->channel;
@@ -203,7 +219,13 @@ static void on_failure(struct tm_call *c, int err)
 	}
 	if (!c->is_in_doubt && (!is_write || err == -EINTR))
 		return;
-	f->is_broken |= f->held.len || f->may_be_split || !ends_record(f, c->q.base.data);
+	f->is_broken |= f->held.len || !ends_record(f, c->q.base.data);
+	if (!c->is_in_doubt || !is_write || !f->may_be_split)
+		return;
+	f->doubtful_thread = c->q.caller.thread;
+	buf_reset(&f->doubtful);
+	buf_put(&f->doubtful, c->q.base.data.text, MIN(c->q.base.data.len, (size_t)DOUBTFUL_LEN));
+	f->is_broken |= buf_err(&f->doubtful) != 0;
 }
 
 /* ---- Calls that need no broker ---- */
@@ -237,6 +259,18 @@ static bool answer_read(struct tm_file *f, const struct tm_call *c, struct thin_
 	       refuse(a, -ESPIPE, "the member has rejoined, so earlier data cannot be read again");
 }
 
+/* If a later piece of a split write fails, the kernel reports a short write instead of the error,
+ * and the program writes that piece again. */
+static bool repeats_doubtful(struct tm_file *f, struct word data)
+{
+	const size_t len = MIN(data.len, f->doubtful.len);
+
+	if (!len || memcmp(data.text, f->doubtful.data, len) != 0)
+		return false;
+	buf_fini(&f->doubtful);
+	return true;
+}
+
 static bool answer(struct tm_call *c, struct thin_response *a)
 {
 	const struct tm_channel *ch = c->channel;
@@ -262,6 +296,10 @@ static bool answer(struct tm_call *c, struct thin_response *a)
 			      "the connection to the broker was lost, so it is unknown whether "
 			      "the earlier writes are on disk");
 	}
+	if (op == FILES_WRITE && repeats_doubtful(f, c->q.base.data))
+		return refuse(a, -EHOSTUNREACH,
+			      "an earlier write of these bytes had no response, and may have been "
+			      "stored");
 	if (needs_place(f, c) && f->is_append_in_doubt)
 		return refuse(a, -ESTALE,
 			      "the outcome of the last write is unknown: reopen the file to "

@@ -53,7 +53,8 @@ struct tm_file_hooks {
 	/* Returns the next call that reopens the file, or NULL without memory. */
 	struct tm_call *(*reopen)(struct tm_channel *ch);
 	void (*on_send)(struct tm_call *c);
-	void (*on_response)(struct tm_call *c, const struct thin_response *a);
+	/* Returns the call's error, which may replace the response's. */
+	int (*on_response)(struct tm_call *c, const struct thin_response *a);
 	/* Whether a change without a response may be sent again. */
 	bool (*may_repeat)(const struct tm_call *c);
 	/* The call fails without a response. */
@@ -122,8 +123,10 @@ struct tm_file {
 	uint64_t frontier;
 	struct buf state;
 
-	struct buf held;    /* written, but only buffered by the broker */
-	struct buf options; /* the last line that a member has written */
+	struct buf held;     /* written, but only buffered by the broker */
+	struct buf options;  /* the last line that a member has written */
+	struct buf doubtful; /* the start of a write whose error the kernel may have hidden */
+	uint32_t doubtful_thread;
 	enum tm_step step;
 	size_t replayed_len;
 	uint64_t read_end, write_end;
@@ -131,7 +134,7 @@ struct tm_file {
 	bool needs_base; /* the member has rejoined, and has not read since */
 	bool is_cut;	 /* the rest of a record or the result of a command was lost */
 	bool is_stale;	 /* the text that was being read is gone */
-	bool is_at_end, was_written;
+	bool is_at_end, was_written, was_lost;
 	bool may_be_split;	 /* the kernel may continue the last write */
 	bool is_append_in_doubt; /* the size of a producer is unknown */
 	bool is_unsynced, owes_sync_error;

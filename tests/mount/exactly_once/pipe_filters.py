@@ -176,7 +176,7 @@ def outside_the_pid_namespace():
         prepare("hidden", b"1\nbad\n2\n")
         pipe("hidden", NO_BAD, "--dead-letters")
         assert_eq((b"1\n2\n", 1), (read("hidden-out/0"), len(letters("hidden"))))
-        os.kill(broker.pid, signal.SIGTERM)
+        os.kill(serving(broker.process.pid), signal.SIGTERM)
         assert_eq(0, broker.process.wait(STOP_S))
         broker.process = None
 

@@ -74,6 +74,8 @@ def aborted_by_an_operator():
         say(control, "begin")
         put("a/0", b"never\n")
         operator = run(f"echo abort > '{ID}/control'; echo $$").decode().strip()
+        if IS_THIN:
+            operator = r"\d+"
         assert_errno("EINVAL", os.write, control, b"commit")
         assert_errors_line(f"EINVAL.*process {operator} of user {os.getuid()} "
                            "aborted the transaction")
@@ -146,8 +148,8 @@ with Broker("--set", "transaction.buffer.bytes=5500000") as broker:
     os.mkdir(ID)
     delayed_commit()
     other_processes()
-    if not IS_THIN:
-        aborted_by_an_operator()
+    aborted_by_an_operator()
+    if not IS_THIN:  # thin_failover.py checks this
         broker_forgets_the_beginning(broker)
     topic_deleted_in_the_middle()
     more_than_memory()

@@ -122,6 +122,18 @@ def members(name):
     assert_eq("two", json.loads(os.read(receive, 9999))["value"])
 
 
+def seeked_member(name):
+    make_topic(name, b"one\ntwo\n")
+    os.mkdir(mount.path("groups/" + name))
+    cluster.converge(name)
+    fd = open_file(f"groups/{name}/topics/{name}")
+    assert_eq(b"one\ntwo\n", os.read(fd, 99))
+    os.lseek(fd, 4, os.SEEK_SET)
+    assert_eq(b"tw", os.read(fd, 2))
+    yield
+    assert_errno("ESTALE", os.read, fd, 99)
+
+
 def transaction(name):
     path, directory = make_topic(name), f"transactions/{name}/"
 
@@ -150,9 +162,10 @@ def recursive_remove(name):
 
 def survive(fault):
     checks = [check(f"{fault.__name__}-{check.__name__}")
-              for check in (readers, read_ahead, split_lines, producer, members, transaction,
-                            recursive_remove)]
-    for check in checks:
+              for check in (recursive_remove, readers, read_ahead, split_lines, producer, members,
+                            seeked_member, transaction)]
+    # The guard against rm -r lasts for a minute, so it is prepared last and checked first.
+    for check in reversed(checks):
         next(check)
     cluster.converge()
     fault()
@@ -213,13 +226,17 @@ def unanswered_calls():
     path = make_topic("unanswered")
     whole, torn, signaled = (open_file(path + "0", APPEND) for _ in range(3))
     resumable = open_file(path + "producers/p", APPEND)
+    fenced = open_file(path + "producers/fenced", APPEND)
+    split = open_file(make_topic("split") + "0", APPEND)
+    os.write(split, b"\n" * 256)  # like the first piece of a writev()
     streams = [open_file(path + "0@latest") for _ in range(2)]
     gateway = gateways[current_broker()]
     signal.signal(signal.SIGUSR1, on_signal)
     gateway.process.send_signal(signal.SIGSTOP)
     wait_until(lambda: is_stopped(gateway.process.pid))
     writers = [blocked(os.write, fd, data) for fd, data in
-               ((whole, b"lost\n"), (torn, b"lo"), (resumable, b"resent\n"))]
+               ((whole, b"lost\n"), (torn, b"lo"), (fenced, b"lost\n"), (split, b"piece\n"),
+                (resumable, b"resent\n"))]
     reader = blocked(os.read, streams[0], 7)
     interrupted = [blocked(os.read, streams[1], 7), blocked(os.stat, mount.path(path))]
     # With this handler, Python would repeat the write after EINTR.
@@ -229,13 +246,16 @@ def unanswered_calls():
         child.kill(signal.SIGUSR1)
     for child in interrupted:
         assert select.select([child.pipe], [], [], 15)[0], "a signal must end the call"
+    cluster[1].append(path + "producers/fenced", b"")
     gateway.kill()
     for child, error in zip(interrupted, ("EINTR", "EINTR", "EHOSTUNREACH"), strict=True):
         assert_errno(error, child.result, 30)
-    for child in writers[:2]:
+    for child in writers[:-1]:
         assert_errno("EHOSTUNREACH", child.result, 30)
-    assert_eq((7, b"resent\n"), (writers[2].result(30), reader.result(30)))
+    assert_eq((7, b"resent\n"), (writers[-1].result(30), reader.result(30)))
     assert_errno("ECONNABORTED", os.write, torn, b"st\n")
+    assert_errno("EHOSTUNREACH", os.write, split, b"piece\n")
+    os.write(split, b"piece\n")
     os.write(whole, b"next\n")
     wait_for(path + "0", b"resent\nnext\n")
     close_files()

@@ -9,8 +9,8 @@ import stat
 import subprocess
 
 from hosts import command, enter_mount_namespace, release_other_cases
-from t import (CASE_DIR, Broker, Child, append, assert_eq, assert_errno, make_topic,
-               opened, read, run, skip, topic, wait_until)
+from t import (CASE_DIR, DATA, Broker, Child, append, assert_eq, assert_errno, make_topic,
+               opened, read, run, skip, sleep_in_mount, topic, wait_until)
 from thin import Gateway, ThinMount, token_file
 from three import reserved_address
 from watchers import Watcher
@@ -96,11 +96,36 @@ def outage():
         assert_eq(b"meanwhile\n", os.read(fd, 99))
 
 
+def power_loss():
+    """An older copy of the data directory stands for the loss of unsynced data."""
+    make_topic("power")
+    with (ThinMount("root", gateway.url) as other,
+          opened(other.path("topics/power/producers/p"), os.O_WRONLY | os.O_APPEND) as fd,
+          opened(other.path("topics/power/0@0,wait=1h"), os.O_RDONLY | os.O_NONBLOCK) as ending,
+          opened(other.path("topics/power/0@0"), os.O_RDONLY | os.O_NONBLOCK) as endless):
+        os.write(fd, b"kept\n")
+        broker.stop()
+        run("cp", "-a", DATA, DATA + ".old", cwd="/")
+        # A stream that can end ignores O_NONBLOCK.
+        reader = Child(os.read, ending, 99)
+        wait_until(lambda: sleep_in_mount(reader.pid))
+        assert_errno("EAGAIN", os.read, endless, 99)
+        broker.start()
+        assert_eq(b"kept\n", reader.result(30))
+        os.fsync(fd)
+        os.write(fd, b"lost\n")
+        broker.stop()
+        shutil.rmtree(DATA)
+        os.rename(DATA + ".old", DATA)
+        broker.start()
+        assert_errno("EIO", os.fsync, fd)
+
+
 if os.geteuid():
     skip("only root can act as another user")
 use_private_device()
 os.chmod(CASE_DIR, 0o755)
-with Broker(), Gateway() as gateway:
+with Broker("--set", "journal.bytes=1048576") as broker, Gateway() as gateway:
     for name, mode in ("private", 0o700), ("public", 0o777):
         make_topic(name, 2)
         os.chmod(topic(name), mode)
@@ -131,3 +156,4 @@ with Broker(), Gateway() as gateway:
     assert not is_mounted()
     assert_eq(b"one\ntwo\nunmounted\n", read("mine/0"))
     outage()
+    power_loss()

@@ -114,6 +114,7 @@ def changes():
     # After the third record, the span is no longer one run of bytes.
     create("times")
     for text, ms in (("early", NOW - 9), ("late", NOW), ("again", NOW - 8)):
+        cluster.converge("times")
         span = start(f"times/0@earliest..t{NOW}")
         put("topics/times/0.json", json.dumps({"value": text, "timestamp": ms}).encode())
     assert_eq(b"early\n", span.read(2) + rest(move(span)))
