@@ -104,6 +104,19 @@ static const char *ask(const char *broker, const struct bridge_options *bridge, 
 	return fault;
 }
 
+/* A broker takes up to two seconds to ask the others, and Nagios waits for ten. */
+#define HEALTH_TIMEOUT_MS 5000
+
+/* A gateway that hangs must leave time for the next one. */
+static uint32_t default_timeout_ms(const char *urls)
+{
+	uint32_t ms = HEALTH_TIMEOUT_MS;
+
+	for (; urls && *urls; urls++)
+		ms += *urls == ',' ? HEALTH_TIMEOUT_MS : 0;
+	return ms;
+}
+
 int cmd_health(const char *broker, const struct bridge_options *bridge, uint32_t timeout_ms,
 	       bool prints_ok)
 {
@@ -114,6 +127,8 @@ int cmd_health(const char *broker, const struct bridge_options *bridge, uint32_t
 
 	if (!broker && (fault || *found))
 		broker = fault ? "" : found;
+	if (!timeout_ms)
+		timeout_ms = default_timeout_ms(broker ? NULL : bridge->urls);
 	fault = fault ?: ask(broker, bridge, timeout_ms, &text);
 	if (fault)
 		put_unreachable(&text, broker, fault);

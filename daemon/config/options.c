@@ -199,9 +199,6 @@ static void parse_top(struct parse *p, int argc, char **argv)
 	t->bridge = p->ret->bridge;
 }
 
-/* A broker takes up to two seconds to ask the others, and Nagios waits for ten. */
-#define HEALTH_TIMEOUT_MS 5000
-
 static const struct option health_table[] = {
 	{ "timeout", required_argument, NULL, OPT_INTERVAL },
 	{ "print-ok", no_argument, NULL, OPT_PRINT_OK },
@@ -214,7 +211,7 @@ static void parse_health(struct parse *p, int argc, char **argv)
 {
 	int option;
 
-	p->ret->timeout_ms = HEALTH_TIMEOUT_MS;
+	p->ret->timeout_ms = 0;
 	while ((option = parse_next(p, argc, argv, ":", health_table)) != -1) {
 		if (option == OPT_PRINT_OK) {
 			p->ret->prints_ok = true;
@@ -433,7 +430,8 @@ static const struct subcommand subcommands[] = {
 	  "\n"
 	  "  --print-ok           print a line if there are no problems, as Nagios requires\n"
 	  "  --timeout SECONDS    how long to wait for the broker, as in 30 or 1m (default "
-	  "5)\n" HELP_ONLY URL_HELP,
+	  "5,\n"
+	  "                       for each URL)\n" HELP_ONLY URL_HELP,
 	  parse_health, OPERATE },
 	{ "top", "[--interval SECONDS] [--count N] [MOUNT]",
 	  "Show live throughput, lag and replication status",

@@ -137,7 +137,7 @@ struct options {
 	struct bridge_options bridge; /* of FILE and HEALTH */
 	struct top_options top;
 	const char *path;    /* of VERIFY, DUMP, RELOAD, PREPARE_STOP and HEALTH */
-	uint32_t timeout_ms; /* of HEALTH */
+	uint32_t timeout_ms; /* of HEALTH; 0: the default */
 	bool prints_ok;
 	struct backup_options backup;
 	struct work_options work;

@@ -22,7 +22,7 @@ MUST_CHECK static inline int feed_batch(const struct handle *h, struct be_partit
 
 /* Makes the key's new records wake the file, if it is a key's. Fails with -ENOMEM. */
 MUST_CHECK int key_feed_watch(struct fs *fs, struct handle *h);
-/* Moves the feed past offsets that are known to lack the key, so that their deletion is no loss. */
+/* Moves the feed past offsets that are known to lack the key, so that it ignores their deletion. */
 void key_feed_skip(const struct handle *h);
 /* Saves that knowledge of idle files, for a restart or a failover. It also runs periodically. */
 void key_feeds_save(struct fs *fs);

@@ -372,7 +372,9 @@ static void on_response(struct tm_channel *ch, struct thin_response *a)
 {
 	struct tm_call *c = ch->is_waiting ? NULL : ch->sent;
 
-	if (c && c->is_in_doubt && a->base.err)
+	/* A broker that stops answers ENOTCONN, also to a change that it has forwarded. */
+	if (c && a->base.err &&
+	    (c->is_in_doubt || (a->base.err == -ENOTCONN && files_is_change(&c->q.base))))
 		a->base.err = -EHOSTUNREACH;
 	if (ch->file && a->state.len) {
 		buf_reset(&ch->file->state);

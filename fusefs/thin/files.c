@@ -386,12 +386,12 @@ void tm_files_set_ops(struct fuse_lowlevel_ops *ops)
 	ops->ioctl = op_ioctl;
 }
 
-void tm_files_release(struct thin_mount *m, bool closes_all)
+void tm_files_release(struct thin_mount *m)
 {
 	struct tm_file *f;
 
 	for (uint32_t i = 0; (f = slots_from(&m->files, &i)); i++) {
-		if (f->node && (closes_all || (f->traits & THIN_APPENDS && f->held.len)))
+		if (f->node)
 			release(m, f);
 	}
 }

@@ -166,7 +166,8 @@ int thin_mount_serve(struct thin_mount *m)
 		take_requests(m);
 	epoll_ctl(m->epoll_fd, EPOLL_CTL_DEL, session_fd(m->session), NULL);
 	/* After an unmount every file has been closed, but the kernel drops its unread RELEASEs. */
-	tm_files_release(m, m->end == -ENODEV);
+	if (m->end == -ENODEV)
+		tm_files_release(m);
 	while (!list_is_empty(&m->barriers) && m->now_ms < until_ms)
 		run_round(m);
 	return m->end == -ENODEV ? 0 : m->end;

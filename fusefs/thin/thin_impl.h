@@ -267,8 +267,8 @@ void tm_names_set_ops(struct fuse_lowlevel_ops *ops);
 void tm_listings_set_ops(struct fuse_lowlevel_ops *ops);
 void tm_listings_free(struct thin_mount *m);
 void tm_files_set_ops(struct fuse_lowlevel_ops *ops);
-/* Closes all files, or only those that hold the start of a record. */
-void tm_files_release(struct thin_mount *m, bool closes_all);
+/* Closes all files, which stores their incomplete lines. */
+void tm_files_release(struct thin_mount *m);
 void tm_files_free(struct thin_mount *m);
 void tm_locks_set_ops(struct fuse_lowlevel_ops *ops);
 void tm_locks_on_flush(struct thin_mount *m, struct tm_file *f, uint64_t owner);

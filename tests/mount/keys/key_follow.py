@@ -37,7 +37,7 @@ with Broker():
         quiet[0].wait("all", "value")
         quiet[1].wait()
 
-        # Deleting the records of other keys is no loss, but deleting an unread one is.
+        # A reader ignores the deletion of other keys, but reports that of its own unread record.
         append("t/keys/b/all", b"deleted\n")
         active.wait_for(b"deleted\n")
         delete_records()

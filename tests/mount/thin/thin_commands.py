@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 # file, top, health, work and pipe use a gateway without privileges, and act as their login. They
 # take the URL from the environment only if they find no broker.
+import socket
+
 from thin import *
 
 BINARY = shutil.copy(TOPICFS, CASE_DIR) if os.geteuid() == 0 else skip("only root can change users")
@@ -43,6 +45,10 @@ def check_top_and_health():
     assert re.search(rb"^out ", topicfs("top", "--count=1", "--url", gateway.url), re.M)
     topicfs("top", "--count=1", "--url", DEAD, status=1)
     assert b"Connection refused" in topicfs("health", "--url", DEAD, status=2)
+    with socket.create_server(("127.0.0.1", 0)) as hung:
+        urls = f"https://127.0.0.1:{hung.getsockname()[1]},{gateway.url}"
+        _, text = topicfs("health", "--print-ok", "--url", urls, status=None)
+        assert text and b"unreachable" not in text, text
     # In this mount namespace, the command finds no mount.
     _, text = run("unshare", "--mount", "sh", "-c", 'umount -aclt fuse.topicfs; exec "$@"', "sh",
                   *NOBODY, "health", "--print-ok", status=None, cwd="/")

@@ -96,6 +96,15 @@ def outage():
         assert_eq(b"meanwhile\n", os.read(fd, 99))
 
 
+def stop_inside_a_line():
+    make_topic("torn")
+    with ThinMount("root", gateway.url) as other:
+        fd = os.open(other.path("topics/torn/0"), os.O_WRONLY)
+        os.write(fd, b"whole\namount=1")
+    assert_errno("ENOTCONN", os.close, fd)
+    assert_eq(b"whole\n", read("torn/0"))
+
+
 def power_loss():
     """An older copy of the data directory stands for the loss of unsynced data."""
     make_topic("power")
@@ -156,4 +165,5 @@ with Broker("--set", "journal.bytes=1048576") as broker, Gateway() as gateway:
     assert not is_mounted()
     assert_eq(b"one\ntwo\nunmounted\n", read("mine/0"))
     outage()
+    stop_inside_a_line()
     power_loss()
