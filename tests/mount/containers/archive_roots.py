@@ -56,7 +56,8 @@ def check_commands(root: Root) -> None:
                          env=env)
     sandboxed = root.output("topicfs", "sandbox", "--", "env", env=env)
     assert "\nTOPICFS_MOUNT=" in sandboxed, sandboxed
-    documented = "TOPICFS_(JOB_|MOUNT|URL|DATA)|KAFKA_BOOTSTRAP_SERVERS|SCHEMA_REGISTRY_URL"
+    documented = ("TOPICFS_(JOB_|MOUNT|URL|DATA|TOKEN_FILE)|"
+                  "KAFKA_BOOTSTRAP_SERVERS|SCHEMA_REGISTRY_URL")
     for said in worked, sandboxed, root.read("/a/mnt/topics/out/0"):
         got = dict(line.split("=", 1) for line in said.splitlines() if " WARN " not in line)
         assert_eq(ENVIRONMENT | env, {name: value for name, value in got.items()
@@ -146,6 +147,7 @@ def check(name: str, ca_file: str) -> None:
             "/tmp/link", "broker", "--data", "/c/data", "--mount", "/c/mnt", "--http", "default",
             "--tokens", "/tokens", status=1)
         root.write("/tokens", f"{'a' * 32} 1001:1001,2000\n")
+    user = "1001" if name == "busybox" else "anna"
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(root.path + "/certs/s.pem", root.path + "/certs/s.key")
     with S3Server(tls) as s3, broker(
@@ -157,7 +159,7 @@ def check(name: str, ca_file: str) -> None:
         root.run("cd /a/mnt; echo create t remote.storage.enable=true remote.upload.interval.ms=1"
                  " >> cluster/control; echo one >> topics/t/0")
         assert_eq(b"one\n", run("kcat", "-b", "127.0.0.1", "-X", "security.protocol=sasl_plaintext",
-                                "-X", "sasl.mechanism=PLAIN", "-X", "sasl.username=anna", "-X",
+                                "-X", "sasl.mechanism=PLAIN", "-X", "sasl.username=" + user, "-X",
                                 "sasl.password=" + "a" * 32, "-C", "-t", "t", "-c1", cwd="/"))
         wait_until(lambda: s3.objects, 30, "an upload")
         check_commands(root)

@@ -182,6 +182,7 @@ ROUTES: dict[str, tuple[str, str, object]] = {
     "PATCH topics/*/producers/*": ("w", "t p", "x\n"),
     "GET topics/*/consumers": ("r", "t", None),
     "POST topics/*/reassignments": ("w", "t", {"partition": 0, "replicas": [1]}),
+    "GET files": ("WebSocket", "", None),
     "GET topic-settings": ("", "", None),
     "GET cluster/operations": ("", "", None),
     "GET cluster/stats": ("", "", None),
@@ -325,6 +326,8 @@ def check_denied(via: Connection, web: Client, requests: list[Request], lacks: s
         status = web.ask(method, path, body, {"Upload-Offset": "0"}, check=False).status
         if needs and needs in lacks:
             assert_eq(403, status, route)
+        elif needs == "WebSocket":  # thin_route.py checks the permissions on its channels.
+            assert_eq(426, status, route)
         elif needs == "none":  # The gateway has no OIDC provider.
             assert_eq(404, status, route)
         else:
