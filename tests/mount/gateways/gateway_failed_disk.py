@@ -13,6 +13,8 @@ with Cluster() as cluster:
     cluster.wait_in_sync("t")
     leader = cluster[int(cluster[1].status("t")[0]["leader"])]
     dying = next(node for node in cluster if node is not leader)
+    wait_until(lambda: re.search(rb"\ntopicfs_journal_bytes [1-9]", dying.read("metrics")), 60,
+               "the journal is in use")
     with Web(mount=dying.mnt) as web:
         assert_eq(201, web.post("topics/t/messages?sync=true", {"value": "0"}).status)
         cluster.converge("t")

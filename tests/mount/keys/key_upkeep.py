@@ -3,7 +3,7 @@
 import glob
 import pathlib
 
-from three import *
+from thin import *
 
 KEYS = [f"k{n}" for n in range(20)]
 
@@ -36,11 +36,15 @@ with Cluster("--set", "log.scrub.interval.ms=500", "--set", "log.cleaner.backoff
                                   b"min.insync.replicas=1 segment.bytes=4096\n")
     for turn in range(40):
         write(turn)
-    with opened(one.path("topics/t/keys/k0/all@latest"), os.O_RDONLY) as follower:
+    cluster.converge("t")
+    with (Gateway(data=cluster[2].data) as gateway, ThinMount("thin", gateway.url) as thin,
+          opened(thin.path("topics/t/keys/k0/all@latest"), os.O_RDONLY) as thin_follower,
+          opened(one.path("topics/t/keys/k0/all@latest"), os.O_RDONLY) as follower):
         for turn, replicas in enumerate(("2,3", "3,1", "1,2"), 40):
             move(replicas)
             write(turn)
-            assert_eq(b"%d of k0\n" % turn, os.read(follower, 99))
+            for fd in follower, thin_follower:
+                assert_eq(b"%d of k0\n" % turn, os.read(fd, 99))
             check(turn)
 
     segment = pathlib.Path(sorted(glob.glob(one.data + "/t-0/*.data"))[1])

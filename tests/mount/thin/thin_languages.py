@@ -56,7 +56,7 @@ gateway_options(SERVER)
 allow_log("was killed by signal 9")
 with Cluster(nodes=(1,), listed=(1,)) as cluster:
     broker = cluster[1]
-    with Gateway("--idle-timeout", "3", data=broker.data, listen=SERVER + ":8443") as gateway:
+    with Gateway("--idle-timeout", "10", data=broker.data, listen=SERVER + ":8443") as gateway:
         mount = ThinMount("laptop", gateway.url, "--mount", MNT)
         mount.mnt, mount.argv = MNT, ["nsenter", "--net=/run/netns/laptop", *mount.argv]
         with mount:

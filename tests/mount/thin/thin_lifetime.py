@@ -62,7 +62,7 @@ def check_certificate():
     options = make_certificates("carl")
     tls = ssl.create_default_context(cafile=CASE_DIR + "/tls/ca.pem")
     tls.load_cert_chain(CASE_DIR + "/clients/carl.pem", CASE_DIR + "/clients/carl.key")
-    with (Web("--users", "--idle-timeout", "4", *options) as web,
+    with (Web("--users", "--idle-timeout", "8", *options) as web,
           WebSocket(web.port, tls=tls) as via):
         while via.ping_cnt < 2:
             via.step()

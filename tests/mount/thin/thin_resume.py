@@ -116,7 +116,7 @@ def changes():
     for text, ms in (("early", NOW - 9), ("late", NOW), ("again", NOW - 8)):
         cluster.converge("times")
         span = start(f"times/0@earliest..t{NOW}")
-        put("topics/times/0.json", json.dumps({"value": text, "timestamp": ms}).encode())
+        put("topics/times/0.json", json.dumps({"value": text, "timestamp": ms}).encode() + b"\n")
     assert_eq(b"early\n", span.read(2) + rest(move(span)))
     os.rmdir(cluster[1].path("topics/times"))
     create("times")
