@@ -71,4 +71,5 @@ with Broker() as broker:
         os.write(fd, b"stopped")
         broker.stop()
     broker.start()
-    assert_eq(base + b"sync\nkilled\nstopped\n", read("t/0"))
+    # A thin mount that stops discards the start of a line instead.
+    assert_eq(base + b"sync\nkilled\n" + (b"" if IS_THIN else b"stopped\n"), read("t/0"))
