@@ -86,7 +86,7 @@ enum thin_op {
 /* As `command`: the command line could not be read in time. */
 #define THIN_COMMAND_UNKNOWN "/"
 
-/* What the broker would read from /proc for a local caller. It never grants a permission. */
+/* Describes the calling process from the client's /proc. These fields never grant a permission. */
 struct thin_caller {
 	uint32_t thread;
 	uint64_t lock_owner;	      /* of a read, write or flush; 0 in a page cache read */

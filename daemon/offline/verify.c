@@ -180,7 +180,7 @@ static int on_odd_name(void *ctx, const char *name)
 	return 0;
 }
 
-/* These files are never synced, so a power loss may leave them incomplete. That is no fault. */
+/* Key indexes are never synced, so an incomplete file after a power loss is not an error. */
 static void check_key_indexes(struct verify *v, const struct offline_dir *d)
 {
 	for (uint32_t i = 0; d->plog->keys.has_files && i < d->plog->seg_cnt; i++) {

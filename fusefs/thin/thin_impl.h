@@ -46,7 +46,7 @@ struct tm_call {
 	char path[]; /* followed by the request's data or extra */
 };
 
-/* What a channel asks of its open file (recover.c). */
+/* A channel calls these functions to track and recover its open file (recover.c). */
 struct tm_file_hooks {
 	/* Returns true with a response if the call needs no broker. */
 	bool (*answer)(struct tm_call *c, struct thin_response *ret);

@@ -37,7 +37,7 @@ struct thin_client {
 	struct link link;
 	uint64_t id;
 	uint32_t silence_ms;
-	uint32_t share_uid; /* whose share of the descriptors it uses; 0: nobody's */
+	uint32_t share_uid; /* the user that is charged for its descriptors; 0: none */
 	size_t charged;
 	bool uses_certificate;
 };
