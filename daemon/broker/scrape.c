@@ -35,10 +35,10 @@ static const struct metrics_family topic_metrics[METRIC_CNT] = {
 	[BYTES_IN] = { "topicfs_topic_in_bytes", "counter", "bytes",
 		       "Value bytes appended since startup." },
 	[RECORDS_OUT] = { "topicfs_topic_records_out", "counter", "",
-			  "Records delivered individually (json, msg, all). Reads of lines are "
-			  "counted in bytes only." },
+			  "Records delivered since startup. A direct read of one partition as "
+			  "lines may be counted in bytes only." },
 	[BYTES_OUT] = { "topicfs_topic_out_bytes", "counter", "bytes",
-			"Bytes delivered to readers of single partitions since startup." },
+			"Bytes delivered to readers, groups and Kafka clients since startup." },
 	[RETAINED] = { "topicfs_topic_retained_bytes", "gauge", "bytes",
 		       "Total size of the segments of open logs." },
 	[PARTITIONS] = { "topicfs_topic_partitions", "gauge", "", "Partitions." },

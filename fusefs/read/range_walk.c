@@ -174,6 +174,7 @@ static void render_run(struct range_walk *w, const struct batch *b)
 
 	while (w->piece.len < RANGE_PIECE_BYTES && (rec = next_record(w, w->current, b))) {
 		const uint64_t work = render_work(w->h) + w->piece.len / 32;
+		const size_t before = w->piece.len;
 
 		if (w->heap_cnt && precedes(w, w->heap[0], w->current)) {
 			heap_push(w, w->current);
@@ -186,6 +187,9 @@ static void render_run(struct range_walk *w, const struct batch *b)
 			render_record(w->h, &w->piece, part, rec);
 		w->at->next[w->current]++;
 		part->records_out += w->is_counted;
+		/* A file of one partition counts its bytes at the reply. */
+		if (w->is_counted && !w->h->part)
+			part->bytes_out += w->piece.len - before;
 		w->at->max_ts_ms = MAX(w->at->max_ts_ms, rec->timestamp_ms);
 		w->at->stored += (uint64_t)rec->headers_len +
 				 (rec->key_len == RECORD_NULL ? 0 : rec->key_len) +

@@ -587,6 +587,9 @@ static int render_run(struct handle *h, struct feed *f, int64_t second, size_t w
 		f->next = rec->offset + 1;
 		f->has_ts = false;
 		f->part->records_out++;
+		/* A file of one partition counts its bytes at the reply. */
+		if (!h->part)
+			f->part->bytes_out += w->text_start + w->text.len - start;
 		if (h->renderer && is_tired(h))
 			break;
 		if (h->view.format != VIEW_MSG)

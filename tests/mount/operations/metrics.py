@@ -42,6 +42,15 @@ with Broker():
     for word in ("parked", "damage", "recovery", "disk_free", "reserve"):
         assert any(word in name for name in types), word
     assert not any("partitions" in name and "topic" not in name for name in types), "no cluster"
+    # A read of the whole topic counts its bytes once, as a range and as a stream.
+    for name in ("all", "all.json", "all@earliest", "all@earliest.json"):
+        before, _ = metrics()
+        with opened(topic("t/" + name), os.O_RDONLY) as fd:
+            data = b""
+            while data.count(b"\n") < 4:
+                data += os.read(fd, 1 << 16)
+        after, _ = metrics()
+        assert_eq(len(data), rose('topicfs_topic_out_bytes_total{topic="t"}'), name)
     # Groups, whatever their names.
     make_topic("few")
     append("few/0", b"1\n2\n3\n")
