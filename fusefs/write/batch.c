@@ -609,6 +609,25 @@ static struct be_numbered number_of(const struct wire_batch *w)
 	};
 }
 
+/* The records of a write are deduplicated together, by the numbers of its first batch. A later
+ * batch with unrelated numbers could therefore be dropped as a duplicate, or be stored twice. */
+static int check_continues(const struct handle *h, const struct batch_of *b,
+			   const struct wire_batch *w, struct be_why *why)
+{
+	const struct be_numbered first = b->number, next = number_of(w);
+
+	if (h->transaction ? first.producer < 0 && next.producer < 0
+			   : !first.is_once && !next.is_once)
+		return 0;
+	if (next.producer == first.producer && (h->transaction || next.is_once == first.is_once) &&
+	    next.sequence == sequence_add(first.sequence, b->cnt))
+		return 0;
+	snprintf(why->text, sizeof(why->text),
+		 "idempotent batches in one write must have the same producer and consecutive "
+		 "sequence numbers; write them separately");
+	return -EINVAL;
+}
+
 /* Decodes the records of one batch that measure_wire() has accepted. */
 static int decode_wire(struct fs *fs, struct handle *h, const struct wire_batch *w,
 		       struct batch_of *b, struct be_why *why)
@@ -660,6 +679,8 @@ static int append_wire(struct fs *fs, struct handle *h, const uint8_t *data, siz
 		r = wire_get_batch(data + pos, len - pos, &w, &fault);
 		if (!r && !pos && h->part)
 			b.number = number_of(&w);
+		if (!r && pos && h->part)
+			r = check_continues(h, &b, &w, why);
 		if (!r)
 			r = decode_wire(fs, h, &w, &b, why);
 	}

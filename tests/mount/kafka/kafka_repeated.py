@@ -29,6 +29,8 @@ with Broker():
         assert_errno("ERANGE", os.write, fd, numbered(7, 2))
         os.write(again, numbered(8))
         os.write(fd, numbered(8))
+        assert_errno("EINVAL", os.write, fd, numbered(5) + numbered(0, producer=8))
+        os.write(fd, numbered(5) + numbered(6))
         # Batches of another producer, and without a producer.
         os.write(fd, numbered(0, producer=8))
         for _ in range(2):
@@ -48,6 +50,13 @@ with Broker():
     assert_eq(b"5\n6\n20\n21\n22\n6\n", read("t/1"))
     assert_errno("EHOSTUNREACH", append, "t/1.batch", once(numbered(22, 2)))
     assert_errors_line(" EHOSTUNREACH .*the log already contains only the first part")
+    # A repeated batch must not make an unrelated batch in the same write look like a duplicate.
+    for second in (once(numbered(21, producer=8)), once(numbered(21, epoch=1)), once(numbered(30)),
+                   numbered(21)):
+        assert_errno("EINVAL", append, "t/1.batch", once(numbered(20)) + second)
+    assert_errno("EINVAL", append, "t/1.batch", numbered(20) + once(numbered(21)))
+    assert_errors_line(" EINVAL .*must have the same producer and consecutive sequence numbers")
+    append("t/1.batch", once(numbered(20, 2)) + once(numbered(22)))
     with opened(topic("t/1.batch"), os.O_RDWR) as fd:
         for first, offset in ((21, 3), (23, 6)):
             os.write(fd, once(numbered(first)))
