@@ -187,6 +187,14 @@ static void put_replicas(struct writer *w, const struct metadata_assign *a)
 	buf_put_u8(&w->text, ']');
 }
 
+/* METADATA_ELECT also moves the leadership of a working partition to its preferred replica. */
+static bool is_unclean(const struct writer *w)
+{
+	const struct metadata_topic *t = metadata_catalog_topic(w->md, w->cmd->topic_id);
+
+	return w->cmd->kind == METADATA_ELECT && t && !t->partitions[w->cmd->partition].leader;
+}
+
 static void put_details(struct writer *w)
 {
 	const struct metadata_cmd *cmd = w->cmd;
@@ -225,7 +233,7 @@ static void put_details(struct writer *w)
 		put_number(w, "partition", cmd->partition);
 		put_number(w, "leader", cmd->node);
 		put_key(w, "unclean");
-		buf_put_str(&w->text, cmd->kind == METADATA_ELECT ? "true" : "false");
+		buf_put_str(&w->text, is_unclean(w) ? "true" : "false");
 		break;
 	case METADATA_ADD:
 		put_text(w, "address", cmd->address);

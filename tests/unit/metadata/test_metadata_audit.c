@@ -1,6 +1,6 @@
 /* Tests auditing in the state machine: the records, the outbox and the audit topic's protection. */
 #include "metadata/access/users.h"
-#include "tests/lib/metadata_fixture.h"
+#include "tests/lib/metadata_brokers.h"
 
 #define BROKER_UID 900U
 #define BY(id) .actor = { true, (id) }, .time_ms = NOW_MS
@@ -201,6 +201,21 @@ static void test_a_full_outbox_admits_only_repairs(void **state)
 	assert_int_equal(chmod_as(7), 0);
 }
 
+static void test_only_an_election_without_a_leader_is_unclean(void **state)
+{
+	metadata_free(md);
+	md = three();
+	assert_int_equal(APPLY(.kind = METADATA_AUDIT, BY(0)), 0);
+	assert_int_equal(appoint_by(md, METADATA_ELECT, "t", 2), 0);
+	assert_non_null(strstr(last_record(), "\"unclean\":false"));
+	goes_down(md, 3);
+	goes_down(md, 1);
+	goes_down(md, 2);
+	joins(md, 3);
+	assert_int_equal(appoint_by(md, METADATA_ELECT, "t", 3), 0);
+	assert_non_null(strstr(last_record(), "\"unclean\":true"));
+}
+
 static void test_the_stored_bytes_stay_as_they_are(void **state)
 {
 	static const char command[] = "\x81\x27" /* version 1 with an actor, AUDIT */
@@ -241,6 +256,7 @@ int main(void)
 		TEST(test_a_trim_removes_only_earlier_records),
 		TEST(test_the_audit_topic_is_protected),
 		TEST(test_a_full_outbox_admits_only_repairs),
+		TEST(test_only_an_election_without_a_leader_is_unclean),
 		TEST(test_the_stored_bytes_stay_as_they_are),
 	};
 
