@@ -110,11 +110,11 @@ static const char *ask(const char *broker, const struct bridge_options *bridge, 
 /* A gateway that hangs must leave time for the next one. */
 static uint32_t default_timeout_ms(const char *urls)
 {
-	uint32_t ms = HEALTH_TIMEOUT_MS;
+	uint32_t cnt = 0;
 
-	for (; urls && *urls; urls++)
-		ms += *urls == ',' ? HEALTH_TIMEOUT_MS : 0;
-	return ms;
+	for (; urls && (urls = strstr(urls, "://")); urls++)
+		cnt++;
+	return MAX(cnt, 1) * HEALTH_TIMEOUT_MS;
 }
 
 int cmd_health(const char *broker, const struct bridge_options *bridge, uint32_t timeout_ms,
@@ -128,7 +128,7 @@ int cmd_health(const char *broker, const struct bridge_options *bridge, uint32_t
 	if (!broker && (fault || *found))
 		broker = fault ? "" : found;
 	if (!timeout_ms)
-		timeout_ms = default_timeout_ms(broker ? NULL : bridge->urls);
+		timeout_ms = default_timeout_ms(broker ? NULL : bridge_urls(bridge));
 	fault = fault ?: ask(broker, bridge, timeout_ms, &text);
 	if (fault)
 		put_unreachable(&text, broker, fault);
