@@ -590,8 +590,8 @@ int session_mount_thin(const struct session_thin *thin, const char *dir, struct 
 		return -ENOMEM;
 	s->thin = *thin;
 	s->dir = strdup(dir);
-	snprintf(opts, sizeof(opts), "fsname=topicfs,subtype=topicfs,max_read=%u%s", FUSE_WRITE_MAX,
-		 thin->allows_others ? ",allow_other" : "");
+	snprintf(opts, sizeof(opts), "fsname=topicfs-thin,subtype=topicfs,max_read=%u%s",
+		 FUSE_WRITE_MAX, thin->allows_others ? ",allow_other" : "");
 	fuse_set_log_func(on_log);
 	ops.init = on_common_init;
 	if (s->dir && !make_room(s))

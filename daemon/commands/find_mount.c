@@ -3,6 +3,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
 
 /* mountinfo writes spaces as \040. */
 static void unescape(char *s)
@@ -45,4 +47,22 @@ const char *find_mount(const struct bridge_options *bridge, char *ret, size_t le
 	if (found > 1)
 		return "found several topicfs mounts; pass the path of one";
 	return found || bridge_urls(bridge) ? NULL : "no topicfs mount found";
+}
+
+bool find_mount_is_thin(const char *path)
+{
+	struct stat st;
+	FILE *f = stat(path, &st) ? NULL : fopen("/proc/self/mountinfo", "re");
+	char *line = NULL, device[32];
+	size_t cap = 0;
+	bool is_thin = false;
+
+	if (!f)
+		return false;
+	snprintf(device, sizeof(device), " %u:%u ", major(st.st_dev), minor(st.st_dev));
+	while (!is_thin && getline(&line, &cap, f) > 0)
+		is_thin = strstr(line, device) && strstr(line, " - fuse.topicfs topicfs-thin ");
+	free(line);
+	fclose(f);
+	return is_thin;
 }

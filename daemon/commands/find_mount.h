@@ -1,4 +1,4 @@
-/* Finds the mount for a command that was given none. */
+/* Looks up topicfs mounts in the mount table, for the commands. */
 #ifndef TOPICFS_DAEMON_COMMANDS_FIND_MOUNT_H
 #define TOPICFS_DAEMON_COMMANDS_FIND_MOUNT_H
 
@@ -8,5 +8,6 @@
  * message. The path is empty if the command must use gateways instead: those of the options, or
  * those of the environment if there is no mount. */
 const char *find_mount(const struct bridge_options *bridge, char *ret, size_t len);
+bool find_mount_is_thin(const char *path);
 
 #endif

@@ -1,6 +1,7 @@
 /*
  * `topicfs reload`: writes `reload` to cluster/control, and prints the reason if that fails.
  */
+#include "daemon/commands/find_mount.h"
 #include "daemon/config/commands.h"
 #include "gateway/client/mount.h"
 
@@ -24,6 +25,13 @@ int cmd_reload(const char *broker)
 	struct refusal r = { 0 };
 	struct mount m;
 
+	if (find_mount_is_thin(broker)) {
+		fprintf(stderr,
+			"topicfs reload: %s is a thin mount, which can switch brokers and cannot "
+			"confirm a reload; run the command on the broker's machine\n",
+			broker);
+		return EXIT_FAILURE;
+	}
 	/* On the socket, `reload` returns at once, and the next process knows the result. */
 	if (mount_init_any(&m, broker, &r) && control(&m, "reload", &r) &&
 	    (!m.is_socket || control(&m, "reload-result", &r)))

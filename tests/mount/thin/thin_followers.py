@@ -40,6 +40,9 @@ def stream_passes_deleted_records():
 
 
 def tail_continues():
+    # The thin mount could not confirm a reload, so the command needs the broker's mount.
+    assert b"is a thin mount" in run("sh", "-c", '"$@" 2>&1', "sh", TOPICFS, "reload", mount.mnt,
+                                     status=1, cwd="/")
     with Follower(UUTILS, "tail", "-f", mount.path("topics/t/keys/a/all")) as tail:
         tail.wait_for(b"second\n")
         for record in b"third\n", b"fourth\n":
