@@ -19,13 +19,16 @@ mount=$1 letters=$2 group=$1/groups/$2.redrive
 
 [ -d "$group" ] || mkdir "$group" || [ -d "$group" ]
 
+# The headers are an object, or an array if one of them is binary or repeated.
 send_back() {
-	topic=$(printf '%s\n' "$1" | sed -n 's/.*"dlq\.topic":"\([^"]*\)".*/\1/p')
+	topic=$(printf '%s\n' "$1" | sed -n -e 's/.*"dlq\.topic":"\([^"]*\)".*/\1/p' \
+		-e 's/.*{"name":"dlq\.topic","value":"\([^"]*\)".*]}$/\1/p')
 	if [ -z "$topic" ] || [ ! -d "$mount/topics/$topic" ]; then
 		printf 'redrive.sh: no topic "%s" for %.200s\n' "$topic" "$1" >&2
 		return
 	fi
-	printf '%s\n' "$1" | sed 's/,*"dlq\.topic":.*/}}/' >>"$mount/topics/$topic/all.json"
+	printf '%s\n' "$1" | sed -e 's/,*"dlq\.topic":.*/}}/' \
+		-e 's/,*{"name":"dlq\.topic",.*]}$/]}/' >>"$mount/topics/$topic/all.json"
 }
 
 exec 3<"$group/topics/$letters.json"

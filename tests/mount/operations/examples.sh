@@ -43,6 +43,12 @@ job "$SOURCE/examples/redrive.sh" "$MNT" r.dlq
 wait_until sh -c '[ "$(wc -l <"$1")" = 2 ]' - "$T/back/0"
 assert_eq 1 "$(sed 's/"offset":[0-9]*,"timestamp":[0-9]*,//' "$T/back/0.json" | uniq | wc -l)" \
 	"$(cat "$T/back/0.json")"
+# Binary and repeated headers have the form of an array.
+headers='"headers":[{"name":"hop","value":"a"},{"name":"hop","value_base64":"/w=="}]}'
+echo "{\"value\":\"v\",$headers" >>"$T/back/all.json"
+echo 'back 0 2 binary' >"$MNT/groups/r/reject"
+wait_until sh -c '[ "$(wc -l <"$1")" = 4 ]' - "$T/back/0"
+assert_eq 2 "$(grep -cF "$headers" "$T/back/0.json")"
 
 # The newest record of each key; what was deleted is not there.
 make_topic table 2
