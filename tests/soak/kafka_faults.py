@@ -14,7 +14,7 @@ from three import *
 from clients import *
 from load import Load
 from load_clients import PARTITIONS, TABLE
-from twins import directory_version
+from twins import on_disk
 
 STORE = CASE_DIR + "/store"
 SETTINGS = ("--set", "replica.lag.time.max.ms=3000", "--set", f"remote.storage.url=file://{STORE}",
@@ -149,6 +149,14 @@ def has_compacted():
     return any(re.search(rf"{TABLE}-\d+: compacted", node.said()) for node in cluster)
 
 
+def has_compressed(node):
+    """Looks for the start of a zstd or LZ4 frame. A segment can be evicted at any time."""
+    pause(0.1)
+    with contextlib.suppress(FileNotFoundError):
+        return re.search(rb"\x28\xb5\x2f\xfd|\x04\x22\x4d\x18", on_disk(node.data, "plain"))
+    return False
+
+
 def has_evicted(node):
     return not os.path.exists(f"{node.data}/plain-0/{0:020}.meta")
 
@@ -195,7 +203,7 @@ with contextlib.ExitStack() as stack:
     load.add_table()
     load.wait_for_progress()
     wait_until(has_compacted, 120, "the table is compacted")
-    wait_until(lambda: all(directory_version(node.data) == 2 for node in cluster), 120,
+    wait_until(lambda: all(map(has_compressed, cluster)), 120,
                "every broker has compressed batches")
     move_table(cluster[1])
     cause_faults(20 * float(os.environ["TOPICFS_MINUTES"]))
