@@ -9,6 +9,18 @@
 
 /* ---- Becoming writable ---- */
 
+static void report_conflicts(struct run *r)
+{
+	const struct buf *conflicts = &r->link->steward->conflicts;
+	struct survey_row row;
+	struct cursor c;
+
+	cur_init(&c, conflicts->data, conflicts->len);
+	while (survey_next_row(&c, &row))
+		run_report(r, "not copied: topic %.*s: %.*s", (int)row.name.len, row.name.text,
+			   (int)row.reason.len, row.reason.text);
+}
+
 static int report_released(struct run *r)
 {
 	const struct link_job *job = &link_metadata(r->link)->job;
@@ -43,6 +55,8 @@ static int report_released(struct run *r)
 		run_report(r, "not copied: any group, because " NO_GROUP_TEXT);
 	if (job->kind != JOB_FAILOVER)
 		return run_fail(r, 0, "writable topics: %u", topic_cnt);
+	if (!job->topic_cnt)
+		report_conflicts(r);
 	return run_fail(
 		r, 0,
 		"writable topics: %u; last known lag: %lld; partitions with an unknown lag: %u",

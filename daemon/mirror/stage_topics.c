@@ -206,11 +206,17 @@ static bool has_new_perms(const struct run *r, const struct source_topic *s,
 	return s->uid != t->uid || s->gid != t->gid || s->mode != (t->mode & 0777);
 }
 
+/* A topic of the same source is left to its link, which reports its state. */
+static bool is_linked(const struct run *r, const struct metadata_topic *t)
+{
+	return t->mirror && !strcmp(t->mirror->source, link_metadata(r->link)->source) &&
+	       metadata_find_link_serial(run_metadata(r), t->mirror->link);
+}
+
 static void plan(struct run *r)
 {
 	struct following *f = r->state;
 	uint32_t *turn = &r->link->steward->settings_turn, mirror_cnt = 0, wanted_cnt = 0;
-	const char *source = link_metadata(r->link)->source;
 	const struct source_topic *s;
 
 	for (uint32_t i = 0; (s = run_topic_at(r, i)); i++) {
@@ -225,7 +231,7 @@ static void plan(struct run *r)
 				buf_put_le32(&r->work, i);
 		} else if (s->is_wanted && !t) {
 			buf_put_le32(&r->work, i);
-		} else if (s->is_wanted && (!t->mirror || strcmp(t->mirror->source, source) != 0)) {
+		} else if (s->is_wanted && !is_linked(r, t)) {
 			add_conflict(
 				r, s,
 				memcmp(s->related_id, t->id, 16) != 0

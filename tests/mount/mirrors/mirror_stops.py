@@ -61,6 +61,16 @@ with Site("a") as a, Site("b") as b:
     os.rmdir(mirror.path("topics/gone"))
     link.wait_copied(a, "gone")
 
+    # After a rehearsed failover, a new link must not pass over the topics that it cannot copy.
+    link.do("failover all")
+    os.rmdir(link.path(""))
+    os.rmdir(mirror.path("topics/taken"))
+    link = b.link(a, "topics=.*")
+    link.wait_state("gone", "conflict")
+    await_problem("mirror-stopped", "links/l", "a topic of this name exists", mirror.mnt)
+    link.fails("EEXIST", "has no mirror", "promote all")
+    link.wait_copied(a, "taken")
+
     source.stop()
     source.wipe()
     source.start()
@@ -70,3 +80,5 @@ with Site("a") as a, Site("b") as b:
     link.wait(lambda: "cluster" in link.head()["reason"], "the link rejects another cluster")
     assert_eq(1, link.metric("link_failing"))
     assert_eq([3], b.ends("taken"))
+    link.do("failover all")
+    assert b"not copied: topic gone: a topic of this name" in mirror.read("links/l/report")
