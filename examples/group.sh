@@ -67,6 +67,9 @@ commit() {
 	esac
 }
 
+# With commit=manual, the next read commits nothing.
+manual=$(sed -n '/^commit=manual$/p' "$mount/groups/$group/config")
+
 # The shell runs a trap only between commands, and wait=1s keeps each read short.
 stop=
 trap 'stop=yes' TERM
@@ -80,7 +83,7 @@ while [ -z "$stop" ] && [ "$failed" -lt 100 ]; do
 		[ -n "$record" ] || continue
 		# If the command fails, the record stays with the group.
 		(trap '' TERM && decode && exec "$@" "$value") </dev/null 3<&- || exit
-		[ -z "$stop" ] || commit
+		[ -z "$stop$manual" ] || commit
 		continue
 	fi
 	echo "group.sh: a read failed; see $mount/errors" >&2

@@ -35,6 +35,10 @@ for n in 1 2; do
 	job "$SOURCE/examples/group.sh" "$MNT" w jobs sh -c 'echo "$1" >>"$0"' "$CASE_DIR/did"
 done
 wait_until sh -c '[ "$(sort -u "$1" | wc -l)" = 40 ]' - "$CASE_DIR/did"
+mkdir "$MNT/groups/manual"
+echo commit=manual >"$MNT/groups/manual/config"
+job "$SOURCE/examples/group.sh" "$MNT" manual jobs true
+wait_until grep -qx 20 "$MNT/groups/manual/offsets/jobs/1"
 make_topic back
 echo '{"key":"k\"","value":"x,\"dlq.topic\":\"y\"","headers":{"shop":"north"}}' >>"$T/back/all.json"
 mkdir "$MNT/groups/r"
