@@ -41,7 +41,7 @@ struct work {
 	int stop_fd;  /* readable once no more jobs may start */
 	int ended_fd; /* counts the workers that have ended */
 	sigset_t signals;
-	atomic_bool is_stopped, has_failed;
+	atomic_bool is_stopped, has_failed, has_lost_jobs;
 	atomic_uint running_cnt, unacknowledged_cnt; /* of jobs; the second includes the first */
 	bool renews; /* --renew, or it uses the socket and the queue sets no lease.ms */
 	int renew_ms;
@@ -292,6 +292,9 @@ static void *work(void *worker)
 		buf_reset(&w->lines);
 		if (is_done || all->is_stopped)
 			break;
+		/* ESTALE also has causes that lose nothing, such as a worker's timeout. */
+		if (w->refusal.err == ESTALE && strstr(w->refusal.detail, "retention deleted"))
+			all->has_lost_jobs = true;
 		/* EIO concerns one partition, and the others still deliver. */
 		if (w->refusal.err == EIO && !all->options->is_once)
 			retry_report(&w->retry, "work", &w->refusal);
@@ -413,6 +416,9 @@ int cmd_work(const struct work_options *options)
 	while (cnt)
 		pthread_join(workers[--cnt].thread, NULL);
 	free(workers);
+	/* A scheduler sees only the exit status. */
+	if (options->is_once && all.has_lost_jobs)
+		fail(&all, "reached the end of the queue, but some jobs were deleted unprocessed");
 	/* The signal thread still uses `all`. */
 	exit(all.has_failed ? EXIT_FAILURE : EXIT_SUCCESS);
 }

@@ -150,6 +150,19 @@ int coord_check_shares(struct coordinator *c, struct be_member *m)
 	return 0;
 }
 
+/* Only a committed offset shows that unread records were deleted. A stream like that of `topicfs
+ * pipe` depends on this, so it gets one even for a partition that is empty or never processed. */
+static int pin_start(struct coordinator *c, struct be_member *m, struct be_partition *p,
+		     int64_t start)
+{
+	struct group_offset o;
+
+	if (!m->caller.commits_manually || !group_settings(m->g->core)->keeps_offsets)
+		return 0;
+	o = reset_to(c, m->g, p, start);
+	return coord_write_offsets(c, m->g, &o, 1);
+}
+
 static int position(void *ctx, struct be_member *m, struct be_partition *p, int64_t *ret_offset,
 		    struct be_why *why)
 {
@@ -193,7 +206,7 @@ static int position(void *ctx, struct be_member *m, struct be_partition *p, int6
 		return -ESTALE;
 	}
 	if (group_settings(m->g->core)->reset != GROUP_RESET_NONE)
-		return 0;
+		return pin_start(c, m, p, *ret_offset);
 	snprintf(why->text, sizeof(why->text),
 		 "nothing is committed for partition %u, and auto.offset.reset is none; the next "
 		 "read starts at the oldest record",

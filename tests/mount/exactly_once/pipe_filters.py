@@ -205,6 +205,13 @@ def incomplete_runs():
     assert "may have missed records" in pipe("late", ["cat"], status=1)
     assert_eq(("", b"1\n3\n"), (pipe("late", ["cat"]), read("late-out/0")))
     assert "offsets.expire=true" in get("late/config")
+    # The first run commits no record, because the input is empty or the filter fails.
+    for name, data, status in ("idle", b"", 0), ("failing", b"0\n", 1):
+        prepare(name, data)
+        pipe(name, ["false"], "--attempts", "1", status=status)
+        append(name + "/0", b"1\n2\n")
+        run(f"echo delete-records {name} 0 1 > ../cluster/control")
+        assert "may have missed records" in pipe(name, ["cat"], status=1)
     stop = ["sh", "-c", "kill $PPID; cat"]
     prepare("cut", b"1\n" * 100)
     assert "by a signal" in pipe("cut", stop, "--batch", "1", status=1)
@@ -218,6 +225,11 @@ def work_once():
     prepare("queue", b"1\n2\n3\n", group_settings=("mode=queue",))
     out = run(TOPICFS, "work", *WHERE, "--once", "--jobs", "2", "queue", "queue", "--", "cat")
     assert_eq((b"123", 3), (bytes(sorted(out)), committed("queue", "queue")))
+    append("queue/0", b"4\n5\n")
+    run("echo delete-records queue 0 4 > ../cluster/control")
+    for status, out in (1, b"5"), (0, b""):
+        assert_eq(out, run(TOPICFS, "work", *WHERE, "--once", "queue", "queue", "--", "cat",
+                           status=status))
 
 
 with Broker("--set", "transaction.buffer.bytes=1000000",
