@@ -9,7 +9,8 @@
 # in LETTERS. Where a topic takes nothing, or the broker goes away, this ends with a failure, and
 # the letter is the first of the next run. The one line of it, for a single topic:
 #
-#     sed 's/,*"dlq\.topic":.*/}}/' topics/billing.dlq/all.json >>topics/orders/all.json
+#     sed 's/"timestamp":[0-9]*,//; s/,*"dlq\.topic":.*/}}/' topics/billing.dlq/all.json \
+#         >>topics/orders/all.json
 set -eu
 if [ $# -ne 2 ]; then
 	echo "usage: redrive.sh MOUNT LETTERS" >&2
@@ -18,8 +19,12 @@ fi
 mount=$1 letters=$2 group=$1/groups/$2.redrive
 
 [ -d "$group" ] || mkdir "$group" || [ -d "$group" ]
+# If the offsets expired, the next run would send every record again.
+grep -q '^offsets\.expire=' "$group/config" || echo offsets.expire=false >"$group/config" ||
+	echo "redrive.sh: warning: the offsets of $group can expire" >&2
 
-# The headers are an object, or an array if one of them is binary or repeated.
+# The headers are an object, or an array if one of them is binary or repeated. The record gets a
+# new timestamp, because retention could delete it at once with the old one.
 send_back() {
 	topic=$(printf '%s\n' "$1" | sed -n -e 's/.*"dlq\.topic":"\([^"]*\)".*/\1/p' \
 		-e 's/.*{"name":"dlq\.topic","value":"\([^"]*\)".*]}$/\1/p')
@@ -27,7 +32,7 @@ send_back() {
 		printf 'redrive.sh: no topic "%s" for %.200s\n' "$topic" "$1" >&2
 		return
 	fi
-	printf '%s\n' "$1" | sed -e 's/,*"dlq\.topic":.*/}}/' \
+	printf '%s\n' "$1" | sed -e 's/"timestamp":[-0-9]*,//' -e 's/,*"dlq\.topic":.*/}}/' \
 		-e 's/,*{"name":"dlq\.topic",.*]}$/]}/' >>"$mount/topics/$topic/all.json"
 }
 

@@ -52,5 +52,7 @@ export async function commit(topic, back, partition) {
     if (error.status !== 404) throw error;
     await send("POST", "consumer-groups", { group_id: `${topic}.redrive` });
     await send("POST", `${groupOf(topic)}/offsets`, body);
+    // If the offsets expired, every record would be offered again.
+    await send("PATCH", groupOf(topic), { config: { "offsets.expire": false } });
   }
 }

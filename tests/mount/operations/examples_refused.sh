@@ -22,12 +22,15 @@ make_topic back
 {
 	echo '{"value":"a","headers":{"dlq.topic":"gone"}}'
 	echo '{"value":"b"}'
-	echo '{"value":" c ","headers":{"shop":"north","dlq.topic":"back"}}'
+	echo '{"value":" c ","timestamp":1700000000000,"headers":{"shop":"north","dlq.topic":"back"}}'
 } >>"$T/letters/0.json"
 job "$SOURCE/examples/redrive.sh" "$MNT" letters 2>redrive.err
 wait_until grep -qx ' c ' "$T/back/0"
 assert_eq 2 "$(grep -c 'no topic "' redrive.err)"
 assert_match '"headers":\{"shop":"north"\}' "$(cat "$T/back/0.json")"
+# Retention must not delete the record early, and the progress must not expire.
+assert_fails grep -q 1700000000000 "$T/back/0.json"
+grep -qx offsets.expire=false "$MNT/groups/letters.redrive/config"
 
 # A worker receives each record unchanged, including surrounding whitespace and backslashes.
 make_topic jobs
