@@ -18,6 +18,11 @@
 #define KEEPALIVE_MS 15000
 /* Interval of the progress events during a scan. */
 #define PROGRESS_MS 200
+/* The most offsets in the first ID. Every event repeats them, and the ID must fit into a request
+ * header, which proxies often limit to 8 KiB. */
+#define START_OFFSETS_MAX 256U
+/* Makes a client reconnect after one second. */
+#define RETRY_LINE "retry: 1000\n"
 
 struct stream {
 	const struct http *http;
@@ -60,7 +65,7 @@ static struct stream *stream_new(struct request *q, const struct follow_query *q
 		return NULL;
 	}
 	/* Sent immediately, so that the client sees the start of the response. */
-	buf_put_str(&s->out, "retry: 1000\n\n");
+	buf_put_str(&s->out, RETRY_LINE "\n");
 	return s;
 }
 
@@ -78,6 +83,24 @@ void follow_free(struct stream *s)
 }
 
 /* ---- Start position ---- */
+
+static void put_id(struct stream *s)
+{
+	char mark = 0;
+
+	buf_put_str(&s->out, "id: ");
+	if (s->is_all)
+		buf_printf(&s->out, "%s;", s->base);
+	for (uint32_t i = 0; i < s->next.cnt; i++) {
+		if (s->next.next[i] < 0)
+			continue;
+		if (mark)
+			buf_put_u8(&s->out, (uint8_t)mark);
+		buf_printf(&s->out, "%u:%lld", i, (long long)s->next.next[i]);
+		mark = ',';
+	}
+	buf_put_u8(&s->out, '\n');
+}
 
 /* Parses a number that is followed by `end` or ends the string. Returns the rest of the string, or
  * NULL on error. */
@@ -186,6 +209,39 @@ static struct stream *start_key_at_id(struct request *q, const struct follow_que
 	return NULL;
 }
 
+/* Makes the end offsets the position to resume at, unless they are unknown or too many. Call this
+ * before opening the feed, so that they are not past the feed's first records. */
+static bool take_ends(struct request *q, const struct follow_query *query, struct stream *s)
+{
+	struct refusal ignored = { 0 };
+	struct offsets ends = { 0 };
+	bool good = offsets_read(&ends, &q->http->mount, q->name, "end",
+				 s->is_all ? OFFSETS_ALL : (int64_t)query->partition, &ignored);
+
+	for (uint32_t i = 0, cnt = 0; good && i < ends.cnt; i++) {
+		/* The base covers unused partitions, and those that are added later. */
+		if (s->is_all ? ends.next[i] <= 0 : i != query->partition)
+			continue;
+		offsets_set(&s->next, i, ends.next[i]);
+		good = ++cnt <= START_OFFSETS_MAX && offsets_get(&s->next, i) >= 0;
+	}
+	offsets_fini(&ends);
+	if (good)
+		snprintf(s->base, sizeof(s->base), "earliest");
+	else
+		offsets_fini(&s->next);
+	return good;
+}
+
+/* Adds the ID to the block with `retry`. That block has no data, so clients see no extra event. */
+static void put_first_id(struct stream *s)
+{
+	buf_reset(&s->out);
+	buf_put_str(&s->out, RETRY_LINE);
+	put_id(s);
+	buf_put_u8(&s->out, '\n');
+}
+
 bool follow_start(struct request *q, struct answer *a, const struct follow_query *query)
 {
 	const char *id = request_header(q, "Last-Event-ID"), *from = query->from;
@@ -201,12 +257,14 @@ bool follow_start(struct request *q, struct answer *a, const struct follow_query
 	if (!s)
 		return false;
 	/* "latest", an age and -N would mean something else on resume, so they become times. For
-	 * -N, the first record supplies the time. */
+	 * -N, the first record supplies the time. For "latest", the time is only a fallback. */
 	if (!strcmp(from, "latest") || (*from == '-' && !duration_parse(from + 1, &age_ms)))
 		snprintf(s->base, sizeof(s->base), "t%lld",
 			 (long long)MAX(mount_now_ms() - age_ms, 0));
 	else if (*from != '-')
 		snprintf(s->base, sizeof(s->base), "%s", from);
+	if (!strcmp(from, "latest") && !*s->to && (take_ends(q, query, s) || s->is_all))
+		put_first_id(s);
 	if (!feed_open(&s->feeds[0], &q->http->mount, request_dir(q), query->name, q->is_decoded,
 		       &q->refusal)) {
 		follow_free(s);
@@ -218,24 +276,6 @@ bool follow_start(struct request *q, struct answer *a, const struct follow_query
 }
 
 /* ---- Events ---- */
-
-static void put_id(struct stream *s)
-{
-	char mark = 0;
-
-	buf_put_str(&s->out, "id: ");
-	if (s->is_all)
-		buf_printf(&s->out, "%s;", s->base);
-	for (uint32_t i = 0; i < s->next.cnt; i++) {
-		if (s->next.next[i] < 0)
-			continue;
-		if (mark)
-			buf_put_u8(&s->out, (uint8_t)mark);
-		buf_printf(&s->out, "%u:%lld", i, (long long)s->next.next[i]);
-		mark = ',';
-	}
-	buf_put_u8(&s->out, '\n');
-}
 
 /* Server-sent events need one "data:" line for each line of the text. */
 static void put_data(struct stream *s, const struct buf *text)

@@ -6,6 +6,9 @@
  *	t1770028200123;0:17,5:3
  *	                 partitions 0 and 5 at these offsets, all others from that time
  *
+ * A stream from "latest" starts with an ID without data, for a client that reconnects before the
+ * first record.
+ *
  * With a filter or an end position, `progress` events report the number of records scanned. Their
  * IDs let a client resume after records that did not match, and sending them detects a disconnect.
  * A match has that number in an extra field, `scanned`, for a client that stops at the match.

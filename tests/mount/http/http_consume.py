@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # Reading over HTTP: from an offset, from a time, the newest records, long polling, and event
 # streams that resume at their last position.
+import contextlib
 import threading
 
 from t import *
@@ -32,6 +33,13 @@ class Events:
                 return event["id"], json.loads(event["data"])
             name, _, text = line.partition(": ")
             event[name] = event[name] + "\n" + text if name in event else text
+            if not line:
+                event = {}
+
+    def first_id(self):
+        block = b"".join(iter(self.answer.readline, b"\n")).decode()
+        assert re.fullmatch(r"retry: 1000\nid: \S+\n", block), block
+        return block.split()[-1]
 
     def values(self, cnt):
         got = [self.next() for _ in range(cnt)]
@@ -40,6 +48,41 @@ class Events:
     def close(self):
         self.http.close()
         self.answer.close()
+
+
+def check_resume_from_latest():
+    """Records that arrive while a client reconnects are delivered, whatever their timestamps."""
+    def missed(seen):
+        answer = web.get(f"{path}&to=latest", Accept="text/event-stream", **{"Last-Event-ID": seen})
+        return re.findall(r'"value":"(\w+)"', answer.body.decode())
+
+    def publish(value, **more):
+        record = {"key": "k", "value": value, "timestamp": 1000, **more}
+        append("gap/all.json", json.dumps(record).encode() + b"\n")
+
+    make_topic("gap", 2, "key.index=true", "retention.ms=-1")
+    publish("before")
+    home = web.get("topics/gap/keys/k/value").json["partition"]
+    path = "topics/gap/messages?from=latest"
+    with contextlib.closing(Events(path)) as stream:
+        publish("live", key=None, partition=1 - home)
+        seen, _ = stream.next()
+    publish("late")
+    assert_eq(["late"], missed(seen))
+    for selection in "messages?", f"messages?partition={home}&", "keys/k/messages?":
+        path = f"topics/gap/{selection}from=latest"
+        with contextlib.closing(Events(path)) as stream:
+            seen = stream.first_id()
+        publish("gap")
+        assert_eq(["gap"], missed(seen), path)
+
+    # The first ID omits unused partitions, and is a time if it would be too long.
+    make_topic("wide", 257)
+    for used, wanted in ((), "earliest;"), (range(256), "earliest;.*,255:1"), ([256], r"t\d+;"):
+        for partition in used:
+            append(f"wide/{partition}", b"x\n")
+        with contextlib.closing(Events("topics/wide/messages")) as stream:
+            assert re.fullmatch(wanted, stream.first_id()), wanted
 
 
 with Broker() as broker, Web() as web:
@@ -114,6 +157,7 @@ with Broker() as broker, Web() as web:
     events.close()
     refused(400, web.get(MESSAGES, Accept="text/event-stream", **{"Last-Event-ID": "5:x"}),
             "Last-Event-ID")
+    check_resume_from_latest()
 
     # A stream without a client is closed, and an open stream does not delay shutdown.
     def open_files():

@@ -29,9 +29,9 @@ def publish(path, value, query=""):
 @contextlib.contextmanager
 def events(path, last_id=""):
     """Yields a function that returns the fields of the next event."""
-    def take():
+    def take(last="data"):
         fields = {}
-        while "data" not in fields:
+        while last not in fields:
             name, _, value = (response.readline() or fail("the stream ended")).partition(b": ")
             fields[name.decode()] = value.decode().strip()
         return fields
@@ -67,6 +67,8 @@ def check_key(key):
         publish(key, "e")
         event = take()
         assert_eq("e", json.loads(event["data"])["value"])
+    with events(f"{key}/messages") as take:
+        assert_eq(event["id"], take("id")["id"], "a new stream starts with the end offset")
     publish(key, None)
     with events(f"{key}/messages?to=latest", event["id"]) as take:
         assert_eq(None, json.loads(take()["data"])["value"])
