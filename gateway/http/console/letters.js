@@ -1,6 +1,6 @@
 // Lists a group's dead-letter records with their reasons, and redrives them to their source topics.
 
-import { get, send, topicPath } from "./api.js";
+import { get, request, send, topicPath } from "./api.js";
 import { el, say, stay, table, update } from "./dom.js";
 import { plural } from "./format.js";
 import { children } from "./json.js";
@@ -39,6 +39,19 @@ function idOf(letter) {
   return `${letter.partition}:${letter.offset}`;
 }
 
+/* An event stream turns a carriage return between JSON tokens into a line feed, so a value with a
+ * line break is read again with a plain request. */
+async function exactRecord(topic, letter) {
+  if (!letter.value?.includes("\n")) return letter;
+  const { partition, offset } = letter;
+  const query = new URLSearchParams({ partition, offset, max_messages: 1, timeout: "10s" });
+  const response = await request(`${topicPath(topic)}/messages?${query}`);
+  const { messages } = Object.fromEntries(children((await response.text()).trim()));
+  const [record] = [...children(messages)].map(([, text]) => parseRecord(text));
+  if (record?.offset !== offset) throw new Error(`cannot read record ${idOf(letter)} again`);
+  return record;
+}
+
 async function readAfter(topic, after, decode, signal) {
   const found = [];
   for await (const item of follow(topic, { from: "earliest", to: "latest", after, decode, signal }))
@@ -61,7 +74,8 @@ async function redriveAll(topic, back, which, onSent) {
   let cnt = 0, problem = null;
   for (const letter of which) {
     try {
-      await send("POST", `${topicPath(header(letter, "topic"))}/messages`, messageOf(letter));
+      const message = messageOf(await exactRecord(topic, letter));
+      await send("POST", `${topicPath(header(letter, "topic"))}/messages`, message);
     } catch (error) {
       problem = error;
       // If the source topic was deleted, skip only its records.

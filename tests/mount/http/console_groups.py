@@ -92,3 +92,14 @@ with Broker(), Web() as web, Browser(web.port) as page:
     values = [r["value"] for r in records("orders/all.json")]
     assert_eq([2] * 3, [values.count(f"order {i}") for i in range(3)])
     assert_eq(5, committed("letters.redrive", "letters"))
+
+    # Line breaks between JSON tokens keep their bytes.
+    make_topic("breaks")
+    sent = ['{\r\n"a":1}', '[1,\r2]', '{\n\n"a":1}', "text\r\n"]
+    for offset, value in enumerate(sent):
+        append("breaks/0.msg", value.encode())
+        put(NAME + "/reject", f"breaks 0 {offset} a reason\n")
+    page.see("5 pending records")
+    page.click("Redrive all")
+    page.see("Redrove 4 records")
+    assert_eq(sent * 2, [r["value"] for r in records("breaks/0.json")])
