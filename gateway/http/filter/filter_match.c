@@ -159,6 +159,13 @@ static bool is_number(struct word text)
 
 /* ---- Conditions ---- */
 
+/* A decoded key that is an object or array compares as its text, like a key stored as JSON. */
+static bool is_key_text(const struct filter_node *n, const struct scan_value *v)
+{
+	return n->field == FILTER_KEY && !n->step_cnt && n->type == SCAN_STRING &&
+	       (v->type == SCAN_OBJECT || v->type == SCAN_ARRAY);
+}
+
 /* Tests the value at the end of a path. */
 static bool test_value(struct match *m, const struct filter_node *n, const struct scan_value *v)
 {
@@ -173,7 +180,7 @@ static bool test_value(struct match *m, const struct filter_node *n, const struc
 	/* Keys, headers and some decoded numbers are strings. */
 	if (n->type == SCAN_NUMBER && is_number(found))
 		order = compare_numbers(found, literal);
-	else if (n->type == v->type)
+	else if (n->type == v->type || is_key_text(n, v))
 		order = compare_bytes(found, literal);
 	else
 		return n->op == FILTER_NE;
@@ -222,6 +229,9 @@ static bool test_path(struct match *m, const struct filter_node *n, unsigned at,
 	struct scan_value name, child;
 	struct scan s;
 
+	/* Binary data exists, equals no literal and has no fields. */
+	if (!v->text)
+		return at == n->step_cnt && (n->op == FILTER_EXISTS || n->op == FILTER_NE);
 	if (at == n->step_cnt)
 		return test_value(m, n, v);
 	if (v->type == SCAN_STRING)
@@ -257,8 +267,7 @@ static bool test_header_list(struct match *m, const struct filter_node *n)
 				value = v;
 		}
 		if (!n->step_cnt ? contains(m, n, name) || contains(m, n, value)
-				 : value.text && is_step(m, &n->steps[0], &name) &&
-					   test_path(m, n, 1, &value))
+				 : is_step(m, &n->steps[0], &name) && test_path(m, n, 1, &value))
 			return true;
 	}
 	return false;
@@ -281,9 +290,6 @@ static bool test_node(struct match *m, const struct filter_node *n)
 						    : headers->len > 2 && contains(m, n, *headers));
 	if (v == headers && v->type == SCAN_ARRAY && n->step_cnt)
 		return test_header_list(m, n);
-	/* A binary key or value exists, and equals no literal. */
-	if (!v->text)
-		return !n->step_cnt && (n->op == FILTER_EXISTS || n->op == FILTER_NE);
 	return test_path(m, n, 0, v);
 }
 

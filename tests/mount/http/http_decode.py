@@ -3,6 +3,7 @@
 # groups, and leaves every other record as it is without the parameter.
 import base64
 import json
+from urllib.parse import urlencode
 
 from t import Broker, assert_eq, make_topic
 from web import API, Web, refused
@@ -66,6 +67,11 @@ def other_records() -> None:
     message = web.get(url + "?decode=true&from=-1").json["messages"][0]
     assert_eq((packed(1), order(65)), (message["key_base64"], message["key_decoded"]))
     assert_eq(packed(1), web.post(url, message).json["key_base64"])
+    # A decoded key equals the text that it is returned as.
+    shown = json.dumps(order(65), ensure_ascii=False, separators=(",", ":"))
+    for test, wanted in ("=", [7, 8]), ("!=", list(range(7))):
+        query = urlencode({"decode": "true", "filter": f"key {test} {json.dumps(shown)}"})
+        assert_eq(wanted, [m["offset"] for m in web.get(f"{url}?{query}").json["messages"]])
 
 
 with Broker(), Web() as web:

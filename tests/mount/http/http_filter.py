@@ -12,8 +12,12 @@ RECORDS = [
     {"key": "ben", "value": {"n": 9007199254740993, "a b": None}, "headers": {"h": "7"}},
     {"key": '{"id":3}', "value": '{"n":-0.25e1,"s":"\\u00e9\\"x","ok":true}'},
     {"value": "Plain", "headers": [{"name": "h", "value": "1"}, {"name": "h", "value": "2"}]},
-    {"key": "gone", "value": None},
-    {"key_base64": "/w==", "value_base64": "/w=="},
+    {"key": "gone", "value": None, "headers": [{"name": "trace", "value": None}]},
+    {
+        "key_base64": "/w==",
+        "value_base64": "/w==",
+        "headers": [{"name": "trace", "value_base64": "/w=="}],
+    },
 ]
 MATCHES = {
     "value.n = 1.0": [0],
@@ -40,6 +44,10 @@ MATCHES = {
     "value exists": [0, 1, 2, 3, 5],
     'key >= "b" and key < "h"': [1, 4],
     "key.id = 3": [2],
+    "headers.trace exists": [5],
+    'headers.trace != "x"': [4, 5],
+    "headers.trace = null": [4],
+    'headers.trace = "/w==" or headers.trace.id exists or headers.other != 1': [],
     "headers.h >= 2": [1, 3],
     'headers.h = "1"': [3],
     'key = "ben" or key = "anna" and value.n = 1': [0, 1],
