@@ -177,15 +177,15 @@ static bool take_version(struct request *q, const char *text, uint64_t *ret)
 	return registry_refuse(q, REGISTRY_BAD_VERSION);
 }
 
-static bool find_version(struct request *q, const char *version, bool is_query, struct buf *list,
+static bool find_version(struct request *q, const char *version,
+			 bool (*read_versions)(struct request *, struct buf *), struct buf *list,
 			 struct registered *ret)
 {
 	struct registered s, last = { 0 };
 	uint64_t wanted;
 	size_t pos = 0;
 
-	if (!take_version(q, version, &wanted) ||
-	    !(is_query ? read_list : registry_read_live)(q, list))
+	if (!take_version(q, version, &wanted) || !read_versions(q, list))
 		return false;
 	while (registry_next(list, &pos, &s)) {
 		if (!registry_is_of(&s, q->name) || s.version == last.version)
@@ -207,7 +207,18 @@ static bool find_version(struct request *q, const char *version, bool is_query, 
 
 bool registry_find(struct request *q, const char *version, struct buf *list, struct registered *ret)
 {
-	return find_version(q, version, false, list, ret);
+	return find_version(q, version, registry_read_live, list, ret);
+}
+
+static bool read_all(struct request *q, struct buf *list)
+{
+	return registry_read_live(q, list) && registry_read_deleted(q, list) && sort_list(q, list);
+}
+
+bool registry_find_any(struct request *q, const char *version, struct buf *list,
+		       struct registered *ret)
+{
+	return find_version(q, version, read_all, list, ret);
 }
 
 /* Reads a version's file, or the one with this suffix. */
@@ -400,7 +411,8 @@ bool call_version_list(struct request *q, struct answer *a)
 	struct registered s;
 	uint64_t last = 0;
 	struct page page;
-	bool good = page_open(q, &page, &a->body) && find_version(q, "latest", true, &list, &s);
+	bool good =
+		page_open(q, &page, &a->body) && find_version(q, "latest", read_list, &list, &s);
 
 	for (size_t pos = 0; good && registry_next(&list, &pos, &s);) {
 		if (!registry_is_of(&s, q->name) || s.version == last)
@@ -498,7 +510,7 @@ static bool respond_version(struct request *q, struct answer *a, bool is_raw)
 {
 	struct buf list = { 0 };
 	struct registered s;
-	bool good = find_version(q, q->more, true, &list, &s) &&
+	bool good = find_version(q, q->more, read_list, &list, &s) &&
 		    (is_raw ? respond_text(q, &s, a) : registry_put(q, &s, &a->body));
 
 	buf_fini(&list);
@@ -560,7 +572,7 @@ bool call_version_by_metadata(struct request *q, struct answer *a)
 		refuse_http(&q->refusal, 422, "a search is limited to %u keys", PROPERTY_CNT_MAX);
 		return registry_refuse(q, 0);
 	}
-	good = find_version(q, "latest", true, &list, &s);
+	good = find_version(q, "latest", read_list, &list, &s);
 	for (size_t pos = 0; good && registry_next(&list, &pos, &s);) {
 		if (!s.has_contract || !registry_is_of(&s, q->name) || s.version == found.version)
 			continue;

@@ -60,6 +60,10 @@ bool registry_refers_to(const struct registered *from, const char *subject, uint
  * list, from which *ret borrows. */
 bool registry_find(struct request *q, const char *version, struct buf *list,
 		   struct registered *ret);
+/* Like registry_find(), but includes soft-deleted versions. If the mount has reused a number, finds
+ * the live version, or otherwise the one that was deleted last. */
+bool registry_find_any(struct request *q, const char *version, struct buf *list,
+		       struct registered *ret);
 /* Appends {"subject":…,"id":…,"version":…}, with the fields of the schema. */
 bool registry_put(struct request *q, const struct registered *s, struct buf *out);
 /* Appends a comma, except at the start of the array. */

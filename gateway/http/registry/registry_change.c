@@ -351,6 +351,10 @@ bool call_subject_delete(struct request *q, struct answer *a)
 		q->refusal = (struct refusal){ 0 };
 		good = purge_deleted(q, &d, false);
 	}
+	if (good && !d.has_deleted) {
+		refuse_http(&q->refusal, 404, "subject \"%s\" has no versions", q->name);
+		return registry_refuse(q, REGISTRY_NO_SUBJECT);
+	}
 	if (!good && d.has_deleted)
 		refusal_set_partial(&q->refusal);
 	if (!good)
@@ -367,7 +371,7 @@ bool call_subject_delete(struct request *q, struct answer *a)
 }
 
 /* The mount can reuse a version number. This purges the soft-deleted version that has this
- * number and id or, if id is 0, the one with this number that was deleted last. */
+ * number and id, after the live one was deleted. */
 static bool purge_version(struct request *q, uint64_t version, uint64_t id)
 {
 	struct registered s, found = { 0 };
@@ -378,11 +382,11 @@ static bool purge_version(struct request *q, uint64_t version, uint64_t id)
 	buf_init(&list);
 	good = registry_read_deleted(q, &list);
 	for (size_t pos = 0; good && registry_next(&list, &pos, &s);)
-		if (registry_is_of(&s, q->name) && s.version == version && (!id || s.id == id))
+		if (registry_is_of(&s, q->name) && s.version == version && s.id == id)
 			found = s;
 	good = good && (!found.serial || delete_version(q, &found, true));
 	buf_fini(&list);
-	if (!good && id)
+	if (!good)
 		refusal_set_partial(&q->refusal);
 	return good;
 }
@@ -394,13 +398,11 @@ bool call_version_delete(struct request *q, struct answer *a)
 	struct buf list;
 
 	buf_init(&list);
-	good = registry_find(q, q->more, &list, &s) && delete_version(q, &s, is_permanent);
+	/* After a soft delete of "latest", the permanent delete must not hit the version before. */
+	good = (is_permanent ? registry_find_any : registry_find)(q, q->more, &list, &s) &&
+	       delete_version(q, &s, is_permanent);
 	buf_fini(&list);
-	if (!good && is_permanent && q->refusal.status == 404) {
-		s = (struct registered){ .version = strtoull(q->more, NULL, 10) };
-		good = true;
-	}
-	if (!good || (is_permanent && !purge_version(q, s.version, s.id)))
+	if (!good || (is_permanent && !s.serial && !purge_version(q, s.version, s.id)))
 		return refuse_delete(q);
 	buf_printf(&a->body, "%llu\n", (unsigned long long)s.version);
 	return true;

@@ -98,3 +98,14 @@ with Broker() as broker, Web() as web:
         assert_eq(None, by_id(70))
     os.unlink(SCHEMAS + "@" + serial_of(4))
     assert_eq(None, by_id(4))
+
+    # Deleting "latest" in two steps purges that version and no other.
+    ids = [register("e", n).json["id"] for n in (20, 21)]
+    for number, left, code in (2, [20, None], 40402), (1, [None, None], 40401):
+        assert_eq(number, delete("e/versions/latest"))
+        assert_eq(number, delete("e/versions/latest?permanent=true"))
+        assert_eq(left, [by_id(n) for n in ids])
+        assert_eq(code, delete(f"e/versions/{number}?permanent=true")["error_code"])
+    for path in "e", "none", "none/versions/1", "none/versions/latest":
+        answer = web.ask("DELETE", f"/subjects/{path}?permanent=true")
+        assert_eq(40401, refused(404, answer)["error_code"])
