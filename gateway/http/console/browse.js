@@ -68,6 +68,7 @@ function summary({ found, seen, isIndexed }, what, isNewest) {
 async function showNewest(view, what, back, news = undefined, newest = []) {
   view.resume = (signal) => showNewest(view, { ...what, signal }, back, news, newest);
   for await (news of search(view.topic, { ...what, from: `-${back}` }, news)) {
+    view.offerScan(news.isIndexed);
     newest = newest.concat(news.records).slice(-ROWS_MAX);
     if (isSearch(what) && news.records.length) view.list.replace(newest.toReversed(), what.find);
     view.setStatus(`${summary(news, what, true)} …`,
@@ -87,6 +88,7 @@ async function showFrom(view, what, news = undefined) {
   const isWhole = what.position === "earliest" && !what.to;
   view.resume = (signal) => showFrom(view, { ...what, signal }, news);
   for await (news of search(view.topic, { ...what, from: what.position, max: PAGE }, news)) {
+    view.offerScan(news.isIndexed);
     view.list.append(news.records, what.find);
     view.setStatus(`${summary(news, what, false)} …`,
       isWhole ? news.seen / view.total(what.partition) : NaN);
@@ -99,6 +101,7 @@ async function showFrom(view, what, news = undefined) {
 async function showLive(view, what) {
   view.list.clear();
   for await (const news of search(view.topic, { ...what, from: `-${PAGE}`, isLive: true })) {
+    view.offerScan(news.isIndexed);
     view.list.prepend(news.records.reverse(), what.find);
     view.setStatus(`${summary(news, what, true)}; live`);
   }
@@ -111,13 +114,17 @@ function showNew(view, what) {
 }
 
 /* The state that the display modes share. run(how) cancels the read in flight and starts how(),
- * which receives an abort signal. A mode that can be continued sets resume to such a function. */
-function viewOf(topic, live, summarize) {
+ * which receives an abort signal. A mode that can be continued sets resume to such a function.
+ * scan() repeats the search without the key index. */
+function viewOf(topic, live, summarize, scan) {
   const status = el("p.hint", { role: "status" });
   const bar = el("progress", { "aria-label": "Progress of the search" });
   const running = el("div.running", { hidden: true }, bar,
     el("button.small", { type: "button", onclick: () => view.stop() }, "Stop"));
   const more = el("button.further", { type: "button", hidden: true });
+  const indexNote = el("p.hint", { hidden: true },
+    "The key index finds only plain keys, not keys that are encoded with a schema. ",
+    el("button.small", { type: "button", onclick: scan }, "Scan instead"));
   const list = listing(topic, summarize);
   let reading = new AbortController();
   const idle = () => {
@@ -127,7 +134,7 @@ function viewOf(topic, live, summarize) {
   const view = {
     topic,
     list,
-    nodes: [el("div.status", {}, status, running), list.node, more],
+    nodes: [el("div.status", {}, status, running), indexNote, list.node, more],
     partitions: [],
     resume: null,
     total: (partition) => view.partitions.filter((p) => (partition ?? p.partition) === p.partition)
@@ -142,6 +149,9 @@ function viewOf(topic, live, summarize) {
     offerMore(text, how) {
       Object.assign(more, { hidden: false, textContent: text, onclick: () => view.run(how) });
     },
+    offerScan(isIndexed) {
+      indexNote.hidden = !isIndexed;
+    },
     stop() {
       reading.abort();
       idle();
@@ -153,6 +163,7 @@ function viewOf(topic, live, summarize) {
       reading = new AbortController();
       const { signal } = reading;
       more.hidden = true;
+      indexNote.hidden = true;
       running.hidden = isLive;
       view.resume = null;
       live.setAttribute("aria-pressed", String(isLive));
@@ -175,10 +186,13 @@ function viewOf(topic, live, summarize) {
  * example replaces the placeholder of the filter, and summarize is as for recordRow(). */
 export function browser(topic, page, { example, summarize } = {}) {
   const live = el("button", { type: "button", "aria-pressed": "false" }, "Follow live");
-  const view = viewOf(topic, live, summarize);
+  const view = viewOf(topic, live, summarize, () => {
+    const isLive = live.getAttribute("aria-pressed") === "true";
+    show(isLive ? showLive : showNew, isLive, true);
+  });
   let what = null;
-  const show = (how, isLive) => view.run(async (signal) => {
-    what = form.read();
+  const show = (how, isLive, isScan = false) => view.run(async (signal) => {
+    what = { ...form.read(), isScan };
     await how(view, { ...what, signal });
   }, isLive);
   const again = () => show(showNew, false);

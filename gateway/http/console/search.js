@@ -18,8 +18,9 @@ async function filterOf(topic, { find, where, filter, signal }) {
 
 /* Whether the topic's index can serve the search. A browser cannot put "." or ".." in a URL's path.
  * The index compares stored bytes, so it does not find a key that is shown decoded with a schema.
- * Only the newest record is checked for such a key. */
-async function usesIndex(topic, { find, where, signal }) {
+ * Only the newest record is checked for such a key, so the user can set isScan. */
+async function usesIndex(topic, { find, where, isScan, signal }) {
+  if (isScan) return false;
   if (where !== "key" || /^\.{0,2}$/.test(find) || encodeURIComponent(find).length > KEY_MAX)
     return false;
   const { config } = await get(topicPath(topic), signal);

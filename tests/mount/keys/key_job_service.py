@@ -36,9 +36,15 @@ with Broker(), Browser(int(address.split(":")[1])) as page:
         page.go()
         page.js(script + "window.got = [];"
                 "for (const id of ['a/1', 'a/2']) run(id, 'a b c d', (v) => got.push([id, v]))")
+        # This stream loses its connection before its first event.
+        page.js("window.idle = new EventSource('/api/v1/topics/runs/keys/idle/messages');"
+                "idle.onmessage = (e) => { window.first = JSON.parse(e.data); idle.close(); }")
+        wait_until(lambda: page.js("return idle.readyState === EventSource.OPEN"), 20)
         with worker(*HANGING):
             wait_until(lambda: len(page.js("return got")) == 2, 20)
-    with worker(), Web(listen=address):
+    append("runs/by-key/idle", b"gap\n")
+    with worker(), Web(listen=address) as web:
+        wait_until(lambda: page.js("return window.first?.value") == "gap", 30)
         wait_until(lambda: page.js("return got.filter(([, v]) => v.done).length") == 2, 30)
         for name in "a/1", "a/2":
             assert_eq([*({"text": word} for word in "ABCD"), {"done": True}],
@@ -56,4 +62,17 @@ with Broker(), Browser(int(address.split(":")[1])) as page:
         page.fill("Filter", 'value.text = "B"')
         page.click("Show")
         page.see("1 record found in the key index")
+
+        # The index misses an Avro key, so the result offers a scan.
+        assert_eq({"id": 1}, web.post("/subjects/id/versions", {"schema": '"string"'}).json)
+        make_topic("mixed", 1, "key.index=true")
+        sent = [{"key": key, "value": "x"} for key in ("\0\0\0\0\1\x08anna", "ben", "anna")]
+        assert_eq(201, web.post("topics/mixed/messages", sent).status)
+        page.go("#/topics/mixed?find=anna&where=key")
+        page.miss("a/1")
+        page.see("1 record found in the key index")
+        page.see("finds only plain keys")
+        page.click("Scan instead")
+        page.see("2 records found in 3 scanned")
+        page.miss("finds only plain keys")
         page.js("location = 'about:blank'")
