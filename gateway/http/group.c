@@ -185,6 +185,12 @@ static bool keep_topic(struct buf *lag, const char *topic)
 	return len > header_len;
 }
 
+/* Whether a group was deleted since the listing, or the user may not read it. */
+static bool is_unlisted(int err)
+{
+	return err == ENOENT || err == ESTALE || err == EACCES;
+}
+
 /* Lists all groups or, if topic is not NULL, the groups that consume it. */
 static bool list_groups(struct request *q, const char *topic, struct answer *a)
 {
@@ -206,7 +212,6 @@ static bool list_groups(struct request *q, const char *topic, struct answer *a)
 			continue;
 		buf_reset(&state);
 		buf_reset(&lag);
-		/* Skip a group that has been deleted since the listing. */
 		if (mount_read(m, &lag, &gone, "groups/%.*s/lag", (int)group.len, group.text) &&
 		    (!topic || keep_topic(&lag, topic)) &&
 		    mount_read(m, &state, &gone, "groups/%.*s/state", (int)group.len, group.text))
@@ -214,6 +219,10 @@ static bool list_groups(struct request *q, const char *topic, struct answer *a)
 		else if (gone.err == EHOSTUNREACH)
 			good = refuse(&q->refusal, gone.err,
 				      "the group coordinator is unavailable");
+		else if (gone.status && !is_unlisted(gone.err)) {
+			q->refusal = gone;
+			good = false;
+		}
 	}
 	buf_put_str(&a->body, "]}\n");
 	buf_fini(&names);

@@ -11,6 +11,7 @@ from health import await_clear, await_problem
 from kafka_wire import NOT_AVAILABLE, Connection, Transactional, settled
 from t import (CASE_DIR, MNT, Broker, allow_log, append, assert_eq, assert_errno,
                assert_errors_line, make_topic, serving, wait_until)
+from web import Web, refused
 
 FIXED = f"{CASE_DIR}/fixed"
 
@@ -39,6 +40,9 @@ def check_stopped(port: int) -> None:
     for path in "groups/bad", "transactions/bad", "partitions/t-1":
         assert_errors_line(f" EIO .*{path} is quarantined")
     assert_errno("EIO", read, "groups/bad/lag")
+    with Web() as web:
+        for path in "consumer-groups", "topics/t/consumers":
+            refused(500, web.get(path), "groups/bad is quarantined")
     assert_errno("EIO", write, "groups/bad/commit", b"t 0 0\n")
     assert_errno("EIO", os.rmdir, f"{MNT}/groups/bad")
     assert_errno("EIO", write, "topics/t/1", b"more\n")
