@@ -53,14 +53,20 @@ def main() -> None:
     server, group, topic, *command = sys.argv[1:]
     api = server.rstrip("/") + "/api/v1"
     client = f"{os.uname().nodename.split('.')[0]}-{os.getpid()}"
+    poll = f"{api}/topics/{topic}/messages?group_id={group}&client_id={client}"
+    sequence = 1  # lets the gateway notice if a proxy repeats a request
     while True:
-        response = request(f"{api}/topics/{topic}/messages?group_id={group}&client_id={client}")
+        response = request(f"{poll}&sequence={sequence}")
+        if response:
+            sequence += 1
         for record in response.get("messages", ()):
             if subprocess.run(command, input=value_of(record), check=False).returncode:
                 sys.exit(1)  # not committed, so the record is delivered again
             position = {"partition": record["partition"], "offset": record["offset"] + 1}
             commit = {"topic": topic, "partitions": [position]}
             if not request(f"{api}/consumer-groups/{group}/offsets", commit):
+                # After a skipped number, the gateway delivers the uncommitted records again.
+                sequence += 1
                 break
 
 

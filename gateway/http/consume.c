@@ -347,6 +347,7 @@ static bool read_as_member(struct request *q, struct answer *a, const char *grou
 			   int64_t deadline_ms)
 {
 	const char *client = request_arg(q, "client_id");
+	uint64_t sequence;
 
 	if (request_arg(q, "partition") || request_arg(q, "offset") || request_arg(q, "from"))
 		return refuse_http(&q->refusal, 400,
@@ -360,7 +361,8 @@ static bool read_as_member(struct request *q, struct answer *a, const char *grou
 		return refuse_http(&q->refusal, 400,
 				   "client_id must be 1 to %u letters, digits, '.', '_' or '-'",
 				   HTTP_CLIENT_ID_MAX);
-	return member_take(q, group, client ? client : "", max, deadline_ms, &a->body);
+	return request_number(q, "sequence", 1, INT64_MAX, 0, &sequence) &&
+	       member_take(q, group, client ? client : "", sequence, max, deadline_ms, &a->body);
 }
 
 bool call_consume(struct request *q, struct answer *a)
@@ -379,6 +381,8 @@ bool call_consume(struct request *q, struct answer *a)
 	deadline_ms = wait_now_ms() + (int64_t)timeout_ms;
 	if (request_arg(q, "to") && !follows)
 		return refuse_http(&q->refusal, 400, "to requires Accept: text/event-stream");
+	if (request_arg(q, "sequence") && !group)
+		return refuse_http(&q->refusal, 400, "sequence requires group_id");
 	if (group && !follows)
 		return read_as_member(q, a, group, max, deadline_ms);
 	if (group)

@@ -46,6 +46,10 @@ struct member {
 	unsigned cnt, turn;
 	struct offsets next;	       /* where the last response ended, per partition */
 	struct refusal deferred_error; /* error deferred to the next request */
+
+	uint64_t sequence; /* of the last request; 0 if it had none */
+	bool has_failed;   /* the last request returned an error */
+	bool is_repeated;  /* several responses had that sequence number */
 };
 
 struct members {
@@ -327,6 +331,38 @@ static bool join(const struct mount *mount, struct member *m, struct refusal *r)
 
 /* ---- Assigned partitions ---- */
 
+/* With auto.offset.reset=latest, only the broker knows whether a partition was added later and is
+ * read from its start. Its choice shows in the group's lag. */
+static bool find_latest(const struct mount *mount, const struct member *m, uint32_t partition,
+			int64_t *ret, struct refusal *r)
+{
+	enum { TOPIC, PARTITION, COMMITTED, END, LAG, COLUMN_CNT };
+	struct buf text = { 0 };
+	struct word line, w[COLUMN_CNT];
+	size_t pos = 0;
+	bool good = mount_read(mount, &text, r, "groups/%s/lag", m->group);
+
+	*ret = -1;
+	while (good && *ret < 0 && text_line(&text, &pos, &line)) {
+		unsigned cnt = 0;
+
+		while (cnt < COLUMN_CNT && text_word(&line, &w[cnt]))
+			cnt++;
+		if (cnt < COLUMN_CNT || !word_is(w[TOPIC], m->topic) ||
+		    word_uint(w[PARTITION]) != partition)
+			continue;
+		if (word_is_int(w[COMMITTED]))
+			*ret = (int64_t)word_uint(w[COMMITTED]);
+		else if (word_is_int(w[LAG]))
+			*ret = (int64_t)(word_uint(w[END]) - word_uint(w[LAG]));
+	}
+	buf_fini(&text);
+	if (good && *ret < 0)
+		return refuse(r, EHOSTUNREACH, "the end offset of partition %u is not known",
+			      partition);
+	return good;
+}
+
 /* Finds the start offset: the committed offset, or the one that auto.offset.reset selects. */
 static bool find_offset(const struct mount *mount, const struct member *m, uint32_t partition,
 			int64_t *ret, struct refusal *r)
@@ -352,9 +388,12 @@ static bool find_offset(const struct mount *mount, const struct member *m, uint3
 		good = refuse(r, ESTALE,
 			      "partition %u has no committed offset, and auto.offset.reset is none",
 			      partition);
-	good = good && offsets_read(&known, mount, m->topic,
-				    word_is(reset, "latest") ? "end" : "start", partition, r);
-	*ret = MAX(offsets_get(&known, partition), 0);
+	if (good && word_is(reset, "latest")) {
+		good = find_latest(mount, m, partition, ret, r);
+	} else if (good) {
+		good = offsets_read(&known, mount, m->topic, "start", partition, r);
+		*ret = MAX(offsets_get(&known, partition), 0);
+	}
 	offsets_fini(&known);
 	buf_fini(&text);
 	return good;
@@ -399,6 +438,30 @@ static bool reopen_offline(const struct mount *mount, struct member *m, struct r
 		if (!m->assignment[i].feed.file && !open_assigned(mount, m, &m->assignment[i], r))
 			return false;
 	return true;
+}
+
+/* Closes the streams, so that they are reopened at the group's positions. */
+static void forget_positions(struct member *m)
+{
+	for (unsigned i = 0; i < m->cnt; i++)
+		feed_close(&m->assignment[i].feed);
+	offsets_fini(&m->next);
+	m->deferred_error = (struct refusal){ 0 };
+}
+
+/* Whether the streams belong to a deleted topic. Each check is a call to the broker, so one stream
+ * stands for all unless the last request has failed. */
+static bool is_topic_deleted(const struct member *m)
+{
+	for (unsigned i = 0; i < m->cnt; i++) {
+		const struct assigned *s = &m->assignment[i];
+
+		if (s->feed.file && feed_is_deleted(&s->feed))
+			return true;
+		if (s->feed.file && !m->has_failed)
+			break;
+	}
+	return false;
 }
 
 static bool are_all_offline(const struct member *m)
@@ -665,12 +728,25 @@ static bool is_permitted(struct request *q, const struct member *m)
 		mount_permits(mount, R_OK, &q->refusal, "topics/%s/all", m->topic));
 }
 
-bool member_take(struct request *q, const char *group, const char *client, uint64_t max,
-		 int64_t deadline_ms, struct buf *out)
+/* Records a request's sequence number. Returns whether the client has all earlier records. An error
+ * has no records. The responses to a repeated request can differ, and the client may have any of
+ * them, because an abandoned attempt can be handled last. */
+static bool take_sequence(struct member *m, uint64_t sequence)
+{
+	bool is_same = sequence == m->sequence;
+	bool is_next = m->sequence && sequence == m->sequence + 1 && !m->is_repeated;
+
+	m->is_repeated = is_same && (m->is_repeated || !m->has_failed);
+	m->sequence = sequence;
+	return !sequence || is_next || (is_same && m->has_failed);
+}
+
+bool member_take(struct request *q, const char *group, const char *client, uint64_t sequence,
+		 uint64_t max, int64_t deadline_ms, struct buf *out)
 {
 	struct members *all = q->http->members;
 	struct member *m = get(all, q, group, client, deadline_ms);
-	bool was_joined, good;
+	bool was_joined, restarts, good;
 
 	if (!m)
 		return false;
@@ -679,6 +755,9 @@ bool member_take(struct request *q, const char *group, const char *client, uint6
 		leave(m);
 		q->refusal = (struct refusal){ 0 };
 	}
+	restarts = !take_sequence(m, sequence) || is_topic_deleted(m);
+	if (restarts)
+		forget_positions(m);
 	/* The streams are reopened in the other format, where the last response ended. */
 	for (unsigned i = 0; m->is_decoded != q->is_decoded && i < m->cnt; i++)
 		feed_close(&m->assignment[i].feed);
@@ -686,7 +765,9 @@ bool member_take(struct request *q, const char *group, const char *client, uint6
 	was_joined = m->join.file;
 	if (!was_joined)
 		set_address(m, q);
+	/* A restart must not reopen partitions that were deleted with their topic. */
 	good = (was_joined || join(all->mount, m, &q->refusal)) &&
+	       (!restarts || take_generations(all->mount, m, &q->refusal)) &&
 	       take_records(q, m, max, deadline_ms, out);
 	for (unsigned i = 0;
 	     !good && i < RESUMES_MAX && m->join.file &&
@@ -707,6 +788,7 @@ bool member_take(struct request *q, const char *group, const char *client, uint6
 	/* After ESTALE, a member that has an assignment can keep reading its streams. */
 	if (!good && (q->refusal.err != ESTALE || !m->has_generation))
 		leave(m);
+	m->has_failed = !good;
 	put(all, m);
 	return good;
 }
