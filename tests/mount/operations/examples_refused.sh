@@ -22,7 +22,8 @@ make_topic back
 {
 	echo '{"value":"a","headers":{"dlq.topic":"gone"}}'
 	echo '{"value":"b"}'
-	echo '{"value":" c ","timestamp":1700000000000,"headers":{"shop":"north","dlq.topic":"back"}}'
+	echo '{"value":" c ","timestamp":1700000000000,' \
+		'"headers":{"shop":"north","dlq.topic":"back"}}'
 } >>"$T/letters/0.json"
 job "$SOURCE/examples/redrive.sh" "$MNT" letters 2>redrive.err
 wait_until grep -qx ' c ' "$T/back/0"
