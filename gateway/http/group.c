@@ -191,11 +191,12 @@ static bool is_unlisted(int err)
 	return err == ENOENT || err == ESTALE || err == EACCES;
 }
 
-/* Lists all groups or, if topic is not NULL, the groups that consume it. */
+/* Lists all groups or, if topic is not NULL, the groups that consume it. A quarantined group
+ * fails with EIO. It is only named, so that it does not hide the others. */
 static bool list_groups(struct request *q, const char *topic, struct answer *a)
 {
 	const struct mount *m = &q->http->mount;
-	struct buf names, state, lag;
+	struct buf names, state, lag, unreadable = { 0 };
 	struct word group;
 	size_t pos = 0;
 	bool good;
@@ -219,12 +220,19 @@ static bool list_groups(struct request *q, const char *topic, struct answer *a)
 		else if (gone.err == EHOSTUNREACH)
 			good = refuse(&q->refusal, gone.err,
 				      "the group coordinator is unavailable");
-		else if (gone.status && !is_unlisted(gone.err)) {
+		else if (gone.err == EIO) {
+			buf_put_str(&unreadable, unreadable.len ? "," : "],\"unreadable\":[");
+			word_put(group, &unreadable);
+		} else if (gone.status && !is_unlisted(gone.err)) {
 			q->refusal = gone;
 			good = false;
 		}
 	}
+	if (buf_err(&unreadable))
+		good = refuse(&q->refusal, ENOMEM, "out of memory");
+	buf_put(&a->body, unreadable.data, unreadable.len);
 	buf_put_str(&a->body, "]}\n");
+	buf_fini(&unreadable);
 	buf_fini(&names);
 	buf_fini(&state);
 	buf_fini(&lag);

@@ -11,7 +11,7 @@ from health import await_clear, await_problem
 from kafka_wire import NOT_AVAILABLE, Connection, Transactional, settled
 from t import (CASE_DIR, MNT, Broker, allow_log, append, assert_eq, assert_errno,
                assert_errors_line, make_topic, serving, wait_until)
-from web import Web, refused
+from web import Web
 
 FIXED = f"{CASE_DIR}/fixed"
 
@@ -42,7 +42,7 @@ def check_stopped(port: int) -> None:
     assert_errno("EIO", read, "groups/bad/lag")
     with Web() as web:
         for path in "consumer-groups", "topics/t/consumers":
-            refused(500, web.get(path), "groups/bad is quarantined")
+            assert_eq(["bad"], web.get(path).json["unreadable"])
     assert_errno("EIO", write, "groups/bad/commit", b"t 0 0\n")
     assert_errno("EIO", os.rmdir, f"{MNT}/groups/bad")
     assert_errno("EIO", write, "topics/t/1", b"more\n")
