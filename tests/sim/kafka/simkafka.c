@@ -178,7 +178,8 @@ void simkafka_producer(struct program *p)
 				    .number = 1 };
 	struct simsocket *s = NULL;
 
-	while (!p->c->stops) {
+	/* In a long run, the producer ends when it has used up its record numbers. */
+	while (!p->c->stops && m.number + IN_FLIGHT_MAX * BATCH_MAX <= CLUSTER_NUMBERS) {
 		program_sleep(p, 1000 + (int64_t)program_rnd(p, 100000));
 		m.has_seen_blackout |= p->c->is_dark;
 		s = connect_any(p, s);
