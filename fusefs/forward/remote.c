@@ -303,6 +303,7 @@ static void drop_file(struct remote *r, struct remote_file *f)
 {
 	struct handle *h = f->h;
 
+	// NOLINTNEXTLINE(clang-analyzer-unix.Malloc): a request leaves the list before it is freed.
 	LIST_FOREACH_SAFE(pos, tmp, &r->requests) {
 		struct remote_req *a = LIST_ENTRY(pos, struct remote_req, link);
 

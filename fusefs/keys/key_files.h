@@ -32,6 +32,7 @@ static inline bool key_is_value_name(const struct where *dir, const char *name)
 /* Fails if the index was turned off, or the key has moved, since the file was opened. */
 MUST_CHECK static inline int key_check_open_file(const struct handle *h, struct be_why *why)
 {
+	// NOLINTNEXTLINE(clang-analyzer-core.NullDereference): a file with a key has a topic.
 	if (!h->key || (h->topic->has_key_index && h->part == key_dir_part(h->key, h->topic)))
 		return 0;
 	*why = (struct be_why){ .text = "key.index was turned off while this file was open" };

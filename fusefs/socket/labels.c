@@ -132,6 +132,7 @@ static bool make_space(const struct fs *fs, struct label_user *u)
 	LIST_FOREACH(pos, &all.users) {
 		struct label_user *other = LIST_ENTRY(pos, struct label_user, link);
 
+		// NOLINTNEXTLINE(clang-analyzer-unix.Malloc): a freed user has left the list.
 		if (other->idle_cnt > u->idle_cnt)
 			u = other;
 	}
