@@ -338,6 +338,7 @@ static int step_log(struct plog *p, struct plog **ret_ready)
 		postpone(p, r);
 	else if (!pool->merge)
 		p->keys.logged_err = 0;
+	// NOLINTNEXTLINE(clang-analyzer-core.StackAddressEscape): work_end() resets it.
 	return 0;
 }
 

@@ -168,6 +168,7 @@ static int search_log(struct plog *p, const struct lookup *l, const struct batch
 	return r == -ENODATA && l->from < base ? report_lost_start(p) : r;
 }
 
+// NOLINTBEGIN(clang-analyzer-core.StackAddressEscape): work_end() resets it.
 static int look_up(struct plog *p, struct lookup l, const struct batch **ret)
 {
 	WORK_ON_LOG(p);
@@ -196,6 +197,7 @@ static int look_up(struct plog *p, struct lookup l, const struct batch **ret)
 	}
 	return r;
 }
+// NOLINTEND(clang-analyzer-core.StackAddressEscape)
 
 int plog_key_next(struct plog *p, struct record_key key, int64_t from, int64_t stop,
 		  const struct batch **ret)
