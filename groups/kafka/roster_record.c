@@ -137,7 +137,8 @@ static int load_member(struct roster *r, struct call *q, int64_t now_ms)
 
 	if (err)
 		return err;
-	if (!name.text || name.len >= sizeof(m->name) || !name.len != (r->kind == ROSTER_CLASSIC))
+	if (!name.text || name.len >= sizeof(m->name) || memchr(name.text, 0, name.len) ||
+	    !name.len != (r->kind == ROSTER_CLASSIC))
 		return -EBADMSG;
 	memcpy(m->name, name.text, name.len);
 	m->epoch = in_up_to(q, r->kind == ROSTER_SHARE ? INT32_MAX : r->epoch);
