@@ -178,7 +178,7 @@ static bool sees_full_disk(struct host *b)
 		const struct part_replica *pr = topic ? topic->parts[0]->replica : NULL;
 
 		/* A replica that has moved away updates its flag only when it has a log again. */
-		is_full |= pr && pr->part->log && pr->r.is_full;
+		is_full |= pr && topic->parts[0]->log && pr->r.is_full;
 		for (unsigned i = 0; pr && replica_leads(&pr->r) && i < pr->r.set.cnt; i++)
 			is_full |= pr->r.peers[i].is_full;
 	}
