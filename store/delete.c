@@ -452,14 +452,22 @@ static int remove_file(void *ctx, const char *name)
 	char path[2 * NAME_MAX + 2];
 	struct removal *r = ctx;
 	struct disk_stat st;
+	uint64_t len;
 	int err;
 
 	if (is_slice_full(r))
 		return 1;
 	snprintf(path, sizeof(path), "%s/%s", r->dir, name);
-	r->cnt++;
-	r->bytes += disk_stat(r->disk, path, &st) ? 0 : st.size;
+	len = disk_stat(r->disk, path, &st) ? 0 : st.size;
 	err = disk_unlink(r->disk, path);
+	/* A subdirectory with files is not the store's, so it stays. It must not keep the segments
+	 * from being removed, or fill every slice. */
+	if (err == -EISDIR) {
+		r->cnt += !disk_rmdir(r->disk, path);
+		return 0;
+	}
+	r->cnt++;
+	r->bytes += len;
 	return err == -ENOENT ? 0 : err;
 }
 

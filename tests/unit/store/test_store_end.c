@@ -93,6 +93,7 @@ static void test_one_that_cannot_be_removed_keeps_no_other(void **state)
 	for (uint32_t i = 0; i < 2; i++)
 		assert_int_equal(append(f, plog_ok(f, i, &PLOG), "line\n"), 0);
 	assert_int_equal(disk_mkdir(f->d, "orders-0/somebodys"), 0);
+	assert_int_equal(disk_mkdir(f->d, "orders-0/somebodys/notes"), 0);
 	assert_int_equal(store_delete(f->s, "orders", ID, 0), 0);
 	pump(f);
 	tick(f, 100);
