@@ -144,6 +144,7 @@ static void observe(struct world *w)
 	world_kept_observe(w);
 	store_stats(b->store, &w->stats);
 	w->most_used = MAX(w->most_used, w->stats.journal_used);
+	world_group_note_commits(w);
 }
 
 static void ack(struct world *w, const struct world_client *c)

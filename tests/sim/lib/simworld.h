@@ -153,6 +153,8 @@ struct world_client {
 	uint64_t dir, group_file, group_fh;
 	int group_err;
 	int64_t commit_cover[WORLD_TOPICS][WORLD_PARTS];
+	/* Its commit was seen to take effect. The group can change again before the response. */
+	bool is_commit_applied;
 };
 
 struct world {

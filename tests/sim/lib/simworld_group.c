@@ -240,6 +240,27 @@ static void deal(struct world *w, const struct world_call *q, int64_t off)
 		w->groups[group_of(q)].dealt[p->ids[at]] = 1;
 }
 
+static bool is_current(const struct world_group *g, const struct world_call *q)
+{
+	return q->kind != CALL_COMMIT_WORDS ||
+	       (!g->is_line_old && g->line_generation == g->generation);
+}
+
+void world_group_note_commits(struct world *w)
+{
+	for (unsigned i = 0; i < WORLD_CLIENTS; i++) {
+		struct world_client *c = &w->clients[i];
+		const struct world_call *q = c->at;
+		const struct world_commit *o;
+
+		if (!c->unique || !is_of_topic(q->kind))
+			continue;
+		o = &w->groups[group_of(q)].commits[q->topic][q->cnt % WORLD_PARTS];
+		c->is_commit_applied |= is_current(&w->groups[group_of(q)], q) && o->is_there &&
+					o->offset == q->len + (q->kind == CALL_REJECT);
+	}
+}
+
 void world_group_sent(struct world *w, struct world_client *c, int err)
 {
 	const struct world_call *q = c->at;
@@ -248,6 +269,7 @@ void world_group_sent(struct world *w, struct world_client *c, int err)
 	struct world_commit *o = &g->commits[q->topic][q->cnt % WORLD_PARTS];
 	bool is_line = is_of_topic(q->kind) && c->step == name_cnt(w, q) + 1;
 
+	c->is_commit_applied = false;
 	if (q->kind == CALL_GROUP_CONFIG)
 		g->may_on_read |= strstr(q->text, "commit=on-read") != NULL;
 	if (q->kind == CALL_GROUP_CONFIG && q->cnt)
@@ -374,7 +396,7 @@ static void take_line(struct world *w, struct world_client *c, int err)
 	}
 	if (err || q->kind == CALL_GROUP_CONFIG || q->kind == CALL_JOIN)
 		return;
-	if (q->kind == CALL_COMMIT_WORDS && (g->is_line_old || g->line_generation != g->generation))
+	if (!c->is_commit_applied && !is_current(g, q))
 		world_fail(w,
 			   "group %u: a commit of generation %llu was taken in %llu, of a line "
 			   "from %s",
@@ -390,7 +412,8 @@ static void take_line(struct world *w, struct world_client *c, int err)
 	/* What moved it back may be what a power loss keeps. */
 	if (writes_offset(q->kind))
 		o->synced = q->kind == CALL_COMMIT_DSYNC ? q->len : MIN(o->synced, (int64_t)q->len);
-	if (w->topics[q->topic].state == TOPIC_THERE && (!o->is_there || o->offset < q->len))
+	if (w->topics[q->topic].state == TOPIC_THERE && !c->is_commit_applied &&
+	    (!o->is_there || o->offset < q->len))
 		world_fail(w, "group %u: %u was committed, and is not there", group_of(q), q->len);
 }
 

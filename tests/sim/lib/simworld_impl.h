@@ -22,6 +22,8 @@ bool world_group_is_ready(struct world *w, struct world_client *c, bool *ret_ski
 uint64_t world_group_send(struct world *w, struct world_client *c);
 /* What the request that was sent may come to; err: -EINPROGRESS where it is not answered yet. */
 void world_group_sent(struct world *w, struct world_client *c, int err);
+/* Call it after the offsets were observed. */
+void world_group_note_commits(struct world *w);
 bool world_group_expects(const struct world *w, const struct world_client *c, int err);
 /* Whether the answer is one that rules may give. */
 bool world_group_may_refuse(const struct world_client *c, int err);
