@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A purge removes every segment, even if somebody has put directories among them."""
+"""A purge removes every segment, even if a user has put directories among them."""
 
 import glob
 import os

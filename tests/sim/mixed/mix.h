@@ -60,9 +60,11 @@ struct ledger_batch {
 struct ledger_partition {
 	struct ledger_record *at[LEDGER_OFFSETS]; /* NULL if not seen */
 	bool is_compacted[LEDGER_OFFSETS];	  /* a reader has skipped it without an error */
-	int end;	     /* the offset after the last record that was seen */
-	int deleted_end;     /* the highest offset at which a reader has resumed after ESTALE */
-	int requested_start; /* the highest argument of delete-records */
+	int end;		/* the offset after the last record that was seen */
+	int deleted_end;	/* the highest offset at which a reader has resumed after ESTALE */
+	int requested_start;	/* the highest argument of delete-records */
+	bool has_ranges;	/* in the store, at the last sample */
+	int64_t first_uploaded; /* the log start when has_ranges last became true */
 	struct program *follower;
 	int followed_end;
 };
@@ -162,5 +164,7 @@ void mix_damager(struct program *p);
 void mix_finish_scrub(struct program *p);
 /* Waits for moves, repairs, uploads, eviction, compaction and retention. */
 void mix_await_replicas(struct program *p);
+/* Call it regularly while the ledger is tiered. */
+void mix_sample_ranges(void);
 
 #endif

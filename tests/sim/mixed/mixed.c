@@ -174,8 +174,10 @@ static void deleter(struct program *p)
 
 static void tier_checker(struct program *p)
 {
-	for (; !mix_now()->is_calm; program_sleep(p, 100000))
+	for (; !mix_now()->is_calm; program_sleep(p, 100000)) {
 		simtier_check();
+		mix_sample_ranges();
+	}
 }
 
 /* The faults accumulate until little works, so each round ends with a short recovery. */

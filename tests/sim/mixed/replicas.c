@@ -261,17 +261,34 @@ static void resume_compaction(struct fleet_broker *b)
 		LIST_ENTRY(pos, struct part, all)->clean_after_ms = 0;
 }
 
+void mix_sample_ranges(void)
+{
+	const struct metadata_topic *t = find_topic(LEDGER);
+
+	for (unsigned i = 0; t && t->remote && i < LEDGER_PARTS; i++) {
+		const struct tier_extent *e = &t->remote[i].extent;
+		struct ledger_partition *part = &mix_now()->parts[i];
+
+		if (!part->has_ranges)
+			part->first_uploaded = e->start;
+		part->has_ranges = e->start < e->end;
+	}
+}
+
 void mix_await_replicas(struct program *p)
 {
 	for (unsigned i = 0; i < p->c->cnt; i++)
 		resume_compaction(&p->c->fleet.v[i]);
 	for (int64_t until_us = p->c->fleet.now_us + CLUSTER_HEAL_US / 2; has_work(p->c, until_us);)
 		program_sleep(p, 100000);
-	/* Only delete-records and compaction can leave less than the limit in the store. */
+	/* delete-records and compaction can leave less than the limit in the store. So can
+	 * retention while the store has no range, because it then measures the larger local
+	 * segments. */
 	for (unsigned i = 0; find_topic(LEDGER)->remote && i < LEDGER_PARTS; i++) {
 		const struct tier_extent *e = &find_topic(LEDGER)->remote[i].extent;
 
 		MUST(p, e->start <= mix_now()->parts[i].requested_start ||
+				e->start <= mix_now()->parts[i].first_uploaded ||
 				mix_has(MIX_COMPACTION) || e->bytes >= LEDGER_RETENTION_BYTES);
 	}
 }
