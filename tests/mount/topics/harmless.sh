@@ -36,7 +36,9 @@ bounded cp -r "$T" "$CASE_DIR/copy"
 assert_same "$T/a/1" "$CASE_DIR/copy/a/1"
 assert_eq 0 "$(find "$CASE_DIR/copy/a/by-key" -type f | wc -l)"
 bounded df "$MNT" >"$CASE_DIR/df"
-assert_match "topicfs(-thin)? .* $MNT\$" "$(tail -n 1 "$CASE_DIR/df")"
+device=topicfs
+[ "${TOPICFS_FOLLOWER:-}" != thin ] || device=topicfs-thin
+assert_match "$device .* $MNT\$" "$(tail -n 1 "$CASE_DIR/df")"
 assert_eq "$(stat -f -c %S "$MNT")" 4096
 assert_eq 255 "$(stat -f -c %l "$MNT")"
 free=$(stat -f -c %a "$MNT")
