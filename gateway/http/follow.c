@@ -1,7 +1,7 @@
 #include "gateway/http/follow.h"
 
 #include "base/duration.h"
-
+#include "base/hash.h"
 #include "base/limits.h"
 #include "gateway/http/feed.h"
 #include "gateway/http/filter/filter.h"
@@ -9,6 +9,7 @@
 #include "gateway/http/message.h"
 #include "gateway/http/offsets.h"
 
+#include <endian.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,6 +24,8 @@
 #define START_OFFSETS_MAX 256U
 /* Makes a client reconnect after one second. */
 #define RETRY_LINE "retry: 1000\n"
+/* The first ID of a stream that cannot be resumed before its first record. */
+#define UNKNOWN_ID "unknown"
 
 struct stream {
 	const struct http *http;
@@ -37,6 +40,10 @@ struct stream {
 	struct feed *feeds; /* owned */
 	unsigned cnt, turn;
 	struct offsets next;
+	/* The offsets that the time in `base` stands for, if the stream started at "latest". */
+	struct offsets starts;
+	uint64_t checksum; /* of the starts of the partitions that are not in `next` */
+	bool has_checksum;
 	struct buf out; /* output waiting to be sent */
 	size_t sent;
 };
@@ -78,19 +85,44 @@ void follow_free(struct stream *s)
 	free(s->feeds);
 	filter_free(s->filter);
 	offsets_fini(&s->next);
+	offsets_fini(&s->starts);
 	buf_fini(&s->out);
 	free(s);
 }
 
 /* ---- Start position ---- */
 
+/* A partition's term of the checksum. It is 0 for offset 0, so partitions can be added. */
+static uint64_t hash_start(const struct stream *s, uint32_t partition)
+{
+	int64_t start = offsets_get(&s->starts, partition);
+	uint64_t bytes = htole64((uint64_t)start);
+
+	if (start <= 0 || offsets_get(&s->next, partition) >= 0)
+		return 0;
+	return hash_xxh3_seed(&bytes, sizeof(bytes), partition);
+}
+
+static uint64_t hash_starts(const struct stream *s)
+{
+	uint64_t checksum = 0;
+
+	for (uint32_t i = 0; i < s->starts.cnt; i++)
+		checksum ^= hash_start(s, i);
+	return checksum;
+}
+
 static void put_id(struct stream *s)
 {
 	char mark = 0;
 
 	buf_put_str(&s->out, "id: ");
-	if (s->is_all)
+	if (s->has_checksum)
+		buf_printf(&s->out, "%s~%llx;", s->base, (unsigned long long)s->checksum);
+	else if (s->is_all)
 		buf_printf(&s->out, "%s;", s->base);
+	else if (!s->next.cnt)
+		buf_put_str(&s->out, UNKNOWN_ID);
 	for (uint32_t i = 0; i < s->next.cnt; i++) {
 		if (s->next.next[i] < 0)
 			continue;
@@ -122,7 +154,16 @@ static bool parse_id(struct stream *s, const char *id)
 	int64_t partition, offset;
 
 	if (list) {
-		snprintf(s->base, sizeof(s->base), "%.*s", (int)MIN(list - id, 79), id);
+		size_t len = strcspn(id, "~;");
+		char *after;
+
+		s->has_checksum = id[len] == '~';
+		if (s->has_checksum) {
+			s->checksum = strtoull(id + len + 1, &after, 16);
+			if (after != list)
+				return false;
+		}
+		snprintf(s->base, sizeof(s->base), "%.*s", (int)MIN(len, 79U), id);
 		if (!*s->base || strspn(s->base, "earlistTZ0123456789:.+-") != strlen(s->base) ||
 		    strstr(s->base, ".."))
 			return false;
@@ -137,6 +178,46 @@ static bool parse_id(struct stream *s, const char *id)
 	return list || s->next.cnt;
 }
 
+static bool refuse_resume(struct request *q)
+{
+	return refuse(&q->refusal, ESTALE,
+		      "the stream cannot resume at this Last-Event-ID, because it could skip "
+		      "records; start a new stream at an earlier position");
+}
+
+/* Finds the offset of the base in a partition. `end` was read before this call. */
+static bool find_start(struct request *q, struct stream *s, uint32_t partition, int64_t end)
+{
+	struct place place = { .offset = end };
+	struct buf text = { 0 };
+	struct feed feed;
+	enum feed_got got;
+	const char *line;
+	char name[192];
+	size_t len;
+
+	snprintf(name, sizeof(name), "%u@%s..", partition, s->base);
+	if (!feed_open(&feed, &q->http->mount, q->name, name, false, &q->refusal))
+		return false;
+	got = feed_next(&feed, &q->refusal, &line, &len);
+	if (got == FEED_LINE && !message_put_given(line, len, false, &text, &place))
+		place.offset = end;
+	offsets_set(&s->starts, partition, MIN(place.offset, end));
+	buf_fini(&text);
+	feed_close(&feed);
+	return got != FEED_FAILED;
+}
+
+/* Producers choose the timestamps, so the base may not lead to the offsets that the stream started
+ * at. Fails unless it does. */
+static bool verify_starts(struct request *q, struct stream *s, const struct offsets *ends)
+{
+	for (uint32_t i = 0; offsets_get(ends, i) >= 0; i++)
+		if (offsets_get(&s->next, i) < 0 && !find_start(q, s, i, ends->next[i]))
+			return false;
+	return hash_starts(s) == s->checksum || refuse_resume(q);
+}
+
 /* Opens a feed for each partition in the event ID, or for all partitions if the ID has a base. */
 static bool resume(struct request *q, struct stream *s, uint32_t part_cnt)
 {
@@ -145,6 +226,8 @@ static bool resume(struct request *q, struct stream *s, uint32_t part_cnt)
 	for (uint32_t i = 0; i < part_cnt; i++) {
 		int64_t next = offsets_get(&s->next, i);
 
+		if (next < 0 && s->has_checksum)
+			next = MAX(offsets_get(&s->starts, i), 0);
 		if (next >= 0)
 			snprintf(name, sizeof(name), "%u@%lld%s", i, (long long)next, s->to);
 		else if (*s->base)
@@ -174,12 +257,12 @@ static struct stream *start_at_id(struct request *q, const struct follow_query *
 			cnt++;
 		s = stream_new(q, query, MAX(cnt, 1U), strchr(id, ';'));
 	}
+	if (s && !parse_id(s, id))
+		refuse_http(&q->refusal, 400,
+			    "invalid Last-Event-ID; send an event ID from this gateway");
+	else if (s)
+		good = (!s->has_checksum || verify_starts(q, s, &ends)) && resume(q, s, cnt);
 	offsets_fini(&ends);
-	if (s)
-		good = parse_id(s, id) ? resume(q, s, cnt)
-				       : refuse_http(&q->refusal, 400,
-						     "invalid Last-Event-ID; send an event ID from "
-						     "this gateway");
 	if (good)
 		return s;
 	follow_free(s);
@@ -234,8 +317,16 @@ static bool take_ends(struct request *q, const struct follow_query *query, struc
 }
 
 /* Adds the ID to the block with `retry`. That block has no data, so clients see no extra event. */
-static void put_first_id(struct stream *s)
+static void put_first_id(struct request *q, const struct follow_query *query, struct stream *s)
 {
+	struct refusal ignored = { 0 };
+
+	if (!take_ends(q, query, s) && s->is_all) {
+		/* A stale or missing end is too low, which cannot make a resume skip records. */
+		offsets_read(&s->starts, &q->http->mount, q->name, "end", OFFSETS_NONE, &ignored);
+		s->checksum = hash_starts(s);
+		s->has_checksum = true;
+	}
 	buf_reset(&s->out);
 	buf_put_str(&s->out, RETRY_LINE);
 	put_id(s);
@@ -249,6 +340,8 @@ bool follow_start(struct request *q, struct answer *a, const struct follow_query
 	struct stream *s;
 
 	a->type = "text/event-stream";
+	if (id && !strcmp(id, UNKNOWN_ID))
+		return refuse_resume(q);
 	if (id && *id) {
 		a->stream = q->key ? start_key_at_id(q, query, id) : start_at_id(q, query, id);
 		return a->stream;
@@ -263,8 +356,8 @@ bool follow_start(struct request *q, struct answer *a, const struct follow_query
 			 (long long)MAX(mount_now_ms() - age_ms, 0));
 	else if (*from != '-')
 		snprintf(s->base, sizeof(s->base), "%s", from);
-	if (!strcmp(from, "latest") && !*s->to && (take_ends(q, query, s) || s->is_all))
-		put_first_id(s);
+	if (!strcmp(from, "latest") && !*s->to)
+		put_first_id(q, query, s);
 	if (!feed_open(&s->feeds[0], &q->http->mount, request_dir(q), query->name, q->is_decoded,
 		       &q->refusal)) {
 		follow_free(s);
@@ -319,6 +412,7 @@ static void put_record(struct stream *s, const char *line, size_t len)
 
 	buf_init(&text);
 	if (message_put_given(line, len, s->is_decoded, &text, &place)) {
+		s->checksum ^= hash_start(s, place.partition);
 		if (s->is_all && !*s->base)
 			snprintf(s->base, sizeof(s->base), "t%lld", (long long)place.timestamp_ms);
 		offsets_set(&s->next, place.partition, place.offset + 1);

@@ -5,6 +5,8 @@
  *	5:101            partition 5 at offset 101
  *	t1770028200123;0:17,5:3
  *	                 partitions 0 and 5 at these offsets, all others from that time
+ *	t1770028200123~9f3c;0:17
+ *	                 likewise, but only if the offsets at that time have this checksum
  *
  * A stream from "latest" starts with an ID without data, for a client that reconnects before the
  * first record.

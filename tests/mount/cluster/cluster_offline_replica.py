@@ -36,6 +36,15 @@ with cluster:
                 assert cat.returncode, f"{tools} cat of {name} succeeded with {cat.stdout}"
     with Web(mount=two.mnt) as web:
         assert_eq(504, web.get("topics/t/messages?partition=0&offset=1&timeout=0").status)
+        # Without the end offset, an event stream cannot resume where it started.
+        path, accept = "topics/t/messages?partition=0", {"Accept": "text/event-stream"}
+        stream = http.client.HTTPConnection("127.0.0.1", web.port, timeout=20)
+        stream.request("GET", API + path, headers=accept)
+        with stream.getresponse() as answer:
+            block = b"".join(iter(answer.readline, b"\n")).decode()
+        stream.close()
+        assert_eq("retry: 1000\nid: unknown\n", block)
+        refused(409, web.get(path, **accept, **{"Last-Event-ID": "unknown"}), "could skip")
 
     three.start()
     three.wait_ready()

@@ -52,8 +52,12 @@ class Events:
 
 def check_resume_from_latest():
     """Records that arrive while a client reconnects are delivered, whatever their timestamps."""
+    def resume(seen):
+        return web.get(f"{path}&to=latest", Accept="text/event-stream", **{"Last-Event-ID": seen})
+
     def missed(seen):
-        answer = web.get(f"{path}&to=latest", Accept="text/event-stream", **{"Last-Event-ID": seen})
+        answer = resume(seen)
+        assert_eq(200, answer.status, f"{answer!r}")
         return re.findall(r'"value":"(\w+)"', answer.body.decode())
 
     def publish(value, **more):
@@ -77,12 +81,27 @@ def check_resume_from_latest():
         assert_eq(["gap"], missed(seen), path)
 
     # The first ID omits unused partitions, and is a time if it would be too long.
-    make_topic("wide", 257)
-    for used, wanted in ((), "earliest;"), (range(256), "earliest;.*,255:1"), ([256], r"t\d+;"):
+    make_topic("wide", 257, "retention.ms=-1")
+    path, old = "topics/wide/messages?from=latest", b'{"value":"old","timestamp":1000}\n'
+    for used, wanted in ((), "earliest;"), (range(256), "earliest;.*,255:1"), ([256], r"t\d+.*;"):
         for partition in used:
-            append(f"wide/{partition}", b"x\n")
-        with contextlib.closing(Events("topics/wide/messages")) as stream:
-            assert re.fullmatch(wanted, stream.first_id()), wanted
+            append(f"wide/{partition}.json", old)
+        with contextlib.closing(Events(path)) as stream:
+            seen = stream.first_id()
+        assert re.fullmatch(wanted, seen), wanted
+
+    # A time resumes the stream only if it skips nothing.
+    assert_eq([], missed(seen))
+    new = {"value": "new", "timestamp": int(re.search(r"\d+", seen)[0])}
+    append("wide/7.json", json.dumps(new).encode() + b"\n")
+    with contextlib.closing(Events(path, **{"Last-Event-ID": seen})) as stream:
+        got, seen = stream.values(1)
+    assert_eq(["new"], got)
+    append("wide/7.json", old)
+    assert_eq(["old"], missed(seen))
+    append("wide/8.json", old)
+    refused(409, resume(seen), "could skip")
+    refused(400, resume("t1~x;"), "Last-Event-ID")
 
 
 with Broker() as broker, Web() as web:
