@@ -9,6 +9,7 @@
  *
  *   mixed 1 SEED      prints the history of that seed
  */
+#include "store/store_impl.h"
 #include "tests/lib/seeds.h"
 #include "tests/sim/faults/simfaults.h"
 #include "tests/sim/kafka/simkafka.h"
@@ -31,7 +32,9 @@
 #define RECOVERY_US 1500000
 #define SCRUB_MS 3000
 #define IDLE_S 2U
-#define IDLE_TRIES 8U /* the internal topics may still be compacted at first */
+/* The internal topics may still be compacted at first. The store then needs two of its passes to
+ * close the idle segments. */
+#define IDLE_TRIES (8U + 2 * STORE_IDLE_MS / 1000 / IDLE_S)
 /* The limits per idle broker and second. They leave room for heartbeats and periodic checks. */
 #define IDLE_CLOCK_READS 2000U
 #define IDLE_MESSAGES 180U
