@@ -389,6 +389,9 @@ static unsigned leader(struct simcluster *c)
 /* Gives key 0 a record at offset 0, which connects every follower to the leader. */
 static void warm_up(struct program *p)
 {
+	/* Each cache miss makes a remote writer retry. Several in a row would outlast the session
+	 * of the follower that a script cuts off. The seeds with random faults keep the misses. */
+	simdisk_set_cold(p->c->fleet.v[leader(p->c)].sim, 0);
 	MUST(p, !write_key(p, program_mount(p), attempt_new(0, 0, false)));
 	program_sleep(p, 100000);
 }
