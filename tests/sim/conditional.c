@@ -74,7 +74,8 @@ static int write_at(struct program *p, int64_t offset, unsigned cnt)
 	a->ended_us = p->c->fleet.now_us;
 	MUST(p, r != -ERANGE || offset >= FAR_AHEAD);
 	MUST(p, r != -EEXIST || (offset != ANYWHERE && offset < FAR_AHEAD));
-	for (unsigned i = 0; i < cnt && r != -EHOSTUNREACH && r != -ENOTCONN; i++) {
+	for (unsigned i = 0; i < cnt && r != -EHOSTUNREACH && r != -ENOTCONN && r != -ECONNABORTED;
+	     i++) {
 		MUST(p, !r || !w[i].is_there);
 		w[i].told = r ? TOLD_REFUSED : TOLD_WRITTEN;
 	}

@@ -244,7 +244,8 @@ static void check_key(struct program *p, unsigned key)
 	for (unsigned i = 0; i < log.cnt; i++) {
 		struct attempt *a = &model->attempts[log.v[i].id];
 
-		MUST(p, !a->result || a->result == -EHOSTUNREACH || a->result == -ENOTCONN);
+		MUST(p, !a->result || a->result == -EHOSTUNREACH || a->result == -ENOTCONN ||
+				a->result == -ECONNABORTED);
 		MUST(p, a->offset < 0 && holds(&log, i, a->expected));
 		a->offset = log.v[i].offset;
 	}

@@ -190,6 +190,11 @@ static int64_t parse(const char *line, struct sighting *ret)
 	return offset;
 }
 
+static uint64_t applied_index(const struct host *h)
+{
+	return metadata_applied_index(metalog_state(h->meta));
+}
+
 bool ledger_read(struct program *p, enum part part, int64_t from, struct log_copy *ret)
 {
 	struct fleet_broker *b = program_mount(p);
@@ -200,6 +205,9 @@ bool ledger_read(struct program *p, enum part part, int64_t from, struct log_cop
 	bool is_valid;
 
 	if (!b || r->is_dark || r->is_demoting)
+		return false;
+	/* A broker that restarts without a quorum may still show the deleted topic. */
+	if (part == BRIEF && applied_index(b->m.fs->be.ctx) < r->deleted_index)
 		return false;
 	if (from > (part == BRIEF ? regions->start : 0))
 		snprintf(start, sizeof(start), "%lld", (long long)from);

@@ -331,6 +331,7 @@ static void lose_source_power(void)
 static void replace_topic(struct program *p)
 {
 	MUST(p, !program_rmdir(p, program_mount(p), "brief"));
+	region_of(p->c)->deleted_index = p->c->known.index;
 	ledger_on_loss(region_of(p->c), BRIEF);
 	regions->start = 0;
 	MUST(p, !program_mkdir(p, program_mount(p), "brief"));

@@ -90,6 +90,7 @@ struct region {
 	bool is_dark;		/* it has not recovered from a blackout yet */
 	bool is_demoting;	/* its records are about to be replaced */
 	unsigned loss_cnt;	/* how often it may have lost visible records */
+	uint64_t deleted_index; /* the metadata index at which BRIEF was deleted, or 0 */
 	struct log_copy seen[PART_CNT];
 	int64_t reached[PART_CNT]; /* the highest log end of any replica */
 	struct fence fences[PART_CNT][BROKER_CNT];
