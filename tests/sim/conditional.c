@@ -159,6 +159,13 @@ static void inject(struct program *p)
 
 static bool is_injected(struct simcluster *c)
 {
+	/* A pause can outlast the other faults, and cause a failover during the last checks. */
+	for (unsigned i = 0; i < c->cnt; i++) {
+		const struct fleet_broker *b = &c->fleet.v[i];
+
+		if (b->is_up && (b->hold_at || b->held_us > c->fleet.now_us))
+			return false;
+	}
 	return model->is_injected;
 }
 
