@@ -122,7 +122,8 @@ def transact(producer, tag):
     except KafkaException as e:
         if e.args[0].fatal():
             raise
-    unanswered = cnt - results.count(None)
+    # Comparing a KafkaError with None raises TypeError, so list.count() does not work.
+    unanswered = cnt - sum(error is None for error in results)
     note("aborting", tag, unanswered)
     retrying(producer.abort_transaction)
     return "aborted"
