@@ -40,7 +40,7 @@ struct stream {
 	struct feed *feeds; /* owned */
 	unsigned cnt, turn;
 	struct offsets next;
-	/* The offsets that the time in `base` stands for, if the stream started at "latest". */
+	/* The offsets that the time in `base` stands for, if there is a checksum. */
 	struct offsets starts;
 	uint64_t checksum; /* of the starts of the partitions that are not in `next` */
 	bool has_checksum;
@@ -117,12 +117,12 @@ static void put_id(struct stream *s)
 	char mark = 0;
 
 	buf_put_str(&s->out, "id: ");
-	if (s->has_checksum)
+	if (s->is_all ? !*s->base : !s->next.cnt)
+		buf_put_str(&s->out, UNKNOWN_ID);
+	else if (s->has_checksum)
 		buf_printf(&s->out, "%s~%llx;", s->base, (unsigned long long)s->checksum);
 	else if (s->is_all)
 		buf_printf(&s->out, "%s;", s->base);
-	else if (!s->next.cnt)
-		buf_put_str(&s->out, UNKNOWN_ID);
 	for (uint32_t i = 0; i < s->next.cnt; i++) {
 		if (s->next.next[i] < 0)
 			continue;
@@ -185,27 +185,42 @@ static bool refuse_resume(struct request *q)
 		      "records; start a new stream at an earlier position");
 }
 
-/* Finds the offset of the base in a partition. `end` was read before this call. */
-static bool find_start(struct request *q, struct stream *s, uint32_t partition, int64_t end)
+/* Reads the place of the first record from `position` on, such as "5@-10". Leaves *ret unchanged if
+ * there is no record. */
+static bool peek(struct request *q, const char *position, struct place *ret, struct refusal *r)
 {
-	struct place place = { .offset = end };
 	struct buf text = { 0 };
+	char name[PATH_MAX];
 	struct feed feed;
 	enum feed_got got;
 	const char *line;
-	char name[192];
 	size_t len;
+	bool good;
 
-	snprintf(name, sizeof(name), "%u@%s..", partition, s->base);
-	if (!feed_open(&feed, &q->http->mount, q->name, name, false, &q->refusal))
+	snprintf(name, sizeof(name), "%s..", position);
+	if (!feed_open(&feed, &q->http->mount, request_dir(q), name, false, r))
 		return false;
-	got = feed_next(&feed, &q->refusal, &line, &len);
-	if (got == FEED_LINE && !message_put_given(line, len, false, &text, &place))
-		place.offset = end;
-	offsets_set(&s->starts, partition, MIN(place.offset, end));
+	got = feed_next(&feed, r, &line, &len);
+	good = got != FEED_FAILED;
+	if (got == FEED_LINE && !message_put_given(line, len, false, &text, ret))
+		good = refuse_http(r, 500, "the mount returned a malformed record");
 	buf_fini(&text);
 	feed_close(&feed);
-	return got != FEED_FAILED;
+	return good;
+}
+
+/* Finds the offset of the base in a partition. `end` was read before this call. */
+static bool find_start(struct request *q, struct stream *s, uint32_t partition, int64_t end,
+		       struct refusal *r)
+{
+	struct place place = { .offset = end };
+	char position[192];
+
+	snprintf(position, sizeof(position), "%u@%s", partition, s->base);
+	if (!peek(q, position, &place, r))
+		return false;
+	offsets_set(&s->starts, partition, MIN(place.offset, end));
+	return true;
 }
 
 /* Producers choose the timestamps, so the base may not lead to the offsets that the stream started
@@ -213,7 +228,8 @@ static bool find_start(struct request *q, struct stream *s, uint32_t partition, 
 static bool verify_starts(struct request *q, struct stream *s, const struct offsets *ends)
 {
 	for (uint32_t i = 0; offsets_get(ends, i) >= 0; i++)
-		if (offsets_get(&s->next, i) < 0 && !find_start(q, s, i, ends->next[i]))
+		if (offsets_get(&s->next, i) < 0 &&
+		    !find_start(q, s, i, ends->next[i], &q->refusal))
 			return false;
 	return hash_starts(s) == s->checksum || refuse_resume(q);
 }
@@ -292,41 +308,74 @@ static struct stream *start_key_at_id(struct request *q, const struct follow_que
 	return NULL;
 }
 
-/* Makes the end offsets the position to resume at, unless they are unknown or too many. Call this
- * before opening the feed, so that they are not past the feed's first records. */
-static bool take_ends(struct request *q, const struct follow_query *query, struct stream *s)
+/* Moves the starts from the end offsets back to the first records of a stream from -N or an age. */
+static bool rewind_starts(struct request *q, const struct follow_query *query, struct stream *s)
+{
+	struct place first = { .offset = -1 };
+	struct refusal ignored = { 0 };
+
+	if (!peek(q, query->name, &first, &ignored))
+		return false;
+	if (first.offset < 0)
+		return true;
+	if (!s->is_all) {
+		if (first.offset < offsets_get(&s->starts, query->partition))
+			offsets_set(&s->starts, query->partition, first.offset);
+		return true;
+	}
+	/* Records are merged by timestamp, so no partition starts with an older one. */
+	snprintf(s->base, sizeof(s->base), "t%lld", (long long)first.timestamp_ms);
+	for (uint32_t i = 0; i < s->starts.cnt; i++)
+		if (s->starts.next[i] > 0 && !find_start(q, s, i, s->starts.next[i], &ignored))
+			return false;
+	return true;
+}
+
+/* Makes the starts the position to resume at, unless they are too many. */
+static bool take_starts(const struct follow_query *query, struct stream *s)
+{
+	for (uint32_t i = 0, cnt = 0; i < s->starts.cnt; i++) {
+		/* The base covers unused partitions, and those that are added later. */
+		if (s->is_all ? s->starts.next[i] <= 0 : i != query->partition)
+			continue;
+		offsets_set(&s->next, i, s->starts.next[i]);
+		if (++cnt > START_OFFSETS_MAX || offsets_get(&s->next, i) < 0) {
+			offsets_fini(&s->next);
+			return false;
+		}
+	}
+	snprintf(s->base, sizeof(s->base), "earliest");
+	return true;
+}
+
+/* Records where the stream starts, as offsets or as their checksum. Call this before opening the
+ * feed, so that the end offsets are not past the feed's first records. */
+static void pin_starts(struct request *q, const struct follow_query *query, struct stream *s)
 {
 	struct refusal ignored = { 0 };
-	struct offsets ends = { 0 };
-	bool good = offsets_read(&ends, &q->http->mount, q->name, "end",
-				 s->is_all ? OFFSETS_ALL : (int64_t)query->partition, &ignored);
+	bool is_known = offsets_read(&s->starts, &q->http->mount, q->name, "end",
+				     s->is_all ? OFFSETS_ALL : (int64_t)query->partition, &ignored);
 
-	for (uint32_t i = 0, cnt = 0; good && i < ends.cnt; i++) {
-		/* The base covers unused partitions, and those that are added later. */
-		if (s->is_all ? ends.next[i] <= 0 : i != query->partition)
-			continue;
-		offsets_set(&s->next, i, ends.next[i]);
-		good = ++cnt <= START_OFFSETS_MAX && offsets_get(&s->next, i) >= 0;
+	snprintf(s->base, sizeof(s->base), "t%lld", (long long)mount_now_ms());
+	if (*query->from == '-') {
+		is_known = is_known && rewind_starts(q, query, s);
+		if (!is_known)
+			*s->base = 0;
 	}
-	offsets_fini(&ends);
-	if (good)
-		snprintf(s->base, sizeof(s->base), "earliest");
-	else
-		offsets_fini(&s->next);
-	return good;
+	if ((is_known && take_starts(query, s)) || !s->is_all) {
+		offsets_fini(&s->starts);
+		return;
+	}
+	/* A stale or missing end is too low, which cannot make a resume skip records. */
+	if (!is_known)
+		offsets_read(&s->starts, &q->http->mount, q->name, "end", OFFSETS_NONE, &ignored);
+	s->checksum = hash_starts(s);
+	s->has_checksum = true;
 }
 
 /* Adds the ID to the block with `retry`. That block has no data, so clients see no extra event. */
-static void put_first_id(struct request *q, const struct follow_query *query, struct stream *s)
+static void put_first_id(struct stream *s)
 {
-	struct refusal ignored = { 0 };
-
-	if (!take_ends(q, query, s) && s->is_all) {
-		/* A stale or missing end is too low, which cannot make a resume skip records. */
-		offsets_read(&s->starts, &q->http->mount, q->name, "end", OFFSETS_NONE, &ignored);
-		s->checksum = hash_starts(s);
-		s->has_checksum = true;
-	}
 	buf_reset(&s->out);
 	buf_put_str(&s->out, RETRY_LINE);
 	put_id(s);
@@ -337,6 +386,8 @@ bool follow_start(struct request *q, struct answer *a, const struct follow_query
 {
 	const char *id = request_header(q, "Last-Event-ID"), *from = query->from;
 	int64_t age_ms = 0;
+	bool is_age = *from == '-' && !duration_parse(from + 1, &age_ms);
+	bool is_latest = !strcmp(from, "latest");
 	struct stream *s;
 
 	a->type = "text/event-stream";
@@ -350,14 +401,18 @@ bool follow_start(struct request *q, struct answer *a, const struct follow_query
 	if (!s)
 		return false;
 	/* "latest", an age and -N would mean something else on resume, so they become times. For
-	 * -N, the first record supplies the time. For "latest", the time is only a fallback. */
-	if (!strcmp(from, "latest") || (*from == '-' && !duration_parse(from + 1, &age_ms)))
+	 * -N, the first record supplies the time. */
+	if (is_latest || is_age)
 		snprintf(s->base, sizeof(s->base), "t%lld",
 			 (long long)MAX(mount_now_ms() - age_ms, 0));
 	else if (*from != '-')
 		snprintf(s->base, sizeof(s->base), "%s", from);
-	if (!strcmp(from, "latest") && !*s->to)
-		put_first_id(q, query, s);
+	if ((is_latest || *from == '-') && !*s->to) {
+		/* A time is exact only for an age, and only the ID of all partitions has one. */
+		if (!is_age || !s->is_all)
+			pin_starts(q, query, s);
+		put_first_id(s);
+	}
 	if (!feed_open(&s->feeds[0], &q->http->mount, request_dir(q), query->name, q->is_decoded,
 		       &q->refusal)) {
 		follow_free(s);

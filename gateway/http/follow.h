@@ -8,8 +8,8 @@
  *	t1770028200123~9f3c;0:17
  *	                 likewise, but only if the offsets at that time have this checksum
  *
- * A stream from "latest" starts with an ID without data, for a client that reconnects before the
- * first record.
+ * A stream from "latest", -N or an age starts with an ID without data, for a client that reconnects
+ * before the first record.
  *
  * With a filter or an end position, `progress` events report the number of records scanned. Their
  * IDs let a client resume after records that did not match, and sending them detects a disconnect.

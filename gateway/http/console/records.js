@@ -115,6 +115,8 @@ export async function* follow(topic, { after, signal, key, isLive = false, ...qu
         yield { text, id: after, scanned: total - counted, isEnd };
         if (isEnd) return;
         counted = total;
+      } else {
+        after = event.id ?? after;
       }
     }
     // The gateway stopped or the topic was deleted. The next request shows which.

@@ -50,7 +50,7 @@ class Events:
         self.answer.close()
 
 
-def check_resume_from_latest():
+def check_resume_from_end():
     """Records that arrive while a client reconnects are delivered, whatever their timestamps."""
     def resume(seen):
         return web.get(f"{path}&to=latest", Accept="text/event-stream", **{"Last-Event-ID": seen})
@@ -80,6 +80,24 @@ def check_resume_from_latest():
         publish("gap")
         assert_eq(["gap"], missed(seen), path)
 
+    # -N resumes at the same records, and also covers the partitions that had none of them.
+    now = int(time.time() * 1000)
+    publish("tail", timestamp=now)
+    path = "topics/gap/messages?from=-1"
+    with contextlib.closing(Events(path)) as stream:
+        got, seen = stream.values(1)
+    publish("quiet", key=None, partition=1 - home)
+    assert_eq((["tail"], ["quiet"]), (got, missed(seen)))
+    first_ids = {}
+    for selection in "messages?", f"messages?partition={home}&", "keys/k/messages?":
+        for position in "-1", "-1h", "-0":
+            path = f"topics/gap/{selection}from={position}"
+            with contextlib.closing(Events(path)) as stream:
+                first_ids[path] = stream.first_id()
+    publish("after")
+    for path, seen in first_ids.items():
+        assert_eq(["after"] if path.endswith("-0") else ["tail", "after"], missed(seen), path)
+
     # The first ID omits unused partitions, and is a time if it would be too long.
     make_topic("wide", 257, "retention.ms=-1")
     path, old = "topics/wide/messages?from=latest", b'{"value":"old","timestamp":1000}\n'
@@ -102,6 +120,15 @@ def check_resume_from_latest():
     append("wide/8.json", old)
     refused(409, resume(seen), "could skip")
     refused(400, resume("t1~x;"), "Last-Event-ID")
+    for partition in 1, 2:
+        new = {"value": f"tail{partition}", "timestamp": new["timestamp"] + 1}
+        append(f"wide/{partition}.json", json.dumps(new).encode() + b"\n")
+    path = "topics/wide/messages?from=-2"
+    with contextlib.closing(Events(path)) as stream:
+        got, seen = stream.values(1)
+    assert_eq((["tail1"], ["tail2"]), (got, missed(seen)))
+    append("wide/9.json", old)
+    refused(409, resume(seen), "could skip")
 
 
 with Broker() as broker, Web() as web:
@@ -176,7 +203,7 @@ with Broker() as broker, Web() as web:
     events.close()
     refused(400, web.get(MESSAGES, Accept="text/event-stream", **{"Last-Event-ID": "5:x"}),
             "Last-Event-ID")
-    check_resume_from_latest()
+    check_resume_from_end()
 
     # A stream without a client is closed, and an open stream does not delay shutdown.
     def open_files():
