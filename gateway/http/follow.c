@@ -344,7 +344,8 @@ static bool take_starts(const struct follow_query *query, struct stream *s)
 			return false;
 		}
 	}
-	snprintf(s->base, sizeof(s->base), "earliest");
+	/* Unlike "earliest", offset 0 makes a resume report records that have been deleted. */
+	snprintf(s->base, sizeof(s->base), "0");
 	return true;
 }
 

@@ -3,6 +3,7 @@
  * message. Its ID is the position to resume at, which a browser sends back as Last-Event-ID:
  *
  *	5:101            partition 5 at offset 101
+ *	0;5:101          likewise, and all other partitions at offset 0
  *	t1770028200123;0:17,5:3
  *	                 partitions 0 and 5 at these offsets, all others from that time
  *	t1770028200123~9f3c;0:17

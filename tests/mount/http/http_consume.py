@@ -98,10 +98,21 @@ def check_resume_from_end():
     for path, seen in first_ids.items():
         assert_eq(["after"] if path.endswith("-0") else ["tail", "after"], missed(seen), path)
 
+    # Deleted records are reported even if their partition was unused at the start.
+    make_topic("unused", 2)
+    path = "topics/unused/messages?from=latest"
+    with contextlib.closing(Events(path)) as stream:
+        seen = stream.first_id()
+    append("unused/1", b"deleted\nkept\n")
+    with opened(MNT + "/cluster/control", os.O_WRONLY) as fd:
+        os.write(fd, b"delete-records unused 1 1\n")
+    body = resume(seen).body.decode()
+    assert re.search(r'event: error\n.*"errno":"ESTALE".*"value":"kept"', body, re.S), body
+
     # The first ID omits unused partitions, and is a time if it would be too long.
     make_topic("wide", 257, "retention.ms=-1")
     path, old = "topics/wide/messages?from=latest", b'{"value":"old","timestamp":1000}\n'
-    for used, wanted in ((), "earliest;"), (range(256), "earliest;.*,255:1"), ([256], r"t\d+.*;"):
+    for used, wanted in ((), "0;"), (range(256), "0;.*,255:1"), ([256], r"t\d+.*;"):
         for partition in used:
             append(f"wide/{partition}.json", old)
         with contextlib.closing(Events(path)) as stream:
