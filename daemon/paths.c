@@ -1,6 +1,7 @@
 #include "daemon/paths.h"
 
-#include <ftw.h>
+#include <errno.h>
+#include <fts.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -59,12 +60,23 @@ bool paths_hides(const char *mount, const char *data)
 	return r;
 }
 
-static int remove_one(const char *path, const struct stat *st, int kind, struct FTW *at)
-{
-	return remove(path);
-}
-
+/* nftw() with FTW_MOUNT would skip the files of an overlay, which can have another device number
+ * than their directories. */
 int paths_remove(const char *dir)
 {
-	return nftw(dir, remove_one, 16, FTW_DEPTH | FTW_PHYS | FTW_MOUNT);
+	char *roots[] = { (char *)dir, NULL };
+	FTS *tree = fts_open(roots, FTS_PHYSICAL | FTS_NOCHDIR | FTS_XDEV, NULL);
+	const FTSENT *entry;
+	int err;
+
+	if (!tree)
+		return -1;
+	do
+		entry = fts_read(tree);
+	while (entry && (entry->fts_info == FTS_D || !remove(entry->fts_accpath)));
+	/* At the end of the tree, fts_read() sets errno to 0. */
+	err = errno;
+	fts_close(tree);
+	errno = err;
+	return err ? -1 : 0;
 }

@@ -108,8 +108,18 @@ def check_everything_killed() -> None:
     assert_eq(0, finish(start("--", "true"))[0])
 
 
+def check_overlay() -> None:
+    """If the layers are on different file systems, files have another device than directories."""
+    script = """set -e; mkdir lower top; mount -t tmpfs top top; mkdir top/upper top/work
+        mount -t overlay -o lowerdir=lower,upperdir=top/upper,workdir=top/work,xino=off o "$TMPDIR"
+        "$@"; ls -A "$TMPDIR"
+        """
+    before = ("unshare", "--map-root-user", "--mount", "--wd", CASE_DIR, "sh", "-c", script, "sh")
+    assert_eq((0, "", ""), finish(start("--no-mount", "--", "true", before=before)))
+
+
 TMP.mkdir()
 for check in (check_several_at_once, check_statuses, check_options, check_signals,
-              check_everything_killed):
+              check_everything_killed, check_overlay):
     check()
     assert_eq([], leftovers(), check.__name__)
