@@ -81,23 +81,27 @@ static bool find_member(struct pipe *p, const struct buf *before, const struct b
 	return cnt == 1 || refuse(&p->refusal, EAGAIN, "another member joined at the same time");
 }
 
-/* Removes the transactional IDs that killed instances have left. An ID in use cannot be removed. */
-static void remove_old_ids(struct pipe *p, const struct buf *members)
+/* Removes the transactional IDs that killed instances have left. An ID in use cannot be removed.
+ * The members are listed last, so they include an instance that has yet to open its new ID. */
+static void remove_old_ids(struct pipe *p)
 {
 	struct refusal ignored = { 0 };
 	char prefix[PIPE_NAME_LEN];
-	struct buf ids = { 0 };
+	struct buf ids = { 0 }, members = { 0 };
 	struct word id;
 	size_t len;
 
 	pipe_name_id(p, "m-", prefix);
 	len = strlen(prefix) - strlen("m-");
 	mount_list(&p->mount, &ids, &ignored, "transactions");
+	if (!list_members(p, &members))
+		buf_reset(&ids);
 	for (size_t pos = 0; text_line(&ids, &pos, &id);)
 		if (id.len > strlen(prefix) && !memcmp(id.text, prefix, strlen(prefix)) &&
-		    !has_line(members, (struct word){ id.text + len, id.len - len }))
+		    !has_line(&members, (struct word){ id.text + len, id.len - len }))
 			mount_rmdir(&p->mount, &ignored, "transactions/%.*s", (int)id.len, id.text);
 	buf_fini(&ids);
+	buf_fini(&members);
 }
 
 /* The ID is named after the member, so only one process at a time can commit as that member. */
@@ -128,7 +132,7 @@ bool pipe_join(struct pipe *p)
 		    find_member(p, &before, &after) && open_id(p);
 
 	if (good)
-		remove_old_ids(p, &after);
+		remove_old_ids(p);
 	buf_fini(&before);
 	buf_fini(&after);
 	return good;
