@@ -288,6 +288,11 @@ static uint64_t next_id(const struct group *g, char ret[static 24])
 	return no;
 }
 
+void group_skip_ids(struct group *g, uint64_t cnt)
+{
+	g->member_no += cnt;
+}
+
 /* m, which is linked, becomes what old was; old is nobody. */
 static void take_over(struct group *g, struct group_member *m, struct group_member *old)
 {

@@ -391,6 +391,16 @@ static void raise_generation(const struct coordinator *c, struct coord_group *g,
 		group_raise(g->core, beyond);
 }
 
+/* More joins than the lost end of a log can have for one group. */
+#define MEMBER_IDS_PER_EPOCH UINT64_C(1000000)
+
+/* A process can outlive the record of its join, and must not find another member under its ID. The
+ * epoch gives different IDs to coordinators that load the same record. */
+static void skip_lost_ids(struct coord_group *g, const struct be_partition *home)
+{
+	group_skip_ids(g->core, (uint64_t)MAX(part_epoch(home), 0) * MEMBER_IDS_PER_EPOCH);
+}
+
 void coord_drop_absent(struct coordinator *c, struct coord_group *g)
 {
 	struct group_member_view v;
@@ -435,6 +445,8 @@ int coord_load(struct coordinator *c, const struct tenure *shard, bool clean, ch
 		r = coord_roster_load(c, g);
 		if (r)
 			break;
+		if (c->host->cluster)
+			skip_lost_ids(g, coord_home_of(t, g));
 		awaits = coord_await_members(c, g);
 		if (!keeps_files(c->host))
 			coord_drop_absent(c, g);

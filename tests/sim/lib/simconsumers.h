@@ -45,7 +45,7 @@ struct consumed {
 struct claim {
 	uint64_t generation;
 	unsigned partition;
-	char member[12];
+	char member[24];
 };
 
 struct consumers {
@@ -69,7 +69,7 @@ bool consumers_are_done(struct simcluster *c);
 void consumers_describe(const struct simcluster *c);
 /* A parsed line of the file `join`. */
 struct member_line {
-	char member[12];
+	char member[24];
 	unsigned long long generation;
 	unsigned partitions; /* bit mask */
 };

@@ -221,7 +221,7 @@ void consumers_take_line(struct program *p, int len, struct member_line *ret)
 	const char *list;
 
 	snprintf(text, sizeof(text), "%.*s", len, (const char *)p->data);
-	if (sscanf(text, "{\"group\":\"g\",\"member\":\"%11[^\"]\",\"generation\":%llu,",
+	if (sscanf(text, "{\"group\":\"g\",\"member\":\"%23[^\"]\",\"generation\":%llu,",
 		   ret->member, &ret->generation) != 2)
 		simcluster_fail(p->c, "p%u is given the line %s", p->idx, text);
 	list = strstr(text, "\"partitions\":[");
@@ -334,7 +334,7 @@ static void look_at_offset(struct program *p, struct fleet_broker *b, unsigned p
 static void look_at_state(struct program *p, struct fleet_broker *b)
 {
 	const char *at, *list;
-	char text[4096], member[12];
+	char text[4096], member[24];
 	unsigned long long generation;
 
 	p->b = b;
