@@ -66,8 +66,11 @@ static bool create_group(struct pipe *p)
 
 	pipe_name_id(p, "new", marker);
 	if (!exists(p, "groups", group)) {
-		if (p->refusal.err != ENOENT || !make_dir(p, "transactions", marker))
+		if (p->refusal.err != ENOENT)
 			return false;
+		/* ENOENT means that another instance has finished and removed the marker. */
+		if (!make_dir(p, "transactions", marker))
+			return p->refusal.err == ENOENT && exists(p, "groups", group);
 		if (!make_dir(p, "groups", group)) {
 			if (refusal_outcome(p->refusal.err) == OUTCOME_NOT_DONE)
 				remove_marker(p, marker);

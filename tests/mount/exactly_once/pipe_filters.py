@@ -221,6 +221,19 @@ def incomplete_runs():
     assert done.returncode == 1 and "by a signal" in done.stderr, done
 
 
+def instances_create_a_group_together():
+    """No instance fails because another removes the group's marker or old transactional IDs. They
+    use the socket, because the kernel serializes the changes of a directory."""
+    make_topic("shared")
+    make_topic("shared-out")
+    for _ in range(30):
+        instances = [subprocess.Popen([TOPICFS, "pipe", "--data", DATA, "--once", "shared",
+                                       "shared", "shared-out", "--", "cat"]) for _ in range(6)]
+        assert_eq([0] * 6, [instance.wait(30) for instance in instances])
+        wait_until(lambda: not os.listdir(MNT + "/groups/shared/members"))
+        os.rmdir(MNT + "/groups/shared")
+
+
 def work_once():
     prepare("queue", b"1\n2\n3\n", group_settings=("mode=queue",))
     out = run(TOPICFS, "work", *WHERE, "--once", "--jobs", "2", "queue", "queue", "--", "cat")
@@ -236,7 +249,7 @@ with Broker("--set", "transaction.buffer.bytes=1000000",
             "--set", "transaction.timeout.ms=30000") as running:
     for test in (refusals, odd_records, large_batches, bad_records, rejected_output, slow_command,
                  partition_moves_during_a_run, incomplete_runs, work_once, unread_input,
-                 group_names):
+                 group_names, instances_create_a_group_together):
         test()
     assert_eq([], [name for name in os.listdir(MNT + "/transactions") if "returned" not in name])
     stops_while_the_broker_hangs(running)
