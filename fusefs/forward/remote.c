@@ -574,7 +574,7 @@ static void succeed(struct remote *r, struct remote_req *a, const uint8_t *body,
 	if (f && f->has_trailers && (a->head.opcode == FUSE_READ || a->head.opcode == FUSE_WRITE))
 		len = remote_take_trailer(f, body, len);
 	if (a->head.opcode == FUSE_READ && f) {
-		f->read_ms = r->fs->be.now_ms(r->fs->be.ctx);
+		remote_stamp_read(f);
 		on_read(r, f, a, body, len);
 	}
 	if (a->head.opcode == FUSE_WRITE && f && r->what == REMOTE_FOR_PRODUCERS)

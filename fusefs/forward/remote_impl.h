@@ -149,6 +149,8 @@ bool remote_is_sync_in_doubt(const struct remote_req *a);
 /* remote_workers.c */
 /* Returns the length of a reply without its trailer. */
 size_t remote_take_trailer(struct remote_file *f, const uint8_t *body, size_t len);
+/* Sets f->read_ms, which the next coordinator shows as the last read. */
+void remote_stamp_read(struct remote_file *f);
 /* Reopens the files of members and workers. When all are open, reports that and clears is_called.
  */
 void remote_answer_roll_call(struct remote *r);

@@ -9,6 +9,8 @@
  */
 #include "fusefs/forward/remote_impl.h"
 
+#include <time.h>
+
 #define TRAILER_TAIL_LEN 5U
 
 size_t remote_take_trailer(struct remote_file *f, const uint8_t *body, size_t len)
@@ -26,6 +28,15 @@ size_t remote_take_trailer(struct remote_file *f, const uint8_t *body, size_t le
 		buf_put(&f->join, body + len, state_len);
 	}
 	return len;
+}
+
+/* The backend's time is the start of this round, which can precede the read. */
+void remote_stamp_read(struct remote_file *f)
+{
+	struct timespec now;
+
+	clock_gettime(CLOCK_REALTIME, &now);
+	f->read_ms = now.tv_sec * 1000LL + now.tv_nsec / 1000000;
 }
 
 void remote_answer_roll_call(struct remote *r)
