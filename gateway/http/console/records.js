@@ -115,7 +115,7 @@ export async function* follow(topic, { after, signal, key, isLive = false, ...qu
         yield { text, id: after, scanned: total - counted, isEnd };
         if (isEnd) return;
         counted = total;
-      } else {
+      } else if (event.id !== "unknown") {
         after = event.id ?? after;
       }
     }
