@@ -235,8 +235,8 @@ void group_await(struct group *g, int64_t now_ms, uint32_t slot, uint64_t ticket
 void group_on_resumed(struct group *g, uint32_t slot, uint64_t stamp, uint64_t generation);
 /* Like group_raise(), but the generation stays until the assignment changes. */
 void group_raise_next(struct group *g, uint64_t beyond);
-/* Leaves out the next cnt of the IDs "m-N". */
-void group_skip_ids(struct group *g, uint64_t cnt);
+/* New members get IDs "m-N" with an N above `beyond`. */
+void group_raise_ids(struct group *g, uint64_t beyond);
 
 /* ---- Signs of life ---- */
 

@@ -288,9 +288,9 @@ static uint64_t next_id(const struct group *g, char ret[static 24])
 	return no;
 }
 
-void group_skip_ids(struct group *g, uint64_t cnt)
+void group_raise_ids(struct group *g, uint64_t beyond)
 {
-	g->member_no += cnt;
+	g->member_no = MAX(g->member_no, beyond);
 }
 
 /* m, which is linked, becomes what old was; old is nobody. */

@@ -391,14 +391,14 @@ static void raise_generation(const struct coordinator *c, struct coord_group *g,
 		group_raise(g->core, beyond);
 }
 
-/* More joins than the lost end of a log can have for one group. */
-#define MEMBER_IDS_PER_EPOCH UINT64_C(1000000)
+/* More joins than a group has under one coordinator. */
+#define MEMBER_IDS_PER_EPOCH UINT64_C(1000000000)
 
-/* A process can outlive the record of its join, and must not find another member under its ID. The
- * epoch gives different IDs to coordinators that load the same record. */
+/* A process can outlive the record of its join, and must not find another member under its ID. Each
+ * leader epoch of the group's log therefore has its own range of IDs. */
 static void skip_lost_ids(struct coord_group *g, const struct be_partition *home)
 {
-	group_skip_ids(g->core, (uint64_t)MAX(part_epoch(home), 0) * MEMBER_IDS_PER_EPOCH);
+	group_raise_ids(g->core, (uint64_t)MAX(part_epoch(home), 0) * MEMBER_IDS_PER_EPOCH);
 }
 
 void coord_drop_absent(struct coordinator *c, struct coord_group *g)
