@@ -50,8 +50,10 @@ static void grow(struct program *p)
 
 static void check(struct program *p)
 {
-	for (unsigned i = 0; i < p->c->cnt; i++) {
+	/* The founder is in sync even before its election, but the others need a leader. */
+	for (unsigned i = 0; i < p->c->cnt; i++)
 		UNTIL(p, script_copy(p->c, "old", 0, i) == IN_SYNC);
+	for (unsigned i = 0; i < p->c->cnt; i++) {
 		MUST(p, !program_open(p, &p->c->fleet.v[i], "old", "0", O_RDONLY));
 		MUST(p, program_read(p, 0) == strlen(RECORD) && !memcmp(p->data, RECORD, p->len));
 		program_close(p);
