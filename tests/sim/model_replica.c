@@ -228,8 +228,8 @@ static void answer(struct world *w, struct node *n, const struct replica_fetch *
 	if (!replica_on_fetch(&n->r, w->now_ms, f, epoch_before(n, f->end), cut_epoch, cut_end, a))
 		return;
 	n->is_touched = true;
-	/* The follower's log has been compared with the leader's. */
-	if (!a->is_cut && f->end > n->start && f->epoch >= w->lost_epoch)
+	/* The follower's log has been compared with the leader's, or is empty. */
+	if (!a->is_cut && (f->end > n->start || !f->end) && f->epoch >= w->lost_epoch)
 		w->nodes[f->node - 1].is_stale = false;
 	check_node(w, n);
 	if (!a->is_cut && !replica_has_news(&n->r, f)) {
