@@ -139,6 +139,8 @@ struct letter {
 	enum letter_step step;
 	bool is_due;  /* no sync is under way that it waits for: the loop goes on with it */
 	bool is_late; /* it has failed behind the letter, which was said */
+	/* An earlier append may still be committed, even if the search has not found it. */
+	bool may_be_in_flight;
 	/* They read the original record, and search for the dead-letter record. */
 	struct part_cursor source, search;
 	char *reason;		  /* owned; any bytes without a NUL */

@@ -226,22 +226,24 @@ static int64_t number_of(const struct letter *l)
 	return (int64_t)(hash_xxh3(&about, sizeof(about)) & INT64_MAX);
 }
 
-/* Appends the letter, whatever the size and the schema of its topic. */
-static int store_letter(struct coordinator *c, struct letter *l, struct be_why *why)
+/* Appends the letter, whatever the size and the schema of its topic. `got` describes the read of
+ * the original record. */
+static int store_letter(struct coordinator *c, struct letter *l, struct part_reading *got)
 {
 	struct be_partition *from = l->from->parts[l->partition];
 	struct be_partition *to = l->to->parts[l->intent.dlq_partition];
 	struct part_appended done;
 	struct record rec, letter;
 	struct buf headers, copy;
-	int r = part_open_to_append(to, why);
+	int r = part_open_to_append(to, &got->why);
 
 	/* In any other step, the dead letter may already be stored. */
 	PRE(l->step == LETTER_INTENT);
-	if (!r)
-		r = find_record(&l->source, from, l->intent.offset, &rec, why);
 	if (r)
 		return r;
+	if (part_cursor_get(&l->source, from, l->intent.offset, got) != READ_RECORDS)
+		return got->err ? got->err : -ENODATA;
+	rec = *got->recs;
 	buf_init(&headers);
 	buf_init(&copy);
 	/* The record's bytes are the cache's, which the append may use. */
@@ -252,7 +254,7 @@ static int store_letter(struct coordinator *c, struct letter *l, struct be_why *
 	if (!r && c->host->cluster) {
 		/* What the coordinator before sent may still come: one of the two is stored. */
 		part_send_again(to, &(struct part_sent){ number_of(l), 0 });
-		r = part_append(to, &letter, 1, &done, why);
+		r = part_append(to, &letter, 1, &done, &got->why);
 	} else if (!r) {
 		r = part_append_own(to, &letter, 1, &done);
 		to->records_in += !r;
@@ -427,8 +429,9 @@ static enum part_result look_for_letter(struct letter *l, struct part_reading *g
 
 /* The outcome of the append is unknown, so the dead-letter topic is searched from the intent's
  * offset on. */
-static void begin_search(struct letter *l)
+static void begin_search(const struct coordinator *c, struct letter *l)
 {
+	l->may_be_in_flight = c->host->cluster;
 	l->step = LETTER_LOOKS;
 	part_cursor_seek(&l->source, l->from->parts[l->partition], l->intent.offset, INT64_MAX);
 	part_cursor_seek(&l->search, l->to->parts[l->intent.dlq_partition], l->intent.dlq_offset,
@@ -495,7 +498,7 @@ static bool look(struct coordinator *c, struct letter *l, int *ret_err)
 static void letter_step(struct coordinator *c, struct letter *l)
 {
 	struct be_partition *to = l->to->parts[l->intent.dlq_partition];
-	struct be_why why = { 0 };
+	struct part_reading got = { 0 };
 	int r = 0;
 
 	if (!l->g || topic_is_gone(l->to) || l->from->deleted) {
@@ -515,11 +518,17 @@ static void letter_step(struct coordinator *c, struct letter *l)
 	}
 	if (l->step == LETTER_INTENT) {
 		/* Others may have appended meanwhile: the letter stands here or behind. */
-		r = store_letter(c, l, &why);
+		r = store_letter(c, l, &got);
 		if (r == -EAGAIN) {
 			l->is_due = !part_cursor_is_waiting(&l->source);
 			if (l->is_due)
 				timers_wake_at(&c->host->timers, c->host->mono_us / 1000 + 1);
+			return;
+		}
+		/* Only this intent identifies the earlier append, so it outlasts a failed read. */
+		if (got.err && l->may_be_in_flight) {
+			report_wait(l, &got);
+			begin_search(c, l);
 			return;
 		}
 		if (r) {
@@ -559,7 +568,7 @@ static void on_synced(struct completion *token, int err, const struct be_why *wh
 	if (err && l->g) {
 		waits = l->token;
 		l->token = NULL;
-		begin_search(l);
+		begin_search(c, l);
 	}
 	letter_step(c, l);
 	if (waits)
@@ -689,6 +698,6 @@ int letter_resume(struct coordinator *c, struct coord_group *g, struct be_topic 
 	if (!l)
 		return -ENOMEM;
 	l->intent = *i;
-	begin_search(l);
+	begin_search(c, l);
 	return look(c, l, &r) ? r : 0;
 }

@@ -8,6 +8,7 @@
 
 #include "protocol/group_file.h"
 #include "tests/sim/kafka/simsocket.h"
+#include "tests/sim/tier/simtier.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -200,6 +201,43 @@ static void repeat_reject(struct program *p, bool is_at_coordinator)
 	rejects = simcluster_program(c, reject_second, mount);
 	UNTIL(p, rejects->is_done);
 	MUST(p, rejected == -ESTALE && script_end_of(c, "g.dlq", 0, to) == 1);
+}
+
+/* The next coordinator cannot see the uncommitted dead letter, and cannot read the original record
+ * from the object store. It must keep the intent, or a retry stores a second dead letter. */
+static void resumed_letter_outlasts_an_outage(struct program *p)
+{
+	struct simcluster *c = p->c;
+	char line[2000] = "";
+	struct program *rejects;
+	unsigned to, own;
+
+	script_use_store(p);
+	to = block_letters(p, 0);
+	own = script_coordinator(c);
+	script_cut(c, own, to, false);
+	MUST(p, !program_config(p, p->b, "in", SIMTIER_SETTINGS "segment.bytes=4096\n"));
+	memset(line, 'x', sizeof(line) - 2);
+	line[sizeof(line) - 2] = '\n';
+	for (unsigned i = 0; i < 10; i++)
+		script_put(p, "in/0", line);
+	program_sleep(p, 12000000);
+	script_cut(c, to, (to + 1) % c->cnt, true);
+	rejects = simcluster_program(c, reject_second, own);
+	UNTIL(p, script_end_of(c, "g.dlq", 0, to) == 1);
+	simbucket_faults(c->fleet.store)->outage_err = -EHOSTUNREACH;
+	simcluster_kill(c, own, false);
+	UNTIL(p, script_saw(c, "in 0 1 has to wait: cannot read from the bucket") ||
+			 script_saw(c, "cannot store the dead-letter record"));
+	simbucket_heal(c->fleet.store);
+	script_isolate(c, to, false);
+	script_start(p, own);
+	UNTIL(p, rejects->is_done && simcluster_is_whole(c));
+	program_sleep(p, 2000000);
+	rejects = simcluster_program(c, reject_second, own);
+	UNTIL(p, rejects->is_done);
+	MUST(p, script_end_of(c, "g.dlq", 0, to) == 1);
+	MUST(p, rejected == -ESTALE);
 }
 
 static void repeated_forwarded_reject(struct program *p)
@@ -744,6 +782,7 @@ static void groups_in_a_snapshot(struct program *p)
 	}
 static const struct script all[] = {
 	BOTH(letter_of_the_coordinator_before, 5, "g"),
+	{ "resumed_letter_outlasts_an_outage", resumed_letter_outlasts_an_outage, 5 },
 	SCRIPT(repeated_forwarded_reject, 5),
 	SCRIPT(repeated_local_reject, 5),
 	BOTH(commit_at_the_last_coordinator, 3, "g"),
