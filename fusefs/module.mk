@@ -11,7 +11,7 @@ fusefs_LIBS := -lfuse3
 fusefs_TESTS := test_errors.c test_lock.c test_range_index.c test_session_describe.c \
 	test_slots.c test_view.c
 fusefs_CHECKS := produce_programs consume_programs names_forgotten cluster consume_poll \
-	consume_waits control_split coordinators group_access mixed mode_checks \
+	consume_waits control_split coordinators letters group_access mixed mode_checks \
 	produce_large_pages relay_replays service_stopped slow_disk topic_internal turns \
 	visibility_rules
 
@@ -82,7 +82,7 @@ FOLDERS += fusefs/forward
 fusefs/forward_SRC := guest.c guest_origin.c guest_scope.c remote.c remote_attr.c remote_ids.c \
 	remote_members.c remote_ops.c remote_shards.c remote_transaction.c remote_workers.c
 fusefs/forward_USES := record replication/part.h fusefs
-fusefs/forward_CHECKS := cluster_pieces cluster coordinators
+fusefs/forward_CHECKS := cluster_pieces cluster coordinators letters
 
 # File operations for the clients of the broker's socket.
 FOLDERS += fusefs/socket

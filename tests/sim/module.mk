@@ -8,7 +8,7 @@ cluster_TESTS := $(addprefix tests/sim/, cluster.c cluster_net.c cluster_fleet.c
 	mixed/mixed.c)
 cluster_TESTS += tests/sim/conditional.c tests/sim/keys.c
 cluster_TESTS += tests/sim/founding.c tests/sim/groups/resumed_members.c
-cluster_TESTS += tests/sim/groups/lost_input.c
+cluster_TESTS += tests/sim/groups/lost_input.c tests/sim/letters.c
 sim_TESTS += $(cluster_TESTS)
 # The cluster tests that run simulated programs.
 simprograms_TESTS := $(addprefix tests/sim/, cluster.c known.c growth.c exactly_once.c \
@@ -16,7 +16,7 @@ simprograms_TESTS := $(addprefix tests/sim/, cluster.c known.c growth.c exactly_
 	transaction_shards.c tier/tiered.c queue/queue_workers.c access/audit.c clocks.c repair.c \
 	mixed/mixed.c)
 simprograms_TESTS += tests/sim/conditional.c tests/sim/keys.c tests/sim/groups/lost_input.c
-simprograms_TESTS += tests/sim/founding.c tests/sim/groups/resumed_members.c
+simprograms_TESTS += tests/sim/founding.c tests/sim/groups/resumed_members.c tests/sim/letters.c
 
 # The simulated disk.
 testlib_SRC += $(addprefix tests/sim/lib/, simdisk.c simdisk_crash.c simdisk_file.c)
