@@ -245,8 +245,14 @@ extern const struct tier_job_kind job_repair;
 
 /* tiering_report.c */
 /* Adds a line to the log and to `errors`. p may be NULL. */
-void tier_warn(struct tiering *all, const struct be_partition *p, int err, const char *fmt, ...)
-	PRINTF_LIKE(4, 5);
+void tier_warn_at(struct log_site *site, struct tiering *all, const struct be_partition *p, int err,
+		  const char *fmt, ...) PRINTF_LIKE(5, 6);
+/* Each caller has its own rate limit in the log, so a frequent warning cannot hide a rare one. */
+#define tier_warn(...)                                                                             \
+	do {                                                                                       \
+		static struct log_site log_site_;                                                  \
+		tier_warn_at(&log_site_, __VA_ARGS__);                                             \
+	} while (0)
 void report_read_failure(struct tiering *all, const struct be_partition *p,
 			 const struct tier_fault *fault);
 /* Retention has raised the start of j->remote.extent to that of `now`. */

@@ -15,7 +15,8 @@
 /* Deletions are collected for this long, so that a topic's partitions share one line. */
 #define EXPIRED_MS 1000
 
-void tier_warn(struct tiering *all, const struct be_partition *p, int err, const char *fmt, ...)
+void tier_warn_at(struct log_site *site, struct tiering *all, const struct be_partition *p, int err,
+		  const char *fmt, ...)
 {
 	char path[TOPIC_NAME_MAX + 32] = "topics", text[BUCKET_KEY_MAX + 600];
 	va_list args;
@@ -23,12 +24,9 @@ void tier_warn(struct tiering *all, const struct be_partition *p, int err, const
 	va_start(args, fmt);
 	vsnprintf(text, sizeof(text), fmt, args);
 	va_end(args);
-	if (p) {
+	if (p)
 		snprintf(path, sizeof(path), "topics/%s/%u", p->topic->name, p->number);
-		LOG_AT(LOG_WARN, path, err, "%s", text);
-	} else {
-		LOG_AT(LOG_WARN, "tiered storage", err, "%s", text);
-	}
+	log_event(site, LOG_WARN, p ? path : "tiered storage", err, "%s", text);
 	all->host->ops->note(all->host, err, p ? p->topic->uid : 0, path, text);
 }
 
