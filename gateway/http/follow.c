@@ -22,6 +22,8 @@
 /* The most offsets in the first ID. Every event repeats them, and the ID must fit into a request
  * header, which proxies often limit to 8 KiB. */
 #define START_OFFSETS_MAX 256U
+/* Reading this many bytes of records costs less than one lookup in a partition. */
+#define LOOKUP_BYTES 4096U
 /* Makes a client reconnect after one second. */
 #define RETRY_LINE "retry: 1000\n"
 /* The first ID of a stream that cannot be resumed before its first record. */
@@ -32,6 +34,8 @@ struct stream {
 	int client_fd;
 	bool is_all, is_decoded;
 	bool has_ended;
+	bool is_id_due;		    /* send the ID before waiting for records */
+	char name[96];		    /* the ID until the first record, such as "5@earliest" */
 	char base[80];		    /* resume position of partitions with no record yet */
 	char to[80];		    /* "..END" for a range, otherwise empty */
 	struct filter *filter;	    /* owned; NULL: none */
@@ -40,10 +44,11 @@ struct stream {
 	struct feed *feeds; /* owned */
 	unsigned cnt, turn;
 	struct offsets next;
-	/* The offsets that the time in `base` stands for, if there is a checksum. */
+	/* If is_exact, the offsets that the time in `base` stands for. Otherwise the oldest
+	 * retained offsets, which show on resume whether records were deleted. */
 	struct offsets starts;
 	uint64_t checksum; /* of the starts of the partitions that are not in `next` */
-	bool has_checksum;
+	bool is_exact;
 	struct buf out; /* output waiting to be sent */
 	size_t sent;
 };
@@ -116,11 +121,15 @@ static void put_id(struct stream *s)
 {
 	char mark = 0;
 
+	s->is_id_due = false;
 	buf_put_str(&s->out, "id: ");
-	if (s->is_all ? !*s->base : !s->next.cnt)
+	if (*s->name && !s->next.cnt)
+		buf_printf(&s->out, "%s^%llx", s->name, (unsigned long long)s->checksum);
+	else if (s->is_all ? !*s->base : !s->next.cnt)
 		buf_put_str(&s->out, UNKNOWN_ID);
-	else if (s->has_checksum)
-		buf_printf(&s->out, "%s~%llx;", s->base, (unsigned long long)s->checksum);
+	else if (s->is_all && (s->is_exact || s->checksum))
+		buf_printf(&s->out, "%s%c%llx;", s->base, s->is_exact ? '~' : '^',
+			   (unsigned long long)s->checksum);
 	else if (s->is_all)
 		buf_printf(&s->out, "%s;", s->base);
 	for (uint32_t i = 0; i < s->next.cnt; i++) {
@@ -154,11 +163,11 @@ static bool parse_id(struct stream *s, const char *id)
 	int64_t partition, offset;
 
 	if (list) {
-		size_t len = strcspn(id, "~;");
+		size_t len = strcspn(id, "~^;");
 		char *after;
 
-		s->has_checksum = id[len] == '~';
-		if (s->has_checksum) {
+		s->is_exact = id[len] == '~';
+		if (id + len != list) {
 			s->checksum = strtoull(id + len + 1, &after, 16);
 			if (after != list)
 				return false;
@@ -183,6 +192,81 @@ static bool refuse_resume(struct request *q)
 	return refuse(&q->refusal, ESTALE,
 		      "the stream cannot resume at this Last-Event-ID, because it could skip "
 		      "records; start a new stream at an earlier position");
+}
+
+static bool is_offset(const char *position)
+{
+	return *position && !position[strspn(position, "0123456789")];
+}
+
+/* Reads the oldest retained offsets of the stream's partitions, and computes their checksum. */
+static bool read_log_starts(struct request *q, struct stream *s, uint32_t partition)
+{
+	struct refusal ignored = { 0 };
+	bool good =
+		offsets_read(&s->starts, &q->http->mount, q->name, "start", OFFSETS_NONE, &ignored);
+
+	s->checksum = s->is_all ? hash_starts(s) : hash_start(s, partition);
+	if (!s->is_all || !s->checksum)
+		offsets_fini(&s->starts);
+	return good;
+}
+
+static void put_error(struct stream *s, const struct refusal *r);
+
+/* The mount reports deleted records only to a reader at an offset. This covers the partitions that
+ * resume at "earliest" or a time. Call it after opening the feeds, so that no deletion is missed.
+ */
+static void report_deletions(struct request *q, struct stream *s, uint32_t partition)
+{
+	uint64_t checksum = s->checksum;
+	struct refusal r = { 0 };
+
+	if (read_log_starts(q, s, partition) && s->checksum == checksum)
+		return;
+	refuse(&r, ESTALE,
+	       "unread records may have been deleted from a partition that has had no event; the "
+	       "stream continues with the retained records");
+	put_error(s, &r);
+	s->is_id_due = true;
+}
+
+/* Opens the request's own selection. Frees the stream on failure. */
+static struct stream *open_query(struct request *q, const struct follow_query *query,
+				 struct stream *s)
+{
+	s->cnt = feed_open(&s->feeds[0], &q->http->mount, request_dir(q), query->name,
+			   q->is_decoded, &q->refusal);
+	if (s->cnt)
+		return s;
+	follow_free(s);
+	return NULL;
+}
+
+/* Resumes a stream from "earliest" or a time that has had no record. */
+static struct stream *start_again(struct request *q, const struct follow_query *query,
+				  const char *id)
+{
+	size_t len = strcspn(id, "^");
+	size_t name_len = strcspn(query->name, "@") + 1 + strlen(query->from);
+	char *after = NULL;
+	uint64_t checksum = id[len] ? strtoull(id + len + 1, &after, 16) : 0;
+	struct stream *s;
+
+	if (!after || *after || len != name_len || strncmp(id, query->name, len)) {
+		refuse_http(&q->refusal, 400,
+			    "invalid Last-Event-ID; send this ID with the same partition and from "
+			    "as in the first request");
+		return NULL;
+	}
+	s = stream_new(q, query, 1, query->is_all);
+	if (!s || !open_query(q, query, s))
+		return NULL;
+	snprintf(s->name, sizeof(s->name), "%.*s", (int)len, id);
+	snprintf(s->base, sizeof(s->base), "%s", query->from);
+	s->checksum = checksum;
+	report_deletions(q, s, query->partition);
+	return s;
 }
 
 /* Reads the place of the first record from `position` on, such as "5@-10". Leaves *ret unchanged if
@@ -242,7 +326,7 @@ static bool resume(struct request *q, struct stream *s, uint32_t part_cnt)
 	for (uint32_t i = 0; i < part_cnt; i++) {
 		int64_t next = offsets_get(&s->next, i);
 
-		if (next < 0 && s->has_checksum)
+		if (next < 0 && s->is_exact)
 			next = MAX(offsets_get(&s->starts, i), 0);
 		if (next >= 0)
 			snprintf(name, sizeof(name), "%u@%lld%s", i, (long long)next, s->to);
@@ -277,8 +361,10 @@ static struct stream *start_at_id(struct request *q, const struct follow_query *
 		refuse_http(&q->refusal, 400,
 			    "invalid Last-Event-ID; send an event ID from this gateway");
 	else if (s)
-		good = (!s->has_checksum || verify_starts(q, s, &ends)) && resume(q, s, cnt);
+		good = (!s->is_exact || verify_starts(q, s, &ends)) && resume(q, s, cnt);
 	offsets_fini(&ends);
+	if (good && s->is_all && !s->is_exact && !is_offset(s->base))
+		report_deletions(q, s, 0);
 	if (good)
 		return s;
 	follow_free(s);
@@ -308,6 +394,35 @@ static struct stream *start_key_at_id(struct request *q, const struct follow_que
 	return NULL;
 }
 
+/* Lowers the starts to the first records from the base on, in one read of all partitions. Returns
+ * false if that fails, or costs more than a lookup in each partition. */
+static bool scan_starts(struct request *q, struct stream *s)
+{
+	size_t len, total = 0, max = (size_t)s->starts.cnt * LOOKUP_BYTES;
+	struct refusal ignored = { 0 };
+	struct buf text = { 0 };
+	struct place place;
+	struct feed feed;
+	enum feed_got got;
+	const char *line;
+	char name[192];
+
+	snprintf(name, sizeof(name), "all@%s..", s->base);
+	if (!feed_open(&feed, &q->http->mount, q->name, name, false, &ignored))
+		return false;
+	while ((got = feed_next(&feed, &ignored, &line, &len)) == FEED_LINE) {
+		buf_reset(&text);
+		total += len;
+		if (total > max || !message_put_given(line, len, false, &text, &place))
+			break;
+		if (place.offset < offsets_get(&s->starts, place.partition))
+			offsets_set(&s->starts, place.partition, place.offset);
+	}
+	buf_fini(&text);
+	feed_close(&feed);
+	return got == FEED_NOTHING;
+}
+
 /* Moves the starts from the end offsets back to the first records of a stream from -N or an age. */
 static bool rewind_starts(struct request *q, const struct follow_query *query, struct stream *s)
 {
@@ -325,6 +440,8 @@ static bool rewind_starts(struct request *q, const struct follow_query *query, s
 	}
 	/* Records are merged by timestamp, so no partition starts with an older one. */
 	snprintf(s->base, sizeof(s->base), "t%lld", (long long)first.timestamp_ms);
+	if (scan_starts(q, s))
+		return true;
 	for (uint32_t i = 0; i < s->starts.cnt; i++)
 		if (s->starts.next[i] > 0 && !find_start(q, s, i, s->starts.next[i], &ignored))
 			return false;
@@ -371,7 +488,7 @@ static void pin_starts(struct request *q, const struct follow_query *query, stru
 	if (!is_known)
 		offsets_read(&s->starts, &q->http->mount, q->name, "end", OFFSETS_NONE, &ignored);
 	s->checksum = hash_starts(s);
-	s->has_checksum = true;
+	s->is_exact = true;
 }
 
 /* Adds the ID to the block with `retry`. That block has no data, so clients see no extra event. */
@@ -395,7 +512,12 @@ bool follow_start(struct request *q, struct answer *a, const struct follow_query
 	if (id && !strcmp(id, UNKNOWN_ID))
 		return refuse_resume(q);
 	if (id && *id) {
-		a->stream = q->key ? start_key_at_id(q, query, id) : start_at_id(q, query, id);
+		if (strchr(id, '@'))
+			a->stream = start_again(q, query, id);
+		else if (q->key)
+			a->stream = start_key_at_id(q, query, id);
+		else
+			a->stream = start_at_id(q, query, id);
 		return a->stream;
 	}
 	s = stream_new(q, query, 1, query->is_all);
@@ -412,16 +534,18 @@ bool follow_start(struct request *q, struct answer *a, const struct follow_query
 		/* A time is exact only for an age, and only the ID of all partitions has one. */
 		if (!is_age || !s->is_all)
 			pin_starts(q, query, s);
+		else
+			read_log_starts(q, s, 0);
 		put_first_id(s);
+	} else if (!*s->to && !is_offset(from)) {
+		read_log_starts(q, s, query->partition);
+		snprintf(s->name, sizeof(s->name), "%s", query->name);
+		s->is_id_due = true;
+	} else if (s->is_all) {
+		read_log_starts(q, s, 0);
 	}
-	if (!feed_open(&s->feeds[0], &q->http->mount, request_dir(q), query->name, q->is_decoded,
-		       &q->refusal)) {
-		follow_free(s);
-		return false;
-	}
-	s->cnt = 1;
-	a->stream = s;
-	return true;
+	a->stream = open_query(q, query, s);
+	return a->stream;
 }
 
 /* ---- Events ---- */
@@ -488,8 +612,7 @@ static void put_record(struct stream *s, const char *line, size_t len)
 	buf_fini(&text);
 }
 
-/* Sends an error event. The stream continues only if retention caused the error (ESTALE). */
-static void put_failure(struct stream *s, const struct feed *f, const struct refusal *r)
+static void put_error(struct stream *s, const struct refusal *r)
 {
 	struct buf text;
 
@@ -498,7 +621,6 @@ static void put_failure(struct stream *s, const struct feed *f, const struct ref
 	buf_put_str(&s->out, "event: error\n");
 	put_data(s, &text);
 	buf_fini(&text);
-	s->has_ended = r->err != ESTALE || feed_is_deleted(f);
 }
 
 static void end_range(struct stream *s, struct feed *f)
@@ -524,7 +646,9 @@ static bool take_event(struct stream *s)
 			put_record(s, line, len);
 			return true;
 		case FEED_FAILED:
-			put_failure(s, f, &r);
+			put_error(s, &r);
+			/* The stream continues only if retention caused the error. */
+			s->has_ended = r.err != ESTALE || feed_is_deleted(f);
 			return true;
 		case FEED_NOTHING:
 			if (!*s->to)
@@ -568,10 +692,14 @@ ssize_t follow_read(struct stream *s, char *buf, size_t max)
 	while (!s->out.len && !buf_err(&s->out)) {
 		if (take_event(s))
 			continue;
-		if (has_progress(s))
+		if (has_progress(s)) {
 			put_progress(s, "progress");
-		else if (!wait_event(s))
+		} else if (s->is_id_due) {
+			put_id(s);
+			buf_put_u8(&s->out, '\n');
+		} else if (!wait_event(s)) {
 			return 0;
+		}
 	}
 	if (buf_err(&s->out))
 		return 0;

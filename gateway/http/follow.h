@@ -8,9 +8,13 @@
  *	                 partitions 0 and 5 at these offsets, all others from that time
  *	t1770028200123~9f3c;0:17
  *	                 likewise, but only if the offsets at that time have this checksum
+ *	earliest^9f3c;0:17
+ *	                 all others from their oldest records; a resume reports ESTALE unless their
+ *	                 log start offsets still have this checksum, which is omitted if it is 0
+ *	5@earliest^9f3c  the request's own position, with the same check
  *
  * A stream from "latest", -N or an age starts with an ID without data, for a client that reconnects
- * before the first record.
+ * before the first record. A stream from "earliest" or a time sends one if it has to wait first.
  *
  * With a filter or an end position, `progress` events report the number of records scanned. Their
  * IDs let a client resume after records that did not match, and sending them detects a disconnect.

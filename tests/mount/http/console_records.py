@@ -23,6 +23,34 @@ def shown(page, wanted):
         assert_eq(wanted, [row[0] for row in rows(page)])
 
 
+def check_reconnect_before_first_record(page):
+    """Breaks the connection after the first ID, and writes a record before the page reconnects."""
+    make_topic("gap")
+    page.js("""
+        const realFetch = window.fetch;
+        window.fetch = async (url, options) => {
+          const response = await realFetch(url, options);
+          if (!String(url).includes("/gap/")) return response;
+          window.fetch = realFetch;
+          const reader = response.body.getReader(), { value } = await reader.read();
+          await reader.cancel();
+          await new Promise((done) => { window.reconnect = done; });
+          return new Response(value);
+        };
+        import("./records.js").then(async ({ follow }) => {
+          const { signal } = new AbortController();
+          for await (const item of follow("gap", { from: "latest", isLive: true, signal })) {
+            if (!item?.text) continue;
+            window.firstValue = JSON.parse(item.text).value;
+            break;
+          }
+        });""")
+    wait_until(lambda: page.js("return Boolean(window.reconnect)"), 20, "the connection breaks")
+    append("gap/0", b"missed\n")
+    page.js("window.reconnect()")
+    wait_until(lambda: page.js("return window.firstValue") == "missed", 20, "the record arrives")
+
+
 with Broker() as broker, Web() as web, Browser(web.port) as page:
     page.go("#/topics")
     page.see("No topics yet")
@@ -184,3 +212,4 @@ with Broker() as broker, Web() as web, Browser(web.port) as page:
     page.click("Delete topic")
     page.see("Deleted topic orders")
     assert_eq(["history", "odd"], sorted(os.listdir(MNT + "/topics")))
+    check_reconnect_before_first_record(page)

@@ -36,8 +36,17 @@ class Events:
             if not line:
                 event = {}
 
+    def block(self):
+        return b"".join(iter(self.answer.readline, b"\n")).decode()
+
+    def idle_id(self):
+        """Returns the next ID that has no data."""
+        while not (found := re.fullmatch(r"(retry: 1000\n)?id: (\S+)\n", self.block())):
+            pass
+        return found[2]
+
     def first_id(self):
-        block = b"".join(iter(self.answer.readline, b"\n")).decode()
+        block = self.block()
         assert re.fullmatch(r"retry: 1000\nid: \S+\n", block), block
         return block.split()[-1]
 
@@ -142,6 +151,66 @@ def check_resume_from_end():
     refused(409, resume(seen), "could skip")
 
 
+def check_deletions_without_events():
+    """A resume from earliest or a time reports deletions in partitions that have had no event."""
+    def resume(path, seen):
+        answer = web.get(f"{path}&to=latest", Accept="text/event-stream", **{"Last-Event-ID": seen})
+        assert_eq(200, answer.status, f"{answer!r}")
+        return re.findall(r'"(?:value|errno)":"(\w+)"', answer.body.decode())
+
+    def publish(value):
+        append("idle/all.json", json.dumps({"key": "k", "value": value}).encode() + b"\n")
+
+    def delete(partition, before):
+        with opened(MNT + "/cluster/control", os.O_WRONLY) as fd:
+            os.write(fd, f"delete-records idle {partition} {before}\n".encode())
+
+    make_topic("idle", 2, "key.index=true")
+    publish("gone")
+    home = web.get("topics/idle/keys/k/value").json["partition"]
+    delete(home, 1)
+    positions, ids = ("earliest", "2020-01-01T00:00:00Z", "-1h"), []
+    for selection in "messages?", f"messages?partition={home}&", "keys/k/messages?":
+        for position in positions:
+            path = f"topics/idle/{selection}from={position}"
+            with contextlib.closing(Events(path)) as stream:
+                ids.append((path, stream.idle_id()))
+            assert_eq([], resume(*ids[-1]), path)
+    refused(400, web.get("topics/idle/messages", Accept="text/event-stream",
+                         **{"Last-Event-ID": ids[0][1]}), "same partition and from")
+    append(f"idle/{1 - home}", b"other\n")
+    for position in *positions, "earliest&to=latest", "-1&to=latest":
+        path = f"topics/idle/messages?from={position}"
+        with contextlib.closing(Events(path)) as stream:
+            ids.append((path.removesuffix("&to=latest"), stream.next()[0]))
+
+    # Only the first three streams needed this record and have not received it.
+    delete(1 - home, 1)
+    assert_eq([["ESTALE"]] * 3 + [[]] * 11, [resume(*pair) for pair in ids])
+    publish("lost")
+    delete(home, 2)
+    for path, seen in ids:
+        assert_eq(["ESTALE"], resume(path, seen), path)
+
+    # The ID after the error does not repeat it.
+    for path, seen in ids[0], ids[-1]:
+        with contextlib.closing(Events(path, **{"Last-Event-ID": seen})) as stream:
+            assert_eq([], resume(path, stream.idle_id()), path)
+    publish("kept")
+    for path, seen in ids:
+        assert_eq(["ESTALE", "kept"], resume(path, seen), path)
+
+
+def check_long_tail():
+    """-N finds its start in each partition even if its records are too large to scan."""
+    make_topic("long", 2, "retention.ms=-1")
+    for i, (partition, value) in enumerate(((1, "old"), (0, "x" * 20000), (1, "last"))):
+        record = {"value": value, "timestamp": 1000 + i}
+        append(f"long/{partition}.json", json.dumps(record).encode() + b"\n")
+    with contextlib.closing(Events("topics/long/messages?from=-2")) as stream:
+        assert_eq("0;1:1", stream.first_id())
+
+
 with Broker() as broker, Web() as web:
     make_topic("t", 2)
     append("t/0", b"a\nb\nc\n")
@@ -215,6 +284,8 @@ with Broker() as broker, Web() as web:
     refused(400, web.get(MESSAGES, Accept="text/event-stream", **{"Last-Event-ID": "5:x"}),
             "Last-Event-ID")
     check_resume_from_end()
+    check_deletions_without_events()
+    check_long_tail()
 
     # A stream without a client is closed, and an open stream does not delay shutdown.
     def open_files():
