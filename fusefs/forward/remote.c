@@ -440,10 +440,12 @@ void remote_step(struct fs *fs, int64_t mono_ms)
 	for (uint32_t i = 0; (r = remote_at(fs, i)); i++) {
 		uint32_t node;
 
-		if (list_is_empty(&r->requests) && list_is_empty(&r->files) && !r->is_called)
+		if (list_is_empty(&r->requests) && list_is_empty(&r->files) && !r->is_called &&
+		    !r->lost_node)
 			continue;
 		node = remote_node(fs, r->session, !list_is_empty(&r->requests));
 		r->mono_ms = mono_ms;
+		remote_track_outage(r, node);
 		if (node != r->node)
 			remote_begin_session(r, node);
 		else if (mono_ms - r->checked_ms >= CHECK_MS)

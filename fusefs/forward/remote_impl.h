@@ -83,6 +83,8 @@ struct remote {
 	bool is_known;	 /* the coordinator has replied in this session */
 	bool has_absent; /* some stream may not be open on the coordinator yet */
 	bool is_called;	 /* the coordinator waits for the answer to a roll call */
+	/* While there is no coordinator: the previous one, which may keep the old session. */
+	uint32_t lost_node;
 	int64_t mono_ms, pause_ms, checked_ms;
 	struct list files;
 	struct list requests; /* sorted by serial */
@@ -154,6 +156,8 @@ void remote_stamp_read(struct remote_file *f);
 /* Reopens the files of members and workers. When all are open, reports that and clears is_called.
  */
 void remote_answer_roll_call(struct remote *r);
+/* Call with the current coordinator, or 0, before r->node changes. */
+void remote_track_outage(struct remote *r, uint32_t node);
 /* remote_ids.c, remote_transaction.c */
 /* The hash for a path below transactions/, or for a name in it. Either may be NULL. */
 uint32_t remote_transaction_hash(const char *path, const char *name, uint32_t otherwise);

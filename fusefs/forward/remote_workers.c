@@ -39,6 +39,18 @@ void remote_stamp_read(struct remote_file *f)
 	f->read_ms = now.tv_sec * 1000LL + now.tv_nsec / 1000000;
 }
 
+/* A coordinator that was only unreachable keeps the old session, including files that the mount has
+ * closed since. Any request of the new session ends it, so act as if a roll call had arrived. */
+void remote_track_outage(struct remote *r, uint32_t node)
+{
+	if (node) {
+		r->is_called |= node == r->lost_node;
+		r->lost_node = 0;
+	} else if (r->what == REMOTE_FOR_GROUPS && r->node && r->node != r->fs->be.node) {
+		r->lost_node = r->node;
+	}
+}
+
 void remote_answer_roll_call(struct remote *r)
 {
 	struct remote_req *a;

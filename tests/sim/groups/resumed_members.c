@@ -11,6 +11,8 @@
  */
 #include "tests/sim/lib/simcluster.h"
 
+#include "fusefs/forward/remote.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -229,6 +231,67 @@ static void an_isolated_member_is_replaced(struct program *p)
 	program_close(p);
 }
 
+static void cut_link(struct simcluster *c, unsigned a, unsigned b, bool is_cut)
+{
+	script_cut(c, a, b, is_cut);
+	script_cut(c, b, a, is_cut);
+}
+
+enum closing { CLOSE_IN_OUTAGE, CLOSE_AFTER_OUTAGE };
+
+/* The mount abandons its session, but both brokers stay live, so the coordinator keeps it. */
+static void close_around_outage(struct program *p, enum closing when)
+{
+	struct simcluster *c = p->c;
+	unsigned idx, mount, coordinator;
+
+	set_up(p, "commit=manual\nsession.timeout.ms=3600000\n");
+	coordinator = script_coordinator(c);
+	while (simcluster_is_controller(&c->fleet.v[coordinator])) {
+		move_coordinator(p, FAULT_KILL);
+		UNTIL(p, script_coordinator(c) == coordinator && simcluster_is_settled(c));
+	}
+	idx = simcluster_is_controller(&c->fleet.v[model.spared[0]]);
+	mount = model.spared[idx];
+	open_on(p, idx, "g/topics/in", O_RDONLY);
+	read_at(p, 0);
+	p->b->options.config.request_timeout_ms = 2000;
+	cut_link(c, mount, coordinator, true);
+	if (when == CLOSE_IN_OUTAGE)
+		program_close(p);
+	UNTIL(p, !remote_node(p->b->m.fs, REMOTE_FOR_GROUPS, false));
+	program_sleep(p, 1000000);
+	cut_link(c, mount, coordinator, false);
+	UNTIL(p, simcluster_is_whole(c) && remote_node(p->b->m.fs, REMOTE_FOR_GROUPS, false));
+	MUST(p, script_coordinator(c) == coordinator);
+	program_sleep(p, 1000000);
+	if (when == CLOSE_AFTER_OUTAGE) {
+		MUST(p, !script_saw(c, "has not returned"));
+		program_close(p);
+		program_sleep(p, 1000000);
+	}
+	/* Use another mount, because any request of the first mount would end its old session. */
+	open_on(p, !idx, "g/topics/in", O_RDONLY | O_NONBLOCK);
+	for (unsigned tries = 0, pos = 0; pos < PARTS * RECORDS * LINE_LEN; tries++) {
+		int len = program_read(p, pos);
+
+		MUST(p, tries < 50);
+		pos += (unsigned)MAX(len, 0);
+		program_sleep(p, 50000);
+	}
+	program_close(p);
+}
+
+static void a_close_in_an_outage_leaves(struct program *p)
+{
+	close_around_outage(p, CLOSE_IN_OUTAGE);
+}
+
+static void a_close_after_an_outage_leaves(struct program *p)
+{
+	close_around_outage(p, CLOSE_AFTER_OUTAGE);
+}
+
 static void leases_of_receive_are_stored(struct program *p)
 {
 	static const char request[] = "topic=in records=200 holder=h lease.ms=600000\n";
@@ -257,6 +320,8 @@ static const struct script all[] = {
 	{ "a_revocation_still_waits", a_revocation_still_waits, 5 },
 	{ "a_replaced_member_stays_fenced", a_replaced_member_stays_fenced, 5 },
 	{ "an_isolated_member_is_replaced", an_isolated_member_is_replaced, 5 },
+	{ "a_close_in_an_outage_leaves", a_close_in_an_outage_leaves, 5 },
+	{ "a_close_after_an_outage_leaves", a_close_after_an_outage_leaves, 5 },
 	{ "leases_of_receive_are_stored", leases_of_receive_are_stored, 5 },
 	{ "each_record_arrives_once@g", each_record_arrives_once, 5 },
 };
