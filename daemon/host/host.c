@@ -33,7 +33,8 @@ uint64_t host_unique(const struct host *host, uint64_t index)
 	return le32_load(metadata_cluster_id(metalog_state(host->meta))) + index;
 }
 
-void host_tell(struct host *host, int err, uint32_t uid, const char *path, const char *fmt, ...)
+void host_tell_at(struct log_site *site, struct host *host, int err, uint32_t uid, const char *path,
+		  const char *fmt, ...)
 {
 	char text[512];
 	va_list args;
@@ -41,7 +42,7 @@ void host_tell(struct host *host, int err, uint32_t uid, const char *path, const
 	va_start(args, fmt);
 	vsnprintf(text, sizeof(text), fmt, args);
 	va_end(args);
-	LOG_AT(LOG_ERROR, path, err, "%s", text);
+	log_event(site, LOG_ERROR, path, err, "%s", text);
 	host->ops->note(host, err, uid, path, text);
 }
 

@@ -145,8 +145,14 @@ void host_cluster_id_text(const struct host *host, char ret[CLUSTER_ID_TEXT_LEN 
 uint64_t host_unique(const struct host *host, uint64_t index);
 /* Reports corruption that no request has run into: in the log, and in /errors for uid (0: only
  * root). path names the affected file. */
-void host_tell(struct host *host, int err, uint32_t uid, const char *path, const char *fmt, ...)
-	PRINTF_LIKE(5, 6);
+void host_tell_at(struct log_site *site, struct host *host, int err, uint32_t uid, const char *path,
+		  const char *fmt, ...) PRINTF_LIKE(6, 7);
+/* Each caller has its own rate limit in the log, so a frequent error cannot hide a rare one. */
+#define host_tell(...)                                                                             \
+	do {                                                                                       \
+		static struct log_site log_site_;                                                  \
+		host_tell_at(&log_site_, __VA_ARGS__);                                             \
+	} while (0)
 
 /* Reports each quarantined object in the same way, and keeps such partitions closed. */
 void host_apply_quarantine(struct host *host);
