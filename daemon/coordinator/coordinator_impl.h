@@ -141,6 +141,7 @@ struct letter {
 	bool is_late; /* it has failed behind the letter, which was said */
 	/* An earlier append may still be committed, even if the search has not found it. */
 	bool may_be_in_flight;
+	bool was_rejected; /* a repeated append has failed, and that is logged */
 	/* They read the original record, and search for the dead-letter record. */
 	struct part_cursor source, search;
 	char *reason;		  /* owned; any bytes without a NUL */

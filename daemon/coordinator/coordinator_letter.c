@@ -494,6 +494,25 @@ static bool look(struct coordinator *c, struct letter *l, int *ret_err)
 	return true;
 }
 
+/* The leader lacks disk space or replicas now, but may still accept an earlier append later. The
+ * intent then stays, and the search is repeated after a pause. Returns false in any other case. */
+static bool retry_later(struct coordinator *c, struct letter *l, int err, const struct be_why *why)
+{
+	struct part_reading got = { 0 };
+
+	if (!l->may_be_in_flight || (err != -ENOSPC && err != -EROFS) || topic_is_gone(l->to) ||
+	    l->from->deleted || part_check_writer(l->to->parts[l->intent.dlq_partition], &got.why))
+		return false;
+	begin_search(c, l);
+	part_cursor_fail(&l->search, err, &got);
+	if (why)
+		got.why = *why;
+	got.is_new = !l->was_rejected;
+	l->was_rejected = true;
+	report_wait(l, &got);
+	return true;
+}
+
 /* What its step waited for is stable, or is tried again. */
 static void letter_step(struct coordinator *c, struct letter *l)
 {
@@ -532,7 +551,8 @@ static void letter_step(struct coordinator *c, struct letter *l)
 			return;
 		}
 		if (r) {
-			letter_end(c, l, r);
+			if (!retry_later(c, l, r, &got.why))
+				letter_end(c, l, r);
 			return;
 		}
 		l->step = LETTER_APPENDED;
@@ -561,7 +581,8 @@ static void on_synced(struct completion *token, int err, const struct be_why *wh
 	struct completion *waits = NULL;
 
 	if (err && err != -EHOSTUNREACH && l->g) {
-		letter_end(c, l, err);
+		if (!retry_later(c, l, err, why))
+			letter_end(c, l, err);
 		return;
 	}
 	/* Nobody has answered: the letter may be there. */

@@ -178,6 +178,43 @@ static void resumed_letter_without_enough_replicas(struct program *p)
 	MUST(p, script_end_of(c, "g.dlq", 0, to) == 1);
 }
 
+/* The leader rejects the next coordinator's append for lack of disk space. The first append arrives
+ * later, when there is space again. */
+static void resumed_letter_outlasts_a_full_disk(struct program *p)
+{
+	struct simcluster *c = p->c;
+	struct program *rejects;
+	unsigned to, own;
+
+	script_spread(p, "g");
+	rotate_home(p);
+	to = block_letters(p, 1);
+	own = script_coordinator(c);
+	script_cut(c, own, to, false);
+	MUST(p, !program_config(p, p->b, "g.dlq", "min.insync.replicas=3\n"));
+	UNTIL(p, simcluster_is_whole(c));
+	simdisk_set_free(c->fleet.v[to].sim, 5 * GIB);
+	c->full_until_us[to] = INT64_MAX;
+	program_sleep(p, 200000);
+	script_cut(c, own, to, true);
+	rejects = simcluster_program(c, reject_second, own);
+	program_sleep(p, 50000);
+	rotate_home(p);
+	UNTIL(p, script_saw(c, "in 0 1 has to wait: the disk reserve is reached") ||
+			 script_saw(c, "cannot store the dead-letter record"));
+	program_sleep(p, 200000);
+	simcluster_fill(c, to, false);
+	program_sleep(p, 700000);
+	script_cut(c, own, to, false);
+	UNTIL(p, rejects->is_done && script_end_of(c, "g.dlq", 0, to) == 1);
+	UNTIL(p, simcluster_is_writable(c));
+	program_sleep(p, 2000000);
+	rejects = simcluster_program(c, reject_second, own);
+	UNTIL(p, rejects->is_done);
+	MUST(p, script_end_of(c, "g.dlq", 0, to) == 1);
+	MUST(p, rejected == -ESTALE);
+}
+
 static void repeated_forwarded_reject(struct program *p)
 {
 	repeat_reject(p, false);
@@ -192,6 +229,7 @@ static const struct script all[] = {
 	BOTH(letter_of_the_coordinator_before, 5, "g"),
 	SCRIPT(resumed_letter_outlasts_an_outage, 5),
 	SCRIPT(resumed_letter_without_enough_replicas, 5),
+	SCRIPT(resumed_letter_outlasts_a_full_disk, 5),
 	SCRIPT(repeated_forwarded_reject, 5),
 	SCRIPT(repeated_local_reject, 5),
 };
