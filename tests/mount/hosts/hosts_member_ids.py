@@ -1,7 +1,11 @@
 #!/usr/bin/env python3
 # A power cut loses the join of a pipe that survives on a client-only mount. No other member gets
 # its ID, because the pipe would then follow that member's assignment and ignore its own partition.
+import base64
+
 from hosts_scenario import *
+
+OFFSETS = "topics/__consumer_offsets/all.json"
 
 
 def start_pipe(node, *options):
@@ -19,6 +23,31 @@ def is_idle(process):
         return "poll" in f.read()
 
 
+def is_logged(member):
+    """The group's state is no evidence, because a member that was restored can expire."""
+    return any(member.encode() in base64.b64decode(record.get("value_base64", ""))
+               or member in (record.get("value") or "")
+               for record in map(json.loads, host.read(OFFSETS).splitlines()))
+
+
+def lose_join():
+    """Returns a stopped pipe whose join is lost. An unrelated sync requires another attempt."""
+    for _ in range(3):
+        process = start_pipe(s.site.client)
+        wait_until(lambda p=process: members() and is_idle(p), RECOVERY_S, "the pipe has joined")
+        process.send_signal(signal.SIGSTOP)
+        member, = members()
+        wait_until(lambda m=member: is_logged(m), RECOVERY_S, "the join is in the log")
+        s.lose_unsynced_record()
+        s.site.wait_balanced()
+        if not is_logged(member):
+            return process
+        process.kill()
+        process.wait()
+        wait_until(lambda: not members(), RECOVERY_S, "the pipe has left")
+    return fail("the power cuts lost no join, so they prove nothing")
+
+
 with scenario([]) as s:
     host = s.site.hosts[0]
     host.append("cluster/control", b"create in num.partitions=2\n")
@@ -27,11 +56,7 @@ with scenario([]) as s:
     assert_eq(0, start_pipe(host, "--once").wait(RECOVERY_S))
     s.site.wait_healthy()
     wait_until(lambda: os.path.exists(s.site.client.path("groups/g")))
-    survivor = start_pipe(s.site.client)
-    wait_until(lambda: members() and is_idle(survivor), RECOVERY_S, "the pipe has joined")
-    survivor.send_signal(signal.SIGSTOP)
-    s.lose_unsynced_record()
-    s.site.wait_balanced()
+    survivor = lose_join()
     newcomer = start_pipe(host)
     wait_until(lambda: f'"pid":{newcomer.pid},'.encode() in host.read("groups/g/state"), RECOVERY_S)
     survivor.send_signal(signal.SIGCONT)
