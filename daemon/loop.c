@@ -89,8 +89,9 @@ struct server {
 	struct round round;
 	struct mirror_processes mirrors;
 	struct notifier notifier;
-	int64_t looked_ms; /* when signals were looked for last, on the monotonic clock */
-	int64_t leave_ms;  /* when it leaves in any case; 0: it was not asked to */
+	int64_t looked_ms;     /* when signals were looked for last, on the monotonic clock */
+	int64_t leave_ms;      /* when it leaves in any case; 0: it was not asked to */
+	uint64_t memory_bytes; /* of the machine or the cgroup */
 	bool has_fs;
 	bool owes_flush; /* the supervisor waits for SIGNAL_FLUSH */
 	char *mount, *data, *socket;
@@ -162,8 +163,7 @@ static int open_store(struct server *s, const struct broker_options *o,
 		.reserve_fraction = (double)o->config.disk_reserve_percent / 100,
 		.reserve_bytes = (uint64_t)o->config.disk_reserve_bytes,
 		.retention_check_ms = o->config.retention_check_ms,
-		.dirty_bytes_max =
-			MIN(UNSYNCED_BYTES_MAX, cgroup_usable_memory() / UNSYNCED_MEMORY_SHARE),
+		.dirty_bytes_max = MIN(UNSYNCED_BYTES_MAX, s->memory_bytes / UNSYNCED_MEMORY_SHARE),
 		.clean_check_ms = o->config.clean_check_ms,
 		.clean_map_bytes = (uint64_t)o->config.clean_map_bytes,
 		.scrub_ms = o->config.scrub_ms,
@@ -179,7 +179,7 @@ static int open_store(struct server *s, const struct broker_options *o,
 	int r;
 
 	LOG_AT(LOG_DEBUG, "broker", 0, "sizing buffers for %llu MiB of memory",
-	       (unsigned long long)(cgroup_usable_memory() / MIB));
+	       (unsigned long long)(s->memory_bytes / MIB));
 	config.backlog_bytes_max = 3 * config.dirty_bytes_max;
 	ASSERT(config.kept_len >= store_kept_len(PARTITION_CNT_MAX));
 	r = takes_over(o) ? 0 : make_data(s->data);
@@ -363,14 +363,14 @@ static int start(struct server *s, const struct broker_options *o)
 		return r;
 	}
 	s->broker.front.originals.max_bytes =
-		MIN(cgroup_usable_memory() / ORIGINALS_MEMORY_SHARE, (uint64_t)ORIGINALS_BYTES_MAX);
+		MIN(s->memory_bytes / ORIGINALS_MEMORY_SHARE, (uint64_t)ORIGINALS_BYTES_MAX);
 	s->broker.front.tail = (struct originals){
 		.max_bytes = MIN(s->broker.front.originals.max_bytes, (size_t)ORIGINALS_TAIL_BYTES),
 		.min_len = ORIGINALS_TAIL_MIN,
 	};
 	if (!s->broker.host.memory.limit)
-		s->broker.host.memory.limit = cgroup_usable_memory() / 2;
-	s->broker.memory_bytes = MIN(cgroup_usable_memory(), data_limit());
+		s->broker.host.memory.limit = s->memory_bytes / 2;
+	s->broker.memory_bytes = MIN(s->memory_bytes, data_limit());
 	broker_backend(&s->broker, &be);
 	r = fs_init(&s->fs, &be);
 	if (r)
@@ -722,7 +722,7 @@ static void leave(struct server *s)
 
 int cmd_broker(const struct broker_options *o)
 {
-	struct server s = { .signal_fd = -1 };
+	struct server s = { .signal_fd = -1, .memory_bytes = cgroup_usable_memory() };
 	int64_t began = host_mono_us();
 	int r;
 

@@ -61,7 +61,8 @@ struct lock_table *lock_new(uint32_t cnt_max)
 
 	if (!t)
 		return NULL;
-	t->entries = calloc(cnt_max, sizeof(*t->entries));
+	/* An entry is initialized when it is first used. */
+	t->entries = reallocarray(NULL, cnt_max, sizeof(*t->entries));
 	if (!t->entries) {
 		free(t);
 		return NULL;
