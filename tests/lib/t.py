@@ -208,6 +208,15 @@ class Child:
             self.wait()
 
 
+def open_paths(pid):
+    """Returns what a process has open. The process may close files during the call."""
+    paths = []
+    for fd in os.listdir(f"/proc/{pid}/fd"):
+        with contextlib.suppress(FileNotFoundError):
+            paths.append(os.readlink(f"/proc/{pid}/fd/{fd}"))
+    return paths
+
+
 def is_stopped(pid):
     with open(f"/proc/{pid}/stat", encoding="utf-8") as f:
         return f.read().rsplit(")", 1)[1].split()[0] == "T"

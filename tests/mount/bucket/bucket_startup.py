@@ -21,6 +21,6 @@ with S3Server() as server, Proxy(server.port) as proxy:
         assert b"libcurl" not in run("cat", f"/proc/{broker.pid}/maps")
         (helper,) = [pid for pid in helpers(broker.pid) if name_of_process(pid) == "topicfs-bucket"]
         assert SECRET.encode() not in run("cat", f"/proc/{helper}/cmdline", LOG, f"{MNT}/errors")
-        assert b"/dev/fuse" not in run("ls", "-l", f"/proc/{helper}/fd")
+        assert "/dev/fuse" not in open_paths(helper)
     assert has_ended(helper)
     assert_eq({"GET": 1}, proxy.counts)

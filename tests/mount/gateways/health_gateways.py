@@ -21,7 +21,7 @@ def stopped_loop(gateway):
     """Stops the gateway's event loops, but none of its other threads."""
     tasks = pathlib.Path(f"/proc/{gateway.process.pid}/task")
     loops = [int(task.name) for task in tasks.iterdir()
-             if (task / "comm").read_text() == "kafka-loop\n"]
+             if name_of_process(task.name) == "kafka-loop"]
     assert loops
     for loop in loops:
         if ptrace(PTRACE_ATTACH, loop, None, None):

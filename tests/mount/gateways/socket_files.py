@@ -240,7 +240,8 @@ def states():
 def is_receiving(pid):
     """Whether a thread waits for a response on a Unix socket."""
     for tid in os.listdir(f"/proc/{pid}/task"):
-        with open(f"/proc/{pid}/task/{tid}/wchan", encoding="utf-8") as f:
+        with (contextlib.suppress(FileNotFoundError, ProcessLookupError),
+              open(f"/proc/{pid}/task/{tid}/wchan", encoding="utf-8") as f):
             if f.read().startswith("unix_stream"):
                 return True
     return False

@@ -11,13 +11,7 @@ OTHER = f"{CASE_DIR}/other"
 
 
 def tunnel_cnt(kafka):
-    cnt = 0
-    for fd in os.listdir(f"/proc/{kafka.process.pid}/fd"):
-        try:
-            cnt += os.readlink(f"/proc/{kafka.process.pid}/fd/{fd}").endswith("/cluster/socket")
-        except FileNotFoundError:
-            pass
-    return cnt
+    return sum(path.endswith("/cluster/socket") for path in open_paths(kafka.process.pid))
 
 
 def check(kafka, name, is_tunnel):

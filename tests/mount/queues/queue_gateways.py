@@ -39,8 +39,7 @@ def check_job(value):
 
 
 def has_receive_on_mount(gateway):
-    return b"/receive" in subprocess.run(["ls", "-l", f"/proc/{gateway.process.pid}/fd"],
-                                         capture_output=True, check=False).stdout
+    return any("/receive" in path for path in open_paths(gateway.process.pid))
 
 
 def check_permissions():

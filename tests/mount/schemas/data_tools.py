@@ -80,8 +80,7 @@ def check_commands():
             subprocess.Popen(["jq", "--unbuffered", ".value.amount"], stdin=cat.stdout,
                              stdout=subprocess.PIPE) as jq:
         try:
-            wait_until(lambda: any("all@latest" in os.readlink(f.path)
-                                   for f in os.scandir(f"/proc/{cat.pid}/fd")))
+            wait_until(lambda: any("all@latest" in path for path in open_paths(cat.pid)))
             configure("orders", "schema=order")
             produce("orders/all.jsonl", [{"value": order(42)}])
             assert_eq(b"42\n", jq.stdout.readline())

@@ -152,5 +152,5 @@ os.environ["TMPDIR"] = CASE_DIR
 with BucketMount("history", URL) as history, downloads("bucket mount", once, history.mnt):
     assert_eq(wanted, take(history.path("topics/t/all@earliest")))
     # The mount's own directory is in memory, so the blocks must be elsewhere.
-    assert any(os.path.realpath(link).startswith(f"{os.path.realpath(CASE_DIR)}/topicfs-spill")
-               for link in glob.glob(f"/proc/{history.pid}/fd/*"))
+    assert any(path.startswith(f"{os.path.realpath(CASE_DIR)}/topicfs-spill")
+               for path in open_paths(history.pid))

@@ -52,7 +52,7 @@ def reload(notifier):
 def survives(fault):
     name = fault.__name__
     notifier, crowd, watchers = begin_wake_up(name)
-    assert b"/dev/fuse" not in run("ls", "-l", f"/proc/{notifier}/fd", cwd="/")
+    assert "/dev/fuse" not in open_paths(notifier)
     fault(notifier)
     wait_until(lambda: has_ended(notifier))
     crowd.close()
