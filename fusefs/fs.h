@@ -546,7 +546,8 @@ static inline bool where_is_trashed(const struct where *w)
 
 /* The path below the mount point, for /errors: "topics/orders/0@latest". */
 void node_path(const struct where *w, const char *child, char *buf, size_t len);
-/* st_ino: the same for every node of one object. */
+/* st_ino: the same for every node of one object. HTTP clients store that of a topic's directory, so
+ * it must be equal on all brokers and in all releases. */
 uint64_t node_ino(const struct where *w);
 
 /* fs.c */

@@ -58,7 +58,9 @@ enum files_op {
 	FILES_GET,
 	FILES_PUT,  /* opens, writes and closes: path, flags, mode, data -> value, bytes written */
 	FILES_LIST, /* path -> data, the names except "." and "..", each followed by a NUL */
-	FILES_STAT, /* path -> mode, uid, gid, the size as value, i64 mtime in ms as data */
+	/* path -> mode, uid, gid, the size as value; data: i64 mtime in ms, and since release 0.4.0
+	 * the u64 inode number */
+	FILES_STAT,
 	FILES_ACCESS, /* path, mode */
 	FILES_MKDIR,  /* path, mode */
 	FILES_RMDIR,  /* path */

@@ -52,7 +52,7 @@ enum thin_op {
 	 *	FILES_OPEN   value is the size of a producer that is opened for writing. For a
 	 *	             read-only file, a size in the inode that is less must be hidden.
 	 *	FILES_LIST   A u64 inode and a u8 DT_ type precede each name.
-	 *	FILES_STAT   As for FILES_FSTAT, the ctime follows the mtime.
+	 *	FILES_STAT   As for FILES_FSTAT, the ctime replaces the inode number.
 	 *	FILES_READ   As for FILES_WRITE, pos is the kernel's, even in a stream. It is
 	 *	             never FILES_POS_CURRENT. Only file_flags has O_APPEND, O_NONBLOCK and
 	 *	             O_SYNC; those of the open do not apply.

@@ -72,8 +72,7 @@ void path_finish_stat(struct client *c)
 	c->a.gid = c->node.gid;
 	c->a.value = c->node.size;
 	buf_put_le64(&c->data, c->node.mtime_ms);
-	if (client_is_extended(c))
-		buf_put_le64(&c->data, c->node.ctime_ms);
+	buf_put_le64(&c->data, client_is_extended(c) ? c->node.ctime_ms : c->node.ino);
 	client_finish(c, 0);
 }
 

@@ -288,8 +288,8 @@ bool mount_hides(const struct mount *m, const char *dir, struct word name)
 	       r.err == EACCES;
 }
 
-bool mount_modified(const struct mount *m, int64_t *ret_ms, struct refusal *r, const char *path,
-		    ...)
+bool mount_stat(const struct mount *m, struct mount_attr *ret, struct refusal *r, const char *path,
+		...)
 {
 	char name[FILES_PATH_LEN];
 	struct buf data = { 0 };
@@ -297,7 +297,8 @@ bool mount_modified(const struct mount *m, int64_t *ret_ms, struct refusal *r, c
 
 	FORMAT_PATH(name, path);
 	good = call_path(m, name, (struct files_request){ .op = FILES_STAT }, &data, r);
-	*ret_ms = data.len >= 8 ? (int64_t)le64_load(data.data) : 0;
+	ret->modified_ms = data.len >= 8 ? (int64_t)le64_load(data.data) : 0;
+	ret->inode = data.len >= 16 ? le64_load(data.data + 8) : 0;
 	buf_fini(&data);
 	return good;
 }

@@ -95,9 +95,15 @@ bool mount_permits(const struct mount *m, int mode, struct refusal *r, const cha
 /* Whether the user may not enter or list dir/name. Unlike other denials, this one is not added to
  * `errors`, so a listing can ask it for each entry. */
 bool mount_hides(const struct mount *m, const char *dir, struct word name);
-/* Gets the modification time. It is 0 through the socket of an older broker. */
-bool mount_modified(const struct mount *m, int64_t *ret_ms, struct refusal *r, const char *path,
-		    ...) PRINTF_LIKE(4, 5);
+
+/* Through the socket of an older broker, a field can be 0. */
+struct mount_attr {
+	int64_t modified_ms;
+	uint64_t inode;
+};
+
+bool mount_stat(const struct mount *m, struct mount_attr *ret, struct refusal *r, const char *path,
+		...) PRINTF_LIKE(4, 5);
 /* Writes text to an existing file with a single write(). */
 bool mount_write(const struct mount *m, const struct buf *text, struct refusal *r, const char *path,
 		 ...) PRINTF_LIKE(4, 5);

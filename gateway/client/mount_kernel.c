@@ -247,9 +247,10 @@ static int get_size(struct mount_call *c, const char *full)
 	if (c->file ? fstat(c->file->fd, &st) : stat(full, &st))
 		return -errno;
 	c->value = (uint64_t)st.st_size;
-	if (c->out)
-		buf_put_le64(c->out,
-			     (uint64_t)(st.st_mtim.tv_sec * 1000 + st.st_mtim.tv_nsec / 1000000));
+	if (!c->out)
+		return 0;
+	buf_put_le64(c->out, (uint64_t)(st.st_mtim.tv_sec * 1000 + st.st_mtim.tv_nsec / 1000000));
+	buf_put_le64(c->out, st.st_ino);
 	return 0;
 }
 

@@ -14,16 +14,15 @@ static bool put_entry(struct request *q, const char *dir, struct word entry, str
 	const char *at = memrchr(entry.text, '@', entry.len);
 	char time[RFC3339_LEN + 1];
 	struct refusal r = { 0 };
-	int64_t deleted_ms;
+	struct mount_attr attr;
 
-	if (!mount_modified(&q->http->mount, &deleted_ms, &r, "%s/%.*s", dir, (int)entry.len,
-			    entry.text)) {
+	if (!mount_stat(&q->http->mount, &attr, &r, "%s/%.*s", dir, (int)entry.len, entry.text)) {
 		/* Skip an entry that was just restored or purged. */
 		if (r.err != ENOENT)
 			q->refusal = r;
 		return r.err == ENOENT;
 	}
-	rfc3339_encode(deleted_ms, time);
+	rfc3339_encode(attr.modified_ms, time);
 	buf_put_str(out, out->data[out->len - 1] == '[' ? "{\"entry\":" : ",{\"entry\":");
 	word_put(entry, out);
 	buf_put_str(out, ",\"name\":");
