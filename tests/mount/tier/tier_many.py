@@ -9,7 +9,7 @@ import random
 import re
 
 from clients import Kafka
-from t import CASE_DIR, DATA, MNT, Broker, assert_eq, opened, read, wait_until
+from t import CASE_DIR, DATA, MNT, Broker, assert_eq, open_paths, opened, read, wait_until
 from three import BucketMount, Mount, free_ports
 from web import Web
 

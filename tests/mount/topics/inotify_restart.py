@@ -5,7 +5,7 @@ import os
 import signal
 
 from t import (MNT, STOP_S, TOPICFS, Broker, allow_log, append, assert_eq, child_pids, has_ended,
-               is_stopped, sleep_in_mount, make_topic, run, topic, wait_until)
+               is_stopped, sleep_in_mount, make_topic, open_paths, run, topic, wait_until)
 from watchers import Watcher
 
 allow_log("was killed by signal 9")
