@@ -28,6 +28,18 @@
 #define RETRY_LINE "retry: 1000\n"
 /* The first ID of a stream that cannot be resumed before its first record. */
 #define UNKNOWN_ID "unknown"
+/* Marks an entry of an ID as a check. The checksum is in the lowest bits, below the enum check. */
+#define CHECK_MARK (1ULL << 62)
+#define CHECKSUM_BITS 60
+/* Carries the check, followed by offset 0, if an ID has a base but no partition. */
+#define SPARE_PARTITION (PARTITION_CNT_MAX - 1)
+
+/* How a resume treats the partitions that have had no event. */
+enum check {
+	CHECK_DELETIONS, /* report ESTALE unless their log start offsets have the checksum */
+	CHECK_EXACT,	 /* fail unless their offsets at the base have the checksum */
+	CHECK_REPEAT,	 /* no record yet: repeat the request, and then as CHECK_DELETIONS */
+};
 
 struct stream {
 	const struct http *http;
@@ -35,7 +47,6 @@ struct stream {
 	bool is_all, is_decoded;
 	bool has_ended;
 	bool is_id_due;		    /* send the ID before waiting for records */
-	char name[96];		    /* the ID until the first record, such as "5@earliest" */
 	char base[80];		    /* resume position of partitions with no record yet */
 	char to[80];		    /* "..END" for a range, otherwise empty */
 	struct filter *filter;	    /* owned; NULL: none */
@@ -44,22 +55,25 @@ struct stream {
 	struct feed *feeds; /* owned */
 	unsigned cnt, turn;
 	struct offsets next;
-	/* If is_exact, the offsets that the time in `base` stands for. Otherwise the oldest
+	/* With CHECK_EXACT, the offsets that the time in `base` stands for. Otherwise the oldest
 	 * retained offsets, which show on resume whether records were deleted. */
 	struct offsets starts;
 	uint64_t checksum; /* of the starts of the partitions that are not in `next` */
-	bool is_exact;
+	enum check check;
+	/* With CHECK_REPEAT, a hash of the request's position, and where a gateway of release 0.3.0
+	 * resumes a single partition. */
+	uint64_t position_hash;
+	struct place fallback;
 	struct buf out; /* output waiting to be sent */
 	size_t sent;
 };
 
-static struct stream *stream_new(struct request *q, const struct follow_query *query, unsigned cnt,
-				 bool is_all)
+static struct stream *stream_new(struct request *q, const struct follow_query *query)
 {
 	struct stream *s = calloc(1, sizeof(*s));
 
 	if (s)
-		s->feeds = calloc(cnt, sizeof(*s->feeds));
+		s->feeds = calloc(1, sizeof(*s->feeds));
 	if (!s || !s->feeds) {
 		free(s);
 		refuse(&q->refusal, ENOMEM, "not enough memory for an event stream");
@@ -67,7 +81,7 @@ static struct stream *stream_new(struct request *q, const struct follow_query *q
 	}
 	s->http = q->http;
 	s->client_fd = request_socket(q);
-	s->is_all = is_all;
+	s->is_all = query->is_all;
 	s->is_decoded = q->is_decoded;
 	s->reported_ms = wait_now_ms();
 	if (*query->to)
@@ -105,7 +119,7 @@ static uint64_t hash_start(const struct stream *s, uint32_t partition)
 
 	if (start <= 0 || offsets_get(&s->next, partition) >= 0)
 		return 0;
-	return hash_xxh3_seed(&bytes, sizeof(bytes), partition);
+	return hash_xxh3_seed(&bytes, sizeof(bytes), partition) >> (64 - CHECKSUM_BITS);
 }
 
 static uint64_t hash_starts(const struct stream *s)
@@ -117,29 +131,47 @@ static uint64_t hash_starts(const struct stream *s)
 	return checksum;
 }
 
+static uint64_t hash_position(const struct follow_query *query)
+{
+	return hash_xxh3(query->from, strlen(query->from)) >> (64 - CHECKSUM_BITS);
+}
+
+static bool has_check(const struct stream *s)
+{
+	return s->check == CHECK_REPEAT || (s->is_all && (s->check == CHECK_EXACT || s->checksum));
+}
+
+static void put_entry(struct stream *s, bool is_first, uint32_t partition, int64_t offset)
+{
+	uint64_t checksum = s->checksum ^ (s->check == CHECK_REPEAT ? s->position_hash : 0);
+
+	if (!is_first)
+		buf_put_u8(&s->out, ',');
+	else if (has_check(s))
+		buf_printf(&s->out, "%u:%llu,", partition,
+			   CHECK_MARK | (uint64_t)s->check << CHECKSUM_BITS | checksum);
+	buf_printf(&s->out, "%u:%lld", partition, (long long)offset);
+}
+
 static void put_id(struct stream *s)
 {
-	char mark = 0;
+	uint32_t cnt = 0;
 
 	s->is_id_due = false;
-	buf_put_str(&s->out, "id: ");
-	if (*s->name && !s->next.cnt)
-		buf_printf(&s->out, "%s^%llx", s->name, (unsigned long long)s->checksum);
-	else if (s->is_all ? !*s->base : !s->next.cnt)
-		buf_put_str(&s->out, UNKNOWN_ID);
-	else if (s->is_all && (s->is_exact || s->checksum))
-		buf_printf(&s->out, "%s%c%llx;", s->base, s->is_exact ? '~' : '^',
-			   (unsigned long long)s->checksum);
-	else if (s->is_all)
-		buf_printf(&s->out, "%s;", s->base);
-	for (uint32_t i = 0; i < s->next.cnt; i++) {
-		if (s->next.next[i] < 0)
-			continue;
-		if (mark)
-			buf_put_u8(&s->out, (uint8_t)mark);
-		buf_printf(&s->out, "%u:%lld", i, (long long)s->next.next[i]);
-		mark = ',';
+	if (s->is_all ? !*s->base : !s->next.cnt && !has_check(s)) {
+		buf_put_str(&s->out, "id: " UNKNOWN_ID "\n");
+		return;
 	}
+	buf_put_str(&s->out, "id: ");
+	if (s->is_all)
+		buf_printf(&s->out, "%s;", s->base);
+	for (uint32_t i = 0; i < s->next.cnt; i++)
+		if (s->next.next[i] >= 0)
+			put_entry(s, !cnt++, i, s->next.next[i]);
+	if (!cnt && !s->is_all)
+		put_entry(s, true, s->fallback.partition, s->fallback.offset);
+	else if (!cnt && has_check(s))
+		put_entry(s, true, SPARE_PARTITION, 0);
 	buf_put_u8(&s->out, '\n');
 }
 
@@ -163,16 +195,7 @@ static bool parse_id(struct stream *s, const char *id)
 	int64_t partition, offset;
 
 	if (list) {
-		size_t len = strcspn(id, "~^;");
-		char *after;
-
-		s->is_exact = id[len] == '~';
-		if (id + len != list) {
-			s->checksum = strtoull(id + len + 1, &after, 16);
-			if (after != list)
-				return false;
-		}
-		snprintf(s->base, sizeof(s->base), "%.*s", (int)MIN(len, 79U), id);
+		snprintf(s->base, sizeof(s->base), "%.*s", (int)MIN(list - id, 79), id);
 		if (!*s->base || strspn(s->base, "earlistTZ0123456789:.+-") != strlen(s->base) ||
 		    strstr(s->base, ".."))
 			return false;
@@ -182,9 +205,19 @@ static bool parse_id(struct stream *s, const char *id)
 		id = id && *id ? take_number(id, ',', &offset) : NULL;
 		if (!id || partition >= PARTITION_CNT_MAX)
 			return false;
-		offsets_set(&s->next, (uint32_t)partition, offset);
+		if (*id && (uint64_t)offset & CHECK_MARK) {
+			s->check = ((uint64_t)offset ^ CHECK_MARK) >> CHECKSUM_BITS;
+			s->checksum = (uint64_t)offset % (1ULL << CHECKSUM_BITS);
+		} else if (s->check == CHECK_REPEAT) {
+			s->fallback = (struct place){ .partition = (uint32_t)partition,
+						      .offset = offset };
+		} else if (!has_check(s) || partition != SPARE_PARTITION || offset) {
+			offsets_set(&s->next, (uint32_t)partition, offset);
+		}
 	}
-	return list || s->next.cnt;
+	if (s->check == CHECK_REPEAT)
+		return !s->next.cnt;
+	return list ? s->check < CHECK_REPEAT : s->next.cnt && s->check == CHECK_DELETIONS;
 }
 
 static bool refuse_resume(struct request *q)
@@ -231,42 +264,36 @@ static void report_deletions(struct request *q, struct stream *s, uint32_t parti
 	s->is_id_due = true;
 }
 
-/* Opens the request's own selection. Frees the stream on failure. */
-static struct stream *open_query(struct request *q, const struct follow_query *query,
-				 struct stream *s)
+/* Opens the stream's only feed. */
+static bool open_feed(struct request *q, struct stream *s, const char *name)
 {
-	s->cnt = feed_open(&s->feeds[0], &q->http->mount, request_dir(q), query->name,
-			   q->is_decoded, &q->refusal);
-	if (s->cnt)
-		return s;
-	follow_free(s);
-	return NULL;
+	s->cnt = feed_open(&s->feeds[0], &q->http->mount, request_dir(q), name, q->is_decoded,
+			   &q->refusal);
+	return s->cnt;
+}
+
+/* Whether the position means something else at a later time. */
+static bool is_relative(const char *position)
+{
+	return *position == '-' || !strcmp(position, "latest");
 }
 
 /* Resumes a stream from "earliest" or a time that has had no record. */
-static struct stream *start_again(struct request *q, const struct follow_query *query,
-				  const char *id)
+static bool start_again(struct request *q, const struct follow_query *query, struct stream *s)
 {
-	size_t len = strcspn(id, "^");
-	size_t name_len = strcspn(query->name, "@") + 1 + strlen(query->from);
-	char *after = NULL;
-	uint64_t checksum = id[len] ? strtoull(id + len + 1, &after, 16) : 0;
-	struct stream *s;
-
-	if (!after || *after || len != name_len || strncmp(id, query->name, len)) {
-		refuse_http(&q->refusal, 400,
-			    "invalid Last-Event-ID; send this ID with the same partition and from "
-			    "as in the first request");
-		return NULL;
-	}
-	s = stream_new(q, query, 1, query->is_all);
-	if (!s || !open_query(q, query, s))
-		return NULL;
-	snprintf(s->name, sizeof(s->name), "%.*s", (int)len, id);
-	snprintf(s->base, sizeof(s->base), "%s", query->from);
-	s->checksum = checksum;
+	if (s->is_all != query->is_all || is_relative(query->from) ||
+	    (s->is_all ? strcmp(s->base, query->from) != 0
+		       : s->fallback.partition != query->partition))
+		return refuse_http(
+			&q->refusal, 400,
+			"invalid Last-Event-ID; send this ID with the same partition and from "
+			"as in the first request");
+	if (!open_feed(q, s, query->name))
+		return false;
+	s->position_hash = hash_position(query);
+	s->checksum ^= s->position_hash;
 	report_deletions(q, s, query->partition);
-	return s;
+	return true;
 }
 
 /* Reads the place of the first record from `position` on, such as "5@-10". Leaves *ret unchanged if
@@ -321,12 +348,16 @@ static bool verify_starts(struct request *q, struct stream *s, const struct offs
 /* Opens a feed for each partition in the event ID, or for all partitions if the ID has a base. */
 static bool resume(struct request *q, struct stream *s, uint32_t part_cnt)
 {
+	struct feed *feeds = reallocarray(s->feeds, MAX(part_cnt, 1U), sizeof(*feeds));
 	char name[192];
 
+	if (!feeds)
+		return refuse(&q->refusal, ENOMEM, "not enough memory for an event stream");
+	s->feeds = feeds;
 	for (uint32_t i = 0; i < part_cnt; i++) {
 		int64_t next = offsets_get(&s->next, i);
 
-		if (next < 0 && s->is_exact)
+		if (next < 0 && s->check == CHECK_EXACT)
 			next = MAX(offsets_get(&s->starts, i), 0);
 		if (next >= 0)
 			snprintf(name, sizeof(name), "%u@%lld%s", i, (long long)next, s->to);
@@ -344,54 +375,43 @@ static bool resume(struct request *q, struct stream *s, uint32_t part_cnt)
 		      "topic \"%s\" has none of the partitions in Last-Event-ID", q->name);
 }
 
-static struct stream *start_at_id(struct request *q, const struct follow_query *query,
-				  const char *id)
+static bool start_at_offsets(struct request *q, struct stream *s)
 {
 	struct offsets ends = { 0 };
-	struct stream *s = NULL;
-	bool good = false;
+	bool good = offsets_read(&ends, &q->http->mount, q->name, "end", OFFSETS_NONE, &q->refusal);
 	uint32_t cnt = 0;
 
-	if (offsets_read(&ends, &q->http->mount, q->name, "end", OFFSETS_NONE, &q->refusal)) {
-		while (cnt < ends.cnt && ends.next[cnt] >= 0)
-			cnt++;
-		s = stream_new(q, query, MAX(cnt, 1U), strchr(id, ';'));
-	}
-	if (s && !parse_id(s, id))
-		refuse_http(&q->refusal, 400,
-			    "invalid Last-Event-ID; send an event ID from this gateway");
-	else if (s)
-		good = (!s->is_exact || verify_starts(q, s, &ends)) && resume(q, s, cnt);
+	while (cnt < ends.cnt && ends.next[cnt] >= 0)
+		cnt++;
+	good = good && (s->check != CHECK_EXACT || verify_starts(q, s, &ends)) && resume(q, s, cnt);
 	offsets_fini(&ends);
-	if (good && s->is_all && !s->is_exact && !is_offset(s->base))
+	if (good && s->is_all && s->check == CHECK_DELETIONS && !is_offset(s->base))
 		report_deletions(q, s, 0);
-	if (good)
-		return s;
-	follow_free(s);
-	return NULL;
+	return good;
 }
 
-static struct stream *start_key_at_id(struct request *q, const struct follow_query *query,
-				      const char *id)
+static bool start_at_id(struct request *q, const struct follow_query *query, struct stream *s,
+			const char *id)
 {
-	struct stream *s = stream_new(q, query, 1, false);
 	char name[192];
 	int64_t next;
 
-	if (!s)
-		return NULL;
-	next = !strpbrk(id, ";,") && parse_id(s, id) ? offsets_get(&s->next, query->partition) : -1;
+	if (!strcmp(id, UNKNOWN_ID))
+		return refuse_resume(q);
+	s->is_all = strchr(id, ';');
+	if (!parse_id(s, id))
+		return refuse_http(&q->refusal, 400,
+				   "invalid Last-Event-ID; send an event ID from this gateway");
+	if (s->check == CHECK_REPEAT)
+		return start_again(q, query, s);
+	if (!q->key)
+		return start_at_offsets(q, s);
+	next = offsets_get(&s->next, query->partition);
+	if (next < 0 || strpbrk(id, ";,"))
+		return refuse_http(&q->refusal, 400,
+				   "invalid Last-Event-ID; send an event ID of this key");
 	snprintf(name, sizeof(name), "all@%lld%s", (long long)next, s->to);
-	if (next < 0)
-		refuse_http(&q->refusal, 400,
-			    "invalid Last-Event-ID; send an event ID of this key");
-	else
-		s->cnt = feed_open(&s->feeds[0], &q->http->mount, request_dir(q), name,
-				   q->is_decoded, &q->refusal);
-	if (s->cnt)
-		return s;
-	follow_free(s);
-	return NULL;
+	return open_feed(q, s, name);
 }
 
 /* Lowers the starts to the first records from the base on, in one read of all partitions. Returns
@@ -488,7 +508,7 @@ static void pin_starts(struct request *q, const struct follow_query *query, stru
 	if (!is_known)
 		offsets_read(&s->starts, &q->http->mount, q->name, "end", OFFSETS_NONE, &ignored);
 	s->checksum = hash_starts(s);
-	s->is_exact = true;
+	s->check = CHECK_EXACT;
 }
 
 /* Adds the ID to the block with `retry`. That block has no data, so clients see no extra event. */
@@ -500,37 +520,36 @@ static void put_first_id(struct stream *s)
 	buf_put_u8(&s->out, '\n');
 }
 
-bool follow_start(struct request *q, struct answer *a, const struct follow_query *query)
+/* Finds an offset that is not past the first record of a single partition's stream. */
+static int64_t find_fallback(struct request *q, struct stream *s, uint32_t partition)
 {
-	const char *id = request_header(q, "Last-Event-ID"), *from = query->from;
+	bool is_earliest = !strcmp(s->base, "earliest");
+	struct refusal ignored = { 0 };
+	int64_t offset = 0;
+
+	if (offsets_read(&s->starts, &q->http->mount, q->name, is_earliest ? "start" : "end",
+			 partition, &ignored) &&
+	    (is_earliest ||
+	     find_start(q, s, partition, offsets_get(&s->starts, partition), &ignored)))
+		offset = MAX(offsets_get(&s->starts, partition), 0);
+	offsets_fini(&s->starts);
+	return offset;
+}
+
+static bool start_at_position(struct request *q, const struct follow_query *query, struct stream *s)
+{
+	const char *from = query->from;
 	int64_t age_ms = 0;
 	bool is_age = *from == '-' && !duration_parse(from + 1, &age_ms);
-	bool is_latest = !strcmp(from, "latest");
-	struct stream *s;
 
-	a->type = "text/event-stream";
-	if (id && !strcmp(id, UNKNOWN_ID))
-		return refuse_resume(q);
-	if (id && *id) {
-		if (strchr(id, '@'))
-			a->stream = start_again(q, query, id);
-		else if (q->key)
-			a->stream = start_key_at_id(q, query, id);
-		else
-			a->stream = start_at_id(q, query, id);
-		return a->stream;
-	}
-	s = stream_new(q, query, 1, query->is_all);
-	if (!s)
-		return false;
 	/* "latest", an age and -N would mean something else on resume, so they become times. For
 	 * -N, the first record supplies the time. */
-	if (is_latest || is_age)
+	if (!strcmp(from, "latest") || is_age)
 		snprintf(s->base, sizeof(s->base), "t%lld",
 			 (long long)MAX(mount_now_ms() - age_ms, 0));
 	else if (*from != '-')
 		snprintf(s->base, sizeof(s->base), "%s", from);
-	if ((is_latest || *from == '-') && !*s->to) {
+	if (is_relative(from) && !*s->to) {
 		/* A time is exact only for an age, and only the ID of all partitions has one. */
 		if (!is_age || !s->is_all)
 			pin_starts(q, query, s);
@@ -538,13 +557,29 @@ bool follow_start(struct request *q, struct answer *a, const struct follow_query
 			read_log_starts(q, s, 0);
 		put_first_id(s);
 	} else if (!*s->to && !is_offset(from)) {
+		s->fallback.partition = query->partition;
+		if (!s->is_all && !q->key)
+			s->fallback.offset = find_fallback(q, s, query->partition);
 		read_log_starts(q, s, query->partition);
-		snprintf(s->name, sizeof(s->name), "%s", query->name);
+		s->check = CHECK_REPEAT;
+		s->position_hash = hash_position(query);
 		s->is_id_due = true;
 	} else if (s->is_all) {
 		read_log_starts(q, s, 0);
 	}
-	a->stream = open_query(q, query, s);
+	return open_feed(q, s, query->name);
+}
+
+bool follow_start(struct request *q, struct answer *a, const struct follow_query *query)
+{
+	const char *id = request_header(q, "Last-Event-ID");
+	struct stream *s = stream_new(q, query);
+
+	a->type = "text/event-stream";
+	if (s && (id && *id ? start_at_id(q, query, s, id) : start_at_position(q, query, s)))
+		a->stream = s;
+	else
+		follow_free(s);
 	return a->stream;
 }
 
@@ -592,6 +627,8 @@ static void put_record(struct stream *s, const char *line, size_t len)
 
 	buf_init(&text);
 	if (message_put_given(line, len, s->is_decoded, &text, &place)) {
+		if (s->check == CHECK_REPEAT)
+			s->check = CHECK_DELETIONS;
 		s->checksum ^= hash_start(s, place.partition);
 		if (s->is_all && !*s->base)
 			snprintf(s->base, sizeof(s->base), "t%lld", (long long)place.timestamp_ms);

@@ -6,12 +6,11 @@
  *	0;5:101          likewise, and all other partitions at offset 0
  *	t1770028200123;0:17,5:3
  *	                 partitions 0 and 5 at these offsets, all others from that time
- *	t1770028200123~9f3c;0:17
- *	                 likewise, but only if the offsets at that time have this checksum
- *	earliest^9f3c;0:17
- *	                 all others from their oldest records; a resume reports ESTALE unless their
- *	                 log start offsets still have this checksum, which is omitted if it is 0
- *	5@earliest^9f3c  the request's own position, with the same check
+ *	earliest;0:CHECK,0:17
+ *	                 all others from their oldest records, with a check of their start offsets
+ *
+ * CHECK is a number above all offsets, which holds an enum check and a checksum. Another entry for
+ * the same partition always follows it, so a gateway of release 0.3.0 ignores it.
  *
  * A stream from "latest", -N or an age starts with an ID without data, for a client that reconnects
  * before the first record. A stream from "earliest" or a time sends one if it has to wait first.

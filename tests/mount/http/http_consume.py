@@ -121,7 +121,8 @@ def check_resume_from_end():
     # The first ID omits unused partitions, and is a time if it would be too long.
     make_topic("wide", 257, "retention.ms=-1")
     path, old = "topics/wide/messages?from=latest", b'{"value":"old","timestamp":1000}\n'
-    for used, wanted in ((), "0;"), (range(256), "0;.*,255:1"), ([256], r"t\d+.*;"):
+    for used, wanted in ((), "0;"), (range(256), "0;.*,255:1"), \
+            ([256], r"t\d+;65535:\d{19},65535:0"):
         for partition in used:
             append(f"wide/{partition}.json", old)
         with contextlib.closing(Events(path)) as stream:
