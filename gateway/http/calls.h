@@ -27,6 +27,8 @@ bool call_topic_change(struct request *q, struct answer *a);
 bool call_topic_delete(struct request *q, struct answer *a);
 /* After a request about a topic has failed: makes the status final if the topic is a mirror. */
 void topic_classify_error(struct request *q);
+/* Fails if the request has a topic_instance, and the topic's name now belongs to another topic. */
+bool topic_check_instance(struct request *q);
 
 /* group.c */
 bool call_group_list(struct request *q, struct answer *a);

@@ -355,6 +355,9 @@ static bool read_as_member(struct request *q, struct answer *a, const char *grou
 				   "the group assigns partitions and tracks positions");
 	if (request_arg(q, "filter"))
 		return refuse_http(&q->refusal, 400, "group_id cannot be combined with filter");
+	if (request_arg(q, "topic_instance"))
+		return refuse_http(&q->refusal, 400,
+				   "group_id cannot be combined with topic_instance");
 	if (group_name_check(group))
 		return refuse_http(&q->refusal, 400, "invalid group name \"%.100s\"", group);
 	if (client && !is_client_id(client))
@@ -397,7 +400,14 @@ bool call_consume(struct request *q, struct answer *a)
 				       .filter = request_arg(q, "filter"),
 				       .partition = s.partition,
 				       .is_all = !s.has_partition };
-	if (follows ? follow_start(q, a, &query) : read_records(q, a, &s, max, deadline_ms))
+	if (!topic_check_instance(q))
+		return false;
+	if (follows ? !follow_start(q, a, &query) : !read_records(q, a, &s, max, deadline_ms))
+		return refuse_selection(q, &s);
+	/* The topic may have been replaced before its files were opened. */
+	if (topic_check_instance(q))
 		return true;
-	return refuse_selection(q, &s);
+	follow_free(a->stream);
+	a->stream = NULL;
+	return false;
 }

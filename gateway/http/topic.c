@@ -8,7 +8,11 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <unistd.h>
+
+/* A topic's instance is the inode number of its directory, which is a hash of the topic ID. */
+#define INSTANCE_DIGITS 16
 
 /* ---- Listing and describing ---- */
 
@@ -43,15 +47,43 @@ void topic_classify_error(struct request *q)
 	buf_fini(&status);
 }
 
+bool topic_check_instance(struct request *q)
+{
+	const char *text = request_arg(q, "topic_instance");
+	struct mount_attr attr;
+
+	if (!text)
+		return true;
+	if (strspn(text, "0123456789abcdefABCDEF") != INSTANCE_DIGITS || text[INSTANCE_DIGITS])
+		return refuse_http(&q->refusal, 400,
+				   "topic_instance must be the %d hexadecimal digits from the "
+				   "topic's description",
+				   INSTANCE_DIGITS);
+	if (!mount_stat(&q->http->mount, &attr, &q->refusal, "topics/%s", q->name))
+		return false;
+	if (!attr.inode)
+		return refuse_http(
+			&q->refusal, 503,
+			"the broker cannot check topic_instance: its version is too old");
+	return attr.inode == strtoull(text, NULL, 16) ||
+	       refuse(&q->refusal, ESTALE,
+		      "topic \"%s\" has another topic_instance, so it was deleted and created "
+		      "again; read the new topic from its start",
+		      q->name);
+}
+
 static bool put_topic(struct request *q, const char *name, bool with_config, struct buf *out)
 {
 	const struct mount *m = &q->http->mount;
 	struct buf config, status;
+	struct mount_attr attr;
 	bool good;
 
 	buf_init(&config);
 	buf_init(&status);
+	/* The instance is read before the offsets, so it is never newer than they are. */
 	good = mount_read(m, &config, &q->refusal, "topics/%s/config", name) &&
+	       mount_stat(m, &attr, &q->refusal, "topics/%s", name) &&
 	       mount_read(m, &status, &q->refusal, "topics/%s/status", name);
 	if (good) {
 		buf_printf(out, "{\"topic\":\"%s\",\"num_partitions\":%llu", name,
@@ -65,6 +97,9 @@ static bool put_topic(struct request *q, const char *name, bool with_config, str
 			buf_put_str(out, ",\"config\":");
 			text_put_settings(&config, out);
 		}
+		if (attr.inode)
+			buf_printf(out, ",\"topic_instance\":\"%0*llx\"", INSTANCE_DIGITS,
+				   (unsigned long long)attr.inode);
 		buf_put_str(out, "}\n");
 	}
 	buf_fini(&config);

@@ -1,7 +1,7 @@
 // Reads records from the server's event stream. Browsing, searching, exporting and following all
 // use it.
 
-import { request, topicPath } from "./api.js";
+import { get, request, topicPath } from "./api.js";
 import { children, isContainer } from "./json.js";
 
 const IDLE_MS = 400;
@@ -84,12 +84,12 @@ function isRecoverable(problem, isLive) {
   return problem.errno === "ESTALE" || (isLive && !(problem.status < 500));
 }
 
-/* Yields { text, id, scanned, isEnd } for each event, and null whenever the stream is briefly idle.
+/* Yields { text, id, instance, scanned, isEnd } for each event, and null if the stream is idle.
  * text is a record, or null for a progress report. scanned is the number of records that the server
  * has read since the previous event. `from` and `to` are positions (-50, earliest, a time), and
  * `after` is the last ID seen. If isLive is set, retries while the gateway or broker is down.
- * `key` selects one key of an indexed topic. */
-export async function* follow(topic, { after, signal, key, isLive = false, ...query }) {
+ * `key` selects one key of an indexed topic. Fails if the topic is no longer that `instance`. */
+export async function* follow(topic, { after, instance, signal, key, isLive = false, ...query }) {
   const path = topicPath(topic) + (key ? `/keys/${encodeURIComponent(key)}` : "");
   const where = new URLSearchParams(
     Object.entries(query).filter(([, value]) => value !== null && value !== ""));
@@ -97,9 +97,13 @@ export async function* follow(topic, { after, signal, key, isLive = false, ...qu
     const headers = { Accept: "text/event-stream", ...(after && { "Last-Event-ID": after }) };
     let response = null, counted = 0;
     try {
+      instance ??= (await get(topicPath(topic), signal)).topic_instance;
+      if (instance) where.set("topic_instance", instance);
       response = await request(`${path}/messages?${where}`, { headers, signal });
     } catch (error) {
-      if (error.name === "AbortError" || !isRecoverable(error, isLive)) throw error;
+      // After a 409, the same position would be rejected again.
+      if (error.name === "AbortError" || error.status === 409 || !isRecoverable(error, isLive))
+        throw error;
     }
     for await (const event of response ? events(response) : []) {
       if (!event) {
@@ -112,7 +116,7 @@ export async function* follow(topic, { after, signal, key, isLive = false, ...qu
         const total = text ? Number(event.scanned ?? counted + 1)
           : JSON.parse(event.data[0]).scanned;
         after = event.id ?? after;
-        yield { text, id: after, scanned: total - counted, isEnd };
+        yield { text, id: after, instance, scanned: total - counted, isEnd };
         if (isEnd) return;
         counted = total;
       } else if (event.id !== "unknown") {

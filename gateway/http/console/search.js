@@ -43,18 +43,19 @@ async function selectionOf(topic, what) {
 export async function* search(topic, what, earlier = { seen: 0, found: 0, after: null }) {
   const { from, signal, isLive, max = Infinity } = what;
   const to = isLive ? null : what.to ?? "latest", selection = await selectionOf(topic, what);
-  let { seen, found, after } = earlier, records = [], reportedAt = 0, isEnd = false;
+  let { seen, found, after, instance } = earlier, records = [], reportedAt = 0, isEnd = false;
   const report = () => {
-    const news = { records, seen, found, after, isEnd, isIndexed: Boolean(selection.key) };
+    const news = { records, seen, found, after, instance, isEnd,
+      isIndexed: Boolean(selection.key) };
     records = [];
     reportedAt = performance.now();
     return news;
   };
   for await (const item of follow(topic,
-    { ...selection, from, to, after, signal, isLive, decode: true })) {
+    { ...selection, from, to, after, instance, signal, isLive, decode: true })) {
     signal.throwIfAborted();
     if (item) {
-      ({ id: after, isEnd } = item);
+      ({ id: after, instance, isEnd } = item);
       seen += item.scanned;
     }
     if (item?.text) {

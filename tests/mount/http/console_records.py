@@ -51,6 +51,28 @@ def check_reconnect_before_first_record(page):
     wait_until(lambda: page.js("return window.firstValue") == "missed", 20, "the record arrives")
 
 
+def check_recreated_topic(page):
+    """A search does not continue at its old position in a new topic with the same name."""
+    page.js("""
+        import("./search.js").then(async ({ search }) => {
+          const { signal } = new AbortController();
+          const what = { from: "earliest", partition: null, filter: "", max: 1, signal };
+          let news;
+          for await (news of search("gap", what));
+          await new Promise((done) => { window.showMore = done; });
+          for await (news of search("gap", what, news));
+          window.outcome = "continued";
+        }).catch((error) => { window.outcome = error.message; });""")
+    wait_until(lambda: page.js("return Boolean(window.showMore)"), 20, "the first page is read")
+    os.rmdir(topic("gap"))
+    make_topic("gap")
+    append("gap/0", b"first\nsecond\n")
+    page.js("window.showMore()")
+    wait_until(lambda: page.js("return window.outcome"), 20, "the search ends")
+    outcome = page.js("return window.outcome")
+    assert "created again" in outcome, outcome
+
+
 with Broker() as broker, Web() as web, Browser(web.port) as page:
     page.go("#/topics")
     page.see("No topics yet")
@@ -213,3 +235,4 @@ with Broker() as broker, Web() as web, Browser(web.port) as page:
     page.see("Deleted topic orders")
     assert_eq(["history", "odd"], sorted(os.listdir(MNT + "/topics")))
     check_reconnect_before_first_record(page)
+    check_recreated_topic(page)

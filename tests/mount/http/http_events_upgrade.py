@@ -1,0 +1,61 @@
+#!/usr/bin/env python3
+# During a rolling upgrade, an event stream moves to a gateway of release 0.3.0 and back, without
+# missing or repeating a record. A topic has the same inode number in both releases.
+import contextlib
+
+from t import *
+from three import Cluster, release
+from web import *
+
+ACCEPT = {"Accept": "text/event-stream"}
+
+
+def first_id(path):
+    with contextlib.closing(new.another()) as client:
+        client.http.request("GET", API + path, headers=ACCEPT)
+        with client.http.getresponse() as response:
+            assert_eq(200, response.status)
+            return next(line[4:-1].decode() for line in response if line.startswith(b"id: "))
+
+
+def resume(gateway, path, seen):
+    """Returns the values after an ID, and the last ID."""
+    answer = gateway.get(path + "&to=latest", **ACCEPT, **{"Last-Event-ID": seen})
+    assert_eq(200, answer.status, f"{path} at {seen}: {answer!r}")
+    body = answer.body.decode()
+    return re.findall(r'"value":"(\w+)"', body), re.findall(r"^id: (.+)", body, re.M)[-1]
+
+
+def create(name, partition_cnt):
+    """Each partition gets one record from 1970."""
+    settings = {"name": name, "num_partitions": partition_cnt, "replication_factor": 1,
+                "config": {"retention.ms": -1}}
+    assert_eq(201, new.post("topics", settings).status)
+    node.append(f"topics/{name}/all.json", b"".join(
+        b'{"partition":%d,"value":"old","timestamp":1000}\n' % i for i in range(partition_cnt)))
+
+
+def check_moves(name, queries):
+    ids = {path: first_id(path) for path in (f"topics/{name}/messages?{q}" for q in queries)}
+    for i, gateway in enumerate((old, new, old)):
+        node.append(f"topics/{name}/1", b"v%d\n" % i)
+        for path, seen in ids.items():
+            values, ids[path] = resume(gateway, path, seen)
+            assert_eq([f"v{i}"], values, f"{path} at {seen}")
+
+
+cluster = Cluster()
+node = cluster[1]
+cluster[2].install(release("fd1a0434"))
+with cluster, Web(mount=node.mnt) as new, Web(mount=node.mnt, binary=release("fd1a0434")) as old:
+    for topic_name, cnt in ("kept", 2), ("trimmed", 2), ("wide", 257):
+        create(topic_name, cnt)
+    for partition in 0, 1:
+        node.append("cluster/control", b"delete-records trimmed %d 1\n" % partition)
+    recent = [f"{selection}from={position}" for selection in ("", "partition=1&")
+              for position in ("latest", "-0", "-1h", "2020-01-01T00:00:00Z")]
+    check_moves("kept", recent)
+    check_moves("trimmed", [*recent, "from=earliest", "partition=1&from=earliest"])
+    check_moves("wide", ["from=latest"])
+    assert_eq({int(new.get("topics/kept").json["topic_instance"], 16)},
+              {os.stat(each.path("topics/kept")).st_ino for each in cluster})
