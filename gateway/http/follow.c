@@ -401,7 +401,7 @@ static bool start_at_id(struct request *q, const struct follow_query *query, str
 	s->is_all = strchr(id, ';');
 	if (!parse_id(s, id))
 		return refuse_http(&q->refusal, 400,
-				   "invalid Last-Event-ID; send an event ID from this gateway");
+				   "invalid Last-Event-ID; send an ID from this stream");
 	if (s->check == CHECK_REPEAT)
 		return start_again(q, query, s);
 	if (!q->key)
