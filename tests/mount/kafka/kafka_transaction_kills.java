@@ -22,6 +22,8 @@ class Worker {
                 for (int i = 0; i < 9; i++)
                     producer.send(new ProducerRecord<>("out", i % 3, null,
                                                        "java " + number + " " + i));
+                // Without this, the client can send the commit before the first record.
+                producer.flush();
                 retry(producer::commitTransaction);
                 System.out.println(number + " committed");
             } catch (KafkaException e) {
