@@ -2,6 +2,7 @@
 """With io.send.threads, nothing reveals a record before its write, a failed write is never
 acknowledged, and kills lose no acknowledged record."""
 import glob
+import mmap
 import resource
 
 from three import *
@@ -13,6 +14,7 @@ import confluent_kafka
 # Under `suite --threads`, this case fails unless the suite has turned the threads on.
 THREADS = () if "TOPICFS_THREADED" in os.environ else ("--set", "io.send.threads=2")
 VALUES = [b"x" * 999] * 64
+MAP_LOCKED = 0x2000
 
 
 def metric(name, mount=MNT):
@@ -47,18 +49,28 @@ def check_slow_writes():
     assert metric("io_thread_written_bytes_total") > 10 * len(sent)
 
 
+def keep_cached(name):
+    """Locks the first 2 MiB of a log in memory. The broker closes a slow client's connection if the
+    kernel evicts its response."""
+    with open(f"{DATA}/{name}-0/{0:020}.data", "rb") as f:
+        return mmap.mmap(f.fileno(), 2 << 20, mmap.MAP_SHARED | MAP_LOCKED, mmap.PROT_READ)
+
+
 def check_slow_clients():
     """More clients than threads stop reading."""
     make_topic("wide")
     stopped = [Connection(kafka.port) for _ in range(4)]
+    cached = None
     for via in stopped:
         for _ in range(40):
             assert_eq(0, via.produce(b"wide", batch(VALUES)))
+        cached = cached or keep_cached("wide")
         for _ in range(20):
             via.send(1, 4, fetch_body(b"wide", 0))
     wanted = Connection(kafka.port).ask(1, 4, fetch_body(b"wide", 0))[-1000000:]
     for via in stopped:
         assert all(via.receive().endswith(wanted) for _ in range(20))
+    cached.close()
 
 
 def check_failed_write():
