@@ -41,8 +41,11 @@ enum reader_program reader_program(fuse_req_t req, struct handle *h)
 
 	if (!fs_is_kernels(req) && !caller_thin_mount(tid))
 		return PROGRAM_OTHER;
-	if (r->program != PROGRAM_NONE && is_same_process(r, tid))
+	if (r->program != PROGRAM_NONE && is_same_process(r, tid)) {
+		/* Further requests of this thread then need no system call. */
+		r->tid = tid;
 		return r->program;
+	}
 	session_comm(tid, name, sizeof(name));
 	r->tid = tid;
 	r->tgid = session_tgid(tid);
