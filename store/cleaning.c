@@ -21,6 +21,8 @@
 #define CLEAN_CHECK_MS 15000
 /* One that could not be cleaned is left alone for so long. */
 #define CLEAN_RETRY_MS 600000
+/* A step can open or create files, so it counts as at least this many bytes of a slice. */
+#define STEP_BYTES_MIN (CLEAN_SLICE_BYTES / 16)
 
 static int64_t check_ms(const struct store *s)
 {
@@ -339,7 +341,8 @@ static void clean_later(struct store *s, int err)
 	s->clean.due_ms = clock_add(s->mono_ms, check_ms(s));
 }
 
-static void clean_step(struct store *s)
+/* Returns whether the next step can follow at once. */
+static bool clean_step(struct store *s)
 {
 	enum cleaner_need need;
 	bool nowait = s->disk->nowait;
@@ -357,16 +360,16 @@ static void clean_step(struct store *s)
 		       st.set_aside - before.set_aside, s->clean.part->plog->fault);
 	if (err == -EAGAIN) {
 		clean_warm(s);
-		return;
+		return false;
 	}
 	s->clean.tries = 0;
 	if (err && cleaner_is_committed(s->clean.cleaner)) {
 		clean_later(s, err);
-		return;
+		return false;
 	}
 	if (err) {
 		clean_give_up(s, err);
-		return;
+		return false;
 	}
 	switch (need) {
 	case CLEANER_STEP:
@@ -379,6 +382,18 @@ static void clean_step(struct store *s)
 		clean_tell(s);
 		break;
 	}
+	return need == CLEANER_STEP;
+}
+
+/* A step ends with its segment. With one step per tick, a log of small segments would be compacted
+ * more slowly the longer the broker's rounds take. */
+static void clean_slice(struct store *s)
+{
+	uint32_t bytes = 0;
+
+	s->clean.has_worked = true;
+	while (bytes < CLEAN_SLICE_BYTES && clean_step(s))
+		bytes += MAX(cleaner_step_bytes(s->clean.cleaner), STEP_BYTES_MIN);
 }
 
 /* The other jobs. */
@@ -416,6 +431,7 @@ void clean_tick(struct store *s)
 	struct part *part;
 	int64_t end;
 
+	s->clean.has_worked = false;
 	if (s->clean.is_ready) {
 		clean_submit(s);
 		return;
@@ -424,7 +440,7 @@ void clean_tick(struct store *s)
 		return;
 	if (s->clean.part) {
 		if (s->clean.cleaner && !s->clean.is_busy)
-			clean_step(s);
+			clean_slice(s);
 		if ((s->clean.packing || s->clean.mending) && !s->clean.is_busy)
 			beside_step(s);
 		return;
@@ -452,7 +468,7 @@ void store_set_cleaning(struct store *s, int64_t interval_ms, uint64_t map_bytes
 
 void store_rest_cleaning(struct store *s, int64_t mono_ms)
 {
-	if (s->clean.cleaner)
+	if (s->clean.cleaner && s->clean.has_worked)
 		s->clean.due_ms = MAX(s->clean.due_ms, mono_ms);
 }
 

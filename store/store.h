@@ -310,7 +310,7 @@ struct key_pool *store_key_pool(struct store *s);
 /* If the last tick has spent much time on them, their work pauses until mono_ms. */
 void store_rest_indexing(struct store *s, int64_t mono_ms);
 
-/* What is being cleaned goes on at mono_ms, where it is not to wait longer anyway. */
+/* If the last tick worked on a compaction, pauses it until at least mono_ms. */
 void store_rest_cleaning(struct store *s, int64_t mono_ms);
 
 struct store_stats {

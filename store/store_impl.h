@@ -296,6 +296,7 @@ struct store {
 		enum clean_job job;
 		struct disk_req req;
 		bool is_busy, is_ready; /* the request is under way; or waits for room */
+		bool has_worked;	/* the last tick ran the cleaner */
 		unsigned tries;		/* to have bytes read in */
 		int64_t due_ms;		/* mono */
 	} clean;

@@ -122,6 +122,11 @@ void cleaner_free(struct cleaner *c)
 	free(c);
 }
 
+uint32_t cleaner_step_bytes(const struct cleaner *c)
+{
+	return CLEAN_SLICE_BYTES - (uint32_t)c->left;
+}
+
 void cleaner_fds(const struct cleaner *c, int *ret_data_fd, int *ret_meta_fd)
 {
 	/* An empty one is the log's already. */

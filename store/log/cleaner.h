@@ -62,6 +62,8 @@ void cleaner_hold_tombstones(struct cleaner *c, int64_t offset);
  * another one the same step is to be tried again later, when there is room for a name.
  */
 MUST_CHECK int cleaner_step(struct cleaner *c, enum cleaner_need *ret);
+/* The bytes that the last step has processed, up to CLEAN_SLICE_BYTES. */
+uint32_t cleaner_step_bytes(const struct cleaner *c);
 /* The descriptors of the files being written. */
 void cleaner_fds(const struct cleaner *c, int *ret_data_fd, int *ret_meta_fd);
 /* Whether a rename was begun that is not known to be stable. */

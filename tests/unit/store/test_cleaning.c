@@ -121,6 +121,39 @@ static void test_the_size_stays_bounded(void **state)
 	check_newest(p, cnt);
 }
 
+/* Each tick is followed by a rest that outlasts the next one, as on a busy broker. */
+static void test_only_work_causes_a_rest(void **state)
+{
+	struct fixture *f = *state;
+	struct plog *p;
+
+	open_ok(f);
+	p = plog_ok(f, 0, &COMPACT);
+	for (unsigned i = 0; i < 100; i++)
+		put(f, p, i);
+	for (unsigned i = 0; i < 200 && !cleaned(f); i++) {
+		tick(f, 20);
+		store_rest_cleaning(f->s, f->mono_ms + 50);
+	}
+	assert_true(cleaned(f));
+}
+
+/* A pass maps all segments before it rewrites the first one. */
+static void test_small_segments_share_a_slice(void **state)
+{
+	struct fixture *f = *state;
+	unsigned tick_cnt = 0;
+	struct plog *p;
+
+	open_ok(f);
+	p = plog_ok(f, 0, &COMPACT);
+	for (unsigned i = 0; p->seg_cnt < 200; i++)
+		put(f, p, i);
+	for (; !cleaned(f) && !p->segs[0]->generation && tick_cnt < 1000; tick_cnt++)
+		tick(f, 20);
+	assert_in_range(tick_cnt, 20, 100);
+}
+
 static void damage_a_cleaned_one(struct fixture *f, struct plog *p)
 {
 	uint32_t idx = 1;
@@ -546,6 +579,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		CLEAN_CASE(test_the_size_stays_bounded_behind_damage),
 		CLEAN_CASE(test_the_size_stays_bounded),
+		CLEAN_CASE(test_only_work_causes_a_rest),
+		CLEAN_CASE(test_small_segments_share_a_slice),
 		CLEAN_CASE(test_other_logs_are_not_cleaned),
 		CLEAN_CASE(test_pages_that_are_cold_are_read_in_beside),
 		cmocka_unit_test(test_a_stop_at_any_moment_is_a_clean_one),
