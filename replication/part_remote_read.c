@@ -355,18 +355,27 @@ void part_far_tend(struct be_partition *p)
 		touch(p->far);
 }
 
+static void drop_cache(struct part_far *far)
+{
+	LIST_FOREACH_SAFE(pos, tmp, &far->requests) {
+		struct question *q = LIST_ENTRY(pos, struct question, link);
+
+		if (q->is_done && has_data(q) && !q->answer.err)
+			part_far_forget(far, q);
+	}
+}
+
 void part_far_anew(struct be_partition *p)
 {
 	if (!p->far)
 		return;
-	LIST_FOREACH_SAFE(pos, tmp, &p->far->requests) {
+	/* A power loss or an unclean election may have replaced the records. */
+	drop_cache(p->far);
+	LIST_FOREACH(pos, &p->far->requests) {
 		struct question *q = LIST_ENTRY(pos, struct question, link);
 
 		q->due_ms = INT64_MIN;
 		q->tries = 0;
-		/* A power loss or an unclean election may have replaced these records. */
-		if (q->is_done && has_data(q) && !q->answer.err)
-			part_far_forget(p->far, q);
 	}
 	p->far->watch_ms = INT64_MIN;
 	p->far->watch_tries = 0;
@@ -438,6 +447,9 @@ static void take_view(struct part_far *far, const struct look_answer *a, uint64_
 	part_replica_touch(pr);
 	if (a->view.end < far->view.end && a->size.leader_epoch <= far->size.leader_epoch)
 		return;
+	/* A replica that was still in the previous epoch may have filled the cache again. */
+	if (is_new)
+		drop_cache(far);
 	all->far_leaders += is_new;
 	far->view = view;
 	far->size = a->size;
@@ -518,10 +530,14 @@ static void take_response(struct part_far *far, struct question *q, const struct
 
 void part_on_seen(struct be_partition *p, const struct look_answer *a, const void *data, size_t len)
 {
+	const struct look_answer redirect = { .id = a->id, .err = -EAGAIN };
 	struct part_far *far = p->far;
 
 	if (!far || p->is_dormant)
 		return;
+	/* That replica may still have records that a later leader has dropped. */
+	if (a->err != -EBUSY && far->has_view && a->size.leader_epoch < far->size.leader_epoch)
+		a = &redirect;
 	if (a->err != -EAGAIN)
 		far->fail_fast_ms = INT64_MIN;
 	if (a->id == far->watch.id) {

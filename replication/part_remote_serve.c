@@ -218,6 +218,9 @@ static bool can_serve(struct be_partition *p, const struct look *l)
 		return false;
 	if (!replica_leads(&p->replica->r) && (part_may_lack(p) || part_state(p) >= PART_STALE))
 		return false;
+	/* A response names the current epoch, whose leader may have dropped committed records. */
+	if (!replica_leads(&p->replica->r) && !p->replica->is_matched)
+		return false;
 	return part_is_led(p) || (part_is_sure(p->replica) && part_view(p)->end >= l->end);
 }
 

@@ -184,7 +184,7 @@ static bool can_commit(const struct replica_set *s)
  */
 static bool needs_watermark(const struct part_replica *pr)
 {
-	return !pr->is_current || (!pr->is_settled && can_commit(&pr->r.set));
+	return !pr->is_current || !pr->is_matched || (!pr->is_settled && can_commit(&pr->r.set));
 }
 
 /* Whether the next response could be applied without waiting for the disk. */
@@ -376,6 +376,7 @@ static int apply_response(struct part_replica *pr, const struct replica_answer *
 		replica_on_watermark(&pr->r, a->watermark);
 		pr->is_current = pr->r.watermark >= a->watermark;
 		pr->is_settled = pr->is_current && can_commit(&pr->r.set);
+		pr->is_matched = true;
 	}
 	/* Delete the records that the leader has deleted. A tiered replica evicts for itself. */
 	return r || pr->part->topic->tiering ? r : part_replica_raise_start(pr, a->start);
@@ -736,6 +737,7 @@ int part_replica_apply(struct part_replica *pr, uint64_t incarnation, const stru
 	pr->asked_ms = INT64_MIN;
 	/* The previous leader's high watermark does not show which records have survived. */
 	pr->is_settled &= old.epoch == s->epoch;
+	pr->is_matched &= old.epoch == s->epoch;
 	if (p->log) {
 		p->log->leader_epoch = s->epoch;
 		part_replica_show(pr);

@@ -93,6 +93,7 @@ struct part_replica {
 	bool is_far_behind; /* the leader has committed more: the next answer is due at once */
 	bool is_current;    /* caught up with a high watermark in this run, or is the leader */
 	bool is_settled;    /* is_current, and that leader knew of all committed records */
+	bool is_matched;    /* the leader of this epoch has found nothing to truncate */
 	bool was_settled;
 	bool is_cold; /* part_prefetch() is in flight */
 	/* This broker was in sync with a previous data directory, and the new one has not caught

@@ -72,6 +72,9 @@ def check_failback():
     victim.wait_ready()
     command.join()
     to_b.wait_state("t", *["mirroring"] * 3)
+    # The restarted broker can be stale, and converge() would wait for the end of its old tail.
+    to_b.wait(lambda: all([part["end"] for part in node.status("t")] == list(map(str, a.ends("t")))
+                          for node in b), "every broker has the source's end offsets")
     to_b.wait_copied(a, "t")
     b.converge("t.unmirrored")
     assert_eq(tails, [[record | {"topic": "t"} for record in b.records("t.unmirrored", partition)]

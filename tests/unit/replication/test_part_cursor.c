@@ -15,6 +15,7 @@ struct world {
 	struct part_cursor cursor;
 	struct part_reading got;
 	int64_t mono_ms;
+	int32_t epoch;	  /* of the responses */
 	struct look last; /* the last request that is not a watch */
 	unsigned look_cnt, wake_cnt;
 	struct timers timers;
@@ -66,7 +67,7 @@ static void respond(struct world *w, int err, int64_t end, int64_t next)
 				 .err = err,
 				 .v = { w->last.v[0], next },
 				 .view.end = end,
-				 .size.leader_epoch = 1,
+				 .size.leader_epoch = w->epoch,
 				 .sentence = "bad values" };
 
 	part_on_seen(&w->part, &a, NULL, 0);
@@ -93,7 +94,7 @@ static void begin(struct world *w, struct fixture *f, unsigned flags, unsigned r
 		set.v[set.cnt] = (struct replica_member){
 			.node = OTHER + set.cnt, .incarnation = 1, .in_sync = true, .is_live = true
 		};
-	*w = (struct world){ .f = f, .mono_ms = 1000 };
+	*w = (struct world){ .f = f, .mono_ms = 1000, .epoch = 1 };
 	open_ok(f);
 	assert_int_equal(parts_new(f->s, f->d, &events, &w->all), 0);
 	w->all->self = SELF;
@@ -193,6 +194,46 @@ static void test_a_replica_that_is_behind_proves_no_gap(void **state)
 	end(&w);
 }
 
+/* The offsets up to 6 are cached as a gap. A new leader then reports that the log ends at 2. */
+static void truncate_remotely(struct world *w)
+{
+	respond(w, -ENODATA, 6, 0);
+	expect(w, READ_NOT_YET);
+	w->epoch = 2;
+	respond(w, -ENODATA, 2, 0);
+	assert_int_equal(part_view(&w->part)->end, 2);
+}
+
+static void test_a_truncation_drops_the_cache(void **state)
+{
+	struct world w;
+
+	begin(&w, *state, 0, 2);
+	truncate_remotely(&w);
+	expect(&w, READ_NOT_YET);
+	assert_true(w.last.what == LOOK_BATCHES && !w.last.v[0]);
+	end(&w);
+}
+
+static void test_an_earlier_epoch_does_not_undo_a_truncation(void **state)
+{
+	const int64_t args[5] = { 0 };
+	int64_t result[3];
+	struct world w;
+
+	begin(&w, *state, 0, 2);
+	truncate_remotely(&w);
+	assert_int_equal(part_far_look(&w.part, LOOK_POS_OF, args, result), -EAGAIN);
+	run_round(&w, 0);
+	w.epoch = 1;
+	w.look_cnt = 0;
+	respond(&w, 0, 10, 0);
+	assert_int_equal(part_view(&w.part)->end, 2);
+	run_round(&w, 100);
+	assert_true(w.look_cnt == 1 && w.last.what == LOOK_POS_OF);
+	end(&w);
+}
+
 static void test_a_silent_replica_is_unavailable(void **state)
 {
 	struct world w;
@@ -225,6 +266,8 @@ int main(void)
 		CASE(test_damage_of_the_only_replica_can_be_passed),
 		CASE(test_a_gap_reaches_the_end),
 		CASE(test_a_replica_that_is_behind_proves_no_gap),
+		CASE(test_a_truncation_drops_the_cache),
+		CASE(test_an_earlier_epoch_does_not_undo_a_truncation),
 		CASE(test_a_silent_replica_is_unavailable),
 		CASE(test_a_canceled_cursor_is_not_woken),
 	};
