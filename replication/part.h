@@ -301,6 +301,9 @@ void parts_drop_waiters(struct parts *all);
 uint32_t part_leader(const struct be_partition *p);
 /* The leader epoch, even if this broker has no replica. -1 if it is unknown. */
 int32_t part_leader_epoch(const struct be_partition *p);
+/* The newest epoch whose leader is known to have the local replica's committed records, or -1. A
+ * later leader may have dropped some of them. */
+int32_t part_matched_epoch(const struct be_partition *p);
 /* Whether this broker is the leader and has committed every record that it had when elected. */
 bool part_is_led(const struct be_partition *p);
 /* Loads the whole log of a partition that this broker leads into the page cache, once per leader

@@ -55,17 +55,25 @@ static bool is_cold_pos(struct be_partition *p, uint64_t pos)
 	return reader_of(p) && pos < p->log->start_pos && pos >= part_view(p)->start_pos;
 }
 
+/* Whether the local log is known to be a part of the log that the remote view describes. */
+static bool shares_records(const struct be_partition *p)
+{
+	return p->log && part_matched_epoch(p) >= part_far_epoch(p);
+}
+
 /* A lagging replica is read remotely, except for the committed records that both logs have. */
 static bool is_remote_offset(struct be_partition *p, int64_t offset)
 {
-	return p->far && (!p->log || offset < MAX(p->log->start_offset, part_view(p)->start) ||
-			  offset >= MIN(end_of(p), part_view(p)->end));
+	return p->far &&
+	       (!shares_records(p) || offset < MAX(p->log->start_offset, part_view(p)->start) ||
+		offset >= MIN(end_of(p), part_view(p)->end));
 }
 
 static bool is_remote_pos(struct be_partition *p, uint64_t pos)
 {
-	return p->far && (!p->log || pos < MAX(p->log->start_pos, part_view(p)->start_pos) ||
-			  pos >= MIN(end_pos_of(p), part_view(p)->end_pos));
+	return p->far &&
+	       (!shares_records(p) || pos < MAX(p->log->start_pos, part_view(p)->start_pos) ||
+		pos >= MIN(end_pos_of(p), part_view(p)->end_pos));
 }
 
 /* A remote read with a single result. */

@@ -205,6 +205,7 @@ static void respond(struct be_partition *p, struct remote_read *k, struct look_a
 	/* A later read reports the error. */
 	if (p->log && part_size(p, &a->size) && !a->err)
 		a->size.mtime_ms = 0;
+	a->size.leader_epoch = part_matched_epoch(p);
 	put_sentence(a, part_error(p, a->err));
 	all->events.seen(all->events.ctx, p, k->node, a, data->data, a->err ? 0 : data->len);
 	remote_read_free(all, k);
@@ -217,9 +218,6 @@ static bool can_serve(struct be_partition *p, const struct look *l)
 	if (!p->log || p->far || p->topic->all->is_rejoining)
 		return false;
 	if (!replica_leads(&p->replica->r) && (part_may_lack(p) || part_state(p) >= PART_STALE))
-		return false;
-	/* A response names the current epoch, whose leader may have dropped committed records. */
-	if (!replica_leads(&p->replica->r) && !p->replica->is_matched)
 		return false;
 	return part_is_led(p) || (part_is_sure(p->replica) && part_view(p)->end >= l->end);
 }

@@ -184,7 +184,8 @@ static bool can_commit(const struct replica_set *s)
  */
 static bool needs_watermark(const struct part_replica *pr)
 {
-	return !pr->is_current || !pr->is_matched || (!pr->is_settled && can_commit(&pr->r.set));
+	return !pr->is_current || pr->matched_epoch < pr->r.set.epoch ||
+	       (!pr->is_settled && can_commit(&pr->r.set));
 }
 
 /* Whether the next response could be applied without waiting for the disk. */
@@ -376,7 +377,7 @@ static int apply_response(struct part_replica *pr, const struct replica_answer *
 		replica_on_watermark(&pr->r, a->watermark);
 		pr->is_current = pr->r.watermark >= a->watermark;
 		pr->is_settled = pr->is_current && can_commit(&pr->r.set);
-		pr->is_matched = true;
+		pr->matched_epoch = a->epoch;
 	}
 	/* Delete the records that the leader has deleted. A tiered replica evicts for itself. */
 	return r || pr->part->topic->tiering ? r : part_replica_raise_start(pr, a->start);
@@ -513,6 +514,11 @@ int32_t part_leader_epoch(const struct be_partition *p)
 	if (p->is_dormant)
 		return p->dormant.epoch;
 	return p->replica ? p->replica->r.set.epoch : -1;
+}
+
+int32_t part_matched_epoch(const struct be_partition *p)
+{
+	return p->log && p->replica ? p->replica->matched_epoch : -1;
 }
 
 bool part_is_blank(const struct be_partition *p)
@@ -654,6 +660,7 @@ struct part_replica *part_replica_new(struct be_partition *p, uint64_t incarnati
 	pr->part = p;
 	pr->asked_ms = INT64_MIN;
 	pr->full_ms = INT64_MIN / 2;
+	pr->matched_epoch = -1;
 	pr->cut_offset = INT64_MAX;
 	list_init(&pr->hosted);
 	list_init(&pr->due);
@@ -737,7 +744,8 @@ int part_replica_apply(struct part_replica *pr, uint64_t incarnation, const stru
 	pr->asked_ms = INT64_MIN;
 	/* The previous leader's high watermark does not show which records have survived. */
 	pr->is_settled &= old.epoch == s->epoch;
-	pr->is_matched &= old.epoch == s->epoch;
+	if (replica_leads(&pr->r))
+		pr->matched_epoch = s->epoch;
 	if (p->log) {
 		p->log->leader_epoch = s->epoch;
 		part_replica_show(pr);

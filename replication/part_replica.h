@@ -86,6 +86,7 @@ struct part_replica {
 	int64_t cold_start;	 /* a log start that waits for a prefetch, or 0 */
 	int64_t cut_offset;	 /* the store is preparing a truncation here; INT64_MAX: none */
 	uint64_t prefetched_len; /* the progress of part_prefetch_log() */
+	int32_t matched_epoch;	 /* see part_matched_epoch() */
 	uint8_t miss_cnt;	 /* recent prefetches for lookups */
 	bool is_dropping;	 /* the store still has the log of a replica that has moved away */
 	bool told_full;		 /* the last fetch reported a full disk */
@@ -93,7 +94,6 @@ struct part_replica {
 	bool is_far_behind; /* the leader has committed more: the next answer is due at once */
 	bool is_current;    /* caught up with a high watermark in this run, or is the leader */
 	bool is_settled;    /* is_current, and that leader knew of all committed records */
-	bool is_matched;    /* the leader of this epoch has found nothing to truncate */
 	bool was_settled;
 	bool is_cold; /* part_prefetch() is in flight */
 	/* This broker was in sync with a previous data directory, and the new one has not caught

@@ -93,6 +93,8 @@ void part_source_size(struct part_replica *pr, struct part_size *ret)
 		ret->mtime_ms = 0;
 	if (plog_epoch_before(p->log, pr->seen, &ret->leader_epoch))
 		ret->leader_epoch = pr->r.set.epoch;
+	/* The leader that appended the last record also had the earlier ones. */
+	pr->matched_epoch = MAX(pr->matched_epoch, ret->leader_epoch);
 	part_may_block(p->topic->all, was);
 }
 

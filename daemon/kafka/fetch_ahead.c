@@ -116,7 +116,7 @@ static bool put_piece(const struct fetch *f, struct fetch_piece *piece, size_t m
 	if (err == -EAGAIN && part_fetch(host->parts, NULL) != -EINPROGRESS)
 		err = -EIO;
 	piece->len = out->len - start;
-	piece->leader_epoch = part_leader_epoch(p);
+	piece->leader_epoch = part_matched_epoch(p);
 	return !err && piece->got.cnt && !buf_err(out);
 }
 

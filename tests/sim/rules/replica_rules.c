@@ -14,6 +14,7 @@
 #define COMPACTED                                                                                  \
 	"cleanup.policy=compact\ndelete.retention.ms=0\nsegment.bytes=1024\n"                      \
 	"min.cleanable.dirty.ratio=0\n"
+#define DELAY_US 20000
 #define LINE_LEN 1000U
 /* The simulated disk has 1 TiB, and the reserve is 2 % of it. */
 #define RESERVE_BYTES ((1ULL << 40) / 50)
@@ -82,9 +83,8 @@ static bool keeps(struct program *p, const char *text)
 	return !text || (data && len == strlen(text) && !memcmp(data, text, len));
 }
 
-/* The second broker dies with two records that the third one lacks, and before it has saved their
- * high watermark. Only `elect` makes the third one the leader. */
-static void lose_records(struct program *p)
+/* The second broker commits two records while the third one is down. */
+static void commit_alone(struct program *p)
 {
 	struct simcluster *c = p->c;
 
@@ -97,16 +97,80 @@ static void lose_records(struct program *p)
 	simcluster_kill(c, 2, false);
 	EVENTUALLY(p, !is_in_sync(p, 2));
 	append(p, 0, "0", "b\nc\n");
-	simcluster_kill(c, 1, false);
+}
+
+static void tell_first(struct program *p, const char *command)
+{
+	MUST(p, !program_open_at(p, &p->c->fleet.v[0], NODE_CLUSTER, "control", O_WRONLY));
+	MUST(p, !program_write(p, command, strlen(command)) && !program_close(p));
+}
+
+/* Only `elect` makes the third broker the leader. */
+static void elect_third(struct program *p)
+{
+	struct simcluster *c = p->c;
+
 	script_start(p, 2);
 	EVENTUALLY(p, c->fleet.v[2].is_mounted && script_leader(c, "t", 0) == c->cnt);
 	program_sleep(p, SETTLE_US);
-	MUST(p, !program_administer(p, "control", "prefer all\n"));
+	tell_first(p, "prefer all\n");
 	MUST(p, script_leader(c, "t", 0) == c->cnt);
-	MUST(p, !program_administer(p, "control", "elect all\n") && script_leader(c, "t", 0) == 2);
+	tell_first(p, "elect all\n");
+	MUST(p, script_leader(c, "t", 0) == 2);
+}
+
+/* The second broker dies before it has saved the high watermark of its two records. */
+static void lose_records(struct program *p)
+{
+	struct simcluster *c = p->c;
+
+	commit_alone(p);
+	simcluster_kill(c, 1, false);
+	elect_third(p);
 	script_start(p, 1);
 	EVENTUALLY(p, c->fleet.v[1].is_mounted && is_in_sync(p, 1));
 	MUST(p, script_end_of(c, "t", 0, 1) == 1);
+}
+
+static struct be_partition *partition_on(struct program *p, unsigned i)
+{
+	return host_topic_find(p->c->fleet.v[i].m.fs->be.ctx, "t")->parts[0];
+}
+
+/* The old leader reads from the new one while its own truncation waits for the disk. */
+static void a_diverged_replica_does_not_mix_both_logs(struct program *p)
+{
+	struct simcluster *c = p->c;
+
+	commit_alone(p);
+	script_isolate(c, 1, true);
+	elect_third(p);
+	append(p, 2, "0", "x\ny\nz\n");
+	simnet_set_links(c->fleet.net, DELAY_US, 0);
+	script_isolate(c, 1, false);
+	UNTIL(p, part_far_epoch(partition_on(p, 1)) >= 0);
+	simdisk_hang(c->fleet.v[1].sim);
+	MUST(p, shows(p, 1, NODE_TOPICS, "t/0", "a\nx\ny\nz\n"));
+	MUST(p, script_end_of(c, "t", 0, 1) == 3);
+	simdisk_let_go(c->fleet.v[1].sim);
+}
+
+/* The new leader dies before it responds to a fetch. Without a quorum, no election follows. */
+static void a_follower_serves_reads_without_its_new_leader(struct program *p)
+{
+	struct simcluster *c = p->c;
+
+	MUST(p, !program_administer(p, "control", "reassign t 0 2,3,4\n"));
+	EVENTUALLY(p, script_copy(c, "t", 0, 0) == NO_COPY && script_copy(c, "t", 0, 4) == NO_COPY);
+	MUST(p, !program_administer(p, "control", "prefer t\n") && script_leader(c, "t", 0) == 1);
+	append(p, 1, "0", "a\n");
+	program_sleep(p, SETTLE_US);
+	simnet_set_links(c->fleet.net, DELAY_US, 0);
+	simcluster_kill(c, 1, false);
+	UNTIL(p, part_leader(partition_on(p, 3)) == 3);
+	simcluster_kill(c, 2, false);
+	simcluster_kill(c, 0, false);
+	MUST(p, shows(p, 4, NODE_TOPICS, "t/0", "a\n"));
 }
 
 static void dropped_records_stay_until_the_purge(struct program *p)
@@ -309,6 +373,8 @@ static void uploaded_segments_leave_before_writes_fail(struct program *p)
 }
 
 static const struct script all[] = {
+	RULE(a_diverged_replica_does_not_mix_both_logs, 3),
+	RULE(a_follower_serves_reads_without_its_new_leader, 5),
 	RULE(dropped_records_stay_until_the_purge, 3),
 	RULE(dropped_records_expire, 3),
 	RULE(dropped_records_leave_a_full_disk, 3),
