@@ -369,14 +369,14 @@ void part_far_anew(struct be_partition *p)
 {
 	if (!p->far)
 		return;
-	/* A power loss or an unclean election may have replaced the records. */
-	drop_cache(p->far);
 	LIST_FOREACH(pos, &p->far->requests) {
 		struct question *q = LIST_ENTRY(pos, struct question, link);
 
 		q->due_ms = INT64_MIN;
 		q->tries = 0;
 	}
+	/* A power loss or an unclean election may have replaced the records. */
+	drop_cache(p->far);
 	p->far->watch_ms = INT64_MIN;
 	p->far->watch_tries = 0;
 	p->far->fail_fast_ms = INT64_MIN;

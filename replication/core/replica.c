@@ -181,6 +181,15 @@ bool replica_set_may_lose(const struct replica_set *old, const struct replica_se
 	       (was < 0 || !old->v[was].in_sync || old->v[was].is_marked);
 }
 
+bool replica_set_can_commit(const struct replica_set *s)
+{
+	unsigned cnt = 0;
+
+	for (unsigned i = 0; i < s->cnt; i++)
+		cnt += s->v[i].in_sync && s->v[i].is_live && !s->v[i].is_marked;
+	return cnt >= s->min_insync;
+}
+
 static void begin_epoch(struct replica *r)
 {
 	r->elected_end = r->end;

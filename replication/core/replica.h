@@ -137,6 +137,8 @@ void replica_on_set(struct replica *r, const struct replica_set *s, struct repli
 		    int64_t now_ms);
 
 bool replica_set_equals(const struct replica_set *a, const struct replica_set *b);
+/* Whether enough replicas are in sync. If not, the leader's high watermark may be too low. */
+bool replica_set_can_commit(const struct replica_set *s);
 /* Whether the controller must compare the logs to elect a leader. */
 bool replica_set_needs_claims(const struct replica_set *s);
 /* Whether the new leader was elected although it may lack committed records. */
