@@ -179,6 +179,32 @@ bool parts_have_quorum(const struct parts *all)
 	return !all->has_no_quorum;
 }
 
+bool part_may_lack(const struct be_partition *p)
+{
+	const struct part_replica *pr = p->replica;
+	struct replica_set scratch;
+
+	if (!pr)
+		return false;
+	if (p->far)
+		return !replica_set_can_commit(part_set(p, &scratch)) || part_far_is_unconfirmed(p);
+	if (replica_leads(&pr->r))
+		return !part_is_led(p);
+	for (unsigned i = 0; i < pr->r.set.cnt; i++)
+		if (pr->r.set.v[i].node == pr->r.self && pr->r.set.v[i].in_sync)
+			return !pr->is_current || !part_is_sure(pr);
+	return true;
+}
+
+bool part_is_settled(const struct be_partition *p)
+{
+	const struct part_replica *pr = p->replica;
+
+	if (p->far)
+		return part_far_has_ends(p) && !part_far_is_unconfirmed(p);
+	return !pr || ((replica_leads(&pr->r) || pr->is_settled) && !part_may_lack(p));
+}
+
 bool part_is_offline(const struct be_partition *p)
 {
 	const struct parts *all = p->topic->all;
