@@ -74,7 +74,11 @@ static void trim(struct transactions *all)
 		return;
 	k->trim_to = MIN(first_used(k) - data_base(all->shard), part_view(data)->end);
 	if (k->trim_to <= part_view(data)->start) {
-		k->may_trim = part_may_lack(data) || !list_is_empty(&k->uploads);
+		/* The cached end offset of a remote log can be older than the last upload. */
+		if (part_may_lack(data) || !list_is_empty(&k->uploads))
+			txn_request_trim(all);
+		else if (!part_open_since(data, k->trim_since, &why))
+			k->may_trim = false;
 		return;
 	}
 	if (all->host->cluster && txn_write_marker(all))

@@ -381,7 +381,7 @@ int txn_kafka_recover(struct transactions *all)
 	int r = attach_ids(all);
 
 	buf_fini(&k->loading);
-	k->may_trim = true;
+	txn_request_trim(all);
 	LIST_FOREACH_SAFE(pos, tmp, &k->open)
 		r = r ? r : restore(LIST_ENTRY(pos, struct txn_stage, link));
 	for (unsigned i = 0; !r && !all->host->cluster && i < STARTUP_SLICES; i++)

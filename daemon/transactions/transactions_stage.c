@@ -133,13 +133,20 @@ static void free_lanes(struct txn_stage *st)
 	buf_fini(&st->chunk);
 }
 
+void txn_request_trim(struct transactions *all)
+{
+	all->kafka.may_trim = true;
+	all->kafka.trim_since = parts_since(all->host->parts);
+}
+
 void stage_discard(struct txn_stage *st)
 {
 	struct txn_kafka *k = &st->all->kafka;
 
 	stage_wake(st, 0);
 	free_lanes(st);
-	k->may_trim |= st->data_end > 0;
+	if (st->data_end > 0)
+		txn_request_trim(st->all);
 	st->id = NULL;
 	list_remove(&st->link);
 	list_put(&k->discarded, &st->link);
@@ -590,7 +597,7 @@ static int upload(struct transactions *all, struct be_partition *data, struct tx
 		r = part_append(data, &rec, 1, &done, why);
 	if (r)
 		return r;
-	all->kafka.may_trim = true;
+	txn_request_trim(all);
 	u->at = done.is_provisional ? -1 : data_base(data->number) + done.offset;
 	if (!done.is_provisional)
 		return 0;

@@ -300,6 +300,8 @@ struct record stage_keyed(const struct transactions *all, uint32_t slot, uint32_
 			  const struct buf *value, uint8_t key[TXN_KEY_MAX]);
 /* A partition of the data log, or NULL. */
 struct be_partition *txn_data_log(struct transactions *all, uint32_t partition);
+/* Tells stages_collect() that the data log may have records that nothing uses. */
+void txn_request_trim(struct transactions *all);
 
 /* transactions_collect.c */
 /* Writes tombstones for discarded stages, and trims the data log. Returns when to call again. */

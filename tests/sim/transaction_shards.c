@@ -333,6 +333,51 @@ static void a_buffered_write_waits_for_no_append(struct program *p)
 	MUST(p, !say(p, "abort") && !program_close(p));
 }
 
+/* Moves a partition to three of five brokers, which begin with the leader. */
+static void place(struct program *p, const char *topic, unsigned shard, unsigned leader)
+{
+	char line[80];
+
+	snprintf(line, sizeof(line), "reassign %s %u %u,%u,%u\n", topic, shard, leader + 1,
+		 (leader + 1) % 5 + 1, (leader + 2) % 5 + 1);
+	MUST(p, !program_tell(p, NODE_CLUSTER, "control", line));
+	UNTIL(p, script_copy(p->c, topic, shard, (leader + 3) % 5) == NO_COPY);
+	UNTIL(p, script_copy(p->c, topic, shard, (leader + 4) % 5) == NO_COPY);
+	UNTIL(p, simcluster_is_whole(p->c));
+	snprintf(line, sizeof(line), "elect %s\n", topic);
+	MUST(p, !program_tell(p, NODE_CLUSTER, "control", line));
+	UNTIL(p, script_leader(p->c, topic, shard) == leader);
+}
+
+/* Broker 0 has no replica of the data log, and remembers the end offset from its earlier term. */
+static void a_remote_data_log_is_trimmed(struct program *p)
+{
+	unsigned shard = transaction_hash("large") % SHARDS;
+	struct transact_client k;
+
+	script_make_topic(p, TRANSACT_TOPIC, TRANSACT_PARTS);
+	script_spread(p, "large");
+	start(p, &k, "large");
+	stage(&k, 0, 0, LARGE_KEY_LEN);
+	place(p, TRANSACTION_DATA_TOPIC, shard, 1);
+	place(p, OFFSETS_TOPIC, shard, 0);
+	SUCCEED(&k, transact_finish(&k, true));
+	transact_await_trim(p);
+
+	place(p, OFFSETS_TOPIC, shard, 4);
+	/* Broker 0 watches the log for a few seconds after its last use. */
+	program_sleep(p, 5000000);
+	stage(&k, 0, 1, LARGE_KEY_LEN);
+	transactions_at(host_of(p->c, 4)->transactions, shard)->kafka.trim_ms = INT64_MAX;
+	SUCCEED(&k, transact_finish(&k, false));
+	program_sleep(p, 500000);
+	simcluster_kill(p->c, 4, false);
+	UNTIL(p, script_coordinator(p->c) == 0);
+	transact_await_trim(p);
+	script_start(p, 4);
+	transact_disconnect(&k);
+}
+
 #define SCRIPT(name)                                                                               \
 	{                                                                                          \
 #name, name, 3                                                                     \
@@ -345,6 +390,7 @@ static const struct script all[] = {
 	SCRIPT(serials_and_producer_ids_stay_unique),
 	SCRIPT(a_loaded_transaction_keeps_its_slot),
 	SCRIPT(a_buffered_write_waits_for_no_append),
+	{ "a_remote_data_log_is_trimmed", a_remote_data_log_is_trimmed, 5 },
 };
 
 int main(int argc, char **argv)
