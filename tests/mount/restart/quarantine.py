@@ -2,6 +2,7 @@
 # After two aborts on one group, transaction or partition, the broker stops serving only that
 # object, also after a full restart. Nothing is discarded, and `resume` serves it again.
 import contextlib
+import errno
 import os
 import re
 import signal
@@ -34,6 +35,15 @@ def quarantined() -> int:
     return int(re.search(rb"\ntopicfs_quarantined_objects (\d+)", read("metrics"))[1])
 
 
+def has_quarantined(cnt: int) -> bool:
+    """For a broker that may abort between two reads of `metrics`, which makes the rest stale."""
+    try:
+        return quarantined() == cnt
+    except OSError as error:
+        assert_eq(errno.ESTALE, error.errno)
+        return False
+
+
 def check_stopped(port: int) -> None:
     assert_eq(3, quarantined())
     await_problem("quarantined", "brokers/1/groups/bad")
@@ -64,13 +74,13 @@ with Aborting(env={"TOPICFS_FIXED": FIXED}) as broker, Kafka() as gateway:
     for number in signal.SIGABRT, signal.SIGKILL, signal.SIGSEGV:
         pid = serving(broker.process.pid)
         os.kill(pid, number)
-        wait_until(lambda pid=pid: not quarantined() and serving(broker.process.pid) != pid)
+        wait_until(lambda pid=pid: has_quarantined(0) and serving(broker.process.pid) != pid)
     assert_errno("EIO", write, "groups/bad/commit", b"t 0 1 poison-group\n")
     assert_errno("EIO", write, "topics/t/1", b"poison-write\n")
     stopped = Transactional(Connection(gateway.port), b"bad")
     assert_eq((0, 0), (stopped.begin(), stopped.produce(0, b"poison-commit", topic=b"results")))
     stopped.send_end(True)
-    wait_until(lambda: quarantined() == 3, 30)
+    wait_until(lambda: has_quarantined(3), 30)
 with Aborting(env={"TOPICFS_FIXED": FIXED}), Kafka() as gateway:
     check_stopped(gateway.port)
     assert_errno("ENOENT", write, "cluster/control", b"resume groups/good\n")
