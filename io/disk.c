@@ -577,6 +577,26 @@ static bool io_probe(int fd, uint64_t pos)
 	return n >= 0 || errno != EAGAIN;
 }
 
+/* Slower than cachestat(), which can skip cached pages when it yields inside a large folio. */
+static bool io_has_pages(int fd, const struct io_cachestat_range *range, uint64_t page)
+{
+	char *map = mmap(NULL, range->len, PROT_NONE, MAP_PRIVATE, fd, (off_t)range->off);
+	unsigned char states[256];
+	bool ret = true;
+
+	if (map == MAP_FAILED)
+		return false;
+	for (uint64_t pos = 0; ret && pos < range->len; pos += sizeof(states) * page) {
+		uint64_t len = MIN(range->len - pos, sizeof(states) * page);
+
+		ret = !mincore(map + pos, len, states);
+		for (uint64_t i = 0; ret && i < len / page; i++)
+			ret = states[i] & 1;
+	}
+	munmap(map, range->len);
+	return ret;
+}
+
 static bool io_is_warm(struct disk *d, int fd, uint64_t pos, size_t len)
 {
 	struct io_disk *io = io_disk_of(d);
@@ -590,7 +610,9 @@ static bool io_is_warm(struct disk *d, int fd, uint64_t pos, size_t len)
 	if (!io->no_cachestat) {
 		/* It counts pages that are only being read in; the last of them comes last. */
 		if (!syscall(IO_SYS_CACHESTAT, fd, &range, &st, 0))
-			return st.nr_cache >= last - first + 1 && io_probe(fd, pos + len - 1);
+			return (st.nr_cache >= last - first + 1 ||
+				(st.nr_cache && io_has_pages(fd, &range, page))) &&
+			       io_probe(fd, pos + len - 1);
 		io->no_cachestat = true;
 	}
 	return io_probe(fd, pos) && io_probe(fd, pos + len - 1);

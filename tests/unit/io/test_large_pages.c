@@ -6,6 +6,7 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -14,6 +15,9 @@
 #define SYS_CACHESTAT 451
 /* The page cache has this many pages at the start of every file. */
 #define CACHED_CNT 3UL
+
+/* cachestat(2) misses a cached page, as it can when it yields inside a large folio. */
+static bool undercounts;
 
 int getpagesize(void)
 {
@@ -37,7 +41,15 @@ long syscall(long number, ...)
 	va_end(ap);
 	first = range[0] / PAGE_LEN;
 	end = MIN((range[0] + range[1] - 1) / PAGE_LEN + 1, CACHED_CNT);
-	*cached = end > first ? end - first : 0;
+	*cached = end > first ? end - first - undercounts : 0;
+	return 0;
+}
+
+/* For a mapping that starts at the file's first page. */
+int mincore(void *start, size_t len, unsigned char *vec)
+{
+	for (size_t i = 0; i < len / PAGE_LEN; i++)
+		vec[i] = i < CACHED_CNT;
 	return 0;
 }
 
@@ -56,6 +68,8 @@ static void test_cached_bytes_are_warm(void **state)
 	assert_true(disk_is_warm(d, fd, 0, CACHED_CNT * PAGE_LEN));
 	assert_true(disk_is_warm(d, fd, PAGE_LEN - 1, 10000));
 	assert_false(disk_is_warm(d, fd, 1, CACHED_CNT * PAGE_LEN));
+	undercounts = true;
+	assert_true(disk_is_warm(d, fd, 0, CACHED_CNT * PAGE_LEN));
 	assert_int_equal(disk_close(d, fd), 0);
 	assert_int_equal(disk_unlink(d, "file"), 0);
 	io_disk_free(d);
