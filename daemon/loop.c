@@ -503,7 +503,8 @@ static bool leaves(struct server *s)
 		s->leave_ms = mono_ms(s) + LEAVE_MS;
 		drain_socket(s);
 	}
-	return (round_hand_over(&s->round) && store_is_idle(s->store) && !has_connections(s)) ||
+	return (round_hand_over(&s->round) && store_is_idle(s->store) && !has_connections(s) &&
+		!parts_is_keeping(s->broker.host.parts)) ||
 	       mono_ms(s) >= s->leave_ms;
 }
 

@@ -349,8 +349,8 @@ bool part_is_settled(const struct be_partition *p);
 /* After startup: whether every partition that has a leader shows all committed records. */
 bool parts_are_current(const struct parts *all);
 /* parts_keep() saves the high watermarks at a clean shutdown, so that the next run can serve
- * committed records at once. It blocks. Call it only when parts_is_keeping(), which reports a save
- * in flight, is false. */
+ * committed records at once. It blocks. While parts_is_keeping() reports a save in flight, it only
+ * makes the next save due at once. */
 bool parts_is_keeping(const struct parts *all);
 void parts_keep(struct parts *all);
 /* At shutdown: fails all pending remote reads. */

@@ -227,6 +227,11 @@ void parts_keep(struct parts *all)
 
 	if (!has_news(all))
 		return;
+	/* The save in flight owns the temporary file. */
+	if (all->saving) {
+		all->saved_ms = 0;
+		return;
+	}
 	buf_init(&b);
 	encode(all, &b);
 	r = buf_err(&b);

@@ -483,11 +483,7 @@ void cluster_begin_anew(struct cluster *c)
 	all->is_new = true;
 	cluster_on_placed(c, NULL);
 	all->is_new = false;
-	/* A save in flight may lack the blank replicas, so schedule another one at once. */
-	if (parts_is_keeping(all))
-		all->saved_ms = 0;
-	else
-		parts_keep(all);
+	parts_keep(all);
 }
 
 void cluster_on_placed(struct cluster *c, struct be_topic *t)

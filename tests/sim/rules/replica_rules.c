@@ -374,7 +374,28 @@ static void uploaded_segments_leave_before_writes_fail(struct program *p)
 	MUST(p, shows(p, 0, NODE_TOPICS, "t/0@0..", "0001\n"));
 }
 
+/* Both saves would use the same temporary file, and could leave a mixture of their contents. */
+static void the_watermarks_have_one_writer(struct program *p)
+{
+	const struct host *host = p->c->fleet.v[0].m.fs->be.ctx;
+	struct parts *parts = host->parts;
+	struct disk *d = simdisk_disk(p->c->fleet.v[0].sim);
+
+	program_sleep(p, SETTLE_US);
+	append(p, 0, "0", "one\n");
+	append(p, 0, "0", "two\n");
+	UNTIL(p, parts_is_keeping(parts));
+	MUST(p, !disk_unlink(d, "watermarks"));
+	parts_keep(parts);
+	MUST(p, disk_unlink(d, "watermarks") == -ENOENT);
+	UNTIL(p, !parts_is_keeping(parts));
+	MUST(p, !disk_unlink(d, "watermarks"));
+	parts_keep(parts);
+	MUST(p, !disk_unlink(d, "watermarks"));
+}
+
 static const struct script all[] = {
+	RULE(the_watermarks_have_one_writer, 3),
 	RULE(a_diverged_replica_does_not_mix_both_logs, 3),
 	RULE(a_follower_serves_reads_without_its_new_leader, 5),
 	RULE(dropped_records_stay_until_the_purge, 3),
