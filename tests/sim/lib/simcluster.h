@@ -140,6 +140,7 @@ struct simcluster {
 	bool is_damaged[FLEET_MAX]; /* its files were damaged, so it may log errors */
 	int64_t max_jump_us;	    /* limits the jumps of clocks; 0: no limit */
 	bool has_own_topics;	    /* the test writes to further topics, which must recover too */
+	bool is_short_empty;	    /* CLUSTER_SHORT has had no record by the end of the run */
 	bool flushes; /* every topic has flush.messages=1, so a blackout loses nothing visible */
 	bool is_dark; /* after a blackout, visible records may be lost */
 	/* A program that runs after the other checks. With an object store, the disks then need not

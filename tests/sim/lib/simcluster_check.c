@@ -590,13 +590,15 @@ static void put_lines(struct simcluster *c, const uint8_t *data, size_t len, str
 static void get_values(struct simcluster *c, unsigned i, unsigned topic, struct buf *ret)
 {
 	struct simdisk *sim = c->fleet.v[i].sim;
+	/* An empty partition that was opened on a full disk gets its directory with its first
+	 * record. In runs with other topics, these topics may be empty too. */
+	bool may_be_unused = (topic == CLUSTER_SHORT && c->is_short_empty) || has_others(c);
 	struct segments s = { .cnt = 0 };
 	char dir[40], path[80];
 
 	buf_init(ret);
 	snprintf(dir, sizeof(dir), "%s-0", simcluster_topic(topic));
-	/* In runs with other topics this one is unused, so a new disk may not have it. */
-	if (disk_list(simdisk_disk(sim), dir, take_name, &s) && !has_others(c))
+	if (disk_list(simdisk_disk(sim), dir, take_name, &s) && !may_be_unused)
 		simcluster_fail(c, "disk %u has no %s", i + 1, dir);
 	for (unsigned k = 0; k < s.cnt; k++) {
 		const uint8_t *data;

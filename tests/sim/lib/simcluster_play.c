@@ -212,6 +212,9 @@ void simcluster_finish(struct simcluster *c)
 		simcluster_must(c, simcluster_is_idle, "the last check does not end");
 	}
 	for (unsigned i = 0; i < c->cnt; i++)
+		if (c->known.parts[CLUSTER_SHORT].leader == i + 1)
+			c->is_short_empty = script_end(c, CLUSTER_SHORT, i) == 0;
+	for (unsigned i = 0; i < c->cnt; i++)
 		simcluster_end(c, i);
 	simcluster_must(c, are_ended, "a broker does not end");
 	simcluster_check_disks(c);
