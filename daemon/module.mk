@@ -46,7 +46,7 @@ daemon/coordinator_CHECKS := sweep_groups damage_groups resumed_members group_us
 	kafka_commit_order members acl_copies cluster group_access group_grown group_join \
 	group_letters group_letters_refused group_reset group_seek_many group_streams group_unseen \
 	kafka_offsets_topic kafka_rolling known mirror_offsets queue_dlq_tiered queue_workers \
-	round_budget rude steps
+	round_budget rude steps transaction_shards
 
 # Work queues: leases, acknowledgments and their stored state.
 FOLDERS += daemon/queue

@@ -33,6 +33,18 @@ int coord_home(struct coordinator *c, struct coord_group *g, struct be_partition
 	return part_open_now(g->home, &why);
 }
 
+int coord_writable_home(struct coordinator *c, struct coord_group *g, struct be_partition **ret)
+{
+	int r = coord_home(c, g, ret);
+
+	/* A deposed coordinator unloads the group only at the end of the round. Until then, its
+	 * records would follow those of its successor, and its replica may already be deleted. */
+	if (!r && (g->is_quarantined || (c->host->cluster && !part_is_led(*ret))))
+		return -EHOSTUNREACH;
+	POST(r || (*ret)->log);
+	return r;
+}
+
 bool coord_knows_ends(struct be_partition *p, int64_t *ret_start, int64_t *ret_end)
 {
 	bool is_known = part_has_ends(p);
@@ -55,12 +67,8 @@ int coord_append(struct coordinator *c, struct coord_group *g, struct record *re
 {
 	struct part_appended done;
 	struct be_partition *home;
-	int r = coord_home(c, g, &home);
+	int r = coord_writable_home(c, g, &home);
 
-	/* Who coordinates them no more, and has not noticed yet, must write nothing: it would come
-	 * behind what the next one has written. */
-	if (!r && (g->is_quarantined || (c->host->cluster && !part_is_led(home))))
-		r = -EHOSTUNREACH;
 	return r ? r : part_append_own(home, recs, cnt, &done);
 }
 
@@ -226,7 +234,7 @@ int coord_write_batch(struct coordinator *c, struct coord_group *g,
 	const struct plog_producer none = { -1, -1, -1, 0 };
 	struct plog_producer producer;
 	struct be_partition *home;
-	int r = coord_home(c, g, &home);
+	int r = coord_writable_home(c, g, &home);
 
 	if (r)
 		return r;

@@ -183,6 +183,8 @@ int coordinator_put_offsets(struct coordinator *c, const uint8_t group_id[16],
 
 	if (!r && g)
 		r = decode(c, g, offsets, cnt, from, &p);
+	if (!r && p.cnt)
+		r = coord_writable_home(c, g, &home);
 	if (!r && p.cnt) {
 		/* Recovery recognizes a transaction's offsets by this producer. */
 		ASSERT(home->log->producer.id == -1);

@@ -378,6 +378,43 @@ static void a_remote_data_log_is_trimmed(struct program *p)
 	transact_disconnect(&k);
 }
 
+/*
+ * The last step of a move takes the leadership and the log of the group's partition at once. The
+ * group coordinator is paused, so it gets that change and a commit in one round of its event loop.
+ */
+static void offsets_are_committed_while_their_log_moves(struct program *p)
+{
+	struct simcluster *c = p->c;
+	struct transact_client k;
+	char text[80], wanted[20];
+	unsigned own, cnt = 0;
+
+	script_make_topic(p, TRANSACT_TOPIC, TRANSACT_PARTS);
+	script_spread(p, "g");
+	own = simcluster_is_controller(&c->fleet.v[4]) ? 3 : 4;
+	place(p, OFFSETS_TOPIC, transaction_hash("small") % SHARDS, 0);
+	place(p, OFFSETS_TOPIC, c->home, own);
+	start(p, &k, "small");
+	k.broker = &c->fleet.v[0];
+	transact_disconnect(&k);
+
+	snprintf(text, sizeof(text), "reassign %s %u 1,2,3\n", OFFSETS_TOPIC, c->home);
+	MUST(p, !program_tell(p, NODE_CLUSTER, "control", text));
+	do {
+		MUST(p, ++cnt < 100);
+		SUCCEED(&k, transact_begin(&k));
+		SUCCEED(&k, transact_offsets(&k, "g", cnt));
+		fleet_hold(&c->fleet.v[own], 0, 200000);
+		SUCCEED(&k, transact_finish(&k, true));
+	} while (script_copy(c, OFFSETS_TOPIC, c->home, own) != NO_COPY);
+
+	UNTIL(p, !program_look(p, NODE_GROUPS, "g/offsets/" TRANSACT_TOPIC "/0", 0, text,
+			       sizeof(text)));
+	snprintf(wanted, sizeof(wanted), "0 %u\n", cnt);
+	MUST(p, !strcmp(text, wanted));
+	transact_disconnect(&k);
+}
+
 #define SCRIPT(name)                                                                               \
 	{                                                                                          \
 #name, name, 3                                                                     \
@@ -391,6 +428,8 @@ static const struct script all[] = {
 	SCRIPT(a_loaded_transaction_keeps_its_slot),
 	SCRIPT(a_buffered_write_waits_for_no_append),
 	{ "a_remote_data_log_is_trimmed", a_remote_data_log_is_trimmed, 5 },
+	{ "offsets_are_committed_while_their_log_moves",
+	  offsets_are_committed_while_their_log_moves, 5 },
 };
 
 int main(int argc, char **argv)
