@@ -82,7 +82,7 @@ FOLDERS += fusefs/forward
 fusefs/forward_SRC := guest.c guest_origin.c guest_scope.c remote.c remote_attr.c remote_ids.c \
 	remote_members.c remote_ops.c remote_shards.c remote_transaction.c remote_workers.c
 fusefs/forward_USES := record replication/part.h fusefs
-fusefs/forward_CHECKS := cluster_pieces cluster coordinators letters
+fusefs/forward_CHECKS := cluster_pieces cluster coordinators letters transaction_rules
 
 # File operations for the clients of the broker's socket.
 FOLDERS += fusefs/socket

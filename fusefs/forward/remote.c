@@ -178,8 +178,10 @@ static void send_request(struct remote *r, struct remote_req *a)
 	/* The request was waiting on the coordinator, so its timeout restarts. */
 	if (a->sent_ms)
 		a->since_ms = r->mono_ms;
-	/* The coordinator may have restarted. It cannot report that before its first reply. */
-	a->is_again |= a->sent_ms && !r->is_known;
+	/* The coordinator may have forgotten the session since a REMOTE_FIRST. It cannot report
+	 * that, because any other REMOTE_FIRST creates the session again. */
+	a->is_again |= a->sent_ms && a->was_first;
+	a->was_first = !r->is_known;
 	a->sent_ms = MAX(r->mono_ms, 1);
 	if (!buf_err(&b))
 		r->fs->be.remote(r->fs->be.ctx, r->node, &head, b.data, b.len);

@@ -62,6 +62,7 @@ struct remote_req {
 	int64_t asked_ms; /* when it was first checked */
 	int64_t sent_ms;  /* 0: not sent to the current coordinator */
 	bool is_again;	  /* some coordinator may have executed it already */
+	bool was_first;	  /* it was last sent as REMOTE_FIRST */
 	bool is_interrupted;
 	bool interrupt_sent; /* the interrupt was forwarded to the coordinator */
 	uint64_t cut;	     /* truncate: the required size; 0: any size */

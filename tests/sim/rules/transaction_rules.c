@@ -225,6 +225,40 @@ static void a_repeated_change_of_an_id_waits_for_the_first(struct program *p)
 	}
 }
 
+/*
+ * The coordinator creates an ID for a mount that has no session, so it does not cache its response.
+ * That response is lost. The coordinator then answers a later request, before the first is resent.
+ */
+static void a_first_request_is_recognized_after_a_later_one(struct program *p)
+{
+	struct simcluster *c = p->c;
+	unsigned own = client.broker->idx, other = (own + 1) % c->cnt, follower;
+	const int64_t delay_us = 4000;
+	struct program *first;
+	int64_t end;
+
+	if (simcluster_is_controller(&c->fleet.v[other]))
+		other = script_another(c, own, other);
+	follower = script_another(c, own, other);
+	client.broker = &c->fleet.v[other];
+	script_isolate(c, other, true);
+	UNTIL(p, !c->known.incarnations[other]);
+	end = rules_log(p, HOME_LOG, own)->next_offset;
+	simnet_set_links(c->fleet.net, delay_us, 0);
+	first = simcluster_program(c, change_id_first, 0);
+	program_sleep(p, delay_us);
+	script_isolate(c, other, false);
+	/* The coordinator responds when the follower's acknowledgment arrives. */
+	UNTIL(p, rules_log(p, HOME_LOG, follower)->synced.next_offset > end);
+	program_sleep(p, delay_us / 2);
+	simnet_set_faults(c->fleet.net, &(struct simnet_faults){ .lose = 1 });
+	program_sleep(p, delay_us);
+	simnet_set_faults(c->fleet.net, &(struct simnet_faults){ 0 });
+	UNTIL(p, simcluster_is_live(c, client.broker));
+	MUST(p, !program_make(p, client.broker, NODE_TRANSACTIONS, "y") && !first->is_done);
+	UNTIL(p, first->is_done);
+}
+
 static void each_coordinator_leads_its_data_log(struct program *p)
 {
 	uint32_t cnt = metadata_find_topic(script_metadata(p->c), HOME_LOG)->partition_cnt;
@@ -565,6 +599,7 @@ static const struct script all[] = {
 	RULE(the_last_epoch_is_followed_by_a_new_producer_id, 1),
 	RULE(the_last_epoch_is_followed_by_a_new_producer_id, 3),
 	RULE(a_repeated_change_of_an_id_waits_for_the_first, 3),
+	RULE(a_first_request_is_recognized_after_a_later_one, 3),
 	RULE(a_delayed_end_leaves_the_next_transaction_open, 1),
 	RULE(a_delayed_end_leaves_the_next_transaction_open, 3),
 	RULE(an_unreplicated_batch_is_not_reported_as_missing, 3),
