@@ -1,6 +1,7 @@
 /*
- * Rebuilds a follower that has missed tombstones, because it would keep the deleted keys. Also
- * distinguishes a truncation that compaction has caused from a loss of committed records.
+ * Rebuilds a follower that has missed tombstones, because it would keep the deleted keys, or that
+ * has compacted its log with records that the leader lacks. Also distinguishes a truncation that
+ * compaction has caused from a loss of committed records.
  *
  * A follower has missed tombstones if its log ends before the offset up to which the leader has
  * removed them. That does not apply to tombstones that were already gone when the follower began to
@@ -86,4 +87,28 @@ bool part_keep_dropped(struct part_replica *pr, const struct replica_answer *a, 
 	committed = pr->part->saw_unclean ? log->next_offset : pr->r.watermark;
 	return !a->is_cut || committed <= to || !differs_before(log, a, own_end, committed) ||
 	       dropped_keep(pr->part->topic->all->store, log, to);
+}
+
+int part_must_rebuild(struct part_replica *pr, const struct replica_answer *a, int64_t own_end,
+		      int64_t to, bool *ret)
+{
+	struct parts *all = pr->part->topic->all;
+	struct plog *log = pr->part->log;
+	int64_t end = to, committed;
+	bool was;
+	int r;
+
+	*ret = false;
+	if (!a->is_cut || to <= log->start_offset || to >= log->next_offset)
+		return 0;
+	was = part_may_block(all, true);
+	r = tombstones_compacted_end(log, to, &end);
+	/* Both prove a commit. A guess could empty the log of an in-sync replica. */
+	committed = MAX(end, pr->r.watermark);
+	if (!r && committed > to && differs_before(log, a, own_end, committed)) {
+		r = tombstones_compacted_end(log, log->start_offset, &end);
+		*ret = !r && end > log->start_offset;
+	}
+	part_may_block(all, was);
+	return r;
 }

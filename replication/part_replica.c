@@ -285,6 +285,19 @@ static int restart_log(struct part_replica *pr, const struct replica_answer *a, 
 	return 0;
 }
 
+/* Empties a compacted log that has diverged at `to`; see part_must_rebuild(). The next response
+ * restarts the log at the leader's start. */
+static int discard_compacted_log(struct part_replica *pr, int64_t to)
+{
+	LOG_AT(LOG_WARN, pr->part->log->dir, 0,
+	       "the leader of epoch %d lacks the records from offset %lld, and compaction may have "
+	       "removed older values of their keys from this replica: discarding it",
+	       pr->r.set.epoch, (long long)to);
+	pr->part->may_have_lost = true;
+	pr->is_current = pr->is_settled = false;
+	return restart_log(pr, &(struct replica_answer){ 0 }, NULL, 0);
+}
+
 int part_replica_raise_start(struct part_replica *pr, int64_t to)
 {
 	struct store_start start = { .log = pr->part->log, .offset = MIN(to, pr->r.watermark) };
@@ -317,6 +330,7 @@ static int apply_response(struct part_replica *pr, const struct replica_answer *
 	int32_t last = -1, epoch;
 	int64_t own_end = log->next_offset, to;
 	size_t senders_len = sequences_encoded_len(data, len);
+	bool must_rebuild;
 	int r = last_epoch(pr, &last);
 
 	if (r)
@@ -339,6 +353,9 @@ static int apply_response(struct part_replica *pr, const struct replica_answer *
 	}
 	if (!part_keep_dropped(pr, a, own_end, to))
 		return 0;
+	r = part_must_rebuild(pr, a, own_end, to, &must_rebuild);
+	if (r || must_rebuild)
+		return r ?: discard_compacted_log(pr, to);
 	/* Records before the leader's log start cannot be compared with the leader's. */
 	if (to > log->next_offset || to < log->start_offset ||
 	    (a->is_cut && to == a->start && log->start_offset < to))

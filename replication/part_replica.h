@@ -168,6 +168,10 @@ MUST_CHECK int part_rebuild_check(struct part_replica *pr, struct follower *to,
  * that an unclean election drops. If it returns false, the repeated fetch continues the copy. */
 bool part_keep_dropped(struct part_replica *pr, const struct replica_answer *a, int64_t own_end,
 		       int64_t to);
+/* Call at the same point. Sets *ret if the truncation drops committed records from a compacted log.
+ * Those records may have superseded earlier ones that the leader has. Fails with a disk error. */
+MUST_CHECK int part_must_rebuild(struct part_replica *pr, const struct replica_answer *a,
+				 int64_t own_end, int64_t to, bool *ret);
 /* Call before `s` and `followers`, which may be NULL, replace the current ones. */
 void part_rebuild_inherit(const struct part_replica *pr, const struct replica_set *s,
 			  struct follower *followers);

@@ -6,7 +6,7 @@
 
 #include <errno.h>
 
-int tombstones_removed_end(struct plog *p, int64_t from, int64_t *ret)
+static int find_end(struct plog *p, int64_t from, bool only_purged, int64_t *ret)
 {
 	for (uint32_t i = p->seg_cnt ? plog_seg_of_offset(p, from) : 0; i < p->seg_cnt; i++) {
 		struct segment *seg = p->segs[i];
@@ -20,12 +20,22 @@ int tombstones_removed_end(struct plog *p, int64_t from, int64_t *ret)
 		/* Compaction goes through the segments in order. */
 		if (!seg->generation)
 			break;
-		if (seg->created_ms == CLEAN_PURGED)
+		if (!only_purged || seg->created_ms == CLEAN_PURGED)
 			from = MAX(from, i + 1 < p->seg_cnt ? p->segs[i + 1]->base_offset
 							    : p->next_offset);
 	}
 	*ret = from;
 	return 0;
+}
+
+int tombstones_removed_end(struct plog *p, int64_t from, int64_t *ret)
+{
+	return find_end(p, from, true, ret);
+}
+
+int tombstones_compacted_end(struct plog *p, int64_t from, int64_t *ret)
+{
+	return find_end(p, from, false, ret);
 }
 
 void tombstones_hold(struct store *s, struct plog *p, int64_t offset)

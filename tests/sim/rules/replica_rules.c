@@ -83,8 +83,9 @@ static bool keeps(struct program *p, const char *text)
 	return !text || (data && len == strlen(text) && !memcmp(data, text, len));
 }
 
-/* The second broker commits two records while the third one is down. */
-static void commit_alone(struct program *p)
+/* Moves the partition to the second and third brokers. The second one leads, and can commit alone.
+ */
+static void use_two_replicas(struct program *p)
 {
 	struct simcluster *c = p->c;
 
@@ -93,8 +94,14 @@ static void commit_alone(struct program *p)
 	MUST(p, !program_administer(p, "control", "reassign t 0 2,3\n"));
 	EVENTUALLY(p, script_copy(c, "t", 0, 0) == NO_COPY && is_in_sync(p, 1) && is_in_sync(p, 2));
 	MUST(p, !program_administer(p, "control", "prefer t\n") && script_leader(c, "t", 0) == 1);
+}
+
+/* The second broker commits two records while the third one is down. */
+static void commit_alone(struct program *p)
+{
+	use_two_replicas(p);
 	append(p, 0, "0", "a\n");
-	simcluster_kill(c, 2, false);
+	simcluster_kill(p->c, 2, false);
 	EVENTUALLY(p, !is_in_sync(p, 2));
 	append(p, 0, "0", "b\nc\n");
 }
@@ -309,6 +316,22 @@ static void compaction_is_not_reported_as_a_loss(struct program *p)
 	MUST(p, !script_saw(p->c, "they are kept"));
 }
 
+/* The second broker removes a record because of a tombstone that an unclean election then drops. */
+static void a_replica_that_compacted_with_dropped_records_is_rebuilt(struct program *p)
+{
+	compact_soon(p);
+	use_two_replicas(p);
+	miss_a_tombstone(p, COMPACTED);
+	EVENTUALLY(p, !has_anna(p, 1));
+	simcluster_kill(p->c, 1, false);
+	elect_third(p);
+	script_start(p, 1);
+	EVENTUALLY(p, p->c->fleet.v[1].is_mounted && is_in_sync(p, 1));
+	MUST(p, has_anna(p, 2) && has_anna(p, 1));
+	MUST(p, shows(p, 1, NODE_TOPICS, "t/all.json", "Berlin"));
+	MUST(p, script_saw(p->c, "they are kept"));
+}
+
 /* A follower keeps its session through the controller, but cannot reach the leader. */
 static void tombstones_wait_for_a_running_follower(struct program *p)
 {
@@ -403,6 +426,7 @@ static const struct script all[] = {
 	RULE(dropped_records_leave_a_full_disk, 3),
 	RULE(nothing_is_kept_without_a_trash, 3),
 	RULE(a_replica_that_missed_a_tombstone_is_rebuilt, 3),
+	RULE(a_replica_that_compacted_with_dropped_records_is_rebuilt, 3),
 	RULE(compaction_alone_causes_no_rebuild, 3),
 	RULE(compaction_is_not_reported_as_a_loss, 3),
 	RULE(tombstones_wait_for_a_running_follower, 3),
