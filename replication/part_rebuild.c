@@ -101,9 +101,14 @@ int part_must_rebuild(struct part_replica *pr, const struct replica_answer *a, i
 	*ret = false;
 	if (!a->is_cut || to <= log->start_offset || to >= log->next_offset)
 		return 0;
+	/* Only a demotion takes committed records from an unmarked member of the ISR, and its
+	 * leader has checked for compaction. Such a member may be elected at any time. */
+	for (const struct replica_member *m = pr->r.set.v; m < pr->r.set.v + pr->r.set.cnt; m++)
+		if (m->node == pr->r.self && m->in_sync && !m->is_marked)
+			return 0;
 	was = part_may_block(all, true);
 	r = tombstones_compacted_end(log, to, &end);
-	/* Both prove a commit. A guess could empty the log of an in-sync replica. */
+	/* Only committed records are compacted, and the saved high watermark can be too low. */
 	committed = MAX(end, pr->r.watermark);
 	if (!r && committed > to && differs_before(log, a, own_end, committed)) {
 		r = tombstones_compacted_end(log, log->start_offset, &end);

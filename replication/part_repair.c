@@ -128,8 +128,7 @@ static bool has_other_source(const struct replica *r)
 	return has_member && !has_unmarked && !r->set.leader;
 }
 
-/* Returns whether the metadata no longer relies on this log. If it does, asks to be marked. */
-static bool may_drop_records(struct part_replica *pr)
+bool part_may_drop_records(struct part_replica *pr)
 {
 	const struct replica *r = &pr->r;
 	const struct replica_member *self = NULL;
@@ -154,7 +153,7 @@ int part_cut_damaged(struct part_replica *pr, int32_t epoch, int64_t offset)
 	int64_t end = log->next_offset;
 	int r;
 
-	if (!may_drop_records(pr))
+	if (!part_may_drop_records(pr))
 		return -EAGAIN;
 	PRE(!replica_leads(&pr->r) && !pr->part->has_sequences);
 	part_note_visible(pr->part);

@@ -289,6 +289,8 @@ static int restart_log(struct part_replica *pr, const struct replica_answer *a, 
  * restarts the log at the leader's start. */
 static int discard_compacted_log(struct part_replica *pr, int64_t to)
 {
+	if (!part_may_drop_records(pr))
+		return -EAGAIN;
 	LOG_AT(LOG_WARN, pr->part->log->dir, 0,
 	       "the leader of epoch %d lacks the records from offset %lld, and compaction may have "
 	       "removed older values of their keys from this replica: discarding it",

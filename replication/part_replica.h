@@ -302,6 +302,8 @@ void part_mend_step(struct part_replica *pr);
 void part_reopen_step(struct part_replica *pr);
 void part_repair_on_opened(struct part_replica *pr);
 void part_repair_on_set(struct part_replica *pr);
+/* Returns whether the metadata no longer relies on this log. If it does, asks to be marked. */
+bool part_may_drop_records(struct part_replica *pr);
 /* Truncates a follower's log as store_cut_damaged() does. Returns -EAGAIN until that is safe. */
 MUST_CHECK int part_cut_damaged(struct part_replica *pr, int32_t epoch, int64_t offset);
 

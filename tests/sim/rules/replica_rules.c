@@ -2,6 +2,7 @@
 #include "tests/sim/rules/simrules.h"
 
 #include "daemon/host/host.h"
+#include "replication/part_replica.h"
 #include "store/log/segment.h"
 
 #include <fcntl.h>
@@ -332,6 +333,30 @@ static void a_replica_that_compacted_with_dropped_records_is_rebuilt(struct prog
 	MUST(p, script_saw(p->c, "they are kept"));
 }
 
+/* A demotion truncates committed records of in-sync followers, any of which may be elected next. */
+static void an_in_sync_replica_keeps_its_compacted_log(struct program *p)
+{
+	struct replica_answer cut = { .is_cut = true };
+	struct part_replica *pr;
+	bool must = false;
+
+	compact_soon(p);
+	use_two_replicas(p);
+	MUST(p, !program_config(p, program_mount(p), "t", COMPACTED));
+	append(p, 0, "by-key/anna", "Berlin\n");
+	append(p, 0, "all.json", TOMBSTONE);
+	append_lines(p, "by-key/ben", 4);
+	EVENTUALLY(p, !has_anna(p, 2));
+	pr = partition_on(p, 2)->replica;
+	cut.cut_end = pr->r.watermark - 1;
+	MUST(p, !part_must_rebuild(pr, &cut, pr->r.end, cut.cut_end, &must) && !must);
+
+	/* Only its place in the ISR protects the log. */
+	pr->r.set.v[1].is_marked = pr->r.set.v[1].has_synced = true;
+	MUST(p, !part_must_rebuild(pr, &cut, pr->r.end, cut.cut_end, &must) && must);
+	MUST(p, !part_may_drop_records(pr));
+}
+
 /* A follower keeps its session through the controller, but cannot reach the leader. */
 static void tombstones_wait_for_a_running_follower(struct program *p)
 {
@@ -427,6 +452,7 @@ static const struct script all[] = {
 	RULE(nothing_is_kept_without_a_trash, 3),
 	RULE(a_replica_that_missed_a_tombstone_is_rebuilt, 3),
 	RULE(a_replica_that_compacted_with_dropped_records_is_rebuilt, 3),
+	RULE(an_in_sync_replica_keeps_its_compacted_log, 3),
 	RULE(compaction_alone_causes_no_rebuild, 3),
 	RULE(compaction_is_not_reported_as_a_loss, 3),
 	RULE(tombstones_wait_for_a_running_follower, 3),
