@@ -260,9 +260,13 @@ static int find_segment(struct plog *p, int64_t offset, uint32_t *ret_idx)
 /* Segment idx has no more batches, so the log continues at the start of the next segment. */
 static int skip_segment(struct plog *p, uint32_t idx, struct copy_head *h)
 {
-	int r = idx + 1 < p->seg_cnt ? segment_load(p->segs[idx + 1]) : 0;
+	struct segment *next = idx + 1 < p->seg_cnt ? p->segs[idx + 1] : NULL;
+	int r = next ? segment_load(next) : 0;
 
-	h->next = idx + 1 < p->seg_cnt ? p->segs[idx + 1]->base_offset : p->next_offset;
+	/* Its position is then an estimate, and the next batch would not continue from it. */
+	if (!r && next && next->bad_head)
+		return plog_set_fault(p, next, SEGMENT_META, 0, "the header is corrupt");
+	h->next = next ? next->base_offset : p->next_offset;
 	/* A log start in a gap has the position of the next record, even in a later segment. */
 	h->next_pos = MAX(plog_seg_end(p, idx), p->start_pos);
 	return r;

@@ -44,6 +44,7 @@ struct mending {
 	struct record *recs;
 	uint32_t recs_cap;
 	bool is_meta_lost; /* the rest of the old batch metadata is unreadable */
+	bool is_pos_low;   /* the reconstructed base_pos is only a lower bound so far */
 	bool is_refused;   /* no replica has the records at `next` */
 	bool has_skipped;  /* corruption was skipped after `next` */
 	uint64_t bad_end;  /* end of the last corrupt frame */
@@ -135,22 +136,31 @@ static int reconstruct_head(struct mending *m, uint32_t idx, struct segment_head
 	struct plog *p = m->p;
 	struct segment *prev = idx ? p->segs[idx - 1] : NULL;
 	int r = prev ? segment_load(prev) : 0;
+	bool ends_early;
 
 	h->base_pos = p->start_pos;
 	h->prev_max_ts_ms = -1;
 	if (!r && prev)
 		r = segment_index(prev, prev->meta_len);
+	if (r || !prev)
+		return r;
+	ends_early = prev->base_offset + prev->index.next.offset != m->seg->base_offset;
 	/* If the previous segment lacks its end, those records would become a hole in this one. */
-	if (!r && prev && prev->damage &&
-	    prev->base_offset + prev->index.next.offset != m->seg->base_offset) {
+	if (ends_early && prev->damage) {
 		m->seg->is_lost = prev->is_lost;
-		r = -ENODATA;
+		return -ENODATA;
 	}
-	if (!r && prev) {
-		h->base_pos = prev->base_pos + prev->index.next.plain_pos;
-		h->prev_max_ts_ms = MAX(prev->prev_max_ts_ms, prev->index.next.max_ts_ms);
+	/* The same, if that has happened since its last scrub. Compaction can also leave a gap, but
+	 * no values without batch metadata. */
+	if (ends_early && (!prev->generation || prev->index.next.data_pos < prev->data_len)) {
+		plog_set_fault(p, prev, SEGMENT_META, prev->meta_len,
+			       "batch metadata is missing after this position");
+		return -ENODATA;
 	}
-	return r;
+	h->base_pos = prev->base_pos + prev->index.next.plain_pos;
+	h->prev_max_ts_ms = MAX(prev->prev_max_ts_ms, prev->index.next.max_ts_ms);
+	m->is_pos_low = ends_early && m->seg->base_offset > p->start_offset;
+	return 0;
 }
 
 static int step_begin(struct mending *m)
@@ -183,6 +193,15 @@ static int step_begin(struct mending *m)
 	return seg->generation == UINT32_MAX ? -EOVERFLOW : rewrite_begin(&m->w, seg, &h);
 }
 
+/* Starts the new segment at the position of the first batch after its base offset. No replica has
+ * an earlier record past that position. */
+static void settle_base_pos(struct mending *m, uint64_t pos)
+{
+	if (m->is_pos_low && pos > m->pos)
+		rewrite_set_base_pos(&m->w, pos);
+	m->is_pos_low = false;
+}
+
 /* Appends a batch to the new segment. Fails with -ERANGE if it overlaps earlier batches. */
 static int put(struct mending *m, const uint8_t *desc, const uint8_t *values,
 	       const struct batch_head *h)
@@ -191,6 +210,7 @@ static int put(struct mending *m, const uint8_t *desc, const uint8_t *values,
 
 	if (h->base_offset < m->next || h->plain_pos < m->pos)
 		return -ERANGE;
+	settle_base_pos(m, h->plain_pos);
 	if (h->plain_pos + h->plain_len - m->w.seg->base_pos > UINT32_MAX)
 		return -EOVERFLOW;
 	if (format_record_cnt(h) > m->recs_cap) {
@@ -255,6 +275,8 @@ static int copy_end(struct mending *m, bool is_torn)
 
 	if (is_torn && request_missing(m, next->base_offset))
 		return 0;
+	/* The segment may have received no batch. */
+	settle_base_pos(m, next->base_pos);
 	r = rewrite_flush(&m->w);
 	if (r)
 		return r;

@@ -45,7 +45,6 @@ static int make_segment(struct rewrite *w, const struct segment *old, const stru
 		return -ENOMEM;
 	w->seg = n;
 	n->generation = old->generation + 1;
-	n->base_pos = as->base_pos;
 	n->prev_max_ts_ms = as->prev_max_ts_ms;
 	n->created_ms = as->created_ms;
 	n->is_mirrored = old->is_mirrored;
@@ -53,6 +52,15 @@ static int make_segment(struct rewrite *w, const struct segment *old, const stru
 	snprintf(name, sizeof(name), "%020" PRId64 ".data.%" PRIu32, n->base_offset, n->generation);
 	n->data_name = strdup(name);
 	return n->data_name ? disk_random(w->p->disk, &n->seed, sizeof(n->seed)) : -ENOMEM;
+}
+
+void rewrite_set_base_pos(struct rewrite *w, uint64_t pos)
+{
+	PRE(w->out.meta_pos == FORMAT_HEAD_LEN);
+	w->seg->base_pos = w->head.base_pos = pos;
+	buf_reset(&w->out.meta);
+	format_put_head(&w->out.meta, &w->head);
+	w->meta_done = 0;
 }
 
 int rewrite_begin(struct rewrite *w, const struct segment *old, const struct segment_head *as)
@@ -76,12 +84,12 @@ int rewrite_begin(struct rewrite *w, const struct segment *old, const struct seg
 	h.seed = n->seed;
 	/* The header names the data file as it will be called after the replacement. */
 	snprintf(h.data_name, sizeof(h.data_name), "%020" PRId64 ".data", n->base_offset);
-	buf_reset(&w->out.meta);
 	buf_reset(&w->out.data);
-	format_put_head(&w->out.meta, &h);
+	w->head = h;
 	w->out.seed = n->seed;
 	w->out.meta_pos = FORMAT_HEAD_LEN;
-	w->out.data_pos = w->meta_done = w->data_done = 0;
+	w->out.data_pos = w->data_done = 0;
+	rewrite_set_base_pos(w, as->base_pos);
 	segment_path(n, SEGMENT_DATA, path);
 	r = create_file(w, path, &n->data_fd);
 	if (r)

@@ -27,7 +27,8 @@
 
 struct rewrite {
 	struct plog *p;
-	struct segment *seg; /* the new segment, or NULL; owned until the log takes it */
+	struct segment *seg;	  /* the new segment, or NULL; owned until the log takes it */
+	struct segment_head head; /* of the new segment */
 	struct clean_out out;
 	uint64_t meta_done, data_done; /* written so far */
 };
@@ -39,6 +40,8 @@ void rewrite_fini(struct rewrite *w);
  * from `as`. old->generation must be below UINT32_MAX. */
 MUST_CHECK int rewrite_begin(struct rewrite *w, const struct segment *old,
 			     const struct segment_head *as);
+/* Changes base_pos of the new segment, which must have no batch yet. */
+void rewrite_set_base_pos(struct rewrite *w, uint64_t pos);
 /* Writes the contents of w->out to the files. */
 MUST_CHECK int rewrite_flush(struct rewrite *w);
 /* Call this after the last flush. It deletes the old index, which does not match the new files. */

@@ -432,6 +432,98 @@ static void test_another_copy_mends_a_head(void **state)
 	is_mended(*state, "meta", 50);
 }
 
+static void append_key(struct fixture *f, struct plog *p, int64_t number)
+{
+	char key[24];
+	struct record rec = { .key = (uint8_t *)key,
+			      .key_len = (uint32_t)sprintf(key, "%lld", (long long)number),
+			      .value = (const uint8_t *)"a value",
+			      .value_len = 7,
+			      .timestamp_ms = NOW,
+			      .offset = -1 };
+	struct plog_appended a;
+
+	assert_int_equal(store_append_records(f->s, p, NOW, &rec, 1, NULL, &a), 0);
+}
+
+/* Copies batches until `to` has the end of `from`, and returns the first error. */
+static int copy_rest(struct fixture *f, struct plog *from, struct plog *to)
+{
+	struct buf b = { 0 };
+	int64_t next;
+	int r = 0;
+
+	while (!r && to->next_offset < from->next_offset) {
+		buf_reset(&b);
+		r = plog_export(from, to->next_offset, 300, &b, &next)
+			    ?: store_import(f->s, to, NOW, b.data, b.len, true);
+	}
+	buf_fini(&b);
+	return r;
+}
+
+/* Compaction has removed the last record of the first segment, so that segment does not show where
+ * the second one starts. The second one then loses its header. */
+static void test_a_header_after_a_gap_is_repaired_with_its_position(void **state)
+{
+	struct fixture *f = *state;
+	struct plog_config config = CLOSED;
+	struct plog *p, *other, *early, *late;
+	uint64_t pos;
+	char path[64];
+
+	config.compact = true;
+	open_ok(f);
+	p = plog_ok(f, 0, &config);
+	other = plog_ok(f, 1, &CLOSED);
+	for (int64_t i = 0; i < 100; i++)
+		append_key(f, p, i == 50 ? p->segs[1]->base_offset - 1 : i);
+	assert_int_equal(copy_rest(f, p, other), 0);
+	pos = p->segs[1]->base_pos;
+	pass(f);
+	assert_true(p->segs[0]->generation && p->segs[0]->data_len < pos);
+	snprintf(path, sizeof(path), "orders-0/%020lld.meta", (long long)p->segs[1]->base_offset);
+	close_ok(f);
+	simdisk_flip(f->sim, path, 50, 1);
+
+	open_ok(f);
+	p = plog_ok(f, 0, &config);
+	other = plog_ok(f, 1, &CLOSED);
+	early = plog_ok(f, 2, &CLOSED);
+	late = plog_ok(f, 3, &CLOSED);
+	p->watermark = p->next_offset;
+	assert_int_equal(copy_rest(f, p, early), -EIO);
+	pass(f);
+	mend_from(f, p, other);
+	assert_int_equal(p->segs[1]->base_pos, pos);
+	assert_int_equal(copy_rest(f, p, late), 0);
+	assert_int_equal(copy_rest(f, p, early), 0);
+}
+
+/* The first segment loses its end after its scrub, and before the next header is rebuilt. */
+static void test_a_header_is_not_rebuilt_from_a_short_segment(void **state)
+{
+	struct fixture *f = *state;
+	struct plog *p = fill(f, &CLOSED);
+	int64_t second = p->segs[1]->base_offset, lack = -1;
+	char path[64];
+
+	/* The repair waits for the high watermark. */
+	p->watermark = 0;
+	snprintf(path, sizeof(path), "orders-0/%020lld.meta", (long long)second);
+	simdisk_flip(f->sim, path, 50, 1);
+	p->segs[1]->loaded = false;
+	pass(f);
+	assert_true(p->segs[1]->is_broken && !p->segs[0]->damage && !p->segs[0]->is_suspect);
+	simdisk_flip(f->sim, "orders-0/00000000000000000000.meta", p->segs[0]->meta_len - 5, 1);
+	assert_int_equal(segment_unlink_index(p->segs[0]), 0);
+	segment_index_drop(p->segs[0]);
+	p->watermark = p->next_offset;
+	for (unsigned i = 0; i < 100 && (lack = store_lacks(f->s, p)) < 0; i++)
+		tick(f, 10);
+	assert_in_range(lack, 0, second - 1);
+}
+
 static void test_another_copy_mends_the_last_description(void **state)
 {
 	is_mended(*state, "meta", -5);
@@ -465,6 +557,8 @@ int main(void)
 		SCRUB_CASE(test_a_stop_while_a_segment_is_mended),
 		SCRUB_CASE(test_another_copy_mends_a_description),
 		SCRUB_CASE(test_another_copy_mends_a_head),
+		SCRUB_CASE(test_a_header_after_a_gap_is_repaired_with_its_position),
+		SCRUB_CASE(test_a_header_is_not_rebuilt_from_a_short_segment),
 		SCRUB_CASE(test_another_copy_mends_the_last_description),
 		SCRUB_CASE(test_another_copy_mends_a_frame),
 		SCRUB_CASE(test_another_copy_mends_the_table_of_frames),
