@@ -275,8 +275,8 @@ static int copy_end(struct mending *m, bool is_torn)
 
 	if (is_torn && request_missing(m, next->base_offset))
 		return 0;
-	/* The segment may have received no batch. */
-	settle_base_pos(m, next->base_pos);
+	/* The segment may have received no batch. A corrupt header has only an estimate. */
+	settle_base_pos(m, next->bad_head ? m->pos : next->base_pos);
 	r = rewrite_flush(&m->w);
 	if (r)
 		return r;
