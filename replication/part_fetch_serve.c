@@ -56,6 +56,11 @@ static int compare(struct part_replica *pr, const struct replica_fetch *f, int32
 	/* Such a log needs no comparison, and the local batch at its end may be corrupt. */
 	if (f->last_epoch < 0 && f->end <= log->next_offset)
 		return 0;
+	/* Deleted records cannot be compared, and pr->r may not know the new log start yet. */
+	if (f->end <= log->start_offset) {
+		*ret_own = f->last_epoch;
+		return 0;
+	}
 	r = f->end <= log->next_offset ? plog_epoch_before(log, f->end, ret_own) : 0;
 	if (r || (*ret_own == f->last_epoch && f->end <= log->next_offset))
 		return r;
