@@ -411,6 +411,29 @@ static void retention_trims_the_only_segment(struct program *p)
 	MUST(p, shows(p, 0, NODE_TOPICS, "t/0", first));
 }
 
+/* While a follower's disk is full, retention deletes exactly the records that this follower has. No
+ * append follows. */
+static void a_follower_rejoins_at_the_log_start(struct program *p)
+{
+	struct simcluster *c = p->c;
+	unsigned leader = script_leader(c, "t", 0), follower = (leader + 1) % c->cnt;
+
+	MUST(p, !program_config(p, program_mount(p), "t", "segment.bytes=1024\n"));
+	append_lines(p, "0", 1);
+	simdisk_set_free(c->fleet.v[follower].sim, RESERVE_BYTES / 2);
+	EVENTUALLY(p, !is_in_sync(p, follower));
+	program_sleep(p, 6 * SETTLE_US);
+	append_lines(p, "0", 2);
+	program_sleep(p, SETTLE_US);
+	MUST(p, !program_config(p, program_mount(p), "t", "retention.ms=3000\n"));
+	EVENTUALLY(p, rules_log(p, "t", follower)->start_offset == 1 &&
+			      rules_log(p, "t", leader)->start_offset == 1);
+	MUST(p, !program_config(p, program_mount(p), "t", "retention.ms=-1\n"));
+	MUST(p, script_end_of(c, "t", 0, follower) == 1);
+	simdisk_set_free(c->fleet.v[follower].sim, 50 * RESERVE_BYTES);
+	EVENTUALLY(p, is_in_sync(p, follower));
+}
+
 static void uploaded_segments_leave_before_writes_fail(struct program *p)
 {
 	MUST(p, !program_config(p, program_mount(p), "t", "remote.storage.enable=true\n"));
@@ -458,6 +481,7 @@ static const struct script all[] = {
 	RULE(tombstones_wait_for_a_running_follower, 3),
 	RULE(retention_trims_the_only_segment, 1),
 	RULE(retention_trims_the_only_segment, 3),
+	RULE(a_follower_rejoins_at_the_log_start, 3),
 	RULE(uploaded_segments_leave_before_writes_fail, 1),
 };
 
