@@ -324,6 +324,8 @@ static int export_committed(struct be_partition *p, int64_t offset, struct buf *
 					      &next)
 			       : part_export(p, offset, max_len, out, &next);
 
+		if (r == -EIO)
+			r = plog_export_gap(p->log, offset, out, &next);
 		if (r || next <= p->replica->r.watermark)
 			return r;
 		if (!max_len)

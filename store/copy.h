@@ -35,6 +35,9 @@
  */
 MUST_CHECK int plog_export(struct plog *p, int64_t offset, size_t max_bytes, struct buf *b,
 			   int64_t *ret_next);
+/* Exports the gap from `offset` to the end of its segment, without the position after it. That is
+ * enough for a repair, and needs no intact header in the next segment. -EIO: it is no such gap. */
+MUST_CHECK int plog_export_gap(struct plog *p, int64_t offset, struct buf *b, int64_t *ret_next);
 /*
  * Validates an export and appends its batches. Fails without appending anything with -EBADMSG if
  * the export is corrupt, or -ERANGE if it does not start at the end of this log. It can also fail

@@ -331,6 +331,25 @@ int plog_export(struct plog *p, int64_t offset, size_t max_bytes, struct buf *b,
 	return 0;
 }
 
+int plog_export_gap(struct plog *p, int64_t offset, struct buf *b, int64_t *ret_next)
+{
+	struct copy_head head = { .from = offset };
+	struct batch_head h;
+	struct meta_scan s;
+	size_t at = b->len;
+	uint32_t idx = 0;
+
+	if (find_segment(p, offset, &idx) || idx + 1 == p->seg_cnt ||
+	    plog_batch_head(p, p->segs[idx], offset, &s, &h) || !p->segs[idx]->generation)
+		return -EIO;
+	head.next = *ret_next = p->segs[idx + 1]->base_offset;
+	head.cleaned_ms = p->segs[idx]->created_ms;
+	buf_put_zero(b, COPY_HEAD_LEN);
+	if (!buf_err(b))
+		put_head(b, at, &head);
+	return buf_err(b);
+}
+
 /* ---- Import ---- */
 
 struct copy_in {

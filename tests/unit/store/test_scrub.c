@@ -469,7 +469,10 @@ static void test_a_header_after_a_gap_is_repaired_with_its_position(void **state
 	struct fixture *f = *state;
 	struct plog_config config = CLOSED;
 	struct plog *p, *other, *early, *late;
+	struct copy_reader reader;
+	struct buf gap = { 0 };
 	uint64_t pos;
+	int64_t next;
 	char path[64];
 
 	config.compact = true;
@@ -493,6 +496,14 @@ static void test_a_header_after_a_gap_is_repaired_with_its_position(void **state
 	late = plog_ok(f, 3, &CLOSED);
 	p->watermark = p->next_offset;
 	assert_int_equal(copy_rest(f, p, early), -EIO);
+	/* Another replica's repair can still learn about the gap, but about nothing else. */
+	assert_int_equal(plog_export_gap(p, early->next_offset - 1, &gap, &next), -EIO);
+	assert_int_equal(plog_export_gap(p, early->next_offset + 1, &gap, &next), -EIO);
+	assert_int_equal(plog_export_gap(p, early->next_offset, &gap, &next), 0);
+	assert_int_equal(copy_reader_init(&reader, gap.data, gap.len), 0);
+	assert_true(reader.is_cleaned && reader.next == p->segs[1]->base_offset);
+	assert_int_equal(copy_reader_next(&reader), 0);
+	buf_fini(&gap);
 	pass(f);
 	mend_from(f, p, other);
 	assert_int_equal(p->segs[1]->base_pos, pos);
