@@ -509,6 +509,7 @@ static void test_a_header_after_a_gap_is_repaired_with_its_position(void **state
 	assert_int_equal(p->segs[1]->base_pos, pos);
 	assert_int_equal(copy_rest(f, p, late), 0);
 	assert_int_equal(copy_rest(f, p, early), 0);
+	close_ok(f);
 }
 
 /* The first segment loses its end after its scrub, and before the next header is rebuilt. */
@@ -533,6 +534,7 @@ static void test_a_header_is_not_rebuilt_from_a_short_segment(void **state)
 	for (unsigned i = 0; i < 100 && (lack = store_lacks(f->s, p)) < 0; i++)
 		tick(f, 10);
 	assert_in_range(lack, 0, second - 1);
+	close_ok(f);
 }
 
 static void test_another_copy_mends_the_last_description(void **state)
