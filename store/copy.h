@@ -36,8 +36,8 @@
 MUST_CHECK int plog_export(struct plog *p, int64_t offset, size_t max_bytes, struct buf *b,
 			   int64_t *ret_next);
 /* Exports the gap from `offset` to the end of its segment, without the position after it. That is
- * enough for a repair, and needs no intact header in the next segment. Fails with -EIO if there
- * is no such gap. */
+ * enough for a repair, and needs no intact header in the next segment. Fails with -EIO
+ * unless the offset lies in that gap. */
 MUST_CHECK int plog_export_gap(struct plog *p, int64_t offset, struct buf *b, int64_t *ret_next);
 /*
  * Validates an export and appends its batches. Fails without appending anything with -EBADMSG if
