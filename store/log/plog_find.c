@@ -665,6 +665,35 @@ int plog_time_to_offset(struct plog *p, int64_t ts_ms, int64_t *ret_offset)
 	return r;
 }
 
+/* Whether the index certainly covers every batch that the segment had. */
+static bool is_fully_indexed(const struct plog *p, uint32_t idx)
+{
+	const struct segment *seg = p->segs[idx];
+	int64_t end = idx + 1 < p->seg_cnt ? p->segs[idx + 1]->base_offset : p->next_offset;
+
+	return !seg->is_suspect && !seg->damage && segment_is_described(seg) &&
+	       (seg->generation || seg->base_offset + seg->index.next.offset == end);
+}
+
+/* Gets an upper bound for a corrupt segment's timestamps. It also covers the last append, from
+ * which records without timestamps age. A rewritten header no longer has its creation time. */
+static int find_ts_bound(struct plog *p, uint32_t idx, int64_t *ret)
+{
+	while (++idx < p->seg_cnt) {
+		struct segment *seg = p->segs[idx];
+		int r = segment_load(seg);
+
+		if (r && r != -EIO)
+			return r;
+		if (!r && !seg->bad_head && !seg->generation) {
+			*ret = MAX(seg->prev_max_ts_ms, seg->created_ms);
+			return 0;
+		}
+	}
+	*ret = MAX(p->max_ts_ms, p->mtime_ms);
+	return 0;
+}
+
 int plog_seg_max_ts(struct plog *p, uint32_t idx, int64_t *ret)
 {
 	struct segment *seg = p->segs[idx];
@@ -675,16 +704,16 @@ int plog_seg_max_ts(struct plog *p, uint32_t idx, int64_t *ret)
 	if (!r && idx + 1 < p->seg_cnt)
 		r = segment_load(p->segs[idx + 1]);
 	if (r)
-		return r;
+		return r == -EIO ? find_ts_bound(p, idx, ret) : r;
 	/* What raised the largest timestamp of all stands in this segment. */
 	if (idx + 1 < p->seg_cnt && !p->segs[idx + 1]->bad_head && !seg->bad_head &&
 	    p->segs[idx + 1]->prev_max_ts_ms > seg->prev_max_ts_ms) {
 		*ret = p->segs[idx + 1]->prev_max_ts_ms;
 		return 0;
 	}
-	r = segment_load(seg);
-	if (!r)
-		r = segment_index(seg, seg->meta_len);
+	r = segment_index(seg, seg->meta_len);
+	if (r == -EIO || (!r && !is_fully_indexed(p, idx)))
+		return find_ts_bound(p, idx, ret);
 	if (!r)
 		*ret = seg->index.next.max_ts_ms;
 	return r;

@@ -152,7 +152,7 @@ MUST_CHECK int plog_seg_of_pos(struct plog *p, uint64_t pos, uint32_t *ret_idx);
 MUST_CHECK int plog_put_segment(struct plog *p, struct segment *seg);
 /* Repeats an undo that failed. */
 MUST_CHECK int plog_finish_undo(struct plog *p);
-/* The largest timestamp in segment idx. */
+/* The largest timestamp in segment idx, or an upper bound for it if the segment is corrupt. */
 MUST_CHECK int plog_seg_max_ts(struct plog *p, uint32_t idx, int64_t *ret);
 /* plog_copy.c: the first batch of a segment that reaches beyond offset; the scan goes on behind it
  * and holds its description. 1; 0: none does; -EIO at damage before it. */

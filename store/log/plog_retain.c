@@ -81,13 +81,6 @@ static int is_due(struct plog *p, uint32_t idx, int64_t now_ms, uint64_t left, b
 	if (*ret || p->config.retention_ms < 0 || now_ms < p->config.kept_until_ms)
 		return 0;
 	r = newest_ms_of(p, idx, &newest_ms);
-	if (r == -EIO) {
-		/* It cannot tell its age. What came before the next segment is not younger. */
-		newest_ms = idx + 1 < p->seg_cnt && !p->segs[idx + 1]->bad_head
-				    ? p->segs[idx + 1]->prev_max_ts_ms
-				    : p->max_ts_ms;
-		r = 0;
-	}
 	if (!r && p->is_evicting)
 		newest_ms = MIN(newest_ms, closed_ms(p, idx));
 	if (!r && !p->is_evicting && newest_ms > now_ms &&

@@ -519,6 +519,47 @@ static void test_damaged_head(void **state)
 	assert_int_equal(b->log.segs[b->log.seg_cnt - 1]->base_offset, 100);
 }
 
+/* Also corrupts the second header. The third segment was created at the time 80. */
+static void check_age_after_damage(struct bench *b, const struct plog_point *end)
+{
+	int64_t offset;
+	uint64_t pos;
+
+	simdisk_flip(b->sd, path_of(40, "meta"), 48, 1);
+	assert_int_equal(disk_unlink(simdisk_disk(b->sd), path_of(0, "index")), 0);
+	assert_int_equal(reopen(b, end), 0);
+	assert_int_equal(plog_retention_by(&b->log, 80 + 5, 5, -1, &offset, &pos), 0);
+	assert_int_equal(plog_retention_by(&b->log, 80 + 6, 5, -1, &offset, &pos), 1);
+	assert_int_equal(offset, 80);
+}
+
+static void test_lost_metadata_does_not_age_a_segment(void **state)
+{
+	struct bench *b = *state;
+	struct disk *d = simdisk_disk(b->sd);
+	struct plog_point end;
+	int fd;
+
+	fill(b, 40);
+	assert_int_equal(plog_point(&b->log, &end), 0);
+	assert_int_equal(disk_open(d, path_of(0, "meta"), 0, &fd), 0);
+	assert_int_equal(disk_truncate(d, fd, FORMAT_HEAD_LEN + 3 * FORMAT_BATCH_LEN), 0);
+	assert_int_equal(disk_close(d, fd), 0);
+	check_age_after_damage(b, &end);
+}
+
+/* Any batch can have the newest record. */
+static void test_corrupt_metadata_does_not_age_a_segment(void **state)
+{
+	struct bench *b = *state;
+	struct plog_point end;
+
+	fill(b, 40);
+	assert_int_equal(plog_point(&b->log, &end), 0);
+	simdisk_flip(b->sd, path_of(0, "meta"), FORMAT_HEAD_LEN + 7 * FORMAT_BATCH_LEN + 13, 4);
+	check_age_after_damage(b, &end);
+}
+
 static void test_foreign_topic_is_not_touched(void **state)
 {
 	struct bench *b = *state;
@@ -583,6 +624,8 @@ int main(void)
 		CASE(test_segments_of_one_seed),
 		CASE(test_missing_end_of_control_batches),
 		CASE(test_damaged_head),
+		CASE(test_lost_metadata_does_not_age_a_segment),
+		CASE(test_corrupt_metadata_does_not_age_a_segment),
 		CASE(test_foreign_topic_is_not_touched),
 		CASE(test_foreign_files_are_left_alone),
 	};
