@@ -64,6 +64,24 @@ void part_rebuild_step(struct part_replica *pr)
 	tombstones_hold(pr->part->topic->all->store, pr->part->log, offset);
 }
 
+static const struct replica_member *own_member(const struct part_replica *pr)
+{
+	const struct replica_set *s = &pr->r.set;
+
+	for (unsigned i = 0; i < s->cnt; i++)
+		if (s->v[i].node == pr->r.self)
+			return &s->v[i];
+	return NULL;
+}
+
+void part_rebuild_on_set(struct part_replica *pr, bool may_lose)
+{
+	const struct replica_member *self = own_member(pr);
+	bool may_be_partial = self && (!self->in_sync || (self->is_marked && !self->has_synced));
+
+	pr->part->awaits_check = (pr->part->awaits_check || may_lose) && may_be_partial;
+}
+
 /* Whether the logs certainly differ before `end`. An epoch also seems to end early if compaction
  * has removed its last records from one of the logs. */
 static bool differs_before(struct plog *log, const struct replica_answer *a, int64_t own_end,
@@ -94,26 +112,27 @@ int part_must_rebuild(struct part_replica *pr, const struct replica_answer *a, i
 {
 	struct parts *all = pr->part->topic->all;
 	struct plog *log = pr->part->log;
-	int64_t end = to, committed;
-	bool was;
-	int r;
+	const struct replica_member *self = own_member(pr);
+	bool may_differ = !a->is_cut && pr->part->awaits_check;
+	bool was = part_may_block(all, true);
+	int64_t end = to;
+	int r = 0;
 
-	*ret = false;
-	if (!a->is_cut || to <= log->start_offset || to >= log->next_offset)
-		return 0;
-	/* Only a demotion takes committed records from an unmarked member of the ISR, and its
-	 * leader has checked for compaction. Such a member may be elected at any time. */
-	for (const struct replica_member *m = pr->r.set.v; m < pr->r.set.v + pr->r.set.cnt; m++)
-		if (m->node == pr->r.self && m->in_sync && !m->is_marked)
-			return 0;
-	was = part_may_block(all, true);
-	r = tombstones_compacted_end(log, to, &end);
-	/* Only committed records are compacted, and the saved high watermark can be too low. */
-	committed = MAX(end, pr->r.watermark);
-	if (!r && committed > to && differs_before(log, a, own_end, committed)) {
-		r = tombstones_compacted_end(log, log->start_offset, &end);
-		*ret = !r && end > log->start_offset;
+	if (a->is_cut && to > log->start_offset && to < log->next_offset) {
+		/* Only committed records are compacted, and the saved high watermark can be too
+		 * low. An unmarked member of the ISR drops committed records only in a demotion,
+		 * and keeps its place unless it has compacted those records. */
+		r = tombstones_compacted_end(log, to, &end);
+		if (!self || !self->in_sync || self->is_marked)
+			end = MAX(end, pr->r.watermark);
+		may_differ = !r && end > to && differs_before(log, a, own_end, end);
 	}
+	if (may_differ)
+		r = tombstones_compacted_end(log, log->start_offset, &end);
 	part_may_block(all, was);
+	/* A partial copy ends before its source's uncompacted records. */
+	*ret = may_differ && !r && end > log->start_offset &&
+	       (a->is_cut || end == log->next_offset);
+	pr->part->awaits_check &= a->is_cut || r || *ret;
 	return r;
 }

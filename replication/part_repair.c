@@ -138,7 +138,7 @@ bool part_may_drop_records(struct part_replica *pr)
 			self = &r->set.v[i];
 	if (!self || self->incarnation != r->incarnation || !has_other_source(r))
 		return false;
-	/* No leader has accepted a fetch from this log, so none is about to add it to the ISR. */
+	/* No leader has seen this log as caught up, so none is about to add it to the ISR. */
 	if (!self->in_sync || (self->is_marked && !self->has_synced))
 		return true;
 	if (pr->repair.lost_incarnation != r->incarnation)

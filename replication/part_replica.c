@@ -203,6 +203,9 @@ static void send_fetch(struct part_replica *pr)
 	/* An unknown high watermark makes the leader respond at once, even without new records. */
 	if (needs_watermark(pr))
 		f.watermark = -1;
+	/* The leader must not add a log to the ISR that its response may discard. */
+	if (pr->part->awaits_check)
+		f.stable = 0;
 	pr->told_full = f.is_full;
 	all->events.ask(all->events.ctx, pr->part, pr->r.set.leader, &f);
 }
@@ -285,15 +288,15 @@ static int restart_log(struct part_replica *pr, const struct replica_answer *a, 
 	return 0;
 }
 
-/* Empties a compacted log that has diverged at `to`; see part_must_rebuild(). The next response
- * restarts the log at the leader's start. */
+/* Empties a compacted log that matches the leader's up to `to`; see part_must_rebuild(). The next
+ * response restarts the log at the leader's start. */
 static int discard_compacted_log(struct part_replica *pr, int64_t to)
 {
 	if (!part_may_drop_records(pr))
 		return -EAGAIN;
 	LOG_AT(LOG_WARN, pr->part->log->dir, 0,
-	       "the leader of epoch %d lacks the records from offset %lld, and compaction may have "
-	       "removed older values of their keys from this replica: discarding it",
+	       "the leader of epoch %d may have lost records from offset %lld, and compaction may "
+	       "have removed older values of their keys from this replica: discarding it",
 	       pr->r.set.epoch, (long long)to);
 	pr->part->may_have_lost = true;
 	pr->is_current = pr->is_settled = false;
@@ -659,6 +662,7 @@ int part_replica_apply(struct part_replica *pr, uint64_t incarnation, const stru
 	part_repair_on_set(pr);
 	p->may_have_lost |= replica_set_may_lose(&old, s);
 	p->saw_unclean |= replica_set_may_lose(&old, s);
+	part_rebuild_on_set(pr, replica_set_may_lose(&old, s));
 	receipts_on_election(p, old.epoch, s->epoch, replica_set_may_lose(&old, s));
 	part_report_change(pr, &old);
 	pr->asked_ms = INT64_MIN;

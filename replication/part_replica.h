@@ -168,13 +168,15 @@ MUST_CHECK int part_rebuild_check(struct part_replica *pr, struct follower *to,
  * that an unclean election drops. If it returns false, the repeated fetch continues the copy. */
 bool part_keep_dropped(struct part_replica *pr, const struct replica_answer *a, int64_t own_end,
 		       int64_t to);
-/* Call at the same point. Sets *ret if the truncation drops committed records from a compacted log.
- * Those records may have superseded earlier ones that the leader has. Fails with a disk error. */
+/* Call at the same point. Sets *ret if the log may have been compacted because of records that the
+ * leader lacks. They may have superseded earlier ones that it has. Fails with a disk error. */
 MUST_CHECK int part_must_rebuild(struct part_replica *pr, const struct replica_answer *a,
 				 int64_t own_end, int64_t to, bool *ret);
 /* Call before `s` and `followers`, which may be NULL, replace the current ones. */
 void part_rebuild_inherit(const struct part_replica *pr, const struct replica_set *s,
 			  struct follower *followers);
+/* Call after that replacement, with the result of replica_set_may_lose(). */
+void part_rebuild_on_set(struct part_replica *pr, bool may_lose);
 /* Tells compaction which tombstones the followers still need. The log must be open. */
 void part_rebuild_step(struct part_replica *pr);
 

@@ -501,18 +501,36 @@ void cluster_on_placed(struct cluster *c, struct be_topic *t)
 	}
 }
 
+/* A replayed election calls for no rebuild if this broker has joined the ISR since. */
+static void replay_insync(struct cluster *c, struct be_topic *t, uint32_t partition)
+{
+	const struct metadata *md = metalog_state(c->host->meta);
+	const struct metadata_topic *mt = metadata_find_topic_id(md, t->id);
+	struct replica_set s = { 0 };
+
+	if (mt && mt->partitions)
+		fill_set(md, mt, partition, &s);
+	for (unsigned i = 0; i < s.cnt; i++)
+		if (s.v[i].node == c->self.node && s.v[i].in_sync)
+			t->parts[partition]->awaits_check = false;
+}
+
 void parts_on_insync(void *ctx, const struct metadata_cmd *cmd)
 {
 	struct cluster *c = ctx;
 
-	for (unsigned i = 0; c->host->ready && i < cmd->insync_cnt; i++) {
+	for (unsigned i = 0; i < cmd->insync_cnt; i++) {
 		struct metadata_insync change;
 		struct be_topic *t;
 
 		metadata_get_insync(cmd, i, &change);
 		t = host_stored_topic(c->host, change.topic_id);
-		if (t && !t->deleted && change.partition < t->part_cnt)
+		if (!t || t->deleted || change.partition >= t->part_cnt)
+			continue;
+		if (c->host->ready)
 			cluster_on_elected(c, t, change.partition);
+		else
+			replay_insync(c, t, change.partition);
 	}
 }
 

@@ -268,7 +268,7 @@ static void compact_soon(struct program *p)
 		config_of(p, i)->request_timeout_ms = 3000;
 		config_of(p, i)->replica_lag_ms = 1000;
 		rules_restart(p, i, false);
-		EVENTUALLY(p, is_in_sync(p, i));
+		EVENTUALLY(p, script_copy(p->c, "t", 0, i) != OLD_COPY);
 	}
 }
 
@@ -331,6 +331,96 @@ static void a_replica_that_compacted_with_dropped_records_is_rebuilt(struct prog
 	MUST(p, has_anna(p, 2) && has_anna(p, 1));
 	MUST(p, shows(p, 1, NODE_TOPICS, "t/all.json", "Berlin"));
 	MUST(p, script_saw(p->c, "they are kept"));
+}
+
+/* The second broker leads, and can commit without the third and the fourth. */
+static void compact_on_three_of_five(struct program *p)
+{
+	compact_soon(p);
+	MUST(p, !program_config(p, program_mount(p), "t", COMPACTED "min.insync.replicas=1\n"));
+	MUST(p, !program_administer(p, "control", "reassign t 0 2,3,4\n"));
+	EVENTUALLY(p, is_in_sync(p, 1) && is_in_sync(p, 2) && is_in_sync(p, 3) &&
+			      !program_administer(p, "control", "prefer t\n") &&
+			      script_leader(p->c, "t", 0) == 1);
+}
+
+/* The fourth broker copies only the first segment of a log that its leader has compacted. That
+ * segment is a prefix of the third broker's log, so the unclean election truncates nothing. */
+static void a_partial_copy_of_a_compacted_log_is_rebuilt(struct program *p)
+{
+	struct simcluster *c = p->c;
+
+	compact_on_three_of_five(p);
+	simcluster_kill(c, 3, false);
+	append(p, 0, "by-key/anna", "Berlin\n");
+	append_lines(p, "by-key/ben", 1);
+	append_lines(p, "by-key/carl", 1);
+	append_lines(p, "by-key/dora", 1);
+	append_lines(p, "by-key/emil", 1);
+	simcluster_kill(c, 2, false);
+	EVENTUALLY(p, !is_in_sync(p, 2));
+	append(p, 0, "all.json", TOMBSTONE);
+	append_lines(p, "by-key/fay", 3);
+	EVENTUALLY(p, !has_anna(p, 1));
+
+	simnet_set_links(c->fleet.net, DELAY_US, 0);
+	script_start(p, 3);
+	UNTIL(p, c->fleet.v[3].is_mounted && rules_log(p, "t", 3) &&
+			 rules_log(p, "t", 3)->next_offset > 0);
+	simcluster_kill(c, 1, false);
+	simnet_set_links(c->fleet.net, 0, 0);
+	elect_third(p);
+	EVENTUALLY(p, is_in_sync(p, 3));
+	MUST(p, !script_saw(c, "truncated from offset"));
+	MUST(p, has_anna(p, 2) && has_anna(p, 3));
+}
+
+/* The fourth broker is down during the election. Its log then has the same end as the leader's. */
+static void miss_an_unclean_election(struct program *p)
+{
+	struct simcluster *c = p->c;
+
+	simcluster_kill(c, 2, false);
+	simcluster_kill(c, 3, false);
+	EVENTUALLY(p, !is_in_sync(p, 2) && !is_in_sync(p, 3));
+	simcluster_kill(c, 1, false);
+	elect_third(p);
+	simnet_set_links(c->fleet.net, DELAY_US, 0);
+	script_start(p, 3);
+	UNTIL(p, is_in_sync(p, 3));
+}
+
+/* The new leader may need this copy for a repair. */
+static void a_complete_compacted_log_survives_an_unclean_election(struct program *p)
+{
+	compact_on_three_of_five(p);
+	append(p, 0, "by-key/anna", "Berlin\n");
+	append(p, 0, "all.json", TOMBSTONE);
+	append_lines(p, "by-key/ben", 4);
+	EVENTUALLY(p, !has_anna(p, 3));
+	miss_an_unclean_election(p);
+	MUST(p, !script_saw(p->c, "discarding it"));
+}
+
+/* A log that is compacted up to its end looks like a partial copy. */
+static void a_log_that_is_discarded_does_not_join_the_isr(struct program *p)
+{
+	struct simcluster *c = p->c;
+
+	compact_on_three_of_five(p);
+	MUST(p, !program_config(p, program_mount(p), "t", "max.compaction.lag.ms=1000\n"));
+	append_lines(p, "by-key/ben", 4);
+	EVENTUALLY(p, rules_log(p, "t", 3)->cleaned_offset == 4);
+	miss_an_unclean_election(p);
+	MUST(p, script_saw(c, "discarding it"));
+	MUST(p, rules_log(p, "t", 3)->next_offset == rules_log(p, "t", 2)->next_offset);
+
+	/* A later start replays the election, but the log has been rebuilt since. */
+	simcluster_kill(c, 3, false);
+	EVENTUALLY(p, !is_in_sync(p, 3));
+	script_start(p, 3);
+	EVENTUALLY(p, c->fleet.v[3].is_mounted && is_in_sync(p, 3));
+	MUST(p, !partition_on(p, 3)->topic->all->copies.truncations);
 }
 
 /* A demotion truncates committed records of in-sync followers, any of which may be elected next. */
@@ -475,6 +565,9 @@ static const struct script all[] = {
 	RULE(nothing_is_kept_without_a_trash, 3),
 	RULE(a_replica_that_missed_a_tombstone_is_rebuilt, 3),
 	RULE(a_replica_that_compacted_with_dropped_records_is_rebuilt, 3),
+	RULE(a_partial_copy_of_a_compacted_log_is_rebuilt, 5),
+	RULE(a_complete_compacted_log_survives_an_unclean_election, 5),
+	RULE(a_log_that_is_discarded_does_not_join_the_isr, 5),
 	RULE(an_in_sync_replica_keeps_its_compacted_log, 3),
 	RULE(compaction_alone_causes_no_rebuild, 3),
 	RULE(compaction_is_not_reported_as_a_loss, 3),
