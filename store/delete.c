@@ -363,6 +363,22 @@ static int sweep_deleted(struct store *s, const char *name, const struct owner *
 	return 0;
 }
 
+struct directory {
+	struct disk *disk;
+	const char *name;
+};
+
+/* Ends the listing at the first file with values. */
+static int look_for_values(void *ctx, const char *file)
+{
+	const struct directory *dir = ctx;
+	char path[2 * NAME_MAX + 2];
+	struct disk_stat st;
+
+	snprintf(path, sizeof(path), "%s/%s", dir->name, file);
+	return strstr(file, ".data") && !disk_stat(dir->disk, path, &st) && st.size;
+}
+
 static int sweep_name(void *ctx, const char *name)
 {
 	struct sweep *sw = ctx;
@@ -385,6 +401,11 @@ static int sweep_name(void *ctx, const char *name)
 	if (is_named && is_kept(sw, named_id, partition))
 		return 0;
 	err = get_owner(sw->s, name, partition, &o);
+	/* A power loss can leave values without an ID. A purge cannot tell whose they are. */
+	if (err == -ENOENT && !is_named &&
+	    disk_list(sw->s->disk, name, look_for_values,
+		      &(struct directory){ sw->s->disk, name }) > 0)
+		by->on_unknown(by->ctx, name);
 	if (err)
 		return err == -ENOENT || err == -ENOTDIR ? 0 : err;
 	u = find_unswept(sw->s, name, &o);

@@ -485,7 +485,7 @@ static int has_data(void *ctx, const char *file)
 static int is_left_over(void *ctx, const char *dir)
 {
 	struct host *host = ctx;
-	char home[NAME_LEN + 20];
+	char home[NAME_LEN + 20], warning[NAME_LEN + 100];
 	uint32_t partition = 0;
 	uint8_t id[16];
 
@@ -497,6 +497,11 @@ static int is_left_over(void *ctx, const char *dir)
 	    (metadata_find_home(script_metadata(simcluster_now()), home) ||
 	     (store_get_owner(host->store, dir, id, &partition) == -ENOENT &&
 	      !disk_list(host->disk, dir, has_data, &(struct directory){ host->disk, dir }))))
+		return 0;
+	/* If such a directory has values, the broker must have reported it. */
+	snprintf(warning, sizeof(warning), "%s: this directory belongs to no partition", dir);
+	if (store_get_owner(host->store, dir, id, &partition) == -ENOENT &&
+	    script_saw(simcluster_now(), warning))
 		return 0;
 	simcluster_note(simcluster_now(), "trash", "the directory %s remains", dir);
 	return -EEXIST;

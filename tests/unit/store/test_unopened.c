@@ -547,6 +547,32 @@ static void test_startup_removes_only_renamed_directories(void **state)
 	assert_int_equal(unknown_cnt, ARRAY_CNT(foreign));
 }
 
+static bool has_no_name(void *ctx, const char *topic, uint8_t id[16])
+{
+	return false;
+}
+
+/* A power loss can leave values, but neither a header nor a topic ID. */
+static void test_records_without_an_owner_are_reported(void **state)
+{
+	struct fixture *f = *state;
+	unsigned unknown_cnt = 0;
+	const struct store_sweeper sweeper = { .ctx = &unknown_cnt,
+					       .is_named = has_no_name,
+					       .on_unknown = count_unknown };
+	int fd;
+
+	open_ok(f);
+	assert_int_equal(disk_mkdir(f->d, "lost-0"), 0);
+	assert_int_equal(disk_open(f->d, "lost-0/00000000000000000000.data", DISK_CREATE, &fd), 0);
+	assert_int_equal(store_sweep(f->s, &sweeper), 0);
+	assert_int_equal(unknown_cnt, 0);
+	assert_int_equal(disk_write(f->d, fd, "one\n", 4, 0), 0);
+	assert_int_equal(disk_close(f->d, fd), 0);
+	assert_int_equal(store_sweep(f->s, &sweeper), 0);
+	assert_int_equal(unknown_cnt, 1);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -566,6 +592,7 @@ int main(void)
 		CASE(test_a_second_kill_finds_the_restarted_journal),
 		CASE(test_a_swept_replica_leaves_no_end_in_the_checkpoint),
 		CASE(test_startup_removes_only_renamed_directories),
+		CASE(test_records_without_an_owner_are_reported),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
