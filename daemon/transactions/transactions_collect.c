@@ -69,7 +69,7 @@ static void trim(struct transactions *all)
 	struct be_why why;
 	int r;
 
-	k->may_trim = data;
+	k->may_trim = k->has_trimmed = data;
 	if (!data || part_open_now(data, &why) || txn_home(all, &home))
 		return;
 	k->trim_to = MIN(first_used(k) - data_base(all->shard), part_view(data)->end);
@@ -91,6 +91,14 @@ static void trim(struct transactions *all)
 		on_trim_confirmed(&k->trimmed, r, NULL);
 }
 
+/* An upload of a replaced coordinator can arrive after the last trim. */
+static bool has_late_upload(struct transactions *all)
+{
+	struct be_partition *data = all->kafka.has_trimmed ? txn_data_log(all, all->shard) : NULL;
+
+	return data && data->log && data->log->start_offset < data->log->next_offset;
+}
+
 int64_t stages_collect(struct transactions *all, int64_t mono_ms)
 {
 	struct txn_kafka *k = &all->kafka;
@@ -107,9 +115,9 @@ int64_t stages_collect(struct transactions *all, int64_t mono_ms)
 		if (written >= TOMBSTONES_MAX)
 			return mono_ms;
 	}
-	if (k->may_trim && mono_ms >= k->trim_ms) {
+	if ((k->may_trim || k->has_trimmed) && mono_ms >= k->trim_ms) {
 		k->trim_ms = mono_ms + COLLECT_MS;
-		if (!k->is_trimming)
+		if (!k->is_trimming && (k->may_trim || has_late_upload(all)))
 			trim(all);
 	}
 	return k->may_trim ? k->trim_ms : INT64_MAX;

@@ -449,7 +449,7 @@ void txn_kafka_clear(struct transactions *all, bool is_shutdown)
 	buf_fini(&k->loading);
 	k->corrupt = (struct txn_corruption){ 0 };
 	k->doubt_cnt = 0;
-	k->may_trim = false;
+	k->may_trim = k->has_trimmed = false;
 	if (!is_shutdown)
 		return;
 	abandon(all, &k->abandoned, true);

@@ -419,6 +419,32 @@ static void offsets_are_committed_while_their_log_moves(struct program *p)
 	{                                                                                          \
 #name, name, 3                                                                     \
 	}
+/* A replaced coordinator resends its last upload after the new one has trimmed the log. */
+static void a_late_upload_is_trimmed(struct program *p)
+{
+	const struct record rec = { .key_len = RECORD_NULL, .timestamp_ms = RECORD_NO_TIMESTAMP };
+	struct be_partition *data;
+	struct part_appended done;
+	struct transact_client k;
+	struct be_why why;
+	int64_t end;
+
+	script_make_topic(p, TRANSACT_TOPIC, TRANSACT_PARTS);
+	start(p, &k, "large");
+	stage(&k, 0, 0, LARGE_KEY_LEN);
+	SUCCEED(&k, transact_finish(&k, true));
+	transact_await_trim(p);
+	program_sleep(p, 3000000);
+	data = host_topic_find(host_of(p->c, script_leader(p->c, TRANSACTION_DATA_TOPIC, 0)),
+			       TRANSACTION_DATA_TOPIC)
+		       ->parts[0];
+	end = data->log->next_offset;
+	MUST(p, !part_append(data, &rec, 1, &done, &why));
+	UNTIL(p, data->log->next_offset > end);
+	transact_await_trim(p);
+	transact_disconnect(&k);
+}
+
 static const struct script all[] = {
 	SCRIPT(open_transactions_survive_the_switch),
 	SCRIPT(batch_in_the_first_data_partition_delays_the_switch),
@@ -428,6 +454,7 @@ static const struct script all[] = {
 	SCRIPT(a_loaded_transaction_keeps_its_slot),
 	SCRIPT(a_buffered_write_waits_for_no_append),
 	{ "a_remote_data_log_is_trimmed", a_remote_data_log_is_trimmed, 5 },
+	{ "a_late_upload_is_trimmed", a_late_upload_is_trimmed, 3 },
 	{ "offsets_are_committed_while_their_log_moves",
 	  offsets_are_committed_while_their_log_moves, 5 },
 };
