@@ -92,7 +92,8 @@ void host_explain(const struct host *host, uint32_t uid, const struct acl_object
 		snprintf(reason, sizeof(reason),
 			 "no ACL allows it, and allow.everyone.if.no.acl.found is false");
 	else if (verdict == ACL_DENIED_BY_MODE)
-		snprintf(reason, sizeof(reason), "it needs %s%s%s in the mode %03o, owner %u:%u",
+		snprintf(reason, sizeof(reason),
+			 "it needs an ACL, or %s%s%s in the mode %03o, owner %u:%u",
 			 want & MAY_READ ? "r" : "", want & MAY_WRITE ? "w" : "",
 			 want & MAY_SEARCH ? "x" : "", on->mode & 0777, on->uid, on->gid);
 	snprintf(why->text, sizeof(why->text), "%s has no %s permission on %s: %s", who,
