@@ -43,4 +43,4 @@ store_TESTS := test_checkpoint.c test_clean.c test_clean_damage.c test_cleaning.
 	test_sequences_log.c test_skips.c test_store.c test_store_end.c test_unopened.c test_keys.c
 store_CHECKS := restart_killed sweep_store sweep_copy sweep_clean sweep_full \
 	cluster_full_vote commit_rules damage_matrix kafka_stored refusal_deleted sweep_import \
-	sweep_topics test_metalog test_verify survivor_rules test_scrub
+	sweep_topics test_metalog test_verify survivor_rules test_scrub test_unopened
