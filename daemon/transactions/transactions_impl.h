@@ -248,7 +248,7 @@ struct txn_kafka {
 	struct list uploads;
 	int64_t timeout_ms, retire_ms, trim_ms; /* monotonic; when these jobs are due */
 	bool may_trim, is_trimming;
-	bool has_trimmed; /* a trim has started since the shard was loaded */
+	bool has_trimmed;    /* a trim has started since the shard was loaded */
 	uint64_t trim_since; /* parts_since() at the last txn_request_trim() */
 	int64_t trim_to;
 	struct completion trimmed;
