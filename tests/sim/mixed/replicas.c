@@ -119,6 +119,9 @@ static bool damage(struct program *p, unsigned victim, const struct plog *log)
 	    !simdamage_is_possible(c, victim, &f, 0, kind))
 		return false;
 	simdamage_apply(c, victim, &f, 0, kind);
+	/* This also changes cached pages, which the mount does not verify a second time. */
+	if (kind->action == FLIP && !strcmp(kind->suffix, "data"))
+		segment_distrust(log->segs[idx]);
 	c->full_until_us[victim] = full_until_us;
 	c->is_damaged[victim] = true;
 	return true;
