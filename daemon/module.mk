@@ -37,7 +37,7 @@ daemon/coordinator_SRC := coordinator.c coordinator_access.c coordinator_acks.c 
 	coordinator_kafka.c coordinator_mode.c coordinator_topics.c coordinator_text.c \
 	coordinator_load.c coordinator_transact.c hold_message.c offsets_view.c \
 	coordinator_resume.c coordinator_clients.c coordinator_roster.c coordinator_sender.c \
-	coordinator_backlog.c \
+	coordinator_backlog.c coordinator_delete.c \
 	coordinator_expiry.c coordinator_age.c coordinator_problems.c coordinator_watch.c \
 	coordinator_who.c coordinator_lag.c
 daemon/coordinator_USES := record groups metadata replication/part.h replication/part_cursor.h \
@@ -46,7 +46,7 @@ daemon/coordinator_CHECKS := sweep_groups damage_groups resumed_members group_us
 	kafka_commit_order members acl_copies cluster group_access group_grown group_join \
 	group_letters group_letters_refused group_reset group_seek_many group_streams group_unseen \
 	kafka_offsets_topic kafka_rolling known mirror_offsets queue_dlq_tiered queue_workers \
-	round_budget rude steps transaction_shards
+	round_budget rude steps transaction_shards group_rules
 
 # Work queues: leases, acknowledgments and their stored state.
 FOLDERS += daemon/queue
