@@ -63,8 +63,8 @@ struct ledger_partition {
 	int end;		/* the offset after the last record that was seen */
 	int deleted_end;	/* the highest offset at which a reader has resumed after ESTALE */
 	int requested_start;	/* the highest argument of delete-records */
-	bool has_ranges;	/* in the store, at the last sample */
-	int64_t first_uploaded; /* the log start when has_ranges last became true */
+	int64_t ranges_end;	/* of the ranges in the store at the last sample; 0: none */
+	int64_t first_uploaded; /* the log start when the store last got its first range */
 	struct program *follower;
 	int followed_end;
 };

@@ -272,9 +272,10 @@ void mix_sample_ranges(void)
 		const struct tier_extent *e = &t->remote[i].extent;
 		struct ledger_partition *part = &mix_now()->parts[i];
 
-		if (!part->has_ranges)
+		/* delete-records can also have removed all ranges since the last sample. */
+		if (part->requested_start >= part->ranges_end)
 			part->first_uploaded = e->start;
-		part->has_ranges = e->start < e->end;
+		part->ranges_end = e->start < e->end ? e->end : 0;
 	}
 }
 
