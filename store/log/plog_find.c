@@ -181,8 +181,9 @@ static int find_in_segment(struct plog *p, uint32_t idx, const struct want *w, s
 	f->scan.gap = false;
 	f->scan.bad_pos = 0;
 	if (x->cnt) {
+		/* The first entry may follow corrupt metadata, which must not pass for a gap. */
 		meta_scan_go_on(&f->scan, seg, w->kind == WANT_OFFSET ? w->offset : -1,
-				x->entries[at].meta_pos);
+				at ? x->entries[at].meta_pos : FORMAT_HEAD_LEN);
 		r = scan_to(p, idx, &rest, f);
 		if (r < 0)
 			return r;

@@ -190,6 +190,34 @@ static void test_damage_behind_what_is_cleaned_is_told(void **state)
 	check_readable(b, "2:c=1 3:a=2 4:d=1");
 }
 
+/* The rebuilt index of a compacted segment starts after the corrupt metadata. */
+static void test_a_corrupt_first_batch_is_no_gap(void **state)
+{
+	struct bench *b = *state;
+	const struct batch *batch;
+	struct plog_point end;
+	int r;
+
+	put(b, 1, "a=1");
+	roll(b);
+	put(b, 2, "b=1");
+	put(b, 2, "c=1");
+	roll(b);
+	put(b, 3, "a=2");
+	roll(b);
+	put(b, 4, "d=1");
+	clean(b, 10);
+	assert_int_equal(b->log.segs[1]->generation, 1);
+	simdisk_flip(b->sd, path_of(1, "meta"), FORMAT_HEAD_LEN + 60, 1);
+	assert_int_equal(plog_point(&b->log, &end), 0);
+	assert_int_equal(reopen(b, &end), 0);
+	r = disk_unlink(simdisk_disk(b->sd), path_of(1, "index"));
+	assert_true(!r || r == -ENOENT);
+	assert_int_equal(plog_batch(&b->log, 0, &batch), -EIO);
+	assert_int_equal(plog_batch(&b->log, 1, &batch), -EIO);
+	check_readable(b, "2:c=1 3:a=2 4:d=1");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -199,6 +227,7 @@ int main(void)
 		CLEAN_CASE(test_a_hole_behind_a_segment_stays_damage),
 		CLEAN_CASE(test_damage_begins_where_it_stands),
 		CLEAN_CASE(test_damage_behind_what_is_cleaned_is_told),
+		CLEAN_CASE(test_a_corrupt_first_batch_is_no_gap),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
