@@ -22,4 +22,4 @@ replication_CHECKS := cluster_relay cluster known transaction_rules fsync_rules 
 	kafka_sequences tiered trim_rules cluster_slow_disk commit_rules conditional idle \
 	kafka_cluster_sequences mirror_reverse pause_rules sequence_rules skip_rules streaming \
 	tier_rules turns visibility_rules keys test_part_keys replica_rules mirror_demote_remote \
-	mirror_demote_compacted
+	mirror_demote_compacted repair_rules

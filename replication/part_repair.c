@@ -230,6 +230,18 @@ static void request(struct part_replica *pr, int64_t offset)
 	}
 }
 
+/* No replica serves deleted records, and the log start cannot move into corruption. */
+static int64_t next_lack(struct part_replica *pr)
+{
+	struct store *store = all_of(pr)->store;
+	struct plog *log = pr->part->log;
+	int64_t start = MAX(part_view(pr->part)->start, pr->corrupt_start), offset;
+
+	while ((offset = store_lacks(store, log)) >= 0 && offset < start)
+		store_skip_deleted(store, log, start);
+	return offset;
+}
+
 void part_mend_step(struct part_replica *pr)
 {
 	struct parts *all = all_of(pr);
@@ -239,7 +251,7 @@ void part_mend_step(struct part_replica *pr)
 	if (!log->is_damaged)
 		return;
 	check_tail(pr);
-	offset = store_lacks(all->store, log);
+	offset = next_lack(pr);
 	if (offset >= 0) {
 		request(pr, offset);
 		return;
@@ -248,6 +260,9 @@ void part_mend_step(struct part_replica *pr)
 	pr->repair.tries = pr->repair.refused = 0;
 	if (!log->is_damaged) {
 		pr->repair = (struct replica_repair){ 0 };
+		/* The leader of an idle partition does not send its log start again. */
+		if (pr->corrupt_start && !pr->part->topic->tiering)
+			(void)!part_replica_raise_start(pr, pr->corrupt_start);
 		all->events.on_risen(all->events.ctx, pr->part, true);
 	} else if (store_repair_is_stuck(all->store, log) &&
 		   pause_is_over(pr, REPAIR_PAUSE_MAX_MS)) {

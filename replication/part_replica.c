@@ -316,6 +316,7 @@ int part_replica_raise_start(struct part_replica *pr, int64_t to)
 	if (pr->cold_start)
 		return 0;
 	r = find_pos(pr, start.offset, &start.pos);
+	pr->corrupt_start = r == -EIO ? start.offset : 0;
 	if (r)
 		return r;
 	r = store_raise_starts(all_of(pr)->store, &start, 1, completion_id(&pr->read_wait.done));
@@ -676,7 +677,7 @@ int part_replica_apply(struct part_replica *pr, uint64_t incarnation, const stru
 	}
 	if (old.epoch != s->epoch) {
 		pr->cut_offset = INT64_MAX;
-		pr->cold_start = 0;
+		pr->cold_start = pr->corrupt_start = 0;
 		pr->prefetched_len = 0;
 		if (store_has_backlog(all->store))
 			parts_let_go(all);

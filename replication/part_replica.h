@@ -84,6 +84,7 @@ struct part_replica {
 	int64_t asked_ms, claimed_ms;
 	int64_t raised_start;	 /* the log start, including a raise in flight */
 	int64_t cold_start;	 /* a log start that waits for a prefetch, or 0 */
+	int64_t corrupt_start;	 /* a log start whose position needs a repair first, or 0 */
 	int64_t cut_offset;	 /* the store is preparing a truncation here; INT64_MAX: none */
 	uint64_t prefetched_len; /* the progress of part_prefetch_log() */
 	int32_t matched_epoch;	 /* see part_matched_epoch() */

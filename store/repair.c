@@ -125,6 +125,15 @@ void mending_refuse(struct store *s, struct mending *m)
 	s->clean.due_ms = s->mono_ms;
 }
 
+void mending_skip(struct store *s, struct mending *m, int64_t offset)
+{
+	PRE(m->state == M_WAIT && offset > m->next);
+	m->next = MIN(offset, m->until);
+	if (m->next == m->until)
+		m->state = M_COPY;
+	s->clean.due_ms = s->mono_ms;
+}
+
 bool mending_is_committed(const struct mending *m)
 {
 	return m->state == M_DIR;

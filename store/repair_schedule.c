@@ -224,6 +224,14 @@ void store_on_refused(struct store *s, struct plog *p)
 		mending_refuse(s, s->clean.mending);
 }
 
+void store_skip_deleted(struct store *s, struct plog *p, int64_t start)
+{
+	if (p->lack_cnt)
+		store_skip_lack(p);
+	else
+		mending_skip(s, s->clean.mending, start);
+}
+
 bool store_is_beyond_repair(const struct plog *p)
 {
 	bool has_lost = false;

@@ -36,6 +36,8 @@ MUST_CHECK int store_mend(struct store *s, struct plog *p, int64_t offset, const
 void store_skip_lack(struct plog *p);
 /* Every other replica has answered that it lacks the offset from store_lacks(). */
 void store_on_refused(struct store *s, struct plog *p);
+/* The offset from store_lacks() is before `start`, which is about to become the log start. */
+void store_skip_deleted(struct store *s, struct plog *p, int64_t start);
 /* Whether the log has corruption, and the repair of each corrupt segment has been refused. */
 bool store_is_beyond_repair(const struct plog *p);
 /* Whether corruption remains, and nothing happens until store_retry_repair(). */

@@ -650,6 +650,8 @@ bool mending_is_committed(const struct mending *m);
 int64_t mending_lacks(const struct mending *m);
 /* No replica has those records. The next step fails. */
 void mending_refuse(struct store *s, struct mending *m);
+/* The records before this offset are not needed. */
+void mending_skip(struct store *s, struct mending *m, int64_t offset);
 /* Takes an export from there on. -EBADMSG, -ERANGE: it is none; errors of the disk. */
 MUST_CHECK int mending_put(struct store *s, struct mending *m, const void *data, size_t len);
 /* For a stop: ends what was begun, or removes it. Blocking; no request is under way. */
