@@ -158,8 +158,14 @@ static struct store *store_of(struct fleet_broker *b)
 /* The scrub reads only ten segments per second, so this skips its pauses. */
 static void finish_pass(struct program *p, struct fleet_broker *b)
 {
-	for (uint64_t last = 0; store_of(b)->scrub.next + 1 >= last; program_sleep(p, 500)) {
+	/* With two segments or fewer, a new pass looks like a retry. A second covers many passes.
+	 */
+	unsigned turns_left = 2000;
+
+	for (uint64_t last = 0; store_of(b)->scrub.next + 1 >= last && turns_left;
+	     program_sleep(p, 500)) {
 		last = store_of(b)->scrub.next;
+		turns_left -= last <= 2;
 		store_of(b)->scrub.due_ms = 0;
 		fleet_wake(b);
 	}
