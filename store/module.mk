@@ -17,7 +17,7 @@ store/log_LIBS := -lzstd
 store/log_CHECKS := data_files test_clean test_plog test_plog_compressed test_skips \
 	test_clean_damage test_plog_damage sweep_store sweep_clean test_cleaning test_index \
 	damage_matrix group_descriptors model_plog sweep_copy sweep_import test_debt test_store \
-	test_store_end tier_local_retention test_keys
+	test_store_end tier_local_retention test_keys test_scrub
 
 # The records that a replica must keep: those that it drops, and tombstones that others lack.
 FOLDERS += store/replica

@@ -311,8 +311,9 @@ static int copy_batch(struct mending *m, uint64_t *left)
 	m->has_skipped |= m->scan.gap;
 	/* A gap means lost records after corruption, or in a segment that was never compacted. */
 	is_torn = m->is_meta_lost || !m->seg->generation || m->has_skipped;
+	/* Without any batch, the lengths also agree if the file of values is missing. */
 	if (!r)
-		return copy_end(m, is_torn || m->data_end != m->seg->data_len);
+		return copy_end(m, is_torn || !m->data_end || m->data_end != m->seg->data_len);
 	r = read_values(m, &h);
 	*left -= MIN(*left, h.total_len + h.data_len);
 	/* Retry this batch once its bytes, or the missing records before it, have arrived. */

@@ -616,6 +616,10 @@ int segment_index(struct segment *seg, uint64_t meta_end)
 						    : "the file is missing or empty");
 	if (!c)
 		return -ENOMEM;
+	/* Only an empty file of values shows that compaction has removed all batches. */
+	if (seg->generation && seg->meta_len == FORMAT_HEAD_LEN && !seg->data_len &&
+	    (r = segment_fd(seg, SEGMENT_DATA)) < 0)
+		return r;
 	r = x->loaded ? 0 : index_load(seg);
 	if (r || x->next.meta_pos >= meta_end)
 		return r;

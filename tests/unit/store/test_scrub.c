@@ -537,6 +537,42 @@ static void test_a_header_is_not_rebuilt_from_a_short_segment(void **state)
 	close_ok(f);
 }
 
+/* A compacted segment loses its batch metadata and its values, so that their lengths still agree.
+ */
+static void test_lost_batches_and_values_are_no_gap(void **state)
+{
+	struct fixture *f = *state;
+	struct plog_config config = CLOSED;
+	const struct batch *batch;
+	struct plog *p, *other;
+	int fd;
+
+	config.compact = true;
+	open_ok(f);
+	p = plog_ok(f, 0, &config);
+	other = plog_ok(f, 1, &CLOSED);
+	for (int64_t i = 0; i < 100; i++)
+		append_key(f, p, i == 50 ? 0 : i);
+	assert_int_equal(copy_rest(f, p, other), 0);
+	pass(f);
+	assert_int_equal(p->segs[0]->generation, 1);
+	assert_int_equal(disk_unlink(f->d, "orders-0/00000000000000000000.data"), 0);
+	assert_int_equal(disk_open(f->d, "orders-0/00000000000000000000.meta", 0, &fd), 0);
+	assert_int_equal(disk_truncate(f->d, fd, FORMAT_HEAD_LEN), 0);
+	assert_int_equal(disk_close(f->d, fd), 0);
+	segment_index_drop(p->segs[0]);
+	segment_close(p->segs[0], true);
+	p->segs[0]->loaded = p->segs[0]->sized = false;
+
+	p->watermark = p->next_offset;
+	assert_int_equal(plog_batch(p, 1, &batch), -EIO);
+	pass(f);
+	mend_from(f, p, other);
+	assert_int_equal(plog_batch(p, 1, &batch), 0);
+	assert_int_equal(batch->head.base_offset, 1);
+	close_ok(f);
+}
+
 static void test_another_copy_mends_the_last_description(void **state)
 {
 	is_mended(*state, "meta", -5);
@@ -572,6 +608,7 @@ int main(void)
 		SCRUB_CASE(test_another_copy_mends_a_head),
 		SCRUB_CASE(test_a_header_after_a_gap_is_repaired_with_its_position),
 		SCRUB_CASE(test_a_header_is_not_rebuilt_from_a_short_segment),
+		SCRUB_CASE(test_lost_batches_and_values_are_no_gap),
 		SCRUB_CASE(test_another_copy_mends_the_last_description),
 		SCRUB_CASE(test_another_copy_mends_a_frame),
 		SCRUB_CASE(test_another_copy_mends_the_table_of_frames),
