@@ -146,6 +146,9 @@ static void ship(struct program *p, unsigned number)
 	uint64_t end = p->c->shippers->texts[number].text.len;
 	int r = pos < 0 ? -1 : 0;
 
+	/* The text's last write may have taken effect without a response. */
+	if (pos > 0 && (uint64_t)pos == end && p->c->shippers->texts[number].taken < end)
+		pos--;
 	while (r >= 0 && !p->c->stops && (uint64_t)pos < end && program_rnd(p, 20)) {
 		int64_t back = program_rnd(p, 5) ? 0 : (int64_t)program_rnd(p, WRITE_MAX);
 
