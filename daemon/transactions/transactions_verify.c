@@ -92,6 +92,19 @@ static int abort_unreadable(struct txn_stage *st, const struct be_why *why)
 	return -ECONNABORTED;
 }
 
+/* An unreachable replica is only a warning, because a shutdown also ends remote reads that way. */
+static void report_delay(struct txn_stage *st, int err, const struct be_why *why)
+{
+	struct host *host = st->all->host;
+	char text[sizeof(st->id->be.name) + sizeof(why->text) + 80];
+
+	snprintf(text, sizeof(text),
+		 "transaction %s cannot commit until its staged batches are readable: %s",
+		 st->id->be.name, why->text);
+	LOG_AT(err == -EHOSTUNREACH ? LOG_WARN : LOG_ERROR, "transactions", err, "%s", text);
+	host->ops->note(host, err, st->uid, "transactions", text);
+}
+
 int stage_verify(struct txn_stage *st, struct completion *token)
 {
 	struct parts *parts = st->all->host->parts;
@@ -112,9 +125,7 @@ int stage_verify(struct txn_stage *st, struct completion *token)
 	if (r == -EIO && !st->may_repair)
 		return abort_unreadable(st, &why);
 	if (r && !st->is_delayed)
-		host_tell(st->all->host, r, st->uid, "transactions",
-			  "transaction %s cannot commit until its staged batches are readable: %s",
-			  st->id->be.name, why.text);
+		report_delay(st, r, &why);
 	st->is_delayed = r;
 	/* The producer repeats the request. */
 	return r ? -EBUSY : 0;
