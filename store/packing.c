@@ -237,11 +237,15 @@ static int step_check(struct store *s, struct packing *k)
 static void step_switch(struct store *s, struct packing *k)
 {
 	struct segment *seg = k->seg;
+	bool is_unsynced = seg->write_seq != seg->synced_seq;
 
 	k->state = P_SWITCH;
+	/* A repair may have written to the old file meanwhile. */
+	if (is_unsynced)
+		sync_begin(s, store_part_of(k->p));
 	/* The log and this job have one reference each. Readers that merely hold the segment reopen
 	 * its file, but any other user must finish first. */
-	if (seg->refs - seg->readers > 2) {
+	if (is_unsynced || seg->refs - seg->readers > 2) {
 		s->clean.due_ms = s->mono_ms + SWITCH_WAIT_MS;
 		return;
 	}

@@ -61,7 +61,9 @@ static struct segment *sync_next_segment(const struct part *part)
 	for (uint32_t i = 0; i < p->seg_cnt; i++) {
 		struct segment *seg = p->segs[i];
 
-		if (seg->base_offset <= part->sync_base || seg->base_offset < floor)
+		/* Only a repair writes below the checkpoint. */
+		if (seg->base_offset <= part->sync_base ||
+		    (seg->base_offset < floor && seg->write_seq == seg->synced_seq))
 			continue;
 		if (seg->base_offset > part->sync_target.segment_base)
 			return NULL;

@@ -573,6 +573,33 @@ static void test_lost_batches_and_values_are_no_gap(void **state)
 	close_ok(f);
 }
 
+static void test_a_repair_during_a_compression(void **state)
+{
+	struct fixture *f = *state;
+	struct plog_config config = CLOSED;
+	struct buf other = { 0 };
+	struct plog *p;
+	int64_t next;
+
+	config.packs = true;
+	p = fill(f, &config);
+	assert_int_equal(plog_export(p, 0, 0, &other, &next), 0);
+	for (unsigned i = 0; i < 500 && !p->segs[0]->is_packed; i++) {
+		size_t len;
+
+		if (other.len &&
+		    simdisk_bytes(f->sim, "orders-0/00000000000000000000.data.zst", &len)) {
+			assert_int_equal(plog_mend(p, 0, other.data, other.len), 0);
+			buf_reset(&other);
+		}
+		tick(f, 10);
+	}
+	assert_true(p->segs[0]->is_packed && !other.len);
+	all_is_there(p);
+	buf_fini(&other);
+	close_ok(f);
+}
+
 static void test_another_copy_mends_the_last_description(void **state)
 {
 	is_mended(*state, "meta", -5);
@@ -609,6 +636,7 @@ int main(void)
 		SCRUB_CASE(test_a_header_after_a_gap_is_repaired_with_its_position),
 		SCRUB_CASE(test_a_header_is_not_rebuilt_from_a_short_segment),
 		SCRUB_CASE(test_lost_batches_and_values_are_no_gap),
+		SCRUB_CASE(test_a_repair_during_a_compression),
 		SCRUB_CASE(test_another_copy_mends_the_last_description),
 		SCRUB_CASE(test_another_copy_mends_a_frame),
 		SCRUB_CASE(test_another_copy_mends_the_table_of_frames),
