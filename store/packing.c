@@ -237,12 +237,10 @@ static int step_check(struct store *s, struct packing *k)
 static void step_switch(struct store *s, struct packing *k)
 {
 	struct segment *seg = k->seg;
+	/* A repair may have written to the old file meanwhile, and has then started a sync. */
 	bool is_unsynced = seg->write_seq != seg->synced_seq;
 
 	k->state = P_SWITCH;
-	/* A repair may have written to the old file meanwhile. */
-	if (is_unsynced)
-		sync_begin(s, store_part_of(k->p));
 	/* The log and this job have one reference each. Readers that merely hold the segment reopen
 	 * its file, but any other user must finish first. */
 	if (is_unsynced || seg->refs - seg->readers > 2) {

@@ -205,7 +205,8 @@ int store_mend(struct store *s, struct plog *p, int64_t offset, const void *data
 	if (!p->lack_cnt)
 		return mending_put(s, s->clean.mending, data, len);
 	err = s->failed ? -EIO : plog_mend(p, offset, data, len);
-	if (!err)
+	/* A failed write may have changed the file too. */
+	if (!s->failed && err != -ERANGE && err != -EBADMSG)
 		sync_begin(s, store_part_of(p));
 	/* If the batches differ, compaction has changed one of them. */
 	if (!err || (err == -ERANGE && !copy_reader_init(&reader, data, len) &&

@@ -406,6 +406,20 @@ static int create(void *ctx, const char *name, const struct be_caller *caller, u
 	return r;
 }
 
+static int delete (void *ctx, struct be_group *g, const struct be_caller *caller,
+		   struct completion *token, struct be_why *why)
+{
+	struct coordinator *c = coordinator_of(ctx);
+	/* Only the coordinator knows whether it has members. */
+	int r = coord_refuse_away(c, coord_group_of(g), why);
+
+	if (r)
+		return r;
+	if (host_check_caller(ctx, caller, ACL_OBJECT(ACL_GROUP, g), ACL_DELETE, MAY_OWN, why))
+		return -EACCES;
+	return coord_delete(c, coord_group_of(g), caller->uid, token, why);
+}
+
 static int set_config(void *ctx, struct be_group *g, const struct be_caller *caller,
 		      const char *text, size_t len, struct completion *token, struct be_why *why)
 {
@@ -667,7 +681,7 @@ void coordinator_backend(struct group_backend *ret)
 	ret->next = next;
 	ret->unref = unref;
 	ret->create = create;
-	ret->delete = coord_delete;
+	ret->delete = delete;
 	ret->config = set_config;
 	ret->perm = set_perm;
 	coord_members_backend(ret);

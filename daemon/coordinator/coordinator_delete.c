@@ -75,24 +75,16 @@ static int confirm(struct coordinator *c, const struct metadata_cmd *cmd, struct
 	return r;
 }
 
-int coord_delete(void *ctx, struct be_group *bg, const struct be_caller *caller,
+int coord_delete(struct coordinator *c, struct coord_group *g, uint32_t uid,
 		 struct completion *token, struct be_why *why)
 {
-	struct coordinator *c = coordinator_of(ctx);
-	struct coord_group *g = coord_group_of(bg);
 	struct metadata_cmd cmd = { .kind = METADATA_GROUP_DELETE,
-				    .actor = metadata_actor_of(caller->uid) };
-	/* Only the coordinator knows whether it has members. */
-	int r = coord_refuse_away(c, g, why);
+				    .actor = metadata_actor_of(uid) };
+	int r = coord_check_empty(c->host, &g->be, why);
 
 	if (r)
 		return r;
-	if (host_check_caller(ctx, caller, ACL_OBJECT(ACL_GROUP, bg), ACL_DELETE, MAY_OWN, why))
-		return -EACCES;
-	r = coord_check_empty(ctx, bg, why);
-	if (r)
-		return r;
-	memcpy(cmd.group_id, bg->id, 16);
+	memcpy(cmd.group_id, g->be.id, 16);
 	return c->host->cluster && !group_offset_cnt(g->core) ? confirm(c, &cmd, token, why)
 							      : propose(c, g, &cmd, token, why);
 }

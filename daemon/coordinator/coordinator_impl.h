@@ -344,8 +344,8 @@ MUST_CHECK int coord_check_config(struct coordinator *c, struct coord_group *g,
 				  const struct metadata_cmd *cmd, struct be_why *why);
 
 /* coordinator_delete.c */
-/* See group_backend.delete. */
-MUST_CHECK int coord_delete(void *ctx, struct be_group *g, const struct be_caller *caller,
+/* Like group_backend.delete, for a group of this coordinator and a user who may delete it. */
+MUST_CHECK int coord_delete(struct coordinator *c, struct coord_group *g, uint32_t uid,
 			    struct completion *token, struct be_why *why);
 void coord_deletions_free(struct coordinator *c);
 

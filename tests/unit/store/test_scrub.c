@@ -589,7 +589,9 @@ static void test_a_repair_during_a_compression(void **state)
 
 		if (other.len &&
 		    simdisk_bytes(f->sim, "orders-0/00000000000000000000.data.zst", &len)) {
-			assert_int_equal(plog_mend(p, 0, other.data, other.len), 0);
+			p->lacks = calloc(1, sizeof(*p->lacks));
+			p->lack_cnt = 1;
+			assert_int_equal(store_mend(f->s, p, 0, other.data, other.len), 0);
 			buf_reset(&other);
 		}
 		tick(f, 10);
