@@ -49,7 +49,9 @@ int plog_mend(struct plog *p, int64_t offset, const void *data, size_t len)
 	    own.values_hash != theirs.values_hash)
 		return -ERANGE;
 	fd = segment_fd(seg, SEGMENT_DATA);
-	r = fd < 0 ? fd : disk_write(p->disk, fd, values, own.data_len, own.data_pos);
+	if (fd < 0)
+		return fd;
+	r = disk_write(p->disk, fd, values, own.data_len, own.data_pos);
 	seg->write_seq++;
 	/* The file may have been truncated. */
 	if (!r)

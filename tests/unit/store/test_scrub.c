@@ -573,6 +573,29 @@ static void test_lost_batches_and_values_are_no_gap(void **state)
 	close_ok(f);
 }
 
+static void test_a_file_disappears_before_its_repair(void **state)
+{
+	struct fixture *f = *state;
+	struct plog *p = fill(f, &CLOSED);
+	struct buf other = { 0 };
+	int64_t next;
+
+	close_ok(f);
+	open_ok(f);
+	p = plog_ok(f, 0, &CLOSED);
+	assert_int_equal(plog_export(p, 0, 0, &other, &next), 0);
+	p->watermark = p->next_offset;
+	simdisk_flip(f->sim, "orders-0/00000000000000000000.data", 20, 1);
+	pass(f);
+	segment_close(p->segs[0], false);
+	assert_int_equal(disk_unlink(f->d, "orders-0/00000000000000000000.data"), 0);
+	assert_int_equal(store_mend(f->s, p, 0, other.data, other.len), -EIO);
+	/* A sync of the missing file would stop the store. */
+	pass(f);
+	buf_fini(&other);
+	close_ok(f);
+}
+
 static void test_a_repair_during_a_compression(void **state)
 {
 	struct fixture *f = *state;
@@ -638,6 +661,7 @@ int main(void)
 		SCRUB_CASE(test_a_header_after_a_gap_is_repaired_with_its_position),
 		SCRUB_CASE(test_a_header_is_not_rebuilt_from_a_short_segment),
 		SCRUB_CASE(test_lost_batches_and_values_are_no_gap),
+		SCRUB_CASE(test_a_file_disappears_before_its_repair),
 		SCRUB_CASE(test_a_repair_during_a_compression),
 		SCRUB_CASE(test_another_copy_mends_the_last_description),
 		SCRUB_CASE(test_another_copy_mends_a_frame),
