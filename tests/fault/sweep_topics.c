@@ -11,6 +11,7 @@
  */
 #include "base/log.h"
 #include "daemon/metalog/metalog.h"
+#include "store/store_impl.h"
 #include "tests/sim/lib/simdisk.h"
 
 #include <errno.h>
@@ -105,9 +106,14 @@ static bool is_deleted(void *ctx, const char *topic, const uint8_t id[16], uint3
 	return metalog_is_deleted(r->meta, id) && metalog_had_name(r->meta, id, topic);
 }
 
+/* A power loss can leave values without a topic ID. They are reported, and stay. */
 static void on_unknown(void *ctx, const char *dir)
 {
-	fail_msg("%s is unknown", dir);
+	const struct run *r = ctx;
+	uint8_t id[16];
+
+	if (store_get_partition_id(r->store, dir, id) != -ENOENT)
+		fail_msg("%s is unknown", dir);
 }
 
 static int run_open(struct run *r)
