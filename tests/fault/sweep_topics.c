@@ -43,7 +43,7 @@ struct run {
 	uint64_t terms[CMDS_MAX];
 	uint64_t proposed, answered; /* commands */
 	int64_t mono_ms;
-	bool failed;
+	bool failed, has_lost_power;
 	uint64_t label;
 };
 
@@ -112,7 +112,7 @@ static void on_unknown(void *ctx, const char *dir)
 	const struct run *r = ctx;
 	uint8_t id[16];
 
-	if (store_get_partition_id(r->store, dir, id) != -ENOENT)
+	if (!r->has_lost_power || store_get_partition_id(r->store, dir, id) != -ENOENT)
 		fail_msg("%s is unknown", dir);
 }
 
@@ -395,6 +395,7 @@ static void run_stop(struct run *r, bool power_loss, uint64_t seed)
 	static const struct disk_ops DEAD = { .close = dead_close, .unmap = dead_unmap };
 	const struct disk_ops *ops = r->disk->ops;
 
+	r->has_lost_power |= power_loss;
 	if (power_loss)
 		simdisk_crash(r->sim, seed);
 	else

@@ -499,7 +499,9 @@ static int is_left_over(void *ctx, const char *dir)
 	      !disk_list(host->disk, dir, has_data, &(struct directory){ host->disk, dir }))))
 		return 0;
 	/* If such a directory has values, the broker must have reported it. */
-	snprintf(warning, sizeof(warning), "%s: this directory belongs to no partition", dir);
+	snprintf(warning, sizeof(warning),
+		 "broker %u  WARN %s: this directory belongs to no partition", host->options->node,
+		 dir);
 	if (store_get_owner(host->store, dir, id, &partition) == -ENOENT &&
 	    script_saw(simcluster_now(), warning))
 		return 0;
