@@ -17,7 +17,7 @@ store/log_LIBS := -lzstd
 store/log_CHECKS := data_files test_clean test_plog test_plog_compressed test_skips \
 	test_clean_damage test_plog_damage sweep_store sweep_clean test_cleaning test_index \
 	damage_matrix group_descriptors model_plog sweep_copy sweep_import test_debt test_store \
-	test_store_end tier_local_retention test_keys test_scrub
+	test_store_end tier_local_retention test_keys test_scrub test_plog_time_damage
 
 # The records that a replica must keep: those that it drops, and tombstones that others lack.
 FOLDERS += store/replica
@@ -39,8 +39,9 @@ store_USES := record store/disk store/log store/replica
 store_TESTS := test_checkpoint.c test_clean.c test_clean_damage.c test_cleaning.c \
 	test_copy.c test_cut.c test_debt.c test_helpers.c test_index.c test_journal.c test_many.c \
 	test_marker.c test_opening.c test_owed.c test_pack.c test_plog.c test_plog_compressed.c \
-	test_plog_damage.c test_plog_time.c test_retention.c test_scrub.c test_sequences.c \
-	test_sequences_log.c test_skips.c test_store.c test_store_end.c test_unopened.c test_keys.c
+	test_plog_damage.c test_plog_time.c test_plog_time_damage.c test_retention.c \
+	test_scrub.c test_sequences.c test_sequences_log.c test_skips.c test_store.c \
+	test_store_end.c test_unopened.c test_keys.c
 store_CHECKS := restart_killed sweep_store sweep_copy sweep_clean sweep_full \
 	cluster_full_vote commit_rules damage_matrix kafka_stored refusal_deleted sweep_import \
 	sweep_topics test_metalog test_verify survivor_rules test_scrub test_unopened

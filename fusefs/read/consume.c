@@ -170,8 +170,9 @@ static int find_run(struct be_partition *part, const struct time_span *t, int64_
 	if (!r)
 		r = part_find_time(part, t, true, stop, end, work_max, &more);
 	part_may_block(part->topic->all, was);
+	/* A read by records returns those before the corruption, and then fails. */
 	if (r || more < end)
-		return r == -EINPROGRESS || r == -EAGAIN ? 0 : r;
+		return r == -EINPROGRESS || r == -EAGAIN || r == -EIO ? 0 : r;
 	*from = first;
 	*to = stop;
 	return 1;

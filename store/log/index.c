@@ -90,6 +90,10 @@ int index_add(struct index *x, const struct batch_head *h, int64_t base_offset, 
 			return r;
 		x->entries[x->cnt++] = at;
 	}
+	if (force) {
+		x->hole_start = x->hole_end ? x->hole_start : x->next.offset;
+		x->hole_end = at.offset;
+	}
 	x->next = (struct index_entry){
 		.offset = at.offset + h->cnt,
 		.meta_pos = at.meta_pos + h->total_len,

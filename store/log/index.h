@@ -61,6 +61,9 @@ struct index {
 	uint32_t flushed; /* so many stand on disk */
 	bool loaded;
 	bool gap; /* damage stands before `next` */
+	/* These offsets, minus the base offset, span the corrupt batches that were passed. The
+	 * timestamps in the index do not cover them. hole_end is 0 if there are none. */
+	uint32_t hole_start, hole_end;
 	/* Behind the last batch that was told to index_add(). */
 	struct index_entry next;
 	/* Of all batches before times_end, a position in .meta; 0: not known, and built again only

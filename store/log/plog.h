@@ -373,7 +373,8 @@ MUST_CHECK int plog_pos_to_offset(struct plog *p, uint64_t pos, int64_t *ret_off
  */
 MUST_CHECK int plog_cut(struct plog *p, uint64_t from, int64_t from_off, uint64_t to,
 			struct batch_cut *ret);
-/* The first offset whose timestamp is ts_ms or later; next_offset where there is none. */
+/* The first offset whose timestamp is ts_ms or later; next_offset where there is none. -EIO if a
+ * record with corrupt metadata could be that one. */
 MUST_CHECK int plog_time_to_offset(struct plog *p, int64_t ts_ms, int64_t *ret_offset);
 
 /*

@@ -143,6 +143,16 @@ static int count_segment(struct segment *seg, struct count *c)
 	return r;
 }
 
+/* The count passes corrupt batches. A reader meets those after its start, but not those before the
+ * first record that was counted. */
+static int check_start(struct plog *p)
+{
+	const struct batch *b;
+	int r = plog_batch_stored(p, p->start_offset, &b);
+
+	return r == -ENODATA ? 0 : r;
+}
+
 static int back(struct plog *p, int64_t offset, int64_t n, bool counts_skips, int64_t *ret_offset,
 		int64_t *ret_cnt)
 {
@@ -166,6 +176,8 @@ static int back(struct plog *p, int64_t offset, int64_t n, bool counts_skips, in
 		r = count_segment(p->segs[cnt - 1], &c);
 		c.stop = MIN(c.stop, p->segs[cnt - 1]->base_offset);
 	}
+	if (!r && c.left && c.first > p->start_offset)
+		r = check_start(p);
 	if (r)
 		return r;
 	*ret_offset = c.first;

@@ -47,9 +47,7 @@ uint32_t plog_seg_of_offset(const struct plog *p, int64_t offset)
 	return lo;
 }
 
-/* -EIO where the segment that should have this offset is not there, nor one before it: only a
- * lost file makes that. */
-static int check_not_lost(struct plog *p, int64_t offset)
+int plog_check_not_lost(struct plog *p, int64_t offset)
 {
 	struct segment first = { .plog = p, .base_offset = p->start_offset };
 	int64_t base = p->seg_cnt ? p->segs[0]->base_offset : p->next_offset;
@@ -66,7 +64,7 @@ int plog_seg_of_pos(struct plog *p, uint64_t pos, uint32_t *ret_idx)
 
 	PRE(p->seg_cnt || p->start_offset < p->next_offset);
 	if (!p->seg_cnt)
-		return check_not_lost(p, p->start_offset);
+		return plog_check_not_lost(p, p->start_offset);
 	r = segment_load(p->segs[hi - 1]);
 	/* Most readers are at the end. */
 	if (!r && p->segs[hi - 1]->base_pos <= pos)
@@ -83,7 +81,7 @@ int plog_seg_of_pos(struct plog *p, uint64_t pos, uint32_t *ret_idx)
 	if (!r)
 		r = segment_load(p->segs[lo]);
 	if (!r && pos < p->segs[lo]->base_pos)
-		r = check_not_lost(p, p->start_offset);
+		r = plog_check_not_lost(p, p->start_offset);
 	if (!r)
 		*ret_idx = lo;
 	return r;
@@ -110,7 +108,7 @@ static bool is_torn_out(const struct plog *p, uint32_t idx, const struct want *w
 	int64_t end = idx + 1 < p->seg_cnt ? p->segs[idx + 1]->base_offset : p->next_offset;
 
 	if (w->kind == WANT_TIME)
-		return false;
+		return gap && (h ? h->base_offset : end) > w->offset;
 	if (seg->generation && !gap)
 		return !h && !segment_is_described(seg);
 	if (w->kind == WANT_OFFSET)
@@ -143,6 +141,8 @@ static int scan_to(const struct plog *p, uint32_t idx, struct want *w, struct fo
 	while ((r = meta_scan_next(&f->scan, &f->head)) > 0) {
 		bool is_skip = format_is_skip(&f->head);
 
+		if (w->kind == WANT_TIME && is_torn_out(p, idx, w, &f->head, f->scan.gap))
+			break;
 		if (!reaches(w, &f->head) && !(is_skip && w->kind == WANT_TIME))
 			continue;
 		if (!is_skip || w->takes_skip || is_torn_out(p, idx, w, &f->head, f->scan.gap))
@@ -212,8 +212,11 @@ static int find(struct plog *p, uint32_t idx, const struct want *w, struct found
 
 		if (!r)
 			r = find_in_segment(p, idx, &at, f);
-		/* A time is looked for in what can be read at all. */
-		if (r && !(r == -EIO && w->kind == WANT_TIME && p->segs[idx]->bad_head))
+		if (w->kind == WANT_TIME && (r >= 0 || (r == -EIO && p->segs[idx]->bad_head)))
+			r = plog_check_passed(p, idx, w->offset,
+					      r > 0 ? f->head.base_offset : INT64_MAX, w->ts_ms)
+				    ?: r > 0;
+		if (r)
 			return r;
 		if (idx + 1 == p->seg_cnt)
 			break;
@@ -239,7 +242,7 @@ static int begin(struct plog *p, int64_t offset)
 		return r;
 	if (offset < p->start_offset)
 		return -ESTALE;
-	return offset >= p->next_offset ? -ENODATA : check_not_lost(p, offset);
+	return offset >= p->next_offset ? -ENODATA : plog_check_not_lost(p, offset);
 }
 
 uint64_t plog_work(const struct plog *p)
@@ -645,11 +648,13 @@ int plog_time_to_offset(struct plog *p, int64_t ts_ms, int64_t *ret_offset)
 	int r = plog_describe(p);
 
 	if (!r && !p->seg_cnt)
-		r = check_not_lost(p, p->start_offset);
+		r = plog_check_not_lost(p, p->start_offset);
 	if (!r && (!p->seg_cnt || ts_ms > p->max_ts_ms)) {
 		*ret_offset = p->next_offset;
 		return 0;
 	}
+	if (!r)
+		r = plog_check_passed_start(p, p->start_offset, ts_ms);
 	if (!r)
 		r = seg_of_time(p, ts_ms, &idx);
 	while (!r) {

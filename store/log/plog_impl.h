@@ -152,6 +152,14 @@ MUST_CHECK int plog_seg_of_pos(struct plog *p, uint64_t pos, uint32_t *ret_idx);
 MUST_CHECK int plog_put_segment(struct plog *p, struct segment *seg);
 /* Repeats an undo that failed. */
 MUST_CHECK int plog_finish_undo(struct plog *p);
+/* Call after a search by time has passed the offsets [from, to) of segment idx. Fails with -EIO if
+ * its index omits corrupt records there that could have a timestamp of min_ms or later. */
+MUST_CHECK int plog_check_passed(struct plog *p, uint32_t idx, int64_t from, int64_t to,
+				 int64_t min_ms);
+/* The same for missing segments between `from` and the first segment. */
+MUST_CHECK int plog_check_passed_start(struct plog *p, int64_t from, int64_t min_ms);
+/* -EIO if the offset is before the first segment, which means that a segment is missing. */
+MUST_CHECK int plog_check_not_lost(struct plog *p, int64_t offset);
 /* The largest timestamp in segment idx, or an upper bound for it if the segment is corrupt. */
 MUST_CHECK int plog_seg_max_ts(struct plog *p, uint32_t idx, int64_t *ret);
 /* plog_copy.c: the first batch of a segment that reaches beyond offset; the scan goes on behind it

@@ -5,6 +5,9 @@
  * timestamps. The search therefore skips each segment whose time bounds (index.h) exclude a match.
  * Within a segment, it skips what the index and the order of the batches exclude. It scans the
  * batch metadata of the rest, and decodes only the compressed batches that span a bound.
+ *
+ * The timestamps of a batch with corrupt metadata are unknown. A search for a record inside a span
+ * fails instead of passing such a batch, unless an index or a later header rules out a match.
  */
 #include "store/log/plog_impl.h"
 
@@ -18,6 +21,58 @@ static bool may_hold(int64_t min_ms, int64_t max_ms, const struct time_span *t, 
 {
 	return inside ? max_ms >= t->from_ms && min_ms < t->to_ms
 		      : min_ms < t->from_ms || max_ms >= t->to_ms;
+}
+
+/* Whether a segment before idx could have a record with a timestamp of min_ms or later. Returns 1,
+ * 0 or an error. */
+static int reaches_before(struct plog *p, uint32_t idx, int64_t min_ms)
+{
+	for (; idx < p->seg_cnt; idx++) {
+		struct segment *seg = p->segs[idx];
+		int r = segment_load(seg);
+
+		if (r)
+			return r;
+		if (!seg->bad_head)
+			return seg->prev_max_ts_ms >= min_ms;
+	}
+	return p->max_ts_ms >= min_ms;
+}
+
+int plog_check_passed_start(struct plog *p, int64_t from, int64_t min_ms)
+{
+	int r;
+
+	if (from >= (p->seg_cnt ? p->segs[0]->base_offset : p->next_offset))
+		return 0;
+	r = reaches_before(p, 0, min_ms);
+	return r > 0 ? plog_check_not_lost(p, from) : r;
+}
+
+int plog_check_passed(struct plog *p, uint32_t idx, int64_t from, int64_t to, int64_t min_ms)
+{
+	const struct segment *seg = p->segs[idx];
+	const struct index *x = &seg->index;
+	const int64_t end = idx + 1 < p->seg_cnt ? p->segs[idx + 1]->base_offset : p->next_offset;
+	int64_t lo = seg->base_offset + (x->hole_end ? x->hole_start : x->next.offset);
+	int64_t hi = seg->base_offset + x->hole_end;
+	int r;
+
+	if (seg->bad_head) {
+		lo = seg->base_offset;
+		hi = end;
+	} else if (!x->loaded) {
+		return 0;
+	} else if (!seg->generation ? seg->base_offset + x->next.offset < end
+				    : x->gap || x->next.data_pos < seg->data_len) {
+		hi = end;
+	}
+	if (MAX(lo, from) >= MIN(hi, to))
+		return 0;
+	r = reaches_before(p, idx + 1, min_ms);
+	return r > 0 ? plog_set_fault(p, seg, SEGMENT_META, 0,
+				      "a search by time needs metadata that is corrupt or missing")
+		     : r;
 }
 
 /* Reads the bounds from the end of a sealed segment's .timeindex. Returns 1, or 0 if they are
@@ -58,6 +113,11 @@ static int bounds_get(struct plog *p, uint32_t idx, struct index_times *ret)
 	p->cache->work += BOUNDS_WORK;
 	if (!r && !seg->index.loaded && idx + 1 < p->seg_cnt)
 		r = read_bounds(seg, ret);
+	/* If the next header knows a later timestamp, records or a whole segment may be missing. */
+	if (r > 0 && !seg->generation && MAX(seg->prev_max_ts_ms, ret->max_ms) < p->max_ts_ms) {
+		r = reaches_before(p, idx + 1, MAX(seg->prev_max_ts_ms, ret->max_ms) + 1);
+		r = r < 0 ? r : !r;
+	}
 	if (r)
 		return MIN(r, 0);
 	r = segment_index(seg, seg->meta_len);
@@ -82,7 +142,7 @@ static int find_in_batch(const struct meta_scan *s, const struct batch_head *h,
 
 /* Searches from *off. Returns 1 if *off now is a matching record, 0 if the segment has no match, or
  * -EINPROGRESS if the work limit was reached. In that case *off is the offset at which to
- * resume. */
+ * resume. -EBADMSG means that the timestamps from *off on are unknown. */
 static int find_in_segment(struct plog *p, struct segment *seg, const struct index_times *b,
 			   const struct time_span *t, bool inside, uint64_t work_max, int64_t *off)
 {
@@ -106,6 +166,8 @@ static int find_in_segment(struct plog *p, struct segment *seg, const struct ind
 	meta_scan_init(&s, seg, &p->cache->meta, x->entries[at].meta_pos, seg->meta_len);
 	while ((r = meta_scan_next(&s, &h)) > 0) {
 		p->cache->work++;
+		if (inside && s.gap && h.base_offset > *off)
+			return -EBADMSG;
 		if (h.base_offset + h.cnt <= *off)
 			continue;
 		r = find_in_batch(&s, &h, t, inside, off);
@@ -123,7 +185,30 @@ static int find_in_segment(struct plog *p, struct segment *seg, const struct ind
 		if (p->cache->work >= work_max)
 			return -EINPROGRESS;
 	}
-	return r;
+	return !r && inside && s.gap ? -EBADMSG : r;
+}
+
+/* Like find_in_segment(), but from the segment's bounds on, and up to `stop`. */
+static int search_segment(struct plog *p, uint32_t idx, const struct time_span *t, bool inside,
+			  int64_t stop, uint64_t work_max, int64_t *off)
+{
+	struct segment *seg = p->segs[idx];
+	const int64_t from = *off;
+	struct index_times b = { 0 };
+	int r = bounds_get(p, idx, &b);
+
+	if (!r && may_hold(b.min_ms, b.max_ms, t, inside))
+		r = find_in_segment(p, seg, &b, t, inside, work_max, off);
+	if (r == -EBADMSG) {
+		r = *off < stop ? reaches_before(p, idx + 1, t->from_ms) : 0;
+		return r > 0 ? -EIO : r;
+	}
+	if (r == -EIO && seg->bad_head)
+		r = 0;
+	/* After a search outside the span, the caller reads the offsets that it has passed. */
+	if (!inside || (r < 0 && r != -EINPROGRESS))
+		return r;
+	return plog_check_passed(p, idx, from, r ? MIN(*off, stop) : stop, t->from_ms) ?: r;
 }
 
 int plog_find_time(struct plog *p, const struct time_span *t, bool inside, int64_t off,
@@ -134,24 +219,19 @@ int plog_find_time(struct plog *p, const struct time_span *t, bool inside, int64
 
 	if (!r && !plog_cache(p))
 		r = -ENOMEM;
+	off = MAX(off, p->start_offset);
+	if (!r && inside && off < stop)
+		r = plog_check_passed_start(p, off, t->from_ms);
 	if (r)
 		return r;
-	off = MAX(off, p->start_offset);
 	for (idx = p->seg_cnt ? plog_seg_of_offset(p, off) : 0; idx < p->seg_cnt && off < stop;
 	     idx++) {
-		struct segment *seg = p->segs[idx];
-		struct index_times b = { 0 };
-
-		off = MAX(off, seg->base_offset);
-		r = bounds_get(p, idx, &b);
-		if (!r && may_hold(b.min_ms, b.max_ms, t, inside))
-			r = find_in_segment(p, seg, &b, t, inside, work_max, &off);
+		off = MAX(off, p->segs[idx]->base_offset);
+		r = search_segment(p, idx, t, inside, stop, work_max, &off);
 		if (r == 1 || r == -EINPROGRESS)
 			break;
-		/* Skip a segment with a corrupt header and search the readable ones. */
-		if (r && !(r == -EIO && seg->bad_head))
+		if (r)
 			return r;
-		r = 0;
 		off = idx + 1 < p->seg_cnt ? p->segs[idx + 1]->base_offset : stop;
 		if (p->cache->work >= work_max && off < stop) {
 			r = -EINPROGRESS;

@@ -757,6 +757,10 @@ int segment_index_flush(struct segment *seg)
 
 	if (!x->loaded || from >= x->cnt || seg->leaving)
 		return 0;
+	/* The files cannot say that their timestamps omit corrupt batches. */
+	if (x->hole_end || (seg->generation && x->next.meta_pos == seg->meta_len &&
+			    x->next.data_pos < seg->data_len))
+		return 0;
 	buf_init(&offsets);
 	buf_init(&times);
 	index_encode(x, from, seg->seed, &offsets, &times);

@@ -218,6 +218,62 @@ static void test_a_corrupt_first_batch_is_no_gap(void **state)
 	check_readable(b, "2:c=1 3:a=2 4:d=1");
 }
 
+/* Compacts a log whose first segment then has the batches 0:a, 1:b and 3:d, at the times 1 to 3. */
+static void compact_three_batches(struct bench *b, struct plog_point *ret_end)
+{
+	put(b, 1, "a=1");
+	put(b, 2, "b=1");
+	put(b, 2, "c=1");
+	put(b, 3, "d=1");
+	roll(b);
+	put(b, 4, "c=2");
+	roll(b);
+	put(b, 5, "e=1");
+	clean(b, 10);
+	assert_int_equal(b->log.segs[0]->generation, 1);
+	assert_int_equal(plog_point(&b->log, ret_end), 0);
+}
+
+static void test_the_last_records_include_a_corrupt_first_batch(void **state)
+{
+	struct bench *b = *state;
+	struct plog_point end;
+	int64_t offset, cnt;
+
+	compact_three_batches(b, &end);
+	simdisk_flip(b->sd, path_of(0, "meta"), FORMAT_HEAD_LEN + 60, 1);
+	assert_int_equal(reopen(b, &end), 0);
+	assert_int_equal(plog_back(&b->log, 6, 4, &offset, &cnt), 0);
+	assert_int_equal(offset, 1);
+	assert_int_equal(plog_back(&b->log, 6, 5, &offset, &cnt), -EIO);
+}
+
+static void test_a_time_is_not_found_after_lost_metadata(void **state)
+{
+	const struct time_span span = { 3, 100 };
+	struct bench *b = *state;
+	const struct batch *batch;
+	struct plog_point end;
+	uint64_t len;
+	int64_t offset;
+	int fd;
+
+	compact_three_batches(b, &end);
+	assert_int_equal(plog_batch(&b->log, 3, &batch), 0);
+	len = batch->head.meta_pos;
+	assert_int_equal(disk_open(b->log.disk, path_of(0, "meta"), 0, &fd), 0);
+	assert_int_equal(disk_truncate(b->log.disk, fd, len), 0);
+	for (unsigned i = 0; i < 2; i++) {
+		assert_int_equal(reopen(b, &end), 0);
+		assert_int_equal(plog_find_time(&b->log, &span, true, 0, 6, UINT64_MAX, &offset),
+				 -EIO);
+		assert_int_equal(plog_time_to_offset(&b->log, 3, &offset), -EIO);
+		assert_int_equal(plog_time_to_offset(&b->log, 2, &offset), 0);
+		assert_int_equal(offset, 1);
+		assert_int_equal(plog_flush_indexes(&b->log), 0);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -228,6 +284,8 @@ int main(void)
 		CLEAN_CASE(test_damage_begins_where_it_stands),
 		CLEAN_CASE(test_damage_behind_what_is_cleaned_is_told),
 		CLEAN_CASE(test_a_corrupt_first_batch_is_no_gap),
+		CLEAN_CASE(test_the_last_records_include_a_corrupt_first_batch),
+		CLEAN_CASE(test_a_time_is_not_found_after_lost_metadata),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
