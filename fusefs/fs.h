@@ -410,6 +410,7 @@ struct fs {
 	struct fuse_session *socket_se; /* the session of its clients */
 	struct list known;		/* remote_ids.c: transactional ids, known_cnt of them */
 	unsigned known_cnt;
+	uint64_t known_saved_cnt;
 	struct watches *watches; /* watch/watch.h; NULL: there is no kernel mount */
 	struct errors *errors;
 	struct lock_table *locks;

@@ -82,7 +82,8 @@ FOLDERS += fusefs/forward
 fusefs/forward_SRC := guest.c guest_origin.c guest_scope.c remote.c remote_attr.c remote_ids.c \
 	remote_members.c remote_ops.c remote_shards.c remote_transaction.c remote_workers.c
 fusefs/forward_USES := record replication/part.h fusefs
-fusefs/forward_CHECKS := cluster_pieces cluster coordinators letters transaction_rules
+fusefs/forward_CHECKS := cluster_pieces cluster coordinators letters transaction_rules \
+	transaction_names_kept
 
 # File operations for the clients of the broker's socket.
 FOLDERS += fusefs/socket
@@ -100,6 +101,8 @@ fusefs/thin_CHECKS := thin_*
 
 # Open files that survive a restart of the broker.
 FOLDERS += fusefs/restart
-fusefs/restart_SRC := member_restart.c relay.c relay_held.c resume.c window_restart.c
+fusefs/restart_SRC := member_restart.c relay.c relay_held.c relay_ids.c resume.c \
+	window_restart.c
 fusefs/restart_USES := record replication/part.h fusefs
-fusefs/restart_CHECKS := cluster_relay queue_unclean_election relay_moments relay_replays
+fusefs/restart_CHECKS := cluster_relay queue_unclean_election relay_moments relay_replays \
+	transaction_names_kept

@@ -282,6 +282,7 @@ int node_restore(struct fs *fs, uint64_t nodeid, const struct where *what, const
 			    .topic = what->topic,
 			    .group = what->group,
 			    .key = what->key,
+			    .transaction = what->transaction,
 			    .view = *view,
 			    .name = strdup(name) };
 	if (!n->name) {
@@ -291,6 +292,7 @@ int node_restore(struct fs *fs, uint64_t nodeid, const struct where *what, const
 	topic_ref(n->topic);
 	group_ref(n->group);
 	key_dir_ref(&fs->keys, n->key);
+	transaction_ref(n->transaction);
 	put_idle(fs, n);
 	return 0;
 }

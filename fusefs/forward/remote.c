@@ -213,7 +213,7 @@ static bool can_send(struct remote *r, const struct remote_req *a)
 {
 	struct remote_file *f = a->f;
 
-	if (remote_waits_for_member(r, a))
+	if (remote_waits_for_member(r, a) || remote_waits_for_session(r, a))
 		return false;
 	if (!f || opens(a))
 		return true;
@@ -232,7 +232,7 @@ static void file_is_open(struct remote *r, struct remote_file *f)
 	LIST_FOREACH(pos, &r->requests) {
 		struct remote_req *a = LIST_ENTRY(pos, struct remote_req, link);
 
-		if ((a->f == f || r->has_absent) && !a->sent_ms)
+		if ((a->f == f || r->has_absent || r->is_resuming) && !a->sent_ms)
 			set_due(r, a);
 	}
 }

@@ -1,9 +1,13 @@
 /*
  * The transactional IDs that this mount has looked up on the coordinator. With them, the names
- * below an ID resolve locally.
+ * below an ID resolve locally. The kernel keeps those names, so the next process inherits the IDs
+ * through a ring in the relay.
  */
 #include "fusefs/forward/remote_impl.h"
 
+#include "fusefs/restart/relay_ids.h"
+
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -14,6 +18,7 @@
 struct known {
 	struct list link;
 	struct be_transaction be;
+	uint64_t saved_at; /* the number of its entry in the ring; 0: none */
 };
 
 bool remote_has_transactions(const struct fs *fs)
@@ -57,13 +62,13 @@ static void forget_one(struct fs *fs)
 	}
 }
 
-static struct be_transaction *learn(struct fs *fs, uint64_t serial)
+static struct known *learn(struct fs *fs, uint64_t serial)
 {
 	struct be_transaction *t = remote_transaction(fs, serial);
 	struct known *k;
 
 	if (t)
-		return t;
+		return CONTAINER_OF(t, struct known, be);
 	if (fs->known_cnt >= KNOWN_MAX)
 		forget_one(fs);
 	k = calloc(1, sizeof(*k));
@@ -74,25 +79,54 @@ static struct be_transaction *learn(struct fs *fs, uint64_t serial)
 	list_init(&k->link);
 	list_put(&fs->known, &k->link);
 	fs->known_cnt++;
-	return &k->be;
+	return k;
+}
+
+static int inherit(void *ctx, uint64_t number, const struct be_transaction *id)
+{
+	struct fs *fs = ctx;
+	struct known *k = learn(fs, id->serial);
+
+	if (!k)
+		return -ENOMEM;
+	k->be = *id;
+	list_init(&k->be.files);
+	fs->known_saved_cnt = k->saved_at = number;
+	return 0;
+}
+
+int remote_transactions_load(struct fs *fs)
+{
+	list_init(&fs->known);
+	return fs->relay ? relay_ids_get(fs->relay, inherit, fs) : 0;
 }
 
 uint64_t remote_transaction_named(struct fs *fs, const char *name, const void *body)
 {
 	struct be_transaction *t;
 	struct fuse_entry_out e;
+	struct known *k;
 	uint64_t serial;
+	bool is_same;
 
 	memcpy(&e, body, sizeof(e));
 	serial = e.nodeid & ((1ULL << SERIAL_BITS) - 1);
-	t = learn(fs, serial);
-	if (!t)
+	k = learn(fs, serial);
+	if (!k)
 		return 0;
+	t = &k->be;
+	is_same = !strcmp(t->name, name) && t->uid == e.attr.uid && t->gid == e.attr.gid &&
+		  t->mode == (e.attr.mode & 0777);
 	snprintf(t->name, sizeof(t->name), "%s", name);
 	t->uid = e.attr.uid;
 	t->gid = e.attr.gid;
 	t->mode = e.attr.mode & 0777;
 	t->changed_ms = (int64_t)e.attr.mtime * 1000 + e.attr.mtimensec / 1000000;
+	/* An ID that is in use is saved again long before the ring overwrites it. */
+	if (fs->relay && (!is_same || fs->known_saved_cnt - k->saved_at >= RELAY_ID_CNT / 2)) {
+		k->saved_at = ++fs->known_saved_cnt;
+		relay_ids_put(fs->relay, k->saved_at, t);
+	}
 	return node_dir_id(NODE_TRANSACTION, serial);
 }
 

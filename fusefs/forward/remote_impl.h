@@ -81,9 +81,10 @@ struct remote {
 	uint32_t node;	  /* the coordinator; 0: none */
 	uint64_t session; /* changes when the coordinator moves or forgets this mount */
 	uint64_t serial;
-	bool is_known;	 /* the coordinator has replied in this session */
-	bool has_absent; /* some stream may not be open on the coordinator yet */
-	bool is_called;	 /* the coordinator waits for the answer to a roll call */
+	bool is_known;	  /* the coordinator has replied in this session */
+	bool has_absent;  /* some stream may not be open on the coordinator yet */
+	bool is_resuming; /* some transactional session may not be reopened yet */
+	bool is_called;	  /* the coordinator waits for the answer to a roll call */
 	/* While there is no coordinator: the previous one, which may keep the old session. */
 	uint32_t lost_node;
 	int64_t mono_ms, pause_ms, checked_ms;
@@ -169,6 +170,8 @@ void remote_transactions_list(struct remote_req *a);
 bool remote_transactions_list_next(struct remote_req *a);
 void remote_transactions_listed(const struct remote_req *a, fuse_req_t req, const void *body,
 				size_t len);
+/* Fills the cache with the ids that the previous process knew. Returns 0 or an errno. */
+MUST_CHECK int remote_transactions_load(struct fs *fs);
 /* Caches the id from a lookup or mkdir reply. Returns its node id, or 0 if out of memory. */
 uint64_t remote_transaction_named(struct fs *fs, const char *name, const void *body);
 bool remote_is_of_transaction(const struct handle *h);
@@ -180,6 +183,9 @@ void remote_transaction_opened(struct remote_file *f, const uint8_t *extra, size
 void remote_transaction_wrote(struct remote_file *f, const struct remote_req *a);
 /* Reopens this mount's sessions on a new coordinator. */
 void remote_transactions_resume(struct remote *r);
+/* Whether the request names a path below an id whose session is being reopened. Until then, the
+ * coordinator would answer that there is no session. */
+bool remote_waits_for_session(struct remote *r, const struct remote_req *a);
 /* Whether a read at `off` needs the lost rest of the previous read. Returns true only once.
  * remote_cut_text() is the error message. */
 bool remote_is_cut(struct fs *fs, struct remote_file *f, uint64_t off);

@@ -19,7 +19,10 @@ static void remote_init(struct remote *r, struct fs *fs, uint64_t role)
 
 int remote_new(struct fs *fs)
 {
-	list_init(&fs->known);
+	int r = remote_transactions_load(fs);
+
+	if (r)
+		return r;
 	fs->remote = calloc(REMOTE_FOR_CNT, sizeof(*fs->remote));
 	if (!fs->remote)
 		return -ENOMEM;

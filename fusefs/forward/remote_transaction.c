@@ -152,6 +152,33 @@ void remote_transactions_resume(struct remote *r)
 		struct remote_file *f = LIST_ENTRY(pos, struct remote_file, link);
 
 		if (has_session(f) && f->session && !f->is_opening)
-			(void)remote_open_there(r, f, NULL);
+			r->is_resuming |= remote_open_there(r, f, NULL);
 	}
+}
+
+static bool is_resuming(const struct remote_file *f)
+{
+	return has_session(f) && f->session && f->is_opening;
+}
+
+bool remote_waits_for_session(struct remote *r, const struct remote_req *a)
+{
+	/* No hash of an id has this value. */
+	const uint32_t none = UINT32_MAX;
+	uint32_t hash;
+
+	if (!r->is_resuming || (a->f && is_resuming(a->f)))
+		return false;
+	hash = remote_transaction_hash(a->path, a->name, none);
+	if (hash == none)
+		return false;
+	r->is_resuming = false;
+	LIST_FOREACH(pos, &r->files) {
+		const struct remote_file *f = LIST_ENTRY(pos, struct remote_file, link);
+
+		r->is_resuming |= is_resuming(f);
+		if (is_resuming(f) && f->hash == hash)
+			return true;
+	}
+	return false;
 }

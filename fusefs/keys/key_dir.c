@@ -23,6 +23,8 @@ struct saved_dir {
 #define ENTRIES_POS (RELAY_KEYS_POS + PAGE_LEN)
 #define PAGES_POS (ENTRIES_POS + SLOT_CNT_MAX * sizeof(struct saved_dir))
 
+static_assert(PAGES_POS + SLOT_CNT_MAX * PAGE_LEN <= RELAY_IDS_POS, "the IDs follow the keys");
+
 static uint32_t slot_of(uint32_t tag)
 {
 	return tag % SLOT_CNT_MAX;

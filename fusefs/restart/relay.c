@@ -412,6 +412,9 @@ void relay_put_node(struct fs *fs, uint64_t nodeid, const struct node *n)
 	relay_order();
 	at->topic = n->topic ? n->topic->serial : 0;
 	at->group = n->group ? n->group->serial : 0;
+	if (n->transaction)
+		*(n->topic ? &at->group : &at->topic) =
+			RELAY_OF_TRANSACTION | n->transaction->serial;
 	at->view = n->view;
 	at->kind = n->kind;
 	memcpy(at->name, n->name, strlen(n->name) + 1);

@@ -45,6 +45,8 @@
 #define RELAY_HELD_POS (1ULL << 46)
 /* The position of the key directories (keys/key_dir.h). */
 #define RELAY_KEYS_POS (3ULL << 44)
+/* The position of the transactional IDs that were looked up (relay_ids.h). */
+#define RELAY_IDS_POS (RELAY_KEYS_POS + (1ULL << 43))
 /* Space for the store's state of PARTITION_CNT_MAX partitions. */
 #define RELAY_STORE_LEN (9U * MIB)
 /* Space for the counters of TOPIC_CNT_MAX topics. */
@@ -93,11 +95,15 @@ struct relay_file {
  * the lookup only once. */
 struct relay_node {
 	uint64_t nodeid; /* 0: none */
+	/* Serials; 0: none. A transaction's file uses at most one of them, so the other one holds
+	 * the serial of the transactional ID, with RELAY_OF_TRANSACTION. Release 0.3.0 finds no
+	 * such topic or group, and skips the node. */
 	uint64_t topic, group;
 	struct view view;
 	uint32_t kind;
 	char name[NODE_NAME_MAX + 1];
 };
+#define RELAY_OF_TRANSACTION (1ULL << 63)
 /* More than the number of processes that can be between a lookup and its open. */
 #define RELAY_NODE_CNT 1024U
 

@@ -184,11 +184,29 @@ static int restore_file(struct resume *re, struct relay_file *f)
 	return 0;
 }
 
+/* Returns false if something that the node belongs to is no longer known. */
+static bool find_owners(struct fs *fs, const struct relay_node *n, struct where *w)
+{
+	uint64_t topic = n->topic, group = n->group;
+	uint64_t *id = topic & RELAY_OF_TRANSACTION ? &topic : &group;
+	struct where dir;
+
+	if (*id & RELAY_OF_TRANSACTION) {
+		if (!node_find(fs, node_dir_id(NODE_TRANSACTION, *id & ~RELAY_OF_TRANSACTION),
+			       &dir))
+			return false;
+		w->transaction = dir.transaction;
+		*id = 0;
+	}
+	w->topic = topic ? fs->topics->by_serial(fs->topics->ctx, topic) : NULL;
+	w->group = group ? fs->groups->by_serial(fs->groups->ctx, group) : NULL;
+	return (w->topic || !topic) && (w->group || !group) && find_key(fs, &n->view, w);
+}
+
 /* Restores recently looked-up nodes, which may be about to be opened. The newest come first,
  * because they may have reused the table slots of older ones. */
 static int restore_nodes(struct resume *re)
 {
-	const struct fs *fs = re->fs;
 	int r = 0;
 
 	for (uint32_t i = 1; (!r || r == -EEXIST) && i <= RELAY_NODE_CNT; i++) {
@@ -196,10 +214,7 @@ static int restore_nodes(struct resume *re)
 		const struct relay_node *n = &m->nodes[(m->node_next - i) % RELAY_NODE_CNT];
 		struct where w = { .kind = (enum node_kind)n->kind };
 
-		w.topic = n->topic ? fs->topics->by_serial(fs->topics->ctx, n->topic) : NULL;
-		w.group = n->group ? fs->groups->by_serial(fs->groups->ctx, n->group) : NULL;
-		if (n->nodeid && (w.topic || !n->topic) && (w.group || !n->group) &&
-		    find_key(fs, &n->view, &w))
+		if (n->nodeid && find_owners(re->fs, n, &w))
 			r = node_restore(re->fs, n->nodeid, &w, &n->view, n->name);
 	}
 	return r == -EEXIST ? 0 : r;
