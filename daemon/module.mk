@@ -77,7 +77,8 @@ daemon/transactions_SRC := transactions_drain.c \
 daemon/transactions_USES := record groups replication fusefs daemon/host daemon/coordinator \
 	daemon/producers
 daemon/transactions_CHECKS := transaction_rules kafka_transaction_corrupt commit_rules \
-	transaction_shards kafka_fenced kafka_transaction_epochs test_transactions acl_table \
+	transaction_shards kafka_fenced kafka_transaction_epochs kafka_delayed_commit \
+	test_transactions acl_table \
 	exactly_once kafka_transactions mirror_reverse round_budget rude steps \
 	sweep_kafka_transactions
 
@@ -137,7 +138,7 @@ daemon/kafka_USES := record protocol groups metadata raft replication fusefs dae
 	mirror/core daemon/mirror/mirrors.h quota
 daemon/kafka_CHECKS := kafka_topics kafka_sessions acl_copies epoch_rules \
 	transaction_rules acl_table exactly_once kafka_cache_deposed kafka_members kafka_once \
-	kafka_summaries quota_kafka slow_disk
+	kafka_summaries quota_kafka slow_disk kafka_delayed_commit
 
 # The Kafka requests that administer topics, settings and replicas.
 FOLDERS += daemon/kafka/admin

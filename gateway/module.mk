@@ -90,7 +90,7 @@ gateway/kafka_USES := record protocol quota gateway/client gateway/security gate
 	io/bundle.h
 gateway/kafka_LIBS := -lpthread
 gateway/kafka_TESTS := test_error.c test_workers.c
-gateway/kafka_CHECKS := kafka_share_users kafka_users
+gateway/kafka_CHECKS := kafka_share_users kafka_users kafka_delayed_commit
 
 # Its share groups, which are the queues of the mount.
 FOLDERS += gateway/kafka/share

@@ -76,7 +76,11 @@ struct txn_moment forward_seen(const struct request *r, uint32_t tag)
 {
 	const struct connection *c = r->connection;
 
-	return c && c->seen_tag == tag ? c->seen : (struct txn_moment){ .epoch = -1 };
+	if (c && c->seen_tag == tag)
+		return c->seen;
+	if (c && c->seen.epoch >= 0 && !forward_is_current(r->host, c->seen_tag))
+		return (struct txn_moment){ 0 };
+	return (struct txn_moment){ .epoch = -1 };
 }
 
 void forward_set_seen(const struct request *r, uint32_t tag, struct txn_moment moment)
@@ -86,6 +90,9 @@ void forward_set_seen(const struct request *r, uint32_t tag, struct txn_moment m
 	/* A client may send EndTxn while other requests are in flight. */
 	if (!r->connection || (key != API_ADD_PARTITIONS_TO_TXN && key != API_ADD_OFFSETS_TO_TXN &&
 			       key != API_END_TXN))
+		return;
+	/* A broker that has stopped being the coordinator names no moment. */
+	if (moment.epoch < 0)
 		return;
 	r->connection->seen = moment;
 	r->connection->seen_tag = tag;

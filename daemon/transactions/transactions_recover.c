@@ -313,6 +313,9 @@ static int attach_ids(struct transactions *all)
 		id->committed =
 			txn_newest_phase(&p->s) == PHASE_COMMITTED ? (uint64_t)p->s.producer : 0;
 		p->may_hide_begin = all->kafka.corrupt.end > p->status_end;
+		/* The log does not say whether this is the first transaction of its epoch. */
+		if (p->s.phase == PHASE_OPEN || p->s.phase == PHASE_FAILED)
+			p->begun_end = p->status_end;
 		if (p->s.phase != PHASE_OPEN)
 			continue;
 		r = get_stage(all, p->s.slot, &st);

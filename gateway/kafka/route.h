@@ -15,7 +15,8 @@ struct dial {
 	uint64_t socket_id;
 	bool is_tunnel;
 	bool is_rejected; /* the socket with socket_id has rejected the hello */
-	bool may_release; /* for the hello */
+	/* For the hello. */
+	bool may_release, is_resumed;
 };
 
 struct route *route_new(void);
