@@ -1,6 +1,5 @@
 """Runs Apache Kafka on loopback, to test and benchmark topicfs against it. It is available after
 `make long-java` has installed it (build/kafka-java)."""
-import contextlib
 import os
 import socket
 import subprocess
@@ -24,6 +23,17 @@ log.dirs={dir}/logs
 AUTHORIZER = """authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:ANONYMOUS
 """
+reservations = []
+
+
+def reserve_port():
+    """Returns a port that the kernel assigns to no other socket until this process exits. Kafka can
+    still listen on it, because it also sets SO_REUSEADDR."""
+    holder = socket.socket()
+    holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    holder.bind(("127.0.0.1", 0))
+    reservations.append(holder)
+    return holder.getsockname()[1]
 
 
 def start_cluster(directories, jars, *heap, preexec=None, settings="", format_options=(),
@@ -31,9 +41,7 @@ def start_cluster(directories, jars, *heap, preexec=None, settings="", format_op
     """Starts one broker for each data directory, which it creates. Returns each broker's process
     and address. Kafka may not be ready yet, so clients must wait for it. The settings may
     have {port} and {controller}."""
-    with contextlib.ExitStack() as stack:
-        ports = [[stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1]
-                  for _ in range(2)] for _ in directories]
+    ports = [(reserve_port(), reserve_port()) for _ in directories]
     voters = ",".join(f"{i + 1}@127.0.0.1:{controller}" for i, (_, controller) in enumerate(ports))
     classes = ["java", *heap, "-cp", jars + "/*"]
     quiet = {"stdin": subprocess.DEVNULL, "stdout": subprocess.DEVNULL,

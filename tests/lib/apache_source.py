@@ -123,8 +123,12 @@ class Apache(Client):
         super().__init__(",".join(address for _, address in started), client)
 
     def __enter__(self) -> "Apache":
-        self.retry(lambda: len(self.admin.list_topics(timeout=5).brokers) == len(self.processes),
-                   "Kafka has started")
+        def has_started() -> bool:
+            for number, process in self.processes.items():
+                assert_eq(None, process.poll(), f"the exit status of Kafka's broker {number}")
+            return len(self.admin.list_topics(timeout=5).brokers) == len(self.processes)
+
+        self.retry(has_started, "Kafka has started")
         return self
 
     def __exit__(self, *_: object) -> None:
