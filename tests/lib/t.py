@@ -338,7 +338,8 @@ def child_pids(pid, name=None):
 
 def serving(pid):
     """The broker that process pid is, or supervises."""
-    return next((c for c in child_pids(pid) if name_of_process(c) != "topicfs-notify"), pid)
+    helpers = "topicfs-notify", "topicfs-http", "topicfs-kafka"
+    return next((c for c in child_pids(pid) if name_of_process(c) not in helpers), pid)
 
 
 def has_ended(pid):

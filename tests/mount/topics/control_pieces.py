@@ -11,6 +11,8 @@ def crash() -> None:
     pid = broker.pid
     os.kill(pid, signal.SIGKILL)
     wait_until(lambda: broker.pid not in (pid, broker.process.pid))
+    # Until a thin mount has noticed the loss, the outcome of a write is unknown.
+    os.statvfs(MNT)
 
 
 def settled() -> str:
