@@ -260,13 +260,19 @@ static int find_segment(struct plog *p, int64_t offset, uint32_t *ret_idx)
 /* Segment idx has no more batches, so the log continues at the start of the next segment. */
 static int skip_segment(struct plog *p, uint32_t idx, struct copy_head *h)
 {
-	struct segment *next = idx + 1 < p->seg_cnt ? p->segs[idx + 1] : NULL;
-	int r = next ? segment_load(next) : 0;
+	int r = 0;
 
-	/* Its position is then an estimate, and the next batch would not continue from it. */
-	if (!r && next && next->bad_head)
-		return plog_set_fault(p, next, SEGMENT_META, 0, "the header is corrupt");
-	h->next = next ? next->base_offset : p->next_offset;
+	if (idx + 1 < p->seg_cnt) {
+		struct segment *next = p->segs[idx + 1];
+
+		r = segment_load(next);
+		/* Its position is then an estimate, which the next batch would not continue. */
+		if (!r && next->bad_head)
+			return plog_set_fault(p, next, SEGMENT_META, 0, "the header is corrupt");
+		h->next = next->base_offset;
+	} else {
+		h->next = p->next_offset;
+	}
 	/* A log start in a gap has the position of the next record, even in a later segment. */
 	h->next_pos = MAX(plog_seg_end(p, idx), p->start_pos);
 	return r;

@@ -576,10 +576,11 @@ static void test_lost_batches_and_values_are_no_gap(void **state)
 static void test_a_file_disappears_before_its_repair(void **state)
 {
 	struct fixture *f = *state;
-	struct plog *p = fill(f, &CLOSED);
 	struct buf other = { 0 };
+	struct plog *p;
 	int64_t next;
 
+	fill(f, &CLOSED);
 	close_ok(f);
 	open_ok(f);
 	p = plog_ok(f, 0, &CLOSED);
