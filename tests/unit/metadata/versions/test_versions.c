@@ -11,7 +11,7 @@
 #include "base/hash.h"
 #include "metadata/versions/versions.h"
 
-#define RELEASED 10U
+#define RELEASED 11U
 
 /* Adds the name, the version and the bounds that the last release accepts to a hash. */
 static void add_setting(uint64_t *hash, enum setting_owner owner, unsigned idx, struct setting s)
@@ -49,7 +49,7 @@ static void test_released_settings_stay(void **state)
 		add_setting(&hash, SETTING_OF_GROUP, i, group_setting_table[i]);
 	for (unsigned i = 0; i < OVERRIDE_CNT; i++)
 		add_setting(&hash, SETTING_OF_BROKER, i, override_setting(i));
-	assert_int_equal(hash, 0x65ae53da0392aa5a);
+	assert_int_equal(hash, 0x36a0665744783c01);
 }
 
 /* Forgetting to raise the version in a copied row would add a name to a release. */
@@ -66,7 +66,7 @@ static void test_releases_gain_no_rows(void **state)
 	/* clang-format on */
 	static const struct {
 		unsigned version, row_cnt;
-	} releases[] = { { 2, 53 }, { 8, 84 }, { 9, 97 } };
+	} releases[] = { { 2, 53 }, { 8, 84 }, { 9, 97 }, { 10, 117 }, { 11, 123 } };
 
 	for (size_t r = 0; r < ARRAY_CNT(releases); r++) {
 		unsigned cnt = 0;
