@@ -121,7 +121,7 @@ daemon/cluster_USES := daemon/config/version.h metadata/versions \
 	protocol store net raft metadata replication fusefs daemon/metalog \
 	daemon/host daemon/coordinator daemon/producers daemon/transactions daemon/access record
 daemon/cluster_CHECKS := cluster_relay cluster known cluster_prepare_stop streaming \
-	transaction_rules mount_restricted replica_rules
+	transaction_rules mount_restricted replica_rules address_rules
 
 # The Kafka requests that the broker serves on its socket.
 FOLDERS += daemon/kafka

@@ -459,6 +459,7 @@ static void on_event(struct cluster *c, const struct net_event *e)
 		cluster_tell_kafka_to(c, p->node);
 		break;
 	case NET_MESSAGE:
+		places_on_message(c, p);
 		on_message(c, p, e);
 		break;
 	case NET_GONE:

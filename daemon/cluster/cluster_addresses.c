@@ -9,8 +9,10 @@
 
 #include <stdio.h>
 
-/* If a broker has two possible addresses, they are tried in turn at this interval. */
-#define ALTERNATE_MS 500
+/* If a broker has two possible addresses, they are tried in turn. A switch aborts a handshake, so
+ * the turns double from the minimum to the maximum, and then start again. */
+#define TURN_MIN_MS 500
+#define TURN_MAX_MS 4000
 
 static void set_address(struct cluster *c, uint32_t node, const char *address)
 {
@@ -56,12 +58,25 @@ void places_on_told(struct cluster *c, struct peer *from, const struct wire_mess
 			 "%u@%.50s' to cluster/control on another broker's mount",
 			 m->peer, address, m->peer, m->peer,
 			 strlen(c->o->listen) > 50 ? "HOST:PORT" : c->o->listen);
-	if (known && m->peer == from->node) {
+	if (m->peer == from->node) {
 		memcpy(from->other, address, sizeof(address));
-		from->other_for = known->incarnation;
+		from->has_announced = true;
+		if (known)
+			from->other_for = known->incarnation;
 	}
 	if (!known)
 		set_address(c, m->peer, address);
+}
+
+void places_on_message(const struct cluster *c, struct peer *from)
+{
+	const struct metadata_broker *b;
+
+	if (from->is_met || !from->has_announced || !c->host || !c->host->meta)
+		return;
+	b = metadata_find_broker(metalog_state(c->host->meta), from->node);
+	if (b)
+		from->other_for = b->incarnation;
 }
 
 void places_on_heard(void *ctx, uint32_t node, const char *address)
@@ -76,6 +91,16 @@ void places_on_heard(void *ctx, uint32_t node, const char *address)
 		snprintf(p->heard, sizeof(p->heard), "%s", address);
 }
 
+static bool is_turn_of_other(const struct cluster *c)
+{
+	int64_t at_ms = (c->mono_ms - c->opened_ms) % (2LL * (2 * TURN_MAX_MS - TURN_MIN_MS));
+	int64_t turn_ms = TURN_MIN_MS;
+
+	for (; at_ms >= 2 * turn_ms; turn_ms *= 2)
+		at_ms -= 2 * turn_ms;
+	return at_ms >= turn_ms;
+}
+
 /* Chooses between a peer's address in the metadata or its log (`known`) and its alternative. If all
  * brokers moved while they were down, `known` is wrong, and the metadata cannot be updated until a
  * majority has connected. */
@@ -88,9 +113,11 @@ static const char *choose_address(const struct cluster *c, const struct peer *p,
 		return p->other;
 	if (!registration && p->is_met)
 		return p->address;
-	return !p->is_met && !quorum_controller(c->host->meta) && c->mono_ms / ALTERNATE_MS % 2
-		       ? p->other
-		       : known;
+	if (!registration && p->has_announced)
+		return p->other;
+	if (!p->is_met && !quorum_controller(c->host->meta) && is_turn_of_other(c))
+		return p->other;
+	return known;
 }
 
 void places_step(struct cluster *c)

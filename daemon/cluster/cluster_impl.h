@@ -87,6 +87,8 @@ struct peer {
 	char heard[ADDRESS_LEN], other[ADDRESS_LEN];
 	/* `other` is valid while this is the peer's latest registration in the metadata. */
 	uint64_t other_for;
+	/* `other` is from the peer itself. */
+	bool has_announced;
 	bool is_listed; /* in --cluster */
 	bool is_met;	/* connected: messages can be sent to it */
 	bool has_state;
@@ -314,7 +316,8 @@ bool members_has_founder(const struct cluster *c);
 bool members_admit(struct cluster *c, const struct peer *p);
 /* Whether the peer's node ID belongs to another broker, which may be down, and if so notifies the
  * peer. That is the case if both the data directory and the address differ. With the same address,
- * it is the same broker on a new disk. */
+ * it is the same broker on a new disk. Only a connected peer is notified, because the directory is
+ * known from the handshake. */
 bool members_is_duplicate(struct cluster *c, const struct peer *p);
 /* On the controller: takes one step toward the wanted Raft membership. */
 void members_step(struct cluster *c);
@@ -343,6 +346,9 @@ void places_on_met(const struct cluster *c, struct peer *p);
  * address for itself overrides the metadata. An address for this broker's node ID comes from the
  * controller, and means that another broker owns the ID. */
 void places_on_told(struct cluster *c, struct peer *from, const struct wire_message *m);
+/* Call for each direct message. It confirms the address that its sender has announced, possibly
+ * before this broker had applied the sender's last registration. */
+void places_on_message(const struct cluster *c, struct peer *from);
 /* Implements quorum_options.heard. */
 void places_on_heard(void *ctx, uint32_t node, const char *address);
 /* Connects to the brokers in the metadata. This includes removed ones, which may not know of their

@@ -31,8 +31,10 @@ bool members_is_duplicate(struct cluster *c, const struct peer *p)
 	if (!b || !*b->address || !strcmp(b->address, has_announced ? p->other : p->address) ||
 	    cluster_is_none(b->directory_id) || !memcmp(b->directory_id, p->self.directory_id, 16))
 		return false;
-	wire_put_peer(&c->out, p->node);
-	cluster_send_with(c, p->node, b->address, strlen(b->address));
+	if (p->is_met) {
+		wire_put_peer(&c->out, p->node);
+		cluster_send_with(c, p->node, b->address, strlen(b->address));
+	}
 	return true;
 }
 

@@ -21,6 +21,7 @@
 #include <sys/mman.h>
 
 #define BATCH 500
+#define EXTRA_BATCHES_MAX 6U
 /* Sanitizers make a seed six times slower. The suite also runs more seeds without them. */
 #ifdef __SANITIZE_ADDRESS__
 #define SEEDS (getenv("TOPICFS_SHORT") ? 16 : 40)
@@ -277,6 +278,31 @@ static void run_seed(uint64_t seed)
 	buf_fini(&history);
 }
 
+static bool is_covered(void)
+{
+	for (unsigned i = 0; i < ARRAY_CNT(wanted); i++)
+		if (!totals[i])
+			return false;
+	return true;
+}
+
+/* The rarest events occur in one of some 300 seeds, so a timed run of new seeds can miss them by
+ * chance. It continues with further batches until it has covered them. */
+static int run_extra_batches(char *program)
+{
+	const char *seed = getenv("TOPICFS_SEED");
+	unsigned long long first = seed ? strtoull(seed, NULL, 10) : 0;
+	char cnt_text[24], first_text[24], *argv[] = { program, cnt_text, first_text };
+	int r = 0;
+
+	snprintf(cnt_text, sizeof(cnt_text), "%d", BATCH);
+	for (unsigned long long i = 1; i <= EXTRA_BATCHES_MAX && !r && !is_covered(); i++) {
+		snprintf(first_text, sizeof(first_text), "%llu", first + (i << 32));
+		r = seeds_main(ARRAY_CNT(argv), argv, BATCH, run_seed);
+	}
+	return r;
+}
+
 int main(int argc, char **argv)
 {
 	bool is_batch = (argc < 2 ? SEEDS : atoi(argv[1])) >= BATCH;
@@ -288,10 +314,9 @@ int main(int argc, char **argv)
 	if (totals == MAP_FAILED)
 		return 1;
 	r = seeds_main(argc, argv, SEEDS, run_seed);
-	for (unsigned i = 0; i < ARRAY_CNT(wanted); i++) {
+	if (!r && is_batch && argc < 2 && getenv("TOPICFS_LONG"))
+		r = run_extra_batches(argv[0]);
+	for (unsigned i = 0; i < ARRAY_CNT(wanted); i++)
 		printf("# %llu %s\n", (unsigned long long)totals[i], wanted[i].what);
-		if (is_batch && !totals[i])
-			r = 1;
-	}
-	return r;
+	return r || (is_batch && !is_covered());
 }

@@ -291,6 +291,11 @@ bool simnet_is_cut(const struct simnet *n, unsigned from, unsigned to)
 	return n->ways[from][to].is_cut;
 }
 
+void simnet_drop_dials(struct simnet *n, unsigned from, unsigned to, bool drops)
+{
+	n->ways[from][to].drops_dials = drops;
+}
+
 void *simnet_owner(const struct simnet *n, unsigned host)
 {
 	return n->ends[host] ? n->ends[host]->net.admit_ctx : NULL;

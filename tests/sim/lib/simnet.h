@@ -8,7 +8,8 @@
  * silent. Unlike with TCP, messages can also be lost, duplicated and reordered (struct
  * simnet_faults).
  *
- * Host i has the address simnet_address(i).
+ * Host i has the address simnet_address(i). Its process may instead listen on 127.0.0.2, at the
+ * same port.
  */
 #ifndef TOPICFS_TESTS_SIMNET_H
 #define TOPICFS_TESTS_SIMNET_H
@@ -44,6 +45,8 @@ void simnet_die(struct simnet *n, unsigned host, bool power);
 /* Cuts or restores the link in one direction. */
 void simnet_cut(struct simnet *n, unsigned from, unsigned to, bool is_cut);
 bool simnet_is_cut(const struct simnet *n, unsigned from, unsigned to);
+/* Drops the attempts of `from` to connect to `to`. The opposite connection is not affected. */
+void simnet_drop_dials(struct simnet *n, unsigned from, unsigned to, bool drops);
 
 /* Returns the time of the next arrival, or INT64_MAX if no packet is in flight. */
 int64_t simnet_next_us(const struct simnet *n);

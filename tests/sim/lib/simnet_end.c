@@ -57,6 +57,7 @@ static void say(struct end *e, unsigned to, enum packet_kind kind, uint64_t conn
 	struct packet *p = simnet_packet(e, to, kind, conn, 0);
 
 	p->to_node = node;
+	p->to_second = e->lines[to].to_second;
 	if (kind != PACKET_HELLO)
 		p->dialler = to;
 	simnet_post(e->all, p);
@@ -85,11 +86,16 @@ static void end_introduce(struct net *net, const struct net_self *self)
 	}
 }
 
+static bool is_second(const char *address)
+{
+	return !strncmp(address, "127.0.0.2:", strlen("127.0.0.2:"));
+}
+
 static int host_of(const char *address)
 {
 	unsigned port;
 
-	if (sscanf(address, "127.0.0.1:%u", &port) != 1 || port < PORT ||
+	if (sscanf(address, "127.0.0.%*1[12]:%u", &port) != 1 || port < PORT ||
 	    port >= PORT + SIMNET_HOSTS)
 		return -EINVAL;
 	return (int)(port - PORT);
@@ -107,7 +113,7 @@ static int end_peer(struct net *net, uint32_t node, const char *address)
 
 		if (l->state == LINE_NONE || l->node != node)
 			continue;
-		if (i == host)
+		if (i == host && l->to_second == is_second(address))
 			return 0;
 		if (l->state != LINE_DOWN && lives(e))
 			say(e, (unsigned)i, PACKET_CLOSED, l->conn, 0);
@@ -116,6 +122,7 @@ static int end_peer(struct net *net, uint32_t node, const char *address)
 	if (host >= 0)
 		e->lines[host] = (struct line){ .state = LINE_DOWN,
 						.node = node,
+						.to_second = is_second(address),
 						.due_us = *e->all->now_us };
 	return 0;
 }
@@ -220,6 +227,12 @@ static void on_hello(struct end *e, const struct packet *p)
 	char sentence[SENTENCE_MAX] = "";
 	struct packet *no;
 
+	if (e->all->ways[p->from][e->host].drops_dials)
+		return;
+	if (p->to_second != e->at_second) {
+		simnet_post_back(e->all, p, PACKET_ABSENT);
+		return;
+	}
 	if (p->to_node == e->self.node && net_common_version(&e->self, &p->self) &&
 	    e->net.admit(e->net.admit_ctx, &p->self, sentence)) {
 		*h = (struct heard){ .conn = p->conn, .is_up = true, .self = p->self };
@@ -412,6 +425,7 @@ int tcp_open(const char *listen, const char *certs, const char *name, const stru
 	e->net = (struct net){ .ops = &end_ops, .admit = admit, .admit_ctx = admit_ctx };
 	e->all = all;
 	e->host = (unsigned)host;
+	e->at_second = is_second(listen);
 	e->self = *self;
 	list_init(&e->inbox);
 	if (!simmount_is_gone())

@@ -30,13 +30,14 @@ struct packet {
 	int64_t due_us, sent_us;
 	struct net_self self;
 	uint32_t to_node;
+	bool to_second; /* it is sent to the host's second address */
 	size_t len;
 	uint8_t data[];
 };
 
 /* One direction of the link between two hosts. */
 struct way {
-	bool is_cut;
+	bool is_cut, drops_dials;
 	int64_t last_us;    /* arrival time of the last packet sent */
 	int64_t busy_us;    /* when the send queue will be empty */
 	int64_t blocked_us; /* time of the retransmission; nothing arrives earlier */
@@ -54,6 +55,7 @@ struct line {
 	int64_t pause_us, up_us;
 	bool was_up; /* it has been up since the last NET_GONE */
 	bool is_met;
+	bool to_second; /* it leads to the host's second address */
 };
 
 /* An incoming connection. */
@@ -67,6 +69,7 @@ struct end {
 	struct net net;
 	struct simnet *all;
 	unsigned host;
+	bool at_second; /* it listens on the host's second address */
 	struct net_self self;
 	struct line lines[SIMNET_HOSTS];
 	struct heard heard[SIMNET_HOSTS];
