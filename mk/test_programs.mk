@@ -60,7 +60,7 @@ $(mount_CHILDREN): $(B)/tests/mount/%: $(B)/%
 	ln -sf ../../$* $@
 
 # Brokers that trace their disk calls, simulate the next version, hold their syncs, and abort.
-$(B)/tests/mount/traced: private LDFLAGS += -Wl,--wrap=io_disk_open
+$(B)/tests/mount/traced: private LDFLAGS += -Wl,--wrap=io_disk_open,--wrap=store_tick
 $(B)/tests/mount/newer: private LDFLAGS += -Wl,--wrap=wire_newest,--wrap=wire_since
 $(B)/tests/mount/gated: private LDFLAGS += $(addprefix -Wl$(comma)--wrap=, \
 	store_open round_turn round_tick fsync fdatasync sync_file_range fallocate64 mkdirat \

@@ -19,10 +19,13 @@ static void note(const char *path, int64_t res, const char *fmt, ...)
 	if (!trace)
 		return;
 	va_start(ap, fmt);
+	/* Helper threads call the disk too, and their lines must not interleave. */
+	flockfile(trace);
 	fprintf(trace, "%s ", path);
 	vfprintf(trace, fmt, ap);
 	fprintf(trace, " = %lld\n", (long long)res);
 	fflush(trace);
+	funlockfile(trace);
 	va_end(ap);
 }
 

@@ -1,8 +1,9 @@
 /*
  * The binary as it is, whose disk notes its calls in the file TOPICFS_TRACE
- * (tests/lib/tracedisk.h). It is linked with io_disk_open() wrapped.
+ * (tests/lib/tracedisk.h). It is linked with io_disk_open() and store_tick() wrapped.
  */
 #include "io/disk.h"
+#include "store/store_impl.h"
 #include "tests/lib/tracedisk.h"
 
 #include <errno.h>
@@ -12,6 +13,15 @@ int __real_io_disk_open(const char *data_dir, const struct io_disk_config *confi
 			struct disk **ret);
 int __wrap_io_disk_open(const char *data_dir, const struct io_disk_config *config,
 			struct disk **ret);
+void __real_store_tick(struct store *s, int64_t now_ms, int64_t mono_ms);
+void __wrap_store_tick(struct store *s, int64_t now_ms, int64_t mono_ms);
+
+/* Cancels the periodic checkpoint, which would make the trace depend on the machine's speed. */
+void __wrap_store_tick(struct store *s, int64_t now_ms, int64_t mono_ms)
+{
+	s->ckpt_due_ms = 0;
+	__real_store_tick(s, now_ms, mono_ms);
+}
 
 int __wrap_io_disk_open(const char *data_dir, const struct io_disk_config *config,
 			struct disk **ret)

@@ -165,7 +165,5 @@ for path in sorted(simulated.keys() | real.keys()):
     if was != wanted:
         at = next((i for i, (a, b) in enumerate(zip(was, wanted)) if a != b),
                   min(len(was), len(wanted)))
-        print(path, "call", at, "simulated", wanted[max(at - 3, 0):at + 4], "real",
-              was[max(at - 3, 0):at + 4], sep="\n  ")
-assert_eq(simulated, real)
+        fail(f"{path}, call {at}: simulated {wanted[at:at + 3]}, real {was[at:at + 3]}")
 assert len(simulated) > 20 and sum(map(len, simulated.values())) > 200, simulated
