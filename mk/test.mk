@@ -122,7 +122,7 @@ setup-containers: setup-test
 
 # The releases that a cluster is upgraded from, built from this repository's history. They are not
 # optimized, which takes a third of the time. Their programs are cached for all clones.
-RELEASES := build/release/fc7f0ee8/build/topicfs build/release/fd1a0434/build/topicfs
+RELEASES := $(patsubst %,build/release/%/build/topicfs,fc7f0ee8 fd1a0434 47e0a9ce)
 RELEASE_CFLAGS := -std=gnu17 -fno-strict-aliasing -w
 release_key = $(shell (gcc -v; cat /etc/os-release; echo $(RELEASE_CFLAGS)) 2>&1 | md5sum | \
 	head -c8)
@@ -222,7 +222,7 @@ case-tools: $(if $(findstring schemas,$(CASE)),$(REGISTRY))
 case-tools: $(if $(findstring thin,$(CASE)),$(NGINX))
 case-tools: $(if $(findstring metrics,$(CASE)),$(PROMTOOL))
 case-tools: $(if $(findstring data_tools,$(CASE)),$(DATA_TOOLS))
-case-tools: $(if $(call case_names,fc7f0ee8)$(call case_names,fd1a0434),$(RELEASES))
+case-tools: $(if $(call case_names,fc7f0ee8|fd1a0434|47e0a9ce),$(RELEASES))
 case-tools: $(if $(findstring languages,$(CASE)),setup-languages)
 case-tools: $(if $(call case_names,uutils),$(UUTILS))
 case-tools: $(if $(CASE),,slow-tools)

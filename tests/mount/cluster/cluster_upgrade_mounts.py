@@ -29,7 +29,7 @@ def paused(node: Node) -> Iterator[None]:
 
 
 def accepts_new_format(node: Node) -> bool:
-    wait_until(lambda: b"\ntopicfs_wire_version 11\n" in node.read("metrics"), 30)
+    wait_until(lambda: b"\ntopicfs_wire_version 12\n" in node.read("metrics"), 30)
     try:
         node.append("topics/t/config", b"errors.deadletterqueue.group.enable=true\n")
     except OSError as e:
