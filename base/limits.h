@@ -103,6 +103,8 @@ extern const unsigned limit_shift;
 /* What a waiting stream gives at once: a full answer of max_read makes the kernel ask
  * again inside one read(2). */
 #define STREAM_ANSWER_MAX ATOMIC_WRITE_MAX
+/* For a stream with commit=shell, other mounts fetch a longer record in pieces of this size. */
+#define BYTEWISE_FETCH_LEN (64U * 1024U)
 /* How far a stream's handle can seek back. */
 #define STREAM_WINDOW_BYTES (1024U * 1024U)
 

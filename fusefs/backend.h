@@ -16,6 +16,15 @@
 #include "quota/memory.h"
 #include "replication/part.h"
 
+/* When a group's stream commits. The values after the first are those of the setting `commit`. */
+enum be_commit_mode {
+	BE_COMMIT_UNSET,
+	BE_COMMIT_NEXT_READ,
+	BE_COMMIT_ON_READ,
+	BE_COMMIT_MANUAL,
+	BE_COMMIT_SHELL,
+};
+
 struct be_caller {
 	uint32_t uid, gid;
 	int32_t pid;	 /* the thread's, as FUSE tells it */
@@ -23,7 +32,7 @@ struct be_caller {
 	uint32_t node;	 /* the broker or client-only mount that it uses; set only for members */
 	bool can_resume; /* that node keeps the state of the member's file */
 	bool is_socket;	 /* so does a client of the node's socket */
-	bool commits_manually; /* its stream has commit=manual */
+	enum be_commit_mode commit; /* from the name of its stream */
 };
 
 /* A consumer group (docs/guides/consumer-groups.md). As with topics: a pointer stays good while the
@@ -37,9 +46,9 @@ struct be_group {
 	uint32_t uid, gid, mode;
 	int64_t created_ms, changed_ms;
 	uint32_t hash; /* of its first name; selects its shard and its partition of the offsets */
-	int64_t max_poll_records; /* 0: no limit */
-	bool counts_deliveries;	  /* max.deliveries is set: one read gives one record */
-	bool commits_manually;	  /* the group has commit=manual */
+	int64_t max_poll_records;   /* 0: no limit */
+	bool counts_deliveries;	    /* max.deliveries is set: one read gives one record */
+	enum be_commit_mode commit; /* never BE_COMMIT_UNSET */
 	bool is_queue;
 	bool deleted;
 	unsigned refs;

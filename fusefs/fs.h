@@ -705,6 +705,8 @@ uint32_t partition_next(struct be_topic *t, size_t len);
 #define READ_MAPPED (1U << 31)
 /* The read has waited for its stream's wait=, and returns 0 unless there is a record. */
 #define READ_HAS_WAITED (1U << 30)
+/* Another mount serves the bytes one at a time, so the read returns at most one record. */
+#define READ_ONE_RECORD (1U << 29)
 /* One READ request; answers or parks. p is NULL for a new request. */
 void consume_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
 		  unsigned flags, struct parked *p);

@@ -51,7 +51,8 @@ fusefs/keys_CHECKS := key_*
 # The files below groups/ in the mount.
 FOLDERS += fusefs/groups
 fusefs/groups_SRC := group_files.c group_names.c join.c member.c member_lines.c member_span.c \
-	member_state.c member_window.c peek.c stream_end.c stream_name.c worker.c worker_render.c
+	member_state.c member_window.c peek.c stream_commit.c stream_end.c stream_name.c worker.c \
+	worker_render.c
 fusefs/groups_TESTS := test_stream_name.c
 fusefs/groups_USES := record replication/part.h fusefs protocol
 fusefs/groups_CHECKS := group_streams queue_streams group_away group_batches \
@@ -80,7 +81,8 @@ fusefs/watch_CHECKS := inotify_*
 # Forwarding FUSE requests to another broker, and serving them there.
 FOLDERS += fusefs/forward
 fusefs/forward_SRC := guest.c guest_origin.c guest_scope.c remote.c remote_attr.c remote_ids.c \
-	remote_members.c remote_ops.c remote_shards.c remote_transaction.c remote_workers.c
+	remote_members.c remote_reads.c remote_ops.c remote_shards.c remote_transaction.c \
+	remote_workers.c
 fusefs/forward_USES := record replication/part.h fusefs
 fusefs/forward_CHECKS := cluster_pieces cluster coordinators letters transaction_rules \
 	transaction_names_kept

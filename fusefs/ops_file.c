@@ -6,6 +6,7 @@
 #include "fusefs/file_ops.h"
 #include "fusefs/forward/remote.h"
 #include "fusefs/groups/group.h"
+#include "fusefs/groups/stream_commit.h"
 #include "fusefs/keys/key_feed.h"
 #include "fusefs/permission/permission.h"
 #include "fusefs/read/range.h"
@@ -48,6 +49,8 @@ static void answer_open(struct fs *fs, fuse_req_t req, struct handle *h)
 	if (h->mode == READ_JOIN || (h->kind == NODE_RECEIVE && h->can_write) ||
 	    h->ops == &tunnel_file_ops)
 		out.open_flags |= FOPEN_STREAM | FOPEN_NONSEEKABLE;
+	if (stream_is_bytewise(h))
+		out.open_flags |= FOPEN_NONSEEKABLE;
 	if (fuse_reply_buf(req, (char *)&out, sizeof(out)))
 		handle_free(fs, h);
 }

@@ -63,7 +63,6 @@ enum group_state {
 /* "PreparingRebalance" for GROUP_PREPARING. */
 const char *group_state_name(enum group_state s);
 
-enum group_commit_mode { GROUP_NEXT_READ, GROUP_ON_READ, GROUP_MANUAL };
 enum group_reset { GROUP_EARLIEST, GROUP_LATEST, GROUP_RESET_NONE };
 
 /* The group's configuration in force. */
@@ -75,7 +74,6 @@ struct group_heartbeats {
 struct group_settings {
 	enum assign_strategy strategy;
 	enum group_reset reset;
-	enum group_commit_mode commit;
 	int64_t session_timeout_ms, rebalance_timeout_ms, max_poll_interval_ms;
 	int64_t max_poll_records, max_deliveries; /* 0: no limit */
 	int64_t redelivery_backoff_ms;

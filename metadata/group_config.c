@@ -2,6 +2,7 @@
 
 #include "base/fund.h"
 #include "base/name.h"
+#include "metadata/versions/table.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -171,7 +172,7 @@ void group_config_put(struct group_config *own, const struct group_change *chang
 	own->set[change->setting] = !reset;
 }
 
-void group_config_merge(const struct group_config *own, struct group_config *ret)
+void group_config_merge(const struct group_config *own, unsigned version, struct group_config *ret)
 {
 	struct group_config c = *own;
 
@@ -181,6 +182,8 @@ void group_config_merge(const struct group_config *own, struct group_config *ret
 		if (s->type != SETTING_TEXT)
 			*setting_num(s, &c) = own->set[i] ? setting_get_num(s, own) : s->def;
 	}
+	if (version < SINCE_SHELL_COMMITS && !own->set[GROUP_COMMIT])
+		c.commit = COMMIT_NEXT_READ;
 	*ret = c;
 }
 

@@ -19,8 +19,7 @@
 
 enum group_setting { GROUP_SETTINGS(SETTING_ID, SETTING_ID) GROUP_SETTING_CNT };
 
-/* The values of assignment.strategy, auto.offset.reset and commit; in the order of groups/.
- */
+/* The values of assignment.strategy and auto.offset.reset, in the order of groups/. */
 enum group_config_strategy {
 	STRATEGY_RANGE,
 	STRATEGY_ROUNDROBIN,
@@ -28,7 +27,8 @@ enum group_config_strategy {
 	STRATEGY_COOPERATIVE_STICKY
 };
 enum group_config_reset { RESET_EARLIEST, RESET_LATEST, RESET_NONE };
-enum group_config_commit { COMMIT_NEXT_READ, COMMIT_ON_READ, COMMIT_MANUAL };
+/* The values of commit, in the order of enum be_commit_mode. */
+enum group_config_commit { COMMIT_NEXT_READ, COMMIT_ON_READ, COMMIT_MANUAL, COMMIT_SHELL };
 
 struct group_config {
 	bool set[GROUP_SETTING_CNT]; /* the settings that are the group's own */
@@ -79,8 +79,8 @@ MUST_CHECK int group_changes_fit(const char *group, const struct group_config *o
  */
 void group_config_put(struct group_config *own, const struct group_change *change);
 
-/* Own values over defaults. Borrows own's text until own changes. */
-void group_config_merge(const struct group_config *own, struct group_config *ret);
+/* Own values over the defaults of a wire version. Borrows own's text until own changes. */
+void group_config_merge(const struct group_config *own, unsigned version, struct group_config *ret);
 /*
  * The topic of the group's dead letters: what dlq says, else GROUP.dlq. -EINVAL with a sentence
  * where that is no topic's name (then dlq must be set). config: own or effective.

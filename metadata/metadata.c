@@ -431,12 +431,28 @@ const struct upgrade_state *metadata_upgrade(const struct metadata *md)
 	return &md->upgrade;
 }
 
+/* Running consumers depend on the default that the groups had before commit=shell. */
+static void pin_commit_modes(struct metadata *md)
+{
+	const struct group_change change = { .setting = GROUP_COMMIT, .num = COMMIT_NEXT_READ };
+
+	for (uint32_t i = 0; i < metadata_group_cnt(md); i++) {
+		struct metadata_group *g = metadata_group(md, metadata_group_at(md, i)->id);
+
+		if (!g->own.set[GROUP_COMMIT])
+			group_config_put(&g->own, &change);
+	}
+}
+
 /* A new cluster gets its first version before its first topic. */
 static void move_version(struct metadata *md, const struct node_version *v)
 {
 	bool is_new = !md->upgrade.version && !metadata_topic_cnt(md);
+	bool had_shell_commits = md->upgrade.version >= SINCE_SHELL_COMMITS;
 
 	upgrade_apply(&md->upgrade, v);
+	if (!had_shell_commits && md->upgrade.version >= SINCE_SHELL_COMMITS)
+		pin_commit_modes(md);
 	md->defaults_to_batches |= is_new && md->upgrade.version >= SINCE_BARE_BATCHES;
 }
 

@@ -202,10 +202,11 @@
 	  .help = "Where to start in a partition that has no committed offset; with none, the" \
 		  " first read fails with ESTALE") \
 	X(GROUP_COMMIT, commit, "commit", 1, \
-	  AS_CHOICE(COMMIT_NEXT_READ, "next-read", "on-read", "manual"), \
+	  AS_CHOICE(COMMIT_SHELL, "next-read", "on-read", "manual", "shell"), \
 	  .page = "guarantees.md#delivery", \
 	  .help = "When a record is committed: at the next read (at least once), at the read" \
-		  " that returns it (at most once), or only by a write to the commit file") \
+		  " that returns it (at most once), or only by a write to the commit file; shell" \
+		  " is like next-read, but allows only the one-byte reads of a shell's read") \
 	X(GROUP_SESSION_TIMEOUT_MS, session_timeout_ms, "session.timeout.ms", 1, \
 	  AS_NUM(MS, GROUP_TIMEOUT_MIN_MS, INT32_MAX, 45000), \
 	  .page = "../guides/consumer-groups.md#timeouts", \

@@ -104,6 +104,8 @@ struct thin_caller {
 #define THIN_WAS_HELD 2U
 /* As `hints` of THIN_LOOKUP: the client waits for new records; see THIN_HAS_ENDS. */
 #define THIN_WATCHES 4U
+/* As `hints` of FILES_READ with THIN_IS_BYTEWISE: the response has at most one record. */
+#define THIN_ONE_RECORD 8U
 
 struct thin_request {
 	struct files_request base;
@@ -129,6 +131,8 @@ enum thin_trait {
 	 */
 	THIN_HAS_ENDS = 1 << 6,
 	THIN_IS_OF_KEY = 1 << 7, /* with THIN_HAS_ENDS: the name is in a topic's keys/ */
+	/* A stream with commit=shell. It is opened with FOPEN_NONSEEKABLE, but has a position. */
+	THIN_IS_BYTEWISE = 1 << 8,
 };
 
 /* How an open file continues if its connection ends after this response. Any later response can

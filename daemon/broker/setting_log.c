@@ -28,7 +28,7 @@ static void list_settings(struct broker *b, struct buf *out, char ret_path[PATH_
 		if (!g)
 			return;
 		snprintf(ret_path, PATH_LEN, "groups/%s", g->name);
-		group_config_merge(&g->own, &config);
+		group_config_merge(&g->own, metadata_version(md), &config);
 		group_config_print(&config, g->name, out);
 	} else if (c->kind == METADATA_LINK) {
 		const struct metadata_link *l = metadata_find_link_serial(md, c->number);

@@ -234,8 +234,8 @@ static bool open_files(struct worker *w)
 	w->ack = mount_file_open(m, O_WRONLY, &w->refusal, "groups/%s/ack", o->group);
 	if (w->ack)
 		w->stream = mount_file_open(m, O_RDONLY | O_NONBLOCK, &w->refusal,
-					    "groups/%s/topics/%s%s.json", o->group, o->topic,
-					    o->is_once ? "@until=end" : "");
+					    "groups/%s/topics/%s@commit=manual%s.json", o->group,
+					    o->topic, o->is_once ? ",until=end" : "");
 	return w->stream;
 }
 

@@ -70,13 +70,15 @@ static void unref(void *ctx, struct be_group *bg)
 	coord_unref(coordinator_of(ctx), coord_group_of(bg));
 }
 
+static_assert(BE_COMMIT_NEXT_READ + COMMIT_SHELL == BE_COMMIT_SHELL, "the same order");
+
 /* Takes over what the metadata say of the group now. */
 static void refresh(struct coord_group *g, const struct metadata_group *mg)
 {
 	struct group_settings set;
 	struct group_config config;
 
-	group_config_merge(&mg->own, &config);
+	group_config_merge(&mg->own, metadata_version(metalog_state(g->c->host->meta)), &config);
 	coord_settings_of(&config, &set);
 	group_set_settings(g->core, &set);
 	g->be.uid = mg->uid;
@@ -86,7 +88,7 @@ static void refresh(struct coord_group *g, const struct metadata_group *mg)
 	g->be.changed_ms = mg->trash.key ? mg->trash.changed_ms : MAX(mg->config_ms, mg->perms_ms);
 	g->be.max_poll_records = set.max_poll_records;
 	g->be.counts_deliveries = set.max_deliveries > 0;
-	g->be.commits_manually = set.commit == GROUP_MANUAL;
+	g->be.commit = (enum be_commit_mode)(BE_COMMIT_NEXT_READ + config.commit);
 	g->be.is_queue = set.is_queue;
 	g->kafka.roster.is_stale = true;
 }
@@ -175,7 +177,7 @@ static struct coord_group *add(struct coordinator *c, const struct metadata_grou
 	memcpy(g->be.id, mg->id, 16);
 	g->be.hash = coordinator_hash(mg->trash.home ?: mg->name);
 	g->is_quarantined = quarantine_has(OF_GROUPS, mg->name);
-	group_config_merge(&mg->own, &config);
+	group_config_merge(&mg->own, metadata_version(metalog_state(c->host->meta)), &config);
 	coord_settings_of(&config, &set);
 	g->core = group_new(mg->name, mg->id, &set);
 	coord_roster_init(c, g);

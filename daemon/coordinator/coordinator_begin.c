@@ -157,7 +157,7 @@ static int pin_start(struct coordinator *c, struct be_member *m, struct be_parti
 {
 	struct group_offset o;
 
-	if (!m->caller.commits_manually || !group_settings(m->g->core)->keeps_offsets)
+	if (m->caller.commit != BE_COMMIT_MANUAL || !group_settings(m->g->core)->keeps_offsets)
 		return 0;
 	o = reset_to(c, m->g, p, start);
 	return coord_write_offsets(c, m->g, &o, 1);
@@ -283,7 +283,7 @@ static void drained(void *ctx, struct be_member *m, struct be_partition *p, int6
 	struct group_offset o;
 	int r;
 
-	if (coord_commit_mode(m) == GROUP_MANUAL || group_offset_reaches(now, off) ||
+	if (coord_commit_mode(m) == BE_COMMIT_MANUAL || group_offset_reaches(now, off) ||
 	    !group_holds(m->g->core, m->slot, p->topic->id, p->number, NULL))
 		return;
 	o = coord_commit(c, m->g, p, off);

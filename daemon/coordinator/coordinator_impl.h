@@ -115,9 +115,12 @@ struct be_member {
 	int64_t read_ms, accepted_ms; /* wall clock; its last read and accepted job, or 0 */
 };
 
-static inline enum group_commit_mode coord_commit_mode(const struct be_member *m)
+static inline enum be_commit_mode coord_commit_mode(const struct be_member *m)
 {
-	return m->caller.commits_manually ? GROUP_MANUAL : group_settings(m->g->core)->commit;
+	const enum be_commit_mode mode = m->caller.commit ?: m->g->be.commit;
+
+	/* The mount has checked the size of the read. */
+	return mode == BE_COMMIT_SHELL ? BE_COMMIT_NEXT_READ : mode;
 }
 
 enum letter_step {

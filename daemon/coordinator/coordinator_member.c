@@ -630,7 +630,7 @@ static int given(void *ctx, struct be_member *m, struct be_partition *p, int64_t
 			 p->number);
 		return -ESTALE;
 	}
-	if (coord_commit_mode(m) == GROUP_ON_READ) {
+	if (coord_commit_mode(m) == BE_COMMIT_ON_READ) {
 		const struct group_offset *now =
 			group_offset_find(m->g->core, p->topic->id, p->number);
 		bool is_new = !group_offset_reaches(now, off);
@@ -660,7 +660,7 @@ static void dealt(void *ctx, struct be_member *m, struct be_partition *p, int64_
 
 	if (!holds(m, p))
 		return;
-	if (coord_commit_mode(m) == GROUP_NEXT_READ) {
+	if (coord_commit_mode(m) == BE_COMMIT_NEXT_READ) {
 		r = commit_to(c, m, p, off);
 		if (r)
 			LOG_AT(LOG_WARN, m->g->be.name, r, "cannot commit offset %lld of %s %u",

@@ -11,7 +11,6 @@ void coord_settings_of(const struct group_config *c, struct group_settings *ret)
 	*ret = (struct group_settings){
 		.strategy = (enum assign_strategy)c->strategy,
 		.reset = (enum group_reset)c->auto_offset_reset,
-		.commit = (enum group_commit_mode)c->commit,
 		.session_timeout_ms = c->session_timeout_ms,
 		.rebalance_timeout_ms = c->rebalance_timeout_ms,
 		.max_poll_interval_ms = c->max_poll_interval_ms,

@@ -450,7 +450,7 @@ static void has_read(const struct be_member *m, const struct be_partition *p, in
 {
 	struct group_read *read = group_read_find(m->g->core, p->topic->id, p->number);
 
-	if (!read || read->end || coord_commit_mode(m) != GROUP_MANUAL)
+	if (!read || read->end || coord_commit_mode(m) != BE_COMMIT_MANUAL)
 		return;
 	read->end = end;
 	read->epoch = epoch;
@@ -459,7 +459,7 @@ static void has_read(const struct be_member *m, const struct be_partition *p, in
 static bool has_loss(const struct be_member *m, const struct be_partition *p)
 {
 	const struct group_read *read =
-		p->replica && coord_commit_mode(m) == GROUP_MANUAL
+		p->replica && coord_commit_mode(m) == BE_COMMIT_MANUAL
 			? group_read_find(m->g->core, p->topic->id, p->number)
 			: NULL;
 

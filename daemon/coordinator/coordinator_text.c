@@ -265,7 +265,7 @@ static void put_config(struct coordinator *c, struct coord_group *g, struct buf 
 
 	if (!mg)
 		return;
-	group_config_merge(&mg->own, &config);
+	group_config_merge(&mg->own, metadata_version(metalog_state(c->host->meta)), &config);
 	group_config_print(&config, g->be.name, out);
 }
 

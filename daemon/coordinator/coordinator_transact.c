@@ -40,12 +40,12 @@ static int encode(const struct pending *p, struct buf *out)
 static bool commits_by_reading(const struct coord_group *g)
 {
 	struct group_member_view v = { .slot = GROUP_NONE };
-	bool has_streams = !group_member_cnt(g->core);
+	bool commits = !group_member_cnt(g->core) && g->be.commit != BE_COMMIT_MANUAL;
 
-	while (!has_streams && group_member_next(g->core, v.slot, &v))
-		has_streams =
-			v.is_stream && (!v.owner || coord_commit_mode(v.owner) != GROUP_MANUAL);
-	return has_streams && group_settings(g->core)->commit != GROUP_MANUAL;
+	while (!commits && group_member_next(g->core, v.slot, &v))
+		commits = v.is_stream &&
+			  (v.owner ? coord_commit_mode(v.owner) : g->be.commit) != BE_COMMIT_MANUAL;
+	return commits;
 }
 
 int coordinator_check_offsets(struct coordinator *c, struct be_group *bg, const char *text,

@@ -288,7 +288,7 @@ static void on_read(void *ctx, struct be_worker *w, int32_t tgid, uint64_t pos)
 	w->member->last_tgid = tgid;
 	w->member->read_ms = ((struct host *)ctx)->now_ms;
 	w->last_tgid = tgid % SESSION_FOREIGN;
-	if (!w->queue || coord_commit_mode(w->member) != GROUP_NEXT_READ)
+	if (!w->queue || coord_commit_mode(w->member) != BE_COMMIT_NEXT_READ)
 		return;
 	LIST_FOREACH_SAFE(link, tmp, &w->leases.leases) {
 		struct queue_entry *e = LIST_ENTRY(link, struct queue_entry, of_holder);
@@ -398,17 +398,18 @@ static int take_records(struct be_worker *w, struct be_take *t)
 {
 	struct coord_queue *q = w->queue;
 	const struct group_settings *set = group_settings(q->g->core);
-	struct taking k = { .w = w,
-			    .t = t,
-			    .holder = w->member ? &w->leases
-						: holder_find(q, w->request.holder, true),
-			    .lease = { .token = next_token(q),
-				       .duration_ms = set->lease_ms,
-				       .pid = w->last_tgid,
-				       .node = w->node ?: q->c->host->options->node },
-			    .accepts = w->member && coord_commit_mode(w->member) == GROUP_ON_READ,
-			    .requested = worker_limit(w),
-			    .limit = worker_limit(w) };
+	struct taking k = {
+		.w = w,
+		.t = t,
+		.holder = w->member ? &w->leases : holder_find(q, w->request.holder, true),
+		.lease = { .token = next_token(q),
+			   .duration_ms = set->lease_ms,
+			   .pid = w->last_tgid,
+			   .node = w->node ?: q->c->host->options->node },
+		.accepts = w->member && coord_commit_mode(w->member) == BE_COMMIT_ON_READ,
+		.requested = worker_limit(w),
+		.limit = worker_limit(w)
+	};
 	struct coord_part *part;
 	int r = 0;
 

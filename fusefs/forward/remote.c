@@ -41,6 +41,7 @@ void remote_file_free(struct remote_file *f)
 	buf_fini(&f->join);
 	buf_fini(&f->state);
 	buf_fini(&f->caller);
+	buf_fini(&f->record);
 	free(f);
 }
 
@@ -497,23 +498,6 @@ static void on_open(struct remote *r, struct remote_file *f, const struct remote
 		file_is_open(r, f);
 }
 
-static void on_read(struct remote *r, struct remote_file *f, const struct remote_req *a,
-		    const uint8_t *body, size_t len)
-{
-	struct fuse_read_in in;
-
-	memcpy(&in, a->body.data, sizeof(in));
-	f->next = in.offset + len;
-	if (remote_is_text(f->h->kind)) {
-		f->is_whole = len < in.size;
-		f->is_torn = !f->is_whole;
-	} else if (!f->has_trailers) {
-		f->is_torn = len && f->h->view.format != VIEW_MSG && body[len - 1] != '\n';
-	}
-	if (f->h->kind != NODE_JOIN)
-		remote_put(r->fs, f);
-}
-
 /* Saves an accepted `join` request for replay on the next coordinator, unless it is a heartbeat. */
 static void on_write(struct remote *r, struct remote_file *f, const struct remote_req *a,
 		     bool is_own)
@@ -577,10 +561,8 @@ static void succeed(struct remote *r, struct remote_req *a, const uint8_t *body,
 	}
 	if (f && f->has_trailers && (a->head.opcode == FUSE_READ || a->head.opcode == FUSE_WRITE))
 		len = remote_take_trailer(f, body, len);
-	if (a->head.opcode == FUSE_READ && f) {
-		remote_stamp_read(f);
-		on_read(r, f, a, body, len);
-	}
+	if (a->head.opcode == FUSE_READ && f)
+		remote_on_read(a, body, len);
 	if (a->head.opcode == FUSE_WRITE && f && r->what == REMOTE_FOR_PRODUCERS)
 		remote_producer_wrote(f, a, body);
 	else if (a->head.opcode == FUSE_WRITE && f && remote_is_of_transaction(f->h))
@@ -602,7 +584,7 @@ static void succeed(struct remote *r, struct remote_req *a, const uint8_t *body,
 	else if (a->lists_shards)
 		remote_transactions_listed(a, req, body, len);
 	else if (len || a->head.opcode == FUSE_READ || a->head.opcode == FUSE_READDIR)
-		fs_reply_buf(req, (const char *)body, len);
+		fs_reply_buf(req, (const char *)body, a->is_bytewise ? MIN(len, 1U) : len);
 	else
 		fuse_reply_err(req, 0);
 	/* Reads of `join` have no position, so a crash must repeat a line rather than lose it. */

@@ -38,6 +38,8 @@ struct remote_file {
 	bool has_trailers; /* it is a worker's file on the coordinator */
 	bool gets_state;   /* it is a member's file there, and the replies carry its state */
 	struct buf state;  /* of a member's file; empty: the member cannot be resumed */
+	/* The record of a bytewise stream that ends at `next`, until its last byte is read. */
+	struct buf record;
 	/* For a producer, `session` is the writer's session and `next` is the size. For a
 	 * transaction's `control`, `session` is its number and `pos` counts its transactions. For
 	 * a group's control file, `pos` is the remote session of its first unsynced write, or 0. */
@@ -63,6 +65,7 @@ struct remote_req {
 	int64_t sent_ms;  /* 0: not sent to the current coordinator */
 	bool is_again;	  /* some coordinator may have executed it already */
 	bool was_first;	  /* it was last sent as REMOTE_FIRST */
+	bool is_bytewise; /* READ: the client gets only the first byte of the reply */
 	bool is_interrupted;
 	bool interrupt_sent; /* the interrupt was forwarded to the coordinator */
 	uint64_t cut;	     /* truncate: the required size; 0: any size */
@@ -186,6 +189,8 @@ void remote_transactions_resume(struct remote *r);
 /* Whether the request names a path below an id whose session is being reopened. Until then, the
  * coordinator would answer that there is no session. */
 bool remote_waits_for_session(struct remote *r, const struct remote_req *a);
+/* Updates the file from the reply to a read. */
+void remote_on_read(const struct remote_req *a, const uint8_t *body, size_t len);
 /* Whether a read at `off` needs the lost rest of the previous read. Returns true only once.
  * remote_cut_text() is the error message. */
 bool remote_is_cut(struct fs *fs, struct remote_file *f, uint64_t off);

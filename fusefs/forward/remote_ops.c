@@ -12,6 +12,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -208,47 +209,6 @@ void remote_open(struct fs *fs, fuse_req_t req, struct handle *h, int flags)
 		handle_free(fs, h);
 }
 
-bool remote_is_cut(struct fs *fs, struct remote_file *f, uint64_t off)
-{
-	/* With a state, the next coordinator may be able to finish the record. */
-	if (!f->is_stale_due || (f->state.len && !f->fh))
-		return false;
-	f->is_stale_due = false;
-	remote_put(fs, f);
-	/* A reader that has seeked back in a stream, as bash does, has used only complete
-	 * records. */
-	return off >= f->next || f->h->kind == NODE_RECEIVE || remote_is_text(f->h->kind);
-}
-
-const char *remote_cut_text(const struct handle *h)
-{
-	return remote_is_text(h->kind)
-		       ? "the group coordinator changed: read this file again from the start"
-		       : "the group coordinator changed in the middle of a record; the stream "
-			 "resumes at the committed offset";
-}
-
-void remote_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
-		 unsigned flags)
-{
-	struct remote_file *f = remote_file_of(fs, req, h, off);
-	struct fuse_read_in in = { .offset = off, .size = (uint32_t)size, .flags = flags };
-
-	if (!f) {
-		fuse_reply_err(req, ENOMEM);
-	} else if (remote_is_cut(fs, f, off)) {
-		fs_refuse_handle(req, -ESTALE, h, "%s", remote_cut_text(h));
-	} else if (f->is_whole && off >= f->next) {
-		fuse_reply_buf(req, NULL, 0);
-	} else if (off < f->base) {
-		fs_refuse_handle(
-			req, -ESPIPE, h,
-			"the group coordinator changed, so earlier data cannot be read again");
-	} else {
-		remote_ask(f->r, req, f, FUSE_READ, &in, sizeof(in));
-	}
-}
-
 /* Gives an O_APPEND write an explicit position. A producer has one writer, so the size is known
  * locally. Returns false if it has failed the request. */
 static bool place(struct fs *fs, fuse_req_t req, struct remote_file *f, struct fuse_write_in *in)
@@ -361,14 +321,18 @@ static void remote_poll(struct fs *fs, fuse_req_t req, struct handle *h, struct 
 		h->poll = ph;
 		relay_put_poll(fs, h);
 	}
-	if (f)
+	/* Some shells poll before each byte. */
+	if (f && f->record.len)
+		fuse_reply_poll(req, POLLIN);
+	else if (f)
 		remote_ask(f->r, req, f, FUSE_POLL, &in, sizeof(in));
 	else
 		fuse_reply_err(req, ENOMEM);
 }
 
-/* The state of a forwarded file in the relay. The last `join` request and a member's state follow
- * it. */
+/* The state of a forwarded file in the relay. The last `join` request, a member's state and a
+ * bytewise stream's record follow it. For a stream, `pos` is the length of that record, and
+ * `unique` is its end. */
 struct saved_remote {
 	struct fuse_in_header who;
 	uint32_t is_torn; /* 2: a text was read to its end */
@@ -382,12 +346,13 @@ void remote_put(struct fs *fs, const struct remote_file *f)
 				  .is_torn = f->is_whole ? 2 : f->is_torn || f->is_stale_due,
 				  .join_len = (uint32_t)f->join.len,
 				  .session = f->session,
-				  .unique = f->unique,
-				  .pos = f->pos,
+				  .unique = f->h->kind == NODE_STREAM ? f->next : f->unique,
+				  .pos = f->h->kind == NODE_STREAM ? f->record.len : f->pos,
 				  .is_in_doubt = f->is_in_doubt };
 	struct iovec iov[] = { { &k, sizeof(k) },
 			       { f->join.data, f->join.len },
-			       { f->state.data, f->state.len } };
+			       { f->state.data, f->state.len },
+			       { f->record.data, f->record.len } };
 
 	if (!fs->relay)
 		return;
@@ -411,6 +376,8 @@ static int restore_saved(struct fs *fs, struct remote_file *f)
 	r = relay_get_bytes(fs->relay, f->h, &b);
 	k = (const void *)b.data;
 	if (!r && f->h->mode == READ_REMOTE) {
+		const size_t record_len = f->h->kind == NODE_STREAM ? k->pos : 0;
+
 		f->who = k->who;
 		f->is_whole = k->is_torn == 2;
 		f->is_stale_due = k->is_torn == 1;
@@ -420,7 +387,10 @@ static int restore_saved(struct fs *fs, struct remote_file *f)
 		f->is_in_doubt = k->is_in_doubt;
 		buf_put(&f->join, k + 1, k->join_len);
 		buf_put(&f->state, b.data + sizeof(*k) + k->join_len,
-			b.len - sizeof(*k) - k->join_len);
+			b.len - sizeof(*k) - k->join_len - record_len);
+		/* A crash can come between saving the frontier and saving these bytes. */
+		if (k->unique == f->next)
+			buf_put(&f->record, b.data + b.len - record_len, record_len);
 	} else if (!r && f->h->ops->hand_over_saved) {
 		struct handover state = { .next = f->next, .join = &f->join };
 

@@ -2,6 +2,7 @@
 
 #include "fusefs/backend_groups.h"
 #include "fusefs/forward/remote.h"
+#include "fusefs/groups/stream_commit.h"
 #include "fusefs/groups/stream_end.h"
 
 #include "base/log.h"
@@ -278,7 +279,8 @@ int member_reconcile(struct fs *fs, struct handle *h)
 int64_t member_limit(const struct give *g)
 {
 	const struct be_group *group = g->h->group;
-	int64_t limit = group->counts_deliveries ? 1 : group->max_poll_records;
+	bool is_one = group->counts_deliveries || stream_of(g->h)->gives_one;
+	int64_t limit = is_one ? 1 : group->max_poll_records;
 	int64_t promised = g->promised - g->next;
 
 	return promised > 0 && (!limit || promised < limit) ? promised : limit;
@@ -576,8 +578,10 @@ static void member_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t 
 			  .size = MIN(size, (size_t)STREAM_ANSWER_MAX),
 			  .off = off };
 	char topic[NODE_NAME_MAX + 1];
-	int r = serve(&t);
+	int r;
 
+	stream_of(h)->gives_one = flags & READ_ONE_RECORD;
+	r = serve(&t);
 	h->is_resting = false;
 	if (r)
 		member_flush(fs);
@@ -667,7 +671,7 @@ const struct file_ops stream_file_ops = {
 	.drain = member_drain,
 	.put_state = member_put_state,
 	.is_readable = member_has_more,
-	.read = consume_begin_read,
+	.read = stream_begin_read,
 	.forward_read = remote_takes_read,
 	.woken = stream_check_rest,
 	.interrupted = member_interrupted,

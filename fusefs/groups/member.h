@@ -70,6 +70,7 @@ struct stream {
 	uint32_t span_cnt, span_cap;
 	uint32_t dealt_cnt; /* the first of them that are dealt with */
 	bool sought;
+	bool gives_one;	       /* the current read has READ_ONE_RECORD */
 	bool is_unplaced;      /* it was reopened without spans, so it continues at its next read */
 	struct be_claim claim; /* as of the last member_reconcile() */
 	int due;	       /* the errno of the next read; due_why has the message */

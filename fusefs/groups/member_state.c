@@ -47,7 +47,7 @@ void member_set_caller(struct fs *fs, struct handle *h, struct be_caller *c)
 {
 	c->tgid = handle_tgid(h, c->pid);
 	c->node = guest_node(fs);
-	c->commits_manually = h->options.commits_manually;
+	c->commit = h->options.commit;
 	c->is_socket = h->is_socket_member;
 	c->can_resume = h->is_guests_member ? h->sends_state : fs->remote || c->is_socket;
 }

@@ -15,11 +15,24 @@ static const struct {
 } options[OPTION_CNT] = {
 	[UNTIL] = { "until=", "end" },
 	[WAIT] = { "wait=", DURATION_FORM },
-	[COMMIT] = { "commit=", "manual" },
+	[COMMIT] = { "commit=", "next-read, on-read, manual or shell" },
 	[TAKE] = { "take=", "a number from 1 to 65536" },
 	[LEASE] = { "lease=", "a duration from 1ms to 24d, such as 30s or 10m" },
 	[PEEK] = { "peek", "peek without a value" },
 };
+
+static enum be_commit_mode parse_commit(const char *value)
+{
+	static const char *const names[] = { [BE_COMMIT_NEXT_READ] = "next-read",
+					     [BE_COMMIT_ON_READ] = "on-read",
+					     [BE_COMMIT_MANUAL] = "manual",
+					     [BE_COMMIT_SHELL] = "shell" };
+	enum be_commit_mode mode = BE_COMMIT_SHELL;
+
+	while (mode && strcmp(value, names[mode]) != 0)
+		mode--;
+	return mode;
+}
 
 static bool set_option(struct stream_options *o, enum option which, const char *value)
 {
@@ -33,8 +46,8 @@ static bool set_option(struct stream_options *o, enum option which, const char *
 		o->has_wait = true;
 		return !strcmp(value, "0") || !duration_parse(value, &o->wait_ms);
 	case COMMIT:
-		o->commits_manually = true;
-		return !strcmp(value, "manual");
+		o->commit = parse_commit(value);
+		return o->commit;
 	case TAKE:
 		cnt = value[strspn(value, "0123456789")] ? 0 : strtoul(value, NULL, 10);
 		o->take = (uint32_t)cnt;
@@ -61,7 +74,7 @@ static int parse_option(const char *text, unsigned *seen, struct stream_options 
 	if (which == OPTION_CNT)
 		snprintf(why, STREAM_NAME_WHY_LEN,
 			 "unknown option \"%.64s\"; a group's stream accepts until=end, "
-			 "wait=DURATION, commit=manual, take=N, lease=DURATION and peek, but no "
+			 "wait=DURATION, commit=MODE, take=N, lease=DURATION and peek, but no "
 			 "position",
 			 text);
 	else if (*seen & 1U << which)
@@ -78,13 +91,15 @@ static const char *find_conflict(const struct stream_options *o, enum view_forma
 {
 	if (format == VIEW_BATCH)
 		return "a group's stream has the formats lines, json, jsonl and msg";
-	if (o->peeks && (o->has_wait || o->commits_manually || o->take || o->lease_ms))
+	if (o->peeks && (o->has_wait || o->commit || o->take || o->lease_ms))
 		return "peek cannot be combined with wait=, commit=, take= or lease=";
 	if (o->peeks && format == VIEW_MSG)
 		return "peek needs the format lines, json or jsonl";
 	if (o->take && !view_is_json(format))
 		return "take= needs the format json or jsonl, because only they have the lease "
 		       "token";
+	if (o->take && o->commit && o->commit != BE_COMMIT_MANUAL)
+		return "take= never commits automatically: write each result to ack";
 	if (o->lease_ms && !o->take)
 		return "lease= needs take=; a stream uses the group's lease.ms";
 	return NULL;

@@ -2,7 +2,7 @@
  * The name of a group's stream:
  *
  *   NAME   = TOPIC [ "@" OPTION { "," OPTION } ] [ "." FORMAT ]
- *   OPTION = until=end | wait=DURATION | commit=manual | take=N | lease=DURATION | peek
+ *   OPTION = until=end | wait=DURATION | commit=MODE | take=N | lease=DURATION | peek
  *
  * A topic's name has no "@". An open file keeps only its name across restarts and forwarding, so
  * each process parses the options again.
@@ -10,13 +10,15 @@
 #ifndef TOPICFS_FUSEFS_STREAM_NAME_H
 #define TOPICFS_FUSEFS_STREAM_NAME_H
 
+#include "fusefs/backend.h"
 #include "fusefs/view.h"
 
 #define STREAM_NAME_WHY_LEN 256U
 #define STREAM_TAKE_MAX 65536U
 
 struct stream_options {
-	bool until_end, commits_manually, has_wait;
+	bool until_end, has_wait;
+	enum be_commit_mode commit;
 	bool peeks;    /* implies until_end */
 	uint32_t take; /* 0: it is a stream */
 	int64_t wait_ms;

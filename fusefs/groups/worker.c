@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "fusefs/forward/guest.h"
+#include "fusefs/groups/stream_commit.h"
 #include "fusefs/groups/stream_end.h"
 #include "fusefs/read/render.h"
 #include "fusefs/restart/relay.h"
@@ -108,7 +109,7 @@ static int join(struct fs *fs, struct handle *h, struct be_caller c, const char 
 
 	member_topic(h, topic);
 	c.node = guest_node(fs);
-	c.commits_manually = h->options.commits_manually;
+	c.commit = h->options.commit;
 	if (*id)
 		r = fs->groups->member_resume(ctx, h->group, id, topic, &c, h, &h->member);
 	if (r == -ENOENT)
@@ -415,7 +416,9 @@ static void worker_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t 
 	struct take t = { .fs = fs, .req = req, .h = h, .p = p, .size = size, .off = off };
 	uint64_t pos = is_receive(h) ? h->frontier : off;
 	size_t len = MIN(size, (size_t)STREAM_ANSWER_MAX);
-	int r = begin_read(fs, req, h, pos, &t.why) ?: fill(fs, h, len, pos, &t.why);
+	/* The first record is leased whatever its size. */
+	size_t lease_len = flags & READ_ONE_RECORD && h->view.format != VIEW_MSG ? 1 : len;
+	int r = begin_read(fs, req, h, pos, &t.why) ?: fill(fs, h, lease_len, pos, &t.why);
 
 	flags = stream_read_flags(h, flags);
 	if (r == -ENOMSG && stream_can_end(&h->options)) {
@@ -438,10 +441,11 @@ static bool worker_is_readable(struct fs *fs, struct handle *h)
 {
 	struct worker_file *f = h->priv;
 
-	if (h->has_lost_member || f->is_cut || f->is_unconfirmed ||
-	    h->frontier < worker_text_end(f))
-		return true;
-	return f->worker && fs->be.queues->poll(fs->groups->ctx, f->worker);
+	/* The queue is asked even inside a record, because it wakes only workers that have polled.
+	 */
+	return h->has_lost_member ||
+	       (f->worker && fs->be.queues->poll(fs->groups->ctx, f->worker)) || f->is_cut ||
+	       f->is_unconfirmed || h->frontier < worker_text_end(f);
 }
 
 /* ---- Restarts and forwarding ---- */
@@ -555,7 +559,7 @@ const struct file_ops worker_file_ops = {
 	.bytes = worker_bytes,
 	.write = worker_write,
 	.is_readable = worker_is_readable,
-	.read = consume_begin_read,
+	.read = stream_begin_read,
 	.forward_read = remote_takes_read,
 	.interrupted = stop_waiting,
 	.try_read = worker_read,

@@ -1,6 +1,7 @@
 #include "fusefs/read/reader.h"
 
 #include "fusefs/caller.h"
+#include "fusefs/groups/stream_commit.h"
 #include "fusefs/read/inode_size.h"
 #include "fusefs/read/range.h"
 #include "fusefs/read/text.h"
@@ -81,12 +82,12 @@ static bool is_stream(const struct handle *h)
 
 static bool stops_tail(fuse_req_t req, struct handle *h, enum reader_program command)
 {
-	if (h->options.commits_manually || h->options.take || h->group->commits_manually ||
+	if (h->options.take || stream_commit(h) == BE_COMMIT_MANUAL ||
 	    (command != PROGRAM_TAIL && !reader_is_tail(req, h)))
 		return false;
 	fs_refuse_handle(req, -EPERM, h,
-			 "tail would commit records that it does not show: consume with cat, look "
-			 "at the backlog with TOPIC@peek, or follow with tail -f topics/TOPIC/all");
+			 "tail would commit records that it does not show: look at the backlog "
+			 "with TOPIC@peek, or follow with tail -f topics/TOPIC/all");
 	return true;
 }
 
@@ -134,7 +135,7 @@ static bool stops_member(fuse_req_t req, struct handle *h)
 {
 	enum reader_program command;
 
-	if (h->kind != NODE_STREAM || h->options.peeks)
+	if (h->kind != NODE_STREAM || h->options.peeks || stream_commit(h) == BE_COMMIT_SHELL)
 		return false;
 	command = reader_command(req, h);
 	if (command != PROGRAM_NONE)

@@ -121,7 +121,7 @@ static int begin(struct resume *re, const struct relay_file *f, struct handle *h
 				     .gid = f->gid,
 				     .pid = f->tid,
 				     .tgid = f->tgid,
-				     .commits_manually = h->options.commits_manually };
+				     .commit = h->options.commit };
 
 	h->mode = (enum read_mode)f->mode;
 	/* A range of lines may have been opened as a window. */

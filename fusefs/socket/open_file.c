@@ -29,7 +29,8 @@ static uint32_t transfer_flags(const struct client *c)
 {
 	if (!client_is_extended(c))
 		return c->flags;
-	return (c->flags & O_ACCMODE) | (c->thin->q.file_flags & (O_APPEND | O_NONBLOCK | O_SYNC));
+	return (c->flags & O_ACCMODE) | (c->thin->q.file_flags & (O_APPEND | O_NONBLOCK | O_SYNC)) |
+	       (c->q.op == FILES_READ && c->thin->q.hints & THIN_ONE_RECORD ? READ_ONE_RECORD : 0);
 }
 
 static void on_done(struct client *c)
@@ -284,7 +285,7 @@ static void on_opened(struct client *c)
 	}
 	c->is_open = true;
 	c->fh = out.fh;
-	c->is_seekable = !(out.open_flags & FOPEN_NONSEEKABLE);
+	c->is_seekable = !(out.open_flags & FOPEN_STREAM);
 	c->flags &= ~(uint32_t)O_TRUNC;
 	c->is_notified = false;
 	if (c->thin && thin_state_on_open(c))

@@ -15,6 +15,7 @@
 #include "fusefs/backend_producers.h"
 #include "fusefs/file_memory.h"
 #include "fusefs/forward/remote_impl.h"
+#include "fusefs/groups/stream_commit.h"
 #include "fusefs/permission/permission.h"
 #include "fusefs/socket/reader_resume.h"
 #include "fusefs/transactions/transaction_guard.h"
@@ -167,7 +168,8 @@ static void describe(struct client *c, struct handle *h, struct thin_response *a
 	a->traits = (c->is_seekable ? 0 : THIN_IS_STREAM) | (needs_size ? THIN_NEEDS_SIZE : 0) |
 		    (f->is_torn ? THIN_IS_TORN : 0) | (f->has_ended ? THIN_HAS_ENDED : 0);
 	a->traits |= (kind_of(h) == STATE_APPENDER ? THIN_APPENDS : 0) |
-		     (handle_is_gone(h) ? THIN_IS_GONE : 0);
+		     (handle_is_gone(h) ? THIN_IS_GONE : 0) |
+		     (stream_is_bytewise(h) ? THIN_IS_BYTEWISE : 0);
 	a->held_len =
 		(uint32_t)(held_line_len(h) + (h->ops->produces ? producer_of(h)->tail.len : 0));
 	a->recovery = recovery_of(f, h);

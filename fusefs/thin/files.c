@@ -161,6 +161,8 @@ static void on_opened(struct tm_call *c, const struct thin_response *a)
 	out.fh = f->fh;
 	if (a->traits & THIN_IS_STREAM)
 		out.open_flags |= FOPEN_STREAM | FOPEN_NONSEEKABLE;
+	if (a->traits & THIN_IS_BYTEWISE)
+		out.open_flags |= FOPEN_NONSEEKABLE;
 	if (!n || fuse_reply_buf(c->req, (char *)&out, sizeof(out)))
 		release(c->m, f);
 }
@@ -279,6 +281,8 @@ static void op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
 	if (!f->can_write && can_end(f))
 		q.file_flags &= ~(uint32_t)O_NONBLOCK;
 	q.hints = inode_size_hides(&f->node->size) ? THIN_SIZE_IS_HIDDEN : 0;
+	if (tm_ahead_is_bytewise(f, size))
+		q.hints |= THIN_ONE_RECORD;
 	c = tm_call_new(tm_of(req), req, f->path, &q, on_read);
 	if (c)
 		c->size = size;
@@ -347,7 +351,11 @@ static void op_poll(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi,
 		set_poll(f->channel, ph);
 	else if (ph)
 		fuse_pollhandle_destroy(ph);
-	ask(req, f, &q, on_polled);
+	/* Some shells poll before each byte. */
+	if (f && tm_ahead_is_bytewise(f, 1) && tm_ahead_has_unread(f))
+		fuse_reply_poll(req, POLLIN);
+	else
+		ask(req, f, &q, on_polled);
 }
 
 /* After EOPNOTSUPP, posix_fallocate() would write NUL bytes. */

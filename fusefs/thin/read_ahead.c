@@ -1,6 +1,7 @@
 /*
- * Saves round trips in a bulk read of a plain partition file. Its bytes never change, and reading
- * it commits nothing. No other file is read ahead.
+ * Saves round trips by reading ahead. That is safe for two kinds of file. The bytes of a plain
+ * partition file never change, and reading it commits nothing. A stream with commit=shell returns
+ * one record, which stays uncommitted until the program has read all its bytes and reads again.
  */
 #include "fusefs/thin/thin_impl.h"
 
@@ -20,6 +21,11 @@ bool tm_ahead_has_unread(const struct tm_file *f)
 	return f->ahead.bytes.len && f->ahead.next < f->ahead.pos + f->ahead.bytes.len;
 }
 
+bool tm_ahead_is_bytewise(const struct tm_file *f, size_t size)
+{
+	return size == 1 && f->traits & THIN_IS_BYTEWISE;
+}
+
 bool tm_ahead_reply(fuse_req_t req, struct tm_file *f, uint64_t pos, size_t size)
 {
 	struct tm_ahead *ahead = &f->ahead;
@@ -28,11 +34,16 @@ bool tm_ahead_reply(fuse_req_t req, struct tm_file *f, uint64_t pos, size_t size
 		return false;
 	ahead->next = pos + size;
 	fuse_reply_buf(req, (const char *)ahead->bytes.data + (pos - ahead->pos), size);
+	/* The broker has not seen the polls during this record, so the poller must ask again. */
+	if (tm_ahead_is_bytewise(f, size) && !tm_ahead_has_unread(f) && f->channel->poll)
+		fuse_lowlevel_notify_poll(f->channel->poll);
 	return true;
 }
 
 size_t tm_ahead_size(const struct tm_file *f, uint64_t pos, size_t size)
 {
+	if (tm_ahead_is_bytewise(f, size))
+		return BYTEWISE_FETCH_LEN;
 	if (f->can_write || f->needs_size || !f->ahead.was_full || pos != f->ahead.next ||
 	    size < (size_t)BULK_LEN || f->channel->m->ahead_cnt >= BUFFERS_MAX)
 		return size;

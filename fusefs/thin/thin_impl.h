@@ -240,6 +240,8 @@ struct tm_file *tm_file_of(fuse_req_t req, const struct fuse_file_info *fi);
 
 /* ---- read_ahead.c ---- */
 
+/* Whether a read of this size fetches one record of a stream with commit=shell. */
+bool tm_ahead_is_bytewise(const struct tm_file *f, size_t size);
 /* Replies to a read if all of its bytes are buffered. */
 bool tm_ahead_reply(fuse_req_t req, struct tm_file *f, uint64_t pos, size_t size);
 /* Otherwise, this is the size to request, and tm_ahead_keep() takes the response. */

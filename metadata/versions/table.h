@@ -31,6 +31,7 @@
 	X(SURVIVORS, 11) /* "Elections after a power loss do not wait for every replica" */ \
 	X(SAFE_TRASH, 11) /* "Entries of the trash keep their ACLs and schemas" */ \
 	X(RECORDED_TRIM, 11) /* "`delete-records` also covers replicas that are down" */ \
+	X(SHELL_COMMITS, 12) /* "`commit=shell` in a group's `config`, and as the default" */ \
 	X(FINALIZE_MODE, 10) /* WIRE_STATE ends with upgrade.finalize */
 
 /* enum wire_kind */
@@ -165,7 +166,8 @@
 	X(TOPIC_COMPRESSION_TYPE, 9, 2, 5) \
 	X(TOPIC_FLUSH_MESSAGES, 10, 1, INT64_MAX - 1) /* "`flush.messages`" */ \
 	X(TOPIC_FLUSH_MS, 10, 0, 59999) /* "`flush.ms` below 60000" */
-#define GROUP_VALUE_VERSIONS(X)
+#define GROUP_VALUE_VERSIONS(X) \
+	X(GROUP_COMMIT, 12, 3, 3)
 #define BROKER_VALUE_VERSIONS(X)
 
 #define VERSION_CONSTANT(name, version, ...) SINCE_##name = version,

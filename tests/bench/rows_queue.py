@@ -34,7 +34,8 @@ def broker(bench, *settings, program=None, options=()):
     try:
         os.mkdir(f"{mount.dir}/topics/jobs")
         os.mkdir(f"{mount.dir}/groups/q")
-        write(f"{mount.dir}/groups/q/config", "\n".join(("mode=queue", *settings)).encode())
+        write(f"{mount.dir}/groups/q/config",
+              "\n".join(("mode=queue", "commit=next-read", *settings, "")).encode())
         yield mount
     except OSError as why:
         raise Failed(str(why)) from why

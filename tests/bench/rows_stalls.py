@@ -26,7 +26,8 @@ WORK = {
                                      "cat topics/wide/status",
     "their status is read": "cat topics/wide/status",
     "metrics are read": "cat metrics",
-    "a group joins them": "mkdir groups/g; timeout 1 cat groups/g/topics/wide || [ $? = 124 ]",
+    "a group joins them": "mkdir groups/g; "
+                          "timeout 1 cat groups/g/topics/wide@commit=next-read || [ $? = 124 ]",
     "they are deleted": "rmdir topics/wide; purge wide",
     "50 MB are committed": "mkdir topics/t transactions/x; exec 3<>transactions/x/control; "
                            "echo begin >&3; yes $(seq -s, 30) | head -n 600000 "

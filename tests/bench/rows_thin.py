@@ -9,6 +9,7 @@ import select
 import shutil
 import ssl
 import subprocess
+import time
 
 from rows_cluster import Cluster
 from rows_queue import drain, write
@@ -37,7 +38,7 @@ def servers(bench):
         cluster.start()
         node = cluster.nodes[1]
         touch(["mkdir", node.dir + "/topics/jobs", node.dir + "/groups/q"])
-        write(node.dir + "/groups/q/config", b"mode=queue\n")
+        write(node.dir + "/groups/q/config", b"mode=queue\ncommit=next-read\n")
         gateway = stack.enter_context(subprocess.Popen(
             [bench.broker_path, "http", "--data", cluster.data_dirs[0], "--listen", "127.0.0.1:0",
              "--tokens", tokens, "--tls-cert", certs + "/1.pem", "--tls-key", certs + "/1.key",
@@ -87,6 +88,34 @@ def queue(bench, top):
     return drain(bench, "-mount", top, "queue16")
 
 
+def shell_loop(options, bench, top):
+    """A bash loop reads 2,000 records of 100 bytes from a new group."""
+    touch(["bash", "-ec", 'mkdir "$0/groups/g"; printf "%099d\\n" {1..2000} >>"$0/topics/jobs/0"',
+           top])
+    loop = 'n=0; while read -r _; do n=$((n + 1)); done <"$0"; [ $n = 2000 ]'
+    start = time.monotonic()
+    touch(["bash", "-c", loop, f"{top}/groups/g/topics/jobs@until=end{options}"])
+    return {"rate": 2000 / (time.monotonic() - start)}
+
+
+def shell_loop_on(mount, options, bench):
+    measure = functools.partial(shell_loop, options)
+    if mount != "broker":
+        return on_mount(bench, mount == "thin", measure)
+    with servers(bench) as (node, _, _):
+        return measure(bench, node.dir)
+
+
+def shell_row(bench, Row, Metric):
+    mounts = "broker", "client-only", "thin"
+    arms = {mount: functools.partial(shell_loop_on, mount, "", bench) for mount in mounts}
+    arms["next-read"] = functools.partial(shell_loop_on, "broker", ",commit=next-read", bench)
+    return Row("group-shell", "group", arms, [
+        Metric("`while read` in bash", "rate", "/s", over="broker", under="next-read"),
+        *(Metric(f"the same on a {mount} mount", "rate", "/s", over=mount, under="broker",
+                 least=0.5) for mount in mounts[1:])], rounds=3)
+
+
 def start_worker(via):
     """Opens the files of `topicfs work`, and waits for a job as it does."""
     ack, stream = thin_wire.Channel(via), thin_wire.Channel(via)
@@ -130,6 +159,7 @@ def rows(bench, Row, Metric):
             compare("thin-write", bulk_write, "64 KiB writes", "bytes", "MB/s", 0.5),
             compare("thin-append", appends, "single appends", "rate", "/s"),
             compare("thin-queue", queue, "queue with 16 workers", "queue16", "/s"),
+            shell_row(bench, Row, Metric),
             Row("thin-idle", "thin", {"topicfs": functools.partial(idle_workers, bench)}, [
                 Metric("HTTP gateway with 2,000 idle workers", "rss", "KiB", limit=200 * 1024)],
                 rounds=1)]

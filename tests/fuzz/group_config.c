@@ -2,6 +2,7 @@
  * taken back and means the same. The input is the group's name, a line feed, and the text. */
 #include "metadata/group_config.h"
 #include "base/name.h"
+#include "metadata/versions/table.h"
 #include "tests/lib/fuzz.h"
 
 #include <errno.h>
@@ -35,7 +36,7 @@ static void check_config(const char *group, const struct group_config *own)
 
 	buf_init(&a);
 	buf_init(&b);
-	group_config_merge(own, &effective);
+	group_config_merge(own, SINCE_SHELL_COMMITS, &effective);
 	for (unsigned i = 0; i < GROUP_SETTING_CNT; i++)
 		if (group_setting_table[i].type != SETTING_TEXT)
 			CHECK(setting_is_valid(
@@ -48,7 +49,7 @@ static void check_config(const char *group, const struct group_config *own)
 	CHECK(!group_config_parse((char *)a.data, a.len, changes, &cnt, sentence));
 	CHECK(cnt >= (effective.is_queue ? GROUP_OFFSETS_EXPIRE : GROUP_MODE));
 	put_all(&again, changes, cnt);
-	group_config_merge(&again, &effective2);
+	group_config_merge(&again, SINCE_SHELL_COMMITS, &effective2);
 	memcpy(effective2.set, effective.set, sizeof(effective.set));
 	group_config_print(&effective2, group, &b);
 	CHECK(!buf_err(&b) && fuzz_equal(a.data, a.len, b.data, b.len));

@@ -5,6 +5,7 @@
  */
 #include "base/name.h"
 #include "metadata/metadata.h"
+#include "metadata/versions/table.h"
 #include "tests/lib/fuzz.h"
 
 #include <errno.h>
@@ -96,7 +97,7 @@ static void check_group(const struct metadata *md, uint32_t idx)
 
 	CHECK((metadata_find_group(md, g->name) == g) == !g->trash.key);
 	CHECK(!group_name_check(g->name) && g->mode <= 07777);
-	group_config_merge(&g->own, &c);
+	group_config_merge(&g->own, SINCE_SHELL_COMMITS, &c);
 	CHECK(!c.max_deliveries || !group_config_dlq(&c, g->name, dlq, sentence));
 	CHECK(c.session_timeout_ms >= GROUP_TIMEOUT_MIN_MS);
 }

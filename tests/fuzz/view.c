@@ -108,7 +108,7 @@ static void check_stream_name(const char *name)
 	CHECK(err == (*why ? -EINVAL : 0));
 	if (err)
 		return;
-	CHECK(stream_can_end(&o) || o.commits_manually);
+	CHECK(stream_can_end(&o) || o.commit);
 	CHECK(o.take ? o.take <= STREAM_TAKE_MAX && view_is_json(format) : !o.lease_ms);
 	CHECK(o.wait_ms >= 0 && o.lease_ms >= 0 && o.lease_ms <= INT32_MAX);
 }

@@ -127,7 +127,7 @@ def check_tail_of_group(name, *tail):
                         ["-n", "+5", stream + "@until=end"]):
             with Follower(*tail, *options) as follower:
                 assert b"record" not in follower.wait_for(b"\n")
-        assert_errors_line(f" EPERM .*groups/{name}{mode[5:]}/topics/{name}: tail .* cat")
+        assert_errors_line(f" EPERM .*groups/{name}{mode[5:]}/topics/{name}: tail .*@peek")
         assert_eq(b"record\n" * 10, run(*tail, stream + "@peek"))
         assert_eq(b"record\n" * 30, run("cat", stream + "@until=end"))
     # Reading this group commits nothing, so tail may read it.

@@ -13,7 +13,7 @@ class Commits(Workload):
     def prepare(self, node):
         node.append("topics/counter/0", b"r\n" * 50000)
         for name in "c-mount", "c-fsync":
-            os.mkdir(node.path("groups/" + name))
+            node.make_group(name)
 
     def clients(self):
         return [(self.use_mounts, "c-mount"), (self.use_mounts, "c-fsync"), (self.use_librdkafka,)]
@@ -64,7 +64,7 @@ class Deliveries(Workload):
 
     def prepare(self, node):
         for name in self.groups | self.queues:
-            os.mkdir(node.path("groups/" + name))
+            node.make_group(name)
         for name in self.queues:
             node.append(f"groups/{name}/config", b"mode=queue\nredelivery.backoff.ms=0\n")
 

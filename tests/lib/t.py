@@ -85,9 +85,9 @@ def group(name):
 
 
 def make_group(name, *settings):
+    """Python reads in blocks, so the group has commit=next-read unless a setting overrides it."""
     os.mkdir(group(name))
-    if settings:
-        put(name + "/config", "".join(s + "\n" for s in settings))
+    put(name + "/config", "".join(s + "\n" for s in ("commit=next-read", *settings)))
 
 
 def put(name, what):

@@ -148,6 +148,11 @@ class Node:
         with opened(self.path(name), os.O_WRONLY | os.O_APPEND) as fd:
             assert_eq(len(what), os.write(fd, what), "bytes written")
 
+    def make_group(self, name: str) -> None:
+        """Creates a group with commit=next-read, which Python's reads need."""
+        os.mkdir(self.path("groups/" + name))
+        self.append(f"groups/{name}/config", b"commit=next-read\n")
+
     def read(self, name: str) -> bytes:
         with open(self.path(name), "rb", buffering=0) as f:
             return f.readall()

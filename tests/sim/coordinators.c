@@ -35,7 +35,7 @@ static void sit(struct program *p)
 {
 	struct fleet_broker *b = &p->c->fleet.v[p->number];
 
-	while (!program_open_at(p, b, NODE_GROUPS, "g/topics/out", O_RDONLY) &&
+	while (!program_open_at(p, b, NODE_GROUPS, "g/topics/out@commit=next-read", O_RDONLY) &&
 	       program_read(p, 0) == -ESTALE)
 		program_close(p);
 	program_close(p);
@@ -149,7 +149,7 @@ static void insist(struct program *p)
 {
 	struct fleet_broker *b = &p->c->fleet.v[p->number];
 
-	MUST(p, !program_open_at(p, b, NODE_GROUPS, "g/topics/in", O_RDONLY));
+	MUST(p, !program_open_at(p, b, NODE_GROUPS, "g/topics/in@commit=next-read", O_RDONLY));
 	while (program_read(p, 0) < 0)
 		program_sleep(p, 1000000);
 	MUST(p, !memcmp(p->data, "one\n", 4));
@@ -369,8 +369,8 @@ static void expect_own_member(struct program *p)
 
 static void watch_own_member(struct program *p)
 {
-	MUST(p,
-	     !program_open_at(p, &p->c->fleet.v[p->number], NODE_GROUPS, "g/topics/in", O_RDONLY));
+	MUST(p, !program_open_at(p, &p->c->fleet.v[p->number], NODE_GROUPS,
+				 "g/topics/in@commit=next-read", O_RDONLY));
 	while (is_busy)
 		expect_own_member(p);
 	program_close(p);
@@ -382,7 +382,8 @@ static void stat_after_a_move(struct program *p)
 	unsigned own = script_coordinator(p->c);
 	struct open_file stream;
 
-	MUST(p, !program_open_at(p, &p->c->fleet.v[own], NODE_GROUPS, "g/topics/in", O_RDONLY));
+	MUST(p, !program_open_at(p, &p->c->fleet.v[own], NODE_GROUPS,
+				 "g/topics/in@commit=next-read", O_RDONLY));
 	stream = program_put_aside(p);
 	MUST(p, !program_open_at(p, p->b, NODE_GROUPS, "g/members/self", O_RDONLY));
 	lead_with(p, "__consumer_offsets", p->c->home, (own + 1) % 3);
@@ -403,7 +404,8 @@ static void member_while_the_coordinator_moves(struct program *p)
 	script_make_topic(p, "in", 3);
 	MUST(p, !program_make(p, program_mount(p), NODE_GROUPS, "g"));
 	own = script_coordinator(c);
-	MUST(p, !program_open_at(p, &c->fleet.v[own], NODE_GROUPS, "g/topics/in", O_RDONLY));
+	MUST(p, !program_open_at(p, &c->fleet.v[own], NODE_GROUPS, "g/topics/in@commit=next-read",
+				 O_RDONLY));
 	expect_own_member(p);
 	script_isolate(c, own, true);
 	UNTIL(p, script_coordinator(c) < c->cnt && script_coordinator(c) != own);

@@ -48,7 +48,8 @@ static void consume(struct program *p)
 		int r = 0;
 
 		if (!len)
-			r = program_open_at(p, b, NODE_GROUPS, "g/topics/in", O_RDONLY);
+			r = program_open_at(p, b, NODE_GROUPS, "g/topics/in@commit=next-read",
+					    O_RDONLY);
 		if (!r)
 			r = program_read(p, len);
 		if (r <= 0) {

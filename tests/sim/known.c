@@ -610,7 +610,7 @@ static void read_sixth(struct program *p)
 {
 	char path[40];
 
-	snprintf(path, sizeof(path), "g%u/topics/kept-b", p->number);
+	snprintf(path, sizeof(path), "g%u/topics/kept-b@commit=next-read", p->number);
 	for (open_group(p, path, O_RDONLY); program_read(p, 0) <= 0; open_group(p, path, O_RDONLY))
 		program_close(p);
 	MUST(p, !memcmp(p->data + 3, "00006\n", 6));

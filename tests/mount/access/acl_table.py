@@ -120,7 +120,7 @@ TABLE = [
         ("POST", "consumer-groups/{}/offsets",
          {"topic": "open", "partitions": [{"partition": 0, "offset": 1}]}),
         lambda k, n: ask(k, 8, 2, short(n) + pack("ihq", -1, 0, -1) + OFFSET, -2)),
-    Row("group", "read", True, lambda n: get(f"groups/{n}/topics/open"),
+    Row("group", "read", True, lambda n: get(f"groups/{n}/topics/open@commit=next-read"),
         ("GET", "topics/open/messages?group_id={}&timeout=0", None),
         lambda k, n: ask(k, 11, 0, join(n), 0)),
     Row("group", "describe", True, lambda n: get(f"groups/{n}/lag"), None,

@@ -168,7 +168,8 @@ with Broker() as broker:
 
     # A consumer group can read the topic, but cannot send its dead letters there.
     as_user(ANNA, os.mkdir, group("siem"))
-    assert as_user(ANNA, read_one, group("siem/topics/" + AUDIT)).startswith(b'{"seq":1,')
+    stream = group(f"siem/topics/{AUDIT}@commit=next-read")
+    assert as_user(ANNA, read_one, stream).startswith(b'{"seq":1,')
     put("siem/commit", f"{AUDIT} 0 1\n")
     os.mkdir(group("letters"))
     put("letters/config", f"dlq={AUDIT}\n")

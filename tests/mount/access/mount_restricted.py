@@ -72,7 +72,7 @@ def use_everything() -> None:
         web.append("transactions/own/topics/own/0", b"three\n")
         control.write(b"commit\n")
     assert_eq(b"one\ntwo\nthree\n", web.read("topics/own/0"))
-    assert read_one("groups/own/topics/own").startswith(b"one\n")
+    assert read_one("groups/own/topics/own@commit=next-read").startswith(b"one\n")
     assert_eq(["own"], os.listdir(web.path("transactions")))
     web.append("cluster/control", b"delete-records own 0 1\n")
     with open(web.path("schemas/own/1"), "w", encoding="utf-8") as f:
@@ -139,7 +139,8 @@ with Cluster("--certs", CERTS, nodes=(1,), listed=(1,)) as cluster:
         make("groups/team", OTHER, TEAM, 0o770)
         wait_until(lambda: has_mode("groups/team", 0o770))
         assert_eq([], as_user(ANNA, os.listdir, web.path("groups/team/offsets"), groups=(TEAM,)))
-        assert_eq(b"record\n", as_user(ANNA, read_one, "groups/team/topics/team", groups=(TEAM,)))
+        stream = "groups/team/topics/team@commit=next-read"
+        assert_eq(b"record\n", as_user(ANNA, read_one, stream, groups=(TEAM,)))
 
         # The open connection keeps the restricted certificate, and the mount believes the new one.
         for name in "web.key", "web.pem":

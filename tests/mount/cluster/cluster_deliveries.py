@@ -8,7 +8,7 @@ CNT = 30
 with Cluster() as cluster:
     os.mkdir(cluster[1].path("topics/t"))
     cluster[1].append("topics/t/config", b"num.partitions=3\n")
-    os.mkdir(cluster[1].path("groups/g"))
+    cluster[1].make_group("g")
     cluster[1].append("groups/g/config", b"max.deliveries=2\n")
     cluster.wait_in_sync("t")
     wanted = [b"%d\n" % i for i in range(CNT)]

@@ -98,7 +98,7 @@ with Cluster() as cluster:
     on_each(check_big)
 
     # The group coordinator does not need a replica either.
-    os.mkdir(cluster[1].path("groups/g"))
+    cluster[1].make_group("g")
     got = 0
     with opened(cluster[2].path("groups/g/topics/t"), os.O_RDONLY) as stream:
         while got < 20018:

@@ -20,7 +20,7 @@ def member():
 with Cluster() as cluster, Mount("m", [node.port for node in cluster]) as client:
     for name, config in (("g", b"max.poll.interval.ms=300\n"),
                          ("q", b"mode=queue\nmax.deliveries=2\nredelivery.backoff.ms=0\n")):
-        os.mkdir(client.path("groups/" + name))
+        client.make_group(name)
         client.append(f"groups/{name}/config", config)
     cluster.wait_in_sync("__consumer_offsets")
     old = coordinator()

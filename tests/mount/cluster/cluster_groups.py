@@ -57,7 +57,7 @@ made, workers = 0, []
 with Cluster() as cluster:
     os.mkdir(cluster[1].path("topics/t"))
     cluster[1].append("topics/t/config", b"num.partitions=%d\n" % PARTITIONS)
-    os.mkdir(cluster[2].path("groups/g"))
+    cluster[2].make_group("g")
     cluster.wait_in_sync("t")
     # An error appears on the caller's mount, whichever broker coordinates the group.
     for node in cluster:

@@ -18,7 +18,7 @@ def memory_kib(node):
 with ThreadPoolExecutor() as pool, \
         Cluster("--set", f"request.timeout.ms={TIMEOUT_S * 1000}") as cluster:
     os.mkdir(cluster[1].path("topics/t"))
-    os.mkdir(cluster[1].path("groups/g"))
+    cluster[1].make_group("g")
     cluster.wait_in_sync("__consumer_offsets")
     parts = cluster[1].read("cluster/partitions")
     leader = cluster[int(re.search(rb"topic=__consumer_offsets partition=0 leader=(\d+)",

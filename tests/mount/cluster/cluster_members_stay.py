@@ -72,6 +72,8 @@ with Cluster() as cluster, \
     groups = ("auto", "manual", "torn", "joined", *webs)
     for name in ("topics/t", "topics/long", "topics/one", *("groups/" + g for g in groups)):
         os.mkdir(client.path(name))
+    for name in os.listdir(client.path("groups")):
+        client.append(f"groups/{name}/config", b"commit=next-read\n")
     client.append("groups/manual/config", b"commit=manual\n")
     lines = b"".join(b"%d\n" % i for i in range(20))
     client.append("topics/one/0", lines)

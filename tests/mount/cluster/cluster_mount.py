@@ -22,7 +22,7 @@ with Cluster() as cluster, Mount("web", [cluster[1].port, cluster[2].port]) as w
         os.write(config, b"num.partitions=2")
     assert_eq(["0", "1"], sorted(n for n in os.listdir(cluster[3].path("topics/t")) if n.isdigit()))
     assert_eq(3, len(web.read("cluster/brokers").splitlines()), "it is no broker")
-    os.mkdir(web.path("groups/g"))
+    web.make_group("g")
     with opened(web.path("groups/g/topics/t"), os.O_RDONLY) as stream:
         assert_eq(b"from 1\n", os.read(stream, 1000)[:7])
         assert_eq("Stable", json.loads(cluster[3].read("groups/g/state"))["state"])

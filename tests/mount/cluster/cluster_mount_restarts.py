@@ -48,7 +48,7 @@ def follow():
 def consume():
     """Returns the lines that a group member receives. It may receive uncommitted lines again."""
     lines, tail = [], b""
-    with opened(web.path("groups/g/topics/t"), os.O_RDONLY) as fd:
+    with opened(web.path("groups/g/topics/t@commit=next-read"), os.O_RDONLY) as fd:
         while not {b"0 last", b"1 last"} <= set(lines):
             try:
                 *whole, tail = (tail + os.read(fd, 1 << 20)).split(b"\n")

@@ -50,7 +50,7 @@ with Cluster() as cluster:
     restart.cnt = {node: 1 for node in cluster}
     os.mkdir(cluster[1].path("topics/t"))
     cluster.wait_in_sync("t")
-    os.mkdir(cluster[1].path("groups/g"))
+    cluster[1].make_group("g")
     writers = {who: Child(write, cluster[who].path("topics/t/0"), who) for who in NODES}
     readers = [Child(follow, cluster[n].path("topics/t/0@earliest")) for n in (1, 2)]
     workers = [Child(work, cluster[n].path("groups/g/topics/t"), f"{CASE_DIR}/worker{n}")

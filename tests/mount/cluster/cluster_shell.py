@@ -15,8 +15,8 @@ class Worker:
         os.mkdir(node.path(name))
         go, self.go = os.pipe()
         self.process = subprocess.Popen(["bash", "-c", f"exec 3<&{go}; {LOOP}",
-                                         node.path(name + "/topics/t")], pass_fds=[go],
-                                        stdout=subprocess.PIPE, text=True)
+                                         node.path(name + "/topics/t@commit=next-read")],
+                                        pass_fds=[go], stdout=subprocess.PIPE, text=True)
         os.close(go)
 
     def next(self):

@@ -86,7 +86,7 @@ with Cluster("--set", "offsets.topic.num.partitions=1") as cluster:
     cluster[1].append("cluster/control",
                       b"create single replication.factor=1 min.insync.replicas=1\n")
     for name in ("g", "q"):
-        os.mkdir(cluster[1].path("groups/" + name))
+        cluster[1].make_group(name)
     cluster[1].append("groups/q/config", b"mode=queue\n")
     cluster.converge()
     check_read_your_writes()

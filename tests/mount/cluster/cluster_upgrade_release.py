@@ -18,8 +18,8 @@ from three import Cluster, Mount, Node, free_ports, release
 
 # The release, its wire version, and a setting that it cannot read. cluster_upgrade_previous.py
 # passes those of another release.
-COMMIT, WIRE_VERSION, NEW_SETTING = globals().get(
-    "UPGRADE_FROM", ("fc7f0ee8", 9, b"errors.deadletterqueue.group.enable=true\n"))
+COMMIT, WIRE_VERSION, NEW_FORMAT = globals().get("UPGRADE_FROM", (
+    "fc7f0ee8", 9, ("topics/t/config", b"errors.deadletterqueue.group.enable=true\n")))
 OLD = release(COMMIT)
 STORE = CASE_DIR + "/store"
 OPTIONS = ("--set", f"remote.storage.url=file://{STORE}",
@@ -31,7 +31,6 @@ PASSWORD = "correct-horse"
 ANNA, BOB = 1001, 1002
 # The modes let anna write to no topic, and let bob read all of them.
 ACLS = b"allow User:anna write topic *\ndeny User:bob read topic t\n"
-NEW_FORMAT = ("topics/t/config", NEW_SETTING)
 
 
 def start_gateway(node: Node, binary: str) -> None:

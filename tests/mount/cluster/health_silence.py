@@ -89,7 +89,7 @@ with (Cluster("--set", "group.initial.rebalance.delay.ms=0",
         os.mkdir(client.path("topics/" + name))
         client.append(f"topics/{name}/0", b"old\n" * 10)
     for name in *CRON_JOBS, *PROTOCOLS, "tail":
-        os.mkdir(client.path("groups/" + name))
+        client.make_group(name)
         client.append(f"groups/{name}/config", SHORT)
     client.append("groups/mailer/config", b"mode=queue\n")
     client.append("groups/tail/seek", b"quiet latest\n")

@@ -54,7 +54,7 @@ ask(first, w.PUT, "topics/t/0", b"one\n")
 
 members = {}
 for node in cluster:
-    stream = f"groups/g{node.number}/topics/t"
+    stream = f"groups/g{node.number}/topics/t@commit=next-read"
     with connect(node, OUTSIDER) as outsider:
         assert_errno("EACCES", lambda f=outsider, path=stream: f.ask(w.OPEN, path))
     members[node] = connect(node, MEMBER)

@@ -6,6 +6,7 @@
 start_broker
 make_topic t 3
 mkdir "$MNT/groups/g"
+echo commit=next-read >"$MNT/groups/g/config"
 for p in 0 1 2; do
 	seq -f "record %g of partition $p, which is a little longer than a word" 1 20000 >>"$T/t/$p"
 done

@@ -18,7 +18,7 @@ with Broker():
     for name in NAMES:
         os.mkdir(group(name))
         assert_eq(FILES, sorted(os.listdir(group(name))), name)
-        with opened(group(name + "/topics/t"), os.O_RDONLY) as fd:
+        with opened(group(name + "/topics/t@commit=next-read"), os.O_RDONLY) as fd:
             assert_eq(b"one\n", os.read(fd, 100))
         put(name + "/commit", "t 0 1\n")
         assert_eq(1, committed(name, "t"), name)

@@ -56,5 +56,5 @@ assert_eq "0-1|0-2|0-3 0-4|0-5|" "$( (
 	printf '%s|%s|' "$a" "$b"
 	head -n 2 | tr '\n' ' ' | sed 's/ $/|/'
 	head -n 1 | tr '\n' '|'
-) <"$MNT/groups/turns/topics/u")"
+) <"$MNT/groups/turns/topics/u@commit=next-read")"
 stop_broker

@@ -17,7 +17,7 @@ user2() {
 as_user 1001 chmod 755 "$G/mine"
 assert_eq "755 755 644 444" \
 	"$(echo $(stat -c %a "$G/mine" "$G/mine/offsets" "$G/mine/commit" "$G/mine/state"))"
-assert_eq one "$(as_user 1001 head -n 1 "$G/mine/topics/t")"
+assert_eq one "$(as_user 1001 head -n 1 "$G/mine/topics/t@commit=next-read")"
 # Read alone is not enough to join, but to look.
 assert_eq EACCES "$(user2 open "$G/mine/topics/t" rdonly)" "join"
 assert_errors_line ' EACCES uid=1002 pid=[0-9]+ tid=[0-9]+ groups/mine/topics/t: '
@@ -38,9 +38,10 @@ esac
 chgrp 4444 "$G/mine"
 as_user 1001 chmod 770 "$G/mine"
 assert_eq EACCES "$(user2 open "$G/mine/topics/t" rdonly)" "not of the group"
-assert_eq one "$(setpriv --reuid=1002 --regid=1002 --groups=4444 -- head -n 1 "$G/mine/topics/t")"
+assert_eq one "$(setpriv --reuid=1002 --regid=1002 --groups=4444 -- \
+	head -n 1 "$G/mine/topics/t@commit=next-read")"
 as_user 1001 chmod 777 "$G/mine"
-assert_eq one "$(as_user 1002 head -n 1 "$G/mine/topics/t")"
+assert_eq one "$(as_user 1002 head -n 1 "$G/mine/topics/t@commit=next-read")"
 as_user 1002 bash -c 'echo t 0 1 >"$1/mine/commit"' - "$G"
 assert_eq 1 "$(cat "$G/mine/offsets/t/0")"
 assert_eq EACCES "$(user2 open "$G/mine/config" wronly)" "write is not to configure"

@@ -41,7 +41,7 @@ with Broker(), Web() as web:
         refused(400, web.post(path, body), why)
     refused(404, web.post("consumer-groups/none/seek", {"topic": "orders", "position": "1"}),
             "consumer group .* does not exist")
-    with opened(group(f"{name}/topics/orders"), os.O_RDONLY) as fd:
+    with opened(group(f"{name}/topics/orders@commit=next-read"), os.O_RDONLY) as fd:
         os.read(fd, 100)
         refused(409, web.post(path, {"topic": "orders", "position": "earliest"}), "member")
 

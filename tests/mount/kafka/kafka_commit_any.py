@@ -61,10 +61,10 @@ with Broker() as broker:
         assert_errno("EINVAL", put, name + "/kafka-offsets", "u 0 1\n")
 
         for name, first in (("reached", b"four\n"), ("none", b"one\ntwo\nthree\nfour\n")):
-            with opened(group(name + "/topics/u"), os.O_RDONLY) as fd:
+            with opened(group(name + "/topics/u@commit=next-read"), os.O_RDONLY) as fd:
                 assert_eq(first, os.read(fd, 100))
         for name, reset in (("earliest", 0), ("latest", 4)):
-            with opened(group(name + "/topics/u"), os.O_RDONLY) as fd:
+            with opened(group(name + "/topics/u@commit=next-read"), os.O_RDONLY) as fd:
                 assert_errno("ESTALE", os.read, fd, 100)
                 assert_errors_line(f"offset 9 is past the end .* resumes at offset {reset}")
                 assert_eq(reset, committed(name, "u"))

@@ -159,7 +159,7 @@ def recreated_topic():
 
 def shared_with_files():
     s = start("files", b"a\nb\n")
-    with opened(group("files/topics/files.json"), os.O_RDONLY) as fd:
+    with opened(group("files/topics/files@commit=next-read.json"), os.O_RDONLY) as fd:
         assert_eq("a", json.loads(os.read(fd, 4096))["value"])
         assert_eq([b"b"], [r.value for r in s.take()])
     assert_eq([(0, 2)], counts(s.take()))

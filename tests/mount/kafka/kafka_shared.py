@@ -40,7 +40,7 @@ with Broker() as broker, Kafka() as kafka:
     client.commit(offsets=[confluent_kafka.TopicPartition("t", 0, 1)], asynchronous=False)
     assert_eq(1, committed("g", "t"))
     client.close()
-    with opened(group("g/topics/t"), os.O_RDONLY) as loop:
+    with opened(group("g/topics/t@commit=next-read"), os.O_RDONLY) as loop:
         assert_eq(b"two\nthree\n", os.read(loop, 100))
         client = consumer(kafka)
         assert_eq(confluent_kafka.KafkaError.INCONSISTENT_GROUP_PROTOCOL, next_value(client))

@@ -98,7 +98,7 @@ with Broker(), Kafka() as kafka:
 
     two = consumer(kafka)
     wait_until(lambda: [len(h) for h in held([one, two])] == [2, 2], 60, "both have a half")
-    with opened(group("g/topics/t"), os.O_RDONLY | os.O_NONBLOCK) as loop:
+    with opened(group("g/topics/t@commit=next-read"), os.O_RDONLY | os.O_NONBLOCK) as loop:
         def has_share():
             with contextlib.suppress(BlockingIOError):
                 os.read(loop, 100)

@@ -111,7 +111,7 @@ def check_kafka(codec):
 
 
 def check_dead_letter():
-    os.mkdir(node.path("groups/q"))
+    node.make_group("q")
     node.append("groups/q/config", b"mode=queue\ndlq=t\n")
     with opened(node.path("groups/q/topics/one"), os.O_RDONLY) as fd:
         assert_eq(b"v\n", os.read(fd, 100))

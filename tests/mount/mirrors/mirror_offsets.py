@@ -107,7 +107,7 @@ def check_queues():
               "it names the group")
     link.fails("EMEDIUMTYPE", "group mixed", "promote all")
     link.configure("groups.exclude=skipped,mixed")
-    with opened(mirror.path("groups/q/topics/in"), os.O_RDONLY) as fd:
+    with opened(mirror.path("groups/q/topics/in@commit=next-read"), os.O_RDONLY) as fd:
         assert os.read(fd, 4096).startswith(b"9\n")
 
 

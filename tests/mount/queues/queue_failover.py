@@ -38,7 +38,7 @@ def check(workers, at, others):
 with Cluster("--set", "broker.session.timeout.ms=2000") as cluster, \
         Mount("m", [node.port for node in cluster]) as client:
     os.mkdir(client.path("topics/t"))
-    os.mkdir(client.path("groups/q"))
+    client.make_group("q")
     client.append("groups/q/config", b"mode=queue\nredelivery.backoff.ms=0\n")
     client.append("topics/t/0", b"0\n1\n2\n3\n4\n5\n")
     cluster.converge("t")

@@ -26,7 +26,7 @@ ports = free_ports(len(NODES))
 with cluster:
     one = cluster[1]
     os.mkdir(one.path("topics/t"))
-    os.mkdir(one.path("groups/q"))
+    one.make_group("q")
     one.append("groups/q/config", b"mode=queue\nmax.deliveries=1\nlease.ms=600000\n")
     one.append("topics/t/0", b"0\n1\n2\n3\n4\n")
     cluster.converge("t")

@@ -15,7 +15,7 @@ def work(mount: str) -> list[str]:
 
 with Cluster() as cluster, Mount("m", [node.port for node in cluster]) as client:
     os.mkdir(client.path("topics/t"))
-    os.mkdir(client.path("groups/q"))
+    client.make_group("q")
     client.append("groups/q/config", b"mode=queue\n")
     client.append("topics/t/0", b"0\n1\n2\n")
     cluster.converge("t")

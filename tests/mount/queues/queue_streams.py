@@ -56,7 +56,7 @@ def commit_modes():
         w.assert_idle()
         assert_eq({"leased": 2}, depth("q"))
         put("q/ack", "accept t 0 7..9")
-    put("q/config", "commit=")
+    put("q/config", "commit=next-read")
 
 
 def large_and_empty_records():

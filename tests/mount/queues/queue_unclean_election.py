@@ -22,7 +22,7 @@ with Cluster("--set", "broker.session.timeout.ms=2000") as cluster:
     ahead, behind = (cluster[int(n)] for n in cluster[1].status("t")[0]["replicas"].split(","))
     (third,) = set(cluster) - {ahead, behind}
     for name in ACCEPTED:
-        os.mkdir(third.path(f"groups/{name}"))
+        third.make_group(name)
         third.append(f"groups/{name}/config", b"mode=queue\n")
     third.append("topics/t/0", b"0\n1\n2\n3\n")
     cluster.wait_in_sync("__consumer_offsets")
@@ -35,7 +35,7 @@ with Cluster("--set", "broker.session.timeout.ms=2000") as cluster:
             ack(name, "accept", leased[offset], mount=third.mnt)
         for offset in set(range(4)) - set(offsets):
             ack(name, "release", leased[offset], "delay.ms=0", mount=third.mnt)
-    os.mkdir(third.path("groups/plain"))
+    third.make_group("plain")
     stream = os.open(third.path("groups/plain/topics/t"), os.O_RDONLY)
     assert_eq(8, os.read(stream, 4096).count(b"\n"))
 

@@ -51,7 +51,7 @@ def check_mount(node):
     for call in (append_line, ship, transact):
         reset()
         check_counted(node, PRODUCE, as_user(ANNA, call, node), call.__name__)
-    for name in ("topics/t/0", "groups/g/topics/t", "groups/q/topics/t"):
+    for name in ("topics/t/0", *(f"groups/{g}/topics/t@commit=next-read" for g in "gq")):
         reset()
         check_counted(node, CONSUME, as_user(ANNA, read_once, node.path(name)), name)
 

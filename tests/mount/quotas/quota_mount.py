@@ -94,7 +94,7 @@ def check_reads():
         check_paced(CONSUME, name, read_once, topic("t/" + name), os.O_NONBLOCK)
     for name in ("0@0..9", "0@0..9.json"):
         check_paced(CONSUME, "sized " + name, read_sized, topic("t/" + name))
-    for name in ("t", "t.json"):
+    for name in ("t@commit=next-read", "t@commit=next-read.json"):
         check_paced(CONSUME, "group " + name, read_group, name)
     make_topic("m")
     append("m/0", LINE)

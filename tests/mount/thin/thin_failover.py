@@ -105,7 +105,7 @@ def members(name):
     make_topic(name, b"one\ntwo\nsix\n")
     whole, torn, queue = (f"groups/{name}-{kind}/" for kind in ("whole", "torn", "queue"))
     for group in whole, torn, queue:
-        os.mkdir(mount.path(group))
+        mount.make_group(os.path.basename(group[:-1]))
     mount.append(queue + "config", b"mode=queue\n")
     cluster.converge()
     first, second = (open_file(f"{group}topics/{name}") for group in (whole, torn))
@@ -124,7 +124,7 @@ def members(name):
 
 def seeked_member(name):
     make_topic(name, b"one\ntwo\n")
-    os.mkdir(mount.path("groups/" + name))
+    mount.make_group(name)
     cluster.converge(name)
     fd = open_file(f"groups/{name}/topics/{name}")
     assert_eq(b"one\ntwo\n", os.read(fd, 99))

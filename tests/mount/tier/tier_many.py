@@ -63,7 +63,7 @@ def take(path, cnt=CNT):
 
 def member(root, name):
     os.mkdir(f"{root}/groups/{name}")
-    return f"{root}/groups/{name}/topics/t"
+    return f"{root}/groups/{name}/topics/t@commit=next-read"
 
 
 def read_messages(path, cnt):

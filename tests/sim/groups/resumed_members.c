@@ -27,6 +27,7 @@ static struct {
 	unsigned spared[PARTS]; /* the brokers that cannot become the coordinator */
 	unsigned next[PARTS];
 	unsigned open_cnt, done_cnt;
+	bool is_bytewise; /* the group has commit=shell */
 } model;
 
 static void set_up(struct program *p, const char *settings)
@@ -86,6 +87,25 @@ static int read_at(struct program *p, uint64_t pos)
 	return len;
 }
 
+/* Reads a line as a shell reads an unseekable stream. Pauses let faults fall inside the line. */
+static void read_bytes_at(struct program *p, uint64_t pos)
+{
+	char line[256];
+	size_t len = 0;
+
+	do {
+		int r;
+
+		UNTIL(p, (r = program_read_len(p, pos + len, 1)) != -EHOSTUNREACH);
+		MUST(p, r == 1 && len + 1 < sizeof(line));
+		line[len++] = (char)*p->data;
+		if (len == 2 && program_rnd(p, 2))
+			program_sleep(p, (int64_t)program_rnd(p, 500000));
+	} while (line[len - 1] != '\n');
+	line[len] = '\0';
+	memcpy(p->data, line, len + 1);
+}
+
 static uint64_t generation(struct program *p)
 {
 	char text[4096];
@@ -108,7 +128,10 @@ static void consume(struct program *p)
 	for (unsigned n = 0; n < RECORDS; n++) {
 		const char *line = (const char *)p->data;
 
-		read_at(p, pos);
+		if (model.is_bytewise)
+			read_bytes_at(p, pos);
+		else
+			read_at(p, pos);
 		pos += strcspn(line, "\n") + 1;
 		line = p->number ? strstr(line, "\"value\":\"") + 9 : line;
 		MUST(p, strtoul(line + 2, NULL, 10) == model.next[*line == '1']++);
@@ -123,6 +146,7 @@ static void consume(struct program *p)
 static void run(struct program *p, const char *settings)
 {
 	set_up(p, settings);
+	model.is_bytewise = strstr(settings, "commit=shell");
 	simnet_set_faults(p->c->fleet.net, &(struct simnet_faults){ .overtake = 200, .slow = 500 });
 	for (unsigned i = 0; i < PARTS; i++)
 		simcluster_program(p->c, consume, i);
@@ -143,12 +167,17 @@ static void each_record_arrives_once(struct program *p)
 	run(p, modes[program_rnd(p, ARRAY_CNT(modes))]);
 }
 
+static void a_shell_gets_each_record_once(struct program *p)
+{
+	run(p, "commit=shell\n");
+}
+
 /* The mount's state is from the read before the seek. */
 static void a_seek_overrides_the_state(struct program *p)
 {
 	int len;
 
-	set_up(p, "max.poll.records=3\n");
+	set_up(p, "commit=next-read\nmax.poll.records=3\n");
 	open_on(p, 0, "g/topics/in", O_RDONLY);
 	len = read_at(p, 0);
 	len += read_at(p, (unsigned)len);
@@ -164,7 +193,7 @@ static void a_revocation_still_waits(struct program *p)
 {
 	struct open_file first;
 
-	set_up(p, "max.poll.records=3\n");
+	set_up(p, "commit=next-read\nmax.poll.records=3\n");
 	open_on(p, 0, "g/join", O_RDWR);
 	MUST(p, !program_write(p, "topics=in\n", 10));
 	read_at(p, 0);
@@ -214,7 +243,7 @@ static void an_isolated_member_is_replaced(struct program *p)
 	struct open_file old;
 	int len;
 
-	set_up(p, "max.poll.records=3\nsession.timeout.ms=3600000\n");
+	set_up(p, "commit=next-read\nmax.poll.records=3\nsession.timeout.ms=3600000\n");
 	open_on(p, 0, "g/topics/in", O_RDONLY);
 	len = read_at(p, 0);
 	old = program_put_aside(p);
@@ -296,7 +325,7 @@ static void leases_of_receive_are_stored(struct program *p)
 {
 	static const char request[] = "topic=in records=200 holder=h lease.ms=600000\n";
 
-	set_up(p, "mode=queue\nredelivery.backoff.ms=0\n");
+	set_up(p, "commit=next-read\nmode=queue\nredelivery.backoff.ms=0\n");
 	open_on(p, 0, "g/receive", O_RDWR | O_NONBLOCK);
 	MUST(p, !program_write(p, request, strlen(request)));
 	while (program_read(p, 0) > 0)
@@ -316,6 +345,7 @@ static void leases_of_receive_are_stored(struct program *p)
 
 static const struct script all[] = {
 	{ "each_record_arrives_once", each_record_arrives_once, 5 },
+	{ "a_shell_gets_each_record_once", a_shell_gets_each_record_once, 5 },
 	{ "a_seek_overrides_the_state", a_seek_overrides_the_state, 5 },
 	{ "a_revocation_still_waits", a_revocation_still_waits, 5 },
 	{ "a_replaced_member_stays_fenced", a_replaced_member_stays_fenced, 5 },

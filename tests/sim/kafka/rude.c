@@ -354,7 +354,8 @@ static void abuse_queue(void)
 	char line[80];
 
 	beat(API_SHARE_GROUP_HEARTBEAT, "jobs", (int32_t)rnd(3) - 1);
-	if (!program_open_at(r.p, program_mount(r.p), NODE_GROUPS, "jobs/topics/" TOPIC ".json",
+	if (!program_open_at(r.p, program_mount(r.p), NODE_GROUPS,
+			     "jobs/topics/" TOPIC "@commit=next-read.json",
 			     O_RDONLY | O_NONBLOCK)) {
 		program_read(r.p, 0);
 		snprintf(line, sizeof(line), "reject " TOPIC " 0 %u..%u reason=", r.step,

@@ -369,10 +369,15 @@ int program_fsync(struct program *p)
 
 int program_read(struct program *p, uint64_t pos)
 {
+	return program_read_len(p, pos, CLUSTER_ANSWER);
+}
+
+int program_read_len(struct program *p, uint64_t pos, uint32_t len)
+{
 	/* Without a lock owner, the mount would treat this as a page fault, not a read(). */
 	struct fuse_read_in in = { .fh = p->fh,
 				   .offset = pos,
-				   .size = CLUSTER_ANSWER,
+				   .size = len,
 				   .read_flags = FUSE_READ_LOCKOWNER,
 				   .lock_owner = 1 + p->idx,
 				   .flags = (uint32_t)p->flags };

@@ -240,6 +240,7 @@ int program_write_at(struct program *p, const char *text, size_t len, uint64_t p
 int program_fsync(struct program *p);
 /* Reads up to CLUSTER_ANSWER bytes into p->data. */
 int program_read(struct program *p, uint64_t pos);
+int program_read_len(struct program *p, uint64_t pos, uint32_t len);
 int64_t program_size(struct program *p);
 int program_close(struct program *p);
 /* Simulates a signal: if the program is blocked in a call, the call returns -EINTR. */

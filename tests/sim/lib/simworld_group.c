@@ -66,7 +66,8 @@ bool world_group_is_ready(struct world *w, struct world_client *c, bool *ret_ski
 /* The names below groups/ that lead to the call's file. */
 static void path_of(const struct world *w, const struct world_call *q, char *ret, size_t len)
 {
-	const char *group = w->groups[group_of(q)].name, *topic = w->topics[q->topic].name;
+	const struct world_group *g = &w->groups[group_of(q)];
+	const char *group = g->name, *topic = w->topics[q->topic].name;
 
 	switch (q->kind) {
 	case CALL_GROUP_CONFIG:
@@ -82,7 +83,8 @@ static void path_of(const struct world *w, const struct world_call *q, char *ret
 		snprintf(ret, len, "%s/reject", group);
 		break;
 	case CALL_STREAM:
-		snprintf(ret, len, "%s/topics/%s%s", group, topic, q->text);
+		snprintf(ret, len, "%s/topics/%s%s%s", group, topic,
+			 g->on_read || g->manual ? "" : "@commit=next-read", q->text);
 		break;
 	case CALL_JOIN:
 		snprintf(ret, len, "%s/join", group);

@@ -158,7 +158,8 @@ static void leases_survive_failovers(struct program *p)
 
 static void keys_stay_in_order(struct program *p)
 {
-	run(p, "mode=queue\norder=key\nmax.deliveries=1000\nredelivery.backoff.ms=20\n");
+	run(p, "commit=next-read\nmode=queue\norder=key\nmax.deliveries=1000\nredelivery.backoff."
+	       "ms=20\n");
 }
 
 static void reconnect_later(struct program *p)
@@ -175,7 +176,7 @@ static void a_deposed_coordinator_renews_nothing(struct program *p)
 	unsigned old;
 	int len;
 
-	set_up(p, "mode=queue\n");
+	set_up(p, "commit=next-read\nmode=queue\n");
 	old = script_coordinator(c);
 	MUST(p, !program_open_at(p, &c->fleet.v[old], NODE_GROUPS, "g/topics/in.json", O_RDONLY));
 	len = program_read(p, 0);
@@ -213,7 +214,7 @@ static void a_late_accept_needs_the_same_coordinator(struct program *p)
 	unsigned old, other;
 	struct lease l;
 
-	set_up(p, "mode=queue\nredelivery.backoff.ms=0\n");
+	set_up(p, "commit=next-read\nmode=queue\nredelivery.backoff.ms=0\n");
 	old = script_coordinator(p->c);
 	other = (old + 1) % p->c->cnt;
 	l = outlast_lease(p, other, 0);
@@ -243,7 +244,7 @@ static void deleted_records_are_not_a_lost_tail(struct program *p)
 	int len;
 
 	script_use_store(p);
-	set_up(p, "mode=queue\n");
+	set_up(p, "commit=next-read\nmode=queue\n");
 	MUST(p, !program_config(p, p->b, "in",
 				"remote.storage.enable=true\nremote.upload.interval.ms=200\n"));
 	memset(lines, '\n', sizeof(lines) - 1);

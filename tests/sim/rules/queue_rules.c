@@ -47,17 +47,17 @@ static bool second_delivery_waits(struct program *p, const char *settings)
 
 static void a_plain_delivery_does_not_wait(struct program *p)
 {
-	MUST(p, !second_delivery_waits(p, "mode=queue\n"));
+	MUST(p, !second_delivery_waits(p, "commit=next-read\nmode=queue\n"));
 }
 
 static void an_ordered_delivery_waits(struct program *p)
 {
-	MUST(p, second_delivery_waits(p, "mode=queue\norder=key\n"));
+	MUST(p, second_delivery_waits(p, "commit=next-read\nmode=queue\norder=key\n"));
 }
 
 static void a_counted_delivery_waits(struct program *p)
 {
-	MUST(p, second_delivery_waits(p, "mode=queue\nmax.deliveries=3\n"));
+	MUST(p, second_delivery_waits(p, "commit=next-read\nmode=queue\nmax.deliveries=3\n"));
 }
 
 static void a_committed_delivery_waits(struct program *p)
@@ -70,7 +70,7 @@ static void an_invalid_delay_does_not_wait(struct program *p)
 	script_make_topic(p, "odd", 1);
 	script_put(p, "odd/0.json",
 		   "{\"value\":\"a\",\"headers\":{\"deliver-at\":\"tomorrow\"}}\n");
-	MUST(p, !program_tell(p, NODE_GROUPS, "g/config", "mode=queue\n"));
+	MUST(p, !program_tell(p, NODE_GROUPS, "g/config", "commit=next-read\nmode=queue\n"));
 	MUST(p, !program_open_at(p, p->b, NODE_GROUPS, "g/topics/odd", O_RDONLY));
 	MUST(p, program_read(p, 0) == 2);
 }

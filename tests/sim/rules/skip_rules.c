@@ -375,8 +375,9 @@ enum { COMMITTED = 2, LAG = 4 };
 static void groups_reach_the_end(struct program *p)
 {
 	static const char *const settings[] = { "commit=next-read\n", "commit=on-read\n",
-						"max.poll.records=1\n", "max.deliveries=3\n",
-						"mode=queue\n" };
+						"commit=next-read\nmax.poll.records=1\n",
+						"commit=next-read\nmax.deliveries=3\n",
+						"commit=next-read\nmode=queue\n" };
 	struct buf text = { 0 };
 
 	fill(p);
@@ -403,7 +404,8 @@ static void waiting_readers_follow_the_start(struct program *p)
 
 	for (unsigned i = 0; i < ARRAY_CNT(files); i++) {
 		if (i < 2)
-			make_group(p, i ? "q" : "g", i ? "mode=queue\n" : "commit=next-read\n");
+			make_group(p, i ? "q" : "g",
+				   i ? "commit=next-read\nmode=queue\n" : "commit=next-read\n");
 		else
 			MUST(p, !program_open(p, p->b, "t", "all@earliest", O_RDONLY | O_NONBLOCK));
 		drain(p, &text);
@@ -426,7 +428,7 @@ static void a_queue_passes_the_skip_of_a_new_epoch(struct program *p)
 	struct buf text = { 0 };
 	unsigned own;
 
-	make_group(p, "q", "mode=queue\n");
+	make_group(p, "q", "commit=next-read\nmode=queue\n");
 	drain(p, &text);
 	own = script_coordinator(p->c);
 	for (unsigned i = 0; i < 4; i++) {

@@ -156,7 +156,8 @@ static void an_unknown_member_stages_no_offset(struct program *p)
 {
 	script_put(p, TRANSACT_TOPIC "/0", "a\n");
 	MUST(p, !program_make(p, p->b, NODE_GROUPS, "g"));
-	MUST(p, !program_open_at(p, p->b, NODE_GROUPS, "g/topics/" TRANSACT_TOPIC, O_RDONLY));
+	MUST(p, !program_open_at(p, p->b, NODE_GROUPS,
+				 "g/topics/" TRANSACT_TOPIC "@commit=next-read", O_RDONLY));
 	MUST(p, program_read(p, 0) == 2);
 	MUST(p, stage_offset(1) == ERROR_UNKNOWN_MEMBER_ID);
 	MUST(p, stage_offset(-1) == ERROR_NONE);

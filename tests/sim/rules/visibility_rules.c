@@ -57,13 +57,13 @@ static void write_and_read(struct program *p, const char *path, const char *requ
 
 static void a_member_finds_the_record(struct program *p)
 {
-	write_and_read(p, "g/topics/in", NULL);
+	write_and_read(p, "g/topics/in@commit=next-read", NULL);
 }
 
 static void a_worker_finds_the_record(struct program *p)
 {
 	MUST(p, !program_tell(p, NODE_GROUPS, "g/config", "mode=queue\n"));
-	write_and_read(p, "g/topics/in", NULL);
+	write_and_read(p, "g/topics/in@commit=next-read", NULL);
 }
 
 static void receive_finds_the_record(struct program *p)

@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "metadata/group_config.h"
+#include "metadata/versions/table.h"
 
 static struct group_change changes[GROUP_CHANGE_MAX];
 static unsigned change_cnt;
@@ -41,7 +42,7 @@ static void test_the_defaults(void **state)
 	struct group_config own = { 0 };
 	struct buf text;
 
-	group_config_merge(&own, &own);
+	group_config_merge(&own, SINCE_SHELL_COMMITS, &own);
 	assert_int_equal(own.strategy, STRATEGY_COOPERATIVE_STICKY);
 	buf_init(&text);
 	group_config_print(&own, "billing", &text);
@@ -49,7 +50,7 @@ static void test_the_defaults(void **state)
 	assert_int_equal(buf_err(&text), 0);
 	assert_string_equal((char *)text.data, "assignment.strategy=cooperative-sticky\n"
 					       "auto.offset.reset=earliest\n"
-					       "commit=next-read\n"
+					       "commit=shell\n"
 					       "session.timeout.ms=45000\n"
 					       "rebalance.timeout.ms=60000\n"
 					       "max.poll.interval.ms=300000\n"
@@ -101,7 +102,8 @@ static void test_refusals_say_what_is_wrong(void **state)
 					    "sticky | cooperative-sticky, not \"fair\"");
 	refused("auto.offset.reset=newest",
 		"auto.offset.reset must be earliest | latest | none, not \"newest\"");
-	refused("commit=always", "commit must be next-read | on-read | manual, not \"always\"");
+	refused("commit=always",
+		"commit must be next-read | on-read | manual | shell, not \"always\"");
 	refused("dlq=a b", "dlq must be a topic name, not \"a b\"");
 	refused("dlq=..", "dlq must be a topic name, not \"..\"");
 	refused("dlq=__consumer_offsets", "dlq: \"__consumer_offsets\" is reserved for the broker");
@@ -118,13 +120,13 @@ static void test_reset_returns_to_the_default(void **state)
 
 	assert_int_equal(parse("auto.offset.reset=none\nmax.deliveries=3\ndlq=dead"), 0);
 	put_all(&own);
-	group_config_merge(&own, &merged);
+	group_config_merge(&own, SINCE_SHELL_COMMITS, &merged);
 	assert_int_equal(merged.auto_offset_reset, RESET_NONE);
 	assert_int_equal(merged.max_deliveries, 3);
 	assert_string_equal(merged.dlq, "dead");
 	assert_int_equal(parse("auto.offset.reset=\nmax.deliveries=\ndlq="), 0);
 	put_all(&own);
-	group_config_merge(&own, &merged);
+	group_config_merge(&own, SINCE_SHELL_COMMITS, &merged);
 	assert_int_equal(setting_count(own.set, 0, GROUP_SETTING_CNT), 0);
 	assert_int_equal(merged.auto_offset_reset, RESET_EARLIEST);
 	assert_int_equal(merged.max_deliveries, 0);
@@ -142,7 +144,7 @@ static void check_printed(const char *written, const char *group, const char *be
 	buf_init(&text2);
 	assert_int_equal(parse(written), 0);
 	put_all(&own);
-	group_config_merge(&own, &merged);
+	group_config_merge(&own, SINCE_SHELL_COMMITS, &merged);
 	group_config_print(&merged, group, &text);
 	buf_put_u8(&text, 0);
 	assert_int_equal(buf_err(&text), 0);
@@ -150,7 +152,7 @@ static void check_printed(const char *written, const char *group, const char *be
 	assert_int_equal(parse((char *)text.data), 0);
 	assert_int_equal(change_cnt, merged.is_queue ? GROUP_OFFSETS_EXPIRE : GROUP_MODE);
 	put_all(&again);
-	group_config_merge(&again, &merged2);
+	group_config_merge(&again, SINCE_SHELL_COMMITS, &merged2);
 	for (unsigned i = 0; i < GROUP_SETTING_CNT; i++)
 		if (group_setting_table[i].type != SETTING_TEXT)
 			assert_int_equal(setting_get_num(&group_setting_table[i], &merged),
@@ -219,7 +221,7 @@ static void test_a_stored_change_is_checked(void **state)
 	assert_string_equal(sentence, "session.timeout.ms: 99 is out of range");
 	c.reset = true;
 	assert_int_equal(group_change_check(&c, sentence), 0);
-	c = (struct group_change){ .setting = GROUP_COMMIT, .num = COMMIT_MANUAL + 1 };
+	c = (struct group_change){ .setting = GROUP_COMMIT, .num = COMMIT_SHELL + 1 };
 	assert_int_equal(group_change_check(&c, sentence), -EINVAL);
 	c = (struct group_change){ .setting = GROUP_DLQ, .text = "a\0b", .text_len = 3 };
 	assert_int_equal(group_change_check(&c, sentence), -EINVAL);

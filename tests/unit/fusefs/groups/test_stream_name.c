@@ -16,13 +16,16 @@ static void test_options_and_format(void **state)
 	enum view_format format;
 
 	assert_int_equal(stream_name_parse("a.json@wait=1.5s,until=end", &o, &format, why), 0);
-	assert_true(o.has_wait && o.until_end && !o.commits_manually && !o.take);
+	assert_true(o.has_wait && o.until_end && !o.commit && !o.take);
 	assert_int_equal(o.wait_ms, 1500);
 	assert_int_equal(format, VIEW_LINES);
 
 	assert_int_equal(stream_name_parse("a@commit=manual.msg", &o, &format, why), 0);
-	assert_true(o.commits_manually && !stream_can_end(&o));
+	assert_true(o.commit == BE_COMMIT_MANUAL && !stream_can_end(&o));
 	assert_int_equal(format, VIEW_MSG);
+
+	assert_int_equal(stream_name_parse("a@commit=next-read", &o, &format, why), 0);
+	assert_int_equal(o.commit, BE_COMMIT_NEXT_READ);
 
 	assert_int_equal(stream_name_parse("a@lease=2m,take=65536", &o, &format, why), 0);
 	assert_int_equal(o.take, 65536);
@@ -40,7 +43,9 @@ static void test_errors_name_the_cause(void **state)
 		{ "a@until=end.csv", "expected end" },
 		{ "a@wait=5", "with the unit" },
 		{ "a@wait=1s,wait=2s", "twice" },
-		{ "a@commit=on-read", "expected manual" },
+		{ "a@commit=always", "expected next-read" },
+		{ "a@commit=", "expected next-read" },
+		{ "a@take=1,commit=on-read", "never commits" },
 		{ "a@take=", "from 1 to 65536" },
 		{ "a@take=0", "from 1 to 65536" },
 		{ "a@take=-1", "from 1 to 65536" },

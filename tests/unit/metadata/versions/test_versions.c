@@ -21,6 +21,8 @@ static void add_setting(uint64_t *hash, enum setting_owner owner, unsigned idx, 
 
 	if (since > RELEASED)
 		return;
+	if (metadata_value_since(owner, idx, s.def) > RELEASED)
+		s.def = s.min;
 	while (s.type == SETTING_CHOICE && s.choices[bounds[1] + 1])
 		bounds[1]++;
 	/* Values that have a row of a later version do not count. */
@@ -113,6 +115,7 @@ static void test_a_command_needs_its_newest_setting_or_value(void **state)
 	assert_int_equal(topic_since("key.index=true"), 11);
 	assert_int_equal(group_since("commit=manual\ndlq=failed"), 1);
 	assert_int_equal(group_since("commit=manual\nmode=queue"), 8);
+	assert_int_equal(group_since("commit=shell"), 12);
 	assert_int_equal(metadata_settings_since(&cmd), 8);
 }
 

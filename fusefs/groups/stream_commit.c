@@ -1,0 +1,15 @@
+#include "fusefs/groups/stream_commit.h"
+
+void stream_begin_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+		       unsigned flags)
+{
+	if (size > 1 && !(flags & READ_ONE_RECORD) && stream_commit(h) == BE_COMMIT_SHELL)
+		fs_refuse_handle(
+			req, -EPERM, h,
+			"only a shell's `read` commits by default, because other programs "
+			"read ahead: use TOPIC@peek to look at the backlog, `topicfs work` "
+			"to run a command for each record, or TOPIC@commit=next-read if "
+			"the program processes all records before it reads again");
+	else
+		consume_read(fs, req, h, size, off, flags, NULL);
+}
