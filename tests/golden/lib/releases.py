@@ -180,10 +180,12 @@ def read_as(uid: int, node: Node, name: str) -> bytes:
 
 def check_files(node: Node, shown: dict, names: tuple[str, ...]) -> None:
     for name, text in show(node, names).items():
-        # A later version may add settings.
         lines = text.splitlines()
         wanted = shown["files"][name].splitlines()
-        assert_eq(wanted, [x for x in lines if x in wanted] if "config" in name else lines, name)
+        # A later version may add settings. It may also store a default, which then comes first.
+        if "config" in name:
+            wanted, lines = sorted(wanted), sorted(x for x in lines if x in wanted)
+        assert_eq(wanted, lines, name)
 
 
 def check_tiered(node: Node, shown: dict) -> None:
