@@ -24,7 +24,9 @@ TESTS = os.path.dirname(os.path.dirname(HERE))
 NAMES = {"29e0ce5": ("cluster-killed", "cluster-clean"),
          "a5058bed": ("single-killed", "single-clean", "cluster-killed", "cluster-clean"),
          "fc7f0ee8": ("single-killed", "cluster-killed"),
-         "fd1a0434": ("single-killed", "cluster-killed")}[RELEASE]
+         "fd1a0434": ("single-killed", "cluster-killed"),
+         "47e0a9ce": ("single-killed", "cluster-killed")}[RELEASE]
+HAS_TRASH = RELEASE in ("fd1a0434", "47e0a9ce")
 
 
 def wait_for_backup(node) -> None:
@@ -54,11 +56,15 @@ def fill(name: str, cluster):
     # A snapshot follows 5,000 commands. Most of them come first, so that they are not audited.
     if name == "single-clean":
         add_commands(one, 4900)
+    elif RELEASE == "47e0a9ce":
+        add_commands(one, 4600)
     with golden.fill(one, BINARY) as shown, contextlib.ExitStack() as stack:
-        if RELEASE in ("fc7f0ee8", "fd1a0434"):
+        if RELEASE == "fc7f0ee8" or HAS_TRASH:
             shown |= stack.enter_context(second.fill(cluster))
-        if RELEASE == "fd1a0434":
+        if HAS_TRASH:
             shown |= third.fill(one)
+        if RELEASE == "47e0a9ce":
+            shown |= fourth.fill(cluster, add_commands)
         if name == "single-clean":
             add_commands(one, 100)
         wait_for_backup(one)
@@ -70,9 +76,10 @@ def make(name: str) -> None:
     is_oldest = RELEASE == "29e0ce5"
     cluster = oldest.brokers() if is_oldest else golden.brokers(3 if "cluster" in name else 1)
     with cluster, oldest.fill(cluster) if is_oldest else fill(name, cluster) as shown:
-        for node in cluster if "killed" in name else ():
+        running = [node for node in cluster if node.process.poll() is None]
+        for node in running if "killed" in name else ():
             os.kill(node.pid, signal.SIGSTOP)
-        for node in cluster:
+        for node in running:
             (node.kill if "killed" in name else node.stop)()
     os.mkdir(name)
     for path in filter(os.path.exists, (golden.STORE, "source", *(node.data for node in cluster))):
@@ -93,10 +100,11 @@ os.environ |= {"CASE_DIR": os.getcwd(), "TOPICFS": BINARY, "LIB": TESTS + "/lib"
                "SOURCE": os.path.dirname(TESTS)}
 sys.dont_write_bytecode = True
 sys.path += [TESTS + "/lib", TESTS + "/golden"]
-t, golden, oldest, second, third = map(importlib.import_module, (
-    "t", "lib.releases", "lib.release_29e0ce5", "lib.release_fc7f0ee8", "lib.release_fd1a0434"))
+t, golden, oldest, second, third, fourth = map(importlib.import_module, (
+    "t", "lib.releases", "lib.release_29e0ce5", "lib.release_fc7f0ee8", "lib.release_fd1a0434",
+    "lib.release_47e0a9ce"))
 golden.isolate()
-if RELEASE == "fd1a0434":
+if HAS_TRASH:
     third.keep_trash()
 for each in NAMES:
     make(each)
