@@ -5,6 +5,7 @@
 #include "gateway/client/address.h"
 #include "gateway/client/shares.h"
 #include "gateway/client/text.h"
+#include "gateway/http/committed.h"
 #include "gateway/http/feed.h"
 #include "gateway/http/limits.h"
 #include "gateway/http/message.h"
@@ -45,6 +46,7 @@ struct member {
 	struct assigned *assignment;
 	unsigned cnt, turn;
 	struct offsets next;	       /* where the last response ended, per partition */
+	struct offsets delivered;      /* after the last record sent, until it is seen committed */
 	struct refusal deferred_error; /* error deferred to the next request */
 
 	uint64_t sequence; /* of the last request; 0 if it had none */
@@ -87,6 +89,7 @@ static void leave(struct member *m)
 	m->assignment = NULL;
 	m->cnt = 0;
 	offsets_fini(&m->next);
+	offsets_fini(&m->delivered);
 	feed_close(&m->join);
 	m->deferred_error = (struct refusal){ 0 };
 	m->has_generation = false;
@@ -331,74 +334,6 @@ static bool join(const struct mount *mount, struct member *m, struct refusal *r)
 
 /* ---- Assigned partitions ---- */
 
-/* With auto.offset.reset=latest, only the broker knows whether a partition was added later and is
- * read from its start. Its choice shows in the group's lag. */
-static bool find_latest(const struct mount *mount, const struct member *m, uint32_t partition,
-			int64_t *ret, struct refusal *r)
-{
-	enum { TOPIC, PARTITION, COMMITTED, END, LAG, COLUMN_CNT };
-	struct buf text = { 0 };
-	struct word line, w[COLUMN_CNT];
-	size_t pos = 0;
-	bool good = mount_read(mount, &text, r, "groups/%s/lag", m->group);
-
-	*ret = -1;
-	while (good && *ret < 0 && text_line(&text, &pos, &line)) {
-		unsigned cnt = 0;
-
-		while (cnt < COLUMN_CNT && text_word(&line, &w[cnt]))
-			cnt++;
-		if (cnt < COLUMN_CNT || !word_is(w[TOPIC], m->topic) ||
-		    word_uint(w[PARTITION]) != partition)
-			continue;
-		if (word_is_int(w[COMMITTED]))
-			*ret = (int64_t)word_uint(w[COMMITTED]);
-		else if (word_is_int(w[LAG]))
-			*ret = (int64_t)(word_uint(w[END]) - word_uint(w[LAG]));
-	}
-	buf_fini(&text);
-	if (good && *ret < 0)
-		return refuse(r, EHOSTUNREACH, "the end offset of partition %u is not known",
-			      partition);
-	return good;
-}
-
-/* Finds the start offset: the committed offset, or the one that auto.offset.reset selects. */
-static bool find_offset(const struct mount *mount, const struct member *m, uint32_t partition,
-			int64_t *ret, struct refusal *r)
-{
-	struct offsets known = { 0 };
-	struct buf text;
-	struct word line = { .text = "" }, first, reset;
-	size_t pos = 0;
-	bool good;
-
-	buf_init(&text);
-	good = mount_read(mount, &text, r, "groups/%s/offsets/%s/%u", m->group, m->topic,
-			  partition);
-	if (good && text_line(&text, &pos, &line) && text_word(&line, &first)) {
-		*ret = (int64_t)word_uint(first);
-		buf_fini(&text);
-		return true;
-	}
-	buf_reset(&text);
-	good = good && mount_read(mount, &text, r, "groups/%s/config", m->group);
-	reset = good ? text_setting(&text, "auto.offset.reset") : line;
-	if (good && word_is(reset, "none"))
-		good = refuse(r, ESTALE,
-			      "partition %u has no committed offset, and auto.offset.reset is none",
-			      partition);
-	if (good && word_is(reset, "latest")) {
-		good = find_latest(mount, m, partition, ret, r);
-	} else if (good) {
-		good = offsets_read(&known, mount, m->topic, "start", partition, r);
-		*ret = MAX(offsets_get(&known, partition), 0);
-	}
-	offsets_fini(&known);
-	buf_fini(&text);
-	return good;
-}
-
 /* Whether the error means only that this partition is offline. If so, clears the error so that the
  * member's other partitions are still read. */
 static bool is_offline(const struct mount *mount, const struct member *m, uint32_t partition,
@@ -423,7 +358,7 @@ static bool open_assigned(const struct mount *mount, struct member *m, struct as
 	int64_t offset = offsets_get(&m->next, s->partition);
 	char name[64];
 
-	if (offset < 0 && !find_offset(mount, m, s->partition, &offset, r))
+	if (offset < 0 && !committed_find_start(mount, m->group, m->topic, s->partition, &offset, r))
 		return is_offline(mount, m, s->partition, r);
 	snprintf(name, sizeof(name), "%u@%lld", s->partition, (long long)offset);
 	offsets_set(&m->next, s->partition, offset);
@@ -446,6 +381,7 @@ static void forget_positions(struct member *m)
 	for (unsigned i = 0; i < m->cnt; i++)
 		feed_close(&m->assignment[i].feed);
 	offsets_fini(&m->next);
+	offsets_fini(&m->delivered);
 	m->deferred_error = (struct refusal){ 0 };
 }
 
@@ -646,6 +582,7 @@ static enum feed_got take_record(const struct mount *mount, struct member *m, st
 			return FEED_FAILED;
 		}
 		offsets_set(&m->next, s->partition, place.offset + 1);
+		offsets_set(&m->delivered, s->partition, place.offset + 1);
 		return got;
 	}
 	return FEED_NOTHING;
@@ -741,6 +678,30 @@ static bool take_sequence(struct member *m, uint64_t sequence)
 	return !sequence || is_next || (is_same && m->has_failed);
 }
 
+/* Without a sequence number, only a commit shows that the client has received the earlier records.
+ * Returns false if that is not certain, with an error in q->refusal if it has not committed them. */
+static bool has_committed(struct request *q, struct member *m)
+{
+	for (uint32_t i = 0; i < m->delivered.cnt; i++) {
+		int64_t committed;
+
+		if (m->delivered.next[i] < 0)
+			continue;
+		if (!committed_read(&q->http->mount, m->group, m->topic, i, &committed,
+				    &(struct refusal){ 0 }))
+			return false;
+		if (committed < m->delivered.next[i])
+			return refuse(&q->refusal, ESTALE,
+				      "partition %u has uncommitted records before offset %lld, so "
+				      "a response may have been lost; the next poll starts at the "
+				      "committed offsets: commit before each poll, or number the "
+				      "polls with sequence",
+				      i, (long long)m->delivered.next[i]);
+	}
+	offsets_fini(&m->delivered);
+	return true;
+}
+
 bool member_take(struct request *q, const char *group, const char *client, uint64_t sequence,
 		 uint64_t max, int64_t deadline_ms, struct buf *out)
 {
@@ -755,7 +716,8 @@ bool member_take(struct request *q, const char *group, const char *client, uint6
 		leave(m);
 		q->refusal = (struct refusal){ 0 };
 	}
-	restarts = !take_sequence(m, sequence) || is_topic_deleted(m);
+	restarts = !take_sequence(m, sequence) || is_topic_deleted(m) ||
+		   (!sequence && !has_committed(q, m));
 	if (restarts)
 		forget_positions(m);
 	/* The streams are reopened in the other format, where the last response ended. */
@@ -766,7 +728,7 @@ bool member_take(struct request *q, const char *group, const char *client, uint6
 	if (!was_joined)
 		set_address(m, q);
 	/* A restart must not reopen partitions that were deleted with their topic. */
-	good = (was_joined || join(all->mount, m, &q->refusal)) &&
+	good = !q->refusal.status && (was_joined || join(all->mount, m, &q->refusal)) &&
 	       (!restarts || take_generations(all->mount, m, &q->refusal)) &&
 	       take_records(q, m, max, deadline_ms, out);
 	for (unsigned i = 0;

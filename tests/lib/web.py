@@ -16,6 +16,7 @@ from beside import Beside
 from t import MNT, TOPICFS, assert_eq, fail
 
 API = "/api/v1/"
+SEQUENCES = {}  # the next number of each group member
 
 
 class Answer:
@@ -61,6 +62,13 @@ class Client:
 
     def get(self, path, **headers):
         return self.ask("GET", path, headers=headers)
+
+    def poll(self, path):
+        """Polls as a group member that numbers its requests, so that it need not commit."""
+        member = (self.port, path.partition("?")[0], *re.findall(r"(?:group|client)_id=[^&]*", path))
+        answer = self.get(f"{path}&sequence={SEQUENCES.setdefault(member, 1)}")
+        SEQUENCES[member] += answer.status == 200
+        return answer
 
     def post(self, path, body, **headers):
         return self.ask("POST", path, body, headers)

@@ -43,7 +43,7 @@ def join(node):
 
 
 def fetch(name):
-    answer = webs[name].get(f"topics/one/messages?group_id={name}&max_messages=1&timeout=20000")
+    answer = webs[name].poll(f"topics/one/messages?group_id={name}&max_messages=1&timeout=20000")
     assert_eq(200, answer.status, repr(answer))
     return answer.json["messages"][0]["value"]
 

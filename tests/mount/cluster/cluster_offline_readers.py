@@ -10,7 +10,7 @@ def drain(name, cnt):
     values = []
 
     def has_all():
-        reply = web.get(f"topics/t/messages?group_id={name}&timeout=100")
+        reply = web.poll(f"topics/t/messages?group_id={name}&timeout=100")
         assert_eq(200, reply.status)
         values.extend(message["value"] for message in reply.json["messages"])
         return len(values) >= cnt

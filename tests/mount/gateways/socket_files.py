@@ -152,7 +152,7 @@ def restarts(broker, web):
     make_topic("r")
     publish("before")
     member = "topics/r/messages?group_id=h&client_id=c&timeout=10"
-    assert_eq(["before"], [m["value"] for m in web.get(member).json["messages"]])
+    assert_eq(["before"], [m["value"] for m in web.poll(member).json["messages"]])
     before = broker.pid
     with opened("topics/r/0@latest", os.O_RDONLY) as reader, \
             opened("topics/t/0", os.O_WRONLY) as writer:
@@ -167,12 +167,12 @@ def restarts(broker, web):
     # The gateway's idle connections and open files belonged to the previous process.
     publish("reloaded")
     # The member keeps its position, although it has not committed.
-    assert_eq(["reloaded"], [m["value"] for m in web.get(member).json["messages"]])
+    assert_eq(["reloaded"], [m["value"] for m in web.poll(member).json["messages"]])
     before = broker.pid
     os.kill(before, signal.SIGKILL)
     wait_until(lambda: broker.pid not in (before, broker.process.pid))
     publish("killed")
-    assert_eq(["killed"], [m["value"] for m in web.get(member).json["messages"]])
+    assert_eq(["killed"], [m["value"] for m in web.poll(member).json["messages"]])
     assert_eq(b"before\nreloaded\nkilled\n", read("r/0"))
 
     with open("settings", "w", encoding="utf-8") as f:

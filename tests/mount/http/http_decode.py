@@ -31,8 +31,8 @@ def packed(n: int) -> str:
     return b64(b"\0\0\0\0\1\2\4\xc3\xa9" + bytes([(2 * n) | 0x80, 1]))
 
 
-def values(query: str) -> list[object]:
-    messages = web.get(f"{URL}?{query}").json["messages"]
+def values(query: str, ask=None) -> list[object]:
+    messages = (ask or web.get)(f"{URL}?{query}").json["messages"]
     return [m["value"] if "value" in m else m["value_base64"] for m in messages]
 
 
@@ -101,6 +101,6 @@ with Broker(), Web() as web:
     assert_eq(order(64), first_event())
     # A member can change the parameter between requests, and misses no record.
     member = "group_id=g&max_messages=1&decode="
-    polls = [values(member + flag) for flag in ("true", "false", "true")]
+    polls = [values(member + flag, web.poll) for flag in ("true", "false", "true")]
     assert_eq([[order(64)], [packed(1)], [order(66)]], polls)
     other_records()

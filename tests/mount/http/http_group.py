@@ -6,8 +6,8 @@ from web import *
 
 
 def ask(client, client_id, timeout=10000, more=""):
-    answer = client.get(f"topics/t/messages?group_id=g&client_id={client_id}&timeout={timeout}"
-                        + more)
+    answer = client.poll(f"topics/t/messages?group_id=g&client_id={client_id}&timeout={timeout}"
+                         + more)
     assert_eq(200, answer.status, f"{answer!r}")
     return [m["value"] for m in answer.json["messages"]], answer.json["next_offsets"]
 

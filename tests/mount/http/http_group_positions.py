@@ -39,7 +39,8 @@ def lost_response():
     # The client may have either response to request 3, so request 4 also restarts.
     assert_eq("bbc", numbered(3, 4, 5))
     assert_eq("bcbc", numbered(7, 8, 1, 2))
-    assert_eq("d", poll("lost", "&max_messages=1"))
+    refused(409, request("lost"), "uncommitted")
+    assert_eq("b", poll("lost", "&max_messages=1"))
     assert_eq("b", numbered(1))
     for bad in "0", "-1", "x", "9" * 20:
         refused(400, request("lost", "&sequence=" + bad), "sequence must be")
@@ -51,6 +52,38 @@ def lost_response():
     wait_until(lambda: b" start=4 " in read("lost/status"))
     refused(409, request("lost", "&sequence=9"), "deleted")
     assert_eq("ef", numbered(9, 10))
+
+
+def lost_response_without_sequence():
+    def commit(partition, offset):
+        body = {"topic": "plain", "partitions": [{"partition": partition, "offset": offset}]}
+        assert_eq(200, web.post("consumer-groups/plain/offsets", body).status)
+
+    def assert_rejected():
+        answer = refused(409, request("plain"), "commit before each poll, or .* sequence")
+        assert_eq("ESTALE", answer["errno"])
+
+    make_topic("plain", 2)
+    append("plain/0", b"old\n")
+    make_group("plain", "auto.offset.reset=latest")
+    assert_eq(["", ""], [poll("plain", timeout=0) for _ in range(2)])
+    generation = state("plain")["generation"]
+    append("plain/0", b"a\nb\nc\nd\n")
+    assert_eq("ab", poll("plain", "&max_messages=2"))
+    assert_rejected()
+    assert_eq("ab", poll("plain", "&max_messages=2"))
+    commit(0, 2)
+    assert_rejected()
+    assert_eq("bc", poll("plain", "&max_messages=2"))
+    commit(0, 4)
+    assert_eq("d", poll("plain"))
+    commit(0, 5)
+    append("plain/1", b"e\n")
+    assert_eq("e", poll("plain"))
+    commit(0, 5)
+    assert_rejected()
+    assert_eq("e", poll("plain"))
+    assert_eq(generation, state("plain")["generation"])
 
 
 def replaced_topic():
@@ -72,6 +105,7 @@ def replaced_topic():
     os.rename(trash + entry, topic("again"))
     assert_eq("xy", poll("again", "&decode=true"))
     append("again/0", b"z\n")
+    put("again/commit", "again 0 3\n")
     assert_eq("z", poll("again", "&decode=true"))
 
 
@@ -122,6 +156,7 @@ def worker_behind_proxy():
 with Broker(), Web() as web:
     added_partition()
     lost_response()
+    lost_response_without_sequence()
     replaced_topic()
     worker_rejected_commit()
     worker_behind_proxy()

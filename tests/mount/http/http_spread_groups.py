@@ -16,7 +16,7 @@ def consume(web, group, last):
     """Polls until that value arrives. Uncommitted records may be delivered again."""
     values = []
     while last not in values:
-        answer = web.get(f"topics/t/messages?group_id={group}&client_id=c&timeout=20000")
+        answer = web.poll(f"topics/t/messages?group_id={group}&client_id=c&timeout=20000")
         assert answer.status == 200 and answer.json["messages"], f"{answer!r}"
         values += [m["value"] for m in answer.json["messages"]]
     return values

@@ -80,7 +80,7 @@ with Broker("--set", "log.cleaner.backoff.ms=20", "--set", "log.retention.check.
         for query in "", "from=-1", "partition=0", "partition=0&offset=0", "partition=0&offset=1":
             assert_eq({"0": 3}, web.get("topics/t/messages?" + query).json["next_offsets"], query)
         assert_eq({"0": 1}, web.get("topics/t/messages?max_messages=1").json["next_offsets"])
-        polls = [web.get("topics/t/messages?group_id=web&timeout=0").json for _ in range(2)]
+        polls = [web.poll("topics/t/messages?group_id=web&timeout=0").json for _ in range(2)]
         assert_eq([(1, {"0": 1}), (0, {"0": 3})],
                   [(len(poll["messages"]), poll["next_offsets"]) for poll in polls])
 

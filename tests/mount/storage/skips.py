@@ -88,7 +88,7 @@ def check_http(web):
         events = web.ask("GET", "topics/copy/messages?to=latest" + query, check=False,
                          headers={"Accept": "text/event-stream"}).body
         assert_eq(LINES.split()[8 - cnt:], re.findall(rb'"offset":(\d+)', events), query)
-    polls = [web.get("topics/copy/messages?group_id=web&timeout=0").json for _ in range(3)]
+    polls = [web.poll("topics/copy/messages?group_id=web&timeout=0").json for _ in range(3)]
     assert_eq(OFFSETS, [message["offset"] for poll in polls for message in poll["messages"]])
     assert_eq({"0": END}, polls[-1]["next_offsets"])
 
