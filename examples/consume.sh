@@ -5,8 +5,8 @@
 #   examples/consume.sh mnt/topics/dpkg/0 dpkg.offset              until Ctrl-C
 #   examples/consume.sh mnt/topics/dpkg/0 dpkg.offset 100          the next hundred
 #
-# The offset file holds the offset of the next record. It is written after the record was handled:
-# a consumer that is killed handles its last record again (at least once).
+# The offset file holds the offset of the next record and the identity of the topic. It is written
+# after the record was handled, so a consumer that is killed handles its last record again.
 #
 # It ends with a failure when a record cannot be handled and when there is no broker; let a
 # supervisor start it again.
@@ -27,19 +27,24 @@ handle() {
 	printf '%s %s\n' "$1" "$2"
 }
 
-next=earliest
-[ ! -s "$offset_file" ] || read -r next <"$offset_file"
+next=earliest instance=
+[ ! -s "$offset_file" ] || read -r next instance <"$offset_file"
 
-# A log that ends before this offset was made anew since, or has lost its end. Who reads all of it
-# misses nothing.
+# Starts at the oldest record if the topic was created again, or if the log has lost its end.
 open_stream() {
+	current=$(sed -n '1s/.* topic_instance=\([0-9a-f]*\).*/\1/p' "${partition%/*}/status")
+	if [ "${instance:-$current}" != "$current" ]; then
+		echo "consume.sh: the topic was created again; reading from the start" >&2
+		next=earliest
+	fi
+	instance=$current
 	end=$(sed -n "s/^partition=${partition##*/} .* end=\([0-9]*\) .*/\1/p" \
 		"${partition%/*}/status")
 	if [ "$next" != earliest ] && [ "$next" -gt "$end" ]; then
 		echo "consume.sh: offset $next is past the end; reading from the start" >&2
 		next=earliest
 	fi
-	exec 3<"$partition@$next.json"
+	exec 3<"$partition@$next${instance:+,topic_instance=$instance}.json"
 }
 
 open_stream
@@ -51,7 +56,7 @@ while [ "$left" -ne 0 ]; do
 		handle "$offset" "$record"
 		next=$((offset + 1))
 		# A full disk leaves the old file as it is.
-		echo "$next" >"$offset_file.new"
+		echo "$next $instance" >"$offset_file.new"
 		mv "$offset_file.new" "$offset_file"
 		left=$((left - 1)) failed=0
 		continue

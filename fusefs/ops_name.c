@@ -15,6 +15,7 @@
 #include "fusefs/session.h"
 #include "fusefs/transactions/transaction_file.h"
 #include "fusefs/trash.h"
+#include "fusefs/view_lookup.h"
 #include "fusefs/watch/watch.h"
 #include "fusefs/write/producer_file.h"
 #include "fusefs/write/schema_file.h"
@@ -178,25 +179,6 @@ static bool may_be_new(struct fs *fs, const struct where *dir, const char *name)
 	       dir->kind != NODE_LINK;
 }
 
-/* Rejects a name for which view_parse() returned -EINVAL, so the name contains an "@". */
-static void refuse_position(fuse_req_t req, const struct where *dir, const char *name)
-{
-	const char *position = strchr(name, '@') + 1;
-	size_t len = strlen(position);
-
-	if (strchr(position, '=')) {
-		fs_refuse(req, -ENOENT, dir, name,
-			  "invalid position or option after @; expected POSITION,wait=DURATION, as "
-			  "in 0@42,wait=1s or all@latest,wait=30s.json; a range has no options");
-		return;
-	}
-	view_cut_format(position, &len);
-	fs_refuse(req, -ENOENT, dir, name,
-		  "invalid position \"%.*s\" after @; expected " POSITION_FORM
-		  "; an offset cannot be used with all",
-		  (int)MIN(len, (size_t)64), position);
-}
-
 /* Programs look up many names that are not there. One with a position was typed by somebody. */
 static void not_found(fuse_req_t req, int err, const struct where *dir, const char *name)
 {
@@ -209,7 +191,7 @@ static void not_found(fuse_req_t req, int err, const struct where *dir, const ch
 	    stream_name_parse(name, &options, &view.format, why))
 		fs_refuse(req, -ENOENT, dir, name, "%s", why);
 	else if (err == -ENOENT && dir->kind == NODE_TOPIC && view_parse(name, &view) == -EINVAL)
-		refuse_position(req, dir, name);
+		view_lookup_refuse_invalid(req, dir, name);
 	else if (dir->kind == NODE_TRANSACTION_TOPIC && !strcmp(name, "keys"))
 		fs_refuse(req, err, dir, name,
 			  "a transaction has no conditional writes: append to by-key/KEY");
@@ -241,6 +223,8 @@ static void op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 		remote_look_up(fs, req, parent, &dir, name);
 		return;
 	}
+	if (view_lookup_refuses_instance(req, &dir, name))
+		return;
 	if (!key_has_name(&dir, name) || where_is_gone(&dir))
 		r = look_up(fs, req, &dir, name, &id);
 	else if (!key_look_up(req, &dir, name, &id))

@@ -6,9 +6,18 @@
 #include "record/json_time.h"
 
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 
 #define WAIT_OPTION ",wait="
+#define INSTANCE_OPTION ",topic_instance="
+#define INSTANCE_DIGITS 16U
+
+struct options {
+	int64_t wait_ms; /* -1: none */
+	bool has_instance;
+	uint64_t instance;
+};
 
 /* A decimal number without leading zeros, of exactly len characters and at most max. */
 static bool number(const char *text, size_t len, int64_t max, int64_t *ret)
@@ -104,36 +113,66 @@ size_t view_stem_len(const char *name, enum view_format format)
 	return view_cut_format(name, &len) == format ? len : strlen(name);
 }
 
-/* Cuts a valid wait= off the end of the text, and returns its value or -1. A time can have a comma
- * too. */
-static int64_t cut_wait(const char *text, size_t *len)
+/* Parses one option, which starts with its comma. The text continues up to a NUL. */
+static bool take_option(const char *text, size_t len, struct options *o)
 {
-	const char *option = memmem(text, *len, WAIT_OPTION, strlen(WAIT_OPTION)), *value;
-	size_t value_len;
+	size_t name_len = strlen(WAIT_OPTION);
 	int64_t ms = 0;
 
-	if (!option)
-		return -1;
-	value = option + strlen(WAIT_OPTION);
-	value_len = *len - (size_t)(value - text);
-	if (!is_word(value, value_len, "0") && duration_parse_in(value, value_len, 0, &ms))
-		return -1;
-	*len = (size_t)(option - text);
-	return ms;
+	if (o->wait_ms < 0 && len >= name_len && !memcmp(text, WAIT_OPTION, name_len)) {
+		if (!is_word(text + name_len, len - name_len, "0") &&
+		    duration_parse_in(text + name_len, len - name_len, 0, &ms))
+			return false;
+		o->wait_ms = ms;
+		return true;
+	}
+	name_len = strlen(INSTANCE_OPTION);
+	if (o->has_instance || len != name_len + INSTANCE_DIGITS ||
+	    memcmp(text, INSTANCE_OPTION, name_len) != 0 ||
+	    strspn(text + name_len, "0123456789abcdef") != INSTANCE_DIGITS)
+		return false;
+	o->has_instance = true;
+	o->instance = strtoull(text + name_len, NULL, 16);
+	return true;
 }
 
-int64_t view_wait_ms(const char *name)
+/* Cuts the valid options off the end of the text. A time can have a comma too. */
+static struct options cut_options(const char *text, size_t *len)
+{
+	struct options o = { .wait_ms = -1 };
+	const char *comma;
+
+	while ((comma = memrchr(text, ',', *len)) &&
+	       take_option(comma, *len - (size_t)(comma - text), &o))
+		*len = (size_t)(comma - text);
+	return o;
+}
+
+static struct options options_of(const char *name)
 {
 	size_t len = strlen(name);
 
 	view_cut_format(name, &len);
-	return cut_wait(name, &len);
+	return cut_options(name, &len);
+}
+
+int64_t view_wait_ms(const char *name)
+{
+	return options_of(name).wait_ms;
+}
+
+bool view_topic_instance(const char *name, uint64_t *ret)
+{
+	struct options o = strchr(name, '@') ? options_of(name) : (struct options){ 0 };
+
+	*ret = o.instance;
+	return o.has_instance;
 }
 
 /* What stands between "@" and the format. */
 static int parse_ends(const char *text, size_t len, struct view *v)
 {
-	bool waits = cut_wait(text, &len) >= 0;
+	bool waits = cut_options(text, &len).wait_ms >= 0;
 	const char *dots = memmem(text, len, "..", 2);
 	size_t from_len = dots ? (size_t)(dots - text) : len;
 	bool allow_offset = v->what != VIEW_ALL;

@@ -1,7 +1,8 @@
 /*
  * The names below a topic that select what of it is seen, where that starts, and in which format:
  *
- *   NAME     = PARTITION [ "@" POSITION [ ".." [ POSITION ] | ",wait=" DURATION ] ] [ "." FORMAT ]
+ *   NAME     = PARTITION [ "@" POSITION [ ".." [ POSITION ] ] { "," OPTION } ] [ "." FORMAT ]
+ *   OPTION   = wait=DURATION, but not in a range | topic_instance=16 hexadecimal digits
  *   PARTITION= a number, or "all"
  *   POSITION = earliest | latest | OFFSET | -N | RFC 3339 time | tMILLISECONDS since 1970, unless
  *              their size tells that they are seconds or the like | -DURATION, an age
@@ -85,6 +86,8 @@ MUST_CHECK int view_parse_key(const char *name, struct view *ret_view);
 
 /* The wait= of a valid name, or -1. It is not in struct view, because the relay stores that. */
 int64_t view_wait_ms(const char *name);
+/* Gets the topic_instance= of a name. Returns false if it has none. */
+bool view_topic_instance(const char *name, uint64_t *ret);
 
 /* Cuts ".FORMAT" off the end of a name of *len characters; one without it is lines. */
 enum view_format view_cut_format(const char *name, size_t *len);

@@ -34,9 +34,9 @@ gateway/http/filter_CHECKS := http_filter*
 # topicfs-http, with the console in console/.
 FOLDERS += gateway/http
 gateway/http_SRC := admission.c append.c asset.c cluster.c committed.c conns.c consume.c \
-	encoding.c errors.c feed.c follow.c group.c group_change.c guard.c key.c member.c \
-	message.c offsets.c operations.c producer.c publish.c queue.c route.c server.c settings.c \
-	topic.c files.c trash_calls.c upgrade.c
+	encoding.c errors.c event_id.c feed.c follow.c group.c group_change.c guard.c key.c \
+	member.c message.c offsets.c operations.c producer.c publish.c queue.c route.c server.c \
+	settings.c topic.c files.c trash_calls.c upgrade.c
 gateway/http_USES := record gateway/client gateway/security gateway/http/filter \
 	io/bundle.h metadata/topic_config.h mirror/core/link_settings.h protocol
 gateway/http_LIBS := -lmicrohttpd -lz -lpthread

@@ -9,12 +9,14 @@
 #include "daemon/cluster/wire.h"
 #include "daemon/config/version.h"
 #include "daemon/tier/tiering.h"
+#include "fusefs/fs.h"
 #include "record/json_text.h"
 #include "replication/part_replica.h"
 
 #include "base/name.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <unistd.h>
 
 /* A status file can have 65,536 lines, and buf_printf() takes several times as long. */
@@ -105,12 +107,19 @@ static int put_status(struct broker *b, struct be_topic *t, const char *prefix, 
 	bool shows_internal =
 		mt && mt->is_internal != (topic_name_is_internal(t->name) ||
 					  metadata_role_of_name(t->name) != ROLE_NONE);
+	char instance[40] = "";
 	struct part_size size;
 	struct be_why why;
 	int r = part_open_logs(t);
 
 	if (r)
 		return r;
+	/* Older brokers do not accept it in a file name, and it makes gateways use new event IDs.
+	 */
+	if (!*prefix && metadata_version(metalog_state(b->host.meta)) >= SINCE_TOPIC_INSTANCE)
+		snprintf(instance, sizeof(instance), " topic_instance=%016llx",
+			 (unsigned long long)node_ino(
+				 &(struct where){ .kind = NODE_TOPIC, .topic = t }));
 	for (uint32_t i = 0; i < t->part_cnt; i++) {
 		struct be_partition *p = t->parts[i];
 
@@ -123,6 +132,7 @@ static int put_status(struct broker *b, struct be_topic *t, const char *prefix, 
 			put_placed(p, &mt->partitions[i], out);
 		else
 			put_standalone(b, p, &size, out);
+		buf_put_str(out, instance);
 		if (p->log && p->log->config.compact && p->log->cleaned_offset >= 0)
 			buf_printf(out, " cleaned=%lld", (long long)p->log->cleaned_offset);
 		if (p->log && plog_damaged(p->log))

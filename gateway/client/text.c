@@ -130,11 +130,11 @@ static bool is_list(struct word name)
 	       word_is(name, "unordered");
 }
 
-/* A topic, rack, link or key may look like a number. */
+/* A topic, rack, link, key or identity may look like a number. */
 static bool is_text(struct word name)
 {
 	return word_is(name, "topic") || word_is(name, "rack") || word_is(name, "mirror") ||
-	       word_is(name, "unordered");
+	       word_is(name, "unordered") || word_is(name, "topic_instance");
 }
 
 static void put_scalar(struct word name, struct word w, struct buf *out)

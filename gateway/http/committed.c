@@ -22,8 +22,8 @@ bool committed_read(const struct mount *mount, const char *group, const char *to
 
 /* With auto.offset.reset=latest, only the broker knows whether a partition was added later and is
  * read from its start. Its choice shows in the group's lag. */
-static bool find_latest(const struct mount *mount, const char *group, const char *topic, uint32_t partition,
-			int64_t *ret, struct refusal *r)
+static bool find_latest(const struct mount *mount, const char *group, const char *topic,
+			uint32_t partition, int64_t *ret, struct refusal *r)
 {
 	enum { TOPIC, PARTITION, COMMITTED, END, LAG, COLUMN_CNT };
 	struct buf text = { 0 };

@@ -3,6 +3,8 @@
 #include "base/duration.h"
 #include "base/hash.h"
 #include "base/limits.h"
+#include "gateway/http/calls.h"
+#include "gateway/http/event_id.h"
 #include "gateway/http/feed.h"
 #include "gateway/http/filter/filter.h"
 #include "gateway/http/key.h"
@@ -28,43 +30,25 @@
 #define RETRY_LINE "retry: 1000\n"
 /* The first ID of a stream that cannot be resumed before its first record. */
 #define UNKNOWN_ID "unknown"
-/* Marks an entry of an ID as a check. The checksum is in the lowest bits, below the enum check. */
-#define CHECK_MARK (1ULL << 62)
-#define CHECKSUM_BITS 60
-/* Carries the check, followed by offset 0, if an ID has a base but no partition. */
-#define SPARE_PARTITION (PARTITION_CNT_MAX - 1)
-
-/* How a resume treats the partitions that have had no event. */
-enum check {
-	CHECK_DELETIONS, /* report ESTALE unless their log start offsets have the checksum */
-	CHECK_EXACT,	 /* fail unless their offsets at the base have the checksum */
-	CHECK_REPEAT,	 /* no record yet: repeat the request, and then as CHECK_DELETIONS */
-};
 
 struct stream {
 	const struct http *http;
 	int client_fd;
-	bool is_all, is_decoded;
+	bool is_decoded;
 	bool has_ended;
 	bool is_id_due;		    /* send the ID before waiting for records */
-	char base[80];		    /* resume position of partitions with no record yet */
 	char to[80];		    /* "..END" for a range, otherwise empty */
 	struct filter *filter;	    /* owned; NULL: none */
 	uint64_t scanned, reported; /* records read, in total and at the last progress event */
 	int64_t reported_ms;
 	struct feed *feeds; /* owned */
 	unsigned cnt, turn;
-	struct offsets next;
+	struct event_id id; /* its checksum covers the starts of the partitions that it omits */
 	/* With CHECK_EXACT, the offsets that the time in `base` stands for. Otherwise the oldest
 	 * retained offsets, which show on resume whether records were deleted. */
 	struct offsets starts;
-	uint64_t checksum; /* of the starts of the partitions that are not in `next` */
-	enum check check;
-	/* With CHECK_REPEAT, a hash of the request's position, and where a gateway of release 0.3.0
-	 * resumes a single partition. */
-	uint64_t position_hash;
-	struct place fallback;
-	struct buf out; /* output waiting to be sent */
+	uint64_t position_hash; /* with CHECK_REPEAT, a hash of the request's position */
+	struct buf out;		/* output waiting to be sent */
 	size_t sent;
 };
 
@@ -81,7 +65,7 @@ static struct stream *stream_new(struct request *q, const struct follow_query *q
 	}
 	s->http = q->http;
 	s->client_fd = request_socket(q);
-	s->is_all = query->is_all;
+	s->id.is_all = query->is_all;
 	s->is_decoded = q->is_decoded;
 	s->reported_ms = wait_now_ms();
 	if (*query->to)
@@ -103,7 +87,7 @@ void follow_free(struct stream *s)
 		feed_close(&s->feeds[i]);
 	free(s->feeds);
 	filter_free(s->filter);
-	offsets_fini(&s->next);
+	offsets_fini(&s->id.next);
 	offsets_fini(&s->starts);
 	buf_fini(&s->out);
 	free(s);
@@ -117,9 +101,9 @@ static uint64_t hash_start(const struct stream *s, uint32_t partition)
 	int64_t start = offsets_get(&s->starts, partition);
 	uint64_t bytes = htole64((uint64_t)start);
 
-	if (start <= 0 || offsets_get(&s->next, partition) >= 0)
+	if (start <= 0 || offsets_get(&s->id.next, partition) >= 0)
 		return 0;
-	return hash_xxh3_seed(&bytes, sizeof(bytes), partition) >> (64 - CHECKSUM_BITS);
+	return hash_xxh3_seed(&bytes, sizeof(bytes), partition) >> (64 - EVENT_CHECKSUM_BITS);
 }
 
 static uint64_t hash_starts(const struct stream *s)
@@ -133,91 +117,22 @@ static uint64_t hash_starts(const struct stream *s)
 
 static uint64_t hash_position(const struct follow_query *query)
 {
-	return hash_xxh3(query->from, strlen(query->from)) >> (64 - CHECKSUM_BITS);
-}
-
-static bool has_check(const struct stream *s)
-{
-	return s->check == CHECK_REPEAT || (s->is_all && (s->check == CHECK_EXACT || s->checksum));
-}
-
-static void put_entry(struct stream *s, bool is_first, uint32_t partition, int64_t offset)
-{
-	uint64_t checksum = s->checksum ^ (s->check == CHECK_REPEAT ? s->position_hash : 0);
-
-	if (!is_first)
-		buf_put_u8(&s->out, ',');
-	else if (has_check(s))
-		buf_printf(&s->out, "%u:%llu,", partition,
-			   CHECK_MARK | (uint64_t)s->check << CHECKSUM_BITS | checksum);
-	buf_printf(&s->out, "%u:%lld", partition, (long long)offset);
+	return hash_xxh3(query->from, strlen(query->from)) >> (64 - EVENT_CHECKSUM_BITS);
 }
 
 static void put_id(struct stream *s)
 {
-	uint32_t cnt = 0;
+	struct event_id id = s->id;
 
+	if (id.check == CHECK_REPEAT)
+		id.checksum ^= s->position_hash;
 	s->is_id_due = false;
-	if (s->is_all ? !*s->base : !s->next.cnt && !has_check(s)) {
-		buf_put_str(&s->out, "id: " UNKNOWN_ID "\n");
-		return;
-	}
 	buf_put_str(&s->out, "id: ");
-	if (s->is_all)
-		buf_printf(&s->out, "%s;", s->base);
-	for (uint32_t i = 0; i < s->next.cnt; i++)
-		if (s->next.next[i] >= 0)
-			put_entry(s, !cnt++, i, s->next.next[i]);
-	if (!cnt && !s->is_all)
-		put_entry(s, true, s->fallback.partition, s->fallback.offset);
-	else if (!cnt && has_check(s))
-		put_entry(s, true, SPARE_PARTITION, 0);
+	if (event_id_is_known(&id))
+		event_id_encode(&id, &s->out);
+	else
+		buf_put_str(&s->out, UNKNOWN_ID);
 	buf_put_u8(&s->out, '\n');
-}
-
-/* Parses a number that is followed by `end` or ends the string. Returns the rest of the string, or
- * NULL on error. */
-static const char *take_number(const char *p, char end, int64_t *ret)
-{
-	char *after;
-
-	errno = 0;
-	*ret = *p >= '0' && *p <= '9' ? strtoll(p, &after, 10) : -1;
-	if (*ret < 0 || errno || (*after != end && *after))
-		return NULL;
-	return *after ? after + 1 : after;
-}
-
-/* Parses an event ID. Returns false if it is invalid. */
-static bool parse_id(struct stream *s, const char *id)
-{
-	const char *list = strchr(id, ';');
-	int64_t partition, offset;
-
-	if (list) {
-		snprintf(s->base, sizeof(s->base), "%.*s", (int)MIN(list - id, 79), id);
-		if (!*s->base || strspn(s->base, "earlistTZ0123456789:.+-") != strlen(s->base) ||
-		    strstr(s->base, ".."))
-			return false;
-	}
-	for (id = list ? list + 1 : id; *id;) {
-		id = take_number(id, ':', &partition);
-		id = id && *id ? take_number(id, ',', &offset) : NULL;
-		if (!id || partition >= PARTITION_CNT_MAX)
-			return false;
-		if (*id && (uint64_t)offset & CHECK_MARK) {
-			s->check = ((uint64_t)offset ^ CHECK_MARK) >> CHECKSUM_BITS;
-			s->checksum = (uint64_t)offset % (1ULL << CHECKSUM_BITS);
-		} else if (s->check == CHECK_REPEAT) {
-			s->fallback = (struct place){ .partition = (uint32_t)partition,
-						      .offset = offset };
-		} else if (!has_check(s) || partition != SPARE_PARTITION || offset) {
-			offsets_set(&s->next, (uint32_t)partition, offset);
-		}
-	}
-	if (s->check == CHECK_REPEAT)
-		return !s->next.cnt;
-	return list ? s->check < CHECK_REPEAT : s->next.cnt && s->check == CHECK_DELETIONS;
 }
 
 static bool refuse_resume(struct request *q)
@@ -239,8 +154,8 @@ static bool read_log_starts(struct request *q, struct stream *s, uint32_t partit
 	bool good =
 		offsets_read(&s->starts, &q->http->mount, q->name, "start", OFFSETS_NONE, &ignored);
 
-	s->checksum = s->is_all ? hash_starts(s) : hash_start(s, partition);
-	if (!s->is_all || !s->checksum)
+	s->id.checksum = s->id.is_all ? hash_starts(s) : hash_start(s, partition);
+	if (!s->id.is_all || !s->id.checksum)
 		offsets_fini(&s->starts);
 	return good;
 }
@@ -252,10 +167,10 @@ static void put_error(struct stream *s, const struct refusal *r);
  */
 static void report_deletions(struct request *q, struct stream *s, uint32_t partition)
 {
-	uint64_t checksum = s->checksum;
+	uint64_t checksum = s->id.checksum;
 	struct refusal r = { 0 };
 
-	if (read_log_starts(q, s, partition) && s->checksum == checksum)
+	if (read_log_starts(q, s, partition) && s->id.checksum == checksum)
 		return;
 	refuse(&r, ESTALE,
 	       "unread records may have been deleted from a partition that has had no event; the "
@@ -281,9 +196,9 @@ static bool is_relative(const char *position)
 /* Resumes a stream from "earliest" or a time that has had no record. */
 static bool start_again(struct request *q, const struct follow_query *query, struct stream *s)
 {
-	if (s->is_all != query->is_all || is_relative(query->from) ||
-	    (s->is_all ? strcmp(s->base, query->from) != 0
-		       : s->fallback.partition != query->partition))
+	if (s->id.is_all != query->is_all || is_relative(query->from) ||
+	    (s->id.is_all ? strcmp(s->id.base, query->from) != 0
+			  : s->id.partition != query->partition))
 		return refuse_http(
 			&q->refusal, 400,
 			"invalid Last-Event-ID; send this ID with the same partition and from "
@@ -291,7 +206,7 @@ static bool start_again(struct request *q, const struct follow_query *query, str
 	if (!open_feed(q, s, query->name))
 		return false;
 	s->position_hash = hash_position(query);
-	s->checksum ^= s->position_hash;
+	s->id.checksum ^= s->position_hash;
 	report_deletions(q, s, query->partition);
 	return true;
 }
@@ -327,7 +242,7 @@ static bool find_start(struct request *q, struct stream *s, uint32_t partition, 
 	struct place place = { .offset = end };
 	char position[192];
 
-	snprintf(position, sizeof(position), "%u@%s", partition, s->base);
+	snprintf(position, sizeof(position), "%u@%s", partition, s->id.base);
 	if (!peek(q, position, &place, r))
 		return false;
 	offsets_set(&s->starts, partition, MIN(place.offset, end));
@@ -339,10 +254,10 @@ static bool find_start(struct request *q, struct stream *s, uint32_t partition, 
 static bool verify_starts(struct request *q, struct stream *s, const struct offsets *ends)
 {
 	for (uint32_t i = 0; offsets_get(ends, i) >= 0; i++)
-		if (offsets_get(&s->next, i) < 0 &&
+		if (offsets_get(&s->id.next, i) < 0 &&
 		    !find_start(q, s, i, ends->next[i], &q->refusal))
 			return false;
-	return hash_starts(s) == s->checksum || refuse_resume(q);
+	return hash_starts(s) == s->id.checksum || refuse_resume(q);
 }
 
 /* Opens a feed for each partition in the event ID, or for all partitions if the ID has a base. */
@@ -355,14 +270,14 @@ static bool resume(struct request *q, struct stream *s, uint32_t part_cnt)
 		return refuse(&q->refusal, ENOMEM, "not enough memory for an event stream");
 	s->feeds = feeds;
 	for (uint32_t i = 0; i < part_cnt; i++) {
-		int64_t next = offsets_get(&s->next, i);
+		int64_t next = offsets_get(&s->id.next, i);
 
-		if (next < 0 && s->check == CHECK_EXACT)
+		if (next < 0 && s->id.check == CHECK_EXACT)
 			next = MAX(offsets_get(&s->starts, i), 0);
 		if (next >= 0)
 			snprintf(name, sizeof(name), "%u@%lld%s", i, (long long)next, s->to);
-		else if (*s->base)
-			snprintf(name, sizeof(name), "%u@%s%s", i, s->base, s->to);
+		else if (*s->id.base)
+			snprintf(name, sizeof(name), "%u@%s%s", i, s->id.base, s->to);
 		else
 			continue;
 		if (!feed_open(&s->feeds[s->cnt], &q->http->mount, q->name, name, q->is_decoded,
@@ -383,9 +298,10 @@ static bool start_at_offsets(struct request *q, struct stream *s)
 
 	while (cnt < ends.cnt && ends.next[cnt] >= 0)
 		cnt++;
-	good = good && (s->check != CHECK_EXACT || verify_starts(q, s, &ends)) && resume(q, s, cnt);
+	good = good && (s->id.check != CHECK_EXACT || verify_starts(q, s, &ends)) &&
+	       resume(q, s, cnt);
 	offsets_fini(&ends);
-	if (good && s->is_all && s->check == CHECK_DELETIONS && !is_offset(s->base))
+	if (good && s->id.is_all && s->id.check == CHECK_DELETIONS && !is_offset(s->id.base))
 		report_deletions(q, s, 0);
 	return good;
 }
@@ -398,16 +314,18 @@ static bool start_at_id(struct request *q, const struct follow_query *query, str
 
 	if (!strcmp(id, UNKNOWN_ID))
 		return refuse_resume(q);
-	s->is_all = strchr(id, ';');
-	if (!parse_id(s, id))
+	if (!event_id_decode(id, &s->id))
 		return refuse_http(&q->refusal, 400,
 				   "invalid Last-Event-ID; send an ID from this stream");
-	if (s->check == CHECK_REPEAT)
+	if (!(s->id.instance ? topic_is_instance(q, s->id.instance)
+			     : topic_read_instance(q, &s->id.instance)))
+		return false;
+	if (s->id.check == CHECK_REPEAT)
 		return start_again(q, query, s);
 	if (!q->key)
 		return start_at_offsets(q, s);
-	next = offsets_get(&s->next, query->partition);
-	if (next < 0 || strpbrk(id, ";,"))
+	next = offsets_get(&s->id.next, query->partition);
+	if (next < 0 || s->id.is_all)
 		return refuse_http(&q->refusal, 400,
 				   "invalid Last-Event-ID; send an event ID of this key");
 	snprintf(name, sizeof(name), "all@%lld%s", (long long)next, s->to);
@@ -427,7 +345,7 @@ static bool scan_starts(struct request *q, struct stream *s)
 	const char *line;
 	char name[192];
 
-	snprintf(name, sizeof(name), "all@%s..", s->base);
+	snprintf(name, sizeof(name), "all@%s..", s->id.base);
 	if (!feed_open(&feed, &q->http->mount, q->name, name, false, &ignored))
 		return false;
 	while ((got = feed_next(&feed, &ignored, &line, &len)) == FEED_LINE) {
@@ -453,13 +371,13 @@ static bool rewind_starts(struct request *q, const struct follow_query *query, s
 		return false;
 	if (first.offset < 0)
 		return true;
-	if (!s->is_all) {
+	if (!s->id.is_all) {
 		if (first.offset < offsets_get(&s->starts, query->partition))
 			offsets_set(&s->starts, query->partition, first.offset);
 		return true;
 	}
 	/* Records are merged by timestamp, so no partition starts with an older one. */
-	snprintf(s->base, sizeof(s->base), "t%lld", (long long)first.timestamp_ms);
+	snprintf(s->id.base, sizeof(s->id.base), "t%lld", (long long)first.timestamp_ms);
 	if (scan_starts(q, s))
 		return true;
 	for (uint32_t i = 0; i < s->starts.cnt; i++)
@@ -473,16 +391,16 @@ static bool take_starts(const struct follow_query *query, struct stream *s)
 {
 	for (uint32_t i = 0, cnt = 0; i < s->starts.cnt; i++) {
 		/* The base covers unused partitions, and those that are added later. */
-		if (s->is_all ? s->starts.next[i] <= 0 : i != query->partition)
+		if (s->id.is_all ? s->starts.next[i] <= 0 : i != query->partition)
 			continue;
-		offsets_set(&s->next, i, s->starts.next[i]);
-		if (++cnt > START_OFFSETS_MAX || offsets_get(&s->next, i) < 0) {
-			offsets_fini(&s->next);
+		offsets_set(&s->id.next, i, s->starts.next[i]);
+		if (++cnt > START_OFFSETS_MAX || offsets_get(&s->id.next, i) < 0) {
+			offsets_fini(&s->id.next);
 			return false;
 		}
 	}
 	/* Unlike "earliest", offset 0 makes a resume report records that have been deleted. */
-	snprintf(s->base, sizeof(s->base), "0");
+	snprintf(s->id.base, sizeof(s->id.base), "0");
 	return true;
 }
 
@@ -491,24 +409,25 @@ static bool take_starts(const struct follow_query *query, struct stream *s)
 static void pin_starts(struct request *q, const struct follow_query *query, struct stream *s)
 {
 	struct refusal ignored = { 0 };
-	bool is_known = offsets_read(&s->starts, &q->http->mount, q->name, "end",
-				     s->is_all ? OFFSETS_ALL : (int64_t)query->partition, &ignored);
+	bool is_known =
+		offsets_read(&s->starts, &q->http->mount, q->name, "end",
+			     s->id.is_all ? OFFSETS_ALL : (int64_t)query->partition, &ignored);
 
-	snprintf(s->base, sizeof(s->base), "t%lld", (long long)mount_now_ms());
+	snprintf(s->id.base, sizeof(s->id.base), "t%lld", (long long)mount_now_ms());
 	if (*query->from == '-') {
 		is_known = is_known && rewind_starts(q, query, s);
 		if (!is_known)
-			*s->base = 0;
+			*s->id.base = 0;
 	}
-	if ((is_known && take_starts(query, s)) || !s->is_all) {
+	if ((is_known && take_starts(query, s)) || !s->id.is_all) {
 		offsets_fini(&s->starts);
 		return;
 	}
 	/* A stale or missing end is too low, which cannot make a resume skip records. */
 	if (!is_known)
 		offsets_read(&s->starts, &q->http->mount, q->name, "end", OFFSETS_NONE, &ignored);
-	s->checksum = hash_starts(s);
-	s->check = CHECK_EXACT;
+	s->id.checksum = hash_starts(s);
+	s->id.check = CHECK_EXACT;
 }
 
 /* Adds the ID to the block with `retry`. That block has no data, so clients see no extra event. */
@@ -523,7 +442,7 @@ static void put_first_id(struct stream *s)
 /* Finds an offset that is not past the first record of a single partition's stream. */
 static int64_t find_fallback(struct request *q, struct stream *s, uint32_t partition)
 {
-	bool is_earliest = !strcmp(s->base, "earliest");
+	bool is_earliest = !strcmp(s->id.base, "earliest");
 	struct refusal ignored = { 0 };
 	int64_t offset = 0;
 
@@ -542,29 +461,31 @@ static bool start_at_position(struct request *q, const struct follow_query *quer
 	int64_t age_ms = 0;
 	bool is_age = *from == '-' && !duration_parse(from + 1, &age_ms);
 
+	if (!topic_read_instance(q, &s->id.instance))
+		return false;
 	/* "latest", an age and -N would mean something else on resume, so they become times. For
 	 * -N, the first record supplies the time. */
 	if (!strcmp(from, "latest") || is_age)
-		snprintf(s->base, sizeof(s->base), "t%lld",
+		snprintf(s->id.base, sizeof(s->id.base), "t%lld",
 			 (long long)MAX(mount_now_ms() - age_ms, 0));
 	else if (*from != '-')
-		snprintf(s->base, sizeof(s->base), "%s", from);
+		snprintf(s->id.base, sizeof(s->id.base), "%s", from);
 	if (is_relative(from) && !*s->to) {
 		/* A time is exact only for an age, and only the ID of all partitions has one. */
-		if (!is_age || !s->is_all)
+		if (!is_age || !s->id.is_all)
 			pin_starts(q, query, s);
 		else
 			read_log_starts(q, s, 0);
 		put_first_id(s);
 	} else if (!*s->to && !is_offset(from)) {
-		s->fallback.partition = query->partition;
-		if (!s->is_all && !q->key)
-			s->fallback.offset = find_fallback(q, s, query->partition);
+		s->id.partition = query->partition;
+		if (!s->id.is_all && !q->key)
+			s->id.fallback_off = find_fallback(q, s, query->partition);
 		read_log_starts(q, s, query->partition);
-		s->check = CHECK_REPEAT;
+		s->id.check = CHECK_REPEAT;
 		s->position_hash = hash_position(query);
 		s->is_id_due = true;
-	} else if (s->is_all) {
+	} else if (s->id.is_all) {
 		read_log_starts(q, s, 0);
 	}
 	return open_feed(q, s, query->name);
@@ -576,7 +497,9 @@ bool follow_start(struct request *q, struct answer *a, const struct follow_query
 	struct stream *s = stream_new(q, query);
 
 	a->type = "text/event-stream";
-	if (s && (id && *id ? start_at_id(q, query, s, id) : start_at_position(q, query, s)))
+	/* The topic may have been replaced before its files were opened. */
+	if (s && (id && *id ? start_at_id(q, query, s, id) : start_at_position(q, query, s)) &&
+	    (!s->id.instance || topic_is_instance(q, s->id.instance)))
 		a->stream = s;
 	else
 		follow_free(s);
@@ -627,12 +550,13 @@ static void put_record(struct stream *s, const char *line, size_t len)
 
 	buf_init(&text);
 	if (message_put_given(line, len, s->is_decoded, &text, &place)) {
-		if (s->check == CHECK_REPEAT)
-			s->check = CHECK_DELETIONS;
-		s->checksum ^= hash_start(s, place.partition);
-		if (s->is_all && !*s->base)
-			snprintf(s->base, sizeof(s->base), "t%lld", (long long)place.timestamp_ms);
-		offsets_set(&s->next, place.partition, place.offset + 1);
+		if (s->id.check == CHECK_REPEAT)
+			s->id.check = CHECK_DELETIONS;
+		s->id.checksum ^= hash_start(s, place.partition);
+		if (s->id.is_all && !*s->id.base)
+			snprintf(s->id.base, sizeof(s->id.base), "t%lld",
+				 (long long)place.timestamp_ms);
+		offsets_set(&s->id.next, place.partition, place.offset + 1);
 		s->scanned++;
 		matches = filter_match(s->filter, text.data, text.len);
 	}

@@ -1,16 +1,7 @@
 /*
  * Streams records as server-sent events until the client disconnects. The data of each event is one
- * message. Its ID is the position to resume at, which a browser sends back as Last-Event-ID:
- *
- *	5:101            partition 5 at offset 101
- *	0;5:101          likewise, and all other partitions at offset 0
- *	t1770028200123;0:17,5:3
- *	                 partitions 0 and 5 at these offsets, all others from that time
- *	earliest;0:CHECK,0:17
- *	                 all others from their oldest records, with a check of their start offsets
- *
- * CHECK is a number above all offsets, which holds an enum check and a checksum. Another entry for
- * the same partition always follows it, so a gateway of release 0.3.0 ignores it.
+ * message. Its ID is the position to resume at (event_id.h), which a browser sends back as
+ * Last-Event-ID.
  *
  * A stream from "latest", -N or an age starts with an ID without data, for a client that reconnects
  * before the first record. A stream from "earliest" or a time sends one if it has to wait first.

@@ -358,7 +358,8 @@ static bool open_assigned(const struct mount *mount, struct member *m, struct as
 	int64_t offset = offsets_get(&m->next, s->partition);
 	char name[64];
 
-	if (offset < 0 && !committed_find_start(mount, m->group, m->topic, s->partition, &offset, r))
+	if (offset < 0 &&
+	    !committed_find_start(mount, m->group, m->topic, s->partition, &offset, r))
 		return is_offline(mount, m, s->partition, r);
 	snprintf(name, sizeof(name), "%u@%lld", s->partition, (long long)offset);
 	offsets_set(&m->next, s->partition, offset);
@@ -679,7 +680,8 @@ static bool take_sequence(struct member *m, uint64_t sequence)
 }
 
 /* Without a sequence number, only a commit shows that the client has received the earlier records.
- * Returns false if that is not certain, with an error in q->refusal if it has not committed them. */
+ * Returns false if that is not certain, with an error in q->refusal if it has not committed them.
+ */
 static bool has_committed(struct request *q, struct member *m)
 {
 	for (uint32_t i = 0; i < m->delivered.cnt; i++) {

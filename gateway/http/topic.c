@@ -47,10 +47,43 @@ void topic_classify_error(struct request *q)
 	buf_fini(&status);
 }
 
+bool topic_read_instance(struct request *q, uint64_t *ret)
+{
+	struct buf status = { 0 };
+	char text[INSTANCE_DIGITS + 1] = "";
+	struct word line, value;
+	size_t pos = 0;
+	bool good = mount_read(&q->http->mount, &status, &q->refusal, "topics/%s/status", q->name);
+
+	if (good && text_line(&status, &pos, &line)) {
+		value = text_status_value(line, "topic_instance");
+		snprintf(text, sizeof(text), "%.*s", (int)value.len, value.text);
+	}
+	*ret = strtoull(text, NULL, 16);
+	buf_fini(&status);
+	return good;
+}
+
+bool topic_is_instance(struct request *q, uint64_t instance)
+{
+	struct mount_attr attr;
+
+	if (!mount_stat(&q->http->mount, &attr, &q->refusal, "topics/%s", q->name))
+		return false;
+	if (!attr.inode)
+		return refuse_http(
+			&q->refusal, 503,
+			"the broker cannot check topic_instance: its version is too old");
+	return attr.inode == instance ||
+	       refuse(&q->refusal, ESTALE,
+		      "topic \"%s\" has another topic_instance, so it was deleted and created "
+		      "again; read the new topic from its start",
+		      q->name);
+}
+
 bool topic_check_instance(struct request *q)
 {
 	const char *text = request_arg(q, "topic_instance");
-	struct mount_attr attr;
 
 	if (!text)
 		return true;
@@ -59,17 +92,7 @@ bool topic_check_instance(struct request *q)
 				   "topic_instance must be the %d hexadecimal digits from the "
 				   "topic's description",
 				   INSTANCE_DIGITS);
-	if (!mount_stat(&q->http->mount, &attr, &q->refusal, "topics/%s", q->name))
-		return false;
-	if (!attr.inode)
-		return refuse_http(
-			&q->refusal, 503,
-			"the broker cannot check topic_instance: its version is too old");
-	return attr.inode == strtoull(text, NULL, 16) ||
-	       refuse(&q->refusal, ESTALE,
-		      "topic \"%s\" has another topic_instance, so it was deleted and created "
-		      "again; read the new topic from its start",
-		      q->name);
+	return topic_is_instance(q, strtoull(text, NULL, 16));
 }
 
 static bool put_topic(struct request *q, const char *name, bool with_config, struct buf *out)

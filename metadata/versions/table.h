@@ -32,6 +32,7 @@
 	X(SAFE_TRASH, 11) /* "Entries of the trash keep their ACLs and schemas" */ \
 	X(RECORDED_TRIM, 11) /* "`delete-records` also covers replicas that are down" */ \
 	X(SHELL_COMMITS, 12) /* "`commit=shell` in a group's `config`, and as the default" */ \
+	X(TOPIC_INSTANCE, 12) /* A topic's status shows its identity, and event IDs have it */ \
 	X(FINALIZE_MODE, 10) /* WIRE_STATE ends with upgrade.finalize */
 
 /* enum wire_kind */

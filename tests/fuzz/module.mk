@@ -6,10 +6,11 @@ fuzz_TESTS := $(addprefix tests/fuzz/, batch.c broker_config.c checkpoint.c copy
 	schema_text.c segment_head.c sequences.c stream.c texts.c tier.c \
 	quotas.c topic_config.c transaction_record.c unpack.c users.c view.c wire.c \
 	wire_compressed.c mirror_core.c mirror_source.c policy.c health.c report.c key_file.c \
-	websocket.c)
+	websocket.c event_id.c)
 # Individual decoders, listed here because building their whole folders with clang is slow.
 fuzz_SRC := daemon/config/config.c daemon/cluster/wire.c fusefs/view.c gateway/http/message.c \
 	gateway/http/filter/filter_match.c gateway/http/filter/filter_parse.c \
+	gateway/http/event_id.c gateway/http/offsets.c \
 	fusefs/write/schema_text.c net/frame.c daemon/producers/producer.c \
 	daemon/producers/producer_start.c fusefs/groups/stream_name.c \
 	daemon/coordinator/hold_message.c daemon/access/user_text.c \

@@ -38,6 +38,7 @@ VARYING = [
     # A busy machine can cause another election. A partition's size includes its batch metadata,
     # which is written a few milliseconds after the records.
     (r"\b(epoch|size)=\d+", r"\1=N"),
+    (r"\btopic_instance=[0-9a-f]{16}", "topic_instance=HEX"),
 ]
 
 

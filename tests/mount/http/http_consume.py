@@ -121,17 +121,16 @@ def check_resume_from_end():
     # The first ID omits unused partitions, and is a time if it would be too long.
     make_topic("wide", 257, "retention.ms=-1")
     path, old = "topics/wide/messages?from=latest", b'{"value":"old","timestamp":1000}\n'
-    for used, wanted in ((), "0;"), (range(256), "0;.*,255:1"), \
-            ([256], r"t\d+;65535:\d{19},65535:0"):
+    for used, wanted in ((), r"0~\S{2}"), (range(256), r"0~\S{40,60}"), ([256], r"t\d+~\S{12}"):
         for partition in used:
             append(f"wide/{partition}.json", old)
         with contextlib.closing(Events(path)) as stream:
             seen = stream.first_id()
-        assert re.fullmatch(wanted, seen), wanted
+        assert re.fullmatch("[0-9a-f]{16}~" + wanted, seen), seen
 
     # A time resumes the stream only if it skips nothing.
     assert_eq([], missed(seen))
-    new = {"value": "new", "timestamp": int(re.search(r"\d+", seen)[0])}
+    new = {"value": "new", "timestamp": int(re.search(r"~t(\d+)", seen)[1])}
     append("wide/7.json", json.dumps(new).encode() + b"\n")
     with contextlib.closing(Events(path, **{"Last-Event-ID": seen})) as stream:
         got, seen = stream.values(1)
@@ -209,7 +208,9 @@ def check_long_tail():
         record = {"value": value, "timestamp": 1000 + i}
         append(f"long/{partition}.json", json.dumps(record).encode() + b"\n")
     with contextlib.closing(Events("topics/long/messages?from=-2")) as stream:
-        assert_eq("0;1:1", stream.first_id())
+        seen = stream.first_id()
+    with contextlib.closing(Events("topics/long/messages", **{"Last-Event-ID": seen})) as stream:
+        assert_eq(["last", "x" * 20000], sorted(stream.values(2)[0]))
 
 
 with Broker() as broker, Web() as web:
@@ -280,7 +281,7 @@ with Broker() as broker, Web() as web:
         events.close()
     events = Events(MESSAGES + "?partition=1&from=earliest")
     got, seen = events.values(2)
-    assert_eq((["d", "e"], "1:2"), (got, seen))
+    assert_eq(["d", "e"], got)
     events.close()
     refused(400, web.get(MESSAGES, Accept="text/event-stream", **{"Last-Event-ID": "5:x"}),
             "Last-Event-ID")

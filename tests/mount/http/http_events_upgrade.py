@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-# During a rolling upgrade, an event stream moves to a gateway of release 0.3.0 and back, without
-# missing or repeating a record. A topic has the same inode number in both releases.
+# During a rolling upgrade, an event stream moves to a gateway of release 0.3.0 or 0.4.0 and back,
+# without missing or repeating a record. A topic has the same inode number in all releases. After
+# the upgrade is finalized, the old IDs still resume, and lead to IDs with the topic's identity.
 import contextlib
 
 from t import *
@@ -37,17 +38,34 @@ def create(name, partition_cnt):
 
 def check_moves(name, queries):
     ids = {path: first_id(path) for path in (f"topics/{name}/messages?{q}" for q in queries)}
-    for i, gateway in enumerate((old, new, old)):
+    for i, gateway in enumerate((old, new, previous, new, old, previous)):
         node.append(f"topics/{name}/1", b"v%d\n" % i)
         for path, seen in ids.items():
             values, ids[path] = resume(gateway, path, seen)
             assert_eq([f"v{i}"], values, f"{path} at {seen}")
+    stored.update(ids)
 
 
+def check_finalized():
+    cluster[2].install(TOPICFS)
+    cluster[2].restart()
+    wait_until(lambda: b"topic_instance" in node.read("topics/kept/status"), 30, "finalized")
+    for value in "a", "b":
+        for name in "kept", "trimmed", "wide":
+            wait_until(lambda n=name: "state" not in str(node.status(n)), 30, "online")
+            node.append(f"topics/{name}/1", value.encode() + b"\n")
+        for path, seen in stored.items():
+            values, stored[path] = resume(new, path, seen)
+            assert_eq([value], values, f"{path} at {seen}")
+            assert "~" in stored[path], stored[path]
+
+
+stored = {}
 cluster = Cluster()
 node = cluster[1]
 cluster[2].install(release("fd1a0434"))
-with cluster, Web(mount=node.mnt) as new, Web(mount=node.mnt, binary=release("fd1a0434")) as old:
+with cluster, Web(mount=node.mnt) as new, Web(mount=node.mnt, binary=release("fd1a0434")) as old, \
+        Web(mount=node.mnt, binary=release("47e0a9ce")) as previous:
     for topic_name, cnt in ("kept", 2), ("trimmed", 2), ("wide", 257):
         create(topic_name, cnt)
     for partition in 0, 1:
@@ -59,3 +77,4 @@ with cluster, Web(mount=node.mnt) as new, Web(mount=node.mnt, binary=release("fd
     check_moves("wide", ["from=latest"])
     assert_eq({int(new.get("topics/kept").json["topic_instance"], 16)},
               {os.stat(each.path("topics/kept")).st_ino for each in cluster})
+    check_finalized()

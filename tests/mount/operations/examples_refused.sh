@@ -66,7 +66,7 @@ seq 3 >>"$T/t/0"
 "$SOURCE/examples/consume.sh" "$T/t/0" offset 2 >/dev/null
 mkdir offset.new
 assert_fails "$SOURCE/examples/consume.sh" "$T/t/0" offset 1
-assert_eq 2 "$(cat offset)"
+assert_match '^2 ' "$(cat offset)"
 
 # The producer prints the acknowledged records, and exits with an error if one is rejected.
 need gcc

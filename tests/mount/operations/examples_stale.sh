@@ -47,6 +47,14 @@ for name in group consume python; do
 	wait_until grep -q 'new 30' $name
 	assert_eq 30 "$(grep -c 'new ' $name)" "records of $name"
 done
+# The saved offset does not apply to a topic that was recreated while the consumer was stopped.
+make_topic u
+echo old >>"$T/u/0"
+"$SOURCE/examples/consume.sh" "$T/u/0" stopped 1 >/dev/null
+rmdir "$T/u"
+make_topic u
+seq 3 >>"$T/u/0"
+assert_match '^0 ' "$("$SOURCE/examples/consume.sh" "$T/u/0" stopped 1)"
 echo num.partitions=2 >"$T/t/config"
 echo young >>"$T/t/1"
 for name in group python; do
