@@ -61,7 +61,7 @@ def main(mount: str, group_name: str, source: str, target: str, name: str) -> No
                     break
                 ends = {r["partition"]: r["offset"] + 1 for r in records}
                 try:
-                    control.write(b"begin strict")
+                    control.write(b"begin")
                     write(
                         f"{work}/topics/{target}/all",
                         "".join(f"{line}\n" for r in records for line in handle(r)),

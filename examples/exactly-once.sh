@@ -68,7 +68,7 @@ while IFS= read -r record <&4; do
 	partition=${partition%%,*} offset=${offset%%,*} tries=0
 	while is_mine; do
 		[ "$tries" -lt 5 ] || give_up "cannot commit offset $offset of partition $partition"
-		echo begin strict >&3
+		echo begin >&3
 		handle "$record" >>"$id/topics/$to/all"
 		# This fails if a rebalance moved the partition. The loop then checks again.
 		if echo "$who $from $partition $((offset + 1))" >"$id/offsets/${group##*/}" &&

@@ -253,7 +253,6 @@ struct handle {
 	struct be_transaction *transaction;
 	struct list of_transaction; /* its `files` */
 	/* Of a transaction's `control` (transactions/transaction_guard.h). */
-	bool is_strict;
 	int rejected;			 /* the errno of a write that fails the commit */
 	struct interceptor *interceptor; /* of write/held_line.h; owned, or NULL */
 	int32_t opener; /* the process that opened a file that can hold lines; 0: unknown */

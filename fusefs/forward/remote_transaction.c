@@ -141,7 +141,7 @@ void remote_transaction_wrote(struct remote_file *f, const struct remote_req *a)
 	}
 	if (len < strlen(begin) || memcmp(text, begin, strlen(begin)) != 0)
 		return;
-	transaction_guard_begin(a->r->fs, f->h, (struct word){ text, len });
+	transaction_guard_begin(a->r->fs, f->h);
 	f->pos++;
 	remote_put(a->r->fs, f);
 }

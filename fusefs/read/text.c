@@ -100,7 +100,7 @@ const char text_readme[] =
 	"Transactions\n"
 	"  A transaction commits records and consumer offsets together. Create the directory "
 	"transactions/ID and keep\n"
-	"  its control file open read-write. Write begin strict to control, records to "
+	"  its control file open read-write. Write begin to control, records to "
 	"transactions/ID/topics/TOPIC/...\n"
 	"  and offsets to transactions/ID/offsets/GROUP. Then write commit or abort to control.\n"
 	"\n"

@@ -30,29 +30,23 @@ bool transaction_guard_covers(const struct handle *h, const struct handle *contr
 	return !word_compare(id_of(h), id_of(control));
 }
 
-static void mark(struct fs *fs, const struct handle *h, int err, bool only_strict)
+void transaction_guard_lose(struct fs *fs, const struct handle *h, int err)
 {
 	if (!adds_to_transaction(h))
-		return;
-	/* These come from the coordinator, which knows whether the file's session is current. */
-	if (only_strict && !h->transaction && h->mode != READ_LOST && !handle_is_gone(h) &&
-	    (err == -ESTALE || err == -ECONNABORTED || err == -ETIMEDOUT))
 		return;
 	LIST_FOREACH(pos, &fs->handles) {
 		struct handle *control = LIST_ENTRY(pos, struct handle, link);
 
-		if ((control->is_strict || !only_strict) && !control->rejected &&
-		    transaction_guard_covers(h, control))
+		if (!control->rejected && transaction_guard_covers(h, control))
 			control->rejected = err;
 	}
 }
 
 void transaction_guard_reject(struct fs *fs, const struct handle *h, int err)
 {
-	mark(fs, h, err, true);
-}
-
-void transaction_guard_lose(struct fs *fs, const struct handle *h, int err)
-{
-	mark(fs, h, err, false);
+	/* These come from the coordinator, which knows whether the file's session is current. */
+	if (adds_to_transaction(h) && !h->transaction && h->mode != READ_LOST &&
+	    !handle_is_gone(h) && (err == -ESTALE || err == -ECONNABORTED || err == -ETIMEDOUT))
+		return;
+	transaction_guard_lose(fs, h, err);
 }

@@ -185,6 +185,7 @@ static bool is_begin_option(const char *option, long long *timeout_ms)
 		*timeout_ms = ms;
 		return ms > 0;
 	}
+	/* Every transaction is strict, but programs for release 0.4.0 ask for that. */
 	return !strcmp(option, "strict") ||
 	       (!*timeout_ms && sscanf(option, "timeout.ms=%18lld%c", timeout_ms, &rest) == 1 &&
 		*timeout_ms > 0);
@@ -213,8 +214,7 @@ static int parse(const char *data, size_t len, enum command *ret, int64_t *ret_t
 		return 0;
 	}
 	snprintf(why->text, sizeof(why->text),
-		 "expected one command per write: begin [strict] [timeout.ms=N], commit, abort "
-		 "or reserve");
+		 "expected one command per write: begin [timeout.ms=N], commit, abort or reserve");
 	return -EINVAL;
 }
 
@@ -382,7 +382,7 @@ static void command(struct fs *fs, fuse_req_t req, struct handle *h, const struc
 		r = fs->transactions->begin(fs->transactions->ctx, h->transaction, timeout_ms,
 					    &why);
 		if (!r)
-			transaction_guard_begin(fs, h, (struct word){ wr->data, wr->len });
+			transaction_guard_begin(fs, h);
 		break;
 	case COMMAND_ABORT:
 		r = fs->transactions->abort(fs->transactions->ctx, h->transaction, &caller,

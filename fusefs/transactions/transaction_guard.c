@@ -4,6 +4,7 @@
 #include "fusefs/transactions/transaction_guard.h"
 
 #include "base/log.h"
+#include "fusefs/backend_transactions.h"
 #include "fusefs/transactions/transaction_file.h"
 #include "fusefs/write/held_line.h"
 
@@ -13,12 +14,11 @@ static bool mentions(struct word command, const char *word)
 	return memmem(command.text, command.len, word, strlen(word));
 }
 
-void transaction_guard_begin(struct fs *fs, struct handle *control, struct word command)
+void transaction_guard_begin(struct fs *fs, struct handle *control)
 {
 	for (struct handle *h = NULL; (h = held_line_next(fs, h));)
 		if (transaction_guard_covers(h, control))
 			held_line_discard(fs, h, "its transaction has ended");
-	control->is_strict = mentions(command, "strict");
 	control->rejected = 0;
 }
 
@@ -29,10 +29,14 @@ bool transaction_guard_refuses(fuse_req_t req, const struct handle *h, struct wo
 	/* A repeated commit may have succeeded, and must report that. */
 	if (!transaction_file_is_owner(h) || !mentions(command, "commit") || fs->is_repeated)
 		return false;
+	/* If the transaction has already ended, the commit reports why. */
+	if (h->transaction &&
+	    fs->transactions->check(fs->transactions->ctx, h->transaction, &(struct be_why){ 0 }))
+		return false;
 	if (h->rejected) {
 		fs_refuse_handle(req, -ECANCELED, h,
 				 "the transaction cannot commit, because one of its writes failed "
-				 "with %s: write abort",
+				 "with %s: write abort, and begin again without the rejected write",
 				 log_errno_name(h->rejected));
 		return true;
 	}

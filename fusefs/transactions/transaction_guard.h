@@ -9,11 +9,11 @@
 
 /* Whether h adds records or offsets to the session that `control` owns. */
 bool transaction_guard_covers(const struct handle *h, const struct handle *control);
-/* Call when a `begin` with this text has succeeded. */
-void transaction_guard_begin(struct fs *fs, struct handle *control, struct word command);
-/* A request on h has failed, which fails the commit after `begin strict`. Accepts any handle. */
+/* Call when a `begin` has succeeded. */
+void transaction_guard_begin(struct fs *fs, struct handle *control);
+/* A request on h has failed, which fails the commit. Accepts any handle. */
 void transaction_guard_reject(struct fs *fs, const struct handle *h, int err);
-/* A line was lost after its write had succeeded, which fails any commit. Accepts any handle. */
+/* A line was lost after its write had succeeded, which also fails it. Accepts any handle. */
 void transaction_guard_lose(struct fs *fs, const struct handle *h, int err);
 /* Returns true if the write is a commit, and has been failed. Accepts any handle. */
 bool transaction_guard_refuses(fuse_req_t req, const struct handle *h, struct word command);

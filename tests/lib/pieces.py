@@ -79,7 +79,7 @@ def check_transaction(mount: str, name: str) -> None:
         for path, bad, error in ((data + ".json", "{\n", "EINVAL"),
                                  (offsets, f"{name} 9 0\n", "ENOENT"),
                                  (offsets, "\n" * 1044481, "EMSGSIZE")):
-            send(control, "begin timeout.ms=|50000| strict|\n")
+            send(control, "begin timeout.ms=|50000|\n")
             assert_errno(error, write, path, bad)
             write(data, "discarded\n")
             assert_errno("ECANCELED", send, control, "commit")
@@ -89,8 +89,7 @@ def check_transaction(mount: str, name: str) -> None:
         assert_errno("ENOENT", write, offsets, f"{name} |9 0")
         assert_errno("ECANCELED", send, control, "commit")
         send(control, "abort|begin")
-        assert_errno("EINVAL", write, data + ".json", "{\n")
-        write(data, "lenient\n")
+        write(data, "plain\n")
         send(control, "commit|begin strict")
         write(data, "strict\n")
         with opened(offsets, os.O_WRONLY) as fd:
@@ -100,5 +99,5 @@ def check_transaction(mount: str, name: str) -> None:
             send(fd, "0|\n")
         send(control, "commit|\n")
         assert_errno("EINVAL", send, control, "commit strict")
-    assert_eq("lenient\nstrict\n", text(f"{mount}/topics/{name}/0@300.."))
+    assert_eq("plain\nstrict\n", text(f"{mount}/topics/{name}/0@300.."))
     assert_eq("30", text(f"{mount}/groups/{name}/offsets/{name}/0").strip())

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# Lines in pieces and `begin strict` work on every mount of a cluster, also across a reload.
+# Lines in pieces and rejected writes work on every mount of a cluster, also across a reload.
 from pieces import *
 from three import *
 

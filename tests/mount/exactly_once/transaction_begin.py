@@ -37,6 +37,13 @@ with Broker() as broker:
         say(control, "abort\n")
         say(control, "begin\n")
         assert_errno("EINVAL", os.write, control, b"begin\n")
+        # A rejected write fails the commit, even if other writes follow.
+        assert_errno("EINVAL", put, "b/all.json", b"{\n")
+        put("a/0", b"discarded\n")
+        assert_errno("ECANCELED", os.write, control, b"commit\n")
+        assert_errors_line("ECANCELED .*failed with EINVAL: write abort")
+        say(control, "abort\n")
+        say(control, "begin strict\n")
         # Plain lines, a line without a newline, a keyed record and JSON, to partitions of two
         # topics.
         put("a/0", b"one\ntwo\n")
@@ -44,7 +51,6 @@ with Broker() as broker:
         put("b/by-key/k", b"four\n")
         put("b/all.json", b'{"key":"j","value":"five","headers":{"h":"x"}}\n')
         put("b/0.msg", b"si\nx")
-        assert_errno("EINVAL", put, "b/all.json", b"{\n")
         assert_errno("EPERM", open, ID + "/topics/a/0", "rb")
         state = json.loads(look("state"))
         assert_eq(("open", None), (state["state"], state.get("committed")))

@@ -123,16 +123,25 @@ def topic_deleted_in_the_middle():
 
 def more_than_memory():
     with opened(ID + "/control", os.O_RDWR) as control:
-        say(control, "begin")
         line = b"x" * 499999 + b"\n"
-        for _ in range(5):
-            put("b/0", line)
-            put("a/1", line)
+
+        def fill():
+            say(control, "begin")
+            for _ in range(5):
+                put("b/0", line)
+                put("a/1", line)
+
+        fill()
+        size = os.stat(ID).st_size
         assert_errno("ENOBUFS", put, "b/0", line * 2)
         # A write to two partitions is stored in neither, although the first part would fit.
         both = "".join(json.dumps({"partition": p, "value": "y" * 300000}) + "\n" for p in (0, 1))
         assert_errno("ENOBUFS", put, "a/all.json", both.encode())
+        assert_eq(size, os.stat(ID).st_size)
+        assert_errno("ECANCELED", os.write, control, b"commit")
+        say(control, "abort")
         # Several batches in each partition.
+        fill()
         say(control, "commit")
         assert_eq((b"new\n" + line * 5, line * 5), (read("b/0"), read("a/1")))
         say(control, "begin")

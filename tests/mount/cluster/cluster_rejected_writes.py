@@ -1,0 +1,40 @@
+#!/usr/bin/env python3
+# A transaction never commits after a rejected write: also if its mount is reloaded in between, and
+# if either the mount or the coordinator runs release 0.4.0.
+from three import *
+
+
+def attempt(mount: Node, name: str, bad: bytes, between=lambda: None) -> None:
+    files = f"transactions/{name}"
+    os.mkdir(mount.path("topics/" + name))
+    os.mkdir(mount.path(files))
+    with opened(mount.path(files + "/control"), os.O_RDWR) as control:
+        os.write(control, b"begin\n")
+        mount.append(f"{files}/topics/{name}/0", b"partial\n")
+        with contextlib.suppress(OSError):
+            mount.append(f"{files}/topics/{name}/0.msg", bad)
+            fail("the write was accepted")
+        between()
+        assert_errno("ECANCELED", os.write, control, b"commit\n")
+        for command in b"abort\n", b"begin strict\n":
+            os.write(control, command)
+        mount.append(f"{files}/topics/{name}/0", b"whole\n")
+        os.write(control, b"commit\n")
+    assert_eq(b"whole\n", mount.read(f"topics/{name}/0"))
+
+
+# The writer's mount rejects the first message, and the coordinator the second.
+HUGE, LARGE = b"x" * 1044481, b"x" * 2000
+for brokers, client in ((TOPICFS, TOPICFS), (release("47e0a9ce"), TOPICFS),
+                        (TOPICFS, release("47e0a9ce"))):
+    cluster = Cluster("--set", "message.max.bytes=1000", "--set", "upgrade.finalize=manual",
+                      nodes=(1,), listed=(1,))
+    cluster[1].install(brokers)
+    mounted = Mount("client", [cluster[1].port])
+    mounted.install(client)
+    with cluster, mounted:
+        attempt(mounted, "large", LARGE)
+        if client == TOPICFS:
+            attempt(mounted, "huge", HUGE)
+            attempt(mounted, "reloaded", HUGE, mounted.reload)
+    cluster[1].wipe()
