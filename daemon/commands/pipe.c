@@ -69,7 +69,8 @@ static bool on_record_failed(struct pipe *p)
 
 /* ---- Batches ---- */
 
-/* Returns the number of records in the next batch, which follows the bad records. */
+/* Returns the number of records in the next batch, which follows the bad records. It is 0 if the
+ * next record does not suit the format. */
 static uint32_t choose_batch(const struct pipe *p, struct word *ret_input)
 {
 	const struct pipe_record *rec = pipe_records(p);
@@ -78,7 +79,7 @@ static uint32_t choose_batch(const struct pipe *p, struct word *ret_input)
 	*ret_input = (struct word){ (const char *)p->s.in.text.data, 0 };
 	for (uint32_t i = 0; i < p->s.bad_cnt; i++)
 		ret_input->text += rec++->len;
-	while (cnt < max && (!cnt || ret_input->len + rec[cnt].len <= PIPE_INPUT_MAX))
+	while (cnt < max && !rec[cnt].needs_json && (!cnt || ret_input->len + rec[cnt].len <= PIPE_INPUT_MAX))
 		ret_input->len += rec[cnt++].len;
 	return cnt;
 }
@@ -141,8 +142,12 @@ static bool process(struct pipe *p)
 {
 	struct word input;
 	uint32_t cnt = choose_batch(p, &input);
-	enum pipe_result r = sync_input(p, p->s.bad_cnt + cnt) ? pipe_run(p, input) : PIPE_ERROR;
+	enum pipe_result r;
 
+	if (!cnt)
+		return give_up(p, "a line cannot hold a tombstone or a value with a newline, so use "
+				  "--format json");
+	r = sync_input(p, p->s.bad_cnt + cnt) ? pipe_run(p, input) : PIPE_ERROR;
 	if (r == PIPE_DONE)
 		r = pipe_commit(p, cnt);
 	if (r == PIPE_DONE)

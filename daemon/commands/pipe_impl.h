@@ -35,6 +35,7 @@ struct pipe_record {
 			*/
 	uint32_t partition;
 	uint32_t len; /* in pipe_input.text */
+	bool needs_json; /* a line cannot hold it: it is a tombstone, or its value has a newline */
 };
 
 struct pipe_partition {

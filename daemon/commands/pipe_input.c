@@ -77,6 +77,7 @@ static bool parse(struct pipe_input *in, struct word line, bool is_json, struct 
 			continue;
 		if (value.type == SCAN_STRING)
 			scan_decode(&value, &in->text);
+		ret->needs_json = value.type == SCAN_NULL;
 		return true;
 	}
 	return put_binary(in, line);
@@ -92,6 +93,8 @@ static bool add(struct pipe *p, struct word line)
 	if (!parse(in, line, p->options->is_json, &rec))
 		return refuse(&in->error, EBADMSG, "cannot decode a record of %s",
 			      p->options->from);
+	if (!p->options->is_json && in->text.len > start)
+		rec.needs_json = memchr(in->text.data + start, '\n', in->text.len - start);
 	buf_put_u8(&in->text, '\n');
 	rec.len = (uint32_t)(in->text.len - start);
 	if (rec.partition >= pipe_partition_cnt(p))

@@ -48,9 +48,16 @@ def refusals():
 def odd_records():
     data = (b'{"key":"k","value":"a\\nb","headers":{"h":"1"}}\n{"value":""}\n{"value":null}\n'
             b'{"key_base64":"/w==","value_base64":"/wA="}\n{"value":"\\"\\u00e9\\\\"}\n')
-    prepare("lines", data, file="0.json")
+    prepare("lines", data + b'{"value_base64":"/wo="}\n', file="0.json")
+    # The default format commits the records before one that is not a line, and stops there.
+    for offset in 0, 2, 5:
+        errors = pipe("lines", ["cat"], "--dead-letters", status=1)
+        assert re.search(f"stopped at lines 0 {offset};.*--format json", errors), errors
+        assert_eq(offset, committed("lines", "lines") or 0)
+        put("lines/commit", f"lines 0 {offset + 1}\n")
+    append("lines/0", b"unterminated\n")
     pipe("lines", ["head", "-c", "-1"])
-    assert_eq('a\nb\n\n\n\udcff\0\n"é\\\n'.encode(errors="surrogateescape"), read("lines-out/0"))
+    assert_eq(b'\n\xff\0\n"\xc3\xa9\\\nunterminated\n', read("lines-out/0"))
     prepare("json", data, file="0.json")
     pipe("json", ["cat"], "--format", "json")
     assert_eq(read("json/0.json"), read("json-out/0.json").replace(b"json-out", b"json"))
