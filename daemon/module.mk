@@ -200,7 +200,7 @@ FOLDERS += daemon/commands
 daemon/commands_SRC := bench.c cert.c child.c file.c gateway.c pipe.c pipe_command.c \
 	find_mount.c health.c reach.c terminal.c \
 	pipe_commit.c pipe_input.c pipe_setup.c prepare_stop.c reload.c retry.c sandbox.c \
-	sandbox_keeper.c top.c work.c \
+	sandbox_keeper.c top.c work.c work_commit.c \
 	work_job.c child_errors.c
 daemon/commands_USES := record io/beside.h net daemon/config gateway/client daemon/paths.h \
 	daemon/supervisor.h fusefs/session.h gateway/bridge

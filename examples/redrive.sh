@@ -45,7 +45,7 @@ while [ "$failed" -lt 100 ]; do
 		continue
 	fi
 	echo "redrive.sh: a read failed; see $mount/errors" >&2
-	# As in group.sh: a broker that is gone, letters that were removed, damage.
+	# The broker may be gone. Deleted records fail one read, and corruption fails all of them.
 	[ -e /dev/fd/3 ] || exit 1
 	failed=$((failed + 1))
 done

@@ -79,7 +79,8 @@ static uint32_t choose_batch(const struct pipe *p, struct word *ret_input)
 	*ret_input = (struct word){ (const char *)p->s.in.text.data, 0 };
 	for (uint32_t i = 0; i < p->s.bad_cnt; i++)
 		ret_input->text += rec++->len;
-	while (cnt < max && !rec[cnt].needs_json && (!cnt || ret_input->len + rec[cnt].len <= PIPE_INPUT_MAX))
+	while (cnt < max && !rec[cnt].needs_json &&
+	       (!cnt || ret_input->len + rec[cnt].len <= PIPE_INPUT_MAX))
 		ret_input->len += rec[cnt++].len;
 	return cnt;
 }
@@ -145,8 +146,9 @@ static bool process(struct pipe *p)
 	enum pipe_result r;
 
 	if (!cnt)
-		return give_up(p, "a line cannot hold a tombstone or a value with a newline, so use "
-				  "--format json");
+		return give_up(p,
+			       "a line cannot hold a tombstone or a value with a newline, so use "
+			       "--format json");
 	r = sync_input(p, p->s.bad_cnt + cnt) ? pipe_run(p, input) : PIPE_ERROR;
 	if (r == PIPE_DONE)
 		r = pipe_commit(p, cnt);

@@ -34,7 +34,7 @@ struct pipe_record {
 	int64_t after; /* the offset after the partition's previous record, or -1 if there is none
 			*/
 	uint32_t partition;
-	uint32_t len; /* in pipe_input.text */
+	uint32_t len;	 /* in pipe_input.text */
 	bool needs_json; /* a line cannot hold it: it is a tombstone, or its value has a newline */
 };
 

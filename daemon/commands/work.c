@@ -1,9 +1,13 @@
 /*
- * `topicfs work` runs a command for each record of a queue.
+ * `topicfs work` runs a command for each record of a queue or a consumer group.
  *
  * Each of the --jobs threads is a worker with its own stream, so a record is leased only when a
  * thread is free for it. A worker acknowledges every record explicitly before it reads again. If it
- * cannot, it closes the stream instead, because the next read could accept a failed record.
+ * cannot, it closes the stream instead, which ends the lease.
+ *
+ * In a consumer group, each worker is a member. It reads one record at a time, so that it can give
+ * up a partition after each job, and commits the record if the job succeeds. Otherwise it closes
+ * the stream. With max.deliveries the broker then retries the record, and without it `work` stops.
  *
  * A stream on the socket ends when its broker restarts. Its lease then gets a duration, so the main
  * thread renews it until the job has ended. With --renew, it renews the lease of every running job.
@@ -11,6 +15,7 @@
 #include "daemon/commands/child.h"
 #include "daemon/commands/reach.h"
 #include "daemon/commands/retry.h"
+#include "daemon/commands/work_commit.h"
 #include "daemon/commands/work_job.h"
 #include "daemon/config/commands.h"
 #include "gateway/client/text.h"
@@ -45,12 +50,15 @@ struct work {
 	atomic_uint running_cnt, unacknowledged_cnt; /* of jobs; the second includes the first */
 	bool renews; /* --renew, or it uses the socket and the queue sets no lease.ms */
 	int renew_ms;
+	bool is_queue;
 };
 
 struct worker {
 	struct work *work;
 	pthread_t thread;
 	struct mount_file *stream, *ack;
+	uint64_t topic_instance; /* in a group, from before the stream was opened */
+	bool must_rejoin;	 /* a job of a group has failed */
 	struct buf lines, arena, text;
 	struct refusal refusal;
 	struct retry retry;
@@ -107,14 +115,19 @@ static bool parse(struct worker *w, struct word line, struct work_job *ret, stru
 			*ret_lease = (struct word){ value.text, value.len };
 	}
 	ret->record.offset = (int64_t)offset;
-	return ret_lease->len || refuse(&w->refusal, EMEDIUMTYPE, "the group is no longer a queue");
+	return w->work->is_queue == (ret_lease->len > 0) ||
+	       refuse(&w->refusal, EMEDIUMTYPE, "the mode of the group has changed");
 }
 
 static void report(const struct work_job *job, const char *what, const char *detail)
 {
-	fprintf(stderr, "topicfs work: %s %u %lld, delivery %llu: %s%s\n", job->topic,
-		job->partition, (long long)job->record.offset, (unsigned long long)job->deliveries,
-		what, detail);
+	char delivery[40] = "";
+
+	if (job->deliveries)
+		snprintf(delivery, sizeof(delivery), ", delivery %llu",
+			 (unsigned long long)job->deliveries);
+	fprintf(stderr, "topicfs work: %s %u %lld%s: %s%s\n", job->topic, job->partition,
+		(long long)job->record.offset, delivery, what, detail);
 }
 
 /* Returns whether the job has succeeded. A command that cannot start would fail every record. */
@@ -122,8 +135,11 @@ static bool run(struct worker *w, const struct work_job *job)
 {
 	char *const *argv = w->work->options->argv;
 	char text[FAILURE_LEN] = "", errors[CHILD_ERRORS_LEN] = "";
-	int status = work_job_run(job, argv, errors);
+	int status;
 
+	w->work->running_cnt++;
+	status = work_job_run(job, argv, errors);
+	w->work->running_cnt--;
 	if (status < 0) {
 		snprintf(text, sizeof(text), "cannot run %.200s: %s", argv[0], strerror(-status));
 		if (status == -EAGAIN || status == -ENOMEM)
@@ -194,6 +210,41 @@ static bool acknowledge(struct worker *w, const char *verb, const struct work_jo
 			   w->work->options->group);
 }
 
+/* Without max.deliveries, the broker would return the record at once, and forever. */
+static void on_group_job_failed(struct worker *w, const struct work_job *job)
+{
+	struct buf config = { 0 };
+	char text[FAILURE_LEN + 200];
+
+	/* The signal that stops this process may also have reached the command. */
+	if (w->work->is_stopped)
+		return;
+	/* If the setting is unknown, the record's next failure decides. */
+	w->must_rejoin =
+		mount_read(&w->work->mount, &config, &w->refusal, "groups/%s/config", job->group);
+	if (w->must_rejoin && !word_uint(text_setting(&config, "max.deliveries"))) {
+		snprintf(text, sizeof(text),
+			 "stopped at %s %u %lld, which is not committed; fix the command, or set "
+			 "the "
+			 "group's max.deliveries to retry such records and then skip them",
+			 job->topic, job->partition, (long long)job->record.offset);
+		fail(w->work, text);
+	}
+	buf_fini(&config);
+}
+
+static bool process_in_group(struct worker *w, const struct work_job *job)
+{
+	if (!run(w, job)) {
+		on_group_job_failed(w, job);
+		return false;
+	}
+	if (work_commit(&w->work->mount, job, w->topic_instance, &w->refusal))
+		return true;
+	report(job, "not committed, so it may run again: ", w->refusal.detail);
+	return false;
+}
+
 /* Returns false if the stream must be closed. */
 static bool process(struct worker *w, struct word line)
 {
@@ -204,12 +255,12 @@ static bool process(struct worker *w, struct word line)
 
 	if (!parse(w, line, &job, &lease))
 		return false;
+	if (!w->work->is_queue)
+		return process_in_group(w, &job);
 	pthread_mutex_lock(&w->lock);
 	put_ack(&w->renewal, "renew", &job, lease, "");
 	pthread_mutex_unlock(&w->lock);
-	w->work->running_cnt++;
 	verb = run(w, &job) ? "accept" : "release";
-	w->work->running_cnt--;
 	pthread_mutex_lock(&w->lock);
 	buf_fini(&w->renewal);
 	pthread_mutex_unlock(&w->lock);
@@ -231,11 +282,19 @@ static bool open_files(struct worker *w)
 	const struct work_options *o = w->work->options;
 	const struct mount *m = &w->work->mount;
 
-	w->ack = mount_file_open(m, O_WRONLY, &w->refusal, "groups/%s/ack", o->group);
-	if (w->ack)
-		w->stream = mount_file_open(m, O_RDONLY | O_NONBLOCK, &w->refusal,
-					    "groups/%s/topics/%s@commit=manual%s.json", o->group,
-					    o->topic, o->is_once ? ",until=end" : "");
+	if (w->work->is_queue) {
+		w->ack = mount_file_open(m, O_WRONLY, &w->refusal, "groups/%s/ack", o->group);
+		if (!w->ack)
+			return false;
+	} else if (!work_identify_topic(m, o->topic, &w->topic_instance, &w->refusal)) {
+		/* Like any member, this one waits for a deleted topic to be created again. */
+		if (w->refusal.err == ENOENT && !o->is_once)
+			w->refusal.err = ESTALE;
+		return false;
+	}
+	w->stream = mount_file_open(m, O_RDONLY | O_NONBLOCK, &w->refusal,
+				    "groups/%s/topics/%s@commit=manual%s.json", o->group, o->topic,
+				    o->is_once ? ",until=end" : "");
 	return w->stream;
 }
 
@@ -245,9 +304,11 @@ static bool serve(struct worker *w)
 {
 	struct word line;
 
-	while (!w->work->is_stopped) {
-		ssize_t len = mount_file_read(w->stream, &w->lines, MAX(READ_LEN, w->lines.len),
-					      &w->refusal);
+	/* A record that has been started counts as delivered, so it is processed. */
+	while (!w->work->is_stopped || w->lines.len) {
+		/* A read of one byte starts a single record. */
+		size_t max = w->work->is_queue || w->lines.len ? MAX(READ_LEN, w->lines.len) : 1;
+		ssize_t len = mount_file_read(w->stream, &w->lines, max, &w->refusal);
 
 		if (len == -EAGAIN || len == -EINTR) {
 			await(w->work, mount_file_poll_fd(w->stream), -1);
@@ -255,7 +316,7 @@ static bool serve(struct worker *w)
 		}
 		/* A waiting read also returns 0 when the broker stops. */
 		if (!len && w->work->options->is_once)
-			return mount_permits(&w->work->mount, F_OK, &w->refusal, "groups/%s/ack",
+			return mount_permits(&w->work->mount, F_OK, &w->refusal, "groups/%s/config",
 					     w->work->options->group);
 		if (!len)
 			refuse(&w->refusal, ENOTCONN, "the broker has stopped");
@@ -293,8 +354,12 @@ static void *work(void *worker)
 		if (is_done || all->is_stopped)
 			break;
 		/* ESTALE also has causes that lose nothing, such as a worker's timeout. */
-		if (w->refusal.err == ESTALE && strstr(w->refusal.detail, "retention deleted"))
+		if (w->refusal.err == ESTALE && strstr(w->refusal.detail, "retention "))
 			all->has_lost_jobs = true;
+		if (w->must_rejoin) {
+			w->must_rejoin = false;
+			continue;
+		}
 		/* EIO concerns one partition, and the others still deliver. */
 		if (w->refusal.err == EIO && !all->options->is_once)
 			retry_report(&w->retry, "work", &w->refusal);
@@ -311,27 +376,30 @@ static void *work(void *worker)
 
 /* ---- The command ---- */
 
-static bool check_queue(struct work *all, struct refusal *r)
+static bool check_group(struct work *all, struct refusal *r)
 {
 	const struct work_options *o = all->options;
 	struct buf config = { 0 };
 	bool good = reach_broker(&all->mount, o->broker, &o->bridge, r) &&
 		    mount_read(&all->mount, &config, r, "groups/%s/config", o->group);
 
-	if (r->err == ENOENT || (good && !word_is(text_setting(&config, "mode"), "queue")))
+	if (r->err == ENOENT)
 		good = refuse(
 			r, ENOENT,
-			"%s has no queue %s; create the group and write mode=queue to its config",
+			"%s has no group %s; create it, and for a queue write mode=queue to its "
+			"config",
 			o->broker ?: all->mount.dir, o->group);
-	if (good && word_is(text_setting(&config, "commit"), "on-read"))
-		good = refuse(r, EINVAL, "%s has commit=on-read, which would lose failed jobs",
+	all->is_queue = good && word_is(text_setting(&config, "mode"), "queue");
+	if (good && !all->is_queue && o->renews)
+		good = refuse(r, EINVAL, "--renew needs a queue, and %s has no mode=queue",
 			      o->group);
-	if (good && word_uint(text_setting(&config, "max.poll.records")) > 1)
+	if (all->is_queue && word_uint(text_setting(&config, "max.poll.records")) > 1)
 		good = refuse(r, EINVAL,
 			      "%s has max.poll.records above 1, so one job would hold up others",
 			      o->group);
 	good = good && child_can_run(o->argv[0], r);
-	all->renews = good && all->mount.is_socket && !word_uint(text_setting(&config, "lease.ms"));
+	all->renews = all->is_queue && all->mount.is_socket &&
+		      !word_uint(text_setting(&config, "lease.ms"));
 	all->renews |= o->renews;
 	buf_fini(&config);
 	return good &&
@@ -348,7 +416,7 @@ static void *watch_signals(void *arg)
 
 	sigwait(&all->signals, &number);
 	if (all->options->is_once)
-		fail(all, "stopped by a signal before the end of the queue");
+		fail(all, "stopped by a signal before the last record");
 	stop(all);
 	do {
 		number = sigtimedwait(&all->signals, NULL, &(struct timespec){ 0, STOP_TICK_NS });
@@ -393,7 +461,7 @@ int cmd_work(const struct work_options *options)
 	pthread_t watcher;
 	bool can_start;
 
-	if (!check_queue(&all, &refusal)) {
+	if (!check_group(&all, &refusal)) {
 		fail(&all, refusal.detail);
 		return EXIT_FAILURE;
 	}
@@ -418,7 +486,7 @@ int cmd_work(const struct work_options *options)
 	free(workers);
 	/* A scheduler sees only the exit status. */
 	if (options->is_once && all.has_lost_jobs)
-		fail(&all, "reached the end of the queue, but some jobs were deleted unprocessed");
+		fail(&all, "reached the last record, but some jobs were deleted unprocessed");
 	/* The signal thread still uses `all`. */
 	exit(all.has_failed ? EXIT_FAILURE : EXIT_SUCCESS);
 }

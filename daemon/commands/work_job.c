@@ -20,9 +20,10 @@ static void put_variables(const struct work_job *job, struct buf *out)
 
 	buf_printf(out, PREFIX "GROUP=%s%c" PREFIX "TOPIC=%s%c" PREFIX "PARTITION=%u%c", job->group,
 		   0, job->topic, 0, job->partition, 0);
-	buf_printf(out, PREFIX "OFFSET=%lld%c" PREFIX "TIMESTAMP=%lld%c" PREFIX "DELIVERIES=%llu%c",
-		   (long long)r->offset, 0, (long long)r->timestamp_ms, 0,
-		   (unsigned long long)job->deliveries, 0);
+	buf_printf(out, PREFIX "OFFSET=%lld%c" PREFIX "TIMESTAMP=%lld%c", (long long)r->offset, 0,
+		   (long long)r->timestamp_ms, 0);
+	if (job->deliveries)
+		buf_printf(out, PREFIX "DELIVERIES=%llu%c", (unsigned long long)job->deliveries, 0);
 	if (r->key_len > KEY_MAX || (r->key_len && memchr(r->key, '\0', r->key_len)))
 		return;
 	buf_put_str(out, PREFIX "KEY=");

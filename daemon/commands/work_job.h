@@ -5,12 +5,12 @@
 #include "daemon/commands/child_errors.h"
 #include "record/record.h"
 
-/* A leased record. It borrows its strings. */
+/* A record to process. It borrows its strings. */
 struct work_job {
 	const char *group, *topic;
 	uint32_t partition;
 	struct record record;
-	uint64_t deliveries;
+	uint64_t deliveries; /* 0: unknown */
 };
 
 /* Returns the command's wait status, or a negative errno if it could not be started. In the

@@ -328,10 +328,12 @@ static const struct subcommand subcommands[] = {
 	  "\n" HELP_ONLY URL_HELP,
 	  parse_file, OPERATE },
 	{ "work", "--mount DIR|--url URL [OPTION]... GROUP TOPIC -- COMMAND [ARGUMENT]...",
-	  "Run a command for each record of a queue",
+	  "Run a command for each record of a queue or group",
 	  "The value is on standard input. The variables TOPICFS_JOB_KEY, TOPICFS_JOB_OFFSET and\n"
-	  "TOPICFS_JOB_DELIVERIES describe the record. Exit status 0 accepts the record, and any\n"
-	  "other releases it for a retry. SIGTERM lets the running jobs finish.\n"
+	  "TOPICFS_JOB_DELIVERIES describe the record. Exit status 0 accepts or commits the "
+	  "record.\n"
+	  "After a failure, a queue retries the record, and so does a consumer group with\n"
+	  "max.deliveries. In any other group, work stops. SIGTERM lets the running jobs finish.\n"
 	  "\n"
 	  "Example:\n"
 	  "  topicfs work --mount mnt --jobs 8 resize photos -- ./resize\n"

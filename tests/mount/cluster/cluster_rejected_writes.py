@@ -4,7 +4,7 @@
 from three import *
 
 
-def attempt(mount: Node, name: str, bad: bytes, between=lambda: None) -> None:
+def attempt(mount: Node, name: str, bad: bytes, reloads: bool = False) -> None:
     files = f"transactions/{name}"
     os.mkdir(mount.path("topics/" + name))
     os.mkdir(mount.path(files))
@@ -14,7 +14,11 @@ def attempt(mount: Node, name: str, bad: bytes, between=lambda: None) -> None:
         with contextlib.suppress(OSError):
             mount.append(f"{files}/topics/{name}/0.msg", bad)
             fail("the write was accepted")
-        between()
+        if reloads:
+            mount.reload()
+            assert_errno("ECONNABORTED", os.write, control, b"commit\n")
+            assert_eq(b"", mount.read(f"topics/{name}/0"))
+            return
         assert_errno("ECANCELED", os.write, control, b"commit\n")
         for command in b"abort\n", b"begin strict\n":
             os.write(control, command)
@@ -36,5 +40,5 @@ for brokers, client in ((TOPICFS, TOPICFS), (release("47e0a9ce"), TOPICFS),
         attempt(mounted, "large", LARGE)
         if client == TOPICFS:
             attempt(mounted, "huge", HUGE)
-            attempt(mounted, "reloaded", HUGE, mounted.reload)
+            attempt(mounted, "reloaded", HUGE, reloads=True)
     cluster[1].wipe()

@@ -99,7 +99,7 @@ with Broker() as broker:
     with open(MNT + "/metrics", encoding="utf-8") as f:
         metrics = dict(re.findall(r"^topicfs_transaction\w*?_(\w+) (\d+)$", f.read(), re.M))
     assert_eq({"open": "0", "buffer_bytes": "0", "staged_bytes": "0",
-               "committed_total": "4", "dropped_total": "3", "stopped": "0"},
+               "committed_total": "4", "dropped_total": "4", "stopped": "0"},
               metrics)
     assert_eq(b"one\ntwo\nthree\nfour\nfive\n", read("a/0"))
     broker.restart()

@@ -51,6 +51,9 @@ def buffered(rig):
         add(rig, name, "b", 63)
         rig.rejects("ENOBUFS", "limited to 33554432" if name == "a" else "", add, rig, name, "b", 1)
     rig.rejects("ENOBUFS", "transaction.buffer.bytes", add, rig, "c", "b", 2)
+    for command in b"abort", b"begin":
+        os.write(controls[0], command)
+    add(rig, "a", "b", 63)
     os.write(controls[0], b"commit")
     add(rig, "c", "b", 2)
     return lambda node: assert_eq(LINE * 63, node.read("topics/b/0"))

@@ -26,19 +26,7 @@ make_topic log
 "$SOURCE/examples/ship-log.sh" sys.log "$T/log"
 assert_eq $'e "\\" \t' "$(cat "$T/log/0")"
 
-# Two workers of a group do every record; a letter goes back to where it came from, as it was.
-make_topic jobs 2
-mkdir "$MNT/groups/w"
-seq -f 'a%g' 20 >>"$T/jobs/0"
-seq -f 'b%g' 20 >>"$T/jobs/1"
-for n in 1 2; do
-	job "$SOURCE/examples/group.sh" "$MNT" w jobs sh -c 'echo "$1" >>"$0"' "$CASE_DIR/did"
-done
-wait_until sh -c '[ "$(sort -u "$1" | wc -l)" = 40 ]' - "$CASE_DIR/did"
-mkdir "$MNT/groups/manual"
-echo commit=manual >"$MNT/groups/manual/config"
-job "$SOURCE/examples/group.sh" "$MNT" manual jobs true
-wait_until grep -qx 20 "$MNT/groups/manual/offsets/jobs/1"
+# A letter goes back to where it came from, as it was.
 make_topic back
 echo '{"key":"k\"","value":"x,\"dlq.topic\":\"y\"","headers":{"shop":"north"}}' >>"$T/back/all.json"
 mkdir "$MNT/groups/r"

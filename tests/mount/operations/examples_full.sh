@@ -28,7 +28,7 @@ printf 'a line\n' | "$SOURCE/examples/append.sh" "$T/log/0" 2>append.err
 assert_match 'rejected .*: a line$' "$(cat append.err)"
 assert_eq 0 "$(wc -l <"$T/log/0")"
 
-job "$SOURCE/examples/group.sh" "$MNT" g t sh -c 'echo "$1" >>"$0"' "$CASE_DIR/did"
+job "$TOPICFS" work --mount "$MNT" g t -- grep '' >did
 job "$SOURCE/examples/consume.sh" "$T/t/0" offset >consumed
 has_lines() {
 	[ "$(wc -l <"$2")" = "$1" ]

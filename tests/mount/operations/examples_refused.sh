@@ -33,20 +33,9 @@ assert_match '"headers":\{"shop":"north"\}' "$(cat "$T/back/0.json")"
 assert_fails grep -q 1700000000000 "$T/back/0.json"
 grep -qx offsets.expire=false "$MNT/groups/letters.redrive/config"
 
-# A worker receives each record unchanged, including surrounding whitespace and backslashes.
-make_topic jobs
-printf '  a\\b  \n' >>"$T/jobs/0"
-job "$SOURCE/examples/group.sh" "$MNT" g jobs sh -c 'printf "<%s>\n" "$1" >>"$0"' "$CASE_DIR/did"
-wait_until test -s did
-assert_eq '<  a\b  >' "$(cat did)"
-
-# A failing worker returns its exit status, and the record stays uncommitted.
-status=0
-"$SOURCE/examples/group.sh" "$MNT" h jobs sh -c 'exit 7' || status=$?
-assert_eq 7 "$status"
-assert_eq '' "$(cat "$MNT/groups/h/offsets/jobs/0")"
-
 # A worker whose commits are permanently rejected exits, and says where to find the reason.
+make_topic jobs
+echo job >>"$T/jobs/0"
 mkdir "$MNT/groups/plain"
 make_topic bills
 for kind in sh py; do

@@ -8,19 +8,13 @@ start_broker
 make_topic t
 make_topic letters
 make_topic log
-mkdir "$MNT/groups/g"
 seq 3 >>"$T/t/0"
 echo line >sys.log
-worker() {
-	job "$SOURCE/examples/group.sh" "$MNT" g t sh -c 'echo "$1" >>"$0"' "$CASE_DIR/did"
-}
 
 job "$SOURCE/examples/watch-errors.sh" "$MNT" EPERM "cat >>'$CASE_DIR/mail'" >watched 2>watched.err
 watch=$JOB
-worker
-running=$JOB
 job "$SOURCE/examples/redrive.sh" "$MNT" letters
-running="$running $JOB"
+running=$JOB
 job "$SOURCE/examples/consume.sh" "$T/t/0" offset >consumed
 running="$running $JOB"
 job "$SOURCE/examples/consume.py" "$T/t" --from earliest >python
@@ -30,13 +24,10 @@ running="$running $JOB"
 has_lines() {
 	[ "$(wc -l <"$2")" = "$1" ]
 }
-wait_until has_lines 3 did
 wait_until has_lines 3 consumed
 wait_until has_lines 3 python
 wait_until has_lines 1 shipped
 wait_until has_lines 1 sys.log.place
-# The third record is committed when the worker waits for a fourth.
-wait_until grep -qx 3 "$MNT/groups/g/offsets/t/0"
 # The watcher skips the lines from before its start.
 is_watching() {
 	mkdir "$T/not valid" 2>/dev/null || grep -q ' EINVAL ' watched
@@ -74,11 +65,8 @@ assert_eq 0 "$STATUS"
 assert_eq '  one\|two|three|four|five|' "$(tr '\n' '|' <"$T/app/0")"
 
 echo 4 >>"$T/t/0"
-worker
 "$SOURCE/examples/consume.sh" "$T/t/0" offset 1 >>consumed
 "$SOURCE/examples/ship-log.sh" sys.log "$T/log"
-wait_until has_lines 4 did
-assert_eq "1 2 3 4 " "$(tr '\n' ' ' <did)"
 assert_eq 4 "$(wc -l <consumed)"
 assert_eq "line more " "$(tr '\n' ' ' <"$T/log/0")"
 

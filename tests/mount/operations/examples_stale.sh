@@ -26,7 +26,7 @@ echo 1 >offset
 fill t old
 fill letters letter
 
-job "$SOURCE/examples/group.sh" "$MNT" g t sh -c 'echo "$1" >>"$0"' "$CASE_DIR/group" 2>group.err
+job "$TOPICFS" work --mount "$MNT" g t -- grep '' >group 2>group.err
 job "$SOURCE/examples/redrive.sh" "$MNT" letters 2>redrive.err
 job "$SOURCE/examples/consume.sh" "$T/t/0" offset >consume 2>consume.err
 job "$SOURCE/examples/consume.py" "$T/t" --from 1 >python 2>python.err
@@ -35,9 +35,9 @@ wait_until grep -q '"old 200"' consume
 wait_until grep -q ' old 200$' python
 wait_until grep -qx 'letter 200' "$T/back/0"
 for name in group redrive consume python; do
-	assert_eq 1 "$(grep -cE 'a read failed|were removed' $name.err)" "$name was told"
+	assert_eq 1 "$(grep -cE 'a read failed|were removed|retention removed' $name.err)" "$name was told"
 done
-assert_eq "$(wc -l <"$T/t/0")" "$(wc -l <group)" "records of group.sh"
+assert_eq "$(wc -l <"$T/t/0")" "$(wc -l <group)" "records of topicfs work"
 
 # The topic is recreated while the consumers wait, and now ends before their saved offsets.
 rmdir "$T/t"

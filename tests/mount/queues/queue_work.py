@@ -96,12 +96,9 @@ def a_killed_worker_loses_its_record():
 os.mkdir(OUT)
 with Broker() as broker:
     make_topic("jobs")
-    make_group("q", "mode=queue", "redelivery.backoff.ms=0")
-    make_group("plain")
-    for setting in ("commit=on-read", "max.poll.records=2"):
-        make_group(setting[:3], "mode=queue", setting)
-        refused(1, setting.split("=")[0], "--mount", MNT, setting[:3], "jobs", "--", "true")
-    refused(1, "mode=queue", "--mount", MNT, "plain", "jobs", "--", "true")
+    make_group("q", "mode=queue", "redelivery.backoff.ms=0", "commit=on-read")
+    make_group("many", "mode=queue", "max.poll.records=2")
+    refused(1, "max.poll.records", "--mount", MNT, "many", "jobs", "--", "true")
     refused(1, "mode=queue", "--mount", MNT, "missing", "jobs", "--", "true")
     refused(1, "topic missing does not exist", "--mount", MNT, "q", "missing", "--", "true")
     refused(2, "expected GROUP TOPIC -- COMMAND", "--mount", MNT, "q", "jobs", "ls", "-l")

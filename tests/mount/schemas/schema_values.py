@@ -69,13 +69,16 @@ with Broker() as broker:
     append("t/all.json", b'{"key":"k","value":%s}\n{"key":"k","value":null}\n' % GOOD)
     assert_eq(7, len(read("t/all.json").splitlines()))
 
-    # An invalid value is not added to a transaction, which continues without it.
+    # An invalid value fails its transaction.
     paid = "../transactions/pay"
     os.mkdir(topic(paid))
     with opened(topic(paid + "/control"), os.O_RDWR) as control:
         os.write(control, b"begin")
         for name in ("0", "all", "by-key/k"):
             refused(f"{paid}/topics/t/{name}", GOOD + b"\n" + BAD + b"\n")
+        assert_errno("ECANCELED", os.write, control, b"commit")
+        for command in (b"abort", b"begin"):
+            os.write(control, command)
         append(f"{paid}/topics/t/0", GOOD)
         os.write(control, b"commit")
         assert_eq(8, len(read("t/all.json").splitlines()))
@@ -86,8 +89,8 @@ with Broker() as broker:
         # The error of a last close names no process, whichever pid the kernel sends with RELEASE.
         wait_until(lambda: errors_lines(r" EBADMSG .* pid=0 tid=0 .*topics/t/0: "))
         for _ in range(2):
-            assert_errno("EBADMSG", os.write, control, b"commit")
-            assert_errors_line(r" EBADMSG .*control: .* when its file was closed")
+            assert_errno("ECANCELED", os.write, control, b"commit")
+            assert_errors_line(r" ECANCELED .*control: .* failed with EBADMSG")
         for command in (b"abort", b"begin", b"commit"):
             os.write(control, command)
     assert_eq(8, len(read("t/all.json").splitlines()))
