@@ -69,10 +69,8 @@ struct be_transaction {
 	uint64_t bytes;	    /* that it keeps */
 	bool deleted;	    /* or the session is over */
 	unsigned refs;
-	/* The mount's: of a session, the files that are written to, and the errno with which the
-	 * last line of one was refused that was closed. */
+	/* The mount's: of a session, the files that are written to. */
 	struct list files;
-	int lost;
 };
 
 /* A subject of schemas. What it names is borrowed until the next change. */

@@ -233,21 +233,23 @@ static void drop_tails(struct be_transaction *t)
 }
 
 /* Adds incomplete last lines to the transaction, because the RELEASE of a closed file may arrive
- * after the commit. If an earlier RELEASE rejected such a line, the commit reports that error. */
+ * after the commit. An incomplete batch is rejected. */
 static int end_tails(struct fs *fs, struct be_transaction *t, struct be_why *why)
 {
-	int r = t->lost;
-
-	if (r)
-		snprintf(why->text, sizeof(why->text),
-			 "an incomplete last line was rejected when its file was closed");
 	LIST_FOREACH(pos, &t->files) {
 		struct handle *h = LIST_ENTRY(pos, struct handle, of_transaction);
+		int r;
 
-		if (!r && h->ops->produces && !producer_of(h)->tail_err)
-			r = produce_end_tail(fs, h, why);
+		if (!h->ops->produces)
+			continue;
+		r = h->view.format == VIEW_BATCH ? produce_close_tail(fs, h, why)
+						 : produce_end_tail(fs, h, why);
+		if (r && r != -EAGAIN && r != -EINPROGRESS)
+			transaction_guard_lose(fs, h, r);
+		if (r)
+			return r;
 	}
-	return r;
+	return 0;
 }
 
 static void reply(fuse_req_t req, const struct handle *h, size_t len, int r,
@@ -391,7 +393,6 @@ static void command(struct fs *fs, fuse_req_t req, struct handle *h, const struc
 	}
 	if (!r) {
 		drop_tails(h->transaction);
-		h->transaction->lost = 0;
 		h->is_resumed = false;
 	}
 	transaction_file_put(fs, h, NULL, 0);
@@ -494,17 +495,6 @@ static void write_data(struct fs *fs, fuse_req_t req, struct handle *h, const st
 		produce_write(fs, req, h, wr);
 }
 
-/* If the last line is rejected and no write has reported that, the commit fails. */
-static int drain_data(struct fs *fs, struct handle *h, struct be_why *why)
-{
-	bool was_reported = producer_of(h)->tail_err;
-	int r = produce_close_tail(fs, h, why);
-
-	if (r && !was_reported)
-		h->transaction->lost = r;
-	return r;
-}
-
 static void close_data(struct fs *fs, struct handle *h)
 {
 	produce_close(fs, h);
@@ -547,7 +537,7 @@ const struct file_ops transaction_data_ops = {
 	.produces = true,
 	.open = open_data,
 	.flush = produce_flush,
-	.drain = drain_data,
+	.drain = produce_close_tail,
 	.release = close_data,
 	.bytes = produce_bytes,
 	.write = write_data,

@@ -26,12 +26,13 @@ bool transaction_guard_refuses(fuse_req_t req, const struct handle *h, struct wo
 {
 	struct fs *fs = fs_of(req);
 
-	/* A repeated commit may have succeeded, and must report that. */
-	if (!transaction_file_is_owner(h) || !mentions(command, "commit") || fs->is_repeated)
+	if (!transaction_file_is_owner(h) || !mentions(command, "commit"))
 		return false;
-	/* If the transaction has already ended, the commit reports why. */
-	if (h->transaction &&
-	    fs->transactions->check(fs->transactions->ctx, h->transaction, &(struct be_why){ 0 }))
+	/* If the transaction has ended, the commit reports how. A repeated one may have succeeded.
+	 */
+	if (h->transaction ? fs->transactions->check(fs->transactions->ctx, h->transaction,
+						     &(struct be_why){ 0 })
+			   : fs->is_repeated)
 		return false;
 	if (h->rejected) {
 		fs_refuse_handle(req, -ECANCELED, h,

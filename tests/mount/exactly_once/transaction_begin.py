@@ -43,6 +43,14 @@ with Broker() as broker:
         assert_errno("ECANCELED", os.write, control, b"commit\n")
         assert_errors_line("ECANCELED .*failed with EINVAL: write abort")
         say(control, "abort\n")
+        # So does an incomplete line or batch that the commit itself rejects.
+        for name in "b/all.json", "b/0.batch":
+            say(control, "begin\n")
+            with opened(f"{ID}/topics/{name}", os.O_WRONLY | os.O_APPEND) as fd:
+                os.write(fd, b"{" if "json" in name else bytes(5))
+                assert_errno("EINVAL", os.write, control, b"commit\n")
+                assert_errno("ECANCELED", os.write, control, b"commit\n")
+                say(control, "abort\n")
         say(control, "begin strict\n")
         # Plain lines, a line without a newline, a keyed record and JSON, to partitions of two
         # topics.
@@ -99,7 +107,7 @@ with Broker() as broker:
     with open(MNT + "/metrics", encoding="utf-8") as f:
         metrics = dict(re.findall(r"^topicfs_transaction\w*?_(\w+) (\d+)$", f.read(), re.M))
     assert_eq({"open": "0", "buffer_bytes": "0", "staged_bytes": "0",
-               "committed_total": "4", "dropped_total": "4", "stopped": "0"},
+               "committed_total": "4", "dropped_total": "6", "stopped": "0"},
               metrics)
     assert_eq(b"one\ntwo\nthree\nfour\nfive\n", read("a/0"))
     broker.restart()
