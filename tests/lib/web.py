@@ -65,7 +65,8 @@ class Client:
 
     def poll(self, path):
         """Polls as a group member that numbers its requests, so that it need not commit."""
-        member = (self.http.port, path.partition("?")[0], *re.findall(r"(?:group|client)_id=[^&]*", path))
+        names = re.findall(r"(?:group|client)_id=[^&]*", path)
+        member = (self.http.port, path.partition("?")[0], *names)
         answer = self.get(f"{path}&sequence={SEQUENCES.setdefault(member, 1)}")
         SEQUENCES[member] += answer.status == 200
         return answer

@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-# status has one line a partition: leader, epoch, replicas, in-sync set, offsets, sizes; and
-# cluster/partitions the same lines of every topic.
+# status has one line a partition: leader, epoch, replicas, in-sync set, offsets, sizes, identity;
+# and cluster/partitions the same lines of every topic, without the identity.
 from t import *
 
 LINE = re.compile(r"partition=(\d+) leader=(\d+) epoch=(\d+) replicas=(\d+) isr=(\d+) elr= "
-                  r"start=(\d+) end=(\d+) hw=(\d+) size=(\d+)")
+                  r"start=(\d+) end=(\d+) hw=(\d+) size=(\d+) topic_instance=[0-9a-f]{16}")
 
 with Broker("--node", "7"):
     make_topic("t", 3)
@@ -23,5 +23,6 @@ with Broker("--node", "7"):
     assert_eq(14, size)
     assert int(got[1][9]) >= size, "size counts .data and .meta"
     with open(MNT + "/cluster/partitions") as f:
-        assert_eq(["topic=t " + line for line in lines], f.read().splitlines())
+        assert_eq(["topic=t " + line.split(" topic_instance=")[0] for line in lines],
+                  f.read().splitlines())
     assert_errno("EPERM", os.open, topic("t/status"), os.O_WRONLY)
