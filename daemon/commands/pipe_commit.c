@@ -125,10 +125,20 @@ static bool open_id(struct pipe *p)
 	return true;
 }
 
+static bool read_instance(struct pipe *p, uint64_t *ret)
+{
+	struct mount_attr attr = { 0 };
+	bool good = mount_stat(&p->mount, &attr, &p->refusal, "topics/%s", p->options->from);
+
+	*ret = attr.inode;
+	return good;
+}
+
 bool pipe_join(struct pipe *p)
 {
 	struct buf before = { 0 }, after = { 0 };
-	bool good = list_members(p, &before) && pipe_input_open(p) && list_members(p, &after) &&
+	bool good = read_instance(p, &p->s.instance) && list_members(p, &before) &&
+		    pipe_input_open(p) && list_members(p, &after) &&
 		    find_member(p, &before, &after) && open_id(p);
 
 	if (good)
@@ -205,9 +215,15 @@ enum pipe_result pipe_verify(struct pipe *p, uint32_t cnt)
 	struct pipe_record *records = pipe_records(p);
 	uint32_t kept = 0, first_removed = UINT32_MAX;
 	size_t from = 0, to = 0;
+	uint64_t instance;
 
-	if (!read_assignment(p))
+	/* If the topic is deleted after this check, the generation changes. */
+	if (!read_assignment(p) || !read_instance(p, &instance))
 		return PIPE_ERROR;
+	if (instance != p->s.instance) {
+		refuse(&p->refusal, ESTALE, "%s was deleted and created again", p->options->from);
+		return PIPE_ERROR;
+	}
 	for (uint32_t i = 0; i < pipe_record_cnt(p); i++) {
 		const struct pipe_record rec = records[i];
 		struct pipe_partition *part = &pipe_partitions(p)[rec.partition];

@@ -66,9 +66,10 @@ struct pipe_session {
 	uint64_t generation;	    /* as of pipe_verify() */
 	struct mount_file *control; /* NULL: the transactional ID is not open yet */
 	char id[PIPE_NAME_LEN];
-	uint64_t number;  /* of the ID's session */
-	uint64_t epochs;  /* of the input, before the first read */
-	bool is_outdated; /* they have changed */
+	uint64_t number;   /* of the ID's session */
+	uint64_t instance; /* the identity of the input, before the first read */
+	uint64_t epochs;   /* of the input, before the first read */
+	bool is_outdated;  /* they have changed */
 	/* The first bad_cnt records have used up their attempts. `reasons` has a line for each. */
 	uint32_t bad_cnt;
 	struct buf reasons;

@@ -147,6 +147,21 @@ def slow_command():
     assert_eq(b"1\nlater 2\nlater 3\n", read("slow-out/0"))
 
 
+def input_recreated_during_a_run():
+    """The offset of the old topic must not skip the first record of the new one."""
+    prepare("again", b"old\n")
+    command = ["sh", "-c", '[ -e "$0.again" ] || { : >"$0.again"; read -r _ <"$0"; }; cat', GATE]
+    with opened(GATE, os.O_RDWR) as gate, subprocess.Popen(argv("again", command)) as process:
+        wait_until(lambda: os.path.exists(GATE + ".again"))
+        os.rmdir(topic("again"))
+        make_topic("again")
+        append("again/0", b"x\ny\n")
+        os.write(gate, b"\n")
+        wait_until(lambda: committed("again", "again") == 2)
+        process.terminate()
+    assert_eq(b"x\ny\n", read("again-out/0"))
+
+
 def partition_moves_during_a_run():
     """Another instance commits records that are in the running batch, and may leave again."""
     for name, other_stays in (("moved", True), ("returned", False)):
@@ -256,7 +271,7 @@ with Broker("--set", "transaction.buffer.bytes=1000000",
             "--set", "transaction.timeout.ms=30000") as running:
     for test in (refusals, odd_records, large_batches, bad_records, rejected_output, slow_command,
                  partition_moves_during_a_run, incomplete_runs, work_once, unread_input,
-                 group_names, instances_create_a_group_together):
+                 group_names, instances_create_a_group_together, input_recreated_during_a_run):
         test()
     assert_eq([], [name for name in os.listdir(MNT + "/transactions") if "returned" not in name])
     stops_while_the_broker_hangs(running)
