@@ -35,7 +35,8 @@ wait_until grep -q '"old 200"' consume
 wait_until grep -q ' old 200$' python
 wait_until grep -qx 'letter 200' "$T/back/0"
 for name in group redrive consume python; do
-	assert_eq 1 "$(grep -cE 'a read failed|were removed|retention removed' $name.err)" "$name was told"
+	assert_eq 1 "$(grep -cE 'a read failed|(were|retention) removed' $name.err)" \
+		"$name was told"
 done
 assert_eq "$(wc -l <"$T/t/0")" "$(wc -l <group)" "records of topicfs work"
 
