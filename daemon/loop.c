@@ -572,6 +572,7 @@ static int serve(struct server *s)
 	}
 	if (r == -ECONNABORTED)
 		LOG_AT(LOG_ERROR, "mount", r, "the kernel closed the FUSE connection; exiting");
+	s->fs.is_unmounted = r == -ENODEV;
 	if (r == -ENODEV)
 		LOG_AT(LOG_WARN, "mount", 0, "unmounted by another process; exiting");
 	return r == -ENODEV ? 0 : r;

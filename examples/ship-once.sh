@@ -5,7 +5,8 @@
 #   examples/ship-once.sh access.log mnt/topics/web/producers/host7         until Ctrl-C
 #
 # The size of the producer file is the number of bytes that the broker has received, so the script
-# resumes from there. A line longer than the topic's max.message.bytes is reported and skipped.
+# resumes from there. It does not get past a line that the topic rejects. To skip that line, restart
+# the script with the ID@skip=POSITION that the mount's errors file gives.
 #
 # After a rotation by rename or by copy and truncation, the script finishes the old file and then
 # ships the newer ones. It looks for them as FILE.* and FILE-*, and reports a file that was
@@ -22,7 +23,7 @@ if [ $# -lt 2 ] || [ $# -gt 3 ]; then
 	exit 2
 fi
 log=$1 producer=$2
-name=$(basename "$(dirname "$(dirname "$2")")")/$(basename "$2")
+name=$(basename "$(dirname "$(dirname "$2")")")/$(basename "${2%@skip=*}")
 state=${3:-$(dirname "$1")/.$(basename "$1").$(echo "$name" | cksum | cut -d ' ' -f 1).shipped}
 START_MAX=65536 CHUNK_MAX=16777216
 

@@ -15,6 +15,10 @@ static inline uint32_t producer_shard_hash(const char *topic)
 	return (uint32_t)hash_murmur2(topic, strlen(topic)) & INT32_MAX;
 }
 
+/* A name that ends in this and a byte position opens the same producer, and permits its writes to
+ * skip the bad lines that start before that position. */
+#define PRODUCER_SKIP_OPTION "@skip="
+
 /* The producer topics/T/producers/ID. The pointer stays valid while the producer is open. */
 struct be_producer {
 	struct be_partition *part; /* the partition for its lines */
@@ -24,6 +28,7 @@ struct be_producer {
 	int64_t written_ms;
 	uint64_t session;  /* the current writer's session */
 	unsigned file_cnt; /* the mount counts its open files here */
+	uint64_t skip_end; /* the mount sets this position, or 0, before each write() */
 };
 
 /* Added to the session, or the 0, that a thin mount has supplied. open() then fails with -EBADMSG

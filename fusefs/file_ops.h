@@ -45,7 +45,8 @@ struct file_ops {
 	void (*retry_open)(fuse_req_t req);
 	/* Handles close() of one descriptor. Default: success. */
 	void (*flush)(struct fs *fs, fuse_req_t req, struct handle *h);
-	/* Stores buffered data at the last close or at shutdown. Returns 0 or an errno with why. */
+	/* Runs at the last close, and at shutdown unless the file produces records. Returns 0 or
+	 * an errno with why. */
 	int (*drain)(struct fs *fs, struct handle *h, struct be_why *why);
 	/* Frees handle.priv. Also called after open() or resume() has failed. */
 	void (*release)(struct fs *fs, struct handle *h);

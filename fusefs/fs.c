@@ -379,6 +379,11 @@ static void done_sync(struct fs *fs, struct parked *p, int err, const struct be_
 	if (p->err && p->h->ops->produces)
 		relay_put_line(fs, p->h, p->err, true);
 	relay_put_answers(fs, p->h);
+	if (!p->err && !p->is_write && p->h->marks.fails_sync) {
+		p->h->marks.fails_sync = false;
+		relay_put_marks(fs, p->h);
+		fs_sync_failed(p, -EBADMSG, &(struct be_why){ .text = MARKS_LINE_MISSING_TEXT });
+	}
 	if (!p->err && p->checks_losses) {
 		p->req = req;
 		lost_writes_check(p);

@@ -31,6 +31,8 @@
 #include "fusefs/read/reader_state.h"
 #include "fusefs/slots.h"
 #include "fusefs/view.h"
+#include "fusefs/write/marks.h"
+#include "fusefs/write/record_check.h"
 #include "fusefs/write/reply.h"
 
 #include <errno.h>
@@ -256,6 +258,7 @@ struct handle {
 	int rejected;			 /* the errno of a write that fails the commit */
 	struct interceptor *interceptor; /* of write/held_line.h; owned, or NULL */
 	int32_t opener; /* the process that opened a file that can hold lines; 0: unknown */
+	struct write_marks marks;
 
 	/* reading */
 	enum read_mode mode;
@@ -438,6 +441,9 @@ struct fs {
 		uint64_t len;
 	} access_sizes[3];
 	struct fuse_lowlevel_ops unchecked; /* what permission.c calls after its checks */
+	bool is_unmounted; /* every file is closed, but the kernel has dropped the unread RELEASEs
+			    */
+	struct released_lines released;
 	/* ops_write() and ops_release(), for write/held_line.c. */
 	void (*write)(fuse_req_t req, struct handle *h, const struct file_write *wr);
 	void (*release)(struct fs *fs, struct handle *h);
@@ -677,17 +683,6 @@ MUST_CHECK int handle_own_lock(struct handle *h, uint64_t owner);
 /* The process of a thread; the last answer is kept. */
 int32_t handle_tgid(struct handle *h, int32_t tid);
 
-/* batch.c: whether the topic takes the record, as far as that lies in it. is_loose_time: as in
- * struct json_record. -EMSGSIZE, -EINVAL. */
-MUST_CHECK int batch_check_record(const struct be_topic *t, const struct record *r,
-				  bool is_loose_time, int64_t now_ms, struct be_why *why);
-/* Whether a refusal lies in the bytes: they can never be stored as they are. */
-static inline bool produce_is_for_bytes(int err)
-{
-	return err == -EINVAL || err == -EMSGSIZE || err == -EBADMSG;
-}
-/* For records that have no key: -EINVAL where the topic is compacted. */
-MUST_CHECK int produce_check_keyless(const struct be_topic *t, struct be_why *why);
 /* partition.c: where a record goes */
 /* Chains those of each partition: ret_first[p] - 1 is the first record of p, ret_next[i] - 1 the
  * one that follows i; 0: none does. ret_first is zeroed, with a place for each partition. */

@@ -184,7 +184,7 @@ void handle_path(const struct handle *h, char *buf, size_t len)
 			   .group = h->group,
 			   .key = h->key,
 			   .transaction = h->node ? h->node->transaction : NULL,
-			   .node = node_is_access(h->kind) ? NULL : &n };
+			   .node = node_is_access(h->kind) || h->kind == NODE_CONTROL ? NULL : &n };
 
 	if (h->path) {
 		snprintf(buf, len, "%s", h->path);

@@ -9,6 +9,7 @@
 #include "fusefs/socket/service.h"
 #include "fusefs/watch/watch.h"
 #include "fusefs/write/held_line.h"
+#include "fusefs/write/last_line.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -17,8 +18,10 @@ static void shutdown_handle(struct fs *fs, struct handle *h)
 {
 	struct be_caller no_caller = { .uid = h->uid };
 	struct be_why why = { 0 };
-	/* A thin client continues its incomplete line on the next broker. */
-	int r = h->ops->drain && !(h->is_thin && h->ops->produces) ? h->ops->drain(fs, h, &why) : 0;
+	/* Only the last close stores an incomplete line. */
+	bool drains = !h->ops->produces || (fs->is_unmounted && h->marks.is_flushed &&
+					    !h->marks.is_doubtful && !h->marks.is_unhandled);
+	int r = h->ops->drain && drains ? h->ops->drain(fs, h, &why) : 0;
 
 	if (r)
 		fs_note(fs, r, &no_caller, h, why.text);
@@ -125,6 +128,8 @@ void fs_fini(struct fs *fs)
 			p->req = NULL;
 			unpark(fs, p);
 		}
+		if (fs->ends)
+			last_line_report_stop(h);
 		handle_free(fs, h);
 	}
 	LIST_FOREACH_SAFE(pos, tmp, &fs->changes) {
@@ -155,6 +160,7 @@ void fs_fini(struct fs *fs)
 	tally_fini(&fs->user_handles);
 	tally_fini(&fs->user_parked);
 	tally_fini(&fs->user_bytes);
+	buf_fini(&fs->released.waits);
 	free(fs->scratch);
 	fs->scratch = NULL;
 }

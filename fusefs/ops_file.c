@@ -19,6 +19,7 @@
 #include "fusefs/transactions/transaction_file.h"
 #include "fusefs/transactions/transaction_guard.h"
 #include "fusefs/write/held_line.h"
+#include "fusefs/write/last_line.h"
 #include "fusefs/write/rdwr.h"
 #include "protocol/files.h"
 
@@ -200,6 +201,7 @@ static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	}
 	permission_on_open(req, h);
 	held_line_open(req, h);
+	last_line_open(req, h);
 	if (remote_takes(fs, req, h)) {
 		reader_on_open(req, h);
 		remote_open(fs, req, h, fi->flags);
@@ -362,6 +364,7 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t le
 				 "changes to a shared mapping are discarded: use write() instead");
 	} else if (h) {
 		rdwr_wrote(h, wr.off, len, wr.flags);
+		last_line_write(req, h, &wr);
 		if (!held_line_write(req, h, &wr, fi->lock_owner))
 			ops_write(req, h, &wr);
 		file_memory_update(fs, fi->fh);
@@ -418,7 +421,7 @@ static void op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 		return;
 	drop_owner(fs, h, fi->lock_owner);
 	grant_locks(fs);
-	if (held_line_flush(req, h, fi->lock_owner))
+	if (held_line_flush(req, h, fi->lock_owner) || last_line_flush(req, h))
 		return;
 	if (h->ops->flush)
 		h->ops->flush(fs, req, h);
@@ -451,6 +454,7 @@ static void op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 
 	if (!h || held_line_release(req, h))
 		return;
+	last_line_release(fs_of(req), h);
 	ops_release(fs_of(req), h);
 	fuse_reply_err(req, 0);
 }

@@ -17,6 +17,7 @@
 #include "fusefs/trash.h"
 #include "fusefs/view_lookup.h"
 #include "fusefs/watch/watch.h"
+#include "fusefs/write/held_line.h"
 #include "fusefs/write/producer_file.h"
 #include "fusefs/write/schema_file.h"
 
@@ -215,6 +216,8 @@ static void op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 	int r = 0;
 
 	fs->lookups++;
+	if (fs->released.cnt && held_line_delays(req))
+		return;
 	if (!node_find(fs, parent, &dir)) {
 		fuse_reply_err(req, ESTALE);
 		return;

@@ -133,6 +133,7 @@ enum thin_trait {
 	THIN_IS_OF_KEY = 1 << 7, /* with THIN_HAS_ENDS: the name is in a topic's keys/ */
 	/* A stream with commit=shell. It is opened with FOPEN_NONSEEKABLE, but has a position. */
 	THIN_IS_BYTEWISE = 1 << 8,
+	THIN_FAILS_CLOSE = 1 << 9, /* it has continued after a rejected line */
 };
 
 /* How an open file continues if its connection ends after this response. Any later response can

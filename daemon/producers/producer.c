@@ -121,32 +121,6 @@ void producer_on_batch(struct producer_state *s, int32_t base_sequence, uint32_t
 	s->at.end = end;
 }
 
-/* ---- Rejected writes ---- */
-
-/* A retry of a rejected write is recognized by at most this many leading bytes. */
-#define BEGIN_MAX 4096U
-
-void producer_refuse(struct producer_refused *m, uint64_t pos, const void *data, size_t len,
-		     size_t end)
-{
-	PRE(end && end <= len);
-	*m = (struct producer_refused){ .pos = pos,
-					.end = pos + end,
-					.begin_len = MIN(len, BEGIN_MAX) };
-	m->begin_hash = hash_xxh3(data, m->begin_len);
-}
-
-size_t producer_told(struct producer_refused *m, uint64_t pos, const void *data, size_t len)
-{
-	if (pos == m->pos)
-		m->is_again = m->begin_len && m->begin_len <= len &&
-			      m->begin_hash == hash_xxh3(data, m->begin_len);
-	/* Later writes continue the retry, however the client splits the data. */
-	return m->is_again && pos >= m->pos && pos < m->end
-		       ? (size_t)MIN(m->end - pos, (uint64_t)len)
-		       : 0;
-}
-
 /* ---- Records ---- */
 
 size_t producer_key_encode(const uint8_t topic_id[16], const char *name,

@@ -41,7 +41,7 @@
  * Each partition of __topicfs_producers also has an import marker (producers_import.c). Its key is
  * u8 version (1), u8 type (255), and its value is empty.
  *
- * A line that can never be stored is skipped when the client retries it. It advances the position
+ * A line that can never be stored is skipped if the client asks for that. It advances the position
  * but is not in the log. Until the end of a skipped line arrives, the tail is a single newline,
  * which cannot occur otherwise.
  */
@@ -94,21 +94,6 @@ bool producer_is_json(const char *name);
  * *ret_known bytes are duplicates, and the rest is new. Returns -EINVAL if the write leaves a gap.
  */
 MUST_CHECK int producer_take(uint64_t size, uint64_t pos, size_t len, size_t *ret_known);
-
-/* The fingerprint of a write that was rejected for bad lines, used to recognize its retry. */
-struct producer_refused {
-	uint64_t pos, end; /* its first byte, and the end of its last bad line */
-	size_t begin_len;  /* 0: no write was rejected */
-	uint64_t begin_hash;
-	bool is_again; /* the retry has arrived */
-};
-
-/* Remembers a rejected write. `end` is the end of its last bad line, relative to data. */
-void producer_refuse(struct producer_refused *m, uint64_t pos, const void *data, size_t len,
-		     size_t end);
-/* Returns how many of the new bytes at pos belong to the retry of a rejected write. The bad lines
- * among those bytes have already been reported. */
-size_t producer_told(struct producer_refused *m, uint64_t pos, const void *data, size_t len);
 
 /* The base sequence of a batch that starts at pos. */
 int32_t producer_sequence(uint64_t pos);

@@ -47,7 +47,6 @@ struct producer {
 	struct buf tail;	 /* the incomplete last line, or PRODUCER_PASSING */
 	struct producer_pieces pieces;
 	struct state_charge charge;
-	struct producer_refused refused;
 	struct producer_start start; /* covers no byte past the size */
 	struct producer_mark resent; /* see producer_start_differs() */
 	struct producer_backup backup;
@@ -215,7 +214,7 @@ void producers_on_synced(void *ctx, struct be_producer *be, uint64_t pos, bool i
 
 /* producers_refused.c */
 /* Finds the next run of new data. Its *ret_len bytes are to be skipped if *ret_skips, and stored
- * otherwise. Returns -EMSGSIZE for an oversized line that was not reported yet, and -EINVAL if the
+ * otherwise. Returns -EMSGSIZE for an oversized line that may not be skipped, and -EINVAL if the
  * topic does not accept records without a key. */
 MUST_CHECK int producers_next_lines(struct producers *all, struct producer *p, const char *data,
 				    size_t len, size_t *ret_len, bool *ret_skips,
@@ -223,8 +222,8 @@ MUST_CHECK int producers_next_lines(struct producers *all, struct producer *p, c
 /* Advances the position over bytes without storing them. May return -EINPROGRESS. */
 MUST_CHECK int producers_skip(struct producers *all, struct producer *p, const char *data,
 			      size_t len);
-/* Call after rejecting a write whose first byte is new. If bad lines were the cause, remembers the
- * write so that its retry skips them, and adds their location to `why`. */
+/* Call after rejecting a write whose first byte is new. If bad lines were the cause, adds their
+ * location and the remedy to `why`. */
 void producers_on_refused(struct producers *all, struct producer *p, const char *data, size_t len,
 			  struct be_why *why);
 /* Whether the producer is in the middle of a line that is being skipped. */

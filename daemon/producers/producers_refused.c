@@ -2,10 +2,10 @@
  * Handles lines that can never be stored, because they are too long, are invalid JSON, or do not
  * match the topic's schema.
  *
- * A write that contains such lines is rejected as a whole, with an error message. If the client
- * resends the same bytes, possibly followed by more, the bad lines are skipped. They advance the
- * position but produce no records. A client that resumes at the file's size is therefore never
- * stuck. The new position is written to the producer's record before the write is acknowledged.
+ * A write that contains such lines is rejected as a whole, however often it is repeated. They are
+ * skipped only if the client asks for that (be_producer.skip_end). They then advance the position
+ * but produce no records. The new position is written to the producer's record before the write is
+ * acknowledged.
  */
 #include "daemon/producers/producers_impl.h"
 
@@ -100,10 +100,23 @@ static int find_line(struct producers *all, const struct producer *p, const char
 	return 0;
 }
 
+/* The length of the lines at the start of the new data that start before be_producer.skip_end. */
+static size_t skippable_len(const struct producer *p, const char *data, size_t len)
+{
+	uint64_t size = p->s.at.pos + p->tail.len, end = p->be.skip_end;
+	size_t last = end > size ? (size_t)MIN(end - size, (uint64_t)len) - 1 : 0;
+	const char *nl;
+
+	if (end <= p->s.at.pos || !len)
+		return 0;
+	nl = memchr(data + last, '\n', len - last);
+	return nl ? (size_t)(nl - data) + 1 : len;
+}
+
 int producers_next_lines(struct producers *all, struct producer *p, const char *data, size_t len,
 			 size_t *ret_len, bool *ret_skips, struct be_why *why)
 {
-	size_t reported;
+	size_t skippable;
 	int r;
 
 	*ret_skips = producers_is_skipping(p);
@@ -117,13 +130,14 @@ int producers_next_lines(struct producers *all, struct producer *p, const char *
 	r = p->is_json ? 0 : produce_check_keyless(p->topic, why);
 	if (r)
 		return r;
-	reported = producer_told(&p->refused, p->s.at.pos + p->tail.len, data, len);
-	if (reported) {
-		r = find_line(all, p, data, reported, 0, true, ret_len);
+	skippable = skippable_len(p, data, len);
+	if (skippable) {
+		r = find_line(all, p, data, skippable, 0, true, ret_len);
 		*ret_skips = !r && !*ret_len;
 		if (*ret_skips)
-			r = find_line(all, p, data, reported, 0, false, ret_len);
-		return r == -EBADMSG && *ret_len ? 0 : r;
+			r = find_line(all, p, data, skippable, 0, false, ret_len);
+		r = r == -EBADMSG && *ret_len ? 0 : r;
+		return r || *ret_skips ? r : producers_check_memory(p, data, *ret_len, why);
 	}
 	if (!has_long(p, data, len))
 		return producers_check_memory(p, data, len, why);
@@ -177,7 +191,7 @@ void producers_on_refused(struct producers *all, struct producer *p, const char 
 	const struct be_why cause = *why;
 	uint64_t size = p->s.at.pos + p->tail.len, first = 0;
 	size_t begin, end = 0, cnt = 0;
-	char where[120];
+	char where[180];
 	int r;
 
 	do {
@@ -191,19 +205,12 @@ void producers_on_refused(struct producers *all, struct producer *p, const char 
 			cnt += hash_newline_cnt(data + begin, end - begin) +
 			       (data[end - 1] != '\n');
 	} while (!r && end < len);
-	r = r == -EBADMSG ? 0 : r;
-	/* A producer without data also needs a record, so that the rejection survives a reopen. */
-	if (!r && end && !p->is_stored) {
-		p->be.written_ms = all->host->now_ms;
-		r = producers_begin(all, p);
-	}
-	if (r || !end)
+	if ((r && r != -EBADMSG) || !end)
 		return;
-	producer_refuse(&p->refused, size, data, len, end);
-	snprintf(
-		where, sizeof(where),
-		"; bad lines: %zu, the first at byte %llu; they are skipped if you send them again",
-		cnt, (unsigned long long)first);
+	snprintf(where, sizeof(where),
+		 "; bad lines: %zu, the first at byte %llu; correct them, or "
+		 "add " PRODUCER_SKIP_OPTION "%llu to the producer's name to skip them",
+		 cnt, (unsigned long long)first, (unsigned long long)size + end);
 	snprintf(why->text, sizeof(why->text), "%.*s%s",
 		 (int)(sizeof(why->text) - 1 - strlen(where)), cause.text, where);
 }

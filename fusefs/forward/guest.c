@@ -10,6 +10,7 @@
 #include "fusefs/forward/guest_scope.h"
 #include "fusefs/groups/member_state.h"
 #include "fusefs/session.h"
+#include "fusefs/write/last_line.h"
 
 #include "base/log.h"
 
@@ -367,7 +368,7 @@ static bool is_busy(const struct guest *g)
 static void close_file(struct guest *g, struct guest_file *f)
 {
 	struct fuse_in_header no_caller = { 0 };
-	struct fuse_release_in in = { .fh = f->fh };
+	struct fuse_release_in in = { .fh = f->fh, .release_flags = LAST_LINE_RELEASE_CUT };
 
 	if (run_internal(g, &no_caller, FUSE_RELEASE, f->nodeid, &in, sizeof(in), NULL))
 		LOG_AT(LOG_WARN, "groups", 0, "cannot close a file that another mount opened");

@@ -9,6 +9,7 @@
 #include "fusefs/groups/group.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/session.h"
+#include "fusefs/write/last_line.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -448,6 +449,8 @@ static void remote_close(struct fs *fs, struct handle *h)
 	in.fh = f->fh;
 	if (member_close_reason(fs, h) == BE_CLOSE_RESTART)
 		in.release_flags = MEMBER_RELEASE_RESTART;
+	if (h->marks.is_doubtful || (fs->ends && h->marks.is_forwarded))
+		in.release_flags |= LAST_LINE_RELEASE_CUT;
 	LIST_FOREACH_SAFE(pos, tmp, &r->requests) {
 		struct remote_req *a = LIST_ENTRY(pos, struct remote_req, link);
 

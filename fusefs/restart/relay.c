@@ -448,6 +448,7 @@ static void put_open(struct fs *fs, const struct handle *h, const struct fuse_in
 	f->lines[0].tail_len = f->lines[0].left_cnt = 0;
 	f->lines[0].tail_err = f->lines[0].answer = 0;
 	f->lines[0].minds = 0;
+	f->lines[0].marks = h->marks;
 	memcpy(f->name, h->name, strlen(h->name) + 1);
 	relay_order();
 	f->fh = h->fh;
@@ -530,6 +531,7 @@ void relay_put_line(struct fs *fs, const struct handle *h, int answer, bool is_d
 	l->minds = m->minds;
 	l->again_cnt = m->again_cnt;
 	l->err = m->err;
+	l->marks = h->marks;
 	l->len = m->len;
 	l->begin_len = m->begin_len;
 	l->hash = m->hash;
@@ -545,6 +547,14 @@ void relay_put_line(struct fs *fs, const struct handle *h, int answer, bool is_d
 	relay_order();
 	f->written = unique_of(fs) | which;
 	drop_rest(r, f);
+}
+
+void relay_put_marks(struct fs *fs, const struct handle *h)
+{
+	struct relay_file *f = fs->relay ? file_of(fs, h) : NULL;
+
+	if (f && f->fh == h->fh)
+		f->lines[f->written & 1].marks = h->marks;
 }
 
 bool relay_has_written(const struct fs *fs, const struct handle *h, int *ret_answer)
@@ -576,6 +586,8 @@ int relay_get_line(struct relay *r, struct handle *h, bool before)
 	free(pr->refused.why);
 	produce_clear_tail(pr);
 	pr->tail_err = l->tail_err;
+	if (!before)
+		h->marks = l->marks;
 	pr->line_cnt = f->line_cnt;
 	if (is_conditional(h))
 		pr->appended_cnt = l->left_cnt;

@@ -60,9 +60,12 @@ struct relay_line {
 	uint64_t left_cnt; /* for a conditional writer, which skips no lines: appended_cnt */
 	uint32_t minds, again_cnt; /* this and the following fields mirror struct refused */
 	int32_t err;
+	struct write_marks marks; /* zeros in release 0.4.0, which has padding here */
 	uint64_t len, begin_len, hash, begin_hash, refused_cnt, all_len;
 	char tail[RELAY_LINE_LEN];
 };
+
+static_assert(offsetof(struct relay_line, len) == 40, "the layout of RELAY_VERSION");
 
 /* The position of a reader that reads by bytes: struct bytes, with only its last run. */
 struct relay_place {
@@ -243,6 +246,8 @@ void relay_close(struct fs *fs, const struct handle *h);
 /* Saves the file's incomplete line and the result of the current write. Unless is_due is set, does
  * nothing if there is no state to save or clear. */
 void relay_put_line(struct fs *fs, const struct handle *h, int answer, bool is_due);
+/* Saves only handle.marks, and leaves the result of the last write as it is. */
+void relay_put_marks(struct fs *fs, const struct handle *h);
 /* Whether the write that is being replayed had already finished. If so, sets its result. */
 bool relay_has_written(const struct fs *fs, const struct handle *h, int *ret_answer);
 /* Restores the saved line, or the one before it if `before` is set, for replaying the write that

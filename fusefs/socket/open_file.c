@@ -4,6 +4,8 @@
 #include "fusefs/socket/service_impl.h"
 
 #include "fusefs/groups/member_state.h"
+#include "fusefs/write/held_line.h"
+#include "fusefs/write/last_line.h"
 
 #include <fcntl.h>
 #include <poll.h>
@@ -73,6 +75,20 @@ void open_file_close(struct client *c)
 		ask(c, FUSE_FLUSH, &in, sizeof(in), on_flushed);
 	else
 		on_released(c);
+}
+
+void open_file_abandon(struct client *c)
+{
+	static const char cause[] = "the client's connection has ended";
+	struct handle *h = c->fh ? slots_find(&c->fs->files, c->fh) : NULL;
+
+	if (h) {
+		held_line_discard(c->fs, h, cause);
+		last_line_discard(c->fs, h, cause);
+		/* The client may not have written all lines yet, so none counts as left out. */
+		h->is_truncated = false;
+	}
+	open_file_close(c);
 }
 
 /* ---- Reading and writing ---- */
@@ -180,9 +196,6 @@ static void on_written(struct client *c)
 		c->node.size = MAX(c->node.size, end);
 		move_to(c, end);
 	}
-	if (c->thin)
-		c->thin->file.may_have_tail = c->q.data.text[c->q.data.len - 1] != '\n' ||
-					      (c->err && c->thin->file.may_have_tail);
 	end_write(c);
 }
 

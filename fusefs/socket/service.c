@@ -291,9 +291,7 @@ static bool advance(struct client *c)
 		open_file_wait(c);
 	} else if (c->is_gone && c->is_open) {
 		c->is_busy = true;
-		if (c->thin)
-			thin_state_abandon(c);
-		open_file_close(c);
+		open_file_abandon(c);
 	} else if (!c->is_gone && c->queued.len) {
 		begin_queued(c);
 	} else {
@@ -401,9 +399,8 @@ static void on_request(struct socket_stream *s, const uint8_t *data, size_t len)
 	set_runnable(c);
 }
 
-/* A change that has started gets its response. Any other client closes its file now, so that an
- * incomplete last line is stored, and members and leases are handed over. A thin client
- * keeps such a line itself. */
+/* A change that has started gets its response. Any other client closes its file now, so that
+ * members and leases are handed over. */
 static void on_drain(struct socket_stream *s)
 {
 	struct client *c = s->session;

@@ -32,8 +32,7 @@ struct client_node {
 enum thin_pin { PIN_CALLER, PIN_OPENER, PIN_READER, PIN_WRITER, PIN_CNT };
 
 struct thin_file {
-	bool is_extended;   /* a thin mount has opened it */
-	bool may_have_tail; /* the writes so far may end inside a line */
+	bool is_extended; /* a thin mount has opened it */
 	bool has_read, has_ended, is_torn;
 	uint64_t state_hash; /* of the last state that was sent, or 0 */
 };
@@ -133,6 +132,8 @@ void open_file_begin(struct client *c);
 void open_file_wait(struct client *c);
 /* Closes the file and finishes the request. */
 void open_file_close(struct client *c);
+/* The same after the connection has ended. It discards the file's incomplete input. */
+void open_file_abandon(struct client *c);
 
 /* thin_ops.c */
 /* Checks a new request, and sets its process. */
@@ -152,7 +153,5 @@ MUST_CHECK int thin_state_check_open(struct client *c);
 MUST_CHECK int thin_state_on_open(struct client *c);
 /* Appends c->a as an extended response. */
 void thin_state_respond(struct client *c, struct buf *frame);
-/* Discards the incomplete input of a file that its client has not closed. */
-void thin_state_abandon(struct client *c);
 
 #endif

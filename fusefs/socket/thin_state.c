@@ -3,7 +3,7 @@
  *
  *	state:     u8 version, u8 enum state_kind, 16 bytes topic ID or zeros, and one of:
  *	reader:    see reader_resume.c
- *	appender:  u64 lines, u64 skipped lines, u64 conditional offsets, u8 has acknowledgements
+ *	appender:  u64 lines, u64 skipped lines, u64 conditional offsets, u8 appender_flag
  *	producer:  u64 session
  *
  * The state is not trusted. It is applied to a file that has passed all checks of an ordinary open.
@@ -18,7 +18,6 @@
 #include "fusefs/groups/stream_commit.h"
 #include "fusefs/permission/permission.h"
 #include "fusefs/socket/reader_resume.h"
-#include "fusefs/transactions/transaction_guard.h"
 #include "fusefs/write/held_line.h"
 #include "fusefs/write/produce.h"
 #include "fusefs/write/rdwr.h"
@@ -31,9 +30,14 @@
 #define HEADER_LEN (2 + ID_LEN)
 /* The most end offsets in the response to an ordinary lookup. */
 #define CHEAP_ENDS_MAX 64U
-#define LOSS_CAUSE "the thin client's connection has ended"
 
 enum state_kind { STATE_NONE, STATE_READER, STATE_APPENDER, STATE_PRODUCER, STATE_CONTROL };
+enum appender_flag {
+	APPENDER_HAS_ANSWERS = 1 << 0,
+	APPENDER_WAS_REFUSED = 1 << 1, /* its last write had a bad line */
+	APPENDER_FAILS_SYNC = 1 << 2,
+	APPENDER_FAILS_CLOSE = 1 << 3,
+};
 
 static struct handle *handle_of_client(const struct client *c)
 {
@@ -80,7 +84,8 @@ static bool is_input_lost(const struct handle *h)
 	if (h->starved_hash || !held_line_can_move(h) || schema_file_is_pending(h))
 		return true;
 	return h->ops->produces &&
-	       (producer_of(h)->tail_err ||
+	       (producer_of(h)->tail_err || h->marks.is_unhandled ||
+		(producer_of(h)->tail.len && h->marks.is_doubtful) ||
 		producer_of(h)->refused.minds & ~(unsigned)(MIND_PIECE | MIND_REPEAT));
 }
 
@@ -109,6 +114,14 @@ static uint64_t put_producer(const struct handle *h, struct buf *out)
 	return le64_load(out->data + out->len);
 }
 
+static uint8_t appender_flags(const struct handle *h)
+{
+	return (h->rdwr && rdwr_has_answers(h) ? APPENDER_HAS_ANSWERS : 0) |
+	       (producer_of(h)->refused.minds & MIND_REPEAT ? APPENDER_WAS_REFUSED : 0) |
+	       (h->marks.fails_sync ? APPENDER_FAILS_SYNC : 0) |
+	       (h->marks.fails_close ? APPENDER_FAILS_CLOSE : 0);
+}
+
 static bool put_state(const struct handle *h, struct buf *out, uint64_t *ret_frontier)
 {
 	const enum state_kind kind = kind_of(h);
@@ -121,7 +134,7 @@ static bool put_state(const struct handle *h, struct buf *out, uint64_t *ret_fro
 		buf_put_le64(out, producer_of(h)->line_cnt);
 		buf_put_le64(out, producer_of(h)->left_cnt);
 		buf_put_le64(out, producer_of(h)->appended_cnt);
-		buf_put_u8(out, h->rdwr && rdwr_has_answers(h));
+		buf_put_u8(out, appender_flags(h));
 	}
 	return (kind != STATE_READER || reader_put_state(h, (size_t)THIN_STATE_MAX, out)) &&
 	       !buf_err(out);
@@ -169,7 +182,8 @@ static void describe(struct client *c, struct handle *h, struct thin_response *a
 		    (f->is_torn ? THIN_IS_TORN : 0) | (f->has_ended ? THIN_HAS_ENDED : 0);
 	a->traits |= (kind_of(h) == STATE_APPENDER ? THIN_APPENDS : 0) |
 		     (handle_is_gone(h) ? THIN_IS_GONE : 0) |
-		     (stream_is_bytewise(h) ? THIN_IS_BYTEWISE : 0);
+		     (stream_is_bytewise(h) ? THIN_IS_BYTEWISE : 0) |
+		     (h->marks.fails_close ? THIN_FAILS_CLOSE : 0);
 	a->held_len =
 		(uint32_t)(held_line_len(h) + (h->ops->produces ? producer_of(h)->tail.len : 0));
 	a->recovery = recovery_of(f, h);
@@ -301,12 +315,18 @@ int thin_state_check_open(struct client *c)
 static int take_appender(struct handle *h, struct cursor *state)
 {
 	struct producer *pr = producer_of(h);
+	uint8_t flags;
 
 	pr->line_cnt = cur_get_le64(state);
 	pr->left_cnt = cur_get_le64(state);
 	pr->appended_cnt = cur_get_le64(state);
-	if (cur_get_u8(state) && h->rdwr)
+	flags = cur_get_u8(state);
+	if (flags & APPENDER_HAS_ANSWERS && h->rdwr)
 		h->rdwr->is_lost = true;
+	if (flags & APPENDER_WAS_REFUSED)
+		refused_expect(h, MIND_REPEAT, "a line was rejected before the last failover");
+	h->marks.fails_sync = !!(flags & APPENDER_FAILS_SYNC);
+	h->marks.fails_close = !!(flags & APPENDER_FAILS_CLOSE);
 	return pr->appended_cnt > (uint64_t)INT64_MAX - (uint64_t)h->view.from.value ? -EBADMSG : 0;
 }
 
@@ -348,39 +368,4 @@ int thin_state_on_open(struct client *c)
 		return refuse_state(c, r);
 	file_memory_update(c->fs, h->fh);
 	return 0;
-}
-
-/* ---- Lost connections ---- */
-
-/* The coordinator adds such a line to the transaction. It rejects an incomplete batch by itself. */
-static bool has_forwarded_tail(const struct client *c, const struct handle *h)
-{
-	return forwarded(h) && node_appends(h->kind) && h->view.format != VIEW_MSG &&
-	       h->view.format != VIEW_BATCH && c->thin->file.may_have_tail;
-}
-
-void thin_state_abandon(struct client *c)
-{
-	struct handle *h = handle_of_client(c);
-	char text[160];
-
-	if (!h)
-		return;
-	held_line_discard(c->fs, h, LOSS_CAUSE);
-	/* The client may not have written all lines yet, so none counts as left out. */
-	h->is_truncated = false;
-	if (h->ops->produces && producer_of(h)->tail.len) {
-		snprintf(text, sizeof(text),
-			 "an incomplete record (%zu bytes) is discarded, because " LOSS_CAUSE,
-			 producer_of(h)->tail.len);
-		produce_clear_tail(producer_of(h));
-		producer_of(h)->tail_err = 0;
-	} else if (has_forwarded_tail(c, h)) {
-		snprintf(text, sizeof(text),
-			 "the transaction cannot commit, because " LOSS_CAUSE " inside a line");
-	} else {
-		return;
-	}
-	transaction_guard_lose(c->fs, h, -ECONNABORTED);
-	fs_note(c->fs, -ECONNABORTED, &(struct be_caller){ .uid = h->uid }, h, text);
 }

@@ -5,6 +5,8 @@
  */
 #include "fusefs/thin/thin_impl.h"
 
+#include "fusefs/session.h"
+
 #include <poll.h>
 
 #define REFRESH_MS 20000
@@ -217,6 +219,11 @@ static void on_failure(struct tm_call *c, int err)
 		f->is_append_in_doubt |= c->is_in_doubt;
 		return;
 	}
+	/* No broker has learned that this process was killed, so the last close would apply its
+	 * line. */
+	if (c->q.op == THIN_FLUSH && c->req && f->held.len &&
+	    session_close_kind(fuse_req_ctx(c->req)->pid, 0) == SESSION_CLOSE_KILLED)
+		f->is_broken = true;
 	if (!c->is_in_doubt && (!is_write || err == -EINTR))
 		return;
 	f->is_broken |= f->held.len || !ends_record(f, c->q.base.data);
@@ -288,6 +295,9 @@ static bool answer(struct tm_call *c, struct thin_response *a)
 			      "the connection to the broker was lost, and this open file cannot "
 			      "continue: reopen it");
 	}
+	if (c->q.op == THIN_FLUSH && ch->must_reopen && !f->held.len &&
+	    f->traits & THIN_FAILS_CLOSE)
+		return refuse(a, -EBADMSG, "an earlier line of this open file was rejected");
 	if (op == FILES_CLOSE || c->q.op == THIN_FLUSH)
 		return ch->must_reopen && !f->held.len;
 	if (op == FILES_FSYNC && c->q.op == THIN_BASIC && f->owes_sync_error) {

@@ -26,7 +26,9 @@ int conditional_reject_partial(struct handle *h, const char *unit, struct be_why
 {
 	producer_of(h)->tail_err = -EINVAL;
 	snprintf(why->text, sizeof(why->text),
-		 "a write at an expected offset must end with a complete %s", unit);
+		 "a write at an expected offset must end with a complete %s: reopen the file, and "
+		 "write each record at once, with one call",
+		 unit);
 	return -EINVAL;
 }
 
@@ -76,7 +78,7 @@ static int write_lines(struct fs *fs, struct handle *h, const char *data, size_t
 	int r;
 
 	if (!len || data[len - 1] != '\n')
-		return conditional_reject_partial(h, "line", why);
+		return conditional_reject_partial(h, "line and its newline", why);
 	r = refused_write(fs, h, data, len, why);
 	/* A retry of a rejected write must not store its valid lines alone. */
 	refused_forget(h);

@@ -8,11 +8,11 @@
 #include "fusefs/write/held_line.h"
 
 #include "base/hash.h"
-#include "fusefs/caller.h"
+#include "base/log.h"
 #include "fusefs/file_memory.h"
 #include "fusefs/restart/relay_held.h"
-#include "fusefs/session.h"
 #include "fusefs/transactions/transaction_guard.h"
+#include "fusefs/write/closer.h"
 #include "fusefs/write/conditional.h"
 #include "fusefs/write/line_syntax.h"
 
@@ -46,23 +46,21 @@ struct held_line {
 	} read;
 	size_t len;
 	uint64_t hash;
-	bool continues; /* it continues `text` */
-	bool submits;	/* it completes a line */
+	bool continues;	 /* it continues `text` */
+	bool submits;	 /* it completes a line */
+	bool is_awaited; /* fs->released.cnt counts it */
 };
 
 static enum line_syntax syntax_of(const struct handle *h)
 {
 	switch (h->kind) {
-	case NODE_DATA:
-		return is_conditional(h) && h->view.format != VIEW_MSG &&
-				       h->view.format != VIEW_BATCH
-			       ? LINE_RECORD
-			       : LINE_NONE;
 	case NODE_CONFIG:
 	case NODE_GROUP_CONFIG:
 	case NODE_SUBJECT_CONFIG:
 	case NODE_LINK_CONFIG:
-		return LINE_SETTING;
+	case NODE_CONTROL:
+	case NODE_LINK_CONTROL:
+		return LINE_COMMAND;
 	case NODE_JOIN:
 	case NODE_RECEIVE:
 		return LINE_OPTIONS;
@@ -76,10 +74,6 @@ static enum line_syntax syntax_of(const struct handle *h)
 		return LINE_SEEK;
 	case NODE_ACK:
 		return LINE_ACK;
-	case NODE_CONTROL:
-		return LINE_CLUSTER;
-	case NODE_LINK_CONTROL:
-		return LINE_LINK;
 	case NODE_TRANSACTION_CONTROL:
 		return LINE_TRANSACTION;
 	default:
@@ -88,12 +82,16 @@ static enum line_syntax syntax_of(const struct handle *h)
 }
 
 /* Other mounts and the clients of the socket send whole requests, except for thin mounts. */
-static bool can_hold(fuse_req_t req, const struct handle *h)
+static bool can_write_pieces(fuse_req_t req)
 {
 	const struct fs *fs = fs_of(req);
 
-	return h->can_write && syntax_of(h) != LINE_NONE &&
-	       (fs->asks == fs->se || caller_thin_mount(fuse_req_ctx(req)->pid));
+	return fs->asks == fs->se || caller_thin_mount(fuse_req_ctx(req)->pid);
+}
+
+static bool can_hold(fuse_req_t req, const struct handle *h)
+{
+	return h->can_write && syntax_of(h) != LINE_NONE && can_write_pieces(req);
 }
 
 static bool has_line(const struct held_line *l)
@@ -121,8 +119,14 @@ static struct held_line *line_of(const struct handle *h)
 static void on_released(struct timer *t)
 {
 	struct held_line *l = CONTAINER_OF(t, struct held_line, release);
+	struct fs *fs = l->fs;
+	struct buf waits = fs->released.waits;
 
-	l->fs->release(l->fs, l->h);
+	fs->release(fs, l->h);
+	buf_init(&fs->released.waits);
+	for (size_t pos = 0; pos < waits.len; pos += sizeof(uint64_t))
+		complete(completion_of(le64_load(waits.data + pos)), 0, NULL);
+	buf_fini(&waits);
 }
 
 static void finish(struct held_line *l, int err);
@@ -138,6 +142,7 @@ static void free_line(struct interceptor *i)
 
 	if (!l->h->is_thin)
 		relay_held_drop(l->fs, l->h);
+	l->fs->released.cnt -= l->is_awaited;
 	timer_cancel(&l->release);
 	list_remove(&l->link);
 	buf_fini(&l->text);
@@ -200,8 +205,12 @@ int held_line_resume(struct fs *fs, struct handle *h)
 	int r;
 
 	h->opener = h->tgid;
-	if (!h->can_write || syntax_of(h) == LINE_NONE || !relay_held_find(fs, h, &saved))
+	if (!h->can_write || (syntax_of(h) == LINE_NONE && !is_conditional(h)) ||
+	    !relay_held_find(fs, h, &saved))
 		return 0;
+	/* Release 0.4.0 held the start of a conditional record, whose rest must not be stored. */
+	if (is_conditional(h))
+		return saved.len || saved.state.is_torn ? -ECONNABORTED : 0;
 	l = get_line(fs, h);
 	if (!l)
 		return -ENOMEM;
@@ -251,6 +260,8 @@ void held_line_discard(struct fs *fs, struct handle *h, const char *cause)
 		 cause);
 	transaction_guard_lose(fs, h, -EINVAL);
 	fs_note(fs, -EINVAL, &(struct be_caller){ .uid = h->uid }, h, text);
+	if (fs->ends)
+		LOG_AT(LOG_WARN, "mount", 0, "%s", text);
 	clear_text(l);
 	l->state.is_torn = true;
 	save(l);
@@ -461,15 +472,13 @@ static void split_write(struct held_line *l, struct file_write wr)
 		finish(l, 0);
 }
 
-/* The HTTP gateway of release 0.3.0 ends `create` with a space, and keeps running after a reload.
- * It needs the result, which close() cannot give while its other threads have the file open. */
-static bool is_gateway_create(const struct handle *h, const struct file_write *wr)
+/* The HTTP gateway of release 0.4.0 writes `reassign` without a newline. It needs the result, which
+ * close() cannot give if the gateway is hidden or its other threads have the file open. */
+static bool is_gateway_reassign(const struct handle *h, const struct file_write *wr)
 {
-	static const char verb[] = "create ";
-
 	return h->kind == NODE_CONTROL && !h->is_thin && !line_of(h) && !wr->off && !h->can_read &&
-	       !h->is_truncated && !(wr->flags & O_APPEND) && wr->len > strlen(verb) &&
-	       !memcmp(wr->data, verb, strlen(verb)) && wr->data[wr->len - 1] == ' ';
+	       !h->is_truncated && !(wr->flags & O_APPEND) &&
+	       line_is_reassignment((struct word){ wr->data, wr->len });
 }
 
 bool held_line_write(fuse_req_t req, struct handle *h, const struct file_write *wr, uint64_t owner)
@@ -479,7 +488,7 @@ bool held_line_write(fuse_req_t req, struct handle *h, const struct file_write *
 	struct fs *fs = fs_of(req);
 	struct held_line *l;
 
-	if (!can_hold(req, h) || !wr->len || is_gateway_create(h, wr) ||
+	if (!can_hold(req, h) || !wr->len || is_gateway_reassign(h, wr) ||
 	    (!line_of(h) && wr->data[wr->len - 1] == '\n'))
 		return false;
 	/* ops_write() rejects these writes. */
@@ -508,12 +517,6 @@ static void apply(struct held_line *l, fuse_req_t req, int flags)
 {
 	struct fuse_ctx *ctx = fs_context(req);
 
-	if (syntax_of(l->h) == LINE_RECORD) {
-		fs_refuse_handle(req, -EINVAL, l->h,
-				 "the last line is not stored: at an expected offset, a line must "
-				 "end with a newline");
-		return;
-	}
 	/* The line has its writer's permissions. RELEASE has no caller, and would pass for root. */
 	if (!l->h->is_thin &&
 	    (header_of(l->fs)->opcode == FUSE_RELEASE || ctx->uid != l->state.writer.uid))
@@ -529,7 +532,15 @@ bool held_line_read(fuse_req_t req, struct handle *h)
 {
 	struct held_line *l = line_of(h);
 
-	if (!has_line(l) || syntax_of(h) != LINE_OPTIONS || is_busy(l))
+	if (!has_line(l) || is_busy(l))
+		return false;
+	/* The reader would take the old text for the result of its command. */
+	if (syntax_of(h) == LINE_COMMAND && header_of(l->fs)->opcode == FUSE_READ) {
+		fs_refuse_handle(req, -EINVAL, h,
+				 "the last command has not taken effect: end it with a newline");
+		return true;
+	}
+	if (syntax_of(h) != LINE_OPTIONS)
 		return false;
 	/* One thread may keep reading while another one changes the options. */
 	if (!l->unique && h->last_reader &&
@@ -566,41 +577,38 @@ static uint64_t inode_of(const struct held_line *l)
  * may not be the last one, the line waits for RELEASE, which cannot return an error. */
 bool held_line_flush(fuse_req_t req, struct handle *h, uint64_t owner)
 {
-	int32_t tid = fuse_req_ctx(req)->pid, tgid;
 	struct held_line *l = line_of(h);
-	bool is_writer, is_opener, is_last;
-	enum session_close how;
+	struct closer c;
 
 	if (repeat_reply(l, req, 0))
 		return true;
+	/* The shutdown has discarded the line. */
+	if (l && l->fs->ends && l->state.is_torn) {
+		fuse_reply_err(req, ENOTCONN);
+		return true;
+	}
 	if (!has_line(l) || is_busy(l))
 		return false;
 	if (l->unique) {
 		apply(l, req, 0); /* a retry */
 		return true;
 	}
-	tgid = session_tgid(tid);
-	is_writer = owner == l->state.owner || (tgid && tgid == l->state.writer.tgid);
-	is_opener = tgid && tgid == h->opener;
-	if (!is_writer && !is_opener)
+	c = closer_of(req, h, l->state.writer.tgid, owner == l->state.owner, inode_of(l));
+	if (!c.is_writer && !c.is_opener)
 		return false;
-	how = caller_thin(tid) ? caller_thin(tid)->caller.close
-			       : session_close_kind(tid, inode_of(l));
-	if (how == SESSION_CLOSE_KILLED && is_writer) {
+	if (c.how == SESSION_CLOSE_KILLED && c.is_writer) {
 		held_line_discard(l->fs, h, "its writer was killed or has failed");
 		return false;
 	}
-	l->state.needs_newline |= how == SESSION_CLOSE_KILLED || how == SESSION_CLOSE_HIDDEN;
-	l->state.has_writer_closed |= is_writer && how == SESSION_CLOSE_LAST;
+	l->state.needs_newline |= c.how == SESSION_CLOSE_KILLED ||
+				  (c.how == SESSION_CLOSE_HIDDEN && syntax_of(h) != LINE_COMMAND);
+	l->state.has_writer_closed |= c.is_writer && c.how == SESSION_CLOSE_LAST;
 	save(l);
-	is_last = how == SESSION_CLOSE_LAST && is_opener && l->state.has_writer_closed;
-	if (how != SESSION_CLOSE_DUPLICATE && l->state.needs_newline)
+	if (c.how != SESSION_CLOSE_DUPLICATE && l->state.needs_newline)
 		fs_refuse_handle(req, -EINVAL, h,
 				 "the last line is not applied, because the broker cannot tell "
 				 "whether its writer has finished: end it with a newline");
-	/* Another open file of the same name looks like a duplicate. A record's close() must fail
-	 * all the same, and its line stays held. */
-	else if (is_last || syntax_of(h) == LINE_RECORD)
+	else if (c.how == SESSION_CLOSE_LAST && c.is_opener && l->state.has_writer_closed)
 		apply(l, req, 0);
 	else
 		return false;
@@ -613,10 +621,43 @@ bool held_line_release(fuse_req_t req, struct handle *h)
 
 	if (!has_line(l))
 		return false;
-	if (l->state.needs_newline || syntax_of(h) == LINE_RECORD || is_busy(l)) {
+	if (l->state.needs_newline || is_busy(l)) {
 		held_line_discard(l->fs, h, "it may be incomplete");
 		return false;
 	}
+	/* A link's command can wait for a process that uses the mount. */
+	if (!l->is_awaited && syntax_of(h) == LINE_COMMAND && h->kind != NODE_LINK_CONTROL) {
+		l->is_awaited = true;
+		l->fs->released.cnt++;
+	}
 	apply(l, req, 0);
 	return true;
+}
+
+static int wait_for_release(void *ctx, struct completion *token)
+{
+	struct buf *waits = ctx;
+
+	if (buf_reserve(waits, sizeof(uint64_t))) {
+		waits->err = 0;
+		return -ENOMEM;
+	}
+	buf_put_le64(waits, completion_id(token));
+	return -EINPROGRESS;
+}
+
+bool held_line_delays(fuse_req_t req)
+{
+	struct fs *fs = fs_of(req);
+
+	LIST_FOREACH(pos, &fs->held_lines) {
+		const struct held_line *l = LIST_ENTRY(pos, struct held_line, link);
+
+		if (l->is_awaited && l->state.writer.uid == fuse_req_ctx(req)->uid &&
+		    can_write_pieces(req)) {
+			fs_redo_after(req, wait_for_release, &fs->released.waits);
+			return true;
+		}
+	}
+	return false;
 }

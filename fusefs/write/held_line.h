@@ -1,5 +1,5 @@
 /*
- * Joins the lines that a program writes in pieces to a control file or to `0@42`. The writer's own
+ * Joins the lines that a program writes in pieces to a control file. The writer's own
  * mount holds the start of a line, so a file's write operation and other brokers see only whole
  * lines. See docs/internals/decisions/held-lines.md.
  */
@@ -36,6 +36,9 @@ bool held_line_read(fuse_req_t req, struct handle *h); /* also for POLL */
 bool held_line_fsync(fuse_req_t req, struct handle *h);
 bool held_line_flush(fuse_req_t req, struct handle *h, uint64_t owner);
 bool held_line_release(fuse_req_t req, struct handle *h);
+/* For a LOOKUP. close() does not wait for RELEASE, so the user's next lookups wait for a command
+ * that a RELEASE has applied. Returns true if the request will be retried. */
+bool held_line_delays(fuse_req_t req);
 
 /* The bytes that the file holds. */
 size_t held_line_len(const struct handle *h);

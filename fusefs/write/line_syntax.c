@@ -17,25 +17,6 @@ static const struct verb {
 	{ "renew", LINE_ACK, 3 },
 	{ "reject", LINE_ACK, 3 },
 	{ "return", LINE_ACK, 1 },
-	{ "create", LINE_CLUSTER, 1 },
-	{ "delete-records", LINE_CLUSTER, 3 },
-	{ "prefer", LINE_CLUSTER, 1 },
-	{ "elect", LINE_CLUSTER, 1 },
-	{ "reassign", LINE_CLUSTER, 3 },
-	{ "add", LINE_CLUSTER, 1 },
-	{ "drain", LINE_CLUSTER, 1 },
-	{ "remove", LINE_CLUSTER, 1 },
-	{ "purge", LINE_CLUSTER, 1 },
-	{ "restore", LINE_CLUSTER, 1 },
-	{ "resume", LINE_CLUSTER, 1 },
-	{ "skip-corrupt", LINE_CLUSTER, 1 },
-	{ "audit", LINE_CLUSTER, 1 },
-	{ "kafka", LINE_CLUSTER, 1 },
-	{ "promote", LINE_LINK, 1 },
-	{ "failover", LINE_LINK, 1 },
-	{ "demote", LINE_LINK, 1 },
-	{ "reverse", LINE_LINK, 1 },
-	{ "accept", LINE_LINK, 1 },
 	{ "begin", LINE_TRANSACTION, 0 },
 	{ "commit", LINE_TRANSACTION, 0 },
 	{ "abort", LINE_TRANSACTION, 0 },
@@ -125,7 +106,7 @@ bool line_is_incomplete(enum line_syntax syntax, struct word line)
 	bool is_open;
 	char end;
 
-	if (syntax == LINE_RECORD || syntax == LINE_RULE)
+	if (syntax == LINE_RULE)
 		return true;
 	for (struct word rest = line; !line_is_blank(rest);)
 		last = take_word(&rest);
@@ -136,9 +117,8 @@ bool line_is_incomplete(enum line_syntax syntax, struct word line)
 		return true;
 	is_open = end == '=' || end == ',';
 	switch (syntax) {
-	case LINE_SETTING:
-		/* Only the first `=` counts, because a value in base64 can end with another one. */
-		return !is_assignment((struct word){ line.text, line.len - 1 });
+	case LINE_COMMAND:
+		return true;
 	case LINE_OPTIONS:
 		return is_open || span(last, NAME_BYTES) == last.len;
 	case LINE_POSITION:
@@ -150,12 +130,9 @@ bool line_is_incomplete(enum line_syntax syntax, struct word line)
 			return false;
 		return is_open || word_is(skip(last, span(last, DIGITS)), "..") ||
 		       lacks_arguments(syntax, line);
-	case LINE_CLUSTER:
-	case LINE_LINK:
 	case LINE_TRANSACTION:
 		return is_open || lacks_arguments(syntax, line);
 	case LINE_OFFSET:
-	case LINE_RECORD:
 	case LINE_RULE:
 	case LINE_NONE:
 		break;
@@ -172,6 +149,18 @@ bool line_starts_with_verb(enum line_syntax syntax, struct word data)
 	return false;
 }
 
+bool line_is_reassignment(struct word data)
+{
+	struct word nodes;
+
+	if (!word_is(take_word(&data), "reassign") || !take_word(&data).len ||
+	    !is_number(take_word(&data)))
+		return false;
+	nodes = take_word(&data);
+	return nodes.len && !data.len && span(nodes, DIGITS ",") == nodes.len &&
+	       nodes.text[nodes.len - 1] != ',';
+}
+
 static bool starts_with_position(struct word line)
 {
 	struct word topic, partition;
@@ -184,11 +173,6 @@ static bool starts_with_position(struct word line)
 
 bool line_is_followed(enum line_syntax syntax, struct word held, struct word next)
 {
-	size_t name_len = span(next, NAME_BYTES);
-
-	if (syntax == LINE_SETTING)
-		return is_assignment(held) && name_len && !span(next, DIGITS) &&
-		       starts_with(skip(next, name_len), "=");
 	if (syntax == LINE_POSITION)
 		return starts_with_position(held) && starts_with_position(next);
 	if (syntax != LINE_ACK || lacks_arguments(syntax, held) ||

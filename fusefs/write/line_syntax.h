@@ -1,6 +1,7 @@
 /*
- * Guesses whether text without a newline is a whole command of a control file (held_line.h). The
- * file's own parser still decides whether a command is valid.
+ * Guesses whether text without a newline is a whole command (held_line.h). Only the files of groups
+ * and transactions need a guess, because programs keep them open and omit the newline. The file's
+ * own parser still decides whether a command is valid.
  */
 #ifndef TOPICFS_FUSEFS_LINE_SYNTAX_H
 #define TOPICFS_FUSEFS_LINE_SYNTAX_H
@@ -9,16 +10,13 @@
 
 enum line_syntax {
 	LINE_NONE,     /* the file holds no lines */
-	LINE_RECORD,   /* an append at an expected offset */
 	LINE_RULE,     /* users, acls and quotas */
-	LINE_SETTING,  /* NAME=VALUE */
+	LINE_COMMAND,  /* every config, cluster/control and a link's control */
 	LINE_OPTIONS,  /* join and receive */
 	LINE_POSITION, /* TOPIC PARTITION OFFSET [TEXT] */
 	LINE_OFFSET,   /* OFFSET [TEXT] */
 	LINE_SEEK,
 	LINE_ACK,
-	LINE_CLUSTER,
-	LINE_LINK,
 	LINE_TRANSACTION,
 };
 
@@ -28,6 +26,8 @@ bool line_is_blank(struct word line);
 bool line_is_incomplete(enum line_syntax syntax, struct word line);
 /* Whether the data starts with a verb of that file and a space. */
 bool line_starts_with_verb(enum line_syntax syntax, struct word data);
+/* Whether the data is exactly `reassign TOPIC PARTITION NODE[,NODE]...`. */
+bool line_is_reassignment(struct word data);
 /* Whether `held` is a whole command after all, because `next` starts with another one. */
 bool line_is_followed(enum line_syntax syntax, struct word held, struct word next);
 

@@ -341,7 +341,7 @@ static int write_any(struct fs *fs, struct handle *h, const char *data, size_t l
 		return batch_append_wire(fs, h, data, len, why);
 	r = refused_write(fs, h, data, len, why);
 	producer_of(h)->tail_err = has_tail(h) ? r : 0;
-	if (producer_of(h)->tail_err)
+	if (producer_of(h)->tail_err && !producer_of(h)->refused.why)
 		refused_keep_why(h, why);
 	return r;
 }
@@ -383,6 +383,8 @@ void produce_on_done(struct handle *h, int err)
 		return;
 	produce_clear_tail(pr);
 	buf_put(&pr->tail, pr->old_tail.data, pr->old_tail.len);
+	if (pr->is_writing && pr->tail.len)
+		pr->tail_err = err;
 	pr->line_cnt = pr->old_line_cnt;
 	pr->left_cnt = pr->old_left_cnt;
 	free(pr->refused.why);
@@ -451,6 +453,7 @@ static void write_and_wait(struct fs *fs, fuse_req_t req, struct handle *h, cons
 	} else if (!r && stores) {
 		producer_of(h)->at_once = until == PART_STABLE;
 		producer_of(h)->waits = true;
+		producer_of(h)->is_writing = is_write;
 		r = is_write ? write_any(fs, h, data, len, &why) : produce_end_tail(fs, h, &why);
 		producer_of(h)->at_once = producer_of(h)->waits = false;
 		relay_put_line(fs, h, r, true);
@@ -500,6 +503,8 @@ void produce_write(struct fs *fs, fuse_req_t req, struct handle *h, const struct
 	int r;
 
 	fs->writes++;
+	h->marks.is_unhandled = false;
+	producer_of(h)->appends = wr->flags & O_APPEND;
 	if (handle_is_gone(h)) {
 		fs_refuse_handle(req, -ESTALE, h, "the topic was deleted");
 		return;
@@ -612,13 +617,21 @@ int produce_close_tail(struct fs *fs, struct handle *h, struct be_why *why)
 			 pr->tail.len, pr->refused.why ? ": " : "",
 			 pr->refused.why ? pr->refused.why : "");
 	refused_forget(h);
-	return r;
+	if (r || !h->marks.fails_close)
+		return r;
+	snprintf(why->text, sizeof(why->text), MARKS_LINE_MISSING_TEXT);
+	return -EBADMSG;
 }
 
 void produce_fsync(struct fs *fs, fuse_req_t req, struct handle *h)
 {
 	if (handle_is_gone(h))
 		fs_refuse_handle(req, -ESTALE, h, "the topic was deleted");
+	else if (has_tail(h) && h->view.format != VIEW_BATCH &&
+		 (producer_of(h)->tail_err || h->marks.is_unhandled))
+		fs_refuse_handle(req, producer_of(h)->tail_err ?: -ECONNABORTED, h,
+				 "the last line is incomplete, because the write that continued it "
+				 "has failed: repeat that write, or reopen the file");
 	else
 		write_and_wait(fs, req, h, NULL, 0, false, PART_STABLE);
 }
@@ -628,7 +641,7 @@ void produce_flush(struct fs *fs, fuse_req_t req, struct handle *h)
 {
 	struct be_why why = { 0 };
 
-	fuse_reply_err(req, -produce_check(fs, h, &why));
+	fuse_reply_err(req, -produce_check(fs, h, &why) ?: h->marks.fails_close ? EBADMSG : 0);
 }
 
 static void read_answers(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,

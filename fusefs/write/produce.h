@@ -47,6 +47,8 @@ struct producer {
 	/* A sync follows the append, so write the batch metadata immediately. Deferred work could
 	 * fail, and a rejected write must leave no record. */
 	bool at_once;
+	bool appends;	   /* the write in progress has O_APPEND */
+	bool is_writing;   /* the request in flight is a write */
 	bool is_inherited; /* the previous process may have written to logs that are not open */
 	bool waits;	   /* the write in progress is acknowledged only after part_wait() */
 	/* A long tail arrives in many writes. Each of the relay's two slots, and old_tail, already
@@ -148,8 +150,8 @@ MUST_CHECK int batch_check_json(struct fs *fs, struct handle *h, const char *lin
 				struct be_why *why);
 
 /* refused.c */
-/* Handles a write of lines, JSON or keyed lines. Calls produce_text(), skipping the bad lines that
- * were already reported. */
+/* Handles a write of lines, JSON or keyed lines. Calls produce_text(). With O_APPEND, it skips the
+ * bad lines that were already reported. */
 MUST_CHECK int refused_write(struct fs *fs, struct handle *h, const char *data, size_t len,
 			     struct be_why *why);
 /* Prefixes why with the line's number in this open file and the count of stored records, as in
@@ -157,6 +159,8 @@ MUST_CHECK int refused_write(struct fs *fs, struct handle *h, const char *data, 
 void refused_tell(const struct handle *h, uint64_t line_idx, uint64_t more_cnt, struct be_why *why);
 /* Saves the error message, so that the last close can report why it drops the tail. */
 void refused_keep_why(struct handle *h, const struct be_why *why);
+/* Treats the next write as one that follows a rejected write, whose bytes are unknown. */
+void refused_expect(struct handle *h, unsigned minds, const char *cause);
 /* Clears the state about rejected writes. */
 void refused_forget(struct handle *h);
 

@@ -13,9 +13,41 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/fuse.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 /* ---- Names ---- */
+
+struct producer_name {
+	char id[NODE_NAME_MAX + 1];
+	uint64_t skip_end; /* see PRODUCER_SKIP_OPTION; 0: none */
+};
+
+/* A malformed option stays in the ID, which makes the ID invalid. */
+static const char *parse_name(const char *name, struct producer_name *ret)
+{
+	const char *at = strrchr(name, '@'), *digits = "";
+	size_t len;
+
+	if (at && !strncmp(at, PRODUCER_SKIP_OPTION, strlen(PRODUCER_SKIP_OPTION)))
+		digits = at + strlen(PRODUCER_SKIP_OPTION);
+	len = strspn(digits, "0123456789");
+	if (!len || len > 18 || digits[len]) {
+		ret->skip_end = 0;
+		return name;
+	}
+	ret->skip_end = strtoull(digits, NULL, 10);
+	snprintf(ret->id, sizeof(ret->id), "%.*s", (int)(at - name), name);
+	return ret->id;
+}
+
+static int size_of(struct fs *fs, struct be_topic *t, const char *name, struct be_producer *ret,
+		   struct be_why *why)
+{
+	struct producer_name parsed;
+
+	return fs->producers->size(fs->producers->ctx, t, parse_name(name, &parsed), ret, why);
+}
 
 int producer_file_look_up(struct fs *fs, const struct where *dir, const char *name,
 			  uint64_t *ret_id)
@@ -23,7 +55,7 @@ int producer_file_look_up(struct fs *fs, const struct where *dir, const char *na
 	struct where w = { .kind = NODE_PRODUCER, .topic = dir->topic };
 	struct be_producer p;
 	struct be_why why;
-	int r = fs->producers->size(fs->producers->ctx, dir->topic, name, &p, &why);
+	int r = size_of(fs, dir->topic, name, &p, &why);
 
 	/* Other errors are reported when the size is requested. */
 	return r == -ENOENT ? r : node_new(fs, &w, NULL, name, ret_id);
@@ -40,7 +72,7 @@ int producer_file_attr(struct fs *fs, const struct where *w, struct stat *st)
 		st->st_size = (off_t)w->node->told_size;
 		return 0;
 	}
-	r = fs->producers->size(fs->producers->ctx, w->topic, w->node->name, &p, &why);
+	r = size_of(fs, w->topic, w->node->name, &p, &why);
 	if (r)
 		return r;
 	st->st_size = (off_t)p.size;
@@ -68,7 +100,8 @@ void producer_file_list(fuse_req_t req, struct listing *l, const struct where *w
 
 struct producer_file {
 	struct be_producer *p;
-	uint64_t session; /* 0: the file is read-only */
+	uint64_t session;  /* 0: the file is read-only */
+	uint64_t skip_end; /* from its name */
 	/* The request id and position of the last O_APPEND write. */
 	uint64_t unique, pos;
 	bool is_stale;	   /* it was first opened in an earlier topic with the same name */
@@ -132,9 +165,11 @@ static int producer_file_open(struct fs *fs, struct handle *h, const struct wher
 	bool is_untrusted = fs_is_guest(fs)
 				    ? fs->message->size > OPEN_TOPIC_POS + sizeof(h->topic->id)
 				    : session || caller_thin_mount(c->pid);
-	int r = f ? fs->producers->open(
-			    fs->producers->ctx, h->topic, h->name, h->can_write && !is_stale,
-			    session | (is_untrusted ? BE_SESSION_UNTRUSTED : 0), &f->p, why)
+	struct producer_name name;
+	int r = f ? fs->producers->open(fs->producers->ctx, h->topic, parse_name(h->name, &name),
+					h->can_write && !is_stale,
+					session | (is_untrusted ? BE_SESSION_UNTRUSTED : 0), &f->p,
+					why)
 		  : -ENOMEM;
 
 	if (r) {
@@ -142,6 +177,7 @@ static int producer_file_open(struct fs *fs, struct handle *h, const struct wher
 		return r;
 	}
 	f->is_stale = is_stale;
+	f->skip_end = name.skip_end;
 	f->session = !h->can_write ? 0 : session ? session : f->p->session;
 	if (f->p->file_cnt++ && h->can_write && !fs->remote)
 		save_fenced(fs, f->p);
@@ -161,6 +197,8 @@ static int producer_file_resume(struct fs *fs, struct handle *h, const struct re
 				const struct be_caller *c)
 {
 	struct producer_file *f = calloc(1, sizeof(*f));
+	struct producer_name name;
+	const char *id = parse_name(h->name, &name);
 	struct buf b;
 	int r;
 
@@ -173,7 +211,7 @@ static int producer_file_resume(struct fs *fs, struct handle *h, const struct re
 		f->unique = le64_load(b.data + 8);
 		f->pos = le64_load(b.data + 16);
 		/* Release a5058bed has not saved the current session. */
-		r = fs->producers->resume(fs->producers->ctx, h->topic, h->name,
+		r = fs->producers->resume(fs->producers->ctx, h->topic, id,
 					  b.len > 24 ? le64_load(b.data + 24) : f->session, &f->p);
 	}
 	buf_fini(&b);
@@ -181,6 +219,7 @@ static int producer_file_resume(struct fs *fs, struct handle *h, const struct re
 		free(f);
 		return r;
 	}
+	f->skip_end = name.skip_end;
 	f->p->file_cnt++;
 	h->priv = f;
 	h->is_resumed = true;
@@ -297,6 +336,7 @@ static int write_some(struct fs *fs, struct handle *h, const char *data, size_t 
 		return r;
 	if (flags & O_APPEND)
 		pos = place(fs, h, relay_unique(fs, NULL));
+	f->p->skip_end = f->skip_end;
 	r = fs->producers->write(fs->producers->ctx, f->p, f->session, pos, data, len, ret_len,
 				 why);
 	if (r == -ENOMEM && flags & O_APPEND)
@@ -397,7 +437,7 @@ static void check_size(struct fs *fs, fuse_req_t req, struct handle *h)
 	uint64_t size = le64_load((const uint8_t *)fs->message->mem + FSYNC_SIZE_POS);
 	struct be_why why = { 0 };
 	struct be_producer now;
-	int r = fs->producers->size(fs->producers->ctx, h->topic, h->name, &now, &why);
+	int r = size_of(fs, h->topic, h->name, &now, &why);
 
 	fs->producers->on_synced(fs->producers->ctx, f->p, f->synced_pos, true);
 	if (r)

@@ -1,6 +1,11 @@
 /*
  * Handles the writes that follow a write that was rejected for its content.
  *
+ * A file without O_APPEND accepts no more writes. Copiers take EINVAL from sendfile() or splice()
+ * for "unsupported" and send the same bytes with write(), which looks exactly like a retry. The
+ * kernel allows neither call with O_APPEND, so such a file may continue as described below. Its
+ * next fsync() and its close() then fail.
+ *
  * Buffered writers (in Python, Java and Rust) keep the rejected data and resend it forever,
  * followed by new lines. A bad line is therefore reported only once. A later write that starts with
  * the same bytes is a retry: its bad lines are skipped and the others are stored. The bad lines are
@@ -128,6 +133,14 @@ void refused_forget(struct handle *h)
 
 	free(m->why);
 	*m = (struct refused){ 0 };
+}
+
+void refused_expect(struct handle *h, unsigned minds, const char *cause)
+{
+	refused_forget(h);
+	producer_of(h)->refused = (struct refused){
+		.minds = minds, .err = -EINVAL, .begin_len = SIZE_MAX, .why = strdup(cause)
+	};
 }
 
 /* A summary of the bad lines in a write. */
@@ -334,13 +347,34 @@ static int write_after_rejection(struct fs *fs, struct handle *h, const char *da
 	return refused_write(fs, h, data, len, why);
 }
 
+static int continue_after_rejection(struct fs *fs, struct handle *h, const char *data, size_t len,
+				    struct be_why *why)
+{
+	const struct refused *m = &producer_of(h)->refused;
+	int r;
+
+	if (!producer_of(h)->appends) {
+		snprintf(
+			why->text, sizeof(why->text),
+			"only a file with O_APPEND continues after a rejected line, so correct the "
+			"line and reopen the file%s%s",
+			m->why ? ": " : "", m->why ?: "");
+		return m->err;
+	}
+	r = write_after_rejection(fs, h, data, len, why);
+	/* In a transaction, it is the commit that fails. */
+	if (!r && !h->transaction)
+		h->marks.fails_sync = h->marks.fails_close = true;
+	return r;
+}
+
 int refused_write(struct fs *fs, struct handle *h, const char *data, size_t len, struct be_why *why)
 {
 	struct refused *m = &producer_of(h)->refused;
 	int r;
 
 	if (m->minds & ~(unsigned)MIND_PIECE)
-		return write_after_rejection(fs, h, data, len, why);
+		return continue_after_rejection(fs, h, data, len, why);
 	r = produce_text(fs, h, data, len, why);
 	if (produce_is_for_bytes(r))
 		return refuse(fs, h, data, len, false, 0, r, why);

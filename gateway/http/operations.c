@@ -118,6 +118,7 @@ static bool take_reassignment(struct request *q, struct buf *out)
 		scan_fail(&s, "partition and replicas are required");
 	buf_printf(out, "reassign %s %llu ", q->name, (unsigned long long)partition);
 	buf_put(out, replicas.data, replicas.len);
+	buf_put_u8(out, '\n');
 	if (buf_err(&replicas))
 		out->err = buf_err(&replicas);
 	buf_fini(&replicas);

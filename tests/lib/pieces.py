@@ -27,7 +27,7 @@ def check_group(mount: str, name: str) -> None:
     offset = f"{files}/offsets/{name}/0"
     write(f"{mount}/cluster/control", f"create| |{name}| retention.ms=|-|1|\n")
     assert_eq("-1", setting(f"{mount}/topics/{name}/config"))
-    write(f"{mount}/topics/{name}/0@0", "a|b|\nc|\n" + "job\n" * 298)
+    write(f"{mount}/topics/{name}/0@0", "ab\nc\n" + "job\n" * 298)
     assert_eq("ab\nc\n", text(f"{mount}/topics/{name}/0@0..2"))
     os.mkdir(files)
     write(files + "/config", "commit|=|manual|\n")

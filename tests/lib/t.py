@@ -266,6 +266,14 @@ def opened(path, how):
         os.close(fd)
 
 
+@contextlib.contextmanager
+def logger(path, flags=0):
+    """Opens a file that continues after a rejected line, so that its close must fail."""
+    fd = os.open(path, os.O_WRONLY | os.O_APPEND | flags)
+    yield fd
+    assert_errno("EBADMSG", os.close, fd)
+
+
 def assert_eq(wanted, got, what=""):
     if wanted != got:
         fail(f"{what + ': ' if what else ''}wanted {wanted!r:.300}, got {got!r:.300}")

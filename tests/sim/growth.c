@@ -75,14 +75,16 @@ static struct fleet_broker *mount(struct program *p)
 static void tell(struct program *p, const char *text, int is_done)
 {
 	int r = -EAGAIN;
+	char line[200];
 
+	snprintf(line, sizeof(line), "%s\n", text);
 	for (unsigned i = 0; r; i++) {
 		struct fleet_broker *b = mount(p);
 
 		r = program_open_at(p, b, NODE_CLUSTER, "control", O_WRONLY);
 		if (r)
 			continue;
-		r = program_write(p, text, strlen(text));
+		r = program_write(p, line, strlen(line));
 		program_close(p);
 		if (r == is_done && i) {
 			g->seen.repeated++;

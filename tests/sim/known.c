@@ -575,7 +575,7 @@ static void kip_266_reader_of_a_broker_that_is_gone(struct program *p)
 	const char *name;
 
 	MUST(p, !program_open_at(p, first, NODE_CLUSTER, "control", O_WRONLY));
-	MUST(p, !program_write(p, "create single num.partitions=3 replication.factor=1", 51));
+	MUST(p, !program_write(p, "create single num.partitions=3 replication.factor=1\n", 52));
 	program_close(p);
 	name = kept_by_last(c, "single");
 	put(p, first, "single", name, "x\n");

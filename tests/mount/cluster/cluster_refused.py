@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
-# An invalid line does not block a producer that ships a file to a cluster. It is reported once, and
-# skipped when the same bytes are sent again. The producer's size includes it, also after the
-# producers move to another broker.
+# A producer in a cluster skips an invalid line only if its name asks for that. The producer's size
+# then includes the line, also after the producers move to another broker.
 from three import *
 
 LONG = b"L" * 1001
@@ -23,15 +22,16 @@ def ship(node, name, source):
                 assert e.errno in (errno.EMSGSIZE, errno.EINVAL), e
                 assert_eq(0, os.fstat(fd).st_size)
                 refusals += 1
-                assert refusals < 3, "it is refused each time"
+                assert refusals < 3, "the option has no effect"
+                name += f"@skip={len(source)}" * (refusals == 2)
 
 
 with Cluster() as cluster:
     os.mkdir(cluster[1].path("topics/t"))
     cluster[1].append("topics/t/config", b"max.message.bytes=1000\n")
     cluster.wait_in_sync("t")
-    assert_eq(1, ship(cluster[1], "a", LINES))
-    assert_eq(1, ship(cluster[2], "a.json", RECORDS))
+    assert_eq(2, ship(cluster[1], "a", LINES))
+    assert_eq(2, ship(cluster[2], "a.json", RECORDS))
     # The rest of the invalid last line is skipped too, although the owner has changed.
     parts = cluster[1].read("cluster/partitions").decode()
     owner = int(re.search(r"topic=__transaction_state partition=0 leader=(\d+)", parts)[1])

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # A program that resumes at the size from stat ships each byte exactly once, even if the broker, the
-# program or both are killed, and even if earlier records were deleted. Lines that are too long
-# delay it briefly, and have no other effect.
+# program or both are killed, and even if earlier records were deleted. The program asks to skip
+# the lines that are too long.
 import random
 from t import *
 
@@ -21,7 +21,7 @@ def ship(seed):
     chance = random.Random(seed)
     while True:
         try:
-            with opened(FILE, os.O_WRONLY) as fd:
+            with opened(f"{FILE}@skip={len(SOURCE)}", os.O_WRONLY) as fd:
                 pos = os.fstat(fd).st_size
                 while pos < len(SOURCE):
                     what = SOURCE[pos:pos + chance.randrange(1, 3000)]
@@ -30,8 +30,6 @@ def ship(seed):
                         os.fsync(fd)
                 return pos
         except OSError as e:
-            if e.errno == errno.EMSGSIZE:
-                continue
             if e.errno not in GONE:
                 raise
         pause(0.02)

@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
-# A producer's line that cannot be stored is reported once, and skipped when the same bytes are sent
-# again. The size includes the skipped bytes, and the surrounding lines are stored. A producer that
-# resumes at the size is therefore never stuck.
+# A producer's line that cannot be stored fails every write, until the name asks to skip it. The
+# size then includes the skipped bytes, and the surrounding lines are stored.
 from t import *
 
 TYPE = b'{"type": "integer"}'
@@ -12,12 +11,11 @@ def put_at(fd, pos, what, stored=None):
 
 
 def ship(name, source, err):
-    """Ships like a shell loop: each iteration opens the file and resumes at its size."""
-    path = topic("t/producers/" + name)
-    assert_errno(err, append, "t/producers/" + name, source)
-    with opened(path, os.O_WRONLY) as fd:
-        pos = os.fstat(fd).st_size
-        put_at(fd, pos, source[pos:])
+    """Fails twice, and then follows the advice in `errors`."""
+    for _ in range(2):
+        assert_errno(err, append, "t/producers/" + name, source)
+    option = re.search(r"@skip=\d+", errors_lines(f"producers/{name}: ")[-1])[0]
+    append(f"t/producers/{name}{option}", source)
 
 
 file = topic("t/producers/host7")
@@ -30,10 +28,21 @@ with Broker() as broker:
     with opened(file, os.O_WRONLY) as fd:
         assert_errno("EMSGSIZE", os.pwrite, fd, mixed, start)
         assert_errors_line(" EMSGSIZE .*producers/host7: .* bad lines: 3, the first at byte "
-                           f"{start + 2}; .* skipped")
+                           f"{start + 2}; .* @skip={start + len(mixed)} ")
+        assert_errno("EMSGSIZE", os.pwrite, fd, mixed, start)
         assert_eq(start, os.stat(file).st_size)
+    # Only the lines that start before the position are skipped.
+    with opened(f"{file}@skip={start + 2}", os.O_WRONLY) as fd:
+        put_at(fd, start, mixed, 2)
+        assert_errno("EMSGSIZE", os.pwrite, fd, mixed[2:], start + 2)
+    with opened(f"{file}@skip={start + 3}", os.O_WRONLY) as fd:
+        put_at(fd, start, mixed, 14)
+    with opened(f"{file}@skip={start + len(mixed)}", os.O_WRONLY) as fd:
         put_at(fd, start, mixed)
-        assert_eq(start + len(mixed), os.stat(file).st_size)
+        assert_eq(start + len(mixed), os.fstat(fd).st_size)
+    assert_eq(["host7"], os.listdir(topic("t/producers")))
+    for option in "", "x", "-1", "1" * 19, "1@skip=1":
+        assert_errno("ENOENT", os.stat, f"{file}@skip={option}")
     assert read("t/0").endswith(b"one\na\nb\nc\n")
     # The rest of the last line is skipped too, even after a crash. Retries are still recognized.
     broker.kill()
@@ -49,8 +58,8 @@ with Broker() as broker:
     # The same applies to a producer's first write, to JSON, and to values that fail validation.
     before = read("t/0")
     ship("new", b"e\n" + b"L" * 11 + b"\nf\n", "EMSGSIZE")
-    # An invalid line that has not been reported yet is not skipped along with them.
-    assert_errno("EMSGSIZE", append, "t/producers/new", b"L" * 12 + b"\n")
+    # The option has no effect on a later line.
+    assert_errno("EMSGSIZE", append, "t/producers/new@skip=14", b"L" * 12 + b"\n")
     ship("a.json", b'{"value":"g"}\n{"val\n{"value":"h"}\n', "EINVAL")
     ship("b.json", b'{"value":"i"}\n{"value":"LLLLLLLLLLL"}\n' + b"L" * 70000, "EMSGSIZE")
     append("t/producers/b.json", b'L\n{"value":"j"}\n')
@@ -61,5 +70,5 @@ with Broker() as broker:
     append("t/producers/c", b"1")
     assert_errno("EBADMSG", append, "t/producers/c", b"x\n2\n")
     assert_errors_line(" EBADMSG .*producers/c: .* bad lines: 1, the first at byte 0; ")
-    append("t/producers/c", b"x\n2\n3\n")
+    append("t/producers/c@skip=1", b"x\n2\n3\n")
     assert_eq(before + b"e\nf\ng\nh\ni\nj\n2\n3\n", read("t/0"))

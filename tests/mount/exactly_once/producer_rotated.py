@@ -53,7 +53,7 @@ def skipped_lines_count():
     make_topic("small", 1, "max.message.bytes=100")
     path, data = topic("small/producers/a.json"), b'no json\n{"value":1}\n'
     assert_errno("EINVAL", copy, path, data)
-    copy(path, data)
+    copy(path + "@skip=1", data)
     copy(path, data + b'{"value":2}\n')
     assert_errno("EINVAL", copy, path, data.replace(b"1", b"3"))
     assert_eq(b"1\n2\n", read("small/0"))

@@ -116,6 +116,7 @@ def waits():
     assert_eq(0, metric("requests_parked"))
     with opened("topics/t/0", os.O_WRONLY) as f:
         f.ask(w.WRITE, data=b"no newline")
+        f.ask(w.CLOSE)
     wait_until(lambda: read("t/0") == b"one\nno newline\n")
 
 
@@ -156,7 +157,7 @@ def restarts(broker, web):
     before = broker.pid
     with opened("topics/r/0@latest", os.O_RDONLY) as reader, \
             opened("topics/t/0", os.O_WRONLY) as writer:
-        writer.ask(w.WRITE, data=b"at the reload")
+        writer.ask(w.WRITE, data=b"at the reload\nhalf")
         reader.send(w.READ, size=100)
         wait_until(lambda: metric("requests_parked") == 1)
         run(TOPICFS, "reload", DATA)

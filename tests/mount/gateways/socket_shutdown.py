@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# A broker whose mount is already gone still finishes its work at shutdown. It stores the last line
-# of a client on the socket and says goodbye to it, and does not give up waiting for anything.
+# A broker whose mount is already gone still finishes its work at shutdown. It says goodbye to a
+# client on the socket, discards its incomplete line, and does not give up waiting for anything.
 import os
 
 import files_wire as w
@@ -20,7 +20,7 @@ with Broker() as broker:
         make_topic(name)
         with w.Files(DATA + "/socket") as files:
             files.ask(w.OPEN, f"topics/{name}/0", flags=os.O_WRONLY)
-            files.ask(w.WRITE, data=b"no newline")
+            files.ask(w.WRITE, data=b"whole\nhalf")
             end(broker)
             try:
                 fail(f"an unexpected response: {files.receive()}")
@@ -29,4 +29,4 @@ with Broker() as broker:
         with open(LOG, encoding="utf-8") as log:
             assert_eq([], [line for line in log if "shutdown stops waiting" in line])
         broker.start()
-        assert_eq(b"no newline\n", read(f"{name}/0"))
+        assert_eq(b"whole\n", read(f"{name}/0"))

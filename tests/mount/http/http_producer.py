@@ -76,14 +76,15 @@ with Broker() as broker:
     refused_at(14, 409, send(web, 15, b"x\n"), "position 15 .* only 14 bytes have been received")
     refused_at(14, 409, send(web, 15, b""), "would leave a gap")
     refused_at(14, 409, send(web, 4, b"twO\nthree\nfour\n"), "differs from the bytes already")
-    # An invalid line is rejected once, as on the mount.
+    # An invalid line is rejected until the name asks to skip it, as on the mount.
     bad = b"four\n" + b"x" * 2000 + b"\nfive\n"
-    refused_at(14, 413, send(web, 14, bad), "max.message.bytes.* at byte 19")
-    size_is(14 + len(bad), send(web, 14, bad))
+    for _ in range(2):
+        refused_at(14, 413, send(web, 14, bad), "max.message.bytes.* at byte 19.*@skip=2020")
+    size_is(14 + len(bad), send(web, 14, bad, HOST7 + "@skip=2020"))
     assert_eq(b"one\ntwo\nthree\nfour\nfive\n", read("t/0"))
     lines = b'{"key":"k","value":{"n":1.50}}\nno json\n'
     refused_at(0, 400, send(web, 0, lines, HOST7 + ".json"), "at byte 31")
-    size_is(len(lines), send(web, 0, lines, HOST7 + ".json"))
+    size_is(len(lines), send(web, 0, lines, HOST7 + ".json@skip=32"))
     assert_eq(("k", '{"n":1.50}'), tuple(records("t/0.json")[-1][k] for k in ("key", "value")))
     # A new writer fences the previous one, whether each uses HTTP or the mount.
     with opened(topic("t/producers/host7"), os.O_WRONLY | os.O_APPEND) as fd:

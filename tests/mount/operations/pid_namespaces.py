@@ -92,8 +92,19 @@ def check_hidden_transaction(mnt, name, tx):
     wait_until(lambda: text_of(f"{mnt}/topics/{name}/0") == "one\npaid\n")
 
 
+def check_hidden_lines(mnt, name):
+    """A line needs no newline, and the next command already sees its effect."""
+    for i in range(10):
+        run(f"""exec 3>>cluster/control; printf 'create {name}{i}' >&3
+                printf ' retention.ms=-1' >&3; exec 3>&-
+                printf hello >>topics/{name}{i}/0""", cwd=mnt)
+        assert "retention.ms=-1\n" in text_of(f"{mnt}/topics/{name}{i}/config")
+        wait_until(lambda i=i: text_of(f"{mnt}/topics/{name}{i}/0") == "hello\n")
+
+
 def check_hidden(mnt, name):
     topic_dir, group_dir, tx = prepare(mnt, name)
+    check_hidden_lines(mnt, name)
     check_hidden_transaction(mnt, name, tx)
     with opened(f"{group_dir}/topics/{name}", os.O_RDONLY) as stream:
         assert_eq(b"one\npaid\n", os.read(stream, 100))

@@ -2,7 +2,12 @@
 # A FUSE connection that is aborted ends the broker in order: what was accepted is there at the next
 # start, which replaces the mount, and the stop counts as clean. Its exit status has a service
 # manager start it again; that of a broker whose mount somebody took away does not.
+import ctypes
+import socket
+
 from t import *
+
+MNT_DETACH = 2
 
 expect_log("the kernel closed the FUSE connection")
 expect_log("unmounted by another process")
@@ -25,13 +30,23 @@ with Broker() as broker:
         os.close(kept)
     assert os.path.exists(DATA + "/clean-shutdown")
     broker.start()
-    assert_eq(b"one\ntwo\ntail\n", read("t/0"))
+    assert_eq(b"one\ntwo\n", read("t/0"))
     append("t/0", b"three\n")
-    assert_eq(b"one\ntwo\ntail\nthree\n", read("t/0"))
-    run("umount", "-l", MNT)
+    assert_eq(b"one\ntwo\nthree\n", read("t/0"))
+    # The socket delays the RELEASE of a closed file, which the unmount then drops.
+    holder, sender = socket.socketpair()
+    with opened(topic("t/0"), os.O_WRONLY | os.O_APPEND) as fd:
+        os.write(fd, b"closed")
+        socket.send_fds(sender, [b"x"], [fd])
+    pid = broker.pid
+    os.kill(pid, signal.SIGSTOP)
+    wait_until(lambda: is_stopped(pid))
+    holder.close()
+    assert_eq(0, ctypes.CDLL(None).umount2(MNT.encode(), MNT_DETACH))
+    os.kill(pid, signal.SIGCONT)
     # This also removes the mount from any mount namespace that another case has just created.
     os.rmdir(MNT)
     assert_eq(0, broker.process.wait(10), "exit status after umount")
     broker.process = None
     broker.start()
-    assert_eq(b"one\ntwo\ntail\nthree\n", read("t/0"))
+    assert_eq(b"one\ntwo\nthree\nclosed\n", read("t/0"))

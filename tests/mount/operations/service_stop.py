@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SIGTERM ends the broker with 0, whatever is open: waiting readers are answered, shells
-# inside do not delay it, tails become records, and the mount is gone.
+# inside do not delay it, incomplete lines are discarded, and the mount is gone.
 from t import *
 
 with Broker() as broker:
@@ -33,7 +33,7 @@ with Broker() as broker:
         with contextlib.suppress(OSError):
             os.close(fd)
     broker.start()
-    assert_eq(b"half\n", read("t/1"))
+    assert_eq(b"", read("t/1"))
     # With the working directory of a process inside, and a file open for writing.
     inside = Child(lambda: (os.chdir(topic("t")), signal.sigwait([signal.SIGUSR1]))[1])
     sink = os.open(topic("t/0"), os.O_WRONLY)
@@ -45,7 +45,7 @@ with Broker() as broker:
     inside.kill()
     inside.wait()
     broker.start()
-    assert_eq(b"one\ntwo\nrest\n", read("t/0"))
+    assert_eq(b"one\ntwo\n", read("t/0"))
     # A terminal that is closed ends it as well, but not under nohup, and a service has none.
     for action, ends in ((signal.SIG_DFL, True), (signal.SIG_IGN, False)):
         signal.signal(signal.SIGHUP, action)
@@ -63,6 +63,6 @@ with Broker() as broker:
     broker.restart()
     broker.process.send_signal(signal.SIGHUP)
     os.kill(broker.pid, signal.SIGHUP)
-    assert_eq(b"half\nkept\nkept\n", read("t/1"))
+    assert_eq(b"kept\nkept\n", read("t/1"))
 with open(LOG, encoding="utf-8") as log:
     assert_eq(1, log.read().count(" stopping: signal 1 "))

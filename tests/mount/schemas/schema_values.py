@@ -96,7 +96,7 @@ with Broker() as broker:
     assert_eq(8, len(read("t/all.json").splitlines()))
 
     # A line in two writes is validated as a whole. A resent buffer loses only its invalid line.
-    fd = os.open(topic("t/1"), os.O_WRONLY)
+    fd = os.open(topic("t/1"), os.O_WRONLY | os.O_APPEND)
     os.write(fd, GOOD[:9])
     os.write(fd, GOOD[9:] + b"\n")
     again = GOOD + b"\n" + BAD + b"\n"
@@ -104,6 +104,8 @@ with Broker() as broker:
     stored_before = len(read("t/1").splitlines())
     os.write(fd, again + GOOD + b"\n")
     assert_eq(stored_before + 2, len(read("t/1").splitlines()))
+    assert_errno("EBADMSG", os.fsync, fd)
+    os.fsync(fd)
     os.write(fd, BAD)
     assert_errno("EBADMSG", os.fsync, fd)
     assert_errno("EBADMSG", os.close, fd)

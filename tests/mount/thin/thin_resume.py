@@ -128,11 +128,9 @@ def writers():
     for name in ("w/0", "k/keys/account/all"):
         c = start(name + "@0", os.O_WRONLY)
         for _ in cluster:
-            c.write(b"x\nha")
-            assert_eq(2, c.held)
+            c.write(b"x\n")
             c = move(c)
-            c.write(b"ha", hints=x.WAS_HELD)
-            c.write(b"lf\n")
+            c.write(b"half\n")
         assert_eq(b"x\nhalf\n" * 3, rest(start(name)))
         put("topics/" + name, b"rival\n")
         assert_errno("EEXIST", move(c).write, b"late\n")

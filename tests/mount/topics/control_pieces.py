@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# Control files and `0@42` join a line that is written in pieces, and never apply a part of it.
+# Control files join a line that is written in pieces, and never apply a part of it.
 import threading
 
 from pieces import *
@@ -34,21 +34,6 @@ def check_other_files() -> None:
         assert_eq("", text(MNT + "/cluster/quotas"))
         send(fd, "000")
     assert "=1000000\n" in text(MNT + "/cluster/quotas")
-
-
-def check_whole_commands() -> None:
-    if not IS_THIN:
-        with opened(MNT + "/cluster/control", os.O_WRONLY) as fd:
-            assert_errno("EEXIST", send, fd, "create t ")  # as from an older HTTP gateway
-    with opened(MNT + "/cluster/control", os.O_WRONLY | os.O_APPEND) as fd:
-        send(fd, "create u |retention.ms=-1|\n")
-    with opened(CONFIG, os.O_WRONLY) as fd:
-        send(fd, "retention.ms=70000")
-        assert_eq("70000", setting(CONFIG))
-        assert_errno("EINVAL", send, fd, " ")
-        assert_errno("EINVAL", send, fd, "retention.ms=x")
-        send(fd, "retention.ms=|retention.bytes=7000000")
-        assert_eq((DEFAULT, "7000000"), (setting(CONFIG), setting(CONFIG, "retention.bytes")))
 
 
 def check_failures() -> None:
@@ -98,46 +83,45 @@ def delete_as_nobody() -> None:
 
 
 def check_restarts() -> None:
-    make_topic("log")
-    with opened(CONFIG, os.O_WRONLY) as config, opened(topic("log/0@0"), os.O_WRONLY) as log:
+    with opened(CONFIG, os.O_WRONLY) as config:
         send(config, "retention.ms=|7")
-        send(log, "first\n" + "x" * 5000)
         crash()
         send(config, "00")
-        send(log, "y")
         write(MNT + "/cluster/control", "reload |\n")
         send(config, "01")
-        send(log, "z\n")
-    assert_eq("70001", setting(CONFIG))
-    assert_errno("EINVAL", write, topic("log/0@2"), "no| newline")
-    with opened(topic("log/0@3"), os.O_WRONLY) as fd:
-        assert_errno("ERANGE", send, fd, "start |end\n")
-        append("log/0", b"other\n")
-        send(fd, "end\n")
-    assert_eq(b"first\n" + b"x" * 5000 + b"yz\nother\nstart end\n", read("log/0"))
+        write(MNT + "/cluster/control", "reload")
+        os.statvfs(MNT)
+        send(config, "2")
+    assert_eq("700012", setting(CONFIG))
 
 
-def write_numbers(stop: str) -> int:
+def create_topics(stop: str) -> int:
     cnt = 0
-    with opened(topic("numbers/0@0"), os.O_WRONLY) as fd:
-        send(fd, "<")
+    with opened(MNT + "/cluster/control", os.O_WRONLY) as fd:
+        send(fd, "create n")
         while not os.path.exists(stop):
-            send(fd, f"{cnt}|>\n<")
+            send(fd, f"{cnt}| retention.ms=|-1")
+            # A crash leaves the outcome of a metadata change unknown.
+            with contextlib.suppress(FileExistsError):
+                send(fd, "\n")
+            send(fd, "create n")
             cnt += 1
-        send(fd, "\n")
-    return cnt
+        send(fd, f"{cnt} retention.ms=-1\n")
+    return cnt + 1
 
 
 def check_kills_during_writes() -> None:
-    make_topic("numbers")
-    with Child(write_numbers, CASE_DIR + "/stop") as writer:
+    def created() -> set[str]:
+        return {name for name in os.listdir(topic("")) if name.startswith("n")}
+
+    with Child(create_topics, CASE_DIR + "/stop") as writer:
         for _ in range(3):
-            size = os.path.getsize(topic("numbers/0"))
-            wait_until(lambda: os.path.getsize(topic("numbers/0")) > size)
+            cnt = len(created())
+            wait_until(lambda: len(created()) > cnt)
             crash()
         os.mkdir(CASE_DIR + "/stop")
-        wanted = "".join(f"<{i}>\n" for i in range(writer.result())) + "<\n"
-    assert_eq(wanted, text(topic("numbers/0")))
+        assert_eq({f"n{i}" for i in range(writer.result())}, created())
+    assert_eq({"-1"}, {setting(topic(name + "/config")) for name in created()})
 
 
 allow_log("was killed by signal 9")
@@ -146,7 +130,6 @@ with Broker() as broker:
     check_transaction(MNT, "t")
     check_queue(MNT, "t", crash)
     check_other_files()
-    check_whole_commands()
     check_failures()
     check_closes()
     if not os.geteuid() and not IS_THIN:

@@ -44,11 +44,14 @@ def check_bad_input():
     make_topic("bad", 1, "max.message.bytes=1000")
     batch = read("source/0.batch")
     for name in "bad/0@0", "bad/0@0.json":
-        fd = os.open(topic(name), APPEND)
-        os.write(fd, b'{"value":"x"}')
-        assert_errno("EINVAL", os.fsync, fd)
-        assert_errno("EINVAL", os.close, fd)
-        assert_errors_line(f" EINVAL .*topics/{name}: .*must end with a newline")
+        rejected(name, b'{"value":"x"}', "EINVAL", "newline.* write each record at once")
+        with opened(topic(name), APPEND) as fd:
+            for piece in b'{"value":"x"}\n{"value":', b'"y"}\n':
+                assert_errno("EINVAL", os.write, fd, piece)
+    make_topic("locks", 1, "key.index=true")
+    run("printf anna >>locks/keys/seat/all@0", status=1)
+    run("echo ben >>locks/keys/seat/all@0")
+    assert_eq(b"ben\n", read("locks/0"))
     rejected("bad/0@0.json", b"\n", "EINVAL", "must contain a record")
     rejected("bad/0@0.batch", batch + batch[:-1], "EINVAL", "complete batch")
     rejected("bad/0@0", b"x" * 1001 + b"\n", "EMSGSIZE", "max.message.bytes")
@@ -58,7 +61,7 @@ def check_bad_input():
         for _ in range(2):  # The partition file would skip the bad line the second time.
             assert_errno("EINVAL", os.write, fd, b'{"value":"good"}\nbad\n')
     with opened(topic("bad/0@0"), APPEND) as fd:
-        assert_errno("EMSGSIZE", os.write, fd, b"x" * 1001 + b"\nhalf")
+        assert_errno("EINVAL", os.write, fd, b"whole\nhalf")
         assert_errno("EINVAL", os.write, fd, b" and its rest\n")
     run("echo " + "x" * 9000 + " >> bad/0@0", status=1)  # bash writes this line in pieces.
     assert_eq(b"", read("bad/0"))

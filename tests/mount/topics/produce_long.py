@@ -5,7 +5,7 @@ from t import *
 
 with Broker():
     make_topic("t", 1, "max.message.bytes=100")
-    with opened(topic("t/0"), os.O_WRONLY) as fd:
+    with logger(topic("t/0")) as fd:
         os.write(fd, b"a" * 100 + b"\n")
         assert_errno("EMSGSIZE", os.write, fd, b"b" * 101 + b"\n")
         assert_errno("EMSGSIZE", os.write, fd, b"ok\n" + b"b" * 101 + b"\nok\n")

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-# An error that is caused by the data is reported once. Buffered writers resend the same bytes with
-# new ones appended. The broker then skips the invalid line and stores everything else exactly once.
+# With O_APPEND, an error that is caused by the data is reported once. Buffered writers resend the
+# same bytes with new ones appended. The broker then skips the invalid line, stores everything else
+# exactly once, and fails the close.
 # A writer that discards the rejected bytes loses no other data without an error.
 import io
 
@@ -32,7 +33,7 @@ def log(path, lines, **how):
     """Writes like a logger, which flushes each line and continues after an error. Returns the
     numbers of the lines that got an error."""
     failed = []
-    with open(path, "ab", **how) as f:
+    with logger(path) as fd, open(fd, "ab", closefd=False, **how) as f:
         for i, line in enumerate(lines):
             try:
                 f.write(line)
@@ -48,7 +49,7 @@ with Broker():
         for flags in (0, os.O_SYNC):
             for bad, number, said in causes:
                 before = len(values())
-                with opened(topic(name), os.O_WRONLY | flags) as fd:
+                with logger(topic(name), flags) as fd:
                     os.write(fd, good(name, b"a"))
                     refused = good(name, b"b") + bad + b"\n" + good(name, b"c")
                     assert_errno(number, os.write, fd, refused)
@@ -83,7 +84,8 @@ with Broker():
             assert set(lost) <= {3, *failed}, f"{size} {length}: lost {lost}, told {failed}"
             assert_eq([line for line in lines if line in got], got, "in order, and once")
     before = len(values())
-    with io.TextIOWrapper(open(topic("t/all.json"), "ab"), write_through=False) as f:
+    with (logger(topic("t/all.json")) as fd,
+          io.TextIOWrapper(open(fd, "ab", closefd=False), write_through=False) as f):
         for i in range(1000):
             f.write("hello\n" if i == 500 else '{"value":"text"}\n')
         assert_errno("EINVAL", f.flush)
@@ -91,7 +93,7 @@ with Broker():
 
     # Once it is reported, an overlong line is skipped up to its newline.
     before = len(read("t/0"))
-    with opened(topic("t/0"), os.O_WRONLY) as fd:
+    with logger(topic("t/0")) as fd:
         os.write(fd, b"x" * 60)
         assert_errno("EMSGSIZE", os.write, fd, b"y" * 60)
         assert_eq(61, os.write(fd, b"y" * 60 + b"y"))
@@ -115,7 +117,7 @@ with Broker():
     assert_eq(b"behind\nwhole\nbegun\none\ntwo\nnew\n", read("t/0")[before:])
 
     # After a transient error, the same bytes can be retried unchanged.
-    with opened(topic("t/0"), os.O_WRONLY) as fd:
+    with logger(topic("t/0")) as fd:
         before = len(read("t/0"))
         assert_errno("EMSGSIZE", os.write, fd, b"1\n" + LONG + b"\n")
         configure("t", "min.insync.replicas=9")
@@ -127,7 +129,7 @@ with Broker():
 
     # The kernel drops the errno of a later piece of a long write, so the remainder fails again.
     make_topic("u")
-    with opened(topic("u/0.json"), os.O_WRONLY) as fd:
+    with logger(topic("u/0.json")) as fd:
         line = b'{"value":"%s"}\n' % (b"v" * 1000)
         long = line * 1100 + b"bad\n" + line
         written = os.write(fd, long)

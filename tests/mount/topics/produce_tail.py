@@ -3,7 +3,7 @@
 # it, or the last close does; closes of duplicates and exits of children end nothing.
 from t import *
 
-with Broker() as broker:
+with Broker():
     make_topic("t")
     run("exec 3>>t/0; printf a >&3; ls >/dev/null; /bin/true; printf 'b\n' >&3")
     assert_eq(b"ab\n", read("t/0"))
@@ -50,26 +50,12 @@ with Broker() as broker:
         os.write(fd, b"sync")
         assert_eq(base, read("t/0"), "O_SYNC speaks of complete lines")
     assert_eq(base + b"sync\n", read("t/0"))
-    # However many tails a death leaves at once, who looks next sees all of them.
+    # However many tails an exit leaves at once, who looks next sees all of them.
     make_topic("many")
 
-    def die_with_tails():
+    def exit_with_tails():
         for i in range(300):
             os.write(os.open(topic("many/0"), os.O_WRONLY), b"tail %d" % i)
-        os.kill(os.getpid(), signal.SIGKILL)
 
-    Child(die_with_tails).wait()
+    Child(exit_with_tails).wait()
     assert_eq({b"tail %d" % i for i in range(300)}, set(read("many/0").splitlines()))
-    # A clean stop makes waiting tails records; so does a writer's death.
-    with contextlib.suppress(OSError), opened(topic("t/0"), os.O_WRONLY) as fd:
-        def write_half():
-            with opened(topic("t/0"), os.O_WRONLY) as mine:
-                os.write(mine, b"killed")
-                os.kill(os.getpid(), signal.SIGKILL)
-        Child(write_half).wait()
-        assert_eq(base + b"sync\nkilled\n", read("t/0"))
-        os.write(fd, b"stopped")
-        broker.stop()
-    broker.start()
-    # A thin mount that stops discards the start of a line instead.
-    assert_eq(base + b"sync\nkilled\n" + (b"" if IS_THIN else b"stopped\n"), read("t/0"))

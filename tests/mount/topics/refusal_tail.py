@@ -38,13 +38,14 @@ with Broker() as broker:
         configure("t", IN_SYNC)
         os.write(fd, b"lf\ntail")
     assert_eq(b"one\nhalf\ntail\n", read("t/0"))
-    # fsync asks for what was accepted.
+    # fsync does not store it either.
     fd = refused("t/0", 0)
-    os.fsync(fd)
+    assert_errno("EROFS", os.fsync, fd)
+    os.write(fd, b" a line\n")
     os.close(fd)
-    assert_eq(b"one\nhalf\ntail\nhalf\n", read("t/0"))
+    assert_eq(b"one\nhalf\ntail\nhalf a line\n", read("t/0"))
     fd = refused("t/0", 0)
     broker.stop()
     assert_errno("ENOTCONN", os.close, fd)
     broker.start()
-    assert_eq(b"one\nhalf\ntail\nhalf\n", read("t/0"))
+    assert_eq(b"one\nhalf\ntail\nhalf a line\n", read("t/0"))

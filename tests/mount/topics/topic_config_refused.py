@@ -36,8 +36,8 @@ with Broker():
         assert_errors_line(rf" EINVAL uid=\d+ pid=\d+ tid=\d+ topics/t/config: .*{said}")
     # Two writes are two changes.
     with opened(topic("t/config"), os.O_WRONLY) as fd:
-        os.write(fd, b"segment.bytes=5000")
-        assert_errno("EINVAL", os.write, fd, b"segment.bites=6000")
+        os.write(fd, b"segment.bytes=5000\n")
+        assert_errno("EINVAL", os.write, fd, b"segment.bites=6000\n")
         os.write(fd, b"retention.ms=6000")
     assert b"segment.bytes=5000\n" in read("t/config"), read("t/config")
     assert b"retention.ms=6000\n" in read("t/config"), read("t/config")

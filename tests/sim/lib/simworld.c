@@ -103,10 +103,6 @@ void world_grow(struct world *w, unsigned k, unsigned part, int64_t by)
 		if (!q->id || q->topic != k || (q->part != -1 && q->part != (int)part))
 			continue;
 		assert_true(p->cnt < WORLD_RECORDS);
-		/* A later round of the shutdown must not expect this tail again. */
-		for (unsigned c = 0; w->ending && c < WORLD_CLIENTS; c++)
-			if (w->clients[c].tail.id == q->id)
-				w->clients[c].tail.id = 0;
 		p->ids[p->cnt] = q->id;
 		p->batches[p->cnt++] = w->next_batch;
 		q->id = 0;
@@ -316,7 +312,7 @@ static uint64_t send(struct world *w, struct world_client *c)
 	case CALL_TAIL:
 		return send_tail(w, c);
 	case CALL_FSYNC:
-		if (c->tail.id)
+		if (c->tail.id && !c->tail_refused)
 			plan_put(w, c->tail);
 		return simmount_send(&w->m, FUSE_FSYNC, c->file, &sync, sizeof(sync), "", 0);
 	case CALL_TRUNCATE:
@@ -459,8 +455,8 @@ static void take(struct world *w, struct world_client *c, int err, const uint8_t
 	if (err && !is_expected(w, q, err) && !world_group_expects(w, c, err))
 		world_fail(w, "call %d of topic %u was answered with %s", (int)q->kind, q->topic,
 			   strerror(-err));
-	/* The close of a line that was refused says it again. */
-	if (err && !(q->kind == CALL_CLOSE && c->tail_refused)) {
+	/* The close or fsync of a line that was refused says it again. */
+	if (err && !((q->kind == CALL_CLOSE || q->kind == CALL_FSYNC) && c->tail_refused)) {
 		w->refused += !world_group_may_refuse(c, err);
 		w->met += err == w->may_fail;
 	}
@@ -629,7 +625,7 @@ static bool next(void *ctx)
 		world_check(w);
 		if (simdisk_is_stopped(w->sim))
 			return false;
-		w->checks = w->ending = w->ended = false;
+		w->checks = w->ending = false;
 		w->compared_call = simdisk_call_cnt(w->sim);
 	}
 	w->served = w->begun = true;
@@ -644,10 +640,6 @@ static bool next(void *ctx)
 		if (is_ready(w, c))
 			ready[cnt++] = c;
 	}
-	/* The tails that the end of the broker makes records. */
-	for (unsigned i = 0; i < WORLD_CLIENTS && w->ending; i++)
-		if (w->clients[i].tail.id && !w->clients[i].tail_refused)
-			plan_put(w, w->clients[i].tail);
 	if (!left)
 		end(w);
 	w->stuck = left && !cnt && !waits;
@@ -675,8 +667,6 @@ int world_live(struct world *w, const struct world_call *const *programs)
 	if (w->m.hangs && !w->killed && !simdisk_is_stopped(w->sim))
 		world_fail(w, "the broker waits for ever");
 	clean = !status && !simdisk_is_stopped(w->sim);
-	/* The append of a tail may be what failed. */
-	w->ended = clean && !w->may_fail;
 	for (unsigned k = 0; k < WORLD_TOPICS && clean; k++) {
 		for (unsigned i = 0; i < WORLD_PARTS; i++) {
 			w->topics[k].parts[i].acked = w->topics[k].parts[i].cnt;

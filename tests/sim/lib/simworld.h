@@ -169,7 +169,6 @@ struct world {
 	uint32_t next_id, next_batch, grown;
 	uint64_t rnd, label;
 	bool ending;  /* SIGTERM was asked for in the life that is compared */
-	bool ended;   /* the last life came to a clean end */
 	bool stuck;   /* the programs wait for a topic that nobody makes */
 	bool served;  /* the mount was there once */
 	bool begun;   /* ... in this life */

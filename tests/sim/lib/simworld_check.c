@@ -57,8 +57,7 @@ static void take_extra(struct world *w, unsigned k, unsigned i, int64_t extra)
 
 		may += q->id && q->topic == k && (q->part == -1 || q->part == (int)i);
 	}
-	/* Tails at a stop are writes of their own. */
-	if (extra > may || (extra < may && !w->ending))
+	if (extra != may)
 		world_fail(w, "topic %u partition %u: %lld records more, %u were under way", k, i,
 			   (long long)extra, may);
 	world_grow(w, k, i, extra);
@@ -85,31 +84,6 @@ static void check_record(struct world *w, unsigned k, unsigned i, struct plog *l
 	if (rec->offset != at || rec->value_len != len || memcmp(rec->value, want, len) != 0)
 		world_fail(w, "topic %u partition %u offset %lld: not record %u", k, i,
 			   (long long)at, p->ids[at]);
-}
-
-/* Of tails that ended at a stop, the order is what is found. */
-static void sort_tails(struct world *w, unsigned k, unsigned i, struct plog *log)
-{
-	struct world_part *p = &w->topics[k].parts[i];
-
-	for (int64_t at = p->cnt; at < log->next_offset; at++) {
-		const struct batch *b;
-		const struct record *rec;
-		uint32_t id;
-
-		if (plog_batch(log, at, &b))
-			return;
-		rec = &b->recs[at - b->head.base_offset];
-		id = (uint32_t)strtoul((const char *)rec->value + 1, NULL, 10);
-		for (unsigned n = 0; n < w->plan_cnt; n++) {
-			if (w->plan[n].id == id) {
-				struct planned q = w->plan[at - p->cnt];
-
-				w->plan[at - p->cnt] = w->plan[n];
-				w->plan[n] = q;
-			}
-		}
-	}
 }
 
 static bool store_is_damaged(struct world *w)
@@ -150,8 +124,6 @@ static void check_part(struct world *w, unsigned k, unsigned i, struct be_partit
 	if (end && end < p->cnt && p->batches[end - 1] == p->batches[end])
 		world_fail(w, "topic %u partition %u: a write is torn at %lld", k, i,
 			   (long long)end);
-	if (end > p->cnt && w->ending)
-		sort_tails(w, k, i, bp->log);
 	if (end > p->cnt)
 		take_extra(w, k, i, end - p->cnt);
 	for (int64_t at = bp->log->start_offset; at < end; at++)
@@ -182,8 +154,5 @@ void world_check(struct world *w)
 		world_kept_check(w);
 	if (simdisk_is_stopped(w->sim))
 		return;
-	for (unsigned i = 0; w->ended && i < w->plan_cnt; i++)
-		if (w->plan[i].id)
-			world_fail(w, "the line %u that waited at the end is lost", w->plan[i].id);
 	w->plan_cnt = 0;
 }

@@ -114,7 +114,7 @@ static void set_up(struct program *p)
 	}
 	simbucket_free(empty);
 	m.start = program_rnd(p, 3) ? 0 : (int64_t)program_rnd(p, (uint64_t)m.end);
-	snprintf(text, sizeof(text), "delete-records t 0 %lld", (long long)m.start);
+	snprintf(text, sizeof(text), "delete-records t 0 %lld\n", (long long)m.start);
 	MUST(p, !program_administer(p, "control", text));
 	/* No sweep may delete an orphan that the model counts on. */
 	program_sleep(p, 12LL * SETTLE_US);
@@ -163,7 +163,7 @@ static void repair(struct program *p, bool appends)
 {
 	int64_t limit_us = p->c->fleet.now_us + 2LL * CLUSTER_HEAL_US;
 
-	UNTIL(p, !program_administer(p, "control", "repair-store"));
+	UNTIL(p, !program_administer(p, "control", "repair-store\n"));
 	for (unsigned quiet = 0; quiet < 6; quiet++) {
 		for (unsigned i = 0; i < 8; i++) {
 			if (appends)

@@ -50,7 +50,7 @@ static void administrator(struct program *p)
 		struct fleet_broker *b = program_mount(p);
 		char text[80];
 
-		snprintf(text, sizeof(text), "reassign %s 0 %u,%u,%u",
+		snprintf(text, sizeof(text), "reassign %s 0 %u,%u,%u\n",
 			 simcluster_topic((unsigned)program_rnd(p, CLUSTER_TOPICS)), first + 1,
 			 (first + 1) % BROKERS + 1, (first + 2) % BROKERS + 1);
 		if (b && !program_mkdir(p, b, "again") &&
@@ -153,7 +153,7 @@ static void unclean_election(struct program *p)
 	script_start(p, last);
 	UNTIL(p, c->fleet.v[last].is_mounted && !c->known.parts[0].leader);
 	while (c->known.parts[0].leader != last + 1) {
-		program_administer(p, "control", "elect kept-a");
+		program_administer(p, "control", "elect kept-a\n");
 		program_sleep(p, 100000);
 	}
 	UNTIL(p, script_end(c, 0, last) == 6 && has_senders(last, 6));

@@ -47,30 +47,6 @@ static void test_what_is_there_is_not_taken_again(void **state)
 	assert_int_equal(producer_take(10, 11, 5, &known), -EINVAL);
 }
 
-static void test_what_was_refused_is_known_when_it_comes_again(void **state)
-{
-	static const char bytes[10000] = "good\nbad\ngood\nbad\nmore";
-	struct producer_refused m = { 0 };
-
-	assert_int_equal(producer_told(&m, 0, bytes, 9), 0);
-	producer_refuse(&m, 100, bytes, 18, 18);
-	/* A different position, different bytes or a shorter length make it a different write. */
-	assert_int_equal(producer_told(&m, 99, bytes, 18), 0);
-	assert_int_equal(producer_told(&m, 105, bytes + 5, 13), 0);
-	assert_int_equal(producer_told(&m, 100, bytes + 1, 18), 0);
-	assert_int_equal(producer_told(&m, 100, bytes, 17), 0);
-	/* Bytes after the rejected part have not been reported. */
-	assert_int_equal(producer_told(&m, 100, bytes, 30), 18);
-	assert_int_equal(producer_told(&m, 105, bytes + 5, 25), 13);
-	assert_int_equal(producer_told(&m, 105, bytes + 5, 2), 2);
-	assert_int_equal(producer_told(&m, 118, bytes + 18, 5), 0);
-	/* Only the start of a long write is compared. */
-	producer_refuse(&m, 0, bytes, sizeof(bytes), 5000);
-	assert_int_equal(producer_told(&m, 0, bytes, 4095), 0);
-	assert_int_equal(producer_told(&m, 0, bytes, 4096), 4096);
-	assert_int_equal(producer_told(&m, 0, bytes, sizeof(bytes)), 5000);
-}
-
 /* The log stores only 31 bits of a position. */
 static void test_the_log_tells_positions_of_any_size(void **state)
 {
@@ -184,7 +160,6 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_names),
 		cmocka_unit_test(test_what_is_there_is_not_taken_again),
-		cmocka_unit_test(test_what_was_refused_is_known_when_it_comes_again),
 		cmocka_unit_test(test_the_log_tells_positions_of_any_size),
 		cmocka_unit_test(test_a_log_that_lost_its_end_tells_what_there_is),
 		cmocka_unit_test(test_a_safe_place_past_the_current_one_is_readable),

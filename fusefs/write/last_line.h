@@ -1,0 +1,30 @@
+/*
+ * Decides whether the unterminated last line of a topic's file is whole. The last close stores
+ * that line only if nothing suggests that its writer was cut off. See
+ * docs/internals/decisions/tail-until-release.md.
+ *
+ * The line itself is the tail of produce.h. In a cluster, the tail of a transaction's file is on
+ * the coordinator, so the writer's mount only knows that there is one.
+ */
+#ifndef TOPICFS_FUSEFS_LAST_LINE_H
+#define TOPICFS_FUSEFS_LAST_LINE_H
+
+#include "fusefs/file_ops.h"
+
+/* In the release_flags of a forwarded RELEASE: the writer has not finished its last line. */
+#define LAST_LINE_RELEASE_CUT (1U << 30)
+
+/* Call before the relay saves the file. These functions accept any handle. */
+void last_line_open(fuse_req_t req, struct handle *h);
+/* Call before the write is handled. */
+void last_line_write(fuse_req_t req, struct handle *h, const struct file_write *wr);
+/* Returns true if it has failed the request. */
+bool last_line_flush(fuse_req_t req, struct handle *h);
+/* Call during RELEASE, before file_ops.drain. */
+void last_line_release(struct fs *fs, struct handle *h);
+/* Discards the line, if any, and gives the cause in `errors`. Its transaction cannot commit. */
+void last_line_discard(struct fs *fs, struct handle *h, const char *cause);
+/* Reports the line of a file that is still open when the broker has stopped. */
+void last_line_report_stop(const struct handle *h);
+
+#endif
