@@ -17,7 +17,6 @@
 
 const char text_readme[] =
 	"topicfs: a log you can cat\n"
-	"==========================\n"
 	"\n"
 	"topicfs is a Kafka-style message broker that you use through files. A topic is a "
 	"directory, and a partition\n"
@@ -84,10 +83,8 @@ const char text_readme[] =
 	"@until=end to stop at the end.\n"
 	"      Other programs must open orders@commit=next-read, and process all lines before they "
 	"read more.\n"
-	"  cat groups/billing/topics/orders@peek               show the backlog without consuming "
-	"it\n"
-	"  cat groups/billing/lag              show the lag; see also state, members and "
-	"offsets/orders/0\n"
+	"  cat groups/billing/lag              show the lag; topics/orders@peek shows the backlog "
+	"itself\n"
 	"  echo 'orders 0 earliest' > groups/billing/seek      reset an offset (stop the consumers "
 	"first)\n"
 	"  echo 'orders 0 2' > groups/billing/commit           commit an offset manually\n"
