@@ -75,7 +75,10 @@ static void plain_attr(struct fs *fs, const struct where *w, struct stat *st)
 	if (!part_size(p, &size))
 		set_ms(&st->st_mtim, MAX(size.mtime_ms, w->topic->created_ms));
 	st->st_size = (off_t)part_view(p)->end_pos;
-	st->st_blocks = (blkcnt_t)((size.data_bytes + 511) / 512);
+	/* cp and tar copy a file with too few blocks as a sparse one, with zeros in its holes. */
+	st->st_blocks =
+		(blkcnt_t)(((w->node->opens ? (uint64_t)st->st_size : size.data_bytes) + 511) /
+			   512);
 	st->st_ctim = st->st_mtim;
 }
 
@@ -126,6 +129,8 @@ void fs_attr(struct fs *fs, const struct where *w, uint32_t uid, struct stat *re
 		st.st_nlink = 2;
 		/* ls -l shows the number of uncommitted bytes. */
 		st.st_size = w->kind == NODE_TRANSACTION ? (off_t)w->transaction->bytes : 4096;
+	} else if (w->node && w->node->writers && w->node->output_size) {
+		fs_attr_size(&st, w->node->output_size);
 	} else if (w->kind == NODE_DATA && w->node->view.is_plain &&
 		   w->node->view.partition < w->topic->part_cnt) {
 		plain_attr(fs, w, &st);

@@ -21,6 +21,8 @@ struct topic_backend {
 	void (*unref)(void *ctx, struct be_topic *t);
 	/* Whether every broker that can become a leader supports part_append_at(). */
 	bool (*has_conditional_appends)(void *ctx);
+	/* Whether the upgrade from the releases whose commands omit O_APPEND is finalized. */
+	bool (*requires_append)(void *ctx);
 
 	/* Metadata changes. Each returns 0, -EINPROGRESS or an errno with why. */
 	int (*create)(void *ctx, const char *name, const struct be_caller *c, uint32_t mode,

@@ -179,7 +179,7 @@ struct node {
 	uint32_t idx, next_free;
 	/* Open files that may write, and the size that the last stat was told. */
 	uint32_t writers;
-	uint64_t told_size;
+	uint64_t told_size, output_size; /* output_size: write/append_only.h */
 	struct inode_size inode_size;
 	struct handle *ranges; /* its open ranges, the newest first (read/range.h) */
 };
@@ -235,7 +235,7 @@ struct handle {
 	char *name; /* owned copy, for by-key and sentences */
 	char *path; /* owned; NULL: what is above says it */
 	bool can_read, can_write;
-	bool is_truncated;	    /* by O_TRUNC or ftruncate() */
+	bool is_truncated;	    /* by O_TRUNC */
 	bool is_guests;		    /* another mount has opened it */
 	bool is_thin;		    /* a thin client has opened it */
 	bool is_allowed_by_rule;    /* permission.h */
@@ -247,6 +247,8 @@ struct handle {
 
 	const struct file_ops *ops; /* file_ops.h; never NULL */
 	void *priv;		    /* the state of this kind of file; ops->release() frees it */
+
+	enum { REWRITE_NONE, REWRITE_EMPTY, REWRITE_REFUSED } rewrite; /* write/append_only.h */
 
 	/* State that several kinds share. */
 	struct renderer *renderer; /* of a jsonl reader (read/render.h); owned, or NULL */
@@ -568,7 +570,6 @@ void fs_note(struct fs *fs, int err, const struct be_caller *c, const struct han
 /* A line about what no request has met: for uid, by nobody. path: whatever it is about. */
 void fs_tell(struct fs *fs, int err, uint32_t uid, const char *path, const char *sentence);
 void fs_caller(fuse_req_t req, struct be_caller *ret);
-#define FS_NOT_CUT "cannot truncate a log: its size is %lld, and truncating to 0 has no effect"
 void topic_ref(struct be_topic *t);
 void group_ref(struct be_group *g);
 void transaction_ref(struct be_transaction *t);

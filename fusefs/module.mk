@@ -23,10 +23,10 @@ fusefs/permission_CHECKS := acl_table mode_checks acl_rules link_files mixed key
 
 # Files that accept records and schemas.
 FOLDERS += fusefs/write
-fusefs/write_SRC := access_file.c batch.c conditional.c control_file.c json_line.c lost_writes.c \
-	held_line.c last_line.c line_syntax.c partition.c produce.c reply.c session_close.c \
-	producer_file.c rdwr.c refused.c schema_file.c schema_text.c
-fusefs/write_USES := replication/part_key_home.h \
+fusefs/write_SRC := access_file.c append_only.c batch.c conditional.c control_file.c json_line.c \
+	lost_writes.c held_line.c last_line.c line_syntax.c partition.c produce.c reply.c \
+	session_close.c producer_file.c rdwr.c refused.c schema_file.c schema_text.c
+fusefs/write_USES := replication/part_key_home.h replication/part_keys.h protocol \
 	record replication/part.h fusefs
 fusefs/write_CHECKS := produce_programs control_pieces produce_tail produce_repeated turns \
 	acl_rules cluster_acked_offset compact_table produce_answers produce_json_refused \
@@ -35,6 +35,7 @@ fusefs/write_CHECKS := produce_programs control_pieces produce_tail produce_repe
 # Files that return records and status.
 FOLDERS += fusefs/read
 fusefs/read_SRC := answer.c bytes_range.c consume.c gathered.c inode_size.c range.c \
+	partition_file.c path_size.c \
 	range_follow.c range_index.c reader.c reader_program.c session_command.c \
 	range_size.c range_walk.c render.c text.c verifiers.c waiting.c window.c window_range.c \
 	window_wire.c

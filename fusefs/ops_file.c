@@ -9,6 +9,8 @@
 #include "fusefs/groups/stream_commit.h"
 #include "fusefs/keys/key_feed.h"
 #include "fusefs/permission/permission.h"
+#include "fusefs/read/partition_file.h"
+#include "fusefs/read/path_size.h"
 #include "fusefs/read/range.h"
 #include "fusefs/read/reader.h"
 #include "fusefs/read/render.h"
@@ -18,6 +20,7 @@
 #include "fusefs/throttle.h"
 #include "fusefs/transactions/transaction_file.h"
 #include "fusefs/transactions/transaction_guard.h"
+#include "fusefs/write/append_only.h"
 #include "fusefs/write/held_line.h"
 #include "fusefs/write/last_line.h"
 #include "fusefs/write/rdwr.h"
@@ -199,6 +202,10 @@ static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 				       : "out of resources for another open file");
 		return;
 	}
+	if (append_only_stops_open(req, &w, h, fi->flags)) {
+		handle_free(fs, h);
+		return;
+	}
 	permission_on_open(req, h);
 	held_line_open(req, h);
 	last_line_open(req, h);
@@ -362,6 +369,8 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t le
 	if (h && fi->writepage) {
 		fs_refuse_handle(req, -EPERM, h,
 				 "changes to a shared mapping are discarded: use write() instead");
+	} else if (h && !append_only_takes_write(h, wr.off, len, wr.flags)) {
+		append_only_refuse_write(req, h);
 	} else if (h) {
 		rdwr_wrote(h, wr.off, len, wr.flags);
 		last_line_write(req, h, &wr);
@@ -531,12 +540,11 @@ static void op_lseek(fuse_req_t req, fuse_ino_t ino, off_t off, int whence,
 {
 	struct handle *h = handle_of(req, fi);
 	struct be_why why;
-	uint64_t pos, end = 0;
+	uint64_t end = 0;
 	struct where w;
-	int r;
 
 	(void)ino;
-	if (!h)
+	if (!h || (whence == SEEK_DATA && path_size_stops_seek_data(req, h, off)))
 		return;
 	if (h->ops->lseek) {
 		h->ops->lseek(fs_of(req), req, h, (uint64_t)off, whence);
@@ -566,13 +574,7 @@ static void op_lseek(fuse_req_t req, fuse_ino_t ino, off_t off, int whence,
 	} else if (h->mode == READ_TEXT || h->mode == READ_VALUE || h->range) {
 		fuse_reply_lseek(req, off);
 	} else {
-		r = part_seek_data(h->part, (uint64_t)off, &pos);
-		if (r == -EAGAIN)
-			fs_redo(req);
-		else if (r)
-			fuse_reply_err(req, -r);
-		else
-			fuse_reply_lseek(req, (off_t)pos);
+		partition_file_seek_data(req, h, (uint64_t)off);
 	}
 }
 

@@ -9,6 +9,8 @@
 #include "fusefs/keys/key_files.h"
 #include "fusefs/links/link_names.h"
 #include "fusefs/read/inode_size.h"
+#include "fusefs/read/partition_file.h"
+#include "fusefs/read/path_size.h"
 #include "fusefs/read/range.h"
 #include "fusefs/read/reader.h"
 #include "fusefs/restart/relay.h"
@@ -17,6 +19,7 @@
 #include "fusefs/trash.h"
 #include "fusefs/view_lookup.h"
 #include "fusefs/watch/watch.h"
+#include "fusefs/write/append_only.h"
 #include "fusefs/write/held_line.h"
 #include "fusefs/write/producer_file.h"
 #include "fusefs/write/schema_file.h"
@@ -283,6 +286,8 @@ static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 	range = range_of_request(req, w.node, fi);
 	if (range ? range_waits_for_size(req, range) : fs_makes_sure(req, &w))
 		return;
+	if (fi && partition_file_stops_seek_end(req, slots_find(&fs->files, fi->fh)))
+		return;
 	if (fi)
 		reader_on_seek_end(fs, fi->fh);
 	else if (range ? range_waits_for_end(req, range) : range_waits_for_followers(req, w.node))
@@ -290,6 +295,8 @@ static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 	fs_attr(fs, &w, fuse_req_ctx(req)->uid, &st);
 	if (range)
 		fs_attr_size(&st, range_size(range));
+	if (path_size_replies(req, &w, &st))
+		return;
 	if (w.node)
 		w.node->told_size = (uint64_t)st.st_size;
 	inode_size_reply(req, &w, &st, fi);
@@ -399,14 +406,10 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to
 		return;
 	}
 	fs_attr(fs, &w, fuse_req_ctx(req)->uid, &now);
-	cuts &= attr->st_size != now.st_size;
-	/* Whoever has written a control file anew cuts off what was behind it. */
-	if (cuts && !(fi && !node_appends(w.kind) && w.kind != NODE_PRODUCER)) {
-		fs_refuse(req, -EPERM, &w, NULL, FS_NOT_CUT, (long long)now.st_size);
+	if (to_set & FUSE_SET_ATTR_SIZE &&
+	    append_only_stops_truncate(req, &w, fi ? slots_find(&fs->files, fi->fh) : NULL,
+				       attr->st_size, now.st_size))
 		return;
-	}
-	if (fi && to_set & FUSE_SET_ATTR_SIZE && slots_find(&fs->files, fi->fh))
-		((struct handle *)slots_find(&fs->files, fi->fh))->is_truncated = true;
 	inode_size_adjust(req, &w, &now);
 	/* Times are accepted and stay what they are. */
 	set_perm(req, ino, &w, attr, to_set, &now);

@@ -129,6 +129,16 @@ void fs_redo_next_round(fuse_req_t req)
 	fs_redo_after(req, take_turn, fs_of(req)->parts);
 }
 
+/* libfuse clears the flag that tells ftruncate() from truncate() in the message itself. */
+static void restore_setattr(struct message *m)
+{
+	struct fuse_in_header *head = (struct fuse_in_header *)m->data;
+	struct fuse_setattr_in *in = (struct fuse_setattr_in *)(head + 1);
+
+	if (head->opcode == FUSE_SETATTR && in->fh)
+		in->valid |= FATTR_FH;
+}
+
 static void redo_after(fuse_req_t req, int (*start_wait)(void *ctx, struct completion *token),
 		       void *ctx, bool has_begun)
 {
@@ -162,6 +172,7 @@ static void redo_after(fuse_req_t req, int (*start_wait)(void *ctx, struct compl
 	m->since = parts_since(fs->parts);
 	m->len = b->size;
 	memcpy(m->data, b->mem, b->size);
+	restore_setattr(m);
 	p->message = m;
 	fuse_reply_none(req);
 }

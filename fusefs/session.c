@@ -5,6 +5,7 @@
 #include "fusefs/restart/relay.h"
 #include "fusefs/throttle.h"
 #include "fusefs/watch/watch.h"
+#include "fusefs/write/append_only.h"
 #include "fusefs/write/produce.h"
 #include "fusefs/write/producer_file.h"
 #include "fusefs/write/rdwr.h"
@@ -656,7 +657,8 @@ static bool write_at_once(struct session *s)
 	    w->size != s->buf.size - WRITE_HEAD_LEN || w->write_flags & FUSE_WRITE_CACHE)
 		return false;
 	h = slots_find(&s->fs->files, w->fh);
-	if (!h || throttle_limits_writes(s->fs, in->uid))
+	if (!h || throttle_limits_writes(s->fs, in->uid) ||
+	    !append_only_takes_write(h, w->offset, w->size, (int)w->flags))
 		return false;
 	rdwr_wrote(h, w->offset, w->size, (int)w->flags);
 	if (h->ops == &producer_file_ops

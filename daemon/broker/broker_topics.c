@@ -339,6 +339,13 @@ static bool has_conditional_appends(void *ctx)
 	return metadata_version(metalog_state(host->meta)) >= SINCE_CONDITIONAL_APPEND;
 }
 
+static bool requires_append(void *ctx)
+{
+	const struct host *host = ctx;
+
+	return metadata_version(metalog_state(host->meta)) >= SINCE_APPEND_ONLY;
+}
+
 void broker_topics_backend(struct topic_backend *ret)
 {
 	ret->find = find;
@@ -346,5 +353,6 @@ void broker_topics_backend(struct topic_backend *ret)
 	ret->next = next;
 	ret->unref = unref;
 	ret->has_conditional_appends = has_conditional_appends;
+	ret->requires_append = requires_append;
 	trash_backend(ret);
 }

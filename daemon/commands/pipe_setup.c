@@ -138,8 +138,8 @@ static bool check_group(struct pipe *p)
 /* A later EROFS is retried, because it usually means that a replica is missing. */
 static bool check_writable(struct pipe *p)
 {
-	struct mount_file *f =
-		mount_file_open(&p->mount, O_WRONLY, &p->refusal, "topics/%s/all", p->options->to);
+	struct mount_file *f = mount_file_open(&p->mount, O_WRONLY | O_APPEND, &p->refusal,
+					       "topics/%s/all", p->options->to);
 	bool is_open = f;
 
 	mount_file_close(f);

@@ -5,6 +5,7 @@
 
 #include "fusefs/groups/group.h"
 #include "fusefs/read/inode_size.h"
+#include "fusefs/write/append_only.h"
 
 /* Combines the local owner and mode with the size and times from the coordinator. */
 static void take_attr(struct fs *fs, const struct where *w, const struct fuse_attr *there,
@@ -73,7 +74,7 @@ void remote_on_attr(struct remote *r, const struct remote_req *a, fuse_req_t req
 	memcpy(&there, body, sizeof(there));
 	take_attr(r->fs, &w, &there.attr, &st);
 	if (a->cut && a->cut != there.attr.size)
-		fs_refuse(req, -EPERM, &w, NULL, FS_NOT_CUT, (long long)st.st_size);
+		fs_refuse(req, -EPERM, &w, NULL, APPEND_ONLY_SIZE_TEXT, (long long)st.st_size);
 	else
 		inode_size_reply(req, &w, &st, a->is_seek);
 }

@@ -7,10 +7,6 @@
 /* Bytes this near to the end were written a moment ago: nobody asks whether they are cached. */
 #define RECENT_BYTES (4 * MIB)
 
-/* What a hole reads as: whoever reads backwards, as tail does, sees the end of a line at once. */
-#define HOLE_MAX (64 * KIB)
-static const uint8_t newlines[HOLE_MAX] = { [0 ... HOLE_MAX - 1] = '\n' };
-
 int answer_add(struct answer *a, struct be_partition *part, uint64_t pos, size_t max,
 	       uint64_t *ret_next)
 {
@@ -23,26 +19,16 @@ int answer_add(struct answer *a, struct be_partition *part, uint64_t pos, size_t
 		       : part_bytes(part, pos, max, e, ret_next);
 	if (r)
 		return r;
-	a->hole_len[a->cnt++] = 0;
+	a->cnt++;
 	a->len += e->len;
 	return 0;
-}
-
-void answer_add_hole(struct answer *a, size_t max)
-{
-	size_t len = MIN(max, sizeof(newlines));
-
-	PRE(a->cnt < ANSWER_EXTENT_CNT_MAX);
-	a->hole_len[a->cnt++] = len;
-	a->len += len;
 }
 
 void answer_cut(struct answer *a, size_t len)
 {
 	PRE(len <= a->len && !a->copied);
 	while (a->len > len) {
-		size_t *last = a->hole_len[a->cnt - 1] ? &a->hole_len[a->cnt - 1]
-						       : &a->extents[a->cnt - 1].len;
+		size_t *last = &a->extents[a->cnt - 1].len;
 		size_t cut = MIN(*last, a->len - len);
 
 		*last -= cut;
@@ -60,7 +46,7 @@ bool answer_is_warm(struct fs *fs, const struct answer *a, struct be_partition *
 	for (unsigned i = 0; i < a->cnt; i++) {
 		const struct part_bytes *e = &a->extents[i];
 
-		if (!a->hole_len[i] && !part_is_warm(fs->parts, e))
+		if (!part_is_warm(fs->parts, e))
 			return false;
 	}
 	return true;
@@ -73,7 +59,7 @@ bool answer_is_short(struct fs *fs, const struct answer *a)
 	/* What another broker has sent, or was compressed, has no place in a file that could be
 	 * spliced. */
 	for (unsigned i = 0; i < a->cnt; i++)
-		if (!a->hole_len[i] && a->extents[i].os_fd < 0)
+		if (a->extents[i].os_fd < 0)
 			return true;
 	return false;
 }
@@ -85,15 +71,11 @@ static int copy_extents(struct fs *fs, const struct answer *a)
 
 	for (unsigned i = 0; i < a->cnt; i++) {
 		const struct part_bytes *e = &a->extents[i];
-		int r = 0;
+		int r = part_copy(e, fs->scratch + len);
 
-		if (a->hole_len[i])
-			memset(fs->scratch + len, '\n', a->hole_len[i]);
-		else
-			r = part_copy(e, fs->scratch + len);
 		if (r)
 			return r;
-		len += a->hole_len[i] ? a->hole_len[i] : e->len;
+		len += e->len;
 	}
 	return 0;
 }
@@ -114,7 +96,7 @@ int answer_fold(struct fs *fs, struct answer *a)
 int answer_copy(struct fs *fs, const struct answer *a)
 {
 	const struct part_bytes *first = &a->extents[0];
-	bool is_one = a->cnt == 1 && !a->hole_len[0] && !a->copied;
+	bool is_one = a->cnt == 1 && !a->copied;
 	int r;
 
 	/* A thousand readers that wait at one place are given the same bytes one after the other,
@@ -144,10 +126,6 @@ static void send_spliced(struct fs *fs, fuse_req_t req, const struct answer *a)
 	for (unsigned i = 0; i < a->cnt; i++) {
 		struct fuse_buf *b = &bufs[i];
 
-		if (a->hole_len[i]) {
-			*b = (struct fuse_buf){ .size = a->hole_len[i], .mem = (void *)newlines };
-			continue;
-		}
 		*b = (struct fuse_buf){ .size = a->extents[i].len,
 					.flags = FUSE_BUF_IS_FD | FUSE_BUF_FD_SEEK |
 						 FUSE_BUF_FD_RETRY,

@@ -12,7 +12,6 @@
 struct answer {
 	size_t copied; /* bytes before the extents that stand in fs->scratch already */
 	struct part_bytes extents[ANSWER_EXTENT_CNT_MAX];
-	size_t hole_len[ANSWER_EXTENT_CNT_MAX]; /* where nonzero, a hole instead of an extent */
 	unsigned cnt;
 	size_t len;
 	struct gathered *earlier; /* borrowed; set if a read that must be complete is retried */
@@ -22,8 +21,6 @@ struct answer {
  * where there is no room for one more. */
 MUST_CHECK int answer_add(struct answer *a, struct be_partition *part, uint64_t pos, size_t max,
 			  uint64_t *ret_next);
-/* Adds newlines, at most max; there must be room. */
-void answer_add_hole(struct answer *a, size_t max);
 /* Reads what is gathered into fs->scratch, so that there is room for more. -EAGAIN, -EIO. */
 MUST_CHECK int answer_fold(struct fs *fs, struct answer *a);
 /* Keeps the first len bytes. */

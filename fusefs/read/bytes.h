@@ -17,7 +17,7 @@ struct bytes {
 	struct segment *held[2]; /* refs */
 	uint64_t torn_pos;	 /* the frontier, if a thin mount has read a part of a line there */
 	/* The partition file: */
-	bool begun, streaming; /* it was read; the first read was at position 0 */
+	bool begun, streaming; /* it was read; from position 0, and without seeking ahead */
 	bool has_met_end;      /* a read has returned 0 */
 	/* Streams and ranges: */
 	bool resolved; /* the first position is known */

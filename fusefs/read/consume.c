@@ -16,6 +16,7 @@
  */
 #include "fusefs/read/answer.h"
 #include "fusefs/read/bytes.h"
+#include "fusefs/read/partition_file.h"
 #include "fusefs/read/range.h"
 #include "fusefs/read/window.h"
 #include "fusefs/restart/relay.h"
@@ -386,13 +387,9 @@ static void hold(struct handle *h, struct segment *seg)
  */
 static void hold_all(struct handle *h, const struct answer *a)
 {
+	for (unsigned i = 0; i < a->cnt; i++)
+		part_hold(a->extents[i].seg);
 	for (unsigned i = 0; i < a->cnt; i++) {
-		if (!a->hole_len[i])
-			part_hold(a->extents[i].seg);
-	}
-	for (unsigned i = 0; i < a->cnt; i++) {
-		if (a->hole_len[i])
-			continue;
 		hold(h, a->extents[i].seg);
 		part_unhold(a->extents[i].seg);
 	}
@@ -411,7 +408,7 @@ static int add_held(struct handle *h, struct answer *a, uint64_t pos, size_t max
 			continue;
 		if (r)
 			return r;
-		a->hole_len[a->cnt++] = 0;
+		a->cnt++;
 		a->len += e->len;
 		return 0;
 	}
@@ -472,13 +469,6 @@ static int fold(struct fs *fs, struct handle *h, struct answer *a)
 	return r;
 }
 
-/* Programs such as tar take a short read of a regular file for its end. A read of the partition
- * file therefore waits for all its bytes, and fails if some are unavailable. */
-static bool must_be_complete(const struct handle *h, int err)
-{
-	return h->mode == READ_PLAIN && (err == -EAGAIN || err == -EHOSTUNREACH);
-}
-
 /*
  * A read at a stream's position. Gathers extents up to size, the range's end, or the end of the
  * log, past what compaction has removed. 0: the answer may be empty (end). -ESTALE, -ESPIPE,
@@ -514,7 +504,7 @@ static int gather_stream(struct fs *fs, struct handle *h, struct answer *a, size
 			cnt--;
 		if (!r)
 			continue;
-		if (must_be_complete(h, r))
+		if (partition_file_must_be_complete(h, r))
 			return r;
 		if (r == -ENODATA || (a->len && (r != -ENXIO || off + a->len < h->frontier)))
 			return 0;
@@ -530,33 +520,6 @@ static int gather_stream(struct fs *fs, struct handle *h, struct answer *a, size
 	return a->len ? 0 : -ESPIPE;
 }
 
-/*
- * Reads at a byte position of the partition file. Holes read as newlines. A read() may be short if
- * the next bytes are corrupt. A page cache read (READ_MAPPED) must be complete or fail,
- * because the kernel takes a short reply for the end of the file and truncates every mapping.
- */
-static int gather_plain(struct fs *fs, struct handle *h, struct answer *a, size_t size,
-			uint64_t off, unsigned flags)
-{
-	while (a->len < size) {
-		uint64_t next, pos = off + a->len;
-		int r = a->cnt == ANSWER_EXTENT_CNT_MAX ? answer_fold(fs, a) : 0;
-
-		if (r)
-			return r;
-		r = answer_add(a, h->part, pos, size - a->len, &next);
-		if (r == -ENODATA)
-			return 0;
-		if (r == -ENXIO || r == -ESTALE) {
-			answer_add_hole(a, (size_t)MIN(next - pos, size - a->len));
-			continue;
-		}
-		if (r)
-			return a->len && !(flags & READ_MAPPED) && !must_be_complete(h, r) ? 0 : r;
-	}
-	return 0;
-}
-
 static const char overtaken_text[] =
 	"retention deleted the next records; the next read resumes at the oldest record";
 
@@ -567,21 +530,24 @@ static void read_plain(struct fs *fs, fuse_req_t req, struct handle *h, size_t s
 	struct answer a = { .earlier = p ? gathered_rewind(&p->gathered, size) : NULL };
 	uint64_t plain = off;
 	struct be_why why;
-	int r;
+	int r = -ESPIPE;
 
 	if (!by->begun && !(flags & READ_MAPPED)) {
 		by->begun = true;
 		by->streaming = off == 0;
 		by->streaming = by->streaming && !run_begin(h, 0, part_view(h->part)->start_pos);
 	}
+	/* A reader that seeks ahead relies on the positions of the partition file from then on. */
+	if (off > h->frontier && off < part_view(h->part)->end_pos && !(flags & READ_MAPPED))
+		by->streaming = false;
 	if (by->streaming && off <= h->frontier && !(flags & READ_MAPPED))
 		r = gather_stream(fs, h, &a, size, off, &plain);
-	else
-		r = gather_plain(fs, h, &a, size, off, flags);
 	if (r == -ESPIPE)
-		r = gather_plain(fs, h, &a, size, off, flags);
+		r = partition_file_gather(fs, h, &a, size, off, flags);
 	if (r == -EAGAIN) {
 		consume_warm(fs, req, h, size, off, flags, p);
+	} else if (r == -ERANGE) {
+		partition_file_refuse_read(fs, req, h, flags, p);
 	} else if (r) {
 		consume_fail(fs, req, h, p, r,
 			     r == -ESTALE ? bytes_stale_text(h, off, overtaken_text)

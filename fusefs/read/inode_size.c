@@ -80,6 +80,10 @@ void inode_size_show(struct fuse_session *se, uint64_t nodeid, struct inode_size
 {
 	const bool has_visible_size = s->is_revealed || s->shown;
 
+	if (st->st_size == INODE_SIZE_UNKNOWN) {
+		keep_size(se, nodeid);
+		return;
+	}
 	s->shown = (uint64_t)st->st_size;
 	/* SEEK_END uses the stored size, which must therefore be the visible one. */
 	s->is_revealed = is_seek;
@@ -118,5 +122,12 @@ void inode_size_reply(fuse_req_t req, const struct where *w, const struct stat *
 	if (S_ISREG(st->st_mode) && fs_is_kernels(req))
 		inode_size_show(fs->se, id_of(w->kind, w->node), find(fs, w->kind, w->node), st,
 				is_seek);
+	fuse_reply_attr(req, st, 0);
+}
+
+void inode_size_reply_once(fuse_req_t req, const struct where *w, const struct stat *st)
+{
+	if (fs_is_kernels(req))
+		keep_size(fs_of(req)->se, id_of(w->kind, w->node));
 	fuse_reply_attr(req, st, 0);
 }

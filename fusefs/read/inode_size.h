@@ -11,6 +11,9 @@
 
 #include "fusefs/fs.h"
 
+/* What stat() by path shows instead of a size (path_size.h). It is never stored. */
+#define INODE_SIZE_UNKNOWN ((1ULL << 50) - 1)
+
 /* Call with 1 when a handle has been created, and with -1 before it is freed. */
 void inode_size_count_reader(struct fs *fs, const struct handle *h, int change);
 /* Call before the reply to a reader's OPEN. A size below `least` is out of date, and is hidden too.
@@ -25,8 +28,10 @@ bool inode_size_is_hidden(struct fs *fs, const struct handle *h);
 void inode_size_adjust(fuse_req_t req, const struct where *w, struct stat *st);
 /* Replies to GETATTR. is_seek is set if the request has a file handle, as it does for SEEK_END. */
 void inode_size_reply(fuse_req_t req, const struct where *w, const struct stat *st, bool is_seek);
+/* The same without storing the attributes in the inode. */
+void inode_size_reply_once(fuse_req_t req, const struct where *w, const struct stat *st);
 
-/* The last five functions, in the same order, for a mount without a struct fs. The caller counts
+/* The same steps for a mount without a struct fs. The caller counts
  * the readers and sends the replies. */
 void inode_size_open(struct fuse_session *se, uint64_t nodeid, struct inode_size *s,
 		     uint64_t least);

@@ -9,9 +9,6 @@
 
 #include "fusefs/fs.h"
 
-/* The json and batch formats have a size only up to this many bytes of stored records. */
-#define RANGE_STORED_MAX (64 * MIB)
-
 /* The calls from a range to its sequential reader. */
 struct range_reader {
 	/* Gets the next offset and the end offset of each partition, and whether the next read must

@@ -20,7 +20,6 @@ struct range_mark {
 	uint64_t pos;
 	/* These four summarize everything before pos. */
 	uint64_t hash;		/* of the rendered bytes */
-	uint64_t stored;	/* bytes of keys, values and headers */
 	uint64_t irregular_cnt; /* as in struct jsonl_writer */
 	int64_t max_ts_ms;	/* the largest timestamp */
 	int64_t next[];		/* the next offset in each partition */

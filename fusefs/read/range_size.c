@@ -54,11 +54,6 @@ int range_find_ends(struct fs *fs, struct handle *h)
 	return 0;
 }
 
-static bool is_limited(const struct handle *h)
-{
-	return h->view.format == VIEW_JSON || h->view.format == VIEW_BATCH;
-}
-
 static void seek_first(struct range *r)
 {
 	*r->walk.at = (struct range_mark){ .max_ts_ms = INT64_MIN };
@@ -118,14 +113,13 @@ static int measure_partition(struct handle *h, uint32_t idx)
 	if (!err)
 		err = pos_of(part, r->stop[idx], &to);
 	/* The topic may have been compacted under an earlier configuration. */
-	if (!err && !r->may_have_gaps && h->view.format == VIEW_LINES)
+	if (!err && !r->may_have_gaps)
 		err = part_back_offsets(part, r->stop[idx], cnt, &first, &found);
 	if (err)
 		return err;
 	r->may_have_gaps |= first != r->first[idx] || found != cnt;
 	r->s.base_pos = from;
-	/* Each value is followed by a newline, which only the lines format includes. */
-	r->span_bytes += to - from - (is_limited(h) ? MIN((uint64_t)cnt, to - from) : 0);
+	r->span_bytes += to - from;
 	return 0;
 }
 
@@ -197,15 +191,13 @@ static int measure(struct fs *fs, struct handle *h)
 	/* A dense range keeps its size over a restart, even if its start has been deleted. */
 	if (r->s.has_size && r->s.is_dense)
 		return begin_index(fs, h);
-	for (; h->view.format != VIEW_JSONL && r->measured < r->s.part_cnt; r->measured++) {
+	for (; h->view.format == VIEW_LINES && r->measured < r->s.part_cnt; r->measured++) {
 		int err = r->walk.work_left > 0 ? measure_partition(h, r->measured) : -EINPROGRESS;
 
 		if (err)
 			return err;
 		r->walk.work_left -= MEASURE_WORK;
 	}
-	if (is_limited(h) && !r->may_have_gaps && r->span_bytes > RANGE_STORED_MAX)
-		return -EFBIG;
 	r->s.is_dense = h->view.format == VIEW_LINES && !r->may_have_gaps && !r->s.has_size;
 	if (r->s.is_dense)
 		r->s.size = r->span_bytes;
@@ -301,8 +293,6 @@ static int render_rest(struct handle *h)
 	for (;;) {
 		int err;
 
-		if (is_limited(h) && r->walk.at->stored > RANGE_STORED_MAX)
-			return -EFBIG;
 		if (r->index.is_complete)
 			return 0;
 		err = range_next_piece(r, &is_end);

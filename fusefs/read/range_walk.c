@@ -191,9 +191,6 @@ static void render_run(struct range_walk *w, const struct batch *b)
 		if (w->is_counted && !w->h->part)
 			part->bytes_out += w->piece.len - before;
 		w->at->max_ts_ms = MAX(w->at->max_ts_ms, rec->timestamp_ms);
-		w->at->stored += (uint64_t)rec->headers_len +
-				 (rec->key_len == RECORD_NULL ? 0 : rec->key_len) +
-				 (rec->value_len == RECORD_NULL ? 0 : rec->value_len);
 		w->work_left -= (int64_t)(render_work(w->h) + w->piece.len / 32 - work);
 		if (w->piece.err || w->work_left <= 0)
 			return;

@@ -94,7 +94,7 @@ static bool stops_tail(fuse_req_t req, struct handle *h, enum reader_program com
 /* GNU tac starts at the end, and takes the first short read for the whole file. */
 static bool stops_tac(fuse_req_t req, struct handle *h)
 {
-	if (!h->reader.has_sought_end_first || !is_stream(h) ||
+	if (!h->reader.has_sought_end_first || !(is_stream(h) || h->view.format == VIEW_MSG) ||
 	    reader_program(req, h) != PROGRAM_TAC)
 		return false;
 	fs_refuse_handle(req, -EPERM, h,

@@ -27,7 +27,7 @@ const char text_readme[] =
 	"  mkdir topics/orders                 create a topic with one partition\n"
 	"  echo 'create chairs num.partitions=3' > cluster/control      create a topic with "
 	"settings\n"
-	"  echo hello >> topics/orders/0       append a record (> also appends; records are never "
+	"  echo hello >> topics/orders/0       append a record (> fails, because records are never "
 	"overwritten)\n"
 	"  echo '{\"key\":\"k1\",\"value\":\"v\",\"headers\":{\"h\":\"x\"}}' >> "
 	"topics/orders/all.json\n"

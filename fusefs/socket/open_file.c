@@ -85,8 +85,6 @@ void open_file_abandon(struct client *c)
 	if (h) {
 		held_line_discard(c->fs, h, cause);
 		last_line_discard(c->fs, h, cause);
-		/* The client may not have written all lines yet, so none counts as left out. */
-		h->is_truncated = false;
 	}
 	open_file_close(c);
 }

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -259,7 +260,13 @@ bool mount_write(const struct mount *m, const struct buf *text, struct refusal *
 	char name[FILES_PATH_LEN];
 
 	FORMAT_PATH(name, path);
-	return put(m, name, 0, text, r);
+	return put(m, name, O_APPEND, text, r);
+}
+
+/* A schema is written whole, and a resumable producer skips the bytes that it already has. */
+static bool is_positional(const char *path)
+{
+	return !fnmatch("schemas/*", path, 0) || !fnmatch("*/*/producers/*", path, 0);
 }
 
 bool mount_make(const struct mount *m, const struct buf *text, struct refusal *r, const char *path,
@@ -268,7 +275,7 @@ bool mount_make(const struct mount *m, const struct buf *text, struct refusal *r
 	char name[FILES_PATH_LEN];
 
 	FORMAT_PATH(name, path);
-	return put(m, name, O_CREAT, text, r);
+	return put(m, name, O_CREAT | (is_positional(name) ? 0 : O_APPEND), text, r);
 }
 
 bool mount_permits(const struct mount *m, int mode, struct refusal *r, const char *path, ...)

@@ -294,8 +294,8 @@ static struct mount_file *open_file(struct appender *a, struct batch *run)
 	if (*f)
 		return *f;
 	if (a->user)
-		tried = mount_file_open(a->mount, O_WRONLY, r, "topics/%s/%s%s", a->topic, a->file,
-					format);
+		tried = mount_file_open(a->mount, O_WRONLY | O_APPEND, r, "topics/%s/%s%s",
+					a->topic, a->file, format);
 	if (a->user && !tried)
 		return NULL;
 	switch_user(a, a->own);

@@ -29,6 +29,7 @@
 	X(RELOAD_NOTICE, 11) /* A broker announces its reload, so that `health` ignores it */ \
 	X(BARE_BATCHES, 11) /* Uncompressed Kafka batches are stored as they were sent */ \
 	X(SURVIVORS, 11) /* "Elections after a power loss do not wait for every replica" */ \
+	X(APPEND_ONLY, 12) /* A write-only open of a file with contents needs O_APPEND */ \
 	X(SAFE_TRASH, 11) /* "Entries of the trash keep their ACLs and schemas" */ \
 	X(RECORDED_TRIM, 11) /* "`delete-records` also covers replicas that are down" */ \
 	X(SHELL_COMMITS, 12) /* "`commit=shell` in a group's `config`, and as the default" */ \

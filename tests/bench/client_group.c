@@ -126,7 +126,7 @@ void run_handover(const struct opts *opts)
 
 		if (snprintf(path, sizeof(path), "%s/%u", opts->path, part) >= (int)sizeof(path))
 			die(ENAMETOOLONG, "path ", opts->path);
-		fds[part] = open_or_die(path, O_WRONLY);
+		fds[part] = open_or_die(path, O_WRONLY | O_APPEND);
 	}
 	for (uint32_t who = 0; who < MEMBERS; who++)
 		pids[who] = consumer_new(opts, h, who);

@@ -16,7 +16,7 @@ topic, size, keys = sys.argv[1], int(sys.argv[2]) << 20, int(sys.argv[3])
 os.mkdir(topic)
 with open(topic + "/config", "w") as config:
     config.write("segment.bytes=8388608\\n")
-fd = os.open(topic + "/0.json", os.O_WRONLY)
+fd = os.open(topic + "/0.json", os.O_WRONLY | os.O_APPEND)
 for first in range(0, size // 91, 7000):
     os.write(fd, b"".join(b'{"key":"%d","value":"%s"}\\n' % (n * 7919 % keys, b"v" * 90)
                           for n in range(first, first + 7000)))

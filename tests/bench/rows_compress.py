@@ -53,7 +53,7 @@ class Logs:
         self.bench.mounts.append(self.mount)
         self.mount.start()
         run_shell("""cd "$1"; mkdir logs; echo compression.type=zstd >logs/config
-            cat "$2" >logs/0
+            cat "$2" >>logs/0
             echo segment.bytes=1024 >logs/config; echo the next one >>logs/0""",
                   os.path.join(self.mount.dir, "topics"), self.plain)
         end = time.monotonic() + WAIT_S

@@ -29,7 +29,7 @@ with open(sample + "/0.jsonl", "w") as f:
 with open(sample + "/0.batch", "rb") as f, open(sample + "/0.jsonl", "rb") as text:
     batches, cnt = f.read(), wanted // len(text.read()) + 1
 for i in range(cnt):
-    with open(f"{topic}/{i % partitions}.batch", "wb", buffering=0) as f:
+    with open(f"{topic}/{i % partitions}.batch", "ab", buffering=0) as f:
         f.write(batches)
 print(cnt * 2000)
 """

@@ -230,7 +230,7 @@ def with_history(bench, copies):
             segment.bytes=4194304 local.retention.bytes="$2" >"$1/cluster/control" """,
                   first.dir, str(tail))
         cluster.wait_in_sync("logs")
-        run_shell('for _ in $(seq "$3"); do cat "$2"; done >"$1/topics/logs/0"', first.dir,
+        run_shell('for _ in $(seq "$3"); do cat "$2"; done >>"$1/topics/logs/0"', first.dir,
                   logs_of(bench), str(copies))
         wait_for(lambda: is_uploaded(f"{first.dir}/topics/logs") and all(
             int(cluster.status(node, "logs")[0]["local_bytes"]) < tail + (5 << 20)

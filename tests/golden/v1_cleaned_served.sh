@@ -1,6 +1,6 @@
 #!/bin/bash
 # A broker serves a directory with a cleaned log that was stopped between the two renames of a
-# segment: gaps are passed by streams, are holes of the plain file that read as newlines, and
+# segment: gaps are passed by streams, are holes of the plain file that cannot be read, and
 # nothing else is missing.
 . "$LIB/lib.sh"
 
@@ -27,10 +27,9 @@ fd = os.open(sys.argv[1], os.O_RDONLY)
 data = lambda pos: os.lseek(fd, pos, os.SEEK_DATA)
 assert os.fstat(fd).st_size == 73, os.fstat(fd)
 assert os.fstat(fd).st_blocks == 1, os.fstat(fd)
-assert [data(i) for i in (0, 3, 4, 27, 28, 40, 48, 60)] == [4, 4, 4, 27, 48, 48, 48, 60]
-whole = b"".join(os.pread(fd, 10, i) for i in range(1, 80, 10))
-assert whole == b"\n" * 3 + b"two\nlines\none\ntwo\n\n\n\xff\0z\n" + b"\n" * 20 + \
-    b"\nseven\neight\nnine\na line\n", whole
+assert [data(i) for i in (1, 3, 4, 27, 28, 40, 48, 60)] == [4, 4, 4, 27, 48, 48, 48, 60]
+whole = [os.pread(fd, 100, pos) for pos in (4, 48)]
+assert whole == [b"two\nlines\none\ntwo\n\n\n\xff\0z\n", b"\nseven\neight\nnine\na line\n"], whole
 EOF
 stop_broker
 assert_ok "$TOPICFS" verify "$DATA"

@@ -56,7 +56,7 @@ def lines_of(texts) -> bytes:
 
 def write_all(path: str, data: bytes, flags: int = 0) -> None:
     """Writes in pieces that the kernel does not split."""
-    with opened(path, os.O_WRONLY | flags) as fd:
+    with opened(path, os.O_WRONLY | os.O_APPEND | flags) as fd:
         for pos in range(0, len(data), ATOMIC):
             piece = data[pos:pos + ATOMIC]
             assert_eq(len(piece), os.write(fd, piece), "bytes written")

@@ -1,4 +1,5 @@
 """Twin topics with the same records: `kept` stores compressed batches and `plain` expands them."""
+import errno
 import glob
 import os
 import random
@@ -58,6 +59,15 @@ def consumed(via, name: str, offset: int, version: int = 10) -> list[tuple]:
     return found
 
 
+def piece(fd: int, pos: int) -> bytes | None:
+    """Returns None at a deleted record."""
+    try:
+        return os.pread(fd, 300, pos)
+    except OSError as e:
+        assert_eq(errno.ESTALE, e.errno)
+        return None
+
+
 def views(mount: str, name: str) -> dict:
     def at(delta_ms: int) -> str:
         return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime((BASE_MS + delta_ms) // 1000))
@@ -71,7 +81,7 @@ def views(mount: str, name: str) -> dict:
             found[view] = data.replace(b'"topic":"%s"' % name.encode(), b"")
     with open(f"{mount}/topics/{name}/0", "rb") as f:
         found["size"] = size = os.fstat(f.fileno()).st_size
-        found["pieces"] = [os.pread(f.fileno(), 300, pos) for pos in range(size, size // 2, -7919)]
+        found["pieces"] = [piece(f.fileno(), pos) for pos in range(size, size // 2, -7919)]
     return found
 
 

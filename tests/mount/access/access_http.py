@@ -22,7 +22,7 @@ AWKWARD = ["a b", "a ", " a", "a\\", "a\\ ", "a*", "a\\*", "*", "#a", '"a"', "re
 
 
 def write(table: str, text: str) -> None:
-    with open(f"{MNT}/cluster/{table}", "w", encoding="utf-8") as f:
+    with open(f"{MNT}/cluster/{table}", "a", encoding="utf-8") as f:
         f.write(text)
 
 

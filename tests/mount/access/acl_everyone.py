@@ -39,7 +39,8 @@ def open_as(uid: int, path: str, flags: int = os.O_RDONLY) -> int:
 
 
 def check_reload(checks: str) -> None:
-    reader, writer = (open_as(STRANGER, "topics/orders/0", how) for how in (0, os.O_WRONLY))
+    reader, writer = (open_as(STRANGER, "topics/orders/0", how)
+                      for how in (0, os.O_WRONLY | os.O_APPEND))
     owners = open_as(OWNER, "topics/orders/0")
     configure(checks, STRICT)
     run(TOPICFS, "reload", MNT)

@@ -84,7 +84,7 @@ def check_format() -> None:
     clear()
 
     # A line that is split between writes is one rule. After a failure, its rest is not a rule.
-    fd = os.open(ACLS, os.O_WRONLY)
+    fd = os.open(ACLS, os.O_WRONLY | os.O_APPEND)
     os.write(fd, b"allow User:anna read topic bill")
     assert_eq([], rules())
     os.write(fd, b"ing\n")
@@ -124,7 +124,7 @@ def check_open_files() -> None:
     os.chmod(topic("t"), 0o700)
     grant = b"allow User:anna read,write topic t\n"
     write(grant)
-    writer = as_user(ANNA, os.open, topic("t/0"), os.O_WRONLY)
+    writer = as_user(ANNA, os.open, topic("t/0"), os.O_WRONLY | os.O_APPEND)
     reader = as_user(ANNA, os.open, topic("t/0@latest"), os.O_RDONLY)
     write(b"allow User:bob read topic t\n")
     run(TOPICFS, "reload", MNT)
@@ -144,7 +144,7 @@ def check_open_files() -> None:
 
     # chmod still leaves open files alone.
     os.chmod(topic("t"), 0o777)
-    writer = as_user(ANNA, os.open, topic("t/0"), os.O_WRONLY)
+    writer = as_user(ANNA, os.open, topic("t/0"), os.O_WRONLY | os.O_APPEND)
     os.chmod(topic("t"), 0o700)
     write(b"allow User:bob read topic t\n")
     os.write(writer, b"after chmod\n")

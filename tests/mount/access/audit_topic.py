@@ -45,7 +45,7 @@ def as_user(uid: int, call: Callable, *args):
 
 
 def write(path: str, text: str) -> None:
-    with open(f"{MNT}/{path}", "wb", buffering=0) as f:
+    with open(f"{MNT}/{path}", "ab", buffering=0) as f:
         f.write(text.encode())
 
 

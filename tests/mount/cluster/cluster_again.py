@@ -6,7 +6,7 @@ with Cluster() as cluster:
     one, two, three = cluster
     os.mkdir(one.path("topics/t"))
     for i in range(3):
-        with opened(one.path("topics/t/0"), os.O_WRONLY | os.O_DSYNC) as fd:
+        with opened(one.path("topics/t/0"), os.O_WRONLY | os.O_APPEND | os.O_DSYNC) as fd:
             os.write(fd, b"%d\n" % i)
     cluster.wait_in_sync("t")
     for count in (2, 3):

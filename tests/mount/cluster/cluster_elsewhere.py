@@ -83,7 +83,7 @@ with Cluster() as cluster:
 
     # Large reads, from any position.
     big = b"".join(b"%0*d\n" % (n % 900 + 1, n) for n in range(20000))
-    with opened(cluster[1].path("topics/t/0"), os.O_WRONLY) as out:
+    with opened(cluster[1].path("topics/t/0"), os.O_WRONLY | os.O_APPEND) as out:
         begin = os.fstat(out).st_size
         for at in range(0, len(big), 1 << 20):
             os.write(out, big[at:at + (1 << 20)])

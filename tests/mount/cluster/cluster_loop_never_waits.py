@@ -24,7 +24,7 @@ def new_topic(name, settings):
     os.mkdir(cluster[1].path(f"topics/{name}"))
     cluster[1].append(f"topics/{name}/config", settings)
     cluster.wait_in_sync(name)
-    with opened(cluster[1].path(f"topics/{name}/0"), os.O_WRONLY | os.O_DSYNC) as fd:
+    with opened(cluster[1].path(f"topics/{name}/0"), os.O_WRONLY | os.O_APPEND | os.O_DSYNC) as fd:
         for _ in range(20):
             os.write(fd, b"x" * 999 + b"\n")
 

@@ -18,7 +18,8 @@ def make_on_host(name, settings=""):
                       f"min.insync.replicas=1 {settings}\n".encode())
     cluster[1].append("cluster/control", f"reassign {name} 0 3\n".encode())
     wait_for_host(name)
-    return stack.enter_context(opened(cluster[1].path(f"topics/{name}/0"), os.O_WRONLY))
+    path = cluster[1].path(f"topics/{name}/0")
+    return stack.enter_context(opened(path, os.O_WRONLY | os.O_APPEND))
 
 
 def wait_for_host(name):

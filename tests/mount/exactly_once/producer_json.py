@@ -75,7 +75,7 @@ with Broker() as broker:
             writer = Child(ship, kill)
     assert_eq(len(SOURCE), writer.result(30))
     assert_eq(len(SOURCE), os.stat(FILE).st_size)
-    with open(topic("plain/all.json"), "wb") as f:
+    with open(topic("plain/all.json"), "ab") as f:
         f.write(SOURCE)
     for want, got in zip(stored("plain"), stored("t")):
         assert_eq(len(want), len(got))

@@ -40,7 +40,7 @@ with Broker("--set", "log.retention.check.interval.ms=20"):
     make_topic("many")
     lines = [b"%d " % i + b"x" * (i * 37 % 300) + b"\n" for i in range(20000)]
     text = b"".join(lines)
-    with opened(topic("many/0"), os.O_WRONLY) as fd:
+    with opened(topic("many/0"), os.O_WRONLY | os.O_APPEND) as fd:
         for at in range(0, len(text), 900000):
             os.write(fd, text[at:at + 900000])
     for size in (1, 77, 4096, 65536, 131072, 1 << 20):

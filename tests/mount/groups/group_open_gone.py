@@ -11,7 +11,7 @@ LONG = 128 << 10
 
 
 def fill(name, keyed):
-    with opened(topic(name + ("/0.json" if keyed else "/0")), os.O_WRONLY) as fd:
+    with opened(topic(name + ("/0.json" if keyed else "/0")), os.O_WRONLY | os.O_APPEND) as fd:
         for at in range(0, len(LINES), 100):
             lines = LINES[at:at + 100]
             if keyed:

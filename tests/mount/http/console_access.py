@@ -27,7 +27,7 @@ TABS = {"": "Your limits", "/users": "New user", "/acls": "New ACL", "/quotas": 
 
 
 def write(table: str, text: str) -> None:
-    with open(f"{MNT}/cluster/{table}", "w", encoding="utf-8") as f:
+    with open(f"{MNT}/cluster/{table}", "a", encoding="utf-8") as f:
         f.write(text)
 
 

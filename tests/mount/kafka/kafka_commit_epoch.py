@@ -29,7 +29,7 @@ def commit(client, position):
 
 with consumer() as (broker, client):
     make_topic("t")
-    with opened(topic("t/0"), os.O_WRONLY | os.O_SYNC) as fd:
+    with opened(topic("t/0"), os.O_WRONLY | os.O_APPEND | os.O_SYNC) as fd:
         os.write(fd, b"synced\n")
     os.kill(broker.pid, signal.SIGSTOP)
     wait_until(lambda: is_stopped(broker.pid))

@@ -59,7 +59,7 @@ def test_kills():
     marked = struct.pack(">q", -2) + batch[8:12] + struct.pack(">i", -2) + batch[16:]
     pieces = [marked[i:i + 1000000] for i in range(0, len(marked), 1000000)]
     for has_supervisor in (False, True):
-        fd = os.open(topic("k/0.batch"), os.O_WRONLY)
+        fd = os.open(topic("k/0.batch"), os.O_WRONLY | os.O_APPEND)
         for piece in pieces[:4]:
             os.write(fd, piece)
         if has_supervisor:

@@ -46,7 +46,7 @@ with Broker():
         delete_records()
         assert_errno("ESTALE", os.read, fd, 99)
 
-        with opened(topic("t/keys/a/all"), os.O_WRONLY) as writer:
+        with opened(topic("t/keys/a/all"), os.O_WRONLY | os.O_APPEND) as writer:
             configure("t", "key.index=false")
             assert_errno("ENOTSUP", os.write, writer, b"x\n")
         idle.wait_for(b"Operation not supported\n")

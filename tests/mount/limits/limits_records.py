@@ -41,7 +41,7 @@ def key_path(rig):
 def atomic(rig):
     """A bad last line rejects an atomic write as a whole, but not the start of a split one."""
     def write(buffers):
-        fd = os.open(rig.node.path("topics/atomic/0.json"), os.O_WRONLY)
+        fd = os.open(rig.node.path("topics/atomic/0.json"), os.O_WRONLY | os.O_APPEND)
         try:
             return os.writev(fd, buffers)
         finally:
@@ -146,13 +146,9 @@ def expansion(rig):
     return lambda node: [has_records(name, 0)(node) for name in ("expanded", "defaults")]
 
 
-@probe("Records of one write for one partition", "Records in a json or batch range that has a size",
+@probe("Records of one write for one partition",
        "Line written as json or jsonl", long=True)
 def largest_writes(rig):
-    def size(name):
-        with opened(rig.node.path("topics/ranges/" + name), os.O_RDONLY) as fd:
-            return os.fstat(fd).st_size
-
     rig.create("keys", LARGEST)
     rig.node = rig.follower("keys")
     rig.limit(67 * MIB // 280, writer(rig, "keys/by-key/" + "k" * 255, lambda n: b"\n" * n),
@@ -161,11 +157,6 @@ def largest_writes(rig):
                 b"x" * 20 * ATOMIC + b"\n" * ATOMIC)
     rig.limit(64 * MIB, writer(rig, "keys/0.json", lambda n: b'{"value":1}'.ljust(n) + b"\n"),
               "EMSGSIZE")
-    rig.create("ranges")
-    write_all(rig.node.path("topics/ranges/0"), (b"r" * (MIB - 1) + b"\n") * 65)
-    for suffix in ("json", "batch"):
-        assert size("0@0..63." + suffix) > 63 * MIB
-        assert_eq(0, size("0@0..65." + suffix))
     return has_records("keys", 67 * MIB // 280 + 1)
 
 

@@ -8,7 +8,7 @@ from t import *
 
 
 def sync(name):
-    with opened(topic(name), os.O_WRONLY) as fd:
+    with opened(topic(name), os.O_WRONLY | os.O_APPEND) as fd:
         os.fsync(fd)
 
 

@@ -15,7 +15,7 @@ with Broker():
     append("t/by-key/k", b"three\n")
     assert read("t/all.json")
     assert read("t/0")
-    with opened(topic("t/0"), os.O_WRONLY) as fd:
+    with opened(topic("t/0"), os.O_WRONLY | os.O_APPEND) as fd:
         os.write(fd, b"x\n")
         os.fsync(fd)
     assert_errno("EPERM", os.unlink, topic("t/0"))

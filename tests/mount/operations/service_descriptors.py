@@ -13,7 +13,7 @@ with Broker("--set", "journal.bytes=0", under=("prlimit", f"--nofile={LIMIT}:{LI
         most = max(most, len(os.listdir(f"/proc/{broker.pid}/fd")))
     assert LIMIT // 2 < most <= LIMIT - LEFT, f"{most} of {LIMIT} descriptors were taken"
     for part in range(PARTS):
-        with opened(topic(f"t/{part}"), os.O_WRONLY) as fd:
+        with opened(topic(f"t/{part}"), os.O_WRONLY | os.O_APPEND) as fd:
             os.write(fd, b"stable\n")
             os.fsync(fd)
     for part in range(PARTS):

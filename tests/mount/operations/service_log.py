@@ -27,7 +27,7 @@ def sockets(pid):
 with Broker() as broker:
     make_topic("t")
     lines = len(log())
-    with opened(topic("t/0"), os.O_WRONLY) as fd:
+    with opened(topic("t/0"), os.O_WRONLY | os.O_APPEND) as fd:
         for i in range(500):
             os.write(fd, b"record %d\n" % i)
         os.fsync(fd)

@@ -15,7 +15,7 @@ def set_limit(cnt):
 def write_all(what, may_fail):
     for part in range(PARTS):
         try:
-            with opened(topic(f"t/{part}"), os.O_WRONLY) as fd:
+            with opened(topic(f"t/{part}"), os.O_WRONLY | os.O_APPEND) as fd:
                 os.write(fd, what)
                 written[part] += what
                 os.fsync(fd)
@@ -26,7 +26,7 @@ def write_all(what, may_fail):
 def sync_closed_line(name):
     """The broker closes a log's files in search of a descriptor, before it has written the batch
     metadata of the last line. The fsync must not wait for those files."""
-    with opened(topic("t/0"), os.O_WRONLY) as fd:
+    with opened(topic("t/0"), os.O_WRONLY | os.O_APPEND) as fd:
         os.write(fd, b"opens\n")
         set_limit(3)
         os.write(fd, b"closes\n")

@@ -48,7 +48,7 @@ def polls():
 
 def locks():
     import fcntl
-    with opened(topic("t/0"), os.O_WRONLY) as fd:
+    with opened(topic("t/0"), os.O_WRONLY | os.O_APPEND) as fd:
         for i in range(1000):
             fcntl.lockf(fd, fcntl.LOCK_EX, 1, i * 2)
             fcntl.flock(fd, fcntl.LOCK_EX)

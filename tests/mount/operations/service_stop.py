@@ -36,7 +36,7 @@ with Broker() as broker:
     assert_eq(b"", read("t/1"))
     # With the working directory of a process inside, and a file open for writing.
     inside = Child(lambda: (os.chdir(topic("t")), signal.sigwait([signal.SIGUSR1]))[1])
-    sink = os.open(topic("t/0"), os.O_WRONLY)
+    sink = os.open(topic("t/0"), os.O_WRONLY | os.O_APPEND)
     os.write(sink, b"two\nrest")
     broker.stop(signal.SIGINT)
     assert_errno("ENOTCONN", os.write, sink, b"three\n")

@@ -34,7 +34,7 @@ echo one >>"$T/t/0"
 assert_eq one "$(cat "$T/t/0")"
 assert_eq "$(id -u nobody)" "$(stat -c %u "$T")"
 assert_eq fuse.topicfs "$(findmnt -no FSTYPE "$MNT")"
-python3 "$LIB/sys" open "$T/t/0" wronly , write "two\n" , fsync
+python3 "$LIB/sys" open "$T/t/0" wronly,append , write "two\n" , fsync
 echo retention.ms=-1 >"$T/t/config"
 bash -c "exec >\"\$0\"; printf retention.ms=; kill -KILL \$\$" "$T/t/config" || :
 assert_errors_line "its writer was killed"

@@ -52,7 +52,8 @@ with Cluster("--set", "broker.session.timeout.ms=2000") as cluster:
             while NEW[-1] not in got:
                 got += [record["value"] for record in w.read()]
         assert_eq(wanted, got, name)
-    for fd in [os.open(third.path(f"topics/t/{name}"), os.O_WRONLY) for name in ("0", "all")]:
+    for fd in [os.open(third.path(f"topics/t/{name}"), os.O_WRONLY | os.O_APPEND)
+               for name in ("0", "all")]:
         assert_errno("EIO", os.fsync, fd)
         os.fsync(fd)
         os.close(fd)

@@ -5,6 +5,8 @@
 import fcntl
 from t import *
 
+APPEND = os.O_WRONLY | os.O_APPEND
+
 
 def kill(broker):
     """Kills the broker process, and waits for its successor."""
@@ -34,7 +36,7 @@ def over(next_broker, broker):
         def get(file, how=os.O_RDONLY):
             return stack.enter_context(opened(topic(f"{name}/{file}"), how))
 
-        half, long, both = get("0", os.O_WRONLY), get("all", os.O_WRONLY), get("0", os.O_RDWR)
+        half, long, both = get("0", APPEND), get("all", APPEND), get("0", os.O_RDWR)
         os.write(half, b"ha")
         os.write(long, b"x" * 100000)
         plain, stream, ranged, window = get("0"), get("0@1"), get("0@0..2"), get("0@0.json")
@@ -45,7 +47,7 @@ def over(next_broker, broker):
         stopped = stack.enter_context(Child(interrupted, get("0@latest")))
         fcntl.flock(half, fcntl.LOCK_EX)
         fcntl.lockf(half, fcntl.LOCK_EX, 10, 5)
-        locks = [stack.enter_context(Child(how, get("0", os.O_WRONLY), fcntl.LOCK_EX))
+        locks = [stack.enter_context(Child(how, get("0", APPEND), fcntl.LOCK_EX))
                  for how in (fcntl.flock, fcntl.lockf)]
         for child in (*waiting, stopped, *locks):
             wait_until(child.is_waiting)
@@ -82,7 +84,7 @@ def over(next_broker, broker):
 @contextlib.contextmanager
 def assert_locked(name):
     """Checks that another open file cannot take the lock, and then runs the block."""
-    with opened(topic(name + "/0"), os.O_WRONLY) as fd:
+    with opened(topic(name + "/0"), os.O_WRONLY | os.O_APPEND) as fd:
         assert_errno("EAGAIN", fcntl.flock, fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
     yield
 

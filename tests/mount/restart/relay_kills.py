@@ -119,7 +119,8 @@ def follow_by_epoll(file):
 def count_locked(how):
     """Increments a counter in a file outside the mount, guarded by a lock in the mount."""
     number = 0
-    with opened(topic("t/0"), os.O_WRONLY) as fd, open(CASE_DIR + "/" + how, "r+") as f:
+    with opened(topic("t/0"), os.O_WRONLY | os.O_APPEND) as fd, \
+            open(CASE_DIR + "/" + how, "r+") as f:
         while not stop[0]:
             (fcntl.flock if how == "flock" else fcntl.lockf)(fd, fcntl.LOCK_EX)
             f.seek(0)

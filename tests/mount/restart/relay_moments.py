@@ -49,8 +49,9 @@ rng = random.Random(SEED)
 lines, killed = [], 0
 with Broker("--set", "log.segment.bytes=4096") as broker:
     make_topic("t")
-    whole, half, by_json = (os.open(topic("t/" + f), os.O_WRONLY) for f in ("0", "0", "all.json"))
-    synced = os.open(topic("t/0"), os.O_WRONLY | os.O_SYNC)
+    whole, half, by_json = (os.open(topic("t/" + f), os.O_WRONLY | os.O_APPEND)
+                            for f in ("0", "0", "all.json"))
+    synced = os.open(topic("t/0"), os.O_WRONLY | os.O_APPEND | os.O_SYNC)
     for turn in range(3 * len(CALLS)):
         calls, most = CALLS[turn % len(CALLS)]
         with kill_within(broker, calls, rng.randrange(1, most + 1)) as killer:

@@ -27,7 +27,7 @@ with Broker() as broker:
     make_topic("t")
     first = os.stat(BINARY).st_ino
     assert_eq(first, serves())
-    with opened(topic("t/0"), os.O_WRONLY) as fd:
+    with opened(topic("t/0"), os.O_WRONLY | os.O_APPEND) as fd:
         replace(TOPICFS)
         second = os.stat(BINARY).st_ino
         os.kill(broker.pid, signal.SIGKILL)

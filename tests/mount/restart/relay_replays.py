@@ -78,7 +78,7 @@ def a_replayed_reject_is_not_refused():
 def a_write_has_filled_the_disk():
     make_topic("full")
     line = b'{"value":"%s"}\n' % (b"x" * 900000)
-    with opened(topic("full/0.json"), os.O_WRONLY) as fd:
+    with opened(topic("full/0.json"), os.O_WRONLY | os.O_APPEND) as fd:
         space = os.statvfs(DATA)
         with open(f"{DATA}/filler", "wb") as f:
             f.write(bytes(space.f_bavail * space.f_frsize - (8 << 20) - 500000))

@@ -20,7 +20,7 @@ with Broker() as broker:
             append("t/0", b"%d\n" % i)
             before["t/0"] += b"%d\n" % i
         if turn:
-            with opened(topic("t/0"), os.O_WRONLY) as fd:
+            with opened(topic("t/0"), os.O_WRONLY | os.O_APPEND) as fd:
                 os.fsync(fd)
         broker.kill()
         assert is_mounted()

@@ -48,7 +48,7 @@ def order(i):
 
 
 def produce(name, rows):
-    with open(topic(name), "w") as f:
+    with open(topic(name), "a") as f:
         f.writelines(json.dumps(row) + "\n" for row in rows)
 
 
@@ -67,6 +67,23 @@ def check(path, amounts, unusual):
                   limit_s=60)
         assert_eq([len(amounts) + unusual, sum(amounts)], [int(n) for n in got.split()],
                   f"{name} on {path}")
+
+
+def check_copy_to():
+    """COPY TO stores its rows and succeeds, or stores none and fails."""
+    make_topic("out", 2)
+    query = "copy (select range as value from range(100)) to 'out/all.json' (use_tmp_file false)"
+    for status in 0, 1:
+        run(sys.executable, "-c", f"import duckdb; duckdb.execute({query!r})", status=status)
+        assert_eq(100, read("out/all").count(b"\n"))
+
+
+def check_large_json():
+    make_topic("large")
+    run("seq -f %01000.0f 70000 >> large/0")
+    for program in ("import duckdb; print(duckdb.sql(\"from 'large/all.json'\").shape[0])",
+                    "import polars; print(polars.read_ndjson('large/all.json').height)"):
+        assert_eq(b"70000", run(sys.executable, "-c", program, limit_s=60).split()[-1])
 
 
 def check_commands():
@@ -95,6 +112,8 @@ with Broker():
     fill("orders", "schema=order")
     fill("plain")
     check_commands()
+    check_copy_to()
+    check_large_json()
     for kind, extra in ("orders", [42]), ("plain", []):
         check(kind + "/all.jsonl", [*range(CNT), *extra], len(UNUSUAL))
     check("orders/all@2026-02-02T02:40:05Z..2026-02-02T02:40:45Z.jsonl", range(5000, 45000), 0)

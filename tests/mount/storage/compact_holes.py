@@ -1,8 +1,6 @@
 #!/usr/bin/env python3
 # Compaction leaves holes. Every remaining record keeps its offset, byte position and order in every
-# format. Streams skip the holes, and reads by byte position return them as newlines.
-import mmap
-
+# format. Streams skip the holes, and reads by byte position fail in them.
 from t import *
 
 CNT = 3000
@@ -11,10 +9,6 @@ lines = [value.encode() + b"\n" for value in values]
 starts = [0]
 for line in lines:
     starts.append(starts[-1] + len(line))
-
-
-def masked(alive):
-    return b"".join(line if i in alive else b"\n" * len(line) for i, line in enumerate(lines))
 
 
 def read_group(name, suffix, size):
@@ -51,16 +45,18 @@ def check_stream(alive, text):
 
 
 def check_positions(alive):
-    want = masked(set(alive))
+    text = b"".join(lines)
     with opened(topic("t/0"), os.O_RDONLY) as fd:
-        assert_eq(len(want), os.fstat(fd).st_size)
-        with mmap.mmap(fd, 0, mmap.MAP_PRIVATE, mmap.PROT_READ) as mapped:
-            assert mapped[:] == want, "mmap"
+        assert_eq(len(text), os.fstat(fd).st_size)
         for i in range(1, CNT, 37):
             data = next(k for k in alive if k >= i)
             assert_eq(starts[data], os.lseek(fd, starts[i], os.SEEK_DATA), f"SEEK_DATA from {i}")
-            assert_eq(len(want), os.lseek(fd, starts[i], os.SEEK_HOLE))
-            assert_eq(want[starts[i]:starts[i] + 300], os.pread(fd, 300, starts[i]), f"at {i}")
+            assert_eq(len(text), os.lseek(fd, starts[i], os.SEEK_HOLE))
+            if data != i:
+                assert_errno("ESTALE", os.pread, fd, 300, starts[i])
+                continue
+            hole = next(k for k in range(i, CNT + 1) if k not in alive)
+            assert_eq(text[starts[i]:starts[hole]][:300], os.pread(fd, 300, starts[i]), f"at {i}")
 
 
 def check(turn):
@@ -70,7 +66,7 @@ def check(turn):
     check_positions(alive)
     words = text.splitlines()
     assert_eq(words[-2:], run("tail -n 2 t/0").splitlines())
-    assert_eq(words, [w for w in run("tail -n 100000 t/0").splitlines() if w])
+    assert_eq(words, run("tail -n 100000 t/0").splitlines())
     assert_eq([w for w in words if b"99-" in w], run("grep 99- t/0").splitlines())
     assert_eq(b"%d\n" % len(words), run("wc -l <t/0"))
     assert_eq(words[:9], run("sed 9q t/0").splitlines())

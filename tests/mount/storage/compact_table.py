@@ -34,7 +34,7 @@ with Broker("--set", "log.cleaner.backoff.ms=20") as broker:
                        ("t/all.json", b'{"key":"k","value":"x"}\n{"value":"y"}\n')):
         assert_errno("EINVAL", append, name, what)
     assert_errors_line(r" EINVAL uid=\d+ pid=\d+ tid=\d+ topics/t/1: .*compacted.*needs a key")
-    with opened(topic("t/0"), os.O_WRONLY) as fd:
+    with opened(topic("t/0"), os.O_WRONLY | os.O_APPEND) as fd:
         for _ in range(20):
             assert_errno("EINVAL", os.write, fd, b"again\n")
     assert_eq(0, count("t"))

@@ -177,7 +177,7 @@ def end_of(*argv):
 
 
 def fsynced(name, what):
-    with opened(topic(name), os.O_WRONLY) as fd:
+    with opened(topic(name), os.O_WRONLY | os.O_APPEND) as fd:
         os.write(fd, what)
         os.fsync(fd)
 
@@ -224,7 +224,7 @@ def prepare_parts():
         for part, how in cells():
             name = topic_of(part, how)
             os.mkdir(topic(name))
-            with opened(topic(name + "/0"), os.O_WRONLY) as fd:
+            with opened(topic(name + "/0"), os.O_WRONLY | os.O_APPEND) as fd:
                 for i in range(0, len(LINES), 10):
                     os.write(fd, b"".join(LINES[i:i + 10]))
         broker.stop()

@@ -35,7 +35,7 @@ def fill():
 
 
 def fsynced(name, lines=()):
-    with opened(topic(name), os.O_WRONLY) as fd:
+    with opened(topic(name), os.O_WRONLY | os.O_APPEND) as fd:
         for line in lines:
             os.write(fd, line)
             os.fsync(fd)

@@ -16,7 +16,7 @@ def produce(turn):
     append("t/0.msg", b"msg\nwith\nnewlines\n")
     append("t/0.msg", bytes(range(256)) * 20)
     append("t/all", b"all\n")
-    with opened(topic("t/0"), os.O_WRONLY | os.O_SYNC) as fd:
+    with opened(topic("t/0"), os.O_WRONLY | os.O_APPEND | os.O_SYNC) as fd:
         for i in range(30):
             os.write(fd, b"sync %d\n" % i)
     with open(topic("t/0"), "a") as f:

@@ -37,7 +37,7 @@ def fill(name, partitions, chunk, flags=0):
     """Appends until the broker rejects a write."""
     make_topic(name, partitions)
     with contextlib.ExitStack() as stack:
-        fds = [stack.enter_context(opened(topic(f"{name}/{i}"), os.O_WRONLY | flags))
+        fds = [stack.enter_context(opened(topic(f"{name}/{i}"), os.O_WRONLY | os.O_APPEND | flags))
                for i in range(partitions)]
         assert_errno("ENOSPC", lambda: [os.write(fd, chunk) for _ in range(999) for fd in fds])
     assert RESERVE - len(chunk) - MIB // 4 <= free() < RESERVE, (name, free())
@@ -59,7 +59,7 @@ try:
         wait_until(lambda: os.path.exists(t.DATA + "/journal"))
         make_topic("small", 50)
         for i in range(50):
-            with opened(topic(f"small/{i}"), os.O_WRONLY) as fd:
+            with opened(topic(f"small/{i}"), os.O_WRONLY | os.O_APPEND) as fd:
                 for _ in range(3):
                     os.write(fd, b"line\n")
                     os.fsync(fd)

@@ -14,7 +14,7 @@ status=0
 "$TOPICFS" dump "$DATA" >"$CASE_DIR/said" 2>&1 || status=$?
 assert_eq 2 "$status" "of a directory in use"
 echo three >>"$T/t/0"
-python3 "$LIB/sys" open "$T/t/0" wronly , fsync
+python3 "$LIB/sys" open "$T/t/0" wronly,append , fsync
 kill_broker
 sums() {
 	(cd "$DATA" && find . -type f -print0 | sort -z | xargs -0 md5sum)

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# A prefix that retention removed is a hole: positions stay, it reads as newlines at true
-# positions, SEEK_DATA steps over it, SEEK_HOLE answers the end, st_blocks counts what is retained;
+# A prefix that retention removed is a hole: positions stay, a read at a true position in it
+# fails, SEEK_DATA steps over it, SEEK_HOLE answers the end, st_blocks counts what is retained;
 # and who reads from the start begins at the first retained record.
 from t import *
 
@@ -33,14 +33,16 @@ with Broker("--set", "log.retention.check.interval.ms=50") as broker:
         assert data == text[hole:], ".data files"
         assert_eq((len(data) + 511) // 512, st.st_blocks)
         with opened(topic("t/0"), os.O_RDONLY) as fd:
-            assert_eq(hole, os.lseek(fd, 0, os.SEEK_DATA))
+            assert_errno("EINVAL", os.lseek, fd, 0, os.SEEK_DATA)
+            assert_errno("ESPIPE", os.lseek, fd, 0, os.SEEK_END)
+            assert_eq(hole, os.lseek(fd, 1, os.SEEK_DATA))
             assert_eq(hole, os.lseek(fd, hole - 1, os.SEEK_DATA))
             assert_eq(hole + 5, os.lseek(fd, hole + 5, os.SEEK_DATA))
             assert_eq(len(text), os.lseek(fd, 0, os.SEEK_HOLE))
             assert_eq(len(text), os.lseek(fd, hole, os.SEEK_HOLE))
             assert_errno("ENXIO", os.lseek, fd, len(text), os.SEEK_DATA)
-            assert_eq(b"\n" * 100, os.pread(fd, 100, 1), "a true position in the hole")
-            assert_eq(b"\n" * 10 + text[hole:hole + 20], os.pread(fd, 30, hole - 10))
+            for pos in 1, hole - 10, 0:
+                assert_errno("ESTALE", os.pread, fd, 100, pos)
             assert_eq(text[hole:hole + 20], os.pread(fd, 20, hole))
             assert_eq(text[-30:], os.pread(fd, 100, len(text) - 30))
         for where in (hole, len(text) - 77, hole + 1):
@@ -50,6 +52,10 @@ with Broker("--set", "log.retention.check.interval.ms=50") as broker:
         with opened(topic("t/0"), os.O_RDONLY) as fd:
             assert_eq(text[hole:hole + 1000], os.read(fd, 1000))
             assert_eq(text[hole + 10:hole + 20], os.pread(fd, 10, 10))
+            # After it has sought ahead, it never gets the same bytes at a second position.
+            assert_errno("ESTALE", os.pread, fd, 10, hole + 500)
+            assert_eq(text[hole + 1000:hole + 1010], os.pread(fd, 10, hole + 1000))
+            assert_errno("ESTALE", os.pread, fd, 10, 1000)
         assert_eq(start, records("t/0.json")[0]["offset"])
         assert_eq(lines[start:], read("t/0@earliest..").splitlines(True))
         assert_eq(lines[-3:], read("t/0@-3..").splitlines(True))
@@ -59,10 +65,8 @@ with Broker("--set", "log.retention.check.interval.ms=50") as broker:
     want = text[hole:].splitlines()
     assert_eq(want[:2], run("(read -r a; echo $a; head -n 1) <t/0").splitlines())
     assert_eq(want[-5:], run("tail -n 5 t/0").splitlines())
-    assert_eq(want[::-1], [w for w in run("tac t/0").splitlines() if w])
-    # Who asks for more lines than there are gets a few empty ones, and no flood.
-    assert_eq([b""] * 3 + want, run(f"tail -n {len(want) + 3} t/0").splitlines())
-    assert_eq(want, [w for w in run("tail -n 100000 t/0").splitlines() if w])
+    assert_eq(want[::-1], run("tac t/0").splitlines())
+    assert_eq(want, run(f"tail -n {len(want) + 3} t/0").splitlines())
     assert_eq([w for w in want if b"99 " in w], run("grep '99 ' t/0").splitlines())
     assert_eq(b"%d\n" % len(want), run("wc -l <t/0"))
     assert_eq(want, run("cat <t/0").splitlines())
@@ -72,7 +76,7 @@ with Broker("--set", "log.retention.check.interval.ms=50") as broker:
     assert_eq(want[:7], run("sed 7q t/0").splitlines())
     run("cp", "t/0", CASE_DIR + "/copy")
     with open(CASE_DIR + "/copy", "rb") as f:
-        assert f.read().lstrip(b"\0") == text[hole:], "cp"
+        assert f.read() == text[hole:], "cp"
     broker.restart()
     check()
     broker.kill()

@@ -23,7 +23,7 @@ def check(name, write, *args, settings=()):
     make_topic(name, 1, *settings)
     read(f"{name}/status")
     with held_writer(MNT, f"{DATA}/{name}-0", write, *args):
-        with opened(topic("light/0"), os.O_WRONLY | os.O_SYNC) as fd:
+        with opened(topic("light/0"), os.O_WRONLY | os.O_APPEND | os.O_SYNC) as fd:
             for _ in range(100):
                 os.write(fd, b"line\n")
     assert read(f"{name}/0") == b"".join(LINES)

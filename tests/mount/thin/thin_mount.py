@@ -99,7 +99,7 @@ def outage():
 def stop_inside_a_line():
     make_topic("torn")
     with ThinMount("root", gateway.url) as other:
-        fd = os.open(other.path("topics/torn/0"), os.O_WRONLY)
+        fd = os.open(other.path("topics/torn/0"), os.O_WRONLY | os.O_APPEND)
         os.write(fd, b"whole\namount=1")
     assert_errno("ENOTCONN", os.close, fd)
     assert_eq(b"whole\n", read("torn/0"))

@@ -60,7 +60,8 @@ def names():
     assert struct.pack("<QB", ino, 4) + b"t\0" in c.ask(w.LIST, "topics").data
     total, free = struct.unpack("<QQ", c.ask(w.STAT, thin=x.STATFS).data)
     assert total >= free > 0
-    c.ask(w.CHMOD, "topics/t/0", thin=x.TRUNCATE, pos=0)
+    fails("EPERM", c.ask, w.CHMOD, "topics/t/0", thin=x.TRUNCATE, pos=0)
+    c.ask(w.CHMOD, "topics/t/config", thin=x.TRUNCATE, pos=0)
     fails("EPERM", c.ask, w.CHMOD, "topics/t/0", thin=x.TRUNCATE, pos=1)
     assert_errors_line("pid=100 tid=101 topics/t/0.*truncate")
     c.ask(w.ACCESS, "a/b", thin=x.NOTE, mode=5, extra=b"a note")
@@ -191,7 +192,7 @@ def tails(broker):
     fails("ESTALE", zombie.move(DATA).write, b"zombie\n")
     successor.move(DATA).write(b"c\n")
     assert_eq(b"a\nb\nsplit\nc\n", read("w/0"))
-    c.open("topics/w/0.json", os.O_WRONLY)
+    c.open("topics/w/0.json", os.O_WRONLY | os.O_APPEND)
     fails("EINVAL", c.write, b'nonsense\n{"val')
     assert_eq(x.LOST, c.recovery)
 

@@ -20,7 +20,7 @@ CNT = PARTITIONS * ROUNDS * LINES
 
 
 def write(path, text):
-    with opened(f"{MNT}/{path}", os.O_WRONLY) as fd:
+    with opened(f"{MNT}/{path}", os.O_WRONLY | os.O_APPEND) as fd:
         os.write(fd, text.encode())
 
 
@@ -29,7 +29,7 @@ def fill():
     total, rng = 0, random.Random(1)
     write("cluster/control", f"create t num.partitions={PARTITIONS} retention.ms=-1\n")
     with contextlib.ExitStack() as stack:
-        files = [stack.enter_context(opened(f"{MNT}/topics/t/{p}", os.O_WRONLY))
+        files = [stack.enter_context(opened(f"{MNT}/topics/t/{p}", os.O_WRONLY | os.O_APPEND))
                  for p in range(PARTITIONS)]
         for _ in range(ROUNDS):
             for fd in files:

@@ -8,10 +8,10 @@ ACCESS = {"r": os.O_RDONLY, "w": os.O_WRONLY, "rw": os.O_RDWR}
 FLAGS = {"append": os.O_APPEND, "trunc": os.O_TRUNC, "creat": os.O_CREAT, "excl": os.O_EXCL,
          "nonblock": os.O_NONBLOCK, "sync": os.O_SYNC, "direct": os.O_DIRECT,
          "directory": os.O_DIRECTORY, "nofollow": os.O_NOFOLLOW}
+APPEND_ONLY = ["topics/t/0", "topics/t/all", "topics/t/0.json", "topics/t/0.msg"]
 # kind: what may be done, and its names.
 KINDS = {
-    "both": ["topics/t/0", "topics/t/all", "topics/t/0.json", "topics/t/0.msg", "topics/t/0@0",
-             "topics/t/config", "cluster/control"],
+    "both": [*APPEND_ONLY, "topics/t/0@0", "topics/t/config", "cluster/control"],
     "read": ["topics/t/0@-1", "topics/t/0@0..1", "topics/t/all@latest.json", "topics/t/status",
              "README", "metrics", "errors", "cluster/brokers"],
     "write": ["topics/t/by-key/k"],
@@ -20,7 +20,7 @@ KINDS = {
 }
 
 
-def wanted(kind, access, flags):
+def wanted(kind, path, access, flags):
     """The errno, or None where it opens."""
     writes = access != "r"
     if kind == "absent":
@@ -40,6 +40,8 @@ def wanted(kind, access, flags):
     if kind == "read" and writes:
         return "EPERM"
     if kind == "write" and access == "r":
+        return "EPERM"
+    if path in APPEND_ONLY and ("trunc" in flags or (access == "w" and "append" not in flags)):
         return "EPERM"
     return None
 
@@ -63,7 +65,7 @@ with Broker() as broker:
             how = ACCESS[access] | sum(FLAGS[f] for f in flags)
             for path in paths:
                 cnt += 1
-                want, got = wanted(kind, access, flags), given(path, how)
+                want, got = wanted(kind, path, access, flags), given(path, how)
                 if want != got:
                     faults.setdefault((kind, path, access, want, got), flags)
     for fault, flags in list(faults.items())[:40]:

@@ -27,7 +27,7 @@ def as_user(uid, gid, mode):
     for name in READS:
         done["read " + name] = outcome(os.open, topic("t/" + name), os.O_RDONLY)
     for name in WRITES:
-        done["write " + name] = outcome(os.open, topic("t/" + name), os.O_WRONLY)
+        done["write " + name] = outcome(os.open, topic("t/" + name), os.O_WRONLY | os.O_APPEND)
     done["list"] = outcome(os.listdir, topic("t"))
     done["config"] = outcome(configure, "t", "retention.bytes=-1")
     done["chmod"] = outcome(os.chmod, topic("t"), mode)

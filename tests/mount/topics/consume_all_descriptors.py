@@ -27,7 +27,7 @@ def lines_of(name):
 with Broker(under=("prlimit", f"--nofile={LIMIT}:{LIMIT}")) as broker:
     make_topic("t", PARTS)
     for k in range(2):
-        with opened(topic("t/all.json"), os.O_WRONLY) as fd:
+        with opened(topic("t/all.json"), os.O_WRONLY | os.O_APPEND) as fd:
             what = b"".join(line(part, k) for part in range(PARTS))
             assert_eq(len(what), os.write(fd, what))
             os.fsync(fd)

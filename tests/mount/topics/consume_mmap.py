@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # A shared mapping cannot change a partition. A private mapping of the partition file has each byte
-# at its position, also after the oldest records were deleted. sendfile copies the whole partition.
+# at its position, and raises SIGBUS for a deleted record. sendfile copies the whole partition.
 import mmap
 from t import *
 
@@ -9,6 +9,11 @@ def change(name):
     with opened(topic(name), os.O_RDWR) as fd, mmap.mmap(fd, 0) as shared:
         shared[:2] = b"#\n"
         shared.flush()
+
+
+def touch(name, pos):
+    with opened(topic(name), os.O_RDONLY) as fd:
+        return mmap.mmap(fd, 0, mmap.MAP_PRIVATE, mmap.PROT_READ)[pos]
 
 
 with Broker():
@@ -39,11 +44,12 @@ with Broker():
     with opened(MNT + "/cluster/control", os.O_WRONLY) as fd:
         os.write(fd, b"delete-records t 0 10000\n")
     kept = b"".join(b"%d\n" % i for i in range(10000, 20000))
-    for before in 0, 5000:
-        with opened(topic("t/0"), os.O_RDONLY) as fd:
-            first = os.read(fd, before)
-            with mmap.mmap(fd, 0, mmap.MAP_PRIVATE, mmap.PROT_READ) as m:
-                assert_eq(len(text), len(m))
-                assert m[-len(kept):] == kept
-                assert not m[:-len(kept)].strip(b"\n")
-            assert first + b"".join(iter(lambda: os.read(fd, 70000), b"")) == kept
+    with opened(topic("t/0"), os.O_RDONLY) as fd:
+        with mmap.mmap(fd, 0, mmap.MAP_PRIVATE, mmap.PROT_READ) as m:
+            assert_eq(len(text), len(m))
+            page = len(text) - len(kept) + mmap.PAGESIZE
+            assert m[page:] == text[page:]
+        assert b"".join(iter(lambda: os.read(fd, 70000), b"")) == kept
+    with Child(touch, "t/0", 5000) as child:
+        assert_eq(signal.SIGBUS, os.WTERMSIG(child.wait()))
+    assert_errors_line("topics/t/0: .*deleted.*@earliest")

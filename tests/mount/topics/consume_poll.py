@@ -104,7 +104,7 @@ with Broker():
             assert_eq([select.POLLIN], polled(fd), view)
             while os.read(fd, 100000):
                 pass
-    with opened(topic("t/0"), os.O_WRONLY) as fd:
+    with opened(topic("t/0"), os.O_WRONLY | os.O_APPEND) as fd:
         assert_eq([select.POLLOUT], polled(fd, 0, select.POLLOUT))
 
     # Thirty streams on one epoll, one of which has something at a time.

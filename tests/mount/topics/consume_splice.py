@@ -21,7 +21,7 @@ def check_fallback(path, first):
             look()
             for call in CALLS:
                 assert_errno("EINVAL", call, fd, pipe)
-        assert_eq((0, 0), (os.fstat(fd).st_size, os.stat(path).st_size), path)
+        assert_eq(0, os.fstat(fd).st_size, path)
         assert_eq(0, os.lseek(fd, 0, os.SEEK_END), path)
         assert_eq(first, os.read(fd, len(first)), path)
         assert_errno("EINVAL", CALLS[0], fd, pipe)

@@ -25,7 +25,7 @@ def turns_beside():
 with Broker():
     # One record a batch, which is what costs most to walk over.
     make_topic("t", 3)
-    files = [os.open(topic(f"t/{p}.msg"), os.O_WRONLY) for p in range(3)]
+    files = [os.open(topic(f"t/{p}.msg"), os.O_WRONLY | os.O_APPEND) for p in range(3)]
     for i in range(MANY + 1000):
         os.write(files[i * i % 3], b"%09d" % i)
     # Others may have the processor meanwhile; one look of many is enough.

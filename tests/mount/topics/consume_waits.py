@@ -38,7 +38,7 @@ with Broker():
     with opened(topic("t/1@latest"), os.O_RDONLY) as fd:
         append("t/1", b"a\nb\nc\n")
         assert_eq(b"a\nb\nc\n", os.read(fd, 100))
-        with opened(topic("t/1"), os.O_WRONLY) as out:
+        with opened(topic("t/1"), os.O_WRONLY | os.O_APPEND) as out:
             os.write(out, b"%s\n" % (b"x" * 999999))
             os.write(out, b"%s\n" % (b"y" * 999999))
         got = os.readv(fd, [bytearray(4 << 20)])

@@ -9,8 +9,8 @@ with Broker() as broker:
         make_topic("t" + acks, 1, "acks=" + acks)
         name = f"t{acks}/0"
         want[name] = b""
-        for how in (0, os.O_SYNC, os.O_DSYNC, os.O_APPEND | os.O_SYNC, os.O_TRUNC | os.O_DSYNC):
-            with opened(topic(name), os.O_WRONLY | how) as fd:
+        for how in (0, os.O_SYNC, os.O_DSYNC):
+            with opened(topic(name), os.O_WRONLY | os.O_APPEND | how) as fd:
                 for i in range(20):
                     line = b"%d %d\n" % (how, i)
                     assert_eq(len(line), os.write(fd, line))
@@ -18,7 +18,7 @@ with Broker() as broker:
                 os.fsync(fd)
                 os.fdatasync(fd)
         for view in ("0", "0.json", "0.msg", "all", "by-key/k"):
-            with opened(topic(f"t{acks}/{view}"), os.O_WRONLY | os.O_SYNC) as fd:
+            with opened(topic(f"t{acks}/{view}"), os.O_WRONLY | os.O_APPEND | os.O_SYNC) as fd:
                 os.write(fd, b'{"value":"x"}\n')
                 os.fsync(fd)
             want[name] += b"x\n" if "json" in view else b'{"value":"x"}\n' + \

@@ -9,7 +9,7 @@ from t import *
 with Broker():
     make_topic("t", 4)
     want = set()
-    with opened(topic("t/all"), os.O_WRONLY) as fd:
+    with opened(topic("t/all"), os.O_WRONLY | os.O_APPEND) as fd:
         for i in range(200):
             lines = [b"%d-%d %s" % (i, j, b"x" * 200) for j in range(3)]
             os.write(fd, b"\n".join(lines) + b"\n")
@@ -47,7 +47,7 @@ with Broker():
 
     # Of many partitions some take turns, far from each other, and in the end all of them.
     make_topic("many", 200)
-    with opened(topic("many/all"), os.O_WRONLY) as fd:
+    with opened(topic("many/all"), os.O_WRONLY | os.O_APPEND) as fd:
         for i in range(100):
             os.write(fd, b"job\n")
         taken = [r["partition"] for r in records("many/all.json")]
@@ -70,6 +70,6 @@ with Broker():
                  b'{"partition":0,"value":"y"}\n{"partition":1,"value":"%s"}\n' % (b"l" * 11))
     assert_eq([b"0\n3\n6\n", b"1\n4\n7\n", b"2\n5\n8\n"], [read(f"u/{p}") for p in range(3)])
     # One write of msg is one record, wherever it goes.
-    with opened(topic("u/all.msg"), os.O_WRONLY) as fd:
+    with opened(topic("u/all.msg"), os.O_WRONLY | os.O_APPEND) as fd:
         os.write(fd, b"a\nb\n")
     assert "a\nb\n" in [r["value"] for r in records("u/all.json")]

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# truncate to 0 or the present size, utimens, and chmod or chown that change nothing succeed and do
-# nothing; any other size is EPERM. O_TRUNC destroys nothing. Through a file that is open for
+# truncate to the present size, utimens, and chmod or chown that change nothing succeed and do
+# nothing; any other size is EPERM. Through a file that is open for
 # writing chmod and chown do nothing either, or copies would store their records and fail then.
 import shutil
 from t import *
@@ -9,11 +9,10 @@ with Broker():
     make_topic("t")
     append("t/0", b"one\ntwo\n")
     path = topic("t/0")
-    with opened(path, os.O_RDWR | os.O_TRUNC) as fd:
-        for size in (0, 8):
-            os.truncate(path, size)
-            os.ftruncate(fd, size)
-        for size in (1, 7, 9, 1 << 40):
+    with opened(path, os.O_RDWR) as fd:
+        os.truncate(path, 8)
+        os.ftruncate(fd, 8)
+        for size in (0, 1, 7, 9, 1 << 40):
             assert_errno("EPERM", os.truncate, path, size)
             assert_errno("EPERM", os.ftruncate, fd, size)
         os.utime(path)
@@ -35,9 +34,9 @@ with Broker():
             assert e.errno in (errno.EOPNOTSUPP, errno.EPERM, errno.ENOSYS, errno.ESPIPE), e
     assert_errors_line(r" EPERM uid=\d+ pid=\d+ tid=\d+ topics/t/0: .*truncate")
     assert os.stat(path).st_mtime > 1000, "utimens did nothing"
-    for view in ("0@latest", "all", "0.json", "config"):
+    for view in ("0@latest", "config"):
         os.truncate(topic("t/" + view), 0)
-    run("truncate -s 0 t/0; touch t/0; : > t/0; cp /dev/null t/0; chmod 755 t || :")
+    run("touch t/0; chmod 755 t || :")
     assert_eq(b"one\ntwo\n", read("t/0"))
     assert_errno("ENOTSUP", os.setxattr, path, "user.x", b"1")
     with opened(path, os.O_RDONLY) as fd:
@@ -45,12 +44,12 @@ with Broker():
     with open(CASE_DIR + "/file", "w", encoding="utf-8") as f:
         f.write("copied\n")
     os.chmod(CASE_DIR + "/file", 0o640)
-    make_topic("copies")
-    run(f"cp -p '{CASE_DIR}/file' copies/0; cp -a '{CASE_DIR}/file' copies/0")
-    shutil.copyfile(CASE_DIR + "/file", topic("copies/0"))
-    assert_eq(b"copied\n" * 3, read("copies/0"))
+    make_topic("copies", 3)
+    run(f"cp -p '{CASE_DIR}/file' copies/0; cp -a '{CASE_DIR}/file' copies/1")
+    shutil.copyfile(CASE_DIR + "/file", topic("copies/2"))
+    assert_eq(b"copied\n" * 3, read("copies/all"))
     # pwrite anywhere appends, as O_APPEND does.
-    with opened(path, os.O_WRONLY) as fd:
+    with opened(path, os.O_RDWR) as fd:
         os.pwrite(fd, b"three\n", 0)
         os.pwrite(fd, b"four\n", 1 << 30)
     assert_eq(b"one\ntwo\nthree\nfour\n", read("t/0"))

@@ -31,7 +31,7 @@ with Broker():
             append(name, text)
             assert_eq([b"a", b"b"], read("t/0").splitlines()[-2:], text)
     append("t/0.json", b"\n")
-    with opened(topic("t/0.json"), os.O_WRONLY | os.O_SYNC) as fd:
+    with opened(topic("t/0.json"), os.O_WRONLY | os.O_APPEND | os.O_SYNC) as fd:
         os.write(fd, b" \n")
         os.write(fd, b" ")
         os.fsync(fd)

@@ -47,7 +47,7 @@ with Broker():
     assert_eq(text.replace(b'"topic":"t"', b'"topic":"u"'), read("u/0.json"))
 
     # The last line needs its newline only to be complete at once.
-    with opened(topic("u/all.json"), os.O_WRONLY) as fd:
+    with opened(topic("u/all.json"), os.O_WRONLY | os.O_APPEND) as fd:
         os.write(fd, b'{"value":"last"}')
     assert_eq("last", records("u/0.json")[-1]["value"])
     # A value with newlines inside is one record.

@@ -57,7 +57,7 @@ with Broker():
 
     # What is refused at fsync or at the last close is told there. Each close tells what the tail
     # would meet now, and ends nothing.
-    fd = os.open(topic("t/0.json"), os.O_WRONLY)
+    fd = os.open(topic("t/0.json"), os.O_WRONLY | os.O_APPEND)
     os.write(fd, b'{"value":')
     assert_errno("EINVAL", os.fsync, fd)
     os.write(fd, b'"kept"}\n')

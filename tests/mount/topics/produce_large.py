@@ -55,7 +55,7 @@ with Broker() as broker:
     assert_eq(len(what) + len(longest), len(got))
     assert got == what + longest
     assert_eq(2501, len(read("u/0.json").splitlines()))
-    with opened(topic("u/0"), os.O_WRONLY) as fd:
+    with opened(topic("u/0"), os.O_WRONLY | os.O_APPEND) as fd:
         assert_eq(len(what), os.writev(fd, [what[:1000], what[1000:]]), "writev")
     assert_eq(5001, len(read("u/0.json").splitlines()))
     broker.restart()

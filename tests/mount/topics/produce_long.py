@@ -51,6 +51,6 @@ with Broker():
     configure("t", "max.message.bytes=5000000")
     append("t/0", b"L" * 4194304 + b"\n")
     assert_eq(b"L" * 4194304 + b"\n", read("t/0@-1.."))
-    with opened(topic("t/0"), os.O_WRONLY) as fd:
+    with opened(topic("t/0"), os.O_WRONLY | os.O_APPEND) as fd:
         assert_errno("EMSGSIZE", lambda: [os.write(fd, b"M" * 1000000) for _ in range(6)])
     assert_eq(b"L" * 4194304 + b"\n", read("t/0@-1.."))

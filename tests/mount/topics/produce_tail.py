@@ -46,7 +46,7 @@ with Broker():
     run("exec 4>>t/all; printf all >&4")
     assert_eq(["j", "k12", "k3", "all"], [r["value"] for r in records("t/0@-4...json")])
     base = read("t/0")
-    with opened(topic("t/0"), os.O_WRONLY | os.O_SYNC) as fd:
+    with opened(topic("t/0"), os.O_WRONLY | os.O_APPEND | os.O_SYNC) as fd:
         os.write(fd, b"sync")
         assert_eq(base, read("t/0"), "O_SYNC speaks of complete lines")
     assert_eq(base + b"sync\n", read("t/0"))

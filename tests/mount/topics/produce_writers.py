@@ -16,7 +16,7 @@ def write_lines(number):
         for line in what:
             append("t/0", line)
     elif kind == 2:  # A line in two writes.
-        with opened(topic("t/0"), os.O_WRONLY) as fd:
+        with opened(topic("t/0"), os.O_WRONLY | os.O_APPEND) as fd:
             for line in what:
                 os.write(fd, line[:3])
                 os.write(fd, line[3:])

@@ -25,7 +25,7 @@ class Handle:
         file = {"N": self.part, "all": "all", "key": "by-key/key 2", "json": "all.json"}[self.kind]
         self.key = "key 2" if self.kind == "key" else None
         self.fd = os.open(topic(f"{name}/{file}"),
-                          os.O_WRONLY | rnd.choice([0, os.O_APPEND, os.O_SYNC]))
+                          os.O_WRONLY | os.O_APPEND | rnd.choice([0, os.O_SYNC]))
         handles.append(self)
 
     def close(self):
@@ -163,7 +163,8 @@ def write_until_gone(seed, number, names, out):
     """A process: says what it is about to write, and that it was answered."""
     mine, n = random.Random(seed), 0
     try:
-        with opened(topic(mine.choice(names)), os.O_WRONLY | mine.choice([0, os.O_SYNC])) as fd:
+        with opened(topic(mine.choice(names)),
+                    os.O_WRONLY | os.O_APPEND | mine.choice([0, os.O_SYNC])) as fd:
             while True:
                 n += 1
                 lines = [b"%08d by %d line %d%s" % (n, number, i, b"#" * mine.choice([0, 9, 999]))

@@ -54,8 +54,9 @@ def check_sizing(broker):
         read_before = bytes_read(broker)
         assert size_of("t/all.jsonl") > size
         assert bytes_read(broker) - read_before < 8 * MIB, "the totals are cached"
-    assert_eq([0, 0], [size_of(name) for name in ("t/all.json", "t/all.batch")])
-    assert_eq(len(unsized("t/0.json")), size_of("t/0.json"))
+    assert_eq(len(unsized("t/all.json")), size_of("t/all.json"))
+    assert size_of("t/all.batch") > 120 * len(LINES)
+    assert_eq(read("t/2@-1..json"), run("tac t/all.json | grep -m 1 'partition\":2' || :"))
 
 
 def pread_fully(fd, length, pos):

@@ -37,7 +37,7 @@ def check_kinds():
             pos += 12 + int.from_bytes(piece[pos + 8:pos + 12], "big")
         assert_eq(len(piece), pos, "a read returns whole batches")
     make_topic("copy")
-    with open(topic("copy/0.batch"), "wb") as f:
+    with open(topic("copy/0.batch"), "ab") as f:
         f.write(batches)
     assert unsized("copy/0") == unsized("t/all")
 
@@ -62,7 +62,7 @@ def check_opens():
         append("t/0", b"later\n")
         after = unsized(name)
         with opened(topic(name), os.O_RDONLY) as new:
-            assert_eq(0, os.stat(topic(name)).st_size, "stat computes no size")
+            assert len(after) <= os.stat(topic(name)).st_size, "stat shows an upper bound"
             assert_eq(after[-9:], os.pread(new, 99, len(after) - 9), "pread needs no fstat")
             assert_eq(len(before), os.lseek(old, 0, os.SEEK_END))
             assert_eq(5, os.lseek(old, 5, os.SEEK_DATA))

@@ -6,7 +6,7 @@ from t import *
 with Broker():
     make_topic("t")
     append("t/0", b"one\n")
-    for how in (os.O_WRONLY, os.O_RDWR):
+    for how in (os.O_WRONLY | os.O_APPEND, os.O_RDWR):
         with opened(topic("t/0"), how) as fd:
             assert_errno("EPERM", os.posix_fallocate, fd, 0, 8192)
     assert_eq(b"one\n", read("t/0"))

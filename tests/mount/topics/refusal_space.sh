@@ -19,9 +19,9 @@ fill() {
 }
 assert_fails fill
 grep -q 'No space left' "$CASE_DIR/stderr" || fail "$(cat "$CASE_DIR/stderr")"
-assert_errno ENOSPC open "$T/t/0" wronly , write 'more\n'
-assert_errno ENOSPC open "$T/t/0" wronly , write half , fsync
-assert_errno ENOSPC open "$T/t/0.msg" wronly , write more
+assert_errno ENOSPC open "$T/t/0" wronly,append , write 'more\n'
+assert_errno ENOSPC open "$T/t/0" wronly,append , write half , fsync
+assert_errno ENOSPC open "$T/t/0.msg" wronly,append , write more
 assert_errors_line ' ENOSPC uid=0 pid=[0-9]+ tid=[0-9]+ topics/t/0: '
 assert_log 'reserve'
 before=$(stat -c %s "$T/t/0")
@@ -37,7 +37,7 @@ head -c 24m /dev/zero >"$CASE_DIR/disk/filler2" 2>/dev/null || :
 start_broker "${options[@]}"
 assert_eq "$before" "$(stat -c %s "$T/t/0")"
 assert_eq one "$(head -n 1 "$T/t/0")"
-assert_errno ENOSPC open "$T/t/0" wronly , write 'more\n'
+assert_errno ENOSPC open "$T/t/0" wronly,append , write 'more\n'
 rm "$CASE_DIR/disk/filler" "$CASE_DIR/disk/filler2"
 rmdir "$T/t"
 takes() {

@@ -12,7 +12,7 @@ REST = {"t/0": (b"half", b" a line\n"), "t/0.json": (b'{"value":1}', b"\n"),
 def refused(name, flags):
     """An open file that keeps the begin of a line, and was refused its rest."""
     begin, rest = REST[name]
-    fd = os.open(topic(name), os.O_WRONLY | flags)
+    fd = os.open(topic(name), os.O_WRONLY | os.O_APPEND | flags)
     assert_eq(len(begin), os.write(fd, begin))
     configure("t", OUT_OF_SYNC)
     assert_errno("EROFS", os.write, fd, rest)
@@ -31,7 +31,7 @@ with Broker() as broker:
             assert_eq(b"one\n", read("t/0"), name)
             assert_eq(dropped + 1, len(errors_lines(" EROFS .* discarded")), name)
     # Repeated, it is one record; what is written then ends as ever.
-    with opened(topic("t/0"), os.O_WRONLY) as fd:
+    with opened(topic("t/0"), os.O_WRONLY | os.O_APPEND) as fd:
         os.write(fd, b"ha")
         configure("t", OUT_OF_SYNC)
         assert_errno("EROFS", os.write, fd, b"lf\ntail")

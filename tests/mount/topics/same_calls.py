@@ -113,7 +113,7 @@ def play(lines, trace):
         elif step == "config":
             configure(words[0], *words[1:])
         elif step == "open":
-            how = os.O_WRONLY | (os.O_DSYNC if words[2][-1] == "!" else 0)
+            how = os.O_WRONLY | os.O_APPEND | (os.O_DSYNC if words[2][-1] == "!" else 0)
             fds[words[0]] = os.open(topic(f"{words[1]}/{words[2].rstrip('!')}"), how)
         elif step == "write":
             os.write(fds[words[0]], (b"x" * int(words[2]) + b"\n") * int(words[1]))

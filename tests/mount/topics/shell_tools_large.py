@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# Each family's tail -f follows JSON that is too large for a size, also across a reload and a crash.
+# Each family's tail -f follows a large JSON file, also across a reload and a crash.
 from families import *
 
 with Broker() as broker, contextlib.ExitStack() as stack:
@@ -8,7 +8,7 @@ with Broker() as broker, contextlib.ExitStack() as stack:
         append("t/0", (b"x" * 999 + b"\n") * 1000)
     append("t/0", b"old\n")
     with opened(topic("t/0.json"), os.O_RDONLY) as fd:
-        assert_eq(0, os.fstat(fd).st_size)
+        assert os.fstat(fd).st_size > 70000 * 1000
     tails = []
     for name in "gnu", "busybox", "uutils":
         with family(name):

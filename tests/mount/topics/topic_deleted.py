@@ -12,7 +12,7 @@ with Broker():
     sink = os.open(topic("t/0"), os.O_WRONLY | os.O_APPEND)
     answers = os.open(topic("t/all.json"), os.O_RDWR)
     texts = [os.open(topic("t/" + f), os.O_RDONLY) for f in ("config", "status")]
-    half = os.open(topic("t/1"), os.O_WRONLY)
+    half = os.open(topic("t/1"), os.O_WRONLY | os.O_APPEND)
     os.write(half, b"half a line")
     poll = select.poll()
     poll.register(old[0], select.POLLIN)

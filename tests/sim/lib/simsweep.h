@@ -50,10 +50,6 @@
 	{                                                                                          \
 		CALL_FSYNC, t, NULL, 0, 0, 0                                                       \
 	}
-#define TRUNCATE(t)                                                                                \
-	{                                                                                          \
-		CALL_TRUNCATE, t, NULL, 0, 0, 0                                                    \
-	}
 #define READ(t)                                                                                    \
 	{                                                                                          \
 		CALL_READ, t, NULL, 0, 0, 0                                                        \

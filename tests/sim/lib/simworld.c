@@ -286,7 +286,6 @@ static uint64_t send(struct world *w, struct world_client *c)
 {
 	const struct world_call *q = c->at;
 	struct fuse_fsync_in sync = { .fh = c->fh };
-	struct fuse_setattr_in cut = { .valid = FATTR_SIZE };
 	struct fuse_read_in rd = { .fh = c->fh, .size = 4096 };
 	struct world_topic *t = &w->topics[q->topic];
 
@@ -315,8 +314,6 @@ static uint64_t send(struct world *w, struct world_client *c)
 		if (c->tail.id && !c->tail_refused)
 			plan_put(w, c->tail);
 		return simmount_send(&w->m, FUSE_FSYNC, c->file, &sync, sizeof(sync), "", 0);
-	case CALL_TRUNCATE:
-		return simmount_send(&w->m, FUSE_SETATTR, c->file, &cut, sizeof(cut), "", 0);
 	case CALL_READ:
 		return simmount_send(&w->m, FUSE_READ, c->file, &rd, sizeof(rd), "", 0);
 	case CALL_CLOSE:

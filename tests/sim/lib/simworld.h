@@ -17,17 +17,16 @@
 #define WORLD_GIVEN 128 /* records that a stream remembers */
 
 enum call_kind {
-	CALL_END,      /* the program is done */
-	CALL_MKDIR,    /* topic */
-	CALL_RMDIR,    /* topic */
-	CALL_CONFIG,   /* cnt: num.partitions, len: max.message.bytes, in one write; and text */
-	CALL_CHMOD,    /* cnt: the mode */
-	CALL_OPEN,     /* topic, text: the name of the file, flags: O_DSYNC or 0 */
-	CALL_WRITE,    /* cnt records with len more bytes each */
-	CALL_TAIL,     /* a line without its newline */
-	CALL_FSYNC,    /* of the open file, as all below */
-	CALL_TRUNCATE, /* to 0 */
-	CALL_READ,     /* what is read are records that were written, in their order */
+	CALL_END,    /* the program is done */
+	CALL_MKDIR,  /* topic */
+	CALL_RMDIR,  /* topic */
+	CALL_CONFIG, /* cnt: num.partitions, len: max.message.bytes, in one write; and text */
+	CALL_CHMOD,  /* cnt: the mode */
+	CALL_OPEN,   /* topic, text: the name of the file, flags: O_DSYNC or 0 */
+	CALL_WRITE,  /* cnt records with len more bytes each */
+	CALL_TAIL,   /* a line without its newline */
+	CALL_FSYNC,  /* of the open file, as all below */
+	CALL_READ,   /* what is read are records that were written, in their order */
 	CALL_CLOSE,
 	CALL_PAUSE, /* cnt ms */
 	CALL_ROOM,  /* the disk is not full any more (simdisk_fill_after) */

@@ -1,0 +1,19 @@
+/*
+ * What stat() by path shows for a range or a stream. Computing the size would read all its records,
+ * but programs such as tar do not open a file of size 0, and others copy only as many bytes as
+ * stat() has shown. The size is therefore never too small. A program that trusts it gets a short
+ * read, and one that calls fstat() on the open file gets the true size.
+ */
+#ifndef TOPICFS_FUSEFS_PATH_SIZE_H
+#define TOPICFS_FUSEFS_PATH_SIZE_H
+
+#include "fusefs/fs.h"
+
+/* For GETATTR. Returns true if it has replied, or if the request will be retried. Otherwise the
+ * caller replies with *st, whose times may have changed. */
+bool path_size_replies(fuse_req_t req, const struct where *w, struct stat *st);
+/* bsdtar pads a file with zeros up to that size, unless its SEEK_DATA from position 0 fails.
+ * Returns true if this one has failed. */
+bool path_size_stops_seek_data(fuse_req_t req, const struct handle *h, off_t off);
+
+#endif

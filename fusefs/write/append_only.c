@@ -1,0 +1,176 @@
+#include "fusefs/write/append_only.h"
+
+#include "fusefs/backend_topics.h"
+#include "fusefs/caller.h"
+#include "fusefs/session.h"
+#include "protocol/stream.h"
+#include "replication/part_keys.h"
+
+/* Whether a read of this name returns what was written to it before. */
+static bool shows_contents(const struct where *w)
+{
+	return node_is_access(w->kind) ||
+	       (w->kind == NODE_DATA && !w->transaction && !w->node->view.has_at);
+}
+
+static bool is_msg(const struct where *w)
+{
+	return w->kind == NODE_DATA && w->node->view.format == VIEW_MSG;
+}
+
+/* Returns 0, -ENOTEMPTY, -EAGAIN, or another errno if it is unknown whether there are records. */
+static int check_partition(struct be_partition *p, const struct key_dir *key)
+{
+	const struct batch *last;
+	struct be_why why;
+	int err = key || p->far || !part_has_ends(p) ? part_open(p, &why) : 0;
+
+	if (err)
+		return err;
+	err = part_view(p)->start < part_view(p)->end ? 0 : -ENODATA;
+	if (!err && key)
+		err = part_key_last(p, key->key, &last);
+	if (err != -ENODATA)
+		return err ?: -ENOTEMPTY;
+	return consume_is_end_unknown(p) ? -EHOSTUNREACH : 0;
+}
+
+/* Returns the same as check_partition(). */
+static int check_empty(fuse_req_t req, const struct where *w)
+{
+	int result = 0;
+
+	if (node_is_access(w->kind))
+		return text_len(fs_of(req), w, fuse_req_ctx(req)->uid) ? -ENOTEMPTY : 0;
+	if (w->key)
+		return check_partition(key_dir_part(w->key, w->topic), w->key);
+	if (w->node->view.what == VIEW_PARTITION)
+		return check_partition(w->topic->parts[w->node->view.partition], NULL);
+	for (uint32_t i = 0; i < w->topic->part_cnt && result != -ENOTEMPTY; i++) {
+		const int err = check_partition(w->topic->parts[i], NULL);
+
+		if (err == -ENOTEMPTY || !result)
+			result = err;
+	}
+	return result;
+}
+
+static const char *remedy(const struct where *w)
+{
+	if (node_is_access(w->kind))
+		return "append with >> or O_APPEND; a line that starts with `remove` deletes an "
+		       "entry";
+	return w->key ? "append with >> or O_APPEND"
+		      : "append with >> or O_APPEND; delete-records in cluster/control deletes "
+			"records";
+}
+
+static bool stops_rewrite(fuse_req_t req, const struct where *w)
+{
+	struct fs *fs = fs_of(req);
+	bool could_block;
+	int err;
+
+	if (fs_makes_sure(req, w))
+		return true;
+	could_block = part_may_block(fs->parts, fs_must_block(req));
+	err = check_empty(req, w);
+	part_may_block(fs->parts, could_block);
+	if (err == -EAGAIN)
+		fs_redo(req);
+	else if (err == -ENOTEMPTY)
+		fs_refuse(req, -EPERM, w, NULL, "this file is append-only and not empty: %s",
+			  remedy(w));
+	else if (err)
+		fs_refuse(req, err, w, NULL,
+			  "this file is append-only, and it is unknown whether it is empty: %s",
+			  remedy(w));
+	return err;
+}
+
+/* A tunnel has the ID of the thread that opened it. */
+static bool is_gateway(const struct streams *streams, int32_t tgid)
+{
+	LIST_FOREACH(pos, &streams->all) {
+		const struct socket_stream *s = LIST_ENTRY(pos, struct socket_stream, link);
+
+		if (s->service == &streams->services[SOCKET_REPORTS] &&
+		    session_tgid(s->pid) == tgid)
+			return true;
+	}
+	return false;
+}
+
+/*
+ * The gateways and commands of release 0.4.0 append without O_APPEND, but never truncate. A gateway
+ * often runs for longer than the upgrade takes, and is recognized by its connection for reports.
+ * A thin mount that reopens a file has passed the check before.
+ */
+static bool may_omit_append(fuse_req_t req)
+{
+	const struct fs *fs = fs_of(req);
+	const int32_t tid = fuse_req_ctx(req)->pid;
+	const struct thin_request *thin = caller_thin_mount(tid);
+
+	if (!fs->topics->requires_append(fs->topics->ctx))
+		return true;
+	if (thin)
+		return thin->op == THIN_REOPEN;
+	return !fs_is_kernels(req) || is_gateway(fs->be.streams, session_tgid(tid));
+}
+
+bool append_only_stops_open(fuse_req_t req, const struct where *w, struct handle *h, int flags)
+{
+	const bool overwrites = !h->can_read && !(flags & O_APPEND);
+
+	if (!(flags & O_TRUNC) &&
+	    (!overwrites || !(shows_contents(w) || is_msg(w)) || may_omit_append(req)))
+		return false;
+	if (overwrites && is_msg(w)) {
+		fs_refuse(req, -EPERM, w, NULL,
+			  "each write is one record, so a copy would be split: open the file with "
+			  "O_APPEND and write the record at once, as dd bs=1M iflag=fullblock "
+			  "oflag=append conv=notrunc does");
+		return true;
+	}
+	if (!shows_contents(w))
+		return false;
+	h->rewrite = REWRITE_EMPTY;
+	return stops_rewrite(req, w);
+}
+
+bool append_only_stops_truncate(fuse_req_t req, const struct where *w, struct handle *h, off_t size,
+				off_t current_size)
+{
+	const bool is_log = node_appends(w->kind) || w->kind == NODE_PRODUCER;
+	const bool was_empty = h && h->rewrite == REWRITE_EMPTY;
+
+	/* A program that has rewritten a control file cuts off the rest of the old text. */
+	if (size && size != current_size && (is_log || !h)) {
+		fs_refuse(req, -EPERM, w, NULL, APPEND_ONLY_SIZE_TEXT, (long long)current_size);
+		return true;
+	}
+	if (!shows_contents(w) || was_empty || (size && size == current_size))
+		return false;
+	/* vim ignores the error, and writes the whole text. */
+	if (h)
+		h->rewrite = REWRITE_REFUSED;
+	if (stops_rewrite(req, w))
+		return true;
+	if (h)
+		h->rewrite = REWRITE_EMPTY;
+	return false;
+}
+
+void append_only_refuse_write(fuse_req_t req, const struct handle *h)
+{
+	if (h->rewrite == REWRITE_REFUSED)
+		fs_refuse_handle(
+			req, -EPERM, h,
+			"this file is append-only, and could not be truncated: append with "
+			">> or O_APPEND");
+	else
+		fs_refuse_handle(req, -ESPIPE, h,
+				 "this write skips bytes, and records are stored in the order in "
+				 "which they arrive: write sequentially, from one thread");
+}
