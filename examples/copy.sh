@@ -7,7 +7,7 @@
 #
 # all.json without a position is a range of everything, so cat ends. Each object names the topic
 # that it is from, so the copy may have another number of partitions: a record goes where its key
-# belongs.
+# belongs. Records without a key stay together with the others of their partition, and in order.
 # To follow instead of ending, read all@earliest.json.
 #
 # Where it fails, a part has been copied: the disk is full, a record is refused, or retention

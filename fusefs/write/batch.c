@@ -80,8 +80,8 @@ static int check_time(const struct be_topic *t, int64_t now, int64_t ts, bool is
 	return -EINVAL;
 }
 
-/* Whether the JSON names another topic. A copied record is partitioned by its key, and its
- * partition field is ignored. */
+/* Whether the JSON names another topic. A copied record is partitioned by its key. Without a
+ * key, it stays with the other records of its original partition. */
 static bool is_copy(const struct be_topic *t, const struct json_record *j, const struct buf *arena)
 {
 	return j->topic.len && (j->topic.len != strlen(t->name) ||
@@ -191,6 +191,8 @@ static int place_json(struct fs *fs, struct handle *h, const struct buf *arena,
 		*ret_part = h->part->number;
 	else if (is_placed)
 		*ret_part = j->partition;
+	else if (j->has_partition && r->key_len == RECORD_NULL)
+		*ret_part = j->partition % t->part_cnt;
 	else
 		*ret_part = part_of_key(t, r);
 	if (topic_check_home(t, *ret_part, r, why))
@@ -628,6 +630,17 @@ static int check_continues(const struct handle *h, const struct batch_of *b,
 	return -EINVAL;
 }
 
+/* A batch does not name its partition, so a copy would scatter its records that have no key. */
+static int check_unplaced_copy(const struct be_topic *t, struct be_why *why)
+{
+	if (t->part_cnt == 1)
+		return 0;
+	snprintf(why->text, sizeof(why->text),
+		 "a copied record without a key would lose its order: copy all.json, or each "
+		 "N.batch to an N.batch");
+	return -EINVAL;
+}
+
 /* Decodes the records of one batch that measure_wire() has accepted. */
 static int decode_wire(struct fs *fs, struct handle *h, const struct wire_batch *w,
 		       struct batch_of *b, struct be_why *why)
@@ -651,6 +664,8 @@ static int decode_wire(struct fs *fs, struct handle *h, const struct wire_batch 
 				       is_new, why);
 		if (!r && h->part)
 			r = topic_check_home(h->topic, h->part->number, rec, why);
+		if (!r && !is_new && !h->part && rec->key_len == RECORD_NULL)
+			r = check_unplaced_copy(h->topic, why);
 		b->parts[b->cnt++] = h->part ? h->part->number : part_of_key(h->topic, rec);
 	}
 	if (r != -EBADMSG && (r || !cur_left(&c)))

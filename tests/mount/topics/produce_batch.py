@@ -93,7 +93,7 @@ with Broker():
     # The data can be written to another topic, in pieces of any size.
     make_topic("u", 3)
     for size in (100, 1500, 100000):
-        with opened(topic("u/1.batch"), os.O_WRONLY) as fd:
+        with opened(topic("u/1.batch"), os.O_WRONLY | os.O_APPEND) as fd:
             for at in range(0, len(whole), size):
                 os.write(fd, whole[at:at + size])
     drop = ("topic", "partition", "offset")
@@ -101,7 +101,8 @@ with Broker():
     assert_eq(want * 3, [{k: v for k, v in r.items() if k not in drop}
                          for r in records("u/1.json")])
     # In `all`, a record's key selects its partition.
-    run("cat t/all.batch >> u/all.batch")
+    make_topic("keyed")
+    run("""grep -v '"key":null' t/0.json >> keyed/0.json; cat keyed/all.batch >> u/all.batch""")
     make_topic("v", 3)
     append("v/all.json", read("t/0.json"))
     for p in range(3):
@@ -113,7 +114,7 @@ with Broker():
     configure("t", "message.timestamp.after.max.ms=3600000")
     end = read("t/status")
     good = batch(*RECORDS)
-    with opened(topic("t/0.batch"), os.O_WRONLY) as fd:
+    with opened(topic("t/0.batch"), os.O_WRONLY | os.O_APPEND) as fd:
         for bad, why in ((batch(*RECORDS, crc=1), "CRC-32C"), (good + b"\0" * 70, "length"),
                          (good[:16] + b"\1" + good[17:], "magic 2"),
                          (batch(*RECORDS, attributes=3), "compressed"),
@@ -133,7 +134,7 @@ with Broker():
     assert_eq(9, len(records("t/0.json")))
 
     # An incomplete batch is not stored, and close() fails.
-    fd = os.open(topic("t/0.batch"), os.O_WRONLY)
+    fd = os.open(topic("t/0.batch"), os.O_WRONLY | os.O_APPEND)
     os.write(fd, good[:-1])
     assert_errno("EINVAL", os.close, fd)
     assert_eq(9, len(records("t/0.json")))
