@@ -224,7 +224,7 @@ def group_wake(bench):
 
 
 def append(mount, topic, part, line):
-    with open(os.path.join(mount, "topics", topic, str(part)), "w") as out:
+    with open(os.path.join(mount, "topics", topic, str(part)), "a") as out:
         out.write(line + "\n")
 
 

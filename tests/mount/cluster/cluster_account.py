@@ -57,9 +57,8 @@ def check_replay():
         wait_until(lambda: is_stopped(slow.pid))
         with Child(os.write, first, b"a\n") as winner:
             wait_until(lambda: has_record(sender, "t"))
-            third = os.open(path, os.O_WRONLY)
-            os.write(third, b"not blocked")
-            assert_errno("EINVAL", os.close, third)
+            with opened(path, os.O_WRONLY) as third:
+                assert_errno("EINVAL", os.write, third, b"not blocked")
             with Child(os.write, second, b"b\n") as loser:
                 wait_until(lambda: sleep_in_mount(loser.pid) or has_ended(loser.pid))
                 os.statvfs(sender.mnt)

@@ -232,7 +232,7 @@ def meet(programs: Run, faults: Faults, history: History) -> tuple[list[float], 
             history.reads += reads
         for number in range(PARTITIONS):
             node = programs.cluster[1]
-            with opened(programs.path(node, number), os.O_WRONLY) as fd:
+            with opened(programs.path(node, number), os.O_WRONLY | os.O_APPEND) as fd:
                 last = write_once(fd, "last", programs.where(node, number), (LAST,))
             assert_eq("", last.error)
             history.writes.append(last)

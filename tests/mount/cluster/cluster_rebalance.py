@@ -10,7 +10,7 @@ PAUSED = ("--set", "leader.replication.throttled.rate=0")
 
 def control(node, text):
     with opened(node.path("cluster/control"), os.O_WRONLY) as fd:
-        os.write(fd, text.encode())
+        os.write(fd, text.encode() + b"\n")
 
 
 def rejects(node, text, code):

@@ -29,9 +29,12 @@ def put_offset(node, group, line):
 def commit_through_files(node):
     os.mkdir(node.path("transactions/t"))
     with opened(node.path("transactions/t/control"), os.O_RDWR) as control:
+        for group in SOME:
+            os.write(control, b"begin")
+            assert_errno("EINVAL", put_offset, node, group, b"in 0 99\n")
+            os.write(control, b"abort")
         os.write(control, b"begin")
         for group in SOME:
-            assert_errno("EINVAL", put_offset, node, group, b"in 0 99\n")
             put_offset(node, group, b"in 0 2\n")
         assert_eq([1] * len(SOME), [offset(node, group) for group in SOME])
         os.write(control, b"commit")

@@ -16,8 +16,8 @@ INIT = pack("hi", -1, 60000)
 
 def unique(mount: str) -> int:
     with opened(mount + "/cluster/control", os.O_RDWR) as fd:
-        for command in (b"unique\n", b"unique"):
-            os.write(fd, command)
+        for _ in range(2):
+            os.write(fd, b"unique\n")
             reply = os.read(fd, 100)
             assert re.fullmatch(rb"number=\d+\n", reply), reply
         return int(reply[len("number=") :])

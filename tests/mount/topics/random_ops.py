@@ -50,7 +50,7 @@ def read_new(name, part):
     return [(r["value"].encode(), r["key"]) for r in new]
 
 
-def settle(name, wanted, part=None, ordered=True):
+def settle(name, wanted, part=None):
     """Takes what is new in a topic over into the model: of `wanted` alone, in its order, and in one
     partition if it is told. Gives what is not there yet."""
     wanted = list(wanted)
@@ -60,7 +60,7 @@ def settle(name, wanted, part=None, ordered=True):
             if record not in wanted or part not in (None, p):
                 fail(f"{name}/{p} has {record!r:.200}, which nobody wrote there")
             number = int(record[0][:8])
-            assert not ordered or number > last, f"{name}/{p}: out of order"
+            assert number > last, f"{name}/{p}: out of order"
             last = number
             wanted.remove(record)
             have.append(record)
@@ -246,11 +246,10 @@ def end(broker):
         broker.kill()
     else:
         outs = burst(broker)
-    tails = [(h.topic, (h.tail, h.key)) for h in handles if h.tail]
     for h in list(handles):
         with contextlib.suppress(OSError):
             h.close()
-    return outs, tails if how == "stop" else []
+    return outs
 
 
 def options():
@@ -270,15 +269,14 @@ with Broker(*options()) as broker:
                 os.write(control, b"purge all\n")
         live()
         check_all()
-        outs, tails = end(broker)
+        outs = end(broker)
         if rnd.random() < 0.5:
             run(TOPICFS, "verify", DATA, cwd="/")
         broker.options = options()
         broker.start()
-        # Of a topic's tails the order at the stop is the broker's.
+        # No incomplete line has become a record.
         for name in set(topics) - {"burst"}:
-            left = settle(name, [t[1] for t in tails if t[0] == name], ordered=False)
-            assert not left, f"a stop has lost {left!r:.200}"
+            settle(name, [])
         if outs:
             take_over(outs)
             check_all()
