@@ -402,6 +402,7 @@ struct fs {
 	bool is_at_once;		/* ... and that it is answered now, whatever is missing */
 	bool is_sure;			/* ... and that it has waited for ends: fs_makes_sure() */
 	bool is_repeated;		/* an earlier attempt may have taken effect */
+	int64_t varied_ms;		/* read/path_size.c */
 	unsigned redo_cnt;		/* earlier attempts of the current request */
 	enum fs_turn turn;
 	/* What was last said in `errors`, until its request is answered: for guest.c. */

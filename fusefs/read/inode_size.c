@@ -80,10 +80,6 @@ void inode_size_show(struct fuse_session *se, uint64_t nodeid, struct inode_size
 {
 	const bool has_visible_size = s->is_revealed || s->shown;
 
-	if (st->st_size == INODE_SIZE_UNKNOWN) {
-		keep_size(se, nodeid);
-		return;
-	}
 	s->shown = (uint64_t)st->st_size;
 	/* SEEK_END uses the stored size, which must therefore be the visible one. */
 	s->is_revealed = is_seek;

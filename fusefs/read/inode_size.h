@@ -11,9 +11,6 @@
 
 #include "fusefs/fs.h"
 
-/* What stat() by path shows instead of a size (path_size.h). It is never stored. */
-#define INODE_SIZE_UNKNOWN ((1ULL << 50) - 1)
-
 /* Call with 1 when a handle has been created, and with -1 before it is freed. */
 void inode_size_count_reader(struct fs *fs, const struct handle *h, int change);
 /* Call before the reply to a reader's OPEN. A size below `least` is out of date, and is hidden too.

@@ -15,7 +15,7 @@ static bool is_all_lines(enum node_kind kind, const struct view *v)
 	return kind == NODE_DATA && v->what == VIEW_ALL && v->format == VIEW_LINES && !v->has_at;
 }
 
-/* The sum of the partition files. It is the true size of `all` until records are deleted. An
+/* The true size of `all`, or more if compaction has left gaps. An
  * unavailable partition counts as a byte, so that a program opens the file and gets the error. */
 static uint64_t sum_partitions(struct be_topic *t)
 {
@@ -23,25 +23,16 @@ static uint64_t sum_partitions(struct be_topic *t)
 
 	for (uint32_t i = 0; i < t->part_cnt; i++) {
 		struct be_partition *p = t->parts[i];
+		const struct part_view *v = part_view(p);
 
-		sum += p->is_open && !consume_is_end_unknown(p) ? part_view(p)->end_pos : 1;
+		sum += p->is_open && !consume_is_end_unknown(p) ? v->end_pos - v->start_pos : 1;
 	}
 	return sum;
 }
 
-static bool may_have_deleted(struct be_topic *t)
-{
-	for (uint32_t i = 0; i < t->part_cnt; i++) {
-		if (!t->parts[i]->is_open || part_view(t->parts[i])->start_pos)
-			return true;
-	}
-	return t->wants_keys;
-}
-
 bool path_size_stops_seek_data(fuse_req_t req, const struct handle *h, off_t off)
 {
-	if (off || h->can_write || !is_range_or_stream(h->kind, &h->view) ||
-	    (is_all_lines(h->kind, &h->view) && !may_have_deleted(h->topic)))
+	if (off || h->can_write || !is_all_lines(h->kind, &h->view) || !h->topic->wants_keys)
 		return false;
 	fs_refuse_handle(req, -EINVAL, h,
 			 "this file has no holes, and is shorter than stat() by path shows: use "
@@ -49,37 +40,36 @@ bool path_size_stops_seek_data(fuse_req_t req, const struct handle *h, off_t off
 	return true;
 }
 
-/* tar archives no bytes of an open file without a size. It reports an error if the file's times
- * differ between two calls, so they advance by the resolution of a thin mount. */
-static void advance_times(struct fs *fs, struct node *n, struct stat *st)
+/* GNU tar archives no bytes of a file without a size, but reports an error if its times differ
+ * between two calls. Version 1.35 compares the modification time, which stays in its millisecond.
+ */
+static void vary_times(struct fs *fs, struct stat *st)
 {
-	n->value.time_ms = MAX(n->value.time_ms + 1, fs->be.now_ms(fs->be.ctx));
-	st->st_mtim =
-		(struct timespec){ n->value.time_ms / 1000, n->value.time_ms % 1000 * 1000000 };
-	st->st_ctim = st->st_mtim;
+	const int64_t ms = MAX(fs->varied_ms + 1, fs->be.now_ms(fs->be.ctx));
+
+	fs->varied_ms = ms;
+	st->st_ctim = (struct timespec){ ms / 1000, ms % 1000 * 1000000 };
+	st->st_mtim.tv_nsec += ms % 1000000;
 }
 
 bool path_size_replies(fuse_req_t req, const struct where *w, struct stat *st)
 {
-	const struct view *v;
+	const struct node *n = w->node;
 
-	if (!w->node || w->transaction || !is_range_or_stream(w->kind, &w->node->view) ||
+	if (!n || w->transaction || !is_range_or_stream(w->kind, &n->view) ||
 	    !(fs_is_kernels(req) || caller_thin_mount(fuse_req_ctx(req)->pid)))
 		return false;
-	v = &w->node->view;
-	if (w->node->opens) {
-		if (!w->node->writers && !range_can_have_size(v))
-			advance_times(fs_of(req), w->node, st);
+	if (n->writers || (n->opens && range_can_have_size(&n->view)))
+		return false;
+	if (!is_all_lines(w->kind, &n->view)) {
+		vary_times(fs_of(req), st);
 		return false;
 	}
-	st->st_size = INODE_SIZE_UNKNOWN;
-	if (is_all_lines(w->kind, v)) {
-		if (part_open_all(w->topic) == -EAGAIN) {
-			fs_redo(req);
-			return true;
-		}
-		st->st_size = (off_t)sum_partitions(w->topic);
+	if (part_open_all(w->topic) == -EAGAIN) {
+		fs_redo(req);
+		return true;
 	}
+	st->st_size = (off_t)sum_partitions(w->topic);
 	inode_size_reply_once(req, w, st);
 	return true;
 }

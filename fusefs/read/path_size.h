@@ -1,8 +1,7 @@
 /*
  * What stat() by path shows for a range or a stream. Computing the size would read all its records,
- * but programs such as tar do not open a file of size 0, and others copy only as many bytes as
- * stat() has shown. The size is therefore never too small. A program that trusts it gets a short
- * read, and one that calls fstat() on the open file gets the true size.
+ * so only `all`, which is in its topic's listing, shows one. See
+ * docs/internals/decisions/true-sizes.md.
  */
 #ifndef TOPICFS_FUSEFS_PATH_SIZE_H
 #define TOPICFS_FUSEFS_PATH_SIZE_H

@@ -74,13 +74,21 @@ with Broker("--set", "log.cleaner.backoff.ms=20", "--set", "request.timeout.ms=2
     make_deleted("none", 1000, 1000)
     make_deleted("many", 12000, 50)
     make_compacted("table")
-    check(COPIERS, "whole/all", COPIERS)
-    for file in "few/all", "few/all.json":
-        check(COPIERS, file, COPIERS.keys() - {"busybox tar", "bsdtar", "tarfile"})
+    for file in "whole/all", "few/all", "none/all":
+        check(COPIERS, file, COPIERS.keys() - {"mmap"})
+    check(COPIERS, "table/all", ("tar", "sparse cp", "rsync", "copyfile", "mmap"))
+    # These archivers trust a size of 0.
+    check({name: tool for name, tool in COPIERS.items()
+           if name not in ("busybox tar", "bsdtar", "tarfile")},
+          "few/all.json", ("sparse cp", "copyfile", "mmap"))
+    for file in "few/all", "few/all.json", "few/0@998..999", "few/all.msg":
+        size = len(run(f'cat {file} | tee "$OUT"', env={"OUT": OUT}))
+        run("diff", "-q", file, OUT)
+        assert_eq(size, int(run("wc", "-c", file, OUT).split()[0]), file)
     for file in "few/0", "none/0", "many/0", "table/0":
         check(COPIERS, file, ("sparse cp", "copyfile"))
     for file in "few/0@earliest,wait=0", "few/all.msg":
-        check({name: (COPIERS | TOOLS)[name] for name in ("tar", "busybox tar", "tac")}, file, ())
+        check({name: (COPIERS | TOOLS)[name] for name in ("tar", "tac")}, file, ())
     for tools in "gnu", *(name for name, path in PROGRAMS.items() if os.path.exists(path)):
         with family(tools):
             for file in "few/all.json", "few/0", "none/0", "table/0":

@@ -48,4 +48,4 @@ with Broker():
     assert_eq(numbers[0], [e.inode() for e in os.scandir(topic("t")) if e.name == "0"][0])
     for view in ("0@latest", "0@0..", "0.json"):
         st = os.stat(topic("t/" + view))
-        assert_eq(((1 << 50) - 1, 0), (st.st_size, st.st_blocks), view)
+        assert_eq((0, 0), (st.st_size, st.st_blocks), view)
