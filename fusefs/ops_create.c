@@ -54,6 +54,10 @@ static void refuse_create(fuse_req_t req, const struct where *w, const char *nam
 			  w->topic->part_cnt - 1);
 	else if (w->key)
 		fs_refuse(req, -EPERM, w, name, KEY_FILES_TEXT);
+	else if (w->kind == NODE_CLUSTER)
+		fs_refuse(req, -EPERM, w, name,
+			  "cannot create or replace files here: append with >>; a line that starts "
+			  "with `remove` deletes a user, an ACL or a quota");
 	else if (w->kind == NODE_PRODUCERS)
 		fs_refuse(req, -EPERM, w, name,
 			  "invalid producer name: use 1 to %d bytes of printable text, without a "

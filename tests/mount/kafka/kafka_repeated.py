@@ -27,9 +27,14 @@ with Broker():
         assert_errors_line(" ERANGE .*sequence number for partition 0: expected 8, got 9")
         assert_errno("ERANGE", os.write, fd, numbered(4))
         assert_errno("ERANGE", os.write, fd, numbered(7, 2))
+        assert_errno("EINVAL", os.write, fd, numbered(5) + numbered(0, producer=8))
+        os.write(control, b"abort")
+
+        os.write(control, b"begin")
+        os.write(fd, numbered(5, 3))
+        os.write(again, numbered(5, 3))
         os.write(again, numbered(8))
         os.write(fd, numbered(8))
-        assert_errno("EINVAL", os.write, fd, numbered(5) + numbered(0, producer=8))
         os.write(fd, numbered(5) + numbered(6))
         # Batches of another producer, and without a producer.
         os.write(fd, numbered(0, producer=8))

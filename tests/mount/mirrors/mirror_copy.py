@@ -71,7 +71,8 @@ with Site("a") as a, Site("b") as b:
     link.wait(lambda: link.head()["state"] == "failing", "the link fails")
     link.fails("EHOSTUNREACH", "127.0.0.1", "promote all")
     link.do("failover all")
-    assert "topic=billing.eu partitions=1 lag=0 unknown=0\n" in link.read("report")
+    report = link.read("report")
+    assert "topic=billing.eu partitions=1 lag=0 unknown=0\n" in report, report
     mirror.append("topics/billing.eu/0", b"local\n")
     os.rmdir(link.path(""))
     await_clear("mirror-split", mount=mirror.mnt)
