@@ -67,6 +67,9 @@ with Site("a") as a, Site("b") as b:
     assert b"split: the source has offsets 2 to 2 of orders-2" in mirror.read("errors")
     assert_eq(b"new\nwhile paused\nlocal\n", mirror.read("topics/orders/2"))
 
+    # The restarted link knows a partition's lag only after its first fetch.
+    link.wait(lambda: any("topic=billing.eu " in line and " lag=0" in line
+                          for line in link.read("status").splitlines()), "the lag is known")
     source.kill()
     link.wait(lambda: link.head()["state"] == "failing", "the link fails")
     link.fails("EHOSTUNREACH", "127.0.0.1", "promote all")
