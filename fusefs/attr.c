@@ -82,6 +82,26 @@ static void plain_attr(struct fs *fs, const struct where *w, struct stat *st)
 	st->st_ctim = st->st_mtim;
 }
 
+/* The mode of a transaction's file that does not take its mode from a topic or a group. */
+static mode_t transaction_file_mode(const struct where *w)
+{
+	mode_t bits = w->transaction->mode & 0777;
+
+	switch (w->kind) {
+	case NODE_TRANSACTION:
+		return S_IFDIR | bits;
+	case NODE_TRANSACTION_TOPICS:
+	case NODE_TRANSACTION_OFFSETS:
+		/* The files below have the mode of their topic or group. Adding to a transaction
+		 * also requires write permission on the id, so only its writers may enter. */
+		return S_IFDIR | (bits & (0666 | (bits & 0222) >> 1));
+	case NODE_TRANSACTION_CONTROL:
+		return S_IFREG | (bits & 0666);
+	default:
+		return S_IFREG | (bits & 0444);
+	}
+}
+
 /* Every file under a group takes them from the group. */
 void fs_attr_owner(struct fs *fs, const struct where *w, struct stat *st)
 {

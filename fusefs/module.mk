@@ -30,7 +30,7 @@ fusefs/write_USES := replication/part_key_home.h replication/part_keys.h protoco
 	record replication/part.h fusefs
 fusefs/write_CHECKS := produce_programs control_pieces produce_tail produce_repeated turns \
 	acl_rules cluster_acked_offset compact_table produce_answers produce_json_refused \
-	produce_long refusal_tail relay_moved_state relay_replays same_calls
+	produce_after_bad produce_cut produce_long refusal_tail relay_moved_state relay_replays same_calls
 
 # Files that return records and status.
 FOLDERS += fusefs/read
@@ -40,7 +40,8 @@ fusefs/read_SRC := answer.c bytes_range.c consume.c gathered.c inode_size.c rang
 	range_size.c range_walk.c render.c text.c verifiers.c waiting.c window.c window_range.c \
 	window_wire.c
 fusefs/read_USES := record replication/part.h fusefs
-fusefs/read_CHECKS := consume_programs shell_tools range_size range_follow retention_stale \
+fusefs/read_CHECKS := retention_hole \
+	consume_programs shell_tools range_size range_follow retention_stale \
 	compact_end compact_holes consume_msg consume_poll consume_seek group_batches turns
 
 # The files below topics/TOPIC/keys/ in the mount.

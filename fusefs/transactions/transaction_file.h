@@ -21,8 +21,6 @@
 MUST_CHECK int transaction_look_up(struct fs *fs, const struct where *dir, const char *name,
 				   uint64_t *ret_id);
 void transaction_list(fuse_req_t req, struct listing *l, const struct where *w);
-/* The mode of a file that does not take its mode from a topic or a group. */
-mode_t transaction_file_mode(const struct where *w);
 void transaction_mkdir(fuse_req_t req, const char *name, mode_t mode);
 void transaction_rmdir(fuse_req_t req, const char *name);
 

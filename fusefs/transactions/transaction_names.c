@@ -17,25 +17,6 @@ static const struct fixed_name names[] = {
 	{ "offsets", NODE_TRANSACTION_OFFSETS, true },
 };
 
-mode_t transaction_file_mode(const struct where *w)
-{
-	mode_t bits = w->transaction->mode & 0777;
-
-	switch (w->kind) {
-	case NODE_TRANSACTION:
-		return S_IFDIR | bits;
-	case NODE_TRANSACTION_TOPICS:
-	case NODE_TRANSACTION_OFFSETS:
-		/* The files below have the mode of their topic or group. Adding to a transaction
-		 * also requires write permission on the id, so only its writers may enter. */
-		return S_IFDIR | (bits & (0666 | (bits & 0222) >> 1));
-	case NODE_TRANSACTION_CONTROL:
-		return S_IFREG | (bits & 0666);
-	default:
-		return S_IFREG | (bits & 0444);
-	}
-}
-
 static int find_id(struct fs *fs, const char *name, uint64_t *ret_id)
 {
 	struct be_transaction *t;
