@@ -30,7 +30,8 @@ fusefs/write_USES := replication/part_key_home.h replication/part_keys.h protoco
 	record replication/part.h fusefs
 fusefs/write_CHECKS := produce_programs control_pieces produce_tail produce_repeated turns \
 	acl_rules cluster_acked_offset compact_table produce_answers produce_json_refused \
-	produce_after_bad produce_cut produce_long refusal_tail relay_moved_state relay_replays same_calls
+	produce_after_bad produce_cut produce_long refusal_tail relay_moved_state relay_replays \
+	same_calls
 
 # Files that return records and status.
 FOLDERS += fusefs/read
