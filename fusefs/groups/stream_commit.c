@@ -8,8 +8,8 @@ void stream_begin_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t s
 			req, -EPERM, h,
 			"only a shell's `read` commits by default, because other programs "
 			"read ahead: use TOPIC@peek to look at the backlog, `topicfs work` "
-			"to run a command for each record, or commit=next-read (after @ or in "
-			"the group's config) if the program processes all records before it "
+			"to run a command for each record, or TOPIC@commit=next-read (also a group "
+			"setting) if the program processes all records before it "
 			"reads again, as `topicfs work` and thin mounts of 0.4.0 do");
 	else
 		consume_read(fs, req, h, size, off, flags, NULL);
