@@ -38,7 +38,8 @@ daemon/coordinator_SRC := coordinator.c coordinator_access.c coordinator_acks.c 
 	coordinator_load.c coordinator_transact.c hold_message.c offsets_view.c \
 	coordinator_resume.c coordinator_clients.c coordinator_roster.c coordinator_sender.c \
 	coordinator_backlog.c coordinator_delete.c \
-	coordinator_expiry.c coordinator_age.c coordinator_problems.c coordinator_watch.c \
+	coordinator_expiry.c coordinator_retain.c \
+	coordinator_age.c coordinator_problems.c coordinator_watch.c \
 	coordinator_who.c coordinator_lag.c
 daemon/coordinator_USES := record groups metadata replication/part.h replication/part_cursor.h \
 	replication/part_import.h fusefs daemon/host protocol

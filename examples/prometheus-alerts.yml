@@ -134,6 +134,14 @@ groups:
           summary: Retention will soon delete unprocessed records
           description: The health file has the cause and the fix.
 
+      - alert: TopicfsQueueHoldsRetention
+        expr: topicfs_health_problems{name="queue-holds-retention"} > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: An unfinished job keeps retention from deleting records
+          description: The health file has the cause and the fix.
+
       - alert: TopicfsDeadLetterSurge
         expr: topicfs_health_problems{name="dead-letter-surge"} > 0
         labels:

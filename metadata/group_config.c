@@ -196,6 +196,15 @@ int group_config_dlq(const struct group_config *config, const char *group,
 	return 0;
 }
 
+bool group_config_has_dlq(const struct group_config *config, const char *group, const char *topic)
+{
+	char name[TOPIC_NAME_MAX + 1], sentence[SENTENCE_MAX];
+
+	if (config->dlq)
+		return !strcmp(config->dlq, topic);
+	return strstr(topic, ".dlq") && !default_dlq(group, name, sentence) && !strcmp(name, topic);
+}
+
 void group_config_print(const struct group_config *effective, const char *group, struct buf *out)
 {
 	char dlq[TOPIC_NAME_MAX + 1], sentence[SENTENCE_MAX];

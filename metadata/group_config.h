@@ -98,4 +98,7 @@ void group_config_print(const struct group_config *effective, const char *group,
 /* Frees the text of an own config. Takes NULL. */
 void group_config_fini(struct group_config *own);
 
+/* Whether the group's dead letters go to this topic. */
+bool group_config_has_dlq(const struct group_config *config, const char *group, const char *topic);
+
 #endif

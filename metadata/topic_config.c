@@ -280,6 +280,9 @@ void topic_config_merge(const struct topic_config *own, const struct topic_confi
 		if (!own->set[i] && s->type != SETTING_TEXT)
 			*setting_num(s, &c) = setting_get_num(s, defaults);
 	}
+	/* A key's latest value must not age out unless the topic asks for it. */
+	if (c.key_index && !own->set[TOPIC_RETENTION_MS])
+		c.retention_ms = -1;
 	apply_spelled_compression(&c, defaults->compression_type);
 	c.num_partitions = partition_cnt;
 	*ret = c;

@@ -144,6 +144,11 @@ MUST_CHECK int broker_sweep(struct broker *b);
 void broker_topic_changes_backend(struct topic_backend *ret);
 MUST_CHECK int broker_topic_create(void *ctx, const char *name, const struct be_caller *c,
 				   uint32_t mode, struct completion *token, struct be_why *why);
+/* The same with a setting of its own, which may be NULL. */
+MUST_CHECK int broker_topic_create_with(struct broker *b, const char *name,
+					const struct be_caller *c, uint32_t mode,
+					const struct topic_change *setting,
+					struct completion *token, struct be_why *why);
 
 /* Removes a topic that has left the metadata without being deleted, and keeps its files. */
 void broker_topic_set_aside(struct broker *b, struct be_topic *t);

@@ -34,6 +34,16 @@ static int topic_create(void *ctx, const char *name, const struct be_caller *c, 
 		       ?: broker_topic_create(ctx, name, c, mode, token, why);
 }
 
+static int dlq_create(struct host *host, const char *name, const struct be_caller *c, uint32_t mode,
+		      struct be_why *why)
+{
+	const struct topic_change unlimited = { .setting = TOPIC_RETENTION_MS, .num = -1 };
+
+	return mirrors_check_name(host->mirrors, name, why)
+		       ?: broker_topic_create_with(broker_of(host), name, c, mode, &unlimited, NULL,
+						   why);
+}
+
 static void note(struct host *host, int err, uint32_t uid, const char *path, const char *text)
 {
 	broker_note(broker_of(host), err, uid, path, text);
@@ -76,6 +86,10 @@ static void on_forwarded(struct host *host, uint32_t node, const struct forwarde
 	}
 	if (head->kind == FORWARDED_ASK_HEALTH || head->kind == FORWARDED_HEALTH) {
 		broker_health_on_message(broker_of(host), node, head, data, len);
+		return;
+	}
+	if (head->kind == FORWARDED_UNFINISHED) {
+		coordinator_on_unfinished(host->groups, node, data, len);
 		return;
 	}
 	if (head->kind != FORWARDED_HOLD) {
@@ -137,6 +151,7 @@ const struct host_ops broker_host_ops = {
 	.propose = propose,
 	.check = check,
 	.topic_create = topic_create,
+	.dlq_create = dlq_create,
 	.note = note,
 	.gateway = gateway,
 	.last_gateway = last_gateway,

@@ -6,11 +6,11 @@
 #include <errno.h>
 #include <stdio.h>
 
-int broker_topic_create(void *ctx, const char *name, const struct be_caller *c, uint32_t mode,
-			struct completion *token, struct be_why *why)
+int broker_topic_create_with(struct broker *b, const char *name, const struct be_caller *c,
+			     uint32_t mode, const struct topic_change *setting,
+			     struct completion *token, struct be_why *why)
 {
-	struct broker *b = ctx;
-	struct metadata_cmd cmd = { .kind = METADATA_CREATE,
+	struct metadata_cmd cmd = { .kind = setting ? METADATA_CREATE_SET : METADATA_CREATE,
 				    .actor = metadata_actor_of(c->uid),
 				    .partition_cnt = (uint32_t)b->topic_defaults.num_partitions,
 				    .uid = c->uid,
@@ -24,8 +24,16 @@ int broker_topic_create(void *ctx, const char *name, const struct be_caller *c, 
 		return -ENAMETOOLONG;
 	}
 	snprintf(cmd.name, sizeof(cmd.name), "%s", name);
+	if (setting)
+		cmd.changes[cmd.change_cnt++] = *setting;
 	r = disk_random(b->host.disk, cmd.topic_id, 16);
 	return r ? r : broker_propose(b, &cmd, token, why);
+}
+
+int broker_topic_create(void *ctx, const char *name, const struct be_caller *c, uint32_t mode,
+			struct completion *token, struct be_why *why)
+{
+	return broker_topic_create_with(ctx, name, c, mode, NULL, token, why);
 }
 
 static int refuse_internal(struct be_why *why)

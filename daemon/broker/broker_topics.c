@@ -192,6 +192,10 @@ void broker_topic_refresh(struct broker *b, struct be_topic *t, const struct met
 	t->schema = c.schema ? fund_strndup(c.schema, TOPIC_NAME_MAX) : NULL;
 	t->wants_keys = is_compacted(&c) && !t->internal;
 	log_config(&c, t->internal, t->log_config);
+	if (!t->internal && !c.set[TOPIC_RETENTION_MS]) {
+		t->log_config->retained_from = coordinator_retained_from;
+		t->log_config->ctx = &b->host;
+	}
 	/* With tiered storage the log start is in the metadata, and daemon/tier applies retention.
 	 */
 	if (mt->remote)

@@ -46,6 +46,7 @@ static void group_free_all(struct coordinator *c, struct coord_group *g)
 	coord_watch_free(g);
 	group_free(g->core);
 	buf_fini(&g->label);
+	buf_fini(&g->report);
 	buf_fini(&g->loaded);
 	timer_cancel(&g->deadline);
 	timer_cancel(&g->retry);
@@ -716,6 +717,7 @@ int coordinator_open(struct host *host, bool clean, const struct queue_hooks *ho
 	c->retry.fire = on_retry;
 	/* Not at once: members come back after their broker. */
 	coord_schedule_expiry(c);
+	coord_schedule_reports(c);
 	coord_probes_init(c);
 	coord_watch_start(c);
 	host->groups = c;
@@ -756,6 +758,7 @@ void coordinator_free(struct coordinator *c)
 		group_free_all(c, c->by_serial.v[c->by_serial.cnt - 1].what);
 	timer_cancel(&c->retry);
 	timer_cancel(&c->expiry);
+	timer_cancel(&c->report_timer);
 	timer_cancel(&c->watch_timer);
 	timer_cancel(&c->probes.timer);
 	timer_cancel(&c->roll_call);

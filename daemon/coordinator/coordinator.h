@@ -60,6 +60,10 @@ bool coordinator_wants_spread(const struct coordinator *c);
 void coordinator_on_hold(struct coordinator *c, uint32_t node, const struct hold_message *m);
 /* Runs those requests, and sends the messages that are due. */
 void coordinator_step_holds(struct coordinator *c);
+/* Handles FORWARDED_UNFINISHED. Accepts NULL. */
+void coordinator_on_unfinished(struct coordinator *c, uint32_t node, const void *data, size_t len);
+/* plog_config.retained_from. ctx is the host. */
+int64_t coordinator_retained_from(void *ctx, const uint8_t topic_id[16], uint32_t partition);
 /* Takes NULL. */
 void coordinator_free(struct coordinator *c);
 /* Fills the part of the table that is about groups. */

@@ -146,11 +146,16 @@ static double size_risk(struct be_partition *p, int64_t lag)
 	       (double)MAX(limit, 1);
 }
 
+int64_t coord_age_limit_ms(const struct coord_group *g, const struct be_topic *t)
+{
+	return g->queue && coord_may_retain(g, t) ? -1 : t->retention_ms;
+}
+
 void coord_backlog_add(const struct coord_group *g, struct be_partition *p, int64_t lag,
 		       int64_t age_ms, struct coord_backlog *b)
 {
 	const struct group_offset *o = group_offset_find(g->core, p->topic->id, p->number);
-	int64_t retention_ms = p->topic->retention_ms;
+	int64_t retention_ms = coord_age_limit_ms(g, p->topic);
 	double by_time, by_size;
 
 	/* Unsigned, because the offsets of a mirror can be arbitrarily high. */

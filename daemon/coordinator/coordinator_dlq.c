@@ -152,7 +152,7 @@ int letter_topic(struct coordinator *c, struct coord_group *g, const struct be_t
 	if (g->asked_for_dlq)
 		return -EINPROGRESS;
 	r = limit_readers(c->host, from, &dlq, why)
-		    ?: c->host->ops->topic_create(c->host, name, &owner, dlq.mode, NULL, why);
+		    ?: c->host->ops->dlq_create(c->host, name, &owner, dlq.mode, why);
 	g->asked_for_dlq = r == -EINPROGRESS;
 	return r;
 }

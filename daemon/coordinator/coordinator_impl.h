@@ -79,6 +79,9 @@ struct coord_group {
 	struct buf label;	   /* the value of its LABEL record, or empty */
 	struct coord_queue *queue; /* owned; set for a queue that this broker coordinates */
 	struct coord_watch *watch; /* owned; may be NULL */
+	/* A queue's offsets as its coordinator has reported them (coordinator_retain.c). */
+	struct buf report;
+	int64_t report_end_ms; /* monotonic; the report is valid until then */
 };
 
 struct be_member {
@@ -233,7 +236,7 @@ struct coordinator {
 	struct timer retry;		 /* for rejects */
 	int64_t late_ms;		 /* of the write that is being tried again; 0: it is new */
 	struct list kept;		 /* who waits until others have what was written */
-	struct timer expiry;
+	struct timer expiry, report_timer;
 	struct timer watch_timer; /* continues with the group at watch_idx */
 	uint32_t watch_idx;
 	struct coord_probes probes;
@@ -508,6 +511,15 @@ const char *coord_strategy_name(enum assign_strategy s);
 /* Returns false if the group has no label. *ret borrows from the group. */
 bool coord_label(const struct coord_group *g, struct group_label *ret);
 MUST_CHECK int coord_decode_label(const void *data, size_t len, struct group_label *ret);
+
+/* coordinator_retain.c */
+void coord_schedule_reports(struct coordinator *c);
+/* Whether the topic's age limit yields to the group's unfinished jobs and dead letters. */
+bool coord_may_retain(const struct coord_group *g, const struct be_topic *t);
+
+/* coordinator_backlog.c */
+/* The age at which retention deletes records that the group has not processed, or -1. */
+int64_t coord_age_limit_ms(const struct coord_group *g, const struct be_topic *t);
 
 /* coordinator_report.c */
 /* Appends the contents of kafka-offsets, or else of kafka-group. */

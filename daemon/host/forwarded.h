@@ -21,6 +21,7 @@ enum forwarded_kind {
 	FORWARDED_OFFSETS_STORED,
 	FORWARDED_ASK_HEALTH, /* see daemon/broker/broker_health.c */
 	FORWARDED_HEALTH,
+	FORWARDED_UNFINISHED, /* see daemon/coordinator/coordinator_retain.c */
 	FORWARDED_KIND_CNT,
 };
 

@@ -140,6 +140,8 @@
 	X(GROUP_NEAR_RETENTION, "group-near-retention", WARNING, \
 	  "start more consumers or raise the topic's retention, or write health.idle.ms=-1 to " \
 	  "its config if it is unused") \
+	X(QUEUE_HOLDS_RETENTION, "queue-holds-retention", WARNING, \
+	  "finish or reject the job, purge the queue, or give the topic its own retention.ms") \
 	X(DEAD_LETTER_SURGE, "dead-letter-surge", WARNING, \
 	  "read the reasons in its dead-letter topic, fix the consumer, and redrive the records") \
 	X(QUEUE_STALLED, "queue-stalled", WARNING, \

@@ -58,6 +58,9 @@ struct host_ops {
 	/* Like topic_backend.create, for a topic that is created automatically. ctx is the host. */
 	int (*topic_create)(void *ctx, const char *name, const struct be_caller *c, uint32_t mode,
 			    struct completion *token, struct be_why *why);
+	/* The same for a dead-letter topic, which gets retention.ms=-1. */
+	int (*dlq_create)(struct host *host, const char *name, const struct be_caller *c,
+			  uint32_t mode, struct be_why *why);
 	/* Adds a line to /errors, as soon as there is a mount. */
 	void (*note)(struct host *host, int err, uint32_t uid, const char *path, const char *text);
 	/* See cluster_scope(), cluster_is_lost() and schemas_are_short(). */

@@ -180,7 +180,7 @@ static int check_reject(struct acks *a)
 static int check_delay(struct acks *a, const struct queue_entry *e)
 {
 	const struct be_partition *p = qpart_of_entry(e)->p;
-	int64_t limit_ms = p->topic->retention_ms, delay_ms = a->line.delay_ms;
+	int64_t limit_ms = coord_age_limit_ms(a->q->g, p->topic), delay_ms = a->line.delay_ms;
 
 	if (limit_ms < 0)
 		return 0;

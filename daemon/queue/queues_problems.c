@@ -111,6 +111,25 @@ static void report_poison(struct coord_queue *q, const struct queue_entry *e)
 			  p->number, (long long)e->off, e->deliveries - (e->state == QUEUE_LEASED));
 }
 
+/* Reports an oldest unfinished job that the topic's inherited age limit would have deleted. */
+static void check_retention(struct coord_part *part, const struct queue_stats *stats)
+{
+	struct coord_queue *q = part->feed->queue;
+	const struct be_topic *t = part->p->topic;
+	const struct queue_entry *oldest = queue_find(&part->q, part->q.start);
+	int64_t age_ms = stats->age_ms;
+
+	if (oldest && oldest->since_ms >= 0)
+		age_ms = MAX(age_ms, q->c->host->now_ms - oldest->since_ms);
+	if (stats->remaining && t->retention_ms >= 0 && age_ms > t->retention_ms &&
+	    coord_may_retain(q->g, t))
+		coord_add_problem(q->g, HEALTH_QUEUE_HOLDS_RETENTION, t,
+				  watch_now_ms(q->c) - (age_ms - t->retention_ms),
+				  "retention keeps topics/%s/%u from offset %lld on, because that "
+				  "job is unfinished",
+				  t->name, part->p->number, (long long)part->q.start);
+}
+
 static void check_part(struct coord_part *part, struct totals *all)
 {
 	struct coord_queue *q = part->feed->queue;
@@ -125,6 +144,7 @@ static void check_part(struct coord_part *part, struct totals *all)
 	if (watch_skips(part->p) || !qpart_stats(part, &stats))
 		return;
 	all->remaining += stats.remaining;
+	check_retention(part, &stats);
 	/* Delayed records are not late. */
 	coord_backlog_add(q->g, part->p, stats.available + stats.leased + stats.blocked,
 			  part->q.ready.cnt ? stats.age_ms : -1, &all->backlog);

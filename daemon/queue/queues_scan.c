@@ -283,7 +283,7 @@ static void scan_record(struct coord_part *part, const struct record *rec, int32
 	struct coord_queue *q = part->feed->queue;
 	struct queue_item item = { .off = rec->offset, .time_ms = rec->timestamp_ms };
 	int64_t due_ms = rec->headers_len ? due_of(part, rec) : 0;
-	int64_t limit_ms = part->p->topic->retention_ms;
+	int64_t limit_ms = due_ms ? coord_age_limit_ms(q->g, part->p->topic) : -1;
 
 	if (limit_ms >= 0 && due_ms > q->c->host->now_ms && due_ms - limit_ms > rec->timestamp_ms)
 		queue_note_long_delay(q, part->p, rec->offset);

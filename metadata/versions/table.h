@@ -81,7 +81,8 @@
 	X(FORWARDED_OFFSETS, 9) \
 	X(FORWARDED_OFFSETS_STORED, 9) \
 	X(FORWARDED_ASK_HEALTH, 10) \
-	X(FORWARDED_HEALTH, 10)
+	X(FORWARDED_HEALTH, 10) \
+	X(FORWARDED_UNFINISHED, 12) /* "The default retention waits for queues" */
 
 /* enum remote_kind */
 #define REMOTE_VERSIONS(X) \

@@ -54,6 +54,9 @@ struct plog_config {
 	int64_t segment_bytes, segment_ms;
 	int64_t retention_ms, retention_bytes;
 	int64_t kept_until_ms; /* retention_ms deletes nothing before this time; 0: none */
+	/* If set, returns the first offset that retention_ms must not delete now. */
+	int64_t (*retained_from)(void *ctx, const uint8_t topic_id[16], uint32_t partition);
+	void *ctx;
 	uint32_t index_interval_bytes;
 	bool log_append_time; /* message.timestamp.type */
 	/* cleanup.policy: of each key the newest record stays (compact), and retention removes
@@ -427,6 +430,9 @@ uint64_t plog_data_bytes(const struct plog *p);
  */
 MUST_CHECK int plog_retention(struct plog *p, int64_t now_ms, int64_t *ret_offset,
 			      uint64_t *ret_pos);
+/* Whether an age limit may delete the records before this offset, as far as config.retained_from
+ * is concerned. */
+bool plog_may_expire(const struct plog *p, int64_t end);
 /* Like plog_retention(), with these limits instead of the configured ones. */
 MUST_CHECK int plog_retention_by(struct plog *p, int64_t now_ms, int64_t max_ms, int64_t max_bytes,
 				 int64_t *ret_offset, uint64_t *ret_pos);

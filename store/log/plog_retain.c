@@ -67,11 +67,19 @@ static int newest_ms_of(struct plog *p, uint32_t idx, int64_t *ret)
 	return r;
 }
 
+bool plog_may_expire(const struct plog *p, int64_t end)
+{
+	const struct plog_config *c = &p->config;
+
+	return !c->retained_from || end <= c->retained_from(c->ctx, p->topic_id, p->partition);
+}
+
 /* Whether segment idx, the oldest that stays so far, is due. left: bytes from it on. */
 static int is_due(struct plog *p, uint32_t idx, int64_t now_ms, uint64_t left, bool *ret)
 {
 	struct segment *seg = p->segs[idx];
 	uint64_t bytes = segment_bytes(seg);
+	int64_t end = idx + 1 < p->seg_cnt ? p->segs[idx + 1]->base_offset : p->next_offset;
 	int64_t newest_ms;
 	int r;
 
@@ -85,14 +93,15 @@ static int is_due(struct plog *p, uint32_t idx, int64_t now_ms, uint64_t left, b
 		newest_ms = MIN(newest_ms, closed_ms(p, idx));
 	if (!r && !p->is_evicting && newest_ms > now_ms &&
 	    now_ms - closed_ms(p, idx) > p->config.retention_ms) {
-		p->future_end =
-			idx + 1 < p->seg_cnt ? p->segs[idx + 1]->base_offset : p->next_offset;
+		p->future_end = end;
 		p->future_ts_ms = newest_ms;
 	}
 	/* Records of the future stay; so do all while the clock stands before the epoch. */
 	if (!r)
 		*ret = newest_ms < now_ms &&
 		       (newest_ms < 0 || now_ms - newest_ms > p->config.retention_ms);
+	if (*ret && !p->is_evicting)
+		*ret = plog_may_expire(p, end);
 	return r;
 }
 
