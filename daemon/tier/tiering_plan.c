@@ -44,6 +44,8 @@ bool tier_is_range_due(const struct tiering *all, const struct be_partition *p,
 	return oldest->end <= e->start ||
 	       (tier_is_expired(all, oldest->max_ts_ms, tt->retention_ms) &&
 		tier_is_expired(all, p->topic->log_config->kept_until_ms, 0) && p->log &&
+		!plog_is_backdated(p->log, oldest->end, oldest->max_ts_ms,
+				   store_steady_ms(all->host->store), tt->retention_ms) &&
 		plog_may_expire(p->log, oldest->end)) ||
 	       (tt->retention_bytes >= 0 && left >= (uint64_t)tt->retention_bytes);
 }

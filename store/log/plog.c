@@ -331,6 +331,8 @@ int plog_new_segment(struct plog *p, uint32_t generation, int64_t created_ms)
 		segment_unref(seg);
 		return r;
 	}
+	if (old)
+		old->appended_ms = p->mtime_ms;
 	/* Otherwise a helper thread does so after the append. */
 	if (old && !old->data_ahead)
 		give_room_back(old);

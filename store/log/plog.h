@@ -433,6 +433,10 @@ MUST_CHECK int plog_retention(struct plog *p, int64_t now_ms, int64_t *ret_offse
 /* Whether an age limit may delete the records before this offset, as far as config.retained_from
  * is concerned. */
 bool plog_may_expire(const struct plog *p, int64_t end);
+/* For tiered storage: whether the records before `end`, with this highest timestamp, are older than
+ * their local segment, and that segment was appended to within the limit. */
+bool plog_is_backdated(struct plog *p, int64_t end, int64_t max_ts_ms, int64_t now_ms,
+		       int64_t limit_ms);
 /* Like plog_retention(), with these limits instead of the configured ones. */
 MUST_CHECK int plog_retention_by(struct plog *p, int64_t now_ms, int64_t max_ms, int64_t max_bytes,
 				 int64_t *ret_offset, uint64_t *ret_pos);

@@ -1,6 +1,7 @@
 /*
  * What goes: segments by retention, descriptors and memory of what nobody uses.
  */
+#include "store/log/clean.h"
 #include "store/log/marker.h"
 #include "store/log/plog_impl.h"
 
@@ -67,6 +68,69 @@ static int newest_ms_of(struct plog *p, uint32_t idx, int64_t *ret)
 	return r;
 }
 
+static bool is_time(int64_t created_ms)
+{
+	return created_ms != CLEAN_PARTLY && created_ms != CLEAN_PURGED &&
+	       created_ms != CLEAN_NEVER_WHOLE;
+}
+
+/*
+ * Gets the time of the segment's last append, or an upper bound from the later headers. The result
+ * is -1 if repeated compaction has removed that time, because any bound would then keep rising.
+ */
+static int find_appended_ms(struct plog *p, uint32_t idx, int64_t *ret)
+{
+	*ret = p->mtime_ms;
+	if (idx + 1 < p->seg_cnt && p->segs[idx]->appended_ms) {
+		*ret = p->segs[idx]->appended_ms;
+		return 0;
+	}
+	for (uint32_t i = idx; i < p->seg_cnt; i++) {
+		struct segment *seg = p->segs[i];
+		int r = segment_load(seg);
+
+		if (r && r != -EIO)
+			return r;
+		if (r || seg->bad_head)
+			continue;
+		if (i == idx && seg->generation && seg->created_ms == CLEAN_PURGED) {
+			*ret = -1;
+			break;
+		}
+		/* A compacted segment has the time of its first compaction instead. */
+		if (seg->generation ? is_time(seg->created_ms) : i > idx) {
+			*ret = MIN(*ret, seg->created_ms);
+			break;
+		}
+	}
+	return 0;
+}
+
+/* Whether the segment was appended to within the limit. Only users can choose old timestamps. */
+static int is_recent(struct plog *p, uint32_t idx, int64_t now_ms, int64_t limit_ms, bool *ret)
+{
+	int64_t appended_ms = -1;
+	int r = p->config.is_users ? find_appended_ms(p, idx, &appended_ms) : 0;
+
+	*ret = appended_ms >= 0 && now_ms - appended_ms <= limit_ms;
+	return r;
+}
+
+bool plog_is_backdated(struct plog *p, int64_t end, int64_t max_ts_ms, int64_t now_ms,
+		       int64_t limit_ms)
+{
+	uint32_t idx = p->seg_cnt;
+	bool ret;
+
+	while (idx && p->segs[idx - 1]->base_offset >= end)
+		idx--;
+	if (!idx--)
+		return false;
+	if (is_recent(p, idx, now_ms, limit_ms, &ret) || segment_load(p->segs[idx]) == -EAGAIN)
+		return true;
+	return ret && max_ts_ms < p->segs[idx]->created_ms;
+}
+
 bool plog_may_expire(const struct plog *p, int64_t end)
 {
 	const struct plog_config *c = &p->config;
@@ -81,6 +145,7 @@ static int is_due(struct plog *p, uint32_t idx, int64_t now_ms, uint64_t left, b
 	uint64_t bytes = segment_bytes(seg);
 	int64_t end = idx + 1 < p->seg_cnt ? p->segs[idx + 1]->base_offset : p->next_offset;
 	int64_t newest_ms;
+	bool is_kept;
 	int r;
 
 	/* Where its length could not be had before, nothing is known of what would be left. */
@@ -100,8 +165,10 @@ static int is_due(struct plog *p, uint32_t idx, int64_t now_ms, uint64_t left, b
 	if (!r)
 		*ret = newest_ms < now_ms &&
 		       (newest_ms < 0 || now_ms - newest_ms > p->config.retention_ms);
-	if (*ret && !p->is_evicting)
-		*ret = plog_may_expire(p, end);
+	if (!*ret)
+		return r;
+	r = is_recent(p, idx, now_ms, p->config.retention_ms, &is_kept);
+	*ret = !r && !is_kept && (p->is_evicting || plog_may_expire(p, end));
 	return r;
 }
 

@@ -68,6 +68,7 @@ struct segment {
 	uint32_t generation;
 	uint64_t base_pos, seed;
 	int64_t prev_max_ts_ms, created_ms;
+	int64_t appended_ms; /* its last append, if it was closed in this run; otherwise 0 */
 	int64_t told_offset; /* keys before it have been told: see cleaner.h; 0: none */
 	char *data_name;     /* NULL: the usual one; owned */
 
