@@ -106,9 +106,7 @@ static void put_headers(struct buf *out, const struct s3_call *c)
 {
 	const struct bucket_request *r = &c->job->request;
 
-	if (r->op == BUCKET_PUT)
-		buf_printf(out, "Content-Type: application/octet-stream%c", 0);
-	else if (r->op == BUCKET_GET && c->wants_length)
+	if (r->op == BUCKET_GET && c->wants_length)
 		buf_printf(out, "Range: bytes=0-0%c", 0);
 	else if (r->op == BUCKET_GET)
 		buf_printf(out, "Range: bytes=%" PRIu64 "-%" PRIu64 "%c", r->pos,
@@ -316,6 +314,7 @@ int s3_perform(struct s3 *s, struct http_session *session, struct job *j)
 		.request = { .method = methods[request->op],
 			     .host = strstr(s->address.origin, "://") + 3,
 			     .region = s->settings.region,
+			     .content_type = body ? "application/octet-stream" : NULL,
 			     .sse = body ? s->settings.sse : NULL,
 			     .sse_key = body ? s->settings.sse_key : NULL },
 		.exchange = { .method = methods[request->op],

@@ -58,6 +58,7 @@ static void describe(const struct sigv4_request *r, const char *token, const cha
 		     struct buf *canonical, struct buf *headers, char *names, size_t names_len)
 {
 	const char *const fields[][2] = { { "content-md5", r->md5 },
+					  { "content-type", r->content_type },
 					  { "host", r->host },
 					  { "x-amz-content-sha256", r->sha256 },
 					  { "x-amz-date", stamp },

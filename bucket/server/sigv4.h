@@ -12,6 +12,7 @@
 struct sigv4_request {
 	const char *method, *host, *region;
 	const char *path, *query;  /* percent-encoded; the query's parameters are sorted */
+	const char *content_type;  /* NULL if there is no body */
 	const char *sse, *sse_key; /* the encryption headers; may be NULL or empty */
 	char sha256[65];	   /* of the body, in hexadecimal */
 	char md5[25];		   /* of the body, in base64; empty if there is no body */

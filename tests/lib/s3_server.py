@@ -116,7 +116,7 @@ class S3Server(Server):
             r"SignedHeaders=(.+), ?Signature=(.+)", headers["Authorization"]).groups()
         sent = datetime.datetime.strptime(headers["x-amz-date"], "%Y%m%dT%H%M%S%z")
         covered = {name: headers[name] for name in names.split(";")}
-        required = {h.lower() for h in headers if re.match(r"(?i)host$|x-amz-", h)}
+        required = {h.lower() for h in headers if re.match(r"(?i)host$|content-type$|x-amz-", h)}
         if region != self.region:
             return error(400, "AuthorizationHeaderMalformed", f"<Region>{self.region}</Region>")
         if abs((datetime.datetime.now(datetime.UTC) - sent).total_seconds() + self.skew_s) > 900:
