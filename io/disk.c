@@ -615,7 +615,9 @@ static bool io_is_warm(struct disk *d, int fd, uint64_t pos, size_t len)
 			       io_probe(fd, pos + len - 1);
 		io->no_cachestat = true;
 	}
-	return io_probe(fd, pos) && io_probe(fd, pos + len - 1);
+	/* Callers skip verification of warm bytes, so the pages in between must be checked too. */
+	return io_probe(fd, pos) && io_probe(fd, pos + len - 1) &&
+	       (last - first < 2 || io_has_pages(fd, &range, page));
 }
 
 static int io_os_fd(struct disk *d, int fd)

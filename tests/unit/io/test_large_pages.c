@@ -18,6 +18,8 @@
 
 /* cachestat(2) misses a cached page, as it can when it yields inside a large folio. */
 static bool undercounts;
+/* The kernel is older than 6.5, and the second page has left the cache. */
+static bool lacks_cachestat, lacks_page;
 
 int getpagesize(void)
 {
@@ -30,7 +32,7 @@ long syscall(long number, ...)
 	uint64_t *cached, first, end;
 	va_list ap;
 
-	if (number != SYS_CACHESTAT) {
+	if (number != SYS_CACHESTAT || lacks_cachestat) {
 		errno = ENOSYS;
 		return -1;
 	}
@@ -49,7 +51,7 @@ long syscall(long number, ...)
 int mincore(void *start, size_t len, unsigned char *vec)
 {
 	for (size_t i = 0; i < len / PAGE_LEN; i++)
-		vec[i] = i < CACHED_CNT;
+		vec[i] = i < CACHED_CNT && !(lacks_page && i == 1);
 	return 0;
 }
 
@@ -70,6 +72,10 @@ static void test_cached_bytes_are_warm(void **state)
 	assert_false(disk_is_warm(d, fd, 1, CACHED_CNT * PAGE_LEN));
 	undercounts = true;
 	assert_true(disk_is_warm(d, fd, 0, CACHED_CNT * PAGE_LEN));
+	lacks_cachestat = true;
+	assert_true(disk_is_warm(d, fd, 0, CACHED_CNT * PAGE_LEN));
+	lacks_page = true;
+	assert_false(disk_is_warm(d, fd, 0, CACHED_CNT * PAGE_LEN));
 	assert_int_equal(disk_close(d, fd), 0);
 	assert_int_equal(disk_unlink(d, "file"), 0);
 	io_disk_free(d);
