@@ -5,6 +5,7 @@
 #include "io/thread.h"
 
 #include <errno.h>
+#include <signal.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
@@ -49,6 +50,8 @@ static void perform(const struct append *a)
 			LOG_AT(LOG_ERROR, "store", len ? -errno : -EIO,
 			       "an append has failed on its I/O thread: the process must stop and "
 			       "recover");
+			/* The supervisor replaces a killed process, but exits with any other. */
+			raise(SIGKILL);
 			_exit(EXIT_FAILURE);
 		}
 		done += (size_t)len;

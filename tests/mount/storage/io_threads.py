@@ -87,8 +87,7 @@ def check_failed_write():
     with contextlib.suppress(ConnectionError):
         assert answer_of(via.responses) is None
     wait_until(lambda: has_ended(pid))
-    broker.kill()
-    broker.start()
+    assert_eq(200 * 64000, len(read("full/0")), "bytes that the next process serves")
     assert_eq(0, Connection(kafka.port).produce(b"full", sent))
     assert_eq(201 * 64000, len(read("full/0")))
 
