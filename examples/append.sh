@@ -4,11 +4,11 @@
 #
 #     PROGRAM | append.sh /srv/topicfs/topics/app/0
 #
-# It waits while no broker is running, and PROGRAM blocks when the pipe is full. A line that was in
-# flight when the broker stopped may be stored twice. If a running broker rejects a line (full disk,
-# line too long), the script reports the line and skips it.
+# It waits while no broker is running or the disk is full, and PROGRAM blocks when the pipe is full.
+# A line that was in flight when the broker stopped may be stored twice. The script skips only a
+# line that is invalid or too long, and reports it.
 #
-# Needs: sh, sleep.
+# Needs: sh, sleep, tee.
 set -u
 if [ $# -ne 1 ]; then
 	echo "usage: append.sh TOPIC_DIR/PARTITION <LINES" >&2
@@ -20,11 +20,24 @@ append() {
 	printf '%s\n' "$line" >>"$partition"
 } 2>/dev/null
 
-# Also accept a last line without a trailing newline.
-while IFS= read -r line || [ -n "$line" ]; do
-	append && continue
-	until [ -e "$partition" ]; do
+# Repeats the append until it succeeds or the line itself is rejected. Unlike printf, tee names the
+# error in every shell.
+retry() {
+	reported=
+	until error=$(printf '%s\n' "$line" | LC_ALL=C tee -a "$partition" 2>&1 >/dev/null); do
+		case $error in
+		*'Message too long' | *'Invalid argument' | *'Bad message')
+			printf 'append.sh: rejected (see the errors file): %.200s\n' "$line" >&2
+			return
+			;;
+		esac
+		[ "$error" = "$reported" ] || printf 'append.sh: retrying after %s\n' "$error" >&2
+		reported=$error
 		sleep 1
 	done
-	append || printf 'append.sh: rejected (see the errors file): %.200s\n' "$line" >&2
+}
+
+# Also accept a last line without a trailing newline.
+while IFS= read -r line || [ -n "$line" ]; do
+	append || retry
 done
