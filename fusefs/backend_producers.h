@@ -18,6 +18,8 @@ static inline uint32_t producer_shard_hash(const char *topic)
 /* A name that ends in this and a byte position opens the same producer, and permits its writes to
  * skip the bad lines that start before that position. */
 #define PRODUCER_SKIP_OPTION "@skip="
+/* A name that ends in this opens the producer for the command `delete`. */
+#define PRODUCER_CONTROL_OPTION "@control"
 
 /* The producer topics/T/producers/ID. The pointer stays valid while the producer is open. */
 struct be_producer {
@@ -60,6 +62,9 @@ struct producer_backend {
 	int (*resume)(void *ctx, struct be_topic *t, const char *name, uint64_t session,
 		      struct be_producer **ret);
 	void (*close)(void *ctx, struct be_producer *p);
+	/* Deletes the producer, which stays valid until close(). The deletion is durable once
+	 * p->home is. Fails with -EBUSY if the producer has another open file. */
+	int (*remove)(void *ctx, struct be_producer *p, struct be_why *why);
 	/* Returns -EINPROGRESS, and completes the token when the last call can be retried. */
 	int (*begin)(void *ctx, struct completion *token);
 	/* The fast path, for complete lines at the end of the stream. If it returns false, nothing

@@ -389,7 +389,7 @@
 	  .help = "Maximum number of Kafka consumers in a group of the share protocol") \
 	X(producer_expiration_ms, "producer.id.expiration.ms", \
 	  AS_NUM(MS, 1, INT64_MAX, 7 * SETTING_DAY), \
-	  .help = "Forget a resumable or idempotent producer after it is idle for this long") \
+	  .help = "Forget an idempotent producer after it is idle for this long") \
 	X(remote_check_ms, "remote.check.interval.ms", AS_NUM(MS, 0, INT32_MAX, 60000), \
 	  .help = "Time between the background checks of two objects; 0: never") \
 	X(remote_shutdown_ms, "remote.shutdown.timeout.ms", AS_NUM(MS, 0, INT32_MAX, 10000), \

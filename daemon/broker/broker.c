@@ -518,7 +518,7 @@ void broker_tick(struct broker *b)
 		store_rest_cleaning(b->host.store, mono + 1 + CLEAN_REST_BUSY * spent_us / 1000);
 		store_rest_indexing(b->host.store, mono + 1 + 2 * spent_us / 1000);
 	}
-	producers_tick(b->host.producers, store_steady_ms(b->host.store), mono);
+	producers_tick(b->host.producers, mono);
 	transactions_tick(b->host.transactions, store_steady_ms(b->host.store), mono);
 	if (b->host.ready && b->host.fs)
 		finalize_alone(b);

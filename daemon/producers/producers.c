@@ -10,9 +10,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* The shortest and longest interval between scans for expired producers. */
-#define EXPIRY_MIN_MS 1000
-#define EXPIRY_MAX_MS 600000
 /* A scan of the table visits this many producers at a time, and then pauses. */
 #define SLICE_CNT 1024U
 #define SLICE_PAUSE_MS 50
@@ -303,8 +300,6 @@ void producers_release(struct producers *all, struct producer *p)
 	producers_charge(p);
 	if (--p->opens)
 		return;
-	p->expiry_ms = clock_add(all->host->mono_us / 1000,
-				 all->host->options->config.producer_expiration_ms);
 	if (p->is_gone)
 		producer_free(p);
 	else if (!p->is_stored)
@@ -573,6 +568,30 @@ static bool append_one(void *ctx, struct be_producer *be, uint64_t session, uint
 	return true;
 }
 
+static int delete_one(void *ctx, struct be_producer *be, struct be_why *why)
+{
+	struct producer *p = CONTAINER_OF(be, struct producer, be);
+	struct producers *all = p->all;
+	int r = producers_own(all, why);
+
+	if (r || p->is_gone)
+		return r;
+	r = producers_ready(all, p, why);
+	if (r)
+		return r;
+	if (be->file_cnt > 1) {
+		snprintf(why->text, sizeof(why->text),
+			 "the producer's file is open: stop its writer first");
+		return -EBUSY;
+	}
+	r = p->is_stored ? producers_write_record(all, p, true) : 0;
+	if (r)
+		return r;
+	LOG_AT(LOG_INFO, p->topic->name, 0, "deleted producer %s", p->name);
+	producers_drop(all, p);
+	return 0;
+}
+
 void producers_backend(struct producer_backend *ret)
 {
 	ret->shard_cnt = producers_shard_cnt;
@@ -582,6 +601,7 @@ void producers_backend(struct producer_backend *ret)
 	ret->open = open_one;
 	ret->resume = resume_one;
 	ret->close = close_one;
+	ret->remove = delete_one;
 	ret->begin = wait_to_retry;
 	ret->append = append_one;
 	ret->write = write_some;
@@ -625,33 +645,7 @@ void producers_persist(struct producers *all)
 	producers_write_dirty(all);
 }
 
-static void expire(struct producers *all, int64_t now_ms, int64_t mono_ms)
-{
-	int64_t keep_ms = all->host->options->config.producer_expiration_ms;
-
-	if (!all->expiry_left)
-		all->next_expiry_ms = mono_ms + MIN(keep_ms, EXPIRY_MAX_MS);
-	all->expiry_left = all->expiry_left ? MIN(all->expiry_left, all->cnt) : all->cnt;
-	for (uint32_t n = 0; n < SLICE_CNT && all->expiry_left; n++) {
-		struct producer *p = all->v[--all->expiry_left];
-		int64_t left_ms =
-			MAX(clock_add(p->be.written_ms, keep_ms) - now_ms, p->expiry_ms - mono_ms);
-
-		if (p->opens || left_ms > 0) {
-			all->next_expiry_ms = MIN(all->next_expiry_ms,
-						  clock_add(mono_ms, MAX(left_ms, (int64_t)0)));
-		} else if (producers_write_record(all, p, true)) {
-			all->expiry_left = 0;
-		} else {
-			LOG_AT(LOG_INFO, p->topic->name, 0, "producer %s expired", p->name);
-			remove_at(all, all->expiry_left);
-		}
-	}
-	all->expiry_ms = all->expiry_left ? mono_ms + SLICE_PAUSE_MS
-					  : MAX(all->next_expiry_ms, mono_ms + EXPIRY_MIN_MS);
-}
-
-void producers_maintain(struct producers *all, int64_t now_ms, int64_t mono_ms)
+void producers_maintain(struct producers *all, int64_t mono_ms)
 {
 	producers_retry_scans(all);
 	/* No timer is needed for this, because appends cause ticks. */
@@ -659,9 +653,6 @@ void producers_maintain(struct producers *all, int64_t now_ms, int64_t mono_ms)
 		advance_idle(all, mono_ms);
 	if (!list_is_empty(&all->dirty) && mono_ms >= all->write_ms)
 		producers_write_dirty(all);
-	if (mono_ms >= all->expiry_ms)
-		expire(all, now_ms, mono_ms);
-	timers_wake_at(&all->host->timers, all->expiry_ms);
 	if (!list_is_empty(&all->dirty))
 		timers_wake_at(&all->host->timers, all->write_ms);
 }

@@ -37,8 +37,8 @@ void producers_step(struct producer_shards *shards);
  * the partition's present records. Returns 0, an error, or -EINPROGRESS and completes the token. */
 MUST_CHECK int producers_save(struct producer_shards *shards, struct be_partition *p,
 			      struct completion *token);
-/* Does the work that is due. mono_ms is monotonic, and the wall clock now_ms decides expiry. */
-void producers_tick(struct producer_shards *shards, int64_t now_ms, int64_t mono_ms);
+/* Does the work that is due. mono_ms is monotonic. */
+void producers_tick(struct producer_shards *shards, int64_t mono_ms);
 /* Persists all positions at a clean shutdown, so that the next startup need not scan the logs. */
 void producers_keep(struct producer_shards *shards);
 /* In a cluster, takes over or gives up the shards whose leader has changed. */

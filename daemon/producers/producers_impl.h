@@ -15,8 +15,6 @@
 #define PRODUCERS_SHARED_WRITE_MS 500
 /* How far a producer's record may lag in bytes of the log, including other writers' data. */
 #define PRODUCERS_BEHIND_BYTES (16 * MIB)
-/* After a startup, producers get this long to return before they can expire. */
-#define PRODUCERS_RETURN_MS 86400000
 
 /* producers_backup.c */
 struct producer_backup {
@@ -52,9 +50,8 @@ struct producer {
 	struct producer_backup backup;
 	uint64_t seen_pos; /* byte position of s.at.end in the partition file */
 	unsigned opens;
-	int64_t expiry_ms; /* monotonic; the earliest time at which it may expire */
-	bool is_stored;	   /* it has a record */
-	bool is_gone;	   /* removed from the table; only open files refer to it */
+	bool is_stored; /* it has a record */
+	bool is_gone;	/* removed from the table; only open files refer to it */
 	/* The step in flight, or NULL. is_behind: the log may hold more than s.at shows, so it must
 	 * be scanned. */
 	struct producer_step *step;
@@ -113,12 +110,11 @@ struct producers {
 		int err;
 		struct be_why why;
 	} outcome;
-	/* Monotonic times of the next record write, expiry scan and checkpoint scan. */
-	int64_t write_ms, expiry_ms, advance_ms;
-	/* The scans go through the table in slices, backwards. These entries are still to come. */
-	uint32_t expiry_left, advance_left;
-	int64_t next_expiry_ms; /* the earliest expiry that the current scan has found */
-	bool is_imported;	/* the last load found the import marker */
+	/* Monotonic times of the next record write and checkpoint scan. */
+	int64_t write_ms, advance_ms;
+	/* The scan goes through the table in slices, backwards. These entries are still to come. */
+	uint32_t advance_left;
+	bool is_imported; /* the last load found the import marker */
 	/* While the import runs: the leader epoch of `home`, and the next offset to copy. */
 	bool is_importing;
 	int32_t import_epoch;
@@ -169,7 +165,7 @@ MUST_CHECK int producers_write_marker(struct producers *all);
 
 /* producers.c */
 /* producers_tick() and producers_keep() for one shard. */
-void producers_maintain(struct producers *all, int64_t now_ms, int64_t mono_ms);
+void producers_maintain(struct producers *all, int64_t mono_ms);
 void producers_persist(struct producers *all);
 /* The index of the first producer that does not sort before this topic and name. */
 uint32_t producers_position(const struct producers *all, const uint8_t topic_id[16],

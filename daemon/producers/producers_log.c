@@ -192,8 +192,6 @@ static int load_record(struct producers *all, const struct record *rec)
 	p->be.session = s.session;
 	all->session = MAX(all->session, s.session);
 	p->be.written_ms = rec->timestamp_ms;
-	p->expiry_ms = all->host->mono_us / 1000 +
-		       MIN(all->host->options->config.producer_expiration_ms, PRODUCERS_RETURN_MS);
 	p->is_stored = true;
 	p->is_behind = all->host->cluster;
 	producers_forget_pieces(p);

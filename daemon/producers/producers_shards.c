@@ -270,13 +270,13 @@ int producers_save(struct producer_shards *shards, struct be_partition *p, struc
 	return all->home ? part_wait_internal(all->home, PART_STABLE, token) : 0;
 }
 
-void producers_tick(struct producer_shards *shards, int64_t now_ms, int64_t mono_ms)
+void producers_tick(struct producer_shards *shards, int64_t mono_ms)
 {
 	if (shards && shards->import.cnt)
 		timers_wake_at(&shards->host->timers, shards->import.due_ms);
 	for (uint32_t i = 0; shards && i < shards->cnt; i++)
 		if (shards->v[i].cnt)
-			producers_maintain(&shards->v[i], now_ms, mono_ms);
+			producers_maintain(&shards->v[i], mono_ms);
 }
 
 void producers_keep(struct producer_shards *shards)

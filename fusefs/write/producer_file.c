@@ -21,6 +21,7 @@
 struct producer_name {
 	char id[NODE_NAME_MAX + 1];
 	uint64_t skip_end; /* see PRODUCER_SKIP_OPTION; 0: none */
+	bool is_control;
 };
 
 /* A malformed option stays in the ID, which makes the ID invalid. */
@@ -32,10 +33,10 @@ static const char *parse_name(const char *name, struct producer_name *ret)
 	if (at && !strncmp(at, PRODUCER_SKIP_OPTION, strlen(PRODUCER_SKIP_OPTION)))
 		digits = at + strlen(PRODUCER_SKIP_OPTION);
 	len = strspn(digits, "0123456789");
-	if (!len || len > 18 || digits[len]) {
-		ret->skip_end = 0;
+	ret->skip_end = 0;
+	ret->is_control = at && !strcmp(at, PRODUCER_CONTROL_OPTION);
+	if (!ret->is_control && (!len || len > 18 || digits[len]))
 		return name;
-	}
 	ret->skip_end = strtoull(digits, NULL, 10);
 	snprintf(ret->id, sizeof(ret->id), "%.*s", (int)(at - name), name);
 	return ret->id;
@@ -102,6 +103,7 @@ struct producer_file {
 	struct be_producer *p;
 	uint64_t session;  /* 0: the file is read-only */
 	uint64_t skip_end; /* from its name */
+	bool is_control;   /* likewise */
 	/* The request id and position of the last O_APPEND write. */
 	uint64_t unique, pos;
 	bool is_stale;	   /* it was first opened in an earlier topic with the same name */
@@ -166,8 +168,9 @@ static int producer_file_open(struct fs *fs, struct handle *h, const struct wher
 				    ? fs->message->size > OPEN_TOPIC_POS + sizeof(h->topic->id)
 				    : session || caller_thin_mount(c->pid);
 	struct producer_name name;
-	int r = f ? fs->producers->open(fs->producers->ctx, h->topic, parse_name(h->name, &name),
-					h->can_write && !is_stale,
+	const char *id = parse_name(h->name, &name);
+	const bool writes = h->can_write && !name.is_control;
+	int r = f ? fs->producers->open(fs->producers->ctx, h->topic, id, writes && !is_stale,
 					session | (is_untrusted ? BE_SESSION_UNTRUSTED : 0), &f->p,
 					why)
 		  : -ENOMEM;
@@ -178,8 +181,9 @@ static int producer_file_open(struct fs *fs, struct handle *h, const struct wher
 	}
 	f->is_stale = is_stale;
 	f->skip_end = name.skip_end;
-	f->session = !h->can_write ? 0 : session ? session : f->p->session;
-	if (f->p->file_cnt++ && h->can_write && !fs->remote)
+	f->is_control = name.is_control;
+	f->session = !writes ? 0 : session ? session : f->p->session;
+	if (f->p->file_cnt++ && writes && !fs->remote)
 		save_fenced(fs, f->p);
 	h->priv = f;
 	return 0;
@@ -220,6 +224,7 @@ static int producer_file_resume(struct fs *fs, struct handle *h, const struct re
 		return r;
 	}
 	f->skip_end = name.skip_end;
+	f->is_control = name.is_control;
 	f->p->file_cnt++;
 	h->priv = f;
 	h->is_resumed = true;
@@ -371,6 +376,44 @@ static void write_durable(fuse_req_t req, struct handle *h, const char *data, si
 	refuse(req, r, h, &why);
 }
 
+/* Handles a write to ID@control, and replies when the deletion is durable. */
+static void write_command(struct fs *fs, fuse_req_t req, struct handle *h,
+			  const struct file_write *wr)
+{
+	static const char command[] = "delete\n";
+	const struct producer_file *f = h->priv;
+	struct be_why why = { 0 };
+	struct parked *p;
+	int r;
+
+	if (wr->len != strlen(command) || memcmp(wr->data, command, wr->len) != 0) {
+		fs_refuse_handle(req, -EINVAL, h, "the only command is the line \"delete\"");
+		return;
+	}
+	p = park(fs, req, PARK_SYNC, h);
+	if (!p)
+		return;
+	r = fund_fill() ?: open_again(h, &why);
+	if (!r)
+		r = fs->producers->remove(fs->producers->ctx, f->p, &why);
+	if (r) {
+		p->req = NULL;
+		unpark(fs, p);
+		refuse(req, r, h, &why);
+		return;
+	}
+	p->is_write = true;
+	p->size = wr->len;
+	p->pending = 1;
+	wait_part(p, f->p->home);
+	fs_on_done(fs, &p->done, 0, NULL);
+}
+
+static bool is_control(const struct handle *h)
+{
+	return ((const struct producer_file *)h->priv)->is_control;
+}
+
 static bool is_topic_gone(const struct handle *h)
 {
 	return handle_is_gone(h) || ((const struct producer_file *)h->priv)->is_stale;
@@ -401,6 +444,10 @@ static void producer_file_write(struct fs *fs, fuse_req_t req, struct handle *h,
 		fs_refuse_handle(req, -ESTALE, h, "the topic was deleted");
 		return;
 	}
+	if (is_control(h)) {
+		write_command(fs, req, h, wr);
+		return;
+	}
 	if (wr->flags & (O_SYNC | O_DSYNC) || must_flush(h, wr)) {
 		write_durable(req, h, wr->data, wr->len, wr->off, wr->flags);
 		return;
@@ -418,7 +465,8 @@ bool producer_file_at_once(struct fs *fs, struct handle *h, uint64_t unique, con
 	const struct producer_file *f = h->priv;
 
 	if (h->is_resumed || h->starved_hash || flags & (O_SYNC | O_DSYNC) || fs->ends ||
-	    handle_is_gone(h) || h->topic->flush_messages || remote_takes(fs, NULL, h))
+	    handle_is_gone(h) || h->topic->flush_messages || f->is_control ||
+	    remote_takes(fs, NULL, h))
 		return false;
 	if (flags & O_APPEND)
 		pos = place(fs, h, fs->relay ? unique : 0);
@@ -454,6 +502,8 @@ static void producer_file_fsync(struct fs *fs, fuse_req_t req, struct handle *h)
 {
 	if (is_topic_gone(h))
 		fs_refuse_handle(req, -ESTALE, h, "the topic was deleted");
+	else if (is_control(h))
+		fuse_reply_err(req, 0);
 	else if (fs_is_guest(fs) && fs->message->size >= FSYNC_SIZE_POS + sizeof(uint64_t))
 		check_size(fs, req, h);
 	else

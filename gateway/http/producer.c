@@ -37,21 +37,12 @@ static void put_size(struct request *q, struct answer *a, uint64_t size)
 	buf_printf(&a->body, "{\"size\":%llu}\n", (unsigned long long)size);
 }
 
-/* The user needs only the permissions for stat(). The gateway then opens the file as itself,
- * because a producer expires if its file is not opened for a long time, however often it is
- * polled. */
+/* The user needs only the permissions for stat(). */
 bool call_producer_get(struct request *q, struct answer *a)
 {
 	uint64_t size;
 	struct mount_file *f = open_file(q, O_PATH, &size);
 
-	if (!f)
-		return false;
-	mount_file_close(f);
-	if (q->http->users && !user_enter(users_own(q->http->users)))
-		return refuse_http(&q->refusal, 500,
-				   "cannot switch to the gateway's own credentials");
-	f = open_file(q, O_RDONLY, &size);
 	if (!f)
 		return false;
 	mount_file_close(f);

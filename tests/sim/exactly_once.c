@@ -644,12 +644,8 @@ static int64_t size_of_producer(struct program *p, struct fleet_broker *b)
 	return size;
 }
 
-/*
- * An open producer never expires, however long it is idle. It also does not expire right after it
- * is closed, or after a long outage of all brokers. If a producer has expired, its retry is
- * rejected instead of stored twice.
- */
-static void producer_that_expires_in_the_middle_of_a_retry(struct program *p)
+/* A producer does not expire, whether it is open or closed, or all brokers are down. */
+static void producer_that_is_idle_for_long(struct program *p)
 {
 	struct fleet_broker *b = program_mount(p);
 
@@ -673,8 +669,8 @@ static void producer_that_expires_in_the_middle_of_a_retry(struct program *p)
 	MUST(p, size_of_producer(p, b) == 14);
 	program_sleep(p, 10000000);
 	MUST(p, !program_open_at(p, b, NODE_TOPICS, "out/producers/a", O_WRONLY));
-	MUST(p, program_size(p) == 0 && program_write_at(p, "three\nfour\n", 11, 8) == -EINVAL);
-	expect(p, 0, "one\ntwo\nthree\n");
+	MUST(p, program_size(p) == 14 && program_write_at(p, "three\nfour\n", 11, 8) == 11);
+	expect(p, 0, "one\ntwo\nthree\nfour\n");
 	program_close(p);
 }
 
@@ -767,7 +763,7 @@ static const struct script all[] = {
 	BOTH(kafka_commit_at_a_deposed_coordinator, 3, "k"),
 	BOTH(kafka_coordinator_crashes_while_it_copies, 5, "k"),
 	BOTH(kafka_epoch_is_exhausted, 3, "k"),
-	BOTH(producer_that_expires_in_the_middle_of_a_retry, 3, "x"),
+	BOTH(producer_that_is_idle_for_long, 3, "x"),
 	BOTH(producer_whose_brokers_lose_their_power, 3, "x"),
 	BOTH(write_that_overlaps_a_log_elsewhere, 5, "x"),
 };

@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
-# A producer's state survives kill -9, even after other writers have appended a lot of data. It
-# expires only while its file is not open.
+# A producer's state survives kill -9, even after other writers have appended a lot of data.
 from t import *
 
 
@@ -43,14 +42,3 @@ with Broker() as broker:
     broker.kill()
     broker.start()
     assert_eq((10, 5), (size("a"), size("b")))
-    broker.stop()
-    broker.options = ("--set", "producer.id.expiration.ms=1")
-    broker.start()
-    with opened(topic("t/producers/c"), os.O_WRONLY) as fd:
-        os.write(fd, b"open")
-        wait_until(lambda: os.listdir(topic("t/producers")) == ["c"], 20)
-        assert_eq([0, 0, 0], list(map(size, "abd")))
-        assert_eq(4, os.write(fd, b" on\n"))
-    wait_until(lambda: not size("c"), 20)
-    append("t/producers/c", b"anew\n")
-    assert read("t/0").endswith(b"\nopen on\nanew\n")

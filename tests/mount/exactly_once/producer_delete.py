@@ -1,0 +1,43 @@
+#!/usr/bin/env python3
+# Only the command `delete` removes a resumable producer, and the deletion survives a crash.
+from t import *
+
+
+def size(name):
+    return os.stat(topic(f"t/producers/{name}")).st_size
+
+
+def command(name, line, flags=os.O_TRUNC):
+    with opened(topic(f"t/producers/{name}@control"), os.O_WRONLY | os.O_CREAT | flags) as fd:
+        assert_eq(len(line), os.write(fd, line))
+
+
+def is_deleted(name, flags):
+    """A close reaches the coordinator in the background."""
+    try:
+        command(name, b"delete\n", flags)
+    except OSError as error:
+        if error.errno != errno.EBUSY:
+            raise
+        return False
+    return True
+
+
+with Broker() as broker:
+    make_topic("t")
+    for each in "a", "b":
+        append(f"t/producers/{each}", b"one\n")
+    append("t/producers/c.json", b'{"value":"one"}\n{"val')
+    assert_errno("EINVAL", command, "a", b"one\n")
+    with opened(topic("t/producers/a"), os.O_WRONLY | os.O_APPEND) as writer:
+        assert_errno("EBUSY", command, "a", b"delete\n")
+        os.write(writer, b"two\n")
+    wait_until(lambda: is_deleted("a", os.O_TRUNC))
+    wait_until(lambda: is_deleted("c.json", os.O_APPEND))
+    command("unknown", b"delete\n")
+    assert_eq((0, ["b"]), (size("a"), os.listdir(topic("t/producers"))))
+    broker.kill()
+    broker.start()
+    assert_eq([0, 4, 0], [size(name) for name in ("a", "b", "c.json")])
+    append("t/producers/a", b"new\n")
+    assert_eq((4, b"one\none\none\ntwo\nnew\n"), (size("a"), read("t/0")))
