@@ -3,6 +3,19 @@
 
 #include "base/clock.h"
 
+/* Only a Kafka client's commit sets these fields, but it need not set any. */
+static bool is_from_kafka(const struct group_offset *o)
+{
+	return o->has_client_epoch || o->is_past_end || o->negative_offset || o->order;
+}
+
+/* Whether a consumer of files or HTTP could repeat or skip records without this offset. A view that
+ * is out of date has a lower start, which only keeps the offset longer. */
+static bool is_needed(const struct group_offset *o, struct be_partition *p)
+{
+	return !is_from_kafka(o) && o->offset >= part_view(p)->start;
+}
+
 /* A topic's offsets expire together, because a single missing offset marks a new partition. */
 static void expire_topic(struct coordinator *c, struct coord_group *g, const struct be_topic *t,
 			 int64_t before_ms)
@@ -11,7 +24,7 @@ static void expire_topic(struct coordinator *c, struct coord_group *g, const str
 
 	for (uint32_t i = 0; i < t->part_cnt; i++) {
 		o = group_offset_find(g->core, t->id, i);
-		if (o && o->commit_ms > before_ms)
+		if (o && (o->commit_ms > before_ms || is_needed(o, t->parts[i])))
 			return;
 	}
 	for (uint32_t i = 0; i < t->part_cnt; i++) {

@@ -428,7 +428,8 @@ static const struct scenario expiry = {
 	.groups = { "files", "members" },
 	.lives = { { expires_1,
 		     "num.partitions=2\noffsets.topic.num.partitions=1\njournal.bytes=1048576\n"
-		     "offsets.retention.minutes=1\noffsets.retention.check.interval.ms=1000\n",
+		     "offsets.retention.minutes=1\noffsets.retention.check.interval.ms=1000\n"
+		     "log.retention.ms=50000\nlog.retention.check.interval.ms=1000\n",
 		     false },
 		   { expires_2, "", false },
 		   { expires_2, "", true } },

@@ -179,6 +179,13 @@ static void make_group(struct program *p)
 	UNTIL(p, script_coordinator(p->c) < BROKERS);
 }
 
+/* Deletes the record at the committed offset, so that the offset can expire. */
+static void pass_offset(struct program *p)
+{
+	put(p, "in", "0", "second\n");
+	UNTIL(p, !program_administer(p, "control", "delete-records in 0 2\n"));
+}
+
 static void offsets_expire_unless_the_group_keeps_them(struct program *p)
 {
 	make_group(p);
@@ -186,6 +193,14 @@ static void offsets_expire_unless_the_group_keeps_them(struct program *p)
 	UNTIL(p, program_tell(p, NODE_GROUPS, "g/seek", "in 0 1\n") >= 0);
 	for (unsigned i = 0; i < BROKERS; i++)
 		p->c->fleet.v[i].options.config.offsets_retention_minutes = 0;
+	program_sleep(p, 5000000);
+	MUST(p, has_offset(p));
+	MUST(p, !program_tell(p, NODE_GROUPS, "g/config", "offsets.expire=\n"));
+	/* The offset also stays while the log still has it. */
+	program_sleep(p, 5000000);
+	MUST(p, has_offset(p));
+	MUST(p, !program_tell(p, NODE_GROUPS, "g/config", "offsets.expire=false\n"));
+	pass_offset(p);
 	program_sleep(p, 5000000);
 	MUST(p, has_offset(p));
 	MUST(p, !program_tell(p, NODE_GROUPS, "g/config", "offsets.expire=\n"));
@@ -201,6 +216,7 @@ static void offsets_outlast_a_wrong_clock(struct program *p)
 	ahead_us = &p->c->fleet.v[script_coordinator(p->c)].m.ahead_us;
 	*ahead_us = -MONTH_US;
 	UNTIL(p, program_tell(p, NODE_GROUPS, "g/seek", "in 0 1\n") >= 0);
+	pass_offset(p);
 	program_sleep(p, 4000000);
 	*ahead_us = 0;
 	program_sleep(p, 4000000);

@@ -96,11 +96,15 @@ static bool may_expire(struct world *w, const struct world_group *g, const struc
 static void check_expiry(struct world *w, unsigned k, const struct group_offset *o)
 {
 	const struct world_group *g = &w->groups[k];
+	const struct be_topic *t = host_topic_by_id(host_of(w), o->topic_id);
 	int64_t since = MAX(o->commit_ms, g->peopled_max_ms), slack = 5000;
 
 	slack += 2 * w->options.config.offsets_retention_check_ms;
 	/* An entry without an offset expires with the newest commit of its topic. */
 	if (o->offset < 0)
+		return;
+	/* An offset stays until retention has passed it. */
+	if (!t || o->offset >= part_view(t->parts[o->partition])->start)
 		return;
 	if (!w->may_fail && host_of(w)->now_ms - since > keep_ms(w) + slack)
 		world_fail(w, "group %u: an offset that ended %lld ms ago is there", k,
