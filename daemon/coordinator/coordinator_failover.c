@@ -49,14 +49,7 @@ uint32_t coordinator_node(void *ctx, uint32_t shard, bool is_asked)
 	PRE(shard < c->shard_cnt);
 	if (is_asked && !host_topic_find(c->host, OFFSETS_TOPIC))
 		coord_make_topic(c);
-	/* The mount relies on this: its requests are served here until the shard is unloaded. */
-	return tenure_is_held(&c->shards[shard]) ? c->host->options->node
-						 : tenure_node(&c->shards[shard]);
-}
-
-uint32_t coordinator_node_of(const struct coordinator *c, const struct be_group *g)
-{
-	return coordinator_node(c->host, g->hash % c->shard_cnt, false);
+	return coord_shard_node(c, shard);
 }
 
 uint32_t coord_shard_cnt(void *ctx)

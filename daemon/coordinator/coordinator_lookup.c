@@ -7,6 +7,18 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+uint32_t coord_shard_node(const struct coordinator *c, uint32_t shard)
+{
+	/* The mount relies on this: its requests are served here until the shard is unloaded. */
+	return tenure_is_held(&c->shards[shard]) ? c->host->options->node
+						 : tenure_node(&c->shards[shard]);
+}
+
+uint32_t coordinator_node_of(const struct coordinator *c, const struct be_group *g)
+{
+	return coord_shard_node(c, g->hash % c->shard_cnt);
+}
+
 uint32_t coord_position(const struct coordinator *c, const char *name)
 {
 	return ARRAY_SEARCH(i, 0, c->group_cnt, strcmp(coord_key(c->groups[i]), name) < 0);
