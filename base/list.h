@@ -38,6 +38,15 @@ static inline void list_remove(struct list *node)
 	list_init(node);
 }
 
+/* Adds the node to the list or removes it. A node that is in the list keeps its place. */
+static inline void list_set(struct list *head, struct list *node, bool is_in)
+{
+	if (!is_in)
+		list_remove(node);
+	else if (list_is_empty(node))
+		list_put(head, node);
+}
+
 /* Moves all nodes of `from` to the end of `head`. */
 static inline void list_put_all(struct list *head, struct list *from)
 {

@@ -261,6 +261,7 @@ struct handle {
 	struct interceptor *interceptor; /* of write/held_line.h; owned, or NULL */
 	int32_t opener; /* the process that opened a file that can hold lines; 0: unknown */
 	struct write_marks marks;
+	struct written written;
 
 	/* reading */
 	enum read_mode mode;
@@ -343,7 +344,7 @@ struct parked {
 	struct limiter_waiter turn; /* PARK_REDO: throttle.h */
 	struct timer timer;	    /* retries a read of a stream that can end */
 	int64_t wait_end_ms;	    /* of its wait=; 0: not started */
-	bool is_write;
+	bool is_write, is_close;
 	bool is_repeated;   /* PARK_CHANGE: it may fail because of its own first attempt */
 	bool checks_losses; /* PARK_SYNC: lost_writes_check() follows */
 	/* Owned. PARK_REDO: NULL where it has been done again; PARK_CHANGE, PARK_OPEN: it is to be
@@ -733,9 +734,7 @@ void consume_fail(struct fs *fs, fuse_req_t req, struct handle *h, struct parked
  * partitions, and an offline one must not delay the others. */
 bool consume_fail_offline(struct fs *fs, fuse_req_t req, struct handle *h, unsigned flags,
 			  struct parked *p);
-/* Whether an outage may hide committed records past the view. */
-bool consume_is_end_unknown(struct be_partition *p);
-/* Returns -EHOSTUNREACH if an outage would make a partition file or a range end too early. */
+/* Fails like part_check_end() if a partition file or a range might end too early. */
 MUST_CHECK int consume_check_end(const struct handle *h, struct be_why *why);
 /* ESTALE, and why: retention removed what was asked for, or the log ends before it. */
 void consume_fail_stale(struct fs *fs, fuse_req_t req, struct handle *h, struct parked *p);

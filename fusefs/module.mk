@@ -23,15 +23,15 @@ fusefs/permission_CHECKS := acl_table mode_checks acl_rules link_files mixed key
 
 # Files that accept records and schemas.
 FOLDERS += fusefs/write
-fusefs/write_SRC := access_file.c append_only.c batch.c conditional.c control_file.c json_line.c \
-	lost_writes.c held_line.c last_line.c line_syntax.c partition.c produce.c reply.c \
-	session_close.c producer_file.c rdwr.c refused.c schema_file.c schema_text.c
+fusefs/write_SRC := access_file.c append_only.c batch.c close_sync.c conditional.c control_file.c \
+	json_line.c lost_writes.c held_line.c last_line.c line_syntax.c partition.c produce.c \
+	reply.c session_close.c producer_file.c rdwr.c refused.c schema_file.c schema_text.c
 fusefs/write_USES := replication/part_key_home.h replication/part_keys.h protocol \
 	record replication/part.h fusefs
 fusefs/write_CHECKS := produce_programs control_pieces produce_tail produce_repeated turns \
 	acl_rules cluster_acked_offset compact_table produce_answers produce_json_refused \
 	produce_after_bad produce_cut produce_long refusal_tail relay_moved_state relay_replays \
-	same_calls
+	same_calls sync_default
 
 # Files that return records and status.
 FOLDERS += fusefs/read

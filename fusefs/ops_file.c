@@ -21,6 +21,7 @@
 #include "fusefs/transactions/transaction_file.h"
 #include "fusefs/transactions/transaction_guard.h"
 #include "fusefs/write/append_only.h"
+#include "fusefs/write/close_sync.h"
 #include "fusefs/write/held_line.h"
 #include "fusefs/write/last_line.h"
 #include "fusefs/write/rdwr.h"
@@ -373,6 +374,7 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t le
 		append_only_refuse_write(req, h);
 	} else if (h) {
 		rdwr_wrote(h, wr.off, len, wr.flags);
+		close_sync_note_writer(h, fi->lock_owner);
 		last_line_write(req, h, &wr);
 		if (!held_line_write(req, h, &wr, fi->lock_owner))
 			ops_write(req, h, &wr);

@@ -6,6 +6,7 @@
 #include "fusefs/throttle.h"
 #include "fusefs/watch/watch.h"
 #include "fusefs/write/append_only.h"
+#include "fusefs/write/close_sync.h"
 #include "fusefs/write/produce.h"
 #include "fusefs/write/producer_file.h"
 #include "fusefs/write/rdwr.h"
@@ -660,6 +661,7 @@ static bool write_at_once(struct session *s)
 	if (!h || throttle_limits_writes(s->fs, in->uid) ||
 	    !append_only_takes_write(h, w->offset, w->size, (int)w->flags))
 		return false;
+	close_sync_note_writer(h, w->lock_owner);
 	rdwr_wrote(h, w->offset, w->size, (int)w->flags);
 	if (h->ops == &producer_file_ops
 		    ? !producer_file_at_once(s->fs, h, in->unique, (const char *)(w + 1), w->size,

@@ -377,6 +377,8 @@ enum topic_compression metadata_default_compression(const struct metadata *md);
 enum topic_storage metadata_default_storage(const struct metadata *md);
 /* The cluster's wire version. Only its formats may be written. It never falls. */
 unsigned metadata_version(const struct metadata *md);
+/* The setting `sync` of a topic in a cluster, which no static broker setting affects. */
+bool metadata_topic_syncs(const struct metadata *md, const struct metadata_topic *t);
 const struct upgrade_state *metadata_upgrade(const struct metadata *md);
 /* Why a higher version is rejected. */
 #define UPGRADE_BROKER_TEXT "broker %u is down or runs an older release; upgrade or remove it first"

@@ -19,7 +19,7 @@ const struct broker_overrides *metadata_find_overrides(const struct metadata *md
 static bool must_be_uniform(enum topic_setting setting)
 {
 	return setting == TOPIC_CLEANUP_POLICY || setting == TOPIC_TIMESTAMP_TYPE ||
-	       setting == TOPIC_FLUSH_MESSAGES;
+	       setting == TOPIC_FLUSH_MESSAGES || setting == TOPIC_SYNC;
 }
 
 int metadata_check_overrides(const struct metadata *md, const struct metadata_cmd *cmd,

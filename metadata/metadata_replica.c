@@ -114,9 +114,20 @@ uint8_t metadata_electable(const struct metadata *md, const struct metadata_part
 
 /* ---- Survivors: see docs/internals/decisions/survivors.md ---- */
 
+bool metadata_topic_syncs(const struct metadata *md, const struct metadata_topic *t)
+{
+	if (metadata_version(md) < SINCE_SYNC_DEFAULT)
+		return false;
+	if (t->own.set[TOPIC_SYNC])
+		return t->own.sync;
+	return !(md->overrides.set >> OVERRIDE_SYNC & 1) || md->overrides.values[OVERRIDE_SYNC];
+}
+
 /* A broker's static default does not count, because the next leader may have another one. */
 static bool syncs_each_record(const struct metadata *md, const struct metadata_topic *t)
 {
+	if (metadata_topic_syncs(md, t))
+		return true;
 	if (t->is_internal || metadata_version(md) < SINCE_SURVIVORS)
 		return false;
 	if (t->own.set[TOPIC_FLUSH_MESSAGES])
@@ -285,6 +296,13 @@ static bool drop_spare(const struct metadata *md, const struct metadata_topic *t
 	return false;
 }
 
+/* A broker keeps its session for a while after it has died, for example in the same power loss.
+ * Only a leader's own request therefore leaves it alone in the ISR. */
+static unsigned unasked_min(const struct metadata *md)
+{
+	return metadata_version(md) >= SINCE_SOLE_MEMBER_ASKS ? 2 : 1;
+}
+
 void metadata_settle(struct metadata *md, const struct metadata_topic *t,
 		     struct metadata_partition *p)
 {
@@ -308,7 +326,7 @@ void metadata_settle(struct metadata *md, const struct metadata_topic *t,
 
 	/* Drop dead and marked members from the ISR if enough others are in sync. */
 	fit = metadata_fit(md, p);
-	if (fit != p->in_sync && cnt_of(fit) >= min_insync(t, p)) {
+	if (fit != p->in_sync && cnt_of(fit) >= MAX(min_insync(t, p), unasked_min(md))) {
 		p->in_sync = fit;
 		p->version++;
 	}

@@ -139,12 +139,12 @@
 	  .help = SETTING_NO_EFFECT) \
 	D(TOPIC_FLUSH_MESSAGES, flush_messages, "flush.messages", "log.flush.interval.messages", \
 	  8, AS_NUM(COUNT, 1, INT64_MAX, INT64_MAX), DYNAMIC(21, 10), \
-	  .page = "guarantees.md#syncing-a-topic", \
-	  .help = "Sync a partition after this many records; with 1, a record is acknowledged" \
-		  " and visible only when every in-sync replica has synced it") \
+	  .page = "guarantees.md#topics-that-do-not-sync", \
+	  .help = "Sync a partition after this many records; with 1, even a plain write()" \
+		  " waits until every in-sync replica has synced its records") \
 	D(TOPIC_FLUSH_MS, flush_ms, "flush.ms", "log.flush.interval.ms", 8, \
 	  AS_NUM(MS, 0, INT64_MAX, INT64_MAX), DYNAMIC(22, 10), .is_optional = true, \
-	  .help = "Sync a record at this age; the broker does so after 30 s in any case") \
+	  .help = "With sync=false, sync a record at this age instead of after 30 s") \
 	T(TOPIC_FOLLOWER_THROTTLED, follower_throttled, \
 	  "follower.replication.throttled.replicas", 8, AS_TEXT(THROTTLED_REPLICAS_MAX), \
 	  .help = SETTING_NO_EFFECT) \
@@ -189,7 +189,11 @@
 	X(TOPIC_KEY_INDEX, key_index, "key.index", 11, AS_BOOL(false), .is_not_kafkas = true, \
 	  .page = "../guides/keys.md", \
 	  .help = "Index the records by key, so that each key can be read as a stream; the" \
-		  " number of partitions is then fixed")
+		  " number of partitions is then fixed") \
+	D(TOPIC_SYNC, sync, "sync", "log.sync", 12, AS_BOOL(true), DYNAMIC(23, 12), \
+	  .is_not_kafkas = true, .page = "guarantees.md#durability", \
+	  .help = "Acknowledge and show a record only after every in-sync replica has synced it;" \
+		  " with false, a power loss can lose acknowledged records")
 
 #define GROUP_SETTINGS(X, T) \
 	X(GROUP_ASSIGNMENT_STRATEGY, strategy, "assignment.strategy", 1, \
@@ -331,8 +335,8 @@
 	  .help = "Whether a preferred replica leads again after it returns") \
 	X(internal_election_ms, "internal.election.delay.ms", AS_NUM(MS, -1, INT32_MAX, -1), \
 	  .page = "../operations/troubleshooting.md#a-broker-stays-down-after-a-power-loss", \
-	  .help = "After a power loss, how long internal topics wait for a missing replica" \
-		  " (-1: forever); an election without it can repeat records") \
+	  .help = "With log.sync=false, how long internal topics wait for a missing replica" \
+		  " after a power loss (-1: forever); an election without it can repeat records") \
 	X(leader_delay_ms, "leader.rebalance.delay.ms", AS_NUM(MS, 0, INT32_MAX, 5000), \
 	  .help = "How long a broker must be up before leadership returns to it") \
 	X(rebalance_interval_ms, "rebalance.interval.ms", AS_NUM(MS, 0, INT64_MAX, 0), \

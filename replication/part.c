@@ -47,6 +47,7 @@ int parts_new(struct store *s, struct disk *d, const struct part_events *events,
 	list_init(&all->held);
 	list_init(&all->reads);
 	list_init(&all->flushes);
+	list_init(&all->unsynced);
 	list_init(&all->replicas);
 	list_init(&all->hosted);
 	list_init(&all->unhosted);

@@ -81,6 +81,7 @@ struct be_topic {
 	int64_t retention_bytes; /* likewise */
 	/* flush.messages, and flush.ms if it shortens the background sync. 0: not in effect. */
 	int64_t flush_messages, flush_ms;
+	bool syncs;	 /* the setting `sync`: only synced records are committed */
 	char **hot_keys; /* hot_key_cnt entries */
 	uint32_t hot_key_cnt;
 	bool log_append_time; /* message.timestamp.type */
@@ -315,14 +316,16 @@ bool part_is_blank(const struct be_partition *p);
 /* Whether the view includes all committed records. A replica needs a moment after startup. */
 bool part_is_current(const struct be_partition *p);
 /*
- * Read barrier. A follower learns the high watermark just after the writer gets its
- * acknowledgement. Before reporting the end of a partition of t (NULL: of any user topic), call
- * parts_are_sure(). If it returns false, call parts_make_sure(), which completes the token once the
- * records received so far are known to be committed. It returns -EINPROGRESS or -ENOMEM.
+ * Read barrier. A write can return before its records are synced, and a follower learns the high
+ * watermark just after the writer gets its acknowledgement. Before reporting the end of a partition
+ * of t (NULL: of any user topic), call parts_are_sure(). If it returns false, call
+ * parts_make_sure(), which completes the token once the records received so far are known to be
+ * committed. It returns -EINPROGRESS or -ENOMEM.
  *
  * is_status: the caller reports part_state(), so it does not wait for partitions that are not
  * online.
  */
+bool part_has_promises(const struct be_partition *p);
 bool parts_are_sure(const struct parts *all, const struct be_topic *t, bool is_status);
 MUST_CHECK int parts_make_sure(struct parts *all, const struct be_topic *t, bool is_status,
 			       struct completion *token);
@@ -337,6 +340,9 @@ enum part_state {
 enum part_state part_state(const struct be_partition *p);
 const char *part_state_name(enum part_state state);
 bool part_is_offline(const struct be_partition *p);
+/* Returns 0 if the view ends after every acknowledged record, given the read barrier. Returns
+ * -EAGAIN, like part_open(), while a leader can still confirm that, and otherwise -EHOSTUNREACH. */
+MUST_CHECK int part_check_end(struct be_partition *p);
 /* For status files: updates the view of a partition that is read remotely. 0 or -EAGAIN. Unlike
  * part_open(), it does not wait for brokers that are down or slow; part_state() reports that. */
 MUST_CHECK int part_refresh(struct be_partition *p);
@@ -486,14 +492,21 @@ MUST_CHECK int parts_take_turn(struct parts *all, struct completion *token);
  * never block on another broker or on the bucket. */
 bool part_may_block(struct parts *all, bool may);
 
-/* How durable an append is when it is acknowledged. With one replica, the first three are the
- * same. The middle two also wait for the sync that flush.messages requires. */
+/* How durable an append is when it is acknowledged. All but the first also wait for the sync that
+ * flush.messages requires. Brokers exchange these numbers. */
 enum part_until {
-	PART_TAKEN,	/* acks=0 */
-	PART_WRITTEN,	/* acks=1: in the leader's log */
-	PART_COMMITTED, /* acks=all: in the logs of all in-sync replicas */
-	PART_STABLE,	/* fsync: synced to disk on all in-sync replicas */
+	PART_TAKEN,	 /* acks=0 */
+	PART_WRITTEN,	 /* acks=1: in the leader's log */
+	PART_COMMITTED,	 /* acks=all: on all in-sync replicas, and synced if the topic syncs */
+	PART_STABLE,	 /* fsync: synced to disk on all in-sync replicas */
+	PART_REPLICATED, /* write() to a topic that syncs: in the logs of all in-sync replicas */
 };
+
+/* The level of a write that waits for the replicas, but not for their disks. */
+static inline enum part_until topic_write_level(const struct be_topic *t)
+{
+	return t->syncs ? PART_REPLICATED : PART_COMMITTED;
+}
 
 struct part_appended {
 	/* Of the first record. -1: it is not known yet, or the append was a retry whose records are
@@ -612,9 +625,14 @@ int64_t part_written(const struct be_partition *p);
 bool part_is_copied(const struct be_partition *p, int64_t end);
 /* Whether they have also synced those records. If not, the leader asks them to. p is replicated. */
 bool part_sync_copies(struct be_partition *p, int64_t end);
-/* Whether flush.messages requires a sync before the records up to `end` are acknowledged. It is
+/* Whether the records up to `end` must be synced before they count as PART_COMMITTED. It is
  * false for a replicated partition, whose leader decides. */
 bool part_must_flush(const struct be_partition *p, int64_t end);
+/* Whether an append that this mount has acknowledged to a topic that syncs may not be synced yet.
+ */
+bool part_has_unsynced(const struct be_partition *p);
+/* Like part_must_flush(), for any level of durability. */
+bool part_must_sync(const struct be_partition *p, enum part_until until, int64_t end);
 /* The end of the view, including the records of an unreplicated partition that await a sync. */
 int64_t part_next_offset(struct be_partition *p);
 /* Waits until everything appended to p so far is as durable as `until`. Returns 0 if it already is,
@@ -631,6 +649,8 @@ uint32_t parts_loss_cnt(const struct parts *all);
 /* Whether this partition has a new loss, or has had one since parts_loss_cnt() returned loss_cnt.
  * The caller must report it. */
 MUST_CHECK bool part_take_loss(struct be_partition *p, uint32_t loss_cnt);
+/* The same, but the loss stays new. */
+bool part_has_loss(const struct be_partition *p, uint32_t loss_cnt);
 /* Keeps the receipts in memory that outlives this process, and adopts those that are there. */
 void parts_keep_receipts(struct parts *all, void *memory, size_t len,
 			 struct be_topic *(*by_serial)(void *ctx, uint64_t serial), void *ctx);
@@ -706,6 +726,8 @@ MUST_CHECK int part_cut(struct be_partition *p, uint64_t from, int64_t from_off,
  * read of any partition. -ENODATA before the view's end proves that no record is left up to that
  * end. Code outside the mount reads through a cursor instead (part_cursor.h). */
 MUST_CHECK int part_batch(struct be_partition *p, int64_t offset, const struct batch **ret);
+/* Gets a batch of a single broker that the view hides until its sync. It may block. */
+bool part_batch_unsynced(struct be_partition *p, int64_t offset, const struct batch **ret);
 /* The same, but may return batch.compressed instead of the records. */
 MUST_CHECK int part_batch_stored(struct be_partition *p, int64_t offset, const struct batch **ret);
 /* No reader is likely to need b again soon. The next batch reuses its memory, which is still in the

@@ -1,12 +1,14 @@
 /*
  * Appends to a partition and waits for durability; see part.h. Without replication, a record is
- * committed as soon as it is written. part_append_send.c handles replicated partitions.
+ * committed once it is written and, if the topic syncs, synced. part_append_send.c handles
+ * replicated partitions.
  */
 #include "replication/part_replica.h"
 
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/log.h"
+#include "replication/part_flush_impl.h"
 #include "replication/part_key_log.h"
 #include "replication/part_tier_log.h"
 
@@ -79,6 +81,8 @@ void part_show(struct be_partition *p)
 	all->hidden_cnt--;
 	part_view(p);
 	parts_let_go(all);
+	if (p->flush)
+		part_flush_show(p->flush, true);
 	if (p->log)
 		all->events.on_risen(all->events.ctx, p, true);
 }
@@ -396,7 +400,7 @@ int part_wait_internal(struct be_partition *p, enum part_until until, struct com
 
 	if (p->replica)
 		return part_send_wait(p, until, token);
-	if (until == PART_TAKEN || (until != PART_STABLE && !part_must_flush(p, part_written(p))))
+	if (!part_must_sync(p, until, part_written(p)))
 		return 0;
 	return store_fsync(all->store, p->log, all->events.now_ms(all->events.ctx),
 			   completion_id(token));

@@ -420,10 +420,10 @@ int part_send_at(struct be_partition *p, const struct record *recs, uint32_t cnt
 	return begin(p->replica, s, ret, why);
 }
 
-static bool is_durable(const struct part_replica *pr, const struct pending_append *s)
+static bool is_durable(struct part_replica *pr, const struct pending_append *s)
 {
 	return s->end >= 0 && replica_leads(&pr->r) &&
-	       part_replica_is_safe(pr, (enum part_until)s->head.until, s->end);
+	       part_replica_acknowledge(pr, (enum part_until)s->head.until, s->end);
 }
 
 /* Whether waiting for this append covers all appends so far: it is either unsent, or the last one
@@ -718,7 +718,7 @@ void part_on_answer(struct be_partition *p, const struct append_answer *a)
 						  .is_stamped = a->is_stamped };
 		pr->done_end = a->offset + s->head.cnt;
 		if (!a->err && s->head.until >= PART_COMMITTED)
-			part_source_on_acked(pr, pr->done_end);
+			part_source_on_acked(pr, pr->done_end, s->head.until != PART_REPLICATED);
 		snprintf(why.text, sizeof(why.text), "%s", a->sentence);
 		/* The next step ends the appends that a failure cancels. */
 		if (a->err)

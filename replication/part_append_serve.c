@@ -430,7 +430,7 @@ void part_lead_step(struct part_replica *pr)
 		struct pending_response *due = LIST_ENTRY(pos, struct pending_response, link);
 
 		if (due->confirmation ? !part_lead_is_confirmed(all_of(pr), due->confirmation)
-				      : !part_replica_is_safe(pr, due->until, due->end))
+				      : !part_replica_acknowledge(pr, due->until, due->end))
 			continue;
 		if (due->confirmation && pr->r.watermark < due->end)
 			continue;

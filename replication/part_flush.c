@@ -1,27 +1,22 @@
 /*
- * Applies flush.messages and flush.ms; see docs/internals/decisions/flush.md.
+ * Applies the settings sync, flush.messages and flush.ms; see docs/internals/decisions/flush.md.
  *
- * In a cluster, the leader applies flush.messages (replication/core/replica.h), and each replica
- * applies flush.ms to its own log. This file does both for a partition without replicas. With
- * flush.messages=1, the view of such a partition ends at the last sync.
+ * In a cluster, the leader applies the first two (replication/core/replica.h), and each replica
+ * applies flush.ms to its own log. This file does all that for a partition without replicas. If its
+ * topic syncs, the view of such a partition ends at the last sync.
  */
 #include "base/fund.h"
 #include "base/time/backoff.h"
-#include "replication/part_replica.h"
+#include "replication/part_flush_impl.h"
 #include "store/copy.h"
 
 #include <errno.h>
 #include <stdlib.h>
 
-struct part_flush {
-	struct completion done;
-	struct list link;	   /* all->flushes */
-	struct be_partition *part; /* NULL: it is gone, and the last completion frees this */
-	struct timer timer;
-	unsigned pending_cnt; /* syncs in flight */
-	int64_t asked_end;    /* the log end at the last of them */
-	int64_t risen_end;    /* the end of the view when readers were last woken */
-};
+static bool syncs_each(const struct be_topic *t)
+{
+	return t->syncs || t->flush_messages == 1;
+}
 
 static void flush_free(struct part_flush *f)
 {
@@ -33,6 +28,7 @@ void part_update_end(struct be_partition *p)
 {
 	const struct plog *log = p->log;
 	struct part_view *v = &p->view;
+	struct log_end end;
 
 	if (p->replica || p->is_hidden)
 		return;
@@ -46,22 +42,33 @@ void part_update_end(struct be_partition *p)
 		v->end = log->start_offset;
 		v->end_pos = log->start_pos;
 	}
-	if (v->end < log->synced.next_offset) {
-		v->end = log->synced.next_offset;
-		v->end_pos = log->synced.end_pos;
+	end = (struct log_end){ log->synced.next_offset, log->synced.end_pos };
+	part_ties_limit(p->flush, &end);
+	if (v->end < end.offset) {
+		v->end = end.offset;
+		v->end_pos = end.pos;
 	}
 	POST(v->end <= log->next_offset);
 }
 
-static void wake_readers(struct part_flush *f, bool is_late)
+void part_flush_show(struct part_flush *f, bool is_late)
 {
 	struct be_partition *p = f->part;
 
 	part_update_end(p);
+	part_barrier_update(f, p->view.end != f->risen_end);
 	if (p->replica || p->is_hidden || p->view.end == f->risen_end)
 		return;
 	f->risen_end = p->view.end;
 	p->topic->all->events.on_risen(p->topic->all->events.ctx, p, is_late);
+}
+
+static void show_synced(struct part_flush *f)
+{
+	if (!f->part->shows_synced)
+		return;
+	part_ties_step(f);
+	part_flush_show(f, true);
 }
 
 static void on_synced(struct completion *token, int err, const struct be_why *why)
@@ -70,10 +77,12 @@ static void on_synced(struct completion *token, int err, const struct be_why *wh
 
 	PRE(f->pending_cnt);
 	f->pending_cnt--;
-	if (f->part && f->part->shows_synced)
-		wake_readers(f, true);
-	else if (!f->part && !f->pending_cnt)
+	if (f->part && f->part->shows_synced) {
+		show_synced(f);
+		part_flush_step(f->part);
+	} else if (!f->part && !f->pending_cnt) {
 		flush_free(f);
+	}
 }
 
 static void begin_sync(struct part_flush *f)
@@ -91,8 +100,8 @@ static void begin_sync(struct part_flush *f)
 		f->asked_end = log->next_offset;
 	} else if (r) {
 		timer_arm_by(all->timers, &f->timer, all->timers->now_ms + BACKOFF_SHORT_MS);
-	} else if (f->part->shows_synced) {
-		wake_readers(f, true);
+	} else {
+		show_synced(f);
 	}
 }
 
@@ -101,11 +110,24 @@ static void on_timer(struct timer *t)
 	begin_sync(CONTAINER_OF(t, struct part_flush, timer));
 }
 
-bool part_must_flush(const struct be_partition *p, int64_t end)
+bool part_must_sync(const struct be_partition *p, enum part_until until, int64_t end)
 {
-	int64_t cnt = p->topic->flush_messages;
+	const bool needs_all = until == PART_STABLE || (until == PART_COMMITTED && p->topic->syncs);
+	const int64_t cnt = needs_all ? 1 : until == PART_TAKEN ? 0 : p->topic->flush_messages;
 
 	return cnt && !p->replica && p->log && end - p->log->synced.next_offset >= cnt;
+}
+
+bool part_has_unsynced(const struct be_partition *p)
+{
+	if (!p->replica)
+		return part_must_flush(p, part_written(p));
+	return !p->is_dormant && (part_has_promises(p) || p->view.end < p->replica->acked_end);
+}
+
+bool part_must_flush(const struct be_partition *p, int64_t end)
+{
+	return part_must_sync(p, PART_COMMITTED, end);
 }
 
 void part_flush_step(struct be_partition *p)
@@ -117,7 +139,8 @@ void part_flush_step(struct be_partition *p)
 	if (!f || !p->log || p->log->next_offset <= p->log->synced.next_offset)
 		return;
 	end = p->log->next_offset;
-	if (part_must_flush(p, end) && (cnt == 1 || !f->pending_cnt || end - f->asked_end >= cnt))
+	/* Without flush.messages, the appends during one sync share the next one. */
+	if (part_must_flush(p, end) && (!f->pending_cnt || (cnt && end - f->asked_end >= cnt)))
 		begin_sync(f);
 	else if (p->topic->flush_ms)
 		timer_arm_by(timers, &f->timer, timers->now_ms + p->topic->flush_ms);
@@ -127,9 +150,12 @@ void part_flush_on_appended(struct be_partition *p, bool is_late)
 {
 	struct parts *all = p->topic->all;
 
+	/* No client has been told about the broker's own appends. */
+	if (p->shows_synced && !is_late)
+		part_flush_promise(p->flush);
 	part_flush_step(p);
 	if (p->shows_synced)
-		wake_readers(p->flush, is_late);
+		part_flush_show(p->flush, is_late);
 	else if (!p->is_hidden)
 		all->events.on_risen(all->events.ctx, p, is_late);
 }
@@ -141,7 +167,7 @@ int part_flush_on_opened(struct be_partition *p)
 	p->shows_synced = false;
 	/* A killed process has left records unsynced. Recovery of producers and transactions must
 	 * find them, so they cannot be hidden. */
-	if (p->topic->flush_messages == 1 && part_must_flush(p, log->next_offset)) {
+	if (syncs_each(p->topic) && part_must_flush(p, log->next_offset)) {
 		int r = store_settle_log(p->topic->all->store, log);
 
 		if (r)
@@ -156,25 +182,33 @@ void part_flush_on_config(struct be_partition *p)
 	struct be_topic *t = p->topic;
 	bool showed_synced = p->shows_synced;
 
-	if (p->replica && !p->is_dormant && p->replica->r.flush_cnt != t->flush_messages) {
-		replica_on_flush_cnt(&p->replica->r, t->flush_messages);
+	if (p->replica && !p->is_dormant &&
+	    (p->replica->r.flush_cnt != t->flush_messages ||
+	     p->replica->r.syncs != syncs_each(t))) {
+		replica_on_flush(&p->replica->r, t->syncs, t->flush_messages);
 		part_replica_touch(p->replica);
 	}
-	if (!p->log || (!p->flush && !t->flush_messages && !t->flush_ms))
+	if (!p->log ||
+	    (!p->flush && !t->flush_messages && !t->flush_ms && (!t->syncs || p->replica)))
 		return;
 	if (!p->flush) {
 		p->flush = fund_calloc(1, sizeof(*p->flush));
 		*p->flush = (struct part_flush){
 			.done.done = on_synced, .part = p, .timer.fire = on_timer, .risen_end = -1
 		};
+		list_init(&p->flush->ties);
+		list_init(&p->flush->unsynced);
+		list_init(&p->flush->barriers);
 		list_put(&t->all->flushes, &p->flush->link);
 	}
 	/* Records that are visible already stay visible. */
 	part_update_end(p);
-	p->shows_synced = t->flush_messages == 1 && !p->replica;
+	p->shows_synced = syncs_each(t) && !p->replica;
 	part_flush_step(p);
-	if (showed_synced && !p->shows_synced)
-		wake_readers(p->flush, true);
+	if (showed_synced && !p->shows_synced) {
+		part_ties_leave(p->flush);
+		part_flush_show(p->flush, true);
+	}
 }
 
 void part_flush_free(struct be_partition *p)
@@ -183,8 +217,10 @@ void part_flush_free(struct be_partition *p)
 
 	if (!f)
 		return;
-	p->flush = NULL;
 	p->shows_synced = false;
+	part_ties_leave(f);
+	part_barrier_update(f, false);
+	p->flush = NULL;
 	timer_cancel(&f->timer);
 	f->part = NULL;
 	if (!f->pending_cnt)

@@ -62,6 +62,7 @@ struct parts {
 	 * range. */
 	struct opening *missing;
 	bool is_turn, is_held;
+	bool awaits_ends;	  /* part_check_end() holds a request */
 	bool is_opening_blocked;  /* the first queued opening waits for a running one */
 	unsigned opens_left;	  /* logs that may be opened before yielding */
 	unsigned prefetches_left; /* queued logs that this round may still open */
@@ -70,9 +71,9 @@ struct parts {
 	uint32_t hidden_cnt;	 /* partitions with is_hidden */
 	/* May be NULL. */
 	bool (*is_quarantined)(const struct be_partition *p, struct be_why *why);
-	uint64_t own_bytes;  /* the total of part_append_own() */
-	struct list reads;   /* disk reads in flight for part_fetch() */
-	struct list flushes; /* for part_flush.c */
+	uint64_t own_bytes;	       /* the total of part_append_own() */
+	struct list reads;	       /* disk reads in flight for part_fetch() */
+	struct list flushes, unsynced; /* for part_flush_impl.h */
 	struct stopwatch clock;
 	struct histogram appends, syncs;
 	/* For part_replica.c. */

@@ -630,6 +630,11 @@ int part_batch(struct be_partition *p, int64_t offset, const struct batch **ret)
 	return get_batch(p, offset, plog_batch, ret);
 }
 
+bool part_batch_unsynced(struct be_partition *p, int64_t offset, const struct batch **ret)
+{
+	return p->shows_synced && offset >= part_view(p)->end && !plog_batch(p->log, offset, ret);
+}
+
 int part_batch_stored(struct be_partition *p, int64_t offset, const struct batch **ret)
 {
 	return get_batch(p, offset, plog_batch_stored, ret);

@@ -1,9 +1,10 @@
 /*
- * Read barrier. A follower learns the high watermark just after the writer gets its
- * acknowledgement. A request for the end offset waits for that update, so a client sees its own
- * write on any mount.
+ * Read barrier. A plain write returns before its records are synced and visible. A follower also
+ * learns the high watermark just after the writer gets its acknowledgement. A request for the end
+ * offset waits for both, so a client sees its own write on any mount.
  */
-#include "replication/part_replica.h"
+#include "base/fund.h"
+#include "replication/part_barrier_impl.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -16,22 +17,15 @@ static bool has_timed_out(const struct parts *all, unsigned since)
 	return all->tended_cnt - since >= all->lag_ms / PARTS_TEND_MS;
 }
 
-struct barrier {
-	struct part_waiter waiter; /* must be first: it is freed through all->turns */
-	unsigned left;		   /* partitions still awaited */
-	bool is_status;
-};
-
-struct barrier_wait {
-	struct list link; /* pr->askings */
-	struct barrier *barrier;
-	int64_t end;
-	unsigned since; /* all->tended_cnt */
-};
-
 bool part_is_sure(const struct part_replica *pr)
 {
 	return !pr->part->log || pr->part->far || pr->is_given_up || !replica_is_unsure(&pr->r);
+}
+
+bool part_sure_awaits(const struct part_replica *pr, int64_t end)
+{
+	return pr->seen < end && !part_is_sure(pr) &&
+	       !has_timed_out(pr->part->topic->all, pr->unsure_since);
 }
 
 bool part_sure_is_stalled(const struct part_replica *pr)
@@ -45,26 +39,63 @@ bool part_sure_is_stalled(const struct part_replica *pr)
 /* Whether a status file reports the partition now instead of waiting for its high watermark. */
 static bool is_reported(const struct part_replica *pr)
 {
-	return part_state(pr->part) != PART_ONLINE ||
+	return part_state(pr->part) != PART_ONLINE || part_sure_is_stalled(pr) ||
 	       has_timed_out(pr->part->topic->all, pr->unsure_since);
 }
 
-static void barrier_wait_end(struct part_replica *pr, struct barrier_wait *a)
-{
-	struct barrier *q = a->barrier;
+/* ---- Confirmed ends ---- */
 
-	PRE(q->left);
-	list_remove(&a->link);
-	free(a);
-	/* Complete the token later, because the caller may be in the middle of an operation. */
-	if (!--q->left)
-		list_put(&pr->part->topic->all->turns, &q->waiter.link);
+/* After a restart or an election, the high watermark is a saved or an old one. A leader with too
+ * few replicas reports it anyway, but its followers then have records above it. */
+static bool is_end_confirmed(const struct part_replica *pr)
+{
+	if (pr->is_given_up && replica_is_unsure(&pr->r))
+		return false;
+	if (replica_leads(&pr->r))
+		return part_is_led(pr->part);
+	return !part_source_is_behind(pr) && pr->is_current &&
+	       (pr->is_settled || pr->r.watermark >= pr->r.end);
+}
+
+int part_check_end(struct be_partition *p)
+{
+	struct parts *all = p->topic->all;
+	struct part_replica *pr = p->replica;
+
+	if (!pr)
+		return 0;
+	if (all->is_rejoining || part_is_offline(p))
+		return -EHOSTUNREACH;
+	if (p->far)
+		return part_far_is_unconfirmed(p) && !part_source_can_ask(p) ? -EHOSTUNREACH : 0;
+	if (!p->log || is_end_confirmed(pr))
+		return 0;
+	if (!pr->is_end_awaited)
+		pr->awaited_since = all->tended_cnt;
+	pr->is_end_awaited = true;
+	if (pr->is_given_up || part_state(p) != PART_ONLINE ||
+	    !replica_set_can_commit(&pr->r.set) || has_timed_out(all, pr->awaited_since))
+		return -EHOSTUNREACH;
+	all->awaits_ends = true;
+	parts_miss_held(all);
+	return -EAGAIN;
+}
+
+void parts_recheck_ends(struct parts *all)
+{
+	if (all->awaits_ends)
+		parts_let_go(all);
+	all->awaits_ends = false;
 }
 
 void part_sure_look(struct part_replica *pr, bool has_risen)
 {
 	struct parts *all = pr->part->topic->all;
 
+	if (pr->is_end_awaited && (pr->part->far || is_end_confirmed(pr))) {
+		pr->is_end_awaited = false;
+		parts_recheck_ends(all);
+	}
 	if (has_risen)
 		pr->is_given_up = false;
 	if (has_risen || list_is_empty(&pr->unsure))
@@ -79,7 +110,7 @@ void part_sure_look(struct part_replica *pr, bool has_risen)
 		}
 		if (pr->seen >= a->end || part_is_sure(pr) ||
 		    (a->barrier->is_status && is_reported(pr)))
-			barrier_wait_end(pr, a);
+			barrier_wait_end(all, a);
 	}
 	if (part_is_sure(pr))
 		list_remove(&pr->unsure);
@@ -91,17 +122,27 @@ void part_sure_end(struct part_replica *pr)
 {
 	list_remove(&pr->unsure);
 	LIST_FOREACH_SAFE(pos, tmp, &pr->askings)
-		barrier_wait_end(pr, LIST_ENTRY(pos, struct barrier_wait, link));
+		barrier_wait_end(pr->part->topic->all, LIST_ENTRY(pos, struct barrier_wait, link));
+}
+
+/* ---- Requests ---- */
+
+static bool is_of_topic(const struct be_partition *p, const struct be_topic *t)
+{
+	return t ? p->topic == t : !p->topic->internal;
 }
 
 static bool is_covered(const struct part_replica *pr, const struct be_topic *t, bool is_status)
 {
-	const struct be_topic *own = pr->part->topic;
-
 	/* A broker that has not rejoined serves reads up to its saved high watermarks. */
-	if (own->all->is_rejoining || (t ? own != t : own->internal))
+	if (pr->part->topic->all->is_rejoining || !is_of_topic(pr->part, t))
 		return false;
 	return !is_status || !is_reported(pr);
+}
+
+static bool is_flush_covered(const struct part_flush *f, const struct be_topic *t, bool is_status)
+{
+	return is_of_topic(f->part, t) && !(is_status && part_promise_is_stalled(f));
 }
 
 bool parts_are_sure(const struct parts *all, const struct be_topic *t, bool is_status)
@@ -109,13 +150,27 @@ bool parts_are_sure(const struct parts *all, const struct be_topic *t, bool is_s
 	LIST_FOREACH(pos, &all->unsure)
 		if (is_covered(LIST_ENTRY(pos, struct part_replica, unsure), t, is_status))
 			return false;
+	LIST_FOREACH(pos, &all->unsynced)
+		if (is_flush_covered(LIST_ENTRY(pos, struct part_flush, unsynced), t, is_status))
+			return false;
 	return true;
+}
+
+/* Skipping a partition for lack of memory would hide a write from the reader. */
+static void add_wait(struct parts *all, struct barrier *q, struct list *waits, int64_t end)
+{
+	struct barrier_wait *a = fund_calloc(1, sizeof(*a));
+
+	*a = (struct barrier_wait){ .barrier = q, .end = end, .since = all->tended_cnt };
+	list_init(&a->link);
+	list_put(waits, &a->link);
+	q->left++;
 }
 
 int parts_make_sure(struct parts *all, const struct be_topic *t, bool is_status,
 		    struct completion *token)
 {
-	struct barrier *q = malloc(sizeof(*q));
+	struct barrier *q = fund_fill() ? NULL : malloc(sizeof(*q));
 
 	if (!q)
 		return -ENOMEM;
@@ -123,18 +178,19 @@ int parts_make_sure(struct parts *all, const struct be_topic *t, bool is_status,
 	list_init(&q->waiter.link);
 	LIST_FOREACH(pos, &all->unsure) {
 		struct part_replica *pr = LIST_ENTRY(pos, struct part_replica, unsure);
-		struct barrier_wait *a = is_covered(pr, t, is_status) ? malloc(sizeof(*a)) : NULL;
+		const struct replica *r = &pr->r;
 
-		/* Without memory, the barrier skips this partition. */
-		if (!a)
+		if (is_covered(pr, t, is_status))
+			add_wait(all, q, &pr->askings,
+				 replica_leads(r) ? MAX(r->elected_end, r->promised) : r->end);
+	}
+	LIST_FOREACH_SAFE(pos, tmp, &all->unsynced) {
+		struct part_flush *f = LIST_ENTRY(pos, struct part_flush, unsynced);
+
+		if (!is_flush_covered(f, t, is_status))
 			continue;
-		*a = (struct barrier_wait){ .barrier = q,
-					    .end = replica_leads(&pr->r) ? pr->r.elected_end
-									 : pr->r.end,
-					    .since = all->tended_cnt };
-		list_init(&a->link);
-		list_put(&pr->askings, &a->link);
-		q->left++;
+		add_wait(all, q, &f->barriers, f->promised_end);
+		part_barrier_update(f, false);
 	}
 	if (!--q->left)
 		list_put(&all->turns, &q->waiter.link);

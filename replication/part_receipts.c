@@ -281,6 +281,14 @@ uint32_t parts_loss_cnt(const struct parts *all)
 	return all ? all->loss_cnt : 0;
 }
 
+bool part_has_loss(const struct be_partition *p, uint32_t loss_cnt)
+{
+	const struct part_receipts *own = p->receipts;
+
+	return (own && (own->has_loss || own->loss_cnt > loss_cnt)) ||
+	       p->topic->all->general_loss_cnt > loss_cnt;
+}
+
 bool part_take_loss(struct be_partition *p, uint32_t loss_cnt)
 {
 	struct part_receipts *own = p->receipts;
@@ -293,7 +301,7 @@ bool part_take_loss(struct be_partition *p, uint32_t loss_cnt)
 		       "partition %u may have lost records that this mount had acknowledged",
 		       p->number);
 	}
-	return (own && own->loss_cnt > loss_cnt) || p->topic->all->general_loss_cnt > loss_cnt;
+	return part_has_loss(p, loss_cnt);
 }
 
 /* ---- The leader ---- */

@@ -442,6 +442,7 @@ static void take_view(struct part_far *far, const struct look_answer *a, uint64_
 	/* An unclean election may have lost the write. */
 	if (a->size.leader_epoch > pr->acked_epoch)
 		pr->acked_end = MIN(pr->acked_end, a->view.end);
+	pr->committed_end = MIN(pr->committed_end, pr->acked_end);
 	far->view_round = MAX(far->view_round, round);
 	far->is_confirmed = true;
 	part_replica_touch(pr);

@@ -28,6 +28,7 @@ struct remote_read {
 	uint32_t node;
 	struct look look;
 	int64_t since_ms;
+	int64_t promised_end; /* the leader's, when the request arrived */
 	unsigned warm_cnt;
 	bool is_cold;	/* its bytes are being read from disk */
 	bool is_busy;	/* it has had to wait for the bucket or the key index */
@@ -217,9 +218,11 @@ static bool can_serve(struct be_partition *p, const struct look *l)
 {
 	if (!p->log || p->far || p->topic->all->is_rejoining)
 		return false;
-	if (!replica_leads(&p->replica->r) && (part_may_lack(p) || part_state(p) >= PART_STALE))
-		return false;
-	return part_is_led(p) || (part_is_sure(p->replica) && part_view(p)->end >= l->end);
+	if (replica_leads(&p->replica->r))
+		return part_is_led(p);
+	return !part_may_lack(p) && part_state(p) < PART_STALE && part_is_sure(p->replica) &&
+	       (p->replica->is_settled || p->replica->r.watermark >= p->replica->r.end) &&
+	       part_view(p)->end >= l->end;
 }
 
 static bool has_news(const struct parts *all, struct be_partition *p, const struct remote_read *k)
@@ -258,7 +261,7 @@ static void serve(struct part_replica *pr, struct remote_read *k)
 		respond(pr->part, k, &a, &out);
 		return;
 	}
-	if (!has_news(all, pr->part, k))
+	if (part_sure_awaits(pr, k->promised_end) || !has_news(all, pr->part, k))
 		return;
 	was = part_may_block(all, k->may_block);
 	a.err = look(pr->part, &k->look, a.v, &out);
@@ -291,6 +294,7 @@ void part_on_look(struct be_partition *p, uint32_t node, const struct look *l)
 	if (!k)
 		return;
 	*k = (struct remote_read){ .node = node, .look = *l, .since_ms = all->mono_ms };
+	k->promised_end = p->replica->r.promised;
 	look_keep_key(&k->look, k->key);
 	list_init(&k->link);
 	list_put(&p->replica->lookings, &k->link);

@@ -83,7 +83,7 @@ void part_replica_show(struct part_replica *pr)
 	/* A new leader may be unable to commit for a long time, and must not hide its own mount's
 	 * writes until then. The previous leader committed them. */
 	if (replica_leads(&pr->r))
-		replica_on_watermark(&pr->r, MIN(pr->acked_end, pr->r.elected_end));
+		replica_on_watermark(&pr->r, MIN(pr->committed_end, pr->r.elected_end));
 	to = MIN(pr->r.watermark, p->log->next_offset);
 	has_risen = to > pr->seen;
 	if (has_risen && find_pos(pr, to, &pr->seen_pos)) {
@@ -112,12 +112,18 @@ static void report_log(struct part_replica *pr)
 		       MIN(log->synced.next_offset, log->next_offset));
 }
 
-bool part_replica_is_safe(const struct part_replica *pr, enum part_until until, int64_t end)
+bool part_replica_acknowledge(struct part_replica *pr, enum part_until until, int64_t end)
 {
 	if (until == PART_STABLE)
 		return pr->r.synced >= end;
-	return replica_is_flushed(&pr->r, end) &&
-	       (until < PART_COMMITTED || pr->r.watermark >= end);
+	if (!replica_is_flushed(&pr->r, end))
+		return false;
+	if (until != PART_REPLICATED)
+		return until < PART_COMMITTED || pr->r.watermark >= end;
+	if (!replica_promise(&pr->r, end))
+		return false;
+	part_sure_look(pr, false);
+	return true;
 }
 
 static void begin_sync(struct part_replica *pr)

@@ -120,12 +120,15 @@ struct part_replica {
 	/* part_read_barrier.c */
 	struct list unsure, askings;
 	unsigned unsure_since; /* parts.tended_cnt when it was last current or made progress */
-	bool is_given_up;      /* the read barrier has timed out */
-	struct list lookings;  /* for part_remote_serve.c: pending remote reads */
+	bool is_end_awaited;   /* by part_check_end(), since awaited_since */
+	unsigned awaited_since;
+	bool is_given_up;     /* the read barrier has timed out */
+	struct list lookings; /* for part_remote_serve.c: pending remote reads */
 	struct replica_repair repair;
 	/* part_source.c: the end of the newest committed write that this mount acknowledged, and
 	 * the leader epoch at that time. */
 	int64_t acked_end;
+	int64_t committed_end; /* the same without the writes that were only replicated */
 	int32_t acked_epoch;
 	int64_t seen; /* the high watermark that the view shows, and its position */
 	uint64_t seen_pos;
@@ -246,8 +249,9 @@ void part_replica_free(struct part_replica *pr, int err);
 void part_replica_step(struct part_replica *pr);
 /* Whether a follower has nothing to send or to retry. */
 bool part_follow_is_idle(const struct part_replica *pr);
-/* Whether the leader's records before `end` are as durable as `until`. */
-bool part_replica_is_safe(const struct part_replica *pr, enum part_until until, int64_t end);
+/* Whether the leader's records before `end` are as durable as `until`. If so, the caller
+ * acknowledges them. */
+bool part_replica_acknowledge(struct part_replica *pr, enum part_until until, int64_t end);
 /* Requests a sync up to `end` on this replica and on the followers. */
 void part_replica_want_stable(struct part_replica *pr, int64_t end);
 
@@ -272,8 +276,12 @@ bool parts_can_feed(const struct parts *all);
 /* Reevaluates the read barrier after the partition's state may have changed. */
 void part_sure_look(struct part_replica *pr, bool has_risen);
 void part_sure_end(struct part_replica *pr);
+/* Retries the requests that part_check_end() holds. */
+void parts_recheck_ends(struct parts *all);
 /* Whether the view can be reported without waiting at the read barrier. */
 bool part_is_sure(const struct part_replica *pr);
+/* Whether a leader's remote reads wait until the view reaches `end`, which it has promised. */
+bool part_sure_awaits(const struct part_replica *pr, int64_t end);
 /* Whether the high watermark has been awaited for longer than a status file waits. */
 bool part_sure_is_stalled(const struct part_replica *pr);
 
@@ -285,10 +293,12 @@ void part_source_step(struct part_replica *pr);
 uint32_t part_source_node(const struct be_partition *p, unsigned tries);
 /* Whether the partition has a leader, and a current replica on another broker is reachable. */
 bool part_source_can_ask(const struct be_partition *p);
+/* Whether this follower may lack committed records. */
+bool part_source_is_behind(const struct part_replica *pr);
 /* The size of the local log, with the epoch of its last committed record. */
 void part_source_size(struct part_replica *pr, struct part_size *ret);
-/* Another broker has committed a write of this mount that ends at this offset. */
-void part_source_on_acked(struct part_replica *pr, int64_t end);
+/* Another broker has replicated a write of this mount that ends at this offset. */
+void part_source_on_acked(struct part_replica *pr, int64_t end, bool is_committed);
 
 /* part_trim.c */
 /* Makes a leader apply the deletion that the metadata records. */

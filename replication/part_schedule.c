@@ -99,6 +99,7 @@ static void tend(struct parts *all)
 	all->tended_ms = all->mono_ms;
 	all->tended_cnt++;
 	all->retry_cnt = 0;
+	parts_recheck_ends(all);
 	all->is_full = !list_is_empty(&all->hosted) && store_check_space(all->store);
 	if (all->is_full && !was_full)
 		LIST_FOREACH(pos, &all->hosted)

@@ -36,7 +36,7 @@ static bool lacks_own_write(const struct part_replica *pr)
 }
 
 /* The leader's responses can show this before the metadata does. */
-static bool is_behind(const struct part_replica *pr)
+bool part_source_is_behind(const struct part_replica *pr)
 {
 	if (replica_leads(&pr->r))
 		return false;
@@ -110,7 +110,7 @@ static bool can_read_locally(const struct part_replica *pr)
 		return false;
 	if (!part_source_can_ask(p))
 		return part_far_has_ends(p) || is_in_isr(pr);
-	return !is_behind(pr) && pr->is_current;
+	return !part_source_is_behind(pr) && pr->is_current;
 }
 
 static void read_remotely(struct part_replica *pr, bool has_view)
@@ -138,9 +138,9 @@ void part_source_step(struct part_replica *pr)
 	if (p->is_elsewhere)
 		return;
 	if (part_is_led(p))
-		pr->acked_end = 0;
+		pr->acked_end = pr->committed_end = 0;
 	if (!p->far) {
-		if (is_behind(pr) && (lacks_own_write(pr) || part_source_can_ask(p)))
+		if (part_source_is_behind(pr) && (lacks_own_write(pr) || part_source_can_ask(p)))
 			read_remotely(pr, true);
 	} else if (can_read_locally(pr)) {
 		part_far_free(p);
@@ -150,8 +150,10 @@ void part_source_step(struct part_replica *pr)
 	}
 }
 
-void part_source_on_acked(struct part_replica *pr, int64_t end)
+void part_source_on_acked(struct part_replica *pr, int64_t end, bool is_committed)
 {
+	if (is_committed)
+		pr->committed_end = MAX(pr->committed_end, end);
 	if (end <= pr->acked_end)
 		return;
 	pr->acked_end = end;
@@ -236,8 +238,8 @@ enum part_state part_state(const struct be_partition *p)
 	if (all->is_rejoining)
 		return PART_STALE;
 	if (p->far ? !part_source_can_ask(p) || part_far_is_slow(p)
-		   : !p->log || is_behind(pr) || part_sure_is_stalled(pr) ||
-			     is_unconfirmed_leader(pr))
+		   : !p->log || part_source_is_behind(pr) || is_unconfirmed_leader(pr) ||
+			     (!part_is_led(p) && part_sure_is_stalled(pr)))
 		return PART_STALE;
 	return all->has_no_quorum ? PART_NO_QUORUM : PART_ONLINE;
 }

@@ -14,6 +14,9 @@ void broker_settings_refresh(struct broker *b)
 	config_default_storage(&c, metadata_default_storage(md));
 	if (metadata_version(md) < SINCE_BARE_BATCHES)
 		c.storage_format = STORAGE_LINES;
+	/* All replicas must agree, so a cluster takes this default only from its metadata. */
+	if (b->host.cluster)
+		c.sync = metadata_version(md) >= SINCE_SYNC_DEFAULT;
 	config_topic_defaults(&c, &b->topic_defaults);
 	config_override(&c, metadata_find_overrides(md, 0));
 	config_override(&c, metadata_find_overrides(md, b->host.options->node));

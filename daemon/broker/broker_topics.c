@@ -103,6 +103,8 @@ void broker_topic_config(struct broker *b, const struct metadata_topic *mt,
 		mt->is_internal ? &b->topic_defaults : &b->host.topic_defaults;
 
 	topic_config_merge(&mt->own, defaults, mt->partition_cnt, ret);
+	if (!mt->own.set[TOPIC_SYNC])
+		ret->sync = b->host.topic_defaults.sync;
 	/* See add_default_policy() in broker_propose.c. */
 	if (mt->remote)
 		ret->cleanup_policy = mt->own.cleanup_policy;
@@ -144,11 +146,16 @@ static void change_life(struct broker *b, struct be_topic *t, const struct metad
 	host_topic_renumber(&b->host, t);
 }
 
-/* The broker decides itself when it syncs an internal topic. */
-static void set_flush(struct be_topic *t, const struct topic_config *c)
+#define INTERNAL_FLUSH_MS 10
+
+/* A single broker reads its internal topics up to their last record, so it only syncs them soon. */
+static void set_flush(const struct broker *b, struct be_topic *t, const struct topic_config *c)
 {
+	t->syncs = c->sync && (b->host.cluster || !t->internal);
 	t->flush_messages = t->internal || c->flush_messages == INT64_MAX ? 0 : c->flush_messages;
 	t->flush_ms = t->internal || c->flush_ms >= STORE_UNSYNCED_MS ? 0 : MAX(c->flush_ms, 1);
+	if (c->sync && !t->syncs)
+		t->flush_ms = INTERNAL_FLUSH_MS;
 	/* A writer must wait for the leader, which applies flush.messages. */
 	if (t->flush_messages)
 		t->acks = t->flush_messages == 1 ? BE_ACKS_ALL : MAX(t->acks, BE_ACKS_1);
@@ -170,7 +177,7 @@ void broker_topic_refresh(struct broker *b, struct be_topic *t, const struct met
 	t->created_ms = mt->created_ms;
 	t->changed_ms = t->entry ? mt->trash.changed_ms : MAX(mt->config_ms, mt->perms_ms);
 	t->acks = c.acks == ACKS_0 ? BE_ACKS_0 : c.acks == ACKS_1 ? BE_ACKS_1 : BE_ACKS_ALL;
-	set_flush(t, &c);
+	set_flush(b, t, &c);
 	t->max_message_bytes = (uint32_t)c.max_message_bytes;
 	t->min_insync_replicas = (uint32_t)c.min_insync_replicas;
 	t->ts_before_max_ms = c.timestamp_before_max_ms;

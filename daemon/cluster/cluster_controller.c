@@ -112,8 +112,8 @@ static bool choose_survivor(const struct cluster *c, const struct metadata_topic
 	int64_t delay_ms = c->o->config.internal_election_ms;
 	struct metadata_partition survivors = *mp;
 
-	if (mt->is_internal ? delay_ms < 0 || c->mono_ms - all->since_ms < delay_ms
-			    : mp->flush != METADATA_FLUSH_COMPLETE)
+	if (mp->flush != METADATA_FLUSH_COMPLETE &&
+	    (!mt->is_internal || delay_ms < 0 || c->mono_ms - all->since_ms < delay_ms))
 		return false;
 	survivors.in_sync = metadata_survivors(metalog_state(c->host->meta), mp);
 	return choose_longest_log(&survivors, all, ret_node);
@@ -146,7 +146,7 @@ static uint32_t choose_leader(struct cluster *c, const struct metadata_topic *mt
 		       "broker %u, which has the longest log",
 		       number, node);
 	} else if (choose_survivor(c, mt, mp, all, &node)) {
-		if (mt->is_internal)
+		if (mp->flush != METADATA_FLUSH_COMPLETE)
 			note_internal_election(c, mt->name, number, node);
 		LOG_AT(LOG_WARN, mt->name, 0,
 		       "an in-sync replica of partition %u is missing: electing broker %u, %s",

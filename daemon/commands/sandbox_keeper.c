@@ -134,10 +134,9 @@ static bool make_token(struct keeper *k)
 /* Runs in the child. Returns only on failure. */
 static void exec_broker(const struct keeper *k)
 {
-	const char *const fixed[] = {
-		"topicfs", "broker", "--data", k->places.data, "--kafka",
-		ANY_PORT,  "--http", ANY_PORT, "--set",	       SMALL_JOURNAL
-	};
+	const char *const fixed[] = { "topicfs", "broker",	"--data", k->places.data,
+				      "--kafka", ANY_PORT,	"--http", ANY_PORT,
+				      "--set",	 SMALL_JOURNAL, "--set",  "log.sync=false" };
 	const struct sandbox_options *o = k->options;
 	const char **argv = calloc(ARRAY_CNT(fixed) + o->option_cnt + 3, sizeof(*argv)), **arg;
 	char self[PATH_MAX];

@@ -202,24 +202,33 @@ static void on_flushed(struct completion *token, int err, const struct be_why *w
 	request_resume(CONTAINER_OF(token, struct append, done)->request);
 }
 
-/* On a single broker the offset is final, but flush.messages may require a sync. */
-static void await_flush(struct append *a)
+/* The stricter one of the topic's and the producer's `acks` decides about replication. Only the
+ * producer's decides whether the response waits for the sync. */
+static enum part_until until_of(const struct append *a, int16_t acks)
+{
+	const struct be_topic *t = a->partition->topic;
+
+	if (acks < 0 || a->sender >= 0)
+		return PART_COMMITTED;
+	return t->acks == BE_ACKS_ALL ? topic_write_level(t) : PART_WRITTEN;
+}
+
+/* On a single broker the offset is final, but the response may wait for a sync. */
+static void await_flush(struct append *a, int16_t acks)
 {
 	int err;
 
 	a->done.done = on_flushed;
-	err = part_wait(a->partition, PART_COMMITTED, &a->done);
+	err = part_wait(a->partition, until_of(a, acks), &a->done);
 	if (err == -EINPROGRESS)
 		request_suspend(a->request);
 	else if (err)
 		take_result(a, -EHOSTUNREACH, NULL);
 }
 
-/* The stricter one of the topic's and the producer's `acks` applies. */
 static void await_replicas(struct append *a, int16_t acks)
 {
-	bool needs_all = acks < 0 || a->sender >= 0 || a->partition->topic->acks == BE_ACKS_ALL;
-	int err = part_wait(a->partition, needs_all ? PART_COMMITTED : PART_WRITTEN, &a->done);
+	int err = part_wait(a->partition, until_of(a, acks), &a->done);
 
 	if (err == -EINPROGRESS)
 		request_suspend(a->request);
@@ -395,8 +404,8 @@ static void submit_one(struct append *a, struct intake *in, int16_t acks)
 	a->ticket = done.ticket;
 	if (done.is_provisional)
 		await_replicas(a, acks);
-	else if (p->topic->flush_messages)
-		await_flush(a);
+	else
+		await_flush(a, acks);
 }
 
 static void submit(struct request *r)

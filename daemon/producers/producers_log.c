@@ -509,9 +509,11 @@ static bool log_differs(const struct producer *p, uint64_t pos, const char *data
 		struct part_reading got;
 		const struct batch *b;
 
-		if (part_cursor_get(&cursor, part, off - 1, &got) != READ_RECORDS)
-			return false;
-		b = got.batch;
+		if (!part_batch_unsynced(part, off - 1, &b)) {
+			if (part_cursor_get(&cursor, part, off - 1, &got) != READ_RECORDS)
+				return false;
+			b = got.batch;
+		}
 		off = b->head.base_offset;
 		if (b->head.producer_id != p->s.number)
 			continue;

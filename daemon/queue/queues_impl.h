@@ -228,15 +228,6 @@ static inline void worker_accept(struct coord_queue *q, struct queue_entry *e)
 	queue_accept(e);
 }
 
-/* Adds the node to the list or removes it. A node that is in the list keeps its place. */
-static inline void list_set(struct list *head, struct list *node, bool is_in)
-{
-	if (!is_in)
-		list_remove(node);
-	else if (list_is_empty(node))
-		list_put(head, node);
-}
-
 /* ---- queues_feed.c ---- */
 
 struct coord_feed *feed_find(const struct coord_queue *q, const struct be_topic *t);

@@ -121,7 +121,7 @@ int txn_prepare(void *ctx, struct be_transaction *t, struct be_commit *ret, stru
 	}
 	if (only && only->kind == TXN_RECORDS && only->link.prev == &s->parts &&
 	    !txn_persists_outcome(all, s->id, t->session) && !only->part->is_hidden &&
-	    !only->topic->flush_messages) {
+	    !only->topic->flush_messages && !only->topic->syncs) {
 		c.topic = only->topic->serial;
 		c.partition = only->part->number;
 		c.from = part_view(only->part)->end;
@@ -163,6 +163,8 @@ static int append_records(struct txn_part *p, const struct txn_head *h, struct c
 		part->log->producer = (struct plog_producer){ .id = h->number,
 							      .base_sequence = (int32_t)p->idx,
 							      .epoch = -1 };
+		if (p->intent)
+			part_tie_add(&p->intent->tie, part);
 		r = part_append_own(part, recs, h->cnt, &done);
 		part->log->producer = other;
 	}

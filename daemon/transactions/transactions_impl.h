@@ -39,6 +39,7 @@
 #include "daemon/transactions/transactions_sequence.h"
 #include "groups/group_record.h"
 #include "replication/part_cursor.h"
+#include "replication/part_tie.h"
 
 /* Once a transaction's batch reaches this size, further records start a new batch. */
 #define TXN_BATCH_BYTES MIB
@@ -218,6 +219,7 @@ struct txn_intent {
 	enum { SLICE_NONE, SLICE_WRITE, SLICE_SYNC, SLICE_APPEND } step;
 	struct list *next; /* the first part of the next slice */
 	struct list delayed;
+	struct part_tie *tie; /* owned until the parts are appended, or NULL */
 	/* In a cluster: */
 	int64_t end;	   /* the offset after the intent's records */
 	int64_t loaded_at; /* the offset of its head, if it was loaded */

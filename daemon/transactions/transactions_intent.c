@@ -52,6 +52,7 @@ uint32_t txn_free_slot(const struct transactions *all)
 
 void txn_intent_free(struct transactions *all, struct txn_intent *i)
 {
+	part_tie_seal(&i->tie);
 	LIST_FOREACH_SAFE(pos, tmp, &i->parts)
 		txn_part_free(all, LIST_ENTRY(pos, struct txn_part, link));
 	txn_put_slot(all, TXN_KEY_PART, i->slot);

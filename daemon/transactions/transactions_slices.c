@@ -86,7 +86,7 @@ static bool meets_hidden(const struct txn_intent *i)
 	return false;
 }
 
-static int append_missing(struct txn_intent *i)
+static int append_each(struct txn_intent *i)
 {
 	LIST_FOREACH(pos, &i->parts) {
 		struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
@@ -104,6 +104,14 @@ static int append_missing(struct txn_intent *i)
 	return 0;
 }
 
+static int append_missing(struct txn_intent *i)
+{
+	int r = append_each(i);
+
+	part_tie_seal(&i->tie);
+	return r;
+}
+
 /* Returns true if the response must wait for a sync that flush.messages requires. The intent is
  * durable already, but its writer expects the records to be visible. */
 static bool awaits_flush(struct txn_intent *i)
@@ -111,7 +119,7 @@ static bool awaits_flush(struct txn_intent *i)
 	LIST_FOREACH(pos, &i->parts) {
 		const struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
 
-		if (i->session && p->topic && part_must_flush(p->part, p->end) &&
+		if (i->session && p->topic && part_must_sync(p->part, PART_WRITTEN, p->end) &&
 		    part_wait_internal(p->part, PART_STABLE, &i->synced) == -EINPROGRESS)
 			return true;
 	}

@@ -19,11 +19,12 @@ int key_value_find(struct be_partition *p, const struct key_dir *d, const struct
 
 	if (r)
 		return r;
-	if (consume_is_end_unknown(p)) {
+	r = part_check_end(p);
+	if (r) {
 		snprintf(why->text, sizeof(why->text),
 			 "the latest value is unknown, because partition %u has the state %s",
 			 p->number, part_state_name(part_state(p)));
-		return -EHOSTUNREACH;
+		return r;
 	}
 	r = part_key_last(p, d->key, &b);
 	if (r == -ENODATA || (!r && b->recs[0].value_len == RECORD_NULL))

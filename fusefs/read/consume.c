@@ -523,6 +523,18 @@ static int gather_stream(struct fs *fs, struct handle *h, struct answer *a, size
 static const char overtaken_text[] =
 	"retention deleted the next records; the next read resumes at the oldest record";
 
+/* Programs take a short read for the end, so it must include every write that has returned. */
+static bool awaits_end(fuse_req_t req, struct handle *h, size_t size, uint64_t off)
+{
+	const struct bytes *by = h->priv;
+	uint64_t plain = off, left;
+
+	if (by->streaming)
+		translate(h, off, &plain, &left);
+	return plain + size > part_view(h->part)->end_pos &&
+	       fs_makes_sure(req, &(struct where){ .kind = h->kind, .topic = h->topic });
+}
+
 static void read_plain(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
 		       unsigned flags, struct parked *p)
 {
@@ -540,6 +552,8 @@ static void read_plain(struct fs *fs, fuse_req_t req, struct handle *h, size_t s
 	/* A reader that seeks ahead relies on the positions of the partition file from then on. */
 	if (off > h->frontier && off < part_view(h->part)->end_pos && !(flags & READ_MAPPED))
 		by->streaming = false;
+	if (!p && !(flags & READ_MAPPED) && awaits_end(req, h, size, off))
+		return;
 	if (by->streaming && off <= h->frontier && !(flags & READ_MAPPED))
 		r = gather_stream(fs, h, &a, size, off, &plain);
 	if (r == -ESPIPE)
@@ -553,16 +567,17 @@ static void read_plain(struct fs *fs, fuse_req_t req, struct handle *h, size_t s
 			     r == -ESTALE ? bytes_stale_text(h, off, overtaken_text)
 					  : fs_log_fault(h->part, r));
 	} else if (!a.len) {
-		if (!p && fs_makes_sure(req, &(struct where){ .kind = h->kind, .topic = h->topic }))
-			return;
 		/* A reader that polls the end, such as tail -f, outlasts an outage. */
-		if (!by->has_met_end && !(flags & READ_MAPPED) && consume_check_end(h, &why)) {
-			consume_fail(fs, req, h, p, -EHOSTUNREACH, why.text);
-			return;
+		r = by->has_met_end || flags & READ_MAPPED ? 0 : consume_check_end(h, &why);
+		by->has_met_end |= !r;
+		if (r == -EAGAIN) {
+			consume_warm(fs, req, h, size, off, flags, p);
+		} else if (r) {
+			consume_fail(fs, req, h, p, r, why.text);
+		} else {
+			consume_unpark(fs, p);
+			fuse_reply_buf(req, NULL, 0);
 		}
-		by->has_met_end = true;
-		consume_unpark(fs, p);
-		fuse_reply_buf(req, NULL, 0);
 	} else {
 		finish(fs, req, h, p, &a, plain + a.len, size, off, flags);
 	}

@@ -25,7 +25,7 @@ static uint64_t sum_partitions(struct be_topic *t)
 		struct be_partition *p = t->parts[i];
 		const struct part_view *v = part_view(p);
 
-		sum += p->is_open && !consume_is_end_unknown(p) ? v->end_pos - v->start_pos : 1;
+		sum += p->is_open && !part_check_end(p) ? v->end_pos - v->start_pos : 1;
 	}
 	return sum;
 }

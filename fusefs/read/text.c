@@ -67,7 +67,7 @@ const char text_readme[] =
 	"  A write of up to 1044480 bytes is atomic: its lines become consecutive records, or none "
 	"is stored.\n"
 	"  A write to 0@42 is stored only at offset 42. Otherwise it fails with EEXIST or ERANGE.\n"
-	"  fsync, and writes with O_SYNC or O_DSYNC, return when the records are durable.\n"
+	"  close, fsync, and writes with O_SYNC or O_DSYNC return when the records are on disk.\n"
 	"  An incomplete last line is stored by its newline, fsync or the last close, unless its "
 	"writer is killed.\n"
 	"  If its offset is deleted or past the end, a stream fails once with ESTALE and resumes "

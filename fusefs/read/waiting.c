@@ -46,15 +46,6 @@ bool consume_fail_offline(struct fs *fs, fuse_req_t req, struct handle *h, unsig
 	return true;
 }
 
-/* A replica's saved high watermark can be far behind, and only a leader can raise it. */
-bool consume_is_end_unknown(struct be_partition *p)
-{
-	if (part_is_offline(p))
-		return true;
-	return part_state(p) == PART_STALE && !p->far && p->is_open &&
-	       parts_are_rejoining(p->topic->all) && part_view(p)->end < part_written(p);
-}
-
 int consume_check_end(const struct handle *h, struct be_why *why)
 {
 	const struct position *to = &h->view.to;
@@ -62,14 +53,17 @@ int consume_check_end(const struct handle *h, struct be_why *why)
 
 	for (uint32_t i = 0; i < cnt; i++) {
 		struct be_partition *p = h->part ?: h->topic->parts[i];
+		const bool is_within =
+			to->kind == POSITION_OFFSET && to->value <= part_view(p)->end;
+		const int r = is_within ? 0 : part_check_end(p);
 
-		if (!consume_is_end_unknown(p) ||
-		    (to->kind == POSITION_OFFSET && to->value <= part_view(p)->end))
+		if (!r)
 			continue;
 		snprintf(why->text, sizeof(why->text),
-			 "cannot read to the end, because partition %u has the state %s", p->number,
-			 part_state_name(part_state(p)));
-		return -EHOSTUNREACH;
+			 "cannot read to the end, because no leader confirms the end of partition "
+			 "%u; its state is %s",
+			 p->number, part_state_name(part_state(p)));
+		return r;
 	}
 	return 0;
 }

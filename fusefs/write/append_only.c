@@ -32,7 +32,7 @@ static int check_partition(struct be_partition *p, const struct key_dir *key)
 		err = part_key_last(p, key->key, &last);
 	if (err != -ENODATA)
 		return err ?: -ENOTEMPTY;
-	return consume_is_end_unknown(p) ? -EHOSTUNREACH : 0;
+	return part_check_end(p);
 }
 
 /* Returns the same as check_partition(). */

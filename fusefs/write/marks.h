@@ -19,6 +19,16 @@ struct write_marks {
 	uint32_t fails_sync : 1, fails_close : 1;
 };
 
+/* Who has written to an open file, and where (write/close_sync.h). */
+struct written {
+	uint64_t owners[4]; /* the lock owners that have written since their last close */
+	uint8_t owner_cnt;
+	bool has_more_owners; /* then every close waits */
+	int32_t opener;	      /* after a restart, it counts as an owner; -1: every process does */
+	int32_t epoch;	      /* the lowest leader epoch at the time of a write */
+	uint64_t parts;	      /* a bit for each partition number modulo 64 */
+};
+
 #define MARKS_LINE_MISSING_TEXT                                                                    \
 	"an earlier line of this open file was rejected and is missing from the topic: correct "   \
 	"that line and write it again"

@@ -16,6 +16,7 @@
 #include "fusefs/keys/key_files.h"
 #include "fusefs/permission/permission.h"
 #include "fusefs/restart/relay.h"
+#include "fusefs/write/close_sync.h"
 #include "fusefs/write/conditional.h"
 #include "fusefs/write/rdwr.h"
 
@@ -61,6 +62,7 @@ static int produce_resume(struct fs *fs, struct handle *h, const struct relay_fi
 	if (rdwr_resume(h, saved->has_answers) || producer_new(h))
 		return -ENOMEM;
 	producer_of(h)->is_inherited = true;
+	close_sync_resume(h, c);
 	r = relay_get_line(fs->relay, h, false);
 	return r ? r : handle_resume_part(h);
 }
@@ -119,6 +121,7 @@ static bool shares(const struct handle *h)
 
 void produce_has_written(struct handle *h, const struct be_partition *p)
 {
+	close_sync_note_part(h, p);
 	if (h->ops->produces && shares(h))
 		buf_put(&producer_of(h)->written, &p->number, sizeof(p->number));
 }
@@ -262,13 +265,16 @@ int produce_text(struct fs *fs, struct handle *h, const char *data, size_t len, 
 
 static enum part_until until_of(const struct handle *h)
 {
-	enum be_acks acks = h->topic->acks;
+	const struct be_topic *t = h->topic;
 
-	if (!shares(h))
-		return h->topic->flush_messages ? PART_COMMITTED : PART_TAKEN;
-	if (parts_are_congested(h->topic->all))
+	/* The writer gets offsets, which a power loss must not give to other records. */
+	if (h->mode == READ_ANSWERS && t->syncs && t->acks == BE_ACKS_ALL && !h->transaction)
 		return PART_COMMITTED;
-	return acks == BE_ACKS_0 ? PART_TAKEN : acks == BE_ACKS_1 ? PART_WRITTEN : PART_COMMITTED;
+	if (!shares(h))
+		return t->flush_messages ? PART_WRITTEN : PART_TAKEN;
+	if (t->acks == BE_ACKS_ALL || parts_are_congested(t->all))
+		return topic_write_level(t);
+	return t->acks == BE_ACKS_0 ? PART_TAKEN : PART_WRITTEN;
 }
 
 /* The partitions of a handle: [first, end). */
@@ -306,8 +312,12 @@ static void wait_parked(struct fs *fs, struct parked *p, bool is_known)
 		for (i = 0; i < p->part_cnt; i++)
 			wait_part(p, h->topic->parts[parts[i]]);
 	} else {
-		for (; i < end; i++)
-			wait_part(p, h->topic->parts[i]);
+		for (; i < end; i++) {
+			struct be_partition *part = h->topic->parts[i];
+
+			if (!p->is_close || close_sync_awaits(h, part))
+				wait_part(p, part);
+		}
 	}
 	fs_on_done(fs, &p->done, 0, NULL);
 }
@@ -420,15 +430,19 @@ static int open_logs(struct handle *h, struct be_why *why)
 	return r ? -EHOSTUNREACH : 0;
 }
 
-/* A write, or the end of the kept tail, and then the wait until it is safe. The request is parked
- * first: nothing is stored for one that cannot wait. */
+enum waiting_call { CALL_WRITE, CALL_FSYNC, CALL_CLOSE };
+
+/* Stores a write, or the tail for an fsync, and then waits until everything is durable enough. The
+ * request is parked first, so that nothing is stored if it cannot wait. */
 static void write_and_wait(struct fs *fs, fuse_req_t req, struct handle *h, const char *data,
-			   size_t len, bool is_write, enum part_until until)
+			   size_t len, enum waiting_call call, enum part_until until)
 {
+	const bool is_write = call == CALL_WRITE;
+	const bool stores = is_write || (call == CALL_FSYNC && has_tail(h));
 	struct parked *p = park(fs, req, PARK_SYNC, h);
 	struct be_why why = { 0 };
 	int r, before = 0;
-	bool done = h->ops->produces && is_done(fs, h, &before), stores = is_write || has_tail(h);
+	bool done = h->ops->produces && is_done(fs, h, &before);
 
 	if (!p) {
 		if (is_write && has_tail(h))
@@ -437,6 +451,7 @@ static void write_and_wait(struct fs *fs, fuse_req_t req, struct handle *h, cons
 	}
 	p->size = len;
 	p->is_write = is_write;
+	p->is_close = call == CALL_CLOSE;
 	p->until = until;
 	p->checks_losses = !is_write && until == PART_STABLE && !h->transaction && shares(h);
 	if (h->ops->produces && shares(h))
@@ -488,7 +503,7 @@ bool produce_at_once(struct fs *fs, struct handle *h, const char *data, size_t l
 		return false;
 	if (h->starved_hash || permission_is_due(fs, h))
 		return false;
-	if (h->topic->flush_messages ||
+	if (until_of(h) != PART_TAKEN ||
 	    append_text(fs, h, data, len, (uint32_t)hash_newline_cnt(data, len), &why))
 		return false;
 	relay_put_answers(fs, h);
@@ -525,7 +540,7 @@ void produce_write(struct fs *fs, fuse_req_t req, struct handle *h, const struct
 	if (wr->flags & (O_SYNC | O_DSYNC))
 		until = PART_STABLE;
 	if (until != PART_TAKEN) {
-		write_and_wait(fs, req, h, wr->data, wr->len, true, until);
+		write_and_wait(fs, req, h, wr->data, wr->len, CALL_WRITE, until);
 		return;
 	}
 	if (!is_done(fs, h, &r)) {
@@ -633,15 +648,19 @@ void produce_fsync(struct fs *fs, fuse_req_t req, struct handle *h)
 				 "the last line is incomplete, because the write that continued it "
 				 "has failed: repeat that write, or reopen the file");
 	else
-		write_and_wait(fs, req, h, NULL, 0, false, PART_STABLE);
+		write_and_wait(fs, req, h, NULL, 0, CALL_FSYNC, PART_STABLE);
 }
 
 /* The last close writes the error to `errors`. */
 void produce_flush(struct fs *fs, fuse_req_t req, struct handle *h)
 {
 	struct be_why why = { 0 };
+	int err = -produce_check(fs, h, &why) ?: h->marks.fails_close ? EBADMSG : 0;
 
-	fuse_reply_err(req, -produce_check(fs, h, &why) ?: h->marks.fails_close ? EBADMSG : 0);
+	if (!err && close_sync_is_due(req, h))
+		write_and_wait(fs, req, h, NULL, 0, CALL_CLOSE, PART_STABLE);
+	else
+		fuse_reply_err(req, err);
 }
 
 static void read_answers(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,

@@ -5,6 +5,7 @@
 #include "fusefs/file_memory.h"
 #include "fusefs/forward/remote.h"
 #include "fusefs/restart/relay.h"
+#include "fusefs/write/close_sync.h"
 #include "fusefs/write/produce.h"
 
 #include "base/fund.h"
@@ -208,6 +209,7 @@ static int producer_file_resume(struct fs *fs, struct handle *h, const struct re
 
 	if (!f)
 		return -ENOMEM;
+	close_sync_resume(h, c);
 	buf_init(&b);
 	r = relay_get_bytes(fs->relay, h, &b);
 	if (!r) {
@@ -429,7 +431,8 @@ static bool must_flush(const struct handle *h, const struct file_write *wr)
 	if (!h->topic->flush_messages || p->is_spread || p->part->replica)
 		return false;
 	cnt = (int64_t)hash_newline_cnt(wr->data, wr->len);
-	return !p->part->is_open || part_must_flush(p->part, part_written(p->part) + cnt);
+	return !p->part->is_open ||
+	       part_must_sync(p->part, PART_WRITTEN, part_written(p->part) + cnt);
 }
 
 static void producer_file_write(struct fs *fs, fuse_req_t req, struct handle *h,
@@ -510,6 +513,15 @@ static void producer_file_fsync(struct fs *fs, fuse_req_t req, struct handle *h)
 		write_durable(req, h, NULL, 0, 0, 0);
 }
 
+/* A producer in a cluster waits for the sync in each write. */
+static void producer_file_flush(struct fs *fs, fuse_req_t req, struct handle *h)
+{
+	if (!fs->remote && close_sync_is_due(req, h) && !is_topic_gone(h))
+		write_durable(req, h, NULL, 0, 0, 0);
+	else
+		fuse_reply_err(req, 0);
+}
+
 /* The records of a producer are read from the partition. */
 static void read_nothing(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
 			 unsigned flags)
@@ -523,6 +535,7 @@ const struct file_ops producer_file_ops = {
 	.release = producer_file_close,
 	.read = read_nothing,
 	.write = producer_file_write,
+	.flush = producer_file_flush,
 	.fsync = producer_file_fsync,
 	.synced = producer_file_synced,
 	.save = producer_file_put,

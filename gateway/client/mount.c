@@ -465,15 +465,23 @@ static int64_t call_file(struct mount_file *f, struct files_request q, struct bu
 	return err ? -err : (int64_t)c.value;
 }
 
-void mount_file_close(struct mount_file *f)
+bool mount_file_finish(struct mount_file *f, struct refusal *r)
 {
-	if (!f)
-		return;
-	if (f->fd >= 0)
-		call_file(f, (struct files_request){ .op = FILES_CLOSE }, NULL, NULL);
+	const struct files_request q = { .op = FILES_CLOSE };
+	const bool good = f->fd >= 0 && call_file(f, q, NULL, r) >= 0;
+
+	if (f->fd < 0 && r)
+		refuse(r, EHOSTUNREACH, "the broker has stopped, so the outcome is unknown");
 	shares_give_back(f->mount->files, f->uid, f->uid != 0);
 	buf_fini(&f->state);
 	free(f);
+	return good;
+}
+
+void mount_file_close(struct mount_file *f)
+{
+	if (f)
+		mount_file_finish(f, NULL);
 }
 
 ssize_t mount_file_read(struct mount_file *f, struct buf *out, size_t max, struct refusal *r)

@@ -141,6 +141,8 @@ struct mount_file *mount_file_open(const struct mount *m, int flags, struct refu
  * the file can then only be closed. */
 struct mount_file *mount_file_query(const struct mount *m, const char *path, const struct buf *text,
 				    size_t max, struct buf *out, struct refusal *r);
+/* Closes the file, and returns whether close() has succeeded. r may be NULL. */
+bool mount_file_finish(struct mount_file *f, struct refusal *r);
 /* Accepts NULL. */
 void mount_file_close(struct mount_file *f);
 /* Appends up to max bytes to out, and returns their number. Leaves *r unchanged for EAGAIN and

@@ -96,8 +96,8 @@ bool call_producer_write(struct request *q, struct answer *a)
 					 "the body at position %llu would leave a gap: only %llu "
 					 "bytes have been received",
 					 (unsigned long long)pos, (unsigned long long)size);
-	/* close() has no error to report, because the mount also keeps an incomplete last line. */
-	mount_file_close(f);
+	/* close() waits for the sync. */
+	good = mount_file_finish(f, good ? &q->refusal : NULL) && good;
 	put_size(q, a, size);
 	return good;
 }

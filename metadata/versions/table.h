@@ -34,6 +34,8 @@
 	X(RECORDED_TRIM, 11) /* "`delete-records` also covers replicas that are down" */ \
 	X(SHELL_COMMITS, 12) /* "`commit=shell` in a group's `config`, and as the default" */ \
 	X(TOPIC_INSTANCE, 12) /* A topic's status shows its identity, and event IDs have it */ \
+	X(SYNC_DEFAULT, 12) /* "Topics sync every record by default" */ \
+	X(SOLE_MEMBER_ASKS, 12) /* Only a leader shrinks the ISR to one member */ \
 	X(FINALIZE_MODE, 10) /* WIRE_STATE ends with upgrade.finalize */
 
 /* enum wire_kind */

@@ -105,8 +105,8 @@ static void advance_watermark(struct replica *r)
 
 	if (!replica_leads(r))
 		return;
-	if (r->flush_cnt && r->end - r->want_stable >= r->flush_cnt)
-		r->want_stable = r->end;
+	if (r->syncs || (r->flush_cnt && r->end - r->want_stable >= r->flush_cnt))
+		r->want_stable = MAX(r->want_stable, r->end);
 	for (unsigned i = 0; i < r->set.cnt; i++) {
 		const struct replica_member *m = &r->set.v[i];
 		const struct replica_peer *p = &r->peers[i];
@@ -121,13 +121,14 @@ static void advance_watermark(struct replica *r)
 	/* A partition with a single replica commits regardless of min.insync.replicas. */
 	if (in_sync < r->set.min_insync && r->set.cnt > 1)
 		return;
-	if (r->flush_cnt == 1)
+	r->replicated = MAX(r->replicated, end);
+	if (r->syncs)
 		end = MIN(end, stable);
 	r->watermark = MAX(r->watermark, end);
 	r->synced = MAX(r->synced, MIN(r->watermark, stable));
 	POST(r->synced <= r->watermark);
 	/* The election of a survivor relies on this. */
-	ERGO(r->flush_cnt == 1 && r->watermark > old_watermark, r->synced == r->watermark);
+	ERGO(r->syncs && r->watermark > old_watermark, r->synced == r->watermark);
 }
 
 /* ---- Events for both roles ---- */
@@ -193,7 +194,7 @@ bool replica_set_can_commit(const struct replica_set *s)
 static void begin_epoch(struct replica *r)
 {
 	r->elected_end = r->end;
-	r->synced = r->want_stable = 0;
+	r->synced = r->want_stable = r->replicated = r->promised = 0;
 }
 
 void replica_on_set(struct replica *r, const struct replica_set *s, struct replica_peer *peers,
@@ -264,6 +265,8 @@ void replica_on_log(struct replica *r, int64_t start, int64_t end, int64_t stabl
 	r->watermark = MAX(start, MIN(r->watermark, end));
 	/* A leader discards its log before it downloads a compacted partition. */
 	r->synced = MIN(r->synced, r->watermark);
+	r->replicated = MIN(r->replicated, end);
+	r->promised = MIN(r->promised, end);
 	advance_watermark(r);
 	check(r);
 }
@@ -274,9 +277,10 @@ void replica_on_watermark(struct replica *r, int64_t watermark)
 	check(r);
 }
 
-void replica_on_flush_cnt(struct replica *r, int64_t flush_cnt)
+void replica_on_flush(struct replica *r, bool syncs, int64_t flush_cnt)
 {
 	PRE(flush_cnt >= 0);
+	r->syncs = syncs || flush_cnt == 1;
 	r->flush_cnt = flush_cnt;
 	advance_watermark(r);
 	check(r);
@@ -290,6 +294,14 @@ void replica_on_disk(struct replica *r, bool is_full)
 void replica_want_stable(struct replica *r, int64_t end)
 {
 	r->want_stable = MAX(r->want_stable, end);
+}
+
+bool replica_promise(struct replica *r, int64_t end)
+{
+	if (end > MAX(r->replicated, r->watermark))
+		return false;
+	r->promised = MAX(r->promised, end);
+	return true;
 }
 
 bool replica_wants_sync(const struct replica *r)
@@ -306,7 +318,7 @@ bool replica_wants_sync(const struct replica *r)
 bool replica_is_unsure(const struct replica *r)
 {
 	if (replica_leads(r))
-		return reported_watermark(r) < 0;
+		return reported_watermark(r) < 0 || r->watermark < r->promised;
 	return r->watermark < r->end;
 }
 
@@ -420,13 +432,13 @@ bool replica_is_beside(const struct replica *r, const struct replica_fetch *f)
 	       r->want_stable <= MAX(f->stable, f->want_stable);
 }
 
-/* The follower needs every record that may be committed. That includes the leader's log at its
+/* The follower needs every record that may be acknowledged. That includes the leader's log at its
  * election, which the previous leader may have committed. The records must be synced, because all
  * other replicas may lose power next. */
 static bool has_caught_up(const struct replica *r, unsigned i)
 {
 	const struct replica_peer *p = &r->peers[i];
-	int64_t need = MAX(r->watermark, r->elected_end);
+	int64_t known = MAX(r->watermark, r->replicated), need = MAX(known, r->elected_end);
 
 	return p->end >= need && p->stable >= need;
 }
@@ -475,8 +487,7 @@ static unsigned find_change(const struct replica *r)
 /* The previous leader may have committed the whole initial log without a sync. */
 static bool propose_flushed(struct replica *r, int64_t now_ms, struct replica_proposal *ret)
 {
-	if (!r->set.awaits_flush || r->flush_cnt != 1 ||
-	    r->synced < MAX(r->watermark, r->elected_end))
+	if (!r->set.awaits_flush || !r->syncs || r->synced < MAX(r->watermark, r->elected_end))
 		return false;
 	ret->what = REPLICA_FLUSHED;
 	r->proposed_ms = now_ms;

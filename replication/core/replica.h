@@ -17,8 +17,12 @@
  * that update (replica_is_unsure()). Every in-sync mount therefore shows all acknowledged writes
  * without asking another broker.
  *
- * With flush.messages=N, the leader requests a sync after every N records, in the response that
- * carries them. If N is 1, the high watermark is the smallest synced offset in the ISR.
+ * If the topic syncs, the leader requests a sync in each response that carries records, and the
+ * high watermark is the smallest synced offset in the ISR. A plain write() returns earlier, when
+ * its records are *replicated* to the memory of the ISR. That is a *promise* that readers will see
+ * them, so the leader's readers also wait for the high watermark.
+ *
+ * With flush.messages=N, the leader requests a sync after every N records. N = 1 implies syncing.
  *
  * The rules were tested with a model, which lost or duplicated a record without any one of them,
  * however minor it looks. docs/internals/replication.md explains them.
@@ -121,9 +125,12 @@ struct replica {
 	int64_t start, end, stable; /* of the local log; end is -1 until it is open */
 	int64_t elected_end;	    /* leader only: the log end at its election */
 	int64_t watermark;
+	/* Leader only: all in-sync replicas have these records, and a writer has been told so. */
+	int64_t replicated, promised;
 	int64_t synced;	     /* leader only: all in-sync replicas have synced up to here */
 	int64_t want_stable; /* see struct replica_answer */
 	int64_t flush_cnt;   /* flush.messages; 0: unlimited */
+	bool syncs;	     /* only synced records are committed */
 	bool is_full;	     /* the local disk is full */
 	int64_t proposed_ms; /* when the pending proposal was last sent; INT64_MIN: none */
 };
@@ -159,8 +166,8 @@ void replica_on_watermark(struct replica *r, int64_t watermark);
  * synced to rejoin the ISR. */
 bool replica_wants_sync(const struct replica *r);
 
-/* Applies a change of flush.messages. */
-void replica_on_flush_cnt(struct replica *r, int64_t flush_cnt);
+/* Applies a change of the settings sync and flush.messages. */
+void replica_on_flush(struct replica *r, bool syncs, int64_t flush_cnt);
 
 /* Reports whether the local disk is full. A replica with a full disk gives up leadership and leaves
  * the ISR, provided that enough others remain. */
@@ -214,6 +221,8 @@ int64_t replica_deadline(const struct replica *r);
 void replica_on_stuck(struct replica *r, uint32_t node);
 /* Records that a client waits for all in-sync replicas to sync up to `end`. */
 void replica_want_stable(struct replica *r, int64_t end);
+/* Whether all in-sync replicas have the records before `end`. If so, they count as promised. */
+bool replica_promise(struct replica *r, int64_t end);
 /* Whether flush.messages allows the records before `end` to be acknowledged. */
 static inline bool replica_is_flushed(const struct replica *r, int64_t end)
 {

@@ -7,8 +7,8 @@ KEYS = "abcd"
 class KeyWrites(Workload):
     """Conditional writes to a key and reads of its value are linearizable."""
 
-    topics = {"keys": FLUSHED + " key.index=true segment.bytes=16384",
-              "keys-plain": "key.index=true"}
+    topics = {"keys": DEFAULT + " key.index=true segment.bytes=16384",
+              "keys-plain": "key.index=true sync=false"}
 
     def clients(self):
         return [(self.compete_for_keys, node, via, name) for name in self.topics

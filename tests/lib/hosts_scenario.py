@@ -41,7 +41,7 @@ class Scenario:
 
     def start(self) -> None:
         node = self.site.hosts[0]
-        os.mkdir(node.path("topics/control"))
+        node.append("cluster/control", b"create control sync=false\n")
         for workload in self.workloads:
             for name, settings in workload.topics.items():
                 node.append("cluster/control", f"create {name} {settings}\n".encode())

@@ -16,7 +16,8 @@ from java_apps import JAVA, SOURCE
 
 UNKNOWN = {errno.EHOSTUNREACH, errno.EIO, errno.ECONNABORTED, errno.ENOTCONN}
 PARTITIONS = range(3)
-PLAIN, FLUSHED = "num.partitions=3", "num.partitions=3 flush.messages=1"
+DEFAULT = "num.partitions=3"
+PLAIN, FLUSHED = DEFAULT + " sync=false", DEFAULT + " flush.messages=1"
 # As the manual suggests. By default, librdkafka waits a minute for a host that has lost power.
 SHORT_TIMEOUTS = "socket.timeout.ms=10000 socket.connection.setup.timeout.ms=5000"
 DRAIN, STOP = CASE_DIR + "/drain", CASE_DIR + "/stop"
@@ -46,8 +47,8 @@ def try_write(node: Node, name: str, text: str, syncs: bool = False) -> str:
     result = attempt(os.write, fd, text.encode())
     if result == "ok" and syncs and attempt(os.fsync, fd) != "ok":
         result = "unknown"
-    attempt(os.close, fd)
-    return result
+    is_closed = attempt(os.close, fd) == "ok"
+    return "unknown" if result == "ok" and not is_closed else result
 
 
 def try_lines(node: Node, name: str) -> list[str]:

@@ -5,25 +5,28 @@ from hosts_workload import *
 class Appends(Workload):
     """Synced records keep their offsets once they are acknowledged or read."""
 
-    topics = {"flushed": FLUSHED, "synced": PLAIN, "plain": PLAIN}
+    topics = {"default": DEFAULT, "flushed": FLUSHED, "synced": PLAIN, "plain": PLAIN}
 
     def clients(self):
         return [(self.write_with_librdkafka, "flushed", "enable.idempotence=false acks=1"),
                 (self.write_with_librdkafka, "flushed",
                  "enable.idempotence=true compression.type=zstd"),
                 (self.write_with_librdkafka, "plain", "enable.idempotence=true"),
+                (self.write_with_librdkafka, "default", "enable.idempotence=true"),
                 (self.read_with_librdkafka,),
-                *((self.write_with_http, host) for host in self.site.hosts),
+                *((self.write_with_http, host, *how) for host in self.site.hosts
+                  for how in (("synced", "?sync=true"), ("default", ""))),
                 *(client for node in self.site.mounts for client in (
                     (self.write_to_mount, node, "synced", True),
+                    (self.write_to_mount, node, "default"),
                     (self.write_to_mount, node, "flushed"), (self.read_from_mount, node)))]
 
-    def write_with_http(self, host):
+    def write_with_http(self, host, name, query):
         while running(0.4):
             body, t0 = {"value": f"http-{next(serial)}",
                         "partition": random.choice(PARTITIONS)}, now()
-            result, response = try_http(host, "topics/synced/messages?sync=true", body)
-            self.log("put", t0, result, topic="synced", offset=response.get("offset"), **body)
+            result, response = try_http(host, f"topics/{name}/messages{query}", body)
+            self.log("put", t0, result, topic=name, offset=response.get("offset"), **body)
 
     def read_with_librdkafka(self):
         consumer = self.kafka(ck.Consumer, "group.id=unused enable.auto.commit=false")
@@ -56,6 +59,7 @@ class Appends(Workload):
 
     def check(self):
         self.check_flushed("flushed")
+        self.check_puts("default", self.final("default"))
         self.check_puts("synced", self.final("synced"))
         self.check_puts("plain", self.final("plain"), is_synced=False)
 
@@ -63,7 +67,7 @@ class Appends(Workload):
 class JavaAppends(Appends):
     """The same holds for Kafka's Java client, and its consumer group skips nothing."""
 
-    topics = {"java": FLUSHED}
+    topics = {"java": DEFAULT}
 
     def clients(self):
         return [(self.run_java, "produce", "java", "enable.idempotence=true compression.type=lz4"),
@@ -79,7 +83,7 @@ class JavaAppends(Appends):
 class ConditionalAppends(Workload):
     """Appends at an expected offset and reads of the end are linearizable."""
 
-    topics = {"cas": "flush.messages=1", "cas-plain": ""}
+    topics = {"cas": "", "cas-plain": "sync=false"}
 
     def clients(self):
         return [(self.compete, node, via, name) for name in self.topics

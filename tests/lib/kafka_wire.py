@@ -86,8 +86,9 @@ def fetched(response: bytes, version: int = 4) -> list[DefaultRecordBatch]:
 class Connection:
     client_id = b"c"
 
-    def __init__(self, port: int, user: str = "", token: str = "", ca_file: str = "") -> None:
-        self.socket = socket.create_connection(("127.0.0.1", port), 60)
+    def __init__(self, port: int, user: str = "", token: str = "", ca_file: str = "",
+                 host: str = "127.0.0.1") -> None:
+        self.socket = socket.create_connection((host, port), 60)
         if ca_file:
             context = ssl.create_default_context(cafile=ca_file)
             self.socket = context.wrap_socket(self.socket, server_hostname="127.0.0.1")

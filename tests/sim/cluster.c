@@ -145,6 +145,8 @@ static void play(struct simcluster *c)
 		simcluster_start(c, i);
 	}
 	simcluster_found(c);
+	if (!c->has_older && c->seed / 8 % 3 == 1)
+		simcluster_stop_syncing(c);
 	if (c->seed % 250 == 77)
 		miss_much(c);
 	/* No transport duplicates messages, and rerouted appends rely on that (cluster_links.c). */

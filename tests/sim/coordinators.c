@@ -166,6 +166,7 @@ static void lost_end_that_nobody_tells(struct program *p)
 	struct program *reads;
 	unsigned own, keeper;
 
+	program_stop_syncing(p);
 	script_make_topic(p, "in", 5);
 	MUST(p, !program_config(p, program_mount(p), "in", "replication.factor=1\n"));
 	MUST(p, !program_make(p, program_mount(p), NODE_GROUPS, "g"));
@@ -323,6 +324,7 @@ static void lost_tail_and_a_lagging_replica(struct program *p)
 	struct simcluster *c = p->c;
 	unsigned first, next, leader;
 
+	program_stop_syncing(p);
 	script_make_topic(p, "out", 2);
 	script_make_topic(p, "in", 1);
 	MUST(p, !program_config(p, program_mount(p), "in", "min.insync.replicas=1\n"));
@@ -503,6 +505,7 @@ static void past_the_end_and_a_lost_tail(struct program *p)
 	struct simcluster *c = p->c;
 	unsigned first, next, keeper;
 
+	program_stop_syncing(p);
 	script_make_topic(p, "in", 5);
 	MUST(p, !program_config(p, program_mount(p), "in", "replication.factor=1\n"));
 	MUST(p, !program_make(p, program_mount(p), NODE_GROUPS, "ahead"));

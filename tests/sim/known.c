@@ -783,13 +783,13 @@ static const struct script all[] = {
 	KNOWN(append_repeated_to_a_clock_that_is_ahead, 5),
 };
 
-/* With five brokers, checks that A, B and C have the roles that the scripts assume. */
+/* Turns off syncing, as in Kafka. With five brokers, checks the roles of A, B and C. */
 static void check_roles(struct simcluster *c)
 {
-	const struct metadata_partition *mp = &c->known.parts[T];
+	const uint32_t *v = c->known.parts[T].replicas;
 
-	if (c->cnt == ALL && (leader(c) != A || mp->replicas[0] != A + 1 ||
-			      mp->replicas[1] != B + 1 || mp->replicas[2] != C + 1))
+	simcluster_stop_syncing(c);
+	if (c->cnt == ALL && (leader(c) != A || v[0] != A + 1 || v[1] != B + 1 || v[2] != C + 1))
 		simcluster_fail(c, "the replicas are others");
 }
 

@@ -128,11 +128,13 @@ static void resumed_letter_outlasts_an_outage(struct program *p)
 	to = block_letters(p, 0);
 	own = script_coordinator(c);
 	script_cut(c, own, to, false);
-	MUST(p, !program_config(p, p->b, "in", SIMTIER_SETTINGS "segment.bytes=4096\n"));
+	MUST(p, !program_config(p, p->b, "in", "segment.bytes=4096\n"));
 	memset(line, 'x', sizeof(line) - 2);
 	line[sizeof(line) - 2] = '\n';
 	for (unsigned i = 0; i < 10; i++)
 		script_put(p, "in/0", line);
+	/* Only the first check of the local limits comes soon. */
+	MUST(p, !program_config(p, p->b, "in", SIMTIER_SETTINGS));
 	program_sleep(p, 12000000);
 	script_cut(c, to, (to + 1) % c->cnt, true);
 	rejects = simcluster_program(c, reject_second, own);

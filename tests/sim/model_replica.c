@@ -350,7 +350,7 @@ static void start(struct world *w, struct node *n)
 	n->sync_ms = -1;
 	memset(n->is_kept, 0, sizeof(n->is_kept));
 	replica_init(&n->r, id_of(w, n), n->incarnation, LAG_MS);
-	replica_on_flush_cnt(&n->r, w->seed % 8 == 5 ? 1 : w->seed % 8 == 6 ? 5 : 0);
+	replica_on_flush(&n->r, false, w->seed % 8 == 5 ? 1 : w->seed % 8 == 6 ? 5 : 0);
 	controller_on_start(w, n);
 	learn(w, n);
 }

@@ -168,6 +168,8 @@ static void play(uint64_t seed, bool prints)
 		simcluster_start(c, i);
 	}
 	simcluster_found(c);
+	if (seed / 16 % 2)
+		simcluster_stop_syncing(c);
 	if (c->workers)
 		consumers_begin(c);
 	else if (c->shippers)

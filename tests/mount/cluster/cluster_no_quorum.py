@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# A broker that starts without a quorum mounts, and serves plain reads of its local data. No other
+# A broker that starts without a quorum mounts, and serves ranges of its local data. No other
 # operation sees its stale end offset or topic list. Blocked requests succeed once it has rejoined.
 from three import *
 from clients import *
@@ -27,8 +27,8 @@ with Cluster("--set", "broker.session.timeout.ms=1500") as cluster:
 
     three.start()
     three.wait_ready()
-    assert_eq(OLD, three.read("topics/t/0"))
-    assert_eq(OLD[:8], three.read("topics/t/0@0..2"))
+    assert_errno("EHOSTUNREACH", three.read, "topics/t/0")
+    assert_eq(OLD, three.read("topics/t/0@0..10"))
     assert_eq("stale", three.status("t")[0]["state"])
     assert b" state=rejoining " in three.read("cluster/controller")
     assert_errno("EHOSTUNREACH", os.stat, three.path("topics/created"))

@@ -4,6 +4,7 @@
 import base64
 
 from hosts_scenario import *
+from kafka_administration import BROKER, SET, Administrator
 
 OFFSETS = "topics/__consumer_offsets/all.json"
 
@@ -50,6 +51,8 @@ def lose_join():
 
 with scenario([]) as s:
     host = s.site.hosts[0]
+    admin = Administrator(9092, host=host.name)
+    assert_eq(0, admin.alter("", ("log.sync", SET, "false"), kind=BROKER))
     host.append("cluster/control", b"create in num.partitions=2\n")
     os.mkdir(host.path("topics/out"))
     # A group's first offsets are synced, which would also save the join.

@@ -15,7 +15,7 @@ def bytes_read(pid):
 with scenario([]) as s:
     host = s.site.hosts[0]
     for name in "in", "out":
-        os.mkdir(host.path("topics/" + name))
+        host.append("cluster/control", f"create {name} sync=false\n".encode())
     host.append("topics/in/0", b"first\n")
     wait_until(lambda: os.path.exists(s.site.client.path("topics/out")))
     pipe = subprocess.Popen([TOPICFS, "pipe", "--mount", s.site.client.mnt, "g", "in", "out", "--",

@@ -21,7 +21,7 @@ with GatedBroker("--set", "replica.lag.time.max.ms=1000"):
     await_clear("disk-slow")
 
     # The record is too large for the journal, so the partition's own files are synced.
-    make_topic("t")
+    make_topic("t", 1, "sync=false")
     read("t/status")
     threads = [threading.Thread(target=sync, args=("t/0",)) for _ in range(510)]
     with stopped_disk(f"{DATA}/t-0"):

@@ -10,6 +10,7 @@ def metrics():
 
 with Broker():
     make_topic("t", 2)
+    configure("t", "sync=false")
     before, types = metrics()
     append("t/0", b"one\ntwo\n")
     append("t/by-key/k", b"three\n")

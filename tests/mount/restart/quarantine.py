@@ -76,7 +76,10 @@ with Aborting(env={"TOPICFS_FIXED": FIXED}) as broker, Kafka() as gateway:
         os.kill(pid, number)
         wait_until(lambda pid=pid: has_quarantined(0) and serving(broker.process.pid) != pid)
     assert_errno("EIO", write, "groups/bad/commit", b"t 0 1 poison-group\n")
-    assert_errno("EIO", write, "topics/t/1", b"poison-write\n")
+    poisoned = os.open(f"{MNT}/topics/t/1", os.O_WRONLY | os.O_APPEND)
+    assert_errno("EIO", os.write, poisoned, b"poison-write\n")
+    # The new process cannot sync whatever the file has written before.
+    assert_errno("EHOSTUNREACH", os.close, poisoned)
     stopped = Transactional(Connection(gateway.port), b"bad")
     assert_eq((0, 0), (stopped.begin(), stopped.produce(0, b"poison-commit", topic=b"results")))
     stopped.send_end(True)

@@ -13,7 +13,7 @@ LAST = 2999  # a broker opens unused logs in order
 
 allow_log("killed by signal")
 with GatedBroker("--set", "journal.bytes=0") as broker:
-    make_topic("t", LAST + 1)
+    make_topic("t", LAST + 1, "sync=false")
     with opened(topic("t/all.json"), os.O_WRONLY | os.O_APPEND) as fd:
         os.write(fd, b'{"topic":"t","partition":%d,"value":"x"}\n' % LAST)
         with stopped_disk(f"{DATA}/t-{LAST}"):

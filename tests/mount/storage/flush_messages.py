@@ -84,7 +84,7 @@ def resume(value):
 
 # Without a journal, a sync waits at the gate of the partition's directory.
 with GatedBroker("--set", "journal.bytes=0"), Kafka() as kafka, Web() as web:
-    make_topic("t", 1, "flush.messages=1")
+    make_topic("t", 1, "flush.messages=1", "sync=false")
     append("t/0", b"first\n")
     for number, way in enumerate((
             write_to("t/0"), write_to("t/all"), write_to("t/by-key/k"), write_to("t/producers/p"),

@@ -5,7 +5,8 @@
 from t import *
 
 TRACED, SIMULATED = (f"{os.environ['BUILD']}/tests/mount/{p}" for p in ("traced", "simulated"))
-SETTINGS = ("log.segment.bytes=20000", "journal.bytes=1048576", "disk.reserve.percent=0",
+SETTINGS = ("log.sync=false",
+            "log.segment.bytes=20000", "journal.bytes=1048576", "disk.reserve.percent=0",
             "trash.retention.ms=0")
 # Many lines, single ones that are synced before 5 ms have passed or not, kept lines, fsyncs that
 # are too large for the journal, rolls, another topic that grows and goes, a clean stop, a kill.

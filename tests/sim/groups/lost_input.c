@@ -241,5 +241,5 @@ static const struct script all[] = {
 
 int main(int argc, char **argv)
 {
-	return script_main(argc, argv, all, ARRAY_CNT(all), NULL);
+	return script_main(argc, argv, all, ARRAY_CNT(all), simcluster_stop_syncing);
 }

@@ -141,6 +141,7 @@ struct simcluster {
 	int64_t max_jump_us;	    /* limits the jumps of clocks; 0: no limit */
 	bool has_own_topics;	    /* the test writes to further topics, which must recover too */
 	bool is_short_empty;	    /* CLUSTER_SHORT has had no record by the end of the run */
+	bool opts_out;		    /* the cluster has log.sync=false */
 	bool flushes; /* every topic has flush.messages=1, so a blackout loses nothing visible */
 	bool is_dark; /* after a blackout, visible records may be lost */
 	/* A program that runs after the other checks. With an object store, the disks then need not
@@ -302,6 +303,10 @@ bool simcluster_are_mounted(struct simcluster *c);
 void simcluster_spreader(struct program *p);
 /* Creates the test topics. Call it after starting the brokers. */
 void simcluster_found(struct simcluster *c);
+/* Sets log.sync=false for all brokers. It needs a finalized upgrade. */
+void program_stop_syncing(struct program *p);
+/* The same outside a program, for script_main(). */
+void simcluster_stop_syncing(struct simcluster *c);
 /* Ends all faults, and starts the brokers that are down. */
 void simcluster_heal(struct simcluster *c);
 /*

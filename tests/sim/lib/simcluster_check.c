@@ -514,7 +514,8 @@ void simcluster_end_blackout(struct simcluster *c)
 	if (!c->is_dark)
 		return;
 	c->is_dark = false;
-	if (c->flushes)
+	/* A visible record is synced. An older release does not sync by default. */
+	if (c->flushes || (!c->opts_out && !c->has_older))
 		return;
 	for (unsigned t = 0; t < CLUSTER_TOPICS; t++)
 		c->parts[t] = (struct part_truth){ 0 };

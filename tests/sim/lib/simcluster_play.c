@@ -87,6 +87,28 @@ void simcluster_found(struct simcluster *c)
 	simcluster_must(c, is_founded, "no cluster is founded");
 }
 
+void program_stop_syncing(struct program *p)
+{
+	struct metadata_cmd cmd = { .kind = METADATA_OVERRIDES,
+				    .override_mask = 1U << OVERRIDE_SYNC,
+				    .overrides.set = 1U << OVERRIDE_SYNC };
+	struct fleet_broker *b = program_mount(p);
+
+	p->c->opts_out = true;
+	MUST(p, host_propose(b->m.fs->be.ctx, &cmd, NULL, NULL) == -EINPROGRESS);
+	fleet_wake(b);
+	for (unsigned i = 0; i < p->c->cnt; i++)
+		UNTIL(p,
+		      metadata_find_overrides(simcluster_metadata_of(&p->c->fleet.v[i]), 0)->set &
+			      cmd.override_mask);
+}
+
+void simcluster_stop_syncing(struct simcluster *c)
+{
+	simcluster_program(c, program_stop_syncing, 0);
+	simcluster_must(c, simcluster_is_idle, "the cluster keeps syncing");
+}
+
 /* ---- Final checks ---- */
 
 static bool are_ended(struct simcluster *c)

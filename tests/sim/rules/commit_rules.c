@@ -164,7 +164,8 @@ static void a_deleted_topic_does_not_stop_it(struct program *p)
 	pause_slices();
 	MUST(p, !program_rmdir(p, mount, "bulk") && is_in(SLICE_APPEND));
 	UNTIL(p, outcome != PENDING);
-	MUST(p, !outcome && end_of("first") == 1 && end_of("last") == 1);
+	MUST(p, !outcome && size_of(p, "first") && size_of(p, "last"));
+	MUST(p, end_of("first") == 1 && end_of("last") == 1);
 	MUST(p, !parts_have_backlog(mount->m.fs->parts));
 }
 

@@ -1,4 +1,4 @@
-/* Checks flush.messages and flush.ms, on a single broker and in a cluster. */
+/* Checks the settings sync, flush.messages and flush.ms, on a single broker and in a cluster. */
 #include "tests/sim/rules/simrules.h"
 
 #include <fcntl.h>
@@ -58,6 +58,7 @@ static void write_line(struct program *p)
 static void set_up(struct program *p)
 {
 	script_make_topic(p, TOPIC, 1);
+	configure(p, "sync=false\n");
 	program_sleep(p, SETTLE_US);
 	open_file(p, other(p), TOPIC "/0");
 	write_line(p);
@@ -212,9 +213,84 @@ static void flush_ms_delays_no_sync(struct program *p)
 	MUST(p, synced_end(p) == 2);
 }
 
+/* ---- The default ---- */
+
+static void end_sync_later(struct program *p)
+{
+	program_sleep(p, SETTLE_US);
+	simdisk_let_go(p->c->fleet.v[p->number].sim);
+}
+
+/* The next sync of the broker `slow` takes half a second. */
+static void use_default(struct program *p, unsigned slow)
+{
+	configure(p, "sync=\n");
+	simdisk_hold_syncs(p->c->fleet.v[slow].sim, 1);
+	simcluster_program(p->c, end_sync_later, slow);
+}
+
+/* With each disk as the slow one, and on each mount. */
+static void close_waits_but_write_does_not(struct program *p)
+{
+	int64_t end = 1;
+
+	program_close(p);
+	for (unsigned n = 0; n < p->c->cnt * p->c->cnt; n++) {
+		use_default(p, n % p->c->cnt);
+		open_file(p, &p->c->fleet.v[n / p->c->cnt], TOPIC "/all");
+		write_line(p);
+		MUST(p, synced_end(p) == end && shown_end(p) == end);
+		end++;
+		MUST(p, !program_close(p));
+		MUST(p, synced_end(p) == end);
+	}
+	must_survive(p, end);
+}
+
+static void a_read_includes_the_unsynced_write(struct program *p)
+{
+	int64_t end = 1;
+
+	for (unsigned n = 0; n < p->c->cnt * p->c->cnt; n++) {
+		use_default(p, leader(p));
+		program_close(p);
+		open_file(p, &p->c->fleet.v[n % p->c->cnt], TOPIC "/0");
+		write_line(p);
+		MUST(p, synced_end(p) == end);
+		end++;
+		/* The written file stays open, because closing it would wait. */
+		MUST(p, !program_open_at(p, &p->c->fleet.v[n / p->c->cnt], NODE_TOPICS, TOPIC "/0",
+					 O_RDONLY));
+		MUST(p, program_size(p) == end * LINE_LEN && synced_end(p) == end);
+	}
+}
+
+static void a_write_with_an_acknowledgment_waits(struct program *p)
+{
+	use_default(p, leader(p));
+	program_close(p);
+	MUST(p, !program_open_at(p, other(p), NODE_TOPICS, TOPIC "/0", O_RDWR));
+	write_line(p);
+	MUST(p, synced_end(p) == 2);
+	must_survive(p, 2);
+}
+
+static void close_does_not_wait_with_acks_1(struct program *p)
+{
+	configure(p, "acks=1\n");
+	use_default(p, leader(p));
+	write_line(p);
+	MUST(p, !program_close(p) && synced_end(p) == 1);
+	UNTIL(p, synced_end(p) == 2);
+}
+
 #define BOTH(script) RULE(script, 1), RULE(script, 3)
 
 static const struct script all[] = {
+	BOTH(close_waits_but_write_does_not),
+	BOTH(a_read_includes_the_unsynced_write),
+	BOTH(a_write_with_an_acknowledgment_waits),
+	BOTH(close_does_not_wait_with_acks_1),
 	BOTH(every_acks_waits_for_every_disk),
 	BOTH(a_record_is_visible_only_when_synced),
 	RULE(a_new_leader_shows_only_synced_records, 3),

@@ -30,6 +30,7 @@ static void set_up(struct program *p)
 {
 	char line[64];
 
+	program_stop_syncing(p);
 	script_make_topic(p, TOPIC, 1);
 	snprintf(line, sizeof(line), "min.insync.replicas=1\nreplication.factor=%u\n", HOST_CNT(p));
 	script_put(p, TOPIC "/config", line);

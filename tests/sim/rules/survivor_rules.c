@@ -31,6 +31,7 @@ static void configure(struct program *p, const char *text)
 static void set_up(struct program *p)
 {
 	script_make_topic(p, TOPIC, 1);
+	MUST(p, !program_config(p, &p->c->fleet.v[0], TOPIC, "sync=false\n"));
 	program_sleep(p, SETTLE_US);
 	script_put(p, TOPIC "/0", "a\n");
 	first = leader(p);
@@ -98,6 +99,59 @@ static void a_synced_survivor_is_elected(struct program *p)
 	MUST(p, metadata_find_topic(copy, TOPIC)->partitions->flush == METADATA_FLUSH_COMPLETE);
 	MUST(p, metadata_find_topic(copy, TOPIC)->partitions->has_synced == placement(p)->marked);
 	metadata_free(copy);
+	expect_both_records(p);
+}
+
+/* The dead leader still has its session when the others return. */
+static void survivors_stay_with_a_minimum_of_one(struct program *p)
+{
+	configure(p, "sync=\nmin.insync.replicas=1\n");
+	UNTIL(p, placement(p)->flush == METADATA_FLUSH_COMPLETE);
+	script_put(p, TOPIC "/0", "b\n");
+	lose_site(p);
+	expect_both_records(p);
+}
+
+/* Reads from the moment that each broker is mounted, while the leader is being elected. */
+static void no_read_ends_early_after_a_power_loss(struct program *p)
+{
+	unsigned complete = 0;
+
+	configure(p, "sync=\n");
+	script_put(p, TOPIC "/0", "b\n");
+	for (unsigned i = 0; i < p->c->cnt; i++)
+		simcluster_kill(p->c, i, true);
+	for (unsigned i = 0; i < p->c->cnt; i++)
+		simcluster_start(p->c, i);
+	for (unsigned n = 0; complete != (1U << p->c->cnt) - 1; n++) {
+		const unsigned i = n % p->c->cnt;
+		struct buf b = { 0 };
+
+		if (p->c->fleet.v[i].is_mounted && !script_cat(p, i, NODE_TOPICS, TOPIC "/0", &b)) {
+			MUST(p, b.len == 4);
+			complete |= 1U << i;
+		}
+		buf_fini(&b);
+		program_sleep(p, 200);
+	}
+}
+
+static void a_read_fails_below_the_minimum(struct program *p)
+{
+	struct buf b = { 0 };
+
+	configure(p, "sync=\nmin.insync.replicas=3\n");
+	UNTIL(p, placement(p)->flush == METADATA_FLUSH_COMPLETE);
+	script_put(p, TOPIC "/0", "b\n");
+	lose_site(p);
+	UNTIL(p, leader(p) != OFFLINE);
+	program_sleep(p, SETTLE_US);
+	for (unsigned i = 0; i < p->c->cnt; i++) {
+		buf_reset(&b);
+		MUST(p, i == first || script_cat(p, i, NODE_TOPICS, TOPIC "/0", &b) || b.len == 4);
+	}
+	buf_fini(&b);
+	script_start(p, first);
 	expect_both_records(p);
 }
 
@@ -169,8 +223,15 @@ static void lose_site_with_group(struct program *p, int64_t delay_ms)
 	lose_site(p);
 }
 
-static void internal_topics_wait_by_default(struct program *p)
+static void internal_topics_continue_by_default(struct program *p)
 {
+	lose_site_with_group(p, 0);
+	UNTIL(p, coordinator(p) != OFFLINE);
+}
+
+static void unsynced_internal_topics_wait(struct program *p)
+{
+	program_stop_syncing(p);
 	lose_site_with_group(p, 0);
 	WHILE_MS(p, WAIT_MS, coordinator(p) == OFFLINE);
 	expect_text(p, "health", "consumers may repeat records");
@@ -188,6 +249,7 @@ static bool has_error(struct program *p, unsigned broker, const char *text)
 
 static void internal_topics_are_elected_after_the_delay(struct program *p)
 {
+	program_stop_syncing(p);
 	lose_site_with_group(p, WAIT_MS);
 	WHILE_MS(p, WAIT_MS / 2, coordinator(p) == OFFLINE);
 	UNTIL(p, coordinator(p) != OFFLINE);
@@ -202,10 +264,14 @@ static void internal_topics_are_elected_after_the_delay(struct program *p)
 static const struct script all[] = {
 	RULE(a_remounted_leader_does_not_lead, 3),
 	RULE(a_synced_survivor_is_elected, 3),
+	RULE(survivors_stay_with_a_minimum_of_one, 3),
+	RULE(no_read_ends_early_after_a_power_loss, 3),
+	RULE(a_read_fails_below_the_minimum, 3),
 	RULE(older_records_are_synced_first, 3),
 	RULE(an_unsynced_topic_waits, 3),
 	RULE(elect_prefers_a_survivor, 3),
-	RULE(internal_topics_wait_by_default, 3),
+	RULE(internal_topics_continue_by_default, 3),
+	RULE(unsynced_internal_topics_wait, 3),
 	RULE(internal_topics_are_elected_after_the_delay, 3),
 };
 

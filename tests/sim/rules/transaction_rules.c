@@ -115,6 +115,7 @@ static void a_power_loss_aborts_an_open_transaction(struct program *p)
 /* The next transaction syncs the coordinator's log, but not the partition. */
 static void a_commit_survives_a_power_loss(struct program *p)
 {
+	program_stop_syncing(p);
 	stage(0, LARGE_KEY_LEN);
 	MUST(p, !transact_finish(&client, true));
 	program_sleep(p, 750000);
@@ -473,6 +474,7 @@ static void lose_found_record(struct program *p, void (*request)(struct program 
 	struct simdisk *disk = p->c->fleet.v[host].sim;
 	struct buf text = { 0 };
 
+	program_stop_syncing(p);
 	simdisk_hold_syncs(disk, UINT_MAX);
 	simcluster_program(p->c, request, 0);
 	UNTIL(p, script_end_of(p->c, TRANSACT_TOPIC, 0, host) == 1);
