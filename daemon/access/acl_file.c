@@ -26,7 +26,8 @@ static int parse(struct access_draft *d, struct word line, bool is_removal,
 					acl_op_name(rule.op));
 			return -ENOENT;
 		}
-		if (!is_removal && acl_check_effect(&rule, ret_message))
+		if (!is_removal &&
+		    (acl_check_effect(&rule, ret_message) || acl_check_intent(&rule, ret_message)))
 			return -EINVAL;
 		acl_draft(d, &rule, is_removal);
 	}

@@ -9,11 +9,15 @@
 #include <strings.h>
 
 #define LINE_FORM "allow|deny PRINCIPAL OPERATION[,...] TYPE NAME"
+#define EVERY_USER "User:*"
+/* Names can have these characters, but they nearly always stand for a list, a pattern or quotes. */
+#define SUSPECTS ",*\""
 
 struct field {
 	char text[ACL_PRINCIPAL_MAX + 1];
-	size_t len;	   /* may exceed the size of `text` */
-	bool ends_in_star; /* which has no backslash */
+	size_t len;	    /* may exceed the size of `text` */
+	bool ends_in_star;  /* which has no backslash */
+	size_t suspect_cnt; /* of SUSPECTS without a backslash */
 };
 
 static bool is_space(char c)
@@ -30,6 +34,7 @@ static void take_field(struct word *line, struct field *ret)
 		at++;
 	for (; at < end && !is_space(*at); at++) {
 		ret->ends_in_star = *at == '*';
+		ret->suspect_cnt += strchr(SUSPECTS, *at) != NULL;
 		at += *at == '\\' && at + 1 < end;
 		if (ret->len < ACL_PRINCIPAL_MAX)
 			ret->text[ret->len] = *at;
@@ -121,6 +126,8 @@ int acl_parse(struct word line, struct acl_rule *ret, unsigned *ret_ops,
 		return sentence_refuse(ret_message, "a field is at most %u bytes long",
 				       ACL_PRINCIPAL_MAX);
 	memcpy(rule.principal, principal.text, principal.len);
+	rule.is_escaped = (!principal.suspect_cnt || !strcmp(principal.text, EVERY_USER)) &&
+			  name.suspect_cnt == name.ends_in_star;
 	r = parse_ops(ops.text, ret_ops, ret_message);
 	if (!r)
 		r = parse_resource(&type, &name, &rule, ret_message);
@@ -131,11 +138,39 @@ int acl_parse(struct word line, struct acl_rule *ret, unsigned *ret_ops,
 	return r;
 }
 
-static void put_field(struct buf *out, const char *text, bool is_literal_name)
+static bool has_every_user(const struct acl_rule *rule)
+{
+	return !strcmp(rule->principal, EVERY_USER);
+}
+
+static bool has_every_name(const struct acl_rule *rule)
+{
+	return !rule->is_prefix && !strcmp(rule->name, "*");
+}
+
+int acl_check_intent(const struct acl_rule *rule, char ret_message[SENTENCE_MAX])
+{
+	const char *in_user = has_every_user(rule) ? NULL : strpbrk(rule->principal, SUSPECTS);
+	const char *at = in_user ?: has_every_name(rule) ? NULL : strpbrk(rule->name, SUSPECTS);
+
+	if (!at || rule->is_escaped)
+		return 0;
+	return sentence_refuse(
+		ret_message,
+		"'%.60s' would match only that exact text; %s, or write \\%c in cluster/acls if "
+		"the name has this character",
+		in_user ? rule->principal : rule->name,
+		*at == ','   ? "add one rule for each name"
+		: *at == '"' ? "remove the quotes"
+		: in_user    ? "use User:* or a Group"
+			     : "use a prefix",
+		*at);
+}
+
+static void put_field(struct buf *out, const char *text, bool is_wildcard)
 {
 	for (const char *at = text; *at; at++) {
-		if (*at == ' ' || *at == '\\' ||
-		    (is_literal_name && *at == '*' && !at[1] && at > text))
+		if (!is_wildcard && strchr(" \\" SUSPECTS, *at))
 			buf_put_u8(out, '\\');
 		buf_put_u8(out, (uint8_t)*at);
 	}
@@ -144,11 +179,11 @@ static void put_field(struct buf *out, const char *text, bool is_literal_name)
 void acl_print(const struct acl_rule *rule, struct buf *out)
 {
 	buf_put_str(out, rule->is_deny ? "deny " : "allow ");
-	put_field(out, rule->principal, false);
+	put_field(out, rule->principal, has_every_user(rule));
 	buf_printf(out, " %s %s", acl_op_name(rule->op), acl_resource_name(rule->type));
 	if (rule->type != ACL_CLUSTER || strcmp(rule->name, ACL_CLUSTER_NAME) != 0) {
 		buf_put_u8(out, ' ');
-		put_field(out, rule->name, !rule->is_prefix);
+		put_field(out, rule->name, has_every_name(rule));
 	}
 	buf_put_str(out, rule->is_prefix ? "*\n" : "\n");
 }

@@ -18,6 +18,7 @@
 
 struct acl_rule {
 	bool is_deny, is_prefix;
+	bool is_escaped; /* from acl_parse(), for acl_check_intent(); not stored */
 	enum acl_resource type;
 	enum acl_op op;
 	/* User:NAME, User:UID, User:*, Group:GID or NotGroup:GID */
@@ -61,7 +62,10 @@ uint32_t acls_cnt(const struct access *a);
 /* The operations of a line are in *ret_ops, with one bit each. Fails with -EINVAL. */
 MUST_CHECK int acl_parse(struct word line, struct acl_rule *ret, unsigned *ret_ops,
 			 char ret_message[SENTENCE_MAX]);
-/* Appends a line. */
+/* Fails with -EINVAL and a message if a name in a new rule looks like a list, a pattern or quoted
+ * text, and was not escaped. Stored rules and removals are exempt. */
+MUST_CHECK int acl_check_intent(const struct acl_rule *rule, char ret_message[SENTENCE_MAX]);
+/* Appends a line, with every escape that acl_check_intent() requires. */
 void acl_print(const struct acl_rule *rule, struct buf *out);
 
 /* acl_binding.c: a rule as Kafka's protocol has it. */

@@ -17,6 +17,7 @@ static void check_listing(const struct access *a, const struct acl_rule *rule)
 	CHECK(memchr(line.data, '\n', line.len) == line.data + line.len - 1);
 	CHECK(!acl_parse((struct word){ (char *)line.data, line.len - 1 }, &again, &ops, message));
 	again.op = rule->op;
+	CHECK(!acl_check_intent(&again, message));
 	CHECK(ops == 1U << rule->op && acls_has(a, &again) && again.is_prefix == rule->is_prefix);
 	buf_fini(&line);
 }

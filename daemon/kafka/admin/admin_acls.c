@@ -193,6 +193,8 @@ static void create(struct call *q, const struct acl_binding *b, struct access_dr
 	int err = acl_from_binding(b, &rule, message) ?: acl_check_effect(&rule, message);
 
 	if (!err)
+		err = acl_check_intent(&rule, message);
+	if (!err)
 		acl_draft(d, &rule, false);
 	out_result(q, err ? ERROR_INVALID_REQUEST : ERROR_NONE, message);
 	out_tags(q);

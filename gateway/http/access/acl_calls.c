@@ -94,7 +94,9 @@ static void take_rule(struct table_change *c, unsigned number)
 	if (!has_permission || !rule.op || !rule.type || !*rule.name)
 		table_fail(c, "rule %u: permission, operation, resource_type and name are required",
 			   number);
-	if (!c->scan.why && acl_check(&rule, message))
+	/* The broker cannot check the intent, because acl_print() escapes the names. */
+	if (!c->scan.why &&
+	    (acl_check(&rule, message) || (!c->is_removal && acl_check_intent(&rule, message))))
 		table_fail(c, "rule %u: %s", number, message);
 	if (c->scan.why)
 		return;

@@ -84,7 +84,13 @@ def check_acls() -> None:
     own = listed("acls")
     for name in AWKWARD:
         rules = [RULE | {"name": name, "pattern_type": kind} for kind in ("literal", "prefixed")]
-        change("acls", {"acls": rules})
+        if set(name) & set('*"'):
+            reject("acls", {"acls": rules}, "only that exact text")
+            escaped = "".join("\\" + char for char in name)
+            write("acls", "".join(f"allow User:anna read group {escaped}{end}\n"
+                                  for end in ("", "*")))
+        else:
+            change("acls", {"acls": rules})
         assert_eq(sorted(map(str, own + rules)), sorted(map(str, listed("acls"))))
         change("acls/delete", {"acls": rules})
     for field in RULE:
