@@ -15,7 +15,7 @@ struct acl_object mirrors_link_object(const struct host *host)
 {
 	struct acl_object on = host_cluster_object(host);
 
-	on.mode = 0755;
+	on.mode = 0700; /* as links/ */
 	return on;
 }
 

@@ -19,7 +19,8 @@ with Site("a") as a, Site("b") as b:
     await_problem("mirror-offsets-stale", "links/l", mount=mnt)
     if os.getuid() == 0:
         os.chmod(b.any.path("topics/t"), 0o755)
-        b.any.append("cluster/acls", b"deny User:3000 describe cluster\n")
+        b.any.append("cluster/acls", b"allow User:3001 describe cluster\n")
+        assert "links/l" in str(as_user(3001, problems, mnt))
         # A cached scan can still have the topic's previous mode.
         wait_until(lambda: "topics/t" in str(as_user(3000, problems, mnt)))
         seen = str(as_user(3000, problems, mnt))
