@@ -43,6 +43,7 @@ static const char *const oidc_names[OIDC_SETTING_CNT] = {
 	[OIDC_AUDIENCE_CLAIM] = "oidc.audience.claim",
 	[OIDC_FALLBACK_CLAIM] = "oidc.fallback.claim",
 	[OIDC_CLIENT_AUDIENCE] = "oidc.client.audience",
+	[OIDC_ADMITS_ANYONE] = "oidc.allow.any.account",
 	[OIDC_GROUP] = "oidc.group",
 	[OIDC_REQUIRED_CLAIM] = "oidc.required.claim",
 	[OIDC_USER_MAPPING] = "oidc.user.mapping",
@@ -52,7 +53,7 @@ static const char *const oidc_names[OIDC_SETTING_CNT] = {
 static const char *const oidc_defaults[OIDC_SETTING_CNT] = {
 	[OIDC_ALGORITHMS] = "RS256,ES256", [OIDC_USER_CLAIM] = "sub",	   [OIDC_USER_PREFIX] = "",
 	[OIDC_CREATES_USERS] = "true",	   [OIDC_GROUPS_CLAIM] = "groups", [OIDC_SCOPE] = "openid",
-	[OIDC_AUDIENCE_CLAIM] = "aud",
+	[OIDC_AUDIENCE_CLAIM] = "aud",	   [OIDC_ADMITS_ANYONE] = "false",
 };
 
 /* ---- Values ---- */
@@ -272,6 +273,26 @@ static int check_mappings(struct policy *p, char ret_message[SENTENCE_MAX])
 	return r;
 }
 
+/* A provider may also issue tokens to strangers. */
+static int check_admission(const struct policy *p, char ret_message[SENTENCE_MAX])
+{
+	const struct oidc_requirement *all = (const void *)p->requirements.data;
+
+	if (!is_flag(p->oidc[OIDC_ADMITS_ANYONE]))
+		return sentence_refuse(ret_message, "oidc.allow.any.account must be true or false");
+	/* Anyone can verify an address of their own. */
+	for (size_t i = 0; i < p->requirements.len / sizeof(*all); i++)
+		if (strcmp(all[i].claim, "email_verified") != 0)
+			return 0;
+	if (!strcmp(p->oidc[OIDC_CREATES_USERS], "false") ||
+	    !strcmp(p->oidc[OIDC_ADMITS_ANYONE], "true"))
+		return 0;
+	return sentence_refuse(
+		ret_message, "every account of the OIDC provider could log in; set "
+			     "oidc.required.claim or oidc.create.users=false, or accept this with "
+			     "oidc.allow.any.account=true");
+}
+
 static int check_oidc(struct policy *p, char ret_message[SENTENCE_MAX])
 {
 	const char **v = p->oidc, *list;
@@ -301,7 +322,7 @@ static int check_oidc(struct policy *p, char ret_message[SENTENCE_MAX])
 		if (!policy_list_has(ALGORITHMS, item))
 			return sentence_refuse(ret_message,
 					       "oidc.algorithms can list only " ALGORITHMS);
-	return check_mappings(p, ret_message);
+	return check_mappings(p, ret_message) ?: check_admission(p, ret_message);
 }
 
 static int parse_methods(const struct policy *p, struct listener_policy *l,
@@ -388,17 +409,6 @@ void policy_fini(struct policy *p)
 	buf_fini(&p->requirements);
 	buf_fini(&p->mappings);
 	free(p->file);
-}
-
-bool policy_admits_anyone(const struct policy *p)
-{
-	const struct oidc_requirement *all = (const void *)p->requirements.data;
-
-	/* Anyone can verify an address of their own. */
-	for (size_t i = 0; i < p->requirements.len / sizeof(*all); i++)
-		if (strcmp(all[i].claim, "email_verified") != 0)
-			return false;
-	return p->oidc[OIDC_ISSUER] && !strcmp(p->oidc[OIDC_CREATES_USERS], "true");
 }
 
 const struct listener_policy *policy_of(const struct policy *p, const char *listener)

@@ -57,6 +57,7 @@ enum oidc_setting {
 	OIDC_AUDIENCE_CLAIM,
 	OIDC_FALLBACK_CLAIM,
 	OIDC_CLIENT_AUDIENCE,
+	OIDC_ADMITS_ANYONE,
 	/* The remaining ones can be repeated, and are not in policy.oidc. */
 	OIDC_GROUP,
 	OIDC_REQUIRED_CLAIM,
@@ -91,8 +92,6 @@ MUST_CHECK int policy_parse(struct policy *p, struct word text, char ret_message
 void policy_fini(struct policy *p);
 /* Returns the common settings if the listener has none. */
 const struct listener_policy *policy_of(const struct policy *p, const char *listener);
-/* Whether every account of the OIDC provider may be able to log in. */
-bool policy_admits_anyone(const struct policy *p);
 /* Whether a list that is separated by commas has this item. */
 bool policy_list_has(const char *list, struct word item);
 /* Whether the URL uses HTTPS, or HTTP on a loopback address. */

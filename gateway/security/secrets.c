@@ -257,11 +257,6 @@ static bool load_policy(struct secrets *all, const struct program_options *o)
 		all->provider = provider_start(all->name, &all->policy);
 		r = all->provider ? 0 : -ENOMEM;
 	}
-	if (!r && policy_admits_anyone(&all->policy))
-		fprintf(stderr,
-			"topicfs %s: warning: every account of the OIDC provider may be able to "
-			"log in; set oidc.required.claim or oidc.create.users=false\n",
-			all->name);
 	if (r)
 		fprintf(stderr, "topicfs %s: --security %s: %s\n", all->name, o->security ?: "",
 			*why ? why : strerror(-r));

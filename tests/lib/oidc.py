@@ -112,12 +112,12 @@ class Provider(http.server.ThreadingHTTPServer):
     def token(self, user: str, lifetime_s: float = 3600, **more: object) -> str:
         return self.keys[-1].sign(self.claims(user, lifetime_s, **more))
 
-    def options(self, *settings: str) -> tuple[str, ...]:
+    def options(self, *settings: str, admits_anyone: bool = True) -> tuple[str, ...]:
         """Writes a file for --security as an editor on Windows would. Returns the options."""
         path = f"{CASE_DIR}/security"
         with open(path, "w", encoding="utf-8-sig", newline="\r\n") as f:
             f.write("\n".join((f"oidc.issuer={self.issuer}", "", "oidc.audience = topicfs",
-                               *settings)))
+                               *settings, *["oidc.allow.any.account=true"] * admits_anyone)))
         return "--users", "--security", path
 
 

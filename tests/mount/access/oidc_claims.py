@@ -34,7 +34,8 @@ def rejected(web: Web, reason: str, subject: str, **claims: object) -> None:
 def check_required() -> None:
     options = provider.options(
         "oidc.required.claim=groups=CN=staff,O=Big Shop", "oidc.required.claim=scope=read",
-        "oidc.required.claim = groups = billing", "oidc.required.claim=shop.example.level=7")
+        "oidc.required.claim = groups = billing", "oidc.required.claim=shop.example.level=7",
+        admits_anyone=False)
     good = {"groups": ["x", "billing"], "scope": "openid read", "shop.example": {"level": 7}}
     with Web(*options) as web, Kafka(*options) as kafka:
         for claim, wrong in (("groups", ["billing2", {}]), ("groups", "not billing"),
@@ -45,13 +46,12 @@ def check_required() -> None:
         assert_eq([], list_users())
         accepted(web, "anna", "anna", **good)
         accepted(web, "bob", "bob", **good | {"groups": "CN=staff,O=Big Shop"})
-    with Web(*provider.options("oidc.create.users=false")):
-        assert_eq(0, logged(OPEN))
+    with Web(*provider.options("oidc.create.users=false", admits_anyone=False)) as web:
+        refused(401, web.another(provider.token("stranger")).get("me"))
 
 
 def check_email() -> None:
     with Web(*provider.options("oidc.user.claim=email", "oidc.fallback.claim=sub")) as web:
-        assert_eq(1, logged(OPEN))
         for value in False, "false", None, 1, "", "yes", [True]:
             rejected(web, "not verified", "s", email="a@b.c", email_verified=value)
         for value in True, "true":
@@ -63,7 +63,6 @@ def check_email() -> None:
         assert_eq(1, logged("has no email_verified"))
     with Web(*provider.options("oidc.user.claim=email",
                                "oidc.required.claim=email_verified=true")) as web:
-        assert_eq(2, logged(OPEN))
         rejected(web, "is missing", "s", email="a@b.c")
         accepted(web, "a@b.c", "s", email="a@b.c", email_verified=True)
 
@@ -105,6 +104,8 @@ def check_services() -> None:
 def check_errors() -> None:
     for text, message in (
             ("oidc.required.claim=groups=", "line 4: expected oidc.required.claim=CLAIM=VALUE"),
+            ("", OPEN), ("oidc.required.claim=email_verified=true", OPEN),
+            ("oidc.allow.any.account=yes", "must be true or false"),
             ("oidc.user.mapping=RULE:a/b/", "expected a mapping"),
             ("oidc.user.mapping=*@* -> a.*", "the same number"),
             ("oidc.user.mapping=*:* -> a.**", "needs a separator"),
@@ -112,7 +113,7 @@ def check_errors() -> None:
             ("oidc.user.mapping=*@a -> a.*\noidc.user.mapping=*@b -> a.*", "would share users"),
             ("oidc.fallback.mapping=a -> b", "requires oidc.fallback.claim")):
         done = subprocess.run([TOPICFS, "http", "--mount", MNT, "--listen", "127.0.0.1:0",
-                               *provider.options(text)],
+                               *provider.options(text, admits_anyone=False)],
                               stderr=subprocess.PIPE, text=True, timeout=20, check=False)
         assert done.returncode == 1 and re.search(message, done.stderr), done
 

@@ -131,6 +131,7 @@ def check_browser():
 allow_log("rejected a token")
 save("security", f"""oidc.issuer={ISSUER}
 oidc.audience=topicfs
+oidc.allow.any.account=true
 oidc.user.claim=preferred_username
 oidc.group=billing:2000
 oidc.client.id=console
