@@ -102,6 +102,11 @@ static bool set_serial(X509 *cert)
 	       ASN1_INTEGER_set_uint64(X509_get_serialNumber(cert), serial >> 1 | 1) == 1;
 }
 
+static bool is_node_id(const char *name)
+{
+	return *name >= '0' && *name <= '9';
+}
+
 /* If signer is NULL, this creates a self-signed CA certificate. */
 static bool make_pair(struct pair *p, const char *name, const char *hosts, long days,
 		      const struct id_scope *scope, const struct pair *signer)
@@ -129,7 +134,7 @@ static bool make_pair(struct pair *p, const char *name, const char *hosts, long 
 	       extend(p->cert, signer->cert, NID_subject_key_identifier, "hash") &&
 	       extend(p->cert, signer->cert, NID_authority_key_identifier, "keyid") &&
 	       (!hosts || extend(p->cert, signer->cert, NID_subject_alt_name, hosts)) &&
-	       (!scope || cert_scope_put(p->cert, scope)) &&
+	       (signer == p || is_node_id(name) || cert_scope_put(p->cert, scope)) &&
 	       X509_sign(p->cert, signer->key, EVP_sha256());
 }
 
@@ -231,8 +236,8 @@ bool cert_make(const char *dir, long days, const struct id_scope *scope, char **
 	struct pair authority = { 0 };
 	bool is_good = true;
 
-	for (int i = 0; scope && i < cnt; i++) {
-		if (*ids[i] < '0' || *ids[i] > '9')
+	for (int i = 0; scope && scope->uids.cnt && i < cnt; i++) {
+		if (!is_node_id(ids[i]))
 			continue;
 		fprintf(stderr,
 			"topicfs cert: '%s' names a broker; --uids restricts only client-only "

@@ -11,8 +11,9 @@
 #define CERT_DAYS_MAX 3650
 
 /* Creates a certificate for each "ID@HOST,...", and the CA if it is missing. Prints the file names
- * to stdout. On failure, prints an error to stderr and returns false. A scope restricts the
- * certificates, which must then be those of mounts. */
+ * to stdout. On failure, prints an error to stderr and returns false. Only a certificate
+ * with a scope is valid for a mount. A scope without uids admits all users, and any other scope is
+ * an error for a broker. */
 MUST_CHECK bool cert_make(const char *dir, long days, const struct id_scope *scope, char **ids,
 			  int cnt);
 

@@ -3,6 +3,8 @@
 #include <errno.h>
 #include <openssl/x509v3.h>
 
+#define NO_MOUNT_COMMENT "topicfs: not valid for a client-only mount"
+
 static bool is_scope(X509_EXTENSION *ext)
 {
 	char oid[sizeof(CERT_SCOPE_OID)];
@@ -18,15 +20,32 @@ bool cert_scope_put(X509 *cert, const struct id_scope *scope)
 	struct buf text = { 0 };
 	bool is_added;
 
-	buf_put_str(&text, "critical,ASN1:UTF8String:");
-	id_scope_print(scope, &text);
-	buf_put_u8(&text, 0);
-	if (!buf_err(&text))
-		ext = X509V3_EXT_nconf(NULL, NULL, CERT_SCOPE_OID, (const char *)text.data);
+	if (scope && !scope->uids.cnt)
+		return true;
+	if (scope) {
+		buf_put_str(&text, "critical,ASN1:UTF8String:");
+		id_scope_print(scope, &text);
+		buf_put_u8(&text, 0);
+		if (!buf_err(&text))
+			ext = X509V3_EXT_nconf(NULL, NULL, CERT_SCOPE_OID, (const char *)text.data);
+	} else {
+		ext = X509V3_EXT_nconf_nid(NULL, NULL, NID_netscape_comment, NO_MOUNT_COMMENT);
+	}
 	is_added = ext && X509_add_ext(cert, ext, -1) == 1;
 	X509_EXTENSION_free(ext);
 	buf_fini(&text);
 	return is_added;
+}
+
+bool cert_scope_bars_mounts(const X509 *cert)
+{
+	ASN1_IA5STRING *text = X509_get_ext_d2i(cert, NID_netscape_comment, NULL, NULL);
+	bool is_barred = text && word_is((struct word){ (const char *)ASN1_STRING_get0_data(text),
+							(size_t)ASN1_STRING_length(text) },
+					 NO_MOUNT_COMMENT);
+
+	ASN1_IA5STRING_free(text);
+	return is_barred;
 }
 
 static int parse(X509_EXTENSION *ext, struct id_scope *ret)

@@ -23,6 +23,7 @@ struct tls {
 	char *path[FILE_CNT];
 	struct stat seen[FILE_CNT];
 	struct cert_list certs;
+	bool is_mount;
 	struct id_scope scope; /* without uids if the certificate is unrestricted */
 };
 
@@ -64,6 +65,8 @@ static int load(struct tls *t, SSL_CTX *ctx, char ret_sentence[SENTENCE_MAX])
 	if (r && r != -ENOENT)
 		return sentence_refuse(ret_sentence, "%s has an invalid list of uids",
 				       t->path[OWN]);
+	if (t->is_mount && cert_scope_bars_mounts(SSL_CTX_get0_certificate(ctx)))
+		return sentence_refuse(ret_sentence, "%s " CERT_NO_MOUNT_REMEDY, t->path[OWN]);
 	t->scope = scope;
 	t->certs.cnt = 0;
 	cert_file_list(t->path[OWN], false, &t->certs);
@@ -155,6 +158,7 @@ int tls_open(const char *dir, uint32_t node, const char *name, struct tls **ret,
 	if (!t)
 		return -ENOMEM;
 	snprintf(number, sizeof(number), "%u", node);
+	t->is_mount = name;
 	name = name ? name : number;
 	r = set_path(t, OWN, "%s/%s.pem", dir, name) || set_path(t, KEY, "%s/%s.key", dir, name) ||
 			    set_path(t, AUTHORITY, "%s/ca.pem", dir)
@@ -300,6 +304,11 @@ int tls_shake(struct tls_conn *c, bool *ret_sends, uint32_t *ret_node,
 	r = SSL_do_handshake(c->ssl);
 	if (r == 1) {
 		*ret_node = node_of(c);
+		if (*ret_node && cert_scope_bars_mounts(SSL_get0_peer_certificate(c->ssl))) {
+			sentence_refuse(ret_sentence,
+					"the peer's certificate " CERT_NO_MOUNT_REMEDY);
+			return -EACCES;
+		}
 		if (*ret_node && load_scope(c, *ret_node))
 			return enable_buffering(c->ssl);
 		sentence_refuse(ret_sentence, "the peer's certificate %s",

@@ -24,7 +24,7 @@ int cmd_cert(int argc, char **argv)
 {
 	struct id_scope scope = { 0 };
 	const char *dir = NULL;
-	bool is_good = true;
+	bool is_good = true, has_uids = false;
 	long days = DAYS;
 	int first = argc;
 
@@ -34,8 +34,10 @@ int cmd_cert(int argc, char **argv)
 		if (!strcmp(argv[i], "--days") && i + 1 < argc) {
 			days = strtol(argv[++i], &end, 10);
 			is_good &= !*end && days >= 0 && days <= CERT_DAYS_MAX;
-		} else if (!strcmp(argv[i], "--uids") && i + 1 < argc && !scope.uids.cnt) {
-			is_good &= parse_ids("--uids", argv[++i], &scope.uids);
+		} else if (!strcmp(argv[i], "--uids") && i + 1 < argc && !has_uids) {
+			has_uids = true;
+			if (strcmp(argv[++i], "all") != 0)
+				is_good &= parse_ids("--uids", argv[i], &scope.uids);
 		} else if (!strcmp(argv[i], "--gids") && i + 1 < argc && !scope.gids.cnt) {
 			is_good &= parse_ids("--gids", argv[++i], &scope.gids);
 		} else if (!dir && *argv[i] != '-') {
@@ -46,8 +48,7 @@ int cmd_cert(int argc, char **argv)
 			is_good = false;
 		}
 	}
-	/* Otherwise a misplaced --uids would be reported after an unrestricted certificate exists.
-	 */
+	/* Otherwise a misplaced option would be reported after a wrong certificate exists. */
 	for (int i = first; i < argc; i++)
 		is_good &= *argv[i] != '-';
 	if (!is_good || !dir || first == argc || (scope.gids.cnt && !scope.uids.cnt)) {
@@ -58,7 +59,7 @@ int cmd_cert(int argc, char **argv)
 	}
 	if (!scope.gids.cnt)
 		scope.gids = scope.uids;
-	return cert_make(dir, days, scope.uids.cnt ? &scope : NULL, argv + first, argc - first)
+	return cert_make(dir, days, has_uids ? &scope : NULL, argv + first, argc - first)
 		       ? EXIT_SUCCESS
 		       : EXIT_FAILURE;
 }

@@ -263,8 +263,8 @@ static const struct subcommand subcommands[] = {
 	  "  topicfs cert certs 1@10.0.0.1 2@10.0.0.2 3@10.0.0.3\n"
 	  "\n"
 	  "  --days N       validity in days, 0 to 3650 (default 825)\n"
-	  "  --uids LIST    the only users that a client-only mount may act for, such as\n"
-	  "                 1000,2000-2999 (default: all, including root)\n"
+	  "  --uids LIST    required for a client-only mount: the users that it may act for,\n"
+	  "                 such as 1000,2000-2999, or `all`, which includes root\n"
 	  "  --gids LIST    the only groups that it may claim (default: as --uids)\n" HELP_ONLY,
 	  parse_cert, OPERATE },
 	{ "rescue", "DIR [--yes]", "Start a new cluster from the data of one surviving broker",

@@ -28,7 +28,8 @@ def servers(bench):
     """Yields a new broker with the topic `jobs` and the queue `q`, its gateway, and that port."""
     certs, tokens = bench.sub("thin-certs"), pathlib.Path(bench.sub("thin-certs/tokens"))
     with contextlib.ExitStack() as stack:
-        touch([bench.broker_path, "cert", certs, "1@127.0.0.1,localhost", "client@localhost"])
+        touch([bench.broker_path, "cert", "--uids", "all", certs, "1@127.0.0.1,localhost",
+               "client@localhost"])
         stack.callback(shutil.rmtree, certs)
         for path, text in (tokens, f"{TOKEN} {os.getuid()}"), (tokens.with_name("token"), TOKEN):
             path.touch(0o600)

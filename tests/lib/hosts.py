@@ -203,7 +203,7 @@ class Site:
         command("mount --bind", ROOT + "/nsswitch", "/etc/nsswitch.conf")
         command("ip link add br0 up address 02:00:00:00:00:fe type bridge")
         command(f"ip address add {SUBNET}.254/24 dev br0")
-        command("", TOPICFS, "cert", CERTS, f"client@{SUBNET}.254",
+        command("", TOPICFS, "cert", "--uids", "all", CERTS, f"client@{SUBNET}.254",
                 *(f"{host.number}@{host.name}" for host in self.hosts))
         for host in self.hosts:
             host.boot(self.mkfs)

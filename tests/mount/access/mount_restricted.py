@@ -95,7 +95,7 @@ cert("--gids", "1", CERTS, "web@127.0.0.1", status=2)
 cert(CERTS, "web@127.0.0.1", "--uids", "1", status=2)
 cert("--uids", "1", CERTS, "web@127.0.0.1", "1@127.0.0.1", status=1)
 assert not os.path.exists(CERTS)
-cert(CERTS, "1@127.0.0.1", "web@127.0.0.1")
+cert("--uids", "all", CERTS, "1@127.0.0.1", "web@127.0.0.1")
 shutil.copytree(CERTS, FULL)
 cert("--uids", "1000,2000-2999", "--gids", f"{TEAM},2000-2999", CERTS, "web@127.0.0.1")
 # Software that does not know the extension, such as an older broker, rejects the certificate.

@@ -26,7 +26,7 @@ def step(script, *, restarted):
     web.append("topics/t/0", b"x\n")
 
 
-run(TOPICFS, "cert", OLD, *IDS, cwd="/")
+run(TOPICFS, "cert", "--uids", "all", OLD, *IDS, cwd="/")
 # The same authority, with five days left.
 shell("openssl x509 -in old/ca.pem -signkey old/ca.key -days 5 -out short.pem;"
       "cp -r old live; cp short.pem live/ca.pem; cat short.pem >>live/web.pem")
@@ -40,7 +40,7 @@ with (Cluster("--certs", LIVE) as cluster,
     await_problem("authority-expiring", f"mounts/web:{ENCODED}/web.pem#2", "intermediate",
                   web.mnt)
 
-    run(TOPICFS, "cert", NEW, *IDS, cwd="/")
+    run(TOPICFS, "cert", "--uids", "all", NEW, *IDS, cwd="/")
     step("cat new/ca.pem >>live/ca.pem", restarted=cluster[1])
     # One broker has a certificate of the new authority, and the others still have the old ones.
     step("cp new/2.* live; touch live/ca.pem", restarted=cluster[2])

@@ -46,7 +46,7 @@ with Cluster("--certs", CERTS) as cluster:
     assert 820 <= days(cluster[2]) <= 825, days(cluster[2])
 
     # A client-only mount's certificate has a name, and does not identify a broker.
-    run(TOPICFS, "cert", CERTS, "web@127.0.0.1", cwd=CASE_DIR)
+    run(TOPICFS, "cert", "--uids", "all", CERTS, "web@127.0.0.1", cwd=CASE_DIR)
     with Mount("web", [cluster[2].port], "--certs", CERTS, "--name", "web") as web:
         web.append("topics/t/0", b"from a mount\n")
         assert web.read("topics/t/0").endswith(b"from a mount\n")

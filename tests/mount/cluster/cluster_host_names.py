@@ -160,8 +160,8 @@ enter_namespaces()
 allow_log("cannot listen on .* yet|waiting for a controller|dropped the connection: stranger")
 assert_eq(255, len(ADDRESSES[3]))
 require_certificates_off_loopback()
-run(TOPICFS, "cert", CERTS, *(f"{n}@{name}" for n, name in NAMES.items()), "web@web,localhost,::1",
-    cwd=CASE_DIR)
+run(TOPICFS, "cert", "--uids", "all", CERTS, *(f"{n}@{name}" for n, name in NAMES.items()),
+    "web@web,localhost,::1", cwd=CASE_DIR)
 for check in ("-verify_hostname", "web"), ("-verify_hostname", "localhost"), ("-verify_ip", "::1"):
     run("openssl", "verify", *check, "-CAfile", "ca.pem", "web.pem", cwd=CERTS)
 run(TOPICFS, "cert", CERTS, "other@web,", status=1, cwd=CASE_DIR)

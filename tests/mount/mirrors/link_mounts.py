@@ -5,7 +5,7 @@ from three import *
 
 CERTS, STORE = CASE_DIR + "/certs", f"file://{CASE_DIR}/store"
 os.mkdir(CASE_DIR + "/store")
-run(TOPICFS, "cert", CERTS, "1@127.0.0.1", "full@127.0.0.1", cwd="/")
+run(TOPICFS, "cert", "--uids", "all", CERTS, "1@127.0.0.1", "full@127.0.0.1", cwd="/")
 run(TOPICFS, "cert", "--uids", "1000", CERTS, "web@127.0.0.1", cwd="/")
 
 with (Cluster("--certs", CERTS, "--set", f"remote.storage.url={STORE}", "--set",
