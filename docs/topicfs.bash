@@ -60,7 +60,7 @@ _topicfs()
 	verify) options='--snapshot --config --set --help' ;;
 	work) options='--mount --data --socket --jobs --renew --once --help' ;;
 	pipe) options='--mount --data --socket --format --once --batch --attempts --allow-unread --dead-letters --max-failures --help' ;;
-	sandbox) options='--config --set --log-level --no-mount --help' ;;
+	sandbox) options='--config --set --log-level --anonymous --no-mount --help' ;;
 	health) options='--timeout --print-ok --help' ;;
 	top) options='--mount --interval --count --help' ;;
 	http) options='--data --socket --mount --listen --users --client-ca --security --tokens --anonymous --max-connections --memory-budget --tls-cert --tls-key --idle-timeout --help' ;;

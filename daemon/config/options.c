@@ -382,6 +382,7 @@ static const struct subcommand subcommands[] = {
 	  "                 one setting; may be repeated\n"
 	  "  --log-level LEVEL\n"
 	  "                 show the broker's log; by default, only its errors are shown\n"
+	  "  --anonymous    let every local user use the ports, not only you and root\n"
 	  "  --no-mount     do not use FUSE\n" HELP_ONLY,
 	  parse_sandbox, SERVE },
 	{ "reload", "MOUNT", "Upgrade or reconfigure a running broker without unmounting",

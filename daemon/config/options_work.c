@@ -157,6 +157,7 @@ static const struct option sandbox_table[] = {
 	{ "config", required_argument, NULL, OPT_CONFIG },
 	{ "set", required_argument, NULL, OPT_SET },
 	{ "log-level", required_argument, NULL, OPT_LOG_LEVEL },
+	{ "anonymous", no_argument, NULL, OPT_ANONYMOUS },
 	{ "no-mount", no_argument, NULL, OPT_MOUNT },
 	{ NULL, 0, NULL, 0 },
 };

@@ -2,6 +2,7 @@
 
 #include "gateway/client/address.h"
 #include "gateway/client/endpoint.h"
+#include "gateway/client/local_peer.h"
 #include "protocol/socket.h"
 
 #include <errno.h>
@@ -241,6 +242,18 @@ static bool open_listeners(const struct program *p, struct listeners *all)
 	return !failed;
 }
 
+static bool restrict_peers(const struct program *p, const struct program_options *o, int listen_fd)
+{
+	int r = o->tokens || o->has_users || o->is_anonymous ? 0 : local_peer_restrict(listen_fd);
+
+	if (r)
+		fprintf(stderr,
+			"topicfs %s: the kernel cannot report the user of a connection (sock_diag: "
+			"%s); use --users, --tokens or --anonymous\n",
+			p->name, strerror(-r));
+	return !r;
+}
+
 bool program_begin(const struct program *p, struct program_options *o, struct mount *ret_mount,
 		   int *ret_fd)
 {
@@ -262,10 +275,10 @@ bool program_begin(const struct program *p, struct program_options *o, struct mo
 	/* A thousand mostly idle threads do not need a malloc arena each. */
 	mallopt(M_ARENA_MAX, 4);
 	if (!p->listen)
-		return open_listeners(p, &o->listeners);
+		return open_listeners(p, &o->listeners) && restrict_peers(p, o, o->listeners.v->fd);
 	*ret_fd = address_listen(&o->address, o->is_default);
 	if (*ret_fd < 0)
 		fprintf(stderr, "topicfs %s: --listen %s: %s\n", p->name, o->listen,
 			strerror(errno));
-	return *ret_fd >= 0;
+	return *ret_fd >= 0 && restrict_peers(p, o, *ret_fd);
 }

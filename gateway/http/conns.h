@@ -19,6 +19,7 @@ struct conn {
 	/* Only for the connection's thread. */
 	struct conn_seat seat; /* unused without logins, and above the limit */
 	char peer[ADDRESS_TEXT_LEN];
+	bool is_admitted;      /* by local_peer_is_admitted() */
 	bool has_shaken_hands; /* the TLS handshake has finished */
 	bool has_checked_certificate;
 	const char *certificate_fault;

@@ -1,6 +1,7 @@
 #include "gateway/http/guard.h"
 
 #include "base/word.h"
+#include "gateway/client/local_peer.h"
 #include "gateway/client/reporter.h"
 #include "gateway/http/limits.h"
 #include "gateway/security/client_ca.h"
@@ -123,8 +124,6 @@ static bool log_in(struct request *q, const char *header)
 	char why[SENTENCE_MAX] = "cannot read the users from the broker";
 	enum login_result result = LOGIN_FAILED;
 
-	if (!all)
-		return true;
 	if (!c)
 		return refuse_http(&q->refusal, 503, "not enough memory for the connection");
 	if (!header && !c->has_checked_certificate)
@@ -169,9 +168,24 @@ static bool log_in(struct request *q, const char *header)
 	return result == LOGIN_OK || refuse_http(&q->refusal, 401, "%s", fault);
 }
 
+static bool admit_without_login(struct request *q)
+{
+	struct conn *c = q->conn;
+	char why[SENTENCE_MAX];
+
+	if (!c)
+		return refuse_http(&q->refusal, 503, "not enough memory for the connection");
+	c->is_admitted = c->is_admitted || local_peer_is_admitted(c->fd, why);
+	if (c->is_admitted)
+		return true;
+	reporter_count(GATEWAY_REJECTED, "from %s: %s", c->peer, why);
+	return refuse_http(&q->refusal, 403, "%s", why);
+}
+
 bool guard_user(struct request *q)
 {
-	return log_in(q, request_header(q, "Authorization"));
+	return q->http->logins ? log_in(q, request_header(q, "Authorization"))
+			       : admit_without_login(q);
 }
 
 /* The gateway of `topicfs sandbox` has no logins, but one token for thin clients. */

@@ -41,7 +41,7 @@ static const char help[] =
 	"                        certificates; see docs/operations/security.md\n"
 	"  --tokens FILE         require bearer tokens; each line of FILE is `TOKEN USER`,\n"
 	"                        and a request with TOKEN has the permissions of USER\n"
-	"  --anonymous           allow a non-loopback address without logins\n"
+	"  --anonymous           serve every user and address without logins\n"
 	"  --tls-cert FILE, --tls-key FILE\n"
 	"                        serve HTTPS with this certificate and key (PEM)\n"
 	"  --max-connections N   serve at most N connections per user (default 1000)\n"

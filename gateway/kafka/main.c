@@ -50,7 +50,7 @@ static const char help[] =
 	"  --tokens FILE          require a login; each line of FILE is `TOKEN USER`.\n"
 	"                         A client logs in as USER with TOKEN as the password\n"
 	"                         and then has the permissions of USER\n"
-	"  --anonymous            allow a non-loopback address without logins\n"
+	"  --anonymous            serve every user and address without logins\n"
 	"  --tls-cert FILE, --tls-key FILE\n"
 	"                         require TLS, with this certificate and key (PEM)\n"
 	"  --max-connections N    serve at most N connections per user (default: as many as\n"

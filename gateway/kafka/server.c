@@ -2,6 +2,7 @@
 
 #include "gateway/client/address.h"
 #include "gateway/client/cgroup.h"
+#include "gateway/client/local_peer.h"
 #include "gateway/kafka/conn.h"
 #include "gateway/kafka/limits.h"
 #include "gateway/kafka/nodes.h"
@@ -48,7 +49,7 @@ static bool accept_one(struct server *s, const struct gateway_listener *l)
 	struct sockaddr_storage from = { 0 };
 	socklen_t len = sizeof(from);
 	int fd = accept4(l->fd, (struct sockaddr *)&from, &len, SOCK_CLOEXEC | SOCK_NONBLOCK);
-	char peer[ADDRESS_TEXT_LEN];
+	char peer[ADDRESS_TEXT_LEN], stranger[SENTENCE_MAX];
 	const char *why;
 
 	if (fd < 0)
@@ -59,7 +60,9 @@ static bool accept_one(struct server *s, const struct gateway_listener *l)
 		close(fd);
 		return true;
 	}
-	why = conn_start(&s->conns, s->loops[s->next_loop++ % s->loop_cnt], l, fd, peer);
+	why = local_peer_is_admitted(fd, stranger)
+		      ? conn_start(&s->conns, s->loops[s->next_loop++ % s->loop_cnt], l, fd, peer)
+		      : stranger;
 	if (why) {
 		fprintf(stderr, "topicfs kafka: rejected a connection from %s: %s\n", peer, why);
 		reporter_count(GATEWAY_REJECTED, "from %s: %s", peer, why);

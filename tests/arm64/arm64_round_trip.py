@@ -24,7 +24,8 @@ def ready_cnt():
 enter_network()
 for turn, binary in enumerate((TOPICFS, NATIVE, TOPICFS), 1):
     Broker.binary = binary
-    with Broker("--kafka", "default", "--http", "default"):
+    # qemu has no sock_diag, which a gateway needs to identify local users.
+    with Broker("--kafka", "default", "--http", "default", "--anonymous"):
         wait_until(lambda: ready_cnt() == 2 * turn, 60, "the gateways are ready")
         for codec in CODECS:
             kcat("-P", "-t", codec, "-z", codec, "-X", "enable.idempotence=true", stdin=LINES)
