@@ -100,5 +100,6 @@ bool id_scope_admits(const struct id_scope *scope, uint32_t uid, uint32_t gid)
 
 bool id_scope_has_group(const struct id_scope *scope, uint32_t gid)
 {
-	return gid == IDENTITY_GROUPS_UNKNOWN || id_list_has(&scope->gids, gid);
+	return gid == IDENTITY_GROUPS_UNKNOWN || gid == IDENTITY_LOGIN ||
+	       id_list_has(&scope->gids, gid);
 }

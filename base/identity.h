@@ -13,6 +13,13 @@
 /* As a supplementary group: the user's real ones could not be read. No process has this ID. */
 #define IDENTITY_GROUPS_UNKNOWN UINT32_MAX
 
+/*
+ * As a supplementary group: the user has logged in to a gateway. The broker adds it to a connection
+ * that acts as another user, and a gateway on a mount adds it to its threads. It travels wherever
+ * groups do, and older brokers take it for a group that owns nothing.
+ */
+#define IDENTITY_LOGIN 4294967290U
+
 enum { MAY_SEARCH = 1, MAY_WRITE = 2, MAY_READ = 4 };
 
 struct identity {

@@ -243,6 +243,14 @@ groups:
         annotations:
           summary: Deletions cannot be undone until the upgrade is finalized
 
+      - alert: TopicfsLoginsOpen
+        expr: topicfs_health_problems{name="logins-open"} > 0
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: Every login can still read the topics whose mode admits others
+
       - alert: TopicfsDiskSlow
         expr: topicfs_health_problems{name="disk-slow"} > 0
         for: 5m

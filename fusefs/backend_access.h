@@ -14,6 +14,12 @@ struct access_backend {
 	/* Writes the error message for a denial. */
 	void (*explain)(void *ctx, uint32_t uid, const struct acl_object *on, enum acl_op op,
 			unsigned want, enum acl_verdict verdict, struct be_why *why);
+	/* Whether the caller is a login that gets nothing from the mode bits for others, and sees
+	 * only what it may describe. */
+	bool (*confines)(void *ctx, const struct be_caller *c);
+	/* Whether the user may describe the object. */
+	bool (*shows)(void *ctx, const struct identity *who, const struct acl_object *on,
+		      unsigned want);
 	/* `table` is 0 for cluster/users, 1 for cluster/acls and 2 for cluster/quotas. */
 	void (*print)(void *ctx, unsigned table, struct buf *out);
 	/* Appends cluster/verifiers, or only its header. */

@@ -445,6 +445,9 @@ struct fs {
 		uint64_t len;
 	} access_sizes[3];
 	struct fuse_lowlevel_ops unchecked; /* what permission.c calls after its checks */
+	/* viewer_filter(), set with the permission checks. */
+	int (*filter_text)(struct fs *fs, const struct be_caller *c, const struct where *w,
+			   struct buf *text);
 	bool is_unmounted; /* every file is closed, but the kernel has dropped the unread RELEASEs
 			    */
 	struct released_lines released;

@@ -17,6 +17,13 @@ void ops_list_name(fuse_req_t req, struct listing *l, const char *name, uint64_t
 	l->text.len += len;
 }
 
+void listing_add_resource(fuse_req_t req, struct listing *l, const char *name,
+			  const struct where *w)
+{
+	if (!l->sees || l->sees(&l->viewer, w))
+		ops_list_name(req, l, name, node_ino(w), true);
+}
+
 void ops_list_file(fuse_req_t req, struct listing *l, struct where w, const char *name)
 {
 	struct node n = { .name = (char *)(uintptr_t)name };

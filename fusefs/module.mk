@@ -17,7 +17,7 @@ fusefs_CHECKS := produce_programs consume_programs names_forgotten cluster consu
 
 # The permission checks of the mount and the socket.
 FOLDERS += fusefs/permission
-fusefs/permission_SRC := permission.c recheck.c target.c
+fusefs/permission_SRC := permission.c recheck.c target.c viewer.c
 fusefs/permission_USES := record replication/part.h fusefs protocol/group_file.h
 fusefs/permission_CHECKS := acl_table mode_checks acl_rules link_files mixed key_permissions
 

@@ -69,13 +69,20 @@ static void op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 
 static int relist(fuse_req_t req, struct listing *l, fuse_ino_t ino)
 {
+	struct be_caller c;
 	struct where w;
+	int r;
 
 	if (!node_find(fs_of(req), ino, &w) || where_is_gone(&w))
 		return -ESTALE;
 	buf_reset(&l->text);
-	ops_list_dir(req, l, &w);
-	return buf_err(&l->text);
+	fs_caller(req, &c);
+	l->sees = viewer_sees;
+	r = viewer_init(&l->viewer, fs_of(req), &c);
+	if (!r)
+		ops_list_dir(req, l, &w);
+	viewer_fini(&l->viewer);
+	return r ?: buf_err(&l->text);
 }
 
 /* The position of the entry after the one at pos. A struct fuse_dirent is u64 ino, u64 off, u32

@@ -8,6 +8,7 @@
 #include "fusefs/groups/group.h"
 #include "fusefs/keys/key_files.h"
 #include "fusefs/links/link_names.h"
+#include "fusefs/listing.h"
 #include "fusefs/read/inode_size.h"
 #include "fusefs/read/partition_file.h"
 #include "fusefs/read/path_size.h"
@@ -742,7 +743,7 @@ void ops_list_dir(fuse_req_t req, struct listing *l, const struct where *w)
 		for (; t; t = fs->topics->next(fs->topics->ctx, t->name)) {
 			struct where tw = { .kind = NODE_TOPIC, .topic = t };
 
-			ops_list_name(req, l, t->name, node_ino(&tw), true);
+			listing_add_resource(req, l, t->name, &tw);
 		}
 	}
 }

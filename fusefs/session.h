@@ -74,6 +74,10 @@ enum session_call session_call_of(int32_t tid);
 unsigned session_ancestors(int32_t tgid, unsigned max, uint32_t *ret);
 /* Whether a process is that one, or a child of it, or a child's, and so on. */
 bool session_descends(int32_t tgid, int32_t from);
+/* Whether a thread has the group IDENTITY_LOGIN. This is cheaper than session_groups(). */
+bool session_is_login(int32_t tid);
+/* The umask of a thread, or of the process at the other end of the socket. 022 if it is unknown. */
+uint32_t session_umask(int32_t tid);
 /* The supplementary groups of a thread, owned by the caller, or IDENTITY_GROUPS_UNKNOWN alone if
  * they cannot be read. Fails with -ENOMEM. session_comm() returns its name as ps shows it. */
 MUST_CHECK int session_groups(int32_t tid, uint32_t **ret, unsigned *ret_cnt);

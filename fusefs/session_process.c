@@ -289,6 +289,36 @@ int session_groups(int32_t tid, uint32_t **ret, unsigned *ret_cnt)
 	return r;
 }
 
+bool session_is_login(int32_t tid)
+{
+	struct identity who = { 0 };
+	struct stat st;
+	char path[64];
+	bool is_login;
+
+	if (tid <= 0)
+		return caller_find(tid) &&
+		       identity_is_in_group(&caller_find(tid)->who, IDENTITY_LOGIN);
+	/* A gateway on a mount runs as root, and changes only its file system IDs. */
+	session_proc_path(tid, "", path);
+	if (stat(path, &st) || st.st_uid)
+		return false;
+	is_login = session_groups(tid, &who.groups, &who.group_cnt) ||
+		   identity_is_in_group(&who, IDENTITY_LOGIN);
+	identity_fini(&who);
+	return is_login;
+}
+
+uint32_t session_umask(int32_t tid)
+{
+	int32_t local = caller_find(tid) ? caller_find(tid)->tgid : tid;
+	char *field = local > 0 ? session_proc_field(local, "status", "Umask:") : NULL;
+	uint32_t mask = field ? (uint32_t)strtoul(field, NULL, 8) : 022;
+
+	free(field);
+	return mask;
+}
+
 /* Whether the thread acts as that user, and its capabilities are valid in this user namespace. */
 static bool has_own_credentials(int32_t tid, uint32_t uid)
 {

@@ -1,6 +1,7 @@
 #include "fusefs/trash.h"
 
 #include "fusefs/backend_topics.h"
+#include "fusefs/listing.h"
 #include "fusefs/restart/relay.h"
 
 #include <stdio.h>
@@ -36,7 +37,7 @@ void trash_list(fuse_req_t req, struct listing *l, enum node_kind dir)
 	struct where w;
 
 	while ((entry = next_entry(fs_of(req), dir, &idx, &w)))
-		ops_list_name(req, l, entry, node_ino(&w), true);
+		listing_add_resource(req, l, entry, &w);
 }
 
 void trash_rename(fuse_req_t req, const struct where *from, const char *name, fuse_ino_t new_parent,

@@ -15,6 +15,9 @@ static const struct setting settings[] = {
 	/* Kafka's reassignment tool sets this one. It has no effect and no static counterpart. */
 	ROW(none, "replica.alter.log.dirs.io.max.bytes.per.second", AS_NUM(BYTES, 0, INT64_MAX, 0),
 	    DYNAMIC(20, 8))
+	/* Only `logins` in cluster/control sets this one, and only for all brokers. */
+	ROW(none, "logins", AS_CHOICE(LOGINS_PRIVATE, "private", "open", "upgraded"),
+	    DYNAMIC(OVERRIDE_LOGINS, 12))
 };
 /* clang-format on */
 

@@ -15,8 +15,12 @@
 #define OVERRIDE_LEADER_RATE 18U
 #define OVERRIDE_FOLLOWER_RATE 19U
 #define OVERRIDE_SYNC 23U
-#define OVERRIDE_CNT 24U
+#define OVERRIDE_LOGINS 24U
+#define OVERRIDE_CNT 25U
 #define OVERRIDE_ALL ((1U << OVERRIDE_CNT) - 1)
+
+/* The values of OVERRIDE_LOGINS. An upgrade stores LOGINS_UPGRADED, which acts like LOGINS_OPEN. */
+enum login_access { LOGINS_PRIVATE, LOGINS_OPEN, LOGINS_UPGRADED };
 
 struct broker_overrides {
 	uint32_t set;		      /* bit i: values[i] is set */

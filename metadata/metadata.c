@@ -449,8 +449,13 @@ static void move_version(struct metadata *md, const struct node_version *v)
 {
 	bool is_new = !md->upgrade.version && !metadata_topic_cnt(md);
 	bool had_shell_commits = md->upgrade.version >= SINCE_SHELL_COMMITS;
+	bool had_private_logins = md->upgrade.version >= SINCE_PRIVATE_LOGINS;
 
 	upgrade_apply(&md->upgrade, v);
+	if (!is_new && !had_private_logins && md->upgrade.version >= SINCE_PRIVATE_LOGINS) {
+		md->overrides.set |= 1U << OVERRIDE_LOGINS;
+		md->overrides.values[OVERRIDE_LOGINS] = LOGINS_UPGRADED;
+	}
 	if (!had_shell_commits && md->upgrade.version >= SINCE_SHELL_COMMITS)
 		pin_commit_modes(md);
 	md->defaults_to_batches |= is_new && md->upgrade.version >= SINCE_BARE_BATCHES;

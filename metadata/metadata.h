@@ -379,6 +379,8 @@ enum topic_storage metadata_default_storage(const struct metadata *md);
 unsigned metadata_version(const struct metadata *md);
 /* The setting `sync` of a topic in a cluster, which no static broker setting affects. */
 bool metadata_topic_syncs(const struct metadata *md, const struct metadata_topic *t);
+/* Logins are open until an upgrade is finalized. */
+enum login_access metadata_login_access(const struct metadata *md);
 const struct upgrade_state *metadata_upgrade(const struct metadata *md);
 /* Why a higher version is rejected. */
 #define UPGRADE_BROKER_TEXT "broker %u is down or runs an older release; upgrade or remove it first"

@@ -12,6 +12,13 @@ const struct broker_overrides *metadata_find_overrides(const struct metadata *md
 	return b && b->duty != DUTY_REMOVED ? &b->overrides : NULL;
 }
 
+enum login_access metadata_login_access(const struct metadata *md)
+{
+	return md->upgrade.version < SINCE_PRIVATE_LOGINS
+		       ? LOGINS_OPEN
+		       : (enum login_access)md->overrides.values[OVERRIDE_LOGINS];
+}
+
 /*
  * The broker that accepts a record checks it against its own view of these settings. If a replica
  * had another view, it could for example drop acknowledged records because they have no key.

@@ -333,15 +333,32 @@ static const char *check_hello(const struct socket_stream *s, const struct socke
 	return *ret_err ? "the broker does not offer this service" : NULL;
 }
 
+static int mark_login(struct identity *who)
+{
+	uint32_t *groups;
+
+	if (who->group_cnt == IDENTITY_GROUPS_MAX)
+		return -EBADMSG;
+	groups = reallocarray(who->groups, who->group_cnt + 1, sizeof(*groups));
+	if (!groups)
+		return -ENOMEM;
+	who->groups = groups;
+	groups[who->group_cnt++] = IDENTITY_LOGIN;
+	return 0;
+}
+
 static void on_hello(struct socket_stream *s, const uint8_t *data, size_t len)
 {
 	const char *why = "the hello is malformed, or is from a newer version of topicfs";
 	struct socket_hello h;
 	int r = socket_get_hello(data, len, &h);
 
+	if (!r && h.has_user)
+		r = mark_login(&h.user);
 	if (!r)
 		why = check_hello(s, &h, &r);
 	if (!r && h.has_user) {
+		s->streams->has_logins = true;
 		identity_fini(&s->who);
 		s->who = h.user;
 		h.user.groups = NULL;

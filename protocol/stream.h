@@ -76,6 +76,7 @@ struct stream_insert {
 /* All connections of one broker. */
 struct streams {
 	struct stream_service services[SOCKET_SERVICE_CNT]; /* open is NULL if it is not offered */
+	bool has_logins; /* a connection has acted as a login since this process started */
 	uint64_t socket_id;
 	uint32_t own_uid;	    /* the broker's user */
 	struct memory *memory;	    /* borrowed; NULL: no budget */

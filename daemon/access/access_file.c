@@ -159,12 +159,24 @@ static void explain(void *ctx, uint32_t uid, const struct acl_object *on, enum a
 	host_explain(ctx, uid, on, op, want, verdict, why);
 }
 
+static bool confines(void *ctx, const struct be_caller *c)
+{
+	return host_confines_caller(ctx, c);
+}
+
+static bool shows(void *ctx, const struct identity *who, const struct acl_object *on, unsigned want)
+{
+	return host_allows(ctx, who, on, ACL_DESCRIBE, want);
+}
+
 void access_fill_backend(struct host *host, struct access_backend *ret)
 {
 	*ret = (struct access_backend){
 		.ctx = host,
 		.decide = decide,
 		.explain = explain,
+		.confines = confines,
+		.shows = shows,
 		.print = print_file,
 		.verifiers = put_verifiers,
 		.write = write_file,

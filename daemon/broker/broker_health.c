@@ -20,6 +20,7 @@
 #include "daemon/transactions/transactions.h"
 #include "fusefs/session.h"
 #include "metadata/access/scope.h"
+#include "metadata/access/users.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -45,6 +46,16 @@ struct broker_health {
 
 /* ---- This broker ---- */
 
+static void check_logins(const struct broker *b, struct health *h)
+{
+	if (!broker_is_mount(b) &&
+	    metadata_login_access(metalog_state(b->host.meta)) == LOGINS_UPGRADED &&
+	    (b->streams.has_logins || access_user_at(host_access(&b->host), 0)))
+		health_report(h, HEALTH_LOGINS_OPEN, HEALTH_AT("cluster"), 0,
+			      "as before the upgrade, every login can read each topic whose mode "
+			      "admits others, and sees all names");
+}
+
 static void scan(struct broker *b, struct health *h)
 {
 	broker_problems(b, &b->health->recent, h);
@@ -52,6 +63,7 @@ static void scan(struct broker *b, struct health *h)
 		cluster_health(b->host.cluster, &b->health->unheard, &b->health->restarting, h);
 	transactions_health(b->host.transactions, h);
 	trash_health(&b->trash, h);
+	check_logins(b, h);
 	tiering_health(b->host.tiering, h);
 	follower_health(b->follower, h);
 	mirrors_health(b->host.mirrors, h);
@@ -220,8 +232,11 @@ static int print(void *ctx, const struct be_caller *c, struct buf *out)
 {
 	struct broker *b = ctx;
 	struct reader r = { &b->host, { .uid = c->uid, .gid = c->gid }, c->pid, false };
+	const struct health *h = b->host.cluster ? &b->health->all : refresh(b);
 
-	health_print(b->host.cluster ? &b->health->all : refresh(b), may_describe, &r, out);
+	health_print(h, may_describe, &r, out);
+	if (host_confines_caller(&b->host, c))
+		health_print_hidden(h, may_describe, &r, out);
 	identity_fini(&r.who);
 	return buf_err(out);
 }

@@ -24,11 +24,20 @@ void broker_settings_refresh(struct broker *b)
 	store_set_cleaning(b->host.store, c.clean_check_ms, (uint64_t)c.clean_map_bytes);
 }
 
+static void recheck_open_files(struct broker *b)
+{
+	struct fs *fs = b->host.fs;
+
+	if (fs)
+		fs->access_generation = fs->access_generation + 1 ?: 1;
+}
+
 void broker_settings_changed(struct broker *b)
 {
 	const struct topic_config before = b->host.topic_defaults;
 
 	broker_settings_refresh(b);
+	recheck_open_files(b); /* for `logins` */
 	for (unsigned i = 0; i < TOPIC_SETTING_CNT; i++) {
 		const struct setting *s = &topic_settings[i];
 
@@ -56,12 +65,9 @@ void broker_settings_warn(struct broker *b)
 
 void broker_access_changed(struct broker *b)
 {
-	struct fs *fs = b->host.fs;
-
 	if (host_access(&b->host)->changed != 1U << ACCESS_ACLS)
 		quota_refresh(&b->host);
-	if (fs)
-		fs->access_generation = fs->access_generation + 1 ?: 1;
+	recheck_open_files(b);
 	if (b->host.groups && access_is_used(host_access(&b->host)))
 		coordinator_on_access(b->host.groups, NULL);
 }

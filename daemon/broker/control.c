@@ -45,6 +45,8 @@ struct control {
 	bool has_kafka;
 	bool starts_audit, repairs_store;
 	bool raises_features;
+	bool sets_logins;
+	enum login_access logins;
 	bool prepares_stop;
 	enum stop_request stop;
 	char skipped[TOPIC_NAME_MAX + 1]; /* the transactional ID of skip-corrupt */
@@ -391,6 +393,29 @@ static int finalize(struct control *c, char **args)
 	return features(c, args) ?: check_cluster(c, ACL_ALTER);
 }
 
+static int logins(struct control *c, char **args)
+{
+	c->sets_logins = true;
+	c->logins = !strcmp(args[0], "open") ? LOGINS_OPEN : LOGINS_PRIVATE;
+	if (c->logins == LOGINS_PRIVATE && strcmp(args[0], "private") != 0)
+		return REJECT(c, -EINVAL, "usage: logins private|open");
+	return check_cluster(c, ACL_ALTER);
+}
+
+static int set_logins(struct control *c, struct completion *token)
+{
+	struct metadata_cmd cmd = { .kind = METADATA_OVERRIDES,
+				    .actor = metadata_actor_of(c->caller->uid),
+				    .override_mask = 1U << OVERRIDE_LOGINS,
+				    .overrides.set = 1U << OVERRIDE_LOGINS };
+
+	if (c->elect_cnt || c->job.kind || c->trim_cnt || c->starts_audit || *c->skipped ||
+	    c->raises_features || c->repairs_store)
+		return REJECT(c, -EINVAL, "logins must be the only command in its write");
+	cmd.overrides.values[OVERRIDE_LOGINS] = c->logins;
+	return broker_propose(c->b, &cmd, token, c->why);
+}
+
 /* Gateways repeat `features` until it has an effect, so it succeeds without a controller. */
 static int raise_features(struct control *c, struct completion *token)
 {
@@ -502,6 +527,7 @@ static const struct control_command {
 	{ "finalize", 0, "finalize", finalize },
 	{ "kafka", 2, "kafka HOST:PORT [new]|none", kafka },
 	{ "listeners", 1, "listeners LIST", listeners },
+	{ "logins", 1, "logins private|open", logins },
 	{ "prefer", 1, "prefer TOPIC|all", prefer },
 	{ "prepare-stop", 1, "prepare-stop [force|cancel]", prepare_stop },
 	{ "pressure", 4, "pressure kafka|http REDUCED DELAYED CLOSED", pressure },
@@ -657,6 +683,8 @@ int control_write(void *ctx, const struct be_caller *caller, const char *text, s
 		return control_create(ctx, caller, text, len, token, why);
 	buf_init(&c.job.assigns);
 	err = do_lines(&c, text, len);
+	if (!err && c.sets_logins)
+		err = set_logins(&c, token);
 	if (!err && c.repairs_store)
 		err = start_repair(&c, token);
 	if (!err && c.raises_features)

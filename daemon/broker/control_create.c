@@ -1,9 +1,11 @@
 /*
  * `create TOPIC [NAME=VALUE]...` in cluster/control. It creates a topic and applies its settings
  * atomically, which mkdir followed by a write to `config` cannot do. The writer owns the topic, and
- * its mode is the usual default of mkdir.
+ * its mode is 755 without the bits of the caller's umask.
  */
 #include "daemon/broker/control.h"
+
+#include "fusefs/session.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -37,6 +39,11 @@ static void take_partitions(struct metadata_cmd *cmd)
 }
 
 /* `line` is one NUL-terminated line. Its NAME=VALUE words are parsed like the lines of `config`. */
+static uint32_t umask_of(const struct broker *b, const struct be_caller *c)
+{
+	return session_umask(c->pid) | (host_confines_caller(&b->host, c) ? 07 : 0);
+}
+
 static int create(struct broker *b, const struct be_caller *caller, char *line,
 		  struct completion *token, struct be_why *why)
 {
@@ -45,7 +52,7 @@ static int create(struct broker *b, const struct be_caller *caller, char *line,
 				    .partition_cnt = (uint32_t)b->topic_defaults.num_partitions,
 				    .uid = caller->uid,
 				    .gid = caller->gid,
-				    .mode = MODE };
+				    .mode = MODE & ~umask_of(b, caller) };
 	char message[SENTENCE_MAX] = "", *rest, *name;
 	int r;
 

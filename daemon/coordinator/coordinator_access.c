@@ -54,8 +54,10 @@ int access_dlq(struct coordinator *c, const struct be_group *g, const struct be_
 int access_offsets(struct coordinator *c, const struct be_caller *caller, const struct be_topic *t,
 		   const struct be_topic **checked, struct be_why *why)
 {
+	/* The lag of an offset would show a login the end of a topic that is hidden from it. */
 	if (caller && t != *checked &&
-	    host_check_caller(c->host, caller, ACL_OBJECT(ACL_TOPIC, t), ACL_READ, 0, why))
+	    host_check_caller(c->host, caller, ACL_OBJECT(ACL_TOPIC, t), ACL_READ,
+			      host_confines_caller(c->host, caller) ? MAY_READ : 0, why))
 		return -EACCES;
 	*checked = t;
 	return 0;

@@ -61,6 +61,9 @@
 	  "find it with 'grep purged errors' on that broker, and restore any entry that you need") \
 	X(TRASH_OFF, "trash-off", WARNING, \
 	  "upgrade every broker and mount, then write 'finalize' to cluster/control") \
+	X(LOGINS_OPEN, "logins-open", WARNING, \
+	  "add the ACLs that they need and write 'logins private' to cluster/control, or write " \
+	  "'logins open' to keep this") \
 	X(DISK_SLOW, "disk-slow", WARNING, \
 	  "use a faster disk, or limit the producers with quotas") \
 	X(REPLICA_UNOPENED, "replica-unopened", WARNING, \

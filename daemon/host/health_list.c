@@ -446,6 +446,28 @@ void health_print(const struct health *h, health_filter *may_describe, void *ctx
 				put_set(h, i, may_describe, ctx, out);
 }
 
+void health_print_hidden(const struct health *h, health_filter *may_describe, void *ctx,
+			 struct buf *out)
+{
+	struct health_set hidden = { 0 };
+	char since[RFC3339_LEN + 1];
+
+	for (const struct health_set *set = h->sets; set < h->sets + HEALTH_CONDITION_CNT; set++) {
+		if (set->unlisted_cnt && !may_describe(ctx, NULL))
+			add_unlisted(&hidden, set->unlisted_cnt, set->unlisted_since_ms);
+		for (const struct health_problem *p = set->first; p; p = p->next)
+			if (is_hidden(&p->on, may_describe, ctx))
+				add_unlisted(&hidden, 1, p->since_ms);
+	}
+	if (!hidden.unlisted_cnt)
+		return;
+	rfc3339_encode(hidden.unlisted_since_ms, since);
+	buf_printf(out,
+		   "warning hidden more since=%.19sZ: problems that you may not see: %s; ask an "
+		   "administrator, or get describe on the cluster\n",
+		   since, health_count(hidden.unlisted_cnt).text);
+}
+
 void health_put_metric(const struct health *h, struct buf *out)
 {
 	metrics_family(out, "topicfs_health_problems", "gauge", "",

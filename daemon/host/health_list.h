@@ -53,6 +53,9 @@ void health_encode(const struct health *h, bool has_named, health_filter *may_de
 MUST_CHECK int health_decode(const void *data, size_t len, struct health *h);
 /* Appends the lines of `health`, without the objects for which may_describe() returns false. */
 void health_print(const struct health *h, health_filter *may_describe, void *ctx, struct buf *out);
+/* Appends one line that counts the problems that health_print() omits, if there are any. */
+void health_print_hidden(const struct health *h, health_filter *may_describe, void *ctx,
+			 struct buf *out);
 /* Appends the metric, which has one series per condition. */
 void health_put_metric(const struct health *h, struct buf *out);
 

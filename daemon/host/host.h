@@ -178,7 +178,11 @@ const struct access *host_access(const struct host *host);
 /* Whether allow.everyone.if.no.acl.found is false. */
 bool host_ignores_others(const struct host *host);
 /* Whether Kafka's listings have only the topics that the user may describe. */
-bool host_hides_topics(const struct host *host);
+bool host_hides_topics(const struct host *host, const struct identity *who);
+/* Whether the user is a login under `logins private`. The mode bits for others grant such a user
+ * nothing, and it sees only the objects that it may describe. */
+bool host_confines(const struct host *host, const struct identity *who);
+bool host_confines_caller(const struct host *host, const struct be_caller *c);
 enum acl_verdict host_decide(const struct host *host, const struct identity *who,
 			     const struct acl_object *on, enum acl_op op, unsigned want);
 bool host_allows(const struct host *host, const struct identity *who, const struct acl_object *on,
@@ -206,7 +210,11 @@ uint32_t host_team_of(const struct host *host, const struct be_caller *c, enum a
 /* Whether the command binds a topic to another subject, and if so to which one. */
 bool host_new_schema(const struct host *host, const struct metadata_cmd *cmd,
 		     char ret[TOPIC_NAME_MAX + 1]);
-/* Fails with -EACCES if a rule denies the caller reading that subject. Validation would reveal its
+/* Finds that subject, and returns the MAY_* bits that are needed to use it. Only a confined login
+ * needs any. */
+unsigned host_schema_needs(const struct host *host, bool is_confined, const char *name,
+			   struct acl_object *ret);
+/* Fails with -EACCES if the caller may not use that subject. Validation would reveal its
  * fields, and its versions could no longer be deleted. */
 MUST_CHECK int host_check_schema(const struct host *host, const struct be_caller *c,
 				 const struct metadata_cmd *cmd, struct be_why *why);

@@ -17,9 +17,26 @@ bool host_ignores_others(const struct host *host)
 	return !host->options->config.allows_everyone;
 }
 
-bool host_hides_topics(const struct host *host)
+bool host_hides_topics(const struct host *host, const struct identity *who)
 {
-	return acls_cnt(host_access(host)) || host_ignores_others(host);
+	return acls_cnt(host_access(host)) || host_ignores_others(host) || host_confines(host, who);
+}
+
+/* Root and the broker's user can read the data directory anyway. */
+static bool confines_login(const struct host *host, uint32_t uid)
+{
+	return uid && metadata_login_access(metalog_state(host->meta)) == LOGINS_PRIVATE &&
+	       uid != host_cluster_object(host).uid;
+}
+
+bool host_confines(const struct host *host, const struct identity *who)
+{
+	return identity_is_in_group(who, IDENTITY_LOGIN) && confines_login(host, who->uid);
+}
+
+bool host_confines_caller(const struct host *host, const struct be_caller *c)
+{
+	return confines_login(host, c->uid) && session_is_login(c->pid);
 }
 
 /* A restricted mount rejects other users before a broker has to. Operations on the cluster are left
@@ -38,11 +55,22 @@ static bool is_outside_scope(const struct host *host, const struct identity *who
 enum acl_verdict host_decide(const struct host *host, const struct identity *who,
 			     const struct acl_object *on, enum acl_op op, unsigned want)
 {
-	struct acl_object effective = acl_effective(*on, host_ignores_others(host));
+	bool is_confined = on->type && on->type != ACL_CLUSTER && host_confines(host, who);
+	struct acl_object effective = acl_effective(*on, is_confined || host_ignores_others(host));
+	struct acl_object cluster;
+	enum acl_verdict verdict;
 
 	if (is_outside_scope(host, who, on))
 		return ACL_DENIED_BY_CERTIFICATE;
-	return acls_decide(host_access(host), who, &effective, op, want);
+	verdict = acls_decide(host_access(host), who, &effective, op, want);
+	if (!is_confined || verdict != ACL_DENIED_BY_MODE ||
+	    (op != ACL_DESCRIBE && op != ACL_DESCRIBE_CONFIGS))
+		return verdict;
+	/* For monitoring, `describe` on the cluster acts like `describe` on every object. */
+	cluster = host_cluster_object(host);
+	return acl_is_allowed(acls_decide(host_access(host), who, &cluster, ACL_DESCRIBE, MAY_OWN))
+		       ? ACL_ALLOWED_BY_RULE
+		       : verdict;
 }
 
 bool host_allows(const struct host *host, const struct identity *who, const struct acl_object *on,
@@ -54,8 +82,13 @@ bool host_allows(const struct host *host, const struct identity *who, const stru
 enum acl_verdict host_decide_caller(const struct host *host, const struct be_caller *c,
 				    const struct acl_object *on, enum acl_op op, unsigned want)
 {
-	uint32_t unknown = IDENTITY_GROUPS_UNKNOWN;
-	struct identity who = { .uid = c->uid, .gid = c->gid, .groups = &unknown, .group_cnt = 1 };
+	bool uses_other_bits = on->type && c->uid != on->uid && on->mode & 07 && want;
+	uint32_t unknown[] = { IDENTITY_GROUPS_UNKNOWN, IDENTITY_LOGIN };
+	struct identity who = { .uid = c->uid,
+				.gid = c->gid,
+				.groups = unknown,
+				.group_cnt =
+					uses_other_bits && host_confines_caller(host, c) ? 2 : 1 };
 	/* Reading the groups from /proc is slow, and most requests are allowed with any groups. */
 	enum acl_verdict verdict = host_decide(host, &who, on, op, want);
 
@@ -70,7 +103,9 @@ void host_explain(const struct host *host, uint32_t uid, const struct acl_object
 		  enum acl_op op, unsigned want, enum acl_verdict verdict, struct be_why *why)
 {
 	const struct access_user *user = access_user_find_uid(host_access(host), uid);
-	uint32_t ignored = on->mode ^ acl_effective(*on, host_ignores_others(host)).mode;
+	uint32_t other_bits = on->mode ^ acl_effective(*on, true).mode;
+	bool has_other_bits =
+		verdict == ACL_DENIED_BY_MODE && uid != on->uid && want && !(want & ~other_bits);
 	char who[88], what[180] = "this file", reason[80] = "an ACL denies it";
 
 	if (user)
@@ -88,9 +123,12 @@ void host_explain(const struct host *host, uint32_t uid, const struct acl_object
 		snprintf(reason, sizeof(reason), "only root and the broker's user have it");
 	else if (verdict == ACL_DENIED_BY_MODE && want & MAY_OWN && uid != on->uid)
 		snprintf(reason, sizeof(reason), "only the owner or root has it");
-	else if (verdict == ACL_DENIED_BY_MODE && uid != on->uid && want && !(want & ~ignored))
+	else if (has_other_bits && host_ignores_others(host))
 		snprintf(reason, sizeof(reason),
 			 "no ACL allows it, and allow.everyone.if.no.acl.found is false");
+	else if (has_other_bits && (on->mode >> 3 & want) == want && confines_login(host, uid))
+		snprintf(reason, sizeof(reason),
+			 "a login needs an ACL in cluster/acls, or the group %u", on->gid);
 	else if (verdict == ACL_DENIED_BY_MODE)
 		snprintf(reason, sizeof(reason),
 			 "it needs an ACL, or %s%s%s in the mode %03o, owner %u:%u",
@@ -171,14 +209,27 @@ bool host_new_schema(const struct host *host, const struct metadata_cmd *cmd,
 	return *ret && !(t && t->own.schema && !strcmp(t->own.schema, ret));
 }
 
+unsigned host_schema_needs(const struct host *host, bool is_confined, const char *name,
+			   struct acl_object *ret)
+{
+	const struct metadata_subject *s =
+		is_confined ? metadata_find_subject(metalog_state(host->meta), name) : NULL;
+
+	*ret = s ? *ACL_OBJECT(ACL_SUBJECT, s) : *ACL_NEW(ACL_SUBJECT, name);
+	return s ? MAY_READ : 0;
+}
+
 int host_check_schema(const struct host *host, const struct be_caller *c,
 		      const struct metadata_cmd *cmd, struct be_why *why)
 {
 	char name[TOPIC_NAME_MAX + 1];
+	struct acl_object subject;
+	unsigned want;
 
-	return host_new_schema(host, cmd, name)
-		       ? host_check_caller(host, c, ACL_NEW(ACL_SUBJECT, name), ACL_READ, 0, why)
-		       : 0;
+	if (!host_new_schema(host, cmd, name))
+		return 0;
+	want = host_schema_needs(host, host_confines_caller(host, c), name, &subject);
+	return host_check_caller(host, c, &subject, ACL_READ, want, why);
 }
 
 struct acl_object host_cluster_object(const struct host *host)

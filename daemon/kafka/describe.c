@@ -265,13 +265,6 @@ static void out_topic(struct request *r, const struct metadata_view *v, const st
 	out_tags(q);
 }
 
-/* Whether a listing of all topics has this one. */
-static bool is_visible(const struct request *r, const struct metadata_topic *mt)
-{
-	return !host_hides_topics(r->host) ||
-	       request_may(r, host_topic_by_id(r->host, mt->id), ACL_DESCRIBE, 0);
-}
-
 static void out_all_topics(struct request *r, const struct metadata_view *v)
 {
 	struct metadata *md = metalog_state(r->host->meta);
@@ -279,10 +272,10 @@ static void out_all_topics(struct request *r, const struct metadata_view *v)
 	int32_t cnt = 0;
 
 	for (uint32_t i = 0; (mt = metadata_live_topic_at(md, i)); i++)
-		cnt += is_visible(r, mt);
+		cnt += request_sees(r, mt);
 	out_cnt(&r->q, cnt);
 	for (uint32_t i = 0; (mt = metadata_live_topic_at(md, i)); i++)
-		if (is_visible(r, mt))
+		if (request_sees(r, mt))
 			out_topic(r, v, &(struct topic_key){ 0 }, host_topic_by_id(r->host, mt->id),
 				  0);
 }
@@ -346,7 +339,7 @@ static int32_t list_topics(struct request *r, struct call topics, bool creates,
 static void create_topics(struct request *r, struct call topics)
 {
 	const struct be_caller caller = { .uid = r->who.uid, .gid = r->who.gid };
-	uint32_t mode = 0777U & ~(uint32_t)r->connection->umask;
+	uint32_t mode = 0777U & ~(uint32_t)request_umask(r);
 
 	for (int32_t cnt = in_cnt(&topics); cnt > 0; cnt--) {
 		char name[TOPIC_TEXT_LEN];
@@ -521,7 +514,7 @@ static void list_from_start(struct request *r, struct page *p)
 	for (; first < end && (mt = metadata_live_topic_at(md, first)); first++) {
 		const struct word name = { mt->name, strlen(mt->name) };
 
-		if (is_visible(r, mt))
+		if (request_sees(r, mt))
 			buf_put(&p->names, &name, sizeof(name));
 		else
 			end++;

@@ -135,7 +135,7 @@ static bool send_request(const struct forward *f)
 					.gid = r->who.gid,
 					.group_cnt = r->who.group_cnt,
 					.groups = (const uint8_t *)r->who.groups,
-					.umask = r->connection->umask };
+					.umask = request_umask(r) };
 
 	if (f->query)
 		return send_message(r->front, f->node, &head, f->query->request.data,

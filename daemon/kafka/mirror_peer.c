@@ -29,10 +29,7 @@ static enum peer_relation relation_of(const struct metadata_topic *t, struct wor
 /* As in a Metadata request for all topics. */
 static bool is_visible(struct request *r, const struct metadata_topic *t)
 {
-	const struct be_topic *local = t ? host_topic_by_id(r->host, t->id) : NULL;
-
-	return local && !t->is_internal &&
-	       (!host_hides_topics(r->host) || request_may(r, local, ACL_DESCRIBE, 0));
+	return t && host_topic_by_id(r->host, t->id) && !t->is_internal && request_sees(r, t);
 }
 
 static struct word related_id(const struct metadata_topic *t)

@@ -376,6 +376,19 @@ bool request_may(const struct request *r, const struct be_topic *t, enum acl_op 
 	return host_allows(r->host, &r->who, ACL_OBJECT(ACL_TOPIC, t), op, want | MAY_SEARCH);
 }
 
+bool request_sees(const struct request *r, const struct metadata_topic *t)
+{
+	return !host_hides_topics(r->host, &r->who) ||
+	       request_may(r, host_topic_by_id(r->host, t->id), ACL_DESCRIBE, 0);
+}
+
+uint16_t request_umask(const struct request *r)
+{
+	if (!r->connection)
+		return 0077;
+	return r->connection->umask | (host_confines(r->host, &r->who) ? 07 : 0);
+}
+
 bool request_permits(const struct request *r, const struct acl_object *on, enum acl_op op,
 		     unsigned want)
 {

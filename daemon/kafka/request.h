@@ -146,6 +146,10 @@ void out_topic_key(struct call *q, bool is_id, const struct topic_key *key);
 /* Whether the user may do that with the topic. If no rule applies, it needs search permission and
  * `want`, which is MAY_READ, MAY_WRITE, or 0 for either. */
 bool request_may(const struct request *r, const struct be_topic *t, enum acl_op op, unsigned want);
+/* Whether a listing of all topics has this one. */
+bool request_sees(const struct request *r, const struct metadata_topic *t);
+/* The mode bits that an object does not get if this request creates it. */
+uint16_t request_umask(const struct request *r);
 /* Like host_allows(), and a denial is listed in `errors`. */
 bool request_permits(const struct request *r, const struct acl_object *on, enum acl_op op,
 		     unsigned want);

@@ -33,7 +33,7 @@ void *transact_job_new(struct request *r, size_t size, const struct transact_ops
 	job->client = (struct txn_client){ .producer = -1, .epoch = -1, .who = &r->who };
 	job->client.is_v2 = (r->q.key == API_PRODUCE && r->q.version >= 12) ||
 			    (r->q.key == API_TXN_OFFSET_COMMIT && r->q.version >= 5);
-	job->umask = origin ? origin->umask : r->connection ? r->connection->umask : 0077;
+	job->umask = origin ? origin->umask : request_umask(r);
 	r->state = job;
 	r->on_free = job_free;
 	return job;

@@ -45,12 +45,13 @@ static void put_thread(struct buf *b, int32_t tid)
 	free(gids);
 }
 
-/* Only open, write and rmdir need the caller, unless the coordinator must check every path. A file
- * that is reopened on another coordinator has the caller of its first open. */
+/* Only open, write, rmdir and readdir need the caller, unless the coordinator must check every
+ * path. A file that is reopened on another coordinator has the caller of its first open. */
 void remote_put_caller(struct buf *b, const struct remote_req *a)
 {
 	bool is_open = a->head.opcode == FUSE_OPEN;
 	bool matters = is_open || a->head.opcode == FUSE_WRITE || a->head.opcode == FUSE_RMDIR ||
+		       a->head.opcode == FUSE_READDIR ||
 		       (a->path && a->r->fs->be.is_restricted(a->r->fs->be.ctx));
 	size_t start = b->len;
 

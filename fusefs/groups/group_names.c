@@ -14,6 +14,7 @@
 #include "fusefs/backend_groups.h"
 #include "fusefs/backend_topics.h"
 #include "fusefs/groups/member.h"
+#include "fusefs/listing.h"
 #include "fusefs/session.h"
 #include "protocol/group_file.h"
 
@@ -187,7 +188,7 @@ static void list_groups(struct fs *fs, fuse_req_t req, struct listing *l)
 	for (; g; g = fs->groups->next(fs->groups->ctx, g->name)) {
 		struct where w = { .kind = NODE_GROUP, .group = g };
 
-		ops_list_name(req, l, g->name, node_ino(&w), true);
+		listing_add_resource(req, l, g->name, &w);
 	}
 }
 

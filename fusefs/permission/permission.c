@@ -3,6 +3,7 @@
 #include "fusefs/backend_access.h"
 #include "fusefs/forward/guest.h"
 #include "fusefs/keys/key_files.h"
+#include "fusefs/permission/viewer.h"
 #include "fusefs/session.h"
 #include "fusefs/trash.h"
 #include "protocol/group_file.h"
@@ -80,7 +81,7 @@ static enum acl_verdict judge(const struct check *k, const struct acl_object *on
 	enum acl_verdict v;
 
 	if (is_checked_by_kernel(k->fs) &&
-	    (!k->caller.uid || !permission_ignores_bit(k->fs, on, want)))
+	    (!k->caller.uid || !permission_ignores_bit(k->fs, &k->caller, on, want)))
 		return decide(k, &k->caller, on, op, 0);
 	v = decide(k, &k->caller, on, op, want);
 	if (!k->caller.uid && v != ACL_DENIED_BY_CERTIFICATE)
@@ -411,6 +412,8 @@ static void op_mkdir(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t
 	on.type = target_type_in(k.w.kind);
 	if (on.type)
 		require(&k, &on, ACL_CREATE, 0);
+	if (on.type && k.fs->be.access->confines(k.fs->be.access->ctx, &k.caller))
+		mode &= ~(mode_t)S_IRWXO;
 	if (passes(&k, name))
 		k.fs->unchecked.mkdir(req, parent, name, mode);
 }
@@ -482,6 +485,7 @@ static void op_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t parent, const cha
 void permission_set_ops(struct fs *fs, struct fuse_lowlevel_ops *ops)
 {
 	fs->unchecked = *ops;
+	fs->filter_text = viewer_filter;
 	ops->access = op_access;
 	ops->create = op_create;
 	ops->link = op_link;

@@ -39,9 +39,11 @@ MUST_CHECK int permission_check_group_change(fuse_req_t req, struct handle *h, u
 
 /* ---- recheck.c ---- */
 
-/* Whether the mode gives others a bit in `want` that allow.everyone.if.no.acl.found=false takes
- * away. A check by the kernel or by a previous broker process may have relied on that bit. */
-bool permission_ignores_bit(const struct fs *fs, const struct acl_object *on, unsigned want);
+/* Whether the mode gives others a bit in `want` that allow.everyone.if.no.acl.found=false or
+ * `logins private` takes away from the caller. A check by the kernel or an earlier check by a
+ * broker may have relied on that bit. */
+bool permission_ignores_bit(const struct fs *fs, const struct be_caller *c,
+			    const struct acl_object *on, unsigned want);
 /* permission_recheck() for a read that has waited for records. */
 MUST_CHECK int permission_recheck_waiting(fuse_req_t req, struct handle *h, struct be_why *why);
 /* The common part of both. */

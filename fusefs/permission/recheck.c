@@ -13,7 +13,7 @@ int permission_recheck_on(fuse_req_t req, struct handle *h, const struct acl_obj
 	struct be_caller c;
 
 	fs_caller(req, &c);
-	if (permission_ignores_bit(fs, on, h->can_write ? MAY_WRITE : MAY_READ))
+	if (permission_ignores_bit(fs, &c, on, h->can_write ? MAY_WRITE : MAY_READ))
 		want = h->can_write ? MAY_WRITE : MAY_READ;
 	/* The descriptor was passed to another user, whose groups are not those of the opener. */
 	if (c.uid != h->uid)
@@ -28,9 +28,13 @@ int permission_recheck_on(fuse_req_t req, struct handle *h, const struct acl_obj
 	return 0;
 }
 
-bool permission_ignores_bit(const struct fs *fs, const struct acl_object *on, unsigned want)
+bool permission_ignores_bit(const struct fs *fs, const struct be_caller *c,
+			    const struct acl_object *on, unsigned want)
 {
-	return (on->mode ^ acl_effective(*on, fs->be.access->ignores_others).mode) & want;
+	const struct access_backend *access = fs->be.access;
+
+	return (on->mode ^ acl_effective(*on, true).mode) & want &&
+	       (access->ignores_others || access->confines(access->ctx, c));
 }
 
 int permission_recheck_waiting(fuse_req_t req, struct handle *h, struct be_why *why)

@@ -119,8 +119,8 @@ const char text_readme[] =
 	"  rmdir topics/orders    delete the topic (rm -r fails and deletes nothing)\n"
 	"  mv trash/topics/orders@17 topics/orders    undo that, by default within a day\n";
 
-static int fill(struct fs *fs, const struct where *w, const struct be_caller *c, struct buf *out,
-		uint64_t *ret_seq, struct be_why *why)
+static int fill_all(struct fs *fs, const struct where *w, const struct be_caller *c,
+		    struct buf *out, uint64_t *ret_seq, struct be_why *why)
 {
 	enum be_text what;
 
@@ -183,6 +183,12 @@ static int fill(struct fs *fs, const struct where *w, const struct be_caller *c,
 		return -EINVAL;
 	}
 	return fs->be.text(fs->be.ctx, what, w->topic, out);
+}
+
+static int fill(struct fs *fs, const struct where *w, const struct be_caller *c, struct buf *out,
+		uint64_t *ret_seq, struct be_why *why)
+{
+	return fill_all(fs, w, c, out, ret_seq, why) ?: fs->filter_text(fs, c, w, out);
 }
 
 static struct text *text_new(struct handle *h)

@@ -5,6 +5,7 @@
 #include "fusefs/backend_topics.h"
 #include "fusefs/backend_transactions.h"
 #include "fusefs/forward/guest.h"
+#include "fusefs/listing.h"
 #include "fusefs/restart/relay.h"
 
 #include <errno.h>
@@ -99,7 +100,7 @@ void transaction_list(fuse_req_t req, struct listing *l, const struct where *w)
 	     t = fs->transactions->next(fs->transactions->ctx, shard, t->name)) {
 		struct where dir = { .kind = NODE_TRANSACTION, .transaction = t };
 
-		ops_list_name(req, l, t->name, node_ino(&dir), true);
+		listing_add_resource(req, l, t->name, &dir);
 	}
 }
 

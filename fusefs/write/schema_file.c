@@ -1,6 +1,7 @@
 #include "fusefs/write/schema_file.h"
 
 #include "fusefs/backend_schemas.h"
+#include "fusefs/listing.h"
 #include "fusefs/read/text.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/session.h"
@@ -21,7 +22,6 @@ struct version_name {
 	const char *format;   /* borrowed from the name; "": any */
 };
 
-#define DELETED_LIST "@deleted"
 #define GLOBAL_CONFIG "@config"
 #define QUERY "@query"
 
@@ -128,8 +128,9 @@ int schema_file_look_up(struct fs *fs, const struct where *dir, const char *name
 	if (dir->kind == NODE_SCHEMAS && !strcmp(name, GLOBAL_CONFIG))
 		return node_new(fs, &(struct where){ .kind = NODE_SUBJECT_CONFIG }, NULL, name,
 				ret_id);
-	if (dir->kind == NODE_SCHEMAS && (!strcmp(name, DELETED_LIST) || !strcmp(name, QUERY) ||
-					  find_deleted(fs, name, &s, &schema)))
+	if (dir->kind == NODE_SCHEMAS &&
+	    (!strcmp(name, SCHEMA_DELETED_LIST) || !strcmp(name, QUERY) ||
+	     find_deleted(fs, name, &s, &schema)))
 		return node_new(fs, &(struct where){ .kind = NODE_SCHEMA }, NULL, name, ret_id);
 	if (dir->kind == NODE_SCHEMAS) {
 		if (!fs->schemas->subject_find(fs->schemas->ctx, name, &s))
@@ -165,7 +166,7 @@ void schema_file_list(fuse_req_t req, struct listing *l, const struct where *w)
 	if (w->kind == NODE_SCHEMAS) {
 		for (uint32_t i = 0; fs->schemas->subject_at(fs->schemas->ctx, i, &dir.subject);
 		     i++)
-			ops_list_name(req, l, dir.subject.name, node_ino(&dir), true);
+			listing_add_resource(req, l, dir.subject.name, &dir);
 		return;
 	}
 	while (fs->schemas->schema_from(fs->schemas->ctx, w->subject.name, s.version + 1, &s)) {
@@ -298,7 +299,7 @@ int schema_file_fill(struct fs *fs, const struct where *w, struct buf *out)
 
 	if (w->kind == NODE_SUBJECT_CONFIG)
 		return fs->schemas->subject_text(fs->schemas->ctx, v.subject, out);
-	if (!strcmp(name, DELETED_LIST))
+	if (!strcmp(name, SCHEMA_DELETED_LIST))
 		return fs->schemas->deleted_text(fs->schemas->ctx, out);
 	if (!strcmp(name, QUERY))
 		return 0;

@@ -25,6 +25,9 @@
 
 #include "fusefs/fs.h"
 
+/* The file in schemas/ that lists the deleted versions. */
+#define SCHEMA_DELETED_LIST "@deleted"
+
 MUST_CHECK int schema_file_look_up(struct fs *fs, const struct where *dir, const char *name,
 				   uint64_t *ret_id);
 void schema_file_list(fuse_req_t req, struct listing *l, const struct where *w);

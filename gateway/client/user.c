@@ -377,6 +377,22 @@ uint32_t user_entered_uid(void)
 	return entered_uid;
 }
 
+/* The additional group tells the broker that this thread serves a login. */
+static bool enter_groups(const struct user *u)
+{
+	gid_t *groups = calloc((size_t)u->group_cnt + 1, sizeof(*groups));
+	bool is_entered;
+
+	if (!groups)
+		return false;
+	for (int i = 0; i < u->group_cnt; i++)
+		groups[i] = u->groups[i];
+	groups[u->group_cnt] = IDENTITY_LOGIN;
+	is_entered = !syscall(SYS_setgroups, u->group_cnt + (u->uid != 0), groups);
+	free(groups);
+	return is_entered;
+}
+
 bool user_enter(const struct user *u)
 {
 	bool is_other = u->uid != geteuid() || !geteuid();
@@ -385,7 +401,7 @@ bool user_enter(const struct user *u)
 	entered = u;
 	if (u->is_named)
 		return true;
-	if (is_other && syscall(SYS_setgroups, u->group_cnt, u->groups))
+	if (is_other && !enter_groups(u))
 		return false;
 	syscall(SYS_setfsgid, u->gid);
 	syscall(SYS_setfsuid, u->uid);

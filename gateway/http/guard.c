@@ -306,6 +306,8 @@ bool guard_enter(struct request *q)
 {
 	if (!q->http->users || user_enter(q->user ? q->user : users_own(q->http->users)))
 		return true;
-	return refuse_http(&q->refusal, 500, "cannot switch to the credentials of user %s",
+	return refuse_http(&q->refusal, 500,
+			   "cannot switch to the credentials of user %s; in a user namespace, "
+			   "start the gateway with --data or --socket",
 			   q->user ? q->user->name : "(own)");
 }

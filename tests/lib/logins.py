@@ -20,6 +20,12 @@ def write_users(text: str, mount: str = MNT) -> None:
         f.write(text.encode() + b"\n")
 
 
+def set_logins(rule: str, mount: str = MNT) -> None:
+    """With "open", the mode bits for others apply to logins too, and logins see all names."""
+    with open(mount + "/cluster/control", "ab", buffering=0) as f:
+        f.write(f"logins {rule}\n".encode())
+
+
 def list_users(mount: str = MNT) -> list[str]:
     with open(mount + "/cluster/users", encoding="utf-8") as f:
         return f.read().splitlines()

@@ -211,6 +211,7 @@ def rolling_cluster(is_spread: bool = False) -> Iterator[Rolling]:
     with cluster, contextlib.ExitStack() as stack:
         wait_until(lambda: all(node.read("cluster/brokers").count(b" kafka=") == len(NODES)
                                for node in cluster), 30, "the gateways know each other")
+        cluster[1].append("cluster/acls", b"allow User:* read topic *\n")
         rolling.create("in")
         if is_spread:
             cluster[1].append("cluster/control", b"spread\n")

@@ -128,6 +128,9 @@ static bool take_override(struct admin_item *item, const struct operation *o, st
 
 	if (!check_operation(item, o, idx >= 0 && cmd->override_mask >> idx & 1))
 		return false;
+	if (idx == OVERRIDE_LOGINS)
+		return admin_fail(item, ERROR_INVALID_REQUEST,
+				  "write `logins private` or `logins open` to cluster/control");
 	if (idx < 0)
 		return o->op == SETTINGS_DELETE ||
 		       admin_fail(item, ERROR_INVALID_REQUEST,
@@ -192,7 +195,7 @@ static void alter_broker(struct admin_job *job, struct admin_item *item)
 	}
 	settings_fini(&s);
 	if (replaces)
-		cmd.override_mask = OVERRIDE_ALL;
+		cmd.override_mask = OVERRIDE_ALL & ~(1U << OVERRIDE_LOGINS);
 	if (!item->error && cmd.override_mask && !is_needless(job->r->host, &cmd, current))
 		admin_propose(job, item, &cmd, ERROR_INVALID_REQUEST);
 }

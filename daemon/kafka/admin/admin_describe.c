@@ -342,7 +342,8 @@ static void add_dynamic(struct report *rep, uint32_t node)
 	for (unsigned i = 0; i < OVERRIDE_CNT; i++) {
 		const struct setting s = override_setting(i);
 
-		if (node && config_find(&rep->host->options->config, s.name, &v))
+		if (i == OVERRIDE_LOGINS ||
+		    (node && config_find(&rep->host->options->config, s.name, &v)))
 			continue;
 		entry_init(&e, s.name, &s);
 		add_overrides(&e, rep->host, s.name, node);
@@ -535,7 +536,7 @@ void admin_list_config_resources(struct request *r)
 	struct call *q = &r->q;
 	int32_t cnt = q->version >= 1 ? in_cnt(q) : 0;
 	int types = q->version >= 1 && cnt <= 0 ? known : 0;
-	uint32_t topic_cnt;
+	uint32_t topic_cnt, shown_cnt = 0;
 	bool is_valid = true;
 	char self[16];
 
@@ -549,15 +550,18 @@ void admin_list_config_resources(struct request *r)
 		return;
 	types = is_valid ? types : 0;
 	topic_cnt = types & RESOURCE_TOPIC ? metadata_live_topic_cnt(md) : 0;
+	for (uint32_t i = 0; i < topic_cnt; i++)
+		shown_cnt += request_sees(r, metadata_live_topic_at(md, i));
 	snprintf(self, sizeof(self), "%d", job->self);
 	out_i32(q, 0); /* throttle time */
 	out_error(q, is_valid ? ERROR_NONE : ERROR_UNSUPPORTED_VERSION);
-	out_cnt(q, (int32_t)topic_cnt + !!(types & RESOURCE_LOGGER) + !!(types & RESOURCE_BROKER));
+	out_cnt(q, (int32_t)shown_cnt + !!(types & RESOURCE_LOGGER) + !!(types & RESOURCE_BROKER));
 	if (types & RESOURCE_LOGGER)
 		out_resource(q, self, RESOURCE_LOGGER);
 	if (types & RESOURCE_BROKER)
 		out_resource(q, self, RESOURCE_BROKER);
 	for (uint32_t i = 0; i < topic_cnt; i++)
-		out_resource(q, metadata_live_topic_at(md, i)->name, RESOURCE_TOPIC);
+		if (request_sees(r, metadata_live_topic_at(md, i)))
+			out_resource(q, metadata_live_topic_at(md, i)->name, RESOURCE_TOPIC);
 	out_tags(q);
 }

@@ -290,9 +290,14 @@ bool admin_check(struct admin_job *job, struct admin_item *item, struct metadata
 	char message[SENTENCE_MAX] = "", subject[TOPIC_NAME_MAX + 1];
 	int err;
 
-	if (host_new_schema(host, cmd, subject) &&
-	    !admin_permits(job, item, ACL_NEW(ACL_SUBJECT, subject), ACL_READ, 0))
-		return false;
+	if (host_new_schema(host, cmd, subject)) {
+		struct acl_object on;
+		unsigned want =
+			host_schema_needs(host, host_confines(host, &job->r->who), subject, &on);
+
+		if (!admin_permits(job, item, &on, ACL_READ, want))
+			return false;
+	}
 	err = host->ops->check(host, cmd, message);
 	if (err == -EDQUOT || (err == -ENOSPC && cmd->kind == METADATA_CREATE_SET))
 		error = ERROR_POLICY_VIOLATION;

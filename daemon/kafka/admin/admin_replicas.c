@@ -388,7 +388,6 @@ static bool out_moves(struct call *q, const struct metadata_topic *t,
 	return move_cnt;
 }
 
-/* Like cluster/partitions in the mount, this list is public. */
 void admin_list_reassignments(struct request *r)
 {
 	const struct metadata *md = metalog_state(r->host->meta);
@@ -406,10 +405,10 @@ void admin_list_reassignments(struct request *r)
 		return;
 	nested.out = &topics;
 	for (uint32_t i = 0; job->topic_cnt < 0 && (t = metadata_live_topic_at(md, i)); i++)
-		cnt += out_moves(&nested, t, NULL);
+		cnt += request_sees(r, t) && out_moves(&nested, t, NULL);
 	for (uint32_t i = 0; i < job->cnt; i += (uint32_t)job->items[i].number + 1) {
 		t = admin_find_topic(job, &job->items[i]);
-		cnt += t && out_moves(&nested, t, &job->items[i]);
+		cnt += t && request_sees(r, t) && out_moves(&nested, t, &job->items[i]);
 	}
 	out_i32(q, 0); /* throttle time */
 	out_error(q, ERROR_NONE);

@@ -245,7 +245,7 @@ static void create(struct admin_job *job, struct admin_item *item)
 				       .partition_cnt = 1,
 				       .uid = job->r->who.uid,
 				       .gid = job->r->who.gid,
-				       .mode = TOPIC_MODE } };
+				       .mode = TOPIC_MODE & ~(uint32_t)request_umask(job->r) } };
 	struct call q = admin_fields(job, item);
 
 	in_creation(&q, &c);

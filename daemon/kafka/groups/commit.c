@@ -52,7 +52,8 @@ static int find_topic(const struct request *r, const struct offset_list *l,
 	if (!t || !topic_is_consumable(t))
 		return !t && l->has_ids ? ERROR_UNKNOWN_TOPIC_ID : ERROR_UNKNOWN_TOPIC_OR_PARTITION;
 	*ret = t;
-	return request_permits(r, ACL_OBJECT(ACL_TOPIC, t), ACL_READ, 0)
+	return request_permits(r, ACL_OBJECT(ACL_TOPIC, t), ACL_READ,
+			       host_confines(r->host, &r->who) ? MAY_READ : 0)
 		       ? ERROR_NONE
 		       : ERROR_TOPIC_AUTHORIZATION_FAILED;
 }

@@ -315,7 +315,7 @@ struct group_job *group_job_new(struct request *r, group_step *serve)
 		accept_item(j, forward_origin(r));
 		return NULL;
 	}
-	j->umask = r->connection->umask;
+	j->umask = request_umask(r);
 	if (r->q.key == API_JOIN_GROUP ||
 	    (r->q.key == API_CONSUMER_GROUP_HEARTBEAT && !r->q.version))
 		r->q.in.err = disk_random(r->host->disk, j->nonce, sizeof(j->nonce));

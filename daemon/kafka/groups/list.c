@@ -60,11 +60,13 @@ static bool out_group(struct group_job *j, struct be_group *g, int32_t states, i
 	const char *state = "Unknown";
 	struct call *q = &j->q;
 
-	/* The names of all groups are public. */
+	/* The names of all groups are public, except to a confined login. */
 	if (host_allows(j->r->host, &j->r->who, ACL_OBJECT(ACL_GROUP, g), ACL_DESCRIBE,
 			MAY_READ | MAY_SEARCH)) {
 		s = summary_of(g);
 		state = summary_state(&s);
+	} else if (host_confines(j->r->host, &j->r->who)) {
+		return false;
 	}
 	if (!(states & filter_bit(word_of(state))) || !(types & 1 << s.kind))
 		return false;

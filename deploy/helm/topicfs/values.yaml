@@ -111,6 +111,7 @@ serviceMonitor:
   interval: 30s
   labels: {}
   # A Secret whose key `token` is one of the tokens. Required unless anonymous is true.
+  # Its user needs the ACL `describe` on `cluster` to see the metrics of all topics and groups.
   tokenSecret: ""
   # The endpoint's tlsConfig, used if tlsSecret is set.
   tlsConfig: {}

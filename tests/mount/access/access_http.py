@@ -6,6 +6,7 @@ import json
 import os
 from typing import Any
 
+from logins import set_logins
 from t import CASE_DIR, MNT, Broker, assert_eq, make_topic, read, skip, wait_until
 from web import Client, Web, refused
 
@@ -144,6 +145,7 @@ if os.geteuid():
 os.umask(0o022)
 os.chmod(CASE_DIR, 0o755)
 with Broker("--set", "mount.kernel.permissions=false"):
+    set_logins("open")
     write("users", f"admin uid=1000 token={ADMIN}\n")
     write("acls", "allow User:admin alter,alter-configs cluster\n")
     with Web("--users", token=ADMIN) as web:

@@ -4,6 +4,7 @@
 import os
 
 from clients import Kafka
+from logins import set_logins
 from quotas import as_user
 from share_client import ShareClient
 from t import (
@@ -83,6 +84,7 @@ os.chmod(CASE_DIR, 0o755)
 with open("tokens", "w", encoding="utf-8") as tokens:
     tokens.write("root-token root\n1001-token 1001:1001\n")
 with Broker("--set", "mount.kernel.permissions=false"), Kafka("--tokens", "tokens") as kafka:
+    set_logins("open")
     make_topic("t")
     append("t/0", b"x\n")
     append("../cluster/acls", b"allow User:1001 read topic t\n")

@@ -14,6 +14,7 @@ from typing import NamedTuple
 
 from clients import Kafka, short
 from kafka_wire import Connection, array, batch, compact, error_at, fetch_body, pack, settled, sized
+from logins import set_logins
 from t import CASE_DIR, MNT, TOPICFS, Broker, Child, assert_eq, errors_lines, skip
 from web import Client, Web
 
@@ -287,6 +288,7 @@ if os.geteuid():
 os.umask(0)
 os.chmod(CASE_DIR, 0o755)
 with Broker("--set", "mount.kernel.permissions=false"):
+    set_logins("open")
     put("cluster/users", "".join(f"{u} uid={n} token={u:_<32}\n" for u, n in USERS.items()))
     os.mkdir(MNT + "/topics/open", 0o777)
     put("topics/open/0", "x\n")

@@ -4,6 +4,7 @@
 import ctypes
 import shutil
 
+from logins import set_logins
 from t import *
 from web import Web
 
@@ -50,6 +51,7 @@ write("bin/gateway", '#!/bin/sh\nshift\nPATH="$CASE_DIR/bin" LD_LIBRARY_PATH="$C
 run("mount --make-rprivate / && mount --bind nsswitch.conf /etc/nsswitch.conf", cwd=".")
 Broker.binary = CASE_DIR + "/lib/bundled/topicfs"
 with Broker(env={"LD_LIBRARY_PATH": CASE_DIR + "/lib"}):
+    set_logins("open")
     with open(LOG, encoding="utf-8") as log:
         assert_eq(["broken"], re.findall(r'ignoring "(.*?)" for group', log.read()))
     run("mkdir team other open")

@@ -3,6 +3,7 @@
 # the underlying directory. A real denial is still 403.
 import os
 
+from logins import set_logins
 from t import CASE_DIR, MNT, Broker, assert_eq, make_topic, skip, topic
 from web import Web, refused
 
@@ -14,6 +15,7 @@ with open("tokens", "w", encoding="utf-8") as tokens:
     tokens.write("annas-token 1001:1001\n")
 with Broker() as broker, Web("--mount", MNT, "--tokens", "tokens", token="annas-token",
                              mount=None) as web:
+    set_logins("open")
     for name, mode in ("open", 0o777), ("closed", 0o700):
         make_topic(name)
         os.chmod(topic(name), mode)

@@ -7,7 +7,7 @@ from t import *
 from clients import *
 from confluent_kafka import Consumer, Producer, TopicPartition
 from kafka_wire import Connection, batch, produce_body
-from logins import is_closed
+from logins import is_closed, set_logins
 from oidc import Provider, log_in
 from web import API, Client, Web
 
@@ -76,6 +76,7 @@ def outlives_token():
 allow_log("rejected a token")
 provider = Provider()
 with Broker(), Kafka(*provider.options(), direct=True) as kafka, Web(*provider.options()) as web:
+    set_logins("open")
     for name in "t", "u":
         make_topic(name)
         os.chmod(topic(name), 0o777)

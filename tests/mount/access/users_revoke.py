@@ -75,6 +75,7 @@ OPTIONS = ("--users", "--tokens", "tokens")
 with Cluster() as cluster, Kafka(*OPTIONS, direct=True, mount=cluster[2].mnt) as direct, \
         Kafka(*OPTIONS, direct=False, mount=cluster[3].mnt) as relayed, \
         Web(*OPTIONS, mount=cluster[3].mnt) as web:
+    set_logins("open", cluster[1].mnt)
     for name in ("t", "quiet"):
         os.mkdir(cluster[1].path("topics/" + name))
         cluster.wait_in_sync(name)

@@ -157,7 +157,7 @@ def check(name: str, ca_file: str) -> None:
         check_process(root, a.pid, "/opt/1", has_glibc)
         assert_eq({"topicfs", "topicfs-http", "topicfs-kafka"}, set(children(a.pid).values()))
         root.run("cd /a/mnt; echo create t remote.storage.enable=true remote.upload.interval.ms=1"
-                 " >> cluster/control; echo one >> topics/t/0")
+                 " >> cluster/control; echo one >> topics/t/0; chown 1001 topics/t")
         assert_eq(b"one\n", run("kcat", "-b", "127.0.0.1", "-X", "security.protocol=sasl_plaintext",
                                 "-X", "sasl.mechanism=PLAIN", "-X", "sasl.username=" + user, "-X",
                                 "sasl.password=" + "a" * 32, "-C", "-t", "t", "-c1", cwd="/"))

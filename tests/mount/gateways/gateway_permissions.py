@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 from clients import Kafka, short
 from kafka_wire import Connection, Transactional, array, batch, error_at, pack, produce_body, sized
+from logins import set_logins
 from t import (
     CASE_DIR,
     MNT,
@@ -365,6 +366,7 @@ with (
     Kafka("--tokens", "tokens") as kafka,
     Web("--tokens", "tokens", token="first") as http,
 ):
+    set_logins("open")
     make_topic("t", 1, "key.index=true")
     make_topic("open")
     make_topic("deleted")

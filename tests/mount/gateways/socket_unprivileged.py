@@ -14,6 +14,8 @@ from web import Client, refused
 HOME = CASE_DIR + "/home"
 DATA = HOME + "/data"
 NOBODY = pwd.getpwnam("nobody")
+READ_RULE = {"permission": "allow", "principal": "User:*", "operation": "read",
+             "resource_type": "topic", "name": "t"}
 # It runs in a mount namespace whose /dev has only a few devices.
 SANDBOX = f"""#!/bin/sh -e
 exec unshare --mount --propagation private sh -ec '
@@ -57,7 +59,10 @@ def use(web, address):
 
     # The gateway is not root, but it runs as the broker's user.
     other = Client(web.http.port, "other")
+    refused(403, other.get("topics/t/messages"))
+    assert_eq(204, web.post("acls", {"acls": [READ_RULE]}).status)
     assert_eq(200, other.get("topics/t/messages").status)
+    assert_eq(204, web.post("acls/delete", {"acls": [READ_RULE]}).status)
     refused(403, other.post("topics/t/messages", {"value": "denied"}))
     assert_eq(201, other.post("topics", {"name": "theirs"}).status)
     assert_eq(201, other.post("topics/theirs/messages", {"value": "x"}).status)

@@ -5,6 +5,7 @@
 import os
 
 from browser import AXE_FILE, Browser
+from logins import set_logins
 from t import (
     CASE_DIR,
     MNT,
@@ -191,6 +192,7 @@ if os.geteuid() or not os.path.exists(os.environ["SOURCE"] + AXE_FILE):
 os.umask(0o022)
 os.chmod(CASE_DIR, 0o755)
 with Broker("--set", "mount.kernel.permissions=false"):
+    set_logins("open")
     set_up_teams()
     with Web("--users", token=ROOT) as web:
         register_schemas()

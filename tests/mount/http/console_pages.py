@@ -3,6 +3,7 @@
 # the dark and light themes, on wide and narrow screens. The charts continue after a reload.
 from beside import Beside
 from browser import Browser
+from logins import set_logins
 from t import *
 from web import *
 
@@ -66,6 +67,7 @@ def check_overview(page):
 
 
 with Broker(), Web() as web:
+    set_logins("open")
     make_topic("orders", 2)
     append("orders/0.json", b'{"key":"anna","value":{"n":[1,null,"x"]},"headers":{"a":"b"}}\n')
     make_group("billing")

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # The console signs in through an OIDC provider with PKCE, and renews its token. It ignores a
 # response that it has not asked for.
+from logins import set_logins
 from t import *
 from browser import Browser
 from oidc import Provider
@@ -12,6 +13,7 @@ allow_log("rejected a token")
 provider = Provider()
 options = provider.options("oidc.client.id=console", "oidc.client.audience=https://api/?a&b")
 with Broker(), Web(*options) as web, Browser(web.port) as page:
+    set_logins("open")
     make_topic("orders")
     provider.forged_state = "forged"
     page.go("#/topics")

@@ -3,6 +3,7 @@
 # second user sees only the groups and transactions that it may read.
 import os
 
+from logins import set_logins
 from t import CASE_DIR, MNT, Broker, append, assert_eq, group, make_group, make_topic, put, skip
 from web import Client, Web, refused
 
@@ -69,6 +70,7 @@ os.chmod(CASE_DIR, 0o755)
 with open("tokens", "w", encoding="utf-8") as tokens:
     tokens.write("first root\nsecond nobody\n")
 with Broker(), Web("--tokens", "tokens", token="first") as web:
+    set_logins("open")
     other = web.another("second")
     for topic_name in ("t", "t2"):
         make_topic(topic_name)

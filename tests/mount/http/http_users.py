@@ -5,6 +5,7 @@
 import pwd
 import socket
 
+from logins import set_logins
 from t import *
 from web import *
 
@@ -28,6 +29,7 @@ with open("tokens", "wb") as f:
     f.write(b"\xef\xbb\xbf# who may\r\n\r\nroot-token root\r\n\tuser-token \t " + USER.encode() +
             b"  \r\n")
 with Broker(), Web("--tokens", "tokens", token="user-token") as web:
+    set_logins("open")
     make_topic("t")
     os.chmod(topic("t"), 0o755)
     append("t/0", b"one\n")

@@ -9,6 +9,7 @@ import socket
 from clients import Kafka, short
 from kafka_wire import (Connection, Fetcher, batch, error_at, fetch_body, fetched, pack,
                         produce_body, sized)
+from logins import set_logins
 from t import (CASE_DIR, MNT, TOPICFS, Broker, allow_log, append, assert_eq, make_topic, read, run,
                topic, wait_until)
 
@@ -155,6 +156,7 @@ def check_ends():
 
 allow_log("signal 9|SIGKILL|[Kk]illed")
 with Broker() as broker:
+    set_logins("open")
     make_topic("warm")
     with Kafka(direct=False) as kafka:
         relayed = Connection(kafka.port)

@@ -5,6 +5,7 @@ import os
 from clients import Kafka
 from kafka_group_checks import ALL_OPERATIONS, consumer_group, described
 from kafka_group_client import GroupClient, Subscriber
+from logins import set_logins
 from t import CASE_DIR, Broker, assert_eq, group, make_topic, skip, topic, wait_until
 
 DENIED = 30
@@ -18,6 +19,7 @@ os.chmod(CASE_DIR, 0o755)
 with open("tokens", "w", encoding="utf-8") as f:
     f.write("root-token root\nuser-token nobody\n")
 with Broker(), Kafka("--tokens", "tokens") as kafka:
+    set_logins("open")
     make_topic("t")
     make_topic("u")
     root = GroupClient(kafka.port, "root", "root-token")

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # The read-only administration requests report the true state of one broker, in every version, and
 # only as far as the user may read it.
+from logins import set_logins
 from t import *
 from clients import *
 from kafka_wire import *
@@ -157,6 +158,7 @@ os.chmod(CASE_DIR, 0o755)
 with open("tokens", "w", encoding="utf-8") as f:
     f.write("root-token root\nuser-token nobody\n")
 with Broker(), Kafka("--tokens", "tokens") as kafka:
+    set_logins("open")
     for name, cnt, mode in ("a", 2, 0o755), ("t", 3, 0o755), ("secret", 1, 0o700):
         make_topic(name, cnt)
         os.chmod(topic(name), mode)

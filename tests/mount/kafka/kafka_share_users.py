@@ -3,6 +3,7 @@
 import os
 
 from clients import Kafka
+from logins import set_logins
 from share_client import ACCEPT, NO_SESSION, REJECT, Session, ShareClient
 from t import CASE_DIR, Broker, append, assert_eq, group, make_topic, skip, topic
 
@@ -14,6 +15,7 @@ os.chmod(CASE_DIR, 0o755)
 with open("tokens", "w", encoding="utf-8") as f:
     f.write("root-token root\nuser-token nobody\n")
 with Broker(), Kafka("--tokens", "tokens") as kafka:
+    set_logins("open")
     make_topic("t")
     append("t/0", b"a\nb\nc\n")
     root = ShareClient(kafka.port, "root", "root-token")

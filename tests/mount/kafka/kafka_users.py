@@ -3,6 +3,7 @@
 # mount regardless of concurrent clients. An unauthenticated client gets no access.
 import pwd
 
+from logins import set_logins
 from t import *
 from clients import *
 
@@ -44,6 +45,7 @@ run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-keyout", "key.
     "subjectAltName=IP:127.0.0.1", cwd=CASE_DIR)
 
 with Broker():
+    set_logins("open")
     make_topic("t")
     os.chmod(topic("t"), 0o755)
     append("t/0", b"one\n")

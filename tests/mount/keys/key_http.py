@@ -4,6 +4,7 @@
 import base64
 import urllib.parse
 
+from logins import set_logins
 from three import *
 from web import *
 
@@ -112,6 +113,7 @@ os.chmod(CASE_DIR, 0o755)
 with open("tokens", "w", encoding="utf-8") as tokens:
     tokens.write("root root\nuser nobody\n")
 with Cluster() as cluster:
+    set_logins("open", cluster[1].mnt)
     for line in (b"t key.index=true replication.factor=2", b"wide key.index=true num.partitions=5",
                  b"plain"):
         cluster[1].append("cluster/control", b"create %s\n" % line)

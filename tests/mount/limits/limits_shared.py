@@ -99,6 +99,7 @@ def descriptors(rig):
         rig.keep(Files(rig.node.data + "/socket", (uid, uid, [])).socket)
 
     rig.create("d")
+    rig.node.append("cluster/acls", b"allow User:* read topic d\n")
     bob, pid = web_as(rig, BOB), rig.web("--tokens", TOKENS).process.pid
     resource.prlimit(pid, resource.RLIMIT_NOFILE, (160, 160))
     answers = (bob.get(f"topics/d/messages?group_id=b{i}&timeout=0") for i in range(160))

@@ -5,7 +5,7 @@ import socket
 
 from health import await_clear, await_problem
 from clients import Kafka
-from logins import make_certificates, write_users
+from logins import make_certificates, set_logins, write_users
 from quotas import as_user
 from sites import *
 
@@ -84,6 +84,7 @@ def check_local_users():
 os.chmod(CASE_DIR, 0o755)
 with Site("a", 1, gateways=False) as a, Site("b") as b, socket.socket() as unused:
     source, mirror = a.any, b.any
+    set_logins("open", source.mnt)
     os.mkdir(source.path("topics/t"), 0o700)
     source.append("topics/t/0", b"x\n")
     write_users('ann password="open sesame 123"', source.mnt)

@@ -5,6 +5,7 @@ import concurrent.futures
 
 import files_wire
 from clients import Kafka
+from logins import set_logins
 from quotas import *
 from share_client import ACCEPT, Session, ShareClient
 from web import Web, refused
@@ -74,6 +75,7 @@ def check_waiting_workers(replace_broker):
 prepare_users()
 allow_log("the broker (was killed|exited)|signal 9")
 with Broker() as broker:
+    set_logins("open")
     for has_socket in (True, False):
         if not has_socket:
             os.rename(DATA + "/socket", DATA + "/hidden")

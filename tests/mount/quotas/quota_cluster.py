@@ -5,6 +5,7 @@ import struct
 
 from clients import Kafka
 from kafka_wire import Connection, Transactional, batch, produce_body, settled
+from logins import set_logins
 from quotas import *
 from three import Cluster, Mount
 
@@ -87,6 +88,7 @@ def check_partitions():
 prepare_users()
 with Cluster() as cluster, Mount("web", [cluster[1].port]) as remote:
     nodes = [*cluster, remote]
+    set_logins("open", cluster[1].mnt)
     for directory in ("topics/t", "groups/g", "groups/q"):
         os.mkdir(cluster[1].path(directory))
     cluster[1].append("groups/q/config", b"mode=queue\n")

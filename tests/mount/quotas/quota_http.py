@@ -3,6 +3,7 @@
 # effect. A request that was admitted is paced. HTTP shares its budgets with the mount.
 from concurrent.futures import ThreadPoolExecutor
 
+from logins import set_logins
 from quotas import *
 from web import Web, refused
 
@@ -95,6 +96,7 @@ def check_connections():
 
 prepare_users()
 with Broker(), Web("--tokens", TOKENS) as web:
+    set_logins("open")
     make_topic("t")
     make_topic("large")
     check_produce()

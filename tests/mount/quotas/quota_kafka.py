@@ -8,6 +8,7 @@ from kafka_administration import Administrator
 from kafka_group_client import GroupClient
 from kafka_wire import (
     Transactional, array, batch, error_at, fetch_body, fetched, pack, produce_body, settled, sized)
+from logins import set_logins
 from quotas import *
 from share_client import Session, ShareClient
 
@@ -195,6 +196,7 @@ def check_administration(version):
 
 prepare_users()
 with Broker(), Kafka("--tokens", TOKENS) as kafka:
+    set_logins("open")
     make_topic("t")
     make_topic("u")
     check_produce()

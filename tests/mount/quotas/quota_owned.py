@@ -4,6 +4,7 @@ import json
 
 from clients import Kafka
 from kafka_group_client import GroupClient
+from logins import set_logins
 from quotas import *
 from web import Web, refused
 
@@ -58,6 +59,7 @@ def check_schemas():
 
 prepare_users()
 with Broker() as broker:
+    set_logins("open")
     make_topic("t")
     with (Web("--tokens", TOKENS, token="0") as web, Kafka("--tokens", TOKENS) as kafka,
           contextlib.closing(web.another(str(ANNA))) as anna):

@@ -8,6 +8,7 @@ import socket
 from clients import Kafka
 from files_wire import Files
 from kafka_wire import Connection
+from logins import set_logins
 from quotas import *
 from web import Web, refused
 
@@ -104,6 +105,7 @@ def check_socket():
 
 prepare_users()
 with Broker(under=("prlimit", "--nofile=512:512")):
+    set_logins("open")
     make_topic("t")
     check_socket()
     check_http()

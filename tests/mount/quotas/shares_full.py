@@ -5,6 +5,7 @@ import resource
 import select
 
 from clients import Kafka
+from logins import set_logins
 from quotas import *
 from share_client import Session, ShareClient
 from web import Web
@@ -90,6 +91,7 @@ prepare_users()
 hard = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
 resource.setrlimit(resource.RLIMIT_NOFILE, (max(hard, FILES_PER_PROCESS + 100),) * 2)
 with Broker():
+    set_logins("open")
     for name in ("t", "large", "empty"):
         make_topic(name)
     with Web("--tokens", TOKENS, token=str(ANNA)) as gateway, contextlib.ExitStack() as held:

@@ -3,6 +3,7 @@
 import json
 import os
 
+from logins import set_logins
 from t import CASE_DIR, MNT, Broker, append, assert_eq, assert_errno, make_topic, read
 from web import Answer, Client, Web, refused
 
@@ -226,6 +227,7 @@ with open("tokens", "w", encoding="utf-8") as tokens:
     tokens.write("first root\nsecond nobody\n")
 OPTIONS = () if os.geteuid() else ("--tokens", "tokens")
 with Broker() as broker, Web(*OPTIONS, token="first") as web:
+    set_logins("open")
     parsed_form()
     references()
     diamonds()

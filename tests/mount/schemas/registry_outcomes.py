@@ -2,6 +2,7 @@
 # A registry request that fails after one of its steps took effect never reports "not done".
 import os
 
+from logins import set_logins
 from t import CASE_DIR, MNT, Broker, assert_eq, skip
 from web import Answer, Client, Web
 
@@ -59,6 +60,7 @@ os.chmod(CASE_DIR, 0o755)
 with open("tokens", "w", encoding="utf-8") as tokens:
     tokens.write("first root\nsecond nobody\n")
 with Broker(), Web("--tokens", "tokens", token="first") as web:
+    set_logins("open")
     second = web.another("second")
     new_version_is_unreadable(second)
     purge_is_denied(web, second)

@@ -3,6 +3,7 @@
 # take the URL from the environment only if they find no broker.
 import socket
 
+from logins import set_logins
 from thin import *
 
 BINARY = shutil.copy(TOPICFS, CASE_DIR) if os.geteuid() == 0 else skip("only root can change users")
@@ -70,6 +71,7 @@ def check_choice_of_broker():
 
 DEAD = "https://" + reserved_address()
 with Broker(), Gateway() as gateway, open(token_file(1001), encoding="utf-8") as token:
+    set_logins("open")
     os.environ.update(TOPICFS_URL=f"https://localhost:{gateway.port}", TOPICFS_CA_FILE=CA_FILE,
                       TOPICFS_TOKEN=token.read())
     check_file()

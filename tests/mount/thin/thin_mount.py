@@ -9,6 +9,7 @@ import stat
 import subprocess
 
 from hosts import command, enter_mount_namespace, release_other_cases
+from logins import set_logins
 from t import (CASE_DIR, DATA, Broker, Child, append, assert_eq, assert_errno, make_topic,
                opened, read, run, skip, sleep_in_mount, topic, wait_until)
 from thin import Gateway, ThinMount, token_file
@@ -135,6 +136,7 @@ if os.geteuid():
 use_private_device()
 os.chmod(CASE_DIR, 0o755)
 with Broker("--set", "journal.bytes=1048576") as broker, Gateway() as gateway:
+    set_logins("open")
     for name, mode in ("private", 0o700), ("public", 0o777):
         make_topic(name, 2)
         os.chmod(topic(name), mode)

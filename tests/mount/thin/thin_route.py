@@ -5,6 +5,7 @@ import struct
 
 import files_wire as w
 import thin_wire as ws
+from logins import set_logins
 from quotas import *
 from thin_wire import BINARY, FINAL, Channel, WebSocket, frame, message
 from web import *
@@ -134,6 +135,7 @@ def check_stops(broker):
 
 prepare_users()
 with Broker() as running:
+    set_logins("open")
     make_topic("t")
     make_topic("empty")
     with Web("--tokens", TOKENS) as gateway:

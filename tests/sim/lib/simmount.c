@@ -250,6 +250,16 @@ int session_groups(int32_t tid, uint32_t **ret, unsigned *ret_cnt)
 	return 0;
 }
 
+bool session_is_login(int32_t tid)
+{
+	return false;
+}
+
+uint32_t session_umask(int32_t tid)
+{
+	return 022;
+}
+
 uint32_t session_capabilities(int32_t tid, uint32_t uid)
 {
 	return uid ? 0 : UINT32_MAX;

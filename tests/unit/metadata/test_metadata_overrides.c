@@ -182,7 +182,7 @@ static void test_the_numbers_are_stable(void **state)
 		"log.cleaner.dedupe.buffer.size leader.replication.throttled.rate "
 		"follower.replication.throttled.rate "
 		"replica.alter.log.dirs.io.max.bytes.per.second "
-		"log.flush.interval.messages log.flush.interval.ms log.sync ");
+		"log.flush.interval.messages log.flush.interval.ms log.sync logins ");
 	buf_fini(&names);
 }
 
