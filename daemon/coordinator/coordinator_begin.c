@@ -136,7 +136,7 @@ int coord_check_shares(struct coordinator *c, struct be_member *m)
 	bool is_known = true;
 
 	for (unsigned i = 0; m->far_leaders != now && i < m->share_cnt; i++) {
-		int r = coord_check_far(c, m->g, m->shares[i].part);
+		int r = coord_check_commit(c, m->g, m->shares[i].part);
 
 		if (r == -EAGAIN)
 			return r;

@@ -435,10 +435,10 @@ const uint8_t *coord_decode_offset(struct cursor *entries, uint32_t *ret_partiti
 void coord_put_pending(struct coordinator *c, const struct coord_group *g, struct buf *out);
 /* Leader epoch of the record before offset; -1: not known. */
 int32_t coord_epoch_before(struct be_partition *p, int64_t offset);
-/* Of a log of which there is no copy here: what is committed is lowered to where it has lost its
- * end. -EAGAIN, -ENODATA: as part_far_kept(). */
-MUST_CHECK int coord_check_far(struct coordinator *c, struct coord_group *g,
-			       struct be_partition *p);
+/* Lowers the committed offset if the log's leader epochs show that it has lost those records. A
+ * busy replica may never be settled, so this does not wait for that. Fails like part_far_kept(). */
+MUST_CHECK int coord_check_commit(struct coordinator *c, struct coord_group *g,
+				  struct be_partition *p);
 /* A commit of offset, without metadata. What was counted of deliveries behind it stays. */
 struct group_offset coord_commit(const struct coordinator *c, const struct coord_group *g,
 				 struct be_partition *p, int64_t offset);
@@ -450,7 +450,7 @@ MUST_CHECK int coord_lower_offsets(struct coordinator *c, struct coord_group *g)
 MUST_CHECK int coord_lower_offset(struct coordinator *c, struct coord_group *g,
 				  struct be_partition *p);
 /* Gives a new commit the epoch in which its last record was read, and lowers it if the local log
- * shows that the record was lost. coord_check_far() does that later for a remote log. */
+ * shows that the record was lost. coord_check_commit() does that later for a remote log. */
 void coord_set_epoch(struct coordinator *c, const struct coord_group *g, struct be_partition *p,
 		     int32_t epoch, struct group_offset *o);
 /* Like coord_set_epoch(), with the epoch of the last read by the partition's stream, if any. */

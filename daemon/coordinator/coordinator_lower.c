@@ -90,16 +90,41 @@ static int lower_to(struct coordinator *c, struct coord_group *g, const struct g
 	return r;
 }
 
-int coord_check_far(struct coordinator *c, struct coord_group *g, struct be_partition *p)
+/* Returns how far the local log still has the records that were read up to `offset` in `epoch`.
+ * Without proof of a loss, that is `offset`. */
+static int64_t surviving_end(struct coordinator *c, struct be_partition *p, int64_t offset,
+			     int32_t epoch)
+{
+	int64_t lost = offset;
+	bool could_block;
+	int32_t found;
+
+	PRE(offset > 0 && epoch >= 0);
+	if (p->far || !p->is_open || epoch >= MAX(part_epoch(p), part_leader_epoch(p)))
+		return offset;
+	could_block = part_may_block(c->host->parts, true);
+	if (p->replica ? part_find_lost(p, offset, epoch, &lost)
+		       : part_epoch_end(p, epoch, &found, &lost))
+		lost = offset;
+	part_may_block(c->host->parts, could_block);
+	if (part_is_settled(p) && epoch < part_epoch(p))
+		lost = MIN(lost, part_written(p));
+	return MIN(MAX(lost, part_view(p)->start), offset);
+}
+
+int coord_check_commit(struct coordinator *c, struct coord_group *g, struct be_partition *p)
 {
 	const struct group_offset *o = group_offset_find(g->core, p->topic->id, p->number);
 	int64_t kept;
-	int r;
+	int r = 0;
 
 	/* An unreachable partition cannot be checked. */
-	if (!p->far || part_is_away(p) || !o || o->offset <= 0 || o->leader_epoch < 0)
+	if (part_is_away(p) || !o || o->offset <= 0 || o->leader_epoch < 0)
 		return 0;
-	r = part_far_kept(p, o->offset, o->leader_epoch, &kept);
+	if (p->far)
+		r = part_far_kept(p, o->offset, o->leader_epoch, &kept);
+	else
+		kept = surviving_end(c, p, o->offset, o->leader_epoch);
 	return r || kept >= o->offset ? r : lower_to(c, g, o, p, kept);
 }
 
@@ -115,7 +140,7 @@ static int lower(struct coordinator *c, struct coord_group *g, const struct grou
 		c->may_be_ahead = true;
 		return 0;
 	}
-	/* A remote end can be an old high watermark, so it proves no loss. coord_check_far()
+	/* A remote end can be an old high watermark, so it proves no loss. coord_check_commit()
 	 * compares leader epochs instead, and this check runs again once reads are local. */
 	if (p->far && found->offset > end) {
 		c->may_be_ahead = true;
@@ -181,28 +206,6 @@ int coord_lower_offset(struct coordinator *c, struct coord_group *g, struct be_p
 
 /* ---- Records that were read before the loss ---- */
 
-/* Returns how far the local log still has the records that were read up to `offset` in `epoch`.
- * Without proof of a loss, that is `offset`. */
-static int64_t surviving_end(struct coordinator *c, struct be_partition *p, int64_t offset,
-			     int32_t epoch)
-{
-	int64_t lost = offset;
-	bool could_block;
-	int32_t found;
-
-	PRE(offset > 0 && epoch >= 0);
-	if (p->far || !p->is_open || epoch >= MAX(part_epoch(p), part_leader_epoch(p)))
-		return offset;
-	could_block = part_may_block(c->host->parts, true);
-	if (p->replica ? part_find_lost(p, offset, epoch, &lost)
-		       : part_epoch_end(p, epoch, &found, &lost))
-		lost = offset;
-	part_may_block(c->host->parts, could_block);
-	if (part_is_settled(p) && epoch < part_epoch(p))
-		lost = MIN(lost, part_written(p));
-	return MIN(MAX(lost, part_view(p)->start), offset);
-}
-
 void coord_set_epoch(struct coordinator *c, const struct coord_group *g, struct be_partition *p,
 		     int32_t epoch, struct group_offset *o)
 {
@@ -266,7 +269,7 @@ int coord_check_read(struct coordinator *c, struct coord_group *g, struct be_par
 	end = read->end;
 	/* Before the first read, check the commit that the previous owner has left. */
 	if (!end || read->epoch < 0)
-		r = coord_check_far(c, g, p);
+		r = coord_check_commit(c, g, p);
 	else if (p->far)
 		r = part_far_kept(p, read->end, read->epoch, &end);
 	else

@@ -313,7 +313,7 @@ int coord_know_ends(struct coordinator *c, struct coord_group *g)
 			/* What fails is left out, or told by whoever uses it. */
 			if (part_state(p) < PART_STALE &&
 			    (coord_ends(p, &start, &end, &why) == -EAGAIN ||
-			     (is_of_older_epoch(g, p) && coord_check_far(c, g, p) == -EAGAIN)))
+			     (is_of_older_epoch(g, p) && coord_check_commit(c, g, p) == -EAGAIN)))
 				r = -EAGAIN;
 		}
 	}
@@ -432,7 +432,7 @@ static int offset_text(void *ctx, struct be_group *bg, struct be_topic *t, uint3
 	/* It may be lowered by that. One whose log cannot be opened is told as it was committed. */
 	if (!part_is_offline(t->parts[partition]) &&
 	    (coord_ends(t->parts[partition], &start, &end, &ends_why) == -EAGAIN ||
-	     coord_check_far(coordinator_of(ctx), coord_group_of(bg), t->parts[partition]) ==
+	     coord_check_commit(coordinator_of(ctx), coord_group_of(bg), t->parts[partition]) ==
 		     -EAGAIN))
 		return -EAGAIN;
 	store_queue(coordinator_of(ctx), coord_group_of(bg));

@@ -33,7 +33,7 @@ static int prepare(struct coordinator *c, struct coord_group *g, struct be_parti
 	}
 	if (!part_is_current(p))
 		return -EBUSY;
-	return coord_check_far(c, g, p) == -EAGAIN ? -EAGAIN : coord_wait_held(c, g);
+	return coord_check_commit(c, g, p) == -EAGAIN ? -EAGAIN : coord_wait_held(c, g);
 }
 
 static int find_backlog(void *ctx, struct be_group *bg, struct be_partition *p, int64_t *from,

@@ -163,6 +163,65 @@ static void a_kafka_commit_is_lowered(struct program *p)
 	program_close(p);
 }
 
+static bool is_feeding;
+static unsigned feeder_cnt;
+
+static void feed(struct program *p)
+{
+	while (is_feeding) {
+		struct fleet_broker *b = program_mount(p);
+
+		if (!b || program_open(p, b, "in", "0", O_WRONLY)) {
+			program_sleep(p, 200);
+			continue;
+		}
+		while (is_feeding && !program_write(p, "new\n", 4))
+			continue;
+		program_close(p);
+	}
+	feeder_cnt--;
+}
+
+/* The writers never pause, so the coordinator's replica is always ahead of its high watermark. */
+static void lose_and_join(struct program *p)
+{
+	struct simcluster *c = p->c;
+	struct fleet_broker *b;
+	char text[32];
+
+	UNTIL(p, script_coordinator(c) < c->cnt && simcluster_is_whole(c));
+	MUST(p, !program_open(p, program_mount(p), "in", "0", O_WRONLY) && !program_fsync(p));
+	program_close(p);
+	snprintf(text, sizeof(text), "\"offset\":%lld,", (long long)script_end_of(c, "in", 0, 0));
+	script_put(p, "in/0", OLD);
+	MUST(p, program_tell(p, NODE_GROUPS, "g/seek", "in 0 latest\n") >= 0);
+	for (unsigned i = 0; i < c->cnt; i++)
+		cut_power(c, i);
+	is_feeding = true;
+	for (; feeder_cnt < 8; feeder_cnt++)
+		simcluster_program(c, feed, 0);
+	for (unsigned i = 0; i < c->cnt; i++) {
+		program_sleep(p, (int64_t)program_rnd(p, 200000));
+		simcluster_start(c, i);
+	}
+	UNTIL(p, (b = program_mount(p)) &&
+			 !program_open_at(p, b, NODE_GROUPS, "g/topics/in.json", O_RDONLY) &&
+			 program_read(p, 0) > 0);
+	is_feeding = false;
+	MUST(p, memmem(p->data, p->len, text, strlen(text)));
+	program_close(p);
+	UNTIL(p, !feeder_cnt);
+}
+
+static void a_new_member_moves_back(struct program *p)
+{
+	script_make_topic(p, "in", 1);
+	MUST(p, !program_make(p, program_mount(p), NODE_GROUPS, "g"));
+	MUST(p, program_tell(p, NODE_GROUPS, "g/config", "commit=manual\n") >= 0);
+	for (unsigned round = 0; round < 16; round++)
+		lose_and_join(p);
+}
+
 static bool is_committing;
 
 static void transact(struct program *p)
@@ -234,6 +293,7 @@ static const struct script all[] = {
 	{ "a_manual_commit_fails_after_a_failover", a_manual_commit_fails_after_a_failover, 5 },
 	{ "a_known_loss_survives_a_failover", a_known_loss_survives_a_failover, 5 },
 	{ "a_commit_fails_after_reading_ahead", a_commit_fails_after_reading_ahead, 5 },
+	{ "a_new_member_moves_back", a_new_member_moves_back, 3 },
 	{ "a_kafka_commit_is_lowered", a_kafka_commit_is_lowered, 5 },
 	{ "a_transaction_is_lowered", a_transaction_is_lowered, 5 },
 	{ "first_and_lower_offsets_are_synced", first_and_lower_offsets_are_synced, 5 },
