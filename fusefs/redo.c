@@ -243,12 +243,13 @@ static bool has_ends(const struct where *w, const struct be_topic **ret_topic)
 	       w->kind == NODE_CONTROL || w->group;
 }
 
-/* The status files, and the group directory that the path to a group's status files crosses. */
+/* The status files, the group directory that the path to a group's status files crosses, and
+ * cluster/control, with which an operator repairs a partition that is not online. */
 static bool is_status(enum node_kind kind)
 {
 	return kind == NODE_STATUS || kind == NODE_PARTITIONS || kind == NODE_GROUP ||
 	       kind == NODE_LAG || kind == NODE_STATE || kind == NODE_GROUP_CONFIG ||
-	       kind == NODE_GROUP_KAFKA;
+	       kind == NODE_GROUP_KAFKA || kind == NODE_CONTROL;
 }
 
 static bool awaits_barrier(fuse_req_t req, const struct be_topic *topic, bool only_online)

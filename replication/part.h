@@ -245,6 +245,9 @@ struct part_events {
 	/* Gets the current metadata of a dormant partition. Returns false if there is none. */
 	bool (*placement)(void *ctx, const struct be_partition *p, struct replica_set *ret);
 	bool (*is_reachable)(void *ctx, uint32_t node);
+	/* Without a quorum, returns 0 if the partition cannot have continued without this broker,
+	 * -EAGAIN while a controller may soon be elected, and otherwise -EHOSTUNREACH. */
+	int (*check_placement)(void *ctx, const struct be_partition *p);
 	/* Whether the connection to that broker has room for more fetched records, and whether a
 	 * third broker relays them. */
 	bool (*has_room)(void *ctx, uint32_t node);

@@ -46,26 +46,42 @@ static bool is_reported(const struct part_replica *pr)
 /* ---- Confirmed ends ---- */
 
 /* After a restart or an election, the high watermark is a saved or an old one. A leader with too
- * few replicas reports it anyway, but its followers then have records above it. */
+ * few replicas reports it anyway, but its followers then have records above it. A follower's
+ * metadata can already show enough replicas, so is_settled alone proves nothing. */
+bool part_follower_knows_end(const struct part_replica *pr)
+{
+	return pr->r.watermark >= MIN(pr->r.end, pr->is_settled ? pr->settled_end : INT64_MAX);
+}
+
 static bool is_end_confirmed(const struct part_replica *pr)
 {
 	if (pr->is_given_up && replica_is_unsure(&pr->r))
 		return false;
 	if (replica_leads(&pr->r))
 		return part_is_led(pr->part);
-	return !part_source_is_behind(pr) && pr->is_current &&
-	       (pr->is_settled || pr->r.watermark >= pr->r.end);
+	return !part_source_is_behind(pr) && pr->is_current && part_follower_knows_end(pr);
+}
+
+static int hold(struct parts *all)
+{
+	all->awaits_ends = true;
+	parts_miss_held(all);
+	return -EAGAIN;
 }
 
 int part_check_end(struct be_partition *p)
 {
 	struct parts *all = p->topic->all;
 	struct part_replica *pr = p->replica;
+	int r;
 
 	if (!pr)
 		return 0;
 	if (all->is_rejoining || part_is_offline(p))
 		return -EHOSTUNREACH;
+	r = all->has_no_quorum ? all->events.check_placement(all->events.ctx, p) : 0;
+	if (r)
+		return r == -EAGAIN ? hold(all) : r;
 	if (p->far)
 		return part_far_is_unconfirmed(p) && !part_source_can_ask(p) ? -EHOSTUNREACH : 0;
 	if (!p->log || is_end_confirmed(pr))
@@ -76,9 +92,7 @@ int part_check_end(struct be_partition *p)
 	if (pr->is_given_up || part_state(p) != PART_ONLINE ||
 	    !replica_set_can_commit(&pr->r.set) || has_timed_out(all, pr->awaited_since))
 		return -EHOSTUNREACH;
-	all->awaits_ends = true;
-	parts_miss_held(all);
-	return -EAGAIN;
+	return hold(all);
 }
 
 void parts_recheck_ends(struct parts *all)

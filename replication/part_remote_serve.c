@@ -221,8 +221,7 @@ static bool can_serve(struct be_partition *p, const struct look *l)
 	if (replica_leads(&p->replica->r))
 		return part_is_led(p);
 	return !part_may_lack(p) && part_state(p) < PART_STALE && part_is_sure(p->replica) &&
-	       (p->replica->is_settled || p->replica->r.watermark >= p->replica->r.end) &&
-	       part_view(p)->end >= l->end;
+	       part_follower_knows_end(p->replica) && part_view(p)->end >= l->end;
 }
 
 static bool has_news(const struct parts *all, struct be_partition *p, const struct remote_read *k)

@@ -395,6 +395,8 @@ static int apply_response(struct part_replica *pr, const struct replica_answer *
 	if (!r && a->watermark >= 0) {
 		replica_on_watermark(&pr->r, a->watermark);
 		pr->is_current = pr->r.watermark >= a->watermark;
+		if (!pr->is_settled)
+			pr->settled_end = pr->r.end;
 		pr->is_settled = pr->is_current && replica_set_can_commit(&pr->r.set);
 		pr->matched_epoch = a->epoch;
 	}

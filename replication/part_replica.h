@@ -87,6 +87,7 @@ struct part_replica {
 	int64_t corrupt_start;	 /* a log start whose position needs a repair first, or 0 */
 	int64_t cut_offset;	 /* the store is preparing a truncation here; INT64_MAX: none */
 	uint64_t prefetched_len; /* the progress of part_prefetch_log() */
+	int64_t settled_end;	 /* the log's end when is_settled became true */
 	int32_t matched_epoch;	 /* see part_matched_epoch() */
 	uint8_t miss_cnt;	 /* recent prefetches for lookups */
 	bool is_dropping;	 /* the store still has the log of a replica that has moved away */
@@ -276,6 +277,9 @@ bool parts_can_feed(const struct parts *all);
 /* Reevaluates the read barrier after the partition's state may have changed. */
 void part_sure_look(struct part_replica *pr, bool has_risen);
 void part_sure_end(struct part_replica *pr);
+/* Whether a follower's high watermark covers the records that earlier leaders may have committed.
+ */
+bool part_follower_knows_end(const struct part_replica *pr);
 /* Retries the requests that part_check_end() holds. */
 void parts_recheck_ends(struct parts *all);
 /* Whether the view can be reported without waiting at the read barrier. */

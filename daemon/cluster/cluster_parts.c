@@ -344,6 +344,16 @@ static bool is_reachable(void *ctx, uint32_t node)
 	return cluster_is_reachable(cluster_of(ctx), node);
 }
 
+static int check_placement(void *ctx, const struct be_partition *p)
+{
+	const struct cluster *c = cluster_of(ctx);
+
+	if (cluster_is_isolated(c->host))
+		return cluster_is_cut_off(c->host, p) ? -EHOSTUNREACH : 0;
+	return c->mono_ms - c->controller_ms < c->o->config.request_timeout_ms ? -EAGAIN
+									       : -EHOSTUNREACH;
+}
+
 static bool has_room(void *ctx, uint32_t node)
 {
 	return cluster_has_room(cluster_of(ctx), node);
@@ -438,6 +448,7 @@ void cluster_part_events(struct part_events *events)
 	events->confirm = confirm;
 	events->placement = get_placement;
 	events->is_reachable = is_reachable;
+	events->check_placement = check_placement;
 	events->has_room = has_room;
 	events->is_relayed = is_relayed;
 	events->may_move = throttle_allows;

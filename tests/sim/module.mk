@@ -28,10 +28,10 @@ simworld_SRC := $(addprefix tests/sim/lib/, simmount.c simworld.c simworld_check
 # Several brokers and the network between them.
 simcluster_SRC := $(addprefix tests/sim/lib/, simnet.c simnet_end.c simmount_co.c \
 	simmount_fleet.c) tests/sim/tier/simbucket_fleet.c
-simprograms_SRC := $(addprefix tests/sim/lib/, simcluster.c simcluster_check.c simcluster_play.c \
-	simcluster_program.c simcluster_producer.c simcluster_version.c simconsumers.c \
-	simconsumers_program.c simworkers.c simworkers_program.c simscript.c simshippers.c \
-	simdamage.c)
+simprograms_SRC := $(addprefix tests/sim/lib/, simcluster.c simcluster_check.c simcluster_ends.c \
+	simcluster_play.c simcluster_program.c simcluster_producer.c simcluster_version.c \
+	simconsumers.c simconsumers_program.c simworkers.c simworkers_program.c simscript.c \
+	simshippers.c simdamage.c)
 # Random faults, the workers of a queue, and the checks of tiered storage.
 simprograms_SRC += $(addprefix tests/sim/, faults/simfaults.c queue/simqueue.c tier/simtier.c)
 # Kafka clients.

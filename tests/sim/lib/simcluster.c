@@ -293,6 +293,7 @@ int program_open_at(struct program *p, struct fleet_broker *b, uint64_t dir, con
 	p->file = dir;
 	p->flags = flags;
 	snprintf(p->path, sizeof(p->path), "%s", path);
+	simcluster_on_open(p);
 	for (const char *at = path; !r && *at; at += strspn(at, "/")) {
 		size_t len = strcspn(at, "/");
 
@@ -385,6 +386,8 @@ int program_read_len(struct program *p, uint64_t pos, uint32_t len)
 
 	if (r)
 		say(p, r, "read at %llu", (unsigned long long)pos);
+	else if (len && !p->len)
+		simcluster_on_end(p, pos);
 	return r ? r : (int)p->len;
 }
 

@@ -80,6 +80,7 @@ struct program {
 	unsigned life;
 	uint64_t dir, file, fh;
 	int flags;
+	unsigned due_cnt; /* the records that a read to the end must return */
 	/* The current request. */
 	enum asking asking;
 	bool is_interrupted;
@@ -398,6 +399,13 @@ bool script_saw(const struct simcluster *c, const char *text);
 void script_use_store(struct program *p);
 /* Returns a broker other than a and b. */
 unsigned script_another(const struct simcluster *c, unsigned a, unsigned b);
+
+/* ---- simcluster_ends.c ---- */
+
+/* Notes which records exist before the program opens p->path. */
+void simcluster_on_open(struct program *p);
+/* Checks that the open file, which has ended at pos, had those records. */
+void simcluster_on_end(struct program *p, uint64_t pos);
 
 /* ---- simcluster_check.c ---- */
 

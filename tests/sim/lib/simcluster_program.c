@@ -22,6 +22,7 @@ void program_take_up(struct program *p, const struct open_file *f)
 	p->fh = f->fh;
 	p->flags = f->flags;
 	p->life = f->life;
+	p->due_cnt = 0;
 	memcpy(p->path, f->path, sizeof(p->path));
 }
 

@@ -136,6 +136,47 @@ static void no_read_ends_early_after_a_power_loss(struct program *p)
 	}
 }
 
+static unsigned value_reader_cnt;
+static uint8_t latest_value;
+
+static void read_value(struct program *p)
+{
+	struct buf b = { 0 };
+	int r;
+
+	UNTIL(p, p->c->fleet.v[p->number].is_mounted);
+	while ((r = script_cat(p, p->number, NODE_TOPICS, "k/keys/a/value", &b))) {
+		MUST(p, r != -ENOENT);
+		program_sleep(p, 200);
+	}
+	MUST(p, b.len == 2 && b.data[0] == latest_value);
+	buf_fini(&b);
+	value_reader_cnt--;
+}
+
+static void a_value_is_current_after_a_power_loss(struct program *p)
+{
+	MUST(p, !program_mkdir(p, program_mount(p), "k"));
+	MUST(p, !program_config(p, program_mount(p), "k", "key.index=true\n"));
+	for (char round = 'a'; round <= 'h'; round++) {
+		const char line[] = { round, '\n', '\0' };
+
+		for (unsigned i = 0; i < p->c->cnt; i++)
+			UNTIL(p, script_copy(p->c, "k", 0, i) == IN_SYNC);
+		script_put(p, "k/keys/a/all", line);
+		latest_value = (uint8_t)round;
+		for (unsigned i = 0; i < p->c->cnt; i++)
+			simcluster_kill(p->c, i, true);
+		value_reader_cnt = p->c->cnt;
+		for (unsigned i = 0; i < p->c->cnt; i++) {
+			simcluster_program(p->c, read_value, i);
+			simcluster_start(p->c, i);
+			program_sleep(p, (int64_t)program_rnd(p, 900000));
+		}
+		UNTIL(p, !value_reader_cnt);
+	}
+}
+
 static void a_read_fails_below_the_minimum(struct program *p)
 {
 	struct buf b = { 0 };
@@ -153,6 +194,40 @@ static void a_read_fails_below_the_minimum(struct program *p)
 	buf_fini(&b);
 	script_start(p, first);
 	expect_both_records(p);
+}
+
+static void a_read_fails_on_an_isolated_broker(struct program *p)
+{
+	struct buf b = { 0 };
+
+	script_isolate(p->c, third, true);
+	UNTIL(p, script_copy(p->c, TOPIC, 0, third) == OLD_COPY);
+	UNTIL(p, script_cat(p, third, NODE_TOPICS, TOPIC "/0", &b) == -EHOSTUNREACH);
+	MUST(p, !script_cat(p, third, NODE_TOPICS, TOPIC "/0@0..1", &b) && b.len == 2);
+	buf_fini(&b);
+	script_isolate(p->c, third, false);
+}
+
+/* The restarted follower has a record above its saved high watermark, and its leader is silent. */
+static void control_does_not_wait_for_a_partition(struct program *p)
+{
+	struct fleet_broker *b;
+	int64_t since_us;
+
+	configure(p, "min.insync.replicas=1\nreplication.factor=2\n");
+	UNTIL(p, placement(p)->replica_cnt == 2 && leader(p) == first);
+	b = &p->c->fleet.v[script_copy(p->c, TOPIC, 0, second) == IN_SYNC ? second : third];
+	script_put(p, TOPIC "/0", "b\n");
+	simcluster_kill(p->c, b->idx, false);
+	UNTIL(p, script_copy(p->c, TOPIC, 0, b->idx) == OLD_COPY);
+	script_isolate(p->c, first, true);
+	script_start(p, b->idx);
+	UNTIL(p, b->is_mounted && leader(p) == OFFLINE);
+	since_us = p->c->fleet.now_us;
+	MUST(p, !program_open_at(p, b, NODE_CLUSTER, "control", O_RDONLY) && program_size(p) >= 0);
+	MUST(p, p->c->fleet.now_us - since_us < SETTLE_US);
+	program_close(p);
+	script_isolate(p->c, first, false);
 }
 
 static void older_records_are_synced_first(struct program *p)
@@ -266,7 +341,10 @@ static const struct script all[] = {
 	RULE(a_synced_survivor_is_elected, 3),
 	RULE(survivors_stay_with_a_minimum_of_one, 3),
 	RULE(no_read_ends_early_after_a_power_loss, 3),
+	RULE(a_value_is_current_after_a_power_loss, 3),
 	RULE(a_read_fails_below_the_minimum, 3),
+	RULE(a_read_fails_on_an_isolated_broker, 3),
+	RULE(control_does_not_wait_for_a_partition, 3),
 	RULE(older_records_are_synced_first, 3),
 	RULE(an_unsynced_topic_waits, 3),
 	RULE(elect_prefers_a_survivor, 3),
