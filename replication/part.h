@@ -505,6 +505,11 @@ enum part_until {
 	PART_REPLICATED, /* write() to a topic that syncs: in the logs of all in-sync replicas */
 };
 
+static inline bool topic_syncs_each(const struct be_topic *t)
+{
+	return t->syncs || t->flush_messages == 1;
+}
+
 /* The level of a write that waits for the replicas, but not for their disks. */
 static inline enum part_until topic_write_level(const struct be_topic *t)
 {

@@ -13,11 +13,6 @@
 #include <errno.h>
 #include <stdlib.h>
 
-static bool syncs_each(const struct be_topic *t)
-{
-	return t->syncs || t->flush_messages == 1;
-}
-
 static void flush_free(struct part_flush *f)
 {
 	list_remove(&f->link);
@@ -167,7 +162,7 @@ int part_flush_on_opened(struct be_partition *p)
 	p->shows_synced = false;
 	/* A killed process has left records unsynced. Recovery of producers and transactions must
 	 * find them, so they cannot be hidden. */
-	if (syncs_each(p->topic) && part_must_flush(p, log->next_offset)) {
+	if (topic_syncs_each(p->topic) && part_must_flush(p, log->next_offset)) {
 		int r = store_settle_log(p->topic->all->store, log);
 
 		if (r)
@@ -184,7 +179,7 @@ void part_flush_on_config(struct be_partition *p)
 
 	if (p->replica && !p->is_dormant &&
 	    (p->replica->r.flush_cnt != t->flush_messages ||
-	     p->replica->r.syncs != syncs_each(t))) {
+	     p->replica->r.syncs != topic_syncs_each(t))) {
 		replica_on_flush(&p->replica->r, t->syncs, t->flush_messages);
 		part_replica_touch(p->replica);
 	}
@@ -203,7 +198,7 @@ void part_flush_on_config(struct be_partition *p)
 	}
 	/* Records that are visible already stay visible. */
 	part_update_end(p);
-	p->shows_synced = syncs_each(t) && !p->replica;
+	p->shows_synced = topic_syncs_each(t) && !p->replica;
 	part_flush_step(p);
 	if (showed_synced && !p->shows_synced) {
 		part_ties_leave(p->flush);

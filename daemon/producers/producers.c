@@ -409,7 +409,7 @@ static int take(struct producers *all, struct producer *p, const char *data, siz
 	/* An append makes this check itself. */
 	r = p->is_stored && complete && !skips ? 0 : part_check(p->be.part, why);
 	if (!r && !p->is_stored)
-		r = producers_begin(all, p);
+		r = producers_put_bytes(all, p, NULL, 0);
 	if (!r && skips) {
 		r = producers_skip(all, p, data, fit);
 		*ret_len = r ? 0 : fit;
@@ -531,6 +531,8 @@ static int write_some(void *ctx, struct be_producer *be, uint64_t session, uint6
 	if (all->host->cluster || p->is_json)
 		return write_by_steps(all, p, session, pos == UINT64_MAX ? be->size : pos, data,
 				      len, ret_len, why);
+	if (p->step)
+		return producers_ready(all, p, why);
 	r = check_write(p, session, pos == UINT64_MAX ? be->size : pos, data, len, &known, why);
 	if (r)
 		return r;
@@ -556,7 +558,7 @@ static bool append_one(void *ctx, struct be_producer *be, uint64_t session, uint
 	struct producers *all = p->all;
 	struct be_why why;
 
-	if (all->host->cluster || p->is_json || !p->is_stored || p->tail.len || p->topic->schema ||
+	if (all->host->cluster || p->is_json || !p->is_stored || p->step || p->tail.len || p->topic->schema ||
 	    p->topic->wants_keys || session != be->session || pos != be->size || !len ||
 	    data[len - 1] != '\n' || len > p->topic->max_message_bytes)
 		return false;

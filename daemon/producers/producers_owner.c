@@ -289,8 +289,14 @@ static int send_lines(struct producers *all, struct producer *p, const char *dat
 static int wait_for_record(struct producer_step *s, bool is_first)
 {
 	struct producers *all = s->all;
-	int r = part_fence(all->home, all->term, &s->done), stable;
+	int r, stable;
 
+	/* A line that is synced before the record that accounts for it would be sent again. */
+	if (!all->host->cluster)
+		return topic_syncs_each(s->p->topic) && (is_first || s->p->share_cnt)
+			       ? part_wait(all->home, PART_STABLE, &s->done)
+			       : 0;
+	r = part_fence(all->home, all->term, &s->done);
 	if (!is_first || (r && r != -EINPROGRESS))
 		return r;
 	stable = part_wait(all->home, PART_STABLE, &s->done);
@@ -318,8 +324,7 @@ int producers_put_bytes(struct producers *all, struct producer *p, const char *d
 		r = p->is_stored ? producers_write_tail(all, p) : producers_begin(all, p);
 	producers_charge(p);
 	if (!r)
-		return producers_step_begun(s,
-					    all->host->cluster ? wait_for_record(s, is_first) : 0);
+		return producers_step_begun(s, wait_for_record(s, is_first));
 	p->tail.len = kept;
 	p->tail.err = 0;
 	step_free(s);

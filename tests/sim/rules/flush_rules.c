@@ -188,9 +188,37 @@ static void a_producer_waits(struct program *p)
 	open_file(p, other(p), TOPIC "/producers/objects.json");
 	MUST(p, program_write_at(p, json, strlen(json), 0) == (int)strlen(json));
 	MUST(p, synced_end(p) == 5);
-	must_survive(p, 5);
+	fleet_slow_disk(other(p), 1);
+	program_sleep(p, SETTLE_US);
+	MUST(p, program_write_at(p, json, strlen(json), strlen(json)) == (int)strlen(json));
+	must_survive(p, 6);
 	open_file(p, &p->c->fleet.v[0], TOPIC "/producers/lines");
 	MUST(p, program_size(p) == 3LL * LINE_LEN);
+	program_close(p);
+	open_file(p, &p->c->fleet.v[0], TOPIC "/producers/objects.json");
+	MUST(p, program_size(p) == 2 * (int64_t)strlen(json));
+}
+
+static void write_first_line(struct program *p)
+{
+	open_file(p, &p->c->fleet.v[0], TOPIC "/producers/first");
+	if (program_write_at(p, LINE, LINE_LEN, 0) == LINE_LEN)
+		program_close(p);
+}
+
+/* The sync of the producer's first record hangs. */
+static void a_producer_is_known_before_its_lines(struct program *p)
+{
+	configure(p, "sync=\n");
+	program_close(p);
+	open_file(p, other(p), TOPIC "/producers/other");
+	MUST(p, program_write_at(p, LINE, LINE_LEN, 0) == LINE_LEN);
+	program_sleep(p, SETTLE_US);
+	simdisk_hold_syncs(p->c->fleet.v[0].sim, 1);
+	simcluster_program(p->c, write_first_line, 0);
+	WHILE_MS(p, 100, synced_end(p) == 2);
+	simdisk_let_go(p->c->fleet.v[0].sim);
+	UNTIL(p, synced_end(p) == 3);
 }
 
 static void flush_ms_syncs_at_that_age(struct program *p)
@@ -298,6 +326,7 @@ static const struct script all[] = {
 	BOTH(disabling_ends_the_syncs),
 	BOTH(fewer_than_the_count_are_unsynced),
 	BOTH(a_producer_waits),
+	RULE(a_producer_is_known_before_its_lines, 1),
 	BOTH(flush_ms_syncs_at_that_age),
 	RULE(flush_ms_delays_no_sync, 1),
 };
