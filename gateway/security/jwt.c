@@ -313,9 +313,9 @@ static int get_name(const struct policy *p, const json_t *claims, struct jwt_ide
 			      "oidc.fallback.claim=sub",
 			      claim);
 	/* Many providers let a user enter any address. */
-	ret->is_unverified = !strcmp(claim, "email") && !is_value(verified, "true");
-	if (ret->is_unverified && verified)
-		return REJECT("the token's email address is not verified");
+	if (!strcmp(claim, "email") && !is_value(verified, "true"))
+		return REJECT("the token's email address is not verified: email_verified is %s",
+			      verified ? "not true" : "missing");
 	fault = name_map_apply(&p->mappings, is_fallback, value, mapped);
 	snprintf(name, sizeof(name), "%s%s", p->oidc[OIDC_USER_PREFIX], mapped);
 	fault = fault ?: access_user_name_fault(word_of(name));

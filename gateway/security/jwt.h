@@ -12,7 +12,6 @@ struct jwt_identity {
 	uint32_t groups[ACCESS_USER_GROUPS_MAX]; /* ascending */
 	unsigned group_cnt;
 	int64_t lifetime_ms; /* what remains of it */
-	bool is_unverified;  /* the name is an email address, and email_verified is missing */
 };
 
 /* A provider's public keys. Any number of threads may verify with them. */

@@ -40,7 +40,7 @@ struct provider {
 	const char *name;
 	const struct policy *policy;
 	pthread_t thread;
-	atomic_bool is_stopping, has_warned;
+	atomic_bool is_stopping;
 
 	pthread_rwlock_t keys_lock;
 	struct jwt_keys *keys; /* NULL until the first success */
@@ -272,11 +272,6 @@ int provider_verify(struct provider *p, struct word token, struct jwt_identity *
 
 	if (r == -ENOKEY)
 		r = refresh(p, ret_message) ?: verify(p, token, ret, ret_message);
-	if (!r && ret->is_unverified && !atomic_exchange(&p->has_warned, true))
-		fprintf(stderr,
-			"topicfs %s: warning: the token of %s has no email_verified claim; to "
-			"reject such tokens, set oidc.required.claim=email_verified=true\n",
-			p->name, ret->name);
 	return r == -ENOKEY ? -EACCES : r;
 }
 

@@ -16,11 +16,6 @@ OPEN = "every account of the OIDC provider"
 POD = "system:serviceaccount:"
 
 
-def logged(text: str) -> int:
-    with open(LOG, encoding="utf-8") as f:
-        return f.read().count(text)
-
-
 def accepted(web: Web, name: str, subject: str, **claims: object) -> None:
     answer = web.another(provider.token(subject, **claims)).get("me")
     assert_eq(200, answer.status, repr(answer))
@@ -57,14 +52,7 @@ def check_email() -> None:
         for value in True, "true":
             accepted(web, "a@b.c", "s", email="a@b.c", email_verified=value)
         accepted(web, "app.s", "s")
-        assert_eq(0, logged("has no email_verified"))
-        for _ in range(2):
-            accepted(web, "a@b.c", "s", email="a@b.c")
-        assert_eq(1, logged("has no email_verified"))
-    with Web(*provider.options("oidc.user.claim=email",
-                               "oidc.required.claim=email_verified=true")) as web:
-        rejected(web, "is missing", "s", email="a@b.c")
-        accepted(web, "a@b.c", "s", email="a@b.c", email_verified=True)
+        rejected(web, "email_verified is missing", "s", email="a@b.c")
 
 
 def check_mappings() -> None:
