@@ -112,7 +112,8 @@ def check_purge():
     assert b"secret-" in spilled()
     os.rmdir(f"{MNT}/topics/secret")
     write("cluster/control", "purge all\n")
-    assert b"secret-" not in spilled()
+    # A read of the spill file that is in flight delays its removal.
+    wait_until(lambda: b"secret-" not in spilled())
     for p in range(PARTITIONS):
         take(f"{MNT}/topics/t/{p}", 1)
     later = spilled()
