@@ -56,8 +56,8 @@
 		  " 1, once the leader has them; with all, once every in-sync replica has them") \
 	D(TOPIC_RETENTION_MS, retention_ms, "retention.ms", "log.retention.ms", 1, \
 	  AS_NUM(MS, -1, INT64_MAX, 7 * SETTING_DAY), DYNAMIC(0, 8), .is_optional = true, \
-	  .help = "Delete a segment when its newest record is older than this; -1 means no" \
-		  " limit") \
+	  .help = "Delete a segment when its newest record and its last append are older than" \
+		  " this; -1 means no limit") \
 	D(TOPIC_RETENTION_BYTES, retention_bytes, "retention.bytes", "log.retention.bytes", 1, \
 	  AS_NUM(BYTES, -1, INT64_MAX, -1), DYNAMIC(1, 8), \
 	  .help = "Delete the oldest segments while a partition is larger than this, counting" \
@@ -248,7 +248,7 @@
 	X(GROUP_MAX_LEASES, max_leases, "max.leases", 8, AS_NUM(COUNT, 1, 1000000, 10000), \
 	  .help = "Maximum number of records of one partition that a queue leases at a time") \
 	X(GROUP_OFFSETS_EXPIRE, offsets_expire, "offsets.expire", 10, AS_BOOL(true), \
-	  .help = "Whether the offsets of an unused group are deleted after" \
+	  .help = "Whether the offsets of an unused group can expire; see" \
 		  " offsets.retention.minutes") \
 	X(GROUP_CONSUMER_SESSION_MS, consumer_session_ms, "consumer.session.timeout.ms", 11, \
 	  AS_NUM(MS, GROUP_TIMEOUT_MIN_MS, INT32_MAX, GROUP_SESSION_MS), \
@@ -282,7 +282,7 @@
 		  " with EPERM, even for root, or with EACCES on a client-only mount") \
 	X(allows_everyone, "allow.everyone.if.no.acl.found", AS_BOOL(true), \
 	  .page = "../operations/authorization.md#deny-by-default", \
-	  .help = "Whether the mode bits for others grant permissions") \
+	  .help = "Whether the mode bits for others grant permissions to local accounts") \
 	X(kernel_checks, "mount.kernel.permissions", \
 	  AS_CHOICE(KERNEL_CHECKS_AUTO, "false", "true", "auto"), \
 	  .page = "../operations/authorization.md#mounts-in-containers", \
@@ -377,7 +377,8 @@
 	  .help = "Segment size of __consumer_offsets; small segments compact and load sooner") \
 	X(offsets_retention_minutes, "offsets.retention.minutes", \
 	  AS_NUM(MINUTES, 1, INT32_MAX, 10080), \
-	  .help = "How long the offsets of a group without members are kept") \
+	  .help = "How long the offsets of a group without members are kept; offsets from" \
+		  " files or HTTP also stay while their records exist") \
 	X(offsets_retention_check_ms, "offsets.retention.check.interval.ms", \
 	  AS_NUM(MS, 1, INT64_MAX, 600000), \
 	  .help = "Interval between checks for expired offsets") \

@@ -558,9 +558,9 @@ static bool append_one(void *ctx, struct be_producer *be, uint64_t session, uint
 	struct producers *all = p->all;
 	struct be_why why;
 
-	if (all->host->cluster || p->is_json || !p->is_stored || p->step || p->tail.len || p->topic->schema ||
-	    p->topic->wants_keys || session != be->session || pos != be->size || !len ||
-	    data[len - 1] != '\n' || len > p->topic->max_message_bytes)
+	if (all->host->cluster || p->is_json || !p->is_stored || p->step || p->tail.len ||
+	    p->topic->schema || p->topic->wants_keys || session != be->session || pos != be->size ||
+	    !len || data[len - 1] != '\n' || len > p->topic->max_message_bytes)
 		return false;
 	why.text[0] = 0;
 	if (append(all, p, data, len, &why))
