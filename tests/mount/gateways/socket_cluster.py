@@ -44,6 +44,7 @@ for node in cluster:
 for node in cluster:
     node.wait_ready()
 first = cluster[1]
+ask(first, w.PUT, "cluster/control", b"logins open\n")
 ask(first, w.MKDIR, "topics/t", mode=0o777)
 ask(first, w.CHOWN, "topics/t", gid=TEAM)
 ask(first, w.CHMOD, "topics/t", mode=0o750)

@@ -10,6 +10,7 @@ import struct
 import subprocess
 
 import files_wire as w
+from logins import set_logins
 from t import (
     DATA,
     MNT,
@@ -253,6 +254,7 @@ with open("settings", "w", encoding="utf-8"):
     pass
 with Broker("--config", os.path.abspath("settings")) as broker, \
         Web("--data", DATA, mount=None) as web:
+    set_logins("open")
     transfers()
     waits()
     nonsense()

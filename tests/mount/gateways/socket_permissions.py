@@ -7,7 +7,18 @@ import os
 import stat
 
 import files_wire as w
-from t import CASE_DIR, MNT, Broker, Child, assert_eq, assert_errno, make_group, make_topic, skip
+from logins import set_logins
+from t import (
+    CASE_DIR,
+    MNT,
+    Broker,
+    Child,
+    assert_eq,
+    assert_errno,
+    make_group,
+    make_topic,
+    skip,
+)
 
 if os.geteuid():
     skip("only root has other users")
@@ -153,6 +164,7 @@ def assert_same(wanted, got, what):
 
 
 with Broker("--socket", SOCKET):
+    set_logins("open")
     for mode in MODES:
         make_topic(f"{mode:o}")
         give_away(f"topics/{mode:o}", mode)
