@@ -253,9 +253,6 @@ MUST_CHECK int metadata_check(const struct metadata *md, const struct metadata_c
  */
 MUST_CHECK int metadata_check_proposal(const struct metadata *md, const struct metadata_cmd *cmd,
 				       char ret_message[SENTENCE_MAX]);
-/* Whether the command turns key.index on for an existing topic, and leaves it several partitions.
- */
-bool metadata_needs_empty_topic(const struct metadata *md, const struct metadata_cmd *cmd);
 
 const uint8_t *metadata_cluster_id(const struct metadata *md);
 uint64_t metadata_applied_index(const struct metadata *md);

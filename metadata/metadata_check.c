@@ -4,6 +4,7 @@
  */
 #include "base/name.h"
 #include "metadata/metadata_state.h"
+#include "metadata/versions/table.h"
 
 #include <errno.h>
 
@@ -164,16 +165,26 @@ static int check_key_index(const struct metadata_topic *t, const struct metadata
 					    "because its keys would move");
 }
 
-bool metadata_needs_empty_topic(const struct metadata *md, const struct metadata_cmd *cmd)
+/* A write or a transaction in progress could still put a key into any of several partitions. */
+static int check_late_key_index(const struct metadata *md, const struct metadata_cmd *cmd,
+				char ret_message[SENTENCE_MAX])
 {
-	const struct metadata_topic *t = metadata_topic(md, cmd->topic_id);
+	const struct metadata_topic *t =
+		cmd->kind == METADATA_CONFIG ? metadata_topic(md, cmd->topic_id) : NULL;
 	bool enables = false, has_several = t && t->partition_cnt > 1;
 
+	if (!t || t->own.key_index)
+		return 0;
 	for (const struct topic_change *c = cmd->changes; c < cmd->changes + cmd->change_cnt; c++) {
-		enables |= c->setting == TOPIC_KEY_INDEX && !c->reset && c->num;
+		if (c->setting == TOPIC_KEY_INDEX)
+			enables = !c->reset && c->num;
 		has_several |= c->setting == TOPIC_NUM_PARTITIONS && c->num > 1;
 	}
-	return t && !t->own.key_index && enables && has_several;
+	if (!enables || !has_several)
+		return 0;
+	return sentence_refuse(ret_message,
+			       "a topic with several partitions can get key.index only when it is "
+			       "created: create a topic with key.index=true, and copy any records");
 }
 
 /* Changes of a topic that has so many partitions. */
@@ -204,6 +215,9 @@ static int check_changes(const struct metadata *md, uint32_t partition_cnt,
 	}
 	if (check_key_index(metadata_topic(md, cmd->topic_id), cmd, partition_cnt, ret_sentence) ||
 	    metadata_check_tier_settings(metadata_topic(md, cmd->topic_id), cmd, ret_sentence))
+		return -EINVAL;
+	if (metadata_version(md) >= SINCE_EARLY_KEY_INDEX &&
+	    check_late_key_index(md, cmd, ret_sentence))
 		return -EINVAL;
 	return cmd->assign_cnt ? metadata_check_assignments(md, cmd, ret_sentence) : 0;
 }
@@ -461,7 +475,8 @@ int metadata_check_proposal(const struct metadata *md, const struct metadata_cmd
 	if (!err)
 		err = metadata_check_mirror_change(md, cmd, ret_message);
 	if (!err)
-		err = metadata_check(md, cmd, ret_message);
+		err = metadata_check(md, cmd, ret_message)
+			      ?: check_late_key_index(md, cmd, ret_message);
 	if (!err && cmd->kind == METADATA_ADD)
 		err = metadata_check_broker_cnt(md, cmd, ret_message);
 	return err;

@@ -98,35 +98,6 @@ static int prepare_tiering(struct broker *b, struct metadata_cmd *cmd,
 	return 0;
 }
 
-/* Existing records could be in any partition. A record can still arrive before the command is
- * applied, which key_guard.c handles. A mirror's source has made this check already. */
-static int check_indexable(struct broker *b, struct metadata_cmd *cmd,
-			   char ret_message[SENTENCE_MAX])
-{
-	struct be_topic *t = host_topic_by_id(&b->host, cmd->topic_id);
-	struct be_why why;
-
-	if (!t || cmd->link.is_own || !metadata_needs_empty_topic(metalog_state(b->host.meta), cmd))
-		return 0;
-	for (uint32_t i = 0; i < t->part_cnt; i++) {
-		struct be_partition *p = t->parts[i];
-
-		if (part_is_offline(p) || part_open_now(p, &why)) {
-			sentence_refuse(
-				ret_message,
-				"cannot turn key.index on while partition %u is unavailable", i);
-			return -EBUSY;
-		}
-		if (part_view(p)->start < (p->far ? part_known_end(p) : part_written(p)))
-			return sentence_refuse(
-				ret_message,
-				"key.index can be turned on only for a topic that is empty or has "
-				"one partition; copy the records to a new topic with "
-				"key.index=true");
-	}
-	return 0;
-}
-
 /* Restricts the placement of new partitions if so many brokers are down that they could get half of
  * the replicas of one. */
 static void avoid_down_brokers(const struct metadata *md, struct metadata_cmd *cmd)
@@ -256,7 +227,7 @@ static int prepare(struct broker *b, struct metadata_cmd *cmd, char ret_message[
 		avoid_down_brokers(md, cmd);
 	if (cmd->kind == METADATA_VERSION ||
 	    MAX(wire_since(cmd->kind), metadata_settings_since(cmd)) <= metadata_version(md))
-		return cmd->kind == METADATA_CONFIG ? check_indexable(b, cmd, ret_message) : 0;
+		return 0;
 	sentence_refuse(ret_message,
 			"this requires a finalized upgrade: upgrade every broker and client-only "
 			"mount, and write finalize to cluster/control");

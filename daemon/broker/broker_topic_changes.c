@@ -87,8 +87,6 @@ static int topic_set_config(void *ctx, struct be_topic *t, const struct be_calle
 	if (r || !cmd.change_cnt)
 		return r;
 	memcpy(cmd.topic_id, t->id, 16);
-	if (metadata_needs_empty_topic(metalog_state(b->host.meta), &cmd) && part_open_all(t))
-		return -EAGAIN;
 	return host_check_schema(ctx, c, &cmd, why) ?: broker_propose(b, &cmd, token, why);
 }
 

@@ -179,13 +179,11 @@ static bool is_in_effect(const struct metadata_topic *t, const struct topic_chan
 			     (struct word){ wanted->text, wanted->text_len });
 }
 
-/* An existing mirror keeps its own key.index=false, which resolves a conflict. Its records are
- * known to be in the right partitions only if it has one partition, or if the source has the index
- * too. */
-static bool may_index(const struct metadata_topic *t, struct word at_source)
+/* An existing mirror keeps its own key.index=false, which resolves a conflict. */
+static bool may_index(const struct metadata_topic *t)
 {
 	return !t || (!t->own.set[TOPIC_KEY_INDEX] && !t->remote && !t->own.hot_keys &&
-		      (t->partition_cnt == 1 || word_is(at_source, "true")));
+		      t->partition_cnt == 1);
 }
 
 int mirror_settings_follow(const struct link *l, const struct metadata_topic *t, const char *name,
@@ -233,7 +231,7 @@ int mirror_settings_follow(const struct link *l, const struct metadata_topic *t,
 				ret_message,
 				"cannot copy a setting of topic %s, so set topic.%s: %s", name,
 				topic_settings[i].name, why);
-		if (i == TOPIC_KEY_INDEX && change.num && !may_index(t, values[i]))
+		if (i == TOPIC_KEY_INDEX && change.num && !may_index(t))
 			continue;
 		if (!err && !is_in_effect(t, &change))
 			cmd->changes[cmd->change_cnt++] = change;

@@ -36,6 +36,7 @@
 	X(TOPIC_INSTANCE, 12) /* A topic's status shows its identity, and event IDs have it */ \
 	X(SYNC_DEFAULT, 12) /* "Topics sync every record by default" */ \
 	X(SOLE_MEMBER_ASKS, 12) /* Only a leader shrinks the ISR to one member */ \
+	X(EARLY_KEY_INDEX, 12) /* Applying key.index=true to several partitions fails */ \
 	X(PRIVATE_LOGINS, 12) /* "`logins private`" */ \
 	X(FINALIZE_MODE, 10) /* WIRE_STATE ends with upgrade.finalize */
 

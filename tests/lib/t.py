@@ -68,6 +68,10 @@ def append(name, what):
 
 def make_topic(name, partitions=1, *settings):
     """settings: "segment.bytes=1024" and the like."""
+    if partitions != 1 and "key.index=true" in settings:
+        line = " ".join(("create", name, f"num.partitions={partitions}", *settings))
+        append("../cluster/control", line.encode() + b"\n")
+        return
     os.mkdir(topic(name))
     if partitions != 1:
         settings = (f"num.partitions={partitions}", *settings)

@@ -353,23 +353,6 @@ static bool prepare(struct admin_job *job, struct admin_item *item, int error)
 	return true;
 }
 
-/* Gets the current ends of the topic's partitions. Returns false if the item will run again. */
-static bool open_topic(struct admin_job *job, struct admin_item *item, const uint8_t id[16])
-{
-	const struct be_topic *t = host_topic_by_id(job->r->host, id);
-	bool is_open = true;
-	struct be_why why;
-
-	for (uint32_t i = 0; t && i < t->part_cnt; i++)
-		if (!part_is_offline(t->parts[i]))
-			is_open &= request_open(job->r, t->parts[i], &why) != -EAGAIN;
-	if (!is_open) {
-		list_put(&job->retries, &item->link);
-		job->step_cost = STEP_COST;
-	}
-	return is_open;
-}
-
 void admin_propose(struct admin_job *job, struct admin_item *item, struct metadata_cmd *cmd,
 		   int error)
 {
@@ -377,9 +360,6 @@ void admin_propose(struct admin_job *job, struct admin_item *item, struct metada
 	int err;
 
 	cmd->actor = metadata_actor_of(job->r->who.uid);
-	if (metadata_needs_empty_topic(metalog_state(job->r->host->meta), cmd) &&
-	    !open_topic(job, item, cmd->topic_id))
-		return;
 	if (!admin_check(job, item, cmd, error) || job->validate_only || !prepare(job, item, error))
 		return;
 	item->is_election = cmd->kind == METADATA_ELECT;

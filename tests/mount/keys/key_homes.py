@@ -43,12 +43,14 @@ def check_settings():
     node.append("topics/one/0.json", LINE)
     node.append("topics/full/2.json", LINE)
     site.converge()
-    assert "is empty or has one" in enable("full")
-    for other in site:
-        assert_errno("EINVAL", other.append, "topics/full/config", b"key.index=true\n")
-    assert_eq(None, enable("empty"))
-    rejects("topics/one/config", b"key.index=true\nnum.partitions=2\n", "is empty or has one")
-    node.append("topics/one/config", b"key.index=true\n")
+    for name in "full", "empty":
+        assert "when it is created" in (enable(name) or "")
+        for other in site:
+            assert_errno("EINVAL", other.append, f"topics/{name}/config", b"key.index=true\n")
+    rejects("topics/one/config", b"key.index=true\nnum.partitions=2\n", "when it is created")
+    assert_eq(None, enable("t"))
+    assert_eq(None, enable("one"))
+    site.converge()
     assert_eq(b"v\n", node.read("topics/one/keys/anna/all"))
     node.append("topics/one/config", b"key.index=false\nnum.partitions=2\n")
 

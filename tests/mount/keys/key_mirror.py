@@ -14,14 +14,14 @@ def produce(name, partition, codec):
 
 with Site("a") as a, Site("b", 3) as b:
     a.create("indexed", 2, "key.index=true", "message.timestamp.type=LogAppendTime")
-    a.create("late", 2)
+    a.create("late", 1)
     for codec in "none", "zstd":
         produce("indexed", 1, codec)
     link = b.link(a, "topics=indexed,late", name="plain")
     link.wait_copied(a, "indexed", "late")
     assert_eq(VALUE * 2, b.any.read("topics/indexed/keys/anna/all"))
     a.any.append("topics/late/config", b"key.index=true\n")
-    produce("late", 1, "zstd")
+    produce("late", 0, "zstd")
     wait_until(lambda: os.path.exists(b.any.path("topics/late/keys/anna/value")))
 
     names = "none", "zstd", "grown"

@@ -19,15 +19,15 @@ def look_up_many():
 
 
 def check_changed_topic():
-    """The watch follows its key to another partition, and ends with its topic."""
-    make_topic("grown", 1, "key.index=true")
-    watcher = Watcher(topic("grown/keys/anna"))
-    for setting in "key.index=false", "num.partitions=2", "key.index=true":
-        configure("grown", setting)
+    """The watch continues after the index was off, and ends with its topic."""
+    make_topic("changed", 1, "key.index=true")
+    watcher = Watcher(topic("changed/keys/anna"))
+    for setting in "key.index=false", "key.index=true":
+        configure("changed", setting)
     for _ in range(4):
-        append("grown/keys/anna/all", b"x\n")
+        append("changed/keys/anna/all", b"x\n")
         watcher.wait("all", "value")
-    os.rmdir(topic("grown"))
+    os.rmdir(topic("changed"))
     wait_until(lambda: not inotify_metric("watches"))
 
 

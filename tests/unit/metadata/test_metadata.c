@@ -1,3 +1,4 @@
+#include "metadata/versions/table.h"
 #include "tests/lib/metadata_fixture.h"
 
 static struct metadata_cmd create_cmd(const char *name, uint32_t number, uint32_t partition_cnt)
@@ -148,6 +149,29 @@ static void test_partitions_only_grow(void **state)
 	cmd.changes[1] = (struct topic_change){ .setting = TOPIC_NUM_PARTITIONS, .num = 5 };
 	assert_int_equal(apply(md, &cmd), -EPERM);
 	assert_int_equal(metadata_find_topic(md, "t")->partition_cnt, 4);
+	metadata_free(md);
+}
+
+/* A proposal that was checked against one partition can be applied after the topic has grown. */
+static void test_several_partitions_get_no_key_index_later(void **state)
+{
+	struct metadata_cmd version = { .kind = METADATA_VERSION,
+					.upgrade.version = SINCE_EARLY_KEY_INDEX };
+	struct metadata *md = fresh();
+	char message[SENTENCE_MAX];
+	struct metadata_cmd cmd;
+
+	assert_int_equal(create(md, "t", 1), 0);
+	cmd = topic_cmd(md, "t", METADATA_CONFIG);
+	cmd.changes[cmd.change_cnt++] = (struct topic_change){ TOPIC_KEY_INDEX, .num = 1 };
+	assert_int_equal(metadata_check_proposal(md, &cmd, message), 0);
+	assert_int_equal(set_num(md, "t", TOPIC_NUM_PARTITIONS, false, 2), 0);
+	assert_int_equal(metadata_check_proposal(md, &cmd, message), -EINVAL);
+	/* The log of release 0.4.0 can have this command. */
+	assert_int_equal(apply(md, &cmd), 0);
+	assert_int_equal(set_num(md, "t", TOPIC_KEY_INDEX, false, 0), 0);
+	assert_int_equal(apply(md, &version), 0);
+	assert_int_equal(apply(md, &cmd), -EINVAL);
 	metadata_free(md);
 }
 
@@ -741,6 +765,7 @@ int main(void)
 		cmocka_unit_test(test_topics_are_found_by_name_and_id_and_in_order),
 		cmocka_unit_test(test_names_are_refused),
 		cmocka_unit_test(test_partitions_only_grow),
+		cmocka_unit_test(test_several_partitions_get_no_key_index_later),
 		cmocka_unit_test(test_settings_are_all_or_none),
 		cmocka_unit_test(test_permissions_change_as_masked),
 		cmocka_unit_test(test_a_deleted_topic_is_gone_and_its_name_free),
