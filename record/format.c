@@ -56,7 +56,8 @@ void format_put_head(struct buf *b, const struct segment_head *h)
 	buf_put(b, h->data_name, name_len);
 	buf_put_zero(b, 64 - name_len);
 	buf_put_le32(b, h->source_mark);
-	buf_put_zero(b, FORMAT_HEAD_LEN - 148);
+	buf_put_u8(b, h->has_batches);
+	buf_put_zero(b, FORMAT_HEAD_LEN - 149);
 	if (buf_err(b))
 		return;
 	POST(b->len - at == FORMAT_HEAD_LEN);
@@ -94,6 +95,7 @@ int format_get_head(const void *data, size_t len, struct segment_head *ret)
 	memcpy(h.data_name, cur_get(&c, 64), 64);
 	h.data_name[64] = 0;
 	h.source_mark = cur_get_le32(&c);
+	h.has_batches = cur_get_u8(&c);
 	if (h.base_offset < 0 || h.base_pos > INT64_MAX || !h.data_name[0] ||
 	    strchr(h.data_name, '/'))
 		return -EBADMSG;

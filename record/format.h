@@ -15,7 +15,8 @@
  *   72  i64  created, milliseconds since the epoch (for segment.ms)
  *   80  u8[64] name of its .data, NUL-padded
  *  144  u32  source epoch of the offset before this segment, plus 1 (0: none)
- *  148  zeros
+ *  148  u8   1 if a closed segment of a generation above 0 must have a batch, otherwise 0
+ *  149  zeros
  *
  * Description, FORMAT_BATCH_LEN bytes, then the sections:
  *
@@ -96,6 +97,7 @@ struct segment_head {
 	char data_name[65]; /* NUL-terminated */
 	/* The source epoch of the offset before the segment, plus 1. 0: there is none. */
 	uint32_t source_mark;
+	bool has_batches; /* false: it may be empty */
 };
 
 struct batch_head {

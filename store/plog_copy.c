@@ -455,18 +455,23 @@ static bool fits(const struct plog *p, const struct batch_head *h, uint64_t run_
 static bool accepts_compacted(const struct plog *p, const struct segment *seg, int64_t cleaned_ms)
 {
 	return seg && !p->tail_missing && !seg->bad_head && !seg->is_packed && seg->generation &&
-	       seg->created_ms == cleaned_ms;
+	       seg->created_ms == cleaned_ms && seg->meta_len > FORMAT_HEAD_LEN;
 }
 
 /* Starts a segment after a gap. The current active segment must be a compacted one. */
 static int new_segment_after_gap(struct plog *p, int64_t offset, uint64_t pos, uint32_t generation,
 				 int64_t created_ms)
 {
+	struct segment *old = plog_active(p);
 	int64_t old_offset = p->next_offset;
 	uint64_t old_pos = p->end_pos;
-	int r;
+	int r = 0;
 
-	PRE(plog_active(p)->generation);
+	PRE(old->generation);
+	if (old->has_batches && old->meta_len == FORMAT_HEAD_LEN)
+		r = segment_renew(old, old->generation, old->created_ms, false);
+	if (r)
+		return r;
 	p->next_offset = offset;
 	p->end_pos = pos;
 	r = plog_new_segment(p, generation, created_ms);

@@ -215,6 +215,8 @@ void broker_topic_refresh(struct broker *b, struct be_topic *t, const struct met
 	t->log_config->partition_cnt = t->part_cnt;
 	t->log_config->is_users = !t->internal;
 	t->log_config->is_in_cluster = b->host.cluster;
+	t->log_config->sets_has_batches =
+		metadata_version(metalog_state(b->host.meta)) >= SINCE_HAS_BATCHES;
 	t->log_config->awaits_upload = topic_config_uploads(&c);
 	/* The settings may have changed while this broker was down, so nothing is deleted yet. */
 	if (b->host.parts->is_rejoining || t->entry) {

@@ -39,6 +39,7 @@ struct check {
 	/* The segment before was cleaned, or any was: what it has not need not be damage. */
 	bool after_cleaned, has_cleaned;
 
+	bool is_closed;
 	uint64_t next_data;
 	int64_t seg_max_ts_ms; /* of this segment's records before; INT64_MIN: none */
 };
@@ -263,6 +264,9 @@ static int check_batches(struct check *c)
 	}
 	if (r < 0)
 		return r;
+	if (c->is_closed && c->w.head.has_batches && c->w.meta_size == FORMAT_HEAD_LEN &&
+	    !c->w.data_size)
+		verify_fault(c->v, c->meta, FORMAT_HEAD_LEN, "all batches are missing");
 	check_side_end(c, &c->index);
 	check_side_end(c, &c->times);
 	if (c->known && c->w.data_fd >= 0 && c->w.data_size > c->next_data)
@@ -372,8 +376,10 @@ int verify_partition(struct verify *v, const struct offline_dir *d)
 	buf_init(&c->index.file);
 	buf_init(&c->times.file);
 	r = offline_bases(v->o.disk, d->name, &bases, &cnt);
-	for (size_t i = 0; i < cnt && !r; i++)
+	for (size_t i = 0; i < cnt && !r; i++) {
+		c->is_closed = i + 1 < cnt;
 		r = check_segment(c, bases[i]);
+	}
 	if (!r)
 		check_missing(c, bases, cnt);
 	if (!r)

@@ -37,6 +37,7 @@
 	X(SYNC_DEFAULT, 12) /* "Topics sync every record by default" */ \
 	X(SOLE_MEMBER_ASKS, 12) /* Only a leader shrinks the ISR to one member */ \
 	X(EARLY_KEY_INDEX, 12) /* Applying key.index=true to several partitions fails */ \
+	X(HAS_BATCHES, 12) /* The header of a compacted segment says whether it has batches */ \
 	X(PRIVATE_LOGINS, 12) /* "`logins private`" */ \
 	X(FINALIZE_MODE, 10) /* WIRE_STATE ends with upgrade.finalize */
 

@@ -447,8 +447,9 @@ static int look_end(struct cleaner *c)
 	struct segment *seg = c->seg;
 	bool is_partly = is_partly_told(c, seg);
 	bool is_done = clean_is_dirty(seg->generation, seg->created_ms) && !is_partly;
+	bool has_old_head = c->kept && c->p->config.sets_has_batches && !seg->has_batches;
 
-	if (!seg->generation || is_done || c->gone || !is_needed(c))
+	if (!seg->generation || is_done || c->gone || has_old_head || !is_needed(c))
 		return write_begin(c);
 	if (is_partly)
 		seg->told_offset = c->told_offset;

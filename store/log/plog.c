@@ -308,6 +308,7 @@ static uint32_t source_mark(struct plog *p)
 
 int plog_new_segment(struct plog *p, uint32_t generation, int64_t created_ms)
 {
+	const bool has_batches = generation && p->config.sets_has_batches;
 	struct segment *old = plog_active(p), *seg;
 	int r = segs_reserve(p);
 
@@ -315,7 +316,7 @@ int plog_new_segment(struct plog *p, uint32_t generation, int64_t created_ms)
 		r = settle_cleaned(p, old);
 	/* It has no record. */
 	if (!r && old && old->base_offset == p->next_offset) {
-		r = segment_renew(old, generation, created_ms);
+		r = segment_renew(old, generation, created_ms, has_batches);
 		p->tail_missing &= r != 0;
 		return r;
 	}
@@ -325,6 +326,7 @@ int plog_new_segment(struct plog *p, uint32_t generation, int64_t created_ms)
 	if (!seg)
 		return -ENOMEM;
 	seg->generation = generation;
+	seg->has_batches = has_batches;
 	seg->source_mark = source_mark(p);
 	r = create_segment(p, seg, created_ms);
 	if (r) {

@@ -75,6 +75,7 @@ struct plog_config {
 	/* Other brokers can repair the log, so an unknown header version is treated as corruption.
 	 */
 	bool is_in_cluster;
+	bool sets_has_batches;	/* in new headers; see struct segment_head */
 	bool key_index;		/* key.index */
 	uint32_t partition_cnt; /* of the topic, for plog.has_misplaced_key; 0: unknown */
 };

@@ -233,7 +233,7 @@ int plog_settle_lone_meta(struct plog *p, int64_t base, bool *ret_settled)
 	if (!r && idx + 1 < p->seg_cnt)
 		r = segment_load(p->segs[idx + 1]);
 	if (r || !idx || idx + 1 == p->seg_cnt || !seg->generation ||
-	    !p->segs[idx - 1]->generation || seg->meta_len != FORMAT_HEAD_LEN)
+	    !p->segs[idx - 1]->generation || seg->meta_len != FORMAT_HEAD_LEN || seg->data_len)
 		return r;
 	/* The markers have not been listed yet. */
 	seg->is_marked = true;

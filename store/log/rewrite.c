@@ -120,13 +120,28 @@ int rewrite_flush(struct rewrite *w)
 	return 0;
 }
 
+static int set_has_batches(struct rewrite *w)
+{
+	struct buf b = { 0 };
+	int r;
+
+	w->seg->has_batches = w->head.has_batches = true;
+	format_put_head(&b, &w->head);
+	r = buf_err(&b) ?: disk_write(w->p->disk, w->seg->meta_fd, b.data, b.len, 0);
+	buf_fini(&b);
+	return r;
+}
+
 int rewrite_end(struct rewrite *w, struct segment *old)
 {
+	int r = w->meta_done > FORMAT_HEAD_LEN && w->p->config.sets_has_batches ? set_has_batches(w)
+										: 0;
+
 	POST(w->meta_done == w->out.meta_pos && w->data_done == w->out.data_pos);
 	w->seg->meta_len = w->meta_done;
 	w->seg->data_len = w->data_done;
 	old->leaving = true;
-	return segment_unlink_index(old);
+	return r ?: segment_unlink_index(old);
 }
 
 int rewrite_commit(struct rewrite *w, const struct segment *old, bool *ret_begun)

@@ -44,7 +44,8 @@ MUST_CHECK int rewrite_begin(struct rewrite *w, const struct segment *old,
 void rewrite_set_base_pos(struct rewrite *w, uint64_t pos);
 /* Writes the contents of w->out to the files. */
 MUST_CHECK int rewrite_flush(struct rewrite *w);
-/* Call this after the last flush. It deletes the old index, which does not match the new files. */
+/* Call this after the last flush. It completes the header, and deletes the old index, which does
+ * not match the new files. */
 MUST_CHECK int rewrite_end(struct rewrite *w, struct segment *old);
 /* If *ret_begun is set, the rename may have happened. The rewrite can then no longer be abandoned,
  * and must be finished with rewrite_replace(). */

@@ -11,7 +11,8 @@
 struct scrub {
 	struct plog log;
 	struct segment *seg; /* the only segment of `log` */
-	bool has_begun;
+	bool has_begun, is_closed;
+	bool had_batches;  /* as the real log knows, even if the header does not say so */
 	struct disk *disk; /* the disk of the thread that owns the real log */
 	struct meta_scan scan;
 	uint64_t data_end;
@@ -48,8 +49,10 @@ int scrub_new(const struct segment *seg, struct scrub **ret)
 	n->is_packed = seg->is_packed;
 	s->next_offset = MAX(seg->base_offset, p->start_offset);
 	s->end_offset = next < p->seg_cnt ? p->segs[next]->base_offset : p->next_offset;
+	s->is_closed = next < p->seg_cnt;
+	s->had_batches = seg->sized && seg->meta_len > FORMAT_HEAD_LEN;
 	/* Appends continue during the scrub. */
-	if (next == p->seg_cnt) {
+	if (!s->is_closed) {
 		PRE(seg->sized && !plog_owes(p));
 		n->sized = true;
 		n->meta_len = seg->meta_len;
@@ -130,6 +133,11 @@ static int check_values(struct scrub *s, const struct batch_head *h)
 	return r;
 }
 
+static bool has_lost_all_batches(const struct scrub *s)
+{
+	return s->is_closed && !s->found.bytes && (s->had_batches || s->seg->has_batches);
+}
+
 /* Verifies the next batch. *ret_more is false at the end of the segment. */
 static int check_next(struct scrub *s, bool *ret_more)
 {
@@ -150,7 +158,7 @@ static int check_next(struct scrub *s, bool *ret_more)
 		return check_values(s, &h);
 	}
 	if (!r && !s->found.damage &&
-	    (s->data_end != s->seg->data_len ||
+	    (s->data_end != s->seg->data_len || has_lost_all_batches(s) ||
 	     (!s->seg->generation && s->next_offset < s->end_offset))) {
 		plog_set_fault(&s->log, s->seg, SEGMENT_META, s->seg->meta_len,
 			       "batch metadata is missing after this position");

@@ -216,7 +216,13 @@ static int lengths(struct segment *seg)
 {
 	int r = segment_size(seg);
 
-	return r || !seg->is_packed ? r : segment_unpacked_len(seg);
+	if (r || seg->is_packed)
+		return r ?: segment_unpacked_len(seg);
+	/* Both files were cut. All readers take values without batch metadata for corruption. */
+	if (seg->has_batches && seg->meta_len == FORMAT_HEAD_LEN && !seg->data_len &&
+	    seg->plog->seg_cnt && seg->base_offset < plog_active(seg->plog)->base_offset)
+		seg->data_len = 1;
+	return 0;
 }
 
 int segment_find_end(struct segment *seg, uint64_t *ret_pos)
@@ -273,6 +279,7 @@ static int take_head(struct segment *seg, const struct segment_head *h)
 	seg->prev_max_ts_ms = h->prev_max_ts_ms;
 	seg->created_ms = h->created_ms;
 	seg->source_mark = h->source_mark;
+	seg->has_batches = h->has_batches;
 	return 0;
 }
 
@@ -400,6 +407,7 @@ int segment_create(struct segment *seg, uint64_t base_pos, int64_t prev_max_ts_m
 		.base_pos = base_pos,
 		.prev_max_ts_ms = prev_max_ts_ms,
 		.created_ms = created_ms,
+		.has_batches = seg->generation && seg->has_batches,
 	};
 	struct buf b;
 	int r;
@@ -431,7 +439,7 @@ int segment_create(struct segment *seg, uint64_t base_pos, int64_t prev_max_ts_m
 	return 0;
 }
 
-int segment_renew(struct segment *seg, uint32_t generation, int64_t created_ms)
+int segment_renew(struct segment *seg, uint32_t generation, int64_t created_ms, bool has_batches)
 {
 	struct disk *d = seg->plog->disk;
 	struct segment_head h = {
@@ -439,6 +447,7 @@ int segment_renew(struct segment *seg, uint32_t generation, int64_t created_ms)
 		.base_pos = seg->base_pos,
 		.prev_max_ts_ms = seg->prev_max_ts_ms,
 		.created_ms = created_ms,
+		.has_batches = has_batches,
 	};
 	char path[SEGMENT_PATH_MAX], tmp[SEGMENT_PATH_MAX + 4];
 	struct buf b;

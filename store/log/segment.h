@@ -59,6 +59,7 @@ struct segment {
 	bool is_lost;	    /* every other replica has refused a part that its rewrite needs */
 	uint64_t cut_seq;   /* write_seq after the last truncation */
 	bool was_cut;	    /* truncated since its last scrub began */
+	bool has_batches;   /* as in its header */
 	bool is_marked;	    /* it may have a marker (marker.h) */
 	/* Its first batch is mirrored. Unless the segment is compacted, so are all the others. */
 	bool is_mirrored;
@@ -163,7 +164,8 @@ MUST_CHECK int segment_create(struct segment *seg, uint64_t base_pos, int64_t pr
 			      int64_t created_ms);
 /* One without records becomes one of another generation, or time of creation. A stop leaves it as
  * it was, or as it is to be. Blocking. */
-MUST_CHECK int segment_renew(struct segment *seg, uint32_t generation, int64_t created_ms);
+MUST_CHECK int segment_renew(struct segment *seg, uint32_t generation, int64_t created_ms,
+			     bool has_batches);
 /* Unlinks the files, .data before .meta; what is missing already is no error. */
 MUST_CHECK int segment_unlink(struct segment *seg);
 /* Unlinks the index files alone. */

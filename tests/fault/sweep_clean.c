@@ -96,6 +96,7 @@ static int run_open(struct run *r, struct store_open_report *rep)
 		.retention_ms = -1,
 		.retention_bytes = -1,
 		.index_interval_bytes = 256,
+		.sets_has_batches = true,
 		.compact = r->kind != PACKED,
 		.packs = r->kind != CLEANED,
 		.pack_level = 1,

@@ -98,6 +98,7 @@ static int run_open(struct run *r, struct store_open_report *rep)
 		.retention_ms = -1,
 		.retention_bytes = -1,
 		.index_interval_bytes = 512,
+		.sets_has_batches = true,
 	};
 	int err;
 

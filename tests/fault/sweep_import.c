@@ -198,6 +198,7 @@ static void sweep_seed(struct fixture *from, struct plog *leader, uint64_t seed,
 	printf("# seed %llu\n", (unsigned long long)seed);
 	config.segment_bytes = seed % 2 ? 1500 : 6000;
 	config.index_interval_bytes = 500;
+	config.sets_has_batches = true;
 	for (uint64_t n = 1 + seed % stride; !ended; n += stride) {
 		struct run r = { .config = &config,
 				 .leader = leader,

@@ -723,6 +723,7 @@ static void run(struct model *m, uint64_t seed)
 		.index_interval_bytes = 100 + below(m, 4000),
 		.compact = below(m, 2),
 		.delete_retention_ms = below(m, 3000),
+		.sets_has_batches = seed % 3,
 	};
 	m->floor = (struct plog_point){ .segment_base = -1, .max_ts_ms = -1 };
 	begin_ring(m, &m->floor);

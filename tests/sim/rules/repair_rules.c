@@ -1,4 +1,4 @@
-/* Scripts that move the log start into a part of a replica that is corrupt. */
+/* Scripts that corrupt a replica in ways that are hard to notice or to repair. */
 #include "tests/sim/rules/simrules.h"
 
 #include "daemon/host/host.h"
@@ -91,7 +91,96 @@ static void a_tiered_start_is_in_lost_metadata(struct program *p)
 	delete_into(p, "only_header");
 }
 
+/* ---- A compacted segment that is cut to its header ---- */
+
+static bool is_compacted(struct program *p, unsigned i)
+{
+	const struct plog *log = p->c->fleet.v[i].is_mounted ? rules_log(p, "t", i) : NULL;
+
+	return log && log->seg_cnt > 3 && log->segs[2]->generation && is_repaired(p, i, 0);
+}
+
+/* Returns a follower. It copies the leader's compacted segments if it `was_down`. */
+static unsigned compact(struct program *p, bool was_down)
+{
+	struct simcluster *c = p->c;
+	unsigned leader, i;
+
+	for (i = 0; i < c->cnt; i++) {
+		c->fleet.v[i].options.config.clean_check_ms = 100;
+		c->fleet.v[i].options.config.request_timeout_ms = 1000;
+		rules_restart(p, i, false);
+		EVENTUALLY(p, script_copy(c, "t", 0, i) == IN_SYNC);
+	}
+	leader = script_leader(c, "t", 0);
+	i = script_another(c, leader, leader);
+	if (was_down)
+		simcluster_kill(c, i, false);
+	MUST(p, !program_config(p, program_mount(p), "t",
+				"cleanup.policy=compact\nmin.cleanable.dirty.ratio=0\n"
+				"segment.bytes=1024\n"));
+	for (char file[] = "by-key/a"; file[7] <= 'z'; file[7]++) {
+		MUST(p, !program_open(p, &c->fleet.v[leader], "t", file, O_WRONLY));
+		MUST(p, !program_write(p, "value\n", 6) && !program_close(p));
+	}
+	EVENTUALLY(p, is_compacted(p, leader));
+	if (was_down)
+		script_start(p, i);
+	EVENTUALLY(p, is_compacted(p, i));
+	return i;
+}
+
+static bool reads_all(struct program *p, unsigned i)
+{
+	struct buf got = { 0 };
+	const int r = script_cat(p, i, NODE_TOPICS, "t/0@0..latest", &got);
+
+	MUST(p, r || got.len == 26 * strlen("value\n"));
+	buf_fini(&got);
+	return !r;
+}
+
+static void cut_to_header(struct program *p, unsigned i, bool restarts)
+{
+	struct simcluster *c = p->c;
+	struct files f = simdamage_files(rules_log(p, "t", i));
+
+	if (restarts) {
+		simcluster_end(c, i);
+		UNTIL(p, !c->fleet.v[i].is_up);
+	}
+	simdamage_apply(c, i, &f, 0, simdamage_kind("only_header"));
+	simdamage_apply(c, i, &f, 0, simdamage_kind("empty_data"));
+	if (restarts)
+		script_start(p, i);
+	EVENTUALLY(p, c->fleet.v[i].is_mounted && reads_all(p, i) && is_repaired(p, i, 0) &&
+			      rules_log(p, "t", i)->segs[0]->data_len);
+	MUST(p, script_saw(c, "repaired segment 0"));
+}
+
+static void a_running_broker_repairs_an_emptied_segment(struct program *p)
+{
+	cut_to_header(p, compact(p, false), false);
+}
+
+static void an_emptied_segment_is_repaired_after_a_restart(struct program *p)
+{
+	unsigned i = compact(p, false);
+
+	cut_to_header(p, i, true);
+	/* The repaired segment is protected too. */
+	cut_to_header(p, i, true);
+}
+
+static void an_emptied_copy_is_repaired(struct program *p)
+{
+	cut_to_header(p, compact(p, true), true);
+}
+
 static const struct script all[] = {
+	RULE(a_running_broker_repairs_an_emptied_segment, 3),
+	RULE(an_emptied_segment_is_repaired_after_a_restart, 3),
+	RULE(an_emptied_copy_is_repaired, 3),
 	RULE(the_start_is_in_lost_metadata, 3),
 	RULE(the_start_is_in_corrupt_values, 3),
 	RULE(a_tiered_start_is_in_lost_metadata, 3),

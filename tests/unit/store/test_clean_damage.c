@@ -274,6 +274,43 @@ static void test_a_time_is_not_found_after_lost_metadata(void **state)
 	}
 }
 
+static void cut_file(struct bench *b, const char *suffix, uint64_t len)
+{
+	int fd;
+
+	assert_int_equal(disk_open(b->log.disk, path_of(0, suffix), 0, &fd), 0);
+	assert_int_equal(disk_truncate(b->log.disk, fd, len), 0);
+	assert_int_equal(disk_close(b->log.disk, fd), 0);
+}
+
+/* The segment was first compacted with the header of release 0.4.0, and loses no further record. */
+static void test_a_segment_that_is_cut_to_its_header_is_no_gap(void **state)
+{
+	struct bench *b = *state;
+	const struct batch *batch;
+	struct plog_point end;
+	int64_t offset, cnt;
+
+	compact_three_batches(b, &end);
+	assert_false(b->log.segs[0]->has_batches);
+	b->log.config.sets_has_batches = true;
+	roll(b);
+	put(b, 6, "f=1");
+	clean(b, 10);
+	assert_int_equal(plog_point(&b->log, &end), 0);
+	cut_file(b, "meta", FORMAT_HEAD_LEN);
+	cut_file(b, "data", 0);
+	for (unsigned i = 0; i < 2; i++) {
+		assert_int_equal(reopen(b, &end), 0);
+		assert_int_equal(plog_batch(&b->log, 0, &batch), -EIO);
+		assert_int_equal(plog_time_to_offset(&b->log, 2, &offset), -EIO);
+		assert_int_equal(plog_back(&b->log, 7, 5, &offset, &cnt), -EIO);
+		assert_int_equal(plog_batch(&b->log, 4, &batch), 0);
+		/* Compaction must not turn it into an empty segment. */
+		clean(b, 1000000000);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -286,6 +323,7 @@ int main(void)
 		CLEAN_CASE(test_a_corrupt_first_batch_is_no_gap),
 		CLEAN_CASE(test_the_last_records_include_a_corrupt_first_batch),
 		CLEAN_CASE(test_a_time_is_not_found_after_lost_metadata),
+		CLEAN_CASE(test_a_segment_that_is_cut_to_its_header_is_no_gap),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
