@@ -147,7 +147,6 @@ struct be_partition {
 	bool is_open : 1;	/* part_open() succeeded, and the topic still exists */
 	bool may_have_lost : 1; /* a failover in this run may have lost committed records */
 	bool saw_unclean : 1;	/* such a failover, since the log last matched a leader's */
-	bool awaits_check : 1;	/* not in the ISR since then, and its log may need a rebuild */
 	bool is_elsewhere : 1;	/* only other brokers have replicas */
 	bool is_hidden : 1;	/* see part_hide() */
 	bool is_mirror : 1;	/* only part_import() may append */

@@ -7,10 +7,15 @@
  * removed them. That does not apply to tombstones that were already gone when the follower began to
  * copy this leader's log from the start, because the older records of their keys were gone too.
  * The leader removes no further ones that a running follower lacks, so that a slow copy ends.
+ *
+ * A follower that copies compacted segments lacks the older values of keys until it has also copied
+ * the records that superseded them. Its log is a *partial copy* until it has caught up, and the
+ * copy mark (store/log/copy_mark.h) says so across restarts.
  */
 #include "replication/part_replica.h"
 
 #include "store/copy.h"
+#include "store/log/copy_mark.h"
 #include "store/replica/dropped.h"
 #include "store/replica/tombstones.h"
 
@@ -53,17 +58,6 @@ void part_rebuild_inherit(const struct part_replica *pr, const struct replica_se
 				followers[i].copied_past = pr->followers[k].copied_past;
 }
 
-void part_rebuild_step(struct part_replica *pr)
-{
-	const struct replica *r = &pr->r;
-	int64_t offset = INT64_MAX;
-
-	for (unsigned i = 0; replica_leads(r) && pr->followers && i < r->set.cnt; i++)
-		if (r->set.v[i].is_live && r->peers[i].end >= 0 && !r->peers[i].is_full)
-			offset = MIN(offset, MAX(r->peers[i].end, pr->followers[i].copied_past));
-	tombstones_hold(pr->part->topic->all->store, pr->part->log, offset);
-}
-
 static const struct replica_member *own_member(const struct part_replica *pr)
 {
 	const struct replica_set *s = &pr->r.set;
@@ -74,12 +68,60 @@ static const struct replica_member *own_member(const struct part_replica *pr)
 	return NULL;
 }
 
-void part_rebuild_on_set(struct part_replica *pr, bool may_lose)
+/* Whether the metadata says that this log has every committed record that was synced. */
+static bool is_complete_member(const struct part_replica *pr)
 {
 	const struct replica_member *self = own_member(pr);
-	bool may_be_partial = self && (!self->in_sync || (self->is_marked && !self->has_synced));
 
-	pr->part->awaits_check = (pr->part->awaits_check || may_lose) && may_be_partial;
+	return self && self->in_sync && (!self->is_marked || self->has_synced);
+}
+
+void part_rebuild_step(struct part_replica *pr)
+{
+	const struct replica *r = &pr->r;
+	struct plog *log = pr->part->log;
+	int64_t offset = INT64_MAX;
+
+	/* After an error, the next step repeats this. */
+	if (log->copy_mark.epoch && pr->is_current && is_complete_member(pr))
+		(void)!copy_mark_set(log, (struct copy_mark){ .end = log->next_offset });
+	for (unsigned i = 0; replica_leads(r) && pr->followers && i < r->set.cnt; i++)
+		if (r->set.v[i].is_live && r->peers[i].end >= 0 && !r->peers[i].is_full)
+			offset = MIN(offset, MAX(r->peers[i].end, pr->followers[i].copied_past));
+	tombstones_hold(pr->part->topic->all->store, log, offset);
+}
+
+int part_rebuild_on_export(struct part_replica *pr, const void *data, size_t len)
+{
+	struct plog *log = pr->part->log;
+	struct copy_reader reader;
+
+	if (log->copy_mark.epoch || copy_reader_init(&reader, data, len) || !reader.is_cleaned)
+		return 0;
+	/* A repair of a complete log adds no dependency. */
+	if (reader.from < log->next_offset && pr->is_current && is_complete_member(pr))
+		return 0;
+	return copy_mark_set(log,
+			     (struct copy_mark){ MAX(pr->r.set.epoch, 1), log->copy_mark.end });
+}
+
+/* A restart or a snapshot can hide any election. Only a direct change from one leader to a member
+ * of its ISR is therefore known to be clean. */
+void part_rebuild_on_set(struct part_replica *pr, const struct replica_set *old)
+{
+	const struct replica_set *s = &pr->r.set;
+	const bool is_direct = old->leader && s->epoch - 1 == old->epoch;
+
+	if (!pr->clean_since ||
+	    (s->epoch != old->epoch && (!is_direct || replica_set_may_lose(old, s))))
+		pr->clean_since = s->epoch;
+}
+
+bool part_is_orphaned_copy(const struct part_replica *pr)
+{
+	const int32_t epoch = pr->part->log->copy_mark.epoch;
+
+	return epoch && epoch < pr->clean_since && !is_complete_member(pr);
 }
 
 /* Whether the logs certainly differ before `end`. An epoch also seems to end early if compaction
@@ -113,26 +155,26 @@ int part_must_rebuild(struct part_replica *pr, const struct replica_answer *a, i
 	struct parts *all = pr->part->topic->all;
 	struct plog *log = pr->part->log;
 	const struct replica_member *self = own_member(pr);
-	bool may_differ = !a->is_cut && pr->part->awaits_check;
-	bool was = part_may_block(all, true);
+	const struct copy_mark mark = log->copy_mark;
 	int64_t end = to;
-	int r = 0;
+	bool was;
+	int r;
 
-	if (a->is_cut && to > log->start_offset && to < log->next_offset) {
-		/* Only committed records are compacted, and the saved high watermark can be too
-		 * low. An unmarked member of the ISR drops committed records only in a demotion,
-		 * and keeps its place unless it has compacted those records. */
-		r = tombstones_compacted_end(log, to, &end);
-		if (!self || !self->in_sync || self->is_marked)
-			end = MAX(end, pr->r.watermark);
-		may_differ = !r && end > to && differs_before(log, a, own_end, end);
-	}
-	if (may_differ)
+	*ret = part_is_orphaned_copy(pr);
+	if (*ret || !a->is_cut || to <= log->start_offset || to >= log->next_offset)
+		return 0;
+	/* Only committed records are compacted, and the saved high watermark can be too low. An
+	 * unmarked member of the ISR drops committed records only in a demotion, and keeps its
+	 * place unless it has compacted those records. */
+	was = part_may_block(all, true);
+	r = tombstones_compacted_end(log, to, &end);
+	if (!self || !self->in_sync || self->is_marked)
+		end = MAX(end, MAX(pr->r.watermark, MIN(mark.end, log->next_offset)));
+	if (!r && end > to && differs_before(log, a, own_end, end)) {
 		r = tombstones_compacted_end(log, log->start_offset, &end);
+		/* Copied segments can follow some that are not compacted. */
+		*ret = !r && (end > log->start_offset || mark.epoch || mark.end);
+	}
 	part_may_block(all, was);
-	/* A partial copy ends before its source's uncompacted records. */
-	*ret = may_differ && !r && end > log->start_offset &&
-	       (a->is_cut || end == log->next_offset);
-	pr->part->awaits_check &= a->is_cut || r || *ret;
 	return r;
 }

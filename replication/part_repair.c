@@ -315,7 +315,9 @@ void part_on_mend(struct be_partition *p, uint32_t node, const void *batches, si
 	}
 	is_value = log->lack_cnt > 0;
 	was = part_may_block(all, true);
-	r = store_mend(all->store, log, offset, batches, len);
+	r = is_value ? 0 : part_rebuild_on_export(p->replica, batches, len);
+	if (!r)
+		r = store_mend(all->store, log, offset, batches, len);
 	part_may_block(all, was);
 	if (r)
 		return;

@@ -6,6 +6,7 @@
 #include "replication/part_receipts.h"
 #include "replication/part_tier_log.h"
 #include "store/copy.h"
+#include "store/log/copy_mark.h"
 #include "store/sequences_log.h"
 
 #include <errno.h>
@@ -210,7 +211,7 @@ static void send_fetch(struct part_replica *pr)
 	if (needs_watermark(pr))
 		f.watermark = -1;
 	/* The leader must not add a log to the ISR that its response may discard. */
-	if (pr->part->awaits_check)
+	if (part_is_orphaned_copy(pr))
 		f.stable = 0;
 	pr->told_full = f.is_full;
 	all->events.ask(all->events.ctx, pr->part, pr->r.set.leader, &f);
@@ -291,7 +292,7 @@ static int restart_log(struct part_replica *pr, const struct replica_answer *a, 
 	all_of(pr)->has_unsaved = true;
 	remember_end(pr);
 	report_log(pr);
-	return 0;
+	return copy_mark_set(log, (struct copy_mark){ 0 });
 }
 
 /* Empties a compacted log that matches the leader's up to `to`; see part_must_rebuild(). The next
@@ -379,7 +380,10 @@ static int apply_response(struct part_replica *pr, const struct replica_answer *
 	if (len > senders_len) {
 		/* A loaded sequence table would miss these batches, and accept their retries. */
 		ASSERT(!pr->part->has_sequences);
-		r = senders_len ? store_import_sequences(all->store, log, data, senders_len) : 0;
+		r = part_rebuild_on_export(pr, (const uint8_t *)data + senders_len,
+					   len - senders_len);
+		if (!r && senders_len)
+			r = store_import_sequences(all->store, log, data, senders_len);
 		if (!r)
 			r = store_import(all->store, log, all->events.now_ms(all->events.ctx),
 					 (const uint8_t *)data + senders_len, len - senders_len,
@@ -671,7 +675,7 @@ int part_replica_apply(struct part_replica *pr, uint64_t incarnation, const stru
 	part_repair_on_set(pr);
 	p->may_have_lost |= replica_set_may_lose(&old, s);
 	p->saw_unclean |= replica_set_may_lose(&old, s);
-	part_rebuild_on_set(pr, replica_set_may_lose(&old, s));
+	part_rebuild_on_set(pr, &old);
 	receipts_on_election(p, old.epoch, s->epoch, replica_set_may_lose(&old, s));
 	part_report_change(pr, &old);
 	pr->asked_ms = INT64_MIN;

@@ -88,6 +88,7 @@ struct part_replica {
 	int64_t cut_offset;	 /* the store is preparing a truncation here; INT64_MAX: none */
 	uint64_t prefetched_len; /* the progress of part_prefetch_log() */
 	int64_t settled_end;	 /* the log's end when is_settled became true */
+	int32_t clean_since;	 /* no election after this epoch has lost a committed record */
 	int32_t matched_epoch;	 /* see part_matched_epoch() */
 	uint8_t miss_cnt;	 /* recent prefetches for lookups */
 	bool is_dropping;	 /* the store still has the log of a replica that has moved away */
@@ -180,9 +181,14 @@ MUST_CHECK int part_must_rebuild(struct part_replica *pr, const struct replica_a
 /* Call before `s` and `followers`, which may be NULL, replace the current ones. */
 void part_rebuild_inherit(const struct part_replica *pr, const struct replica_set *s,
 			  struct follower *followers);
-/* Call after that replacement, with the result of replica_set_may_lose(). */
-void part_rebuild_on_set(struct part_replica *pr, bool may_lose);
-/* Tells compaction which tombstones the followers still need. The log must be open. */
+/* Call after that replacement. */
+void part_rebuild_on_set(struct part_replica *pr, const struct replica_set *old);
+/* Whether the open log is a partial copy that the leader's next response will discard. */
+bool part_is_orphaned_copy(const struct part_replica *pr);
+/* Call before an export is imported, or used for a repair. Fails with a disk error. */
+MUST_CHECK int part_rebuild_on_export(struct part_replica *pr, const void *data, size_t len);
+/* Notes that a copy has caught up, and tells compaction which tombstones the followers still need.
+ * The log must be open. */
 void part_rebuild_step(struct part_replica *pr);
 
 /* part_replica_wait.c */

@@ -415,13 +415,12 @@ void trash_on_applied(struct trash *t, const struct metadata_result *res)
 	if (res->kind != METADATA_ELECT || res->err || res->repeated)
 		return;
 	/* An unclean election leaves one in-sync replica. A broker that was down sees it only here,
-	 * and must keep the records that it drops. It may also have to rebuild its log. */
+	 * and must keep the records that it drops. */
 	mt = metadata_find_topic_id(md_of(t->host), res->topic_id);
 	if (__builtin_popcount(mt->partitions[res->partition].in_sync) != 1)
 		return;
 	p = host_stored_topic(t->host, mt->id)->parts[res->partition];
 	p->may_have_lost = p->saw_unclean = true;
-	p->awaits_check = mt->partitions[res->partition].leader != t->host->options->node;
 }
 
 void trash_on_removed(struct trash *t, const struct be_topic *topic)

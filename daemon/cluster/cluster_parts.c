@@ -512,20 +512,6 @@ void cluster_on_placed(struct cluster *c, struct be_topic *t)
 	}
 }
 
-/* A replayed election calls for no rebuild if this broker has joined the ISR since. */
-static void replay_insync(struct cluster *c, struct be_topic *t, uint32_t partition)
-{
-	const struct metadata *md = metalog_state(c->host->meta);
-	const struct metadata_topic *mt = metadata_find_topic_id(md, t->id);
-	struct replica_set s = { 0 };
-
-	if (mt && mt->partitions)
-		fill_set(md, mt, partition, &s);
-	for (unsigned i = 0; i < s.cnt; i++)
-		if (s.v[i].node == c->self.node && s.v[i].in_sync)
-			t->parts[partition]->awaits_check = false;
-}
-
 void parts_on_insync(void *ctx, const struct metadata_cmd *cmd)
 {
 	struct cluster *c = ctx;
@@ -540,8 +526,6 @@ void parts_on_insync(void *ctx, const struct metadata_cmd *cmd)
 			continue;
 		if (c->host->ready)
 			cluster_on_elected(c, t, change.partition);
-		else
-			replay_insync(c, t, change.partition);
 	}
 }
 

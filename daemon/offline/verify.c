@@ -8,6 +8,7 @@
 #include "daemon/offline/verify.h"
 
 #include "daemon/config/commands.h"
+#include "store/log/copy_mark.h"
 #include "store/log/key_file.h"
 #include "store/log/marker.h"
 #include "store/log/segment.h"
@@ -133,7 +134,7 @@ static int on_dir_name(void *ctx, const char *name)
 	int64_t base;
 
 	if (is_one_of(name, KNOWN, ARRAY_CNT(KNOWN)) || marker_is_name(name) ||
-	    key_file_is_name(name))
+	    key_file_is_name(name) || copy_mark_parse(name, &(struct copy_mark){ 0 }))
 		return 0;
 	if (offline_get_base(name, &base) && (is_one_of(name + 20, SUFFIXES, ARRAY_CNT(SUFFIXES)) ||
 					      (dot && !strcmp(dot, ".checkpoint"))))

@@ -90,6 +90,14 @@ struct plog_point {
 	int64_t max_ts_ms; /* of all records before; -1: none */
 };
 
+/* See copy_mark.h. */
+struct copy_mark {
+	/* The leader epoch in which the copy began. 0 once it has caught up. */
+	int32_t epoch;
+	/* The log's end when a copy last caught up. Compaction used no later record. */
+	int64_t end;
+};
+
 /* Where a batch begins, or would. */
 struct plog_place {
 	int64_t offset;
@@ -196,6 +204,7 @@ struct plog {
 	 * has sent the first ones from the file, and an earlier process may have sent the second.
 	 */
 	int64_t sent_end, visible_end;
+	struct copy_mark copy_mark;
 	struct plog_keys keys;
 	/* The index has seen a key that belongs in another partition. STORE_KEYS_READY follows. */
 	bool has_misplaced_key;

@@ -11,6 +11,7 @@
  * start comes to the same end.
  */
 #include "base/array.h"
+#include "store/log/copy_mark.h"
 #include "store/log/key_file.h"
 #include "store/log/marker.h"
 #include "store/log/plog_impl.h"
@@ -29,6 +30,7 @@ struct names {
 	uint32_t cnt, cap;
 	bool was_cleaned; /* a stop left something of cleaning */
 	bool has_markers, has_keys;
+	struct copy_mark *copy_mark; /* the log's */
 };
 
 /* A file system stamps its files with the kernel's last tick, up to 10 ms ago; and the write comes
@@ -71,6 +73,7 @@ static int on_name(void *ctx, const char *name)
 	n->was_cleaned |= plog_is_cleaning_name(name, &base, &generation);
 	n->has_keys |= key_file_is_name(name);
 	n->has_markers |= marker_is_name(name);
+	copy_mark_parse(name, n->copy_mark);
 	base = 0;
 	for (unsigned i = 0; i < 20; i++) {
 		int digit = name[i] - '0';
@@ -768,7 +771,7 @@ int plog_open(struct plog *p, int64_t start_offset, uint64_t start_pos,
 	struct recovery r = {
 		.p = p, .report = ret, .floor = floor, .owed = owed, .owed_cnt = owed_cnt
 	};
-	struct names names = { 0 };
+	struct names names = { .copy_mark = &p->copy_mark };
 	bool nowait = p->disk->nowait;
 	int rc;
 

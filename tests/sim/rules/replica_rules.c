@@ -4,6 +4,8 @@
 #include "daemon/host/host.h"
 #include "replication/part_replica.h"
 #include "store/log/segment.h"
+#include "store/store_impl.h"
+#include "tests/sim/lib/simdamage.h"
 
 #include <fcntl.h>
 #include <limits.h>
@@ -344,35 +346,169 @@ static void compact_on_three_of_five(struct program *p)
 			      script_leader(p->c, "t", 0) == 1);
 }
 
-/* The fourth broker copies only the first segment of a log that its leader has compacted. That
- * segment is a prefix of the third broker's log, so the unclean election truncates nothing. */
-static void a_partial_copy_of_a_compacted_log_is_rebuilt(struct program *p)
+/* Only the second broker gets the tombstone of anna, and compacts its first segment because of it.
+ * The third broker has `cnt` more records than that segment, and the fourth one has none. */
+static void compact_with_a_late_tombstone(struct program *p, unsigned cnt)
 {
 	struct simcluster *c = p->c;
 
 	compact_on_three_of_five(p);
 	simcluster_kill(c, 3, false);
 	append(p, 0, "by-key/anna", "Berlin\n");
-	append_lines(p, "by-key/ben", 1);
-	append_lines(p, "by-key/carl", 1);
-	append_lines(p, "by-key/dora", 1);
-	append_lines(p, "by-key/emil", 1);
+	append_lines(p, "by-key/ben", cnt);
 	simcluster_kill(c, 2, false);
 	EVENTUALLY(p, !is_in_sync(p, 2));
+	append_lines(p, "by-key/carl", 4);
 	append(p, 0, "all.json", TOMBSTONE);
-	append_lines(p, "by-key/fay", 3);
-	EVENTUALLY(p, !has_anna(p, 1));
+	append_lines(p, "by-key/dora", 3);
+}
+
+/* Pauses a compaction on the second broker that has seen the tombstone. */
+static void compact_only_first_segment(struct program *p)
+{
+	struct store *s = partition_on(p, 1)->topic->all->store;
+
+	s->clean.due_ms = INT64_MAX;
+	program_sleep(p, (s->config.clean_copies_ms + 100) * 1000);
+	s->clean.due_ms = 0;
+	UNTIL(p, rules_log(p, "t", 1)->segs[0]->generation);
+	s->clean.due_ms = INT64_MAX;
+}
+
+/* Starts the fourth broker, and lets it copy the log up to this offset. */
+static void copy_up_to(struct program *p, int64_t end)
+{
+	struct simcluster *c = p->c;
 
 	simnet_set_links(c->fleet.net, DELAY_US, 0);
 	script_start(p, 3);
 	UNTIL(p, c->fleet.v[3].is_mounted && rules_log(p, "t", 3) &&
-			 rules_log(p, "t", 3)->next_offset > 0);
-	simcluster_kill(c, 1, false);
-	simnet_set_links(c->fleet.net, 0, 0);
-	elect_third(p);
-	EVENTUALLY(p, is_in_sync(p, 3));
-	MUST(p, !script_saw(c, "truncated from offset"));
+			 rules_log(p, "t", 3)->next_offset >= end);
+}
+
+/* Every record has its own segment. The second broker cannot send a corrupt one. */
+static void copy_exactly_up_to(struct program *p, int end)
+{
+	struct files f = simdamage_files(rules_log(p, "t", 1));
+
+	simdamage_apply(p->c, 1, &f, end, simdamage_kind("value"));
+	copy_up_to(p, end);
+	program_sleep(p, SETTLE_US);
+	MUST(p, rules_log(p, "t", 3)->next_offset == end);
+}
+
+static void kill_second(struct program *p)
+{
+	simcluster_kill(p->c, 1, false);
+	simnet_set_links(p->c->fleet.net, 0, 0);
+}
+
+static void check_copy_has_anna(struct program *p)
+{
+	EVENTUALLY(p, p->c->fleet.v[3].is_mounted && rules_log(p, "t", 3) && is_in_sync(p, 3));
 	MUST(p, has_anna(p, 2) && has_anna(p, 3));
+}
+
+/* The copy is a prefix of the third broker's log, so the unclean election truncates nothing. */
+static void a_partial_copy_of_a_compacted_log_is_rebuilt(struct program *p)
+{
+	compact_with_a_late_tombstone(p, 4);
+	EVENTUALLY(p, !has_anna(p, 1));
+	copy_up_to(p, 1);
+	kill_second(p);
+	elect_third(p);
+	check_copy_has_anna(p);
+	MUST(p, !script_saw(p->c, "truncated from offset"));
+}
+
+static void a_partial_copy_is_rebuilt_after_a_snapshot(struct program *p)
+{
+	struct simcluster *c = p->c;
+
+	compact_with_a_late_tombstone(p, 4);
+	EVENTUALLY(p, !has_anna(p, 1));
+	copy_up_to(p, 1);
+	kill_second(p);
+	simcluster_kill(c, 3, true);
+	elect_third(p);
+	for (unsigned i = 0; i < 10100; i++)
+		MUST(p, !program_chmod(p, &c->fleet.v[0], "t", 0700 + i % 64));
+	script_start(p, 3);
+	check_copy_has_anna(p);
+	MUST(p, c->seen.snapshots);
+}
+
+static void a_copy_that_overtook_a_compaction_is_rebuilt(struct program *p)
+{
+	const struct plog *copy;
+
+	compact_with_a_late_tombstone(p, 4);
+	compact_only_first_segment(p);
+	copy_exactly_up_to(p, 3);
+	kill_second(p);
+	copy = rules_log(p, "t", 3);
+	MUST(p, copy->segs[0]->generation && !copy->segs[copy->seg_cnt - 1]->generation);
+	elect_third(p);
+	check_copy_has_anna(p);
+}
+
+/* The copy has caught up, but its broker has not saved the high watermark. Only records after its
+ * compacted segment are dropped. */
+static void a_fresh_copy_that_drops_records_is_rebuilt(struct program *p)
+{
+	struct simcluster *c = p->c;
+
+	compact_with_a_late_tombstone(p, 4);
+	compact_only_first_segment(p);
+	copy_up_to(p, 1);
+	EVENTUALLY(p, is_in_sync(p, 3));
+	program_sleep(p, SETTLE_US);
+	simcluster_kill(c, 3, false);
+	simdamage_unlink(simdisk_disk(c->fleet.v[3].sim), "watermarks");
+	kill_second(p);
+	elect_third(p);
+	script_start(p, 3);
+	check_copy_has_anna(p);
+}
+
+/* The copy already ends where the log of the new leader does. */
+static void a_log_that_is_discarded_does_not_join_the_isr(struct program *p)
+{
+	struct simcluster *c = p->c;
+
+	compact_with_a_late_tombstone(p, 1);
+	compact_only_first_segment(p);
+	copy_exactly_up_to(p, 2);
+	kill_second(p);
+	simcluster_kill(c, 3, false);
+	elect_third(p);
+	simnet_set_links(c->fleet.net, DELAY_US, 0);
+	script_start(p, 3);
+	UNTIL(p, script_saw(c, "discarding it"));
+	script_cut(c, 2, 3, true);
+	WHILE_MS(p, 200, !is_in_sync(p, 3) || has_anna(p, 3));
+	script_cut(c, 2, 3, false);
+	check_copy_has_anna(p);
+}
+
+static void a_copy_survives_a_restart_and_a_clean_election(struct program *p)
+{
+	struct simcluster *c = p->c;
+
+	compact_on_three_of_five(p);
+	simcluster_kill(c, 3, false);
+	append(p, 0, "by-key/anna", "Berlin\n");
+	append(p, 0, "all.json", TOMBSTONE);
+	for (char file[] = "by-key/a"; file[7] <= 'z'; file[7]++)
+		append_lines(p, file, 1);
+	EVENTUALLY(p, !has_anna(p, 1));
+	copy_up_to(p, 1);
+	simcluster_kill(c, 3, false);
+	copy_up_to(p, rules_log(p, "t", 1)->segs[2]->base_offset);
+	MUST(p, rules_log(p, "t", 3)->next_offset < rules_log(p, "t", 1)->next_offset);
+	kill_second(p);
+	EVENTUALLY(p, is_in_sync(p, 3));
+	MUST(p, !script_saw(c, "discarding it"));
 }
 
 /* The fourth broker is down during the election. Its log then has the same end as the leader's. */
@@ -394,33 +530,16 @@ static void miss_an_unclean_election(struct program *p)
 static void a_complete_compacted_log_survives_an_unclean_election(struct program *p)
 {
 	compact_on_three_of_five(p);
+	simcluster_kill(p->c, 3, false);
 	append(p, 0, "by-key/anna", "Berlin\n");
 	append(p, 0, "all.json", TOMBSTONE);
 	append_lines(p, "by-key/ben", 4);
-	EVENTUALLY(p, !has_anna(p, 3));
+	EVENTUALLY(p, !has_anna(p, 1));
+	script_start(p, 3);
+	EVENTUALLY(p, p->c->fleet.v[3].is_mounted && is_in_sync(p, 3));
+	program_sleep(p, SETTLE_US);
 	miss_an_unclean_election(p);
 	MUST(p, !script_saw(p->c, "discarding it"));
-}
-
-/* A log that is compacted up to its end looks like a partial copy. */
-static void a_log_that_is_discarded_does_not_join_the_isr(struct program *p)
-{
-	struct simcluster *c = p->c;
-
-	compact_on_three_of_five(p);
-	MUST(p, !program_config(p, program_mount(p), "t", "max.compaction.lag.ms=1000\n"));
-	append_lines(p, "by-key/ben", 4);
-	EVENTUALLY(p, rules_log(p, "t", 3)->cleaned_offset == 4);
-	miss_an_unclean_election(p);
-	MUST(p, script_saw(c, "discarding it"));
-	MUST(p, rules_log(p, "t", 3)->next_offset == rules_log(p, "t", 2)->next_offset);
-
-	/* A later start replays the election, but the log has been rebuilt since. */
-	simcluster_kill(c, 3, false);
-	EVENTUALLY(p, !is_in_sync(p, 3));
-	script_start(p, 3);
-	EVENTUALLY(p, c->fleet.v[3].is_mounted && is_in_sync(p, 3));
-	MUST(p, !partition_on(p, 3)->topic->all->copies.truncations);
 }
 
 /* A demotion truncates committed records of in-sync followers, any of which may be elected next. */
@@ -566,6 +685,10 @@ static const struct script all[] = {
 	RULE(a_replica_that_missed_a_tombstone_is_rebuilt, 3),
 	RULE(a_replica_that_compacted_with_dropped_records_is_rebuilt, 3),
 	RULE(a_partial_copy_of_a_compacted_log_is_rebuilt, 5),
+	RULE(a_partial_copy_is_rebuilt_after_a_snapshot, 5),
+	RULE(a_copy_that_overtook_a_compaction_is_rebuilt, 5),
+	RULE(a_fresh_copy_that_drops_records_is_rebuilt, 5),
+	RULE(a_copy_survives_a_restart_and_a_clean_election, 5),
 	RULE(a_complete_compacted_log_survives_an_unclean_election, 5),
 	RULE(a_log_that_is_discarded_does_not_join_the_isr, 5),
 	RULE(an_in_sync_replica_keeps_its_compacted_log, 3),
