@@ -180,7 +180,7 @@ static void a_follower_serves_reads_without_its_new_leader(struct program *p)
 	UNTIL(p, part_leader(partition_on(p, 3)) == 3);
 	simcluster_kill(c, 2, false);
 	simcluster_kill(c, 0, false);
-	MUST(p, shows(p, 4, NODE_TOPICS, "t/0", "a\n"));
+	MUST(p, shows(p, 4, NODE_TOPICS, "t/0@0..1", "a\n"));
 	/* The new leader could have dropped that record, so the end belongs to the old epoch. */
 	MUST(p, part_far_epoch(partition_on(p, 4)) < part_leader_epoch(partition_on(p, 3)));
 }
