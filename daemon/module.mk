@@ -61,8 +61,8 @@ daemon/queue_CHECKS := queue_rules queue_workers queue_retention queue_store_dow
 # Resumable producers.
 FOLDERS += daemon/producers
 daemon/producers_SRC := producer.c producer_start.c producers.c producers_backup.c \
-	producers_import.c producers_json.c producers_log.c producers_owner.c producers_receipts.c \
-	producers_refused.c producers_shards.c producers_tail.c
+	producers_failover.c producers_import.c producers_json.c producers_log.c producers_owner.c \
+	producers_receipts.c producers_refused.c producers_shards.c producers_tail.c
 daemon/producers_USES := record metadata replication fusefs daemon/host
 daemon/producers_CHECKS := producer_kept cluster_producers fsync_rules producer_shards
 

@@ -18,7 +18,7 @@ static inline uint32_t producer_shard_hash(const char *topic)
 /* A name that ends in this and a byte position opens the same producer, and permits its writes to
  * skip the bad lines that start before that position. */
 #define PRODUCER_SKIP_OPTION "@skip="
-/* A name that ends in this opens the producer for the command `delete`. */
+/* A name that ends in this opens the producer for the commands `delete` and `start`. */
 #define PRODUCER_CONTROL_OPTION "@control"
 
 /* The producer topics/T/producers/ID. The pointer stays valid while the producer is open. */
@@ -65,6 +65,9 @@ struct producer_backend {
 	/* Deletes the producer, which stays valid until close(). The deletion is durable once
 	 * p->home is. Fails with -EBUSY if the producer has another open file. */
 	int (*remove)(void *ctx, struct be_producer *p, struct be_why *why);
+	/* Like remove(), but replaces the producer by one of that size. Fails with -EEXIST if the
+	 * producer has another valid size. */
+	int (*start)(void *ctx, struct be_producer *p, uint64_t size, struct be_why *why);
 	/* Returns -EINPROGRESS, and completes the token when the last call can be retried. */
 	int (*begin)(void *ctx, struct completion *token);
 	/* The fast path, for complete lines at the end of the stream. If it returns false, nothing

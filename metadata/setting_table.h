@@ -193,7 +193,12 @@
 	D(TOPIC_SYNC, sync, "sync", "log.sync", 12, AS_BOOL(true), DYNAMIC(23, 12), \
 	  .is_not_kafkas = true, .page = "guarantees.md#durability", \
 	  .help = "Acknowledge and show a record only after every in-sync replica has synced it;" \
-		  " with false, a power loss can lose acknowledged records")
+		  " with false, a power loss can lose acknowledged records") \
+	X(TOPIC_RESUMABLE_START, resumable_start, "resumable.start", 12, \
+	  AS_CHOICE(RESUMABLE_AUTO, "auto", "zero", "manual"), .is_not_kafkas = true, \
+	  .page = "mirrors.md#resumable-producers", \
+	  .help = "Whether a new resumable producer starts at size zero or needs the command" \
+		  " start; auto means manual if the topic was a mirror")
 
 #define GROUP_SETTINGS(X, T) \
 	X(GROUP_ASSIGNMENT_STRATEGY, strategy, "assignment.strategy", 1, \

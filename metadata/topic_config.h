@@ -36,6 +36,7 @@ static inline bool topic_cleanup_compacts(int64_t policy)
 	return policy == CLEANUP_COMPACT || policy == CLEANUP_BOTH;
 }
 
+enum topic_resumable { RESUMABLE_AUTO, RESUMABLE_ZERO, RESUMABLE_MANUAL };
 enum topic_storage { STORAGE_LINES, STORAGE_BATCHES };
 
 /* The values after COMPRESSION_ZSTD require wire version 9. Older releases store them as spellings:

@@ -93,7 +93,9 @@ struct be_topic {
 	struct tier_topic *tiering;  /* daemon/tier's; NULL if tiered storage was never enabled */
 	struct mirror_topic *mirror; /* daemon/mirror's; NULL if it has never been a mirror */
 	bool is_mirror;		     /* or is becoming one: no transaction may commit */
-	bool internal;		     /* only the broker may write, change or delete this topic */
+	uint32_t demotion;	   /* differs after each demotion to a mirror; 0: there was none */
+	bool needs_producer_start; /* resumable.start: a new producer does not start at 0 */
+	bool internal;		   /* only the broker may write, change or delete this topic */
 	bool is_audit;	     /* internal, but groups may read it and its settings can change */
 	bool compresses;     /* compression.type is a codec */
 	uint8_t kept_codecs; /* batches in these stay compressed: 1 << enum wire_compression */

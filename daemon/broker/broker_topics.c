@@ -197,6 +197,8 @@ void broker_topic_refresh(struct broker *b, struct be_topic *t, const struct met
 	set_hot_keys(t, c.hot_keys);
 	free(t->schema);
 	t->schema = c.schema ? fund_strndup(c.schema, TOPIC_NAME_MAX) : NULL;
+	t->needs_producer_start = c.resumable_start == RESUMABLE_MANUAL ||
+				  (c.resumable_start == RESUMABLE_AUTO && mt->mirror);
 	t->wants_keys = is_compacted(&c) && !t->internal;
 	log_config(&c, t->internal, t->log_config);
 	if (!t->internal && !c.set[TOPIC_RETENTION_MS]) {

@@ -62,7 +62,7 @@ static int check_creation(struct run *r, const struct source_topic *s, char why[
 	memcpy(cmd.name, s->name, sizeof(cmd.name));
 	if (s->partition_cnt <= PARTITION_CNT_MAX)
 		cmd.partition_cnt = MIN(earlier_cnt + s->partition_cnt, PARTITION_CNT_MAX);
-	err = mirror_settings_follow(r->link, NULL, s->name, run_rows(r), &cmd, why)
+	err = mirror_settings_follow(r, NULL, s->name, run_rows(r), &cmd, why)
 		      ?: run_host(r)->ops->check(run_host(r), &cmd, why);
 	if (!err) {
 		r->new_uid = s->uid;

@@ -186,10 +186,11 @@ static bool may_index(const struct metadata_topic *t)
 		      t->partition_cnt == 1);
 }
 
-int mirror_settings_follow(const struct link *l, const struct metadata_topic *t, const char *name,
+int mirror_settings_follow(const struct run *r, const struct metadata_topic *t, const char *name,
 			   struct cursor rows, struct metadata_cmd *cmd,
 			   char ret_message[SENTENCE_MAX])
 {
+	const struct link *l = r->link;
 	struct word values[TOPIC_SETTING_CNT] = { 0 };
 	char why[SENTENCE_MAX];
 	struct mirror_row row;
@@ -214,6 +215,9 @@ int mirror_settings_follow(const struct link *l, const struct metadata_topic *t,
 	if (!is_found)
 		return sentence_refuse(ret_message, "the source has no settings for topic %s",
 				       name);
+	/* Only topicfs has resumable producers. */
+	if (metadata_version(run_metadata(r)) >= topic_settings[TOPIC_RESUMABLE_START].since)
+		values[TOPIC_RESUMABLE_START] = word_of(r->is_topicfs ? "manual" : "zero");
 	for (unsigned i = 0; i < TOPIC_SETTING_CNT; i++) {
 		struct topic_change change = { .setting = i };
 		int err = 0;

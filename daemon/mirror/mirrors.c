@@ -103,6 +103,10 @@ void mirrors_on_topic(struct mirrors *all, struct be_topic *t, const struct meta
 		list_put(&all->topics, &t->mirror->entry);
 	}
 	t->is_mirror = state != MIRROR_RELEASING && state != MIRROR_RELEASED;
+	/* A demotion ends with a new leader epoch. */
+	t->demotion = mt->mirror && mt->mirror->is_demoted
+			      ? (uint32_t)mt->mirror->partitions[0].demotion.sealed_epoch + 1
+			      : 0;
 	for (uint32_t i = 0; i < t->part_cnt; i++)
 		t->parts[i]->is_mirror = mt->mirror && state != MIRROR_CLOSING &&
 					 !mt->mirror->partitions[i].is_released;

@@ -237,7 +237,7 @@ const struct metadata_topic *run_find_mirror(const struct run *r, const struct s
 /* mirror_settings.c */
 /* Adds the changes that give a mirror the source's settings in `rows`, and those of the link. t is
  * NULL for a new mirror. The changes borrow from both. Fails with a message. */
-MUST_CHECK int mirror_settings_follow(const struct link *l, const struct metadata_topic *t,
+MUST_CHECK int mirror_settings_follow(const struct run *r, const struct metadata_topic *t,
 				      const char *name, struct cursor rows,
 				      struct metadata_cmd *cmd, char ret_message[SENTENCE_MAX]);
 /* Whether a mirror does not get this row of QUERY_SETTINGS exactly. If it gets another value, that

@@ -315,7 +315,7 @@ static int create(struct run *r, const struct source_topic *s, struct cursor set
 				    .gid = s->gid,
 				    .mode = s->mode,
 				    .link = { .serial = r->link->serial, .id = r->link->version } };
-	int err = mirror_settings_follow(r->link, NULL, s->name, settings, &cmd, r->message);
+	int err = mirror_settings_follow(r, NULL, s->name, settings, &cmd, r->message);
 
 	if (err)
 		return err;
@@ -352,7 +352,7 @@ static int update(struct run *r, const struct source_topic *s, const struct meta
 		cmd.mode = s->mode;
 		return run_propose(r, &cmd);
 	} else {
-		err = mirror_settings_follow(r->link, t, s->name, settings, &cmd, r->message);
+		err = mirror_settings_follow(r, t, s->name, settings, &cmd, r->message);
 	}
 	return err || !cmd.change_cnt ? err : run_propose(r, &cmd);
 }

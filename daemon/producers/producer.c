@@ -256,6 +256,10 @@ void producer_headers_decode(const void *data, size_t len, struct producer_heade
 	while (cur_left(&c) && !record_header_next(&c, &name, &name_len, &value, &value_len)) {
 		if (value_len == sizeof(int32_t) && is_named(name, name_len, PRODUCER_EPOCH_HEADER))
 			ret->epoch = (int32_t)le32_load(value);
+		if (value_len == PRODUCER_ORIGIN_LEN &&
+		    is_named(name, name_len, PRODUCER_ORIGIN_HEADER))
+			ret->origin = (struct producer_origin){ true, le32_load(value),
+								le64_load(value + 4) };
 		if (value_len != RECORD_NULL && is_named(name, name_len, PRODUCER_RECEIPTS_HEADER))
 			cur_init(&ret->receipts, value, value_len);
 		if (value_len != RECORD_NULL && is_named(name, name_len, PRODUCER_START_HEADER))

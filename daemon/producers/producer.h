@@ -31,6 +31,8 @@
  *   header "receipts" (JSON, in a cluster): u32 partition, i32 first and last leader epoch and i64
  *          end offset of each run of lines that may not be durable (producers_receipts.c)
  *   header "start" (optional): checksums of the stream's first bytes (producer_start.h)
+ *   header "origin" (optional): u32 be_topic.demotion and u64 position at which the producer was
+ *          started (producers_failover.c)
  *
  * A long tail continues in *pieces*, so that a write does not store all of it again. They follow
  * the producer's record, and the batch with its next record has their tombstones.
@@ -56,6 +58,8 @@
 #define PRODUCER_EPOCH_HEADER "leader-epoch"
 #define PRODUCER_UPLOADED_HEADER "uploaded"
 #define PRODUCER_RECEIPTS_HEADER "receipts"
+#define PRODUCER_ORIGIN_HEADER "origin"
+#define PRODUCER_ORIGIN_LEN 12U
 
 #define PRODUCER_PASSING "\n"
 /* The same marker for JSON producers, whose tail may hold complete lines, including blank ones. */
@@ -125,7 +129,15 @@ void producer_state_encode(const struct producer_state *s, const void *tail, siz
 MUST_CHECK int producer_state_decode(const void *data, size_t len, struct producer_state *ret,
 				     const void **ret_tail, size_t *ret_tail_len);
 
+/* The log has no batch of the producer for the bytes before pos. */
+struct producer_origin {
+	bool is_set;
+	uint32_t demotion;
+	uint64_t pos;
+};
+
 struct producer_headers {
+	struct producer_origin origin;
 	int32_t epoch; /* -1: unknown */
 	bool has_uploaded;
 	struct producer_at uploaded; /* zeros without the header */

@@ -202,7 +202,9 @@ static int size_of(void *ctx, struct be_topic *t, const char *name, struct be_pr
 
 	if (r)
 		return r;
-	*ret = p ? p->be : (struct be_producer){ .written_ms = t->created_ms };
+	/* A client that trusted an outdated size might see no reason to write, and so no error. */
+	*ret = p && !producers_is_outdated(p) ? p->be
+					      : (struct be_producer){ .written_ms = t->created_ms };
 	return 0;
 }
 
@@ -259,9 +261,11 @@ static int open_one(void *ctx, struct be_topic *t, const char *name, bool writes
 		return -ENOMEM;
 	p->opens++;
 	r = admit_session(all, &session, why);
-	if (writes && !session && (all->host->cluster || is_thin || p->s.session))
+	if (writes && !session)
+		r = producers_admit(p, why);
+	if (!r && writes && !session && (all->host->cluster || is_thin || p->s.session))
 		r = producers_new_session(all, p, &session);
-	else if (writes && !session)
+	else if (!r && writes && !session)
 		session = ++all->session;
 	if (r) {
 		producers_release(all, p);
@@ -456,7 +460,10 @@ static int check_write(struct producer *p, uint64_t session, uint64_t pos, const
 {
 	const struct be_producer *be = &p->be;
 	size_t known, old;
+	int r = producers_admit(p, why);
 
+	if (r)
+		return r;
 	if (session != be->session) {
 		snprintf(why->text, sizeof(why->text),
 			 "fenced: another process has opened this producer for writing");
@@ -563,11 +570,30 @@ static bool append_one(void *ctx, struct be_producer *be, uint64_t session, uint
 	    !len || data[len - 1] != '\n' || len > p->topic->max_message_bytes)
 		return false;
 	why.text[0] = 0;
-	if (append(all, p, data, len, &why))
+	if (producers_admit(p, &why) || append(all, p, data, len, &why))
 		return false;
 	be->size = p->s.at.pos;
 	be->written_ms = all->host->now_ms;
 	return true;
+}
+
+int producers_delete(struct producers *all, struct producer *p, const struct producer *opened,
+		     struct be_why *why)
+{
+	int r;
+
+	if (p->be.file_cnt > (p == opened)) {
+		snprintf(why->text, sizeof(why->text),
+			 "the producer's file is open: stop its writer first");
+		return -EBUSY;
+	}
+	r = p->is_stored ? producers_write_record(all, p, true) : 0;
+	if (r)
+		return r;
+	if (p->be.size)
+		LOG_AT(LOG_INFO, p->topic->name, 0, "deleted producer %s", p->name);
+	producers_drop(all, p);
+	return 0;
 }
 
 static int delete_one(void *ctx, struct be_producer *be, struct be_why *why)
@@ -578,20 +604,19 @@ static int delete_one(void *ctx, struct be_producer *be, struct be_why *why)
 
 	if (r || p->is_gone)
 		return r;
-	r = producers_ready(all, p, why);
-	if (r)
-		return r;
-	if (be->file_cnt > 1) {
-		snprintf(why->text, sizeof(why->text),
-			 "the producer's file is open: stop its writer first");
-		return -EBUSY;
-	}
-	r = p->is_stored ? producers_write_record(all, p, true) : 0;
-	if (r)
-		return r;
-	LOG_AT(LOG_INFO, p->topic->name, 0, "deleted producer %s", p->name);
-	producers_drop(all, p);
-	return 0;
+	return producers_ready(all, p, why) ?: producers_delete(all, p, p, why);
+}
+
+static int start_one(void *ctx, struct be_producer *be, uint64_t pos, struct be_why *why)
+{
+	struct producer *opened = CONTAINER_OF(be, struct producer, be), *p;
+	struct producers *all = shard_of(ctx, opened->topic);
+	int r = get(all, opened->topic, opened->name, &p, why);
+
+	if (!r)
+		r = producers_start_at(all, opened, pos, why);
+	be->home = all->home;
+	return r;
 }
 
 void producers_backend(struct producer_backend *ret)
@@ -604,6 +629,7 @@ void producers_backend(struct producer_backend *ret)
 	ret->resume = resume_one;
 	ret->close = close_one;
 	ret->remove = delete_one;
+	ret->start = start_one;
 	ret->begin = wait_to_retry;
 	ret->append = append_one;
 	ret->write = write_some;

@@ -41,6 +41,7 @@ struct producer {
 	struct list by_part;	/* in producers_near() of be.part */
 	struct list unsure;	/* in all->unsure if the state of a share may be unknown */
 	struct producer_state s;
+	struct producer_origin origin;
 	struct producer_at mark; /* becomes s.safe once it is durable */
 	struct buf tail;	 /* the incomplete last line, or PRODUCER_PASSING */
 	struct producer_pieces pieces;
@@ -187,6 +188,19 @@ void producers_release(struct producers *all, struct producer *p);
 void producers_set_dirty(struct producers *all, struct producer *p);
 /* Assigns the producer's number and writes its first record. */
 MUST_CHECK int producers_begin(struct producers *all, struct producer *p);
+/* Writes the producer's tombstone and drops it. Fails with -EBUSY if it has an open file other than
+ * the command's, which refers to `opened`. */
+MUST_CHECK int producers_delete(struct producers *all, struct producer *p,
+				const struct producer *opened, struct be_why *why);
+
+/* producers_failover.c */
+/* Whether the topic has been a mirror since the producer got its position. */
+bool producers_is_outdated(const struct producer *p);
+/* Checks that the producer may write at its size. Fails with -EPERM or -EROFS. */
+MUST_CHECK int producers_admit(struct producer *p, struct be_why *why);
+/* Replaces the producer with the name of `opened` by one of that size. May return -EINPROGRESS. */
+MUST_CHECK int producers_start_at(struct producers *all, const struct producer *opened,
+				  uint64_t pos, struct be_why *why);
 
 /* producers_backup.c */
 /* Advances the uploaded checkpoint, and appends its header if the topic is tiered. */

@@ -67,6 +67,16 @@ static void put_epoch(struct buf *out, int32_t epoch)
 			  sizeof(value));
 }
 
+static void put_origin(struct buf *out, const struct producer_origin *origin)
+{
+	uint8_t value[PRODUCER_ORIGIN_LEN];
+
+	le32_store(value, origin->demotion);
+	le64_store(value + 4, origin->pos);
+	record_header_put(out, PRODUCER_ORIGIN_HEADER, strlen(PRODUCER_ORIGIN_HEADER), value,
+			  sizeof(value));
+}
+
 int producers_write_record(struct producers *all, struct producer *p, bool is_end)
 {
 	struct buf *scratch = &all->shards->scratch;
@@ -92,6 +102,8 @@ int producers_write_record(struct producers *all, struct producer *p, bool is_en
 		buf_reset(scratch);
 		if (p->epoch >= 0)
 			put_epoch(scratch, p->epoch);
+		if (p->origin.is_set)
+			put_origin(scratch, &p->origin);
 		producers_put_uploaded(p, scratch);
 		producers_put_receipts(p, scratch);
 		producer_start_put(&p->start, scratch);
@@ -175,6 +187,7 @@ static int load_record(struct producers *all, const struct record *rec)
 	producer_limit(&s.safe, &s.at);
 	p->s = s;
 	producer_headers_decode(rec->headers, rec->headers_len, &headers);
+	p->origin = headers.origin;
 	producers_get_uploaded(p, &headers);
 	producer_start_get(headers.start, &p->start);
 	p->epoch = all->host->cluster ? headers.epoch : -1;
@@ -301,6 +314,8 @@ static void put_dirty(struct producers *all, struct producer *p)
 /* In a cluster, a scan can pause. Until settle(), the tail does not fit the position. */
 static void on_rewound(struct producer *p)
 {
+	p->s.at.pos = MAX(p->s.at.pos, p->origin.pos);
+	p->s.safe.pos = MAX(p->s.safe.pos, p->origin.pos);
 	producer_limit(&p->backup.uploaded, &p->s.at);
 	p->backup.marked = p->backup.uploaded;
 	producer_start_truncate(&p->start, p->s.at.pos);

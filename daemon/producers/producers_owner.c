@@ -244,8 +244,9 @@ int producers_ready(struct producers *all, struct producer *p, struct be_why *wh
 		*why = all->outcome.why;
 		return all->outcome.err;
 	}
+	/* The other cluster may have received the pending lines too. */
 	if (p->is_json)
-		return producers_flush_shares(all, p, why);
+		return producers_is_outdated(p) ? 0 : producers_flush_shares(all, p, why);
 	/* A new leader may lack lines that were committed but not synced. */
 	p->is_behind |= p->is_stored && p->epoch != part_leader_epoch(p->be.part);
 	if (!p->is_behind)

@@ -378,18 +378,34 @@ static void write_durable(fuse_req_t req, struct handle *h, const char *data, si
 	refuse(req, r, h, &why);
 }
 
-/* Handles a write to ID@control, and replies when the deletion is durable. */
+/* Parses the line "start BYTES". */
+static bool parse_start(struct word line, uint64_t *ret_size)
+{
+	char text[32], digits[19], newline;
+	int len = 0;
+
+	snprintf(text, sizeof(text), "%.*s", (int)MIN(line.len, sizeof(text)), line.text);
+	if (sscanf(text, "start%*1[ ]%18[0-9]%c%n", digits, &newline, &len) != 2)
+		return false;
+	*ret_size = strtoull(digits, NULL, 10);
+	return newline == '\n' && (size_t)len == line.len;
+}
+
+/* Handles a write to ID@control, and replies when the change is durable. */
 static void write_command(struct fs *fs, fuse_req_t req, struct handle *h,
 			  const struct file_write *wr)
 {
-	static const char command[] = "delete\n";
+	const struct word line = { wr->data, wr->len };
+	const bool deletes = word_is(line, "delete\n");
 	const struct producer_file *f = h->priv;
 	struct be_why why = { 0 };
 	struct parked *p;
+	uint64_t size = 0;
 	int r;
 
-	if (wr->len != strlen(command) || memcmp(wr->data, command, wr->len) != 0) {
-		fs_refuse_handle(req, -EINVAL, h, "the only command is the line \"delete\"");
+	if (!deletes && !parse_start(line, &size)) {
+		fs_refuse_handle(req, -EINVAL, h,
+				 "the commands are the lines \"delete\" and \"start BYTES\"");
 		return;
 	}
 	p = park(fs, req, PARK_SYNC, h);
@@ -397,7 +413,8 @@ static void write_command(struct fs *fs, fuse_req_t req, struct handle *h,
 		return;
 	r = fund_fill() ?: open_again(h, &why);
 	if (!r)
-		r = fs->producers->remove(fs->producers->ctx, f->p, &why);
+		r = deletes ? fs->producers->remove(fs->producers->ctx, f->p, &why)
+			    : fs->producers->start(fs->producers->ctx, f->p, size, &why);
 	if (r) {
 		p->req = NULL;
 		unpark(fs, p);

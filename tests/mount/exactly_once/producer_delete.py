@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-# Only the command `delete` removes a resumable producer, and the deletion survives a crash.
+# Only the command `delete` removes a resumable producer, and the effects of `delete` and `start`
+# survive a crash.
 from t import *
 
 
@@ -36,8 +37,11 @@ with Broker() as broker:
     wait_until(lambda: is_deleted("c.json", os.O_APPEND))
     command("unknown", b"delete\n")
     assert_eq((0, ["b"]), (size("a"), os.listdir(topic("t/producers"))))
+    # A position that does not fit in the 31 bits of a batch.
+    command("far", b"start %d\n" % 2**40)
+    append("t/producers/far", b"far\n")
     broker.kill()
     broker.start()
-    assert_eq([0, 4, 0], [size(name) for name in ("a", "b", "c.json")])
+    assert_eq([0, 4, 0, 2**40 + 4], [size(name) for name in ("a", "b", "c.json", "far")])
     append("t/producers/a", b"new\n")
-    assert_eq((4, b"one\none\none\ntwo\nnew\n"), (size("a"), read("t/0")))
+    assert_eq((4, b"one\none\none\ntwo\nfar\nnew\n"), (size("a"), read("t/0")))

@@ -141,6 +141,8 @@ def busy_group():
     link = site.link(source, "topics=.*", "groups=.*", name="busy")
     link.wait_ends("orders", [3])
     link.do("promote orders")
+    # This source has no resumable producers, so a new one needs no command.
+    link.site.any.append("topics/orders/producers/new", b"line\n")
     assert_eq(2, offset("billing", "orders"))
     link.configure("request.timeout.ms=1000")
     link.fails("EACCES", "group busy: an open transaction", "promote clicks")
