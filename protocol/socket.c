@@ -7,9 +7,9 @@
 #include <stdlib.h>
 
 #define MAGIC 0x5446534b /* "TFSK" */
-/* Older brokers reject additional fields, but these bits of the umask have no effect on them. */
+/* Older brokers reject additional fields, but this bit of the umask has no effect on them.
+ * Gateways of 0.4.0 also set 0x2000, which is ignored. */
 #define UMASK_ANONYMOUS 0x4000U
-#define UMASK_RESUMED 0x2000U
 #define VERSION 1
 
 size_t socket_frame_begin(struct buf *out)
@@ -53,8 +53,7 @@ void socket_put_hello(struct buf *out, const struct socket_hello *hello)
 	out_i8(&q, (int8_t)(!hello->reads_ahead	    ? 0
 			    : !hello->can_summarize ? 1
 						    : 2 + hello->may_release));
-	out_i16(&q, (int16_t)(hello->umask | (hello->is_anonymous ? UMASK_ANONYMOUS : 0) |
-			      (hello->is_resumed ? UMASK_RESUMED : 0)));
+	out_i16(&q, (int16_t)(hello->umask | (hello->is_anonymous ? UMASK_ANONYMOUS : 0)));
 	out_str(&q, hello->place);
 	out_str(&q, hello->address);
 	if (*hello->listener || *hello->peer)
@@ -122,8 +121,7 @@ int socket_get_hello(const void *data, size_t len, struct socket_hello *ret)
 	ret->may_release = level >= 3;
 	ret->umask = (uint16_t)in_i16(&q);
 	ret->is_anonymous = ret->umask & UMASK_ANONYMOUS;
-	ret->is_resumed = ret->umask & UMASK_RESUMED;
-	ret->umask &= (uint16_t) ~(UMASK_ANONYMOUS | UMASK_RESUMED);
+	ret->umask &= (uint16_t)~UMASK_ANONYMOUS;
 	in_address(&q, ret->place);
 	in_address(&q, ret->address);
 	if (!q.in.err && cur_left(&q.in))

@@ -125,7 +125,6 @@ struct socket_hello {
 	bool can_summarize; /* SOCKET_KAFKA, and only with reads_ahead */
 	bool may_release;   /* SOCKET_KAFKA, and only with can_summarize */
 	bool is_anonymous;  /* SOCKET_KAFKA: the client needs no login to act as its user */
-	bool is_resumed;    /* SOCKET_KAFKA: the client's connection predates this one */
 	uint16_t umask;	    /* SOCKET_KAFKA: for the topics that Metadata creates */
 	/* SOCKET_KAFKA: HOST:PORT with which the gateway registers through cluster/control, or ""
 	 * if it does not register, and HOST:PORT at which this client reached the gateway. */

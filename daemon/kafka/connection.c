@@ -314,8 +314,6 @@ static int on_open(void *ctx, struct socket_stream *s, const struct socket_hello
 				  .peer = strdup(hello->peer),
 				  .umask = hello->umask,
 				  .is_anonymous = hello->is_anonymous,
-				  .seen.epoch = hello->is_resumed ? 0 : -1,
-				  .seen_tag = FORWARD_NO_TAG,
 				  .reads_ahead = hello->reads_ahead,
 				  .may_release = hello->may_release };
 	if (hello->can_summarize)

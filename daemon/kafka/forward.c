@@ -76,11 +76,7 @@ struct txn_moment forward_seen(const struct request *r, uint32_t tag)
 {
 	const struct connection *c = r->connection;
 
-	if (c && c->seen_tag == tag)
-		return c->seen;
-	if (c && c->seen.epoch >= 0 && !forward_is_current(r->host, c->seen_tag))
-		return (struct txn_moment){ 0 };
-	return (struct txn_moment){ .epoch = -1 };
+	return c && c->seen_tag == tag ? c->seen : (struct txn_moment){ 0 };
 }
 
 void forward_set_seen(const struct request *r, uint32_t tag, struct txn_moment moment)

@@ -105,12 +105,9 @@ static inline uint32_t forward_shard(uint32_t tag)
 	return tag ? tag - 1 : 0;
 }
 
-/* A tag that is never current. */
-#define FORWARD_NO_TAG UINT32_MAX
-
 /* The moment of the coordinator's last response on the request's connection. A client waits for
- * that response, so it has sent this request later. The epoch is -1 if there was none. If a restart
- * or the spread of the coordinators has made the moment unknown, this is the earliest one. */
+ * that response, so it has sent this request later. If there was none, or another coordinator has
+ * responded since, this is the earliest moment. */
 struct txn_moment forward_seen(const struct request *r, uint32_t tag);
 /* Records the moment of the coordinator's response to the request. */
 void forward_set_seen(const struct request *r, uint32_t tag, struct txn_moment moment);

@@ -522,7 +522,7 @@ bool transactions_doubt_end(struct transactions *all, const struct txn_client *c
 	const struct txn_producer *p = id ? id->producer : NULL;
 	struct txn_moment now;
 
-	if (!p || !p->begun_end || seen->epoch < 0 || transactions_now(all, &now))
+	if (!p || !p->begun_end || transactions_now(all, &now))
 		return false;
 	return (seen->epoch != now.epoch || seen->offset < p->begun_end) &&
 	       !find_client(all, c, &id);

@@ -50,7 +50,7 @@ MUST_CHECK int transactions_now(struct transactions *all, struct txn_moment *ret
 bool transactions_changed_since(struct transactions *all, const char *name,
 				const struct txn_moment *since);
 /* Whether the client must repeat its EndTxn, which may have been sent for an earlier transaction.
- * The request is known to have been sent after the moment `seen`, unless its epoch is -1. */
+ * The request is known to have been sent after the moment `seen`. */
 bool transactions_doubt_end(struct transactions *all, const struct txn_client *c,
 			    const struct txn_moment *seen);
 /* Waits until the state that the caller has seen since `began` survives a crash or failover, and

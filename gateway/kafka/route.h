@@ -16,7 +16,7 @@ struct dial {
 	bool is_tunnel;
 	bool is_rejected; /* the socket with socket_id has rejected the hello */
 	/* For the hello. */
-	bool may_release, is_resumed;
+	bool may_release;
 };
 
 struct route *route_new(void);

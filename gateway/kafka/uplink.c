@@ -62,7 +62,6 @@ static void greet(struct uplink *u, int fd)
 		u->watch.fd = fd;
 		u->state = UPLINK_GREETING;
 		u->dial.may_release = conns_are_crowded(u->all);
-		u->dial.is_resumed = u->is_resumed;
 		/* An idle client whose uplink stays open may have failed to log in again. */
 		if (login_is_missing(u->client))
 			fail(u);
@@ -155,7 +154,6 @@ static void on_end(struct uplink *u, bool is_crash)
 	}
 	err = is_crash && u->state == UPLINK_LENT ? -ECONNRESET : 0;
 	disconnect(u, UPLINK_DOWN);
-	u->is_resumed = true;
 	if (!err)
 		err = relay_restart(&u->relay, is_crash, u->out);
 	if (!err)

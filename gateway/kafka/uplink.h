@@ -59,8 +59,7 @@ struct uplink {
 	unsigned dial_cnt;   /* attempts since the last response */
 	unsigned return_cnt; /* frames of SOCKET_RETURN that have yet to arrive */
 	bool is_blocked, is_broken, is_cancelled;
-	bool was_lent;	 /* on this connection to the broker */
-	bool is_resumed; /* an earlier connection to the broker was lost */
+	bool was_lent; /* on this connection to the broker */
 };
 
 void uplink_init(struct uplink *u);

@@ -197,9 +197,8 @@ static void send(struct run *r)
 	out_i32(&q, 0);
 	out_str(&q, "");
 	out_body(&q, r);
-	r->request =
-		request_start(&b->front, &r->owner, q.key == API_PRODUCE ? &r->connection : NULL,
-			      &(struct identity){ 0 }, request.data, request.len);
+	r->request = request_start(&b->front, &r->owner, &r->connection, &(struct identity){ 0 },
+				   request.data, request.len);
 	assert_non_null(r->request);
 	buf_fini(&request);
 }

@@ -1,15 +1,30 @@
 #!/usr/bin/env python3
 # An EndTxn from a connection that the producer has abandoned does not end its next transaction,
 # even if the broker has restarted or the coordinator has moved since that connection's last
-# response. The producer's requests have old versions, which do not identify the transaction.
+# response, or if it had none. The producer's requests have old versions, which do not identify the
+# transaction. librdkafka and kafka-python repeat an EndTxn that is rejected for that reason.
 import copy
 import os
 import signal
 
 from clients import Kafka
 from kafka_wire import CONCURRENT, NOT_AVAILABLE, Connection, Transactional, settled
-from t import MNT, TOPICFS, Broker, allow_log, assert_eq, make_topic, run, wait_until
-from three import Cluster
+from t import (
+    MNT,
+    TOPICFS,
+    Broker,
+    allow_log,
+    assert_eq,
+    make_topic,
+    read,
+    run,
+    wait_until,
+)
+from three import Cluster, reserved_address
+
+# isort: split
+import confluent_kafka
+from kafka import KafkaProducer
 
 
 def check(mount: str, name: bytes, before_begin=lambda: None, after_begin=lambda: None) -> None:
@@ -31,11 +46,52 @@ def check(mount: str, name: bytes, before_begin=lambda: None, after_begin=lambda
     assert_eq(0, settled(lambda: p.produce(2, b"c")))
     assert_eq(CONCURRENT, coordinators_answer(commits.commit), "a delayed commit")
     assert_eq(CONCURRENT, coordinators_answer(aborts.abort), "a delayed abort")
+    for end in Transactional.commit, Transactional.abort:
+        aborts.via = Connection(kafka.port)
+        assert_eq(CONCURRENT, coordinators_answer(lambda end=end: end(aborts)), "a new connection")
     assert_eq(0, settled(lambda: p.produce(3, b"d")))
     assert_eq(before + b"a\n", contents())
     # A producer that still uses the connection repeats its request.
     assert_eq(0, settled(commits.commit))
     wait_until(lambda: contents() == before + b"a\nb\nc\nd\n")
+
+
+def check_coordinators() -> None:
+    """One connection serves the producers of two coordinators."""
+    def transact(p: Transactional, sequence: int) -> None:
+        assert_eq((0, 0), (settled(p.begin), settled(lambda: p.produce(sequence, b"x"))))
+
+    # These names have different shards.
+    p, other = (Transactional(Connection(kafka.port), name) for name in (b"a", b"b"))
+    delayed = copy.copy(p)
+    delayed.via = other.via
+    transact(delayed, 0)
+    transact(other, 0)
+    assert_eq(0, settled(p.commit))
+    transact(p, 1)
+    assert_eq(CONCURRENT, delayed.abort())
+    assert_eq(0, settled(p.commit))
+
+
+def check_clients() -> None:
+    """Each EndTxn is the first request on the connection to a new gateway."""
+    address = reserved_address()
+    gateway = Kafka(listen=address)
+    rd = confluent_kafka.Producer({"bootstrap.servers": address, "transactional.id": "rd"})
+    py = KafkaProducer(bootstrap_servers=address, transactional_id="py")
+    for p, send in (rd, rd.produce), (py, py.send):
+        p.init_transactions()
+        for value in b"first", b"aborted", b"last":
+            p.begin_transaction()
+            send("clients", value)
+            p.flush()
+            if value != b"first":
+                gateway.kill()
+                gateway = Kafka(listen=address)
+            (p.abort_transaction if value == b"aborted" else p.commit_transaction)()
+    py.close()
+    gateway.stop()
+    wait_until(lambda: read("clients/0") == b"first\nlast\n" * 2)
 
 
 def reload() -> None:
@@ -69,6 +125,8 @@ with Broker() as broker, Kafka(direct=False) as kafka:
     check(MNT, b"after-reload", before_begin=reload)
     check(MNT, b"during-reload", after_begin=reload)
     check(MNT, b"during-crash", after_begin=crash)
+    make_topic("clients")
+    check_clients()
 with Cluster() as cluster:
     node = cluster[1]
     os.mkdir(node.path("topics/t"))
@@ -78,3 +136,4 @@ with Cluster() as cluster:
     with Kafka(mount=node.mnt) as kafka:
         check(node.mnt, b"failover", after_begin=fail_over)
         check(node.mnt, b"spread", before_begin=spread)
+        check_coordinators()

@@ -44,7 +44,7 @@ def sequences_survive_restarts(broker: Broker, gateway: Kafka) -> None:
     p.via = Connection(gateway.port)
     assert_eq([OUT_OF_ORDER] * 2, [p.produce(0, b"old"), p.produce(4, b"gap")])
     assert_eq([0, 3], [p.produce(1, b"7", b"8"), p.offset])
-    assert_eq([0, 5, 0], [p.produce(3, b"9"), p.offset, p.commit()])
+    assert_eq([0, 5, 0], [p.produce(3, b"9"), p.offset, settled(p.commit)])
     assert_eq(b"4\n5\n6\n7\n8\n9\n", read("t/0"))
 
 

@@ -41,7 +41,9 @@ bool transact_retries(struct transact_client *k, int result)
 	    result != ERROR_REQUEST_TIMED_OUT && result != ERROR_NOT_ENOUGH_REPLICAS &&
 	    result != ERROR_KAFKA_STORAGE)
 		return false;
-	transact_disconnect(k);
+	/* Kafka clients keep their connection after this error. */
+	if (result != ERROR_CONCURRENT_TRANSACTIONS)
+		transact_disconnect(k);
 	program_sleep(k->program, 20000 + (int64_t)program_rnd(k->program, 80000));
 	return true;
 }
