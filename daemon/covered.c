@@ -1,6 +1,7 @@
 #include "daemon/covered.h"
 
 #include "base/assert.h"
+#include "fusefs/mount_point.h"
 
 #include <dirent.h>
 #include <fcntl.h>
@@ -56,7 +57,8 @@ static bool scan_dir(struct scan *l, DIR *d, unsigned depth)
 		DIR *below = NULL;
 		bool has_entries = false;
 
-		if (!strcmp(e->d_name, ".") || !strcmp(e->d_name, ".."))
+		if (!strcmp(e->d_name, ".") || !strcmp(e->d_name, "..") ||
+		    mount_point_is_guard(dirfd(d), e->d_name))
 			continue;
 		l->visited++;
 		found = true;

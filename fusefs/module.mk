@@ -4,7 +4,7 @@ fusefs_SRC := attr.c caller.c errors.c file_memory.c \
 	file_ops.c fs.c handle.c listing.c lock.c mount.c \
 	node.c open_check.c view_lookup.c \
 	ops_create.c ops_dir.c ops_file.c ops_name.c ops_read_only.c redo.c session.c \
-	session_describe.c \
+	mount_point.c session_describe.c \
 	session_process.c slots.c throttle.c trash.c tunnel.c usage_file.c view.c
 fusefs_USES := record replication/part.h protocol fusefs quota
 fusefs_LIBS := -lfuse3

@@ -1,6 +1,7 @@
 #include "fusefs/session.h"
 
 #include "base/log.h"
+#include "fusefs/mount_point.h"
 #include "fusefs/permission/permission.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/throttle.h"
@@ -307,6 +308,8 @@ static bool has_fusermount(void)
 
 static void why_not_mounted(const char *dir, struct session_why *why)
 {
+	struct stat st;
+
 	if (access("/dev/fuse", R_OK | W_OK))
 		snprintf(
 			why->text, sizeof(why->text),
@@ -317,10 +320,10 @@ static void why_not_mounted(const char *dir, struct session_why *why)
 		snprintf(why->text, sizeof(why->text),
 			 "%s: fusermount3 is missing: install the package fuse3, or run as root",
 			 dir);
-	else if (geteuid() && access(dir, W_OK | X_OK))
+	else if (geteuid() && access(dir, W_OK | X_OK) && !stat(dir, &st) && st.st_uid != geteuid())
 		snprintf(why->text, sizeof(why->text),
-			 "%s: mounting requires write permission on the directory: run chmod u+wx "
-			 "on it",
+			 "%s: mounting requires write permission on the directory: make this user "
+			 "its owner",
 			 dir);
 	else
 		snprintf(why->text, sizeof(why->text),
@@ -537,7 +540,7 @@ int session_mount(struct fs *fs, const char *dir, bool no_splice, struct session
 		goto fail;
 	if (fs->relay && fs->relay->device >= 0)
 		snprintf(device, sizeof(device), "/dev/fd/%d", fs->relay->device);
-	if (fuse_session_mount(s->se, *device ? device : dir)) {
+	if (*device ? fuse_session_mount(s->se, device) : mount_point_mount(s->se, dir)) {
 		fuse_session_destroy(s->se);
 		s->se = NULL;
 		why_not_mounted(dir, why);
@@ -599,7 +602,7 @@ int session_mount_thin(const struct session_thin *thin, const char *dir, struct 
 	if (s->dir && !make_room(s))
 		s->se = fuse_session_new(&args, &ops, sizeof(ops), thin->userdata);
 	fuse_opt_free_args(&args);
-	if (s->se && !fuse_session_mount(s->se, dir)) {
+	if (s->se && !mount_point_mount(s->se, dir)) {
 		if (begin_serving(s, true, why)) {
 			session_free(s);
 			return -EPERM;

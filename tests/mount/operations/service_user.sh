@@ -18,6 +18,7 @@ touch "$LOG"
 mknod "$CASE_DIR/fuse" c 10 229
 chmod 666 "$CASE_DIR/fuse"
 chown -R "$(id -u nobody):$(id -g nobody)" "$CASE_DIR/home"
+mkdir "$CASE_DIR/home/foreign"
 cat >"$CASE_DIR/inside" <<'END'
 set -eu
 mount --make-rprivate /
@@ -58,11 +59,9 @@ echo more >&9
 exec 9>&-
 assert_eq "half of it more" "$(echo $(cat "$T/t/1"))"
 stop_broker
-# A directory that is closed while no broker runs.
+# The user needs no permissions on its own directory, but cannot mount on that of root.
+MNT=$CASE_DIR/foreign assert_refuses "requires write permission.* its owner"
 chmod 0 "$MNT"
-assert_fails mkdir -p "$T/t"
-assert_refuses "requires write permission.* chmod u.wx"
-chmod 700 "$MNT"
 start_broker
 assert_eq "one two" "$(echo $(cat "$T/t/0"))"
 stop_broker
