@@ -4,6 +4,9 @@
 
 #include <errno.h>
 
+/* The settings in overrides_basis(). Stored commands have that hash, so it never covers more. */
+#define BASIS_CNT 23U
+
 /* Here, `field` is the topic setting whose default it is, or TOPIC_SETTING_CNT. */
 #define DEFAULT_ROW(id, member, text, broker, version, ...)                                        \
 	{ SETTING_OF_DEFAULT(id, broker), .field = (id), __VA_ARGS__ },
@@ -65,10 +68,10 @@ void overrides_change(struct broker_overrides *o, uint32_t mask,
 
 uint64_t overrides_basis(const struct broker_overrides *o)
 {
-	uint8_t bytes[4 + 8 * OVERRIDE_CNT];
+	uint8_t bytes[4 + 8 * BASIS_CNT];
 
-	le32_store(bytes, o->set);
-	for (size_t i = 0; i < OVERRIDE_CNT; i++)
+	le32_store(bytes, o->set & ((1U << BASIS_CNT) - 1));
+	for (size_t i = 0; i < BASIS_CNT; i++)
 		le64_store(bytes + 4 + 8 * i, (uint64_t)o->values[i]);
 	return hash_xxh3(bytes, sizeof(bytes)) | 1;
 }
