@@ -170,14 +170,14 @@ daemon/broker_SRC := broker.c broker_host.c broker_propose.c broker_settings.c b
 	schemas_register.c values.c broker_bucket.c control_trim.c follower.c forecast.c \
 	erasure.c key_guard.c trash_plan.c \
 	setting_log.c trash.c broker_topic_changes.c broker_health.c broker_problems.c \
-	gathering.c broker_stats.c
+	gathering.c broker_stats.c shared_settings.c
 daemon/broker_USES := quota daemon/report \
 	record protocol store net metadata schema replication fusefs daemon/config \
 	daemon/metalog daemon/host daemon/coordinator daemon/producers daemon/transactions \
 	bucket/client daemon/cluster daemon/kafka daemon/tier tier daemon/access daemon/queue \
 	daemon/mirror metadata/versions
 daemon/broker_CHECKS := mixed control_create group_access group_watched kafka_stop_order \
-	expiry_rules
+	expiry_rules cluster_shared_settings
 
 # restore, and the verification of an object store.
 FOLDERS += daemon/backup

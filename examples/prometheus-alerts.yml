@@ -251,6 +251,14 @@ groups:
         annotations:
           summary: Every login can still read the topics whose mode admits others
 
+      - alert: TopicfsSettingIgnored
+        expr: topicfs_health_problems{name="setting-ignored"} > 0
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: A broker's setting for syncing, deletion or access is not in effect
+
       - alert: TopicfsDiskSlow
         expr: topicfs_health_problems{name="disk-slow"} > 0
         for: 5m

@@ -99,6 +99,7 @@ enum be_text {
 	BE_TEXT_GROUP_KAFKA_OFFSETS,
 	BE_TEXT_OVERRIDES,
 	BE_TEXT_PLAN,
+	BE_TEXT_SETTINGS,
 };
 
 /* Of what mounts hand on to the coordinator of groups: remote.h. */

@@ -119,8 +119,9 @@ enum node_kind {
 	NODE_TRASH_GROUPS,
 	NODE_HEALTH, /* two fixed files */
 	NODE_STATS,
-	NODE_KEYS,    /* topics/T/keys, by the topic's serial */
-	NODE_KEY_DIR, /* keys/key_dir.h */
+	NODE_KEYS,     /* topics/T/keys, by the topic's serial */
+	NODE_KEY_DIR,  /* keys/key_dir.h */
+	NODE_SETTINGS, /* a fixed file */
 };
 static_assert(NODE_DIR_END <= NODE_DATA, "directories and files have separate kinds");
 

@@ -114,7 +114,8 @@ bool node_find(struct fs *fs, uint64_t nodeid, struct where *ret)
 	}
 	if (nodeid < NODE_FIXED_END || nodeid == NODE_OVERRIDES || nodeid == NODE_PLAN ||
 	    node_is_access(nodeid) || nodeid == NODE_USAGE || nodeid == NODE_VERIFIERS ||
-	    nodeid == NODE_LINKS || (nodeid >= NODE_TRASH && nodeid <= NODE_STATS)) {
+	    nodeid == NODE_LINKS || nodeid == NODE_SETTINGS ||
+	    (nodeid >= NODE_TRASH && nodeid <= NODE_STATS)) {
 		ret->kind = (enum node_kind)nodeid;
 		return nodeid != 0;
 	}
@@ -393,6 +394,8 @@ static const char *fixed_path(enum node_kind kind)
 	case NODE_SCHEMA:
 	case NODE_SUBJECT_CONFIG:
 		return "schemas";
+	case NODE_SETTINGS:
+		return "cluster/settings";
 	case NODE_OVERRIDES:
 		return "cluster/overrides";
 	case NODE_PLAN:

@@ -63,6 +63,7 @@ static const struct {
 	{ NODE_CLUSTER, NODE_USAGE, "usage", false },
 	{ NODE_CLUSTER, NODE_VERIFIERS, "verifiers", false },
 	{ NODE_CLUSTER, NODE_STATS, "stats", false },
+	{ NODE_CLUSTER, NODE_SETTINGS, "settings", false },
 };
 
 /* A size that is not known must not be taken for another one. */

@@ -6,6 +6,7 @@
 
 /* The settings in overrides_basis(). Stored commands have that hash, so it never covers more. */
 #define BASIS_CNT 23U
+#define MASK_CONTINUES (1U << 31)
 
 /* Here, `field` is the topic setting whose default it is, or TOPIC_SETTING_CNT. */
 #define DEFAULT_ROW(id, member, text, broker, version, ...)                                        \
@@ -57,13 +58,56 @@ int override_find(const char *name, size_t len)
 	return -1;
 }
 
-void overrides_change(struct broker_overrides *o, uint32_t mask,
+void overrides_change(struct broker_overrides *o, uint64_t mask,
 		      const struct broker_overrides *from)
 {
 	o->set = (o->set & ~mask) | (from->set & mask);
 	for (unsigned i = 0; i < OVERRIDE_CNT; i++)
 		if (mask >> i & 1)
 			o->values[i] = from->values[i];
+}
+
+uint64_t overrides_differences(const struct broker_overrides *o,
+			       const struct broker_overrides *other)
+{
+	uint64_t mask = ~other->set;
+
+	for (unsigned i = 0; i < OVERRIDE_CNT; i++)
+		mask |= (uint64_t)(o->values[i] != other->values[i]) << i;
+	return mask & o->set;
+}
+
+uint64_t overrides_shared(void)
+{
+	uint64_t mask = 0;
+
+	for (const struct setting *s = settings; s < settings + ARRAY_CNT(settings); s++)
+		mask |= (uint64_t)(s->safer != SAFER_NEITHER) << s->override;
+	return mask;
+}
+
+static int64_t safer_of(enum setting_safer order, int64_t a, int64_t b)
+{
+	if (order == SAFER_LOWER)
+		return MIN(a, b);
+	if (order == SAFER_HIGHER)
+		return a < 0 || b < 0 ? -1 : MAX(a, b);
+	if (order == SAFER_HIGHER_OR_AUTO)
+		return !a || !b ? 0 : MAX(a, b);
+	return a == b || b == CLEANUP_BOTH ? a : a == CLEANUP_BOTH ? b : CLEANUP_NONE;
+}
+
+void overrides_keep_safer(struct broker_overrides *o, const struct broker_overrides *other)
+{
+	for (const struct setting *s = settings; s < settings + ARRAY_CNT(settings); s++) {
+		const unsigned i = s->override;
+
+		if (s->safer == SAFER_NEITHER || !(other->set >> i & 1))
+			continue;
+		o->values[i] = o->set >> i & 1 ? safer_of(s->safer, o->values[i], other->values[i])
+					       : other->values[i];
+		o->set |= 1ULL << i;
+	}
 }
 
 uint64_t overrides_basis(const struct broker_overrides *o)
@@ -76,9 +120,28 @@ uint64_t overrides_basis(const struct broker_overrides *o)
 	return hash_xxh3(bytes, sizeof(bytes)) | 1;
 }
 
+void overrides_put_mask(uint64_t mask, struct buf *out)
+{
+	buf_put_le32(out, (uint32_t)mask | (mask >> 31 ? MASK_CONTINUES : 0));
+	if (mask >> 31)
+		buf_put_le32(out, (uint32_t)(mask >> 31));
+}
+
+uint64_t overrides_get_mask(struct cursor *c)
+{
+	uint32_t low = cur_get_le32(c), high = low & MASK_CONTINUES ? cur_get_le32(c) : 0;
+	uint64_t mask = (low & ~MASK_CONTINUES) | (uint64_t)high << 31;
+
+	if (mask & ~OVERRIDE_ALL)
+		c->err = -EPROTONOSUPPORT;
+	else if (low & MASK_CONTINUES && !high)
+		c->err = -EBADMSG;
+	return mask;
+}
+
 void overrides_encode(const struct broker_overrides *o, struct buf *out)
 {
-	buf_put_le32(out, o->set);
+	overrides_put_mask(o->set, out);
 	for (unsigned i = 0; i < OVERRIDE_CNT; i++)
 		if (o->set >> i & 1)
 			buf_put_le64(out, (uint64_t)o->values[i]);
@@ -86,9 +149,7 @@ void overrides_encode(const struct broker_overrides *o, struct buf *out)
 
 void overrides_decode(struct cursor *c, struct broker_overrides *ret)
 {
-	*ret = (struct broker_overrides){ .set = cur_get_le32(c) };
-	if (ret->set & ~OVERRIDE_ALL)
-		c->err = -EPROTONOSUPPORT;
+	*ret = (struct broker_overrides){ .set = overrides_get_mask(c) };
 	for (unsigned i = 0; i < OVERRIDE_CNT && !c->err; i++) {
 		struct setting s;
 

@@ -464,6 +464,8 @@ static void move_version(struct metadata *md, const struct node_version *v)
 /* Moves the state by a checked command and tells about the topic or group. */
 static void move(struct metadata *md, const struct metadata_cmd *cmd, struct metadata_result *ret)
 {
+	bool did_sync = metadata_syncs_by_default(md);
+
 	if (cmd->kind == METADATA_NOOP || cmd->kind == METADATA_AUDIT)
 		return;
 	if (cmd->kind == METADATA_BROKER)
@@ -474,6 +476,8 @@ static void move(struct metadata *md, const struct metadata_cmd *cmd, struct met
 		move_version(md, &cmd->upgrade);
 	else if (cmd->kind == METADATA_OVERRIDES)
 		metadata_move_overrides(md, cmd);
+	else if (cmd->kind == METADATA_STATIC_SETTINGS)
+		metadata_broker(md, cmd->node)->static_settings = cmd->overrides;
 	else if (cmd->kind == METADATA_BALANCE)
 		metadata_move_balance(md, cmd, ret);
 	else if (cmd->kind == METADATA_TIER)
@@ -496,7 +500,7 @@ static void move(struct metadata *md, const struct metadata_cmd *cmd, struct met
 		move_topic(md, cmd, ret);
 	ret->is_requested_purge =
 		(cmd->kind == METADATA_PURGE || cmd->kind == METADATA_GROUP_PURGE) && !*cmd->name;
-	if (cmd->kind == METADATA_OVERRIDES ||
+	if (cmd->kind == METADATA_OVERRIDES || did_sync != metadata_syncs_by_default(md) ||
 	    (cmd->kind == METADATA_VERSION && !cmd->upgrade.node))
 		for (uint32_t i = 0; i < md->topics.cnt; i++)
 			ret->placements |= metadata_update_flush(md, metadata_topic_at(md, i));

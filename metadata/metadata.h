@@ -189,6 +189,8 @@ struct metadata_broker {
 	enum metadata_duty duty;
 	uint32_t drain_cnt; /* partitions that it kept when it began to drain */
 	struct broker_overrides overrides;
+	/* Its static values of the shared settings. None is set until it has reported them. */
+	struct broker_overrides static_settings;
 };
 
 struct metadata_balance {
@@ -353,6 +355,15 @@ bool metadata_is_audit_topic(const struct metadata *md, const uint8_t id[16]);
 bool metadata_is_audited(const struct metadata *md, const struct metadata_cmd *cmd);
 /* The dynamic settings of a broker, or for node 0 of all. NULL if there is no such broker. */
 const struct broker_overrides *metadata_find_overrides(const struct metadata *md, uint32_t node);
+/*
+ * Gets the safest value that any broker has for each shared setting. `own` has static values of
+ * `node` that may not be stored yet. Dynamic settings count only if `is_dynamic` is set.
+ */
+void metadata_shared_settings(const struct metadata *md, uint32_t node,
+			      const struct broker_overrides *own, bool is_dynamic,
+			      struct broker_overrides *ret);
+/* The value of log.sync in a cluster. */
+bool metadata_syncs_by_default(const struct metadata *md);
 /* A hash of the topic's settings and partition count, for metadata_cmd.basis. It is never 0. */
 uint64_t metadata_basis(const struct metadata_topic *t);
 
@@ -440,7 +451,8 @@ const char *metadata_risk(const struct metadata *md, const struct metadata_topic
  */
 void metadata_rescue(struct metadata *md, const uint8_t cluster_id[16], uint64_t term);
 /* Makes one broker's dynamic settings those of all brokers. Otherwise they would be dropped with
- * its registration, in a rescue or when a single broker starts a cluster. */
+ * its registration, in a rescue or when a single broker starts a cluster. A shared setting that is
+ * safer than this broker's static value becomes a dynamic setting too. */
 void metadata_adopt_overrides(struct metadata *md, const uint8_t directory_id[16]);
 
 /*

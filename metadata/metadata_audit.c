@@ -44,6 +44,7 @@ static bool is_user_change(const struct metadata *md, const struct metadata_cmd 
 	case METADATA_INSYNC:
 	case METADATA_SPREAD:
 	case METADATA_TIER:
+	case METADATA_STATIC_SETTINGS:
 		return false;
 	case METADATA_CONFIG:
 		t = metadata_catalog_topic(md, cmd->topic_id);

@@ -413,6 +413,8 @@ int metadata_check(const struct metadata *md, const struct metadata_cmd *cmd,
 		return metadata_check_subject(md, cmd, ret_sentence);
 	if (cmd->kind == METADATA_OVERRIDES)
 		return metadata_check_overrides(md, cmd, ret_sentence);
+	if (cmd->kind == METADATA_STATIC_SETTINGS)
+		return metadata_check_static_settings(md, cmd, ret_sentence);
 	if (cmd->kind == METADATA_ACCESS)
 		return access_check(&md->access, cmd->access, cmd->access_len, ret_sentence);
 	if (cmd->kind == METADATA_NEW_GATEWAYS)

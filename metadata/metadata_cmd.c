@@ -127,6 +127,7 @@ static bool has_id(enum metadata_kind kind)
 	case METADATA_AUDIT:
 	case METADATA_LINK:
 	case METADATA_VERSION:
+	case METADATA_STATIC_SETTINGS:
 		return false;
 	default:
 		return !metadata_kind_is_subject(kind);
@@ -302,8 +303,10 @@ static void put_cluster(struct buf *out, const struct metadata_cmd *cmd)
 static void put_overrides(struct buf *out, const struct metadata_cmd *cmd)
 {
 	buf_put_le32(out, cmd->node);
-	buf_put_le64(out, cmd->basis);
-	buf_put_le32(out, cmd->override_mask);
+	if (cmd->kind == METADATA_OVERRIDES) {
+		buf_put_le64(out, cmd->basis);
+		overrides_put_mask(cmd->override_mask, out);
+	}
 	overrides_encode(&cmd->overrides, out);
 }
 
@@ -314,6 +317,12 @@ static void put_create(struct buf *out, const struct metadata_cmd *cmd)
 	metadata_put_str(out, cmd->name);
 	if (cmd->kind != METADATA_CREATE)
 		put_changes(out, cmd);
+}
+
+static void put_trash(struct buf *out, const struct metadata_cmd *cmd)
+{
+	buf_put_le64(out, cmd->life);
+	metadata_put_str(out, cmd->name);
 }
 
 static void put_payload(struct buf *out, const struct metadata_cmd *cmd)
@@ -357,6 +366,7 @@ static void put_payload(struct buf *out, const struct metadata_cmd *cmd)
 		put_subject(out, cmd);
 		break;
 	case METADATA_OVERRIDES:
+	case METADATA_STATIC_SETTINGS:
 		put_overrides(out, cmd);
 		break;
 	case METADATA_BALANCE:
@@ -382,8 +392,7 @@ static void put_payload(struct buf *out, const struct metadata_cmd *cmd)
 		node_version_encode(&cmd->upgrade, out);
 		break;
 	case METADATA_TRASH ... METADATA_GROUP_PURGE:
-		buf_put_le64(out, cmd->life);
-		metadata_put_str(out, cmd->name);
+		put_trash(out, cmd);
 		break;
 	}
 }
@@ -553,13 +562,16 @@ static int get_registry_config(struct cursor *c, struct metadata_cmd *cmd)
 
 static int get_overrides(struct cursor *c, struct metadata_cmd *cmd)
 {
+	bool is_change = cmd->kind == METADATA_OVERRIDES;
+
 	cmd->node = cur_get_le32(c);
-	cmd->basis = cur_get_le64(c);
-	cmd->override_mask = cur_get_le32(c);
-	overrides_decode(c, &cmd->overrides);
-	if (c->err == -EPROTONOSUPPORT || cmd->override_mask & ~OVERRIDE_ALL)
+	cmd->basis = is_change ? cur_get_le64(c) : 0;
+	cmd->override_mask = is_change ? overrides_get_mask(c) : 0;
+	if (!c->err)
+		overrides_decode(c, &cmd->overrides);
+	if (c->err == -EPROTONOSUPPORT)
 		return -EPROTONOSUPPORT;
-	return cmd->overrides.set & ~cmd->override_mask ? -EBADMSG : 0;
+	return is_change && cmd->overrides.set & ~cmd->override_mask ? -EBADMSG : 0;
 }
 
 static int get_access(struct cursor *c, struct metadata_cmd *cmd)
@@ -650,6 +662,7 @@ static int get_payload(struct cursor *c, struct metadata_cmd *cmd)
 	case METADATA_REGISTRY_CONFIG:
 		return get_registry_config(c, cmd);
 	case METADATA_OVERRIDES:
+	case METADATA_STATIC_SETTINGS:
 		return get_overrides(c, cmd);
 	case METADATA_BALANCE:
 		return get_balance(c, cmd);

@@ -41,7 +41,7 @@
  *   SCHEMA_SOFT_DELETE  likewise
  *   SCHEMA_PURGE    str8 subject, u64 serial of the soft-deleted version
  *   SCHEMA_IMPORT   as SCHEMA_PUT, then u32 id
- *   OVERRIDES u32 node, u64 basis, u32 mask of the settings that change, their new values as in
+ *   OVERRIDES u32 node, u64 basis, a mask of the settings that change, their new values as in
  *             broker_overrides.h
  *   SCHEMA_REGISTER as SCHEMA_IMPORT, with id 0 for any; then u32 id and u64 hash of an equal
  *                   schema or zeros, u32 length, references
@@ -59,6 +59,7 @@
  *                   contract
  *   VERSION   a struct node_version
  *   TRASH to GROUP_PURGE  16 topic or group id, u64 life, str8 the name to restore under or ""
+ *   STATIC_SETTINGS u32 node, values as in broker_overrides.h
  *
  * A reference is str8 name, str8 subject, u32 version, u32 id.
  *
@@ -167,7 +168,8 @@ enum metadata_kind {
 	METADATA_GROUP_TRASH,
 	METADATA_GROUP_RESTORE,
 	METADATA_GROUP_PURGE,
-	METADATA_KIND_LAST = METADATA_GROUP_PURGE,
+	METADATA_STATIC_SETTINGS, /* a broker reports its static values of the shared settings */
+	METADATA_KIND_LAST = METADATA_STATIC_SETTINGS,
 };
 
 enum balance_action {
@@ -311,8 +313,9 @@ struct metadata_cmd {
 	struct node_version upgrade; /* VERSION */
 
 	/* OVERRIDES, for `node`, or with node 0 for all brokers. A setting in the mask is removed
-	 * unless it is set. The command may have an overrides_basis(). */
-	uint32_t override_mask;
+	 * unless it is set. The command may have an overrides_basis(). STATIC_SETTINGS has `node`
+	 * and `overrides`. */
+	uint64_t override_mask;
 	struct broker_overrides overrides;
 
 	uint8_t compatibility;	 /* SUBJECT_CONFIG: METADATA_COMPATIBILITY_MAX at most */

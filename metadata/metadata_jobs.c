@@ -520,7 +520,7 @@ static void remove_broker(struct metadata *md, struct metadata_broker *b)
 
 	b->duty = DUTY_REMOVED;
 	shrink_trash(md);
-	b->overrides = (struct broker_overrides){ 0 };
+	b->overrides = b->static_settings = (struct broker_overrides){ 0 };
 	b->is_live = false;
 	EACH_PARTITION(md, t, p) {
 		uint8_t bit = metadata_replica(p, b->node);

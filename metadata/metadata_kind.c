@@ -54,6 +54,7 @@ const char *metadata_kind_name(enum metadata_kind kind)
 		[METADATA_GROUP_TRASH] = "group-trash",
 		[METADATA_GROUP_RESTORE] = "group-restore",
 		[METADATA_GROUP_PURGE] = "group-purge",
+		[METADATA_STATIC_SETTINGS] = "static-settings",
 	};
 
 	static_assert(ARRAY_CNT(names) == METADATA_KIND_LAST + 1, "each kind has a name");

@@ -118,12 +118,10 @@ bool metadata_topic_syncs(const struct metadata *md, const struct metadata_topic
 {
 	if (metadata_version(md) < SINCE_SYNC_DEFAULT)
 		return false;
-	if (t->own.set[TOPIC_SYNC])
-		return t->own.sync;
-	return !(md->overrides.set >> OVERRIDE_SYNC & 1) || md->overrides.values[OVERRIDE_SYNC];
+	return t->own.set[TOPIC_SYNC] ? t->own.sync : metadata_syncs_by_default(md);
 }
 
-/* A broker's static default does not count, because the next leader may have another one. */
+/* A static default of flush.messages does not count. */
 static bool syncs_each_record(const struct metadata *md, const struct metadata_topic *t)
 {
 	if (metadata_topic_syncs(md, t))

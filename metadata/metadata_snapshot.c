@@ -71,6 +71,9 @@
  *   (access/frozen.h) of each entry of the trash follow last. A single broker writes this version
  *   only if its trash has entries
  *
+ *   of version 16, which is written once a broker has reported its static settings: all of version
+ *   15, and before the frozen rules the static settings of each broker, as in broker_overrides.h
+ *
  * Otherwise a single broker writes version 2. Version 1 had no groups, and ended with the
  * forwarders; it is still read.
  *
@@ -99,6 +102,7 @@
 #define SNAPSHOT_VERSION_FLAGS 13
 #define SNAPSHOT_VERSION_FINALIZED 14
 #define SNAPSHOT_VERSION_SURVIVORS 15
+#define SNAPSHOT_VERSION_STATIC_SETTINGS 16
 #define FLAG_ACCESS 1U
 #define FLAG_NEW_GATEWAYS 2U
 #define FLAG_PRODUCER 4U
@@ -232,6 +236,8 @@ static void put_tail(struct buf *out, uint32_t version, const struct metadata *m
 		return;
 	metadata_put_contracts(out, md);
 	upgrade_encode(&md->upgrade, out);
+	for (uint32_t i = 0; version >= SNAPSHOT_VERSION_STATIC_SETTINGS && i < md->broker_cnt; i++)
+		overrides_encode(&md->brokers[i].static_settings, out);
 }
 
 static int get_flagged(struct cursor *c, uint32_t version, struct metadata *md)
@@ -277,11 +283,17 @@ static int get_tail(struct cursor *c, uint32_t version, struct metadata *md)
 		err = get_flagged(c, version, md);
 	if (err || version < SNAPSHOT_VERSION_FINALIZED)
 		return err;
-	return metadata_get_contracts(c, md) ?: upgrade_decode(c, &md->upgrade);
+	err = metadata_get_contracts(c, md) ?: upgrade_decode(c, &md->upgrade);
+	for (uint32_t i = 0; version >= SNAPSHOT_VERSION_STATIC_SETTINGS && i < md->broker_cnt; i++)
+		overrides_decode(c, &md->brokers[i].static_settings);
+	return err ?: c->err;
 }
 
 static uint32_t version_of(const struct metadata *md)
 {
+	for (uint32_t i = 0; i < md->broker_cnt; i++)
+		if (md->brokers[i].static_settings.set)
+			return SNAPSHOT_VERSION_STATIC_SETTINGS;
 	if (md->defaults_to_batches ||
 	    ((md->is_cluster || metadata_trash_cnt(md)) && md->upgrade.version >= SINCE_SURVIVORS))
 		return SNAPSHOT_VERSION_SURVIVORS;
@@ -616,7 +628,7 @@ static int open_envelope(const uint8_t *data, size_t len, uint32_t *ret_version,
 	payload_len = cur_get_le64(&c);
 	if (c.err || magic != SNAPSHOT_MAGIC || !version)
 		return -EBADMSG;
-	if (version > SNAPSHOT_VERSION_SURVIVORS)
+	if (version > SNAPSHOT_VERSION_STATIC_SETTINGS)
 		return -EPROTONOSUPPORT;
 	if (len < SNAPSHOT_HEAD_LEN + SNAPSHOT_SUM_LEN ||
 	    payload_len != len - SNAPSHOT_HEAD_LEN - SNAPSHOT_SUM_LEN ||

@@ -327,6 +327,9 @@ MUST_CHECK int metadata_get_contracts(struct cursor *c, struct metadata *md);
 
 MUST_CHECK int metadata_check_overrides(const struct metadata *md, const struct metadata_cmd *cmd,
 					char ret_sentence[SENTENCE_MAX]);
+MUST_CHECK int metadata_check_static_settings(const struct metadata *md,
+					      const struct metadata_cmd *cmd,
+					      char ret_message[SENTENCE_MAX]);
 void metadata_move_overrides(struct metadata *md, const struct metadata_cmd *cmd);
 
 /* ---- Rebalancing: metadata_balance.c ---- */

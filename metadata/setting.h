@@ -22,6 +22,15 @@ enum setting_type {
 
 enum setting_unit { UNIT_COUNT, UNIT_BYTES, UNIT_MS, UNIT_MINUTES, UNIT_HOURS };
 
+/* Which of two values deletes, exposes or leaves unsynced less. */
+enum setting_safer {
+	SAFER_NEITHER,
+	SAFER_LOWER,
+	SAFER_HIGHER,	      /* -1 means no limit, and is the highest */
+	SAFER_HIGHER_OR_AUTO, /* 0 means automatic, and counts as the highest */
+	SAFER_CLEANUP,	      /* only the kinds of cleanup that both values have */
+};
+
 #define RATIO_ONE 1000000
 
 struct setting {
@@ -39,6 +48,7 @@ struct setting {
 	enum setting_unit unit;
 	uint8_t since;			  /* the wire version that introduced it */
 	uint8_t override, override_since; /* see DYNAMIC() in setting_table.h */
+	enum setting_safer safer;	  /* see SHARED() there */
 	const char *broker_name;	  /* of the broker setting that is its default, or NULL */
 	const char *page;		  /* the manual's section about it, or NULL */
 };

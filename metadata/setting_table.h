@@ -27,6 +27,8 @@
 /* clang-format off */
 /* A broker setting that can change at runtime has a stored number (metadata/broker_overrides.h). */
 #define DYNAMIC(number, version) .override = (number), .override_since = (version)
+/* A dynamic setting of which all brokers of a cluster use the safest value that any of them has. */
+#define SHARED(number, version, order) DYNAMIC(number, version), .safer = SAFER_##order
 
 /* Expansions of a row. */
 #define SETTING_SKIP(...)
@@ -55,11 +57,11 @@
 	  .help = "When write() returns: with 0, once the records are accepted in memory; with" \
 		  " 1, once the leader has them; with all, once every in-sync replica has them") \
 	D(TOPIC_RETENTION_MS, retention_ms, "retention.ms", "log.retention.ms", 1, \
-	  AS_NUM(MS, -1, INT64_MAX, 7 * SETTING_DAY), DYNAMIC(0, 8), .is_optional = true, \
+	  AS_NUM(MS, -1, INT64_MAX, 7 * SETTING_DAY), SHARED(0, 8, HIGHER), .is_optional = true, \
 	  .help = "Delete a segment when its newest record and its last append are older than" \
 		  " this; -1 means no limit") \
 	D(TOPIC_RETENTION_BYTES, retention_bytes, "retention.bytes", "log.retention.bytes", 1, \
-	  AS_NUM(BYTES, -1, INT64_MAX, -1), DYNAMIC(1, 8), \
+	  AS_NUM(BYTES, -1, INT64_MAX, -1), SHARED(1, 8, HIGHER), \
 	  .help = "Delete the oldest segments while a partition is larger than this, counting" \
 		  " .data and .meta; -1 means no limit") \
 	D(TOPIC_SEGMENT_BYTES, segment_bytes, "segment.bytes", "log.segment.bytes", 1, \
@@ -93,20 +95,21 @@
 	  .help = "Comma-separated keys whose records are spread over all partitions; these" \
 		  " keys lose their ordering guarantee") \
 	D(TOPIC_CLEANUP_POLICY, cleanup_policy, "cleanup.policy", "log.cleanup.policy", 1, \
-	  AS_CHOICE_OF(CLEANUP_DELETE, topic_cleanup_choices), DYNAMIC(9, 8), \
+	  AS_CHOICE_OF(CLEANUP_DELETE, topic_cleanup_choices), SHARED(9, 8, CLEANUP), \
 	  .aliases = topic_cleanup_aliases, .page = "../guides/retention.md", \
 	  .help = "How old segments are cleaned up: delete removes them; compact keeps the" \
 		  " newest record of each key and rejects records without a key (EINVAL); none" \
 		  " keeps everything") \
 	D(TOPIC_DELETE_RETENTION_MS, delete_retention_ms, "delete.retention.ms", \
 	  "log.cleaner.delete.retention.ms", 1, AS_NUM(MS, 0, INT64_MAX, SETTING_DAY), \
-	  DYNAMIC(10, 8), \
+	  SHARED(10, 8, HIGHER), \
 	  .help = "How long tombstones are retained after their first compaction") \
 	D(TOPIC_MIN_DIRTY_RATIO, min_dirty_ratio, "min.cleanable.dirty.ratio", \
 	  "log.cleaner.min.cleanable.ratio", 1, AS_RATIO(RATIO_ONE / 2), DYNAMIC(11, 8), \
 	  .help = "Compact a partition when this fraction of its closed segments is uncompacted") \
 	D(TOPIC_MIN_COMPACTION_LAG_MS, min_compaction_lag_ms, "min.compaction.lag.ms", \
-	  "log.cleaner.min.compaction.lag.ms", 1, AS_NUM(MS, 0, INT64_MAX, 0), DYNAMIC(12, 8), \
+	  "log.cleaner.min.compaction.lag.ms", 1, AS_NUM(MS, 0, INT64_MAX, 0), \
+	  SHARED(12, 8, HIGHER), \
 	  .help = "Records newer than this are not compacted") \
 	D(TOPIC_MAX_COMPACTION_LAG_MS, max_compaction_lag_ms, "max.compaction.lag.ms", \
 	  "log.cleaner.max.compaction.lag.ms", 1, AS_NUM(MS, 1, INT64_MAX, INT64_MAX), \
@@ -138,12 +141,12 @@
 	X(TOPIC_LZ4_LEVEL, lz4_level, "compression.lz4.level", 8, AS_NUM(COUNT, 1, 17, 9), \
 	  .help = SETTING_NO_EFFECT) \
 	D(TOPIC_FLUSH_MESSAGES, flush_messages, "flush.messages", "log.flush.interval.messages", \
-	  8, AS_NUM(COUNT, 1, INT64_MAX, INT64_MAX), DYNAMIC(21, 10), \
+	  8, AS_NUM(COUNT, 1, INT64_MAX, INT64_MAX), SHARED(21, 10, LOWER), \
 	  .page = "guarantees.md#topics-that-do-not-sync", \
 	  .help = "Sync a partition after this many records; with 1, even a plain write()" \
 		  " waits until every in-sync replica has synced its records") \
 	D(TOPIC_FLUSH_MS, flush_ms, "flush.ms", "log.flush.interval.ms", 8, \
-	  AS_NUM(MS, 0, INT64_MAX, INT64_MAX), DYNAMIC(22, 10), .is_optional = true, \
+	  AS_NUM(MS, 0, INT64_MAX, INT64_MAX), SHARED(22, 10, LOWER), .is_optional = true, \
 	  .help = "With sync=false, sync a record at this age instead of after 30 s") \
 	T(TOPIC_FOLLOWER_THROTTLED, follower_throttled, \
 	  "follower.replication.throttled.replicas", 8, AS_TEXT(THROTTLED_REPLICAS_MAX), \
@@ -190,7 +193,7 @@
 	  .page = "../guides/keys.md", \
 	  .help = "Index the records by key, so that each key can be read as a stream; the" \
 		  " number of partitions is then fixed") \
-	D(TOPIC_SYNC, sync, "sync", "log.sync", 12, AS_BOOL(true), DYNAMIC(23, 12), \
+	D(TOPIC_SYNC, sync, "sync", "log.sync", 12, AS_BOOL(true), SHARED(23, 12, HIGHER), \
 	  .is_not_kafkas = true, .page = "guarantees.md#durability", \
 	  .help = "Acknowledge and show a record only after every in-sync replica has synced it;" \
 		  " with false, a power loss can lose acknowledged records") \
@@ -281,11 +284,14 @@
 
 #define BROKER_SETTINGS(X) \
 	X(auto_create_topics, "auto.create.topics.enable", AS_BOOL(true), \
+	  SHARED(25, 12, LOWER), \
 	  .help = "Whether a Kafka client creates a missing topic by requesting its metadata") \
 	X(deletes_topics, "delete.topic.enable", AS_BOOL(true), \
-	  .help = "Whether topics can be deleted. With false on every broker, a deletion fails" \
-		  " with EPERM, even for root, or with EACCES on a client-only mount") \
+	  SHARED(26, 12, LOWER), \
+	  .help = "Whether topics can be deleted. With false, a deletion fails with" \
+		  " EPERM, even for root") \
 	X(allows_everyone, "allow.everyone.if.no.acl.found", AS_BOOL(true), \
+	  SHARED(27, 12, LOWER), \
 	  .page = "../operations/authorization.md#deny-by-default", \
 	  .help = "Whether the mode bits for others grant permissions to local accounts") \
 	X(kernel_checks, "mount.kernel.permissions", \
@@ -323,11 +329,14 @@
 	  .help = "Whether records are compressed for other brokers (auto: for those in another" \
 		  " rack)") \
 	X(trash_retention_ms, "trash.retention.ms", AS_NUM(MS, 0, INT64_MAX, SETTING_DAY), \
+	  SHARED(28, 12, HIGHER), \
 	  .page = "../guides/trash.md", \
 	  .help = "How long a deleted topic or group can be restored (0: no trash)") \
 	X(trash_disk_percent, "trash.max.disk.percent", AS_NUM(COUNT, 0, 100, 80), \
+	  SHARED(29, 12, HIGHER), \
 	  .help = "Purge deleted topics early if the disk is fuller than this") \
 	X(trash_partitions, "trash.max.partitions", AS_NUM(COUNT, 0, INT32_MAX, 0), \
+	  SHARED(30, 12, HIGHER_OR_AUTO), \
 	  .page = "../guides/trash.md#early-purges", \
 	  .help = "Partitions that one owner can have in the trash (0: one per 32 KiB of memory)") \
 	X(finalizes_manually, "upgrade.finalize", AS_CHOICE(0, "auto", "manual"), \
@@ -339,6 +348,7 @@
 	  .page = "../operations/scaling.md#preferred-leaders", \
 	  .help = "Whether a preferred replica leads again after it returns") \
 	X(internal_election_ms, "internal.election.delay.ms", AS_NUM(MS, -1, INT32_MAX, -1), \
+	  SHARED(31, 12, HIGHER), \
 	  .page = "../operations/troubleshooting.md#a-broker-stays-down-after-a-power-loss", \
 	  .help = "With log.sync=false, how long internal topics wait for a missing replica" \
 		  " after a power loss (-1: forever); an election without it can repeat records") \
@@ -382,6 +392,7 @@
 	  .help = "Segment size of __consumer_offsets; small segments compact and load sooner") \
 	X(offsets_retention_minutes, "offsets.retention.minutes", \
 	  AS_NUM(MINUTES, 1, INT32_MAX, 10080), \
+	  SHARED(32, 12, HIGHER), \
 	  .help = "How long the offsets of a group without members are kept; offsets from" \
 		  " files or HTTP also stay while their records exist") \
 	X(offsets_retention_check_ms, "offsets.retention.check.interval.ms", \
@@ -409,6 +420,7 @@
 		  " mount's checks for one") \
 	X(snapshot_retention_ms, "remote.snapshot.retention.ms", \
 	  AS_NUM(MS, 0, INT64_MAX, SETTING_DAY), \
+	  SHARED(33, 12, HIGHER), \
 	  .help = "How long a superseded snapshot and its objects are kept") \
 	X(transaction_timeout_ms, "transaction.max.timeout.ms", AS_NUM(MS, 1, INT32_MAX, 900000), \
 	  .help = "Maximum timeout that a transaction may request") \
@@ -419,6 +431,7 @@
 	  .help = "Memory for a user's uncommitted transactions through the mount") \
 	X(transactional_id_expiration_ms, "transactional.id.expiration.ms", \
 	  AS_NUM(MS, 1, INT64_MAX, 7 * SETTING_DAY), \
+	  SHARED(34, 12, HIGHER), \
 	  .help = "Remove a transactional ID after this long without a session")
 /* clang-format on */
 

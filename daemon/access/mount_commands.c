@@ -285,9 +285,10 @@ bool mount_may_propose(const struct metadata *md, uint32_t broker_uid, bool igno
 			cmd->action == BALANCE_SHARD) &&
 		       may_administer(&p, ACL_ALTER);
 	case METADATA_OVERRIDES:
-		if (cmd->override_mask >> OVERRIDE_LOGINS & 1)
-			return cmd->override_mask == 1U << OVERRIDE_LOGINS &&
-			       may_administer(&p, ACL_ALTER);
+		if (cmd->override_mask & ~OVERRIDE_KAFKAS)
+			return may_administer(&p, ACL_ALTER) &&
+			       (!(cmd->override_mask & OVERRIDE_KAFKAS) ||
+				may_administer(&p, ACL_ALTER_CONFIGS));
 		return may_administer(&p, ACL_ALTER_CONFIGS);
 	case METADATA_ACCESS:
 		return p.uid && may_change_access(&p);

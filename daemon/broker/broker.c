@@ -192,6 +192,13 @@ static void log_version(struct broker *b, enum metadata_kind kind)
 	b->logged_version = version;
 }
 
+static bool changes_settings(enum metadata_kind kind)
+{
+	return kind == METADATA_OVERRIDES || kind == METADATA_STATIC_SETTINGS ||
+	       kind == METADATA_BROKER || kind == METADATA_JOIN || kind == METADATA_REMOVE ||
+	       kind == METADATA_VERSION;
+}
+
 static void on_applied(void *ctx, const struct metadata_result *res, struct completion *token)
 {
 	struct broker *b = ctx;
@@ -211,8 +218,7 @@ static void on_applied(void *ctx, const struct metadata_result *res, struct comp
 
 		if (*res->topic)
 			topic_changed(b, res);
-		else if (res->kind == METADATA_OVERRIDES || res->kind == METADATA_BROKER ||
-			 res->kind == METADATA_JOIN || res->kind == METADATA_VERSION)
+		else if (changes_settings(res->kind))
 			broker_settings_changed(b);
 		else if (res->kind == METADATA_ACCESS)
 			broker_access_changed(b);
@@ -229,6 +235,8 @@ static void on_applied(void *ctx, const struct metadata_result *res, struct comp
 		    (res->kind == METADATA_JOIN && on_joined(b)))
 			b->host.ready = true;
 		broker_bucket_check_history(b);
+		if (changes_settings(res->kind))
+			broker_settings_settle(b);
 		/* What stands in the log before this life's registration is not acted upon: it may
 		 * appoint an earlier life. */
 		if (was_ready && res->kind == METADATA_DOWN && b->host.cluster)
@@ -666,6 +674,7 @@ int broker_start(struct broker *b, const struct broker_options *options, struct 
 
 	*b = (struct broker){ .host = { .ops = &broker_host_ops,
 					.options = options,
+					.config = options->config,
 					.disk = disk,
 					.store = store,
 					.cluster = cluster,
@@ -678,6 +687,7 @@ int broker_start(struct broker *b, const struct broker_options *options, struct 
 	memory_init(&b->host.memory, (uint64_t)options->config.memory_bytes);
 	list_init(&b->trims);
 	trash_init(&b->trash, &b->host);
+	shared_settings_init(&b->shared, &b->host);
 	b->audit.host = &b->host;
 	b->has_failed_reload = options->relay && options->relay->m->reload == RELAY_REFUSED;
 	streams_init(&b->streams, hash_xxh3(store_directory_id(store), 16) | 1, geteuid());
@@ -685,7 +695,6 @@ int broker_start(struct broker *b, const struct broker_options *options, struct 
 	kafka_init(&b->front, &b->host, &b->streams);
 	broker_clock(b);
 	b->busiest.sampled_us = b->host.mono_us;
-	config_topic_defaults(&options->config, &b->topic_defaults);
 	r = counters_open(&b->counters, options->relay);
 	r = r ?: broker_health_init(b) ?: scrape_init(b);
 	b->reports = gateway_reports_new(&b->host, &b->streams, broker_text);
@@ -736,6 +745,7 @@ void broker_fini(struct broker *b)
 	scrape_fini(b);
 	trash_fini(&b->trash);
 	setting_log_fini(&b->setting_log);
+	shared_settings_fini(&b->shared);
 	counters_fini(&b->counters);
 	parts_drop_waiters(b->host.parts);
 	if (b->front.host)

@@ -11,6 +11,7 @@
 #include "daemon/access/audit_writer.h"
 #include "daemon/broker/counters.h"
 #include "daemon/broker/setting_log.h"
+#include "daemon/broker/shared_settings.h"
 #include "daemon/broker/trash.h"
 #include "daemon/broker/values.h"
 #include "daemon/config/commands.h"
@@ -89,6 +90,7 @@ struct broker {
 	 * link first. */
 	struct list trims;
 	struct setting_log setting_log;
+	struct shared_settings shared;
 	struct scrape *scrape;
 	struct counters counters;
 	struct busiest busiest;
@@ -184,6 +186,11 @@ void broker_bucket_close(struct broker *b);
 void broker_settings_refresh(struct broker *b);
 /* The same after a change. It also refreshes the topics if their defaults have changed. */
 void broker_settings_changed(struct broker *b);
+/* Follows either of those. It acts on the settings only once the metadata is current. */
+void broker_settings_settle(struct broker *b);
+/* Adds the argument of a `set` line to an OVERRIDES command. Returns 0 or -EINVAL. */
+MUST_CHECK int broker_settings_parse(const char *word, struct metadata_cmd *cmd,
+				     char ret_message[SENTENCE_MAX]);
 /* Warns about static settings that have no effect on this broker. */
 void broker_settings_warn(struct broker *b);
 /* Users or ACLs may have changed. Open files and group members are checked again. */

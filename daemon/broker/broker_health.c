@@ -64,6 +64,7 @@ static void scan(struct broker *b, struct health *h)
 	transactions_health(b->host.transactions, h);
 	trash_health(&b->trash, h);
 	check_logins(b, h);
+	shared_settings_health(&b->host, h);
 	tiering_health(b->host.tiering, h);
 	follower_health(b->follower, h);
 	mirrors_health(b->host.mirrors, h);

@@ -130,6 +130,7 @@ static void on_metadata_replaced(struct host *host)
 	if (host->groups)
 		coordinator_on_replaced(host->groups);
 	broker_access_changed(b);
+	broker_settings_settle(b);
 }
 
 static void refresh_topics(struct host *host)

@@ -210,7 +210,7 @@ static int prepare(struct broker *b, struct metadata_cmd *cmd, char ret_message[
 		return -EROFS;
 	}
 	if ((cmd->kind == METADATA_DELETE || cmd->kind == METADATA_TRASH) &&
-	    !b->host.options->config.deletes_topics) {
+	    !b->host.config.deletes_topics) {
 		sentence_refuse(ret_message, "topic deletion is disabled by the broker setting "
 					     "delete.topic.enable=false");
 		return -EPERM;

@@ -10,17 +10,19 @@ void broker_settings_refresh(struct broker *b)
 	const struct metadata *md = metalog_state(b->host.meta);
 	struct config c = b->host.options->config;
 
+	shared_settings_apply(&b->host, false, &c);
+	b->host.static_config = c;
 	config_default_compression(&c, metadata_default_compression(md));
 	config_default_storage(&c, metadata_default_storage(md));
 	if (metadata_version(md) < SINCE_BARE_BATCHES)
 		c.storage_format = STORAGE_LINES;
-	/* All replicas must agree, so a cluster takes this default only from its metadata. */
-	if (b->host.cluster)
-		c.sync = metadata_version(md) >= SINCE_SYNC_DEFAULT;
 	config_topic_defaults(&c, &b->topic_defaults);
 	config_override(&c, metadata_find_overrides(md, 0));
 	config_override(&c, metadata_find_overrides(md, b->host.options->node));
+	shared_settings_apply(&b->host, true, &c);
+	b->host.config = c;
 	config_topic_defaults(&c, &b->host.topic_defaults);
+	b->tables.access.ignores_others = host_ignores_others(&b->host);
 	store_set_cleaning(b->host.store, c.clean_check_ms, (uint64_t)c.clean_map_bytes);
 }
 
@@ -32,21 +34,58 @@ static void recheck_open_files(struct broker *b)
 		fs->access_generation = fs->access_generation + 1 ?: 1;
 }
 
+static bool differ(const struct topic_config *a, const struct topic_config *b)
+{
+	for (const struct setting *s = topic_settings; s < topic_settings + TOPIC_SETTING_CNT; s++)
+		if (s->type != SETTING_TEXT && setting_get_num(s, a) != setting_get_num(s, b))
+			return true;
+	return false;
+}
+
 void broker_settings_changed(struct broker *b)
 {
-	const struct topic_config before = b->host.topic_defaults;
+	const struct topic_config defaults = b->host.topic_defaults, internal = b->topic_defaults;
+	const struct config before = b->host.config;
 
 	broker_settings_refresh(b);
-	recheck_open_files(b); /* for `logins` */
-	for (unsigned i = 0; i < TOPIC_SETTING_CNT; i++) {
-		const struct setting *s = &topic_settings[i];
+	recheck_open_files(b);
+	if (b->host.groups && before.allows_everyone != b->host.config.allows_everyone)
+		coordinator_on_access(b->host.groups, NULL);
+	if (differ(&defaults, &b->host.topic_defaults) || differ(&internal, &b->topic_defaults))
+		broker_topics_refresh(b);
+	if (b->host.cluster && b->host.ready)
+		shared_settings_log(&b->host, &before);
+}
 
-		if (s->type != SETTING_TEXT &&
-		    setting_get_num(s, &before) != setting_get_num(s, &b->host.topic_defaults)) {
-			broker_topics_refresh(b);
-			break;
-		}
-	}
+void broker_settings_settle(struct broker *b)
+{
+	if (!b->host.ready)
+		return;
+	shared_settings_report(&b->shared);
+	trash_on_settings(&b->trash);
+}
+
+int broker_settings_parse(const char *word, struct metadata_cmd *cmd,
+			  char ret_message[SENTENCE_MAX])
+{
+	const char *value = strchr(word, '=');
+	int idx = value ? override_find(word, (size_t)(value++ - word)) : -1;
+	struct setting s;
+
+	if (!value)
+		return sentence_refuse(ret_message, "usage: set NAME=[VALUE]");
+	if (idx < 0 || idx == OVERRIDE_LOGINS)
+		return sentence_refuse(ret_message,
+				       "%.*s is not a dynamic broker setting; see cluster/settings",
+				       (int)MIN(value - 1 - word, 64), word);
+	s = override_setting((unsigned)idx);
+	cmd->override_mask |= 1ULL << idx;
+	cmd->overrides.set &= ~(1ULL << idx);
+	cmd->overrides.set |= (uint64_t)(*value != '\0') << idx;
+	cmd->overrides.values[idx] = 0;
+	return *value ? setting_parse(&s, value, strlen(value), &cmd->overrides.values[idx],
+				      ret_message)
+		      : 0;
 }
 
 void broker_settings_warn(struct broker *b)
@@ -68,7 +107,8 @@ void broker_access_changed(struct broker *b)
 	if (host_access(&b->host)->changed != 1U << ACCESS_ACLS)
 		quota_refresh(&b->host);
 	recheck_open_files(b);
-	if (b->host.groups && access_is_used(host_access(&b->host)))
+	if (b->host.groups &&
+	    (access_is_used(host_access(&b->host)) || host_ignores_others(&b->host)))
 		coordinator_on_access(b->host.groups, NULL);
 }
 

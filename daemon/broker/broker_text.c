@@ -263,6 +263,9 @@ int broker_text(void *ctx, enum be_text what, struct be_topic *t, struct buf *ou
 	case BE_TEXT_SOCKET:
 		put_socket(b, out);
 		break;
+	case BE_TEXT_SETTINGS:
+		shared_settings_text(&b->host, out);
+		break;
 	case BE_TEXT_OVERRIDES:
 		broker_settings_text(b, out);
 		break;

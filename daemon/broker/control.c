@@ -45,8 +45,7 @@ struct control {
 	bool has_kafka;
 	bool starts_audit, repairs_store;
 	bool raises_features;
-	bool sets_logins;
-	enum login_access logins;
+	struct metadata_cmd settings; /* the logins and set lines */
 	bool prepares_stop;
 	enum stop_request stop;
 	char skipped[TOPIC_NAME_MAX + 1]; /* the transactional ID of skip-corrupt */
@@ -399,25 +398,35 @@ static int finalize(struct control *c, char **args)
 
 static int logins(struct control *c, char **args)
 {
-	c->sets_logins = true;
-	c->logins = !strcmp(args[0], "open") ? LOGINS_OPEN : LOGINS_PRIVATE;
-	if (c->logins == LOGINS_PRIVATE && strcmp(args[0], "private") != 0)
+	bool is_open = !strcmp(args[0], "open");
+
+	if (!is_open && strcmp(args[0], "private") != 0)
 		return REJECT(c, -EINVAL, "usage: logins private|open");
+	c->settings.override_mask |= 1U << OVERRIDE_LOGINS;
+	c->settings.overrides.set |= 1U << OVERRIDE_LOGINS;
+	c->settings.overrides.values[OVERRIDE_LOGINS] = is_open ? LOGINS_OPEN : LOGINS_PRIVATE;
 	return check_cluster(c, ACL_ALTER);
 }
 
-static int set_logins(struct control *c, struct completion *token)
+static int set(struct control *c, char **args)
 {
-	struct metadata_cmd cmd = { .kind = METADATA_OVERRIDES,
-				    .actor = metadata_actor_of(c->caller->uid),
-				    .override_mask = 1U << OVERRIDE_LOGINS,
-				    .overrides.set = 1U << OVERRIDE_LOGINS };
+	int err = broker_settings_parse(args[0], &c->settings, c->why->text);
 
+	if (!err && c->settings.override_mask & OVERRIDE_KAFKAS)
+		err = check_cluster(c, ACL_ALTER_CONFIGS);
+	if (!err && c->settings.override_mask & ~OVERRIDE_KAFKAS)
+		err = check_cluster(c, ACL_ALTER);
+	return err;
+}
+
+static int change_settings(struct control *c, struct completion *token)
+{
 	if (c->elect_cnt || c->job.kind || c->trim_cnt || c->starts_audit || *c->skipped ||
 	    c->raises_features || c->repairs_store)
-		return REJECT(c, -EINVAL, "logins must be the only command in its write");
-	cmd.overrides.values[OVERRIDE_LOGINS] = c->logins;
-	return broker_propose(c->b, &cmd, token, c->why);
+		return REJECT(c, -EINVAL, "logins and set cannot be combined with other commands");
+	c->settings.kind = METADATA_OVERRIDES;
+	c->settings.actor = metadata_actor_of(c->caller->uid);
+	return broker_propose(c->b, &c->settings, token, c->why);
 }
 
 /* Gateways repeat `features` until it has an effect, so it succeeds without a controller. */
@@ -544,6 +553,7 @@ static const struct control_command {
 	{ "repair-store", 0, "repair-store", repair_store },
 	{ "restore", 2, "restore ENTRY [NAME]", reject_trash },
 	{ "resume", 1, "resume OBJECT|all", resume_object },
+	{ "set", 1, "set NAME=[VALUE]", set },
 	{ "skip-corrupt", 1, "skip-corrupt ID", skip_corrupt },
 	{ "spread", 0, "spread", spread },
 	{ "unique", 0, "unique", reject_unique },
@@ -687,8 +697,8 @@ int control_write(void *ctx, const struct be_caller *caller, const char *text, s
 		return control_create(ctx, caller, text, len, token, why);
 	buf_init(&c.job.assigns);
 	err = do_lines(&c, text, len);
-	if (!err && c.sets_logins)
-		err = set_logins(&c, token);
+	if (!err && c.settings.override_mask)
+		err = change_settings(&c, token);
 	if (!err && c.repairs_store)
 		err = start_repair(&c, token);
 	if (!err && c.raises_features)

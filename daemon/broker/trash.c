@@ -52,7 +52,7 @@ bool trash_prepare(const struct host *host, struct metadata_cmd *cmd)
 
 	/* A client-only mount leaves the retention to the controller. */
 	if ((cmd->kind == METADATA_DELETE ? !t : cmd->kind != METADATA_GROUP_DELETE || !g) ||
-	    cmd->skips_trash || (!host->options->config.trash_retention_ms && !is_mount(host)))
+	    cmd->skips_trash || (!host->config.trash_retention_ms && !is_mount(host)))
 		return true;
 	if (metadata_version(md) < SINCE_METADATA_TRASH)
 		return false;
@@ -346,8 +346,7 @@ static void make_plan(struct trash *t)
 
 	t->plan.cnt = t->plan.next = 0;
 	if (!host->cluster || host->ops->controller(host) == host->options->node)
-		trash_plan_limits(host,
-				  (uint64_t)host->options->config.trash_partitions ?: automatic,
+		trash_plan_limits(host, (uint64_t)host->config.trash_partitions ?: automatic,
 				  &t->plan);
 	t->knows_sizes = t->knows_sizes || are_logs_open(b);
 	if (is_space_settled(t) && t->knows_sizes)
@@ -358,7 +357,7 @@ static bool is_dropped_due(void *ctx, const char *dir, const uint8_t topic_id[16
 {
 	struct trash *t = ctx;
 	struct host *host = t->host;
-	int64_t retention_ms = host->options->config.trash_retention_ms;
+	int64_t retention_ms = host->config.trash_retention_ms;
 
 	if (!retention_ms || store_steady_ms(host->store) - retention_ms >= time_ms ||
 	    !metadata_find_topic_id(md_of(host), topic_id))
@@ -403,6 +402,13 @@ void trash_wake(struct trash *t)
 	timer_arm(&t->host->timers, &t->timer, 0);
 }
 
+void trash_on_settings(struct trash *t)
+{
+	if (t->host->config.trash_retention_ms)
+		dropped_enable(t->host->store);
+	trash_wake(t);
+}
+
 void trash_on_applied(struct trash *t, const struct metadata_result *res)
 {
 	const struct metadata_topic *mt;
@@ -440,7 +446,7 @@ void trash_health(const struct trash *t, struct health *h)
 	if (t->loss_reason && host->mono_us - t->loss_us < HEALTH_RECENT_MS * 1000LL)
 		health_report(h, HEALTH_TRASH_PURGED, HEALTH_SELF, 0,
 			      "an entry of the trash was purged early, because %s", t->loss_reason);
-	if (host->options->config.trash_retention_ms && host->ready && !is_mount(host) &&
+	if (host->config.trash_retention_ms && host->ready && !is_mount(host) &&
 	    !host->options->bucket && metadata_version(md_of(host)) < SINCE_METADATA_TRASH)
 		health_report(h, HEALTH_TRASH_OFF, HEALTH_AT("trash"), 0,
 			      "deletions cannot be undone, because the upgrade is not finalized");
@@ -451,9 +457,7 @@ void trash_init(struct trash *t, struct host *host)
 	*t = (struct trash){ .host = host, .timer.fire = on_timer, .evicted.done = on_evicted };
 	list_init(&t->purges);
 	erasure_init(&t->erasure, host);
-	if (host->options->config.trash_retention_ms)
-		dropped_enable(host->store);
-	trash_wake(t);
+	trash_on_settings(t);
 }
 
 void trash_fini(struct trash *t)

@@ -33,6 +33,8 @@ void trash_init(struct trash *t, struct host *host);
 void trash_fini(struct trash *t);
 /* Call it when the metadata of the trash may have changed. */
 void trash_wake(struct trash *t);
+/* The settings may have changed. Do not call this for the outdated ones of a replay. */
+void trash_on_settings(struct trash *t);
 void trash_on_applied(struct trash *t, const struct metadata_result *res);
 /* Call it before the files of a topic are removed. */
 void trash_on_removed(struct trash *t, const struct be_topic *topic);

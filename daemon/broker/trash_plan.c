@@ -177,7 +177,7 @@ void trash_plan_limits(struct host *host, uint64_t partitions_max, struct trash_
 	const struct metadata *md = metalog_state(host->meta);
 	const struct usage none = { .entries_max = metadata_trash_max(md),
 				    .size_max = partitions_max };
-	int64_t retention_ms = host->options->config.trash_retention_ms;
+	int64_t retention_ms = host->config.trash_retention_ms;
 	struct buf topics = { 0 }, groups = { 0 };
 	struct trash_entry e;
 
@@ -208,7 +208,7 @@ struct shortage {
 
 static struct shortage shortage_of(const struct host *host)
 {
-	uint64_t free_percent = 100 - (uint64_t)host->options->config.trash_disk_percent;
+	uint64_t free_percent = 100 - (uint64_t)host->config.trash_disk_percent;
 	struct shortage ret = { 0 };
 	uint64_t target, writable;
 	struct store_stats st;

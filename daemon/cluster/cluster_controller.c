@@ -109,7 +109,7 @@ static bool choose_survivor(const struct cluster *c, const struct metadata_topic
 			    const struct metadata_partition *mp, const struct claims *all,
 			    uint32_t *ret_node)
 {
-	int64_t delay_ms = c->o->config.internal_election_ms;
+	int64_t delay_ms = c->host->config.internal_election_ms;
 	struct metadata_partition survivors = *mp;
 
 	if (mp->flush != METADATA_FLUSH_COMPLETE &&

@@ -51,7 +51,8 @@ bool mounts_may_say(const struct peer *p, const struct wire_message *m)
 		       cmd.kind != METADATA_BROKER && cmd.kind != METADATA_JOIN &&
 		       cmd.kind != METADATA_DOWN && cmd.kind != METADATA_MEMBERS &&
 		       cmd.kind != METADATA_INSYNC && cmd.kind != METADATA_LEAD &&
-		       cmd.kind != METADATA_TIER && cmd.kind != METADATA_VERSION;
+		       cmd.kind != METADATA_TIER && cmd.kind != METADATA_VERSION &&
+		       cmd.kind != METADATA_STATIC_SETTINGS;
 	default:
 		return false;
 	}

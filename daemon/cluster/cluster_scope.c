@@ -146,7 +146,7 @@ void scope_take_proposal(struct cluster *c, const struct wire_message *m)
 	struct buf denial = { 0 };
 	struct metadata_cmd cmd;
 
-	if (c->o->config.deletes_topics || metadata_cmd_decode(m->data, m->len, &cmd) ||
+	if (c->host->config.deletes_topics || metadata_cmd_decode(m->data, m->len, &cmd) ||
 	    (cmd.kind != METADATA_DELETE && cmd.kind != METADATA_TRASH)) {
 		quorum_on_proposed(c->host->meta, m->data, m->len);
 		return;

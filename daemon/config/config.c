@@ -298,6 +298,32 @@ void config_override(struct config *c, const struct broker_overrides *o)
 	}
 }
 
+static int64_t retention_ms(const struct config *c)
+{
+	if (is_set(c, "log.retention.ms"))
+		return c->retention_ms;
+	if (is_set(c, "log.retention.minutes"))
+		return c->retention_minutes < 0 ? -1 : c->retention_minutes * MINUTE_MS;
+	return c->retention_hours < 0 ? -1 : c->retention_hours * HOUR_MS;
+}
+
+uint64_t config_shared(const struct config *c, struct broker_overrides *ret)
+{
+	uint64_t given = 0;
+
+	*ret = (struct broker_overrides){ .set = overrides_shared() };
+	for (const struct setting *s = settings; s < settings + ARRAY_CNT(settings); s++) {
+		if (s->safer == SAFER_NEITHER)
+			continue;
+		ret->values[s->override] = setting_get_num(s, c);
+		given |= (uint64_t)c->set[s - settings] << s->override;
+	}
+	ret->values[OVERRIDE_RETENTION_MS] = retention_ms(c);
+	if (is_set(c, "log.retention.minutes") || is_set(c, "log.retention.hours"))
+		given |= 1U << OVERRIDE_RETENTION_MS;
+	return given;
+}
+
 void config_topic_defaults(const struct config *c, struct topic_config *ret)
 {
 	struct topic_config t;
@@ -307,12 +333,7 @@ void config_topic_defaults(const struct config *c, struct topic_config *ret)
 	TOPIC_SETTINGS(SETTING_SKIP, SETTING_SKIP, COPY)
 	/* config_factor() applies only when a topic is created. */
 	t.replication_factor = 1;
-	if (is_set(c, "log.retention.ms"))
-		t.retention_ms = c->retention_ms;
-	else if (is_set(c, "log.retention.minutes"))
-		t.retention_ms = c->retention_minutes < 0 ? -1 : c->retention_minutes * MINUTE_MS;
-	else
-		t.retention_ms = c->retention_hours < 0 ? -1 : c->retention_hours * HOUR_MS;
+	t.retention_ms = retention_ms(c);
 	if (!is_set(c, "log.roll.ms"))
 		t.segment_ms = c->roll_hours * HOUR_MS;
 	*ret = t;

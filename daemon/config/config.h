@@ -67,6 +67,8 @@ void config_default_compression(struct config *c, enum topic_compression type);
 void config_default_storage(struct config *c, enum topic_storage format);
 /* Applies dynamic settings on top of the others. o may be NULL. */
 void config_override(struct config *c, const struct broker_overrides *o);
+/* Gets the values of the shared settings. Returns the mask of those that were set explicitly. */
+uint64_t config_shared(const struct config *c, struct broker_overrides *ret);
 /* What topics get where nothing is set: as Kafka derives it (milliseconds before minutes before
  * hours; -1 for retention means without end). Nothing is owned. */
 void config_topic_defaults(const struct config *c, struct topic_config *ret);

@@ -40,7 +40,7 @@ static void expire_topic(struct coordinator *c, struct coord_group *g, const str
 /* Offsets of groups that have been empty for offsets.retention.minutes. */
 static void expire(struct coordinator *c, struct coord_group *g, int64_t now_ms)
 {
-	int64_t keep_ms = c->host->options->config.offsets_retention_minutes * 60000;
+	int64_t keep_ms = c->host->config.offsets_retention_minutes * 60000;
 	struct be_topic **topics;
 	struct buf buf;
 	uint32_t cnt;

@@ -64,6 +64,9 @@
 	X(LOGINS_OPEN, "logins-open", WARNING, \
 	  "add the ACLs that they need and write 'logins private' to cluster/control, or write " \
 	  "'logins open' to keep this") \
+	X(SETTING_IGNORED, "setting-ignored", WARNING, \
+	  "read cluster/settings, then give every broker the same value and reload it, or write " \
+	  "'set NAME=VALUE' to cluster/control") \
 	X(DISK_SLOW, "disk-slow", WARNING, \
 	  "use a faster disk, or limit the producers with quotas") \
 	X(REPLICA_UNOPENED, "replica-unopened", WARNING, \

@@ -101,7 +101,10 @@ struct host_ops {
 struct host {
 	const struct host_ops *ops;
 	const struct broker_options *options;
-	struct topic_config topic_defaults; /* from the options and the dynamic settings */
+	/* The settings in effect, and the same without the dynamic ones. In a cluster, the shared
+	 * settings can differ from options->config in both. */
+	struct config config, static_config;
+	struct topic_config topic_defaults; /* from `config` */
 	struct disk *disk;
 	struct store *store;
 	/* NULL if remote.storage.url is unset. A module cancels its requests when it is freed. */

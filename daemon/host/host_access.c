@@ -14,7 +14,7 @@ const struct access *host_access(const struct host *host)
 
 bool host_ignores_others(const struct host *host)
 {
-	return !host->options->config.allows_everyone;
+	return !host->config.allows_everyone;
 }
 
 bool host_hides_topics(const struct host *host, const struct identity *who)

@@ -401,7 +401,7 @@ void describe_metadata(struct request *r)
 	for (int32_t i = 0; i < cnt && !q->in.err; i++)
 		in_topic(q, &key);
 	allows_creation = q->version < 4 || in_i8(q);
-	creates = allows_creation && r->host->options->config.auto_create_topics;
+	creates = allows_creation && r->host->config.auto_create_topics;
 	has_operations = q->version >= 8 && q->version <= 10 && in_i8(q);
 	v.has_operations = q->version >= 8 && in_i8(q);
 	if (q->in.err || !describe_get_gateways(r, &v.all))

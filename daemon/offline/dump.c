@@ -346,7 +346,7 @@ static void put_overrides(struct buf *b, const struct metadata_cmd *c)
 	for (unsigned i = 0; i < OVERRIDE_CNT; i++) {
 		const struct setting s = override_setting(i);
 
-		if (!(c->override_mask >> i & 1))
+		if (!((c->override_mask | c->overrides.set) >> i & 1))
 			continue;
 		buf_put_str(b, comma);
 		put_change(b, &s, !(c->overrides.set >> i & 1), c->overrides.values[i], NULL, 0);
@@ -474,6 +474,7 @@ static void put_payload(struct buf *b, const struct metadata_cmd *c)
 		put_trash(b, c);
 		break;
 	case METADATA_OVERRIDES:
+	case METADATA_STATIC_SETTINGS:
 		put_overrides(b, c);
 		break;
 	}

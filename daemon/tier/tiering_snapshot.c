@@ -221,7 +221,7 @@ static void await(struct tier_snapshots *s, int result, void (*next)(struct tier
 
 static int64_t expiry_ms(const struct tier_snapshots *s, const struct tier_snapshot_name *name)
 {
-	return name ? clock_add(name->time_ms, s->all->host->options->config.snapshot_retention_ms)
+	return name ? clock_add(name->time_ms, s->all->host->config.snapshot_retention_ms)
 		    : INT64_MAX;
 }
 

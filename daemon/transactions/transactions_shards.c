@@ -175,7 +175,7 @@ void transactions_step(struct txn_shards *shards)
 
 static void expire(struct transactions *all, int64_t now_ms, int64_t mono_ms)
 {
-	int64_t keep_ms = all->host->options->config.transactional_id_expiration_ms;
+	int64_t keep_ms = all->host->config.transactional_id_expiration_ms;
 	int64_t wait_ms = MIN(keep_ms, EXPIRY_MAX_MS);
 
 	/* Skip the first scan after loading, so that sessions can resume ids with old records. */

@@ -29,6 +29,7 @@ static void choose_ops(const struct where *w, struct target *t)
 	case NODE_GROUP_CONFIG:
 	case NODE_SUBJECT_CONFIG:
 	case NODE_OVERRIDES:
+	case NODE_SETTINGS:
 	case NODE_QUOTAS:
 		set_ops(t, ACL_DESCRIBE_CONFIGS, ACL_ALTER_CONFIGS);
 		break;
@@ -78,7 +79,8 @@ static void choose_resource(struct fs *fs, const struct where *w, struct target 
 	} else if (schema_file_subject(fs, w, t->name)) {
 		t->on.type = ACL_SUBJECT;
 	} else if (node_is_access(w->kind) || w->kind == NODE_OVERRIDES ||
-		   w->kind == NODE_SUBJECT_CONFIG || node_is_link(w->kind)) {
+		   w->kind == NODE_SETTINGS || w->kind == NODE_SUBJECT_CONFIG ||
+		   node_is_link(w->kind)) {
 		t->on.type = ACL_CLUSTER;
 		t->on.name = ACL_CLUSTER_NAME;
 	}

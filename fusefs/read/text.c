@@ -158,6 +158,9 @@ static int fill_all(struct fs *fs, const struct where *w, const struct be_caller
 	case NODE_CONTROL:
 		what = BE_TEXT_JOBS;
 		break;
+	case NODE_SETTINGS:
+		what = BE_TEXT_SETTINGS;
+		break;
 	case NODE_OVERRIDES:
 		what = BE_TEXT_OVERRIDES;
 		break;

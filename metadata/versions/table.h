@@ -149,7 +149,8 @@
 	X(METADATA_PURGE, 10) \
 	X(METADATA_GROUP_TRASH, 10) \
 	X(METADATA_GROUP_RESTORE, 10) \
-	X(METADATA_GROUP_PURGE, 10)
+	X(METADATA_GROUP_PURGE, 10) \
+	X(METADATA_STATIC_SETTINGS, 12) /* "Brokers share the settings for deletion and access" */
 
 /* enum quota_key */
 #define QUOTA_KEY_VERSIONS(X) \

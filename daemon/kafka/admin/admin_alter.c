@@ -119,7 +119,7 @@ static int change_default(struct settings *s, const struct operation *o, unsigne
 }
 
 static bool take_override(struct admin_item *item, const struct operation *o, struct settings *s,
-			  struct metadata_cmd *cmd)
+			  const struct broker_overrides *current, struct metadata_cmd *cmd)
 {
 	int idx = override_find(o->name.text, o->name.len), err = 0;
 	char message[SENTENCE_MAX];
@@ -131,6 +131,12 @@ static bool take_override(struct admin_item *item, const struct operation *o, st
 	if (idx == OVERRIDE_LOGINS)
 		return admin_fail(item, ERROR_INVALID_REQUEST,
 				  "write `logins private` or `logins open` to cluster/control");
+	if (idx >= 0 && !(OVERRIDE_KAFKAS >> idx & 1))
+		return (o->op == SETTINGS_DELETE && !(current->set >> idx & 1)) ||
+		       admin_fail(item, ERROR_INVALID_REQUEST,
+				  "%s cannot be changed with this request; write `set NAME=VALUE` "
+				  "to cluster/control",
+				  override_setting((unsigned)idx).name);
 	if (idx < 0)
 		return o->op == SETTINGS_DELETE ||
 		       admin_fail(item, ERROR_INVALID_REQUEST,
@@ -151,8 +157,8 @@ static bool take_override(struct admin_item *item, const struct operation *o, st
 	if (o->op != SETTINGS_DELETE && !setting_is_valid(&setting, *value))
 		return admin_fail(item, ERROR_INVALID_REQUEST, "%s cannot be %lld", setting.name,
 				  (long long)*value);
-	cmd->override_mask |= 1U << idx;
-	cmd->overrides.set |= (uint32_t)(o->op != SETTINGS_DELETE) << idx;
+	cmd->override_mask |= 1ULL << idx;
+	cmd->overrides.set |= (uint64_t)(o->op != SETTINGS_DELETE) << idx;
 	return true;
 }
 
@@ -188,14 +194,17 @@ static void alter_broker(struct admin_job *job, struct admin_item *item)
 	settings_init_broker(&s, job->r->host, cmd.node, replaces ? &none : current);
 	for (int32_t cnt = in_cnt(&q); cnt > 0; cnt--) {
 		in_operation(&q, &o);
-		if (!take_override(item, &o, &s, &cmd))
+		if (!take_override(item, &o, &s, current, &cmd))
 			break;
 		if (o.op > SETTINGS_DELETE)
 			cmd.basis = overrides_basis(current);
 	}
 	settings_fini(&s);
-	if (replaces)
-		cmd.override_mask = OVERRIDE_ALL & ~(1U << OVERRIDE_LOGINS);
+	/* Until an upgrade is finalized, a command must not name its new settings. */
+	for (unsigned i = 0; replaces && OVERRIDE_KAFKAS >> i; i++)
+		if (override_setting(i).override_since <=
+		    metadata_version(metalog_state(job->r->host->meta)))
+			cmd.override_mask |= 1ULL << i;
 	if (!item->error && cmd.override_mask && !is_needless(job->r->host, &cmd, current))
 		admin_propose(job, item, &cmd, ERROR_INVALID_REQUEST);
 }

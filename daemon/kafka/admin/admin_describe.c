@@ -141,7 +141,7 @@ static void add_coarser_units(struct entry *e, const char *name, const struct ho
 
 	for (size_t i = 0; e->synonym_cnt && i < ARRAY_CNT(coarser); i++) {
 		if (strcmp(name, coarser[i][0]) != 0 ||
-		    !config_find(&host->options->config, coarser[i][1], &v))
+		    !config_find(&host->static_config, coarser[i][1], &v))
 			continue;
 		add_broker_values(e, host, &v);
 		name = coarser[i][1];
@@ -250,7 +250,7 @@ static void add_topic_setting(struct report *rep, const struct settings *all,
 			add_number(&e, s->name, s, layout->majority, SOURCE_DEFAULT);
 		} else if (fixed_defaults[i]) {
 			add_number(&e, fixed_defaults[i], s, s->def, SOURCE_DEFAULT);
-		} else if (config_find(&rep->host->options->config, topic_setting_broker_name(i),
+		} else if (config_find(&rep->host->static_config, topic_setting_broker_name(i),
 				       &inherited)) {
 			if (!layout->is_internal)
 				add_overrides(&e, rep->host, inherited.setting->name,
@@ -343,7 +343,7 @@ static void add_dynamic(struct report *rep, uint32_t node)
 		const struct setting s = override_setting(i);
 
 		if (i == OVERRIDE_LOGINS ||
-		    (node && config_find(&rep->host->options->config, s.name, &v)))
+		    (node && config_find(&rep->host->static_config, s.name, &v)))
 			continue;
 		entry_init(&e, s.name, &s);
 		add_overrides(&e, rep->host, s.name, node);
@@ -435,11 +435,11 @@ static void describe_broker(struct admin_job *job, struct admin_item *item, stru
 		return;
 	add_facts(rep, job->self);
 	add_places(rep, job->r->connection);
-	for (int i = 0; config_at(&rep->host->options->config, i, &v); i++) {
+	for (int i = 0; config_at(&rep->host->static_config, i, &v); i++) {
 		const struct setting *s = v.setting;
 
 		entry_init(&e, s->name, s);
-		e.is_read_only = override_find(s->name, strlen(s->name)) < 0;
+		e.is_read_only = !s->override_since || !(OVERRIDE_KAFKAS >> s->override & 1);
 		add_overrides(&e, rep->host, s->name, node);
 		if (s->field == offsetof(struct config, replication_factor) && !v.is_set)
 			add_number(&e, s->name, s, factor, SOURCE_DEFAULT);

@@ -299,7 +299,7 @@ static void delete (struct admin_job *job, struct admin_item *item)
 	memcpy(item->key.id, t->id, sizeof(t->id));
 	buf_put_str(&item->detail, t->name);
 	admin_propose(job, item, &cmd,
-		      job->r->host->options->config.deletes_topics || job->r->q.version < 3
+		      job->r->host->config.deletes_topics || job->r->q.version < 3
 			      ? ERROR_INVALID_REQUEST
 			      : ERROR_TOPIC_DELETION_DISABLED);
 }

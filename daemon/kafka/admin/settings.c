@@ -251,7 +251,7 @@ void settings_init(struct settings *s, const struct host *host, const struct met
 	if (t)
 		memcpy(s->own, t->own.set, sizeof(s->own));
 	if (t && t->is_internal)
-		config_topic_defaults(&host->options->config, &s->defaults);
+		config_topic_defaults(&host->static_config, &s->defaults);
 	for (unsigned i = 0; t && i < TOPIC_SETTING_CNT; i++)
 		topic_config_get(&t->own, i, &s->values[i]);
 }
@@ -259,7 +259,7 @@ void settings_init(struct settings *s, const struct host *host, const struct met
 void settings_init_broker(struct settings *s, const struct host *host, uint32_t node,
 			  const struct broker_overrides *own)
 {
-	struct config inherited = host->options->config;
+	struct config inherited = host->static_config;
 
 	*s = (struct settings){ 0 };
 	if (node)

@@ -17,7 +17,7 @@ def control(text):
 with Broker("--node", "42", "--rack", "r1"):
     make_topic("t", 2)
     assert_eq(["acls", "brokers", "control", "controller", "overrides", "partitions", "plan",
-               "quotas", "schemas", "socket", "stats", "usage", "users", "verifiers"],
+               "quotas", "schemas", "settings", "socket", "stats", "usage", "users", "verifiers"],
               sorted(os.listdir(MNT + "/cluster")))
     line, = cluster("brokers")
     printed = subprocess.check_output([TOPICFS, "--version"], text=True)

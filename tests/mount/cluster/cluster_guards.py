@@ -9,7 +9,7 @@ with (Cluster("--set", "min.insync.replicas=3", "--set", "delete.topic.enable=fa
     client.append("cluster/control", b"create t num.partitions=2\n")
     for partition in 0, 1:
         client.append(f"topics/t/{partition}", b"x\n" * 50)
-    assert_errno("EACCES", os.rmdir, client.path("topics/t"))
+    assert_errno("EPERM", os.rmdir, client.path("topics/t"))
     assert b"delete.topic.enable" in client.read("errors")
     client.append("topics/t/config", b"retention.bytes=0\ncleanup.policy=compact,delete\n")
     wait_until(lambda: client.read("errors").count(b"about 100 of 100") == 2)

@@ -442,9 +442,11 @@ static struct metadata_cmd random_cmd(void)
 		random_changes(&cmd);
 	if (cmd.kind == METADATA_GROUP_CONFIG)
 		random_group_changes(&cmd);
-	if (cmd.kind == METADATA_OVERRIDES) {
-		cmd.override_mask = dice(OVERRIDE_ALL + 1);
-		cmd.overrides.set = cmd.override_mask & dice(OVERRIDE_ALL + 1);
+	if (cmd.kind == METADATA_OVERRIDES || cmd.kind == METADATA_STATIC_SETTINGS) {
+		for (unsigned i = 0; i < OVERRIDE_CNT; i++) {
+			cmd.override_mask |= (uint64_t)dice(2) << i;
+			cmd.overrides.set |= cmd.override_mask & (uint64_t)dice(2) << i;
+		}
 		for (unsigned i = 0; i < OVERRIDE_CNT; i++)
 			if (cmd.overrides.set >> i & 1)
 				cmd.overrides.values[i] = override_setting(i).max;
@@ -631,7 +633,7 @@ static void test_a_newer_snapshot_is_refused_as_such(void **state)
 
 	buf_init(&b);
 	metadata_encode(md, &b);
-	le32_store(b.data + 4, 16);
+	le32_store(b.data + 4, 17);
 	assert_int_equal(metadata_decode(b.data, b.len, &ret), -EPROTONOSUPPORT);
 	buf_fini(&b);
 	metadata_free(md);

@@ -13,8 +13,8 @@ static struct metadata_cmd set_cmd(uint32_t node, const char *name, int64_t valu
 	unsigned idx = number_of(name);
 	struct metadata_cmd cmd = { .kind = METADATA_OVERRIDES,
 				    .node = node,
-				    .override_mask = 1U << idx,
-				    .overrides.set = 1U << idx };
+				    .override_mask = 1ULL << idx,
+				    .overrides.set = 1ULL << idx };
 
 	cmd.overrides.values[idx] = value;
 	return cmd;
@@ -144,7 +144,7 @@ static void test_invalid_and_newer_commands_are_told_apart(void **state)
 	assert_int_equal(decode(&cmd), 0);
 	cmd.override_mask = 0;
 	assert_int_equal(decode(&cmd), -EBADMSG);
-	cmd.override_mask = cmd.overrides.set = 1U << OVERRIDE_CNT;
+	cmd.override_mask = cmd.overrides.set = 1ULL << OVERRIDE_CNT;
 	assert_int_equal(decode(&cmd), -EPROTONOSUPPORT);
 }
 
@@ -161,6 +161,109 @@ static void test_a_rescued_broker_keeps_its_values(void **state)
 	assert_int_equal(get(md, 0, "log.retention.ms"), 12);
 	assert_int_equal(get(md, 0, "log.roll.ms"), 9);
 	metadata_free(md);
+}
+
+static struct metadata *finalized_cluster(void)
+{
+	const struct metadata_cmd cmd = { .kind = METADATA_VERSION,
+					  .upgrade.version = SINCE_METADATA_STATIC_SETTINGS };
+	struct metadata *md = with_brokers(METADATA_JOIN, 3);
+
+	assert_int_equal(set(md, 3, "log.retention.bytes", 30), 0);
+	assert_int_equal(apply(md, &cmd), 0);
+	return md;
+}
+
+/* The broker reports this setting, and log.sync=false unless that is the setting. */
+static void report(struct metadata *md, uint32_t node, const char *name, int64_t value)
+{
+	struct metadata_cmd cmd = set_cmd(node, name, value);
+
+	cmd.kind = METADATA_STATIC_SETTINGS;
+	cmd.overrides.set |= 1U << OVERRIDE_SYNC;
+	assert_int_equal(apply(md, &cmd), 0);
+}
+
+static int64_t shared(const struct metadata *md, const char *name)
+{
+	struct broker_overrides all;
+
+	metadata_shared_settings(md, 0, &(struct broker_overrides){ 0 }, true, &all);
+	return all.values[number_of(name)];
+}
+
+static void test_the_safest_static_value_is_shared(void **state)
+{
+	static const struct {
+		const char *name;
+		int64_t a, b, safest;
+	} cases[] = {
+		{ "log.retention.ms", 5, 7, 7 },
+		{ "log.retention.ms", -1, INT64_MAX, -1 },
+		{ "log.cleanup.policy", CLEANUP_COMPACT, CLEANUP_DELETE, CLEANUP_NONE },
+		{ "log.cleanup.policy", CLEANUP_BOTH, CLEANUP_COMPACT, CLEANUP_COMPACT },
+		{ "log.cleanup.policy", CLEANUP_BOTH, CLEANUP_NONE, CLEANUP_NONE },
+		{ "log.flush.interval.messages", 1, INT64_MAX, 1 },
+		{ "allow.everyone.if.no.acl.found", true, false, false },
+		{ "trash.retention.ms", 0, 9, 9 },
+		{ "trash.max.partitions", 0, 9, 0 },
+		{ "transactional.id.expiration.ms", 5, 7, 7 },
+	};
+	struct metadata *md = finalized_cluster();
+
+	for (unsigned i = 0; i < 2 * ARRAY_CNT(cases); i++) {
+		report(md, 1 + i % 2, cases[i / 2].name, cases[i / 2].a);
+		report(md, 2 - i % 2, cases[i / 2].name, cases[i / 2].b);
+		assert_int_equal(restore(&md), 16);
+		assert_int_equal(shared(md, cases[i / 2].name), cases[i / 2].safest);
+	}
+	metadata_free(md);
+}
+
+static void test_a_cluster_syncs_until_every_broker_has_opted_out(void **state)
+{
+	const struct metadata_cmd remove = { .kind = METADATA_REMOVE, .node = 3 };
+	const struct metadata_cmd down = { .kind = METADATA_DOWN, .node = 3, .incarnation = 1 };
+	struct metadata *md = finalized_cluster();
+
+	for (uint32_t node = 1; node <= 3; node++) {
+		assert_true(metadata_syncs_by_default(md));
+		report(md, node, "log.sync", false);
+	}
+	assert_false(metadata_syncs_by_default(md));
+	report(md, 3, "log.sync", true);
+	assert_int_equal(apply(md, &down), 0);
+	assert_true(metadata_syncs_by_default(md));
+	assert_int_equal(apply(md, &remove), 0);
+	assert_false(metadata_syncs_by_default(md));
+	metadata_free(md);
+}
+
+static void test_an_old_value_of_one_broker_counts_until_it_is_replaced(void **state)
+{
+	struct metadata *md = finalized_cluster();
+
+	for (uint32_t node = 1; node <= 3; node++)
+		report(md, node, "log.retention.bytes", node == 3 ? -1 : 10);
+	assert_int_equal(shared(md, "log.retention.bytes"), 30);
+	assert_int_equal(set(md, 3, "log.retention.bytes", 5), -EINVAL);
+	assert_int_equal(set(md, 0, "log.retention.bytes", 5), 0);
+	assert_int_equal(shared(md, "log.retention.bytes"), 5);
+	metadata_free(md);
+}
+
+static void test_a_rescue_keeps_the_safer_values_of_other_brokers(void **state)
+{
+	for (uint8_t node = 1; node <= 2; node++) {
+		struct metadata *md = finalized_cluster();
+
+		report(md, 1, "log.retention.ms", 5);
+		report(md, 2, "log.retention.ms", -1);
+		metadata_adopt_overrides(md, (const uint8_t[16]){ node });
+		metadata_rescue(md, cluster_id, 1);
+		assert_int_equal(get(md, 0, "log.retention.ms"), node == 1 ? -1 : 0);
+		metadata_free(md);
+	}
 }
 
 /* The numbers are part of the disk format. */
@@ -182,7 +285,11 @@ static void test_the_numbers_are_stable(void **state)
 		"log.cleaner.dedupe.buffer.size leader.replication.throttled.rate "
 		"follower.replication.throttled.rate "
 		"replica.alter.log.dirs.io.max.bytes.per.second "
-		"log.flush.interval.messages log.flush.interval.ms log.sync logins ");
+		"log.flush.interval.messages log.flush.interval.ms log.sync logins "
+		"auto.create.topics.enable delete.topic.enable allow.everyone.if.no.acl.found "
+		"trash.retention.ms trash.max.disk.percent trash.max.partitions "
+		"internal.election.delay.ms offsets.retention.minutes remote.snapshot.retention.ms "
+		"transactional.id.expiration.ms ");
 	buf_fini(&names);
 }
 
@@ -233,6 +340,10 @@ int main(void)
 		cmocka_unit_test(test_an_outdated_basis_is_rejected),
 		cmocka_unit_test(test_invalid_and_newer_commands_are_told_apart),
 		cmocka_unit_test(test_a_rescued_broker_keeps_its_values),
+		cmocka_unit_test(test_the_safest_static_value_is_shared),
+		cmocka_unit_test(test_a_cluster_syncs_until_every_broker_has_opted_out),
+		cmocka_unit_test(test_an_old_value_of_one_broker_counts_until_it_is_replaced),
+		cmocka_unit_test(test_a_rescue_keeps_the_safer_values_of_other_brokers),
 		cmocka_unit_test(test_the_numbers_are_stable),
 		cmocka_unit_test(test_a_new_compression_type_raises_the_versions),
 		cmocka_unit_test(test_the_default_compression_survives_rescue_and_growth),
