@@ -37,7 +37,7 @@ daemon/coordinator_SRC := coordinator.c coordinator_access.c coordinator_acks.c 
 	coordinator_kafka.c coordinator_mode.c coordinator_topics.c coordinator_text.c \
 	coordinator_load.c coordinator_transact.c hold_message.c offsets_view.c \
 	coordinator_resume.c coordinator_clients.c coordinator_roster.c coordinator_sender.c \
-	coordinator_backlog.c coordinator_delete.c \
+	coordinator_backlog.c \
 	coordinator_expiry.c coordinator_retain.c \
 	coordinator_age.c coordinator_problems.c coordinator_watch.c \
 	coordinator_who.c coordinator_lag.c

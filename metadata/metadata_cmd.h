@@ -273,7 +273,6 @@ struct metadata_cmd {
 	bool defaults_to_producer; /* BROKER JOIN: see metadata_default_compression() */
 
 	uint64_t life; /* TRASH to GROUP_PURGE fail unless this is the current trash_state.life */
-	bool skips_trash; /* DELETE and GROUP_DELETE; not encoded */
 
 	struct raft_members members; /* MEMBERS */
 	uint32_t partition, version; /* LEAD ELECT */

@@ -52,7 +52,7 @@ bool trash_prepare(const struct host *host, struct metadata_cmd *cmd)
 
 	/* A client-only mount leaves the retention to the controller. */
 	if ((cmd->kind == METADATA_DELETE ? !t : cmd->kind != METADATA_GROUP_DELETE || !g) ||
-	    cmd->skips_trash || (!host->config.trash_retention_ms && !is_mount(host)))
+	    (!host->config.trash_retention_ms && !is_mount(host)))
 		return true;
 	if (metadata_version(md) < SINCE_METADATA_TRASH)
 		return false;

@@ -413,6 +413,8 @@ static int delete (void *ctx, struct be_group *g, const struct be_caller *caller
 		   struct completion *token, struct be_why *why)
 {
 	struct coordinator *c = coordinator_of(ctx);
+	struct metadata_cmd cmd = { .kind = METADATA_GROUP_DELETE,
+				    .actor = metadata_actor_of(caller->uid) };
 	/* Only the coordinator knows whether it has members. */
 	int r = coord_refuse_away(c, coord_group_of(g), why);
 
@@ -420,7 +422,8 @@ static int delete (void *ctx, struct be_group *g, const struct be_caller *caller
 		return r;
 	if (host_check_caller(ctx, caller, ACL_OBJECT(ACL_GROUP, g), ACL_DELETE, MAY_OWN, why))
 		return -EACCES;
-	return coord_delete(c, coord_group_of(g), caller->uid, token, why);
+	memcpy(cmd.group_id, g->id, 16);
+	return coord_check_empty(ctx, g, why) ?: host_propose(c->host, &cmd, token, why);
 }
 
 static int set_config(void *ctx, struct be_group *g, const struct be_caller *caller,
@@ -709,7 +712,6 @@ int coordinator_open(struct host *host, bool clean, const struct queue_hooks *ho
 	list_init(&c->letters);
 	list_init(&c->chores);
 	list_init(&c->new_groups);
-	list_init(&c->deletions);
 	list_init(&c->rejects);
 	list_init(&c->kept);
 	list_init(&c->holds);
@@ -749,7 +751,6 @@ void coordinator_free(struct coordinator *c)
 		coord_wait_free(c, LIST_ENTRY(c->new_groups.next, struct coord_wait, link));
 	while (!list_is_empty(&c->rejects))
 		coord_wait_free(c, LIST_ENTRY(c->rejects.next, struct coord_wait, link));
-	coord_deletions_free(c);
 	coord_chores_free(c);
 	c->hooks->fini(c);
 	coord_kept_free(c);

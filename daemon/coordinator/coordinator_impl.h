@@ -231,7 +231,6 @@ struct coordinator {
 	uint32_t group_cnt, group_cap;
 	struct serials by_serial; /* also deleted ones that are referred to */
 	struct list unsettled, letters, chores;
-	struct list deletions;		 /* of coordinator_delete.c */
 	struct list new_groups, rejects; /* coord_waits; of all that is written to groups' files */
 	struct timer retry;		 /* for rejects */
 	int64_t late_ms;		 /* of the write that is being tried again; 0: it is new */
@@ -348,12 +347,6 @@ bool coord_changes_mode(void *ctx, struct be_group *g, const char *text, size_t 
 /* Checks the settings for queues in a command that has changes: -EOPNOTSUPP or -EBUSY. */
 MUST_CHECK int coord_check_config(struct coordinator *c, struct coord_group *g,
 				  const struct metadata_cmd *cmd, struct be_why *why);
-
-/* coordinator_delete.c */
-/* Like group_backend.delete, for a group of this coordinator and a user who may delete it. */
-MUST_CHECK int coord_delete(struct coordinator *c, struct coord_group *g, uint32_t uid,
-			    struct completion *token, struct be_why *why);
-void coord_deletions_free(struct coordinator *c);
 
 /* coordinator_metrics.c */
 /* Appends {group="NAME" without the closing brace. */

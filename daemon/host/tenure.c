@@ -59,11 +59,6 @@ static int64_t current_term(const struct tenure *t, const struct be_topic *topic
 	return topic ? sum : -1;
 }
 
-bool tenure_is_current(const struct tenure *t)
-{
-	return tenure_is_held(t) && (!t->host->cluster || current_term(t, t->topic) == t->term);
-}
-
 static void take_over(struct tenure *t, int64_t term)
 {
 	struct parts *parts = t->host->parts;

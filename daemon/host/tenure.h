@@ -55,9 +55,6 @@ static inline const char *tenure_topic_name(const struct tenure *t)
 	return t->topic ? t->topic->name : t->ops->topic;
 }
 
-/* Whether it is held, and no election has been applied since the state was loaded. */
-bool tenure_is_current(const struct tenure *t);
-
 /* Also true during load(), and false during unload(). */
 static inline bool tenure_is_held(const struct tenure *t)
 {

@@ -162,7 +162,7 @@ async function resetOffsets(group, page) {
 async function remove(name) {
   const isDeleted = await openDialog(`Delete ${name}?`, [
     el("p", {}, "This deletes the group with its committed offsets and settings. It does not "
-      + "delete any records. If the trash is on, you can restore a group with offsets there for a "
+      + "delete any records. If the trash is on, you can restore the group there for a "
       + "limited time."),
   ], "Delete group", () => send("DELETE", groupPath(name)), true);
   if (!isDeleted) return;

@@ -68,7 +68,7 @@ def state_survives_a_crash_in_the_trash() -> None:
     make_group("unused")
     os.rmdir(group("unused"))
     queue, jobs = delete("a queue", "groups"), delete("jobs")
-    assert_eq(1, len(entries("groups")), "a group without offsets is not kept")
+    assert_eq(2, len(entries("groups")), "a group without offsets is kept too")
     assert b"mode=queue" in contents(queue + "/config")
     assert_errno("EROFS", os.open, queue + "/topics/jobs", os.O_RDONLY)
     make_group("a queue")
