@@ -191,8 +191,12 @@ static void offsets_expire_unless_the_group_keeps_them(struct program *p)
 	make_group(p);
 	MUST(p, !program_tell(p, NODE_GROUPS, "g/config", "offsets.expire=false\n"));
 	UNTIL(p, program_tell(p, NODE_GROUPS, "g/seek", "in 0 1\n") >= 0);
-	for (unsigned i = 0; i < BROKERS; i++)
-		p->c->fleet.v[i].options.config.offsets_retention_minutes = 0;
+	/* No setting accepts this value. */
+	for (unsigned i = 0; i < BROKERS; i++) {
+		struct host *host = p->c->fleet.v[i].m.fs->be.ctx;
+
+		host->config.offsets_retention_minutes = 0;
+	}
 	program_sleep(p, 5000000);
 	MUST(p, has_offset(p));
 	MUST(p, !program_tell(p, NODE_GROUPS, "g/config", "offsets.expire=\n"));

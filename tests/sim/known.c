@@ -519,8 +519,7 @@ static void mkdir_repeated_after_a_lost_answer(struct program *p)
 	struct program *maker;
 
 	/* A topic in the trash keeps its ID, which would also reject the duplicate. */
-	for (unsigned i = 0; i < c->cnt; i++)
-		c->fleet.v[i].options.config.trash_retention_ms = 0;
+	script_set(p, "trash.retention.ms", 0);
 	script_cut(c, 0, 2, true);
 	maker = simcluster_program(c, make_late, 0);
 	program_sleep(p, 1500000);

@@ -304,6 +304,8 @@ bool simcluster_are_mounted(struct simcluster *c);
 void simcluster_spreader(struct program *p);
 /* Creates the test topics. Call it after starting the brokers. */
 void simcluster_found(struct simcluster *c);
+/* Sets a dynamic setting for all brokers, and waits until they have it. */
+void script_set(struct program *p, const char *name, int64_t value);
 /* Sets log.sync=false for all brokers. It needs a finalized upgrade. */
 void program_stop_syncing(struct program *p);
 /* The same outside a program, for script_main(). */

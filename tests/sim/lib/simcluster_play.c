@@ -87,20 +87,27 @@ void simcluster_found(struct simcluster *c)
 	simcluster_must(c, is_founded, "no cluster is founded");
 }
 
-void program_stop_syncing(struct program *p)
+void script_set(struct program *p, const char *name, int64_t value)
 {
-	struct metadata_cmd cmd = { .kind = METADATA_OVERRIDES,
-				    .override_mask = 1U << OVERRIDE_SYNC,
-				    .overrides.set = 1U << OVERRIDE_SYNC };
+	const int idx = override_find(name, strlen(name));
+	struct metadata_cmd cmd = { .kind = METADATA_OVERRIDES };
 	struct fleet_broker *b = program_mount(p);
 
-	p->c->opts_out = true;
+	ASSERT(idx >= 0);
+	cmd.override_mask = cmd.overrides.set = 1ULL << idx;
+	cmd.overrides.values[idx] = value;
 	MUST(p, host_propose(b->m.fs->be.ctx, &cmd, NULL, NULL) == -EINPROGRESS);
 	fleet_wake(b);
 	for (unsigned i = 0; i < p->c->cnt; i++)
 		UNTIL(p,
 		      metadata_find_overrides(simcluster_metadata_of(&p->c->fleet.v[i]), 0)->set &
 			      cmd.override_mask);
+}
+
+void program_stop_syncing(struct program *p)
+{
+	p->c->opts_out = true;
+	script_set(p, "log.sync", false);
 }
 
 void simcluster_stop_syncing(struct simcluster *c)

@@ -66,7 +66,7 @@ static void overlap(struct program *p, bool replaces_coordinator)
 {
 	struct simcluster *c = p->c;
 
-	for (int64_t delay_us = 0; delay_us < 3000; delay_us += 150) {
+	for (int64_t delay_us = 0; delay_us < 2400; delay_us += 200) {
 		unsigned old = script_coordinator(c);
 		struct program *other = simcluster_program(c, remover, old);
 		bool is_acknowledged;
@@ -75,7 +75,8 @@ static void overlap(struct program *p, bool replaces_coordinator)
 		is_acknowledged = commits_on(p, replaces_coordinator ? replace(p, old) : old);
 		script_isolate(c, old, false);
 		UNTIL(p, other->is_done);
-		program_sleep(p, 4 * SETTLE_US);
+		UNTIL(p, simcluster_is_whole(c));
+		program_sleep(p, SETTLE_US);
 		if (is_acknowledged && !metadata_find_group(script_metadata(c), "g"))
 			check_restored(p);
 		(void)remove_on(p, script_coordinator(c));

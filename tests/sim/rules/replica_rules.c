@@ -199,7 +199,7 @@ static void dropped_records_stay_until_the_purge(struct program *p)
 
 static void dropped_records_expire(struct program *p)
 {
-	config_of(p, 1)->trash_retention_ms = 5000;
+	script_set(p, "trash.retention.ms", 5000);
 	lose_records(p);
 	MUST(p, keeps(p, "b\nc\n"));
 	EVENTUALLY(p, !keeps(p, NULL));
@@ -219,6 +219,7 @@ static void dropped_records_leave_a_full_disk(struct program *p)
 static void nothing_is_kept_without_a_trash(struct program *p)
 {
 	config_of(p, 1)->trash_retention_ms = 0;
+	script_set(p, "trash.retention.ms", 0);
 	lose_records(p);
 	MUST(p, !keeps(p, NULL) && !script_saw(p->c, "they are kept"));
 }

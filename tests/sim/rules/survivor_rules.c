@@ -293,8 +293,8 @@ static void lose_site_with_group(struct program *p, int64_t delay_ms)
 	MUST(p, !program_make(p, &p->c->fleet.v[first], NODE_GROUPS, "g"));
 	UNTIL(p, metadata_find_topic(script_metadata(p->c), OFFSETS_TOPIC));
 	program_sleep(p, SETTLE_US);
-	for (unsigned i = 0; delay_ms && i < p->c->cnt; i++)
-		p->c->fleet.v[i].options.config.internal_election_ms = delay_ms;
+	if (delay_ms)
+		script_set(p, "internal.election.delay.ms", delay_ms);
 	lose_site(p);
 }
 
