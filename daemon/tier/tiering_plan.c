@@ -210,8 +210,10 @@ static bool must_repair(struct tiering *all, struct tier_part *tp)
 {
 	if (!tp->repair.is_wanted || all->is_suspended)
 		return false;
-	if (!tp->part->must_resume && part_may_lack(tp->part))
-		tp->repair.due_ms = tier_now(all) + BLOCKED_MS;
+	if (!tp->part->must_resume && part_may_lack(tp->part)) {
+		tier_schedule(all, tp, tier_now(all) + BLOCKED_MS);
+		return false;
+	}
 	if (tp->repair.due_ms <= tier_now(all))
 		return true;
 	tier_schedule(all, tp, tp->repair.due_ms);
