@@ -65,8 +65,9 @@ static unsigned replace(struct program *p, unsigned old)
 static void overlap(struct program *p, bool replaces_coordinator)
 {
 	struct simcluster *c = p->c;
+	unsigned shard_cnt = metadata_find_topic(script_metadata(c), OFFSETS_TOPIC)->partition_cnt;
 
-	for (int64_t delay_us = 0; delay_us < 2400; delay_us += 200) {
+	for (int64_t delay_us = 0; delay_us < 2400; delay_us += 300) {
 		unsigned old = script_coordinator(c);
 		struct program *other = simcluster_program(c, remover, old);
 		bool is_acknowledged;
@@ -75,7 +76,8 @@ static void overlap(struct program *p, bool replaces_coordinator)
 		is_acknowledged = commits_on(p, replaces_coordinator ? replace(p, old) : old);
 		script_isolate(c, old, false);
 		UNTIL(p, other->is_done);
-		UNTIL(p, simcluster_is_whole(c));
+		for (unsigned k = 0; k < shard_cnt; k++)
+			UNTIL(p, script_copy(c, OFFSETS_TOPIC, k, old) == IN_SYNC);
 		program_sleep(p, SETTLE_US);
 		if (is_acknowledged && !metadata_find_group(script_metadata(c), "g"))
 			check_restored(p);

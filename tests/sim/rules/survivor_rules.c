@@ -200,6 +200,9 @@ static void a_read_fails_on_an_isolated_broker(struct program *p)
 {
 	struct buf b = { 0 };
 
+	/* The follower must first learn that the record is committed. */
+	MUST(p, !script_cat(p, third, NODE_TOPICS, TOPIC "/0", &b) && b.len == 2);
+	buf_reset(&b);
 	script_isolate(p->c, third, true);
 	UNTIL(p, script_copy(p->c, TOPIC, 0, third) == OLD_COPY);
 	UNTIL(p, script_cat(p, third, NODE_TOPICS, TOPIC "/0", &b) == -EHOSTUNREACH);
