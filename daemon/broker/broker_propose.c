@@ -59,6 +59,22 @@ static struct topic_change *find_change(struct metadata_cmd *cmd, enum topic_set
 	return NULL;
 }
 
+/* An indexed topic inherits no age limit. Without this, turning the index off would delete the old
+ * values of its keys. */
+static void keep_unlimited_age(const struct metadata *md, struct metadata_cmd *cmd)
+{
+	const struct metadata_topic *t = metadata_find_topic_id(md, cmd->topic_id);
+	const struct topic_change *index = find_change(cmd, TOPIC_KEY_INDEX);
+	struct topic_change *limit = find_change(cmd, TOPIC_RETENTION_MS);
+
+	if (!t || !t->own.key_index || !index || (!index->reset && index->num) ||
+	    t->own.set[TOPIC_RETENTION_MS] || (limit && !limit->reset))
+		return;
+	if (!limit)
+		limit = &cmd->changes[cmd->change_cnt++];
+	*limit = (struct topic_change){ .setting = TOPIC_RETENTION_MS, .num = -1 };
+}
+
 static bool enables_tiering(struct metadata_cmd *cmd, const struct metadata_topic *t)
 {
 	const struct topic_change *c = find_change(cmd, TOPIC_REMOTE_STORAGE);
@@ -220,6 +236,7 @@ static int prepare(struct broker *b, struct metadata_cmd *cmd, char ret_message[
 		cmd->actor = (struct metadata_actor){ 0 };
 	add_default_factor(b, cmd);
 	drop_idle_resets(b, cmd);
+	keep_unlimited_age(md, cmd);
 	if (prepare_tiering(b, cmd, ret_message))
 		return -EINVAL;
 	cmd->uses_shares = metadata_needs_shares(md, cmd);
