@@ -172,6 +172,8 @@ static bool is_in_effect(const struct metadata_topic *t, const struct topic_chan
 
 	if (!t || !t->own.set[wanted->setting])
 		return wanted->reset;
+	if (wanted->reset)
+		return false;
 	topic_config_get(&t->own, wanted->setting, &own);
 	if (topic_settings[wanted->setting].type != SETTING_TEXT)
 		return own.num == wanted->num;
@@ -186,6 +188,13 @@ static bool may_index(const struct metadata_topic *t)
 		      t->partition_cnt == 1);
 }
 
+/* A limit of the mirror's own would also delete unfinished jobs, which an inherited one spares. */
+static bool is_default_age(const struct link *l, const struct topic_change *c)
+{
+	return c->setting == TOPIC_RETENTION_MS && !l->settings.topic[c->setting].len &&
+	       c->num >= 0 && c->num == l->all->host->topic_defaults.retention_ms;
+}
+
 int mirror_settings_follow(const struct run *r, const struct metadata_topic *t, const char *name,
 			   struct cursor rows, struct metadata_cmd *cmd,
 			   char ret_message[SENTENCE_MAX])
@@ -194,7 +203,7 @@ int mirror_settings_follow(const struct run *r, const struct metadata_topic *t, 
 	struct word values[TOPIC_SETTING_CNT] = { 0 };
 	char why[SENTENCE_MAX];
 	struct mirror_row row;
-	bool is_found = false;
+	bool is_found = false, inherits_age = false;
 
 	while (mirror_row_next(&rows, &row)) {
 		int i;
@@ -209,6 +218,7 @@ int mirror_settings_follow(const struct run *r, const struct metadata_topic *t, 
 		}
 		is_found = true;
 		i = find_setting(&row);
+		inherits_age |= i == TOPIC_RETENTION_MS && !row.num[0];
 		if (is_followed(l, i, &row))
 			values[i] = row.text.len ? row.text : word_of("none");
 	}
@@ -237,6 +247,8 @@ int mirror_settings_follow(const struct run *r, const struct metadata_topic *t, 
 				topic_settings[i].name, why);
 		if (i == TOPIC_KEY_INDEX && change.num && !may_index(t))
 			continue;
+		if (inherits_age && is_default_age(l, &change))
+			change = (struct topic_change){ .setting = i, .reset = true };
 		if (!err && !is_in_effect(t, &change))
 			cmd->changes[cmd->change_cnt++] = change;
 	}
