@@ -142,6 +142,10 @@ void topic_config_merge(const struct topic_config *own, const struct topic_confi
  * from topic_config_merge(). Optional settings are left out unless they are set or in effect.
  */
 void topic_config_print(const struct topic_config *effective, struct buf *out);
+/* If the changes are a whole listing that is written back, an unchanged retention.ms stays
+ * inherited. As the topic's own limit, it would no longer spare unfinished jobs. */
+void topic_config_keep_inherited(const struct topic_config *effective, struct topic_change *changes,
+				 unsigned cnt);
 /* The value of a TEXT; NULL: it has none. */
 const char *topic_config_text(const struct topic_config *c, enum topic_setting s);
 /* Frees the texts of an own config. Takes NULL. */

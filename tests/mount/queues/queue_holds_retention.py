@@ -22,6 +22,8 @@ with Broker("--set", "log.retention.ms=1000", "--set",
     for name in "t", "empty", "clock", "chosen":
         make_topic(name)
     make_topic("names", 1, "key.index=true")
+    # As an editor does, write the whole listing back.
+    configure("t", *read("t/config").decode().split())
     make_queue("q")
     make_queue("r", "dlq=chosen")
     with Worker("q", "empty", "holder=h") as w:
