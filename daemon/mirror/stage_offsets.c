@@ -280,10 +280,14 @@ static bool settle(struct run *r, struct storing *s, struct group_request *q)
 			group_request_send(r->link, q);
 		return false;
 	}
-	if (q->err == -EBUSY && r->is_job) {
-		run_report(r, "group=%s offsets=kept reason=\"it has local members\"", q->name);
-	} else if (q->err && !s->is_needed[q - s->requests]) {
+	if (q->err && !s->is_needed[q - s->requests]) {
 		run_report(r, "not copied: group %s: %s", q->name, q->message);
+	} else if (q->err == -EBUSY && r->is_job && !*r->unread) {
+		sentence_refuse(r->unread,
+				"group %.100s has members in this cluster: stop them, or add the "
+				"group to groups.exclude to keep its local offsets",
+				q->name);
+		s->err = -EBUSY;
 	} else if (q->err && q->err != -EBUSY && !*r->unread) {
 		sentence_refuse(r->unread, "cannot store the offsets of group %s: %s", q->name,
 				q->message);

@@ -125,14 +125,17 @@ def check_members():
     link.configure("sync.interval.ms=3600000")
     wait_offset("ahead", 30)
     commit("last", 99)
+    link.fails("EBUSY", "group g has members in this cluster", "promote in")
+    assert_errno("EROFS", mirror.append, "topics/in/0", b"x\n")
+    link.configure("groups.exclude=skipped,mixed,g")
+    commit("last", 98)
     link.do("promote in")
-    assert_eq([99, 50], [offset("last"), offset("g")])
-    assert 'group=g offsets=kept reason="it has local members"' in link.read("report")
+    assert_eq([98, 50], [offset("last"), offset("g")])
     commit("last", 1)
     assert_eq([0], there.commit("last", "t", (0, 1, -1, "")))
     link.configure("sync.interval.ms=50")
     link.wait(lambda: offset("last", "t") == 1, "the offset in the other topic arrives")
-    assert_eq(99, offset("last"))
+    assert_eq(98, offset("last"))
 
 
 with Site("a") as a, Site("b") as b:
