@@ -107,7 +107,10 @@ static void check_limits(struct tiering *all, struct tier_part *tp, const struct
 	tp->checked_ms = tier_now(all);
 	tp->has_grown = false;
 	tp->expiry_ms = INT64_MAX;
-	tp->evict_to = check_segments(all, tp, tt->local_ms, tt->local_bytes, true);
+	offset = check_segments(all, tp, tt->local_ms, tt->local_bytes, true);
+	tp->evict_to = plog_spare_backdated(tp->part->log, offset,
+					    store_steady_ms(all->host->store), tt->retention_ms);
+	tp->has_grown |= tp->evict_to < offset;
 	if (all->is_disk_low && tt->uploads && !tt->is_compacted &&
 	    !tp->part->topic->has_key_index) {
 		offset = evict_early(all, tp);

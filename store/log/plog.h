@@ -447,6 +447,10 @@ bool plog_may_expire(const struct plog *p, int64_t end);
  * their local segment, and that segment was appended to within the limit. */
 bool plog_is_backdated(struct plog *p, int64_t end, int64_t max_ts_ms, int64_t now_ms,
 		       int64_t limit_ms);
+/* Lowers the end of an eviction to the first such segment whose timestamps have expired, because
+ * its uploaded copy would be deleted at once. Mirrored segments do not count: a new mirror starts
+ * with records that are about to expire, and would have to keep its whole source locally. */
+int64_t plog_spare_backdated(struct plog *p, int64_t end, int64_t now_ms, int64_t limit_ms);
 /* Like plog_retention(), with these limits instead of the configured ones. */
 MUST_CHECK int plog_retention_by(struct plog *p, int64_t now_ms, int64_t max_ms, int64_t max_bytes,
 				 int64_t *ret_offset, uint64_t *ret_pos);

@@ -131,6 +131,21 @@ bool plog_is_backdated(struct plog *p, int64_t end, int64_t max_ts_ms, int64_t n
 	return ret && max_ts_ms < p->segs[idx]->created_ms;
 }
 
+int64_t plog_spare_backdated(struct plog *p, int64_t end, int64_t now_ms, int64_t limit_ms)
+{
+	for (uint32_t i = 0; limit_ms >= 0 && i < p->seg_cnt && p->segs[i]->base_offset < end;
+	     i++) {
+		int64_t base = p->segs[i]->base_offset, newest_ms;
+		int r = newest_ms_of(p, i, &newest_ms);
+
+		if (r == -EAGAIN ||
+		    (!r && !p->segs[i]->is_mirrored && newest_ms < now_ms - limit_ms &&
+		     plog_is_backdated(p, base + 1, newest_ms, now_ms, limit_ms)))
+			return base;
+	}
+	return end;
+}
+
 bool plog_may_expire(const struct plog *p, int64_t end)
 {
 	const struct plog_config *c = &p->config;

@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
 # Records with old timestamps stay for retention.ms after their append, also across a restart and in
-# a tiered topic.
+# a tiered topic, whatever its local limits are.
 from buckets import *
 
 STORE = f"{CASE_DIR}/store"
 OLD = json.dumps({"value": "x" * 2000, "timestamp": int(time.time() - 30 * 86400) * 1000}) + "\n"
-TOPICS = "plain", "tiered"
+TOPICS = "plain", "tiered", "aged", "sized"
 
 
 def start(name):
@@ -17,7 +17,7 @@ def assert_kept():
         before = start("clock")
         append("clock/0", b"tick\n")
         wait_until(lambda offset=before: start("clock") > offset, 30)
-    assert_eq([3, 3], [read(f"{name}/0").count(b"\n") for name in TOPICS])
+    assert_eq([3] * len(TOPICS), [read(f"{name}/0").count(b"\n") for name in TOPICS])
 
 
 os.mkdir(STORE)
@@ -25,11 +25,13 @@ with Broker(*as_options(f"remote.storage.url=file://{STORE}",
                         "log.retention.check.interval.ms=20")) as broker:
     make_topic("clock", 1, "retention.ms=100")
     make_topic("plain", 1, "segment.bytes=1024")
-    make_topic("tiered", 1, "segment.bytes=1024", "remote.storage.enable=true",
-               "remote.upload.interval.ms=1")
+    for each, local in (("tiered", "ms=-2"), ("aged", "ms=1"), ("sized", "bytes=1")):
+        make_topic(each, 1, "segment.bytes=1024", "remote.storage.enable=true",
+                   "remote.upload.interval.ms=1", f"local.retention.{local}")
     for each in TOPICS * 3:
         append(f"{each}/0.json", OLD.encode())
-    wait_until(lambda: b" upload_lag_bytes=0" in read("tiered/status"), 30)
+        if each != "plain":
+            wait_until(lambda name=each: b" upload_lag_bytes=0" in read(f"{name}/status"), 30)
     assert_kept()
     broker.restart()
     assert_kept()
