@@ -4,7 +4,7 @@
  * Partitions are uploaded independently, so the store may lack the output that a group wrote before
  * it committed. A snapshot therefore lists the log ends that the uploads had yet to reach. No
  * offset is restored past its value in the *baseline*: the newest snapshot whose ends were all
- * reached.
+ * reached. A queue also gets the baseline's chunks, which say which later jobs are finished.
  */
 #include "daemon/backup/restore.h"
 
@@ -113,8 +113,7 @@ static int64_t baseline_offset(const struct baseline *base, const struct record 
 
 /* ---- Records ---- */
 
-/* Lowers the offset to the restored end and to the baseline. A queue has no transactions, and its
- * acknowledgments are not only an offset, so the baseline does not apply to it. */
+/* Lowers the offset to the restored end and to the baseline. */
 static void move_back(struct restore *r, const struct baseline *base, const struct record *rec,
 		      const struct group_key *k, struct group_offset *o)
 {
@@ -125,7 +124,7 @@ static void move_back(struct restore *r, const struct baseline *base, const stru
 
 	if (!g)
 		return;
-	if (!g->own.is_queue && base->kind == BASELINE_OLDER) {
+	if (base->kind == BASELINE_OLDER) {
 		int64_t older = MAX(baseline_offset(base, rec), e->start);
 
 		if (older < to)
@@ -135,7 +134,7 @@ static void move_back(struct restore *r, const struct baseline *base, const stru
 	if (to < o->offset)
 		printf("%s-%u: group %s moves back from offset %lld to %lld\n", t->name,
 		       k->partition, g->name, (long long)o->offset, (long long)to);
-	if (!g->own.is_queue && base->kind == BASELINE_NONE && to > e->start)
+	if (base->kind == BASELINE_NONE && to > e->start)
 		printf("%s-%u: group %s may be ahead of its output, because no snapshot is old "
 		       "enough\n",
 		       t->name, k->partition, g->name);
@@ -189,10 +188,20 @@ static int fit_record(struct restore *r, const struct baseline *base, struct rec
 	return buf_err(value);
 }
 
-static int write_records(struct restore *r, const struct baseline *base)
+static bool is_chunk(const struct tier_group_record *g)
+{
+	struct group_key k;
+
+	return !group_key_decode(g->key, g->key_len, &k) && k.type == GROUP_KEY_CHUNK;
+}
+
+/* Writes either the queues' chunks, or all other records. */
+static int write_records(struct restore *r, const struct baseline *base, bool chunks)
 {
 	const struct metadata_topic *t = metadata_find_topic(r->backup.md, OFFSETS_TOPIC);
-	struct cursor records = r->backup.snapshot.records;
+	const struct backup *from =
+		chunks && base->kind == BASELINE_OLDER ? &base->older : &r->backup;
+	struct cursor records = from->snapshot.records;
 	struct tier_group_record g;
 	struct buf value = { 0 };
 	int err = 0;
@@ -203,7 +212,7 @@ static int write_records(struct restore *r, const struct baseline *base)
 				      .value = g.value,
 				      .value_len = g.value_len };
 
-		if (g.partition >= TIER_ENDS_RECORD)
+		if (g.partition >= TIER_ENDS_RECORD || is_chunk(&g) != chunks)
 			continue;
 		err = g.partition < t->partition_cnt ? fit_record(r, base, &rec, &value) : -EBADMSG;
 		if (!err)
@@ -216,8 +225,10 @@ static int write_records(struct restore *r, const struct baseline *base)
 int restore_groups(struct restore *r)
 {
 	struct baseline base = { .older.bucket = r->backup.bucket };
-	int err = find_baseline(r, &base) ?: write_records(r, &base);
+	int err = find_baseline(r, &base) ?: write_records(r, &base, false);
 
+	if (!err)
+		err = write_records(r, &base, true);
 	base.older.bucket = NULL;
 	backup_close(&base.older);
 	buf_fini(&base.records);
