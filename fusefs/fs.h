@@ -738,7 +738,7 @@ void consume_fail(struct fs *fs, fuse_req_t req, struct handle *h, struct parked
  * partitions, and an offline one must not delay the others. */
 bool consume_fail_offline(struct fs *fs, fuse_req_t req, struct handle *h, unsigned flags,
 			  struct parked *p);
-/* Fails like part_check_end() if a partition file or a range might end too early. */
+/* Fails like part_check_end() if the ends that the file depends on might be too low. */
 MUST_CHECK int consume_check_end(const struct handle *h, struct be_why *why);
 /* ESTALE, and why: retention removed what was asked for, or the log ends before it. */
 void consume_fail_stale(struct fs *fs, fuse_req_t req, struct handle *h, struct parked *p);

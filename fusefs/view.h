@@ -45,6 +45,12 @@ struct position {
 	int64_t value; /* 0 where the kind has none */
 };
 
+/* Whether the position is counted from the end of the partition. */
+static inline bool position_needs_end(const struct position *p)
+{
+	return p->kind == POSITION_LATEST || p->kind == POSITION_LAST_N;
+}
+
 /* The last two are keys/KEY/all and keys/KEY/value. */
 enum view_what { VIEW_PARTITION, VIEW_ALL, VIEW_KEY, VIEW_VALUE };
 /* The relay stores these values, so they must not change. */

@@ -347,6 +347,8 @@ bool part_is_offline(const struct be_partition *p);
 /* Returns 0 if the view ends after every acknowledged record, given the read barrier. Returns
  * -EAGAIN, like part_open(), while a leader can still confirm that, and otherwise -EHOSTUNREACH. */
 MUST_CHECK int part_check_end(struct be_partition *p);
+/* The same, with the reason and the remedy in `why`. */
+MUST_CHECK int part_require_end(struct be_partition *p, struct be_why *why);
 /* For status files: updates the view of a partition that is read remotely. 0 or -EAGAIN. Unlike
  * part_open(), it does not wait for brokers that are down or slow; part_state() reports that. */
 MUST_CHECK int part_refresh(struct be_partition *p);

@@ -7,6 +7,7 @@
 #include "replication/part_barrier_impl.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 /* After replica.lag.time.max.ms without an update, either this replica is out of sync or nothing
@@ -93,6 +94,18 @@ int part_check_end(struct be_partition *p)
 	    !replica_set_can_commit(&pr->r.set) || has_timed_out(all, pr->awaited_since))
 		return -EHOSTUNREACH;
 	return hold(all);
+}
+
+int part_require_end(struct be_partition *p, struct be_why *why)
+{
+	const int r = part_check_end(p);
+
+	if (r)
+		snprintf(why->text, sizeof(why->text),
+			 "no leader confirms the end of partition %u of %.100s: start the missing "
+			 "brokers, or lower min.insync.replicas",
+			 p->number, p->topic->name);
+	return r;
 }
 
 void parts_recheck_ends(struct parts *all)

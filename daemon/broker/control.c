@@ -238,10 +238,9 @@ static int check_offset(struct control *c, struct be_partition *p, const char *w
 	end = part_view(p)->end;
 	if (!strcmp(word, "latest"))
 		offset = end;
-	err = offset >= end ? part_check_end(p) : 0;
+	err = offset >= end ? part_require_end(p, c->why) : 0;
 	if (err)
-		return REJECT(c, err, "no leader confirms the end of %s %u; its state is %s",
-			      p->topic->name, p->number, part_state_name(part_state(p)));
+		return err;
 	if (offset < 0)
 		return REJECT(c, -EINVAL, "invalid offset \"%.100s\"; expected a number or latest",
 			      word);

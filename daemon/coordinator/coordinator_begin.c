@@ -43,7 +43,7 @@ static struct group_offset at_end(struct coordinator *c, struct coord_group *g,
 {
 	int64_t start, end;
 
-	if (coord_knows_ends(p, &start, &end))
+	if (coord_knows_ends(p, &start, &end) && part_state(p) < PART_STALE)
 		return reset_to(c, g, p, end);
 	c->may_begin = true;
 	return coord_commit(c, g, p, -1);
@@ -183,10 +183,12 @@ static int position(void *ctx, struct be_member *m, struct be_partition *p, int6
 		r = coord_ends(p, &start, &end, why);
 	if (!r)
 		r = begin_at_end(c, m->g, p);
+	o = group_offset_find(m->g->core, p->topic->id, p->number);
+	if (!r && o && o->offset < 0 && group_settings(m->g->core)->reset == GROUP_LATEST)
+		r = part_require_end(p, why);
 	if (r)
 		return r;
 	*ret_offset = coord_next_offset(m->g, p, true, start, end);
-	o = group_offset_find(m->g->core, p->topic->id, p->number);
 	if (coord_is_out_of_reach(o, end)) {
 		snprintf(why->text, sizeof(why->text),
 			 "committed offset %lld is past the end of partition %u; the next read "

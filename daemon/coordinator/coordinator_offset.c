@@ -342,6 +342,8 @@ static int put_seek(struct coordinator *c, struct coord_group *g, struct be_topi
 
 	if (!r)
 		r = look_up(part, pos, start, end, &off, why);
+	if (!r && (position_needs_end(pos) || (pos->kind == POSITION_TIME_MS && off >= end)))
+		r = part_require_end(part, why);
 	p->waits |= r == -EAGAIN;
 	if (r == -EAGAIN)
 		return 0;

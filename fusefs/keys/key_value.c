@@ -17,15 +17,10 @@ int key_value_find(struct be_partition *p, const struct key_dir *d, const struct
 	const struct batch *b;
 	int r = part_open(p, why);
 
+	if (!r)
+		r = part_require_end(p, why);
 	if (r)
 		return r;
-	r = part_check_end(p);
-	if (r) {
-		snprintf(why->text, sizeof(why->text),
-			 "the latest value is unknown, because partition %u has the state %s",
-			 p->number, part_state_name(part_state(p)));
-		return r;
-	}
 	r = part_key_last(p, d->key, &b);
 	if (r == -ENODATA || (!r && b->recs[0].value_len == RECORD_NULL))
 		return -ENOENT;

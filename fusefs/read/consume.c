@@ -245,7 +245,9 @@ static int open_reader(struct handle *h, struct be_why *why)
 			 part_state_name(part_state(h->part)));
 		return -EHOSTUNREACH;
 	}
-	return h->view.is_plain || h->view.is_range ? consume_check_end(h, why) : 0;
+	return h->view.is_plain || h->view.is_range || position_needs_end(&h->view.from)
+		       ? consume_check_end(h, why)
+		       : 0;
 }
 
 static int bytes_new(struct handle *h)

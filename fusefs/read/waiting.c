@@ -55,15 +55,10 @@ int consume_check_end(const struct handle *h, struct be_why *why)
 		struct be_partition *p = h->part ?: h->topic->parts[i];
 		const bool is_within =
 			to->kind == POSITION_OFFSET && to->value <= part_view(p)->end;
-		const int r = is_within ? 0 : part_check_end(p);
+		const int r = is_within ? 0 : part_require_end(p, why);
 
-		if (!r)
-			continue;
-		snprintf(why->text, sizeof(why->text),
-			 "cannot read to the end, because no leader confirms the end of partition "
-			 "%u; its state is %s",
-			 p->number, part_state_name(part_state(p)));
-		return r;
+		if (r)
+			return r;
 	}
 	return 0;
 }

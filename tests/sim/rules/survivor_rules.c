@@ -196,6 +196,25 @@ static void a_read_fails_below_the_minimum(struct program *p)
 	expect_both_records(p);
 }
 
+static void latest_fails_below_the_minimum(struct program *p)
+{
+	static const char *const streams[] = { TOPIC "/0@latest", TOPIC "/all@-1.json" };
+
+	configure(p, "sync=\nmin.insync.replicas=3\n");
+	MUST(p, !program_make(p, program_mount(p), NODE_GROUPS, "g"));
+	MUST(p, program_tell(p, NODE_GROUPS, "g/seek", TOPIC " earliest\n") >= 0);
+	UNTIL(p, placement(p)->flush == METADATA_FLUSH_COMPLETE);
+	script_put(p, TOPIC "/0", "b\n");
+	lose_site(p);
+	UNTIL(p, leader(p) != OFFLINE && script_coordinator(p->c) != OFFLINE);
+	for (unsigned i = 0; i < ARRAY_CNT(streams); i++)
+		MUST(p, program_open_at(p, &p->c->fleet.v[leader(p)], NODE_TOPICS, streams[i],
+					O_RDONLY) == -EHOSTUNREACH);
+	MUST(p, !program_open_at(p, &p->c->fleet.v[leader(p)], NODE_GROUPS, "g/seek", O_WRONLY));
+	MUST(p, program_write(p, TOPIC " latest\n", strlen(TOPIC " latest\n")) == -EHOSTUNREACH);
+	program_close(p);
+}
+
 static void a_read_fails_on_an_isolated_broker(struct program *p)
 {
 	struct buf b = { 0 };
@@ -346,6 +365,7 @@ static const struct script all[] = {
 	RULE(no_read_ends_early_after_a_power_loss, 3),
 	RULE(a_value_is_current_after_a_power_loss, 3),
 	RULE(a_read_fails_below_the_minimum, 3),
+	RULE(latest_fails_below_the_minimum, 3),
 	RULE(a_read_fails_on_an_isolated_broker, 3),
 	RULE(control_does_not_wait_for_a_partition, 3),
 	RULE(older_records_are_synced_first, 3),
