@@ -248,6 +248,9 @@ static void add_topic_setting(struct report *rep, const struct settings *all,
 			add_synonym(&e, s->name, settings_text(&value, e.rooms[0]), SOURCE_TOPIC);
 		if (i == TOPIC_MIN_INSYNC_REPLICAS && rep->host->cluster) {
 			add_number(&e, s->name, s, layout->majority, SOURCE_DEFAULT);
+		} else if (i == TOPIC_RETENTION_MS && settings_get(all, TOPIC_KEY_INDEX).num) {
+			/* An indexed topic inherits no age limit. */
+			add_number(&e, s->name, s, -1, SOURCE_DEFAULT);
 		} else if (fixed_defaults[i]) {
 			add_number(&e, fixed_defaults[i], s, s->def, SOURCE_DEFAULT);
 		} else if (config_find(&rep->host->static_config, topic_setting_broker_name(i),

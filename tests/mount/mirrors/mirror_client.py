@@ -31,6 +31,8 @@ def check_copy(kafka):
 
         assert Row(b"t", b"retention.ms", b"123456789", num=(1, 0, 0, 0)) in client.query(
             SETTINGS, Row(b"t"))
+        make_topic("idx", 1, "key.index=true")
+        assert Row(b"idx", b"retention.ms", b"-1") in client.query(SETTINGS, Row(b"idx"))
         rows = client.query(OFFSETS, Row(b"t", num=(-1,)), Row(b"t", num=(-2,)),
                             Row(b"t", num=(-1,)), Row(b"none", num=(-1,)),
                             Row(b"t", id=b"x" * 16, num=(-1,)))
