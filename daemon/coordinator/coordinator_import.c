@@ -17,7 +17,13 @@ static bool is_stored(const struct coord_group *g, const struct offset_change *c
 	const struct group_offset *o =
 		group_offset_find(g->core, c->part->topic->id, c->part->number);
 
-	return group_offset_is_committed(o) && o->offset == c->commit.offset &&
+	if (!group_offset_is_committed(o))
+		return false;
+	/* A queue skips deleted records by itself, so it would undo each import of their offset. */
+	if (g->be.is_queue && c->commit.offset < o->offset &&
+	    o->offset <= part_view(c->part)->start)
+		return true;
+	return o->offset == c->commit.offset &&
 	       !word_compare((struct word){ o->metadata, o->metadata_len }, c->commit.metadata);
 }
 
