@@ -39,7 +39,7 @@ static void report_settings(struct run *r, const struct source_topic *s)
 	while (mirror_row_next(&rows, &row)) {
 		buf_reset(local);
 		if (word_is(row.name, s->name) && !row.error &&
-		    mirror_setting_differs(r->link, &row, local))
+		    mirror_setting_differs(r, &row, local))
 			run_report(r, "not copied: the setting %.*s=%.*s of topic %s%s%.*s",
 				   shown(row.key), row.key.text, shown(row.text), row.text.text,
 				   s->name, local->len ? "; the mirror gets " : "",

@@ -136,8 +136,16 @@ static int read_override(const struct link *l, enum topic_setting i, struct topi
 	return topic_change_parse(&line, &l->all->host->topic_defaults, ret, ret_message);
 }
 
-bool mirror_setting_differs(const struct link *l, const struct mirror_row *row, struct buf *out)
+/* What an inherited age limit of topicfs spares depends on the source's groups. A link copies their
+ * offsets late or not at all, and never their settings, so no limit here would spare the same. */
+static bool spares_records(const struct run *r, int i, const struct mirror_row *row)
 {
+	return r->is_topicfs && i == TOPIC_RETENTION_MS && !row->num[0];
+}
+
+bool mirror_setting_differs(const struct run *r, const struct mirror_row *row, struct buf *out)
+{
+	const struct link *l = r->link;
 	int i = find_setting(row);
 	struct topic_change local;
 	char unused[SENTENCE_MAX];
@@ -159,6 +167,8 @@ bool mirror_setting_differs(const struct link *l, const struct mirror_row *row, 
 				    ? value
 				    : setting_get_num(&topic_settings[i],
 						      &l->all->host->topic_defaults);
+		if (spares_records(r, i, row))
+			local.num = -1;
 	}
 	if (fit == EXACT && local.num == value)
 		return false;
@@ -188,7 +198,7 @@ static bool may_index(const struct metadata_topic *t)
 		      t->partition_cnt == 1);
 }
 
-/* A limit of the mirror's own would also delete unfinished jobs, which an inherited one spares. */
+/* After a migration from Kafka, an inherited limit spares the jobs of this cluster's queues. */
 static bool is_default_age(const struct link *l, const struct topic_change *c)
 {
 	return c->setting == TOPIC_RETENTION_MS && !l->settings.topic[c->setting].len &&
@@ -219,7 +229,9 @@ int mirror_settings_follow(const struct run *r, const struct metadata_topic *t, 
 		is_found = true;
 		i = find_setting(&row);
 		inherits_age |= i == TOPIC_RETENTION_MS && !row.num[0];
-		if (is_followed(l, i, &row))
+		if (spares_records(r, i, &row))
+			values[i] = word_of("-1");
+		else if (is_followed(l, i, &row))
 			values[i] = row.text.len ? row.text : word_of("none");
 	}
 	if (!is_found)

@@ -242,7 +242,7 @@ MUST_CHECK int mirror_settings_follow(const struct run *r, const struct metadata
 				      struct metadata_cmd *cmd, char ret_message[SENTENCE_MAX]);
 /* Whether a mirror does not get this row of QUERY_SETTINGS exactly. If it gets another value, that
  * is appended as a line. */
-bool mirror_setting_differs(const struct link *l, const struct mirror_row *row, struct buf *out);
+bool mirror_setting_differs(const struct run *r, const struct mirror_row *row, struct buf *out);
 
 /* stage_ends.c */
 #define DEMOTING_FORMAT "topic %s is being demoted: wait, or write failover"

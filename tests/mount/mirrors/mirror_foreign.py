@@ -105,6 +105,18 @@ def settings():
         assert line in lines, line
 
 
+def default_retention():
+    """Kafka's default retention spares nothing, so a mirror keeps that limit."""
+    for limit in "604800000", "3600000":
+        name = "r" + limit
+        source = Foreign(name)
+        source.settings = {"retention.ms": (limit, BY_DEFAULT)}
+        link = site.link(source, f"topics={name}", name=name)
+        link.wait_ends(name, [3])
+        assert f"retention.ms={limit}" in mirror.read(f"topics/{name}/config").decode().split()
+        link.do("pause")
+
+
 def conflicts():
     source = Foreign("c1", "c2", "c3")
     source.groups = {"app": (b"Streams", {"c1": 1}), "queue": (b"Classic", {"c1": 1})}
@@ -224,6 +236,6 @@ def clocks():
 
 with Site("b", gateways=False) as site:
     mirror = site.any
-    for check in (settings, conflicts, quota, busy_group, new_ids, recreated_without_ids,
-                  slow_reads, clocks):
+    for check in (settings, default_retention, conflicts, quota, busy_group, new_ids,
+                  recreated_without_ids, slow_reads, clocks):
         check()
