@@ -88,9 +88,12 @@ struct group_backend {
 	int (*fsync)(void *ctx, struct be_group *g, struct completion *token);
 	/* text() renders config, state or lag, and returns -EAGAIN while logs are being recovered.
 	 * member_text() renders one member, or returns -ENOENT. The id "self" means the caller's
-	 * own member, and requires c->tgid. */
-	int (*text)(void *ctx, enum be_text what, struct be_group *g, struct buf *out,
-		    struct be_why *why);
+	 * own member, and requires c->tgid. Both omit the topics that are hidden from a login. */
+	int (*text)(void *ctx, enum be_text what, struct be_group *g, const struct be_caller *c,
+		    struct buf *out, struct be_why *why);
+	/* Fails with -EACCES if the caller is a login that may not describe the topic. */
+	int (*check_shown)(void *ctx, const struct be_caller *c, struct be_topic *t,
+			   struct be_why *why);
 	int (*member_text)(void *ctx, struct be_group *g, const char *id, const struct be_caller *c,
 			   struct buf *out);
 	/* Iterates over the members in join order. Returns the id of the member after *slot and

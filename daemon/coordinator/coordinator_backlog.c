@@ -81,11 +81,12 @@ static void check_unattended(struct coord_group *g, const struct coord_backlog *
 	if (r->is_attended || !b->lag || !(g->queue || r->has_grown) ||
 	    MIN(pause_ms, MAX(now_ms - r->waits_ms, b->age_ms)) < coord_pause_limit_ms(g))
 		return;
-	coord_add_problem(g, g->queue ? HEALTH_QUEUE_NO_WORKERS : HEALTH_GROUP_NO_MEMBERS, NULL,
-			  now_ms - pause_ms, "it has had no %s for %s, and %s %s%s",
-			  g->queue ? "worker" : "member", health_age(pause_ms).text,
-			  health_count((uint64_t)b->lag).text, g->queue ? "job" : "record",
-			  b->lag == 1 ? " waits" : "s wait");
+	coord_add_problem(g, g->queue ? HEALTH_QUEUE_NO_WORKERS : HEALTH_GROUP_NO_MEMBERS,
+			  b->largest.topic, now_ms - pause_ms,
+			  "it has had no %s for %s, and %s%s %s%s", g->queue ? "worker" : "member",
+			  health_age(pause_ms).text, b->largest.lag < b->lag ? "at least " : "",
+			  health_count((uint64_t)b->largest.lag).text, g->queue ? "job" : "record",
+			  b->largest.lag == 1 ? " waits" : "s wait");
 }
 
 /* ---- Retention ---- */
@@ -162,6 +163,12 @@ void coord_backlog_add(const struct coord_group *g, struct be_partition *p, int6
 	b->end = (int64_t)(((uint64_t)b->end + (uint64_t)part_view(p)->end) & INT64_MAX);
 	b->lag += lag;
 	b->age_ms = MAX(b->age_ms, age_ms);
+	if (b->current.topic != p->topic)
+		b->current = (struct coord_topic_lag){ p->topic, 0, -1 };
+	b->current.lag += lag;
+	b->current.age_ms = MAX(b->current.age_ms, age_ms);
+	if (b->current.lag >= b->largest.lag)
+		b->largest = b->current;
 	/* Retention advances the offsets of a queue too. */
 	if (o && !g->queue)
 		b->commit_ms = MAX(b->commit_ms, o->commit_ms);

@@ -204,9 +204,9 @@ struct queue_hooks {
 	int64_t (*lag)(struct coord_queue *q, struct be_partition *p, int64_t otherwise);
 	/* Appends the columns of `lag` from LAG on. */
 	void (*put_lag)(struct coord_queue *q, struct be_partition *p, struct buf *out);
-	void (*put_state)(struct coord_queue *q, struct buf *out);
-	void (*put_leases)(struct coord_queue *q, const struct be_member *m, uint32_t max,
-			   struct buf *out);
+	void (*put_state)(struct coord_queue *q, const struct identity *login, struct buf *out);
+	void (*put_leases)(struct coord_queue *q, const struct identity *login,
+			   const struct be_member *m, uint32_t max, struct buf *out);
 	void (*put_metrics)(struct coordinator *c, struct buf *out);
 	/* AGE_MS of `lag`, or -1. */
 	int64_t (*age_ms)(struct coord_queue *q, struct be_partition *p);
@@ -425,7 +425,8 @@ void coord_visit_pending(struct coordinator *c, const struct coord_group *g,
 const uint8_t *coord_decode_offset(struct cursor *entries, uint32_t *ret_partition,
 				   struct kafka_commit *ret);
 /* Appends the "pending" field of `state`, if there are such offsets. */
-void coord_put_pending(struct coordinator *c, const struct coord_group *g, struct buf *out);
+void coord_put_pending(struct coordinator *c, const struct coord_group *g,
+		       const struct identity *login, struct buf *out);
 /* Leader epoch of the record before offset; -1: not known. */
 int32_t coord_epoch_before(struct be_partition *p, int64_t offset);
 /* Lowers the committed offset if the log's leader epochs show that it has lost those records. A
@@ -502,6 +503,10 @@ static inline const char *coord_key(const struct coord_group *g)
  * buf, which also records any error. */
 struct be_topic **coord_topics(struct coordinator *c, const struct coord_group *g, struct buf *buf,
 			       uint32_t *ret_cnt);
+/* Like coord_topics(), without those that host_shows_offsets() hides from `login`. */
+struct be_topic **coord_shown_topics(struct coordinator *c, const struct coord_group *g,
+				     const struct identity *login, struct buf *buf,
+				     uint32_t *ret_cnt);
 const char *coord_strategy_name(enum assign_strategy s);
 /* Returns false if the group has no label. *ret borrows from the group. */
 bool coord_label(const struct coord_group *g, struct group_label *ret);
@@ -518,8 +523,8 @@ int64_t coord_age_limit_ms(const struct coord_group *g, const struct be_topic *t
 
 /* coordinator_report.c */
 /* Appends the contents of kafka-offsets, or else of kafka-group. */
-void coord_report(struct coordinator *c, const struct coord_group *g, bool has_offsets,
-		  struct buf *out);
+void coord_report(struct coordinator *c, const struct coord_group *g, const struct identity *login,
+		  bool has_offsets, struct buf *out);
 
 /* coordinator_failover.c */
 /* 0; -EHOSTUNREACH where another broker coordinates the group, with why, which may be NULL. */

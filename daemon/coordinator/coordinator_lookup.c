@@ -87,6 +87,20 @@ struct be_topic **coord_topics(struct coordinator *c, const struct coord_group *
 	return all;
 }
 
+struct be_topic **coord_shown_topics(struct coordinator *c, const struct coord_group *g,
+				     const struct identity *login, struct buf *buf,
+				     uint32_t *ret_cnt)
+{
+	uint32_t cnt;
+	struct be_topic **all = coord_topics(c, g, buf, &cnt);
+
+	*ret_cnt = 0;
+	for (uint32_t i = 0; i < cnt; i++)
+		if (host_shows_offsets(c->host, login, all[i]))
+			all[(*ret_cnt)++] = all[i];
+	return all;
+}
+
 const char *coord_strategy_name(enum assign_strategy s)
 {
 	static const char *const names[] = { "range", "roundrobin", "sticky",

@@ -237,19 +237,27 @@ void coord_visit_pending(struct coordinator *c, const struct coord_group *g,
 	}
 }
 
+struct pending_list {
+	const struct host *host;
+	const struct identity *login;
+	struct buf *text;
+};
+
 static void put_partition(void *ctx, struct be_topic *t, uint32_t partition)
 {
-	struct buf *list = ctx;
+	const struct pending_list *l = ctx;
 
-	buf_printf(list, "%s{\"topic\":\"%s\",\"partition\":%u}", list->len ? "," : "", t->name,
-		   partition);
+	if (host_shows_offsets(l->host, l->login, t))
+		buf_printf(l->text, "%s{\"topic\":\"%s\",\"partition\":%u}",
+			   l->text->len ? "," : "", t->name, partition);
 }
 
-void coord_put_pending(struct coordinator *c, const struct coord_group *g, struct buf *out)
+void coord_put_pending(struct coordinator *c, const struct coord_group *g,
+		       const struct identity *login, struct buf *out)
 {
 	struct buf list = { 0 };
 
-	coord_visit_pending(c, g, put_partition, &list);
+	coord_visit_pending(c, g, put_partition, &(struct pending_list){ c->host, login, &list });
 	if (list.err)
 		out->err = list.err;
 	else if (list.len)

@@ -67,19 +67,26 @@ void coordinator_problems(struct coordinator *c, struct health *h)
 	}
 }
 
-void coord_put_problems(const struct coord_group *g, struct buf *out)
+void coord_put_problems(const struct coord_group *g, const struct identity *login, struct buf *out)
 {
 #define X(id, name, level, advice) name,
 	static const char *const names[] = { HEALTH_CONDITIONS(X) };
 #undef X
 	const struct coord_problem *p;
+	size_t cnt = 0;
 
 	for (size_t i = 0; (p = problem_at(g, i)); i++) {
-		buf_printf(out, "%s{\"name\":\"%s\",\"cause\":", i ? "," : ",\"problems\":[",
+		const struct be_topic *t =
+			p->has_topic ? host_topic_by_id(g->c->host, p->topic_id) : NULL;
+
+		if (p->has_topic && !(t && host_shows_offsets(g->c->host, login, t)))
+			continue;
+		buf_printf(out, "%s{\"name\":\"%s\",\"cause\":", cnt++ ? "," : ",\"problems\":[",
 			   names[p->condition]);
 		json_put_string(out, p->cause, strlen(p->cause));
-		buf_put_str(out, problem_at(g, i + 1) ? "}" : "}]");
+		buf_put_u8(out, '}');
 	}
+	buf_put_str(out, cnt ? "]" : "");
 }
 
 /* ---- group-lag ---- */
@@ -92,10 +99,10 @@ static bool is_between_runs(const struct coord_group *g, int64_t age_ms)
 	       age_ms <= empty_ms;
 }
 
-void coord_check_lag(struct coord_group *g, int64_t lag, int64_t age_ms)
+void coord_check_lag(struct coord_group *g, int64_t lag, const struct coord_backlog *b)
 {
 	struct coord_watch *w = g->watch;
-	int64_t now_ms = watch_now_ms(g->c);
+	int64_t now_ms = watch_now_ms(g->c), age_ms = b->age_ms;
 	char age[64] = "";
 
 	/* A fast group can be that many records behind and still keep up. */
@@ -106,14 +113,16 @@ void coord_check_lag(struct coord_group *g, int64_t lag, int64_t age_ms)
 		return;
 	}
 	w->behind_ms = w->behind_ms ?: now_ms;
-	if (now_ms - w->behind_ms < watch_interval_ms(g))
+	if (now_ms - w->behind_ms < watch_interval_ms(g) || !b->largest.topic)
 		return;
-	if (age_ms >= 0)
-		snprintf(age, sizeof(age), ", the oldest is %s old", health_age(age_ms).text);
-	coord_add_problem(g, HEALTH_GROUP_LAG, NULL, w->behind_ms,
-			  "%s records wait%s, and the group has %u member%s",
-			  health_count((uint64_t)lag).text, age, group_member_cnt(g->core),
-			  group_member_cnt(g->core) == 1 ? "" : "s");
+	if (b->largest.age_ms >= 0)
+		snprintf(age, sizeof(age), ", the oldest is %s old",
+			 health_age(b->largest.age_ms).text);
+	coord_add_problem(g, HEALTH_GROUP_LAG, b->largest.topic, w->behind_ms,
+			  "%s%s records wait%s, and the group has %u member%s",
+			  b->largest.lag < lag ? "at least " : "",
+			  health_count((uint64_t)b->largest.lag).text, age,
+			  group_member_cnt(g->core), group_member_cnt(g->core) == 1 ? "" : "s");
 }
 
 /* ---- group-stuck ---- */
@@ -138,8 +147,14 @@ static struct backlog backlog_of(struct coord_group *g, const struct coord_who *
 		if (!m || !m->lag)
 			continue;
 		if (!b.part || m->waits_ms < b.since_ms)
-			b = (struct backlog){ v[i], m->next, m->waits_ms, b.lag };
-		b.lag += m->lag;
+			b = (struct backlog){ v[i], m->next, m->waits_ms, 0 };
+	}
+	/* The reader of the problem may not be allowed to see the other topics. */
+	for (size_t i = 0; b.part && i < parts.len / sizeof(struct be_partition *); i++) {
+		const struct coord_mark *m = coord_mark_of(g, v[i]);
+
+		if (m && v[i]->topic == b.part->topic)
+			b.lag += m->lag;
 	}
 	buf_fini(&parts);
 	return b;
@@ -244,5 +259,5 @@ void coord_find_problems(struct coord_group *g)
 		check_member(g, &all[i]);
 	buf_fini(&scratch);
 	coord_check_backlog(g, &f.backlog);
-	coord_check_lag(g, g->watch->lag, f.backlog.age_ms);
+	coord_check_lag(g, g->watch->lag, &f.backlog);
 }

@@ -103,8 +103,8 @@ static void add_topic(void *topics, struct be_topic *t, uint32_t partition)
 	buf_put(topics, &t, sizeof(struct be_topic *));
 }
 
-void coord_report(struct coordinator *c, const struct coord_group *g, bool has_offsets,
-		  struct buf *out)
+void coord_report(struct coordinator *c, const struct coord_group *g, const struct identity *login,
+		  bool has_offsets, struct buf *out)
 {
 	const struct report_head head = {
 		.state = word_of(group_state_name(group_state(g->core))),
@@ -120,7 +120,7 @@ void coord_report(struct coordinator *c, const struct coord_group *g, bool has_o
 	if (coord_label(g, &label))
 		report_put_label(&label, out);
 	coord_visit_pending(c, g, add_topic, &topics);
-	r.topics = coord_topics(c, g, &topics, &r.topic_cnt);
+	r.topics = coord_shown_topics(c, g, login, &topics, &r.topic_cnt);
 	for (uint32_t i = 0; i < r.topic_cnt; i++) {
 		const char *name = r.topics[i]->name;
 		struct report_topic item = { .name = { name, strlen(name) } };

@@ -3,6 +3,7 @@
  */
 #include "daemon/coordinator/coordinator_watch.h"
 
+#include "fusefs/session.h"
 #include "record/json_text.h"
 
 #include <errno.h>
@@ -66,8 +67,8 @@ void coord_line(struct coordinator *c, struct be_member *m, struct buf *out)
 }
 
 static void put_member(struct coordinator *c, struct buf *out, const struct coord_group *g,
-		       const struct group_member_view *v, const struct roster_member **hint,
-		       bool with_generation)
+		       const struct identity *login, const struct group_member_view *v,
+		       const struct roster_member **hint, bool with_generation)
 {
 	struct coord_who who;
 
@@ -89,7 +90,7 @@ static void put_member(struct coordinator *c, struct buf *out, const struct coor
 	put_shares(out, g, v->slot, false);
 	buf_put_u8(out, '}');
 	if (g->queue)
-		c->hooks->put_leases(g->queue, v->owner,
+		c->hooks->put_leases(g->queue, login, v->owner,
 				     with_generation ? UINT32_MAX : STATE_LEASES_MAX, out);
 	coord_who_of_view(g, v, hint, &who);
 	coord_put_who(g, &who, out);
@@ -123,7 +124,8 @@ static void put_topic_offsets(const struct coord_group *g, const struct be_topic
 	}
 }
 
-static void put_offsets(struct coordinator *c, const struct coord_group *g, struct buf *out)
+static void put_offsets(struct coordinator *c, const struct coord_group *g,
+			const struct identity *login, struct buf *out)
 {
 	struct be_topic **topics;
 	const char *before = "";
@@ -131,7 +133,7 @@ static void put_offsets(struct coordinator *c, const struct coord_group *g, stru
 	uint32_t cnt;
 
 	buf_init(&buf);
-	topics = coord_topics(c, g, &buf, &cnt);
+	topics = coord_shown_topics(c, g, login, &buf, &cnt);
 	for (uint32_t i = 0; i < cnt; i++)
 		put_topic_offsets(g, topics[i], &before, out);
 	buf_put_str(out, *before ? "}" : "");
@@ -140,7 +142,8 @@ static void put_offsets(struct coordinator *c, const struct coord_group *g, stru
 	buf_fini(&buf);
 }
 
-static void put_state(struct coordinator *c, struct coord_group *g, struct buf *out)
+static void put_state(struct coordinator *c, struct coord_group *g, const struct identity *login,
+		      struct buf *out)
 {
 	const struct roster_member *hint = NULL;
 	struct group_member_view v;
@@ -163,17 +166,17 @@ static void put_state(struct coordinator *c, struct coord_group *g, struct buf *
 		   (unsigned long long)group_generation(g->core));
 	for (v.slot = GROUP_NONE; group_member_next(g->core, v.slot, &v);) {
 		buf_put_str(out, v.is_leader ? "" : ",");
-		put_member(c, out, g, &v, &hint, false);
+		put_member(c, out, g, login, &v, &hint, false);
 	}
 	buf_put_str(out, "],\"offsets\":{");
-	put_offsets(c, g, out);
+	put_offsets(c, g, login, out);
 	buf_put_str(out, "}");
-	coord_put_pending(c, g, out);
+	coord_put_pending(c, g, login, out);
 	if (g->queue)
-		c->hooks->put_state(g->queue, out);
+		c->hooks->put_state(g->queue, login, out);
 	coord_put_classic_members(g, out);
 	coord_watch_check(g);
-	coord_put_problems(g, out);
+	coord_put_problems(g, login, out);
 	buf_put_str(out, "}\n");
 }
 
@@ -232,7 +235,8 @@ static int put_lag_row(struct coordinator *c, struct coord_group *g, struct be_p
 	return 0;
 }
 
-static int put_lag(struct coordinator *c, struct coord_group *g, struct buf *out)
+static int put_lag(struct coordinator *c, struct coord_group *g, const struct identity *login,
+		   struct buf *out)
 {
 	struct be_topic **topics;
 	struct buf buf;
@@ -240,7 +244,7 @@ static int put_lag(struct coordinator *c, struct coord_group *g, struct buf *out
 	int r = 0;
 
 	buf_init(&buf);
-	topics = coord_topics(c, g, &buf, &cnt);
+	topics = coord_shown_topics(c, g, login, &buf, &cnt);
 	buf_put_str(out, "TOPIC PARTITION COMMITTED END LAG OWNER");
 	buf_put_str(out,
 		    g->queue ? " AVAILABLE LEASED DELAYED BLOCKED DEAD AGE_MS\n" : " AGE_MS\n");
@@ -321,10 +325,19 @@ int coord_know_ends(struct coordinator *c, struct coord_group *g)
 	return r;
 }
 
-static int text(void *ctx, enum be_text what, struct be_group *bg, struct buf *out,
-		struct be_why *why)
+/* *ret has no groups unless the caller is a confined login. Call identity_fini() in any case. */
+static int identify(const struct coordinator *c, const struct be_caller *caller,
+		    struct identity *ret)
 {
-	struct coordinator *c = coordinator_of(ctx);
+	*ret = (struct identity){ .uid = caller->uid, .gid = caller->gid };
+	return host_confines_caller(c->host, caller)
+		       ? session_groups(caller->pid, &ret->groups, &ret->group_cnt)
+		       : 0;
+}
+
+static int put_file(struct coordinator *c, enum be_text what, struct be_group *bg,
+		    const struct identity *login, struct buf *out, struct be_why *why)
+{
 	struct coord_group *g = coord_group_of(bg);
 	int r = 0;
 
@@ -343,25 +356,47 @@ static int text(void *ctx, enum be_text what, struct be_group *bg, struct buf *o
 	case BE_TEXT_GROUP_STATE:
 		r = coord_know_ends(c, g);
 		if (!r)
-			put_state(c, g, out);
+			put_state(c, g, login, out);
 		break;
 	case BE_TEXT_GROUP_LAG:
-		r = put_lag(c, g, out);
+		r = put_lag(c, g, login, out);
 		break;
 	case BE_TEXT_GROUP_KAFKA:
-		coord_report(c, g, false, out);
+		coord_report(c, g, login, false, out);
 		break;
 	case BE_TEXT_GROUP_KAFKA_OFFSETS:
 		r = coord_wait_held(c, g);
 		if (!r)
 			r = coord_know_ends(c, g);
 		if (!r)
-			coord_report(c, g, true, out);
+			coord_report(c, g, login, true, out);
 		break;
 	default:
 		return -EINVAL;
 	}
 	return r ? r : buf_err(out);
+}
+
+static int text(void *ctx, enum be_text what, struct be_group *bg, const struct be_caller *caller,
+		struct buf *out, struct be_why *why)
+{
+	struct coordinator *c = coordinator_of(ctx);
+	struct identity who;
+	int r = identify(c, caller, &who) ?: put_file(c, what, bg, &who, out, why);
+
+	identity_fini(&who);
+	return r;
+}
+
+static int check_shown(void *ctx, const struct be_caller *caller, struct be_topic *t,
+		       struct be_why *why)
+{
+	const struct host *host = coordinator_of(ctx)->host;
+
+	if (!host_confines_caller(host, caller))
+		return 0;
+	return host_check_caller(host, caller, ACL_OBJECT(ACL_TOPIC, t), ACL_DESCRIBE, MAY_SEARCH,
+				 why);
 }
 
 static int member_text(void *ctx, struct be_group *bg, const char *id,
@@ -371,6 +406,8 @@ static int member_text(void *ctx, struct be_group *bg, const char *id,
 	struct coord_group *g = coord_group_of(bg);
 	struct group_member_view v;
 	struct be_member *self;
+	struct identity who;
+	int r;
 
 	settle(c, g);
 	if (strcmp(id, "self")) {
@@ -381,9 +418,12 @@ static int member_text(void *ctx, struct be_group *bg, const char *id,
 		if (!self || self->slot == GROUP_NONE || !group_member_get(g->core, self->slot, &v))
 			return -ENOENT;
 	}
-	put_member(c, out, g, &v, &(const struct roster_member *){ NULL }, true);
+	r = identify(c, caller, &who);
+	if (!r)
+		put_member(c, out, g, &who, &v, &(const struct roster_member *){ NULL }, true);
+	identity_fini(&who);
 	buf_put_u8(out, '\n');
-	return buf_err(out);
+	return r ?: buf_err(out);
 }
 
 static const char *member_id_next(void *ctx, struct be_group *bg, uint32_t *slot)
@@ -466,6 +506,7 @@ static bool has_offsets(void *ctx, struct be_group *bg, struct be_topic *t)
 void coord_texts_backend(struct group_backend *ret)
 {
 	ret->text = text;
+	ret->check_shown = check_shown;
 	ret->member_text = member_text;
 	ret->member_id_next = member_id_next;
 	ret->offset_text = offset_text;

@@ -178,16 +178,22 @@ void coord_add_problem(struct coord_group *g, enum health_condition condition,
 		       const struct be_topic *t, int64_t since_ms, const char *fmt, ...)
 	PRINTF_LIKE(5, 6);
 bool coord_has_problem(const struct coord_group *g, enum health_condition condition);
-/* Adds group-lag if that applies. age_ms is that of the oldest unprocessed record, or -1. */
-void coord_check_lag(struct coord_group *g, int64_t lag, int64_t age_ms);
+struct coord_backlog;
+/* Adds group-lag if that applies. */
+void coord_check_lag(struct coord_group *g, int64_t lag, const struct coord_backlog *b);
 /* Appends the field "problems" of `state`, if there are any. */
-void coord_put_problems(const struct coord_group *g, struct buf *out);
+void coord_put_problems(const struct coord_group *g, const struct identity *login, struct buf *out);
 
 /* ---- coordinator_backlog.c ---- */
 
 /* The totals of the partitions whose ends are known. Start with an age_ms of -1. */
 struct coord_backlog {
 	int64_t end, lag, age_ms;
+	/* A problem gives the figures of one topic, because its reader may not see the others. */
+	struct coord_topic_lag {
+		const struct be_topic *topic;
+		int64_t lag, age_ms;
+	} current, largest;
 	int64_t commit_ms; /* wall clock */
 	/* The largest part of a retention limit that unprocessed records have reached. */
 	double risk;

@@ -223,6 +223,9 @@ MUST_CHECK int host_check_schema(const struct host *host, const struct be_caller
 				 const struct metadata_cmd *cmd, struct be_why *why);
 /* The resource ACL_CLUSTER. Its owner is the broker's user. */
 struct acl_object host_cluster_object(const struct host *host);
+/* Whether a group may show its offsets in this topic to `who`. NULL stands for a local account. */
+bool host_shows_offsets(const struct host *host, const struct identity *who,
+			const struct be_topic *t);
 /* Without a rule, this allows only root and the broker's user. */
 bool host_allows_cluster(const struct host *host, const struct identity *who, enum acl_op op);
 

@@ -79,6 +79,13 @@ bool host_allows(const struct host *host, const struct identity *who, const stru
 	return acl_is_allowed(host_decide(host, who, on, op, want));
 }
 
+bool host_shows_offsets(const struct host *host, const struct identity *who,
+			const struct be_topic *t)
+{
+	return !who || !host_confines(host, who) ||
+	       host_allows(host, who, ACL_OBJECT(ACL_TOPIC, t), ACL_DESCRIBE, MAY_SEARCH);
+}
+
 enum acl_verdict host_decide_caller(const struct host *host, const struct be_caller *c,
 				    const struct acl_object *on, enum acl_op op, unsigned want)
 {

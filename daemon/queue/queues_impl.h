@@ -351,9 +351,9 @@ bool qpart_stats(struct coord_part *part, struct queue_stats *ret);
 int64_t queue_age_ms(struct coord_queue *q, struct be_partition *p);
 void queue_put_lag(struct coord_queue *q, struct be_partition *p, struct buf *out);
 int64_t queue_lag(struct coord_queue *q, struct be_partition *p, int64_t otherwise);
-void queue_put_state(struct coord_queue *q, struct buf *out);
-void queue_put_leases(struct coord_queue *q, const struct be_member *m, uint32_t max,
-		      struct buf *out);
+void queue_put_state(struct coord_queue *q, const struct identity *login, struct buf *out);
+void queue_put_leases(struct coord_queue *q, const struct identity *login,
+		      const struct be_member *m, uint32_t max, struct buf *out);
 void queues_put_metrics(struct coordinator *c, struct buf *out);
 
 #endif

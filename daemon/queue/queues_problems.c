@@ -260,5 +260,5 @@ void queue_find_problems(struct coord_queue *q)
 	coord_note_attendance(q->g, all.has_leases || !list_is_empty(&q->workers) ||
 					    group_member_cnt(q->g->core));
 	coord_check_backlog(q->g, &all.backlog);
-	coord_check_lag(q->g, all.backlog.lag, all.backlog.age_ms);
+	coord_check_lag(q->g, all.backlog.lag, &all.backlog);
 }

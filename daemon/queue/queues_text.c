@@ -94,11 +94,11 @@ void queue_put_lag(struct coord_queue *q, struct be_partition *p, struct buf *ou
 }
 
 /* Appends a struct row for each partition whose end is known. */
-static void collect(struct coord_queue *q, struct buf *rows)
+static void collect(struct coord_queue *q, const struct identity *login, struct buf *rows)
 {
 	struct buf scratch = { 0 };
 	uint32_t cnt;
-	struct be_topic **topics = coord_topics(q->c, q->g, &scratch, &cnt);
+	struct be_topic **topics = coord_shown_topics(q->c, q->g, login, &scratch, &cnt);
 
 	for (uint32_t i = 0; i < cnt; i++) {
 		struct coord_feed *f = current_feed(q, topics[i]);
@@ -134,7 +134,8 @@ static void put_lease(const struct coord_queue *q, const struct queue_entry *e, 
 }
 
 /* Lists the oldest leases of `receive` and take=. Each holder gets an equal part of the list. */
-static void put_holder_leases(const struct coord_queue *q, struct buf *out)
+static void put_holder_leases(const struct coord_queue *q, const struct identity *login,
+			      struct buf *out)
 {
 	uint32_t cnt = 0;
 
@@ -148,6 +149,8 @@ static void put_holder_leases(const struct coord_queue *q, struct buf *out)
 			const struct queue_entry *e =
 				LIST_ENTRY(pos, struct queue_entry, of_holder);
 
+			if (!host_shows_offsets(q->c->host, login, qpart_of_entry(e)->p->topic))
+				continue;
 			put_lease(q, e, !cnt, out);
 			if (*h->name) {
 				buf_put_str(out, ",\"holder\":");
@@ -162,14 +165,14 @@ static void put_holder_leases(const struct coord_queue *q, struct buf *out)
 	buf_put_u8(out, ']');
 }
 
-void queue_put_state(struct coord_queue *q, struct buf *out)
+void queue_put_state(struct coord_queue *q, const struct identity *login, struct buf *out)
 {
 	struct queue_stats sum = { 0 };
 	struct buf rows = { 0 };
 	const struct row *row;
 	int64_t letter_cnt = 0, oldest_ms = 0;
 
-	collect(q, &rows);
+	collect(q, login, &rows);
 	for (size_t i = 0; (row = row_at(&rows, i)); i++) {
 		sum.available += row->stats.available;
 		sum.leased += row->stats.leased;
@@ -186,18 +189,20 @@ void queue_put_state(struct coord_queue *q, struct buf *out)
 		   (long long)sum.available, (long long)sum.leased, (long long)sum.delayed,
 		   (long long)sum.blocked, (long long)letter_cnt, (long long)sum.age_ms,
 		   (long long)oldest_ms);
-	put_holder_leases(q, out);
+	put_holder_leases(q, login, out);
 	if (buf_err(&rows))
 		out->err = rows.err;
 	buf_fini(&rows);
 }
 
-void queue_put_leases(struct coord_queue *q, const struct be_member *m, uint32_t max,
-		      struct buf *out)
+void queue_put_leases(struct coord_queue *q, const struct identity *login,
+		      const struct be_member *m, uint32_t max, struct buf *out)
 {
 	const struct be_worker *w = m ? m->worker : NULL;
 	uint32_t cnt = 0;
 
+	if (w && w->feed && !host_shows_offsets(q->c->host, login, w->feed->topic))
+		w = NULL;
 	buf_put_str(out, ",\"leases\":[");
 	for (const struct list *pos = w ? w->leases.leases.next : NULL;
 	     w && pos != &w->leases.leases && cnt < max; pos = pos->next) {
@@ -266,7 +271,7 @@ void queues_put_metrics(struct coordinator *c, struct buf *out)
 
 	LIST_FOREACH(pos, &c->queues->all)
 		if (!LIST_ENTRY(pos, struct coord_queue, link)->g->be.key)
-			collect(LIST_ENTRY(pos, struct coord_queue, link), &rows);
+			collect(LIST_ENTRY(pos, struct coord_queue, link), NULL, &rows);
 	for (unsigned i = 0; i < ARRAY_CNT(families); i++)
 		put_family(&families[i], &rows, out);
 	if (buf_err(&rows))

@@ -26,22 +26,25 @@ int group_fill(struct fs *fs, const struct where *w, const struct be_caller *c, 
 {
 	switch (w->kind) {
 	case NODE_GROUP_CONFIG:
-		return fs->groups->text(fs->groups->ctx, BE_TEXT_GROUP_CONFIG, w->group, out, why);
+		return fs->groups->text(fs->groups->ctx, BE_TEXT_GROUP_CONFIG, w->group, c, out,
+					why);
 	case NODE_STATE:
-		return fs->groups->text(fs->groups->ctx, BE_TEXT_GROUP_STATE, w->group, out, why);
+		return fs->groups->text(fs->groups->ctx, BE_TEXT_GROUP_STATE, w->group, c, out,
+					why);
 	case NODE_LAG:
-		return fs->groups->text(fs->groups->ctx, BE_TEXT_GROUP_LAG, w->group, out, why);
+		return fs->groups->text(fs->groups->ctx, BE_TEXT_GROUP_LAG, w->group, c, out, why);
 	case NODE_GROUP_KAFKA:
 		return fs->groups->text(fs->groups->ctx,
 					strcmp(w->node->name, GROUP_FILE_OFFSETS)
 						? BE_TEXT_GROUP_KAFKA
 						: BE_TEXT_GROUP_KAFKA_OFFSETS,
-					w->group, out, why);
+					w->group, c, out, why);
 	case NODE_MEMBER:
 		return fs->groups->member_text(fs->groups->ctx, w->group, w->node->name, c, out);
 	case NODE_OFFSET:
-		return fs->groups->offset_text(fs->groups->ctx, w->group, w->topic,
-					       w->node->view.partition, out, why);
+		return fs->groups->check_shown(fs->groups->ctx, c, w->topic, why)
+			       ?: fs->groups->offset_text(fs->groups->ctx, w->group, w->topic,
+							  w->node->view.partition, out, why);
 	default: /* commit, seek, reject, and join where it is not read-write */
 		return 0;
 	}

@@ -192,6 +192,15 @@ static void list_groups(struct fs *fs, fuse_req_t req, struct listing *l)
 	}
 }
 
+static bool is_shown(struct fs *fs, fuse_req_t req, struct be_topic *t)
+{
+	struct be_caller c;
+	struct be_why why;
+
+	fs_caller(req, &c);
+	return !fs->groups->check_shown(fs->groups->ctx, &c, t, &why);
+}
+
 /* A file's number is that of its node, whose name counts. */
 static void list_offsets(struct fs *fs, fuse_req_t req, struct listing *l, struct be_group *g)
 {
@@ -200,7 +209,7 @@ static void list_offsets(struct fs *fs, fuse_req_t req, struct listing *l, struc
 	for (; t; t = fs->topics->next(fs->topics->ctx, t->name)) {
 		struct where w = { .kind = NODE_OFFSETS_TOPIC, .group = g, .topic = t };
 
-		if (fs->groups->has_offsets(fs->groups->ctx, g, t))
+		if (fs->groups->has_offsets(fs->groups->ctx, g, t) && is_shown(fs, req, t))
 			ops_list_name(req, l, t->name, node_ino(&w), true);
 	}
 }
@@ -210,6 +219,8 @@ static void list_partitions(struct fs *fs, fuse_req_t req, struct listing *l, co
 	struct where file = { .kind = NODE_OFFSET, .group = w->group, .topic = w->topic };
 	char name[16];
 
+	if (!is_shown(fs, req, w->topic))
+		return;
 	for (uint32_t i = 0; i < w->topic->part_cnt; i++) {
 		snprintf(name, sizeof(name), "%u", i);
 		if (fs->groups->has_offset(fs->groups->ctx, w->group, w->topic, i))

@@ -94,17 +94,23 @@ static void out_listed(struct group_job *j, const struct fetch *f, int error)
 		const struct listed_topic *key = &l->topics[i];
 		struct place at = { 0 };
 		char name[TOPIC_TEXT_LEN];
+		int topic_error = error;
 
 		if (l->has_ids)
 			at.topic = host_topic_by_id(j->r->host, key->id);
 		else if (topic_name_of(key->name, name))
 			at.topic = host_topic_find(j->r->host, name);
+		if (l->has_ids && !at.topic)
+			topic_error = ERROR_UNKNOWN_TOPIC_ID;
+		if (at.topic && !host_shows_offsets(j->r->host, &j->r->who, at.topic)) {
+			topic_error = error ?: ERROR_TOPIC_AUTHORIZATION_FAILED;
+			at.topic = NULL;
+		}
 		out_listed_topic(&j->q, l, key);
 		out_cnt(&j->q, (int32_t)(key->end - key->first));
 		for (size_t k = key->first; k < key->end; k++) {
 			at.partition = (uint32_t)l->partitions[k].number;
-			out_partition(j, f, at,
-				      l->has_ids && !at.topic ? ERROR_UNKNOWN_TOPIC_ID : error);
+			out_partition(j, f, at, topic_error);
 		}
 		out_tags(&j->q);
 	}
@@ -121,7 +127,8 @@ static void out_all(struct group_job *j, const struct fetch *f)
 	for (uint32_t i = 0; j->roster && (o = group_offset_at(j->roster->core, i)); i++) {
 		struct be_topic *t = host_topic_by_id(j->r->host, o->topic_id);
 
-		if (t && group_offset_is_committed(o))
+		if (t && group_offset_is_committed(o) &&
+		    host_shows_offsets(j->r->host, &j->r->who, t))
 			add_place(&places, t, o->partition);
 	}
 	cnt = sort_places(&j->q, &places);

@@ -7,8 +7,8 @@ from clients import Kafka, short
 from kafka_wire import Connection, array, batch, error_at, pack, settled
 from logins import set_logins, write_users
 from quotas import as_user, prepare_users
-from t import (MNT, Broker, append, assert_eq, assert_errno, assert_errors_line, make_topic, read,
-               topic, wait_until)
+from t import (CASE_DIR, MNT, TOPICFS, Broker, append, assert_eq, assert_errno, assert_errors_line,
+               make_topic, read, run, topic, wait_until)
 from web import Client, Web, refused
 
 LOCAL, TEAM, TOPIC_DENIED = 1001, 2000, 29
@@ -101,6 +101,48 @@ def check_kafka(port: int) -> None:
         assert_eq(0, mode_of(path) & 0o007, path)
 
 
+def check_revoked(web: Web, port: int) -> None:
+    """A group shows its owner nothing of a topic that the owner may no longer describe."""
+    bob, kafka = web.another("bob" + TOKEN), Connection(port, "bob", "bob" + TOKEN)
+    rule = b"allow User:bob read topic secret\n"
+    append("../cluster/acls", rule)
+    os.mkdir(MNT + "/groups/bq", 0o700)
+    os.chown(MNT + "/groups/bq", 3002, 3002)
+    append("../groups/bq/config", b"mode=queue\nhealth.idle.ms=1\n")
+    append("../groups/bq/seek", b"secret 0 0\n")
+    assert read("../groups/bq/topics/secret@take=1")
+    assert_eq(0, settled(lambda: commit(kafka, b"secret")))
+
+    def texts() -> list[bytes]:
+        return [bob.get("consumer-groups/bq").body, bob.get("consumer-groups/bobs").body,
+                kafka.ask(9, 2, short(b"bobs") + pack("i", -1))]
+
+    def file(action: str, path: str, status: int = 0) -> bytes:
+        return run(TOPICFS, "file", "--url", f"http://127.0.0.1:{web.port}", "--token-file",
+                   "bob.token", action, "groups/bq/" + path, status=status, cwd=CASE_DIR)
+
+    with open(os.open(CASE_DIR + "/bob.token", os.O_WRONLY | os.O_CREAT, 0o600), "wb") as f:
+        f.write(b"bob" + TOKEN.encode())
+    assert all(NAMED in text for text in texts()), texts()
+    assert_eq(b"0\n", file("cat", "offsets/secret/0"))
+    append("../cluster/acls", b"remove " + rule)
+    assert not any(NAMED in text for text in texts()), texts()
+    assert b'"available":0,"leased":0' in texts()[0], texts()
+    for name in "lag", "state", "kafka-offsets":
+        assert NAMED not in file("cat", name), name
+    assert_eq(b"", file("ls", "offsets") + file("ls", "offsets/secret"))
+    file("cat", "offsets/secret/0", 1)
+    fetch = short(b"bobs") + array(short(b"secret") + array(pack("i", 0)))
+    assert_eq(TOPIC_DENIED, error_at(kafka.ask(9, 1, fetch), -2))
+
+    append("../groups/bq/seek", b"secret 0 0\n")
+    wait_until(lambda: b"queue-no-workers" in read("../health"))
+    assert b"queue-no-workers" in bob.get("health").body
+    assert b"jobs wait" not in bob.get("health").body + texts()[0]
+    for name in "bq", "bobs":
+        os.rmdir(f"{MNT}/groups/{name}")
+
+
 def create_locally(name: str, umask: int) -> None:
     os.umask(umask)
     append("../cluster/control", f"create {name}\n".encode())
@@ -132,5 +174,6 @@ with Broker():
     with Web("--users") as gateway, Kafka("--users") as kafka:
         check_http(gateway)
         check_kafka(kafka.port)
+        check_revoked(gateway, kafka.port)
 with Broker("--set", "mount.kernel.permissions=true"), Web("--users") as gateway:
     check_http(gateway)
