@@ -142,6 +142,14 @@ groups:
           summary: An unfinished job keeps retention from deleting records
           description: The health file has the cause and the fix.
 
+      - alert: TopicfsQueueUnprotected
+        expr: topicfs_health_problems{name="queue-unprotected"} > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: The default retention does not spare the jobs of a queue
+          description: The health file has the cause and the fix.
+
       - alert: TopicfsDeadLetterSurge
         expr: topicfs_health_problems{name="dead-letter-surge"} > 0
         labels:

@@ -126,7 +126,8 @@
 	  "renew it with its issuer or `topicfs cert DIR NAME@HOST` (DIR has ca.key; repeat any " \
 	  "--uids), and replace the file and its key, which needs no restart") \
 	X(CONNECTIONS_REJECTED, "connections-rejected", WARNING, \
-	  "read errors on that broker as root, and fix the client or raise the limit") \
+	  "read errors on that broker as root, then fix the client, raise the limit that it has " \
+	  "reached, or give the gateway logins to admit other users") \
 	X(TLS_FAILING, "tls-failing", WARNING, \
 	  "read errors on that broker as root, and check that the client uses TLS and trusts " \
 	  "the authority") \
@@ -135,7 +136,8 @@
 
 #define HEALTH_OF_GROUPS(X) \
 	X(QUEUE_LOST_RECORDS, "queue-lost-records", CRITICAL, \
-	  "add workers, or raise the topic's retention") \
+	  "add workers or raise the topic's retention; the default retention spares jobs only if " \
+	  "the queue's owner may write to the topic") \
 	X(GROUP_LOST_RECORDS, "group-lost-records", CRITICAL, \
 	  "start its consumers or raise the topic's retention, or write health.idle.ms=-1 to " \
 	  "its config if it is unused") \
@@ -148,6 +150,9 @@
 	  "its config if it is unused") \
 	X(QUEUE_HOLDS_RETENTION, "queue-holds-retention", WARNING, \
 	  "finish or reject the job, purge the queue, or give the topic its own retention.ms") \
+	X(QUEUE_UNPROTECTED, "queue-unprotected", WARNING, \
+	  "give the queue's owner write permission on the topic, or write retention.ms=-1 to " \
+	  "the topic's config") \
 	X(DEAD_LETTER_SURGE, "dead-letter-surge", WARNING, \
 	  "read the reasons in its dead-letter topic, fix the consumer, and redrive the records") \
 	X(QUEUE_STALLED, "queue-stalled", WARNING, \

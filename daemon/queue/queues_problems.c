@@ -130,6 +130,24 @@ static void check_retention(struct coord_part *part, const struct queue_stats *s
 				  t->name, part->p->number, (long long)part->q.start);
 }
 
+/* Warns that the inherited age limit will delete unfinished jobs, long before it does. */
+static void check_protection(struct coord_feed *f, bool has_jobs)
+{
+	struct coord_queue *q = f->queue;
+	const struct be_topic *t = f->topic;
+
+	if (!has_jobs || t->internal || t->retention_ms < 0 || !t->log_config->retained_from ||
+	    coord_may_retain(q->g, t)) {
+		f->unprotected_ms = 0;
+		return;
+	}
+	f->unprotected_ms = f->unprotected_ms ?: watch_now_ms(q->c);
+	coord_add_problem(q->g, HEALTH_QUEUE_UNPROTECTED, t, f->unprotected_ms,
+			  "the default retention will delete unfinished jobs of topics/%s, because "
+			  "the queue's owner (uid %u) may not write to that topic",
+			  t->name, q->g->be.uid);
+}
+
 static void check_part(struct coord_part *part, struct totals *all)
 {
 	struct coord_queue *q = part->feed->queue;
@@ -205,7 +223,7 @@ static void check_idle(struct coord_feed *f, bool is_idle)
 
 static void check_feed(struct coord_feed *f, struct totals *all)
 {
-	int64_t lost_cnt = 0;
+	int64_t lost_cnt = 0, remaining = all->remaining;
 	bool has_leases = false;
 
 	for (uint32_t i = 0; i < f->part_cnt; i++) {
@@ -216,6 +234,7 @@ static void check_feed(struct coord_feed *f, struct totals *all)
 	f->queue->g->watch->part_cnt += f->part_cnt;
 	all->has_leases |= has_leases;
 	check_loss(f, lost_cnt);
+	check_protection(f, all->remaining > remaining);
 	check_idle(f, !has_leases && !list_is_empty(&f->ready));
 }
 

@@ -9,7 +9,7 @@ export function groupLink(name) {
 }
 
 const PROBLEMS = { "queue-lost-records": "Lost records", "queue-stalled": "Stalled",
-  "queue-holds-retention": "Holds retention",
+  "queue-holds-retention": "Holds retention", "queue-unprotected": "Jobs can expire",
   "queue-poison-job": "Poison job", "group-crash-loop": "Crash loop", "queue-job-hung": "Hung job",
   "group-stuck": "Stuck", "group-lag": "Far behind" };
 

@@ -51,3 +51,14 @@ with Broker("--set", "log.retention.ms=1000", "--set",
         ack("q", "accept", w.take("waiting"))
     wait_until(lambda: is_empty("t"), 30)
     await_clear("queue-holds-retention")
+
+with Broker():
+    make_topic("foreign")
+    os.chmod(topic("foreign"), 0o755)
+    append("foreign/0", b"job\n")
+    make_queue("reader")
+    append("../groups/reader/seek", b"foreign 0 0\n")
+    os.chown(MNT + "/groups/reader", 1001, 1001)
+    await_problem("queue-unprotected", "groups/reader", "unfinished jobs of topics/foreign")
+    append("../cluster/acls", b"allow User:1001 write topic foreign\n")
+    await_clear("queue-unprotected")
