@@ -675,7 +675,9 @@ static void op_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
 	}
 	remember_remover(fs, req, &w);
 	fs_refuse(req, -EPERM, &w, name, "files here cannot be removed%s",
-		  w.key		? KEY_DELETE_TEXT
+		  w.key ? KEY_DELETE_TEXT
+		  : w.kind == NODE_PRODUCERS
+			  ? "; to delete a producer, run echo delete > NAME@control"
 		  : w.group	? "; rmdir deletes the group"
 		  : w.topic	? "; rmdir deletes the topic, retention removes old records"
 		  : w.link.name ? "; rmdir deletes the link"

@@ -347,6 +347,12 @@ int setting_refuse_unknown(const struct setting *table, size_t cnt,
 
 	if (r)
 		return sentence_refuse(ret_sentence, "%s: %s", r->name, r->why);
+	for (const struct setting *s = table; s < table + cnt; s++)
+		if (s->broker_name && strlen(s->broker_name) == len &&
+		    !memcmp(s->broker_name, name, len))
+			return sentence_refuse(ret_sentence,
+					       "%s is a broker setting; here its name is %s",
+					       s->broker_name, s->name);
 	nearest = setting_nearest(table, cnt, name, len);
 	if (nearest)
 		return sentence_refuse(ret_sentence,

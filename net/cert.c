@@ -226,6 +226,11 @@ static bool make_one(const char *dir, const char *text, long days, const struct 
 	is_good = is_good && write_pem(dir, name, "key", &p) && write_pem(dir, name, "pem", &p);
 	if (is_good)
 		printf("%s/%s.pem\n%s/%s.key\n", dir, name, dir, name);
+	if (is_good && !scope && !is_node_id(name))
+		fprintf(stderr,
+			"topicfs cert: %s.pem is for a gateway or a client; a client-only mount "
+			"needs --uids LIST or --uids all\n",
+			name);
 	buf_fini(&hosts);
 	pair_free(&p);
 	return is_good;

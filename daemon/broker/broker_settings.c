@@ -74,6 +74,16 @@ int broker_settings_parse(const char *word, struct metadata_cmd *cmd,
 
 	if (!value)
 		return sentence_refuse(ret_message, "usage: set NAME=[VALUE]");
+	for (unsigned i = 0; idx < 0 && i < TOPIC_SETTING_CNT; i++) {
+		const struct setting *t = &topic_settings[i];
+
+		if (t->broker_name && !setting_find(t, 1, word, (size_t)(value - 1 - word)) &&
+		    override_find(t->broker_name, strlen(t->broker_name)) >= 0)
+			return sentence_refuse(
+				ret_message,
+				"%s is a topic setting; its default is the broker setting %s",
+				t->name, t->broker_name);
+	}
 	if (idx < 0 || idx == OVERRIDE_LOGINS)
 		return sentence_refuse(ret_message,
 				       "%.*s is not a dynamic broker setting; see cluster/settings",

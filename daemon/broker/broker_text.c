@@ -216,11 +216,18 @@ static void put_config(struct broker *b, struct be_topic *t, struct buf *out)
 	const struct metadata_topic *mt =
 		metadata_find_topic_id(metalog_state(b->host.meta), t->id);
 	struct topic_config c;
+	bool has_sync;
 
 	if (!mt)
 		return;
 	broker_topic_config(b, mt, &c);
+	/* Until the upgrade is finalized, a listing with `sync` could not be written back.
+	 * topic_config_print() omits the inherited value true. */
+	has_sync = metadata_version(metalog_state(b->host.meta)) >= SINCE_SYNC_DEFAULT;
+	c.sync |= !has_sync;
 	topic_config_print(&c, out);
+	if (has_sync && c.sync && !c.set[TOPIC_SYNC])
+		buf_put_str(out, "sync=true\n");
 }
 
 int broker_text(void *ctx, enum be_text what, struct be_topic *t, struct buf *out)

@@ -113,12 +113,17 @@ void host_explain(const struct host *host, uint32_t uid, const struct acl_object
 	uint32_t other_bits = on->mode ^ acl_effective(*on, true).mode;
 	bool has_other_bits =
 		verdict == ACL_DENIED_BY_MODE && uid != on->uid && want && !(want & ~other_bits);
-	char who[88], what[180] = "this file", reason[80] = "an ACL denies it";
+	char who[88], what[180] = "this file", reason[160] = "an ACL denies it";
+	char name[65];
 
 	if (user)
 		snprintf(who, sizeof(who), "user %.64s (uid %u)", user->name, uid);
 	else
 		snprintf(who, sizeof(who), "uid %u", uid);
+	if (user)
+		snprintf(name, sizeof(name), "%.64s", user->name);
+	else
+		snprintf(name, sizeof(name), "%u", uid);
 	if (on->type == ACL_CLUSTER)
 		snprintf(what, sizeof(what), "the cluster");
 	else if (on->type)
@@ -126,6 +131,11 @@ void host_explain(const struct host *host, uint32_t uid, const struct acl_object
 	if (verdict == ACL_DENIED_BY_CERTIFICATE)
 		snprintf(reason, sizeof(reason),
 			 "the mount's certificate does not list the uid or its gid");
+	else if (verdict == ACL_DENIED_BY_MODE && on->type == ACL_CLUSTER && op != ACL_ALL)
+		snprintf(reason, sizeof(reason),
+			 "only root and the broker's user have it without the ACL `allow User:%s "
+			 "%s cluster`",
+			 name, acl_op_name(op));
 	else if (verdict == ACL_DENIED_BY_MODE && on->type == ACL_CLUSTER)
 		snprintf(reason, sizeof(reason), "only root and the broker's user have it");
 	else if (verdict == ACL_DENIED_BY_MODE && want & MAY_OWN && uid != on->uid)
@@ -136,6 +146,14 @@ void host_explain(const struct host *host, uint32_t uid, const struct acl_object
 	else if (has_other_bits && (on->mode >> 3 & want) == want && confines_login(host, uid))
 		snprintf(reason, sizeof(reason),
 			 "a login needs an ACL in cluster/acls, or the group %u", on->gid);
+	/* The bits for others would grant a login nothing. */
+	else if (verdict == ACL_DENIED_BY_MODE && on->type && uid != on->uid &&
+		 confines_login(host, uid))
+		snprintf(reason, sizeof(reason),
+			 "it needs an ACL in cluster/acls, or the group %u with %s%s%s in the "
+			 "group's bits of the mode %03o, owner %u:%u",
+			 on->gid, want & MAY_READ ? "r" : "", want & MAY_WRITE ? "w" : "",
+			 want & MAY_SEARCH ? "x" : "", on->mode & 0777, on->uid, on->gid);
 	else if (verdict == ACL_DENIED_BY_MODE)
 		snprintf(reason, sizeof(reason),
 			 "it needs an ACL, or %s%s%s in the mode %03o, owner %u:%u",

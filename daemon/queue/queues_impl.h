@@ -101,7 +101,7 @@ struct coord_feed {
 	const struct coord_part *fault_part; /* its next successful read withdraws the fault */
 	/* For queues_problems.c. The times are monotonic. */
 	int64_t idle_ms;	   /* since when no worker has taken an available record, or 0 */
-	int64_t unprotected_ms; /* since when queue-unprotected applies, or 0 */
+	int64_t unprotected_ms;	   /* since when queue-unprotected applies, or 0 */
 	int64_t lost_cnt, lost_ms; /* the total of its partitions, and when it last rose */
 	int64_t old_lost_cnt;	   /* the part of that total that is no longer reported */
 };

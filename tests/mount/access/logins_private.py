@@ -143,6 +143,13 @@ def check_revoked(web: Web, port: int) -> None:
         os.rmdir(f"{MNT}/groups/{name}")
 
 
+def check_remedies(web: Web) -> None:
+    bob = web.another("bob" + TOKEN)
+    os.mkdir(topic("closed"), 0o750)
+    refused(403, bob.get("topics/closed"), "an ACL in cluster/acls, or the group 0 with x")
+    refused(403, bob.get("acls"), "allow User:bob describe cluster")
+
+
 def create_locally(name: str, umask: int) -> None:
     os.umask(umask)
     append("../cluster/control", f"create {name}\n".encode())
@@ -175,5 +182,6 @@ with Broker():
         check_http(gateway)
         check_kafka(kafka.port)
         check_revoked(gateway, kafka.port)
+        check_remedies(gateway)
 with Broker("--set", "mount.kernel.permissions=true"), Web("--users") as gateway:
     check_http(gateway)

@@ -12,7 +12,8 @@ CERTS = CASE_DIR + "/certs"
 REMEDY = "was issued without --uids; issue it with --uids LIST or --uids all"
 
 allow_log(REMEDY)
-run(TOPICFS, "cert", CERTS, "1@127.0.0.1", "web@127.0.0.1", cwd=CASE_DIR)
+said = run(f"'{TOPICFS}' cert certs 1@127.0.0.1 web@127.0.0.1 2>&1 >/dev/null", cwd=CASE_DIR)
+assert said.count(b"a client-only mount needs --uids") == 1, said
 with Cluster("--certs", CERTS, nodes=(1,), listed=(1,)) as cluster:
     broker = cluster[1]
     os.mkdir(CASE_DIR + "/refused")

@@ -33,6 +33,7 @@ with cluster:
     fill(cluster, "t")
     assert_eq(0, alter(third, "3", "log.cleaner.delete.retention.ms", SET, "999999999"))
     install(first, TOPICFS)
+    assert b"\nsync=" not in first.read("topics/t/config"), "0.4.0 would reject that listing"
     # This command has a hash of the dynamic settings, which both releases must compute alike.
     assert_eq(0, alter(second, "", "log.cleanup.policy", APPEND, "delete"))
     cluster.converge()
@@ -58,6 +59,7 @@ with cluster:
     await_setting(cluster, "delete.topic.enable",
                   "false broker.1=true broker.2=false broker.3=true")
     await_setting(cluster, "log.sync", "true broker.1=true broker.2=true broker.3=true")
+    wait_until(lambda: b"\nsync=true\n" in first.read("topics/t/config"))
     assert_eq("999999999", setting(first, "log.cleaner.delete.retention.ms").split()[0])
     assert_eq(BAD_REQUEST, alter(third, "3", "log.retention.ms", SET, "1"))
     assert_eq(BAD_REQUEST, alter(third, "", "delete.topic.enable", SET, "true"))

@@ -30,6 +30,8 @@ with Broker() as broker:
         append(f"t/producers/{each}", b"one\n")
     append("t/producers/c.json", b'{"value":"one"}\n{"val')
     assert_errno("EINVAL", command, "a", b"one\n")
+    assert_errno("EPERM", os.unlink, topic("t/producers/a"))
+    assert_errors_line("producers/a: .*echo delete > NAME@control")
     with opened(topic("t/producers/a"), os.O_WRONLY | os.O_APPEND) as writer:
         assert_errno("EBUSY", command, "a", b"delete\n")
         os.write(writer, b"two\n")

@@ -17,9 +17,12 @@ with Broker("--set", "log.retention.hours=48") as broker:
                  "max.message.bytes=1048588", "acks=all", "min.insync.replicas=1",
                  "cleanup.policy=delete", "compression.type=producer", "retention.bytes=-1",
                  "message.timestamp.type=CreateTime", "segment.ms=604800000",
-                 "replication.factor=1"):
+                 "replication.factor=1", "sync=true"):
         assert line in fresh, (line, fresh)
     assert_eq(len(read("t/config")), os.stat(topic("t/config")).st_size, "size of config")
+
+    assert_errno("EINVAL", append, "../cluster/control", b"set sync=false\n")
+    assert_errors_line("its default is the broker setting log.sync")
 
     configure("t", "segment.bytes=4096", " retention.ms = 1000 ", "", "# a comment")
     assert_eq(["retention.ms=1000", "segment.bytes=4096"], sorted(config("t")[:2]), "set first")

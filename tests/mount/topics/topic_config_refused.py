@@ -5,6 +5,7 @@ from t import *
 
 REFUSED = [
     ("retention.m=5", r'unknown setting "retention.m"; settings are listed by cat config'),
+    ("log.sync=false", "log.sync is a broker setting; here its name is sync"),
     ("segment.bytes=ten", "segment.bytes"),
     ("segment.bytes=-5", "segment.bytes"),
     ("segment.bytes=99999999999", "segment.bytes"),
