@@ -11,13 +11,13 @@
 #define LINE_FORM "allow|deny PRINCIPAL OPERATION[,...] TYPE NAME"
 #define EVERY_USER "User:*"
 /* Names can have these characters, but they nearly always stand for a list, a pattern or quotes. */
-#define SUSPECTS ",*\""
+#define SUSPECTS ",;*\"'"
 
 struct field {
 	char text[ACL_PRINCIPAL_MAX + 1];
 	size_t len;	    /* may exceed the size of `text` */
 	bool ends_in_star;  /* which has no backslash */
-	size_t suspect_cnt; /* of SUSPECTS without a backslash */
+	size_t suspect_cnt; /* of SUSPECTS and a leading ".*" without a backslash */
 };
 
 static bool is_space(char c)
@@ -35,6 +35,7 @@ static void take_field(struct word *line, struct field *ret)
 	for (; at < end && !is_space(*at); at++) {
 		ret->ends_in_star = *at == '*';
 		ret->suspect_cnt += strchr(SUSPECTS, *at) != NULL;
+		ret->suspect_cnt += !ret->len && at + 1 < end && !memcmp(at, ".*", 2);
 		at += *at == '\\' && at + 1 < end;
 		if (ret->len < ACL_PRINCIPAL_MAX)
 			ret->text[ret->len] = *at;
@@ -148,11 +149,21 @@ static bool has_every_name(const struct acl_rule *rule)
 	return !rule->is_prefix && !strcmp(rule->name, "*");
 }
 
+/* As a regular expression, this would match every name. */
+static bool has_dot_star(const struct acl_rule *rule)
+{
+	return rule->is_prefix && !strcmp(rule->name, ".");
+}
+
 int acl_check_intent(const struct acl_rule *rule, char ret_message[SENTENCE_MAX])
 {
 	const char *in_user = has_every_user(rule) ? NULL : strpbrk(rule->principal, SUSPECTS);
 	const char *at = in_user ?: has_every_name(rule) ? NULL : strpbrk(rule->name, SUSPECTS);
 
+	if (has_dot_star(rule) && !rule->is_escaped)
+		return sentence_refuse(
+			ret_message, "'.*' would match only names that start with a dot; use * for "
+				     "every name, or write \\.* in cluster/acls for that prefix");
 	if (!at || rule->is_escaped)
 		return 0;
 	return sentence_refuse(
@@ -160,10 +171,10 @@ int acl_check_intent(const struct acl_rule *rule, char ret_message[SENTENCE_MAX]
 		"'%.60s' would match only that exact text; %s, or write \\%c in cluster/acls if "
 		"the name has this character",
 		in_user ? rule->principal : rule->name,
-		*at == ','   ? "add one rule for each name"
-		: *at == '"' ? "remove the quotes"
-		: in_user    ? "use User:* or a Group"
-			     : "use a prefix",
+		strchr(",;", *at)    ? "add one rule for each name"
+		: strchr("\"'", *at) ? "remove the quotes"
+		: in_user	     ? "use User:* or a Group"
+				     : "use a prefix",
 		*at);
 }
 
@@ -182,7 +193,7 @@ void acl_print(const struct acl_rule *rule, struct buf *out)
 	put_field(out, rule->principal, has_every_user(rule));
 	buf_printf(out, " %s %s", acl_op_name(rule->op), acl_resource_name(rule->type));
 	if (rule->type != ACL_CLUSTER || strcmp(rule->name, ACL_CLUSTER_NAME) != 0) {
-		buf_put_u8(out, ' ');
+		buf_put_str(out, has_dot_star(rule) ? " \\" : " ");
 		put_field(out, rule->name, has_every_name(rule));
 	}
 	buf_put_str(out, rule->is_prefix ? "*\n" : "\n");

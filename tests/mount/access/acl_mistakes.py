@@ -10,7 +10,8 @@ ACLS = "../cluster/acls"
 GROUP, LITERAL, READ, DENY, INVALID_REQUEST = 3, 3, 3, 2, 42
 MISTAKES = (("User:dora,carl", "g", "one rule for each name"), ("User:dora*", "g", "or a Group"),
             ("User:*", "a,b", "one rule for each name"), ("User:dora", "*.audit", "use a prefix"),
-            ("User:dora", '"g"', "remove the quotes"))
+            ("User:dora", '"g"', "remove the quotes"), ("User:'bob'", "g", "remove the quotes"),
+            ("User:dora;carl", "g", "one rule for each name"))
 ESCAPED = [rb"deny User:* read group a\,b\**", rb"deny User:dora\,carl read group *"]
 
 
@@ -32,6 +33,12 @@ with Broker(), Web() as web, Kafka() as kafka:
         refused(400, web.post("acls", as_json(user, group)), remedy)
         assert_eq(INVALID_REQUEST, create_with_kafka(Connection(kafka.port), user, group))
     assert_errno("EINVAL", append, ACLS, b"deny User:a\\,b,c read group g\n")
+    assert_errno("EINVAL", append, ACLS, b"deny User:bob read topic .*\n")
+    assert_errors_line("only names that start with a dot")
+    for rule in b"deny User:bob read topic \\.*\n", b"deny User:o\\'hara\\; read topic a.*\n":
+        append(ACLS, rule)
+        assert_eq(rule, read(ACLS))
+        append(ACLS, b"remove " + rule)
     assert_eq(b"", read(ACLS))
     append(ACLS, b"\n".join(ESCAPED) + b"\n")
 with Broker(), Kafka() as kafka:
