@@ -22,7 +22,7 @@ def save_and_cancel(warning):
 with Broker(), Web() as web, Browser(web.port) as page:
     make_topic("t", 1, "retention.ms=-1")
     page.go("#/topics/t/settings")
-    page.see("Delete a segment when its newest record is older than this")
+    page.see("Delete a segment when its newest record and its last append are older than this")
     assert_eq(["0", "1", "all", ""],
               page.js("return [...arguments[0].options].map((o) => o.value)",
                       page.find("field", "acks")))
