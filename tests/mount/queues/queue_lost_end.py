@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # When a log loses its end, on disk or through `topicfs restore`, a queue forgets its
-# acknowledgments there and delivers the new records at those offsets. It keeps the earlier ones.
+# acknowledgments there and delivers the new records at those offsets. It keeps the earlier ones,
+# except that a restore repeats every job that was finished after its last complete snapshot.
 import glob
 import shutil
 
@@ -27,7 +28,7 @@ def acknowledge():
             ack(name, "release", leased[offset])
 
 
-def check(broker, restarts):
+def check(broker, restarts, keeps=True):
     """No queue is used before the new records have taken the lost offsets."""
     assert_eq(b"0\n1\n2\n3\n", read("t/0"))
     append("t/0", "".join(line + "\n" for line in NEW).encode())
@@ -35,8 +36,8 @@ def check(broker, restarts):
         broker.restart()
     for name, offsets in ACCEPTED.items():
         with Worker(name, request="records=20") as w:
-            assert_eq([str(offset) for offset in range(4) if offset not in offsets] + NEW,
-                      [record["value"] for record in w.read()], name)
+            old = [str(offset) for offset in range(4) if not (keeps and offset in offsets)]
+            assert_eq(old + NEW, [record["value"] for record in w.read()], name)
 
 
 def is_in_snapshot(name):
@@ -94,7 +95,7 @@ def restored():
         shutil.copytree(f"{CASE_DIR}/saved", STORE)
         run(TOPICFS, "restore", "--from", URL, "--data", DATA, cwd="/")
         with Broker(*OPTIONS) as broker:
-            check(broker, restarts)
+            check(broker, restarts, keeps=False)
 
 
 allow_log("has lost its records from offset 4 on")
