@@ -36,14 +36,9 @@ with cluster:
                 assert cat.returncode, f"{tools} cat of {name} succeeded with {cat.stdout}"
     with Web(mount=two.mnt) as web:
         assert_eq(504, web.get("topics/t/messages?partition=0&offset=1&timeout=0").status)
-        # Without the end offset, an event stream cannot resume where it started.
+        # Without a confirmed end, an event stream cannot start at `latest`.
         path, accept = "topics/t/messages?partition=0", {"Accept": "text/event-stream"}
-        stream = http.client.HTTPConnection("127.0.0.1", web.port, timeout=20)
-        stream.request("GET", API + path, headers=accept)
-        with stream.getresponse() as answer:
-            block = b"".join(iter(answer.readline, b"\n")).decode()
-        stream.close()
-        assert_eq("retry: 1000\nid: unknown\n", block)
+        refused(504, web.get(path, **accept), "no leader confirms the end")
         refused(409, web.get(path, **accept, **{"Last-Event-ID": "unknown"}), "could skip")
 
     three.start()
