@@ -159,7 +159,7 @@ void host_explain(const struct host *host, uint32_t uid, const struct acl_object
 			 "it needs an ACL, or %s%s%s in the mode %03o, owner %u:%u",
 			 want & MAY_READ ? "r" : "", want & MAY_WRITE ? "w" : "",
 			 want & MAY_SEARCH ? "x" : "", on->mode & 0777, on->uid, on->gid);
-	snprintf(why->text, sizeof(why->text), "%s has no %s permission on %s: %s", who,
+	snprintf(why->text, sizeof(why->text), "%s has no %s permission on %.110s: %s", who,
 		 op == ACL_ALL ? "chmod or chown" : acl_op_name(op), what, reason);
 }
 
