@@ -9,7 +9,7 @@ from clients import Kafka
 from kafka_wire import Connection
 from logins import list_users, write_users
 from oidc import Provider, log_in
-from t import LOG, MNT, TOPICFS, Broker, assert_eq, skip
+from t import MNT, TOPICFS, Broker, assert_eq, skip
 from web import Web, refused
 
 OPEN = "every account of the OIDC provider"

@@ -158,13 +158,13 @@ static void a_value_is_current_after_a_power_loss(struct program *p)
 {
 	MUST(p, !program_mkdir(p, program_mount(p), "k"));
 	MUST(p, !program_config(p, program_mount(p), "k", "key.index=true\n"));
-	for (char round = 'a'; round <= 'h'; round++) {
-		const char line[] = { round, '\n', '\0' };
+	for (int round = 0; round < 8; round++) {
+		const char line[] = { (char)('a' + round), '\n', '\0' };
 
 		for (unsigned i = 0; i < p->c->cnt; i++)
 			UNTIL(p, script_copy(p->c, "k", 0, i) == IN_SYNC);
 		script_put(p, "k/keys/a/all", line);
-		latest_value = (uint8_t)round;
+		latest_value = (uint8_t)line[0];
 		for (unsigned i = 0; i < p->c->cnt; i++)
 			simcluster_kill(p->c, i, true);
 		value_reader_cnt = p->c->cnt;

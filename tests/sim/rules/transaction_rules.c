@@ -101,7 +101,8 @@ static void an_open_transaction_survives_a_trim_and_a_crash(struct program *p)
 	MUST(p, rules_log(p, DATA_LOG, 0)->start_offset == 1);
 	restart(p, false);
 	stage(2, 0);
-	MUST(p, !transact_finish(&client, true) && record_cnt(p) == 2);
+	TRANSACT_RETRY(&client, transact_finish(&client, true));
+	MUST(p, record_cnt(p) == 2);
 }
 
 static void a_power_loss_aborts_an_open_transaction(struct program *p)
@@ -561,6 +562,8 @@ static void an_implicit_begin_survives_a_power_loss(struct program *p)
 	stage(0, 0);
 	restart(p, true);
 	MUST(p, transact_offsets(&client, "g", 0) == ERROR_TRANSACTION_ABORTABLE);
+	/* This is the first EndTxn on its connection. */
+	MUST(p, transact_finish(&client, true) == ERROR_CONCURRENT_TRANSACTIONS);
 	MUST(p, transact_finish(&client, true) == ERROR_TRANSACTION_ABORTABLE);
 	MUST(p, !transact_finish(&client, false) && record_cnt(p) == 0);
 }
