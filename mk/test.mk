@@ -177,7 +177,7 @@ SUITE = tests/lib/suite --make '$(MAKE)'
 # Builds its goals in parallel. One more job than cores compiles while another one downloads.
 PARALLEL = $(MAKE) --no-print-directory -s -j$$(($$(nproc) + 1))
 SHORT = $(SUITE) --short $(if $(SEED),--seed '$(SEED)')
-cluster_LAYERS := mount-follower mount-remote mount-socket mount-thin
+cluster_LAYERS := mount-follower mount-remote mount-thin
 
 .PHONY: test test-slow test-all test-tools slow-tools
 test-tools: $(RUFF) $(AXE) $(KAFKA) $(REGISTRY) $(PROMTOOL)
@@ -243,11 +243,6 @@ check-remote: setup-test ## run the quick mount cases, or [CASE=name], on a clie
 check-thin: $(if $(CASE),case-tools)
 check-thin: setup-test ## run the quick mount cases, or [CASE=name], on a thin mount
 	@$(SUITE) $(if $(CASE),--case '$(CASE)') $(if $(SAN),--san '$(SAN)') mount-thin
-
-.PHONY: check-socket
-check-socket: $(KAFKA) $(AXE) $(REGISTRY)
-check-socket: setup-test ## run the quick gateway cases, or [CASE=name], over the broker's socket
-	@$(SUITE) $(if $(CASE),--case '$(CASE)') $(if $(SAN),--san '$(SAN)') mount-socket
 
 .PHONY: check-containers
 check-containers: setup-kubernetes

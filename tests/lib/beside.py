@@ -1,5 +1,4 @@
 """Runs a gateway alongside a broker. Used by tests/lib/web.py and tests/lib/clients.py."""
-import os
 import re
 import signal
 import subprocess
@@ -7,18 +6,10 @@ import subprocess
 import t
 from t import CASE_DIR, LOG, MNT, READY_S, STOP_S, TOPICFS, assert_eq, fail, wait_until
 
-USES_SOCKET = bool(os.environ.get("TOPICFS_SOCKET"))
-
 
 def source_of(mount):
-    """The options that point a gateway at this mount. With TOPICFS_SOCKET=1 they name the socket
-    of its broker instead: the data directory of mnt is data, and that of mntN is dataN."""
-    head, name = os.path.split(mount)
-    if (USES_SOCKET or t.IS_THIN) and mount == MNT:
-        return ["--data", t.DATA]
-    if USES_SOCKET and re.fullmatch(r"mnt\d*", name):
-        return ["--data", f"{head}/data{name[3:]}"]
-    return ["--mount", mount]
+    """The options that point a gateway at the broker of this mount. A thin mount has no socket."""
+    return ["--data", t.DATA] if t.IS_THIN and mount == MNT else ["--mount", mount]
 
 
 class Beside:

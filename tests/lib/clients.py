@@ -11,7 +11,7 @@ import subprocess
 import sys
 import time
 
-from beside import USES_SOCKET, Beside
+from beside import Beside
 from t import CASE_DIR, assert_eq, fail
 
 # `make` installs kafka-python and confluent-kafka in this directory.
@@ -28,7 +28,7 @@ def batch_builder(*args):
 class Kafka(Beside):
     """Runs `topicfs kafka` on the test case's mount."""
 
-    def __init__(self, *options, direct=USES_SOCKET, **where):
+    def __init__(self, *options, direct=False, **where):
         super().__init__("kafka", *options, *(["--direct"] if direct else []), **where)
         self.address = f"127.0.0.1:{self.port}"
 

@@ -2,7 +2,7 @@
 """topicfs pipe runs any filter on any records, isolates bad records, and stops cleanly."""
 from t import *
 
-WHERE = ("--data", DATA) if os.environ.get("TOPICFS_SOCKET") else ("--mount", MNT)
+WHERE = ("--mount", MNT)
 GATE = CASE_DIR + "/gate"
 NO_BAD = ("awk", "/bad/ { exit 1 } 1")
 

@@ -6,7 +6,6 @@ import glob
 import os
 import signal
 
-from beside import USES_SOCKET
 from clients import LOST, TO_ABORT, Kafka, answer_of, short
 from kafka_wire import (
     CONCURRENT,
@@ -149,7 +148,5 @@ with Broker() as single, Kafka() as kafka, Web() as gateway:
     end_is_final(Connection(kafka.port))
     outcome_survives_a_crash(single, kafka)
     http_states_the_outcome(gateway)
-# A gateway on the socket is never blocked in a mount.
-if not USES_SOCKET:
-    with Cluster() as three:
-        mount_dies_during_the_call(three)
+with Cluster() as three:
+    mount_dies_during_the_call(three)

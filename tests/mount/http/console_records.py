@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 # In the console, a topic is created, written to, searched by text, key and time, followed,
 # configured and deleted. User data is always rendered as text, and numbers keep every digit.
-from beside import USES_SOCKET
 from browser import Browser
 from t import *
 from web import *
@@ -204,9 +203,7 @@ with Broker() as broker, Web() as web, Browser(web.port) as page:
     append("history/0", b"live one\n")
     wait_until(lambda: rows(page)[0] == ["0:60", "–", "live one"], 20, "the new record is on top")
     broker.kill()
-    # On the socket, the page's requests wait for the next broker process instead of failing.
-    if not USES_SOCKET:
-        page.see("lost the connection to the broker")
+    page.see("lost the connection to the broker")
     run("umount", "-l", MNT, cwd="/")
     broker.start()
     append("history/0", b"after the broker died\n")

@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 # Topics are created, changed and deleted atomically over HTTP. Responses match the files, and every
 # error has the same message as the mount's `errors` file.
-from beside import USES_SOCKET
 from t import *
 from web import *
 
@@ -107,14 +106,11 @@ with Broker("--rack", "7", "--set", "log.cleaner.backoff.ms=20") as broker, Web(
 
     # The broker crashes and restarts.
     broker.kill()
-    # A socket refuses the connection, which proves that the request had no effect.
-    absent = "no broker is listening" if USES_SOCKET else None
-    status = 503 if USES_SOCKET else 504
-    refused(status, web.post("topics/orders/messages", {"value": "x"}), absent or "may or may not")
-    refused(status, web.get("topics/orders"))
-    refused(503, web.get("/healthz"), absent or "is not responding")
+    refused(504, web.post("topics/orders/messages", {"value": "x"}), "may or may not")
+    refused(504, web.get("topics/orders"))
+    refused(503, web.get("/healthz"), "is not responding")
     run("umount", "-l", MNT, cwd="/")
-    assert_eq("1", refused(503, web.get("/healthz"), absent or "topicfs is not mounted") and
+    assert_eq("1", refused(503, web.get("/healthz"), "topicfs is not mounted") and
               web.get("topics").headers["Retry-After"])
     broker.start()
     assert_eq(1, web.post("topics/orders/messages", {"value": "back"}).json["offset"])
