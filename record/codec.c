@@ -179,14 +179,17 @@ static int unpack_lz4(struct codecs *c, struct word data, size_t end, struct buf
 	return r;
 }
 
+/* libzstd accepts more frames if the output has room for their whole content. A frame that states
+ * its size therefore always gets exactly that room, so the gateway and the broker agree on it. */
 static int unpack_zstd(struct codecs *c, struct word data, size_t end, struct buf *out)
 {
+	const size_t stated_len = ZSTD_getFrameContentSize(data.text, data.len);
 	ZSTD_inBuffer in = { data.text, data.len, 0 };
 	size_t left = 1;
 	int r = 0;
 
 	c->zstd_in = c->zstd_in ? c->zstd_in : ZSTD_createDCtx();
-	if (!c->zstd_in)
+	if (!c->zstd_in || (stated_len <= end - out->len && buf_reserve(out, stated_len)))
 		return -ENOMEM;
 	while (!r && left) {
 		ZSTD_outBuffer to = { 0 };
@@ -195,6 +198,7 @@ static int unpack_zstd(struct codecs *c, struct word data, size_t end, struct bu
 		r = make_room(out, end, &to.size);
 		if (r)
 			break;
+		to.size = MIN(to.size, stated_len);
 		to.dst = out->data + out->len;
 		left = ZSTD_decompressStream(c->zstd_in, &to, &in);
 		if (ZSTD_isError(left) || (in.pos == before && !to.pos && left))

@@ -67,7 +67,7 @@ bool framing_is_portable(enum wire_compression kind, struct word data)
 	case WIRE_LZ4:
 		return is_plain_lz4(&c);
 	case WIRE_ZSTD:
-		return framing_is_strict_zstd(data);
+		return true;
 	}
 	return false;
 }

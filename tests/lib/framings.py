@@ -119,13 +119,24 @@ def unportable() -> dict[str, tuple[int, bytes, bytes]]:
     value, head, tail = run_of(8192)
     lz4 = lz4_block(lz4_sequence(head, 8192) + lz4_sequence(tail))
     snappy = snappy_block(record(value))
-    zstd = (zstd_raw(head), zstd_run(b"x", 8192), zstd_raw(tail))
-    size = len(record(value))
     return {
         "lz4, empty stored block": (LZ4, lz4_frame(lz4_block(b"", LZ4_STORED), lz4), value),
         "lz4, empty compressed block": (LZ4, lz4_frame(lz4_block(b"\0"), lz4), value),
         "snappy, version 0": (SNAPPY, snappy_frame(snappy, versions=bytes(8)), value),
         "gzip, long name": (GZIP, gzip_member(record(value), 8, b"n" * 600 + b"\0"), value),
+    }
+
+
+def malformed_zstd() -> dict[str, tuple[int, bytes, bytes]]:
+    """The same for frames that RFC 8878 forbids, and that libzstd may or may not accept."""
+    value, head, tail = run_of(8192)
+    zstd = (zstd_raw(head), zstd_run(b"x", 8192), zstd_raw(tail))
+    size = len(record(value))
+    return {
+        "zstd, huge window without a size": (ZSTD, zstd_frame(*zstd, window_log=30), value),
+        "zstd, wrong size": (ZSTD, zstd_frame(*zstd, size=size + 1), value),
+        "zstd, offset before the start": with_matches(2, offset=4000),
+        "zstd, bitstream ends late": with_matches(2, extra_bits=2),
         "zstd, huge window": (ZSTD, zstd_frame(*zstd, window_log=30, size=size), value),
         "zstd, block above the window": (ZSTD, zstd_frame(*zstd, window_log=10, size=size), value),
         "zstd, reserved bit": with_matches(2, modes=0x55),

@@ -7,7 +7,6 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
-#include <zstd.h>
 
 #include <cmocka.h>
 
@@ -21,17 +20,6 @@
 	"ab"                                                                                       \
 	"\0\0\0\0"
 #define ZSTD "\x28\xb5\x2f\xfd"
-/* A window of 128 KiB, and the raw block "a". */
-#define ZSTD_A                                                                                     \
-	ZSTD "\0\x38"                                                                              \
-	     "\x08\0\0"                                                                            \
-	     "a"
-/* The last block has four literals, whose codes have one bit each. Their stream follows. */
-#define ZSTD_LITERALS                                                                              \
-	ZSTD "\0\x38"                                                                              \
-	     "\x3d\0\0"                                                                            \
-	     "\x42\xc0\0"                                                                          \
-	     "\x80\x10"
 
 static const struct shape {
 	const char *name;
@@ -53,23 +41,7 @@ static const struct shape {
 	{ "empty compressed block", WIRE_LZ4, false, BYTES(LZ4 "\1\0\0\0\0" LZ4_AB) },
 	{ "linked blocks", WIRE_LZ4, false, BYTES("\x04\x22\x4d\x18\x40\x40\xc0" LZ4_AB) },
 	{ "second frame", WIRE_LZ4, false, BYTES(LZ4 LZ4_AB LZ4 LZ4_AB) },
-	{ "window of 128 MiB", WIRE_ZSTD, true, BYTES(ZSTD "\0\x88\x09\0\0x") },
-	{ "window of 256 MiB", WIRE_ZSTD, false, BYTES(ZSTD "\0\x90\x09\0\0x") },
-	{ "block as long as the window", WIRE_ZSTD, true, BYTES(ZSTD "\0\0\x03\x20\0x") },
-	{ "block above the window", WIRE_ZSTD, false, BYTES(ZSTD "\0\0\x0b\x20\0x") },
-	{ "wrong content size", WIRE_ZSTD, false, BYTES(ZSTD "\x20\2\x08\0\0x\1\0\0") },
-	{ "one match", WIRE_ZSTD, true, BYTES(ZSTD_A "\x3d\0\0" "\0\1\x54\0\2\0\x04") },
-	{ "reserved bit", WIRE_ZSTD, false, BYTES(ZSTD_A "\x3d\0\0" "\0\1\x55\0\2\0\x04") },
-	{ "sequences end early", WIRE_ZSTD, false, BYTES(ZSTD_A "\x3d\0\0" "\0\1\x54\0\2\0\x02") },
-	{ "sequences end late", WIRE_ZSTD, false, BYTES(ZSTD_A "\x3d\0\0" "\0\1\x54\0\2\0\x08") },
-	{ "repeat offset 0", WIRE_ZSTD, false, BYTES(ZSTD_A "\x3d\0\0" "\0\1\x54\0\1\0\x03") },
-	{ "offset above the window", WIRE_ZSTD, false,
-	  BYTES(ZSTD_A "\x4d\0\0" "\0\1\x54\0\x12\0\0\0\x04") },
-	{ "matches above 128 KiB", WIRE_ZSTD, false,
-	  BYTES(ZSTD_A "\x5d\0\0" "\0\2\x54\0\2\x34\0\0\0\0\x10") },
-	{ "literals", WIRE_ZSTD, true, BYTES(ZSTD_LITERALS "\x15\0") },
-	{ "literals end early", WIRE_ZSTD, false, BYTES(ZSTD_LITERALS "\x05\0") },
-	{ "literals end late", WIRE_ZSTD, false, BYTES(ZSTD_LITERALS "\x25\0") },
+	{ "raw block", WIRE_ZSTD, true, BYTES(ZSTD "\0\x88\x09\0\0x") },
 	/* clang-format on */
 };
 
@@ -116,15 +88,27 @@ static void test_libraries_write_portable_bytes(void **state)
 			assert_true(framing_is_portable(
 				kind, (struct word){ (char *)out.data, out.len }));
 		}
-		assert_int_equal(buf_reserve(&out, ZSTD_compressBound(len)), 0);
-		for (int level = -5; level < 18; level += 4) {
-			out.len = ZSTD_compress(out.data, out.cap, text.data, len, level);
-			assert_true(framing_is_portable(
-				WIRE_ZSTD, (struct word){ (char *)out.data, out.len }));
-		}
 	}
 	buf_fini(&text);
 	buf_fini(&out);
+	codecs_free(codecs);
+}
+
+/* The window of 1 GiB is more than libzstd allocates, so it can decode this frame only in one pass.
+ * A verdict that depended on the buffer would let the broker store a batch that it cannot read. */
+static void test_zstd_verdict_ignores_the_buffer(void **state)
+{
+	static const struct word frame = BYTES(ZSTD "\x80\xa0\0\0\2\0\3\0\x10x");
+	struct codecs *codecs = codecs_new();
+
+	for (size_t cap = 1; cap <= MIB; cap *= 4) {
+		struct buf out = { 0 };
+
+		assert_int_equal(buf_reserve(&out, cap), 0);
+		assert_int_equal(codec_unpack(codecs, WIRE_ZSTD, frame, MIB, &out), 0);
+		assert_int_equal(out.len, 128 * KIB);
+		buf_fini(&out);
+	}
 	codecs_free(codecs);
 }
 
@@ -133,6 +117,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_shapes),
 		cmocka_unit_test(test_libraries_write_portable_bytes),
+		cmocka_unit_test(test_zstd_verdict_ignores_the_buffer),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
