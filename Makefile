@@ -98,7 +98,7 @@ always:
 BUILD = --no-print-directory -s PROGRESS=1 $(if $(filter -j%,$(MAKEFLAGS)),,-j$$(nproc))
 
 .PHONY: setup
-setup: ## install the packages needed to build and run, or name them on another distribution
+setup: ## install the packages needed to build and run
 	@tools/setup build
 
 .PHONY: run

@@ -92,8 +92,8 @@ fusefs/forward_CHECKS := cluster_pieces cluster coordinators letters transaction
 
 # File operations for the clients of the broker's socket.
 FOLDERS += fusefs/socket
-fusefs/socket_SRC := custom_io.c labels.c open_file.c path.c reader_resume.c service.c \
-	thin_ops.c thin_state.c
+fusefs/socket_SRC := labels.c open_file.c path.c reader_resume.c service.c thin_ops.c \
+	thin_state.c
 fusefs/socket_USES := record replication/part.h protocol fusefs
 fusefs/socket_CHECKS := socket_* thin_resume thin_service
 

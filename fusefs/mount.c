@@ -5,7 +5,6 @@
 #include "fusefs/forward/remote.h"
 #include "fusefs/permission/permission.h"
 #include "fusefs/session.h"
-#include "fusefs/socket/custom_io.h"
 #include "fusefs/socket/service.h"
 #include "fusefs/watch/watch.h"
 #include "fusefs/write/held_line.h"
@@ -83,9 +82,16 @@ int fs_init(struct fs *fs, const struct backend *be)
 	return -ENOMEM;
 }
 
+static ssize_t no_read(int fd, void *buf, size_t len, void *ctx)
+{
+	errno = EAGAIN;
+	return -1;
+}
+
 int fs_session_new(struct fs *fs, ssize_t (*writev)(int, struct iovec *, int, void *),
 		   struct fuse_session **ret)
 {
+	const struct fuse_custom_io io = { .writev = writev, .read = no_read };
 	char *argv[] = { "topicfs", NULL };
 	struct fuse_args args = FUSE_ARGS_INIT(1, argv);
 	struct fuse_lowlevel_ops ops = { 0 };
@@ -101,7 +107,7 @@ int fs_session_new(struct fs *fs, ssize_t (*writev)(int, struct iovec *, int, vo
 	permission_set_ops(fs, &ops);
 	se = fuse_session_new(&args, &ops, sizeof(ops), fs);
 	fuse_opt_free_args(&args);
-	if (se && !custom_io_set(se, fd, writev, fs)) {
+	if (se && !fuse_session_custom_io(se, &io, fd)) {
 		*ret = se;
 		return 0;
 	}

@@ -398,20 +398,19 @@ static ssize_t take_init(struct session *s, void *init, size_t len, uint8_t answ
 }
 
 /* Lets programs map ranges with MAP_SHARED, if the kernel offers that for files with direct I/O.
- * libfuse 3.14 does not know the flag, and kernel headers before 5.17 lack the field `flags2`. */
+ * libfuse 3.14 does not know the flag. */
 static void allow_shared_mmap(const void *request, size_t len, void *reply, size_t reply_len)
 {
-	enum { FLAGS = 3, IN_FLAGS2 = 4, OUT_FLAGS2 = 8 }; /* indexes of 32-bit words */
-	const uint32_t init_ext = 1U << 30, direct_io_allow_mmap = 1U << 4;
-	const uint32_t *in = (const void *)((const struct fuse_in_header *)request + 1);
-	uint32_t *out = (void *)((struct fuse_out_header *)reply + 1);
+	const uint32_t direct_io_allow_mmap = 1U << 4;
+	const struct fuse_init_in *in = (const void *)((const struct fuse_in_header *)request + 1);
+	struct fuse_init_out *out = (void *)((struct fuse_out_header *)reply + 1);
 
-	if (len < sizeof(struct fuse_in_header) + (IN_FLAGS2 + 1) * sizeof(*in) ||
-	    reply_len < sizeof(struct fuse_out_header) + sizeof(struct fuse_init_out) ||
-	    !(in[FLAGS] & init_ext) || !(in[IN_FLAGS2] & direct_io_allow_mmap))
+	if (len < sizeof(struct fuse_in_header) + sizeof(*in) ||
+	    reply_len < sizeof(struct fuse_out_header) + sizeof(*out) ||
+	    !(in->flags & FUSE_INIT_EXT) || !(in->flags2 & direct_io_allow_mmap))
 		return;
-	out[FLAGS] |= init_ext;
-	out[OUT_FLAGS2] |= direct_io_allow_mmap;
+	out->flags |= FUSE_INIT_EXT;
+	out->flags2 |= direct_io_allow_mmap;
 }
 
 /*

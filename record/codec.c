@@ -4,7 +4,6 @@
 
 #include <endian.h>
 #include <errno.h>
-#include <lz4.h>
 #include <lz4frame.h>
 #include <snappy-c.h>
 #include <stdlib.h>
@@ -130,17 +129,13 @@ static int unpack_snappy(struct word data, size_t end, struct buf *out)
 }
 
 /* Debian's liblz4 takes longer for this checksum than for the decompression, so libxxhash checks
- * it. Returns true if the caller must do that. Only liblz4 1.9.4 and later have the option. */
+ * it. Returns true if the caller must do that. */
 static bool skip_content_checksum(struct word data, LZ4F_decompressOptions_t *options)
 {
-#if LZ4_VERSION_NUMBER >= 10904
 	options->skipChecksums = data.len > 4 && le32_load(data.text) == LZ4_MAGIC &&
 				 (data.text[4] & (LZ4_BLOCK_CHECKSUM | LZ4_CONTENT_CHECKSUM)) ==
 					 LZ4_CONTENT_CHECKSUM;
 	return options->skipChecksums;
-#else
-	return false;
-#endif
 }
 
 static int unpack_lz4(struct codecs *c, struct word data, size_t end, struct buf *out)

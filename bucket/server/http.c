@@ -2,20 +2,16 @@
 
 #include "io/bundle.h"
 
-#include <ctype.h>
 #include <curl/curl.h>
 #include <errno.h>
 #include <stdlib.h>
-#include <strings.h>
 
 #define POLL_MS 100
-#define HEADERS_MAX (256 * 1024UL)
 #define TRANSFER_BUFFER_LEN (256 * 1024L)
 
 struct http_session {
 	CURLM *multi; /* owns the open connection */
 	CURL *easy;
-	struct buf headers; /* the lines of the last response, each with a NUL */
 	char error[CURL_ERROR_SIZE];
 };
 
@@ -44,7 +40,6 @@ void http_session_free(struct http_session *s)
 		return;
 	curl_easy_cleanup(s->easy);
 	curl_multi_cleanup(s->multi);
-	buf_fini(&s->headers);
 	free(s);
 }
 
@@ -56,24 +51,6 @@ static size_t on_data(char *data, size_t size, size_t cnt, void *ctx)
 		return 0;
 	buf_put(&x->response, data, size * cnt);
 	return buf_err(&x->response) ? 0 : size * cnt;
-}
-
-/* curl_easy_header() would do this, but it needs libcurl 7.83. */
-static size_t on_header(char *line, size_t size, size_t cnt, void *ctx)
-{
-	struct buf *headers = ctx;
-	size_t len = size * cnt;
-
-	/* A proxy's response or an interim one may come first. */
-	if (len > 5 && !memcmp(line, "HTTP/", 5))
-		buf_reset(headers);
-	while (len && isspace((unsigned char)line[len - 1]))
-		len--;
-	if (len >= HEADERS_MAX - headers->len)
-		return 0;
-	buf_put(headers, line, len);
-	buf_put(headers, "", 1);
-	return buf_err(headers) ? 0 : size * cnt;
 }
 
 static struct curl_slist *list_headers(const struct buf *headers)
@@ -101,7 +78,6 @@ static bool set_options(struct http_session *s, struct http_exchange *x, struct 
 	CURL *e = s->easy;
 
 	curl_easy_reset(e);
-	buf_reset(&s->headers);
 	*s->error = 0;
 	if (x->body &&
 	    (curl_easy_setopt(e, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)x->body->len) ||
@@ -122,8 +98,6 @@ static bool set_options(struct http_session *s, struct http_exchange *x, struct 
 		 curl_easy_setopt(e, CURLOPT_BUFFERSIZE, TRANSFER_BUFFER_LEN) ||
 		 curl_easy_setopt(e, CURLOPT_UPLOAD_BUFFERSIZE, TRANSFER_BUFFER_LEN) ||
 		 curl_easy_setopt(e, CURLOPT_ERRORBUFFER, s->error) ||
-		 curl_easy_setopt(e, CURLOPT_HEADERFUNCTION, on_header) ||
-		 curl_easy_setopt(e, CURLOPT_HEADERDATA, &s->headers) ||
 		 curl_easy_setopt(e, CURLOPT_WRITEFUNCTION, on_data) ||
 		 curl_easy_setopt(e, CURLOPT_WRITEDATA, x));
 }
@@ -208,14 +182,7 @@ int http_perform(struct http_session *s, struct job *j, struct http_exchange *x)
 
 const char *http_header(struct http_session *s, const char *name)
 {
-	size_t len = strlen(name);
+	struct curl_header *header;
 
-	for (size_t pos = 0; !buf_err(&s->headers) && pos < s->headers.len;) {
-		const char *line = (const char *)s->headers.data + pos;
-
-		if (!strncasecmp(line, name, len) && line[len] == ':')
-			return line + len + 1 + strspn(line + len + 1, " \t");
-		pos += strlen(line) + 1;
-	}
-	return "";
+	return curl_easy_header(s->easy, name, 0, CURLH_HEADER, -1, &header) ? "" : header->value;
 }

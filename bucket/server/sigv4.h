@@ -1,6 +1,6 @@
 /*
  * Signs a request with AWS Signature Version 4. libcurl can do that too, but Debian 12's version
- * neither normalizes the query nor sends the hash of the body.
+ * sorts the two headers of an upload with a KMS key wrongly, so the server rejects the signature.
  */
 #ifndef TOPICFS_BUCKET_SIGV4_H
 #define TOPICFS_BUCKET_SIGV4_H

@@ -150,20 +150,6 @@ static int check_signature(const struct policy *p, const struct jwt_keys *keys,
 
 /* ---- The claims ---- */
 
-/* json_object_getn() needs jansson 2.14. */
-static const json_t *find_key(const json_t *object, const char *key, size_t len)
-{
-	const char *name;
-	json_t *value;
-
-	json_object_foreach((json_t *)object, name, value)
-	{
-		if (!strncmp(name, key, len) && !name[len])
-			return value;
-	}
-	return NULL;
-}
-
 /* The name is that of a claim, or else a path with dots. A key in the path can have dots too, as
  * "kubernetes.io" does. */
 static const json_t *find_claim(const json_t *claims, const char *name)
@@ -171,7 +157,7 @@ static const json_t *find_claim(const json_t *claims, const char *name)
 	const char *dot = name;
 
 	while (!json_object_get(claims, name) && (dot = strchr(dot, '.'))) {
-		const json_t *inner = find_key(claims, name, (size_t)(dot++ - name));
+		const json_t *inner = json_object_getn(claims, name, (size_t)(dot++ - name));
 
 		if (json_is_object(inner)) {
 			claims = inner;

@@ -14,13 +14,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#if LIBCURL_VERSION_NUM >= 0x075500
-#define ONLY_HTTP(e) curl_easy_setopt(e, CURLOPT_PROTOCOLS_STR, "http,https")
-#else
-#define ONLY_HTTP(e)                                                                               \
-	curl_easy_setopt(e, CURLOPT_PROTOCOLS, (long)(CURLPROTO_HTTP | CURLPROTO_HTTPS))
-#endif
-
 /* A key that the provider has withdrawn is accepted for at most this long. */
 #define REFRESH_MS (5LL * 60 * 1000)
 #define RETRY_MS 5000
@@ -75,7 +68,7 @@ static long perform(struct provider *p, CURL *e, const char *url, struct buf *ou
 	CURLcode code = CURLE_OUT_OF_MEMORY;
 	long status = 0;
 
-	if (e && !curl_easy_setopt(e, CURLOPT_URL, url) && !ONLY_HTTP(e) &&
+	if (e && !curl_easy_setopt(e, CURLOPT_URL, url) && !curl_easy_setopt(e, CURLOPT_PROTOCOLS_STR, "http,https") &&
 	    !curl_easy_setopt(e, CURLOPT_NOSIGNAL, 1L) &&
 	    !curl_easy_setopt(e, CURLOPT_TIMEOUT_MS, REQUEST_MS) &&
 	    !curl_easy_setopt(e, CURLOPT_USERAGENT, "topicfs") &&

@@ -12,13 +12,6 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#if LIBCURL_VERSION_NUM >= 0x075500
-#define ONLY_HTTP(e) curl_easy_setopt(e, CURLOPT_PROTOCOLS_STR, "http,https")
-#else
-#define ONLY_HTTP(e)                                                                               \
-	curl_easy_setopt(e, CURLOPT_PROTOCOLS, (long)(CURLPROTO_HTTP | CURLPROTO_HTTPS))
-#endif
-
 #define TOKEN_RESPONSE_MAX (64U * KIB)
 #define REGISTRY_RESPONSE_MAX (32U * MIB)
 
@@ -73,7 +66,8 @@ static int set_options(struct exchange *x)
 
 	if (s->text[x->ca].len && secret_check_file(s, x->ca, x->job->why))
 		return -EINVAL;
-	if (!set_authorities(x) || ONLY_HTTP(e) || curl_easy_setopt(e, CURLOPT_PATH_AS_IS, 1L) ||
+	if (!set_authorities(x) || curl_easy_setopt(e, CURLOPT_PROTOCOLS_STR, "http,https") ||
+	    curl_easy_setopt(e, CURLOPT_PATH_AS_IS, 1L) ||
 	    curl_easy_setopt(e, CURLOPT_USERAGENT, "topicfs-mirror") ||
 	    curl_easy_setopt(e, CURLOPT_NOSIGNAL, 1L) ||
 	    curl_easy_setopt(e, CURLOPT_TIMEOUT_MS, (long)s->num[LINK_REQUEST_TIMEOUT_MS]) ||
