@@ -1,5 +1,7 @@
 #include "base/pattern_ecma.h"
 
+#include "base/hex.h"
+
 #include <ctype.h>
 #include <stdlib.h>
 
@@ -51,12 +53,9 @@ static void replace(struct translator *t, size_t len, const char *text)
 /* Returns the value of a \uXXXX escape at p, or 0. */
 static unsigned long code_unit(const char *p, const char *end)
 {
-	char digits[5] = { 0 };
+	int unit = end - p >= 6 && p[0] == '\\' && p[1] == 'u' ? hex_get(p + 2, 4) : -1;
 
-	if (end - p < 6 || p[0] != '\\' || p[1] != 'u')
-		return 0;
-	memcpy(digits, p + 2, 4);
-	return strspn(digits, "0123456789abcdefABCDEF") == 4 ? strtoul(digits, NULL, 16) : 0;
+	return unit < 0 ? 0 : (unsigned long)unit;
 }
 
 /* Translates the rest of \p{NAME}, after the brace. */

@@ -6,6 +6,7 @@
 
 #include "base/duration.h"
 #include "base/name.h"
+#include "base/word_parse.h"
 #include "groups/request.h"
 
 #include <errno.h>
@@ -76,9 +77,8 @@ static inline struct slice take_word(struct slice *line)
 /* The next line that is not blank, without the CR at its end. 1, 0 at the end, -EINVAL. */
 static inline int take_line(struct request_lines *l, struct slice *ret, char *ret_sentence)
 {
-	/* A byte-order mark, as some editors write it. */
-	if (!l->pos && l->len >= 3 && !memcmp(l->text, "\xef\xbb\xbf", 3))
-		l->pos = 3;
+	if (!l->pos)
+		l->pos = l->len - word_skip_bom((struct word){ l->text, l->len }).len;
 	while (l->pos < l->len) {
 		struct slice line = { .p = l->text + l->pos }, rest;
 		const char *newline = memchr(line.p, '\n', l->len - l->pos);

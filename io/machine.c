@@ -1,18 +1,13 @@
 /* Reads the boot ID and random bytes. */
 #include "io/machine.h"
 
+#include "base/hex.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
 #include <sys/random.h>
 #include <unistd.h>
-
-static int io_hex(char c)
-{
-	if (c >= '0' && c <= '9')
-		return c - '0';
-	return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
 
 int io_boot_id(struct disk *d, uint8_t ret[16])
 {
@@ -29,7 +24,7 @@ int io_boot_id(struct disk *d, uint8_t ret[16])
 		return -EIO;
 	memset(ret, 0, 16);
 	for (ssize_t i = 0; i < n && digits < 32; i++) {
-		int v = io_hex(text[i]);
+		int v = hex_get(text + i, 1);
 
 		if (v < 0)
 			continue;

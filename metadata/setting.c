@@ -1,6 +1,7 @@
 #include "metadata/setting.h"
 
 #include "base/duration.h"
+#include "base/word_parse.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -364,67 +365,41 @@ int setting_refuse_unknown(const struct setting *table, size_t cnt,
 			       shown(len), name);
 }
 
-static bool is_space(char c)
-{
-	return c == ' ' || c == '\t';
-}
-
 static bool ends_line(char c)
 {
 	return c == '\n' || c == '\r';
 }
 
-/* By its byte-order mark; or, without one, by its first letter, as no setting's name has a NUL. */
-static bool is_utf16(const char *text, size_t len)
-{
-	return len >= 2 && (!memcmp(text, "\xff\xfe", 2) || !memcmp(text, "\xfe\xff", 2) ||
-			    !text[0] != !text[1]);
-}
-
-/* Editors put it at the beginning of a file, and so it stands within files that were joined. */
-static void skip_mark(const char **line, size_t *len)
-{
-	if (*len >= 3 && !memcmp(*line, "\xef\xbb\xbf", 3))
-		*line += 3, *len -= 3;
-}
-
-static void trim(const char **text, size_t *len)
-{
-	while (*len && is_space((*text)[0]))
-		(*text)++, (*len)--;
-	while (*len && is_space((*text)[*len - 1]))
-		(*len)--;
-}
-
 int setting_next_line(const char *text, size_t len, size_t *pos, struct setting_line *ret,
 		      char ret_sentence[SENTENCE_MAX])
 {
-	if (!*pos && is_utf16(text, len))
-		return sentence_refuse(ret_sentence, "the text is UTF-16; save it as UTF-8");
 	while (*pos < len) {
-		const char *line = text + *pos, *equals;
-		size_t line_len = 0;
+		struct word line = { text + *pos, 0 }, name, value;
+		const char *equals;
 
 		while (*pos < len && !ends_line(text[*pos]))
-			++*pos, line_len++;
+			++*pos, line.len++;
 		/* With the blank lines behind it, so that who wants one line sees that it is. */
 		while (*pos < len && ends_line(text[*pos]))
 			++*pos;
-		skip_mark(&line, &line_len);
-		trim(&line, &line_len);
-		if (!line_len || *line == '#')
+		/* Each of several concatenated files may start with a byte-order mark. */
+		line = word_trim(word_skip_bom(line), WORD_SPACES);
+		if (!line.len || *line.text == '#')
 			continue;
-		if (memchr(line, '\0', line_len))
-			return sentence_refuse(ret_sentence, "a line contains a NUL byte");
-		equals = memchr(line, '=', line_len);
-		if (!equals || equals == line)
+		if (memchr(line.text, '\0', line.len))
+			return sentence_refuse(ret_sentence,
+					       "a line contains a NUL byte; use UTF-8");
+		equals = memchr(line.text, '=', line.len);
+		if (!equals || equals == line.text)
 			return sentence_refuse(ret_sentence, "\"%.*s\" is not name=value",
-					       shown(line_len), line);
-		*ret = (struct setting_line){ .name = line, .value = equals + 1 };
-		ret->name_len = (size_t)(equals - line);
-		ret->value_len = line_len - ret->name_len - 1;
-		trim(&ret->name, &ret->name_len);
-		trim(&ret->value, &ret->value_len);
+					       shown(line.len), line.text);
+		name = (struct word){ line.text, (size_t)(equals - line.text) };
+		value = word_trim((struct word){ equals + 1, line.len - name.len - 1 },
+				  WORD_SPACES);
+		*ret = (struct setting_line){ .name = name.text,
+					      .name_len = word_trim(name, WORD_SPACES).len,
+					      .value = value.text,
+					      .value_len = value.len };
 		return 1;
 	}
 	return 0;

@@ -3,6 +3,7 @@
 #include "base/limits.h"
 #include "base/name.h"
 #include "base/utf8.h"
+#include "base/word_parse.h"
 #include "record/json_text.h"
 #include "record/json_time.h"
 
@@ -603,11 +604,7 @@ static void parse(struct decoder *d, size_t len)
 		return;
 	}
 	if (!utf8_is_valid(d->line, len)) {
-		if (len > 1 && (!memcmp(d->line, "\xff\xfe", 2) || !memcmp(d->line, "\xfe\xff", 2)))
-			refuse(d, "line begins with the byte-order mark of UTF-16: save the text "
-				  "as UTF-8");
-		else
-			refuse(d, "line is not UTF-8; use value_base64 for binary data");
+		refuse(d, "line is not UTF-8; use value_base64 for binary data");
 		return;
 	}
 	if (!json_text_is_paired(d->line, len)) {
@@ -628,20 +625,9 @@ static void parse(struct decoder *d, size_t len)
 	yajl_free(d->yajl);
 }
 
-/* Editors put it at the beginning of a file, and so it stands within what several files make. */
-static size_t bom_len(const void *line, size_t len)
-{
-	return len >= 3 && !memcmp(line, "\xef\xbb\xbf", 3) ? 3 : 0;
-}
-
 bool json_is_blank(const void *line, size_t len)
 {
-	const uint8_t *p = line;
-	size_t pos = bom_len(line, len);
-
-	while (pos < len && (p[pos] == ' ' || (p[pos] >= '\t' && p[pos] <= '\r')))
-		pos++;
-	return pos == len;
+	return !word_trim(word_skip_bom((struct word){ line, len }), WORD_SPACES "\v\f").len;
 }
 
 /* Replaces the headers with those in headers_text, by parsing that text as the field's value. */
@@ -672,10 +658,11 @@ static void parse_headers_text(struct decoder *d)
 static int get_record(const void *line, size_t len, bool is_jsonl, struct buf *arena,
 		      struct json_record *ret_record, char *err, size_t err_len)
 {
-	const size_t mark = arena->len, bom = bom_len(line, len);
+	const struct word text = word_skip_bom((struct word){ line, len });
+	const size_t mark = arena->len;
 	const struct json_span null = { .len = RECORD_NULL };
 	struct decoder d = {
-		.line = (const uint8_t *)line + bom,
+		.line = (const uint8_t *)text.text,
 		.arena = arena,
 		.err = err,
 		.err_len = err_len,
@@ -688,7 +675,7 @@ static int get_record(const void *line, size_t len, bool is_jsonl, struct buf *a
 	};
 
 	buf_init(&d.scratch);
-	parse(&d, len - bom);
+	parse(&d, text.len);
 	if (!d.rc && !arena->err && d.headers_text.len)
 		parse_headers_text(&d);
 	if (!d.rc)

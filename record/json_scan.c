@@ -1,7 +1,9 @@
 #include "record/json_scan.h"
 
 #include "base/hash.h"
+#include "base/hex.h"
 #include "base/utf8.h"
+#include "base/word_parse.h"
 
 #include <stdlib.h>
 #if defined(__SSE2__)
@@ -55,21 +57,7 @@ static inline const uint8_t *skip_plain(const uint8_t *p, const uint8_t *end)
 /* Returns the code unit of a \uXXXX escape, or -1. */
 static int32_t code_unit(const uint8_t *p, const uint8_t *end)
 {
-	int32_t unit = 0;
-
-	if (end - p < 6 || p[0] != '\\' || p[1] != 'u')
-		return -1;
-	for (int i = 2; i < 6; i++) {
-		int lower = p[i] | 0x20;
-
-		if (p[i] >= '0' && p[i] <= '9')
-			unit = unit << 4 | (p[i] - '0');
-		else if (lower >= 'a' && lower <= 'f')
-			unit = unit << 4 | (lower - 'a' + 10);
-		else
-			return -1;
-	}
-	return unit;
+	return end - p >= 6 && p[0] == '\\' && p[1] == 'u' ? hex_get(p + 2, 4) : -1;
 }
 
 static const uint8_t *scan_escape(const uint8_t *p, const uint8_t *end, uint32_t *ret_char)
@@ -287,17 +275,15 @@ bool json_scan(const void *text, size_t len, unsigned depth_max, struct buf *scr
 {
 	/* A name takes at least three bytes, counting the brace or comma before it. */
 	const size_t names_len = (len / 3 + 1) * sizeof(uint64_t);
-	const uint8_t *start = text, *p;
+	const uint8_t *start = (const uint8_t *)word_skip_bom((struct word){ text, len }).text, *p;
 	struct scan s;
 	bool has_line_break;
 
 	if (!len || (scratch->cap < names_len + len && buf_reserve(scratch, names_len + len)))
 		return false;
-	s = (struct scan){ .end = start + len,
+	s = (struct scan){ .end = (const uint8_t *)text + len,
 			   .names = (uint64_t *)scratch->data,
 			   .unescaped = scratch->data + names_len };
-	if (len >= 3 && !memcmp(start, "\xef\xbb\xbf", 3))
-		start += 3;
 	start = skip_space(&s, start);
 	s.has_line_break = false;
 	p = scan_value(&s, start, depth_max);

@@ -1,5 +1,6 @@
 #include "record/json_text.h"
 
+#include "base/hex.h"
 #include "base/utf8.h"
 
 #include <string.h>
@@ -257,29 +258,12 @@ bool json_text_get_base64(struct buf *out, const void *text, size_t len)
 	return true;
 }
 
-/* The four hexadecimal digits at p; -1 where they are none. */
-static int hex4(const uint8_t *p)
-{
-	int v = 0;
-
-	for (int i = 0; i < 4; i++) {
-		int digit = p[i] >= '0' && p[i] <= '9'		       ? p[i] - '0'
-			    : (p[i] | 32) >= 'a' && (p[i] | 32) <= 'f' ? (p[i] | 32) - 'a' + 10
-								       : -1;
-
-		if (digit < 0)
-			return -1;
-		v = v << 4 | digit;
-	}
-	return v;
-}
-
 bool json_text_is_paired(const void *text, size_t len)
 {
 	const uint8_t *p = text, *end = p + len;
 
 	while ((p = memchr(p, '\\', (size_t)(end - p)))) {
-		int unit = end - p >= 6 && p[1] == 'u' ? hex4(p + 2) : -1;
+		int unit = end - p >= 6 && p[1] == 'u' ? hex_get(p + 2, 4) : -1;
 
 		if (unit < 0xd800 || unit > 0xdfff) {
 			p += MIN(end - p, 2);
@@ -287,7 +271,7 @@ bool json_text_is_paired(const void *text, size_t len)
 		}
 		if (unit > 0xdbff || end - p < 12 || p[6] != '\\' || p[7] != 'u')
 			return false;
-		unit = hex4(p + 8);
+		unit = hex_get(p + 8, 4);
 		if (unit < 0xdc00 || unit > 0xdfff)
 			return false;
 		p += 12;

@@ -1,10 +1,10 @@
 #include "record/key_path.h"
 
+#include "base/hex.h"
 #include "base/limits.h"
 
 #include <ctype.h>
 #include <errno.h>
-#include <stdlib.h>
 #include <string.h>
 
 static bool is_literal(const uint8_t *key, size_t len)
@@ -57,9 +57,11 @@ int key_path_get(const char *path, uint8_t ret_key[KEY_PATH_KEY_MAX], size_t *re
 			continue;
 		}
 		if (is_encoded && byte == '%') {
-			if (!isxdigit((uint8_t)at[1]) || !isxdigit((uint8_t)at[2]))
+			int value = hex_get(at + 1, 2);
+
+			if (value < 0)
 				return -EINVAL;
-			byte = (uint8_t)strtoul((char[]){ at[1], at[2], '\0' }, NULL, 16);
+			byte = (uint8_t)value;
 			at += 2;
 		}
 		if (*ret_len == KEY_PATH_KEY_MAX)

@@ -1,5 +1,7 @@
 #include "schema/sources.h"
 
+#include "base/word_parse.h"
+
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -7,21 +9,18 @@
 
 int sources_add(struct sources *s, const char *name, const char *text, size_t len)
 {
+	const struct word w = word_skip_bom((struct word){ text, len });
 	struct source *v = realloc(s->v, (s->cnt + 1) * sizeof(*v));
 
 	if (!v)
 		return -ENOMEM;
-	if (len >= 3 && !memcmp(text, "\xef\xbb\xbf", 3)) {
-		text += 3;
-		len -= 3;
-	}
 	s->v = v;
 	v += s->cnt++;
-	*v = (struct source){ .name = strdup(name), .text = calloc(1, len + 1), .len = len };
+	*v = (struct source){ .name = strdup(name), .text = calloc(1, w.len + 1), .len = w.len };
 	if (!v->name || !v->text)
 		return -ENOMEM;
-	if (len)
-		memcpy(v->text, text, len);
+	if (w.len)
+		memcpy(v->text, w.text, w.len);
 	return 0;
 }
 

@@ -1,7 +1,7 @@
 #include "bucket/server/roles.h"
 
 #include "base/rfc3339.h"
-#include "base/word.h"
+#include "base/word_parse.h"
 #include "bucket/core/s3_text.h"
 #include "bucket/server/http.h"
 
@@ -86,11 +86,7 @@ static struct word trimmed(const struct buf *text)
 {
 	struct word w = { text->len ? (const char *)text->data : "", text->len };
 
-	if (w.len >= 3 && !memcmp(w.text, "\xef\xbb\xbf", 3))
-		w = (struct word){ w.text + 3, w.len - 3 };
-	while (w.len && (uint8_t)w.text[w.len - 1] <= ' ')
-		w.len--;
-	return w;
+	return word_trim(word_skip_bom(w), WORD_SPACES);
 }
 
 static int read_token(const struct credentials *c, const char *path, struct job *j, struct buf *ret)

@@ -1,4 +1,5 @@
 #include "daemon/access/access_file.h"
+#include "base/word_parse.h"
 #include "daemon/access/quota_file.h"
 
 #include "base/anonymous.h"
@@ -86,29 +87,18 @@ static struct word trim(struct word w)
 	return w;
 }
 
-static bool take_prefix(struct word *w, const char *prefix)
-{
-	size_t len = strlen(prefix);
-
-	if (w->len < len || memcmp(w->text, prefix, len) != 0)
-		return false;
-	*w = trim((struct word){ w->text + len, w->len - len });
-	return true;
-}
-
 static int parse_line(const struct access_file *f, struct access_draft *d, struct word line,
 		      char ret_message[SENTENCE_MAX])
 {
 	bool is_removal;
 
-	line = trim(line);
-	take_prefix(&line, "\xef\xbb\xbf"); /* a byte-order mark */
+	line = trim(word_skip_bom(trim(line)));
 	if (!line.len || *line.text == '#')
 		return 0;
 	if (memchr(line.text, 0, line.len))
 		return sentence_refuse(ret_message, "a NUL byte is not allowed; use UTF-8");
-	is_removal = take_prefix(&line, "remove ") || take_prefix(&line, "remove\t");
-	return f->parse(d, line, is_removal, ret_message);
+	is_removal = word_take_prefix(&line, "remove ") || word_take_prefix(&line, "remove\t");
+	return f->parse(d, trim(line), is_removal, ret_message);
 }
 
 static int write_file(void *ctx, unsigned table, uint32_t uid, struct word text, size_t line_no,

@@ -4,6 +4,7 @@
  * only after every line of the write has passed.
  */
 #include "daemon/broker/control.h"
+#include "base/word_parse.h"
 #include "daemon/cluster/cluster.h"
 #include "daemon/cluster/cluster_stop.h"
 #include "daemon/tier/tiering.h"
@@ -680,22 +681,18 @@ static int start_repair(struct control *c, struct completion *token)
 int control_write(void *ctx, const struct be_caller *caller, const char *text, size_t len,
 		  struct completion *token, struct be_why *why)
 {
-	static const char BOM[] = "\xef\xbb\xbf"; /* the byte order mark of some editors */
+	const struct word lines = word_skip_bom((struct word){ text, len });
 	struct control c = { .b = ctx, .caller = caller, .why = why, .job.uid = caller->uid };
 	int err;
 
 	if (be_is_unique(text, len))
 		return host_propose_unique(ctx, token, why);
-	if (len >= 3 && !memcmp(text, BOM, 3)) {
-		text += 3;
-		len -= 3;
-	}
-	if (trash_is_command((struct word){ text, len }))
-		return trash_control(&c.b->trash, caller, (struct word){ text, len }, token, why);
-	if (control_is_create(text, len))
-		return control_create(ctx, caller, text, len, token, why);
+	if (trash_is_command(lines))
+		return trash_control(&c.b->trash, caller, lines, token, why);
+	if (control_is_create(lines.text, lines.len))
+		return control_create(ctx, caller, lines.text, lines.len, token, why);
 	buf_init(&c.job.assigns);
-	err = do_lines(&c, text, len);
+	err = do_lines(&c, lines.text, lines.len);
 	if (!err && c.settings.override_mask)
 		err = change_settings(&c, token);
 	if (!err && c.repairs_store)

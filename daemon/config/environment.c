@@ -1,5 +1,6 @@
 #include "daemon/config/environment.h"
 
+#include "base/word_parse.h"
 #include "gateway/bridge/options.h"
 
 #include <ctype.h>
@@ -19,11 +20,6 @@ struct variable {
 	char name[2 * ENVIRONMENT_NAME_MAX]; /* truncated if it is longer */
 	const char *value;
 };
-
-static bool starts_with(const char *text, const char *prefix)
-{
-	return !strncmp(text, prefix, strlen(prefix));
-}
 
 static bool has_variable(const struct option *o)
 {
@@ -60,7 +56,7 @@ static bool parse_variable(const char *entry, struct variable *ret)
 {
 	size_t len = strcspn(entry, "=");
 
-	if (!starts_with(entry, PREFIX) || !entry[len] || !entry[len + 1])
+	if (!word_starts_with(word_of(entry), PREFIX) || !entry[len] || !entry[len + 1])
 		return false;
 	snprintf(ret->name, sizeof(ret->name), "%.*s", (int)len, entry);
 	ret->value = entry + len + 1;
@@ -88,7 +84,8 @@ static bool is_setting(const char *suffix)
 
 static bool is_optional_setting(const char *name)
 {
-	return starts_with(name, OPTIONAL_PREFIX) && is_setting(name + strlen(OPTIONAL_PREFIX));
+	return word_starts_with(word_of(name), OPTIONAL_PREFIX) &&
+	       is_setting(name + strlen(OPTIONAL_PREFIX));
 }
 
 static int apply_setting(struct config *c, const struct variable *v, const char *prefix,
@@ -117,7 +114,7 @@ int environment_settings(struct config *c, char ret_sentence[SENTENCE_MAX])
 		if (parse_variable(*entry, &v) && is_optional_setting(v.name))
 			err = apply_setting(c, &v, OPTIONAL_PREFIX, ret_sentence);
 	for (char **entry = environ; *entry && !err; entry++)
-		if (parse_variable(*entry, &v) && starts_with(v.name, SET_PREFIX))
+		if (parse_variable(*entry, &v) && word_starts_with(word_of(v.name), SET_PREFIX))
 			err = apply_setting(c, &v, SET_PREFIX, ret_sentence);
 	return err;
 }
@@ -166,7 +163,7 @@ void environment_warn(const struct option *const *tables, FILE *out)
 	for (char **entry = environ; *entry; entry++) {
 		unsigned distance = UINT32_MAX;
 
-		if (!parse_variable(*entry, &v) || starts_with(v.name, SET_PREFIX) ||
+		if (!parse_variable(*entry, &v) || word_starts_with(word_of(v.name), SET_PREFIX) ||
 		    !strcmp(v.name, CONFIG_REFUSE_ENV) || is_internal(v.name) ||
 		    is_optional_setting(v.name) || is_for_thin_clients(v.name))
 			continue;

@@ -6,6 +6,7 @@
  * "member=NAME generation=N" for a member of the core. For a member of the roster, the broker that
  * has the client's connection writes ROSTER_WORDS, the epoch, the member ID and the instance ID.
  */
+#include "base/word_parse.h"
 #include "daemon/coordinator/coordinator_impl.h"
 
 #include <errno.h>
@@ -43,14 +44,9 @@ static int errno_of(int error)
 	return error ? -EBADE : 0;
 }
 
-static bool starts_with(struct word w, const char *prefix)
-{
-	return w.len >= strlen(prefix) && !memcmp(w.text, prefix, strlen(prefix));
-}
-
 bool sender_is_words(struct word text)
 {
-	return starts_with(text, MEMBER_WORD) &&
+	return word_starts_with(text, MEMBER_WORD) &&
 	       memmem(text.text, text.len, GENERATION_WORD, strlen(GENERATION_WORD));
 }
 
@@ -78,7 +74,7 @@ uint64_t sender_member(struct word words)
 {
 	struct roster_request q = { 0 };
 
-	if (starts_with(words, ROSTER_WORDS))
+	if (word_starts_with(words, ROSTER_WORDS))
 		get_words(words, &q);
 	return q.text[MEMBER_ID].len ? hash_xxh3(q.text[MEMBER_ID].text, q.text[MEMBER_ID].len) : 0;
 }
@@ -139,7 +135,7 @@ int sender_check(struct coordinator *c, struct coord_group *g, struct word words
 		return -ESRCH;
 	if (!is_member)
 		return 0;
-	if (starts_with(words, ROSTER_WORDS))
+	if (word_starts_with(words, ROSTER_WORDS))
 		r = check_roster(c, g, words, entries);
 	else if (sender_is_words(words))
 		r = check_core(g, words);

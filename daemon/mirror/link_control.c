@@ -2,13 +2,13 @@
 #include "daemon/mirror/link_request.h"
 
 #include "base/name.h"
+#include "base/word_parse.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #define COMMAND_MAX 65536U
-#define BYTE_ORDER_MARK "\xef\xbb\xbf"
 /* Lets a command name the topic `all`. */
 #define TOPIC_PREFIX "topics/"
 
@@ -62,26 +62,6 @@ static bool is_blank(char c)
 	return c == ' ' || c == '\t' || c == '\r' || c == '\n';
 }
 
-static bool skip_prefix(struct word *w, const char *prefix)
-{
-	size_t len = strlen(prefix);
-
-	if (w->len < len || memcmp(w->text, prefix, len) != 0)
-		return false;
-	*w = (struct word){ w->text + len, w->len - len };
-	return true;
-}
-
-static struct word trim(struct word w)
-{
-	skip_prefix(&w, BYTE_ORDER_MARK);
-	while (w.len && is_blank(*w.text))
-		w = (struct word){ w.text + 1, w.len - 1 };
-	while (w.len && is_blank(w.text[w.len - 1]))
-		w.len--;
-	return w;
-}
-
 static struct word next_word(struct parser *p)
 {
 	struct word w;
@@ -124,7 +104,7 @@ static int add_topic(struct parser *p, struct word w)
 		p->is_all = true;
 		return 0;
 	}
-	skip_prefix(&w, TOPIC_PREFIX);
+	word_take_prefix(&w, TOPIC_PREFIX);
 	if (topic_name_check_len(w.text, w.len))
 		return REJECT(p, -EINVAL, "expected topic names or all, but no patterns");
 	snprintf(name, sizeof(name), "%.*s", (int)w.len, w.text);
@@ -223,7 +203,7 @@ static int propose(struct parser *p, const struct link_command *command, struct 
 	bool is_start = !strcmp(command->name, "start");
 	int r;
 
-	if (command->kind == JOB_LIST_ACLS && word_is(trim(p->rest), "apply")) {
+	if (command->kind == JOB_LIST_ACLS && word_is(word_trim(p->rest, WORD_SPACES), "apply")) {
 		change.kind = JOB_IMPORT_ACLS;
 		p->rest.len = 0;
 	}
@@ -250,7 +230,10 @@ static int propose(struct parser *p, const struct link_command *command, struct 
 int link_control(struct mirrors *all, const struct metadata_link *ml, const struct be_caller *c,
 		 struct word text, struct completion *token, struct be_why *why)
 {
-	struct parser p = { .all = all, .link = ml, .rest = trim(text), .why = why };
+	struct parser p = { .all = all,
+			    .link = ml,
+			    .rest = word_trim(word_skip_bom(text), WORD_SPACES),
+			    .why = why };
 	struct word name;
 
 	text = p.rest;

@@ -3,6 +3,8 @@
  */
 #include "fusefs/write/line_syntax.h"
 
+#include "base/word_parse.h"
+
 #define DIGITS "0123456789"
 #define NAME_BYTES "abcdefghijklmnopqrstuvwxyz._-" DIGITS
 
@@ -23,11 +25,6 @@ static const struct verb {
 	{ NULL, LINE_NONE, 0 },
 };
 
-static bool starts_with(struct word w, const char *prefix)
-{
-	return w.len >= strlen(prefix) && !memcmp(w.text, prefix, strlen(prefix));
-}
-
 static struct word skip(struct word w, size_t len)
 {
 	return (struct word){ w.text + len, w.len - len };
@@ -46,7 +43,7 @@ static size_t span(struct word w, const char *set)
 /* Returns an empty word at the end of the first line. */
 static struct word take_word(struct word *rest)
 {
-	struct word w = skip(*rest, starts_with(*rest, "\xef\xbb\xbf") ? 3 : 0);
+	struct word w = word_skip_bom(*rest);
 	size_t len = 0;
 
 	w = skip(w, span(w, " \t\r"));
@@ -85,7 +82,7 @@ static bool lacks_arguments(enum line_syntax syntax, struct word line)
 {
 	struct word name = take_word(&line), rest = line;
 
-	if (syntax == LINE_ACK && starts_with(take_word(&rest), "holder="))
+	if (syntax == LINE_ACK && word_starts_with(take_word(&rest), "holder="))
 		return false;
 	for (const struct verb *v = verbs; v->name; v++) {
 		if (v->syntax != syntax || strncmp(v->name, name.text, name.len) != 0)
@@ -143,8 +140,8 @@ bool line_is_incomplete(enum line_syntax syntax, struct word line)
 bool line_starts_with_verb(enum line_syntax syntax, struct word data)
 {
 	for (const struct verb *v = verbs; v->name; v++)
-		if (v->syntax == syntax && starts_with(data, v->name) &&
-		    starts_with(skip(data, strlen(v->name)), " "))
+		if (v->syntax == syntax && word_starts_with(data, v->name) &&
+		    word_starts_with(skip(data, strlen(v->name)), " "))
 			return true;
 	return false;
 }
@@ -179,5 +176,5 @@ bool line_is_followed(enum line_syntax syntax, struct word held, struct word nex
 	    !line_starts_with_verb(syntax, next))
 		return false;
 	take_word(&next);
-	return starts_with_position(next) || starts_with(next, " holder=");
+	return starts_with_position(next) || word_starts_with(next, " holder=");
 }

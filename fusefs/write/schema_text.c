@@ -1,11 +1,12 @@
 #include "fusefs/write/schema_text.h"
 
+#include "base/word_parse.h"
+
 #include <errno.h>
 #include <stdio.h>
 
 #define REFERENCE "reference "
 #define CONTRACT "contract "
-#define BYTE_ORDER_MARK "\xef\xbb\xbf"
 
 /* No JSON starts with one of these. A descriptor in base64 starts with "C". */
 static const char *const protobuf_starts[] = { "//",	  "/*",	     "syntax", "edition",
@@ -38,9 +39,9 @@ static bool skip_header(struct schema_scan *s, struct word text)
 		while (s->pos < text.len && is_space(text.text[s->pos]))
 			s->pos++;
 		/* Each of several concatenated files may start with a byte-order mark. */
-		mark = starts_with(text, s->pos, BYTE_ORDER_MARK);
+		mark = starts_with(text, s->pos, WORD_BOM);
 		if (mark == MATCH_YES) {
-			s->header_len = s->pos += strlen(BYTE_ORDER_MARK);
+			s->header_len = s->pos += strlen(WORD_BOM);
 			continue;
 		}
 		reference = s->is_header_done ? MATCH_NO : starts_with(text, s->pos, REFERENCE);

@@ -1,6 +1,7 @@
 /* Builds the Authorization header from options, variables and files. */
 #include "gateway/bridge/bridge_impl.h"
 
+#include "base/word_parse.h"
 #include "gateway/client/mux.h"
 #include "gateway/client/secret_file.h"
 
@@ -9,8 +10,6 @@
 #include <openssl/evp.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-
-#define BOM "\xef\xbb\xbf"
 
 static const char *variable(const char *name)
 {
@@ -31,17 +30,6 @@ static void erase(struct buf *secret)
 	buf_fini(secret);
 }
 
-static struct word trim(struct word w, const char *blanks)
-{
-	if (w.len >= strlen(BOM) && !memcmp(w.text, BOM, strlen(BOM)))
-		w = (struct word){ w.text + strlen(BOM), w.len - strlen(BOM) };
-	while (w.len && *w.text && strchr(blanks, *w.text))
-		w = (struct word){ w.text + 1, w.len - 1 };
-	while (w.len && w.text[w.len - 1] && strchr(blanks, w.text[w.len - 1]))
-		w.len--;
-	return w;
-}
-
 static void put_basic(struct buf *out, const char *user, struct word password)
 {
 	struct buf pair = { 0 };
@@ -59,7 +47,7 @@ static void put_basic(struct buf *out, const char *user, struct word password)
 static bool put_header(struct buf *out, const char *user, struct word secret, const char *source,
 		       struct refusal *r)
 {
-	secret = trim(secret, user ? "\r\n" : " \t\r\n");
+	secret = word_trim(word_skip_bom(secret), user ? "\r\n" : WORD_SPACES);
 	if (!secret.len)
 		return refuse(r, EINVAL, "%s is empty", source);
 	for (size_t i = 0; i < secret.len; i++)

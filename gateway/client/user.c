@@ -2,6 +2,7 @@
 
 #include "base/identity.h"
 #include "base/log.h"
+#include "base/word_parse.h"
 #include "gateway/client/getent.h"
 #include "io/bundle.h"
 
@@ -270,9 +271,8 @@ bool users_set(struct users *all, const struct buf *file, bool may_be_empty, cha
 
 	if (!why && strlen(text) != file->len)
 		why = "the file contains NUL bytes; save it as UTF-8";
-	/* Skip the byte order mark that some editors write. */
-	if (!why && !strncmp(text, "\xef\xbb\xbf", 3))
-		rest += 3;
+	if (!why)
+		rest = (char *)word_skip_bom(word_of(text)).text;
 	for (; !why && rest; number++)
 		why = take_line(all, t, strsep(&rest, "\n"));
 	free(text);

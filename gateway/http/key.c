@@ -10,27 +10,25 @@
 #include "record/json_text.h"
 #include "record/key_path.h"
 
-#include <ctype.h>
 #include <errno.h>
+#include <microhttpd.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 /* Leaves room for "topics/" and a file's name in a path. */
 #define DIR_LEN_MAX (FILES_PATH_LEN - 192)
 
+/* `out` is empty, and has room for the text and a NUL. Returns false if an escape is invalid. */
 static bool unescape(struct word text, struct buf *out)
 {
-	for (const char *p = text.text, *end = p + text.len; p < end; p++) {
-		if (*p != '%') {
-			buf_put_u8(out, (uint8_t)*p);
-			continue;
-		}
-		if (end - p < 3 || !isxdigit((uint8_t)p[1]) || !isxdigit((uint8_t)p[2]))
-			return false;
-		buf_put_u8(out, (uint8_t)strtoul((const char[]){ p[1], p[2], 0 }, NULL, 16));
-		p += 2;
-	}
-	return true;
+	size_t escape_cnt = 0;
+
+	for (size_t i = 0; i < text.len; i++)
+		escape_cnt += text.text[i] == '%';
+	buf_put(out, text.text, text.len);
+	buf_put_u8(out, 0);
+	out->len = MHD_http_unescape((char *)out->data);
+	return out->len + 2 * escape_cnt == text.len;
 }
 
 static bool parse_key(struct request *q, struct request_key *k)

@@ -1,5 +1,6 @@
 #include "gateway/http/server.h"
 
+#include "base/hex.h"
 #include "gateway/client/reporter.h"
 #include "gateway/http/admission.h"
 #include "gateway/http/asset.h"
@@ -507,13 +508,6 @@ static void on_connection(void *cls, struct MHD_Connection *connection, void **s
 
 /* ---- Startup and shutdown ---- */
 
-static int hex_digit(char c)
-{
-	const char *digits = "0123456789abcdef0123456789ABCDEF", *at = strchr(digits, c);
-
-	return c && at ? (int)(at - digits) % 16 : -1;
-}
-
 /* Decodes %XX in paths and query parameters. %00 is left as is, because it would truncate a
  * name. In the registry's paths, %2F stays too: that is how the mount spells a slash in a subject.
  */
@@ -525,15 +519,15 @@ static size_t on_unescape(void *cls, struct MHD_Connection *connection, char *te
 	if (route_has_key(text))
 		return strlen(text);
 	for (const char *p = text; *p; to++) {
-		int high = *p == '%' ? hex_digit(p[1]) : -1, low = high < 0 ? -1 : hex_digit(p[2]);
+		int byte = *p == '%' ? hex_get(p + 1, 2) : -1;
 
-		if (keeps_slash && low >= 0 && (high << 4 | low) == '/') {
+		if (keeps_slash && byte == '/') {
 			*to++ = '%';
 			*to++ = '2';
 			*to = 'F';
 			p += 3;
-		} else if (low >= 0 && (high || low)) {
-			*to = (char)(high << 4 | low);
+		} else if (byte > 0) {
+			*to = (char)byte;
 			p += 3;
 		} else {
 			*to = *p++;

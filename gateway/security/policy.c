@@ -1,6 +1,7 @@
 #include "gateway/security/policy.h"
 
 #include "base/name.h"
+#include "base/word_parse.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -110,11 +111,10 @@ static bool is_flag(const char *value)
 
 static char *trim(char *text)
 {
-	size_t len;
+	struct word w = word_trim(word_of(text), BLANKS);
 
-	text += strspn(text, BLANKS);
-	for (len = strlen(text); len && strchr(BLANKS, text[len - 1]);)
-		text[--len] = 0;
+	text += w.text - text;
+	text[w.len] = 0;
 	return text;
 }
 
@@ -220,7 +220,7 @@ static int take_setting(struct policy *p, const char *name, char *value,
 
 static int take_lines(struct policy *p, char ret_message[SENTENCE_MAX])
 {
-	char *rest = p->file + (strncmp(p->file, "\xef\xbb\xbf", 3) ? 0 : 3);
+	char *rest = (char *)word_skip_bom(word_of(p->file)).text;
 
 	for (unsigned number = 1; rest; number++) {
 		char *value = trim(strsep(&rest, "\n")), *name, why[SENTENCE_MAX];

@@ -1,6 +1,7 @@
 #include "gateway/security/provider.h"
 
 #include "base/limits.h"
+#include "base/word_parse.h"
 #include "gateway/client/mount.h"
 #include "gateway/client/reporter.h"
 #include "gateway/client/secret_file.h"
@@ -68,7 +69,8 @@ static long perform(struct provider *p, CURL *e, const char *url, struct buf *ou
 	CURLcode code = CURLE_OUT_OF_MEMORY;
 	long status = 0;
 
-	if (e && !curl_easy_setopt(e, CURLOPT_URL, url) && !curl_easy_setopt(e, CURLOPT_PROTOCOLS_STR, "http,https") &&
+	if (e && !curl_easy_setopt(e, CURLOPT_URL, url) &&
+	    !curl_easy_setopt(e, CURLOPT_PROTOCOLS_STR, "http,https") &&
 	    !curl_easy_setopt(e, CURLOPT_NOSIGNAL, 1L) &&
 	    !curl_easy_setopt(e, CURLOPT_TIMEOUT_MS, REQUEST_MS) &&
 	    !curl_easy_setopt(e, CURLOPT_USERAGENT, "topicfs") &&
@@ -295,9 +297,13 @@ int provider_get_sign_in_url(struct provider *p, struct buf *out, char ret_messa
 
 static void put_field(struct buf *form, const char *name, struct word value)
 {
-	buf_printf(form, "%s%s=", form->len ? "&" : "", name);
-	for (size_t i = 0; i < value.len; i++)
-		buf_printf(form, "%%%02X", (unsigned char)value.text[i]);
+	char *escaped = curl_easy_escape(NULL, value.len ? value.text : "", (int)value.len);
+
+	if (escaped)
+		buf_printf(form, "%s%s=%s", form->len ? "&" : "", name, escaped);
+	else
+		form->err = -ENOMEM;
+	curl_free(escaped);
 }
 
 static int put_client(const struct policy *policy, struct buf *form, char ret_message[SENTENCE_MAX])
@@ -309,12 +315,9 @@ static int put_client(const struct policy *policy, struct buf *form, char ret_me
 	put_field(form, "client_id", word_of(policy->oidc[OIDC_CLIENT_ID]));
 	while (secret.len && strchr(" \r\n", secret.data[secret.len - 1]))
 		secret.len--;
-	if (secret.len) {
-		size_t start = secret.len >= 3 && !memcmp(secret.data, "\xef\xbb\xbf", 3) ? 3 : 0;
-
+	if (secret.len)
 		put_field(form, "client_secret",
-			  (struct word){ (const char *)secret.data + start, secret.len - start });
-	}
+			  word_skip_bom((struct word){ (const char *)secret.data, secret.len }));
 	buf_fini(&secret);
 	buf_put_u8(form, 0);
 	r = r ?: buf_err(form);

@@ -1,6 +1,7 @@
 #include "metadata/access/user_change.h"
 
 #include "base/utf8.h"
+#include "base/word_parse.h"
 
 #include <errno.h>
 
@@ -12,7 +13,7 @@ const char *access_user_name_fault(struct word name)
 
 	if (!name.len || name.len > ACCESS_USER_NAME_MAX)
 		return "a user name must have 1 to 255 bytes";
-	if (name.len >= 3 && !memcmp(name.text, "\xef\xbb\xbf", 3))
+	if (word_starts_with(name, WORD_BOM))
 		return "a user name cannot start with a byte-order mark";
 	if (!utf8_is_valid(name.text, name.len))
 		return "a user name must be valid UTF-8";

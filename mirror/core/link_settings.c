@@ -1,5 +1,6 @@
 #include "mirror/core/link_settings.h"
 
+#include "base/word_parse.h"
 #include "mirror/core/name_filter.h"
 
 #include <errno.h>
@@ -129,11 +130,6 @@ bool link_setting_is_path(enum link_setting s)
 	       s == LINK_REGISTRY_USER_INFO_FILE || s == LINK_REGISTRY_CA;
 }
 
-static bool starts_with(struct word w, const char *prefix)
-{
-	return w.len >= strlen(prefix) && !memcmp(w.text, prefix, strlen(prefix));
-}
-
 bool link_split_address(struct word item, struct word *ret_host, uint16_t *ret_port)
 {
 	static const struct setting port = { NUM("port", COUNT, 1, UINT16_MAX, 0) };
@@ -186,7 +182,7 @@ static int check_patterns(const char *name, struct word list, char ret_message[S
 
 static int check_url(const char *name, struct word url, char ret_message[SENTENCE_MAX])
 {
-	if (!starts_with(url, "http://") && !starts_with(url, "https://"))
+	if (!word_starts_with(url, "http://") && !word_starts_with(url, "https://"))
 		return sentence_refuse(ret_message, "%s must start with http:// or https://", name);
 	if (memchr(url.text, '@', url.len))
 		return sentence_refuse(ret_message, "%s must not contain a user or a password",
@@ -239,7 +235,7 @@ static int apply_line(struct link_settings *s, const struct setting_line *l,
 	const struct word value = { l->value, l->value_len };
 	int i = setting_find(link_setting_table, LINK_SETTING_CNT, l->name, l->name_len), r;
 
-	if (starts_with((struct word){ l->name, l->name_len }, TOPIC_PREFIX))
+	if (word_starts_with((struct word){ l->name, l->name_len }, TOPIC_PREFIX))
 		return apply_topic_line(s, *l, ret_message);
 	if (i < 0)
 		return setting_refuse_unknown(link_setting_table, LINK_SETTING_CNT, refusals,

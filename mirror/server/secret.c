@@ -1,5 +1,7 @@
 #include "mirror/server/secret.h"
 
+#include "base/word_parse.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -7,7 +9,6 @@
 #include <unistd.h>
 
 #define SECRET_MAX (64U * 1024U)
-#define BYTE_ORDER_MARK "\xef\xbb\xbf"
 
 const char *secret_setting(const struct link_settings *s, enum link_setting i,
 			   char ret[SETTING_TEXT_LEN])
@@ -48,23 +49,16 @@ int secret_check_file(const struct link_settings *s, enum link_setting i,
 	return MIN(fd, 0);
 }
 
-static bool is_line_end(uint8_t c)
-{
-	return c == '\r' || c == '\n';
-}
-
 /* Returns why the contents are not a valid secret, or NULL. */
 static const char *trim(struct buf *b)
 {
-	size_t start = b->len >= 3 && !memcmp(b->data, BYTE_ORDER_MARK, 3) ? 3 : 0;
+	struct word line =
+		word_trim(word_skip_bom((struct word){ (char *)b->data, b->len }), "\r\n");
 
 	if (b->len > SECRET_MAX)
 		return "it is larger than 64 KiB";
-	while (start < b->len && is_line_end(b->data[start]))
-		start++;
-	buf_consume(b, start);
-	while (b->len && is_line_end(b->data[b->len - 1]))
-		b->len--;
+	memmove(b->data, line.text, line.len);
+	b->len = line.len;
 	b->data[b->len] = 0;
 	if (strcspn((char *)b->data, "\r\n\001") < b->len)
 		return "it must be one line of text";

@@ -6,6 +6,7 @@
  */
 #include "schema/avro/avro_impl.h"
 
+#include "base/hex.h"
 #include "record/json_text.h"
 
 #include <errno.h>
@@ -103,14 +104,14 @@ static bool get_uuid(const struct json_node *n, struct buf *ret)
 	if (n->len != 36)
 		return false;
 	for (unsigned i = 0; i < 36; i += 2) {
-		char pair[3] = { 0 };
+		int byte;
 
 		if (i % 5 == 3 && i >= 8 && i <= 23 && n->text[i++] != '-')
 			return false;
-		memcpy(pair, n->text + i, 2);
-		if (strspn(pair, "0123456789abcdefABCDEF") != 2)
+		byte = hex_get(n->text + i, 2);
+		if (byte < 0)
 			return false;
-		buf_put_u8(ret, (uint8_t)strtoul(pair, NULL, 16));
+		buf_put_u8(ret, (uint8_t)byte);
 	}
 	return true;
 }

@@ -1,5 +1,7 @@
 #include "schema/json/uri.h"
 
+#include "base/hex.h"
+
 /* A borrowed URI component. text is NULL if the component is absent. */
 struct piece {
 	const char *text;
@@ -133,21 +135,12 @@ void uri_resolve(const char *base_text, size_t base_len, const char *ref_text, s
 	}
 }
 
-static int hex(char c)
-{
-	return c >= '0' && c <= '9'   ? c - '0'
-	       : c >= 'a' && c <= 'f' ? c - 'a' + 10
-	       : c >= 'A' && c <= 'F' ? c - 'A' + 10
-				      : -1;
-}
-
 void uri_decode(const char *text, size_t len, struct buf *out)
 {
 	for (size_t i = 0; i < len; i++) {
-		int high = text[i] == '%' && i + 2 < len ? hex(text[i + 1]) : -1;
-		int low = high >= 0 ? hex(text[i + 2]) : -1;
+		int byte = text[i] == '%' && i + 2 < len ? hex_get(text + i + 1, 2) : -1;
 
-		buf_put_u8(out, (uint8_t)(low >= 0 ? high * 16 + low : text[i]));
-		i += low >= 0 ? 2 : 0;
+		buf_put_u8(out, (uint8_t)(byte >= 0 ? byte : text[i]));
+		i += byte >= 0 ? 2 : 0;
 	}
 }

@@ -1,6 +1,7 @@
 /* The tokens and literals of Protobuf's text syntax. A file's text ends with a NUL. */
 #include "schema/proto/proto_impl.h"
 
+#include "base/hex.h"
 #include "base/utf8.h"
 
 #include <ctype.h>
@@ -151,7 +152,7 @@ static unsigned get_digits(const char **p, unsigned base, unsigned max, unsigned
 	unsigned cnt = 0;
 
 	for (*ret = 0; cnt < max && isxdigit((uint8_t) * *p) && !(*ret >> 100); cnt++, ++*p) {
-		unsigned digit = (unsigned)(**p <= '9' ? **p - '0' : (**p | 32) - 'a' + 10);
+		unsigned digit = (unsigned)hex_get(*p, 1);
 
 		if (digit >= base)
 			break;

@@ -1,6 +1,7 @@
 #include "daemon/kafka/admin/settings.h"
 
 #include "base/name.h"
+#include "base/word_parse.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -55,15 +56,6 @@ struct word settings_text(const struct topic_change *value, char room[SPELLING_M
 
 /* ---- Lists ---- */
 
-static struct word trim(struct word w)
-{
-	while (w.len && (uint8_t)w.text[0] <= ' ')
-		w.text++, w.len--;
-	while (w.len && (uint8_t)w.text[w.len - 1] <= ' ')
-		w.len--;
-	return w;
-}
-
 /* Iterates over the elements of a list, starting with *pos at 0. */
 static bool next_element(struct word list, size_t *pos, struct word *ret)
 {
@@ -74,7 +66,7 @@ static bool next_element(struct word list, size_t *pos, struct word *ret)
 		return false;
 	comma = memchr(list.text + *pos, ',', list.len - *pos);
 	len = comma ? (size_t)(comma - list.text) - *pos : list.len - *pos;
-	*ret = trim((struct word){ list.text + *pos, len });
+	*ret = word_trim((struct word){ list.text + *pos, len }, WORD_SPACES);
 	*pos += len + 1;
 	return true;
 }
@@ -138,7 +130,7 @@ static bool build_list(const struct settings *s, enum topic_setting setting, enu
 int settings_parse_num(const struct setting *s, struct word value, int64_t *ret,
 		       char ret_message[SENTENCE_MAX])
 {
-	value = trim(value);
+	value = word_trim(value, WORD_SPACES);
 	if (value.len > 1 && value.text[0] == '+' && value.text[1] != '-')
 		value.text++, value.len--;
 	return setting_parse(s, value.text, value.len, ret, ret_message);
@@ -305,7 +297,7 @@ int settings_change(struct settings *s, enum settings_op op, struct word name, s
 		return op == SETTINGS_DELETE
 			       ? 0
 			       : topic_change_parse(&reset, &s->defaults, &c, ret_message);
-	value = trim(value);
+	value = word_trim(value, WORD_SPACES);
 	if (op == SETTINGS_DELETE)
 		err = topic_change_parse(&reset, &s->defaults, &c, ret_message);
 	else if (value.len > THROTTLED_REPLICAS_MAX)

@@ -39,7 +39,7 @@ with Broker():
     assert_errno("EINVAL", append, "t/0.json", json.dumps({"value": 1}, indent=2).encode())
     assert_errors_line(r" EINVAL .*: line 1 written here and 1 more .*jq -c")
     assert_errno("EINVAL", append, "t/0.json", '\ufeff{"value":"a"}\r\n'.encode("utf-16-le"))
-    assert_errors_line(r" EINVAL .*byte-order mark of UTF-16")
+    assert_errors_line(r" EINVAL .*is not UTF-8")
 
     # Copied records are repartitioned by key, in order. Within one topic, `partition` applies.
     make_topic("old", 5)

@@ -43,7 +43,7 @@ with Broker("--set", "log.retention.hours=48") as broker:
     assert "max.poll.records=1000" in get("g/config").splitlines()
     with opened(topic("t/config"), os.O_WRONLY) as fd:
         assert_errno("EINVAL", os.write, fd, "retention.ms=5\n".encode("utf-16"))
-    assert errors_lines("config: .*UTF-16")
+    assert errors_lines("config: .*use UTF-8")
 
     # What it prints it takes back, in another topic too.
     os.mkdir(topic("u"))

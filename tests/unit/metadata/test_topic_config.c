@@ -71,9 +71,9 @@ static void test_text_may_come_from_any_editor(void **state)
 	assert_int_equal(changes[1].num, 7);
 }
 
-static void test_utf16_is_named(void **state)
+static void test_utf16_is_rejected(void **state)
 {
-	static const char expected[] = "the text is UTF-16; save it as UTF-8";
+	static const char expected[] = "a line contains a NUL byte; use UTF-8";
 	static const struct {
 		const char *text;
 		size_t len;
@@ -302,7 +302,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_lines_become_changes_in_table_order),
 		cmocka_unit_test(test_text_may_come_from_any_editor),
-		cmocka_unit_test(test_utf16_is_named),
+		cmocka_unit_test(test_utf16_is_rejected),
 		cmocka_unit_test(test_the_last_of_equal_names_counts),
 		cmocka_unit_test(test_refusals_say_what_is_wrong),
 		cmocka_unit_test(test_compression_types_of_older_releases),

@@ -420,7 +420,7 @@ static void test_refusals_of_members(void **state)
 		{ "{\"value\":\"\\ud83d\\n\"}", "an unpaired surrogate" },
 		{ "{\"value\":[\"\\udfff\"]}", "an unpaired surrogate" },
 		{ "{\"value\":\"\xff\"}", "not UTF-8" },
-		{ "\xff\xfe{", "mark of UTF-16" },
+		{ "\xff\xfe{", "is not UTF-8" },
 		{ "{\"value\":\"\xc0\x80\"}", "not UTF-8" },
 		{ "{\"value\":\"\xed\xa0\x80\"}", "not UTF-8" },
 	};
