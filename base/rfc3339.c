@@ -1,155 +1,73 @@
 #include "base/rfc3339.h"
 
 #include <errno.h>
-#include <stdbool.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
 
-/* Days since 1970-01-01 of a civil date (Howard Hinnant's "days_from_civil", a published
- * algorithm). */
-static int64_t days_from_civil(int64_t y, unsigned m, unsigned d)
-{
-	int64_t era;
-	unsigned yoe, doy, doe;
-
-	y -= m <= 2;
-	era = (y >= 0 ? y : y - 399) / 400;
-	yoe = (unsigned)(y - era * 400);
-	doy = (153 * (m > 2 ? m - 3 : m + 9) + 2) / 5 + d - 1;
-	doe = yoe * 365 + yoe / 4 - yoe / 100 + doy;
-	return era * 146097 + (int64_t)doe - 719468;
-}
-
-static void civil_from_days(int64_t z, int *ret_y, unsigned *ret_m, unsigned *ret_d)
-{
-	int64_t era, y;
-	unsigned doe, yoe, doy, mp;
-
-	z += 719468;
-	era = (z >= 0 ? z : z - 146096) / 146097;
-	doe = (unsigned)(z - era * 146097);
-	yoe = (doe - doe / 1460 + doe / 36524 - doe / 146096) / 365;
-	y = (int64_t)yoe + era * 400;
-	doy = doe - (365 * yoe + yoe / 4 - yoe / 100);
-	mp = (5 * doy + 2) / 153;
-	*ret_d = doy - (153 * mp + 2) / 5 + 1;
-	*ret_m = mp < 10 ? mp + 3 : mp - 9;
-	*ret_y = (int)(y + (*ret_m <= 2));
-}
+/* The first millisecond of the year 0, and the last one of 9999. */
+#define MIN_MS (-62167219200000LL)
+#define MAX_MS 253402300799999LL
+/* "2026-02-02T10:30:00" */
+#define SECONDS_LEN 19
+#define DATE_LEN 10
+#define MINUTES_LEN 16
+/* Long enough for any realistic number of fractional digits. */
+#define TEXT_MAX 80
 
 void rfc3339_encode(int64_t ms, char ret_text[RFC3339_LEN + 1])
 {
-	const int64_t min_ms = days_from_civil(0, 1, 1) * 86400000LL;
-	const int64_t max_ms = days_from_civil(10000, 1, 1) * 86400000LL - 1;
-	char text[64];
-	int64_t days, rest;
-	unsigned m, d;
-	int y;
+	const int64_t since_min_ms = MAX(MIN_MS, MIN(MAX_MS, ms)) - MIN_MS;
+	const time_t seconds = since_min_ms / 1000 + MIN_MS / 1000;
+	char text[TEXT_MAX];
+	struct tm tm;
 
-	ms = MAX(min_ms, MIN(max_ms, ms));
-	days = ms / 86400000LL - (ms % 86400000LL < 0);
-	rest = ms - days * 86400000LL;
-	civil_from_days(days, &y, &m, &d);
-	snprintf(text, sizeof(text), "%04d-%02u-%02uT%02d:%02d:%02d.%03dZ", y, m, d,
-		 (int)(rest / 3600000), (int)(rest / 60000 % 60), (int)(rest / 1000 % 60),
-		 (int)(rest % 1000));
-	for (int i = 0; i <= RFC3339_LEN; i++)
-		ret_text[i] = text[i];
+	gmtime_r(&seconds, &tm);
+	snprintf(text, sizeof(text), "%04d-%02d-%02dT%02d:%02d:%02d.%03dZ", tm.tm_year + 1900,
+		 tm.tm_mon + 1, tm.tm_mday, tm.tm_hour, tm.tm_min, tm.tm_sec,
+		 (int)(since_min_ms % 1000));
+	memcpy(ret_text, text, RFC3339_LEN + 1);
 }
 
-static bool digits(const char **p, const char *end, int cnt, unsigned *ret)
+/* Skips a fraction of a second, if there is one. Returns the rest of the text. */
+static const char *take_fraction(const char *p, int *ret_ms)
 {
-	unsigned v = 0;
+	size_t cnt = *p == '.' || *p == ',' ? strspn(p + 1, "0123456789") : 0;
 
-	if (end - *p < cnt)
-		return false;
-	for (int i = 0; i < cnt; i++, ++*p) {
-		if (**p < '0' || **p > '9')
-			return false;
-		v = v * 10 + (unsigned)(**p - '0');
-	}
-	*ret = v;
-	return true;
-}
-
-static bool one_of(const char **p, const char *end, const char *set)
-{
-	if (*p == end)
-		return false;
-	for (; *set; set++) {
-		if (**p == *set) {
-			++*p;
-			return true;
-		}
-	}
-	return false;
-}
-
-/* The fraction's first three digits, as milliseconds. */
-static bool fraction(const char **p, const char *end, unsigned *ret_ms)
-{
-	unsigned ms = 0, cnt = 0;
-
-	for (; *p < end && **p >= '0' && **p <= '9'; ++*p, cnt++) {
-		if (cnt < 3)
-			ms = ms * 10 + (unsigned)(**p - '0');
-	}
-	for (unsigned i = cnt; i < 3; i++)
-		ms *= 10;
-	*ret_ms = ms;
-	return cnt > 0;
-}
-
-static bool zone(const char **p, const char *end, int *ret_minutes)
-{
-	unsigned hh, mm;
-	bool minus;
-
-	*ret_minutes = 0;
-	if (one_of(p, end, "Zz"))
-		return true;
-	if (*p == end)
-		return false;
-	minus = **p == '-';
-	if (!one_of(p, end, "+-") || !digits(p, end, 2, &hh) || !one_of(p, end, ":") ||
-	    !digits(p, end, 2, &mm) || hh > 23 || mm > 59)
-		return false;
-	*ret_minutes = (int)(hh * 60 + mm) * (minus ? -1 : 1);
-	return true;
-}
-
-static unsigned days_in_month(unsigned y, unsigned m)
-{
-	static const uint8_t days[] = { 31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31 };
-
-	if (m == 2 && y % 4 == 0 && (y % 100 != 0 || y % 400 == 0))
-		return 29;
-	return days[m - 1];
+	*ret_ms = 0;
+	for (size_t i = 1; i <= 3; i++)
+		*ret_ms = *ret_ms * 10 + (i <= cnt ? p[i] - '0' : 0);
+	return cnt ? p + 1 + cnt : p;
 }
 
 int rfc3339_decode(const char *text, size_t len, int64_t *ret_ms)
 {
-	const char *p = text, *end = text + len;
-	unsigned y, mo, d, h, mi, s, ms = 0;
-	int offset;
+	char copy[TEXT_MAX + 1] = "", canonical[RFC3339_LEN + 1];
+	struct tm tm = { 0 }, zone = { 0 };
+	int64_t minute_ms;
+	int second, ms;
+	const char *p;
 
-	if (!digits(&p, end, 4, &y) || !one_of(&p, end, "-") || !digits(&p, end, 2, &mo) ||
-	    !one_of(&p, end, "-") || !digits(&p, end, 2, &d) || !one_of(&p, end, "Tt ") ||
-	    !digits(&p, end, 2, &h) || !one_of(&p, end, ":") || !digits(&p, end, 2, &mi) ||
-	    !one_of(&p, end, ":") || !digits(&p, end, 2, &s))
+	if (len <= SECONDS_LEN || len > TEXT_MAX || !memchr("Tt ", text[DATE_LEN], 3))
 		return -EINVAL;
-	if (p < end && *p == '.') {
-		p++;
-		if (!fraction(&p, end, &ms))
-			return -EINVAL;
-	}
-	if (!zone(&p, end, &offset) || p != end)
+	memcpy(copy, text, len);
+	copy[DATE_LEN] = 'T';
+	if (copy[len - 1] == 'z')
+		copy[len - 1] = 'Z';
+	p = strptime(copy, "%Y-%m-%dT%H:%M:%S", &tm);
+	if (p != copy + SECONDS_LEN || tm.tm_sec > 60)
 		return -EINVAL;
-	if (mo < 1 || mo > 12 || d < 1 || d > days_in_month(y, mo) || h > 23 || mi > 59 || s > 60)
+	p = strptime(take_fraction(p, &ms), "%z", &zone);
+	if (p != copy + len || labs(zone.tm_gmtoff) >= 24 * 3600L)
 		return -EINVAL;
-	if (s == 60)
-		ms = 0;
-	*ret_ms = (days_from_civil(y, mo, d) * 86400LL + h * 3600LL + ((int)mi - offset) * 60LL +
-		   s) * 1000 +
-		  ms;
+	second = tm.tm_sec;
+	tm.tm_sec = 0;
+	minute_ms = timegm(&tm) * 1000;
+	/* timegm() would take 31 February for a day in March. */
+	rfc3339_encode(minute_ms, canonical);
+	if (memcmp(canonical, copy, MINUTES_LEN) != 0)
+		return -EINVAL;
+	*ret_ms = minute_ms + (second - zone.tm_gmtoff) * 1000 + (second == 60 ? 0 : ms);
 	return 0;
 }

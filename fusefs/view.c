@@ -42,16 +42,6 @@ static bool is_word(const char *text, size_t len, const char *word)
 	return len == strlen(word) && !memcmp(text, word, len);
 }
 
-/* RFC 3339, and what `date` makes of it. */
-static bool is_time(const char *text, size_t len, int64_t *ret_ms)
-{
-	char why[JSON_TIME_WHY_LEN];
-	bool is_number;
-
-	return !rfc3339_decode(text, len, ret_ms) ||
-	       (!json_time_get(text, len, ret_ms, &is_number, why) && !is_number);
-}
-
 int position_parse(const char *text, size_t len, bool allow_offset, struct position *ret_position)
 {
 	struct position p = { .kind = POSITION_NONE };
@@ -69,7 +59,7 @@ int position_parse(const char *text, size_t len, bool allow_offset, struct posit
 		p.kind = POSITION_TIME_MS;
 	else if (allow_offset && number(text, len, INT64_MAX, &p.value))
 		p.kind = POSITION_OFFSET;
-	else if (is_time(text, len, &p.value))
+	else if (!rfc3339_decode(text, len, &p.value))
 		p.kind = POSITION_TIME_MS;
 	else
 		return -EINVAL;

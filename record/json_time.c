@@ -11,9 +11,6 @@
 #define MICROSECONDS_MIN 1000000000000000LL
 #define NANOSECONDS_MIN 100000000000000000LL
 
-/* Long enough for a timestamp with any realistic number of fractional digits. */
-#define TEXT_MAX 64
-
 const char *json_time_unit(int64_t number)
 {
 	if (number >= NANOSECONDS_MIN)
@@ -56,49 +53,17 @@ static int get_number(const char *text, size_t len, int64_t *ret_ms, char *why)
 	return 0;
 }
 
-/* Whether appending the suffix makes the text a valid timestamp. */
-static bool is_valid_with(const char *text, const char *suffix)
-{
-	char whole[2 * TEXT_MAX];
-	int64_t ms;
-
-	snprintf(whole, sizeof(whole), "%s%s", text, suffix);
-	return !rfc3339_decode(whole, strlen(whole), &ms);
-}
-
 static int get_text(const char *text, size_t len, int64_t *ret_ms, char *why)
 {
-	char t[TEXT_MAX + 2] = "";
-	char *comma;
-
-	if (len <= TEXT_MAX && !memchr(text, 0, len)) {
-		memcpy(t, text, len);
-		t[len] = 0;
-	}
-	comma = strchr(t, ',');
-	if (comma)
-		*comma = '.';
-	/* `date +%z` and Python's %z print +0100. */
-	if (len > 5 && strchr(t, ':') && (t[len - 5] == '+' || t[len - 5] == '-')) {
-		memmove(t + len - 1, t + len - 2, 3);
-		t[len - 2] = ':';
-	}
-	if (!rfc3339_decode(t, strlen(t), ret_ms)) {
-		if (*ret_ms >= 0)
-			return 0;
+	if (rfc3339_decode(text, len, ret_ms))
+		snprintf(
+			why, JSON_TIME_WHY_LEN,
+			"is neither a number of milliseconds nor an RFC 3339 time with seconds and "
+			"a time zone, such as \"2026-02-02T10:30:00Z\"");
+	else if (*ret_ms < 0)
 		snprintf(why, JSON_TIME_WHY_LEN, "is before 1970");
-	} else if (is_valid_with(t, "Z") || is_valid_with(t, ":00Z")) {
-		snprintf(why, JSON_TIME_WHY_LEN,
-			 "lacks a time zone or seconds; use \"2026-02-02T10:30:00Z\" for UTC, or "
-			 "replace Z with an offset such as +01:00");
-	} else if (is_valid_with(t, "T00:00:00Z")) {
-		snprintf(why, JSON_TIME_WHY_LEN,
-			 "is a date without a time; use a form such as \"2026-02-02T10:30:00Z\"");
-	} else {
-		snprintf(why, JSON_TIME_WHY_LEN,
-			 "is neither a number of milliseconds nor an RFC 3339 time such as "
-			 "\"2026-02-02T10:30:00Z\"");
-	}
+	else
+		return 0;
 	return -EINVAL;
 }
 

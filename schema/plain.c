@@ -471,7 +471,7 @@ bool plain_get_time(const struct json_node *n, enum plain_time kind, struct plai
 	if (rfc3339_decode(text, (size_t)len, &ms))
 		return false;
 	*ret = (struct plain_instant){ .seconds = ms / 1000 - (ms % 1000 < 0) };
-	dot = strchr(text, '.');
+	dot = strpbrk(text, ".,");
 	for (unsigned i = 1; dot && dot[i] >= '0' && dot[i] <= '9'; i++) {
 		if (i > 9)
 			return false;

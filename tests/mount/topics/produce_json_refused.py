@@ -48,7 +48,7 @@ with Broker():
     assert_errors_line(r" EINVAL uid=\d+ pid=\d+ tid=\d+ topics/t/0\.json: .*line 2 .*valeu")
     assert_errors_line(r" EINVAL uid=\d+ pid=\d+ tid=\d+ topics/t/0\.json: .*partition")
     for said in ("1770028200 appears to be in seconds", "appears to be in microseconds",
-                 "appears to be in nanoseconds", "lacks a time zone"):
+                 "appears to be in nanoseconds", "and a time zone"):
         assert_errors_line(r" EINVAL .*topics/t/0\.json: .*timestamp .*" + said)
     configure("t", "message.timestamp.after.max.ms=1000", "message.timestamp.before.max.ms=1000")
     assert_errno("EINVAL", append, "t/0.json", b'{"value":"x","timestamp":5}\n')

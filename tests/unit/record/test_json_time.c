@@ -52,10 +52,10 @@ static void test_refused_with_the_cause(void **state)
 		{ "1.770028200123e12", "not an integer" },
 		{ "-5", "not an integer" },
 		{ "99999999999999999999", "too large" },
-		{ "2026-02-02T10:30:00", "lacks a time zone" },
-		{ "2026-02-02 10:30:00.123456", "lacks a time zone" },
-		{ "2026-02-02 10:30", "lacks a time zone" },
-		{ "2026-02-02", "date without a time" },
+		{ "2026-02-02T10:30:00", "with seconds and a time zone" },
+		{ "2026-02-02 10:30:00.123456", "with seconds and a time zone" },
+		{ "2026-02-02 10:30", "with seconds and a time zone" },
+		{ "2026-02-02", "with seconds and a time zone" },
 		{ "1969-12-31T23:59:59Z", "before 1970" },
 	};
 	char longest[300], why[JSON_TIME_WHY_LEN];
