@@ -16,7 +16,7 @@ FOLDERS += daemon/host
 daemon/host_SRC := host.c host_access.c host_elect.c host_state.c host_topics.c quarantine.c \
 	tenure.c health_list.c
 daemon/host_USES := protocol/place.h tier/bucket.h replication fusefs daemon/config daemon/metalog \
-	metadata quota
+	metadata quota record/base64.h
 daemon/host_CHECKS := health_* mode_checks
 
 # The broker's side of users, ACLs and quotas.

@@ -4,6 +4,7 @@
 #include "base/name.h"
 #include "base/utf8.h"
 #include "base/word_parse.h"
+#include "record/base64.h"
 #include "record/json_text.h"
 #include "record/json_time.h"
 
@@ -167,7 +168,7 @@ static int get_base64_span(struct decoder *d, const struct token *t, struct buf 
 
 	if (d->is_jsonl && t->type == TOKEN_NULL && b == d->arena)
 		return 1;
-	if (t->type != TOKEN_STRING || !json_text_get_base64(b, t->text, t->len))
+	if (t->type != TOKEN_STRING || !base64_get(b, t->text, t->len))
 		return refuse(d, "%s is not a base64 string (RFC 4648, with padding)", name);
 	*ret = (struct json_span){ .pos = pos, .len = (uint32_t)(b->len - pos) };
 	return 1;

@@ -2,6 +2,7 @@
 
 #include "base/hex.h"
 #include "base/utf8.h"
+#include "record/base64.h"
 
 #include <string.h>
 #if defined(__SSE2__)
@@ -170,28 +171,10 @@ void json_put_string(struct buf *out, const void *data, size_t len)
 
 void json_text_put_base64(struct buf *b, const void *data, size_t len)
 {
-	static const char digits[] =
-		"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-	const uint8_t *p = data;
-	uint8_t *out;
-
-	if (buf_reserve(b, (len + 2) / 3 * 4 + 2))
-		return;
-	out = b->data + b->len;
-	*out++ = '"';
-	for (; len; p += 3) {
-		size_t cnt = MIN(len, (size_t)3);
-		uint32_t v = (uint32_t)p[0] << 16 | (cnt > 1 ? (uint32_t)p[1] << 8 : 0) |
-			     (cnt > 2 ? p[2] : 0);
-
-		*out++ = (uint8_t)digits[v >> 18];
-		*out++ = (uint8_t)digits[v >> 12 & 63];
-		*out++ = cnt > 1 ? (uint8_t)digits[v >> 6 & 63] : '=';
-		*out++ = cnt > 2 ? (uint8_t)digits[v & 63] : '=';
-		len -= cnt;
-	}
-	*out++ = '"';
-	b->len = (size_t)(out - b->data);
+	buf_put_u8(b, '"');
+	if (len)
+		base64_put(b, data, len);
+	buf_put_u8(b, '"');
 }
 
 void json_text_put_i64(struct buf *b, int64_t v)
@@ -217,45 +200,6 @@ void json_text_put_i64(struct buf *b, int64_t v)
 	*--p = (uint8_t)('0' + u % 10);
 	if (u >= 10)
 		*--p = (uint8_t)('0' + u / 10);
-}
-
-static int base64_digit(uint8_t c)
-{
-	if (c >= 'A' && c <= 'Z')
-		return c - 'A';
-	if (c >= 'a' && c <= 'z')
-		return c - 'a' + 26;
-	if (c >= '0' && c <= '9')
-		return c - '0' + 52;
-	return c == '+' ? 62 : c == '/' ? 63 : -1;
-}
-
-bool json_text_get_base64(struct buf *out, const void *text, size_t len)
-{
-	const uint8_t *p = text;
-
-	if (len % 4)
-		return false;
-	for (; len; p += 4, len -= 4) {
-		size_t pad = len > 4 ? 0 : p[3] != '=' ? 0 : p[2] != '=' ? 1 : 2;
-		uint32_t v = 0;
-		uint8_t raw[3];
-
-		for (size_t i = 0; i < 4 - pad; i++) {
-			int digit = base64_digit(p[i]);
-
-			if (digit < 0)
-				return false;
-			v |= (uint32_t)digit << (18 - 6 * i);
-		}
-		if (v & ((1U << 8 * pad) - 1))
-			return false;
-		raw[0] = (uint8_t)(v >> 16);
-		raw[1] = (uint8_t)(v >> 8);
-		raw[2] = (uint8_t)v;
-		buf_put(out, raw, 3 - pad);
-	}
-	return true;
 }
 
 bool json_text_is_paired(const void *text, size_t len)

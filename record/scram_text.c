@@ -1,19 +1,5 @@
 #include "record/scram_text.h"
 
-#include "record/json_text.h"
-
-void scram_put_base64(struct buf *out, const void *data, size_t len)
-{
-	struct buf quoted = { 0 };
-
-	json_text_put_base64(&quoted, data, len);
-	if (buf_err(&quoted))
-		out->err = quoted.err;
-	else
-		buf_put(out, quoted.data + 1, quoted.len - 2);
-	buf_fini(&quoted);
-}
-
 struct word scram_take_field(struct word *rest)
 {
 	const char *comma = rest->len ? memchr(rest->text, ',', rest->len) : NULL;

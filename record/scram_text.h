@@ -5,8 +5,6 @@
 #include "base/buf.h"
 #include "base/word.h"
 
-/* Appends base64 without quotes. */
-void scram_put_base64(struct buf *out, const void *data, size_t len);
 /* Takes the text before the next comma, and the comma. */
 struct word scram_take_field(struct word *rest);
 /* The value of KEY=VALUE. It is empty if the field has another key. */

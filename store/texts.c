@@ -1,6 +1,7 @@
 #include "store/texts.h"
 
 #include "base/hash.h"
+#include "record/base64.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -9,47 +10,9 @@
 
 #define META_VERSION 3
 
-static const char BASE64URL[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-
-static void put_id(const uint8_t id[16], char ret[TEXTS_ID_LEN + 1])
-{
-	uint32_t acc = 0;
-	unsigned bits = 0, n = 0;
-
-	for (unsigned i = 0; i < 16; i++) {
-		acc = acc << 8 | id[i];
-		for (bits += 8; bits >= 6; bits -= 6)
-			ret[n++] = BASE64URL[acc >> (bits - 6) & 63];
-	}
-	ret[n++] = BASE64URL[acc << (6 - bits) & 63];
-	ret[n] = '\0';
-	POST(n == TEXTS_ID_LEN);
-}
-
 int texts_get_id(const char *text, size_t len, uint8_t ret[16])
 {
-	uint8_t id[16];
-	uint32_t acc = 0;
-	unsigned bits = 0, n = 0;
-
-	if (len != TEXTS_ID_LEN)
-		return -EBADMSG;
-	for (size_t i = 0; i < len; i++) {
-		const char *at = text[i] ? strchr(BASE64URL, text[i]) : NULL;
-
-		if (!at)
-			return -EBADMSG;
-		acc = acc << 6 | (uint32_t)(at - BASE64URL);
-		bits += 6;
-		if (bits >= 8) {
-			bits -= 8;
-			id[n++] = (uint8_t)(acc >> bits);
-		}
-	}
-	if (acc & 0xf)
-		return -EBADMSG;
-	memcpy(ret, id, 16);
-	return 0;
+	return base64_get_id(text, len, ret) ? 0 : -EBADMSG;
 }
 
 /* A text that is read from its begin. */
@@ -102,8 +65,8 @@ size_t texts_put_meta(const struct meta_text *m, char ret[TEXTS_MAX])
 	char cluster[TEXTS_ID_LEN + 1], directory[TEXTS_ID_LEN + 1];
 	int n;
 
-	put_id(m->cluster_id, cluster);
-	put_id(m->directory_id, directory);
+	base64_put_id(m->cluster_id, cluster);
+	base64_put_id(m->directory_id, directory);
 	n = snprintf(ret, TEXTS_MAX, "version=%u\ncluster.id=%s\ndirectory.id=%s\n", m->version,
 		     cluster, directory);
 	n += snprintf(ret + n, TEXTS_MAX - (size_t)n, "checksum=%016llx\n",
@@ -182,7 +145,7 @@ size_t texts_put_partition(const uint8_t topic_id[16], char ret[TEXTS_MAX])
 	char id[TEXTS_ID_LEN + 1];
 	int n;
 
-	put_id(topic_id, id);
+	base64_put_id(topic_id, id);
 	n = snprintf(ret, TEXTS_MAX, "version: 0\ntopic_id: %s\n", id);
 	POST(n > 0 && (size_t)n < TEXTS_MAX);
 	return (size_t)n;

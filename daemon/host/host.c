@@ -1,5 +1,7 @@
 #include "daemon/host/host.h"
 
+#include "record/base64.h"
+
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -15,17 +17,7 @@ int64_t host_mono_us(void)
 
 void host_cluster_id_text(const struct host *host, char ret[CLUSTER_ID_TEXT_LEN + 1])
 {
-	static const char digits[] =
-		"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-	uint8_t id[17] = { 0 };
-
-	memcpy(id, metadata_cluster_id(metalog_state(host->meta)), 16);
-	for (unsigned i = 0; i < CLUSTER_ID_TEXT_LEN; i++) {
-		unsigned bit = i * 6, pair = (unsigned)id[bit / 8] << 8 | id[bit / 8 + 1];
-
-		ret[i] = digits[pair >> (10 - bit % 8) & 63];
-	}
-	ret[CLUSTER_ID_TEXT_LEN] = 0;
+	base64_put_id(metadata_cluster_id(metalog_state(host->meta)), ret);
 }
 
 uint64_t host_unique(const struct host *host, uint64_t index)

@@ -6,7 +6,7 @@
 #include "gateway/http/limits.h"
 #include "gateway/security/client_ca.h"
 
-#include "record/json_text.h"
+#include "record/base64.h"
 
 #include <arpa/inet.h>
 #include <stdio.h>
@@ -89,7 +89,7 @@ static enum login_result take_basic(struct logins *all, struct login *l, const c
 	struct buf text = { 0 };
 	const char *colon = NULL;
 
-	if (json_text_get_base64(&text, base64, strcspn(base64, " ")) && text.len)
+	if (base64_get(&text, base64, strcspn(base64, " ")) && text.len)
 		colon = memchr(text.data, ':', text.len);
 	if (colon) {
 		struct word name = { (char *)text.data, (size_t)(colon - (char *)text.data) };

@@ -12,6 +12,7 @@
 #include "gateway/http/key.h"
 #include "gateway/http/limits.h"
 
+#include "record/base64.h"
 #include "record/json_text.h"
 
 #include <errno.h>
@@ -54,7 +55,7 @@ static bool decode_key(struct records *rs, const struct message *m)
 	buf_reset(&rs->scratch);
 	if (has_key && !m->is_key_base64)
 		scan_decode(&m->key, &rs->scratch);
-	else if (has_key && !json_text_get_base64(&rs->scratch, m->key.text, m->key.len))
+	else if (has_key && !base64_get(&rs->scratch, m->key.text, m->key.len))
 		return refuse_http(&rs->q->refusal, 400,
 				   "message %u: key_base64 is not valid base64", rs->cnt + 1);
 	return true;

@@ -2,6 +2,7 @@
 
 #include "gateway/security/scram.h"
 #include "protocol/websocket.h"
+#include "record/base64.h"
 
 #include <stdio.h>
 #include <strings.h>
@@ -56,7 +57,7 @@ bool upgrade_accept(const struct request *q, struct link *l, const char *protoco
 		   "HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\n"
 		   "Connection: Upgrade\r\nSec-WebSocket-Protocol: %s\r\nSec-WebSocket-Accept: ",
 		   protocol);
-	scram_put_base64(&out, hash, sizeof(hash));
+	base64_put(&out, hash, sizeof(hash));
 	buf_put_str(&out, "\r\n\r\n");
 	/* The socket is full only if the client has not read its earlier responses. */
 	is_sent = !buf_err(&out) &&

@@ -5,6 +5,7 @@
 #include "gateway/security/directory.h"
 #include "gateway/security/provider.h"
 #include "gateway/security/verifiers.h"
+#include "record/base64.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -362,7 +363,7 @@ enum login_result logins_begin_scram(struct logins *all, struct login *l, struct
 	/* A decoy salt for a real user would make its correct password fail. */
 	if (!set_offer(all, s) || getrandom(random, sizeof(random), 0) != sizeof(random))
 		return LOGIN_UNAVAILABLE;
-	scram_put_base64(&nonce, random, sizeof(random));
+	base64_put(&nonce, random, sizeof(random));
 	if (buf_err(&nonce))
 		out->err = nonce.err;
 	scram_put_challenge(s, (struct word){ (char *)nonce.data, nonce.len }, out);

@@ -1,6 +1,6 @@
 #include "gateway/security/scram.h"
 
-#include "record/json_text.h"
+#include "record/base64.h"
 
 #include <gnutls/crypto.h>
 
@@ -92,7 +92,7 @@ void scram_put_challenge(struct scram *s, struct word server_nonce, struct buf *
 	buf_put(out, s->transcript.data + s->nonce_pos, s->nonce_len);
 	buf_put(out, server_nonce.text, server_nonce.len);
 	buf_put_str(out, ",s=");
-	scram_put_base64(out, s->offer.salt, s->offer.salt_len);
+	base64_put(out, s->offer.salt, s->offer.salt_len);
 	buf_printf(out, ",i=%u", s->offer.iterations);
 	s->nonce_pos = s->transcript.len + strlen(",r=");
 	s->nonce_len += server_nonce.len;
@@ -105,8 +105,7 @@ void scram_put_challenge(struct scram *s, struct word server_nonce, struct buf *
 
 static bool decodes_to(struct word base64, size_t len, struct buf *out)
 {
-	return json_text_get_base64(out, base64.text, base64.len) && !buf_err(out) &&
-	       out->len == len;
+	return base64_get(out, base64.text, base64.len) && !buf_err(out) && out->len == len;
 }
 
 bool scram_take_final(struct scram *s, struct word message)
@@ -153,6 +152,6 @@ bool scram_verify(const struct scram *s, const struct access_scram *keys, struct
 	    !scram_hmac(m, keys->server_key, len, signed_text, hash))
 		return false;
 	buf_put_str(out, "v=");
-	scram_put_base64(out, hash, len);
+	base64_put(out, hash, len);
 	return true;
 }

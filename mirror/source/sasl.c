@@ -2,7 +2,7 @@
 
 #include "metadata/access/user_change.h"
 #include "net/digest.h"
-#include "record/json_text.h"
+#include "record/base64.h"
 #include "record/scram_text.h"
 
 #include <errno.h>
@@ -48,7 +48,7 @@ static void put_client_first(struct sasl *x, struct word user, struct word rando
 			buf_put(t, &user.text[i], 1);
 	buf_put_str(t, ",r=");
 	x->nonce_pos = t->len;
-	scram_put_base64(t, random.text, random.len);
+	base64_put(t, random.text, random.len);
 	buf_put_str(out, "n,,");
 	buf_put(out, t->data, t->len);
 }
@@ -125,7 +125,7 @@ static int put_client_final(struct sasl *x, struct word message, struct buf *sal
 
 	if (nonce.len <= own_len ||
 	    memcmp(nonce.text, x->transcript.data + x->nonce_pos, own_len) != 0 || !salt_text.len ||
-	    !json_text_get_base64(salt, salt_text.text, salt_text.len))
+	    !base64_get(salt, salt_text.text, salt_text.len))
 		return sentence_refuse(ret_why, "its SCRAM challenge is malformed");
 	/* Fewer make the password easy to guess from the proof, and more would stall the loop. */
 	if (iterations < SCRAM_ITERATIONS_MIN || iterations > SCRAM_ITERATIONS_MAX)
@@ -142,7 +142,7 @@ static int put_client_final(struct sasl *x, struct word message, struct buf *sal
 		return -ENOMEM;
 	buf_put(out, x->transcript.data + final_pos, x->transcript.len - final_pos);
 	buf_put_str(out, ",p=");
-	scram_put_base64(out, proof, key_len(x));
+	base64_put(out, proof, key_len(x));
 	x->has_sent_proof = true;
 	return buf_err(out) ?: 1;
 }
@@ -152,7 +152,7 @@ static int check_server_final(struct sasl *x, struct word message, struct buf *e
 {
 	struct word signature = scram_value_of(scram_take_field(&message), 'v');
 
-	scram_put_base64(expected, x->signature, key_len(x));
+	base64_put(expected, x->signature, key_len(x));
 	if (buf_err(expected) || !word_compare(signature, text_of(expected)))
 		return buf_err(expected);
 	return sentence_refuse(ret_why, "it did not prove that it knows the password; check "

@@ -7,7 +7,7 @@
 #include "schema/avro/avro_impl.h"
 
 #include "base/hex.h"
-#include "record/json_text.h"
+#include "record/base64.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -145,7 +145,7 @@ static bool put_bytes(struct encoder *e, const struct avro_type *t, const struct
 	else if (t->logical == AVRO_UUID)
 		is_valid = get_uuid(n, &bytes);
 	else
-		is_valid = json_text_get_base64(&bytes, n->text, n->len);
+		is_valid = base64_get(&bytes, n->text, n->len);
 	is_valid = is_valid && (t->kind == AVRO_BYTES || bytes.len == t->size);
 	if (t->kind == AVRO_BYTES)
 		put_long(e, (int64_t)bytes.len);

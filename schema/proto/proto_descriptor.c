@@ -1,6 +1,7 @@
 /* Reads and writes FileDescriptorProto. One table describes both directions. */
 #include "schema/proto/proto_impl.h"
 
+#include "record/base64.h"
 #include "record/json_text.h"
 
 #include <errno.h>
@@ -142,7 +143,7 @@ void proto_read_descriptor(struct proto_build *b, struct proto_file *file)
 	for (size_t i = 0; i < file->len; i++)
 		if (file->text[i] > ' ')
 			plain_put(&digits, file->text + i, 1);
-	if (!json_text_get_base64(&bytes, digits.data, digits.len))
+	if (!base64_get(&bytes, digits.data, digits.len))
 		proto_fail(b, root, "is not valid base64");
 	if (buf_err(&digits) || buf_err(&bytes))
 		b->err = -ENOMEM;
@@ -206,14 +207,12 @@ static void put_node(struct buf *out, const struct proto_node *n)
 
 void proto_put_descriptor(const struct proto *p, struct buf *out)
 {
-	struct buf bytes = { 0 }, quoted = { 0 };
+	struct buf bytes = { 0 };
 
 	put_node(&bytes, p->file->root);
-	json_text_put_base64(&quoted, bytes.data, bytes.len);
-	if (buf_err(&bytes) || buf_err(&quoted))
+	if (buf_err(&bytes))
 		out->err = -ENOMEM;
 	else
-		buf_put(out, quoted.data + 1, quoted.len - 2);
+		base64_put(out, bytes.data, bytes.len);
 	buf_fini(&bytes);
-	buf_fini(&quoted);
 }

@@ -1,7 +1,7 @@
 /* Converts plain JSON to a Protobuf message with its message indexes. */
 #include "schema/proto/proto_impl.h"
 
-#include "record/json_text.h"
+#include "record/base64.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -40,7 +40,7 @@ static bool put_base64(struct encoder *e, const struct json_node *n)
 	while (padding < MIN(n->len, 2U) && n->text[n->len - 1 - padding] == '=')
 		padding++;
 	varint_put(e->out, n->len / 4 * 3 - padding);
-	return steps_take(e->steps, n->len) && json_text_get_base64(e->out, n->text, n->len);
+	return steps_take(e->steps, n->len) && base64_get(e->out, n->text, n->len);
 }
 
 /* Writes a scalar without a tag. The key of a map is always a string in JSON. */

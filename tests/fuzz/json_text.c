@@ -1,6 +1,7 @@
 /* Strings of JSON, base64 and UTF-8 from any bytes. */
 #include "record/json_text.h"
 #include "base/utf8.h"
+#include "record/base64.h"
 #include "tests/lib/fuzz.h"
 
 #include <stdlib.h>
@@ -36,11 +37,11 @@ static void check_base64(const uint8_t *data, size_t len)
 	buf_init(&bytes);
 	json_text_put_base64(&text, data, len);
 	CHECK(text.len == (len + 2) / 3 * 4 + 2);
-	CHECK(json_text_get_base64(&bytes, text.data + 1, text.len - 2));
+	CHECK(base64_get(&bytes, text.data + 1, text.len - 2));
 	CHECK(fuzz_equal(bytes.data, bytes.len, data, len));
 	/* Strict: what is taken is the one text of these bytes. */
 	buf_reset(&bytes);
-	if (json_text_get_base64(&bytes, data, len)) {
+	if (base64_get(&bytes, data, len)) {
 		buf_reset(&text);
 		json_text_put_base64(&text, bytes.data, bytes.len);
 		CHECK(fuzz_equal(text.data + 1, text.len - 2, data, len));

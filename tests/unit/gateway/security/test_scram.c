@@ -1,7 +1,7 @@
 /* Tests SCRAM with the example of RFC 7677, section 3, and with damaged copies of its messages. */
 #include "gateway/security/scram.h"
 
-#include "record/json_text.h"
+#include "record/base64.h"
 
 #include <setjmp.h>
 #include <stdio.h>
@@ -30,7 +30,7 @@ static struct scram begin(void)
 
 	assert_true(scram_take_first(&s, word_of("n,,n=user,r=" CLIENT_NONCE)));
 	assert_string_equal(s.name, "user");
-	assert_true(json_text_get_base64(&out, SALT, strlen(SALT)));
+	assert_true(base64_get(&out, SALT, strlen(SALT)));
 	s.offer = (struct access_scram){ .iterations = 4096, .salt_len = (uint8_t)out.len };
 	memcpy(s.offer.salt, out.data, out.len);
 	buf_reset(&out);
