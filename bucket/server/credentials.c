@@ -260,7 +260,7 @@ static int from_file(const struct credentials *c, unsigned idx, struct job *j,
 	if (!r || r == -ENOENT)
 		return 0;
 	return job_fail(j, -EACCES, "cannot read %s: %s", c->paths[idx],
-			r == -EILSEQ   ? "the file must be UTF-8, not UTF-16"
+			r == -EILSEQ   ? "the file contains a NUL byte; use UTF-8"
 			: r == -ERANGE ? "a value is too long"
 				       : strerror(-r));
 }

@@ -13,7 +13,7 @@
 #ifndef TOPICFS_BUCKET_CREDENTIALS_H
 #define TOPICFS_BUCKET_CREDENTIALS_H
 
-#include "bucket/core/profile.h"
+#include "bucket/aws/profile.h"
 #include "bucket/core/settings.h"
 #include "bucket/server/job.h"
 

@@ -2,7 +2,7 @@
 
 #include "base/rfc3339.h"
 #include "base/word_parse.h"
-#include "bucket/core/s3_text.h"
+#include "bucket/aws/s3_text.h"
 #include "bucket/server/http.h"
 
 #include <errno.h>

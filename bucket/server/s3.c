@@ -62,6 +62,10 @@ void s3_init(struct s3 *s, const struct bucket_settings *settings)
 	if (*s->settings.sse_key && !strcmp(s->settings.sse, "AES256"))
 		sentence_refuse(s->problem,
 				"remote.storage.sse.kms.key.id cannot be used with AES256");
+	if (strlen(s->credentials.profile) > PROFILE_NAME_MAX)
+		sentence_refuse(s->problem,
+				"AWS_PROFILE is longer than %d characters; rename the profile",
+				PROFILE_NAME_MAX);
 	s3_address_init(&s->address, &s->settings);
 	if (http_init())
 		sentence_refuse(s->problem, "cannot initialize libcurl");
@@ -93,7 +97,7 @@ static void put_target(struct buf *out, const struct s3_call *c)
 		s3_encode(out, c->page.token, false);
 		buf_put_str(out, "&");
 	}
-	buf_printf(out, "list-type=2&max-keys=%u&prefix=", BUCKET_PAGE_CNT);
+	buf_printf(out, "encoding-type=url&list-type=2&max-keys=%u&prefix=", BUCKET_PAGE_CNT);
 	put_key(out, c, r->key, false);
 	if (!*c->page.token && strcmp(r->after, r->key) >= 0 && *r->after) {
 		buf_put_str(out, "&start-after=");

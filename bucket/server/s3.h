@@ -9,7 +9,7 @@
 #ifndef TOPICFS_BUCKET_S3_H
 #define TOPICFS_BUCKET_S3_H
 
-#include "bucket/core/s3_text.h"
+#include "bucket/aws/s3_text.h"
 #include "bucket/server/credentials.h"
 #include "bucket/server/http.h"
 #include "bucket/server/sigv4.h"

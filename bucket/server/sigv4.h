@@ -5,7 +5,7 @@
 #ifndef TOPICFS_BUCKET_SIGV4_H
 #define TOPICFS_BUCKET_SIGV4_H
 
-#include "bucket/core/profile.h"
+#include "bucket/aws/profile.h"
 
 #include <time.h>
 

@@ -17,5 +17,5 @@ fuzz_SRC := daemon/config/config.c daemon/cluster/wire.c fusefs/view.c gateway/h
 	replication/part_key_log.c replication/part_payload.c \
 	daemon/cluster/wire_compressed.c daemon/host/health_list.c \
 	daemon/transactions/transactions_sequence.c daemon/transactions/transactions_stage_record.c
-fuzz_USES := mirror/source bucket/core gateway/kafka metadata schema groups \
+fuzz_USES := mirror/source bucket/aws gateway/kafka metadata schema groups \
 	store tier

@@ -136,13 +136,18 @@ class S3Server(Server):
         return None
 
     def listing(self, query):
-        after = query.get("continuation-token", query.get("start-after", ""))
+        after = (base64.b64decode(query.get("continuation-token", "")).decode()
+                 or query.get("start-after", ""))
         keys = sorted(k for k in list(self.objects) if k.startswith(query["prefix"]) and k > after)
         page = keys[:self.page]
-        text = "".join(f"<Contents><Key>{escape(k)}</Key></Contents>" for k in page)
+        encoding = query.get("encoding-type")
+        shown = [urllib.parse.quote_plus(k, "/") if encoding else escape(k) for k in page]
+        text = "".join(f"<Contents><Key>{k}</Key></Contents>" for k in shown)
+        text += f"<EncodingType>{encoding}</EncodingType>" if encoding else ""
         text += f"<IsTruncated>{str(page != keys).lower()}</IsTruncated>"
         if page != keys:
-            text += f"<NextContinuationToken>{escape(page[-1])}</NextContinuationToken>"
+            token = base64.b64encode(page[-1].encode()).decode()
+            text += f"<NextContinuationToken>{token}</NextContinuationToken>"
         return 200, {}, f"<ListBucketResult>{text}</ListBucketResult>".encode()
 
     def get(self, key, wanted):

@@ -41,6 +41,7 @@ with S3Server() as server, Proxy(server.port) as proxy:
     fails("EACCES", "secret access key is wrong", AWS_SECRET_ACCESS_KEY=SECRET + "4")
     fails("EACCES", "secret access key is missing", AWS_SECRET_ACCESS_KEY="")
     fails("EACCES", "session token is invalid", AWS_SESSION_TOKEN="old")
+    fails("ENXIO", "AWS_PROFILE is longer than 38", AWS_PROFILE="p" * 39)
     server.skew_s = 3600
     fails("EACCES", "clock differs")
     server.skew_s = 0
@@ -63,7 +64,7 @@ with S3Server() as server, Proxy(server.port) as proxy:
         text = ("[default]\naws_access_key_id=no\n\n[p]\n# comment\n"
                 f"aws_access_key_id = {KEY}\naws_secret_access_key = {SECRET} \n")
         save("credentials", text, "utf-16")
-        client.fails("EACCES", "not UTF-16")
+        client.fails("EACCES", "use UTF-8")
         save("credentials", text)
         client.keys()
         save("credentials", text.replace(KEY, "gone"))

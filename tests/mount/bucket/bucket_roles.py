@@ -33,7 +33,8 @@ class Issuer(Server):
                 form["RoleArn"], form["WebIdentityToken"], form["Action"]):
             keys = self.issue()
             keys["SessionToken"] = keys.pop("Token")
-            return 200, {}, "".join(f"<{k}>{v}</{k}>" for k, v in keys.items()).encode()
+            fields = "".join(f"<{k}>{v}</{k}>" for k, v in keys.items())
+            return 200, {}, f"<Credentials>{fields}</Credentials>".encode()
         if what == ("PUT", "/latest/api/token") and headers["X-aws-ec2-metadata-token-ttl-seconds"]:
             return 200, {}, self.token.encode()
         if what == ("GET", ROLES) and has_session:

@@ -7,6 +7,7 @@ with S3Server() as server, Proxy(server.port) as proxy:
     with Client(*s3_settings(server.endpoint)) as client:
         # Other programs' objects fill the first page of every listing.
         server.objects |= {"prod/": b"", "prod/a/": b"", "prod/b//c": b"", "production/x": b""}
+        server.objects["prod/\x01 is not allowed in XML"] = b""
         check_contract(client)
         assert server.connections <= 2, server.connections
     with Client(*s3_settings(f"http://localhost:{server.port}/", "s3://logs"),

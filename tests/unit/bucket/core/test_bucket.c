@@ -1,6 +1,4 @@
-/* Tests the addresses and texts of S3, and the model store's faults. */
-#include "bucket/core/profile.h"
-#include "bucket/core/s3_text.h"
+/* Tests the model store's faults. */
 #include "tests/sim/tier/simbucket.h"
 
 #include <errno.h>
@@ -8,37 +6,6 @@
 #include <stdio.h>
 
 #include <cmocka.h>
-
-static struct buf text_of(const char *text)
-{
-	return (struct buf){ .data = (uint8_t *)text, .len = strlen(text) };
-}
-
-static void test_default_addresses(void **state)
-{
-	struct bucket_settings s = { .url = "s3://logs/a/b", .region = "eu-west-1" };
-	struct s3_address a;
-
-	s3_address_init(&a, &s);
-	assert_string_equal(a.origin, "https://logs.s3.eu-west-1.amazonaws.com");
-	assert_string_equal(a.root, "");
-	assert_string_equal(a.prefix, "a/b/");
-	s = (struct bucket_settings){ .url = "s3://my.logs/", .region = "cn-north-1" };
-	s3_address_init(&a, &s);
-	assert_string_equal(a.origin, "https://s3.cn-north-1.amazonaws.com.cn");
-	assert_string_equal(a.root, "/my.logs");
-	assert_string_equal(a.prefix, "");
-}
-
-static void test_profile_ignores_nested_settings(void **state)
-{
-	struct buf text = text_of("[profile p]\n region = a\n s3 =\n   region = b\n[q]\nregion=c");
-	char value[PROFILE_VALUE_LEN];
-
-	assert_int_equal(profile_find(&text, "p", "region", value), 0);
-	assert_string_equal(value, "a");
-	assert_int_equal(profile_find(&text, "default", "region", value), -ENOENT);
-}
 
 static void on_done(struct bucket_req *req)
 {
@@ -87,8 +54,6 @@ static void test_model_faults(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(test_default_addresses),
-		cmocka_unit_test(test_profile_ignores_nested_settings),
 		cmocka_unit_test(test_model_faults),
 	};
 

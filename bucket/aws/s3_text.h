@@ -18,10 +18,8 @@ void s3_address_init(struct s3_address *a, const struct bucket_settings *s);
 /* Appends the text, percent-encoded as signatures require. A path keeps its slashes. */
 void s3_encode(struct buf *out, const char *text, bool is_path);
 
-/* Finds the next element with this name, and copies its text with entities decoded. Fails with
- * -ENOENT if there is none, and -ERANGE if the text does not fit. Either way, ret is then "". */
-int s3_xml_next(struct cursor *xml, const char *name, char *ret, size_t ret_len);
-/* Like s3_xml_next(), for the first such element of a document. */
+/* Copies the text of the first element with this name. Fails with -ENOENT if there is none, -ERANGE
+ * if the text does not fit, or -ENOMEM. ret is then "". */
 int s3_xml_find(const struct buf *xml, const char *name, char *ret, size_t ret_len);
 
 struct s3_page {
