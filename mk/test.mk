@@ -321,9 +321,9 @@ golden-files: $(B)/tests/golden/make_golden
 		echo 'the golden files differ; see docs/internals/disk-format.md'; done
 
 .PHONY: broken
-broken: long-broken ## inject known bugs and check that the tests catch them
+broken: long-broken ## inject the known bugs that changes since [BASE=main] affect; tests must catch them
 	@tools/need tests/broken/run 'there are no broken variants to try'
-	@tests/broken/run
+	@tests/broken/run --changed '$(BASE)'
 
 .PHONY: tidy
 tidy: setup-test $(RUFF) ## check layering, banned calls, lengths, format and lints

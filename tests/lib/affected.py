@@ -1,4 +1,4 @@
-"""Computes the files that each test depends on, for `make check` and `make check-long`.
+"""Computes the files that each test depends on, for `make check`, `check-long` and `broken`.
 
 A program depends on the sources that make links it from, and on their includes. A case depends on
 all programs of `make build-mount`. A script also depends on the modules that it imports and on the
@@ -17,7 +17,6 @@ LISTS = {"mount": "tests/mount/cases", "golden": "tests/golden/cases",
          "mount-long": "tests/mount/cases_long"}
 # The folders of tests/mount whose cases test how records are written to disk and read from it.
 STORAGE_FOLDERS = ("storage", "topics", "restart", "tier", "exactly_once")
-VERSION = "daemon/config/version.h"
 BUILD_RULES = ("Makefile", "mk/", "tests/lib/suite")
 CASE_RUNNER = ("tests/lib/run", "tests/lib/waits.py", "tests/lib/lib.sh", "tests/lib/sys")
 QUOTED_PATH = re.compile(r"""["'/]((?:docs|examples|deploy|debian|tools)(?=["'/])[\w./-]*"""
@@ -151,10 +150,8 @@ class Tree:
                 for name in sorted(self.under("tests/broken/")) if name.endswith(".patch")}
 
     def patch_inputs(self) -> dict[str, frozenset[str]]:
-        """A patch depends on itself, the files that it changes, and the code of its tests. A change
-        elsewhere can blind a test too, so for a release it depends on all inputs of its tests."""
-        inputs = self.inputs if os.environ.get("RELEASE") else self.own
-        return {name: frozenset((name, *files, VERSION)).union(*map(inputs, tests))
+        """A patch depends on itself, the files that it changes, and the sources of its tests."""
+        return {name: frozenset((name, *files, *(test.file for test in tests)))
                 for name, (files, tests) in self.patches().items()}
 
     @functools.cached_property
