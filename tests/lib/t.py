@@ -11,7 +11,7 @@
         assert_errno("EPERM", os.unlink, topic("t/0"))
 
 A broker that runs when its `with` ends is stopped, and must end with 0. What is left of a case that
-failed, the runner kills.
+failed, the runner kills. An exception that ends a thread fails the case.
 """
 import contextlib
 import errno
@@ -23,6 +23,7 @@ import select
 import signal
 import subprocess
 import sys
+import threading
 import time
 import traceback
 
@@ -39,6 +40,16 @@ THREADED = ("--set", "io.send.threads=2") if "TOPICFS_THREADED" in os.environ el
 IS_THIN = os.environ.get("TOPICFS_FOLLOWER") == "thin"
 READY_S = 20
 STOP_S = 30  # a shutdown may spend 10 s on the backup alone (remote.shutdown.timeout.ms)
+
+
+def report_thread(failure):
+    """Fails the case with a line in a log, which also works in a forked child."""
+    text = "".join(traceback.format_exception(failure.exc_value))
+    with open(LOG + ".threads", "a", encoding="utf-8") as log:
+        print(f"{text}ERROR in a thread of the case: {failure.exc_value!r}", file=log)
+
+
+threading.excepthook = report_thread
 
 
 def fail(sentence):
