@@ -1,21 +1,31 @@
 #include "tests/lib/seeds.h"
 
+#include "base/assert.h"
+#include "tests/lib/failed_seeds.h"
 #include "tests/lib/part.h"
 
+#include <errno.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
+#ifdef __SANITIZE_ADDRESS__
+#define IS_SANITIZED true
+#else
+#define IS_SANITIZED false
+#endif
+
 struct seeds {
 	uint64_t first, end;
-	bool is_timed;
+	bool is_timed, repeats_failed;
 	time_t until; /* of a timed run */
 	seeds_fn *fn;
 	atomic_ullong *done; /* shared by the processes */
@@ -26,6 +36,13 @@ static uint64_t env_number(const char *name, uint64_t otherwise)
 	const char *text = getenv(name);
 
 	return text && *text ? strtoull(text, NULL, 10) : otherwise;
+}
+
+static void run_failed(const struct seeds *s, uint64_t job, uint64_t jobs)
+{
+	for (uint64_t i = job; i < ARRAY_CNT(failed_seeds); i += jobs)
+		if (!strcmp(failed_seeds[i].program, program_invocation_short_name))
+			s->fn(failed_seeds[i].seed);
 }
 
 /* One process for each of jobs, each takes every jobs-th seed; whether all came to their end. */
@@ -45,6 +62,8 @@ static bool run_jobs(const struct seeds *s, uint64_t jobs)
 				s->fn(n);
 				atomic_fetch_add(s->done, 1);
 			}
+			if (s->repeats_failed)
+				run_failed(s, i, jobs);
 			_exit(0);
 		}
 		good &= pid > 0;
@@ -69,6 +88,7 @@ static int run_seeds(int argc, char **argv, uint64_t short_first, uint64_t short
 					is_long ? (uint64_t)begin << 20 : short_first);
 	/* A run of so many seeds does them all, however long it takes. */
 	s.is_timed = is_long && argc < 2;
+	s.repeats_failed = argc < 2 && !IS_SANITIZED;
 	s.end = s.is_timed ? UINT64_MAX : s.first + cnt;
 	s.until = begin + (time_t)seconds;
 	s.done = mmap(NULL, sizeof(*s.done), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1,

@@ -5,7 +5,8 @@
  *
  * COUNT seeds (short_cnt) from 1 (TOPICFS_SEED) on, all of them, however long they take: fewer are
  * a failure. With TOPICFS_LONG and without COUNT, seeds without end from one that is printed, for
- * half an hour (TOPICFS_LONG_SECONDS). Speaks TAP.
+ * half an hour (TOPICFS_LONG_SECONDS). Without COUNT and without sanitizers, the seeds of
+ * failed_seeds.h follow. Speaks TAP.
  */
 #ifndef TOPICFS_TESTS_LIB_SEEDS_H
 #define TOPICFS_TESTS_LIB_SEEDS_H
