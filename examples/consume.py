@@ -33,13 +33,6 @@ class Partition:
         self.fd = os.open(f"{self.path}@{position}.json", os.O_RDONLY | os.O_NONBLOCK)
         return self.fd
 
-    def is_deleted(self):
-        try:
-            os.fstat(self.fd)
-        except OSError as e:
-            return e.errno == errno.ESTALE
-        return False
-
     def read_records(self):
         """What is there now, as decoded objects; none where the stream has nothing yet."""
         try:
@@ -74,13 +67,13 @@ def read_topic(topic, position):
             try:
                 yield from partitions[fd].read_records()
             except OSError as e:
-                if e.errno != errno.ESTALE:
+                if e.errno not in (errno.ESTALE, errno.ENODEV):
                     raise
                 p = partitions[fd]
                 p.cut = b""
                 print(f"{p.path}: records were removed before they were read", file=sys.stderr)
                 # A stream that retention overtook goes on by itself, at the oldest record.
-                if p.is_deleted():
+                if e.errno == errno.ENODEV:  # The topic was deleted.
                     poller.unregister(fd)
                     os.close(fd)
                     del partitions[fd]

@@ -23,6 +23,8 @@ struct topic_backend {
 	bool (*has_conditional_appends)(void *ctx);
 	/* Whether the upgrade from the releases whose commands omit O_APPEND is finalized. */
 	bool (*requires_append)(void *ctx);
+	/* The same for the releases whose gateways expect ESTALE after a deletion. */
+	bool (*has_deleted_errno)(void *ctx);
 
 	/* Metadata changes. Each returns 0, -EINPROGRESS or an errno with why. */
 	int (*create)(void *ctx, const char *name, const struct be_caller *c, uint32_t mode,

@@ -1,3 +1,4 @@
+#include "fusefs/backend_topics.h"
 #include "fusefs/caller.h"
 #include "fusefs/file_ops.h"
 #include "fusefs/groups/group.h"
@@ -100,6 +101,13 @@ void fs_refuse(fuse_req_t req, int err, const struct where *w, const char *child
 	*fs->remark = '\0';
 }
 
+int handle_errno(const struct fs *fs, const struct handle *h, int err)
+{
+	if (err == -ESTALE && handle_is_gone(h) && fs->topics->has_deleted_errno(fs->topics->ctx))
+		return -ENODEV;
+	return err;
+}
+
 void fs_refuse_handle(fuse_req_t req, int err, const struct handle *h, const char *fmt, ...)
 {
 	struct fs *fs = fs_of(req);
@@ -113,6 +121,7 @@ void fs_refuse_handle(fuse_req_t req, int err, const struct handle *h, const cha
 	vsnprintf(text, sizeof(text), fmt, ap);
 	va_end(ap);
 	explain_denial(err, &c, text, sizeof(text));
+	err = handle_errno(fs, h, err);
 	fs_note(fs, err, &c, h, text);
 	fs_reply_err(req, -err);
 	*fs->remark = '\0';

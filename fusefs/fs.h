@@ -553,6 +553,9 @@ static inline bool handle_is_gone(const struct handle *h)
 	       h->life != life_of(h->topic, h->group);
 }
 
+/* Turns -ESTALE into -ENODEV if the file will never work again, because programs retry ESTALE. */
+int handle_errno(const struct fs *fs, const struct handle *h, int err);
+
 static inline bool where_is_trashed(const struct where *w)
 {
 	return (w->topic && w->topic->entry) || (w->group && w->group->key);

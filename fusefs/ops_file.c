@@ -451,7 +451,8 @@ void ops_release(struct fs *fs, struct handle *h)
 	int r = h->ops->drain ? h->ops->drain(fs, h, &why) : 0;
 
 	if (r)
-		fs_note(fs, r, &(struct be_caller){ .uid = h->uid }, h, why.text);
+		fs_note(fs, handle_errno(fs, h, r), &(struct be_caller){ .uid = h->uid }, h,
+			why.text);
 	lock_drop(fs->locks, lock_key(h), LOCK_SPACE_FLOCK, h->fh);
 	while (h->lock_owner_cnt)
 		drop_owner(fs, h, h->lock_owners[0]);

@@ -196,6 +196,9 @@ static void not_found(fuse_req_t req, int err, const struct where *dir, const ch
 	if (dir->kind == NODE_STREAMS && strchr(name, '@') &&
 	    stream_name_parse(name, &options, &view.format, why))
 		fs_refuse(req, -ENOENT, dir, name, "%s", why);
+	else if (dir->kind == NODE_STREAMS && group_is_misnamed(fs_of(req), name))
+		fs_refuse(req, -ENOENT, dir, name,
+			  "the end of this topic's name is taken as a format: open %s.lines", name);
 	else if (err == -ENOENT && dir->kind == NODE_TOPIC && view_parse(name, &view) == -EINVAL)
 		view_lookup_refuse_invalid(req, dir, name);
 	else if (dir->kind == NODE_TRANSACTION_TOPIC && !strcmp(name, "keys"))

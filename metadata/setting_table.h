@@ -424,8 +424,6 @@
 	  .help = "How long a superseded snapshot and its objects are kept") \
 	X(transaction_timeout_ms, "transaction.max.timeout.ms", AS_NUM(MS, 1, INT32_MAX, 900000), \
 	  .help = "Maximum timeout that a transaction may request") \
-	X(transaction_alias_ms, "transaction.timeout.ms", AS_NUM(MS, 1, INT32_MAX, 900000), \
-	  .help = "Another name for transaction.max.timeout.ms") \
 	X(transaction_bytes, "transaction.buffer.bytes", AS_NUM(BYTES, 1, 512 * MIB, 64 * MIB), \
 	  .page = "../operations/quotas.md#transactions", \
 	  .help = "Memory for a user's uncommitted transactions through the mount") \

@@ -361,6 +361,13 @@ static bool requires_append(void *ctx)
 	return metadata_version(metalog_state(host->meta)) >= SINCE_APPEND_ONLY;
 }
 
+static bool has_deleted_errno(void *ctx)
+{
+	const struct host *host = ctx;
+
+	return metadata_version(metalog_state(host->meta)) >= SINCE_DELETED_ERRNO;
+}
+
 void broker_topics_backend(struct topic_backend *ret)
 {
 	ret->find = find;
@@ -369,5 +376,6 @@ void broker_topics_backend(struct topic_backend *ret)
 	ret->unref = unref;
 	ret->has_conditional_appends = has_conditional_appends;
 	ret->requires_append = requires_append;
+	ret->has_deleted_errno = has_deleted_errno;
 	trash_backend(ret);
 }

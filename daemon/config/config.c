@@ -124,22 +124,10 @@ static int refuse_unknown(const struct setting_line *l, char ret_sentence[SENTEN
 			       nearest ? "\"?)" : "; topicfs broker --help lists the settings");
 }
 
-static bool is_transaction_timeout(const struct setting *s)
-{
-	return s->field == offsetof(struct config, transaction_timeout_ms) ||
-	       s->field == offsetof(struct config, transaction_alias_ms);
-}
-
-/* Stores the value under each of the setting's names. */
 static void assign(struct config *c, const struct setting *s, int64_t value, bool is_given)
 {
-	for (size_t i = 0; i < ARRAY_CNT(settings); i++) {
-		if (&settings[i] == s ||
-		    (is_transaction_timeout(s) && is_transaction_timeout(&settings[i]))) {
-			*setting_num(&settings[i], c) = value;
-			c->set[i] = is_given;
-		}
-	}
+	*setting_num(s, c) = value;
+	c->set[s - settings] = is_given;
 }
 
 static int set_line(struct config *c, const struct setting_line *l, char ret_sentence[SENTENCE_MAX])

@@ -34,7 +34,7 @@ static int get_partition(const char *text, const char *end, uint32_t *ret)
 	return 0;
 }
 
-static bool ends_in(const char *name, const char *end)
+bool producer_ends_in(const char *name, const char *end)
 {
 	size_t len = strlen(name), end_len = strlen(end);
 
@@ -43,7 +43,7 @@ static bool ends_in(const char *name, const char *end)
 
 bool producer_is_json(const char *name)
 {
-	return ends_in(name, ".json");
+	return producer_ends_in(name, ".json");
 }
 
 int producer_name(const char *name, uint32_t *ret_partition)
@@ -57,7 +57,7 @@ int producer_name(const char *name, uint32_t *ret_partition)
 	if (*name == '.' || group_name_check(name) || at == name)
 		return -ENOENT;
 	for (size_t i = 0; i < ARRAY_CNT(formats); i++) {
-		if (ends_in(name, formats[i]))
+		if (producer_ends_in(name, formats[i]))
 			return -ENOENT;
 	}
 	if (at)

@@ -92,6 +92,7 @@ MUST_CHECK int producer_name(const char *name, uint32_t *ret_partition);
 uint32_t producer_partition(const char *name, uint32_t part_cnt);
 /* Whether the producer writes JSON lines ("ID.json"). */
 bool producer_is_json(const char *name);
+bool producer_ends_in(const char *name, const char *end);
 
 /*
  * Checks a write of len bytes at pos against a producer that has written `size` bytes. The first

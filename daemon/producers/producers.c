@@ -252,6 +252,14 @@ static int open_one(void *ctx, struct be_topic *t, const char *name, bool writes
 
 	if (r)
 		return r;
+	/* In every other directory, this suffix takes records as JSON. */
+	if (writes && !(session & ~BE_SESSION_UNTRUSTED) && !(p && p->be.size) &&
+	    producer_ends_in(name, ".jsonl")) {
+		snprintf(why->text, sizeof(why->text),
+			 "a new producer cannot end in .jsonl: omit that suffix to store each "
+			 "line as a value, or use .json to write records as JSON");
+		return -EINVAL;
+	}
 	/* __transaction_state is created for the first writer. */
 	if (writes && !host_topic_find(ctx, tenure_topic_name(&all->tenure)))
 		return -EINPROGRESS;

@@ -22,6 +22,9 @@ void group_refuse_create(fuse_req_t req, const struct where *w, const char *name
 /* group_files.c */
 /* Whether this kind of file is a control file of a group, other than `join`. */
 bool group_is_control(enum node_kind kind);
+/* Whether a stream's name is a whole topic name, but would wait for a missing topic because its end
+ * selects a format. */
+bool group_is_misnamed(struct fs *fs, const char *name);
 /* Appends what a group's file reads as; nothing where it has nothing to say. */
 MUST_CHECK int group_fill(struct fs *fs, const struct where *w, const struct be_caller *c,
 			  struct buf *out, struct be_why *why);
@@ -31,7 +34,7 @@ bool group_is_unsafe_to_repeat(enum node_kind kind, const void *text, size_t len
 
 static inline bool group_refusal_is_inconclusive(int err)
 {
-	return err == -ESTALE || err == -EBUSY || err == -ENOENT;
+	return err == -ESTALE || err == -ENODEV || err == -EBUSY || err == -ENOENT;
 }
 
 #define GROUP_REPEAT_TEXT                                                                          \

@@ -70,17 +70,25 @@ static bool is_probe(const char *name)
 	return *name == '.' || !strcmp(name, "CACHEDIR.TAG") || !strcmp(name, "HEAD");
 }
 
-/* A group has no batch format, so that suffix is part of the topic's name. The same applies to the
- * name of an existing topic that ends in .jsonl. */
-static enum view_format cut_format(struct fs *fs, const char *name, size_t *len)
+/* A group has no batch format, so that suffix is part of the topic's name. */
+static enum view_format cut_format(const char *name, size_t *len)
 {
 	enum view_format format = view_cut_format(name, len);
 
-	if (format != VIEW_BATCH &&
-	    (format != VIEW_JSONL || !fs->topics->find(fs->topics->ctx, name)))
+	if (format != VIEW_BATCH)
 		return format;
 	*len = strlen(name);
 	return VIEW_LINES;
+}
+
+bool group_is_misnamed(struct fs *fs, const char *name)
+{
+	char stem[NODE_NAME_MAX + 1];
+	size_t len = strlen(name);
+
+	cut_format(name, &len);
+	snprintf(stem, sizeof(stem), "%.*s", (int)len, name);
+	return fs->topics->find(fs->topics->ctx, name) && !fs->topics->find(fs->topics->ctx, stem);
 }
 
 /* A stream may be opened before its topic exists. A name that tools probe for resolves only if the
@@ -100,10 +108,10 @@ static int find_stream(struct fs *fs, const struct where *dir, const char *name,
 			return -ENOENT;
 		len = strcspn(name, "@");
 	} else {
-		view.format = cut_format(fs, name, &len);
+		view.format = cut_format(name, &len);
 	}
 	snprintf(topic, sizeof(topic), "%.*s", (int)len, name);
-	if (topic_name_check(topic) ||
+	if (topic_name_check(topic) || group_is_misnamed(fs, name) ||
 	    (is_probe(name) && !fs->topics->find(fs->topics->ctx, topic)))
 		return -ENOENT;
 	return node_new(fs, &w, &view, name, ret_id);

@@ -251,7 +251,7 @@ int permission_check_group_change(fuse_req_t req, struct handle *h, uint8_t kind
 		return 0;
 	if (kind != GROUP_CHANGE_DELETE)
 		return permission_recheck_on(req, h, &k.target.on, ACL_READ, why);
-	require(&k, &k.target.on, ACL_DELETE, 0);
+	require(&k, &k.target.on, ACL_DELETE, MAY_WRITE);
 	if (k.err)
 		*why = k.why;
 	return k.err;

@@ -150,12 +150,13 @@ static int restore_file(struct resume *re, struct relay_file *f)
 	const struct fs *fs = re->fs;
 	struct where w = { .kind = (enum node_kind)f->kind };
 	struct handle *h;
-	bool is_gone;
+	bool is_deleted, is_gone;
 	int r = 0;
 
 	w.topic = f->topic ? fs->topics->by_serial(fs->topics->ctx, f->topic) : NULL;
 	w.group = f->group ? fs->groups->by_serial(fs->groups->ctx, f->group) : NULL;
-	is_gone = (f->topic && !w.topic) || (f->group && !w.group) || !find_key(fs, &f->view, &w);
+	is_deleted = (f->topic && !w.topic) || (f->group && !w.group);
+	is_gone = is_deleted || !find_key(fs, &f->view, &w);
 	if (is_gone)
 		w.topic = NULL, w.group = NULL;
 	if (!is_gone && f->nodeid & NODE_TABLE_BIT) {
@@ -168,6 +169,7 @@ static int restore_file(struct resume *re, struct relay_file *f)
 	r = handle_new(re->fs, &w, f->flags, f->uid, f->fh, &h);
 	if (r)
 		return r;
+	h->life += is_deleted; /* for handle_is_gone() */
 	h->is_allowed_by_rule = f->is_allowed_by_rule;
 	h->tid = f->tid;
 	h->tgid = f->tgid;

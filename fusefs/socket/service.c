@@ -138,7 +138,9 @@ bool client_take(struct client *c, void *ret, size_t len)
 	if (!c->err && len)
 		memcpy(ret, c->reply.data, len);
 	if (c->err && !c->a.err) {
-		c->a.err = c->err;
+		/* The protocol reports a deletion as ESTALE, and to thin mounts with THIN_IS_GONE.
+		 */
+		c->a.err = c->err == -ENODEV ? -ESTALE : c->err;
 		c->message = c->remark;
 		c->remark = NULL;
 	}

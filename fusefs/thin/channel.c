@@ -159,7 +159,10 @@ struct tm_channel *tm_call_start(struct tm_call *c, struct tm_channel *ch)
 
 void tm_reply_status(struct tm_call *c, const struct thin_response *a)
 {
-	fuse_reply_err(c->req, -a->base.err);
+	const struct tm_file *f = c->channel ? c->channel->file : NULL;
+	const bool is_deleted = a->base.err == -ESTALE && f && f->traits & THIN_IS_GONE;
+
+	fuse_reply_err(c->req, is_deleted ? ENODEV : -a->base.err);
 }
 
 static void on_noted(struct tm_call *c, const struct thin_response *a)

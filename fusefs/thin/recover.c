@@ -327,6 +327,7 @@ static void on_step(struct tm_call *c, const struct thin_response *a)
 
 	if (f->step == TM_STEP_OPEN &&
 	    (err == -ENOENT || (!err && f->recovery == THIN_REJOIN && a->ino != f->ino))) {
+		f->traits |= THIN_IS_GONE;
 		tm_channel_reject(ch, -ESTALE, word_of(DELETED_TEXT));
 		return;
 	}

@@ -30,6 +30,7 @@
 	X(BARE_BATCHES, 11) /* Uncompressed Kafka batches are stored as they were sent */ \
 	X(SURVIVORS, 11) /* "Elections after a power loss do not wait for every replica" */ \
 	X(APPEND_ONLY, 12) /* A write-only open of a file with contents needs O_APPEND */ \
+	X(DELETED_ERRNO, 12) /* An open file of a deleted topic or group fails with ENODEV */ \
 	X(SAFE_TRASH, 11) /* "Entries of the trash keep their ACLs and schemas" */ \
 	X(RECORDED_TRIM, 11) /* "`delete-records` also covers replicas that are down" */ \
 	X(SHELL_COMMITS, 12) /* "`commit=shell` in a group's `config`, and as the default" */ \

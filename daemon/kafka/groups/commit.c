@@ -200,24 +200,13 @@ void groups_commit(struct request *r)
 
 /* ---- OffsetDelete ---- */
 
-/* A user who may commit may also delete offsets, unless a rule about `delete` decides. */
-static bool may_delete(struct group_job *j)
-{
-	const struct request *r = j->r;
-	const struct acl_object *on =
-		j->group ? ACL_OBJECT(ACL_GROUP, j->group) : ACL_NEW(ACL_GROUP, j->name);
-
-	return host_decide(r->host, &r->who, on, ACL_DELETE, 0) == ACL_ALLOWED_BY_RULE ||
-	       (group_job_permits(j, j->group, ACL_DELETE, 0) &&
-		group_job_permits(j, j->group, ACL_READ, j->group ? MAY_WRITE | MAY_SEARCH : 0));
-}
-
 static int delete_offsets(struct group_job *j, struct word id, struct commit *c)
 {
 	int error = id.len ? group_job_open(j, id, GROUP_TO_FIND) : ERROR_INVALID_GROUP_ID;
 	const struct roster *r = j->roster;
 
-	if ((!error || error == ERROR_GROUP_ID_NOT_FOUND) && !may_delete(j))
+	if ((!error || error == ERROR_GROUP_ID_NOT_FOUND) &&
+	    !group_job_permits(j, j->group, ACL_DELETE, MAY_WRITE | MAY_SEARCH))
 		return ERROR_GROUP_AUTHORIZATION_FAILED;
 	if (error)
 		return error;

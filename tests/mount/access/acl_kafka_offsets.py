@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# `delete` or `read` on a group permits deleting its offsets, unless `delete` is denied or the
-# topic is denied. A SASL/PLAIN login cannot act as another user.
+# Deleting a group's offsets needs `delete` on the group, and fails for a topic that is denied.
+# A SASL/PLAIN login cannot act as another user.
 import os
 
 from clients import Kafka
@@ -23,7 +23,7 @@ UNKNOWN_TOPIC, TOPIC_DENIED, DENIED, LOGIN_FAILED = 3, 29, 30, 58
 EXPECTED = {
     "": DENIED,
     "allow delete": 0,
-    "allow read": 0,
+    "allow read": DENIED,
     "allow delete,deny read": 0,
     "allow read,deny delete": DENIED,
     "allow all,deny delete": DENIED,

@@ -268,7 +268,7 @@ def work_once():
 
 
 with Broker("--set", "transaction.buffer.bytes=1000000",
-            "--set", "transaction.timeout.ms=30000") as running:
+            "--set", "transaction.max.timeout.ms=30000") as running:
     for test in (refusals, odd_records, large_batches, bad_records, rejected_output, slow_command,
                  partition_moves_during_a_run, incomplete_runs, work_once, unread_input,
                  group_names, instances_create_a_group_together, input_recreated_during_a_run):

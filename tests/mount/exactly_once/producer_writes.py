@@ -42,6 +42,8 @@ with Broker() as broker:
     assert read("t/2").endswith(b"a\n")
     assert_eq(["a@2", "host7"], sorted(os.listdir(topic("t/producers"))))
     assert_eq(0, os.stat(topic("t/producers/müller laptop")).st_size)
+    assert_errno("EINVAL", os.open, topic("t/producers/a.jsonl"), os.O_WRONLY)
+    assert_errors_line("EINVAL .*cannot end in .jsonl")
     for name in ("a@3", "a@", "a@02", ".a", ".json", "a.msg", 250 * "a"):
         assert_errno("ENOENT", os.stat, topic("t/producers/" + name))
         assert_errno("EPERM", os.open, topic("t/producers/" + name), os.O_WRONLY | os.O_CREAT)
@@ -69,7 +71,7 @@ with Broker() as broker:
     with opened(file, os.O_WRONLY | os.O_APPEND | os.O_SYNC) as fd:
         assert_eq(4, os.write(fd, b"8\n9\n"))
         os.rmdir(topic("t"))
-        assert_errno("ESTALE", os.write, fd, b"10\n")
+        assert_errno("ENODEV", os.write, fd, b"10\n")
     make_topic("t")
     assert_eq(0, os.stat(file).st_size)
     assert_eq([], os.listdir(topic("t/producers")))

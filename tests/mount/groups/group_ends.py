@@ -35,6 +35,20 @@ def check_bad_names() -> None:
     assert_eq({}, shares("bad"))
 
 
+def check_topic_named_like_a_format() -> None:
+    make_topic("twin.jsonl")
+    append("twin.jsonl/0", b"own\n")
+    make_group("twin")
+    assert_errno("ENOENT", os.open, group("twin/topics/twin.jsonl"), os.O_RDONLY)
+    assert_errors_line(r"ENOENT .*open twin\.jsonl\.lines")
+    with stream("twin/twin.jsonl.lines", os.O_RDONLY) as fd:
+        assert_eq(b"own\n", os.read(fd, 1000))
+    make_topic("twin")
+    append("twin/0", b'{"n":7}\n')
+    with stream("twin/twin.jsonl", os.O_RDONLY) as fd:
+        assert_eq({"n": 7}, json.loads(os.read(fd, 1000))["value"])
+
+
 def check_ends_at_open() -> None:
     for suffix in ("", ".json", ".jsonl", ".msg"):
         name = "ends" + suffix.replace(".", "-")
@@ -183,6 +197,7 @@ with Broker("--set", "log.cleaner.backoff.ms=20"):
     make_topic("t")
     append("t/0", lines(0, 10))
     check_bad_names()
+    check_topic_named_like_a_format()
     check_ends_at_open()
     # A cluster does not compact new records.
     if "TOPICFS_BINARY" not in os.environ:

@@ -83,9 +83,9 @@ with Broker():
         assert_errors_line(r" EBUSY .*groups/g: ")
     with opened(group("g/commit"), os.O_WRONLY) as fd, opened(group("g/join"), os.O_RDWR) as join:
         os.rmdir(group("g"))
-        assert_errno("ESTALE", os.write, fd, b"t 0 1\n")
-        assert_errno("ESTALE", os.write, join, b"topics=t\n")
-        assert_errno("ESTALE", os.read, join, 10)
+        assert_errno("ENODEV", os.write, fd, b"t 0 1\n")
+        assert_errno("ENODEV", os.write, join, b"topics=t\n")
+        assert_errno("ENODEV", os.read, join, 10)
     assert_errno("ENOENT", os.stat, group("g"))
     make_group("g")
     assert_eq({}, state("g")["offsets"], "a group made again inherits nothing")

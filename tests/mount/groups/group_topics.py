@@ -59,7 +59,7 @@ with Broker():
             make_topic("gone")
             append("gone/0", b"one\ntwo\n")
             assert_errno("ESTALE", os.pread, fd, 1000, 0)
-            assert_errno("ESTALE", os.write, offsets, b"1\n")
+            assert_errno("ENODEV", os.write, offsets, b"1\n")
             assert_eq(None, committed("g", "gone"))
             assert_errno("ESTALE", os.read, fd, 1000)
             assert b"one" in os.read(fd, 1000)

@@ -55,7 +55,7 @@ with Broker():
     with Follower("cat", topic("t/keys/a/all@-1")) as idle:
         idle.wait_for(b"last\n")
         os.rmdir(topic("t"))
-        idle.wait_for(b"Stale file handle\n")
+        idle.wait_for(b"No such device\n")
     entry, = os.listdir(MNT + "/trash/topics")
     assert_eq(b"last\n", read(f"../trash/topics/{entry}/keys/a/value"))
     os.rename(f"{MNT}/trash/topics/{entry}", topic("t"))

@@ -103,7 +103,7 @@ def check_recreation():
         os.rmdir(topic("keys"))
         make_topic("keys", 1, *TIERED)
         append("keys/0", b"recreated\n")
-        assert_errno("ESTALE", reader.result)
+        assert_errno("ENODEV", reader.result)
     catch_up("keys")
     assert_eq(b"recreated\n", mount.read("topics/keys/0"))
 

@@ -20,7 +20,7 @@ def delete_open(cnt):
             # Without this reference, the kernel may forget the name when the file is closed.
             references.append(os.open(f"/proc/self/fd/{fd}", os.O_PATH))
             os.rmdir(topic("gone"))
-            assert_errno("ESTALE", os.read, fd, 100)
+            assert_errno("ENODEV", os.read, fd, 100)
 
 
 def assert_flat(call, *args, most_kib):

@@ -124,7 +124,7 @@ def do_topic():
         os.rmdir(topic(name))
         del topics[name]
         for h in [h for h in handles if h.topic == name]:
-            assert_errno("ESTALE", os.write, h.fd, b'{"value":"late"}\n')
+            assert_errno("ENODEV", os.write, h.fd, b'{"value":"late"}\n')
             with contextlib.suppress(OSError):
                 h.close()
 

@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
 # Topics that are made, grown, cut by retention and deleted under their readers and writers give
-# ESTALE, ENOENT and EEXIST, and nothing else; the broker goes on.
+# ESTALE, ENODEV, ENOENT and EEXIST, and nothing else; the broker goes on.
 import random
 from t import *
 
 ALLOWED = {errno.ESTALE, errno.ENOENT, errno.EEXIST, errno.EAGAIN, errno.ENODATA,
-           errno.EINTR}
+           errno.EINTR, errno.ENODEV}
 NAMES = ["a", "b", "c"]
 VIEWS = ["0", "0@0", "0@latest.json", "all", "all@latest", "0@-5..", "0.msg", "all@-3.json",
          "config", "status", "0@earliest.msg", "1", "0.json"]

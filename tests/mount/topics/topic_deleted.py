@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# When a topic is deleted its waiting readers are woken with ESTALE, and so is every later use of
+# When a topic is deleted its waiting readers are woken with ENODEV, and so is every later use of
 # its open files; a new topic of the same name has nothing of it.
 from t import *
 
@@ -22,30 +22,30 @@ with Broker():
         wait_until(reader.is_waiting)
     os.rmdir(topic("t"))
     for reader, view in zip(readers, VIEWS):
-        assert_errno("ESTALE", reader.result)
+        assert_errno("ENODEV", reader.result)
     assert poll.poll(10000), "poll was told"
     for fd in (*old, plain):
-        assert_errno("ESTALE", os.read, fd, 100)
+        assert_errno("ENODEV", os.read, fd, 100)
         assert_errno("ESTALE", os.fstat, fd)
     for fd in (*texts, answers):
-        assert_errno("ESTALE", os.read, fd, 100)
-    assert_errno("ESTALE", os.write, sink, b"x\n")
-    assert_errno("ESTALE", os.fsync, sink)
-    assert_errno("ESTALE", os.write, answers, b'{"value":"x"}\n')
-    assert_errno("ESTALE", os.lseek, plain, 0, os.SEEK_DATA)
-    assert_errors_line(r" ESTALE uid=\d+ pid=\d+ tid=\d+ topics/t/0: the topic was deleted")
+        assert_errno("ENODEV", os.read, fd, 100)
+    assert_errno("ENODEV", os.write, sink, b"x\n")
+    assert_errno("ENODEV", os.fsync, sink)
+    assert_errno("ENODEV", os.write, answers, b'{"value":"x"}\n')
+    assert_errno("ENODEV", os.lseek, plain, 0, os.SEEK_DATA)
+    assert_errors_line(r" ENODEV uid=\d+ pid=\d+ tid=\d+ topics/t/0: the topic was deleted")
     assert_errno("ENOENT", os.open, topic("t/0"), os.O_RDONLY)
 
     make_topic("t", 2)
     append("t/0", b"new\n")
-    assert_errno("ESTALE", os.write, sink, b"x\n")
-    assert_errno("ESTALE", os.read, old[0], 100)
-    assert_errno("ESTALE", os.close, half)
+    assert_errno("ENODEV", os.write, sink, b"x\n")
+    assert_errno("ENODEV", os.read, old[0], 100)
+    assert_errno("ENODEV", os.close, half)
     for fd in (*old, *texts, plain, sink, answers):
         try:
             os.close(fd)
         except OSError as e:
-            assert_eq(errno.ESTALE, e.errno)
+            assert_eq(errno.ENODEV, e.errno)
     assert_eq(b"new\n", read("t/0"))
     assert_eq(b"", read("t/1"))
-    assert_errors_line(r" ESTALE uid=\d+ pid=\d+ tid=\d+ topics/t/1: .*incomplete last line")
+    assert_errors_line(r" ENODEV uid=\d+ pid=\d+ tid=\d+ topics/t/1: .*incomplete last line")

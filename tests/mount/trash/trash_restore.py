@@ -30,7 +30,7 @@ def a_topic_comes_back_whole() -> None:
         assert_errno("EROFS", os.chmod, entry, 0o700)
         assert_errno("EPERM", os.rmdir, entry)
         shutil.rmtree(MNT + "/trash", ignore_errors=True)
-        assert_errno("ESTALE", os.write, old, b"late\n")
+        assert_errno("ENODEV", os.write, old, b"late\n")
 
         # A producer recreates the name, and its topic is deleted too.
         make_topic("orders")
@@ -42,7 +42,7 @@ def a_topic_comes_back_whole() -> None:
         second = delete("orders")
         run("mv", entry, topic("orders"))
         run(TOPICFS, "reload", MNT, cwd="/")
-        assert_errno("ESTALE", os.write, old, b"late\n")
+        assert_errno("ENODEV", os.write, old, b"late\n")
         assert_errno("ENOENT", os.stat, f"/proc/self/fd/{directory}/0")
     os.rename(second, topic("orders2"))
     for _ in range(2):

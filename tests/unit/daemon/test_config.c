@@ -75,16 +75,6 @@ static void test_milliseconds_count_before_minutes_before_hours(void **state)
 	assert_int_equal(topic_defaults().retention_ms, -1);
 }
 
-static void test_transaction_timeout_has_two_names(void **state)
-{
-	assert_int_equal(set("transaction.max.timeout.ms=5"), 0);
-	assert_int_equal(config.transaction_timeout_ms, 5);
-	assert_int_equal(set("transaction.timeout.ms=6"), 0);
-	assert_int_equal(config.transaction_timeout_ms, 6);
-	assert_int_equal(set("transaction.max.timeout.ms="), 0);
-	assert_int_equal(config.transaction_alias_ms, 900000);
-}
-
 /* People mean "for ever" by it, or have a script that divides. */
 static void test_records_are_not_kept_for_no_time(void **state)
 {
@@ -189,7 +179,6 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup(test_defaults_are_kafkas, init),
-		cmocka_unit_test_setup(test_transaction_timeout_has_two_names, init),
 		cmocka_unit_test_setup(test_milliseconds_count_before_minutes_before_hours, init),
 		cmocka_unit_test_setup(test_records_are_not_kept_for_no_time, init),
 		cmocka_unit_test_setup(test_a_default_factor_of_one_does_not_disable_replication,
