@@ -72,7 +72,8 @@ def cold_reads_report_the_shutdown():
                 os.pread(fd, 100, 0)
             except OSError as e:
                 seen.add(errno.errorcode[e.errno])
-        os.close(fd)
+        with contextlib.suppress(OSError):  # The mount has ended.
+            os.close(fd)
 
     shutil.rmtree(DATA)
     with S3Server() as server, Proxy(server.port) as proxy, Broker(*as_options(
