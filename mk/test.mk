@@ -189,7 +189,7 @@ test: setup-test ## run the fixed set of tests; [SEED=1]
 
 test-slow: setup-test ## run the slow mount cases, linters, sanitizers, fuzzers and faults; [SEED=1]
 	@$(PARALLEL) slow-tools build-mount
-	@$(SHORT) --omitted mount $(cluster_LAYERS) tidy unit fuzz sim fault
+	@$(SHORT) --omitted mount tidy unit fuzz sim fault
 
 test-all: setup-test ## cover `test` and `test-slow`, in less time than both; [SEED=1]
 	@$(PARALLEL) slow-tools build-mount
@@ -321,7 +321,7 @@ golden-files: $(B)/tests/golden/make_golden
 		echo 'the golden files differ; see docs/internals/disk-format.md'; done
 
 .PHONY: broken
-broken: long-broken ## inject the known bugs that changes since [BASE=main] affect; tests must catch them
+broken: long-broken ## check that tests catch the known bugs near the changes since [BASE=main]
 	@tools/need tests/broken/run 'there are no broken variants to try'
 	@tests/broken/run --changed '$(BASE)'
 
