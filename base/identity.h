@@ -15,8 +15,8 @@
 
 /*
  * As a supplementary group: the user has logged in to a gateway. The broker adds it to a connection
- * that acts as another user, and a gateway on a mount adds it to its threads. It travels wherever
- * groups do, and older brokers take it for a group that owns nothing.
+ * that acts as another user. It travels wherever groups do, and older brokers take it for a group
+ * that owns nothing.
  */
 #define IDENTITY_LOGIN 4294967290U
 

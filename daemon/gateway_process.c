@@ -101,7 +101,7 @@ static bool check_tokens(const char *path, bool may_be_empty)
 
 	if (!path || is_pipe(path))
 		return true;
-	users = users_new(true);
+	users = users_new();
 	r = secret_file_read(path, &text);
 	is_good = !r && users && users_set(users, &text, may_be_empty, why, sizeof(why));
 	users_free(users);
@@ -189,9 +189,8 @@ static void exec_gateway(const struct broker_options *o, const struct gateway_pr
 	char budget[24];
 	sigset_t none;
 
-	/* Open files in a mount survive a restart of the broker. On a mount, only root can act as
-	 * another user. */
-	if (o->mount && ((!o->tokens && !o->has_users) || !geteuid()))
+	/* A mount has the tunnel even if the broker could not create its socket. */
+	if (o->mount)
 		arg = add_option(arg, "--mount", o->mount);
 	else
 		arg = add_option(arg, o->socket ? "--socket" : "--data",

@@ -308,20 +308,29 @@ static int open_socket(struct server *s, const struct broker_options *o)
 		sent_files_init(&s->sent_files, s->broker.host.disk);
 		s->broker.streams.files = &s->sent_files.ops;
 		s->broker.socket_path = s->socket;
-		s->fs.uid = geteuid();
-		s->fs.gid = getegid();
-		r = files_start(&s->fs, &s->broker.streams);
-		if (r)
-			LOG_AT(LOG_ERROR, s->socket, r, "cannot serve files on this socket");
-		return r;
+		return 0;
 	}
 	if (o->socket || !s->mount) {
 		LOG_AT(LOG_ERROR, s->socket, r, "cannot listen on this socket; see --socket");
 		return r;
 	}
 	LOG_AT(LOG_WARN, s->socket, r,
-	       "cannot listen on this socket, so the Kafka gateway will be slower; see --socket");
+	       "cannot listen on this socket, so gateways and commands will be slower; see "
+	       "--socket");
 	return 0;
+}
+
+/* Without a socket, the tunnel still carries file operations. */
+static int serve_files(struct server *s)
+{
+	int r;
+
+	s->fs.uid = geteuid();
+	s->fs.gid = getegid();
+	r = files_start(&s->fs, &s->broker.streams);
+	if (r)
+		LOG_AT(LOG_ERROR, s->socket, r, "cannot serve files on this socket");
+	return r;
 }
 
 static int open_mount(struct server *s, const struct broker_options *o)
@@ -395,7 +404,9 @@ static int start(struct server *s, const struct broker_options *o)
 		LOG_AT(LOG_ERROR, "broker", s->signal_fd, "cannot create a signalfd");
 		return s->signal_fd;
 	}
-	r = open_socket(s, o) ?: io_threads_start(&s->threads, &s->broker.host, s->listener);
+	r = open_socket(s, o) ?: serve_files(s);
+	if (!r)
+		r = io_threads_start(&s->threads, &s->broker.host, s->listener);
 	if (!r && s->mount)
 		r = notifier_init(&s->notifier, &s->fs, s->mount) ?: open_mount(s, o);
 	s->is_serving = !r;

@@ -291,22 +291,9 @@ int session_groups(int32_t tid, uint32_t **ret, unsigned *ret_cnt)
 
 bool session_is_login(int32_t tid)
 {
-	struct identity who = { 0 };
-	struct stat st;
-	char path[64];
-	bool is_login;
+	const struct caller *caller = tid < 0 ? caller_find(tid) : NULL;
 
-	if (tid <= 0)
-		return caller_find(tid) &&
-		       identity_is_in_group(&caller_find(tid)->who, IDENTITY_LOGIN);
-	/* A gateway on a mount runs as root, and changes only its file system IDs. */
-	session_proc_path(tid, "", path);
-	if (stat(path, &st) || st.st_uid)
-		return false;
-	is_login = session_groups(tid, &who.groups, &who.group_cnt) ||
-		   identity_is_in_group(&who, IDENTITY_LOGIN);
-	identity_fini(&who);
-	return is_login;
+	return caller && identity_is_in_group(&caller->who, IDENTITY_LOGIN);
 }
 
 uint32_t session_umask(int32_t tid)

@@ -1,7 +1,7 @@
 /*
  * cluster/socket. Opened read-only, it names the broker's socket. Opened read-write, it is a
- * *tunnel*: a connection with the protocol of that socket, for a gateway that can reach the mount
- * but not the socket, such as one in another container.
+ * *tunnel*: a connection with the protocol of that socket, for a gateway or command that can reach
+ * the mount but not the socket, such as one of another user or in another container.
  */
 #include "fusefs/file_ops.h"
 
@@ -52,7 +52,7 @@ static int tunnel_open(struct fs *fs, struct handle *h, const struct where *w, s
 		return -EPERM;
 	}
 	if (!session_groups(c->pid, &who.groups, &who.group_cnt))
-		s = stream_new(fs->be.streams, &who, c->pid);
+		s = stream_new(fs->be.streams, &who, session_tgid(c->pid));
 	identity_fini(&who);
 	if (!s)
 		return -ENOMEM;

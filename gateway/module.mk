@@ -1,11 +1,12 @@
-# How a gateway uses the broker's files, on a mount or through the socket.
+# How gateways and commands use the broker's files through its socket.
 FOLDERS += gateway/client
 gateway/client_SRC := getent.c budget.c cgroup.c liveness.c mux.c reporter.c \
-	address.c connect.c endpoint.c listeners.c local_peer.c mount.c mount_kernel.c \
+	address.c connect.c endpoint.c listeners.c local_peer.c mount.c tunnel.c \
 	mount_socket.c program.c refusal.c scan.c secret_file.c shares.c text.c usage.c user.c
 gateway/client_USES := record protocol quota io/bundle.h net/address.h
 gateway/client_TESTS := test_cgroup.c test_scan.c
-gateway/client_CHECKS := http_publish kafka_topics gateway_hung_broker shares_connections
+gateway/client_CHECKS := http_publish kafka_topics gateway_hung_broker shares_connections \
+	gateway_mount_*
 
 # A thin client's connection to the HTTP gateways.
 FOLDERS += gateway/bridge

@@ -41,12 +41,13 @@
 /*
  * A FILES_PUT with a `size` is a *query*, which only a queue's `receive` accepts. After the write,
  * it reads up to `size` bytes without blocking. Unless that returns an error or whole lines, the
- * file stays open, and the response has this `mode`. Older brokers only write and close.
+ * file stays open, and the response has this `mode`.
  */
 #define FILES_STILL_OPEN 1U
 
 /* An ioctl on any file of a mount. It returns the caller's thread ID as /errors shows it, which is
- * 0 if the caller is outside the broker's PID namespace. Older brokers fail with ENOTTY. */
+ * 0 if the caller is outside the broker's PID namespace. Only release 0.4.0's gateways and commands
+ * use it. */
 #define FILES_IOCTL_TID _IO(0xe7, 0x54)
 
 /* Each comment lists the fields that the request uses, and then those of the response. */

@@ -6,6 +6,8 @@
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 
+#define THIN_SOURCE " - fuse.topicfs topicfs-thin "
+
 /* mountinfo writes spaces as \040. */
 static void unescape(char *s)
 {
@@ -33,7 +35,7 @@ const char *find_mount(const struct bridge_options *bridge, char *ret, size_t le
 	if (!f)
 		return bridge_urls(bridge) ? NULL : "cannot read /proc/self/mountinfo";
 	while (getline(&line, &cap, f) > 0) {
-		if (!strstr(line, " - fuse.topicfs ") ||
+		if (!strstr(line, " - fuse.topicfs ") || strstr(line, THIN_SOURCE) ||
 		    sscanf(line, "%*s %*s %*s %*s %4095s", point) != 1)
 			continue;
 		unescape(point);
@@ -46,7 +48,9 @@ const char *find_mount(const struct bridge_options *bridge, char *ret, size_t le
 	fclose(f);
 	if (found > 1)
 		return "found several topicfs mounts; pass the path of one";
-	return found || bridge_urls(bridge) ? NULL : "no topicfs mount found";
+	return found || bridge_urls(bridge) ? NULL
+					    : "no topicfs mount found; pass the path of a broker, "
+					      "or --url in place of a thin mount";
 }
 
 bool find_mount_is_thin(const char *path)
@@ -61,7 +65,7 @@ bool find_mount_is_thin(const char *path)
 		return false;
 	snprintf(device, sizeof(device), " %u:%u ", major(st.st_dev), minor(st.st_dev));
 	while (!is_thin && getline(&line, &cap, f) > 0)
-		is_thin = strstr(line, device) && strstr(line, " - fuse.topicfs topicfs-thin ");
+		is_thin = strstr(line, device) && strstr(line, THIN_SOURCE);
 	free(line);
 	fclose(f);
 	return is_thin;

@@ -32,9 +32,9 @@ int cmd_reload(const char *broker)
 			broker);
 		return EXIT_FAILURE;
 	}
-	/* On the socket, `reload` returns at once, and the next process knows the result. */
+	/* `reload` returns at once, and the next process knows the result. */
 	if (mount_init_any(&m, broker, &r) && control(&m, "reload", &r) &&
-	    (!m.is_socket || control(&m, "reload-result", &r)))
+	    control(&m, "reload-result", &r))
 		return EXIT_SUCCESS;
 	fprintf(stderr, "topicfs reload: %s\n", r.detail);
 	return EXIT_FAILURE;

@@ -1,5 +1,5 @@
 /*
- * topicfs top: a plain client of a mount. It reads health, metrics and topics/TOPIC/status, and
+ * topicfs top: reads health, metrics and topics/TOPIC/status, and
  * shows rates. The lag of groups that other brokers coordinate comes from groups/GROUP/lag.
  *
  * A mount whose broker hangs must not hold the terminal: a thread reads, and the main thread waits
@@ -15,7 +15,6 @@
 #include "gateway/client/text.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <limits.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -29,7 +28,6 @@
 #define ANSWER_MS 10000
 /* Topics whose status is read, and that are shown where there is no window. */
 #define ROW_MAX 200U
-#define METRICS_MAX (64U * MIB)
 /* Head, blank line and column titles. */
 #define HEAD_LINES 4U
 #define QUEUE_PREFIX "topicfs_queue_age_seconds{group=\""
@@ -106,7 +104,6 @@ struct busy_partition {
 struct top {
 	char mount[4096];
 	struct mount broker; /* initialized by the first read, which may block */
-	bool has_broker;
 	uint32_t interval_ms;
 	struct row *rows; /* owned */
 	size_t cnt, cap;
@@ -132,46 +129,13 @@ struct top {
 
 /* ---- Reading ---- */
 
-static int read_from_socket(struct top *t, const char *name)
+static int read_text(struct top *t, const char *name)
 {
+	buf_reset(&t->text);
 	if (!mount_read(&t->broker, &t->text, &t->refusal, "%s", name))
 		return t->refusal.err ? -t->refusal.err : -ECONNREFUSED;
 	buf_put_u8(&t->text, 0);
 	return buf_err(&t->text);
-}
-
-static int read_text(struct top *t, const char *name)
-{
-	char path[sizeof(t->mount) + TOPIC_NAME_MAX + 32];
-	int fd, r = 0;
-
-	snprintf(path, sizeof(path), "%s/%s", t->mount, name);
-	buf_reset(&t->text);
-	if (!t->has_broker)
-		t->has_broker = mount_init_any(&t->broker, t->mount, &(struct refusal){ 0 });
-	if (t->broker.is_socket)
-		return read_from_socket(t, name);
-	fd = open(path, O_RDONLY | O_CLOEXEC);
-	if (fd < 0)
-		return -errno;
-	while (!r) {
-		ssize_t n;
-
-		r = buf_reserve(&t->text, 64 * KIB);
-		n = r ? 0 : read(fd, t->text.data + t->text.len, 64 * KIB - 1);
-		if (n < 0)
-			r = -errno;
-		if (n <= 0)
-			break;
-		t->text.len += (size_t)n;
-		if (t->text.len > METRICS_MAX)
-			r = -EFBIG;
-	}
-	if (close(fd) && !r)
-		r = -errno;
-	if (!r)
-		buf_put_u8(&t->text, 0);
-	return r ? r : buf_err(&t->text);
 }
 
 static struct row *row_get(struct top *t, const char *name, bool is_new)
@@ -711,14 +675,10 @@ static int picture(struct top *t, struct terminal *term)
 		return r;
 	if (pthread_join(thread, NULL) || read(t->done_fd, &cnt, sizeof(cnt)) != sizeof(cnt))
 		return -EIO;
-	if (t->err && t->broker.bridge && t->refusal.status) {
+	if (t->err && t->refusal.status) {
 		fprintf(stderr, "topicfs top: %s\n", t->refusal.detail);
 		return t->err;
 	}
-	if (t->err == -ENOTCONN || t->err == -ECONNABORTED)
-		return tell(t, "is disconnected: its broker exited without unmounting");
-	if (t->err == -ENOENT || t->err == -ENOTDIR)
-		return tell(t, "is not a topicfs mount");
 	if (t->err) {
 		fprintf(stderr, "topicfs: %s/%s: %s\n", t->mount, t->failed, strerror(-t->err));
 		return t->err;
@@ -777,11 +737,12 @@ int cmd_top(const struct top_options *options)
 		snprintf(t->mount, sizeof(t->mount), "%s", options->mount);
 	else if (!r)
 		fault = find_mount(&options->bridge, t->mount, sizeof(t->mount));
-	if (!r && !fault && !options->mount && !*t->mount) {
-		t->has_broker = reach_broker(&t->broker, NULL, &options->bridge, &t->refusal);
-		fault = t->has_broker ? NULL : t->refusal.detail;
+	if (!r && !fault &&
+	    !reach_broker(&t->broker, options->mount || *t->mount ? t->mount : NULL,
+			  &options->bridge, &t->refusal))
+		fault = t->refusal.detail;
+	if (!r && !fault && !*t->mount)
 		snprintf(t->mount, sizeof(t->mount), "%s", t->broker.dir);
-	}
 	if (fault)
 		fprintf(stderr, "topicfs: %s\n", fault);
 	if (!r)

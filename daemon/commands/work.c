@@ -9,7 +9,7 @@
  * up a partition after each job, and commits the record if the job succeeds. Otherwise it closes
  * the stream. With max.deliveries the broker then retries the record, and without it `work` stops.
  *
- * A stream on the socket ends when its broker restarts. Its lease then gets a duration, so the main
+ * A stream ends when its broker restarts. Its lease then gets a duration, so the main
  * thread renews it until the job has ended. With --renew, it renews the lease of every running job.
  */
 #include "daemon/commands/child.h"
@@ -48,7 +48,7 @@ struct work {
 	sigset_t signals;
 	atomic_bool is_stopped, has_failed, has_lost_jobs;
 	atomic_uint running_cnt, unacknowledged_cnt; /* of jobs; the second includes the first */
-	bool renews; /* --renew, or it uses the socket and the queue sets no lease.ms */
+	bool renews;				     /* --renew, or the queue sets no lease.ms */
 	int renew_ms;
 	bool is_queue;
 };
@@ -203,7 +203,7 @@ static bool acknowledge(struct worker *w, const char *verb, const struct work_jo
 		return refuse(&w->refusal, ENOMEM, "out of memory");
 	w->refusal = (struct refusal){ 0 };
 	r = mount_file_write(w->ack, w->text.data, w->text.len, MOUNT_POS_CURRENT, &w->refusal);
-	if (r != -ENOTCONN || !w->work->mount.is_socket)
+	if (r != -ENOTCONN)
 		return r >= 0;
 	w->refusal = (struct refusal){ 0 };
 	return mount_write(&w->work->mount, &w->text, &w->refusal, "groups/%s/ack",
@@ -398,8 +398,7 @@ static bool check_group(struct work *all, struct refusal *r)
 			      "%s has max.poll.records above 1, so one job would hold up others",
 			      o->group);
 	good = good && child_can_run(o->argv[0], r);
-	all->renews = all->is_queue && all->mount.is_socket &&
-		      !word_uint(text_setting(&config, "lease.ms"));
+	all->renews = all->is_queue && !word_uint(text_setting(&config, "lease.ms"));
 	all->renews |= o->renews;
 	buf_fini(&config);
 	return good &&

@@ -88,14 +88,12 @@ static bool stops_rewrite(fuse_req_t req, const struct where *w)
 	return err;
 }
 
-/* A tunnel has the ID of the thread that opened it. */
 static bool is_gateway(const struct streams *streams, int32_t tgid)
 {
 	LIST_FOREACH(pos, &streams->all) {
 		const struct socket_stream *s = LIST_ENTRY(pos, struct socket_stream, link);
 
-		if (s->service == &streams->services[SOCKET_REPORTS] &&
-		    session_tgid(s->pid) == tgid)
+		if (s->service == &streams->services[SOCKET_REPORTS] && s->pid == tgid)
 			return true;
 	}
 	return false;

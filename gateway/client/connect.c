@@ -4,11 +4,12 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <linux/magic.h>
 #include <stdio.h>
-#include <sys/fsuid.h>
 #include <sys/socket.h>
 #include <sys/statvfs.h>
 #include <sys/un.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 int mount_connect_path(const char *path, int flags)
@@ -31,6 +32,20 @@ int mount_connect_path(const char *path, int flags)
 	if (path_fd >= 0)
 		close(path_fd);
 	return r;
+}
+
+int mount_examine(const struct mount *m)
+{
+	struct statfs st;
+
+	if (m->is_socket)
+		return 0;
+	if (statfs(m->dir, &st))
+		return -errno;
+	if (st.f_type != FUSE_SUPER_MAGIC)
+		return -ENOENT;
+	m->pool->is_read_only = st.f_flags & ST_RDONLY;
+	return 0;
 }
 
 int mount_find_socket(const struct mount *m, char ret_path[PATH_MAX], uint64_t *ret_socket_id)
@@ -64,25 +79,9 @@ int mount_find_socket(const struct mount *m, char ret_path[PATH_MAX], uint64_t *
 int mount_connect(const struct mount *m, uint64_t *ret_socket_id)
 {
 	char path[PATH_MAX];
-	int r = mount_find_socket(m, path, ret_socket_id);
+	int r = mount_examine(m) ?: mount_find_socket(m, path, ret_socket_id);
 
-	return r ? r : mount_connect_path(path, 0);
-}
-
-/* The thread's user must be able to reach the mount, and only the process needs to reach the
- * socket. The broker does not know of a read-only bind mount, so that is left to the kernel. */
-int mount_connect_shortcut(const struct mount *m, uint64_t *ret_socket_id)
-{
-	char path[PATH_MAX];
-	struct statvfs st;
-	int r = mount_find_socket(m->fallback, path, ret_socket_id), uid;
-
-	if (r)
-		return r;
-	if (statvfs(m->dir, &st) || st.f_flag & ST_RDONLY)
+	if (!r && m->pool->is_read_only)
 		return -EROFS;
-	uid = setfsuid(geteuid());
-	r = mount_connect_path(path, 0);
-	setfsuid((uid_t)uid);
-	return r;
+	return r ? r : mount_connect_path(path, 0);
 }

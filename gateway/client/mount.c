@@ -11,15 +11,10 @@
 #include <time.h>
 #include <unistd.h>
 
-bool mount_init(struct mount *m, const char *dir)
+static bool set_dir(struct mount *m, const char *dir)
 {
 	size_t len = 0;
 
-	m->is_socket = false;
-	m->bridge = NULL;
-	m->shortcut = m->fallback = NULL;
-	m->files = &m->own_files;
-	shares_init(m->files);
 	if (*dir != '/') {
 		if (!getcwd(m->dir, sizeof(m->dir)))
 			return false;
@@ -32,31 +27,26 @@ bool mount_init(struct mount *m, const char *dir)
 	return false;
 }
 
+bool mount_init(struct mount *m, const char *dir)
+{
+	m->is_socket = false;
+	m->bridge = NULL;
+	m->files = &m->own_files;
+	shares_init(m->files);
+	m->umask = umask(0);
+	umask(m->umask);
+	m->own_pool = (struct mount_pool){ .lock = PTHREAD_MUTEX_INITIALIZER };
+	m->pool = &m->own_pool;
+	return set_dir(m, dir) &&
+	       getrandom(&m->process, sizeof(m->process), 0) == sizeof(m->process);
+}
+
 bool mount_init_socket(struct mount *m, const char *path)
 {
 	if (!mount_init(m, path))
 		return false;
 	m->is_socket = true;
-	m->umask = umask(0);
-	umask(m->umask);
-	m->own_pool = (struct mount_pool){ .lock = PTHREAD_MUTEX_INITIALIZER };
-	m->pool = &m->own_pool;
-	return getrandom(&m->process, sizeof(m->process), 0) == sizeof(m->process);
-}
-
-bool mount_init_shortcut(struct mount *m, struct mount *ret)
-{
-	if (!mount_init_socket(ret, m->dir))
-		return false;
-	ret->files = m->files;
-	ret->fallback = m;
-	m->shortcut = ret;
 	return true;
-}
-
-const struct mount *mount_shortcut(const struct mount *m)
-{
-	return m->shortcut ? m->shortcut : m;
 }
 
 static bool has_entry(const char *dir, const char *name)
@@ -91,6 +81,9 @@ bool mount_init_any(struct mount *m, const char *path, struct refusal *r)
 			      "the data directory %s has no socket; if its broker runs with "
 			      "--socket, pass that path instead",
 			      path);
+	if (!good && errno == ENOTCONN)
+		return refuse(r, errno, "%s is disconnected: its broker exited without unmounting",
+			      path);
 	return good || refuse(r, errno, "%s: %s", path, strerror(errno));
 }
 
@@ -104,41 +97,41 @@ int64_t mount_now_ms(void)
 
 /* ---- Calls and their errors ---- */
 
-/* Moves the call, and the file that it opens, from a shortcut to its mount. */
-static int fall_back(struct mount_call *c)
-{
-	c->mount = c->mount->fallback;
-	if (c->file)
-		c->file->mount = c->mount;
-	c->needs_fallback = c->is_unreachable = false;
-	*c->message = '\0';
-	return mount_kernel_call(c);
-}
-
 static int call(struct mount_call *c)
 {
-	int r;
+	int r = mount_socket_call(c);
 
-	c->begin_ms = mount_now_ms();
-	r = c->mount->is_socket ? mount_socket_call(c) : mount_kernel_call(c);
-	if (c->needs_fallback)
-		r = fall_back(c);
 	return r || !c->out ? r : buf_err(c->out);
 }
 
+/* For a mount, err is the reason why its tunnel could not be opened. */
 static bool refuse_unreachable(const struct mount *m, struct refusal *r, int err)
 {
-	return refuse_http(r, 503, "no broker is listening on %s: %s", m->dir, strerror(err));
+	if (m->is_socket)
+		return refuse_http(r, 503, "no broker is listening on %s: %s", m->dir,
+				   strerror(err));
+	if (err == ENOENT || err == ENOTDIR)
+		return refuse_http(r, 503, "topicfs is not mounted on %s", m->dir);
+	if (err == EPERM)
+		return refuse_http(r, 503,
+				   "%s is a thin mount, which has no socket; give commands its "
+				   "--url instead, and run gateways next to a broker",
+				   m->dir);
+	if (err == EROFS)
+		return refuse_http(r, 503,
+				   "%s is mounted read-only, and its broker's socket is out of "
+				   "reach; mount it read-write, or pass the path of the socket",
+				   m->dir);
+	if (err == EACCES)
+		return refuse_http(r, 503, "cannot use %s: %s", m->dir, strerror(err));
+	return refuse_http(r, 503, "%s is not responding: %s", m->dir, strerror(err));
 }
 
 bool mount_answers(const struct mount *m, struct refusal *r)
 {
 	struct mount_call c = { .mount = m, .path = "", .q.op = FILES_STAT };
-	int err;
+	int err = -call(&c);
 
-	if (!m->is_socket || m->fallback)
-		return mount_kernel_answers(m, r);
-	err = -call(&c);
 	if (*c.message && m->bridge)
 		return refuse_http(r, 503, "%s", c.message);
 	if (*c.message)
@@ -161,8 +154,6 @@ static bool refuse_absent(const struct mount *m, struct refusal *r, const char *
 	const char *name = strchr(path, '/'), *rest = name ? strchr(name + 1, '/') : NULL;
 	size_t len = rest ? (size_t)(rest - path) : strlen(path);
 
-	if (!m->is_socket && !mount_answers(m, r))
-		return false;
 	if (name && !path_exists(m, path, len))
 		return refuse(r, ENOENT, "%s \"%.*s\" does not exist",
 			      *path == 't'   ? "topic"
@@ -185,13 +176,8 @@ static bool refuse_call(struct mount_call *c, int err, struct refusal *r)
 			      "lost the connection to the broker of %s; the request may or may not "
 			      "have taken effect",
 			      m->dir);
-	if (!m->is_socket)
-		mount_kernel_find_message(c, err);
 	if (*c->message)
 		return refuse(r, err, "%s", c->message);
-	/* The error is that of the underlying directory, whose mode may exclude the user. */
-	if (!m->is_socket && refusal_outcome(err) == OUTCOME_NOT_DONE && mount_kernel_is_bare(m))
-		return refuse_http(r, 503, "topicfs is not mounted on %s", m->dir);
 	if (err == ENOENT || err == ENOTDIR)
 		return refuse_absent(m, r, c->path);
 	return refuse(r, err, "%s: %s", c->path, strerror(err));
@@ -199,18 +185,8 @@ static bool refuse_call(struct mount_call *c, int err, struct refusal *r)
 
 static bool try_call(struct mount_call *c, struct refusal *r)
 {
-	size_t len = c->out ? c->out->len : 0;
 	int err = -call(c);
 
-	if (!err)
-		return true;
-	refuse_call(c, err, r);
-	if (r->err != EACCES || *c->message || c->mount->is_socket)
-		return false;
-	/* No broker has logged the denial, so the mount may have appeared only after the call. */
-	if (c->out)
-		c->out->len = len;
-	err = -call(c);
 	return !err || refuse_call(c, err, r);
 }
 
@@ -435,19 +411,9 @@ struct mount_file *mount_file_query(const struct mount *m, const char *path, con
 				   .pos = FILES_POS_CURRENT,
 				   .size = (uint32_t)MIN(max, (size_t)FILES_DATA_MAX),
 				   .data = { (const char *)text->data, text->len } };
-	struct mount_file *f;
 
 	PRE(max && !out->len);
-	f = open_file(m, q, path, out, r);
-	if (!f || f->fd >= 0 || out->len)
-		return f;
-	/* An older broker has closed the file without reading it. */
-	mount_file_close(f);
-	f = mount_file_open(m, (int)q.flags, r, "%s", path);
-	if (!f || mount_file_write(f, text->data, text->len, MOUNT_POS_CURRENT, r) >= 0)
-		return f;
-	mount_file_close(f);
-	return NULL;
+	return open_file(m, q, path, out, r);
 }
 
 /* Returns the response's value, or a negative errno. */
@@ -519,15 +485,15 @@ int64_t mount_file_size(struct mount_file *f, struct refusal *r)
 
 int mount_file_poll_fd(struct mount_file *f)
 {
-	if (f && f->mount->is_socket)
-		mount_socket_wait(f);
-	return f ? f->fd : -1;
+	if (!f)
+		return -1;
+	mount_socket_wait(f);
+	return f->fd;
 }
 
 bool mount_file_has_ended(const struct mount_file *f)
 {
-	return f->mount->is_socket &&
-	       (f->fd < 0 || poll(&(struct pollfd){ .fd = f->fd, .events = POLLRDHUP }, 1, 0) > 0);
+	return f->fd < 0 || poll(&(struct pollfd){ .fd = f->fd, .events = POLLRDHUP }, 1, 0) > 0;
 }
 
 static const struct files_request open_join = { .op = FILES_OPEN,
@@ -549,7 +515,7 @@ void mount_join_save(struct mount_file *f)
 				   .pos = FILES_POS_CURRENT };
 	struct buf state = { 0 };
 
-	if (f->mount->is_socket && call_file(f, q, &state, NULL) >= 0 && !buf_err(&state)) {
+	if (call_file(f, q, &state, NULL) >= 0 && !buf_err(&state)) {
 		buf_fini(&f->state);
 		f->state = state;
 	} else {

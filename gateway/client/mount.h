@@ -1,7 +1,8 @@
 /*
- * File operations for the gateways, either on a mount or through the broker's socket. A function
- * that fails fills in a struct refusal with the errno and the broker's error message. Paths are
- * printf formats, relative to the root of the mount.
+ * File operations for the gateways and commands, through the broker's socket. A mount point only
+ * leads to that socket or to its tunnel (tunnel.h). A function that fails fills in a struct refusal
+ * with the errno and the broker's error message. Paths are printf formats, relative to the root of
+ * the mount.
  *
  * Operations by path act as the user that the thread has last selected with user_enter(). An open
  * file keeps the permissions that it was opened with.
@@ -28,7 +29,7 @@ struct mount_pool {
 		const struct user *user;
 	} idle[MOUNT_IDLE_MAX]; /* the most recently used one is last */
 	unsigned cnt;
-	_Atomic int64_t failed_ms; /* when a shortcut last failed to connect */
+	_Atomic bool is_read_only; /* the mount was, when the last connection was made */
 };
 
 /* Returns an idle connection of the user that has not ended, or -1. */
@@ -41,36 +42,29 @@ struct bridge;
 /* Must not be copied. */
 struct mount {
 	char dir[PATH_MAX - NAME_MAX * 4]; /* absolute path of the mount point, or of the socket */
-	bool is_socket;			   /* file operations use the broker's socket */
+	bool is_socket;			   /* `dir` is not a mount point */
 	/* The descriptors that the process holds for each user. */
 	struct shares *files, own_files;
 	/* If set, channels of this bridge replace the socket, and `dir` has its URLs. The function
 	 * is bridge_open(), which the gateways do not link. */
 	struct bridge *bridge;
 	int (*open_channel)(struct bridge *b);
-	/* Private; for the socket. */
+	/* Private. */
 	uint32_t umask, process;
 	struct mount_pool *pool, own_pool;
-	/* Private; a mount and its shortcut point to each other. */
-	const struct mount *shortcut, *fallback;
 };
 
-/* The directory and the broker need not exist yet. Returns false and sets errno if the path is too
- * long. */
+/* The mount point and the broker need not exist yet. Call it before starting threads. Returns false
+ * and sets errno if the path is too long. */
 bool mount_init(struct mount *m, const char *dir);
-/* The same for a broker that is reached through its socket. Call it before starting threads. */
+/* The same for the path of a socket. */
 bool mount_init_socket(struct mount *m, const char *path);
 /* The same for a path that is a socket, a data directory with a socket, or else a mount point.
  * Fails with the reason in *r, as for a data directory without a socket. */
 bool mount_init_any(struct mount *m, const char *path, struct refusal *r);
-/* Gives a mount a *shortcut*, which reaches the same files through the socket that cluster/socket
- * names. A call by path then takes one round trip instead of several FUSE requests. If the socket
- * cannot be used, as from another container, the shortcut uses the mount. m borrows *ret. */
-bool mount_init_shortcut(struct mount *m, struct mount *ret);
-/* Returns the shortcut, or m if it has none. The caller must reopen a file that has ended. */
-const struct mount *mount_shortcut(const struct mount *m);
 /* Connects to the broker's socket. On a mount, cluster/socket names it. Returns a blocking
- * descriptor or a negative errno, and stores the ID for the hello. */
+ * descriptor or a negative errno, and stores the ID for the hello. Fails with -EROFS on a read-only
+ * mount, because the caller could write. */
 int mount_connect(const struct mount *m, uint64_t *ret_socket_id);
 /* Whether a broker serves the files. Blocks until it responds. */
 bool mount_answers(const struct mount *m, struct refusal *r);
@@ -96,7 +90,6 @@ bool mount_permits(const struct mount *m, int mode, struct refusal *r, const cha
  * `errors`, so a listing can ask it for each entry. */
 bool mount_hides(const struct mount *m, const char *dir, struct word name);
 
-/* Through the socket of an older broker, a field can be 0. */
 struct mount_attr {
 	int64_t modified_ms;
 	uint64_t inode;
@@ -124,9 +117,8 @@ bool mount_chown(const struct mount *m, uid_t uid, gid_t gid, struct refusal *r,
  * ---- Open files ----
  *
  * One thread at a time may use a file. The functions that return a number return a negative errno
- * on failure, and r may then be NULL. A file that was opened through the socket does not survive
- * the broker process. A call then fails with ENOTCONN if it had no effect, and with ECONNABORTED if
- * its outcome is unknown.
+ * on failure, and r may then be NULL. A file does not survive the broker process. A call then fails
+ * with ENOTCONN if it had no effect, and with ECONNABORTED if its outcome is unknown.
  */
 struct mount_file;
 
@@ -136,9 +128,9 @@ struct mount_file;
 /* Returns NULL with the error in *r. */
 struct mount_file *mount_file_open(const struct mount *m, int flags, struct refusal *r,
 				   const char *path, ...) PRINTF_LIKE(4, 5);
-/* Opens a file without blocking reads, and writes a request. Through the socket, the same round
- * trip appends up to max bytes of the result to out, which must be empty. If those are whole lines,
- * the file can then only be closed. */
+/* Opens a file without blocking reads, and writes a request. The same round trip appends up to max
+ * bytes of the result to out, which must be empty. If those are whole lines, the file can then only
+ * be closed. */
 struct mount_file *mount_file_query(const struct mount *m, const char *path, const struct buf *text,
 				    size_t max, struct buf *out, struct refusal *r);
 /* Closes the file, and returns whether close() has succeeded. r may be NULL. */
@@ -151,15 +143,14 @@ ssize_t mount_file_read(struct mount_file *f, struct buf *out, size_t max, struc
 /* Returns the number of bytes written. Up to ATOMIC_WRITE_MAX bytes are written as a whole. */
 ssize_t mount_file_write(struct mount_file *f, const void *data, size_t len, uint64_t pos,
 			 struct refusal *r);
-/* On a mount, a write counts against the quota of the thread's user. Through the socket it counts
- * against the user who opened the file, unless this names another one. */
+/* A write counts against the quota of the user who opened the file, unless this names another. */
 void mount_file_write_as(struct mount_file *f, uint32_t uid);
 bool mount_file_sync(struct mount_file *f, struct refusal *r);
 int64_t mount_file_size(struct mount_file *f, struct refusal *r);
 /* Returns a descriptor to poll for POLLIN, which means that a read may not block. Call it again
  * after any other use of the file. Returns -1 for NULL. */
 int mount_file_poll_fd(struct mount_file *f);
-/* Whether the file's connection has ended. Always false on a mount. Any thread may call this. */
+/* Whether the file's connection has ended. Any thread may call this. */
 bool mount_file_has_ended(const struct mount_file *f);
 
 /* Opens a group's `join` without blocking reads. Its member survives a restart of the broker if the

@@ -1,14 +1,16 @@
 /*
- * The backend of mount.h that sends requests to the broker's socket (protocol/files.h).
+ * Sends the requests of mount.h to the broker's socket (protocol/files.h).
  *
  * A call by path borrows a connection from the pool, and an open file keeps one until it is closed.
  * A connection acts as one user for its whole life, and the pool hands it out only for that user.
  */
 #include "gateway/client/mount_impl.h"
 
+#include "gateway/client/tunnel.h"
 #include "gateway/client/user.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,8 +21,6 @@
 /* How often a call by path is tried if its connection ends. Each further try needs another broker
  * process to end. */
 #define TRIES_MAX 4U
-/* After a shortcut has failed to connect, it opens no connection for this long. */
-#define SHORTCUT_PAUSE_MS 1000
 
 /* ---- Frames ---- */
 
@@ -78,31 +78,66 @@ static void set_message(struct mount_call *c, struct word w)
 
 /* ---- Connections ---- */
 
-/* Waits for the welcome, so that no request has an unknown outcome if the broker drops the
- * connection at once. */
-static int greet(struct mount_call *c, const struct mount_file *f, uint64_t socket_id)
+/* Takes a descriptor or a negative errno. Waits for the welcome, so that no request has an unknown
+ * outcome if the broker drops the connection at once. Returns the descriptor, or closes it and
+ * fails. */
+static int greet(struct mount_call *c, int fd, const struct socket_hello *hello)
 {
-	struct socket_hello hello = { .service = SOCKET_FILES,
-				      .socket_id = socket_id,
-				      .has_user = f->user };
 	struct word message = { 0 };
 	struct buf frame = { 0 };
 	int r;
 
-	if (f->user)
-		hello.user = (struct identity){ f->user->uid, f->user->gid, f->user->groups,
-						(uint32_t)f->user->group_cnt };
+	*c->message = '\0';
+	if (fd < 0)
+		return fd;
 	/* The gateway sends the hello of a channel. */
 	if (!c->mount->bridge)
-		socket_put_hello(&frame, &hello);
+		socket_put_hello(&frame, hello);
 	r = buf_err(&frame);
-	if (!r && (send_all(f->fd, &frame) || receive_frame(f->fd, &frame)))
+	if (!r && (send_all(fd, &frame) || receive_frame(fd, &frame)))
 		r = -ENOTCONN;
 	if (!r)
 		r = socket_get_welcome(frame.data, frame.len, &message);
 	set_message(c, message);
 	buf_fini(&frame);
-	return r;
+	if (r)
+		close(fd);
+	return r ? r : fd;
+}
+
+/* The path in cluster/socket may be out of this user's reach, or lead elsewhere in a container. */
+static int dial_mount(struct mount_call *c, struct socket_hello hello)
+{
+	char path[PATH_MAX];
+	int fd = mount_examine(c->mount);
+
+	*c->message = '\0';
+	if (fd < 0)
+		return fd;
+	fd = mount_find_socket(c->mount, path, &hello.socket_id) ?: mount_connect_path(path, 0);
+	if (fd >= 0) {
+		fd = greet(c, fd, &hello);
+		if (fd != -EXDEV)
+			return fd;
+	}
+	hello.socket_id = 0;
+	return greet(c, tunnel_connect(c->mount->dir), &hello);
+}
+
+int mount_dial(struct mount_call *c, struct socket_hello hello)
+{
+	const struct mount *m = c->mount;
+	int fd;
+
+	if (m->bridge)
+		fd = greet(c, m->open_channel(m->bridge), &hello);
+	else if (m->is_socket)
+		fd = greet(c, mount_connect_path(m->dir, 0), &hello);
+	else
+		fd = dial_mount(c, hello);
+	c->is_unreachable =
+		fd < 0 && !*c->message && fd != -EMFILE && fd != -ENFILE && fd != -ENOMEM;
+	return fd;
 }
 
 static int take_idle(struct mount_pool *p, const struct user *user)
@@ -157,35 +192,26 @@ static void disconnect(struct mount_file *f)
 
 static int get_connection(struct mount_call *c, struct mount_file *f)
 {
-	const struct mount *m = c->mount;
-	uint64_t socket_id = 0;
-	int r;
+	struct socket_hello hello = { .service = SOCKET_FILES };
+	int fd;
 
 	/* A file that is resumed replaces its connection, and keeps its user. */
 	if (f->state.len)
 		disconnect(f);
 	else
 		f->user = user_named();
-	f->fd = mount_pool_take(m->pool, f->user);
+	f->fd = mount_pool_take(c->mount->pool, f->user);
 	if (f->fd >= 0)
 		return 0;
-	if (m->fallback && llabs(c->begin_ms - m->pool->failed_ms) < SHORTCUT_PAUSE_MS)
-		return -EAGAIN;
-	if (m->bridge)
-		r = m->open_channel(m->bridge);
-	else
-		r = m->fallback ? mount_connect_shortcut(m, &socket_id)
-				: mount_connect(m, &socket_id);
-	if (r >= 0) {
-		f->fd = r;
-		r = greet(c, f, socket_id);
-	}
-	if (r && m->fallback)
-		m->pool->failed_ms = c->begin_ms;
-	if (r && f->fd >= 0)
-		disconnect(f);
-	c->is_unreachable = r && !*c->message && r != -EMFILE && r != -ENFILE && r != -ENOMEM;
-	return r;
+	hello.has_user = f->user;
+	if (f->user)
+		hello.user = (struct identity){ f->user->uid, f->user->gid, f->user->groups,
+						(uint32_t)f->user->group_cnt };
+	fd = mount_dial(c, hello);
+	if (fd < 0)
+		return fd;
+	f->fd = fd;
+	return 0;
 }
 
 /* ---- Requests ---- */
@@ -284,12 +310,25 @@ static int finish_long(struct mount_call *c, struct mount_file *f)
 	return closed == -ENOTCONN ? -ECONNABORTED : closed;
 }
 
+/* Whether the kernel rejects the request on a read-only mount. */
+static bool needs_writing(const struct files_request *q)
+{
+	if (q->op == FILES_OPEN)
+		return q->flags & (O_ACCMODE | O_CREAT | O_TRUNC);
+	if (q->op == FILES_ACCESS)
+		return q->mode & W_OK;
+	return q->op != FILES_GET && q->op != FILES_LIST && q->op != FILES_STAT;
+}
+
 static int try_path(struct mount_call *c, struct mount_file *f)
 {
 	bool is_long = c->q.data.len > FILES_DATA_MAX;
 	struct files_request q = c->q;
 	int r;
 
+	/* The broker does not know of a read-only bind mount. */
+	if (c->mount->pool->is_read_only && needs_writing(&q))
+		return -EROFS;
 	q.path = (struct word){ c->path, strlen(c->path) };
 	if (is_long) {
 		q.op = FILES_OPEN;
@@ -322,7 +361,6 @@ static int call_path(struct mount_call *c)
 		int r = get_connection(c, f);
 		bool may_repeat = r == -ENOTCONN;
 
-		c->needs_fallback = r && c->mount->fallback;
 		f->is_broken = false;
 		if (!r) {
 			r = try_path(c, f);

@@ -155,9 +155,6 @@ static const char *check(const struct program_options *o, int left)
 		return "--client-ca requires --users and --tls-cert";
 	if (o->security && !o->has_users)
 		return "--security requires --users";
-	if (o->has_users && o->mount && geteuid())
-		return "--users with --mount requires root; the broker's user can use --data or "
-		       "--socket instead";
 	if (!o->tokens && !o->has_users && !o->is_anonymous && is_exposed(o))
 		return "a non-loopback address requires --tokens or --users, or --anonymous to "
 		       "give "
@@ -221,11 +218,10 @@ bool program_parse(const struct program *p, int argc, char **argv, struct progra
 
 static bool init_mount(const struct program_options *o, struct mount *ret)
 {
-	static struct mount shortcut; /* a process serves one mount */
 	char path[PATH_MAX];
 
 	if (o->mount)
-		return mount_init(ret, o->mount) && mount_init_shortcut(ret, &shortcut);
+		return mount_init(ret, o->mount);
 	/* A truncated path is too long for mount_init_socket() as well. */
 	if (o->data)
 		snprintf(path, sizeof(path), "%s/" SOCKET_NAME, o->data);

@@ -1,9 +1,8 @@
 #include "gateway/client/reporter.h"
 
-#include "protocol/socket.h"
+#include "gateway/client/mount_impl.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <linux/tcp.h>
 #include <netinet/in.h>
 #include <poll.h>
@@ -101,10 +100,8 @@ static bool transfer(int fd, short direction, uint8_t *data, size_t len)
 	while (len) {
 		ssize_t done = direction == POLLIN ? read(fd, data, len) : write(fd, data, len);
 
-		if (!done || (done < 0 && errno != EAGAIN && errno != EINTR))
+		if (!done || (done < 0 && errno != EINTR))
 			return false;
-		if (done < 0)
-			poll(&(struct pollfd){ .fd = fd, .events = direction }, 1, -1);
 		data += MAX(done, 0);
 		len -= (size_t)MAX(done, 0);
 	}
@@ -129,37 +126,13 @@ static bool exchange(int fd, struct buf *frame)
 	return transfer(fd, POLLIN, frame->data, len);
 }
 
-/* Takes a descriptor or a negative errno. Returns the descriptor, or closes it and fails. */
-static int greet(int fd, uint64_t socket_id)
-{
-	struct buf frame = { 0 };
-	struct word message;
-	int r;
-
-	if (fd < 0)
-		return -ENOTCONN;
-	socket_put_hello(&frame, &(struct socket_hello){ .service = SOCKET_REPORTS,
-							 .socket_id = socket_id });
-	r = exchange(fd, &frame) ? socket_get_welcome(frame.data, frame.len, &message) : -ENOTCONN;
-	buf_fini(&frame);
-	if (r)
-		close(fd);
-	return r ? r : fd;
-}
-
-/* In another container, a mount's socket can be reached only through cluster/socket. */
+/* Fails with -ENOTCONN, or with the error of the broker's welcome. */
 static int connect_to_broker(void)
 {
-	char path[PATH_MAX];
-	uint64_t id;
-	int fd = mount_connect(self.mount, &id);
-	bool has_connected = fd >= 0;
+	struct mount_call c = { .mount = self.mount };
+	int fd = mount_dial(&c, (struct socket_hello){ .service = SOCKET_REPORTS });
 
-	fd = greet(fd, id);
-	if (self.mount->is_socket || (has_connected && fd != -EXDEV))
-		return fd;
-	snprintf(path, sizeof(path), "%s/cluster/socket", self.mount->dir);
-	return greet(open(path, O_RDWR | O_NONBLOCK | O_NOCTTY | O_CLOEXEC), 0);
+	return fd < 0 && !*c.message ? -ENOTCONN : fd;
 }
 
 static void publish(const struct gateway_status *status, bool is_live)

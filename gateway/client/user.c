@@ -14,7 +14,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 struct token {
@@ -37,9 +36,8 @@ struct users {
 	struct user own; /* the process's credentials at startup */
 };
 
-/* For the socket: the user that this thread has entered, and the one of a thread that has not. */
+/* The user that this thread has entered, and the one of a thread that has not. */
 static _Thread_local const struct user *entered;
-static _Thread_local uint32_t entered_uid;
 static const struct user *initial;
 
 /* ---- The token file ---- */
@@ -161,7 +159,6 @@ static const struct user *get_user(struct users *all, const char *text)
 			return known;
 		}
 	}
-	u->is_named = all->own.is_named;
 	u->next = all->first;
 	all->first = u;
 	return u;
@@ -197,12 +194,6 @@ static const char *take_line(struct users *all, struct tokens *t, char *line)
 	u = get_user(all, name);
 	if (!u)
 		return "no such user on this system; expected TOKEN USER or TOKEN UID[:GID,...]";
-	/* The kernel cannot pass unknown groups to a mount. */
-	if (!u->is_named && u->groups[u->group_cnt - 1] == IDENTITY_GROUPS_UNKNOWN)
-		return "the user's groups are unknown; install getent, or write TOKEN UID:GID,...";
-	/* On the socket, the broker decides who may act as another user. */
-	if (!u->is_named && u->uid != geteuid() && geteuid())
-		return "only root can act as another user";
 	t->v[t->cnt] = (struct token){ strdup(token), u, get_id(all, token, u) };
 	return t->v[t->cnt++].text ? NULL : "out of memory";
 }
@@ -223,7 +214,7 @@ static bool get_own(struct user *own)
 	return own->groups && getgroups(own->group_cnt, own->groups) == own->group_cnt;
 }
 
-struct users *users_new(bool uses_socket)
+struct users *users_new(void)
 {
 	struct users *all = calloc(1, sizeof(*all));
 
@@ -235,17 +226,14 @@ struct users *users_new(bool uses_socket)
 		users_free(all);
 		return NULL;
 	}
-	all->own.is_named = uses_socket;
-	if (uses_socket)
-		initial = &all->own;
+	initial = &all->own;
 	return all;
 }
 
-/* On a mount, a gateway that acts as other users is root, and opens some files as root on their
- * behalf. On the socket, it names root for those. */
+/* A gateway that acts as other users opens some files on their behalf, and names root for those. */
 void users_allow_others(struct users *all)
 {
-	if (all->own.is_named && all->own.uid)
+	if (all->own.uid)
 		__atomic_store_n(&all->own.uid, 0, __ATOMIC_RELAXED);
 }
 
@@ -354,7 +342,7 @@ bool users_get_token(struct users *all, const char *name, unsigned idx,
 	return idx < cnt;
 }
 
-/* ---- Switching credentials ---- */
+/* ---- The user of a thread ---- */
 
 const struct user *users_own(const struct users *all)
 {
@@ -369,42 +357,12 @@ const struct user *user_named(void)
 	return u && (u->uid != geteuid() || (!u->uid && u->name)) ? u : NULL;
 }
 
-/* Uses raw system calls, because the C library's wrappers change every thread of the process.
- * setfsuid() returns only the previous value, so a second call checks that the first took
- * effect. */
 uint32_t user_entered_uid(void)
 {
-	return entered_uid;
+	return entered ? entered->uid : 0;
 }
 
-/* The additional group tells the broker that this thread serves a login. */
-static bool enter_groups(const struct user *u)
+void user_enter(const struct user *u)
 {
-	gid_t *groups = calloc((size_t)u->group_cnt + 1, sizeof(*groups));
-	bool is_entered;
-
-	if (!groups)
-		return false;
-	for (int i = 0; i < u->group_cnt; i++)
-		groups[i] = u->groups[i];
-	groups[u->group_cnt] = IDENTITY_LOGIN;
-	is_entered = !syscall(SYS_setgroups, u->group_cnt + (u->uid != 0), groups);
-	free(groups);
-	return is_entered;
-}
-
-bool user_enter(const struct user *u)
-{
-	bool is_other = u->uid != geteuid() || !geteuid();
-
-	entered_uid = u->uid;
 	entered = u;
-	if (u->is_named)
-		return true;
-	if (is_other && !enter_groups(u))
-		return false;
-	syscall(SYS_setfsgid, u->gid);
-	syscall(SYS_setfsuid, u->uid);
-	return syscall(SYS_setfsgid, -1) == (long)u->gid &&
-	       syscall(SYS_setfsuid, -1) == (long)u->uid;
 }

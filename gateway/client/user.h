@@ -1,8 +1,7 @@
 /*
- * Token authentication. Each token maps to a system user. The mount's mode bits are the only access
- * rules, so a thread switches to that user's file system credentials (uid, gid, groups), and the
- * kernel and the broker check permissions. If the gateway uses the broker's socket, the thread
- * keeps its credentials, and its connections name the user instead.
+ * Token authentication. Each token maps to a system user. A thread's connections to the broker name
+ * the user that it serves, and the broker checks that user's permissions. It also decides whether
+ * the gateway may act as another user.
  *
  * Each line of the token file is `TOKEN USER` or `TOKEN UID[:GID,...]`, and '#' starts a comment.
  */
@@ -27,14 +26,13 @@ struct user {
 	gid_t gid;
 	gid_t *groups; /* owned */
 	int group_cnt;
-	bool is_named;	   /* the gateway uses the socket */
 	struct user *next; /* private */
 };
 
 struct users;
 
 /* Returns NULL if there is no memory. */
-struct users *users_new(bool uses_socket);
+struct users *users_new(void);
 /* Replaces the tokens with those in the text of a token file. One thread at a time may call it. On
  * failure the tokens stay, and ret_why has an error message. */
 MUST_CHECK bool users_set(struct users *u, const struct buf *file, bool may_be_empty, char *ret_why,
@@ -55,9 +53,8 @@ void users_allow_others(struct users *u);
 /* The process's own user, for operations that need no token. */
 const struct user *users_own(const struct users *u);
 
-/* Switches the calling thread, and no other, to the user's file system credentials. Returns false
- * if the kernel rejects the change. */
-MUST_CHECK bool user_enter(const struct user *u);
+/* Makes the calling thread, and no other, act as the user. */
+void user_enter(const struct user *u);
 /* The user that this thread's connections to the socket must name, or NULL if the thread acts as
  * the process. */
 const struct user *user_named(void);

@@ -72,7 +72,7 @@ static unsigned keys_of(struct admission *a, const struct mount *m, uint32_t uid
 	uint64_t entry = atomic_load_explicit(slot, memory_order_relaxed);
 
 	if ((entry & ~KEYS_MASK) != tag || (reads && !(entry >> QUOTA_CONSUME & 1))) {
-		entry = tag | (usage_keys(reads ? mount_shortcut(m) : m) & CHECKED_KEYS);
+		entry = tag | (usage_keys(m) & CHECKED_KEYS);
 		atomic_store_explicit(slot, entry, memory_order_relaxed);
 	}
 	return entry & KEYS_MASK;
@@ -117,11 +117,11 @@ static int ask(struct seat *s, const struct mount *m, unsigned keys, enum quota_
 
 	if (s->file && quota_is_rate(key) && keys >> key & 1)
 		err = ask_rate(s, key, r);
-	else if (s->file && m->is_socket)
+	else if (s->file)
 		err = (int)MIN(mount_file_size(s->file, NULL), 0);
 	if (s->file && (!err || err == -EDQUOT))
 		return err;
-	/* A file on the socket does not survive the broker process. */
+	/* A file does not survive the broker process. */
 	leave(s);
 	s->file = mount_file_open(m, O_RDWR, r, USAGE_FILE);
 	if (!s->file)

@@ -9,8 +9,8 @@
 #include <stdlib.h>
 #include <time.h>
 
-/* The kernel touches every page of a buffer that is passed to a read on the mount, so quiet streams
- * use a small buffer. Each read that fills the buffer makes the next read four times as large. */
+/* Quiet streams use a small buffer. Each read that fills the buffer makes the next read four times
+ * as large. */
 #define READ_MIN 4096
 #define READ_MAX (256 * 1024)
 

@@ -50,8 +50,7 @@ static int connect_broker(const struct thin_client *t)
 	const struct mount *m = &t->q->http->mount;
 	const struct user *u = user_named();
 	struct socket_hello hello = { .service = SOCKET_THIN, .client_id = t->id, .has_user = u };
-	int fd = m->is_socket ? mount_connect(m, &hello.socket_id)
-			      : mount_connect_shortcut(mount_shortcut(m), &hello.socket_id);
+	int fd = mount_connect(m, &hello.socket_id);
 	struct buf frame = { 0 };
 	int r;
 

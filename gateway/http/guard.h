@@ -39,7 +39,7 @@ bool guard_certificate(struct request *q);
 bool guard_body(struct request *q, const char *method, const char *path);
 /* Whether the body may be too long to read and discard after an error. */
 bool guard_is_long(const struct request *q);
-/* Switches this thread to the credentials of q->user. */
-bool guard_enter(struct request *q);
+/* Makes this thread act as q->user. */
+void guard_enter(const struct request *q);
 
 #endif

@@ -75,8 +75,7 @@ static bool call_with_key(struct request *q, struct answer *a,
 
 static bool has_index(struct request *q)
 {
-	return mount_permits(mount_shortcut(&q->http->mount), F_OK, &q->refusal, "topics/%s/keys",
-			     q->name);
+	return mount_permits(&q->http->mount, F_OK, &q->refusal, "topics/%s/keys", q->name);
 }
 
 static bool get_value(struct request *q, struct answer *a)
@@ -84,8 +83,8 @@ static bool get_value(struct request *q, struct answer *a)
 	struct buf line = { 0 };
 	struct place place;
 	bool good = request_flag(q, "decode", &q->is_decoded) &&
-		    mount_read(mount_shortcut(&q->http->mount), &line, &q->refusal,
-			       "topics/%s/value.json%s", request_dir(q), q->is_decoded ? "l" : "");
+		    mount_read(&q->http->mount, &line, &q->refusal, "topics/%s/value.json%s",
+			       request_dir(q), q->is_decoded ? "l" : "");
 
 	if (!good && q->refusal.err == ENOENT && has_index(q))
 		refuse(&q->refusal, ENOENT, "the key has no value");

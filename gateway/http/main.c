@@ -30,7 +30,7 @@ static const char help[] =
 	"\n"
 	"  --data DIR            the broker's data directory; connects to DIR/socket\n"
 	"  --socket PATH         the broker's socket, if the broker was given --socket\n"
-	"  --mount DIR           the topicfs mount to serve, instead of a socket\n"
+	"  --mount DIR           a mount, through which the gateway finds the socket\n"
 	"  --listen HOST:PORT    local address to listen on; port 0 picks a free port\n"
 	"                        (default 127.0.0.1:8080, or a free port if 8080 is in use)\n"
 	"  --users               require a login as a user in cluster/users, with a\n"

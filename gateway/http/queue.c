@@ -163,7 +163,7 @@ static bool take_records(struct request *q, struct feed *f, int64_t deadline_ms,
 static bool receive(struct request *q, const struct buf *options, int64_t deadline_ms,
 		    struct buf *out)
 {
-	const struct mount *m = mount_shortcut(&q->http->mount);
+	const struct mount *m = &q->http->mount;
 	char path[GROUP_NAME_MAX + 32];
 
 	snprintf(path, sizeof(path), "groups/%s/receive", q->name);
@@ -262,8 +262,8 @@ static bool parse_acks(struct request *q, struct buf *lines)
 bool call_queue_ack(struct request *q, struct answer *a)
 {
 	struct buf lines = { 0 };
-	bool good = parse_acks(q, &lines) && mount_write(mount_shortcut(&q->http->mount), &lines,
-							 &q->refusal, "groups/%s/ack", q->name);
+	bool good = parse_acks(q, &lines) &&
+		    mount_write(&q->http->mount, &lines, &q->refusal, "groups/%s/ack", q->name);
 
 	/* A rejection takes effect before its dead letter is stored, which can still fail. */
 	if (!good && lines.len && memmem(lines.data, lines.len, "reject ", strlen("reject ")) &&

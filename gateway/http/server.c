@@ -277,8 +277,8 @@ static enum MHD_Result answer(struct server *s, struct exchange *x)
 
 	if (x->asset)
 		return send_asset(x);
+	guard_enter(&x->q);
 	good = x->route && !x->q.refusal.status && encoding_end(x->decoder, &x->q.refusal) &&
-	       guard_enter(&x->q) &&
 	       (is_probe(x->route->path) ||
 		admission_check(s->admission, &x->q, x->route, &x->is_over)) &&
 	       x->route->call(&x->q, &a);

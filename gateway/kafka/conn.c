@@ -121,13 +121,19 @@ static void on_sessions_ended(struct job *job)
 	step(c);
 }
 
+static void enter_client(const struct conn *c)
+{
+	if (c->client.user)
+		user_enter(c->client.user);
+}
+
 /* Runs on a worker. */
 static void end_sessions(struct job *job)
 {
 	struct conn *c = CONTAINER_OF(job, struct conn, job);
 
-	if (!c->client.user || user_enter(c->client.user))
-		share_sessions_end(&c->client);
+	enter_client(c);
+	share_sessions_end(&c->client);
 	job->run = on_sessions_ended;
 	loop_post(c->loop, job);
 }
@@ -260,10 +266,8 @@ static void work(struct job *job)
 {
 	struct conn *c = CONTAINER_OF(job, struct conn, job);
 
-	if (!c->client.user || user_enter(c->client.user))
-		serve(c);
-	else
-		fprintf(stderr, "topicfs kafka: cannot act as user %s\n", c->client.user->name);
+	enter_client(c);
+	serve(c);
 	job->run = on_worked;
 	loop_post(c->loop, job);
 }
@@ -315,8 +319,8 @@ static void look_up_quota(struct job *job)
 {
 	struct conn *c = CONTAINER_OF(job, struct conn, job);
 
-	c->has_quota = (!c->client.user || user_enter(c->client.user)) &&
-		       usage_keys(&c->all->kafka->mount) >> QUOTA_CONNECTIONS & 1;
+	enter_client(c);
+	c->has_quota = usage_keys(&c->all->kafka->mount) >> QUOTA_CONNECTIONS & 1;
 	job->run = on_quota_known;
 	loop_post(c->loop, job);
 }

@@ -235,8 +235,8 @@ int login_authorize_group(const struct call *q, const char *group, int mode)
 
 	/* Anyone may create a group. */
 	if (!client_of(q)->user ||
-	    mount_permits(mount_shortcut(&client_of(q)->kafka->mount), mode, &r, "groups/%s/%s",
-			  group, mode & W_OK ? "commit" : "state") ||
+	    mount_permits(&client_of(q)->kafka->mount, mode, &r, "groups/%s/%s", group,
+			  mode & W_OK ? "commit" : "state") ||
 	    r.err == ENOENT)
 		return ERROR_NONE;
 	return error_of_group(r.err);

@@ -33,7 +33,7 @@ static const char help[] =
 	"\n"
 	"  --data DIR             the data directory of the broker to serve\n"
 	"  --socket PATH          the socket of the broker to serve\n"
-	"  --mount DIR            a mount of the broker or cluster to serve\n"
+	"  --mount DIR            a mount, through which the gateway finds the socket\n"
 	"  --listen HOST:PORT     local address to listen on; port 0 picks a free port\n"
 	"                         (default 127.0.0.1:9092, or a free port if 9092 is in use)\n"
 	"  --advertise HOST:PORT  address to advertise to clients, if it differs from --listen\n"

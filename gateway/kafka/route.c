@@ -1,10 +1,10 @@
 #include "gateway/kafka/route.h"
 
+#include "gateway/client/tunnel.h"
 #include "gateway/client/user.h"
 #include "gateway/kafka/limits.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -73,13 +73,8 @@ int route_connect(const struct kafka *k, struct dial *d)
 
 static int open_tunnel(const struct kafka *k, struct dial *d)
 {
-	char path[PATH_MAX];
-	int fd;
-
 	*d = (struct dial){ .is_tunnel = true };
-	snprintf(path, sizeof(path), "%s/cluster/socket", k->mount.dir);
-	fd = open(path, O_RDWR | O_NONBLOCK | O_CLOEXEC);
-	return fd < 0 ? -errno : fd;
+	return tunnel_open(k->mount.dir);
 }
 
 int route_locate(const struct kafka *k, struct dial *d)
@@ -89,8 +84,6 @@ int route_locate(const struct kafka *k, struct dial *d)
 	uint64_t id;
 	int fd;
 
-	if (k->users && !user_enter(users_own(k->users)))
-		return -EPERM;
 	if (k->mount.is_socket)
 		return route_connect(k, d);
 	if (mount_find_socket(&k->mount, path, &id) || (d->is_rejected && d->socket_id == id))

@@ -1,7 +1,6 @@
 /*
  * How the gateway reaches the broker. With --mount, cluster/socket names the socket. If the socket
- * cannot be used, as from another container, the same file is opened for reading and writing.
- * It is then a *tunnel* that carries the socket's protocol.
+ * cannot be used, the gateway opens the tunnel (gateway/client/tunnel.h).
  *
  * A call on a mount blocks while the broker restarts, so the event loops use only the cached path.
  */
@@ -30,8 +29,7 @@ struct mount_pool *route_pool(struct route *r);
 
 /* Connects to the socket that was found last. Never blocks. */
 int route_connect(const struct kafka *k, struct dial *d);
-/* Looks the socket up again and connects to it, or opens the tunnel. May block. Switches the thread
- * to the gateway's own user. */
+/* Looks the socket up again and connects to it, or opens the tunnel. May block. */
 int route_locate(const struct kafka *k, struct dial *d);
 
 /* Sends the hello for this client on a new descriptor. is_internal means that it carries only the

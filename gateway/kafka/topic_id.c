@@ -280,7 +280,7 @@ static struct frame *ask(const struct client *c, struct dial *d, const struct bu
 
 struct frame *broker_ask(const struct client *c, const struct buf *request)
 {
-	bool again = !buf_err(request), is_entered;
+	bool again = !buf_err(request);
 	struct frame *response = NULL;
 	struct dial d = { 0 };
 
@@ -289,9 +289,6 @@ struct frame *broker_ask(const struct client *c, const struct buf *request)
 		if (!response && again)
 			again = wait_for(c->kafka, -1, 0, KAFKA_RETRY_MS);
 	}
-	/* route_locate() has switched to the gateway's own user. */
-	is_entered = !c->user || user_enter(c->user);
-	ASSERT(is_entered);
 	return response;
 }
 

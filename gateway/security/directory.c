@@ -46,8 +46,7 @@ struct directory_user *directory_get(struct directory *d, const struct access_us
 				      .uid = u->uid,
 				      .gid = u->gid,
 				      .groups = &record->user.gid,
-				      .group_cnt = 1,
-				      .is_named = d->uses_socket };
+				      .group_cnt = 1 };
 	record->serial = u->serial;
 	record->next = d->first;
 	d->first = record;

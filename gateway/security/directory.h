@@ -29,7 +29,6 @@ struct directory_user {
 struct directory {
 	struct access table;
 	bool is_loaded;
-	bool uses_socket;
 
 	/* Private. */
 	struct catalog current;	      /* the latest record with each name */

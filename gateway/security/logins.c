@@ -444,8 +444,8 @@ static int create_user(struct logins *all, const char *name, char ret_message[SE
 		return failure(all) == LOGIN_FAILED ? -EACCES : -EAGAIN;
 	}
 	buf_printf(&line, "%s uid=auto\n", name);
-	is_written = !buf_err(&line) && user_enter(users_own(all->tokens)) &&
-		     mount_write(all->mount, &line, &r, "cluster/users");
+	user_enter(users_own(all->tokens));
+	is_written = !buf_err(&line) && mount_write(all->mount, &line, &r, "cluster/users");
 	buf_fini(&line);
 	refresh(all);
 	sentence_refuse(ret_message, "cannot create user %.100s: %s", name,
@@ -578,7 +578,6 @@ bool logins_follow(struct logins *all, const struct mount *m, struct provider *p
 {
 	all->mount = m;
 	all->provider = provider;
-	all->directory.uses_socket = m->is_socket;
 	all->verifiers = verifiers_start(all->gateway_name, m, on_table, all);
 	return all->verifiers;
 }

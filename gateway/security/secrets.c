@@ -289,7 +289,7 @@ struct secrets *secrets_start(const struct program *p, const struct program_opti
 {
 	struct secrets *all = calloc(1, sizeof(*all));
 	bool requires_login = o->tokens || o->has_users;
-	struct users *users = requires_login ? users_new(!o->mount) : NULL;
+	struct users *users = requires_login ? users_new() : NULL;
 	struct logins *logins = users ? logins_new(p->name, users) : NULL;
 
 	if (!all || (requires_login && !logins)) {

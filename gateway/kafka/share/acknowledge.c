@@ -122,8 +122,8 @@ static int write_lines(const struct exchange *x, const struct buf *lines, size_t
 
 		while (piece.data[piece.len - 1] != '\n')
 			piece.len--;
-		if (!mount_write(mount_shortcut(&client_of(x->q)->kafka->mount), &piece, r,
-				 "groups/%s/ack", x->session->group))
+		if (!mount_write(&client_of(x->q)->kafka->mount, &piece, r, "groups/%s/ack",
+				 x->session->group))
 			return done ? ERROR_REQUEST_TIMED_OUT : ack_error_of(r->err);
 		done += piece.len;
 	}

@@ -174,9 +174,8 @@ static int request_topic(const struct exchange *x, const struct source *s)
 			buf_printf(&line, "%s%d", cnt++ ? "," : " partitions=", p->key.number);
 	buf_put_u8(&line, '\n');
 	if (cnt && !t->receive)
-		t->receive = mount_file_open(mount_shortcut(&client_of(x->q)->kafka->mount),
-					     O_RDWR | O_NONBLOCK, &r, "groups/%s/receive",
-					     x->session->group);
+		t->receive = mount_file_open(&client_of(x->q)->kafka->mount, O_RDWR | O_NONBLOCK,
+					     &r, "groups/%s/receive", x->session->group);
 	if (!cnt)
 		session_close_topic(t);
 	else if (!t->receive || buf_err(&line) ||

@@ -55,7 +55,7 @@ int share_group_read(const struct call *q, const char *group, struct buf *ret_co
 	struct buf own = { 0 }, *config = ret_config ? ret_config : &own;
 	int error = ERROR_NONE;
 
-	if (mount_read(mount_shortcut(m), config, r, "groups/%s/config", group)) {
+	if (mount_read(m, config, r, "groups/%s/config", group)) {
 		if (!word_is(text_setting(config, "mode"), "queue"))
 			error = refuse_other_type(group, r);
 	} else if (r->err == ENOENT && mount_answers(m, r)) {

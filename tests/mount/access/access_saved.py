@@ -26,7 +26,7 @@ with Broker():
                 assert_errno("EPERM", os.ftruncate, fd, size)
         assert_errno("EPERM", os.truncate, path, 0)
         assert_eq(text, read("../cluster/" + name))
-        run(TOPICFS, "file", MNT, "write", "cluster/" + name,
+        run(TOPICFS, "file", DATA if IS_THIN else MNT, "write", "cluster/" + name,
             stdin=b"remove %s\n" % (b"anna" if name == "users" else anna))
         assert_eq(len(second), os.stat(path).st_size)
     assert_errno("EINVAL", append, "../cluster/acls", b"\r\n\rnonsense\r\n")

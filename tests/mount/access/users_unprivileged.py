@@ -50,7 +50,6 @@ run("chown", "-R", str(NOBODY), "home", "tls", "clients", cwd=CASE_DIR)
 for command in (("kafka", "--data", "d"), ("broker", "--data", "d", "--http", "default")):
     check_rejected("--anonymous", TOPICFS, *command, "--users", "--anonymous")
     check_rejected("requires --users", TOPICFS, *command, "--client-ca", "clients/ca.pem")
-check_rejected("requires root", binary_of(NOBODY), "http", "--mount", MNT, "--users")
 
 with open(LOG, "ab") as log:
     broker = subprocess.Popen(

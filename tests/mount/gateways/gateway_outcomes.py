@@ -24,7 +24,6 @@ from t import (
     allow_log,
     assert_eq,
     configure,
-    is_waiting,
     make_group,
     make_topic,
     read,
@@ -94,7 +93,7 @@ def mount_dies_during_the_call(cluster: Cluster) -> None:
         while True:
             os.mkdir(owner.path("topics/" + name))
             cluster.wait_in_sync(name)
-            if name != "plain" or int(owner.status(name)[0]["leader"]) != slow.number:
+            if name == "t" or int(owner.status(name)[0]["leader"]) != slow.number:
                 break
             os.mkdir(owner.path(f"topics/filler{len(os.listdir(owner.path('topics')))}"))
             os.rmdir(owner.path("topics/" + name))
@@ -116,7 +115,7 @@ def mount_dies_during_the_call(cluster: Cluster) -> None:
             plain.send(0, 3, produce_body(b"plain", batch([b"1"])))
             posted = pool.submit(web.post, "topics/web/messages", {"messages": [{"value": "1"}]})
             wait_until(lambda: b"committing" in owner.read("transactions/a/state"))
-            wait_until(lambda: is_stored(cluster, "plain") and writes_in_progress(web.process.pid))
+            wait_until(lambda: is_stored(cluster, "plain") and is_stored(cluster, "web"))
             dying.kill()
         finally:
             os.kill(pid, signal.SIGCONT)
@@ -132,13 +131,8 @@ def mount_dies_during_the_call(cluster: Cluster) -> None:
 
 def is_stored(cluster: Cluster, name: str) -> bool:
     """Whether any replica has the topic's second record."""
-    files = (path for node in cluster for path in glob.glob(f"{node.data}/{name}-0/*.data"))
+    files = (path for node in cluster for path in glob.glob(f"{node.data}/{name}[.-]*/*.data"))
     return any(os.path.getsize(path) > 2 for path in files)
-
-
-def writes_in_progress(pid: int) -> int:
-    """Returns the number of the process's threads that are blocked in a mount."""
-    return sum(is_waiting(int(tid)) for tid in os.listdir(f"/proc/{pid}/task"))
 
 
 allow_log(".")

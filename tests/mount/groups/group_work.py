@@ -120,10 +120,9 @@ os.mkfifo(GATE)
 with Broker(), opened(GATE, os.O_RDWR) as gate:
     in_order("ordered", ("--mount", MNT))
     failures("failing", ("--mount", MNT))
-    if not IS_THIN:
-        with Gateway() as gateway:
-            in_order("ordered-url", client_options(gateway.url))
-            failures("failing-url", client_options(gateway.url))
+    with Gateway() as gateway:
+        in_order("ordered-url", client_options(gateway.url))
+        failures("failing-url", client_options(gateway.url))
     signals()
     slow_job()
     recreated_during_a_job()

@@ -203,7 +203,6 @@ with Broker() as broker, Web() as web, Browser(web.port) as page:
     append("history/0", b"live one\n")
     wait_until(lambda: rows(page)[0] == ["0:60", "–", "live one"], 20, "the new record is on top")
     broker.kill()
-    page.see("lost the connection to the broker")
     run("umount", "-l", MNT, cwd="/")
     broker.start()
     append("history/0", b"after the broker died\n")

@@ -106,8 +106,9 @@ with Broker("--rack", "7", "--set", "log.cleaner.backoff.ms=20") as broker, Web(
 
     # The broker crashes and restarts.
     broker.kill()
-    refused(504, web.post("topics/orders/messages", {"value": "x"}), "may or may not")
-    refused(504, web.get("topics/orders"))
+    # The gateway cannot connect, which proves that the request had no effect.
+    refused(503, web.post("topics/orders/messages", {"value": "x"}), "is not responding")
+    refused(503, web.get("topics/orders"))
     refused(503, web.get("/healthz"), "is not responding")
     run("umount", "-l", MNT, cwd="/")
     assert_eq("1", refused(503, web.get("/healthz"), "topicfs is not mounted") and

@@ -24,12 +24,12 @@ def check(kafka, name, is_tunnel):
             run(TOPICFS, "reload", MNT)
         assert_eq(0, producer.produce(name.encode(), batch([VALUE])))
         assert_eq([VALUE], [r.value for b in fetched(consumer.receive()) for r in b])
-        # After the reload, the gateway's reports use a tunnel too.
-        wanted = ((3,) if offset else (2, 3)) if is_tunnel else (0,)
+        # The gateway's reports and its own file operations can have a tunnel each.
+        wanted = ((3, 4) if offset else (2, 3, 4)) if is_tunnel else (0,)
         wait_until(lambda wanted=wanted: tunnel_cnt(kafka) in wanted)
     producer.close()
     consumer.close()
-    wait_until(lambda: tunnel_cnt(kafka) == is_tunnel)
+    wait_until(lambda: tunnel_cnt(kafka) in ((1, 2) if is_tunnel else (0,)))
     wait_until(lambda: read_metrics(MNT)[0]['topicfs_gateways{gateway="kafka"}'] == 1)
 
 

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-"""Gateways on a mount serve queues through the broker's socket, or through the mount if they cannot
-reach it. Either way, changes apply to the next request, and workers outlast the broker process."""
+"""Gateways on a mount serve queues through the broker's socket, or through its tunnel if they
+cannot reach it. Either way, changes apply to the next request, and workers outlast the broker
+process."""
 import concurrent.futures
 
 import files_wire
@@ -39,8 +40,8 @@ def check_job(value):
     assert_eq([(value, 1)] * 2, [http_job(), share_job()])
 
 
-def has_receive_on_mount(gateway):
-    return any("/receive" in path for path in open_paths(gateway.process.pid))
+def tunnel_cnt(gateway):
+    return sum(path.endswith("/cluster/socket") for path in open_paths(gateway.process.pid))
 
 
 def check_permissions():
@@ -60,7 +61,8 @@ def check_permissions():
 def check_waiting_workers(replace_broker):
     """An HTTP request keeps `receive` open only while it waits."""
     def open_cnt():
-        return int(re.search(r"(?m)^topicfs_files_open (\d+)", text_of(MNT + "/metrics"))[1])
+        cnt = int(re.search(r"(?m)^topicfs_files_open (\d+)", text_of(MNT + "/metrics"))[1])
+        return cnt - tunnel_cnt(web) - tunnel_cnt(kafka)
 
     with concurrent.futures.ThreadPoolExecutor() as pool:
         workers = [pool.submit(share_job), pool.submit(http_job)]
@@ -86,7 +88,7 @@ with Broker() as broker:
             client = ShareClient(kafka.port, str(ANNA), str(ANNA))
             session = Session(client, "s", "m", "jobs")
             check_job(b"first")
-            assert_eq(not has_socket, has_receive_on_mount(kafka))
+            assert_eq(not has_socket, tunnel_cnt(kafka) > 0)
             check_job(b"x" * 600000)
             check_permissions()
 
@@ -98,10 +100,10 @@ with Broker() as broker:
                 with files_wire.Files(DATA + "/socket") as files:
                     assert_errno("EINVAL", lambda: files.ask(files_wire.PUT, "topics/jobs/0",
                                                              b"query\n", size=100))
-                run(TOPICFS, "reload", MNT)
-                check_job(b"reloaded")
-                check_waiting_workers(lambda: run(TOPICFS, "reload", MNT))
-                check_waiting_workers(lambda: os.kill(broker.pid, signal.SIGKILL))
+            run(TOPICFS, "reload", MNT)
+            check_job(b"reloaded")
+            check_waiting_workers(lambda: run(TOPICFS, "reload", MNT))
+            check_waiting_workers(lambda: os.kill(broker.pid, signal.SIGKILL))
 
             os.rmdir(topic("jobs"))
             refused(404, post_receive(web))
