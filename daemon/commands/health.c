@@ -49,12 +49,9 @@ static void read_health(const char *broker, const struct bridge_options *bridge,
 	for (int i = 0, null = open("/dev/null", O_RDWR | O_CLOEXEC); i <= STDERR_FILENO; i++)
 		if (i != fd)
 			dup2(null, i);
-	if (!reach_broker(&m, broker, bridge, &r) || !mount_answers(&m, &r))
+	if (!reach_broker(&m, broker, bridge, &r) || !mount_answers(&m, &r) ||
+	    !mount_read(&m, &text, &r, "health"))
 		put_unreachable(&text, broker, r.detail);
-	else if (!mount_read(&m, &text, &r, "health"))
-		put_unreachable(&text, broker,
-				r.err == ENOENT ? "the broker is too old to report its health"
-						: r.detail);
 	buf_put_u8(&text, 0);
 	_exit(buf_err(&text) || write(fd, text.data, text.len) < 0);
 }

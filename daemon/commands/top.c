@@ -442,7 +442,6 @@ static int read_status(struct top *t, struct row *row)
 	return 0;
 }
 
-/* A broker of release 0.2.0 has no such file. */
 static int read_health(struct top *t)
 {
 	int r = read_text(t, "health");
@@ -451,9 +450,7 @@ static int read_health(struct top *t)
 	buf_reset(&t->health);
 	if (!r)
 		buf_put(&t->health, t->text.data, t->text.len - 1);
-	else if (r == -ENOENT)
-		buf_put_str(&t->health, "the broker is too old to report its health\n");
-	return r && r != -ENOENT ? r : buf_err(&t->health);
+	return r ? r : buf_err(&t->health);
 }
 
 /* What the thread does for one picture. */

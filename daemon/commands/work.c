@@ -266,9 +266,6 @@ static bool process(struct worker *w, struct word line)
 	pthread_mutex_unlock(&w->lock);
 	if (acknowledge(w, verb, &job, lease, w->reason))
 		return true;
-	/* A coordinator of release 0.2.0 accepts no reason. */
-	if (*w->reason && w->refusal.err == EINVAL && acknowledge(w, verb, &job, lease, ""))
-		return true;
 	report(&job, "not acknowledged, so it may run again: ", w->refusal.detail);
 	if (w->refusal.err == ESTALE && !o->renews && !mount_file_has_ended(w->stream))
 		report(&job, "use --renew if jobs take longer than the queue's lease.ms", "");

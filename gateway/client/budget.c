@@ -104,7 +104,7 @@ void budget_report(struct budget *b, const char *name, const struct mount *m)
 	for (unsigned i = 0; i < MEMORY_EVENT_CNT; i++)
 		buf_printf(&line, " %u", (unsigned)MIN(events[i], (uint64_t)UINT32_MAX));
 	buf_put_u8(&line, '\n');
-	/* An older broker rejects the line, and so does one that does not trust the gateway. */
+	/* A broker that does not trust the gateway rejects the line. */
 	if (m && !buf_err(&line))
 		mount_write(m, &line, &r, "cluster/control");
 	buf_fini(&line);

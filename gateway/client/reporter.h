@@ -12,7 +12,7 @@
  * Runs on the reporter's thread about once per second, and after each change of the metadata. It
  * must neither block nor call the reporter.
  *
- * `is_live` is false if the broker is unreachable or older, or rejects this gateway's reports. The
+ * `is_live` is false if the broker is unreachable, or rejects this gateway's reports. The
  * status then has at most `controller`, and the gateway must read other files itself.
  */
 typedef void reporter_callback(void *ctx, const struct gateway_status *status, bool is_live);

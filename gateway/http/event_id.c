@@ -58,7 +58,7 @@ static void encode_text(const struct event_id *id, struct buf *out)
 		if (id->next.next[i] >= 0)
 			put_entry(id, !cnt++, i, id->next.next[i], out);
 	if (!cnt && !id->is_all)
-		put_entry(id, true, id->partition, id->fallback_off, out);
+		put_entry(id, true, id->partition, 0, out);
 	else if (!cnt && has_check(id))
 		put_entry(id, true, SPARE_PARTITION, 0, out);
 }
@@ -93,7 +93,6 @@ static bool decode_text(const char *text, struct event_id *id)
 			id->checksum = (uint64_t)offset % (1ULL << EVENT_CHECKSUM_BITS);
 		} else if (id->check == CHECK_REPEAT) {
 			id->partition = id->is_all ? 0 : (uint32_t)partition;
-			id->fallback_off = offset;
 		} else if (!has_check(id) || partition != SPARE_PARTITION || offset) {
 			offsets_set(&id->next, (uint32_t)partition, offset);
 		}

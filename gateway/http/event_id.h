@@ -24,7 +24,7 @@
  *	t1770028200123;0:17    partition 0 at offset 17, and all others from that time
  *	earliest;0:CHECK,0:17  CHECK is a number above all offsets, with the check and its checksum
  *
- * Another entry for the same partition always follows CHECK, so release 0.3.0 ignores it.
+ * Another entry for the same partition always follows CHECK.
  */
 #ifndef TOPICFS_HTTP_EVENT_ID_H
 #define TOPICFS_HTTP_EVENT_ID_H
@@ -47,9 +47,7 @@ struct event_id {
 	struct offsets next; /* owned */
 	enum event_check check;
 	uint64_t checksum;
-	/* With CHECK_REPEAT, the stream's only partition, and where release 0.3.0 resumes it. */
-	uint32_t partition;
-	int64_t fallback_off;
+	uint32_t partition; /* with CHECK_REPEAT, the stream's only partition */
 };
 
 /* Whether the ID has a position to resume at. Only then can it be encoded. */

@@ -88,8 +88,6 @@ static bool check_broker(const struct thin_client *t)
 	if (len && len <= sizeof(frame) && recv(fd, frame, len, MSG_WAITALL) == (ssize_t)len)
 		r = socket_get_welcome(frame, len, &message);
 	close(fd);
-	if (r == -EPROTONOSUPPORT)
-		message = word_of("its version is too old");
 	return !r || refuse_http(refusal, 503, "the broker cannot serve thin clients: %.*s",
 				 (int)message.len, message.len ? message.text : "");
 }

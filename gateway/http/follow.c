@@ -439,22 +439,6 @@ static void put_first_id(struct stream *s)
 	buf_put_u8(&s->out, '\n');
 }
 
-/* Finds an offset that is not past the first record of a single partition's stream. */
-static int64_t find_fallback(struct request *q, struct stream *s, uint32_t partition)
-{
-	bool is_earliest = !strcmp(s->id.base, "earliest");
-	struct refusal ignored = { 0 };
-	int64_t offset = 0;
-
-	if (offsets_read(&s->starts, &q->http->mount, q->name, is_earliest ? "start" : "end",
-			 partition, &ignored) &&
-	    (is_earliest ||
-	     find_start(q, s, partition, offsets_get(&s->starts, partition), &ignored)))
-		offset = MAX(offsets_get(&s->starts, partition), 0);
-	offsets_fini(&s->starts);
-	return offset;
-}
-
 static bool start_at_position(struct request *q, const struct follow_query *query, struct stream *s)
 {
 	const char *from = query->from;
@@ -479,8 +463,6 @@ static bool start_at_position(struct request *q, const struct follow_query *quer
 		put_first_id(s);
 	} else if (!*s->to && !is_offset(from)) {
 		s->id.partition = query->partition;
-		if (!s->id.is_all && !q->key)
-			s->id.fallback_off = find_fallback(q, s, query->partition);
 		read_log_starts(q, s, query->partition);
 		s->id.check = CHECK_REPEAT;
 		s->position_hash = hash_position(query);

@@ -274,21 +274,10 @@ static bool open_join(const struct mount *mount, struct member *m, struct refusa
 	return m->join.file;
 }
 
-/* A cluster with a broker of release 0.2.0 rejects the client's address, so that is optional. */
 static bool write_join(struct member *m, struct buf *text, struct refusal *r)
 {
-	size_t len = text->len;
-
-	if (*m->address) {
-		buf_printf(text, " address=%s\n", m->address);
-		if (mount_file_write(m->join.file, text->data, text->len, MOUNT_POS_CURRENT, r) >=
-		    0)
-			return true;
-		if (r->err != EINVAL)
-			return false;
-		*r = (struct refusal){ 0 };
-		text->len = len;
-	}
+	if (*m->address)
+		buf_printf(text, " address=%s", m->address);
 	buf_put_u8(text, '\n');
 	return mount_file_write(m->join.file, text->data, text->len, MOUNT_POS_CURRENT, r) >= 0;
 }

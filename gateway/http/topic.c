@@ -70,10 +70,6 @@ bool topic_is_instance(struct request *q, uint64_t instance)
 
 	if (!mount_stat(&q->http->mount, &attr, &q->refusal, "topics/%s", q->name))
 		return false;
-	if (!attr.inode)
-		return refuse_http(
-			&q->refusal, 503,
-			"the broker cannot check topic_instance: its version is too old");
 	return attr.inode == instance ||
 	       refuse(&q->refusal, ESTALE,
 		      "topic \"%s\" has another topic_instance, so it was deleted and created "
@@ -120,10 +116,8 @@ static bool put_topic(struct request *q, const char *name, bool with_config, str
 			buf_put_str(out, ",\"config\":");
 			text_put_settings(&config, out);
 		}
-		if (attr.inode)
-			buf_printf(out, ",\"topic_instance\":\"%0*llx\"", INSTANCE_DIGITS,
-				   (unsigned long long)attr.inode);
-		buf_put_str(out, "}\n");
+		buf_printf(out, ",\"topic_instance\":\"%0*llx\"}\n", INSTANCE_DIGITS,
+			   (unsigned long long)attr.inode);
 	}
 	buf_fini(&config);
 	buf_fini(&status);

@@ -129,12 +129,12 @@ static int control(struct kafka *k, struct buf *lines)
 	return err;
 }
 
-static int write_place(struct kafka *k, bool ends, const char *suffix)
+static int write_place(struct kafka *k, bool ends)
 {
 	char list[PLACE_LIST_MAX + 1];
 	struct buf lines = { 0 };
 
-	buf_printf(&lines, "kafka %s%s%s\n", k->place, ends ? PLACE_ENDED : "", suffix);
+	buf_printf(&lines, "kafka %s%s new\n", k->place, ends ? PLACE_ENDED : "");
 	if (listeners_print(&k->listeners, list) && *list)
 		buf_printf(&lines, "listeners %s\n", list);
 	return control(k, &lines);
@@ -149,9 +149,7 @@ static void register_place(struct kafka *k, bool ends)
 	/* The gateway that registered last keeps the broker's slot until it exits. */
 	if (!self && (ends || is_taken))
 		return;
-	err = write_place(k, ends, " new");
-	if (err == -EINVAL) /* The broker has not been upgraded yet. */
-		err = write_place(k, ends, "");
+	err = write_place(k, ends);
 	if (!err && renews)
 		return;
 	if (!err) {

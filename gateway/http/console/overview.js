@@ -62,16 +62,6 @@ function tiles(cluster) {
       `writes are rejected below ${bytes(sample?.disk_reserve_bytes)}`));
 }
 
-/* Returns null for a broker of release 0.2.0, which has no such file. */
-async function getProblems(signal) {
-  try {
-    return (await get("health", signal)).problems;
-  } catch (error) {
-    if (error.status === 404) return null;
-    throw error;
-  }
-}
-
 function busiestTable() {
   return table("Busiest partitions", ["Topic", { text: "Partition", isNumber: true },
     { text: "In per second", isNumber: true }, { text: "Out per second", isNumber: true }],
@@ -124,9 +114,9 @@ export async function overview({ signal }) {
   onSample(draw, signal);
   draw();
   return async () => {
-    const [cluster, { errors }, { operations }, problems] = await Promise.all([
+    const [cluster, { errors }, { operations }, { problems }] = await Promise.all([
       get("cluster", signal), get(`errors?max_errors=${ERRORS}`, signal),
-      get("cluster/operations", signal), getProblems(signal)]);
+      get("cluster/operations", signal), get("health", signal)]);
     return [
       el("h1", {}, "Overview"),
       el("section.problems", {}, el("h2", {}, "Problems"), problemTable(problems, cluster)),
@@ -135,7 +125,7 @@ export async function overview({ signal }) {
       el("p.hint", {}, "The charts show up to an hour of samples collected by this tab. Reads in "
         + "the lines format are counted in bytes only.", lastSample()
         && cluster.brokers.length > Math.max(brokerDisks().length, 1)
-        && " Bytes and records out omit the brokers that are down or run an older release."),
+        && " Bytes and records out omit the brokers that are down."),
       el("section", {}, el("h2", {}, "Busiest partitions"), busiestTable()),
       el("section", {}, el("h2", {}, "Brokers"), brokers(cluster)),
       operations.length > 0

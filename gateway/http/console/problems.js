@@ -89,10 +89,8 @@ function row([cause, all]) {
       [...groupBy(all.filter((p) => p !== cause), (p) => p.name)].map(effectList)));
 }
 
-/* `problems` is null if the broker is too old to report them. */
 export function problemTable(problems, cluster) {
-  const topics = groupBy(problems?.length ? cluster.partitions : [], (p) => `topics/${p.topic}`);
+  const topics = groupBy(problems.length ? cluster.partitions : [], (p) => `topics/${p.topic}`);
   return table("Problems", ["Level", "Problem", "Since", "Cause and fix"],
-    [...groupBy(problems ?? [], (p) => causeOf(p, problems, topics))].map(row),
-    problems ? "No problems." : "The broker is too old to report its health.");
+    [...groupBy(problems, (p) => causeOf(p, problems, topics))].map(row), "No problems.");
 }

@@ -23,8 +23,6 @@ const FAMILIES = {
 const STATS = { records_out: "recordsOut", in_bytes: "bytesIn", out_bytes: "bytesOut" };
 const BUSIEST_MAX = 10;
 const PLAIN = /^topicfs_(disk_free_bytes|disk_reserve_bytes|groups_coordinated) (.*)$/;
-const BUSIEST = new RegExp('^topicfs_busiest_partition_bytes_per_second\\{topic="(.+)",'
-  + 'partition="(\\d+)",direction="in"\\} (\\d+)\\n.* (\\d+)$', "gm");
 
 /* A sample has a time, the totals, the disk gauges and `series`, which maps names such as
  * "recordsIn/orders" or "lag/billing/orders/0" to values. Topic and group names contain no '/'. */
@@ -65,16 +63,6 @@ function parse(text, topics, when) {
   }
   const isAll = sample.groups_coordinated >= groups.size;
   return [sample, isAll ? [] : [...groups].filter((group) => !own.has(group) && !denied.has(group))];
-}
-
-/* Returns null for a broker of release 0.3.0, which has only its own metrics. */
-async function getStats() {
-  try {
-    return (await get("cluster/stats")).stats;
-  } catch (error) {
-    if (error.status === 404) return null;
-    throw error;
-  }
 }
 
 /* Replaces one broker's traffic with the sums of all brokers. */
@@ -126,13 +114,11 @@ async function addOthers(groups) {
 
 async function take() {
   try {
-    const [metrics, { topics }, stats] = await Promise.all([
-      request("/metrics"), get("topics"), getStats()]);
+    const [metrics, { topics }, { stats }] = await Promise.all([
+      request("/metrics"), get("topics"), get("cluster/stats")]);
     const text = await metrics.text();
     const [sample, others] = parse(text, topics, Date.now());
-    partitions = [...text.matchAll(BUSIEST)].map(([, topic, partition, bytesIn, bytesOut]) => (
-      { topic, partition, in: Number(bytesIn), out: Number(bytesOut) }));
-    if (stats) applyStats(sample, topics, stats);
+    applyStats(sample, topics, stats);
     add(sample);
     await addOthers(others);
     heard.dispatchEvent(new Event("sample"));

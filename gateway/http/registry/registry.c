@@ -77,13 +77,8 @@ bool registry_is_set(const struct request *q, const char *name)
 
 bool registry_read_deleted(struct request *q, struct buf *list)
 {
-	struct refusal r = { 0 };
-
-	/* An older broker has no such file. */
-	if (mount_read(&q->http->mount, list, &r, "schemas/@deleted") || r.err == ENOENT)
-		return true;
-	q->refusal = r;
-	return registry_refuse(q, 0);
+	return mount_read(&q->http->mount, list, &q->refusal, "schemas/@deleted") ||
+	       registry_refuse(q, 0);
 }
 
 /* A broker that has not rejoined the quorum may have missed versions, and clients take a 404 as

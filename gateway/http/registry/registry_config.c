@@ -23,12 +23,12 @@ static void configs_fini(struct configs *c)
 	buf_fini(&c->own);
 }
 
-/* A subject has a config file only if something was set. An older broker has no global one. */
+/* A subject has a config file only if something was set. */
 static bool read_configs(struct request *q, struct configs *ret)
 {
 	const struct mount *m = &q->http->mount;
 	struct refusal r = { 0 };
-	bool good = mount_read(m, &ret->global, &r, "schemas/@config") || r.err == ENOENT;
+	bool good = mount_read(m, &ret->global, &r, "schemas/@config");
 
 	if (good && *q->name) {
 		ret->has_subject =

@@ -149,7 +149,6 @@ bool sent_take(struct request *q, struct sent *ret)
 	}
 	if (scan_end(&s) && !schema.len)
 		scan_fail(&s, "field \"schema\" is required and must be a non-empty string");
-	ret->has_contract = contract.len;
 	buf_put(&ret->text, contract.data, contract.len);
 	buf_put_str(&ret->text, contract.len ? "}\n" : "");
 	/* The dashes keep the mount from reading the start of the schema as a reference. */
@@ -178,7 +177,7 @@ static bool write_all(struct mount_file *f, const void *data, size_t len, struct
 	return true;
 }
 
-/* Returns the length. A broker of 0.2.0 rejects the field `exact`, so only a contract adds it. */
+/* Returns the length. */
 static size_t print_request(char ret[512], const char *verb, const char *subject,
 			    const struct sent *sent, struct lookup how)
 {
@@ -189,12 +188,9 @@ static size_t print_request(char ret[512], const char *verb, const char *subject
 			 (unsigned long long)how.version);
 	if (how.id)
 		snprintf(id, sizeof(id), " id=%llu", (unsigned long long)how.id);
-	snprintf(ret, 512, "%s subject=%s format=%s%s%s deleted=%s%s%s\n", verb, subject,
+	snprintf(ret, 512, "%s subject=%s format=%s%s%s deleted=%s exact=%s\n", verb, subject,
 		 sent->format, version, id, how.with_deleted ? "true" : "false",
-		 sent->has_contract ? " exact=" : "",
-		 !sent->has_contract ? ""
-		 : how.is_exact	     ? "true"
-				     : "false");
+		 how.is_exact ? "true" : "false");
 	return strlen(ret);
 }
 
@@ -217,9 +213,6 @@ static bool query(struct request *q, const char *verb, struct lookup how, const 
 			len = mount_file_read(f, out, 64 * KIB, &q->refusal);
 		while (len == -EAGAIN || len == -EINTR);
 	}
-	if (f ? q->refusal.err == EINVAL && sent->has_contract && strlen(q->name) <= TOPIC_NAME_MAX
-	      : q->refusal.err == ENOENT)
-		refuse_http(&q->refusal, 503, "the broker is older than this gateway: upgrade it");
 	mount_file_close(f);
 	return len >= 0 || registry_refuse(q, q->refusal.err == EBADMSG ? REGISTRY_BAD_SCHEMA : 0);
 }

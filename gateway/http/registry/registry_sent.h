@@ -10,7 +10,6 @@ struct sent {
 	const char *format; /* as the mount names it */
 	/* Requested by an import from another registry; 0: not requested; UINT64_MAX: invalid. */
 	uint64_t id, version;
-	bool has_contract; /* metadata or a ruleSet */
 };
 
 /* The options of a lookup in schemas/@query. 0 accepts any id or version. */

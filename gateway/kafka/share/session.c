@@ -191,8 +191,7 @@ int session_get(const struct call *q, const char *group, struct word member, int
 	return error;
 }
 
-/* Returns false if the coordinator is too old for the verb. */
-static bool end_leases(const struct mount *m, const struct share_session *s, const char *verb)
+static void end_leases(const struct mount *m, const struct share_session *s, const char *verb)
 {
 	struct refusal r = { 0 };
 	struct buf lines = { 0 };
@@ -202,7 +201,6 @@ static bool end_leases(const struct mount *m, const struct share_session *s, con
 	if (lines.len && !buf_err(&lines))
 		mount_write(m, &lines, &r, "groups/%s/ack", s->group);
 	buf_fini(&lines);
-	return r.err != EINVAL;
 }
 
 /* A shutdown does not count as a failed delivery. If the write fails, the leases expire. */
@@ -212,8 +210,7 @@ static void release_records(const struct kafka *k, struct share_session *s)
 
 	for (size_t i = 0; i < session_topic_cnt(s); i++)
 		session_close_topic(session_topic_at(s, i));
-	if (!is_stopping || !end_leases(&k->mount, s, "return"))
-		end_leases(&k->mount, s, "release");
+	end_leases(&k->mount, s, is_stopping ? "return" : "release");
 }
 
 void session_put(const struct kafka *k, struct share_session *s, bool ends)

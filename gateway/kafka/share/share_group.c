@@ -140,9 +140,6 @@ static int make_queue(const struct call *q, const struct group_ref *g, struct re
 		set_label(q, g);
 	if (good)
 		return ERROR_NONE;
-	/* The cluster is not upgraded yet, or the broker does not know the settings. */
-	if (r->err == EOPNOTSUPP || r->err == EINVAL)
-		return ERROR_UNSUPPORTED_VERSION;
 	return r->err == EBUSY ? refuse_other_type(g->name, r) : error_of_group(r->err);
 }
 
