@@ -62,11 +62,9 @@ static bool call_with_key(struct request *q, struct answer *a,
 	q->key = &k;
 	good = parse_key(q, &k) && call(q, a);
 	q->key = NULL;
-	if (!good && q->refusal.err == EOPNOTSUPP) {
+	if (!good && q->refusal.err == EOPNOTSUPP)
 		refuse(&q->refusal, EOPNOTSUPP, "topic \"%s\" does not have key.index=true",
 		       q->name);
-		q->refusal.status = 400;
-	}
 	buf_fini(&k.bytes);
 	buf_fini(&k.dir);
 	buf_fini(&k.json);

@@ -57,6 +57,16 @@ static void test_clients_do_not_resend_after_an_effect(void **state)
 	assert_int_equal(r.status, 504);
 }
 
+static void test_the_callers_mistakes_are_not_server_errors(void **state)
+{
+	struct refusal r = { 0 };
+
+	refuse(&r, EOPNOTSUPP, "test");
+	assert_int_equal(r.status, 400);
+	refuse(&r, ENOBUFS, "test");
+	assert_int_equal(r.status, 413);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -64,6 +74,7 @@ int main(void)
 		cmocka_unit_test(test_both_gateways_agree),
 		cmocka_unit_test(test_a_read_of_a_dying_mount_is_retried),
 		cmocka_unit_test(test_clients_do_not_resend_after_an_effect),
+		cmocka_unit_test(test_the_callers_mistakes_are_not_server_errors),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
