@@ -2,9 +2,9 @@
 FOLDERS += gateway/client
 gateway/client_SRC := getent.c budget.c cgroup.c liveness.c mux.c reporter.c \
 	address.c connect.c endpoint.c listeners.c local_peer.c mount.c tunnel.c \
-	mount_socket.c program.c refusal.c scan.c secret_file.c shares.c text.c usage.c user.c
+	mount_socket.c program.c refusal.c secret_file.c shares.c text.c usage.c user.c
 gateway/client_USES := record protocol quota io/bundle.h net/address.h
-gateway/client_TESTS := test_cgroup.c test_scan.c
+gateway/client_TESTS := test_cgroup.c
 gateway/client_CHECKS := http_publish kafka_topics gateway_hung_broker shares_connections \
 	gateway_mount_*
 
@@ -29,7 +29,7 @@ gateway/security_CHECKS := users_logins oidc_*
 # The filter language of topicfs-http.
 FOLDERS += gateway/http/filter
 gateway/http/filter_SRC := filter_match.c filter_parse.c
-gateway/http/filter_USES := gateway/client gateway/http/limits.h
+gateway/http/filter_USES := gateway/client gateway/http/limits.h record/json_scan.h
 gateway/http/filter_CHECKS := http_filter*
 
 # topicfs-http, with the console in console/.

@@ -14,15 +14,24 @@
 #define PAIRWISE_MAX 24U
 
 /* Each scan_*() function returns the position after its token, or NULL if the token is invalid. */
-struct scan {
+struct lexer {
 	const uint8_t *end;
-	uint64_t *names; /* the next free entry in a stack of hashes of the open objects' names */
+	/* The next free entry in a stack of hashes of the open objects' names. If it is NULL, names
+	 * may repeat. */
+	uint64_t *names;
 	uint8_t *unescaped; /* space for one name */
+	const char *why;    /* NULL unless the error has a more specific cause than the syntax */
 	bool has_line_break;
 	bool has_escape; /* in the last string */
 };
 
-static inline const uint8_t *skip_space(struct scan *s, const uint8_t *p)
+static const uint8_t *fail(struct lexer *s, const char *why)
+{
+	s->why = why;
+	return NULL;
+}
+
+static inline const uint8_t *skip_space(struct lexer *s, const uint8_t *p)
 {
 	for (; p < s->end && *p <= ' '; p++) {
 		if (*p == '\n' || *p == '\r')
@@ -83,27 +92,34 @@ static const uint8_t *scan_escape(const uint8_t *p, const uint8_t *end, uint32_t
 	return p + 12;
 }
 
-__attribute__((noinline)) static const uint8_t *scan_string_rest(struct scan *s, const uint8_t *p)
+__attribute__((noinline)) static const uint8_t *scan_string_rest(struct lexer *s, const uint8_t *p)
 {
-	while (p && (p = skip_plain(p, s->end)) < s->end) {
+	while ((p = skip_plain(p, s->end)) < s->end) {
 		uint32_t ignored;
+		size_t len;
 
 		if (*p == '"')
 			return p + 1;
+		if (*p < ' ')
+			return fail(s, "unescaped control character in a string");
 		if (*p == '\\') {
 			s->has_escape = true;
 			p = scan_escape(p, s->end, &ignored);
-		} else {
-			size_t len = *p < ' ' ? 0 : utf8_char_len(p, (size_t)(s->end - p));
-
-			p = len ? p + len : NULL;
+			if (!p)
+				return fail(s, "invalid escape or unpaired surrogate in a string");
+			continue;
 		}
+		len = utf8_char_len(p, (size_t)(s->end - p));
+		if (!len)
+			return fail(
+				s, "a string is not valid UTF-8; use value_base64 for binary data");
+		p += len;
 	}
-	return NULL;
+	return fail(s, "unterminated string");
 }
 
 /* p is after the opening quote. */
-static inline const uint8_t *scan_string(struct scan *s, const uint8_t *p)
+static inline const uint8_t *scan_string(struct lexer *s, const uint8_t *p)
 {
 	s->has_escape = false;
 	p = skip_plain(p, s->end);
@@ -132,10 +148,11 @@ static inline uint64_t hash_name(const uint8_t *p, size_t len)
 	return ((uint64_t)product ^ (uint64_t)(product >> 64)) + len;
 }
 
-/* Hashes a valid name after replacing its escapes, so that "a" and "\u0061" are equal. */
-static uint64_t hash_escaped(const struct scan *s, const uint8_t *p, const uint8_t *end)
+/* Writes the bytes of a valid string, and returns their length. They are no longer than the text.
+ */
+static size_t unescape(const uint8_t *p, const uint8_t *end, uint8_t *to)
 {
-	uint8_t *out = s->unescaped;
+	uint8_t *out = to;
 
 	while (p < end) {
 		uint32_t c = 0;
@@ -152,7 +169,7 @@ static uint64_t hash_escaped(const struct scan *s, const uint8_t *p, const uint8
 		while (more--)
 			*out++ = (uint8_t)(0x80 | (c >> 6 * more & 0x3f));
 	}
-	return hash_name(s->unescaped, (size_t)(out - s->unescaped));
+	return (size_t)(out - to);
 }
 
 static inline const uint8_t *scan_digits(const uint8_t *p, const uint8_t *end)
@@ -177,11 +194,13 @@ static inline const uint8_t *scan_number(const uint8_t *p, const uint8_t *end)
 	return p;
 }
 
-static inline const uint8_t *scan_word(const uint8_t *p, const uint8_t *end, const char *word)
+static inline const uint8_t *scan_word(struct lexer *s, const uint8_t *p, const char *word)
 {
 	size_t len = strlen(word);
 
-	return (size_t)(end - p) >= len && !memcmp(p, word, len) ? p + len : NULL;
+	if ((size_t)(s->end - p) < len || memcmp(p, word, len) != 0)
+		return fail(s, "invalid literal; expected null, true or false");
+	return p + len;
 }
 
 static int compare_hashes(const void *a, const void *b)
@@ -205,7 +224,7 @@ static bool are_distinct(uint64_t *names, size_t cnt)
 }
 
 /* Scans a field's name and the colon, and pushes the name's hash. */
-static inline const uint8_t *scan_name(struct scan *s, const uint8_t *p)
+static inline const uint8_t *scan_name(struct lexer *s, const uint8_t *p)
 {
 	const uint8_t *name;
 
@@ -215,16 +234,18 @@ static inline const uint8_t *scan_name(struct scan *s, const uint8_t *p)
 	p = scan_string(s, name);
 	if (!p)
 		return NULL;
-	*s->names++ = s->has_escape ? hash_escaped(s, name, p - 1)
-				    : hash_name(name, (size_t)(p - 1 - name));
+	if (s->names && s->has_escape)
+		*s->names++ = hash_name(s->unescaped, unescape(name, p - 1, s->unescaped));
+	else if (s->names)
+		*s->names++ = hash_name(name, (size_t)(p - 1 - name));
 	p = skip_space(s, p);
 	return p < s->end && *p == ':' ? skip_space(s, p + 1) : NULL;
 }
 
-static const uint8_t *scan_container(struct scan *s, const uint8_t *p, unsigned depth_left);
+static const uint8_t *scan_container(struct lexer *s, const uint8_t *p, unsigned depth_left);
 
 // NOLINTNEXTLINE(misc-no-recursion): depth_left bounds the recursion.
-static inline const uint8_t *scan_value(struct scan *s, const uint8_t *p, unsigned depth_left)
+static inline const uint8_t *scan_any(struct lexer *s, const uint8_t *p, unsigned depth_left)
 {
 	if (!p || p == s->end)
 		return NULL;
@@ -233,20 +254,21 @@ static inline const uint8_t *scan_value(struct scan *s, const uint8_t *p, unsign
 		return scan_string(s, p + 1);
 	case '{':
 	case '[':
-		return depth_left ? scan_container(s, p, depth_left - 1) : NULL;
+		return depth_left ? scan_container(s, p, depth_left - 1)
+				  : fail(s, "objects and arrays are nested too deeply");
 	case 't':
-		return scan_word(p, s->end, "true");
+		return scan_word(s, p, "true");
 	case 'f':
-		return scan_word(p, s->end, "false");
+		return scan_word(s, p, "false");
 	case 'n':
-		return scan_word(p, s->end, "null");
+		return scan_word(s, p, "null");
 	default:
 		return scan_number(p, s->end);
 	}
 }
 
 // NOLINTNEXTLINE(misc-no-recursion): depth_left bounds the recursion.
-__attribute__((noinline)) static const uint8_t *scan_container(struct scan *s, const uint8_t *p,
+__attribute__((noinline)) static const uint8_t *scan_container(struct lexer *s, const uint8_t *p,
 							       unsigned depth_left)
 {
 	const uint8_t close = *p == '{' ? '}' : ']';
@@ -257,7 +279,7 @@ __attribute__((noinline)) static const uint8_t *scan_container(struct scan *s, c
 	if (p < s->end && *p == close)
 		return p + 1;
 	for (;;) {
-		p = scan_value(s, close == '}' ? scan_name(s, p) : p, depth_left);
+		p = scan_any(s, close == '}' ? scan_name(s, p) : p, depth_left);
 		if (!p)
 			return NULL;
 		p = skip_space(s, p);
@@ -276,20 +298,180 @@ bool json_scan(const void *text, size_t len, unsigned depth_max, struct buf *scr
 	/* A name takes at least three bytes, counting the brace or comma before it. */
 	const size_t names_len = (len / 3 + 1) * sizeof(uint64_t);
 	const uint8_t *start = (const uint8_t *)word_skip_bom((struct word){ text, len }).text, *p;
-	struct scan s;
+	struct lexer s;
 	bool has_line_break;
 
 	if (!len || (scratch->cap < names_len + len && buf_reserve(scratch, names_len + len)))
 		return false;
-	s = (struct scan){ .end = (const uint8_t *)text + len,
-			   .names = (uint64_t *)scratch->data,
-			   .unescaped = scratch->data + names_len };
+	s = (struct lexer){ .end = (const uint8_t *)text + len,
+			    .names = (uint64_t *)scratch->data,
+			    .unescaped = scratch->data + names_len };
 	start = skip_space(&s, start);
 	s.has_line_break = false;
-	p = scan_value(&s, start, depth_max);
+	p = scan_any(&s, start, depth_max);
 	has_line_break = s.has_line_break;
 	if (!p || skip_space(&s, p) != s.end)
 		return false;
 	*ret = (struct json_scanned){ start, (size_t)(p - start), has_line_break };
+	return true;
+}
+
+/* ---- Stepping through a text ---- */
+
+void scan_init(struct scan *s, const void *text, size_t len)
+{
+	*s = (struct scan){ .pos = word_skip_bom((struct word){ text, len }).text,
+			    .end = (const char *)text + len };
+}
+
+bool scan_fail(struct scan *s, const char *why)
+{
+	if (!s->why)
+		s->why = why;
+	s->pos = s->end;
+	return false;
+}
+
+char scan_peek(struct scan *s)
+{
+	struct lexer l = { .end = (const uint8_t *)s->end };
+
+	s->pos = (const char *)skip_space(&l, (const uint8_t *)s->pos);
+	return (char)(s->pos < s->end ? *s->pos : 0);
+}
+
+static bool take(struct scan *s, char c)
+{
+	if (scan_peek(s) != c || s->pos == s->end)
+		return false;
+	s->pos++;
+	return true;
+}
+
+static enum scan_type type_of(char first)
+{
+	switch (first) {
+	case '"':
+		return SCAN_STRING;
+	case '{':
+		return SCAN_OBJECT;
+	case '[':
+		return SCAN_ARRAY;
+	case 'n':
+		return SCAN_NULL;
+	case 't':
+	case 'f':
+		return SCAN_BOOL;
+	default:
+		return SCAN_NUMBER;
+	}
+}
+
+bool scan_value(struct scan *s, struct scan_value *ret)
+{
+	const enum scan_type type = type_of(scan_peek(s));
+	const bool is_string = type == SCAN_STRING;
+	struct lexer l = { .end = (const uint8_t *)s->end };
+	const char *after;
+
+	if (s->pos == s->end)
+		return scan_fail(s, "unexpected end of input; expected a value");
+	after = (const char *)scan_any(&l, (const uint8_t *)s->pos, SCAN_DEPTH_MAX);
+	if (!after)
+		return scan_fail(s, l.why ?: "a value is not valid JSON");
+	*ret = (struct scan_value){ .type = type,
+				    .text = s->pos + is_string,
+				    .len = (size_t)(after - s->pos) - (is_string ? 2 : 0),
+				    .has_escape = is_string && l.has_escape,
+				    .has_newline = l.has_line_break };
+	s->pos = after;
+	return true;
+}
+
+bool scan_open(struct scan *s, char bracket)
+{
+	if (!scan_peek(s))
+		return scan_fail(s, "unexpected end of input; expected an object or array");
+	if (!take(s, bracket))
+		return scan_fail(s, bracket == '{' ? "expected an object" : "expected an array");
+	s->is_first = true;
+	return true;
+}
+
+/* Whether the innermost object or array has another item. */
+static bool has_next(struct scan *s, char closing)
+{
+	bool is_first = s->is_first;
+
+	s->is_first = false;
+	if (s->why || take(s, closing))
+		return false;
+	return is_first || take(s, ',') || scan_fail(s, "expected a comma or a closing bracket");
+}
+
+bool scan_member(struct scan *s, struct scan_value *ret_name)
+{
+	if (!has_next(s, '}'))
+		return false;
+	if (scan_peek(s) != '"')
+		return scan_fail(s, "a field name must be a string");
+	return scan_value(s, ret_name) &&
+	       (take(s, ':') || scan_fail(s, "expected a colon after a field name"));
+}
+
+bool scan_element(struct scan *s)
+{
+	return has_next(s, ']');
+}
+
+bool scan_end(struct scan *s)
+{
+	scan_peek(s);
+	if (s->pos != s->end)
+		scan_fail(s, "unexpected data after the JSON value");
+	return !s->why;
+}
+
+void scan_decode(const struct scan_value *string, struct buf *out)
+{
+	const uint8_t *p = (const uint8_t *)string->text;
+
+	PRE(string->type == SCAN_STRING);
+	if (!string->has_escape)
+		buf_put(out, p, string->len);
+	else if (!buf_reserve(out, string->len))
+		out->len += unescape(p, p + string->len, out->data + out->len);
+}
+
+bool scan_is(const struct scan_value *string, const char *word)
+{
+	struct buf decoded;
+	bool is;
+
+	if (string->type != SCAN_STRING)
+		return false;
+	if (!string->has_escape)
+		return strlen(word) == string->len && !memcmp(word, string->text, string->len);
+	buf_init(&decoded);
+	scan_decode(string, &decoded);
+	is = decoded.len == strlen(word) && !memcmp(word, decoded.data, decoded.len);
+	buf_fini(&decoded);
+	return is;
+}
+
+bool scan_uint(const struct scan_value *number, uint64_t max, uint64_t *ret)
+{
+	uint64_t v = 0;
+
+	if (number->type != SCAN_NUMBER)
+		return false;
+	for (size_t i = 0; i < number->len; i++) {
+		unsigned digit = (unsigned)(number->text[i] - '0');
+
+		if (digit > 9 || digit > max || v > (max - digit) / 10)
+			return false;
+		v = v * 10 + digit;
+	}
+	*ret = v;
 	return true;
 }

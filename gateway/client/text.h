@@ -7,7 +7,7 @@
 
 #include "base/buf.h"
 #include "base/word.h"
-#include "gateway/client/scan.h"
+#include "record/json_scan.h"
 
 /* Gets the line at *pos without its newline and advances *pos. Returns false at the end. */
 bool text_line(const struct buf *text, size_t *pos, struct word *ret);

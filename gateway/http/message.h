@@ -15,7 +15,7 @@
 #define TOPICFS_HTTP_MESSAGE_H
 
 #include "gateway/client/refusal.h"
-#include "gateway/client/scan.h"
+#include "record/json_scan.h"
 
 #include <stdint.h>
 

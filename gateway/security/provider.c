@@ -6,10 +6,10 @@
 #include "gateway/client/reporter.h"
 #include "gateway/client/secret_file.h"
 #include "io/bundle.h"
+#include "record/json_tree.h"
 
 #include <curl/curl.h>
 #include <errno.h>
-#include <jansson.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -102,46 +102,55 @@ static bool get(struct provider *p, const char *url, struct buf *out,
 	return status == 200;
 }
 
-static json_t *parse(const struct buf *text)
+/* Copies a string field of a response. Leaves it empty if the field is missing. Returns false if
+ * only a part was copied. */
+static bool copy_field(const struct buf *response, const char *name, char *ret, size_t size)
 {
-	return text->len ? json_loadb((const char *)text->data, text->len, 0, NULL) : NULL;
+	struct json_tree t = { 0 };
+	char why[SENTENCE_MAX];
+	uint32_t at = 0;
+	bool is_whole;
+
+	if (response->len && !json_tree_parse(&t, response->data, response->len, why))
+		at = json_tree_find(&t, 0, name);
+	*ret = 0;
+	if (at && t.nodes[at].type == JSON_STRING)
+		snprintf(ret, size, "%.*s", (int)t.nodes[at].len, t.nodes[at].text);
+	is_whole = !at || strlen(ret) == t.nodes[at].len;
+	json_tree_fini(&t);
+	return is_whole;
 }
 
 /* ---- Fetching the keys ---- */
 
 /* Leaves the URL empty if it is missing or unsafe. */
-static void copy_url(const json_t *document, const char *name, char ret[URL_MAX])
+static void copy_url(const struct buf *document, const char *name, char ret[URL_MAX])
 {
-	const char *url = json_string_value(json_object_get(document, name));
-
-	snprintf(ret, URL_MAX, "%s",
-		 url && strlen(url) < URL_MAX && policy_is_safe_url(url) ? url : "");
+	if (!copy_field(document, name, ret, URL_MAX) || !policy_is_safe_url(ret))
+		*ret = 0;
 }
 
 static bool discover(struct provider *p, struct endpoints *ret, char ret_message[SENTENCE_MAX])
 {
-	const char *issuer = p->policy->oidc[OIDC_ISSUER], *named;
+	const char *issuer = p->policy->oidc[OIDC_ISSUER];
 	struct buf text = { 0 };
-	char url[URL_MAX];
-	json_t *document;
-	bool is_good;
+	char url[URL_MAX], named[URL_MAX];
+	bool is_good, is_whole;
 
 	snprintf(url, sizeof(url), "%s%s.well-known/openid-configuration", issuer,
 		 issuer[strlen(issuer) - 1] == '/' ? "" : "/");
 	is_good = get(p, url, &text, ret_message);
-	document = parse(&text);
-	named = json_string_value(json_object_get(document, "issuer")) ?: "";
-	copy_url(document, "jwks_uri", ret->keys);
-	copy_url(document, "authorization_endpoint", ret->sign_in);
-	copy_url(document, "token_endpoint", ret->token);
-	if (is_good && strcmp(named, issuer) != 0)
+	is_whole = copy_field(&text, "issuer", named, sizeof(named));
+	copy_url(&text, "jwks_uri", ret->keys);
+	copy_url(&text, "authorization_endpoint", ret->sign_in);
+	copy_url(&text, "token_endpoint", ret->token);
+	if (is_good && (!is_whole || strcmp(named, issuer) != 0))
 		is_good = !sentence_refuse(ret_message,
 					   "the provider calls itself \"%.150s\"; correct "
 					   "oidc.issuer",
 					   named);
 	else if (is_good && !*ret->keys)
 		is_good = !sentence_refuse(ret_message, "%.150s has no HTTPS jwks_uri", url);
-	json_decref(document);
 	buf_fini(&text);
 	return is_good;
 }
@@ -329,15 +338,15 @@ static int put_client(const struct policy *policy, struct buf *form, char ret_me
 
 static int explain_grant(long status, const struct buf *body, char ret_message[SENTENCE_MAX])
 {
-	json_t *response = parse(body);
-	const char *reason = json_string_value(json_object_get(response, "error_description"))
-				     ?: json_string_value(json_object_get(response, "error"));
-	bool has_token = json_is_string(json_object_get(response, "access_token"));
+	char reason[201], token[2];
 
-	if (reason)
-		sentence_refuse(ret_message, "the OIDC provider responded: %.200s", reason);
-	json_decref(response);
-	if (status == 200 && has_token)
+	copy_field(body, "error_description", reason, sizeof(reason));
+	if (!*reason)
+		copy_field(body, "error", reason, sizeof(reason));
+	if (*reason)
+		sentence_refuse(ret_message, "the OIDC provider responded: %s", reason);
+	copy_field(body, "access_token", token, sizeof(token));
+	if (status == 200 && *token)
 		return 0;
 	return status == 400 || status == 401 ? -EACCES : -EAGAIN;
 }

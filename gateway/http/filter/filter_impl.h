@@ -3,9 +3,9 @@
 #define TOPICFS_HTTP_FILTER_IMPL_H
 
 #include "base/word.h"
-#include "gateway/client/scan.h"
 #include "gateway/http/filter/filter.h"
 #include "gateway/http/limits.h"
+#include "record/json_scan.h"
 
 #include <locale.h>
 

@@ -1,5 +1,5 @@
 /* Tests the in-place JSON scanner: valid and invalid input, and string decoding. */
-#include "gateway/client/scan.h"
+#include "record/json_scan.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -111,7 +111,7 @@ static void test_text(void **state)
 	assert_true(scan_value(&s, &v) && scan_end(&s));
 	assert_int_equal(v.len, strlen(text) - 2);
 	assert_ptr_equal(v.text, text + 1);
-	assert_true(v.has_newline);
+	assert_true(v.has_newline && !v.has_escape);
 	scan_init(&s, "\n[\"\\n\"]\n", 8);
 	assert_true(scan_value(&s, &v) && !v.has_newline);
 }
