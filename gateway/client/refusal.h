@@ -1,7 +1,6 @@
 /*
- * The reason why a request failed. It is either an errno from the mount with the message that the
- * broker wrote to /errors, or an HTTP status that the gateway chose. Both are sent as
- * application/problem+json (RFC 9457):
+ * The reason why a request failed. It is either an errno with the broker's message, or an HTTP
+ * status that the gateway chose. Both are sent as application/problem+json (RFC 9457):
  *
  *	{"type":"about:blank","title":"Not Found","status":404,"detail":"…","errno":"ENOENT",
  *	 "outcome":"not_done"}

@@ -162,8 +162,11 @@ def thin_mount_names_the_url(node: Node) -> None:
 
 os.chmod(CASE_DIR, 0o755)
 anna, bob = program_of(ANNA, f"--groups={TEAM}"), program_of(BOB, "--clear-groups")
-with Cluster() as cluster, Mount("client", [node.port for node in cluster]) as client:
+# The tunnel itself must need no permission.
+with (Cluster("--set", "allow.everyone.if.no.acl.found=false") as cluster,
+      Mount("client", [node.port for node in cluster]) as client):
     wait_until(lambda: client.read("cluster/brokers").count(b"state=up") == 3)
+    client.append("cluster/acls", b"deny User:%d all cluster\n" % ANNA)
     commands_have_own_permissions(cluster[1], "a")
     commands_have_own_permissions(client, "b")
     job_keeps_its_lease(cluster[2])
