@@ -2,14 +2,16 @@
 # A pipe on a client-only mount outlives a power cut with lost records in its buffer. It discards
 # them, and processes the new records at their offsets.
 from hosts_scenario import *
+from openmetrics import read_metrics
 
 FILTER = "touch started; until [ -e released ]; do sleep $POLL_S; done; cat"
 LOST = b"lost" * 2500 + b"\n"
 
 
-def bytes_read(pid):
-    with open(f"/proc/{pid}/io", encoding="ascii") as f:
-        return int(f.readline().split()[1])
+def bytes_read(site):
+    """The bytes of the topic `in` that the brokers have delivered."""
+    return sum(read_metrics(each.mnt)[0]['topicfs_topic_out_bytes_total{topic="in"}']
+               for each in site.hosts)
 
 
 with scenario([]) as s:
@@ -22,9 +24,9 @@ with scenario([]) as s:
                              "sh", "-c", FILTER], env=os.environ | {"POLL_S": "0.1"})
     wait_until(lambda: os.path.exists("started"), RECOVERY_S)
     s.site.wait_healthy()
-    before = bytes_read(pipe.pid)
+    before = bytes_read(s.site)
     host.append("topics/in/0", LOST)
-    wait_until(lambda: bytes_read(pipe.pid) > before + len(LOST), RECOVERY_S, "it has read ahead")
+    wait_until(lambda: bytes_read(s.site) >= before + len(LOST), RECOVERY_S, "it has read ahead")
     s.lose_unsynced_record()
     host.append("topics/in/0", b"new\nlast\n")
     os.mknod("released")
