@@ -222,7 +222,8 @@ static int wait_ready(struct server *s, char *sentence)
 		if (s->broker.host.ready && !s->cluster)
 			return 0;
 		if (s->cluster && !s->broker.host.ready &&
-		    cluster_check_number(s->cluster, sentence))
+		    (cluster_check_number(s->cluster, sentence) ||
+		     cluster_check_age(s->cluster, sentence)))
 			return -EINVAL;
 		if (s->cluster && cluster_start_without_quorum(s->cluster))
 			return 0;

@@ -166,7 +166,7 @@ daemon/report_CHECKS := gateway_* health_*
 FOLDERS += daemon/broker
 daemon/broker_SRC := broker.c broker_host.c broker_propose.c broker_settings.c broker_sweep.c \
 	broker_text.c broker_topics.c control.c control_create.c control_elect.c control_jobs.c \
-	counters.c metrics.c scrape.c schema_cache.c schema_legacy.c schemas.c schemas_config.c \
+	counters.c metrics.c scrape.c schema_cache.c schemas.c schemas_config.c \
 	schemas_register.c values.c broker_bucket.c control_trim.c follower.c forecast.c \
 	erasure.c key_guard.c trash_plan.c \
 	setting_log.c trash.c broker_topic_changes.c broker_health.c broker_problems.c \

@@ -535,9 +535,7 @@ static int run_supervised(const struct broker_options *options, const char *text
 	struct broker_options o = *options;
 	int fd, device, r;
 
-	/* The supervisor of an older release passes no listener. */
-	o.listener = -1;
-	if (sscanf(text, "%d,%d,%d", &fd, &device, &o.listener) < 2 || set_flags(fd, FD_CLOEXEC) ||
+	if (sscanf(text, "%d,%d,%d", &fd, &device, &o.listener) != 3 || set_flags(fd, FD_CLOEXEC) ||
 	    set_flags(device, FD_CLOEXEC) || set_flags(o.listener, FD_CLOEXEC) ||
 	    unsetenv(RELAY_ENV))
 		return EXIT_FAILURE;

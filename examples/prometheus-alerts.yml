@@ -243,14 +243,6 @@ groups:
         annotations:
           summary: A deleted topic or group was purged early on {{ $labels.instance }}
 
-      - alert: TopicfsTrashOff
-        expr: topicfs_health_problems{name="trash-off"} > 0
-        for: 1h
-        labels:
-          severity: warning
-        annotations:
-          summary: Deletions cannot be undone until the upgrade is finalized
-
       - alert: TopicfsLoginsOpen
         expr: topicfs_health_problems{name="logins-open"} > 0
         for: 1h

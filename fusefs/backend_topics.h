@@ -19,8 +19,6 @@ struct topic_backend {
 	struct be_topic *(*next)(void *ctx, const char *after);
 	/* Drops a ref. Dropping the last ref of a deleted topic frees it. */
 	void (*unref)(void *ctx, struct be_topic *t);
-	/* Whether every broker that can become a leader supports part_append_at(). */
-	bool (*has_conditional_appends)(void *ctx);
 	/* Whether the upgrade from the releases whose commands omit O_APPEND is finalized. */
 	bool (*requires_append)(void *ctx);
 	/* The same for the releases whose gateways expect ESTALE after a deletion. */

@@ -48,7 +48,6 @@ struct queue_settings {
 	int64_t max_deliveries; /* 0: no limit */
 	int64_t backoff_ms;
 	int64_t max_leases;
-	bool omits_reasons; /* they are not stored, because an older broker may load the chunks */
 };
 
 struct queue_time {

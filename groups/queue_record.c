@@ -58,7 +58,7 @@ static bool stores_reason(const struct queue_entry *e, struct stored_reasons *s)
 {
 	size_t *len = e->state == QUEUE_DEAD ? &s->dead_len : &s->other_len;
 
-	if (!e->reason || !e->reason->len || e->queue->set->omits_reasons)
+	if (!e->reason || !e->reason->len)
 		return false;
 	if (e->reason == s->last)
 		return true;

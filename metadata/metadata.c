@@ -423,7 +423,7 @@ enum topic_compression metadata_default_compression(const struct metadata *md)
 
 unsigned metadata_version(const struct metadata *md)
 {
-	return MAX((unsigned)md->upgrade.version, WIRE_OLDEST);
+	return MAX((unsigned)md->upgrade.version, WIRE_UNVERSIONED);
 }
 
 const struct upgrade_state *metadata_upgrade(const struct metadata *md)
@@ -444,6 +444,24 @@ static void pin_commit_modes(struct metadata *md)
 	}
 }
 
+static void pin_default(struct metadata *md, uint64_t configured, unsigned idx, int64_t value)
+{
+	if ((md->overrides.set | configured) >> idx & 1)
+		return;
+	md->overrides.set |= 1ULL << idx;
+	md->overrides.values[idx] = value;
+}
+
+/* Users of an older cluster may read its `.data` files as plain lines. */
+static void adopt_common_defaults(struct metadata *md, bool is_new, uint64_t configured)
+{
+	if (!is_new && !md->defaults_to_producer)
+		pin_default(md, configured, OVERRIDE_COMPRESSION, COMPRESSION_NONE);
+	if (!is_new && !md->defaults_to_batches)
+		pin_default(md, configured, OVERRIDE_STORAGE_FORMAT, STORAGE_LINES);
+	md->defaults_to_producer = md->defaults_to_batches = md->has_new_gateways = true;
+}
+
 /* A new cluster gets its first version before its first topic. */
 static void move_version(struct metadata *md, const struct node_version *v)
 {
@@ -459,6 +477,8 @@ static void move_version(struct metadata *md, const struct node_version *v)
 	if (!had_shell_commits && md->upgrade.version >= SINCE_SHELL_COMMITS)
 		pin_commit_modes(md);
 	md->defaults_to_batches |= is_new && md->upgrade.version >= SINCE_BARE_BATCHES;
+	if (!v->node && v->version >= SINCE_COMMON_DEFAULTS)
+		adopt_common_defaults(md, is_new, v->configured);
 }
 
 /* Moves the state by a checked command and tells about the topic or group. */

@@ -376,12 +376,14 @@ bool metadata_is_cluster(const struct metadata *md);
 uint32_t metadata_keeper_cnt(const struct metadata *md);
 /* Whether each partition of __consumer_offsets has its own coordinator. This is never undone. */
 bool metadata_is_spread(const struct metadata *md);
-/* Whether `features` has enabled transaction.version 2. This is never undone. */
+/*
+ * Release 0.4.0 derives these three from the age of the cluster, and this one must agree with it
+ * until the upgrade is finalized. From SINCE_COMMON_DEFAULTS on, they are the same everywhere.
+ */
+/* Whether transaction.version is 2. */
 bool metadata_has_new_gateways(const struct metadata *md);
-/* The compression.type if no setting names one. The first registration decides it permanently:
- * producer if all of the first brokers had wire version 9, and otherwise uncompressed. */
+/* The defaults of compression.type and storage.format. */
 enum topic_compression metadata_default_compression(const struct metadata *md);
-/* The default of storage.format. Users of an upgraded cluster may rely on `cat *.data`. */
 enum topic_storage metadata_default_storage(const struct metadata *md);
 /* The cluster's wire version. Only its formats may be written. It never falls. */
 unsigned metadata_version(const struct metadata *md);
@@ -429,11 +431,6 @@ enum metadata_owned {
 };
 
 uint64_t metadata_owned(const struct metadata *md, uint32_t uid, enum metadata_owned what);
-/* Whether the proposer should set cmd->uses_shares. That prevents a downgrade, so it is done only
- * near a limit, or for a quota key that older brokers lack. */
-bool metadata_needs_shares(const struct metadata *md, const struct metadata_cmd *cmd);
-/* Whether a total or a quota key is beyond what older brokers accept. */
-bool metadata_has_shares(const struct metadata *md);
 /* Partitions that this broker keeps. */
 uint32_t metadata_kept_cnt(const struct metadata *md, uint32_t node);
 /* Of a topic of a cluster: how many replicas have to be in sync for appends to be taken. */

@@ -55,11 +55,6 @@ void metadata_move_balance(struct metadata *md, const struct metadata_cmd *cmd,
 	}
 }
 
-bool metadata_has_balance(const struct metadata *md)
-{
-	return md->balance.run || md->balance.spreads_hosts || md->balance.wants_shards;
-}
-
 void metadata_put_balance(struct buf *out, const struct metadata *md)
 {
 	buf_put_u8(out, (md->balance.spreads_hosts ? FLAG_HOSTS : 0) |
@@ -81,7 +76,7 @@ int metadata_get_balance(struct cursor *c, struct metadata *md)
 	b->left_cnt = cur_get_le32(c);
 	if (flags > (FLAG_HOSTS | FLAG_SHARDS) || (b->wants_shards && md->is_spread) ||
 	    b->run > md->applied_index || (!b->run && (b->started_cnt || b->left_cnt)) ||
-	    (metadata_has_balance(md) && !md->is_cluster))
+	    ((flags || b->run) && !md->is_cluster))
 		return -EBADMSG;
 	return 0;
 }

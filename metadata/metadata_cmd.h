@@ -294,8 +294,8 @@ struct metadata_cmd {
 	/* The same for a majority of the replicas, also in CREATE_INTERNAL. The replicas on brokers
 	 * without a session count toward the default min.insync.replicas. Wire version 9. */
 	bool needs_majority;
-	/* TOPIC_CNT_MAX and similar limits apply to each user, and not to the cluster. See
-	 * metadata_needs_shares(). Wire version 9. */
+	/* TOPIC_CNT_MAX and similar limits apply to each user, and not to the cluster. It is
+	 * set in every new proposal. */
 	bool uses_shares;
 
 	/* BALANCE. Its action BALANCE_MOVE has assignments. */

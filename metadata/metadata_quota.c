@@ -3,7 +3,7 @@
  * requests cannot exceed them.
  *
  * A limit such as GROUP_CNT_MAX is a user's share, by the rule of tally_has_room(). For a command
- * without uses_shares it is the limit of the whole cluster, as it is for older brokers.
+ * without uses_shares it is the limit of the whole cluster, so that old logs replay alike.
  */
 #include "base/name.h"
 #include "base/serials.h"
@@ -202,34 +202,4 @@ int metadata_check_room(const struct metadata *md, const struct metadata_cmd *cm
 				? ", including those in schemas/@deleted"
 				: "");
 	return -ENOSPC;
-}
-
-/* The margin is for the commands that are in the log but have not been applied yet. */
-static bool is_near_limit(const struct metadata *md, enum metadata_owned what)
-{
-	return total_of(md, what) >= amounts[what].share / 4 * 3;
-}
-
-bool metadata_needs_shares(const struct metadata *md, const struct metadata_cmd *cmd)
-{
-	if (cmd->kind == METADATA_CREATE || cmd->kind == METADATA_CREATE_SET ||
-	    cmd->kind == METADATA_CREATE_INTERNAL)
-		return is_near_limit(md, OWNED_TOPICS);
-	if (cmd->kind == METADATA_GROUP_CREATE)
-		return is_near_limit(md, OWNED_GROUPS);
-	if (cmd->kind == METADATA_SUBJECT_CREATE)
-		return is_near_limit(md, OWNED_SUBJECTS);
-	if (metadata_kind_has_contract(cmd->kind) || metadata_kind_is_trash(cmd->kind))
-		return true;
-	if (metadata_kind_has_schema(cmd->kind))
-		return is_near_limit(md, OWNED_SCHEMA_BYTES);
-	return cmd->kind == METADATA_ACCESS && quotas_change_new_keys(cmd->access, cmd->access_len);
-}
-
-bool metadata_has_shares(const struct metadata *md)
-{
-	for (unsigned what = 0; what < OWNED_CNT; what++)
-		if (amounts[what].share && total_of(md, what) > amounts[what].share)
-			return true;
-	return quotas_have_new_keys(&md->access);
 }

@@ -238,21 +238,6 @@ static bool needs_extension(const struct metadata_schema *m)
 	return m->is_extended || m->format > METADATA_FORMAT_PUT_MAX;
 }
 
-bool metadata_has_registry(const struct metadata *md)
-{
-	const struct metadata_subject *s;
-	const struct metadata_schema *m;
-
-	for (uint32_t i = 0; (s = metadata_subject_at(md, i)); i++)
-		if (s->config.mode || s->config.normalize || strchr(s->name, '%'))
-			return true;
-	for (struct metadata_walk w = { 0 }; (m = metadata_next_schema(md, &w));)
-		if (needs_extension(m) || strchr(w.subject, '%'))
-			return true;
-	return md->registry.compatibility != METADATA_COMPATIBILITY_UNSET || md->registry.mode ||
-	       md->registry.normalize;
-}
-
 static void put_extension(struct buf *out, const struct metadata_schema *m)
 {
 	buf_put_u8(out, m->is_extended);

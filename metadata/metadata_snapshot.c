@@ -26,43 +26,43 @@
  *   for each topic, each partition: u8 count and so many u32 nodes, u8 set in sync, u8 marked,
  *       u8 joined, u32 leader, i32 epoch, u32 version
  *
- *   of version 4, which is written only while a broker is drained, awaited or was removed, or
+ *   of version 4, which was written only while a broker is drained, awaited or was removed, or
  *   replicas move:
  *   behind each broker's session u8 duty (enum metadata_duty), u32 partitions when it began to
  *   drain; behind u8 joined of each partition u8 leaving
  *
- *   of version 5, which is written only where there are subjects, or were:
+ *   of version 5, which was written only where there are subjects, or were:
  *   all of version 4, and behind it what metadata_subject.c says
  *
- *   of version 6, which is written only while there are soft-deleted schemas:
+ *   of version 6, which was written only while there are soft-deleted schemas:
  *   all of version 5, then those schemas (see metadata_subject.c)
  *
- *   of version 7, which is written only while extended commands (metadata_cmd.h) have an effect:
+ *   of version 7, which was written only while extended commands (metadata_cmd.h) have an effect:
  *   all of version 4; u8 number of the additions of versions 5 and 6 that follow, and those; the
  *   dynamic settings of all brokers and those of each broker, as in broker_overrides.h
  *
- *   of version 8, which is written only while the registry uses features of wire version 8:
+ *   of version 8, which was written only while the registry uses features of wire version 8:
  *   all of version 7, then the section that metadata_registry.c describes
  *
- *   of version 9, which is written only during a rebalance, if placement considers hosts (flag 1),
+ *   of version 9, which was written only during a rebalance, if placement considers hosts (flag 1),
  *   or if a spread is requested (flag 2): all of version 8, then u8 flags, u64 run, u32 moves
  *   started, u32 moves left
  *
- *   of version 10, which is written once the groups are spread: all of version 9
+ *   of version 10, which was written once the groups are spread: all of version 9
  *
- *   of version 11, which is written once tiered storage has been used: all of version 9, then the
+ *   of version 11, which was written once tiered storage has been used: all of version 9, then the
  *   section that metadata_tier.c describes
  *
- *   of version 12, which is written once auditing has started, as it does with the first user, ACL
+ *   of version 12, which was written once auditing has started, as it does with the first user, ACL
  *   or quota: all of version 11, then u32 length and the sections that access/access.h describes,
  *   then the section that audit/audit.h describes
  *
- *   of version 13, which is written if a user was removed, a compression.type, a quota key or a
+ *   of version 13, which was written if a user was removed, a compression.type, a quota key or a
  *   total requires wire version 9, or flag 2, 4 or 8 is set: all of version 11, then u8 flags (1:
  *   the additions of version 12 follow, 2: the gateways are new, 4: the default compression.type
  *   is producer, 8: the links follow last)
  *
- *   of version 14, which is written once the cluster has wire version 10: all of version 13, then
+ *   of version 14, which is the oldest one that is still written: all of version 13, then
  *   the section that metadata_contract.c describes, and a struct upgrade_state. Each topic and
  *   group ends with the fields that metadata_trash.c describes
  *
@@ -74,25 +74,22 @@
  *   of version 16, which is written once a broker has reported its static settings: all of version
  *   15, and before the frozen rules the static settings of each broker, as in broker_overrides.h
  *
- * Otherwise a single broker writes version 2. Version 1 had no groups, and ended with the
- * forwarders; it is still read.
+ * Version 2 is the payload alone. Version 1 had no groups, and ended with the forwarders. Every
+ * version is still read.
  *
- * One state has one encoding. The decoder believes nothing but the checksum's arithmetic: orders,
- * bounds and clashes are checked again, so that a wrong snapshot is -EBADMSG and never a broken
- * invariant.
+ * From version 14 on, one state has one encoding. The decoder believes nothing but the checksum's
+ * arithmetic: orders, bounds and clashes are checked again, so that a wrong snapshot is -EBADMSG
+ * and never a broken invariant.
  */
 #include "base/hash.h"
-#include "metadata/access/removed.h"
 #include "metadata/metadata_state.h"
 
 #include <errno.h>
 
 #define SNAPSHOT_MAGIC 0x444d4654U /* "TFMD" */
-#define SNAPSHOT_VERSION 2
 #define SNAPSHOT_VERSION_CLUSTER 3
 #define SNAPSHOT_VERSION_JOBS 4
 #define SNAPSHOT_VERSION_SUBJECTS 5
-#define SNAPSHOT_VERSION_DELETED 6
 #define SNAPSHOT_VERSION_EXTENDED 7
 #define SNAPSHOT_VERSION_REGISTRY 8
 #define SNAPSHOT_VERSION_BALANCE 9
@@ -130,56 +127,6 @@ static void put_forwarder(struct buf *out, const struct metadata_forwarder *f)
 	}
 }
 
-/* Whether there is something that version 3 cannot say. */
-static bool has_jobs(const struct metadata *md)
-{
-	for (uint32_t i = 0; i < md->broker_cnt; i++)
-		if (md->brokers[i].duty != DUTY_KEEPS)
-			return true;
-	for (uint32_t i = 0; i < metadata_topic_cnt(md); i++) {
-		const struct metadata_topic *t = metadata_topic_at(md, i);
-
-		for (uint32_t k = 0; t->partitions && k < t->partition_cnt; k++)
-			if (t->partitions[k].leaving || t->partitions[k].replica_cnt > FACTOR_MAX)
-				return true;
-	}
-	return false;
-}
-
-/* Whether there is something that version 6 cannot express. */
-static bool is_extended(const struct metadata *md)
-{
-	const struct metadata_topic *t;
-	struct topic_change c;
-
-	for (uint32_t i = 0; i < md->broker_cnt; i++)
-		if (md->brokers[i].overrides.set)
-			return true;
-	for (uint32_t i = 0; (t = metadata_topic_at(md, i)); i++) {
-		for (unsigned s = 0; s < TOPIC_SETTING_CNT; s++) {
-			if (!t->own.set[s])
-				continue;
-			topic_config_get(&t->own, s, &c);
-			if (topic_change_is_extended(&c))
-				return true;
-		}
-	}
-	return md->overrides.set;
-}
-
-static bool has_new_compression(const struct metadata *md)
-{
-	const struct metadata_topic *t;
-
-	for (uint32_t i = 0; i < md->broker_cnt; i++)
-		if (overrides_have_new_compression(&md->brokers[i].overrides))
-			return true;
-	for (uint32_t i = 0; (t = metadata_topic_at(md, i)); i++)
-		if (t->own.compression_type > COMPRESSION_ZSTD)
-			return true;
-	return md->defaults_to_producer || overrides_have_new_compression(&md->overrides);
-}
-
 static void put_access(struct buf *out, const struct metadata *md)
 {
 	size_t start = out->len;
@@ -205,35 +152,26 @@ static void put_tail(struct buf *out, uint32_t version, const struct metadata *m
 {
 	uint8_t addition_cnt = md->deleted_cnt ? 2 : metadata_has_subjects(md);
 
-	if (version >= SNAPSHOT_VERSION_EXTENDED)
-		buf_put_u8(out, addition_cnt);
+	buf_put_u8(out, addition_cnt);
 	if (addition_cnt >= 1)
 		metadata_put_subjects(out, md);
 	if (addition_cnt >= 2)
 		metadata_put_deleted(out, md);
-	if (version < SNAPSHOT_VERSION_EXTENDED)
-		return;
 	overrides_encode(&md->overrides, out);
 	for (uint32_t i = 0; i < md->broker_cnt; i++)
 		overrides_encode(&md->brokers[i].overrides, out);
-	if (version >= SNAPSHOT_VERSION_REGISTRY)
-		metadata_put_registry(out, md);
-	if (version >= SNAPSHOT_VERSION_BALANCE)
-		metadata_put_balance(out, md);
-	if (version >= SNAPSHOT_VERSION_TIERING)
-		metadata_put_tiering(out, md);
-	if (version >= SNAPSHOT_VERSION_FLAGS)
-		buf_put_u8(out, (md->audit.is_on ? FLAG_ACCESS : 0) |
-					(md->has_new_gateways ? FLAG_NEW_GATEWAYS : 0) |
-					(md->defaults_to_producer ? FLAG_PRODUCER : 0) |
-					(md->defaults_to_batches ? FLAG_BATCHES : 0) |
-					(metadata_has_links(md) ? FLAG_LINKS : 0));
+	metadata_put_registry(out, md);
+	metadata_put_balance(out, md);
+	metadata_put_tiering(out, md);
+	buf_put_u8(out, (md->audit.is_on ? FLAG_ACCESS : 0) |
+				(md->has_new_gateways ? FLAG_NEW_GATEWAYS : 0) |
+				(md->defaults_to_producer ? FLAG_PRODUCER : 0) |
+				(md->defaults_to_batches ? FLAG_BATCHES : 0) |
+				(metadata_has_links(md) ? FLAG_LINKS : 0));
 	if (md->audit.is_on)
 		put_access(out, md);
 	if (metadata_has_links(md))
 		metadata_put_links(out, md);
-	if (version < SNAPSHOT_VERSION_FINALIZED)
-		return;
 	metadata_put_contracts(out, md);
 	upgrade_encode(&md->upgrade, out);
 	for (uint32_t i = 0; version >= SNAPSHOT_VERSION_STATIC_SETTINGS && i < md->broker_cnt; i++)
@@ -289,6 +227,7 @@ static int get_tail(struct cursor *c, uint32_t version, struct metadata *md)
 	return err ?: c->err;
 }
 
+/* Release 0.4.0 rejects a snapshot that an older version could have expressed. */
 static uint32_t version_of(const struct metadata *md)
 {
 	for (uint32_t i = 0; i < md->broker_cnt; i++)
@@ -297,30 +236,7 @@ static uint32_t version_of(const struct metadata *md)
 	if (md->defaults_to_batches ||
 	    ((md->is_cluster || metadata_trash_cnt(md)) && md->upgrade.version >= SINCE_SURVIVORS))
 		return SNAPSHOT_VERSION_SURVIVORS;
-	if (md->upgrade.version || md->contract_cnt)
-		return SNAPSHOT_VERSION_FINALIZED;
-	if (removed_user_at(&md->access, 0) || md->has_new_gateways || has_new_compression(md) ||
-	    metadata_has_links(md) || metadata_has_shares(md))
-		return SNAPSHOT_VERSION_FLAGS;
-	if (md->audit.is_on)
-		return SNAPSHOT_VERSION_ACCESS;
-	if (metadata_has_tiering(md))
-		return SNAPSHOT_VERSION_TIERING;
-	if (md->is_spread)
-		return SNAPSHOT_VERSION_SPREAD;
-	if (metadata_has_balance(md))
-		return SNAPSHOT_VERSION_BALANCE;
-	if (metadata_has_registry(md))
-		return SNAPSHOT_VERSION_REGISTRY;
-	if (is_extended(md))
-		return SNAPSHOT_VERSION_EXTENDED;
-	if (md->deleted_cnt)
-		return SNAPSHOT_VERSION_DELETED;
-	if (metadata_has_subjects(md))
-		return SNAPSHOT_VERSION_SUBJECTS;
-	if (!md->is_cluster && !md->members.cnt)
-		return SNAPSHOT_VERSION;
-	return has_jobs(md) ? SNAPSHOT_VERSION_JOBS : SNAPSHOT_VERSION_CLUSTER;
+	return SNAPSHOT_VERSION_FINALIZED;
 }
 
 static void put_partition(struct buf *out, uint32_t version, const struct metadata_partition *p)
@@ -331,8 +247,7 @@ static void put_partition(struct buf *out, uint32_t version, const struct metada
 	buf_put_u8(out, p->in_sync);
 	buf_put_u8(out, p->marked);
 	buf_put_u8(out, p->joined);
-	if (version >= SNAPSHOT_VERSION_JOBS)
-		buf_put_u8(out, p->leaving);
+	buf_put_u8(out, p->leaving);
 	buf_put_le32(out, p->leader);
 	buf_put_le32(out, (uint32_t)p->epoch);
 	buf_put_le32(out, p->version);
@@ -353,8 +268,6 @@ static void put_cluster(struct buf *out, uint32_t version, const struct metadata
 	buf_put_le32(out, md->turn);
 	for (uint32_t i = 0; i < md->broker_cnt; i++) {
 		buf_put_u8(out, md->brokers[i].is_live);
-		if (version < SNAPSHOT_VERSION_JOBS)
-			continue;
 		buf_put_u8(out, (uint8_t)md->brokers[i].duty);
 		buf_put_le32(out, md->brokers[i].drain_cnt);
 	}
@@ -380,8 +293,7 @@ void metadata_encode(const struct metadata *md, struct buf *out)
 	buf_put_le64(out, md->generation);
 	buf_put_le32(out, metadata_topic_cnt(md));
 	for (uint32_t i = 0; i < metadata_topic_cnt(md); i++)
-		metadata_put_topic(out, metadata_topic_at(md, i),
-				   version >= SNAPSHOT_VERSION_FINALIZED);
+		metadata_put_topic(out, metadata_topic_at(md, i));
 	buf_put_le32(out, md->broker_cnt);
 	for (uint32_t i = 0; i < md->broker_cnt; i++) {
 		const struct metadata_broker *b = &md->brokers[i];
@@ -398,10 +310,8 @@ void metadata_encode(const struct metadata *md, struct buf *out)
 		put_forwarder(out, md->forwarders[i]);
 	buf_put_le32(out, metadata_group_cnt(md));
 	for (uint32_t i = 0; i < metadata_group_cnt(md); i++)
-		metadata_put_group(out, metadata_group_at(md, i),
-				   version >= SNAPSHOT_VERSION_FINALIZED);
-	if (version >= SNAPSHOT_VERSION_CLUSTER)
-		put_cluster(out, version, md);
+		metadata_put_group(out, metadata_group_at(md, i));
+	put_cluster(out, version, md);
 	put_tail(out, version, md);
 	if (version >= SNAPSHOT_VERSION_SURVIVORS)
 		metadata_put_frozen(md, out);
@@ -639,7 +549,7 @@ static int open_envelope(const uint8_t *data, size_t len, uint32_t *ret_version,
 	return 0;
 }
 
-int metadata_decode(const void *data, size_t len, struct metadata **ret)
+static int decode(const void *data, size_t len, struct metadata **ret)
 {
 	struct metadata *md;
 	struct cursor c;
@@ -671,9 +581,7 @@ int metadata_decode(const void *data, size_t len, struct metadata **ret)
 		metadata_get_frozen(&c, md);
 	metadata_count_registry(md);
 	if (!err && (c.err || cur_left(&c) || !have_disks(md) ||
-		     (MAX(version, version_of(md)) >= SNAPSHOT_VERSION_EXTENDED &&
-		      version != version_of(md)) ||
-		     (version == SNAPSHOT_VERSION_JOBS && !has_jobs(md))))
+		     (version >= SNAPSHOT_VERSION_FINALIZED && version != version_of(md))))
 		err = -EBADMSG;
 	if (err)
 		metadata_free(md);
@@ -688,7 +596,24 @@ int metadata_copy(const struct metadata *md, struct metadata **ret)
 	int err;
 
 	metadata_encode(md, &snapshot);
-	err = buf_err(&snapshot) ?: metadata_decode(snapshot.data, snapshot.len, ret);
+	err = buf_err(&snapshot) ?: decode(snapshot.data, snapshot.len, ret);
 	buf_fini(&snapshot);
+	return err;
+}
+
+/* A copy puts the state of an old snapshot through the checks of the sections that it lacks. */
+int metadata_decode(const void *data, size_t len, struct metadata **ret)
+{
+	struct metadata *md = NULL;
+	int err = decode(data, len, &md);
+
+	if (err)
+		return err;
+	if (le32_load((const uint8_t *)data + 4) >= SNAPSHOT_VERSION_FINALIZED) {
+		*ret = md;
+		return 0;
+	}
+	err = metadata_copy(md, ret);
+	metadata_free(md);
 	return err;
 }

@@ -5,7 +5,7 @@
 
 #include <errno.h>
 
-void metadata_put_topic(struct buf *out, const struct metadata_topic *t, bool has_trash)
+void metadata_put_topic(struct buf *out, const struct metadata_topic *t)
 {
 	unsigned cnt = setting_count(t->own.set, 0, TOPIC_SETTING_CNT);
 
@@ -29,11 +29,10 @@ void metadata_put_topic(struct buf *out, const struct metadata_topic *t, bool ha
 			c.num = t->partition_cnt;
 		metadata_put_change(out, &c);
 	}
-	if (has_trash)
-		trash_state_encode(&t->trash, out);
+	trash_state_encode(&t->trash, out);
 }
 
-void metadata_put_group(struct buf *out, const struct metadata_group *g, bool has_trash)
+void metadata_put_group(struct buf *out, const struct metadata_group *g)
 {
 	metadata_put_str(out, g->name);
 	buf_put(out, g->id, 16);
@@ -57,8 +56,7 @@ void metadata_put_group(struct buf *out, const struct metadata_group *g, bool ha
 		}
 		metadata_put_group_change(out, &c);
 	}
-	if (has_trash)
-		trash_state_encode(&g->trash, out);
+	trash_state_encode(&g->trash, out);
 }
 
 /* Whether metadata_put_group() would write it so: a text has no number, a number no text. */

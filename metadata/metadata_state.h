@@ -113,8 +113,8 @@ void trash_state_encode(const struct trash_state *s, struct buf *out);
 void trash_state_decode(struct cursor *c, const char *name, struct trash_state *ret);
 
 /* metadata_snapshot_named.c: one topic or group. has_trash: it ends with its trash_state. */
-void metadata_put_topic(struct buf *out, const struct metadata_topic *t, bool has_trash);
-void metadata_put_group(struct buf *out, const struct metadata_group *g, bool has_trash);
+void metadata_put_topic(struct buf *out, const struct metadata_topic *t);
+void metadata_put_group(struct buf *out, const struct metadata_group *g);
 MUST_CHECK int metadata_get_topic(struct cursor *c, struct metadata *md, bool has_trash);
 MUST_CHECK int metadata_get_group(struct cursor *c, struct metadata *md, bool has_trash);
 
@@ -298,8 +298,6 @@ MUST_CHECK int metadata_check_subject_config(const struct metadata *md,
 					     const struct metadata_cmd *cmd,
 					     char ret_sentence[SENTENCE_MAX]);
 void metadata_move_subject_config(struct subject_config *c, const struct metadata_cmd *cmd);
-/* Whether there is something that snapshot version 7 cannot express. */
-bool metadata_has_registry(const struct metadata *md);
 void metadata_put_registry(struct buf *out, const struct metadata *md);
 MUST_CHECK int metadata_get_registry(struct cursor *c, struct metadata *md);
 /* Finds a live or soft-deleted version that has the command's schema, or this id (0: none). */
@@ -338,8 +336,6 @@ MUST_CHECK int metadata_check_balance(const struct metadata *md, const struct me
 				      char ret_sentence[SENTENCE_MAX]);
 void metadata_move_balance(struct metadata *md, const struct metadata_cmd *cmd,
 			   struct metadata_result *ret);
-/* Whether there is something that snapshot version 8 cannot express. */
-bool metadata_has_balance(const struct metadata *md);
 void metadata_put_balance(struct buf *out, const struct metadata *md);
 MUST_CHECK int metadata_get_balance(struct cursor *c, struct metadata *md);
 
@@ -357,8 +353,6 @@ MUST_CHECK int metadata_check_tier_settings(const struct metadata_topic *t,
 void metadata_tier_on_config(struct metadata *md, struct metadata_topic *t, uint32_t old_cnt);
 /* The topic is about to be deleted. */
 void metadata_tier_on_delete(struct metadata *md, const struct metadata_topic *t);
-/* Whether there is something that snapshot version 10 cannot express. */
-bool metadata_has_tiering(const struct metadata *md);
 void metadata_put_tiering(struct buf *out, const struct metadata *md);
 MUST_CHECK int metadata_get_tiering(struct cursor *c, struct metadata *md);
 

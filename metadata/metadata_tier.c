@@ -299,16 +299,6 @@ void metadata_move_tier(struct metadata *md, const struct metadata_cmd *cmd,
 
 /* ---- Snapshots ---- */
 
-bool metadata_has_tiering(const struct metadata *md)
-{
-	const struct metadata_topic *t;
-
-	for (uint32_t i = 0; (t = metadata_topic_at(md, i)); i++)
-		if (t->own.upload_interval_ms || t->own.remote_storage)
-			return true;
-	return md->tiering.generation;
-}
-
 static void put_flags(struct buf *out, const struct metadata_remote *r)
 {
 	buf_put_u8(out,

@@ -185,10 +185,10 @@
 	X(TOPIC_REMOTE_COPY_LAG_MS, remote_copy_lag_ms, "remote.copy.lag.ms", 10, \
 	  AS_NUM(MS, -1, INT64_MAX, 0), .help = SETTING_NO_EFFECT) \
 	D(TOPIC_STORAGE_FORMAT, storage_format, "storage.format", "log.storage.format", 11, \
-	  AS_CHOICE(STORAGE_BATCHES, "lines", "batches"), .is_not_kafkas = true, \
+	  AS_CHOICE(STORAGE_BATCHES, "lines", "batches"), DYNAMIC(35, 12), \
+	  .is_not_kafkas = true, \
 	  .page = "../guides/retention.md#storage-format", \
-	  .help = "How large uncompressed batches of Kafka producers are stored; in a cluster" \
-		  " that was created before 0.4.0, the default is lines") \
+	  .help = "How large uncompressed batches of Kafka producers are stored") \
 	X(TOPIC_KEY_INDEX, key_index, "key.index", 11, AS_BOOL(false), .is_not_kafkas = true, \
 	  .page = "../guides/keys.md", \
 	  .help = "Index the records by key, so that each key can be read as a stream; the" \

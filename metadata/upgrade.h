@@ -16,8 +16,14 @@
 /* Encoded as u32 node, u64 incarnation, u16 version, u8 is_manual. */
 struct node_version {
 	uint32_t node;
-	/* A broker's registration is valid only for this run. It is 0 for a mount. */
-	uint64_t incarnation;
+	union {
+		/* A broker's registration is valid only for this run. It is 0 for a mount. */
+		uint64_t incarnation;
+		/* With node 0: a mask of the dynamic settings (broker_overrides.h) that the
+		 * proposer's static configuration names. The step stores no old default over those.
+		 */
+		uint64_t configured;
+	};
 	uint16_t version;
 	bool is_manual; /* upgrade.finalize=manual */
 };

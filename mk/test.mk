@@ -120,9 +120,9 @@ setup-kubernetes: $(KUBERNETES) $(KAFKA) build/kafka-java/installed setup-contai
 setup-containers: setup-test
 	@tools/setup containers
 
-# The releases that a cluster is upgraded from, built from this repository's history. They are not
-# optimized, which takes a third of the time. Their programs are cached for all clones.
-RELEASES := $(patsubst %,build/release/%/build/topicfs,fc7f0ee8 fd1a0434 47e0a9ce)
+# The release that a cluster is upgraded from, built from this repository's history. It is not
+# optimized, which takes a third of the time. Its programs are cached for all clones.
+RELEASES := build/release/47e0a9ce/build/topicfs
 RELEASE_CFLAGS := -std=gnu17 -fno-strict-aliasing -w
 release_key = $(shell (gcc -v; cat /etc/os-release; echo $(RELEASE_CFLAGS)) 2>&1 | md5sum | \
 	head -c8)
@@ -222,7 +222,7 @@ case-tools: $(if $(findstring schemas,$(CASE)),$(REGISTRY))
 case-tools: $(if $(findstring thin,$(CASE)),$(NGINX))
 case-tools: $(if $(findstring metrics,$(CASE)),$(PROMTOOL))
 case-tools: $(if $(findstring data_tools,$(CASE)),$(DATA_TOOLS))
-case-tools: $(if $(call case_names,fc7f0ee8|fd1a0434|47e0a9ce),$(RELEASES))
+case-tools: $(if $(call case_names,47e0a9ce),$(RELEASES))
 case-tools: $(if $(findstring languages,$(CASE)),setup-languages)
 case-tools: $(if $(call case_names,uutils),$(UUTILS))
 case-tools: $(if $(CASE),,slow-tools)

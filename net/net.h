@@ -37,6 +37,11 @@ static inline bool net_is_mount(uint32_t node)
 #define NET_ADDRESS_RULE                                                                           \
 	"expected HOST:PORT of at most 255 characters, with a host name or an IP address"
 
+/* The advice for a peer or a cluster from which no rolling upgrade works. */
+#define NET_UPGRADE_ADVICE                                                                         \
+	"a rolling upgrade works only from a finalized 0.4.0: upgrade to 0.4.0 and finalize "      \
+	"first, or stop all brokers and mounts and start them with the new release"
+
 /* The largest message: a batch with the largest record, including its key and headers. */
 #define NET_MESSAGE_MAX (MESSAGE_MAX_LIMIT + 4U * 1024U * 1024U)
 /* The limit of the send queue per peer. Further messages are dropped. */
@@ -74,6 +79,7 @@ enum net_kind {
 	 * still unread, the event repeats after them. */
 	NET_GONE,
 	NET_REFUSED, /* the peer rejected the handshake; see sentence */
+	NET_TOO_OLD, /* the broker at this address has a version below net_self.required */
 };
 
 struct net_event {

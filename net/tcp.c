@@ -329,7 +329,8 @@ static int64_t tcp_deadline(const struct net *n)
 
 static bool next_of_peers(struct tcp *t, struct net_event *ret)
 {
-	static const enum net_kind order[] = { NET_PARTS, NET_GONE, NET_REFUSED, NET_MEETS };
+	static const enum net_kind order[] = { NET_PARTS, NET_GONE, NET_REFUSED, NET_TOO_OLD,
+					       NET_MEETS };
 
 	LIST_FOREACH(pos, &t->peers) {
 		struct peer *p = LIST_ENTRY(pos, struct peer, link);

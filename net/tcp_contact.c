@@ -562,10 +562,7 @@ static int check_hello(const struct tcp *t, const struct contact *c, const struc
 static bool is_too_old(const struct tcp *t, const struct greeting *g, char *ret_message)
 {
 	return g->self.version < t->self.required &&
-	       sentence_refuse(ret_message,
-			       "wire version %u is too old for a rolling upgrade: upgrade to 0.2.0 "
-			       "first, or stop all brokers and mounts and start them with the new "
-			       "release",
+	       sentence_refuse(ret_message, "wire version %u is too old; " NET_UPGRADE_ADVICE,
 			       g->self.version);
 }
 
@@ -624,6 +621,7 @@ static void on_welcome(struct tcp *t, struct contact *c, const struct frame *f)
 	int r = frame_decode_greeting(f, &g);
 
 	if (!r && is_too_old(t, &g, message)) {
+		peer_notify(t, p, NET_TOO_OLD);
 		contact_cut(t, c, CUT_VERSION, message);
 		return;
 	}

@@ -4,7 +4,7 @@
 
 #include <errno.h>
 
-enum tag { TAG_HEAD = 1, TAG_LABEL, TAG_TOPIC, TAG_OFFSET, TAG_MEMBER, TAG_SHARE };
+enum tag { TAG_HEAD = 1, TAG_LABEL, TAG_TOPIC, TAG_OFFSET };
 
 static void put_str8(struct buf *out, struct word w)
 {
@@ -118,7 +118,7 @@ void report_put_topic(const struct report_topic *t, struct buf *out)
 	buf_put_u8(out, TAG_TOPIC);
 	put_str8(out, t->name);
 	buf_put(out, t->id, 16);
-	buf_put_u8(out, t->is_subscribed);
+	buf_put_u8(out, 0);
 }
 
 void report_put_offset(const struct report_offset *o, struct buf *out)
@@ -130,25 +130,6 @@ void report_put_offset(const struct report_offset *o, struct buf *out)
 	buf_put_le64(out, (uint64_t)o->offset);
 	buf_put_le32(out, (uint32_t)o->leader_epoch);
 	put_str16(out, o->metadata);
-}
-
-void report_put_member(const struct report_member *m, struct buf *out)
-{
-	buf_put_u8(out, TAG_MEMBER);
-	buf_put_le32(out, m->slot);
-	put_str8(out, m->name);
-	put_str8(out, m->instance);
-	put_str8(out, m->client_id);
-	put_str8(out, m->host);
-}
-
-void report_put_share(const struct report_share *s, struct buf *out)
-{
-	buf_put_u8(out, TAG_SHARE);
-	buf_put_le32(out, s->slot);
-	buf_put_u8(out, (uint8_t)s->role);
-	buf_put_le32(out, s->topic);
-	buf_put_le32(out, s->partition);
 }
 
 bool report_is_unused(const void *data, size_t len)

@@ -1,9 +1,9 @@
 /*
- * The binary formats of groups/G/kafka-group and groups/G/kafka-offsets. Gateways administer share
- * groups through these two unlisted files. Numbers are little-endian. str8 and str16 are a length
- * of one or two bytes, followed by the bytes.
+ * The binary format of groups/G/kafka-offsets. Gateways administer share groups through this
+ * unlisted file. Numbers are little-endian. str8 and str16 are a length of one or two bytes,
+ * followed by the bytes.
  *
- * A write to either file is one change, which is applied as a whole or not at all:
+ * A write is one change, which is applied as a whole or not at all:
  *
  *   COMMIT, DELETE  u8 kind, then entries: str8 topic, 16 topic ID, u32 partition, i64 offset,
  *                   i32 leader epoch, str16 metadata
@@ -13,13 +13,10 @@
  *
  *   HEAD    str8 state, str8 strategy, str8 exclusive member, u64 generation
  *   LABEL   a label
- *   TOPIC   str8 name, 16 ID, u8 is_subscribed; in the order of their names
+ *   TOPIC   str8 name, 16 ID, u8 0; in the order of their names
  *   OFFSET  u32 topic, u32 partition, u8 is_pending, i64 offset, i32 leader epoch, str16 metadata
- *   MEMBER  u32 slot, str8 name, str8 instance, str8 client ID, str8 host
- *   SHARE   u32 slot, u8 role, u32 topic, u32 partition
  *
- * `topic` is the index of an earlier TOPIC item. Only kafka-offsets has OFFSET items, and only
- * kafka-group has MEMBER and SHARE items. Decoded values borrow from the input.
+ * `topic` is the index of an earlier TOPIC item. Decoded values borrow from the input.
  */
 #ifndef TOPICFS_PROTOCOL_GROUP_FILE_H
 #define TOPICFS_PROTOCOL_GROUP_FILE_H
@@ -28,7 +25,6 @@
 #include "base/buf.h"
 #include "base/word.h"
 
-#define GROUP_FILE_MEMBERS "kafka-group"
 #define GROUP_FILE_OFFSETS "kafka-offsets"
 
 /* ---- Changes ---- */
@@ -73,7 +69,6 @@ struct report_head {
 struct report_topic {
 	struct word name;
 	uint8_t id[16];
-	bool is_subscribed;
 };
 
 /* A partition has one item if it has a committed offset, and one for each open transaction. */
@@ -85,29 +80,10 @@ struct report_offset {
 	struct word metadata;
 };
 
-struct report_member {
-	uint32_t slot;
-	struct word name, instance, client_id, host;
-};
-
-enum report_role {
-	REPORT_SUBSCRIBED, /* the partition is 0 */
-	REPORT_ASSIGNED,
-	REPORT_TARGET, /* the member has the partition once the rebalance is complete */
-};
-
-struct report_share {
-	uint32_t slot;
-	enum report_role role;
-	uint32_t topic, partition;
-};
-
 void report_put_head(const struct report_head *h, struct buf *out);
 void report_put_label(const struct group_label *l, struct buf *out);
 void report_put_topic(const struct report_topic *t, struct buf *out);
 void report_put_offset(const struct report_offset *o, struct buf *out);
-void report_put_member(const struct report_member *m, struct buf *out);
-void report_put_share(const struct report_share *s, struct buf *out);
 /* Whether a report of kafka-offsets shows no members, no label and no offsets. */
 bool report_is_unused(const void *data, size_t len);
 

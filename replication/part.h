@@ -258,12 +258,9 @@ struct part_events {
 	int64_t (*may_move)(void *ctx, uint32_t node);
 	void (*moved)(void *ctx, uint32_t node, size_t len);
 	/* Ask a replica to delete the records before this offset, and respond with the log start.
-	 * Only the leader deletes. There are no responses unless confirms_trims() is true. */
+	 * Only the leader deletes. */
 	void (*trim)(void *ctx, struct be_partition *p, uint32_t node, int64_t offset);
 	void (*trimmed)(void *ctx, struct be_partition *p, uint32_t node, int64_t start);
-	bool (*confirms_trims)(void *ctx);
-	/* Whether the cluster's version allows REPLICA_TRIM. */
-	bool (*records_trims)(void *ctx);
 	/* Ask another replica for the batch that is corrupt at this offset, and respond to such a
 	 * repair request. */
 	void (*lack)(void *ctx, struct be_partition *p, uint32_t node, int64_t offset);
@@ -611,7 +608,7 @@ struct part_condition {
 };
 /* Appends the records as one batch if the log ends at c->offset. Otherwise this call or its wait
  * fails with -EEXIST, or with -ERANGE if the log is shorter. The caller must call part_wait() next,
- * with at least PART_COMMITTED. Requires the wire version SINCE_CONDITIONAL_APPEND. */
+ * with at least PART_COMMITTED. */
 MUST_CHECK int part_append_at(struct be_partition *p, const struct record *recs, uint32_t cnt,
 			      const struct part_condition *c, struct part_appended *ret,
 			      struct be_why *why);

@@ -40,11 +40,9 @@ struct trim_request {
 /* Whether the partition has a replica that will not confirm a deletion. */
 static bool needs_metadata(const struct part_replica *pr)
 {
-	const struct part_events *events = &pr->part->topic->all->events;
-
 	for (unsigned i = 0; i < pr->r.set.cnt; i++)
 		if (!pr->r.set.v[i].in_sync || !pr->r.set.v[i].is_live)
-			return !pr->part->topic->tiering && events->records_trims(events->ctx);
+			return !pr->part->topic->tiering;
 	return false;
 }
 
@@ -131,9 +129,7 @@ static void apply_trim(struct part_replica *pr, int64_t offset)
 /* The log start of a tiered partition is in the metadata, which survives a failover. */
 static bool needs_confirmations(const struct be_partition *p)
 {
-	const struct part_events *events = &p->topic->all->events;
-
-	return !p->topic->tiering && events->confirms_trims(events->ctx);
+	return !p->topic->tiering;
 }
 
 static bool has_deleted(const struct be_partition *p, int64_t offset)

@@ -163,6 +163,10 @@ static bool on_joined(struct broker *b)
 	b->is_old_copy |= !b->host.ready && quorum_is_old_copy(b->host.meta, b->host.options->node);
 	if (!is_registered(b))
 		return false;
+	if (metadata_version(metalog_state(b->host.meta)) < WIRE_OLDEST) {
+		cluster_await_raise(b->host.cluster);
+		return false;
+	}
 	if (b->is_old_copy) {
 		LOG_AT(LOG_WARN, "cluster", 0,
 		       "the data directory predates this broker's last registration (restored "
@@ -540,6 +544,23 @@ void broker_tick(struct broker *b)
 	timers_wake_at(timers, store_has_event(b->host.store) ? 0 : store_deadline(b->host.store));
 }
 
+/* A failed reload returns to the previous binary, so a reload finalizes only once it serves. */
+static int raise_version(struct broker *b, char *ret_message)
+{
+	bool is_reload = b->host.options->relay && b->host.options->relay->device >= 0;
+	struct be_why why = { 0 };
+	int r;
+
+	if (metadata_version(metalog_state(b->host.meta)) >= WIRE_OLDEST) {
+		if (!is_reload)
+			finalize_alone(b);
+		return 0;
+	}
+	r = cluster_raise_alone(&b->host, !is_reload, &why);
+	snprintf(ret_message, SENTENCE_MAX, "%.*s", SENTENCE_MAX - 1, why.text);
+	return r == -EINPROGRESS ? 0 : r;
+}
+
 static int register_broker(struct broker *b, char *sentence)
 {
 	struct metadata *md = metalog_state(b->host.meta);
@@ -553,10 +574,8 @@ static int register_broker(struct broker *b, char *sentence)
 	memcpy(cmd.directory_id, store_directory_id(b->host.store), 16);
 	snprintf(cmd.rack, sizeof(cmd.rack), "%s", b->host.options->rack);
 	cmd.time_ms = broker_now_ms();
-	/* A failed reload returns to the previous binary, which must be able to read the log. */
-	if (!b->host.options->relay || b->host.options->relay->device < 0)
-		finalize_alone(b);
-	r = metalog_propose(b->host.meta, &cmd, cmd.time_ms, NULL, sentence);
+	r = raise_version(b, sentence)
+		    ?: metalog_propose(b->host.meta, &cmd, cmd.time_ms, NULL, sentence);
 	if (r != -EINPROGRESS)
 		return r ? r : -EINVAL;
 	return 0;
@@ -614,7 +633,9 @@ static bool goes_on(struct broker *b)
 		metadata_find_broker(metalog_state(b->host.meta), b->host.options->node);
 
 	if (b->host.cluster || !b->host.options->relay || b->host.options->relay->device < 0 ||
-	    b->host.report.is_remounted || !self || strcmp(self->rack, b->host.options->rack) != 0)
+	    b->host.report.is_remounted || !self ||
+	    strcmp(self->rack, b->host.options->rack) != 0 ||
+	    metadata_version(metalog_state(b->host.meta)) < WIRE_OLDEST)
 		return false;
 	b->host.incarnation = self->incarnation;
 	b->host.ready = true;
@@ -730,7 +751,7 @@ int broker_start(struct broker *b, const struct broker_options *options, struct 
 	metalog_watch(b->host.meta, setting_log_on_applying);
 	broker_settings_warn(b);
 	/* What a cluster has agreed on is known when the broker is ready. */
-	return cluster ? cluster_register(cluster) : broker_take_up(b, sentence);
+	return cluster ? cluster_begin(cluster) : broker_take_up(b, sentence);
 }
 
 void broker_fini(struct broker *b)

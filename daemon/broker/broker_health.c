@@ -188,8 +188,7 @@ void broker_health_on_message(struct broker *b, uint32_t node, const struct forw
 	if (head->epoch == ASK_STATS)
 		broker_stats_put_own(b, &out);
 	else
-		health_encode(refresh(b), head->epoch != ASK_PLAIN_PROBLEMS, may_send,
-			      &(struct asker){ &b->host, head->scope }, &out);
+		health_encode(refresh(b), may_send, &(struct asker){ &b->host, head->scope }, &out);
 	if (!buf_err(&out))
 		cluster_forward(&b->host, node, &response, out.data, out.len);
 	buf_fini(&out);

@@ -239,7 +239,7 @@ static int prepare(struct broker *b, struct metadata_cmd *cmd, char ret_message[
 	keep_unlimited_age(md, cmd);
 	if (prepare_tiering(b, cmd, ret_message))
 		return -EINVAL;
-	cmd->uses_shares = metadata_needs_shares(md, cmd);
+	cmd->uses_shares = true;
 	if (b->host.cluster)
 		avoid_down_brokers(md, cmd);
 	if (cmd->kind == METADATA_VERSION ||
@@ -255,21 +255,18 @@ int broker_propose(struct broker *b, struct metadata_cmd *cmd, struct completion
 		   struct be_why *why)
 {
 	char message[SENTENCE_MAX] = "";
-	uint32_t uid = cmd->actor.uid;
-	bool is_final = !trash_prepare(&b->host, cmd);
-	int r = prepare(b, cmd, message);
-	uint64_t added = added_bytes(b, metalog_state(b->host.meta), cmd);
+	uint64_t added;
+	int r;
 
+	trash_prepare(&b->host, cmd);
+	r = prepare(b, cmd, message);
+	added = added_bytes(b, metalog_state(b->host.meta), cmd);
 	if (!r)
 		r = check_memory(b, added, message);
 	if (!r)
 		r = metalog_propose(b->host.meta, cmd, cmd->time_ms, token, message);
 	if (r == -EINPROGRESS)
 		b->proposed_bytes += added;
-	if (r == -EINPROGRESS && is_final)
-		b->host.ops->note(
-			&b->host, -EOPNOTSUPP, uid, "trash",
-			"this deletion cannot be undone, because the upgrade is not finalized");
 	if (why)
 		snprintf(why->text, sizeof(why->text), "%s", message);
 	return r;
@@ -281,7 +278,6 @@ int broker_rehearse(struct broker *b, struct metadata *copy, struct metadata_cmd
 	char message[SENTENCE_MAX] = "";
 	int r = prepare(b, cmd, message);
 
-	cmd->uses_shares = metadata_needs_shares(copy, cmd);
 	if (!r)
 		r = metadata_rehearse(copy, cmd, message);
 	snprintf(why->text, sizeof(why->text), "%s", message);

@@ -39,9 +39,7 @@ void broker_stats_put_own(struct broker *b, struct buf *out)
 static bool on_response(struct gathering *g, const struct forwarded *head, const void *data,
 			size_t len)
 {
-	/* Release 0.3.0 responds with its problems instead. */
-	if (head->epoch == ASK_STATS)
-		buf_put(&CONTAINER_OF(g, struct broker_stats, gathering)->received, data, len);
+	buf_put(&CONTAINER_OF(g, struct broker_stats, gathering)->received, data, len);
 	return true;
 }
 

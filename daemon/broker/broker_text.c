@@ -286,7 +286,6 @@ int broker_text(void *ctx, enum be_text what, struct be_topic *t, struct buf *ou
 	case BE_TEXT_GROUP_CONFIG:
 	case BE_TEXT_GROUP_STATE:
 	case BE_TEXT_GROUP_LAG:
-	case BE_TEXT_GROUP_KAFKA:
 	case BE_TEXT_GROUP_KAFKA_OFFSETS:
 		return -EINVAL; /* the coordinator's */
 	}

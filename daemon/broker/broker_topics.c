@@ -347,13 +347,6 @@ static void unref(void *ctx, struct be_topic *t)
 	host_topic_unref(ctx, t);
 }
 
-static bool has_conditional_appends(void *ctx)
-{
-	const struct host *host = ctx;
-
-	return metadata_version(metalog_state(host->meta)) >= SINCE_CONDITIONAL_APPEND;
-}
-
 static bool requires_append(void *ctx)
 {
 	const struct host *host = ctx;
@@ -374,7 +367,6 @@ void broker_topics_backend(struct topic_backend *ret)
 	ret->by_serial = by_serial;
 	ret->next = next;
 	ret->unref = unref;
-	ret->has_conditional_appends = has_conditional_appends;
 	ret->requires_append = requires_append;
 	ret->has_deleted_errno = has_deleted_errno;
 	trash_backend(ret);

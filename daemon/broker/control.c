@@ -26,12 +26,9 @@
 #define TRIMS_MAX 1024U
 /* Maximum reassign lines per write. Together they form a single metadata command. */
 #define ASSIGNS_MAX 1024U
-#define OLD_GATEWAY_TEXT                                                                           \
-	"Kafka gateways from before 0.2.0 are not supported: restart the gateway with this "       \
-	"release"
 
 struct control {
-	bool finalizes, is_old_gateway;
+	bool finalizes;
 	struct broker *b;
 	const struct be_caller *caller;
 	struct be_why *why;
@@ -313,7 +310,6 @@ static int kafka(struct control *c, char **args)
 			      args[0]);
 	if (args[1] && (is_none || strcmp(args[1], "new") != 0))
 		return REJECT(c, -EINVAL, "usage: kafka HOST:PORT [new]|none");
-	c->is_old_gateway = !args[1] && !is_none;
 	snprintf(c->kafka.address, sizeof(c->kafka.address), "%s", is_none ? "" : args[0]);
 	*c->kafka.listeners = '\0';
 	c->has_kafka = true;
@@ -367,7 +363,6 @@ static bool is_own_gateway_ending(const struct host *host)
 static void apply_kafka(struct control *c)
 {
 	struct broker *b = c->b;
-	bool is_known = *kafka_place_get(&b->host.kafka, b->host.mono_us / 1000)->address;
 
 	if (!c->has_kafka)
 		return;
@@ -375,10 +370,6 @@ static void apply_kafka(struct control *c)
 	b->host.kafka.told_ms = b->host.mono_us / 1000;
 	if (b->host.cluster && !is_own_gateway_ending(&b->host))
 		cluster_tell_kafka(b->host.cluster);
-	if (is_known || !c->is_old_gateway)
-		return;
-	LOG_AT(LOG_WARN, c->kafka.address, 0, OLD_GATEWAY_TEXT);
-	broker_note(b, -EPROTONOSUPPORT, c->caller->uid, "cluster/control", OLD_GATEWAY_TEXT);
 }
 
 static int features(struct control *c, char **args)

@@ -11,7 +11,7 @@
 #define REST_MAX_US 250000
 /* The readers that are served in one round. */
 #define READERS_MAX 8U
-/* The low bits of an ID are the question, which a broker of release 0.3.0 does not echo. */
+/* The low bits of an ID are the question. */
 #define ID_STEP 4U
 
 int64_t gathering_rest_us(int64_t spent_us)

@@ -86,8 +86,7 @@ static int check_removable(const struct metadata *md, const struct metadata_subj
 	const struct metadata_topic *t;
 
 	for (uint32_t i = 0; (t = metadata_topic_at(md, i)); i++) {
-		if ((t->trash.key && metadata_version(md) < SINCE_SAFE_TRASH) || !t->own.schema ||
-		    strcmp(t->own.schema, s->name) != 0)
+		if (!t->own.schema || strcmp(t->own.schema, s->name) != 0)
 			continue;
 		sentence_refuse(message,
 				"topic %s has schema=%s in its config: write compatibility= here "

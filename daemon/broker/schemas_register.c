@@ -10,7 +10,6 @@
 
 #include "base/hash.h"
 #include "base/identity.h"
-#include "daemon/broker/schema_legacy.h"
 #include "fusefs/session.h"
 #include "schema/contract.h"
 
@@ -373,17 +372,6 @@ static bool needs_check(const struct draft *d, const struct metadata_schema *las
 	       (!mode || mode == SUBJECT_READWRITE);
 }
 
-/* Uses the oldest command that can express the registration. */
-static enum metadata_kind choose_kind(const struct draft *d, const struct metadata_schema *equal,
-				      bool is_legacy)
-{
-	if (!contract_is_empty(&d->contract))
-		return METADATA_SCHEMA_CONTRACT;
-	if (d->references.len || !is_legacy || (equal && !has_text(d, equal)))
-		return METADATA_SCHEMA_REGISTER;
-	return d->sent->id ? METADATA_SCHEMA_IMPORT : METADATA_SCHEMA_PUT;
-}
-
 static int submit(struct draft *d, struct metadata_cmd *cmd, struct completion *token,
 		  struct be_why *why)
 {
@@ -415,12 +403,9 @@ static int propose(struct draft *d, struct completion *token, struct be_why *why
 	r = encode_contract(d, &cmd) ?: needs_check(d, last) ? check_compatible(d) : 0;
 	if (r)
 		return r;
-	r = d->format == SCHEMA_JSON ? schema_is_legacy(sent->text) : d->format == SCHEMA_AVRO;
-	if (r < 0)
-		return r;
-	/* A text that an older broker has registered needs no test. */
-	cmd.kind = choose_kind(d, equal, r || (equal && !equal->is_extended && has_text(d, equal)));
-	if (equal && metadata_kind_has_references(cmd.kind)) {
+	cmd.kind = contract_is_empty(&d->contract) ? METADATA_SCHEMA_REGISTER
+						   : METADATA_SCHEMA_CONTRACT;
+	if (equal) {
 		cmd.equal_id = equal->id;
 		cmd.equal_hash = equal->hash;
 	}

@@ -44,7 +44,7 @@ static bool is_mount(const struct host *host)
 	return net_is_mount(host->options->node);
 }
 
-bool trash_prepare(const struct host *host, struct metadata_cmd *cmd)
+void trash_prepare(const struct host *host, struct metadata_cmd *cmd)
 {
 	const struct metadata *md = md_of(host);
 	const struct metadata_topic *t = metadata_find_topic_id(md, cmd->topic_id);
@@ -53,12 +53,9 @@ bool trash_prepare(const struct host *host, struct metadata_cmd *cmd)
 	/* A client-only mount leaves the retention to the controller. */
 	if ((cmd->kind == METADATA_DELETE ? !t : cmd->kind != METADATA_GROUP_DELETE || !g) ||
 	    (!host->config.trash_retention_ms && !is_mount(host)))
-		return true;
-	if (metadata_version(md) < SINCE_METADATA_TRASH)
-		return false;
+		return;
 	cmd->life = cmd->kind == METADATA_DELETE ? t->trash.life : g->trash.life;
 	cmd->kind = cmd->kind == METADATA_DELETE ? METADATA_TRASH : METADATA_GROUP_TRASH;
-	return true;
 }
 
 /* ---- Restoring and purging ---- */
@@ -75,7 +72,7 @@ static int propose(struct host *host, const struct trash_entry *e, const struct 
 		   : name   ? METADATA_GROUP_RESTORE
 			    : METADATA_GROUP_PURGE;
 	memcpy(e->topic ? cmd.topic_id : cmd.group_id, e->id, 16);
-	if (!c && metadata_version(md_of(host)) >= SINCE_SAFE_TRASH)
+	if (!c)
 		name = METADATA_EVICTION;
 	snprintf(cmd.name, sizeof(cmd.name), "%s", name ?: "");
 	return host_propose(host, &cmd, token, why);
@@ -446,10 +443,6 @@ void trash_health(const struct trash *t, struct health *h)
 	if (t->loss_reason && host->mono_us - t->loss_us < HEALTH_RECENT_MS * 1000LL)
 		health_report(h, HEALTH_TRASH_PURGED, HEALTH_SELF, 0,
 			      "an entry of the trash was purged early, because %s", t->loss_reason);
-	if (host->config.trash_retention_ms && host->ready && !is_mount(host) &&
-	    !host->options->bucket && metadata_version(md_of(host)) < SINCE_METADATA_TRASH)
-		health_report(h, HEALTH_TRASH_OFF, HEALTH_AT("trash"), 0,
-			      "deletions cannot be undone, because the upgrade is not finalized");
 }
 
 void trash_init(struct trash *t, struct host *host)

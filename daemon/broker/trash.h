@@ -40,8 +40,8 @@ void trash_on_applied(struct trash *t, const struct metadata_result *res);
 void trash_on_removed(struct trash *t, const struct be_topic *topic);
 void trash_health(const struct trash *t, struct health *h);
 /* Turns a command that deletes a topic or group into one that moves it to the trash, if it should.
- * Returns false if only an unfinalized upgrade prevents that. */
-bool trash_prepare(const struct host *host, struct metadata_cmd *cmd);
+ */
+void trash_prepare(const struct host *host, struct metadata_cmd *cmd);
 /* Whether a write to cluster/control is `purge` or `restore`, and its execution. */
 bool trash_is_command(struct word text);
 MUST_CHECK int trash_control(struct trash *t, const struct be_caller *c, struct word text,

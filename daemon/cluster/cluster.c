@@ -138,7 +138,7 @@ int cluster_open(const struct broker_options *o, struct store *s, struct cluster
 	c->store = s;
 	c->opened_ms = host_mono_us() / 1000;
 	c->self.version = (uint16_t)wire_newest();
-	/* Release 0.2.0 rejects a handshake that does not offer version 1. */
+	/* Every release accepts this offer and responds, which reveals a peer that is too old. */
 	c->self.older = (uint16_t)(wire_newest() - 1);
 	c->self.required = WIRE_OLDEST;
 	c->self.node = o->node;
@@ -198,13 +198,11 @@ int cluster_fd(const struct cluster *c)
 
 void cluster_send_state(struct cluster *c, uint32_t node)
 {
-	struct wire_state s = { .is_empty = c->is_empty, .list_hash = c->list_hash };
-	const struct peer *p = cluster_peer(c, node);
+	struct wire_state s = { .is_empty = c->is_empty,
+				.list_hash = c->list_hash,
+				.is_manual = c->o->config.finalizes_manually };
 
 	snprintf(s.release, sizeof(s.release), "%s", TOPICFS_VERSION);
-	s.mounts_version = versions_oldest_mount(c);
-	if (p && MIN(c->self.version, p->self.version) >= SINCE_FINALIZE_MODE)
-		s.finalize = c->o->config.finalizes_manually ? WIRE_MANUAL : WIRE_AUTO;
 	wire_put_state(&c->out, &s);
 	cluster_send(c, node);
 }
@@ -430,12 +428,25 @@ static void on_refused(struct cluster *c, const struct net_event *e)
 			 e->sentence);
 }
 
+/* An empty directory may still find a raised cluster, so cluster_meet() waits as for a rejection.
+ */
+static void on_too_old(struct cluster *c)
+{
+	c->has_met_too_old = true;
+	if (!c->is_empty || *c->refused)
+		return;
+	c->refused_ms = c->mono_ms;
+	snprintf(c->refused, sizeof(c->refused), OLDER_CLUSTER_TEXT);
+}
+
 static void on_event(struct cluster *c, const struct net_event *e)
 {
 	struct peer *p = cluster_peer(c, e->node);
 
 	if (e->kind == NET_REFUSED)
 		on_refused(c, e);
+	else if (e->kind == NET_TOO_OLD)
+		on_too_old(c);
 	/* An unknown peer may be added to the cluster later. */
 	if (!p &&
 	    ((e->kind != NET_MEETS && e->kind != NET_MESSAGE) || add_peer(c, e->node, "", &p)))
@@ -477,6 +488,7 @@ static void on_event(struct cluster *c, const struct net_event *e)
 	case NET_REFUSED:
 		on_peer_refused(c, p, e->sentence);
 		break;
+	case NET_TOO_OLD:
 	case NET_NONE:
 		break;
 	}
@@ -608,7 +620,7 @@ int cluster_register(struct cluster *c)
 	char sentence[SENTENCE_MAX];
 	int r;
 
-	if (is_mount(c))
+	if (is_mount(c) || c->awaits_raise)
 		return 0;
 	/* Exceed every earlier incarnation, even those in entries that are not replicated here yet.
 	 * A wiped directory knows none of them, so the clock in seconds is a lower bound. */
@@ -621,9 +633,6 @@ int cluster_register(struct cluster *c)
 	snprintf(cmd.address, sizeof(cmd.address), "%s", c->o->listen);
 	snprintf(cmd.rack, sizeof(cmd.rack), "%s", c->o->rack);
 	cmd.defaults_to_producer = c->founds && !metadata_is_cluster(metalog_state(host->meta));
-	/* A new cluster has its version before it serves a client. */
-	if (cmd.defaults_to_producer && cluster_finalize(host, true, NULL, NULL) == -ENOMEM)
-		return -ENOMEM;
 	r = metalog_propose(host->meta, &cmd, host->now_ms, &c->registered, sentence);
 	/* Retry later after a failure, because a full disk may get space again. */
 	c->is_unregistered = r && r != -EINPROGRESS;
@@ -732,6 +741,8 @@ int cluster_step(struct cluster *c)
 		cluster_on_placed(c, NULL);
 	c->has_ended_sessions = false;
 	if (has_to_register(c) && cluster_register(c))
+		return -EIO;
+	if (versions_raise(c))
 		return -EIO;
 	check_removed(c);
 	rejoin_step(c);

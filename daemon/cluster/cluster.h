@@ -31,6 +31,8 @@ int cluster_fd(const struct cluster *c);
 void cluster_serve(struct cluster *c, struct host *host, struct quorum_options *ret);
 /* Registers this broker, so that it may lead partitions. */
 MUST_CHECK int cluster_register(struct cluster *c);
+/* The same at startup. If the metadata log is older than WIRE_OLDEST, the registration waits. */
+MUST_CHECK int cluster_begin(struct cluster *c);
 /* At startup: fails with -EINVAL and a message if the node ID belongs to another broker. */
 MUST_CHECK int cluster_check_number(const struct cluster *c, char *sentence);
 /* Call after each cluster_step() during startup. Returns true if no quorum was found and the broker
@@ -87,6 +89,13 @@ uint32_t cluster_controller(const struct cluster *c);
  * is nothing to do, -EBUSY if a broker or mount prevents it, or else like host_propose(). */
 MUST_CHECK int cluster_finalize(struct host *host, bool is_automatic, struct completion *token,
 				struct be_why *why);
+/* Raises a single broker's metadata, which is older than WIRE_OLDEST. Returns like host_propose().
+ */
+MUST_CHECK int cluster_raise_alone(struct host *host, bool may_finalize, struct be_why *why);
+/* Defers this broker's registration until the metadata has WIRE_OLDEST. */
+void cluster_await_raise(struct cluster *c);
+/* Fails with -EINVAL if startup must end, because the running cluster is older than that. */
+MUST_CHECK int cluster_check_age(const struct cluster *c, char *ret_message);
 /* The users that this client-only mount may act for, or NULL if it is unrestricted. */
 const struct id_scope *cluster_scope(const struct cluster *c);
 /* Sets a peer's address. Fails with -EINVAL if the address is invalid or not allowed. */

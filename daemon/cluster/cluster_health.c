@@ -6,7 +6,6 @@
 #include "base/cert_list.h"
 #include "daemon/cluster/cluster_impl.h"
 #include "daemon/cluster/cluster_stop.h"
-#include "metadata/versions/table.h"
 #include "replication/part_replica.h"
 
 #include <stdio.h>
@@ -35,24 +34,6 @@ static bool has_node(const struct health_nodes *nodes, uint32_t node)
 
 /* ---- Asking other brokers ---- */
 
-/* Only a direct connection proves that a peer has not been downgraded since its last handshake. */
-static bool can_ask(const struct cluster *c, uint32_t node)
-{
-	const struct peer *p = cluster_peer(c, node);
-
-	if (p && p->is_met)
-		return cluster_peer_version(c, node) >= SINCE_FORWARDED_ASK_HEALTH;
-	return p && p->via &&
-	       metadata_version(metalog_state(c->host->meta)) >= SINCE_FORWARDED_ASK_HEALTH;
-}
-
-static bool is_too_old(const struct cluster *c, uint32_t node)
-{
-	const struct peer *p = cluster_peer(c, node);
-
-	return p && p->is_met && !can_ask(c, node);
-}
-
 void cluster_health_list_others(const struct cluster *c, struct health_nodes *ret)
 {
 	const struct metadata_broker *b;
@@ -67,7 +48,7 @@ bool cluster_health_is_expected(const struct cluster *c, uint32_t node)
 {
 	const struct metadata_broker *b = metadata_find_broker(metalog_state(c->host->meta), node);
 
-	return b && cluster_is_up(c, b) && !is_too_old(c, node);
+	return b && cluster_is_up(c, b);
 }
 
 void cluster_health_ask(struct cluster *c, uint32_t node, enum health_question question,
@@ -77,7 +58,7 @@ void cluster_health_ask(struct cluster *c, uint32_t node, enum health_question q
 					.id = id,
 					.epoch = (int32_t)question };
 
-	if (can_ask(c, node))
+	if (cluster_is_reachable(c, node))
 		cluster_forward(c->host, node, &head, NULL, 0);
 }
 
@@ -146,9 +127,7 @@ static void report_broker(const struct cluster *c, const struct metadata_broker 
 							      : "is down");
 		return;
 	}
-	if (is_too_old(c, b->node))
-		why = "runs an older release";
-	else if (!cluster_is_reachable(c, b->node))
+	if (!cluster_is_reachable(c, b->node))
 		why = "is unreachable from here";
 	else if (is_unheard)
 		why = "did not respond in time";

@@ -13,9 +13,8 @@ struct health_nodes {
 	unsigned cnt;
 };
 
-/* The epoch of FORWARDED_ASK_HEALTH, which the response echoes. Release 0.3.0 sends only the first
- * one, and treats every request as that. */
-enum health_question { ASK_PLAIN_PROBLEMS, ASK_PROBLEMS, ASK_STATS };
+/* The epoch of FORWARDED_ASK_HEALTH, which the response echoes. */
+enum health_question { ASK_PROBLEMS = 1, ASK_STATS };
 
 /* `unheard` has the brokers that did not respond to the last request, and `restarting` has those
  * that the responses named as cluster_health_restarting(). */
@@ -25,7 +24,7 @@ void cluster_health(struct cluster *c, const struct health_nodes *unheard,
 uint32_t cluster_health_restarting(const struct cluster *c);
 /* All brokers except this one. */
 void cluster_health_list_others(const struct cluster *c, struct health_nodes *ret);
-/* False if the broker is down, or too old for the request. */
+/* False if the broker is down. */
 bool cluster_health_is_expected(const struct cluster *c, uint32_t node);
 /* Sends the request if that is possible now. */
 void cluster_health_ask(struct cluster *c, uint32_t node, enum health_question question,

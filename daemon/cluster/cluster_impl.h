@@ -168,8 +168,6 @@ struct cluster {
 	char wrong[SENTENCE_MAX];   /* startup: why this node ID cannot be used, or "" */
 	int64_t mono_ms, told_ms, tended_ms;
 	int64_t opened_ms;	 /* when this process began to accept connections */
-	int64_t mounts_sent_ms;	 /* when sent_mounts was last broadcast; 0: never */
-	uint16_t sent_mounts;	 /* versions_oldest_mount() at that time */
 	int64_t moves_ms;	 /* when reassignment progress was last sent */
 	uint64_t no_moves_index; /* a metadata index at which no replica was being moved */
 	int64_t asked_ms;	 /* bootstrap: when the peers' states were last requested */
@@ -192,6 +190,8 @@ struct cluster {
 	int64_t feeds_until_ms;	     /* a peer may be fetching from this broker until then */
 	struct completion versioned; /* cluster_versions.c: of the proposal in flight */
 	bool is_versioning;
+	bool awaits_raise;    /* it does not register until the metadata has WIRE_OLDEST */
+	bool has_met_too_old; /* it has reached a broker below WIRE_OLDEST */
 	/* cluster_throttle.c */
 	struct throttle throttle;
 	uint64_t moves_counted_index;
@@ -325,15 +325,21 @@ void members_step(struct cluster *c);
 /* cluster_metrics.c: the state that cluster/brokers shows. */
 bool cluster_is_up(const struct cluster *c, const struct metadata_broker *b);
 
+/* cluster_rejoin.c: whether `holds` is true for a majority of the voters. */
+bool cluster_holds_for_majority(const struct cluster *c,
+				bool (*holds)(const struct cluster *c, uint32_t node));
+
 /* cluster_stop.c */
 void stop_on_message(struct cluster *c, struct peer *p, const struct wire_stop *m);
 
 /* cluster_versions.c */
+#define OLDER_CLUSTER_TEXT "the running cluster is too old; " NET_UPGRADE_ADVICE
 /* The newest wire version that all brokers are known to support. */
 unsigned cluster_common_version(const struct cluster *c);
-/* The value of wire_state.mounts_version. */
-uint16_t versions_oldest_mount(const struct cluster *c);
-/* Loads the versions of the peers, and saves them if they have changed. */
+/* The controller raises metadata that is older than WIRE_OLDEST. A broker that has waited for that
+ * then registers. Fails like cluster_register(). */
+MUST_CHECK int versions_raise(struct cluster *c);
+/* The controller registers the versions of brokers and mounts, and finalizes the upgrade. */
 void versions_step(struct cluster *c);
 
 /* cluster_addresses.c */

@@ -7,7 +7,7 @@
 
 #include <stdio.h>
 
-/* Without this first byte, release 0.2.0 takes the gateway for an older one. */
+/* Release 0.4.0 sends this byte before the address. */
 #define NEW_MARK '\1'
 
 static bool is_valid(const struct kafka_place *p, int64_t mono_ms)
@@ -35,7 +35,6 @@ static void announce(struct cluster *c, uint32_t node)
 	const struct kafka_place *own = &c->host->kafka;
 
 	wire_put_kafka(&c->out);
-	buf_put_u8(&c->out, NEW_MARK);
 	buf_put_str(&c->out, own->address);
 	if (*own->listeners)
 		buf_printf(&c->out, " %s", own->listeners);

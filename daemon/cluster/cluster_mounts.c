@@ -108,6 +108,11 @@ static bool apply_own_log(struct cluster *c)
 	       metadata_applied_index(metalog_state(c->host->meta)) >= raft_last_index(raft);
 }
 
+static bool is_raised(const struct cluster *c)
+{
+	return metadata_version(metalog_state(c->host->meta)) >= WIRE_OLDEST;
+}
+
 static void set_ready(struct cluster *c)
 {
 	c->host->ready = true;
@@ -119,7 +124,7 @@ bool mounts_start_without_quorum(struct cluster *c)
 	const struct relay *r = c->o->relay;
 
 	if (!r || r->device < 0 || !raft_last_index(quorum_raft(c->host->meta)) ||
-	    !apply_own_log(c))
+	    !apply_own_log(c) || !is_raised(c))
 		return false;
 	LOG_AT(LOG_WARN, "cluster", 0,
 	       "no controller is reachable: continuing with the previous process's metadata");
@@ -136,6 +141,7 @@ void mounts_step(struct cluster *c)
 		return;
 	}
 	/* A mount does not register. It is ready once it has caught up with the metadata log. */
-	if (!c->host->ready && apply_own_log(c) && c->committed && applied >= c->committed)
+	if (!c->host->ready && apply_own_log(c) && c->committed && applied >= c->committed &&
+	    is_raised(c))
 		set_ready(c);
 }

@@ -146,16 +146,6 @@ static void send_trimmed(void *ctx, struct be_partition *p, uint32_t node, int64
 	cluster_send(c, node);
 }
 
-static bool confirms_trims(void *ctx)
-{
-	return metadata_version(metalog_state(cluster_of(ctx)->host->meta)) >= SINCE_WIRE_TRIMMED;
-}
-
-static bool records_trims(void *ctx)
-{
-	return metadata_version(metalog_state(cluster_of(ctx)->host->meta)) >= SINCE_RECORDED_TRIM;
-}
-
 static void send_repair_request(void *ctx, struct be_partition *p, uint32_t node, int64_t offset)
 {
 	struct cluster *c = cluster_of(ctx);
@@ -440,8 +430,6 @@ void cluster_part_events(struct part_events *events)
 	events->seen = send_read_response;
 	events->trim = send_trim;
 	events->trimmed = send_trimmed;
-	events->confirms_trims = confirms_trims;
-	events->records_trims = records_trims;
 	events->lack = send_repair_request;
 	events->mend = send_repair_response;
 	events->propose = send_propose;

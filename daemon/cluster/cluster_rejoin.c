@@ -76,8 +76,8 @@ static bool is_heard(const struct cluster *c, uint32_t node)
 		c->mono_ms - p->heard_ms < c->o->config.session_timeout_ms);
 }
 
-static bool holds_for_majority(const struct cluster *c,
-			       bool (*holds)(const struct cluster *c, uint32_t node))
+bool cluster_holds_for_majority(const struct cluster *c,
+				bool (*holds)(const struct cluster *c, uint32_t node))
 {
 	const struct raft_members *m = raft_members(quorum_raft(c->host->meta));
 	unsigned voters = 0, reached = 0;
@@ -92,7 +92,7 @@ static bool holds_for_majority(const struct cluster *c,
 bool cluster_is_isolated(const struct host *host)
 {
 	return host->cluster && host->parts->has_no_quorum &&
-	       !holds_for_majority(host->cluster, is_heard);
+	       !cluster_holds_for_majority(host->cluster, is_heard);
 }
 
 bool cluster_is_cut_off(const struct host *host, const struct be_partition *p)
@@ -127,8 +127,9 @@ static bool has_waited(const struct cluster *c)
 {
 	if (cluster_controller(c))
 		return false;
-	return c->host->parts->has_no_quorum || (!holds_for_majority(c, cluster_is_reachable) &&
-						 c->mono_ms - c->controller_ms >= CONNECT_MS);
+	return c->host->parts->has_no_quorum ||
+	       (!cluster_holds_for_majority(c, cluster_is_reachable) &&
+		c->mono_ms - c->controller_ms >= CONNECT_MS);
 }
 
 bool cluster_start_without_quorum(struct cluster *c)
@@ -147,7 +148,7 @@ bool cluster_start_without_quorum(struct cluster *c)
 	/* The entries are applied in the next step. */
 	self = metadata_find_broker(metalog_state(host->meta), c->self.node);
 	if (metadata_applied_index(metalog_state(host->meta)) < index || !self ||
-	    self->duty == DUTY_REMOVED)
+	    self->duty == DUTY_REMOVED || metadata_version(metalog_state(host->meta)) < WIRE_OLDEST)
 		return false;
 	LOG_AT(LOG_WARN, "cluster", 0,
 	       "no quorum: serving reads below the saved high watermarks until this broker "

@@ -98,7 +98,7 @@ static bool take_over_creation(struct cluster *c, struct metadata_cmd *cmd)
 	if (role != ROLE_NONE)
 		metadata_choose_name(md, role, &own);
 	own.origin = cmd->origin;
-	own.uses_shares = cmd->uses_shares && metadata_needs_shares(md, &own);
+	own.uses_shares = true;
 	*cmd = own;
 	return true;
 }

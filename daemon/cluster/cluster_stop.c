@@ -44,8 +44,7 @@ static void announce(struct cluster *c)
 void cluster_announce_reload(struct cluster *c)
 {
 	for (const struct peer *p = c->peers; !is_mount(c) && p < c->peers + c->peer_cnt; p++) {
-		if (net_is_mount(p->node) || !p->is_met ||
-		    cluster_peer_version(c, p->node) < SINCE_RELOAD_NOTICE)
+		if (net_is_mount(p->node) || !p->is_met)
 			continue;
 		wire_put_stop(&c->out, &(struct wire_stop){ .intent = WIRE_RELOADS });
 		cluster_send(c, p->node);

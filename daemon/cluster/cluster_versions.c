@@ -3,16 +3,15 @@
  * formats. See docs/internals/decisions/versions.md.
  *
  * The controller registers every client-only mount, and every broker that is newer than the
- * cluster. The metadata accepts a higher version only if the registrations support it. Release
- * 0.2.0 cannot read a registration, so the step from its version relies on the handshakes instead.
+ * cluster. The metadata accepts a higher version only if the registrations support it.
+ *
+ * Nothing is served below WIRE_OLDEST. A quorum of new brokers raises older metadata to that
+ * version before any of them registers, and a new broker stops if an older cluster is running.
  */
 #include "daemon/cluster/cluster_impl.h"
 
-#include "base/log.h"
-
 #include <errno.h>
 
-#define REPORT_MS 1000
 /* A mount tries to reconnect at least once per second. */
 #define RECONNECT_MS 10000
 
@@ -35,63 +34,6 @@ unsigned cluster_common_version(const struct cluster *c)
 	return version;
 }
 
-/* ---- The step from 0.2.0 ---- */
-
-uint16_t versions_oldest_mount(const struct cluster *c)
-{
-	for (const struct peer *p = c->peers; p < c->peers + c->peer_cnt; p++)
-		if (net_is_mount(p->node) && p->is_met && p->self.version < c->self.version)
-			return p->self.version;
-	return 0;
-}
-
-/* A report can be lost, so a broker that has seen an old mount keeps repeating it. */
-static void report_old_mounts(struct cluster *c)
-{
-	uint16_t oldest = versions_oldest_mount(c);
-
-	if (oldest == c->sent_mounts &&
-	    (!c->mounts_sent_ms || c->mono_ms - c->mounts_sent_ms < REPORT_MS))
-		return;
-	c->sent_mounts = oldest;
-	c->mounts_sent_ms = c->mono_ms;
-	for (const struct peer *p = c->peers; p < c->peers + c->peer_cnt; p++)
-		if (p->is_met && !net_is_mount(p->node))
-			cluster_send_state(c, p->node);
-}
-
-static bool is_expected(const struct metadata *md, const struct peer *p)
-{
-	const struct metadata_broker *b = metadata_find_broker(md, p->node);
-
-	return b ? b->duty == DUTY_KEEPS || b->duty == DUTY_DRAINS
-		 : p->is_listed && !metadata_is_cluster(md);
-}
-
-static int check_handshakes(const struct cluster *c, bool is_automatic, char *ret_message)
-{
-	const struct metadata *md = metalog_state(c->host->meta);
-
-	for (const struct peer *p = c->peers; p < c->peers + c->peer_cnt; p++) {
-		const struct metadata_broker *b = metadata_find_broker(md, p->node);
-		/* A route through another broker can outlast the peer. */
-		bool is_up = cluster_is_reachable(c, p->node) && (p->is_met || !b || b->is_live);
-
-		if (!is_up && !is_expected(md, p))
-			continue;
-		if (net_is_mount(p->node) ? p->self.version < c->self.version
-					  : is_up && p->state.mounts_version)
-			return sentence_refuse(ret_message, UPGRADE_MOUNT_TEXT);
-		if (net_is_mount(p->node))
-			continue;
-		/* The state may still be that of the broker's previous process. */
-		if (!is_up || p->self.version < c->self.version || !p->state.finalize ||
-		    (is_automatic && p->state.finalize == WIRE_MANUAL))
-			return sentence_refuse(ret_message, UPGRADE_BROKER_TEXT, p->node);
-	}
-	return 0;
-}
-
 /* ---- Finalizing ---- */
 
 static bool is_held_back(const struct metadata *md)
@@ -107,22 +49,32 @@ static bool is_held_back(const struct metadata *md)
 	return false;
 }
 
+static int propose_version(struct host *host, unsigned version, struct completion *token,
+			   struct be_why *why)
+{
+	struct metadata_cmd cmd = { .kind = METADATA_VERSION,
+				    .upgrade.version = (uint16_t)version,
+				    .upgrade.configured = config_given(&host->options->config) };
+
+	return host_propose(host, &cmd, token, why);
+}
+
 int cluster_finalize(struct host *host, bool is_automatic, struct completion *token,
 		     struct be_why *why)
 {
-	struct metadata_cmd cmd = { .kind = METADATA_VERSION,
-				    .upgrade.version = (uint16_t)wire_newest() };
 	const struct metadata *md = metalog_state(host->meta);
-	struct be_why unused;
 
-	why = why ?: &unused;
 	if (metadata_version(md) >= wire_newest() ||
 	    (is_automatic && (host->options->config.finalizes_manually || is_held_back(md))))
 		return 0;
-	if (host->cluster && metadata_version(md) < SINCE_METADATA_VERSION &&
-	    check_handshakes(host->cluster, is_automatic, why->text))
-		return -EBUSY;
-	return host_propose(host, &cmd, token, why);
+	return propose_version(host, wire_newest(), token, why);
+}
+
+int cluster_raise_alone(struct host *host, bool may_finalize, struct be_why *why)
+{
+	bool finalizes = may_finalize && !host->options->config.finalizes_manually;
+
+	return propose_version(host, finalizes ? wire_newest() : WIRE_OLDEST, NULL, why);
 }
 
 /* ---- Registrations ---- */
@@ -153,7 +105,7 @@ static bool describe_broker(const struct cluster *c, const struct metadata_broke
 	} else if (p && p->is_met && p->has_state && p->session_ms > p->met_ms &&
 		   p->session.incarnation == b->incarnation) {
 		ret->version = p->self.version;
-		ret->is_manual = p->state.finalize == WIRE_MANUAL;
+		ret->is_manual = p->state.is_manual;
 	}
 	return b->is_live && ret->version > metadata_version(metalog_state(c->host->meta));
 }
@@ -193,20 +145,129 @@ static bool next_registration(const struct cluster *c, struct node_version *ret)
 
 void versions_step(struct cluster *c)
 {
-	bool has_registrations =
-		metadata_version(metalog_state(c->host->meta)) >= SINCE_METADATA_VERSION;
 	struct metadata_cmd cmd = { .kind = METADATA_VERSION };
-	int r = 0;
+	int r;
 
-	if (!has_registrations && !is_mount(c))
-		report_old_mounts(c);
 	if (!c->leads || !c->host->ready || c->is_versioning)
 		return;
 	c->versioned.done = on_proposed;
-	/* If all brokers have restarted together, none can report an old mount yet. */
-	if (has_registrations && next_registration(c, &cmd.upgrade))
+	if (next_registration(c, &cmd.upgrade))
 		r = host_propose(c->host, &cmd, &c->versioned, NULL);
-	else if (has_registrations || c->mono_ms - c->opened_ms >= RECONNECT_MS)
+	else
 		r = cluster_finalize(c->host, true, &c->versioned, NULL);
 	c->is_versioning = r == -EINPROGRESS;
+}
+
+/* ---- Raising older metadata ---- */
+
+/* Such a release also serves older metadata, so it must take no part in raising that. */
+static bool has_previous_release(const struct cluster *c)
+{
+	for (const struct peer *p = c->peers; p < c->peers + c->peer_cnt; p++)
+		if (p->is_met && !net_is_mount(p->node) && p->self.version <= WIRE_OLDEST)
+			return true;
+	return false;
+}
+
+static bool is_connected(const struct cluster *c, uint32_t node)
+{
+	const struct peer *p = cluster_peer(c, node);
+
+	return node == c->self.node || (p && p->is_met);
+}
+
+/* Whether this node has applied all that the current controller is known to have committed. */
+static bool has_caught_up(const struct cluster *c)
+{
+	const struct metadata *md = metalog_state(c->host->meta);
+
+	return quorum_leads(c->host->meta) ||
+	       (c->committed && metadata_applied_index(md) >= c->committed &&
+		metadata_applied_term(md) == raft_term(quorum_raft(c->host->meta)));
+}
+
+int cluster_check_age(const struct cluster *c, char *ret_message)
+{
+	const struct metadata *md = metalog_state(c->host->meta);
+
+	if (metadata_version(md) >= WIRE_OLDEST)
+		return 0;
+	if ((c->awaits_raise && c->has_met_too_old) ||
+	    (metadata_is_cluster(md) && has_caught_up(c) && has_previous_release(c)))
+		return sentence_refuse(ret_message, OLDER_CLUSTER_TEXT);
+	return 0;
+}
+
+int cluster_begin(struct cluster *c)
+{
+	const struct metalog *meta = c->host->meta;
+
+	/* An empty log says nothing about the cluster that this broker joins. */
+	c->awaits_raise = quorum_loaded_version(meta) < WIRE_OLDEST &&
+			  (c->founds || raft_last_index(quorum_raft(meta)));
+	return cluster_register(c);
+}
+
+void cluster_await_raise(struct cluster *c)
+{
+	c->awaits_raise = true;
+}
+
+/* A new cluster gets the newest version that all of its brokers and their settings allow. */
+static unsigned founding_version(const struct cluster *c)
+{
+	unsigned version = c->o->config.finalizes_manually ? WIRE_OLDEST : c->self.version;
+
+	for (const struct peer *p = c->peers; p < c->peers + c->peer_cnt; p++)
+		if (p->is_listed && p->has_state)
+			version = MIN(version, p->state.is_manual ? WIRE_OLDEST : p->self.version);
+	return version;
+}
+
+/*
+ * The metadata accepts a version only if all registrations support it. The runs that they describe
+ * have ended, and a broker or mount that returns with an older version is rejected. So the
+ * controller replaces them, which the previous release replays alike.
+ */
+static struct node_version next_raise(const struct metadata *md)
+{
+	const struct upgrade_state *u = metadata_upgrade(md);
+	const struct metadata_broker *b;
+
+	for (uint32_t i = 0; i < u->node_cnt; i++)
+		if (net_is_mount(u->nodes[i].node))
+			return (struct node_version){ .node = u->nodes[i].node };
+	for (uint32_t i = 0; u->version && (b = metadata_broker_at(md, i)); i++) {
+		const struct node_version v = { .node = b->node,
+						.incarnation = b->incarnation,
+						.version = WIRE_OLDEST };
+
+		if (b->duty <= DUTY_DRAINS && differs(md, &v))
+			return v;
+	}
+	return (struct node_version){ .version = WIRE_OLDEST };
+}
+
+int versions_raise(struct cluster *c)
+{
+	const struct metadata *md = metalog_state(c->host->meta);
+	struct metadata_cmd cmd;
+
+	if (metadata_version(md) >= WIRE_OLDEST) {
+		if (!c->awaits_raise)
+			return 0;
+		c->awaits_raise = false;
+		return cluster_register(c);
+	}
+	if (!quorum_leads(c->host->meta) || quorum_unapplied_cnt(c->host->meta) ||
+	    (c->awaits_raise && c->has_met_too_old))
+		return 0;
+	cmd = (struct metadata_cmd){ .kind = METADATA_VERSION };
+	if (!metadata_is_cluster(md))
+		cmd.upgrade.version = (uint16_t)founding_version(c);
+	else if (!has_previous_release(c) && cluster_holds_for_majority(c, is_connected))
+		cmd.upgrade = next_raise(md);
+	else
+		return 0;
+	return host_propose(c->host, &cmd, NULL, NULL) == -ENOMEM ? -ENOMEM : 0;
 }

@@ -5,18 +5,17 @@
 
 #include <errno.h>
 
+enum { FINALIZE_AUTO = 1, FINALIZE_MANUAL };
+
 void wire_put_state(struct buf *b, const struct wire_state *s)
 {
 	buf_put_u8(b, WIRE_STATE);
 	buf_put_u8(b, s->is_empty);
 	buf_put_le64(b, s->list_hash);
 	buf_put_str(b, s->release);
-	if (!s->mounts_version && !s->finalize)
-		return;
 	buf_put_u8(b, ' ');
-	buf_put_le16(b, s->mounts_version);
-	if (s->finalize)
-		buf_put_u8(b, s->finalize);
+	buf_put_le16(b, 0); /* unused */
+	buf_put_u8(b, s->is_manual ? FINALIZE_MANUAL : FINALIZE_AUTO);
 }
 
 static void get_state(struct cursor *c, struct wire_state *ret)
@@ -29,10 +28,8 @@ static void get_state(struct cursor *c, struct wire_state *ret)
 		uint8_t byte = cur_get_u8(c);
 
 		if (byte == ' ') {
-			ret->mounts_version = cur_get_le16(c);
-			if (cur_left(c))
-				ret->finalize =
-					cur_get_u8(c) == WIRE_AUTO ? WIRE_AUTO : WIRE_MANUAL;
+			cur_get_le16(c);
+			ret->is_manual = cur_get_u8(c) != FINALIZE_AUTO;
 			return;
 		}
 		/* The release is shown as one field of a line. */

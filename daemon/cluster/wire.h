@@ -67,9 +67,7 @@ struct wire_state {
 	bool is_empty;	    /* it has no metadata, and waits for a cluster */
 	uint64_t list_hash; /* of its --cluster list */
 	char release[32];   /* such as "0.2.0"; not sent if empty */
-	/* The version of a connected client-only mount of release 0.2.0, or 0. */
-	uint16_t mounts_version;
-	enum { WIRE_UNSENT, WIRE_AUTO, WIRE_MANUAL } finalize; /* upgrade.finalize */
+	bool is_manual;	    /* upgrade.finalize=manual */
 };
 
 struct wire_session {

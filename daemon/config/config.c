@@ -286,6 +286,16 @@ void config_override(struct config *c, const struct broker_overrides *o)
 	}
 }
 
+uint64_t config_given(const struct config *c)
+{
+	uint64_t given = 0;
+
+	for (const struct setting *s = settings; s < settings + ARRAY_CNT(settings); s++)
+		if (s->override_since && c->set[s - settings])
+			given |= 1ULL << s->override;
+	return given;
+}
+
 static int64_t retention_ms(const struct config *c)
 {
 	if (is_set(c, "log.retention.ms"))

@@ -65,6 +65,8 @@ MUST_CHECK int config_refuse(struct config *c, const char *list, size_t len,
 /* Applies the cluster's default, unless compression.type is set. */
 void config_default_compression(struct config *c, enum topic_compression type);
 void config_default_storage(struct config *c, enum topic_storage format);
+/* The mask of the dynamic settings (metadata/broker_overrides.h) that are set in c. */
+uint64_t config_given(const struct config *c);
 /* Applies dynamic settings on top of the others. o may be NULL. */
 void config_override(struct config *c, const struct broker_overrides *o);
 /* Gets the values of the shared settings. Returns the mask of those that were set explicitly. */

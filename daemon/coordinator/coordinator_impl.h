@@ -522,9 +522,9 @@ bool coord_may_retain(const struct coord_group *g, const struct be_topic *t);
 int64_t coord_age_limit_ms(const struct coord_group *g, const struct be_topic *t);
 
 /* coordinator_report.c */
-/* Appends the contents of kafka-offsets, or else of kafka-group. */
+/* Appends the contents of kafka-offsets. */
 void coord_report(struct coordinator *c, const struct coord_group *g, const struct identity *login,
-		  bool has_offsets, struct buf *out);
+		  struct buf *out);
 
 /* coordinator_failover.c */
 /* 0; -EHOSTUNREACH where another broker coordinates the group, with why, which may be NULL. */

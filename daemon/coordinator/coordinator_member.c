@@ -312,12 +312,6 @@ static int write_join(void *ctx, struct be_group *bg, const char *text, size_t l
 	if (bg->deleted) {
 		snprintf(why->text, sizeof(why->text), "the group was deleted");
 		r = -ESTALE;
-	} else if (req.address &&
-		   metadata_version(metalog_state(c->host->meta)) < SINCE_JOIN_ADDRESS) {
-		/* An older coordinator could not resume the member. */
-		snprintf(why->text, sizeof(why->text),
-			 "address= is not available until the upgrade is finalized");
-		r = -EINVAL;
 	} else if (req.is_sign) {
 		r = sign(c, *m, why);
 	} else if (*m) {

@@ -1,7 +1,6 @@
-/* Renders a group's reports for the Kafka gateway (protocol/group_file.h). */
+/* Renders a group's report for the Kafka gateway (protocol/group_file.h). */
 #include "daemon/coordinator/coordinator_impl.h"
 
-#include <errno.h>
 #include <stdlib.h>
 
 struct reporter {
@@ -57,54 +56,13 @@ static void put_pending(void *ctx, struct be_topic *t, uint32_t partition)
 		report_put_offset(&item, r->out);
 }
 
-static void put_shares(const struct reporter *r, uint32_t slot)
-{
-	struct report_share item = { .slot = slot, .role = REPORT_SUBSCRIBED };
-	uint32_t cnt = group_shares(r->g->core, slot, NULL, 0);
-	struct group_share *all = calloc(cnt + 1, sizeof(*all));
-	const char *name;
-
-	if (!all) {
-		r->out->err = -ENOMEM;
-		return;
-	}
-	for (uint32_t i = 0; (name = group_topic_at(r->g->core, slot, i)); i++)
-		if (find_topic(r, name, &item.topic))
-			report_put_share(&item, r->out);
-	cnt = group_shares(r->g->core, slot, all, cnt);
-	for (uint32_t i = 0; i < cnt; i++) {
-		item = (struct report_share){ slot, REPORT_ASSIGNED, 0, all[i].partition };
-		if (!find_topic(r, all[i].topic, &item.topic))
-			continue;
-		report_put_share(&item, r->out);
-		item.slot = all[i].target;
-		item.role = REPORT_TARGET;
-		if (item.slot != GROUP_NONE)
-			report_put_share(&item, r->out);
-	}
-	free(all);
-}
-
-static void put_members(const struct reporter *r)
-{
-	struct group_member_view v = { .slot = GROUP_NONE };
-
-	while (group_member_next(r->g->core, v.slot, &v)) {
-		report_put_member(
-			&(struct report_member){ v.slot, word_of(v.id), word_of(v.instance),
-						 word_of(v.client_id), word_of(v.client_host) },
-			r->out);
-		put_shares(r, v.slot);
-	}
-}
-
 static void add_topic(void *topics, struct be_topic *t, uint32_t partition)
 {
 	buf_put(topics, &t, sizeof(struct be_topic *));
 }
 
 void coord_report(struct coordinator *c, const struct coord_group *g, const struct identity *login,
-		  bool has_offsets, struct buf *out)
+		  struct buf *out)
 {
 	const struct report_head head = {
 		.state = word_of(group_state_name(group_state(g->core))),
@@ -126,15 +84,10 @@ void coord_report(struct coordinator *c, const struct coord_group *g, const stru
 		struct report_topic item = { .name = { name, strlen(name) } };
 
 		memcpy(item.id, r.topics[i]->id, 16);
-		item.is_subscribed = !has_offsets && group_wants(g->core, name);
 		report_put_topic(&item, out);
 	}
-	if (has_offsets) {
-		put_offsets(&r);
-		coord_visit_pending(c, g, put_pending, &r);
-	} else {
-		put_members(&r);
-	}
+	put_offsets(&r);
+	coord_visit_pending(c, g, put_pending, &r);
 	if (topics.err)
 		out->err = topics.err;
 	buf_fini(&topics);

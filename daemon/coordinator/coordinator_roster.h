@@ -78,8 +78,6 @@ void coordinator_count_fenced(struct coordinator *c);
 void sender_put_words(const struct roster_request *q, struct buf *out);
 /* The roster_member.id_hash that such words name, or 0. */
 uint64_t sender_member(struct word words);
-/* Whether the text is such words, or those of an older gateway. */
-bool sender_is_words(struct word text);
 /* The Kafka error for a result of coordinator_check_member() that rejects the sender, or 0. */
 int sender_error(int err);
 

@@ -1,22 +1,16 @@
 /*
  * Checks the member that has sent a TxnOffsetCommit.
  *
- * The request passes through the transaction's coordinator, which may be an older broker. That
- * passes on only the client ID, so the member travels there, as *words*. An older gateway writes
- * "member=NAME generation=N" for a member of the core. For a member of the roster, the broker that
- * has the client's connection writes ROSTER_WORDS, the epoch, the member ID and the instance ID.
+ * The request passes through the transaction's coordinator, which passes on only the client ID. So
+ * the member travels there, as *words*: the broker that has the client's connection writes
+ * ROSTER_WORDS, the epoch, the member ID and the instance ID.
  */
 #include "base/word_parse.h"
 #include "daemon/coordinator/coordinator_impl.h"
 
 #include <errno.h>
-#include <stdio.h>
-#include <stdlib.h>
 
-#define MEMBER_WORD "member="
-#define GENERATION_WORD " generation="
-/* To an older coordinator, this is a member that does not exist. */
-#define ROSTER_WORDS MEMBER_WORD GENERATION_WORD "0 "
+#define ROSTER_WORDS "member= generation=0 "
 
 static const struct {
 	int err, error;
@@ -42,12 +36,6 @@ static int errno_of(int error)
 		if (results[i].error == error)
 			return results[i].err;
 	return error ? -EBADE : 0;
-}
-
-bool sender_is_words(struct word text)
-{
-	return word_starts_with(text, MEMBER_WORD) &&
-	       memmem(text.text, text.len, GENERATION_WORD, strlen(GENERATION_WORD));
 }
 
 void sender_put_words(const struct roster_request *q, struct buf *out)
@@ -108,24 +96,6 @@ static int check_roster(struct coordinator *c, struct coord_group *g, struct wor
 	return errno_of(error);
 }
 
-static int check_core(const struct coord_group *g, struct word words)
-{
-	char text[GROUP_NAME_MAX + 64], message[GROUP_SENTENCE_LEN], *end;
-	struct group_who who = { .kind = GROUP_BY_WORDS, .member_id = text + strlen(MEMBER_WORD) };
-	struct group_member_view v;
-
-	snprintf(text, sizeof(text), "%.*s", (int)words.len, words.text);
-	end = strstr(text, GENERATION_WORD);
-	if (!end)
-		return -ESRCH;
-	*end = '\0';
-	who.generation = strtoull(end + strlen(GENERATION_WORD), NULL, 10);
-	/* A gateway that has lost the group sends the name of its successor. */
-	if (group_member_find(g->core, who.member_id, &v) && v.is_managed)
-		return -ESRCH;
-	return group_check_commit(g->core, &who, g->be.id, 0, 0, message);
-}
-
 int sender_check(struct coordinator *c, struct coord_group *g, struct word words, bool is_member,
 		 struct word entries)
 {
@@ -137,8 +107,6 @@ int sender_check(struct coordinator *c, struct coord_group *g, struct word words
 		return 0;
 	if (word_starts_with(words, ROSTER_WORDS))
 		r = check_roster(c, g, words, entries);
-	else if (sender_is_words(words))
-		r = check_core(g, words);
 	c->fenced += r != 0;
 	return r;
 }

@@ -361,15 +361,12 @@ static int put_file(struct coordinator *c, enum be_text what, struct be_group *b
 	case BE_TEXT_GROUP_LAG:
 		r = put_lag(c, g, login, out);
 		break;
-	case BE_TEXT_GROUP_KAFKA:
-		coord_report(c, g, login, false, out);
-		break;
 	case BE_TEXT_GROUP_KAFKA_OFFSETS:
 		r = coord_wait_held(c, g);
 		if (!r)
 			r = coord_know_ends(c, g);
 		if (!r)
-			coord_report(c, g, login, true, out);
+			coord_report(c, g, login, out);
 		break;
 	default:
 		return -EINVAL;

@@ -59,8 +59,6 @@
 	  "find the user with 'grep ENOMEM errors' there, or raise memory.budget.bytes") \
 	X(TRASH_PURGED, "trash-purged", WARNING, \
 	  "find it with 'grep purged errors' on that broker, and restore any entry that you need") \
-	X(TRASH_OFF, "trash-off", WARNING, \
-	  "upgrade every broker and mount, then write 'finalize' to cluster/control") \
 	X(LOGINS_OPEN, "logins-open", WARNING, \
 	  "add the ACLs that they need and write 'logins private' to cluster/control, or write " \
 	  "'logins open' to keep this") \

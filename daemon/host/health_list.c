@@ -272,10 +272,10 @@ static void put_object(struct buf *out, const struct acl_object *on)
 	buf_put_le32(out, on->mode);
 }
 
-static void encode_problem(const struct health_problem *p, bool has_named, bool hides_cause,
-			   struct buf *out)
+static void encode_problem(const struct health_problem *p, bool hides_cause, struct buf *out)
 {
-	has_named = has_named && p->named.type && !hides_cause;
+	bool has_named = p->named.type && !hides_cause;
+
 	buf_put_u8(out, has_named ? TAG_WITH_NAMED : TAG_PROBLEM);
 	put_text(out, p->path);
 	put_text(out, hides_cause ? hidden_cause : p->cause);
@@ -285,8 +285,8 @@ static void encode_problem(const struct health_problem *p, bool has_named, bool 
 		put_object(out, &p->named);
 }
 
-static void encode_set(const struct health *h, unsigned condition, bool has_named,
-		       health_filter *may_describe, void *ctx, struct buf *out)
+static void encode_set(const struct health *h, unsigned condition, health_filter *may_describe,
+		       void *ctx, struct buf *out)
 {
 	struct health_set rest = without_hidden_count(h->sets[condition], may_describe, ctx);
 	struct health_owners owners = { 0 };
@@ -301,19 +301,18 @@ static void encode_set(const struct health *h, unsigned condition, bool has_name
 			continue;
 		}
 		add_owner(&owners, p->on.uid);
-		encode_problem(p, has_named, is_hidden(&p->named, may_describe, ctx), out);
+		encode_problem(p, is_hidden(&p->named, may_describe, ctx), out);
 	}
 	buf_put_u8(out, TAG_END);
 	buf_put_le32(out, rest.unlisted_cnt);
 	buf_put_le64(out, (uint64_t)rest.unlisted_since_ms);
 }
 
-void health_encode(const struct health *h, bool has_named, health_filter *may_describe, void *ctx,
-		   struct buf *out)
+void health_encode(const struct health *h, health_filter *may_describe, void *ctx, struct buf *out)
 {
 	for (unsigned i = 0; i < HEALTH_CONDITION_CNT; i++)
 		if (h->sets[i].cnt || h->sets[i].unlisted_cnt)
-			encode_set(h, i, has_named, may_describe, ctx, out);
+			encode_set(h, i, may_describe, ctx, out);
 }
 
 static const char *get_text(struct cursor *c)

@@ -46,9 +46,7 @@ void health_fini(struct health *h);
 /* Adds the problems of `from`. One that is in both lists keeps its cause, and gets the earlier
  * time. With keeps_own_view, `into` alone decides the conditions that every node can see. */
 void health_merge(struct health *into, const struct health *from, bool keeps_own_view);
-/* Release 0.3.0 cannot decode a message with has_named. */
-void health_encode(const struct health *h, bool has_named, health_filter *may_describe, void *ctx,
-		   struct buf *out);
+void health_encode(const struct health *h, health_filter *may_describe, void *ctx, struct buf *out);
 /* Fills an empty list. Call health_fini() also after -EBADMSG. */
 MUST_CHECK int health_decode(const void *data, size_t len, struct health *h);
 /* Appends the lines of `health`, without the objects for which may_describe() returns false. */

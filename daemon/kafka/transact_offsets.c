@@ -286,7 +286,7 @@ void transact_commit_offsets(struct request *r)
 	if (!o)
 		return;
 	walk(r, NULL);
-	if (o->is_member && !r->q.in.err && !forward_origin(r) && !sender_is_words(r->q.client_id))
+	if (o->is_member && !r->q.in.err && !forward_origin(r))
 		name_sender(r, o);
 	transact_start(r);
 }

@@ -2,6 +2,7 @@
 
 #include "base/fund.h"
 #include "base/log.h"
+#include "metadata/versions/table.h"
 #include "store/copy.h"
 
 #include <errno.h>
@@ -51,6 +52,8 @@ static int load_record(struct quorum *q, uint64_t term, const struct record *rec
 	if (cmd.kind == METADATA_MEMBERS)
 		return raft_load(q->raft, term, RAFT_MEMBERS, members,
 				 raft_members_encode(&cmd.members, members));
+	if (cmd.kind == METADATA_VERSION && !cmd.upgrade.node)
+		q->loaded_version = MAX(q->loaded_version, (unsigned)cmd.upgrade.version);
 	if (cmd.kind == METADATA_JOIN && q->o.heard)
 		q->o.heard(q->o.ctx, cmd.node, cmd.address);
 	return raft_load(q->raft, term, RAFT_COMMAND, rec->value, rec->value_len);
@@ -91,6 +94,11 @@ bool quorum_is_old_copy(const struct metalog *m, uint32_t node)
 uint64_t quorum_registration(const struct metalog *m)
 {
 	return m->quorum->state.number;
+}
+
+unsigned quorum_loaded_version(const struct metalog *m)
+{
+	return m->quorum->loaded_version;
 }
 
 int quorum_on_registered(struct metalog *m, uint64_t number)
@@ -165,6 +173,7 @@ int quorum_open(struct metalog *m, const struct quorum_options *o, int64_t mono_
 	m->quorum = q;
 	q->o = *o;
 	q->mono_ms = mono_ms;
+	q->loaded_version = metadata_version(m->md);
 	list_init(&q->changes);
 	list_init(&q->marks);
 	buf_init(&q->out);
@@ -522,6 +531,9 @@ static void compact(struct metalog *m)
 	uint64_t old = m->good_index;
 
 	if (raft_stable_index(q->raft) < metadata_applied_index(m->md))
+		return;
+	/* An older cluster may reject this broker, and its release must then read the directory. */
+	if (metadata_is_cluster(m->md) && metadata_version(m->md) < WIRE_OLDEST)
 		return;
 	metalog_snapshot(m);
 	if (old && m->good_index != old)

@@ -95,6 +95,8 @@ MUST_CHECK int quorum_on_lost(struct metalog *m);
 bool quorum_restore(struct metalog *m, uint64_t index, uint64_t term);
 /* The number of this broker's last registration, or 0. */
 uint64_t quorum_registration(const struct metalog *m);
+/* The highest wire version in the snapshot and the log at startup. It may not be committed. */
+unsigned quorum_loaded_version(const struct metalog *m);
 /* Records that a registration was applied. Blocks to write a small file. */
 MUST_CHECK int quorum_on_registered(struct metalog *m, uint64_t number);
 

@@ -13,8 +13,9 @@ struct quorum {
 	int64_t heard_ms;  /* when this broker last was a controller or heard from one */
 	int64_t resume_ms; /* no Raft work is done until then */
 	struct quorum_state state;
-	uint64_t unsaved; /* the save that raft_on_saved() must report; 0: none */
-	bool is_saving;	  /* a helper thread has that save */
+	unsigned loaded_version; /* quorum_loaded_version() */
+	uint64_t unsaved;	 /* the save that raft_on_saved() must report; 0: none */
+	bool is_saving;		 /* a helper thread has that save */
 	uint64_t number, everywhere;
 	struct list changes, marks;
 	unsigned unapplied_cnt; /* changes without an index */

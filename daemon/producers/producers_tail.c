@@ -62,8 +62,7 @@ static bool can_continue(const struct producer *p)
 
 	return p->is_stored && list_is_empty(&p->dirty) && !p->share_cnt &&
 	       k->tail_pos == p->s.at.pos && k->len >= PIECE_LEN && k->len < p->tail.len &&
-	       k->cnt < PRODUCER_PIECES_MAX &&
-	       metadata_version(metalog_state(p->all->host->meta)) >= SINCE_PRODUCER_PIECES;
+	       k->cnt < PRODUCER_PIECES_MAX;
 }
 
 static struct record piece_record(const struct producer *p, uint32_t idx,

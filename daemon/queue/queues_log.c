@@ -145,8 +145,6 @@ int queue_store(struct coord_queue *q, const struct coord_part *ended)
 	if (list_is_empty(&q->changed) && !q->is_head_changed && !ended)
 		return 0;
 	w = writer_of(q->c, q->g);
-	q->set.omits_reasons =
-		metadata_version(metalog_state(q->c->host->meta)) < SINCE_QUEUE_REASONS;
 	LIST_FOREACH(pos, &q->changed) {
 		put_start(&w, LIST_ENTRY(pos, struct coord_part, of_changed));
 		put_chunks(&w, LIST_ENTRY(pos, struct coord_part, of_changed));

@@ -290,8 +290,7 @@ static void upload(struct tier_snapshots *s)
 	tier_snapshot_end_metadata(out);
 	offsets_copy_put(&s->offsets, host, out);
 	offsets_copy_put(&s->producers, host, out);
-	if (metadata_version(md) >= SINCE_SNAPSHOT_ENDS)
-		buf_put(out, s->ends.data, s->ends.len);
+	buf_put(out, s->ends.data, s->ends.len);
 	r = tier_snapshot_end(out);
 	if (!r)
 		r = disk_random(host->disk, &s->name.random, sizeof(s->name.random));

@@ -528,21 +528,6 @@ bool transactions_doubt_end(struct transactions *all, const struct txn_client *c
 	       !find_client(all, c, &id);
 }
 
-/* The producer's session was started through the files, by a gateway of an earlier version. It
- * cannot continue, but the outcome of its last commit is known. An abort refers to a later
- * transaction that could not begin, because clients never abort after they have sent a commit. */
-static int end_file_session(struct transactions *all, struct txn_id *id, const struct txn_client *c,
-			    bool commits)
-{
-	if (!id || c->producer != (int64_t)id->session_cnt)
-		return commits ? -EPROTO : -ESRCH;
-	if (id->session)
-		txn_end(all, id->session);
-	if (id->commit_cnt)
-		return -EBUSY;
-	return commits && id->committed == id->session_cnt ? 0 : -ESRCH;
-}
-
 static int commit(struct transactions *all, struct txn_id *id, bool ends_epoch,
 		  struct completion *token)
 {
@@ -625,7 +610,7 @@ int transactions_end(struct transactions *all, struct txn_client *c, bool commit
 	int r = find_client(all, c, &id);
 
 	if (r == -ESRCH)
-		return end_file_session(all, id, c, commits);
+		return commits ? -EPROTO : -ESRCH;
 	if (r == -EIDRM && id->producer)
 		r = repeat_end(&id->producer->s, c, commits);
 	else if (!r)

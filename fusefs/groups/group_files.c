@@ -34,11 +34,8 @@ int group_fill(struct fs *fs, const struct where *w, const struct be_caller *c, 
 	case NODE_LAG:
 		return fs->groups->text(fs->groups->ctx, BE_TEXT_GROUP_LAG, w->group, c, out, why);
 	case NODE_GROUP_KAFKA:
-		return fs->groups->text(fs->groups->ctx,
-					strcmp(w->node->name, GROUP_FILE_OFFSETS)
-						? BE_TEXT_GROUP_KAFKA
-						: BE_TEXT_GROUP_KAFKA_OFFSETS,
-					w->group, c, out, why);
+		return fs->groups->text(fs->groups->ctx, BE_TEXT_GROUP_KAFKA_OFFSETS, w->group, c,
+					out, why);
 	case NODE_MEMBER:
 		return fs->groups->member_text(fs->groups->ctx, w->group, w->node->name, c, out);
 	case NODE_OFFSET:

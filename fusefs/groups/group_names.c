@@ -36,7 +36,6 @@ static const struct fixed_name queue_names[] = {
 };
 
 static const struct fixed_name kafka_names[] = {
-	{ GROUP_FILE_MEMBERS, NODE_GROUP_KAFKA, false },
 	{ GROUP_FILE_OFFSETS, NODE_GROUP_KAFKA, false },
 };
 

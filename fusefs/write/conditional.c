@@ -12,16 +12,6 @@
 #include <errno.h>
 #include <stdio.h>
 
-int conditional_check_open(const struct fs *fs, struct be_why *why)
-{
-	if (fs->topics->has_conditional_appends(fs->topics->ctx))
-		return 0;
-	snprintf(why->text, sizeof(why->text),
-		 "an append at an expected offset requires a finalized upgrade: upgrade every "
-		 "broker and client-only mount, and write finalize to cluster/control");
-	return -EOPNOTSUPP;
-}
-
 int conditional_reject_partial(struct handle *h, const char *unit, struct be_why *why)
 {
 	producer_of(h)->tail_err = -EINVAL;

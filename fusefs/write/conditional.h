@@ -21,8 +21,6 @@ static inline bool is_conditional(const struct handle *h)
 	return h->view.has_at && h->kind == NODE_DATA && h->can_write;
 }
 
-/* Fails with -EOPNOTSUPP while a broker that lacks this feature could become the leader. */
-MUST_CHECK int conditional_check_open(const struct fs *fs, struct be_why *why);
 /* Whether a write must be retried after part_fetch(), because its key cannot be looked up yet. */
 bool conditional_needs_fetch(const struct fs *fs, const struct handle *h);
 /* Validates and appends one write. After success, call conditional_on_done() when its wait ends. */

@@ -40,8 +40,6 @@ int produce_open(struct fs *fs, struct handle *h, const struct where *w, struct 
 	int64_t delay_ms;
 	int r = h->kind == NODE_DELAY ? batch_check_delay(h, &delay_ms, why) : 0;
 
-	if (!r && is_conditional(h))
-		r = conditional_check_open(fs, why);
 	if (r)
 		return r;
 	if (rdwr_open(h) || producer_new(h))

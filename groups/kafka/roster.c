@@ -191,8 +191,7 @@ int roster_find(const struct roster *r, const struct roster_request *q, struct r
 		instance.text ? roster_find_instance(r, instance) : roster_find_id(r, id);
 
 	if (!m)
-		return roster_is_elsewhere(r, NULL) ? ERROR_NOT_COORDINATOR
-						    : ERROR_UNKNOWN_MEMBER_ID;
+		return ERROR_UNKNOWN_MEMBER_ID;
 	if (word_compare(m->text[MEMBER_ID], id))
 		return ERROR_FENCED_INSTANCE_ID;
 	*ret = m;
@@ -244,19 +243,6 @@ uint32_t roster_slot(const struct roster *r, const struct roster_member *m)
 uint32_t roster_claim_slot(const struct roster *r)
 {
 	return managed_slot(r, group_exclusive(r->core));
-}
-
-bool roster_is_elsewhere(const struct roster *r, struct word *ret_place)
-{
-	const char *name = group_exclusive(r->core);
-	size_t len = strlen(ROSTER_CLAIM_PREFIX);
-
-	if (!name || strncmp(name, ROSTER_CLAIM_PREFIX, len) != 0 ||
-	    roster_claim_slot(r) != GROUP_NONE)
-		return false;
-	if (ret_place)
-		*ret_place = word_of(name + len);
-	return true;
 }
 
 /* ---- Commits ---- */

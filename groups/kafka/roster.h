@@ -172,8 +172,6 @@ bool roster_resubscribes(const struct roster_member *m, const struct roster_requ
 void roster_touch(struct roster *r, struct roster_member *m, int64_t now_ms);
 /* The member's slot in the core, or GROUP_NONE. */
 uint32_t roster_slot(const struct roster *r, const struct roster_member *m);
-/* Whether a gateway of an older release has classic members of the group, and which one. */
-bool roster_is_elsewhere(const struct roster *r, struct word *ret_place);
 /* The times in effect for the consumer or share protocol. */
 struct group_heartbeats roster_heartbeats(const struct roster *r);
 /* Checks the sender of a commit. roster_check_offset() must follow for each partition. */

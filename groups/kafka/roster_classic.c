@@ -373,8 +373,6 @@ int roster_join(struct roster *r, struct roster_request *q)
 
 	if (q->session_ms <= 0)
 		return ERROR_INVALID_SESSION_TIMEOUT;
-	if (roster_is_elsewhere(r, NULL))
-		return ERROR_NOT_COORDINATOR;
 	if (!is_compatible(r, q, m))
 		return ERROR_INCONSISTENT_GROUP_PROTOCOL;
 	if (owns_too_many(r, q))
@@ -421,9 +419,8 @@ int roster_heartbeat(struct roster *r, const struct roster_request *q)
 
 	if (error)
 		return error;
-	/* Older gateways send the group's clients to the gateway that the claim names. */
 	if (m == r->leader)
-		return roster_claim(r, q->place, m->who.uid, q->now_ms);
+		return roster_claim(r, word_of(""), m->who.uid, q->now_ms);
 	return m->changed > m->epoch || m->revoking_ms < INT64_MAX ? ERROR_REBALANCE_IN_PROGRESS
 								   : ERROR_NONE;
 }

@@ -75,14 +75,14 @@ static int put_pattern(struct word topics, struct word regex, struct buf *out, c
 	return err == -EINVAL ? ERROR_INVALID_REGULAR_EXPRESSION : err ? ERROR_NO_MEMORY : 0;
 }
 
-static int join_error(const struct roster *r, int err)
+static int join_error(int err)
 {
 	switch (err) {
 	case 0:
 		return ERROR_NONE;
 	case -EINVAL:
 	case -EBUSY:
-		return roster_is_elsewhere(r, NULL) ? ERROR_NOT_COORDINATOR : ERROR_INVALID_REQUEST;
+		return ERROR_INVALID_REQUEST;
 	case -ENOSPC:
 		return ERROR_GROUP_MAX_SIZE_REACHED;
 	case -EMEDIUMTYPE:
@@ -151,10 +151,10 @@ int roster_subscribe(struct roster *r, struct roster_member *m, struct roster_re
 		for (const char *name; (name = topics_next(&topics)); j.topic_cnt++)
 			buf_put(&scratch, &name, sizeof(name));
 		j.topics = (const char *const *)scratch.data;
-		error = join_error(r, buf_err(&scratch));
+		error = join_error(buf_err(&scratch));
 	}
 	if (!error)
-		error = join_error(r, enter(r, m, j, q));
+		error = join_error(enter(r, m, j, q));
 	buf_fini(&scratch);
 	if (error)
 		return error;

@@ -148,20 +148,6 @@ static bool next_change(struct cursor *c, struct quota *ret)
 	return !c->err;
 }
 
-bool quotas_change_new_keys(const void *sections, size_t len)
-{
-	struct cursor c, changes;
-	struct quota q;
-	unsigned table;
-
-	cur_init(&c, sections, len);
-	while (access_next_section(&c, &table, &changes))
-		while (table == ACCESS_QUOTAS && next_change(&changes, &q))
-			if (q.removed != QUOTA_ALL_KEYS && (q.set | q.removed) > FIRST_KEYS)
-				return true;
-	return false;
-}
-
 /* ---- Lookups ---- */
 
 static int compare(const struct quota_name *a, const struct quota_name *b)
@@ -191,16 +177,6 @@ const struct quota *quotas_at(const struct access *a, uint32_t idx)
 	const struct quotas *all = a->tables[ACCESS_QUOTAS];
 
 	return all && idx < all->cnt ? &all->v[idx]->quota : NULL;
-}
-
-bool quotas_have_new_keys(const struct access *a)
-{
-	const struct quota *q;
-
-	for (uint32_t i = 0; (q = quotas_at(a, i)); i++)
-		if (q->set > FIRST_KEYS)
-			return true;
-	return false;
 }
 
 const struct quota *quotas_find(const struct access *a,

@@ -53,9 +53,6 @@ struct quota_limit quotas_limit(const struct access *a, uint32_t uid, struct wor
 
 /* Kafka's name of the entity type. */
 const char *quota_dimension_name(enum quota_dimension d);
-/* Whether the table, or the sections of a command, have a key that requires wire version 9. */
-bool quotas_have_new_keys(const struct access *a);
-bool quotas_change_new_keys(const void *sections, size_t len);
 
 /* Returns QUOTA_DIMENSION_CNT if there is no such entity type. */
 enum quota_dimension quota_dimension_find(struct word name);

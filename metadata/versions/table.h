@@ -13,34 +13,32 @@
 
 #include "base/assert.h"
 
-/* The oldest version from which a rolling upgrade works. */
-#define WIRE_OLDEST 9U
+/* A metadata log replays as this version until it has a VERSION command. It must never change. */
+#define WIRE_UNVERSIONED 9U
+/* The oldest version that is served, and from which a rolling upgrade works. Older metadata is
+ * raised to it before a broker registers. */
+#define WIRE_OLDEST 11U
 
 /* clang-format off */
 
 /* New fields of old messages and records, and changes of behavior. */
 #define FEATURE_VERSIONS(X) \
-	X(SNAPSHOT_ENDS, 10) /* "A restore moves groups back to their output" */ \
-	X(CONDITIONAL_APPEND, 10) /* "Appends at an expected offset" */ \
-	X(QUEUE_REASONS, 10) /* "The reason of a `release` survives a restart" */ \
-	X(JOIN_ADDRESS, 10) /* "`address=` in `join`" */ \
+	X(SNAPSHOT_ENDS, 10) \
 	X(UNCLEAN_EPOCH, 10) /* The metadata has the unclean elections of tiered partitions */ \
-	X(PRODUCER_PIECES, 11) /* A long incomplete line of a producer is stored in pieces */ \
-	X(RELOAD_NOTICE, 11) /* A broker announces its reload, so that `health` ignores it */ \
 	X(BARE_BATCHES, 11) /* Uncompressed Kafka batches are stored as they were sent */ \
-	X(SURVIVORS, 11) /* "Elections after a power loss do not wait for every replica" */ \
+	X(SURVIVORS, 11) \
 	X(APPEND_ONLY, 12) /* A write-only open of a file with contents needs O_APPEND */ \
 	X(DELETED_ERRNO, 12) /* An open file of a deleted topic or group fails with ENODEV */ \
-	X(SAFE_TRASH, 11) /* "Entries of the trash keep their ACLs and schemas" */ \
-	X(RECORDED_TRIM, 11) /* "`delete-records` also covers replicas that are down" */ \
+	X(SAFE_TRASH, 11) \
+	X(RECORDED_TRIM, 11) \
 	X(SHELL_COMMITS, 12) /* "`commit=shell` in a group's `config`, and as the default" */ \
 	X(TOPIC_INSTANCE, 12) /* A topic's status shows its identity, and event IDs have it */ \
 	X(SYNC_DEFAULT, 12) /* "Topics sync every record by default" */ \
 	X(SOLE_MEMBER_ASKS, 12) /* Only a leader shrinks the ISR to one member */ \
 	X(EARLY_KEY_INDEX, 12) /* Applying key.index=true to several partitions fails */ \
 	X(HAS_BATCHES, 12) /* The header of a compacted segment says whether it has batches */ \
-	X(PRIVATE_LOGINS, 12) /* "`logins private`" */ \
-	X(FINALIZE_MODE, 10) /* WIRE_STATE ends with upgrade.finalize */
+	X(COMMON_DEFAULTS, 12) /* No default depends on the release that created the cluster */ \
+	X(PRIVATE_LOGINS, 12) /* "`logins private`" */
 
 /* enum wire_kind */
 #define MESSAGE_VERSIONS(X) \
@@ -72,7 +70,7 @@
 	X(WIRE_UNFIT, 9) \
 	X(WIRE_COMPRESSED, 9) \
 	X(WIRE_STOP, 9) \
-	X(WIRE_TRIMMED, 10) /* "`delete-records` waits for the in-sync replicas" */
+	X(WIRE_TRIMMED, 10)
 
 /* enum forwarded_kind */
 #define FORWARDED_VERSIONS(X) \
@@ -142,10 +140,10 @@
 	X(METADATA_AUDIT, 8) \
 	X(METADATA_NEW_GATEWAYS, 9) \
 	X(METADATA_LINK, 9) \
-	X(METADATA_SCHEMA_CONTRACT, 10) /* "Schemas with metadata or rules" */ \
-	X(METADATA_SCHEMA_AMEND, 10) /* "A link adds metadata and rules to copied schemas" */ \
-	X(METADATA_VERSION, 10) /* "The metadata records the versions of brokers and mounts" */ \
-	X(METADATA_TRASH, 10) /* "The trash; until then, a deletion is final" */ \
+	X(METADATA_SCHEMA_CONTRACT, 10) \
+	X(METADATA_SCHEMA_AMEND, 10) \
+	X(METADATA_VERSION, 10) \
+	X(METADATA_TRASH, 10) \
 	X(METADATA_RESTORE, 10) \
 	X(METADATA_PURGE, 10) \
 	X(METADATA_GROUP_TRASH, 10) \
@@ -174,8 +172,8 @@
 	X(TOPIC_FILE_DELETE_DELAY_MS, 8, 1, INT64_MAX) \
 	X(TOPIC_UNCLEAN_LEADER_ELECTION, 8, 1, 1) \
 	X(TOPIC_COMPRESSION_TYPE, 9, 2, 5) \
-	X(TOPIC_FLUSH_MESSAGES, 10, 1, INT64_MAX - 1) /* "`flush.messages`" */ \
-	X(TOPIC_FLUSH_MS, 10, 0, 59999) /* "`flush.ms` below 60000" */
+	X(TOPIC_FLUSH_MESSAGES, 10, 1, INT64_MAX - 1) \
+	X(TOPIC_FLUSH_MS, 10, 0, 59999)
 #define GROUP_VALUE_VERSIONS(X) \
 	X(GROUP_COMMIT, 12, 3, 3)
 #define BROKER_VALUE_VERSIONS(X)

@@ -17,7 +17,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 	if (!health_decode(data, len, &h)) {
 		health_merge(&merged, &h, false);
 		health_merge(&merged, &h, true);
-		health_encode(&merged, true, allows, NULL, &message);
+		health_encode(&merged, allows, NULL, &message);
 		CHECK(!buf_err(&message) && !health_decode(message.data, message.len, &again));
 		health_print(&again, allows, NULL, &text);
 	}

@@ -68,7 +68,7 @@ static void try_snapshot(const uint8_t *data, size_t len)
 		buf_init(&b);
 		metadata_encode(md, &b);
 		CHECK(!buf_err(&b));
-		if (le32_load(copy + 4) > 1)
+		if (le32_load(copy + 4) >= 14)
 			CHECK(fuzz_equal(b.data, b.len, copy, len));
 		else
 			try_snapshot(b.data, b.len);

@@ -142,7 +142,7 @@ static bool take_name(struct admin_job *job, struct admin_item *item, struct met
 				  cmd->name);
 	if (disk_random(host->disk, cmd->topic_id, sizeof(cmd->topic_id)))
 		return admin_fail(item, ERROR_UNKNOWN, "cannot generate a topic ID");
-	cmd->uses_shares = metadata_needs_shares(md, cmd);
+	cmd->uses_shares = true;
 	err = metadata_check_proposal(md, cmd, message);
 	return !err || admin_fail(item,
 				  err == -EPERM			     ? ERROR_INVALID_REQUEST

@@ -222,9 +222,6 @@ static void serve_heartbeat(struct group_job *j)
 
 	w.epoch = in_i32(q);
 	in_member(q, 3, &w);
-	/* Moving the claim to this gateway costs a write, and only older gateways need it. */
-	if (metadata_has_new_gateways(metalog_state(j->r->host->meta)))
-		w.place = word_of("");
 	out_head(q, 1,
 		 open_group(j, id, false) ?: group_job_settle(j, roster_heartbeat(j->roster, &w)));
 	out_tags(q);

@@ -159,7 +159,7 @@ static int commit(struct group_job *j, struct word id, struct commit *c)
 	if (j->has_created)
 		group_job_label(j, false, word_of(""));
 	/* Anyone may commit to a group without Kafka members. */
-	if (c->w.epoch >= 0 || j->roster->cnt || roster_is_elsewhere(j->roster, NULL))
+	if (c->w.epoch >= 0 || j->roster->cnt)
 		error = roster_check_commit(j->roster, &c->w, false, &c->member);
 	if (!error && !c->member)
 		error = group_job_take_turn(j);
@@ -210,8 +210,6 @@ static int delete_offsets(struct group_job *j, struct word id, struct commit *c)
 		return ERROR_GROUP_AUTHORIZATION_FAILED;
 	if (error)
 		return error;
-	if (roster_is_elsewhere(r, NULL))
-		return ERROR_NOT_COORDINATOR;
 	if (group_exclusive(r->core) && (!r->cnt || !word_is(r->type, CONSUMER_PROTOCOL)))
 		return ERROR_NON_EMPTY_GROUP;
 	find_partitions(j, c);

@@ -138,8 +138,6 @@ static void serve_classic(struct group_job *j)
 
 	if (!error && j->group->is_queue)
 		error = ERROR_GROUP_ID_NOT_FOUND;
-	if (!error && roster_is_elsewhere(j->roster, NULL))
-		error = ERROR_NOT_COORDINATOR;
 	r = error ? NULL : j->roster;
 	if (r)
 		s = summary_of(j->group);

@@ -1,9 +1,6 @@
 /*
  * FindCoordinator. Any gateway can serve any group or transaction, so the choice only spreads the
  * load.
- *
- * A broker of release 0.2.0 may ask the group's coordinator whether an older gateway has the
- * members. The result is always i8 -1 and a null string.
  */
 #include "daemon/kafka/groups/group_job.h"
 
@@ -59,41 +56,21 @@ static void out_found(struct call *q, struct word key, int error, struct gateway
 		out_node(q, &g);
 }
 
-static void serve(struct group_job *j)
+static void find(struct request *r, int8_t key_type, const struct gateways *all)
 {
-	in_text(&j->q);
-	out_i8(&j->q, -1);
-	out_str(&j->q, NULL);
-}
-
-static void find(struct group_job *j, const struct gateways *all)
-{
-	struct request *r = j->r;
+	char name[TOPIC_TEXT_LEN];
 	bool avoids_self = r->connection->was_sent_away;
 	struct word key = in_text(&r->q);
 
-	if (j->key_type == KEY_TRANSACTION)
+	if (key_type == KEY_TRANSACTION)
 		out_found(&r->q, key, ERROR_NONE,
 			  choose(all, key.len ? key : word_of(""), avoids_self));
-	else if (j->key_type != KEY_GROUP)
+	else if (key_type != KEY_GROUP)
 		out_found(&r->q, key, ERROR_INVALID_REQUEST, (struct gateway){ 0 });
-	else if (!group_name_of(key, j->name))
+	else if (!group_name_of(key, name))
 		out_found(&r->q, key, ERROR_INVALID_GROUP_ID, (struct gateway){ 0 });
 	else
-		out_found(&r->q, key, ERROR_NONE, choose(all, word_of(j->name), avoids_self));
-}
-
-static void find_all(struct request *r)
-{
-	struct group_job *j = r->state;
-	struct gateways all;
-
-	if (!describe_get_gateways(r, &all))
-		return;
-	while (j->left_cnt-- > 0 && !r->q.in.err)
-		find(j, &all);
-	out_tags(&r->q);
-	gateways_fini(&all);
+		out_found(&r->q, key, ERROR_NONE, choose(all, word_of(name), avoids_self));
 }
 
 static bool is_cut_off(struct host *host)
@@ -110,21 +87,24 @@ static bool is_cut_off(struct host *host)
 
 void groups_find_coordinator(struct request *r)
 {
-	struct group_job *j = group_job_new(r, serve);
 	struct call *q = &r->q, ahead = *q;
+	struct gateways all;
+	int32_t cnt = 1;
+	int8_t key_type;
 
-	if (!j)
+	if (!r->connection) {
+		q->in.err = -ENOTCONN;
 		return;
+	}
 	if (q->version >= 4) {
-		j->key_type = in_i8(q);
-		j->left_cnt = in_cnt(q);
+		key_type = in_i8(q);
+		cnt = in_cnt(q);
 	} else {
 		in_text(&ahead);
-		j->key_type = (int8_t)(q->version >= 1 ? in_i8(&ahead) : KEY_GROUP);
-		j->left_cnt = 1;
+		key_type = (int8_t)(q->version >= 1 ? in_i8(&ahead) : KEY_GROUP);
 		q->in.err = ahead.in.err;
 	}
-	if (j->left_cnt > (int32_t)REQUEST_PARTITIONS_MAX)
+	if (cnt > (int32_t)REQUEST_PARTITIONS_MAX)
 		q->in.err = -EMSGSIZE;
 	/* A broker that is cut off can only guess. If the client asks again, the guess was wrong.
 	 */
@@ -134,6 +114,11 @@ void groups_find_coordinator(struct request *r)
 	if (q->version >= 1)
 		out_i32(q, 0); /* throttle time */
 	if (q->version >= 4)
-		out_cnt(q, MAX(j->left_cnt, 0));
-	find_all(r);
+		out_cnt(q, MAX(cnt, 0));
+	if (!describe_get_gateways(r, &all))
+		return;
+	while (cnt-- > 0 && !q->in.err)
+		find(r, key_type, &all);
+	out_tags(q);
+	gateways_fini(&all);
 }

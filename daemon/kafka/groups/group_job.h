@@ -51,7 +51,6 @@ struct group_job {
 	/* For the code that splits the request. */
 	void (*skip)(struct call *q);
 	int32_t left_cnt, found_cnt;
-	int8_t key_type;
 	struct buf found;
 
 	/* Private. */

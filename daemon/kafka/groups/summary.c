@@ -16,7 +16,7 @@ struct summary summary_of(struct be_group *g)
 			s.id = label.id;
 		if (label.is_consumer && !group_exclusive(r->core))
 			s.kind = ROSTER_CONSUMER;
-		if (!group_member_cnt(r->core) || roster_is_elsewhere(r, NULL))
+		if (!group_member_cnt(r->core))
 			s.protocol_type = label.protocol_type;
 	}
 	if (g->is_queue) {

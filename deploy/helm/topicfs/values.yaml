@@ -48,7 +48,6 @@ serviceAccount:
   annotations: {}
 
 # Broker settings, such as `log.retention.hours: 48`. Quote numbers with more than 15 digits.
-# In a cluster that an older release created, `compression.type: producer` saves network and disk.
 settings: {}
 logLevel: info
 

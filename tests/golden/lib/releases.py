@@ -252,7 +252,7 @@ def check_new_formats(node: Node) -> None:
     """The upgrade completes although the old brokers never met a new one."""
     def is_accepted() -> bool:
         try:
-            node.append("topics/t/config", b"errors.deadletterqueue.group.enable=true\n")
+            node.append("topics/t/config", b"sync=true\n")
         except OSError as e:
             assert_eq(errno.EOPNOTSUPP, e.errno)
             return False

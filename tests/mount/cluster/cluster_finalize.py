@@ -1,13 +1,13 @@
 #!/usr/bin/env python3
-# With upgrade.finalize=manual, a single broker and a cluster write only the formats of 0.2.0 until
-# `finalize`. A peer from before 0.2.0 is rejected with a message that says how to upgrade it.
+# With upgrade.finalize=manual, a single broker and a cluster write only the formats of 0.4.0 until
+# `finalize`. A peer from before 0.4.0 is rejected with a message that says how to upgrade it.
 import os
 
 from t import allow_log, assert_eq, assert_errno, run, wait_until
 from three import Cluster, Mount, Node
 
 MANUAL = ("--set", "upgrade.finalize=manual")
-NEW_FORMAT = ("topics/t/config", b"errors.deadletterqueue.group.enable=true\n")
+NEW_FORMAT = ("topics/t/config", b"sync=false\n")
 
 
 def check_held_back(node: Node) -> None:
@@ -49,8 +49,8 @@ def a_cluster() -> None:
         os.mkdir(one.path("topics/t"))
         old = Mount("old", [one.port])
         old.argv[0] = os.environ["BUILD"] + "/tests/mount/newer"
-        old.start(env=os.environ | {"WIRE_VERSION_8": "1"})
-        assert old.process.wait(60) and "upgrade to 0.2.0 first, or stop all" in old.said()
+        old.start(env=os.environ | {"WIRE_VERSION_10": "1"})
+        assert old.process.wait(60) and "upgrade to 0.4.0 and finalize first" in old.said()
         check_held_back(one)
         assert_errno("EINVAL", one.append, "cluster/control", b"finalize\nelect all\n")
         three.stop()

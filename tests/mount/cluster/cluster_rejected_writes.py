@@ -31,7 +31,8 @@ def attempt(mount: Node, name: str, bad: bytes, reloads: bool = False) -> None:
 HUGE, LARGE = b"x" * 1044481, b"x" * 2000
 for brokers, client in ((TOPICFS, TOPICFS), (release("47e0a9ce"), TOPICFS),
                         (TOPICFS, release("47e0a9ce"))):
-    cluster = Cluster("--set", "message.max.bytes=1000", "--set", "upgrade.finalize=manual",
+    finalize = "auto" if client == TOPICFS else "manual"
+    cluster = Cluster("--set", "message.max.bytes=1000", "--set", "upgrade.finalize=" + finalize,
                       nodes=(1,), listed=(1,))
     cluster[1].install(brokers)
     mounted = Mount("client", [cluster[1].port])

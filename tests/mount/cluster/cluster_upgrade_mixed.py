@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# Brokers of release 0.2.0 and of this version repair each other's corrupt segments, move
+# Brokers of release 0.4.0 and of this version repair each other's corrupt segments, move
 # partitions to each other, and delete the files of deleted topics. All of that is checked under an
 # old and under a new controller.
 import contextlib
@@ -8,11 +8,10 @@ import os
 import re
 
 from corrupt import flip, unflip
-from health import await_problem
 from t import CASE_DIR, TOPICFS, allow_log, assert_eq, run, wait_until
 from three import Cluster, Node, release
 
-OLD = release("fc7f0ee8")
+OLD = release("47e0a9ce")
 # A segment is larger than one response to a repair request.
 LINES = [b"record %04d %s\n" % (n, b"." * 1000) for n in range(2500)]
 TEXT = b"".join(LINES)
@@ -132,7 +131,6 @@ def controller() -> Node:
 
 def check_mixed(prefix: str) -> None:
     cluster.converge()
-    await_problem("broker-unchecked", f"brokers/{old.number}", "older release", new.mnt)
     assert "cannot decode" not in old.said()
     check_repairs(prefix)
     check_refusal(prefix + "-both")

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# A cluster of release 0.2.0 is upgraded under load, one process at a time: one broker by a clean
+# A cluster of release 0.4.0 is upgraded under load, one process at a time: one broker by a clean
 # stop, one by a reload, one after kill -9, then the gateways, and last a client-only mount. With
 # upgrade.finalize=manual, it is then downgraded in the same way, and upgraded again without that
 # setting. It has tiered topics, a queue, users, ACLs and spread coordinators. One Kafka transaction
@@ -16,11 +16,8 @@ from t import (CASE_DIR, TOPICFS, Child, assert_eq, assert_errno, opened, pause,
                wait_until)
 from three import Cluster, Mount, Node, free_ports, release
 
-# The release, its wire version, and a setting that it cannot read. cluster_upgrade_previous.py
-# passes those of another release.
-COMMIT, WIRE_VERSION, NEW_FORMAT = globals().get("UPGRADE_FROM", (
-    "fc7f0ee8", 9, ("topics/t/config", b"errors.deadletterqueue.group.enable=true\n")))
-OLD = release(COMMIT)
+OLD, WIRE_VERSION = release("47e0a9ce"), 11
+NEW_FORMAT = ("groups/g/config", b"commit=shell\n")
 STORE = CASE_DIR + "/store"
 OPTIONS = ("--set", f"remote.storage.url=file://{STORE}",
            "--set", "log.retention.check.interval.ms=500",

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# During a rolling upgrade, an event stream moves to a gateway of release 0.3.0 or 0.4.0 and back,
+# During a rolling upgrade, an event stream moves to a gateway of release 0.4.0 and back,
 # without missing or repeating a record. A topic has the same inode number in all releases. After
 # the upgrade is finalized, the old IDs still resume, and lead to IDs with the topic's identity.
 import contextlib
@@ -38,7 +38,7 @@ def create(name, partition_cnt):
 
 def check_moves(name, queries):
     ids = {path: first_id(path) for path in (f"topics/{name}/messages?{q}" for q in queries)}
-    for i, gateway in enumerate((old, new, previous, new, old, previous)):
+    for i, gateway in enumerate((old, new, old)):
         node.append(f"topics/{name}/1", b"v%d\n" % i)
         for path, seen in ids.items():
             values, ids[path] = resume(gateway, path, seen)
@@ -63,9 +63,8 @@ def check_finalized():
 stored = {}
 cluster = Cluster()
 node = cluster[1]
-cluster[2].install(release("fd1a0434"))
-with cluster, Web(mount=node.mnt) as new, Web(mount=node.mnt, binary=release("fd1a0434")) as old, \
-        Web(mount=node.mnt, binary=release("47e0a9ce")) as previous:
+cluster[2].install(release("47e0a9ce"))
+with cluster, Web(mount=node.mnt) as new, Web(mount=node.mnt, binary=release("47e0a9ce")) as old:
     for topic_name, cnt in ("kept", 2), ("trimmed", 2), ("wide", 257):
         create(topic_name, cnt)
     for partition in 0, 1:

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A take-over stops the old cluster, also one of release 0.2.0, and rejects a swept snapshot. A
+"""A take-over stops the old cluster, also one of release 0.4.0, and rejects a swept snapshot. A
 restore test never becomes the backup, and can be removed."""
 import glob
 import shlex
@@ -17,7 +17,7 @@ CLAIM = f"{2 ** 62:020}"
 
 
 class OldBroker(Broker):
-    binary = release("fc7f0ee8")
+    binary = release("47e0a9ce")
 
 
 def tool(*argv, status=0):

@@ -82,13 +82,8 @@ try:
 finally:
     run("umount", "-l", DATA, cwd="/")
 
-with (Cluster(*KEEPS, "--set", "trash.max.partitions=3", "--set", "upgrade.finalize=manual")
-      as cluster, Mount("client", [node.port for node in cluster]) as client):
-    for node in *cluster, client:
-        await_problem("trash-off", "trash", mount=node.mnt)
-    wait_until(lambda: not run("echo finalize > cluster/control", cwd=cluster[1].mnt,
-                               status=None)[0], 30)
-    await_clear("trash-off", mount=client.mnt)
+with (Cluster(*KEEPS, "--set", "trash.max.partitions=3") as cluster,
+      Mount("client", [node.port for node in cluster]) as client):
     for letter in "abcdef":
         discard(client, letter, b"x\n" if letter in "abc" else b"")
     wait_until(lambda: len(names(mount=client.mnt)) <= 3, 60)

@@ -2,7 +2,6 @@
 # The trash pauses retention, expires its entries, evicts them early with a report, uses up no
 # quota, and follows the permissions of the original name.
 import os
-import shutil
 
 from t import (CASE_DIR, DATA, MNT, Broker, Child, append, assert_eq, assert_errno,
                assert_errors_line, make_topic, read, skip, topic, wait_until)
@@ -89,9 +88,3 @@ with Broker(*KEEPS, "--set", "trash.retention.ms=200"):
 with Broker(*KEEPS, "--set", "trash.retention.ms=0"):
     os.rmdir(topic("pay"))
     assert_eq([], entries())
-shutil.rmtree(DATA)
-with Broker(*KEEPS, "--set", "upgrade.finalize=manual"):
-    make_topic("t")
-    os.rmdir(topic("t"))
-    assert_eq([], os.listdir(MNT + "/trash/topics"))
-    assert_errors_line("cannot be undone, because the upgrade is not finalized")

@@ -104,7 +104,7 @@ static void test_what_concerns_a_broker(void **state)
 {
 	wire_put_state(&b,
 		       &(struct wire_state){ .is_empty = true, .list_hash = 0x0102030405060708 });
-	get_whole();
+	get(10);
 	assert_int_equal(got.kind, WIRE_STATE);
 	assert_true(got.state.is_empty);
 	assert_int_equal(got.state.list_hash, 0x0102030405060708);
@@ -161,34 +161,32 @@ static void test_a_release_is_one_short_word(void **state)
 	wire_put_state(&b, &sent);
 	assert_int_equal(wire_get(b.data, b.len, &got), 0);
 	assert_string_equal(got.state.release, "0.2.0");
-	b.data[b.len - 1] = '\n';
+	/* Four bytes follow the release. */
+	b.data[b.len - 5] = '\n';
 	assert_int_equal(wire_get(b.data, b.len, &got), -EBADMSG);
-
-	/* An earlier release sends none. */
-	assert_int_equal(wire_get(b.data, b.len - strlen(sent.release), &got), 0);
-	assert_string_equal(got.state.release, "");
 
 	buf_reset(&b);
 	memset(sent.release, '1', sizeof(sent.release) - 1);
 	wire_put_state(&b, &sent);
 	assert_int_equal(wire_get(b.data, b.len, &got), 0);
-	buf_put_u8(&b, '1');
+	b.data[b.len - 4] = '1';
 	assert_int_equal(wire_get(b.data, b.len, &got), -EBADMSG);
 }
 
-static void test_the_version_of_old_mounts_follows_the_release(void **state)
+static void test_the_finalize_setting_follows_the_release(void **state)
 {
-	struct wire_state sent = { .mounts_version = 8 };
+	struct wire_state sent = { .is_manual = true };
 
 	memset(sent.release, '1', sizeof(sent.release) - 1);
 	buf_reset(&b);
 	wire_put_state(&b, &sent);
 	assert_int_equal(wire_get(b.data, b.len, &got), 0);
 	assert_string_equal(got.state.release, sent.release);
-	assert_int_equal(got.state.mounts_version, 8);
+	assert_true(got.state.is_manual);
 	assert_int_equal(wire_get(b.data, b.len - 1, &got), -EBADMSG);
-	assert_int_equal(wire_get(b.data, b.len - 3, &got), 0);
-	assert_int_equal(got.state.mounts_version, 0);
+	b.data[b.len - 1] = 1;
+	assert_int_equal(wire_get(b.data, b.len, &got), 0);
+	assert_false(got.state.is_manual);
 }
 
 /* The cluster decodes all messages into one struct, and marks those of restricted mounts. */
@@ -669,7 +667,7 @@ int main(void)
 		TEST(test_what_concerns_a_broker),
 		TEST(test_unfit_replicas_round_trip),
 		TEST(test_a_release_is_one_short_word),
-		TEST(test_the_version_of_old_mounts_follows_the_release),
+		TEST(test_the_finalize_setting_follows_the_release),
 		TEST(test_a_forwarded_message_starts_unrestricted),
 		TEST(test_a_kind_that_is_not_there_is_refused),
 		TEST(test_votes),

@@ -280,12 +280,11 @@ static void test_the_work_grows_with_the_partitions(void **state)
 	assert_in_range(steps_for(5), few, 8 * few);
 }
 
-static void reloads(uint32_t version)
+static void reloads(void)
 {
 	struct buf snapshot = { 0 };
 
 	metadata_encode(md, &snapshot);
-	assert_int_equal(le32_load(snapshot.data + 4), version);
 	metadata_free(md);
 	assert_int_equal(metadata_decode(snapshot.data, snapshot.len, &md), 0);
 	buf_fini(&snapshot);
@@ -299,14 +298,14 @@ static void test_only_the_current_run_can_move_or_finish(void **state)
 	assert_int_equal(acts(BALANCE_MOVE, 0), -ESTALE);
 	assert_int_equal(acts(BALANCE_START, 0), 0);
 	run = metadata_balance(md)->run;
-	reloads(9);
+	reloads();
 	assert_int_equal(acts(BALANCE_MOVE, run), 0);
 	assert_int_equal(acts(BALANCE_CANCEL, 0), 0);
 	assert_int_equal(acts(BALANCE_MOVE, run), -ESTALE);
 	assert_int_equal(acts(BALANCE_START, 0), 0);
 	assert_int_equal(acts(BALANCE_FINISH, run), -ESTALE);
 	assert_int_equal(acts(BALANCE_FINISH, metadata_balance(md)->run), 0);
-	reloads(3);
+	reloads();
 }
 
 static void test_new_partitions_and_drains_avoid_a_used_host(void **state)
@@ -314,7 +313,7 @@ static void test_new_partitions_and_drains_avoid_a_used_host(void **state)
 	for (uint32_t node = 1; node <= 12; node++)
 		joins(node, 1 + (node - 1) / 4, 0);
 	assert_int_equal(acts(BALANCE_SPREAD_HOSTS, 0), 0);
-	reloads(9);
+	reloads();
 	creates(120, 3);
 	creates(120, 2);
 	creates(120, 4);

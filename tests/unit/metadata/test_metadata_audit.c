@@ -83,16 +83,11 @@ static void reload(void)
 
 static void test_nothing_is_audited_by_default(void **state)
 {
-	struct buf b = { 0 };
-
 	assert_int_equal(create_audit_topic(AUDIT_TOPIC), -EINVAL);
 	assert_int_equal(APPLY(.kind = METADATA_CREATE, .topic_id = "t", .name = AUDIT_TOPIC,
 			       .partition_cnt = 1),
 			 0);
 	assert_false(metadata_audit(md)->is_on);
-	metadata_encode(md, &b);
-	assert_int_equal(le32_load(b.data + 4), 2);
-	buf_fini(&b);
 
 	/* The user's topic stays an ordinary one. */
 	assert_int_equal(APPLY(.kind = METADATA_AUDIT, BY(0)), 0);

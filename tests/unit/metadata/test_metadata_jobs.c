@@ -54,10 +54,10 @@ static void test_a_replica_goes_when_the_new_one_is_in_sync(void **state)
 	assert_int_equal(assign(md, "t", 1, 4, 3), 0);
 	is_shown(md, "t", 0, "leader=1 replicas=1,4,3,2 isr=1,3,2 leaving=2");
 	assert_true(partition(md, "t", 0)->epoch > epoch);
-	assert_int_equal(snapshot_version(md), 4);
+	assert_int_equal(snapshot_version(md), 14);
 	assert_true(caught_up(md, "t", 4));
 	is_shown(md, "t", 0, "leader=1 replicas=1,4,3 isr=1,4,3");
-	assert_int_equal(snapshot_version(md), 3);
+	assert_int_equal(snapshot_version(md), 14);
 	metadata_free(md);
 }
 
@@ -185,7 +185,7 @@ static void test_a_drained_broker_gives_its_replicas_to_others(void **state)
 	assert_int_equal(appoint(md, "t", 4), 0);
 	is_shown(md, "t", 0, "leader=4 replicas=4,2,3 isr=4,2,3");
 	assert_int_equal(metadata_kept_cnt(md, 1), 0);
-	assert_int_equal(snapshot_version(md), 4);
+	assert_int_equal(snapshot_version(md), 14);
 	/* The broker stays drained across a restart. */
 	joins(md, 1);
 	assert_int_equal(metadata_find_broker(md, 1)->duty, DUTY_DRAINS);
@@ -240,13 +240,13 @@ static void test_an_added_broker_counts_when_it_has_joined(void **state)
 	assert_int_equal(tell(md, METADATA_ADD, 3), 0);
 	assert_int_equal(partition(md, "t", 0)->replica_cnt, 2);
 	assert_int_equal(set(md, "t", TOPIC_REPLICATION_FACTOR, 3), -EINVAL);
-	assert_int_equal(snapshot_version(md), 4);
+	assert_int_equal(snapshot_version(md), 14);
 	is_refused(tell(md, METADATA_DRAIN, 3), -EINVAL, "broker 3 has not joined yet");
 	/* Adding it again can correct a wrong address. */
 	assert_int_equal(tell(md, METADATA_ADD, 3), 0);
 	joins(md, 3);
 	assert_int_equal(partition(md, "t", 0)->replica_cnt, 3);
-	assert_int_equal(snapshot_version(md), 3);
+	assert_int_equal(snapshot_version(md), 14);
 	metadata_free(md);
 }
 
@@ -274,7 +274,7 @@ static void test_a_live_broker_is_drained_before_it_is_removed(void **state)
 	assert_true(caught_up(md, "t", 4));
 	assert_int_equal(tell(md, METADATA_REMOVE, 3), 0);
 	is_refused(tell(md, METADATA_REMOVE, 3), -ENOENT, "there is no broker 3");
-	assert_int_equal(snapshot_version(md), 4);
+	assert_int_equal(snapshot_version(md), 14);
 	/* A removed broker cannot rejoin until it is added again. */
 	again = join_cmd(3, "disk");
 	is_refused(apply(md, &again), -EPERM,
@@ -452,12 +452,12 @@ static void test_a_change_with_an_outdated_basis_fails(void **state)
 	memcpy(cmd.topic_id, t->id, 16);
 	assert_int_equal(set(md, "t", TOPIC_SEGMENT_MS, 5), 0);
 	assert_int_equal(apply(md, &cmd), -EAGAIN);
-	assert_int_equal(snapshot_version(md), 3);
+	assert_int_equal(snapshot_version(md), 14);
 	cmd.basis = metadata_basis(t);
 	assert_int_equal(apply(md, &cmd), 0);
-	assert_int_equal(snapshot_version(md), 7);
+	assert_int_equal(snapshot_version(md), 14);
 	assert_int_equal(set(md, "t", TOPIC_PREALLOCATE, 0), 0);
-	assert_int_equal(snapshot_version(md), 3);
+	assert_int_equal(snapshot_version(md), 14);
 	metadata_free(md);
 }
 
@@ -490,10 +490,10 @@ static void test_spreading_moves_the_offsets_to_all_brokers(void **state)
 		preferred |= 1U << metadata_preferred(partition(md, "__consumer_offsets", i));
 	assert_int_equal(preferred, 0x1e);
 	assert_int_equal(assign(md, "__consumer_offsets", 2, 3, 4), 0);
-	assert_int_equal(snapshot_version(md), 10);
+	assert_int_equal(snapshot_version(md), 14);
 	metadata_rescue(md, cluster_id, 1);
 	assert_false(metadata_is_spread(md));
-	assert_int_equal(snapshot_version(md), 2);
+	assert_int_equal(snapshot_version(md), 14);
 	metadata_free(md);
 }
 
@@ -520,7 +520,7 @@ static void test_a_request_to_spread_lets_only_the_data_topic_grow(void **state)
 	assert_int_equal(apply(md, &request), 0);
 	request.action = BALANCE_CANCEL;
 	assert_int_equal(apply(md, &request), 0);
-	assert_int_equal(snapshot_version(md), 9);
+	assert_int_equal(snapshot_version(md), 14);
 	assert_int_equal(apply(md, &grow), 0);
 	assert_int_not_equal(partition(md, data.name, 1)->leader,
 			     partition(md, data.name, 2)->leader);

@@ -70,16 +70,16 @@ static void test_overrides_survive_a_snapshot_until_they_are_removed(void **stat
 	assert_int_equal(set(md, 2, "log.retention.ms", 5), 0);
 	assert_int_equal(set(md, 2, "log.cleaner.backoff.ms", 6), 0);
 	assert_int_equal(set(md, 3, "log.retention.ms", 5), -ENOENT);
-	assert_int_equal(restore(&md), 7);
+	assert_int_equal(restore(&md), 14);
 	assert_int_equal(get(md, 0, "log.retention.ms"), -1);
 	assert_int_equal(metadata_find_overrides(md, 1)->set, 0);
 	assert_int_equal(apply(md, &clear), 0);
-	assert_int_equal(restore(&md), 7);
+	assert_int_equal(restore(&md), 14);
 	assert_int_equal(get(md, 2, "log.retention.ms"), 5);
 	assert_int_equal(get(md, 2, "log.cleaner.backoff.ms"), 6);
 	clear.node = 2;
 	assert_int_equal(apply(md, &clear), 0);
-	assert_int_equal(restore(&md), 3);
+	assert_int_equal(restore(&md), 14);
 	metadata_free(md);
 }
 
@@ -157,7 +157,7 @@ static void test_a_rescued_broker_keeps_its_values(void **state)
 		assert_int_equal(set(md, node, "log.retention.ms", 10 + node), 0);
 	metadata_adopt_overrides(md, (const uint8_t[16]){ 2 });
 	metadata_rescue(md, cluster_id, 1);
-	assert_int_equal(restore(&md), 7);
+	assert_int_equal(restore(&md), 14);
 	assert_int_equal(get(md, 0, "log.retention.ms"), 12);
 	assert_int_equal(get(md, 0, "log.roll.ms"), 9);
 	metadata_free(md);
@@ -289,12 +289,12 @@ static void test_the_numbers_are_stable(void **state)
 		"auto.create.topics.enable delete.topic.enable allow.everyone.if.no.acl.found "
 		"trash.retention.ms trash.max.disk.percent trash.max.partitions "
 		"internal.election.delay.ms offsets.retention.minutes remote.snapshot.retention.ms "
-		"transactional.id.expiration.ms ");
+		"transactional.id.expiration.ms log.storage.format ");
 	buf_fini(&names);
 }
 
-/* An older broker stops at both versions. It would skip a value that is merely out of range. */
-static void test_a_new_compression_type_raises_the_versions(void **state)
+/* Release 0.4.0 rejects a command whose flag does not match its value. */
+static void test_a_new_compression_type_flags_the_command(void **state)
 {
 	for (int64_t type = COMPRESSION_NONE; type <= COMPRESSION_LZ4; type++) {
 		struct metadata_cmd cmd = set_cmd(type % 2, "compression.type", type);
@@ -304,7 +304,7 @@ static void test_a_new_compression_type_raises_the_versions(void **state)
 		metadata_cmd_encode(&cmd, &b);
 		assert_int_equal(b.data[0], type > COMPRESSION_ZSTD ? 66 : 2);
 		assert_int_equal(apply(md, &cmd), 0);
-		assert_int_equal(restore(&md), type > COMPRESSION_ZSTD ? 13 : 7);
+		assert_int_equal(restore(&md), 14);
 		assert_int_equal(metadata_default_compression(md), COMPRESSION_NONE);
 		buf_fini(&b);
 		metadata_free(md);
@@ -326,7 +326,7 @@ static void test_the_default_compression_survives_rescue_and_growth(void **state
 	cmd.defaults_to_producer = false;
 	assert_int_equal(apply(md, &cmd), 0);
 	metadata_rescue(md, cmd.directory_id, 0);
-	assert_int_equal(restore(&md), 13);
+	assert_int_equal(restore(&md), 14);
 	assert_int_equal(metadata_default_compression(md), COMPRESSION_PRODUCER);
 	metadata_free(md);
 }
@@ -345,7 +345,7 @@ int main(void)
 		cmocka_unit_test(test_an_old_value_of_one_broker_counts_until_it_is_replaced),
 		cmocka_unit_test(test_a_rescue_keeps_the_safer_values_of_other_brokers),
 		cmocka_unit_test(test_the_numbers_are_stable),
-		cmocka_unit_test(test_a_new_compression_type_raises_the_versions),
+		cmocka_unit_test(test_a_new_compression_type_flags_the_command),
 		cmocka_unit_test(test_the_default_compression_survives_rescue_and_growth),
 	};
 

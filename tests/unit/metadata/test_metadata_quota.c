@@ -20,18 +20,17 @@ static struct metadata_cmd creation(enum metadata_kind kind, uint32_t uid)
 
 static int propose(struct metadata *md, struct metadata_cmd cmd)
 {
-	cmd.uses_shares = metadata_needs_shares(md, &cmd);
+	cmd.uses_shares = true;
 	return apply(md, &cmd);
 }
 
 /* Replaces the state with its snapshot. */
-static struct metadata *reload(struct metadata *md, uint32_t version)
+static struct metadata *reload(struct metadata *md)
 {
 	struct buf b = { 0 };
 
 	metadata_encode(md, &b);
 	metadata_free(md);
-	assert_int_equal(le32_load(b.data + 4), version);
 	assert_int_equal(metadata_decode(b.data, b.len, &md), 0);
 	buf_fini(&b);
 	return md;
@@ -40,19 +39,17 @@ static struct metadata *reload(struct metadata *md, uint32_t version)
 static struct metadata *check_count(enum metadata_kind kind, uint32_t share)
 {
 	struct metadata *md = fresh();
-	struct metadata_cmd old = creation(kind, BOB);
+	struct metadata_cmd old;
 
-	assert_false(metadata_needs_shares(md, &old));
 	for (uint32_t i = 0; i < share; i++)
 		assert_int_equal(propose(md, creation(kind, BOB)), 0);
-	assert_false(metadata_has_shares(md));
 	assert_int_equal(propose(md, creation(kind, BOB)), -ENOSPC);
 	/* An older broker's command has the result that it had there. */
 	old = creation(kind, ANNA);
 	assert_int_equal(apply(md, &old), -ENOSPC);
 	assert_non_null(strstr(result.sentence, "the limit of 65536 "));
 	assert_int_equal(propose(md, creation(kind, ANNA)), 0);
-	md = reload(md, 13);
+	md = reload(md);
 	assert_int_equal(propose(md, creation(kind, BOB)), -ENOSPC);
 	assert_non_null(strstr(result.sentence, "uid 1002 has reached the limit of 65536 "));
 	assert_int_equal(propose(md, creation(kind, CARL)), 0);
@@ -112,7 +109,7 @@ static void test_schemas(void **state)
 
 	memcpy(cmd.name, metadata_subject_at(md, 0)->name, sizeof(cmd.name));
 	assert_int_equal(propose(md, cmd), 0);
-	md = reload(md, 13);
+	md = reload(md);
 	assert_int_equal(add_schema(md, BOB), -ENOSPC);
 	cmd.kind = METADATA_SCHEMA_PURGE;
 	cmd.deleted_serial = metadata_deleted_from(md, 0)->serial;

@@ -17,7 +17,7 @@ static void test_a_single_broker_places_nothing(void **state)
 	assert_int_equal(set(md, "t", TOPIC_REPLICATION_FACTOR, 1), 0);
 	assert_int_equal(set(md, "t", TOPIC_REPLICATION_FACTOR, 2), -EINVAL);
 	assert_string_equal(result.sentence, "replication.factor cannot be 2: there is 1 broker");
-	assert_int_equal(snapshot_version(md), 2);
+	assert_int_equal(snapshot_version(md), 14);
 	metadata_free(md);
 }
 
@@ -36,7 +36,7 @@ static void test_the_first_to_join_has_everything(void **state)
 	is_shown(md, "old", 1, "leader=1 replicas=1 isr=1");
 	/* Its existing records have lower terms as their epochs. */
 	assert_int_equal(partition(md, "old", 1)->epoch, 7);
-	assert_int_equal(snapshot_version(md), 3);
+	assert_int_equal(snapshot_version(md), 14);
 	/* There is no way back to a single broker, because epochs no longer equal terms. */
 	cmd.incarnation = ++incarnations[1];
 	assert_int_equal(apply(md, &cmd), -EINVAL);
@@ -512,7 +512,7 @@ static void test_the_quorum_is_in_the_snapshot(void **state)
 
 	/* This also works before any broker has joined. */
 	assert_int_equal(apply(md, &cmd), 0);
-	assert_int_equal(snapshot_version(md), 3);
+	assert_int_equal(snapshot_version(md), 14);
 	buf_init(&b);
 	metadata_encode(md, &b);
 	assert_int_equal(metadata_decode(b.data, b.len, &again), 0);

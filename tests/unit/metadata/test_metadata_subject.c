@@ -209,9 +209,7 @@ static void test_a_soft_deleted_id_survives_a_snapshot(void **state)
 	cmd.deleted_serial = d->serial;
 	assert_int_equal(apply(md, &cmd), 0);
 	assert_int_equal(apply(md, &cmd), -ENOENT);
-	buf_reset(&b);
-	metadata_encode(md, &b);
-	assert_int_equal(b.data[4], 5);
+	assert_null(metadata_deleted_from(md, 0));
 	buf_fini(&b);
 	metadata_free(md);
 	metadata_free(got);

@@ -101,7 +101,6 @@ static struct metadata *read_again(struct metadata *md)
 	struct metadata *ret;
 
 	metadata_encode(md, &first);
-	assert_int_equal(le32_load(first.data + 4), 11);
 	assert_int_equal(metadata_decode(first.data, first.len, &ret), 0);
 	metadata_encode(ret, &second);
 	assert_int_equal(first.len, second.len);

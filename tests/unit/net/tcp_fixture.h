@@ -126,8 +126,9 @@ UNUSED static void take(struct node *n, const struct net_event *ev)
 		n->refused[from]++;
 		memcpy(n->sentence, ev->sentence, sizeof(n->sentence));
 		break;
+	case NET_TOO_OLD:
 	case NET_NONE:
-		fail_msg("nothing happened");
+		fail_msg("unexpected event %d", ev->kind);
 	}
 }
 

@@ -140,39 +140,22 @@ static void test_golden_bytes(void **state)
 	metadata_free(md);
 }
 
-static bool needs_new_brokers(const char *line, uint8_t *ret_last_byte)
-{
-	struct buf changes = { 0 }, sections = { 0 };
-	char message[SENTENCE_MAX];
-	bool ret;
-
-	assert_int_equal(parse(line, &changes, message), 0);
-	ASSERT(changes.data);
-	access_put_section(&sections, ACCESS_QUOTAS, &changes);
-	ret = quotas_change_new_keys(sections.data, sections.len);
-	*ret_last_byte = changes.data[changes.len - 1];
-	buf_fini(&changes);
-	buf_fini(&sections);
-	return ret;
-}
-
-static void test_a_removal_stays_readable_for_older_brokers(void **state)
+static void test_a_removal_of_a_whole_entry_names_the_first_keys(void **state)
 {
 	struct metadata *md = fresh();
-	uint8_t removed;
+	char message[SENTENCE_MAX];
+	struct buf changes = { 0 };
 
-	assert_true(needs_new_brokers("user=a groups=1", &removed));
-	assert_true(needs_new_brokers("remove user=a schema_bytes", &removed));
-	assert_false(needs_new_brokers("remove user=a", &removed));
-	assert_int_equal(removed, 31);
+	assert_int_equal(parse("remove user=a", &changes, message), 0);
+	ASSERT(changes.data);
+	assert_int_equal(changes.data[changes.len - 1], 31);
+	buf_fini(&changes);
 	change(md, "user=a partitions=1 groups=2");
-	assert_true(metadata_has_shares(md));
 	change(md, "remove user=a producer_byte_rate consumer_byte_rate connections partitions "
 		   "transaction_bytes");
 	assert_int_equal(quotas_at(metadata_access(md), 0)->set, 1U << QUOTA_GROUPS);
 	change(md, "remove user=a");
 	assert_null(quotas_at(metadata_access(md), 0));
-	assert_false(metadata_has_shares(md));
 	metadata_free(md);
 }
 
@@ -230,7 +213,7 @@ int main(void)
 		cmocka_unit_test(test_the_most_specific_entity_wins),
 		cmocka_unit_test(test_invalid_lines),
 		cmocka_unit_test(test_golden_bytes),
-		cmocka_unit_test(test_a_removal_stays_readable_for_older_brokers),
+		cmocka_unit_test(test_a_removal_of_a_whole_entry_names_the_first_keys),
 		cmocka_unit_test(test_the_table_is_bounded),
 		cmocka_unit_test(test_partitions_are_counted_after_a_snapshot),
 	};

@@ -1,0 +1,56 @@
+#!/usr/bin/env python3
+# Release 0.4.0 runs on the directories of 0.2.0 or 0.3.0, and is not finalized. A new broker or
+# mount stops next to it, and 0.4.0 then continues on that directory. Once all brokers have stopped,
+# two new ones raise the version, and the third replays that with 0.4.0.
+from lib import releases as golden
+from lib.raising import ADVICE, MANUAL, check_raised, check_stops
+from openmetrics import read_metrics
+from t import TOPICFS, allow_log, assert_eq, run
+from three import Mount, Node, release
+
+OLD = release("47e0a9ce")
+
+
+def version(node: Node) -> float:
+    return read_metrics(node.mnt)[0]["topicfs_finalized_wire_version"]
+
+
+def check(commit: str, old_version: int) -> None:
+    shown, cluster = golden.unpack(commit, "cluster-killed"), golden.brokers(3)
+    one, two, three = cluster
+    for node in cluster:
+        node.install(OLD)
+        node.argv += MANUAL
+    with cluster:
+        one.install(TOPICFS)
+        assert run(TOPICFS, "reload", one.mnt, cwd="/", limit_s=60, status=None)[0]
+        assert ADVICE in one.said()
+        golden.check_files(one, shown, golden.RECORDS)
+        one.stop()
+        check_stops(one)
+        check_stops(Mount("client", [two.port]))
+        one.install(OLD)
+        one.start()
+        one.wait_ready()
+        assert_eq([old_version] * 3, [version(node) for node in cluster])
+        golden.check_files(one, shown, golden.RECORDS)
+
+        for node in cluster:
+            node.stop()
+        for node in one, two:
+            node.install(TOPICFS)
+            node.start()
+        for node in one, two:
+            node.wait_ready()
+            check_raised(node)
+        three.start()
+        three.wait_ready()
+        assert_eq([11] * 3, [version(node) for node in cluster])
+        golden.wait_until_online(cluster)
+        golden.check_files(three, shown, golden.RECORDS)
+
+
+golden.isolate()
+allow_log("too old|ended after an error|reload")
+check("fd1a0434", 10)
+check("fc7f0ee8", 9)
