@@ -49,6 +49,21 @@ static bool is_held_back(const struct metadata *md)
 	return false;
 }
 
+/* A stopped broker keeps its registration, but may return with the previous release. */
+static int check_live(const struct metadata *md, struct be_why *why)
+{
+	const struct metadata_broker *b;
+
+	for (uint32_t i = 0; metadata_is_cluster(md) && (b = metadata_broker_at(md, i)); i++) {
+		if (b->is_live || b->duty > DUTY_DRAINS)
+			continue;
+		if (why)
+			sentence_refuse(why->text, UPGRADE_BROKER_TEXT, b->node);
+		return -EBUSY;
+	}
+	return 0;
+}
+
 static int propose_version(struct host *host, unsigned version, struct completion *token,
 			   struct be_why *why)
 {
@@ -67,7 +82,7 @@ int cluster_finalize(struct host *host, bool is_automatic, struct completion *to
 	if (metadata_version(md) >= wire_newest() ||
 	    (is_automatic && (host->options->config.finalizes_manually || is_held_back(md))))
 		return 0;
-	return propose_version(host, wire_newest(), token, why);
+	return check_live(md, why) ?: propose_version(host, wire_newest(), token, why);
 }
 
 int cluster_raise_alone(struct host *host, bool may_finalize, struct be_why *why)

@@ -21,6 +21,11 @@ def halt(node: Node) -> None:
     node.process.wait(60)
 
 
+def is_blocked_by_broker_3(node: Node) -> bool:
+    assert_errno("EBUSY", node.append, "cluster/control", b"finalize\n")
+    return b"broker 3 is down" in node.read("errors")
+
+
 def check(release: str) -> None:
     shown, cluster = golden.unpack(release, "cluster-killed"), golden.brokers(3)
     one, two, three = cluster
@@ -38,8 +43,7 @@ def check(release: str) -> None:
             node.wait_ready()
             check_raised(node)
             golden.check_files(node, shown, golden.RECORDS)
-        assert_errno("EBUSY", one.append, "cluster/control", b"finalize\n")
-        assert b"broker 3 is down" in one.read("errors")
+        wait_until(lambda: is_blocked_by_broker_3(one), 30, "the others are registered")
 
         # Now the broker that is too old is rejected, and stops no other broker.
         start_as_too_old(three)

@@ -60,7 +60,8 @@ def a_cluster() -> None:
         three.start()
         three.wait_ready()
         cluster.wait_in_sync("t")
-        two.append("cluster/control", b"finalize\n")
+        wait_until(lambda: not run("echo finalize > cluster/control", cwd=two.mnt, status=None)[0],
+                   30, "broker 3 is registered again")
         for node in cluster:
             check_finalized(node)
 
