@@ -139,7 +139,8 @@ def check_mixed(prefix: str) -> None:
 
 allow_log(r"ERROR \S+-(both|corrupt_\w+)(-0|/0)?: ")
 allow_log(r"unfit to lead until")
-cluster = Cluster("--set", "log.scrub.interval.ms=1000", "--set", "log.cleaner.backoff.ms=50")
+cluster = Cluster("--set", "log.scrub.interval.ms=1000", "--set", "log.cleaner.backoff.ms=50",
+                  "--set", "trash.retention.ms=0")
 old, steady, new = cluster
 for each in cluster:
     each.install(OLD)

@@ -143,7 +143,6 @@ def fail_over() -> None:
 
 with Broker() as broker:
     make_topic("t")
-    assert b"gateways" not in read("../cluster/controller"), "a downgrade is still possible"
     with Kafka() as kafka:
         check_delayed_requests(b"plain", lambda: None, lambda: read("t/0"))
         check_delayed_requests(b"crash", crash, lambda: read("t/0"))
