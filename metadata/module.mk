@@ -11,7 +11,7 @@ metadata_SRC := balance.c broker_overrides.c catalog.c group_config.c metadata.c
 metadata_USES := raft tier/extent.h record/json_text.h metadata/access metadata/audit \
 	quota metadata/versions/table.h metadata/links
 metadata_TESTS := test_balance.c test_group_config.c test_metadata.c test_metadata_audit.c \
-	test_metadata_cluster.c test_metadata_group.c test_metadata_jobs.c \
+	test_metadata_cluster.c test_metadata_group.c test_metadata_jobs.c test_metadata_old.c \
 	test_metadata_overrides.c test_metadata_quota.c test_metadata_registry.c \
 	test_metadata_replica.c test_metadata_rescue.c test_metadata_roles.c \
 	test_metadata_subject.c test_metadata_tier.c test_metadata_trash.c test_placement.c \
