@@ -15,6 +15,7 @@ struct search {
 	struct word rest;     /* the unread text */
 	size_t indent;	      /* of the current line */
 	size_t parent_indent; /* of the last setting if it had no value, otherwise SIZE_MAX */
+	bool is_in_profile;
 	char *value;
 	int result;
 };
@@ -37,6 +38,17 @@ static int copy(struct word value, char ret[PROFILE_VALUE_LEN])
 	return 0;
 }
 
+/* inih's own copy of a section's name is truncated at 49 bytes. */
+static void on_section(struct search *s, const char *start)
+{
+	struct word name = word_trim((struct word){ start, strcspn(start, "]") }, WORD_SPACES);
+
+	if (!word_take_prefix(&name, "profile "))
+		word_take_prefix(&name, "profile\t");
+	s->is_in_profile = word_is(word_trim(name, WORD_SPACES "\""), s->profile);
+	s->parent_indent = SIZE_MAX;
+}
+
 static char *read_line(char *line, int size, void *ctx)
 {
 	struct search *s = ctx;
@@ -51,22 +63,19 @@ static char *read_line(char *line, int size, void *ctx)
 	s->rest = (struct word){ s->rest.text + len, s->rest.len - len };
 	s->indent = strspn(line, " \t");
 	if (line[s->indent] == '[')
-		s->parent_indent = SIZE_MAX;
+		on_section(s, line + s->indent + 1);
 	return line;
 }
 
 static int on_setting(void *ctx, const char *section, const char *name, const char *value)
 {
-	struct word profile = word_trim(word_of(section), WORD_SPACES);
 	struct search *s = ctx;
 
 	/* The lines that are indented below "s3 =" are settings of that service. */
 	if (s->indent > s->parent_indent)
 		return true;
 	s->parent_indent = *value ? SIZE_MAX : s->indent;
-	if (!word_take_prefix(&profile, "profile "))
-		word_take_prefix(&profile, "profile\t");
-	if (word_is(word_trim(profile, WORD_SPACES "\""), s->profile) && !strcasecmp(name, s->name))
+	if (s->is_in_profile && !strcasecmp(name, s->name))
 		s->result = copy(word_of(value), s->value);
 	return true;
 }
@@ -76,7 +85,7 @@ int profile_find(const struct buf *text, const char *profile, const char *name,
 {
 	struct search s = { profile,
 			    name,
-			    { (const char *)text->data, text->len },
+			    word_skip_bom((struct word){ (const char *)text->data, text->len }),
 			    .parent_indent = SIZE_MAX,
 			    .value = ret,
 			    .result = -ENOENT };

@@ -6,8 +6,6 @@
 
 /* The size of a value with its NUL. Session tokens are the longest values. */
 #define PROFILE_VALUE_LEN (8192 + 1)
-/* inih truncates a section at 49 bytes, which must not look like `profile "NAME"`. */
-#define PROFILE_NAME_MAX 38
 
 struct access_keys {
 	char id[PROFILE_VALUE_LEN], secret[PROFILE_VALUE_LEN], token[PROFILE_VALUE_LEN];

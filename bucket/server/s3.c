@@ -62,10 +62,6 @@ void s3_init(struct s3 *s, const struct bucket_settings *settings)
 	if (*s->settings.sse_key && !strcmp(s->settings.sse, "AES256"))
 		sentence_refuse(s->problem,
 				"remote.storage.sse.kms.key.id cannot be used with AES256");
-	if (strlen(s->credentials.profile) > PROFILE_NAME_MAX)
-		sentence_refuse(s->problem,
-				"AWS_PROFILE is longer than %d characters; rename the profile",
-				PROFILE_NAME_MAX);
 	s3_address_init(&s->address, &s->settings);
 	if (http_init())
 		sentence_refuse(s->problem, "cannot initialize libcurl");

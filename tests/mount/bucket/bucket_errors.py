@@ -41,7 +41,6 @@ with S3Server() as server, Proxy(server.port) as proxy:
     fails("EACCES", "secret access key is wrong", AWS_SECRET_ACCESS_KEY=SECRET + "4")
     fails("EACCES", "secret access key is missing", AWS_SECRET_ACCESS_KEY="")
     fails("EACCES", "session token is invalid", AWS_SESSION_TOKEN="old")
-    fails("ENXIO", "AWS_PROFILE is longer than 38", AWS_PROFILE="p" * 39)
     server.skew_s = 3600
     fails("EACCES", "clock differs")
     server.skew_s = 0

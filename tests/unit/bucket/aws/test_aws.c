@@ -58,10 +58,10 @@ static void test_profile_has_long_values(void **state)
 
 static void test_profile_is_not_confused_with_a_longer_one(void **state)
 {
-	char name[PROFILE_NAME_MAX + 1] = "", value[PROFILE_VALUE_LEN];
+	char name[100] = "", value[PROFILE_VALUE_LEN];
 	struct buf text = { 0 };
 
-	memset(name, 'n', PROFILE_NAME_MAX);
+	memset(name, 'n', sizeof(name) - 1);
 	buf_printf(&text, "[profile \"%s\"]\nregion=a\n[profile \"%s-prod\"]\nregion=b", name,
 		   name);
 	assert_int_equal(profile_find(&text, name, "region", value), 0);
