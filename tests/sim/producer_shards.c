@@ -439,7 +439,7 @@ static void topics_are_recreated(struct program *p)
 	MUST(p, size_on(p, mount, "s1/producers/idle") == 5);
 	/* The file is not reopened in the new topic. */
 	program_take_up(p, &stale);
-	MUST(p, program_write_at(p, "old\n", 4, 0) == -ESTALE && program_fsync(p) == -ESTALE);
+	MUST(p, program_write_at(p, "old\n", 4, 0) == -ENODEV && program_fsync(p) == -ENODEV);
 	program_close(p);
 	MUST(p, size_on(p, mount, "s1/producers/b") == 0);
 	script_start(p, own);
