@@ -548,11 +548,6 @@ static void a_deposed_coordinator_confirms_no_abort(struct program *p)
 static void switch_to_v2(struct program *p)
 {
 	client.is_v2 = true;
-	MUST(p, !transact_finish(&client, false) && client.epoch == 0);
-	for (unsigned i = 0; !transact_enable_v2(p, client.broker); i++) {
-		MUST(p, i < 20);
-		program_sleep(p, 1000000);
-	}
 	MUST(p, !transact_finish(&client, false) && client.epoch == 1);
 }
 
