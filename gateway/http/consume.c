@@ -148,7 +148,11 @@ static bool is_end_known(struct request *q, const struct selection *s)
 
 struct reading {
 	struct request *q;
-	struct feed feed;
+	struct feed *feeds; /* owned; one stream, or one per partition after reopen() */
+	unsigned feed_cnt, turn;
+	unsigned tries;
+	uint64_t instance; /* of the topic, if the request may wait; otherwise 0 */
+	bool has_waited;
 	struct offsets next;
 	struct offsets ends; /* end offsets before the read */
 	const struct selection *selection;
@@ -166,7 +170,7 @@ static bool refuse_read(struct reading *rd)
 	struct offsets ends = { 0 };
 	int64_t end;
 
-	if (r->err != ESTALE || feed_is_deleted(&rd->feed))
+	if (r->err != ESTALE || feed_is_deleted(&rd->feeds[rd->turn]))
 		return false;
 	offsets_read(&ends, &rd->q->http->mount, rd->q->name, "end", OFFSETS_NONE, &ignored);
 	end = offsets_get(&ends, s->partition);
@@ -182,15 +186,20 @@ static bool refuse_read(struct reading *rd)
 		"is past the end; use from=earliest to restart");
 }
 
+static void advance_to_ends(struct reading *rd)
+{
+	for (uint32_t i = 0; i < rd->ends.cnt; i++)
+		if (offsets_get(&rd->next, i) < rd->ends.next[i])
+			offsets_set(&rd->next, i, rd->ends.next[i]);
+}
+
 /* The stream has no more records, so the reader has reached the end of every partition. */
 static void reach_ends(struct reading *rd)
 {
 	if (rd->selection->offset >= 0 && !rd->q->key)
 		offsets_skip_removed(&rd->next, &rd->q->http->mount, rd->q->name,
 				     rd->selection->partition);
-	for (uint32_t i = 0; i < rd->ends.cnt; i++)
-		if (offsets_get(&rd->next, i) < rd->ends.next[i])
-			offsets_set(&rd->next, i, rd->ends.next[i]);
+	advance_to_ends(rd);
 }
 
 /* Appends a record if it matches the filter. *cnt is the number of records in the response. */
@@ -219,6 +228,76 @@ static bool take_record(struct reading *rd, const char *line, size_t len, uint64
 	return true;
 }
 
+static void close_feeds(struct reading *rd)
+{
+	while (rd->feed_cnt)
+		feed_close(&rd->feeds[--rd->feed_cnt]);
+	rd->turn = 0;
+}
+
+static bool add_feed(struct reading *rd, const char *name)
+{
+	struct feed *feeds = reallocarray(rd->feeds, rd->feed_cnt + 1, sizeof(*feeds));
+	struct request *q = rd->q;
+
+	if (!feeds)
+		return refuse(&q->refusal, ENOMEM, "not enough memory for the read");
+	rd->feeds = feeds;
+	return feed_open(&feeds[rd->feed_cnt++], &q->http->mount, request_dir(q), name,
+			 q->is_decoded, &q->refusal);
+}
+
+/* Opens each partition at the first offset that the read has not seen. */
+static bool add_feeds_at_next(struct reading *rd)
+{
+	for (uint32_t i = 0; i < rd->next.cnt; i++) {
+		long long next = offsets_get(&rd->next, i);
+		char name[48];
+
+		if (next < 0)
+			continue;
+		if (rd->q->key)
+			snprintf(name, sizeof(name), "all@%lld", next);
+		else
+			snprintf(name, sizeof(name), "%u@%lld", i, next);
+		if (!add_feed(rd, name))
+			return false;
+	}
+	return rd->feed_cnt || refuse(&rd->q->refusal, ENOMEM, "not enough memory for the read");
+}
+
+/* Continues a read that has no result yet with the next broker process. A position such as "latest"
+ * would now skip the records that have arrived meanwhile, so offsets replace it. */
+static bool reopen(struct reading *rd)
+{
+	const struct selection *s = rd->selection;
+	bool good;
+
+	close_feeds(rd);
+	if (!strcmp(s->from, "latest") || (*s->from == '-' && rd->has_waited)) {
+		advance_to_ends(rd);
+		good = add_feeds_at_next(rd);
+	} else {
+		rd->scanned = rd->scanned_bytes = 0;
+		good = add_feed(rd, s->name);
+	}
+	return (!rd->instance || topic_is_instance(rd->q, rd->instance)) && good;
+}
+
+/* Like feed_next(), for the first feed that has a record or an error. */
+static enum feed_got next_line(struct reading *rd, const char **ret_line, size_t *ret_len)
+{
+	for (unsigned i = 0; i < rd->feed_cnt; i++) {
+		enum feed_got got =
+			feed_next(&rd->feeds[rd->turn], &rd->q->refusal, ret_line, ret_len);
+
+		if (got != FEED_NOTHING)
+			return got;
+		rd->turn = (rd->turn + 1) % rd->feed_cnt;
+	}
+	return FEED_NOTHING;
+}
+
 static bool take_records(struct reading *rd, struct buf *out)
 {
 	struct request *q = rd->q;
@@ -227,22 +306,32 @@ static bool take_records(struct reading *rd, struct buf *out)
 	buf_put_str(out, "{\"messages\":[");
 	while (cnt < rd->max && request_has_room(q, out->len) &&
 	       rd->scanned_bytes < HTTP_SCAN_BYTES) {
+		struct feed *f = &rd->feeds[rd->turn];
 		const char *line;
 		size_t len;
 		enum feed_got got;
 
 		/* Records that are read and then dropped would use up the user's byte rate. */
 		if (cnt && !rd->filter)
-			rd->feed.read_bytes = MIN(rd->feed.read_bytes,
-						  (rd->max - cnt) * (rd->scanned_bytes / cnt + 1));
-		got = feed_next(&rd->feed, &q->refusal, &line, &len);
-		if (got == FEED_FAILED)
+			f->read_bytes =
+				MIN(f->read_bytes, (rd->max - cnt) * (rd->scanned_bytes / cnt + 1));
+		got = next_line(rd, &line, &len);
+		if (got == FEED_FAILED && !feed_is_disconnected(&q->refusal))
 			return refuse_read(rd);
+		if (got == FEED_FAILED) {
+			if (!cnt && ++rd->tries == FEED_TRIES_MAX)
+				return false;
+			q->refusal = (struct refusal){ 0 };
+			if (cnt)
+				break;
+			if (!reopen(rd))
+				return false;
+			continue;
+		}
 		if (got == FEED_NOTHING) {
-			int fd = cnt ? -1 : mount_file_poll_fd(rd->feed.file);
-
-			if (!cnt && wait_readable(&fd, 1, request_socket(q), q->http->quit_fd,
-						  rd->deadline_ms) == WAIT_READY)
+			rd->has_waited = true;
+			if (!cnt && feeds_wait(rd->feeds, rd->feed_cnt, request_socket(q),
+					       q->http->quit_fd, rd->deadline_ms) == WAIT_READY)
 				continue;
 			reach_ends(rd);
 			break;
@@ -313,6 +402,20 @@ static bool refuse_selection(struct request *q, const struct selection *s)
 	return false;
 }
 
+/* A read that waits may have to reopen its feeds, and must then find the same topic. */
+static bool note_instance(struct reading *rd)
+{
+	struct request *q = rd->q;
+	struct mount_attr attr;
+
+	if (rd->deadline_ms <= wait_now_ms())
+		return true;
+	if (!mount_stat(&q->http->mount, &attr, &q->refusal, "topics/%s", q->name))
+		return false;
+	rd->instance = attr.inode;
+	return true;
+}
+
 static bool read_records(struct request *q, struct answer *a, const struct selection *s,
 			 uint64_t max, int64_t deadline_ms)
 {
@@ -322,12 +425,10 @@ static bool read_records(struct request *q, struct answer *a, const struct selec
 
 	if (filter && !(rd.filter = filter_new(filter, &q->refusal)))
 		return false;
-	good = find_start(&rd, s) && feed_open(&rd.feed, &q->http->mount, request_dir(q), s->name,
-					       q->is_decoded, &q->refusal);
-	if (good) {
-		good = take_records(&rd, &a->body) && (rd.scanned || is_end_known(q, s));
-		feed_close(&rd.feed);
-	}
+	good = note_instance(&rd) && find_start(&rd, s) && add_feed(&rd, s->name) &&
+	       take_records(&rd, &a->body) && (rd.scanned || is_end_known(q, s));
+	close_feeds(&rd);
+	free(rd.feeds);
 	filter_free(rd.filter);
 	offsets_fini(&rd.next);
 	offsets_fini(&rd.ends);

@@ -94,6 +94,11 @@ bool feed_is_deleted(const struct feed *f)
 	return mount_file_size(f->file, NULL) == -ESTALE;
 }
 
+bool feed_is_disconnected(const struct refusal *r)
+{
+	return r->err == ENOTCONN || r->err == ECONNABORTED;
+}
+
 int64_t wait_now_ms(void)
 {
 	struct timespec t;
@@ -125,5 +130,21 @@ enum wait_end wait_readable(const int *fds, unsigned cnt, int client_fd, int qui
 	}
 	if (p != few)
 		free(p);
+	return end;
+}
+
+enum wait_end feeds_wait(struct feed *feeds, unsigned cnt, int client_fd, int quit_fd,
+			 int64_t deadline_ms)
+{
+	int few[16] = { 0 }, *fds = cnt > ARRAY_CNT(few) ? calloc(cnt, sizeof(*fds)) : few;
+	enum wait_end end;
+
+	if (!fds)
+		return WAIT_GONE;
+	for (unsigned i = 0; i < cnt; i++)
+		fds[i] = mount_file_poll_fd(feeds[i].file);
+	end = wait_readable(fds, cnt, client_fd, quit_fd, deadline_ms);
+	if (fds != few)
+		free(fds);
 	return end;
 }

@@ -33,12 +33,19 @@ enum feed_got feed_next(struct feed *f, struct refusal *r, const char **ret_line
 /* Whether the topic was deleted after the feed was opened. A topic created later under the same
  * name is a different topic. */
 bool feed_is_deleted(const struct feed *f);
+/* Whether a feed has failed because the broker process has ended, as it does in a reload. */
+bool feed_is_disconnected(const struct refusal *r);
+/* How often a request opens its feeds. Each further try needs another broker process to end. */
+#define FEED_TRIES_MAX 16U
 
 enum wait_end { WAIT_READY, WAIT_TIMEOUT, WAIT_GONE /* disconnect or shutdown */ };
 
 /* Waits until one of the descriptors is readable. */
 enum wait_end wait_readable(const int *fds, unsigned cnt, int client_fd, int quit_fd,
 			    int64_t deadline_ms);
+/* The same for feeds that have returned FEED_NOTHING. */
+enum wait_end feeds_wait(struct feed *feeds, unsigned cnt, int client_fd, int quit_fd,
+			 int64_t deadline_ms);
 /* Monotonic time. */
 int64_t wait_now_ms(void);
 

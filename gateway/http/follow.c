@@ -605,17 +605,9 @@ static bool take_event(struct stream *s)
 
 static bool wait_event(struct stream *s)
 {
-	int few[16], *fds = s->cnt > ARRAY_CNT(few) ? calloc(s->cnt, sizeof(*fds)) : few;
-	enum wait_end end;
+	enum wait_end end = feeds_wait(s->feeds, s->cnt, s->client_fd, s->http->quit_fd,
+				       wait_now_ms() + KEEPALIVE_MS);
 
-	if (!fds)
-		return false;
-	for (unsigned i = 0; i < s->cnt; i++)
-		fds[i] = mount_file_poll_fd(s->feeds[i].file);
-	end = wait_readable(fds, s->cnt, s->client_fd, s->http->quit_fd,
-			    wait_now_ms() + KEEPALIVE_MS);
-	if (fds != few)
-		free(fds);
 	if (end == WAIT_TIMEOUT)
 		buf_put_str(&s->out, ":\n\n");
 	return end != WAIT_GONE;

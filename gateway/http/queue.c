@@ -15,8 +15,6 @@
 
 /* The most bytes of records in one response, except that the first record is always returned. */
 #define RECEIVE_BYTES ((size_t)256 * KIB)
-/* Each further try of a request needs another broker process to end. */
-#define RECEIVE_TRIES_MAX 16U
 
 /* Appends a string that becomes part of a line in a control file. A text such as a stack trace
  * gets spaces instead of its control characters. */
@@ -136,7 +134,6 @@ static bool take_records(struct request *q, struct feed *f, int64_t deadline_ms,
 		enum feed_got got;
 		const char *line;
 		size_t len;
-		int fd;
 
 		f->read_bytes = RECEIVE_BYTES;
 		got = feed_next(f, &q->refusal, &line, &len);
@@ -149,8 +146,7 @@ static bool take_records(struct request *q, struct feed *f, int64_t deadline_ms,
 						   "the mount returned a malformed record");
 			continue;
 		}
-		fd = mount_file_poll_fd(f->file);
-		if (wait_readable(&fd, 1, request_socket(q), q->http->quit_fd, deadline_ms) !=
+		if (feeds_wait(f, 1, request_socket(q), q->http->quit_fd, deadline_ms) !=
 		    WAIT_READY)
 			break;
 	}
@@ -173,9 +169,9 @@ static bool receive(struct request *q, const struct buf *options, int64_t deadli
 
 		f.file = mount_file_query(m, path, options, RECEIVE_BYTES, &f.buf, &q->refusal);
 		good = f.file && take_records(q, &f, deadline_ms, out);
-		has_ended = !good && (q->refusal.err == ENOTCONN || q->refusal.err == ECONNABORTED);
+		has_ended = !good && feed_is_disconnected(&q->refusal);
 		feed_close(&f);
-		if (!has_ended || tries == RECEIVE_TRIES_MAX)
+		if (!has_ended || tries == FEED_TRIES_MAX)
 			return good;
 		q->refusal = (struct refusal){ 0 };
 		buf_reset(out);
