@@ -172,6 +172,7 @@ static void answered(void *ctx, uint64_t unique, int err, const void *data, size
 	struct fleet_broker *b = ctx;
 	struct simcluster *c = CONTAINER_OF(b->fleet, struct simcluster, fleet);
 
+	simcluster_on_response(c, b);
 	for (unsigned i = 0; i < c->program_cnt; i++) {
 		struct program *p = &c->programs[i];
 

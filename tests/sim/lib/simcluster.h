@@ -413,6 +413,8 @@ void simcluster_on_end(struct program *p, uint64_t pos);
 
 /* Checks the invariants that the brokers' state must satisfy at all times. */
 void simcluster_check(struct simcluster *c);
+/* Notes the metadata that a response may rely on, because the broker can exit in the same step. */
+void simcluster_on_response(struct simcluster *c, struct fleet_broker *b);
 /* Prints the state of each broker. */
 void simcluster_describe(struct simcluster *c);
 /* Counts and checks one line of a broker's log. */

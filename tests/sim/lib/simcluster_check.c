@@ -331,6 +331,14 @@ static void learn_metadata(struct simcluster *c, const struct metadata *md)
 	}
 }
 
+void simcluster_on_response(struct simcluster *c, struct fleet_broker *b)
+{
+	const struct metadata *md = simcluster_metadata_of(b);
+
+	if (md && metadata_applied_index(md) > c->known.index)
+		learn_metadata(c, md);
+}
+
 static void look_at_metadata(struct simcluster *c)
 {
 	for (unsigned i = 0; i < c->cnt; i++) {
