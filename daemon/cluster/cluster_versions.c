@@ -158,17 +158,29 @@ static bool next_registration(const struct cluster *c, struct node_version *ret)
 	return false;
 }
 
+/* The newest version that this broker allows, and the listed ones that have not registered yet. */
+static unsigned founding_version(const struct cluster *c)
+{
+	const struct metadata *md = metalog_state(c->host->meta);
+	unsigned version = c->o->config.finalizes_manually ? WIRE_OLDEST : c->self.version;
+
+	for (const struct peer *p = c->peers; p < c->peers + c->peer_cnt; p++)
+		if (p->is_listed && p->has_state && !metadata_find_broker(md, p->node))
+			version = MIN(version, p->state.is_manual ? WIRE_OLDEST : p->self.version);
+	return version;
+}
+
 void versions_step(struct cluster *c)
 {
 	struct metadata_cmd cmd = { .kind = METADATA_VERSION };
-	int r;
+	int r = 0;
 
 	if (!c->leads || !c->host->ready || c->is_versioning)
 		return;
 	c->versioned.done = on_proposed;
 	if (next_registration(c, &cmd.upgrade))
 		r = host_propose(c->host, &cmd, &c->versioned, NULL);
-	else
+	else if (founding_version(c) == c->self.version)
 		r = cluster_finalize(c->host, true, &c->versioned, NULL);
 	c->is_versioning = r == -EINPROGRESS;
 }
@@ -226,17 +238,6 @@ int cluster_begin(struct cluster *c)
 void cluster_await_raise(struct cluster *c)
 {
 	c->awaits_raise = true;
-}
-
-/* A new cluster gets the newest version that all of its brokers and their settings allow. */
-static unsigned founding_version(const struct cluster *c)
-{
-	unsigned version = c->o->config.finalizes_manually ? WIRE_OLDEST : c->self.version;
-
-	for (const struct peer *p = c->peers; p < c->peers + c->peer_cnt; p++)
-		if (p->is_listed && p->has_state)
-			version = MIN(version, p->state.is_manual ? WIRE_OLDEST : p->self.version);
-	return version;
 }
 
 /*

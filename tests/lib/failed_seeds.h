@@ -11,6 +11,7 @@ static const struct failed_seed {
 	{ "cluster", 2123 },
 	{ "cluster", 2588 },
 	{ "cluster", 9016 },
+	{ "cluster", 9338 },
 	{ "cluster", 377745791 },
 	{ "cluster", 521281296 },
 	{ "cluster", 531608272 },

@@ -3,7 +3,7 @@
 # quota, and follows the permissions of the original name.
 import os
 
-from t import (CASE_DIR, DATA, MNT, Broker, Child, append, assert_eq, assert_errno,
+from t import (CASE_DIR, Broker, Child, append, assert_eq, assert_errno,
                assert_errors_line, make_topic, read, skip, topic, wait_until)
 from trash import KEEPS, contents, control, delete, entries
 
