@@ -32,7 +32,7 @@ FOLDERS += daemon/coordinator
 daemon/coordinator_SRC := coordinator.c coordinator_access.c coordinator_acks.c \
 	coordinator_begin.c coordinator_damage.c coordinator_failover.c coordinator_holds.c \
 	coordinator_letter.c coordinator_log.c coordinator_lower.c coordinator_member.c \
-	coordinator_metrics.c coordinator_offset.c coordinator_pending.c coordinator_report.c \
+	coordinator_metrics.c coordinator_offset.c coordinator_pending.c \
 	coordinator_lookup.c coordinator_chores.c coordinator_dlq.c coordinator_import.c \
 	coordinator_kafka.c coordinator_mode.c coordinator_topics.c coordinator_text.c \
 	coordinator_load.c coordinator_transact.c hold_message.c offsets_view.c \

@@ -4,7 +4,7 @@
 
 #include <errno.h>
 
-enum tag { TAG_HEAD = 1, TAG_LABEL, TAG_TOPIC, TAG_OFFSET };
+enum tag { TAG_HEAD = 1, TAG_TOPIC = 3 };
 
 static void put_str8(struct buf *out, struct word w)
 {
@@ -38,14 +38,6 @@ static struct word get_str16(struct cursor *c)
 	return get_word(c, cur_get_le16(c));
 }
 
-static void get_id(struct cursor *c, uint8_t ret[16])
-{
-	const void *id = cur_get(c, 16);
-
-	if (id)
-		memcpy(ret, id, 16);
-}
-
 static uint8_t get_up_to(struct cursor *c, uint8_t max)
 {
 	uint8_t value = cur_get_u8(c);
@@ -60,21 +52,19 @@ static uint8_t get_up_to(struct cursor *c, uint8_t max)
 void group_entry_put(const struct group_entry *e, struct buf *out)
 {
 	put_str8(out, e->topic);
-	buf_put(out, e->topic_id, 16);
+	buf_put_zero(out, 16);
 	buf_put_le32(out, e->partition);
-	buf_put_le64(out, (uint64_t)e->offset);
-	buf_put_le32(out, (uint32_t)e->leader_epoch);
-	put_str16(out, e->metadata);
+	buf_put_zero(out, 12);
+	put_str16(out, word_of(""));
 }
 
 int group_entry_get(struct cursor *c, struct group_entry *ret)
 {
 	ret->topic = get_str8(c);
-	get_id(c, ret->topic_id);
+	cur_get(c, 16);
 	ret->partition = cur_get_le32(c);
-	ret->offset = (int64_t)cur_get_le64(c);
-	ret->leader_epoch = (int32_t)cur_get_le32(c);
-	ret->metadata = get_str16(c);
+	cur_get(c, 12);
+	get_str16(c);
 	return c->err;
 }
 
@@ -96,40 +86,15 @@ int group_label_get(struct cursor *c, struct group_label *ret)
 	return c->err;
 }
 
-/* ---- Encoding a report ---- */
+/* ---- Reports ---- */
 
-void report_put_head(const struct report_head *h, struct buf *out)
+void report_put(bool is_unused, struct buf *out)
 {
 	buf_put_u8(out, TAG_HEAD);
-	put_str8(out, h->state);
-	put_str8(out, h->strategy);
-	put_str8(out, h->exclusive);
-	buf_put_le64(out, h->generation);
-}
-
-void report_put_label(const struct group_label *l, struct buf *out)
-{
-	buf_put_u8(out, TAG_LABEL);
-	group_label_put(l, out);
-}
-
-void report_put_topic(const struct report_topic *t, struct buf *out)
-{
-	buf_put_u8(out, TAG_TOPIC);
-	put_str8(out, t->name);
-	buf_put(out, t->id, 16);
-	buf_put_u8(out, 0);
-}
-
-void report_put_offset(const struct report_offset *o, struct buf *out)
-{
-	buf_put_u8(out, TAG_OFFSET);
-	buf_put_le32(out, o->topic);
-	buf_put_le32(out, o->partition);
-	buf_put_u8(out, o->is_pending);
-	buf_put_le64(out, (uint64_t)o->offset);
-	buf_put_le32(out, (uint32_t)o->leader_epoch);
-	put_str16(out, o->metadata);
+	put_str8(out, word_of(is_unused ? "Empty" : ""));
+	put_str8(out, word_of(""));
+	put_str8(out, word_of(""));
+	buf_put_le64(out, 0);
 }
 
 bool report_is_unused(const void *data, size_t len)

@@ -521,11 +521,6 @@ bool coord_may_retain(const struct coord_group *g, const struct be_topic *t);
 /* The age at which retention deletes records that the group has not processed, or -1. */
 int64_t coord_age_limit_ms(const struct coord_group *g, const struct be_topic *t);
 
-/* coordinator_report.c */
-/* Appends the contents of kafka-offsets. */
-void coord_report(struct coordinator *c, const struct coord_group *g, const struct identity *login,
-		  struct buf *out);
-
 /* coordinator_failover.c */
 /* 0; -EHOSTUNREACH where another broker coordinates the group, with why, which may be NULL. */
 MUST_CHECK int coord_refuse_away(const struct coordinator *c, const struct coord_group *g,

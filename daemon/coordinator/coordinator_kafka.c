@@ -1,6 +1,6 @@
 /*
- * The commits and labels of Kafka clients. Those for share groups come through the files of
- * protocol/group_file.h.
+ * The commits and labels of Kafka clients. For share groups, labels and deletions of offsets come
+ * through the file of protocol/group_file.h.
  *
  * Kafka stores whatever a client commits, so these commits skip the checks that `commit` makes on
  * offsets and metadata. Whether an offset is past the end of its log is decided here, once, and is
@@ -49,16 +49,16 @@ int coord_put_kafka_commit(struct coordinator *c, struct coord_group *g, struct 
 	return 0;
 }
 
+/* ---- Deleting offsets ---- */
+
 /* Decodes the next entry, and finds its partition. */
 static int next_entry(struct coordinator *c, struct cursor *in, struct group_entry *ret,
 		      struct be_partition **ret_part, struct be_why *why)
 {
-	static const uint8_t any[16];
 	char name[TOPIC_NAME_MAX + 1];
 	struct be_topic *t;
 
-	if (group_entry_get(in, ret) || topic_name_check_len(ret->topic.text, ret->topic.len) ||
-	    ret->metadata.len > OFFSET_METADATA_MAX)
+	if (group_entry_get(in, ret) || topic_name_check_len(ret->topic.text, ret->topic.len))
 		return refuse(why, -EINVAL, "malformed entry");
 	snprintf(name, sizeof(name), "%.*s", (int)ret->topic.len, ret->topic.text);
 	t = host_topic_find(c->host, name);
@@ -67,47 +67,9 @@ static int next_entry(struct coordinator *c, struct cursor *in, struct group_ent
 			 (int)ret->partition);
 		return -ESRCH;
 	}
-	if (memcmp(ret->topic_id, any, 16) != 0 && memcmp(ret->topic_id, t->id, 16) != 0) {
-		snprintf(why->text, sizeof(why->text),
-			 "the offset belongs to an earlier topic %s, which was deleted", name);
-		return -EIDRM;
-	}
 	*ret_part = t->parts[ret->partition];
 	return 0;
 }
-
-static int put_commit(struct coordinator *c, struct coord_group *g, const struct be_caller *caller,
-		      struct cursor *in, struct pending *p, struct be_why *why)
-{
-	struct be_partition *part = NULL;
-	struct kafka_commit k;
-	struct group_entry e;
-	struct group_who who;
-	int64_t start, end;
-	int r = next_entry(c, in, &e, &part, why);
-
-	/* EACCES would mean that the group is denied. */
-	if (!r && access_offsets(c, caller, part->topic, &p->checked, why))
-		return -EKEYREJECTED;
-	if (!r)
-		r = coord_ends(part, &start, &end, why);
-	/* Later entries may need other logs, which are then recovered at the same time. */
-	p->waits |= r == -EAGAIN;
-	if (r)
-		return r == -EAGAIN ? 0 : r;
-	k = (struct kafka_commit){ e.offset, e.leader_epoch, e.offset > end, e.metadata, 0 };
-	if (k.is_past_end && part_may_lack(part))
-		return refuse(why, -EALREADY, "the end of the partition is not known");
-	who = coord_who_of(coord_member_of(g, caller->tgid, part));
-	/* The gateway has not noticed that it has lost the group. */
-	if (g->kafka.roster.cnt && group_exclusive(g->core))
-		who.kind = GROUP_BY_EXPELLED;
-	r = group_check_commit(g->core, &who, part->topic->id, part->number, e.offset, why->text);
-	c->fenced += r != 0;
-	return r ? r : coord_put_kafka_commit(c, g, p, part, &k);
-}
-
-/* ---- Deleting offsets ---- */
 
 /* With auto.offset.reset=latest, a partition without an entry counts as new and is read from its
  * start. A deleted offset therefore becomes an entry of -1. */
@@ -121,6 +83,7 @@ static int put_deletion(struct coordinator *c, struct coord_group *g,
 
 	if (r)
 		return r;
+	/* EACCES would mean that the group is denied. */
 	if (access_offsets(c, caller, part->topic, &p->checked, why))
 		return -EKEYREJECTED;
 	if (group_wants(g->core, part->topic->name))
@@ -163,17 +126,15 @@ static int store_changes(struct coordinator *c, struct coord_group *g, struct pe
 	return r || !g->queue ? r : c->hooks->store(g->queue);
 }
 
-static int change_offsets(struct coordinator *c, struct coord_group *g,
-			  const struct be_caller *caller, bool deletes, struct cursor *in,
-			  struct be_why *why)
+static int delete_entries(struct coordinator *c, struct coord_group *g,
+			  const struct be_caller *caller, struct cursor *in, struct be_why *why)
 {
 	struct pending p = { 0 };
 	int r = 0;
 
 	while (!r && cur_left(in))
-		r = deletes ? put_deletion(c, g, caller, in, &p, why)
-			    : put_commit(c, g, caller, in, &p, why);
-	return store_changes(c, g, &p, deletes, r, why);
+		r = put_deletion(c, g, caller, in, &p, why);
+	return store_changes(c, g, &p, true, r, why);
 }
 
 static int apply_changes(struct coordinator *c, struct coord_group *g, bool deletes,
@@ -281,8 +242,8 @@ int coord_write_kafka(struct coordinator *c, struct coord_group *g, const struct
 
 	cur_init(&in, data, len);
 	kind = cur_get_u8(&in);
-	if (kind == GROUP_CHANGE_COMMIT || kind == GROUP_CHANGE_DELETE)
-		return change_offsets(c, g, caller, kind == GROUP_CHANGE_DELETE, &in, why);
+	if (kind == GROUP_CHANGE_DELETE)
+		return delete_entries(c, g, caller, &in, why);
 	if (kind != GROUP_CHANGE_LABEL || group_label_get(&in, &label) || cur_left(&in))
 		return refuse(why, -EINVAL, "this file is for the Kafka gateway; use commit");
 	return coordinator_set_label(c, &g->be, &label);

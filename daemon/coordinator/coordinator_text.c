@@ -364,9 +364,7 @@ static int put_file(struct coordinator *c, enum be_text what, struct be_group *b
 	case BE_TEXT_GROUP_KAFKA_OFFSETS:
 		r = coord_wait_held(c, g);
 		if (!r)
-			r = coord_know_ends(c, g);
-		if (!r)
-			coord_report(c, g, login, out);
+			report_put(coordinator_is_unused(&g->be), out);
 		break;
 	default:
 		return -EINVAL;

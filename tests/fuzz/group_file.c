@@ -1,6 +1,6 @@
 /*
- * Fuzzes the formats of a group's Kafka files. An entry or a label that decodes must encode to the
- * same bytes.
+ * Fuzzes the formats of a group's Kafka files. An entry that decodes must survive encoding, and a
+ * label must encode to the same bytes.
  */
 #include "protocol/group_file.h"
 #include "tests/lib/fuzz.h"
@@ -9,7 +9,7 @@
 
 static void check_changes(const uint8_t *data, size_t len)
 {
-	struct group_entry entry;
+	struct group_entry entry, other;
 	struct group_label label;
 	struct buf again = { 0 };
 	struct cursor c;
@@ -17,7 +17,9 @@ static void check_changes(const uint8_t *data, size_t len)
 	cur_init(&c, data, len);
 	if (!group_entry_get(&c, &entry)) {
 		group_entry_put(&entry, &again);
-		CHECK(fuzz_equal(again.data, again.len, data, c.pos));
+		cur_init(&c, again.data, again.len);
+		CHECK(!group_entry_get(&c, &other) && !cur_left(&c));
+		CHECK(!word_compare(other.topic, entry.topic) && other.partition == entry.partition);
 	}
 	buf_reset(&again);
 	cur_init(&c, data, len);

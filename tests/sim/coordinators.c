@@ -6,7 +6,6 @@
  */
 #include "tests/sim/coordinators.h"
 
-#include "protocol/group_file.h"
 #include "tests/sim/kafka/simsocket.h"
 
 #include <errno.h>
@@ -462,22 +461,10 @@ static void elect_while_partitions_change(struct program *p)
 	}
 }
 
-/* Commits as the Kafka gateway does. Returns 0 or a negative errno. */
+/* Returns Kafka's error code, or a negative errno. */
 static int commit_for_kafka(struct program *p, unsigned broker, const char *group, int64_t offset)
 {
-	struct buf change = { 0 };
-	char path[64];
-	int r;
-
-	snprintf(path, sizeof(path), "%s/" GROUP_FILE_OFFSETS, group);
-	buf_put_u8(&change, GROUP_CHANGE_COMMIT);
-	group_entry_put(&(struct group_entry){ .topic = word_of("in"), .offset = offset }, &change);
-	r = program_open_at(p, &p->c->fleet.v[broker], NODE_GROUPS, path, O_WRONLY);
-	if (!r)
-		r = program_write(p, (const char *)change.data, change.len);
-	program_close(p);
-	buf_fini(&change);
-	return r;
+	return simsocket_commit(p, &p->c->fleet.v[broker], group, "in", offset, 0);
 }
 
 /* Whether OffsetFetch would return this offset and leader epoch. */

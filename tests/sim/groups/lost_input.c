@@ -4,7 +4,7 @@
  *
  *   lost_input NAME [SEED]      prints the history of one script
  */
-#include "protocol/group_file.h"
+#include "tests/sim/kafka/simsocket.h"
 #include "tests/sim/lib/simcluster.h"
 
 #include <errno.h>
@@ -148,19 +148,14 @@ static void a_commit_fails_after_reading_ahead(struct program *p)
 
 static void a_kafka_commit_is_lowered(struct program *p)
 {
-	struct group_entry entry = { .topic = word_of("in"), .offset = program_rnd(p, 2) ? 3 : 9 };
-	struct buf change = { 0 };
+	int64_t offset = program_rnd(p, 2) ? 3 : 9;
+	int32_t epoch;
 
 	set_up(p, "commit=manual\n");
-	open_file(p, "g/" GROUP_FILE_OFFSETS, O_WRONLY);
-	entry.leader_epoch = metadata_find_topic(script_metadata(p->c), "in")->partitions[0].epoch;
+	epoch = metadata_find_topic(script_metadata(p->c), "in")->partitions[0].epoch;
 	replace_input(p);
-	buf_put_u8(&change, GROUP_CHANGE_COMMIT);
-	group_entry_put(&entry, &change);
-	MUST(p, !program_write(p, (const char *)change.data, change.len));
-	buf_fini(&change);
+	MUST(p, !simsocket_commit(p, program_mount(p), "g", "in", offset, epoch));
 	MUST(p, has_committed(p, "0\n"));
-	program_close(p);
 }
 
 static bool is_feeding;

@@ -251,3 +251,31 @@ int simsocket_receive(struct simsocket *s, int64_t timeout_us, struct call *ret)
 	s->received_cnt++;
 	return 0;
 }
+
+int simsocket_commit(struct program *p, struct fleet_broker *b, const char *group,
+		     const char *topic, int64_t offset, int32_t leader_epoch)
+{
+	struct simsocket *s = simsocket_open(p, b);
+	struct call *q = simsocket_begin(s, API_OFFSET_COMMIT, 6), a;
+	int r;
+
+	out_str(q, group);
+	out_i32(q, -1);
+	out_str(q, "");
+	out_cnt(q, 1);
+	out_str(q, topic);
+	out_cnt(q, 1);
+	out_i32(q, 0);
+	out_i64(q, offset);
+	out_i32(q, leader_epoch);
+	out_str(q, "");
+	simsocket_send(s);
+	r = simsocket_receive(s, CLUSTER_HEAL_US, &a);
+	if (!r) {
+		MUST(p, !in_i32(&a) && in_cnt(&a) == 1 && word_is(in_text(&a), topic) &&
+				in_cnt(&a) == 1 && !in_i32(&a));
+		r = in_i16(&a);
+	}
+	simsocket_close(s);
+	return r;
+}
