@@ -37,7 +37,7 @@ bool supervisor_has_executed(void);
 void supervisor_ready(const struct broker_options *options, int device, int listener);
 
 /* Asks a broker to complete its backup while its gateways still run. It replies with the same
- * signal. An older release ignores it. */
+ * signal. */
 #define SIGNAL_FLUSH SIGURG
 
 #endif

@@ -48,7 +48,7 @@ struct lock {
 	enum lock_kind kind; /* NONE: unlock */
 	uint64_t owner;
 	uint32_t pid;
-	uint32_t uid; /* whose places it takes; older brokers have padding here in the relay */
+	uint32_t uid;	     /* whose places it takes */
 	uint64_t start, end; /* inclusive, start <= end; ignored for flock */
 	uint64_t file;	     /* the caller's */
 };

@@ -43,15 +43,13 @@ int gateway_report_decode(const void *data, size_t len, struct gateway_report *r
 		get_events(&c, &r.events[i]);
 	short_text_get(&c, r.oidc_failure, sizeof(r.oidc_failure));
 	cert_list_decode(&c, &r.certs);
-	if (cur_left(&c) > sizeof(r.instance)) {
-		r.instance = cur_get_le64(&c);
-		flags = cur_get_u8(&c);
-		r.is_ending = flags & FLAG_ENDING;
-		r.is_stalled = flags & FLAG_STALLED;
-		for (unsigned i = GATEWAY_THIN_DROPPED; i < GATEWAY_EVENT_CNT && cur_left(&c); i++)
-			get_events(&c, &r.events[i]);
-	}
-	if (c.err || kind >= GATEWAY_KIND_CNT)
+	r.instance = cur_get_le64(&c);
+	flags = cur_get_u8(&c);
+	r.is_ending = flags & FLAG_ENDING;
+	r.is_stalled = flags & FLAG_STALLED;
+	for (unsigned i = GATEWAY_THIN_DROPPED; i < GATEWAY_EVENT_CNT && cur_left(&c); i++)
+		get_events(&c, &r.events[i]);
+	if (c.err || kind >= GATEWAY_KIND_CNT || !r.instance)
 		return -EBADMSG;
 	r.kind = (enum gateway_kind)kind;
 	*ret = r;

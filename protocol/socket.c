@@ -7,8 +7,7 @@
 #include <stdlib.h>
 
 #define MAGIC 0x5446534b /* "TFSK" */
-/* Older brokers reject additional fields, but this bit of the umask has no effect on them.
- * Gateways of 0.4.0 also set 0x2000, which is ignored. */
+/* A flag in the umask. Gateways of 0.4.0 also set 0x2000, which is ignored. */
 #define UMASK_ANONYMOUS 0x4000U
 #define VERSION 1
 
@@ -50,9 +49,7 @@ void socket_put_hello(struct buf *out, const struct socket_hello *hello)
 		for (uint32_t i = 0; i < hello->user.group_cnt; i++)
 			out_i32(&q, (int32_t)hello->user.groups[i]);
 	}
-	out_i8(&q, (int8_t)(!hello->reads_ahead	    ? 0
-			    : !hello->can_summarize ? 1
-						    : 2 + hello->may_release));
+	out_i8(&q, (int8_t)(hello->reads_ahead ? 2 + hello->may_release : 0));
 	out_i16(&q, (int16_t)(hello->umask | (hello->is_anonymous ? UMASK_ANONYMOUS : 0)));
 	out_str(&q, hello->place);
 	out_str(&q, hello->address);
@@ -114,10 +111,10 @@ int socket_get_hello(const void *data, size_t len, struct socket_hello *ret)
 	ret->has_user = has_user;
 	if (has_user)
 		r = has_user == 1 ? in_user(&q, &ret->user) : -EBADMSG;
-	/* Older brokers read this byte as a boolean. */
 	level = in_i8(&q);
-	ret->reads_ahead = level;
-	ret->can_summarize = level >= 2;
+	if (level == 1)
+		q.in.err = -EBADMSG;
+	ret->reads_ahead = level >= 2;
 	ret->may_release = level >= 3;
 	ret->umask = (uint16_t)in_i16(&q);
 	ret->is_anonymous = ret->umask & UMASK_ANONYMOUS;

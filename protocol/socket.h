@@ -52,7 +52,6 @@
 /* The longest request frame. It fits a Produce request after decompression. */
 #define SOCKET_FRAME_MAX (256U * 1024U * 1024U)
 #define SOCKET_ORIGINAL 0x80U
-/* Older brokers take it for a rejection, and make the client retry. */
 #define SOCKET_SUMMARY INT64_MIN
 /* The first version of Fetch that allows zstd. */
 #define SOCKET_FETCH_ZSTD_SINCE 10
@@ -91,7 +90,7 @@
  * yet to be sent, and the bytes from the client that the broker has read but not handled. */
 #define SOCKET_RETURN (-5)
 /* The broker asks for summaries, or for both forms again. It accepts either at any time. Only a
- * hello with can_summarize gets these signals. */
+ * hello with reads_ahead gets these signals. */
 #define SOCKET_SUMMARIZE (-6)
 #define SOCKET_BOTH_FORMS (-7)
 /* No request is pending, and a new connection would serve the client equally well. The gateway may
@@ -122,16 +121,15 @@ struct socket_hello {
 	/* SOCKET_KAFKA: see SOCKET_AHEAD. A gateway sets it only for a client's own connection, so
 	 * only such a connection counts against the user's quota. */
 	bool reads_ahead;
-	bool can_summarize; /* SOCKET_KAFKA, and only with reads_ahead */
-	bool may_release;   /* SOCKET_KAFKA, and only with can_summarize */
-	bool is_anonymous;  /* SOCKET_KAFKA: the client needs no login to act as its user */
-	uint16_t umask;	    /* SOCKET_KAFKA: for the topics that Metadata creates */
+	bool may_release;  /* SOCKET_KAFKA, and only with reads_ahead */
+	bool is_anonymous; /* SOCKET_KAFKA: the client needs no login to act as its user */
+	uint16_t umask;	   /* SOCKET_KAFKA: for the topics that Metadata creates */
 	/* SOCKET_KAFKA: HOST:PORT with which the gateway registers through cluster/control, or ""
 	 * if it does not register, and HOST:PORT at which this client reached the gateway. */
 	char place[SOCKET_ADDRESS_LEN], address[SOCKET_ADDRESS_LEN];
 	/* SOCKET_KAFKA: the name of the listener that the client used. It may be omitted. */
 	char listener[SOCKET_ADDRESS_LEN];
-	/* SOCKET_KAFKA: the client's IP address, for describing groups. Older gateways omit it. */
+	/* SOCKET_KAFKA: the client's IP address, for describing groups. */
 	char peer[SOCKET_ADDRESS_LEN];
 };
 

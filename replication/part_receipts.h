@@ -18,7 +18,7 @@ enum receipt_verdict {
 	/* Retention, compaction or eviction has removed that offset. This counts as a loss unless
 	 * the sender has seen that every later election was clean. */
 	RECEIPT_REMOVED = 2,
-	/* Always set. An older leader checks nothing, which counts like RECEIPT_REMOVED. */
+	/* Always set. A verdict without it counts like RECEIPT_REMOVED. */
 	RECEIPT_CHECKED = 4,
 };
 

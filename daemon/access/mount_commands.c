@@ -249,7 +249,7 @@ bool mount_may_propose(const struct metadata *md, uint32_t broker_uid, bool igno
 		.ignores_others = ignores_others,
 	};
 
-	/* The audit record must name a user, and older brokers cannot read any other actor. */
+	/* The audit record must name a user, and no other command may have an actor. */
 	if (cmd->actor.is_known != metadata_is_audited(md, cmd))
 		return false;
 	switch (cmd->kind) {

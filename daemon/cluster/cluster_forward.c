@@ -36,7 +36,7 @@ void cluster_remote(void *ctx, uint32_t node, const struct remote_head *head, co
 	cluster_send_with(c, node, data, len);
 }
 
-bool cluster_forward(struct host *host, uint32_t node, const struct forwarded *head,
+void cluster_forward(struct host *host, uint32_t node, const struct forwarded *head,
 		     const void *data, size_t len)
 {
 #define KIND(kind, version) [kind] = (version),
@@ -44,10 +44,9 @@ bool cluster_forward(struct host *host, uint32_t node, const struct forwarded *h
 	struct cluster *c = host->cluster;
 
 	if (cluster_peer_version(c, node) < since[head->kind])
-		return false;
+		return;
 	wire_put_forwarded(&c->out, head);
 	cluster_send_with(c, node, data, len);
-	return true;
 }
 
 bool cluster_is_live(void *ctx, uint32_t node)

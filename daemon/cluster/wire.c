@@ -212,7 +212,7 @@ void wire_put_fetch(struct buf *b, const struct wire_partition *p, const struct 
 	buf_put_le32(b, (uint32_t)f->last_epoch);
 	buf_put_le64(b, (uint64_t)f->stable);
 	buf_put_le64(b, (uint64_t)f->watermark);
-	/* A full disk is encoded as a negative value, which older brokers ignore. */
+	/* A full disk is encoded as a negative value. */
 	buf_put_le64(b, (uint64_t)(f->is_full ? ~f->want_stable : f->want_stable));
 }
 
@@ -263,24 +263,20 @@ static void get_answer(struct cursor *c, struct replica_answer *ret)
 	ret->start = (int64_t)cur_get_le64(c);
 	ret->start_pos = cur_get_le64(c);
 	ret->want_stable = (int64_t)cur_get_le64(c);
-	/* Release 0.2.0 ignores that field in a truncation response. */
+	/* A truncation response has no sync request, so the field has the negated gap. */
 	ret->cut_gap = ret->is_cut && ret->want_stable < 0 ? -MAX(ret->want_stable, -INT64_MAX) : 0;
 	if (ret->end < 0 || ret->cut_end < 0 || ret->watermark < -1 || ret->start < 0)
 		c->err = -EBADMSG;
 }
 
-/*
- * An append that has no term carries its origin in the term field. Brokers of wire version 2 treat
- * every negative term alike, so they handle all three as APPEND_UNCHECKED.
- */
+/* An append that has no term carries its origin in the term field. */
 #define TERM_UNCHECKED (-1)
 #define TERM_BROKER (-2)
-#define TERM_IDEMPOTENT (-3)  /* minus the producer epoch */
-#define TERM_COMMIT INT32_MIN /* since version 8 */
-/* Since version 10. The header then ends with the expected offset. Older brokers reject the term.
- */
+#define TERM_IDEMPOTENT (-3) /* minus the producer epoch */
+#define TERM_COMMIT INT32_MIN
+/* The header then ends with the expected offset. */
 #define TERM_CONDITIONAL (INT32_MIN + 1)
-/* Since version 11. The expected offset is followed by retry_off. */
+/* The expected offset is followed by retry_off. */
 #define TERM_BY_KEY (INT32_MIN + 2)
 
 static int32_t encode_term(const struct append_head *h)

@@ -87,8 +87,8 @@ static bool create_group(struct pipe *p)
 	return true;
 }
 
-/* If the offsets expired during a long pause, the next run would store its results again. A cluster
- * that is not upgraded yet rejects the setting, and so does another user's group. */
+/* If the offsets expired during a long pause, the next run would store its results again. Another
+ * user's group rejects the setting. */
 static void keep_offsets(struct pipe *p)
 {
 	const char *group = p->options->group;

@@ -109,7 +109,6 @@ struct kafka_commit {
 	uint64_t order; /* from coordinator_order_offsets(); 0: none */
 };
 
-/* Fails with -EOPNOTSUPP during an upgrade. */
 MUST_CHECK int coordinator_set_label(struct coordinator *c, struct be_group *g,
 				     const struct group_label *l);
 

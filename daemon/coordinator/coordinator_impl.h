@@ -344,7 +344,7 @@ int coord_refuse_group(struct be_why *why);
 /* See queue_backend.check_mode and queue_backend.changes_mode. */
 MUST_CHECK int coord_check_empty(void *ctx, struct be_group *g, struct be_why *why);
 bool coord_changes_mode(void *ctx, struct be_group *g, const char *text, size_t len);
-/* Checks the settings for queues in a command that has changes: -EOPNOTSUPP or -EBUSY. */
+/* Checks the settings for queues in a command that has changes. Fails with -EBUSY. */
 MUST_CHECK int coord_check_config(struct coordinator *c, struct coord_group *g,
 				  const struct metadata_cmd *cmd, struct be_why *why);
 

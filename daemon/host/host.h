@@ -80,7 +80,7 @@ struct host_ops {
 	/* See cluster_controller(). */
 	uint32_t (*controller)(const struct host *host);
 	/* Sends a forwarded Kafka request or its response; see cluster_forward(). */
-	bool (*forward)(struct host *host, uint32_t node, const struct forwarded *head,
+	void (*forward)(struct host *host, uint32_t node, const struct forwarded *head,
 			const void *data, size_t len);
 	/* Such a message has arrived. */
 	void (*on_forwarded)(struct host *host, uint32_t node, const struct forwarded *head,

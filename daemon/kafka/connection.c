@@ -316,7 +316,7 @@ static int on_open(void *ctx, struct socket_stream *s, const struct socket_hello
 				  .is_anonymous = hello->is_anonymous,
 				  .reads_ahead = hello->reads_ahead,
 				  .may_release = hello->may_release };
-	if (hello->can_summarize)
+	if (hello->reads_ahead)
 		c->summaries = SUMMARIES_POSSIBLE;
 	list_init(&c->requests);
 	list_init(&c->turn.link);

@@ -39,12 +39,12 @@ void forwarder_fini(struct forwarder *f)
 		free(LIST_ENTRY(pos, struct guest, link));
 }
 
-static bool send_message(struct kafka_front *front, uint32_t node, const struct forwarded *head,
+static void send_message(struct kafka_front *front, uint32_t node, const struct forwarded *head,
 			 const void *data, size_t len)
 {
 	/* The network may have had its turn in this round. */
 	host_wake(front->host);
-	return front->host->ops->forward(front->host, node, head, data, len);
+	front->host->ops->forward(front->host, node, head, data, len);
 }
 
 static bool is_admin(int16_t key)
@@ -120,7 +120,7 @@ static void renew(struct forward *f)
 	f->due_ms = 0;
 }
 
-static bool send_request(const struct forward *f)
+static void send_request(const struct forward *f)
 {
 	const struct request *r = f->request;
 	const struct forwarded head = { .kind = FORWARDED_REQUEST,
@@ -134,9 +134,10 @@ static bool send_request(const struct forward *f)
 					.umask = request_umask(r) };
 
 	if (f->query)
-		return send_message(r->front, f->node, &head, f->query->request.data,
-				    f->query->request.len);
-	return send_message(r->front, f->node, &head, r->bytes.text, r->bytes.len);
+		send_message(r->front, f->node, &head, f->query->request.data,
+			     f->query->request.len);
+	else
+		send_message(r->front, f->node, &head, r->bytes.text, r->bytes.len);
 }
 
 /* The broker that must run a request. */
@@ -205,9 +206,7 @@ static void advance(struct forward *f, int64_t mono_ms)
 		return;
 	f->due_ms = mono_ms + RESEND_MS;
 	f->send_cnt++;
-	f->is_unsupported = !send_request(f);
-	if (f->is_unsupported)
-		finish(f, FORWARD_FAILED);
+	send_request(f);
 }
 
 static void start(struct forward *f, struct request *r, uint32_t tag, struct forward_query *query)

@@ -64,7 +64,6 @@ struct forward_query {
 
 struct forward {
 	enum forward_result result;
-	bool is_unsupported; /* FORWARD_FAILED, because the destination is an older broker */
 	unsigned send_cnt;
 
 	/* Private. */

@@ -156,7 +156,7 @@ static int run_end(struct request *r, struct transact_job *job)
 	struct txn_client *c = &job->client;
 	int err;
 
-	/* An older broker could not read the record of an epoch that EndTxn has ended. */
+	/* Only transaction.version 2 lets EndTxn end an epoch. */
 	c->is_v2 = r->q.version >= 5 && metadata_has_new_gateways(metalog_state(r->host->meta));
 	err = request_count(r, transactions_end(job->all, c, commits, request_token(r)));
 	/* Such a client never initializes again. Its own timeout is lost with its ID. */

@@ -143,7 +143,8 @@ void group_request_send(struct link *l, struct group_request *q)
 		cur_init(&rows, q->rows.data, q->rows.len);
 		q->err = serve(all, &head, rows, &why);
 		end_wait(q, q->err, word_of(why.text));
-	} else if (host->ops->forward(host, node, &head, q->rows.data, q->rows.len)) {
+	} else {
+		host->ops->forward(host, node, &head, q->rows.data, q->rows.len);
 		q->err = -EINPROGRESS;
 		q->id = head.id;
 		q->sent_ms = mirrors_now(all);

@@ -197,9 +197,10 @@ void survey_start(struct mirrors *all, struct survey *s, uint64_t link, unsigned
 	for (uint32_t i = 0; host->cluster && (b = metadata_broker_at(mirrors_metadata(all), i));
 	     i++)
 		if (b->node != host->options->node && b->is_live &&
-		    host->ops->is_reachable(host, b->node) &&
-		    host->ops->forward(host, b->node, &head, NULL, 0))
+		    host->ops->is_reachable(host, b->node)) {
+			host->ops->forward(host, b->node, &head, NULL, 0);
 			buf_put_le32(&s->nodes, b->node);
+		}
 	buf_put_le32(&s->responses, 0);
 	put_response(all, link, flags, &s->responses);
 	if (!buf_err(&s->responses))

@@ -39,11 +39,8 @@ static struct gateway_life *add(struct gateway_lives *all, const struct gateway_
 
 void gateway_lives_on_report(struct gateway_lives *all, const struct gateway_report *r)
 {
-	struct gateway_life *l;
+	struct gateway_life *l = gateway_lives_find(all, r->instance) ?: add(all, r);
 
-	if (!r->instance)
-		return;
-	l = gateway_lives_find(all, r->instance) ?: add(all, r);
 	l->is_connected = true;
 	l->has_ended |= r->is_ending;
 	if (!r->is_stalled)

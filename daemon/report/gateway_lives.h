@@ -22,7 +22,7 @@ struct gateway_lives {
 	struct gateway_life v[GATEWAY_LIVES_MAX];
 };
 
-/* Returns NULL for an unknown gateway, and for one of release 0.3.0, which has no instance. */
+/* Returns NULL for an unknown gateway, and for the instance 0. */
 struct gateway_life *gateway_lives_find(struct gateway_lives *all, uint64_t instance);
 void gateway_lives_on_report(struct gateway_lives *all, const struct gateway_report *r);
 bool gateway_life_is_overdue(const struct gateway_life *l, int64_t now_ms);

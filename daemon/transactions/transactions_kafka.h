@@ -59,8 +59,7 @@ bool transactions_doubt_end(struct transactions *all, const struct txn_client *c
 MUST_CHECK int transactions_confirm(struct transactions *all, const char *name, bool adds,
 				    const struct txn_moment *began, struct completion *token);
 
-/* Creates the internal topics. After -EINPROGRESS, call again. Fails with -EOPNOTSUPP until all
- * brokers and mounts are upgraded. */
+/* Creates the internal topics. After -EINPROGRESS, call again. */
 MUST_CHECK int transactions_create_topics(struct transactions *all, struct completion *token);
 /* Aborts the id's open transaction, and sets c->producer and c->epoch to their next values. They
  * are -1 on entry for a new producer. A missing id is created with that mode. text is the

@@ -67,7 +67,6 @@ static int run_internal(struct guest *g, const struct fuse_in_header *who, uint3
 	buf_put(&b, &head, sizeof(head));
 	buf_put(&b, body, len);
 	buf_put(&b, name, name_len);
-	g->is_own_done = false;
 	buf_reset(&g->own_answer);
 	g->fs->is_at_once = true;
 	if (!buf_err(&b))

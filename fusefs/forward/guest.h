@@ -13,7 +13,7 @@ struct guest {
 	struct list link; /* fs->guests */
 	struct fs *fs;
 	uint32_t node;
-	char host[GUEST_HOST_LEN]; /* "" until it has opened a file, or if it runs release 0.2.0 */
+	char host[GUEST_HOST_LEN]; /* "" until it has opened a file */
 	uint64_t session;
 	uint32_t pid_base; /* added to the IDs of its processes; 0: all ranges were taken */
 	struct fuse_session *se;
@@ -25,7 +25,6 @@ struct guest {
 	struct list files, tasks;
 	/* The current internal request, which is answered synchronously. */
 	uint64_t own;
-	bool is_own_done;
 	struct buf own_answer;
 };
 

@@ -123,8 +123,7 @@ void remote_set_who(fuse_req_t req, struct fuse_in_header *ret);
 /* Appends the caller's name and groups, which the coordinator cannot get from its own kernel. */
 void remote_put_caller(struct buf *b, const struct remote_req *a);
 /* Appends the path of a request. For an open, the same field continues with this machine's host
- * name and the decimal time of the file's last read, each with a NUL. Older brokers read the field
- * only up to its first NUL. */
+ * name and the decimal time of the file's last read, each with a NUL. */
 void remote_put_path(struct buf *b, const struct remote_req *a);
 /* Queues a request. req is the client's request and f is the open file; either may be NULL. If out
  * of memory, fails req with ENOMEM and returns NULL. */

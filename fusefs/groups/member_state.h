@@ -8,8 +8,7 @@
  *   other replies    trailer, after each READ and WRITE, even a failed one
  *   trailer          state | le32 its length | u8 enum member_trailer
  *
- * An older mount adds nothing to OPEN, and an older coordinator adds nothing to the reply. The
- * member then joins again after a failover. So does a member whose state is empty.
+ * A member whose state is empty joins again after a failover.
  */
 #ifndef TOPICFS_FUSEFS_MEMBER_STATE_H
 #define TOPICFS_FUSEFS_MEMBER_STATE_H

@@ -229,7 +229,7 @@ void text_put(struct fs *fs, const struct handle *h)
 		relay_put_bytes(fs, h, &(struct iovec){ &t->kept, sizeof(t->kept) }, 1);
 }
 
-static int resume_errors(struct fs *fs, struct handle *h, uint64_t pos)
+static int resume_errors(struct fs *fs, struct handle *h)
 {
 	struct text *t = h->priv;
 	struct buf b;
@@ -239,12 +239,6 @@ static int resume_errors(struct fs *fs, struct handle *h, uint64_t pos)
 	r = relay_get_bytes(fs->relay, h, &b);
 	if (!r)
 		memcpy(&t->kept, b.data, sizeof(t->kept));
-	/* An older version has not left where it was: what comes from now on is given. */
-	if (r == -ENODATA) {
-		t->kept.pos = pos;
-		t->kept.seq = errors_text_since(fs->errors, UINT64_MAX, h->uid, false, &b);
-		r = 0;
-	}
 	buf_fini(&b);
 	t->start = t->kept.pos;
 	t->errors_seq = t->kept.seq;
@@ -261,7 +255,7 @@ int text_resume(struct fs *fs, struct handle *h, const struct relay_file *saved,
 	if (!h->can_read)
 		return 0;
 	if (h->kind == NODE_ERRORS)
-		return resume_errors(fs, h, saved->frontier);
+		return resume_errors(fs, h);
 	t->is_due = true;
 	t->old_end = saved->frontier;
 	return 0;

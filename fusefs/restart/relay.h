@@ -31,8 +31,7 @@
 
 /* Increment this whenever the layout of the memory changes. */
 #define RELAY_VERSION 3U
-/* The same layout, on a mount with the option default_permissions. Older brokers rely on that
- * option, and accept only this version. */
+/* The same layout, on a mount with the option default_permissions. */
 #define RELAY_VERSION_KERNEL_CHECKS 2U
 #define RELAY_MAGIC 0x796c7274U
 /* Space for one request, which session.c places so that its data is aligned. */
@@ -99,8 +98,7 @@ struct relay_file {
 struct relay_node {
 	uint64_t nodeid; /* 0: none */
 	/* Serials; 0: none. A transaction's file uses at most one of them, so the other one holds
-	 * the serial of the transactional ID, with RELAY_OF_TRANSACTION. Release 0.3.0 finds no
-	 * such topic or group, and skips the node. */
+	 * the serial of the transactional ID, with RELAY_OF_TRANSACTION. */
 	uint64_t topic, group;
 	struct view view;
 	uint32_t kind;
@@ -140,8 +138,7 @@ struct relay_memory {
 	enum relay_reload reload;
 	/* The FUSE_INIT request, and the first broker process's reply. */
 	uint32_t init_len, agreed_len;
-	/* Rounds of the event loop, which show the supervisor that the broker is not hung. Release
-	 * 0.2.0 has padding here. */
+	/* Rounds of the event loop, which show the supervisor that the broker is not hung. */
 	_Atomic uint32_t round_cnt;
 	_Alignas(8) uint8_t init[RELAY_INIT_LEN];
 	_Alignas(8) uint8_t agreed[RELAY_INIT_LEN];

@@ -1,6 +1,6 @@
 /*
  * Saves held lines (write/held_line.h) for the next broker process. They are in the relay's sparse
- * file, past everything that older releases use. Each open file has a header and two areas for its
+ * file, from RELAY_HELD_POS on. Each open file has a header and two areas for its
  * text. The header is written last, with one call within one page, so a kill cannot tear it.
  */
 #ifndef TOPICFS_FUSEFS_RELAY_HELD_H

@@ -306,7 +306,7 @@ int thin_state_check_open(struct client *c)
 		return 0;
 	if (state.len == HEADER_LEN + sizeof(uint64_t))
 		c->caller.session = le64_load(state.text + HEADER_LEN);
-	/* A coordinator of release 0.3.0 counts on from any session that it gets. */
+	/* The client supplies the state, so its session must be in the valid range. */
 	return c->caller.session && c->caller.session < BE_SESSION_UNTRUSTED / 2
 		       ? 0
 		       : refuse_state(c, -EBADMSG);

@@ -140,7 +140,7 @@ void transaction_file_lost(struct fs *fs, struct handle *h)
 	if (h->path || h->kind < NODE_TRANSACTION_CONTROL || h->kind > NODE_TRANSACTION_KEY)
 		return;
 	buf_init(&b);
-	/* An older version may have saved other data, or none. */
+	/* Only a forwarded file has saved its path. */
 	if (!relay_get_bytes(fs->relay, h, &b) && b.len > strlen(dir) && !b.data[b.len - 1] &&
 	    !memcmp(b.data, dir, strlen(dir)))
 		h->path = strdup((const char *)b.data);

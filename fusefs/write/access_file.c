@@ -28,7 +28,7 @@ static int open_file(struct fs *fs, struct handle *h, const struct where *w, str
 	return f ? buf_err(&f->text) : -ENOMEM;
 }
 
-/* The listing is not saved, and neither is the incomplete line of an older release. */
+/* The listing is not saved. */
 static int resume_file(struct fs *fs, struct handle *h, const struct relay_file *saved,
 		       const struct be_caller *c)
 {

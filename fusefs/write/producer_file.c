@@ -114,8 +114,8 @@ struct producer_file {
 	uint64_t syncing_pos, synced_pos;
 };
 
-/* A guest's OPEN ends with a u64 session and, from wire version 8, the ID of the topic. One
- * more byte means that a thin mount has supplied the session. */
+/* A guest's OPEN ends with a u64 session and the ID of the topic. One more byte means that
+ * a thin mount has supplied the session. */
 #define OPEN_SESSION_POS (sizeof(struct fuse_in_header) + sizeof(struct fuse_open_in))
 #define OPEN_TOPIC_POS (OPEN_SESSION_POS + 8)
 
@@ -212,13 +212,14 @@ static int producer_file_resume(struct fs *fs, struct handle *h, const struct re
 	close_sync_resume(h, c);
 	buf_init(&b);
 	r = relay_get_bytes(fs->relay, h, &b);
+	if (!r && b.len < 4 * sizeof(uint64_t))
+		r = -ESTALE;
 	if (!r) {
 		f->session = le64_load(b.data);
 		f->unique = le64_load(b.data + 8);
 		f->pos = le64_load(b.data + 16);
-		/* Release a5058bed has not saved the current session. */
-		r = fs->producers->resume(fs->producers->ctx, h->topic, id,
-					  b.len > 24 ? le64_load(b.data + 24) : f->session, &f->p);
+		r = fs->producers->resume(fs->producers->ctx, h->topic, id, le64_load(b.data + 24),
+					  &f->p);
 	}
 	buf_fini(&b);
 	if (r) {

@@ -102,7 +102,6 @@ int route_greet(const struct client *c, const struct dial *d, int fd, bool is_in
 	struct socket_hello hello = { .service = SOCKET_KAFKA,
 				      .socket_id = d->socket_id,
 				      .reads_ahead = !is_internal,
-				      .can_summarize = !is_internal,
 				      .may_release = d->may_release };
 	const struct user *u = c->user;
 	struct buf out = { 0 };

@@ -24,8 +24,7 @@
 enum append_origin {
 	/* A broker. It may skip numbers that it has given up on: see `oldest`. */
 	APPEND_BROKER,
-	/* The same rules, but the sender may be a client. Brokers of wire version 2 send only this.
-	 */
+	/* The same rules, but the sender may be a client. */
 	APPEND_UNCHECKED,
 	/* An idempotent Kafka producer. It must not skip any number. */
 	APPEND_IDEMPOTENT,

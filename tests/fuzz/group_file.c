@@ -19,7 +19,8 @@ static void check_changes(const uint8_t *data, size_t len)
 		group_entry_put(&entry, &again);
 		cur_init(&c, again.data, again.len);
 		CHECK(!group_entry_get(&c, &other) && !cur_left(&c));
-		CHECK(!word_compare(other.topic, entry.topic) && other.partition == entry.partition);
+		CHECK(!word_compare(other.topic, entry.topic) &&
+		      other.partition == entry.partition);
 	}
 	buf_reset(&again);
 	cur_init(&c, data, len);

@@ -165,9 +165,6 @@ static int make_queue(struct group_job *j, struct beat *b)
 	}
 	if (request_count(r, err) == -EINPROGRESS)
 		return group_job_wait(j);
-	if (err == -EOPNOTSUPP)
-		return refuse(b, ERROR_UNSUPPORTED_VERSION,
-			      "share groups need all brokers and client-only mounts upgraded");
 	if (err != -EBUSY)
 		return group_error(err);
 	snprintf(b->w.message, sizeof(b->w.message), "Group %s is not a share group.", j->name);

@@ -118,7 +118,7 @@ static void on_listed(struct group_job *j)
 	j->found_cnt += in_i32(&result);
 	if (!result.in.err)
 		buf_put(&j->found, result.in.data + result.in.pos, cur_left(&result.in));
-	/* Older gateways list the groups of an older coordinator. j->flag notices a spread. */
+	/* j->flag notices a spread. */
 	if ((j->error && j->error != ERROR_NOT_COORDINATOR) || result.in.err || j->found.err ||
 	    j->flag != (coordinator_shard_cnt(j->r->host->groups) > 1))
 		respond(j, ERROR_COORDINATOR_NOT_AVAILABLE);
