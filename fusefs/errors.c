@@ -155,11 +155,6 @@ void errors_put(struct errors *e, int64_t now_ms, int err, const struct errors_w
 	e->next++;
 }
 
-void errors_text(const struct errors *e, uint32_t uid, bool is_root, struct buf *out)
-{
-	errors_text_since(e, 0, uid, is_root, out);
-}
-
 uint64_t errors_text_since(const struct errors *e, uint64_t seq, uint32_t uid, bool is_root,
 			   struct buf *out)
 {

@@ -57,12 +57,10 @@ struct errors_who {
 void errors_put(struct errors *e, int64_t now_ms, int err, const struct errors_who *who,
 		const char *path, const char *sentence);
 
-/* Appends the lines that uid may see, the oldest first. Failures to grow stick in out. */
-void errors_text(const struct errors *e, uint32_t uid, bool is_root, struct buf *out);
-
 /*
- * The same from line number seq on (0: from the first), and the number that the next line will
- * have: so a reader who was given everything can ask for what came since.
+ * Appends the lines that uid may see, the oldest first, from line number seq on (0: from the
+ * first). Failures to grow stick in out. Returns the number that the next line will have, from
+ * which a reader can continue.
  */
 uint64_t errors_text_since(const struct errors *e, uint64_t seq, uint32_t uid, bool is_root,
 			   struct buf *out);

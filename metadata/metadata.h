@@ -298,8 +298,6 @@ enum topic_role metadata_role_of_command(const struct metadata_cmd *cmd);
 /* Sets the name in a CREATE_INTERNAL command that has its topic ID. */
 void metadata_choose_name(const struct metadata *md, enum topic_role role,
 			  struct metadata_cmd *cmd);
-/* Whether the command creates a role's topic with a suffix. */
-bool metadata_has_suffix(const struct metadata_cmd *cmd);
 /* The same for groups. */
 const struct metadata_group *metadata_find_group(const struct metadata *md, const char *name);
 const struct metadata_group *metadata_find_group_id(const struct metadata *md,

@@ -57,12 +57,6 @@ enum topic_role metadata_role_of_command(const struct metadata_cmd *cmd)
 						     : ROLE_NONE;
 }
 
-bool metadata_has_suffix(const struct metadata_cmd *cmd)
-{
-	return metadata_role_of_command(cmd) != ROLE_NONE &&
-	       metadata_role_of_name(cmd->name) == ROLE_NONE;
-}
-
 const char *metadata_role_topic(const struct metadata *md, enum topic_role role)
 {
 	PRE(role < ROLE_NONE);

@@ -103,13 +103,6 @@ int address_name_parse(const char *text, struct address_name *ret)
 	return 0;
 }
 
-bool address_has_name(const char *text)
-{
-	struct address_name name;
-
-	return !address_name_parse(text, &name);
-}
-
 bool address_name_is_equal(const struct address_name *a, const struct address_name *b)
 {
 	return a->port == b->port && !strcmp(a->host, b->host);

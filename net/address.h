@@ -41,7 +41,6 @@ struct address_list {
 
 /* Parses an address with a host name. Fails with -EINVAL for any other, even a numeric one. */
 MUST_CHECK int address_name_parse(const char *text, struct address_name *ret);
-bool address_has_name(const char *text);
 bool address_name_is_equal(const struct address_name *a, const struct address_name *b);
 /* Returns the index of the address, or -1. */
 int address_list_find(const struct address_list *list, const struct address *a);

@@ -348,11 +348,6 @@ void wire_place(void *head, int64_t base_offset, int32_t leader_epoch)
 	le32_store((uint8_t *)head + AT_EPOCH, htobe32((uint32_t)leader_epoch));
 }
 
-void wire_mark_produced(void *head)
-{
-	wire_place(head, WIRE_PRODUCED, WIRE_ONCE);
-}
-
 bool wire_is_produced(const void *data, size_t len)
 {
 	return len >= 8 && (int64_t)be64toh(le64_load(data)) == WIRE_PRODUCED;

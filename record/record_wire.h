@@ -102,8 +102,6 @@ bool wire_is_canonical(const struct wire_batch *b);
 
 /* Stores these two fields in a header. The CRC covers neither. */
 void wire_place(void *head, int64_t base_offset, int32_t leader_epoch);
-/* Places a batch at WIRE_PRODUCED and WIRE_ONCE. */
-void wire_mark_produced(void *head);
 /* Whether the len bytes start a batch that is marked as WIRE_PRODUCED. */
 bool wire_is_produced(const void *data, size_t len);
 /* Like wire_is_produced(), but the batch must also have a producer id. */

@@ -315,38 +315,6 @@ int tier_manifest_drop(struct tier_manifest *root, struct tier_pages *pages, int
 	return 0;
 }
 
-int tier_manifest_expired(const struct tier_manifest *root, struct tier_pages *pages,
-			  const struct tier_retention *limits, int64_t *ret_offset,
-			  uint64_t *ret_pos)
-{
-	/* The ranges that were dropped from the first page count as expired. */
-	uint64_t left = limits->excess + MIN(root->dropped_bytes, UINT64_MAX - limits->excess);
-	const struct tier_manifest *m = root;
-	const struct tier_span *last = NULL;
-
-	for (uint32_t i = 0; i < m->cnt;) {
-		const struct tier_entry *e = &m->v[i++];
-
-		if (e->span.end <= root->start || e->span.bytes <= left ||
-		    e->span.max_ts_ms < limits->before_ms) {
-			left -= MIN(left, e->span.bytes);
-			last = &e->span;
-			continue;
-		}
-		if (!e->level || (!limits->excess && e->span.min_ts_ms >= limits->before_ms))
-			break;
-		m = get_page(pages, e);
-		if (!m)
-			return -EAGAIN;
-		i = 0;
-	}
-	if (!last || last->end <= root->start)
-		return 0;
-	*ret_offset = last->end;
-	*ret_pos = last->end_pos;
-	return 1;
-}
-
 static int walk(const struct tier_manifest *m, struct tier_pages *pages, int64_t *offset,
 		tier_entry_fn *fn, void *ctx)
 {

@@ -73,19 +73,6 @@ MUST_CHECK int tier_manifest_append(struct tier_manifest *root, const struct tie
 MUST_CHECK int tier_manifest_drop(struct tier_manifest *root, struct tier_pages *pages,
 				  int64_t start);
 
-/* A range has expired if either limit says so. */
-struct tier_retention {
-	int64_t before_ms; /* all its records are older than this; INT64_MIN: no limit */
-	uint64_t excess;   /* it fits in this many bytes, with the ranges before it */
-};
-
-/* Finds the end of the leading ranges that have expired. Returns 1, 0 if there are none, or
- * -EAGAIN. It needs no page unless the oldest page has a record that has expired or bytes must be
- * freed. The result may be below the extent's start, if that was raised without a new manifest. */
-MUST_CHECK int tier_manifest_expired(const struct tier_manifest *root, struct tier_pages *pages,
-				     const struct tier_retention *limits, int64_t *ret_offset,
-				     uint64_t *ret_pos);
-
 /* A nonzero result ends the walk. The entry is borrowed until the function returns. */
 typedef int tier_entry_fn(void *ctx, const struct tier_entry *e);
 /*

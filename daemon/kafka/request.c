@@ -289,15 +289,6 @@ void request_miss(struct request *r)
 		r->may_block = true;
 }
 
-void request_load(struct request *r, request_step *next)
-{
-	request_miss(r);
-	if (next)
-		request_then(r, next);
-	else
-		request_restart(r);
-}
-
 int request_open(struct request *r, struct be_partition *p, struct be_why *why)
 {
 	int err;

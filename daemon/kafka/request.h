@@ -125,9 +125,6 @@ MUST_CHECK int request_open(struct request *r, struct be_partition *p, struct be
 /* Call before reporting the end of a partition. Returns true if the request must first wait for the
  * read barrier of part.h, which delays the next step. That happens at most once. */
 bool request_barrier(struct request *r, const struct be_partition *p);
-/* After -EAGAIN from a partition: loads the missing data and then runs `next`. A NULL `next` means
- * request_restart(). */
-void request_load(struct request *r, request_step *next);
 /* Starts to find the current end of the partition, if a committed offset may be past it. Returns
  * true if the request must wait for that. Otherwise is_past_end() has the answer. */
 bool request_find_end(struct request *r, struct be_partition *p, int64_t offset);

@@ -48,7 +48,7 @@ static void encode(const struct program *p, const struct model_producer *m, uint
 	le16_store(out->data + AT_PRODUCER + 8, htobe16(m->epoch));
 	le32_store(out->data + AT_PRODUCER + 10, htobe32(sequence));
 	wire_seal(out, 0);
-	wire_mark_produced(out->data);
+	wire_place(out->data, WIRE_PRODUCED, WIRE_ONCE);
 }
 
 /* One attempt. Returns the acknowledged offset or a negative errno. */

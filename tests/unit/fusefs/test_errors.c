@@ -32,7 +32,7 @@ static char *text_of(struct errors *e, uint32_t uid, bool is_root)
 	struct buf b;
 
 	buf_init(&b);
-	errors_text(e, uid, is_root, &b);
+	errors_text_since(e, 0, uid, is_root, &b);
 	buf_put_u8(&b, 0);
 	assert_int_equal(buf_err(&b), 0);
 	return (char *)b.data;

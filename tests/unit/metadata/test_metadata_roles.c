@@ -107,7 +107,8 @@ static void test_a_user_keeps_the_name(void **state)
 		assert_string_equal(metadata_role_topic(md, role), "");
 		cmd = creation(role, 'i');
 		second = creation(role, 'j');
-		assert_true(metadata_has_suffix(&cmd));
+		assert_int_equal(metadata_role_of_command(&cmd), role);
+		assert_int_equal(metadata_role_of_name(cmd.name), ROLE_NONE);
 		assert_int_equal(metadata_check_proposal(md, &cmd, message), 0);
 		assert_int_equal(apply(md, &cmd), 0);
 		for (int i = 0; i < 2; i++, reload()) {
@@ -133,7 +134,7 @@ static void test_an_internal_topic_with_the_usual_name_stays_internal(void **sta
 	for (enum topic_role role = 0; role < ROLE_NONE; role++) {
 		struct metadata_cmd cmd = creation(role, 'i');
 
-		assert_false(metadata_has_suffix(&cmd));
+		assert_int_equal(metadata_role_of_name(cmd.name), role);
 		assert_int_equal(apply(md, &cmd), 0);
 		reload();
 		assert_string_equal(metadata_role_topic(md, role), names[role]);
@@ -173,7 +174,7 @@ static void test_a_dead_letter_topic_takes_the_name(void **state)
 	assert_int_equal(apply(md, &dlq), 0);
 	reload();
 	cmd = creation(ROLE_PRODUCER_SHARDS, 'i');
-	assert_true(metadata_has_suffix(&cmd));
+	assert_int_equal(metadata_role_of_name(cmd.name), ROLE_NONE);
 	assert_int_equal(PROPOSE(.kind = METADATA_CREATE, .topic_id = "t",
 				 .name = PRODUCER_SHARDS_TOPIC, .partition_cnt = 1),
 			 0);

@@ -91,11 +91,11 @@ static void test_host_names(void **state)
 		assert_int_equal(address_name_parse(wrong[i], &name), -EINVAL);
 	snprintf(text, sizeof(text), "%063d.%063d.%063d.%060da:1", 0, 0, 0, 0);
 	assert_int_equal(strlen(text), ADDRESS_NAME_MAX);
-	assert_true(address_has_name(text));
+	assert_int_equal(address_name_parse(text, &name), 0);
 	snprintf(text, sizeof(text), "%063d.%063d.%063d.%061da:1", 0, 0, 0, 0);
-	assert_false(address_has_name(text));
+	assert_int_equal(address_name_parse(text, &name), -EINVAL);
 	snprintf(text, sizeof(text), "%064d.a:1", 0);
-	assert_false(address_has_name(text));
+	assert_int_equal(address_name_parse(text, &name), -EINVAL);
 }
 
 static void test_the_kernel_says_whose_a_socket_is(void **state)

@@ -209,17 +209,6 @@ static int visit(void *ctx, const struct tier_entry *e)
 	return 0;
 }
 
-static int64_t expired(struct history *h, int64_t before_ms, uint64_t excess)
-{
-	const struct tier_retention limits = { before_ms, excess };
-	int64_t offset = -1;
-	uint64_t pos;
-
-	while (loads(h, tier_manifest_expired(&h->root, &h->pages, &limits, &offset, &pos)))
-		;
-	return offset;
-}
-
 static void test_upload_cost_does_not_grow_with_age(void **state)
 {
 	struct history h = { 0 };
@@ -231,16 +220,11 @@ static void test_upload_cost_does_not_grow_with_age(void **state)
 	}
 	assert_int_equal(h.root.v[0].level, 2);
 	assert_int_equal(h.extent.bytes, 110000 * 100);
-	assert_int_equal(expired(&h, 0, 0), -1);
 	assert_int_equal(h.load_cnt, 0);
-	assert_int_equal(expired(&h, 450, 0), 4500);
-	assert_int_equal(expired(&h, INT64_MIN, 45099), 4500);
 	while (loads(&h, tier_manifest_drop(&h.root, &h.pages, 4505)))
 		;
 	assert_int_equal(h.load_cnt, 2);
 	assert_int_equal(tier_manifest_bytes(&h.root), (110000 - 450) * 100);
-	assert_int_equal(expired(&h, 450, 99), -1);
-	assert_int_equal(expired(&h, INT64_MIN, 200), 4520);
 	h.walked_end = 4500;
 	while (loads(&h, tier_manifest_walk(&h.root, &h.pages, &offset, visit, &h)))
 		;
