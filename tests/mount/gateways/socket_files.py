@@ -4,6 +4,7 @@
 import contextlib
 import os
 import random
+import re
 import select
 import signal
 import struct
@@ -240,11 +241,13 @@ def states():
 
 
 def is_receiving(pid):
-    """Whether a thread waits for a response on a Unix socket."""
+    """Whether a thread waits for a response: it polls one descriptor without a timeout."""
     for tid in os.listdir(f"/proc/{pid}/task"):
         with (contextlib.suppress(FileNotFoundError, ProcessLookupError),
-              open(f"/proc/{pid}/task/{tid}/wchan", encoding="utf-8") as f):
-            if f.read().startswith("unix_stream"):
+              open(f"/proc/{pid}/task/{tid}/wchan", encoding="utf-8") as wchan,
+              open(f"/proc/{pid}/task/{tid}/syscall", encoding="utf-8") as call):
+            # ppoll() has a null timeout in place of -1.
+            if "poll" in wchan.read() and re.match(r"\d+ \S+ 0x1 0x(f+|0) ", call.read()):
                 return True
     return False
 
