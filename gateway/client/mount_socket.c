@@ -21,6 +21,9 @@
 /* How often a call by path is tried if its connection ends. Each further try needs another broker
  * process to end. */
 #define TRIES_MAX 4U
+/* How often, and at what interval, a tunnel is opened while the broker process is ending. */
+#define TUNNEL_TRIES_MAX 1000U
+#define TUNNEL_RETRY_MS 10
 
 /* ---- Frames ---- */
 
@@ -105,6 +108,19 @@ static int greet(struct mount_call *c, int fd, const struct socket_hello *hello)
 	return r ? r : fd;
 }
 
+/* A connection to the socket waits in its backlog for the next broker process. A process that is
+ * ending still serves the mount, however, and ends each new tunnel at once. */
+static int dial_tunnel(struct mount_call *c, const struct socket_hello *hello)
+{
+	for (unsigned tries = 1;; tries++) {
+		int fd = tunnel_connect(c->mount->dir), r = greet(c, fd, hello);
+
+		if (fd < 0 || r != -ENOTCONN || tries == TUNNEL_TRIES_MAX)
+			return r;
+		poll(NULL, 0, TUNNEL_RETRY_MS);
+	}
+}
+
 /* The path in cluster/socket may be out of this user's reach, or lead elsewhere in a container. */
 static int dial_mount(struct mount_call *c, struct socket_hello hello)
 {
@@ -121,7 +137,7 @@ static int dial_mount(struct mount_call *c, struct socket_hello hello)
 			return fd;
 	}
 	hello.socket_id = 0;
-	return greet(c, tunnel_connect(c->mount->dir), &hello);
+	return dial_tunnel(c, &hello);
 }
 
 int mount_dial(struct mount_call *c, struct socket_hello hello)

@@ -160,6 +160,13 @@ def thin_mount_names_the_url(node: Node) -> None:
             fails("is a thin mount.*--url", TOPICFS, *argv)
 
 
+def command_outlasts_a_slow_handover(node: Node) -> None:
+    """While the broker waits for an idle tunnel to read its goodbye, it ends each new one."""
+    os.rename(node.data + "/socket", node.data + "/moved")
+    with open(node.path("cluster/socket"), "r+b", buffering=0):
+        node.reload()
+
+
 os.chmod(CASE_DIR, 0o755)
 anna, bob = program_of(ANNA, f"--groups={TEAM}"), program_of(BOB, "--clear-groups")
 # The tunnel itself must need no permission.
@@ -173,3 +180,4 @@ with (Cluster("--set", "allow.everyone.if.no.acl.found=false") as cluster,
     gateway_has_own_permissions(client)
     read_only_mount(cluster[2])
     thin_mount_names_the_url(cluster[3])
+    command_outlasts_a_slow_handover(cluster[1])
