@@ -100,7 +100,8 @@ def report(body, uid):
 
 
 def check_broker():
-    forged = struct.pack("<BHI", 0, 1, 1000) + bytes(18) + struct.pack("<QB", 1, 1)  # instance, ending
+    forged = struct.pack("<BHI", 0, 1, 1000) + bytes(18)
+    forged += struct.pack("<QB", 1, 1)  # an instance that is ending
     with Child(report, forged[:-1], os.geteuid()) as child:
         assert_eq((0, struct.pack(">i", -2)), child.result(), "a truncated report")
     if not os.geteuid():
