@@ -145,8 +145,8 @@ void part_flush_on_appended(struct be_partition *p, bool is_late)
 {
 	struct parts *all = p->topic->all;
 
-	/* No client has been told about the broker's own appends. */
-	if (p->shows_synced && !is_late)
+	/* The broker's own append can repeat one that was acknowledged before a crash. */
+	if (p->shows_synced && (!is_late || (!p->topic->internal && !p->is_hidden)))
 		part_flush_promise(p->flush);
 	part_flush_step(p);
 	if (p->shows_synced)

@@ -129,9 +129,9 @@ struct txn_part {
 	int64_t from;	 /* as in its head; RECORDS only */
 	int64_t end;	 /* it was appended before this offset; -1: not appended yet */
 	bool is_removed; /* removed from the intent because it is durable */
+	struct txn_intent *intent;
 	/* In a cluster: */
 	struct txn_hold *hold; /* owned; OFFSETS only; NULL if they are committed directly */
-	struct txn_intent *intent;
 	struct completion committed;
 	bool is_sent;	  /* the append is in flight */
 	bool is_in_doubt; /* a previous coordinator or an unacknowledged append may have stored it

@@ -373,6 +373,7 @@ static int find_stored_parts(struct transactions *all, struct txn_intent *i)
 		struct txn_head h;
 		int r = find_log(all, p, &h);
 
+		p->intent = i;
 		if (!r && p->part)
 			r = txn_find_batch(p->part, h.from, h.number, p->idx, &is_there);
 		if (r)

@@ -673,7 +673,8 @@ static int sim_submit(struct disk *disk, struct disk_req *q)
 	sim_fd_check_request(d, q);
 	list_init(&q->link);
 	if (d->hangs ? q->op != DISK_OP_READ && q->op != DISK_OP_CALL
-		     : d->hold_cnt && q->op == DISK_OP_SYNC_SEGMENT) {
+		     : d->hold_cnt && q->op == DISK_OP_SYNC_SEGMENT &&
+			       (!d->hold_dir || strstr(sim_fd_get(d, q->fd)->path, d->hold_dir))) {
 		d->hold_cnt -= !d->hangs;
 		q->res = INT64_MIN;
 		list_put(&d->held, &q->link);

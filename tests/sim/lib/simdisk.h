@@ -65,6 +65,8 @@ void simdisk_drain(struct simdisk *d);
 void simdisk_set_lazy(struct simdisk *d, unsigned one_in);
 /* The next cnt syncs of a segment in place take until simdisk_let_go(). */
 void simdisk_hold_syncs(struct simdisk *d, unsigned cnt);
+/* The same for all segments of one partition's directory. */
+void simdisk_hold_syncs_in(struct simdisk *d, const char *dir);
 /* The same for all requests that write or sync. Blocking calls still return. */
 void simdisk_hang(struct simdisk *d);
 void simdisk_let_go(struct simdisk *d);

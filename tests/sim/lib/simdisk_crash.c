@@ -20,6 +20,13 @@ static void late_put(struct simdisk *d, const struct disk_req *q)
 void simdisk_hold_syncs(struct simdisk *d, unsigned cnt)
 {
 	d->hold_cnt = cnt;
+	d->hold_dir = NULL;
+}
+
+void simdisk_hold_syncs_in(struct simdisk *d, const char *dir)
+{
+	d->hold_cnt = ~0U;
+	d->hold_dir = dir;
 }
 
 void simdisk_hang(struct simdisk *d)

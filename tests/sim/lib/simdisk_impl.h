@@ -66,8 +66,9 @@ struct simdisk {
 	struct buf *trace;
 	struct list pending, held;
 	uint64_t blocked_cnt;
-	bool hangs;	   /* simdisk_hang() */
-	unsigned hold_cnt; /* syncs that are still to be held */
+	bool hangs;	      /* simdisk_hang() */
+	unsigned hold_cnt;    /* syncs that are still to be held */
+	const char *hold_dir; /* NULL: of any directory */
 };
 
 uint64_t sim_rnd(struct simdisk *d);

@@ -231,6 +231,28 @@ static void deleting_records_waits_for_a_small_commit(struct program *p)
 	MUST(p, size_of(p, "first") == 4 && size_of(p, "last") == 8);
 }
 
+static void let_syncs_go(struct program *p)
+{
+	program_sleep(p, SETTLE_US);
+	simdisk_let_go(mount->sim);
+}
+
+/* Recovery appends the parts, and the mount serves before their syncs have finished. */
+static void a_read_waits_for_a_recovered_commit(struct program *p)
+{
+	simcluster_program(p->c, commit_small, 0);
+	program_sleep(p, SETTLE_US);
+	simdisk_let_go(mount->sim);
+	simcluster_kill(p->c, 0, false);
+	simdisk_hold_syncs_in(mount->sim, "last-0");
+	simcluster_start(p->c, 0);
+	UNTIL(p, mount->is_mounted);
+	MUST(p, part_written(part_of("last")) == 1 && !end_of("last"));
+	MUST(p, !end_of("first"));
+	simcluster_program(p->c, let_syncs_go, 0);
+	MUST(p, size_of(p, "last") == 4 && size_of(p, "first") == 4);
+}
+
 static void trim_both_of_last(struct program *p)
 {
 	MUST(p, !program_administer(p, "control", "delete-records last 0 2\n"));
@@ -319,6 +341,7 @@ static const struct script all[] = {
 	RULE(a_crash_after_the_seal_completes_it, 3),
 	RULE(earlier_records_are_deleted_at_once, 1),
 	RULE(deleting_records_waits_for_a_small_commit, 1),
+	RULE(a_read_waits_for_a_recovered_commit, 1),
 };
 
 int main(int argc, char **argv)
