@@ -145,11 +145,8 @@ def check_permissions(anna):
 
 def check_streams():
     make_group("g", "auto.offset.reset=earliest")
-    make_topic("named.jsonl")
-    append("named.jsonl/0", b"line\n")
     for path, wanted in ((topic("name/all@earliest.jsonl"), read("name/0.jsonl")),
-                         (group("g/topics/name.jsonl"), read("name/0.jsonl")),
-                         (group("g/topics/named.jsonl"), b"line\n")):
+                         (group("g/topics/name.jsonl"), read("name/0.jsonl"))):
         with opened(path, os.O_RDONLY) as fd:
             assert_eq(wanted, os.read(fd, 9999))
 

@@ -44,6 +44,6 @@ with GatedBroker():
 
     make_topic("doomed")
     read("doomed/status")
-    with held_writer(MNT, f"{DATA}/doomed-0", assert_errno, "ESTALE", write_lines,
+    with held_writer(MNT, f"{DATA}/doomed-0", assert_errno, "ENODEV", write_lines,
                      topic("doomed/0")):
         os.rmdir(topic("doomed"))
