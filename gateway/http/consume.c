@@ -45,12 +45,22 @@ static bool take_timeout(struct request *q, uint64_t default_ms, uint64_t *ret_m
 }
 
 /* Restores a time in a query. URL decoding turns '+' into a space, and people often write a space
- * instead of the 'T'. */
+ * instead of the 'T' or before the zone. `date -Ins` puts a comma before the fraction. */
 static void restore_time(char *text)
 {
-	for (size_t i = 0; text[i]; i++)
-		if (text[i] == ' ')
-			text[i] = i == strlen("2026-02-02") ? 'T' : '+';
+	size_t len = 0;
+
+	for (size_t i = 0; text[i]; i++) {
+		if (text[i] == ' ' && i == strlen("2026-02-02"))
+			text[len++] = 'T';
+		else if (text[i] == ',' && i == strlen("2026-02-02T10:30:00"))
+			text[len++] = '.';
+		else if (text[i] != ' ')
+			text[len++] = text[i];
+		else if (!text[i + 1] || !strchr(" +-", text[i + 1]))
+			text[len++] = '+';
+	}
+	text[len] = '\0';
 }
 
 /* A position becomes part of a file name, so only the characters of valid positions are allowed. */

@@ -231,6 +231,8 @@ with Broker() as broker, Web() as web:
     # next_offsets includes partitions that returned nothing, but not those that were not reached.
     for args, wanted in (("from=-1", {"0": 3, "1": 2}), ("from=2001-01-01T00:00:00Z",
                                                               {"0": 3, "1": 2}),
+                         ("from=2001-01-01T00:00:00,123456789+00:00", {"0": 3, "1": 2}),
+                         ("from=2001-01-01+00:00:00+%2B0100", {"0": 3, "1": 2}),
                          ("partition=1&from=-1", {"1": 2}), ("from=-4&max_messages=1", {"1": 2})):
         assert_eq(wanted, web.get(f"{MESSAGES}?{args}").json["next_offsets"], args)
     for args, why in (("offset=1", "partition"), ("partition=x", "must be an integer"),
