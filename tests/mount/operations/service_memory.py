@@ -83,9 +83,10 @@ with Broker("--set", "trash.retention.ms=0") as broker:
     errors = os.open(MNT + "/errors", os.O_RDONLY)
     for work in (opens, polls, locks, topics, schemas, answers_behind, refusals):
         work()
-        if work is refusals:
+        # The ring of lines fills, and malloc() starts to keep blocks of the schemas' size.
+        if work in (refusals, schemas):
             for _ in range(5):
-                work()  # the ring of lines and what a handle keeps of it are full
+                work()
         kib, cnt = broker.rss_kib(), fds()
         for _ in range(3):
             work()
