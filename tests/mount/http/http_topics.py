@@ -55,7 +55,7 @@ with Broker("--rack", "7", "--set", "log.cleaner.backoff.ms=20") as broker, Web(
     cluster = web.get("cluster").json
     assert_eq([(1, "up", "7")], [(b["id"], b["state"], b["rack"]) for b in cluster["brokers"]])
     assert_eq(22, len(cluster["controller"].pop("cluster")))
-    assert_eq({"id": 1, "term": 1}, cluster["controller"])
+    assert_eq({"id": 1, "term": 1, "gateways": "new"}, cluster["controller"])
     assert_eq(5, len([p for p in cluster["partitions"] if p["topic"] == "orders"]))
 
     # A name stays a string even if it looks like a number. Optional status fields are included.
