@@ -394,6 +394,9 @@ static bool check_group(struct work *all, struct refusal *r)
 		good = refuse(r, EINVAL,
 			      "%s has max.poll.records above 1, so one job would hold up others",
 			      o->group);
+	if (good && all->mount.pool->is_read_only)
+		good = refuse(r, EROFS, "%s is mounted read-only, so no job could be acknowledged",
+			      all->mount.dir);
 	good = good && child_can_run(o->argv[0], r);
 	all->renews = all->is_queue && !word_uint(text_setting(&config, "lease.ms"));
 	all->renews |= o->renews;

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 struct route {
@@ -81,11 +82,15 @@ int route_locate(const struct kafka *k, struct dial *d)
 {
 	struct route *r = k->route;
 	char path[PATH_MAX];
+	struct statvfs st;
 	uint64_t id;
 	int fd;
 
 	if (k->mount.is_socket)
 		return route_connect(k, d);
+	/* The broker would accept writes, because it does not know of a read-only bind mount. */
+	if (!statvfs(k->mount.dir, &st) && st.f_flag & ST_RDONLY)
+		return -EROFS;
 	if (mount_find_socket(&k->mount, path, &id) || (d->is_rejected && d->socket_id == id))
 		return open_tunnel(k, d);
 	pthread_mutex_lock(&r->lock);
@@ -138,7 +143,10 @@ void route_report(const struct kafka *k, int err, struct word message)
 	if (atomic_exchange(&k->route->last_err, err) == err || !err)
 		return;
 	if (!message.len)
-		message = (struct word){ strerror(-err), strlen(strerror(-err)) };
+		message = word_of(err == -EROFS ? "it is mounted read-only"
+				  : err == -EPERM && !k->mount.is_socket
+					  ? "a thin mount has no socket"
+					  : strerror(-err));
 	fprintf(stderr, "topicfs kafka: cannot connect to the broker of %s: %.*s\n", k->mount.dir,
 		(int)message.len, message.text);
 }

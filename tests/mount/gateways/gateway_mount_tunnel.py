@@ -7,7 +7,8 @@ import os
 import re
 import subprocess
 
-from t import CASE_DIR, TOPICFS, assert_eq, open_paths, run, skip, wait_until
+from clients import Kafka
+from t import CASE_DIR, LOG, TOPICFS, assert_eq, open_paths, run, skip, wait_until
 from thin import CA_FILE, Gateway, ThinMount, gateway_options
 from three import Cluster, Mount, Node
 from web import API, Web, refused
@@ -136,6 +137,12 @@ def gateway_has_own_permissions(node: Node) -> None:
             refused(403, web.another(token).get("topics/secret/messages"), "act as another user")
 
 
+def assert_kafka_rejects(kafka: Kafka, message: str) -> None:
+    kafka.kcat("-L", "-m", "1", status=1)
+    with open(LOG, encoding="utf-8") as log:
+        assert message in log.read()
+
+
 def read_only_mount(node: Node) -> None:
     path = CASE_DIR + "/read-only"
     os.mkdir(path)
@@ -148,6 +155,10 @@ def read_only_mount(node: Node) -> None:
         with Web(mount=path) as web:
             assert_eq(200, web.get("topics/jobs/messages").status)
             assert_eq("EROFS", web.post("topics/jobs/messages", {"value": "x"}).json["errno"])
+        fails("mounted read-only", TOPICFS, "work", "--mount", path, "--once", "jobs", "jobs", "--",
+              "cat")
+        with Kafka(mount=path) as kafka:
+            assert_kafka_rejects(kafka, "mounted read-only")
     finally:
         run("umount", "-l", path, cwd="/")
 
@@ -158,6 +169,8 @@ def thin_mount_names_the_url(node: Node) -> None:
                      ("pipe", "--mount", thin.mnt, "g", "jobs", "events", "--", "cat"),
                      ("file", thin.mnt, "ls", "topics"), ("top", thin.mnt), ("health", thin.mnt)):
             fails("is a thin mount.*--url", TOPICFS, *argv)
+        with Kafka(mount=thin.mnt) as kafka:
+            assert_kafka_rejects(kafka, "a thin mount has no socket")
 
 
 def command_outlasts_a_slow_handover(node: Node) -> None:
