@@ -24,20 +24,15 @@ static void get_state(struct cursor *c, struct wire_state *ret)
 
 	*ret = (struct wire_state){ .is_empty = cur_get_u8(c) };
 	ret->list_hash = cur_get_le64(c);
-	while (!c->err && cur_left(c)) {
-		uint8_t byte = cur_get_u8(c);
-
-		if (byte == ' ') {
-			cur_get_le16(c);
-			ret->is_manual = cur_get_u8(c) != FINALIZE_AUTO;
-			return;
-		}
+	for (uint8_t byte; (byte = cur_get_u8(c)) != ' ' && !c->err;) {
 		/* The release is shown as one field of a line. */
 		if (byte < ' ' || byte > '~' || len == sizeof(ret->release) - 1)
 			c->err = -EBADMSG;
 		else
 			ret->release[len++] = (char)byte;
 	}
+	cur_get_le16(c);
+	ret->is_manual = cur_get_u8(c) != FINALIZE_AUTO;
 }
 
 void wire_put_session(struct buf *b, const struct wire_session *s)

@@ -145,21 +145,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 	buf_init(&a);
 	buf_init(&b);
 	if (!r) {
-		size_t required_len;
-
 		if (m.kind == WIRE_SEEN)
 			check_key_records(&m);
 		put(&m, &a);
 		CHECK(!buf_err(&a) && a.len + m.len <= len);
-		required_len = a.len;
-		/* Older brokers send only the fields before the release. */
-		if (m.kind == WIRE_STATE) {
-			wire_put_state(&b, &(struct wire_state){ 0 });
-			required_len = b.len;
-			buf_reset(&b);
-		}
-		check_cut(data, required_len - 1);
-		check_cut(data, data[len - 1] % required_len);
+		check_cut(data, a.len - 1);
+		check_cut(data, data[len - 1] % a.len);
 		buf_put(&a, m.data, m.len);
 		CHECK(!wire_get(a.data, a.len, &again));
 		put(&again, &b);
