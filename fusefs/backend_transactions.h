@@ -81,8 +81,6 @@ struct transaction_backend {
 		       const struct be_caller *c, const char *text, size_t len, struct be_why *why);
 	/* A timeout_ms of 0 selects the default. */
 	int (*begin)(void *ctx, struct be_transaction *s, int64_t timeout_ms, struct be_why *why);
-	/* Later sessions of the id get numbers that no other id has: base/producer_id.h. */
-	int (*reserve)(void *ctx, struct be_transaction *s, struct be_why *why);
 	/* Aborts the open transaction. If by_other is set, the caller does not own the session, and
 	 * the owner gets an error. */
 	int (*abort)(void *ctx, struct be_transaction *t, const struct be_caller *c, bool by_other,

@@ -576,13 +576,6 @@ int txn_reserve_block(struct transactions *all, struct txn_id *id)
 	return 0;
 }
 
-static int reserve(void *ctx, struct be_transaction *t, struct be_why *why)
-{
-	struct txn_session *s = txn_session_of(t);
-
-	return s->id ? txn_reserve_block(txn_shard_of(t), s->id) : check_session(s, why);
-}
-
 /* Aborts a transaction that its client has not ended. The client gets err until its next begin. */
 static void force_abort(struct transactions *all, struct txn_session *s, int err)
 {
@@ -662,7 +655,6 @@ void transactions_backend(struct transaction_backend *ret)
 	ret->end = end_session;
 	ret->check = txn_check;
 	ret->begin = begin;
-	ret->reserve = reserve;
 	ret->abort = abort_it;
 	ret->prepare = txn_prepare;
 	ret->commit = txn_commit;

@@ -172,7 +172,7 @@ static int resume_session(struct fs *fs, struct handle *h, struct transaction_fi
 
 /* ---- Commands ---- */
 
-enum command { COMMAND_BEGIN, COMMAND_COMMIT, COMMAND_ABORT, COMMAND_RESERVE };
+enum command { COMMAND_BEGIN, COMMAND_COMMIT, COMMAND_ABORT };
 
 static bool is_begin_option(const char *option, long long *timeout_ms)
 {
@@ -194,7 +194,7 @@ static bool is_begin_option(const char *option, long long *timeout_ms)
 static int parse(const char *data, size_t len, enum command *ret, int64_t *ret_timeout_ms,
 		 struct be_why *why)
 {
-	static const char *const words[] = { "begin", "commit", "abort", "reserve" };
+	static const char *const words[] = { "begin", "commit", "abort" };
 	char text[80], word[16], options[2][64], rest;
 	long long ms = 0;
 	int n = -1;
@@ -214,7 +214,7 @@ static int parse(const char *data, size_t len, enum command *ret, int64_t *ret_t
 		return 0;
 	}
 	snprintf(why->text, sizeof(why->text),
-		 "expected one command per write: begin [timeout.ms=N], commit, abort or reserve");
+		 "expected one command per write: begin [timeout.ms=N], commit or abort");
 	return -EINVAL;
 }
 
@@ -375,10 +375,6 @@ static void command(struct fs *fs, fuse_req_t req, struct handle *h, const struc
 	switch (what) {
 	case COMMAND_COMMIT:
 		commit(req, wr->ino, h, wr->len);
-		return;
-	case COMMAND_RESERVE:
-		reply(req, h, wr->len,
-		      fs->transactions->reserve(fs->transactions->ctx, h->transaction, &why), &why);
 		return;
 	case COMMAND_BEGIN:
 		r = fs->transactions->begin(fs->transactions->ctx, h->transaction, timeout_ms,
