@@ -154,6 +154,7 @@ struct world_client {
 	int64_t commit_cover[WORLD_TOPICS][WORLD_PARTS];
 	/* Its commit was seen to take effect. The group can change again before the response. */
 	bool is_commit_applied;
+	bool is_committing; /* its write of an offset is in flight */
 };
 
 struct world {

@@ -253,13 +253,16 @@ void world_group_note_commits(struct world *w)
 	for (unsigned i = 0; i < WORLD_CLIENTS; i++) {
 		struct world_client *c = &w->clients[i];
 		const struct world_call *q = c->at;
-		const struct world_commit *o;
+		struct world_commit *o;
 
 		if (!c->unique || !is_of_topic(q->kind))
 			continue;
 		o = &w->groups[group_of(q)].commits[q->topic][q->cnt % WORLD_PARTS];
 		c->is_commit_applied |= is_current(&w->groups[group_of(q)], q) && o->is_there &&
 					o->offset == q->len + (q->kind == CALL_REJECT);
+		/* It may wait for another client's reject, and then move the offset back. */
+		if (c->is_committing && o->is_there && q->len < o->offset)
+			o->back = q->len;
 	}
 }
 
@@ -271,7 +274,7 @@ void world_group_sent(struct world *w, struct world_client *c, int err)
 	struct world_commit *o = &g->commits[q->topic][q->cnt % WORLD_PARTS];
 	bool is_line = is_of_topic(q->kind) && c->step == name_cnt(w, q) + 1;
 
-	c->is_commit_applied = false;
+	c->is_commit_applied = c->is_committing = false;
 	if (q->kind == CALL_GROUP_CONFIG)
 		g->may_on_read |= strstr(q->text, "commit=on-read") != NULL;
 	if (q->kind == CALL_GROUP_CONFIG && q->cnt)
@@ -282,7 +285,8 @@ void world_group_sent(struct world *w, struct world_client *c, int err)
 	deal(w, q, q->len);
 	if (q->kind == CALL_REJECT && q->len < p->cnt && !g->rejected[p->ids[q->len]])
 		g->rejected[p->ids[q->len]] = REJECT_ASKED;
-	if (writes_offset(q->kind) && o->is_there && q->len < o->offset)
+	c->is_committing = writes_offset(q->kind);
+	if (c->is_committing && o->is_there && q->len < o->offset)
 		o->back = q->len;
 }
 
@@ -410,10 +414,11 @@ static void take_line(struct world *w, struct world_client *c, int err)
 		g->rejected[p->ids[q->len]] = REJECT_ANSWERED;
 	}
 	g->line_commits += q->kind == CALL_COMMIT_WORDS;
-	o->back = -1;
 	/* What moved it back may be what a power loss keeps. */
-	if (writes_offset(q->kind))
+	if (writes_offset(q->kind)) {
+		o->back = -1;
 		o->synced = q->kind == CALL_COMMIT_DSYNC ? q->len : MIN(o->synced, (int64_t)q->len);
+	}
 	if (w->topics[q->topic].state == TOPIC_THERE && !c->is_commit_applied &&
 	    (!o->is_there || o->offset < q->len))
 		world_fail(w, "group %u: %u was committed, and is not there", group_of(q), q->len);
