@@ -16,8 +16,8 @@ struct strand {
 
 struct part_tie {
 	struct list strands;
-	struct list ready; /* in the list of release_all() */
-	bool is_sealed;
+	struct part_tie *next_ready; /* in the stack of release_all() */
+	bool is_sealed, is_offered;
 };
 
 static struct strand *first_of(const struct part_flush *f)
@@ -36,7 +36,6 @@ void part_tie_add(struct part_tie **tie, struct be_partition *p)
 	if (!*tie) {
 		*tie = fund_calloc(1, sizeof(**tie));
 		list_init(&(*tie)->strands);
-		list_init(&(*tie)->ready);
 	}
 	s = fund_calloc(1, sizeof(*s));
 	*s = (struct strand){ .tie = *tie,
@@ -69,23 +68,25 @@ static bool is_ready(const struct part_tie *tie)
 	return tie->is_sealed;
 }
 
-static void offer(struct list *ready, struct part_tie *tie)
+static void offer(struct part_tie **ready, struct part_tie *tie)
 {
-	if (list_is_empty(&tie->ready) && is_ready(tie))
-		list_put(ready, &tie->ready);
+	if (tie->is_offered || !is_ready(tie))
+		return;
+	tie->is_offered = true;
+	tie->next_ready = *ready;
+	*ready = tie;
 }
 
 /* Readers are woken late, so none of them runs before all views have risen. */
 static void release_all(struct part_tie *first)
 {
-	struct list ready;
+	struct part_tie *ready = NULL;
 
-	list_init(&ready);
 	offer(&ready, first);
-	while (!list_is_empty(&ready)) {
-		struct part_tie *tie = LIST_ENTRY(ready.next, struct part_tie, ready);
+	while (ready) {
+		struct part_tie *tie = ready;
 
-		list_remove(&tie->ready);
+		ready = tie->next_ready;
 		LIST_FOREACH_SAFE(pos, tmp, &tie->strands) {
 			struct strand *s = LIST_ENTRY(pos, struct strand, of_tie);
 			struct part_flush *f = s->flush;
