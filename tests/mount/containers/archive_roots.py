@@ -65,7 +65,8 @@ def check_commands(root: Root) -> None:
 
 
 def check_groups(root: Root, log: str, has_glibc: bool) -> None:
-    """anna is in group 2000 only through an NSS module."""
+    """anna is in group 2000 only through an NSS module. Without getent, her groups are unknown,
+    and the deny rule must apply all the same."""
     root.write("/a/mnt/cluster/acls", "deny Group:2000 read topic t\n", "a")
     client = Client(8080, "a" * 32)
     assert_eq(403, client.get("topics/t/messages").status)
@@ -140,14 +141,6 @@ def check(name: str, ca_file: str) -> None:
     root.write("/etc/nsswitch.conf", "passwd: files\ngroup: files [SUCCESS=merge] extrausers\n")
     root.write("/var/lib/extrausers/group", "team:x:2000:anna\n")
     root.write("/tokens", f"{'a' * 32} anna\n")
-    # Without getent, anna's groups are unknown, and the gateway must not ignore their deny rules.
-    if name == "busybox":
-        root.run("mkdir -p /c/mnt")
-        assert "groups are unknown" in root.output(
-            "/tmp/link", "broker", "--data", "/c/data", "--mount", "/c/mnt", "--http", "default",
-            "--tokens", "/tokens", status=1)
-        root.write("/tokens", f"{'a' * 32} 1001:1001,2000\n")
-    user = "1001" if name == "busybox" else "anna"
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(root.path + "/certs/s.pem", root.path + "/certs/s.key")
     with S3Server(tls) as s3, broker(
@@ -159,7 +152,7 @@ def check(name: str, ca_file: str) -> None:
         root.run("cd /a/mnt; echo create t remote.storage.enable=true remote.upload.interval.ms=1"
                  " >> cluster/control; echo one >> topics/t/0; chown 1001 topics/t")
         assert_eq(b"one\n", run("kcat", "-b", "127.0.0.1", "-X", "security.protocol=sasl_plaintext",
-                                "-X", "sasl.mechanism=PLAIN", "-X", "sasl.username=" + user, "-X",
+                                "-X", "sasl.mechanism=PLAIN", "-X", "sasl.username=anna", "-X",
                                 "sasl.password=" + "a" * 32, "-C", "-t", "t", "-c1", cwd="/"))
         wait_until(lambda: s3.objects, 30, "an upload")
         check_commands(root)
