@@ -374,17 +374,29 @@ static int load_all(struct loader *l, struct be_topic *t, const struct tenure *s
 	return r;
 }
 
+/* Coordinators whose leader epochs differ by less than this never share a range of generations. */
+#define EPOCHS_PER_CYCLE 256U
+
 /*
  * After a stop that may have lost the end of __consumer_offsets, or damage in it: the generations
  * that stood there were told, and a commit that names one must not meet another of its number. Each
  * life of the broker has a range of them, as its incarnation is stable before anybody is told
  * anything.
  */
-static void raise_generation(const struct coordinator *c, struct coord_group *g, bool is_deferred)
+static void raise_generation(const struct coordinator *c, struct coord_group *g,
+			     const struct be_partition *home, bool is_deferred)
 {
 	uint64_t beyond = group_generation(g->core) + GENERATIONS_PER_LIFE;
 
 	beyond = MAX(beyond, c->host->incarnation * GENERATIONS_PER_LIFE);
+	/* Two brokers can have the same incarnation, and the previous coordinator's raise may not
+	 * have been replicated. The leader epoch therefore selects the range. */
+	if (c->host->cluster) {
+		uint64_t range = beyond / GENERATIONS_PER_LIFE + 1;
+
+		range += ((uint64_t)part_epoch(home) - range) % EPOCHS_PER_CYCLE;
+		beyond = range * GENERATIONS_PER_LIFE;
+	}
 	if (is_deferred)
 		group_raise_next(g->core, beyond);
 	else
@@ -454,7 +466,8 @@ int coord_load(struct coordinator *c, const struct tenure *shard, bool clean, ch
 		if (!r)
 			r = coord_lower_offsets(c, g);
 		if (!clean || l.damage.cnt)
-			raise_generation(c, g, (awaits || g->kafka.roster.cnt) && !l.damage.cnt);
+			raise_generation(c, g, coord_home_of(t, g),
+					 (awaits || g->kafka.roster.cnt) && !l.damage.cnt);
 		coord_touch(c, g);
 	}
 	if (!r)
