@@ -31,7 +31,7 @@
  *   behind each broker's session u8 duty (enum metadata_duty), u32 partitions when it began to
  *   drain; behind u8 joined of each partition u8 leaving
  *
- *   of version 5, which was written only where there are subjects, or were:
+ *   of version 5, which was written only if a subject had ever existed:
  *   all of version 4, and behind it what metadata_subject.c says
  *
  *   of version 6, which was written only while there are soft-deleted schemas:

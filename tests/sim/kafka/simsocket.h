@@ -33,8 +33,8 @@ int simsocket_take(struct simsocket *s, struct word *ret);
 void simsockets_serve(struct simcluster *c, struct fleet_broker *b);
 void simsockets_fini(struct simcluster *c);
 
-/* Sends OffsetCommit for partition 0, as a client that is no member. Returns Kafka's error code, or
- * a negative errno. */
+/* Sends OffsetCommit for partition 0 without joining the group. Returns Kafka's error code, or a
+ * negative errno. */
 int simsocket_commit(struct program *p, struct fleet_broker *b, const char *group,
 		     const char *topic, int64_t offset, int32_t leader_epoch);
 

@@ -577,7 +577,7 @@ static void test_wrong_snapshots_with_right_checksums_are_harmless(void **state)
 	metadata_free(md);
 }
 
-/* One state has one encoding: a setting's number says nothing beside a text. */
+/* Each state has one encoding, so a setting with a text must not also have a number. */
 static void test_a_snapshot_with_idle_fields_is_none(void **state)
 {
 	const char *name = topic_settings[TOPIC_HOT_KEYS].name;
