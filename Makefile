@@ -1,12 +1,12 @@
 # topicfs. `make help` lists the targets.
 #
-# Each folder's module.mk lists its sources; they are never globbed. mk/folders.mk explains them.
+# Each folder's module.mk lists its sources, as packaging/mk/folders.mk explains.
 # Every path is relative, so the tree may be in a directory with spaces in its name.
 
 MAKEFLAGS += --no-builtin-rules
 .DEFAULT_GOAL := all
 comma := ,
-include mk/cross.mk
+include packaging/mk/cross.mk
 B := build$(CROSS:%=-%)$(if $(COV),-coverage)$(if $(SAN),-$(subst $(comma),-,$(SAN))$(SAN_OPT))
 CC := $(TOOL_PREFIX)gcc$(SYSROOT:%= --sysroot=%)
 CFLAGS := -std=gnu17 -O2 -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes \
@@ -35,9 +35,10 @@ CFLAGS += --coverage -O0
 LDFLAGS += --coverage
 endif
 
-MODULES := base record protocol quota store tier io bucket net raft metadata groups schema \
-	replication fusefs mirror daemon gateway
-include $(MODULES:%=%/module.mk) mk/folders.mk
+MODULES := $(addprefix lib/,base record protocol quota schema io net) store store/tier \
+	raft/core raft/metadata raft/metalog replication fusefs daemon/coordinators/core \
+	daemon/coordinators daemon programs programs/bucket programs/mirror
+include $(MODULES:%=%/module.mk) packaging/mk/folders.mk
 
 # A failed recipe leaves no half-written target.
 .DELETE_ON_ERROR:
@@ -47,8 +48,8 @@ all: $(B)/topicfs-http $(B)/topicfs-kafka $(B)/topicfs-bucket $(B)/topicfs-mirro
 all: $(B)/topicfs ## build the binaries; SAN=address,undefined or SAN=thread uses build-*/
 
 # With PROGRESS=1, prints each source with the number of objects that the current flags have built.
-progress = @echo "[$$(find $(addprefix $(B)/,$(MODULES)) -name '*.o' -newer $(B)/flags 2>/dev/null \
-	| wc -l)/$(words $(product_SRC))] $<"
+progress = @echo "[$$(find $(MODULES:%=$(B)/%) -name '*.o' -newer $(B)/flags \
+	2>/dev/null | sort -u | wc -l)/$(words $(product_SRC))] $<"
 $(B)/%.o: %.c $(B)/flags
 	@mkdir -p "$(@D)"
 	$(if $(PROGRESS),$(progress))
@@ -59,21 +60,21 @@ $(FOLDERS:%=$(B)/%.a) $(B)/tests/lib.a:
 	$(TOOL_PREFIX)ar rcs $@ $^
 $(foreach f,$(FOLDERS),$(eval $(B)/$(f).a: $(call obj,$(call sources,$(f)))))
 
-$(B)/topicfs: $(B)/daemon/main.o $(call archives,daemon)
+$(B)/topicfs: $(B)/daemon/process/main.o $(call archives,daemon)
 	$(call link,daemon)
-$(B)/topicfs-http: $(B)/gateway/http/main.o $(call archives,gateway/http)
-	$(call link,gateway/http)
-$(B)/topicfs-kafka: $(B)/gateway/kafka/main.o $(call archives,gateway/kafka)
-	$(call link,gateway/kafka)
-$(B)/topicfs-bucket: $(B)/bucket/server/main.o $(call archives,bucket/server)
-	$(call link,bucket/server)
-$(B)/topicfs-mirror: $(B)/mirror/server/main.o $(call archives,mirror/server)
-	$(call link,mirror/server)
+$(B)/topicfs-http: $(B)/programs/http/main.o $(call archives,programs/http)
+	$(call link,programs/http)
+$(B)/topicfs-kafka: $(B)/programs/kafka/main.o $(call archives,programs/kafka)
+	$(call link,programs/kafka)
+$(B)/topicfs-bucket: $(B)/programs/bucket/server/main.o $(call archives,programs/bucket/server)
+	$(call link,programs/bucket/server)
+$(B)/topicfs-mirror: $(B)/programs/mirror/server/main.o $(call archives,programs/mirror/server)
+	$(call link,programs/mirror/server)
 # The archive's launcher has no C library, and therefore no sanitizer or coverage either.
-$(B)/launcher: io/launcher.c io/bundle_layout.h $(B)/flags
+$(B)/launcher: lib/io/launcher.c lib/io/bundle_layout.h $(B)/flags
 	$(CC) $(CPPFLAGS) $(filter -std=% -W%,$(CFLAGS)) -O2 -ffreestanding -fno-stack-protector \
 		-fno-tree-loop-distribute-patterns -fno-pie -no-pie -nostdlib -static -s -o $@ $<
-$(B)/gateway/http/asset.o: $(http_ASSETS:%=gateway/http/%)
+$(B)/programs/http/asset.o: $(http_ASSETS:%=programs/http/%)
 
 # Changing the flags (CI=true, another compiler) or the sysroot rebuilds everything.
 flags := $(CC) $(CPPFLAGS) $(CFLAGS) $(LDFLAGS)
@@ -99,32 +100,32 @@ BUILD = --no-print-directory -s PROGRESS=1 $(if $(filter -j%,$(MAKEFLAGS)),,-j$$
 
 .PHONY: setup
 setup: ## install the packages needed to build and run
-	@tools/setup build
+	@packaging/tools/setup build
 
 .PHONY: run
 run: setup ## build and run a broker in the foreground, on ./mnt with data in ./data
 	@$(MAKE) $(BUILD) all
-	@tools/run $(B)/topicfs mnt data
+	@packaging/tools/run $(B)/topicfs mnt data
 
 .PHONY: cluster
 cluster: setup ## run three brokers on ./mnt/1 to ./mnt/3; [PORT=9311] is the first port
 	@$(MAKE) $(BUILD) all
-	@tools/cluster $(B)/topicfs mnt data-cluster
+	@packaging/tools/cluster $(B)/topicfs mnt data-cluster
 
 .PHONY: demo
 demo: setup ## play a guided tour that uses this machine's package log
-	@tools/need examples/demo 'the demo is missing'
+	@packaging/tools/need examples/demo 'the demo is missing'
 	@$(MAKE) $(BUILD) all
 	@TOPICFS=$(B)/topicfs examples/demo
 
 # Debian's Python has the packages, even if another one comes first in PATH.
 .PHONY: site
 site: ## build the manual as a website with offline search, in build/site
-	@tools/setup site
+	@packaging/tools/setup site
 	@$(firstword $(wildcard /usr/bin/python3) python3) -B -m mkdocs build
 	@echo 'topicfs: open build/site/index.html in a browser'
 
-include mk/test.mk mk/install.mk
+include packaging/mk/test.mk packaging/mk/install.mk
 
 .PHONY: clean
 clean: ## remove build output; keeps ./data and never descends into a mount
@@ -133,7 +134,7 @@ clean: ## remove build output; keeps ./data and never descends into a mount
 .PHONY: help
 help: ## show this list
 	@awk -F ':.*## ' '/^[a-z0-9_.-]+:.*## / { printf "make %-12s %s\n", $$1, $$2 }' \
-		Makefile mk/test.mk mk/install.mk
+		Makefile packaging/mk/test.mk packaging/mk/install.mk
 
 -include $(patsubst %.c,$(B)/%.d,$(all_SRC) $(all_TESTS))
 -include $(patsubst %.c,$(B)/%.analyzed.d,$(all_SRC))

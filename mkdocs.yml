@@ -5,10 +5,10 @@ strict: true
 # Links name HTML files, so the site also works without a web server.
 use_directory_urls: false
 hooks:
-  - tools/site/hooks.py
+  - packaging/tools/site/hooks.py
 theme:
   name: material
-  custom_dir: tools/site/theme
+  custom_dir: packaging/tools/site/theme
   # The default fonts are loaded from another host.
   font: false
   features:

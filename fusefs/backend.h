@@ -11,9 +11,9 @@
 #ifndef TOPICFS_FUSEFS_BACKEND_H
 #define TOPICFS_FUSEFS_BACKEND_H
 
-#include "base/limits.h"
-#include "quota/limiter.h"
-#include "quota/memory.h"
+#include "lib/base/limits.h"
+#include "lib/quota/limiter.h"
+#include "lib/quota/memory.h"
 #include "replication/part.h"
 
 /* When a group's stream commits. The values after the first are those of the setting `commit`. */
@@ -148,7 +148,7 @@ struct backend {
 	struct limiter *limiter;
 	struct memory *memory;
 	struct timers *timers;
-	struct streams *streams;      /* protocol/stream.h */
+	struct streams *streams;      /* lib/protocol/stream.h */
 	int64_t (*now_ms)(void *ctx); /* CLOCK_REALTIME */
 
 	/* A write to cluster/control. 0, -EINPROGRESS (token), or an errno with why. */

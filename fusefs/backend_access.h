@@ -2,9 +2,9 @@
 #ifndef TOPICFS_FUSEFS_BACKEND_ACCESS_H
 #define TOPICFS_FUSEFS_BACKEND_ACCESS_H
 
-#include "base/acl.h"
-#include "base/word.h"
 #include "fusefs/backend.h"
+#include "lib/base/acl.h"
+#include "lib/base/word.h"
 
 struct access_backend {
 	void *ctx;

@@ -5,8 +5,8 @@
 #ifndef TOPICFS_FUSEFS_BACKEND_LINKS_H
 #define TOPICFS_FUSEFS_BACKEND_LINKS_H
 
-#include "base/word.h"
 #include "fusefs/backend.h"
+#include "lib/base/word.h"
 
 struct be_link {
 	const char *name; /* borrowed until the next change */

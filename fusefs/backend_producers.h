@@ -5,8 +5,8 @@
 #ifndef TOPICFS_FUSEFS_BACKEND_PRODUCERS_H
 #define TOPICFS_FUSEFS_BACKEND_PRODUCERS_H
 
-#include "base/hash.h"
 #include "fusefs/backend.h"
+#include "lib/base/hash.h"
 
 /* A topic's producers belong to the shard with this hash modulo the number of shards. The hash is
  * of the name, because requests are forwarded by path and the topic may have been recreated. */

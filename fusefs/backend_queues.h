@@ -4,9 +4,9 @@
 #ifndef TOPICFS_FUSEFS_BACKEND_QUEUES_H
 #define TOPICFS_FUSEFS_BACKEND_QUEUES_H
 
-#include "base/identity.h"
 #include "fusefs/backend_groups.h"
 #include "fusefs/view.h"
+#include "lib/base/identity.h"
 
 /* A queue's stream, or an open `receive` that has a request. Owned by the broker. */
 struct be_worker;

@@ -4,8 +4,8 @@
 #ifndef TOPICFS_FUSEFS_BACKEND_SCHEMAS_H
 #define TOPICFS_FUSEFS_BACKEND_SCHEMAS_H
 
-#include "base/word.h"
 #include "fusefs/backend.h"
+#include "lib/base/word.h"
 
 struct metadata;
 struct metadata_cmd;

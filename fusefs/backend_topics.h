@@ -4,8 +4,8 @@
 #ifndef TOPICFS_FUSEFS_BACKEND_TOPICS_H
 #define TOPICFS_FUSEFS_BACKEND_TOPICS_H
 
-#include "base/acl.h"
 #include "fusefs/backend.h"
+#include "lib/base/acl.h"
 
 struct be_group;
 

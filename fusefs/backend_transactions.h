@@ -4,8 +4,8 @@
 #ifndef TOPICFS_FUSEFS_BACKEND_TRANSACTIONS_H
 #define TOPICFS_FUSEFS_BACKEND_TRANSACTIONS_H
 
-#include "base/hash.h"
 #include "fusefs/backend.h"
+#include "lib/base/hash.h"
 
 #include <string.h>
 

@@ -5,8 +5,8 @@
 #ifndef TOPICFS_FUSEFS_BACKEND_VALUES_H
 #define TOPICFS_FUSEFS_BACKEND_VALUES_H
 
-#include "base/identity.h"
 #include "fusefs/backend.h"
+#include "lib/base/identity.h"
 
 struct value_backend {
 	void *ctx;

@@ -8,9 +8,9 @@
 #ifndef TOPICFS_FUSEFS_CALLER_H
 #define TOPICFS_FUSEFS_CALLER_H
 
-#include "base/identity.h"
-#include "base/table.h"
-#include "protocol/thin.h"
+#include "lib/base/identity.h"
+#include "lib/base/table.h"
+#include "lib/protocol/thin.h"
 
 struct caller {
 	int32_t tid;  /* negative while it is registered, otherwise 0 */

@@ -1,8 +1,8 @@
 #include "fusefs/errors.h"
 
-#include "base/log.h"
-#include "base/rfc3339.h"
-#include "base/utf8.h"
+#include "lib/base/log.h"
+#include "lib/base/rfc3339.h"
+#include "lib/base/utf8.h"
 
 #include <stdatomic.h>
 #include <stdio.h>

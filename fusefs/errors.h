@@ -20,7 +20,7 @@
 #ifndef TOPICFS_FUSEFS_ERRORS_H
 #define TOPICFS_FUSEFS_ERRORS_H
 
-#include "base/buf.h"
+#include "lib/base/buf.h"
 
 #include <stdbool.h>
 #include <stdint.h>

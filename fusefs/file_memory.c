@@ -1,9 +1,9 @@
 #include "fusefs/file_memory.h"
 
-#include "base/hash.h"
-#include "base/log.h"
 #include "fusefs/file_ops.h"
 #include "fusefs/write/rdwr.h"
+#include "lib/base/hash.h"
+#include "lib/base/log.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -8,12 +8,12 @@
 #include "fusefs/write/conditional.h"
 #include "fusefs/write/rdwr.h"
 
-#include "base/identity.h"
-#include "base/log.h"
 #include "fusefs/file_memory.h"
 #include "fusefs/transactions/transaction_guard.h"
 #include "fusefs/watch/watch.h"
 #include "fusefs/write/lost_writes.h"
+#include "lib/base/identity.h"
+#include "lib/base/log.h"
 
 #include <errno.h>
 #include <stdarg.h>

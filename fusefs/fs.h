@@ -19,7 +19,6 @@
 #ifndef TOPICFS_FUSEFS_FS_H
 #define TOPICFS_FUSEFS_FS_H
 
-#include "base/time/timer.h"
 #include "fusefs/backend.h"
 #include "fusefs/backend_links.h"
 #include "fusefs/errors.h"
@@ -34,6 +33,7 @@
 #include "fusefs/write/marks.h"
 #include "fusefs/write/record_check.h"
 #include "fusefs/write/reply.h"
+#include "lib/base/time/timer.h"
 
 #include <errno.h>
 #include <fuse3/fuse_lowlevel.h>
@@ -98,7 +98,7 @@ enum node_kind {
 	NODE_TRANSACTION_KEY,
 	NODE_SCHEMA,	     /* schemas/S/N: its name is "S/N" */
 	NODE_SUBJECT_CONFIG, /* "S/config" */
-	NODE_GROUP_KAFKA,    /* the file of protocol/group_file.h */
+	NODE_GROUP_KAFKA,    /* the file of lib/protocol/group_file.h */
 	NODE_OVERRIDES,	     /* a fixed file; the numbers below NODE_TOPIC are used up */
 	NODE_PLAN,	     /* likewise */
 	NODE_DELAY,	     /* topics/T/after/DURATION */

@@ -1,7 +1,7 @@
 #include "fusefs/lock.h"
 
-#include "base/list.h"
-#include "quota/tally.h"
+#include "lib/base/list.h"
+#include "lib/quota/tally.h"
 
 #include <errno.h>
 #include <stdatomic.h>

@@ -28,7 +28,7 @@
 #ifndef TOPICFS_FUSEFS_LOCK_H
 #define TOPICFS_FUSEFS_LOCK_H
 
-#include "base/assert.h"
+#include "lib/base/assert.h"
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -1,7 +1,7 @@
 #include "fusefs/mount_point.h"
 
-#include "base/log.h"
 #include "fusefs/fs.h"
+#include "lib/base/log.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -9,7 +9,7 @@
 #include "fusefs/watch/watch.h"
 #include "fusefs/write/conditional.h"
 
-#include "base/hash.h"
+#include "lib/base/hash.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -25,10 +25,10 @@
 #include "fusefs/write/held_line.h"
 #include "fusefs/write/last_line.h"
 #include "fusefs/write/rdwr.h"
-#include "protocol/files.h"
+#include "lib/protocol/files.h"
 
-#include "base/hash.h"
-#include "base/log.h"
+#include "lib/base/hash.h"
+#include "lib/base/log.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,6 +1,5 @@
 #include "fusefs/session.h"
 
-#include "base/log.h"
 #include "fusefs/mount_point.h"
 #include "fusefs/permission/permission.h"
 #include "fusefs/restart/relay.h"
@@ -11,6 +10,7 @@
 #include "fusefs/write/produce.h"
 #include "fusefs/write/producer_file.h"
 #include "fusefs/write/rdwr.h"
+#include "lib/base/log.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -5,7 +5,7 @@
 #ifndef TOPICFS_FUSEFS_SESSION_H
 #define TOPICFS_FUSEFS_SESSION_H
 
-#include "base/assert.h"
+#include "lib/base/assert.h"
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -2,7 +2,7 @@
 #ifndef TOPICFS_FUSEFS_SESSION_DESCRIBE_H
 #define TOPICFS_FUSEFS_SESSION_DESCRIBE_H
 
-#include "protocol/thin.h"
+#include "lib/protocol/thin.h"
 
 /*
  * Sets the request's process, name and caller. Both of its operations and its lock owner must

@@ -7,9 +7,9 @@
 #include "fusefs/session.h"
 #include "fusefs/socket/labels.h"
 
-#include "base/buf.h"
 #include "fusefs/caller.h"
 #include "fusefs/fs.h"
+#include "lib/base/buf.h"
 
 #include <errno.h>
 #include <fcntl.h>

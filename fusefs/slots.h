@@ -9,7 +9,7 @@
 #ifndef TOPICFS_FUSEFS_SLOTS_H
 #define TOPICFS_FUSEFS_SLOTS_H
 
-#include "base/assert.h"
+#include "lib/base/assert.h"
 
 #include <stddef.h>
 #include <stdint.h>

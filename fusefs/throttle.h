@@ -1,7 +1,7 @@
 /*
- * Applies the byte rates (quota/limiter.h) to the files that carry records. A request over the rate
- * waits before it has any effect, as a PARK_REDO. A signal can therefore interrupt it, and the next
- * broker process repeats it.
+ * Applies the byte rates (lib/quota/limiter.h) to the files that carry records. A request over the
+ * rate waits before it has any effect, as a PARK_REDO. A signal can therefore interrupt it, and the
+ * next broker process repeats it.
  *
  * The mount that the caller uses enforces the rate, so a guest's requests are exempt.
  *

@@ -7,7 +7,7 @@
 
 #include "fusefs/restart/relay.h"
 #include "fusefs/session.h"
-#include "protocol/stream.h"
+#include "lib/protocol/stream.h"
 
 #include <poll.h>
 #include <stdio.h>

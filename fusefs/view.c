@@ -1,9 +1,9 @@
 #include "fusefs/view.h"
 
-#include "base/duration.h"
-#include "base/limits.h"
-#include "base/rfc3339.h"
-#include "record/json_time.h"
+#include "lib/base/duration.h"
+#include "lib/base/limits.h"
+#include "lib/base/rfc3339.h"
+#include "lib/record/json_time.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -23,7 +23,7 @@
 #ifndef TOPICFS_FUSEFS_VIEW_H
 #define TOPICFS_FUSEFS_VIEW_H
 
-#include "base/assert.h"
+#include "lib/base/assert.h"
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -4,7 +4,7 @@
 #include "replication/part_tier.h"
 #include "replication/part_tier_log.h"
 
-#include "base/log.h"
+#include "lib/base/log.h"
 #include "store/log/key_index.h"
 
 #include <errno.h>

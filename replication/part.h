@@ -20,12 +20,12 @@
 #ifndef TOPICFS_DAEMON_PART_H
 #define TOPICFS_DAEMON_PART_H
 
-#include "base/assert.h"
-#include "base/completion.h"
-#include "base/limits.h"
-#include "base/list.h"
-#include "base/table.h"
-#include "record/batch.h"
+#include "lib/base/assert.h"
+#include "lib/base/completion.h"
+#include "lib/base/limits.h"
+#include "lib/base/list.h"
+#include "lib/base/table.h"
+#include "lib/record/batch.h"
 
 #include <stdbool.h>
 #include <sys/uio.h>
@@ -90,8 +90,8 @@ struct be_topic {
 	bool has_stray_key;   /* a local log has a key of another partition (part_key_home.h) */
 	char *schema;	      /* owned; the subject that values are validated against, or NULL */
 	struct plog_config *log_config; /* owned; private to part.c */
-	struct tier_topic *tiering;  /* daemon/tier's; NULL if tiered storage was never enabled */
-	struct mirror_topic *mirror; /* daemon/mirror's; NULL if it has never been a mirror */
+	struct tier_topic *tiering; /* daemon/tiering's; NULL if tiered storage was never enabled */
+	struct mirror_topic *mirror; /* daemon/mirrors's; NULL if it has never been a mirror */
 	bool is_mirror;		     /* or is becoming one: no transaction may commit */
 	uint32_t demotion;	   /* differs after each demotion to a mirror; 0: there was none */
 	bool needs_producer_start; /* resumable.start: a new producer does not start at 0 */

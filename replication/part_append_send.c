@@ -4,9 +4,9 @@
  */
 #include "replication/part_replica.h"
 
-#include "base/assert.h"
-#include "base/hash.h"
-#include "base/producer_id.h"
+#include "lib/base/assert.h"
+#include "lib/base/hash.h"
+#include "lib/base/producer_id.h"
 #include "replication/part_key_log.h"
 #include "replication/part_receipts.h"
 #include "store/sequences.h"

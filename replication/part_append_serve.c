@@ -4,9 +4,9 @@
  */
 #include "replication/part_replica.h"
 
-#include "base/assert.h"
-#include "base/hash.h"
-#include "base/log.h"
+#include "lib/base/assert.h"
+#include "lib/base/hash.h"
+#include "lib/base/log.h"
 #include "replication/part_key_log.h"
 #include "replication/part_receipts.h"
 

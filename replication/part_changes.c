@@ -1,7 +1,7 @@
 /* Logs and counts a change of the leader or the ISR. Only the leader does, so it happens once. */
 #include "replication/part_replica.h"
 
-#include "base/log.h"
+#include "lib/base/log.h"
 
 #include <stdio.h>
 

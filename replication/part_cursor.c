@@ -3,7 +3,7 @@
 #include "replication/part_fitness.h"
 #include "replication/part_replica.h"
 
-#include "base/log.h"
+#include "lib/base/log.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -16,7 +16,7 @@
 #ifndef TOPICFS_REPLICATION_PART_CURSOR_H
 #define TOPICFS_REPLICATION_PART_CURSOR_H
 
-#include "base/time/timer.h"
+#include "lib/base/time/timer.h"
 #include "replication/part.h"
 #include "store/log/stored_run.h"
 

@@ -5,9 +5,9 @@
  */
 #include "replication/part_impl.h"
 
-#include "base/assert.h"
-#include "base/log.h"
-#include "base/producer_id.h"
+#include "lib/base/assert.h"
+#include "lib/base/log.h"
+#include "lib/base/producer_id.h"
 #include "replication/core/senders.h"
 #include "store/sequences_log.h"
 

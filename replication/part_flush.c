@@ -5,8 +5,8 @@
  * applies flush.ms to its own log. This file does all that for a partition without replicas. If its
  * topic syncs, the view of such a partition ends at the last sync.
  */
-#include "base/fund.h"
-#include "base/time/backoff.h"
+#include "lib/base/fund.h"
+#include "lib/base/time/backoff.h"
 #include "replication/part_flush_impl.h"
 #include "store/copy.h"
 

@@ -4,8 +4,8 @@
 #ifndef TOPICFS_DAEMON_PART_IMPL_H
 #define TOPICFS_DAEMON_PART_IMPL_H
 
-#include "base/stopwatch.h"
-#include "base/time/timer.h"
+#include "lib/base/stopwatch.h"
+#include "lib/base/time/timer.h"
 #include "replication/part.h"
 #include "store/store.h"
 

@@ -1,7 +1,7 @@
 /* Mirrored appends; see part_import.h. */
 #include "replication/part_import.h"
 
-#include "base/log.h"
+#include "lib/base/log.h"
 #include "replication/part_replica.h"
 #include "replication/part_tier.h"
 #include "store/copy.h"

@@ -6,7 +6,7 @@
 #ifndef TOPICFS_REPLICATION_PART_KEY_HOME_H
 #define TOPICFS_REPLICATION_PART_KEY_HOME_H
 
-#include "base/hash.h"
+#include "lib/base/hash.h"
 #include "replication/part.h"
 
 #include <errno.h>

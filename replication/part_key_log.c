@@ -4,7 +4,7 @@
  */
 #include "replication/part_key_log.h"
 
-#include "base/log.h"
+#include "lib/base/log.h"
 #include "replication/part_replica.h"
 
 #include <errno.h>

@@ -15,7 +15,7 @@
  */
 #include "replication/part_replica.h"
 
-#include "base/log.h"
+#include "lib/base/log.h"
 #include "store/copy.h"
 
 #include <errno.h>

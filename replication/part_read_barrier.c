@@ -3,7 +3,7 @@
  * learns the high watermark just after the writer gets its acknowledgement. A request for the end
  * offset waits for both, so a client sees its own write on any mount.
  */
-#include "base/fund.h"
+#include "lib/base/fund.h"
 #include "replication/part_barrier_impl.h"
 
 #include <errno.h>

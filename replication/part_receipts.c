@@ -1,7 +1,7 @@
 #include "replication/part_receipts.h"
 
-#include "base/fund.h"
-#include "base/log.h"
+#include "lib/base/fund.h"
+#include "lib/base/log.h"
 #include "replication/part_impl.h"
 
 #include <errno.h>

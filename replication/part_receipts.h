@@ -9,7 +9,7 @@
 #ifndef TOPICFS_REPLICATION_PART_RECEIPTS_H
 #define TOPICFS_REPLICATION_PART_RECEIPTS_H
 
-#include "base/word.h"
+#include "lib/base/word.h"
 #include "replication/part.h"
 
 enum receipt_verdict {

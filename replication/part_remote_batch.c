@@ -1,7 +1,7 @@
 /* Decodes remote batches; see part_remote_batch.h. */
 #include "replication/part_remote_batch.h"
 
-#include "base/limits.h"
+#include "lib/base/limits.h"
 
 #include <errno.h>
 #include <stdlib.h>

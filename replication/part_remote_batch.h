@@ -2,7 +2,7 @@
 #ifndef TOPICFS_REPLICATION_PART_REMOTE_BATCH_H
 #define TOPICFS_REPLICATION_PART_REMOTE_BATCH_H
 
-#include "record/batch.h"
+#include "lib/record/batch.h"
 #include "store/copy.h"
 
 /* Zero-initialize it. */

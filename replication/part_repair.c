@@ -17,8 +17,8 @@
 #include "replication/part_fitness.h"
 #include "replication/part_replica.h"
 
-#include "base/log.h"
-#include "base/time/backoff.h"
+#include "lib/base/log.h"
+#include "lib/base/time/backoff.h"
 #include "store/copy.h"
 #include "store/repair_schedule.h"
 

@@ -1,8 +1,8 @@
 #include "replication/part_replica.h"
 #include "replication/part_fitness.h"
 
-#include "base/assert.h"
-#include "base/log.h"
+#include "lib/base/assert.h"
+#include "lib/base/log.h"
 #include "replication/part_receipts.h"
 #include "replication/part_tier_log.h"
 #include "store/copy.h"

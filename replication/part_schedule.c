@@ -9,7 +9,7 @@
  */
 #include "replication/part_fitness.h"
 #include "replication/part_replica.h"
-#include "tier/cache.h"
+#include "store/tier/cache.h"
 
 #include <stdlib.h>
 

@@ -1,6 +1,6 @@
 #include "replication/part_tie.h"
 
-#include "base/fund.h"
+#include "lib/base/fund.h"
 #include "replication/part_flush_impl.h"
 
 #include <stdlib.h>

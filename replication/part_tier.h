@@ -1,9 +1,9 @@
-/* Connects the partitions to the readers of the bucket (tier/reader.h). */
+/* Connects the partitions to the readers of the bucket (store/tier/reader.h). */
 #ifndef TOPICFS_REPLICATION_PART_TIER_H
 #define TOPICFS_REPLICATION_PART_TIER_H
 
 #include "replication/part_impl.h"
-#include "tier/reader.h"
+#include "store/tier/reader.h"
 
 struct part_tier {
 	struct tier_reader reader;

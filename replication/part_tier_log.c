@@ -1,7 +1,7 @@
 #include "replication/part_tier_log.h"
 
-#include "base/assert.h"
-#include "base/log.h"
+#include "lib/base/assert.h"
+#include "lib/base/log.h"
 #include "replication/part_replica.h"
 #include "store/copy.h"
 #include "store/log/segment.h"

@@ -13,7 +13,7 @@
 #define TOPICFS_REPLICATION_PART_TIER_LOG_H
 
 #include "replication/part.h"
-#include "tier/range.h"
+#include "store/tier/range.h"
 
 /* Call after the extent, the log's settings or its start have changed. */
 void part_tier_refresh(struct be_partition *p);

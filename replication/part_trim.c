@@ -9,8 +9,8 @@
  */
 #include "replication/part_replica.h"
 
-#include "base/assert.h"
-#include "base/log.h"
+#include "lib/base/assert.h"
+#include "lib/base/log.h"
 #include "store/copy.h"
 
 #include <errno.h>

@@ -13,8 +13,8 @@
  */
 #include "replication/part_replica.h"
 
-#include "base/hash.h"
-#include "base/log.h"
+#include "lib/base/hash.h"
+#include "lib/base/log.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -9,8 +9,8 @@
  * are to be cleaned. From then on recovery neither begins in one of them nor puts anything back
  * into it, whatever generation it has.
  */
-#include "base/clock.h"
-#include "base/log.h"
+#include "lib/base/clock.h"
+#include "lib/base/log.h"
 #include "store/log/clean.h"
 #include "store/log/plog_impl.h"
 #include "store/store_impl.h"

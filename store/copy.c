@@ -18,7 +18,7 @@
  */
 #include "store/copy.h"
 
-#include "base/log.h"
+#include "lib/base/log.h"
 #include "store/store_impl.h"
 
 #include <errno.h>

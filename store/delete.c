@@ -2,7 +2,7 @@
  * Deletes partitions. A partition goes out of use at once. The loop renames its directory to
  * "….gone", a few per tick. A helper thread syncs the renames and then removes the files.
  */
-#include "base/log.h"
+#include "lib/base/log.h"
 #include "store/store_impl.h"
 #include "store/texts.h"
 

@@ -4,7 +4,7 @@
  */
 #include "store/erase.h"
 
-#include "base/log.h"
+#include "lib/base/log.h"
 #include "store/store_impl.h"
 
 /* An fsync can wait for one write of this size. */

@@ -1,6 +1,6 @@
 /* Queues the events that the store reports to its owner, and its requests to the disk. */
-#include "base/fund.h"
-#include "base/log.h"
+#include "lib/base/fund.h"
+#include "lib/base/log.h"
 #include "store/store_impl.h"
 
 #include <errno.h>

@@ -5,7 +5,7 @@
  * clean-shutdown.new, so that a stop needs no room on the disk. partition.metadata is not synced by
  * itself; the heads of segments are what counts.
  */
-#include "base/log.h"
+#include "lib/base/log.h"
 #include "store/store_impl.h"
 #include "store/texts.h"
 

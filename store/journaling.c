@@ -2,7 +2,7 @@
  * The journal at work: making its file, one write at a time for all that wait, and keeping room in
  * the ring. The bytes are laid out by journal.c.
  */
-#include "base/log.h"
+#include "lib/base/log.h"
 #include "store/store_impl.h"
 
 #include <errno.h>

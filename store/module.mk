@@ -12,7 +12,7 @@ store/log_SRC := clean.c cleaner.c damage.c debt.c index.c marker.c pack.c plog.
 	plog_back.c plog_decode.c plog_records.c rewrite.c scrub.c segment.c segment_pack.c \
 	segment_sent.c plog_keys.c key_build.c key_file.c key_index.c key_record.c key_runs.c \
 	key_table.c copy_mark.c
-store/log_USES := record store/disk
+store/log_USES := lib/record store/disk
 store/log_LIBS := -lzstd
 store/log_CHECKS := data_files test_clean test_plog test_plog_compressed test_skips \
 	test_clean_damage test_plog_damage sweep_store sweep_clean test_cleaning test_index \
@@ -35,7 +35,7 @@ store_SRC := allocation.c backlog.c checkpoint.c cleaning.c copy.c delete.c eras
 	repair.c repair_schedule.c retention.c saving.c scrubbing.c sequences.c sequences_job.c \
 	sequences_log.c settle.c snapshot.c stall.c store.c sync.c texts.c unopened.c upkeep.c \
 	descriptors.c recovery_dirs.c indexing.c
-store_USES := record store/disk store/log store/replica
+store_USES := lib/record store/disk store/log store/replica
 store_TESTS := test_checkpoint.c test_clean.c test_clean_damage.c test_cleaning.c \
 	test_copy.c test_cut.c test_debt.c test_helpers.c test_index.c test_journal.c test_many.c \
 	test_marker.c test_opening.c test_owed.c test_pack.c test_plog.c test_plog_compressed.c \

@@ -8,7 +8,7 @@
  * store_plog() runs all three synchronously. store_plog_begin() runs recovery in a helper thread,
  * so that only the requests for this log wait for it.
  */
-#include "base/log.h"
+#include "lib/base/log.h"
 #include "store/copy.h"
 #include "store/log/plog_impl.h"
 #include "store/store_impl.h"

@@ -10,7 +10,7 @@
  *
  * A segment that is incompressible or corrupt is not retried until the next startup.
  */
-#include "base/log.h"
+#include "lib/base/log.h"
 #include "store/log/clean.h"
 #include "store/log/plog_impl.h"
 #include "store/log/scrub.h"

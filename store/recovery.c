@@ -7,7 +7,7 @@
  * a checkpoint that tells this seed; then the removal of the marker. A crash between any two of
  * them repeats what was done, and everything here may be done twice.
  */
-#include "base/log.h"
+#include "lib/base/log.h"
 #include "store/replica/dropped.h"
 #include "store/store_impl.h"
 

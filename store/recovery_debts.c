@@ -2,7 +2,7 @@
  * Opens the `debts` file at startup. Its slots validate lines whose batch metadata is still
  * pending, so a partition's slots are preserved until the partition is opened.
  */
-#include "base/log.h"
+#include "lib/base/log.h"
 #include "store/store_impl.h"
 
 #include <errno.h>

@@ -15,7 +15,7 @@
  * A segment's range includes any missing segments that follow it. If their records do not fit, the
  * rest of the range becomes a placeholder (repair_schedule.h), which is repaired next.
  */
-#include "base/log.h"
+#include "lib/base/log.h"
 #include "store/copy.h"
 #include "store/log/marker.h"
 #include "store/log/plog_impl.h"

@@ -1,6 +1,6 @@
 #include "store/repair_schedule.h"
 
-#include "base/log.h"
+#include "lib/base/log.h"
 #include "store/copy.h"
 #include "store/log/plog_impl.h"
 #include "store/store_impl.h"

@@ -21,8 +21,8 @@
  * previous run. If that time was already ahead and is at least STORE_STEADY_MS old, the clock has
  * been steady across the two runs, and the jump is accepted.
  */
-#include "base/clock.h"
-#include "base/log.h"
+#include "lib/base/clock.h"
+#include "lib/base/log.h"
 #include "store/log/plog_impl.h"
 #include "store/store_impl.h"
 

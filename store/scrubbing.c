@@ -7,8 +7,8 @@
  * selects the first segment after a startup, so a broker that restarts often still covers all of
  * them.
  */
-#include "base/clock.h"
-#include "base/log.h"
+#include "lib/base/clock.h"
+#include "lib/base/log.h"
 #include "store/log/plog_impl.h"
 #include "store/log/scrub.h"
 #include "store/repair_schedule.h"

@@ -1,7 +1,7 @@
 #include "store/sequences.h"
 
-#include "base/array.h"
-#include "base/hash.h"
+#include "lib/base/array.h"
+#include "lib/base/hash.h"
 
 #include <errno.h>
 #include <stdlib.h>

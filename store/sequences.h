@@ -24,8 +24,8 @@
 #ifndef TOPICFS_STORE_SEQUENCES_H
 #define TOPICFS_STORE_SEQUENCES_H
 
-#include "base/sequence.h"
-#include "record/format.h"
+#include "lib/base/sequence.h"
+#include "lib/record/format.h"
 
 /* A Kafka producer has at most this many batches in flight for one partition. */
 #define SEQUENCE_RANGES 5U

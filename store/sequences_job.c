@@ -10,7 +10,7 @@
  * A failure does not hold up retention, which must work on a full disk. The old snapshot stays,
  * and the next replay records the removed batches as a hole.
  */
-#include "base/log.h"
+#include "lib/base/log.h"
 #include "store/sequences_log.h"
 #include "store/store_impl.h"
 

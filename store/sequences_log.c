@@ -1,6 +1,6 @@
 #include "store/sequences_log.h"
 
-#include "base/log.h"
+#include "lib/base/log.h"
 #include "store/copy.h"
 #include "store/log/clean.h"
 #include "store/log/plog_impl.h"

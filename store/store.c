@@ -1,7 +1,7 @@
 #include "store/store.h"
 
-#include "base/fund.h"
-#include "base/log.h"
+#include "lib/base/fund.h"
+#include "lib/base/log.h"
 #include "store/store_impl.h"
 
 #include <errno.h>

@@ -30,7 +30,7 @@
 #include "store/log/plog.h"
 
 #define STORE_OWNER 1U /* disk_req.owner of the store's own requests */
-/* The newest version. A directory has version 1 until a batch needs more (record/format.h). */
+/* The newest version. A directory has version 1 until a batch needs more (lib/record/format.h). */
 #define STORE_FORMAT_VERSION 3
 /* The age at which the store syncs records in the background. */
 #define STORE_UNSYNCED_MS 30000

@@ -25,8 +25,8 @@
 #ifndef TOPICFS_STORE_STORE_IMPL_H
 #define TOPICFS_STORE_STORE_IMPL_H
 
-#include "base/sentence.h"
-#include "base/table.h"
+#include "lib/base/sentence.h"
+#include "lib/base/table.h"
 #include "store/checkpoint.h"
 #include "store/journal.h"
 #include "store/log/cleaner.h"

@@ -1,7 +1,7 @@
 /*
  * Making partitions stable in place, and the checkpoint that says so.
  */
-#include "base/log.h"
+#include "lib/base/log.h"
 #include "store/store_impl.h"
 
 #include <errno.h>

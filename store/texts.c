@@ -1,7 +1,7 @@
 #include "store/texts.h"
 
-#include "base/hash.h"
-#include "record/base64.h"
+#include "lib/base/hash.h"
+#include "lib/record/base64.h"
 
 #include <errno.h>
 #include <stdio.h>

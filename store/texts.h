@@ -14,8 +14,8 @@
 #ifndef TOPICFS_STORE_TEXTS_H
 #define TOPICFS_STORE_TEXTS_H
 
-#include "base/buf.h"
-#include "base/limits.h"
+#include "lib/base/buf.h"
+#include "lib/base/limits.h"
 
 #define TEXTS_ID_LEN 22U
 /* A directory name is truncated to this length before it gets a suffix. */

@@ -1,8 +1,8 @@
 /*
  * What the store does by itself as time goes by (but retention.c), and where finished requests go.
  */
-#include "base/clock.h"
-#include "base/log.h"
+#include "lib/base/clock.h"
+#include "lib/base/log.h"
 #include "store/log/plog_impl.h"
 #include "store/store_impl.h"
 

@@ -1,9 +1,9 @@
 #include "daemon/access/access_file.h"
-#include "base/word_parse.h"
 #include "daemon/access/quota_file.h"
+#include "lib/base/word_parse.h"
 
-#include "base/anonymous.h"
-#include "metadata/access/users.h"
+#include "lib/base/anonymous.h"
+#include "raft/metadata/access/users.h"
 
 #include <errno.h>
 #include <stdio.h>

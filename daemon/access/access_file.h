@@ -3,9 +3,9 @@
 #define TOPICFS_DAEMON_ACCESS_ACCESS_FILE_H
 
 #include "daemon/access/accounts.h"
-#include "daemon/host/host.h"
+#include "daemon/core/host.h"
 #include "fusefs/backend_access.h"
-#include "metadata/access/access.h"
+#include "raft/metadata/access/access.h"
 
 /* The longest command. It bounds the time for which applying it occupies the broker. */
 #define ACCESS_COMMAND_MAX (4U * 1024U * 1024U)

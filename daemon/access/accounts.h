@@ -3,7 +3,7 @@
 #ifndef TOPICFS_DAEMON_ACCESS_ACCOUNTS_H
 #define TOPICFS_DAEMON_ACCESS_ACCOUNTS_H
 
-#include "base/buf.h"
+#include "lib/base/buf.h"
 
 /* Serves the lookups of one command, which read the file at most once. Zero it first. */
 struct accounts {

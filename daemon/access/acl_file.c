@@ -1,6 +1,6 @@
 /* The file cluster/acls. */
 #include "daemon/access/access_file.h"
-#include "metadata/access/acls.h"
+#include "raft/metadata/access/acls.h"
 
 #include <errno.h>
 

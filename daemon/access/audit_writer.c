@@ -1,7 +1,7 @@
 #include "daemon/access/audit_writer.h"
 
-#include "base/metrics.h"
-#include "base/name.h"
+#include "lib/base/metrics.h"
+#include "lib/base/name.h"
 #include "replication/part_cursor.h"
 
 #include <errno.h>

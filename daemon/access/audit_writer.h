@@ -1,5 +1,5 @@
 /*
- * Moves audit records from the metadata's outbox (metadata/audit/audit.h) to the audit topic.
+ * Moves audit records from the metadata's outbox (raft/metadata/audit/audit.h) to the audit topic.
  *
  * The controller creates the topic. The leader of its partition then repeats this cycle:
  *
@@ -14,7 +14,7 @@
 #ifndef TOPICFS_DAEMON_ACCESS_AUDIT_WRITER_H
 #define TOPICFS_DAEMON_ACCESS_AUDIT_WRITER_H
 
-#include "daemon/host/host.h"
+#include "daemon/core/host.h"
 
 /* Zero it and set `host`. */
 struct audit_writer {

@@ -1,8 +1,8 @@
 #include "daemon/access/mount_commands.h"
 
-#include "metadata/access/frozen.h"
-#include "metadata/access/scope.h"
-#include "metadata/access/users.h"
+#include "raft/metadata/access/frozen.h"
+#include "raft/metadata/access/scope.h"
+#include "raft/metadata/access/users.h"
 
 struct proposal {
 	const struct metadata *md;

@@ -5,8 +5,8 @@
 #ifndef TOPICFS_DAEMON_ACCESS_MOUNT_COMMANDS_H
 #define TOPICFS_DAEMON_ACCESS_MOUNT_COMMANDS_H
 
-#include "base/id_scope.h"
-#include "metadata/metadata.h"
+#include "lib/base/id_scope.h"
+#include "raft/metadata/metadata.h"
 
 /* Whether the command's actor, or without one some user in the scope, may make the change. A
  * command on a resource that does not exist is denied. broker_uid is the controller's user, and

@@ -1,7 +1,7 @@
 /* The file cluster/quotas, and the connection between the table and the limiter. */
 #include "daemon/access/quota_file.h"
 
-#include "daemon/transactions/transactions.h"
+#include "daemon/coordinators/transactions/transactions.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -3,7 +3,7 @@
 #define TOPICFS_DAEMON_ACCESS_QUOTA_FILE_H
 
 #include "daemon/access/access_file.h"
-#include "metadata/access/quotas.h"
+#include "raft/metadata/access/quotas.h"
 
 extern const struct access_file quota_file;
 

@@ -1,6 +1,6 @@
 #include "daemon/access/user_draft.h"
 
-#include "net/digest.h"
+#include "lib/net/digest.h"
 
 #include <errno.h>
 

@@ -4,7 +4,7 @@
 #define TOPICFS_DAEMON_ACCESS_USER_DRAFT_H
 
 #include "daemon/access/access_file.h"
-#include "metadata/access/users.h"
+#include "raft/metadata/access/users.h"
 
 /* Adds any change. It protects root and the broker's user from other administrators, and gives a
  * USER_PUT the IDs of the account with that name. */

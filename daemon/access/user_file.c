@@ -1,10 +1,10 @@
 /* The file cluster/users. Secrets become verifiers here, so they never enter the metadata. */
 #include "daemon/access/user_draft.h"
 #include "daemon/access/user_text.h"
-#include "metadata/access/acls.h"
-#include "metadata/access/quotas.h"
-#include "metadata/access/removed.h"
-#include "net/digest.h"
+#include "lib/net/digest.h"
+#include "raft/metadata/access/acls.h"
+#include "raft/metadata/access/quotas.h"
+#include "raft/metadata/access/removed.h"
 
 #include <errno.h>
 #include <stdio.h>

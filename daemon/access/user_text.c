@@ -1,7 +1,7 @@
 #include "daemon/access/user_text.h"
 
-#include "base/array.h"
-#include "base/utf8.h"
+#include "lib/base/array.h"
+#include "lib/base/utf8.h"
 
 #include <stdio.h>
 #include <strings.h>

@@ -11,7 +11,7 @@
 #ifndef TOPICFS_DAEMON_ACCESS_USER_TEXT_H
 #define TOPICFS_DAEMON_ACCESS_USER_TEXT_H
 
-#include "metadata/access/users.h"
+#include "raft/metadata/access/users.h"
 
 #define USER_SECRET_MAX 512U
 /* A token's hash has no salt, so the token must be too long to guess. */

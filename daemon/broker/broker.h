@@ -15,7 +15,7 @@
 #include "daemon/broker/trash.h"
 #include "daemon/broker/values.h"
 #include "daemon/config/commands.h"
-#include "daemon/host/host.h"
+#include "daemon/core/host.h"
 #include "daemon/kafka/front.h"
 #include "daemon/report/busiest.h"
 #include "fusefs/backend_groups.h"
@@ -25,7 +25,7 @@
 #include "fusefs/backend_schemas.h"
 #include "fusefs/backend_topics.h"
 #include "fusefs/backend_transactions.h"
-#include "protocol/stream.h"
+#include "lib/protocol/stream.h"
 
 struct broker_health;
 struct follower;

@@ -2,11 +2,11 @@
  * Opens the object store, and checks it once in the background. The result is only reported. A
  * broker must start and accept appends while the store is down.
  */
-#include "bucket/client/client.h"
 #include "daemon/broker/broker.h"
-#include "tier/key.h"
-#include "tier/signs.h"
-#include "tier/snapshot.h"
+#include "programs/bucket/client/client.h"
+#include "store/tier/key.h"
+#include "store/tier/signs.h"
+#include "store/tier/snapshot.h"
 
 #include <errno.h>
 #include <stdio.h>

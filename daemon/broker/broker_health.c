@@ -11,16 +11,16 @@
 #include "daemon/broker/follower.h"
 #include "daemon/broker/gathering.h"
 #include "daemon/cluster/cluster_health.h"
-#include "daemon/coordinator/coordinator.h"
-#include "daemon/host/health_list.h"
-#include "daemon/mirror/mirrors.h"
+#include "daemon/coordinators/groups/coordinator.h"
+#include "daemon/coordinators/transactions/transactions.h"
+#include "daemon/core/health_list.h"
+#include "daemon/mirrors/mirrors.h"
 #include "daemon/report/certificates.h"
 #include "daemon/report/gateway_reports.h"
-#include "daemon/tier/tiering.h"
-#include "daemon/transactions/transactions.h"
+#include "daemon/tiering/tiering.h"
 #include "fusefs/session.h"
-#include "metadata/access/scope.h"
-#include "metadata/access/users.h"
+#include "raft/metadata/access/scope.h"
+#include "raft/metadata/access/users.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -5,11 +5,11 @@
 #include "daemon/broker/broker_health.h"
 #include "daemon/broker/schemas.h"
 #include "daemon/cluster/cluster.h"
-#include "daemon/coordinator/coordinator.h"
-#include "daemon/coordinator/hold_message.h"
-#include "daemon/mirror/mirrors.h"
-#include "daemon/transactions/transactions.h"
-#include "net/net.h"
+#include "daemon/coordinators/groups/coordinator.h"
+#include "daemon/coordinators/groups/hold_message.h"
+#include "daemon/coordinators/transactions/transactions.h"
+#include "daemon/mirrors/mirrors.h"
+#include "lib/net/net.h"
 
 static struct broker *broker_of(const struct host *host)
 {

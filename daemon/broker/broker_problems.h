@@ -5,7 +5,7 @@
 #define TOPICFS_DAEMON_BROKER_PROBLEMS_H
 
 #include "daemon/broker/broker.h"
-#include "daemon/host/health.h"
+#include "daemon/core/health.h"
 
 /* When a scan last found that a counter had risen. */
 struct recent_count {

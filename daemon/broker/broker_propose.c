@@ -4,8 +4,8 @@
  */
 #include "daemon/broker/broker.h"
 #include "daemon/cluster/wire.h"
-#include "metadata/access/copies.h"
-#include "metadata/versions/versions.h"
+#include "raft/metadata/access/copies.h"
+#include "raft/metadata/versions/versions.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,7 +1,7 @@
-/* Applies Kafka's dynamic broker settings (metadata/broker_overrides.h), and lists them. */
+/* Applies Kafka's dynamic broker settings (raft/metadata/broker_overrides.h), and lists them. */
 #include "daemon/access/quota_file.h"
 #include "daemon/broker/broker.h"
-#include "daemon/coordinator/coordinator.h"
+#include "daemon/coordinators/groups/coordinator.h"
 
 #include <errno.h>
 

@@ -5,7 +5,7 @@
  */
 #include "daemon/broker/broker.h"
 
-#include "base/log.h"
+#include "lib/base/log.h"
 
 #include <errno.h>
 

@@ -8,12 +8,12 @@
 #include "daemon/cluster/cluster_stop.h"
 #include "daemon/cluster/wire.h"
 #include "daemon/config/version.h"
-#include "daemon/tier/tiering.h"
+#include "daemon/tiering/tiering.h"
 #include "fusefs/fs.h"
-#include "record/json_text.h"
+#include "lib/record/json_text.h"
 #include "replication/part_replica.h"
 
-#include "base/name.h"
+#include "lib/base/name.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -3,16 +3,16 @@
  */
 #include "daemon/access/quota_file.h"
 #include "daemon/broker/broker.h"
-#include "daemon/coordinator/coordinator.h"
-#include "daemon/mirror/mirrors.h"
-#include "daemon/producers/producers.h"
-#include "daemon/tier/tiering.h"
+#include "daemon/coordinators/groups/coordinator.h"
+#include "daemon/coordinators/producers/producers.h"
+#include "daemon/mirrors/mirrors.h"
+#include "daemon/tiering/tiering.h"
 #include "fusefs/restart/relay.h"
-#include "record/record_wire.h"
+#include "lib/record/record_wire.h"
 
-#include "base/clock.h"
-#include "base/fund.h"
-#include "base/name.h"
+#include "lib/base/clock.h"
+#include "lib/base/fund.h"
+#include "lib/base/name.h"
 #include "replication/part_keys.h"
 
 #include <errno.h>
@@ -205,8 +205,7 @@ void broker_topic_refresh(struct broker *b, struct be_topic *t, const struct met
 		t->log_config->retained_from = coordinator_retained_from;
 		t->log_config->ctx = &b->host;
 	}
-	/* With tiered storage the log start is in the metadata, and daemon/tier applies retention.
-	 */
+	/* With tiered storage, the log start is in the metadata and tiering applies retention. */
 	if (mt->remote)
 		t->log_config->retention_ms = t->log_config->retention_bytes = -1;
 	if (mt->trash.life)

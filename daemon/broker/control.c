@@ -4,16 +4,16 @@
  * only after every line of the write has passed.
  */
 #include "daemon/broker/control.h"
-#include "base/word_parse.h"
 #include "daemon/cluster/cluster.h"
 #include "daemon/cluster/cluster_stop.h"
-#include "daemon/tier/tiering.h"
-#include "daemon/transactions/transactions.h"
+#include "daemon/coordinators/transactions/transactions.h"
+#include "daemon/tiering/tiering.h"
 #include "fusefs/restart/relay.h"
-#include "net/net.h"
+#include "lib/base/word_parse.h"
+#include "lib/net/net.h"
 
-#include "base/log.h"
-#include "base/name.h"
+#include "lib/base/log.h"
+#include "lib/base/name.h"
 
 #include <errno.h>
 #include <stdio.h>

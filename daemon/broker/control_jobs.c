@@ -1,15 +1,15 @@
 /*
  * `reassign`, `rebalance`, `add`, `drain`, `remove` and `spread` in a cluster, and their progress
- * lines in cluster/control. The metadata state machine has the rules (metadata/metadata_jobs.c).
- * This file adds the information that it lacks: addresses, the state of the voters, and the
- * progress of replication.
+ * lines in cluster/control. The metadata state machine has the rules
+ * (raft/metadata/metadata_jobs.c). This file adds the information that it lacks: addresses, the
+ * state of the voters, and the progress of replication.
  */
-#include "base/log.h"
 #include "daemon/broker/control.h"
 #include "daemon/cluster/cluster.h"
 #include "daemon/cluster/wire.h"
-#include "daemon/coordinator/coordinator.h"
-#include "net/address.h"
+#include "daemon/coordinators/groups/coordinator.h"
+#include "lib/base/log.h"
+#include "lib/net/address.h"
 
 #include <errno.h>
 #include <stdio.h>

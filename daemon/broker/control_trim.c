@@ -3,7 +3,7 @@
  * record. The record is committed first: no deletion lacks one, but a recorded deletion may fail.
  */
 #include "daemon/broker/control.h"
-#include "daemon/tier/tiering.h"
+#include "daemon/tiering/tiering.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
 #include "daemon/broker/counters.h"
 
-#include "base/hash.h"
+#include "lib/base/hash.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -9,8 +9,8 @@
 #ifndef TOPICFS_DAEMON_COUNTERS_H
 #define TOPICFS_DAEMON_COUNTERS_H
 
-#include "base/buf.h"
 #include "fusefs/restart/relay.h"
+#include "lib/base/buf.h"
 
 struct counter {
 	uint64_t name;	/* hash of the name and labels */

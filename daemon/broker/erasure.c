@@ -8,10 +8,10 @@
  */
 #include "daemon/broker/erasure.h"
 
-#include "base/name.h"
-#include "daemon/producers/producer.h"
-#include "daemon/producers/producers.h"
-#include "net/net.h"
+#include "daemon/coordinators/producers/producer.h"
+#include "daemon/coordinators/producers/producers.h"
+#include "lib/base/name.h"
+#include "lib/net/net.h"
 #include "replication/part_cursor.h"
 #include "store/erase.h"
 

@@ -2,7 +2,7 @@
 #ifndef TOPICFS_DAEMON_BROKER_ERASURE_H
 #define TOPICFS_DAEMON_BROKER_ERASURE_H
 
-#include "daemon/host/host.h"
+#include "daemon/core/host.h"
 
 struct erasure {
 	struct host *host;

@@ -1,10 +1,10 @@
 #include "daemon/broker/follower.h"
 
-#include "base/clock.h"
-#include "base/metrics.h"
-#include "base/rfc3339.h"
-#include "metadata/metadata_view.h"
-#include "tier/signs.h"
+#include "lib/base/clock.h"
+#include "lib/base/metrics.h"
+#include "lib/base/rfc3339.h"
+#include "raft/metadata/metadata_view.h"
+#include "store/tier/signs.h"
 
 #include <stdio.h>
 #include <stdlib.h>

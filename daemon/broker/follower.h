@@ -9,9 +9,9 @@
 #ifndef TOPICFS_DAEMON_BROKER_FOLLOWER_H
 #define TOPICFS_DAEMON_BROKER_FOLLOWER_H
 
-#include "daemon/host/health.h"
-#include "daemon/host/host.h"
-#include "tier/snapshot.h"
+#include "daemon/core/health.h"
+#include "daemon/core/host.h"
+#include "store/tier/snapshot.h"
 
 /* In the mount's temporary directory: the snapshot's key, a NUL, and the encoded metadata. Other
  * releases read it after a reload. */

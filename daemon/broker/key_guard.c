@@ -10,7 +10,7 @@
  */
 #include "daemon/broker/broker.h"
 
-#include "base/log.h"
+#include "lib/base/log.h"
 
 #include <errno.h>
 #include <stdio.h>

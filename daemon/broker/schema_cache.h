@@ -8,9 +8,9 @@
 #ifndef TOPICFS_DAEMON_SCHEMA_CACHE_H
 #define TOPICFS_DAEMON_SCHEMA_CACHE_H
 
-#include "base/word.h"
-#include "metadata/metadata.h"
-#include "schema/schema.h"
+#include "lib/base/word.h"
+#include "lib/schema/schema.h"
+#include "raft/metadata/metadata.h"
 
 struct reached {
 	struct metadata_reference ref;

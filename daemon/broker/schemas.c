@@ -1,8 +1,8 @@
 #include "daemon/broker/schemas_impl.h"
 
-#include "base/pattern.h"
-#include "schema/contract.h"
-#include "schema/steps.h"
+#include "lib/base/pattern.h"
+#include "lib/schema/contract.h"
+#include "lib/schema/steps.h"
 
 #include <errno.h>
 #include <stdlib.h>

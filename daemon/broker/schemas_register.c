@@ -8,10 +8,10 @@
  */
 #include "daemon/broker/schemas_impl.h"
 
-#include "base/hash.h"
-#include "base/identity.h"
 #include "fusefs/session.h"
-#include "schema/contract.h"
+#include "lib/base/hash.h"
+#include "lib/base/identity.h"
+#include "lib/schema/contract.h"
 
 #include <errno.h>
 #include <stdlib.h>

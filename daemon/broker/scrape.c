@@ -7,8 +7,8 @@
  * own writes counted. One scrape runs at a time, so counters never decrease.
  */
 #include "daemon/broker/scrape.h"
-#include "base/metrics.h"
-#include "daemon/tier/tiering.h"
+#include "daemon/tiering/tiering.h"
+#include "lib/base/metrics.h"
 
 #include <errno.h>
 #include <stdlib.h>

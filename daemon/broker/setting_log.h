@@ -6,7 +6,7 @@
 #ifndef TOPICFS_DAEMON_BROKER_SETTING_LOG_H
 #define TOPICFS_DAEMON_BROKER_SETTING_LOG_H
 
-#include "metadata/metadata.h"
+#include "raft/metadata/metadata.h"
 
 struct broker;
 

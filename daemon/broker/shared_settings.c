@@ -1,7 +1,7 @@
 #include "daemon/broker/shared_settings.h"
 
-#include "base/time/backoff.h"
-#include "net/net.h"
+#include "lib/base/time/backoff.h"
+#include "lib/net/net.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -6,8 +6,8 @@
 #ifndef TOPICFS_DAEMON_SHARED_SETTINGS_H
 #define TOPICFS_DAEMON_SHARED_SETTINGS_H
 
-#include "daemon/host/health.h"
-#include "daemon/host/host.h"
+#include "daemon/core/health.h"
+#include "daemon/core/host.h"
 
 struct shared_settings {
 	struct host *host;

@@ -1,12 +1,12 @@
 #include "daemon/broker/trash.h"
 
-#include "base/log.h"
-#include "base/metrics.h"
-#include "base/time/backoff.h"
 #include "daemon/broker/broker.h"
-#include "daemon/coordinator/coordinator.h"
-#include "metadata/access/frozen.h"
-#include "net/net.h"
+#include "daemon/coordinators/groups/coordinator.h"
+#include "lib/base/log.h"
+#include "lib/base/metrics.h"
+#include "lib/base/time/backoff.h"
+#include "lib/net/net.h"
+#include "raft/metadata/access/frozen.h"
 #include "store/erase.h"
 #include "store/replica/dropped.h"
 

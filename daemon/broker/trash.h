@@ -4,8 +4,8 @@
 
 #include "daemon/broker/erasure.h"
 #include "daemon/broker/trash_plan.h"
-#include "daemon/host/health.h"
-#include "daemon/host/host.h"
+#include "daemon/core/health.h"
+#include "daemon/core/host.h"
 #include "fusefs/backend_topics.h"
 
 struct trash {

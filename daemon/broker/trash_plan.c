@@ -1,9 +1,9 @@
 /* docs/internals/decisions/trash.md has the reasons for these choices. */
 #include "daemon/broker/trash_plan.h"
 
-#include "quota/tally.h"
+#include "lib/quota/tally.h"
 #include "store/log/plog.h"
-#include "tier/extent.h"
+#include "store/tier/extent.h"
 
 #include <stdlib.h>
 

@@ -2,7 +2,7 @@
 #ifndef TOPICFS_DAEMON_BROKER_TRASH_PLAN_H
 #define TOPICFS_DAEMON_BROKER_TRASH_PLAN_H
 
-#include "daemon/host/host.h"
+#include "daemon/core/host.h"
 
 /* Planning visits every entry, so one plan has many victims. */
 #define TRASH_PLAN_MAX 256U

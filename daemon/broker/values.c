@@ -1,11 +1,11 @@
 #include "daemon/broker/values.h"
 
-#include "base/array.h"
-#include "base/hash.h"
 #include "daemon/broker/broker.h"
 #include "daemon/broker/schemas.h"
-#include "schema/plain.h"
-#include "schema/schema.h"
+#include "lib/base/array.h"
+#include "lib/base/hash.h"
+#include "lib/schema/plain.h"
+#include "lib/schema/schema.h"
 
 #include <errno.h>
 #include <stdio.h>

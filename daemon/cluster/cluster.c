@@ -1,11 +1,11 @@
 #include "daemon/cluster/cluster_impl.h"
 #include "daemon/config/version.h"
-#include "daemon/coordinator/coordinator.h"
+#include "daemon/coordinators/groups/coordinator.h"
 
-#include "base/hash.h"
-#include "base/log.h"
-#include "base/producer_id.h"
-#include "net/tcp.h"
+#include "lib/base/hash.h"
+#include "lib/base/log.h"
+#include "lib/base/producer_id.h"
+#include "lib/net/tcp.h"
 #include "store/copy.h"
 
 #include <errno.h>

@@ -11,8 +11,8 @@
 #ifndef TOPICFS_DAEMON_CLUSTER_H
 #define TOPICFS_DAEMON_CLUSTER_H
 
-#include "daemon/host/host.h"
-#include "daemon/metalog/quorum.h"
+#include "daemon/core/host.h"
+#include "raft/metalog/quorum.h"
 
 struct cluster;
 

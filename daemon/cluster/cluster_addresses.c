@@ -4,8 +4,8 @@
  */
 #include "daemon/cluster/cluster_impl.h"
 
-#include "base/log.h"
-#include "net/address.h"
+#include "lib/base/log.h"
+#include "lib/net/address.h"
 
 #include <stdio.h>
 

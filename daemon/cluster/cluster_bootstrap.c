@@ -4,8 +4,8 @@
  */
 #include "daemon/cluster/cluster_impl.h"
 
-#include "base/log.h"
-#include "net/net.h"
+#include "lib/base/log.h"
+#include "lib/net/net.h"
 #include "store/copy.h"
 
 #include <errno.h>

@@ -8,7 +8,7 @@
 #include "daemon/cluster/cluster_impl.h"
 #include "daemon/cluster/wire_compressed.h"
 
-#include "base/log.h"
+#include "lib/base/log.h"
 
 /* Shorter data is not worth the trips to two helper threads. */
 #define COMPRESSED_MIN (1U * KIB)

@@ -1,13 +1,13 @@
 /*
  * The controller's duties. It ends the sessions of unresponsive brokers, replaces unfit leaders,
  * rebalances leaders, and broadcasts the index that all brokers have applied. The metadata derives
- * the effects on partitions (metadata/metadata_replica.c).
+ * the effects on partitions (raft/metadata/metadata_replica.c).
  */
 #include "daemon/cluster/cluster_impl.h"
 #include "replication/part_replica.h"
 
-#include "base/log.h"
-#include "base/name.h"
+#include "lib/base/log.h"
+#include "lib/base/name.h"
 
 #include <errno.h>
 #include <limits.h>

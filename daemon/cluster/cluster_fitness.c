@@ -10,8 +10,8 @@
 #include "daemon/cluster/cluster_impl.h"
 #include "replication/part_replica.h"
 
-#include "base/log.h"
-#include "base/metrics.h"
+#include "lib/base/log.h"
+#include "lib/base/metrics.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -4,9 +4,9 @@
  */
 #include "daemon/cluster/cluster_impl.h"
 
-#include "daemon/coordinator/coordinator.h"
-#include "daemon/producers/producers.h"
-#include "daemon/transactions/transactions_kafka.h"
+#include "daemon/coordinators/groups/coordinator.h"
+#include "daemon/coordinators/producers/producers.h"
+#include "daemon/coordinators/transactions/transactions_kafka.h"
 #include "fusefs/forward/remote.h"
 
 void cluster_on_remote(struct cluster *c, uint32_t node, const struct id_scope *scope,

@@ -3,9 +3,9 @@
  * reported even if no other broker responds.
  */
 #include "daemon/cluster/cluster_health.h"
-#include "base/cert_list.h"
 #include "daemon/cluster/cluster_impl.h"
 #include "daemon/cluster/cluster_stop.h"
+#include "lib/base/cert_list.h"
 #include "replication/part_replica.h"
 
 #include <stdio.h>

@@ -5,8 +5,8 @@
 #define TOPICFS_DAEMON_CLUSTER_HEALTH_H
 
 #include "daemon/cluster/cluster.h"
-#include "daemon/host/forwarded.h"
-#include "daemon/host/health.h"
+#include "daemon/core/forwarded.h"
+#include "daemon/core/health.h"
 
 struct health_nodes {
 	uint32_t v[METADATA_BROKER_MAX];

@@ -8,8 +8,8 @@
 #include "daemon/cluster/cluster.h"
 #include "daemon/cluster/codec_queue.h"
 #include "daemon/cluster/wire.h"
-#include "metadata/balance.h"
-#include "net/net.h"
+#include "lib/net/net.h"
+#include "raft/metadata/balance.h"
 #include "replication/part_fitness.h"
 
 /* The limit on one broker's peers: other brokers plus connected client-only mounts. */

@@ -15,7 +15,7 @@
  */
 #include "daemon/cluster/cluster_impl.h"
 
-#include "base/log.h"
+#include "lib/base/log.h"
 
 #include <stdlib.h>
 #include <time.h>

@@ -2,7 +2,7 @@
 #include "daemon/cluster/cluster_impl.h"
 #include "replication/part_replica.h"
 
-#include "base/log.h"
+#include "lib/base/log.h"
 
 void loss_describe(struct cluster *c, const struct metadata_broker *self, struct metadata_cmd *cmd)
 {

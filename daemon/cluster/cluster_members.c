@@ -5,7 +5,7 @@
  */
 #include "daemon/cluster/cluster_impl.h"
 
-#include "base/log.h"
+#include "lib/base/log.h"
 
 /* A learner may become a voter when it lags by at most this many entries. */
 #define LAG_MAX 16U

@@ -6,7 +6,7 @@
 #include "daemon/config/version.h"
 #include "replication/part_replica.h"
 
-#include "base/metrics.h"
+#include "lib/base/metrics.h"
 
 struct partition_counts {
 	unsigned offline, opening;

@@ -10,9 +10,9 @@
  */
 #include "daemon/cluster/cluster_impl.h"
 
-#include "base/log.h"
-#include "daemon/coordinator/coordinator.h"
+#include "daemon/coordinators/groups/coordinator.h"
 #include "fusefs/restart/relay.h"
+#include "lib/base/log.h"
 
 #include <errno.h>
 #include <stdio.h>

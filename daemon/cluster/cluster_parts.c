@@ -5,7 +5,7 @@
 #include "daemon/cluster/cluster_impl.h"
 #include "replication/part_replica.h"
 
-#include "base/log.h"
+#include "lib/base/log.h"
 #include "store/copy.h"
 #include "store/sequences.h"
 

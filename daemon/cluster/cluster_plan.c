@@ -1,5 +1,5 @@
 /*
- * Computes a rebalance plan (metadata/balance.h), for the controller or for a dry run.
+ * Computes a rebalance plan (raft/metadata/balance.h), for the controller or for a dry run.
  *
  * The metadata has no sizes, so the planning broker first asks every broker for the sizes of the
  * partitions that it leads. A request has no number, because a late response is just as useful.
@@ -8,7 +8,7 @@
 #include "replication/part_impl.h"
 #include "replication/part_inspect.h"
 
-#include "base/hash.h"
+#include "lib/base/hash.h"
 
 #include <errno.h>
 #include <stdio.h>

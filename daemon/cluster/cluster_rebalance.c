@@ -8,7 +8,7 @@
  */
 #include "daemon/cluster/cluster_impl.h"
 
-#include "base/log.h"
+#include "lib/base/log.h"
 
 #include <errno.h>
 

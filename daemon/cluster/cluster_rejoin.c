@@ -10,7 +10,7 @@
 #include "daemon/cluster/cluster_impl.h"
 #include "replication/part_replica.h"
 
-#include "base/log.h"
+#include "lib/base/log.h"
 
 /* How long startup waits for a majority of the voters to connect. */
 #define CONNECT_MS 2000

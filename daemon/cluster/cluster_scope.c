@@ -15,11 +15,11 @@
  */
 #include "daemon/cluster/cluster_impl.h"
 
-#include "base/hash.h"
-#include "base/name.h"
 #include "daemon/access/mount_commands.h"
-#include "daemon/producers/producers.h"
-#include "metadata/access/scope.h"
+#include "daemon/coordinators/producers/producers.h"
+#include "lib/base/hash.h"
+#include "lib/base/name.h"
+#include "raft/metadata/access/scope.h"
 
 /* ---- Partitions ---- */
 

@@ -2,7 +2,7 @@
 #include "daemon/cluster/cluster_impl.h"
 #include "daemon/cluster/wire_compressed.h"
 
-#include "net/frame.h"
+#include "lib/net/frame.h"
 
 #include <errno.h>
 

@@ -16,9 +16,9 @@
  */
 #include "daemon/cluster/cluster_stop.h"
 
-#include "base/log.h"
 #include "daemon/cluster/cluster_impl.h"
-#include "metadata/versions/table.h"
+#include "lib/base/log.h"
+#include "raft/metadata/versions/table.h"
 
 #include <stdio.h>
 

@@ -1,6 +1,6 @@
 #include "daemon/cluster/codec_queue.h"
 
-#include "net/net.h"
+#include "lib/net/net.h"
 
 #include <stdlib.h>
 

@@ -6,7 +6,7 @@
 #ifndef TOPICFS_DAEMON_CODEC_QUEUE_H
 #define TOPICFS_DAEMON_CODEC_QUEUE_H
 
-#include "record/codec.h"
+#include "lib/record/codec.h"
 #include "store/disk/disk.h"
 
 #define CODEC_QUEUE_OWNER 5U /* disk_req.owner */

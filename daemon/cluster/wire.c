@@ -1,7 +1,7 @@
 #include "daemon/cluster/wire.h"
 
-#include "base/identity.h"
 #include "daemon/cluster/wire_look.h"
+#include "lib/base/identity.h"
 
 #include <errno.h>
 

@@ -10,11 +10,11 @@
 #ifndef TOPICFS_DAEMON_WIRE_H
 #define TOPICFS_DAEMON_WIRE_H
 
-#include "base/buf.h"
-#include "daemon/host/forwarded.h"
+#include "daemon/core/forwarded.h"
 #include "fusefs/backend.h"
-#include "metadata/metadata_cmd.h"
-#include "raft/raft.h"
+#include "lib/base/buf.h"
+#include "raft/core/raft.h"
+#include "raft/metadata/metadata_cmd.h"
 #include "replication/core/replica.h"
 #include "replication/core/senders.h"
 #include "replication/part_remote_serve.h"

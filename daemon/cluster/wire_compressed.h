@@ -11,7 +11,7 @@
 #define TOPICFS_DAEMON_WIRE_COMPRESSED_H
 
 #include "daemon/cluster/wire.h"
-#include "record/codec.h"
+#include "lib/record/codec.h"
 
 /* Longer data is sent uncompressed. The limit bounds the receiver's memory. */
 #define WIRE_EXPANDED_MAX (4U * MIB)

@@ -1,7 +1,7 @@
 /* The wire version of this build. */
 #include "daemon/cluster/wire.h"
 
-#include "metadata/versions/versions.h"
+#include "raft/metadata/versions/versions.h"
 
 VERSIONS_COVER(MESSAGE_VERSIONS, WIRE_KIND_END - WIRE_STATE);
 VERSIONS_COVER(FORWARDED_VERSIONS, FORWARDED_KIND_CNT);

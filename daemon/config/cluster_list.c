@@ -1,7 +1,7 @@
 #include "daemon/config/cluster_list.h"
 
-#include "base/limits.h"
-#include "net/address.h"
+#include "lib/base/limits.h"
+#include "lib/net/address.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -2,8 +2,8 @@
 #ifndef TOPICFS_DAEMON_CONFIG_CLUSTER_LIST_H
 #define TOPICFS_DAEMON_CONFIG_CLUSTER_LIST_H
 
-#include "base/assert.h"
-#include "base/sentence.h"
+#include "lib/base/assert.h"
+#include "lib/base/sentence.h"
 
 #include <stdint.h>
 

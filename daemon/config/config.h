@@ -8,8 +8,8 @@
 #ifndef TOPICFS_DAEMON_CONFIG_H
 #define TOPICFS_DAEMON_CONFIG_H
 
-#include "bucket/core/settings.h"
-#include "metadata/broker_overrides.h"
+#include "programs/bucket/core/settings.h"
+#include "raft/metadata/broker_overrides.h"
 
 /* Bits of config.io_refuse: what is treated as if the kernel refused it. */
 enum config_refuse {
@@ -65,7 +65,7 @@ MUST_CHECK int config_refuse(struct config *c, const char *list, size_t len,
 /* Applies the cluster's default, unless compression.type is set. */
 void config_default_compression(struct config *c, enum topic_compression type);
 void config_default_storage(struct config *c, enum topic_storage format);
-/* The mask of the dynamic settings (metadata/broker_overrides.h) that are set in c. */
+/* The mask of the dynamic settings (raft/metadata/broker_overrides.h) that are set in c. */
 uint64_t config_given(const struct config *c);
 /* Applies dynamic settings on top of the others. o may be NULL. */
 void config_override(struct config *c, const struct broker_overrides *o);

@@ -1,7 +1,7 @@
 #include "daemon/config/environment.h"
 
-#include "base/word_parse.h"
-#include "gateway/bridge/options.h"
+#include "lib/base/word_parse.h"
+#include "programs/bridge/options.h"
 
 #include <ctype.h>
 #include <errno.h>

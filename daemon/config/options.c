@@ -1,5 +1,5 @@
-#include "base/duration.h"
 #include "daemon/config/options_impl.h"
+#include "lib/base/duration.h"
 
 #include "daemon/config/version.h"
 

@@ -4,10 +4,10 @@
 #ifndef TOPICFS_DAEMON_OPTIONS_H
 #define TOPICFS_DAEMON_OPTIONS_H
 
-#include "base/log.h"
 #include "daemon/config/cluster_list.h"
 #include "daemon/config/config.h"
-#include "gateway/bridge/options.h"
+#include "lib/base/log.h"
+#include "programs/bridge/options.h"
 
 #include <stdio.h>
 

@@ -1,8 +1,8 @@
 /* The options of `topicfs broker` and `topicfs mount`. */
 #include "daemon/config/options_impl.h"
 
-#include "base/utf8.h"
 #include "daemon/config/environment.h"
+#include "lib/base/utf8.h"
 
 #include <stdlib.h>
 #include <sys/utsname.h>

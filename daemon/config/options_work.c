@@ -1,7 +1,7 @@
 /* The command lines of `topicfs work`, `topicfs pipe` and `topicfs sandbox`. */
 #include "daemon/config/options_impl.h"
 
-#include "base/name.h"
+#include "lib/base/name.h"
 
 /* Each job has a thread and up to five descriptors. */
 #define JOBS_MAX 200U

@@ -4,9 +4,9 @@
  */
 #include "daemon/kafka/gateways.h"
 #include "daemon/kafka/handlers.h"
-#include "protocol/place.h"
+#include "lib/protocol/place.h"
 
-#include "base/array.h"
+#include "lib/base/array.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -6,8 +6,8 @@
  */
 #include "daemon/kafka/forward.h"
 #include "daemon/kafka/handlers.h"
-#include "daemon/metalog/quorum.h"
-#include "protocol/place.h"
+#include "lib/protocol/place.h"
+#include "raft/metalog/quorum.h"
 
 #include <errno.h>
 #include <stdlib.h>

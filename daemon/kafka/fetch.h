@@ -13,7 +13,7 @@
 
 #include "daemon/kafka/connection.h"
 
-#include "base/table.h"
+#include "lib/base/table.h"
 
 /* The bytes that a session renders in one round, which keeps the event loop responsive. A session
  * can afford a limit because it serves its partitions in turn. */
@@ -175,9 +175,9 @@ bool fetch_file_take(const struct fetch *f, struct fetch_entry *e, size_t max, s
 
 /* ---- fetch_records.c ---- */
 /* Appends the records from `offset` as Kafka batches: finished ones if the connection is lent, and
- * otherwise in the form that protocol/socket.h describes. They take at most `max` bytes, except for
- * the first record or original if takes_first is set. An error, including -EAGAIN, is returned only
- * if nothing was appended. */
+ * otherwise in the form that lib/protocol/socket.h describes. They take at most `max` bytes, except
+ * for the first record or original if takes_first is set. An error, including -EAGAIN, is returned
+ * only if nothing was appended. */
 MUST_CHECK int fetch_records(const struct fetch *f, struct be_partition *p, int64_t offset,
 			     size_t max, bool takes_first, struct buf *out, struct fetched *ret);
 

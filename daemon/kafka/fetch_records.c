@@ -1,10 +1,10 @@
 /* Renders the records of one partition for a Fetch response. */
 #include "daemon/kafka/fetch.h"
 
-#include "base/assert.h"
-#include "daemon/coordinator/offsets_view.h"
+#include "daemon/coordinators/groups/offsets_view.h"
 #include "daemon/kafka/intake.h"
-#include "record/compressed.h"
+#include "lib/base/assert.h"
+#include "lib/record/compressed.h"
 #include "replication/part_cursor.h"
 
 #include <errno.h>

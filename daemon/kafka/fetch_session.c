@@ -1,7 +1,7 @@
 /* The entries of a fetch session, and the changes that a request makes to them. */
 #include "daemon/kafka/fetch.h"
 
-#include "base/hash.h"
+#include "lib/base/hash.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 /* Waiting fetches: their deadlines, and the events that wake them. */
 #include "daemon/kafka/fetch.h"
 
-#include "record/record_wire.h"
+#include "lib/record/record_wire.h"
 
 static void on_deadline(struct timer *t)
 {

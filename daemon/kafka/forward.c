@@ -1,9 +1,9 @@
 #include "daemon/kafka/forward.h"
 
-#include "daemon/coordinator/coordinator_roster.h"
+#include "daemon/coordinators/groups/coordinator_roster.h"
 #include "daemon/kafka/connection.h"
 #include "daemon/kafka/front.h"
-#include "daemon/metalog/quorum.h"
+#include "raft/metalog/quorum.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -21,8 +21,8 @@
 #ifndef TOPICFS_DAEMON_KAFKA_FORWARD_H
 #define TOPICFS_DAEMON_KAFKA_FORWARD_H
 
-#include "daemon/host/forwarded.h"
-#include "daemon/transactions/transactions_kafka.h"
+#include "daemon/coordinators/transactions/transactions_kafka.h"
+#include "daemon/core/forwarded.h"
 #include "fusefs/backend_groups.h"
 
 struct kafka_front;

@@ -1,6 +1,6 @@
 /*
- * The broker's Kafka front end: the service SOCKET_KAFKA of protocol/socket.h. It does no I/O, so
- * it also runs in the simulation.
+ * The broker's Kafka front end: the service SOCKET_KAFKA of lib/protocol/socket.h. It does no I/O,
+ * so it also runs in the simulation.
  *
  *   connection.c   a client's requests, in order
  *   request.c      the life cycle of one request
@@ -9,15 +9,15 @@
 #ifndef TOPICFS_DAEMON_KAFKA_FRONT_H
 #define TOPICFS_DAEMON_KAFKA_FRONT_H
 
-#include "daemon/host/host.h"
+#include "daemon/core/host.h"
 #include "daemon/kafka/forward.h"
 #include "daemon/kafka/originals.h"
 #include "daemon/kafka/pressure.h"
-#include "protocol/stream.h"
+#include "lib/protocol/stream.h"
 
 struct request;
 
-/* The reserved IDs for idempotent producers; see base/producer_id.h. */
+/* The reserved IDs for idempotent producers; see lib/base/producer_id.h. */
 struct id_block {
 	uint64_t number;
 	uint32_t pos, left;

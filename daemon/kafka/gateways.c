@@ -1,6 +1,6 @@
 #include "daemon/kafka/gateways.h"
 
-#include "protocol/place.h"
+#include "lib/protocol/place.h"
 
 #include <errno.h>
 #include <stdlib.h>

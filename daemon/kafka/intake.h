@@ -4,7 +4,7 @@
 
 #include "daemon/kafka/originals.h"
 #include "daemon/kafka/request.h"
-#include "record/compressed.h"
+#include "lib/record/compressed.h"
 
 /* Zero-initialize it. It can be used for one batch after another. */
 struct intake {
@@ -23,9 +23,9 @@ struct intake {
 	bool has_expanded;	    /* any of the batches so far */
 };
 
-/* `batch` is in the form that protocol/socket.h describes. Checks the encoding, the size limits,
- * keys, timestamps and the topic's schema, and that the batch is transactional if and only if
- * is_transactional is set. Returns a Kafka error code, with a message in why. */
+/* `batch` is in the form that lib/protocol/socket.h describes. Checks the encoding, the size
+ * limits, keys, timestamps and the topic's schema, and that the batch is transactional if and only
+ * if is_transactional is set. Returns a Kafka error code, with a message in why. */
 int intake_decode(struct intake *in, const struct request *r, const struct be_partition *p,
 		  struct word batch, bool is_transactional, struct be_why *why);
 /* Like intake_decode() for a batch that is not transactional, but also accepts a summary. */

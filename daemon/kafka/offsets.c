@@ -8,7 +8,7 @@
 #include "daemon/kafka/connection.h"
 #include "daemon/kafka/handlers.h"
 
-#include "tier/extent.h"
+#include "store/tier/extent.h"
 
 #include <errno.h>
 

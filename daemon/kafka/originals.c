@@ -1,7 +1,7 @@
 #include "daemon/kafka/originals.h"
 
-#include "base/assert.h"
-#include "base/hash.h"
+#include "lib/base/assert.h"
+#include "lib/base/hash.h"
 
 #include <stdalign.h>
 #include <stdlib.h>

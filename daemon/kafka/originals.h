@@ -1,13 +1,13 @@
 /*
- * A cache of recently produced batches in their *original* form (protocol/socket.h). A Fetch sends
- * an original instead of reading the log, encoding the records and having them compressed.
+ * A cache of recently produced batches in their *original* form (lib/protocol/socket.h). A Fetch
+ * sends an original instead of reading the log, encoding the records and having them compressed.
  */
 #ifndef TOPICFS_DAEMON_KAFKA_ORIGINALS_H
 #define TOPICFS_DAEMON_KAFKA_ORIGINALS_H
 
-#include "base/limits.h"
-#include "base/list.h"
-#include "base/word.h"
+#include "lib/base/limits.h"
+#include "lib/base/list.h"
+#include "lib/base/word.h"
 
 #include <stdint.h>
 

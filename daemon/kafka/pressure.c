@@ -1,6 +1,6 @@
 #include "daemon/kafka/pressure.h"
 
-#include "base/metrics.h"
+#include "lib/base/metrics.h"
 
 #include <errno.h>
 #include <inttypes.h>

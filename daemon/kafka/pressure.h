@@ -2,7 +2,7 @@
 #ifndef TOPICFS_DAEMON_KAFKA_PRESSURE_H
 #define TOPICFS_DAEMON_KAFKA_PRESSURE_H
 
-#include "daemon/host/host.h"
+#include "daemon/core/host.h"
 
 enum pressure_source { PRESSURE_BROKER, PRESSURE_KAFKA, PRESSURE_HTTP, PRESSURE_SOURCE_CNT };
 

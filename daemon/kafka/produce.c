@@ -8,13 +8,13 @@
  */
 #include "daemon/kafka/produce.h"
 
-#include "base/array.h"
-#include "base/assert.h"
-#include "base/sequence.h"
 #include "daemon/kafka/connection.h"
 #include "daemon/kafka/intake.h"
 #include "daemon/kafka/transact.h"
-#include "record/compressed.h"
+#include "lib/base/array.h"
+#include "lib/base/assert.h"
+#include "lib/base/sequence.h"
+#include "lib/record/compressed.h"
 
 #include <errno.h>
 #include <stdio.h>

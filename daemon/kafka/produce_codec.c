@@ -2,7 +2,7 @@
 #include "daemon/kafka/produce.h"
 
 #include "daemon/kafka/intake.h"
-#include "record/record_wire.h"
+#include "lib/record/record_wire.h"
 
 #include <errno.h>
 #include <stdlib.h>

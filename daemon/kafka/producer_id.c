@@ -1,9 +1,9 @@
 /*
  * InitProducerId for producers without a transactional ID. As in Kafka, such a producer always gets
- * a new ID, so that it cannot claim another producer's. base/producer_id.h explains why the IDs are
- * unique.
+ * a new ID, so that it cannot claim another producer's. lib/base/producer_id.h explains why the IDs
+ * are unique.
  */
-#include "base/producer_id.h"
+#include "lib/base/producer_id.h"
 #include "daemon/kafka/front.h"
 #include "daemon/kafka/handlers.h"
 #include "daemon/kafka/transact.h"

@@ -12,9 +12,9 @@
 #ifndef TOPICFS_DAEMON_KAFKA_REQUEST_H
 #define TOPICFS_DAEMON_KAFKA_REQUEST_H
 
-#include "base/identity.h"
-#include "daemon/host/host.h"
-#include "protocol/api.h"
+#include "daemon/core/host.h"
+#include "lib/base/identity.h"
+#include "lib/protocol/api.h"
 
 /* The most partitions or topics that one request may name. */
 #define REQUEST_PARTITIONS_MAX 131072U

@@ -5,15 +5,15 @@
  * therefore asks the coordinators for the whole list, and keeps the IDs for which FindCoordinator
  * names it. If a coordinator is unavailable, the client gets an error instead of a short list.
  */
-#include "base/pattern.h"
-#include "daemon/coordinator/coordinator.h"
+#include "daemon/coordinators/groups/coordinator.h"
+#include "daemon/coordinators/transactions/transactions_describe.h"
 #include "daemon/kafka/gateways.h"
 #include "daemon/kafka/handlers.h"
 #include "daemon/kafka/offsets_watch.h"
 #include "daemon/kafka/transact.h"
 #include "daemon/kafka/transact_job.h"
-#include "daemon/transactions/transactions_describe.h"
-#include "protocol/place.h"
+#include "lib/base/pattern.h"
+#include "lib/protocol/place.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -1,8 +1,8 @@
 #include "daemon/kafka/transact_job.h"
 
-#include "base/assert.h"
-#include "daemon/coordinator/coordinator.h"
+#include "daemon/coordinators/groups/coordinator.h"
 #include "daemon/kafka/connection.h"
+#include "lib/base/assert.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -1,11 +1,11 @@
 /* TxnOffsetCommit. The group's coordinator checks the member (coordinator_sender.c). */
-#include "base/assert.h"
-#include "daemon/coordinator/coordinator_roster.h"
-#include "daemon/coordinator/hold_message.h"
+#include "daemon/coordinators/core/request.h"
+#include "daemon/coordinators/groups/coordinator_roster.h"
+#include "daemon/coordinators/groups/hold_message.h"
 #include "daemon/kafka/transact.h"
 #include "daemon/kafka/transact_job.h"
-#include "groups/request.h"
-#include "protocol/group_file.h"
+#include "lib/base/assert.h"
+#include "lib/protocol/group_file.h"
 
 #include <errno.h>
 

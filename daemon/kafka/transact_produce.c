@@ -6,13 +6,13 @@
  *   submit    stages each batch, or starts its upload
  *   conclude  stages the batches that were uploaded
  */
-#include "base/assert.h"
-#include "base/sequence.h"
 #include "daemon/kafka/connection.h"
 #include "daemon/kafka/intake.h"
 #include "daemon/kafka/produce.h"
 #include "daemon/kafka/transact.h"
 #include "daemon/kafka/transact_job.h"
+#include "lib/base/assert.h"
+#include "lib/base/sequence.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -4,12 +4,12 @@
  * that received the request then adds the idempotent producers from its replica of each partition.
  * If it has no replica, it sends a query for that partition to the leader (forward.h).
  */
+#include "daemon/coordinators/transactions/transactions_describe.h"
 #include "daemon/kafka/transact.h"
 #include "daemon/kafka/transact_job.h"
-#include "daemon/transactions/transactions_describe.h"
 #include "replication/part_inspect.h"
 
-#include "base/array.h"
+#include "lib/base/array.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 #include "daemon/report/busiest.h"
 
-#include "base/metrics.h"
+#include "lib/base/metrics.h"
 
 #define NAME "topicfs_busiest_partition_bytes_per_second"
 /* A read that follows another one sooner gets the same rates. */

@@ -3,7 +3,7 @@
 #ifndef TOPICFS_DAEMON_REPORT_BUSIEST_H
 #define TOPICFS_DAEMON_REPORT_BUSIEST_H
 
-#include "daemon/host/host.h"
+#include "daemon/core/host.h"
 
 #define BUSIEST_CNT 10U
 

@@ -1,10 +1,10 @@
 #include "daemon/report/certificates.h"
 
-#include "base/metrics.h"
-#include "base/rfc3339.h"
 #include "daemon/cluster/cluster.h"
-#include "daemon/mirror/mirrors.h"
-#include "net/net.h"
+#include "daemon/mirrors/mirrors.h"
+#include "lib/base/metrics.h"
+#include "lib/base/rfc3339.h"
+#include "lib/net/net.h"
 
 #include <limits.h>
 #include <stdarg.h>

@@ -2,9 +2,9 @@
 #ifndef TOPICFS_DAEMON_REPORT_CERTIFICATES_H
 #define TOPICFS_DAEMON_REPORT_CERTIFICATES_H
 
-#include "base/cert_list.h"
-#include "daemon/host/health.h"
-#include "daemon/host/host.h"
+#include "daemon/core/health.h"
+#include "daemon/core/host.h"
+#include "lib/base/cert_list.h"
 
 /* The object in `health` of this broker or mount, or of a process that belongs to it. */
 struct owner_path {

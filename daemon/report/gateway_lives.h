@@ -5,7 +5,7 @@
 #ifndef TOPICFS_DAEMON_REPORT_GATEWAY_LIVES_H
 #define TOPICFS_DAEMON_REPORT_GATEWAY_LIVES_H
 
-#include "protocol/report.h"
+#include "lib/protocol/report.h"
 
 #define GATEWAY_LIVES_MAX 64U
 

@@ -1,9 +1,9 @@
 #include "daemon/report/gateway_reports.h"
 
-#include "base/log.h"
-#include "base/metrics.h"
 #include "daemon/report/certificates.h"
 #include "daemon/report/gateway_lives.h"
+#include "lib/base/log.h"
+#include "lib/base/metrics.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -1,12 +1,12 @@
-/* The broker's side of protocol/report.h. It passes the gateways' reports on to `errors`, `metrics`
- * and `health`. The problems in a report clear when its gateway disconnects. */
+/* The broker's side of lib/protocol/report.h. It passes the gateways' reports on to `errors`,
+ * `metrics` and `health`. The problems in a report clear when its gateway disconnects. */
 #ifndef TOPICFS_DAEMON_REPORT_GATEWAY_REPORTS_H
 #define TOPICFS_DAEMON_REPORT_GATEWAY_REPORTS_H
 
-#include "daemon/host/health.h"
-#include "daemon/host/host.h"
-#include "protocol/report.h"
-#include "protocol/stream.h"
+#include "daemon/core/health.h"
+#include "daemon/core/host.h"
+#include "lib/protocol/report.h"
+#include "lib/protocol/stream.h"
 
 struct gateway_reports;
 

@@ -12,7 +12,7 @@
 #include "fusefs/session.h"
 #include "fusefs/write/last_line.h"
 
-#include "base/log.h"
+#include "lib/base/log.h"
 
 #include <errno.h>
 #include <fcntl.h>

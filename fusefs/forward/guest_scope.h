@@ -5,8 +5,8 @@
 #ifndef TOPICFS_FUSEFS_FORWARD_GUEST_SCOPE_H
 #define TOPICFS_FUSEFS_FORWARD_GUEST_SCOPE_H
 
-#include "base/id_scope.h"
-#include "base/identity.h"
+#include "lib/base/id_scope.h"
+#include "lib/base/identity.h"
 
 /* Whether remote.c could have sent this FUSE request, which has at least a header. In particular,
  * a request with a path must not refer to an open file, which could be another user's. */

@@ -7,7 +7,7 @@
 #include "fusefs/groups/group.h"
 #include "fusefs/groups/member.h"
 #include "fusefs/read/text.h"
-#include "protocol/group_file.h"
+#include "lib/protocol/group_file.h"
 
 #include <errno.h>
 #include <fcntl.h>

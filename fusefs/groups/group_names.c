@@ -6,17 +6,17 @@
  *   groups/G/offsets/T/P        listed where something is committed; every topic and partition
  *                               resolves
  *   groups/G/members/ID         and `self`, the caller's own, which is not listed
- *   groups/G/kafka-*            not listed; see protocol/group_file.h
+ *   groups/G/kafka-*            not listed; see lib/protocol/group_file.h
  */
 #include "fusefs/groups/group.h"
 
-#include "base/name.h"
 #include "fusefs/backend_groups.h"
 #include "fusefs/backend_topics.h"
 #include "fusefs/groups/member.h"
 #include "fusefs/listing.h"
 #include "fusefs/session.h"
-#include "protocol/group_file.h"
+#include "lib/base/name.h"
+#include "lib/protocol/group_file.h"
 
 #include <errno.h>
 #include <stdio.h>

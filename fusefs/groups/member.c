@@ -5,7 +5,7 @@
 #include "fusefs/groups/stream_commit.h"
 #include "fusefs/groups/stream_end.h"
 
-#include "base/log.h"
+#include "lib/base/log.h"
 
 #include <errno.h>
 #include <fcntl.h>

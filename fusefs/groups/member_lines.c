@@ -5,8 +5,8 @@
 #include "fusefs/groups/stream_end.h"
 #include "fusefs/throttle.h"
 
-#include "base/hash.h"
-#include "base/log.h"
+#include "lib/base/hash.h"
+#include "lib/base/log.h"
 
 #include <errno.h>
 #include <stdio.h>

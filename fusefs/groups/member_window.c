@@ -7,7 +7,7 @@
 #include "fusefs/read/render.h"
 #include "fusefs/throttle.h"
 
-#include "base/log.h"
+#include "lib/base/log.h"
 
 #include <errno.h>
 #include <stdio.h>

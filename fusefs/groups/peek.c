@@ -16,8 +16,8 @@
 #include "fusefs/session.h"
 #include "fusefs/throttle.h"
 
-#include "base/hash.h"
-#include "base/log.h"
+#include "lib/base/hash.h"
+#include "lib/base/log.h"
 
 #include <stdio.h>
 #include <stdlib.h>

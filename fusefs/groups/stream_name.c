@@ -1,7 +1,7 @@
 #include "fusefs/groups/stream_name.h"
 
-#include "base/duration.h"
-#include "base/limits.h"
+#include "lib/base/duration.h"
+#include "lib/base/limits.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,12 +1,12 @@
 #include "fusefs/groups/worker.h"
 
-#include "base/log.h"
 #include "fusefs/forward/guest.h"
 #include "fusefs/groups/stream_commit.h"
 #include "fusefs/groups/stream_end.h"
 #include "fusefs/read/render.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/throttle.h"
+#include "lib/base/log.h"
 
 #include <fcntl.h>
 #include <stdio.h>

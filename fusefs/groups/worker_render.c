@@ -4,7 +4,7 @@
 #include "fusefs/groups/worker.h"
 
 #include "fusefs/read/render.h"
-#include "record/record_wire.h"
+#include "lib/record/record_wire.h"
 
 #include <stdio.h>
 

@@ -1,8 +1,8 @@
 #include "fusefs/keys/key_dir.h"
 
-#include "base/log.h"
 #include "fusefs/restart/relay.h"
-#include "record/key_path.h"
+#include "lib/base/log.h"
+#include "lib/record/key_path.h"
 
 #include <stdlib.h>
 #include <sys/random.h>

@@ -8,7 +8,7 @@
 #ifndef TOPICFS_FUSEFS_KEY_DIR_H
 #define TOPICFS_FUSEFS_KEY_DIR_H
 
-#include "base/hash.h"
+#include "lib/base/hash.h"
 #include "replication/part_keys.h"
 
 /* The limit of each of the two lists of unused directories. */

@@ -3,7 +3,7 @@
  */
 #include "fusefs/keys/key_files.h"
 
-#include "record/key_path.h"
+#include "lib/record/key_path.h"
 
 #include <stdio.h>
 

@@ -6,7 +6,7 @@
 #include "fusefs/permission/viewer.h"
 #include "fusefs/session.h"
 #include "fusefs/trash.h"
-#include "protocol/group_file.h"
+#include "lib/protocol/group_file.h"
 
 #include <fcntl.h>
 #include <linux/capability.h>

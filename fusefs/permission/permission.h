@@ -12,8 +12,8 @@
 #ifndef TOPICFS_FUSEFS_PERMISSION_H
 #define TOPICFS_FUSEFS_PERMISSION_H
 
-#include "base/acl.h"
 #include "fusefs/fs.h"
+#include "lib/base/acl.h"
 
 /* Puts the checks in front of the operations in the table. Call it after all other ops_set_*(). */
 void permission_set_ops(struct fs *fs, struct fuse_lowlevel_ops *ops);
@@ -31,7 +31,7 @@ static inline bool permission_is_due(const struct fs *fs, const struct handle *h
  * access, or if the allow rule that it depended on is gone. chmod has no such effect. */
 MUST_CHECK int permission_recheck(fuse_req_t req, struct handle *h, struct be_why *why);
 
-/* Checks a write to a file of protocol/group_file.h, which `read` or `delete` on the group can
+/* Checks a write to a file of lib/protocol/group_file.h, which `read` or `delete` on the group can
  * open. Either one permits deleting offsets, unless `delete` is denied. Other changes need `read`.
  */
 MUST_CHECK int permission_check_group_change(fuse_req_t req, struct handle *h, uint8_t kind,

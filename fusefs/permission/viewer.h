@@ -5,8 +5,8 @@
 #ifndef TOPICFS_FUSEFS_VIEWER_H
 #define TOPICFS_FUSEFS_VIEWER_H
 
-#include "base/identity.h"
 #include "fusefs/fs.h"
+#include "lib/base/identity.h"
 
 /* A zeroed viewer sees everything. */
 struct viewer {

@@ -23,7 +23,7 @@
 #include "fusefs/throttle.h"
 #include "fusefs/write/produce.h"
 
-#include "base/log.h"
+#include "lib/base/log.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -9,7 +9,7 @@
 #ifndef TOPICFS_FUSEFS_GATHERED_H
 #define TOPICFS_FUSEFS_GATHERED_H
 
-#include "base/buf.h"
+#include "lib/base/buf.h"
 #include "replication/part.h"
 
 /* A zeroed one is empty. */

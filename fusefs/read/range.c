@@ -3,12 +3,12 @@
  */
 #include "fusefs/read/range_impl.h"
 
-#include "base/log.h"
 #include "fusefs/read/answer.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/session.h"
 #include "fusefs/throttle.h"
-#include "record/record_wire.h"
+#include "lib/base/log.h"
+#include "lib/record/record_wire.h"
 
 #include <stdlib.h>
 

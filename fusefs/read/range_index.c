@@ -1,6 +1,6 @@
 #include "fusefs/read/range_index.h"
 
-#include "base/array.h"
+#include "lib/base/array.h"
 
 #include <errno.h>
 #include <stdlib.h>

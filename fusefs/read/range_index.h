@@ -5,9 +5,9 @@
 #ifndef TOPICFS_FUSEFS_RANGE_INDEX_H
 #define TOPICFS_FUSEFS_RANGE_INDEX_H
 
-#include "base/buf.h"
-#include "base/limits.h"
-#include "base/list.h"
+#include "lib/base/buf.h"
+#include "lib/base/limits.h"
+#include "lib/base/list.h"
 
 /* An index that would exceed this size drops every other mark. */
 #define RANGE_INDEX_BYTES (8 * MIB)

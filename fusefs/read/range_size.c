@@ -3,9 +3,9 @@
  */
 #include "fusefs/read/range_impl.h"
 
-#include "base/hash.h"
 #include "fusefs/backend_values.h"
 #include "fusefs/read/render.h"
+#include "lib/base/hash.h"
 
 #include <stdlib.h>
 

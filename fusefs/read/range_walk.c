@@ -1,8 +1,8 @@
 #include "fusefs/read/range_walk.h"
 
-#include "base/hash.h"
 #include "fusefs/keys/key_feed.h"
 #include "fusefs/read/render.h"
+#include "lib/base/hash.h"
 
 #include <stdlib.h>
 

@@ -8,7 +8,7 @@
 
 #include "fusefs/fs.h"
 #include "fusefs/read/range_index.h"
-#include "record/record_wire.h"
+#include "lib/record/record_wire.h"
 
 #define RANGE_PIECE_BYTES (32 * KIB)
 /* The result if the records or schemas are no longer those from which the size was computed. */

@@ -4,9 +4,9 @@
 #ifndef TOPICFS_FUSEFS_RENDER_H
 #define TOPICFS_FUSEFS_RENDER_H
 
-#include "base/identity.h"
 #include "fusefs/fs.h"
-#include "record/jsonl.h"
+#include "lib/base/identity.h"
+#include "lib/record/jsonl.h"
 
 /* The state of an open jsonl file. It decodes with the permissions of the user who opened it. */
 struct renderer {

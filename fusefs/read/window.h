@@ -6,7 +6,7 @@
 
 #include "fusefs/file_ops.h"
 
-#include "record/record_wire.h"
+#include "lib/record/record_wire.h"
 
 /* The read state of one partition. */
 struct feed {

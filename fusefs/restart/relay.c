@@ -6,7 +6,7 @@
 #include "fusefs/write/produce.h"
 #include "fusefs/write/rdwr.h"
 
-#include "base/log.h"
+#include "lib/base/log.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -23,9 +23,9 @@
 #ifndef TOPICFS_FUSEFS_RELAY_H
 #define TOPICFS_FUSEFS_RELAY_H
 
-#include "base/limits.h"
-#include "base/serials.h"
 #include "fusefs/fs.h"
+#include "lib/base/limits.h"
+#include "lib/base/serials.h"
 
 #include <stdatomic.h>
 

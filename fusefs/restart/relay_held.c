@@ -3,8 +3,8 @@
  */
 #include "fusefs/restart/relay_held.h"
 
-#include "base/log.h"
 #include "fusefs/restart/relay.h"
+#include "lib/base/log.h"
 
 #include <fcntl.h>
 #include <unistd.h>

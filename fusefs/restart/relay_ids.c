@@ -1,7 +1,7 @@
 #include "fusefs/restart/relay_ids.h"
 
-#include "base/hash.h"
-#include "base/log.h"
+#include "lib/base/hash.h"
+#include "lib/base/log.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -15,7 +15,7 @@
 #include "fusefs/transactions/transaction_file.h"
 #include "fusefs/write/held_line.h"
 
-#include "base/log.h"
+#include "lib/base/log.h"
 
 #include <errno.h>
 #include <linux/fuse.h>

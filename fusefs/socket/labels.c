@@ -1,8 +1,8 @@
 #include "fusefs/socket/labels.h"
 
-#include "base/hash.h"
 #include "fusefs/fs.h"
 #include "fusefs/session.h"
+#include "lib/base/hash.h"
 
 #include <stdlib.h>
 

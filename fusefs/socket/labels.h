@@ -1,13 +1,13 @@
 /*
- * Gives each process of a thin client (protocol/thin.h) an unused local process ID. A label
+ * Gives each process of a thin client (lib/protocol/thin.h) an unused local process ID. A label
  * outlives its connections, so that a process keeps its ID between two calls. Process IDs belong to
  * the whole broker process, so the table is a global.
  */
 #ifndef TOPICFS_FUSEFS_SOCKET_LABELS_H
 #define TOPICFS_FUSEFS_SOCKET_LABELS_H
 
-#include "base/table.h"
-#include "protocol/thin.h"
+#include "lib/base/table.h"
+#include "lib/protocol/thin.h"
 
 struct fs;
 

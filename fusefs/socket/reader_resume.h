@@ -1,8 +1,8 @@
 /*
- * Continues a thin mount's reader of a topic on another broker (protocol/thin.h). Unlike the state
- * in the relay, this one is independent of the architecture and of the broker, and is not trusted.
- * It holds only positions and unread text. The path decides which topic, partition and key are
- * read.
+ * Continues a thin mount's reader of a topic on another broker (lib/protocol/thin.h). Unlike the
+ * state in the relay, this one is independent of the architecture and of the broker, and is not
+ * trusted. It holds only positions and unread text. The path decides which topic, partition and key
+ * are read.
  */
 #ifndef TOPICFS_FUSEFS_SOCKET_READER_RESUME_H
 #define TOPICFS_FUSEFS_SOCKET_READER_RESUME_H

@@ -5,7 +5,7 @@
 
 #include "fusefs/session.h"
 #include "fusefs/socket/service_impl.h"
-#include "protocol/stream.h"
+#include "lib/protocol/stream.h"
 
 #include <stdlib.h>
 

@@ -1,17 +1,17 @@
 /*
- * The service SOCKET_FILES (protocol/files.h). For the clients of the broker's socket, it does the
- * job that the kernel does for a mount: it walks paths, checks permissions, keeps file positions,
- * and turns each request into FUSE requests. The code that serves the mount handles those, so both
- * kinds of client see the same files, also in a cluster.
+ * The service SOCKET_FILES (lib/protocol/files.h). For the clients of the broker's socket, it does
+ * the job that the kernel does for a mount: it walks paths, checks permissions, keeps file
+ * positions, and turns each request into FUSE requests. The code that serves the mount handles
+ * those, so both kinds of client see the same files, also in a cluster.
  *
- * SOCKET_THIN (protocol/thin.h) is the same service for clients on other machines.
+ * SOCKET_THIN (lib/protocol/thin.h) is the same service for clients on other machines.
  *
  * Open files do not survive the broker process.
  */
 #ifndef TOPICFS_FUSEFS_SOCKET_SERVICE_H
 #define TOPICFS_FUSEFS_SOCKET_SERVICE_H
 
-#include "base/assert.h"
+#include "lib/base/assert.h"
 
 #include <stdbool.h>
 

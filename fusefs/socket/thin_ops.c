@@ -1,5 +1,5 @@
 /*
- * The requests of thin clients (protocol/thin.h): their callers, what they may not do, and the
+ * The requests of thin clients (lib/protocol/thin.h): their callers, what they may not do, and the
  * operations that the file service lacks.
  */
 #include "fusefs/socket/service_impl.h"

@@ -1,5 +1,5 @@
 /*
- * How a thin client's open file continues after its connection has ended (protocol/thin.h).
+ * How a thin client's open file continues after its connection has ended (lib/protocol/thin.h).
  *
  *	state:     u8 version, u8 enum state_kind, 16 bytes topic ID or zeros, and one of:
  *	reader:    see reader_resume.c
@@ -10,7 +10,6 @@
  */
 #include "fusefs/socket/service_impl.h"
 
-#include "base/hash.h"
 #include "fusefs/backend_access.h"
 #include "fusefs/backend_producers.h"
 #include "fusefs/file_memory.h"
@@ -22,6 +21,7 @@
 #include "fusefs/write/produce.h"
 #include "fusefs/write/rdwr.h"
 #include "fusefs/write/schema_file.h"
+#include "lib/base/hash.h"
 
 #include <stdio.h>
 

@@ -8,8 +8,8 @@
  */
 #include "fusefs/thin/thin_impl.h"
 
-#include "base/log.h"
 #include "fusefs/session_describe.h"
+#include "lib/base/log.h"
 
 #include <stdio.h>
 #include <sys/epoll.h>

@@ -1,8 +1,8 @@
 /* The operations on open files. */
 #include "fusefs/thin/thin_impl.h"
 
-#include "base/log.h"
 #include "fusefs/read/inode_size.h"
+#include "lib/base/log.h"
 
 #include <linux/fuse.h>
 #include <poll.h>

@@ -4,8 +4,8 @@
  */
 #include "fusefs/thin/thin_impl.h"
 
-#include "base/hash.h"
 #include "fusefs/read/inode_size.h"
+#include "lib/base/hash.h"
 
 #include <stdio.h>
 

@@ -7,11 +7,11 @@
 #ifndef TOPICFS_FUSEFS_THIN_IMPL_H
 #define TOPICFS_FUSEFS_THIN_IMPL_H
 
-#include "base/table.h"
 #include "fusefs/read/reader_state.h"
 #include "fusefs/slots.h"
 #include "fusefs/thin/thin_mount.h"
-#include "protocol/thin.h"
+#include "lib/base/table.h"
+#include "lib/protocol/thin.h"
 
 #include <fuse3/fuse_lowlevel.h>
 #include <stdlib.h>

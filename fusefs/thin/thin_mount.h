@@ -1,6 +1,6 @@
 /*
- * A thin mount: a FUSE file system that passes each call to a broker (protocol/thin.h), and keeps
- * only what it takes to continue its open files on another one. See
+ * A thin mount: a FUSE file system that passes each call to a broker (lib/protocol/thin.h), and
+ * keeps only what it takes to continue its open files on another one. See
  * docs/internals/decisions/thin-clients.md.
  */
 #ifndef TOPICFS_FUSEFS_THIN_MOUNT_H
@@ -17,7 +17,7 @@ struct thin_mount_host {
 	bool allows_others;
 	int signal_fd; /* becomes readable when the mount must stop */
 	struct watch_notifier *notifier;
-	/* As bridge_open() and bridge_probe_ms() in gateway/bridge/bridge.h. */
+	/* As bridge_open() and bridge_probe_ms() in programs/bridge/bridge.h. */
 	void *ctx;
 	int (*open)(void *ctx);
 	int64_t (*probe_ms)(void *ctx);

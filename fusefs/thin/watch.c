@@ -8,8 +8,8 @@
  */
 #include "fusefs/thin/thin_impl.h"
 
-#include "base/log.h"
 #include "fusefs/watch/watch.h"
+#include "lib/base/log.h"
 
 #include <linux/fuse.h>
 #include <poll.h>

@@ -7,7 +7,7 @@
 #include "fusefs/transactions/transaction_guard.h"
 #include "fusefs/write/produce.h"
 
-#include "base/duration.h"
+#include "lib/base/duration.h"
 
 #include <errno.h>
 #include <linux/fuse.h>

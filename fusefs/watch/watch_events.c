@@ -2,8 +2,8 @@
  * Turns new records into batches of events. Only one batch exists at a time, and records that
  * arrive in the meantime are coalesced into the next one.
  */
-#include "base/log.h"
 #include "fusefs/watch/watch_impl.h"
+#include "lib/base/log.h"
 
 #include <stdlib.h>
 

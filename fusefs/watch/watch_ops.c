@@ -10,7 +10,7 @@
  */
 #include "fusefs/read/inode_size.h"
 #include "fusefs/watch/watch_impl.h"
-#include "record/key_path.h"
+#include "lib/record/key_path.h"
 
 #include <stdio.h>
 

@@ -3,7 +3,7 @@
 #include "fusefs/backend_topics.h"
 #include "fusefs/caller.h"
 #include "fusefs/session.h"
-#include "protocol/stream.h"
+#include "lib/protocol/stream.h"
 #include "replication/part_keys.h"
 
 /* Whether a read of this name returns what was written to it before. */

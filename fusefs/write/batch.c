@@ -12,12 +12,12 @@
 #include "fusefs/write/json_line.h"
 #include "fusefs/write/rdwr.h"
 
-#include "base/duration.h"
-#include "base/sequence.h"
-#include "base/word.h"
-#include "record/json.h"
-#include "record/json_time.h"
-#include "record/record_wire.h"
+#include "lib/base/duration.h"
+#include "lib/base/sequence.h"
+#include "lib/base/word.h"
+#include "lib/record/json.h"
+#include "lib/record/json_time.h"
+#include "lib/record/record_wire.h"
 #include "replication/part_key_home.h"
 
 #include <errno.h>

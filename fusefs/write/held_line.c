@@ -7,14 +7,14 @@
  */
 #include "fusefs/write/held_line.h"
 
-#include "base/hash.h"
-#include "base/log.h"
 #include "fusefs/file_memory.h"
 #include "fusefs/restart/relay_held.h"
 #include "fusefs/transactions/transaction_guard.h"
 #include "fusefs/write/closer.h"
 #include "fusefs/write/conditional.h"
 #include "fusefs/write/line_syntax.h"
+#include "lib/base/hash.h"
+#include "lib/base/log.h"
 
 #include <fcntl.h>
 #include <linux/fuse.h>

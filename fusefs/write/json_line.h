@@ -5,7 +5,7 @@
 #define TOPICFS_FUSEFS_JSON_LINE_H
 
 #include "fusefs/fs.h"
-#include "record/json.h"
+#include "lib/record/json.h"
 
 /* Like json_get_record(). For jsonl, also encodes the value if the topic has an Avro or Protobuf
  * schema, and fails with -EBADMSG if that is not possible. */

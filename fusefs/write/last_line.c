@@ -3,11 +3,11 @@
  */
 #include "fusefs/write/last_line.h"
 
-#include "base/log.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/transactions/transaction_guard.h"
 #include "fusefs/write/closer.h"
 #include "fusefs/write/produce.h"
+#include "lib/base/log.h"
 
 #include <linux/fuse.h>
 #include <stdio.h>

@@ -3,7 +3,7 @@
  */
 #include "fusefs/write/line_syntax.h"
 
-#include "base/word_parse.h"
+#include "lib/base/word_parse.h"
 
 #define DIGITS "0123456789"
 #define NAME_BYTES "abcdefghijklmnopqrstuvwxyz._-" DIGITS

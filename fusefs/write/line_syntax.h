@@ -6,7 +6,7 @@
 #ifndef TOPICFS_FUSEFS_LINE_SYNTAX_H
 #define TOPICFS_FUSEFS_LINE_SYNTAX_H
 
-#include "base/word.h"
+#include "lib/base/word.h"
 
 enum line_syntax {
 	LINE_NONE,     /* the file holds no lines */

@@ -4,7 +4,7 @@
 #ifndef TOPICFS_FUSEFS_MARKS_H
 #define TOPICFS_FUSEFS_MARKS_H
 
-#include "base/buf.h"
+#include "lib/base/buf.h"
 
 /* What the writes to a topic's file mean for its fsync() and close(). The relay stores it. */
 struct write_marks {

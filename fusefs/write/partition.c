@@ -11,7 +11,7 @@
  */
 #include "fusefs/fs.h"
 
-#include "base/hash.h"
+#include "lib/base/hash.h"
 
 /* What a write counts, by its length. */
 #define TURN_MIN KIB

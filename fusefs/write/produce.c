@@ -20,8 +20,8 @@
 #include "fusefs/write/conditional.h"
 #include "fusefs/write/rdwr.h"
 
-#include "base/fund.h"
-#include "base/hash.h"
+#include "lib/base/fund.h"
+#include "lib/base/hash.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -8,8 +8,8 @@
 #include "fusefs/write/close_sync.h"
 #include "fusefs/write/produce.h"
 
-#include "base/fund.h"
-#include "base/hash.h"
+#include "lib/base/fund.h"
+#include "lib/base/hash.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -2,7 +2,7 @@
 
 #include "fusefs/write/produce.h"
 
-#include "record/json.h"
+#include "lib/record/json.h"
 
 #include <errno.h>
 #include <fcntl.h>

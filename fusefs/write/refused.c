@@ -33,10 +33,10 @@
  * Transient errors, such as a full disk or too few replicas, leave no state here. The client simply
  * retries the same bytes.
  */
-#include "base/line_error.h"
 #include "fusefs/write/produce.h"
+#include "lib/base/line_error.h"
 
-#include "base/hash.h"
+#include "lib/base/hash.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -8,7 +8,7 @@
 #include "fusefs/write/rdwr.h"
 #include "fusefs/write/schema_text.h"
 
-#include "record/json.h"
+#include "lib/record/json.h"
 
 #include <errno.h>
 #include <linux/fuse.h>

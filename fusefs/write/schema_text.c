@@ -1,6 +1,6 @@
 #include "fusefs/write/schema_text.h"
 
-#include "base/word_parse.h"
+#include "lib/base/word_parse.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -12,7 +12,7 @@
 #define TOPICFS_FUSEFS_SCHEMA_TEXT_H
 
 #include "fusefs/backend_schemas.h"
-#include "record/json_tree.h"
+#include "lib/record/json_tree.h"
 
 /* The longest text, with its header. */
 #define SCHEMA_TEXT_MAX (SCHEMA_LEN_MAX + SCHEMA_DIRECT_MAX * 640U + 2 * SCHEMA_CONTRACT_MAX)

@@ -8,7 +8,7 @@
 #ifndef TOPICFS_REPLICATION_FLIGHTS_H
 #define TOPICFS_REPLICATION_FLIGHTS_H
 
-#include "base/buf.h"
+#include "lib/base/buf.h"
 #include "replication/core/replica.h"
 
 /* The limits per partition and follower. The bytes are in the network, not in the leader's memory.

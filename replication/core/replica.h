@@ -30,8 +30,8 @@
 #ifndef TOPICFS_REPLICATION_REPLICA_H
 #define TOPICFS_REPLICATION_REPLICA_H
 
-#include "base/assert.h"
-#include "base/limits.h"
+#include "lib/base/assert.h"
+#include "lib/base/limits.h"
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -4,18 +4,18 @@
  * the response is lost or the leader changes. Each sender numbers its records per partition. The
  * log stores these sequence numbers, so any leader can recognize a duplicate.
  *
- * A resumable producer (daemon/producers/producer.h) is a separate sender, whose sequence numbers
- * are byte positions. One broker owns a topic's resumable producers, and its appends carry the
- * *term* of that ownership. A leader that knows a later term rejects them, which fences delayed
- * appends from a previous owner.
+ * A resumable producer (daemon/coordinators/producers/producer.h) is a separate sender, whose
+ * sequence numbers are byte positions. One broker owns a topic's resumable producers, and its
+ * appends carry the *term* of that ownership. A leader that knows a later term rejects them, which
+ * fences delayed appends from a previous owner.
  *
  * The leader checks sequence numbers against the table in store/sequences.h.
  */
 #ifndef TOPICFS_REPLICATION_SENDERS_H
 #define TOPICFS_REPLICATION_SENDERS_H
 
-#include "base/assert.h"
-#include "base/sequence.h"
+#include "lib/base/assert.h"
+#include "lib/base/sequence.h"
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -13,7 +13,7 @@
 
 struct write_behind {
 	/* Queues the bytes, which continue the file. It copies them unless they are lent (see
-	 * io/writer.h). Returns false if the caller must write them. */
+	 * lib/io/writer.h). Returns false if the caller must write them. */
 	bool (*put)(struct write_behind *w, int fd, const struct iovec *iov, int cnt, uint64_t pos);
 	/* Waits for all appends. It does not return if one of them has failed. */
 	void (*settle)(struct write_behind *w);

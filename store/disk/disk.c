@@ -1,7 +1,7 @@
 #include "store/disk/disk.h"
 
-#include "base/limits.h"
-#include "base/log.h"
+#include "lib/base/limits.h"
+#include "lib/base/log.h"
 
 #include <errno.h>
 #include <stdio.h>

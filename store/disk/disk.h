@@ -1,7 +1,7 @@
 /*
  * The disk, as the store sees it: the one interface behind which every system call on the data
- * directory stands. io/disk.c does it for real; tests/sim/lib/simdisk.c does it in memory, loses
- * and garbles what was not synced, and fails the n-th call.
+ * directory stands. lib/io/disk.c does it for real; tests/sim/lib/simdisk.c does it in memory,
+ * loses and garbles what was not synced, and fails the n-th call.
  *
  * All paths are relative to the data directory. Descriptors are small numbers that mean something
  * to this disk only. Every function returns 0 (or a count) or a negative errno.
@@ -19,8 +19,8 @@
 #ifndef TOPICFS_STORE_DISK_H
 #define TOPICFS_STORE_DISK_H
 
-#include "base/assert.h"
-#include "base/list.h"
+#include "lib/base/assert.h"
+#include "lib/base/list.h"
 #include "store/disk/behind.h"
 
 #include <errno.h>

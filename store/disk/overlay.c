@@ -1,6 +1,6 @@
 #include "store/disk/overlay.h"
 
-#include "base/limits.h"
+#include "lib/base/limits.h"
 
 #include <errno.h>
 #include <stdio.h>

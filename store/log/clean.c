@@ -1,6 +1,6 @@
 #include "store/log/clean.h"
 
-#include "base/hash.h"
+#include "lib/base/hash.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -19,7 +19,7 @@
 #ifndef TOPICFS_STORE_CLEAN_H
 #define TOPICFS_STORE_CLEAN_H
 
-#include "record/format.h"
+#include "lib/record/format.h"
 #include "store/log/plog.h"
 
 /* Times of the first cleaning that are none, of segments whose tombstones stay. Before this one is

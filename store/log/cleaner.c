@@ -1,6 +1,6 @@
 #include "store/log/cleaner.h"
 
-#include "base/hash.h"
+#include "lib/base/hash.h"
 #include "store/log/clean.h"
 #include "store/log/marker.h"
 #include "store/log/plog_impl.h"

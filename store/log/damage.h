@@ -6,7 +6,7 @@
 #ifndef TOPICFS_STORE_DAMAGE_H
 #define TOPICFS_STORE_DAMAGE_H
 
-#include "base/buf.h"
+#include "lib/base/buf.h"
 
 /* Locations beyond this number are not reported. */
 #define DAMAGE_PLACES_MAX 4096U

@@ -1,7 +1,7 @@
 #include "store/log/debt.h"
 
-#include "base/buf.h"
-#include "base/hash.h"
+#include "lib/base/buf.h"
+#include "lib/base/hash.h"
 
 #include <assert.h>
 #include <errno.h>

@@ -18,8 +18,8 @@
 #ifndef TOPICFS_STORE_DEBT_H
 #define TOPICFS_STORE_DEBT_H
 
-#include "base/assert.h"
-#include "base/limits.h"
+#include "lib/base/assert.h"
+#include "lib/base/limits.h"
 
 #include <stdbool.h>
 #include <stdint.h>

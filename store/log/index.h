@@ -35,7 +35,7 @@
 #ifndef TOPICFS_STORE_INDEX_H
 #define TOPICFS_STORE_INDEX_H
 
-#include "record/format.h"
+#include "lib/record/format.h"
 
 #define INDEX_HEAD_LEN 16U
 #define INDEX_ENTRY_LEN 20U

@@ -1,5 +1,5 @@
 /* Loads key indexes, builds their missing parts from the log, and runs the background work. */
-#include "base/log.h"
+#include "lib/base/log.h"
 #include "store/log/key_impl.h"
 
 /* The cost of opening or removing a segment's files, in records. */

@@ -1,7 +1,7 @@
 /* Encodes and decodes the parts of a key index; see key_file.h. */
 #include "store/log/key_file.h"
 
-#include "base/hash.h"
+#include "lib/base/hash.h"
 
 #include <errno.h>
 

@@ -8,7 +8,7 @@
 #ifndef TOPICFS_STORE_KEY_FILE_H
 #define TOPICFS_STORE_KEY_FILE_H
 
-#include "record/format.h"
+#include "lib/record/format.h"
 
 #define KEY_RUNS_MAX 64U
 #define KEY_MANIFEST_LEN (96U + 32U * KEY_RUNS_MAX)

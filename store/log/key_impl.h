@@ -2,7 +2,7 @@
 #ifndef TOPICFS_STORE_KEY_IMPL_H
 #define TOPICFS_STORE_KEY_IMPL_H
 
-#include "base/array.h"
+#include "lib/base/array.h"
 #include "store/log/key_file.h"
 #include "store/log/key_index.h"
 #include "store/log/plog_impl.h"

@@ -1,5 +1,5 @@
 /* The lifetime and the files of key indexes; see key_index.h. */
-#include "base/log.h"
+#include "lib/base/log.h"
 #include "store/log/key_impl.h"
 
 #include <inttypes.h>

@@ -1,6 +1,6 @@
 #include "store/log/pack.h"
 
-#include "base/array.h"
+#include "lib/base/array.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -10,8 +10,8 @@
 #ifndef TOPICFS_STORE_PACK_H
 #define TOPICFS_STORE_PACK_H
 
-#include "base/buf.h"
-#include "base/limits.h"
+#include "lib/base/buf.h"
+#include "lib/base/limits.h"
 #include "store/disk/disk.h"
 
 /* Larger frames would compress only slightly better and make random reads slower. */

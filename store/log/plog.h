@@ -16,9 +16,9 @@
  *
  * Cleaned segments (generation above 0) have gaps in both, and may end before the next one begins.
  *
- * Mirrored segments can have skips (record/format.h). The calls that look for records pass a skip
- * like a gap. Those that return batch headers include it. A segment that is not compacted has only
- * mirrored batches or none, so its first batch shows whether it can have skips.
+ * Mirrored segments can have skips (lib/record/format.h). The calls that look for records pass a
+ * skip like a gap. Those that return batch headers include it. A segment that is not compacted has
+ * only mirrored batches or none, so its first batch shows whether it can have skips.
  *
  * Owed. Single plain lines of one millisecond are described by one batch, late: plog_describe().
  * Every function here that tells an offset's whereabouts or a timestamp describes first, by itself.
@@ -35,11 +35,11 @@
 #ifndef TOPICFS_STORE_PLOG_H
 #define TOPICFS_STORE_PLOG_H
 
-#include "base/buf.h"
-#include "base/hash.h"
-#include "base/list.h"
-#include "record/batch.h"
-#include "record/compressed.h"
+#include "lib/base/buf.h"
+#include "lib/base/hash.h"
+#include "lib/base/list.h"
+#include "lib/record/batch.h"
+#include "lib/record/compressed.h"
 #include "store/disk/disk.h"
 #include "store/log/debt.h"
 

@@ -1,7 +1,7 @@
 /* Reads and decodes single batches, and caches the results. */
 #include "store/log/plog_impl.h"
 
-#include "base/array.h"
+#include "lib/base/array.h"
 
 #include <errno.h>
 #include <malloc.h>

@@ -5,7 +5,7 @@
 #ifndef TOPICFS_STORE_PLOG_IMPL_H
 #define TOPICFS_STORE_PLOG_IMPL_H
 
-#include "record/codec.h"
+#include "lib/record/codec.h"
 #include "store/log/damage.h"
 #include "store/log/pack.h"
 #include "store/log/segment.h"

@@ -10,7 +10,7 @@
  * is owed, written over what stands there; .meta. Each step leaves a state from which the next
  * start comes to the same end.
  */
-#include "base/array.h"
+#include "lib/base/array.h"
 #include "store/log/copy_mark.h"
 #include "store/log/key_file.h"
 #include "store/log/marker.h"

@@ -1,11 +1,11 @@
 /*
- * Remembers which bare batches of a segment (record/compressed.h) may be sent without a check.
+ * Remembers which bare batches of a segment (lib/record/compressed.h) may be sent without a check.
  *
  * There is one bit for each BARE_LEN_MIN bytes of .data, so no two such batches start in the same.
  */
 #include "store/log/segment.h"
 
-#include "record/compressed.h"
+#include "lib/record/compressed.h"
 
 static bool has_bit(const struct batch_head *h)
 {

@@ -6,7 +6,7 @@
 #ifndef TOPICFS_STORE_STORED_RUN_H
 #define TOPICFS_STORE_STORED_RUN_H
 
-#include "base/buf.h"
+#include "lib/base/buf.h"
 
 #include <stdbool.h>
 
@@ -22,7 +22,8 @@ struct stored_run {
 	bool is_full;	      /* the next batch would exceed max_len */
 };
 
-/* Appends verified batches in their stored form (record/compressed.h). Their offsets have no gaps.
+/* Appends verified batches in their stored form (lib/record/compressed.h). Their offsets have no
+ * gaps.
  */
 void plog_read_run(struct plog *p, struct stored_run *run, struct buf *out);
 

@@ -1,6 +1,6 @@
 #include "store/replica/dropped.h"
 
-#include "base/log.h"
+#include "lib/base/log.h"
 #include "store/copy.h"
 #include "store/store_impl.h"
 

@@ -5,8 +5,8 @@
  * store writes only the end of each, so that the files are sparse: a hundred gigabytes take seconds
  * and no room, and every hash is a true one.
  */
-#include "base/log.h"
-#include "io/disk.h"
+#include "lib/base/log.h"
+#include "lib/io/disk.h"
 #include "store/log/plog.h"
 #include "store/store.h"
 #include "store/texts.h"

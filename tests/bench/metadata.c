@@ -2,7 +2,7 @@
  * Builds the metadata of 100 brokers and 1,000,000 partitions in 1,000 topics, and prints its
  * memory use and the times of its largest operations as JSON.
  */
-#include "metadata/metadata.h"
+#include "raft/metadata/metadata.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -10,7 +10,7 @@ import time
 
 from sides import TOUCH_LIMIT_S, Failed, Mount, Topicfs, call
 
-RELEASE = "build/optimized/fd1a0434/build/topicfs"  # see mk/test.mk
+RELEASE = "build/optimized/fd1a0434/build/topicfs"  # see packaging/mk/test.mk
 IN_MODIFY = 2
 EVENTS = 100
 

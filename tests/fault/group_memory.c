@@ -2,7 +2,7 @@
  * Memory runs out under a group: each allocation of each call fails once. The call says -ENOMEM and
  * the group is what it was; done again with memory it does what it does where nothing failed.
  */
-#include "groups/group_record.h"
+#include "daemon/coordinators/core/group_record.h"
 #include "tests/lib/group_fixture.h"
 #include "tests/sim/lib/simmemory.h"
 

@@ -6,9 +6,9 @@
  * What is not the same by nature is made so: names are listed in order, random bytes come from one
  * seed, and requests are handed back in the order in which they were submitted.
  */
-#include "base/log.h"
-#include "daemon/metalog/metalog.h"
-#include "io/disk.h"
+#include "lib/base/log.h"
+#include "lib/io/disk.h"
+#include "raft/metalog/metalog.h"
 #include "tests/sim/lib/simdisk.h"
 
 #include <errno.h>

@@ -1,6 +1,6 @@
 /*
  * The whole broker on a simulated disk: start, loop, appends, fsyncs, changes of topics and the end
- * run as in the binary; only io/, the kernel's side of the mount, and time are replaced
+ * run as in the binary; only lib/io/, the kernel's side of the mount, and time are replaced
  * (tests/sim/lib/simmount.h). Programs write, sync, make, change and delete
  * (tests/sim/lib/simworld.h); the scenario is stopped at its n-th disk call by a kill, or by a
  * power loss that loses, keeps or garbles what was not synced, or some of each. Then `topicfs

@@ -11,7 +11,7 @@
  *
  * The same of a log whose closed segments are compressed, and of one for which both is done.
  */
-#include "base/log.h"
+#include "lib/base/log.h"
 #include "store/log/segment.h"
 #include "store/store.h"
 #include "tests/lib/mixed_batches.h"

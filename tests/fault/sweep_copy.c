@@ -9,7 +9,7 @@
  * - After an interrupted truncation, the log ends between the truncation point and its old end.
  * - All other rules are those of sweep_store.c.
  */
-#include "base/log.h"
+#include "lib/base/log.h"
 #include "store/copy.h"
 #include "store/log/plog_impl.h"
 #include "tests/lib/mixed_batches.h"

@@ -8,7 +8,7 @@
  * the next start is as any other. Nothing that was acknowledged is lost, and `verify` finds
  * nothing.
  */
-#include "base/log.h"
+#include "lib/base/log.h"
 #include "tests/sim/lib/simsweep.h"
 
 #include <setjmp.h>

@@ -12,7 +12,7 @@
 #include "daemon/kafka/connection.h"
 #include "fusefs/backend_groups.h"
 #include "fusefs/backend_topics.h"
-#include "record/record_wire.h"
+#include "lib/record/record_wire.h"
 #include "tests/lib/add_original.h"
 #include "tests/lib/part.h"
 #include "tests/sim/lib/simmount.h"

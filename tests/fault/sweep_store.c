@@ -9,7 +9,7 @@
  *
  * And: the n-th call fails alone, with each error, until none fails.
  */
-#include "base/log.h"
+#include "lib/base/log.h"
 #include "store/log/segment.h"
 #include "store/store.h"
 #include "tests/lib/mixed_batches.h"

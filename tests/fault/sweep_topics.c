@@ -9,8 +9,8 @@
  *   none of an earlier topic of its name
  *   a topic that they do not know has no directory, and all of it can be done once more
  */
-#include "base/log.h"
-#include "daemon/metalog/metalog.h"
+#include "lib/base/log.h"
+#include "raft/metalog/metalog.h"
 #include "store/store_impl.h"
 #include "tests/sim/lib/simdisk.h"
 

@@ -2,7 +2,7 @@
  * The sections of an access command, and the lines of cluster/acls. An accepted input must give a
  * state that survives a snapshot, and whose rules can be written back as they are listed.
  */
-#include "metadata/access/acls.h"
+#include "raft/metadata/access/acls.h"
 
 #include "tests/lib/fuzz.h"
 

@@ -5,8 +5,8 @@
  *
  * What is taken is in bounds, and encodes to the same description.
  */
-#include "base/hash.h"
-#include "record/format.h"
+#include "lib/base/hash.h"
+#include "lib/record/format.h"
 #include "tests/lib/fuzz.h"
 
 #include <stdlib.h>

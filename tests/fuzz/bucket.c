@@ -1,7 +1,7 @@
 /* Everything that the object store's client and server parse. */
-#include "bucket/aws/profile.h"
-#include "bucket/aws/s3_text.h"
-#include "bucket/core/message.h"
+#include "programs/bucket/aws/profile.h"
+#include "programs/bucket/aws/s3_text.h"
+#include "programs/bucket/core/message.h"
 #include "tests/lib/fuzz.h"
 
 #include <stdlib.h>

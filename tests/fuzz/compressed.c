@@ -2,9 +2,9 @@
  * Fuzzes the decoder of compressed batches. The input is tried as an encoded batch. It then serves
  * as the records of a batch with a valid codec and CRC, whose description it may falsify.
  */
-#include "record/compressed.h"
+#include "lib/record/compressed.h"
 
-#include "record/codec.h"
+#include "lib/record/codec.h"
 #include "tests/lib/fuzz.h"
 
 #include <errno.h>

@@ -8,7 +8,7 @@
  * unchanged. Accepted records must be readable, survive a restart, and be exportable again.
  */
 #include "store/copy.h"
-#include "base/log.h"
+#include "lib/base/log.h"
 #include "store/log/plog_impl.h"
 #include "tests/lib/fuzz.h"
 #include "tests/sim/lib/simdisk.h"

@@ -1,8 +1,8 @@
 /* A slot of what is owed, as it is and with hashes that fit: the newest copy comes first, and what
  * is stored again is newer and the same. */
 #include "store/log/debt.h"
-#include "base/buf.h"
-#include "base/hash.h"
+#include "lib/base/buf.h"
+#include "lib/base/hash.h"
 #include "tests/lib/fuzz.h"
 
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 /* A valid event ID, in either syntax, means the same after it is encoded with a topic's identity.
  */
-#include "gateway/http/event_id.h"
+#include "programs/http/event_id.h"
 #include "tests/lib/fuzz.h"
 
 #include <stdlib.h>

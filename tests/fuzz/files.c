@@ -2,7 +2,7 @@
  * Fuzzes the decoders of the socket's file service. An accepted request must be within the limits
  * that the broker relies on. An accepted frame must encode to the same bytes.
  */
-#include "protocol/thin.h"
+#include "lib/protocol/thin.h"
 
 #include "tests/lib/fuzz.h"
 

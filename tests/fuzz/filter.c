@@ -1,6 +1,6 @@
 /* The HTTP gateway's filter language. The input is a filter, a newline, and a record's value. */
-#include "gateway/http/filter/filter.h"
-#include "record/json_scan.h"
+#include "programs/http/filter/filter.h"
+#include "lib/record/json_scan.h"
 #include "tests/lib/fuzz.h"
 
 #include <stdlib.h>

@@ -2,9 +2,9 @@
  * Fuzzes the frames between brokers, both unmodified and with recomputed hashes. An accepted frame
  * must encode to the same bytes. A prefix of it must be neither accepted nor rejected.
  */
-#include "net/frame.h"
+#include "lib/net/frame.h"
 
-#include "base/hash.h"
+#include "lib/base/hash.h"
 #include "tests/lib/fuzz.h"
 
 #include <errno.h>

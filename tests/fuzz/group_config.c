@@ -1,8 +1,8 @@
 /* What people write to `config` of a group: all or none, within bounds, and what is printed is
  * taken back and means the same. The input is the group's name, a line feed, and the text. */
-#include "metadata/group_config.h"
-#include "base/name.h"
-#include "metadata/versions/table.h"
+#include "raft/metadata/group_config.h"
+#include "lib/base/name.h"
+#include "raft/metadata/versions/table.h"
 #include "tests/lib/fuzz.h"
 
 #include <errno.h>

@@ -2,7 +2,7 @@
  * Fuzzes the formats of a group's Kafka files. An entry that decodes must survive encoding, and a
  * label must encode to the same bytes.
  */
-#include "protocol/group_file.h"
+#include "lib/protocol/group_file.h"
 #include "tests/lib/fuzz.h"
 
 #include <stdlib.h>

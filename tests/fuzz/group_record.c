@@ -2,7 +2,7 @@
  * Keys and values of __consumer_offsets. The first byte says what the rest is. What decodes encodes
  * to the same; a state that was loaded is one whose record loads to the same, and that settles.
  */
-#include "groups/group_record.h"
+#include "daemon/coordinators/core/group_record.h"
 #include "tests/lib/fuzz.h"
 
 #include <errno.h>

@@ -1,5 +1,5 @@
 /* Headers of records in their stored form: what is taken apart is the same put together. */
-#include "record/record.h"
+#include "lib/record/record.h"
 #include "tests/lib/fuzz.h"
 
 #include <stdlib.h>

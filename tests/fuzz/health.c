@@ -1,6 +1,6 @@
 /* A broker's list of problems. Whatever it contains, each problem is printed as one line. */
-#include "base/utf8.h"
-#include "daemon/host/health_list.h"
+#include "daemon/core/health_list.h"
+#include "lib/base/utf8.h"
 #include "tests/lib/fuzz.h"
 
 static bool allows(void *ctx, const struct acl_object *on)

@@ -1,5 +1,5 @@
 /* The restriction in a mount's certificate. A valid text survives printing and parsing. */
-#include "base/id_scope.h"
+#include "lib/base/id_scope.h"
 #include "tests/lib/fuzz.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)

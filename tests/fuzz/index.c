@@ -7,7 +7,7 @@
  * when it is written; look-ups agree with a walk.
  */
 #include "store/log/index.h"
-#include "base/hash.h"
+#include "lib/base/hash.h"
 #include "tests/lib/fuzz.h"
 
 #include <stdlib.h>

@@ -8,9 +8,9 @@
  * which encodes, and decodes to the same. Both are also tried as jsonl, and the scanner that
  * decides whether jsonl embeds a value must accept nothing that the parser rejects.
  */
-#include "record/json_scan.h"
-#include "record/json_tree.h"
-#include "record/jsonl.h"
+#include "lib/record/json_scan.h"
+#include "lib/record/json_tree.h"
+#include "lib/record/jsonl.h"
 #include "tests/lib/fuzz.h"
 
 #include <errno.h>

@@ -1,7 +1,7 @@
 /* Strings of JSON, base64 and UTF-8 from any bytes. */
-#include "record/json_text.h"
-#include "base/utf8.h"
-#include "record/base64.h"
+#include "lib/record/json_text.h"
+#include "lib/base/utf8.h"
+#include "lib/record/base64.h"
 #include "tests/lib/fuzz.h"
 
 #include <stdlib.h>

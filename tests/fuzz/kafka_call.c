@@ -4,12 +4,12 @@
  * is converted for the broker. The body of a Fetch request is converted as if it were the response.
  * The input is also parsed as the frames of a queue's `receive` file.
  */
-#include "gateway/kafka/call.h"
+#include "programs/kafka/call.h"
 
-#include "gateway/kafka/relay/batches.h"
-#include "gateway/kafka/route.h"
-#include "gateway/kafka/share/exchange.h"
-#include "gateway/kafka/share/share.h"
+#include "programs/kafka/relay/batches.h"
+#include "programs/kafka/route.h"
+#include "programs/kafka/share/exchange.h"
+#include "programs/kafka/share/share.h"
 #include "tests/lib/fuzz.h"
 
 #include <stdlib.h>

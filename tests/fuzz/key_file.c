@@ -3,7 +3,7 @@
  * with matching checksums. Whatever decodes must be in bounds, and must encode to the same bytes.
  */
 #include "store/log/key_file.h"
-#include "base/hash.h"
+#include "lib/base/hash.h"
 #include "tests/lib/fuzz.h"
 
 #define SEED 0x1234567890abcdefULL

@@ -2,7 +2,7 @@
  * Fuzzes a lent connection (SOCKET_LEND). However the loan ends, the client must get the responses
  * to a prefix of its requests, and the gateway must get all the bytes after that prefix.
  */
-#include "protocol/stream.h"
+#include "lib/protocol/stream.h"
 
 #include "tests/lib/fuzz.h"
 

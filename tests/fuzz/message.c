@@ -3,9 +3,9 @@
  * with the same bytes. The JSON that a client receives for the record must be valid input that
  * yields the same record.
  */
-#include "gateway/http/message.h"
+#include "programs/http/message.h"
 
-#include "record/json.h"
+#include "lib/record/json.h"
 #include "tests/lib/fuzz.h"
 
 #include <stdlib.h>

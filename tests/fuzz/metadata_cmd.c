@@ -3,9 +3,9 @@
  * What decodes encodes to the same; what metadata_check() says is what metadata_apply() does; and
  * the state survives its snapshot.
  */
-#include "base/name.h"
-#include "metadata/metadata.h"
-#include "metadata/versions/table.h"
+#include "lib/base/name.h"
+#include "raft/metadata/metadata.h"
+#include "raft/metadata/versions/table.h"
 #include "tests/lib/fuzz.h"
 
 #include <errno.h>

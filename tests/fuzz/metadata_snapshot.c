@@ -1,8 +1,8 @@
 /* Snapshots of the metadata, as they are and with a checksum that fits, in each version: one
  * state has one encoding, so what decodes encodes to the same bytes; from version 1 it does after
  * the first time. */
-#include "base/hash.h"
-#include "metadata/metadata.h"
+#include "lib/base/hash.h"
+#include "raft/metadata/metadata.h"
 #include "tests/lib/fuzz.h"
 
 #include <errno.h>

@@ -4,9 +4,9 @@
  * body of the response to the oldest such request. A record for which no request waits lets time
  * pass. The last ApiVersions response, and the first one to Metadata, serve every handshake.
  */
-#include "mirror/source/source.h"
-#include "protocol/api.h"
-#include "record/compressed.h"
+#include "lib/protocol/api.h"
+#include "lib/record/compressed.h"
+#include "programs/mirror/source/source.h"
 #include "tests/lib/fuzz.h"
 
 #include <endian.h>

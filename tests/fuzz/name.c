@@ -1,5 +1,5 @@
 /* Names of topics and of partitions' directories, and ids as text. */
-#include "base/name.h"
+#include "lib/base/name.h"
 #include "store/texts.h"
 #include "tests/lib/fuzz.h"
 

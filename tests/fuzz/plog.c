@@ -12,8 +12,8 @@
  * the place that it names, and with the hash that it tells; look-ups end, and stay in the log's
  * bounds; the log can be appended to, and cleaned; and what recovery left needs no recovery.
  */
-#include "base/hash.h"
-#include "base/log.h"
+#include "lib/base/hash.h"
+#include "lib/base/log.h"
 #include "store/log/cleaner.h"
 #include "store/log/segment.h"
 #include "tests/lib/fuzz.h"

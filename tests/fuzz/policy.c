@@ -1,5 +1,5 @@
 /* The file of --security, then after a byte 1 a name to map and a token. No token is signed. */
-#include "gateway/security/jwt.h"
+#include "programs/security/jwt.h"
 #include "tests/lib/fuzz.h"
 
 #include <stdlib.h>

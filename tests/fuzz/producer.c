@@ -1,8 +1,8 @@
 /*
  * Fuzzes producer names and the keys and values of producer records. Valid input must round-trip.
  */
-#include "daemon/producers/producer.h"
-#include "daemon/producers/producer_start.h"
+#include "daemon/coordinators/producers/producer.h"
+#include "daemon/coordinators/producers/producer_start.h"
 #include "tests/lib/fuzz.h"
 
 #include <errno.h>

@@ -1,6 +1,6 @@
 /* A queue's stored records, its claims, and what is written to `ack` and `receive`. */
-#include "groups/queue_record.h"
-#include "groups/queue_request.h"
+#include "daemon/coordinators/core/queue_record.h"
+#include "daemon/coordinators/core/queue_request.h"
 #include "tests/lib/fuzz.h"
 
 #include <errno.h>

@@ -2,7 +2,7 @@
  * The changes of the quotas table, and the lines of cluster/quotas. An accepted input must give a
  * table that survives a snapshot, and whose listing can be written back.
  */
-#include "metadata/access/quotas.h"
+#include "raft/metadata/access/quotas.h"
 
 #include "tests/lib/fuzz.h"
 

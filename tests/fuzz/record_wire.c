@@ -2,7 +2,7 @@
  * Fuzzes Kafka record batches, both unmodified and with a recomputed CRC. The records of an
  * accepted batch must be unchanged after they are encoded again.
  */
-#include "record/record_wire.h"
+#include "lib/record/record_wire.h"
 
 #include "tests/lib/fuzz.h"
 

@@ -1,6 +1,6 @@
 /* Fuzzes a gateway's report and the broker's status. Whatever decodes must encode to bytes that
  * decode and encode to the same bytes again. */
-#include "protocol/report.h"
+#include "lib/protocol/report.h"
 
 #include "tests/lib/fuzz.h"
 

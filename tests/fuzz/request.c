@@ -3,11 +3,11 @@
  * which of them it is. What is taken has legal names and numbers, borrows from within the text, and
  * means the same when it is written down again.
  */
-#include "groups/request.h"
-#include "base/buf.h"
-#include "base/name.h"
-#include "base/pattern.h"
-#include "base/utf8.h"
+#include "daemon/coordinators/core/request.h"
+#include "lib/base/buf.h"
+#include "lib/base/name.h"
+#include "lib/base/pattern.h"
+#include "lib/base/utf8.h"
 #include "tests/lib/fuzz.h"
 
 #include <errno.h>

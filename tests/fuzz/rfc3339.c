@@ -1,5 +1,5 @@
 /* RFC 3339 times: le64 milliseconds and back, and the whole input as text. */
-#include "base/rfc3339.h"
+#include "lib/base/rfc3339.h"
 #include "tests/lib/fuzz.h"
 
 #include <errno.h>

@@ -2,7 +2,7 @@
  * Fuzzes a roster's record, and the metadata and assignments of classic consumers. A record that
  * loads must encode to one that loads too, and that then stays the same.
  */
-#include "groups/kafka/roster_impl.h"
+#include "daemon/coordinators/core/kafka/roster_impl.h"
 #include "tests/lib/fuzz.h"
 
 #include <stdlib.h>

@@ -5,8 +5,8 @@
  * Every call must finish in time proportional to the length of the input, and every rejection must
  * have an error message.
  */
-#include "schema/schema.h"
-#include "base/utf8.h"
+#include "lib/schema/schema.h"
+#include "lib/base/utf8.h"
 #include "tests/lib/fuzz.h"
 
 #include <errno.h>

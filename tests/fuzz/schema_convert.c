@@ -3,9 +3,9 @@
  * and a value. The schema is also tried as the bytes of a Protobuf descriptor, and the value both
  * as packed data and as plain JSON.
  */
-#include "record/json_text.h"
-#include "record/json_tree.h"
-#include "schema/schema.h"
+#include "lib/record/json_text.h"
+#include "lib/record/json_tree.h"
+#include "lib/schema/schema.h"
 #include "tests/lib/fuzz.h"
 
 #include <stdlib.h>

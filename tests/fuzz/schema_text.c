@@ -4,7 +4,7 @@
  */
 #include "fusefs/write/schema_text.h"
 
-#include "schema/contract.h"
+#include "lib/schema/contract.h"
 #include "tests/lib/fuzz.h"
 
 #include <stdlib.h>

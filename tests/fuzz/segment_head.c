@@ -1,6 +1,6 @@
 /* Heads of .meta files: whatever is taken is in bounds, and is what was written. */
-#include "base/hash.h"
-#include "record/format.h"
+#include "lib/base/hash.h"
+#include "lib/record/format.h"
 #include "tests/lib/fuzz.h"
 
 #include <stdlib.h>

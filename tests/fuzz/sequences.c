@@ -2,7 +2,7 @@
  * same bytes, and can be queried and merged. */
 #include "store/sequences.h"
 
-#include "base/hash.h"
+#include "lib/base/hash.h"
 #include "tests/lib/fuzz.h"
 
 #include <stdlib.h>

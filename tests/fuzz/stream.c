@@ -3,7 +3,7 @@
  * must not depend on how the bytes are split, or on when the service responds. An unprivileged peer
  * must never get another identity.
  */
-#include "protocol/stream.h"
+#include "lib/protocol/stream.h"
 
 #include "tests/lib/fuzz.h"
 

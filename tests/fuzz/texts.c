@@ -3,7 +3,7 @@
  * byte says which. What decodes is, to the byte, what is encoded of it.
  */
 #include "store/texts.h"
-#include "base/hash.h"
+#include "lib/base/hash.h"
 #include "tests/lib/fuzz.h"
 
 #include <errno.h>

@@ -1,13 +1,13 @@
 /*
- * The decoders of tier/. The first byte selects a key, an extent, a root, a page or a snapshot. A
- * manifest has a length prefix, and its checksum is made to fit. The object of its first range
- * follows it.
+ * The decoders of store/tier/. The first byte selects a key, an extent, a root, a page or a
+ * snapshot. A manifest has a length prefix, and its checksum is made to fit. The object of its
+ * first range follows it.
  */
-#include "base/hash.h"
+#include "lib/base/hash.h"
 #include "store/copy.h"
+#include "store/tier/manifest.h"
+#include "store/tier/snapshot.h"
 #include "tests/lib/fuzz.h"
-#include "tier/manifest.h"
-#include "tier/snapshot.h"
 
 #include <stdlib.h>
 

@@ -1,6 +1,6 @@
 /* What people write to `config` of a topic: all or none, within bounds, and what is printed is
  * taken back and means the same. */
-#include "metadata/topic_config.h"
+#include "raft/metadata/topic_config.h"
 #include "tests/lib/fuzz.h"
 
 #include <errno.h>

@@ -2,7 +2,7 @@
  * Fuzzes the records of Kafka producers and their transactions, and the messages about held
  * offsets. Valid input must round-trip.
  */
-#include "daemon/transactions/transactions_stage.h"
+#include "daemon/coordinators/transactions/transactions_stage.h"
 #include "tests/lib/fuzz.h"
 
 #include <errno.h>

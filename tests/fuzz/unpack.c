@@ -2,8 +2,8 @@
  * Fuzzes the codecs. The first byte selects the codec; the rest is the data. It is decompressed as
  * it is, and must then survive a round trip through the same contexts.
  */
-#include "record/codec.h"
-#include "record/framing.h"
+#include "lib/record/codec.h"
+#include "lib/record/framing.h"
 
 #include "tests/lib/fuzz.h"
 

@@ -1,7 +1,7 @@
 /* Fuzzes the changes of the table of users, cluster/verifiers, the lines of cluster/users, and the
  * messages of a SCRAM client. */
 #include "daemon/access/user_text.h"
-#include "gateway/security/scram.h"
+#include "programs/security/scram.h"
 #include "tests/lib/fuzz.h"
 
 #include <stdlib.h>

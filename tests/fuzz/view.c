@@ -1,10 +1,10 @@
 /* Names below a topic: what is understood can be written in one way, which is understood alike. */
 #include "fusefs/view.h"
-#include "base/limits.h"
-#include "base/rfc3339.h"
 #include "fusefs/groups/stream_name.h"
-#include "record/json_time.h"
-#include "record/key_path.h"
+#include "lib/base/limits.h"
+#include "lib/base/rfc3339.h"
+#include "lib/record/json_time.h"
+#include "lib/record/key_path.h"
 #include "tests/lib/fuzz.h"
 
 #include <errno.h>

@@ -1,8 +1,8 @@
 /* Fuzzes the WebSocket decoder and the multiplexer, on both ends. The first byte selects the end,
  * a shortage of memory, and the size of a read. That size must not change what is decoded. */
-#include "protocol/websocket.h"
+#include "lib/protocol/websocket.h"
 
-#include "gateway/client/mux.h"
+#include "programs/client/mux.h"
 #include "tests/lib/fuzz.h"
 
 #include <errno.h>

@@ -11,9 +11,9 @@
  * some bytes of a partition are taken away that its fsync had put into the journal, another one has
  * lines that only a slot of "debts" vouches for, and a third one ends in the middle of a value.
  */
-#include "base/log.h"
-#include "daemon/metalog/metalog.h"
-#include "io/disk.h"
+#include "lib/base/log.h"
+#include "lib/io/disk.h"
+#include "raft/metalog/metalog.h"
 #include "store/copy.h"
 
 #include <errno.h>

@@ -2,14 +2,15 @@
 #ifndef TOPICFS_TESTS_LIB_ADD_ORIGINAL_H
 #define TOPICFS_TESTS_LIB_ADD_ORIGINAL_H
 
-#include "base/assert.h"
-#include "protocol/socket.h"
-#include "record/codec.h"
-#include "record/compressed.h"
+#include "lib/base/assert.h"
+#include "lib/protocol/socket.h"
+#include "lib/record/codec.h"
+#include "lib/record/compressed.h"
 
 #include <endian.h>
 
-/* Appends an original (protocol/socket.h) to the plain batch, unless the codec is WIRE_PLAIN. */
+/* Appends an original (lib/protocol/socket.h) to the plain batch, unless the codec is WIRE_PLAIN.
+ */
 static inline void add_original(struct buf *batch, enum wire_compression codec)
 {
 	struct buf original = { 0 };

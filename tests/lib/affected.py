@@ -17,9 +17,9 @@ LISTS = {"mount": "tests/mount/cases", "golden": "tests/golden/cases",
          "mount-long": "tests/mount/cases_long"}
 # The folders of tests/mount whose cases test how records are written to disk and read from it.
 STORAGE_FOLDERS = ("storage", "topics", "restart", "tier", "exactly_once")
-BUILD_RULES = ("Makefile", "mk/", "tests/lib/suite")
+BUILD_RULES = ("Makefile", "packaging/mk/", "tests/lib/suite")
 CASE_RUNNER = ("tests/lib/run", "tests/lib/waits.py", "tests/lib/lib.sh", "tests/lib/sys")
-QUOTED_PATH = re.compile(r"""["'/]((?:docs|examples|deploy|debian|tools)(?=["'/])[\w./-]*"""
+QUOTED_PATH = re.compile(r"""["'/]((?:docs|examples|packaging)(?=["'/])[\w./-]*"""
                          r"""|tests/(?!mount/\W)[\w./-]+|README\.md)""")
 # What only `make slow-tools` installs.
 SLOW_TOOLS = re.compile(r"release\(\"|uutils|data-tools|real_server|javac|rustc")
@@ -132,7 +132,7 @@ class Tree:
         """Returns the sources of a target, and the makefiles that describe them."""
         sources = self.closure(target)
         folders = set(map(os.path.dirname, sources))
-        modules = {"/".join(f.split("/")[:n]) + "/module.mk" for f in folders for n in (1, 2)}
+        modules = {"/".join(f.split("/")[:n]) + "/module.mk" for f in folders for n in (1, 2, 3)}
         return sources | self.files & modules | self.under(*BUILD_RULES)
 
     def inputs(self, test: Test) -> frozenset[str]:

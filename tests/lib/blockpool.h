@@ -3,8 +3,8 @@
  * thousands of stores, each with a few MiB; the sanitizer's allocator takes them from the kernel
  * and gives them back every time, which was a third of the sweep.
  *
- * Nothing is called: a program that is linked with it (pool_TESTS in mk/) has malloc() and
- * its like replaced in all that is linked statically. A block stays one of the sanitizer's
+ * Nothing is called: a program that is linked with it (pool_TESTS in packaging/mk/) has malloc()
+ * and its like replaced in all that is linked statically. A block stays one of the sanitizer's
  * allocator, so that what is written before or behind it, and what leaks, is found as ever (with
  * the stack of who had it first). While it is kept it is poisoned, and it is not the next to be
  * given: who uses what was freed meets "use-after-poison". A second free() aborts.

@@ -27,7 +27,7 @@ def as_options(*settings):
 
 
 class Client:
-    """Runs bucket/client with these broker settings; see tests/mount/bucket_tool.c."""
+    """Runs programs/bucket/client with these broker settings; see tests/mount/bucket_tool.c."""
 
     def __init__(self, *settings, env=None, under=()):
         self.process = subprocess.Popen(
@@ -97,7 +97,7 @@ def helpers(pid):
 
 
 def check_contract(client, many=0):
-    """What tier/bucket.h promises, on an empty store."""
+    """What store/tier/bucket.h promises, on an empty store."""
     data = os.urandom(3 << 20)
     odd = ["t/a b+c&d<e>%41=\"'?#é~", "t/empty", "t/x/y/z"]
     assert_eq([], client.keys())

@@ -65,7 +65,7 @@ def call(*argv, stdin=b"", check=True, limit_s=60, **options):
 class Podman:
     def __init__(self, directory, build):
         if os.geteuid() or not shutil.which("podman"):
-            raise PodmanError("this needs root and podman; see `tools/setup containers`")
+            raise PodmanError("this needs root and podman; see `packaging/tools/setup containers`")
         if ctypes.CDLL(None).unshare(CLONE_NEWNS | CLONE_NEWNET):
             raise PodmanError("cannot create namespaces")
         call("mount", "--make-rprivate", "/")
@@ -91,7 +91,7 @@ class Podman:
         call("mount", "--bind", self.write("resolv.conf", f"nameserver {NO_NAME_SERVER}\n"),
              "/etc/resolv.conf")
         self.archive = f"{self.directory}/image.tar"
-        call(f"{SOURCE}/tools/image", build, self.archive)
+        call(f"{SOURCE}/packaging/tools/image", build, self.archive)
         self.image = self("load", "--quiet", "--input", self.archive).split()[-1]
         self("network", "create", "--internal", "--subnet=10.89.0.0/24", NETWORK)
 

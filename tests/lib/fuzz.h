@@ -8,7 +8,7 @@
 #ifndef TOPICFS_TESTS_FUZZ_H
 #define TOPICFS_TESTS_FUZZ_H
 
-#include "base/buf.h"
+#include "lib/base/buf.h"
 
 #include <stdbool.h>
 #include <stddef.h>

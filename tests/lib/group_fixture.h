@@ -16,7 +16,7 @@
 
 #include <cmocka.h>
 
-#include "groups/group.h"
+#include "daemon/coordinators/core/group.h"
 
 static const uint8_t group_uuid[16] = "the group's id";
 static const uint8_t orders[16] = "orders' id";

@@ -17,7 +17,7 @@ import tempfile
 from containers import SOURCE, call
 from t import CASE_DIR, TOPICFS, pause, serving, skip, wait_until
 
-CHART = SOURCE + "/deploy/helm/topicfs"
+CHART = SOURCE + "/packaging/deploy/helm/topicfs"
 NODE = SOURCE + "/tests/lib/kubernetes_node"
 NAME_SERVERS = {"with a DNS cache": "127.0.0.2", "without a DNS cache": "127.0.0.3"}
 POD_S = 240
@@ -45,7 +45,7 @@ def enter_node(has_dns_cache):
         del os.environ[name]
     os.environ.update(PATH=f"{SOURCE}/build/kubernetes/bin:{os.environ['PATH']}",
                       DNS_CACHE="yes" if has_dns_cache else "no", TOPICFS_TEST_NODE=directory)
-    call(f"{SOURCE}/tools/image", os.path.dirname(TOPICFS), image)
+    call(f"{SOURCE}/packaging/tools/image", os.path.dirname(TOPICFS), image)
     status = 1
     try:
         call(NODE, "up", directory, limit_s=330)

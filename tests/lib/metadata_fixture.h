@@ -15,8 +15,8 @@
 
 #include <cmocka.h>
 
-#include "base/hash.h"
-#include "metadata/metadata.h"
+#include "lib/base/hash.h"
+#include "raft/metadata/metadata.h"
 
 #define NOW_MS 1770028200123LL
 

@@ -26,7 +26,7 @@ def enter_namespaces() -> None:
 
 def native_archive() -> str:
     """Returns the archive that `make long-archive` has built."""
-    with open(os.environ["SOURCE"] + "/debian/changelog", encoding="utf-8") as f:
+    with open(os.environ["SOURCE"] + "/packaging/debian/changelog", encoding="utf-8") as f:
         version = f.read().split()[1].strip("()")
     architecture = run("dpkg", "--print-architecture", cwd="/").decode().strip()
     return f"{BUILD}/topicfs-{version}-linux-{architecture}.tar.gz"

@@ -1,4 +1,4 @@
-"""Validates responses of `topicfs http` against its specification, gateway/http/openapi.json."""
+"""Validates responses of `topicfs http` against its specification, programs/http/openapi.json."""
 import json
 import os
 import re
@@ -7,7 +7,7 @@ import jsonschema
 
 from t import fail
 
-with open(os.environ["SOURCE"] + "/gateway/http/openapi.json", encoding="utf-8") as source:
+with open(os.environ["SOURCE"] + "/programs/http/openapi.json", encoding="utf-8") as source:
     TEXT = source.read()
 PUBLISHED = json.loads(TEXT)
 # Clients must accept new fields, but this release must document every field that it returns.

@@ -1,6 +1,6 @@
 #include "tests/lib/seeds.h"
 
-#include "base/assert.h"
+#include "lib/base/assert.h"
 #include "tests/lib/failed_seeds.h"
 #include "tests/lib/part.h"
 

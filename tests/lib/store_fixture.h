@@ -4,7 +4,7 @@
 #ifndef TOPICFS_TESTS_LIB_STORE_FIXTURE_H
 #define TOPICFS_TESTS_LIB_STORE_FIXTURE_H
 
-#include "base/log.h"
+#include "lib/base/log.h"
 #include "store/journal.h"
 #include "store/store.h"
 #include "tests/sim/lib/simdisk.h"

@@ -1,4 +1,4 @@
-"""Extended requests (protocol/thin.h) on the broker's socket, as a gateway passes them on."""
+"""Extended requests (lib/protocol/thin.h) on the broker's socket, as a gateway passes them on."""
 import os
 import struct
 

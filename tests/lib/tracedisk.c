@@ -1,6 +1,6 @@
 #include "tests/lib/tracedisk.h"
 
-#include "base/assert.h"
+#include "lib/base/assert.h"
 
 #include <stdarg.h>
 #include <string.h>

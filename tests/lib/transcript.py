@@ -71,7 +71,8 @@ def make_run():
     directory = checkout()
     with open(LOG, "ab") as log:
         start = log.tell()
-        servers = subprocess.Popen([f"{SOURCE}/tools/run", "build/topicfs", "mnt", "data"],
+        servers = subprocess.Popen([f"{SOURCE}/packaging/tools/run", "build/topicfs",
+                                    "mnt", "data"],
                                    cwd=directory, stdin=subprocess.DEVNULL, stderr=log)
 
     def are_ready():

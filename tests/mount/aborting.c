@@ -2,7 +2,7 @@
  * Linked in front of the real broker, to make it crash on data that contains a marker. The bugs are
  * "fixed" once the file TOPICFS_FIXED exists.
  */
-#include "groups/group.h"
+#include "daemon/coordinators/core/group.h"
 #include "replication/part.h"
 #include "store/log/plog.h"
 

@@ -5,7 +5,7 @@
  * It logs each sync, uncached read and large preallocation within a round, and each round over a
  * budget.
  */
-#include "daemon/round.h"
+#include "daemon/process/round.h"
 
 #include <libgen.h>
 #include <limits.h>

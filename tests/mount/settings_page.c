@@ -3,7 +3,7 @@
  * follows a comment that contains "settings-page NAME", and ends at the next comment.
  */
 #include "daemon/config/config.h"
-#include "metadata/group_config.h"
+#include "raft/metadata/group_config.h"
 
 #include <ctype.h>
 #include <inttypes.h>

@@ -20,7 +20,7 @@
 #include "tests/lib/tracedisk.h"
 #include "tests/sim/lib/simmount.h"
 
-#include "base/log.h"
+#include "lib/base/log.h"
 
 #include <fcntl.h>
 #include <linux/fuse.h>

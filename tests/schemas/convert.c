@@ -1,5 +1,5 @@
 /*
- * Exposes schema/schema.h to the tests that compare it with other implementations (oracles.py).
+ * Exposes lib/schema/schema.h to the tests that compare it with other implementations (oracles.py).
  *
  * A request is one line: a command and its arguments in hexadecimal, separated by spaces. The
  * response is "ok HEX" or "error MESSAGE".
@@ -10,7 +10,7 @@
  *   decode VALUE | encode JSON       converts a value
  *   reads                            whether the current schema can read the previous one
  */
-#include "schema/schema.h"
+#include "lib/schema/schema.h"
 
 #include <stdio.h>
 #include <stdlib.h>

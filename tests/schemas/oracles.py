@@ -225,7 +225,7 @@ def compare_messages(convert: Convert) -> None:
 
 
 def compare_builtins(convert: Convert) -> None:
-    source = (HERE / "../../schema/proto/proto_builtin.c").read_text()
+    source = (HERE / "../../lib/schema/proto/proto_builtin.c").read_text()
     count = 0
     for name, body in re.findall(r'\{ "(google/\S+)\.proto", (.*?) \},\n', source, re.S):
         text = "".join(re.findall(r'"(.*?)"', body))

@@ -3,8 +3,8 @@
  * The suite's remote documents are passed as references. Groups that need a metaschema are skipped,
  * and of the optional tests only those for regular expressions are run.
  */
-#include "schema/plain.h"
-#include "schema/schema.h"
+#include "lib/schema/plain.h"
+#include "lib/schema/schema.h"
 
 #include <dirent.h>
 #include <ftw.h>

@@ -29,7 +29,7 @@
 #define SEEDS (getenv("TOPICFS_SHORT") ? 100 : BATCH)
 #endif
 #define CHANGERS 12
-#define CHANGES_EACH 1000 /* enough for two snapshots (daemon/metalog/metalog.c) */
+#define CHANGES_EACH 1000 /* enough for two snapshots (raft/metalog/metalog.c) */
 #define DARK_EACH 16	  /* one seed in this many has a blackout */
 #define AGAIN_EACH 64	  /* one seed in this many runs twice */
 #define OLDER_EACH 8	  /* one seed in this many has a rolling upgrade */

@@ -1,5 +1,5 @@
 /* The key index in the model. Tiny limits make short logs flush, evict, merge and wait. */
-#include "base/log.h"
+#include "lib/base/log.h"
 #include "store/log/key_file.h"
 #include "tests/lib/key_scan.h"
 #include "tests/sim/model_plog.h"

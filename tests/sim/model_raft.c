@@ -6,8 +6,8 @@
  * At all times, there must be at most one leader per term, and all nodes must apply the same
  * entries in the same order. When the faults stop, the members must commit a new entry.
  */
-#include "base/hash.h"
-#include "raft/raft.h"
+#include "lib/base/hash.h"
+#include "raft/core/raft.h"
 #include "tests/lib/part.h"
 #include "tests/lib/seeds.h"
 

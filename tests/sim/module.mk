@@ -22,7 +22,7 @@ simprograms_TESTS += tests/sim/founding.c tests/sim/groups/resumed_members.c tes
 testlib_SRC += $(addprefix tests/sim/lib/, simdisk.c simdisk_crash.c simdisk_file.c)
 # The model object store.
 testlib_SRC += tests/sim/tier/simbucket.c
-# Replaces io/ and the kernel under a whole broker.
+# Replaces lib/io/ and the kernel under a whole broker.
 simworld_SRC := $(addprefix tests/sim/lib/, simmount.c simworld.c simworld_check.c \
 	simworld_group.c simworld_kept.c simmemory.c)
 # Several brokers and the network between them.

@@ -7,8 +7,8 @@
  */
 #include "tests/sim/lib/simcluster.h"
 
-#include "base/hash.h"
-#include "base/name.h"
+#include "lib/base/hash.h"
+#include "lib/base/name.h"
 
 #include <errno.h>
 #include <fcntl.h>

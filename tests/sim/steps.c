@@ -15,7 +15,7 @@
 #include "tests/sim/lib/simshippers.h"
 #include "tests/sim/lib/simworkers.h"
 
-#include "daemon/transactions/transactions_impl.h"
+#include "daemon/coordinators/transactions/transactions_impl.h"
 
 #include <errno.h>
 #include <signal.h>

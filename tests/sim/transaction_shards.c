@@ -6,7 +6,7 @@
  */
 #include "tests/sim/kafka/simtransact.h"
 
-#include "daemon/transactions/transactions_stage.h"
+#include "daemon/coordinators/transactions/transactions_stage.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -7,7 +7,7 @@
 #include "daemon/access/access_file.h"
 #include "daemon/kafka/admin.h"
 #include "daemon/kafka/admin/admin_job.h"
-#include "metadata/access/acls.h"
+#include "raft/metadata/access/acls.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -4,7 +4,7 @@
 #include "daemon/kafka/connection.h"
 #include "daemon/kafka/handlers.h"
 
-#include "base/name.h"
+#include "lib/base/name.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -4,7 +4,7 @@
  */
 #include "daemon/kafka/admin.h"
 #include "daemon/kafka/admin/admin_job.h"
-#include "protocol/api.h"
+#include "lib/protocol/api.h"
 
 #include <errno.h>
 

@@ -1,9 +1,9 @@
 #include "daemon/kafka/admin/admin_job.h"
 
-#include "base/array.h"
-#include "base/name.h"
 #include "daemon/access/access_file.h"
 #include "daemon/kafka/gateways.h"
+#include "lib/base/array.h"
+#include "lib/base/name.h"
 
 #include <errno.h>
 #include <stdarg.h>

@@ -4,8 +4,8 @@
  */
 #include "daemon/kafka/admin.h"
 
-#include "base/name.h"
 #include "daemon/kafka/admin/settings.h"
+#include "lib/base/name.h"
 
 #include <errno.h>
 

@@ -1,7 +1,7 @@
 #include "daemon/kafka/admin/settings.h"
 
-#include "base/name.h"
-#include "base/word_parse.h"
+#include "lib/base/name.h"
+#include "lib/base/word_parse.h"
 
 #include <errno.h>
 #include <stdio.h>

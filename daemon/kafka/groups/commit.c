@@ -6,8 +6,8 @@
  */
 #include "daemon/kafka/groups/group_job.h"
 
-#include "groups/request.h"
-#include "protocol/offset_list.h"
+#include "daemon/coordinators/core/request.h"
+#include "lib/protocol/offset_list.h"
 
 #include <errno.h>
 #include <stdlib.h>

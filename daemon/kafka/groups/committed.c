@@ -1,7 +1,7 @@
 /* OffsetFetch. */
 #include "daemon/kafka/groups/group_job.h"
 
-#include "protocol/offset_list.h"
+#include "lib/protocol/offset_list.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -2,7 +2,7 @@
 #include "daemon/kafka/groups/group_job.h"
 #include "daemon/kafka/groups/summary.h"
 
-#include "base/array.h"
+#include "lib/base/array.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -119,7 +119,7 @@ def field(row: dict, name: str) -> bytes:
 
 
 def first_member_flags(state: bytes) -> int:
-    """groups/group_record.h specifies the record. Returns 0 if the group has no members."""
+    """group_record.h specifies the record. Returns 0 if the group has no members."""
     at = 31
     for _ in range(state[29]):
         at += 21 + state[at + 20]

@@ -20,7 +20,7 @@ class BrokerConnection(Connection):
         with contextlib.chdir(DATA):
             self.socket.connect("socket")
         self.responses = self.socket.makefile("rb")
-        # The hello of protocol/socket.h, for the Kafka service.
+        # The hello of lib/protocol/socket.h, for the Kafka service.
         self.socket.sendall(sized(pack("4shbqbIII", b"TFSK", 1, 0, 0, 1, 1001, 1001, 0) + bytes(7)))
         welcome = self.responses.read(int.from_bytes(self.responses.read(4), "big"))
         assert_eq(bytes(2), welcome[:2])

@@ -67,7 +67,8 @@ def a_cluster() -> None:
 
 
 allow_log("too old|rejected")
-assert_eq(b"", run(os.environ["SOURCE"] + "/tools/downgrade-table", "--check", cwd="/"))
+assert_eq(b"", run(os.environ["SOURCE"] + "/packaging/tools/downgrade-table", "--check",
+                   cwd="/"))
 a_single_broker(False)
 a_single_broker(True)
 a_cluster()

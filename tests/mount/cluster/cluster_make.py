@@ -22,13 +22,14 @@ def kill(number: int) -> None:
 
 os.chdir(CASE_DIR)
 with open("log.cluster", "wb") as log:
-    cluster = subprocess.Popen([f"{ROOT}/tools/cluster", TOPICFS, "made", "kept"], stderr=log,
+    cluster = subprocess.Popen([f"{ROOT}/packaging/tools/cluster", TOPICFS, "made", "kept"],
+                               stderr=log,
                                env={**os.environ, "PORT": str(ports_in_a_row(3))})
 again = None
 try:
     wait_until(lambda: "Ctrl-C stops the brokers" in said(), READY_S, "three brokers are ready")
     os.mkdir("made/1/topics/t")
-    refused = subprocess.run([f"{ROOT}/tools/cluster", TOPICFS, "made/1", "other"],
+    refused = subprocess.run([f"{ROOT}/packaging/tools/cluster", TOPICFS, "made/1", "other"],
                              stderr=subprocess.PIPE, timeout=READY_S, check=False)
     assert_eq(1, refused.returncode, "status where a broker serves the directory")
     assert b"stop it first" in refused.stderr, refused.stderr

@@ -8,7 +8,8 @@ from t import *
 def compose(file, *argv):
     run_options = " ".join(podman.run_options)
     call("podman-compose", f"--podman-run-args={run_options}", "--project-name", file, "--file",
-         f"{os.environ['SOURCE']}/deploy/compose/{file}.yaml", *argv, cwd=podman.directory,
+         f"{os.environ['SOURCE']}/packaging/deploy/compose/{file}.yaml", *argv,
+         cwd=podman.directory,
          limit_s=120)
 
 

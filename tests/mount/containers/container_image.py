@@ -13,7 +13,7 @@ LOCKED = ("--read-only", "--read-only-tmpfs=false", "--cap-drop=ALL",
 def check_contents(podman):
     assert os.path.getsize(podman.archive) < 40e6
     again = f"{podman.directory}/again.tar"
-    call(f"{os.environ['SOURCE']}/tools/image", os.path.dirname(TOPICFS), again)
+    call(f"{os.environ['SOURCE']}/packaging/tools/image", os.path.dirname(TOPICFS), again)
     call("cmp", podman.archive, again)
     with tarfile.open(podman.archive) as image:
         (manifest,) = json.load(image.extractfile("manifest.json"))

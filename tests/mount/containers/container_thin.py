@@ -62,7 +62,7 @@ def install_workers():
         must("chmod", "700", name)
     must("write", "groups/copy/config", stdin=b"mode=queue\n")
     assert "k8s.shop.worker " in pod_file("streams", "topicfs-0", "cluster/users")
-    kubectl("-n", "shop", "apply", "-f", SOURCE + "/deploy/worker.yaml")
+    kubectl("-n", "shop", "apply", "-f", SOURCE + "/packaging/deploy/worker.yaml")
 
 
 def wait_for_workers():

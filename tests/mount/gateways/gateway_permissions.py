@@ -279,7 +279,7 @@ def check_tables_are_complete(via: Connection, requests: list[Request]) -> None:
     offered = {key for key, _, _ in struct.iter_unpack(">hhh", via.ask(18, 0, b"")[6:])}
     listed = {*(r.key for r in requests), *OPEN_KEYS, *FILTERED_KEYS, *SHARE_KEYS}
     assert_eq(offered, listed, "Kafka request types")
-    with open(os.environ["SOURCE"] + "/gateway/http/route.c", encoding="utf-8") as source:
+    with open(os.environ["SOURCE"] + "/programs/http/route.c", encoding="utf-8") as source:
         routes = re.findall(r'\{ "([A-Z]+)",\s+(?:API )?"([^"]+)"', source.read())
     assert_eq({" ".join(route) for route in routes}, set(ROUTES), "HTTP routes")
 

@@ -98,7 +98,7 @@ assert said("Address already in use") and not said("unknown entries")
 expect_log("ERROR mount: ")
 made = start("unshare", "--mount", "sh", "-c", 'mount -t tmpfs none /dev && '
              'mknod -m 666 /dev/null c 1 3 && exec "$0" "$1" made kept',
-             os.environ["SOURCE"] + "/tools/run", TOPICFS)
+             os.environ["SOURCE"] + "/packaging/tools/run", TOPICFS)
 wait_until(lambda: said("The broker runs without a mount"), READY_S)
 round_trip(b"without FUSE")
 made.terminate()

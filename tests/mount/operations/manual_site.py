@@ -34,7 +34,7 @@ def build(root: Path, site: Path) -> subprocess.CompletedProcess:
 
 def check_sample() -> None:
     root = Path(CASE_DIR, "sample")
-    shutil.copytree(SOURCE / "tools/site", root / "tools/site")
+    shutil.copytree(SOURCE / "packaging/tools/site", root / "packaging/tools/site")
     shutil.copy(SOURCE / "mkdocs.yml", root)
     (root / "docs").mkdir()
     (root / "docs/README.md").write_text("# Manual\n")

@@ -93,7 +93,7 @@ purge() {
 		db_get() { RET=$1; }
 	END
 	sed "s|/usr/share/debconf|.|; s|^data=.*|data=data|; s|^mount=.*|mount=mnt|" \
-		"$SOURCE/debian/topicfs.postrm" >postrm
+		"$SOURCE/packaging/debian/topicfs.postrm" >postrm
 	sh postrm purge
 }
 rm -r data

@@ -16,7 +16,7 @@ def said() -> str:
 enter_network()  # Its default ports may be in use on this machine.
 os.chdir(CASE_DIR)
 with open("log.run", "wb") as log:
-    made = subprocess.Popen([f"{ROOT}/tools/run", TOPICFS, "made", "kept"], stderr=log)
+    made = subprocess.Popen([f"{ROOT}/packaging/tools/run", TOPICFS, "made", "kept"], stderr=log)
 try:
     ready = wait_until(lambda: re.search(r"http://127\.0\.0\.1:(\d+)/\n", said()), READY_S, "URL")
     wait_until(lambda: "Ctrl-C stops it" in said(), READY_S, "the broker is ready")

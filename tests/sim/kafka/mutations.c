@@ -2,7 +2,7 @@
  * Sends randomly damaged Kafka requests to the brokers of a simulated cluster. A broker may respond
  * or hang up, but it must not crash, leak or stop serving. tests/fuzz/stream.c covers the framing.
  */
-#include "record/record_wire.h"
+#include "lib/record/record_wire.h"
 #include "tests/lib/add_original.h"
 #include "tests/sim/kafka/simsocket.h"
 

@@ -6,7 +6,7 @@
  * coordinator. Any request may fail. No broker may abort or log an error, the next coordinator must
  * load the group, and the offsets of a committed transaction must be complete.
  */
-#include "daemon/coordinator/coordinator_impl.h"
+#include "daemon/coordinators/groups/coordinator_impl.h"
 #include "tests/sim/kafka/simsocket.h"
 
 #include <fcntl.h>

@@ -1,6 +1,6 @@
 #include "tests/sim/kafka/simkafka.h"
 
-#include "record/record_wire.h"
+#include "lib/record/record_wire.h"
 #include "tests/lib/add_original.h"
 
 #include <endian.h>

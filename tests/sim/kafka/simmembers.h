@@ -8,7 +8,7 @@
 #ifndef TOPICFS_TESTS_SIMMEMBERS_H
 #define TOPICFS_TESTS_SIMMEMBERS_H
 
-#include "groups/kafka/roster.h"
+#include "daemon/coordinators/core/kafka/roster.h"
 #include "tests/sim/kafka/simsocket.h"
 
 #define MEMBERS_TOPIC "consumed"

@@ -5,7 +5,7 @@
 #ifndef TOPICFS_TESTS_SIMSOCKET_H
 #define TOPICFS_TESTS_SIMSOCKET_H
 
-#include "protocol/api.h"
+#include "lib/protocol/api.h"
 #include "tests/sim/lib/simcluster.h"
 
 struct simsocket;

@@ -1,7 +1,7 @@
 #include "tests/sim/kafka/simtransact.h"
 
-#include "base/name.h"
-#include "record/record_wire.h"
+#include "lib/base/name.h"
+#include "lib/record/record_wire.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,7 +1,7 @@
 #include "tests/sim/kafka/simtransact.h"
 
-#include "daemon/host/host.h"
-#include "record/record_wire.h"
+#include "daemon/core/host.h"
+#include "lib/record/record_wire.h"
 #include "tests/lib/add_original.h"
 
 #include <errno.h>

@@ -3,9 +3,9 @@
 #include "tests/sim/lib/simworkers.h"
 
 #include "daemon/cluster/cluster_impl.h"
-#include "daemon/metalog/metalog.h"
-#include "daemon/metalog/quorum.h"
 #include "fusefs/backend_topics.h"
+#include "raft/metalog/metalog.h"
+#include "raft/metalog/quorum.h"
 #include "replication/part_replica.h"
 
 #include <errno.h>

@@ -4,7 +4,7 @@
 #include "tests/sim/lib/simworkers.h"
 
 #include "daemon/cluster/cluster_impl.h"
-#include "daemon/metalog/quorum.h"
+#include "raft/metalog/quorum.h"
 #include "replication/part_replica.h"
 
 #include <errno.h>

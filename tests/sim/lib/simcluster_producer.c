@@ -6,7 +6,7 @@
  * record must be at its acknowledged offset, and the leader must not reject a correct sequence
  * number unless a power loss of all brokers has lost records.
  */
-#include "record/record_wire.h"
+#include "lib/record/record_wire.h"
 #include "tests/sim/lib/simcluster.h"
 
 #include <errno.h>

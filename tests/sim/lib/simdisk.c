@@ -1,6 +1,6 @@
 #include "tests/sim/lib/simdisk_impl.h"
 
-#include "base/hash.h"
+#include "lib/base/hash.h"
 
 #include <errno.h>
 #include <stdio.h>

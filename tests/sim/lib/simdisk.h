@@ -16,7 +16,7 @@
 #ifndef TOPICFS_TESTS_SIMDISK_H
 #define TOPICFS_TESTS_SIMDISK_H
 
-#include "base/buf.h"
+#include "lib/base/buf.h"
 #include "store/disk/disk.h"
 
 struct simdisk;

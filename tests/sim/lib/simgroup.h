@@ -1,7 +1,7 @@
 /*
  * A group in a world of its own (tests/sim/model_groups.c): a coordinator that does what
- * daemon/coordinator does with it, a partition of __consumer_offsets in an array, topics whose
- * records are numbers, and processes that read, stall and die. Virtual time, one seed.
+ * daemon/coordinators/groups does with it, a partition of __consumer_offsets in an array, topics
+ * whose records are numbers, and processes that read, stall and die. Virtual time, one seed.
  *
  * The world knows at every moment what the processes know (what they were given and have not dealt
  * with, what their lines say), and checks by that alone, not by what the group says of itself:
@@ -19,7 +19,7 @@
 #ifndef TOPICFS_TESTS_SIMGROUP_H
 #define TOPICFS_TESTS_SIMGROUP_H
 
-#include "groups/group_record.h"
+#include "daemon/coordinators/core/group_record.h"
 
 #include <stdio.h>
 #include <stdlib.h>

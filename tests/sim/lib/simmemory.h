@@ -1,7 +1,7 @@
 /*
  * Memory that runs out. The archives of a program that is linked with this have their calls of
- * malloc() and its kin renamed to the functions of simmemory.c (mk/test_programs.mk), so that the
- * n-th allocation of the broker fails while the test's own do not.
+ * malloc() and its kin renamed to the functions of simmemory.c (packaging/mk/test_programs.mk), so
+ * that the n-th allocation of the broker fails while the test's own do not.
  */
 #ifndef TOPICFS_TESTS_SIMMEMORY_H
 #define TOPICFS_TESTS_SIMMEMORY_H

@@ -1,11 +1,11 @@
 #include "tests/sim/lib/simmount.h"
 
 #include "daemon/config/commands.h"
-#include "daemon/notifier.h"
+#include "daemon/process/notifier.h"
 #include "fusefs/caller.h"
 #include "fusefs/permission/permission.h"
 #include "fusefs/session.h"
-#include "io/disk.h"
+#include "lib/io/disk.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -50,7 +50,7 @@ bool simmount_is_gone(void)
 	return mount_now && is_stopped(mount_now);
 }
 
-/* ---- io/disk.h ---- */
+/* ---- lib/io/disk.h ---- */
 
 int io_disk_open(const char *data_dir, const struct io_disk_config *config, struct disk **ret)
 {

@@ -1,5 +1,5 @@
 /*
- * The whole of `topicfs broker` (cmd_broker: start, loop, end) without a kernel: what io/ and
+ * The whole of `topicfs broker` (cmd_broker: start, loop, end) without a kernel: what lib/io/ and
  * fusefs/session.c define is defined here, over a simulated disk and a mount whose requests a test
  * makes; and the clocks and poll(2), so that time is virtual and one seed gives one run. A program
  * that uses this is linked with it in their place; all else comes from the archives of the binary,

@@ -1,6 +1,6 @@
 #include "tests/sim/lib/simmount_co.h"
 
-#include "base/assert.h"
+#include "lib/base/assert.h"
 
 #include <stdint.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /*
- * An in-memory implementation of the network between brokers (net/net.h), in virtual time. It
+ * An in-memory implementation of the network between brokers (lib/net/net.h), in virtual time. It
  * defines tcp_open(), so a program that links it uses no sockets.
  *
  * As with TCP, a broker sends on the connection that it opened. Data sent on a cut link arrives
@@ -14,7 +14,7 @@
 #ifndef TOPICFS_TESTS_SIMNET_H
 #define TOPICFS_TESTS_SIMNET_H
 
-#include "net/tcp.h"
+#include "lib/net/tcp.h"
 
 #define SIMNET_HOSTS 8
 

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* The same values as in net/tcp.c. */
+/* The same values as in lib/net/tcp.c. */
 #define CONNECT_US 1000000
 #define REDIAL_MIN_US 50000
 #define REDIAL_MAX_US 1000000

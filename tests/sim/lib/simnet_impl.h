@@ -7,7 +7,7 @@
 
 #include "tests/sim/lib/simnet.h"
 
-#include "base/list.h"
+#include "lib/base/list.h"
 
 #define PORT 9301U
 #define SILENCE_US 4000000 /* a connection breaks after this long without an ACK */

@@ -1,6 +1,6 @@
 #include "tests/sim/lib/simsweep.h"
 
-#include "base/log.h"
+#include "lib/base/log.h"
 #include "tests/lib/part.h"
 #include "tests/sim/lib/simmemory.h"
 

@@ -1,10 +1,10 @@
 /*
  * What groups keep over stops: see tests/fault/sweep_groups.c.
  */
-#include "daemon/coordinator/offsets_view.h"
+#include "daemon/coordinators/groups/offsets_view.h"
 #include "tests/sim/lib/simworld_impl.h"
 
-#include "daemon/coordinator/coordinator_impl.h"
+#include "daemon/coordinators/groups/coordinator_impl.h"
 
 #include <errno.h>
 #include <setjmp.h>

@@ -1,11 +1,11 @@
 /*
- * Replaces daemon/mirror_process.c at link time. A child runs the core of topicfs-mirror, and
- * reaches the gateways over a network that delays, splits and cuts its connections.
+ * Replaces daemon/process/mirror_process.c at link time. A child runs the core of topicfs-mirror,
+ * and reaches the gateways over a network that delays, splits and cuts its connections.
  */
 #include "tests/sim/mirrors/regions.h"
 
-#include "daemon/mirror_process.h"
-#include "mirror/source/source.h"
+#include "daemon/process/mirror_process.h"
+#include "programs/mirror/source/source.h"
 
 #include <errno.h>
 #include <stdlib.h>

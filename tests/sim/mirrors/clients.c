@@ -1,7 +1,7 @@
 /* The programs that run in both regions. The writers of a mirror must be rejected. */
 #include "tests/sim/mirrors/regions.h"
 
-#include "record/record_wire.h"
+#include "lib/record/record_wire.h"
 #include "tests/sim/kafka/simtransact.h"
 
 #include <errno.h>

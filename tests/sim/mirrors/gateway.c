@@ -7,7 +7,7 @@
  */
 #include "tests/sim/mirrors/regions.h"
 
-#include "record/record_wire.h"
+#include "lib/record/record_wire.h"
 
 #include <endian.h>
 #include <errno.h>

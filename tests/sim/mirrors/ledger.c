@@ -18,9 +18,9 @@
  */
 #include "tests/sim/mirrors/regions.h"
 
-#include "base/hash.h"
-#include "daemon/host/host.h"
-#include "daemon/metalog/metalog.h"
+#include "daemon/core/host.h"
+#include "lib/base/hash.h"
+#include "raft/metalog/metalog.h"
 #include "replication/part_replica.h"
 
 #include <stdio.h>

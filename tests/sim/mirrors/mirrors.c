@@ -6,7 +6,7 @@
  */
 #include "tests/sim/mirrors/regions.h"
 
-#include "base/hash.h"
+#include "lib/base/hash.h"
 #include "tests/lib/seeds.h"
 
 #include <errno.h>

@@ -1,8 +1,8 @@
 /*
  * Two simulated clusters (simcluster.h) in lockstep, their clients, and a link between them.
  *
- * The brokers are complete, and the link runs the real Kafka client of mirror/source. Only the
- * event loop of topicfs-mirror (child.c) and the gateway (gateway.c) are replaced.
+ * The brokers are complete, and the link runs the real Kafka client of programs/mirror/source. Only
+ * the event loop of topicfs-mirror (child.c) and the gateway (gateway.c) are replaced.
  */
 #ifndef TOPICFS_TESTS_SIM_REGIONS_H
 #define TOPICFS_TESTS_SIM_REGIONS_H

@@ -3,7 +3,7 @@
  * random appends, leases, acknowledgments, clock jumps, deletions, truncations and failovers. A
  * failover loads the chunks as they were last stored, and some holders reclaim their leases.
  */
-#include "groups/queue_record.h"
+#include "daemon/coordinators/core/queue_record.h"
 #include "tests/lib/seeds.h"
 
 #include <stdio.h>

@@ -1,7 +1,7 @@
 /* Scripts that act between the slices of a large commit through the mount. */
 #include "tests/sim/rules/simrules.h"
 
-#include "daemon/transactions/transactions_impl.h"
+#include "daemon/coordinators/transactions/transactions_impl.h"
 
 #include <errno.h>
 #include <fcntl.h>

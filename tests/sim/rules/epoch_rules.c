@@ -1,7 +1,7 @@
 /* Scripts that check what a Kafka consumer learns about leader epochs during a failover. */
 #include "tests/sim/rules/simrules.h"
 
-#include "protocol/error.h"
+#include "lib/protocol/error.h"
 #include "tests/sim/kafka/simsocket.h"
 
 #include <stdio.h>

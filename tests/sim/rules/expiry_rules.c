@@ -1,7 +1,7 @@
 /* Checks that a quiet broker erases a topic within an hour after it has expired from the trash. */
 #include "tests/sim/lib/simcluster.h"
 
-#include "daemon/host/host.h"
+#include "daemon/core/host.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,7 +1,7 @@
 /* Scripts that corrupt a replica in ways that are hard to notice or to repair. */
 #include "tests/sim/rules/simrules.h"
 
-#include "daemon/host/host.h"
+#include "daemon/core/host.h"
 #include "replication/part_fitness.h"
 #include "store/log/segment.h"
 #include "tests/sim/lib/simdamage.h"

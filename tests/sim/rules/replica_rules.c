@@ -1,7 +1,7 @@
 /* Scripts for what a replica keeps and deletes after an election, an outage or a full disk. */
 #include "tests/sim/rules/simrules.h"
 
-#include "daemon/host/host.h"
+#include "daemon/core/host.h"
 #include "replication/part_replica.h"
 #include "store/log/segment.h"
 #include "store/store_impl.h"

@@ -1,6 +1,6 @@
 #include "tests/sim/rules/simrules.h"
 
-#include "daemon/host/host.h"
+#include "daemon/core/host.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -4,7 +4,7 @@
  */
 #include "tests/sim/rules/simrules.h"
 
-#include "daemon/host/host.h"
+#include "daemon/core/host.h"
 #include "replication/part_import.h"
 #include "store/log/plog.h"
 #include "tests/sim/kafka/simsocket.h"

@@ -1,7 +1,7 @@
 /* Checks the elections after replicas have lost their page cache. */
 #include "tests/sim/rules/simrules.h"
 
-#include "base/name.h"
+#include "lib/base/name.h"
 
 #include <errno.h>
 #include <fcntl.h>

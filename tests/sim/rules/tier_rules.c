@@ -4,10 +4,10 @@
  */
 #include "tests/sim/rules/simrules.h"
 
-#include "daemon/tier/tiering.h"
+#include "daemon/tiering/tiering.h"
 #include "store/sequences_log.h"
-#include "tier/manifest.h"
-#include "tier/snapshot.h"
+#include "store/tier/manifest.h"
+#include "store/tier/snapshot.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -2,7 +2,7 @@
 #include "tests/sim/kafka/simtransact.h"
 #include "tests/sim/rules/simrules.h"
 
-#include "daemon/transactions/transactions_stage.h"
+#include "daemon/coordinators/transactions/transactions_stage.h"
 #include "store/log/plog.h"
 
 #include <errno.h>

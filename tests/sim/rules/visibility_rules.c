@@ -4,7 +4,7 @@
  */
 #include "tests/sim/rules/simrules.h"
 
-#include "daemon/host/host.h"
+#include "daemon/core/host.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -12,7 +12,7 @@
 #include "tests/sim/rules/simrules.h"
 #include "tests/sim/tier/simtier.h"
 
-#include "tier/manifest.h"
+#include "store/tier/manifest.h"
 
 #include <errno.h>
 #include <fcntl.h>

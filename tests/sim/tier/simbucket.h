@@ -1,6 +1,6 @@
 /*
- * A model object store in virtual time (tier/bucket.h). Any number of clients share one store. The
- * same seed and the same calls give the same results.
+ * A model object store in virtual time (store/tier/bucket.h). Any number of clients share one
+ * store. The same seed and the same calls give the same results.
  *
  * A request takes effect at a random time between its submission and its response, so requests
  * overtake each other. The model reports what the real client reports after its last retry.
@@ -10,7 +10,7 @@
 #ifndef TOPICFS_TESTS_SIMBUCKET_H
 #define TOPICFS_TESTS_SIMBUCKET_H
 
-#include "tier/bucket.h"
+#include "store/tier/bucket.h"
 
 struct simbucket;
 struct simdisk;

@@ -1,5 +1,6 @@
-/* Replaces bucket/client at link time, so that the brokers of a fleet use the model store. */
-#include "bucket/client/client.h"
+/* Replaces programs/bucket/client at link time, so that the brokers of a fleet use the model store.
+ */
+#include "programs/bucket/client/client.h"
 #include "tests/sim/lib/simmount_fleet.h"
 
 #include <errno.h>

@@ -1,8 +1,8 @@
 #include "tests/sim/tier/simtier.h"
 
 #include "daemon/cluster/cluster_impl.h"
-#include "tier/manifest.h"
-#include "tier/snapshot.h"
+#include "store/tier/manifest.h"
+#include "store/tier/snapshot.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 /*
- * Randomized test of the claim and the floor (tier/signs.h). A restore takes over a snapshot while
- * the old cluster uploads and sweeps, or before it returns. If the restore accepts the snapshot,
- * none of the snapshot's objects is ever deleted.
+ * Randomized test of the claim and the floor (store/tier/signs.h). A restore takes over a snapshot
+ * while the old cluster uploads and sweeps, or before it returns. If the restore accepts the
+ * snapshot, none of the snapshot's objects is ever deleted.
  *
  *   take_over 1 SEED      prints the history of that seed
  */
@@ -9,8 +9,8 @@
 #include "tests/sim/rules/simrules.h"
 #include "tests/sim/tier/simtier.h"
 
-#include "tier/signs.h"
-#include "tier/snapshot.h"
+#include "store/tier/signs.h"
+#include "store/tier/snapshot.h"
 
 #include <fcntl.h>
 #include <stdlib.h>

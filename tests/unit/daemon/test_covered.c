@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-#include "daemon/covered.h"
+#include "daemon/process/covered.h"
 
 /* The test runner provides a private working directory and deletes it afterward. */
 static char names[1000];

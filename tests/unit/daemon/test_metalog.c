@@ -1,6 +1,6 @@
 /* A change of metadata is appended, made stable, applied, and then answered, in this order. */
-#include "base/log.h"
-#include "daemon/metalog/metalog.h"
+#include "lib/base/log.h"
+#include "raft/metalog/metalog.h"
 #include "store/log/segment.h"
 #include "tests/sim/lib/simdisk.h"
 

@@ -1,9 +1,9 @@
 /* Tests what the brokers accept from a restricted client-only mount that runs modified software. */
 #include "daemon/access/mount_commands.h"
 #include "fusefs/forward/guest_scope.h"
-#include "metadata/access/acls.h"
-#include "metadata/access/scope.h"
-#include "metadata/access/users.h"
+#include "raft/metadata/access/acls.h"
+#include "raft/metadata/access/scope.h"
+#include "raft/metadata/access/users.h"
 #include "tests/lib/metadata_fixture.h"
 
 #include <linux/fuse.h>

@@ -1,5 +1,5 @@
 /* Tests resumable producers: positioned writes, recovery from the log, and the state record. */
-#include "daemon/producers/producer.h"
+#include "daemon/coordinators/producers/producer.h"
 
 #include <errno.h>
 #include <setjmp.h>

@@ -1,6 +1,6 @@
 /* Tests the cluster's metadata log on one of its brokers. */
-#include "base/log.h"
-#include "daemon/metalog/quorum.h"
+#include "lib/base/log.h"
+#include "raft/metalog/quorum.h"
 #include "tests/sim/lib/simdisk.h"
 
 #include <errno.h>

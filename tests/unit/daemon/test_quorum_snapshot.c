@@ -1,6 +1,6 @@
 /* Tests that the metadata log applies Raft's updates correctly when several arrive together. */
-#include "daemon/metalog/quorum.h"
-#include "metadata/metadata.h"
+#include "raft/metadata/metadata.h"
+#include "raft/metalog/quorum.h"
 #include "tests/lib/store_fixture.h"
 
 #define SELF 1U

@@ -1,5 +1,5 @@
 /* Tests that transaction records round-trip, and that malformed records are rejected. */
-#include "daemon/transactions/transactions_impl.h"
+#include "daemon/coordinators/transactions/transactions_impl.h"
 
 #include <errno.h>
 #include <setjmp.h>

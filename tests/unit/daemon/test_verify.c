@@ -1,10 +1,10 @@
 /* What verify says of partitions that nobody opened between a power loss and a clean stop: recovery
  * is still to come, and that is no fault. And of names that are no file's: whatever one of them is,
  * it is told, and the rest is looked at. */
-#include "base/log.h"
 #include "daemon/config/commands.h"
-#include "daemon/metalog/metalog.h"
-#include "io/disk.h"
+#include "lib/base/log.h"
+#include "lib/io/disk.h"
+#include "raft/metalog/metalog.h"
 #include "store/checkpoint.h"
 
 #include <errno.h>

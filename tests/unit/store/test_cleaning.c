@@ -1,6 +1,6 @@
 #include "tests/lib/store_fixture.h"
 
-#include "base/hash.h"
+#include "lib/base/hash.h"
 #include "store/copy.h"
 #include "store/log/clean.h"
 #include "store/log/segment.h"

@@ -1,7 +1,7 @@
 /* Missing segments in a compacted log, on a single broker. */
 #include "tests/lib/store_fixture.h"
 
-#include "base/hash.h"
+#include "lib/base/hash.h"
 #include "store/checkpoint.h"
 #include "store/copy.h"
 #include "store/log/segment.h"

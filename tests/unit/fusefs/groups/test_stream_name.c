@@ -1,6 +1,6 @@
 #include "fusefs/groups/stream_name.h"
 
-#include "base/limits.h"
+#include "lib/base/limits.h"
 
 #include <errno.h>
 #include <setjmp.h>

@@ -1,0 +1,55 @@
+# The group coordinator: offsets, members and dead letters.
+FOLDERS += daemon/coordinators/groups
+daemon/coordinators/groups_SRC := coordinator.c coordinator_access.c coordinator_acks.c \
+	coordinator_begin.c coordinator_damage.c coordinator_failover.c coordinator_holds.c \
+	coordinator_letter.c coordinator_log.c coordinator_lower.c coordinator_member.c \
+	coordinator_metrics.c coordinator_offset.c coordinator_pending.c \
+	coordinator_lookup.c coordinator_chores.c coordinator_dlq.c coordinator_import.c \
+	coordinator_kafka.c coordinator_mode.c coordinator_topics.c coordinator_text.c \
+	coordinator_load.c coordinator_transact.c hold_message.c offsets_view.c \
+	coordinator_resume.c coordinator_clients.c coordinator_roster.c coordinator_sender.c \
+	coordinator_backlog.c \
+	coordinator_expiry.c coordinator_retain.c \
+	coordinator_age.c coordinator_problems.c coordinator_watch.c \
+	coordinator_who.c coordinator_lag.c
+daemon/coordinators/groups_USES := lib/record daemon/coordinators/core raft/metadata \
+	replication/part.h replication/part_cursor.h replication/part_import.h fusefs daemon/core \
+	lib/protocol
+daemon/coordinators/groups_CHECKS := sweep_groups damage_groups resumed_members group_users \
+	kafka_commit_order members acl_copies cluster group_access group_grown group_join \
+	group_letters group_letters_refused group_reset group_seek_many group_streams group_unseen \
+	kafka_offsets_topic kafka_rolling known mirror_offsets queue_dlq_tiered queue_workers \
+	round_budget rude steps transaction_shards group_rules
+
+# Work queues: leases, acknowledgments and their stored state.
+FOLDERS += daemon/coordinators/queues
+daemon/coordinators/queues_SRC := queues.c queues_ack.c queues_feed.c queues_log.c queues_mounts.c \
+	queues_backlog.c queues_problems.c queues_scan.c queues_text.c queues_worker.c
+daemon/coordinators/queues_USES := $(daemon/coordinators/groups_USES) daemon/coordinators/groups
+daemon/coordinators/queues_CHECKS := queue_rules queue_workers queue_retention queue_store_down \
+	mixed queue_access queue_ack queue_hand_over queue_lost_end queue_mode queue_turns \
+	resumed_members skip_rules
+
+# Resumable producers.
+FOLDERS += daemon/coordinators/producers
+daemon/coordinators/producers_SRC := producer.c producer_start.c producers.c producers_backup.c \
+	producers_failover.c producers_import.c producers_json.c producers_log.c producers_owner.c \
+	producers_receipts.c producers_refused.c producers_shards.c producers_tail.c
+daemon/coordinators/producers_USES := lib/record raft/metadata replication fusefs daemon/core
+daemon/coordinators/producers_CHECKS := producer_kept cluster_producers fsync_rules producer_shards
+
+# The transaction coordinator.
+FOLDERS += daemon/coordinators/transactions
+daemon/coordinators/transactions_SRC := transactions_drain.c \
+	transactions.c transactions_buffer.c transactions_commit.c \
+	transactions_copy.c transactions_describe.c transactions_kafka.c transactions_load.c \
+	transactions_owner.c transactions_record.c transactions_recover.c transactions_sequence.c \
+	transactions_stage.c transactions_stage_record.c transactions_holds.c \
+	transactions_collect.c transactions_intent.c transactions_lookup.c transactions_slices.c \
+	transactions_shards.c transactions_switch.c transactions_verify.c
+daemon/coordinators/transactions_USES := lib/record daemon/coordinators/core replication fusefs \
+	daemon/core daemon/coordinators/groups daemon/coordinators/producers
+daemon/coordinators/transactions_CHECKS := transaction_rules kafka_transaction_corrupt \
+	commit_rules transaction_shards kafka_fenced kafka_transaction_epochs kafka_delayed_commit \
+	test_transactions acl_table exactly_once kafka_transactions mirror_reverse round_budget \
+	rude steps sweep_kafka_transactions

@@ -1,0 +1,694 @@
+#include "daemon/coordinators/producers/producers_impl.h"
+
+#include "lib/base/array.h"
+#include "lib/base/clock.h"
+#include "lib/base/hash.h"
+#include "lib/base/log.h"
+#include "lib/base/producer_id.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+/* A scan of the table visits this many producers at a time, and then pauses. */
+#define SLICE_CNT 1024U
+#define SLICE_PAUSE_MS 50
+/* Entries of the table per hash bucket. */
+#define BUCKET_LOAD 8U
+
+/* ---- The table of producers ---- */
+
+static int compare(const struct producer *p, const uint8_t topic_id[16], const char *name)
+{
+	int r = memcmp(p->topic->id, topic_id, 16);
+
+	return r ? r : strcmp(p->name, name);
+}
+
+uint32_t producers_position(const struct producers *all, const uint8_t topic_id[16],
+			    const char *name)
+{
+	return ARRAY_SEARCH(i, 0, all->cnt, compare(all->v[i], topic_id, name) < 0);
+}
+
+struct producer *producers_find(const struct producers *all, const struct be_topic *t,
+				const char *name)
+{
+	uint32_t i = producers_position(all, t->id, name);
+
+	return i < all->cnt && !compare(all->v[i], t->id, name) ? all->v[i] : NULL;
+}
+
+struct list *producers_near(const struct producers *all, const struct be_partition *part)
+{
+	return &all->buckets[(le32_load(part->topic->id) + part->number) %
+			     (all->cap / BUCKET_LOAD)];
+}
+
+static int grow(struct producers *all)
+{
+	uint32_t cap = all->cap ? all->cap * 2 : 64;
+	struct list *buckets = reallocarray(NULL, cap / BUCKET_LOAD, sizeof(*buckets));
+	struct producer **v = buckets ? realloc(all->v, cap * sizeof(struct producer *)) : NULL;
+
+	if (!v) {
+		free(buckets);
+		return -ENOMEM;
+	}
+	ASSERT(cap / BUCKET_LOAD);
+	free(all->buckets);
+	all->buckets = buckets;
+	all->v = v;
+	all->cap = cap;
+	for (uint32_t i = 0; i < cap / BUCKET_LOAD; i++)
+		list_init(&buckets[i]);
+	for (uint32_t i = 0; i < all->cnt; i++) {
+		list_init(&v[i]->by_part);
+		list_put(producers_near(all, v[i]->be.part), &v[i]->by_part);
+	}
+	return 0;
+}
+
+struct producer *producers_add(struct producers *all, struct be_topic *t, const char *name,
+			       uint32_t part_cnt)
+{
+	uint32_t at = producers_position(all, t->id, name);
+	struct producer *p;
+
+	if (all->cnt == all->cap && grow(all))
+		return NULL;
+	p = calloc(1, sizeof(*p) + strlen(name) + 1);
+	if (!p)
+		return NULL;
+	memcpy(p->name, name, strlen(name) + 1);
+	p->all = all;
+	p->topic = t;
+	p->is_json = p->be.is_spread = producer_is_json(name);
+	p->epoch = -1;
+	p->s.part_cnt = part_cnt;
+	p->be.part = t->parts[producer_partition(name, part_cnt)];
+	list_init(&p->dirty);
+	list_init(&p->unsure);
+	list_init(&p->by_part);
+	list_put(producers_near(all, p->be.part), &p->by_part);
+	buf_init(&p->tail);
+	ARRAY_OPEN_GAP(all->v, all->cnt, at);
+	all->v[at] = p;
+	producers_charge(p);
+	return p;
+}
+
+static void producer_free(struct producer *p)
+{
+	list_remove(&p->dirty);
+	host_set_state(p->all->host, &p->charge, 0, 0);
+	buf_fini(&p->tail);
+	buf_fini(&p->receipts);
+	free(p->shares);
+	free(p->backup.needs);
+	free(p);
+}
+
+/* Removes producers from the table. Each is freed when its last open file is closed. */
+static void remove_range(struct producers *all, uint32_t first, uint32_t end)
+{
+	for (uint32_t i = first; i < end; i++) {
+		struct producer *p = all->v[i];
+
+		list_remove(&p->dirty);
+		list_remove(&p->unsure);
+		list_remove(&p->by_part);
+		p->is_gone = true;
+		if (!p->opens)
+			producer_free(p);
+	}
+	if (first < end)
+		memmove(all->v + first, all->v + end, (all->cnt - end) * sizeof(struct producer *));
+	all->cnt -= end - first;
+}
+
+static void remove_at(struct producers *all, uint32_t at)
+{
+	remove_range(all, at, at + 1);
+}
+
+void producers_drop(struct producers *all, struct producer *p)
+{
+	remove_at(all, producers_position(all, p->topic->id, p->name));
+}
+
+void producers_forget(struct producers *all)
+{
+	remove_range(all, 0, all->cnt);
+}
+
+void producers_on_deleted(struct producer_shards *shards, struct be_topic *t)
+{
+	struct producers *all = shards ? producers_of(shards, t) : NULL;
+	uint32_t first, end;
+
+	if (!all)
+		return;
+	first = end = producers_position(all, t->id, "");
+	for (; end < all->cnt && all->v[end]->topic == t; end++) {
+		struct producer *p = all->v[end];
+
+		if (p->is_stored && producers_write_record(all, p, true))
+			LOG_AT(LOG_WARN, t->name, 0,
+			       "cannot record the removal of producer %s; it will be removed at "
+			       "the next startup",
+			       p->name);
+	}
+	remove_range(all, first, end);
+	producers_end_steps(all, t);
+}
+
+/* ---- Calls from the mount ---- */
+
+static struct producers *shard_of(void *ctx, const struct be_topic *t)
+{
+	return producers_of(((struct host *)ctx)->producers, t);
+}
+
+/* Validates the producer's name and opens the log of its partition. */
+static int look_up(struct be_topic *t, const char *name, const struct producer *p,
+		   struct be_why *why)
+{
+	uint32_t partition;
+	int r = producer_name(name, &partition);
+
+	if (r || t->internal || (partition != UINT32_MAX && partition >= t->part_cnt))
+		return -ENOENT;
+	return part_open(p ? p->be.part : t->parts[producer_partition(name, t->part_cnt)], why);
+}
+
+/* Finds a producer and brings its state up to date. *ret is NULL if the name was never used. */
+static int get(struct producers *all, struct be_topic *t, const char *name, struct producer **ret,
+	       struct be_why *why)
+{
+	int r = producers_own(all, why);
+
+	*ret = producers_find(all, t, name);
+	if (!r)
+		r = look_up(t, name, *ret, why);
+	return r || !*ret ? r : producers_ready(all, *ret, why);
+}
+
+static int size_of(void *ctx, struct be_topic *t, const char *name, struct be_producer *ret,
+		   struct be_why *why)
+{
+	struct producer *p;
+	int r = get(shard_of(ctx, t), t, name, &p, why);
+
+	if (r)
+		return r;
+	/* A client that trusted an outdated size might see no reason to write, and so no error. */
+	*ret = p && !producers_is_outdated(p) ? p->be
+					      : (struct be_producer){ .written_ms = t->created_ms };
+	return 0;
+}
+
+static const char *next(void *ctx, struct be_topic *t, const char *after)
+{
+	const struct producers *all = shard_of(ctx, t);
+	uint32_t i = producers_position(all, t->id, after);
+
+	for (; i < all->cnt && all->v[i]->topic == t; i++) {
+		const struct producer *p = all->v[i];
+
+		/* Hide producers without data. An open or a rejected write can also create an
+		 * entry. */
+		if (p->be.size && strcmp(p->name, after) != 0)
+			return p->name;
+	}
+	return NULL;
+}
+
+/* Takes a session that an open continues, or 0, and removes its flag. */
+static int admit_session(struct producers *all, uint64_t *session, struct be_why *why)
+{
+	const bool is_trusted = !(*session & BE_SESSION_UNTRUSTED);
+
+	/* A single broker does not store every session, but those of thin mounts outlive it. */
+	if (!all->host->cluster)
+		all->session = MAX(all->session, (uint64_t)all->host->now_ms << 10);
+	*session &= ~BE_SESSION_UNTRUSTED;
+	if (!is_trusted && *session > all->session) {
+		snprintf(why->text, sizeof(why->text),
+			 "the producer's session is unknown: reopen the file");
+		return -EBADMSG;
+	}
+	all->session = MAX(all->session, *session);
+	return 0;
+}
+
+static int open_one(void *ctx, struct be_topic *t, const char *name, bool writes, uint64_t session,
+		    struct be_producer **ret, struct be_why *why)
+{
+	struct producers *all = shard_of(ctx, t);
+	const bool is_thin = session & BE_SESSION_UNTRUSTED;
+	struct producer *p;
+	int r = get(all, t, name, &p, why);
+
+	if (r)
+		return r;
+	/* In every other directory, this suffix takes records as JSON. */
+	if (writes && !(session & ~BE_SESSION_UNTRUSTED) && !(p && p->be.size) &&
+	    producer_ends_in(name, ".jsonl")) {
+		snprintf(why->text, sizeof(why->text),
+			 "a new producer cannot end in .jsonl: omit that suffix to store each "
+			 "line as a value, or use .json to write records as JSON");
+		return -EINVAL;
+	}
+	/* __transaction_state is created for the first writer. */
+	if (writes && !host_topic_find(ctx, tenure_topic_name(&all->tenure)))
+		return -EINPROGRESS;
+	if (!p)
+		p = producers_add(all, t, name, t->part_cnt);
+	if (!p)
+		return -ENOMEM;
+	p->opens++;
+	r = admit_session(all, &session, why);
+	if (writes && !session)
+		r = producers_admit(p, why);
+	if (!r && writes && !session && (all->host->cluster || is_thin || p->s.session))
+		r = producers_new_session(all, p, &session);
+	else if (!r && writes && !session)
+		session = ++all->session;
+	if (r) {
+		producers_release(all, p);
+		return r;
+	}
+	if (writes) {
+		p->be.session = MAX(p->be.session, session);
+		p->resent = (struct producer_mark){ 0 };
+		/* A thin mount can return after its file has been closed here. */
+		p->is_fenced &= !is_thin;
+	}
+	p->new_to = 0;
+	*ret = &p->be;
+	return 0;
+}
+
+static int resume_one(void *ctx, struct be_topic *t, const char *name, uint64_t session,
+		      struct be_producer **ret)
+{
+	struct producers *all = shard_of(ctx, t);
+	struct producer *p = producers_find(all, t, name);
+
+	if (!p)
+		p = producers_add(all, t, name, t->part_cnt);
+	if (!p)
+		return -ENOMEM;
+	p->opens++;
+	p->be.session = MAX(p->be.session, session);
+	all->session = MAX(all->session, session);
+	*ret = &p->be;
+	return 0;
+}
+
+void producers_release(struct producers *all, struct producer *p)
+{
+	producers_charge(p);
+	if (--p->opens)
+		return;
+	if (p->is_gone)
+		producer_free(p);
+	else if (!p->is_stored)
+		producers_drop(all, p);
+}
+
+static void close_one(void *ctx, struct be_producer *be)
+{
+	struct producer *p = CONTAINER_OF(be, struct producer, be);
+
+	producers_release(p->all, p);
+}
+
+/* Waits for the step that blocked the last request, or else for __transaction_state. */
+static int wait_to_retry(void *ctx, struct completion *token)
+{
+	struct producer_shards *shards = ((struct host *)ctx)->producers;
+	struct producer_step *s = shards->blocked;
+	int r;
+
+	if (!s)
+		return producers_create_topic(shards, token);
+	shards->blocked = NULL;
+	r = buf_reserve(&s->waiting, sizeof(uint64_t));
+	if (r)
+		return r;
+	buf_put_le64(&s->waiting, completion_id(token));
+	return -EINPROGRESS;
+}
+
+/* ---- Writing ---- */
+
+/* The number must be persisted before any line, or recovery could not attribute the lines. */
+int producers_begin(struct producers *all, struct producer *p)
+{
+	int r = disk_random(all->host->disk, &p->s.number, sizeof(p->s.number));
+
+	if (r)
+		return r;
+	p->s.number &= PRODUCER_ID_INTERNAL_MASK;
+	p->epoch = p->is_json ? -1 : part_leader_epoch(p->be.part);
+	producers_mark_current(p);
+	p->s.safe = p->mark = p->s.at;
+	r = producers_write_record(all, p, false);
+	/* The record becomes durable no later than the first lines. */
+	if (!r && !all->host->cluster)
+		r = store_fsync(all->host->store, all->home->log, all->host->now_ms,
+				completion_id(NULL));
+	return r == -EINPROGRESS ? 0 : r;
+}
+
+void producers_set_dirty(struct producers *all, struct producer *p)
+{
+	if (!list_is_empty(&p->dirty))
+		return;
+	if (list_is_empty(&all->dirty))
+		all->write_ms =
+			all->host->mono_us / 1000 +
+			(all->host->cluster ? PRODUCERS_SHARED_WRITE_MS : PRODUCERS_WRITE_MS);
+	list_put(&all->dirty, &p->dirty);
+}
+
+/* Appends the tail followed by len bytes that end in a newline. The batch metadata of a single line
+ * is written later. */
+static int append(struct producers *all, struct producer *p, const char *data, size_t len,
+		  struct be_why *why)
+{
+	struct iovec iov[2] = { { p->tail.data, p->tail.len }, { (void *)(uintptr_t)data, len } };
+	bool joins = p->tail.len > 0;
+	size_t whole = p->tail.len + len;
+	struct be_partition *part = p->be.part;
+	struct part_appended done;
+	int r;
+
+	part->log->producer = (struct plog_producer){
+		.id = p->s.number, .base_sequence = producer_sequence(p->s.at.pos), .epoch = -1
+	};
+	r = part_append_lines(part, joins ? iov : iov + 1, joins ? 2 : 1, whole,
+			      (uint32_t)hash_newline_cnt(data, len), false, &done, why);
+	part->log->producer = (struct plog_producer){ -1, -1, -1, 0 };
+	if (r)
+		return r;
+	producers_note_start(p, data, len, &p->start);
+	p->s.at.pos += whole;
+	producers_mark_current(p);
+	buf_reset(&p->tail);
+	producers_set_dirty(all, p);
+	return 0;
+}
+
+/* ---- New data ---- */
+
+/* Stores a prefix of the data and returns its length in *ret_len. The prefix ends early if the disk
+ * is full, and at the start or end of bad lines. */
+static int take(struct producers *all, struct producer *p, const char *data, size_t len,
+		size_t *ret_len, struct be_why *why)
+{
+	size_t fit, complete, kept;
+	const char *nl;
+	bool skips;
+	int r = producers_next_lines(all, p, data, len, &fit, &skips, why);
+
+	if (r)
+		return r;
+	nl = memrchr(data, '\n', fit);
+	complete = nl ? (size_t)(nl - data) + 1 : 0;
+	/* An append makes this check itself. */
+	r = p->is_stored && complete && !skips ? 0 : part_check(p->be.part, why);
+	if (!r && !p->is_stored)
+		r = producers_put_bytes(all, p, NULL, 0);
+	if (!r && skips) {
+		r = producers_skip(all, p, data, fit);
+		*ret_len = r ? 0 : fit;
+		return r;
+	}
+	if (!r && complete)
+		r = append(all, p, data, complete, why);
+	if (r)
+		return r;
+	*ret_len = complete;
+	kept = p->tail.len;
+	if (complete == fit)
+		return 0;
+	/* An incomplete line is acknowledged only after it is in the producer's record. */
+	buf_put(&p->tail, data + complete, fit - complete);
+	r = buf_err(&p->tail);
+	if (!r)
+		r = producers_write_tail(all, p);
+	if (!r) {
+		*ret_len = fit;
+		return 0;
+	}
+	p->tail.len = kept;
+	p->tail.err = 0;
+	return complete ? 0 : r;
+}
+
+static int take_all(struct producers *all, struct producer *p, const char *data, size_t len,
+		    size_t *ret_len, struct be_why *why)
+{
+	size_t taken = 1;
+	int r = 0;
+
+	for (*ret_len = 0; !r && taken && *ret_len < len; *ret_len += taken) {
+		taken = 0;
+		r = take(all, p, data + *ret_len, len - *ret_len, &taken, why);
+	}
+	return r;
+}
+
+/* Checks a write's session and position. Its first *ret_known bytes are already stored. */
+static int check_write(struct producer *p, uint64_t session, uint64_t pos, const char *data,
+		       size_t len, size_t *ret_known, struct be_why *why)
+{
+	const struct be_producer *be = &p->be;
+	size_t known, old;
+	int r = producers_admit(p, why);
+
+	if (r)
+		return r;
+	if (session != be->session) {
+		snprintf(why->text, sizeof(why->text),
+			 "fenced: another process has opened this producer for writing");
+		return -ESTALE;
+	}
+	if (producer_take(be->size, pos, len, &known)) {
+		snprintf(why->text, sizeof(why->text),
+			 "the write at position %llu would leave a gap: only %llu bytes have been "
+			 "received",
+			 (unsigned long long)pos, (unsigned long long)be->size);
+		return -EINVAL;
+	}
+	/* Do not compare the bytes that earlier steps of this same write have stored. */
+	old = pos + len == p->new_to ? (size_t)(MAX(p->new_from, pos) - pos) : known;
+	if (old && producers_differ(p, pos, data, MIN(old, known))) {
+		snprintf(why->text, sizeof(why->text),
+			 "the data differs from the bytes already stored from position %llu; a "
+			 "different file needs a new ID",
+			 (unsigned long long)pos);
+		return -EINVAL;
+	}
+	*ret_known = known;
+	return 0;
+}
+
+/* The write path for clusters and JSON producers. Each retry of the request finds more of the data
+ * stored (see producers_owner.c). */
+static int write_by_steps(struct producers *all, struct producer *p, uint64_t session, uint64_t pos,
+			  const char *data, size_t len, size_t *ret_len, struct be_why *why)
+{
+	size_t known;
+	int r;
+
+	for (;;) {
+		r = p->is_gone ? -EHOSTUNREACH : producers_own(all, why);
+		if (!r)
+			r = producers_ready(all, p, why);
+		if (!r)
+			r = check_write(p, session, pos, data, len, &known, why);
+		if (r)
+			return r;
+		if (known == len)
+			break;
+		if (pos + len != p->new_to) {
+			p->new_from = pos + known;
+			p->new_to = pos + len;
+		}
+		r = producers_take_step(all, p, data + known, len - known, why);
+		if (r && r != -ENOMEM && !produce_is_for_bytes(r))
+			return r;
+		if (r)
+			break;
+	}
+	p->new_to = 0;
+	*ret_len = known;
+	/* Report a short write. The next write gets the error. */
+	if (!r || known)
+		return 0;
+	if (r != -ENOMEM)
+		producers_on_refused(all, p, data, len, why);
+	return r;
+}
+
+static int write_some(void *ctx, struct be_producer *be, uint64_t session, uint64_t pos,
+		      const char *data, size_t len, size_t *ret_len, struct be_why *why)
+{
+	struct producer *p = CONTAINER_OF(be, struct producer, be);
+	struct producers *all = p->all;
+	size_t known, taken = 0;
+	int r;
+
+	if (all->host->cluster || p->is_json)
+		return write_by_steps(all, p, session, pos == UINT64_MAX ? be->size : pos, data,
+				      len, ret_len, why);
+	if (p->step)
+		return producers_ready(all, p, why);
+	r = check_write(p, session, pos == UINT64_MAX ? be->size : pos, data, len, &known, why);
+	if (r)
+		return r;
+	if (known < len)
+		r = take_all(all, p, data + known, len - known, &taken, why);
+	be->size = p->s.at.pos + p->tail.len;
+	producers_charge(p);
+	if (taken)
+		be->written_ms = all->host->now_ms;
+	*ret_len = known + taken;
+	/* Report a short write. The next write gets the error. */
+	if (!r || *ret_len)
+		return 0;
+	if (produce_is_for_bytes(r))
+		producers_on_refused(all, p, data, len, why);
+	return r;
+}
+
+static bool append_one(void *ctx, struct be_producer *be, uint64_t session, uint64_t pos,
+		       const char *data, size_t len)
+{
+	struct producer *p = CONTAINER_OF(be, struct producer, be);
+	struct producers *all = p->all;
+	struct be_why why;
+
+	if (all->host->cluster || p->is_json || !p->is_stored || p->step || p->tail.len ||
+	    p->topic->schema || p->topic->wants_keys || session != be->session || pos != be->size ||
+	    !len || data[len - 1] != '\n' || len > p->topic->max_message_bytes)
+		return false;
+	why.text[0] = 0;
+	if (producers_admit(p, &why) || append(all, p, data, len, &why))
+		return false;
+	be->size = p->s.at.pos;
+	be->written_ms = all->host->now_ms;
+	return true;
+}
+
+int producers_delete(struct producers *all, struct producer *p, const struct producer *opened,
+		     struct be_why *why)
+{
+	int r;
+
+	if (p->be.file_cnt > (p == opened)) {
+		snprintf(why->text, sizeof(why->text),
+			 "the producer's file is open: stop its writer first");
+		return -EBUSY;
+	}
+	r = p->is_stored ? producers_write_record(all, p, true) : 0;
+	if (r)
+		return r;
+	if (p->be.size)
+		LOG_AT(LOG_INFO, p->topic->name, 0, "deleted producer %s", p->name);
+	producers_drop(all, p);
+	return 0;
+}
+
+static int delete_one(void *ctx, struct be_producer *be, struct be_why *why)
+{
+	struct producer *p = CONTAINER_OF(be, struct producer, be);
+	struct producers *all = p->all;
+	int r = producers_own(all, why);
+
+	if (r || p->is_gone)
+		return r;
+	return producers_ready(all, p, why) ?: producers_delete(all, p, p, why);
+}
+
+static int start_one(void *ctx, struct be_producer *be, uint64_t pos, struct be_why *why)
+{
+	struct producer *opened = CONTAINER_OF(be, struct producer, be), *p;
+	struct producers *all = shard_of(ctx, opened->topic);
+	int r = get(all, opened->topic, opened->name, &p, why);
+
+	if (!r)
+		r = producers_start_at(all, opened, pos, why);
+	be->home = all->home;
+	return r;
+}
+
+void producers_backend(struct producer_backend *ret)
+{
+	ret->shard_cnt = producers_shard_cnt;
+	ret->node = producers_node;
+	ret->size = size_of;
+	ret->next = next;
+	ret->open = open_one;
+	ret->resume = resume_one;
+	ret->close = close_one;
+	ret->remove = delete_one;
+	ret->start = start_one;
+	ret->begin = wait_to_retry;
+	ret->append = append_one;
+	ret->write = write_some;
+	ret->begin_sync = producers_begin_sync;
+	ret->on_synced = producers_on_synced;
+}
+
+/* ---- Background work ---- */
+
+/* Advances the checkpoints of idle producers whose partitions have grown a lot. This bounds the log
+ * scan during recovery. */
+static void advance_idle(struct producers *all, int64_t mono_ms)
+{
+	all->advance_left = all->advance_left ? MIN(all->advance_left, all->cnt) : all->cnt;
+	for (uint32_t n = 0; n < SLICE_CNT && all->advance_left; n++) {
+		struct producer *p = all->v[--all->advance_left];
+
+		if (p->is_stored && !p->step && !p->is_behind && producers_track(p))
+			producers_set_dirty(all, p);
+		if (!p->is_stored || !p->be.part->is_open || p->is_json || p->step ||
+		    p->is_behind ||
+		    part_view(p->be.part)->end_pos - p->seen_pos < PRODUCERS_BEHIND_BYTES)
+			continue;
+		producers_mark_current(p);
+		producers_set_dirty(all, p);
+	}
+	all->advance_ms = mono_ms + (all->advance_left ? SLICE_PAUSE_MS : PRODUCERS_WRITE_MS);
+}
+
+void producers_persist(struct producers *all)
+{
+	for (uint32_t i = 0; i < all->cnt; i++) {
+		struct producer *p = all->v[i];
+
+		if (!p->is_stored || !p->be.part->is_open || p->is_json || p->step ||
+		    p->is_behind || part_next_offset(p->be.part) == p->s.at.end)
+			continue;
+		producers_mark_current(p);
+		producers_set_dirty(all, p);
+	}
+	producers_write_dirty(all);
+}
+
+void producers_maintain(struct producers *all, int64_t mono_ms)
+{
+	producers_retry_scans(all);
+	/* No timer is needed for this, because appends cause ticks. */
+	if (mono_ms >= all->advance_ms)
+		advance_idle(all, mono_ms);
+	if (!list_is_empty(&all->dirty) && mono_ms >= all->write_ms)
+		producers_write_dirty(all);
+	if (!list_is_empty(&all->dirty))
+		timers_wake_at(&all->host->timers, all->write_ms);
+}

@@ -1,0 +1,68 @@
+/*
+ * Finds the records that a group or a queue has yet to finish, for the stream option `peek`.
+ */
+#include "daemon/coordinators/queues/queues_impl.h"
+
+#include <errno.h>
+#include <stdio.h>
+
+/* The most offsets of a queue that one call examines. */
+#define RUN_LEN_MAX 4096
+
+static int check_peek(void *ctx, struct be_group *g, const struct identity *who,
+		      const struct be_topic *t, struct be_why *why)
+{
+	const struct coordinator *c = coordinator_of(ctx);
+
+	return coord_refuse_away(c, coord_group_of(g), why) ?: coord_check_topic(c, who, t, why);
+}
+
+/* Waits until the partition's ends and its committed offset are up to date. */
+static int prepare(struct coordinator *c, struct coord_group *g, struct be_partition *p,
+		   struct be_why *why)
+{
+	int r = part_is_offline(p) ? 0 : part_open(p, why);
+
+	if (r)
+		return r;
+	if (part_state(p) != PART_ONLINE) {
+		snprintf(why->text, sizeof(why->text),
+			 "cannot read the backlog, because partition %u has the state %s",
+			 p->number, part_state_name(part_state(p)));
+		return -EHOSTUNREACH;
+	}
+	if (!part_is_current(p))
+		return -EBUSY;
+	return coord_check_commit(c, g, p) == -EAGAIN ? -EAGAIN : coord_wait_held(c, g);
+}
+
+static int find_backlog(void *ctx, struct be_group *bg, struct be_partition *p, int64_t *from,
+			int64_t *ret_to, struct be_why *why)
+{
+	struct coord_group *g = coord_group_of(bg);
+	int r = prepare(coordinator_of(ctx), g, p, why);
+	const struct coord_feed *f = g->queue ? feed_find(g->queue, p->topic) : NULL;
+	const struct coord_part *part = f && p->number < f->part_cnt ? f->parts[p->number] : NULL;
+	int64_t start, end, to;
+
+	if (r)
+		return r;
+	start = part_view(p)->start;
+	to = end = part_view(p)->end;
+	if (!part || !part->has_start)
+		start = coord_next_offset(g, p, coord_is_begun(g, p->topic), start, end);
+	*from = MAX(*from, start);
+	if (part) {
+		to = *from = queue_skip_done(&part->q, *from);
+		while (to < end && to - *from < RUN_LEN_MAX && !queue_is_done(&part->q, to))
+			to++;
+	}
+	*ret_to = to;
+	return 0;
+}
+
+void queue_backlog_backend(struct queue_backend *ret)
+{
+	ret->check_peek = check_peek;
+	ret->find_backlog = find_backlog;
+}

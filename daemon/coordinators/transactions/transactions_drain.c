@@ -1,0 +1,74 @@
+/* Tells links when the commits of a shard are finished. */
+#include "daemon/coordinators/transactions/transactions_stage.h"
+
+#include "replication/part_import.h"
+
+#include <errno.h>
+
+static bool is_affected(const struct be_partition *p)
+{
+	return p && p->topic->is_mirror && !p->topic->deleted;
+}
+
+static bool has_intent(const struct transactions *all)
+{
+	LIST_FOREACH(pos, &all->intents) {
+		const struct txn_intent *intent = LIST_ENTRY(pos, struct txn_intent, link);
+
+		LIST_FOREACH(part_pos, &intent->parts)
+			if (is_affected(LIST_ENTRY(part_pos, struct txn_part, link)->part))
+				return true;
+	}
+	return false;
+}
+
+static bool has_stage(const struct list *stages)
+{
+	LIST_FOREACH(pos, stages) {
+		const struct txn_stage *st = LIST_ENTRY(pos, struct txn_stage, link);
+
+		for (uint32_t i = 0; i < st->lane_cnt; i++)
+			if (is_affected(st->lanes[i]->part))
+				return true;
+	}
+	return false;
+}
+
+bool transactions_are_drained(struct transactions *all, uint64_t version)
+{
+	struct be_partition *home;
+	int r;
+
+	if (!all || all->is_away)
+		return false;
+	if (has_intent(all) || has_stage(&all->kafka.commits) || has_stage(&all->kafka.copied)) {
+		all->drain.version = 0;
+		return false;
+	}
+	r = txn_home(all, &home);
+	if (r)
+		return r == -ENOENT;
+	/* After a power loss, a commit would otherwise be resumed on a read-only topic. */
+	if (all->drain.version != version || all->drain.epoch != part_epoch(home))
+		all->drain = (struct txn_drain){ version, part_written(home), part_epoch(home) };
+	return part_is_synced(home, all->drain.end);
+}
+
+bool transactions_progress(struct transactions *all, int64_t *ret_end, int64_t *ret_oldest,
+			   int32_t *ret_epoch)
+{
+	struct be_partition *home;
+
+	if (!all || txn_home(all, &home))
+		return false;
+	*ret_end = part_written(home);
+	*ret_epoch = part_epoch(home);
+	*ret_oldest = INT64_MAX;
+	LIST_FOREACH(pos, &all->intents) {
+		const struct txn_intent *intent = LIST_ENTRY(pos, struct txn_intent, link);
+
+		if (intent->is_durable && !intent->done_ms)
+			*ret_oldest = MIN(*ret_oldest, intent->end ?: intent->loaded_at);
+	}
+	return true;
+}

@@ -1,0 +1,490 @@
+/*
+ * Writes the records of transactional ids, loads ids and intents from the log, and completes
+ * interrupted commits at startup.
+ */
+#include "daemon/coordinators/transactions/transactions_stage.h"
+
+#include "daemon/coordinators/producers/producers.h"
+#include "lib/base/log.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define RECORD_VERSION 1
+
+/* ---- Ids ---- */
+
+int txn_append_home(struct transactions *all, const struct record *recs, uint32_t cnt,
+		    int64_t *ret_offset)
+{
+	struct part_appended done = { 0 };
+	struct be_partition *home;
+	int r = txn_home(all, &home);
+
+	if (!r && cnt)
+		r = part_append_own(home, recs, cnt, &done);
+	if (!r && ret_offset)
+		*ret_offset = done.offset;
+	return r;
+}
+
+static void put_id(const struct transactions *all, const struct txn_id *id, struct buf *b)
+{
+	buf_put_u8(b, RECORD_VERSION);
+	buf_put_le64(b, id->be.serial);
+	buf_put_le64(b, all->serials.last);
+	buf_put_le64(b, id->session_cnt);
+	buf_put_le32(b, id->be.uid);
+	buf_put_le32(b, id->be.gid);
+	buf_put_le32(b, id->be.mode);
+	buf_put_le64(b, (uint64_t)id->created_ms);
+	buf_put_le64(b, id->done_session);
+	buf_put_le64(b, id->done_turn);
+	buf_put_le64(b, id->sequenced_session);
+	if (id->producer)
+		txn_producer_put(b, id->producer);
+}
+
+/* The record has the producer's text and sequence numbers, which take more space in memory. */
+static void charge(struct txn_id *id, size_t record_len)
+{
+	const struct txn_producer *p = id->producer;
+	size_t cnt = p ? p->sequences.cnt + p->earlier.cnt : 0;
+
+	/* Each sequence has a copy of its topic's name. */
+	host_set_state(id->all->host, &id->charge, id->be.uid,
+		       sizeof(*id) + 4 * record_len + cnt * TOPIC_NAME_MAX);
+}
+
+static int write_id(struct transactions *all, struct txn_id *id, bool is_end,
+		    const struct record *more)
+{
+	struct txn_key k = { .type = TXN_KEY_ID };
+	uint8_t key[TXN_KEY_MAX];
+	struct record recs[2] = { { .key = key,
+				    .value_len = RECORD_NULL,
+				    .timestamp_ms = RECORD_NO_TIMESTAMP,
+				    .offset = -1 } };
+	int r = 0;
+
+	memcpy(k.name, id->be.name, strlen(id->be.name) + 1);
+	recs[0].key_len = (uint32_t)txn_key_encode(&k, key);
+	if (all->host->cluster)
+		key[1] |= GROUP_KEY_OTHER;
+	if (!is_end) {
+		buf_reset(&all->scratch);
+		put_id(all, id, &all->scratch);
+		r = buf_err(&all->scratch);
+		charge(id, all->scratch.len);
+		recs[0].value = all->scratch.data;
+		recs[0].value_len = (uint32_t)all->scratch.len;
+	}
+	if (more)
+		recs[1] = *more;
+	if (!r)
+		r = txn_append_home(all, recs, more ? 2 : 1, NULL);
+	if (!r)
+		id->persisted_ms = all->host->now_ms;
+	return r;
+}
+
+int txn_write_id(struct transactions *all, struct txn_id *id, bool is_end)
+{
+	return write_id(all, id, is_end, NULL);
+}
+
+int txn_write_id_with(struct transactions *all, struct txn_id *id, const struct record *more)
+{
+	return write_id(all, id, false, more);
+}
+
+/* A deleted id is only flagged here, and freed by number_ids(). It has no session or open file. */
+static int load_id(struct transactions *all, const char *name, const struct record *rec)
+{
+	struct txn_id *id = txn_find(all, name);
+	struct cursor c;
+	uint64_t last;
+
+	if (rec->value_len == RECORD_NULL) {
+		if (id)
+			id->be.deleted = true;
+		return 0;
+	}
+	if (txn_is_corrupt(rec))
+		return 0;
+	cur_init(&c, rec->value, rec->value_len);
+	if (cur_get_u8(&c) != RECORD_VERSION)
+		return c.err ? c.err : -EPROTONOSUPPORT;
+	if (!id)
+		id = txn_add(all, name);
+	if (!id)
+		return -ENOMEM;
+	id->be.deleted = false;
+	id->loaded_at = rec->offset;
+	id->be.serial = cur_get_le64(&c);
+	last = cur_get_le64(&c);
+	all->serials.last = MAX(all->serials.last, last);
+	id->session_cnt = id->be.current = cur_get_le64(&c);
+	id->be.uid = cur_get_le32(&c);
+	id->be.gid = cur_get_le32(&c);
+	id->be.mode = cur_get_le32(&c);
+	id->created_ms = (int64_t)cur_get_le64(&c);
+	id->be.changed_ms = id->persisted_ms = rec->timestamp_ms;
+	if (cur_left(&c)) {
+		id->done_session = cur_get_le64(&c);
+		id->done_turn = cur_get_le64(&c);
+	}
+	charge(id, rec->value_len);
+	id->sequenced_session = cur_left(&c) ? cur_get_le64(&c) : 0;
+	return c.err ? c.err : txn_load_producer(id, &c, rec->offset + 1);
+}
+
+static int by_serial(const void *a, const void *b)
+{
+	const struct txn_id *const *x = a, *const *y = b;
+
+	return (*x)->be.serial < (*y)->be.serial ? -1 : (*x)->be.serial > (*y)->be.serial;
+}
+
+/* Frees deleted ids and registers the others under their old serials, which the kernel knows. */
+static int number_ids(struct transactions *all)
+{
+	struct txn_id **v = calloc(all->id_cnt + 1, sizeof(struct txn_id *));
+	uint64_t last = all->serials.last;
+	uint32_t cnt = 0;
+
+	if (!v)
+		return -ENOMEM;
+	for (uint32_t i = 0; i < all->id_cnt; i++) {
+		struct txn_id *id = all->ids[i];
+
+		if (id->be.deleted) {
+			host_set_state(all->host, &id->charge, 0, 0);
+			txn_producer_free(id->producer);
+			free(id);
+			continue;
+		}
+		all->ids[cnt] = v[cnt] = id;
+		cnt++;
+	}
+	all->id_cnt = cnt;
+	qsort(v, cnt, sizeof(struct txn_id *), by_serial);
+	for (uint32_t i = 0; i < cnt; i++) {
+		all->serials.last = v[i]->be.serial - 1;
+		v[i]->be.serial = serials_add(&all->serials, &v[i]->be);
+	}
+	all->serials.last = MAX(all->serials.last, last);
+	free(v);
+	return 0;
+}
+
+/* ---- Intents ---- */
+
+struct txn_intent *txn_find_intent(const struct transactions *all, uint32_t slot)
+{
+	LIST_FOREACH(pos, &all->intents) {
+		struct txn_intent *i = LIST_ENTRY(pos, struct txn_intent, link);
+
+		if (i->slot == slot)
+			return i;
+	}
+	return NULL;
+}
+
+static struct txn_intent *add_intent(struct transactions *all, uint32_t slot)
+{
+	struct txn_intent *i = calloc(1, sizeof(*i));
+
+	if (!i || txn_take_slot(all, TXN_KEY_PART, slot)) {
+		free(i);
+		return NULL;
+	}
+	i->all = all;
+	i->slot = slot;
+	list_init(&i->parts);
+	list_init(&i->delayed);
+	list_put(&all->intents, &i->link);
+	return i;
+}
+
+/* A commit cannot be completed from a corrupt intent. If the intent was never removed, the outcome
+ * is unknown. */
+static void drop_incomplete_intents(struct transactions *all)
+{
+	LIST_FOREACH_SAFE(pos, tmp, &all->intents) {
+		struct txn_intent *i = LIST_ENTRY(pos, struct txn_intent, link);
+
+		if (i->is_corrupt)
+			host_tell(all->host, -EIO, 0, "transactions", TXN_CORRUPT_COMMIT_TEXT);
+		else if (txn_is_unsealed(i))
+			txn_remove_unsealed(i);
+		else
+			continue;
+		txn_intent_free(all, i);
+	}
+}
+
+static int load_head(struct transactions *all, uint32_t slot, const struct record *rec)
+{
+	struct txn_intent *i = txn_find_intent(all, slot);
+	uint64_t session, turn;
+	struct txn_id *id;
+	struct cursor c;
+	size_t len;
+
+	if (i)
+		txn_intent_free(all, i);
+	if (rec->value_len == RECORD_NULL)
+		return 0;
+	i = add_intent(all, slot);
+	if (!i)
+		return -ENOMEM;
+	i->is_corrupt = txn_is_corrupt(rec);
+	if (i->is_corrupt)
+		return 0;
+	cur_init(&c, rec->value, rec->value_len);
+	if (cur_get_u8(&c) != RECORD_VERSION)
+		return c.err ? c.err : -EPROTONOSUPPORT;
+	session = cur_get_le64(&c);
+	turn = cur_get_le64(&c);
+	len = cur_left(&c);
+	if (c.err || len > TOPIC_NAME_MAX)
+		return -EBADMSG;
+	i->loaded_at = rec->offset;
+	memcpy(i->name, cur_get(&c, len), len);
+	id = txn_find(all, i->name);
+	if (id) {
+		id->done_session = session;
+		id->done_turn = turn;
+	}
+	return 0;
+}
+
+static int load_part(struct transactions *all, const struct txn_key *k, const struct record *rec)
+{
+	struct txn_intent *i = txn_find_intent(all, k->slot);
+	struct txn_part *p;
+
+	if (!i)
+		return 0;
+	if (rec->value_len == RECORD_NULL) {
+		LIST_FOREACH_SAFE(pos, tmp, &i->parts) {
+			p = LIST_ENTRY(pos, struct txn_part, link);
+			if (p->idx == k->idx)
+				txn_part_free(all, p);
+		}
+		return 0;
+	}
+	i->is_corrupt |= txn_is_corrupt(rec);
+	if (i->is_corrupt)
+		return 0;
+	p = calloc(1, sizeof(*p));
+	if (!p)
+		return -ENOMEM;
+	p->idx = k->idx;
+	p->end = -1;
+	buf_put(&p->value, rec->value, rec->value_len);
+	list_put(&i->parts, &p->link);
+	i->part_cnt = MAX(i->part_cnt, k->idx);
+	return buf_err(&p->value);
+}
+
+static int load_record(void *ctx, const struct txn_key *k, const struct record *rec)
+{
+	struct transactions *all = ctx;
+
+	if (k->type == TXN_KEY_ID)
+		return load_id(all, k->name, rec);
+	if (k->type == TXN_KEY_STAGE)
+		return txn_load_stage(all, k, rec);
+	return k->idx ? load_part(all, k, rec) : load_head(all, k->slot, rec);
+}
+
+static int visit_record(const struct transactions *all, const struct record *rec,
+			txn_visit_fn *visit, void *ctx)
+{
+	uint8_t key[TXN_KEY_MAX];
+	struct txn_key k;
+	int r;
+
+	if (rec->key_len < 2 || rec->key_len > sizeof(key) ||
+	    group_key_is_other(rec->key, rec->key_len) != !!all->host->cluster)
+		return 0;
+	memcpy(key, rec->key, rec->key_len);
+	key[1] &= (uint8_t)~GROUP_KEY_OTHER;
+	r = txn_key_decode(key, rec->key_len, &k);
+	if (r)
+		return r == -ENOENT ? 0 : r;
+	return visit(ctx, &k, rec);
+}
+
+/* The loaders of producers and groups have already reported the corrupt ranges. */
+int txn_scan(const struct transactions *all, struct be_partition *home, txn_visit_fn *visit,
+	     void *ctx, struct txn_corruption *corrupt)
+{
+	struct part_cursor cursor;
+	struct part_reading got;
+	enum part_result result;
+	int r = 0;
+
+	part_cursor_init(&cursor, CURSOR_PASSES_DAMAGE, NULL);
+	part_cursor_seek(&cursor, home, 0, INT64_MAX);
+	while (!r && (result = part_cursor_next(&cursor, &got)) != READ_END) {
+		r = got.err;
+		for (uint32_t i = 0; !r && i < got.cnt; i++)
+			r = visit_record(all, &got.recs[i], visit, ctx);
+		if (!r && result == READ_DAMAGED)
+			*corrupt = (struct txn_corruption){ got.from, got.to, corrupt->end,
+							    got.batch ? corrupt->keyless_end
+								      : got.to };
+	}
+	return r;
+}
+
+/* Finds and opens the log of a part. p->part stays NULL if the topic or group was deleted. */
+static int find_log(struct transactions *all, struct txn_part *p, struct txn_head *ret)
+{
+	struct cursor entries;
+	struct be_why why;
+	int r = txn_head_decode(p->value.data, p->value.len, ret, &entries);
+
+	if (r)
+		return r;
+	p->kind = ret->kind;
+	if (p->kind == TXN_OFFSETS)
+		return coordinator_offsets_log(all->host->groups, ret->id, &p->part);
+	p->topic = host_stored_topic(all->host, ret->id);
+	if (!p->topic)
+		return 0;
+	topic_ref(p->topic);
+	if (ret->partition >= p->topic->part_cnt)
+		return -EBADMSG;
+	p->part = p->topic->parts[ret->partition];
+	return part_open_now(p->part, &why);
+}
+
+/* Marks the parts that the logs already have, so that they are not appended twice. */
+static int find_stored_parts(struct transactions *all, struct txn_intent *i)
+{
+	LIST_FOREACH(pos, &i->parts) {
+		struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
+		bool is_there = false;
+		struct txn_head h;
+		int r = find_log(all, p, &h);
+
+		p->intent = i;
+		if (!r && p->part)
+			r = txn_find_batch(p->part, h.from, h.number, p->idx, &is_there);
+		if (r)
+			return r;
+		if (is_there || !p->part)
+			p->end = p->part ? part_view(p->part)->end : 0;
+	}
+	return 0;
+}
+
+/* Keeps an intent for a later process if it concerns anything that is quarantined. */
+static bool set_aside(struct transactions *all, struct txn_intent *i)
+{
+	bool waits = txn_is_quarantined(i->name);
+
+	LIST_FOREACH(pos, &i->parts) {
+		struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
+		const struct be_group *g;
+		const struct be_topic *t;
+		struct cursor entries;
+		struct txn_head h;
+
+		if (txn_head_decode(p->value.data, p->value.len, &h, &entries))
+			return false;
+		g = coordinator_group_by_id(all->host->groups, h.id);
+		t = host_stored_topic(all->host, h.id);
+		/* The log must keep the records among which recovery searches. */
+		p->part = t && h.partition < t->part_cnt ? t->parts[h.partition] : NULL;
+		waits |= (g && quarantine_has(OF_GROUPS, g->name)) ||
+			 (p->part && part_is_quarantined(p->part, &(struct be_why){ 0 }));
+	}
+	if (!waits)
+		return false;
+	i->due_ms = INT64_MAX;
+	i->id = txn_find(all, i->name);
+	if (i->id)
+		i->id->commit_cnt++;
+	return true;
+}
+
+/* Completes the intents in commit order. */
+static int finish_all(struct transactions *all, struct be_partition *home)
+{
+	unsigned cnt = 0;
+	bool has_commits = !list_is_empty(&all->intents) || txn_kafka_has_decisions(all);
+	int r = has_commits ? store_settle_log(all->host->store, home->log) : 0;
+
+	LIST_FOREACH(pos, &all->intents) {
+		struct txn_intent *i = LIST_ENTRY(pos, struct txn_intent, link);
+		WORK_ON(OF_TRANSACTIONS, i->name);
+
+		if (set_aside(all, i))
+			continue;
+		if (!r)
+			r = find_stored_parts(all, i);
+		if (r)
+			return r;
+		txn_finish(all, i);
+		if (!i->done_ms)
+			return -EIO;
+		cnt++;
+	}
+	if (cnt)
+		LOG_AT(LOG_INFO, "transactions", 0,
+		       "recovered %u transactions that were committed just before the broker "
+		       "stopped",
+		       cnt);
+	return r;
+}
+
+int txn_read(struct transactions *all, struct be_partition *home)
+{
+	int r = txn_scan(all, home, load_record, all, &all->kafka.corrupt);
+
+	/* After a failed scan, a seal may be in the rest of the log. */
+	if (!r)
+		drop_incomplete_intents(all);
+	if (!r && all->kafka.corrupt.keyless_end)
+		host_tell(
+			all->host, -EIO, 0, "transactions",
+			"%s-%u has lost records before offset %lld: if the broker stopped during a "
+			"commit that was recorded there, that transaction may be incomplete",
+			home->topic->name, home->number, (long long)all->kafka.corrupt.keyless_end);
+	if (!r)
+		r = number_ids(all);
+	for (uint32_t i = 0; !r && i < all->id_cnt; i++) {
+		struct txn_id *id = all->ids[i];
+
+		if (txn_persists_outcome(all, id, id->done_session))
+			id->committed = id->done_session;
+	}
+	return r;
+}
+
+int txn_load(struct transactions *all, char *sentence)
+{
+	bool was = part_may_block(all->host->parts, true);
+	struct be_partition *home;
+	int r = txn_home(all, &home);
+
+	if (!r)
+		r = txn_read(all, home);
+	if (!r)
+		r = finish_all(all, home);
+	if (!r)
+		r = txn_kafka_recover(all);
+	part_may_block(all->host->parts, was);
+	if (r == -ENOENT)
+		return 0;
+	if (r)
+		snprintf(sentence, SENTENCE_MAX, "cannot recover committed transactions: %s",
+			 log_errno_name(r));
+	return r;
+}

@@ -1,0 +1,73 @@
+/* Finds an ID's shard, a shard's log, and a user's uncommitted bytes in all shards. */
+#include "daemon/coordinators/transactions/transactions_impl.h"
+
+#include "daemon/coordinators/producers/producers.h"
+
+#include <errno.h>
+#include <stdio.h>
+
+uint32_t transactions_shard_of(const struct host *host, const char *name)
+{
+	return transaction_hash(name) % coordinator_shard_cnt(host->groups);
+}
+
+uint32_t txn_final_shard(struct host *host, const char *name)
+{
+	return transaction_hash(name) % host_topic_find(host, OFFSETS_TOPIC)->part_cnt;
+}
+
+struct transactions *transactions_at(const struct txn_shards *shards, uint32_t shard)
+{
+	return shards && shard < shards->cnt ? shards->v[shard] : NULL;
+}
+
+struct transactions *transactions_for(const struct host *host, const char *name)
+{
+	return transactions_at(host->transactions, transactions_shard_of(host, name));
+}
+
+struct be_transaction *txn_by_serial(void *ctx, uint64_t serial)
+{
+	const struct txn_shards *shards = ((struct host *)ctx)->transactions;
+	struct transactions *all =
+		shards ? transactions_at(shards, (uint32_t)(serial % shards->cnt)) : NULL;
+	struct be_transaction *t = all ? serials_find(&all->serials, serial) : NULL;
+
+	/* A serial from before the spread does not show its shard. */
+	EACH_SHARD(all, shards)
+	t = t ? t : serials_find(&all->serials, serial);
+	return t;
+}
+
+int txn_home(struct transactions *all, struct be_partition **ret)
+{
+	struct be_topic *t =
+		host_topic_find(all->host, all->host->cluster ? OFFSETS_TOPIC : PRODUCERS_TOPIC);
+	struct be_why why;
+
+	if (!t)
+		return -ENOENT;
+	*ret = t->parts[all->shard];
+	/* A former coordinator must not write. */
+	if (all->host->cluster && (all->is_away || !part_is_led(*ret)))
+		return -EHOSTUNREACH;
+	return part_open_now(*ret, &why);
+}
+
+uint64_t transactions_user_bytes(const struct txn_shards *shards, uint32_t uid)
+{
+	return shards ? tally_get(&shards->bytes, uid) + tally_get(&shards->staged_bytes, uid) : 0;
+}
+
+bool txn_quota_allows(const struct txn_shards *shards, uint32_t uid, uint64_t more,
+		      struct be_why *why)
+{
+	uint64_t limit = limiter_limit(&shards->host->limiter, uid, QUOTA_TRANSACTION_BYTES);
+
+	if (limit == QUOTA_UNLIMITED || transactions_user_bytes(shards, uid) + more <= limit)
+		return true;
+	snprintf(why->text, sizeof(why->text),
+		 "the uncommitted data of uid %u exceeds its quota transaction_bytes=%llu", uid,
+		 (unsigned long long)limit);
+	return false;
+}

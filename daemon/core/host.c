@@ -1,0 +1,90 @@
+#include "daemon/core/host.h"
+
+#include "lib/record/base64.h"
+
+#include <errno.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <time.h>
+
+int64_t host_mono_us(void)
+{
+	struct timespec ts;
+
+	clock_gettime(CLOCK_MONOTONIC, &ts);
+	return ts.tv_sec * 1000000LL + ts.tv_nsec / 1000;
+}
+
+void host_cluster_id_text(const struct host *host, char ret[CLUSTER_ID_TEXT_LEN + 1])
+{
+	base64_put_id(metadata_cluster_id(metalog_state(host->meta)), ret);
+}
+
+uint64_t host_unique(const struct host *host, uint64_t index)
+{
+	return le32_load(metadata_cluster_id(metalog_state(host->meta))) + index;
+}
+
+void host_tell_at(struct log_site *site, struct host *host, int err, uint32_t uid, const char *path,
+		  const char *fmt, ...)
+{
+	char text[512];
+	va_list args;
+
+	va_start(args, fmt);
+	vsnprintf(text, sizeof(text), fmt, args);
+	va_end(args);
+	log_event(site, LOG_ERROR, path, err, "%s", text);
+	host->ops->note(host, err, uid, path, text);
+}
+
+static bool is_quarantined(const struct be_partition *p, struct be_why *why)
+{
+	char dir[TOPIC_DIR_MAX];
+
+	snprintf(dir, sizeof(dir), "%s-%u", p->topic->home, p->number);
+	if (p->topic->internal || !quarantine_has(OF_PARTITIONS, dir))
+		return false;
+	quarantine_explain(OF_PARTITIONS, dir, why->text, sizeof(why->text));
+	return true;
+}
+
+void host_apply_quarantine(struct host *host)
+{
+	char text[512];
+
+	host->parts->is_quarantined = quarantine_cnt() ? is_quarantined : NULL;
+	for (size_t i = 0; quarantine_at(i); i++) {
+		quarantine_explain(quarantine_at(i), NULL, text, sizeof(text));
+		host_tell(host, -EIO, 0, "cluster/control", "%s", text);
+	}
+}
+
+void host_state_topic(const struct host *host, const char *name, uint32_t partition_cnt,
+		      struct metadata_cmd *ret)
+{
+	*ret = (struct metadata_cmd){
+		.kind = METADATA_CREATE_INTERNAL,
+		.partition_cnt = partition_cnt,
+		.uid = host->fs->uid,
+		.gid = host->fs->gid,
+		.mode = 0600,
+		.changes = { { .setting = TOPIC_RETENTION_MS, .num = -1 },
+			     { .setting = TOPIC_RETENTION_BYTES, .num = -1 },
+			     { .setting = TOPIC_SEGMENT_BYTES,
+			       .num = host->options->config.offsets_segment_bytes },
+			     { .setting = TOPIC_CLEANUP_POLICY, .num = CLEANUP_COMPACT } },
+		.change_cnt = 4
+	};
+	snprintf(ret->name, sizeof(ret->name), "%s", name);
+}
+
+/* A controller does not accept NOOP from a client-only mount, but every release accepts an empty
+ * reassignment. */
+int host_propose_unique(struct host *host, struct completion *token, struct be_why *why)
+{
+	struct metadata_cmd cmd = { .kind = host->cluster ? METADATA_ASSIGN : METADATA_NOOP,
+				    .assign = (const uint8_t *)"" };
+
+	return host_propose(host, &cmd, token, why);
+}

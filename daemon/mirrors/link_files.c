@@ -1,0 +1,206 @@
+/* The table through which the mount uses links. */
+#include "daemon/mirrors/link_request.h"
+
+#include "lib/base/anonymous.h"
+
+#include <errno.h>
+#include <stdio.h>
+
+static bool describe(const struct metadata_link *ml, struct be_link *ret)
+{
+	if (ml)
+		*ret = (struct be_link){ ml->name, ml->serial, ml->created_ms, ml->changed_ms };
+	return ml;
+}
+
+static bool find(void *ctx, const char *name, struct be_link *ret)
+{
+	return describe(metadata_find_link(mirrors_metadata(ctx), name), ret);
+}
+
+static bool by_serial(void *ctx, uint64_t serial, struct be_link *ret)
+{
+	return describe(metadata_find_link_serial(mirrors_metadata(ctx), serial), ret);
+}
+
+static bool at(void *ctx, uint32_t idx, struct be_link *ret)
+{
+	return describe(metadata_link_at(mirrors_metadata(ctx), idx), ret);
+}
+
+static int reject_removed(struct be_why *why)
+{
+	snprintf(why->text, sizeof(why->text), "the link no longer exists");
+	return -ESTALE;
+}
+
+static int create(void *ctx, const char *name, const struct be_caller *c, struct completion *token,
+		  struct be_why *why)
+{
+	const struct link_change change = { .action = LINK_CREATE };
+	struct metadata_link ml = { 0 };
+
+	if (strlen(name) > TOPIC_NAME_MAX) {
+		snprintf(why->text, sizeof(why->text), "a link name is limited to %d characters",
+			 TOPIC_NAME_MAX);
+		return -ENAMETOOLONG;
+	}
+	snprintf(ml.name, sizeof(ml.name), "%s", name);
+	return link_propose(((struct mirrors *)ctx)->host, &ml, &change, c, token, why);
+}
+
+static int remove_link(void *ctx, uint64_t serial, const struct be_caller *c,
+		       struct completion *token, struct be_why *why)
+{
+	const struct metadata_link *ml = metadata_find_link_serial(mirrors_metadata(ctx), serial);
+	const struct link_change change = { .action = LINK_DELETE };
+	struct mirrors *all = ctx;
+	struct link_request *q;
+	int r;
+
+	if (!ml)
+		return reject_removed(why);
+	q = request_new(all, serial, NULL);
+	if (!q)
+		return -ENOMEM;
+	memcpy(q->removed, ml->name, sizeof(q->removed));
+	q->uid = c->uid;
+	/* Only the controller knows of split partitions. It gets the survey before the command. */
+	survey_start(all, &q->survey, serial, SURVEY_ROWS);
+	host_wake(all->host);
+	r = link_propose(all->host, ml, &change, c, token, why);
+	if (r != -EINPROGRESS)
+		request_free(q);
+	return r;
+}
+
+static bool sends_file(const struct link_settings *s)
+{
+	return s->text[LINK_SASL_PASSWORD_FILE].len || s->text[LINK_TOKEN_FILE].len ||
+	       s->text[LINK_REGISTRY_USER_INFO_FILE].len;
+}
+
+/* Whether the setting decides who receives those files, or how well they are protected. */
+static bool directs_files(enum link_setting i)
+{
+	return i == LINK_BOOTSTRAP_SERVERS ||
+	       (i >= LINK_SECURITY_PROTOCOL && i <= LINK_REGISTRY_CA);
+}
+
+/* A link sends the content of its files to an address that its administrator chooses. */
+static int check_paths(const struct host *host, const struct be_caller *c, struct word text,
+		       const struct link_settings *old, const struct link_settings *s,
+		       char ret_message[SENTENCE_MAX])
+{
+	bool is_anonymous = is_anonymous_write(text);
+	/* A key is not sent, but it would log in at any server that the client chooses. */
+	bool has_secret = sends_file(s) || (is_anonymous && s->text[LINK_SSL_KEY].len);
+
+	if ((!c->uid || c->uid == host_cluster_object(host).uid) && !is_anonymous)
+		return 0;
+	for (unsigned i = 0; i < LINK_SETTING_CNT; i++) {
+		bool is_path = link_setting_is_path(i) && s->text[i].len;
+
+		if (!(is_path || (has_secret && directs_files(i))) ||
+		    (link_setting_table[i].type == SETTING_TEXT
+			     ? !word_compare(s->text[i], old->text[i])
+			     : s->num[i] == old->num[i]))
+			continue;
+		sentence_refuse(ret_message,
+				"only root and the broker's user can set %s%s, and not through a "
+				"gateway without logins",
+				link_setting_table[i].name,
+				is_path ? "" : " while the link has a file with credentials");
+		return -EACCES;
+	}
+	return 0;
+}
+
+static int configure(struct mirrors *all, const struct metadata_link *ml, const struct be_caller *c,
+		     struct word text, struct completion *token, struct be_why *why)
+{
+	struct link_change change = { .action = LINK_CONFIGURE, .id = ml->version };
+	char message[SENTENCE_MAX] = "out of memory";
+	struct link_settings old, s;
+	struct buf stored = { 0 };
+	int r;
+
+	link_settings_init(&old);
+	r = link_settings_apply(&old, word_of(ml->settings), message);
+	s = old;
+	r = r ?: link_settings_apply(&s, text, message);
+	r = r ?: check_paths(all->host, c, text, &old, &s, message);
+	link_settings_print(&s, false, &stored);
+	if (!r && stored.len > LINK_SETTINGS_MAX)
+		r = sentence_refuse(message, "a link's settings are limited to %u bytes",
+				    LINK_SETTINGS_MAX);
+	r = r ?: buf_err(&stored);
+	change.text = (struct word){ stored.len ? (const char *)stored.data : "", stored.len };
+	if (r)
+		snprintf(why->text, sizeof(why->text), "%s", message);
+	else if (!word_is(change.text, ml->settings))
+		r = link_propose(all->host, ml, &change, c, token, why);
+	buf_fini(&stored);
+	return r;
+}
+
+static int write_file(void *ctx, uint64_t serial, enum be_link_file file, const struct be_caller *c,
+		      struct word text, struct completion *token, struct be_why *why)
+{
+	const struct metadata_link *ml = metadata_find_link_serial(mirrors_metadata(ctx), serial);
+
+	PRE(file == BE_LINK_CONFIG || file == BE_LINK_CONTROL);
+	if (!ml)
+		return reject_removed(why);
+	return file == BE_LINK_CONFIG ? configure(ctx, ml, c, text, token, why)
+				      : link_control(ctx, ml, c, text, token, why);
+}
+
+static void put_config(const struct metadata_link *ml, struct buf *out)
+{
+	char message[SENTENCE_MAX];
+	struct link_settings s;
+
+	link_settings_init(&s);
+	if (link_settings_apply(&s, word_of(ml->settings), message))
+		buf_put_str(out, ml->settings);
+	else
+		link_settings_print(&s, true, out);
+}
+
+static int read_file(void *ctx, uint64_t serial, enum be_link_file file, struct buf *out,
+		     struct completion *token, struct be_why *why)
+{
+	struct mirrors *all = ctx;
+	const struct metadata_link *ml = metadata_find_link_serial(mirrors_metadata(all), serial);
+	struct link_request *q;
+
+	if (!ml)
+		return reject_removed(why);
+	if (file == BE_LINK_CONFIG)
+		put_config(ml, out);
+	if (file == BE_LINK_CONTROL)
+		link_put_commands(out);
+	if (file == BE_LINK_CONFIG || file == BE_LINK_CONTROL)
+		return buf_err(out);
+	q = request_new(all, serial, token);
+	if (!q)
+		return -ENOMEM;
+	q->file = file;
+	q->out = out;
+	survey_start(all, &q->survey, serial, file == BE_LINK_STATUS ? SURVEY_ROWS : SURVEY_REPORT);
+	host_wake(all->host);
+	return -EINPROGRESS;
+}
+
+void mirrors_backend(struct mirrors *all, struct link_backend *ret)
+{
+	*ret = (struct link_backend){ .ctx = all,
+				      .find = find,
+				      .by_serial = by_serial,
+				      .at = at,
+				      .create = create,
+				      .remove = remove_link,
+				      .write = write_file,
+				      .read = read_file };
+}

@@ -1,0 +1,238 @@
+/*
+ * Completes the backup at a shutdown: waits for the uploads, and then writes a snapshot.
+ *
+ * A broker also waits for the partitions that it only follows, because its exit may leave their
+ * leaders without a quorum.
+ */
+#include "daemon/tiering/tiering_impl.h"
+
+#include "daemon/coordinators/producers/producers.h"
+#include "replication/part_tier_log.h"
+#include "store/tier/signs.h"
+
+#define POLL_MS 5
+
+static bool is_behind(const struct tier_part *tp)
+{
+	const struct be_partition *p = tp->part;
+	int64_t end = MIN(tp->awaited_to, p->log ? tier_committed_end(p) : INT64_MAX);
+
+	return !p->is_elsewhere && p->topic->tiering->uploads && part_remote(p)->end < end;
+}
+
+static bool can_upload(const struct tiering *all, const struct tier_part *tp)
+{
+	const struct be_partition *p = tp->part;
+
+	if (p->open_err || (tier_is_leader(p) && tp->is_reported))
+		return false;
+	return !p->replica || (part_leader(p) && !part_is_below_min_insync(p));
+}
+
+static unsigned count_behind(const struct tiering *all, bool only_uploading)
+{
+	unsigned cnt = 0;
+
+	LIST_FOREACH(pos, &all->checks) {
+		const struct tier_part *tp = LIST_ENTRY(pos, struct tier_part, check.link);
+
+		cnt += is_behind(tp) && (!only_uploading || can_upload(all, tp));
+	}
+	return cnt;
+}
+
+/* A replica that lags does not know which records its leader has yet to upload. */
+static unsigned count_lagging(const struct tiering *all)
+{
+	unsigned cnt = 0;
+
+	LIST_FOREACH(pos, &all->checks) {
+		const struct be_partition *p = LIST_ENTRY(pos, struct tier_part, check.link)->part;
+
+		cnt += !p->is_elsewhere && p->topic->tiering->uploads &&
+		       (p->far || part_state(p) >= PART_STALE);
+	}
+	return cnt;
+}
+
+void flush_on_notice(struct tiering *all)
+{
+	producers_keep(all->host->producers);
+	LIST_FOREACH(pos, &all->checks) {
+		struct tier_part *tp = LIST_ENTRY(pos, struct tier_part, check.link);
+
+		tp->flush_to = part_written(tp->part);
+		if (tp->flush_to > part_remote(tp->part)->end)
+			tier_schedule(all, tp, 0);
+	}
+}
+
+bool tiering_is_flushed(const struct tiering *all)
+{
+	return all->flush.state == FLUSH_DONE;
+}
+
+static bool has_quorum(const struct host *host)
+{
+	const struct metadata_broker *b;
+	int balance = 0;
+
+	for (uint32_t i = 0; (b = metadata_broker_at(metalog_state(host->meta), i)); i++)
+		if (b->duty != DUTY_REMOVED)
+			balance += host->ops->is_reachable(host, b->node) ? 1 : -1;
+	return balance > 0 && !host->parts->has_no_quorum && !host->parts->is_rejoining;
+}
+
+static void on_probed(struct bucket_req *req)
+{
+	struct tiering *all = CONTAINER_OF(req, struct tiering, flush.probe);
+
+	all->flush.is_probing = false;
+	tier_on_response(all, req);
+}
+
+/* A follower makes no other request that would show an outage. */
+static void probe(struct tiering *all)
+{
+	struct bucket_req *req = &all->flush.probe;
+
+	*req = (struct bucket_req){
+		.op = BUCKET_GET, .len = 1, .is_urgent = true, .done = on_probed
+	};
+	tier_marker_key(metadata_cluster_id(metalog_state(all->host->meta)), req->key);
+	all->flush.is_probing = true;
+	all->flush.expects_marker = all->marker.was_seen;
+	bucket_submit(all->host->bucket, req);
+}
+
+void flush_fini(struct tiering *all)
+{
+	if (all->flush.is_probing)
+		bucket_cancel(all->host->bucket, &all->flush.probe);
+	buf_fini(&all->flush.probe.data);
+}
+
+static bool is_emptied(const struct tiering *all)
+{
+	return !all->flush.is_probing && all->flush.expects_marker &&
+	       all->flush.probe.err == -ENOENT;
+}
+
+static bool has_damage(const struct tiering *all)
+{
+	LIST_FOREACH(pos, &all->checks) {
+		const struct tier_part *tp = LIST_ENTRY(pos, struct tier_part, check.link);
+		const struct tier_loss *v = (const void *)tp->repair.losses.data;
+		size_t cnt = tp->repair.losses.len / sizeof(*v);
+
+		if (tp->repair.is_wanted || tp->repair.is_running || tp->repair.must_replace ||
+		    (cnt && v[cnt - 1].end > part_remote(tp->part)->start))
+			return true;
+	}
+	return is_emptied(all);
+}
+
+/* Returns why waiting makes no sense, or NULL. */
+static const char *obstacle(const struct tiering *all)
+{
+	int64_t half_ms = all->flush.until_ms - all->host->options->config.remote_shutdown_ms / 2;
+
+	if (all->flush.is_probing && tier_now(all) >= half_ms)
+		return "the object store does not respond";
+	if (is_emptied(all) || all->marker.is_reported || snapshots_are_foreign(all->snapshots))
+		return "uploads are suspended";
+	if (all->failure_cnt && tier_now(all) < all->retry_ms)
+		return "the object store is unavailable";
+	if (all->host->cluster && !has_quorum(all->host))
+		return "too few brokers are running";
+	return tier_now(all) >= all->flush.until_ms ? "remote.shutdown.timeout.ms has passed"
+						    : NULL;
+}
+
+static void finish(struct tiering *all, const char *why)
+{
+	unsigned cnt = count_behind(all, false);
+
+	all->flush.state = FLUSH_DONE;
+	if (cnt)
+		LOG_AT(LOG_WARN, "tiered storage", 0,
+		       "the backup lacks the newest records of %u partitions: %s", cnt,
+		       why ? why : "their leaders cannot upload");
+	else if (has_damage(all))
+		LOG_AT(LOG_WARN, "tiered storage", 0,
+		       "the backup lacks objects, or a repair has not ended; run topicfs verify");
+	else if (why)
+		LOG_AT(LOG_INFO, "tiered storage", 0,
+		       "this broker added no final snapshot to the backup: %s", why);
+	else if (count_lagging(all))
+		LOG_AT(LOG_INFO, "tiered storage", 0,
+		       "the backup of %u partitions may lack records, because this broker's "
+		       "replicas are not current; see the logs of their leaders",
+		       count_lagging(all));
+	else
+		LOG_AT(LOG_INFO, "tiered storage", 0, "the backup is complete");
+}
+
+/* Soon after a crash, the end is unknown until the log has been opened in the background. */
+static int64_t awaited_end(struct be_partition *p)
+{
+	if (p->log)
+		return tier_committed_end(p);
+	if (p->is_elsewhere)
+		return 0;
+	return part_has_ends(p) ? part_view(p)->end : INT64_MAX;
+}
+
+void tiering_flush(struct tiering *all)
+{
+	struct host *host = all->host;
+	int64_t limit_ms = host->options->config.remote_shutdown_ms;
+
+	if (all->flush.state != FLUSH_NONE)
+		return;
+	all->flush.state = FLUSH_DONE;
+	if (!limit_ms || !host->bucket || host->options->bootstrap || all->is_stopped ||
+	    !metadata_tiering(metalog_state(host->meta))->generation)
+		return;
+	all->flush.state = FLUSH_UPLOADS;
+	host_wake(host);
+	all->flush.until_ms = tier_now(all) + limit_ms;
+	tier_add_unopened(all);
+	LIST_FOREACH(pos, &all->checks) {
+		struct tier_part *tp = LIST_ENTRY(pos, struct tier_part, check.link);
+
+		tp->awaited_to = awaited_end(tp->part);
+	}
+	/* The shutdown would wait for commands that cannot be committed. */
+	if (host->cluster && !has_quorum(host)) {
+		finish(all, obstacle(all));
+		return;
+	}
+	LOG_AT(LOG_INFO, "tiered storage", 0, "completing the backup before the shutdown");
+	probe(all);
+	flush_on_notice(all);
+	if (host->cluster && count_behind(all, true))
+		notice_send(all, NOTICE_FLUSH, NULL, 0);
+}
+
+void flush_step(struct tiering *all)
+{
+	int64_t left_ms = all->flush.until_ms - tier_now(all);
+
+	if (all->flush.state == FLUSH_NONE || tiering_is_flushed(all) ||
+	    !tier_is_due(all, all->flush.due_ms))
+		return;
+	all->flush.due_ms = tier_now(all) + POLL_MS;
+	/* The last fifth of the time is for a snapshot of whatever has been uploaded. */
+	if (left_ms <= all->host->options->config.remote_shutdown_ms / 5 ||
+	    !count_behind(all, true))
+		all->flush.state = FLUSH_SNAPSHOT;
+	if (all->flush.state == FLUSH_SNAPSHOT && !all->flush.is_probing && !is_emptied(all) &&
+	    snapshots_flush(all->snapshots))
+		finish(all,
+		       count_behind(all, true)
+			       ? "remote.shutdown.timeout.ms has passed; see their leaders' errors"
+			       : NULL);
+	else if (obstacle(all))
+		finish(all, obstacle(all));
+}

@@ -1,0 +1,152 @@
+#include "lib/protocol/files.h"
+
+#include <errno.h>
+#include <fcntl.h>
+
+/* The highest errno that the kernel allows. */
+#define ERRNO_MAX 4095
+
+bool files_is_change(const struct files_request *q)
+{
+	switch (q->op) {
+	case FILES_OPEN:
+		return q->flags & O_CREAT;
+	case FILES_PUT:
+		return !files_is_query(q);
+	case FILES_MKDIR:
+	case FILES_RMDIR:
+	case FILES_UNLINK:
+	case FILES_CHMOD:
+	case FILES_CHOWN:
+	case FILES_WRITE:
+	case FILES_FSYNC:
+	case FILES_CLOSE:
+		return true;
+	case FILES_GET:
+	case FILES_LIST:
+	case FILES_STAT:
+	case FILES_ACCESS:
+	case FILES_READ:
+	case FILES_FSTAT:
+	case FILES_WAIT:
+	case FILES_OP_CNT:
+		break;
+	}
+	return false;
+}
+
+static void put_text(struct buf *out, struct word w)
+{
+	PRE(w.len <= UINT16_MAX);
+	buf_put_le16(out, (uint16_t)w.len);
+	buf_put(out, w.text, w.len);
+}
+
+static struct word get_bytes(struct cursor *c, size_t len)
+{
+	const char *text = cur_get(c, len);
+
+	return (struct word){ text, text ? len : 0 };
+}
+
+void files_put_request_body(struct buf *out, const struct files_request *q)
+{
+	buf_put_u8(out, (uint8_t)q->op);
+	buf_put_le32(out, q->process);
+	buf_put(out, q->name, sizeof(q->name));
+	buf_put_le32(out, q->flags);
+	buf_put_le32(out, q->mode);
+	buf_put_le32(out, q->uid);
+	buf_put_le32(out, q->gid);
+	buf_put_le64(out, q->pos);
+	buf_put_le32(out, q->size);
+	put_text(out, q->path);
+	buf_put(out, q->data.text, q->data.len);
+}
+
+void files_put_request(struct buf *out, const struct files_request *q)
+{
+	size_t start = socket_frame_begin(out);
+
+	files_put_request_body(out, q);
+	socket_frame_end(out, start);
+}
+
+static bool is_valid(const struct files_request *q)
+{
+	bool has_data = q->op == FILES_PUT || q->op == FILES_WRITE ||
+			(q->op == FILES_OPEN && q->size == FILES_RESUMABLE);
+
+	return !q->name[FILES_NAME_LEN - 1] && q->size <= FILES_DATA_MAX &&
+	       q->data.len <= (has_data ? FILES_DATA_MAX : 0) &&
+	       (q->pos == FILES_POS_CURRENT || q->pos <= INT64_MAX - FILES_DATA_MAX) &&
+	       q->path.len < (files_op_has_path(q->op) ? FILES_PATH_LEN : 1) &&
+	       (!q->path.len || !memchr(q->path.text, 0, q->path.len));
+}
+
+int files_get_request(const void *data, size_t len, struct files_request *ret)
+{
+	struct files_request q = { 0 };
+	struct cursor c;
+	struct word name;
+	uint8_t op;
+
+	cur_init(&c, data, len);
+	op = cur_get_u8(&c);
+	q.process = cur_get_le32(&c);
+	name = get_bytes(&c, sizeof(q.name));
+	q.flags = cur_get_le32(&c);
+	q.mode = cur_get_le32(&c);
+	q.uid = cur_get_le32(&c);
+	q.gid = cur_get_le32(&c);
+	q.pos = cur_get_le64(&c);
+	q.size = cur_get_le32(&c);
+	q.path = get_bytes(&c, cur_get_le16(&c));
+	q.data = get_bytes(&c, cur_left(&c));
+	if (c.err || op >= FILES_OP_CNT)
+		return -EBADMSG;
+	q.op = (enum files_op)op;
+	memcpy(q.name, name.text, sizeof(q.name));
+	if (!is_valid(&q))
+		return -EBADMSG;
+	*ret = q;
+	return 0;
+}
+
+void files_put_response_body(struct buf *out, const struct files_response *a)
+{
+	buf_put_le32(out, (uint32_t)a->err);
+	buf_put_le64(out, a->value);
+	buf_put_le32(out, a->mode);
+	buf_put_le32(out, a->uid);
+	buf_put_le32(out, a->gid);
+	put_text(out, a->message);
+	buf_put(out, a->data.text, a->data.len);
+}
+
+void files_put_response(struct buf *out, const struct files_response *a)
+{
+	size_t start = socket_frame_begin(out);
+
+	files_put_response_body(out, a);
+	socket_frame_end(out, start);
+}
+
+int files_get_response(const void *data, size_t len, struct files_response *ret)
+{
+	struct files_response a;
+	struct cursor c;
+
+	cur_init(&c, data, len);
+	a.err = (int32_t)cur_get_le32(&c);
+	a.value = cur_get_le64(&c);
+	a.mode = cur_get_le32(&c);
+	a.uid = cur_get_le32(&c);
+	a.gid = cur_get_le32(&c);
+	a.message = get_bytes(&c, cur_get_le16(&c));
+	a.data = get_bytes(&c, cur_left(&c));
+	if (c.err || a.err > 0 || a.err < -ERRNO_MAX)
+		return -EBADMSG;
+	*ret = a;
+	return 0;
+}

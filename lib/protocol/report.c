@@ -1,0 +1,92 @@
+#include "lib/protocol/report.h"
+
+#include <errno.h>
+
+enum { FLAG_ENDING = 1, FLAG_STALLED = 2 };
+
+static void put_events(struct buf *out, const struct gateway_events *e)
+{
+	buf_put_le32(out, e->cnt);
+	short_text_put(out, e->last);
+}
+
+static void get_events(struct cursor *c, struct gateway_events *ret)
+{
+	ret->cnt = cur_get_le32(c);
+	short_text_get(c, ret->last, sizeof(ret->last));
+}
+
+void gateway_report_encode(const struct gateway_report *r, struct buf *out)
+{
+	buf_put_u8(out, (uint8_t)r->kind);
+	buf_put_le16(out, r->port);
+	for (unsigned i = 0; i < GATEWAY_THIN_DROPPED; i++)
+		put_events(out, &r->events[i]);
+	short_text_put(out, r->oidc_failure);
+	cert_list_encode(&r->certs, out);
+	buf_put_le64(out, r->instance);
+	buf_put_u8(out, (r->is_ending ? FLAG_ENDING : 0) | (r->is_stalled ? FLAG_STALLED : 0));
+	for (unsigned i = GATEWAY_THIN_DROPPED; i < GATEWAY_EVENT_CNT; i++)
+		put_events(out, &r->events[i]);
+}
+
+int gateway_report_decode(const void *data, size_t len, struct gateway_report *ret)
+{
+	struct gateway_report r = { 0 };
+	struct cursor c;
+	uint8_t kind, flags;
+
+	cur_init(&c, data, len);
+	kind = cur_get_u8(&c);
+	r.port = cur_get_le16(&c);
+	for (unsigned i = 0; i < GATEWAY_THIN_DROPPED; i++)
+		get_events(&c, &r.events[i]);
+	short_text_get(&c, r.oidc_failure, sizeof(r.oidc_failure));
+	cert_list_decode(&c, &r.certs);
+	r.instance = cur_get_le64(&c);
+	flags = cur_get_u8(&c);
+	r.is_ending = flags & FLAG_ENDING;
+	r.is_stalled = flags & FLAG_STALLED;
+	for (unsigned i = GATEWAY_THIN_DROPPED; i < GATEWAY_EVENT_CNT && cur_left(&c); i++)
+		get_events(&c, &r.events[i]);
+	if (c.err || kind >= GATEWAY_KIND_CNT || !r.instance)
+		return -EBADMSG;
+	r.kind = (enum gateway_kind)kind;
+	*ret = r;
+	return 0;
+}
+
+static void put_file(struct buf *out, struct word text)
+{
+	buf_put_le32(out, (uint32_t)text.len);
+	buf_put(out, text.text, text.len);
+}
+
+static struct word get_file(struct cursor *c)
+{
+	size_t len = cur_get_le32(c);
+
+	return (struct word){ cur_get(c, len), len };
+}
+
+void gateway_status_encode(const struct gateway_status *s, struct buf *out)
+{
+	buf_put_le64(out, s->generation);
+	put_file(out, s->controller);
+	put_file(out, s->brokers);
+}
+
+int gateway_status_decode(const void *data, size_t len, struct gateway_status *ret)
+{
+	struct gateway_status s;
+	struct cursor c;
+
+	cur_init(&c, data, len);
+	s.generation = cur_get_le64(&c);
+	s.controller = get_file(&c);
+	s.brokers = get_file(&c);
+	if (c.err)
+		return -EBADMSG;
+	*ret = s;
+	return 0;
+}

@@ -1,0 +1,21 @@
+# Cross-builds. ARCH=arm64 or ARCH=amd64 on the command line selects the architecture. If it is not
+# this machine's, Debian's cross compiler builds into build-ARCH, with the libraries in a sysroot.
+
+ARCH :=
+ARCHES := amd64 arm64
+triplet_amd64 := x86_64-linux-gnu
+triplet_arm64 := aarch64-linux-gnu
+ifneq ($(if $(ARCH),$(words $(ARCH)) $(if $(triplet_$(ARCH)),known),1 known),1 known)
+$(error ARCH must be one of: $(ARCHES))
+endif
+
+NATIVE := $(shell dpkg --print-architecture 2>/dev/null)
+# These are empty in a native build.
+CROSS := $(filter-out $(NATIVE),$(ARCH))
+TOOL_PREFIX := $(CROSS:%=$(triplet_$(ARCH))-)
+SYSROOT := $(CROSS:%=build/sysroot-%)
+
+build/sysroot-%/unpacked: packaging/tools/sysroot packaging/debian/control
+	@packaging/tools/setup cross-$*
+	@packaging/tools/sysroot $* $(@D)
+	@touch $@

@@ -1,0 +1,117 @@
+#include "programs/cli/child.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+int child_open_input(struct word input)
+{
+	int fd = memfd_create("input", MFD_CLOEXEC);
+
+	for (size_t pos = 0; fd >= 0 && pos < input.len;) {
+		ssize_t done = pwrite(fd, input.text + pos, input.len - pos, (off_t)pos);
+		int err = errno;
+
+		if (done < 0) {
+			close(fd);
+			return -err;
+		}
+		pos += (size_t)done;
+	}
+	return fd < 0 ? -errno : fd;
+}
+
+/* In the child. A failure is reported as an errno on the descriptor `report`. */
+static _Noreturn void execute(char *const *argv, char *const *env, int input, int output, int error,
+			      int report, pid_t parent)
+{
+	sigset_t none;
+	int err;
+
+	sigemptyset(&none);
+	if (!setpgid(0, 0) && !prctl(PR_SET_PDEATHSIG, SIGTERM) && getppid() == parent &&
+	    dup2(input, STDIN_FILENO) >= 0 && (output < 0 || dup2(output, STDOUT_FILENO) >= 0) &&
+	    dup2(error, STDERR_FILENO) >= 0 && !sigprocmask(SIG_SETMASK, &none, NULL))
+		execvpe(argv[0], argv, env);
+	err = errno;
+	_exit(write(report, &err, sizeof(err)) < 0 ? 126 : 127);
+}
+
+pid_t child_spawn(char *const *argv, char *const *env, int input, int output, int error)
+{
+	pid_t parent = getpid(), child;
+	int report[2], err;
+
+	if (pipe2(report, O_CLOEXEC))
+		return -errno;
+	child = fork();
+	if (!child)
+		execute(argv, env, input, output, error, report[1], parent);
+	err = child < 0 ? errno : 0;
+	close(report[1]);
+	if (!err && read(report[0], &err, sizeof(err)) > 0)
+		waitpid(child, NULL, 0);
+	close(report[0]);
+	return err ? -err : child;
+}
+
+pid_t child_start(char *const *argv, char *const *env, struct word input, int output_fd,
+		  int error_fd)
+{
+	int fd = child_open_input(input);
+	pid_t child;
+
+	if (fd < 0)
+		return fd;
+	child = child_spawn(argv, env, fd, output_fd, error_fd);
+	close(fd);
+	return child;
+}
+
+void child_describe(int status, char *ret_text, size_t len)
+{
+	if (WIFEXITED(status))
+		snprintf(ret_text, len, "exit status %d", WEXITSTATUS(status));
+	else
+		snprintf(ret_text, len, "killed by signal %d", WTERMSIG(status));
+}
+
+static bool is_executable(const char *path)
+{
+	struct stat st;
+
+	return !stat(path, &st) && S_ISREG(st.st_mode) && !access(path, X_OK);
+}
+
+static bool is_in_path(const char *program)
+{
+	const char *dirs = getenv("PATH");
+	char path[PATH_MAX];
+
+	if (strchr(program, '/'))
+		return is_executable(program);
+	for (dirs = dirs ? dirs : "/bin:/usr/bin";; dirs++) {
+		int len = (int)strcspn(dirs, ":");
+
+		snprintf(path, sizeof(path), "%.*s%s%s", len, dirs, len ? "/" : "", program);
+		if (is_executable(path))
+			return true;
+		dirs += len;
+		if (!*dirs)
+			return false;
+	}
+}
+
+bool child_can_run(const char *program, struct refusal *r)
+{
+	return is_in_path(program) ||
+	       refuse(r, ENOENT, "cannot run %s: there is no such executable file", program);
+}

@@ -1,0 +1,203 @@
+/*
+ * The input of `topicfs pipe`. The stream is always JSON, because only that format has offsets. The
+ * next batch is read while the command runs, and these reads are also the member's heartbeats.
+ */
+#include "programs/cli/pipe_impl.h"
+#include "programs/client/text.h"
+
+#include "lib/record/json.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+
+#define READ_LEN (256 * KIB)
+/* Each heartbeat adds a record to a full buffer. They stop at this size. */
+#define BUFFER_MAX (256 * MIB)
+
+bool pipe_input_open(struct pipe *p)
+{
+	const struct pipe_options *o = p->options;
+
+	p->s.in.read_ms = pipe_now_ms();
+	p->s.in.stream = mount_file_open(&p->mount, O_RDONLY | O_NONBLOCK, &p->refusal,
+					 "groups/%s/topics/%s@commit=manual%s.json", o->group,
+					 o->from, o->is_once ? ",until=end" : "");
+	return p->s.in.stream;
+}
+
+void pipe_input_close(struct pipe *p)
+{
+	struct pipe_input *in = &p->s.in;
+
+	mount_file_close(in->stream);
+	buf_fini(&in->lines);
+	buf_fini(&in->records);
+	buf_fini(&in->text);
+	buf_fini(&in->partitions);
+	buf_fini(&in->arena);
+}
+
+/* ---- Records ---- */
+
+/* Appends a value that is not UTF-8. */
+static bool put_binary(struct pipe_input *in, struct word line)
+{
+	char message[JSON_ERR_LEN];
+	struct json_record decoded;
+
+	buf_reset(&in->arena);
+	if (json_get_record(line.text, line.len, &in->arena, &decoded, message, sizeof(message)))
+		return false;
+	buf_put(&in->text, in->arena.data + decoded.value.pos, decoded.value.len);
+	return true;
+}
+
+/* Appends the record's text. The fields of a line are always in the same order. */
+static bool parse(struct pipe_input *in, struct word line, bool is_json, struct pipe_record *ret)
+{
+	uint64_t partition = 0, offset = 0;
+	struct scan_value name, value;
+	struct scan s;
+
+	scan_init(&s, line.text, line.len);
+	scan_open(&s, '{');
+	while (scan_member(&s, &name) && scan_value(&s, &value) && !scan_is(&name, "offset"))
+		if (scan_is(&name, "partition"))
+			scan_uint(&value, PARTITION_CNT_MAX, &partition);
+	if (s.why || !scan_uint(&value, INT64_MAX - 1, &offset))
+		return false;
+	*ret = (struct pipe_record){ .off = (int64_t)offset, .partition = (uint32_t)partition };
+	if (is_json) {
+		buf_put(&in->text, line.text, line.len);
+		return true;
+	}
+	while (scan_member(&s, &name) && scan_value(&s, &value)) {
+		if (!scan_is(&name, "value"))
+			continue;
+		if (value.type == SCAN_STRING)
+			scan_decode(&value, &in->text);
+		ret->needs_json = value.type == SCAN_NULL;
+		return true;
+	}
+	return put_binary(in, line);
+}
+
+static bool add(struct pipe *p, struct word line)
+{
+	struct pipe_input *in = &p->s.in;
+	size_t start = in->text.len;
+	struct pipe_partition *part;
+	struct pipe_record rec;
+
+	if (!parse(in, line, p->options->is_json, &rec))
+		return refuse(&in->error, EBADMSG, "cannot decode a record of %s",
+			      p->options->from);
+	if (!p->options->is_json && in->text.len > start)
+		rec.needs_json = memchr(in->text.data + start, '\n', in->text.len - start);
+	buf_put_u8(&in->text, '\n');
+	rec.len = (uint32_t)(in->text.len - start);
+	if (rec.partition >= pipe_partition_cnt(p))
+		buf_put_zero(&in->partitions,
+			     (rec.partition + 1 - pipe_partition_cnt(p)) * sizeof(*part));
+	if (buf_err(&in->text) || buf_err(&in->partitions) ||
+	    buf_reserve(&in->records, sizeof(rec)))
+		return refuse(&in->error, ENOMEM, "out of memory");
+	part = &pipe_partitions(p)[rec.partition];
+	/* The stream goes back if the partition was revoked and assigned again. */
+	rec.after = part->read_to && part->read_to <= rec.off ? part->read_to : -1;
+	part->read_to = rec.off + 1;
+	buf_put(&in->records, &rec, sizeof(rec));
+	return true;
+}
+
+void pipe_input_consume(struct pipe *p, uint32_t cnt)
+{
+	size_t len = 0;
+
+	for (uint32_t i = 0; i < cnt; i++)
+		len += pipe_records(p)[i].len;
+	buf_consume(&p->s.in.text, len);
+	buf_consume(&p->s.in.records, cnt * sizeof(struct pipe_record));
+}
+
+/* ---- Reading ---- */
+
+/* A read returns whole records, or a part of a single one. Returns whether there may be more. */
+static bool read_once(struct pipe *p, size_t max)
+{
+	struct pipe_input *in = &p->s.in;
+	ssize_t len = mount_file_read(in->stream, &in->lines, max, &in->error);
+	bool was_stale = in->is_stale;
+	struct word line;
+
+	in->read_ms = pipe_now_ms();
+	in->is_at_end = !len && p->options->is_once;
+	in->is_stale = len == -ESTALE;
+	if (len == -EAGAIN || len == -EINTR || in->is_at_end)
+		return false;
+	/* The member has timed out, or retention has deleted records. The next read continues. */
+	if (in->is_stale && !was_stale) {
+		fprintf(stderr, "topicfs pipe: %s\n", in->error.detail);
+		p->was_stale = true;
+		buf_reset(&in->lines);
+		return true;
+	}
+	if (!len)
+		refuse(&in->error, ENOTCONN, "the broker has stopped");
+	in->has_failed = len <= 0;
+	if (in->has_failed || in->lines.data[in->lines.len - 1] != '\n')
+		return !in->has_failed;
+	for (size_t pos = 0; !in->has_failed && text_line(&in->lines, &pos, &line);)
+		in->has_failed = !add(p, line);
+	buf_reset(&in->lines);
+	return !in->has_failed;
+}
+
+/* Whether the buffer has this many batches. */
+static bool holds(const struct pipe *p, uint32_t batch_cnt)
+{
+	return p->s.in.text.len >= (size_t)batch_cnt * PIPE_INPUT_MAX ||
+	       pipe_record_cnt(p) >= batch_cnt * p->options->batch_cnt;
+}
+
+static bool wants_more(const struct pipe *p)
+{
+	/* The bad records are not part of the next batch. */
+	return !p->s.in.has_failed && !p->is_stopped &&
+	       (!holds(p, p->is_running ? 2 : 1) || pipe_record_cnt(p) == p->s.bad_cnt);
+}
+
+static int64_t ms_to_heartbeat(const struct pipe *p)
+{
+	const struct pipe_input *in = &p->s.in;
+
+	if (in->has_failed || in->text.len >= BUFFER_MAX)
+		return p->heartbeat_ms;
+	return in->read_ms + p->heartbeat_ms - pipe_now_ms();
+}
+
+void pipe_input_read(struct pipe *p)
+{
+	struct pipe_input *in = &p->s.in;
+	bool has_more = true;
+
+	/* A read of one byte starts a single record. */
+	if (!wants_more(p) && ms_to_heartbeat(p) <= 0)
+		has_more = read_once(p, 1);
+	while (has_more && (in->lines.len || wants_more(p)))
+		has_more = read_once(p, MAX(READ_LEN, in->lines.len));
+}
+
+void pipe_input_wait(struct pipe *p, int fd, int64_t timeout_ms)
+{
+	bool polls = wants_more(p) && !p->s.in.is_at_end;
+	struct pollfd fds[] = { { fd, POLLIN, 0 },
+				{ p->is_stopped ? -1 : p->stop_fd, POLLIN, 0 },
+				{ polls ? mount_file_poll_fd(p->s.in.stream) : -1, POLLIN, 0 } };
+
+	timeout_ms = MIN(timeout_ms, ms_to_heartbeat(p));
+	poll(fds, ARRAY_CNT(fds), (int)MAX(timeout_ms, (int64_t)0));
+	if (fds[2].revents || ms_to_heartbeat(p) <= 0)
+		pipe_input_read(p);
+}

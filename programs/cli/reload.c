@@ -1,0 +1,41 @@
+/*
+ * `topicfs reload`: writes `reload` to cluster/control, and prints the reason if that fails.
+ */
+#include "daemon/config/commands.h"
+#include "programs/cli/find_mount.h"
+#include "programs/client/mount.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+static bool control(const struct mount *m, const char *command, struct refusal *r)
+{
+	struct buf text = { 0 };
+	bool good;
+
+	buf_printf(&text, "%s\n", command);
+	good = buf_err(&text) ? refuse(r, ENOMEM, "out of memory")
+			      : mount_write(m, &text, r, "cluster/control");
+	buf_fini(&text);
+	return good;
+}
+
+int cmd_reload(const char *broker)
+{
+	struct refusal r = { 0 };
+	struct mount m;
+
+	if (find_mount_is_thin(broker)) {
+		fprintf(stderr,
+			"topicfs reload: %s is a thin mount, which can switch brokers and cannot "
+			"confirm a reload; run the command on the broker's machine\n",
+			broker);
+		return EXIT_FAILURE;
+	}
+	/* `reload` returns at once, and the next process knows the result. */
+	if (mount_init_any(&m, broker, &r) && control(&m, "reload", &r) &&
+	    control(&m, "reload-result", &r))
+		return EXIT_SUCCESS;
+	fprintf(stderr, "topicfs reload: %s\n", r.detail);
+	return EXIT_FAILURE;
+}

@@ -1,0 +1,750 @@
+/*
+ * topicfs top: reads health, metrics and topics/TOPIC/status, and
+ * shows rates. The lag of groups that other brokers coordinate comes from groups/GROUP/lag.
+ *
+ * A mount whose broker hangs must not hold the terminal: a thread reads, and the main thread waits
+ * for it and for signals. Whoever waits in a FUSE request is only ended by the end of its process,
+ * which is what Ctrl-C then does.
+ */
+#include "daemon/config/commands.h"
+#include "lib/base/buf.h"
+#include "lib/base/limits.h"
+#include "programs/cli/find_mount.h"
+#include "programs/cli/reach.h"
+#include "programs/cli/terminal.h"
+#include "programs/client/text.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/eventfd.h>
+#include <sys/ioctl.h>
+#include <time.h>
+#include <unistd.h>
+
+/* A picture that takes longer says that the mount hangs. */
+#define ANSWER_MS 10000
+/* Topics whose status is read, and that are shown where there is no window. */
+#define ROW_MAX 200U
+/* Head, blank line and column titles. */
+#define HEAD_LINES 4U
+#define QUEUE_PREFIX "topicfs_queue_age_seconds{group=\""
+#define LAG_PREFIX "topicfs_group_lag_records{group=\""
+/* Every broker has this line for every group. */
+#define GROUP_PREFIX "topicfs_group_members{group=\""
+#define BUSIEST_PREFIX "topicfs_busiest_partition_bytes_per_second{"
+#define BUSIEST_MAX 10U
+/* The time that the first refresh may spend on the groups of other brokers. */
+#define FIRST_LAGS_MS 3000
+
+enum value { RECORDS_IN, BYTES_IN, RECORDS_OUT, BYTES_OUT, SEGMENTS, VALUE_CNT };
+
+static const char *const VALUE_NAMES[VALUE_CNT] = {
+	[RECORDS_IN] = "topicfs_topic_records_in_total",
+	[BYTES_IN] = "topicfs_topic_in_bytes_total",
+	[RECORDS_OUT] = "topicfs_topic_records_out_total",
+	[BYTES_OUT] = "topicfs_topic_out_bytes_total",
+	[SEGMENTS] = "topicfs_topic_segments",
+};
+
+enum total {
+	PARKED,
+	FILES,
+	FREE,
+	RESERVE,
+	JOURNAL,
+	JOURNAL_USED,
+	STARTED,
+	QUORUM,
+	COORDINATED,
+	UNAVAILABLE,
+	TOTAL_CNT
+};
+
+static const char *const TOTAL_NAMES[TOTAL_CNT] = {
+	[PARKED] = "topicfs_requests_parked",
+	[FILES] = "topicfs_files_open",
+	[FREE] = "topicfs_disk_free_bytes",
+	[RESERVE] = "topicfs_disk_reserve_bytes",
+	[JOURNAL] = "topicfs_journal_bytes",
+	[JOURNAL_USED] = "topicfs_journal_used_bytes",
+	[STARTED] = "topicfs_start_timestamp_seconds",
+	[QUORUM] = "topicfs_has_quorum",
+	[COORDINATED] = "topicfs_groups_coordinated",
+	[UNAVAILABLE] = "topicfs_groups_unavailable",
+};
+
+struct row {
+	char name[TOPIC_NAME_MAX + 1];
+	double now[VALUE_CNT], before[VALUE_CNT];
+	bool seen, is_new;
+	double records, bytes; /* retained; from status, as the counts below */
+	unsigned partitions, out_of_sync, offline;
+};
+
+struct rank {
+	double key;
+	struct row *row;
+};
+
+struct group_lag {
+	char name[NAME_MAX + 1]; /* escaped as in the metrics */
+	double records;
+	bool is_queue;
+	double leased, delayed, age_ms;
+};
+
+struct busy_partition {
+	char name[TOPIC_NAME_MAX + 16];
+	double in, out; /* bytes per second */
+};
+
+struct top {
+	char mount[4096];
+	struct mount broker; /* initialized by the first read, which may block */
+	uint32_t interval_ms;
+	struct row *rows; /* owned */
+	size_t cnt, cap;
+	struct rank *ranks; /* owned; cnt of them */
+	bool is_first;	    /* nothing was read before */
+	double totals[TOTAL_CNT];
+	int64_t at_ms, before_ms;
+	size_t shown; /* rows that fit into the window */
+	int done_fd;  /* the thread's word to the main one */
+	int err;      /* what came of reading */
+	const char *failed;
+	struct refusal refusal; /* of the last read through a socket */
+	struct buf text, health;
+	struct busy_partition busiest[BUSIEST_MAX];
+	size_t busiest_cnt;
+	struct buf lags; /* of struct group_lag, largest lag first */
+	/* struct group_lag of all groups, now and at the last refresh, by name. `records` is the
+	 * total of the group's `lag` file, or -1. */
+	struct buf groups, old_groups;
+	struct buf queues; /* struct group_lag: the names of the queues in the metrics */
+	size_t turn;	   /* the group whose file is read next */
+};
+
+/* ---- Reading ---- */
+
+static int read_text(struct top *t, const char *name)
+{
+	buf_reset(&t->text);
+	if (!mount_read(&t->broker, &t->text, &t->refusal, "%s", name))
+		return t->refusal.err ? -t->refusal.err : -ECONNREFUSED;
+	buf_put_u8(&t->text, 0);
+	return buf_err(&t->text);
+}
+
+static struct row *row_get(struct top *t, const char *name, bool is_new)
+{
+	for (size_t i = 0; i < t->cnt && !is_new; i++)
+		if (!strcmp(t->rows[i].name, name))
+			return &t->rows[i];
+	if (t->cnt == t->cap) {
+		size_t cap = t->cap ? t->cap * 2 : 32;
+		struct row *rows = realloc(t->rows, cap * sizeof(*rows));
+
+		if (!rows)
+			return NULL;
+		t->rows = rows;
+		t->cap = cap;
+	}
+	t->rows[t->cnt] = (struct row){ .is_new = true };
+	snprintf(t->rows[t->cnt].name, sizeof(t->rows[t->cnt].name), "%s", name);
+	return &t->rows[t->cnt++];
+}
+
+/* Adds one partition's lag to its group. The lines of a group are adjacent in the metrics. */
+static int take_lag(struct buf *all, const char *labels)
+{
+	const char *end = labels, *value = strrchr(labels, ' ');
+	struct group_lag lag = { 0 }, *lags = (struct group_lag *)all->data;
+	size_t cnt = all->len / sizeof(lag);
+
+	while (*end && *end != '"')
+		end += end[0] == '\\' && end[1] ? 2 : 1;
+	if (!value)
+		return 0;
+	snprintf(lag.name, sizeof(lag.name), "%.*s", (int)(end - labels), labels);
+	lag.records = strtod(value, NULL);
+	if (cnt && !strcmp(lags[cnt - 1].name, lag.name))
+		lags[cnt - 1].records += lag.records;
+	else
+		buf_put(all, &lag, sizeof(lag));
+	return buf_err(all);
+}
+
+static int lag_cmp(const void *a, const void *b)
+{
+	const struct group_lag *x = a, *y = b;
+
+	if (x->records != y->records)
+		return x->records < y->records ? 1 : -1;
+	return strcmp(x->name, y->name);
+}
+
+static int name_cmp(const void *a, const void *b)
+{
+	return strcmp(((const struct group_lag *)a)->name, ((const struct group_lag *)b)->name);
+}
+
+static void sort_lags(struct buf *all, int (*cmp)(const void *, const void *))
+{
+	if (all->len)
+		qsort(all->data, all->len / sizeof(struct group_lag), sizeof(struct group_lag),
+		      cmp);
+}
+
+/* Searches the first len bytes of a buffer that is sorted by name. */
+static const struct group_lag *find_lag(const struct buf *all, size_t len,
+					const struct group_lag *g)
+{
+	return len ? bsearch(g, all->data, len / sizeof(*g), sizeof(*g), name_cmp) : NULL;
+}
+
+/* Fills in the totals of a group's `lag` file. `records` is -1 if the file has no numbers or cannot
+ * be read. */
+static void read_lag(struct top *t, struct group_lag *g)
+{
+	char path[NAME_MAX + 16] = "groups/", *to = path + strlen(path), *rest = NULL;
+	double lag, leased, delayed, age_ms;
+
+	g->records = -1;
+	for (const char *from = g->name; *from; from++) {
+		from += from[0] == '\\' && from[1];
+		*to++ = *from;
+	}
+	memcpy(to, "/lag", sizeof("/lag"));
+	if (read_text(t, path))
+		return;
+	for (char *line = strtok_r((char *)t->text.data, "\n", &rest); line;
+	     line = strtok_r(NULL, "\n", &rest)) {
+		int cnt = sscanf(line, "%*s %*s %*s %*s %lf %*s %*s %lf %lf %*s %*s %lf", &lag,
+				 &leased, &delayed, &age_ms);
+
+		if (cnt >= 1)
+			g->records = MAX(g->records, 0) + lag;
+		if (cnt < 4)
+			continue;
+		g->is_queue = true;
+		g->leased += leased;
+		g->delayed += delayed;
+		g->age_ms = MAX(g->age_ms, age_ms);
+	}
+}
+
+/* Adds the groups that have no lag in the metrics. If there is no time to read all their files,
+ * they take turns. None is read while a coordinator is missing, because that read would block. */
+static int add_other_lags(struct top *t)
+{
+	struct group_lag *v = (struct group_lag *)t->groups.data;
+	size_t cnt = t->groups.len / sizeof(*v), own_len = t->lags.len;
+	int64_t end_ms = terminal_now_ms() +
+			 (t->is_first ? FIRST_LAGS_MS : MIN(t->interval_ms / 2, FIRST_LAGS_MS));
+	bool may_read = t->totals[QUORUM] > 0 && !t->totals[UNAVAILABLE];
+
+	if (t->totals[COORDINATED] >= (double)cnt)
+		cnt = t->groups.len = 0;
+	sort_lags(&t->lags, name_cmp);
+	sort_lags(&t->groups, name_cmp);
+	sort_lags(&t->queues, name_cmp);
+	for (size_t i = 0; i < own_len / sizeof(*v); i++) {
+		struct group_lag *g = (struct group_lag *)t->lags.data + i, queue = *g;
+
+		if (find_lag(&t->queues, t->queues.len, g))
+			read_lag(t, &queue);
+		*g = queue.is_queue ? queue : *g;
+	}
+	for (size_t i = 0, first = t->turn; i < cnt; i++) {
+		struct group_lag *g = &v[(first + i) % cnt];
+		const struct group_lag *old = find_lag(&t->old_groups, t->old_groups.len, g);
+
+		g->records = -1;
+		if (find_lag(&t->lags, own_len, g))
+			continue;
+		if (may_read && terminal_now_ms() <= end_ms) {
+			read_lag(t, g);
+			t->turn = (first + i + 1) % cnt;
+		} else if (old) {
+			*g = *old;
+		}
+		if (g->records >= 0)
+			buf_put(&t->lags, g, sizeof(*g));
+	}
+	buf_reset(&t->old_groups);
+	buf_put(&t->old_groups, v, t->groups.len);
+	return buf_err(&t->lags) ? -ENOMEM : buf_err(&t->old_groups);
+}
+
+/* The metrics have the busiest partition first, and "in" before "out". */
+static void take_busiest(struct top *t, const char *labels)
+{
+	char topic[TOPIC_NAME_MAX + 1], partition[11], direction[4];
+	struct busy_partition *p = &t->busiest[t->busiest_cnt];
+	int pos = 0;
+
+	sscanf(labels, "topic=\"%249[^\"]\",partition=\"%10[0-9]\",direction=\"%3[a-z]\"}%n", topic,
+	       partition, direction, &pos);
+	if (!pos || t->busiest_cnt == BUSIEST_MAX)
+		return;
+	snprintf(p->name, sizeof(p->name), "%s/%s", topic, partition);
+	*(*direction == 'i' ? &p->in : &p->out) = strtod(labels + pos, NULL);
+	t->busiest_cnt += *direction != 'i';
+}
+
+/* One line of metrics. Lines of one family come topic after topic, so the row is near the hint. */
+static int take_line(struct top *t, const char *line, size_t *hint)
+{
+	char name[128], topic[TOPIC_NAME_MAX + 1];
+	struct row *row = NULL;
+	double value;
+
+	if (!strncmp(line, BUSIEST_PREFIX, strlen(BUSIEST_PREFIX)))
+		take_busiest(t, line + strlen(BUSIEST_PREFIX));
+	if (!strncmp(line, LAG_PREFIX, strlen(LAG_PREFIX)))
+		return take_lag(&t->lags, line + strlen(LAG_PREFIX));
+	if (!strncmp(line, QUEUE_PREFIX, strlen(QUEUE_PREFIX)))
+		return take_lag(&t->queues, line + strlen(QUEUE_PREFIX));
+	if (!strncmp(line, GROUP_PREFIX, strlen(GROUP_PREFIX)))
+		return take_lag(&t->groups, line + strlen(GROUP_PREFIX));
+	if (sscanf(line, "%127[a-z_]{topic=\"%249[^\"]\"} %lf", name, topic, &value) == 3) {
+		if (*hint < t->cnt && !strcmp(t->rows[*hint].name, topic))
+			row = &t->rows[*hint];
+		else
+			row = row_get(t, topic, t->is_first && !strcmp(name, VALUE_NAMES[0]));
+		if (!row)
+			return -ENOMEM;
+		*hint = (size_t)(row - t->rows) + 1;
+		row->seen = true;
+		for (unsigned i = 0; i < VALUE_CNT; i++)
+			if (!strcmp(name, VALUE_NAMES[i]))
+				row->now[i] = value;
+	} else if (sscanf(line, "%127[a-z_] %lf", name, &value) == 2) {
+		for (unsigned i = 0; i < TOTAL_CNT; i++)
+			if (!strcmp(name, TOTAL_NAMES[i]))
+				t->totals[i] = value;
+	}
+	return 0;
+}
+
+static int read_metrics(struct top *t)
+{
+	int r = read_text(t, "metrics");
+	char *line = (char *)t->text.data, *end;
+	size_t hint = 0, to = 0;
+
+	if (r)
+		return r;
+	for (size_t i = 0; i < t->cnt; i++) {
+		memcpy(t->rows[i].before, t->rows[i].now, sizeof(t->rows[i].now));
+		t->rows[i].seen = t->rows[i].is_new = false;
+	}
+	buf_reset(&t->lags);
+	buf_reset(&t->groups);
+	buf_reset(&t->queues);
+	t->busiest_cnt = 0;
+	for (; !r && (end = strchr(line, '\n')); line = end + 1) {
+		*end = '\0';
+		r = take_line(t, line, &hint);
+	}
+	if (!r)
+		r = add_other_lags(t);
+	sort_lags(&t->lags, lag_cmp);
+	/* Topics that are gone. */
+	for (size_t i = 0; i < t->cnt; i++)
+		if (t->rows[i].seen)
+			t->rows[to++] = t->rows[i];
+	t->cnt = to;
+	t->is_first = false;
+	return r;
+}
+
+static double rate(const struct top *t, const struct row *row, enum value v)
+{
+	double ms = (double)MAX(1, t->at_ms - t->before_ms);
+	/* The broker was started again: it counts from zero. */
+	double was = row->before[v] > row->now[v] ? 0 : row->before[v];
+
+	return row->is_new ? 0 : (row->now[v] - was) * 1000 / ms;
+}
+
+/* Rows keep the order of the metrics, so that a line's row is found at once; ranks are the order in
+ * which they are shown. */
+static int rank_cmp(const void *a, const void *b)
+{
+	const struct rank *x = a, *y = b;
+
+	if (x->key != y->key)
+		return x->key < y->key ? 1 : -1;
+	return strcmp(x->row->name, y->row->name);
+}
+
+static int rank_rows(struct top *t)
+{
+	struct rank *ranks = realloc(t->ranks, MAX(1, t->cnt) * sizeof(*ranks));
+
+	if (!ranks)
+		return -ENOMEM;
+	t->ranks = ranks;
+	for (size_t i = 0; i < t->cnt; i++) {
+		struct row *row = &t->rows[i];
+
+		ranks[i] = (struct rank){ rate(t, row, BYTES_IN) + rate(t, row, BYTES_OUT), row };
+	}
+	qsort(ranks, t->cnt, sizeof(*ranks), rank_cmp);
+	return 0;
+}
+
+static unsigned list_len(const char *list)
+{
+	size_t len = strcspn(list, " \n");
+	unsigned cnt = len > 0;
+
+	for (size_t i = 0; i < len; i++)
+		cnt += list[i] == ',';
+	return cnt;
+}
+
+/* A topic that went away meanwhile is no error. */
+static int read_status(struct top *t, struct row *row)
+{
+	static const char offline[] = " state=offline";
+	char name[TOPIC_NAME_MAX + 32];
+	char *line, *end;
+	int r;
+
+	snprintf(name, sizeof(name), "topics/%s/status", row->name);
+	r = read_text(t, name);
+	if (r)
+		return r == -ENOENT || r == -EACCES || r == -ESTALE ? 0 : r;
+	row->records = row->bytes = 0;
+	row->partitions = row->out_of_sync = row->offline = 0;
+	for (line = (char *)t->text.data; (end = strchr(line, '\n')); line = end + 1) {
+		const char *first = strstr(line, " start="), *last = strstr(line, " end=");
+		const char *all = strstr(line, " replicas="), *in_sync = strstr(line, " isr=");
+		struct word whole = { line, (size_t)(end - line) };
+		struct word local = text_status_value(whole, "local_bytes");
+
+		if (!first || !last || !all || !in_sync)
+			break;
+		row->records += strtod(last + 5, NULL) - strtod(first + 7, NULL);
+		/* As in the console. An unknown size is -1, which counts as 0. */
+		row->bytes +=
+			(double)word_uint(local.len ? local : text_status_value(whole, "size"));
+		row->partitions++;
+		row->out_of_sync += list_len(in_sync + 5) < list_len(all + 10);
+		row->offline +=
+			memmem(line, (size_t)(end - line), offline, strlen(offline)) != NULL;
+	}
+	return 0;
+}
+
+static int read_health(struct top *t)
+{
+	int r = read_text(t, "health");
+
+	t->failed = "health";
+	buf_reset(&t->health);
+	if (!r)
+		buf_put(&t->health, t->text.data, t->text.len - 1);
+	return r ? r : buf_err(&t->health);
+}
+
+/* What the thread does for one picture. */
+static void *take_picture(void *arg)
+{
+	struct top *t = arg;
+	const uint64_t one = 1;
+	bool is_shown = !t->is_first;
+
+	t->failed = "metrics";
+	t->before_ms = t->at_ms;
+	t->at_ms = terminal_now_ms();
+	t->err = read_metrics(t);
+	if (!t->err)
+		t->err = rank_rows(t);
+	for (size_t i = 0; i < t->cnt && i < MIN(t->shown, ROW_MAX) && !t->err; i++) {
+		t->failed = "status";
+		t->err = read_status(t, t->ranks[i].row);
+	}
+	if (!t->err && is_shown)
+		t->err = read_health(t);
+	if (write(t->done_fd, &one, sizeof(one)) != sizeof(one))
+		t->err = t->err ? t->err : -EIO;
+	return NULL;
+}
+
+/* ---- Showing ---- */
+
+static const char *human(double v, char ret[16])
+{
+	static const char UNITS[] = " kMGTPE";
+	unsigned u = 0;
+
+	while (v >= 999.5 && u < sizeof(UNITS) - 2) {
+		v /= 1000;
+		u++;
+	}
+	snprintf(ret, 16, u && v < 9.95 ? "%.1f%c" : "%.0f%c", v, u ? UNITS[u] : '\0');
+	return ret;
+}
+
+/* Like bytes() in the console's format.js, but without the space. */
+static const char *size(double v, char ret[16])
+{
+	static const char *const UNITS[] = { "B", "KiB", "MiB", "GiB", "TiB", "PiB" };
+	unsigned u = 0;
+	uint64_t tenths;
+
+	for (; v >= 1024 && u < ARRAY_CNT(UNITS) - 1; u++)
+		v /= 1024;
+	/* printf() would round a half to even. */
+	tenths = u && v < 100 ? (uint64_t)(v * 10 + 0.5) : (uint64_t)(v + 0.5) * 10;
+	snprintf(ret, 16, "%.*f%s", u && v < 100, (double)tenths / 10, UNITS[u]);
+	return ret;
+}
+
+struct screen {
+	bool is_tty;
+	unsigned width, height;
+	unsigned lines; /* that the last picture took */
+};
+
+static void screen_measure(struct screen *s)
+{
+	struct winsize w;
+
+	if (!s->is_tty || ioctl(STDOUT_FILENO, TIOCGWINSZ, &w) || !w.ws_col || !w.ws_row) {
+		s->width = 0;
+		s->height = s->is_tty ? 24 : ROW_MAX + HEAD_LINES;
+	} else {
+		s->width = w.ws_col;
+		s->height = w.ws_row;
+	}
+}
+
+/* One line, cut to the window, in place of what stood there. */
+static void put_line(struct screen *s, const char *fmt, ...)
+{
+	char line[2048];
+	va_list args;
+
+	va_start(args, fmt);
+	vsnprintf(line, sizeof(line), fmt, args);
+	va_end(args);
+	if (s->width && s->width < sizeof(line))
+		line[s->width] = '\0';
+	printf("%s%s\n", line, s->is_tty ? "\033[K" : "");
+	s->lines++;
+}
+
+/* Problems get up to a third of a window. */
+static void show_health(const struct top *t, struct screen *s)
+{
+	size_t cnt = text_line_cnt(&t->health), max = s->is_tty ? MAX(s->height / 3, 2U) : cnt;
+	size_t shown = cnt > max ? max - 1 : cnt, pos = 0;
+	struct word line;
+
+	for (size_t i = 0; i < shown && text_line(&t->health, &pos, &line); i++) {
+		size_t width = s->width ? s->width : line.len;
+
+		/* The cause comes late in the line, so a few problems get a second row. */
+		put_line(s, "%.*s", (int)line.len, line.text);
+		if (line.len > width && 2 * cnt <= max)
+			put_line(s, "%.*s", (int)(line.len - width), line.text + width);
+	}
+	if (shown < cnt)
+		put_line(s, "%zu more problems: run topicfs health", cnt - shown);
+	put_line(s, "%s", "");
+}
+
+static void show_head(const struct top *t, struct screen *s)
+{
+	char a[16], b[16], c[16], d[16], now[16];
+	double in = 0, out = 0;
+	time_t clock = time(NULL);
+	struct tm tm;
+
+	for (size_t i = 0; i < t->cnt; i++) {
+		in += rate(t, &t->rows[i], BYTES_IN);
+		out += rate(t, &t->rows[i], BYTES_OUT);
+	}
+	strftime(now, sizeof(now), "%H:%M:%S", localtime_r(&clock, &tm));
+	put_line(s, "%s %s: %zu topics, in %s/s, out %s/s, %.0f waiting, %.0f files open", now,
+		 t->mount, t->cnt, size(in, a), size(out, b), t->totals[PARKED], t->totals[FILES]);
+	put_line(s, "disk %s free (reserve %s), journal %s of %s", size(t->totals[FREE], a),
+		 size(t->totals[RESERVE], b), size(t->totals[JOURNAL_USED], c),
+		 size(t->totals[JOURNAL], d));
+	show_health(t, s);
+	put_line(s, "%-24s %5s %8s %8s %8s %8s %8s %8s %s", "TOPIC", "PARTS", "IN/s", "IN B/s",
+		 "OUT B/s", "RECORDS", "SIZE", "SEGMENTS", "OUT OF SYNC");
+}
+
+static void show_lags(const struct top *t, struct screen *s, size_t cnt)
+{
+	const struct group_lag *lags = (const struct group_lag *)t->lags.data;
+	char a[16], b[16], c[16];
+	bool has_queue = false;
+
+	for (size_t i = 0; i < cnt; i++)
+		has_queue |= lags[i].is_queue;
+	put_line(s, "%s", "");
+	put_line(s, "%-24s %8s%s", "GROUP", "LAG", has_queue ? "   LEASED  DELAYED    AGE s" : "");
+	for (const struct group_lag *g = lags; g < lags + cnt; g++)
+		if (g->is_queue)
+			put_line(s, "%-24s %8s %8s %8s %8.1f", g->name, human(g->records, a),
+				 human(g->leased, b), human(g->delayed, c), g->age_ms / 1000);
+		else
+			put_line(s, "%-24s %8s", g->name, human(g->records, a));
+}
+
+static void show_busiest(const struct top *t, struct screen *s, size_t cnt)
+{
+	char a[16], b[16];
+
+	put_line(s, "%s", "");
+	put_line(s, "%-39s %8s %8s", "BUSIEST PARTITION", "IN B/s", "OUT B/s");
+	for (const struct busy_partition *p = t->busiest; p < t->busiest + cnt; p++)
+		put_line(s, "%-39s %8s %8s", p->name, size(p->in, a), size(p->out, b));
+}
+
+static void show(const struct top *t, struct screen *s)
+{
+	unsigned before = s->lines;
+	size_t lines, groups, busiest, rows;
+
+	/* Up to where the last picture began. */
+	if (s->is_tty && before)
+		printf("\033[%uA\r", before);
+	s->lines = 0;
+	show_head(t, s);
+	lines = s->height > s->lines + 1 ? s->height - s->lines - 1 : 1;
+	/* Groups get up to a third of a window, and partitions a sixth. A pipe has no height, so it
+	 * loses no topic to them. */
+	groups = MIN(t->lags.len / sizeof(struct group_lag), lines > 3 ? lines / 3 : 0);
+	busiest = MIN(t->busiest_cnt, lines > 9 ? lines / 6 : 0);
+	lines -= (groups ? groups + 2 : 0) + (busiest ? busiest + 2 : 0);
+	rows = MIN(t->cnt, s->is_tty ? lines : ROW_MAX - 1);
+	for (size_t i = 0; i < rows; i++) {
+		const struct row *r = t->ranks[i].row;
+		char a[16], b[16], c[16], d[16], e[16], offline[32] = "";
+
+		if (r->offline)
+			snprintf(offline, sizeof(offline), " (%u offline)", r->offline);
+		put_line(s, "%-24s %5u %8s %8s %8s %8s %8s %8.0f %u%s", r->name, r->partitions,
+			 human(rate(t, r, RECORDS_IN), a), size(rate(t, r, BYTES_IN), b),
+			 size(rate(t, r, BYTES_OUT), c), human(r->records, d), size(r->bytes, e),
+			 r->now[SEGMENTS], r->out_of_sync, offline);
+	}
+	if (busiest)
+		show_busiest(t, s, busiest);
+	if (groups)
+		show_lags(t, s, groups);
+	if (s->is_tty)
+		fputs("\033[J", stdout);
+	else
+		putchar('\n');
+}
+
+/* ---- Running ---- */
+
+static int tell(const struct top *t, const char *what)
+{
+	fprintf(stderr, "topicfs: %s %s\n", t->mount, what);
+	return -EIO;
+}
+
+static int picture(struct top *t, struct terminal *term)
+{
+	pthread_t thread;
+	uint64_t cnt;
+	int r;
+
+	if (pthread_create(&thread, NULL, take_picture, t))
+		return -ENOMEM;
+	r = terminal_wait(term, t->done_fd, ANSWER_MS);
+	if (r == 0)
+		return tell(t, "is not responding");
+	if (r < 0)
+		return r;
+	if (pthread_join(thread, NULL) || read(t->done_fd, &cnt, sizeof(cnt)) != sizeof(cnt))
+		return -EIO;
+	if (t->err && t->refusal.status) {
+		fprintf(stderr, "topicfs top: %s\n", t->refusal.detail);
+		return t->err;
+	}
+	if (t->err) {
+		fprintf(stderr, "topicfs: %s/%s: %s\n", t->mount, t->failed, strerror(-t->err));
+		return t->err;
+	}
+	return 0;
+}
+
+static int run(struct top *t, struct terminal *term, uint32_t cnt)
+{
+	struct screen s = { .is_tty = isatty(STDOUT_FILENO) };
+	int r;
+
+	screen_measure(&s);
+	t->shown = s.height;
+	/* The first one is only what the second is compared with. */
+	r = picture(t, term);
+	for (uint32_t i = 0; !r && (!cnt || i < cnt); i++) {
+		r = terminal_wait(term, -1, t->interval_ms);
+		if (r < 0)
+			break;
+		screen_measure(&s);
+		t->shown = s.height;
+		r = picture(t, term);
+		if (r)
+			break;
+		show(t, &s);
+		/* Whoever reads may have enough. */
+		if (fflush(stdout)) {
+			r = errno == EPIPE ? -EINTR : -errno;
+			if (r != -EINTR)
+				fprintf(stderr, "topicfs: top failed: %s\n", strerror(-r));
+			break;
+		}
+	}
+	return r;
+}
+
+int cmd_top(const struct top_options *options)
+{
+	struct top *t = calloc(1, sizeof(*t));
+	const char *fault = NULL;
+	struct terminal term;
+	int r;
+
+	if (!t || !terminal_open(&term)) {
+		fprintf(stderr, "topicfs: top cannot start\n");
+		free(t);
+		return 1;
+	}
+	t->is_first = true;
+	t->totals[QUORUM] = 1; /* a single broker does not have the metric */
+	t->interval_ms = options->interval_ms;
+	t->done_fd = eventfd(0, EFD_CLOEXEC);
+	r = t->done_fd < 0 ? -errno : 0;
+	if (!r && options->mount)
+		snprintf(t->mount, sizeof(t->mount), "%s", options->mount);
+	else if (!r)
+		fault = find_mount(&options->bridge, t->mount, sizeof(t->mount));
+	if (!r && !fault &&
+	    !reach_broker(&t->broker, options->mount || *t->mount ? t->mount : NULL,
+			  &options->bridge, &t->refusal))
+		fault = t->refusal.detail;
+	if (!r && !fault && !*t->mount)
+		snprintf(t->mount, sizeof(t->mount), "%s", t->broker.dir);
+	if (fault)
+		fprintf(stderr, "topicfs: %s\n", fault);
+	if (!r)
+		r = fault ? -ENOENT : run(t, &term, options->cnt);
+	terminal_close(&term);
+	/* The thread may still use what t points at: the end of the process frees it. */
+	exit(r == -EINTR || !r ? 0 : 1);
+}

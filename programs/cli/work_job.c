@@ -1,0 +1,78 @@
+#include "programs/cli/work_job.h"
+
+#include "lib/base/limits.h"
+#include "programs/cli/child.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define PREFIX "TOPICFS_JOB_"
+/* The kernel limits one variable to 128 KiB. */
+#define KEY_MAX (64 * KIB)
+#define VARIABLE_CNT 7U
+
+/* Appends the job's variables, each with a NUL. */
+static void put_variables(const struct work_job *job, struct buf *out)
+{
+	const struct record *r = &job->record;
+
+	buf_printf(out, PREFIX "GROUP=%s%c" PREFIX "TOPIC=%s%c" PREFIX "PARTITION=%u%c", job->group,
+		   0, job->topic, 0, job->partition, 0);
+	buf_printf(out, PREFIX "OFFSET=%lld%c" PREFIX "TIMESTAMP=%lld%c", (long long)r->offset, 0,
+		   (long long)r->timestamp_ms, 0);
+	if (job->deliveries)
+		buf_printf(out, PREFIX "DELIVERIES=%llu%c", (unsigned long long)job->deliveries, 0);
+	if (r->key_len > KEY_MAX || (r->key_len && memchr(r->key, '\0', r->key_len)))
+		return;
+	buf_put_str(out, PREFIX "KEY=");
+	buf_put(out, r->key, r->key_len);
+	buf_put_u8(out, '\0');
+}
+
+/* Returns the process's environment with the job's variables, or NULL. The caller frees it. */
+static char **new_environment(const struct buf *variables)
+{
+	size_t cnt = 0;
+	char **v;
+
+	while (environ[cnt])
+		cnt++;
+	v = buf_err(variables) ? NULL : calloc(cnt + VARIABLE_CNT + 1, sizeof(*v));
+	if (!v)
+		return NULL;
+	cnt = 0;
+	for (char **old = environ; *old; old++)
+		if (strncmp(*old, PREFIX, strlen(PREFIX)) != 0)
+			v[cnt++] = *old;
+	for (size_t pos = 0; pos < variables->len; pos += strlen(v[cnt++]) + 1)
+		v[cnt] = (char *)variables->data + pos;
+	return v;
+}
+
+int work_job_run(const struct work_job *job, char *const *argv, char ret_errors[CHILD_ERRORS_LEN])
+{
+	const struct record *r = &job->record;
+	struct word value = { (const char *)r->value,
+			      r->value_len == RECORD_NULL ? 0 : r->value_len };
+	struct buf variables = { 0 };
+	struct child_errors *errors = NULL;
+	int status = 0, error_fd = child_errors_begin(&errors);
+	pid_t child;
+	char **env;
+
+	if (error_fd < 0)
+		return error_fd;
+	put_variables(job, &variables);
+	env = new_environment(&variables);
+	child = env ? child_start(argv, env, value, -1, error_fd) : -ENOMEM;
+	free(env);
+	buf_fini(&variables);
+	if (child < 0)
+		status = child;
+	else if (waitpid(child, &status, 0) < 0)
+		status = -errno;
+	child_errors_end(errors, ret_errors);
+	return status;
+}

@@ -1,0 +1,20 @@
+/* Runs the command of `topicfs work` for one record. */
+#ifndef TOPICFS_DAEMON_WORK_JOB_H
+#define TOPICFS_DAEMON_WORK_JOB_H
+
+#include "lib/record/record.h"
+#include "programs/cli/child_errors.h"
+
+/* A record to process. It borrows its strings. */
+struct work_job {
+	const char *group, *topic;
+	uint32_t partition;
+	struct record record;
+	uint64_t deliveries; /* 0: unknown */
+};
+
+/* Returns the command's wait status, or a negative errno if it could not be started. In the
+ * first case, ret_errors has the end of its standard error. */
+int work_job_run(const struct work_job *job, char *const *argv, char ret_errors[CHILD_ERRORS_LEN]);
+
+#endif

@@ -1,0 +1,279 @@
+#include "programs/client/reporter.h"
+
+#include "programs/client/mount_impl.h"
+
+#include <errno.h>
+#include <linux/tcp.h>
+#include <netinet/in.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdarg.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <time.h>
+#include <unistd.h>
+
+#define RETRY_MS 1000
+/* A broker that has rejected the hello is asked again after this many retries. */
+#define REJECTED_RETRIES 5U
+/* An exiting gateway waits this long for the broker to take its last report. */
+#define GOODBYE_S 2
+
+/* Like the log, this is global, because events occur in every part of a gateway. */
+static struct {
+	const struct mount *mount;
+	atomic_bool has_reported;
+	_Atomic int64_t status_ms; /* when this connection received its last status; 0: never */
+	pthread_mutex_t lock;	   /* guards the rest */
+	struct gateway_report report;
+	struct {
+		reporter_callback *call;
+		void *ctx;
+	} subscribers[2];
+	unsigned subscriber_cnt;
+} self = { .lock = PTHREAD_MUTEX_INITIALIZER };
+
+/* ---- The next report ---- */
+
+void reporter_count(enum gateway_event event, const char *fmt, ...)
+{
+	struct gateway_events *e = &self.report.events[event];
+	va_list args;
+
+	va_start(args, fmt);
+	pthread_mutex_lock(&self.lock);
+	e->cnt += e->cnt < UINT32_MAX;
+	vsnprintf(e->last, sizeof(e->last), fmt, args);
+	pthread_mutex_unlock(&self.lock);
+	va_end(args);
+}
+
+void reporter_count_handshake(int fd, const char *peer, const char *why)
+{
+	struct tcp_info info = { 0 };
+	socklen_t len = sizeof(info);
+
+	/* The kernel counts the FIN as one byte. */
+	if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len) || info.tcpi_bytes_received > 1)
+		reporter_count(GATEWAY_TLS_FAILED, "from %s: %s", peer, why);
+}
+
+void reporter_set_oidc(const char *failure)
+{
+	if (*failure)
+		reporter_count(GATEWAY_OIDC_FAILED, "to %s", failure);
+	pthread_mutex_lock(&self.lock);
+	snprintf(self.report.oidc_failure, sizeof(self.report.oidc_failure), "%s", failure);
+	pthread_mutex_unlock(&self.lock);
+}
+
+void reporter_set_stalled(bool is_stalled)
+{
+	pthread_mutex_lock(&self.lock);
+	self.report.is_stalled = is_stalled;
+	pthread_mutex_unlock(&self.lock);
+}
+
+void reporter_set_certs(const struct cert_list *certs)
+{
+	pthread_mutex_lock(&self.lock);
+	self.report.certs = *certs;
+	pthread_mutex_unlock(&self.lock);
+}
+
+/* The events are lost if the broker exits before it has read the frame. */
+static void take_report(struct buf *out)
+{
+	size_t start = socket_frame_begin(out);
+
+	pthread_mutex_lock(&self.lock);
+	gateway_report_encode(&self.report, out);
+	memset(self.report.events, 0, sizeof(self.report.events));
+	pthread_mutex_unlock(&self.lock);
+	socket_frame_end(out, start);
+}
+
+/* ---- The connection ---- */
+
+static bool transfer(int fd, short direction, uint8_t *data, size_t len)
+{
+	while (len) {
+		ssize_t done = direction == POLLIN ? read(fd, data, len) : write(fd, data, len);
+
+		if (!done || (done < 0 && errno != EINTR))
+			return false;
+		data += MAX(done, 0);
+		len -= (size_t)MAX(done, 0);
+	}
+	return true;
+}
+
+/* Sends a frame, and replaces it with the body of the response. */
+static bool exchange(int fd, struct buf *frame)
+{
+	uint8_t prefix[4];
+	size_t len;
+
+	if (buf_err(frame) || !transfer(fd, POLLOUT, frame->data, frame->len) ||
+	    !transfer(fd, POLLIN, prefix, sizeof(prefix)))
+		return false;
+	/* A signal has a negative length, and ends the connection too. */
+	len = (uint32_t)socket_frame_len(prefix);
+	buf_reset(frame);
+	if (len > REPORT_FRAME_MAX || buf_reserve(frame, len))
+		return false;
+	frame->len = len;
+	return transfer(fd, POLLIN, frame->data, len);
+}
+
+/* Fails with -ENOTCONN, or with the error of the broker's welcome. */
+static int connect_to_broker(void)
+{
+	struct mount_call c = { .mount = self.mount };
+	int fd = mount_dial(&c, (struct socket_hello){ .service = SOCKET_REPORTS });
+
+	return fd < 0 && !*c.message ? -ENOTCONN : fd;
+}
+
+static void publish(const struct gateway_status *status, bool is_live)
+{
+	pthread_mutex_lock(&self.lock);
+	for (unsigned i = 0; i < self.subscriber_cnt; i++)
+		self.subscribers[i].call(self.subscribers[i].ctx, status, is_live);
+	pthread_mutex_unlock(&self.lock);
+}
+
+static int64_t now_ms(void)
+{
+	struct timespec now;
+
+	clock_gettime(CLOCK_MONOTONIC, &now);
+	return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+}
+
+int64_t reporter_silence_ms(void)
+{
+	int64_t status_ms = self.status_ms;
+
+	return status_ms ? now_ms() - status_ms : 0;
+}
+
+static void converse(int fd)
+{
+	struct gateway_status status;
+	struct buf frame = { 0 };
+
+	for (;;) {
+		buf_reset(&frame);
+		take_report(&frame);
+		self.has_reported = true;
+		if (!exchange(fd, &frame) || gateway_status_decode(frame.data, frame.len, &status))
+			break;
+		self.status_ms = now_ms();
+		publish(&status, true);
+	}
+	self.status_ms = 0;
+	buf_fini(&frame);
+	close(fd);
+}
+
+/* Only the Kafka gateway needs cluster/controller. */
+static void publish_from_file(void)
+{
+	struct gateway_status status = { 0 };
+	struct refusal ignored = { 0 };
+	struct buf text = { 0 };
+
+	if (self.report.kind == GATEWAY_KAFKA &&
+	    mount_read(self.mount, &text, &ignored, "cluster/controller"))
+		status.controller = (struct word){ (const char *)text.data, text.len };
+	publish(&status, false);
+	buf_fini(&text);
+}
+
+static void *run(void *arg)
+{
+	bool has_warned = false;
+
+	for (;;) {
+		int fd = connect_to_broker();
+
+		if (fd >= 0)
+			converse(fd);
+		if (fd == -EACCES && !has_warned)
+			fprintf(stderr,
+				"topicfs %s: the broker accepts no reports from this user, so "
+				"health omits this gateway\n",
+				self.report.kind == GATEWAY_KAFKA ? "kafka" : "http");
+		has_warned |= fd == -EACCES;
+		for (unsigned i = fd >= 0 || fd == -ENOTCONN ? 1 : REJECTED_RETRIES; i; i--) {
+			publish_from_file();
+			poll(NULL, 0, fd >= 0 ? REPORT_GAP_MS : RETRY_MS);
+		}
+	}
+	return NULL;
+}
+
+void reporter_subscribe(reporter_callback *call, void *ctx)
+{
+	PRE(self.subscriber_cnt < ARRAY_CNT(self.subscribers));
+	self.subscribers[self.subscriber_cnt].call = call;
+	self.subscribers[self.subscriber_cnt++].ctx = ctx;
+}
+
+static bool start_thread(void *(*body)(void *), pthread_t *ret)
+{
+	sigset_t every, before;
+	int r;
+
+	/* This also blocks the SIGPIPE of a write to a broker that has exited. */
+	sigfillset(&every);
+	pthread_sigmask(SIG_SETMASK, &every, &before);
+	r = pthread_create(ret, NULL, body, NULL);
+	pthread_sigmask(SIG_SETMASK, &before, NULL);
+	return !r;
+}
+
+bool reporter_start(enum gateway_kind kind, uint16_t port, const struct mount *m)
+{
+	pthread_t thread;
+
+	self.mount = m;
+	self.report.kind = kind;
+	self.report.port = port;
+	/* Gateways in different containers can have the same process ID. */
+	self.report.instance = (uint64_t)now_ms() << 38 | (uint64_t)getpid() << 16 | port;
+	return start_thread(run, &thread) && !pthread_detach(thread);
+}
+
+/* This uses a new connection, on which the broker does not delay the report. */
+static void *send_last_report(void *arg)
+{
+	struct buf frame = { 0 };
+	int fd = connect_to_broker();
+
+	if (fd < 0)
+		return NULL;
+	take_report(&frame);
+	exchange(fd, &frame);
+	buf_fini(&frame);
+	close(fd);
+	return NULL;
+}
+
+void reporter_stop(void)
+{
+	struct timespec limit;
+	pthread_t thread;
+
+	pthread_mutex_lock(&self.lock);
+	self.subscriber_cnt = 0;
+	self.report.is_ending = true;
+	pthread_mutex_unlock(&self.lock);
+	if (!self.has_reported || !start_thread(send_last_report, &thread))
+		return;
+	clock_gettime(CLOCK_REALTIME, &limit);
+	limit.tv_sec += GOODBYE_S;
+	if (pthread_timedjoin_np(thread, NULL, &limit))
+		pthread_detach(thread);
+}

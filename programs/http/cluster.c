@@ -1,0 +1,191 @@
+/* The cluster, metrics and health endpoints. */
+#include "programs/client/liveness.h"
+#include "programs/client/text.h"
+#include "programs/http/calls.h"
+
+#include <errno.h>
+
+bool call_cluster(struct request *q, struct answer *a)
+{
+	static const char *const files[] = { "brokers", "controller", "partitions" };
+	struct buf text;
+	bool good = true;
+
+	buf_init(&text);
+	for (size_t i = 0; good && i < ARRAY_CNT(files); i++) {
+		buf_reset(&text);
+		good = mount_read(&q->http->mount, &text, &q->refusal, "cluster/%s", files[i]);
+		buf_printf(&a->body, "%s\"%s\":", i ? "," : "{", files[i]);
+		/* There is only one controller, so it is an object instead of an array. */
+		if (i == 1)
+			text_put_words(
+				(struct word){ (char *)text.data, text.len - (text.len > 0) },
+				&a->body);
+		else
+			text_put_lines(&text, &a->body);
+	}
+	buf_put_str(&a->body, "}\n");
+	buf_fini(&text);
+	return good;
+}
+
+bool call_stats(struct request *q, struct answer *a)
+{
+	struct buf text = { 0 };
+	bool good = mount_read(&q->http->mount, &text, &q->refusal, "cluster/stats");
+
+	buf_put_str(&a->body, "{\"stats\":");
+	text_put_lines(&text, &a->body);
+	buf_put_str(&a->body, "}\n");
+	buf_fini(&text);
+	return good;
+}
+
+/* ---- Metrics ---- */
+
+/* Converts a metadata line from OpenMetrics, which the mount uses, to the Prometheus text format.
+ * OpenMetrics names a counter family without "_total". Prometheus uses the name of the samples. */
+static void put_family(struct word line, struct word *kind, struct buf *out)
+{
+	struct word rest = line, mark, what, name;
+
+	if (!text_word(&rest, &mark) || !text_word(&rest, &what) || !text_word(&rest, &name))
+		return; /* # EOF */
+	if (word_is(what, "UNIT"))
+		return;
+	if (word_is(what, "TYPE"))
+		text_word(&rest, kind);
+	buf_printf(out, "# %.*s %.*s%s", (int)what.len, what.text, (int)name.len, name.text,
+		   word_is(*kind, "counter") ? "_total"
+		   : word_is(*kind, "info")  ? "_info"
+					     : "");
+	if (!word_is(what, "TYPE"))
+		buf_put(out, rest.text, rest.len);
+	else if (word_is(*kind, "info"))
+		buf_put_str(out, " gauge");
+	else if (word_is(*kind, "unknown"))
+		buf_put_str(out, " untyped");
+	else
+		buf_printf(out, " %.*s", (int)kind->len, kind->text);
+	buf_put_u8(out, '\n');
+}
+
+bool call_metrics(struct request *q, struct answer *a)
+{
+	const char *accept = request_header(q, "Accept");
+	struct word line, kind = { .text = "" };
+	struct buf text;
+	size_t pos = 0;
+	bool good;
+
+	if (accept && strstr(accept, "application/openmetrics-text")) {
+		a->type = "application/openmetrics-text; version=1.0.0; charset=utf-8";
+		return mount_read(&q->http->mount, &a->body, &q->refusal, "metrics");
+	}
+	a->type = "text/plain; version=0.0.4; charset=utf-8";
+	buf_init(&text);
+	good = mount_read(&q->http->mount, &text, &q->refusal, "metrics");
+	while (good && text_line(&text, &pos, &line)) {
+		if (line.len && *line.text == '#') {
+			put_family(line, &kind, &a->body);
+		} else {
+			buf_put(&a->body, line.text, line.len);
+			buf_put_u8(&a->body, '\n');
+		}
+	}
+	buf_fini(&text);
+	return good;
+}
+
+/* ---- Health ---- */
+
+static void put_field(const char *start, struct word value, struct buf *out)
+{
+	buf_put_str(out, start);
+	word_put(value, out);
+}
+
+/* Converts a line of `health`: "LEVEL NAME OBJECT since=TIME: MESSAGE". */
+static void put_problem(struct word line, struct buf *out)
+{
+	struct word level, name, object, since, key;
+
+	if (!text_word(&line, &level) || !text_word(&line, &name) || !text_word(&line, &object) ||
+	    !text_word(&line, &since))
+		return;
+	/* A colon and a space separate the time from the message. */
+	since.len--;
+	text_split(since, &key, &since);
+	if (line.len && *line.text == ' ')
+		line = (struct word){ line.text + 1, line.len - 1 };
+	put_field(out->data[out->len - 1] == '[' ? "{\"level\":" : ",{\"level\":", level, out);
+	put_field(",\"name\":", name, out);
+	put_field(",\"object\":", object, out);
+	put_field(",\"since\":", since, out);
+	put_field(",\"detail\":", line, out);
+	buf_put_u8(out, '}');
+}
+
+bool call_problems(struct request *q, struct answer *a)
+{
+	struct buf text = { 0 };
+	bool good = mount_read(&q->http->mount, &text, &q->refusal, "health");
+	struct word line;
+
+	buf_put_str(&a->body, "{\"problems\":[");
+	for (size_t pos = 0; good && !buf_err(&a->body) && text_line(&text, &pos, &line);)
+		put_problem(line, &a->body);
+	buf_put_str(&a->body, "]}\n");
+	buf_fini(&text);
+	return good;
+}
+
+static bool check_broker(struct request *q, bool needs_replicas)
+{
+	struct buf text;
+	struct word line;
+	size_t pos = 0;
+	bool good;
+
+	buf_init(&text);
+	good = mount_read(&q->http->mount, &text, &q->refusal, "cluster/controller");
+	if (good && text_line(&text, &pos, &line)) {
+		if (!word_uint(text_value(line, "id")))
+			good = refuse_http(
+				&q->refusal, 503,
+				"no quorum: the broker has no contact with a controller");
+		else if (word_is(text_value(line, "state"), "rejoining"))
+			good = refuse_http(&q->refusal, 503, "the broker is rejoining the quorum");
+		else if (needs_replicas && word_uint(text_value(line, "lagging")))
+			good = refuse_http(
+				&q->refusal, 503, "the broker is out of sync for %llu partitions",
+				(unsigned long long)word_uint(text_value(line, "lagging")));
+	}
+	buf_fini(&text);
+	return good;
+}
+
+static bool put_ok(struct answer *a)
+{
+	buf_put_str(&a->body, "{\"status\":\"ok\"}\n");
+	return true;
+}
+
+/* A broker that waits for its peers at startup has no socket or mount yet, and counts as alive. */
+bool call_live(struct request *q, struct answer *a)
+{
+	if (liveness_is_hung(q->http->liveness))
+		return refuse_http(&q->refusal, 503, "the broker has not responded for %d seconds",
+				   LIVENESS_WAIT_S);
+	return put_ok(a);
+}
+
+bool call_health(struct request *q, struct answer *a)
+{
+	return mount_answers(&q->http->mount, &q->refusal) && check_broker(q, false) && put_ok(a);
+}
+
+bool call_ready(struct request *q, struct answer *a)
+{
+	return mount_answers(&q->http->mount, &q->refusal) && check_broker(q, true) && put_ok(a);
+}

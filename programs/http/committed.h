@@ -1,0 +1,15 @@
+/* Reads the positions that a consumer group has in a topic. */
+#ifndef TOPICFS_HTTP_COMMITTED_H
+#define TOPICFS_HTTP_COMMITTED_H
+
+#include "programs/client/mount.h"
+
+/* Gets the committed offset, or -1 if there is none. */
+bool committed_read(const struct mount *mount, const char *group, const char *topic,
+		    uint32_t partition, int64_t *ret, struct refusal *r);
+/* Gets the offset at which a member starts: the committed offset, or the one that auto.offset.reset
+ * selects. */
+bool committed_find_start(const struct mount *mount, const char *group, const char *topic,
+			  uint32_t partition, int64_t *ret, struct refusal *r);
+
+#endif

@@ -1,0 +1,83 @@
+#include "programs/http/conns.h"
+
+#include "programs/http/feed.h"
+#include "programs/http/limits.h"
+
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <stdlib.h>
+#include <sys/socket.h>
+
+void conns_init(struct conns *cs, unsigned share, bool has_logins, uint32_t idle_ms)
+{
+	*cs = (struct conns){ .max = has_logins ? seats_total(share) : share,
+			      .idle_ms = idle_ms,
+			      .has_logins = has_logins };
+	seats_init(&cs->seats, share, cs->max);
+	pthread_mutex_init(&cs->lock, NULL);
+	list_init(&cs->all);
+}
+
+struct conn *conns_add(struct conns *cs, int fd)
+{
+	struct conn *c = calloc(1, sizeof(*c));
+	struct sockaddr_storage peer;
+	socklen_t len = sizeof(peer);
+
+	if (!c)
+		return NULL;
+	*c = (struct conn){ .fd = fd, .last_ms = wait_now_ms() };
+	if (!getpeername(fd, (struct sockaddr *)&peer, &len))
+		address_print_host(&peer, c->peer);
+	/* A client that stops reading its response also counts as idle. The kernel detects that. */
+	setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &cs->idle_ms, sizeof(cs->idle_ms));
+	pthread_mutex_lock(&cs->lock);
+	list_put(&cs->all, &c->link);
+	c->is_over = cs->cnt >= cs->max;
+	cs->cnt += !c->is_over;
+	pthread_mutex_unlock(&cs->lock);
+	if (cs->has_logins && !c->is_over)
+		seats_enter(&cs->seats, &c->seat, fd);
+	return c;
+}
+
+void conns_remove(struct conns *cs, struct conn *c)
+{
+	if (!c)
+		return;
+	if (cs->has_logins && !c->is_over)
+		seats_leave(&cs->seats, &c->seat);
+	pthread_mutex_lock(&cs->lock);
+	list_remove(&c->link);
+	cs->cnt -= !c->is_over;
+	pthread_mutex_unlock(&cs->lock);
+	free(c);
+}
+
+void conns_touch(struct conns *cs, struct conn *c, bool is_busy)
+{
+	int64_t now_ms = wait_now_ms();
+
+	if (!c)
+		return;
+	pthread_mutex_lock(&cs->lock);
+	c->last_ms = now_ms;
+	c->is_busy = is_busy;
+	pthread_mutex_unlock(&cs->lock);
+}
+
+/* After shutdown(), the connection's thread reads end of file and closes the socket. */
+void conns_tick(struct conns *cs)
+{
+	int64_t now_ms = wait_now_ms();
+
+	pthread_mutex_lock(&cs->lock);
+	LIST_FOREACH(pos, &cs->all) {
+		struct conn *c = LIST_ENTRY(pos, struct conn, link);
+		uint32_t idle_ms = c->is_over ? MIN(cs->idle_ms, HTTP_OVER_IDLE_MS) : cs->idle_ms;
+
+		if (!c->is_busy && now_ms - c->last_ms >= idle_ms)
+			shutdown(c->fd, SHUT_RDWR);
+	}
+	pthread_mutex_unlock(&cs->lock);
+}

@@ -1,0 +1,366 @@
+/*
+ * Endpoints that list and describe consumer groups and commit offsets. See member.c for group
+ * members.
+ */
+#include "programs/client/text.h"
+#include "programs/http/calls.h"
+
+#include "lib/base/limits.h"
+#include "lib/record/json_text.h"
+
+#include <errno.h>
+#include <unistd.h>
+
+/* Converts the lag file to JSON. Its header line names the columns, and '-' is a missing value. The
+ * partition's state follows the last column if its end offset is unknown. */
+static void put_lag(const struct buf *text, struct buf *out)
+{
+	static const char *const names[] = { "topic",	"partition", "committed",     "end",
+					     "lag",	"owner",     "available",     "leased",
+					     "delayed", "blocked",   "dead_lettered", "age_ms" };
+	enum { TOPIC = 0, OWNER = 5, AGE = ARRAY_CNT(names) - 1 };
+	struct word line = { 0 }, w;
+	size_t pos = 0, cnt = 0;
+	char mark = '[';
+
+	text_line(text, &pos, &line);
+	while (cnt < ARRAY_CNT(names) && text_word(&line, &w))
+		cnt++;
+	while (text_line(text, &pos, &line)) {
+		buf_put_u8(out, (uint8_t)mark);
+		mark = ',';
+		for (size_t i = 0; i <= cnt && text_word(&line, &w); i++) {
+			/* The age is the last column, also without the columns of a queue. */
+			size_t name = i > OWNER && i + 1 == cnt ? AGE : i;
+
+			buf_printf(out, "%s\"%s\":", i ? "," : "{",
+				   i < cnt ? names[name] : "state");
+			if (word_is(w, "-"))
+				buf_put_str(out, "null");
+			else if (i != TOPIC && i != OWNER && i < cnt)
+				buf_put(out, w.text, w.len);
+			else
+				word_put(w, out);
+		}
+		buf_put_u8(out, '}');
+	}
+	buf_put_str(out, mark == '[' ? "[]" : "]");
+}
+
+bool call_group_get(struct request *q, struct answer *a)
+{
+	const struct mount *m = &q->http->mount;
+	struct buf config, lag;
+	bool good;
+
+	buf_init(&config);
+	buf_init(&lag);
+	good = mount_read(m, &a->body, &q->refusal, "groups/%s/state", q->name) &&
+	       mount_read(m, &config, &q->refusal, "groups/%s/config", q->name) &&
+	       mount_read(m, &lag, &q->refusal, "groups/%s/lag", q->name);
+	/* The state is a JSON object. Reopen it to add the other two files as fields. */
+	if (good && a->body.len > 2) {
+		a->body.len -= 2;
+		buf_put_str(&a->body, ",\"lag\":");
+		put_lag(&lag, &a->body);
+		buf_put_str(&a->body, ",\"config\":");
+		text_put_settings(&config, &a->body);
+		buf_put_str(&a->body, "}\n");
+	}
+	buf_fini(&config);
+	buf_fini(&lag);
+	return good;
+}
+
+/* Sums the lag of all partitions and counts those with unknown lag. See put_lag() for the
+ * format. */
+static uint64_t lag_sum(const struct buf *text, uint64_t *ret_unknown)
+{
+	struct word line, lag = { .text = "" };
+	uint64_t sum = 0;
+	size_t pos = 0;
+
+	text_line(text, &pos, &line); /* skip the header line */
+	while (text_line(text, &pos, &line)) {
+		for (int i = 0; i < 5; i++)
+			text_word(&line, &lag);
+		sum += word_uint(lag);
+		*ret_unknown += word_is(lag, "-");
+	}
+	return sum;
+}
+
+/* The greatest AGE_MS in a lag file, or -1 if it has none. */
+static int64_t lag_age_ms(const struct buf *text)
+{
+	struct word line = { 0 }, w = { 0 };
+	size_t pos = 0, cnt = 0;
+	int64_t age_ms = -1;
+
+	text_line(text, &pos, &line);
+	for (struct word name; text_word(&line, &name); cnt++)
+		w = name;
+	if (!word_is(w, "AGE_MS"))
+		return -1;
+	while (text_line(text, &pos, &line)) {
+		for (size_t i = 0; i < cnt; i++)
+			text_word(&line, &w);
+		if (word_is_int(w))
+			age_ms = MAX(age_ms, (int64_t)word_uint(w));
+	}
+	return age_ms;
+}
+
+/* Appends the names in the field "problems" of `state`, separated by commas. */
+static void take_problems(struct scan *s, struct buf *out)
+{
+	struct scan_value name, value;
+
+	for (scan_open(s, '['); scan_element(s);) {
+		for (scan_open(s, '{'); scan_member(s, &name) && scan_value(s, &value);) {
+			if (!scan_is(&name, "name"))
+				continue;
+			buf_put_str(out, out->len ? "," : "");
+			word_put((struct word){ value.text, value.len }, out);
+		}
+	}
+}
+
+/* Appends a group's summary: its state, number of members and lag. */
+static void put_summary(struct word group, const struct buf *state, const struct buf *lag,
+			struct buf *out)
+{
+	struct scan_value name, value;
+	uint64_t members = 0, unknown = 0;
+	int64_t age_ms = lag_age_ms(lag);
+	struct buf problems = { 0 };
+	struct scan s;
+
+	buf_put_str(out, out->data[out->len - 1] == '[' ? "" : ",");
+	buf_put_str(out, "{\"group_id\":");
+	word_put(group, out);
+	scan_init(&s, state->data, state->len);
+	scan_open(&s, '{');
+	while (scan_member(&s, &name)) {
+		if (scan_is(&name, "members")) {
+			for (scan_open(&s, '['); scan_element(&s) && scan_value(&s, &value);)
+				members++;
+		} else if (scan_is(&name, "problems")) {
+			take_problems(&s, &problems);
+		} else if (scan_value(&s, &value) && scan_is(&name, "state")) {
+			buf_put_str(out, ",\"state\":");
+			word_put((struct word){ value.text, value.len }, out);
+		}
+	}
+	buf_printf(out, ",\"members\":%llu,\"lag\":%llu", (unsigned long long)members,
+		   (unsigned long long)lag_sum(lag, &unknown));
+	if (unknown)
+		buf_printf(out, ",\"offline\":%llu", (unsigned long long)unknown);
+	if (age_ms > 0)
+		buf_printf(out, ",\"age_ms\":%lld", (long long)age_ms);
+	if (problems.len)
+		buf_printf(out, ",\"problems\":[%.*s]", (int)problems.len, problems.data);
+	buf_fini(&problems);
+	buf_put_u8(out, '}');
+}
+
+/* Removes the lines of other topics from a lag file. Returns whether any partition remains. */
+static bool keep_topic(struct buf *lag, const char *topic)
+{
+	size_t pos = 0, header_len, len;
+	struct word line, rest, name;
+
+	text_line(lag, &pos, &line);
+	header_len = len = MIN(pos, lag->len);
+	while (text_line(lag, &pos, &line)) {
+		size_t line_len = line.len + (pos <= lag->len);
+
+		rest = line;
+		if (text_word(&rest, &name) && word_is(name, topic)) {
+			memmove(lag->data + len, line.text, line_len);
+			len += line_len;
+		}
+	}
+	lag->len = len;
+	return len > header_len;
+}
+
+/* Whether a group was deleted since the listing, or the user may not read it. */
+static bool is_unlisted(int err)
+{
+	return err == ENOENT || err == ESTALE || err == EACCES;
+}
+
+/* Lists all groups or, if topic is not NULL, the groups that consume it. A quarantined group
+ * fails with EIO. It is only named, so that it does not hide the others. */
+static bool list_groups(struct request *q, const char *topic, struct answer *a)
+{
+	const struct mount *m = &q->http->mount;
+	struct buf names, state, lag, unreadable = { 0 };
+	struct word group;
+	size_t pos = 0;
+	bool good;
+
+	buf_init(&names);
+	buf_init(&state);
+	buf_init(&lag);
+	good = mount_list(m, &names, &q->refusal, "groups");
+	buf_put_str(&a->body, "{\"consumer_groups\":[");
+	while (good && !buf_err(&a->body) && text_line(&names, &pos, &group)) {
+		struct refusal gone = { 0 };
+
+		if (q->user && mount_hides(m, "groups", group))
+			continue;
+		buf_reset(&state);
+		buf_reset(&lag);
+		if (mount_read(m, &lag, &gone, "groups/%.*s/lag", (int)group.len, group.text) &&
+		    (!topic || keep_topic(&lag, topic)) &&
+		    mount_read(m, &state, &gone, "groups/%.*s/state", (int)group.len, group.text))
+			put_summary(group, &state, &lag, &a->body);
+		else if (gone.err == EHOSTUNREACH)
+			good = refuse(&q->refusal, gone.err,
+				      "the group coordinator is unavailable");
+		else if (gone.err == EIO) {
+			buf_put_str(&unreadable, unreadable.len ? "," : "],\"unreadable\":[");
+			word_put(group, &unreadable);
+		} else if (gone.status && !is_unlisted(gone.err)) {
+			q->refusal = gone;
+			good = false;
+		}
+	}
+	if (buf_err(&unreadable))
+		good = refuse(&q->refusal, ENOMEM, "out of memory");
+	buf_put(&a->body, unreadable.data, unreadable.len);
+	buf_put_str(&a->body, "]}\n");
+	buf_fini(&unreadable);
+	buf_fini(&names);
+	buf_fini(&state);
+	buf_fini(&lag);
+	return good;
+}
+
+bool call_group_list(struct request *q, struct answer *a)
+{
+	return list_groups(q, NULL, a);
+}
+
+bool call_topic_consumers(struct request *q, struct answer *a)
+{
+	return mount_permits(&q->http->mount, R_OK, &q->refusal, "topics/%s/status", q->name) &&
+	       list_groups(q, q->name, a);
+}
+
+/* ---- Commits ---- */
+
+struct commit {
+	struct buf topic;
+	struct buf lines;    /* lines for the commit file, without the topic */
+	struct buf response; /* entries of the response */
+};
+
+/* {"partition":0,"offset":7,"metadata":"…"} */
+static bool take_offset(struct scan *s, struct commit *c)
+{
+	struct scan_value name, value, metadata = { 0 };
+	uint64_t partition = UINT64_MAX, offset = UINT64_MAX;
+	size_t begin;
+
+	scan_open(s, '{');
+	while (scan_member(s, &name) && scan_value(s, &value)) {
+		if (scan_is(&name, "partition")) {
+			if (!scan_uint(&value, PARTITION_CNT_MAX - 1, &partition))
+				return scan_fail(s, "partition must be a valid partition number");
+		} else if (scan_is(&name, "offset")) {
+			if (!scan_uint(&value, INT64_MAX, &offset))
+				return scan_fail(s, "offset must be a non-negative integer");
+		} else if (scan_is(&name, "metadata")) {
+			metadata = value;
+		} else {
+			return scan_fail(s,
+					 "unknown field; expected partition, offset or metadata");
+		}
+	}
+	if (s->why)
+		return false;
+	if (partition == UINT64_MAX || offset == UINT64_MAX)
+		return scan_fail(s, "partition and offset are required");
+	if (metadata.type != SCAN_NULL && metadata.type != SCAN_STRING)
+		return scan_fail(s, "metadata must be a string or null");
+	buf_printf(&c->lines, "%llu %llu ", (unsigned long long)partition,
+		   (unsigned long long)offset);
+	begin = c->lines.len;
+	if (metadata.type == SCAN_STRING)
+		scan_decode(&metadata, &c->lines);
+	if (memchr(c->lines.data + begin, '\n', c->lines.len - begin))
+		return scan_fail(s, "metadata must not contain a newline");
+	buf_put_u8(&c->lines, '\n');
+	buf_printf(&c->response, "%s{\"partition\":%llu,\"offset\":%llu,\"metadata\":",
+		   c->response.len ? "," : "", (unsigned long long)partition,
+		   (unsigned long long)offset);
+	if (metadata.type == SCAN_STRING)
+		json_put_string(&c->response, c->lines.data + begin, c->lines.len - 1 - begin);
+	else
+		buf_put_str(&c->response, "null");
+	buf_put_u8(&c->response, '}');
+	return true;
+}
+
+static bool take_commit(struct request *q, struct commit *c)
+{
+	struct scan_value name, value;
+	struct scan s;
+
+	scan_init(&s, q->body.data, q->body.len);
+	scan_open(&s, '{');
+	while (scan_member(&s, &name)) {
+		if (scan_is(&name, "partitions")) {
+			scan_open(&s, '[');
+			while (scan_element(&s) && take_offset(&s, c))
+				;
+		} else if (scan_is(&name, "topic") && scan_value(&s, &value)) {
+			if (value.type == SCAN_STRING)
+				scan_decode(&value, &c->topic);
+		} else {
+			scan_fail(&s, "unknown field; expected topic or partitions");
+		}
+	}
+	if (!scan_end(&s))
+		return refuse_http(&q->refusal, 400, "invalid commit request: %s", s.why);
+	if (!c->topic.len || !c->lines.len)
+		return refuse_http(&q->refusal, 400, "topic and partitions are required");
+	if (memchr(c->topic.data, '\n', c->topic.len) || memchr(c->topic.data, ' ', c->topic.len))
+		return refuse_http(&q->refusal, 400, "invalid topic name");
+	return true;
+}
+
+/* Commits all offsets or none. */
+bool call_group_commit(struct request *q, struct answer *a)
+{
+	struct commit c = { 0 };
+	struct buf lines;
+	struct word line;
+	size_t pos = 0;
+	bool good = take_commit(q, &c);
+
+	buf_init(&lines);
+	while (good && text_line(&c.lines, &pos, &line)) {
+		buf_put(&lines, c.topic.data, c.topic.len);
+		buf_put_u8(&lines, ' ');
+		buf_put(&lines, line.text, line.len);
+		buf_put_u8(&lines, '\n');
+	}
+	if (good && (buf_err(&lines) || buf_err(&c.response)))
+		good = refuse(&q->refusal, ENOMEM, "not enough memory for the commit");
+	good = good &&
+	       mount_write(&q->http->mount, &lines, &q->refusal, "groups/%s/commit", q->name);
+	if (good) {
+		buf_put_str(&a->body, "{\"committed\":[");
+		buf_put(&a->body, c.response.data, c.response.len);
+		buf_put_str(&a->body, "]}\n");
+	}
+	buf_fini(&lines);
+	buf_fini(&c.topic);
+	buf_fini(&c.lines);
+	buf_fini(&c.response);
+	return good;
+}

@@ -1,0 +1,116 @@
+/*
+ * The endpoints below /api/v1/topics/T/keys/KEY/. Reading and publishing use the topic's handlers,
+ * which q->key restricts to one key.
+ */
+#include "programs/http/key.h"
+
+#include "lib/protocol/files.h"
+#include "lib/record/json_text.h"
+#include "lib/record/key_path.h"
+#include "programs/http/calls.h"
+#include "programs/http/message.h"
+
+#include <errno.h>
+#include <microhttpd.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+/* Leaves room for "topics/" and a file's name in a path. */
+#define DIR_LEN_MAX (FILES_PATH_LEN - 192)
+
+/* `out` is empty, and has room for the text and a NUL. Returns false if an escape is invalid. */
+static bool unescape(struct word text, struct buf *out)
+{
+	size_t escape_cnt = 0;
+
+	for (size_t i = 0; i < text.len; i++)
+		escape_cnt += text.text[i] == '%';
+	buf_put(out, text.text, text.len);
+	buf_put_u8(out, 0);
+	out->len = MHD_http_unescape((char *)out->data);
+	return out->len + 2 * escape_cnt == text.len;
+}
+
+static bool parse_key(struct request *q, struct request_key *k)
+{
+	if (buf_reserve(&k->bytes, q->key_text.len + 1))
+		return refuse(&q->refusal, ENOMEM, "not enough memory for the key");
+	if (!unescape(q->key_text, &k->bytes))
+		return refuse_http(&q->refusal, 400,
+				   "the key has an invalid escape; write a percent sign as %%25");
+	if (k->bytes.len > KEY_PATH_KEY_MAX)
+		return refuse(&q->refusal, ENAMETOOLONG, "a key in a URL is limited to %u bytes",
+			      KEY_PATH_KEY_MAX);
+	buf_printf(&k->dir, "%s/keys/", q->name);
+	key_path_put(&k->dir, k->bytes.data, k->bytes.len);
+	buf_put_u8(&k->dir, 0);
+	if (k->dir.len > DIR_LEN_MAX)
+		return refuse(&q->refusal, ENAMETOOLONG, "the key is too long after escaping");
+	k->is_base64 = !json_text_put(&k->json, k->bytes.data, k->bytes.len);
+	if (k->is_base64)
+		json_text_put_base64(&k->json, k->bytes.data, k->bytes.len);
+	return (!buf_err(&k->dir) && !buf_err(&k->json)) ||
+	       refuse(&q->refusal, ENOMEM, "not enough memory for the key");
+}
+
+static bool call_with_key(struct request *q, struct answer *a,
+			  bool (*call)(struct request *q, struct answer *a))
+{
+	struct request_key k = { 0 };
+	bool good;
+
+	q->key = &k;
+	good = parse_key(q, &k) && call(q, a);
+	q->key = NULL;
+	if (!good && q->refusal.err == EOPNOTSUPP)
+		refuse(&q->refusal, EOPNOTSUPP, "topic \"%s\" does not have key.index=true",
+		       q->name);
+	buf_fini(&k.bytes);
+	buf_fini(&k.dir);
+	buf_fini(&k.json);
+	return good;
+}
+
+static bool has_index(struct request *q)
+{
+	return mount_permits(&q->http->mount, F_OK, &q->refusal, "topics/%s/keys", q->name);
+}
+
+static bool get_value(struct request *q, struct answer *a)
+{
+	struct buf line = { 0 };
+	struct place place;
+	bool good = request_flag(q, "decode", &q->is_decoded) &&
+		    mount_read(&q->http->mount, &line, &q->refusal, "topics/%s/value.json%s",
+			       request_dir(q), q->is_decoded ? "l" : "");
+
+	if (!good && q->refusal.err == ENOENT && has_index(q))
+		refuse(&q->refusal, ENOENT, "the key has no value");
+	if (good && (!line.len || !message_put_given((const char *)line.data, line.len - 1,
+						     q->is_decoded, &a->body, &place)))
+		good = refuse_http(&q->refusal, 500, "the mount returned a malformed record");
+	buf_put_u8(&a->body, '\n');
+	buf_fini(&line);
+	return good;
+}
+
+/* Unconditional writes of different keys are combined, in a file that needs no index. */
+static bool publish(struct request *q, struct answer *a)
+{
+	return has_index(q) && call_publish(q, a);
+}
+
+bool call_key_value(struct request *q, struct answer *a)
+{
+	return call_with_key(q, a, get_value);
+}
+
+bool call_key_consume(struct request *q, struct answer *a)
+{
+	return call_with_key(q, a, call_consume);
+}
+
+bool call_key_publish(struct request *q, struct answer *a)
+{
+	return call_with_key(q, a, publish);
+}

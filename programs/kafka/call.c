@@ -1,0 +1,73 @@
+#include "programs/kafka/call.h"
+
+#include "programs/client/shares.h"
+#include "programs/kafka/share/share.h"
+
+#include <stdio.h>
+
+static void call_api_versions(struct call *q)
+{
+	const struct kafka *k = client_of(q)->kafka;
+
+	api_put_versions(q, k->has_new_gateways, k->cluster);
+}
+
+static call_handler *const handlers[API_KEY_CNT] = {
+	[API_SASL_HANDSHAKE] = call_sasl_handshake,
+	[API_VERSIONS] = call_api_versions,
+	[API_DELETE_RECORDS] = call_delete_records,
+	[API_SASL_AUTHENTICATE] = call_sasl_authenticate,
+	[API_UNREGISTER_BROKER] = call_unregister_broker,
+	[API_SHARE_FETCH] = call_share_fetch,
+	[API_SHARE_ACKNOWLEDGE] = call_share_fetch,
+	[API_DESCRIBE_SHARE_GROUP_OFFSETS] = call_share_describe_offsets,
+	[API_ALTER_SHARE_GROUP_OFFSETS] = call_share_alter_offsets,
+	[API_DELETE_SHARE_GROUP_OFFSETS] = call_share_delete_offsets,
+};
+
+static call_handler *handler_of(const struct call *q)
+{
+	if (q->key == API_MIRROR_PEER)
+		return NULL;
+	return share_configs_are_named(q) ? call_share_configs : handlers[q->key];
+}
+
+uint32_t client_uid(const struct client *c)
+{
+	return shares_uid(c->user);
+}
+
+void client_print_address(const struct client *c, char ret[SOCKET_ADDRESS_LEN])
+{
+	snprintf(ret, SOCKET_ADDRESS_LEN,
+		 *c->host != '[' && strchr(c->host, ':') ? "[%s]:%d" : "%s:%d", c->host, c->port);
+}
+
+enum call_place call_place(const struct call *q)
+{
+	int16_t key = q->key;
+
+	if (key == API_VERSIONS || key == API_SASL_HANDSHAKE)
+		return CALL_INLINE;
+	if (key == API_SASL_AUTHENTICATE)
+		return CALL_LOGIN;
+	return handler_of(q) ? CALL_WORKER : CALL_BROKER;
+}
+
+bool call_is_cut_off(const struct kafka *k, int16_t key)
+{
+	return k->is_cut_off && (api_is_from_member(key) || key == API_TXN_OFFSET_COMMIT);
+}
+
+bool call_do(struct call *q, const void *data, size_t len)
+{
+	call_handler *handler;
+
+	if (client_of(q)->expects_token)
+		return login_take_token(q, (struct word){ data, len }) && !buf_err(q->out);
+	handler = api_begin(q, data, len) ? handler_of(q) : NULL;
+	if (!handler)
+		return false;
+	handler(q);
+	return !q->in.err && !buf_err(q->out);
+}

@@ -1,0 +1,122 @@
+# How gateways and commands use the broker's files through its socket.
+FOLDERS += programs/client
+programs/client_SRC := getent.c budget.c cgroup.c liveness.c mux.c reporter.c \
+	address.c connect.c endpoint.c listeners.c local_peer.c mount.c tunnel.c \
+	mount_socket.c program.c refusal.c secret_file.c shares.c text.c usage.c user.c
+programs/client_USES := lib/record lib/protocol lib/quota lib/io/bundle.h lib/net/address.h
+programs/client_TESTS := test_cgroup.c
+programs/client_CHECKS := http_publish kafka_topics gateway_hung_broker shares_connections \
+	gateway_mount_*
+
+# A thin client's connection to the HTTP gateways.
+FOLDERS += programs/bridge
+programs/bridge_SRC := bridge.c dial.c login.c transport.c url.c
+programs/bridge_USES := lib/protocol programs/client lib/io/bundle.h
+programs/bridge_LIBS := -lssl -lcrypto -lpthread
+programs/bridge_CHECKS := thin_*
+
+# TLS connections and logins. The certificates and tokens are reloaded when their files change.
+FOLDERS += programs/security
+programs/security_SRC := backoff.c certificate.c client_ca.c directory.c jwt.c link.c logins.c \
+	expiry.c name_map.c policy.c principal.c provider.c rewrite.c scram.c secrets.c \
+	verifiers.c
+programs/security_USES := lib/record programs/client raft/metadata/access raft/metadata/catalog.h \
+	lib/protocol/place.h lib/io/bundle.h
+programs/security_LIBS := -lgnutls -ljose -ljansson -lcurl -lpthread
+programs/security_TESTS := test_backoff.c test_scram.c
+programs/security_CHECKS := users_logins oidc_*
+
+# The filter language of topicfs-http.
+FOLDERS += programs/http/filter
+programs/http/filter_SRC := filter_match.c filter_parse.c
+programs/http/filter_USES := programs/client programs/http/limits.h lib/record/json_scan.h
+programs/http/filter_CHECKS := http_filter*
+
+# topicfs-http, with the console in console/.
+FOLDERS += programs/http
+programs/http_SRC := admission.c append.c asset.c cluster.c committed.c conns.c consume.c \
+	encoding.c errors.c event_id.c feed.c follow.c group.c group_change.c guard.c key.c \
+	member.c message.c offsets.c operations.c producer.c publish.c queue.c route.c server.c \
+	settings.c topic.c files.c trash_calls.c upgrade.c
+programs/http_USES := lib/record programs/client programs/security programs/http/filter \
+	lib/io/bundle.h raft/metadata/topic_config.h programs/mirror/core/link_settings.h \
+	lib/protocol
+programs/http_LIBS := -lmicrohttpd -lz -lpthread
+# Compiled into asset.o.
+http_ASSETS := openapi.json console/api.js console/broker.js console/browse.js \
+	console/chart.js console/dialog.js console/diff.js console/dom.js console/export.js \
+	console/format.js console/group.js console/groups.js console/icon.svg console/index.html \
+	console/json.js console/letters.js console/main.js console/moves.js console/overview.js \
+	console/problems.js \
+	console/publish.js console/record.js console/records.js console/redrive.js \
+	console/samples.js console/schemas.js console/search.js console/searchform.js \
+	console/settings.js console/signin.js \
+	console/style.css console/tabs.js console/topic.js console/topics.js \
+	console/transactions.js console/trash.js console/value.js \
+	console/access.js console/acls.js console/quotas.js console/users.js \
+	console/link.js console/linkcommands.js console/links.js console/linktables.js
+programs/http_CHECKS := http_publish http_users console_groups console_records http_consume \
+	http_group http_joined
+
+# Its endpoints for the schema registry.
+FOLDERS += programs/http/registry
+programs/http/registry_SRC := registry.c registry_change.c registry_config.c \
+	registry_sent.c
+programs/http/registry_USES := lib/record programs/client programs/http
+programs/http/registry_CHECKS := schemas_*
+
+# Its endpoints for users, ACLs and quotas.
+FOLDERS += programs/http/access
+programs/http/access_SRC := acl_calls.c quota_calls.c sign_in.c table.c user_calls.c
+programs/http/access_USES := lib/record programs/client programs/security programs/http \
+	raft/metadata/access
+programs/http/access_CHECKS := access_http
+
+# Its endpoints for links.
+FOLDERS += programs/http/links
+programs/http/links_SRC := link_calls.c link_command.c link_status.c
+programs/http/links_USES := programs/client programs/http
+programs/http/links_CHECKS := http_links
+
+# The frames that topicfs-kafka relays to the broker, and the conversion of their batches.
+FOLDERS += programs/kafka/relay
+programs/kafka/relay_SRC := batches.c frame.c relay.c
+programs/kafka/relay_USES := lib/record lib/protocol programs/kafka/limits.h
+programs/kafka/relay_TESTS := test_batches.c test_relay.c
+programs/kafka/relay_CHECKS := kafka_summaries
+
+# topicfs-kafka.
+FOLDERS += programs/kafka
+programs/kafka_SRC := account.c admin.c call.c conn.c conns.c error.c login.c loop.c nodes.c \
+	route.c server.c topic.c topic_id.c unregister.c uplink.c workers.c
+programs/kafka_USES := lib/record lib/protocol lib/quota programs/client programs/security \
+	programs/kafka lib/io/bundle.h
+programs/kafka_LIBS := -lpthread
+programs/kafka_TESTS := test_error.c test_workers.c
+programs/kafka_CHECKS := kafka_share_users kafka_users kafka_delayed_commit
+
+# Its share groups, which are the queues of the mount.
+FOLDERS += programs/kafka/share
+programs/kafka/share_SRC := acknowledge.c acquire.c session.c share_configs.c share_fetch.c \
+	share_group.c share_offsets.c
+programs/kafka/share_USES := lib/record lib/protocol programs/client programs/kafka
+programs/kafka/share_CHECKS := kafka_share*
+
+# verify, dump and rescue: tools for a stopped data directory.
+FOLDERS += programs/offline
+programs/offline_SRC := dump.c dump_access.c dump_batch.c offline.c rescue.c standalone.c verify.c \
+	verify_files.c verify_segment.c walk.c
+programs/offline_USES := lib/record store lib/io raft/metadata daemon/config raft/metalog \
+	daemon/tiering/backup daemon/coordinators/producers daemon/coordinators/transactions
+programs/offline_CHECKS := test_verify dump_records verify_flips
+
+# Small subcommands: top, bench, cert, reload and starting a gateway.
+FOLDERS += programs/cli
+programs/cli_SRC := bench.c cert.c child.c file.c gateway.c pipe.c pipe_command.c \
+	find_mount.c health.c reach.c terminal.c \
+	pipe_commit.c pipe_input.c pipe_setup.c prepare_stop.c reload.c retry.c sandbox.c \
+	sandbox_keeper.c top.c work.c work_commit.c \
+	work_job.c child_errors.c
+programs/cli_USES := lib/record lib/io/beside.h lib/net daemon/config programs/client \
+	daemon/process/paths.h daemon/process/supervisor.h fusefs/session.h programs/bridge
+programs/cli_CHECKS := queue_late_accept pipe_filters

@@ -1,8 +1,0 @@
-# Kafka's request encoding, and the protocol of the broker's socket.
-FOLDERS += protocol
-PURE += protocol
-protocol_SRC := api.c call.c error.c files.c group_file.c group_settings.c offset_list.c \
-	place.c report.c socket.c spares.c \
-	stream.c thin.c websocket.c
-protocol_USES := quota
-protocol_CHECKS := kafka_versions socket_*
