@@ -68,6 +68,7 @@ int parts_new(struct store *s, struct disk *d, const struct part_events *events,
 	all->round = 1;
 	buf_init(&all->batches);
 	buf_init(&all->kept);
+	parts_init_awaits(all);
 	all->opens_left = OPENS_A_TURN;
 	all->prefetches_left = PREFETCHES_A_TURN;
 	*ret = all;
@@ -107,6 +108,7 @@ void parts_free(struct parts *all)
 		free(LIST_ENTRY(pos, struct part_replica, link));
 	buf_fini(&all->batches);
 	buf_fini(&all->kept);
+	parts_free_awaits(all);
 	free(all);
 }
 
@@ -564,6 +566,7 @@ void part_delete(struct be_partition *p)
 	part_tier_erase(p);
 	part_fini(p);
 	p->open_err = 0;
+	part_fail_awaits(p, -ESTALE);
 }
 
 bool part_has_ends(struct be_partition *p)

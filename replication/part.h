@@ -198,7 +198,7 @@ struct parts;
 struct part_events {
 	void *ctx;
 	int64_t (*now_ms)(void *ctx); /* the time for an append; the round's time may be older */
-	/* The newest known term of the coordinator that may append to p with part_send_for(), or
+	/* The newest known term of the coordinator that may append to p as ORIGIN_PRODUCER, or
 	 * -1. It never decreases. */
 	int32_t (*term)(void *ctx, const struct be_partition *p);
 	/* The end of the view has risen. If is_late is set, the append is part of an operation that
@@ -268,18 +268,6 @@ struct part_events {
 		     size_t len);
 };
 
-/* Identifies an append to a replicated partition, to detect retries (part_append_send.c). */
-struct part_sent {
-	int64_t sender; /* 0: none */
-	uint32_t sequence;
-};
-/* The sender and sequence number that the next append will use. */
-struct part_sent part_next_sent(const struct be_partition *p);
-/* Marks the next append as a retry from the previous process. It may be stored already. */
-void part_send_again(struct be_partition *p, const struct part_sent *sent);
-/* Marks the next append as a resumable producer's. The sender is the producer's number, and the
- * sequence is the position of the first byte (replication/core/senders.h). */
-void part_send_for(struct be_partition *p, const struct part_sent *producer, int32_t term);
 /* Waits until the leader has committed its whole log and rejects appends from producer owners older
  * than this term. Returns 0, or -EINPROGRESS and completes the token later. */
 MUST_CHECK int part_fence(struct be_partition *p, int32_t term, struct completion *token);
@@ -557,82 +545,137 @@ MUST_CHECK int part_check(struct be_partition *p, struct be_why *why);
 /* Its two halves: the partition is not a mirror, and its replicas can take records. */
 MUST_CHECK int part_check_writer(const struct be_partition *p, struct be_why *why);
 MUST_CHECK int part_check_storage(struct be_partition *p, struct be_why *why);
-/* Fails with -EMSGSIZE if the records take more than `max` bytes as one batch. Every append below
+/* Fails with -EMSGSIZE if the records take more than `max` bytes as one batch. part_append()
  * does so for BATCH_LEN_MAX, because no replica could receive a larger batch. */
 MUST_CHECK int part_check_len(const struct record *recs, uint32_t cnt, uint64_t max,
 			      struct be_why *why);
 /* Validates a value against the topic's schema, if any. Fails with -EBADMSG and fills in why. */
 MUST_CHECK int part_check_value(const struct be_topic *t, const void *value, size_t len,
 				struct be_why *why);
-/* The same for lines, passed as for part_append_lines(). */
+/* The same for lines, passed as in struct part_payload. */
 MUST_CHECK int part_check_lines(const struct be_topic *t, const struct iovec *iov, int iov_cnt,
 				struct be_why *why);
-/*
- * Appends cnt lines. Together, the pieces of iov are len bytes long, end in '\n' and contain
- * exactly cnt newlines. Each line must be valid against the topic's schema. Set `tells` if the
- * caller will report offsets or timestamps of the records, or if a sync follows. On any error,
- * nothing is stored.
+/* Whether the topic stores batches in this codec as they were sent, and every node can read them.
  */
-MUST_CHECK int part_append_lines(struct be_partition *p, const struct iovec *iov, int iov_cnt,
-				 size_t len, uint32_t cnt, bool tells, struct part_appended *ret,
-				 struct be_why *why);
-/* Appends records as one batch; otherwise like part_append_lines(). */
-MUST_CHECK int part_append(struct be_partition *p, const struct record *recs, uint32_t cnt,
-			   struct part_appended *ret, struct be_why *why);
-/* The same, and stores the producer's codec as the batch's hint (struct batch_head). */
-MUST_CHECK int part_append_hinted(struct be_partition *p, const struct record *recs, uint32_t cnt,
-				  uint8_t codec, struct part_appended *ret, struct be_why *why);
-/* The sequence numbers that a client has given to the records of an append. */
-struct part_numbers {
-	int64_t sender; /* sequence_client_id() */
-	uint32_t sequence;
-	uint16_t epoch;
-	bool is_checked; /* Kafka's rules apply; otherwise the client may skip numbers */
-	bool is_commit;	 /* the sender is the commit of a Kafka transaction */
-	uint8_t codec;	 /* as for part_append_hinted() */
-	bool resumes;	 /* is_checked, but this retry after -ESRCH may start at any number */
+bool part_keeps_compressed(const struct be_partition *p, unsigned codec);
+
+/* The records of an append, in exactly one of three forms. They are stored as one batch. */
+struct part_payload {
+	uint32_t cnt;
+
+	const struct record *recs;
+	uint8_t codec; /* the one that the producer used, which becomes the batch's hint */
+
+	/* It is expanded if it is partly stored already, or unless part_keeps_compressed(). */
+	const struct compressed *batch;
+	bool is_unchecked; /* its sender is not trusted, so only its records are stored */
+
+	/* Together, the pieces are len bytes long, end in '\n' and contain exactly cnt newlines.
+	 * Each line must be valid against the topic's schema. */
+	const struct iovec *lines;
+	int piece_cnt;
+	size_t len;
+	/* The batch metadata may be written later, because no sync follows and the caller reports
+	 * no offset or timestamp. */
+	bool may_defer;
 };
-/* Idempotent append: the records are stored once however often they are retried. If the numbers are
- * checked, it fails with -EILSEQ for a gap, -ESRCH for an unknown producer and -EIDRM for an old
- * epoch. Otherwise it fails with -EHOSTUNREACH if only the first records are stored already. */
-MUST_CHECK int part_append_once(struct be_partition *p, const struct record *recs, uint32_t cnt,
-				const struct part_numbers *n, struct part_appended *ret,
-				struct be_why *why);
-/* The condition of part_append_at(). */
+#define PART_RECORDS(records, count) (&(struct part_payload){ .recs = (records), .cnt = (count) })
+
+/* How a repeated append is recognized. */
+enum origin_kind {
+	/* The mount numbers the append itself if it must send it to a leader. */
+	ORIGIN_NEW,
+	/* An earlier process or coordinator may have sent the append with these numbers, and the
+	 * leader then stores only one of the two. An unreplicated partition ignores the numbers. */
+	ORIGIN_RESENT,
+	/* The batch is labeled with the numbers, so that recovery can find it. The sender is a
+	 * resumable producer or a commit, and the sequence is a position in its stream
+	 * (replication/core/senders.h). A leader drops duplicates, and rejects older terms. */
+	ORIGIN_PRODUCER,
+	/* The next three are stored once, however often they are retried. This one follows Kafka's
+	 * rules, and fails with -EILSEQ for a gap, -ESRCH for an unknown producer and -EIDRM for an
+	 * old epoch. The sender is a sequence_client_id(). */
+	ORIGIN_IDEMPOTENT,
+	/* The same producer after -ESRCH, which may start at any number. */
+	ORIGIN_RESUMED,
+	/* These senders may skip numbers. If only the first records are stored already, the append
+	 * fails with -EHOSTUNREACH. */
+	ORIGIN_UNCHECKED,
+	ORIGIN_COMMIT, /* the commit of a staged transaction */
+};
+
+struct part_origin {
+	enum origin_kind kind;
+	int64_t sender;
+	uint32_t sequence;    /* of the first record */
+	uint16_t epoch;	      /* of a Kafka producer */
+	int32_t term;	      /* for ORIGIN_PRODUCER: of the coordinator that appends */
+	bool names_last_byte; /* for ORIGIN_PRODUCER: see SEQUENCE_LAST_BYTE */
+	/* The broker must store these records to keep a guarantee. The leader or a single broker
+	 * appends them at once, may block, and may use the disk reserve. */
+	bool is_own;
+};
+
+/* The offset that an append's first record must get. Otherwise the append or its wait fails with
+ * -EEXIST, or with -ERANGE if the log is shorter. The caller must call part_wait() next, with at
+ * least PART_COMMITTED. */
 struct part_condition {
-	int64_t offset;	 /* that the first record must get */
+	int64_t offset;
 	uint32_t writer; /* a small number that no pending append of this mount uses */
 	/* All records have one key, and `offset` follows that key's newest record instead. 0
 	 * expects no record or a tombstone. Every mismatch is -EEXIST. See part_key_prepare(). */
 	bool is_by_key;
 };
-/* Appends the records as one batch if the log ends at c->offset. Otherwise this call or its wait
- * fails with -EEXIST, or with -ERANGE if the log is shorter. The caller must call part_wait() next,
- * with at least PART_COMMITTED. */
-MUST_CHECK int part_append_at(struct be_partition *p, const struct record *recs, uint32_t cnt,
-			      const struct part_condition *c, struct part_appended *ret,
-			      struct be_why *why);
-/* Like part_next_sent(), for part_append_at(). */
-struct part_sent part_next_sent_at(const struct be_partition *p, const struct part_condition *c);
-/* Whether the topic stores batches in this codec as they were sent, and every node can read them.
- */
-bool part_keeps_compressed(const struct be_partition *p, unsigned codec);
-/* Appends a compressed batch as one batch, like part_append_once(), or like part_append() if n is
- * NULL. It is expanded if it is partly stored already, or unless part_keeps_compressed(). */
-MUST_CHECK int part_append_compressed(struct be_partition *p, const struct compressed *batch,
-				      const struct part_numbers *n, struct part_appended *ret,
-				      struct be_why *why);
-/* Appends the broker's internal records, which may use the disk reserve. May block. */
-MUST_CHECK int part_append_own(struct be_partition *p, const struct record *recs, uint32_t cnt,
-			       struct part_appended *ret);
+
+/* Appends to an open partition. `from` is NULL for ORIGIN_NEW, and `condition` is NULL if there is
+ * none. A condition requires `recs`, and ORIGIN_NEW or ORIGIN_RESENT. On any error, this call has
+ * stored nothing. */
+MUST_CHECK int part_append(struct be_partition *p, const struct part_payload *what,
+			   const struct part_origin *from, const struct part_condition *condition,
+			   struct part_appended *ret, struct be_why *why);
+/* The ORIGIN_RESENT that would repeat the next ORIGIN_NEW append with this condition, which may be
+ * NULL. Its sender is 0 if the partition is not replicated. */
+struct part_origin part_next_origin(const struct be_partition *p,
+				    const struct part_condition *condition);
+
+/* Shorthand for records that only the broker writes. */
+MUST_CHECK static inline int part_append_own(struct be_partition *p, const struct record *recs,
+					     uint32_t cnt, struct part_appended *ret)
+{
+	struct be_why why;
+
+	why.text[0] = 0;
+	return part_append(p, PART_RECORDS(recs, cnt), &(struct part_origin){ .is_own = true },
+			   NULL, ret, &why);
+}
 /* Gets the final result of a provisional append. Returns false if it is no longer remembered. */
 bool part_answer(const struct be_partition *p, uint32_t ticket, struct part_appended *ret);
-/* For internal records: the local log end, and whether this broker is the leader and all in-sync
- * replicas have the records before `end`. */
+/* The end of the local log, or 0 if it is not open. */
 int64_t part_written(const struct be_partition *p);
-bool part_is_copied(const struct be_partition *p, int64_t end);
-/* Whether they have also synced those records. If not, the leader asks them to. p is replicated. */
-bool part_sync_copies(struct be_partition *p, int64_t end);
+/* Whether the local log's records before `end` are PART_COMMITTED or PART_STABLE, with or without
+ * replicas. It is false on a broker that is not the leader. */
+bool part_is_durable(const struct be_partition *p, enum part_until until, int64_t end);
+/*
+ * Waits until part_is_durable(), and starts the syncs that this needs. Returns 0 if the records are
+ * durable already, or -EINPROGRESS and completes the token later. A caller that polls passes NULL.
+ *
+ * The call or the token fails with -EHOSTUNREACH if this broker is not the leader or stops being
+ * it. The token fails with -ETIMEDOUT if the replicas do not respond within request.timeout.ms. In
+ * both cases the records may still become durable. Other errors are -ESTALE and -ENOMEM.
+ */
+MUST_CHECK int part_await(struct be_partition *p, enum part_until until, int64_t end,
+			  struct completion *token);
+/* Polls for PART_STABLE. */
+static inline bool part_sync_copies(struct be_partition *p, int64_t end)
+{
+	return !part_await(p, PART_STABLE, end, NULL);
+}
+/* Ends this token's part_await() calls without completing it. */
+void parts_cancel_await(struct parts *all, const struct completion *token);
+/* Fails all part_await() calls for p. */
+void part_fail_awaits(struct be_partition *p, int err);
+/* Completes the part_await() calls that have ended. Call it after the replicas' step. */
+void parts_check_awaits(struct parts *all);
 /* Whether the records up to `end` must be synced before they count as PART_COMMITTED. It is
  * false for a replicated partition, whose leader decides. */
 bool part_must_flush(const struct be_partition *p, int64_t end);

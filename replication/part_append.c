@@ -11,6 +11,7 @@
 #include "replication/part_flush_impl.h"
 #include "replication/part_key_log.h"
 #include "replication/part_tier_log.h"
+#include "store/sequences.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -194,79 +195,46 @@ int part_check_lines(const struct be_topic *t, const struct iovec *iov, int iov_
 	return r;
 }
 
-int part_append_lines(struct be_partition *p, const struct iovec *iov, int iov_cnt, size_t len,
-		      uint32_t cnt, bool tells, struct part_appended *ret, struct be_why *why)
+/* The producer fields of a batch that this broker appends without part_dedup.c. */
+static struct plog_producer label_of(const struct part_payload *what,
+				     const struct part_origin *from)
 {
-	struct parts *all = p->topic->all;
-	uint64_t start = stopwatch_ticks();
-	struct plog_appended done;
-	int r = p->topic->schema ? part_check_lines(p->topic, iov, iov_cnt, why) : 0;
+	struct plog_producer label = { -1, -1, -1, PLOG_CODEC(part_payload_codec(what)) };
 
-	if (r)
-		return r;
-	if (p->replica)
-		return part_send_lines(p, iov, iov_cnt, len, cnt, ret, why);
-	part_hurry(p);
-	r = part_check(p, why);
-	if (!r)
-		r = store_append_lines(all->store, p->log, all->events.now_ms(all->events.ctx), iov,
-				       iov_cnt, len, cnt, !tells, &done);
-	explain_error(p, r, why);
-	histogram_put(&all->appends, stopwatch_us(&all->clock, start));
-	if (r)
-		return r;
-	p->records_in += cnt;
-	p->bytes_in += len;
-	appended(p, &done, false, ret);
-	return 0;
+	if (from->kind == ORIGIN_PRODUCER) {
+		label.id = from->sender;
+		label.base_sequence = (int32_t)from->sequence;
+		label.epoch = from->names_last_byte ? SEQUENCE_LAST_BYTE : SEQUENCE_BYTES;
+	}
+	return label;
 }
 
-/* Appends to an unreplicated partition. */
-static int append_records(struct be_partition *p, const struct part_payload *what, uint32_t skipped,
-			  uint32_t cnt, const struct plog_producer *producer,
-			  struct part_appended *ret, struct be_why *why)
+/* Appends the records from index `skipped` on to an unreplicated partition. */
+static int append_locally(struct be_partition *p, const struct part_payload *what, uint32_t skipped,
+			  const struct plog_producer *label, struct part_appended *ret,
+			  struct be_why *why)
 {
 	struct parts *all = p->topic->all;
 	uint64_t start = stopwatch_ticks();
 	struct plog_appended done;
 	int r = part_check(p, why);
 
-	part_hurry(p);
-	if (!r)
-		r = part_store_payload(p, what, skipped, cnt, producer, &done);
+	if (!r && what->lines)
+		r = store_append_lines(all->store, p->log, all->events.now_ms(all->events.ctx),
+				       what->lines, what->piece_cnt, what->len, what->cnt, label,
+				       what->may_defer, &done);
+	else if (!r)
+		r = part_store_payload(p, what, skipped, label, &done);
 	explain_error(p, r, why);
 	histogram_put(&all->appends, stopwatch_us(&all->clock, start));
 	if (r)
 		return r;
 	/* The append is acknowledged at once, with consecutive offsets. */
-	POST(!p->replica && done.base_offset + (cnt - skipped) == p->log->next_offset);
-	p->records_in += cnt - skipped;
+	POST(!p->replica && done.base_offset + (what->cnt - skipped) == p->log->next_offset);
+	p->records_in += what->cnt - skipped;
+	p->bytes_in += what->len;
 	appended(p, &done, false, ret);
 	return 0;
-}
-
-static int append_anonymous(struct be_partition *p, const struct part_payload *what, uint32_t cnt,
-			    uint8_t codec, struct part_appended *ret, struct be_why *why)
-{
-	const struct plog_producer anonymous = { -1, -1, -1, PLOG_CODEC(codec) };
-	const struct append_head h = { .cnt = cnt, .codec = codec };
-
-	return p->replica ? part_send_records(p, &h, false, what, ret, why)
-			  : append_records(p, what, 0, cnt, &anonymous, ret, why);
-}
-
-int part_append(struct be_partition *p, const struct record *recs, uint32_t cnt,
-		struct part_appended *ret, struct be_why *why)
-{
-	return part_append_hinted(p, recs, cnt, 0, ret, why);
-}
-
-int part_append_hinted(struct be_partition *p, const struct record *recs, uint32_t cnt,
-		       uint8_t codec, struct part_appended *ret, struct be_why *why)
-{
-	return part_check_len(recs, cnt, BATCH_LEN_MAX, why)
-		       ?: append_anonymous(p, &(struct part_payload){ .recs = recs }, cnt, codec,
-					   ret, why);
 }
 
 static int check_key(struct be_partition *p, const struct record *recs, uint32_t cnt,
@@ -283,59 +251,56 @@ static int check_key(struct be_partition *p, const struct record *recs, uint32_t
 	return r == -EDOM ? -EEXIST : r;
 }
 
-int part_append_at(struct be_partition *p, const struct record *recs, uint32_t cnt,
-		   const struct part_condition *c, struct part_appended *ret, struct be_why *why)
+static int check_condition(struct be_partition *p, const struct part_payload *what,
+			   const struct part_condition *c, struct be_why *why)
 {
-	int r = part_check_len(recs, cnt, BATCH_LEN_MAX, why);
+	int r = part_check(p, why);
 
-	if (r)
-		return r;
-	if (p->replica)
-		return part_send_at(p, recs, cnt, c, ret, why);
-	part_hurry(p);
-	r = part_check(p, why);
 	if (!r)
-		r = c->is_by_key ? check_key(p, recs, cnt, c->offset, why)
+		r = c->is_by_key ? check_key(p, what->recs, what->cnt, c->offset, why)
 				 : part_check_offset(p, c->offset, why);
-	if (r)
-		return r == -EDOM ? -ERANGE : r;
-	return part_append(p, recs, cnt, ret, why);
+	return r == -EDOM ? -ERANGE : r;
 }
 
-static int append_numbered(struct be_partition *p, const struct part_payload *what, uint32_t cnt,
-			   const struct part_numbers *n, struct part_appended *ret,
-			   struct be_why *why)
+void part_put_numbers(const struct be_partition *p, const struct part_origin *from,
+		      struct append_head *h)
 {
-	struct append_head h = {
-		.sender = n->is_checked ? part_once_sender(p->topic, n->sender) : n->sender,
-		.sequence = n->sequence,
-		.oldest = n->sequence,
-		.cnt = cnt,
-		.term = -1,
-		.origin = n->is_checked && !n->resumes ? APPEND_IDEMPOTENT
-			  : n->is_commit	       ? APPEND_COMMIT
-						       : APPEND_UNCHECKED,
-		.producer_epoch = n->epoch,
-		.codec = what->batch ? compressed_codec(what->batch->bytes.text) : n->codec
-	};
-	struct plog_producer producer;
+	const bool is_kafkas = from->kind == ORIGIN_IDEMPOTENT || from->kind == ORIGIN_RESUMED;
+
+	PRE(origin_is_numbered(from));
+	h->sender = is_kafkas ? part_once_sender(p->topic, from->sender) : from->sender;
+	h->sequence = from->sequence;
+	h->producer_epoch = from->epoch;
+	h->origin = from->kind == ORIGIN_IDEMPOTENT ? APPEND_IDEMPOTENT
+		    : from->kind == ORIGIN_COMMIT   ? APPEND_COMMIT
+						    : APPEND_UNCHECKED;
+}
+
+/* Appends those records that an unreplicated partition does not have yet. */
+static int append_once(struct be_partition *p, const struct part_payload *what,
+		       const struct part_origin *from, struct part_appended *ret,
+		       struct be_why *why)
+{
+	struct append_head h = { .oldest = from->sequence,
+				 .cnt = what->cnt,
+				 .term = -1,
+				 .codec = part_payload_codec(what) };
+	struct plog_producer label;
 	struct part_stored stored;
 	int r;
 
-	if (p->replica)
-		return part_send_records(p, &h, true, what, ret, why);
 	if (p->must_resume)
 		return part_check_resumed(p, why);
-	part_hurry(p);
+	part_put_numbers(p, from, &h);
 	do
 		r = part_once_look(p, &h, &stored, why);
 	while (r == -EAGAIN);
 	if (!r && stored.is_restored)
 		r = part_once_verify(p, &h, what, &stored);
 	explain_error(p, r, why);
-	if (!r && stored.cnt < cnt) {
-		producer = part_once_producer(&h, &stored);
-		r = append_records(p, what, stored.cnt, cnt, &producer, ret, why);
+	if (!r && stored.cnt < what->cnt) {
+		label = part_once_producer(&h, &stored);
+		r = append_locally(p, what, stored.cnt, &label, ret, why);
 		if (!r)
 			part_once_put(p, &h, &stored, 0);
 	}
@@ -344,54 +309,63 @@ static int append_numbered(struct be_partition *p, const struct part_payload *wh
 	return r;
 }
 
-int part_append_once(struct be_partition *p, const struct record *recs, uint32_t cnt,
-		     const struct part_numbers *n, struct part_appended *ret, struct be_why *why)
-{
-	return part_check_len(recs, cnt, BATCH_LEN_MAX, why)
-		       ?: append_numbered(p, &(struct part_payload){ .recs = recs }, cnt, n, ret,
-					  why);
-}
-
-int part_append_compressed(struct be_partition *p, const struct compressed *batch,
-			   const struct part_numbers *n, struct part_appended *ret,
-			   struct be_why *why)
-{
-	const struct part_payload what = { .batch = batch };
-
-	if (n)
-		return append_numbered(p, &what, batch->cnt, n, ret, why);
-	return append_anonymous(p, &what, batch->cnt, compressed_codec(batch->bytes.text), ret,
-				why);
-}
-
-int part_append_own(struct be_partition *p, const struct record *recs, uint32_t cnt,
-		    struct part_appended *ret)
+static int append_own(struct be_partition *p, const struct part_payload *what,
+		      const struct plog_producer *label, struct part_appended *ret)
 {
 	struct parts *all = p->topic->all;
 	bool nowait = all->disk->nowait;
 	struct plog_appended done;
-	struct be_why why;
-	int r = part_check_len(recs, cnt, BATCH_LEN_MAX, &why);
+	int r;
 
-	if (r)
-		return r;
-	for (uint32_t i = 0; i < cnt; i++)
-		all->own_bytes += record_stored_len(&recs[i]);
-	if (p->replica && !replica_leads(&p->replica->r))
-		return part_append(p, recs, cnt, ret, &why);
-	part_hurry(p);
 	/* This append may block even if it is part of a non-blocking read. */
 	all->disk->nowait = false;
-	r = store_append_internal(all->store, p->log, all->events.now_ms(all->events.ctx), recs,
-				  cnt, &done);
+	r = store_append_internal(all->store, p->log, all->events.now_ms(all->events.ctx),
+				  what->recs, what->cnt, label, &done);
 	all->disk->nowait = nowait;
 	/* Callers wait for part_written() to become durable. */
-	POST(r || done.base_offset + cnt == p->log->next_offset);
+	POST(r || done.base_offset + what->cnt == p->log->next_offset);
 	if (disk_is_full(r) && p->replica)
 		part_replica_on_full(p->replica);
 	if (!r)
 		appended(p, &done, true, ret);
 	return r;
+}
+
+static int check_payload(const struct be_topic *t, const struct part_payload *what,
+			 struct be_why *why)
+{
+	PRE(!!what->recs + !!what->batch + !!what->lines == 1);
+	if (what->lines)
+		return t->schema ? part_check_lines(t, what->lines, what->piece_cnt, why) : 0;
+	return what->recs ? part_check_len(what->recs, what->cnt, BATCH_LEN_MAX, why) : 0;
+}
+
+int part_append(struct be_partition *p, const struct part_payload *what,
+		const struct part_origin *from, const struct part_condition *condition,
+		struct part_appended *ret, struct be_why *why)
+{
+	static const struct part_origin new_origin;
+	struct plog_producer label;
+	int r = check_payload(p->topic, what, why);
+
+	from = from ? from : &new_origin;
+	ERGO(condition, what->recs && from->kind <= ORIGIN_RESENT);
+	ERGO(from->is_own, what->recs && !condition && !origin_is_numbered(from));
+	if (r)
+		return r;
+	for (uint32_t i = 0; from->is_own && i < what->cnt; i++)
+		p->topic->all->own_bytes += record_stored_len(&what->recs[i]);
+	if (p->replica && !(from->is_own && replica_leads(&p->replica->r)))
+		return part_send(p, what, from, condition, ret, why);
+	/* A commit that hides the partition must finish first, because it reserves the offsets. */
+	part_hurry(p);
+	if (origin_is_numbered(from))
+		return append_once(p, what, from, ret, why);
+	label = label_of(what, from);
+	if (from->is_own)
+		return append_own(p, what, &label, ret);
+	r = condition ? check_condition(p, what, condition, why) : 0;
+	return r ? r : append_locally(p, what, 0, &label, ret, why);
 }
 
 int part_wait_internal(struct be_partition *p, enum part_until until, struct completion *token)

@@ -142,37 +142,24 @@ static void finish(struct part_replica *pr, struct pending_append *s, int err,
 	pending_free(pr, s);
 }
 
-struct part_sent part_next_sent(const struct be_partition *p)
+struct part_origin part_next_origin(const struct be_partition *p,
+				    const struct part_condition *condition)
 {
-	if (!p->replica)
-		return (struct part_sent){ 0 };
-	return (struct part_sent){ p->topic->all->sender, p->replica->sequence };
-}
-
-struct part_sent part_next_sent_at(const struct be_partition *p, const struct part_condition *c)
-{
+	struct part_origin next = { .kind = ORIGIN_RESENT };
 	uint8_t key[16];
 
 	if (!p->replica)
-		return (struct part_sent){ 0 };
-	le64_store(key, (uint64_t)p->topic->all->sender);
-	le64_store(key + 8, c->writer);
-	return (struct part_sent){
-		(int64_t)(hash_xxh3(key, sizeof(key)) & PRODUCER_ID_INTERNAL_MASK) | 1,
-		p->replica->conditional_sequence
-	};
-}
-
-void part_send_again(struct be_partition *p, const struct part_sent *sent)
-{
-	p->topic->all->again = *sent;
-	p->topic->all->term = -1;
-}
-
-void part_send_for(struct be_partition *p, const struct part_sent *producer, int32_t term)
-{
-	p->topic->all->again = *producer;
-	p->topic->all->term = term;
+		return next;
+	next.sender = p->topic->all->sender;
+	next.sequence = p->replica->sequence;
+	if (!condition)
+		return next;
+	/* A rejected condition leaves a gap in the numbers, so each writer is a separate sender. */
+	le64_store(key, (uint64_t)next.sender);
+	le64_store(key + 8, condition->writer);
+	next.sender = (int64_t)(hash_xxh3(key, sizeof(key)) & PRODUCER_ID_INTERNAL_MASK) | 1;
+	next.sequence = p->replica->conditional_sequence;
+	return next;
 }
 
 int64_t part_done_end(const struct be_partition *p)
@@ -191,24 +178,21 @@ static bool make_answers(struct part_replica *pr)
 	return pr->answers;
 }
 
-static struct pending_append *pending_new(struct be_partition *p, uint32_t cnt, bool is_lines)
+/* Returns an append without records, or NULL if there is no memory. */
+static struct pending_append *pending_new(struct be_partition *p)
 {
 	struct parts *all = p->topic->all;
 	struct part_replica *pr = part_wake(p) ? NULL : p->replica;
 	struct pending_append *s = pr && make_answers(pr) ? calloc(1, sizeof(*s)) : NULL;
 
-	if (!s) {
-		all->again.sender = 0;
+	if (!s)
 		return NULL;
-	}
 	/* Responses for the previous process may still arrive, so IDs start at the sender ID. */
 	s->head = (struct append_head){ .sender = all->sender,
 					.id = (uint32_t)all->sender + ++pr->id,
 					.sequence = pr->sequence,
-					.cnt = cnt,
 					.term = -1,
-					.until = PART_COMMITTED,
-					.is_lines = is_lines };
+					.until = PART_COMMITTED };
 	s->first_epoch = pr->r.set.epoch;
 	s->since_ms = all->mono_ms;
 	s->due_ms = INT64_MIN;
@@ -216,14 +200,6 @@ static struct pending_append *pending_new(struct be_partition *p, uint32_t cnt, 
 	buf_init(&s->data);
 	list_init(&s->link);
 	list_init(&s->waiters);
-	if (all->again.sender) {
-		s->head.sender = all->again.sender;
-		s->head.sequence = all->again.sequence;
-		s->head.term = all->term;
-		all->again.sender = 0;
-		return s;
-	}
-	pr->sequence = (pr->sequence + cnt) & SEQUENCE_MASK;
 	return s;
 }
 
@@ -233,7 +209,7 @@ static bool is_outdated(const struct pending_append *s, int32_t term)
 	return s->head.term >= 0 && s->head.term < term;
 }
 
-/* Whether the append comes from part_send_again(). Those arrive in any order. */
+/* Whether the append is ORIGIN_RESENT. Those arrive in any order. */
 static bool is_replayed(const struct part_replica *pr, const struct pending_append *s)
 {
 	return s->head.origin == APPEND_BROKER && s->head.term < 0 &&
@@ -355,68 +331,66 @@ bool parts_are_congested(const struct parts *all)
 	return all->pending_bytes > MIB && all->pending_bytes >= all->pending_max;
 }
 
-int part_send_lines(struct be_partition *p, const struct iovec *iov, int iov_cnt, size_t len,
-		    uint32_t cnt, struct part_appended *ret, struct be_why *why)
+static void set_origin(struct be_partition *p, struct pending_append *s,
+		       const struct part_origin *from)
 {
-	struct pending_append *s = pending_new(p, cnt, true);
-
-	if (!s)
-		return -ENOMEM;
-	buf_reserve(&s->data, len);
-	for (int i = 0; i < iov_cnt; i++)
-		buf_put(&s->data, iov[i].iov_base, iov[i].iov_len);
-	return begin(p->replica, s, ret, why);
-}
-
-int part_send_records(struct be_partition *p, const struct append_head *h, bool is_numbered,
-		      const struct part_payload *what, struct part_appended *ret,
-		      struct be_why *why)
-{
-	struct pending_append *s = pending_new(p, is_numbered ? 0 : h->cnt, false);
-
-	if (!s)
-		return -ENOMEM;
-	if (is_numbered) {
-		s->head.sender = h->sender;
-		s->head.sequence = h->sequence;
-		s->head.cnt = h->cnt;
-		s->head.origin = h->origin;
-		s->head.producer_epoch = h->producer_epoch;
+	if (origin_is_numbered(from)) {
+		part_put_numbers(p, from, &s->head);
+	} else if (from->kind == ORIGIN_NEW) {
+		p->replica->sequence = sequence_add(s->head.sequence, s->head.cnt);
+	} else {
+		s->head.sender = from->sender;
+		s->head.sequence = from->sequence;
+		s->head.term = from->kind == ORIGIN_PRODUCER ? from->term : -1;
 	}
-	s->head.codec = h->codec;
-	s->head.is_compressed = what->batch;
-	if (what->batch)
-		compressed_put(&s->data, what->batch);
-	else
-		part_put_records(&s->data, what->recs, h->cnt);
-	return begin(p->replica, s, ret, why);
 }
 
-int part_send_at(struct be_partition *p, const struct record *recs, uint32_t cnt,
-		 const struct part_condition *c, struct part_appended *ret, struct be_why *why)
+static void set_condition(struct be_partition *p, struct pending_append *s,
+			  const struct part_origin *from, const struct part_condition *c)
 {
-	bool is_replay = p->topic->all->again.sender;
-	struct pending_append *s = pending_new(p, 0, false);
-	struct part_sent sent = part_next_sent_at(p, c);
+	const struct part_origin numbers =
+		from->kind == ORIGIN_RESENT ? *from : part_next_origin(p, c);
 
-	if (!s)
-		return -ENOMEM;
-	s->head.cnt = cnt;
 	s->head.origin = APPEND_CONDITIONAL;
+	s->head.sender = numbers.sender;
+	s->head.sequence = numbers.sequence;
 	s->head.expected_off = c->offset;
 	s->head.is_by_key = c->is_by_key;
-	if (is_replay) {
+	if (from->kind == ORIGIN_RESENT) {
 		/* The previous process may have made an attempt, in any epoch. */
 		s->tries = 1;
 		s->first_epoch = -1;
-	} else {
-		s->head.sender = sent.sender;
-		s->head.sequence = sent.sequence;
-		s->known_end =
-			MAX(p->far ? part_far_end(p) : p->replica->seen, p->replica->acked_end);
-		p->replica->conditional_sequence = sequence_add(sent.sequence, cnt);
+		return;
 	}
-	part_put_records(&s->data, recs, cnt);
+	s->known_end = MAX(p->far ? part_far_end(p) : p->replica->seen, p->replica->acked_end);
+	p->replica->conditional_sequence = sequence_add(numbers.sequence, s->head.cnt);
+}
+
+int part_send(struct be_partition *p, const struct part_payload *what,
+	      const struct part_origin *from, const struct part_condition *condition,
+	      struct part_appended *ret, struct be_why *why)
+{
+	struct pending_append *s = pending_new(p);
+
+	if (!s)
+		return -ENOMEM;
+	s->head.cnt = what->cnt;
+	s->head.codec = part_payload_codec(what);
+	s->head.is_lines = what->lines;
+	s->head.is_compressed = what->batch;
+	if (condition)
+		set_condition(p, s, from, condition);
+	else
+		set_origin(p, s, from);
+	if (what->lines) {
+		buf_reserve(&s->data, what->len);
+		for (int i = 0; i < what->piece_cnt; i++)
+			buf_put(&s->data, what->lines[i].iov_base, what->lines[i].iov_len);
+	} else if (what->batch) {
+		compressed_put(&s->data, what->batch);
+	} else {
+		part_put_records(&s->data, what->recs, what->cnt);
+	}
 	return begin(p->replica, s, ret, why);
 }
 
@@ -468,7 +442,7 @@ static int wait_for(struct part_replica *pr, struct pending_append *s, enum part
 
 int part_fence(struct be_partition *p, int32_t term, struct completion *token)
 {
-	struct pending_append *s = pending_new(p, 0, false);
+	struct pending_append *s = pending_new(p);
 	struct part_appended done;
 	struct be_why why = { 0 };
 	int r;
@@ -506,7 +480,7 @@ int part_send_wait(struct be_partition *p, enum part_until until, struct complet
 		struct part_appended done;
 		struct be_why why = { 0 };
 
-		s = pending_new(p, 0, false);
+		s = pending_new(p);
 		r = s ? begin(pr, s, &done, &why) : -ENOMEM;
 		if (r)
 			return r;
@@ -528,7 +502,7 @@ int part_verify_receipts(struct be_partition *p, struct completion *token)
 
 	if (!receipts_are_due(p, part_leader_epoch(p)))
 		return 0;
-	s = pending_new(p, 0, false);
+	s = pending_new(p);
 	if (!s)
 		return -ENOMEM;
 	s->head.until = PART_STABLE;

@@ -106,11 +106,11 @@ static int decode(const struct append_head *h, const void *data, size_t len, str
 {
 	struct cursor c;
 
-	*ret = (struct decoded){ 0 };
+	*ret = (struct decoded){ .what.cnt = h->cnt };
 	cur_init(&c, data, len);
 	if (h->is_compressed) {
-		ret->what = (struct part_payload){ .batch = &ret->batch,
-						   .is_unchecked = h->is_restricted };
+		ret->what.batch = &ret->batch;
+		ret->what.is_unchecked = h->is_restricted;
 		return compressed_get(&c, &ret->batch) || cur_left(&c) || ret->batch.cnt != h->cnt
 			       ? -EBADMSG
 			       : 0;
@@ -134,7 +134,7 @@ static int append_records(struct part_replica *pr, const struct append_head *h, 
 	int r = decode(h, data, len, &d);
 
 	if (!r)
-		r = part_store_payload(pr->part, &d.what, stored->cnt, h->cnt, &producer, done);
+		r = part_store_payload(pr->part, &d.what, stored->cnt, &producer, done);
 	free(d.recs);
 	return r;
 }
@@ -156,13 +156,10 @@ static int append_lines(struct part_replica *pr, const struct append_head *h, co
 {
 	struct iovec iov = { .iov_base = (void *)(uintptr_t)data, .iov_len = len };
 	struct parts *all = all_of(pr);
-	struct plog *log = pr->part->log;
-	int r;
+	const struct plog_producer producer = part_once_producer(h, &(struct part_stored){ 0 });
+	int r = store_append_lines(all->store, pr->part->log, all->events.now_ms(all->events.ctx),
+				   &iov, 1, len, h->cnt, &producer, false, done);
 
-	log->producer = part_once_producer(h, &(struct part_stored){ 0 });
-	r = store_append_lines(all->store, log, all->events.now_ms(all->events.ctx), &iov, 1, len,
-			       h->cnt, false, done);
-	log->producer = (struct plog_producer){ -1, -1, -1, 0 };
 	if (!r)
 		pr->part->bytes_in += len;
 	return r;
@@ -305,19 +302,6 @@ int part_lead_take(struct part_replica *pr, const struct append_head *h, const v
 	POST(*ret_end <= pr->part->log->next_offset);
 	ERGO(h->cnt, ret->offset < *ret_end);
 	return 0;
-}
-
-bool part_sync_copies(struct be_partition *p, int64_t end)
-{
-	struct part_replica *pr = p->replica;
-
-	if (!p->log || !replica_leads(&pr->r))
-		return false;
-	if (pr->r.synced < end && pr->r.want_stable < end) {
-		part_replica_want_stable(pr, end);
-		part_replica_touch(pr);
-	}
-	return pr->r.synced >= end;
 }
 
 /* ---- Confirming leadership ---- */

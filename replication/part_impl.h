@@ -17,17 +17,13 @@ struct bucket;
 struct part_cursor;
 struct tier_cache;
 
-/* The records of an append, in exactly one of these forms. */
-struct part_payload {
-	const struct record *recs;
-	const struct compressed *batch;
-	bool is_unchecked; /* the batch's sender is not trusted, so only its records are stored */
-};
-/* part_payload.c: appends the records from index `skipped` up to cnt to the local log, and counts
+/* part_payload.c: appends the records from index `skipped` on to the local log, and counts
  * their bytes. A compressed batch is expanded if it must be. */
 MUST_CHECK int part_store_payload(struct be_partition *p, const struct part_payload *what,
-				  uint32_t skipped, uint32_t cnt,
-				  const struct plog_producer *producer, struct plog_appended *ret);
+				  uint32_t skipped, const struct plog_producer *producer,
+				  struct plog_appended *ret);
+
+uint8_t part_payload_codec(const struct part_payload *what);
 
 /* A request that waits for its token to be completed. */
 struct part_waiter {
@@ -71,7 +67,7 @@ struct parts {
 	uint32_t hidden_cnt;	 /* partitions with is_hidden */
 	/* May be NULL. */
 	bool (*is_quarantined)(const struct be_partition *p, struct be_why *why);
-	uint64_t own_bytes;	       /* the total of part_append_own() */
+	uint64_t own_bytes;	       /* the total of the broker's own records */
 	struct list reads;	       /* disk reads in flight for part_fetch() */
 	struct list flushes, unsynced; /* for part_flush_impl.h */
 	struct stopwatch clock;
@@ -105,10 +101,11 @@ struct parts {
 		uint64_t shrinks, expands;    /* ISR changes made as the leader */
 		uint64_t elections;	      /* times that this broker became a leader */
 		uint64_t truncations;
-	} copies;		/* counters for metrics */
-	int64_t sender;		/* sender ID of this run; see replication/core/senders.h */
-	struct part_sent again; /* if set, the sender and sequence of the next append */
-	int32_t term;		/* owner term if `again` is a resumable producer's; otherwise -1 */
+	} copies;	/* counters for metrics */
+	int64_t sender; /* sender ID of this run; see replication/core/senders.h */
+	/* For part_await.c. */
+	struct list awaits, ended_awaits;
+	struct completion await_synced;
 	/* For part_receipts.c. A general loss may concern any partition. */
 	uint32_t loss_cnt, general_loss_cnt;
 	uint64_t pending_bytes, sender_cnt; /* see parts_report_memory() */
@@ -218,6 +215,10 @@ void part_flush_on_config(struct be_partition *p);
 void part_flush_free(struct be_partition *p);
 void parts_flush_free(struct parts *all);
 
+/* part_await.c */
+void parts_init_awaits(struct parts *all);
+void parts_free_awaits(struct parts *all);
+
 /* part_dedup.c */
 /* The part of an append that is already in the log. */
 struct part_stored {
@@ -231,7 +232,7 @@ struct part_stored {
  * Checks the sequence numbers of an append. On success the caller appends the records that are not
  * stored yet, and then calls part_once_put(). Fails with -EAGAIN while the sequence table is
  * loading, with -ERANGE if an earlier append of the sender must come first, and as
- * part_append_once() does. May block.
+ * ORIGIN_IDEMPOTENT does. May block.
  */
 MUST_CHECK int part_once_look(struct be_partition *p, const struct append_head *h,
 			      struct part_stored *ret, struct be_why *why);

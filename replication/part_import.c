@@ -209,9 +209,5 @@ bool part_save_start(struct be_partition *p)
 
 bool part_is_synced(struct be_partition *p, int64_t end)
 {
-	if (!part_save_start(p))
-		return false;
-	if (p->replica)
-		return part_sync_copies(p, end);
-	return p->log->synced.next_offset >= end || !part_wait_internal(p, PART_STABLE, NULL);
+	return part_save_start(p) && part_sync_copies(p, end);
 }

@@ -35,8 +35,8 @@ MUST_CHECK int part_key_last(struct be_partition *p, struct record_key key,
 MUST_CHECK int part_key_back(struct be_partition *p, struct record_key key, int64_t offset,
 			     int64_t n, int64_t *ret_offset, int64_t *ret_cnt);
 
-/* Call this before a part_append_at() by key, while the request can still be retried. Returns 0 or
- * -EAGAIN. part_append_at() itself never returns -EAGAIN. On a standalone broker it would block on
+/* Call this before a part_append() by key, while the request can still be retried. Returns 0 or
+ * -EAGAIN. part_append() itself never returns -EAGAIN. On a standalone broker it would block on
  * the disk, fail with -EBUSY while the index is built, and report a conflict before its sync. */
 MUST_CHECK int part_key_prepare(struct be_partition *p, struct record_key key,
 				int64_t expected_off);

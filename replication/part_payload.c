@@ -9,6 +9,11 @@ bool part_keeps_compressed(const struct be_partition *p, unsigned codec)
 	return p->topic->kept_codecs >> codec & 1;
 }
 
+uint8_t part_payload_codec(const struct part_payload *what)
+{
+	return what->batch ? compressed_codec(what->batch->bytes.text) : what->codec;
+}
+
 int part_check_offset(const struct be_partition *p, int64_t expected_off, struct be_why *why)
 {
 	int64_t end = p->log->next_offset;
@@ -86,12 +91,12 @@ bool part_get_record(struct cursor *c, struct record *ret)
 }
 
 int part_store_payload(struct be_partition *p, const struct part_payload *what, uint32_t skipped,
-		       uint32_t cnt, const struct plog_producer *producer,
-		       struct plog_appended *ret)
+		       const struct plog_producer *producer, struct plog_appended *ret)
 {
 	struct parts *all = p->topic->all;
 	int64_t now_ms = all->events.now_ms(all->events.ctx);
 	const struct compressed *batch = what->batch;
+	const uint32_t cnt = what->cnt;
 	struct expansion x = { 0 };
 	int r;
 

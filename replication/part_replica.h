@@ -362,17 +362,18 @@ void part_put_records(struct buf *b, const struct record *recs, uint32_t cnt);
 bool part_get_record(struct cursor *c, struct record *ret);
 
 /* part_append_send.c */
-MUST_CHECK int part_send_lines(struct be_partition *p, const struct iovec *iov, int iov_cnt,
-			       size_t len, uint32_t cnt, struct part_appended *ret,
-			       struct be_why *why);
-/* Only the count and codec of h are used, unless is_numbered adds its sender, sequence, origin and
- * producer epoch. */
-MUST_CHECK int part_send_records(struct be_partition *p, const struct append_head *h,
-				 bool is_numbered, const struct part_payload *what,
-				 struct part_appended *ret, struct be_why *why);
-MUST_CHECK int part_send_at(struct be_partition *p, const struct record *recs, uint32_t cnt,
-			    const struct part_condition *c, struct part_appended *ret,
-			    struct be_why *why);
+/* part_append() for a replicated partition. `from` is not NULL. */
+MUST_CHECK int part_send(struct be_partition *p, const struct part_payload *what,
+			 const struct part_origin *from, const struct part_condition *condition,
+			 struct part_appended *ret, struct be_why *why);
+/* Fills in the numbers of an origin that origin_is_numbered(). */
+void part_put_numbers(const struct be_partition *p, const struct part_origin *from,
+		      struct append_head *h);
+
+static inline bool origin_is_numbered(const struct part_origin *from)
+{
+	return from->kind >= ORIGIN_IDEMPOTENT;
+}
 MUST_CHECK int part_send_wait(struct be_partition *p, enum part_until until,
 			      struct completion *token);
 /* The leader has changed: schedules all pending appends to be sent again. */

@@ -38,12 +38,6 @@ int64_t part_written(const struct be_partition *p)
 	return p->log ? p->log->next_offset : 0;
 }
 
-bool part_is_copied(const struct be_partition *p, int64_t end)
-{
-	return p->replica ? replica_leads(&p->replica->r) && p->replica->r.watermark >= end
-			  : !part_must_flush(p, end);
-}
-
 bool part_is_current(const struct be_partition *p)
 {
 	const struct part_replica *pr = p->replica;

@@ -255,14 +255,15 @@ void store_appended(struct store *s, struct plog *p, size_t len)
 }
 
 int store_append_lines(struct store *s, struct plog *p, int64_t now_ms, const struct iovec *iov,
-		       int iov_cnt, size_t len, uint32_t cnt, bool late, struct plog_appended *ret)
+		       int iov_cnt, size_t len, uint32_t cnt, const struct plog_producer *producer,
+		       bool late, struct plog_appended *ret)
 {
 	int err = s->failed ? -EIO : space_check(s);
 
 	if (!err)
 		err = store_part_make(s, p);
 	if (!err)
-		err = plog_append_lines(p, now_ms, iov, iov_cnt, len, cnt, late, ret);
+		err = plog_append_lines(p, now_ms, iov, iov_cnt, len, cnt, producer, late, ret);
 	if (!err)
 		store_appended(s, p, len + FORMAT_BATCH_LEN);
 	else if (p->sync_failed)
@@ -349,9 +350,10 @@ int store_append_mirrored(struct store *s, struct plog *p, int64_t now_ms,
 }
 
 int store_append_internal(struct store *s, struct plog *p, int64_t now_ms,
-			  const struct record *recs, uint32_t cnt, struct plog_appended *ret)
+			  const struct record *recs, uint32_t cnt,
+			  const struct plog_producer *producer, struct plog_appended *ret)
 {
-	return s->failed ? -EIO : append_records(s, p, now_ms, recs, cnt, &p->producer, ret);
+	return s->failed ? -EIO : append_records(s, p, now_ms, recs, cnt, producer, ret);
 }
 
 bool store_is_idle(const struct store *s)

@@ -141,7 +141,8 @@ MUST_CHECK bool store_ends(struct store *s, const char *topic, const uint8_t top
  */
 MUST_CHECK int store_append_lines(struct store *s, struct plog *p, int64_t now_ms,
 				  const struct iovec *iov, int iov_cnt, size_t len, uint32_t cnt,
-				  bool late, struct plog_appended *ret);
+				  const struct plog_producer *producer, bool late,
+				  struct plog_appended *ret);
 MUST_CHECK int store_append_compressed(struct store *s, struct plog *p, int64_t now_ms,
 				       const struct compressed *batch,
 				       const struct plog_producer *producer,
@@ -155,6 +156,7 @@ MUST_CHECK int store_append_records(struct store *s, struct plog *p, int64_t now
 /* The broker's own records: the same past the disk reserve, which is kept for them. */
 MUST_CHECK int store_append_internal(struct store *s, struct plog *p, int64_t now_ms,
 				     const struct record *recs, uint32_t cnt,
+				     const struct plog_producer *producer,
 				     struct plog_appended *ret);
 /* Measures the free space again if recent appends may have reached the reserve. Call this between
  * requests, so that a write to several partitions is not rejected halfway. */

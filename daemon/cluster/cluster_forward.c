@@ -79,10 +79,9 @@ void groups_step(struct cluster *c)
 	if (!fs || !fs->remote)
 		return;
 	producers_place(c->host->producers);
-	if (c->host->groups) {
-		coordinator_tell_kept(c->host->groups);
+	parts_check_awaits(c->host->parts);
+	if (c->host->groups)
 		coordinator_step_holds(c->host->groups);
-	}
 	transactions_look(c->host->transactions);
 	remote_step(fs, c->mono_ms);
 	guest_step(fs);

@@ -30,6 +30,8 @@ void tenure_resign(struct tenure *t)
 	t->term = -1;
 	t->retry_ms = t->host->mono_us / 1000 + t->ops->pause_ms;
 	t->ops->unload(t);
+	for (uint32_t i = t->first; t->topic && i < t->topic->part_cnt; i += t->stride)
+		part_fail_awaits(t->topic->parts[i], -EHOSTUNREACH);
 }
 
 uint32_t tenure_node(const struct tenure *t)

@@ -269,21 +269,19 @@ static bool describe(const struct append *a, const struct intake *in, struct wor
 static int append(struct append *a, const struct intake *in, struct word sent,
 		  struct part_appended *ret, struct be_why *why)
 {
-	const uint8_t codec = in->head.attributes & WIRE_COMPRESSION;
-	const struct part_numbers numbers = { .sender = a->sender,
-					      .sequence = a->sequence,
-					      .epoch = (uint16_t)in->head.producer_epoch,
-					      .is_checked = true,
-					      .resumes = resumes(a),
-					      .codec = codec };
+	const struct part_origin from = { .kind = resumes(a) ? ORIGIN_RESUMED : ORIGIN_IDEMPOTENT,
+					  .sender = a->sender,
+					  .sequence = a->sequence,
+					  .epoch = (uint16_t)in->head.producer_epoch };
+	struct part_payload what = { .cnt = in->head.cnt,
+				     .codec = in->head.attributes & WIRE_COMPRESSION };
 	struct compressed batch;
 
 	if (describe(a, in, sent, &batch))
-		return part_append_compressed(a->partition, &batch, a->sender < 0 ? NULL : &numbers,
-					      ret, why);
-	if (a->sender < 0)
-		return part_append_hinted(a->partition, in->recs, in->head.cnt, codec, ret, why);
-	return part_append_once(a->partition, in->recs, in->head.cnt, &numbers, ret, why);
+		what.batch = &batch;
+	else
+		what.recs = in->recs;
+	return part_append(a->partition, &what, a->sender < 0 ? NULL : &from, NULL, ret, why);
 }
 
 static void take_numbers(struct append *a, const struct wire_batch *b)

@@ -256,9 +256,10 @@ void pulls_step(struct link *l)
 		struct pull *p = LIST_ENTRY(pos, struct pull, unacknowledged);
 
 		/* A partition whose replicas are away must not use up the credit of the others. */
-		if (p->phase != PULL_RUNNING || part_is_copied(p->part, part_written(p->part)))
+		if (p->phase != PULL_RUNNING ||
+		    part_is_durable(p->part, PART_COMMITTED, part_written(p->part)))
 			return_credit(p, p->held_len);
-		else if (part_is_copied(p->part, p->marked_end))
+		else if (part_is_durable(p->part, PART_COMMITTED, p->marked_end))
 			return_credit(p, p->marked_len);
 	}
 	if ((!all->marks.len && !buf_err(&all->marks)) || !timers_is_due(timers, all->marks_ms))

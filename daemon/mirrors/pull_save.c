@@ -121,7 +121,8 @@ int pull_save(struct pull *p, struct be_why *why)
 		if (!end && d->common_end)
 			return part_import_start(p->part, part_epoch(p->part), d->common_end, why)
 				       ?: -EAGAIN;
-		return part_is_copied(p->part, end) ? copy_slice(p, from, d, why) : -EAGAIN;
+		return part_is_durable(p->part, PART_COMMITTED, end) ? copy_slice(p, from, d, why)
+								     : -EAGAIN;
 	}
 	if (pull_synced_end(p, true) < end)
 		return -EAGAIN;

@@ -328,15 +328,13 @@ void relay_on_opened(struct relay *r, struct be_partition *p)
 	}
 }
 
-bool relay_append_begin(struct fs *fs, struct be_partition *p, uint32_t cnt,
+/* Notes the append in the relay. Returns true, with *ret, if a replay finds it in the log already.
+ * *from receives the origin with which a replay must send it again. */
+static bool note_append(struct fs *fs, struct be_partition *p, uint32_t cnt,
+			const struct part_condition *condition, struct part_origin *from,
 			struct part_appended *ret)
 {
-	return relay_append_begin_as(fs, p, cnt, part_next_sent(p), ret);
-}
-
-bool relay_append_begin_as(struct fs *fs, struct be_partition *p, uint32_t cnt,
-			   struct part_sent sent, struct part_appended *ret)
-{
+	const struct part_origin next = part_next_origin(p, condition);
 	struct relay *r = fs->relay;
 	struct relay_append *a;
 	int64_t end;
@@ -350,7 +348,9 @@ bool relay_append_begin_as(struct fs *fs, struct be_partition *p, uint32_t cnt,
 			return false;
 		if (a->sent.sender) {
 			/* Resend with the same sequence number. The leader drops a duplicate. */
-			part_send_again(p, &a->sent);
+			*from = (struct part_origin){ .kind = ORIGIN_RESENT,
+						      .sender = a->sent.sender,
+						      .sequence = a->sent.sequence };
 			keep_append(r, a);
 		} else if (end > a->end) {
 			*ret = (struct part_appended){ .offset = a->end,
@@ -366,11 +366,24 @@ bool relay_append_begin_as(struct fs *fs, struct be_partition *p, uint32_t cnt,
 				    .partition = p->number,
 				    .cnt = cnt,
 				    .end = end,
-				    .sent = sent };
+				    .sent = { next.sender, next.sequence } };
 	relay_order();
 	r->m->append_cnt++;
 	keep_append(r, a);
 	return false;
+}
+
+int relay_append(struct fs *fs, struct be_partition *p, const struct part_payload *what,
+		 const struct part_condition *condition, struct part_appended *ret,
+		 struct be_why *why)
+{
+	struct part_origin from = { .kind = ORIGIN_NEW };
+
+	/* The relay notes the offset that the append will get. */
+	part_hurry(p);
+	if (note_append(fs, p, what->cnt, condition, &from, ret))
+		return 0;
+	return part_append(p, what, &from, condition, ret, why);
 }
 
 uint32_t relay_partition_next(struct fs *fs, struct be_topic *t, size_t len)

@@ -111,8 +111,11 @@ struct relay_node {
 struct relay_append {
 	uint64_t topic; /* serial */
 	uint32_t partition, cnt;
-	int64_t end;	       /* the partition's end before it; INT64_MAX: it was not stored */
-	struct part_sent sent; /* set if the partition is replicated */
+	int64_t end; /* the partition's end before it; INT64_MAX: it was not stored */
+	struct {
+		int64_t sender; /* 0: none */
+		uint32_t sequence;
+	} sent; /* set if the partition is replicated */
 };
 
 struct relay_parked {
@@ -225,12 +228,10 @@ void relay_end_request(struct relay *r);
 /* Call when a log has been opened; r may be NULL. Notes whether the log lacks an interrupted
  * append, before recovery adds other records, which the replay would take for its own. */
 void relay_on_opened(struct relay *r, struct be_partition *p);
-/* Call before an append. Returns true, with *ret, if a replay finds it in the log already. */
-bool relay_append_begin(struct fs *fs, struct be_partition *p, uint32_t cnt,
-			struct part_appended *ret);
-/* The same for an append that will use these numbers instead of part_next_sent(). */
-bool relay_append_begin_as(struct fs *fs, struct be_partition *p, uint32_t cnt,
-			   struct part_sent sent, struct part_appended *ret);
+/* Like part_append(), but stores the records only once if the next process replays the request. */
+MUST_CHECK int relay_append(struct fs *fs, struct be_partition *p, const struct part_payload *what,
+			    const struct part_condition *condition, struct part_appended *ret,
+			    struct be_why *why);
 /* Like partition_next(), but a replayed request gets the same partition again. */
 uint32_t relay_partition_next(struct fs *fs, struct be_topic *t, size_t len);
 

@@ -290,17 +290,19 @@ static int append_part(struct fs *fs, struct handle *h, struct be_partition *p,
 	if (h->transaction)
 		return fs->transactions->append(fs->transactions->ctx, h->transaction, p, recs, cnt,
 						n, why);
-	part_hurry(p);
 	/* A numbered append is safe to repeat after a restart, so the relay need not know it. */
 	if (is_conditional(h))
 		r = conditional_append(fs, h, recs, cnt, &done, why);
 	else if (n->is_once)
-		r = part_append_once(p, recs, cnt,
-				     &(struct part_numbers){ n->producer, n->sequence, n->epoch,
-							     n->is_checked, false, 0, false },
-				     &done, why);
-	else if (!relay_append_begin(fs, p, cnt, &done))
-		r = part_append(p, recs, cnt, &done, why);
+		r = part_append(p, PART_RECORDS(recs, cnt),
+				&(struct part_origin){ .kind = n->is_checked ? ORIGIN_IDEMPOTENT
+									     : ORIGIN_UNCHECKED,
+						       .sender = n->producer,
+						       .sequence = n->sequence,
+						       .epoch = n->epoch },
+				NULL, &done, why);
+	else
+		r = relay_append(fs, p, PART_RECORDS(recs, cnt), NULL, &done, why);
 	if (r)
 		return r;
 	produce_has_written(h, p);

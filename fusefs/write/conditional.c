@@ -47,11 +47,10 @@ int conditional_append(struct fs *fs, struct handle *h, const struct record *rec
 	const struct part_condition c = { .offset = expected_offset(h),
 					  .writer = (uint32_t)h->fh,
 					  .is_by_key = h->key };
-	int r = 0;
+	int r;
 
 	PRE(!pr->pending_cnt);
-	if (!relay_append_begin_as(fs, h->part, cnt, part_next_sent_at(h->part, &c), ret))
-		r = part_append_at(h->part, recs, cnt, &c, ret, why);
+	r = relay_append(fs, h->part, PART_RECORDS(recs, cnt), &c, ret, why);
 	if (r)
 		return r;
 	pr->pending = *ret;

@@ -129,16 +129,18 @@ static int append_lines(struct fs *fs, struct handle *h, struct be_partition *p,
 			struct be_why *why)
 {
 	bool answers = h->mode == READ_ANSWERS;
+	const struct part_payload what = { .cnt = cnt,
+					   .lines = iov,
+					   .piece_cnt = iov_cnt,
+					   .len = len,
+					   .may_defer = !answers && !producer_of(h)->at_once };
 	struct part_appended done;
-	int r = 0;
+	int r;
 
 	if (h->transaction)
 		return fs->transactions->append_lines(fs->transactions->ctx, h->transaction, p, iov,
 						      iov_cnt, cnt, why);
-	part_hurry(p);
-	if (!relay_append_begin(fs, p, cnt, &done))
-		r = part_append_lines(p, iov, iov_cnt, len, cnt, answers || producer_of(h)->at_once,
-				      &done, why);
+	r = relay_append(fs, p, &what, NULL, &done, why);
 	if (r)
 		return r;
 	produce_has_written(h, p);

@@ -65,9 +65,9 @@ $(B)/tests/mount/traced: private LDFLAGS += -Wl,--wrap=io_disk_open,--wrap=store
 $(B)/tests/mount/newer: private LDFLAGS += -Wl,--wrap=wire_newest,--wrap=wire_since
 $(B)/tests/mount/gated: private LDFLAGS += $(addprefix -Wl$(comma)--wrap=, \
 	store_open round_turn round_tick fsync fdatasync sync_file_range fallocate64 mkdirat \
-	part_append_own pread64)
+	part_append pread64)
 $(B)/tests/mount/aborting: private LDFLAGS += $(addprefix -Wl$(comma)--wrap=, \
-	group_offset_put part_append_once disk_writev)
+	group_offset_put part_append disk_writev)
 $(addprefix $(B)/tests/mount/,traced newer gated aborting): $(B)/%: $(B)/daemon/process/main.o \
 		$(B)/%.o $(TESTLIB) $(call archives,daemon)
 	$(call link,daemon)

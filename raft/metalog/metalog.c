@@ -312,13 +312,13 @@ int metalog_propose(struct metalog *m, const struct metadata_cmd *cmd, int64_t n
 	rec.value_len = (uint32_t)p->cmd.len;
 	/* Past the reserve: what is deleted and configured must be possible on a full disk. */
 	if (!r)
-		r = store_append_internal(m->store, m->log, now_ms, &rec, 1, &done);
+		r = store_append_internal(m->store, m->log, now_ms, &rec, 1, NULL, &done);
 	/* btrfs stores a small file inside its metadata, and cannot append to it in the
 	 * preallocated blocks. Freeing them lets the broker register, and so start, on a full disk.
 	 */
 	if (r == -ENOSPC && (cmd->kind == METADATA_BROKER || cmd->kind == METADATA_VERSION)) {
 		plog_release_room(m->log);
-		r = store_append_internal(m->store, m->log, now_ms, &rec, 1, &done);
+		r = store_append_internal(m->store, m->log, now_ms, &rec, 1, NULL, &done);
 	}
 	if (r) {
 		snprintf(sentence, SENTENCE_MAX, "the metadata log in %s cannot be written: %s",

@@ -258,7 +258,7 @@ static int append_entry(struct metalog *m, int64_t now_ms, const struct raft_ent
 	rec.value = mem->data;
 	rec.value_len = (uint32_t)mem->len;
 	m->log->leader_epoch = (int32_t)e->term;
-	return r ? r : store_append_internal(m->store, m->log, now_ms, &rec, 1, &done);
+	return r ? r : store_append_internal(m->store, m->log, now_ms, &rec, 1, NULL, &done);
 }
 
 static int write_entries(struct metalog *m, int64_t now_ms, const struct raft_update *u)

@@ -29,7 +29,6 @@ void plog_init(struct plog *p, struct disk *d, struct debt_table *debts, const c
 		.dir = dir,
 		.fault = "",
 		.partition = partition,
-		.producer = { -1, -1, -1, 0 },
 		.config = *config,
 		.max_ts_ms = -1,
 		.watermark = INT64_MAX,
@@ -467,7 +466,7 @@ static int append_owed(struct plog *p, int64_t now_ms, const struct iovec *iov, 
 }
 
 /* Begins a debt: its description has room in .meta, and a slot is taken. -EBUSY: no slot. */
-static int open_debt(struct plog *p, int64_t now_ms)
+static int open_debt(struct plog *p, int64_t now_ms, const struct batch_head *h)
 {
 	struct segment *seg = plog_active(p);
 	int r;
@@ -501,8 +500,8 @@ static int open_debt(struct plog *p, int64_t now_ms)
 		.timestamp_ms = now_ms,
 		.leader_epoch = p->leader_epoch,
 		.attr = plain_attr(p),
-		.producer = (uint64_t)(p->producer.id + 1),
-		.base_sequence = p->producer.base_sequence,
+		.producer = (uint64_t)(h->producer_id + 1),
+		.base_sequence = h->base_sequence,
 	};
 	memcpy(p->debt.topic_id, p->topic_id, 16);
 	return 0;
@@ -541,10 +540,10 @@ int plog_keep_room(struct plog *p, uint64_t least, uint64_t ahead)
 	return r ? r : keep_room(p, data, seg->data_len, least, ahead, &seg->data_alloc);
 }
 
-static int append_late(struct plog *p, int64_t now_ms, const struct iovec *iov, int iov_cnt,
-		       size_t len, struct plog_appended *ret)
+static int append_late(struct plog *p, int64_t now_ms, const struct batch_head *h,
+		       const struct iovec *iov, int iov_cnt, size_t len, struct plog_appended *ret)
 {
-	int r = open_debt(p, now_ms);
+	int r = open_debt(p, now_ms, h);
 
 	if (r)
 		return r;
@@ -620,12 +619,12 @@ static int values_hash(struct plog *p, const struct iovec *iov, int iov_cnt, uin
 }
 
 /* Whether the line is of whom the owed ones are, and goes on where they end. */
-static bool goes_on(const struct plog *p)
+static bool goes_on(const struct plog *p, const struct batch_head *h)
 {
 	uint64_t end = (uint32_t)p->debt.base_sequence + p->debt.len;
 
-	return p->debt.producer == (uint64_t)(p->producer.id + 1) &&
-	       (!p->debt.producer || (int32_t)(end & INT32_MAX) == p->producer.base_sequence);
+	return p->debt.producer == (uint64_t)(h->producer_id + 1) &&
+	       (!p->debt.producer || (int32_t)(end & INT32_MAX) == h->base_sequence);
 }
 
 static bool fits_debt(const struct plog *p, int64_t now_ms, const struct batch_head *h)
@@ -635,12 +634,13 @@ static bool fits_debt(const struct plog *p, int64_t now_ms, const struct batch_h
 		return false;
 	return p->debt.timestamp_ms == now_ms && !p->undo_owed &&
 	       p->debt.leader_epoch == p->leader_epoch && p->debt.attr == plain_attr(p) &&
-	       goes_on(p) && p->debt.len + h->data_len <= DEBT_BYTES_MAX &&
+	       goes_on(p, h) && p->debt.len + h->data_len <= DEBT_BYTES_MAX &&
 	       p->debt.cnt < DEBT_CNT_MAX && !roll_is_due(p, now_ms, h);
 }
 
 int plog_append_lines(struct plog *p, int64_t now_ms, const struct iovec *iov, int iov_cnt,
-		      size_t len, uint32_t cnt, bool late, struct plog_appended *ret)
+		      size_t len, uint32_t cnt, const struct plog_producer *producer, bool late,
+		      struct plog_appended *ret)
 {
 	WORK_ON_LOG(p);
 	uint8_t mem[FORMAT_BATCH_LEN];
@@ -653,21 +653,21 @@ int plog_append_lines(struct plog *p, int64_t now_ms, const struct iovec *iov, i
 		.data_len = (uint32_t)len,
 		.base_ts_ms = now_ms,
 		.max_ts_ms = now_ms,
-		.producer_id = p->producer.id,
-		.base_sequence = p->producer.base_sequence,
-		.producer_epoch = p->producer.epoch,
+		.producer_id = producer ? producer->id : -1,
+		.base_sequence = producer ? producer->base_sequence : -1,
+		.producer_epoch = (int16_t)(producer ? producer->epoch : -1),
 	};
 	int r;
 
 	PRE(cnt > 0 && len >= cnt && len <= SEGMENT_BYTES_MAX / 2);
-	late = late && cnt == 1 && p->debts && len <= DEBT_BYTES_MAX && p->producer.epoch == -1;
+	late = late && cnt == 1 && p->debts && len <= DEBT_BYTES_MAX && h.producer_epoch == -1;
 	if (late && fits_debt(p, now_ms, &h))
 		return append_owed(p, now_ms, iov, iov_cnt, len, ret);
 	r = plog_prepare(p, now_ms, &h);
 	if (r)
 		return r;
 	if (late) {
-		r = append_late(p, now_ms, iov, iov_cnt, len, ret);
+		r = append_late(p, now_ms, &h, iov, iov_cnt, len, ret);
 		if (r != -EBUSY)
 			return r;
 	}

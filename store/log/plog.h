@@ -134,9 +134,6 @@ struct plog {
 	uint32_t partition;
 	uint32_t marker_epoch; /* see marker.h; set before plog_open() */
 	int32_t leader_epoch;
-	/* Of lines, and of the broker's own records; id -1: nobody's. Lines that are described late
-	 * have no epoch, and their base sequences count bytes, modulo 2^31. */
-	struct plog_producer producer;
 	struct plog_config config;
 
 	int64_t start_offset, next_offset;
@@ -263,10 +260,12 @@ struct plog_appended {
  * Appends cnt lines: the pieces of iov together are len bytes, end in '\n', and hold exactly cnt
  * newlines. One line may be described late. 0; -ENOSPC, -EIO, -EMFILE, -ENOMEM and then nothing is
  * stored. A roll that is due happens first. Where late is false, the description is written before
- * this returns.
+ * this returns. A producer's line can be described late only if it has no epoch, and its base
+ * sequence then counts bytes, modulo 2^31.
  */
 MUST_CHECK int plog_append_lines(struct plog *p, int64_t now_ms, const struct iovec *iov,
-				 int iov_cnt, size_t len, uint32_t cnt, bool late,
+				 int iov_cnt, size_t len, uint32_t cnt,
+				 const struct plog_producer *producer, bool late,
 				 struct plog_appended *ret);
 /* Appends cnt records as one batch. timestamp_ms RECORD_NO_TIMESTAMP: now_ms. Otherwise as above.
  */

@@ -109,7 +109,8 @@ static int fill(struct store *store, const char *topic, const uint8_t id[16], ui
 	int r = store_plog(store, topic, id, partition, &config, true, &log);
 
 	while (!r) {
-		r = store_append_lines(store, log, now_ms(), &iov, 1, LINE_LEN, 1, false, &done);
+		r = store_append_lines(store, log, now_ms(), &iov, 1, LINE_LEN, 1, NULL, false,
+				       &done);
 		if (done.pos + 2 * (uint64_t)LINE_LEN > bytes)
 			break;
 	}

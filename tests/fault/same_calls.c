@@ -371,7 +371,8 @@ static void append(struct store *s, struct plog *p, unsigned i)
 
 	memset(value, 'a' + (int)(i % 26), iov.iov_len);
 	value[iov.iov_len - 1] = '\n';
-	assert_int_equal(store_append_lines(s, p, NOW_MS, &iov, 1, iov.iov_len, 1, i % 3, &a), 0);
+	assert_int_equal(store_append_lines(s, p, NOW_MS, &iov, 1, iov.iov_len, 1, NULL, i % 3, &a),
+			 0);
 }
 
 /* Appends, fsyncs, rolls, retention, cleaning, checkpoints, a deletion and a stop, clean or not. */

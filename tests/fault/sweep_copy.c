@@ -166,7 +166,7 @@ static void step_append(struct run *r, unsigned i, bool as_record)
 	if (as_record)
 		err = append_mixed(r->store, r->plogs[i], r->now_ms, &rec, 1, (uint64_t)m->end, &a);
 	else
-		err = store_append_lines(r->store, r->plogs[i], r->now_ms, &iov, 1, len, 1,
+		err = store_append_lines(r->store, r->plogs[i], r->now_ms, &iov, 1, len, 1, NULL,
 					 rnd(r) % 4, &a);
 	if (err) {
 		r->failed = true;

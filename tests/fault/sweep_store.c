@@ -179,7 +179,8 @@ static void append_some(struct run *r, unsigned i, uint32_t cnt, bool late)
 	}
 	iov.iov_len = len;
 	m->tried = m->appended + cnt;
-	err = store_append_lines(r->store, r->plogs[i], r->now_ms, &iov, 1, len, cnt, late, &a);
+	err = store_append_lines(r->store, r->plogs[i], r->now_ms, &iov, 1, len, cnt, NULL, late,
+				 &a);
 	if (err) {
 		r->failed = true;
 		return;

@@ -272,7 +272,8 @@ static void fill(struct run *r, unsigned k, uint32_t partition, unsigned cnt)
 		struct plog_appended a;
 
 		iov.iov_len = value_make(k, p->next_offset, buf);
-		if (store_append_lines(r->store, p, NOW_MS, &iov, 1, iov.iov_len, 1, i % 2, &a))
+		if (store_append_lines(r->store, p, NOW_MS, &iov, 1, iov.iov_len, 1, NULL, i % 2,
+				       &a))
 			r->failed = true;
 		else if (!partition)
 			t->appended++;

@@ -479,7 +479,7 @@ static void append(struct run *r, struct plog *p)
 	struct plog_appended a;
 	struct plog_extent e;
 	uint64_t next;
-	int rc = plog_append_lines(p, 5000, &iov, 1, sizeof(line) - 1, 1, false, &a);
+	int rc = plog_append_lines(p, 5000, &iov, 1, sizeof(line) - 1, 1, NULL, false, &a);
 
 	if (rc)
 		return;

@@ -167,7 +167,8 @@ static void lines(struct golden *g, struct plog *p, const char *text, bool late)
 
 	for (const char *at = text; *at; at++)
 		cnt += *at == '\n';
-	MUST(store_append_lines(g->store, p, g->now_ms, &iov, 1, iov.iov_len, cnt, late, &done));
+	MUST(store_append_lines(g->store, p, g->now_ms, &iov, 1, iov.iov_len, cnt, NULL, late,
+				&done));
 }
 
 /* Keys, headers, a tombstone, an empty value, newlines inside, other timestamps. */

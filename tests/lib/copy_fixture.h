@@ -23,7 +23,8 @@ static inline void append_late(struct fixture *f, struct plog *p, const char *li
 	struct iovec iov = { (void *)line, strlen(line) };
 	struct plog_appended a;
 
-	assert_int_equal(store_append_lines(f->s, p, NOW, &iov, 1, iov.iov_len, 1, true, &a), 0);
+	assert_int_equal(store_append_lines(f->s, p, NOW, &iov, 1, iov.iov_len, 1, NULL, true, &a),
+			 0);
 }
 
 /* Appends every kind of record. The metadata of the last lines is still pending. */

@@ -150,7 +150,7 @@ static inline int append(struct fixture *f, struct plog *p, const char *line)
 	struct iovec iov = { (void *)line, strlen(line) };
 	struct plog_appended a;
 
-	return store_append_lines(f->s, p, NOW, &iov, 1, iov.iov_len, 1, false, &a);
+	return store_append_lines(f->s, p, NOW, &iov, 1, iov.iov_len, 1, NULL, false, &a);
 }
 
 /* A disk_name_fn that counts. */

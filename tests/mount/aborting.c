@@ -19,7 +19,7 @@ static bool triggers(const void *data, size_t len, const char *marker)
 
 // NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker's names.
 __typeof__(group_offset_put) __real_group_offset_put, __wrap_group_offset_put;
-__typeof__(part_append_once) __real_part_append_once, __wrap_part_append_once;
+__typeof__(part_append) __real_part_append, __wrap_part_append;
 __typeof__(disk_writev) __real_disk_writev, __wrap_disk_writev;
 
 /* The offset is already in the log, so every load of the group aborts too. */
@@ -30,12 +30,13 @@ int __wrap_group_offset_put(struct group *g, const struct group_offset *o)
 }
 
 /* The commit is already decided, so every coordinator resumes it. */
-int __wrap_part_append_once(struct be_partition *p, const struct record *recs, uint32_t cnt,
-			    const struct part_numbers *n, struct part_appended *ret,
-			    struct be_why *why)
+int __wrap_part_append(struct be_partition *p, const struct part_payload *what,
+		       const struct part_origin *from, const struct part_condition *condition,
+		       struct part_appended *ret, struct be_why *why)
 {
-	ASSERT(!triggers(recs->value, recs->value_len, "poison-commit"));
-	return __real_part_append_once(p, recs, cnt, n, ret, why);
+	if (from && from->kind == ORIGIN_COMMIT && what->recs)
+		ASSERT(!triggers(what->recs->value, what->recs->value_len, "poison-commit"));
+	return __real_part_append(p, what, from, condition, ret, why);
 }
 
 /* The next process replays the write. */

@@ -96,17 +96,19 @@ WRAP(int, mkdirat, int fd, const char *path, mode_t mode)
 	return __real_mkdirat(fd, path, mode);
 }
 
-WRAP(int, part_append_own, struct be_partition *p, const struct record *recs, uint32_t cnt,
-     struct part_appended *ret)
+WRAP(int, part_append, struct be_partition *p, const struct part_payload *what,
+     const struct part_origin *from, const struct part_condition *condition,
+     struct part_appended *ret, struct be_why *why)
 {
+	uint32_t cnt = from && from->is_own ? what->cnt : 0;
 	uint64_t len = 0;
 
 	for (uint32_t i = 0; i < cnt; i++)
-		len += recs[i].value_len == RECORD_NULL ? 0 : recs[i].value_len;
+		len += what->recs[i].value_len == RECORD_NULL ? 0 : what->recs[i].value_len;
 	count(&bytes, len, BYTES_MAX, "bytes");
 	if (p->topic->internal)
 		count(&internal_records, cnt, INTERNAL_RECORDS_MAX, "internal records");
-	return __real_part_append_own(p, recs, cnt, ret);
+	return __real_part_append(p, what, from, condition, ret, why);
 }
 
 WRAP(int, round_turn, struct round *r, unsigned *ret_cnt)

@@ -126,8 +126,8 @@ static void do_append_lines(struct model *m, uint32_t cnt)
 	cut = below(m, 2) ? 0 : below(m, len + 1);
 	iov[0] = (struct iovec){ .iov_base = mem, .iov_len = cut };
 	iov[1] = (struct iovec){ .iov_base = mem + cut, .iov_len = len - cut };
-	r = plog_append_lines(&m->log, m->now_ms, cut ? iov : iov + 1, cut ? 2 : 1, len, cnt, late,
-			      &a);
+	r = plog_append_lines(&m->log, m->now_ms, cut ? iov : iov + 1, cut ? 2 : 1, len, cnt, NULL,
+			      late, &a);
 	if (gave_up(m, r))
 		return;
 	CHECK_EQ(m, a.base_offset, m->cnt);

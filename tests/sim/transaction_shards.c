@@ -439,7 +439,7 @@ static void a_late_upload_is_trimmed(struct program *p)
 			       TRANSACTION_DATA_TOPIC)
 		       ->parts[0];
 	end = data->log->next_offset;
-	MUST(p, !part_append(data, &rec, 1, &done, &why));
+	MUST(p, !part_append(data, PART_RECORDS(&rec, 1), NULL, NULL, &done, &why));
 	UNTIL(p, data->log->next_offset > end);
 	transact_await_trim(p);
 	transact_disconnect(&k);

@@ -205,7 +205,6 @@ static void remove_group(struct coordinator *c, struct coord_group *g)
 		c->hooks->on_deleted(g->queue);
 	coord_forget_holds(c, g, true);
 	letters_forget(c, g, false);
-	coord_kept_forget(c, g, -ESTALE);
 	g->be.deleted = true;
 	group_on_deleted(g->core);
 	coord_roster_wake(g);
@@ -713,7 +712,6 @@ int coordinator_open(struct host *host, bool clean, const struct queue_hooks *ho
 	list_init(&c->chores);
 	list_init(&c->new_groups);
 	list_init(&c->rejects);
-	list_init(&c->kept);
 	list_init(&c->holds);
 	list_init(&c->hold_requests);
 	c->retry.fire = on_retry;
@@ -753,7 +751,6 @@ void coordinator_free(struct coordinator *c)
 		coord_wait_free(c, LIST_ENTRY(c->rejects.next, struct coord_wait, link));
 	coord_chores_free(c);
 	c->hooks->fini(c);
-	coord_kept_free(c);
 	coord_free_holds(c);
 	while (c->by_serial.cnt)
 		group_free_all(c, c->by_serial.v[c->by_serial.cnt - 1].what);

@@ -29,7 +29,6 @@ struct host;
 struct coordinator;
 struct group_label;
 struct hold_message;
-struct plog_producer;
 struct queue_hooks;
 
 /*
@@ -88,8 +87,7 @@ MUST_CHECK int coordinator_offsets_end(struct coordinator *c, struct be_group *g
  * from then on stays. INT64_MAX: they are new. */
 MUST_CHECK int coordinator_put_offsets(struct coordinator *c, const uint8_t group_id[16],
 				       struct cursor *offsets, uint32_t cnt, int64_t from,
-				       const struct plog_producer *producer,
-				       struct be_partition **ret);
+				       const struct part_origin *label, struct be_partition **ret);
 /* From its intent on until that: who asks for the group's offsets waits, or a member that takes
  * over a partition would begin before them. */
 void coordinator_hold_offsets(struct coordinator *c, struct be_group *g, bool holds);
@@ -163,8 +161,6 @@ MUST_CHECK int coordinator_on_opened(struct coordinator *c, struct be_partition 
 void coordinator_on_topic_refused(struct coordinator *c, const struct metadata_result *res);
 /* Whether the next coordinators would find everything that this one has written. */
 bool coordinator_is_replicated(const struct coordinator *c);
-/* Who waited until other brokers have what was written is answered. */
-void coordinator_tell_kept(struct coordinator *c);
 /* The end of a round: what changed is settled, written and told. Cheap where nothing did. */
 void coordinator_step(struct coordinator *c);
 /* Appends the groups' part of /metrics. */

@@ -129,7 +129,7 @@ bool coordinator_redeem(struct coordinator *c, const struct roster_receipt *rece
 	struct be_group *bg = coordinator_group_by_id(c, receipt->group_id);
 	struct coord_group *g = bg ? coord_group_of(bg) : NULL;
 
-	if (!g || !g->home || !part_is_copied(g->home, receipt->end))
+	if (!g || !g->home || !part_is_durable(g->home, PART_COMMITTED, receipt->end))
 		return false;
 	g->kafka.synced = MAX(g->kafka.synced, receipt->version);
 	return true;

@@ -273,7 +273,6 @@ static int prepare(struct coordinator *c, struct hold_request *q, struct be_why 
  * delayed commit does not apply the old offsets a second time. */
 static int end_hold(struct coordinator *c, const struct hold_request *q)
 {
-	const struct plog_producer none = { -1, -1, -1, 0 };
 	struct coord_hold *h = find_hold(c, q->m.token);
 	struct be_partition *home;
 	struct cursor entries;
@@ -282,7 +281,7 @@ static int end_hold(struct coordinator *c, const struct hold_request *q)
 	if (h && q->m.op == HOLD_COMMIT && h->instance == q->m.instance) {
 		cur_init(&entries, h->offsets.entries.data, h->offsets.entries.len);
 		r = coordinator_put_offsets(c, q->g->be.id, &entries, h->offsets.cnt, INT64_MAX,
-					    &none, &home);
+					    NULL, &home);
 	}
 	if (!r && (h || q->m.op == HOLD_COMMIT))
 		r = write_hold(c, q->g, q->m.token, NULL);

@@ -111,6 +111,7 @@ struct be_member {
 	/* What was written for its read, which waits until others have it (coord_keep_read()), and
 	 * the delivery that was counted for that; NULL: none. */
 	int64_t kept_end;
+	struct completion kept; /* its callback is set while the read waits */
 	const struct be_partition *counted;
 	int64_t counted_off;
 	struct be_worker *worker;     /* of a queue's stream; it is closed first */
@@ -234,7 +235,6 @@ struct coordinator {
 	struct list new_groups, rejects; /* coord_waits; of all that is written to groups' files */
 	struct timer retry;		 /* for rejects */
 	int64_t late_ms;		 /* of the write that is being tried again; 0: it is new */
-	struct list kept;		 /* who waits until others have what was written */
 	struct timer expiry, report_timer;
 	struct timer watch_timer; /* continues with the group at watch_idx */
 	uint32_t watch_idx;
@@ -379,6 +379,11 @@ MUST_CHECK int coord_write_offsets(struct coordinator *c, struct coord_group *g,
 MUST_CHECK int coord_write_batch(struct coordinator *c, struct coord_group *g,
 				 const struct group_offset *offsets, uint32_t cnt,
 				 const struct record *others, uint32_t other_cnt);
+/* The same, for a commit that recovery must recognize. label may be NULL. */
+MUST_CHECK int coord_write_labeled(struct coordinator *c, struct coord_group *g,
+				   const struct group_offset *offsets, uint32_t cnt,
+				   const struct record *others, uint32_t other_cnt,
+				   const struct part_origin *label);
 /* The same of one, together with the end of an intent. */
 MUST_CHECK int coord_end_intent(struct coordinator *c, struct coord_group *g,
 				const struct group_offset *o);
@@ -544,10 +549,7 @@ MUST_CHECK int coord_keep(struct coordinator *c, struct coord_group *g, struct c
 void coord_sync(struct coord_group *g);
 /* The same for a member's read, which is done again then. has_written: for it. */
 MUST_CHECK int coord_keep_read(struct coordinator *c, struct be_member *m, bool has_written);
-void coord_kept_forget(struct coordinator *c, const struct coord_group *g, int err);
-void coord_kept_forget_member(struct coordinator *c, const struct be_member *m);
-/* At the end: nobody is told any more. */
-void coord_kept_free(struct coordinator *c);
+void coord_kept_forget_member(struct coordinator *c, struct be_member *m);
 
 /* coordinator_access.c */
 /* Both fail with -EACCES unless the user may read the topic, or for ACL_WRITE write to it. No user

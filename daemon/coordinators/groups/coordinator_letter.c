@@ -253,8 +253,10 @@ static int store_letter(struct coordinator *c, struct letter *l, struct part_rea
 				&letter);
 	if (!r && c->host->cluster) {
 		/* What the coordinator before sent may still come: one of the two is stored. */
-		part_send_again(to, &(struct part_sent){ number_of(l), 0 });
-		r = part_append(to, &letter, 1, &done, &got->why);
+		r = part_append(
+			to, PART_RECORDS(&letter, 1),
+			&(struct part_origin){ .kind = ORIGIN_RESENT, .sender = number_of(l) },
+			NULL, &done, &got->why);
 	} else if (!r) {
 		r = part_append_own(to, &letter, 1, &done);
 		to->records_in += !r;

@@ -41,7 +41,6 @@ int coord_writable_home(struct coordinator *c, struct coord_group *g, struct be_
 	 * records would follow those of its successor, and its replica may already be deleted. */
 	if (!r && (g->is_quarantined || (c->host->cluster && !part_is_led(*ret))))
 		return -EHOSTUNREACH;
-	POST(r || (*ret)->log);
 	return r;
 }
 
@@ -63,13 +62,22 @@ int coord_ends(struct be_partition *p, int64_t *ret_start, int64_t *ret_end, str
 	return r;
 }
 
-int coord_append(struct coordinator *c, struct coord_group *g, struct record *recs, uint32_t cnt)
+static int append_labeled(struct coordinator *c, struct coord_group *g, const struct record *recs,
+			  uint32_t cnt, const struct part_origin *label)
 {
+	struct part_origin from = label ? *label : (struct part_origin){ 0 };
 	struct part_appended done;
 	struct be_partition *home;
+	struct be_why why = { 0 };
 	int r = coord_writable_home(c, g, &home);
 
-	return r ? r : part_append_own(home, recs, cnt, &done);
+	from.is_own = true;
+	return r ? r : part_append(home, PART_RECORDS(recs, cnt), &from, NULL, &done, &why);
+}
+
+int coord_append(struct coordinator *c, struct coord_group *g, struct record *recs, uint32_t cnt)
+{
+	return append_labeled(c, g, recs, cnt, NULL);
 }
 
 static size_t put_key(struct coord_group *g, enum group_key_type type, const uint8_t *topic_id,
@@ -142,13 +150,10 @@ static int make_room(struct coordinator *c, uint32_t cnt)
 
 void coord_sync(struct coord_group *g)
 {
-	int r = 0;
+	int r;
 
 	g->sync_end = part_written(g->home);
-	if (g->home->replica)
-		part_sync_copies(g->home, g->sync_end);
-	else
-		r = part_wait_internal(g->home, PART_STABLE, NULL);
+	r = part_await(g->home, PART_STABLE, g->sync_end, NULL);
 	/* coord_keep() tries again, and reports the error to the client. */
 	if (r && r != -EINPROGRESS)
 		LOG_AT(LOG_WARN, g->be.name, r, "cannot start to sync the offsets");
@@ -171,7 +176,8 @@ static bool needs_sync(const struct coord_group *g, const struct group_offset *o
 
 static int write_batch(struct coordinator *c, struct coord_group *g,
 		       const struct group_offset *offsets, uint32_t cnt,
-		       const struct record *others, uint32_t other_cnt)
+		       const struct record *others, uint32_t other_cnt,
+		       const struct part_origin *label)
 {
 	uint32_t n = 0;
 	int r = group_offset_reserve(g->core, offsets, cnt);
@@ -202,7 +208,7 @@ static int write_batch(struct coordinator *c, struct coord_group *g,
 	}
 	for (uint32_t i = 0; i < other_cnt; i++)
 		c->recs[n++] = others[i];
-	r = coord_append(c, g, c->recs, n);
+	r = append_labeled(c, g, c->recs, n, label);
 	if (r)
 		return r;
 	if (needs_sync(g, offsets, cnt))
@@ -227,24 +233,25 @@ static uint32_t fitting_cnt(const struct group_offset *offsets, uint32_t cnt)
 	return n;
 }
 
+int coord_write_labeled(struct coordinator *c, struct coord_group *g,
+			const struct group_offset *offsets, uint32_t cnt,
+			const struct record *others, uint32_t other_cnt,
+			const struct part_origin *label)
+{
+	struct be_partition *home;
+	int r = coord_writable_home(c, g, &home);
+
+	/* Recovery takes a labeled batch as proof of all its offsets, so only the last one is. */
+	for (uint32_t n; !r && (n = fitting_cnt(offsets, cnt)) < cnt; offsets += n, cnt -= n)
+		r = write_batch(c, g, offsets, n, NULL, 0, NULL);
+	return r ? r : write_batch(c, g, offsets, cnt, others, other_cnt, label);
+}
+
 int coord_write_batch(struct coordinator *c, struct coord_group *g,
 		      const struct group_offset *offsets, uint32_t cnt, const struct record *others,
 		      uint32_t other_cnt)
 {
-	const struct plog_producer none = { -1, -1, -1, 0 };
-	struct plog_producer producer;
-	struct be_partition *home;
-	int r = coord_writable_home(c, g, &home);
-
-	if (r)
-		return r;
-	/* Recovery takes a batch with a transaction's producer as proof of all its offsets. */
-	producer = home->log->producer;
-	home->log->producer = none;
-	for (uint32_t n; !r && (n = fitting_cnt(offsets, cnt)) < cnt; offsets += n, cnt -= n)
-		r = write_batch(c, g, offsets, n, NULL, 0);
-	home->log->producer = producer;
-	return r ? r : write_batch(c, g, offsets, cnt, others, other_cnt);
+	return coord_write_labeled(c, g, offsets, cnt, others, other_cnt, NULL);
 }
 
 int coord_write_offsets(struct coordinator *c, struct coord_group *g,

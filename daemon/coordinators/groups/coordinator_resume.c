@@ -47,7 +47,8 @@ bool coordinator_is_replicated(const struct coordinator *c)
 	for (uint32_t i = 0; t && i < t->part_cnt; i++) {
 		const struct be_partition *p = t->parts[i];
 
-		if (p->is_open && part_is_led(p) && !part_is_copied(p, part_written(p)))
+		if (p->is_open && part_is_led(p) &&
+		    !part_is_durable(p, PART_COMMITTED, part_written(p)))
 			return false;
 	}
 	return true;

@@ -173,7 +173,7 @@ static int decode(struct coordinator *c, struct coord_group *g, struct cursor *c
 
 int coordinator_put_offsets(struct coordinator *c, const uint8_t group_id[16],
 			    struct cursor *offsets, uint32_t cnt, int64_t from,
-			    const struct plog_producer *producer, struct be_partition **ret)
+			    const struct part_origin *label, struct be_partition **ret)
 {
 	struct coord_group *g = find_id(c, group_id);
 	struct be_partition *home = NULL;
@@ -184,14 +184,7 @@ int coordinator_put_offsets(struct coordinator *c, const uint8_t group_id[16],
 	if (!r && g)
 		r = decode(c, g, offsets, cnt, from, &p);
 	if (!r && p.cnt)
-		r = coord_writable_home(c, g, &home);
-	if (!r && p.cnt) {
-		/* Recovery recognizes a transaction's offsets by this producer. */
-		ASSERT(home->log->producer.id == -1);
-		home->log->producer = *producer;
-		r = coord_write_offsets(c, g, p.offsets, p.cnt);
-		home->log->producer = (struct plog_producer){ -1, -1, -1, 0 };
-	}
+		r = coord_write_labeled(c, g, p.offsets, p.cnt, NULL, 0, label);
 	if (!r && g) {
 		c->commits += p.cnt;
 		g->commits += p.cnt;

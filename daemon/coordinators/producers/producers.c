@@ -374,24 +374,32 @@ void producers_set_dirty(struct producers *all, struct producer *p)
 	list_put(&all->dirty, &p->dirty);
 }
 
-/* Appends the tail followed by len bytes that end in a newline. The batch metadata of a single line
- * is written later. */
+int producers_append_lines(struct producers *all, struct producer *p, const char *data, size_t len,
+			   bool may_defer, struct be_why *why)
+{
+	const struct iovec pieces[2] = { { p->tail.data, p->tail.len },
+					 { (void *)(uintptr_t)data, len } };
+	const struct part_payload what = { .cnt = (uint32_t)hash_newline_cnt(data, len),
+					   .lines = p->tail.len ? pieces : pieces + 1,
+					   .piece_cnt = p->tail.len ? 2 : 1,
+					   .len = p->tail.len + len,
+					   .may_defer = may_defer };
+	const struct part_origin from = { .kind = ORIGIN_PRODUCER,
+					  .sender = p->s.number,
+					  .sequence = (uint32_t)producer_sequence(p->s.at.pos),
+					  .term = all->term };
+	struct part_appended done;
+
+	return part_append(p->be.part, &what, &from, NULL, &done, why);
+}
+
+/* The fast path of a single broker, which needs no step. */
 static int append(struct producers *all, struct producer *p, const char *data, size_t len,
 		  struct be_why *why)
 {
-	struct iovec iov[2] = { { p->tail.data, p->tail.len }, { (void *)(uintptr_t)data, len } };
-	bool joins = p->tail.len > 0;
 	size_t whole = p->tail.len + len;
-	struct be_partition *part = p->be.part;
-	struct part_appended done;
-	int r;
+	int r = producers_append_lines(all, p, data, len, true, why);
 
-	part->log->producer = (struct plog_producer){
-		.id = p->s.number, .base_sequence = producer_sequence(p->s.at.pos), .epoch = -1
-	};
-	r = part_append_lines(part, joins ? iov : iov + 1, joins ? 2 : 1, whole,
-			      (uint32_t)hash_newline_cnt(data, len), false, &done, why);
-	part->log->producer = (struct plog_producer){ -1, -1, -1, 0 };
 	if (r)
 		return r;
 	producers_note_start(p, data, len, &p->start);

@@ -302,6 +302,9 @@ void producers_forget_pieces(struct producer *p);
 MUST_CHECK int producers_load_piece(struct producers *all, const struct record *rec);
 
 /* producers_log.c */
+/* Appends the tail, followed by len bytes that end in a newline. */
+MUST_CHECK int producers_append_lines(struct producers *all, struct producer *p, const char *data,
+				      size_t len, bool may_defer, struct be_why *why);
 /* Opens all->home for writing. */
 MUST_CHECK int producers_open_home(struct producers *all);
 /* Marks the producer's state as current up to the end of its partition's log. */

@@ -327,23 +327,20 @@ void producers_end_shares(struct producers *all, struct producer *p, int err)
 static int append_share(struct producers *all, struct producer *p, struct be_partition *part,
 			const struct lines *l, struct record *room, struct be_why *why)
 {
-	struct part_sent sent = { p->s.number, (uint32_t)sequence_of(p) };
+	const struct part_origin from = { .kind = ORIGIN_PRODUCER,
+					  .sender = p->s.number,
+					  .sequence = (uint32_t)sequence_of(p),
+					  .term = all->term,
+					  .names_last_byte = true,
+					  .is_own = !all->host->cluster };
 	struct part_appended done;
 	uint32_t cnt = 0;
 	int r;
 
 	for (uint32_t i = l->first[part->number]; i; i = l->next[i - 1])
 		room[cnt++] = l->recs[i - 1];
-	if (all->host->cluster) {
-		part_send_for(part, &sent, all->term);
-		return part_append(part, room, cnt, &done, why);
-	}
-	part->log->producer = (struct plog_producer){ .id = sent.sender,
-						      .base_sequence = (int32_t)sent.sequence,
-						      .epoch = -2 };
-	r = part_append_own(part, room, cnt, &done);
-	part->records_in += r ? 0 : cnt;
-	part->log->producer = (struct plog_producer){ -1, -1, -1, 0 };
+	r = part_append(part, PART_RECORDS(room, cnt), &from, NULL, &done, why);
+	part->records_in += !r && from.is_own ? cnt : 0;
 	return r;
 }
 

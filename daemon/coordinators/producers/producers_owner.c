@@ -264,11 +264,7 @@ int producers_ready(struct producers *all, struct producer *p, struct be_why *wh
 static int send_lines(struct producers *all, struct producer *p, const char *data, size_t len,
 		      struct be_why *why)
 {
-	struct iovec iov[2] = { { p->tail.data, p->tail.len }, { (void *)(uintptr_t)data, len } };
-	struct part_sent sent = { p->s.number, (uint32_t)producer_sequence(p->s.at.pos) };
 	struct producer_step *s = producers_step_new(all, p, p->be.part);
-	bool joins = p->tail.len > 0;
-	struct part_appended done;
 	int r;
 
 	if (!s)
@@ -276,9 +272,7 @@ static int send_lines(struct producers *all, struct producer *p, const char *dat
 	s->len = p->tail.len + len;
 	s->start = p->start;
 	producers_note_start(p, data, len, &s->start);
-	part_send_for(s->part, &sent, all->term);
-	r = part_append_lines(s->part, joins ? iov : iov + 1, joins ? 2 : 1, s->len,
-			      (uint32_t)hash_newline_cnt(data, len), true, &done, why);
+	r = producers_append_lines(all, p, data, len, false, why);
 	if (!r)
 		r = part_wait(s->part, PART_COMMITTED, &s->done);
 	return producers_step_begun(s, r);

@@ -484,7 +484,7 @@ static bool is_confirmed(const struct be_worker *w)
 {
 	struct be_partition *home = w->queue->g->home;
 
-	return !home || part_is_copied(home, w->stored_end);
+	return !home || part_is_durable(home, PART_COMMITTED, w->stored_end);
 }
 
 /* Stops the clocks of the take's leases, or starts them from the beginning. Returns false if a

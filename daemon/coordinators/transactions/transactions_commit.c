@@ -157,16 +157,15 @@ static int append_records(struct txn_part *p, const struct txn_head *h, struct c
 	for (uint32_t i = 0; !r && i < h->cnt; i++)
 		bytes += recs[i].value_len == RECORD_NULL ? 0 : recs[i].value_len;
 	if (!r) {
-		/* This may interrupt another append; see transactions_hurry(). */
-		struct plog_producer other = part->log->producer;
+		const struct part_origin from = { .kind = ORIGIN_PRODUCER,
+						  .sender = h->number,
+						  .sequence = p->idx,
+						  .is_own = true };
+		struct be_why why = { 0 };
 
-		part->log->producer = (struct plog_producer){ .id = h->number,
-							      .base_sequence = (int32_t)p->idx,
-							      .epoch = -1 };
 		if (p->intent)
 			part_tie_add(&p->intent->tie, part);
-		r = part_append_own(part, recs, h->cnt, &done);
-		part->log->producer = other;
+		r = part_append(part, PART_RECORDS(recs, h->cnt), &from, NULL, &done, &why);
 	}
 	free(recs);
 	if (r)
@@ -196,8 +195,8 @@ int txn_append_part(struct transactions *all, struct txn_part *p)
 	}
 	r = coordinator_put_offsets(
 		all->host->groups, h.id, &entries, h.cnt, p->group ? INT64_MAX : h.from,
-		&(struct plog_producer){
-			.id = h.number, .base_sequence = (int32_t)p->idx, .epoch = -1 },
+		&(struct part_origin){
+			.kind = ORIGIN_PRODUCER, .sender = h.number, .sequence = p->idx },
 		&p->part);
 	if (r)
 		return r;

@@ -127,7 +127,6 @@ int transactions_await_commit(struct transactions *all, const char *name, struct
  * records are visible. */
 static int put_offsets(struct txn_lane *l)
 {
-	const struct plog_producer none = { -1, -1, -1, 0 };
 	struct cursor entries;
 	int r;
 
@@ -136,7 +135,7 @@ static int put_offsets(struct txn_lane *l)
 		return 0;
 	cur_init(&entries, l->offsets.entries.data, l->offsets.entries.len);
 	r = coordinator_put_offsets(l->stage->all->host->groups, l->id, &entries, l->offsets.cnt,
-				    l->from, &none, &l->part);
+				    l->from, NULL, &l->part);
 	l->is_put = !r;
 	l->end = !r && l->part ? part_written(l->part) : 0;
 	return r;
@@ -328,7 +327,8 @@ static int read_chunk(struct txn_lane *l, int64_t *budget, struct be_why *why)
 	return 0;
 }
 
-static int append_chunk(struct txn_lane *l, uint32_t cnt, const struct part_numbers *numbers)
+static int append_chunk(struct txn_lane *l, struct part_payload *what,
+			const struct part_origin *from)
 {
 	const struct buf *chunk = &l->stage->chunk;
 	struct be_why why = { 0 };
@@ -342,13 +342,15 @@ static int append_chunk(struct txn_lane *l, uint32_t cnt, const struct part_numb
 		return r ?: -EAGAIN;
 	cur_init(&entries, chunk->data, chunk->len);
 	if (l->batches[next_batch(l)].is_compressed) {
-		if (compressed_get(&entries, &batch) || batch.cnt != cnt)
+		if (compressed_get(&entries, &batch) || batch.cnt != what->cnt)
 			return -EBADMSG;
-		return part_append_compressed(l->part, &batch, numbers, &done, &why);
+		what->batch = &batch;
+		return part_append(l->part, what, from, NULL, &done, &why);
 	}
-	r = txn_records(&entries, cnt, &recs);
+	r = txn_records(&entries, what->cnt, &recs);
+	what->recs = recs;
 	if (!r)
-		r = part_append_once(l->part, recs, cnt, numbers, &done, &why);
+		r = part_append(l->part, what, from, NULL, &done, &why);
 	free(recs);
 	return r;
 }
@@ -357,9 +359,10 @@ static int append_chunk(struct txn_lane *l, uint32_t cnt, const struct part_numb
 static int send_chunk(struct txn_lane *l)
 {
 	struct txn_stage *st = l->stage;
-	struct part_numbers numbers = { .sender = st->sender,
-					.sequence = l->batches[next_batch(l)].sequence,
-					.is_commit = true };
+	const struct part_origin from = { .kind = ORIGIN_COMMIT,
+					  .sender = st->sender,
+					  .sequence = l->batches[next_batch(l)].sequence };
+	struct part_payload what = { 0 };
 	uint32_t cnt = 0;
 	size_t len = 0;
 	int r;
@@ -375,9 +378,10 @@ static int send_chunk(struct txn_lane *l)
 		len += sb->plain_len;
 		/* Clients send a batch uncompressed if compression would not make it smaller. */
 		if (sb->codec)
-			numbers.codec = sb->codec;
+			what.codec = sb->codec;
 	}
-	r = append_chunk(l, cnt, &numbers);
+	what.cnt = cnt;
+	r = append_chunk(l, &what, &from);
 	if (r)
 		return r;
 	l->end = part_written(l->part);

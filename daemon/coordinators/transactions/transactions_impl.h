@@ -227,14 +227,6 @@ struct txn_intent {
 	bool is_gone;	   /* another coordinator has taken over the commit */
 };
 
-/* In a cluster: a request that completes when the log is durable up to `end`. */
-struct txn_waiter {
-	struct list link;
-	int64_t end, since_ms;
-	struct completion *token;
-	bool is_there;
-};
-
 /* The corrupt ranges that a scan has passed so far. */
 struct txn_corruption {
 	int64_t from, end;    /* the last one */
@@ -307,9 +299,8 @@ struct transactions {
 	struct txn_kafka kafka;
 	struct txn_drain drain;
 	/* In a cluster: */
-	bool is_away;	     /* this broker is not the coordinator */
-	struct list waiters; /* struct txn_waiter: requests that wait for replication */
-	int64_t wake_ms;     /* monotonic; when the requests in `waiting` are retried */
+	bool is_away;	 /* this broker is not the coordinator */
+	int64_t wake_ms; /* monotonic; when the requests in `waiting` are retried */
 	/* transactions_holds.c */
 	struct list holds, aborts;
 	/* u32: the blocks of this shard's range that ids of any shard took before the spread. */

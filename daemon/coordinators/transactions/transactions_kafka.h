@@ -143,7 +143,7 @@ struct txn_upload {
 	/* Set by the caller. */
 	struct be_partition *part;
 	uint32_t sequence, cnt;
-	uint8_t codec; /* as for part_append_hinted() */
+	uint8_t codec; /* as in struct part_payload */
 	/* The result: a lower bound of the offset that the first record will have. */
 	int64_t offset;
 

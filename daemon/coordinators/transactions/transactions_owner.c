@@ -31,50 +31,9 @@
 int txn_wait_durable(struct transactions *all, struct completion *token)
 {
 	struct be_partition *home;
-	struct txn_waiter *k;
 	int r = txn_home(all, &home);
 
-	if (r || part_sync_copies(home, part_written(home)))
-		return r;
-	k = malloc(sizeof(*k));
-	if (!k)
-		return -ENOMEM;
-	*k = (struct txn_waiter){ .end = part_written(home),
-				  .since_ms = all->host->mono_us / 1000,
-				  .token = token };
-	list_init(&k->link);
-	list_put(&all->waiters, &k->link);
-	return -EINPROGRESS;
-}
-
-/* Completes the waiters that are durable or have timed out. If home is NULL, all of them fail. */
-static void complete_waiters(struct transactions *all, struct be_partition *home)
-{
-	int64_t late_ms = all->host->mono_us / 1000 - all->host->options->config.request_timeout_ms;
-	struct list ready;
-
-	list_init(&ready);
-	LIST_FOREACH_SAFE(pos, tmp, &all->waiters) {
-		struct txn_waiter *k = LIST_ENTRY(pos, struct txn_waiter, link);
-
-		k->is_there = home && part_sync_copies(home, k->end);
-		if (home && !k->is_there && k->since_ms > late_ms)
-			continue;
-		list_remove(pos);
-		list_put(&ready, pos);
-	}
-	LIST_FOREACH_SAFE(pos, tmp, &ready) {
-		struct txn_waiter *k = LIST_ENTRY(pos, struct txn_waiter, link);
-
-		if (all->host->fs)
-			complete(k->token,
-				 k->is_there ? 0
-				 : home	     ? -ETIMEDOUT
-					     : -EHOSTUNREACH,
-				 &txn_unknown);
-		list_remove(pos);
-		free(k);
-	}
+	return r ? r : part_await(home, PART_STABLE, part_written(home), token);
 }
 
 int txn_new_session(struct transactions *all, struct txn_id *id)
@@ -249,10 +208,11 @@ static int send_records(struct txn_part *p)
 		r = txn_records(&entries, h.cnt, &recs);
 	if (!r)
 		r = part_open_to_append(p->part, &why);
-	if (!r) {
-		part_send_again(p->part, &(struct part_sent){ sender_of(&h, p->idx), 0 });
-		r = part_append(p->part, recs, h.cnt, &done, &why);
-	}
+	if (!r)
+		r = part_append(p->part, PART_RECORDS(recs, h.cnt),
+				&(struct part_origin){ .kind = ORIGIN_RESENT,
+						       .sender = sender_of(&h, p->idx) },
+				NULL, &done, &why);
 	free(recs);
 	return r ? r : sync_part(p);
 }
@@ -358,10 +318,9 @@ static bool is_idle(const struct transactions *all)
 {
 	const struct txn_kafka *k = &all->kafka;
 
-	return !all->waiting.len && list_is_empty(&all->waiters) && list_is_empty(&all->intents) &&
-	       list_is_empty(&all->holds) && list_is_empty(&all->aborts) &&
-	       list_is_empty(&k->commits) && list_is_empty(&k->copied) &&
-	       list_is_empty(&k->discarded);
+	return !all->waiting.len && list_is_empty(&all->intents) && list_is_empty(&all->holds) &&
+	       list_is_empty(&all->aborts) && list_is_empty(&k->commits) &&
+	       list_is_empty(&k->copied) && list_is_empty(&k->discarded);
 }
 
 void txn_look(struct transactions *all)
@@ -372,7 +331,6 @@ void txn_look(struct transactions *all)
 	if (all->is_away || is_idle(all) || txn_home(all, &home))
 		return;
 	mono_ms = all->host->mono_us / 1000;
-	complete_waiters(all, home);
 	txn_kafka_step(all, mono_ms);
 	LIST_FOREACH_SAFE(pos, tmp, &all->intents) {
 		struct txn_intent *i = LIST_ENTRY(pos, struct txn_intent, link);
@@ -400,8 +358,6 @@ void txn_schedule_look(const struct transactions *all, int64_t mono_ms)
 		timers_wake_at(timers, MAX(all->wake_ms, mono_ms + 1));
 	/* Replication progress arrives in messages, which trigger a check. The timer is a
 	 * fallback. */
-	if (!list_is_empty(&all->waiters))
-		timers_wake_at(timers, mono_ms + REPLICATION_POLL_MS);
 	LIST_FOREACH(pos, &all->intents) {
 		const struct txn_intent *i = LIST_ENTRY(pos, struct txn_intent, link);
 
@@ -454,7 +410,6 @@ void txn_give_up(struct transactions *all)
 	txn_clear(all);
 	for (uint32_t i = 0; i < all->slot_words; i++)
 		all->slots[i] = (struct txn_slots){ 0 };
-	complete_waiters(all, NULL);
 	txn_wake(all);
 }
 

@@ -39,7 +39,6 @@ static struct transactions *txn_new(struct txn_shards *shards, uint32_t shard)
 	list_init(&all->open);
 	list_init(&all->intents);
 	list_init(&all->delayed);
-	list_init(&all->waiters);
 	list_init(&all->holds);
 	list_init(&all->aborts);
 	all->slice_ms = INT64_MAX;
@@ -54,8 +53,6 @@ static void txn_free(struct transactions *all)
 {
 	LIST_FOREACH_SAFE(pos, tmp, &all->intents)
 		txn_intent_free(all, LIST_ENTRY(pos, struct txn_intent, link));
-	LIST_FOREACH_SAFE(pos, tmp, &all->waiters)
-		free(LIST_ENTRY(pos, struct txn_waiter, link));
 	txn_holds_clear(all, true);
 	txn_kafka_clear(all, true);
 	txn_clear(all);

@@ -594,7 +594,7 @@ static int upload(struct transactions *all, struct be_partition *data, struct tx
 	if (!r)
 		r = part_open_to_append(data, why);
 	if (!r)
-		r = part_append(data, &rec, 1, &done, why);
+		r = part_append(data, PART_RECORDS(&rec, 1), NULL, NULL, &done, why);
 	if (r)
 		return r;
 	txn_request_trim(all);

@@ -32,5 +32,5 @@ int restore_append(struct restore *r, const struct metadata_topic *t, uint32_t p
 
 	rec->timestamp_ms = r->now_ms;
 	rec->offset = -1;
-	return err ?: store_append_internal(r->store, log, r->now_ms, rec, 1, &appended);
+	return err ?: store_append_internal(r->store, log, r->now_ms, rec, 1, NULL, &appended);
 }

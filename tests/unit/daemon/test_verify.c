@@ -67,7 +67,7 @@ static void append(struct fixture *f, const char *topic, const uint8_t id[16])
 	struct plog *p;
 
 	assert_int_equal(store_plog(f->s, topic, id, 0, &PLOG, true, &p), 0);
-	assert_int_equal(store_append_lines(f->s, p, NOW, &iov, 1, 5, 1, false, &a), 0);
+	assert_int_equal(store_append_lines(f->s, p, NOW, &iov, 1, 5, 1, NULL, false, &a), 0);
 }
 
 static void on_applied(void *ctx, const struct metadata_result *res, struct completion *token)

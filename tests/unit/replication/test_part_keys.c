@@ -181,7 +181,7 @@ static int64_t put(unsigned key, const char *value)
 	struct part_appended done;
 	struct be_why why = { 0 };
 
-	assert_int_equal(part_append(local, &rec, 1, &done, &why), 0);
+	assert_int_equal(part_append(local, PART_RECORDS(&rec, 1), NULL, NULL, &done, &why), 0);
 	return done.offset;
 }
 
@@ -364,7 +364,8 @@ static void on_outcome(struct completion *done, int err, const struct be_why *wh
 }
 
 /* Returns the offset of the record, or an error. */
-static int64_t put_at(unsigned key, int64_t expected, const char *value)
+static int64_t put_from(const struct part_origin *from, unsigned key, int64_t expected,
+			const char *value)
 {
 	const struct part_condition c = { .offset = expected, .is_by_key = true };
 	const struct record rec = record_of(key, value);
@@ -373,12 +374,17 @@ static int64_t put_at(unsigned key, int64_t expected, const char *value)
 	struct be_why why;
 
 	w.outcome = -EAGAIN;
-	assert_int_equal(part_append_at(local, &rec, 1, &c, &done, &why), 0);
+	assert_int_equal(part_append(local, PART_RECORDS(&rec, 1), from, &c, &done, &why), 0);
 	assert_int_equal(part_wait(local, PART_COMMITTED, &token), -EINPROGRESS);
 	if (AWAIT(local, w.outcome))
 		return w.outcome;
 	assert_true(part_answer(local, done.ticket, &done));
 	return done.offset;
+}
+
+static int64_t put_at(unsigned key, int64_t expected, const char *value)
+{
+	return put_from(NULL, key, expected, value);
 }
 
 static void test_conditions(void **state)
@@ -401,34 +407,34 @@ static void test_conditions(void **state)
 }
 
 /* Replays a write, as after a reload, when the leader has dropped its sender from the table. */
-static int64_t replay(struct part_sent sent, int64_t expected)
+static int64_t replay(struct part_origin sent, int64_t expected)
 {
 	sequences_expire(local->sequences,
 			 &(struct sequences_expiry){ INT64_MAX, INT64_MAX, INT64_MAX });
-	part_send_again(local, &sent);
-	return put_at(1, expected, "v");
+	return put_from(&sent, 1, expected, "v");
 }
 
 static void test_a_late_retry_is_recognized_or_unknown(void **state)
 {
-	struct part_sent create, update;
+	struct part_origin create, update;
 
 	begin(*state);
 	put(2, "other");
-	create = part_next_sent_at(local, &(struct part_condition){ 0 });
+	create = part_next_origin(local, &(struct part_condition){ 0 });
 	assert_int_equal(put_at(1, 0, "v"), 1);
 	put(2, "other");
-	update = part_next_sent_at(local, &(struct part_condition){ 0 });
+	update = part_next_origin(local, &(struct part_condition){ 0 });
 	assert_int_equal(put_at(1, 2, "v"), 3);
 	put(1, NULL);
 	assert_int_equal(replay(create, 0), 1);
 	assert_int_equal(replay(update, 2), 3);
-	assert_int_equal(replay((struct part_sent){ 77, 0 }, 2), -EEXIST);
+	assert_int_equal(replay((struct part_origin){ .kind = ORIGIN_RESENT, .sender = 77 }, 2),
+			 -EEXIST);
 	delete_all();
 	assert_int_equal(replay(create, 0), -EHOSTUNREACH);
 	assert_int_equal(put(1, "newer"), 5);
 	assert_int_equal(replay(update, 2), -EHOSTUNREACH);
-	assert_int_equal(replay((struct part_sent){ 77, 0 }, 6), 6);
+	assert_int_equal(replay((struct part_origin){ .kind = ORIGIN_RESENT, .sender = 77 }, 6), 6);
 	end();
 }
 

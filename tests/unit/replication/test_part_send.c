@@ -83,7 +83,7 @@ static void end(struct world *w)
 	close_ok(w->f);
 }
 
-static void append_one(struct world *w)
+static void append_from(struct world *w, const struct part_origin *from)
 {
 	struct record rec = { .value = (const uint8_t *)"x",
 			      .value_len = 1,
@@ -93,14 +93,16 @@ static void append_one(struct world *w)
 	struct part_appended done;
 	struct be_why why;
 
-	assert_int_equal(part_append(&w->part, &rec, 1, &done, &why), 0);
+	assert_int_equal(part_append(&w->part, PART_RECORDS(&rec, 1), from, NULL, &done, &why), 0);
 }
 
 /* Appends a record whose last byte has this sequence number, as the owner in as_term. */
 static void send(struct world *w, uint32_t sequence, int32_t as_term)
 {
-	part_send_for(&w->part, &(struct part_sent){ PRODUCER, sequence }, as_term);
-	append_one(w);
+	append_from(w, &(struct part_origin){ .kind = ORIGIN_PRODUCER,
+					      .sender = PRODUCER,
+					      .sequence = sequence,
+					      .term = as_term });
 }
 
 static void test_an_older_term_holds_up_nothing(void **state)
@@ -167,8 +169,9 @@ static void test_replays_in_any_order(void **state)
 	begin(&w, *state);
 	w.all->timeout_ms = 1000;
 	for (unsigned i = 0; i < ARRAY_CNT(order); i++) {
-		part_send_again(&w.part, &(struct part_sent){ PRODUCER, order[i] });
-		append_one(&w);
+		append_from(&w, &(struct part_origin){ .kind = ORIGIN_RESENT,
+						       .sender = PRODUCER,
+						       .sequence = order[i] });
 	}
 	for (w.all->mono_ms = 0; w.all->mono_ms < 100; w.all->mono_ms++)
 		part_send_step(w.part.replica);
@@ -183,11 +186,11 @@ static void test_a_deleted_part_counts_as_stored(void **state)
 
 	begin(&w, *state);
 	w.all->timeout_ms = 1000;
-	part_send_again(&w.part, &(struct part_sent){ PRODUCER, 0 });
-	append_one(&w);
+	append_from(&w, &(struct part_origin){
+				.kind = ORIGIN_RESENT, .sender = PRODUCER, .sequence = 0 });
 	assert_int_equal(plog_raise_start(w.part.log, 1, strlen("x\n")), 0);
-	part_send_again(&w.part, &(struct part_sent){ PRODUCER, 0 });
-	append_one(&w);
+	append_from(&w, &(struct part_origin){
+				.kind = ORIGIN_RESENT, .sender = PRODUCER, .sequence = 0 });
 	assert_int_equal(w.part.log->next_offset, 1);
 	end(&w);
 }
@@ -202,15 +205,16 @@ static void on_outcome(struct completion *done, int err, const struct be_why *wh
 	CONTAINER_OF(done, struct outcome, done)->err = err;
 }
 
-static int append_at_start(struct world *w)
+static int append_at_start(struct world *w, const struct part_origin *from)
 {
 	struct record rec = { .key_len = RECORD_NULL, .timestamp_ms = NOW, .offset = -1 };
 	struct outcome outcome = { .done.done = on_outcome, .err = -EINPROGRESS };
 	struct part_appended done;
 	struct be_why why;
 
-	assert_int_equal(
-		part_append_at(&w->part, &rec, 1, &(struct part_condition){ 0 }, &done, &why), 0);
+	assert_int_equal(part_append(&w->part, PART_RECORDS(&rec, 1), from,
+				     &(struct part_condition){ 0 }, &done, &why),
+			 0);
 	assert_int_equal(part_wait(&w->part, PART_COMMITTED, &outcome.done), -EINPROGRESS);
 	part_send_step(w->part.replica);
 	return outcome.err;
@@ -219,19 +223,18 @@ static int append_at_start(struct world *w)
 /* A replay arrives after the leader has dropped its sender from the table. */
 static void test_a_late_retry_is_not_a_conflict(void **state)
 {
-	struct part_sent first;
+	struct part_origin first;
 	struct world w;
 
 	begin(&w, *state);
 	w.all->timeout_ms = 1000;
-	first = part_next_sent_at(&w.part, &(struct part_condition){ 0 });
-	assert_int_equal(append_at_start(&w), 0);
+	first = part_next_origin(&w.part, &(struct part_condition){ 0 });
+	assert_int_equal(append_at_start(&w, NULL), 0);
 	sequences_expire(w.part.sequences,
 			 &(struct sequences_expiry){ INT64_MAX, INT64_MAX, INT64_MAX });
 	assert_null(sequences_find(w.part.sequences, first.sender));
-	part_send_again(&w.part, &first);
-	assert_int_equal(append_at_start(&w), 0);
-	assert_int_equal(append_at_start(&w), -EEXIST);
+	assert_int_equal(append_at_start(&w, &first), 0);
+	assert_int_equal(append_at_start(&w, NULL), -EEXIST);
 	assert_int_equal(w.part.log->next_offset, 1);
 	end(&w);
 }

@@ -23,6 +23,7 @@ __attribute__((unused)) static const uint8_t id_a[16] = "topic a's own id",
 					     id_b[16] = "topic b's own id";
 
 struct bench {
+	const struct plog_producer *producer; /* of the lines that are appended, or NULL */
 	struct simdisk *sd;
 	struct plog log;
 	struct debt_table debts;
@@ -97,7 +98,8 @@ static inline int try_append(struct bench *b, int64_t now_ms, const char *lines,
 	struct plog_appended a;
 
 	return plog_append_lines(&b->log, now_ms, &iov, 1, iov.iov_len,
-				 (uint32_t)hash_newline_cnt(lines, iov.iov_len), late, &a);
+				 (uint32_t)hash_newline_cnt(lines, iov.iov_len), b->producer, late,
+				 &a);
 }
 
 static inline void append(struct bench *b, int64_t now_ms, const char *lines, bool late)

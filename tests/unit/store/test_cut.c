@@ -88,7 +88,7 @@ static void test_inside_of_a_batch_it_goes_whole(void **state)
 	struct plog_appended a;
 
 	fill(f, p, 0, 3);
-	assert_int_equal(store_append_lines(f->s, p, NOW, &iov, 1, 6, 3, false, &a), 0);
+	assert_int_equal(store_append_lines(f->s, p, NOW, &iov, 1, 6, 3, NULL, false, &a), 0);
 	assert_int_equal(cut(f, p, 6), 6);
 	assert_int_equal(cut(f, p, 9), 6);
 	assert_int_equal(cut(f, p, 5), 3);

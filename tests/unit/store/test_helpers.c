@@ -87,10 +87,10 @@ static void test_a_line_needs_no_allocation_during_a_large_sync(void **state)
 	append_mib(f, bulk, 30);
 	assert_int_equal(store_fsync(f->s, bulk, NOW, 0), -EINPROGRESS);
 	store_kick(f->s);
-	assert_int_equal(store_append_lines(f->s, light, NOW, &iov, 1, 2, 1, true, &a), 0);
+	assert_int_equal(store_append_lines(f->s, light, NOW, &iov, 1, 2, 1, NULL, true, &a), 0);
 	assert_int_equal(light->debt.cnt, 0);
 	pump(f);
-	assert_int_equal(store_append_lines(f->s, light, NOW, &iov, 1, 2, 1, true, &a), 0);
+	assert_int_equal(store_append_lines(f->s, light, NOW, &iov, 1, 2, 1, NULL, true, &a), 0);
 	assert_int_equal(light->debt.cnt, 1);
 }
 

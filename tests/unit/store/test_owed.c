@@ -26,7 +26,8 @@ static void append_late(struct fixture *f, struct plog *p, const char *line)
 	struct iovec iov = { (void *)line, strlen(line) };
 	struct plog_appended a;
 
-	assert_int_equal(store_append_lines(f->s, p, NOW, &iov, 1, iov.iov_len, 1, true, &a), 0);
+	assert_int_equal(store_append_lines(f->s, p, NOW, &iov, 1, iov.iov_len, 1, NULL, true, &a),
+			 0);
 }
 
 /* Lines "line 1", "line 2", … each with its fsync. */

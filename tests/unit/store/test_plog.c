@@ -48,25 +48,25 @@ static void test_owed_lines_survive_a_kill(void **state)
 /* They are described together as long as they are one producer's, and nothing is left out. */
 static void test_owed_lines_of_a_producer_survive_a_kill(void **state)
 {
-	static const struct plog_producer nobody = { -1, -1, -1, 0 };
+	struct plog_producer producer = { 0, INT32_MAX - 1, -1, 0 };
 	struct bench *b = *state;
 	const struct batch *batch;
 
-	b->log.producer = (struct plog_producer){ 0, INT32_MAX - 1, -1, 0 };
+	b->producer = &producer;
 	append(b, 10, "a\n", true);
-	b->log.producer.base_sequence = 0;
+	producer.base_sequence = 0;
 	append(b, 10, "b\n", true);
 	assert_int_equal(b->log.debt.cnt, 2);
-	b->log.producer.base_sequence = 3;
+	producer.base_sequence = 3;
 	append(b, 10, "c\n", true);
 	assert_int_equal(b->log.debt.cnt, 1);
-	b->log.producer.id = 5;
-	b->log.producer.base_sequence = 5;
+	producer.id = 5;
+	producer.base_sequence = 5;
 	append(b, 10, "d\n", true);
 	assert_int_equal(b->log.debt.cnt, 1);
-	b->log.producer = nobody;
+	b->producer = NULL;
 	append(b, 10, "e\n", true);
-	b->log.producer = (struct plog_producer){ 7, 70, -1, 0 };
+	b->producer = &(struct plog_producer){ 7, 70, -1, 0 };
 	append(b, 10, "f\n", true);
 	assert_int_equal(reopen(b, NULL), 0);
 	assert_int_equal(b->report.described_records, 1);

@@ -299,7 +299,8 @@ static void append_two(struct fixture *f, struct plog *p)
 	struct iovec iov = { text, strlen(text) };
 	struct plog_appended a;
 
-	assert_int_equal(store_append_lines(f->s, p, NOW, &iov, 1, iov.iov_len, 2, false, &a), 0);
+	assert_int_equal(store_append_lines(f->s, p, NOW, &iov, 1, iov.iov_len, 2, NULL, false, &a),
+			 0);
 }
 
 /* Corrupts a file in one of two replicas with different segment sizes, and checks the repair. */

@@ -59,11 +59,12 @@ static void test_a_head_of_a_newer_version_stops_nobody(void **state)
 	open_ok(f);
 	for (uint32_t i = 0; i < 2; i++) {
 		p = plog_ok(f, i, &PLOG);
-		assert_int_equal(store_append_lines(f->s, p, NOW, &iov, 1, 4, 1, false, &a), 0);
+		assert_int_equal(store_append_lines(f->s, p, NOW, &iov, 1, 4, 1, NULL, false, &a),
+				 0);
 		assert_int_equal(store_fsync(f->s, p, NOW, i), -EINPROGRESS);
 		pump(f);
 	}
-	assert_int_equal(store_append_lines(f->s, p, NOW, &iov, 1, 4, 1, false, &a), 0);
+	assert_int_equal(store_append_lines(f->s, p, NOW, &iov, 1, 4, 1, NULL, false, &a), 0);
 	assert_int_equal(store_fsync(f->s, p, NOW, 2), -EINPROGRESS);
 	pump(f);
 	store_free(f->s);
@@ -496,10 +497,10 @@ static void test_a_line_is_owed_without_a_descriptor(void **state)
 	tick(f, 1);
 	p = plog_ok(f, 0, &PLOG);
 	q = plog_ok(f, 1, &PLOG);
-	assert_int_equal(store_append_lines(f->s, p, NOW, &iov, 1, 5, 1, true, &a), 0);
+	assert_int_equal(store_append_lines(f->s, p, NOW, &iov, 1, 5, 1, NULL, true, &a), 0);
 	relieve(f, p, q);
 	assert_true(p->debt.cnt > 0);
-	assert_int_equal(store_append_lines(f->s, p, NOW, &iov, 1, 5, 1, true, &a), 0);
+	assert_int_equal(store_append_lines(f->s, p, NOW, &iov, 1, 5, 1, NULL, true, &a), 0);
 	assert_int_equal(a.base_offset, 1);
 	tick(f, 6);
 	assert_int_equal(p->debt.cnt, 0);

@@ -573,8 +573,8 @@ static void test_single_lines_are_described_in_time(void **state)
 	open_ok(f);
 	tick(f, 1);
 	p = plog_ok(f, 0, &PLOG);
-	assert_int_equal(store_append_lines(f->s, p, NOW, &iov, 1, 5, 1, true, &a), 0);
-	assert_int_equal(store_append_lines(f->s, p, NOW, &iov, 1, 5, 1, true, &a), 0);
+	assert_int_equal(store_append_lines(f->s, p, NOW, &iov, 1, 5, 1, NULL, true, &a), 0);
+	assert_int_equal(store_append_lines(f->s, p, NOW, &iov, 1, 5, 1, NULL, true, &a), 0);
 	assert_true(p->debt.cnt > 0);
 	assert_true(store_deadline(f->s) <= f->mono_ms + 5);
 	tick(f, 6);
@@ -622,7 +622,8 @@ static void test_a_description_waits_for_room(void **state)
 	p = plog_ok(f, 0, &PLOG);
 	assert_int_equal(append(f, p, "first\n"), 0);
 	for (size_t i = 0; i < ARRAY_CNT(errs); i++) {
-		assert_int_equal(store_append_lines(f->s, p, NOW, &iov, 1, 5, 1, true, &a), 0);
+		assert_int_equal(store_append_lines(f->s, p, NOW, &iov, 1, 5, 1, NULL, true, &a),
+				 0);
 		if (errs[i] == -EMFILE) {
 			assert_int_equal(disk_close(f->d, p->segs[0]->meta_fd), 0);
 			p->segs[0]->meta_fd = -1;
@@ -650,7 +651,7 @@ static void test_a_sync_waits_for_room(void **state)
 	tick(f, 1);
 	p = plog_ok(f, 0, &PLOG);
 	assert_int_equal(append(f, p, "first\n"), 0);
-	assert_int_equal(store_append_lines(f->s, p, NOW, &iov, 1, 5, 1, true, &a), 0);
+	assert_int_equal(store_append_lines(f->s, p, NOW, &iov, 1, 5, 1, NULL, true, &a), 0);
 	simdisk_fail(f->sim, 1, 8, -ENOSPC);
 	tick(f, 30001);
 	assert_int_equal(f->failed, 0);
@@ -713,7 +714,8 @@ static void test_a_failure_in_a_tick_is_an_event(void **state)
 	open_ok(f);
 	tick(f, 1);
 	assert_int_equal(
-		store_append_lines(f->s, plog_ok(f, 0, &PLOG), NOW, &iov, 1, 5, 1, true, &a), 0);
+		store_append_lines(f->s, plog_ok(f, 0, &PLOG), NOW, &iov, 1, 5, 1, NULL, true, &a),
+		0);
 	assert_false(store_has_event(f->s));
 	simdisk_fail(f->sim, 1, 1, -EIO);
 	f->mono_ms += 6;

@@ -83,7 +83,7 @@ static void test_what_was_not_synced_is_looked_for(void **state)
 		two_lines(f);
 		settle(f);
 		assert_int_equal(store_append_lines(f->s, plog_ok(f, 0, &PLOG), NOW, &iov, 1, 6, 1,
-						    late, &a),
+						    NULL, late, &a),
 				 0);
 		simdisk_kill(f->sim);
 		bury(f);
@@ -140,7 +140,7 @@ static void act(struct fixture *f, uint64_t *seed)
 	case 0:
 	case 1:
 	case 2:
-		assert_int_equal(store_append_lines(f->s, p, NOW, &iov, 1, iov.iov_len, 1,
+		assert_int_equal(store_append_lines(f->s, p, NOW, &iov, 1, iov.iov_len, 1, NULL,
 						    next(seed) % 2, &a),
 				 0);
 		break;
