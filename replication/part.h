@@ -380,7 +380,8 @@ bool part_on_dormant(struct be_partition *p, uint32_t leader, int32_t epoch);
 MUST_CHECK int part_restore(struct be_partition *p, bool is_member);
 /* Whether the broker has mounted with saved metadata, and is not registered yet. */
 bool parts_are_rejoining(const struct parts *all);
-/* False if no controller was heard for broker.session.timeout.ms. */
+/* False if no controller was heard for broker.session.timeout.ms, and then until this broker has
+ * applied the metadata that it missed. */
 bool parts_have_quorum(const struct parts *all);
 /* All live brokers have applied the partition metadata known here. Repeats the fetches that may
  * have reached a leader before it knew of its role. */

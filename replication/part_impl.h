@@ -91,7 +91,7 @@ struct parts {
 	bool has_lost;		 /* a replica has lost records since this broker last registered */
 	bool has_torn_log;	 /* the same, but recovery has only truncated an incomplete write */
 	bool is_new;		 /* cluster_begin_anew() is in progress */
-	bool has_no_quorum;	 /* no controller was heard for broker.session.timeout.ms */
+	bool has_no_quorum;	 /* see parts_have_quorum() */
 	bool is_rejoining;	 /* mounted with saved metadata, and not registered yet */
 	struct buf batches;	 /* batches being sent to another broker */
 	struct part_exported exported;

@@ -175,7 +175,8 @@ struct cluster {
 	/* Startup: since when no controller is known. -1 once that is logged, and -2 once this
 	 * broker's removal is logged. */
 	int64_t waits_ms;
-	int64_t controller_ms;		 /* when a controller was last heard */
+	bool is_catching_up;   /* it has lost the controller, and may lack metadata since then */
+	int64_t controller_ms; /* when a controller was last heard */
 	int64_t routed_ms, heartbeat_ms; /* when routes were last chosen, and heartbeats due */
 	uint32_t told_node;
 	uint64_t told_applied;
@@ -333,6 +334,8 @@ bool cluster_holds_for_majority(const struct cluster *c,
 void stop_on_message(struct cluster *c, struct peer *p, const struct wire_stop *m);
 
 /* cluster_versions.c */
+/* Whether this node has applied all that the current controller is known to have committed. */
+bool cluster_has_caught_up(const struct cluster *c);
 #define OLDER_CLUSTER_TEXT "the running cluster is too old; " NET_UPGRADE_ADVICE
 /* The newest wire version that all brokers are known to support. */
 unsigned cluster_common_version(const struct cluster *c);

@@ -55,9 +55,16 @@ static void check_quorum(struct cluster *c)
 {
 	if (quorum_leads(c->host->meta) || !c->controller_ms)
 		c->controller_ms = c->mono_ms;
-	c->host->parts->has_no_quorum =
-		c->mono_ms - c->controller_ms >= c->o->config.session_timeout_ms ||
-		(c->host->parts->is_rejoining && !quorum_controller(c->host->meta));
+	/* Hearing a controller again does not make the local placements current. The broker must
+	 * first apply what a controller has reported as committed after the silence. */
+	if (c->mono_ms - c->controller_ms >= c->o->config.session_timeout_ms) {
+		c->is_catching_up = true;
+		c->committed = 0;
+	} else if (c->is_catching_up && cluster_has_caught_up(c)) {
+		c->is_catching_up = false;
+	}
+	c->host->parts->has_no_quorum = c->is_catching_up || (c->host->parts->is_rejoining &&
+							      !quorum_controller(c->host->meta));
 }
 
 uint32_t cluster_controller(const struct cluster *c)

@@ -203,8 +203,7 @@ static bool is_connected(const struct cluster *c, uint32_t node)
 	return node == c->self.node || (p && p->is_met);
 }
 
-/* Whether this node has applied all that the current controller is known to have committed. */
-static bool has_caught_up(const struct cluster *c)
+bool cluster_has_caught_up(const struct cluster *c)
 {
 	const struct metadata *md = metalog_state(c->host->meta);
 
@@ -220,7 +219,7 @@ int cluster_check_age(const struct cluster *c, char *ret_message)
 	if (metadata_version(md) >= WIRE_OLDEST)
 		return 0;
 	if ((c->awaits_raise && c->has_met_too_old) ||
-	    (metadata_is_cluster(md) && has_caught_up(c) && has_previous_release(c)))
+	    (metadata_is_cluster(md) && cluster_has_caught_up(c) && has_previous_release(c)))
 		return sentence_refuse(ret_message, OLDER_CLUSTER_TEXT);
 	return 0;
 }
