@@ -9,6 +9,7 @@
 #include "daemon/config/commands.h"
 #include "lib/base/buf.h"
 #include "lib/base/limits.h"
+#include "lib/protocol/lag.h"
 #include "programs/cli/find_mount.h"
 #include "programs/cli/reach.h"
 #include "programs/cli/terminal.h"
@@ -92,8 +93,7 @@ struct rank {
 struct group_lag {
 	char name[NAME_MAX + 1]; /* escaped as in the metrics */
 	double records;
-	bool is_queue;
-	double leased, delayed, age_ms;
+	struct lag_sum sum; /* of its `lag` file, if that was read */
 };
 
 struct busy_partition {
@@ -209,8 +209,7 @@ static const struct group_lag *find_lag(const struct buf *all, size_t len,
  * be read. */
 static void read_lag(struct top *t, struct group_lag *g)
 {
-	char path[NAME_MAX + 16] = "groups/", *to = path + strlen(path), *rest = NULL;
-	double lag, leased, delayed, age_ms;
+	char path[NAME_MAX + 16] = "groups/", *to = path + strlen(path);
 
 	g->records = -1;
 	for (const char *from = g->name; *from; from++) {
@@ -220,20 +219,9 @@ static void read_lag(struct top *t, struct group_lag *g)
 	memcpy(to, "/lag", sizeof("/lag"));
 	if (read_text(t, path))
 		return;
-	for (char *line = strtok_r((char *)t->text.data, "\n", &rest); line;
-	     line = strtok_r(NULL, "\n", &rest)) {
-		int cnt = sscanf(line, "%*s %*s %*s %*s %lf %*s %*s %lf %lf %*s %*s %lf", &lag,
-				 &leased, &delayed, &age_ms);
-
-		if (cnt >= 1)
-			g->records = MAX(g->records, 0) + lag;
-		if (cnt < 4)
-			continue;
-		g->is_queue = true;
-		g->leased += leased;
-		g->delayed += delayed;
-		g->age_ms = MAX(g->age_ms, age_ms);
-	}
+	t->text.len--; /* the NUL */
+	if (lag_sum_up(&t->text, NULL, &g->sum) && g->sum.unknown_cnt < g->sum.cnt)
+		g->records = (double)g->sum.lag;
 }
 
 /* Adds the groups that have no lag in the metrics. If there is no time to read all their files,
@@ -256,7 +244,7 @@ static int add_other_lags(struct top *t)
 
 		if (find_lag(&t->queues, t->queues.len, g))
 			read_lag(t, &queue);
-		*g = queue.is_queue ? queue : *g;
+		*g = queue.sum.is_queue ? queue : *g;
 	}
 	for (size_t i = 0, first = t->turn; i < cnt; i++) {
 		struct group_lag *g = &v[(first + i) % cnt];
@@ -590,13 +578,14 @@ static void show_lags(const struct top *t, struct screen *s, size_t cnt)
 	bool has_queue = false;
 
 	for (size_t i = 0; i < cnt; i++)
-		has_queue |= lags[i].is_queue;
+		has_queue |= lags[i].sum.is_queue;
 	put_line(s, "%s", "");
 	put_line(s, "%-24s %8s%s", "GROUP", "LAG", has_queue ? "   LEASED  DELAYED    AGE s" : "");
 	for (const struct group_lag *g = lags; g < lags + cnt; g++)
-		if (g->is_queue)
+		if (g->sum.is_queue)
 			put_line(s, "%-24s %8s %8s %8s %8.1f", g->name, human(g->records, a),
-				 human(g->leased, b), human(g->delayed, c), g->age_ms / 1000);
+				 human((double)g->sum.leased, b), human((double)g->sum.delayed, c),
+				 (double)g->sum.age_ms / 1000);
 		else
 			put_line(s, "%-24s %8s", g->name, human(g->records, a));
 }

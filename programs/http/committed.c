@@ -1,6 +1,6 @@
 #include "programs/http/committed.h"
 
-#include "programs/client/text.h"
+#include "lib/protocol/lag.h"
 #include "programs/http/offsets.h"
 
 #include <errno.h>
@@ -25,25 +25,19 @@ bool committed_read(const struct mount *mount, const char *group, const char *to
 static bool find_latest(const struct mount *mount, const char *group, const char *topic,
 			uint32_t partition, int64_t *ret, struct refusal *r)
 {
-	enum { TOPIC, PARTITION, COMMITTED, END, LAG, COLUMN_CNT };
 	struct buf text = { 0 };
-	struct word line, w[COLUMN_CNT];
-	size_t pos = 0;
+	struct lag_reader reader = { .text = &text };
+	struct lag_row row;
 	bool good = mount_read(mount, &text, r, "groups/%s/lag", group);
 
 	*ret = -1;
-	while (good && *ret < 0 && text_line(&text, &pos, &line)) {
-		unsigned cnt = 0;
-
-		while (cnt < COLUMN_CNT && text_word(&line, &w[cnt]))
-			cnt++;
-		if (cnt < COLUMN_CNT || !word_is(w[TOPIC], topic) ||
-		    word_uint(w[PARTITION]) != partition)
+	while (good && *ret < 0 && lag_next(&reader, &row)) {
+		if (!word_is(row.topic, topic) || row.partition != partition)
 			continue;
-		if (word_is_int(w[COMMITTED]))
-			*ret = (int64_t)word_uint(w[COMMITTED]);
-		else if (word_is_int(w[LAG]))
-			*ret = (int64_t)(word_uint(w[END]) - word_uint(w[LAG]));
+		if (row.committed != LAG_MISSING)
+			*ret = row.committed;
+		else if (row.lag != LAG_MISSING)
+			*ret = row.end - row.lag;
 	}
 	buf_fini(&text);
 	if (good && *ret < 0)

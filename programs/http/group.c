@@ -6,46 +6,11 @@
 #include "programs/http/calls.h"
 
 #include "lib/base/limits.h"
+#include "lib/protocol/lag.h"
 #include "lib/record/json_text.h"
 
 #include <errno.h>
 #include <unistd.h>
-
-/* Converts the lag file to JSON. Its header line names the columns, and '-' is a missing value. The
- * partition's state follows the last column if its end offset is unknown. */
-static void put_lag(const struct buf *text, struct buf *out)
-{
-	static const char *const names[] = { "topic",	"partition", "committed",     "end",
-					     "lag",	"owner",     "available",     "leased",
-					     "delayed", "blocked",   "dead_lettered", "age_ms" };
-	enum { TOPIC = 0, OWNER = 5, AGE = ARRAY_CNT(names) - 1 };
-	struct word line = { 0 }, w;
-	size_t pos = 0, cnt = 0;
-	char mark = '[';
-
-	text_line(text, &pos, &line);
-	while (cnt < ARRAY_CNT(names) && text_word(&line, &w))
-		cnt++;
-	while (text_line(text, &pos, &line)) {
-		buf_put_u8(out, (uint8_t)mark);
-		mark = ',';
-		for (size_t i = 0; i <= cnt && text_word(&line, &w); i++) {
-			/* The age is the last column, also without the columns of a queue. */
-			size_t name = i > OWNER && i + 1 == cnt ? AGE : i;
-
-			buf_printf(out, "%s\"%s\":", i ? "," : "{",
-				   i < cnt ? names[name] : "state");
-			if (word_is(w, "-"))
-				buf_put_str(out, "null");
-			else if (i != TOPIC && i != OWNER && i < cnt)
-				buf_put(out, w.text, w.len);
-			else
-				word_put(w, out);
-		}
-		buf_put_u8(out, '}');
-	}
-	buf_put_str(out, mark == '[' ? "[]" : "]");
-}
 
 bool call_group_get(struct request *q, struct answer *a)
 {
@@ -62,7 +27,7 @@ bool call_group_get(struct request *q, struct answer *a)
 	if (good && a->body.len > 2) {
 		a->body.len -= 2;
 		buf_put_str(&a->body, ",\"lag\":");
-		put_lag(&lag, &a->body);
+		lag_put_json(&lag, &a->body);
 		buf_put_str(&a->body, ",\"config\":");
 		text_put_settings(&config, &a->body);
 		buf_put_str(&a->body, "}\n");
@@ -70,45 +35,6 @@ bool call_group_get(struct request *q, struct answer *a)
 	buf_fini(&config);
 	buf_fini(&lag);
 	return good;
-}
-
-/* Sums the lag of all partitions and counts those with unknown lag. See put_lag() for the
- * format. */
-static uint64_t lag_sum(const struct buf *text, uint64_t *ret_unknown)
-{
-	struct word line, lag = { .text = "" };
-	uint64_t sum = 0;
-	size_t pos = 0;
-
-	text_line(text, &pos, &line); /* skip the header line */
-	while (text_line(text, &pos, &line)) {
-		for (int i = 0; i < 5; i++)
-			text_word(&line, &lag);
-		sum += word_uint(lag);
-		*ret_unknown += word_is(lag, "-");
-	}
-	return sum;
-}
-
-/* The greatest AGE_MS in a lag file, or -1 if it has none. */
-static int64_t lag_age_ms(const struct buf *text)
-{
-	struct word line = { 0 }, w = { 0 };
-	size_t pos = 0, cnt = 0;
-	int64_t age_ms = -1;
-
-	text_line(text, &pos, &line);
-	for (struct word name; text_word(&line, &name); cnt++)
-		w = name;
-	if (!word_is(w, "AGE_MS"))
-		return -1;
-	while (text_line(text, &pos, &line)) {
-		for (size_t i = 0; i < cnt; i++)
-			text_word(&line, &w);
-		if (word_is_int(w))
-			age_ms = MAX(age_ms, (int64_t)word_uint(w));
-	}
-	return age_ms;
 }
 
 /* Appends the names in the field "problems" of `state`, separated by commas. */
@@ -127,12 +53,11 @@ static void take_problems(struct scan *s, struct buf *out)
 }
 
 /* Appends a group's summary: its state, number of members and lag. */
-static void put_summary(struct word group, const struct buf *state, const struct buf *lag,
+static void put_summary(struct word group, const struct buf *state, const struct lag_sum *lag,
 			struct buf *out)
 {
 	struct scan_value name, value;
-	uint64_t members = 0, unknown = 0;
-	int64_t age_ms = lag_age_ms(lag);
+	uint64_t members = 0;
 	struct buf problems = { 0 };
 	struct scan s;
 
@@ -152,37 +77,16 @@ static void put_summary(struct word group, const struct buf *state, const struct
 			word_put((struct word){ value.text, value.len }, out);
 		}
 	}
-	buf_printf(out, ",\"members\":%llu,\"lag\":%llu", (unsigned long long)members,
-		   (unsigned long long)lag_sum(lag, &unknown));
-	if (unknown)
-		buf_printf(out, ",\"offline\":%llu", (unsigned long long)unknown);
-	if (age_ms > 0)
-		buf_printf(out, ",\"age_ms\":%lld", (long long)age_ms);
+	buf_printf(out, ",\"members\":%llu,\"lag\":%lld", (unsigned long long)members,
+		   (long long)lag->lag);
+	if (lag->unknown_cnt)
+		buf_printf(out, ",\"offline\":%zu", lag->unknown_cnt);
+	if (lag->age_ms > 0)
+		buf_printf(out, ",\"age_ms\":%lld", (long long)lag->age_ms);
 	if (problems.len)
 		buf_printf(out, ",\"problems\":[%.*s]", (int)problems.len, problems.data);
 	buf_fini(&problems);
 	buf_put_u8(out, '}');
-}
-
-/* Removes the lines of other topics from a lag file. Returns whether any partition remains. */
-static bool keep_topic(struct buf *lag, const char *topic)
-{
-	size_t pos = 0, header_len, len;
-	struct word line, rest, name;
-
-	text_line(lag, &pos, &line);
-	header_len = len = MIN(pos, lag->len);
-	while (text_line(lag, &pos, &line)) {
-		size_t line_len = line.len + (pos <= lag->len);
-
-		rest = line;
-		if (text_word(&rest, &name) && word_is(name, topic)) {
-			memmove(lag->data + len, line.text, line_len);
-			len += line_len;
-		}
-	}
-	lag->len = len;
-	return len > header_len;
 }
 
 /* Whether a group was deleted since the listing, or the user may not read it. */
@@ -208,15 +112,16 @@ static bool list_groups(struct request *q, const char *topic, struct answer *a)
 	buf_put_str(&a->body, "{\"consumer_groups\":[");
 	while (good && !buf_err(&a->body) && text_line(&names, &pos, &group)) {
 		struct refusal gone = { 0 };
+		struct lag_sum sum;
 
 		if (q->user && mount_hides(m, "groups", group))
 			continue;
 		buf_reset(&state);
 		buf_reset(&lag);
 		if (mount_read(m, &lag, &gone, "groups/%.*s/lag", (int)group.len, group.text) &&
-		    (!topic || keep_topic(&lag, topic)) &&
+		    (lag_sum_up(&lag, topic, &sum) || !topic) &&
 		    mount_read(m, &state, &gone, "groups/%.*s/state", (int)group.len, group.text))
-			put_summary(group, &state, &lag, &a->body);
+			put_summary(group, &state, &sum, &a->body);
 		else if (gone.err == EHOSTUNREACH)
 			good = refuse(&q->refusal, gone.err,
 				      "the group coordinator is unavailable");

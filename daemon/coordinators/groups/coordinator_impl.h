@@ -12,6 +12,7 @@
 #include "lib/base/log.h"
 #include "lib/base/time/backoff.h"
 #include "lib/protocol/group_file.h"
+#include "lib/protocol/lag.h"
 #include "replication/part_cursor.h"
 
 /* One group owner's share of the dead letters in flight. Each waits for two syncs, and holds up one
@@ -203,14 +204,12 @@ struct queue_hooks {
 	/* Another dead letter may be able to start. */
 	void (*wake)(struct coord_queue *q);
 	int64_t (*lag)(struct coord_queue *q, struct be_partition *p, int64_t otherwise);
-	/* Appends the columns of `lag` from LAG on. */
-	void (*put_lag)(struct coord_queue *q, struct be_partition *p, struct buf *out);
+	/* Sets LAG and the columns after OWNER, unless the end of the log is unknown. */
+	void (*get_lag)(struct coord_queue *q, struct be_partition *p, struct lag_row *row);
 	void (*put_state)(struct coord_queue *q, const struct identity *login, struct buf *out);
 	void (*put_leases)(struct coord_queue *q, const struct identity *login,
 			   const struct be_member *m, uint32_t max, struct buf *out);
 	void (*put_metrics)(struct coordinator *c, struct buf *out);
-	/* AGE_MS of `lag`, or -1. */
-	int64_t (*age_ms)(struct coord_queue *q, struct be_partition *p);
 	/* Calls coord_add_problem() for each problem. */
 	void (*find_problems)(struct coord_queue *q);
 };

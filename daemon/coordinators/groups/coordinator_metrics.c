@@ -77,7 +77,8 @@ static void put_lag(struct coordinator *c, struct coord_group *g, struct buf *ou
 
 		for (uint32_t k = 0; k < topics[i]->part_cnt; k++) {
 			struct be_partition *p = topics[i]->parts[k];
-			int64_t start, end, lag, age_ms;
+			struct lag_row row = { .age_ms = -1 };
+			int64_t start, end, lag;
 
 			if (!coord_knows_ends(p, &start, &end) || part_state(p) >= PART_STALE)
 				continue;
@@ -92,9 +93,11 @@ static void put_lag(struct coordinator *c, struct coord_group *g, struct buf *ou
 			if (lag <= 0)
 				continue;
 			has_lag = true;
-			age_ms = g->queue ? c->hooks->age_ms(g->queue, p)
-					  : coord_age_ms(g, p, end - lag);
-			oldest_ms = MAX(oldest_ms, age_ms);
+			if (g->queue)
+				c->hooks->get_lag(g->queue, p, &row);
+			else
+				row.age_ms = coord_age_ms(g, p, end - lag);
+			oldest_ms = MAX(oldest_ms, row.age_ms);
 		}
 		if (has_lag ? oldest_ms >= 0 : has_rows)
 			put_age(g, topics[i], MAX(oldest_ms, 0), ages);

@@ -180,83 +180,61 @@ static void put_state(struct coordinator *c, struct coord_group *g, const struct
 	buf_put_str(out, "}\n");
 }
 
-static void put_age(int64_t age_ms, struct buf *out)
+/* Returns -EAGAIN while the log is being recovered. A log that cannot be opened gets no row. */
+static int add_lag_row(struct coordinator *c, struct coord_group *g, struct be_partition *p,
+		       bool is_begun, bool is_retried, struct buf *rows)
 {
-	if (age_ms < 0)
-		buf_put_str(out, " -");
-	else
-		buf_printf(out, " %lld", (long long)age_ms);
-}
-
-/* -EAGAIN: the log is being recovered. One that cannot be opened is left out. */
-static int put_lag_row(struct coordinator *c, struct coord_group *g, struct be_partition *p,
-		       bool is_begun, bool is_retried, struct buf *out)
-{
+	struct lag_row row = lag_empty_row();
 	const struct group_offset *o;
 	struct group_member_view v;
-	int64_t start, end = 0, lag = 0;
+	int64_t start, lag = LAG_MISSING;
 	struct be_why why;
 	bool is_known = part_state(p) < PART_STALE;
-	int r = is_known ? coord_ends(p, &start, &end, &why) : 0;
+	int r = is_known ? coord_ends(p, &start, &row.end, &why) : 0;
 
 	if (!r && is_known)
-		r = coord_lag(g, p, is_begun, start, end, &lag);
+		r = coord_lag(g, p, is_begun, start, row.end, &lag);
 	if (r)
 		return r == -EAGAIN ? r : 0;
-	/* Opening it may have lowered that. */
+	row.topic = word_of(p->topic->name);
+	row.partition = p->number;
+	row.state = word_of(is_known ? "" : part_state_name(part_state(p)));
+	/* Opening the log may have lowered the offset. */
 	o = group_offset_find(g->core, p->topic->id, p->number);
-	buf_printf(out, "%s %u ", p->topic->name, p->number);
 	if (o && o->offset >= 0)
-		buf_printf(out, "%lld ", (long long)o->offset);
-	else
-		buf_put_str(out, "- ");
-	if (is_known)
-		buf_printf(out, "%lld ", (long long)end);
-	else
-		buf_put_str(out, "- ");
-	if (!g->queue && is_known)
-		buf_printf(out, "%lld ", (long long)lag);
-	else if (!g->queue)
-		buf_put_str(out, "- ");
-	if (g->queue)
-		c->hooks->put_lag(g->queue, p, out);
-	else if (group_member_get(g->core, group_holder(g->core, p->topic->id, p->number), &v))
-		buf_put_str(out, v.id);
-	else
-		buf_put_str(out, "-");
-	/* A probe would take over the load that the request has to wait for. */
-	if (!g->queue && (!is_known || is_retried))
-		put_age(-1, out);
-	else if (!g->queue)
-		put_age(lag > 0 ? coord_age_ms(g, p, end - lag) : 0, out);
-	if (!is_known)
-		buf_printf(out, " %s", part_state_name(part_state(p)));
-	buf_put_u8(out, '\n');
+		row.committed = o->offset;
+	if (g->queue) {
+		c->hooks->get_lag(g->queue, p, &row);
+	} else {
+		row.lag = lag;
+		if (group_member_get(g->core, group_holder(g->core, p->topic->id, p->number), &v))
+			row.owner = word_of(v.id);
+		/* A probe would take over the load that the request has to wait for. */
+		if (is_known && !is_retried)
+			row.age_ms = lag > 0 ? coord_age_ms(g, p, row.end - lag) : 0;
+		if (row.age_ms < 0)
+			row.age_ms = LAG_MISSING;
+	}
+	buf_put(rows, &row, sizeof(row));
 	return 0;
 }
 
-static int put_lag(struct coordinator *c, struct coord_group *g, const struct identity *login,
-		   struct buf *out)
+static int get_lag(struct coordinator *c, struct coord_group *g, const struct identity *login,
+		   struct buf *rows)
 {
-	struct be_topic **topics;
-	struct buf buf;
+	struct buf buf = { 0 };
 	uint32_t cnt;
+	struct be_topic **topics = coord_shown_topics(c, g, login, &buf, &cnt);
 	int r = 0;
 
-	buf_init(&buf);
-	topics = coord_shown_topics(c, g, login, &buf, &cnt);
-	buf_put_str(out, "TOPIC PARTITION COMMITTED END LAG OWNER");
-	buf_put_str(out,
-		    g->queue ? " AVAILABLE LEASED DELAYED BLOCKED DEAD AGE_MS\n" : " AGE_MS\n");
 	for (uint32_t i = 0; i < cnt; i++) {
 		bool is_begun = coord_is_begun(g, topics[i]);
 
 		for (uint32_t k = 0; k < topics[i]->part_cnt; k++)
-			if (put_lag_row(c, g, topics[i]->parts[k], is_begun, r, out))
+			if (add_lag_row(c, g, topics[i]->parts[k], is_begun, r, rows))
 				r = -EAGAIN;
 	}
-	if (buf.err)
-		out->err = buf.err;
+	r = r ?: buf_err(&buf) ?: buf_err(rows);
 	buf_fini(&buf);
 	return r;
 }
@@ -339,6 +317,7 @@ static int put_file(struct coordinator *c, enum be_text what, struct be_group *b
 		    const struct identity *login, struct buf *out, struct be_why *why)
 {
 	struct coord_group *g = coord_group_of(bg);
+	struct buf rows = { 0 };
 	int r = 0;
 
 	if (bg->deleted)
@@ -359,7 +338,10 @@ static int put_file(struct coordinator *c, enum be_text what, struct be_group *b
 			put_state(c, g, login, out);
 		break;
 	case BE_TEXT_GROUP_LAG:
-		r = put_lag(c, g, login, out);
+		r = get_lag(c, g, login, &rows);
+		if (!r)
+			lag_put_text(&rows, g->queue, out);
+		buf_fini(&rows);
 		break;
 	case BE_TEXT_GROUP_KAFKA_OFFSETS:
 		r = coord_wait_held(c, g);

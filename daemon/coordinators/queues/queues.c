@@ -499,11 +499,10 @@ const struct queue_hooks queue_hooks = {
 	.on_letter = on_letter,
 	.wake = wake,
 	.lag = queue_lag,
-	.put_lag = queue_put_lag,
+	.get_lag = queue_get_lag,
 	.put_state = queue_put_state,
 	.put_leases = queue_put_leases,
 	.put_metrics = queues_put_metrics,
-	.age_ms = queue_age_ms,
 	.find_problems = queue_find_problems,
 };
 

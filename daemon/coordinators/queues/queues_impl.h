@@ -349,8 +349,7 @@ void queue_on_worker_closed(const struct be_worker *w);
 
 /* Returns false if the end of the log is not known. */
 bool qpart_stats(struct coord_part *part, struct queue_stats *ret);
-int64_t queue_age_ms(struct coord_queue *q, struct be_partition *p);
-void queue_put_lag(struct coord_queue *q, struct be_partition *p, struct buf *out);
+void queue_get_lag(struct coord_queue *q, struct be_partition *p, struct lag_row *ret);
 int64_t queue_lag(struct coord_queue *q, struct be_partition *p, int64_t otherwise);
 void queue_put_state(struct coord_queue *q, const struct identity *login, struct buf *out);
 void queue_put_leases(struct coord_queue *q, const struct identity *login,

@@ -69,28 +69,20 @@ bool qpart_stats(struct coord_part *part, struct queue_stats *ret)
 	return true;
 }
 
-int64_t queue_age_ms(struct coord_queue *q, struct be_partition *p)
+void queue_get_lag(struct coord_queue *q, struct be_partition *p, struct lag_row *ret)
 {
 	struct coord_feed *f = p->number ? feed_get(q, p->topic) : current_feed(q, p->topic);
 	struct row row;
 
-	return get_row(f->parts[p->number], &row) ? row.stats.age_ms : -1;
-}
-
-void queue_put_lag(struct coord_queue *q, struct be_partition *p, struct buf *out)
-{
-	struct coord_feed *f = p->number ? feed_get(q, p->topic) : current_feed(q, p->topic);
-	const struct queue_stats *s;
-	struct row row;
-
-	if (!get_row(f->parts[p->number], &row)) {
-		buf_put_str(out, "- - - - - - - -");
+	if (!get_row(f->parts[p->number], &row))
 		return;
-	}
-	s = &row.stats;
-	buf_printf(out, "%lld - %lld %lld %lld %lld %lld %lld", (long long)s->remaining,
-		   (long long)s->available, (long long)s->leased, (long long)s->delayed,
-		   (long long)s->blocked, (long long)row.letter_cnt, (long long)s->age_ms);
+	ret->lag = row.stats.remaining;
+	ret->available = row.stats.available;
+	ret->leased = row.stats.leased;
+	ret->delayed = row.stats.delayed;
+	ret->blocked = row.stats.blocked;
+	ret->dead = row.letter_cnt;
+	ret->age_ms = row.stats.age_ms;
 }
 
 /* Appends a struct row for each partition whose end is known. */
