@@ -4,7 +4,7 @@ programs/client_SRC := getent.c budget.c cgroup.c liveness.c mux.c reporter.c \
 	address.c connect.c endpoint.c listeners.c local_peer.c mount.c tunnel.c \
 	mount_socket.c program.c refusal.c secret_file.c shares.c text.c usage.c user.c
 programs/client_USES := lib/record lib/protocol lib/quota lib/io/bundle.h lib/net/address.h
-programs/client_TESTS := test_cgroup.c
+programs/client_TESTS := test_cgroup.c test_text.c
 programs/client_CHECKS := http_publish kafka_topics gateway_hung_broker shares_connections \
 	gateway_mount_*
 
@@ -35,7 +35,7 @@ programs/http/filter_CHECKS := http_filter*
 # topicfs-http, with the console in console/.
 FOLDERS += programs/http
 programs/http_SRC := admission.c append.c asset.c cluster.c committed.c conns.c consume.c \
-	encoding.c errors.c event_id.c feed.c follow.c group.c group_change.c guard.c key.c \
+	encoding.c event_id.c feed.c follow.c group.c group_change.c guard.c key.c \
 	member.c message.c offsets.c operations.c producer.c publish.c queue.c route.c server.c \
 	settings.c topic.c files.c trash_calls.c upgrade.c
 programs/http_USES := lib/record programs/client programs/security programs/http/filter \

@@ -81,8 +81,7 @@ struct row {
 	char name[TOPIC_NAME_MAX + 1];
 	double now[VALUE_CNT], before[VALUE_CNT];
 	bool seen, is_new;
-	double records, bytes; /* retained; from status, as the counts below */
-	unsigned partitions, out_of_sync, offline;
+	struct status_sum status;
 };
 
 struct rank {
@@ -134,7 +133,9 @@ static int read_text(struct top *t, const char *name)
 	buf_reset(&t->text);
 	if (!mount_read(&t->broker, &t->text, &t->refusal, "%s", name))
 		return t->refusal.err ? -t->refusal.err : -ECONNREFUSED;
+	/* The text can also be read as a string. */
 	buf_put_u8(&t->text, 0);
+	t->text.len -= !buf_err(&t->text);
 	return buf_err(&t->text);
 }
 
@@ -219,7 +220,6 @@ static void read_lag(struct top *t, struct group_lag *g)
 	memcpy(to, "/lag", sizeof("/lag"));
 	if (read_text(t, path))
 		return;
-	t->text.len--; /* the NUL */
 	if (lag_sum_up(&t->text, NULL, &g->sum) && g->sum.unknown_cnt < g->sum.cnt)
 		g->records = (double)g->sum.lag;
 }
@@ -386,47 +386,20 @@ static int rank_rows(struct top *t)
 	return 0;
 }
 
-static unsigned list_len(const char *list)
-{
-	size_t len = strcspn(list, " \n");
-	unsigned cnt = len > 0;
-
-	for (size_t i = 0; i < len; i++)
-		cnt += list[i] == ',';
-	return cnt;
-}
-
 /* A topic that went away meanwhile is no error. */
 static int read_status(struct top *t, struct row *row)
 {
-	static const char offline[] = " state=offline";
 	char name[TOPIC_NAME_MAX + 32];
-	char *line, *end;
+	struct word line;
 	int r;
 
 	snprintf(name, sizeof(name), "topics/%s/status", row->name);
 	r = read_text(t, name);
 	if (r)
 		return r == -ENOENT || r == -EACCES || r == -ESTALE ? 0 : r;
-	row->records = row->bytes = 0;
-	row->partitions = row->out_of_sync = row->offline = 0;
-	for (line = (char *)t->text.data; (end = strchr(line, '\n')); line = end + 1) {
-		const char *first = strstr(line, " start="), *last = strstr(line, " end=");
-		const char *all = strstr(line, " replicas="), *in_sync = strstr(line, " isr=");
-		struct word whole = { line, (size_t)(end - line) };
-		struct word local = text_status_value(whole, "local_bytes");
-
-		if (!first || !last || !all || !in_sync)
-			break;
-		row->records += strtod(last + 5, NULL) - strtod(first + 7, NULL);
-		/* As in the console. An unknown size is -1, which counts as 0. */
-		row->bytes +=
-			(double)word_uint(local.len ? local : text_status_value(whole, "size"));
-		row->partitions++;
-		row->out_of_sync += list_len(in_sync + 5) < list_len(all + 10);
-		row->offline +=
-			memmem(line, (size_t)(end - line), offline, strlen(offline)) != NULL;
-	}
+	row->status = (struct status_sum){ 0 };
+	for (size_t pos = 0; text_line(&t->text, &pos, &line);)
+		status_sum_add(&row->status, line);
 	return 0;
 }
 
@@ -437,7 +410,7 @@ static int read_health(struct top *t)
 	t->failed = "health";
 	buf_reset(&t->health);
 	if (!r)
-		buf_put(&t->health, t->text.data, t->text.len - 1);
+		buf_put(&t->health, t->text.data, t->text.len);
 	return r ? r : buf_err(&t->health);
 }
 
@@ -621,12 +594,14 @@ static void show(const struct top *t, struct screen *s)
 		const struct row *r = t->ranks[i].row;
 		char a[16], b[16], c[16], d[16], e[16], offline[32] = "";
 
-		if (r->offline)
-			snprintf(offline, sizeof(offline), " (%u offline)", r->offline);
-		put_line(s, "%-24s %5u %8s %8s %8s %8s %8s %8.0f %u%s", r->name, r->partitions,
-			 human(rate(t, r, RECORDS_IN), a), size(rate(t, r, BYTES_IN), b),
-			 size(rate(t, r, BYTES_OUT), c), human(r->records, d), size(r->bytes, e),
-			 r->now[SEGMENTS], r->out_of_sync, offline);
+		if (r->status.offline)
+			snprintf(offline, sizeof(offline), " (%u offline)",
+				 (unsigned)r->status.offline);
+		put_line(s, "%-24s %5u %8s %8s %8s %8s %8s %8.0f %u%s", r->name,
+			 (unsigned)r->status.partitions, human(rate(t, r, RECORDS_IN), a),
+			 size(rate(t, r, BYTES_IN), b), size(rate(t, r, BYTES_OUT), c),
+			 human((double)r->status.records, d), size((double)r->status.disk_bytes, e),
+			 r->now[SEGMENTS], (unsigned)r->status.under_replicated, offline);
 	}
 	if (busiest)
 		show_busiest(t, s, busiest);

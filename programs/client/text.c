@@ -1,5 +1,6 @@
 #include "programs/client/text.h"
 
+#include "lib/base/word_parse.h"
 #include "lib/record/json_text.h"
 
 size_t text_line_cnt(const struct buf *text)
@@ -25,6 +26,38 @@ struct word text_status_value(struct word line, const char *name)
 struct word text_status_state(struct word line)
 {
 	return text_status_value(line, "state");
+}
+
+static uint64_t list_cnt(struct word list)
+{
+	uint64_t cnt = list.len > 0;
+
+	for (size_t i = 0; i < list.len; i++)
+		cnt += list.text[i] == ',';
+	return cnt;
+}
+
+void status_sum_add(struct status_sum *s, struct word line)
+{
+	struct word state = text_status_state(line), local = text_status_value(line, "local_bytes");
+	uint64_t end = word_uint(text_value(line, "end")),
+		 size = word_uint(text_value(line, "size"));
+
+	s->partitions++;
+	s->replicas = list_cnt(text_value(line, "replicas"));
+	s->under_replicated += list_cnt(text_value(line, "isr")) < s->replicas;
+	s->offline += word_is(state, "offline");
+	s->stale += state.len && !word_is(state, "offline");
+	s->records += end - word_uint(text_value(line, "start"));
+	s->appended += end;
+	s->bytes += size;
+	s->disk_bytes += local.len ? word_uint(local) : size;
+	if (!text_status_value(line, "remote_bytes").len)
+		return;
+	s->is_tiered = true;
+	s->local_bytes += word_uint(local);
+	s->remote_bytes += word_uint(text_value(line, "remote_bytes"));
+	s->upload_lag_bytes += word_uint(text_value(line, "upload_lag_bytes"));
 }
 
 void word_put(struct word w, struct buf *out)
@@ -102,6 +135,47 @@ void text_put_lines(const struct buf *text, struct buf *out)
 		mark = ',';
 	}
 	buf_put_str(out, mark == '[' ? "[]" : "]");
+}
+
+/* Removes a value, and the text `end` after it, from the line. */
+static bool take_value(struct word *line, struct word end, bool is_last, struct word *ret)
+{
+	const char *at = is_last && !end.len ? line->text + line->len
+					     : memmem(line->text, line->len, end.text, end.len);
+
+	if (!at)
+		return false;
+	*ret = (struct word){ line->text, (size_t)(at - line->text) };
+	*line = (struct word){ at + end.len, line->len - ret->len - end.len };
+	return true;
+}
+
+bool text_put_shaped(struct word line, const char *shape, struct buf *out)
+{
+	size_t start = out->len;
+
+	buf_put_str(out, start && out->data[start - 1] != '[' ? "," : "");
+	for (char mark = '{'; *shape; mark = ',') {
+		const char *after = strchr(shape, '}') + 1;
+		struct word name = { shape + 1, (size_t)(after - shape) - 2 }, value;
+		bool is_number = word_take_prefix(&name, "#"),
+		     is_array = word_take_prefix(&name, "[");
+
+		shape = strchrnul(after, '{');
+		if (!take_value(&line, (struct word){ after, (size_t)(shape - after) }, !*shape,
+				&value) ||
+		    (is_number && !word_is_int(value))) {
+			out->len = start;
+			return false;
+		}
+		buf_printf(out, "%c\"%.*s\":", mark, (int)name.len, name.text);
+		if (is_number || is_array)
+			buf_printf(out, is_array ? "[%.*s]" : "%.*s", (int)value.len, value.text);
+		else
+			word_put(value, out);
+	}
+	buf_put_u8(out, '}');
+	return true;
 }
 
 void text_put_settings(const struct buf *text, struct buf *out)

@@ -81,7 +81,6 @@ bool call_compatibility_put(struct request *q, struct answer *a);
 bool call_compatibility_delete(struct request *q, struct answer *a);
 
 /* operations.c */
-bool call_operation_list(struct request *q, struct answer *a);
 bool call_reassign(struct request *q, struct answer *a);
 bool call_transaction_list(struct request *q, struct answer *a);
 
@@ -130,12 +129,11 @@ bool call_files(struct request *q, struct answer *a);
 /* At shutdown, lets the WebSockets end properly before libmicrohttpd shuts their sockets down. */
 void thin_clients_await_end(void);
 
-/* errors.c */
-bool call_errors(struct request *q, struct answer *a);
-
 /* cluster.c */
 bool call_cluster(struct request *q, struct answer *a);
 bool call_stats(struct request *q, struct answer *a);
+bool call_operation_list(struct request *q, struct answer *a);
+bool call_errors(struct request *q, struct answer *a);
 bool call_metrics(struct request *q, struct answer *a);
 bool call_problems(struct request *q, struct answer *a);
 bool call_health(struct request *q, struct answer *a);

@@ -1,9 +1,12 @@
-/* The cluster, metrics and health endpoints. */
+/* Endpoints for the state of the cluster: its brokers, operations, errors, metrics and health. */
 #include "programs/client/liveness.h"
 #include "programs/client/text.h"
 #include "programs/http/calls.h"
 
 #include <errno.h>
+
+#define ERRORS_DEFAULT 50U
+#define ERRORS_MAX 1000U
 
 bool call_cluster(struct request *q, struct answer *a)
 {
@@ -39,6 +42,66 @@ bool call_stats(struct request *q, struct answer *a)
 	buf_put_str(&a->body, "}\n");
 	buf_fini(&text);
 	return good;
+}
+
+/* Returns the position at which the last max lines start. */
+static size_t tail_of(const struct buf *text, uint64_t max)
+{
+	size_t pos = text->len;
+
+	while (pos && max--) {
+		const uint8_t *before = pos > 1 ? memrchr(text->data, '\n', pos - 1) : NULL;
+
+		pos = before ? (size_t)(before - text->data) + 1 : 0;
+	}
+	return pos;
+}
+
+/* Responds with {"NAME":[...]} for the last `max` lines of a file. A line takes the first of the
+ * shapes that it has, and is skipped if it has none. */
+static bool respond_with_lines(struct request *q, struct answer *a, const char *path,
+			       const char *name, const char *const *shapes, uint64_t max)
+{
+	struct buf text = { 0 };
+	bool good = mount_read(&q->http->mount, &text, &q->refusal, "%s", path);
+	struct word line;
+
+	buf_printf(&a->body, "{\"%s\":[", name);
+	for (size_t pos = tail_of(&text, max);
+	     good && !buf_err(&a->body) && text_line(&text, &pos, &line);)
+		for (const char *const *s = shapes; *s && !text_put_shaped(line, *s, &a->body);)
+			s++;
+	buf_put_str(&a->body, "]}\n");
+	buf_fini(&text);
+	return good;
+}
+
+bool call_operation_list(struct request *q, struct answer *a)
+{
+	static const char *const shapes[] = {
+		"{type} {#broker}@{address} refused: {error}",
+		"{type} {#broker}@{address}",
+		"{type} {#done} of {#total} partitions",
+		"{type} {#broker} {#done} of {#total} partitions",
+		"{type} {topic} {#partition} {[replicas} {#done} of {#total}",
+		NULL,
+	};
+
+	return respond_with_lines(q, a, "cluster/control", "operations", shapes, UINT64_MAX);
+}
+
+bool call_errors(struct request *q, struct answer *a)
+{
+	static const char *const shapes[] = {
+		"{timestamp} {errno} uid={#uid} pid={#pid} tid={#tid} {path}: {detail}",
+		/* The line was cut inside its path. */
+		"{timestamp} {errno} uid={#uid} pid={#pid} tid={#tid} {path}{detail}",
+		NULL,
+	};
+	uint64_t max;
+
+	return request_number(q, "max_errors", 1, ERRORS_MAX, ERRORS_DEFAULT, &max) &&
+	       respond_with_lines(q, a, "errors", "errors", shapes, max);
 }
 
 /* ---- Metrics ---- */
@@ -99,45 +162,12 @@ bool call_metrics(struct request *q, struct answer *a)
 
 /* ---- Health ---- */
 
-static void put_field(const char *start, struct word value, struct buf *out)
-{
-	buf_put_str(out, start);
-	word_put(value, out);
-}
-
-/* Converts a line of `health`: "LEVEL NAME OBJECT since=TIME: MESSAGE". */
-static void put_problem(struct word line, struct buf *out)
-{
-	struct word level, name, object, since, key;
-
-	if (!text_word(&line, &level) || !text_word(&line, &name) || !text_word(&line, &object) ||
-	    !text_word(&line, &since))
-		return;
-	/* A colon and a space separate the time from the message. */
-	since.len--;
-	text_split(since, &key, &since);
-	if (line.len && *line.text == ' ')
-		line = (struct word){ line.text + 1, line.len - 1 };
-	put_field(out->data[out->len - 1] == '[' ? "{\"level\":" : ",{\"level\":", level, out);
-	put_field(",\"name\":", name, out);
-	put_field(",\"object\":", object, out);
-	put_field(",\"since\":", since, out);
-	put_field(",\"detail\":", line, out);
-	buf_put_u8(out, '}');
-}
-
 bool call_problems(struct request *q, struct answer *a)
 {
-	struct buf text = { 0 };
-	bool good = mount_read(&q->http->mount, &text, &q->refusal, "health");
-	struct word line;
+	static const char *const shapes[] = { "{level} {name} {object} since={since}: {detail}",
+					      NULL };
 
-	buf_put_str(&a->body, "{\"problems\":[");
-	for (size_t pos = 0; good && !buf_err(&a->body) && text_line(&text, &pos, &line);)
-		put_problem(line, &a->body);
-	buf_put_str(&a->body, "]}\n");
-	buf_fini(&text);
-	return good;
+	return respond_with_lines(q, a, "health", "problems", shapes, UINT64_MAX);
 }
 
 static bool check_broker(struct request *q, bool needs_replicas)

@@ -1,4 +1,4 @@
-/* Endpoints for work in progress: partition moves, broker changes and open transactions. */
+/* Endpoints for work in progress: partition moves and open transactions. */
 #include "programs/client/text.h"
 #include "programs/http/calls.h"
 
@@ -7,77 +7,7 @@
 
 #include <errno.h>
 
-/* ---- cluster/control ---- */
-
-/* Appends "DONE of TOTAL" as two fields. */
-static void put_progress(struct word rest, struct buf *out)
-{
-	struct word done = { 0 }, total = { 0 };
-
-	text_word(&rest, &done);
-	text_word(&rest, &total);
-	text_word(&rest, &total);
-	buf_printf(out, ",\"done\":%llu,\"total\":%llu", (unsigned long long)word_uint(done),
-		   (unsigned long long)word_uint(total));
-}
-
-/* "ID@HOST:PORT [refused: REASON]" */
-static void put_addition(struct word broker, struct word rest, struct buf *out)
-{
-	const char *at = memchr(broker.text, '@', broker.len);
-	size_t len = at ? (size_t)(at - broker.text) : 0;
-	struct word refused;
-
-	buf_printf(out, ",\"broker\":%llu,\"address\":",
-		   (unsigned long long)word_uint((struct word){ broker.text, len }));
-	word_put((struct word){ broker.text + len + 1, broker.len - len - 1 }, out);
-	if (text_word(&rest, &refused) && rest.len) {
-		buf_put_str(out, ",\"error\":");
-		word_put((struct word){ rest.text + 1, rest.len - 1 }, out);
-	}
-}
-
-static void put_operation(struct word line, struct buf *out)
-{
-	struct word type, subject = { 0 }, partition, replicas;
-
-	if (!text_word(&line, &type) ||
-	    (!word_is(type, "rebalance") && !text_word(&line, &subject)))
-		return;
-	buf_put_str(out, out->data[out->len - 1] == '[' ? "{\"type\":" : ",{\"type\":");
-	word_put(type, out);
-	if (word_is(type, "add")) {
-		put_addition(subject, line, out);
-	} else if (word_is(type, "rebalance")) {
-		put_progress(line, out);
-	} else if (word_is(type, "drain")) {
-		buf_printf(out, ",\"broker\":%llu", (unsigned long long)word_uint(subject));
-		put_progress(line, out);
-	} else if (word_is(type, "reassign") && text_word(&line, &partition) &&
-		   text_word(&line, &replicas)) {
-		buf_put_str(out, ",\"topic\":");
-		word_put(subject, out);
-		buf_printf(out, ",\"partition\":%llu,\"replicas\":[%.*s]",
-			   (unsigned long long)word_uint(partition), (int)replicas.len,
-			   replicas.text);
-		put_progress(line, out);
-	}
-	buf_put_u8(out, '}');
-}
-
-bool call_operation_list(struct request *q, struct answer *a)
-{
-	struct buf text = { 0 };
-	struct word line;
-	bool good = mount_read(&q->http->mount, &text, &q->refusal, "cluster/control");
-
-	buf_put_str(&a->body, "{\"operations\":[");
-	for (size_t pos = 0; good && !buf_err(&a->body) && text_line(&text, &pos, &line);)
-		put_operation(line, &a->body);
-	buf_put_str(&a->body, "]}\n");
-	buf_fini(&text);
-	return good;
-}
+/* ---- Reassignments ---- */
 
 /* Converts an array of node IDs to "1,2,3". */
 static void take_replicas(struct scan *s, struct buf *out)

@@ -129,38 +129,24 @@ bool call_topic_get(struct request *q, struct answer *a)
 	return put_topic(q, q->name, true, &a->body);
 }
 
-/* Totals over one topic's lines in cluster/partitions. */
-struct sum {
-	struct word topic, internal, link;
-	uint64_t partitions, replicas, under_replicated, offline, stale, records, appended, bytes;
-	bool is_tiered;
-	uint64_t local_bytes, remote_bytes, upload_lag_bytes;
-};
-
-static uint64_t list_cnt(struct word list)
+static bool is_internal(struct word line, const char *name)
 {
-	uint64_t cnt = list.len > 0;
-
-	for (size_t i = 0; i < list.len; i++)
-		cnt += list.text[i] == ',';
-	return cnt;
-}
-
-static bool is_internal(const struct sum *s, const char *name)
-{
-	if (s->internal.len)
-		return word_is(s->internal, "true");
+	if (text_status_value(line, "internal").len)
+		return word_is(text_status_value(line, "internal"), "true");
 	return topic_name_is_internal(name) || !strcmp(name, TRANSACTION_DATA_TOPIC) ||
 	       !strcmp(name, PRODUCER_SHARDS_TOPIC);
 }
 
-/* Checks the user's permission through `check`, unless that is NULL. */
-static void put_sum(const struct sum *s, const struct mount *check, struct buf *out)
+/* `first` is the topic's first line. Checks the user's permission through `check`, unless that is
+ * NULL. */
+static void put_sum(const struct status_sum *s, struct word first, const struct mount *check,
+		    struct buf *out)
 {
+	struct word topic = text_value(first, "topic");
 	char name[TOPIC_NAME_MAX + 1];
 
-	snprintf(name, sizeof(name), "%.*s", (int)s->topic.len, s->topic.text);
-	if (!s->partitions || is_internal(s, name))
+	snprintf(name, sizeof(name), "%.*s", (int)topic.len, topic.text);
+	if (!s->partitions || is_internal(first, name))
 		return;
 	buf_put_str(out, out->data[out->len - 1] == '[' ? "" : ",");
 	buf_printf(out, "{\"topic\":\"%s\",\"num_partitions\":%llu", name,
@@ -181,28 +167,16 @@ static void put_sum(const struct sum *s, const struct mount *check, struct buf *
 			   ",\"local_bytes\":%llu,\"remote_bytes\":%llu,\"upload_lag_bytes\":%llu",
 			   (unsigned long long)s->local_bytes, (unsigned long long)s->remote_bytes,
 			   (unsigned long long)s->upload_lag_bytes);
-	put_link(s->link, out);
+	put_link(text_status_value(first, "mirror"), out);
 	buf_put_u8(out, '}');
-}
-
-static void add_tiers(struct sum *s, struct word line)
-{
-	struct word remote = text_status_value(line, "remote_bytes");
-
-	if (!remote.len)
-		return;
-	s->is_tiered = true;
-	s->local_bytes += word_uint(text_value(line, "local_bytes"));
-	s->remote_bytes += word_uint(remote);
-	s->upload_lag_bytes += word_uint(text_value(line, "upload_lag_bytes"));
 }
 
 bool call_topic_list(struct request *q, struct answer *a)
 {
-	struct sum sum = { .topic.text = "" };
+	struct word line, first = word_of("");
+	struct status_sum sum = { 0 };
 	struct buf text, *out = &a->body;
 	const struct mount *check;
-	struct word line;
 	bool is_checked;
 	size_t pos = 0;
 
@@ -216,29 +190,15 @@ bool call_topic_list(struct request *q, struct answer *a)
 	}
 	buf_put_str(out, "{\"topics\":[");
 	while (!buf_err(out) && text_line(&text, &pos, &line)) {
-		struct word topic = text_value(line, "topic");
-		struct word state = text_status_state(line);
-		uint64_t replicas = list_cnt(text_value(line, "replicas"));
-
-		if (topic.len != sum.topic.len || memcmp(topic.text, sum.topic.text, topic.len)) {
-			put_sum(&sum, check, out);
-			sum = (struct sum){ .topic = topic,
-					    .internal = text_status_value(line, "internal"),
-					    .link = text_status_value(line, "mirror") };
+		if (word_compare(text_value(line, "topic"), text_value(first, "topic"))) {
+			put_sum(&sum, first, check, out);
+			sum = (struct status_sum){ 0 };
+			first = line;
 		}
-		sum.partitions++;
-		sum.replicas = replicas;
-		sum.under_replicated += list_cnt(text_value(line, "isr")) < replicas;
-		sum.offline += word_is(state, "offline");
-		sum.stale += state.len && !word_is(state, "offline");
-		sum.records +=
-			word_uint(text_value(line, "end")) - word_uint(text_value(line, "start"));
-		sum.appended += word_uint(text_value(line, "end"));
-		sum.bytes += word_uint(text_value(line, "size"));
-		add_tiers(&sum, line);
+		status_sum_add(&sum, line);
 	}
 	if (!buf_err(out))
-		put_sum(&sum, check, out);
+		put_sum(&sum, first, check, out);
 	buf_put_str(out, "]}\n");
 	buf_fini(&text);
 	return true;
