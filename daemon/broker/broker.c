@@ -644,9 +644,14 @@ static bool goes_on(struct broker *b)
 
 int broker_take_up(struct broker *b, char *sentence)
 {
+	struct relay *relay = b->host.options->relay;
 	bool is_same = goes_on(b);
+	/* A failover is like a crash: the previous coordinator's last writes may be lost. */
+	bool is_clean = !b->host.cluster && (b->host.report.clean || is_same);
 	int r = b->host.parts->is_rejoining ? 0 : broker_sweep(b);
 
+	b->host.has_kept_files = !b->host.cluster && relay && relay->device >= 0;
+	b->host.group_serials = relay ? &relay->m->groups : NULL;
 	serials_settle(&b->host.topics);
 	if (!r && b->orphans) {
 		snprintf(sentence, SENTENCE_MAX,
@@ -659,8 +664,7 @@ int broker_take_up(struct broker *b, char *sentence)
 	if (!r && !b->host.cluster && !is_same && !b->follower)
 		r = register_broker(b, sentence);
 	if (!r)
-		r = coordinator_open(&b->host, b->host.report.clean || is_same, &queue_hooks,
-				     &b->host.groups, sentence);
+		r = coordinator_open(&b->host, is_clean, &queue_hooks, &b->host.groups, sentence);
 	if (!r)
 		r = producers_open(&b->host, &b->host.producers, sentence);
 	if (!r)

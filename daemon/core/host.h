@@ -125,8 +125,12 @@ struct host {
 	/* This broker's membership. */
 	struct store_open_report report;
 	uint64_t incarnation;
-	bool ready;	 /* its registration has been applied */
-	bool is_removed; /* it was removed from the cluster, and exits */
+	bool ready; /* its registration has been applied */
+	/* This single broker has inherited open files from its previous process. In a cluster, the
+	 * mounts reopen their files instead. */
+	bool has_kept_files;
+	struct serials_kept *group_serials; /* borrowed memory that outlives the process, or NULL */
+	bool is_removed;		    /* it was removed from the cluster, and exits */
 	struct kafka_place kafka;
 	struct limiter limiter;
 	struct memory memory;

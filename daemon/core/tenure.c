@@ -3,6 +3,7 @@
 #include "lib/base/time/backoff.h"
 
 #include <errno.h>
+#include <stdio.h>
 
 /* The delay before the next load, while remote reads are in flight. */
 #define POLL_MS 20
@@ -76,7 +77,7 @@ static void take_over(struct tenure *t, int64_t term)
 	t->term = term;
 	t->load_cnt++;
 	since = parts_begin(parts, t->since);
-	r = t->ops->load(t, message);
+	r = t->ops->load(t, message) ?: t->ops->take_over(t, message);
 	parts_begin(parts, since);
 	if (!r) {
 		t->since = 0;
@@ -119,4 +120,74 @@ void tenure_step(struct tenure *t)
 	first = t->topic->parts[t->first];
 	if (!t->syncs_first || part_sync_copies(first, part_written(first)))
 		take_over(t, term);
+}
+
+/* ---- The log ---- */
+
+bool tenure_may_write(const struct be_partition *log)
+{
+	return !log->replica || part_is_led(log);
+}
+
+bool tenure_needs_proof(const struct be_partition *log)
+{
+	return log->replica;
+}
+
+int tenure_open_log(struct host *host, const char *topic, uint32_t partition,
+		    struct be_partition **ret)
+{
+	struct be_topic *t = host_topic_find(host, topic);
+	struct be_why why;
+
+	if (!t)
+		return -ENOENT;
+	PRE(t->internal && partition < t->part_cnt);
+	*ret = t->parts[partition];
+	return part_open_now(*ret, &why);
+}
+
+int tenure_append(struct be_partition *log, const struct record *recs, uint32_t cnt,
+		  const struct part_origin *label, int64_t *ret_offset)
+{
+	struct part_origin from = label ? *label : (struct part_origin){ 0 };
+	struct part_appended done;
+	struct be_why why;
+	int r;
+
+	if (!tenure_may_write(log))
+		return -EHOSTUNREACH;
+	from.is_own = true;
+	why.text[0] = 0;
+	r = part_append(log, PART_RECORDS(recs, cnt), &from, NULL, &done, &why);
+	if (r)
+		return r;
+	/* The leader stores the records at once, so tenure_await() covers them. */
+	POST(!done.is_provisional && done.offset + cnt == part_written(log));
+	if (ret_offset)
+		*ret_offset = done.offset;
+	return 0;
+}
+
+int tenure_await(struct be_partition *log, enum part_until until, struct completion *token)
+{
+	return part_await(log, until, part_written(log), token);
+}
+
+int tenure_replay(struct be_partition *log, tenure_visit_fn *visit, void *ctx, char *message)
+{
+	struct part_cursor cursor;
+	struct part_reading got;
+	enum part_result result;
+	int r = 0;
+
+	part_cursor_init(&cursor, CURSOR_PASSES_DAMAGE, NULL);
+	part_cursor_seek(&cursor, log, 0, INT64_MAX);
+	while (!r && (result = part_cursor_next(&cursor, &got)) != READ_END)
+		r = got.err ?: visit(ctx, &got, result == READ_DAMAGED);
+	if (r && message)
+		snprintf(message, SENTENCE_MAX, "%.100s partition %u at offset %lld: %.200s",
+			 log->topic->name, log->number, (long long)got.from,
+			 got.err ? got.why.text : log_errno_name(r));
+	return r;
 }

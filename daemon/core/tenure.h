@@ -1,5 +1,13 @@
 /*
- * State that follows the leader of an internal topic's partitions.
+ * The state log of the coordinators. Groups, queues, transactions and producers keep their state in
+ * memory, and record each change in a partition of a compacted internal topic. This file has all
+ * that they need to know about that log, so that they work alike with and without a cluster:
+ *
+ *   tenure_step()     loads the state when this broker becomes the leader, and unloads it
+ * afterwards tenure_replay()   reads the records for that load tenure_append()   records a change,
+ * unless another broker may have taken over tenure_await()    waits until every later coordinator
+ * would load the changes so far tenure_needs_proof()  says whether a response needs a new record to
+ * confirm the leadership
  *
  * A broker *holds* a tenure while it leads all of the tenure's partitions and has loaded their
  * records. After any election, another broker may have written in between, so the state is unloaded
@@ -9,6 +17,7 @@
 #define TOPICFS_DAEMON_HOST_TENURE_H
 
 #include "daemon/core/host.h"
+#include "replication/part_cursor.h"
 
 struct tenure;
 
@@ -20,6 +29,8 @@ struct tenure_ops {
 	/* Blocks. After -EAGAIN, remote reads are in flight and the call is repeated. `message` has
 	 * SENTENCE_MAX bytes. In a cluster, unload() follows any failure. */
 	int (*load)(struct tenure *t, char *message);
+	/* Follows load() after an election, and fails in the same way. A single broker has none. */
+	int (*take_over)(struct tenure *t, char *message);
 	void (*unload)(struct tenure *t);
 };
 
@@ -48,6 +59,32 @@ void tenure_step(struct tenure *t);
 void tenure_resign(struct tenure *t);
 /* The broker that holds the tenure, or 0 if there is none at the moment. */
 uint32_t tenure_node(const struct tenure *t);
+
+/* Whether this broker may write the log. A deposed coordinator unloads its state only at the end of
+ * the round. Until then, its records would follow those of its successor. */
+bool tenure_may_write(const struct be_partition *log);
+/* Opens a partition of an internal topic, and blocks. Fails with -ENOENT if the topic does not
+ * exist yet, or like part_open_now(). *ret is set in the second case too. */
+MUST_CHECK int tenure_open_log(struct host *host, const char *topic, uint32_t partition,
+			       struct be_partition **ret);
+/* Appends one batch to an open log. Fails with -EHOSTUNREACH unless tenure_may_write(). `label` is
+ * NULL or an ORIGIN_PRODUCER, and ret_offset may be NULL. */
+MUST_CHECK int tenure_append(struct be_partition *log, const struct record *recs, uint32_t cnt,
+			     const struct part_origin *label, int64_t *ret_offset);
+/* part_await() for all records so far. tenure_resign() fails the token with -EHOSTUNREACH. */
+MUST_CHECK int tenure_await(struct be_partition *log, enum part_until until,
+			    struct completion *token);
+/* Whether another broker can have taken over unnoticed. Only a new record that becomes durable
+ * proves otherwise, so a response that changes nothing must then append one and await it. */
+bool tenure_needs_proof(const struct be_partition *log);
+
+/* Receives the records of one batch. If is_damaged, [got->from, got->to) is corrupt beyond repair,
+ * and `got` has the records whose keys are intact, if any. */
+typedef int tenure_visit_fn(void *ctx, const struct part_reading *got, bool is_damaged);
+/* Passes the whole log to `visit`, and stops at the first error. `message` may be NULL, or receives
+ * the place and the cause in SENTENCE_MAX bytes. */
+MUST_CHECK int tenure_replay(struct be_partition *log, tenure_visit_fn *visit, void *ctx,
+			     char *message);
 
 /* The name of its topic, which need not exist yet. */
 static inline const char *tenure_topic_name(const struct tenure *t)

@@ -1,5 +1,4 @@
 #include "daemon/coordinators/groups/coordinator_watch.h"
-#include "fusefs/restart/relay.h"
 
 #include "lib/base/fund.h"
 #include "lib/base/name.h"
@@ -721,13 +720,12 @@ int coordinator_open(struct host *host, bool clean, const struct queue_hooks *ho
 	coord_probes_init(c);
 	coord_watch_start(c);
 	host->groups = c;
-	if (host->options->relay)
-		serials_keep(&c->by_serial, &host->options->relay->m->groups);
+	if (host->group_serials)
+		serials_keep(&c->by_serial, host->group_serials);
 	for (uint32_t i = 0; i < metadata_group_cnt(md); i++)
 		add(c, metadata_group_at(md, i));
 	serials_settle(&c->by_serial);
-	/* A failover is like a crash: the previous coordinator's last writes may be lost. */
-	c->is_clean = clean && !host->cluster;
+	c->is_clean = clean;
 	coord_set_shards(c, 1);
 	r = tenure_open(c->shards, sentence);
 	if (r) {

@@ -142,16 +142,19 @@ static void unload(struct tenure *shard)
 static int load(struct tenure *shard, char *message)
 {
 	struct coordinator *c = shard->host->groups;
-	uint32_t cnt = 0;
-	int r;
 
 	if (shard->term < c->first_term)
 		return -EAGAIN;
 	c->placing_ms = shard->began_ms;
-	r = coord_load(c, shard, c->is_clean, message);
-	if (r || !c->host->cluster)
-		return r;
-	r = c->host->ops->on_groups_loaded(c->host, shard->first, message);
+	return coord_load(c, shard, c->is_clean, message);
+}
+
+static int take_over(struct tenure *shard, char *message)
+{
+	struct coordinator *c = shard->host->groups;
+	int r = c->host->ops->on_groups_loaded(c->host, shard->first, message);
+	uint32_t cnt = 0;
+
 	for (uint32_t i = 0; i < c->group_cnt; i++)
 		cnt += coord_shard(c, c->groups[i]) == shard;
 	if (!r)
@@ -166,6 +169,7 @@ void coord_set_shards(struct coordinator *c, uint32_t cnt)
 					       .object = "groups",
 					       .role = "group coordinator",
 					       .load = load,
+					       .take_over = take_over,
 					       .unload = unload };
 
 	c->shards = fund_realloc(c->shards, cnt, sizeof(*c->shards));

@@ -358,9 +358,6 @@ MUST_CHECK int coord_write_tombstone(struct coordinator *c, struct coord_group *
 				     uint32_t partition);
 /* The group's partition of __consumer_offsets, opened. -ENOENT: the topic is not there. */
 MUST_CHECK int coord_home(struct coordinator *c, struct coord_group *g, struct be_partition **ret);
-/* The same, but fails with -EHOSTUNREACH unless this broker may append to the partition's log. */
-MUST_CHECK int coord_writable_home(struct coordinator *c, struct coord_group *g,
-				   struct be_partition **ret);
 /* Where the log of p begins and ends, where that is known without opening it. */
 bool coord_knows_ends(struct be_partition *p, int64_t *ret_start, int64_t *ret_end);
 /* The same; it is opened where nothing else tells. -EAGAIN: it is being recovered. */

@@ -1,6 +1,5 @@
 /* Loads the groups of a shard from __consumer_offsets, at startup or after a failover. */
 #include "daemon/coordinators/groups/coordinator_impl.h"
-#include "fusefs/restart/relay.h"
 
 #include <errno.h>
 #include <search.h>
@@ -9,6 +8,7 @@
 
 struct loader {
 	struct coordinator *c;
+	struct be_partition *log; /* that is being read */
 	struct coord_damage damage;
 	struct buf intents; /* struct open_intent */
 	struct list ghosts;
@@ -273,13 +273,13 @@ static int load_record(struct loader *l, struct be_partition *home, const struct
 
 /* Loads the records of one read. Corruption that no replica can repair is reported, and the keys
  * and tombstones in it are used if they are intact. */
-static int load_reading(struct loader *l, struct be_partition *p, enum part_result result,
-			const struct part_reading *got)
+static int load_reading(void *ctx, const struct part_reading *got, bool is_damaged)
 {
-	bool is_damaged = result == READ_DAMAGED;
-	int r = got->err;
+	struct loader *l = ctx;
+	struct be_partition *p = l->log;
+	int r = 0;
 
-	if (!r && is_damaged)
+	if (is_damaged)
 		coord_damage_found(l->c, &l->damage, p, got->from, got->to);
 	for (uint32_t i = 0; !r && i < got->cnt; i++)
 		r = load_record(l, p, &got->recs[i],
@@ -296,24 +296,13 @@ static int load_reading(struct loader *l, struct be_partition *p, enum part_resu
 
 static int load_partition(struct loader *l, struct be_partition *p, char *sentence)
 {
-	struct part_cursor cursor;
-	struct part_reading got;
-	enum part_result result;
-	int r = part_open_now(p, &got.why);
+	struct be_why why;
+	int r = part_open_now(p, &why);
 
-	if (r) {
-		snprintf(sentence, SENTENCE_MAX, "%.300s", got.why.text);
-		return r;
-	}
-	part_cursor_init(&cursor, CURSOR_PASSES_DAMAGE, NULL);
-	part_cursor_seek(&cursor, p, 0, INT64_MAX);
-	while (!r && (result = part_cursor_next(&cursor, &got)) != READ_END)
-		r = load_reading(l, p, result, &got);
 	if (r)
-		snprintf(sentence, SENTENCE_MAX,
-			 OFFSETS_TOPIC " partition %u at offset %lld: %.200s", p->number,
-			 (long long)got.from, got.err ? got.why.text : log_errno_name(r));
-	return r;
+		snprintf(sentence, SENTENCE_MAX, "%.300s", why.text);
+	l->log = p;
+	return r ? r : tenure_replay(p, load_reading, l, sentence);
 }
 
 /* Offsets of topics that are gone: their deletion and these nulls are two steps. */
@@ -391,7 +380,7 @@ static void raise_generation(const struct coordinator *c, struct coord_group *g,
 	beyond = MAX(beyond, c->host->incarnation * GENERATIONS_PER_LIFE);
 	/* Two brokers can have the same incarnation, and the previous coordinator's raise may not
 	 * have been replicated. The leader epoch therefore selects the range. */
-	if (c->host->cluster) {
+	if (tenure_needs_proof(home)) {
 		uint64_t range = beyond / GENERATIONS_PER_LIFE + 1;
 
 		range += ((uint64_t)part_epoch(home) - range) % EPOCHS_PER_CYCLE;
@@ -410,7 +399,7 @@ static void raise_generation(const struct coordinator *c, struct coord_group *g,
  * leader epoch of the group's log therefore has its own range of IDs. */
 static void skip_lost_ids(struct coord_group *g, const struct be_partition *home)
 {
-	group_raise_ids(g->core, (uint64_t)MAX(part_epoch(home), 0) * MEMBER_IDS_PER_EPOCH);
+	group_raise_ids(g->core, (uint64_t)MAX(part_leader_epoch(home), 0) * MEMBER_IDS_PER_EPOCH);
 }
 
 void coord_drop_absent(struct coordinator *c, struct coord_group *g)
@@ -426,12 +415,6 @@ void coord_drop_absent(struct coordinator *c, struct coord_group *g)
 		group_leave(g->core, c->host->mono_us / 1000, v.slot);
 		coord_touch(c, g);
 	}
-}
-
-/* Whether the members' files have outlived the previous broker process. */
-static bool keeps_files(const struct host *host)
-{
-	return !host->cluster && host->options->relay && host->options->relay->device >= 0;
 }
 
 int coord_load(struct coordinator *c, const struct tenure *shard, bool clean, char *sentence)
@@ -457,10 +440,9 @@ int coord_load(struct coordinator *c, const struct tenure *shard, bool clean, ch
 		r = coord_roster_load(c, g);
 		if (r)
 			break;
-		if (c->host->cluster)
-			skip_lost_ids(g, coord_home_of(t, g));
+		skip_lost_ids(g, coord_home_of(t, g));
 		awaits = coord_await_members(c, g);
-		if (!keeps_files(c->host))
+		if (!c->host->has_kept_files)
 			coord_drop_absent(c, g);
 		r = drop_orphans(c, g);
 		if (!r)

@@ -33,17 +33,6 @@ int coord_home(struct coordinator *c, struct coord_group *g, struct be_partition
 	return part_open_now(g->home, &why);
 }
 
-int coord_writable_home(struct coordinator *c, struct coord_group *g, struct be_partition **ret)
-{
-	int r = coord_home(c, g, ret);
-
-	/* A deposed coordinator unloads the group only at the end of the round. Until then, its
-	 * records would follow those of its successor, and its replica may already be deleted. */
-	if (!r && (g->is_quarantined || (c->host->cluster && !part_is_led(*ret))))
-		return -EHOSTUNREACH;
-	return r;
-}
-
 bool coord_knows_ends(struct be_partition *p, int64_t *ret_start, int64_t *ret_end)
 {
 	bool is_known = part_has_ends(p);
@@ -65,14 +54,12 @@ int coord_ends(struct be_partition *p, int64_t *ret_start, int64_t *ret_end, str
 static int append_labeled(struct coordinator *c, struct coord_group *g, const struct record *recs,
 			  uint32_t cnt, const struct part_origin *label)
 {
-	struct part_origin from = label ? *label : (struct part_origin){ 0 };
-	struct part_appended done;
 	struct be_partition *home;
-	struct be_why why = { 0 };
-	int r = coord_writable_home(c, g, &home);
+	int r = coord_home(c, g, &home);
 
-	from.is_own = true;
-	return r ? r : part_append(home, PART_RECORDS(recs, cnt), &from, NULL, &done, &why);
+	if (!r && g->is_quarantined)
+		return -EHOSTUNREACH;
+	return r ? r : tenure_append(home, recs, cnt, label, NULL);
 }
 
 int coord_append(struct coordinator *c, struct coord_group *g, struct record *recs, uint32_t cnt)
@@ -238,8 +225,7 @@ int coord_write_labeled(struct coordinator *c, struct coord_group *g,
 			const struct record *others, uint32_t other_cnt,
 			const struct part_origin *label)
 {
-	struct be_partition *home;
-	int r = coord_writable_home(c, g, &home);
+	int r = 0;
 
 	/* Recovery takes a labeled batch as proof of all its offsets, so only the last one is. */
 	for (uint32_t n; !r && (n = fitting_cnt(offsets, cnt)) < cnt; offsets += n, cnt -= n)

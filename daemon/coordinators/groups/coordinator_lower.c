@@ -148,7 +148,7 @@ static int lower(struct coordinator *c, struct coord_group *g, const struct grou
 	}
 	/* Either the records are stored here but not known to be committed, or the leader has not
 	 * changed since the commit and this replica is only behind. */
-	if (c->host->cluster && found->offset > end &&
+	if (p->replica && found->offset > end &&
 	    (found->offset <= part_written(p) || found->leader_epoch >= part_epoch(p))) {
 		c->may_be_ahead = true;
 		return 0;

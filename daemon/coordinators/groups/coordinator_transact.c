@@ -156,9 +156,9 @@ static int decode(struct coordinator *c, struct coord_group *g, struct cursor *c
 		if (!t || partition >= t->part_cnt ||
 		    is_passed(g, t->parts[partition], k.order, from))
 			continue;
-		/* A log that has lost its end goes on there. In a cluster more may be there than is
+		/* A log that has lost its end goes on there. Other replicas may have more than is
 		 * known here. */
-		if (c->host->cluster)
+		if (t->parts[partition]->replica)
 			c->may_be_ahead = true;
 		else if (!k.is_past_end && coord_knows_ends(t->parts[partition], &start, &end) &&
 			 k.offset > end)

@@ -357,9 +357,8 @@ int producers_begin(struct producers *all, struct producer *p)
 	p->s.safe = p->mark = p->s.at;
 	r = producers_write_record(all, p, false);
 	/* The record becomes durable no later than the first lines. */
-	if (!r && !all->host->cluster)
-		r = store_fsync(all->host->store, all->home->log, all->host->now_ms,
-				completion_id(NULL));
+	if (!r)
+		r = tenure_await(all->home, PART_STABLE, NULL);
 	return r == -EINPROGRESS ? 0 : r;
 }
 
@@ -368,9 +367,7 @@ void producers_set_dirty(struct producers *all, struct producer *p)
 	if (!list_is_empty(&p->dirty))
 		return;
 	if (list_is_empty(&all->dirty))
-		all->write_ms =
-			all->host->mono_us / 1000 +
-			(all->host->cluster ? PRODUCERS_SHARED_WRITE_MS : PRODUCERS_WRITE_MS);
+		all->write_ms = producers_write_due_ms(all);
 	list_put(&all->dirty, &p->dirty);
 }
 

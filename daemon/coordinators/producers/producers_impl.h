@@ -305,7 +305,9 @@ MUST_CHECK int producers_load_piece(struct producers *all, const struct record *
 /* Appends the tail, followed by len bytes that end in a newline. */
 MUST_CHECK int producers_append_lines(struct producers *all, struct producer *p, const char *data,
 				      size_t len, bool may_defer, struct be_why *why);
-/* Opens all->home for writing. */
+/* When a record that becomes outdated now must be written. */
+int64_t producers_write_due_ms(const struct producers *all);
+/* Opens all->home. */
 MUST_CHECK int producers_open_home(struct producers *all);
 /* Marks the producer's state as current up to the end of its partition's log. */
 void producers_mark_current(struct producer *p);

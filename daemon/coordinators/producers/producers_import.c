@@ -45,8 +45,7 @@ static void end_import(struct producers *all)
 /* Another leader may have finished the import, and its newer records must not be overwritten. */
 static bool is_deposed(const struct producers *all)
 {
-	return all->host->cluster &&
-	       (!part_is_led(all->home) || part_leader_epoch(all->home) != all->import_epoch);
+	return !tenure_may_write(all->home) || part_leader_epoch(all->home) != all->import_epoch;
 }
 
 static void on_fenced(struct completion *token, int err, const struct be_why *why)
@@ -68,7 +67,7 @@ static int open_source(struct producer_shards *shards)
 	struct be_why why;
 	int r;
 
-	if (!shards->host->cluster) {
+	if (!tenure_needs_proof(m->source)) {
 		r = part_open_now(m->source, &why);
 		m->end = r ? 0 : part_view(m->source)->end;
 		return r;
@@ -93,7 +92,6 @@ static int open_source(struct producer_shards *shards)
 static int copy_record(struct producer_shards *shards, struct record rec)
 {
 	char name[NODE_NAME_MAX + 1];
-	struct part_appended done;
 	struct producers *all;
 	struct be_topic *t;
 	uint8_t topic_id[16];
@@ -108,7 +106,7 @@ static int copy_record(struct producer_shards *shards, struct record rec)
 	if (!all || !all->is_importing || rec.offset < all->import_off)
 		return 0;
 	rec.offset = -1;
-	return part_append_own(all->home, &rec, 1, &done);
+	return tenure_append(all->home, &rec, 1, NULL, NULL);
 }
 
 /* Copies from *off, and advances it. Returns 0 at the end, or after STEP_BATCHES batches. */
@@ -138,9 +136,8 @@ int producers_write_marker(struct producers *all)
 			      .value = (const uint8_t *)"",
 			      .timestamp_ms = all->host->now_ms,
 			      .offset = -1 };
-	struct part_appended done;
 
-	return part_append_own(all->home, &rec, 1, &done);
+	return tenure_append(all->home, &rec, 1, NULL, NULL);
 }
 
 /* Advances the imports by one step. */
@@ -201,7 +198,6 @@ int producers_import_now(struct producer_shards *shards, char *message)
 {
 	int r = 0;
 
-	PRE(!shards->host->cluster);
 	while (!r && shards->import.cnt)
 		r = advance(shards);
 	if (r)

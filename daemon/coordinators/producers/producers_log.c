@@ -15,26 +15,10 @@
 
 /* ---- Records ---- */
 
-static int find_home(struct producers *all)
-{
-	struct be_why why;
-
-	if (!all->home) {
-		struct be_topic *t = host_topic_find(all->host, tenure_topic_name(&all->tenure));
-
-		if (!t)
-			return -ENOENT;
-		all->home = t->parts[all->tenure.first];
-	}
-	return part_open_now(all->home, &why);
-}
-
 int producers_open_home(struct producers *all)
 {
-	int r = find_home(all);
-
-	/* A former coordinator must not write. */
-	return !r && all->host->cluster && !part_is_led(all->home) ? -EHOSTUNREACH : r;
+	return tenure_open_log(all->host, tenure_topic_name(&all->tenure), all->tenure.first,
+			       &all->home);
 }
 
 void producers_mark_current(struct producer *p)
@@ -128,6 +112,12 @@ int producers_write_record(struct producers *all, struct producer *p, bool is_en
 	return 0;
 }
 
+int64_t producers_write_due_ms(const struct producers *all)
+{
+	return all->host->mono_us / 1000 +
+	       (all->host->cluster ? PRODUCERS_SHARED_WRITE_MS : PRODUCERS_WRITE_MS);
+}
+
 void producers_write_dirty(struct producers *all)
 {
 	LIST_FOREACH_SAFE(pos, tmp, &all->dirty) {
@@ -140,8 +130,7 @@ void producers_write_dirty(struct producers *all)
 		if (r)
 			break;
 	}
-	all->write_ms = all->host->mono_us / 1000 +
-			(all->host->cluster ? PRODUCERS_SHARED_WRITE_MS : PRODUCERS_WRITE_MS);
+	all->write_ms = producers_write_due_ms(all);
 }
 
 /* ---- Loading ---- */
@@ -224,27 +213,32 @@ static void report_corruption(struct producers *all, const struct part_reading *
 		  (long long)got->from, (long long)got->to);
 }
 
-static int load_all(struct producers *all)
+struct loader {
+	struct producers *all;
+	bool is_corrupt;
+};
+
+static int load_reading(void *ctx, const struct part_reading *got, bool is_damaged)
 {
-	struct part_cursor cursor;
-	struct part_reading got;
-	enum part_result result;
-	bool is_corrupt = false;
+	struct loader *l = ctx;
 	int r = 0;
 
+	l->is_corrupt |= is_damaged;
+	if (is_damaged)
+		report_corruption(l->all, got);
+	for (uint32_t i = 0; !r && !is_damaged && i < got->cnt; i++)
+		r = load_record(l->all, &got->recs[i]);
+	return r;
+}
+
+static int load_all(struct producers *all)
+{
+	struct loader l = { .all = all };
+	int r;
+
 	all->is_imported = false;
-	part_cursor_init(&cursor, CURSOR_PASSES_DAMAGE, NULL);
-	part_cursor_seek(&cursor, all->home, 0, part_view(all->home)->end);
-	while (!r && (result = part_cursor_next(&cursor, &got)) != READ_END) {
-		r = got.err;
-		if (!r && result == READ_DAMAGED) {
-			is_corrupt = true;
-			report_corruption(all, &got);
-		}
-		for (uint32_t i = 0; !r && result == READ_RECORDS && i < got.cnt; i++)
-			r = load_record(all, &got.recs[i]);
-	}
-	if (r || !is_corrupt || all->is_imported || all == &all->shards->first)
+	r = tenure_replay(all->home, load_reading, &l, NULL);
+	if (r || !l.is_corrupt || all->is_imported || all == &all->shards->first)
 		return r;
 	/* The marker may have been in the corrupt range. Another import would replace the records
 	 * with outdated ones. */
@@ -255,7 +249,7 @@ static int load_all(struct producers *all)
 int producers_load(struct producers *all, char *sentence)
 {
 	bool was = part_may_block(all->host->parts, true);
-	int r = find_home(all);
+	int r = producers_open_home(all);
 
 	if (!r)
 		r = load_all(all);

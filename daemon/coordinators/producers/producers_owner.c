@@ -27,7 +27,7 @@
 
 int producers_own(const struct producers *all, struct be_why *why)
 {
-	if (!all->host->cluster || all->term >= 0)
+	if (tenure_is_held(&all->tenure))
 		return 0;
 	snprintf(why->text, sizeof(why->text),
 		 "no broker is the producer coordinator; retry later");

@@ -63,8 +63,14 @@ static int load(struct tenure *t, char *message)
 		producers_import_begin(all);
 		return -EAGAIN;
 	}
-	if (r || !all->host->cluster)
-		return r;
+	return r;
+}
+
+static int take_over(struct tenure *t, char *message)
+{
+	struct producers *all = CONTAINER_OF(t, struct producers, tenure);
+	bool is_spread = all != &all->shards->first;
+
 	all->term = (int32_t)t->term + (is_spread ? TERM_SPREAD : 0);
 	/* Sessions of this term are higher than those of all earlier coordinators. */
 	all->session = MAX(all->session, (uint64_t)all->term << 32);
@@ -84,11 +90,13 @@ static const struct tenure_ops first_ops = { .topic = PRODUCERS_TOPIC,
 					     .role = "producer coordinator",
 					     .pause_ms = PLACE_MS,
 					     .load = load,
+					     .take_over = take_over,
 					     .unload = unload };
 static const struct tenure_ops spread_ops = { .object = "producers",
 					      .role = "producer coordinator",
 					      .pause_ms = PLACE_MS,
 					      .load = load,
+					      .take_over = take_over,
 					      .unload = unload };
 
 static void shard_init(struct producers *all, struct producer_shards *shards,

@@ -81,7 +81,6 @@ int producers_write_tail(struct producers *all, struct producer *p)
 	struct buf *value = &all->shards->scratch;
 	struct producer_pieces k = p->pieces;
 	uint8_t key[PRODUCER_PIECE_KEY_MAX];
-	struct part_appended done;
 	struct record rec;
 	int r;
 
@@ -101,7 +100,7 @@ int producers_write_tail(struct producers *all, struct producer *p)
 	rec.value_len = (uint32_t)value->len;
 	r = buf_err(value) ?: producers_open_home(all);
 	if (!r)
-		r = part_append_own(all->home, &rec, 1, &done);
+		r = tenure_append(all->home, &rec, 1, NULL, NULL);
 	if (!r)
 		p->pieces = k;
 	return r;
@@ -118,14 +117,13 @@ int producers_replace_pieces(struct producer *p, const struct record *rec)
 	const uint32_t cnt = p->pieces.cnt;
 	uint8_t(*keys)[PRODUCER_PIECE_KEY_MAX] = cnt ? calloc(cnt, sizeof(*keys)) : NULL;
 	struct record *recs = calloc(cnt + 1, sizeof(*recs));
-	struct part_appended done;
 	int r = -ENOMEM;
 
 	if (recs && (keys || !cnt)) {
 		for (uint32_t i = 0; i < cnt; i++)
 			recs[i] = piece_record(p, i, keys[i]);
 		recs[cnt] = *rec;
-		r = part_append_own(p->all->home, recs, cnt + 1, &done);
+		r = tenure_append(p->all->home, recs, cnt + 1, NULL, NULL);
 	}
 	if (!r)
 		producers_forget_pieces(p);

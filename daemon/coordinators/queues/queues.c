@@ -3,7 +3,6 @@
  */
 #include "daemon/coordinators/queues/queues_impl.h"
 
-#include "fusefs/restart/relay.h"
 #include "lib/base/fund.h"
 
 #include <errno.h>
@@ -196,11 +195,8 @@ static void restore_leases(struct coord_queue *q, struct coord_part *part)
 
 static void begin(struct coord_queue *q)
 {
-	const struct host *host = q->c->host;
-	const struct relay *relay = host->options->relay;
-
 	q->is_loaded = true;
-	q->is_restoring = host->cluster ? !list_is_empty(&q->mounts) : relay && relay->device >= 0;
+	q->is_restoring = !list_is_empty(&q->mounts) || q->c->host->has_kept_files;
 	LIST_FOREACH(pos, &q->mounts) {
 		LIST_ENTRY(pos, struct coord_mount, link)->may_restore = true;
 		mount_await(q, LIST_ENTRY(pos, struct coord_mount, link));
@@ -236,7 +232,7 @@ static void on_resumed(void *ctx)
 {
 	struct coordinator *c = coordinator_of(ctx);
 
-	if (!c->host->cluster)
+	if (c->host->has_kept_files)
 		LIST_FOREACH(pos, &c->queues->all)
 			queue_end_restore(LIST_ENTRY(pos, struct coord_queue, link));
 }

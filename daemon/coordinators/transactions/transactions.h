@@ -21,7 +21,7 @@
 #ifndef TOPICFS_DAEMON_TRANSACTIONS_H
 #define TOPICFS_DAEMON_TRANSACTIONS_H
 
-#include "daemon/core/host.h"
+#include "daemon/core/tenure.h"
 #include "fusefs/backend_transactions.h"
 
 struct hold_message;

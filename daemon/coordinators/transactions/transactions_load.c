@@ -18,15 +18,10 @@
 int txn_append_home(struct transactions *all, const struct record *recs, uint32_t cnt,
 		    int64_t *ret_offset)
 {
-	struct part_appended done = { 0 };
 	struct be_partition *home;
 	int r = txn_home(all, &home);
 
-	if (!r && cnt)
-		r = part_append_own(home, recs, cnt, &done);
-	if (!r && ret_offset)
-		*ret_offset = done.offset;
-	return r;
+	return r || !cnt ? r : tenure_append(home, recs, cnt, NULL, ret_offset);
 }
 
 static void put_id(const struct transactions *all, const struct txn_id *id, struct buf *b)
@@ -319,27 +314,32 @@ static int visit_record(const struct transactions *all, const struct record *rec
 	return visit(ctx, &k, rec);
 }
 
+struct scan {
+	const struct transactions *all;
+	txn_visit_fn *visit;
+	void *ctx;
+	struct txn_corruption *corrupt;
+};
+
 /* The loaders of producers and groups have already reported the corrupt ranges. */
+static int scan_reading(void *ctx, const struct part_reading *got, bool is_damaged)
+{
+	struct scan *s = ctx;
+	int r = 0;
+
+	for (uint32_t i = 0; !r && i < got->cnt; i++)
+		r = visit_record(s->all, &got->recs[i], s->visit, s->ctx);
+	if (!r && is_damaged)
+		*s->corrupt =
+			(struct txn_corruption){ got->from, got->to, s->corrupt->end,
+						 got->batch ? s->corrupt->keyless_end : got->to };
+	return r;
+}
+
 int txn_scan(const struct transactions *all, struct be_partition *home, txn_visit_fn *visit,
 	     void *ctx, struct txn_corruption *corrupt)
 {
-	struct part_cursor cursor;
-	struct part_reading got;
-	enum part_result result;
-	int r = 0;
-
-	part_cursor_init(&cursor, CURSOR_PASSES_DAMAGE, NULL);
-	part_cursor_seek(&cursor, home, 0, INT64_MAX);
-	while (!r && (result = part_cursor_next(&cursor, &got)) != READ_END) {
-		r = got.err;
-		for (uint32_t i = 0; !r && i < got.cnt; i++)
-			r = visit_record(all, &got.recs[i], visit, ctx);
-		if (!r && result == READ_DAMAGED)
-			*corrupt = (struct txn_corruption){ got.from, got.to, corrupt->end,
-							    got.batch ? corrupt->keyless_end
-								      : got.to };
-	}
-	return r;
+	return tenure_replay(home, scan_reading, &(struct scan){ all, visit, ctx, corrupt }, NULL);
 }
 
 /* Finds and opens the log of a part. p->part stays NULL if the topic or group was deleted. */

@@ -48,10 +48,7 @@ int txn_home(struct transactions *all, struct be_partition **ret)
 	if (!t)
 		return -ENOENT;
 	*ret = t->parts[all->shard];
-	/* A former coordinator must not write. */
-	if (all->host->cluster && (all->is_away || !part_is_led(*ret)))
-		return -EHOSTUNREACH;
-	return part_open_now(*ret, &why);
+	return all->is_away || !tenure_may_write(*ret) ? -EHOSTUNREACH : part_open_now(*ret, &why);
 }
 
 uint64_t transactions_user_bytes(const struct txn_shards *shards, uint32_t uid)

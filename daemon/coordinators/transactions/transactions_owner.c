@@ -33,7 +33,7 @@ int txn_wait_durable(struct transactions *all, struct completion *token)
 	struct be_partition *home;
 	int r = txn_home(all, &home);
 
-	return r ? r : part_await(home, PART_STABLE, part_written(home), token);
+	return r ? r : tenure_await(home, PART_STABLE, token);
 }
 
 int txn_new_session(struct transactions *all, struct txn_id *id)
