@@ -46,7 +46,7 @@ bool file_memory_refuses(struct fs *fs, uint32_t uid, bool is_modest)
 	struct memory *m = fs->be.memory;
 
 	/* An earlier attempt of a repeated request may have had an effect. */
-	if (memory_spare_bytes(m) || fs->is_repeated ||
+	if (memory_spare_bytes(m) || fs_is_repeated(fs) ||
 	    tally_get(&fs->user_bytes, uid) <= m->limit / FREE_SHARE ||
 	    (is_modest && memory_may_grow(m, uid, 1)))
 		return false;

@@ -16,7 +16,7 @@ struct relay_file;
 
 /* The arguments of a WRITE request. */
 struct file_write {
-	fuse_ino_t ino;
+	uint64_t ino;
 	const char *data;
 	size_t len;
 	uint64_t off;
@@ -42,9 +42,9 @@ struct file_ops {
 	int (*open)(struct fs *fs, struct handle *h, const struct where *w, struct be_caller *c,
 		    struct be_why *why);
 	/* Schedules the retry after open() has returned -EINPROGRESS. */
-	void (*retry_open)(fuse_req_t req);
+	void (*retry_open)(struct fs_req *req);
 	/* Handles close() of one descriptor. Default: success. */
-	void (*flush)(struct fs *fs, fuse_req_t req, struct handle *h);
+	void (*flush)(struct fs *fs, struct fs_req *req, struct handle *h);
 	/* Runs at the last close, and at shutdown unless the file produces records. Returns 0 or
 	 * an errno with why. */
 	int (*drain)(struct fs *fs, struct handle *h, struct be_why *why);
@@ -55,31 +55,32 @@ struct file_ops {
 
 	/* ---- Requests ---- */
 	/* Default for both: EBADF. */
-	void (*read)(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+	void (*read)(struct fs *fs, struct fs_req *req, struct handle *h, size_t size, uint64_t off,
 		     unsigned flags);
-	void (*write)(struct fs *fs, fuse_req_t req, struct handle *h, const struct file_write *wr);
+	void (*write)(struct fs *fs, struct fs_req *req, struct handle *h,
+		      const struct file_write *wr);
 	/* Default: success, because a change is durable when its write returns. */
-	void (*fsync)(struct fs *fs, fuse_req_t req, struct handle *h);
+	void (*fsync)(struct fs *fs, struct fs_req *req, struct handle *h);
 	/* A parked write or fsync has its result, and is about to be answered. */
 	void (*synced)(struct handle *h, int err);
 	/* Whether a read would return without waiting. Default: true. */
 	bool (*is_readable)(struct fs *fs, struct handle *h);
 	/* By default, ops_file.c answers these two from local state. */
-	void (*poll)(struct fs *fs, fuse_req_t req, struct handle *h, struct fuse_pollhandle *ph);
-	void (*lseek)(struct fs *fs, fuse_req_t req, struct handle *h, uint64_t off, int whence);
+	void (*poll)(struct fs *fs, struct fs_req *req, struct handle *h);
+	void (*lseek)(struct fs *fs, struct fs_req *req, struct handle *h);
 
 	/* ---- Reads that can wait. consume_read() calls the first three in this order ---- */
 	/* Returns true if it has forwarded the read. p is NULL for a new request. */
-	bool (*forward_read)(struct fs *fs, fuse_req_t req, struct handle *h, size_t size,
+	bool (*forward_read)(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
 			     uint64_t off, unsigned flags, struct parked *p);
 	/* Opens the logs before the first read after resume(). Returns 0, -EAGAIN or an errno. */
 	int (*reopen)(struct handle *h, struct be_why *why);
 	/* One attempt, which replies or parks. Required if the kind uses consume_read(). */
-	void (*try_read)(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
-			 unsigned flags, struct parked *p);
+	void (*try_read)(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
+			 uint64_t off, unsigned flags, struct parked *p);
 	/* Both are required if the kind calls range_open() (read/range.h). The first replaces
 	 * try_read() while the handle has a range. release() must call range_close(). */
-	void (*try_read_range)(struct fs *fs, fuse_req_t req, struct handle *h, size_t size,
+	void (*try_read_range)(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
 			       uint64_t off, unsigned flags, struct parked *p);
 	const struct range_reader *range;
 	/* handle.poll_wait was woken, and is no longer on its list. */
@@ -131,7 +132,7 @@ extern const struct file_ops remote_file_ops; /* forward/remote_ops.c */
 extern const struct file_ops lost_file_ops;
 
 /* ops_file.c: the parts of WRITE and RELEASE that follow write/held_line.h. */
-void ops_write(fuse_req_t req, struct handle *h, const struct file_write *wr);
+void ops_write(struct fs_req *req, struct handle *h, const struct file_write *wr);
 void ops_release(struct fs *fs, struct handle *h);
 
 /* open_check.c. Rejects an access mode that this kind of file does not have. */

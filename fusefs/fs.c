@@ -38,11 +38,11 @@ void transaction_ref(struct be_transaction *t)
 		t->refs++;
 }
 
-void fs_caller(fuse_req_t req, struct be_caller *ret)
+void fs_caller(struct fs_req *req, struct be_caller *ret)
 {
-	const struct fuse_ctx *ctx = fuse_req_ctx(req);
-
-	*ret = (struct be_caller){ .uid = ctx->uid, .gid = ctx->gid, .pid = ctx->pid };
+	*ret = (struct be_caller){ .uid = req->caller.uid,
+				   .gid = req->caller.gid,
+				   .pid = req->caller.pid };
 }
 
 static void put_error(struct fs *fs, int err, const struct be_caller *c, const char *path,
@@ -81,10 +81,10 @@ static void explain_denial(int err, const struct be_caller *c, char *text, size_
 	free(gids);
 }
 
-void fs_refuse(fuse_req_t req, int err, const struct where *w, const char *child, const char *fmt,
-	       ...)
+void fs_refuse(struct fs_req *req, int err, const struct where *w, const char *child,
+	       const char *fmt, ...)
 {
-	struct fs *fs = fs_of(req);
+	struct fs *fs = req->fs;
 	struct be_caller c;
 	char path[600], text[512];
 	va_list ap;
@@ -97,7 +97,7 @@ void fs_refuse(fuse_req_t req, int err, const struct where *w, const char *child
 	explain_denial(err, &c, text, sizeof(text));
 	node_path(w, child, path, sizeof(path));
 	put_error(fs, err, &c, path, text);
-	fs_reply_err(req, -err);
+	fs_reply_err(req, err);
 	*fs->remark = '\0';
 }
 
@@ -108,9 +108,9 @@ int handle_errno(const struct fs *fs, const struct handle *h, int err)
 	return err;
 }
 
-void fs_refuse_handle(fuse_req_t req, int err, const struct handle *h, const char *fmt, ...)
+void fs_refuse_handle(struct fs_req *req, int err, const struct handle *h, const char *fmt, ...)
 {
-	struct fs *fs = fs_of(req);
+	struct fs *fs = req->fs;
 	struct be_caller c;
 	char text[512];
 	va_list ap;
@@ -123,7 +123,7 @@ void fs_refuse_handle(fuse_req_t req, int err, const struct handle *h, const cha
 	explain_denial(err, &c, text, sizeof(text));
 	err = handle_errno(fs, h, err);
 	fs_note(fs, err, &c, h, text);
-	fs_reply_err(req, -err);
+	fs_reply_err(req, err);
 	*fs->remark = '\0';
 }
 
@@ -172,22 +172,25 @@ static struct parked *get_parked(struct fs *fs)
 	return p;
 }
 
-struct parked *park(struct fs *fs, fuse_req_t req, enum park_kind kind, struct handle *h)
+struct parked *park(struct fs *fs, struct fs_req *req, enum park_kind kind, struct handle *h)
 {
-	uint32_t uid = fuse_req_ctx(req)->uid;
+	uint32_t uid = req->caller.uid;
 	struct parked *p =
-		fs_has_room(fs, &fs->user_parked, uid, PARKED_CNT_MAX) ? get_parked(fs) : NULL;
+		!req->is_at_once && fs_has_room(fs, &fs->user_parked, uid, PARKED_CNT_MAX)
+			? get_parked(fs)
+			: NULL;
 
 	if (!p) {
 		if (h)
 			transaction_guard_reject(fs, h, -ENOMEM);
-		fs_reply_err(req, ENOMEM);
+		fs_reply_err(req, -ENOMEM);
 		return NULL;
 	}
 	memset(p, 0, sizeof(*p));
 	p->uid = uid;
 	tally_add(&fs->user_parked, uid, 1);
-	file_memory_set(fs, uid, &p->charged, fs->message ? 2 * fs->message->size : 0);
+	/* The request may be copied, and the relay has another copy. */
+	file_memory_set(fs, uid, &p->charged, 2 * MAX(req->message.len, req->in.data.len));
 	p->done.done = on_parked_done;
 	p->fs = fs;
 	p->magic = PARKED_MAGIC;
@@ -208,7 +211,6 @@ void unpark(struct fs *fs, struct parked *p)
 	relay_unpark(fs, p->relay_place);
 	tally_subtract(&fs->user_parked, p->uid, 1);
 	file_memory_set(fs, p->uid, &p->charged, 0);
-	free(p->message);
 	free(p->why);
 	gathered_fini(&p->gathered);
 	buf_fini(&p->text);
@@ -241,13 +243,9 @@ void fs_wake_list(struct fs *fs, struct list *waiting)
 		list_remove(&w->link);
 		if (w->is_poll) {
 			struct handle *h = CONTAINER_OF(w, struct handle, poll_wait);
-			struct fuse_pollhandle *ph = h->poll;
 
-			h->poll = NULL;
-			if (ph) {
-				fuse_lowlevel_notify_poll(ph);
-				fuse_pollhandle_destroy(ph);
-			}
+			handle_wake_poller(h);
+			h->poller = NULL;
 			if (h->ops->woken)
 				h->ops->woken(fs, h);
 		} else {
@@ -367,7 +365,7 @@ void fs_sync_failed(struct parked *p, int err, const struct be_why *why)
 
 static void done_sync(struct fs *fs, struct parked *p, int err, const struct be_why *why)
 {
-	fuse_req_t req = p->req;
+	struct fs_req *req = p->req;
 	bool is_part;
 
 	if (err)
@@ -403,9 +401,9 @@ static void done_sync(struct fs *fs, struct parked *p, int err, const struct be_
 				 is_part ? "only some partitions stored their records: " : "",
 				 p->why ? p->why : "the sync failed; the outcome is unknown");
 	else if (p->is_write)
-		fs_reply_write(req, p->size);
+		fs_reply_value(req, p->size);
 	else
-		fuse_reply_err(req, 0);
+		fs_reply_err(req, 0);
 	unpark(fs, p);
 }
 
@@ -413,7 +411,7 @@ static void done_change(struct fs *fs, struct parked *p, int err, const struct b
 {
 	const char *text = why && *why->text ? why->text : "the change failed";
 	struct where w;
-	fuse_req_t req = p->req;
+	struct fs_req *req = p->req;
 
 	if (redo_kept(fs, p, err))
 		return;
@@ -435,9 +433,9 @@ static void done_change(struct fs *fs, struct parked *p, int err, const struct b
 	} else {
 		p->req = NULL;
 		if (p->is_write)
-			fs_reply_write(req, p->size);
+			fs_reply_value(req, p->size);
 		else
-			fuse_reply_err(req, 0);
+			fs_reply_err(req, 0);
 	}
 	unpark(fs, p);
 }

@@ -28,20 +28,19 @@
 #include "fusefs/read/gathered.h"
 #include "fusefs/read/range_index.h"
 #include "fusefs/read/reader_state.h"
+#include "fusefs/request.h"
 #include "fusefs/slots.h"
 #include "fusefs/view.h"
 #include "fusefs/write/marks.h"
 #include "fusefs/write/record_check.h"
-#include "fusefs/write/reply.h"
 #include "lib/base/time/timer.h"
 
 #include <errno.h>
-#include <fuse3/fuse_lowlevel.h>
-#include <sys/stat.h>
+#include <sys/uio.h>
 
 enum node_kind {
 	NODE_NONE,
-	NODE_ROOT, /* FUSE_ROOT_ID */
+	NODE_ROOT, /* 1, as the kernel requires */
 	NODE_TOPICS,
 	NODE_CLUSTER,
 	NODE_README,
@@ -299,7 +298,9 @@ struct handle {
 	unsigned lock_owner_cnt;
 
 	struct waiter poll_wait;
-	struct fuse_pollhandle *poll;
+	struct fs_transport
+		*poller; /* it waits for a notification with poll_key; NULL: none does */
+	uint64_t poll_key;
 	size_t charged;	       /* file_memory.h */
 	uint64_t starved_hash; /* see file_memory_note_refusal(); 0: none */
 	struct list parked;    /* this handle's parked requests */
@@ -323,7 +324,7 @@ struct parked {
 	struct fs *fs;
 	uint32_t magic;
 	enum park_kind kind;
-	fuse_req_t req; /* NULL once answered */
+	struct fs_req *req; /* NULL once answered */
 	struct handle *h;
 	struct list link; /* h->parked, or fs->changes */
 	size_t size;	  /* of the read, or what the write answers with */
@@ -348,9 +349,7 @@ struct parked {
 	bool is_write, is_close;
 	bool is_repeated;   /* PARK_CHANGE: it may fail because of its own first attempt */
 	bool checks_losses; /* PARK_SYNC: lost_writes_check() follows */
-	/* Owned. PARK_REDO: NULL where it has been done again; PARK_CHANGE, PARK_OPEN: it is to be
-	 * where the groups have moved to another broker meanwhile. */
-	struct message *message;
+	bool can_redo;	    /* redo_keep() */
 	/* Replaces the default reply, and unparks the request. PARK_CHANGE: optional, and called
 	 * only on success. PARK_OPEN: required. */
 	void (*finish)(struct fs *fs, struct parked *p, int err, const struct be_why *why);
@@ -381,10 +380,8 @@ struct remover {
 /* Names with "@" whose node is remembered. */
 #define SHARED_NODE_CNT 256U
 
-/* How far a request has got with its byte rate (throttle.h). A retry keeps that state. */
-enum fs_turn { TURN_NONE, TURN_GRANTED, TURN_CHARGED };
-
 struct file_write;
+struct fuse_session;
 struct relay;
 
 struct fs {
@@ -398,24 +395,18 @@ struct fs {
 	const struct link_backend *links;
 	struct relay *relay; /* borrowed; NULL: the mount ends with this process */
 	struct parts *parts; /* borrowed */
-	struct fuse_session *se;
-	const struct fuse_buf *message; /* of the request that is being done, */
-	struct fuse_session *asks;	/* ... and whose it is */
-	bool is_at_once;		/* ... and that it is answered now, whatever is missing */
-	bool is_sure;			/* ... and that it has waited for ends: fs_makes_sure() */
-	bool is_repeated;		/* an earlier attempt may have taken effect */
-	int64_t varied_ms;		/* read/path_size.c */
-	unsigned redo_cnt;		/* earlier attempts of the current request */
-	enum fs_turn turn;
-	/* What was last said in `errors`, until its request is answered: for guest.c. */
+	struct fuse_session
+		*se; /* for kernel/inode_size.h; NULL in a simulation, and without a mount */
+	struct fs_req *request; /* the one whose attempt is running, or NULL */
+	int64_t varied_ms;	/* read/path_size.c */
+	/* What was last said in `errors`, until its request is answered: for its transport. */
 	char remark[512];
 	int remark_err;
 	struct remote *remote; /* remote.h: REMOTE_FOR_CNT of them; NULL: there is no cluster */
 	bool has_lost_members; /* some handle has_lost_member; for remote_step() */
 	struct list guests;    /* guest.c */
-	struct files *socket_files;	/* socket/service.h; NULL: the service is not offered */
-	struct fuse_session *socket_se; /* the session of its clients */
-	struct list known;		/* remote_ids.c: transactional ids, known_cnt of them */
+	struct files *socket_files; /* socket/service.h; NULL: the service is not offered */
+	struct list known;	    /* remote_ids.c: transactional ids, known_cnt of them */
 	unsigned known_cnt;
 	uint64_t known_saved_cnt;
 	struct watches *watches; /* watch/watch.h; NULL: there is no kernel mount */
@@ -445,25 +436,23 @@ struct fs {
 		uint32_t generation;
 		uint64_t len;
 	} access_sizes[3];
-	struct fuse_lowlevel_ops unchecked; /* what permission.c calls after its checks */
-	/* viewer_filter(), set with the permission checks. */
+	/* viewer_filter() */
 	int (*filter_text)(struct fs *fs, const struct be_caller *c, const struct where *w,
 			   struct buf *text);
 	bool is_unmounted; /* every file is closed, but the kernel has dropped the unread RELEASEs
 			    */
 	struct released_lines released;
-	/* ops_write() and ops_release(), for write/held_line.c. */
-	void (*write)(fuse_req_t req, struct handle *h, const struct file_write *wr);
+	/* ops_serve(), ops_write() and ops_release(), for the code below them. */
+	void (*serve)(struct fs_req *req);
+	void (*write)(struct fs_req *req, struct handle *h, const struct file_write *wr);
 	void (*release)(struct fs *fs, struct handle *h);
 	int64_t born_ms;
-	bool no_splice;
 	bool ends;			 /* tails were ended: nothing is written any more */
 	uint64_t lookups, reads, writes; /* requests of each kind so far */
 	struct list free_parked;
 	struct range_cache ranges;
 	struct list open_ranges;	    /* those whose end can move (read/range_follow.c) */
 	struct inode_size fixed_sizes[128]; /* of the fixed files, by kind */
-	bool has_kernel;		    /* false in a simulation, and without a mount */
 	uint8_t *scratch;		    /* SCRATCH_LEN, for copied reads */
 	struct {
 		uint64_t seed, pos; /* of a segment, and where in its .data */
@@ -472,31 +461,29 @@ struct fs {
 };
 #define SCRATCH_LEN FUSE_WRITE_MAX
 
-static inline struct fs *fs_of(fuse_req_t req)
-{
-	return fuse_req_userdata(req);
-}
-
 /* Whether the file's reads wait in its own list, for fs_on_member(). */
 static inline bool handle_is_consumer(const struct handle *h)
 {
 	return h->mode == READ_MEMBER || h->mode == READ_JOIN || h->mode == READ_QUEUE;
 }
 
-/* Whether the request that is being done is one of another mount (guest.c). */
-static inline bool fs_is_guest(const struct fs *fs)
+/* Whether an attempt is running, and its request has this origin. */
+static inline bool fs_is_from(const struct fs *fs, enum fs_origin origin)
 {
-	return fs->asks && fs->asks != fs->se && fs->asks != fs->socket_se;
+	return fs->request && fs->request->transport->origin == origin;
 }
 
-/* Whether the current request comes from a client of the broker's socket. */
-static inline bool fs_is_from_socket(const struct fs *fs)
+/* Whether the current request may have taken effect before a restart or a failover. */
+static inline bool fs_is_repeated(const struct fs *fs)
 {
-	return fs->asks && fs->asks == fs->socket_se;
+	return fs->request && fs->request->is_repeated;
 }
 
-/* Whether a request comes from the kernel, and not from a socket or another mount. */
-bool fs_is_kernels(fuse_req_t req);
+/* Whether a request comes from a real kernel, which has inodes and shows its callers in /proc. */
+static inline bool fs_is_kernels(const struct fs_req *req)
+{
+	return req->fs->se && req->transport->origin == FROM_KERNEL;
+}
 
 #define NODE_TABLE_BIT (1ULL << 63)
 static inline uint64_t node_id(const struct node *n)
@@ -569,23 +556,23 @@ uint64_t node_ino(const struct where *w);
 
 /* fs.c */
 /* Answers a request with an error and writes its line into /errors. err is negative. */
-void fs_refuse(fuse_req_t req, int err, const struct where *w, const char *child, const char *fmt,
-	       ...) PRINTF_LIKE(5, 6);
-void fs_refuse_handle(fuse_req_t req, int err, const struct handle *h, const char *fmt, ...)
+void fs_refuse(struct fs_req *req, int err, const struct where *w, const char *child,
+	       const char *fmt, ...) PRINTF_LIKE(5, 6);
+void fs_refuse_handle(struct fs_req *req, int err, const struct handle *h, const char *fmt, ...)
 	PRINTF_LIKE(4, 5);
 /* The line without an answer (last close). */
 void fs_note(struct fs *fs, int err, const struct be_caller *c, const struct handle *h,
 	     const char *sentence);
 /* A line about what no request has met: for uid, by nobody. path: whatever it is about. */
 void fs_tell(struct fs *fs, int err, uint32_t uid, const char *path, const char *sentence);
-void fs_caller(fuse_req_t req, struct be_caller *ret);
+void fs_caller(struct fs_req *req, struct be_caller *ret);
 void topic_ref(struct be_topic *t);
 void group_ref(struct be_group *g);
 void transaction_ref(struct be_transaction *t);
 /* Whether the user may take another of `max` places. Root and the broker's user may take all. */
 bool fs_has_room(const struct fs *fs, const struct tally *t, uint32_t uid, uint32_t max);
 /* Parks a request; NULL where there are too many (answered with ENOMEM already). */
-struct parked *park(struct fs *fs, fuse_req_t req, enum park_kind kind, struct handle *h);
+struct parked *park(struct fs *fs, struct fs_req *req, enum park_kind kind, struct handle *h);
 /* Takes it out of every list and gives its memory back; it must have been answered. */
 void unpark(struct fs *fs, struct parked *p);
 /* PARK_SYNC: one of those that it waits for has refused; why may be NULL. */
@@ -634,33 +621,29 @@ const char *fs_log_fault(const struct be_partition *part, int err);
 void fs_shutdown(struct fs *fs);
 MUST_CHECK int fs_init(struct fs *fs, const struct backend *be);
 void fs_fini(struct fs *fs);
-/* Creates a session without a kernel. Its requests are passed to fs_process(), and its replies to
- * writev(), which gets fs as its last argument. */
-MUST_CHECK int fs_session_new(struct fs *fs, ssize_t (*writev)(int, struct iovec *, int, void *),
-			      struct fuse_session **ret);
 
 /* redo.c */
-/* Does one request; data is its message, se the session that it came by. */
-void fs_process(struct fs *fs, struct fuse_session *se, void *data, size_t len);
 /* After -EAGAIN: the request is done again when what it needs is there. Nothing has changed yet,
  * and every answer is given by then. */
-void fs_redo(fuse_req_t req);
+void fs_redo(struct fs_req *req);
 /* The same once other requests have had a turn. */
-void fs_redo_next_round(fuse_req_t req);
+void fs_redo_next_round(struct fs_req *req);
 /* Whether this attempt should wait for the disk, because a retry would fail or may not help. */
-bool fs_must_block(fuse_req_t req);
+bool fs_must_block(struct fs_req *req);
 /* The same of what bring() brings: -EINPROGRESS, and the token comes back. */
-void fs_redo_after(fuse_req_t req, int (*bring)(void *ctx, struct completion *token), void *ctx);
+void fs_redo_after(struct fs_req *req, int (*bring)(void *ctx, struct completion *token),
+		   void *ctx);
 /* The same of what has begun: no signal ends it. */
-void fs_redo_begun(fuse_req_t req, int (*bring)(void *ctx, struct completion *token), void *ctx);
+void fs_redo_begun(struct fs_req *req, int (*bring)(void *ctx, struct completion *token),
+		   void *ctx);
 /* For who tells the end of a partition: whether the request is done again when it is sure (part.h).
  * Nothing has changed yet. */
-bool fs_makes_sure(fuse_req_t req, const struct where *w);
+bool fs_makes_sure(struct fs_req *req, const struct where *w);
 /* Like fs_makes_sure(), before a group's reader gets EAGAIN. It waits only for online partitions,
  * so that the reader can continue with those. */
-bool fs_awaits_topic(fuse_req_t req, const char *name);
+bool fs_awaits_topic(struct fs_req *req, const char *name);
 /* Whether the request is retried when the text of `health`, `stats` or `metrics` is ready. */
-bool fs_awaits_text(fuse_req_t req, enum node_kind kind);
+bool fs_awaits_text(struct fs_req *req, enum node_kind kind);
 void redo_on_done(struct fs *fs, struct parked *p);
 /* The same for a request that has waited for the limiter. */
 void redo_on_turn(struct fs *fs, struct parked *p, bool has_turn);
@@ -684,8 +667,10 @@ MUST_CHECK int handle_open_part(struct handle *h, struct be_why *why);
 MUST_CHECK int handle_resume_part(struct handle *h);
 /* Whether a read at the frontier would not wait. */
 bool handle_is_readable(struct fs *fs, struct handle *h);
-/* The open file of a request. NULL: there is none, and the request is answered with EBADF. */
-struct handle *handle_of(fuse_req_t req, const struct fuse_file_info *fi);
+/* If the POLL asks for a notification, makes its transport the file's poller. */
+void handle_set_poller(struct fs_req *req, struct handle *h);
+/* Notifies the file's poller, if it has one. */
+void handle_wake_poller(const struct handle *h);
 void handle_path(const struct handle *h, char *buf, size_t len);
 /* An owner of fcntl locks that were set through this open file: a process, whose FLUSH ends them,
  * or the open file itself (F_OFD_SETLK), of which only RELEASE tells. 0 or -ENOMEM. */
@@ -712,39 +697,39 @@ uint32_t partition_next(struct be_topic *t, size_t len);
 /* Another mount serves the bytes one at a time, so the read returns at most one record. */
 #define READ_ONE_RECORD (1U << 29)
 /* One READ request; answers or parks. p is NULL for a new request. */
-void consume_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+void consume_read(struct fs *fs, struct fs_req *req, struct handle *h, size_t size, uint64_t off,
 		  unsigned flags, struct parked *p);
 /* consume_read() of a new request, as file_ops.read. */
-void consume_begin_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
-			unsigned flags);
+void consume_begin_read(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
+			uint64_t off, unsigned flags);
 /* Parks (or keeps parked) a read until there is more, or answers EAGAIN. */
-void consume_wait(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+void consume_wait(struct fs *fs, struct fs_req *req, struct handle *h, size_t size, uint64_t off,
 		  unsigned flags, struct parked *p);
 /* Waits even with O_NONBLOCK, which applies again when the read is woken. */
-void consume_park(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+void consume_park(struct fs *fs, struct fs_req *req, struct handle *h, size_t size, uint64_t off,
 		  unsigned flags, struct parked *p);
 /* Has the pages read that the disk said were cold, then repeats the read. */
-void consume_warm(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+void consume_warm(struct fs *fs, struct fs_req *req, struct handle *h, size_t size, uint64_t off,
 		  unsigned flags, struct parked *p);
 /* Parks a read that goes on when the others have had their turn. */
-void consume_again(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+void consume_again(struct fs *fs, struct fs_req *req, struct handle *h, size_t size, uint64_t off,
 		   unsigned flags, struct parked *p);
 /* Parks a read of a range until another request of the same file has ended. */
-void consume_queue(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+void consume_queue(struct fs *fs, struct fs_req *req, struct handle *h, size_t size, uint64_t off,
 		   unsigned flags, struct parked *p);
 /* Where its waiting reads and poll handles stand. */
 struct list *consume_list(struct handle *h);
 /* An errno for a read that was new or parked. */
-void consume_fail(struct fs *fs, fuse_req_t req, struct handle *h, struct parked *p, int err,
+void consume_fail(struct fs *fs, struct fs_req *req, struct handle *h, struct parked *p, int err,
 		  const char *sentence);
 /* Fails a non-blocking read of Kafka batches if no broker can serve it. One Fetch reads many
  * partitions, and an offline one must not delay the others. */
-bool consume_fail_offline(struct fs *fs, fuse_req_t req, struct handle *h, unsigned flags,
+bool consume_fail_offline(struct fs *fs, struct fs_req *req, struct handle *h, unsigned flags,
 			  struct parked *p);
 /* Fails like part_check_end() if the ends that the file depends on might be too low. */
 MUST_CHECK int consume_check_end(const struct handle *h, struct be_why *why);
 /* ESTALE, and why: retention removed what was asked for, or the log ends before it. */
-void consume_fail_stale(struct fs *fs, fuse_req_t req, struct handle *h, struct parked *p);
+void consume_fail_stale(struct fs *fs, struct fs_req *req, struct handle *h, struct parked *p);
 /* Where the asked offset lies behind the end of the log, remembers that. */
 bool consume_is_beyond(struct handle *h, struct be_partition *part);
 /* Ends the parking of a read that is about to be answered. Takes NULL. */
@@ -760,14 +745,7 @@ MUST_CHECK int consume_position(struct be_partition *part, const struct position
 uint64_t text_len(struct fs *fs, const struct where *w, uint32_t uid);
 extern const char text_readme[];
 
-/* ops_name.c, ops_create.c, ops_dir.c, ops_file.c, listing.c */
-void ops_set_names(struct fuse_lowlevel_ops *ops);
-/* ops_set_names() calls this. */
-void ops_set_creates(struct fuse_lowlevel_ops *ops);
-void ops_set_dirs(struct fuse_lowlevel_ops *ops);
-void ops_set_files(struct fuse_lowlevel_ops *ops);
-/* Call it after those. It changes nothing unless the mount is read-only. */
-void ops_set_read_only(const struct fs *fs, struct fuse_lowlevel_ops *ops);
+/* attr.c, ops_name.c, ops_dir.c, listing.c */
 void fs_attr(struct fs *fs, const struct where *w, uint32_t uid, struct stat *ret);
 /* Sets only the owner, the group, the mode and the times. */
 void fs_attr_owner(struct fs *fs, const struct where *w, struct stat *st);
@@ -776,11 +754,11 @@ void fs_attr_size(struct stat *st, uint64_t size);
 void fs_add_remover(struct fs *fs, pid_t pid, uint64_t nodeid);
 struct listing;
 /* Puts the entries of a directory into its listing. */
-void ops_list_dir(fuse_req_t req, struct listing *l, const struct where *w);
+void ops_list_dir(struct fs_req *req, struct listing *l, const struct where *w);
 /* Puts one there. */
-void ops_list_name(fuse_req_t req, struct listing *l, const char *name, uint64_t ino, bool dir);
+void ops_list_name(struct fs_req *req, struct listing *l, const char *name, uint64_t ino, bool dir);
 /* The same of a file; w is as it is found, but for its name. */
-void ops_list_file(fuse_req_t req, struct listing *l, struct where w, const char *name);
+void ops_list_file(struct fs_req *req, struct listing *l, struct where w, const char *name);
 
 /* A name that each directory of a group has, or of a transactional id. */
 struct fixed_name {
@@ -792,7 +770,7 @@ struct fixed_name {
 MUST_CHECK int ops_find_fixed(struct fs *fs, const struct where *dir,
 			      const struct fixed_name *names, unsigned cnt, const char *name,
 			      uint64_t *ret_id);
-void ops_list_fixed(fuse_req_t req, struct listing *l, const struct where *dir,
+void ops_list_fixed(struct fs_req *req, struct listing *l, const struct where *dir,
 		    const struct fixed_name *names, unsigned cnt);
 /* Directories that are open still. */
 void ops_free_listings(struct fs *fs);

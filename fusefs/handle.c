@@ -2,7 +2,7 @@
 #include "fusefs/backend_topics.h"
 #include "fusefs/file_memory.h"
 #include "fusefs/file_ops.h"
-#include "fusefs/read/inode_size.h"
+#include "fusefs/kernel/inode_size.h"
 #include "fusefs/read/render.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/session.h"
@@ -53,7 +53,7 @@ int handle_new(struct fs *fs, const struct where *w, int flags, uint32_t uid, ui
 	h->can_read = (flags & O_ACCMODE) != O_WRONLY;
 	h->can_write = (flags & O_ACCMODE) != O_RDONLY;
 	h->is_truncated = flags & O_TRUNC;
-	h->is_guests = fs_is_guest(fs);
+	h->is_guests = fs_is_from(fs, FROM_GUEST);
 	h->loss_cnt = parts_loss_cnt(fs->parts);
 	list_init(&h->link);
 	list_init(&h->parked);
@@ -133,8 +133,6 @@ void handle_free(struct fs *fs, struct handle *h)
 	slots_remove(&fs->files, h->fh);
 	list_remove(&h->link);
 	list_remove(&h->poll_wait.link);
-	if (h->poll)
-		fuse_pollhandle_destroy(h->poll);
 	handle_set_ops(fs, h, &lost_file_ops, NULL);
 	if (h->interceptor)
 		h->interceptor->free(h->interceptor);
@@ -158,13 +156,19 @@ void handle_free(struct fs *fs, struct handle *h)
 	free(h);
 }
 
-struct handle *handle_of(fuse_req_t req, const struct fuse_file_info *fi)
+void handle_set_poller(struct fs_req *req, struct handle *h)
 {
-	struct handle *h = slots_find(&fs_of(req)->files, fi->fh);
+	if (!(req->in.flags & FS_POLL_NOTIFY))
+		return;
+	h->poller = req->transport;
+	h->poll_key = req->in.poll_key;
+	relay_put_poll(req->fs, h);
+}
 
-	if (!h)
-		fuse_reply_err(req, EBADF);
-	return h;
+void handle_wake_poller(const struct handle *h)
+{
+	if (h->poller)
+		h->poller->notify(h->poller, h->poll_key);
 }
 
 int32_t handle_tgid(struct handle *h, int32_t tid)

@@ -3,28 +3,31 @@
  */
 #include "fusefs/listing.h"
 
+#include <dirent.h>
 #include <errno.h>
 
-void ops_list_name(fuse_req_t req, struct listing *l, const char *name, uint64_t ino, bool dir)
+void ops_list_name(struct fs_req *req, struct listing *l, const char *name, uint64_t ino, bool dir)
 {
-	struct stat st = { .st_ino = ino, .st_mode = dir ? S_IFDIR : S_IFREG };
-	size_t len = fuse_add_direntry(req, NULL, 0, name, NULL, 0);
+	static const uint8_t padding[8];
+	const size_t name_len = strlen(name), len = dir_entry_len(name_len);
+	const struct dir_entry e = { .ino = ino,
+				     .next = l->text.len + len,
+				     .name_len = (uint32_t)name_len,
+				     .type = dir ? DT_DIR : DT_REG };
 
-	if (buf_reserve(&l->text, len))
-		return;
-	fuse_add_direntry(req, (char *)l->text.data + l->text.len, len, name, &st,
-			  (off_t)(l->text.len + len));
-	l->text.len += len;
+	buf_put(&l->text, &e, sizeof(e));
+	buf_put(&l->text, name, name_len);
+	buf_put(&l->text, padding, len - sizeof(e) - name_len);
 }
 
-void listing_add_resource(fuse_req_t req, struct listing *l, const char *name,
+void listing_add_resource(struct fs_req *req, struct listing *l, const char *name,
 			  const struct where *w)
 {
 	if (!l->sees || l->sees(&l->viewer, w))
 		ops_list_name(req, l, name, node_ino(w), true);
 }
 
-void ops_list_file(fuse_req_t req, struct listing *l, struct where w, const char *name)
+void ops_list_file(struct fs_req *req, struct listing *l, struct where w, const char *name)
 {
 	struct node n = { .name = (char *)(uintptr_t)name };
 
@@ -50,7 +53,7 @@ int ops_find_fixed(struct fs *fs, const struct where *dir, const struct fixed_na
 	return -ENOENT;
 }
 
-void ops_list_fixed(fuse_req_t req, struct listing *l, const struct where *dir,
+void ops_list_fixed(struct fs_req *req, struct listing *l, const struct where *dir,
 		    const struct fixed_name *names, unsigned cnt)
 {
 	struct where w = *dir;

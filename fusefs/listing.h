@@ -20,7 +20,7 @@ struct listing {
 };
 
 /* Adds the directory of a topic, group, subject or transactional ID, unless it is hidden. */
-void listing_add_resource(fuse_req_t req, struct listing *l, const char *name,
+void listing_add_resource(struct fs_req *req, struct listing *l, const char *name,
 			  const struct where *w);
 
 #endif

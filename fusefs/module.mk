@@ -1,19 +1,24 @@
-# The FUSE session, names, open files and parked requests.
+# Requests, names, open files and parked requests.
 FOLDERS += fusefs
-fusefs_SRC := attr.c caller.c errors.c file_memory.c \
-	file_ops.c fs.c handle.c listing.c lock.c mount.c \
-	node.c open_check.c view_lookup.c \
-	ops_create.c ops_dir.c ops_file.c ops_name.c ops_read_only.c redo.c session.c \
-	mount_point.c session_describe.c \
-	session_process.c slots.c throttle.c trash.c tunnel.c usage_file.c view.c
+fusefs_SRC := attr.c caller.c errors.c file_memory.c file_ops.c fs.c fs_wire.c handle.c listing.c \
+	lock.c mount.c node.c open_check.c ops.c ops_create.c ops_dir.c ops_file.c ops_name.c \
+	redo.c request.c session_describe.c session_process.c slots.c throttle.c trash.c tunnel.c \
+	usage_file.c view.c view_lookup.c
 fusefs_USES := lib/record replication/part.h lib/protocol fusefs lib/quota
 fusefs_LIBS := -lfuse3
-fusefs_TESTS := test_errors.c test_lock.c test_range_index.c test_session_describe.c \
-	test_slots.c test_view.c
+fusefs_TESTS := test_errors.c test_fs_wire.c test_lock.c test_range_index.c \
+	test_session_describe.c test_slots.c test_view.c
 fusefs_CHECKS := produce_programs consume_programs names_forgotten cluster consume_poll \
 	consume_waits control_split coordinators letters group_access mixed mode_checks \
 	produce_large_pages relay_replays service_stopped slow_disk topic_internal turns \
 	visibility_rules
+
+# The transport for the kernel's requests: the mount, /dev/fuse and the sizes of inodes.
+FOLDERS += fusefs/kernel
+fusefs/kernel_SRC := inode_size.c kernel.c mount_point.c session.c splicer.c
+fusefs/kernel_USES := lib/record replication/part.h fusefs
+fusefs/kernel_CHECKS := produce_programs consume_programs consume_splice consume_poll \
+	relay_replays shell_tools
 
 # The permission checks of the mount and the socket.
 FOLDERS += fusefs/permission
@@ -25,7 +30,7 @@ fusefs/permission_CHECKS := acl_table mode_checks acl_rules link_files mixed key
 FOLDERS += fusefs/write
 fusefs/write_SRC := access_file.c append_only.c batch.c close_sync.c conditional.c control_file.c \
 	json_line.c lost_writes.c held_line.c last_line.c line_syntax.c partition.c produce.c \
-	reply.c session_close.c producer_file.c rdwr.c refused.c schema_file.c schema_text.c
+	session_close.c producer_file.c rdwr.c refused.c schema_file.c schema_text.c
 fusefs/write_USES := replication/part_key_home.h replication/part_keys.h lib/protocol \
 	lib/record replication/part.h fusefs
 fusefs/write_CHECKS := produce_programs control_pieces produce_tail produce_repeated turns \
@@ -35,7 +40,7 @@ fusefs/write_CHECKS := produce_programs control_pieces produce_tail produce_repe
 
 # Files that return records and status.
 FOLDERS += fusefs/read
-fusefs/read_SRC := answer.c bytes_range.c consume.c gathered.c inode_size.c range.c \
+fusefs/read_SRC := answer.c bytes_range.c consume.c gathered.c range.c \
 	partition_file.c path_size.c \
 	range_follow.c range_index.c reader.c reader_program.c session_command.c \
 	range_size.c range_walk.c render.c text.c verifiers.c waiting.c window.c window_range.c \
@@ -81,7 +86,7 @@ fusefs/watch_SRC := watch_events.c watch_ops.c watch_table.c
 fusefs/watch_USES := lib/record replication/part.h fusefs
 fusefs/watch_CHECKS := inotify_*
 
-# Forwarding FUSE requests to another broker, and serving them there.
+# Forwarding requests to another broker, and serving them there.
 FOLDERS += fusefs/forward
 fusefs/forward_SRC := guest.c guest_origin.c guest_scope.c remote.c remote_attr.c remote_ids.c \
 	remote_members.c remote_reads.c remote_ops.c remote_shards.c remote_transaction.c \

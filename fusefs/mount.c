@@ -3,8 +3,8 @@
  */
 #include "fusefs/file_ops.h"
 #include "fusefs/forward/remote.h"
-#include "fusefs/permission/permission.h"
-#include "fusefs/session.h"
+#include "fusefs/ops.h"
+#include "fusefs/permission/viewer.h"
 #include "fusefs/socket/service.h"
 #include "fusefs/watch/watch.h"
 #include "fusefs/write/held_line.h"
@@ -33,7 +33,7 @@ static void shutdown_handle(struct fs *fs, struct handle *h)
 			/* Cancel the wait, because the holder may still release the lock. */
 			if (p->kind == PARK_LOCK && !lock_cancel(fs->locks, (uint64_t)(uintptr_t)p))
 				ASSERT(!"a granted lock is acknowledged immediately");
-			fuse_reply_err(p->req, ENOTCONN);
+			fs_reply_err(p->req, -ENOTCONN);
 			p->req = NULL;
 			unpark(fs, p);
 		}
@@ -59,6 +59,8 @@ int fs_init(struct fs *fs, const struct backend *be)
 			   .transactions = be->transactions,
 			   .schemas = be->schemas,
 			   .links = be->links,
+			   .filter_text = viewer_filter,
+			   .serve = ops_serve,
 			   .write = ops_write,
 			   .release = ops_release,
 			   .access_generation = 1 };
@@ -82,41 +84,6 @@ int fs_init(struct fs *fs, const struct backend *be)
 	return -ENOMEM;
 }
 
-static ssize_t no_read(int fd, void *buf, size_t len, void *ctx)
-{
-	errno = EAGAIN;
-	return -1;
-}
-
-int fs_session_new(struct fs *fs, ssize_t (*writev)(int, struct iovec *, int, void *),
-		   struct fuse_session **ret)
-{
-	const struct fuse_custom_io io = { .writev = writev, .read = no_read };
-	char *argv[] = { "topicfs", NULL };
-	struct fuse_args args = FUSE_ARGS_INIT(1, argv);
-	struct fuse_lowlevel_ops ops = { 0 };
-	struct fuse_session *se;
-	int fd = session_null_fd();
-
-	if (fd < 0)
-		return fd;
-	ops_set_names(&ops);
-	ops_set_dirs(&ops);
-	ops_set_files(&ops);
-	ops_set_read_only(fs, &ops);
-	permission_set_ops(fs, &ops);
-	se = fuse_session_new(&args, &ops, sizeof(ops), fs);
-	fuse_opt_free_args(&args);
-	if (se && !fuse_session_custom_io(se, &io, fd)) {
-		*ret = se;
-		return 0;
-	}
-	if (se)
-		fuse_session_destroy(se);
-	session_close_null_fd(fd);
-	return -ENOMEM;
-}
-
 void fs_fini(struct fs *fs)
 {
 	LIST_FOREACH_SAFE(pos, tmp, &fs->handles) {
@@ -130,7 +97,7 @@ void fs_fini(struct fs *fs)
 				p->kind == PARK_SYNC && node_appends(h->kind) && !h->transaction;
 
 			if (p->req)
-				fuse_reply_err(p->req, may_be_stored ? ECONNABORTED : ENOTCONN);
+				fs_reply_err(p->req, may_be_stored ? -ECONNABORTED : -ENOTCONN);
 			p->req = NULL;
 			unpark(fs, p);
 		}
@@ -142,7 +109,7 @@ void fs_fini(struct fs *fs)
 		struct parked *p = LIST_ENTRY(pos, struct parked, link);
 
 		if (p->req)
-			fuse_reply_err(p->req, ENOTCONN);
+			fs_reply_err(p->req, -ENOTCONN);
 		p->req = NULL;
 		unpark(fs, p);
 	}

@@ -3,32 +3,21 @@
  */
 #include "fusefs/groups/group.h"
 #include "fusefs/keys/key_files.h"
+#include "fusefs/ops.h"
 #include "fusefs/trash.h"
 #include "fusefs/write/schema_file.h"
 
-static void refuse_name(fuse_req_t req, fuse_ino_t parent, const char *name, const char *what)
+void op_rename(struct fs_req *req, const struct where *w)
 {
-	struct where w;
+	const struct fs_args *in = &req->in;
 
-	if (!node_find(fs_of(req), parent, &w)) {
-		fuse_reply_err(req, ESTALE);
-		return;
-	}
-	fs_refuse(req, -EPERM, &w, name, "%s", what);
-}
-
-static void op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t newparent,
-		      const char *newname, unsigned flags)
-{
-	struct where w;
-
-	if (node_find(fs_of(req), parent, &w) && node_is_trash(w.kind))
-		trash_rename(req, &w, name, newparent, newname, flags);
+	if (node_is_trash(w->kind))
+		trash_rename(req, w, in->name, in->new_dir, in->new_name, in->flags);
 	else
-		refuse_name(req, parent, name, "rename is not supported");
+		fs_refuse(req, -EPERM, w, in->name, "rename is not supported");
 }
 
-static void refuse_create(fuse_req_t req, const struct where *w, const char *name)
+static void refuse_create(struct fs_req *req, const struct where *w, const char *name)
 {
 	if (w->transaction || w->kind == NODE_TRANSACTIONS)
 		fs_refuse(req, w->kind == NODE_TRANSACTIONS ? -EPERM : -ENOENT, w, name, "%s",
@@ -74,67 +63,39 @@ static void refuse_create(fuse_req_t req, const struct where *w, const char *nam
 
 /* Of a schema the kernel is told that there is no such call. From then on, for all names, it makes
  * a file by mknod and opens it as any other, so that an open file always has a name of its own. */
-static void op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode,
-		      struct fuse_file_info *fi)
+void op_create(struct fs_req *req, const struct where *w)
 {
-	struct where w;
-
-	(void)mode;
-	(void)fi;
-	if (!node_find(fs_of(req), parent, &w))
-		fuse_reply_err(req, ESTALE);
-	else if (w.kind == NODE_SUBJECT)
-		fuse_reply_err(req, ENOSYS);
+	if (w->kind == NODE_SUBJECT)
+		fs_reply_err(req, -ENOSYS);
 	else
-		refuse_create(req, &w, name);
+		refuse_create(req, w, req->in.name);
 }
 
-static void reply_made(fuse_req_t req, uint64_t id)
+static void reply_made(struct fs_req *req, uint64_t id)
 {
-	struct fs *fs = fs_of(req);
-	struct fuse_entry_param e = { .ino = id };
 	struct where w;
+	struct stat st;
 
-	if (!node_find(fs, id, &w))
+	if (!node_find(req->fs, id, &w))
 		ASSERT(!"a newly created node exists");
-	fs_attr(fs, &w, fuse_req_ctx(req)->uid, &e.attr);
-	if (fuse_reply_entry(req, &e))
-		node_forget(fs, id, 1);
+	fs_attr(req->fs, &w, req->caller.uid, &st);
+	fs_reply_entry(req, id, &st);
 }
 
-static void op_mknod(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, dev_t rdev)
+void op_mknod(struct fs_req *req, const struct where *w)
 {
-	struct where w;
+	const char *name = req->in.name;
 	uint64_t id;
 
-	(void)rdev;
-	if (!node_find(fs_of(req), parent, &w))
-		fuse_reply_err(req, ESTALE);
-	else if (!S_ISREG(mode))
-		fs_refuse(req, -EPERM, &w, name, "cannot create files here");
-	else if (w.kind != NODE_SUBJECT)
-		refuse_create(req, &w, name);
-	else if (!schema_file_make(req, &w, name, &id))
+	if (!S_ISREG(req->in.mode))
+		fs_refuse(req, -EPERM, w, name, "cannot create files here");
+	else if (w->kind != NODE_SUBJECT)
+		refuse_create(req, w, name);
+	else if (!schema_file_make(req, w, name, &id))
 		reply_made(req, id);
 }
 
-static void op_symlink(fuse_req_t req, const char *link, fuse_ino_t parent, const char *name)
+void op_link(struct fs_req *req, const struct where *w)
 {
-	(void)link;
-	refuse_name(req, parent, name, "links are not supported");
-}
-
-static void op_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t newparent, const char *newname)
-{
-	(void)ino;
-	refuse_name(req, newparent, newname, "links are not supported");
-}
-
-void ops_set_creates(struct fuse_lowlevel_ops *ops)
-{
-	ops->rename = op_rename;
-	ops->create = op_create;
-	ops->mknod = op_mknod;
-	ops->symlink = op_symlink;
-	ops->link = op_link;
+	fs_refuse(req, -EPERM, w, req->in.name, "links are not supported");
 }

@@ -8,6 +8,7 @@
 #include "fusefs/groups/group.h"
 #include "fusefs/groups/stream_commit.h"
 #include "fusefs/keys/key_feed.h"
+#include "fusefs/ops.h"
 #include "fusefs/permission/permission.h"
 #include "fusefs/read/partition_file.h"
 #include "fusefs/read/path_size.h"
@@ -32,20 +33,17 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/fuse.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/file.h>
 
 /*
- * Answers OPEN with the kernel's own struct: libfuse 3.14 does not know FOPEN_STREAM. `join`, whose
- * reads wait, is a stream; or one thread's read and another's write of one descriptor would wait
- * for each other's file position.
+ * `join`, whose reads wait, is a stream; or one thread's read and another's write of one descriptor
+ * would wait for each other's file position.
  */
-static void answer_open(struct fs *fs, fuse_req_t req, struct handle *h)
+static void answer_open(struct fs *fs, struct fs_req *req, struct handle *h)
 {
-	struct fuse_open_out out = { .fh = h->fh, .open_flags = FOPEN_DIRECT_IO };
+	struct fs_reply out = { .value = h->fh };
 
 	if (h->ops->save)
 		h->ops->save(fs, h);
@@ -53,21 +51,21 @@ static void answer_open(struct fs *fs, fuse_req_t req, struct handle *h)
 	reader_on_open(req, h);
 	if (h->mode == READ_JOIN || (h->kind == NODE_RECEIVE && h->can_write) ||
 	    h->ops == &tunnel_file_ops)
-		out.open_flags |= FOPEN_STREAM | FOPEN_NONSEEKABLE;
+		out.open_flags |= FS_OPEN_STREAM | FS_OPEN_NONSEEKABLE;
 	if (stream_is_bytewise(h))
-		out.open_flags |= FOPEN_NONSEEKABLE;
-	if (fuse_reply_buf(req, (char *)&out, sizeof(out)))
+		out.open_flags |= FS_OPEN_NONSEEKABLE;
+	if (fs_reply(req, &out))
 		handle_free(fs, h);
 }
 
-static void reply_open(struct fs *fs, fuse_req_t req, struct handle *h, int flags)
+static void reply_open(struct fs *fs, struct fs_req *req, struct handle *h, int flags)
 {
 	relay_open(fs, h, flags);
 	answer_open(fs, req, h);
 }
 
 /* Whether it was of the process before, which has not left what it takes to go on. */
-static bool refuse_lost(fuse_req_t req, const struct handle *h)
+static bool refuse_lost(struct fs_req *req, const struct handle *h)
 {
 	if (h->mode != READ_LOST)
 		return false;
@@ -76,7 +74,7 @@ static bool refuse_lost(fuse_req_t req, const struct handle *h)
 	return true;
 }
 
-static bool refuse_revoked(fuse_req_t req, struct handle *h)
+static bool refuse_revoked(struct fs_req *req, struct handle *h)
 {
 	struct be_why why;
 	int r = permission_recheck(req, h, &why);
@@ -86,7 +84,7 @@ static bool refuse_revoked(fuse_req_t req, struct handle *h)
 	return r;
 }
 
-static bool refuse_group_change(fuse_req_t req, struct handle *h, const char *data, size_t len)
+static bool refuse_group_change(struct fs_req *req, struct handle *h, const char *data, size_t len)
 {
 	struct be_why why;
 	int r = h->kind == NODE_GROUP_KAFKA && len
@@ -104,7 +102,7 @@ static const char *gone_text(const struct be_group *g)
 }
 
 /* Prepares the handle for what it was opened for. 0 or an errno with why. */
-static int begin(struct fs *fs, fuse_req_t req, struct handle *h, const struct where *w,
+static int begin(struct fs *fs, struct fs_req *req, struct handle *h, const struct where *w,
 		 struct be_why *why)
 {
 	/* A reader finds its position here. */
@@ -125,7 +123,7 @@ static int begin(struct fs *fs, fuse_req_t req, struct handle *h, const struct w
 static void finish_open(struct fs *fs, struct parked *p, int err, const struct be_why *why)
 {
 	struct handle *h = p->h;
-	fuse_req_t req = p->req;
+	struct fs_req *req = p->req;
 
 	if (!err) {
 		relay_open_parked(fs, h, p->relay_place, (int)p->flags);
@@ -142,11 +140,11 @@ static void finish_open(struct fs *fs, struct parked *p, int err, const struct b
 		return;
 	p->req = NULL;
 	unpark(fs, p);
-	fuse_reply_err(req, -err);
+	fs_reply_err(req, err);
 }
 
 /* What was committed a moment ago is shown when that survives this broker. False: it does. */
-static bool keep_open(struct fs *fs, fuse_req_t req, struct handle *h, int flags)
+static bool keep_open(struct fs *fs, struct fs_req *req, struct handle *h, int flags)
 {
 	struct parked *p = park(fs, req, PARK_OPEN, h);
 	int r;
@@ -167,20 +165,17 @@ static bool keep_open(struct fs *fs, fuse_req_t req, struct handle *h, int flags
 	return false;
 }
 
-static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
+void op_open(struct fs_req *req, const struct where *node)
 {
-	struct fs *fs = fs_of(req);
+	const int flags = (int)req->in.flags;
+	struct fs *fs = req->fs;
 	struct be_why why = { 0 };
 	const struct file_ops *ops;
 	const char *text = NULL;
 	struct handle *h;
-	struct where w;
+	struct where w = *node;
 	int r;
 
-	if (!node_find(fs, ino, &w)) {
-		fuse_reply_err(req, ESTALE); /* the kernel looks it up again */
-		return;
-	}
 	/* Here that would be repeated by the kernel: the name is what is missing. */
 	if (where_is_gone(&w)) {
 		fs_refuse(req, -ENOENT, &w, NULL, "%s", gone_text(w.group));
@@ -188,22 +183,22 @@ static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	}
 	/* The name may be known from the process before, and its session not. */
 	if (!transaction_file_find(&w)) {
-		fuse_reply_err(req, ESTALE);
+		fs_reply_err(req, -ESTALE);
 		return;
 	}
-	r = open_check(fs, &w, fi->flags, &text);
+	r = open_check(fs, &w, flags, &text);
 	if (r) {
 		fs_refuse(req, r, &w, NULL, "%s", text);
 		return;
 	}
-	r = handle_new(fs, &w, fi->flags, fuse_req_ctx(req)->uid, 0, &h);
+	r = handle_new(fs, &w, flags, req->caller.uid, 0, &h);
 	if (r) {
 		fs_refuse(req, r, &w, NULL, "%s",
 			  r == -ENFILE ? "too many files are open on this mount; close some"
 				       : "out of resources for another open file");
 		return;
 	}
-	if (append_only_stops_open(req, &w, h, fi->flags)) {
+	if (append_only_stops_open(req, &w, h, flags)) {
 		handle_free(fs, h);
 		return;
 	}
@@ -212,7 +207,7 @@ static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	last_line_open(req, h);
 	if (remote_takes(fs, req, h)) {
 		reader_on_open(req, h);
-		remote_open(fs, req, h, fi->flags);
+		remote_open(fs, req, h, flags);
 		return;
 	}
 	/* The plain file is asked for its end when it is read. */
@@ -223,8 +218,8 @@ static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	}
 	r = begin(fs, req, h, &w, &why);
 	if (!r) {
-		if (!h->group || h->mode != READ_TEXT || !keep_open(fs, req, h, fi->flags))
-			reply_open(fs, req, h, fi->flags);
+		if (!h->group || h->mode != READ_TEXT || !keep_open(fs, req, h, flags))
+			reply_open(fs, req, h, flags);
 		return;
 	}
 	ops = h->ops;
@@ -263,32 +258,29 @@ static bool is_other_reader(struct handle *h, int32_t tid)
 /* The object that a request on the file works on. */
 static struct work_scope object_of(const struct handle *h)
 {
-	if (h && h->transaction)
+	if (h->transaction)
 		return (struct work_scope){ .kind = OF_TRANSACTIONS, .name = h->transaction->name };
-	if (h && h->group)
+	if (h->group)
 		return (struct work_scope){ .kind = OF_GROUPS, .name = h->group->name };
 	return (struct work_scope){ .kind = OF_PARTITIONS,
-				    .name = h && h->part ? part_work_name(h->part) : NULL };
+				    .name = h->part ? part_work_name(h->part) : NULL };
 }
 
-static void op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
-		    struct fuse_file_info *fi)
+void op_read(struct fs_req *req, struct handle *h)
 {
-	struct fs *fs = fs_of(req);
-	struct handle *h = handle_of(req, fi);
+	const size_t size = req->in.size;
+	const uint64_t off = req->in.pos;
+	struct fs *fs = req->fs;
 	/* A read() names its caller's open files as the owner, a page's read nobody. */
-	unsigned flags = (unsigned)fi->flags | (fi->lock_owner ? 0 : READ_MAPPED);
+	unsigned flags = req->in.flags | (req->in.owner ? 0 : READ_MAPPED);
 	WORK_ON(object_of(h).kind, object_of(h).name);
 
-	(void)ino;
-	if (!h)
-		return;
 	if (held_line_read(req, h))
 		return;
-	remember_reader(h, fuse_req_ctx(req)->pid);
+	remember_reader(h, req->caller.pid);
 	if (refuse_lost(req, h) || refuse_revoked(req, h) ||
-	    reader_is_stopped(req, h, size, (uint64_t)off, flags) ||
-	    throttle_delays_read(fs, req, h, (uint64_t)off, flags))
+	    reader_is_stopped(req, h, size, off, flags) ||
+	    throttle_delays_read(fs, req, h, off, flags))
 		return;
 	if (handle_is_gone(h))
 		fs_refuse_handle(req, -ESTALE, h, "%s", gone_text(h->group));
@@ -297,17 +289,17 @@ static void op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
 			req, -EPERM, h,
 			"a file that is open for appending cannot be mapped: open it read-only");
 	else if (h->can_read && h->ops->read)
-		h->ops->read(fs, req, h, size, (uint64_t)off, flags);
+		h->ops->read(fs, req, h, size, off, flags);
 	else
-		fuse_reply_err(req, EBADF);
-	file_memory_update(fs, fi->fh);
+		fs_reply_err(req, -EBADF);
+	file_memory_update(fs, req->in.fh);
 }
 
 /* The table that serves a request. A file that was opened locally is forwarded from the moment
  * that the group coordinator has moved to another broker. */
-static const struct file_ops *ops_for(fuse_req_t req, struct handle *h)
+static const struct file_ops *ops_for(struct fs_req *req, struct handle *h)
 {
-	return remote_takes(fs_of(req), req, h) ? &remote_file_ops : h->ops;
+	return remote_takes(req->fs, req, h) ? &remote_file_ops : h->ops;
 }
 
 static struct where where_of(const struct handle *h)
@@ -324,7 +316,7 @@ static bool is_reload(const struct handle *h, const char *data, size_t len)
 	       (!memcmp(data, "reload", 6) || !memcmp(data, "resume", 6));
 }
 
-void ops_write(fuse_req_t req, struct handle *h, const struct file_write *wr)
+void ops_write(struct fs_req *req, struct handle *h, const struct file_write *wr)
 {
 	WORK_ON(object_of(h).kind, object_of(h).name);
 	const char *data = wr->data;
@@ -335,15 +327,15 @@ void ops_write(fuse_req_t req, struct handle *h, const struct file_write *wr)
 	if (refuse_lost(req, h) || refuse_revoked(req, h) ||
 	    refuse_group_change(req, h, data, len) ||
 	    transaction_guard_refuses(req, h, (struct word){ data, len }) ||
-	    throttle_delays_write(fs_of(req), req, h, len))
+	    throttle_delays_write(req->fs, req, h, len))
 		return;
 	w = where_of(h);
 	ops = ops_for(req, h);
 	if (node_is_control(h->kind) && !is_reload(h, data, len) && ops != &remote_file_ops &&
 	    fs_makes_sure(req, &w))
 		return;
-	if (fs_of(req)->ends)
-		fs_reply_err(req, ENOTCONN);
+	if (req->fs->ends)
+		fs_reply_err(req, -ENOTCONN);
 	else if (node_is_control(h->kind) && handle_is_gone(h))
 		fs_refuse_handle(req, -ESTALE, h, "%s", gone_text(h->group));
 	else if (node_is_control(h->kind) && len > ATOMIC_WRITE_MAX)
@@ -354,31 +346,30 @@ void ops_write(fuse_req_t req, struct handle *h, const struct file_write *wr)
 				 "kernel splits longer writes",
 				 ATOMIC_WRITE_MAX);
 	else if (ops->write)
-		ops->write(fs_of(req), req, h, wr);
+		ops->write(req->fs, req, h, wr);
 	else
-		fs_reply_err(req, EBADF);
+		fs_reply_err(req, -EBADF);
 }
 
 /* Every write appends, whatever the position. */
-static void op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t len, off_t off,
-		     struct fuse_file_info *fi)
+void op_write(struct fs_req *req, struct handle *h)
 {
-	const struct file_write wr = { ino, data, len, (uint64_t)off, fi->flags };
-	struct fs *fs = fs_of(req);
-	struct handle *h = handle_of(req, fi);
+	const struct fs_args *in = &req->in;
+	const struct file_write wr = { in->node, in->data.text, in->data.len, in->pos,
+				       (int)in->flags };
 
-	if (h && fi->writepage) {
+	if (in->write_flags & FS_WRITE_MAPPED) {
 		fs_refuse_handle(req, -EPERM, h,
 				 "changes to a shared mapping are discarded: use write() instead");
-	} else if (h && !append_only_takes_write(h, wr.off, len, wr.flags)) {
+	} else if (!append_only_takes_write(h, wr.off, wr.len, wr.flags)) {
 		append_only_refuse_write(req, h);
-	} else if (h) {
-		rdwr_wrote(h, wr.off, len, wr.flags);
-		close_sync_note_writer(h, fi->lock_owner);
+	} else {
+		rdwr_wrote(h, wr.off, wr.len, wr.flags);
+		close_sync_note_writer(h, in->owner);
 		last_line_write(req, h, &wr);
-		if (!held_line_write(req, h, &wr, fi->lock_owner))
+		if (!held_line_write(req, h, &wr))
 			ops_write(req, h, &wr);
-		file_memory_update(fs, fi->fh);
+		file_memory_update(req->fs, in->fh);
 	}
 }
 
@@ -411,33 +402,29 @@ static void grant_locks(struct fs *fs)
 
 	while (lock_grant(fs->locks, &ticket, &err)) {
 		struct parked *p = (struct parked *)(uintptr_t)ticket;
-		fuse_req_t req = p->req;
+		struct fs_req *req = p->req;
 
 		ASSERT(p->magic == PARKED_MAGIC && p->kind == PARK_LOCK);
 		p->req = NULL;
-		fuse_reply_err(req, -err);
+		fs_reply_err(req, err);
 		unpark(fs, p);
 	}
 }
 
 /* Every close of every duplicate: nothing ends, but a tail that waits is told what it would meet
  * now. */
-static void op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
+void op_flush(struct fs_req *req, struct handle *h)
 {
-	struct fs *fs = fs_of(req);
-	struct handle *h = handle_of(req, fi);
+	struct fs *fs = req->fs;
 
-	(void)ino;
-	if (!h)
-		return;
-	drop_owner(fs, h, fi->lock_owner);
+	drop_owner(fs, h, req->in.owner);
 	grant_locks(fs);
-	if (held_line_flush(req, h, fi->lock_owner) || last_line_flush(req, h))
+	if (held_line_flush(req, h) || last_line_flush(req, h))
 		return;
 	if (h->ops->flush)
 		h->ops->flush(fs, req, h);
 	else
-		fuse_reply_err(req, 0);
+		fs_reply_err(req, 0);
 }
 
 /*
@@ -460,97 +447,80 @@ void ops_release(struct fs *fs, struct handle *h)
 	handle_free(fs, h);
 }
 
-static void op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
+void op_release(struct fs_req *req, struct handle *h)
 {
-	struct handle *h = handle_of(req, fi);
-
-	if (!h || held_line_release(req, h))
+	if (held_line_release(req, h))
 		return;
-	last_line_release(fs_of(req), h);
-	ops_release(fs_of(req), h);
-	fuse_reply_err(req, 0);
+	last_line_release(req, h);
+	ops_release(req->fs, h);
+	fs_reply_err(req, 0);
 }
 
-static void op_fsync(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_file_info *fi)
+void op_fsync(struct fs_req *req, struct handle *h)
 {
-	struct handle *h = handle_of(req, fi);
 	const struct file_ops *ops;
 
-	(void)ino;
-	(void)datasync;
-	if (!h || refuse_lost(req, h) || held_line_fsync(req, h))
+	if (refuse_lost(req, h) || held_line_fsync(req, h))
 		return;
 	ops = ops_for(req, h);
 	if (ops->fsync)
-		ops->fsync(fs_of(req), req, h);
+		ops->fsync(req->fs, req, h);
 	else
-		fuse_reply_err(req, 0);
+		fs_reply_err(req, 0);
 }
 
 /* Only a lookup shows whether a key has records. During an outage, the file counts as readable. */
-static bool waits_for_key(fuse_req_t req, const struct handle *h)
+static bool waits_for_key(struct fs_req *req, const struct handle *h)
 {
 	if (!h->key || h->mode != READ_WINDOW || handle_is_gone(h) || fs_must_block(req) ||
-	    part_state(h->part) != PART_ONLINE || key_feed_poll(fs_of(req), h) != -EAGAIN)
+	    part_state(h->part) != PART_ONLINE || key_feed_poll(req->fs, h) != -EAGAIN)
 		return false;
 	fs_redo(req);
 	return true;
 }
 
-static void op_poll(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi,
-		    struct fuse_pollhandle *ph)
+void op_poll(struct fs_req *req, struct handle *h)
 {
-	struct fs *fs = fs_of(req);
-	struct handle *h = handle_of(req, fi);
+	struct fs *fs = req->fs;
 	const struct file_ops *ops;
 	unsigned revents;
 	bool other;
 
-	(void)ino;
-	if (!h || held_line_read(req, h) || waits_for_key(req, h)) {
-		if (ph)
-			fuse_pollhandle_destroy(ph);
+	if (held_line_read(req, h) || waits_for_key(req, h))
 		return;
-	}
 	ops = ops_for(req, h);
 	if (ops->poll) {
-		ops->poll(fs, req, h, ph);
+		ops->poll(fs, req, h);
 		return;
 	}
 	revents = h->can_write ? POLLOUT : 0;
-	other = is_other_reader(h, fuse_req_ctx(req)->pid);
+	other = is_other_reader(h, req->caller.pid);
 	if (h->can_read && (handle_is_readable(fs, h) || (other && h->frontier > 0)))
 		revents |= POLLIN;
 	/* Also where it is readable now: who asked for edges asks again only when it was told. */
-	if (ph && h->can_read && (h->topic || handle_is_consumer(h))) {
-		if (h->poll)
-			fuse_pollhandle_destroy(h->poll);
-		h->poll = ph;
-		relay_put_poll(fs, h);
+	if (req->in.flags & FS_POLL_NOTIFY && h->can_read && (h->topic || handle_is_consumer(h))) {
+		handle_set_poller(req, h);
 		/* A waiter that is already in fs->again must stay there, because other processes
 		 * may sleep on this file until its notification. */
 		if (list_is_empty(&h->poll_wait.link))
 			list_put(consume_list(h), &h->poll_wait.link);
-	} else if (ph) {
-		fuse_pollhandle_destroy(ph);
 	}
-	fuse_reply_poll(req, revents);
+	fs_reply_value(req, revents);
 }
 
 /* Only SEEK_DATA and SEEK_HOLE come here; the rest the kernel does by itself. */
-static void op_lseek(fuse_req_t req, fuse_ino_t ino, off_t off, int whence,
-		     struct fuse_file_info *fi)
+void op_lseek(struct fs_req *req, struct handle *h)
 {
-	struct handle *h = handle_of(req, fi);
+	const off_t off = (off_t)req->in.pos;
+	const int whence = (int)req->in.mode;
 	struct be_why why;
 	uint64_t end = 0;
 	struct where w;
 
-	(void)ino;
-	if (!h || (whence == SEEK_DATA && path_size_stops_seek_data(req, h, off)))
+	if (whence == SEEK_DATA && path_size_stops_seek_data(req, h, off))
 		return;
 	if (h->ops->lseek) {
-		h->ops->lseek(fs_of(req), req, h, (uint64_t)off, whence);
+		h->ops->lseek(req->fs, req, h);
 		return;
 	}
 	if (h->part && (h->is_resumed || h->part->far) && part_open(h->part, &why) == -EAGAIN) {
@@ -571,11 +541,11 @@ static void op_lseek(fuse_req_t req, fuse_ino_t ino, off_t off, int whence,
 	if (handle_is_gone(h)) {
 		fs_refuse_handle(req, -ESTALE, h, "%s", gone_text(h->group));
 	} else if (off < 0 || (uint64_t)off >= end) {
-		fuse_reply_err(req, ENXIO);
+		fs_reply_err(req, -ENXIO);
 	} else if (whence == SEEK_HOLE) {
-		fuse_reply_lseek(req, (off_t)end);
+		fs_reply_value(req, end);
 	} else if (h->mode == READ_TEXT || h->mode == READ_VALUE || h->range) {
-		fuse_reply_lseek(req, off);
+		fs_reply_value(req, req->in.pos);
 	} else {
 		partition_file_seek_data(req, h, (uint64_t)off);
 	}
@@ -585,36 +555,28 @@ static void op_lseek(fuse_req_t req, fuse_ino_t ino, off_t off, int whence,
  * Nothing is allocated ahead, and a log is not made longer. Not ENOSYS: of EOPNOTSUPP the C
  * library's posix_fallocate() makes writes of NUL bytes, which would be records.
  */
-static void op_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t off, off_t len,
-			 struct fuse_file_info *fi)
+void op_fallocate(struct fs_req *req, struct handle *h)
 {
-	struct handle *h = handle_of(req, fi);
-
-	(void)ino;
-	(void)mode;
-	(void)off;
-	(void)len;
-	if (h)
-		fs_refuse_handle(req, -EPERM, h,
-				 "fallocate is not supported: a log grows only by appending");
+	fs_refuse_handle(req, -EPERM, h,
+			 "fallocate is not supported: a log grows only by appending");
 }
 
-static void on_lock_interrupt(fuse_req_t req, void *data)
+static void on_lock_interrupt(struct fs_req *req, void *data)
 {
 	struct parked *p = data;
-	struct fs *fs = fs_of(req);
+	struct fs *fs = req->fs;
 
 	if (p->magic != PARKED_MAGIC || p->req != req)
 		return;
 	if (!lock_cancel(fs->locks, (uint64_t)(uintptr_t)p))
 		return; /* granted: the answer is on its way */
 	p->req = NULL;
-	fuse_reply_err(req, EINTR);
+	fs_reply_err(req, -EINTR);
 	unpark(fs, p);
 }
 
 /* Sets, removes or waits for a lock. */
-static void do_lock(struct fs *fs, fuse_req_t req, struct handle *h, const struct lock *want,
+static void do_lock(struct fs *fs, struct fs_req *req, struct handle *h, const struct lock *want,
 		    bool may_wait)
 {
 	struct parked *p;
@@ -622,7 +584,7 @@ static void do_lock(struct fs *fs, fuse_req_t req, struct handle *h, const struc
 
 	if (!may_wait || want->kind == LOCK_KIND_NONE) {
 		r = lock_set(fs->locks, want);
-		fuse_reply_err(req, -r);
+		fs_reply_err(req, r);
 		grant_locks(fs);
 		return;
 	}
@@ -631,92 +593,61 @@ static void do_lock(struct fs *fs, fuse_req_t req, struct handle *h, const struc
 		return;
 	r = lock_wait(fs->locks, want, (uint64_t)(uintptr_t)p);
 	if (r == -EINPROGRESS) {
-		fuse_req_interrupt_func(req, on_lock_interrupt, p);
+		fs_req_on_interrupt(req, on_lock_interrupt, p);
 	} else {
 		p->req = NULL;
 		unpark(fs, p);
-		fuse_reply_err(req, -r);
+		fs_reply_err(req, r);
 	}
 	grant_locks(fs);
 }
 
-static struct lock posix_lock(const struct handle *h, const struct fuse_file_info *fi,
-			      const struct flock *lk)
+static void find_lock(struct fs_req *req, const struct lock *want)
 {
-	const struct lock l = {
-		.key = lock_key(h), .owner = fi->lock_owner, .uid = h->uid, .file = h->fh
-	};
+	struct fs_lock out = { .type = F_UNLCK };
+	struct lock found;
 
-	return lock_from_fcntl(l, lk);
+	lock_find(req->fs->locks, want, &found);
+	if (found.kind != LOCK_KIND_NONE)
+		out = (struct fs_lock){ found.start, found.end,
+					found.kind == LOCK_KIND_EXCLUSIVE ? F_WRLCK : F_RDLCK,
+					found.pid };
+	fs_reply(req, &(struct fs_reply){ .lock = &out });
 }
 
-static void op_getlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct flock *lk)
+void op_lock(struct fs_req *req, struct handle *h)
 {
-	struct handle *h = handle_of(req, fi);
-	struct lock want;
+	const struct fs_lock *l = &req->in.lock;
+	/* A lock of flock() covers the whole file, and belongs to the open file. */
+	struct lock want = { .key = lock_key(h),
+			     .space = LOCK_SPACE_FLOCK,
+			     .owner = h->fh,
+			     .uid = h->uid,
+			     .file = h->fh };
 
-	(void)ino;
-	if (!h)
-		return;
-	want = posix_lock(h, fi, lk);
-	lock_test(fs_of(req)->locks, &want, lk);
-	fuse_reply_lock(req, lk);
-}
-
-static void op_setlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct flock *lk,
-		     int sleep)
-{
-	struct handle *h = handle_of(req, fi);
-	struct lock want;
-
-	(void)ino;
-	if (!h)
-		return;
-	want = posix_lock(h, fi, lk);
-	if (want.kind != LOCK_KIND_NONE && handle_own_lock(h, want.owner)) {
-		fuse_reply_err(req, ENOLCK);
-		return;
+	want.kind = l->type == F_UNLCK	 ? LOCK_KIND_NONE
+		    : l->type == F_WRLCK ? LOCK_KIND_EXCLUSIVE
+					 : LOCK_KIND_SHARED;
+	if (!(req->in.flags & FS_LOCK_FLOCK)) {
+		want.space = LOCK_SPACE_POSIX;
+		want.owner = req->in.owner;
+		want.start = l->start;
+		want.end = l->end;
+		want.pid = l->pid;
 	}
-	do_lock(fs_of(req), req, h, &want, sleep);
-}
-
-static void op_flock(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, int op)
-{
-	struct handle *h = handle_of(req, fi);
-	struct lock want = { .owner = fi->fh, .file = fi->fh };
-
-	(void)ino;
-	if (!h)
-		return;
-	want.key = lock_key(h);
-	want.uid = h->uid;
-	want = lock_from_flock(want, op);
-	do_lock(fs_of(req), req, h, &want, !(op & LOCK_NB));
-}
-
-static void op_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned cmd, void *arg,
-		     struct fuse_file_info *fi, unsigned flags, const void *in, size_t in_len,
-		     size_t out_len)
-{
-	if (cmd == FILES_IOCTL_TID)
-		fuse_reply_ioctl(req, fuse_req_ctx(req)->pid, NULL, 0);
+	if (req->in.op == FS_GETLK)
+		find_lock(req, &want);
+	else if (want.space == LOCK_SPACE_POSIX && want.kind != LOCK_KIND_NONE &&
+		 handle_own_lock(h, want.owner))
+		fs_reply_err(req, -ENOLCK);
 	else
-		fuse_reply_err(req, ENOTTY);
+		do_lock(req->fs, req, h, &want, req->in.op == FS_SETLKW);
 }
 
-void ops_set_files(struct fuse_lowlevel_ops *ops)
+void op_ioctl(struct fs_req *req)
 {
-	ops->open = op_open;
-	ops->read = op_read;
-	ops->write = op_write;
-	ops->flush = op_flush;
-	ops->release = op_release;
-	ops->fsync = op_fsync;
-	ops->poll = op_poll;
-	ops->lseek = op_lseek;
-	ops->fallocate = op_fallocate;
-	ops->getlk = op_getlk;
-	ops->setlk = op_setlk;
-	ops->flock = op_flock;
-	ops->ioctl = op_ioctl;
+	if (req->in.mode == FILES_IOCTL_TID && !(req->in.flags & FS_IOCTL_DIR))
+		fs_reply_value(req, (uint32_t)req->caller.pid);
+	else
+		fs_reply_err(req, -ENOTTY);
 }

@@ -6,10 +6,11 @@
 #include "fusefs/backend_topics.h"
 #include "fusefs/forward/remote.h"
 #include "fusefs/groups/group.h"
+#include "fusefs/kernel/inode_size.h"
 #include "fusefs/keys/key_files.h"
 #include "fusefs/links/link_names.h"
 #include "fusefs/listing.h"
-#include "fusefs/read/inode_size.h"
+#include "fusefs/ops.h"
 #include "fusefs/read/partition_file.h"
 #include "fusefs/read/path_size.h"
 #include "fusefs/read/range.h"
@@ -67,10 +68,10 @@ static const struct {
 };
 
 /* A size that is not known must not be taken for another one. */
-static bool wait_for_producer(fuse_req_t req, const struct where *w)
+static bool wait_for_producer(struct fs_req *req, const struct where *w)
 {
 	struct stat st;
-	int r = producer_file_attr(fs_of(req), w, &st);
+	int r = producer_file_attr(req->fs, w, &st);
 
 	if (r == -EAGAIN)
 		fs_redo(req);
@@ -83,14 +84,14 @@ static bool wait_for_producer(fuse_req_t req, const struct where *w)
 
 /* Whether the attributes are told later, since the log is being recovered. Of one that cannot be
  * opened there are none. */
-static bool wait_for_log(fuse_req_t req, const struct where *w)
+static bool wait_for_log(struct fs_req *req, const struct where *w)
 {
 	struct be_why why = { 0 };
 	struct be_partition *p;
 	int r;
 
 	if (w->kind == NODE_PRODUCER)
-		return !fs_of(req)->is_at_once && wait_for_producer(req, w);
+		return !req->is_at_once && wait_for_producer(req, w);
 	if (w->kind != NODE_DATA || !w->node->view.is_plain ||
 	    w->node->view.partition >= w->topic->part_cnt)
 		return false;
@@ -129,7 +130,7 @@ static int new_file(struct fs *fs, const struct where *dir, const char *name, ui
 }
 
 /* 0 with the node id, or -ENOENT and others. */
-static int look_up(struct fs *fs, fuse_req_t req, const struct where *dir, const char *name,
+static int look_up(struct fs *fs, struct fs_req *req, const struct where *dir, const char *name,
 		   uint64_t *ret_id)
 {
 	struct be_topic *t;
@@ -186,7 +187,7 @@ static bool may_be_new(struct fs *fs, const struct where *dir, const char *name)
 }
 
 /* Programs look up many names that are not there. One with a position was typed by somebody. */
-static void not_found(fuse_req_t req, int err, const struct where *dir, const char *name)
+static void not_found(struct fs_req *req, int err, const struct where *dir, const char *name)
 {
 	char why[STREAM_NAME_WHY_LEN];
 	struct stream_options options;
@@ -196,7 +197,7 @@ static void not_found(fuse_req_t req, int err, const struct where *dir, const ch
 	if (dir->kind == NODE_STREAMS && strchr(name, '@') &&
 	    stream_name_parse(name, &options, &view.format, why))
 		fs_refuse(req, -ENOENT, dir, name, "%s", why);
-	else if (dir->kind == NODE_STREAMS && group_is_misnamed(fs_of(req), name))
+	else if (dir->kind == NODE_STREAMS && group_is_misnamed(req->fs, name))
 		fs_refuse(req, -ENOENT, dir, name,
 			  "the end of this topic's name is taken as a format: open %s.lines", name);
 	else if (err == -ENOENT && dir->kind == NODE_TOPIC && view_parse(name, &view) == -EINVAL)
@@ -204,44 +205,41 @@ static void not_found(fuse_req_t req, int err, const struct where *dir, const ch
 	else if (dir->kind == NODE_TRANSACTION_TOPIC && !strcmp(name, "keys"))
 		fs_refuse(req, err, dir, name,
 			  "a transaction has no conditional writes: append to by-key/KEY");
-	else if (err == -ENOENT && may_be_new(fs_of(req), dir, name))
+	else if (err == -ENOENT && may_be_new(req->fs, dir, name))
 		fs_refuse(req, -EHOSTUNREACH, dir, name,
 			  "the broker has not rejoined the quorum, so it does not know whether "
 			  "this name exists");
 	else if (err == -ENOENT && dir->kind == NODE_MEMBERS && !strcmp(name, "self") &&
-		 session_is_hidden(fuse_req_ctx(req)->pid))
+		 session_is_hidden(req->caller.pid))
 		fs_refuse(req, err, dir, name, "the caller " SESSION_HIDDEN_TEXT ": use state");
 	else
-		fuse_reply_err(req, -err);
+		fs_reply_err(req, err);
 }
 
-static void op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
+void op_lookup(struct fs_req *req, const struct where *dir)
 {
-	struct fs *fs = fs_of(req);
-	struct fuse_entry_param e = { 0 };
-	struct where dir, w;
+	const char *name = req->in.name;
+	struct fs *fs = req->fs;
+	struct stat st;
+	struct where w;
 	uint64_t id;
 	int r = 0;
 
 	fs->lookups++;
 	if (fs->released.cnt && held_line_delays(req))
 		return;
-	if (!node_find(fs, parent, &dir)) {
-		fuse_reply_err(req, ESTALE);
+	if (remote_knows_name(fs, req, dir, name)) {
+		remote_look_up(req, dir);
 		return;
 	}
-	if (remote_knows_name(fs, req, &dir, name)) {
-		remote_look_up(fs, req, parent, &dir, name);
+	if (view_lookup_refuses_instance(req, dir, name))
 		return;
-	}
-	if (view_lookup_refuses_instance(req, &dir, name))
-		return;
-	if (!key_has_name(&dir, name) || where_is_gone(&dir))
-		r = look_up(fs, req, &dir, name, &id);
-	else if (!key_look_up(req, &dir, name, &id))
+	if (!key_has_name(dir, name) || where_is_gone(dir))
+		r = look_up(fs, req, dir, name, &id);
+	else if (!key_look_up(req, dir, name, &id))
 		return;
 	if (r) {
-		not_found(req, r, &dir, name);
+		not_found(req, r, dir, name);
 		return;
 	}
 	if (!node_find(fs, id, &w))
@@ -251,60 +249,56 @@ static void op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 		return;
 	}
 	watch_on_lookup(req, id, &w);
-	e.ino = id;
-	fs_attr(fs, &w, fuse_req_ctx(req)->uid, &e.attr);
-	inode_size_adjust(req, &w, &e.attr);
-	if (fuse_reply_entry(req, &e))
-		node_forget(fs, id, 1);
+	fs_attr(fs, &w, req->caller.uid, &st);
+	inode_size_adjust(req, &w, &st);
+	fs_reply_entry(req, id, &st);
 }
 
-static void op_forget(fuse_req_t req, fuse_ino_t ino, uint64_t cnt)
+void op_forget(struct fs_req *req)
 {
-	node_forget(fs_of(req), ino, cnt);
-	fuse_reply_none(req);
+	const struct word more = req->in.data;
+
+	if (req->in.node)
+		node_forget(req->fs, req->in.node, req->in.pos);
+	for (size_t pos = 0; pos + 16 <= more.len; pos += 16)
+		node_forget(req->fs, le64_load(more.text + pos), le64_load(more.text + pos + 8));
+	fs_reply_err(req, 0);
 }
 
-static void op_forget_multi(fuse_req_t req, size_t cnt, struct fuse_forget_data *forgets)
+void op_getattr(struct fs_req *req, const struct where *w)
 {
-	for (size_t i = 0; i < cnt; i++)
-		node_forget(fs_of(req), forgets[i].ino, forgets[i].nlookup);
-	fuse_reply_none(req);
-}
-
-static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
-{
-	struct fs *fs = fs_of(req);
+	const uint64_t fh = req->in.fh;
+	struct fs *fs = req->fs;
 	struct handle *range;
-	struct where w;
 	struct stat st;
 
-	if (!node_find(fs, ino, &w) || where_is_gone(&w)) {
-		fuse_reply_err(req, ESTALE);
+	if (where_is_gone(w)) {
+		fs_reply_err(req, -ESTALE);
 		return;
 	}
-	if (wait_for_log(req, &w))
+	if (wait_for_log(req, w))
 		return;
-	if (remote_has_size(fs, &w)) {
-		remote_attr(fs, req, ino, &w, fi);
+	if (remote_has_size(fs, w)) {
+		remote_attr(req, w);
 		return;
 	}
-	range = range_of_request(req, w.node, fi);
-	if (range ? range_waits_for_size(req, range) : fs_makes_sure(req, &w))
+	range = range_of_request(req, w->node);
+	if (range ? range_waits_for_size(req, range) : fs_makes_sure(req, w))
 		return;
-	if (fi && partition_file_stops_seek_end(req, slots_find(&fs->files, fi->fh)))
+	if (fh && partition_file_stops_seek_end(req, slots_find(&fs->files, fh)))
 		return;
-	if (fi)
-		reader_on_seek_end(fs, fi->fh);
-	else if (range ? range_waits_for_end(req, range) : range_waits_for_followers(req, w.node))
+	if (fh)
+		reader_on_seek_end(fs, fh);
+	else if (range ? range_waits_for_end(req, range) : range_waits_for_followers(req, w->node))
 		return;
-	fs_attr(fs, &w, fuse_req_ctx(req)->uid, &st);
+	fs_attr(fs, w, req->caller.uid, &st);
 	if (range)
 		fs_attr_size(&st, range_size(range));
-	if (path_size_replies(req, &w, &st))
+	if (path_size_replies(req, w, &st))
 		return;
-	if (w.node)
-		w.node->told_size = (uint64_t)st.st_size;
-	inode_size_reply(req, &w, &st, fi);
+	if (w->node)
+		w->node->told_size = (uint64_t)st.st_size;
+	inode_size_reply(req, w, &st, fh);
 }
 
 static void finish_setattr(struct fs *fs, struct parked *p, int err, const struct be_why *why)
@@ -313,42 +307,40 @@ static void finish_setattr(struct fs *fs, struct parked *p, int err, const struc
 	struct stat st;
 
 	if (node_find(fs, p->nodeid, &w)) {
-		fs_attr(fs, &w, fuse_req_ctx(p->req)->uid, &st);
-		fuse_reply_attr(p->req, &st, 0);
+		fs_attr(fs, &w, p->req->caller.uid, &st);
+		fs_reply_attr(p->req, &st);
 	} else {
-		fuse_reply_err(p->req, ESTALE);
+		fs_reply_err(p->req, -ESTALE);
 	}
 	p->req = NULL;
 	unpark(fs, p);
 }
 
 /* chmod and chown of a topic's or a group's directory; elsewhere only what changes nothing. */
-static void set_perm(fuse_req_t req, fuse_ino_t ino, const struct where *w, const struct stat *attr,
-		     int to_set, const struct stat *now)
+static void set_perm(struct fs_req *req, const struct where *w, const struct stat *now)
 {
-	struct fs *fs = fs_of(req);
-	struct be_perm perm = { .set_mode = to_set & FUSE_SET_ATTR_MODE &&
-					    (attr->st_mode & 07777) != (now->st_mode & 07777),
-				.set_uid =
-					to_set & FUSE_SET_ATTR_UID && attr->st_uid != now->st_uid,
-				.set_gid =
-					to_set & FUSE_SET_ATTR_GID && attr->st_gid != now->st_gid,
-				.mode = attr->st_mode & 0777,
-				.uid = attr->st_uid,
-				.gid = attr->st_gid };
+	struct fs *fs = req->fs;
+	const struct fs_args *in = &req->in;
+	struct be_perm perm = { .set_mode = in->flags & FS_SET_MODE &&
+					    (in->mode & 07777) != (now->st_mode & 07777),
+				.set_uid = in->flags & FS_SET_UID && in->uid != now->st_uid,
+				.set_gid = in->flags & FS_SET_GID && in->gid != now->st_gid,
+				.mode = in->mode & 0777,
+				.uid = in->uid,
+				.gid = in->gid };
 	struct be_why why = { 0 };
 	struct be_caller c;
 	struct parked *p;
 	int r;
 
 	if (!perm.set_mode && !perm.set_uid && !perm.set_gid) {
-		fuse_reply_attr(req, now, 0);
+		fs_reply_attr(req, now);
 		return;
 	}
 	/* A path is looked up anew, so this came through an open file, as a copy ends: what it has
 	 * stored stays, and a refusal would have it stored twice. */
 	if (w->node && w->node->writers) {
-		fuse_reply_attr(req, now, 0);
+		fs_reply_attr(req, now);
 		return;
 	}
 	if (where_is_trashed(w)) {
@@ -377,7 +369,7 @@ static void set_perm(fuse_req_t req, fuse_ino_t ino, const struct where *w, cons
 	p = park(fs, req, PARK_CHANGE, NULL);
 	if (!p)
 		return;
-	p->nodeid = ino;
+	p->nodeid = in->node;
 	p->finish = finish_setattr;
 	fs_caller(req, &c);
 	if (w->group)
@@ -391,33 +383,31 @@ static void set_perm(fuse_req_t req, fuse_ino_t ino, const struct where *w, cons
 		fs_on_done(fs, &p->done, r, &why);
 }
 
-static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to_set,
-		       struct fuse_file_info *fi)
+void op_setattr(struct fs_req *req, const struct where *w)
 {
-	struct fs *fs = fs_of(req);
-	struct where w;
+	const struct fs_args *in = &req->in;
+	struct fs *fs = req->fs;
 	struct stat now;
-	bool cuts;
 
-	if (!node_find(fs, ino, &w) || where_is_gone(&w)) {
-		fuse_reply_err(req, ESTALE);
+	if (where_is_gone(w)) {
+		fs_reply_err(req, -ESTALE);
 		return;
 	}
-	if (wait_for_log(req, &w) || fs_makes_sure(req, &w))
+	if (wait_for_log(req, w) || fs_makes_sure(req, w))
 		return;
-	cuts = to_set & FUSE_SET_ATTR_SIZE && attr->st_size;
-	if (cuts && (!fi || w.kind == NODE_PRODUCER) && remote_has_size(fs, &w)) {
-		remote_cut(fs, req, ino, &w, (uint64_t)attr->st_size);
+	if (in->flags & FS_SET_SIZE && in->pos && (!in->fh || w->kind == NODE_PRODUCER) &&
+	    remote_has_size(fs, w)) {
+		remote_attr(req, w);
 		return;
 	}
-	fs_attr(fs, &w, fuse_req_ctx(req)->uid, &now);
-	if (to_set & FUSE_SET_ATTR_SIZE &&
-	    append_only_stops_truncate(req, &w, fi ? slots_find(&fs->files, fi->fh) : NULL,
-				       attr->st_size, now.st_size))
+	fs_attr(fs, w, req->caller.uid, &now);
+	if (in->flags & FS_SET_SIZE &&
+	    append_only_stops_truncate(req, w, slots_find(&fs->files, in->fh), (off_t)in->pos,
+				       now.st_size))
 		return;
-	inode_size_adjust(req, &w, &now);
+	inode_size_adjust(req, w, &now);
 	/* Times are accepted and stay what they are. */
-	set_perm(req, ino, &w, attr, to_set, &now);
+	set_perm(req, w, &now);
 }
 
 /* The directory of the topic or group that this stands in; 0: none. */
@@ -440,15 +430,15 @@ void fs_add_remover(struct fs *fs, pid_t pid, uint64_t nodeid)
 				  .until_ms = fs->be.now_ms(fs->be.ctx) + REMOVER_MS };
 }
 
-static void remember_remover(struct fs *fs, fuse_req_t req, const struct where *w)
+static void remember_remover(struct fs *fs, struct fs_req *req, const struct where *w)
 {
-	fs_add_remover(fs, fuse_req_ctx(req)->pid, owner_id(w));
+	fs_add_remover(fs, req->caller.pid, owner_id(w));
 }
 
-static bool is_remover(struct fs *fs, fuse_req_t req, const struct where *w)
+static bool is_remover(struct fs *fs, struct fs_req *req, const struct where *w)
 {
 	int64_t now = fs->be.now_ms(fs->be.ctx);
-	int32_t tgid = session_tgid(fuse_req_ctx(req)->pid);
+	int32_t tgid = session_tgid(req->caller.pid);
 	/* Schemas can be unlinked, so only a failure elsewhere reveals a recursive delete. */
 	bool is_schema = w->kind == NODE_SUBJECT || w->kind == NODE_SCHEMAS;
 
@@ -493,12 +483,12 @@ static bool find_named(struct fs *fs, enum node_kind dir, const char *name, stru
 	return ret->group || ret->topic;
 }
 
-static void reply_named(struct fs *fs, fuse_req_t req, const struct where *w)
+static void reply_named(struct fs *fs, struct fs_req *req, const struct where *w)
 {
-	struct fuse_entry_param e = { .ino = owner_id(w) };
+	struct stat st;
 
-	fs_attr(fs, w, 0, &e.attr);
-	fuse_reply_entry(req, &e);
+	fs_attr(fs, w, 0, &st);
+	fs_reply_entry(req, owner_id(w), &st);
 }
 
 static void finish_mkdir(struct fs *fs, struct parked *p, int err, const struct be_why *why)
@@ -509,7 +499,7 @@ static void finish_mkdir(struct fs *fs, struct parked *p, int err, const struct 
 	if (find_named(fs, (enum node_kind)p->nodeid, p->name, &w))
 		reply_named(fs, p->req, &w);
 	else
-		fuse_reply_err(p->req, ENOENT);
+		fs_reply_err(p->req, -ENOENT);
 	p->req = NULL;
 	unpark(fs, p);
 }
@@ -526,32 +516,30 @@ static bool was_made(struct fs *fs, enum node_kind dir, const char *name, struct
 				 : ret->subject.created_ms) >= since_ms;
 }
 
-static void op_mkdir(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode)
+void op_mkdir(struct fs_req *req, const struct where *w)
 {
-	struct fs *fs = fs_of(req);
+	const char *name = req->in.name;
+	const mode_t mode = req->in.mode;
+	struct fs *fs = req->fs;
 	struct be_why why = { 0 };
-	struct where w, made;
+	struct where made;
 	struct be_caller c;
 	struct parked *p;
 	int r;
 
-	if (!node_find(fs, parent, &w)) {
-		fuse_reply_err(req, ESTALE);
-		return;
-	}
-	if (w.kind == NODE_TRANSACTIONS) {
+	if (w->kind == NODE_TRANSACTIONS) {
 		transaction_mkdir(req, name, mode);
 		return;
 	}
-	if (was_made(fs, w.kind, name, &made)) {
+	if (was_made(fs, w->kind, name, &made)) {
 		reply_named(fs, req, &made);
 		return;
 	}
-	if (!has_named(w.kind)) {
-		fs_refuse(req, -EPERM, &w, name,
-			  w.group   ? "cannot create a directory inside a group"
-			  : w.topic ? "cannot create a directory inside a topic"
-			  : w.link.name
+	if (!has_named(w->kind)) {
+		fs_refuse(req, -EPERM, w, name,
+			  w->group   ? "cannot create a directory inside a group"
+			  : w->topic ? "cannot create a directory inside a topic"
+			  : w->link.name
 				  ? "cannot create a directory inside a link"
 				  : "mkdir works only in topics/, groups/, schemas/, links/ and "
 				    "transactions/, to create a topic, a group, a schema subject, "
@@ -562,15 +550,15 @@ static void op_mkdir(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t
 	if (!p)
 		return;
 	p->finish = finish_mkdir;
-	p->nodeid = parent;
+	p->nodeid = req->in.node;
 	snprintf(p->name, sizeof(p->name), "%s", name);
 	fs_caller(req, &c);
-	if (w.kind == NODE_GROUPS)
+	if (w->kind == NODE_GROUPS)
 		r = fs->groups->create(fs->groups->ctx, name, &c, mode & 0777, &p->done, &why);
-	else if (w.kind == NODE_SCHEMAS)
+	else if (w->kind == NODE_SCHEMAS)
 		r = fs->schemas->subject_create(fs->schemas->ctx, name, &c, mode & 0777, &p->done,
 						&why);
-	else if (w.kind == NODE_LINKS)
+	else if (w->kind == NODE_LINKS)
 		r = fs->links->create(fs->links->ctx, name, &c, &p->done, &why);
 	else
 		r = fs->topics->create(fs->topics->ctx, name, &c, mode & 0777, &p->done, &why);
@@ -578,10 +566,10 @@ static void op_mkdir(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t
 		fs_on_done(fs, &p->done, r, &why);
 }
 
-static void rmdir_named(fuse_req_t req, fuse_ino_t parent, const char *name, const struct where *w)
+static void rmdir_named(struct fs_req *req, const char *name, const struct where *w)
 {
-	bool is_hidden = session_is_hidden(fuse_req_ctx(req)->pid);
-	struct fs *fs = fs_of(req);
+	bool is_hidden = session_is_hidden(req->caller.pid);
+	struct fs *fs = req->fs;
 	struct be_why why = { 0 };
 	struct be_caller c;
 	struct parked *p;
@@ -599,13 +587,13 @@ static void rmdir_named(fuse_req_t req, fuse_ino_t parent, const char *name, con
 	}
 	/* Only the coordinator knows whether it has members. */
 	if (w->group && remote_is_away(fs, w->group)) {
-		remote_rmdir(fs, req, NODE_GROUPS, name);
+		remote_rmdir(req, NODE_GROUPS);
 		return;
 	}
 	p = park(fs, req, PARK_CHANGE, NULL);
 	if (!p)
 		return;
-	p->nodeid = parent;
+	p->nodeid = req->in.node;
 	snprintf(p->name, sizeof(p->name), "%s", name);
 	fs_caller(req, &c);
 	if (w->group)
@@ -621,73 +609,66 @@ static void rmdir_named(fuse_req_t req, fuse_ino_t parent, const char *name, con
 		fs_on_done(fs, &p->done, r, &why);
 }
 
-static void op_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
+void op_rmdir(struct fs_req *req, const struct where *w)
 {
-	struct fs *fs = fs_of(req);
-	struct where w, named;
+	const char *name = req->in.name;
+	struct fs *fs = req->fs;
+	struct where named;
 
-	if (!node_find(fs, parent, &w)) {
-		fuse_reply_err(req, ESTALE);
-		return;
-	}
-	if (has_named(w.kind)) {
-		if (find_named(fs, w.kind, name, &named))
-			rmdir_named(req, parent, name, &named);
+	if (has_named(w->kind)) {
+		if (find_named(fs, w->kind, name, &named))
+			rmdir_named(req, name, &named);
 		else if (fs->relay && fs->relay->since_ms != INT64_MAX)
-			fuse_reply_err(req, 0); /* It was there when this was asked first. */
+			fs_reply_err(req, 0); /* It was there when this was asked first. */
 		else
-			fs_refuse(req, -ENOENT, &w, name, "no such %s",
-				  w.kind == NODE_GROUPS	   ? "group"
-				  : w.kind == NODE_SCHEMAS ? "subject"
-				  : w.kind == NODE_LINKS   ? "link"
-							   : "topic");
+			fs_refuse(req, -ENOENT, w, name, "no such %s",
+				  w->kind == NODE_GROUPS    ? "group"
+				  : w->kind == NODE_SCHEMAS ? "subject"
+				  : w->kind == NODE_LINKS   ? "link"
+							    : "topic");
 		return;
 	}
-	if (node_is_trash(w.kind)) {
-		remember_remover(fs, req, &w);
-		fs_refuse(req, -EPERM, &w, name, TRASH_TEXT);
+	if (node_is_trash(w->kind)) {
+		remember_remover(fs, req, w);
+		fs_refuse(req, -EPERM, w, name, TRASH_TEXT);
 		return;
 	}
-	if (w.kind == NODE_TRANSACTIONS) {
+	if (w->kind == NODE_TRANSACTIONS) {
 		transaction_rmdir(req, name);
 		return;
 	}
-	remember_remover(fs, req, &w);
-	fs_refuse(req, -EPERM, &w, name, "this directory is part of every %s%s",
-		  noun_of(&w, "mount"), w.kind == NODE_KEYS ? KEY_DELETE_TEXT : "");
+	remember_remover(fs, req, w);
+	fs_refuse(req, -EPERM, w, name, "this directory is part of every %s%s", noun_of(w, "mount"),
+		  w->kind == NODE_KEYS ? KEY_DELETE_TEXT : "");
 }
 
-static void op_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
+void op_unlink(struct fs_req *req, const struct where *w)
 {
-	struct fs *fs = fs_of(req);
-	struct where w;
+	const char *name = req->in.name;
+	struct fs *fs = req->fs;
 
-	if (!node_find(fs, parent, &w)) {
-		fuse_reply_err(req, ESTALE);
-		return;
-	}
-	if (w.kind == NODE_SUBJECT || w.kind == NODE_SCHEMAS) {
-		if (is_remover(fs, req, &w))
+	if (w->kind == NODE_SUBJECT || w->kind == NODE_SCHEMAS) {
+		if (is_remover(fs, req, w))
 			fs_refuse(
-				req, -EPERM, &w, name,
+				req, -EPERM, w, name,
 				"the caller failed to remove another file of the mount within the "
 				"last minute, like rm -r; delete schemas from another process");
 		else
-			schema_file_unlink(req, parent, &w, name);
+			schema_file_unlink(req, req->in.node, w, name);
 		return;
 	}
-	remember_remover(fs, req, &w);
-	fs_refuse(req, -EPERM, &w, name, "files here cannot be removed%s",
-		  w.key ? KEY_DELETE_TEXT
-		  : w.kind == NODE_PRODUCERS
+	remember_remover(fs, req, w);
+	fs_refuse(req, -EPERM, w, name, "files here cannot be removed%s",
+		  w->key ? KEY_DELETE_TEXT
+		  : w->kind == NODE_PRODUCERS
 			  ? "; to delete a producer, run echo delete > NAME@control"
-		  : w.group	? "; rmdir deletes the group"
-		  : w.topic	? "; rmdir deletes the topic, retention removes old records"
-		  : w.link.name ? "; rmdir deletes the link"
-				: "");
+		  : w->group	 ? "; rmdir deletes the group"
+		  : w->topic	 ? "; rmdir deletes the topic, retention removes old records"
+		  : w->link.name ? "; rmdir deletes the link"
+				 : "");
 }
 
-static void list_topic(fuse_req_t req, struct listing *l, struct be_topic *t)
+static void list_topic(struct fs_req *req, struct listing *l, struct be_topic *t)
 {
 	struct where w = { .kind = NODE_BY_KEY, .topic = t };
 	static const struct {
@@ -715,12 +696,12 @@ static void list_topic(fuse_req_t req, struct listing *l, struct be_topic *t)
 	}
 }
 
-void ops_list_dir(fuse_req_t req, struct listing *l, const struct where *w)
+void ops_list_dir(struct fs_req *req, struct listing *l, const struct where *w)
 {
-	struct fs *fs = fs_of(req);
+	struct fs *fs = req->fs;
 
 	ops_list_name(req, l, ".", node_ino(w), true);
-	ops_list_name(req, l, "..", FUSE_ROOT_ID, true);
+	ops_list_name(req, l, "..", NODE_ROOT, true);
 	for (unsigned i = 0; i < ARRAY_CNT(fixed); i++) {
 		if (fixed[i].parent == w->kind)
 			ops_list_name(req, l, fixed[i].name, fixed[i].kind, fixed[i].is_dir);
@@ -754,39 +735,14 @@ void ops_list_dir(fuse_req_t req, struct listing *l, const struct where *w)
 	}
 }
 
-static void op_statfs(fuse_req_t req, fuse_ino_t ino)
+void op_statfs(struct fs_req *req)
 {
-	struct fs *fs = fs_of(req);
+	struct fs *fs = req->fs;
 	struct statvfs st = { .f_bsize = 4096, .f_frsize = 4096, .f_namemax = NODE_NAME_MAX };
 	uint64_t total, free;
 
-	(void)ino;
 	fs->be.space(fs->be.ctx, &total, &free);
 	st.f_blocks = total / 4096;
 	st.f_bfree = st.f_bavail = free / 4096;
-	fuse_reply_statfs(req, &st);
-}
-
-/* Answered once with ENOSYS, the kernel asks no more (at each write it would). */
-static void op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t size)
-{
-	(void)ino;
-	(void)name;
-	(void)size;
-	fuse_reply_err(req, ENOSYS);
-}
-
-void ops_set_names(struct fuse_lowlevel_ops *ops)
-{
-	ops->lookup = op_lookup;
-	ops->forget = op_forget;
-	ops->forget_multi = op_forget_multi;
-	ops->getattr = op_getattr;
-	ops->setattr = op_setattr;
-	ops->mkdir = op_mkdir;
-	ops->rmdir = op_rmdir;
-	ops->unlink = op_unlink;
-	ops_set_creates(ops);
-	ops->statfs = op_statfs;
-	ops->getxattr = op_getxattr;
+	fs_reply(req, &(struct fs_reply){ .space = &st });
 }

@@ -1,6 +1,7 @@
 /*
- * The mount itself: libfuse's session, driven by the caller's own loop. Everything that amends
- * libfuse is in session.c, and gated on what the kernel offers.
+ * The mount itself, driven by the caller's own loop (kernel/session.c), and the processes that use
+ * it (session_process.c). libfuse mounts and negotiates the connection. A broker passes all later
+ * messages to its own transport (kernel/kernel.h), and a thin mount passes them to libfuse.
  */
 #ifndef TOPICFS_FUSEFS_SESSION_H
 #define TOPICFS_FUSEFS_SESSION_H
@@ -12,6 +13,7 @@
 #include <stdint.h>
 
 struct fs;
+struct fuse_lowlevel_ops;
 struct session;
 
 struct session_why {
@@ -46,10 +48,6 @@ int session_fd(const struct session *s);
  * come: -ENODEV: the mount was taken away; once -ECONNABORTED: it is there, but the kernel ended
  * its connection (a write to its `abort`, umount -f). */
 int session_step(struct session *s);
-/* A descriptor that stands for a session's device where there is none: the caller's. Negative: an
- * errno. */
-MUST_CHECK int session_null_fd(void);
-void session_close_null_fd(int fd);
 /* The process of a thread (FUSE tells threads); the thread itself where /proc does not know it. */
 int32_t session_tgid(int32_t tid);
 /* Whether a local thread belongs to that process. */

@@ -8,7 +8,6 @@
 #include "fusefs/socket/labels.h"
 
 #include "fusefs/caller.h"
-#include "fusefs/fs.h"
 #include "lib/base/buf.h"
 
 #include <errno.h>
@@ -120,14 +119,6 @@ char *session_proc_field(int32_t tid, const char *file, const char *name)
 bool session_pid_exists(int32_t pid)
 {
 	return !kill(pid, 0) || errno == EPERM;
-}
-
-bool fs_is_kernels(fuse_req_t req)
-{
-	const int32_t tid = fuse_req_ctx(req)->pid;
-	const struct fs *fs = fs_of(req);
-
-	return fs->has_kernel && (tid ? tid > 0 && tid < SESSION_FOREIGN : !fs_is_guest(fs));
 }
 
 bool session_is_thread_of(int32_t tid, int32_t tgid)

@@ -35,7 +35,7 @@ static int await_disk(void *parts, struct completion *token)
 	return part_fetch(parts, token) ?: -ENOMEM;
 }
 
-bool throttle_awaits_disk(struct fs *fs, fuse_req_t req, const struct handle *h)
+bool throttle_awaits_disk(struct fs *fs, struct fs_req *req, const struct handle *h)
 {
 	if (!h->topic || !throttle_has_records(h, QUOTA_PRODUCE) || is_replay(fs) ||
 	    !part_delays_appends(h->topic, h->part))
@@ -44,19 +44,20 @@ bool throttle_awaits_disk(struct fs *fs, fuse_req_t req, const struct handle *h)
 	return true;
 }
 
-bool throttle_take_turn(fuse_req_t req, const struct handle *h, enum quota_key key, size_t len,
+bool throttle_take_turn(struct fs_req *req, const struct handle *h, enum quota_key key, size_t len,
 			bool can_interrupt)
 {
-	struct fs *fs = fs_of(req);
+	struct fs *fs = req->fs;
 	struct turn t = { fs->be.limiter, throttle_allowance(req, h, key) };
 
-	if (!t.allowance.rate || fs->turn == TURN_CHARGED)
+	if (!t.allowance.rate || req->attempts.turn == TURN_CHARGED)
 		return true;
-	if (fs->turn == TURN_NONE && !is_replay(fs) && limiter_must_wait(t.limiter, &t.allowance)) {
+	if (req->attempts.turn == TURN_NONE && !is_replay(fs) &&
+	    limiter_must_wait(t.limiter, &t.allowance)) {
 		(can_interrupt ? fs_redo_after : fs_redo_begun)(req, await_turn, &t);
 		return false;
 	}
 	limiter_charge(t.limiter, &t.allowance, len);
-	fs->turn = TURN_CHARGED;
+	req->attempts.turn = TURN_CHARGED;
 	return true;
 }

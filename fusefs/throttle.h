@@ -19,23 +19,22 @@ static inline bool throttle_has_records(const struct handle *h, enum quota_key k
 	return h->kind == NODE_STREAM || h->kind == (h->can_write ? NODE_RECEIVE : NODE_DATA);
 }
 
-static inline struct allowance throttle_allowance(fuse_req_t req, const struct handle *h,
+static inline struct allowance throttle_allowance(struct fs_req *req, const struct handle *h,
 						  enum quota_key key)
 {
 	if (h->is_guests || !throttle_has_records(h, key))
 		return (struct allowance){ 0 };
-	return limiter_allowance(fs_of(req)->be.limiter, fuse_req_ctx(req)->uid, (struct word){ 0 },
-				 key);
+	return limiter_allowance(req->fs->be.limiter, req->caller.uid, (struct word){ 0 }, key);
 }
 
 /* The part of the next two functions that runs only if there are quotas. */
-bool throttle_take_turn(fuse_req_t req, const struct handle *h, enum quota_key key, size_t len,
+bool throttle_take_turn(struct fs_req *req, const struct handle *h, enum quota_key key, size_t len,
 			bool can_interrupt);
 
 /* These three return true if they have parked or failed the request. */
-bool throttle_awaits_disk(struct fs *fs, fuse_req_t req, const struct handle *h);
+bool throttle_awaits_disk(struct fs *fs, struct fs_req *req, const struct handle *h);
 
-static inline bool throttle_delays_write(struct fs *fs, fuse_req_t req, const struct handle *h,
+static inline bool throttle_delays_write(struct fs *fs, struct fs_req *req, const struct handle *h,
 					 size_t len)
 {
 	return (fs->be.limiter->is_active &&
@@ -43,7 +42,7 @@ static inline bool throttle_delays_write(struct fs *fs, fuse_req_t req, const st
 	       throttle_awaits_disk(fs, req, h);
 }
 
-static inline bool throttle_delays_read(struct fs *fs, fuse_req_t req, const struct handle *h,
+static inline bool throttle_delays_read(struct fs *fs, struct fs_req *req, const struct handle *h,
 					uint64_t off, unsigned flags)
 {
 	/* The leases of a file with take= are running, so the next file waits instead. */
@@ -55,7 +54,7 @@ static inline bool throttle_delays_read(struct fs *fs, fuse_req_t req, const str
 }
 
 /* Call before a read is answered with len bytes. */
-static inline void throttle_on_read(struct fs *fs, fuse_req_t req, const struct handle *h,
+static inline void throttle_on_read(struct fs *fs, struct fs_req *req, const struct handle *h,
 				    size_t len)
 {
 	struct allowance a;

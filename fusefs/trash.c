@@ -30,21 +30,21 @@ int trash_look_up(struct fs *fs, enum node_kind dir, const char *name, uint64_t 
 	return 0;
 }
 
-void trash_list(fuse_req_t req, struct listing *l, enum node_kind dir)
+void trash_list(struct fs_req *req, struct listing *l, enum node_kind dir)
 {
 	const char *entry;
 	uint32_t idx = 0;
 	struct where w;
 
-	while ((entry = next_entry(fs_of(req), dir, &idx, &w)))
+	while ((entry = next_entry(req->fs, dir, &idx, &w)))
 		listing_add_resource(req, l, entry, &w);
 }
 
-void trash_rename(fuse_req_t req, const struct where *from, const char *name, fuse_ino_t new_parent,
-		  const char *new_name, unsigned flags)
+void trash_rename(struct fs_req *req, const struct where *from, const char *name,
+		  uint64_t new_parent, const char *new_name, unsigned flags)
 {
 	bool is_topic = from->kind == NODE_TRASH_TOPICS;
-	struct fs *fs = fs_of(req);
+	struct fs *fs = req->fs;
 	struct be_why why = { 0 };
 	struct be_caller c;
 	struct parked *p;

@@ -15,9 +15,9 @@ static inline bool node_is_trash(enum node_kind kind)
 
 /* Fails with -ENOENT. */
 MUST_CHECK int trash_look_up(struct fs *fs, enum node_kind dir, const char *name, uint64_t *ret_id);
-void trash_list(fuse_req_t req, struct listing *l, enum node_kind dir);
+void trash_list(struct fs_req *req, struct listing *l, enum node_kind dir);
 /* Restores an entry of `from`, and responds to the request. */
-void trash_rename(fuse_req_t req, const struct where *from, const char *name, fuse_ino_t new_parent,
-		  const char *new_name, unsigned flags);
+void trash_rename(struct fs_req *req, const struct where *from, const char *name,
+		  uint64_t new_parent, const char *new_name, unsigned flags);
 
 #endif

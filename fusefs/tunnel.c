@@ -5,7 +5,6 @@
  */
 #include "fusefs/file_ops.h"
 
-#include "fusefs/restart/relay.h"
 #include "fusefs/session.h"
 #include "lib/protocol/stream.h"
 
@@ -16,11 +15,8 @@
 
 static void wake_poller(struct handle *h)
 {
-	if (!h->poll)
-		return;
-	fuse_lowlevel_notify_poll(h->poll);
-	fuse_pollhandle_destroy(h->poll);
-	h->poll = NULL;
+	handle_wake_poller(h);
+	h->poller = NULL;
 }
 
 static void on_change(struct socket_stream *s)
@@ -45,7 +41,7 @@ static int tunnel_open(struct fs *fs, struct handle *h, const struct where *w, s
 	struct identity who = { .uid = c->uid, .gid = c->gid };
 	struct socket_stream *s = NULL;
 
-	if (!h->can_read || fs_is_from_socket(fs)) {
+	if (!h->can_read || fs_is_from(fs, FROM_SOCKET)) {
 		snprintf(
 			why->text, sizeof(why->text),
 			"only a gateway on the mount writes to this file, and opens it read-write");
@@ -80,49 +76,44 @@ static void tunnel_close(struct fs *fs, struct handle *h)
 }
 
 /* A read never waits, because a gateway polls. */
-static void tunnel_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
-			unsigned flags)
+static void tunnel_read(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
+			uint64_t off, unsigned flags)
 {
 	struct socket_stream *s = h->priv;
 	struct word out = s ? stream_output(s) : (struct word){ 0 };
 	size_t len = MIN(size, out.len);
 
 	if (s && !out.len) {
-		fuse_reply_err(req, EAGAIN);
+		fs_reply_err(req, -EAGAIN);
 		return;
 	}
-	if (fuse_reply_buf(req, out.text, len) || !s)
+	if (fs_reply_buf(req, out.text, len) || !s)
 		return;
 	stream_sent(s, len);
 	if (stream_is_over(s))
 		on_change(s);
 }
 
-static void tunnel_write(struct fs *fs, fuse_req_t req, struct handle *h,
+static void tunnel_write(struct fs *fs, struct fs_req *req, struct handle *h,
 			 const struct file_write *wr)
 {
 	struct socket_stream *s = h->priv;
 
 	if (!s || !stream_wants_input(s)) {
-		fuse_reply_err(req, s ? EAGAIN : EPIPE);
+		fs_reply_err(req, s ? -EAGAIN : -EPIPE);
 		return;
 	}
 	stream_receive(s, wr->data, wr->len);
-	fuse_reply_write(req, wr->len);
+	fs_reply_value(req, wr->len);
 }
 
-static void tunnel_poll(struct fs *fs, fuse_req_t req, struct handle *h, struct fuse_pollhandle *ph)
+static void tunnel_poll(struct fs *fs, struct fs_req *req, struct handle *h)
 {
 	const struct socket_stream *s = h->priv;
 
-	if (ph) {
-		if (h->poll)
-			fuse_pollhandle_destroy(h->poll);
-		h->poll = ph;
-		relay_put_poll(fs, h);
-	}
-	fuse_reply_poll(req, (!s || stream_output(s).len ? POLLIN : 0) |
-				     (!s || stream_wants_input(s) ? POLLOUT : 0));
+	handle_set_poller(req, h);
+	fs_reply_value(req, (!s || stream_output(s).len ? POLLIN : 0) |
+				    (!s || stream_wants_input(s) ? POLLOUT : 0));
 }
 
 const struct file_ops tunnel_file_ops = {

@@ -85,19 +85,20 @@ static void release_file(struct fs *fs, struct handle *h)
 	free(f);
 }
 
-static void read_file(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
-		      unsigned flags)
+static void read_file(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
+		      uint64_t off, unsigned flags)
 {
 	struct usage_file *f = h->priv;
 	size_t pos = f->is_connection ? 0 : (size_t)MIN(off, (uint64_t)f->text.len);
 	size_t len = MIN(f->text.len - pos, size);
 
-	fuse_reply_buf(req, len ? (char *)f->text.data + pos : NULL, len);
+	fs_reply_buf(req, len ? f->text.data + pos : NULL, len);
 	if (f->is_connection && len)
 		buf_consume(&f->text, len);
 }
 
-static void write_file(struct fs *fs, fuse_req_t req, struct handle *h, const struct file_write *wr)
+static void write_file(struct fs *fs, struct fs_req *req, struct handle *h,
+		       const struct file_write *wr)
 {
 	struct word name = { wr->data, wr->len - (wr->len && wr->data[wr->len - 1] == '\n') };
 	enum quota_key key =
@@ -115,12 +116,12 @@ static void write_file(struct fs *fs, fuse_req_t req, struct handle *h, const st
 	buf_reset(&f->text);
 	seconds = limiter_admit(fs->be.limiter, &a);
 	if (!seconds) {
-		fuse_reply_write(req, wr->len);
+		fs_reply_value(req, wr->len);
 		return;
 	}
 	/* This is routine, so it must not displace the lines in `errors`. */
 	buf_printf(&f->text, "%u\n", seconds);
-	fuse_reply_err(req, EDQUOT);
+	fs_reply_err(req, -EDQUOT);
 }
 
 const struct file_ops usage_file_ops = {

@@ -4,7 +4,7 @@
 
 #include <errno.h>
 
-void view_lookup_refuse_invalid(fuse_req_t req, const struct where *dir, const char *name)
+void view_lookup_refuse_invalid(struct fs_req *req, const struct where *dir, const char *name)
 {
 	const char *position = strchr(name, '@') + 1;
 	size_t len = strlen(position);
@@ -29,7 +29,7 @@ static uint64_t topic_instance_of(struct be_topic *t)
 	return node_ino(&(struct where){ .kind = NODE_TOPIC, .topic = t });
 }
 
-bool view_lookup_refuses_instance(fuse_req_t req, const struct where *dir, const char *name)
+bool view_lookup_refuses_instance(struct fs_req *req, const struct where *dir, const char *name)
 {
 	bool has_records = dir->kind == NODE_TOPIC || (dir->key && !dir->key->is_partial);
 	uint64_t instance;
@@ -37,7 +37,7 @@ bool view_lookup_refuses_instance(fuse_req_t req, const struct where *dir, const
 	if (!has_records || !view_topic_instance(name, &instance) || where_is_gone(dir) ||
 	    instance == topic_instance_of(dir->topic))
 		return false;
-	if (parts_are_rejoining(fs_of(req)->parts))
+	if (parts_are_rejoining(req->fs->parts))
 		fs_refuse(req, -EHOSTUNREACH, dir, name,
 			  "the broker has not rejoined the quorum, so it does not know the current "
 			  "topic_instance");

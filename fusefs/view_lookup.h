@@ -5,9 +5,9 @@
 #include "fusefs/fs.h"
 
 /* Rejects a name for which view_parse() returned -EINVAL, so the name contains an "@". */
-void view_lookup_refuse_invalid(fuse_req_t req, const struct where *dir, const char *name);
+void view_lookup_refuse_invalid(struct fs_req *req, const struct where *dir, const char *name);
 /* Returns true if the name has the topic_instance= of another topic, and has been rejected. That
  * value is the inode number of the topic's directory. */
-bool view_lookup_refuses_instance(fuse_req_t req, const struct where *dir, const char *name);
+bool view_lookup_refuses_instance(struct fs_req *req, const struct where *dir, const char *name);
 
 #endif

@@ -465,7 +465,7 @@ static int reload(struct control *c, char **args)
 	if (r->is_again && (r->m->reload == RELAY_DONE || r->m->reload == RELAY_REFUSED))
 		return reload_result(c, args);
 	c->b->leaves = true;
-	return fs_is_from_socket(c->b->host.fs) ? 0 : -EINPROGRESS;
+	return fs_is_from(c->b->host.fs, FROM_SOCKET) ? 0 : -EINPROGRESS;
 }
 
 /* Only a new process loads what was quarantined. */

@@ -1,6 +1,6 @@
 #include "daemon/process/covered.h"
 
-#include "fusefs/mount_point.h"
+#include "fusefs/kernel/mount_point.h"
 #include "lib/base/assert.h"
 
 #include <dirent.h>

@@ -1,28 +1,25 @@
 /*
  * Serves the requests that other brokers' mounts forward (see remote.h). Each such mount, a
- * *guest*, gets a libfuse session whose device is the network. Its requests are fed to libfuse as
- * if the kernel had sent them, and libfuse's replies are sent back.
+ * *guest*, is a transport (fusefs/request.h). A request names its node by a path, or refers to a
+ * file that the guest has opened here.
  */
 #include "fusefs/forward/guest.h"
 
 #include "fusefs/backend_queues.h"
 #include "fusefs/caller.h"
 #include "fusefs/forward/guest_scope.h"
+#include "fusefs/fs_wire.h"
 #include "fusefs/groups/member_state.h"
 #include "fusefs/session.h"
-#include "fusefs/write/last_line.h"
 
 #include "lib/base/log.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
-#include <linux/fuse.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Internal requests are numbered from here. Forwarded requests have lower numbers. */
-#define OWN_SERIALS (1ULL << 62)
 /* The ranges of process IDs. The first is for local processes. */
 #define PID_RANGE_CNT (INT32_MAX / SESSION_FOREIGN + 1U)
 
@@ -37,82 +34,56 @@ struct guest_file {
 /* A request that is in progress, or whose reply is cached until the guest confirms receipt. */
 struct task {
 	struct list link;
-	uint64_t serial, nodeid, fh;
-	uint32_t opcode, uid, gid;
-	bool is_done;
+	struct fs_req req; /* its ID is the serial */
 	struct buf answer;
-	struct caller caller; /* registered if the request came with a name or groups */
+	struct caller caller;	 /* registered if the request came with a name or groups */
+	struct fs_reply *result; /* only for an internal request, whose reply is not sent */
 };
 
 /* ---- Internal requests ---- */
 
-/* Runs a request that the guest's kernel would have sent, such as a lookup. Leaves the body of the
- * reply in g->own_answer. */
-static int run_internal(struct guest *g, const struct fuse_in_header *who, uint32_t opcode,
-			uint64_t nodeid, const void *body, size_t len, const char *name)
+/* Runs a request that the guest's kernel would have sent, such as a lookup. It cannot wait. Returns
+ * the error and the value of its reply. */
+static struct fs_reply run_internal(struct guest *g, struct fs_args in)
 {
-	size_t name_len = name ? strlen(name) + 1 : 0;
-	struct fuse_in_header head = { .len = (uint32_t)(sizeof(head) + len + name_len),
-				       .opcode = opcode,
-				       .unique = OWN_SERIALS + ++g->own,
-				       .nodeid = nodeid,
-				       .uid = who->uid,
-				       .gid = who->gid,
-				       .pid = who->pid };
-	struct fuse_out_header out = { .error = -ENOMEM };
-	bool was_at_once = g->fs->is_at_once;
-	struct buf b;
+	struct fs_reply result = { 0 };
+	struct task t = { .result = &result };
 
-	buf_init(&b);
-	buf_put(&b, &head, sizeof(head));
-	buf_put(&b, body, len);
-	buf_put(&b, name, name_len);
-	buf_reset(&g->own_answer);
-	g->fs->is_at_once = true;
-	if (!buf_err(&b))
-		fs_process(g->fs, g->se, b.data, b.len);
-	g->fs->is_at_once = was_at_once;
-	buf_fini(&b);
-	if (g->own_answer.len >= sizeof(out)) {
-		memcpy(&out, g->own_answer.data, sizeof(out));
-		buf_consume(&g->own_answer, sizeof(out));
-	}
-	return out.error;
+	fs_req_init(&t.req, &g->transport, &in);
+	t.req.is_at_once = true;
+	fs_req_run(&t.req);
+	return result;
 }
 
-/* Resolves a path relative to the mount point, such as "groups/billing/members". */
-static int find_node(struct guest *g, const struct fuse_in_header *who, const char *path,
-		     uint64_t *ret)
+/* Sets in->node from a path relative to the mount point, such as "groups/billing/members". */
+static int find_node(struct guest *g, struct fs_args *in, const char *path)
 {
-	char part[NODE_NAME_MAX + 1];
-	uint64_t id = FUSE_ROOT_ID;
+	struct fs_reply found = { .value = NODE_ROOT };
+	char name[NODE_NAME_MAX + 1];
 
-	while (*path) {
+	while (*path && !found.err) {
 		size_t len = strcspn(path, "/");
-		int r;
 
 		if (len > NODE_NAME_MAX)
 			return -ENAMETOOLONG;
-		memcpy(part, path, len);
-		part[len] = '\0';
-		r = run_internal(g, who, FUSE_LOOKUP, id, NULL, 0, part);
-		if (r)
-			return r;
-		id = le64_load(g->own_answer.data);
+		memcpy(name, path, len);
+		name[len] = '\0';
+		found = run_internal(g, (struct fs_args){ FS_LOOKUP, in->who, .node = found.value,
+							  .name = name });
 		path += len + (path[len] == '/');
 	}
-	*ret = id;
-	return 0;
+	in->node = found.value;
+	return found.err;
 }
 
 /* ---- Replies ---- */
 
-static void send_to_guest(struct guest *g, enum remote_kind kind, uint64_t serial,
-			  const struct buf *b)
+static void send_to_guest(struct guest *g, enum remote_kind kind, uint64_t serial, const void *data,
+			  size_t len)
 {
 	struct remote_head head = { .kind = kind, .session = g->session, .serial = serial };
 
-	g->fs->be.remote(g->fs->be.ctx, g->node, &head, b->data, b->len);
+	g->fs->be.remote(g->fs->be.ctx, g->node, &head, data, len);
 }
 
 static struct task *find_task(const struct guest *g, uint64_t serial)
@@ -120,7 +91,7 @@ static struct task *find_task(const struct guest *g, uint64_t serial)
 	LIST_FOREACH(pos, &g->tasks) {
 		struct task *t = LIST_ENTRY(pos, struct task, link);
 
-		if (t->serial == serial)
+		if (t->req.in.id == serial)
 			return t;
 	}
 	return NULL;
@@ -145,13 +116,15 @@ static void forget_file(struct guest *g, struct guest_file *f)
 }
 
 /* Tracks an open file until it is closed. Returns false if out of memory. */
-static bool remember_file(struct guest *g, const struct task *t, uint64_t fh)
+static bool remember_file(struct guest *g, const struct fs_args *in, uint64_t fh)
 {
 	struct guest_file *f = malloc(sizeof(*f));
 
 	if (!f)
 		return false;
-	*f = (struct guest_file){ .fh = fh, .nodeid = t->nodeid, .uid = t->uid, .gid = t->gid };
+	*f = (struct guest_file){
+		.fh = fh, .nodeid = in->node, .uid = in->who.uid, .gid = in->who.gid
+	};
 	list_init(&f->link);
 	list_put(&g->files, &f->link);
 	return true;
@@ -176,7 +149,8 @@ static void describe_file(struct fs *fs, struct handle *h, struct buf *out)
 
 static void put_trailer(struct guest *g, struct task *t, int err, size_t data_len)
 {
-	struct handle *h = find_file(g, t->fh) ? slots_find(&g->fs->files, t->fh) : NULL;
+	const uint64_t fh = t->req.in.fh;
+	struct handle *h = find_file(g, fh) ? slots_find(&g->fs->files, fh) : NULL;
 
 	if (h && h->sends_state && err != -EHOSTUNREACH)
 		member_put_trailer(g->fs, h, data_len, &t->answer);
@@ -184,85 +158,64 @@ static void put_trailer(struct guest *g, struct task *t, int err, size_t data_le
 		h->ops->put_trailer(h, &t->answer);
 }
 
-/* Caches and sends the reply to a task. body is the part after the FUSE header. */
-static void finish(struct guest *g, struct task *t, const struct fuse_out_header *head,
-		   const void *body, size_t len)
+/* Tracks the files and nodes that a reply opens or closes. Returns the error for the guest. */
+static int settle(struct guest *g, const struct fs_args *in, const struct fs_reply *reply)
 {
-	const char *sentence = g->fs->remark;
-	bool is_open = t->opcode == FUSE_OPEN;
-	int err = head->error;
+	const int err = reply->err;
 
-	if (is_open && !err && !remember_file(g, t, le64_load(body)))
-		err = -ENOMEM;
 	/* The client did not cause this error, so the guest must retry on the next coordinator. */
-	else if ((err == -EINTR && g->is_ending) || (err && !is_here(g->fs, g->session)) ||
-		 (err == -ENOTCONN && g->fs->ends))
-		err = -EHOSTUNREACH;
-	else if (t->opcode == FUSE_RELEASE && find_file(g, t->fh))
-		forget_file(g, find_file(g, t->fh));
-	else if (t->opcode == FUSE_LOOKUP && !err)
-		node_forget(g->fs, le64_load(body), 1);
+	if ((err == -EINTR && g->is_ending) || (err && !is_here(g->fs, g->session)) ||
+	    (err == -ENOTCONN && g->fs->ends))
+		return -EHOSTUNREACH;
+	if (in->op == FS_OPEN && !err && !remember_file(g, in, reply->value))
+		return -ENOMEM;
+	if (in->op == FS_RELEASE && find_file(g, in->fh))
+		forget_file(g, find_file(g, in->fh));
+	if (in->op == FS_LOOKUP && !err)
+		node_forget(g->fs, reply->value, 1);
+	return err;
+}
+
+/* Caches and sends the reply to a task. */
+static int on_reply(struct fs_req *req, const struct fs_reply *reply)
+{
+	struct guest *g = CONTAINER_OF(req->transport, struct guest, transport);
+	struct task *t = CONTAINER_OF(req, struct task, req);
+	const enum fs_op op = req->in.op;
+	uint8_t body[FS_WIRE_REPLY_MAX];
+	size_t start;
+	int err;
+
+	if (t->result) {
+		*t->result = (struct fs_reply){ .err = reply->err, .value = reply->value };
+		return 0;
+	}
+	err = settle(g, &req->in, reply);
 	buf_put_le32(&t->answer, (uint32_t)err);
 	buf_put_le32(&t->answer, (uint32_t)g->fs->remark_err);
-	buf_put_le16(&t->answer, (uint16_t)strlen(sentence));
-	buf_put_str(&t->answer, sentence);
+	buf_put_le16(&t->answer, (uint16_t)strlen(g->fs->remark));
+	buf_put_str(&t->answer, g->fs->remark);
 	*g->fs->remark = '\0';
-	buf_put(&t->answer, body, err ? 0 : len);
-	if (is_open && !err)
-		describe_file(g->fs, slots_find(&g->fs->files, le64_load(body)), &t->answer);
-	if (t->opcode == FUSE_READ || t->opcode == FUSE_WRITE)
-		put_trailer(g, t, err, err ? 0 : len);
-	t->is_done = true;
+	start = t->answer.len;
+	if (!err) {
+		buf_put(&t->answer, body, fs_wire_put_reply(op, reply, body));
+		buf_put(&t->answer, reply->data.text, reply->data.len);
+		buf_put(&t->answer, reply->more.text, reply->more.len);
+	}
+	if (op == FS_OPEN && !err)
+		describe_file(g->fs, slots_find(&g->fs->files, reply->value), &t->answer);
+	if (op == FS_READ || op == FS_WRITE)
+		put_trailer(g, t, err, t->answer.len - start);
+	/* If out of memory, the reply is dropped. The client has to interrupt the request. */
 	if (!buf_err(&t->answer))
-		send_to_guest(g, REMOTE_ANSWER, t->serial, &t->answer);
+		send_to_guest(g, REMOTE_ANSWER, req->in.id, t->answer.data, t->answer.len);
+	return 0;
 }
 
-static void on_written(struct guest *g, const void *data, size_t len)
+static void on_notify(struct fs_transport *t, uint64_t poll_key)
 {
-	struct fuse_out_header head;
-	const uint8_t *body = (const uint8_t *)data + sizeof(head);
-	struct task *t;
-
-	memcpy(&head, data, sizeof(head));
-	len -= sizeof(head);
-	if (!head.unique) {
-		struct buf b = { .data = (uint8_t *)(uintptr_t)body, .len = len };
-
-		/* A notification. Only poll wakeups are passed on. */
-		if (head.error == FUSE_NOTIFY_POLL)
-			send_to_guest(g, REMOTE_NOTICE, 0, &b);
-		return;
-	}
-	if (head.unique == OWN_SERIALS + g->own) {
-		buf_put(&g->own_answer, data, sizeof(head) + len);
-		return;
-	}
-	t = find_task(g, head.unique);
-	if (t && !t->is_done)
-		finish(g, t, &head, body, len);
-}
-
-static ssize_t on_writev(int fd, struct iovec *iov, int cnt, void *ctx)
-{
-	struct fs *fs = ctx;
-	struct buf all;
-	size_t len;
-
-	buf_init(&all);
-	for (int i = 0; i < cnt; i++)
-		buf_put(&all, iov[i].iov_base, iov[i].iov_len);
-	len = all.len;
-	LIST_FOREACH_SAFE(pos, tmp, &fs->guests) {
-		struct guest *g = LIST_ENTRY(pos, struct guest, link);
-
-		/* If out of memory, drop the reply. The client has to interrupt the request. */
-		if (g->fd != fd || buf_err(&all))
-			continue;
-		on_written(g, all.data, all.len);
-		break;
-	}
-	buf_fini(&all);
-	return (ssize_t)len;
+	send_to_guest(CONTAINER_OF(t, struct guest, transport), REMOTE_NOTICE, 0, &poll_key,
+		      sizeof(poll_key));
 }
 
 /* ---- Sessions ---- */
@@ -282,9 +235,6 @@ static void guest_free(struct guest *g)
 	LIST_FOREACH_SAFE(pos, tmp, &g->files)
 		forget_file(g, LIST_ENTRY(pos, struct guest_file, link));
 	list_remove(&g->link);
-	if (g->se)
-		fuse_session_destroy(g->se);
-	buf_fini(&g->own_answer);
 	free(g);
 }
 
@@ -309,37 +259,19 @@ static uint32_t choose_pid_base(const struct fs *fs, uint32_t node)
 
 static struct guest *guest_new(struct fs *fs, uint32_t node, uint64_t session)
 {
-	struct fuse_init_in init = { .major = FUSE_KERNEL_VERSION, .minor = 31 };
-	struct fuse_in_header no_caller = { 0 };
 	struct guest *g = calloc(1, sizeof(*g));
 
 	if (!g)
 		return NULL;
-	*g = (struct guest){ .fs = fs, .node = node, .session = session, .fd = -1 };
+	*g = (struct guest){ .fs = fs, .node = node, .session = session };
+	g->transport =
+		(struct fs_transport){ fs, FROM_GUEST, .reply = on_reply, .notify = on_notify };
 	g->pid_base = choose_pid_base(fs, node);
 	list_init(&g->link);
 	list_init(&g->files);
 	list_init(&g->tasks);
-	buf_init(&g->own_answer);
 	list_put(&fs->guests, &g->link);
-	if (!fs_session_new(fs, on_writev, &g->se))
-		g->fd = fuse_session_fd(g->se);
-	if (!g->se || run_internal(g, &no_caller, FUSE_INIT, 0, &init, sizeof(init), NULL)) {
-		guest_free(g);
-		return NULL;
-	}
 	return g;
-}
-
-static void interrupt(struct guest *g, uint64_t serial)
-{
-	struct {
-		struct fuse_in_header head;
-		struct fuse_interrupt_in in;
-	} m = { .head = { .len = sizeof(m), .opcode = FUSE_INTERRUPT, .unique = serial | 1 },
-		.in = { .unique = serial } };
-
-	fs_process(g->fs, g->se, &m, sizeof(m));
 }
 
 /* Interrupts the guest's requests. guest_step() frees the guest when all are answered. */
@@ -348,28 +280,23 @@ static void guest_end(struct guest *g)
 	if (g->is_ending)
 		return;
 	g->is_ending = true;
-	LIST_FOREACH(pos, &g->tasks) {
-		const struct task *t = LIST_ENTRY(pos, struct task, link);
-
-		if (!t->is_done)
-			interrupt(g, t->serial);
-	}
+	LIST_FOREACH(pos, &g->tasks)
+		fs_req_interrupt(&LIST_ENTRY(pos, struct task, link)->req);
 }
 
 static bool is_busy(const struct guest *g)
 {
 	LIST_FOREACH(pos, &g->tasks)
-		if (!LIST_ENTRY(pos, struct task, link)->is_done)
+		if (!LIST_ENTRY(pos, struct task, link)->req.is_answered)
 			return true;
 	return false;
 }
 
 static void close_file(struct guest *g, struct guest_file *f)
 {
-	struct fuse_in_header no_caller = { 0 };
-	struct fuse_release_in in = { .fh = f->fh, .release_flags = LAST_LINE_RELEASE_CUT };
+	const struct fs_args in = { FS_RELEASE, .fh = f->fh, .flags = FS_RELEASE_CUT };
 
-	if (run_internal(g, &no_caller, FUSE_RELEASE, f->nodeid, &in, sizeof(in), NULL))
+	if (run_internal(g, in).err)
 		LOG_AT(LOG_WARN, "groups", 0, "cannot close a file that another mount opened");
 	forget_file(g, f);
 }
@@ -387,12 +314,12 @@ static bool is_in_use(struct guest *g, uint64_t fh)
 	bool is_busy = false;
 
 	LIST_FOREACH(pos, &g->tasks) {
-		const struct task *t = LIST_ENTRY(pos, struct task, link);
+		struct fs_req *req = &LIST_ENTRY(pos, struct task, link)->req;
 
-		if (t->is_done || t->fh != fh || t->opcode == FUSE_RELEASE)
+		if (req->in.fh != fh || req->in.op == FS_RELEASE)
 			continue;
-		interrupt(g, t->serial);
-		is_busy |= !t->is_done;
+		fs_req_interrupt(req);
+		is_busy |= !req->is_answered;
 	}
 	return is_busy;
 }
@@ -449,73 +376,45 @@ void guest_free_all(struct fs *fs)
 
 /* ---- Requests ---- */
 
-/* Opens the directory and reads at position 0, which builds the listing. The caller must close
- * *ret_fh. */
-static int begin_listing(struct guest *g, const struct fuse_in_header *who, uint64_t nodeid,
-			 const struct fuse_read_in *in, uint64_t *ret_fh)
+/* The guest has not opened the directory here, so each of its READDIRs opens and closes it. */
+static void list_names(struct guest *g, struct fs_req *req)
 {
-	struct fuse_open_in open_in = { .flags = O_RDONLY };
-	struct fuse_read_in first = *in;
-	int r = run_internal(g, who, FUSE_OPENDIR, nodeid, &open_in, sizeof(open_in), NULL);
+	struct fs_args in = { FS_OPENDIR, req->in.who, .node = req->in.node };
+	struct fs_reply r = run_internal(g, in);
 
-	if (r)
-		return r;
-	first.fh = *ret_fh = le64_load(g->own_answer.data);
-	first.offset = 0;
-	return run_internal(g, who, FUSE_READDIR, nodeid, &first, sizeof(first), NULL);
+	in.fh = req->in.fh = r.value;
+	in.op = FS_READDIR;
+	/* Only a read at position 0 builds the listing. */
+	if (!r.err && req->in.pos)
+		r = run_internal(g, in);
+	req->is_at_once = true;
+	if (r.err)
+		fs_reply_err(req, r.err);
+	else
+		fs_req_run(req);
+	in.op = FS_RELEASEDIR;
+	if (in.fh)
+		run_internal(g, in);
 }
 
-static void list_names(struct guest *g, struct task *t, const struct fuse_in_header *who,
-		       const struct fuse_read_in *in)
+/* Sets the request's node, from the path or else from the open file. */
+static int place(struct guest *g, struct fs_args *in, const char *path)
 {
-	struct fuse_release_in end = { 0 };
-	struct fuse_out_header out = { 0 };
-	struct fuse_read_in next = *in;
-	struct buf names;
+	const struct guest_file *f = find_file(g, in->fh);
 
-	out.error = begin_listing(g, who, t->nodeid, in, &end.fh);
-	next.fh = end.fh;
-	if (!out.error && in->offset)
-		out.error =
-			run_internal(g, who, FUSE_READDIR, t->nodeid, &next, sizeof(next), NULL);
-	buf_init(&names);
-	buf_put(&names, g->own_answer.data, g->own_answer.len);
-	if (end.fh && run_internal(g, who, FUSE_RELEASEDIR, t->nodeid, &end, sizeof(end), NULL))
-		out.error = -EIO;
-	if (buf_err(&names))
-		out.error = -ENOMEM;
-	finish(g, t, &out, names.data, names.len);
-	buf_fini(&names);
-}
-
-/* Sets the node id in the request's header, from the path or else from the open file. */
-static int place(struct guest *g, struct task *t, struct buf *m, const char *path)
-{
-	struct fuse_in_header *head = (void *)m->data;
-	const struct guest_file *f;
-	int r = 0;
-
-	if (*path) {
-		r = find_node(g, head, path, &t->nodeid);
-	} else if (m->len >= sizeof(*head) + 8) {
-		t->fh = le64_load(m->data + sizeof(*head));
-		f = find_file(g, t->fh);
-		t->nodeid = f ? f->nodeid : 0;
-		r = f ? 0 : -EBADF;
-	} else {
-		r = -EBADMSG;
-	}
-	head->nodeid = t->nodeid;
-	return r;
+	if (*path)
+		return find_node(g, in, path);
+	in->node = f ? f->nodeid : 0;
+	return f ? 0 : -EBADF;
 }
 
 /* Without a range of its own, the guest's processes are hidden. */
-static uint32_t foreign_pid(const struct guest *g, uint32_t pid)
+static int32_t foreign_pid(const struct guest *g, int32_t pid)
 {
-	return g->pid_base ? g->pid_base + pid % SESSION_FOREIGN : 0;
+	return g->pid_base ? (int32_t)(g->pid_base + (uint32_t)pid % SESSION_FOREIGN) : 0;
 }
 
-static void on_reclaimed(struct guest *g, struct task *t)
+static void on_reclaimed(struct guest *g, struct fs_req *req)
 {
 	uint32_t shard = (uint32_t)MAX(g->session >> REMOTE_SHARD_SHIFT, 1) - 1;
 
@@ -524,65 +423,61 @@ static void on_reclaimed(struct guest *g, struct task *t)
 		g->fs->be.queues->on_reclaimed(g->fs->groups->ctx, g->node, shard);
 		g->fs->groups->members_reclaimed(g->fs->groups->ctx, g->node, shard);
 	}
-	finish(g, t, &(struct fuse_out_header){ 0 }, NULL, 0);
+	fs_reply_err(req, 0);
 }
 
 /* Makes sure that a request of a restricted mount runs as a user in its scope. */
-static int restrict_user(struct guest *g, const struct id_scope *scope, const char *path,
-			 struct buf *m)
+static int restrict_user(struct guest *g, const struct id_scope *scope, bool has_path,
+			 struct fs_args *in)
 {
-	struct fuse_in_header *head = (void *)m->data;
-	const struct guest_file *f;
+	const struct guest_file *f = has_path ? NULL : find_file(g, in->fh);
+	struct fs_who *who = &in->who;
 
-	if (!guest_is_well_formed(m, *path))
-		return -EBADMSG;
-	if (head->opcode == REMOTE_RECLAIMED) {
-		head->uid = scope->uids.v[0].first;
-		head->gid = scope->gids.v[0].first;
+	if (in->op == FS_RECLAIMED) {
+		who->uid = scope->uids.v[0].first;
+		who->gid = scope->gids.v[0].first;
 	}
 	/* The kernel itself, or a process that has inherited the descriptor, acts as the opener. */
-	f = *path ? NULL : find_file(g, le64_load(head + 1));
-	if (f && !id_scope_admits(scope, head->uid, head->gid)) {
-		head->uid = f->uid;
-		head->gid = f->gid;
+	if (f && !id_scope_admits(scope, who->uid, who->gid)) {
+		who->uid = f->uid;
+		who->gid = f->gid;
 	}
-	if (id_scope_admits(scope, head->uid, head->gid) ||
-	    (!*path && (!f || head->opcode == FUSE_RELEASE)))
+	if (id_scope_admits(scope, who->uid, who->gid) ||
+	    (!has_path && (!f || in->op == FS_RELEASE)))
 		return 0;
 	snprintf(g->fs->remark, sizeof(g->fs->remark),
 		 "the certificate of this client-only mount does not list uid %u and gid %u",
-		 head->uid, head->gid);
+		 who->uid, who->gid);
 	g->fs->remark_err = -EACCES;
 	return -EACCES;
 }
 
-static void begin(struct guest *g, struct task *t, const struct id_scope *scope, const char *path,
-		  struct buf *m)
+static void begin(struct guest *g, struct fs_req *req, const struct id_scope *scope,
+		  const char *path)
 {
-	struct fuse_in_header *head = (void *)m->data;
-	struct fuse_out_header out = { 0 };
+	struct fs_args *in = &req->in;
+	int r = guest_is_well_formed(in, *path) ? 0 : -EBADMSG;
 
-	t->opcode = head->opcode;
-	head->unique = t->serial;
-	out.error = scope ? restrict_user(g, scope, path, m) : 0;
-	t->uid = head->uid;
-	t->gid = head->gid;
-	if (!out.error)
-		out.error = place(g, t, m, path);
-	if (!out.error && t->opcode == FUSE_RELEASE && is_in_use(g, t->fh)) {
+	if (!r && scope)
+		r = restrict_user(g, scope, *path, in);
+	if (!r)
+		r = place(g, in, path);
+	if (!r && in->op == FS_RELEASE && is_in_use(g, in->fh)) {
 		/* This happens only when the guest's mount has ended. */
-		find_file(g, t->fh)->is_closed = g->has_closed = true;
-		t->fh = 0;
-		out.error = -EINPROGRESS;
+		find_file(g, in->fh)->is_closed = g->has_closed = true;
+		r = -EINPROGRESS;
 	}
-	if (out.error)
-		finish(g, t, &out, NULL, 0);
-	else if (t->opcode == REMOTE_RECLAIMED)
-		on_reclaimed(g, t);
-	else if (t->opcode == FUSE_READDIR)
-		list_names(g, t, head, (const void *)(head + 1));
-	else
-		fs_process(g->fs, g->se, m->data, m->len);
+	if (r) {
+		/* The reply must not make the guest forget a file that stays open. */
+		in->fh = 0;
+		fs_reply_err(req, r);
+	} else if (in->op == FS_RECLAIMED) {
+		on_reclaimed(g, req);
+	} else if (in->op == FS_READDIR) {
+		list_names(g, req);
+	} else {
+		fs_req_run(req);
+	}
 }
 
 /* Drops the cached replies before `oldest`, which the guest has received. */
@@ -592,7 +487,7 @@ static void forget_answered(struct guest *g, uint64_t oldest)
 	LIST_FOREACH_SAFE(pos, tmp, &g->tasks) {
 		struct task *t = LIST_ENTRY(pos, struct task, link);
 
-		if (t->serial < oldest && t->is_done)
+		if (t->req.in.id < oldest && t->req.is_answered)
 			task_free(t);
 	}
 }
@@ -614,40 +509,40 @@ static void get_caller(struct cursor *c, struct caller *ret)
 	ret->who.group_cnt = cnt;
 }
 
-static void on_request(struct guest *g, const struct id_scope *scope, uint64_t serial,
-		       const char *path, struct buf *m, struct caller *caller)
+static void on_request(struct guest *g, const struct id_scope *scope, const char *path,
+		       struct word message, struct fs_args *in, struct caller *caller)
 {
-	struct task *t = find_task(g, serial);
-	struct fuse_in_header *head = (void *)m->data;
+	struct task *t = find_task(g, in->id);
 
-	if (head->opcode == FUSE_INTERRUPT) {
-		interrupt(g, serial);
+	if (in->op == FS_INTERRUPT) {
+		if (t)
+			fs_req_interrupt(&t->req);
 		return;
 	}
-	if (t && t->is_done)
-		send_to_guest(g, REMOTE_ANSWER, serial, &t->answer);
+	if (t && t->req.is_answered)
+		send_to_guest(g, REMOTE_ANSWER, in->id, t->answer.data, t->answer.len);
 	/* Never run a duplicate of a request that is in progress or answered. */
-	if (t || serial < g->oldest)
+	if (t || in->id < g->oldest)
 		return;
 	t = calloc(1, sizeof(*t));
 	if (!t)
 		return; /* the guest will resend it */
-	head->pid = foreign_pid(g, head->pid);
+	in->who.pid = foreign_pid(g, in->who.pid);
 	g->is_restricted |= scope != NULL;
 	if (scope)
 		guest_drop_groups(scope, &caller->who);
 	if (caller->who.group_cnt || *caller->comm) {
 		t->caller = *caller;
 		caller->who.groups = NULL;
-		t->caller.tgid = (int32_t)head->pid;
+		t->caller.tgid = in->who.pid;
 		caller_register(&t->caller);
-		head->pid = (uint32_t)t->caller.tid;
+		in->who.pid = t->caller.tid;
 	}
-	t->serial = serial;
-	buf_init(&t->answer);
+	fs_req_init(&t->req, &g->transport, in);
+	t->req.message = message;
 	list_init(&t->link);
 	list_put(&g->tasks, &t->link);
-	begin(g, t, scope, path, m);
+	begin(g, &t->req, scope, path);
 }
 
 /* Finds or creates the guest. After NULL, the sender must start a session above *ret_newest. */
@@ -674,13 +569,10 @@ static struct guest *find_guest(struct fs *fs, uint32_t node, const struct remot
 
 /* Whether the request refers to a file that was lost. That happens if the session ended and a late
  * duplicate of its first request recreated it. */
-static bool is_torn(const struct guest *g, uint64_t serial, const char *path, const struct buf *m)
+static bool is_torn(const struct guest *g, const char *path, const struct fs_args *in)
 {
-	const struct fuse_in_header *head = (const void *)m->data;
-
-	return !*path && serial >= g->oldest && !find_task(g, serial) &&
-	       head->opcode != FUSE_RELEASE && m->len >= sizeof(*head) + 8 &&
-	       !find_file(g, le64_load(m->data + sizeof(*head)));
+	return !*path && in->id >= g->oldest && !find_task(g, in->id) && in->op != FS_RELEASE &&
+	       guest_is_well_formed(in, false) && !find_file(g, in->fh);
 }
 
 void guest_on_request(struct fs *fs, uint32_t node, const struct id_scope *scope,
@@ -691,7 +583,8 @@ void guest_on_request(struct fs *fs, uint32_t node, const struct id_scope *scope
 		is_here(fs, head->session) ? find_guest(fs, node, head, &unknown.serial) : NULL;
 	struct caller caller;
 	struct cursor c;
-	struct buf m;
+	struct word message;
+	struct fs_args in;
 	const char *path;
 	size_t path_len;
 
@@ -703,22 +596,22 @@ void guest_on_request(struct fs *fs, uint32_t node, const struct id_scope *scope
 	path_len = cur_get_le16(&c);
 	path = cur_get(&c, path_len);
 	get_caller(&c, &caller);
-	/* Copy the request, because libfuse needs aligned structs. */
-	buf_init(&m);
-	len = cur_left(&c);
-	buf_put(&m, cur_get(&c, len), len);
-	if (c.err || !path_len || path[path_len - 1] || buf_err(&m) ||
-	    len < sizeof(struct fuse_in_header)) {
+	message.len = cur_left(&c);
+	message.text = cur_get(&c, message.len);
+	/* No operation accepts a request that cannot be decoded. */
+	if (fs_wire_get_request(message, &in))
+		in.op = FS_UNSUPPORTED;
+	in.id = head->serial;
+	if (c.err || !path_len || path[path_len - 1]) {
 		/* Ignore a malformed request. */
-	} else if (is_torn(g, head->serial, path, &m)) {
+	} else if (is_torn(g, path, &in)) {
 		unknown.serial = g->session;
 		guest_end(g);
 		fs->be.remote(fs->be.ctx, node, &unknown, NULL, 0);
 	} else {
 		guest_take_origin(g, path, path_len, &caller);
-		on_request(g, scope, head->serial, path, &m, &caller);
+		on_request(g, scope, path, message, &in, &caller);
 		forget_answered(g, head->oldest);
 	}
-	buf_fini(&m);
 	caller_fini(&caller);
 }

@@ -11,36 +11,31 @@
 
 struct guest {
 	struct list link; /* fs->guests */
+	struct fs_transport transport;
 	struct fs *fs;
 	uint32_t node;
 	char host[GUEST_HOST_LEN]; /* "" until it has opened a file */
 	uint64_t session;
-	uint32_t pid_base; /* added to the IDs of its processes; 0: all ranges were taken */
-	struct fuse_session *se;
-	int fd;		    /* identifies the guest in on_writev() */
+	uint32_t pid_base;  /* added to the IDs of its processes; 0: all ranges were taken */
 	bool is_restricted; /* by its certificate, so its permissions are checked here */
 	bool is_ending;
 	bool has_closed; /* a file may have is_closed set */
 	uint64_t oldest; /* the guest's oldest unanswered request, as last reported */
 	struct list files, tasks;
-	/* The current internal request, which is answered synchronously. */
-	uint64_t own;
-	struct buf own_answer;
 };
 
 /* The guest that has sent the current request, or NULL. */
 static inline const struct guest *guest_of(const struct fs *fs)
 {
-	LIST_FOREACH(pos, &fs->guests)
-		if (LIST_ENTRY(pos, struct guest, link)->se == fs->asks)
-			return LIST_ENTRY(pos, struct guest, link);
-	return NULL;
+	return fs_is_from(fs, FROM_GUEST)
+		       ? CONTAINER_OF(fs->request->transport, struct guest, transport)
+		       : NULL;
 }
 
 /* Whether the current request comes from a mount that is trusted to have checked permissions. */
 static inline bool guest_is_trusted(const struct fs *fs)
 {
-	const struct guest *g = fs_is_guest(fs) ? guest_of(fs) : NULL;
+	const struct guest *g = guest_of(fs);
 
 	return g && !g->is_restricted;
 }
@@ -48,7 +43,7 @@ static inline bool guest_is_trusted(const struct fs *fs)
 /* The node whose mount the current request's caller uses. */
 static inline uint32_t guest_node(const struct fs *fs)
 {
-	const struct guest *g = fs_is_guest(fs) ? guest_of(fs) : NULL;
+	const struct guest *g = guest_of(fs);
 
 	return g ? g->node : fs->be.node;
 }

@@ -3,6 +3,7 @@
 
 #include "fusefs/backend_groups.h"
 #include "fusefs/caller.h"
+#include "fusefs/fs_wire.h"
 #include "fusefs/groups/group.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/session.h"
@@ -10,7 +11,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/fuse.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -29,7 +29,7 @@ void remote_req_free(struct remote_req *a)
 	a->r->request_cnt--;
 	list_remove(&a->link);
 	list_remove(&a->due);
-	buf_fini(&a->body);
+	buf_fini(&a->data);
 	free(a->path);
 	free(a->name);
 	free(a);
@@ -47,20 +47,9 @@ void remote_file_free(struct remote_file *f)
 
 /* ---- Sending ---- */
 
-void remote_set_who(fuse_req_t req, struct fuse_in_header *ret)
+struct fs_who remote_who(const struct fs_req *req)
 {
-	const struct fuse_ctx *ctx = fuse_req_ctx(req);
-
-	ret->uid = ctx->uid;
-	ret->gid = ctx->gid;
-	ret->pid = (uint32_t)session_tgid(ctx->pid);
-}
-
-static void set_owner(const struct remote_file *f, struct fuse_in_header *ret)
-{
-	ret->uid = f->who.uid;
-	ret->gid = f->who.gid;
-	ret->pid = f->who.pid;
+	return (struct fs_who){ req->caller.uid, req->caller.gid, session_tgid(req->caller.pid) };
 }
 
 static void set_due(struct remote *r, struct remote_req *a)
@@ -69,7 +58,7 @@ static void set_due(struct remote *r, struct remote_req *a)
 		list_put(&r->due, &a->due);
 }
 
-static void on_interrupt(fuse_req_t req, void *data)
+static void on_interrupt(struct fs_req *req, void *data)
 {
 	struct remote *r = data;
 
@@ -88,7 +77,7 @@ static void on_interrupt(fuse_req_t req, void *data)
  * that has waited too long is interrupted and sent again as a new request. */
 static bool is_old(const struct remote *r, const struct remote_req *a)
 {
-	return a->head.opcode == FUSE_READ && a->req && a->sent_ms &&
+	return a->in.op == FS_READ && a->req && a->sent_ms &&
 	       (r->serial - a->serial) / 2 > REPLIES_CACHED + 2 * r->request_cnt;
 }
 
@@ -100,19 +89,17 @@ static void check_oldest(struct remote *r)
 		set_due(r, a);
 }
 
-struct remote_req *remote_ask(struct remote *r, fuse_req_t req, struct remote_file *f,
-			      uint32_t opcode, const void *body, size_t len)
+struct remote_req *remote_ask(struct remote *r, struct fs_req *req, struct remote_file *f,
+			      struct fs_args in)
 {
-	struct remote_req *a = calloc(1, sizeof(*a));
+	struct remote_req *a = req && req->is_at_once ? NULL : calloc(1, sizeof(*a));
 
-	if (a) {
-		buf_init(&a->body);
-		buf_put(&a->body, body, len);
-	}
-	if (!a || buf_err(&a->body)) {
+	if (a)
+		buf_put(&a->data, in.data.text, in.data.len);
+	if (!a || buf_err(&a->data)) {
 		free(a);
 		if (req)
-			fs_reply_err(req, ENOMEM);
+			fs_reply_err(req, -ENOMEM);
 		return NULL;
 	}
 	/* Serials are even, as in FUSE. The following odd number is the request's interrupt. */
@@ -122,12 +109,13 @@ struct remote_req *remote_ask(struct remote *r, fuse_req_t req, struct remote_fi
 	a->relay_place = req ? relay_park(r->fs) : UINT32_MAX;
 	a->req = req;
 	a->f = f;
-	a->head.opcode = opcode;
-	a->is_again = r->fs->is_repeated;
+	a->in = in;
+	a->in.data = (struct word){ 0 };
+	a->is_again = fs_is_repeated(r->fs);
 	if (req)
-		remote_set_who(req, &a->head);
+		a->in.who = remote_who(req);
 	else if (f)
-		set_owner(f, &a->head);
+		a->in.who = f->who;
 	list_init(&a->link);
 	list_init(&a->due);
 	list_put(&r->requests, &a->link);
@@ -135,33 +123,31 @@ struct remote_req *remote_ask(struct remote *r, fuse_req_t req, struct remote_fi
 	set_due(r, a);
 	check_oldest(r);
 	if (req)
-		fuse_req_interrupt_func(req, on_interrupt, r);
+		fs_req_on_interrupt(req, on_interrupt, r);
 	return a;
 }
 
 static bool opens(const struct remote_req *a)
 {
-	return a->head.opcode == FUSE_OPEN;
+	return a->in.op == FS_OPEN;
 }
 
 static void put_message(const struct remote_req *a, struct buf *b)
 {
-	struct fuse_in_header head = a->head;
-	size_t name_len = a->name ? strlen(a->name) + 1 : 0, at;
+	struct fs_args in = a->in;
 
-	head.len = (uint32_t)(sizeof(head) + a->body.len + name_len);
+	in.name = a->name;
+	in.data = (struct word){ (const char *)a->data.data, a->data.len };
+	if (in.op == FS_WRITE)
+		in.size = (uint32_t)in.data.len;
+	/* These two change when the file is reopened on another coordinator. */
+	if (a->f && !a->path)
+		in.fh = a->f->fh;
+	if (a->f && in.op == FS_READ)
+		in.pos -= a->f->base;
 	remote_put_path(b, a);
 	remote_put_caller(b, a);
-	buf_put(b, &head, sizeof(head));
-	at = b->len;
-	buf_put(b, a->body.data, a->body.len);
-	buf_put(b, a->name, name_len);
-	if (buf_err(b) || a->path || !a->f)
-		return;
-	/* Every request about an open file starts with the file handle. */
-	le64_store(b->data + at, a->f->fh);
-	if (a->head.opcode == FUSE_READ)
-		le64_store(b->data + at + 8, le64_load(b->data + at + 8) - a->f->base);
+	fs_wire_put_request(b, &in);
 }
 
 static void send_request(struct remote *r, struct remote_req *a)
@@ -189,18 +175,18 @@ static void send_request(struct remote *r, struct remote_req *a)
 	buf_fini(&b);
 }
 
-bool remote_open_there(struct remote *r, struct remote_file *f, fuse_req_t req)
+bool remote_open_there(struct remote *r, struct remote_file *f, struct fs_req *req)
 {
-	struct fuse_open_in in = { .flags = f->flags };
-	struct remote_req *a = remote_ask(r, req, f, FUSE_OPEN, &in, sizeof(in));
+	struct remote_req *a =
+		remote_ask(r, req, f, (struct fs_args){ FS_OPEN, .flags = f->flags });
 
 	if (!a)
 		return false;
 	if (r->what == REMOTE_FOR_PRODUCERS) {
-		buf_put_le64(&a->body, f->session);
-		buf_put(&a->body, f->h->topic->id, sizeof(f->h->topic->id));
+		buf_put_le64(&a->data, f->session);
+		buf_put(&a->data, f->h->topic->id, sizeof(f->h->topic->id));
 		/* This byte marks the open of a thin mount. */
-		buf_put(&a->body, "\1", req && caller_thin_mount(fuse_req_ctx(req)->pid));
+		buf_put(&a->data, "\1", req && caller_thin_mount(req->caller.pid));
 	}
 	remote_transaction_open(f, a);
 	remote_member_open(f, a);
@@ -262,8 +248,7 @@ void remote_begin_session(struct remote *r, uint32_t node)
 		}
 		f->fh = 0;
 		f->is_opening = f->is_refused = false;
-		if (f->h->poll)
-			fuse_lowlevel_notify_poll(f->h->poll);
+		handle_wake_poller(f->h);
 	}
 	LIST_FOREACH_SAFE(pos, tmp, &r->requests) {
 		struct remote_req *a = LIST_ENTRY(pos, struct remote_req, link);
@@ -286,15 +271,15 @@ void remote_begin_session(struct remote *r, uint32_t node)
 static void refuse(struct remote_req *a, int err, const char *sentence)
 {
 	struct where w = { .kind = NODE_GROUPS };
-	fuse_req_t req = a->req;
+	struct fs_req *req = a->req;
 
 	a->req = NULL;
 	if (!req)
 		return;
-	if (a->head.nodeid && !node_find(a->r->fs, a->head.nodeid, &w))
+	if (a->in.node && !node_find(a->r->fs, a->in.node, &w))
 		w = (struct where){ .kind = NODE_GROUPS };
 	if (!*sentence)
-		fs_reply_err(req, -err);
+		fs_reply_err(req, err);
 	else if (a->f)
 		fs_refuse_handle(req, err, a->f->h, "%s", sentence);
 	else
@@ -322,7 +307,7 @@ static void fail(struct remote *r, struct remote_req *a, int err, const char *se
 {
 	struct remote_file *f = opens(a) && a->req ? a->f : NULL;
 
-	if (a->f && a->head.opcode == FUSE_WRITE)
+	if (a->f && a->in.op == FS_WRITE)
 		a->f->is_in_doubt |= err == -EHOSTUNREACH || err == -EINTR;
 	list_remove(&a->link);
 	refuse(a, err, sentence);
@@ -347,20 +332,9 @@ static bool try_give_up(struct remote *r, struct remote_req *a)
 
 static void interrupt(struct remote *r, const struct remote_req *a)
 {
-	struct remote_req copy = { .serial = a->serial, .head = a->head };
+	struct remote_req copy = { .serial = a->serial, .in = { FS_INTERRUPT, .who = a->in.who } };
 
-	copy.head.opcode = FUSE_INTERRUPT;
-	list_init(&copy.link);
-	buf_init(&copy.body);
 	send_request(r, &copy);
-}
-
-static uint64_t read_offset(const struct remote_req *a)
-{
-	struct fuse_read_in in;
-
-	memcpy(&in, a->body.data, sizeof(in));
-	return in.offset;
 }
 
 /* A stream on a new coordinator starts at the position of its first read. That may be before
@@ -369,10 +343,10 @@ static void place_stream(const struct remote_req *a)
 {
 	struct remote_file *f = a->f;
 
-	if (!f || f->is_begun || a->head.opcode != FUSE_READ || f->h->kind != NODE_STREAM)
+	if (!f || f->is_begun || a->in.op != FS_READ || f->h->kind != NODE_STREAM)
 		return;
 	/* A stream with a state keeps its positions, because the state refers to them. */
-	f->base = f->has_trailers || f->gets_state ? 0 : MIN(read_offset(a), f->next);
+	f->base = f->has_trailers || f->gets_state ? 0 : MIN(a->in.pos, f->next);
 	f->is_begun = true;
 }
 
@@ -384,7 +358,7 @@ static void check_request(struct remote *r, struct remote_req *a)
 	if (try_give_up(r, a))
 		return;
 	/* The read needs the rest of a record or text from the previous coordinator. */
-	if (a->head.opcode == FUSE_READ && a->f && remote_is_cut(r->fs, a->f, read_offset(a))) {
+	if (a->in.op == FS_READ && a->f && remote_is_cut(r->fs, a->f, a->in.pos)) {
 		fail(r, a, -ESTALE, remote_cut_text(a->f->h));
 		return;
 	}
@@ -463,38 +437,34 @@ void remote_step(struct fs *fs, int64_t mono_ms)
 
 /* The file is open on the coordinator. For a reopened `join`, replays the last subscription. */
 static void on_open(struct remote *r, struct remote_file *f, const struct remote_req *asked,
-		    fuse_req_t req, const uint8_t *body, size_t len)
+		    struct fs_req *req, struct fs_reply out)
 {
-	struct fuse_write_in in = { .size = (uint32_t)f->join.len };
-	struct fuse_open_out out;
-	struct remote_req *a;
+	const uint8_t *extra = (const uint8_t *)out.data.text;
+	const size_t len = out.data.len;
 
-	memcpy(&out, body, sizeof(out));
-	f->fh = out.fh;
-	f->has_trailers =
-		f->h->group && len == sizeof(out) + 1 && body[sizeof(out)] == REMOTE_HAS_TRAILERS;
+	f->fh = out.value;
+	f->has_trailers = f->h->group && len == 1 && *extra == REMOTE_HAS_TRAILERS;
 	/* The group is no longer a queue. */
 	if (f->h->kind == NODE_STREAM && !f->has_trailers)
 		buf_reset(&f->join);
-	remote_member_opened(f, body + sizeof(out), len - sizeof(out));
-	remote_producer_opened(f, body + sizeof(out), len - sizeof(out));
-	remote_transaction_opened(f, body + sizeof(out), len - sizeof(out));
+	remote_member_opened(f, extra, len);
+	remote_producer_opened(f, extra, len);
+	remote_transaction_opened(f, extra, len);
 	if (req) {
 		f->is_opening = false;
-		out.fh = f->h->fh;
 		relay_open_parked(r->fs, f->h, asked->relay_place, (int)f->flags);
 		remote_put(r->fs, f);
-		if (fuse_reply_buf(req, (char *)&out, sizeof(out)))
+		if (fs_reply(req,
+			     &(struct fs_reply){ .value = f->h->fh, .open_flags = out.open_flags }))
 			handle_free(r->fs, f->h);
 		return;
 	}
 	if (f->gets_state)
 		remote_put(r->fs, f);
-	a = f->join.len && !f->state.len ? remote_ask(r, NULL, f, FUSE_WRITE, &in, sizeof(in))
-					 : NULL;
-	if (a)
-		buf_put(&a->body, f->join.data, f->join.len);
-	else
+	if (!f->join.len || f->state.len ||
+	    !remote_ask(r, NULL, f,
+			(struct fs_args){ FS_WRITE,
+					  .data = { (const char *)f->join.data, f->join.len } }))
 		file_is_open(r, f);
 }
 
@@ -502,28 +472,26 @@ static void on_open(struct remote *r, struct remote_file *f, const struct remote
 static void on_write(struct remote *r, struct remote_file *f, const struct remote_req *a,
 		     bool is_own)
 {
-	size_t len = a->body.len - sizeof(struct fuse_write_in);
-
 	if (is_own)
 		file_is_open(r, f);
 	if (f->has_trailers || f->gets_state)
 		remote_put(r->fs, f);
-	if (f->h->kind != NODE_JOIN || len < 2 || is_own)
+	if (f->h->kind != NODE_JOIN || a->data.len < 2 || is_own)
 		return;
 	buf_reset(&f->join);
-	buf_put(&f->join, a->body.data + sizeof(struct fuse_write_in), len);
+	buf_put(&f->join, a->data.data, a->data.len);
 	remote_put(r->fs, f);
 }
 
 /* Replies once this broker also knows that the group is deleted. A following mkdir of the same name
  * is handled locally. */
-static void reply_deleted(struct fs *fs, const struct remote_req *a, fuse_req_t req)
+static void reply_deleted(struct fs *fs, const struct remote_req *a, struct fs_req *req)
 {
 	const struct be_group *g = a->group ? fs->groups->find(fs->groups->ctx, a->name) : NULL;
 	struct parked *p;
 
 	if (!g || g->serial != a->group) {
-		fuse_reply_err(req, 0);
+		fs_reply_err(req, 0);
 		return;
 	}
 	p = park(fs, req, PARK_CHANGE, NULL);
@@ -531,64 +499,64 @@ static void reply_deleted(struct fs *fs, const struct remote_req *a, fuse_req_t 
 		p->group = g;
 }
 
-static void write_config(struct fs *fs, const struct remote_req *a, fuse_req_t req)
+static void write_config(struct fs *fs, const struct remote_req *a, struct fs_req *req)
 {
-	size_t skip = sizeof(struct fuse_write_in);
-	struct file_write wr = { .ino = a->head.nodeid,
-				 .data = (const char *)a->body.data + skip,
-				 .len = a->body.len - skip };
+	struct file_write wr = { .ino = a->in.node,
+				 .data = (const char *)a->data.data,
+				 .len = a->data.len };
 
 	/* The request may be freed before the change is done. */
-	fuse_req_interrupt_func(req, NULL, NULL);
+	fs_req_on_interrupt(req, NULL, NULL);
 	group_write_config(fs, req, a->f->h, &wr);
 }
 
-static void succeed(struct remote *r, struct remote_req *a, const uint8_t *body, size_t len)
+static void succeed(struct remote *r, struct remote_req *a, struct fs_reply out)
 {
+	const uint8_t *body = (const uint8_t *)out.data.text;
+	size_t len = out.data.len;
 	struct remote_file *f = a->f;
-	fuse_req_t req = a->req;
+	struct fs_req *req = a->req;
 
 	a->req = NULL;
 	if (opens(a) && f) {
-		on_open(r, f, a, req, body, len);
+		on_open(r, f, a, req, out);
 		return;
 	}
 	if (opens(a)) {
-		struct fuse_release_in in = { .fh = le64_load(body) };
-
-		remote_ask(r, NULL, NULL, FUSE_RELEASE, &in, sizeof(in));
+		remote_ask(r, NULL, NULL, (struct fs_args){ FS_RELEASE, .fh = out.value });
 		return;
 	}
-	if (f && f->has_trailers && (a->head.opcode == FUSE_READ || a->head.opcode == FUSE_WRITE))
+	if (f && f->has_trailers && (a->in.op == FS_READ || a->in.op == FS_WRITE))
 		len = remote_take_trailer(f, body, len);
-	if (a->head.opcode == FUSE_READ && f)
+	if (a->in.op == FS_READ && f)
 		remote_on_read(a, body, len);
-	if (a->head.opcode == FUSE_WRITE && f && r->what == REMOTE_FOR_PRODUCERS)
-		remote_producer_wrote(f, a, body);
-	else if (a->head.opcode == FUSE_WRITE && f && remote_is_of_transaction(f->h))
+	if (a->in.op == FS_WRITE && f && r->what == REMOTE_FOR_PRODUCERS)
+		remote_producer_wrote(f, a, out.value);
+	else if (a->in.op == FS_WRITE && f && remote_is_of_transaction(f->h))
 		remote_transaction_wrote(f, a);
-	else if (a->head.opcode == FUSE_WRITE && f)
+	else if (a->in.op == FS_WRITE && f)
 		on_write(r, f, a, !req);
 	if (!req)
 		return;
-	if (a->head.opcode == FUSE_READ && f)
+	if (a->in.op == FS_READ && f)
 		throttle_on_read(r->fs, req, f->h, len);
-	if (a->head.opcode == FUSE_LOOKUP || a->head.opcode == FUSE_MKDIR)
-		remote_on_name(r, a, req, body);
-	else if (a->head.opcode == FUSE_GETATTR)
-		remote_on_attr(r, a, req, body);
-	else if (a->head.opcode == FUSE_RMDIR)
+	if (a->in.op == FS_LOOKUP || a->in.op == FS_MKDIR)
+		remote_on_name(r, a, req, &out);
+	else if (a->in.op == FS_GETATTR)
+		remote_on_attr(r, a, req, out.attr);
+	else if (a->in.op == FS_RMDIR)
 		reply_deleted(r->fs, a, req);
-	else if (a->head.opcode == FUSE_WRITE && f && f->h->kind == NODE_GROUP_CONFIG)
+	else if (a->in.op == FS_WRITE && f && f->h->kind == NODE_GROUP_CONFIG)
 		write_config(r->fs, a, req);
 	else if (a->lists_shards)
 		remote_transactions_listed(a, req, body, len);
-	else if (len || a->head.opcode == FUSE_READ || a->head.opcode == FUSE_READDIR)
-		fs_reply_buf(req, (const char *)body, a->is_bytewise ? MIN(len, 1U) : len);
 	else
-		fuse_reply_err(req, 0);
+		fs_reply(req,
+			 &(struct fs_reply){
+				 .value = out.value,
+				 .data = { out.data.text, a->is_bytewise ? MIN(len, 1U) : len } });
 	/* Reads of `join` have no position, so a crash must repeat a line rather than lose it. */
-	if (a->head.opcode == FUSE_READ && f && f->h->kind == NODE_JOIN)
+	if (a->in.op == FS_READ && f && f->h->kind == NODE_JOIN)
 		remote_put(r->fs, f);
 }
 
@@ -647,22 +615,20 @@ void remote_req_move(struct remote_req *a, struct remote *r)
 	list_remove(&a->due);
 	requeue(r, a);
 	a->since_ms = 0;
-	fuse_req_interrupt_func(a->req, on_interrupt, r);
+	fs_req_on_interrupt(a->req, on_interrupt, r);
 }
 
 /* Whether the error only shows that an earlier, unacknowledged mkdir or rmdir took effect. */
 static bool was_done(const struct remote_req *a, int err)
 {
-	return a->is_again && ((a->head.opcode == FUSE_RMDIR && err == -ENOENT) ||
-			       (a->head.opcode == FUSE_MKDIR && err == -EEXIST));
+	return a->is_again && ((a->in.op == FS_RMDIR && err == -ENOENT) ||
+			       (a->in.op == FS_MKDIR && err == -EEXIST));
 }
 
 static bool is_unsafe_repeat(const struct remote_req *a)
 {
-	size_t skip = sizeof(struct fuse_write_in);
-
-	return a->is_again && a->f && a->head.opcode == FUSE_WRITE &&
-	       group_is_unsafe_to_repeat(a->f->h->kind, a->body.data + skip, a->body.len - skip);
+	return a->is_again && a->f && a->in.op == FS_WRITE &&
+	       group_is_unsafe_to_repeat(a->f->h->kind, a->data.data, a->data.len);
 }
 
 static void on_answer(struct remote *r, struct remote_req *a, const void *data, size_t len)
@@ -671,6 +637,8 @@ static void on_answer(struct remote *r, struct remote_req *a, const void *data, 
 	struct cursor c;
 	const char *text;
 	size_t text_len;
+	struct fs_reply out = { 0 };
+	struct stat attr;
 	int32_t err, note;
 
 	cur_init(&c, data, len);
@@ -682,20 +650,22 @@ static void on_answer(struct remote *r, struct remote_req *a, const void *data, 
 		return;
 	memcpy(sentence, text, text_len);
 	len = remote_take_state(a, err, (const uint8_t *)data + len - cur_left(&c), cur_left(&c));
+	if (!err)
+		err = fs_wire_get_reply(a->in.op, (struct word){ cur_get(&c, len), len }, &out,
+					&attr);
 	/* The coordinator is moving. Resend the request to the next one. */
 	if (err == -EHOSTUNREACH) {
 		a->is_again = true;
 		a->sent_ms = 0;
 		return;
 	}
-	if (err == -EINTR && a->head.opcode == FUSE_READ && a->req && !a->is_interrupted) {
+	if (err == -EINTR && a->in.op == FS_READ && a->req && !a->is_interrupted) {
 		requeue(r, a);
 		return;
 	}
 	/* The mkdir succeeded earlier. Look up the directory to get its attributes. */
-	if (was_done(a, err) && a->head.opcode == FUSE_MKDIR) {
-		a->head.opcode = FUSE_LOOKUP;
-		buf_reset(&a->body);
+	if (was_done(a, err) && a->in.op == FS_MKDIR) {
+		a->in.op = FS_LOOKUP;
 		requeue(r, a);
 		return;
 	}
@@ -717,7 +687,7 @@ static void on_answer(struct remote *r, struct remote_req *a, const void *data, 
 		list_remove(&a->link);
 		if (*sentence && a->req && a->f)
 			remark(r, a, note, sentence);
-		succeed(r, a, cur_get(&c, len), len);
+		succeed(r, a, out);
 		remote_req_free(a);
 	} else if (!a->req && a->f) {
 		struct remote_file *f = a->f;
@@ -750,8 +720,8 @@ static void on_message(struct fs *fs, uint32_t node, const struct remote_head *h
 		break;
 	case REMOTE_NOTICE:
 		h = len >= 8 ? slots_find(&fs->files, le64_load(data)) : NULL;
-		if (h && h->poll)
-			fuse_lowlevel_notify_poll(h->poll);
+		if (h)
+			handle_wake_poller(h);
 		break;
 	case REMOTE_ANSWER:
 		r->is_known = true;
@@ -769,13 +739,10 @@ static void on_message(struct fs *fs, uint32_t node, const struct remote_head *h
 void remote_on_answer(struct fs *fs, uint32_t node, const struct remote_head *head,
 		      const void *data, size_t len)
 {
-	const struct fuse_buf *message = fs->message;
-	struct fuse_session *asks = fs->asks;
+	struct fs_req *outer = fs->request;
 
 	/* If this broker is the coordinator, this runs inside the guest's request. */
-	fs->message = NULL;
-	fs->asks = NULL;
+	fs->request = NULL;
 	on_message(fs, node, head, data, len);
-	fs->message = message;
-	fs->asks = asks;
+	fs->request = outer;
 }

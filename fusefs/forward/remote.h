@@ -1,11 +1,11 @@
 /*
  * Request forwarding between the mounts of a cluster. Each shard of the groups and
  * transactional ids has a coordinator, and so has each shard of the resumable producers. These
- * files work on every mount, because the other brokers forward the FUSE requests to the
- * coordinator.
+ * files work on every mount, because the other brokers forward the requests to the
+ * coordinator, as FUSE messages (fusefs/fs_wire.h).
  *
- * remote.c is the sending side. guest.c is the receiving side. It runs one libfuse session for each
- * sending mount, so the same code serves local and forwarded requests.
+ * remote.c is the sending side. guest.c is the receiving side. It is a transport (fusefs/request.h)
+ * for each sending mount, so the same code serves local and forwarded requests.
  *
  * A request is resent until it is answered, and is executed only once. When the coordinator
  * changes, open files are reopened on the new one, with their state (groups/member_state.h).
@@ -26,8 +26,6 @@ struct remote;
 enum remote_for { REMOTE_FOR_GROUPS, REMOTE_FOR_PRODUCERS, REMOTE_FOR_CNT };
 #define REMOTE_SHARD_SHIFT 50
 #define REMOTE_ROLE_MASK (UINT64_MAX << REMOTE_SHARD_SHIFT | 1)
-/* The opcode with which a mount answers a roll call (remote_workers.c). FUSE does not use it. */
-#define REMOTE_RECLAIMED 0x7401U
 /* Follows the reply to the OPEN of a worker's file. */
 #define REMOTE_HAS_TRAILERS 'q'
 /* The node ID of the coordinator for that session, or 0 if there is none at the moment. is_asked
@@ -48,32 +46,29 @@ bool remote_is_text(enum node_kind kind);
  * requests are forwarded too, even after this broker becomes the coordinator. req may be NULL for a
  * producer's file.
  */
-bool remote_takes(struct fs *fs, fuse_req_t req, struct handle *h);
+bool remote_takes(struct fs *fs, struct fs_req *req, struct handle *h);
 /* These functions take ownership of the request. */
-void remote_open(struct fs *fs, fuse_req_t req, struct handle *h, int flags);
-void remote_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+void remote_open(struct fs *fs, struct fs_req *req, struct handle *h, int flags);
+void remote_read(struct fs *fs, struct fs_req *req, struct handle *h, size_t size, uint64_t off,
 		 unsigned flags);
 /* As file_ops.forward_read: forwards a new or parked read if remote_takes() says so. */
-bool remote_takes_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
-		       unsigned flags, struct parked *p);
+bool remote_takes_read(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
+		       uint64_t off, unsigned flags, struct parked *p);
 /* Whether a lookup must be forwarded, because only the coordinator knows whether the file exists or
  * how large it is. */
-bool remote_knows_name(struct fs *fs, fuse_req_t req, const struct where *dir, const char *name);
-void remote_look_up(struct fs *fs, fuse_req_t req, fuse_ino_t dirid, const struct where *dir,
-		    const char *name);
+bool remote_knows_name(struct fs *fs, struct fs_req *req, const struct where *dir,
+		       const char *name);
+void remote_look_up(struct fs_req *req, const struct where *dir);
 /* Whether a directory listing must be forwarded. */
 bool remote_lists(const struct fs *fs, const struct where *dir);
-void remote_list(struct fs *fs, fuse_req_t req, const struct where *dir, size_t size, uint64_t off);
+void remote_list(struct fs_req *req, const struct where *dir);
 /* Whether only the coordinator knows the size of this file. */
 bool remote_has_size(const struct fs *fs, const struct where *w);
-void remote_attr(struct fs *fs, fuse_req_t req, fuse_ino_t ino, const struct where *w,
-		 bool is_seek);
-/* Truncates a producer's file. Fails unless `size` is 0 or the current size. */
-void remote_cut(struct fs *fs, fuse_req_t req, fuse_ino_t ino, const struct where *w,
-		uint64_t size);
-void remote_rmdir(struct fs *fs, fuse_req_t req, enum node_kind dir, const char *name);
+/* Replies to a GETATTR, or to a SETATTR with a size, which fails unless that is the current one. */
+void remote_attr(struct fs_req *req, const struct where *w);
+void remote_rmdir(struct fs_req *req, enum node_kind dir);
 /* Creates a transactional id. */
-void remote_mkdir(struct fs *fs, fuse_req_t req, const char *name, mode_t mode);
+void remote_mkdir(struct fs_req *req);
 /* Whether the current request must be forwarded if it is under transactions/. True in a cluster,
  * except for a guest's request. */
 bool remote_has_transactions(const struct fs *fs);

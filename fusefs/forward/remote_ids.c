@@ -23,7 +23,7 @@ struct known {
 
 bool remote_has_transactions(const struct fs *fs)
 {
-	return fs->remote && !fs_is_guest(fs);
+	return fs->remote && !fs_is_from(fs, FROM_GUEST);
 }
 
 struct be_transaction *remote_transaction(const struct fs *fs, uint64_t serial)
@@ -101,27 +101,24 @@ int remote_transactions_load(struct fs *fs)
 	return fs->relay ? relay_ids_get(fs->relay, inherit, fs) : 0;
 }
 
-uint64_t remote_transaction_named(struct fs *fs, const char *name, const void *body)
+uint64_t remote_transaction_named(struct fs *fs, const char *name, const struct fs_reply *entry)
 {
+	const uint64_t serial = entry->value & ((1ULL << SERIAL_BITS) - 1);
+	const struct stat *st = entry->attr;
+	struct known *k = learn(fs, serial);
 	struct be_transaction *t;
-	struct fuse_entry_out e;
-	struct known *k;
-	uint64_t serial;
 	bool is_same;
 
-	memcpy(&e, body, sizeof(e));
-	serial = e.nodeid & ((1ULL << SERIAL_BITS) - 1);
-	k = learn(fs, serial);
 	if (!k)
 		return 0;
 	t = &k->be;
-	is_same = !strcmp(t->name, name) && t->uid == e.attr.uid && t->gid == e.attr.gid &&
-		  t->mode == (e.attr.mode & 0777);
+	is_same = !strcmp(t->name, name) && t->uid == st->st_uid && t->gid == st->st_gid &&
+		  t->mode == (st->st_mode & 0777);
 	snprintf(t->name, sizeof(t->name), "%s", name);
-	t->uid = e.attr.uid;
-	t->gid = e.attr.gid;
-	t->mode = e.attr.mode & 0777;
-	t->changed_ms = (int64_t)e.attr.mtime * 1000 + e.attr.mtimensec / 1000000;
+	t->uid = st->st_uid;
+	t->gid = st->st_gid;
+	t->mode = st->st_mode & 0777;
+	t->changed_ms = st->st_mtim.tv_sec * 1000 + st->st_mtim.tv_nsec / 1000000;
 	/* An ID that is in use is saved again long before the ring overwrites it. */
 	if (fs->relay && (!is_same || fs->known_saved_cnt - k->saved_at >= RELAY_ID_CNT / 2)) {
 		k->saved_at = ++fs->known_saved_cnt;

@@ -7,8 +7,6 @@
 #include "fusefs/forward/remote.h"
 #include "fusefs/groups/member_state.h"
 
-#include <linux/fuse.h>
-
 /* Selects a coordinator. The shard is the hash modulo the number of shards. */
 struct remote_key {
 	enum remote_for what;
@@ -18,10 +16,10 @@ struct remote_key {
 /* An open file whose requests are forwarded. */
 struct remote_file {
 	struct remote *r;
-	struct list link;	   /* remote->files */
-	struct handle *h;	   /* h->path is set */
-	struct fuse_in_header who; /* the process that opened it */
-	struct buf caller;	   /* its name and groups, as last sent; empty: not known */
+	struct list link;  /* remote->files */
+	struct handle *h;  /* h->path is set */
+	struct fs_who who; /* the process that opened it */
+	struct buf caller; /* its name and groups, as last sent; empty: not known */
 	uint32_t flags;
 	uint32_t hash;	   /* selects its shard */
 	uint64_t fh;	   /* the handle on the coordinator; 0: not open there */
@@ -54,12 +52,12 @@ struct remote_req {
 	struct list link;     /* remote->requests */
 	struct list due;      /* remote->due */
 	uint64_t serial;
-	fuse_req_t req; /* NULL: an internal request, without a client */
+	struct fs_req *req; /* NULL: an internal request, without a client */
 	struct remote_file *f;
-	char *path; /* owned; NULL: the request is about f, or about a closed file */
-	char *name; /* owned; for lookup, mkdir and rmdir */
-	struct fuse_in_header head;
-	struct buf body;
+	char *path;	   /* owned; NULL: the request is about f, or about a closed file */
+	char *name;	   /* owned; for lookup, mkdir and rmdir */
+	struct fs_args in; /* without its name and data */
+	struct buf data;
 	int64_t since_ms; /* the start of its timeout; 0: not checked yet */
 	int64_t asked_ms; /* when it was first checked */
 	int64_t sent_ms;  /* 0: not sent to the current coordinator */
@@ -68,8 +66,6 @@ struct remote_req {
 	bool is_bytewise; /* READ: the client gets only the first byte of the reply */
 	bool is_interrupted;
 	bool interrupt_sent; /* the interrupt was forwarded to the coordinator */
-	uint64_t cut;	     /* truncate: the required size; 0: any size */
-	bool is_seek;	     /* GETATTR: it comes from SEEK_END */
 	uint64_t group;	     /* rmdir: the group's serial; 0: none */
 	uint32_t hash;	     /* without a file: the hash that selects its shard */
 	bool lists_shards;   /* a listing of transactions/, at the shard `hash` */
@@ -118,8 +114,8 @@ void remote_req_free(struct remote_req *a);
 /* Saves the file's state for the next process. */
 void remote_put(struct fs *fs, const struct remote_file *f);
 void remote_file_free(struct remote_file *f);
-/* Sets the uid, gid and pid of the request's caller. */
-void remote_set_who(fuse_req_t req, struct fuse_in_header *ret);
+/* The caller of the request, with its process in place of its thread. */
+struct fs_who remote_who(const struct fs_req *req);
 /* Appends the caller's name and groups, which the coordinator cannot get from its own kernel. */
 void remote_put_caller(struct buf *b, const struct remote_req *a);
 /* Appends the path of a request. For an open, the same field continues with this machine's host
@@ -127,16 +123,17 @@ void remote_put_caller(struct buf *b, const struct remote_req *a);
 void remote_put_path(struct buf *b, const struct remote_req *a);
 /* Queues a request. req is the client's request and f is the open file; either may be NULL. If out
  * of memory, fails req with ENOMEM and returns NULL. */
-struct remote_req *remote_ask(struct remote *r, fuse_req_t req, struct remote_file *f,
-			      uint32_t opcode, const void *body, size_t len);
+struct remote_req *remote_ask(struct remote *r, struct fs_req *req, struct remote_file *f,
+			      struct fs_args in);
 /* Update a producer's file from the reply to an open or a write. */
 void remote_producer_opened(struct remote_file *f, const uint8_t *extra, size_t len);
-void remote_producer_wrote(struct remote_file *f, const struct remote_req *a, const void *body);
+void remote_producer_wrote(struct remote_file *f, const struct remote_req *a, size_t len);
 /* Turns a producer's successful fsync into the check of its size. Returns whether it has. */
 bool remote_producer_synced(struct remote_req *a);
 /* Hands over the local files of members and workers whose groups this broker no longer coordinates.
  */
-struct remote_file *remote_file_of(struct fs *fs, fuse_req_t req, struct handle *h, uint64_t off);
+struct remote_file *remote_file_of(struct fs *fs, struct fs_req *req, struct handle *h,
+				   uint64_t off);
 void remote_take_lost(struct fs *fs);
 /* remote_members.c */
 /* Add a member's state to an open request, and take it from the reply. */
@@ -170,12 +167,12 @@ uint32_t remote_transaction_hash(const char *path, const char *name, uint32_t ot
  * is one. The third one passes a reply on. */
 void remote_transactions_list(struct remote_req *a);
 bool remote_transactions_list_next(struct remote_req *a);
-void remote_transactions_listed(const struct remote_req *a, fuse_req_t req, const void *body,
+void remote_transactions_listed(const struct remote_req *a, struct fs_req *req, const void *body,
 				size_t len);
 /* Fills the cache with the ids that the previous process knew. Returns 0 or an errno. */
 MUST_CHECK int remote_transactions_load(struct fs *fs);
 /* Caches the id from a lookup or mkdir reply. Returns its node id, or 0 if out of memory. */
-uint64_t remote_transaction_named(struct fs *fs, const char *name, const void *body);
+uint64_t remote_transaction_named(struct fs *fs, const char *name, const struct fs_reply *entry);
 bool remote_is_of_transaction(const struct handle *h);
 /* If the caller descends from the process that started the session, it acts as that process. */
 void remote_transaction_who(struct remote *r, struct remote_file *f);
@@ -195,14 +192,16 @@ void remote_on_read(const struct remote_req *a, const uint8_t *body, size_t len)
 bool remote_is_cut(struct fs *fs, struct remote_file *f, uint64_t off);
 const char *remote_cut_text(const struct handle *h);
 /* Reply to a lookup or getattr with a local node and the size that the coordinator reported. */
-void remote_on_name(struct remote *r, const struct remote_req *a, fuse_req_t req, const void *body);
-void remote_on_attr(struct remote *r, const struct remote_req *a, fuse_req_t req, const void *body);
+void remote_on_name(struct remote *r, const struct remote_req *a, struct fs_req *req,
+		    const struct fs_reply *entry);
+void remote_on_attr(struct remote *r, const struct remote_req *a, struct fs_req *req,
+		    const struct stat *there);
 /* Opens the file on the coordinator. Returns false if out of memory. */
 /* Starts forwarding the caller's local streams of the group if their coordinator has left. Returns
  * whether the caller has a forwarded stream of the group. */
-bool remote_adopt_streams(struct fs *fs, fuse_req_t req, const struct be_group *g);
+bool remote_adopt_streams(struct fs *fs, struct fs_req *req, const struct be_group *g);
 bool remote_waits_for_member(struct remote *r, const struct remote_req *a);
-bool remote_open_there(struct remote *r, struct remote_file *f, fuse_req_t req);
+bool remote_open_there(struct remote *r, struct remote_file *f, struct fs_req *req);
 /* For a request that no broker has accepted: the message to fail it with, or NULL to keep
  * waiting. */
 const char *remote_why_give_up(const struct remote *r, const struct remote_req *a);

@@ -19,7 +19,7 @@ void remote_member_open(const struct remote_file *f, struct remote_req *a)
 	struct member_opening o = { f->h->is_socket_member, f->next, f->state.data, f->state.len };
 
 	if (f->h->kind == NODE_STREAM || f->h->kind == NODE_JOIN)
-		member_put_opening(&a->body, &o);
+		member_put_opening(&a->data, &o);
 }
 
 void remote_member_opened(struct remote_file *f, const uint8_t *extra, size_t len)
@@ -39,16 +39,11 @@ void remote_member_opened(struct remote_file *f, const uint8_t *extra, size_t le
 void remote_member_check_wait(struct remote_req *a)
 {
 	const struct stream_options *o = a->f ? &a->f->h->options : NULL;
-	struct fuse_read_in in;
 
 	if (!a->asked_ms)
 		a->asked_ms = a->r->mono_ms;
-	if (a->head.opcode != FUSE_READ || !o || !o->has_wait ||
-	    a->r->mono_ms - a->asked_ms <= o->wait_ms)
-		return;
-	memcpy(&in, a->body.data, sizeof(in));
-	in.flags |= READ_HAS_WAITED;
-	memcpy(a->body.data, &in, sizeof(in));
+	if (a->in.op == FS_READ && o && o->has_wait && a->r->mono_ms - a->asked_ms > o->wait_ms)
+		a->in.flags |= READ_HAS_WAITED;
 }
 
 void remote_put_state(struct fs *fs, const struct handle *h, struct buf *out)
@@ -62,11 +57,10 @@ void remote_put_state(struct fs *fs, const struct handle *h, struct buf *out)
 int remote_drain(struct fs *fs, struct handle *h, struct be_why *why)
 {
 	struct remote_file *f = h->priv;
-	struct fuse_release_in in = { .fh = f->fh };
 
 	if (!fs->ends || !f->fh || !f->state.len || h->is_socket_member)
 		return 0;
-	remote_ask(f->r, NULL, NULL, FUSE_RELEASE, &in, sizeof(in));
+	remote_ask(f->r, NULL, NULL, (struct fs_args){ FS_RELEASE, .fh = f->fh });
 	f->fh = 0;
 	f->is_refused = true;
 	return 0;
@@ -78,7 +72,7 @@ bool remote_is_closing(const struct fs *fs)
 
 	for (uint32_t i = 0; fs->remote && (r = remote_at(fs, i)); i++)
 		LIST_FOREACH(pos, &r->requests)
-			if (LIST_ENTRY(pos, struct remote_req, link)->head.opcode == FUSE_RELEASE)
+			if (LIST_ENTRY(pos, struct remote_req, link)->in.op == FS_RELEASE)
 				return true;
 	return false;
 }
@@ -88,17 +82,18 @@ static bool is_member(const struct remote_file *f)
 	return f->h->kind == NODE_STREAM || f->state.len;
 }
 
-bool remote_adopt_streams(struct fs *fs, fuse_req_t req, const struct be_group *g)
+bool remote_adopt_streams(struct fs *fs, struct fs_req *req, const struct be_group *g)
 {
 	struct remote_key key = { REMOTE_FOR_GROUPS, g ? g->hash : 0 };
-	const struct remote *r = fs->remote && !fs_is_guest(fs) ? remote_of(fs, key) : NULL;
-	struct fuse_in_header who = { 0 };
+	const struct remote *r =
+		fs->remote && !fs_is_from(fs, FROM_GUEST) ? remote_of(fs, key) : NULL;
+	struct fs_who who;
 
 	if (r && fs->has_lost_members)
 		remote_take_lost(fs);
 	if (!r || list_is_empty(&r->files))
 		return false;
-	remote_set_who(req, &who);
+	who = remote_who(req);
 	LIST_FOREACH(pos, &r->files) {
 		const struct remote_file *f = LIST_ENTRY(pos, struct remote_file, link);
 
@@ -113,13 +108,13 @@ static bool is_of_member(const struct remote_req *a)
 {
 	struct where w;
 
-	if (a->head.opcode == FUSE_LOOKUP)
+	if (a->in.op == FS_LOOKUP)
 		return !strcmp(a->name, "self");
-	if (a->head.opcode == FUSE_GETATTR)
-		return node_find(a->r->fs, a->head.nodeid, &w) && w.kind == NODE_MEMBER;
-	if (a->head.opcode == FUSE_OPEN)
+	if (a->in.op == FS_GETATTR)
+		return node_find(a->r->fs, a->in.node, &w) && w.kind == NODE_MEMBER;
+	if (a->in.op == FS_OPEN)
 		return a->f && a->f->h->kind == NODE_MEMBER;
-	return a->head.opcode == FUSE_WRITE && group_is_control(a->f->h->kind);
+	return a->in.op == FS_WRITE && group_is_control(a->f->h->kind);
 }
 
 /* A process commits, seeks or rejects as a group member, so its streams must first be open on the
@@ -137,7 +132,7 @@ bool remote_waits_for_member(struct remote *r, const struct remote_req *a)
 		if ((f->fh && !f->is_opening) || f->is_refused || !is_member(f))
 			continue;
 		r->has_absent = true;
-		if (f->who.pid != a->head.pid)
+		if (f->who.pid != a->in.who.pid)
 			continue;
 		waits = true;
 		if (!f->is_opening)
@@ -152,7 +147,7 @@ void remote_put_path(struct buf *b, const struct remote_req *a)
 	char host[GUEST_HOST_LEN], more[GUEST_HOST_LEN + 24];
 	size_t len = 0;
 
-	if (a->head.opcode == FUSE_OPEN) {
+	if (a->in.op == FS_OPEN) {
 		guest_host(a->r->fs, 0, host);
 		len = 1 + (size_t)snprintf(more, sizeof(more), "%s%c%lld", host, 0,
 					   a->f ? (long long)a->f->read_ms : 0);
@@ -164,8 +159,7 @@ void remote_put_path(struct buf *b, const struct remote_req *a)
 
 size_t remote_take_state(const struct remote_req *a, int err, const uint8_t *body, size_t len)
 {
-	if (!a->f || !a->f->gets_state ||
-	    (a->head.opcode != FUSE_READ && a->head.opcode != FUSE_WRITE))
+	if (!a->f || !a->f->gets_state || (a->in.op != FS_READ && a->in.op != FS_WRITE))
 		return len;
 	len = member_take_trailer(&a->f->state, body, len);
 	if (err)
@@ -178,19 +172,16 @@ size_t remote_take_state(const struct remote_req *a, int err, const uint8_t *bod
 bool remote_is_sync_in_doubt(const struct remote_req *a)
 {
 	struct remote_file *f = a->f;
-	struct fuse_write_in in;
 	uint64_t unsynced;
 
 	if (!f || !group_is_control(f->h->kind) || f->h->kind == NODE_GROUP_CONFIG)
 		return false;
 	unsynced = f->pos;
-	if (a->head.opcode == FUSE_WRITE && !unsynced) {
-		memcpy(&in, a->body.data, sizeof(in));
-		f->pos = in.flags & (O_SYNC | O_DSYNC) ? 0 : a->r->session;
-	} else if (a->head.opcode == FUSE_FSYNC) {
+	if (a->in.op == FS_WRITE && !unsynced)
+		f->pos = a->in.flags & (O_SYNC | O_DSYNC) ? 0 : a->r->session;
+	else if (a->in.op == FS_FSYNC)
 		f->pos = 0;
-	}
 	if (f->pos != unsynced)
 		remote_put(a->r->fs, f);
-	return a->head.opcode == FUSE_FSYNC && unsynced && unsynced != a->r->session;
+	return a->in.op == FS_FSYNC && unsynced && unsynced != a->r->session;
 }

@@ -23,7 +23,8 @@
 /* Whether the request goes to the producer coordinator. A guest's request has already arrived. */
 static bool is_for_producers(const struct fs *fs, enum node_kind kind)
 {
-	return (kind == NODE_PRODUCER || kind == NODE_PRODUCERS) && fs->remote && !fs_is_guest(fs);
+	return (kind == NODE_PRODUCER || kind == NODE_PRODUCERS) && fs->remote &&
+	       !fs_is_from(fs, FROM_GUEST);
 }
 
 /* Appends the name and groups of a thread, or empty ones for NO_THREAD. */
@@ -49,9 +50,9 @@ static void put_thread(struct buf *b, int32_t tid)
  * path. A file that is reopened on another coordinator has the caller of its first open. */
 void remote_put_caller(struct buf *b, const struct remote_req *a)
 {
-	bool is_open = a->head.opcode == FUSE_OPEN;
-	bool matters = is_open || a->head.opcode == FUSE_WRITE || a->head.opcode == FUSE_RMDIR ||
-		       a->head.opcode == FUSE_READDIR ||
+	bool is_open = a->in.op == FS_OPEN;
+	bool matters = is_open || a->in.op == FS_WRITE || a->in.op == FS_RMDIR ||
+		       a->in.op == FS_READDIR ||
 		       (a->path && a->r->fs->be.is_restricted(a->r->fs->be.ctx));
 	size_t start = b->len;
 
@@ -60,7 +61,7 @@ void remote_put_caller(struct buf *b, const struct remote_req *a)
 		return;
 	}
 	/* Each thread may have its own name and groups. */
-	put_thread(b, matters && a->req ? fuse_req_ctx(a->req)->pid : NO_THREAD);
+	put_thread(b, matters && a->req ? a->req->caller.pid : NO_THREAD);
 	if (is_open && a->req && a->f && !a->f->caller.len && !buf_err(b))
 		buf_put(&a->f->caller, b->data + start, b->len - start);
 }
@@ -125,7 +126,7 @@ static bool is_remote_kind(enum node_kind kind)
 	}
 }
 
-bool remote_takes(struct fs *fs, fuse_req_t req, struct handle *h)
+bool remote_takes(struct fs *fs, struct fs_req *req, struct handle *h)
 {
 	/* The guest's own mount reopens the file. */
 	if (h->is_guests_member)
@@ -142,7 +143,8 @@ bool remote_takes(struct fs *fs, fuse_req_t req, struct handle *h)
 
 /* Returns the file's forwarding state. A file that was opened locally is handed over first. req
  * may be NULL for the file of a member or a worker. */
-struct remote_file *remote_file_of(struct fs *fs, fuse_req_t req, struct handle *h, uint64_t off)
+struct remote_file *remote_file_of(struct fs *fs, struct fs_req *req, struct handle *h,
+				   uint64_t off)
 {
 	uint32_t flags = h->can_read && h->can_write ? O_RDWR : h->can_write ? O_WRONLY : O_RDONLY;
 	struct handover state = { .next = off, .base = off };
@@ -165,11 +167,9 @@ struct remote_file *remote_file_of(struct fs *fs, fuse_req_t req, struct handle 
 	else if (h->member)
 		fs->groups->member_caller(fs->groups->ctx, h->member, &f->caller, &state.opener);
 	if (h->mode == READ_QUEUE || h->member)
-		f->who = (struct fuse_in_header){ .uid = state.opener.uid,
-						  .gid = state.opener.gid,
-						  .pid = (uint32_t)state.opener.tgid };
+		f->who = (struct fs_who){ state.opener.uid, state.opener.gid, state.opener.tgid };
 	else
-		remote_set_who(req, &f->who);
+		f->who = remote_who(req);
 	f->next = state.next;
 	f->base = state.base;
 	f->is_stale_due = state.is_torn;
@@ -190,22 +190,22 @@ void remote_take_lost(struct fs *fs)
 	}
 }
 
-void remote_open(struct fs *fs, fuse_req_t req, struct handle *h, int flags)
+void remote_open(struct fs *fs, struct fs_req *req, struct handle *h, int flags)
 {
 	struct remote_file *f = remote_file_new(fs, h, (uint32_t)flags);
 	struct member_opening o;
 
-	if (f && h->kind == NODE_JOIN && member_get_opening(fs, h, &o)) {
+	if (f && h->kind == NODE_JOIN && member_get_opening(fs, &o)) {
 		h->is_socket_member = o.is_socket;
 		buf_put(&f->state, o.state, o.state_len);
 	}
 	if (f) {
-		f->session = caller_session(fuse_req_ctx(req)->pid);
+		f->session = caller_session(req->caller.pid);
 		attach(fs, h, f);
-		remote_set_who(req, &f->who);
+		f->who = remote_who(req);
 		remote_transaction_who(f->r, f);
 	} else {
-		fuse_reply_err(req, ENOMEM);
+		fs_reply_err(req, -ENOMEM);
 	}
 	if (!f || !remote_open_there(f->r, f, req))
 		handle_free(fs, h);
@@ -213,7 +213,7 @@ void remote_open(struct fs *fs, fuse_req_t req, struct handle *h, int flags)
 
 /* Gives an O_APPEND write an explicit position. A producer has one writer, so the size is known
  * locally. Returns false if it has failed the request. */
-static bool place(struct fs *fs, fuse_req_t req, struct remote_file *f, struct fuse_write_in *in)
+static bool place(struct fs *fs, struct fs_req *req, struct remote_file *f, struct fs_args *in)
 {
 	uint64_t unique = relay_unique(fs, NULL);
 
@@ -227,7 +227,7 @@ static bool place(struct fs *fs, fuse_req_t req, struct remote_file *f, struct f
 	if (!unique || unique != f->unique)
 		f->pos = f->next;
 	f->unique = unique;
-	in->offset = f->pos;
+	in->pos = f->pos;
 	in->flags &= ~(uint32_t)O_APPEND;
 	remote_put(fs, f);
 	return true;
@@ -241,28 +241,23 @@ void remote_producer_opened(struct remote_file *f, const uint8_t *extra, size_t 
 	f->next = le64_load(extra + 8);
 }
 
-void remote_producer_wrote(struct remote_file *f, const struct remote_req *a, const void *body)
+void remote_producer_wrote(struct remote_file *f, const struct remote_req *a, size_t len)
 {
-	struct fuse_write_in in;
-	struct fuse_write_out out;
-
-	memcpy(&in, a->body.data, sizeof(in));
-	memcpy(&out, body, sizeof(out));
-	f->next = MAX(f->next, in.offset + out.size);
+	f->next = MAX(f->next, a->in.pos + len);
 	remote_put(a->r->fs, f);
 }
 
 bool remote_producer_synced(struct remote_req *a)
 {
-	if (a->head.opcode != FUSE_FSYNC || a->r->what != REMOTE_FOR_PRODUCERS || !a->f ||
-	    !a->f->session || a->body.len > sizeof(struct fuse_fsync_in))
+	if (a->in.op != FS_FSYNC || a->r->what != REMOTE_FOR_PRODUCERS || !a->f || !a->f->session ||
+	    a->data.len)
 		return false;
-	buf_put_le64(&a->body, a->f->next);
+	buf_put_le64(&a->data, a->f->next);
 	return true;
 }
 
 /* A reopen would find a new topic of the same name, which may belong to another shard. */
-static bool refuse_deleted(fuse_req_t req, struct handle *h)
+static bool refuse_deleted(struct fs_req *req, struct handle *h)
 {
 	if (h->kind != NODE_PRODUCER || !handle_is_gone(h))
 		return false;
@@ -270,77 +265,70 @@ static bool refuse_deleted(fuse_req_t req, struct handle *h)
 	return true;
 }
 
-static void remote_write(struct fs *fs, fuse_req_t req, struct handle *h,
+static void remote_write(struct fs *fs, struct fs_req *req, struct handle *h,
 			 const struct file_write *wr)
 {
-	struct fuse_write_in in = { .offset = wr->off,
-				    .size = (uint32_t)wr->len,
-				    .flags = (uint32_t)wr->flags };
+	struct fs_args in = { FS_WRITE, .node = wr->ino, .pos = wr->off,
+			      .flags = (uint32_t)wr->flags, .data = { wr->data, wr->len } };
 	struct remote_file *f = remote_file_of(fs, req, h, 0);
-	struct remote_req *a;
 
 	if (!f) {
-		fs_reply_err(req, ENOMEM);
+		fs_reply_err(req, -ENOMEM);
 		return;
 	}
 	if (refuse_deleted(req, h) ||
 	    (h->kind == NODE_PRODUCER && wr->flags & O_APPEND && !place(fs, req, f, &in)))
 		return;
-	a = remote_ask(f->r, req, f, FUSE_WRITE, &in, sizeof(in));
-	if (!a)
-		return;
-	a->head.nodeid = wr->ino;
-	buf_put(&a->body, wr->data, wr->len);
+	remote_ask(f->r, req, f, in);
 }
 
-static void remote_lseek(struct fs *fs, fuse_req_t req, struct handle *h, uint64_t off, int whence)
+static void remote_lseek(struct fs *fs, struct fs_req *req, struct handle *h)
 {
-	struct fuse_lseek_in in = { .offset = off, .whence = (uint32_t)whence };
 	struct remote_file *f = h->priv;
 
-	remote_ask(f->r, req, f, FUSE_LSEEK, &in, sizeof(in));
+	remote_ask(f->r, req, f,
+		   (struct fs_args){ FS_LSEEK, .pos = req->in.pos, .mode = req->in.mode });
 }
 
-static void remote_fsync(struct fs *fs, fuse_req_t req, struct handle *h)
+static void remote_fsync(struct fs *fs, struct fs_req *req, struct handle *h)
 {
 	struct remote_file *f = remote_file_of(fs, req, h, 0);
-	struct fuse_fsync_in in = { 0 };
 
 	if (!f)
-		fuse_reply_err(req, ENOMEM);
+		fs_reply_err(req, -ENOMEM);
 	else if (!refuse_deleted(req, h))
-		remote_ask(f->r, req, f, FUSE_FSYNC, &in, sizeof(in));
+		remote_ask(f->r, req, f, (struct fs_args){ .op = FS_FSYNC });
 }
 
-static void remote_poll(struct fs *fs, fuse_req_t req, struct handle *h, struct fuse_pollhandle *ph)
+static void remote_poll(struct fs *fs, struct fs_req *req, struct handle *h)
 {
-	struct fuse_poll_in in = { .kh = h->fh, .flags = ph ? FUSE_POLL_SCHEDULE_NOTIFY : 0 };
+	const struct fs_args in = { FS_POLL, .poll_key = h->fh,
+				    .flags = req->in.flags & FS_POLL_NOTIFY };
 	struct remote_file *f = remote_file_of(fs, req, h, 0);
 
-	if (ph && h->poll)
-		fuse_pollhandle_destroy(h->poll);
-	if (ph) {
-		h->poll = ph;
-		relay_put_poll(fs, h);
-	}
+	handle_set_poller(req, h);
 	/* Some shells poll before each byte. */
 	if (f && f->record.len)
-		fuse_reply_poll(req, POLLIN);
+		fs_reply_value(req, POLLIN);
 	else if (f)
-		remote_ask(f->r, req, f, FUSE_POLL, &in, sizeof(in));
+		remote_ask(f->r, req, f, in);
 	else
-		fuse_reply_err(req, ENOMEM);
+		fs_reply_err(req, -ENOMEM);
 }
 
 /* The state of a forwarded file in the relay. The last `join` request, a member's state and a
  * bytewise stream's record follow it. For a stream, `pos` is the length of that record, and
  * `unique` is its end. */
 struct saved_remote {
-	struct fuse_in_header who;
+	uint64_t unused[3];
+	struct fs_who who;
+	uint32_t padding;
 	uint32_t is_torn; /* 2: a text was read to its end */
 	uint32_t join_len;
 	uint64_t session, unique, pos, is_in_doubt;
 };
+
+static_assert(offsetof(struct saved_remote, is_torn) == 40, "the layout of RELAY_VERSION");
 
 void remote_put(struct fs *fs, const struct remote_file *f)
 {
@@ -412,14 +400,12 @@ static int remote_resume(struct fs *fs, struct handle *h, const struct relay_fil
 
 	if (!f)
 		return -ENOMEM;
-	f->who.uid = c->uid;
-	f->who.gid = c->gid;
-	f->who.pid = (uint32_t)c->tgid;
+	f->who = (struct fs_who){ c->uid, c->gid, c->tgid };
 	f->next = saved->frontier;
 	r = restore_saved(fs, f);
 	/* A roll call reopens the file before its process makes a request. */
 	if (h->group && (h->group->is_queue || f->state.len) && f->who.pid)
-		put_thread(&f->caller, (int32_t)f->who.pid);
+		put_thread(&f->caller, f->who.pid);
 	if (!r && remote_is_of_transaction(h) && f->join.len) {
 		char *path = strdup((char *)f->join.data);
 
@@ -441,7 +427,7 @@ static int remote_resume(struct fs *fs, struct handle *h, const struct relay_fil
 static void remote_close(struct fs *fs, struct handle *h)
 {
 	struct remote_file *f = h->priv;
-	struct fuse_release_in in = { 0 };
+	struct fs_args in = { .op = FS_RELEASE };
 	struct remote *r;
 
 	if (!f)
@@ -449,27 +435,27 @@ static void remote_close(struct fs *fs, struct handle *h)
 	r = f->r;
 	in.fh = f->fh;
 	if (member_close_reason(fs, h) == BE_CLOSE_RESTART)
-		in.release_flags = MEMBER_RELEASE_RESTART;
+		in.flags = FS_RELEASE_RESTART;
 	if (h->marks.is_doubtful || (fs->ends && h->marks.is_forwarded))
-		in.release_flags |= LAST_LINE_RELEASE_CUT;
+		in.flags |= FS_RELEASE_CUT;
 	LIST_FOREACH_SAFE(pos, tmp, &r->requests) {
 		struct remote_req *a = LIST_ENTRY(pos, struct remote_req, link);
 
 		/* Only requests that reopen the file can be pending, because the kernel does not
 		 * release a file during a request. If the open is in flight, its reply closes the
 		 * file. */
-		if (a->f == f && a->head.opcode == FUSE_OPEN && a->sent_ms)
+		if (a->f == f && a->in.op == FS_OPEN && a->sent_ms)
 			a->f = NULL;
 		else if (a->f == f)
 			remote_req_free(a);
 	}
 	if (f->fh)
-		remote_ask(r, NULL, NULL, FUSE_RELEASE, &in, sizeof(in));
+		remote_ask(r, NULL, NULL, in);
 	remote_file_free(f);
 }
 
-bool remote_takes_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
-		       unsigned flags, struct parked *p)
+bool remote_takes_read(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
+		       uint64_t off, unsigned flags, struct parked *p)
 {
 	if (!remote_takes(fs, req, h))
 		return false;
@@ -481,11 +467,11 @@ bool remote_takes_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t s
 }
 
 /* A producer's file always reads as empty, so the coordinator is not asked. */
-static void read_file(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
-		      unsigned flags)
+static void read_file(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
+		      uint64_t off, unsigned flags)
 {
 	if (h->kind == NODE_PRODUCER)
-		fuse_reply_buf(req, NULL, 0);
+		fs_reply_buf(req, NULL, 0);
 	else
 		remote_read(fs, req, h, size, off, flags);
 }
@@ -513,8 +499,8 @@ void remote_end(struct fs *fs)
 			struct remote_req *a = LIST_ENTRY(pos, struct remote_req, link);
 
 			if (a->req)
-				fuse_reply_err(a->req, ENOTCONN);
-			if (a->head.opcode != FUSE_RELEASE)
+				fs_reply_err(a->req, -ENOTCONN);
+			if (a->in.op != FS_RELEASE)
 				remote_req_free(a);
 		}
 	}
@@ -537,28 +523,29 @@ static void path_of(const struct fs *fs, const struct where *w, char *buf, size_
 	}
 }
 
-static struct remote_req *forward_path(struct fs *fs, fuse_req_t req, uint32_t opcode,
-				       const struct where *dir, uint64_t nodeid, const char *name,
-				       const void *body, size_t len)
+/* Forwards a request about the node `dir`, or about the request's name in it. */
+static struct remote_req *forward_path(struct fs_req *req, const struct where *dir,
+				       struct fs_args in)
 {
+	const char *name = req->in.name;
 	struct remote_key key = remote_key(dir);
+	struct fs *fs = req->fs;
 	struct remote_req *a;
 	char path[PATH_LEN];
 
 	/* The group of an rmdir only selects the shard. */
-	path_of(fs, opcode == FUSE_RMDIR ? &(struct where){ .kind = dir->kind } : dir, path,
+	path_of(fs, in.op == FS_RMDIR ? &(struct where){ .kind = dir->kind } : dir, path,
 		sizeof(path));
 	key.hash = remote_transaction_hash(path, name, key.hash);
-	a = remote_ask(remote_of(fs, key), req, NULL, opcode, body, len);
+	a = remote_ask(remote_of(fs, key), req, NULL, in);
 	if (!a)
 		return NULL;
 	a->path = strdup(path);
 	a->name = name ? strdup(name) : NULL;
-	a->head.nodeid = nodeid;
 	a->hash = key.hash;
 	if (a->path && (a->name || !name))
 		return a;
-	fuse_reply_err(req, ENOMEM);
+	fs_reply_err(req, -ENOMEM);
 	remote_req_free(a);
 	return NULL;
 }
@@ -573,13 +560,13 @@ static bool reads_status(const struct remote_req *a)
 {
 	struct where w = { .kind = a->f ? a->f->h->kind : NODE_NONE };
 
-	if (!a->f && !node_find(a->r->fs, a->head.nodeid, &w))
+	if (!a->f && !node_find(a->r->fs, a->in.node, &w))
 		return false;
 	if (w.kind == NODE_GROUP_KAFKA)
-		return a->head.opcode != FUSE_WRITE;
+		return a->in.op != FS_WRITE;
 	/* These two are the only names in a group's directory that the coordinator looks up. */
 	return w.kind == NODE_LAG || w.kind == NODE_STATE ||
-	       (w.kind == NODE_GROUP && a->head.opcode == FUSE_LOOKUP);
+	       (w.kind == NODE_GROUP && a->in.op == FS_LOOKUP);
 }
 
 const char *remote_why_give_up(const struct remote *r, const struct remote_req *a)
@@ -613,7 +600,7 @@ static bool has_ids(const struct fs *fs, enum node_kind dir)
 	       fs->topics->find(fs->topics->ctx, "__consumer_offsets");
 }
 
-bool remote_knows_name(struct fs *fs, fuse_req_t req, const struct where *dir, const char *name)
+bool remote_knows_name(struct fs *fs, struct fs_req *req, const struct where *dir, const char *name)
 {
 	if (is_for_producers(fs, dir->kind))
 		return !where_is_gone(dir);
@@ -629,22 +616,16 @@ bool remote_knows_name(struct fs *fs, fuse_req_t req, const struct where *dir, c
 	       (dir->kind == NODE_GROUP && (!strcmp(name, "state") || !strcmp(name, "lag")));
 }
 
-void remote_look_up(struct fs *fs, fuse_req_t req, fuse_ino_t dirid, const struct where *dir,
-		    const char *name)
+void remote_look_up(struct fs_req *req, const struct where *dir)
 {
-	forward_path(fs, req, FUSE_LOOKUP, dir, dirid, name, NULL, 0);
+	forward_path(req, dir, (struct fs_args){ FS_LOOKUP, .node = req->in.node });
 }
 
-void remote_attr(struct fs *fs, fuse_req_t req, fuse_ino_t ino, const struct where *w, bool is_seek)
+void remote_attr(struct fs_req *req, const struct where *w)
 {
-	struct fuse_getattr_in in = { 0 };
-	struct remote_req *a;
-
-	if (w->kind == NODE_MEMBER)
-		remote_adopt_streams(fs, req, w->group);
-	a = forward_path(fs, req, FUSE_GETATTR, w, ino, NULL, &in, sizeof(in));
-	if (a)
-		a->is_seek = is_seek;
+	if (w->kind == NODE_MEMBER && req->in.op == FS_GETATTR)
+		remote_adopt_streams(req->fs, req, w->group);
+	forward_path(req, w, (struct fs_args){ FS_GETATTR, .node = req->in.node });
 }
 
 bool remote_lists(const struct fs *fs, const struct where *dir)
@@ -657,38 +638,30 @@ bool remote_lists(const struct fs *fs, const struct where *dir)
 	       (is_coordinators && remote_is_away(fs, dir->group));
 }
 
-void remote_cut(struct fs *fs, fuse_req_t req, fuse_ino_t ino, const struct where *w, uint64_t size)
+void remote_list(struct fs_req *req, const struct where *dir)
 {
-	struct fuse_getattr_in in = { 0 };
-	struct remote_req *a = forward_path(fs, req, FUSE_GETATTR, w, ino, NULL, &in, sizeof(in));
-
-	if (a)
-		a->cut = size;
-}
-
-void remote_list(struct fs *fs, fuse_req_t req, const struct where *dir, size_t size, uint64_t off)
-{
-	struct fuse_read_in in = { .offset = off, .size = (uint32_t)size };
-	struct remote_req *a = forward_path(fs, req, FUSE_READDIR, dir, 0, NULL, &in, sizeof(in));
+	struct remote_req *a = forward_path(
+		req, dir, (struct fs_args){ FS_READDIR, .pos = req->in.pos, .size = req->in.size });
 
 	if (a && dir->kind == NODE_TRANSACTIONS)
 		remote_transactions_list(a);
 }
 
-void remote_rmdir(struct fs *fs, fuse_req_t req, enum node_kind kind, const char *name)
+void remote_rmdir(struct fs_req *req, enum node_kind kind)
 {
-	struct be_group *g = kind == NODE_GROUPS ? fs->groups->find(fs->groups->ctx, name) : NULL;
+	const struct group_backend *groups = req->fs->groups;
+	struct be_group *g = kind == NODE_GROUPS ? groups->find(groups->ctx, req->in.name) : NULL;
 	struct where dir = { .kind = kind, .group = g };
-	struct remote_req *a = forward_path(fs, req, FUSE_RMDIR, &dir, 0, name, NULL, 0);
+	struct remote_req *a = forward_path(req, &dir, (struct fs_args){ .op = FS_RMDIR });
 
 	if (a && g)
 		a->group = g->serial;
 }
 
-void remote_mkdir(struct fs *fs, fuse_req_t req, const char *name, mode_t mode)
+void remote_mkdir(struct fs_req *req)
 {
-	struct where dir = { .kind = NODE_TRANSACTIONS };
-	struct fuse_mkdir_in in = { .mode = mode };
+	const struct where dir = { .kind = NODE_TRANSACTIONS };
 
-	forward_path(fs, req, FUSE_MKDIR, &dir, NODE_TRANSACTIONS, name, &in, sizeof(in));
+	forward_path(req, &dir,
+		     (struct fs_args){ FS_MKDIR, .node = dir.kind, .mode = req->in.mode });
 }

@@ -26,13 +26,13 @@ const char *remote_cut_text(const struct handle *h)
 			 "resumes at the committed offset";
 }
 
-static bool reply_byte(struct fs *fs, fuse_req_t req, struct remote_file *f, uint64_t off)
+static bool reply_byte(struct fs *fs, struct fs_req *req, struct remote_file *f, uint64_t off)
 {
 	const uint64_t left = f->next - off;
 
 	if (off >= f->next || left > f->record.len)
 		return false;
-	fuse_reply_buf(req, (const char *)f->record.data + f->record.len - left, 1);
+	fs_reply_buf(req, f->record.data + f->record.len - left, 1);
 	if (left > 1)
 		return true;
 	/* The record is dropped after the reply, because a crash may repeat the read. */
@@ -40,24 +40,24 @@ static bool reply_byte(struct fs *fs, fuse_req_t req, struct remote_file *f, uin
 	remote_put(fs, f);
 	/* The coordinator has not seen the polls during this record, so the poller must ask again.
 	 */
-	if (f->h->poll)
-		fuse_lowlevel_notify_poll(f->h->poll);
+	handle_wake_poller(f->h);
 	return true;
 }
 
-static void ask(struct remote_file *f, fuse_req_t req, size_t size, uint64_t off, unsigned flags)
+static void ask(struct remote_file *f, struct fs_req *req, size_t size, uint64_t off,
+		unsigned flags)
 {
 	const bool is_bytewise = size == 1 && stream_is_bytewise(f->h);
-	const struct fuse_read_in in = { .offset = off,
-					 .size = is_bytewise ? BYTEWISE_FETCH_LEN : (uint32_t)size,
-					 .flags = flags | (is_bytewise ? READ_ONE_RECORD : 0) };
-	struct remote_req *a = remote_ask(f->r, req, f, FUSE_READ, &in, sizeof(in));
+	const struct fs_args in = { FS_READ, .pos = off,
+				    .size = is_bytewise ? BYTEWISE_FETCH_LEN : (uint32_t)size,
+				    .flags = flags | (is_bytewise ? READ_ONE_RECORD : 0) };
+	struct remote_req *a = remote_ask(f->r, req, f, in);
 
 	if (a)
 		a->is_bytewise = is_bytewise;
 }
 
-void remote_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+void remote_read(struct fs *fs, struct fs_req *req, struct handle *h, size_t size, uint64_t off,
 		 unsigned flags)
 {
 	struct remote_file *f = remote_file_of(fs, req, h, off);
@@ -65,11 +65,11 @@ void remote_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, u
 	if (f && size == 1 && reply_byte(fs, req, f, off))
 		return;
 	if (!f) {
-		fuse_reply_err(req, ENOMEM);
+		fs_reply_err(req, -ENOMEM);
 	} else if (remote_is_cut(fs, f, off)) {
 		fs_refuse_handle(req, -ESTALE, h, "%s", remote_cut_text(h));
 	} else if (f->is_whole && off >= f->next) {
-		fuse_reply_buf(req, NULL, 0);
+		fs_reply_buf(req, NULL, 0);
 	} else if (off < f->base) {
 		fs_refuse_handle(
 			req, -ESPIPE, h,
@@ -82,17 +82,15 @@ void remote_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, u
 void remote_on_read(const struct remote_req *a, const uint8_t *body, size_t len)
 {
 	struct remote_file *f = a->f;
-	struct fuse_read_in in;
 
-	memcpy(&in, a->body.data, sizeof(in));
 	remote_stamp_read(f);
-	f->next = in.offset + len;
+	f->next = a->in.pos + len;
 	buf_reset(&f->record);
 	/* Without memory, the coordinator returns the rest of the record again. */
 	if (a->is_bytewise && len > 1)
 		buf_put(&f->record, body, len);
 	if (remote_is_text(f->h->kind)) {
-		f->is_whole = len < in.size;
+		f->is_whole = len < a->in.size;
 		f->is_torn = !f->is_whole;
 	} else if (!f->has_trailers) {
 		f->is_torn = len && f->h->view.format != VIEW_MSG && body[len - 1] != '\n';

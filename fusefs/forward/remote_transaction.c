@@ -42,10 +42,8 @@ static void move_listing(struct remote_req *a)
 
 void remote_transactions_list(struct remote_req *a)
 {
-	uint8_t *offset = a->body.data + offsetof(struct fuse_read_in, offset);
-
-	a->hash = (uint32_t)(le64_load(offset) >> LISTING_SHARD_SHIFT);
-	le64_store(offset, (uint32_t)le64_load(offset));
+	a->hash = (uint32_t)(a->in.pos >> LISTING_SHARD_SHIFT);
+	a->in.pos = (uint32_t)a->in.pos;
 	a->lists_shards = true;
 	move_listing(a);
 }
@@ -55,27 +53,27 @@ bool remote_transactions_list_next(struct remote_req *a)
 	if (a->hash + 1ULL >= a->r->fs->remote->shard_cnt)
 		return false;
 	a->hash++;
-	le64_store(a->body.data + offsetof(struct fuse_read_in, offset), DOTS_LEN);
+	a->in.pos = DOTS_LEN;
 	move_listing(a);
 	return true;
 }
 
-void remote_transactions_listed(const struct remote_req *a, fuse_req_t req, const void *body,
+void remote_transactions_listed(const struct remote_req *a, struct fs_req *req, const void *body,
 				size_t len)
 {
 	struct buf entries = { 0 };
 
 	buf_put(&entries, body, len);
-	for (size_t pos = 0; pos + FUSE_NAME_OFFSET <= entries.len;) {
-		struct fuse_dirent *d = (void *)(entries.data + pos);
+	for (size_t pos = 0; pos + sizeof(struct dir_entry) <= entries.len;) {
+		struct dir_entry *d = (void *)(entries.data + pos);
 
-		d->off |= (uint64_t)a->hash << LISTING_SHARD_SHIFT;
-		pos += FUSE_DIRENT_SIZE(d);
+		d->next |= (uint64_t)a->hash << LISTING_SHARD_SHIFT;
+		pos += dir_entry_len(d->name_len);
 	}
 	if (buf_err(&entries))
-		fuse_reply_err(req, ENOMEM);
+		fs_reply_err(req, -ENOMEM);
 	else
-		fuse_reply_buf(req, (const char *)entries.data, entries.len);
+		fs_reply_buf(req, entries.data, entries.len);
 	buf_fini(&entries);
 }
 
@@ -103,7 +101,7 @@ void remote_transaction_who(struct remote *r, struct remote_file *f)
 
 		if (!has_session(c) ||
 		    strncmp(c->h->path, f->h->path, strlen(c->h->path) - len) != 0 ||
-		    !session_descends((int32_t)f->who.pid, (int32_t)c->who.pid))
+		    !session_descends(f->who.pid, c->who.pid))
 			continue;
 		f->who.pid = c->who.pid;
 		return;
@@ -114,11 +112,11 @@ void remote_transaction_open(const struct remote_file *f, struct remote_req *a)
 {
 	if (!remote_is_of_transaction(f->h))
 		return;
-	a->head.pid = f->who.pid;
+	a->in.who.pid = f->who.pid;
 	if (!has_session(f))
 		return;
-	buf_put_le64(&a->body, f->session);
-	buf_put_le64(&a->body, f->pos);
+	buf_put_le64(&a->data, f->session);
+	buf_put_le64(&a->data, f->pos);
 }
 
 void remote_transaction_opened(struct remote_file *f, const uint8_t *extra, size_t len)
@@ -130,8 +128,8 @@ void remote_transaction_opened(struct remote_file *f, const uint8_t *extra, size
 void remote_transaction_wrote(struct remote_file *f, const struct remote_req *a)
 {
 	static const char begin[] = "begin";
-	const char *text = (const char *)a->body.data + sizeof(struct fuse_write_in);
-	size_t len = a->body.len - sizeof(struct fuse_write_in);
+	const char *text = (const char *)a->data.data;
+	size_t len = a->data.len;
 
 	if (!has_session(f))
 		return;

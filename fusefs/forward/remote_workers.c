@@ -71,10 +71,10 @@ void remote_answer_roll_call(struct remote *r)
 		return;
 	r->is_called = false;
 	LIST_FOREACH(pos, &r->requests)
-		if (LIST_ENTRY(pos, struct remote_req, link)->head.opcode == REMOTE_RECLAIMED)
+		if (LIST_ENTRY(pos, struct remote_req, link)->in.op == FS_RECLAIMED)
 			return;
 	/* If out of memory, the coordinator calls again. */
-	a = remote_ask(r, NULL, NULL, REMOTE_RECLAIMED, NULL, 0);
+	a = remote_ask(r, NULL, NULL, (struct fs_args){ .op = FS_RECLAIMED });
 	if (a)
 		a->path = strdup("groups");
 }

@@ -13,11 +13,11 @@
 /* The permission bits of a group's directory or file. */
 mode_t group_mode(const struct where *w);
 /* A name in groups/, or below a group: 0 with its node id, -ENOENT, others. */
-MUST_CHECK int group_look_up(struct fs *fs, fuse_req_t req, const struct where *dir,
+MUST_CHECK int group_look_up(struct fs *fs, struct fs_req *req, const struct where *dir,
 			     const char *name, uint64_t *ret_id);
 /* The entries of groups/, or of a group's directory. */
-void group_list(fuse_req_t req, struct listing *l, const struct where *w);
-void group_refuse_create(fuse_req_t req, const struct where *w, const char *name);
+void group_list(struct fs_req *req, struct listing *l, const struct where *w);
+void group_refuse_create(struct fs_req *req, const struct where *w, const char *name);
 
 /* group_files.c */
 /* Whether this kind of file is a control file of a group, other than `join`. */
@@ -41,7 +41,7 @@ static inline bool group_refusal_is_inconclusive(int err)
 	"the outcome is unknown: the coordinator changed or restarted, and refused the "           \
 	"repeated write, but the first attempt may have taken effect"
 /* Applies a write to `config`. If it changes the mode, the coordinator has consented. */
-void group_write_config(struct fs *fs, fuse_req_t req, struct handle *h,
+void group_write_config(struct fs *fs, struct fs_req *req, struct handle *h,
 			const struct file_write *wr);
 
 #endif

@@ -103,7 +103,7 @@ static void save_seeks(struct fs *fs)
 	}
 }
 
-static void group_write(struct fs *fs, fuse_req_t req, struct handle *h,
+static void group_write(struct fs *fs, struct fs_req *req, struct handle *h,
 			const struct file_write *wr)
 {
 	struct parked *p = park(fs, req, PARK_CHANGE, h);
@@ -118,7 +118,7 @@ static void group_write(struct fs *fs, fuse_req_t req, struct handle *h,
 	p->is_write = true;
 	p->size = wr->len;
 	p->nodeid = wr->ino;
-	p->is_repeated = fs->is_repeated && group_is_unsafe_to_repeat(h->kind, wr->data, wr->len);
+	p->is_repeated = req->is_repeated && group_is_unsafe_to_repeat(h->kind, wr->data, wr->len);
 	member_flush(fs);
 	fs_caller(req, &c);
 	if (h->kind == NODE_GROUP_CONFIG) {
@@ -144,7 +144,7 @@ static void group_write(struct fs *fs, fuse_req_t req, struct handle *h,
 	}
 }
 
-void group_write_config(struct fs *fs, fuse_req_t req, struct handle *h,
+void group_write_config(struct fs *fs, struct fs_req *req, struct handle *h,
 			const struct file_write *wr)
 {
 	group_write(fs, req, h, wr);
@@ -152,24 +152,25 @@ void group_write_config(struct fs *fs, fuse_req_t req, struct handle *h,
 
 /* Only the coordinator knows whether a group has members, so it checks a change of the mode. The
  * writer's own mount then makes the change, and so shows it when the write returns. */
-static void config_write(struct fs *fs, fuse_req_t req, struct handle *h,
+static void config_write(struct fs *fs, struct fs_req *req, struct handle *h,
 			 const struct file_write *wr)
 {
 	const struct queue_backend *queues = fs->be.queues;
 	bool changes = queues->changes_mode(fs->groups->ctx, h->group, wr->data, wr->len);
 	struct be_why why;
 
-	if (fs_is_guest(fs) && changes && queues->check_mode(fs->groups->ctx, h->group, &why))
+	if (fs_is_from(fs, FROM_GUEST) && changes &&
+	    queues->check_mode(fs->groups->ctx, h->group, &why))
 		fs_refuse_handle(req, -EBUSY, h, "%s", why.text);
-	else if (fs_is_guest(fs))
-		fs_reply_write(req, wr->len);
+	else if (fs_is_from(fs, FROM_GUEST))
+		fs_reply_value(req, wr->len);
 	else if (changes && remote_is_away(fs, h->group))
 		remote_file_ops.write(fs, req, h, wr);
 	else
 		group_write(fs, req, h, wr);
 }
 
-static void group_fsync(struct fs *fs, fuse_req_t req, struct handle *h)
+static void group_fsync(struct fs *fs, struct fs_req *req, struct handle *h)
 {
 	struct parked *p = park(fs, req, PARK_SYNC, h);
 

@@ -138,7 +138,7 @@ static int find_offset(struct fs *fs, const struct where *dir, const char *name,
 	return node_new(fs, &w, &view, name, ret_id);
 }
 
-static int find_member(struct fs *fs, fuse_req_t req, const struct where *dir, const char *name,
+static int find_member(struct fs *fs, struct fs_req *req, const struct where *dir, const char *name,
 		       uint64_t *ret_id)
 {
 	struct where w = { .kind = NODE_MEMBER, .group = dir->group };
@@ -154,7 +154,7 @@ static int find_member(struct fs *fs, fuse_req_t req, const struct where *dir, c
 	return r ? r : node_new(fs, &w, NULL, name, ret_id);
 }
 
-int group_look_up(struct fs *fs, fuse_req_t req, const struct where *dir, const char *name,
+int group_look_up(struct fs *fs, struct fs_req *req, const struct where *dir, const char *name,
 		  uint64_t *ret_id)
 {
 	struct be_group *g;
@@ -188,7 +188,7 @@ int group_look_up(struct fs *fs, fuse_req_t req, const struct where *dir, const 
 	}
 }
 
-static void list_groups(struct fs *fs, fuse_req_t req, struct listing *l)
+static void list_groups(struct fs *fs, struct fs_req *req, struct listing *l)
 {
 	struct be_group *g = fs->groups->next(fs->groups->ctx, "");
 
@@ -199,7 +199,7 @@ static void list_groups(struct fs *fs, fuse_req_t req, struct listing *l)
 	}
 }
 
-static bool is_shown(struct fs *fs, fuse_req_t req, struct be_topic *t)
+static bool is_shown(struct fs *fs, struct fs_req *req, struct be_topic *t)
 {
 	struct be_caller c;
 	struct be_why why;
@@ -209,7 +209,7 @@ static bool is_shown(struct fs *fs, fuse_req_t req, struct be_topic *t)
 }
 
 /* A file's number is that of its node, whose name counts. */
-static void list_offsets(struct fs *fs, fuse_req_t req, struct listing *l, struct be_group *g)
+static void list_offsets(struct fs *fs, struct fs_req *req, struct listing *l, struct be_group *g)
 {
 	struct be_topic *t = fs->topics->next(fs->topics->ctx, "");
 
@@ -221,7 +221,8 @@ static void list_offsets(struct fs *fs, fuse_req_t req, struct listing *l, struc
 	}
 }
 
-static void list_partitions(struct fs *fs, fuse_req_t req, struct listing *l, const struct where *w)
+static void list_partitions(struct fs *fs, struct fs_req *req, struct listing *l,
+			    const struct where *w)
 {
 	struct where file = { .kind = NODE_OFFSET, .group = w->group, .topic = w->topic };
 	char name[16];
@@ -235,7 +236,7 @@ static void list_partitions(struct fs *fs, fuse_req_t req, struct listing *l, co
 	}
 }
 
-static void list_members(struct fs *fs, fuse_req_t req, struct listing *l, struct be_group *g)
+static void list_members(struct fs *fs, struct fs_req *req, struct listing *l, struct be_group *g)
 {
 	struct where w = { .kind = NODE_MEMBER, .group = g };
 	uint32_t slot = UINT32_MAX;
@@ -245,9 +246,9 @@ static void list_members(struct fs *fs, fuse_req_t req, struct listing *l, struc
 		ops_list_file(req, l, w, id);
 }
 
-void group_list(fuse_req_t req, struct listing *l, const struct where *w)
+void group_list(struct fs_req *req, struct listing *l, const struct where *w)
 {
-	struct fs *fs = fs_of(req);
+	struct fs *fs = req->fs;
 
 	member_flush(fs);
 	switch (w->kind) {
@@ -273,7 +274,7 @@ void group_list(fuse_req_t req, struct listing *l, const struct where *w)
 	}
 }
 
-void group_refuse_create(fuse_req_t req, const struct where *w, const char *name)
+void group_refuse_create(struct fs_req *req, const struct where *w, const char *name)
 {
 	const char *text = "cannot create files in a group: its set of files is fixed";
 	int err = -EPERM;

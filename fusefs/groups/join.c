@@ -194,7 +194,8 @@ static int join_resume(struct fs *fs, struct handle *h, const struct relay_file 
 	return r == -ENODATA ? 0 : r;
 }
 
-static void join_write(struct fs *fs, fuse_req_t req, struct handle *h, const struct file_write *wr)
+static void join_write(struct fs *fs, struct fs_req *req, struct handle *h,
+		       const struct file_write *wr)
 {
 	struct be_why why = { 0 };
 	struct join *j = h->priv;
@@ -225,11 +226,11 @@ static void join_write(struct fs *fs, fuse_req_t req, struct handle *h, const st
 		buf_put(text, wr->data, wr->len);
 	}
 	put_join(fs, h);
-	fs_reply_write(req, wr->len);
+	fs_reply_value(req, wr->len);
 }
 
 /* Replies with the unread part of the line. */
-static void reply_line(struct fs *fs, fuse_req_t req, struct handle *h, size_t size,
+static void reply_line(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
 		       uint64_t unique)
 {
 	struct join *j = h->priv;
@@ -240,11 +241,11 @@ static void reply_line(struct fs *fs, fuse_req_t req, struct handle *h, size_t s
 	j->before = j->given;
 	j->given += len;
 	put_join(fs, h);
-	fuse_reply_buf(req, line, len);
+	fs_reply_buf(req, line, len);
 }
 
-static void join_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
-		      unsigned flags, struct parked *p)
+static void join_read(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
+		      uint64_t off, unsigned flags, struct parked *p)
 {
 	uint64_t unique = relay_unique(fs, p);
 	struct be_why why = { 0 };
@@ -266,10 +267,9 @@ static void join_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t si
 	}
 	buf_reset(&j->line);
 	j->given = 0;
-	r = h->has_lost_member
-		    ? -EHOSTUNREACH
-		    : fs->groups->member_begin(fs->groups->ctx, h->member,
-					       handle_tgid(h, fuse_req_ctx(req)->pid), &why);
+	r = h->has_lost_member ? -EHOSTUNREACH
+			       : fs->groups->member_begin(fs->groups->ctx, h->member,
+							  handle_tgid(h, req->caller.pid), &why);
 	if (!r)
 		r = fs->groups->member_line(fs->groups->ctx, h->member, &j->line);
 	if (r == -ENOMSG) {

@@ -514,7 +514,7 @@ static int serve(struct take *t)
 	if (h->has_lost_member)
 		return -EHOSTUNREACH;
 	r = t->fs->groups->member_begin(t->fs->groups->ctx, h->member,
-					handle_tgid(h, fuse_req_ctx(t->req)->pid), &t->why);
+					handle_tgid(h, t->req->caller.pid), &t->why);
 	/* It may have joined anew: nothing that it held before is its own. */
 	if (r == -ESTALE) {
 		lose_all(t->fs, s);
@@ -564,12 +564,12 @@ static void reply_end(struct take *t)
 {
 	consume_unpark(t->fs, t->p);
 	member_put(t->fs, t->h);
-	fuse_reply_buf(t->req, NULL, 0);
+	fs_reply_buf(t->req, NULL, 0);
 	stream_rest(t->fs, t->h);
 }
 
-static void member_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
-			unsigned flags, struct parked *p)
+static void member_read(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
+			uint64_t off, unsigned flags, struct parked *p)
 {
 	struct take t = { .fs = fs,
 			  .req = req,

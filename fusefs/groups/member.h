@@ -87,7 +87,7 @@ struct stream {
 /* One READ on its way. */
 struct take {
 	struct fs *fs;
-	fuse_req_t req;
+	struct fs_req *req;
 	struct handle *h;
 	struct parked *p;
 	size_t size;

@@ -2,8 +2,6 @@
 
 #include "fusefs/forward/guest.h"
 
-#include <linux/fuse.h>
-
 #define TRAILER_TAIL_LEN 5U
 
 void member_put_opening(struct buf *out, const struct member_opening *o)
@@ -14,16 +12,13 @@ void member_put_opening(struct buf *out, const struct member_opening *o)
 	buf_put(out, o->state, o->state_len);
 }
 
-bool member_get_opening(const struct fs *fs, const struct handle *h, struct member_opening *ret)
+bool member_get_opening(const struct fs *fs, struct member_opening *ret)
 {
 	struct member_opening o;
 	struct cursor c;
 
 	*ret = (struct member_opening){ 0 };
-	if (!fs_is_guest(fs) && !(fs_is_from_socket(fs) && h->kind == NODE_JOIN))
-		return false;
-	cur_init(&c, fs->message->mem, fs->message->size);
-	cur_get(&c, sizeof(struct fuse_in_header) + sizeof(struct fuse_open_in));
+	cur_init(&c, fs->request->in.data.text, fs->request->in.data.len);
 	if (cur_get_u8(&c) != MEMBER_HAS_STATE)
 		return false;
 	o.is_socket = cur_get_u8(&c);
@@ -37,8 +32,8 @@ bool member_get_opening(const struct fs *fs, const struct handle *h, struct memb
 
 void member_begin_open(struct fs *fs, struct handle *h, struct member_opening *ret)
 {
-	h->is_guests_member = fs_is_guest(fs);
-	h->sends_state = member_get_opening(fs, h, ret) && h->is_guests_member;
+	h->is_guests_member = fs_is_from(fs, FROM_GUEST);
+	h->sends_state = member_get_opening(fs, ret) && h->is_guests_member;
 	h->is_socket_member = ret->is_socket;
 	h->is_state_new = true;
 }
@@ -54,14 +49,13 @@ void member_set_caller(struct fs *fs, struct handle *h, struct be_caller *c)
 
 enum be_close member_close_reason(const struct fs *fs, const struct handle *h)
 {
-	const struct fuse_in_header *head = fs->message ? fs->message->mem : NULL;
+	const struct fs_req *req = fs->request;
 	const struct guest *g = guest_of(fs);
 
 	/* A forwarded file is also closed when its session or this broker ends. */
 	if (h->is_guests_member && (!g || g->is_ending))
 		return BE_CLOSE_SESSION;
-	if (head && head->opcode == FUSE_RELEASE &&
-	    ((const struct fuse_release_in *)(head + 1))->release_flags & MEMBER_RELEASE_RESTART)
+	if (req && req->in.op == FS_RELEASE && req->in.flags & FS_RELEASE_RESTART)
 		return BE_CLOSE_RESTART;
 	return BE_CLOSE_FINAL;
 }

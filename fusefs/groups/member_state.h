@@ -1,7 +1,7 @@
 /*
  * The *state* of a member's file is what another coordinator needs to continue it
  * (docs/internals/decisions/resumed-members.md). It has the format in which the relay saves a
- * stream or `join`. The forwarding mount keeps it. These additions to the FUSE messages carry it:
+ * stream or `join`. The forwarding mount keeps it. These additions to the messages carry it:
  *
  *   OPEN             u8 MEMBER_HAS_STATE | u8 is_socket | le64 position | state
  *   its reply        u8 MEMBER_HAS_STATE | u8 enum member_reopened | trailer
@@ -17,8 +17,6 @@
 #include "fusefs/file_ops.h"
 
 #define MEMBER_HAS_STATE 'm'
-/* In the release_flags of RELEASE: see BE_CLOSE_RESTART. FUSE does not use this bit. */
-#define MEMBER_RELEASE_RESTART (1U << 31)
 
 enum member_reopened {
 	MEMBER_RESTARTED, /* it continues at the committed offsets */
@@ -40,7 +38,7 @@ struct member_opening {
 
 void member_put_opening(struct buf *out, const struct member_opening *o);
 /* Decodes the addition to the current OPEN. Returns false with a zeroed *ret if there is none. */
-bool member_get_opening(const struct fs *fs, const struct handle *h, struct member_opening *ret);
+bool member_get_opening(const struct fs *fs, struct member_opening *ret);
 /* Starts to serve the current OPEN of a stream or `join`. */
 void member_begin_open(struct fs *fs, struct handle *h, struct member_opening *ret);
 /* Completes the description of a caller that joins through this file. */

@@ -100,7 +100,7 @@ static void answer(struct take *t, size_t len)
 	h->frontier = MAX(h->frontier, t->off + len);
 	member_put(t->fs, h);
 	throttle_on_read(t->fs, t->req, t->h, len);
-	fuse_reply_buf(t->req, (char *)s->text.data + (t->off - s->text_start), len);
+	fs_reply_buf(t->req, s->text.data + (t->off - s->text_start), len);
 }
 
 int records_give(struct take *t, struct give *g)

@@ -128,7 +128,7 @@ static int peek_new(struct fs *fs, struct handle *h, const struct be_caller *c)
 			    .rest.to = INT64_MAX };
 	h->priv = k;
 	h->mode = READ_QUEUE;
-	h->is_guests_member = fs_is_guest(fs);
+	h->is_guests_member = fs_is_from(fs, FROM_GUEST);
 	return c->uid ? session_groups(c->pid, &k->who.groups, &k->who.group_cnt) : 0;
 }
 
@@ -296,8 +296,8 @@ static int prepare_read(struct fs *fs, struct handle *h, uint64_t off, struct be
 	return k->is_loaded ? 0 : load_block(h, t, why);
 }
 
-static void peek_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
-		      unsigned flags, struct parked *p)
+static void peek_read(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
+		      uint64_t off, unsigned flags, struct parked *p)
 {
 	const struct peek *k = h->priv;
 	struct be_why why = { 0 };
@@ -318,7 +318,7 @@ static void peek_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t si
 		relay_put_frontier(fs, h, h->frontier);
 		consume_unpark(fs, p);
 		throttle_on_read(fs, req, h, len);
-		fuse_reply_buf(req, len ? (char *)k->text.data + (off - k->pos) : NULL, len);
+		fs_reply_buf(req, len ? k->text.data + (off - k->pos) : NULL, len);
 	}
 }
 
@@ -338,14 +338,15 @@ static int peek_resume(struct fs *fs, struct handle *h, const struct relay_file 
 }
 
 /* Only a forwarding mount writes to the file. It passes the state to a new coordinator. */
-static void peek_write(struct fs *fs, fuse_req_t req, struct handle *h, const struct file_write *wr)
+static void peek_write(struct fs *fs, struct fs_req *req, struct handle *h,
+		       const struct file_write *wr)
 {
 	int r = h->is_guests_member ? decode(h->priv, wr->data, wr->len) : -EBADF;
 
 	if (r)
-		fuse_reply_err(req, -r);
+		fs_reply_err(req, r);
 	else
-		fuse_reply_write(req, wr->len);
+		fs_reply_value(req, wr->len);
 }
 
 static void put_state(const struct handle *h, struct buf *out)

@@ -1,7 +1,7 @@
 #include "fusefs/groups/stream_commit.h"
 
-void stream_begin_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
-		       unsigned flags)
+void stream_begin_read(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
+		       uint64_t off, unsigned flags)
 {
 	if (size > 1 && !(flags & READ_ONE_RECORD) && stream_commit(h) == BE_COMMIT_SHELL)
 		fs_refuse_handle(

@@ -93,7 +93,7 @@ static int file_new(struct fs *fs, struct handle *h, const struct be_caller *c)
 	h->priv = f;
 	if (!f)
 		return -ENOMEM;
-	h->is_guests_member = fs_is_guest(fs);
+	h->is_guests_member = fs_is_from(fs, FROM_GUEST);
 	f->opener = *c;
 	return 0;
 }
@@ -198,7 +198,7 @@ static int set_request(struct fs *fs, struct handle *h, const struct be_caller *
 }
 
 /* Only a forwarding mount writes to a stream. */
-static void worker_write(struct fs *fs, fuse_req_t req, struct handle *h,
+static void worker_write(struct fs *fs, struct fs_req *req, struct handle *h,
 			 const struct file_write *wr)
 {
 	struct worker_file *f = h->priv;
@@ -221,7 +221,7 @@ static void worker_write(struct fs *fs, fuse_req_t req, struct handle *h,
 	else if (r)
 		fs_refuse_handle(req, r, h, "%s", *why.text ? why.text : log_errno_name(r));
 	else
-		fs_reply_write(req, wr->len);
+		fs_reply_value(req, wr->len);
 }
 
 /* ---- Reading ---- */
@@ -238,7 +238,7 @@ static void trim(struct handle *h)
 }
 
 /* Accepts the records that the position has passed. */
-static int place(struct fs *fs, fuse_req_t req, struct handle *h, uint64_t pos)
+static int place(struct fs *fs, struct fs_req *req, struct handle *h, uint64_t pos)
 {
 	struct worker_file *f = h->priv;
 	void *ctx = fs->groups->ctx;
@@ -248,7 +248,7 @@ static int place(struct fs *fs, fuse_req_t req, struct handle *h, uint64_t pos)
 	if (h->view.format == VIEW_MSG && pos < h->frontier && pos != f->take_start &&
 	    !f->is_reclaimed)
 		return -ESPIPE;
-	fs->be.queues->on_read(ctx, f->worker, handle_tgid(h, fuse_req_ctx(req)->pid), pos);
+	fs->be.queues->on_read(ctx, f->worker, handle_tgid(h, req->caller.pid), pos);
 	if (!f->is_reclaimed)
 		return 0;
 	/* The text of the later records was lost with the previous coordinator. */
@@ -288,7 +288,7 @@ static int fill(struct fs *fs, struct handle *h, size_t size, uint64_t pos, stru
 	return r;
 }
 
-static int reply(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t pos,
+static int reply(struct fs *fs, struct fs_req *req, struct handle *h, size_t size, uint64_t pos,
 		 struct parked *p)
 {
 	struct worker_file *f = h->priv;
@@ -309,7 +309,7 @@ static int reply(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, u
 	if (is_receive(h) && f->is_torn != was_torn)
 		save(fs, h);
 	throttle_on_read(fs, req, h, len);
-	fuse_reply_buf(req, data, len);
+	fs_reply_buf(req, data, len);
 	return 0;
 }
 
@@ -348,7 +348,7 @@ static void stop_waiting(struct fs *fs, struct handle *h)
 		fs->be.queues->wait(fs->groups->ctx, f->worker, BE_WAIT_NONE);
 }
 
-static int begin_read(struct fs *fs, fuse_req_t req, struct handle *h, uint64_t pos,
+static int begin_read(struct fs *fs, struct fs_req *req, struct handle *h, uint64_t pos,
 		      struct be_why *why)
 {
 	struct worker_file *f = h->priv;
@@ -379,7 +379,7 @@ static int check_end(struct fs *fs, struct handle *h, uint64_t pos, unsigned fla
 				  flags, why);
 }
 
-static void reply_end(struct fs *fs, fuse_req_t req, struct handle *h, uint64_t pos,
+static void reply_end(struct fs *fs, struct fs_req *req, struct handle *h, uint64_t pos,
 		      struct parked *p)
 {
 	struct worker_file *f = h->priv;
@@ -390,7 +390,7 @@ static void reply_end(struct fs *fs, fuse_req_t req, struct handle *h, uint64_t 
 		return;
 	f->is_taken |= h->options.take && !pos;
 	consume_unpark(fs, p);
-	fuse_reply_buf(req, NULL, 0);
+	fs_reply_buf(req, NULL, 0);
 }
 
 /* err is -ENOMSG, -EINPROGRESS or -EBUSY. */
@@ -410,8 +410,8 @@ static void wait_read(struct take *t, unsigned flags, int err)
 							       flags, t->p);
 }
 
-static void worker_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
-			unsigned flags, struct parked *p)
+static void worker_read(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
+			uint64_t off, unsigned flags, struct parked *p)
 {
 	struct take t = { .fs = fs, .req = req, .h = h, .p = p, .size = size, .off = off };
 	uint64_t pos = is_receive(h) ? h->frontier : off;

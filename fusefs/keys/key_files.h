@@ -40,7 +40,7 @@ MUST_CHECK static inline int key_check_open_file(const struct handle *h, struct 
 }
 
 /* key_names.c. Returns false if it has rejected the request, or scheduled a retry. */
-MUST_CHECK bool key_look_up(fuse_req_t req, const struct where *dir, const char *name,
+MUST_CHECK bool key_look_up(struct fs_req *req, const struct where *dir, const char *name,
 			    uint64_t *ret_id);
 
 /* key_value.c. Finds a key's newest record, which is borrowed like the result of part_batch().

@@ -29,10 +29,10 @@ static int find_dir(struct fs *fs, const struct where *dir, const char *name, ui
 	return r;
 }
 
-static int find_value(fuse_req_t req, const struct where *w, const struct view *view,
+static int find_value(struct fs_req *req, const struct where *w, const struct view *view,
 		      const char *name, uint64_t *ret_id, struct be_why *why)
 {
-	struct fs *fs = fs_of(req);
+	struct fs *fs = req->fs;
 	const bool could_block = part_may_block(fs->parts, fs_must_block(req));
 	const struct record *rec;
 	struct where made;
@@ -53,8 +53,8 @@ static int find_value(fuse_req_t req, const struct where *w, const struct view *
 }
 
 /* Returns -EINPROGRESS if the request waits for the read barrier. */
-static int find_file(fuse_req_t req, const struct where *dir, const char *name, uint64_t *ret_id,
-		     struct be_why *why)
+static int find_file(struct fs_req *req, const struct where *dir, const char *name,
+		     uint64_t *ret_id, struct be_why *why)
 {
 	const struct where w = { .kind = NODE_DATA, .topic = dir->topic, .key = dir->key };
 	struct view view;
@@ -67,12 +67,12 @@ static int find_file(fuse_req_t req, const struct where *dir, const char *name, 
 		return -ENOENT;
 	view.key_tag = dir->key->tag;
 	if (view.what == VIEW_KEY)
-		return node_new(fs_of(req), &w, &view, name, ret_id);
+		return node_new(req->fs, &w, &view, name, ret_id);
 	return fs_makes_sure(req, &w) ? -EINPROGRESS
 				      : find_value(req, &w, &view, name, ret_id, why);
 }
 
-bool key_look_up(fuse_req_t req, const struct where *dir, const char *name, uint64_t *ret_id)
+bool key_look_up(struct fs_req *req, const struct where *dir, const char *name, uint64_t *ret_id)
 {
 	struct be_why why = { 0 };
 	int r = 0;
@@ -87,7 +87,7 @@ bool key_look_up(fuse_req_t req, const struct where *dir, const char *name, uint
 	else if (dir->kind == NODE_TOPIC)
 		*ret_id = node_dir_id(NODE_KEYS, dir->topic->serial);
 	else if (!dir->key || dir->key->is_partial)
-		r = find_dir(fs_of(req), dir, name, ret_id, &why);
+		r = find_dir(req->fs, dir, name, ret_id, &why);
 	else
 		r = find_file(req, dir, name, ret_id, &why);
 	if (r == -EAGAIN)
@@ -95,6 +95,6 @@ bool key_look_up(fuse_req_t req, const struct where *dir, const char *name, uint
 	else if (r && *why.text)
 		fs_refuse(req, r, dir, name, "%s", why.text);
 	else if (r && r != -EINPROGRESS)
-		fuse_reply_err(req, -r);
+		fs_reply_err(req, r);
 	return !r;
 }

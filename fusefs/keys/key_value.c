@@ -53,15 +53,15 @@ static int value_open(struct fs *fs, struct handle *h, const struct where *w, st
 	return buf_err(text);
 }
 
-static void value_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
-		       unsigned flags)
+static void value_read(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
+		       uint64_t off, unsigned flags)
 {
 	const struct buf *text = h->priv;
 	const size_t len = off < text->len ? MIN(text->len - (size_t)off, size) : 0;
 
 	throttle_on_read(fs, req, h, len);
 	h->part->bytes_out += len;
-	fuse_reply_buf(req, len ? (const char *)text->data + off : NULL, len);
+	fs_reply_buf(req, len ? text->data + off : NULL, len);
 }
 
 static void value_save(struct fs *fs, const struct handle *h)

@@ -58,7 +58,7 @@ static void on_content(struct completion *token, int err, const struct be_why *w
 
 	err = err ?: buf_err(&p->text);
 	if (!f) {
-		fuse_reply_err(p->req, EBADF);
+		fs_reply_err(p->req, -EBADF);
 	} else if (err) {
 		fs_refuse_handle(p->req, err, h, "%s",
 				 why && *why->text ? why->text
@@ -78,8 +78,8 @@ static void on_content(struct completion *token, int err, const struct be_why *w
 	unpark(p->fs, p);
 }
 
-static void read_file(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
-		      unsigned flags)
+static void read_file(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
+		      uint64_t off, unsigned flags)
 {
 	const struct link_file *f = h->priv;
 	/* text_read() rejects a read that would continue the previous process's snapshot. */
@@ -132,7 +132,7 @@ static void on_command_done(struct completion *token, int err, const struct be_w
 	fs_on_done(p->fs, token, err, why);
 }
 
-static void on_interrupt(fuse_req_t req, void *data)
+static void on_interrupt(struct fs_req *req, void *data)
 {
 	struct parked *p = data;
 	struct handle *h;
@@ -149,14 +149,14 @@ static void on_interrupt(fuse_req_t req, void *data)
 
 static void await_command(struct parked *p)
 {
-	if (fuse_req_interrupted(p->req))
+	if (p->req->is_interrupted)
 		on_interrupt(p->req, p);
 	else
-		fuse_req_interrupt_func(p->req, on_interrupt, p);
+		fs_req_on_interrupt(p->req, on_interrupt, p);
 }
 
 /* Returns true if the write repeats an interrupted one, and has taken its place. */
-static bool rejoin_command(struct fs *fs, fuse_req_t req, struct link_file *f,
+static bool rejoin_command(struct fs *fs, struct fs_req *req, struct link_file *f,
 			   const struct file_write *wr)
 {
 	struct parked *p = f->interrupted;
@@ -171,7 +171,8 @@ static bool rejoin_command(struct fs *fs, fuse_req_t req, struct link_file *f,
 	return true;
 }
 
-static void write_file(struct fs *fs, fuse_req_t req, struct handle *h, const struct file_write *wr)
+static void write_file(struct fs *fs, struct fs_req *req, struct handle *h,
+		       const struct file_write *wr)
 {
 	bool is_command = h->kind == NODE_LINK_CONTROL;
 	struct be_why why = { 0 };

@@ -34,9 +34,9 @@ int link_look_up(struct fs *fs, const struct where *dir, const char *name, uint6
 	return -ENOENT;
 }
 
-void link_list(fuse_req_t req, struct listing *l, const struct where *dir)
+void link_list(struct fs_req *req, struct listing *l, const struct where *dir)
 {
-	const struct link_backend *links = fs_of(req)->links;
+	const struct link_backend *links = req->fs->links;
 	struct node n = { .name = (char *)dir->link.name };
 	struct where w = { .kind = NODE_LINK };
 

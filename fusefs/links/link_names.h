@@ -14,7 +14,7 @@ static inline uint64_t link_serial(const struct view *v)
 /* `dir` is links/ or a link. Fails with -ENOENT or -ENOMEM. */
 MUST_CHECK int link_look_up(struct fs *fs, const struct where *dir, const char *name,
 			    uint64_t *ret_id);
-void link_list(fuse_req_t req, struct listing *l, const struct where *dir);
+void link_list(struct fs_req *req, struct listing *l, const struct where *dir);
 /* The mode of a node for which node_is_link() is true, and the time of its last change. */
 mode_t link_mode(enum node_kind kind);
 int64_t link_changed_ms(struct fs *fs, const struct where *w);

@@ -3,7 +3,6 @@
 #include "fusefs/backend_access.h"
 #include "fusefs/forward/guest.h"
 #include "fusefs/keys/key_files.h"
-#include "fusefs/permission/viewer.h"
 #include "fusefs/session.h"
 #include "fusefs/trash.h"
 #include "lib/protocol/group_file.h"
@@ -18,7 +17,7 @@
 /* The check of one request. After the first denial, further questions have no effect. */
 struct check {
 	struct fs *fs;
-	fuse_req_t req;
+	struct fs_req *req;
 	struct be_caller caller;
 	struct where w; /* the request's node */
 	struct target target;
@@ -34,20 +33,15 @@ static enum acl_verdict decide(const struct check *k, const struct be_caller *c,
 	return k->fs->be.access->decide(k->fs->be.access->ctx, c, on, op, want);
 }
 
-static bool is_from_kernel(const struct fs *fs)
-{
-	return fs->asks == fs->se;
-}
-
 static bool is_checked_by_kernel(const struct fs *fs)
 {
-	return fs->kernel_checks && is_from_kernel(fs);
+	return fs->kernel_checks && fs_is_from(fs, FROM_KERNEL);
 }
 
 /* On the socket, root has every capability and other users have none. */
 static bool is_capable(const struct check *k, uint64_t capabilities)
 {
-	if (!is_from_kernel(k->fs))
+	if (!fs_is_from(k->fs, FROM_KERNEL))
 		return !k->caller.uid;
 	return session_capabilities(k->caller.pid, k->caller.uid) & capabilities;
 }
@@ -121,20 +115,15 @@ static void require_bits(struct check *k, unsigned want)
 	}
 }
 
-/* Returns false if there is nothing to check. The operation itself rejects a stale node. */
-static bool begin(struct check *k, fuse_req_t req, fuse_ino_t ino)
+/* Makes w the subject of the following questions. */
+static void begin(struct check *k, struct fs_req *req, const struct where *w)
 {
-	k->fs = fs_of(req);
+	k->fs = req->fs;
 	k->req = req;
 	k->err = 0;
-	if (guest_is_trusted(k->fs) || !node_find(k->fs, ino, &k->w)) {
-		k->w.kind = NODE_NONE;
-		k->caller.uid = UINT32_MAX; /* no user */
-		return false;
-	}
+	k->w = *w;
 	fs_caller(req, &k->caller);
 	target_of(k->fs, &k->w, &k->target);
-	return true;
 }
 
 /* Returns false if it has rejected the request. */
@@ -173,21 +162,15 @@ static void choose_write(struct check *k)
 		t->write = ACL_DELETE;
 }
 
-static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
+static void require_open(struct check *k, uint32_t flags)
 {
-	int access = fi->flags & O_ACCMODE;
-	struct check k;
+	const uint32_t access = flags & O_ACCMODE;
 
-	if (begin(&k, req, ino)) {
-		if (access != O_RDONLY)
-			choose_write(&k);
-		require_bits(&k,
-			     (access != O_WRONLY ? MAY_READ : 0) |
-				     (access != O_RDONLY || fi->flags & O_TRUNC ? MAY_WRITE : 0) |
-				     (fi->flags & OPEN_EXEC ? MAY_SEARCH : 0));
-	}
-	if (passes(&k, NULL))
-		k.fs->unchecked.open(req, ino, fi);
+	if (access != O_RDONLY)
+		choose_write(k);
+	require_bits(k, (access != O_WRONLY ? MAY_READ : 0) |
+				(access != O_RDONLY || flags & O_TRUNC ? MAY_WRITE : 0) |
+				(flags & OPEN_EXEC ? MAY_SEARCH : 0));
 }
 
 /* Returns false if no rule can apply to the open file. */
@@ -214,9 +197,9 @@ static enum acl_op op_of(const struct check *k, const struct handle *h)
 	return h->can_write ? k->target.write : k->target.read;
 }
 
-void permission_on_open(fuse_req_t req, struct handle *h)
+void permission_on_open(struct fs_req *req, struct handle *h)
 {
-	struct fs *fs = fs_of(req);
+	struct fs *fs = req->fs;
 	struct check k;
 
 	fs_caller(req, &k.caller);
@@ -226,9 +209,9 @@ void permission_on_open(fuse_req_t req, struct handle *h)
 				       h->can_write ? MAY_WRITE : MAY_READ) == ACL_ALLOWED_BY_RULE;
 }
 
-int permission_recheck(fuse_req_t req, struct handle *h, struct be_why *why)
+int permission_recheck(struct fs_req *req, struct handle *h, struct be_why *why)
 {
-	struct fs *fs = fs_of(req);
+	struct fs *fs = req->fs;
 	struct check k;
 
 	if (!permission_is_due(fs, h))
@@ -240,14 +223,14 @@ int permission_recheck(fuse_req_t req, struct handle *h, struct be_why *why)
 	return 0;
 }
 
-int permission_check_group_change(fuse_req_t req, struct handle *h, uint8_t kind,
+int permission_check_group_change(struct fs_req *req, struct handle *h, uint8_t kind,
 				  struct be_why *why)
 {
 	struct check k;
 
 	PRE(h->kind == NODE_GROUP_KAFKA);
 	fs_caller(req, &k.caller);
-	if (!begin_handle(&k, fs_of(req), h))
+	if (!begin_handle(&k, req->fs, h))
 		return 0;
 	if (kind != GROUP_CHANGE_DELETE)
 		return permission_recheck_on(req, h, &k.target.on, ACL_READ, why);
@@ -259,25 +242,27 @@ int permission_check_group_change(fuse_req_t req, struct handle *h, uint8_t kind
 
 /* ---- Attributes ---- */
 
-static void op_access(fuse_req_t req, fuse_ino_t ino, int mask)
+void permission_access(struct fs_req *req, const struct where *w)
 {
+	const unsigned mask = req->in.mode;
 	struct check k;
 
-	if (!begin(&k, req, ino) || where_is_gone(&k.w)) {
-		fuse_reply_err(req, ESTALE);
+	if (where_is_gone(w)) {
+		fs_reply_err(req, -ESTALE);
 		return;
 	}
+	begin(&k, req, w);
 	/* chdir() sends this request. */
 	if (k.target.is_dir)
 		key_dir_enter(&k.fs->keys, k.w.key);
 	if (mask & MAY_WRITE)
 		choose_write(&k);
-	require_bits(&k, (unsigned)mask);
+	require_bits(&k, mask);
 	/* A listing asks this of each entry. That is not an attempt, so `errors` omits it. */
 	if (k.target.is_dir && mask & MAY_READ)
-		fuse_reply_err(req, -k.err);
+		fs_reply_err(req, k.err);
 	else if (passes(&k, NULL))
-		fuse_reply_err(req, 0);
+		fs_reply_err(req, 0);
 }
 
 static bool is_in_group(const struct check *k, uint32_t gid)
@@ -290,7 +275,7 @@ static bool is_in_group(const struct check *k, uint32_t gid)
 }
 
 /* Only root can give a resource away. Its owner can choose any of their own groups. */
-static void require_chown(struct check *k, const struct stat *attr, int to_set)
+static void require_chown(struct check *k, const struct fs_args *in)
 {
 	const struct acl_object *on = &k->target.on;
 
@@ -299,45 +284,33 @@ static void require_chown(struct check *k, const struct stat *attr, int to_set)
 	require(k, on, ACL_ALL, MAY_OWN);
 	if (k->err || is_checked_by_kernel(k->fs))
 		return;
-	if (to_set & FUSE_SET_ATTR_UID && attr->st_uid != on->uid)
+	if (in->flags & FS_SET_UID && in->uid != on->uid)
 		snprintf(k->why.text, sizeof(k->why.text), "only root can change the owner");
-	else if (to_set & FUSE_SET_ATTR_GID && attr->st_gid != on->gid &&
-		 !is_in_group(k, attr->st_gid))
+	else if (in->flags & FS_SET_GID && in->gid != on->gid && !is_in_group(k, in->gid))
 		snprintf(k->why.text, sizeof(k->why.text), "uid %u is not in group %u",
-			 k->caller.uid, attr->st_gid);
+			 k->caller.uid, in->gid);
 	else
 		return;
 	k->err = -EPERM;
 }
 
-static void require_setattr(struct check *k, const struct stat *attr, int to_set, bool is_open)
+static void require_setattr(struct check *k, const struct fs_args *in)
 {
-	const int times = FUSE_SET_ATTR_ATIME | FUSE_SET_ATTR_MTIME;
-	const int now = FUSE_SET_ATTR_ATIME_NOW | FUSE_SET_ATTR_MTIME_NOW;
 	const struct acl_object *on = &k->target.on;
+	uint32_t to_set = in->flags;
 
-	if (to_set & FUSE_SET_ATTR_SIZE) {
+	if (to_set & FS_SET_SIZE) {
 		/* The times that come with a truncation are not the caller's. */
-		to_set &= ~times;
-		require_bits(k, is_open ? 0 : MAY_WRITE);
+		to_set &= ~FS_SET_TIMES;
+		require_bits(k, in->fh ? 0 : MAY_WRITE);
 	}
-	if (to_set & (FUSE_SET_ATTR_UID | FUSE_SET_ATTR_GID))
-		require_chown(k, attr, to_set);
-	if (to_set & FUSE_SET_ATTR_MODE || (to_set & times && (to_set & now) != now))
+	if (to_set & (FS_SET_UID | FS_SET_GID))
+		require_chown(k, in);
+	if (to_set & FS_SET_MODE ||
+	    (to_set & FS_SET_TIMES && (to_set & FS_SET_TIMES_NOW) != FS_SET_TIMES_NOW))
 		require(k, on, ACL_ALL, MAY_OWN);
-	else if (to_set & times && !acl_is_allowed(judge(k, on, ACL_ALL, MAY_OWN)))
+	else if (to_set & FS_SET_TIMES && !acl_is_allowed(judge(k, on, ACL_ALL, MAY_OWN)))
 		require_bits(k, MAY_WRITE);
-}
-
-static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to_set,
-		       struct fuse_file_info *fi)
-{
-	struct check k;
-
-	if (begin(&k, req, ino))
-		require_setattr(&k, attr, to_set, fi);
-	if (passes(&k, NULL))
-		k.fs->unchecked.setattr(req, ino, attr, to_set, fi);
 }
 
 /* ---- Directories ---- */
@@ -353,150 +326,85 @@ static void require_records(struct check *k)
 		deny(k, on, ACL_READ, MAY_READ, v);
 }
 
-static void op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
+static void require_lookup(struct check *k, const char *name)
 {
-	struct check k;
-
-	if (begin(&k, req, parent) && k.target.on.type)
-		require_bits(&k, MAY_SEARCH);
-	if (key_is_value_name(&k.w, name))
-		require_records(&k);
-	if (passes(&k, name))
-		k.fs->unchecked.lookup(req, parent, name);
-}
-
-static void op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
-{
-	struct check k;
-
-	if (begin(&k, req, ino))
-		require_bits(&k, MAY_READ);
-	if (passes(&k, NULL))
-		k.fs->unchecked.opendir(req, ino, fi);
+	if (k->target.on.type)
+		require_bits(k, MAY_SEARCH);
+	if (key_is_value_name(&k->w, name))
+		require_records(k);
 }
 
 /* Checks a request that adds a name to a directory, or that removes one. */
-static bool may_change(struct check *k, fuse_req_t req, fuse_ino_t parent, const char *name,
-		       bool removes)
+static void require_change(struct check *k, const char *name, bool removes)
 {
-	if (!begin(k, req, parent))
-		return true;
 	if (k->w.kind == NODE_SUBJECT)
 		k->target.write = !strcmp(name, "config") ? ACL_ALTER_CONFIGS
 				  : removes		  ? ACL_DELETE
 							  : ACL_WRITE;
 	require_bits(k, MAY_WRITE | MAY_SEARCH);
-	return passes(k, name);
 }
 
 /* The directories that contain resources are sticky: a resource can be removed by its owner and by
  * the owner of the directory. */
-static bool may_remove(struct check *k, fuse_req_t req, fuse_ino_t parent, const char *name)
+static void require_removal(struct check *k, const char *name)
 {
 	struct target t;
 
-	if (!may_change(k, req, parent, name, true))
-		return false;
+	require_change(k, name, true);
 	if (target_find(k->fs, k->w.kind, name, &t))
 		require(k, &t.on, ACL_DELETE, k->caller.uid == k->fs->uid ? 0 : MAY_OWN);
-	return passes(k, name);
 }
 
-static void op_mkdir(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode)
+/* It also takes the bits for others from the mode if the caller is confined. */
+static void require_mkdir(struct check *k, struct fs_args *in)
 {
-	struct acl_object on = { .name = name };
-	struct check k;
+	const struct acl_object on = { .type = target_type_in(k->w.kind), .name = in->name };
 
-	if (!may_change(&k, req, parent, name, false))
-		return;
-	on.type = target_type_in(k.w.kind);
+	require_change(k, in->name, false);
 	if (on.type)
-		require(&k, &on, ACL_CREATE, 0);
-	if (on.type && k.fs->be.access->confines(k.fs->be.access->ctx, &k.caller))
-		mode &= ~(mode_t)S_IRWXO;
-	if (passes(&k, name))
-		k.fs->unchecked.mkdir(req, parent, name, mode);
+		require(k, &on, ACL_CREATE, 0);
+	if (on.type && k->fs->be.access->confines(k->fs->be.access->ctx, &k->caller))
+		in->mode &= ~(uint32_t)S_IRWXO;
 }
 
-static void op_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
+static bool admits_rename(struct check *k, const struct fs_args *in)
 {
-	struct check k;
+	struct where to;
 
-	if (may_remove(&k, req, parent, name))
-		k.fs->unchecked.rmdir(req, parent, name);
-}
-
-static void op_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
-{
-	pid_t pid = fuse_req_ctx(req)->pid;
-	struct fs *fs = fs_of(req);
-	struct check k;
-
-	if (may_remove(&k, req, parent, name))
-		fs->unchecked.unlink(req, parent, name);
-	else if (parent == NODE_ROOT || parent == NODE_CLUSTER)
-		fs_add_remover(fs, pid, 0);
-}
-
-static void op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t new_parent,
-		      const char *new_name, unsigned flags)
-{
-	struct check k;
-
+	require_removal(k, in->name);
 	/* The broker checks a restore itself. */
-	if (may_remove(&k, req, parent, name) &&
-	    (node_is_trash(k.w.kind) || may_change(&k, req, new_parent, new_name, false)))
-		k.fs->unchecked.rename(req, parent, name, new_parent, new_name, flags);
+	if (k->err || node_is_trash(k->w.kind) || !node_find(k->fs, in->new_dir, &to))
+		return passes(k, in->name);
+	begin(k, k->req, &to);
+	require_change(k, in->new_name, false);
+	return passes(k, in->new_name);
 }
 
-static void op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode,
-		      struct fuse_file_info *fi)
+bool permission_admits(struct fs_req *req, const struct where *w)
 {
+	struct fs_args *in = &req->in;
 	struct check k;
 
-	if (may_change(&k, req, parent, name, false))
-		k.fs->unchecked.create(req, parent, name, mode, fi);
-}
-
-static void op_mknod(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, dev_t rdev)
-{
-	struct check k;
-
-	if (may_change(&k, req, parent, name, false))
-		k.fs->unchecked.mknod(req, parent, name, mode, rdev);
-}
-
-static void op_symlink(fuse_req_t req, const char *link, fuse_ino_t parent, const char *name)
-{
-	struct check k;
-
-	if (may_change(&k, req, parent, name, false))
-		k.fs->unchecked.symlink(req, link, parent, name);
-}
-
-static void op_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t parent, const char *name)
-{
-	struct check k;
-
-	if (may_change(&k, req, parent, name, false))
-		k.fs->unchecked.link(req, ino, parent, name);
-}
-
-void permission_set_ops(struct fs *fs, struct fuse_lowlevel_ops *ops)
-{
-	fs->unchecked = *ops;
-	fs->filter_text = viewer_filter;
-	ops->access = op_access;
-	ops->create = op_create;
-	ops->link = op_link;
-	ops->lookup = op_lookup;
-	ops->mkdir = op_mkdir;
-	ops->mknod = op_mknod;
-	ops->open = op_open;
-	ops->opendir = op_opendir;
-	ops->rename = op_rename;
-	ops->rmdir = op_rmdir;
-	ops->setattr = op_setattr;
-	ops->symlink = op_symlink;
-	ops->unlink = op_unlink;
+	if (in->op == FS_GETATTR || in->op == FS_ACCESS || guest_is_trusted(req->fs))
+		return true;
+	begin(&k, req, w);
+	if (in->op == FS_RENAME)
+		return admits_rename(&k, in);
+	if (in->op == FS_LOOKUP)
+		require_lookup(&k, in->name);
+	else if (in->op == FS_OPEN)
+		require_open(&k, in->flags);
+	else if (in->op == FS_OPENDIR)
+		require_bits(&k, MAY_READ);
+	else if (in->op == FS_SETATTR)
+		require_setattr(&k, in);
+	else if (in->op == FS_MKDIR)
+		require_mkdir(&k, in);
+	else if (in->op == FS_RMDIR || in->op == FS_UNLINK)
+		require_removal(&k, in->name);
+	else
+		require_change(&k, in->name, false);
+	if (k.err && in->op == FS_UNLINK && (w->kind == NODE_ROOT || w->kind == NODE_CLUSTER))
+		fs_add_remover(req->fs, req->caller.pid, 0);
+	return passes(&k, in->name);
 }

@@ -15,11 +15,13 @@
 #include "fusefs/fs.h"
 #include "lib/base/acl.h"
 
-/* Puts the checks in front of the operations in the table. Call it after all other ops_set_*(). */
-void permission_set_ops(struct fs *fs, struct fuse_lowlevel_ops *ops);
+/* Checks a request about the node w. Returns false if it has rejected the request. */
+bool permission_admits(struct fs_req *req, const struct where *w);
+/* Replies to ACCESS. */
+void permission_access(struct fs_req *req, const struct where *w);
 
 /* Notes on a new handle who opens it, and whether an allow rule permits that. */
-void permission_on_open(fuse_req_t req, struct handle *h);
+void permission_on_open(struct fs_req *req, struct handle *h);
 
 /* Whether the rules have changed since the open file was last checked. */
 static inline bool permission_is_due(const struct fs *fs, const struct handle *h)
@@ -29,12 +31,12 @@ static inline bool permission_is_due(const struct fs *fs, const struct handle *h
 
 /* Checks an open file again if that is due. Fails with -EACCES and why if a rule now denies the
  * access, or if the allow rule that it depended on is gone. chmod has no such effect. */
-MUST_CHECK int permission_recheck(fuse_req_t req, struct handle *h, struct be_why *why);
+MUST_CHECK int permission_recheck(struct fs_req *req, struct handle *h, struct be_why *why);
 
 /* Checks a write to a file of lib/protocol/group_file.h, which `read` or `delete` on the group can
  * open. Either one permits deleting offsets, unless `delete` is denied. Other changes need `read`.
  */
-MUST_CHECK int permission_check_group_change(fuse_req_t req, struct handle *h, uint8_t kind,
+MUST_CHECK int permission_check_group_change(struct fs_req *req, struct handle *h, uint8_t kind,
 					     struct be_why *why);
 
 /* ---- recheck.c ---- */
@@ -45,10 +47,11 @@ MUST_CHECK int permission_check_group_change(fuse_req_t req, struct handle *h, u
 bool permission_ignores_bit(const struct fs *fs, const struct be_caller *c,
 			    const struct acl_object *on, unsigned want);
 /* permission_recheck() for a read that has waited for records. */
-MUST_CHECK int permission_recheck_waiting(fuse_req_t req, struct handle *h, struct be_why *why);
+MUST_CHECK int permission_recheck_waiting(struct fs_req *req, struct handle *h, struct be_why *why);
 /* The common part of both. */
-MUST_CHECK int permission_recheck_on(fuse_req_t req, struct handle *h, const struct acl_object *on,
-				     enum acl_op op, struct be_why *why);
+MUST_CHECK int permission_recheck_on(struct fs_req *req, struct handle *h,
+				     const struct acl_object *on, enum acl_op op,
+				     struct be_why *why);
 
 /* ---- target.c ---- */
 

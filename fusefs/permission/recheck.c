@@ -3,11 +3,11 @@
 
 #include "fusefs/backend_access.h"
 
-int permission_recheck_on(fuse_req_t req, struct handle *h, const struct acl_object *on,
+int permission_recheck_on(struct fs_req *req, struct handle *h, const struct acl_object *on,
 			  enum acl_op op, struct be_why *why)
 {
 	unsigned want = !h->is_allowed_by_rule ? 0 : h->can_write ? MAY_WRITE : MAY_READ;
-	struct fs *fs = fs_of(req);
+	struct fs *fs = req->fs;
 	const struct access_backend *access = fs->be.access;
 	enum acl_verdict v;
 	struct be_caller c;
@@ -37,9 +37,9 @@ bool permission_ignores_bit(const struct fs *fs, const struct be_caller *c,
 	       (access->ignores_others || access->confines(access->ctx, c));
 }
 
-int permission_recheck_waiting(fuse_req_t req, struct handle *h, struct be_why *why)
+int permission_recheck_waiting(struct fs_req *req, struct handle *h, struct be_why *why)
 {
-	if (!permission_is_due(fs_of(req), h))
+	if (!permission_is_due(req->fs, h))
 		return 0;
 	if (h->group)
 		return permission_recheck_on(req, h, ACL_OBJECT(ACL_GROUP, h->group), ACL_READ,

@@ -114,31 +114,19 @@ int answer_copy(struct fs *fs, const struct answer *a)
 	return r;
 }
 
-static void send_spliced(struct fs *fs, fuse_req_t req, const struct answer *a)
+void answer_send(struct fs *fs, struct fs_req *req, const struct answer *a, bool copied)
 {
-	union {
-		struct fuse_bufvec v;
-		char room[sizeof(struct fuse_bufvec) +
-			  ANSWER_EXTENT_CNT_MAX * sizeof(struct fuse_buf)];
-	} u = { .v = { .count = a->cnt } };
-	struct fuse_buf *bufs = u.v.buf; /* goes on in room */
+	int r = 0;
 
-	for (unsigned i = 0; i < a->cnt; i++) {
-		struct fuse_buf *b = &bufs[i];
+	if (!copied && fs_reply_spliced(req, a->extents, a->cnt, a->len))
+		return;
+	/* The caller has already counted these bytes as read, so it is too late for a retry. */
+	if (!copied) {
+		const bool could_block = part_may_block(fs->parts, true);
 
-		*b = (struct fuse_buf){ .size = a->extents[i].len,
-					.flags = FUSE_BUF_IS_FD | FUSE_BUF_FD_SEEK |
-						 FUSE_BUF_FD_RETRY,
-					.fd = a->extents[i].os_fd,
-					.pos = (off_t)a->extents[i].file_pos };
+		r = answer_copy(fs, a);
+		part_may_block(fs->parts, could_block);
 	}
-	fuse_reply_data(req, &u.v, fs->no_splice ? FUSE_BUF_NO_SPLICE : 0);
-}
-
-void answer_send(struct fs *fs, fuse_req_t req, const struct answer *a, bool copied)
-{
-	if (copied)
-		fuse_reply_buf(req, (char *)fs->scratch, a->len);
-	else
-		send_spliced(fs, req, a);
+	fs_reply(req,
+		 &(struct fs_reply){ .err = r, .data = { (const char *)fs->scratch, a->len } });
 }

@@ -34,6 +34,6 @@ bool answer_is_short(struct fs *fs, const struct answer *a);
 /* Reads the bytes into fs->scratch. -EAGAIN: some of them are cold. */
 MUST_CHECK int answer_copy(struct fs *fs, const struct answer *a);
 /* Answers the request. copied: what answer_copy() has read. */
-void answer_send(struct fs *fs, fuse_req_t req, const struct answer *a, bool copied);
+void answer_send(struct fs *fs, struct fs_req *req, const struct answer *a, bool copied);
 
 #endif

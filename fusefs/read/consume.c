@@ -417,7 +417,7 @@ static int add_held(struct handle *h, struct answer *a, uint64_t pos, size_t max
 	return -ENXIO;
 }
 
-static void finish(struct fs *fs, fuse_req_t req, struct handle *h, struct parked *p,
+static void finish(struct fs *fs, struct fs_req *req, struct handle *h, struct parked *p,
 		   struct answer *a, uint64_t plain_end, size_t size, uint64_t off, unsigned flags)
 {
 	bool copy = answer_is_short(fs, a);
@@ -526,7 +526,7 @@ static const char overtaken_text[] =
 	"retention deleted the next records; the next read resumes at the oldest record";
 
 /* Programs take a short read for the end, so it must include every write that has returned. */
-static bool awaits_end(fuse_req_t req, struct handle *h, size_t size, uint64_t off)
+static bool awaits_end(struct fs_req *req, struct handle *h, size_t size, uint64_t off)
 {
 	const struct bytes *by = h->priv;
 	uint64_t plain = off, left;
@@ -537,8 +537,8 @@ static bool awaits_end(fuse_req_t req, struct handle *h, size_t size, uint64_t o
 	       fs_makes_sure(req, &(struct where){ .kind = h->kind, .topic = h->topic });
 }
 
-static void read_plain(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
-		       unsigned flags, struct parked *p)
+static void read_plain(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
+		       uint64_t off, unsigned flags, struct parked *p)
 {
 	struct bytes *by = h->priv;
 	struct answer a = { .earlier = p ? gathered_rewind(&p->gathered, size) : NULL };
@@ -578,7 +578,7 @@ static void read_plain(struct fs *fs, fuse_req_t req, struct handle *h, size_t s
 			consume_fail(fs, req, h, p, r, why.text);
 		} else {
 			consume_unpark(fs, p);
-			fuse_reply_buf(req, NULL, 0);
+			fs_reply_buf(req, NULL, 0);
 		}
 	} else {
 		finish(fs, req, h, p, &a, plain + a.len, size, off, flags);
@@ -588,7 +588,7 @@ static void read_plain(struct fs *fs, fuse_req_t req, struct handle *h, size_t s
 static const char stale_text[] =
 	"retention deleted the requested record; the next read resumes at the oldest record";
 
-void consume_fail_stale(struct fs *fs, fuse_req_t req, struct handle *h, struct parked *p)
+void consume_fail_stale(struct fs *fs, struct fs_req *req, struct handle *h, struct parked *p)
 {
 	char text[200];
 
@@ -617,8 +617,8 @@ static bool has_lost_end(struct handle *h, uint64_t off)
 	return true;
 }
 
-static void read_lines(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
-		       unsigned flags, struct parked *p)
+static void read_lines(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
+		       uint64_t off, unsigned flags, struct parked *p)
 {
 	struct bytes *by = h->priv;
 	struct answer a = { 0 };
@@ -653,7 +653,7 @@ static void read_lines(struct fs *fs, fuse_req_t req, struct handle *h, size_t s
 					    : fs_log_fault(h->part, r));
 	} else if (!a.len) {
 		consume_unpark(fs, p);
-		fuse_reply_buf(req, NULL, 0);
+		fs_reply_buf(req, NULL, 0);
 	} else {
 		finish(fs, req, h, p, &a, plain, size, off, flags);
 	}
@@ -673,8 +673,8 @@ static int consume_ask(struct fs *fs, struct handle *h, size_t size, uint64_t of
 	return h->part ? part_open(h->part, &why) : part_open_all(h->topic);
 }
 
-static void begin_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
-		       unsigned flags)
+static void begin_read(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
+		       uint64_t off, unsigned flags)
 {
 	if (consume_fail_offline(fs, req, h, flags, NULL))
 		return;
@@ -692,15 +692,15 @@ static int reopen_logs(struct handle *h, struct be_why *why)
 	return h->part ? part_open(h->part, why) : part_open_all(h->topic);
 }
 
-static void try_plain(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
-		      unsigned flags, struct parked *p)
+static void try_plain(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
+		      uint64_t off, unsigned flags, struct parked *p)
 {
 	read_plain(fs, req, h, MIN(size, (size_t)FUSE_WRITE_MAX), off, flags, p);
 	consume_put_place(fs, h);
 }
 
-static void try_lines(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
-		      unsigned flags, struct parked *p)
+static void try_lines(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
+		      uint64_t off, unsigned flags, struct parked *p)
 {
 	read_lines(fs, req, h, size, off, flags, p);
 	consume_put_place(fs, h);

@@ -81,7 +81,7 @@ int partition_file_gather(struct fs *fs, struct handle *h, struct answer *a, siz
 	return a->len || err == -ENODATA ? 0 : err;
 }
 
-void partition_file_refuse_read(struct fs *fs, fuse_req_t req, struct handle *h, unsigned flags,
+void partition_file_refuse_read(struct fs *fs, struct fs_req *req, struct handle *h, unsigned flags,
 				struct parked *p)
 {
 	const bool may_fall_back =
@@ -96,9 +96,9 @@ void partition_file_refuse_read(struct fs *fs, fuse_req_t req, struct handle *h,
 }
 
 /* tail and tac read a file from its start if this call fails, and so get the right bytes. */
-bool partition_file_stops_seek_end(fuse_req_t req, struct handle *h)
+bool partition_file_stops_seek_end(struct fs_req *req, struct handle *h)
 {
-	struct fs *fs = fs_of(req);
+	struct fs *fs = req->fs;
 	bool could_block;
 	uint64_t end;
 	int err;
@@ -121,7 +121,7 @@ bool partition_file_stops_seek_end(fuse_req_t req, struct handle *h)
 
 /* A copier fills the bytes that SEEK_DATA skips with zeros. It starts at position 0, and is never
  * told of a later hole. bsdtar also pads a file that ends early, unless this call fails. */
-void partition_file_seek_data(fuse_req_t req, struct handle *h, uint64_t off)
+void partition_file_seek_data(struct fs_req *req, struct handle *h, uint64_t off)
 {
 	uint64_t pos = off;
 	int err = off ? 0 : check_uncompacted(h->part);
@@ -136,7 +136,7 @@ void partition_file_seek_data(fuse_req_t req, struct handle *h, uint64_t off)
 			"deleted records are not a hole of zeros: read from position 0, or "
 			"find the oldest record with SEEK_DATA from position 1");
 	else if (err)
-		fuse_reply_err(req, -err);
+		fs_reply_err(req, err);
 	else
-		fuse_reply_lseek(req, (off_t)pos);
+		fs_reply_value(req, (off_t)pos);
 }

@@ -13,12 +13,12 @@
 MUST_CHECK int partition_file_gather(struct fs *fs, struct handle *h, struct answer *a, size_t size,
 				     uint64_t off, unsigned flags);
 /* Fails a read after -ERANGE. */
-void partition_file_refuse_read(struct fs *fs, fuse_req_t req, struct handle *h, unsigned flags,
+void partition_file_refuse_read(struct fs *fs, struct fs_req *req, struct handle *h, unsigned flags,
 				struct parked *p);
 /* For SEEK_END in any open file. Returns true if the request has failed or will be retried. */
-bool partition_file_stops_seek_end(fuse_req_t req, struct handle *h);
+bool partition_file_stops_seek_end(struct fs_req *req, struct handle *h);
 /* Replies to SEEK_DATA before the end of the file. */
-void partition_file_seek_data(fuse_req_t req, struct handle *h, uint64_t off);
+void partition_file_seek_data(struct fs_req *req, struct handle *h, uint64_t off);
 
 /* Programs such as tar take a short read of a regular file for its end. A read of the partition
  * file therefore waits for all its bytes, and fails if some are unavailable. */

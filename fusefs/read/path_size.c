@@ -1,7 +1,7 @@
 #include "fusefs/read/path_size.h"
 
 #include "fusefs/caller.h"
-#include "fusefs/read/inode_size.h"
+#include "fusefs/kernel/inode_size.h"
 #include "fusefs/read/range.h"
 
 /* Whether it is a readable file of records whose size takes more than a lookup. */
@@ -30,7 +30,7 @@ static uint64_t sum_partitions(struct be_topic *t)
 	return sum;
 }
 
-bool path_size_stops_seek_data(fuse_req_t req, const struct handle *h, off_t off)
+bool path_size_stops_seek_data(struct fs_req *req, const struct handle *h, off_t off)
 {
 	if (off || h->can_write || !is_all_lines(h->kind, &h->view) || !h->topic->wants_keys)
 		return false;
@@ -52,17 +52,17 @@ static void vary_times(struct fs *fs, struct stat *st)
 	st->st_mtim.tv_nsec += ms % 1000000;
 }
 
-bool path_size_replies(fuse_req_t req, const struct where *w, struct stat *st)
+bool path_size_replies(struct fs_req *req, const struct where *w, struct stat *st)
 {
 	const struct node *n = w->node;
 
 	if (!n || w->transaction || !is_range_or_stream(w->kind, &n->view) ||
-	    !(fs_is_kernels(req) || caller_thin_mount(fuse_req_ctx(req)->pid)))
+	    !(fs_is_kernels(req) || caller_thin_mount(req->caller.pid)))
 		return false;
 	if (n->writers || (n->opens && range_can_have_size(&n->view)))
 		return false;
 	if (!is_all_lines(w->kind, &n->view)) {
-		vary_times(fs_of(req), st);
+		vary_times(req->fs, st);
 		return false;
 	}
 	if (part_open_all(w->topic) == -EAGAIN) {

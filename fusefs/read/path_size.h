@@ -10,9 +10,9 @@
 
 /* For GETATTR. Returns true if it has replied, or if the request will be retried. Otherwise the
  * caller replies with *st, whose times may have changed. */
-bool path_size_replies(fuse_req_t req, const struct where *w, struct stat *st);
+bool path_size_replies(struct fs_req *req, const struct where *w, struct stat *st);
 /* bsdtar pads a file with zeros up to that size, unless its SEEK_DATA from position 0 fails.
  * Returns true if this one has failed. */
-bool path_size_stops_seek_data(fuse_req_t req, const struct handle *h, off_t off);
+bool path_size_stops_seek_data(struct fs_req *req, const struct handle *h, off_t off);
 
 #endif

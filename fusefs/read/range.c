@@ -17,7 +17,7 @@
 
 struct request {
 	struct fs *fs;
-	fuse_req_t req;
+	struct fs_req *req;
 	struct handle *h;
 	size_t size;
 	uint64_t off;
@@ -117,17 +117,16 @@ int range_resume(struct handle *h, const void *data, size_t len, int32_t tid)
 
 /* A node has several open files only if it is bind-mounted or opened through /proc, or if two
  * lookups raced. fstat does not say which one it means, so the caller's own is preferred. */
-struct handle *range_of_request(fuse_req_t req, const struct node *n,
-				const struct fuse_file_info *fi)
+struct handle *range_of_request(struct fs_req *req, const struct node *n)
 {
-	const int32_t tid = fuse_req_ctx(req)->pid;
+	const int32_t tid = req->caller.pid;
 	struct handle *newest = n ? n->ranges : NULL;
 	int32_t tgid;
 
 	if (!newest || !newest->range->next)
 		return newest;
 	for (struct handle *h = newest; h; h = h->range->next) {
-		if (fi ? h->fh == fi->fh : h->range->tid == tid)
+		if (req->in.fh ? h->fh == req->in.fh : h->range->tid == tid)
 			return h;
 	}
 	tgid = session_tgid(tid);
@@ -138,7 +137,7 @@ struct handle *range_of_request(fuse_req_t req, const struct node *n,
 	return newest;
 }
 
-bool range_retries(fuse_req_t req, int err)
+bool range_retries(struct fs_req *req, int err)
 {
 	if (err == -EINPROGRESS)
 		fs_redo_next_round(req);
@@ -166,9 +165,9 @@ static const char *error_text(const struct handle *h, int err)
 	return log_errno_name(err);
 }
 
-bool range_waits_for_size(fuse_req_t req, struct handle *h)
+bool range_waits_for_size(struct fs_req *req, struct handle *h)
 {
-	struct fs *fs = fs_of(req);
+	struct fs *fs = req->fs;
 	struct be_why why = { 0 };
 	int err;
 
@@ -397,7 +396,8 @@ static void reply_records(const struct request *q, size_t len)
 		q->h->frontier = MAX(q->h->frontier, q->off + len);
 		relay_put_frontier(q->fs, q->h, q->h->frontier);
 	}
-	fuse_reply_iov(q->req, iov, iov[1].iov_len ? 2 : 1);
+	fs_reply(q->req, &(struct fs_reply){ .data = { iov[0].iov_base, iov[0].iov_len },
+					     .more = { iov[1].iov_base, iov[1].iov_len } });
 }
 
 static void read_records(const struct request *q, size_t len)
@@ -452,7 +452,7 @@ static void read_sized(const struct request *q)
 	} else if (!len) {
 		range_on_read(q->fs, q->h, q->size, 0);
 		consume_unpark(q->fs, q->p);
-		fuse_reply_buf(q->req, NULL, 0);
+		fs_reply_buf(q->req, NULL, 0);
 	} else if (r->s.is_dense && q->h->part) {
 		read_bytes(q, MIN(len, (size_t)FUSE_WRITE_MAX));
 	} else if (is_busy(q)) {
@@ -473,7 +473,7 @@ static bool is_sequential(const struct request *q)
 	return q->off <= h->frontier && h->ops->range->holds(h, q->off);
 }
 
-void range_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+void range_read(struct fs *fs, struct fs_req *req, struct handle *h, size_t size, uint64_t off,
 		unsigned flags, struct parked *p)
 {
 	const struct request q = { fs, req, h, size, off, flags, p };

@@ -31,14 +31,13 @@ void range_close(struct fs *fs, struct handle *h);
 /* The memory of the file's range, or 0 if it has none. */
 size_t range_bytes(const struct handle *h);
 /* Implements file_ops.try_read_range(). */
-void range_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+void range_read(struct fs *fs, struct fs_req *req, struct handle *h, size_t size, uint64_t off,
 		unsigned flags, struct parked *p);
 
-/* The open range that a request for a node's attributes refers to, or NULL. fi may be NULL. */
-struct handle *range_of_request(fuse_req_t req, const struct node *n,
-				const struct fuse_file_info *fi);
+/* The open range that a request for a node's attributes refers to, or NULL. */
+struct handle *range_of_request(struct fs_req *req, const struct node *n);
 /* Works on the size. Returns true if the request has failed or will be retried. */
-bool range_waits_for_size(fuse_req_t req, struct handle *h);
+bool range_waits_for_size(struct fs_req *req, struct handle *h);
 /* The size, or 0 if it has not been computed or the range has none. Accepts NULL. */
 uint64_t range_size(const struct handle *h);
 
@@ -49,10 +48,10 @@ void range_follow_open(struct fs *fs, struct handle *h, int32_t tid);
 void range_on_read(struct fs *fs, const struct handle *h, size_t size, size_t len);
 /* For fstat(): moves the end if the caller follows the file. Returns true if the request will be
  * retried. */
-bool range_waits_for_end(fuse_req_t req, struct handle *h);
+bool range_waits_for_end(struct fs_req *req, struct handle *h);
 /* The same for stat() by path, and the files of that name that the calling process has opened. The
  * tail of uutils never calls fstat(). n may be NULL. */
-bool range_waits_for_followers(fuse_req_t req, const struct node *n);
+bool range_waits_for_followers(struct fs_req *req, const struct node *n);
 
 /* Appends the state that the next broker process needs, if the handle has a range. */
 void range_save(const struct handle *h, struct buf *out);

@@ -44,7 +44,7 @@ void range_on_read(struct fs *fs, const struct handle *h, size_t size, size_t le
 	}
 }
 
-static bool is_due(fuse_req_t req, struct handle *h)
+static bool is_due(struct fs_req *req, struct handle *h)
 {
 	struct range_state *s = &h->range->s;
 
@@ -76,9 +76,9 @@ static int follow(struct fs *fs, struct handle *h)
 	return err;
 }
 
-bool range_waits_for_end(fuse_req_t req, struct handle *h)
+bool range_waits_for_end(struct fs_req *req, struct handle *h)
 {
-	struct fs *fs = fs_of(req);
+	struct fs *fs = req->fs;
 	bool could_block;
 	int err;
 
@@ -95,20 +95,20 @@ bool range_waits_for_end(fuse_req_t req, struct handle *h)
 	return false;
 }
 
-bool range_waits_for_followers(fuse_req_t req, const struct node *n)
+bool range_waits_for_followers(struct fs_req *req, const struct node *n)
 {
 	int32_t tgid = -1;
 
 	if (!n || n->kind != NODE_DATA || n->opens || !has_open_end(&n->view))
 		return false;
-	LIST_FOREACH(pos, &fs_of(req)->open_ranges) {
+	LIST_FOREACH(pos, &req->fs->open_ranges) {
 		struct handle *h = LIST_ENTRY(pos, struct range, open_link)->h;
 
-		if (h->topic != n->topic || h->key != n->key || h->uid != fuse_req_ctx(req)->uid ||
+		if (h->topic != n->topic || h->key != n->key || h->uid != req->caller.uid ||
 		    handle_is_gone(h) || strcmp(h->name, n->name) != 0)
 			continue;
 		if (tgid < 0)
-			tgid = session_tgid(fuse_req_ctx(req)->pid);
+			tgid = session_tgid(req->caller.pid);
 		if (h->tgid == tgid && range_waits_for_end(req, h))
 			return true;
 	}
@@ -131,8 +131,8 @@ struct iovec range_followed_bytes(const struct handle *h, uint64_t pos, size_t m
 			       (size_t)MIN(text_end(w) - pos, (uint64_t)max) };
 }
 
-void range_read_followed(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
-			 unsigned flags, struct parked *p)
+void range_read_followed(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
+			 uint64_t off, unsigned flags, struct parked *p)
 {
 	const struct window *w = window_of(h);
 
@@ -140,7 +140,7 @@ void range_read_followed(struct fs *fs, fuse_req_t req, struct handle *h, size_t
 		const struct iovec bytes = range_followed_bytes(h, off, size);
 
 		consume_unpark(fs, p);
-		fuse_reply_buf(req, bytes.iov_base, bytes.iov_len);
+		fs_reply_buf(req, bytes.iov_base, bytes.iov_len);
 		return;
 	}
 	h->range->has_error_ahead = false;

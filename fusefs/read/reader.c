@@ -2,7 +2,7 @@
 
 #include "fusefs/caller.h"
 #include "fusefs/groups/stream_commit.h"
-#include "fusefs/read/inode_size.h"
+#include "fusefs/kernel/inode_size.h"
 #include "fusefs/read/range.h"
 #include "fusefs/read/text.h"
 #include "fusefs/session.h"
@@ -14,23 +14,23 @@
 /* The shell's `read` opens a stream for one short read, and should not pay for the splice check. */
 #define SHORT_READ_LEN 8192U
 
-static const struct thin_request *thin_of(fuse_req_t req)
+static const struct thin_request *thin_of(struct fs_req *req)
 {
-	return caller_thin_mount(fuse_req_ctx(req)->pid);
+	return caller_thin_mount(req->caller.pid);
 }
 
 /* `cat` maps no files, and falls back to read() if splice() fails. */
-static bool may_be_cat(fuse_req_t req, struct handle *h)
+static bool may_be_cat(struct fs_req *req, struct handle *h)
 {
 	const enum reader_program p = reader_program(req, h);
 
 	return p == PROGRAM_CAT || p == PROGRAM_BUSYBOX;
 }
 
-void reader_on_open(fuse_req_t req, struct handle *h)
+void reader_on_open(struct fs_req *req, struct handle *h)
 {
-	struct fs *fs = fs_of(req);
-	const int32_t tid = fuse_req_ctx(req)->pid;
+	struct fs *fs = req->fs;
+	const int32_t tid = req->caller.pid;
 
 	if (h->can_write || !(fs_is_kernels(req) || thin_of(req)))
 		return;
@@ -47,12 +47,12 @@ void reader_on_open(fuse_req_t req, struct handle *h)
 		inode_size_on_open(fs, h, h->reader.least_size);
 }
 
-static bool has_no_size(fuse_req_t req, const struct handle *h)
+static bool has_no_size(struct fs_req *req, const struct handle *h)
 {
 	if (h->range)
 		return !range_size(h);
 	return thin_of(req) ? thin_of(req)->hints & THIN_SIZE_IS_HIDDEN
-			    : inode_size_is_hidden(fs_of(req), h);
+			    : inode_size_is_hidden(req->fs, h);
 }
 
 void reader_on_seek_end(struct fs *fs, uint64_t fh)
@@ -65,12 +65,12 @@ void reader_on_seek_end(struct fs *fs, uint64_t fh)
 
 /* The page cache cannot report deleted records, and the readers of a fixed file share it. `cat`
  * therefore never uses it. The fallback to read() is routine, so it is not listed in `errors`. */
-static bool stops_page_read(fuse_req_t req, struct handle *h)
+static bool stops_page_read(struct fs_req *req, struct handle *h)
 {
 	if (!has_no_size(req, h) && !may_be_cat(req, h))
 		return false;
 	h->reader.splices_by_pages = true;
-	fuse_reply_err(req, EINVAL);
+	fs_reply_err(req, -EINVAL);
 	return true;
 }
 
@@ -80,7 +80,7 @@ static bool is_stream(const struct handle *h)
 	       (h->kind == NODE_DATA && h->view.has_at && !h->view.is_range);
 }
 
-static bool stops_tail(fuse_req_t req, struct handle *h, enum reader_program command)
+static bool stops_tail(struct fs_req *req, struct handle *h, enum reader_program command)
 {
 	if (h->options.take || stream_commit(h) == BE_COMMIT_MANUAL ||
 	    (command != PROGRAM_TAIL && !reader_is_tail(req, h)))
@@ -92,7 +92,7 @@ static bool stops_tail(fuse_req_t req, struct handle *h, enum reader_program com
 }
 
 /* GNU tac starts at the end, and takes the first short read for the whole file. */
-static bool stops_tac(fuse_req_t req, struct handle *h)
+static bool stops_tac(struct fs_req *req, struct handle *h)
 {
 	if (!h->reader.has_sought_end_first || !(is_stream(h) || h->view.format == VIEW_MSG) ||
 	    reader_program(req, h) != PROGRAM_TAC)
@@ -116,22 +116,22 @@ static bool is_open_twice(struct fs *fs, const struct handle *h)
 
 /* uutils cp discards a trial read, which it does not repeat after EINTR. It then opens its source
  * twice, and the member that never reads would keep some of the partitions. */
-static bool stops_cp(fuse_req_t req, struct handle *h)
+static bool stops_cp(struct fs_req *req, struct handle *h)
 {
 	if (h->reader.was_interrupted)
 		return false;
-	if (is_open_twice(fs_of(req), h)) {
+	if (is_open_twice(req->fs, h)) {
 		fs_refuse_handle(req, -EPERM, h,
 				 "this cp joins the group twice, and would miss records: use cat");
 		return true;
 	}
 	h->reader.was_interrupted = true;
-	fuse_reply_err(req, EINTR);
+	fs_reply_err(req, -EINTR);
 	return true;
 }
 
 /* Stops the commands that would take records from a group without passing them on. */
-static bool stops_member(fuse_req_t req, struct handle *h)
+static bool stops_member(struct fs_req *req, struct handle *h)
 {
 	enum reader_program command;
 
@@ -140,7 +140,7 @@ static bool stops_member(fuse_req_t req, struct handle *h)
 	command = reader_command(req, h);
 	if (command != PROGRAM_NONE)
 		return command == PROGRAM_CP ? stops_cp(req, h) : stops_tail(req, h, command);
-	if (fs_of(req)->redo_cnt < SESSION_COMMAND_TRIES_MAX && !thin_of(req))
+	if (req->attempts.cnt < SESSION_COMMAND_TRIES_MAX && !thin_of(req))
 		fs_redo_next_round(req);
 	else
 		fs_refuse_handle(req, -EPERM, h,
@@ -149,7 +149,7 @@ static bool stops_member(fuse_req_t req, struct handle *h)
 	return true;
 }
 
-static bool needs_call_check(fuse_req_t req, struct handle *h, size_t size, uint64_t off)
+static bool needs_call_check(struct fs_req *req, struct handle *h, size_t size, uint64_t off)
 {
 	const struct reader_state *r = &h->reader;
 
@@ -167,22 +167,21 @@ static bool needs_call_check(fuse_req_t req, struct handle *h, size_t size, uint
  * Some kernels splice by reading the file while they hold the pipe's lock. If that read waits, the
  * pipe's reader cannot get the earlier records, which a group has committed by then.
  */
-static bool stops_call(fuse_req_t req, struct handle *h, size_t size, uint64_t off)
+static bool stops_call(struct fs_req *req, struct handle *h, size_t size, uint64_t off)
 {
-	struct fs *fs = fs_of(req);
 	struct reader_state *r = &h->reader;
 	enum session_call call;
 
 	if (!needs_call_check(req, h, size, off))
 		return false;
-	call = thin_of(req) ? thin_of(req)->caller.call : session_call_of(fuse_req_ctx(req)->pid);
-	if (call == SESSION_CALL_RUNNING && fs->redo_cnt < SESSION_CALL_TRIES_MAX) {
+	call = thin_of(req) ? thin_of(req)->caller.call : session_call_of(req->caller.pid);
+	if (call == SESSION_CALL_RUNNING && req->attempts.cnt < SESSION_CALL_TRIES_MAX) {
 		sched_yield();
 		fs_redo_next_round(req);
 		return true;
 	}
 	if (call == SESSION_CALL_FILLS_PIPE) {
-		fuse_reply_err(req, EINVAL);
+		fs_reply_err(req, -EINVAL);
 		return true;
 	}
 	if (call == SESSION_CALL_IO_URING) {
@@ -195,11 +194,12 @@ static bool stops_call(fuse_req_t req, struct handle *h, size_t size, uint64_t o
 	    !(may_be_cat(req, h) || r->program == PROGRAM_COREUTILS))
 		return false;
 	/* The call is unknown. After EINTR, `cat` repeats a read() but abandons a splice. */
-	fuse_reply_err(req, EINTR);
+	fs_reply_err(req, -EINTR);
 	return true;
 }
 
-bool reader_is_stopped(fuse_req_t req, struct handle *h, size_t size, uint64_t off, unsigned flags)
+bool reader_is_stopped(struct fs_req *req, struct handle *h, size_t size, uint64_t off,
+		       unsigned flags)
 {
 	if (h->can_write || !(fs_is_kernels(req) || thin_of(req)))
 		return false;
@@ -207,6 +207,6 @@ bool reader_is_stopped(fuse_req_t req, struct handle *h, size_t size, uint64_t o
 		return stops_page_read(req, h);
 	h->reader.has_read = true;
 	if (!thin_of(req))
-		inode_size_on_read(fs_of(req), h);
+		inode_size_on_read(req->fs, h);
 	return stops_tac(req, h) || stops_member(req, h) || stops_call(req, h, size, off);
 }

@@ -33,9 +33,9 @@ static bool is_same_process(const struct reader_state *r, int32_t tid)
 	return r->tid == tid || session_is_thread_of(tid, r->tgid);
 }
 
-enum reader_program reader_program(fuse_req_t req, struct handle *h)
+enum reader_program reader_program(struct fs_req *req, struct handle *h)
 {
-	const int32_t tid = fuse_req_ctx(req)->pid;
+	const int32_t tid = req->caller.pid;
 	struct reader_state *r = &h->reader;
 	char name[32];
 
@@ -55,10 +55,10 @@ enum reader_program reader_program(fuse_req_t req, struct handle *h)
 	return r->program;
 }
 
-enum reader_program reader_command(fuse_req_t req, struct handle *h)
+enum reader_program reader_command(struct fs_req *req, struct handle *h)
 {
 	const enum reader_program p = reader_program(req, h);
-	const struct thin_request *q = caller_thin_mount(fuse_req_ctx(req)->pid);
+	const struct thin_request *q = caller_thin_mount(req->caller.pid);
 	struct reader_state *r = &h->reader;
 	char name[32];
 
@@ -73,7 +73,7 @@ enum reader_program reader_command(fuse_req_t req, struct handle *h)
 	return r->command;
 }
 
-bool reader_is_tail(fuse_req_t req, struct handle *h)
+bool reader_is_tail(struct fs_req *req, struct handle *h)
 {
 	const enum reader_program p = reader_program(req, h);
 

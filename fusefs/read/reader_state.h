@@ -7,7 +7,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* The size of a file as reported to the kernel (read/inode_size.h). */
+/* The size of a file as reported to the kernel (kernel/inode_size.h). */
 struct inode_size {
 	uint64_t shown;	     /* the last size that was reported */
 	uint32_t reader_cnt; /* open files that need a hidden size if that is 0 */

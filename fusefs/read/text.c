@@ -263,7 +263,7 @@ int text_resume(struct fs *fs, struct handle *h, const struct relay_file *saved,
 
 /* Makes the text of a file that the process before has opened. False: the request is answered, done
  * again, or handed on. */
-static bool make_due(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off)
+static bool make_due(struct fs *fs, struct fs_req *req, struct handle *h, size_t size, uint64_t off)
 {
 	const struct where w = { .kind = h->kind,
 				 .topic = h->topic,
@@ -281,7 +281,7 @@ static bool make_due(struct fs *fs, fuse_req_t req, struct handle *h, size_t siz
 					 "the broker restarted during the read: read the file "
 					 "again from the start");
 		else
-			fuse_reply_buf(req, NULL, 0);
+			fs_reply_buf(req, NULL, 0);
 		return false;
 	}
 	/* The process before coordinated the groups. */
@@ -349,7 +349,7 @@ static int errors_more(struct fs *fs, struct handle *h)
 	return fill(fs, &w, &c, &t->buf, &t->errors_seq, NULL);
 }
 
-void text_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+void text_read(struct fs *fs, struct fs_req *req, struct handle *h, size_t size, uint64_t off,
 	       unsigned flags)
 {
 	struct text *t = h->priv;
@@ -360,17 +360,17 @@ void text_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uin
 	if (h->can_write)
 		off = rdwr_text_pos(h, t->buf.len, size, off);
 	if (h->kind == NODE_ERRORS && off >= text_end(h) && errors_more(fs, h)) {
-		fuse_reply_err(req, ENOMEM);
+		fs_reply_err(req, -ENOMEM);
 		return;
 	}
 	text_put(fs, h);
 	if (off < t->start) {
-		fuse_reply_err(req, ESPIPE);
+		fs_reply_err(req, -ESPIPE);
 		return;
 	}
 	pos = (size_t)MIN(off - t->start, t->buf.len);
 	len = MIN(t->buf.len - pos, size);
-	fuse_reply_buf(req, len ? (char *)t->buf.data + pos : NULL, len);
+	fs_reply_buf(req, len ? t->buf.data + pos : NULL, len);
 }
 
 /* tar saves only as many bytes as stat() reports. */

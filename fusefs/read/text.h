@@ -29,7 +29,7 @@ MUST_CHECK int text_open(struct fs *fs, struct handle *h, const struct where *w,
 MUST_CHECK int text_resume(struct fs *fs, struct handle *h, const struct relay_file *saved,
 			   const struct be_caller *c);
 void text_put(struct fs *fs, const struct handle *h);
-void text_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+void text_read(struct fs *fs, struct fs_req *req, struct handle *h, size_t size, uint64_t off,
 	       unsigned flags);
 void text_close(struct fs *fs, struct handle *h);
 size_t text_bytes(const struct handle *h);

@@ -46,8 +46,8 @@ static void release_file(struct fs *fs, struct handle *h)
 	free(f);
 }
 
-static void read_file(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
-		      unsigned flags)
+static void read_file(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
+		      uint64_t off, unsigned flags)
 {
 	struct verifiers_handle *f = h->priv;
 	size_t len;
@@ -59,9 +59,9 @@ static void read_file(struct fs *fs, fuse_req_t req, struct handle *h, size_t si
 	}
 	len = off < f->bytes.len ? MIN(f->bytes.len - off, size) : 0;
 	if (buf_err(&f->bytes))
-		fuse_reply_err(req, ENOMEM);
+		fs_reply_err(req, -ENOMEM);
 	else
-		fuse_reply_buf(req, len ? (char *)f->bytes.data + off : NULL, len);
+		fs_reply_buf(req, len ? f->bytes.data + off : NULL, len);
 }
 
 const struct file_ops verifiers_file_ops = {

@@ -23,20 +23,20 @@ void consume_unpark(struct fs *fs, struct parked *p)
 	unpark(fs, p);
 }
 
-void consume_fail(struct fs *fs, fuse_req_t req, struct handle *h, struct parked *p, int err,
+void consume_fail(struct fs *fs, struct fs_req *req, struct handle *h, struct parked *p, int err,
 		  const char *sentence)
 {
 	consume_unpark(fs, p);
 	if (err == -EAGAIN || err == -EINTR)
-		fuse_reply_err(req, -err);
+		fs_reply_err(req, err);
 	/* A broker that is stopping no longer asks the bucket or other brokers. */
 	else if (err == -EHOSTUNREACH && fs->ends)
-		fuse_reply_err(req, ENOTCONN);
+		fs_reply_err(req, -ENOTCONN);
 	else
 		fs_refuse_handle(req, err, h, "%s", sentence);
 }
 
-bool consume_fail_offline(struct fs *fs, fuse_req_t req, struct handle *h, unsigned flags,
+bool consume_fail_offline(struct fs *fs, struct fs_req *req, struct handle *h, unsigned flags,
 			  struct parked *p)
 {
 	if (!(flags & O_NONBLOCK) || h->view.format != VIEW_BATCH || !h->part ||
@@ -69,15 +69,15 @@ static void interrupted(struct fs *fs, struct handle *h)
 		h->ops->interrupted(fs, h);
 }
 
-static void on_interrupt(fuse_req_t req, void *data)
+static void on_interrupt(struct fs_req *req, void *data)
 {
 	struct parked *p = data;
-	struct fs *fs = fs_of(req);
+	struct fs *fs = req->fs;
 
 	if (p->magic != PARKED_MAGIC || p->req != req)
 		return;
 	p->req = NULL;
-	fuse_reply_err(req, EINTR);
+	fs_reply_err(req, -EINTR);
 	if (p->kind != PARK_WARM) {
 		struct handle *h = p->h;
 
@@ -100,7 +100,7 @@ struct list *consume_list(struct handle *h)
 	return h->part ? &h->part->waiting : &h->topic->waiting;
 }
 
-static struct parked *park_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size,
+static struct parked *park_read(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
 				uint64_t off, unsigned flags, struct parked *p, enum park_kind kind)
 {
 	bool is_new = !p;
@@ -116,7 +116,7 @@ static struct parked *park_read(struct fs *fs, fuse_req_t req, struct handle *h,
 	/* A page fault cannot return EINTR: the kernel would raise SIGBUS. Partition files and
 	 * ranges never wait for new records, so this wait is bounded. */
 	if (is_new && !((h->mode == READ_PLAIN || h->range) && flags & READ_MAPPED))
-		fuse_req_interrupt_func(req, on_interrupt, p);
+		fs_req_on_interrupt(req, on_interrupt, p);
 	return p;
 }
 
@@ -147,8 +147,8 @@ static int check_ends(struct handle *h, struct be_why *why)
 
 /* A stream with wait= and without a group has no record. Like a group's stream, it ignores
  * O_NONBLOCK, and outlasts an outage for request.timeout.ms. */
-static void wait_or_end(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
-			unsigned flags, struct parked *p)
+static void wait_or_end(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
+			uint64_t off, unsigned flags, struct parked *p)
 {
 	bool is_overdue =
 		p && p->wait_end_ms && fs->be.timers->now_ms - p->wait_end_ms >= fs->be.timeout_ms;
@@ -161,7 +161,7 @@ static void wait_or_end(struct fs *fs, fuse_req_t req, struct handle *h, size_t 
 	r = flags & READ_HAS_WAITED ? check_ends(h, &why) : -ENOMSG;
 	if (!r) {
 		consume_unpark(fs, p);
-		fuse_reply_buf(req, NULL, 0);
+		fs_reply_buf(req, NULL, 0);
 	} else if (r == -EAGAIN) {
 		consume_warm(fs, req, h, size, off, flags, p);
 	} else if (r == -EHOSTUNREACH && is_overdue) {
@@ -171,7 +171,7 @@ static void wait_or_end(struct fs *fs, fuse_req_t req, struct handle *h, size_t 
 	}
 }
 
-void consume_wait(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+void consume_wait(struct fs *fs, struct fs_req *req, struct handle *h, size_t size, uint64_t off,
 		  unsigned flags, struct parked *p)
 {
 	if (h->kind == NODE_DATA && h->options.has_wait) {
@@ -217,11 +217,11 @@ static void arm_timer(struct fs *fs, struct parked *p)
 	timer_arm(fs->be.timers, &p->timer, due_ms);
 }
 
-void consume_park(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+void consume_park(struct fs *fs, struct fs_req *req, struct handle *h, size_t size, uint64_t off,
 		  unsigned flags, struct parked *p)
 {
-	if (!p && fuse_req_interrupted(req)) {
-		fuse_reply_err(req, EINTR);
+	if (!p && req->is_interrupted) {
+		fs_reply_err(req, -EINTR);
 		interrupted(fs, h);
 		return;
 	}
@@ -236,7 +236,7 @@ void consume_park(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, 
 		fs->groups->member_waits(fs->groups->ctx, h->member);
 }
 
-void consume_warm(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+void consume_warm(struct fs *fs, struct fs_req *req, struct handle *h, size_t size, uint64_t off,
 		  unsigned flags, struct parked *p)
 {
 	int r;
@@ -256,7 +256,7 @@ void consume_warm(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, 
 	fs_on_done(fs, &p->done, 0, NULL);
 }
 
-void consume_again(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+void consume_again(struct fs *fs, struct fs_req *req, struct handle *h, size_t size, uint64_t off,
 		   unsigned flags, struct parked *p)
 {
 	p = park_read(fs, req, h, size, off, flags, p, PARK_DATA);
@@ -264,7 +264,7 @@ void consume_again(struct fs *fs, fuse_req_t req, struct handle *h, size_t size,
 		list_put(&fs->again, &p->wait.link);
 }
 
-void consume_queue(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+void consume_queue(struct fs *fs, struct fs_req *req, struct handle *h, size_t size, uint64_t off,
 		   unsigned flags, struct parked *p)
 {
 	p = park_read(fs, req, h, size, off, flags, p, PARK_DATA);
@@ -274,8 +274,8 @@ void consume_queue(struct fs *fs, fuse_req_t req, struct handle *h, size_t size,
 
 /* Opens the logs of a file that the previous process opened. Returns false if the read was parked
  * or has failed. */
-static bool open_again(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
-		       unsigned flags, struct parked *p)
+static bool open_again(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
+		       uint64_t off, unsigned flags, struct parked *p)
 {
 	struct be_why why = { 0 };
 	int r = h->ops->reopen(h, &why);
@@ -289,7 +289,7 @@ static bool open_again(struct fs *fs, fuse_req_t req, struct handle *h, size_t s
 	return !r;
 }
 
-void consume_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+void consume_read(struct fs *fs, struct fs_req *req, struct handle *h, size_t size, uint64_t off,
 		  unsigned flags, struct parked *p)
 {
 	const uint64_t fh = h->fh;
@@ -329,8 +329,8 @@ void consume_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, 
 	file_memory_update(fs, fh);
 }
 
-void consume_begin_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
-			unsigned flags)
+void consume_begin_read(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
+			uint64_t off, unsigned flags)
 {
 	consume_read(fs, req, h, size, off, flags, NULL);
 }

@@ -705,7 +705,7 @@ static int select_bytes(struct fs *fs, struct handle *h, size_t size, uint64_t o
 	return *ret_len > size ? -EMSGSIZE : 0;
 }
 
-void window_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+void window_read(struct fs *fs, struct fs_req *req, struct handle *h, size_t size, uint64_t off,
 		 unsigned flags, struct parked *p)
 {
 	struct window *w = window_of(h);
@@ -743,7 +743,7 @@ void window_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, u
 	range_on_read(fs, h, size, len);
 	relay_put_frontier(fs, h, MAX(h->frontier, off + len));
 	throttle_on_read(fs, req, h, len);
-	fuse_reply_buf(req, (char *)w->text.data + (off - w->text_start), len);
+	fs_reply_buf(req, w->text.data + (off - w->text_start), len);
 	h->frontier = MAX(h->frontier, off + len);
 	if (h->part)
 		h->part->bytes_out += len;

@@ -51,7 +51,7 @@ static inline struct window *window_of(const struct handle *h)
 }
 
 MUST_CHECK int window_open(struct fs *fs, struct handle *h, struct be_why *why);
-void window_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
+void window_read(struct fs *fs, struct fs_req *req, struct handle *h, size_t size, uint64_t off,
 		 unsigned flags, struct parked *p);
 /* Continues the search for the start and the end. Returns 0, -EINPROGRESS, -EAGAIN or an error. */
 MUST_CHECK int window_find_ends(struct handle *h);

@@ -339,7 +339,7 @@ static bool note_append(struct fs *fs, struct be_partition *p, uint32_t cnt,
 	struct relay_append *a;
 	int64_t end;
 
-	if (!r || fs_is_from_socket(fs) || r->m->append_cnt >= ARRAY_CNT(r->m->appends))
+	if (!r || fs_is_from(fs, FROM_SOCKET) || r->m->append_cnt >= ARRAY_CNT(r->m->appends))
 		return false;
 	end = part_next_offset(p);
 	if (r->again_idx < r->again_cnt) {
@@ -388,7 +388,7 @@ int relay_append(struct fs *fs, struct be_partition *p, const struct part_payloa
 
 uint32_t relay_partition_next(struct fs *fs, struct be_topic *t, size_t len)
 {
-	struct relay *r = fs_is_from_socket(fs) ? NULL : fs->relay;
+	struct relay *r = fs_is_from(fs, FROM_SOCKET) ? NULL : fs->relay;
 	uint32_t chosen;
 
 	if (r && r->again_cnt && r->m->chosen)
@@ -401,17 +401,11 @@ uint32_t relay_partition_next(struct fs *fs, struct be_topic *t, size_t len)
 
 /* ---- Open files ---- */
 
-/* Only the kernel's requests are saved. A guest's own relay saves its requests, and the clients of
- * the socket lose their files with the connection. */
-static bool is_from_kernel(const struct fs *fs)
-{
-	return fs->message && !fs_is_guest(fs) && !fs_is_from_socket(fs);
-}
-
-/* Returns 0 for a request that is not saved. */
+/* Returns 0 unless the current request is the kernel's. Only those are saved. A guest's own relay
+ * saves its requests, and the clients of the socket lose their files with the connection. */
 static uint64_t unique_of(const struct fs *fs)
 {
-	return is_from_kernel(fs) ? ((const struct fuse_in_header *)fs->message->mem)->unique : 0;
+	return fs_is_from(fs, FROM_KERNEL) ? fs->request->in.id : 0;
 }
 
 void relay_put_node(struct fs *fs, uint64_t nodeid, const struct node *n)
@@ -477,8 +471,8 @@ static void put_open(struct fs *fs, const struct handle *h, const struct fuse_in
 
 void relay_open(struct fs *fs, const struct handle *h, int flags)
 {
-	if (fs->relay && is_from_kernel(fs))
-		put_open(fs, h, fs->message->mem, flags);
+	if (fs->relay && fs_is_from(fs, FROM_KERNEL))
+		put_open(fs, h, (const void *)fs->request->message.text, flags);
 }
 
 void relay_open_parked(struct fs *fs, const struct handle *h, uint32_t place, int flags)
@@ -690,14 +684,12 @@ int relay_get_bytes(struct relay *r, const struct handle *h, struct buf *out)
 
 void relay_put_poll(struct fs *fs, const struct handle *h)
 {
-	const struct fuse_in_header *in;
 	struct relay_file *f;
 
 	if (!fs->relay)
 		return;
 	f = file_of(fs, h);
-	in = fs->message->mem;
-	f->poll_kh = ((const struct fuse_poll_in *)(in + 1))->kh;
+	f->poll_kh = h->poll_key;
 	relay_order();
 	f->is_polled = 1;
 }
@@ -728,6 +720,7 @@ uint32_t relay_park(struct fs *fs)
 {
 	struct relay *r = fs->relay;
 	struct relay_parked *p;
+	struct word message;
 	uint32_t place;
 
 	if (r && r->handed != UINT32_MAX) {
@@ -735,18 +728,18 @@ uint32_t relay_park(struct fs *fs)
 		r->handed = UINT32_MAX;
 		return place;
 	}
-	if (!r || !r->free_cnt || !is_from_kernel(fs))
+	if (!r || !r->free_cnt || !fs_is_from(fs, FROM_KERNEL))
 		return UINT32_MAX;
+	message = fs->request->message;
 	place = r->free[r->free_cnt - 1];
 	p = &r->m->parked[place];
-	if (fs->message->size <= RELAY_MESSAGE_LEN)
-		memcpy(p->message, fs->message->mem, fs->message->size);
-	else if (put_long(r, MESSAGES_POS + place * MESSAGE_ROOM, fs->message->mem,
-			  fs->message->size))
+	if (message.len <= RELAY_MESSAGE_LEN)
+		memcpy(p->message, message.text, message.len);
+	else if (put_long(r, MESSAGES_POS + place * MESSAGE_ROOM, message.text, message.len))
 		return UINT32_MAX;
 	r->free_cnt--;
 	r->m->parked_top = MAX(r->m->parked_top, place + 1);
-	p->len = fs->message->size;
+	p->len = message.len;
 	p->append_cnt = 0;
 	p->since_ms = MIN(r->since_ms, fs->be.now_ms(fs->be.ctx));
 	relay_order();

@@ -299,16 +299,13 @@ MUST_CHECK void *relay_message(struct relay *r, uint32_t place, size_t *ret_len)
 
 /* ---- The next process: resume.c ---- */
 
-/* The operations on the FUSE device that resume() needs. */
-struct resume_calls {
-	void *ctx;
-	/* Whether the kernel still waits for a reply to the request. If the request was
-	 * interrupted, the kernel sends the interrupt again. */
-	bool (*waits)(void *ctx, uint64_t unique);
-	void (*wake_poll)(void *ctx, uint64_t kh);
-};
+struct kernel;
+
+/* Whether the kernel still waits for a reply to the request. If the request was interrupted, the
+ * kernel sends the interrupt again. */
+typedef bool resume_waits_fn(struct kernel *k, uint64_t unique);
 
 /* Restores the open files and replays the unanswered requests. Fails with -ENOMEM. */
-MUST_CHECK int resume(struct fs *fs, const struct resume_calls *calls);
+MUST_CHECK int resume(struct fs *fs, struct kernel *k, resume_waits_fn *waits);
 
 #endif

@@ -10,6 +10,7 @@
 #include "fusefs/file_memory.h"
 #include "fusefs/file_ops.h"
 #include "fusefs/forward/remote.h"
+#include "fusefs/kernel/kernel.h"
 #include "fusefs/read/render.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/transactions/transaction_file.h"
@@ -34,7 +35,8 @@ struct replay {
 struct resume {
 	struct fs *fs;
 	struct relay *r;
-	const struct resume_calls *calls;
+	struct kernel *kernel;
+	resume_waits_fn *waits;
 	struct replay *all; /* owned; sorted by unique */
 	size_t cnt;
 };
@@ -78,7 +80,7 @@ static int find_requests(struct resume *re)
 	re->all = calloc(m->parked_top + 1, sizeof(*re->all));
 	if (!re->all)
 		return -ENOMEM;
-	if (in->unique && has_answer(in) && re->calls->waits(re->calls->ctx, in->unique))
+	if (in->unique && has_answer(in) && re->waits(re->kernel, in->unique))
 		re->all[re->cnt++] = (struct replay){ in->unique, INT64_MAX, IN_REQUEST };
 	for (uint32_t i = 0; i < m->parked_top; i++) {
 		const struct relay_parked *p = &m->parked[i];
@@ -88,7 +90,7 @@ static int find_requests(struct resume *re)
 		if (re->cnt && re->all[0].place == IN_REQUEST && re->all[0].unique == p->unique) {
 			re->all[0].since_ms = p->since_ms;
 			forget_parked(re->r, i);
-		} else if (re->calls->waits(re->calls->ctx, p->unique)) {
+		} else if (re->waits(re->kernel, p->unique)) {
 			re->all[re->cnt++] = (struct replay){ p->unique, p->since_ms, i };
 		} else {
 			forget_parked(re->r, i);
@@ -279,7 +281,7 @@ static int replay_request(struct resume *re, const struct replay *a)
 	}
 	r->again_idx = 0;
 	r->again_cnt = r->m->append_cnt;
-	fs_process(re->fs, re->fs->se, message, len);
+	kernel_receive(re->kernel, message, len);
 	r->is_again = false;
 	r->since_ms = INT64_MAX;
 	r->again_cnt = 0;
@@ -291,9 +293,9 @@ static int replay_request(struct resume *re, const struct replay *a)
 	return 0;
 }
 
-int resume(struct fs *fs, const struct resume_calls *calls)
+int resume(struct fs *fs, struct kernel *k, resume_waits_fn *waits)
 {
-	struct resume re = { .fs = fs, .r = fs->relay, .calls = calls };
+	struct resume re = { .fs = fs, .r = fs->relay, .kernel = k, .waits = waits };
 	struct relay_memory *m = fs->relay->m;
 	int r = find_requests(&re);
 
@@ -318,7 +320,7 @@ int resume(struct fs *fs, const struct resume_calls *calls)
 	/* Wake all pollers, so that they register again. */
 	for (uint32_t i = 0; !r && i < m->file_top; i++)
 		if (m->files[i].fh && m->files[i].is_polled)
-			calls->wake_poll(calls->ctx, m->files[i].poll_kh);
+			k->transport.notify(&k->transport, m->files[i].poll_kh);
 	free(re.all);
 	return r;
 }

@@ -12,13 +12,8 @@
 
 /* The flags of open() that reach the file system. */
 #define OPEN_FLAGS (O_ACCMODE | O_APPEND | O_NONBLOCK | O_TRUNC | O_SYNC | O_DSYNC)
-/* The size of one FUSE request of FILES_GET and FILES_LIST. */
+/* The size of one operation of FILES_GET and FILES_LIST. */
 #define CHUNK_LEN (128U * KIB)
-
-static void ask(struct client *c, uint32_t opcode, const void *in, size_t len, client_step *next)
-{
-	client_ask(c, opcode, c->node.id, in, len, (struct word){ 0 }, next);
-}
 
 /* Each client owns its locks. A read without an owner would be taken for a page fault. */
 static uint64_t lock_owner(const struct client *c)
@@ -35,12 +30,6 @@ static uint32_t transfer_flags(const struct client *c)
 	       (c->q.op == FILES_READ && c->thin->q.hints & THIN_ONE_RECORD ? READ_ONE_RECORD : 0);
 }
 
-static void on_done(struct client *c)
-{
-	client_take(c, NULL, 0);
-	client_finish(c, 0);
-}
-
 /* ---- Closing ---- */
 
 static void on_released(struct client *c)
@@ -52,27 +41,27 @@ static void on_released(struct client *c)
 
 static void release(struct client *c)
 {
-	struct fuse_release_in in = { .fh = c->fh, .flags = c->flags };
+	struct fs_args in = { FS_RELEASE, .fh = c->fh };
 
 	if (c->is_draining && c->q.op != FILES_CLOSE && !client_is_extended(c))
-		in.release_flags = MEMBER_RELEASE_RESTART;
-	ask(c, FUSE_RELEASE, &in, sizeof(in), on_released);
+		in.flags = FS_RELEASE_RESTART;
+	client_ask(c, in, on_released);
 }
 
 static void on_flushed(struct client *c)
 {
-	client_take(c, NULL, 0);
+	client_take(c);
 	release(c);
 }
 
 void open_file_close(struct client *c)
 {
-	struct fuse_flush_in in = { .fh = c->fh, .lock_owner = lock_owner(c) };
+	const struct fs_args in = { FS_FLUSH, .fh = c->fh, .owner = lock_owner(c) };
 
 	if (c->fh && client_is_extended(c))
 		release(c);
 	else if (c->fh)
-		ask(c, FUSE_FLUSH, &in, sizeof(in), on_flushed);
+		client_ask(c, in, on_flushed);
 	else
 		on_released(c);
 }
@@ -118,23 +107,22 @@ static int check_transfer(const struct client *c, uint32_t wrong_access)
 
 static void ask_read(struct client *c, size_t size, client_step *next)
 {
-	struct fuse_read_in in = { .fh = c->fh,
-				   .offset = position(c),
-				   .size = (uint32_t)size,
-				   .read_flags = FUSE_READ_LOCKOWNER,
-				   .lock_owner = lock_owner(c),
-				   .flags = transfer_flags(c) };
+	const struct fs_args in = { FS_READ,
+				    .fh = c->fh,
+				    .pos = position(c),
+				    .size = (uint32_t)size,
+				    .owner = lock_owner(c),
+				    .flags = transfer_flags(c) };
 
-	ask(c, FUSE_READ, &in, sizeof(in), next);
+	client_ask(c, in, next);
 }
 
 /* Returns false after an error, and at the end of the file. */
 static bool take_data(struct client *c)
 {
-	if (!client_take(c, NULL, 0) || !c->reply.len)
+	if (!client_take(c) || !c->value)
 		return false;
-	move_to(c, position(c) + c->reply.len);
-	buf_put(&c->data, c->reply.data, c->reply.len);
+	move_to(c, position(c) + c->value);
 	return !buf_err(&c->data);
 }
 
@@ -158,7 +146,8 @@ static void on_got(struct client *c)
 
 static uint64_t write_position(const struct client *c)
 {
-	return c->flags & O_APPEND && !client_is_extended(c) ? c->node.size : position(c);
+	return c->flags & O_APPEND && !client_is_extended(c) ? (uint64_t)c->node.attr.st_size
+							     : position(c);
 }
 
 static void on_queried(struct client *c)
@@ -185,13 +174,11 @@ static void end_write(struct client *c)
 
 static void on_written(struct client *c)
 {
-	struct fuse_write_out out;
+	if (client_take(c)) {
+		uint64_t end = write_position(c) + c->value;
 
-	if (client_take(c, &out, sizeof(out))) {
-		uint64_t end = write_position(c) + out.size;
-
-		c->a.value = out.size;
-		c->node.size = MAX(c->node.size, end);
+		c->a.value = c->value;
+		c->node.attr.st_size = MAX(c->node.attr.st_size, (off_t)end);
 		move_to(c, end);
 	}
 	end_write(c);
@@ -199,35 +186,32 @@ static void on_written(struct client *c)
 
 static void write_data(struct client *c)
 {
-	struct fuse_write_in in = { .fh = c->fh,
-				    .offset = write_position(c),
-				    .size = (uint32_t)c->q.data.len,
-				    .lock_owner = lock_owner(c),
+	const struct fs_args in = { FS_WRITE,
+				    .fh = c->fh,
+				    .pos = write_position(c),
+				    .data = c->q.data,
+				    .owner = lock_owner(c),
 				    .flags = transfer_flags(c) };
 
-	if (in.size)
-		client_ask(c, FUSE_WRITE, c->node.id, &in, sizeof(in), c->q.data, on_written);
+	if (in.data.len)
+		client_ask(c, in, on_written);
 	else
 		end_write(c);
 }
 
 /* ---- Waiting ---- */
 
-/* Unless this finishes the request, the client stays busy without a pending FUSE request. */
+/* Unless this finishes the request, the client stays busy without a pending operation. */
 static void on_polled(struct client *c)
 {
-	struct fuse_poll_out out;
-
-	if (!client_take(c, &out, sizeof(out)) || out.revents & ~(uint32_t)POLLOUT)
+	if (!client_take(c) || c->value & ~(uint64_t)POLLOUT)
 		client_finish(c, 0);
 }
 
 void open_file_wait(struct client *c)
 {
-	struct fuse_poll_in in = { .fh = c->fh,
-				   .kh = (uint32_t)c->caller.tid,
-				   .flags = FUSE_POLL_SCHEDULE_NOTIFY,
-				   .events = POLLIN };
+	const struct fs_args in = { FS_POLL, .fh = c->fh, .poll_key = (uint32_t)c->caller.tid,
+				    .flags = FS_POLL_NOTIFY };
 
 	/* A thin mount polls by itself, and waits only for the notification. */
 	c->a.value = client_is_extended(c) && c->is_notified;
@@ -235,16 +219,10 @@ void open_file_wait(struct client *c)
 	if (c->queued.len || !c->fh || c->is_gone || c->a.value)
 		client_finish(c, 0);
 	else if (!client_is_extended(c))
-		ask(c, FUSE_POLL, &in, sizeof(in), on_polled);
+		client_ask(c, in, on_polled);
 }
 
 /* ---- Requests ---- */
-
-static void on_attr(struct client *c)
-{
-	path_take_attr(c);
-	path_finish_stat(c);
-}
 
 static void put_state(struct client *c)
 {
@@ -258,7 +236,6 @@ static void put_state(struct client *c)
 
 void open_file_begin(struct client *c)
 {
-	struct fuse_fsync_in sync = { .fh = c->fh };
 	enum files_op op = c->q.op;
 	int r = 0;
 
@@ -275,9 +252,9 @@ void open_file_begin(struct client *c)
 	else if (op == FILES_WRITE)
 		write_data(c);
 	else if (op == FILES_FSYNC)
-		ask(c, FUSE_FSYNC, &sync, sizeof(sync), on_done);
+		client_ask(c, (struct fs_args){ FS_FSYNC, .fh = c->fh }, client_on_done);
 	else if (op == FILES_FSTAT)
-		path_ask_attr(c, on_attr);
+		client_ask(c, (struct fs_args){ .op = FS_GETATTR }, path_finish_stat);
 	else if (op == FILES_WAIT)
 		open_file_wait(c);
 	else
@@ -286,17 +263,15 @@ void open_file_begin(struct client *c)
 
 static void on_opened(struct client *c)
 {
-	struct fuse_open_out out;
-
 	if (path_retry(c))
 		return;
-	if (!client_take(c, &out, sizeof(out))) {
+	if (!client_take(c)) {
 		client_finish(c, 0);
 		return;
 	}
 	c->is_open = true;
-	c->fh = out.fh;
-	c->is_seekable = !(out.open_flags & FOPEN_STREAM);
+	c->fh = c->value;
+	c->is_seekable = !(c->open_flags & FS_OPEN_STREAM);
 	c->flags &= ~(uint32_t)O_TRUNC;
 	c->is_notified = false;
 	if (c->thin && thin_state_on_open(c))
@@ -309,35 +284,33 @@ static void on_opened(struct client *c)
 		client_finish(c, 0);
 }
 
-static void ask_open(struct client *c, const struct fuse_open_in *in)
+static void ask_open(struct client *c)
 {
-	struct member_opening o = { .is_socket = true,
-				    .state = (const uint8_t *)c->q.data.text,
-				    .state_len = c->q.data.len };
-	struct buf more = { 0 };
+	const struct member_opening o = { .is_socket = true,
+					  .state = (const uint8_t *)c->q.data.text,
+					  .state_len = c->q.data.len };
+	struct fs_args in = { FS_OPEN, .flags = c->flags };
 
+	buf_reset(&c->opening);
 	if (c->q.op == FILES_OPEN && c->q.size == FILES_RESUMABLE && !strcmp(c->name, "join"))
-		member_put_opening(&more, &o);
-	if (buf_err(&more))
+		member_put_opening(&c->opening, &o);
+	in.data = (struct word){ (const char *)c->opening.data, c->opening.len };
+	if (buf_err(&c->opening))
 		client_finish(c, -ENOMEM);
 	else
-		client_ask(c, FUSE_OPEN, c->node.id, in, sizeof(*in),
-			   (struct word){ (const char *)more.data, more.len }, on_opened);
-	buf_fini(&more);
+		client_ask(c, in, on_opened);
 }
 
 void open_file_open(struct client *c)
 {
-	struct fuse_open_in in = { .flags = c->q.flags & OPEN_FLAGS };
-
 	if (c->thin && thin_state_check_open(c)) {
 		client_finish(c, 0);
 		return;
 	}
-	c->flags = c->q.flags & O_PATH ? O_PATH : in.flags;
+	c->flags = c->q.flags & O_PATH ? O_PATH : c->q.flags & OPEN_FLAGS;
 	c->pos = c->fh = 0;
-	if (!(c->flags & O_PATH) && !S_ISDIR(c->node.mode)) {
-		ask_open(c, &in);
+	if (!(c->flags & O_PATH) && !S_ISDIR(c->node.attr.st_mode)) {
+		ask_open(c);
 		return;
 	}
 	c->is_open = c->q.op == FILES_OPEN;
@@ -350,70 +323,60 @@ static void on_listed(struct client *c);
 
 static void ask_entries(struct client *c)
 {
-	struct fuse_read_in in = { .fh = c->fh, .offset = c->pos, .size = CHUNK_LEN };
-
-	ask(c, FUSE_READDIR, &in, sizeof(in), on_listed);
+	client_ask(c, (struct fs_args){ FS_READDIR, .fh = c->fh, .pos = c->pos, .size = CHUNK_LEN },
+		   on_listed);
 }
 
 /* A thin client cannot open these files, which would make a recursive copy or search fail. */
-static bool is_unlisted(const struct client *c, const struct fuse_dirent *e)
+static bool is_unlisted(const struct client *c, const struct dir_entry *e)
 {
 	return c->thin && (e->ino == NODE_SOCKET || e->ino == NODE_VERIFIERS);
 }
 
-/* Returns false if the reply has no entry. */
-static bool take_entries(struct client *c)
+void open_file_take_entries(struct client *c, struct word entries)
 {
-	size_t pos = 0;
+	struct dir_entry e;
 
-	while (pos + FUSE_NAME_OFFSET <= c->reply.len) {
-		const struct fuse_dirent *e = (const void *)(c->reply.data + pos);
-		struct word name = { e->name, e->namelen };
+	for (size_t pos = 0; pos + sizeof(e) <= entries.len; pos += dir_entry_len(e.name_len)) {
+		struct word name = { entries.text + pos + sizeof(e), 0 };
 
-		if (name.len > c->reply.len - pos - FUSE_NAME_OFFSET)
-			break;
-		if (!word_is(name, ".") && !word_is(name, "..") && !is_unlisted(c, e)) {
-			if (client_is_extended(c)) {
-				buf_put_le64(&c->data, e->ino);
-				buf_put_u8(&c->data, (uint8_t)e->type);
-			}
-			buf_put(&c->data, name.text, name.len);
-			buf_put_u8(&c->data, 0);
+		/* A forwarded listing is not aligned. */
+		memcpy(&e, entries.text + pos, sizeof(e));
+		name.len = MIN(e.name_len, entries.len - pos - sizeof(e));
+		c->pos = e.next;
+		if (word_is(name, ".") || word_is(name, "..") || is_unlisted(c, &e))
+			continue;
+		if (client_is_extended(c)) {
+			buf_put_le64(&c->data, e.ino);
+			buf_put_u8(&c->data, (uint8_t)e.type);
 		}
-		c->pos = e->off;
-		pos += FUSE_DIRENT_SIZE(e);
+		buf_put(&c->data, name.text, name.len);
+		buf_put_u8(&c->data, 0);
 	}
-	return pos;
 }
 
 static void on_listed(struct client *c)
 {
-	struct fuse_release_in in = { .fh = c->fh };
-
-	if (client_take(c, NULL, 0) && take_entries(c))
+	if (client_take(c) && c->value >= sizeof(struct dir_entry))
 		ask_entries(c);
 	else
-		ask(c, FUSE_RELEASEDIR, &in, sizeof(in), on_released);
+		client_ask(c, (struct fs_args){ FS_RELEASEDIR, .fh = c->fh }, on_released);
 }
 
 static void on_directory_opened(struct client *c)
 {
-	struct fuse_open_out out;
-
 	if (path_retry(c))
 		return;
-	if (!client_take(c, &out, sizeof(out))) {
+	if (!client_take(c)) {
 		client_finish(c, 0);
 		return;
 	}
-	c->fh = out.fh;
+	c->fh = c->value;
 	c->pos = 0;
 	ask_entries(c);
 }
 
 void open_file_list(struct client *c)
 {
-	struct fuse_open_in in = { .flags = O_RDONLY };
-
-	ask(c, FUSE_OPENDIR, &in, sizeof(in), on_directory_opened);
+	client_ask(c, (struct fs_args){ .op = FS_OPENDIR }, on_directory_opened);
 }

@@ -1,5 +1,5 @@
 /*
- * Resolves paths as the kernel does, with its errnos. The FUSE operations check the permissions.
+ * Resolves paths as the kernel does, with its errnos. The operations check the permissions.
  */
 #include "fusefs/socket/service_impl.h"
 
@@ -15,64 +15,21 @@ void path_forget(struct client *c, struct client_node *n)
 	n->id = 0;
 }
 
-/* Sends a FUSE request about c->name in c->dir. */
-static void ask_name(struct client *c, uint32_t opcode, const void *in, size_t len,
-		     client_step *next)
+static uint64_t ms_of(struct timespec t)
 {
-	client_ask(c, opcode, c->dir.id, in, len, (struct word){ c->name, strlen(c->name) + 1 },
-		   next);
-}
-
-static void set_attr(struct client_node *n, const struct fuse_attr *attr)
-{
-	n->mode = attr->mode;
-	n->uid = attr->uid;
-	n->gid = attr->gid;
-	n->size = attr->size;
-	n->ino = attr->ino;
-	n->link_cnt = attr->nlink;
-	n->block_len = attr->blksize;
-	n->block_cnt = attr->blocks;
-	n->ctime_ms = attr->ctime * 1000 + attr->ctimensec / 1000000;
-	n->mtime_ms = attr->mtime * 1000 + attr->mtimensec / 1000000;
-}
-
-static bool take_entry(struct client *c)
-{
-	struct fuse_entry_out out;
-
-	if (!client_take(c, &out, sizeof(out)))
-		return false;
-	c->node.id = out.nodeid;
-	set_attr(&c->node, &out.attr);
-	return true;
-}
-
-void path_ask_attr(struct client *c, client_step *next)
-{
-	struct fuse_getattr_in in = { 0 };
-
-	client_ask(c, FUSE_GETATTR, c->node.id, &in, sizeof(in), (struct word){ 0 }, next);
-}
-
-bool path_take_attr(struct client *c)
-{
-	struct fuse_attr_out out;
-
-	if (!client_take(c, &out, sizeof(out)))
-		return false;
-	set_attr(&c->node, &out.attr);
-	return true;
+	return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
 }
 
 void path_finish_stat(struct client *c)
 {
-	c->a.mode = c->node.mode;
-	c->a.uid = c->node.uid;
-	c->a.gid = c->node.gid;
-	c->a.value = c->node.size;
-	buf_put_le64(&c->data, c->node.mtime_ms);
-	buf_put_le64(&c->data, client_is_extended(c) ? c->node.ctime_ms : c->node.ino);
+	client_take(c);
+	c->a.mode = c->node.attr.st_mode;
+	c->a.uid = c->node.attr.st_uid;
+	c->a.gid = c->node.attr.st_gid;
+	c->a.value = (uint64_t)c->node.attr.st_size;
+	buf_put_le64(&c->data, ms_of(c->node.attr.st_mtim));
+	buf_put_le64(&c->data,
+		     client_is_extended(c) ? ms_of(c->node.attr.st_ctim) : c->node.attr.st_ino);
 	client_finish(c, 0);
 }
 
@@ -87,21 +44,10 @@ bool path_retry(struct client *c)
 
 /* ---- The last name of a path ---- */
 
-static void on_changed(struct client *c)
+/* Continues after MKNOD, or after the check that a directory is readable. */
+static void on_may_open(struct client *c)
 {
-	client_take(c, NULL, 0);
-	client_finish(c, 0);
-}
-
-static void on_directory_made(struct client *c)
-{
-	take_entry(c);
-	client_finish(c, 0);
-}
-
-static void on_file_made(struct client *c)
-{
-	if (take_entry(c))
+	if (client_take(c))
 		open_file_open(c);
 	else
 		client_finish(c, 0);
@@ -115,13 +61,15 @@ static bool creates_file(const struct client *c)
 
 static void create(struct client *c)
 {
-	struct fuse_mkdir_in dir = { .mode = c->q.mode & 01777 };
-	struct fuse_mknod_in file = { .mode = S_IFREG | (c->q.mode & 0777) };
-
 	if (c->q.op == FILES_MKDIR)
-		ask_name(c, FUSE_MKDIR, &dir, sizeof(dir), on_directory_made);
+		client_ask(c,
+			   (struct fs_args){ FS_MKDIR, .name = c->name, .mode = c->q.mode & 01777 },
+			   client_on_done);
 	else
-		ask_name(c, FUSE_MKNOD, &file, sizeof(file), on_file_made);
+		client_ask(c,
+			   (struct fs_args){ FS_MKNOD, .name = c->name,
+					     .mode = S_IFREG | (c->q.mode & 0777) },
+			   on_may_open);
 }
 
 /* Whether the path is groups/GROUP/receive. A topic or a producer can have that name too. */
@@ -145,9 +93,10 @@ static int check_open(const struct client *c)
 		return -EINVAL;
 	if (creates_file(c) && flags & O_EXCL)
 		return -EEXIST;
-	if (flags & O_DIRECTORY && !S_ISDIR(c->node.mode))
+	if (flags & O_DIRECTORY && !S_ISDIR(c->node.attr.st_mode))
 		return -ENOTDIR;
-	return !(flags & O_PATH) && S_ISDIR(c->node.mode) && flags & (O_ACCMODE | O_TRUNC | O_CREAT)
+	return !(flags & O_PATH) && S_ISDIR(c->node.attr.st_mode) &&
+			       flags & (O_ACCMODE | O_TRUNC | O_CREAT)
 		       ? -EISDIR
 		       : 0;
 }
@@ -157,8 +106,8 @@ static int check_remove(const struct client *c)
 	if (!c->dir.id)
 		return c->q.op == FILES_RMDIR ? -EBUSY : -EISDIR;
 	if (c->q.op == FILES_RMDIR)
-		return S_ISDIR(c->node.mode) ? 0 : -ENOTDIR;
-	return S_ISDIR(c->node.mode) ? -EISDIR : 0;
+		return S_ISDIR(c->node.attr.st_mode) ? 0 : -ENOTDIR;
+	return S_ISDIR(c->node.attr.st_mode) ? -EISDIR : 0;
 }
 
 /* Whether the request is valid for the existing file c->node. */
@@ -168,7 +117,8 @@ static int check(const struct client *c)
 
 	if (op == FILES_MKDIR)
 		return -EEXIST;
-	if (c->q.path.len && c->q.path.text[c->q.path.len - 1] == '/' && !S_ISDIR(c->node.mode))
+	if (c->q.path.len && c->q.path.text[c->q.path.len - 1] == '/' &&
+	    !S_ISDIR(c->node.attr.st_mode))
 		return -ENOTDIR;
 	if (client_op(c) == THIN_RENAME)
 		return c->dir.id ? 0 : -EBUSY;
@@ -179,39 +129,23 @@ static int check(const struct client *c)
 	return op == FILES_STAT || op == FILES_CHMOD || op == FILES_CHOWN ? 0 : check_open(c);
 }
 
-static void ask_access(struct client *c, uint32_t mask, client_step *next)
-{
-	struct fuse_access_in in = { .mask = mask };
-
-	client_ask(c, FUSE_ACCESS, c->node.id, &in, sizeof(in), (struct word){ 0 }, next);
-}
-
 static void on_access(struct client *c)
 {
 	if (!path_retry(c))
-		on_changed(c);
-}
-
-static void on_directory_readable(struct client *c)
-{
-	if (client_take(c, NULL, 0))
-		open_file_open(c);
-	else
-		client_finish(c, 0);
+		client_on_done(c);
 }
 
 static void set_owner_or_mode(struct client *c)
 {
-	struct fuse_setattr_in in = { .mode = (c->node.mode & S_IFMT) | (c->q.mode & 07777),
-				      .uid = c->q.uid,
-				      .gid = c->q.gid };
+	struct fs_args in = { FS_SETATTR, .mode = c->q.mode & 07777, .uid = c->q.uid,
+			      .gid = c->q.gid };
 
 	if (c->q.op == FILES_CHMOD)
-		in.valid = FATTR_MODE;
+		in.flags = FS_SET_MODE;
 	else
-		in.valid = (in.uid == FILES_ID_KEEP ? 0 : FATTR_UID) |
-			   (in.gid == FILES_ID_KEEP ? 0 : FATTR_GID);
-	client_ask(c, FUSE_SETATTR, c->node.id, &in, sizeof(in), (struct word){ 0 }, on_changed);
+		in.flags = (in.uid == FILES_ID_KEEP ? 0 : FS_SET_UID) |
+			   (in.gid == FILES_ID_KEEP ? 0 : FS_SET_GID);
+	client_ask(c, in, client_on_done);
 }
 
 /* The source of a rename exists. The walk continues with its target. */
@@ -236,17 +170,20 @@ static void on_resolved(struct client *c)
 	else if (client_op(c) == THIN_TRUNCATE)
 		thin_truncate(c);
 	else if (op == FILES_ACCESS)
-		ask_access(c, c->q.mode, on_access);
+		client_ask(c, (struct fs_args){ FS_ACCESS, .mode = c->q.mode }, on_access);
 	else if (op == FILES_STAT)
 		path_finish_stat(c);
 	else if (op == FILES_RMDIR || op == FILES_UNLINK)
-		ask_name(c, op == FILES_RMDIR ? FUSE_RMDIR : FUSE_UNLINK, NULL, 0, on_changed);
+		client_ask(c,
+			   (struct fs_args){ op == FILES_RMDIR ? FS_RMDIR : FS_UNLINK,
+					     .name = c->name },
+			   client_on_done);
 	else if (op == FILES_CHMOD || op == FILES_CHOWN)
 		set_owner_or_mode(c);
 	else if (op == FILES_LIST)
 		open_file_list(c);
-	else if (S_ISDIR(c->node.mode) && !(c->q.flags & O_PATH))
-		ask_access(c, R_OK, on_directory_readable);
+	else if (S_ISDIR(c->node.attr.st_mode) && !(c->q.flags & O_PATH))
+		client_ask(c, (struct fs_args){ FS_ACCESS, .mode = R_OK }, on_may_open);
 	else
 		open_file_open(c);
 }
@@ -265,7 +202,7 @@ static void on_attr(struct client *c)
 {
 	if (path_retry(c))
 		return;
-	if (path_take_attr(c))
+	if (client_take(c))
 		walk(c);
 	else
 		client_finish(c, 0);
@@ -288,12 +225,12 @@ static void on_lookup(struct client *c)
 		return;
 	if (c->err == -ENOENT && is_at_end(c) && (op == FILES_MKDIR || creates_file(c)))
 		create(c);
-	else if (!take_entry(c))
+	else if (!client_take(c))
 		client_finish(c, 0);
 	else if (is_at_end(c) && needs_only_lookup(c))
 		on_resolved(c);
 	else /* As on a mount, this passes the read barrier, which a lookup does not. */
-		path_ask_attr(c, on_attr);
+		client_ask(c, (struct fs_args){ .op = FS_GETATTR }, on_attr);
 }
 
 /* Looks up the next name in c->node. */
@@ -310,7 +247,7 @@ static void walk(struct client *c)
 	slash = memchr(name.text, '/', name.len);
 	if (slash)
 		name.len = (size_t)(slash - name.text);
-	if (!S_ISDIR(c->node.mode)) {
+	if (!S_ISDIR(c->node.attr.st_mode)) {
 		client_finish(c, -ENOTDIR);
 	} else if (name.len > NODE_NAME_MAX) {
 		client_finish(c, -ENAMETOOLONG);
@@ -326,7 +263,7 @@ static void walk(struct client *c)
 		if (c->thin && c->thin->old_dir.id && is_at_end(c))
 			thin_rename(c);
 		else
-			ask_name(c, FUSE_LOOKUP, NULL, 0, on_lookup);
+			client_ask(c, (struct fs_args){ FS_LOOKUP, .name = c->name }, on_lookup);
 	}
 }
 
@@ -342,10 +279,10 @@ void path_begin(struct client *c)
 		*flags = O_RDWR | O_NONBLOCK;
 	path_forget(c, &c->dir);
 	path_forget(c, &c->node);
-	c->node.id = FUSE_ROOT_ID;
+	c->node.id = NODE_ROOT;
 	c->path_pos = 0;
 	if ((*flags & O_ACCMODE) == O_ACCMODE)
 		client_finish(c, -EINVAL);
 	else
-		path_ask_attr(c, on_attr);
+		client_ask(c, (struct fs_args){ .op = FS_GETATTR }, on_attr);
 }

@@ -1,5 +1,5 @@
 /*
- * Connects the clients' streams to one libfuse session, whose device is this file.
+ * The transport (fusefs/request.h) for the clients of the socket, and the order of their steps.
  */
 #include "fusefs/socket/service.h"
 
@@ -13,6 +13,7 @@
 #define STEPS_MAX 32U
 
 struct files {
+	struct fs_transport transport;
 	struct list clients, runnable;
 	struct streams *streams; /* borrowed */
 };
@@ -23,21 +24,7 @@ static void set_runnable(struct client *c)
 		list_put(&c->fs->socket_files->runnable, &c->run_link);
 }
 
-/* ---- FUSE requests ---- */
-
-/* The ID of the client's last FUSE request. The following odd number is its interrupt. */
-static uint64_t unique_of(const struct client *c)
-{
-	return (uint64_t)(uint32_t)c->caller.tid << 32 | (uint32_t)(c->serial << 1);
-}
-
-/* Returns NULL for an ID that belongs to no client. Only clients use IDs on this session. */
-static struct client *client_find(uint64_t tid)
-{
-	struct caller *caller = caller_find((int32_t)(uint32_t)tid);
-
-	return caller ? CONTAINER_OF(caller, struct client, caller) : NULL;
-}
+/* ---- Operations ---- */
 
 static uint32_t uid_of(const struct client *c)
 {
@@ -47,96 +34,74 @@ static uint32_t uid_of(const struct client *c)
 	return names_user ? c->q.uid : c->caller.who.uid;
 }
 
-void client_ask(struct client *c, uint32_t opcode, uint64_t nodeid, const void *in, size_t in_len,
-		struct word more, client_step *next)
+static bool releases(const struct client *c)
 {
-	struct fuse_in_header head = { .len = (uint32_t)(sizeof(head) + in_len + more.len),
-				       .opcode = opcode,
-				       .nodeid = nodeid,
-				       .uid = uid_of(c),
-				       .gid = c->caller.who.gid,
-				       .pid = (uint32_t)c->caller.tid };
-	/* A request that releases something fits here, so it cannot fail. */
-	uint64_t small[64];
-	uint8_t *m = head.len <= sizeof(small) ? (uint8_t *)small : malloc(head.len);
-	bool releases = opcode == FUSE_RELEASE || opcode == FUSE_RELEASEDIR;
+	return c->req.in.op == FS_RELEASE || c->req.in.op == FS_RELEASEDIR;
+}
 
-	PRE(!c->next && c->is_busy);
+void client_ask(struct client *c, struct fs_args in, client_step *next)
+{
+	PRE(!c->next && c->is_busy && !c->req.use_cnt);
+	in.who = (struct fs_who){ uid_of(c), c->caller.who.gid, c->caller.tid };
+	in.id = c->req.in.id + 1;
+	in.node = in.node ?: in.name ? c->dir.id : c->node.id;
+	fs_req_init(&c->req, &c->fs->socket_files->transport, &in);
 	c->next = next;
-	c->serial++;
-	c->is_interrupted = false;
-	c->is_release = releases;
-	free(c->remark);
-	c->remark = NULL;
-	buf_reset(&c->reply);
-	c->err = !m ? -ENOMEM : c->is_gone && !releases ? -EINTR : 0;
-	c->is_answered = c->err;
-	if (m && !c->err) {
-		head.unique = unique_of(c);
-		memcpy(m, &head, sizeof(head));
-		if (in_len)
-			memcpy(m + sizeof(head), in, in_len);
-		if (more.len)
-			memcpy(m + sizeof(head) + in_len, more.text, more.len);
-		fs_process(c->fs, c->fs->socket_se, m, head.len);
+	c->was_interrupted = false;
+	if (c->is_gone && !releases(c))
+		fs_reply_err(&c->req, -EINTR);
+	else
+		fs_req_run(&c->req);
+}
+
+/* Copies what the next step needs from a successful reply. */
+static void take_reply(struct client *c, enum fs_op op, const struct fs_reply *reply)
+{
+	c->value = reply->value + reply->data.len + reply->more.len;
+	c->open_flags = reply->open_flags;
+	if (op == FS_LOOKUP || op == FS_MKDIR || op == FS_MKNOD) {
+		c->node = (struct client_node){ reply->value, *reply->attr };
+	} else if (op == FS_GETATTR) {
+		c->node.attr = *reply->attr;
+	} else if (op == FS_READ) {
+		buf_put(&c->data, reply->data.text, reply->data.len);
+		buf_put(&c->data, reply->more.text, reply->more.len);
+	} else if (op == FS_READDIR) {
+		open_file_take_entries(c, reply->data);
+	} else if (op == FS_STATFS) {
+		buf_put_le64(&c->data, reply->space->f_blocks * reply->space->f_frsize);
+		buf_put_le64(&c->data, reply->space->f_bavail * reply->space->f_frsize);
 	}
-	if (m != (uint8_t *)small)
-		free(m);
 }
 
-static void interrupt(struct client *c)
+static int on_reply(struct fs_req *req, const struct fs_reply *reply)
 {
-	struct {
-		struct fuse_in_header head;
-		struct fuse_interrupt_in in;
-	} m = { .head = { .len = sizeof(m), .opcode = FUSE_INTERRUPT, .unique = unique_of(c) | 1 },
-		.in = { .unique = unique_of(c) } };
+	struct client *c = CONTAINER_OF(req, struct client, req);
+	const struct fs *fs = c->fs;
 
-	c->is_interrupted = true;
-	fs_process(c->fs, c->fs->socket_se, &m, sizeof(m));
+	if (!reply->err)
+		take_reply(c, req->in.op, reply);
+	c->err = reply->err;
+	free(c->remark);
+	c->remark = c->err && c->err == fs->remark_err && *fs->remark ? strdup(fs->remark) : NULL;
+	set_runnable(c);
+	return 0;
 }
 
-static void on_reply(struct fs *fs, const struct fuse_out_header *head, const struct iovec *body,
-		     int cnt)
+/* The key is a caller's ID, because a file can outlive its client while it applies a held line. */
+static void on_notify(struct fs_transport *t, uint64_t poll_key)
 {
-	struct client *c = client_find(head->unique >> 32);
+	struct caller *caller = caller_find((int32_t)poll_key);
+	struct client *c = caller ? CONTAINER_OF(caller, struct client, caller) : NULL;
 
-	if (!c || !c->next || c->is_answered || head->unique != unique_of(c))
+	if (!c)
 		return;
-	for (int i = 0; i < cnt; i++)
-		buf_put(&c->reply, body[i].iov_base, body[i].iov_len);
-	c->err = head->error ? head->error : buf_err(&c->reply);
-	if (c->err && c->err == fs->remark_err && *fs->remark)
-		c->remark = strdup(fs->remark);
-	c->is_answered = true;
+	c->is_notified = true;
 	set_runnable(c);
 }
 
-/* libfuse passes the header as the first element. */
-static ssize_t on_writev(int fd, struct iovec *iov, int cnt, void *ctx)
+bool client_take(struct client *c)
 {
-	const struct fuse_out_header *head = iov[0].iov_base;
-	struct client *c;
-
-	PRE(iov[0].iov_len == sizeof(*head));
-	if (head->unique) {
-		on_reply(ctx, head, iov + 1, cnt - 1);
-	} else if (head->error == FUSE_NOTIFY_POLL) {
-		c = client_find(le64_load(iov[1].iov_base));
-		if (c) {
-			c->is_notified = true;
-			set_runnable(c);
-		}
-	}
-	return head->len;
-}
-
-bool client_take(struct client *c, void *ret, size_t len)
-{
-	if (!c->err && c->reply.len < len)
-		c->err = -EIO;
-	if (!c->err && len)
-		memcpy(ret, c->reply.data, len);
 	if (c->err && !c->a.err) {
 		/* The protocol reports a deletion as ESTALE, and to thin mounts with THIN_IS_GONE.
 		 */
@@ -145,6 +110,12 @@ bool client_take(struct client *c, void *ret, size_t len)
 		c->remark = NULL;
 	}
 	return !c->err;
+}
+
+void client_on_done(struct client *c)
+{
+	client_take(c);
+	client_finish(c, 0);
 }
 
 /* ---- Requests ---- */
@@ -161,7 +132,7 @@ static void free_request(struct client *c)
 {
 	buf_fini(&c->frame);
 	buf_fini(&c->data);
-	buf_fini(&c->reply);
+	buf_fini(&c->opening);
 	free(c->message);
 	free(c->remark);
 	c->message = c->remark = NULL;
@@ -270,8 +241,8 @@ static void begin_queued(struct client *c)
 
 static bool must_interrupt(const struct client *c)
 {
-	return c->is_gone || (c->queued.len && *c->queued.data == THIN_EXTENDED + THIN_INTERRUPT &&
-			      !c->is_release);
+	return c->is_gone ||
+	       (c->queued.len && *c->queued.data == THIN_EXTENDED + THIN_INTERRUPT && !releases(c));
 }
 
 /* Runs one step. Returns false if the client has to wait. */
@@ -279,13 +250,14 @@ static bool advance(struct client *c)
 {
 	client_step *next = c->next;
 
-	if (next && c->is_answered) {
+	if (next && c->req.is_answered) {
 		c->next = NULL;
 		next(c);
 	} else if (next) {
-		if (!must_interrupt(c) || c->is_interrupted)
+		if (!must_interrupt(c) || c->was_interrupted)
 			return false;
-		interrupt(c);
+		c->was_interrupted = true;
+		fs_req_interrupt(&c->req);
 	} else if (c->is_busy) {
 		ASSERT(c->q.op == FILES_WAIT);
 		if (!c->is_notified && !c->is_gone && !c->queued.len)
@@ -382,7 +354,7 @@ static int on_thin_open(void *ctx, struct socket_stream *s, const struct socket_
 	return 0;
 }
 
-/* Only queues the request, because a transport may call this inside a FUSE request. */
+/* Only queues the request, because a transport may call this inside an operation. */
 static void on_request(struct socket_stream *s, const uint8_t *data, size_t len)
 {
 	struct client *c = s->session;
@@ -416,7 +388,7 @@ static void on_drain(struct socket_stream *s)
 	if (c->is_busy && files_is_change(&c->q))
 		return;
 	/* A query that may have leased records delivers them. */
-	if (c->is_busy && files_is_query(&c->q) && (c->is_answered || c->data.len))
+	if (c->is_busy && files_is_query(&c->q) && (c->req.is_answered || c->data.len))
 		return;
 	if (c->is_busy && !c->is_gone)
 		stream_withdraw(s);
@@ -437,22 +409,13 @@ static void on_close(struct socket_stream *s)
 
 int files_start(struct fs *fs, struct streams *streams)
 {
-	struct fuse_init_in init = { .major = FUSE_KERNEL_VERSION, .minor = 31 };
-	struct {
-		struct fuse_in_header head;
-		struct fuse_init_in in;
-	} m = { { .len = sizeof(m), .opcode = FUSE_INIT, .unique = 2 }, init };
-	int r;
-
 	fs->socket_files = calloc(1, sizeof(*fs->socket_files));
 	if (!fs->socket_files)
 		return -ENOMEM;
 	list_init(&fs->socket_files->clients);
 	list_init(&fs->socket_files->runnable);
-	r = fs_session_new(fs, on_writev, &fs->socket_se);
-	if (r)
-		return r;
-	fs_process(fs, fs->socket_se, &m, sizeof(m));
+	fs->socket_files->transport =
+		(struct fs_transport){ fs, FROM_SOCKET, .reply = on_reply, .notify = on_notify };
 	streams->services[SOCKET_FILES] = (struct stream_service){ .ctx = fs,
 								   .open = on_open,
 								   .request = on_request,
@@ -468,16 +431,11 @@ void files_free(struct fs *fs)
 {
 	if (!fs->socket_files)
 		return;
-	if (fs->socket_files->streams) {
-		fs->socket_files->streams->services[SOCKET_FILES].open = NULL;
-		fs->socket_files->streams->services[SOCKET_THIN].open = NULL;
-	}
+	fs->socket_files->streams->services[SOCKET_FILES].open = NULL;
+	fs->socket_files->streams->services[SOCKET_THIN].open = NULL;
 	LIST_FOREACH_SAFE(pos, tmp, &fs->socket_files->clients)
 		client_free(LIST_ENTRY(pos, struct client, link));
 	labels_free_idle();
-	if (fs->socket_se)
-		fuse_session_destroy(fs->socket_se);
 	free(fs->socket_files);
 	fs->socket_files = NULL;
-	fs->socket_se = NULL;
 }

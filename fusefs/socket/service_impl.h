@@ -1,10 +1,10 @@
 /*
  * A client's request runs as a chain of *steps*. A step either ends the request with
- * client_finish(), or sends one FUSE request with client_ask() and names the step that handles the
+ * client_finish(), or starts one operation with client_ask() and names the step that handles the
  * reply. A reply can arrive in the middle of other work, so it is only stored. files_step() then
  * runs the next step.
  *
- * If a client has gone, its chain continues, but every FUSE request that does not release something
+ * If a client has gone, its chain continues, but every operation that does not release something
  * fails with EINTR. The ordinary error paths therefore clean up.
  */
 #ifndef TOPICFS_FUSEFS_SOCKET_SERVICE_IMPL_H
@@ -14,8 +14,6 @@
 #include "fusefs/fs.h"
 #include "fusefs/socket/labels.h"
 
-#include <linux/fuse.h>
-
 struct client;
 
 typedef void client_step(struct client *c);
@@ -23,9 +21,7 @@ typedef void client_step(struct client *c);
 /* A node that the client has looked up, and must forget. */
 struct client_node {
 	uint64_t id; /* 0: none */
-	uint32_t mode, uid, gid;
-	uint64_t size, mtime_ms, ctime_ms, ino, block_cnt;
-	uint32_t link_cnt, block_len;
+	struct stat attr;
 };
 
 /* The processes whose labels a connection keeps. */
@@ -67,14 +63,17 @@ struct client {
 	struct files_response a; /* so far; without the next two */
 	char *message;		 /* owned, or NULL */
 	struct buf data;
+	struct buf opening; /* the data of its FS_OPEN */
 
-	/* The last FUSE request. */
+	/* The last operation. Its reply updates `node` or appends to `data` as soon as it arrives.
+	 */
+	struct fs_req req;
 	client_step *next; /* NULL: nothing is pending */
-	uint32_t serial;
-	bool is_answered, is_interrupted, is_release;
+	bool was_interrupted;
 	int err;
-	char *remark; /* owned; the message for err, or NULL */
-	struct buf reply;
+	char *remark;	/* owned; the message for err, or NULL */
+	uint64_t value; /* that of the reply, or the length of its data */
+	uint32_t open_flags;
 
 	/* The path walk. `node` is also the node of the open file. */
 	struct client_node dir, node;
@@ -84,7 +83,7 @@ struct client {
 
 	/* The open file. */
 	bool is_open, is_seekable;
-	bool is_notified; /* it may have become readable since the last FUSE_POLL */
+	bool is_notified; /* it may have become readable since the last poll */
 	uint32_t flags;
 	uint64_t fh; /* 0: a directory or O_PATH, which have no handle */
 	uint64_t pos;
@@ -101,24 +100,23 @@ static inline enum thin_op client_op(const struct client *c)
 }
 
 /* service.c */
-/* Sends a FUSE request about a node. Its body is `in`, followed by `more`. */
-void client_ask(struct client *c, uint32_t opcode, uint64_t nodeid, const void *in, size_t in_len,
-		struct word more, client_step *next);
-/* Copies the start of the reply. Returns false if the FUSE request has failed, and makes its error
- * the client's unless there already is one. */
-bool client_take(struct client *c, void *ret, size_t len);
+/* Starts an operation. Unless it has a node, it is about its name in c->dir, or else about c->node.
+ */
+void client_ask(struct client *c, struct fs_args in, client_step *next);
+/* Returns false if the operation has failed, and makes its error the client's unless there already
+ * is one. */
+bool client_take(struct client *c);
+/* A last step: responds with the error of the operation, if any. */
+client_step client_on_done;
 /* Responds. err is used unless the request has already failed. */
 void client_finish(struct client *c, int err);
 
 /* path.c */
 /* Starts a request that has a path. */
 void path_begin(struct client *c);
-/* Gets the attributes of c->node. The next step calls path_take_attr(). */
-void path_ask_attr(struct client *c, client_step *next);
-bool path_take_attr(struct client *c);
-/* Responds with the attributes of c->node. */
-void path_finish_stat(struct client *c);
-/* Repeats the request once if the last FUSE request failed with ESTALE, as the kernel does. */
+/* A last step: responds with the attributes of c->node. */
+client_step path_finish_stat;
+/* Repeats the request once if the last operation failed with ESTALE, as the kernel does. */
 bool path_retry(struct client *c);
 void path_forget(struct client *c, struct client_node *n);
 
@@ -126,6 +124,8 @@ void path_forget(struct client *c, struct client_node *n);
 /* These two continue a request whose path was resolved, and whose permissions were checked. */
 void open_file_open(struct client *c);
 void open_file_list(struct client *c);
+/* Appends the entries of a reply to READDIR to the response. */
+void open_file_take_entries(struct client *c, struct word entries);
 /* Starts a request about the open file. */
 void open_file_begin(struct client *c);
 /* Continues FILES_WAIT after a notification, or when it must end. */

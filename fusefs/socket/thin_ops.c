@@ -9,17 +9,6 @@
 #include <stdio.h>
 #include <unistd.h>
 
-static void ask(struct client *c, uint32_t opcode, const void *in, size_t len, client_step *next)
-{
-	client_ask(c, opcode, c->node.id, in, len, (struct word){ 0 }, next);
-}
-
-static void on_done(struct client *c)
-{
-	client_take(c, NULL, 0);
-	client_finish(c, 0);
-}
-
 static void put_error(const struct client *c, int err, const char *message)
 {
 	const struct errors_who who = { c->caller.who.uid, c->q.process,
@@ -114,86 +103,57 @@ static void note(struct client *c)
 	client_finish(c, is_errno ? 0 : -EINVAL);
 }
 
-static void on_statfs(struct client *c)
-{
-	struct fuse_statfs_out out;
-
-	if (client_take(c, &out, sizeof(out))) {
-		buf_put_le64(&c->data, out.st.blocks * out.st.frsize);
-		buf_put_le64(&c->data, out.st.bavail * out.st.frsize);
-	}
-	client_finish(c, 0);
-}
-
 void thin_truncate(struct client *c)
 {
-	const struct fuse_setattr_in in = { .valid = FATTR_SIZE | (c->fh ? FATTR_FH : 0),
-					    .fh = c->fh,
-					    .size = c->q.pos };
+	const struct fs_args in = { FS_SETATTR, .fh = c->fh, .flags = FS_SET_SIZE,
+				    .pos = c->q.pos };
 
-	if (S_ISDIR(c->node.mode))
+	if (S_ISDIR(c->node.attr.st_mode))
 		client_finish(c, -EISDIR);
 	else if (c->is_open && (c->flags & O_ACCMODE) == O_RDONLY)
 		client_finish(c, -EINVAL);
 	else
-		ask(c, FUSE_SETATTR, &in, sizeof(in), on_done);
+		client_ask(c, in, client_on_done);
 }
 
 void thin_rename(struct client *c)
 {
-	const struct fuse_rename2_in in = { .newdir = c->dir.id, .flags = c->q.flags };
-	char names[2 * sizeof(c->name)];
-	const char *end = stpcpy(stpcpy(names, c->thin->old_name) + 1, c->name) + 1;
+	const struct fs_args in = { FS_RENAME,
+				    .node = c->thin->old_dir.id,
+				    .name = c->thin->old_name,
+				    .new_dir = c->dir.id,
+				    .new_name = c->name,
+				    .flags = c->q.flags };
 
-	client_ask(c, FUSE_RENAME2, c->thin->old_dir.id, &in, sizeof(in),
-		   (struct word){ names, (size_t)(end - names) }, on_done);
+	client_ask(c, in, client_on_done);
 }
 
-static void on_attr(struct client *c)
+static void on_value(struct client *c)
 {
-	path_take_attr(c);
-	path_finish_stat(c);
-}
-
-static void on_sought(struct client *c)
-{
-	struct fuse_lseek_out out;
-
-	if (client_take(c, &out, sizeof(out)))
-		c->a.value = out.offset;
-	client_finish(c, 0);
-}
-
-static void on_polled(struct client *c)
-{
-	struct fuse_poll_out out;
-
-	if (client_take(c, &out, sizeof(out)))
-		c->a.value = out.revents;
+	if (client_take(c))
+		c->a.value = c->value;
 	client_finish(c, 0);
 }
 
 static void begin_on_file(struct client *c, const struct thin_request *q)
 {
-	const struct fuse_flush_in flush = { .fh = c->fh, .lock_owner = q->caller.lock_owner };
-	const struct fuse_getattr_in attr = { .getattr_flags = FUSE_GETATTR_FH, .fh = c->fh };
-	const struct fuse_lseek_in seek = { .fh = c->fh, .offset = c->q.pos, .whence = c->q.mode };
-	const struct fuse_poll_in poll = { .fh = c->fh,
-					   .kh = (uint32_t)c->caller.tid,
-					   .flags = c->q.flags & FUSE_POLL_SCHEDULE_NOTIFY };
+	const struct fs_args flush = { FS_FLUSH, .fh = c->fh, .owner = q->caller.lock_owner };
+	const struct fs_args seek = { FS_LSEEK, .fh = c->fh, .pos = c->q.pos, .mode = c->q.mode };
+	const struct fs_args poll = { FS_POLL, .fh = c->fh, .poll_key = (uint32_t)c->caller.tid,
+				      .flags = c->q.flags & FS_POLL_NOTIFY };
 
 	if (!c->fh)
 		client_finish(c, -EBADF);
 	else if (q->op == THIN_TRUNCATE)
 		thin_truncate(c);
 	else if (q->op == THIN_FLUSH)
-		ask(c, FUSE_FLUSH, &flush, sizeof(flush), on_done);
+		client_ask(c, flush, client_on_done);
 	else if (q->op == THIN_SEEK_END)
-		ask(c, FUSE_GETATTR, &attr, sizeof(attr), on_attr);
+		client_ask(c, (struct fs_args){ FS_GETATTR, .fh = c->fh }, path_finish_stat);
 	else if (q->op == THIN_POLL)
-		ask(c, FUSE_POLL, &poll, sizeof(poll), on_polled);
-	else if (seek.whence == SEEK_DATA || seek.whence == SEEK_HOLE)
-		ask(c, FUSE_LSEEK, &seek, sizeof(seek), on_sought);
+		client_ask(c, poll, on_value);
+	else if (seek.mode == SEEK_DATA || seek.mode == SEEK_HOLE)
+		client_ask(c, seek, on_value);
 	else
 		client_finish(c, -EINVAL);
 }
@@ -205,7 +165,7 @@ void thin_begin(struct client *c)
 	else if (client_op(c) == THIN_NOTE)
 		note(c);
 	else if (client_op(c) == THIN_STATFS)
-		client_ask(c, FUSE_STATFS, FUSE_ROOT_ID, NULL, 0, (struct word){ 0 }, on_statfs);
+		client_ask(c, (struct fs_args){ FS_STATFS, .node = NODE_ROOT }, client_on_done);
 	else
 		path_begin(c);
 }

@@ -253,10 +253,10 @@ void thin_state_respond(struct client *c, struct buf *frame)
 	struct buf state = { 0 };
 
 	if (c->node.id && !c->a.err) {
-		a.ino = c->node.ino;
-		a.link_cnt = c->node.link_cnt;
-		a.block_len = c->node.block_len;
-		a.block_cnt = c->node.block_cnt;
+		a.ino = c->node.attr.st_ino;
+		a.link_cnt = c->node.attr.st_nlink;
+		a.block_len = c->node.attr.st_blksize;
+		a.block_cnt = c->node.attr.st_blocks;
 	}
 	if (h)
 		describe(c, h, &a, &state);
@@ -298,7 +298,7 @@ int thin_state_check_open(struct client *c)
 		return 0;
 	/* Merely opening a transaction's `control` would fence its owner. */
 	if (state.len < HEADER_LEN || state.text[0] != VERSION || w.transaction ||
-	    c->q.flags & O_PATH || S_ISDIR(c->node.mode))
+	    c->q.flags & O_PATH || S_ISDIR(c->node.attr.st_mode))
 		return refuse_state(c, -EBADMSG);
 	if (memcmp(state.text + 2, id_of(w.topic), ID_LEN) != 0)
 		return refuse_state(c, -ESTALE);

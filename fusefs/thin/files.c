@@ -1,7 +1,7 @@
 /* The operations on open files. */
 #include "fusefs/thin/thin_impl.h"
 
-#include "fusefs/read/inode_size.h"
+#include "fusefs/kernel/inode_size.h"
 #include "lib/base/log.h"
 
 #include <linux/fuse.h>

@@ -1,7 +1,7 @@
 /* The operations on names and attributes. */
 #include "fusefs/thin/thin_impl.h"
 
-#include "fusefs/read/inode_size.h"
+#include "fusefs/kernel/inode_size.h"
 
 #define BLOCK_LEN 4096U
 

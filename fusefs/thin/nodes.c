@@ -4,7 +4,7 @@
  */
 #include "fusefs/thin/thin_impl.h"
 
-#include "fusefs/read/inode_size.h"
+#include "fusefs/kernel/inode_size.h"
 #include "lib/base/hash.h"
 
 #include <stdio.h>

@@ -10,7 +10,6 @@
 #include "lib/base/duration.h"
 
 #include <errno.h>
-#include <linux/fuse.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -35,12 +34,12 @@ bool transaction_file_find(struct where *w)
 /* Reads the session that a guest's OPEN continues from the previous coordinator, if any. */
 static bool get_session(const struct fs *fs, uint64_t *ret, uint64_t *ret_turn)
 {
-	size_t at = sizeof(struct fuse_in_header) + sizeof(struct fuse_open_in);
+	const struct word state = fs->request->in.data;
 
-	if (!fs_is_guest(fs) || fs->message->size < at + 16)
+	if (state.len < 16)
 		return false;
-	*ret = le64_load((const uint8_t *)fs->message->mem + at);
-	*ret_turn = le64_load((const uint8_t *)fs->message->mem + at + 8);
+	*ret = le64_load(state.text);
+	*ret_turn = le64_load(state.text + 8);
 	return *ret;
 }
 
@@ -80,9 +79,9 @@ static int wait_for_shard(void *ctx, struct completion *token)
 	return fs->transactions->wait(fs->transactions->ctx, guest_shard(fs), token);
 }
 
-static void transaction_file_redo(fuse_req_t req)
+static void transaction_file_redo(struct fs_req *req)
 {
-	fs_redo_after(req, wait_for_shard, fs_of(req));
+	fs_redo_after(req, wait_for_shard, req->fs);
 }
 
 static void transaction_file_close(struct fs *fs, struct handle *h)
@@ -252,7 +251,7 @@ static int end_tails(struct fs *fs, struct be_transaction *t, struct be_why *why
 	return 0;
 }
 
-static void reply(fuse_req_t req, const struct handle *h, size_t len, int r,
+static void reply(struct fs_req *req, const struct handle *h, size_t len, int r,
 		  const struct be_why *why)
 {
 	if (r == -EAGAIN)
@@ -262,14 +261,14 @@ static void reply(fuse_req_t req, const struct handle *h, size_t len, int r,
 	else if (r)
 		fs_refuse_handle(req, r, h, "%s", *why->text ? why->text : "refused");
 	else
-		fs_reply_write(req, len);
+		fs_reply_value(req, len);
 }
 
 /* If this commit is a replay from the previous process, replies with its outcome and returns
  * true. */
-static bool is_redone(fuse_req_t req, struct handle *h, size_t len)
+static bool is_redone(struct fs_req *req, struct handle *h, size_t len)
 {
-	struct fs *fs = fs_of(req);
+	struct fs *fs = req->fs;
 	const struct transaction_control *control = h->priv;
 	const struct transaction_file *f = &control->redone;
 	struct be_why why = {
@@ -297,9 +296,9 @@ static bool was_committed(struct fs *fs, const struct handle *h)
 	       fs->transactions->was_committed(fs->transactions->ctx, h->transaction, &c);
 }
 
-static void commit(fuse_req_t req, fuse_ino_t ino, struct handle *h, size_t len)
+static void commit(struct fs_req *req, uint64_t ino, struct handle *h, size_t len)
 {
-	struct fs *fs = fs_of(req);
+	struct fs *fs = req->fs;
 	struct be_why why = { 0 };
 	struct be_commit c;
 	struct parked *p;
@@ -309,7 +308,7 @@ static void commit(fuse_req_t req, fuse_ino_t ino, struct handle *h, size_t len)
 	if (is_redone(req, h, len))
 		return;
 	if (was_committed(fs, h)) {
-		fs_reply_write(req, len);
+		fs_reply_value(req, len);
 		return;
 	}
 	r = fs->transactions->check(fs->transactions->ctx, h->transaction, &why);
@@ -335,7 +334,7 @@ static void commit(fuse_req_t req, fuse_ino_t ino, struct handle *h, size_t len)
 }
 
 /* The session may have moved to a new coordinator, where its transaction is still open. */
-static void confirm_abort(struct fs *fs, fuse_req_t req, struct handle *h,
+static void confirm_abort(struct fs *fs, struct fs_req *req, struct handle *h,
 			  const struct file_write *wr)
 {
 	static const struct be_why unknown = { .text = "the coordinator cannot confirm the abort" };
@@ -352,7 +351,8 @@ static void confirm_abort(struct fs *fs, fuse_req_t req, struct handle *h,
 		fs_on_done(fs, &p->done, r, &unknown);
 }
 
-static void command(struct fs *fs, fuse_req_t req, struct handle *h, const struct file_write *wr)
+static void command(struct fs *fs, struct fs_req *req, struct handle *h,
+		    const struct file_write *wr)
 {
 	struct be_why why = { 0 };
 	struct be_caller caller;
@@ -459,7 +459,7 @@ static int resume_never(struct fs *fs, struct handle *h, const struct relay_file
 	return -ESTALE;
 }
 
-static void write_offsets(struct fs *fs, fuse_req_t req, struct handle *h,
+static void write_offsets(struct fs *fs, struct fs_req *req, struct handle *h,
 			  const struct file_write *wr)
 {
 	struct be_why why = { 0 };
@@ -480,7 +480,8 @@ static int open_data(struct fs *fs, struct handle *h, const struct where *w, str
 	return r ? r : produce_open(fs, h, w, c, why);
 }
 
-static void write_data(struct fs *fs, fuse_req_t req, struct handle *h, const struct file_write *wr)
+static void write_data(struct fs *fs, struct fs_req *req, struct handle *h,
+		       const struct file_write *wr)
 {
 	struct be_why why = { 0 };
 	int r = fs->transactions->check(fs->transactions->ctx, h->transaction, &why);

@@ -20,9 +20,9 @@
 /* Looks up a name in or under transactions/. Returns 0, -ENOENT, -ESTALE or another errno. */
 MUST_CHECK int transaction_look_up(struct fs *fs, const struct where *dir, const char *name,
 				   uint64_t *ret_id);
-void transaction_list(fuse_req_t req, struct listing *l, const struct where *w);
-void transaction_mkdir(fuse_req_t req, const char *name, mode_t mode);
-void transaction_rmdir(fuse_req_t req, const char *name);
+void transaction_list(struct fs_req *req, struct listing *l, const struct where *w);
+void transaction_mkdir(struct fs_req *req, const char *name, mode_t mode);
+void transaction_rmdir(struct fs_req *req, const char *name);
 
 /* transaction_file.c */
 /* Maps w->kind to the kind of the open file. Returns false if its session is no longer known. */

@@ -22,9 +22,9 @@ void transaction_guard_begin(struct fs *fs, struct handle *control)
 	control->rejected = 0;
 }
 
-bool transaction_guard_refuses(fuse_req_t req, const struct handle *h, struct word command)
+bool transaction_guard_refuses(struct fs_req *req, const struct handle *h, struct word command)
 {
-	struct fs *fs = fs_of(req);
+	struct fs *fs = req->fs;
 
 	if (!transaction_file_is_owner(h) || !mentions(command, "commit"))
 		return false;
@@ -32,7 +32,7 @@ bool transaction_guard_refuses(fuse_req_t req, const struct handle *h, struct wo
 	 */
 	if (h->transaction ? fs->transactions->check(fs->transactions->ctx, h->transaction,
 						     &(struct be_why){ 0 })
-			   : fs->is_repeated)
+			   : fs_is_repeated(fs))
 		return false;
 	if (h->rejected) {
 		fs_refuse_handle(req, -ECANCELED, h,

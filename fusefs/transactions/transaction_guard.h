@@ -16,6 +16,6 @@ void transaction_guard_reject(struct fs *fs, const struct handle *h, int err);
 /* A line was lost after its write had succeeded, which also fails it. Accepts any handle. */
 void transaction_guard_lose(struct fs *fs, const struct handle *h, int err);
 /* Returns true if the write is a commit, and has been failed. Accepts any handle. */
-bool transaction_guard_refuses(fuse_req_t req, const struct handle *h, struct word command);
+bool transaction_guard_refuses(struct fs_req *req, const struct handle *h, struct word command);
 
 #endif

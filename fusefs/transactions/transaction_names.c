@@ -86,9 +86,9 @@ int transaction_look_up(struct fs *fs, const struct where *dir, const char *name
 	}
 }
 
-void transaction_list(fuse_req_t req, struct listing *l, const struct where *w)
+void transaction_list(struct fs_req *req, struct listing *l, const struct where *w)
 {
-	const struct fs *fs = fs_of(req);
+	const struct fs *fs = req->fs;
 	uint32_t shard = guest_shard(fs);
 	struct be_transaction *t;
 
@@ -113,15 +113,14 @@ static bool is_replay(const struct fs *fs)
 static void finish_mkdir(struct fs *fs, struct parked *p, int err, const struct be_why *why)
 {
 	struct where w = { .kind = NODE_TRANSACTION };
-	struct fuse_entry_param e = { 0 };
+	struct stat st;
 
 	/* The ID may have been deleted again in the meantime. */
 	if (fs->transactions->find(fs->transactions->ctx, p->name, &w.transaction)) {
-		fuse_reply_err(p->req, ENOENT);
+		fs_reply_err(p->req, -ENOENT);
 	} else {
-		e.ino = node_dir_id(NODE_TRANSACTION, w.transaction->serial);
-		fs_attr(fs, &w, 0, &e.attr);
-		fuse_reply_entry(p->req, &e);
+		fs_attr(fs, &w, 0, &st);
+		fs_reply_entry(p->req, node_dir_id(NODE_TRANSACTION, w.transaction->serial), &st);
 	}
 	p->req = NULL;
 	unpark(fs, p);
@@ -129,7 +128,7 @@ static void finish_mkdir(struct fs *fs, struct parked *p, int err, const struct 
 
 static void finish_unchanged(struct fs *fs, struct parked *p, int err, const struct be_why *why)
 {
-	fuse_req_t req = p->req;
+	struct fs_req *req = p->req;
 
 	p->req = NULL;
 	fs_refuse(req, p->err, &(struct where){ .kind = NODE_TRANSACTIONS }, p->name, "%s",
@@ -142,9 +141,9 @@ static void finish_unchanged(struct fs *fs, struct parked *p, int err, const str
  * Replies with 0, -EEXIST or -ENOENT when the state of the ID is durable. These errors must wait
  * too, because a mount that has resent its request takes them as proof of its own change.
  */
-static void wait_durable(fuse_req_t req, const char *name, bool is_mkdir, int result)
+static void wait_durable(struct fs_req *req, const char *name, bool is_mkdir, int result)
 {
-	struct fs *fs = fs_of(req);
+	struct fs *fs = req->fs;
 	struct parked *p = park(fs, req, PARK_CHANGE, NULL);
 	struct completion *token;
 	int r;
@@ -161,16 +160,16 @@ static void wait_durable(fuse_req_t req, const char *name, bool is_mkdir, int re
 		fs_on_done(fs, token, r, NULL);
 }
 
-void transaction_mkdir(fuse_req_t req, const char *name, mode_t mode)
+void transaction_mkdir(struct fs_req *req, const char *name, mode_t mode)
 {
 	const struct where dir = { .kind = NODE_TRANSACTIONS };
-	struct fs *fs = fs_of(req);
+	struct fs *fs = req->fs;
 	struct be_why why = { 0 };
 	struct be_caller c;
 	int r;
 
 	if (remote_has_transactions(fs)) {
-		remote_mkdir(fs, req, name, mode);
+		remote_mkdir(req);
 		return;
 	}
 	fs_caller(req, &c);
@@ -179,24 +178,24 @@ void transaction_mkdir(fuse_req_t req, const char *name, mode_t mode)
 		fs_redo_after(req, fs->producers->begin, fs->producers->ctx);
 	else if (!r || (r == -EEXIST && is_replay(fs)))
 		wait_durable(req, name, true, 0);
-	else if (r == -EEXIST && fs_is_guest(fs))
+	else if (r == -EEXIST && fs_is_from(fs, FROM_GUEST))
 		wait_durable(req, name, true, r);
 	else
 		fs_refuse(req, r, &dir, name, "%s",
 			  *why.text ? why.text : "cannot create the transactional id");
 }
 
-void transaction_rmdir(fuse_req_t req, const char *name)
+void transaction_rmdir(struct fs_req *req, const char *name)
 {
 	const struct where dir = { .kind = NODE_TRANSACTIONS };
-	struct fs *fs = fs_of(req);
+	struct fs *fs = req->fs;
 	struct be_transaction *t;
 	struct be_why why = { 0 };
 	struct be_caller c;
 	int r;
 
 	if (remote_has_transactions(fs)) {
-		remote_rmdir(fs, req, NODE_TRANSACTIONS, name);
+		remote_rmdir(req, NODE_TRANSACTIONS);
 		return;
 	}
 	r = fs->transactions->find(fs->transactions->ctx, name, &t);
@@ -205,7 +204,7 @@ void transaction_rmdir(fuse_req_t req, const char *name)
 		r = fs->transactions->delete (fs->transactions->ctx, t, &c, &why);
 	else if (is_replay(fs))
 		r = 0;
-	if (!r || (r == -ENOENT && fs_is_guest(fs)))
+	if (!r || (r == -ENOENT && fs_is_from(fs, FROM_GUEST)))
 		wait_durable(req, name, false, r);
 	else
 		fs_refuse(req, r, &dir, name, "%s",

@@ -26,12 +26,12 @@ struct watch_stats {
 MUST_CHECK int watch_start(struct fs *fs, struct watch_notifier *notifier);
 /* This and the following functions do nothing without watch_start(). */
 void watch_stop(struct fs *fs);
-/* Wraps the operations of the kernel's session. Call it after permission_set_ops(). */
-void watch_set_ops(struct fs *fs, struct fuse_lowlevel_ops *ops);
+/* Replies to the request if it is one of the notifier's. */
+bool watch_serves(struct fs_req *req);
 /* Call with each message from the kernel, before it is processed. */
-void watch_on_request(struct fs *fs, const void *message);
+void watch_on_request(struct fs *fs, enum fs_op op, uint64_t nodeid, uint32_t tid);
 /* Call before the reply to a successful lookup. */
-void watch_on_lookup(fuse_req_t req, uint64_t nodeid, const struct where *w);
+void watch_on_lookup(struct fs_req *req, uint64_t nodeid, const struct where *w);
 void watch_on_forget(struct fs *fs, uint64_t nodeid, uint64_t lookup_cnt);
 /* The partition may have new records. */
 void watch_on_records(struct fs *fs, const struct be_partition *part);

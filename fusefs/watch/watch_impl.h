@@ -76,7 +76,6 @@ struct watched_topic {
 struct watches {
 	struct fs *fs;
 	struct watch_notifier *notifier;
-	struct fuse_lowlevel_ops inner; /* for every caller but the notifier */
 	struct watch_stats stats;
 
 	struct watch_table *table; /* in the relay, or own_table */

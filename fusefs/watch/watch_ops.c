@@ -8,18 +8,14 @@
  *
  * These requests need no permission and never wait.
  */
-#include "fusefs/read/inode_size.h"
+#include "fusefs/kernel/inode_size.h"
+#include "fusefs/ops.h"
 #include "fusefs/watch/watch_impl.h"
 #include "lib/record/key_path.h"
 
 #include <stdio.h>
 
 #define NAME_LEN 24
-
-static bool is_from_notifier(fuse_req_t req)
-{
-	return watch_is_notifier(fs_of(req)->watches, fuse_req_ctx(req)->pid);
-}
 
 static void name_of(const struct watch_target *target, char ret[NAME_LEN])
 {
@@ -42,9 +38,9 @@ static void name_of(const struct watch_target *target, char ret[NAME_LEN])
 }
 
 /* A node that the node table has lost can never be opened, so any attributes will do for it. */
-static void get_attr(fuse_req_t req, uint64_t nodeid, struct stat *ret)
+static void get_attr(struct fs_req *req, uint64_t nodeid, struct stat *ret)
 {
-	struct fs *fs = fs_of(req);
+	struct fs *fs = req->fs;
 	struct where w;
 
 	if (node_find(fs, nodeid, &w) && !where_is_gone(&w)) {
@@ -75,40 +71,36 @@ static uint64_t take_node(struct watches *all)
 	return all->current.nodeid;
 }
 
-static bool is_directory(struct fs *fs, fuse_ino_t parent, const char *name)
+static bool is_directory(const struct where *dir, const char *name)
+{
+	if (dir->kind == NODE_ROOT)
+		return !strcmp(name, "topics");
+	return dir->kind == NODE_TOPICS || dir->kind == NODE_KEYS ||
+	       (dir->key ? dir->key->is_partial : !strcmp(name, "keys"));
+}
+
+static void look_up(struct fs_req *req)
 {
 	struct where dir;
+	struct stat st;
+	uint64_t id;
 
-	if (parent == NODE_ROOT)
-		return !strcmp(name, "topics");
-	return node_find(fs, parent, &dir) &&
-	       (dir.kind == NODE_TOPICS || dir.kind == NODE_KEYS ||
-		(dir.key ? dir.key->is_partial : !strcmp(name, "keys")));
-}
-
-static void op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
-{
-	struct fs *fs = fs_of(req);
-	struct fuse_entry_param e = { 0 };
-
-	if (!is_from_notifier(req)) {
-		fs->watches->inner.lookup(req, parent, name);
-	} else if (is_directory(fs, parent, name)) {
-		fs->unchecked.lookup(req, parent, name);
-	} else {
-		e.ino = parent == NODE_ROOT ? WATCH_LINK_ID : take_node(fs->watches);
-		get_attr(req, e.ino, &e.attr);
-		fuse_reply_entry(req, &e);
+	if (node_find(req->fs, req->in.node, &dir) && is_directory(&dir, req->in.name)) {
+		op_lookup(req, &dir);
+		return;
 	}
+	id = req->in.node == NODE_ROOT ? WATCH_LINK_ID : take_node(req->fs->watches);
+	get_attr(req, id, &st);
+	fs_reply(req, &(struct fs_reply){ .value = id, .attr = &st });
 }
 
-static void op_readlink(fuse_req_t req, fuse_ino_t ino)
+static void read_link(struct fs_req *req)
 {
 	char name[NAME_LEN],
 		path[sizeof("topics//keys//") + TOPIC_NAME_MAX + KEY_PATH_MAX + NAME_LEN];
-	struct watches *all = fs_of(req)->watches;
+	struct watches *all = req->fs->watches;
 
-	while (is_from_notifier(req) && watch_next_event(all)) {
+	while (watch_next_event(all)) {
 		const struct be_topic *t = watch_live_topic(all, all->current.topic);
 		const struct key_dir *key = watch_key_of(all, &all->current);
 
@@ -119,49 +111,34 @@ static void op_readlink(fuse_req_t req, fuse_ino_t ino)
 		name_of(&all->current, name);
 		snprintf(path, sizeof(path), "topics/%s%s%s/%s", t->name, key ? "/keys/" : "",
 			 key ? key->path : "", name);
-		fuse_reply_readlink(req, path);
+		fs_reply_buf(req, path, strlen(path));
 		return;
 	}
-	fuse_reply_err(req, ENOENT);
+	fs_reply_err(req, -ENOENT);
 }
 
-static void reply_attr(fuse_req_t req, fuse_ino_t ino)
+bool watch_serves(struct fs_req *req)
 {
+	struct watches *all = req->fs->watches;
+	const enum fs_op op = req->in.op;
 	struct stat st;
 
-	get_attr(req, ino, &st);
-	fuse_reply_attr(req, &st, 0);
-}
-
-static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
-{
-	if (is_from_notifier(req))
-		reply_attr(req, ino);
-	else
-		fs_of(req)->watches->inner.getattr(req, ino, fi);
-}
-
-static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to_set,
-		       struct fuse_file_info *fi)
-{
-	struct watches *all = fs_of(req)->watches;
-
-	if (!is_from_notifier(req)) {
-		all->inner.setattr(req, ino, attr, to_set, fi);
-		return;
+	if (!all || req->transport->origin != FROM_KERNEL ||
+	    !watch_is_notifier(all, req->caller.pid))
+		return false;
+	if (op == FS_SETATTR) {
+		all->current.nodeid = 0;
+		all->stats.event_cnt++;
 	}
-	all->current.nodeid = 0;
-	all->stats.event_cnt++;
-	reply_attr(req, ino);
-}
-
-void watch_set_ops(struct fs *fs, struct fuse_lowlevel_ops *ops)
-{
-	if (!fs->watches)
-		return;
-	fs->watches->inner = *ops;
-	ops->lookup = op_lookup;
-	ops->readlink = op_readlink;
-	ops->getattr = op_getattr;
-	ops->setattr = op_setattr;
+	if (op == FS_LOOKUP) {
+		look_up(req);
+	} else if (op == FS_READLINK) {
+		read_link(req);
+	} else if (op == FS_GETATTR || op == FS_SETATTR) {
+		get_attr(req, req->in.node, &st);
+		fs_reply_attr(req, &st);
+	} else {
+		return false;
+	}
+	return true;
 }

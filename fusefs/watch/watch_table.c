@@ -9,7 +9,6 @@
 #include "fusefs/session.h"
 #include "fusefs/watch/watch_impl.h"
 
-#include <linux/fuse.h>
 #include <stdlib.h>
 
 /* A remote partition reports its new records for two seconds after each part_view(). */
@@ -199,15 +198,15 @@ static bool is_lister(struct watches *all, int32_t tid)
 	return false;
 }
 
-void watch_on_lookup(fuse_req_t req, uint64_t nodeid, const struct where *w)
+void watch_on_lookup(struct fs_req *req, uint64_t nodeid, const struct where *w)
 {
 	struct watch_target target = { .nodeid = nodeid, .partition = WATCH_DIRECTORY };
-	const struct fs *fs = fs_of(req);
+	const struct fs *fs = req->fs;
 	struct watches *all = fs->watches;
-	int32_t tid = fuse_req_ctx(req)->pid;
+	int32_t tid = req->caller.pid;
 	struct watch *watch;
 
-	if (!all || fs->asks != fs->se || watch_is_notifier(all, tid))
+	if (!all || !fs_is_from(fs, FROM_KERNEL) || watch_is_notifier(all, tid))
 		return;
 	if (w->kind == NODE_DATA && !w->node->view.has_at) {
 		target.partition = watch_partition_of(&w->node->view);
@@ -232,49 +231,48 @@ void watch_on_lookup(fuse_req_t req, uint64_t nodeid, const struct where *w)
 }
 
 /* All lookups of a directory share its node, so only the same thread's next request uses one. */
-static void on_directory_request(struct watches *all, struct watch *w, uint32_t opcode,
+static void on_directory_request(struct watches *all, struct watch *w, enum fs_op op,
 				 bool follows_lookup)
 {
-	if (opcode == FUSE_OPENDIR)
+	if (op == FS_OPENDIR)
 		w->entry->open_cnt++;
-	if (opcode == FUSE_RELEASEDIR && w->entry->open_cnt)
+	if (op == FS_RELEASEDIR && w->entry->open_cnt)
 		w->entry->open_cnt--;
 	/* ACCESS may come from chdir(), after which a watch on "." needs no lookup. */
-	if (opcode == FUSE_ACCESS)
+	if (op == FS_ACCESS)
 		w->entry->lookup_cnt = MAX(w->entry->lookup_cnt, (uint64_t)1);
 	else
 		subtract(all, w, follows_lookup);
 }
 
-void watch_on_request(struct fs *fs, const void *message)
+void watch_on_request(struct fs *fs, enum fs_op op, uint64_t nodeid, uint32_t tid)
 {
-	const struct fuse_in_header *in = message;
 	struct watches *all = fs->watches;
 	struct watch_thread *thread;
 	bool follows_lookup = false;
 	struct watch *w;
 
-	if (all && in->opcode == FUSE_OPENDIR)
-		all->listing_tid = (int32_t)in->pid;
-	if (!all || !all->stats.watch_cnt || in->opcode == FUSE_FORGET ||
-	    watch_is_notifier(all, (int32_t)in->pid))
+	if (all && op == FS_OPENDIR)
+		all->listing_tid = (int32_t)tid;
+	if (!all || !all->stats.watch_cnt || op == FS_FORGET ||
+	    watch_is_notifier(all, (int32_t)tid))
 		return;
-	thread = &all->threads[in->pid % WATCH_THREAD_CNT];
-	if (thread->tid == in->pid) {
-		follows_lookup = thread->nodeid == in->nodeid;
+	thread = &all->threads[tid % WATCH_THREAD_CNT];
+	if (thread->tid == tid) {
+		follows_lookup = thread->nodeid == nodeid;
 		thread->nodeid = 0;
 	}
-	w = watch_find(all, in->nodeid);
+	w = watch_find(all, nodeid);
 	/* The kernel's own permission check of inotify_add_watch() sends a GETATTR. */
-	if (!w || (in->opcode == FUSE_GETATTR && fs->kernel_checks))
+	if (!w || (op == FS_GETATTR && fs->kernel_checks))
 		return;
 	/* There are too many keys to follow each one whose lookup cannot be matched to a thread. */
-	if (w->is_unmatched && in->opcode == FUSE_LOOKUP) {
+	if (w->is_unmatched && op == FS_LOOKUP) {
 		w->is_unmatched = false;
 		follows_lookup = true;
 	}
 	if (w->entry->target.partition == WATCH_DIRECTORY)
-		on_directory_request(all, w, in->opcode, follows_lookup);
+		on_directory_request(all, w, op, follows_lookup);
 	else
 		drop(all, w);
 }
@@ -282,7 +280,7 @@ void watch_on_request(struct fs *fs, const void *message)
 void watch_on_forget(struct fs *fs, uint64_t nodeid, uint64_t lookup_cnt)
 {
 	struct watch *w =
-		fs->watches && fs->asks == fs->se ? watch_find(fs->watches, nodeid) : NULL;
+		fs->watches && fs_is_from(fs, FROM_KERNEL) ? watch_find(fs->watches, nodeid) : NULL;
 
 	if (!w)
 		return;

@@ -46,18 +46,18 @@ static void release_file(struct fs *fs, struct handle *h)
 	free(f);
 }
 
-static void read_file(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
-		      unsigned flags)
+static void read_file(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
+		      uint64_t off, unsigned flags)
 {
 	const struct access_handle *f = h->priv;
 	size_t len = off < f->text.len ? MIN(f->text.len - off, size) : 0;
 
-	fuse_reply_buf(req, len ? (char *)f->text.data + off : NULL, len);
+	fs_reply_buf(req, len ? f->text.data + off : NULL, len);
 }
 
 static void finish_write(struct fs *fs, struct parked *p, int err, const struct be_why *why)
 {
-	fs_reply_write(p->req, p->size);
+	fs_reply_value(p->req, p->size);
 	p->req = NULL;
 	unpark(fs, p);
 }
@@ -79,7 +79,8 @@ static void put_data(struct access_handle *f, const char *data, size_t len)
 	f->lines.len = pos;
 }
 
-static void write_file(struct fs *fs, fuse_req_t req, struct handle *h, const struct file_write *wr)
+static void write_file(struct fs *fs, struct fs_req *req, struct handle *h,
+		       const struct file_write *wr)
 {
 	struct access_handle *f = h->priv;
 	struct be_why why = { 0 };
@@ -90,7 +91,7 @@ static void write_file(struct fs *fs, fuse_req_t req, struct handle *h, const st
 	put_data(f, wr->data, wr->len);
 	text = (struct word){ (char *)f->lines.data, f->lines.len };
 	if (f->lines.err) {
-		fs_reply_err(req, ENOMEM);
+		fs_reply_err(req, -ENOMEM);
 		return;
 	}
 	p = park(fs, req, PARK_CHANGE, NULL);

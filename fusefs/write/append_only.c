@@ -36,12 +36,12 @@ static int check_partition(struct be_partition *p, const struct key_dir *key)
 }
 
 /* Returns the same as check_partition(). */
-static int check_empty(fuse_req_t req, const struct where *w)
+static int check_empty(struct fs_req *req, const struct where *w)
 {
 	int result = 0;
 
 	if (node_is_access(w->kind))
-		return text_len(fs_of(req), w, fuse_req_ctx(req)->uid) ? -ENOTEMPTY : 0;
+		return text_len(req->fs, w, req->caller.uid) ? -ENOTEMPTY : 0;
 	if (w->key)
 		return check_partition(key_dir_part(w->key, w->topic), w->key);
 	if (w->node->view.what == VIEW_PARTITION)
@@ -65,9 +65,9 @@ static const char *remedy(const struct where *w)
 			"records";
 }
 
-static bool stops_rewrite(fuse_req_t req, const struct where *w)
+static bool stops_rewrite(struct fs_req *req, const struct where *w)
 {
-	struct fs *fs = fs_of(req);
+	struct fs *fs = req->fs;
 	bool could_block;
 	int err;
 
@@ -104,10 +104,10 @@ static bool is_gateway(const struct streams *streams, int32_t tgid)
  * often runs for longer than the upgrade takes, and is recognized by its connection for reports.
  * A thin mount that reopens a file has passed the check before.
  */
-static bool may_omit_append(fuse_req_t req)
+static bool may_omit_append(struct fs_req *req)
 {
-	const struct fs *fs = fs_of(req);
-	const int32_t tid = fuse_req_ctx(req)->pid;
+	const struct fs *fs = req->fs;
+	const int32_t tid = req->caller.pid;
 	const struct thin_request *thin = caller_thin_mount(tid);
 
 	if (!fs->topics->requires_append(fs->topics->ctx))
@@ -117,7 +117,7 @@ static bool may_omit_append(fuse_req_t req)
 	return !fs_is_kernels(req) || is_gateway(fs->be.streams, session_tgid(tid));
 }
 
-bool append_only_stops_open(fuse_req_t req, const struct where *w, struct handle *h, int flags)
+bool append_only_stops_open(struct fs_req *req, const struct where *w, struct handle *h, int flags)
 {
 	const bool overwrites = !h->can_read && !(flags & O_APPEND);
 
@@ -137,8 +137,8 @@ bool append_only_stops_open(fuse_req_t req, const struct where *w, struct handle
 	return stops_rewrite(req, w);
 }
 
-bool append_only_stops_truncate(fuse_req_t req, const struct where *w, struct handle *h, off_t size,
-				off_t current_size)
+bool append_only_stops_truncate(struct fs_req *req, const struct where *w, struct handle *h,
+				off_t size, off_t current_size)
 {
 	const bool is_log = node_appends(w->kind) || w->kind == NODE_PRODUCER;
 	const bool was_empty = h && h->rewrite == REWRITE_EMPTY;
@@ -160,7 +160,7 @@ bool append_only_stops_truncate(fuse_req_t req, const struct where *w, struct ha
 	return false;
 }
 
-void append_only_refuse_write(fuse_req_t req, const struct handle *h)
+void append_only_refuse_write(struct fs_req *req, const struct handle *h)
 {
 	if (h->rewrite == REWRITE_REFUSED)
 		fs_refuse_handle(

@@ -17,9 +17,9 @@
 
 /* These two return true if the request has failed or will be retried. h is the open file, which is
  * NULL for truncate(). */
-bool append_only_stops_open(fuse_req_t req, const struct where *w, struct handle *h, int flags);
-bool append_only_stops_truncate(fuse_req_t req, const struct where *w, struct handle *h, off_t size,
-				off_t current_size);
+bool append_only_stops_open(struct fs_req *req, const struct where *w, struct handle *h, int flags);
+bool append_only_stops_truncate(struct fs_req *req, const struct where *w, struct handle *h,
+				off_t size, off_t current_size);
 
 /* Notes a write at this position. If it returns false, call append_only_refuse_write(). */
 static inline bool append_only_takes_write(struct handle *h, uint64_t pos, size_t len, int flags)
@@ -36,6 +36,6 @@ static inline bool append_only_takes_write(struct handle *h, uint64_t pos, size_
 	return true;
 }
 
-void append_only_refuse_write(fuse_req_t req, const struct handle *h);
+void append_only_refuse_write(struct fs_req *req, const struct handle *h);
 
 #endif

@@ -2,8 +2,6 @@
 
 #include "fusefs/write/closer.h"
 
-#include <linux/fuse.h>
-
 static uint64_t bit_of(const struct be_partition *p)
 {
 	return (uint64_t)1 << p->number % 64;
@@ -47,14 +45,12 @@ void close_sync_resume(struct handle *h, const struct be_caller *c)
 				       .parts = UINT64_MAX };
 }
 
-bool close_sync_is_due(fuse_req_t req, struct handle *h)
+bool close_sync_is_due(struct fs_req *req, struct handle *h)
 {
-	const struct fuse_in_header *head = fs_of(req)->message->mem;
-	const struct fuse_flush_in *in = (const void *)(head + 1);
 	struct written *w = &h->written;
-	const unsigned i = find_owner(w, in->lock_owner);
+	const unsigned i = find_owner(w, req->in.owner);
 	const bool has_written = i < w->owner_cnt || w->has_more_owners || w->opener < 0 ||
-				 (w->opener && w->opener == session_tgid(fuse_req_ctx(req)->pid));
+				 (w->opener && w->opener == session_tgid(req->caller.pid));
 
 	if (i < w->owner_cnt)
 		w->owners[i] = w->owners[--w->owner_cnt];

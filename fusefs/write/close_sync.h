@@ -13,7 +13,7 @@ void close_sync_note_part(struct handle *h, const struct be_partition *p);
 /* Call for a file that the previous broker process has written to. `c` is its opener. */
 void close_sync_resume(struct handle *h, const struct be_caller *c);
 /* Whether the FLUSH that is being handled waits for the sync of the closer's writes. */
-bool close_sync_is_due(fuse_req_t req, struct handle *h);
+bool close_sync_is_due(struct fs_req *req, struct handle *h);
 /* Whether a close waits for this partition. */
 bool close_sync_awaits(const struct handle *h, const struct be_partition *p);
 /* Whether the partition has had an election that may have lost a write to this file. */

@@ -16,10 +16,10 @@ struct closer {
 
 /* `writer` is the process that wrote the last piece of the line, or 0 if it is hidden. has_owner
  * says that the FLUSH has the lock owner of that piece. `ino` is as for session_close_kind(). */
-static inline struct closer closer_of(fuse_req_t req, const struct handle *h, int32_t writer,
+static inline struct closer closer_of(struct fs_req *req, const struct handle *h, int32_t writer,
 				      bool has_owner, uint64_t ino)
 {
-	const int32_t tid = fuse_req_ctx(req)->pid, tgid = session_tgid(tid);
+	const int32_t tid = req->caller.pid, tgid = session_tgid(tid);
 	struct closer c = { .is_writer = has_owner || (tgid && tgid == writer),
 			    .is_opener = tgid && tgid == h->opener,
 			    .how = SESSION_CLOSE_UNKNOWN };

@@ -9,12 +9,12 @@
 static void finish_unique(struct fs *fs, struct parked *p, int err, const struct be_why *why)
 {
 	text_reply_unique(fs, slots_find(&fs->files, p->reply_fh), why->unique);
-	fs_reply_write(p->req, p->size);
+	fs_reply_value(p->req, p->size);
 	p->req = NULL;
 	unpark(fs, p);
 }
 
-static void write_control(struct fs *fs, fuse_req_t req, struct handle *h,
+static void write_control(struct fs *fs, struct fs_req *req, struct handle *h,
 			  const struct file_write *wr)
 {
 	struct be_why why = { 0 };

@@ -2,7 +2,7 @@
  * Held lines; see held_line.h.
  *
  * A request that completes a line passes the joined text to ops_write(), even if it is not a WRITE.
- * Its reply comes back through fs_reply_write() or fs_reply_err(), which translate it. The state
+ * Its reply comes back through the interceptor (request.h), which translates it. The state
  * changes only then, so a retry or the next broker process builds the same text again.
  */
 #include "fusefs/write/held_line.h"
@@ -17,7 +17,6 @@
 #include "lib/base/log.h"
 
 #include <fcntl.h>
-#include <linux/fuse.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -37,13 +36,9 @@ struct held_line {
 
 	/* The request in flight. `unique` is 0 if there is none. */
 	uint64_t unique;
-	uint32_t opcode;
+	enum fs_op op;
 	struct held_state next; /* the state after its success */
 	struct buf rest;	/* the end of its data, which is then held */
-	struct read_message {
-		struct fuse_in_header head;
-		struct fuse_read_in body; /* that of POLL is shorter */
-	} read;
 	size_t len;
 	uint64_t hash;
 	bool continues;	 /* it continues `text` */
@@ -82,14 +77,12 @@ static enum line_syntax syntax_of(const struct handle *h)
 }
 
 /* Other mounts and the clients of the socket send whole requests, except for thin mounts. */
-static bool can_write_pieces(fuse_req_t req)
+static bool can_write_pieces(struct fs_req *req)
 {
-	const struct fs *fs = fs_of(req);
-
-	return fs->asks == fs->se || caller_thin_mount(fuse_req_ctx(req)->pid);
+	return req->transport->origin == FROM_KERNEL || caller_thin_mount(req->caller.pid);
 }
 
-static bool can_hold(fuse_req_t req, const struct handle *h)
+static bool can_hold(struct fs_req *req, const struct handle *h)
 {
 	return h->can_write && syntax_of(h) != LINE_NONE && can_write_pieces(req);
 }
@@ -102,11 +95,6 @@ static bool has_line(const struct held_line *l)
 static struct word text_of(const struct buf *b)
 {
 	return (struct word){ (const char *)b->data, b->len };
-}
-
-static const struct fuse_in_header *header_of(const struct fs *fs)
-{
-	return fs->message->mem;
 }
 
 static struct held_line *line_of(const struct handle *h)
@@ -192,10 +180,10 @@ static void save(struct held_line *l)
 		relay_held_put(l->fs, l->h, &l->saved, &l->text);
 }
 
-void held_line_open(fuse_req_t req, struct handle *h)
+void held_line_open(struct fs_req *req, struct handle *h)
 {
 	if (can_hold(req, h))
-		h->opener = handle_tgid(h, fuse_req_ctx(req)->pid);
+		h->opener = handle_tgid(h, req->caller.pid);
 }
 
 int held_line_resume(struct fs *fs, struct handle *h)
@@ -269,11 +257,12 @@ void held_line_discard(struct fs *fs, struct handle *h, const char *cause)
 
 /* ---- Replies ---- */
 
-static void track(struct held_line *l, fuse_req_t req)
+static void track(struct held_line *l, struct fs_req *req)
 {
-	l->unique = header_of(l->fs)->unique;
-	l->opcode = header_of(l->fs)->opcode;
-	fs_intercept(req, l->h);
+	l->unique = req->in.id;
+	l->op = req->in.op;
+	l->interceptor.req = req;
+	req->is_intercepted = true;
 }
 
 static void end_write(struct held_line *l, int err)
@@ -293,34 +282,28 @@ static void end_write(struct held_line *l, int err)
 					.is_torn = l->rest.len || buf_err(&l->rest) };
 }
 
-static void reply(fuse_req_t req, int err, bool is_write, size_t len)
+static void reply(struct fs_req *req, int err)
 {
-	if (!err && is_write)
-		fuse_reply_write(req, len);
-	else
-		fuse_reply_err(req, -err);
+	fs_reply(req, &(struct fs_reply){ .err = err, .value = req->in.data.len });
 }
 
 /* The line has taken effect, so the READ or POLL starts again. */
-static void restart_read(struct held_line *l, fuse_req_t req)
+static void restart_read(struct fs_req *req)
 {
-	struct read_message read = l->read;
-
-	if (fuse_req_interrupted(req)) {
-		fuse_reply_err(req, EINTR);
-		return;
-	}
-	fuse_reply_none(req);
-	fs_process(l->fs, l->h->is_thin ? l->fs->socket_se : l->fs->se, &read, read.head.len);
+	req->attempts = (struct fs_attempts){ 0 };
+	if (req->is_interrupted)
+		fs_reply_err(req, -EINTR);
+	else
+		fs_req_run(req);
 }
 
 static void finish(struct held_line *l, int err)
 {
-	fuse_req_t req = l->interceptor.req;
+	struct fs_req *req = l->interceptor.req;
 
-	if (l->opcode == FUSE_WRITE) {
+	if (l->op == FS_WRITE) {
 		end_write(l, err);
-	} else if (err != -EINTR || l->opcode == FUSE_FLUSH) {
+	} else if (err != -EINTR || l->op == FS_FLUSH) {
 		clear_text(l);
 		l->state = (struct held_state){ .lacks_newline = !err };
 		if (err)
@@ -330,28 +313,29 @@ static void finish(struct held_line *l, int err)
 	l->state.err = err;
 	l->unique = 0;
 	l->interceptor.req = NULL;
+	req->is_intercepted = false;
 	save(l);
 	/* The caller still uses the handle. */
-	if (l->opcode == FUSE_RELEASE)
+	if (l->op == FS_RELEASE)
 		timer_arm(l->fs->be.timers, &l->release, 0);
-	if (!err && (l->opcode == FUSE_READ || l->opcode == FUSE_POLL))
-		restart_read(l, req);
+	if (!err && (l->op == FS_READ || l->op == FS_POLL))
+		restart_read(req);
 	else
-		reply(req, err, l->opcode == FUSE_WRITE, l->len);
+		reply(req, err);
 }
 
 /* Replies if the previous process has finished this request. */
-static bool repeat_reply(const struct held_line *l, fuse_req_t req, size_t len)
+static bool repeat_reply(const struct held_line *l, struct fs_req *req)
 {
-	if (!l || l->state.unique != header_of(l->fs)->unique)
+	if (!l || l->state.unique != req->in.id)
 		return false;
-	reply(req, l->state.err, header_of(l->fs)->opcode == FUSE_WRITE, len);
+	reply(req, l->state.err);
 	return true;
 }
 
-static bool is_busy(const struct held_line *l)
+static bool is_busy(const struct held_line *l, const struct fs_req *req)
 {
-	return l->unique && l->unique != header_of(l->fs)->unique;
+	return l->unique && l->unique != req->in.id;
 }
 
 /* ---- Writing ---- */
@@ -376,11 +360,11 @@ static size_t len_to_hold(enum line_syntax syntax, struct word data, bool is_in_
 }
 
 /* Returns true if it has failed the write. */
-static bool refuse_write(struct held_line *l, fuse_req_t req, struct word data)
+static bool refuse_write(struct held_line *l, struct fs_req *req, struct word data)
 {
 	enum line_syntax syntax = syntax_of(l->h);
 
-	if (is_busy(l)) {
+	if (is_busy(l, req)) {
 		fs_refuse_handle(req, -EBUSY, l->h,
 				 "another write to this file is still in flight");
 		return true;
@@ -429,7 +413,7 @@ static bool is_late_newline(const struct held_line *l, struct word data)
 /* Whether a thin mount repeats what its last broker held. That may look like a whole command. */
 static bool was_held(const struct held_line *l)
 {
-	const struct thin_request *q = caller_thin_mount((int32_t)header_of(l->fs)->pid);
+	const struct thin_request *q = caller_thin_mount(l->interceptor.req->caller.pid);
 
 	return q && q->hints & THIN_WAS_HELD;
 }
@@ -461,7 +445,7 @@ static void split_write(struct held_line *l, struct file_write wr)
 	    rest_len + (l->continues && !l->submits ? l->text.len : 0) > max)
 		fs_refuse_handle(l->interceptor.req, -EMSGSIZE, l->h,
 				 "the line is too long: the limit is %zu bytes", max);
-	else if (rest_len && !l->fs->redo_cnt &&
+	else if (rest_len && !l->interceptor.req->attempts.cnt &&
 		 file_memory_refuses(l->fs, l->h->uid, data.len < KIB))
 		fs_refuse_handle(l->interceptor.req, -ENOMEM, l->h, FILE_MEMORY_TEXT);
 	else if (buf_err(&l->rest) || buf_reserve(&l->text, rest_len))
@@ -481,11 +465,11 @@ static bool is_gateway_reassign(const struct handle *h, const struct file_write 
 	       line_is_reassignment((struct word){ wr->data, wr->len });
 }
 
-bool held_line_write(fuse_req_t req, struct handle *h, const struct file_write *wr, uint64_t owner)
+bool held_line_write(struct fs_req *req, struct handle *h, const struct file_write *wr)
 {
-	const struct fuse_ctx *ctx = fuse_req_ctx(req);
+	const struct fs_who *who = &req->caller;
 	struct word data = { wr->data, wr->len };
-	struct fs *fs = fs_of(req);
+	struct fs *fs = req->fs;
 	struct held_line *l;
 
 	if (!can_hold(req, h) || !wr->len || is_gateway_reassign(h, wr) ||
@@ -498,11 +482,11 @@ bool held_line_write(fuse_req_t req, struct handle *h, const struct file_write *
 	l = get_line(fs, h);
 	if (!l) {
 		fs_refuse_handle(req, -ENOMEM, h, "out of memory for an incomplete line");
-	} else if (!repeat_reply(l, req, wr->len) && !refuse_write(l, req, data)) {
+	} else if (!repeat_reply(l, req) && !refuse_write(l, req, data)) {
 		l->next = (struct held_state){
-			.writer = { ctx->uid, ctx->gid, caller_thread(ctx->pid),
-				    handle_tgid(h, ctx->pid) },
-			.owner = owner,
+			.writer = { who->uid, who->gid, caller_thread(who->pid),
+				    handle_tgid(h, who->pid) },
+			.owner = req->in.owner,
 			.ino = wr->ino,
 		};
 		track(l, req);
@@ -513,29 +497,28 @@ bool held_line_write(fuse_req_t req, struct handle *h, const struct file_write *
 
 /* ---- Other requests that end a line ---- */
 
-static void apply(struct held_line *l, fuse_req_t req, int flags)
+static void apply(struct held_line *l, struct fs_req *req, int flags)
 {
-	struct fuse_ctx *ctx = fs_context(req);
+	struct fs_who *who = &req->caller;
 
 	/* The line has its writer's permissions. RELEASE has no caller, and would pass for root. */
-	if (!l->h->is_thin &&
-	    (header_of(l->fs)->opcode == FUSE_RELEASE || ctx->uid != l->state.writer.uid))
-		ctx->pid = l->state.writer.tgid;
-	ctx->uid = l->state.writer.uid;
-	ctx->gid = l->state.writer.gid;
+	if (!l->h->is_thin && (req->in.op == FS_RELEASE || who->uid != l->state.writer.uid))
+		who->pid = l->state.writer.tgid;
+	who->uid = l->state.writer.uid;
+	who->gid = l->state.writer.gid;
 	track(l, req);
 	l->continues = true;
 	submit(l, (struct file_write){ .ino = l->state.ino, .data = "", .flags = flags }, false);
 }
 
-bool held_line_read(fuse_req_t req, struct handle *h)
+bool held_line_read(struct fs_req *req, struct handle *h)
 {
 	struct held_line *l = line_of(h);
 
-	if (!has_line(l) || is_busy(l))
+	if (!has_line(l) || is_busy(l, req))
 		return false;
 	/* The reader would take the old text for the result of its command. */
-	if (syntax_of(h) == LINE_COMMAND && header_of(l->fs)->opcode == FUSE_READ) {
+	if (syntax_of(h) == LINE_COMMAND && req->in.op == FS_READ) {
 		fs_refuse_handle(req, -EINVAL, h,
 				 "the last command has not taken effect: end it with a newline");
 		return true;
@@ -543,20 +526,20 @@ bool held_line_read(fuse_req_t req, struct handle *h)
 	if (syntax_of(h) != LINE_OPTIONS)
 		return false;
 	/* One thread may keep reading while another one changes the options. */
-	if (!l->unique && h->last_reader &&
-	    caller_thread(fuse_req_ctx(req)->pid) != l->state.writer.tid)
+	if (!l->unique && h->last_reader && caller_thread(req->caller.pid) != l->state.writer.tid)
 		return false;
-	memcpy(&l->read, header_of(l->fs), MIN(l->fs->message->size, sizeof(l->read)));
-	l->read.head.len = (uint32_t)MIN(l->fs->message->size, sizeof(l->read));
-	apply(l, req, 0);
+	if (fs_req_keep(req))
+		fs_reply_err(req, -ENOMEM);
+	else
+		apply(l, req, 0);
 	return true;
 }
 
-bool held_line_fsync(fuse_req_t req, struct handle *h)
+bool held_line_fsync(struct fs_req *req, struct handle *h)
 {
-	if (repeat_reply(line_of(h), req, 0))
+	if (repeat_reply(line_of(h), req))
 		return true;
-	if (!has_line(line_of(h)) || is_busy(line_of(h)))
+	if (!has_line(line_of(h)) || is_busy(line_of(h), req))
 		return false;
 	apply(line_of(h), req, O_SYNC);
 	return true;
@@ -575,25 +558,25 @@ static uint64_t inode_of(const struct held_line *l)
 
 /* FLUSH comes for every descriptor, including those that a shell duplicates for one command. If it
  * may not be the last one, the line waits for RELEASE, which cannot return an error. */
-bool held_line_flush(fuse_req_t req, struct handle *h, uint64_t owner)
+bool held_line_flush(struct fs_req *req, struct handle *h)
 {
 	struct held_line *l = line_of(h);
 	struct closer c;
 
-	if (repeat_reply(l, req, 0))
+	if (repeat_reply(l, req))
 		return true;
 	/* The shutdown has discarded the line. */
 	if (l && l->fs->ends && l->state.is_torn) {
-		fuse_reply_err(req, ENOTCONN);
+		fs_reply_err(req, -ENOTCONN);
 		return true;
 	}
-	if (!has_line(l) || is_busy(l))
+	if (!has_line(l) || is_busy(l, req))
 		return false;
 	if (l->unique) {
 		apply(l, req, 0); /* a retry */
 		return true;
 	}
-	c = closer_of(req, h, l->state.writer.tgid, owner == l->state.owner, inode_of(l));
+	c = closer_of(req, h, l->state.writer.tgid, req->in.owner == l->state.owner, inode_of(l));
 	if (!c.is_writer && !c.is_opener)
 		return false;
 	if (c.how == SESSION_CLOSE_KILLED && c.is_writer) {
@@ -615,13 +598,13 @@ bool held_line_flush(fuse_req_t req, struct handle *h, uint64_t owner)
 	return true;
 }
 
-bool held_line_release(fuse_req_t req, struct handle *h)
+bool held_line_release(struct fs_req *req, struct handle *h)
 {
 	struct held_line *l = line_of(h);
 
 	if (!has_line(l))
 		return false;
-	if (l->state.needs_newline || is_busy(l)) {
+	if (l->state.needs_newline || is_busy(l, req)) {
 		held_line_discard(l->fs, h, "it may be incomplete");
 		return false;
 	}
@@ -646,14 +629,14 @@ static int wait_for_release(void *ctx, struct completion *token)
 	return -EINPROGRESS;
 }
 
-bool held_line_delays(fuse_req_t req)
+bool held_line_delays(struct fs_req *req)
 {
-	struct fs *fs = fs_of(req);
+	struct fs *fs = req->fs;
 
 	LIST_FOREACH(pos, &fs->held_lines) {
 		const struct held_line *l = LIST_ENTRY(pos, struct held_line, link);
 
-		if (l->is_awaited && l->state.writer.uid == fuse_req_ctx(req)->uid &&
+		if (l->is_awaited && l->state.writer.uid == req->caller.uid &&
 		    can_write_pieces(req)) {
 			fs_redo_after(req, wait_for_release, &fs->released.waits);
 			return true;

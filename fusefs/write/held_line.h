@@ -26,19 +26,19 @@ struct held_state {
 };
 
 /* Call before the relay saves the file. */
-void held_line_open(fuse_req_t req, struct handle *h);
+void held_line_open(struct fs_req *req, struct handle *h);
 /* Fails if the previous process held a line that cannot be restored. */
 MUST_CHECK int held_line_resume(struct fs *fs, struct handle *h);
 
 /* These return true if they have taken the request. */
-bool held_line_write(fuse_req_t req, struct handle *h, const struct file_write *wr, uint64_t owner);
-bool held_line_read(fuse_req_t req, struct handle *h); /* also for POLL */
-bool held_line_fsync(fuse_req_t req, struct handle *h);
-bool held_line_flush(fuse_req_t req, struct handle *h, uint64_t owner);
-bool held_line_release(fuse_req_t req, struct handle *h);
+bool held_line_write(struct fs_req *req, struct handle *h, const struct file_write *wr);
+bool held_line_read(struct fs_req *req, struct handle *h); /* also for POLL */
+bool held_line_fsync(struct fs_req *req, struct handle *h);
+bool held_line_flush(struct fs_req *req, struct handle *h);
+bool held_line_release(struct fs_req *req, struct handle *h);
 /* For a LOOKUP. close() does not wait for RELEASE, so the user's next lookups wait for a command
  * that a RELEASE has applied. Returns true if the request will be retried. */
-bool held_line_delays(fuse_req_t req);
+bool held_line_delays(struct fs_req *req);
 
 /* The bytes that the file holds. */
 size_t held_line_len(const struct handle *h);

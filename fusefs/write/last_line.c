@@ -9,7 +9,6 @@
 #include "fusefs/write/produce.h"
 #include "lib/base/log.h"
 
-#include <linux/fuse.h>
 #include <stdio.h>
 
 #define DISCARDED_TEXT "an incomplete record (%zu bytes) is discarded, because %s"
@@ -26,9 +25,9 @@ static bool has_line(const struct handle *h)
 	return h->ops->produces ? producer_of(h)->tail.len : h->marks.is_forwarded;
 }
 
-void last_line_open(fuse_req_t req, struct handle *h)
+void last_line_open(struct fs_req *req, struct handle *h)
 {
-	const int32_t tid = fuse_req_ctx(req)->pid;
+	const int32_t tid = req->caller.pid;
 
 	/* Only /proc knows the process of another thread than the main one. That lookup would slow
 	 * down every open, so it waits until there is an unterminated line. */
@@ -36,7 +35,7 @@ void last_line_open(fuse_req_t req, struct handle *h)
 		h->opener = tid > 0 && !session_is_thread_of(tid, tid) ? tid : handle_tgid(h, tid);
 }
 
-void last_line_write(fuse_req_t req, struct handle *h, const struct file_write *wr)
+void last_line_write(struct fs_req *req, struct handle *h, const struct file_write *wr)
 {
 	struct write_marks *m = &h->marks;
 	bool is_same_line;
@@ -51,7 +50,7 @@ void last_line_write(fuse_req_t req, struct handle *h, const struct file_write *
 		return;
 	}
 	/* The other mount watches the processes of a guest. */
-	writer = h->is_guests ? 0 : handle_tgid(h, fuse_req_ctx(req)->pid);
+	writer = h->is_guests ? 0 : handle_tgid(h, req->caller.pid);
 	if (!m->writer && writer && !h->is_thin)
 		h->opener = h->opener == h->tid ? writer : session_tgid(h->opener);
 	is_same_line = has_line(h) && !memchr(wr->data, '\n', wr->len);
@@ -88,9 +87,9 @@ void last_line_discard(struct fs *fs, struct handle *h, const char *cause)
 	fs_note(fs, -ECONNABORTED, &(struct be_caller){ .uid = h->uid }, h, text);
 }
 
-bool last_line_flush(fuse_req_t req, struct handle *h)
+bool last_line_flush(struct fs_req *req, struct handle *h)
 {
-	struct fs *fs = fs_of(req);
+	struct fs *fs = req->fs;
 	struct closer c;
 
 	if (!takes_lines(h) || !has_line(h))
@@ -106,16 +105,15 @@ bool last_line_flush(fuse_req_t req, struct handle *h)
 	relay_put_marks(fs, h);
 	if (!h->marks.is_doubtful && !h->marks.is_unhandled)
 		return false;
-	fuse_reply_err(req, ECONNABORTED);
+	fs_reply_err(req, -ECONNABORTED);
 	return true;
 }
 
-void last_line_release(struct fs *fs, struct handle *h)
+void last_line_release(struct fs_req *req, struct handle *h)
 {
-	const struct fuse_in_header *head = fs->message->mem;
-	const struct fuse_release_in *in = (const void *)(head + 1);
+	struct fs *fs = req->fs;
 
-	if (h->is_guests && in->release_flags & LAST_LINE_RELEASE_CUT)
+	if (h->is_guests && req->in.flags & FS_RELEASE_CUT)
 		last_line_discard(fs, h, "its writer was killed, or its mount was lost");
 	else if (h->marks.is_unhandled)
 		last_line_discard(fs, h, "the write that continued it has failed");

@@ -11,17 +11,14 @@
 
 #include "fusefs/file_ops.h"
 
-/* In the release_flags of a forwarded RELEASE: the writer has not finished its last line. */
-#define LAST_LINE_RELEASE_CUT (1U << 30)
-
 /* Call before the relay saves the file. These functions accept any handle. */
-void last_line_open(fuse_req_t req, struct handle *h);
+void last_line_open(struct fs_req *req, struct handle *h);
 /* Call before the write is handled. */
-void last_line_write(fuse_req_t req, struct handle *h, const struct file_write *wr);
+void last_line_write(struct fs_req *req, struct handle *h, const struct file_write *wr);
 /* Returns true if it has failed the request. */
-bool last_line_flush(fuse_req_t req, struct handle *h);
+bool last_line_flush(struct fs_req *req, struct handle *h);
 /* Call during RELEASE, before file_ops.drain. */
-void last_line_release(struct fs *fs, struct handle *h);
+void last_line_release(struct fs_req *req, struct handle *h);
 /* Discards the line, if any, and gives the cause in `errors`. Its transaction cannot commit. */
 void last_line_discard(struct fs *fs, struct handle *h, const char *cause);
 /* Reports the line of a file that is still open when the broker has stopped. */

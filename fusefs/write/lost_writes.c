@@ -17,7 +17,7 @@ static bool concerns(const struct parked *p, const struct be_partition *part)
 	return !p->is_close || close_sync_doubts(p->h, part);
 }
 
-static void reply(const struct parked *p, fuse_req_t req)
+static void reply(const struct parked *p, struct fs_req *req)
 {
 	struct handle *h = p->h;
 	struct be_partition *part, *lossy = NULL;
@@ -35,13 +35,13 @@ static void reply(const struct parked *p, fuse_req_t req)
 				 "because a broker has failed",
 				 lossy->number);
 	else
-		fuse_reply_err(req, 0);
+		fs_reply_err(req, 0);
 }
 
 static void on_verified(struct completion *token, int err, const struct be_why *why)
 {
 	struct parked *p = CONTAINER_OF(token, struct parked, done);
-	fuse_req_t req = p->req;
+	struct fs_req *req = p->req;
 
 	p->err = p->err ?: err;
 	if (--p->pending)

@@ -434,7 +434,7 @@ enum waiting_call { CALL_WRITE, CALL_FSYNC, CALL_CLOSE };
 
 /* Stores a write, or the tail for an fsync, and then waits until everything is durable enough. The
  * request is parked first, so that nothing is stored if it cannot wait. */
-static void write_and_wait(struct fs *fs, fuse_req_t req, struct handle *h, const char *data,
+static void write_and_wait(struct fs *fs, struct fs_req *req, struct handle *h, const char *data,
 			   size_t len, enum waiting_call call, enum part_until until)
 {
 	const bool is_write = call == CALL_WRITE;
@@ -511,7 +511,7 @@ bool produce_at_once(struct fs *fs, struct handle *h, const char *data, size_t l
 	return true;
 }
 
-void produce_write(struct fs *fs, fuse_req_t req, struct handle *h, const struct file_write *wr)
+void produce_write(struct fs *fs, struct fs_req *req, struct handle *h, const struct file_write *wr)
 {
 	enum part_until until = until_of(h);
 	struct be_why why = { 0 };
@@ -551,7 +551,7 @@ void produce_write(struct fs *fs, fuse_req_t req, struct handle *h, const struct
 	if (r)
 		fs_refuse_handle(req, r, h, "%s", *why.text ? why.text : "the write was rejected");
 	else
-		fuse_reply_write(req, wr->len);
+		fs_reply_value(req, wr->len);
 }
 
 static int refuse_piece(const struct handle *h, struct be_why *why)
@@ -638,7 +638,7 @@ int produce_close_tail(struct fs *fs, struct handle *h, struct be_why *why)
 	return -EBADMSG;
 }
 
-void produce_fsync(struct fs *fs, fuse_req_t req, struct handle *h)
+void produce_fsync(struct fs *fs, struct fs_req *req, struct handle *h)
 {
 	if (handle_is_gone(h))
 		fs_refuse_handle(req, -ESTALE, h, "the topic was deleted");
@@ -652,7 +652,7 @@ void produce_fsync(struct fs *fs, fuse_req_t req, struct handle *h)
 }
 
 /* The last close writes the error to `errors`. */
-void produce_flush(struct fs *fs, fuse_req_t req, struct handle *h)
+void produce_flush(struct fs *fs, struct fs_req *req, struct handle *h)
 {
 	struct be_why why = { 0 };
 	int r = produce_check(fs, h, &why);
@@ -661,11 +661,11 @@ void produce_flush(struct fs *fs, fuse_req_t req, struct handle *h)
 	if (!err && close_sync_is_due(req, h))
 		write_and_wait(fs, req, h, NULL, 0, CALL_CLOSE, PART_STABLE);
 	else
-		fuse_reply_err(req, err);
+		fs_reply_err(req, -err);
 }
 
-static void read_answers(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
-			 unsigned flags)
+static void read_answers(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
+			 uint64_t off, unsigned flags)
 {
 	rdwr_read_answers(req, h, size, off);
 	relay_put_answers(fs, h);

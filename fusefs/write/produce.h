@@ -96,10 +96,11 @@ MUST_CHECK int produce_open(struct fs *fs, struct handle *h, const struct where 
 			    struct be_caller *c, struct be_why *why);
 void produce_close(struct fs *fs, struct handle *h);
 size_t produce_bytes(const struct handle *h);
-void produce_write(struct fs *fs, fuse_req_t req, struct handle *h, const struct file_write *wr);
-void produce_flush(struct fs *fs, fuse_req_t req, struct handle *h);
+void produce_write(struct fs *fs, struct fs_req *req, struct handle *h,
+		   const struct file_write *wr);
+void produce_flush(struct fs *fs, struct fs_req *req, struct handle *h);
 /* Also accepts a read-only file. */
-void produce_fsync(struct fs *fs, fuse_req_t req, struct handle *h);
+void produce_fsync(struct fs *fs, struct fs_req *req, struct handle *h);
 /* The fast path, for complete lines that can be acknowledged right after the append. If it returns
  * false, nothing has changed and the caller must use produce_write(). */
 bool produce_at_once(struct fs *fs, struct handle *h, const char *data, size_t len, int flags);

@@ -13,7 +13,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/fuse.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -85,9 +84,9 @@ int producer_file_attr(struct fs *fs, const struct where *w, struct stat *st)
 	return 0;
 }
 
-void producer_file_list(fuse_req_t req, struct listing *l, const struct where *w)
+void producer_file_list(struct fs_req *req, struct listing *l, const struct where *w)
 {
-	const struct fs *fs = fs_of(req);
+	const struct fs *fs = req->fs;
 	struct node n = { 0 };
 	struct where file = { .kind = NODE_PRODUCER, .topic = w->topic, .node = &n };
 	const char *name = fs->producers->next(fs->producers->ctx, w->topic, "");
@@ -114,25 +113,21 @@ struct producer_file {
 	uint64_t syncing_pos, synced_pos;
 };
 
-/* A guest's OPEN ends with a u64 session and the ID of the topic. One more byte means that
+/* The data of a guest's OPEN is a u64 session and the ID of the topic. One more byte means that
  * a thin mount has supplied the session. */
-#define OPEN_SESSION_POS (sizeof(struct fuse_in_header) + sizeof(struct fuse_open_in))
-#define OPEN_TOPIC_POS (OPEN_SESSION_POS + 8)
+#define OPEN_TOPIC_POS sizeof(uint64_t)
 
 /* The session that a guest's OPEN continues from the previous coordinator, or 0. */
-static uint64_t session_before(const struct fs *fs)
+static uint64_t session_before(struct word state)
 {
-	if (!fs_is_guest(fs) || fs->message->size < OPEN_TOPIC_POS)
-		return 0;
-	return le64_load((const uint8_t *)fs->message->mem + OPEN_SESSION_POS);
+	return state.len >= OPEN_TOPIC_POS ? le64_load(state.text) : 0;
 }
 
 /* Whether a guest's OPEN is meant for an earlier topic with the same name. */
-static bool is_recreated(const struct fs *fs, const struct be_topic *t)
+static bool is_recreated(struct word state, const struct be_topic *t)
 {
-	return fs->message->size >= OPEN_TOPIC_POS + sizeof(t->id) &&
-	       memcmp((const uint8_t *)fs->message->mem + OPEN_TOPIC_POS, t->id, sizeof(t->id)) !=
-		       0;
+	return state.len >= OPEN_TOPIC_POS + sizeof(t->id) &&
+	       memcmp(state.text + OPEN_TOPIC_POS, t->id, sizeof(t->id)) != 0;
 }
 
 /* A single broker does not store the current session, so each file saves it too. */
@@ -162,11 +157,12 @@ static int producer_file_open(struct fs *fs, struct handle *h, const struct wher
 			      struct be_caller *c, struct be_why *why)
 {
 	struct producer_file *f = calloc(1, sizeof(*f));
-	uint64_t session = caller_session(c->pid) ?: session_before(fs);
+	const struct word state = fs->request->in.data;
+	uint64_t session = caller_session(c->pid) ?: session_before(state);
 	/* The open succeeds, because only the later requests can fail with ESTALE. */
-	bool is_stale = session && is_recreated(fs, h->topic);
-	bool is_untrusted = fs_is_guest(fs)
-				    ? fs->message->size > OPEN_TOPIC_POS + sizeof(h->topic->id)
+	bool is_stale = session && is_recreated(state, h->topic);
+	bool is_untrusted = fs_is_from(fs, FROM_GUEST)
+				    ? state.len > OPEN_TOPIC_POS + sizeof(h->topic->id)
 				    : session || caller_thin_mount(c->pid);
 	struct producer_name name;
 	const char *id = parse_name(h->name, &name);
@@ -244,17 +240,17 @@ static int open_again(struct handle *h, struct be_why *why)
 	return r;
 }
 
-void producer_file_redo(fuse_req_t req)
+void producer_file_redo(struct fs_req *req)
 {
-	const struct fs *fs = fs_of(req);
+	const struct fs *fs = req->fs;
 
 	fs_redo_after(req, fs->producers->begin, fs->producers->ctx);
 }
 
 /* Retries or fails a write. A signal does not interrupt a write that has begun to store data. */
-static void refuse(fuse_req_t req, int err, struct handle *h, const struct be_why *why)
+static void refuse(struct fs_req *req, int err, struct handle *h, const struct be_why *why)
 {
-	const struct fs *fs = fs_of(req);
+	const struct fs *fs = req->fs;
 
 	if (err == -EINPROGRESS)
 		fs_redo_begun(req, fs->producers->begin, fs->producers->ctx);
@@ -354,10 +350,10 @@ static int write_some(struct fs *fs, struct handle *h, const char *data, size_t 
 
 /* Writes and syncs, or only syncs if data is NULL. The request is parked first, so that nothing is
  * stored if it cannot wait. */
-static void write_durable(fuse_req_t req, struct handle *h, const char *data, size_t len,
+static void write_durable(struct fs_req *req, struct handle *h, const char *data, size_t len,
 			  uint64_t pos, int flags)
 {
-	struct fs *fs = fs_of(req);
+	struct fs *fs = req->fs;
 	struct parked *p = park(fs, req, PARK_SYNC, h);
 	struct be_why why = { 0 };
 	int r;
@@ -393,7 +389,7 @@ static bool parse_start(struct word line, uint64_t *ret_size)
 }
 
 /* Handles a write to ID@control, and replies when the change is durable. */
-static void write_command(struct fs *fs, fuse_req_t req, struct handle *h,
+static void write_command(struct fs *fs, struct fs_req *req, struct handle *h,
 			  const struct file_write *wr)
 {
 	const struct word line = { wr->data, wr->len };
@@ -453,7 +449,7 @@ static bool must_flush(const struct handle *h, const struct file_write *wr)
 	       part_must_sync(p->part, PART_WRITTEN, part_written(p->part) + cnt);
 }
 
-static void producer_file_write(struct fs *fs, fuse_req_t req, struct handle *h,
+static void producer_file_write(struct fs *fs, struct fs_req *req, struct handle *h,
 				const struct file_write *wr)
 {
 	struct be_why why = { 0 };
@@ -477,7 +473,7 @@ static void producer_file_write(struct fs *fs, fuse_req_t req, struct handle *h,
 	if (r)
 		refuse(req, r, h, &why);
 	else
-		fuse_reply_write(req, taken);
+		fs_reply_value(req, taken);
 }
 
 bool producer_file_at_once(struct fs *fs, struct handle *h, uint64_t unique, const char *data,
@@ -498,12 +494,10 @@ bool producer_file_at_once(struct fs *fs, struct handle *h, uint64_t unique, con
 }
 
 /* After a sync, a guest repeats its FSYNC with the u64 size that its writer has seen. */
-#define FSYNC_SIZE_POS (sizeof(struct fuse_in_header) + sizeof(struct fuse_fsync_in))
-
-static void check_size(struct fs *fs, fuse_req_t req, struct handle *h)
+static void check_size(struct fs *fs, struct fs_req *req, struct handle *h)
 {
 	const struct producer_file *f = h->priv;
-	uint64_t size = le64_load((const uint8_t *)fs->message->mem + FSYNC_SIZE_POS);
+	uint64_t size = le64_load(req->in.data.text);
 	struct be_why why = { 0 };
 	struct be_producer now;
 	int r = size_of(fs, h->topic, h->name, &now, &why);
@@ -516,35 +510,35 @@ static void check_size(struct fs *fs, fuse_req_t req, struct handle *h)
 				 "a failover has lost data: write it again from position %llu",
 				 (unsigned long long)now.size);
 	else
-		fuse_reply_err(req, 0);
+		fs_reply_err(req, 0);
 }
 
-static void producer_file_fsync(struct fs *fs, fuse_req_t req, struct handle *h)
+static void producer_file_fsync(struct fs *fs, struct fs_req *req, struct handle *h)
 {
 	if (is_topic_gone(h))
 		fs_refuse_handle(req, -ESTALE, h, "the topic was deleted");
 	else if (is_control(h))
-		fuse_reply_err(req, 0);
-	else if (fs_is_guest(fs) && fs->message->size >= FSYNC_SIZE_POS + sizeof(uint64_t))
+		fs_reply_err(req, 0);
+	else if (req->in.data.len >= sizeof(uint64_t))
 		check_size(fs, req, h);
 	else
 		write_durable(req, h, NULL, 0, 0, 0);
 }
 
 /* A producer in a cluster waits for the sync in each write. */
-static void producer_file_flush(struct fs *fs, fuse_req_t req, struct handle *h)
+static void producer_file_flush(struct fs *fs, struct fs_req *req, struct handle *h)
 {
 	if (!fs->remote && close_sync_is_due(req, h) && !is_topic_gone(h))
 		write_durable(req, h, NULL, 0, 0, 0);
 	else
-		fuse_reply_err(req, 0);
+		fs_reply_err(req, 0);
 }
 
 /* The records of a producer are read from the partition. */
-static void read_nothing(struct fs *fs, fuse_req_t req, struct handle *h, size_t size, uint64_t off,
-			 unsigned flags)
+static void read_nothing(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
+			 uint64_t off, unsigned flags)
 {
-	fuse_reply_buf(req, NULL, 0);
+	fs_reply_buf(req, NULL, 0);
 }
 
 const struct file_ops producer_file_ops = {

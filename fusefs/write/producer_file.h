@@ -13,8 +13,8 @@ MUST_CHECK int producer_file_look_up(struct fs *fs, const struct where *dir, con
 				     uint64_t *ret_id);
 /* Retry with fs_redo() after -EAGAIN, and with producer_file_redo() after -EINPROGRESS. */
 MUST_CHECK int producer_file_attr(struct fs *fs, const struct where *w, struct stat *st);
-void producer_file_list(fuse_req_t req, struct listing *l, const struct where *w);
-void producer_file_redo(fuse_req_t req);
+void producer_file_list(struct fs_req *req, struct listing *l, const struct where *w);
+void producer_file_redo(struct fs_req *req);
 /* Like produce_at_once(). unique is the request id. */
 bool producer_file_at_once(struct fs *fs, struct handle *h, uint64_t unique, const char *data,
 			   size_t len, uint64_t pos, int flags);

@@ -148,7 +148,7 @@ static void has_read(struct rdwr *rw, size_t len, uint64_t off)
 	rw->written_len = 0;
 }
 
-void rdwr_read_answers(fuse_req_t req, struct handle *h, size_t size, uint64_t off)
+void rdwr_read_answers(struct fs_req *req, struct handle *h, size_t size, uint64_t off)
 {
 	struct rdwr *rw = h->rdwr;
 	size_t len, old;
@@ -162,7 +162,7 @@ void rdwr_read_answers(fuse_req_t req, struct handle *h, size_t size, uint64_t o
 	}
 	rw->given -= MIN(unused(rw, off), rw->given);
 	len = MIN(size, rw->answers.len - rw->given);
-	fuse_reply_buf(req, (const char *)rw->answers.data + rw->given, len);
+	fs_reply_buf(req, rw->answers.data + rw->given, len);
 	old = rw->given;
 	rw->given += len;
 	has_read(rw, len, off);

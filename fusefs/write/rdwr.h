@@ -44,7 +44,7 @@ void rdwr_on_answered(struct handle *h, bool is_stored);
 /* Whether a READ would return acknowledgements or report their loss. */
 bool rdwr_has_answers(const struct handle *h);
 /* Handles a READ of a file that is open for producing. */
-void rdwr_read_answers(fuse_req_t req, struct handle *h, size_t size, uint64_t off);
+void rdwr_read_answers(struct fs_req *req, struct handle *h, size_t size, uint64_t off);
 /* Maps a READ of up to size bytes at off to a position in a control file's text. */
 uint64_t rdwr_text_pos(struct handle *h, size_t text_len, size_t size, uint64_t off);
 /* The text was replaced: the next READ starts at its first byte. */

@@ -11,7 +11,6 @@
 #include "lib/record/json.h"
 
 #include <errno.h>
-#include <linux/fuse.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -145,7 +144,7 @@ int schema_file_look_up(struct fs *fs, const struct where *dir, const char *name
 	return new_node(fs, dir->subject.name, name, NODE_SCHEMA, ret_id);
 }
 
-static void list_file(fuse_req_t req, struct listing *l, const char *subject, const char *name,
+static void list_file(struct fs_req *req, struct listing *l, const char *subject, const char *name,
 		      enum node_kind kind)
 {
 	char path[2 * NODE_NAME_MAX + 2];
@@ -156,9 +155,9 @@ static void list_file(fuse_req_t req, struct listing *l, const char *subject, co
 	ops_list_name(req, l, name, node_ino(&w), false);
 }
 
-void schema_file_list(fuse_req_t req, struct listing *l, const struct where *w)
+void schema_file_list(struct fs_req *req, struct listing *l, const struct where *w)
 {
-	const struct fs *fs = fs_of(req);
+	const struct fs *fs = req->fs;
 	struct where dir = { .kind = NODE_SUBJECT };
 	struct be_schema s = { 0 };
 	char name[16];
@@ -248,9 +247,10 @@ static uint32_t next_version(struct fs *fs, const char *subject)
 	return s.version + 1;
 }
 
-int schema_file_make(fuse_req_t req, const struct where *dir, const char *name, uint64_t *ret_id)
+int schema_file_make(struct fs_req *req, const struct where *dir, const char *name,
+		     uint64_t *ret_id)
 {
-	struct fs *fs = fs_of(req);
+	struct fs *fs = req->fs;
 	bool is_config = !strcmp(name, "config");
 	struct version_name v = { .format = "" };
 	int r;
@@ -272,7 +272,7 @@ int schema_file_make(fuse_req_t req, const struct where *dir, const char *name, 
 			       is_config ? NODE_SUBJECT_CONFIG : NODE_SCHEMA, ret_id)
 		    : -ENOENT;
 	if (r)
-		fuse_reply_err(req, -r);
+		fs_reply_err(req, r);
 	return r;
 }
 
@@ -311,10 +311,10 @@ int schema_file_fill(struct fs *fs, const struct where *w, struct buf *out)
 
 /* ---- Changes ---- */
 
-void schema_file_unlink(fuse_req_t req, fuse_ino_t parent, const struct where *dir,
+void schema_file_unlink(struct fs_req *req, uint64_t parent, const struct where *dir,
 			const char *name)
 {
-	struct fs *fs = fs_of(req);
+	struct fs *fs = req->fs;
 	const char *subject = dir->subject.name;
 	bool is_config = !strcmp(name, "config"), is_deleted = dir->kind == NODE_SCHEMAS, exists;
 	struct be_why why = { 0 };
@@ -345,7 +345,7 @@ void schema_file_unlink(fuse_req_t req, fuse_ino_t parent, const struct where *d
 		exists = parse_version(name, &v) && find_version(fs, subject, &v, &schema);
 	if (!exists) {
 		/* If this is a replay after a restart, the original request removed the file. */
-		fuse_reply_err(req, fs->relay && fs->relay->since_ms != INT64_MAX ? 0 : ENOENT);
+		fs_reply_err(req, fs->relay && fs->relay->since_ms != INT64_MAX ? 0 : -ENOENT);
 		return;
 	}
 	p = park(fs, req, PARK_CHANGE, NULL);
@@ -381,7 +381,7 @@ struct schema_text {
 struct schema_file {
 	struct text text; /* first: see text.h */
 	struct schema_text written;
-	fuse_ino_t nodeid; /* of the last write, for error messages */
+	uint64_t nodeid; /* of the last write, for error messages */
 };
 
 static struct schema_text *written_of(const struct handle *h)
@@ -484,7 +484,7 @@ static const char *format_of(const struct handle *h)
 }
 
 /* Registers or checks the text. */
-static int submit(struct fs *fs, fuse_req_t req, struct handle *h, struct completion *token,
+static int submit(struct fs *fs, struct fs_req *req, struct handle *h, struct completion *token,
 		  struct be_why *why)
 {
 	const struct schema_text *t = written_of(h);
@@ -511,23 +511,17 @@ static int submit(struct fs *fs, fuse_req_t req, struct handle *h, struct comple
 
 /* The process that makes the current WRITE or FLUSH, or 0. A hidden one gets a negative number from
  * its lock owner, which identifies its table of file descriptors. */
-static int32_t writer_of(fuse_req_t req)
+static int32_t writer_of(struct fs_req *req)
 {
-	const struct fuse_buf *message = fs_of(req)->message;
-	const struct fuse_in_header *in = message ? message->mem : NULL;
-	int32_t tgid = session_tgid(fuse_req_ctx(req)->pid);
-	uint64_t owner = 0;
+	int32_t tgid = session_tgid(req->caller.pid);
+	const uint64_t owner = req->in.owner;
 
 	if (!session_is_hidden(tgid))
 		return tgid;
-	if (in && in->opcode == FUSE_WRITE)
-		owner = ((const struct fuse_write_in *)(in + 1))->lock_owner;
-	else if (in && in->opcode == FUSE_FLUSH)
-		owner = ((const struct fuse_flush_in *)(in + 1))->lock_owner;
 	return owner ? -1 - (int32_t)(owner % INT32_MAX) : 0;
 }
 
-static int put(struct fs *fs, fuse_req_t req, struct handle *h, const struct file_write *wr,
+static int put(struct fs *fs, struct fs_req *req, struct handle *h, const struct file_write *wr,
 	       struct completion *token, struct be_why *why)
 {
 	struct version_name v;
@@ -551,7 +545,7 @@ static int put(struct fs *fs, fuse_req_t req, struct handle *h, const struct fil
 	return r == -ENODATA ? 0 : r;
 }
 
-static void schema_file_write(struct fs *fs, fuse_req_t req, struct handle *h,
+static void schema_file_write(struct fs *fs, struct fs_req *req, struct handle *h,
 			      const struct file_write *wr)
 {
 	struct parked *p = park(fs, req, PARK_CHANGE, h);
@@ -569,7 +563,7 @@ static void schema_file_write(struct fs *fs, fuse_req_t req, struct handle *h,
 }
 
 /* A child process closes its copy of the descriptor, perhaps while the parent is still writing. */
-static bool is_bystander(fuse_req_t req, const struct schema_text *t)
+static bool is_bystander(struct fs_req *req, const struct schema_text *t)
 {
 	int32_t tgid = t->tgid ? writer_of(req) : 0;
 
@@ -577,7 +571,7 @@ static bool is_bystander(fuse_req_t req, const struct schema_text *t)
 }
 
 /* Registers a Protobuf schema, or reports an incomplete schema. */
-static void schema_file_flush(struct fs *fs, fuse_req_t req, struct handle *h)
+static void schema_file_flush(struct fs *fs, struct fs_req *req, struct handle *h)
 {
 	struct schema_text *t = written_of(h);
 	uint64_t unique = relay_unique(fs, NULL);
@@ -588,7 +582,7 @@ static void schema_file_flush(struct fs *fs, fuse_req_t req, struct handle *h)
 	if ((t->is_done && (!unique || unique != t->unique)) || !t->text.len ||
 	    !strcmp(h->name, QUERY) || json_is_blank(t->text.data, t->text.len) ||
 	    is_bystander(req, t)) {
-		fuse_reply_err(req, 0);
+		fs_reply_err(req, 0);
 		return;
 	}
 	schema_scan_step(&t->scan, text_of(t), format_of(h));
@@ -653,7 +647,7 @@ static bool parse_query(struct word line, char subject[TOPIC_NAME_MAX + 1],
 }
 
 /* The first line is `lookup` or `check` with its fields. The schema follows, with its header. */
-static int run_query(struct fs *fs, fuse_req_t req, struct word text, struct buf *out,
+static int run_query(struct fs *fs, struct fs_req *req, struct word text, struct buf *out,
 		     struct be_why *why)
 {
 	const char *end = memchr(text.text, '\n', text.len);
@@ -688,7 +682,7 @@ static int run_query(struct fs *fs, fuse_req_t req, struct word text, struct buf
 
 /* The first read after the writes to @query runs the query. After -EAGAIN it must be repeated. The
  * saved state still has the whole query, so the next process runs it again. */
-static void schema_file_read(struct fs *fs, fuse_req_t req, struct handle *h, size_t size,
+static void schema_file_read(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
 			     uint64_t off, unsigned flags)
 {
 	struct schema_file *f = h->priv;
@@ -703,7 +697,7 @@ static void schema_file_read(struct fs *fs, fuse_req_t req, struct handle *h, si
 		rdwr_rewind_text(h);
 	}
 	if (r == -EAGAIN)
-		fuse_reply_err(req, EAGAIN);
+		fs_reply_err(req, -EAGAIN);
 	else if (r)
 		fs_refuse_handle(req, r, h, "%s",
 				 *why.text ? why.text : "the schema is incomplete");

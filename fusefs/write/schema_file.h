@@ -30,16 +30,16 @@
 
 MUST_CHECK int schema_file_look_up(struct fs *fs, const struct where *dir, const char *name,
 				   uint64_t *ret_id);
-void schema_file_list(fuse_req_t req, struct listing *l, const struct where *w);
+void schema_file_list(struct fs_req *req, struct listing *l, const struct where *w);
 /* Whether it is a soft-deleted version or the list of them. Neither can be written. */
 bool schema_file_is_deleted(const struct where *w);
 /* Sets the owner, mode and time. Returns false if w has no subject to take them from. */
 bool schema_file_owner(struct fs *fs, const struct where *w, struct stat *st);
 /* Creates the node for a version or config that is about to be written. On failure, it has already
  * replied to the request. */
-MUST_CHECK int schema_file_make(fuse_req_t req, const struct where *dir, const char *name,
+MUST_CHECK int schema_file_make(struct fs_req *req, const struct where *dir, const char *name,
 				uint64_t *ret_id);
-void schema_file_unlink(fuse_req_t req, fuse_ino_t parent, const struct where *dir,
+void schema_file_unlink(struct fs_req *req, uint64_t parent, const struct where *dir,
 			const char *name);
 MUST_CHECK int schema_file_fill(struct fs *fs, const struct where *w, struct buf *out);
 /* Gets the name of the subject that a node belongs to. Returns false if there is none. */

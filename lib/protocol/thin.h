@@ -97,7 +97,7 @@ struct thin_caller {
 	uint32_t ancestors[THIN_ANCESTORS_MAX]; /* labels, for an open below transactions/ */
 };
 
-/* As `hints`: the client's inode has a hidden size (fusefs/read/inode_size.h). */
+/* As `hints`: the client's inode has a hidden size (fusefs/kernel/inode_size.h). */
 #define THIN_SIZE_IS_HIDDEN 1U
 /* As `hints` of the writes that repeat the held bytes after a recovery, as their last writer.
  * Without it, the start of a command could take effect as a whole command. */

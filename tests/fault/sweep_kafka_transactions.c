@@ -285,7 +285,7 @@ static void on_progress(struct request_owner *owner, struct request *request)
 
 static void answered(void *ctx, uint64_t unique, int err, const void *data, size_t len)
 {
-	assert_int_equal(unique, 1); /* FUSE_INIT */
+	fail_msg("the mount has no requests");
 }
 
 /* ---- Broker runs ---- */

@@ -240,7 +240,7 @@ static void answered(void *ctx, uint64_t unique, int err, const void *data, size
 	const struct op *op = r->at;
 
 	(void)len;
-	if (unique == 1 || simdisk_is_stopped(r->sim) || (err == -ENOTCONN && r->m.ends) || !op)
+	if (simdisk_is_stopped(r->sim) || (err == -ENOTCONN && r->m.ends) || !op)
 		return;
 	if (err && r->may_fail) {
 		r->at = NULL;

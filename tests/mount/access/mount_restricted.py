@@ -66,7 +66,9 @@ def use_everything() -> None:
     os.chmod(web.path("topics/own"), 0o700)
     web.append("topics/own/config", b"retention.ms=99999999\n")
     web.append("topics/own/0", b"one\n")
-    web.append("topics/own/producers/p", b"two\n")
+    with open(web.path("topics/own/producers/p"), "ab", buffering=0) as producer:
+        producer.write(b"two\n")
+        os.fsync(producer.fileno())
     with open(web.path("transactions/own/control"), "r+b", buffering=0) as control:
         control.write(b"begin\n")
         web.append("transactions/own/topics/own/0", b"three\n")

@@ -3,7 +3,6 @@
 #include "daemon/config/commands.h"
 #include "daemon/process/notifier.h"
 #include "fusefs/caller.h"
-#include "fusefs/permission/permission.h"
 #include "fusefs/session.h"
 #include "lib/io/disk.h"
 
@@ -108,7 +107,7 @@ int session_prepare(const char *dir, struct session_why *why)
 	return 0;
 }
 
-static ssize_t on_answer(int fd, struct iovec *iov, int cnt, void *ctx)
+static int on_answer(struct kernel *k, const struct iovec *iov, int cnt)
 {
 	struct simmount *m = mount_now;
 	struct fuse_out_header h;
@@ -120,38 +119,33 @@ static ssize_t on_answer(int fd, struct iovec *iov, int cnt, void *ctx)
 	all = malloc(len);
 	ASSERT(all && len >= sizeof(h));
 	for (int i = 0; i < cnt; i++) {
-		memcpy(all + pos, iov[i].iov_base, iov[i].iov_len);
+		if (iov[i].iov_len)
+			memcpy(all + pos, iov[i].iov_base, iov[i].iov_len);
 		pos += iov[i].iov_len;
 	}
 	memcpy(&h, all, sizeof(h));
 	if (!is_stopped(m) && h.unique)
 		m->answered(m->ctx, h.unique, h.error, all + sizeof(h), len - sizeof(h));
 	free(all);
-	return (ssize_t)len;
-}
-
-static ssize_t no_read(int fd, void *buf, size_t len, void *ctx)
-{
-	errno = EAGAIN;
-	return -1;
+	return 0;
 }
 
 uint64_t simmount_send(struct simmount *m, uint32_t op, uint64_t node, const void *body, size_t len,
 		       const void *more, size_t more_len)
 {
 	struct fuse_in_header h = { .opcode = op, .unique = ++m->unique, .nodeid = node };
-	struct fuse_buf b = { .size = sizeof(h) + len + more_len };
-	uint8_t *all = malloc(b.size);
+	const size_t size = sizeof(h) + len + more_len;
+	uint8_t *all = malloc(size);
 	uint64_t unique = m->unique;
 
 	ASSERT(all);
 	h.uid = h.gid = m->uid;
-	h.len = (uint32_t)b.size;
+	h.len = (uint32_t)size;
 	h.pid = m->pid ? m->pid : (uint32_t)getpid();
 	memcpy(all, &h, sizeof(h));
 	memcpy(all + sizeof(h), body, len);
 	memcpy(all + sizeof(h) + len, more, more_len);
-	fs_process(m->fs, m->se, all, b.size);
+	kernel_receive(&m->kernel, all, size);
 	free(all);
 	return unique;
 }
@@ -159,22 +153,11 @@ uint64_t simmount_send(struct simmount *m, uint32_t op, uint64_t node, const voi
 int session_mount(struct fs *fs, const char *dir, bool no_splice, struct session **ret,
 		  struct session_why *why)
 {
-	static const struct fuse_custom_io io = { .writev = on_answer, .read = no_read };
-	struct fuse_init_in init = { .major = FUSE_KERNEL_VERSION, .minor = 31 };
 	struct simmount *m = mount_now;
-	char *argv[] = { "topicfs", NULL };
-	struct fuse_args args = FUSE_ARGS_INIT(1, argv);
-	struct fuse_lowlevel_ops ops = { 0 };
 
-	ops_set_names(&ops);
-	ops_set_files(&ops);
-	permission_set_ops(fs, &ops);
-	m->se = fs->se = fuse_session_new(&args, &ops, sizeof(ops), fs);
-	fuse_opt_free_args(&args);
-	ASSERT(m->se && !fuse_session_custom_io(m->se, &io, open("/dev/null", O_RDWR)));
+	kernel_init(&m->kernel, fs, on_answer);
 	m->fs = fs;
 	m->unique = 0;
-	simmount_send(m, FUSE_INIT, 0, &init, sizeof(init), "", 0);
 	*ret = (struct session *)m;
 	return 0;
 }
@@ -196,27 +179,12 @@ int session_step(struct session *s)
 	return 1;
 }
 
-int session_null_fd(void)
-{
-	return open("/dev/null", O_RDWR | O_CLOEXEC);
-}
-
-void session_close_null_fd(int fd)
-{
-	close(fd);
-}
-
 int32_t session_tgid(int32_t tid)
 {
 	return caller_find(tid) ? caller_find(tid)->tgid : tid;
 }
 
 bool session_pid_exists(int32_t pid)
-{
-	return false;
-}
-
-bool fs_is_kernels(fuse_req_t req)
 {
 	return false;
 }
@@ -291,8 +259,6 @@ void session_free(struct session *s)
 
 	if (!s)
 		return;
-	fuse_session_destroy(m->se);
-	m->se = NULL;
 	m->fs = NULL;
 }
 

@@ -1,9 +1,9 @@
 /*
  * The whole of `topicfs broker` (cmd_broker: start, loop, end) without a kernel: what lib/io/ and
- * fusefs/session.c define is defined here, over a simulated disk and a mount whose requests a test
- * makes; and the clocks and poll(2), so that time is virtual and one seed gives one run. A program
- * that uses this is linked with it in their place; all else comes from the archives of the binary,
- * libfuse included.
+ * fusefs/kernel/session.c define is defined here, over a simulated disk and a mount whose requests
+ * a test makes; and the clocks and poll(2), so that time is virtual and one seed gives one run. A
+ * program that uses this is linked with it in their place; all else comes from the archives of the
+ * binary.
  *
  * One runs at a time, since the functions that it stands in for are given no context. Several take
  * turns in tests/sim/lib/simmount_fleet.h.
@@ -12,6 +12,7 @@
 #define TOPICFS_TESTS_SIMMOUNT_H
 
 #include "daemon/broker/broker.h"
+#include "fusefs/kernel/kernel.h"
 #include "tests/sim/lib/simdisk.h"
 
 #include <poll.h>
@@ -47,7 +48,7 @@ struct simmount {
 	bool hangs;	/* the broker waited for long without anything left to wait for */
 	uint64_t idle;	/* sleeps since anything happened */
 	struct fs *fs;	/* while it is mounted */
-	struct fuse_session *se;
+	struct kernel kernel;
 	uint64_t unique;
 };
 
@@ -63,7 +64,7 @@ int simmount_run(struct simmount *m, const struct broker_options *o);
 int simmount_verify(struct simmount *m, struct buf *out);
 /* SIGTERM, at the broker's next look. */
 void simmount_end(struct simmount *m);
-/* From next(): hands a request to libfuse. The answer may come before this returns. Returns the
+/* From next(): hands a request to the broker. The answer may come before this returns. Returns the
  * number that the answer will have. op: FUSE_MKDIR, ...; body and more are what follows the head.
  */
 uint64_t simmount_send(struct simmount *m, uint32_t op, uint64_t node, const void *body, size_t len,

@@ -205,7 +205,7 @@ static void answered(void *ctx, uint64_t unique, int err, const void *data, size
 {
 	struct fleet_broker *b = ctx;
 
-	if (!is_gone(b) && unique != 1)
+	if (!is_gone(b))
 		b->answered(b->ctx, unique, err, data, len);
 }
 

@@ -339,8 +339,6 @@ static void answered(void *ctx, uint64_t unique, int err, const void *data, size
 {
 	struct world *w = ctx;
 
-	if (unique == 1)
-		return; /* FUSE_INIT */
 	assert_true(w->got_cnt < WORLD_CLIENTS);
 	w->got[w->got_cnt].unique = unique;
 	w->got[w->got_cnt].err = err;

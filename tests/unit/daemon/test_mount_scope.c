@@ -1,6 +1,7 @@
 /* Tests what the brokers accept from a restricted client-only mount that runs modified software. */
 #include "daemon/access/mount_commands.h"
 #include "fusefs/forward/guest_scope.h"
+#include "fusefs/fs_wire.h"
 #include "raft/metadata/access/acls.h"
 #include "raft/metadata/access/scope.h"
 #include "raft/metadata/access/users.h"
@@ -220,11 +221,14 @@ static bool is_well_formed(uint32_t opcode, bool has_path, const void *body, siz
 {
 	struct fuse_in_header head = { .len = (uint32_t)(sizeof(head) + len), .opcode = opcode };
 	struct buf request = { 0 };
+	struct fs_args in;
 	bool is_good;
 
 	buf_put(&request, &head, sizeof(head));
 	buf_put(&request, body, len);
-	is_good = guest_is_well_formed(&request, has_path);
+	is_good = !fs_wire_get_request((struct word){ (const char *)request.data, request.len },
+				       &in) &&
+		  guest_is_well_formed(&in, has_path);
 	buf_fini(&request);
 	return is_good;
 }
@@ -244,6 +248,19 @@ static void test_a_forwarded_request_cannot_reach_other_files(void **state)
 	assert_false(is_well_formed(FUSE_SETATTR, true, &set, sizeof(set)));
 	assert_true(is_well_formed(FUSE_LOOKUP, true, "name", 5));
 	assert_false(is_well_formed(FUSE_LOOKUP, true, "name", 4));
+	assert_false(is_well_formed(FUSE_LOOKUP, true, "a/b", 4));
+	assert_false(is_well_formed(FUSE_LOOKUP, true, "a\0b", 4));
+	assert_false(is_well_formed(FUSE_LOOKUP, true, "", 1));
+}
+
+static void test_a_forwarded_fsync_may_check_the_size_of_a_producer(void **state)
+{
+	const struct {
+		struct fuse_fsync_in sync;
+		uint64_t size;
+	} body = { .size = 100 };
+
+	assert_true(is_well_formed(FUSE_FSYNC, false, &body, sizeof(body)));
 }
 
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
@@ -258,6 +275,7 @@ int main(void)
 		TEST(test_an_audited_command_needs_its_own_actor),
 		TEST(test_a_delegated_administrator_cannot_become_root),
 		TEST(test_a_forwarded_request_cannot_reach_other_files),
+		TEST(test_a_forwarded_fsync_may_check_the_size_of_a_producer),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,5 +1,6 @@
-#include "fusefs/read/inode_size.h"
+#include "fusefs/kernel/inode_size.h"
 
+#include <fuse3/fuse_lowlevel.h>
 #include <sys/random.h>
 
 /* No stream gets this far, and the kernel can add to it without an overflow. */
@@ -105,25 +106,26 @@ bool inode_size_is_hidden(struct fs *fs, const struct handle *h)
 	return inode_size_hides(find(fs, h->kind, h->node));
 }
 
-void inode_size_adjust(fuse_req_t req, const struct where *w, struct stat *st)
+void inode_size_adjust(struct fs_req *req, const struct where *w, struct stat *st)
 {
 	if (S_ISREG(st->st_mode) && fs_is_kernels(req))
-		inode_size_store(find(fs_of(req), w->kind, w->node), st);
+		inode_size_store(find(req->fs, w->kind, w->node), st);
 }
 
-void inode_size_reply(fuse_req_t req, const struct where *w, const struct stat *st, bool is_seek)
+void inode_size_reply(struct fs_req *req, const struct where *w, const struct stat *st,
+		      bool is_seek)
 {
-	struct fs *fs = fs_of(req);
+	struct fs *fs = req->fs;
 
 	if (S_ISREG(st->st_mode) && fs_is_kernels(req))
 		inode_size_show(fs->se, id_of(w->kind, w->node), find(fs, w->kind, w->node), st,
 				is_seek);
-	fuse_reply_attr(req, st, 0);
+	fs_reply_attr(req, st);
 }
 
-void inode_size_reply_once(fuse_req_t req, const struct where *w, const struct stat *st)
+void inode_size_reply_once(struct fs_req *req, const struct where *w, const struct stat *st)
 {
 	if (fs_is_kernels(req))
-		keep_size(fs_of(req)->se, id_of(w->kind, w->node));
-	fuse_reply_attr(req, st, 0);
+		keep_size(req->fs->se, id_of(w->kind, w->node));
+	fs_reply_attr(req, st);
 }

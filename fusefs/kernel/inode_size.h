@@ -22,11 +22,12 @@ void inode_size_on_read(struct fs *fs, const struct handle *h);
 bool inode_size_is_hidden(struct fs *fs, const struct handle *h);
 
 /* Adjusts the attributes in a reply to LOOKUP or SETATTR, which only the kernel sees. */
-void inode_size_adjust(fuse_req_t req, const struct where *w, struct stat *st);
+void inode_size_adjust(struct fs_req *req, const struct where *w, struct stat *st);
 /* Replies to GETATTR. is_seek is set if the request has a file handle, as it does for SEEK_END. */
-void inode_size_reply(fuse_req_t req, const struct where *w, const struct stat *st, bool is_seek);
+void inode_size_reply(struct fs_req *req, const struct where *w, const struct stat *st,
+		      bool is_seek);
 /* The same without storing the attributes in the inode. */
-void inode_size_reply_once(fuse_req_t req, const struct where *w, const struct stat *st);
+void inode_size_reply_once(struct fs_req *req, const struct where *w, const struct stat *st);
 
 /* The same steps for a mount without a struct fs. The caller counts
  * the readers and sends the replies. */

@@ -1,13 +1,14 @@
-#include "fusefs/mount_point.h"
+#include "fusefs/kernel/mount_point.h"
 
-#include "fusefs/fs.h"
 #include "lib/base/log.h"
 
 #include <dirent.h>
 #include <errno.h>
+#include <fuse3/fuse_lowlevel.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 

@@ -1,7 +1,9 @@
 #include "fusefs/session.h"
 
-#include "fusefs/mount_point.h"
-#include "fusefs/permission/permission.h"
+#include "fusefs/fs_wire.h"
+#include "fusefs/kernel/kernel.h"
+#include "fusefs/kernel/mount_point.h"
+#include "fusefs/kernel/splicer.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/throttle.h"
 #include "fusefs/watch/watch.h"
@@ -14,6 +16,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <fuse3/fuse_lowlevel.h>
 #include <limits.h>
 #include <linux/fuse.h>
 #include <poll.h>
@@ -45,6 +48,8 @@ static_assert(PAGE_LEN + REQUEST_LEN_MAX <= RELAY_REQUEST_LEN, "there is as much
 struct session {
 	struct fuse_session *se;
 	struct fs *fs; /* NULL in a thin mount */
+	struct kernel kernel;
+	struct splicer splicer;
 	struct session_thin thin;
 	void *room; /* owned: where requests are read to; NULL: the relay has the room */
 	struct fuse_buf buf;
@@ -52,7 +57,7 @@ struct session {
 	bool detached, ended;
 };
 
-static void on_common_init(void *userdata, struct fuse_conn_info *conn)
+static void on_init(void *userdata, struct fuse_conn_info *conn)
 {
 	unsigned want = FUSE_CAP_ATOMIC_O_TRUNC | FUSE_CAP_POSIX_LOCKS | FUSE_CAP_FLOCK_LOCKS |
 			FUSE_CAP_ASYNC_READ | FUSE_CAP_PARALLEL_DIROPS;
@@ -64,15 +69,6 @@ static void on_common_init(void *userdata, struct fuse_conn_info *conn)
 	/* RELEASE is a background request: it must never queue behind others. */
 	conn->max_background = 65535;
 	conn->congestion_threshold = 65535;
-}
-
-static void on_init(void *userdata, struct fuse_conn_info *conn)
-{
-	const struct fs *fs = userdata;
-
-	on_common_init(userdata, conn);
-	if (!fs->no_splice)
-		conn->want |= (FUSE_CAP_SPLICE_WRITE | FUSE_CAP_SPLICE_MOVE) & conn->capable;
 }
 
 static void on_log(enum fuse_log_level level, const char *fmt, va_list ap)
@@ -332,17 +328,6 @@ static void why_not_mounted(const char *dir, struct session_why *why)
 			 dir);
 }
 
-static void set_ops(struct fs *fs, struct fuse_lowlevel_ops *ops)
-{
-	*ops = (struct fuse_lowlevel_ops){ .init = on_init };
-	ops_set_names(ops);
-	ops_set_dirs(ops);
-	ops_set_files(ops);
-	ops_set_read_only(fs, ops);
-	permission_set_ops(fs, ops);
-	watch_set_ops(fs, ops);
-}
-
 /*
  * Room for a request in which the bytes of a write begin with a cache line: hashing and counting
  * newlines by 64 bytes at a time takes half as long again where each load is of two lines. A small
@@ -382,10 +367,7 @@ static ssize_t take_init(struct session *s, void *init, size_t len, uint8_t answ
 	n = dup3(fds[1], fd, O_CLOEXEC) < 0 ? -errno : 0;
 	close(fds[1]);
 	if (!n) {
-		if (s->fs)
-			fs_process(s->fs, s->se, init, len);
-		else
-			fuse_session_process_buf(s->se, &s->buf);
+		fuse_session_process_buf(s->se, &(struct fuse_buf){ .mem = init, .size = len });
 		n = read(fds[0], answer, RELAY_INIT_LEN);
 		if (n < 0)
 			n = -errno;
@@ -449,31 +431,36 @@ static int answer_init(struct session *s, size_t len)
 
 /* The kernel is asked by an answer to an interrupt of that request: it does not know of one where
  * it has the answer to the request itself. An interrupt that there was is sent once more. */
-static bool still_waits(void *ctx, uint64_t unique)
+static bool still_waits(struct kernel *k, uint64_t unique)
 {
-	const struct session *s = ctx;
+	const struct session *s = CONTAINER_OF(k, struct session, kernel);
 	struct fuse_out_header h = { .len = sizeof(h), .error = -EAGAIN, .unique = unique | 1 };
 
 	return write(fuse_session_fd(s->se), &h, sizeof(h)) >= 0 || errno != ENOENT;
 }
 
-static void wake_poll(void *ctx, uint64_t kh)
+static int send_message(struct kernel *k, const struct iovec *iov, int cnt)
 {
-	const struct session *s = ctx;
-	struct {
-		struct fuse_out_header head;
-		struct fuse_notify_poll_wakeup_out poll;
-	} out = { { .len = sizeof(out), .error = FUSE_NOTIFY_POLL }, { .kh = kh } };
+	const struct session *s = CONTAINER_OF(k, struct session, kernel);
+	const int r = writev(fuse_session_fd(s->se), iov, cnt) < 0 ? -errno : 0;
 
-	/* Who polled may be gone. */
-	if (write(fuse_session_fd(s->se), &out, sizeof(out)) < 0 && errno != ENOENT)
-		LOG_AT(LOG_WARN, s->dir, -errno, "cannot send a poll notification");
+	/* ENOENT only means that the caller or the mount has gone. */
+	if (r && r != -ENOENT && !s->ended)
+		LOG_AT(LOG_WARN, s->dir, r, "cannot write to /dev/fuse");
+	return r;
+}
+
+static bool splice_reply(struct fs_req *req, const struct part_bytes *extents, unsigned cnt,
+			 size_t len)
+{
+	struct session *s = CONTAINER_OF(req->transport, struct session, kernel.transport);
+
+	return splicer_reply(&s->splicer, fuse_session_fd(s->se), req->in.id, extents, cnt, len);
 }
 
 /* Goes on with the mount of the broker before. */
 static int go_on(struct session *s)
 {
-	const struct resume_calls calls = { s, still_waits, wake_poll };
 	struct relay_memory *m = s->fs->relay->m;
 	const struct fuse_in_header *in = s->buf.mem;
 	uint8_t answer[RELAY_INIT_LEN];
@@ -491,10 +478,12 @@ static int go_on(struct session *s)
 			return (int)n;
 		relay_end_request(s->fs->relay);
 	}
-	return resume(s->fs, &calls);
+	return resume(s->fs, &s->kernel, still_waits);
 }
 
-static int begin_serving(struct session *s, bool is_new, struct session_why *why)
+/* Frees s if it fails. */
+static int begin_serving(struct session *s, bool is_new, struct session **ret,
+			 struct session_why *why)
 {
 	int flags = fcntl(session_fd(s), F_GETFL), r = 0;
 
@@ -503,27 +492,58 @@ static int begin_serving(struct session *s, bool is_new, struct session_why *why
 	/* A new mount is not usable until its first request, FUSE_INIT, has been answered. */
 	if (!r && is_new)
 		r = session_step(s);
-	if (r >= 0)
+	if (r >= 0) {
+		*ret = s;
 		return 0;
+	}
 	snprintf(why->text, sizeof(why->text), "%s: cannot set up the FUSE connection: %s", s->dir,
 		 strerror(-r));
+	session_free(s);
+	return -EPERM;
+}
+
+/* Mounts, unless `device` is that of an existing mount. Frees s if it fails. */
+static int open_session(struct session *s, char *opts, struct fuse_lowlevel_ops ops, int device,
+			struct session_why *why)
+{
+	char *argv[] = { "topicfs", "-o", opts, NULL }, path[32];
+	struct fuse_args args = FUSE_ARGS_INIT(3, argv);
+	int r = -ENOMEM;
+
+	fuse_set_log_func(on_log);
+	ops.init = on_init;
+	if (s->dir && !make_room(s))
+		s->se = fuse_session_new(&args, &ops, sizeof(ops), s->thin.userdata);
+	fuse_opt_free_args(&args);
+	snprintf(path, sizeof(path), "/dev/fd/%d", device);
+	if (s->se) {
+		if (!(device >= 0 ? fuse_session_mount(s->se, path)
+				  : mount_point_mount(s->se, s->dir)))
+			return 0;
+		fuse_session_destroy(s->se);
+		why_not_mounted(s->dir, why);
+		r = -EPERM;
+	}
+	free(s->room);
+	free(s->dir);
+	free(s);
 	return r;
 }
 
 int session_mount(struct fs *fs, const char *dir, bool no_splice, struct session **ret,
 		  struct session_why *why)
 {
-	char opts[128], device[32] = "";
-	char *argv[] = { "topicfs", "-o", opts, NULL };
-	struct fuse_args args = FUSE_ARGS_INIT(3, argv);
-	struct fuse_lowlevel_ops ops;
+	const int device = fs->relay ? fs->relay->device : -1;
 	struct session *s = calloc(1, sizeof(*s));
+	char opts[128];
+	int r;
 
 	if (!s)
 		return -ENOMEM;
 	s->fs = fs;
 	s->dir = strdup(dir);
-	fs->no_splice = no_splice;
+	kernel_init(&s->kernel, fs, send_message);
+	s->kernel.transport.splice = no_splice ? NULL : splice_reply;
 	fs->uid = geteuid();
 	fs->gid = getegid();
 	if (fs->relay)
@@ -531,58 +551,30 @@ int session_mount(struct fs *fs, const char *dir, bool no_splice, struct session
 	snprintf(opts, sizeof(opts), "%sfsname=topicfs,subtype=topicfs,max_read=%u%s",
 		 fs->kernel_checks ? "default_permissions," : "", FUSE_WRITE_MAX,
 		 !geteuid() || user_allows_other() ? ",allow_other" : "");
-	fuse_set_log_func(on_log);
-	set_ops(fs, &ops);
-	s->se = s->dir && !make_room(s) ? fuse_session_new(&args, &ops, sizeof(ops), fs) : NULL;
-	fuse_opt_free_args(&args);
-	if (!s->se)
-		goto fail;
-	if (fs->relay && fs->relay->device >= 0)
-		snprintf(device, sizeof(device), "/dev/fd/%d", fs->relay->device);
-	if (*device ? fuse_session_mount(s->se, device) : mount_point_mount(s->se, dir)) {
-		fuse_session_destroy(s->se);
-		s->se = NULL;
-		why_not_mounted(dir, why);
-		goto fail;
-	}
+	/* libfuse only mounts and answers FUSE_INIT here, so it needs no operations. */
+	r = open_session(s, opts, (struct fuse_lowlevel_ops){ 0 }, device, why);
+	if (r)
+		return r;
 	fs->se = s->se;
-	fs->has_kernel = true;
-	if (fs->relay && !*device) {
+	if (fs->relay && device < 0) {
 		lock_keep(fs->locks, &fs->relay->m->locks);
 		relay_keep_receipts(fs);
 	}
-	if (*device) {
-		int r = go_on(s);
-
-		if (r) {
-			snprintf(why->text, sizeof(why->text),
-				 "%s: cannot take over the mount from the previous broker process: "
-				 "%s",
-				 dir, strerror(-r));
-			return r;
-		}
+	r = device >= 0 ? go_on(s) : 0;
+	if (r) {
+		snprintf(why->text, sizeof(why->text),
+			 "%s: cannot take over the mount from the previous broker process: %s", dir,
+			 strerror(-r));
+		return r;
 	}
-	if (begin_serving(s, !*device, why)) {
-		session_free(s);
-		return -EPERM;
-	}
-	*ret = s;
-	return 0;
-fail:
-	free(s->room);
-	free(s->dir);
-	free(s);
-	return *why->text ? -EPERM : -ENOMEM;
+	return begin_serving(s, device < 0, ret, why);
 }
 
 int session_mount_thin(const struct session_thin *thin, const char *dir, struct session **ret,
 		       struct session_why *why)
 {
-	char opts[128];
-	char *argv[] = { "topicfs", "-o", opts, NULL };
-	struct fuse_args args = FUSE_ARGS_INIT(3, argv);
-	struct fuse_lowlevel_ops ops = *thin->ops;
 	struct session *s;
+	char opts[128];
 
 	if (thin->allows_others && geteuid() && !user_allows_other()) {
 		snprintf(why->text, sizeof(why->text),
@@ -596,44 +588,12 @@ int session_mount_thin(const struct session_thin *thin, const char *dir, struct 
 	s->dir = strdup(dir);
 	snprintf(opts, sizeof(opts), "fsname=topicfs-thin,subtype=topicfs,max_read=%u%s",
 		 FUSE_WRITE_MAX, thin->allows_others ? ",allow_other" : "");
-	fuse_set_log_func(on_log);
-	ops.init = on_common_init;
-	if (s->dir && !make_room(s))
-		s->se = fuse_session_new(&args, &ops, sizeof(ops), thin->userdata);
-	fuse_opt_free_args(&args);
-	if (s->se && !mount_point_mount(s->se, dir)) {
-		if (begin_serving(s, true, why)) {
-			session_free(s);
-			return -EPERM;
-		}
-		*ret = s;
-		return 0;
-	}
-	if (s->se) {
-		fuse_session_destroy(s->se);
-		why_not_mounted(dir, why);
-	}
-	free(s->room);
-	free(s->dir);
-	free(s);
-	return *why->text ? -EPERM : -ENOMEM;
+	return open_session(s, opts, *thin->ops, -1, why) ?: begin_serving(s, true, ret, why);
 }
 
 struct fuse_session *session_fuse(const struct session *s)
 {
 	return s->se;
-}
-
-int session_null_fd(void)
-{
-	int fd = open("/dev/null", O_RDWR | O_CLOEXEC);
-
-	return fd < 0 ? -errno : fd;
-}
-
-void session_close_null_fd(int fd)
-{
-	close(fd);
 }
 
 int session_fd(const struct session *s)
@@ -642,9 +602,9 @@ int session_fd(const struct session *s)
 }
 
 /*
- * The commonest request is a write of lines that is answered at once. It needs nothing of what
- * libfuse keeps of a request: an allocation, a list for interrupts, and their locks. An interrupt
- * of it cannot come any more when it is answered, for the kernel takes that back.
+ * The commonest request is a write of lines that is answered at once. It skips the decoding and the
+ * allocation of a struct fs_req. An interrupt of it cannot come any more when it is answered, for
+ * the kernel takes that back.
  */
 static bool write_at_once(struct session *s)
 {
@@ -688,6 +648,7 @@ static bool is_mounted(const struct session *s)
 
 int session_step(struct session *s)
 {
+	const struct fuse_in_header *in = s->buf.mem;
 	ssize_t n;
 
 	if (s->ended)
@@ -702,7 +663,7 @@ int session_step(struct session *s)
 		return is_mounted(s) ? -ECONNABORTED : -ENODEV;
 	}
 	s->buf.size = (size_t)n;
-	if (((const struct fuse_in_header *)s->buf.mem)->opcode == FUSE_INIT) {
+	if (in->opcode == FUSE_INIT) {
 		int r = answer_init(s, s->buf.size);
 
 		if (r)
@@ -716,9 +677,9 @@ int session_step(struct session *s)
 		fuse_session_process_buf(s->se, &s->buf);
 		return 1;
 	}
-	watch_on_request(s->fs, s->buf.mem);
+	watch_on_request(s->fs, fs_wire_op(in->opcode), in->nodeid, in->pid);
 	if (!write_at_once(s))
-		fs_process(s->fs, s->se, s->buf.mem, s->buf.size);
+		kernel_receive(&s->kernel, in, s->buf.size);
 	return 1;
 }
 
@@ -768,6 +729,7 @@ void session_free(struct session *s)
 	else
 		fuse_session_unmount(s->se);
 	fuse_session_destroy(s->se);
+	splicer_fini(&s->splicer);
 	free(s->room);
 	free(s->dir);
 	free(s);
