@@ -10,8 +10,8 @@ daemon/config_CHECKS := service_settings
 FOLDERS += daemon/core
 daemon/core_SRC := host.c host_access.c host_elect.c host_state.c host_topics.c quarantine.c \
 	tenure.c health_list.c
-daemon/core_USES := lib/protocol/place.h store/tier/bucket.h replication fusefs daemon/config \
-	raft/metalog raft/metadata lib/quota lib/record/base64.h
+daemon/core_USES := store/store.h lib/protocol/place.h store/tier/bucket.h replication fusefs \
+	daemon/config raft/metalog raft/metadata lib/quota lib/record/base64.h
 daemon/core_CHECKS := health_* mode_checks
 
 # The broker's side of users, ACLs and quotas.
@@ -104,20 +104,32 @@ daemon/report_SRC := busiest.c certificates.c gateway_reports.c gateway_lives.c
 daemon/report_USES := lib/protocol lib/net/net.h daemon/core daemon/cluster daemon/mirrors
 daemon/report_CHECKS := gateway_* health_*
 
-# Assembles the modules; topics, cluster/control, metrics and subjects.
+# The schema registry: subjects, their compiled schemas, and values in those schemas.
+FOLDERS += daemon/registry
+daemon/registry_SRC := schema_cache.c schemas.c schemas_config.c schemas_register.c values.c
+daemon/registry_USES := lib/record lib/schema raft/metadata daemon/core fusefs
+daemon/registry_CHECKS := schema_*
+
+# The trash, which keeps deleted topics and groups until they are restored, purged or evicted.
+FOLDERS += daemon/trash
+daemon/trash_SRC := erasure.c trash.c trash_plan.c
+daemon/trash_USES := daemon/coordinators/groups daemon/coordinators/producers lib/net/net.h \
+	lib/quota lib/record store raft/metadata replication daemon/core fusefs
+daemon/trash_CHECKS := trash_* mixed
+
+# Assembles the modules; topics, cluster/control and metrics.
 FOLDERS += daemon/broker
-daemon/broker_SRC := broker.c broker_host.c broker_propose.c broker_settings.c broker_sweep.c \
-	broker_text.c broker_topics.c control.c control_create.c control_elect.c control_jobs.c \
-	counters.c metrics.c scrape.c schema_cache.c schemas.c schemas_config.c \
-	schemas_register.c values.c broker_bucket.c control_trim.c follower.c forecast.c \
-	erasure.c key_guard.c trash_plan.c \
-	setting_log.c trash.c broker_topic_changes.c broker_health.c broker_problems.c \
-	gathering.c broker_stats.c shared_settings.c
-daemon/broker_USES := lib/quota daemon/report lib/record lib/protocol store lib/net raft/metadata \
-	lib/schema replication fusefs daemon/config raft/metalog daemon/core \
-	daemon/coordinators/groups daemon/coordinators/producers daemon/coordinators/transactions \
-	programs/bucket/client daemon/cluster daemon/kafka daemon/tiering store/tier daemon/access \
-	daemon/coordinators/queues daemon/mirrors raft/metadata/versions
+daemon/broker_SRC := broker.c broker_bucket.c broker_health.c broker_host.c broker_problems.c \
+	broker_propose.c broker_settings.c broker_stats.c broker_sweep.c broker_text.c \
+	broker_topic_changes.c broker_topics.c control.c control_create.c control_elect.c \
+	control_jobs.c control_trim.c counters.c follower.c forecast.c gathering.c key_guard.c \
+	metrics.c scrape.c setting_log.c shared_settings.c
+daemon/broker_USES := daemon/registry daemon/trash lib/quota daemon/report lib/record lib/protocol \
+	store lib/net raft/metadata lib/schema replication fusefs daemon/config raft/metalog \
+	daemon/core daemon/coordinators/groups daemon/coordinators/producers \
+	daemon/coordinators/transactions programs/bucket/client daemon/cluster daemon/kafka \
+	daemon/tiering store/tier daemon/access daemon/coordinators/queues daemon/mirrors \
+	raft/metadata/versions
 daemon/broker_CHECKS := mixed control_create group_access group_watched kafka_stop_order \
 	expiry_rules cluster_shared_settings
 

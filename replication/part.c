@@ -557,6 +557,25 @@ void part_leave_log(struct be_partition *p)
 		opening_end(p->topic->all, o, 0, NULL);
 }
 
+void parts_miss_disk(struct parts *all)
+{
+	parts_miss(all, NULL, NULL, false);
+}
+
+void parts_miss_held(struct parts *all)
+{
+	parts_miss_disk(all);
+	all->is_held = true;
+	/* Clear the range, so that part_fetch() can recognize a later page-cache miss. */
+	all->disk->cold.len = 0;
+}
+
+void parts_set_quarantine(struct parts *all,
+			  bool (*is_quarantined)(const struct be_partition *p, struct be_why *why))
+{
+	all->is_quarantined = is_quarantined;
+}
+
 void part_delete(struct be_partition *p)
 {
 	/* Freeze the view at its current value. */

@@ -356,7 +356,10 @@ void parts_give_up(struct parts *all);
 /* Resumes the requests that yielded to others. Returns false if there were none. */
 bool parts_step(struct parts *all);
 bool parts_have_more(const struct parts *all);
-/* Resumes the requests that were held back with parts_miss_held(). */
+/* Call before returning -EAGAIN, so that part_fetch() holds the request until parts_let_go(). */
+void parts_miss_held(struct parts *all);
+/* Call before a direct read of the store, so that part_fetch() loads what that read misses. */
+void parts_miss_disk(struct parts *all);
 void parts_let_go(struct parts *all);
 /* Whether a writer on this mount is waiting for other brokers. */
 bool parts_wait(const struct parts *all);
@@ -426,6 +429,8 @@ MUST_CHECK int parts_trim(struct parts *all, const struct part_trim *v, unsigned
 void part_on_move(struct be_partition *p, uint64_t bytes, uint64_t of_bytes);
 void part_move_progress(const struct be_partition *p, uint64_t *ret_bytes, uint64_t *ret_of_bytes);
 
+/* Frees what the partition owns. */
+void part_fini(struct be_partition *p);
 /* The partition's topic was deleted. Waiting requests fail with -ESTALE. */
 void part_delete(struct be_partition *p);
 
@@ -517,6 +522,9 @@ struct part_appended {
 	bool is_stamped;      /* all records got that timestamp, replacing their own */
 };
 
+/* Sets the function behind part_is_quarantined(), which may be NULL. */
+void parts_set_quarantine(struct parts *all,
+			  bool (*is_quarantined)(const struct be_partition *p, struct be_why *why));
 /* Whether this process never opens the local log. A cluster then elects another leader. */
 bool part_is_quarantined(const struct be_partition *p, struct be_why *why);
 /* Its name for WORK_ON(), or NULL if it is internal or its log is closed. */
@@ -649,6 +657,8 @@ MUST_CHECK static inline int part_append_own(struct be_partition *p, const struc
 	return part_append(p, PART_RECORDS(recs, cnt), &(struct part_origin){ .is_own = true },
 			   NULL, ret, &why);
 }
+/* The total size of the broker's own records so far. */
+uint64_t parts_own_bytes(const struct parts *all);
 /* Gets the final result of a provisional append. Returns false if it is no longer remembered. */
 bool part_answer(const struct be_partition *p, uint32_t ticket, struct part_appended *ret);
 /* The end of the local log, or 0 if it is not open. */
@@ -815,6 +825,11 @@ MUST_CHECK int part_epoch_before(struct be_partition *p, int64_t offset, int32_t
 /* Like plog_epoch_end(), in both tiers. Fails with -ENODATA if the partition is read remotely. */
 MUST_CHECK int part_epoch_end(struct be_partition *p, int32_t epoch, int32_t *ret_epoch,
 			      int64_t *ret_end);
+/* The leader epoch of a single broker. The setter applies to logs that are opened later, and
+ * part_adopt_epoch() to an open one. */
+int32_t parts_epoch(const struct parts *all);
+void parts_set_epoch(struct parts *all, int32_t epoch);
+void part_adopt_epoch(struct be_partition *p);
 /* The leader epoch that new records get. */
 int32_t part_epoch(const struct be_partition *p);
 

@@ -21,6 +21,11 @@ bool parts_are_read_only(const struct parts *all)
 	return all->is_read_only;
 }
 
+uint64_t parts_own_bytes(const struct parts *all)
+{
+	return all->own_bytes;
+}
+
 int part_check_writer(const struct be_partition *p, struct be_why *why)
 {
 	if (!p->is_mirror)

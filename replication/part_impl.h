@@ -1,21 +1,8 @@
-/*
- * State shared by the part*.c files, and the calls by which the broker passes them store events.
- */
+/* Declarations that only the part*.c files share. */
 #ifndef TOPICFS_DAEMON_PART_IMPL_H
 #define TOPICFS_DAEMON_PART_IMPL_H
 
-#include "lib/base/stopwatch.h"
-#include "lib/base/time/timer.h"
-#include "replication/part.h"
-#include "store/store.h"
-
-#define PART_OWNER 2U /* disk_req.owner of reads that bring bytes into the page cache */
-
-struct kept_save; /* part_watermarks.c */
-struct question;  /* part_remote_read.c */
-struct bucket;
-struct part_cursor;
-struct tier_cache;
+#include "replication/parts.h"
 
 /* part_payload.c: appends the records from index `skipped` on to the local log, and counts
  * their bytes. A compressed batch is expanded if it must be. */
@@ -38,128 +25,6 @@ struct cursor_load {
 	struct part_cursor *cursor; /* NULL if it was canceled */
 };
 
-/* Describes the contents of parts.batches. Serial 0 means that they cannot be reused. */
-struct part_exported {
-	uint32_t max_len;
-	uint64_t serial; /* part_replica.serial */
-	int32_t epoch;
-	int64_t offset, next; /* the range of offsets */
-	int64_t end;	      /* of the log at that time */
-};
-
-struct parts {
-	struct store *store; /* borrowed */
-	struct disk *disk;   /* borrowed */
-	struct part_events events;
-	struct list openings;
-	struct list unasked; /* openings of part_open_soon() that have not begun */
-	/* The cause of the last -EAGAIN: a log is being recovered, the request must yield to
-	 * others, or it is held until parts_let_go(). If none is set, disk->cold has the missed
-	 * range. */
-	struct opening *missing;
-	bool is_turn, is_held;
-	bool awaits_ends;	  /* part_check_end() holds a request */
-	bool is_opening_blocked;  /* the first queued opening waits for a running one */
-	unsigned opens_left;	  /* logs that may be opened before yielding */
-	unsigned prefetches_left; /* queued logs that this round may still open */
-	int32_t leader_epoch;
-	struct list turns, held; /* lists of struct part_waiter */
-	uint32_t hidden_cnt;	 /* partitions with is_hidden */
-	/* May be NULL. */
-	bool (*is_quarantined)(const struct be_partition *p, struct be_why *why);
-	uint64_t own_bytes;	       /* the total of the broker's own records */
-	struct list reads;	       /* disk reads in flight for part_fetch() */
-	struct list flushes, unsynced; /* for part_flush_impl.h */
-	struct stopwatch clock;
-	struct histogram appends, syncs;
-	/* For part_replica.c. */
-	uint32_t self; /* the node ID of this broker */
-	unsigned tended_cnt;
-	struct list replicas;
-	struct list hosted;   /* those of them that have a local log, open or not */
-	struct list unhosted; /* those that become dormant when they are no longer used */
-	struct list replicas_due, replicas_queued, replicas_tended; /* part_schedule.c */
-	unsigned retry_cnt;	      /* since the last periodic check */
-	bool is_full;		      /* the disk, as of that check */
-	struct list replicas_changed; /* their leaders may not have seen the new metadata */
-	struct list late;
-	struct list feed_queues; /* part_fetch_serve.c */
-	struct list unsure; /* for part_read_barrier.c: replicas whose high watermark may lag */
-	uint64_t replica_serial; /* of the newest replica */
-	struct list retired;	 /* deleted replicas with outstanding operations */
-	bool drops_waiters;	 /* parts_drop_waiters() */
-	bool has_lost;		 /* a replica has lost records since this broker last registered */
-	bool has_torn_log;	 /* the same, but recovery has only truncated an incomplete write */
-	bool is_new;		 /* cluster_begin_anew() is in progress */
-	bool has_no_quorum;	 /* see parts_have_quorum() */
-	bool is_rejoining;	 /* mounted with saved metadata, and not registered yet */
-	struct buf batches;	 /* batches being sent to another broker */
-	struct part_exported exported;
-	int64_t lag_ms, timeout_ms, mono_ms, mono_us, tended_ms;
-	struct {
-		uint64_t in_bytes, out_bytes; /* of batches, from and to other brokers */
-		uint64_t shrinks, expands;    /* ISR changes made as the leader */
-		uint64_t elections;	      /* times that this broker became a leader */
-		uint64_t truncations;
-	} copies;	/* counters for metrics */
-	int64_t sender; /* sender ID of this run; see replication/core/senders.h */
-	/* For part_await.c. */
-	struct list awaits, ended_awaits;
-	struct completion await_synced;
-	/* For part_receipts.c. A general loss may concern any partition. */
-	uint32_t loss_cnt, general_loss_cnt;
-	uint64_t pending_bytes, sender_cnt; /* see parts_report_memory() */
-	uint64_t pending_max;		    /* the limit until the next report */
-	bool lacks_memory;
-	unsigned waiting_cnt;		/* writers that wait for other brokers */
-	struct receipt_table *receipts; /* borrowed, or NULL */
-	struct list trimmings;		/* for part_trim.c */
-	/* For part_append_serve.c. Leadership confirmations are numbered from 1. */
-	struct {
-		uint64_t wanted, proposed, done;
-		bool is_in_flight;
-	} confirmations;
-	/* For part_remote_read.c. */
-	struct list fars;	      /* remote partitions that are in use */
-	struct question *far_missing; /* the request that caused the last -EAGAIN, or NULL */
-	uint64_t round;		      /* number of the current round, from 1 */
-	uint64_t since;		      /* parts_begin() */
-	size_t far_bytes;	      /* size of the cached responses */
-	uint64_t far_leaders;	      /* parts_far_leaders() */
-	uint64_t look_id;	      /* ID of the last remote read request */
-	unsigned looking_cnt; /* for part_remote_serve.c: pending requests from other brokers */
-	/* For part_cursor.c. The times are monotonic. */
-	struct list cursor_loads, cursor_pauses;
-	struct timers *timers; /* borrowed; for flush settings and cursors with `wake` */
-	/* For part_key_watch.c. */
-	struct list key_watches;
-	/* For part_tier.c. */
-	struct bucket *bucket;	  /* borrowed; NULL if none is configured */
-	struct tier_cache *cache; /* owned; NULL until a partition has an extent */
-	struct list deferred;	  /* part_defer() */
-	bool is_read_only;	  /* parts_are_read_only() */
-	bool is_tier;		  /* the cache caused the last -EAGAIN */
-	/* For part_watermarks.c. */
-	struct buf kept; /* high watermarks saved by the previous run, sorted */
-	struct kept_save *saving;
-	int64_t saved_ms;
-	unsigned saved_cnt;			/* the replicas that the last save visited */
-	bool has_unsaved;			/* the file would change */
-	uint64_t metadata_index, metadata_term; /* part_kept_set_metadata() */
-	/* Start times of pending syncs, for the latency metric. Indexed by a hash of the token. */
-	struct {
-		struct completion *token;
-		uint64_t ticks;
-	} starts[256];
-};
-
-static inline void part_complete(struct parts *all, struct completion *token, int err,
-				 const struct be_why *why)
-{
-	if (!all->drops_waiters)
-		complete(token, err, why);
-}
-
 /* Records the cause of the -EAGAIN about to be returned. If none is given, it is the disk. */
 static inline void parts_miss(struct parts *all, struct opening *o, struct question *q,
 			      bool is_turn)
@@ -174,33 +39,6 @@ static inline bool part_is_backlogged(const struct be_partition *p)
 {
 	return p->log && store_is_backlogged(p->topic->all->store, p->log);
 }
-
-static inline void parts_miss_held(struct parts *all)
-{
-	parts_miss(all, NULL, NULL, false);
-	all->is_held = true;
-	/* Clear the range, so that part_fetch() can recognize a later page-cache miss. */
-	all->disk->cold.len = 0;
-}
-
-/* Like part_open(), but opens the local log even if the partition is read remotely. */
-MUST_CHECK int part_open_log(struct be_partition *p, struct be_why *why);
-/* Opens the local log without a request, in a later round if many logs are being opened. */
-void part_open_soon(struct be_partition *p);
-/* Detaches the log, which is about to be deleted. */
-void part_leave_log(struct be_partition *p);
-/* Applies a change of the topic's log_config. */
-void part_on_config(struct be_partition *p);
-/* Frees what the partition owns. */
-void part_fini(struct be_partition *p);
-/* Completes the token of a STORE_SYNCED event, and records the latency if part_wait() began it. */
-void part_on_synced(struct parts *all, struct completion *token);
-/* Advances the clock of the downloads from the bucket. Returns when to call it again. */
-int64_t parts_tier_tick(struct parts *all, int64_t mono_ms);
-/* Handles a STORE_OPENED event. */
-void part_on_opened(struct parts *all, const struct store_event *ev);
-/* Handles a finished disk request whose owner is PART_OWNER. */
-void part_on_disk(struct parts *all, struct disk_req *req);
 
 /* part_flush.c */
 /* Call after an append to an unreplicated partition. See part_events.on_risen for is_late. */

@@ -15,6 +15,23 @@ int32_t part_leader_epoch(const struct be_partition *p)
 	return p->replica ? p->replica->r.set.epoch : -1;
 }
 
+int32_t parts_epoch(const struct parts *all)
+{
+	return all->leader_epoch;
+}
+
+void parts_set_epoch(struct parts *all, int32_t epoch)
+{
+	all->leader_epoch = epoch;
+}
+
+void part_adopt_epoch(struct be_partition *p)
+{
+	PRE(!p->replica);
+	if (p->log)
+		p->log->leader_epoch = p->topic->all->leader_epoch;
+}
+
 int32_t part_matched_epoch(const struct be_partition *p)
 {
 	return p->log && p->replica ? p->replica->matched_epoch : -1;

@@ -2,7 +2,6 @@
 #include "daemon/broker/broker_health.h"
 #include "daemon/broker/control.h"
 #include "daemon/broker/follower.h"
-#include "daemon/broker/schemas.h"
 #include "daemon/broker/scrape.h"
 #include "daemon/cluster/cluster.h"
 #include "daemon/cluster/codec_queue.h"
@@ -12,6 +11,7 @@
 #include "daemon/coordinators/queues/queues.h"
 #include "daemon/coordinators/transactions/transactions.h"
 #include "daemon/mirrors/mirrors.h"
+#include "daemon/registry/schemas.h"
 #include "daemon/report/gateway_reports.h"
 #include "daemon/tiering/tiering.h"
 #include "fusefs/restart/relay.h"
@@ -373,14 +373,15 @@ void broker_backend(struct broker *b, struct backend *ret)
 	producers_backend(&b->tables.producers);
 	transactions_backend(&b->tables.transactions);
 	schemas_backend(&b->tables.schemas);
-	values_backend(b, &b->tables.values);
+	b->host.values = &b->values;
+	values_backend(&b->host, &b->tables.values);
 	mirrors_backend(b->host.mirrors, &b->tables.links);
 }
 
 static int check_value(void *ctx, const struct be_topic *t, const void *value, size_t len,
 		       struct be_why *why)
 {
-	return schemas_check(((struct broker *)ctx)->schemas, t, value, len, why);
+	return schemas_check(((struct host *)ctx)->schemas, t, value, len, why);
 }
 
 int broker_step(struct broker *b)
@@ -450,7 +451,7 @@ static bool open_some(struct broker *b)
 {
 	int64_t share =
 		b->host.mono_us - b->request_us < OPEN_QUIET_US ? OPEN_SHARE_BUSY : OPEN_SHARE;
-	struct be_topic *t = serials_from(&b->host.topics, b->open_serial);
+	struct be_topic *t = serials_from(&b->host.topics, b->host.open_serial);
 	struct be_partition *p;
 	struct be_why why;
 	int64_t began_us;
@@ -464,12 +465,12 @@ static bool open_some(struct broker *b)
 		return t;
 	began_us = host_mono_us();
 	for (unsigned n = 0; n < OPEN_BATCH && t;
-	     t = serials_from(&b->host.topics, b->open_serial)) {
-		if (t->serial != b->open_serial)
+	     t = serials_from(&b->host.topics, b->host.open_serial)) {
+		if (t->serial != b->host.open_serial)
 			b->open_partition = 0;
-		b->open_serial = t->serial;
+		b->host.open_serial = t->serial;
 		if (b->open_partition >= t->part_cnt) {
-			b->open_serial++;
+			b->host.open_serial++;
 			b->open_partition = 0;
 			continue;
 		}
@@ -723,10 +724,10 @@ int broker_start(struct broker *b, const struct broker_options *options, struct 
 	r = counters_open(&b->counters, options->relay);
 	r = r ?: broker_health_init(b) ?: scrape_init(b);
 	b->reports = gateway_reports_new(&b->host, &b->streams, broker_text);
-	b->schemas = schemas_new(b);
+	b->host.schemas = schemas_new(&b->host);
 	b->host.tiering = tiering_new(&b->host);
 	b->host.mirrors = mirrors_new(&b->host);
-	if (!r && (!b->schemas || !b->host.tiering || !b->host.mirrors || !b->reports))
+	if (!r && (!b->host.schemas || !b->host.tiering || !b->host.mirrors || !b->reports))
 		r = -ENOMEM;
 	if (!r)
 		r = broker_bucket_open(b, sentence);
@@ -788,7 +789,7 @@ void broker_fini(struct broker *b)
 	mirrors_free(b->host.mirrors);
 	follower_free(b->follower);
 	tiering_free(b->host.tiering);
-	schemas_free(b->schemas);
+	schemas_free(b->host.schemas);
 	values_fini(&b->values);
 	host_topics_fini(&b->host);
 	parts_free(b->host.parts);

@@ -12,12 +12,12 @@
 #include "daemon/broker/counters.h"
 #include "daemon/broker/setting_log.h"
 #include "daemon/broker/shared_settings.h"
-#include "daemon/broker/trash.h"
-#include "daemon/broker/values.h"
 #include "daemon/config/commands.h"
 #include "daemon/core/host.h"
 #include "daemon/kafka/front.h"
+#include "daemon/registry/values.h"
 #include "daemon/report/busiest.h"
+#include "daemon/trash/trash.h"
 #include "fusefs/backend_groups.h"
 #include "fusefs/backend_links.h"
 #include "fusefs/backend_producers.h"
@@ -26,11 +26,11 @@
 #include "fusefs/backend_topics.h"
 #include "fusefs/backend_transactions.h"
 #include "lib/protocol/stream.h"
+#include "replication/parts.h"
 
 struct broker_health;
 struct follower;
 struct gateway_reports;
-struct schemas;
 
 /* A line for /errors that came before there was one. */
 struct broker_note {
@@ -55,14 +55,12 @@ struct broker_note {
 struct broker {
 	struct host host; /* first: one context pointer serves the broker and its modules */
 	struct topic_config topic_defaults; /* without the dynamic settings; see host */
-	struct schemas *schemas;
 	struct values values;
 	struct broker_health *health;
 	struct follower *follower; /* NULL unless this is a bucket mount */
 	uint64_t key_index_bytes;  /* charged to the memory budget */
-	/* Where the opening of logs in the background has got to. */
-	uint64_t open_serial; /* the topic's */
-	int64_t open_due_us;  /* mono: when the next of them are opened */
+	/* Where the opening of logs in the background has got to, with host.open_serial. */
+	int64_t open_due_us; /* mono: when the next of them are opened */
 	uint32_t open_partition;
 	uint32_t orphans;	  /* partitions on disk that the metadata does not list */
 	uint32_t unknown_dir_cnt; /* the directories that broker_sweep.c has reported */
@@ -80,7 +78,6 @@ struct broker {
 	struct histogram rounds;
 	int64_t round_cpu_max_us;
 
-	uint64_t memory_bytes; /* that the process can use; 0: unknown */
 	/* The memory for the partitions of this broker's proposals that may still be pending. */
 	uint64_t proposed_bytes;
 

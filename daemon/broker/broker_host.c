@@ -3,12 +3,12 @@
  */
 #include "daemon/broker/broker.h"
 #include "daemon/broker/broker_health.h"
-#include "daemon/broker/schemas.h"
 #include "daemon/cluster/cluster.h"
 #include "daemon/coordinators/groups/coordinator.h"
 #include "daemon/coordinators/groups/hold_message.h"
 #include "daemon/coordinators/transactions/transactions.h"
 #include "daemon/mirrors/mirrors.h"
+#include "daemon/registry/schemas.h"
 #include "lib/net/net.h"
 
 static struct broker *broker_of(const struct host *host)
@@ -20,6 +20,12 @@ static int propose(struct host *host, struct metadata_cmd *cmd, struct completio
 		   struct be_why *why)
 {
 	return broker_propose(broker_of(host), cmd, token, why);
+}
+
+static int rehearse(struct host *host, struct metadata *copy, struct metadata_cmd *cmd,
+		    struct be_why *why)
+{
+	return broker_rehearse(broker_of(host), copy, cmd, why);
 }
 
 static int check(struct host *host, struct metadata_cmd *cmd, char ret_message[SENTENCE_MAX])
@@ -106,7 +112,7 @@ static void on_forwarded(struct host *host, uint32_t node, const struct forwarde
 
 static bool are_short(const struct host *host)
 {
-	return schemas_are_short(broker_of(host)->schemas);
+	return schemas_are_short(host->schemas);
 }
 
 /* The coordinator of a shard of groups also coordinates the transactions of that shard. */
@@ -151,6 +157,7 @@ static bool is_reachable(const struct host *host, uint32_t node)
 const struct host_ops broker_host_ops = {
 	.propose = propose,
 	.check = check,
+	.rehearse = rehearse,
 	.topic_create = topic_create,
 	.dlq_create = dlq_create,
 	.note = note,

@@ -186,7 +186,7 @@ static uint64_t added_bytes(const struct broker *b, const struct metadata *md,
 static int check_memory(struct broker *b, uint64_t added, char ret_message[SENTENCE_MAX])
 {
 	const struct metadata *md = metalog_state(b->host.meta);
-	uint64_t max = b->memory_bytes / 4 * 3, bytes;
+	uint64_t max = b->host.memory_bytes / 4 * 3, bytes;
 	const struct metadata_topic *t;
 
 	if (!added || !max)

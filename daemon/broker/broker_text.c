@@ -3,11 +3,11 @@
  */
 #include "daemon/broker/control.h"
 #include "daemon/broker/follower.h"
-#include "daemon/broker/schemas.h"
 #include "daemon/cluster/cluster_fitness.h"
 #include "daemon/cluster/cluster_stop.h"
 #include "daemon/cluster/wire.h"
 #include "daemon/config/version.h"
+#include "daemon/registry/schemas.h"
 #include "daemon/tiering/tiering.h"
 #include "fusefs/fs.h"
 #include "lib/record/json_text.h"
@@ -265,7 +265,7 @@ int broker_text(void *ctx, enum be_text what, struct be_topic *t, struct buf *ou
 		control_jobs(b, out);
 		break;
 	case BE_TEXT_SCHEMAS:
-		schemas_text(b, out);
+		schemas_text(&b->host, out);
 		break;
 	case BE_TEXT_SOCKET:
 		put_socket(b, out);

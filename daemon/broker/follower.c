@@ -4,6 +4,7 @@
 #include "lib/base/metrics.h"
 #include "lib/base/rfc3339.h"
 #include "raft/metadata/metadata_view.h"
+#include "replication/parts.h"
 #include "store/tier/signs.h"
 
 #include <stdio.h>

@@ -11,6 +11,7 @@
 #include "lib/net/net.h"
 #include "raft/metadata/balance.h"
 #include "replication/part_fitness.h"
+#include "replication/parts.h"
 
 /* The limit on one broker's peers: other brokers plus connected client-only mounts. */
 #define CLUSTER_MAX (BROKERS_MAX + 512U)

@@ -53,7 +53,7 @@ void host_apply_quarantine(struct host *host)
 {
 	char text[512];
 
-	host->parts->is_quarantined = quarantine_cnt() ? is_quarantined : NULL;
+	parts_set_quarantine(host->parts, quarantine_cnt() ? is_quarantined : NULL);
 	for (size_t i = 0; quarantine_at(i); i++) {
 		quarantine_explain(quarantine_at(i), NULL, text, sizeof(text));
 		host_tell(host, -EIO, 0, "cluster/control", "%s", text);

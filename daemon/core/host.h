@@ -17,7 +17,8 @@
 #include "lib/protocol/place.h"
 #include "lib/quota/memory.h"
 #include "raft/metalog/metalog.h"
-#include "replication/part_impl.h"
+#include "replication/part.h"
+#include "store/store.h"
 #include "store/tier/bucket.h"
 
 struct cluster;
@@ -27,8 +28,10 @@ struct host;
 struct kafka_front;
 struct mirrors;
 struct producer_shards;
+struct schemas;
 struct tiering;
 struct txn_shards;
+struct values;
 
 /* The addresses of a broker's Kafka gateway. The gateway announces them periodically. */
 struct kafka_place {
@@ -55,6 +58,9 @@ struct host_ops {
 		       struct be_why *why);
 	/* Makes only the checks of `propose`. */
 	int (*check)(struct host *host, struct metadata_cmd *cmd, char ret_message[SENTENCE_MAX]);
+	/* Like `propose`, but it only changes a metadata_copy(), and does so at once. */
+	int (*rehearse)(struct host *host, struct metadata *copy, struct metadata_cmd *cmd,
+			struct be_why *why);
 	/* Like topic_backend.create, for a topic that is created automatically. ctx is the host. */
 	int (*topic_create)(void *ctx, const char *name, const struct be_caller *c, uint32_t mode,
 			    struct completion *token, struct be_why *why);
@@ -118,6 +124,8 @@ struct host {
 	struct producer_shards *producers;
 	struct txn_shards *transactions;
 	struct tiering *tiering;
+	struct schemas *schemas;
+	struct values *values;
 	struct mirrors *mirrors;
 	struct kafka_front *front;
 	struct serials topics; /* be_topics, including deleted ones that are still referenced */
@@ -134,6 +142,8 @@ struct host {
 	struct kafka_place kafka;
 	struct limiter limiter;
 	struct memory memory;
+	uint64_t memory_bytes; /* that the process can use; 0: unknown */
+	uint64_t open_serial;  /* the topics before it have had their logs opened after startup */
 	/* The clocks, read once per round of the loop: a read costs a tenth of an append. */
 	int64_t now_ms, mono_us;
 	int64_t wall_ms; /* now_ms without the correction of store_stamp_ms() */

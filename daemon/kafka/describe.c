@@ -205,7 +205,7 @@ static void out_partition(struct request *r, const struct gateways *all,
 	unsigned offline = offline_replicas(all, mp);
 	/* The stored ISR keeps dead replicas to stay at min.insync.replicas. Kafka calls those
 	 * eligible leader replicas, and monitors expect the ISR to shrink. */
-	unsigned eligible = r->host->parts->has_no_quorum ? 0 : mp->in_sync & offline;
+	unsigned eligible = !parts_have_quorum(r->host->parts) ? 0 : mp->in_sync & offline;
 	struct call *q = &r->q;
 
 	out_error(q, is_offline && is_metadata ? ERROR_LEADER_NOT_AVAILABLE : ERROR_NONE);
@@ -427,7 +427,7 @@ void describe_metadata(struct request *r)
 	 * librdkafka does not allow topic creation in that request. A broker without a quorum lists
 	 * the others, so that the client can leave it. */
 	v.all.hides_down =
-		q->version >= 4 && !cnt && allows_creation && !r->host->parts->has_no_quorum;
+		q->version >= 4 && !cnt && allows_creation && parts_have_quorum(r->host->parts);
 	out_brokers(q, &v.all);
 	if (q->version >= 2)
 		out_cluster_id(r);

@@ -40,12 +40,12 @@ void state_charge(const struct request *r, uint64_t bytes)
 
 void state_turn_begin(struct state_turn *t, const struct request *r)
 {
-	t->own_bytes = r->host->parts->own_bytes;
+	t->own_bytes = parts_own_bytes(r->host->parts);
 }
 
 void state_turn_end(struct state_turn *t, const struct request *r)
 {
-	state_charge(r, r->host->parts->own_bytes - t->own_bytes);
+	state_charge(r, parts_own_bytes(r->host->parts) - t->own_bytes);
 }
 
 void state_turn_fini(struct state_turn *t)

@@ -120,19 +120,18 @@ void mirrors_on_topic(struct mirrors *all, struct be_topic *t, const struct meta
 static void follow_term(struct host *host, struct be_topic *t)
 {
 	for (uint32_t i = 0; i < t->part_cnt; i++)
-		if (t->parts[i]->log)
-			t->parts[i]->log->leader_epoch = host->parts->leader_epoch;
+		part_adopt_epoch(t->parts[i]);
 }
 
 void mirrors_on_applied(struct mirrors *all)
 {
 	struct host *host = all->host;
 	int32_t term = (int32_t)metadata_applied_term(mirrors_metadata(all));
-	bool has_new_term = !host->cluster && term > host->parts->leader_epoch;
+	bool has_new_term = !host->cluster && term > parts_epoch(host->parts);
 	const struct metadata_topic *mt;
 
 	if (has_new_term)
-		host->parts->leader_epoch = term;
+		parts_set_epoch(host->parts, term);
 	for (uint32_t i = 0; (mt = metadata_topic_at(mirrors_metadata(all), i)); i++) {
 		struct be_topic *t = host_stored_topic(host, mt->id);
 

@@ -380,7 +380,7 @@ static int start(struct server *s, const struct broker_options *o)
 	};
 	if (!s->broker.host.memory.limit)
 		s->broker.host.memory.limit = s->memory_bytes / 2;
-	s->broker.memory_bytes = MIN(s->memory_bytes, data_limit());
+	s->broker.host.memory_bytes = MIN(s->memory_bytes, data_limit());
 	broker_backend(&s->broker, &be);
 	r = fs_init(&s->fs, &be);
 	if (r)

@@ -241,7 +241,7 @@ static bool is_active(const struct tiering *all)
 {
 	const struct host *host = all->host;
 
-	return host->fs && host->ready && !host->parts->is_rejoining && !all->is_stopped &&
+	return host->fs && host->ready && !parts_are_rejoining(host->parts) && !all->is_stopped &&
 	       metadata_tiering(metalog_state(host->meta))->generation;
 }
 

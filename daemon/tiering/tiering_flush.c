@@ -80,7 +80,7 @@ static bool has_quorum(const struct host *host)
 	for (uint32_t i = 0; (b = metadata_broker_at(metalog_state(host->meta), i)); i++)
 		if (b->duty != DUTY_REMOVED)
 			balance += host->ops->is_reachable(host, b->node) ? 1 : -1;
-	return balance > 0 && !host->parts->has_no_quorum && !host->parts->is_rejoining;
+	return balance > 0 && parts_have_quorum(host->parts) && !parts_are_rejoining(host->parts);
 }
 
 static void on_probed(struct bucket_req *req)

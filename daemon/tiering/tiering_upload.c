@@ -197,7 +197,7 @@ static void read_block(struct tier_job *j)
 		return;
 	}
 	buf_reset(&u->export);
-	parts_miss(host->parts, NULL, NULL, false);
+	parts_miss_disk(host->parts);
 	host->disk->round++;
 	was = part_may_block(host->parts, j->may_block);
 	r = store_export(host->store, log, u->builder.range.span.end, EXPORT_BYTES, &u->export,
@@ -357,7 +357,7 @@ static void await_replicas(struct tier_job *j)
 
 	if (part_sync_copies(j->part, u->target))
 		upload_choose_name(j);
-	else if (tier_now(j->all) - u->began_ms >= j->all->host->parts->timeout_ms)
+	else if (tier_now(j->all) - u->began_ms >= j->all->host->options->config.request_timeout_ms)
 		job_end(j, -ECANCELED);
 	else
 		job_sleep(j, backoff_nth_ms(u->poll_cnt++, SYNC_POLL_MS, SYNC_POLL_MAX_MS),

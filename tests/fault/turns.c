@@ -254,7 +254,7 @@ static bool next_of_growth(void *ctx)
 		return true;
 	case 6:
 		/* Logs that nobody has used are opened at leisure: that is done. */
-		if (serials_from(&broker->host.topics, broker->open_serial)) {
+		if (serials_from(&broker->host.topics, broker->host.open_serial)) {
 			t->step--;
 			return false;
 		}

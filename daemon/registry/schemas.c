@@ -1,4 +1,4 @@
-#include "daemon/broker/schemas_impl.h"
+#include "daemon/registry/schemas_impl.h"
 
 #include "lib/base/pattern.h"
 #include "lib/schema/contract.h"
@@ -8,7 +8,7 @@
 #include <stdlib.h>
 
 struct schemas {
-	struct broker *b; /* borrowed */
+	struct host *host; /* borrowed */
 	struct schema_cache cache;
 	/* The remaining validation budget, and the request that it belongs to. */
 	struct schema_budget left;
@@ -18,12 +18,12 @@ struct schemas {
 static_assert(SCHEMA_PROTOBUF == METADATA_FORMAT_MAX && SCHEMA_AVRO == METADATA_FORMAT_PUT_MAX,
 	      "the metadata uses the same numbers");
 
-struct schemas *schemas_new(struct broker *b)
+struct schemas *schemas_new(struct host *host)
 {
 	struct schemas *s = calloc(1, sizeof(*s));
 
 	if (s)
-		*s = (struct schemas){ .b = b, .left = SCHEMA_BUDGET };
+		*s = (struct schemas){ .host = host, .left = SCHEMA_BUDGET };
 	return s;
 }
 
@@ -35,9 +35,9 @@ void schemas_free(struct schemas *s)
 	free(s);
 }
 
-struct schema_cache *schemas_cache(struct broker *b)
+struct schema_cache *schemas_cache(struct host *host)
 {
-	return &b->schemas->cache;
+	return &host->schemas->cache;
 }
 
 /* ---- Validating values ---- */
@@ -45,14 +45,14 @@ struct schema_cache *schemas_cache(struct broker *b)
 int schemas_compiled(struct schemas *s, const struct metadata_schema *m, struct schema **ret,
 		     char *message)
 {
-	return schema_cache_get(&s->cache, schemas_state(s->b), m, ret, message);
+	return schema_cache_get(&s->cache, schemas_state(s->host), m, ret, message);
 }
 
 struct schema_budget *schemas_budget(struct schemas *s)
 {
-	if (s->request != s->b->host.disk->round)
+	if (s->request != s->host->disk->round)
 		s->left = SCHEMA_BUDGET;
-	s->request = s->b->host.disk->round;
+	s->request = s->host->disk->round;
 	return &s->left;
 }
 
@@ -72,7 +72,7 @@ int schemas_check(struct schemas *s, const struct be_topic *t, const void *value
 		  struct be_why *why)
 {
 	const struct metadata_subject *subject =
-		metadata_find_subject(schemas_state(s->b), t->schema);
+		metadata_find_subject(schemas_state(s->host), t->schema);
 	uint32_t id = 0;
 	bool is_packed = schema_is_packed(value, len, &id);
 	const struct metadata_schema *m = subject ? find_version(subject, is_packed, id) : NULL;
@@ -105,7 +105,7 @@ int schemas_check(struct schemas *s, const struct be_topic *t, const void *value
 
 bool schemas_are_short(const struct schemas *s)
 {
-	return s->request == s->b->host.disk->round &&
+	return s->request == s->host->disk->round &&
 	       (s->left.steps < STEPS_TO_CHECK || s->left.work < PATTERN_WORK);
 }
 
@@ -194,12 +194,12 @@ void schemas_put_line(const char *subject, const struct metadata_schema *m, uint
 	buf_put_str(out, m->contract_len ? " contract=true\n" : "\n");
 }
 
-void schemas_text(struct broker *b, struct buf *out)
+void schemas_text(struct host *host, struct buf *out)
 {
 	struct metadata_walk w = { 0 };
 	const struct metadata_schema *m;
 
-	while ((m = metadata_next_schema(schemas_state(b), &w)) && !w.deleted)
+	while ((m = metadata_next_schema(schemas_state(host), &w)) && !w.deleted)
 		schemas_put_line(w.subject, m, 0, out);
 }
 
@@ -214,12 +214,12 @@ static int deleted_text(void *ctx, struct buf *out)
 }
 
 /* A Protobuf schema may have been registered as text or as a descriptor. */
-static int print_text(struct broker *b, const struct metadata_schema *m, bool as_descriptor,
+static int print_text(struct host *host, const struct metadata_schema *m, bool as_descriptor,
 		      struct buf *out)
 {
 	char message[SENTENCE_MAX];
 	struct schema *schema;
-	int r = m->format == SCHEMA_PROTOBUF ? schemas_compiled(b->schemas, m, &schema, message)
+	int r = m->format == SCHEMA_PROTOBUF ? schemas_compiled(host->schemas, m, &schema, message)
 					     : -EBADMSG;
 
 	if (!r)
@@ -278,7 +278,7 @@ static int subject_create(void *ctx, const char *name, const struct be_caller *c
 		return schemas_reject(why, -ENAMETOOLONG,
 				      "a subject name must be at most 249 characters long");
 	put_name(&cmd, name);
-	return broker_propose(ctx, &cmd, token, why);
+	return host_propose(ctx, &cmd, token, why);
 }
 
 static int subject_delete(void *ctx, uint32_t uid, const char *name, struct completion *token,
@@ -288,7 +288,7 @@ static int subject_delete(void *ctx, uint32_t uid, const char *name, struct comp
 				    .actor = metadata_actor_of(uid) };
 
 	put_name(&cmd, name);
-	return broker_propose(ctx, &cmd, token, why);
+	return host_propose(ctx, &cmd, token, why);
 }
 
 static int subject_perm(void *ctx, uint32_t uid, const char *name, const struct be_perm *perm,
@@ -304,7 +304,7 @@ static int subject_perm(void *ctx, uint32_t uid, const char *name, const struct 
 		(uint8_t)((perm->set_mode ? METADATA_MODE : 0) |
 			  (perm->set_uid ? METADATA_UID : 0) | (perm->set_gid ? METADATA_GID : 0));
 	put_name(&cmd, name);
-	return broker_propose(ctx, &cmd, token, why);
+	return host_propose(ctx, &cmd, token, why);
 }
 
 static int schema_delete(void *ctx, uint32_t uid, const char *name, uint32_t version,
@@ -316,7 +316,7 @@ static int schema_delete(void *ctx, uint32_t uid, const char *name, uint32_t ver
 				    .schema_version = version };
 
 	put_name(&cmd, name);
-	return broker_propose(ctx, &cmd, token, why);
+	return host_propose(ctx, &cmd, token, why);
 }
 
 static int schema_purge(void *ctx, uint32_t uid, const char *name, uint64_t serial,
@@ -327,12 +327,12 @@ static int schema_purge(void *ctx, uint32_t uid, const char *name, uint64_t seri
 				    .deleted_serial = serial };
 
 	put_name(&cmd, name);
-	return broker_propose(ctx, &cmd, token, why);
+	return host_propose(ctx, &cmd, token, why);
 }
 
 static int rehearse(void *ctx, struct metadata *copy, struct metadata_cmd *cmd, struct be_why *why)
 {
-	return broker_rehearse(ctx, copy, cmd, why);
+	return ((struct host *)ctx)->ops->rehearse(ctx, copy, cmd, why);
 }
 
 void schemas_backend(struct schema_backend *ret)

@@ -14,9 +14,9 @@ struct values {
 	uint64_t applied; /* the metadata's applied index, plus 1; 0: the index is not built */
 };
 
-struct broker;
+struct host;
 
 void values_fini(struct values *v);
-void values_backend(struct broker *b, struct value_backend *ret);
+void values_backend(struct host *host, struct value_backend *ret);
 
 #endif

@@ -1,14 +1,14 @@
-/* Shared by schemas.c, schemas_config.c and schemas_register.c. Their ctx is the broker. */
+/* Shared by schemas.c, schemas_config.c and schemas_register.c. Their ctx is the host. */
 #ifndef TOPICFS_DAEMON_SCHEMAS_IMPL_H
 #define TOPICFS_DAEMON_SCHEMAS_IMPL_H
 
-#include "daemon/broker/broker.h"
-#include "daemon/broker/schema_cache.h"
-#include "daemon/broker/schemas.h"
+#include "daemon/core/host.h"
+#include "daemon/registry/schema_cache.h"
+#include "daemon/registry/schemas.h"
 
 #include <stdio.h>
 
-struct schema_cache *schemas_cache(struct broker *b);
+struct schema_cache *schemas_cache(struct host *host);
 /* Appends a line of cluster/schemas or, with a serial, of schemas/@deleted. */
 void schemas_put_line(const char *subject, const struct metadata_schema *m, uint64_t serial,
 		      struct buf *out);
@@ -16,9 +16,9 @@ void schemas_put_line(const char *subject, const struct metadata_schema *m, uint
 void schemas_config_backend(struct schema_backend *ret);
 void schemas_register_backend(struct schema_backend *ret);
 
-static inline const struct metadata *schemas_state(struct broker *b)
+static inline const struct metadata *schemas_state(struct host *host)
 {
-	return metalog_state(b->host.meta);
+	return metalog_state(host->meta);
 }
 
 /* The level that applies to a subject. s may be NULL. */

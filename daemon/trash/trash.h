@@ -2,10 +2,10 @@
 #ifndef TOPICFS_DAEMON_BROKER_TRASH_H
 #define TOPICFS_DAEMON_BROKER_TRASH_H
 
-#include "daemon/broker/erasure.h"
-#include "daemon/broker/trash_plan.h"
 #include "daemon/core/health.h"
 #include "daemon/core/host.h"
+#include "daemon/trash/erasure.h"
+#include "daemon/trash/trash_plan.h"
 #include "fusefs/backend_topics.h"
 
 struct trash {

@@ -1,5 +1,5 @@
 /* docs/internals/decisions/trash.md has the reasons for these choices. */
-#include "daemon/broker/trash_plan.h"
+#include "daemon/trash/trash_plan.h"
 
 #include "lib/quota/tally.h"
 #include "store/log/plog.h"

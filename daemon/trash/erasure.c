@@ -6,7 +6,7 @@
  *
  * No state is stored. Instead, every restart requests an erasure.
  */
-#include "daemon/broker/erasure.h"
+#include "daemon/trash/erasure.h"
 
 #include "daemon/coordinators/producers/producer.h"
 #include "daemon/coordinators/producers/producers.h"
@@ -133,7 +133,7 @@ static void on_step(struct timer *timer)
 	int64_t now_ms = host->mono_us / 1000;
 	bool was, is_done;
 
-	if (!host->fs || !host->ready || host->parts->is_rejoining) {
+	if (!host->fs || !host->ready || parts_are_rejoining(host->parts)) {
 		timer_arm(&host->timers, timer, now_ms + URGENT_MS);
 		return;
 	}

@@ -1,7 +1,7 @@
-#include "daemon/broker/values.h"
+#include "daemon/registry/values.h"
 
-#include "daemon/broker/broker.h"
-#include "daemon/broker/schemas.h"
+#include "daemon/core/host.h"
+#include "daemon/registry/schemas.h"
 #include "lib/base/array.h"
 #include "lib/base/hash.h"
 #include "lib/schema/plain.h"
@@ -43,13 +43,13 @@ static void add_schema(struct buf *all, const struct metadata_schema *m,
 	buf_put(all, &s, sizeof(s));
 }
 
-static int update_index(struct broker *b)
+static int update_index(struct host *host)
 {
-	const struct metadata *md = metalog_state(b->host.meta);
+	const struct metadata *md = metalog_state(host->meta);
 	const uint64_t applied = metadata_applied_index(md) + 1;
 	const struct metadata_subject *s;
 	const struct metadata_deleted *d;
-	struct values *v = &b->values;
+	struct values *v = host->values;
 	struct buf all = { 0 };
 
 	if (v->applied == applied)
@@ -75,20 +75,20 @@ static int update_index(struct broker *b)
 }
 
 /* Decoded values show a schema's field names, so the rule is that of reading the version's file. */
-static bool may_read(const struct broker *b, const struct identity *who,
+static bool may_read(const struct host *host, const struct identity *who,
 		     const struct value_schema *s)
 {
-	return host_allows(&b->host, who, &s->subject, ACL_READ, MAY_READ | MAY_SEARCH);
+	return host_allows(host, who, &s->subject, ACL_READ, MAY_READ | MAY_SEARCH);
 }
 
-static struct value_schema *find_readable(const struct broker *b, const struct identity *who,
+static struct value_schema *find_readable(const struct host *host, const struct identity *who,
 					  uint32_t id)
 {
-	const struct values *v = &b->values;
+	const struct values *v = host->values;
 	size_t low = ARRAY_SEARCH(i, 0, v->cnt, v->schemas[i].id < id);
 
 	for (; low < v->cnt && v->schemas[low].id == id; low++) {
-		if (may_read(b, who, &v->schemas[low]))
+		if (may_read(host, who, &v->schemas[low]))
 			return &v->schemas[low];
 	}
 	return NULL;
@@ -99,21 +99,21 @@ static int decode(void *ctx, const struct identity *who, const void *data, size_
 {
 	const size_t mark = out->len;
 	char message[SENTENCE_MAX];
-	struct broker *b = ctx;
+	struct host *host = ctx;
 	struct value_schema *s;
 	struct schema *schema;
 	uint32_t id;
-	int r = update_index(b);
+	int r = update_index(host);
 
 	if (r)
 		return r;
-	s = schema_is_packed(data, len, &id) ? find_readable(b, who, id) : NULL;
+	s = schema_is_packed(data, len, &id) ? find_readable(host, who, id) : NULL;
 	if (!s || s->is_broken)
 		return s ? -EBADMSG : -ENOENT;
 	if (!s->is_used)
 		*cost += (uint64_t)COMPILE_COST * s->m->len;
 	s->is_used = true;
-	r = schemas_compiled(b->schemas, s->m, &schema, message);
+	r = schemas_compiled(host->schemas, s->m, &schema, message);
 	if (r) {
 		s->is_broken = r != -ENOMEM;
 		return r;
@@ -125,17 +125,17 @@ static int decode(void *ctx, const struct identity *who, const void *data, size_
 
 static int fingerprint(void *ctx, const struct identity *who, uint64_t *ret)
 {
-	struct broker *b = ctx;
+	struct host *host = ctx;
 	uint64_t hash = 0;
 	uint32_t last = 0;
-	int r = update_index(b);
+	int r = update_index(host);
 
 	if (r)
 		return r;
-	for (size_t i = 0; i < b->values.cnt; i++) {
-		const struct value_schema *s = &b->values.schemas[i];
+	for (size_t i = 0; i < host->values->cnt; i++) {
+		const struct value_schema *s = &host->values->schemas[i];
 
-		if (s->id == last || !may_read(b, who, s))
+		if (s->id == last || !may_read(host, who, s))
 			continue;
 		hash = hash_xxh3((uint64_t[]){ hash, s->id, s->m->hash }, 3 * sizeof(uint64_t));
 		last = s->id;
@@ -147,9 +147,9 @@ static int fingerprint(void *ctx, const struct identity *who, uint64_t *ret)
 static int encode(void *ctx, const struct be_topic *t, const void *json, size_t len,
 		  struct buf *out, struct be_why *why)
 {
-	struct broker *b = ctx;
+	struct host *host = ctx;
 	const struct metadata_subject *subject =
-		t->schema ? metadata_find_subject(metalog_state(b->host.meta), t->schema) : NULL;
+		t->schema ? metadata_find_subject(metalog_state(host->meta), t->schema) : NULL;
 	const struct metadata_schema *m = subject ? metadata_last_schema(subject) : NULL;
 	char message[SENTENCE_MAX] = "";
 	struct schema *schema;
@@ -157,9 +157,9 @@ static int encode(void *ctx, const struct be_topic *t, const void *json, size_t 
 
 	if (!m || m->format == SCHEMA_JSON)
 		return -ENOENT;
-	r = schemas_compiled(b->schemas, m, &schema, message);
+	r = schemas_compiled(host->schemas, m, &schema, message);
 	if (!r)
-		r = schema_encode(schema, m->id, json, len, schemas_budget(b->schemas), out,
+		r = schema_encode(schema, m->id, json, len, schemas_budget(host->schemas), out,
 				  message);
 	if (r)
 		snprintf(why->text, sizeof(why->text), "%.300s (schemas/%.60s/%u)", message,
@@ -167,7 +167,7 @@ static int encode(void *ctx, const struct be_topic *t, const void *json, size_t 
 	return r == -ENOENT ? -EBADMSG : r;
 }
 
-void values_backend(struct broker *b, struct value_backend *ret)
+void values_backend(struct host *host, struct value_backend *ret)
 {
-	*ret = (struct value_backend){ b, decode, fingerprint, encode };
+	*ret = (struct value_backend){ host, decode, fingerprint, encode };
 }

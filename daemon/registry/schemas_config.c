@@ -1,5 +1,5 @@
 /* The settings of the registry as text: schemas/SUBJECT/config and schemas/@config. */
-#include "daemon/broker/schemas_impl.h"
+#include "daemon/registry/schemas_impl.h"
 
 #include <errno.h>
 
@@ -117,7 +117,7 @@ static int subject_config(void *ctx, uint32_t uid, const char *name, const char 
 	if (r)
 		return schemas_reject(why, r, message);
 	snprintf(cmd.name, sizeof(cmd.name), "%s", name);
-	return broker_propose(ctx, &cmd, token, why);
+	return host_propose(ctx, &cmd, token, why);
 }
 
 void schemas_config_backend(struct schema_backend *ret)

@@ -7,17 +7,17 @@
 
 #include "fusefs/backend_schemas.h"
 
-struct broker;
+struct host;
 struct metadata_schema;
 struct schema;
 struct schema_budget;
 struct schemas;
 
 /* Returns NULL if out of memory. */
-struct schemas *schemas_new(struct broker *b);
+struct schemas *schemas_new(struct host *host);
 /* Accepts NULL. */
 void schemas_free(struct schemas *s);
-/* Fills in the backend table for the mount. Its ctx is the broker. */
+/* Fills in the backend table for the mount. Its ctx is the host. */
 void schemas_backend(struct schema_backend *ret);
 /* Implements part_events.check: validates a value against the topic's schema. */
 MUST_CHECK int schemas_check(struct schemas *s, const struct be_topic *t, const void *value,
@@ -32,6 +32,6 @@ struct schema_budget *schemas_budget(struct schemas *s);
  * write used up too much of the shared budget. */
 bool schemas_are_short(const struct schemas *s);
 /* Appends the content of cluster/schemas: one line for each version. */
-void schemas_text(struct broker *b, struct buf *out);
+void schemas_text(struct host *host, struct buf *out);
 
 #endif

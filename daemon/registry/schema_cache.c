@@ -1,4 +1,4 @@
-#include "daemon/broker/schema_cache.h"
+#include "daemon/registry/schema_cache.h"
 
 #include "lib/base/array.h"
 #include "lib/base/hash.h"

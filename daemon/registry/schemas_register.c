@@ -6,7 +6,7 @@
  * The metadata treats schemas as opaque. This file compiles them, resolves their references, and
  * checks that the caller may read those. The metadata then checks that the references still exist.
  */
-#include "daemon/broker/schemas_impl.h"
+#include "daemon/registry/schemas_impl.h"
 
 #include "fusefs/session.h"
 #include "lib/base/hash.h"
@@ -26,7 +26,7 @@ enum match { MATCH_EXACT, MATCH_LOOKUP, MATCH_ANY };
 
 /* A schema that a client has sent. */
 struct draft {
-	struct broker *b;
+	struct host *host;
 	const struct metadata *md;
 	const struct be_schema_text *sent;
 	const struct metadata_subject *subject; /* NULL: it does not exist */
@@ -42,16 +42,16 @@ struct draft {
 	char message[SENTENCE_MAX];
 };
 
-static void draft_init(struct draft *d, struct broker *b, const struct be_schema_text *sent)
+static void draft_init(struct draft *d, struct host *host, const struct be_schema_text *sent)
 {
 	const struct be_caller *c = &sent->caller;
 
-	*d = (struct draft){ .b = b,
-			     .md = sent->rehearsal ? sent->rehearsal : schemas_state(b),
+	*d = (struct draft){ .host = host,
+			     .md = sent->rehearsal ? sent->rehearsal : schemas_state(host),
 			     .sent = sent,
 			     .who = { .uid = c->uid, .gid = c->gid },
 			     .format = schema_format_find(sent->format),
-			     .work_end = schemas_cache(b)->work + SEARCH_WORK };
+			     .work_end = schemas_cache(host)->work + SEARCH_WORK };
 	d->subject = metadata_find_subject(d->md, sent->subject);
 	/* Without memory for its groups, the caller has none. */
 	if (c->uid && session_groups(c->pid, &d->who.groups, &d->who.group_cnt))
@@ -74,7 +74,7 @@ static int check_access(struct draft *d, const struct metadata_subject *s, unsig
 {
 	struct be_why why;
 
-	if (!host_check(&d->b->host, &d->who, ACL_OBJECT(ACL_SUBJECT, s),
+	if (!host_check(d->host, &d->who, ACL_OBJECT(ACL_SUBJECT, s),
 			want == MAY_READ ? ACL_READ : ACL_WRITE, want | MAY_SEARCH, &why))
 		return 0;
 	sentence_refuse(d->message, "%s", why.text);
@@ -268,7 +268,7 @@ static int is_equal(struct draft *d, const struct metadata_schema *m)
 {
 	if (!is_comparable(d, m))
 		return 0;
-	return schema_cache_has_form(schemas_cache(d->b), d->md, m, &d->form, d->form_hash,
+	return schema_cache_has_form(schemas_cache(d->host), d->md, m, &d->form, d->form_hash,
 				     d->work_end);
 }
 
@@ -296,7 +296,7 @@ static int find_equal(struct draft *d, const struct metadata_schema **ret)
 static int check_one(struct draft *d, const struct metadata_schema *m, struct schema_budget *left)
 {
 	enum schema_compatibility level = schemas_compatibility(d->md, d->subject);
-	struct schema_cache *cache = schemas_cache(d->b);
+	struct schema_cache *cache = schemas_cache(d->host);
 	uint64_t work = cache->work;
 	struct schema *old;
 	int r = schema_cache_get(cache, d->md, m, &old, d->message);
@@ -377,8 +377,8 @@ static int submit(struct draft *d, struct metadata_cmd *cmd, struct completion *
 {
 	snprintf(cmd->name, sizeof(cmd->name), "%s", d->sent->subject);
 	*d->message = 0;
-	return d->sent->rehearsal ? broker_rehearse(d->b, d->sent->rehearsal, cmd, why)
-				  : broker_propose(d->b, cmd, token, why);
+	return d->sent->rehearsal ? d->host->ops->rehearse(d->host, d->sent->rehearsal, cmd, why)
+				  : host_propose(d->host, cmd, token, why);
 }
 
 static int propose(struct draft *d, struct completion *token, struct be_why *why)
@@ -461,7 +461,7 @@ static int search(struct draft *d, bool with_deleted, bool by_form, struct found
 	while (!r && with_deleted && (old = metadata_deleted_from(d->md, ret->serial + 1))) {
 		*ret = (struct found){ old->schema, old->serial };
 		if (!strcmp(old->subject, d->sent->subject) &&
-		    host_allows(&d->b->host, &d->who,
+		    host_allows(d->host, &d->who,
 				&(struct acl_object){ ACL_SUBJECT, old->subject, old->uid, old->gid,
 						      old->mode, NULL },
 				ACL_READ, MAY_READ | MAY_SEARCH))

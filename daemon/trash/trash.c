@@ -1,6 +1,5 @@
-#include "daemon/broker/trash.h"
+#include "daemon/trash/trash.h"
 
-#include "daemon/broker/broker.h"
 #include "daemon/coordinators/groups/coordinator.h"
 #include "lib/base/log.h"
 #include "lib/base/metrics.h"
@@ -324,28 +323,27 @@ static bool is_space_settled(struct trash *t)
 }
 
 /* The sizes of the entries are unknown until the broker has opened its logs after startup. */
-static bool are_logs_open(struct broker *b)
+static bool are_logs_open(struct host *host)
 {
 	struct be_topic *topic;
 
-	for (uint64_t at = b->open_serial; (topic = serials_from(&b->host.topics, at));
+	for (uint64_t at = host->open_serial; (topic = serials_from(&host->topics, at));
 	     at = topic->serial + 1)
 		if (topic->entry)
 			return false;
-	return !store_is_opening_logs(b->host.store);
+	return !store_is_opening_logs(host->store);
 }
 
 static void make_plan(struct trash *t)
 {
-	struct broker *b = CONTAINER_OF(t, struct broker, trash);
 	struct host *host = t->host;
-	uint64_t automatic = b->memory_bytes / MEMORY_PER_PARTITION ?: PARTITION_CNT_MAX;
+	uint64_t automatic = host->memory_bytes / MEMORY_PER_PARTITION ?: PARTITION_CNT_MAX;
 
 	t->plan.cnt = t->plan.next = 0;
 	if (!host->cluster || host->ops->controller(host) == host->options->node)
 		trash_plan_limits(host, (uint64_t)host->config.trash_partitions ?: automatic,
 				  &t->plan);
-	t->knows_sizes = t->knows_sizes || are_logs_open(b);
+	t->knows_sizes = t->knows_sizes || are_logs_open(host);
 	if (is_space_settled(t) && t->knows_sizes)
 		trash_plan_disk(host, &t->plan);
 }
@@ -378,7 +376,7 @@ static void on_timer(struct timer *timer)
 	    is_mount(host) || host->options->bucket)
 		return;
 	timer_arm_by(&host->timers, timer, host->mono_us / 1000 + BACKOFF_LONG_MS);
-	if (!host->fs || !host->ready || host->parts->is_rejoining || *t->path)
+	if (!host->fs || !host->ready || parts_are_rejoining(host->parts) || *t->path)
 		return;
 	if (t->plan.next == t->plan.cnt && host->mono_us / 1000 >= t->plan_due_ms) {
 		t->plan_due_ms = host->mono_us / 1000 + BACKOFF_LONG_MS;
