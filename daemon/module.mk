@@ -6,11 +6,22 @@ daemon/config_USES := raft/metadata lib/net/address.h programs/bucket/core/setti
 	programs/bridge/options.h
 daemon/config_CHECKS := service_settings
 
+# The interface between the broker and the file layer, and the types that both front ends share.
+FOLDERS += daemon/core/backend
+daemon/core/backend_SRC := view.c view_position.c
+daemon/core/backend_USES := lib/quota lib/record replication/part.h
+
+# The processes and users behind requests.
+FOLDERS += daemon/core/callers
+daemon/core/callers_SRC := caller.c labels.c session_process.c
+daemon/core/callers_USES := lib/protocol/thin.h
+daemon/core/callers_CHECKS := mode_checks thin_*
+
 # The broker's interface for the next six modules: shared services, topic table and callbacks.
 FOLDERS += daemon/core
 daemon/core_SRC := host.c host_access.c host_elect.c host_state.c host_topics.c quarantine.c \
 	tenure.c health_list.c
-daemon/core_USES := store/store.h lib/protocol/place.h store/tier/bucket.h replication fusefs \
+daemon/core_USES := daemon/core store/store.h lib/protocol/place.h store/tier/bucket.h replication \
 	daemon/config raft/metalog raft/metadata lib/quota lib/record/base64.h
 daemon/core_CHECKS := health_* mode_checks
 
@@ -18,7 +29,7 @@ daemon/core_CHECKS := health_* mode_checks
 FOLDERS += daemon/access
 daemon/access_SRC := access_file.c accounts.c acl_file.c audit_writer.c mount_commands.c \
 	quota_file.c user_draft.c user_file.c user_text.c
-daemon/access_USES := raft/metadata fusefs daemon/core daemon/coordinators/transactions \
+daemon/access_USES := raft/metadata daemon/core daemon/coordinators/transactions \
 	lib/net/digest.h replication/part_cursor.h
 daemon/access_CHECKS := audit users_file
 
@@ -43,7 +54,7 @@ daemon/mirrors_SRC := stage_peer_groups.c \
 	mirror_settings.c mirrors.c pull.c pull_import.c pull_state.c registry.c run.c \
 	stage_ends.c stage_offsets.c stage_schemas.c stage_topics.c steward.c survey.c \
 	survey_codec.c mirror_health.c
-daemon/mirrors_USES := lib/record lib/protocol raft/metadata replication fusefs \
+daemon/mirrors_USES := lib/record lib/protocol raft/metadata replication \
 	programs/mirror/core daemon/core daemon/access daemon/coordinators/groups daemon/tiering \
 	daemon/coordinators/transactions
 daemon/mirrors_CHECKS := mirrors mirror_offsets mirror_access mirror_commands mirror_copy \
@@ -76,7 +87,7 @@ daemon/kafka_SRC := connection.c describe.c describe_quorum.c fetch.c \
 	transact.c transact_describe.c transact_job.c transact_offsets.c transact_produce.c \
 	transact_producers.c
 daemon/kafka_USES := lib/record lib/protocol daemon/coordinators/core raft/metadata raft/core \
-	replication fusefs raft/metalog daemon/core daemon/coordinators/groups \
+	replication raft/metalog daemon/core daemon/coordinators/groups \
 	daemon/coordinators/transactions store/tier/extent.h daemon/access programs/mirror/core \
 	daemon/mirrors/mirrors.h lib/quota
 daemon/kafka_CHECKS := kafka_topics kafka_sessions acl_copies epoch_rules \
@@ -107,14 +118,14 @@ daemon/report_CHECKS := gateway_* health_*
 # The schema registry: subjects, their compiled schemas, and values in those schemas.
 FOLDERS += daemon/registry
 daemon/registry_SRC := schema_cache.c schemas.c schemas_config.c schemas_register.c values.c
-daemon/registry_USES := lib/record lib/schema raft/metadata daemon/core fusefs
+daemon/registry_USES := lib/record lib/schema raft/metadata daemon/core
 daemon/registry_CHECKS := schema_*
 
 # The trash, which keeps deleted topics and groups until they are restored, purged or evicted.
 FOLDERS += daemon/trash
 daemon/trash_SRC := erasure.c trash.c trash_plan.c
 daemon/trash_USES := daemon/coordinators/groups daemon/coordinators/producers lib/net/net.h \
-	lib/quota lib/record store raft/metadata replication daemon/core fusefs
+	lib/quota lib/record store raft/metadata replication daemon/core
 daemon/trash_CHECKS := trash_* mixed
 
 # Assembles the modules; topics, cluster/control and metrics.

@@ -1,5 +1,5 @@
-#include "fusefs/backend_topics.h"
-#include "fusefs/caller.h"
+#include "daemon/core/backend/backend_topics.h"
+#include "daemon/core/callers/caller.h"
 #include "fusefs/file_ops.h"
 #include "fusefs/groups/group.h"
 #include "fusefs/groups/member.h"
@@ -19,24 +19,6 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
-
-void topic_ref(struct be_topic *t)
-{
-	if (t)
-		t->refs++;
-}
-
-void group_ref(struct be_group *g)
-{
-	if (g)
-		g->refs++;
-}
-
-void transaction_ref(struct be_transaction *t)
-{
-	if (t)
-		t->refs++;
-}
 
 void fs_caller(struct fs_req *req, struct be_caller *ret)
 {

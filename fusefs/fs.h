@@ -19,8 +19,9 @@
 #ifndef TOPICFS_FUSEFS_FS_H
 #define TOPICFS_FUSEFS_FS_H
 
-#include "fusefs/backend.h"
-#include "fusefs/backend_links.h"
+#include "daemon/core/backend/backend.h"
+#include "daemon/core/backend/backend_links.h"
+#include "daemon/core/backend/view.h"
 #include "fusefs/errors.h"
 #include "fusefs/groups/stream_name.h"
 #include "fusefs/keys/key_dir.h"
@@ -30,10 +31,10 @@
 #include "fusefs/read/reader_state.h"
 #include "fusefs/request.h"
 #include "fusefs/slots.h"
-#include "fusefs/view.h"
 #include "fusefs/write/marks.h"
-#include "fusefs/write/record_check.h"
 #include "lib/base/time/timer.h"
+#include "replication/partition.h"
+#include "replication/record_check.h"
 
 #include <errno.h>
 #include <sys/uio.h>
@@ -566,9 +567,6 @@ void fs_note(struct fs *fs, int err, const struct be_caller *c, const struct han
 /* A line about what no request has met: for uid, by nobody. path: whatever it is about. */
 void fs_tell(struct fs *fs, int err, uint32_t uid, const char *path, const char *sentence);
 void fs_caller(struct fs_req *req, struct be_caller *ret);
-void topic_ref(struct be_topic *t);
-void group_ref(struct be_group *g);
-void transaction_ref(struct be_transaction *t);
 /* Whether the user may take another of `max` places. Root and the broker's user may take all. */
 bool fs_has_room(const struct fs *fs, const struct tally *t, uint32_t uid, uint32_t max);
 /* Parks a request; NULL where there are too many (answered with ENOMEM already). */
@@ -678,15 +676,6 @@ MUST_CHECK int handle_own_lock(struct handle *h, uint64_t owner);
 /* The process of a thread; the last answer is kept. */
 int32_t handle_tgid(struct handle *h, int32_t tid);
 
-/* partition.c: where a record goes */
-/* Chains those of each partition: ret_first[p] - 1 is the first record of p, ret_next[i] - 1 the
- * one that follows i; 0: none does. ret_first is zeroed, with a place for each partition. */
-void partition_chain(const uint32_t *parts, uint32_t cnt, uint32_t *ret_first, uint32_t *ret_next);
-uint32_t partition_of_key(const struct be_topic *t, const void *key, size_t key_len,
-			  const void *value, size_t value_len);
-/* The partition for a write of len bytes without keys. */
-uint32_t partition_next(struct be_topic *t, size_t len);
-
 /* consume.c, waiting.c */
 /* A read lets other requests have a turn after this much part_work(): a few milliseconds. */
 #define READ_WORK_MAX 50000U
@@ -736,9 +725,6 @@ bool consume_is_beyond(struct handle *h, struct be_partition *part);
 void consume_unpark(struct fs *fs, struct parked *p);
 /* Whether the handle is a range that ends at a time: of it each record counts by its own time. */
 bool consume_is_timed(const struct handle *h, struct time_span *ret);
-/* Offsets of a position in one partition, as they stand now. */
-MUST_CHECK int consume_position(struct be_partition *part, const struct position *pos,
-				int64_t *ret_offset);
 
 /* text.c */
 /* The length that stat shows. */

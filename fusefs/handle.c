@@ -1,5 +1,5 @@
-#include "fusefs/backend_groups.h"
-#include "fusefs/backend_topics.h"
+#include "daemon/core/backend/backend_groups.h"
+#include "daemon/core/backend/backend_topics.h"
 #include "fusefs/file_memory.h"
 #include "fusefs/file_ops.h"
 #include "fusefs/kernel/inode_size.h"

@@ -1,7 +1,7 @@
 /*
  * Open files: open, read, write, flush, fsync, release, poll, lseek and locks.
  */
-#include "fusefs/backend_groups.h"
+#include "daemon/core/backend/backend_groups.h"
 #include "fusefs/file_memory.h"
 #include "fusefs/file_ops.h"
 #include "fusefs/forward/remote.h"

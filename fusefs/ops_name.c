@@ -1,9 +1,9 @@
 /*
  * Names: look-up, attributes, directories, and everything that would make, rename or remove one.
  */
-#include "fusefs/backend_groups.h"
-#include "fusefs/backend_schemas.h"
-#include "fusefs/backend_topics.h"
+#include "daemon/core/backend/backend_groups.h"
+#include "daemon/core/backend/backend_schemas.h"
+#include "daemon/core/backend/backend_topics.h"
 #include "fusefs/forward/remote.h"
 #include "fusefs/groups/group.h"
 #include "fusefs/kernel/inode_size.h"

@@ -4,7 +4,7 @@
  * gets another attempt when the token completes. No operation therefore needs a way to resume in
  * the middle.
  */
-#include "fusefs/backend_topics.h"
+#include "daemon/core/backend/backend_topics.h"
 #include "fusefs/fs.h"
 #include "fusefs/groups/member.h"
 #include "fusefs/restart/relay.h"

@@ -1,6 +1,6 @@
 #include "fusefs/trash.h"
 
-#include "fusefs/backend_topics.h"
+#include "daemon/core/backend/backend_topics.h"
 #include "fusefs/listing.h"
 #include "fusefs/restart/relay.h"
 

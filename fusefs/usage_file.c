@@ -5,7 +5,7 @@
  * connection of that user. The gateway writes the name of a byte rate before it starts a request.
  * The write fails with EDQUOT if the client must retry later, and a read then returns the seconds.
  */
-#include "fusefs/backend_access.h"
+#include "daemon/core/backend/backend_access.h"
 #include "fusefs/file_ops.h"
 
 #include <stdio.h>

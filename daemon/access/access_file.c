@@ -14,9 +14,6 @@ static const struct access_file *const files[ACCESS_TABLE_CNT] = {
 	[ACCESS_QUOTAS] = &quota_file,
 };
 
-static_assert(NODE_ACLS - NODE_USERS == ACCESS_ACLS && NODE_QUOTAS - NODE_USERS == ACCESS_QUOTAS,
-	      "the files have the order of the tables");
-
 void access_draft_fini(struct access_draft *d)
 {
 	for (unsigned i = 0; i < ACCESS_TABLE_CNT; i++)

@@ -3,8 +3,8 @@
 #define TOPICFS_DAEMON_ACCESS_ACCESS_FILE_H
 
 #include "daemon/access/accounts.h"
+#include "daemon/core/backend/backend_access.h"
 #include "daemon/core/host.h"
-#include "fusefs/backend_access.h"
 #include "raft/metadata/access/access.h"
 
 /* The longest command. It bounds the time for which applying it occupies the broker. */

@@ -8,6 +8,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #define RETENTION_MS (365LL * 24 * 3600 * 1000)
 #define SEGMENT_MS (7LL * 24 * 3600 * 1000)
@@ -75,8 +76,8 @@ static void create_topic(struct audit_writer *w)
 		.kind = METADATA_CREATE_INTERNAL,
 		.name = AUDIT_TOPIC,
 		.partition_cnt = 1,
-		.uid = w->host->fs->uid,
-		.gid = w->host->fs->gid,
+		.uid = geteuid(),
+		.gid = getegid(),
 		.mode = 0700,
 		.changes = { { .setting = TOPIC_RETENTION_MS, .num = RETENTION_MS },
 			     { .setting = TOPIC_RETENTION_BYTES, .num = -1 },

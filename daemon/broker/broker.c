@@ -332,6 +332,9 @@ static bool is_restricted(void *ctx)
 	return b->host.cluster && cluster_scope(b->host.cluster);
 }
 
+static_assert(NODE_ACLS - NODE_USERS == ACCESS_ACLS && NODE_QUOTAS - NODE_USERS == ACCESS_QUOTAS,
+	      "the files have the order of the tables");
+
 void broker_backend(struct broker *b, struct backend *ret)
 {
 	*ret = (struct backend){ .ctx = b,
@@ -373,6 +376,7 @@ void broker_backend(struct broker *b, struct backend *ret)
 	producers_backend(&b->tables.producers);
 	transactions_backend(&b->tables.transactions);
 	schemas_backend(&b->tables.schemas);
+	b->host.registry = &b->tables.schemas;
 	b->host.values = &b->values;
 	values_backend(&b->host, &b->tables.values);
 	mirrors_backend(b->host.mirrors, &b->tables.links);
@@ -699,6 +703,7 @@ int broker_start(struct broker *b, const struct broker_options *options, struct 
 	int r;
 
 	*b = (struct broker){ .host = { .ops = &broker_host_ops,
+					.mount = &broker_mount_ops,
 					.options = options,
 					.config = options->config,
 					.disk = disk,
@@ -729,10 +734,8 @@ int broker_start(struct broker *b, const struct broker_options *options, struct 
 	b->host.mirrors = mirrors_new(&b->host);
 	if (!r && (!b->host.schemas || !b->host.tiering || !b->host.mirrors || !b->reports))
 		r = -ENOMEM;
-	if (!r)
-		r = broker_bucket_open(b, sentence);
-	if (!r)
-		r = parts_new(store, disk, &events, &b->host.parts);
+	r = r ?: broker_bucket_open(b, sentence);
+	r = r ?: parts_new(store, disk, &events, &b->host.parts);
 	if (!r) {
 		host_apply_quarantine(&b->host);
 		if (cluster)

@@ -13,18 +13,19 @@
 #include "daemon/broker/setting_log.h"
 #include "daemon/broker/shared_settings.h"
 #include "daemon/config/commands.h"
+#include "daemon/core/backend/backend_groups.h"
+#include "daemon/core/backend/backend_links.h"
+#include "daemon/core/backend/backend_producers.h"
+#include "daemon/core/backend/backend_queues.h"
+#include "daemon/core/backend/backend_schemas.h"
+#include "daemon/core/backend/backend_topics.h"
+#include "daemon/core/backend/backend_transactions.h"
 #include "daemon/core/host.h"
 #include "daemon/kafka/front.h"
 #include "daemon/registry/values.h"
 #include "daemon/report/busiest.h"
 #include "daemon/trash/trash.h"
-#include "fusefs/backend_groups.h"
-#include "fusefs/backend_links.h"
-#include "fusefs/backend_producers.h"
-#include "fusefs/backend_queues.h"
-#include "fusefs/backend_schemas.h"
-#include "fusefs/backend_topics.h"
-#include "fusefs/backend_transactions.h"
+#include "fusefs/fs.h"
 #include "lib/protocol/stream.h"
 #include "replication/parts.h"
 
@@ -215,6 +216,7 @@ void broker_topic_remove(struct broker *b, struct be_topic *t);
 
 /* broker_host.c */
 extern const struct host_ops broker_host_ops;
+extern const struct mount_ops broker_mount_ops;
 
 /* broker_text.c */
 int broker_text(void *ctx, enum be_text what, struct be_topic *t, struct buf *out);

@@ -9,6 +9,7 @@
 #include "daemon/coordinators/transactions/transactions.h"
 #include "daemon/mirrors/mirrors.h"
 #include "daemon/registry/schemas.h"
+#include "fusefs/forward/guest.h"
 #include "lib/net/net.h"
 
 static struct broker *broker_of(const struct host *host)
@@ -153,6 +154,48 @@ static bool is_reachable(const struct host *host, uint32_t node)
 {
 	return cluster_is_reachable(host->cluster, node);
 }
+
+/* ---- The mount ---- */
+
+static void on_member(struct host *host, void *owner)
+{
+	if (host->fs)
+		fs_on_member(host->fs, owner);
+}
+
+static void on_member_seek(struct host *host, void *owner, struct be_partition *p, int64_t off)
+{
+	if (host->fs)
+		fs_on_member_seek(host->fs, owner, p, off);
+}
+
+static void on_coordinator_lost(struct host *host, void *owner)
+{
+	if (host->fs)
+		fs_on_coordinator_lost(host->fs, owner);
+}
+
+static void on_group_deleted(struct host *host, struct be_group *g)
+{
+	if (host->fs)
+		fs_on_group_deleted(host->fs, g);
+}
+
+static void host_name(const struct host *host, uint32_t node, char ret[GUEST_HOST_LEN])
+{
+	if (host->fs)
+		guest_host(host->fs, node, ret);
+}
+
+const struct mount_ops broker_mount_ops = {
+	.on_member = on_member,
+	.on_member_seek = on_member_seek,
+	.on_coordinator_lost = on_coordinator_lost,
+	.on_group_deleted = on_group_deleted,
+	.host_name = host_name,
+	.is_live = cluster_is_live,
+	.send = cluster_remote,
+};
 
 const struct host_ops broker_host_ops = {
 	.propose = propose,

@@ -1,5 +1,6 @@
 #include "daemon/broker/follower.h"
 
+#include "fusefs/fs.h"
 #include "lib/base/clock.h"
 #include "lib/base/metrics.h"
 #include "lib/base/rfc3339.h"

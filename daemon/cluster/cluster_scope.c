@@ -21,6 +21,8 @@
 #include "lib/base/name.h"
 #include "raft/metadata/access/scope.h"
 
+#include <unistd.h>
+
 /* ---- Partitions ---- */
 
 static bool may_use_topic(struct cluster *c, const struct id_scope *scope, const struct be_topic *t,
@@ -126,7 +128,7 @@ static bool restrict_proposal(struct cluster *c, const struct id_scope *scope,
 		return false;
 	if (cmd.kind == METADATA_CREATE_INTERNAL
 		    ? !take_over_creation(c, &cmd)
-		    : !mount_may_propose(md, c->host->fs->uid, host_ignores_others(c->host), scope,
+		    : !mount_may_propose(md, geteuid(), host_ignores_others(c->host), scope,
 					 &cmd)) {
 		cmd = (struct metadata_cmd){ .kind = METADATA_AUDIT,
 					     .origin = cmd.origin,

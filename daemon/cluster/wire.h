@@ -10,8 +10,8 @@
 #ifndef TOPICFS_DAEMON_WIRE_H
 #define TOPICFS_DAEMON_WIRE_H
 
+#include "daemon/core/backend/backend.h"
 #include "daemon/core/forwarded.h"
-#include "fusefs/backend.h"
 #include "lib/base/buf.h"
 #include "raft/core/raft.h"
 #include "raft/metadata/metadata_cmd.h"

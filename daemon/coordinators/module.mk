@@ -13,7 +13,7 @@ daemon/coordinators/groups_SRC := coordinator.c coordinator_access.c coordinator
 	coordinator_age.c coordinator_problems.c coordinator_watch.c \
 	coordinator_who.c coordinator_lag.c
 daemon/coordinators/groups_USES := lib/record daemon/coordinators/core raft/metadata \
-	replication/part.h replication/part_cursor.h replication/part_import.h fusefs daemon/core \
+	replication/part.h replication/part_cursor.h replication/part_import.h daemon/core \
 	lib/protocol
 daemon/coordinators/groups_CHECKS := sweep_groups damage_groups resumed_members group_users \
 	kafka_commit_order members acl_copies cluster group_access group_grown group_join \
@@ -35,7 +35,7 @@ FOLDERS += daemon/coordinators/producers
 daemon/coordinators/producers_SRC := producer.c producer_start.c producers.c producers_backup.c \
 	producers_failover.c producers_import.c producers_json.c producers_log.c producers_owner.c \
 	producers_receipts.c producers_refused.c producers_shards.c producers_tail.c
-daemon/coordinators/producers_USES := lib/record raft/metadata replication fusefs daemon/core
+daemon/coordinators/producers_USES := lib/record raft/metadata replication daemon/core
 daemon/coordinators/producers_CHECKS := producer_kept cluster_producers fsync_rules producer_shards
 
 # The transaction coordinator.
@@ -47,7 +47,7 @@ daemon/coordinators/transactions_SRC := transactions_drain.c \
 	transactions_stage.c transactions_stage_record.c transactions_holds.c \
 	transactions_collect.c transactions_intent.c transactions_lookup.c transactions_slices.c \
 	transactions_shards.c transactions_switch.c transactions_verify.c
-daemon/coordinators/transactions_USES := lib/record daemon/coordinators/core replication fusefs \
+daemon/coordinators/transactions_USES := lib/record daemon/coordinators/core replication \
 	daemon/core daemon/coordinators/groups daemon/coordinators/producers
 daemon/coordinators/transactions_CHECKS := transaction_rules kafka_transaction_corrupt \
 	commit_rules transaction_shards kafka_fenced kafka_transaction_epochs kafka_delayed_commit \

@@ -6,6 +6,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <time.h>
+#include <unistd.h>
 
 int64_t host_mono_us(void)
 {
@@ -66,8 +67,8 @@ void host_state_topic(const struct host *host, const char *name, uint32_t partit
 	*ret = (struct metadata_cmd){
 		.kind = METADATA_CREATE_INTERNAL,
 		.partition_cnt = partition_cnt,
-		.uid = host->fs->uid,
-		.gid = host->fs->gid,
+		.uid = geteuid(),
+		.gid = getegid(),
 		.mode = 0600,
 		.changes = { { .setting = TOPIC_RETENTION_MS, .num = -1 },
 			     { .setting = TOPIC_RETENTION_BYTES, .num = -1 },

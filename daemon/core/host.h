@@ -7,8 +7,9 @@
 #define TOPICFS_DAEMON_HOST_H
 
 #include "daemon/config/options.h"
+#include "daemon/core/backend/backend.h"
+#include "daemon/core/callers/session_process.h"
 #include "daemon/core/quarantine.h"
-#include "fusefs/fs.h"
 #include "lib/base/acl.h"
 #include "lib/base/id_scope.h"
 #include "lib/base/log.h"
@@ -21,9 +22,12 @@
 #include "store/store.h"
 #include "store/tier/bucket.h"
 
+#include <errno.h>
+
 struct cluster;
 struct coordinator;
 struct forwarded;
+struct fs;
 struct host;
 struct kafka_front;
 struct mirrors;
@@ -103,9 +107,25 @@ struct host_ops {
 	int (*sweep)(struct host *host);
 };
 
+/* The calls from the coordinators to the open files of their members. fusefs/fs.h describes them.
+ * Without a mount they do nothing. `owner` is the pointer that the file has passed at its open. */
+struct mount_ops {
+	void (*on_member)(struct host *host, void *owner);
+	void (*on_member_seek)(struct host *host, void *owner, struct be_partition *p, int64_t off);
+	void (*on_coordinator_lost)(struct host *host, void *owner);
+	void (*on_group_deleted)(struct host *host, struct be_group *g);
+	/* The host name of a node that has files open here, or "". The node 0 is this process. */
+	void (*host_name)(const struct host *host, uint32_t node, char ret[GUEST_HOST_LEN]);
+	/* See backend.broker_is_live and backend.remote. */
+	bool (*is_live)(void *host, uint32_t node);
+	void (*send)(void *host, uint32_t node, const struct remote_head *head, const void *data,
+		     size_t len);
+};
+
 /* The broker sets every pointer, and frees what it has created. */
 struct host {
 	const struct host_ops *ops;
+	const struct mount_ops *mount;
 	const struct broker_options *options;
 	/* The settings in effect, and the same without the dynamic ones. In a cluster, the shared
 	 * settings can differ from options->config in both. */
@@ -125,6 +145,7 @@ struct host {
 	struct txn_shards *transactions;
 	struct tiering *tiering;
 	struct schemas *schemas;
+	const struct schema_backend *registry;
 	struct values *values;
 	struct mirrors *mirrors;
 	struct kafka_front *front;

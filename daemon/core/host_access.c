@@ -1,6 +1,5 @@
 /* Permission checks for the broker's modules. acls_decide() makes every decision. */
 #include "daemon/core/host.h"
-#include "fusefs/session.h"
 #include "raft/metadata/access/acls.h"
 #include "raft/metadata/access/users.h"
 
@@ -261,7 +260,7 @@ struct acl_object host_cluster_object(const struct host *host)
 {
 	return (struct acl_object){ .type = ACL_CLUSTER,
 				    .name = ACL_CLUSTER_NAME,
-				    .uid = host->fs ? host->fs->uid : geteuid() };
+				    .uid = geteuid() };
 }
 
 bool host_allows_cluster(const struct host *host, const struct identity *who, enum acl_op op)

@@ -1,8 +1,8 @@
 #include "daemon/kafka/intake.h"
 
 #include "daemon/kafka/connection.h"
-#include "fusefs/write/produce.h"
 #include "replication/part_key_home.h"
+#include "replication/record_check.h"
 
 #include <endian.h>
 #include <errno.h>

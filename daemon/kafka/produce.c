@@ -302,8 +302,7 @@ static void reject(struct append *a, int error, int err, const struct be_why *wh
 	produce_fail(a->part, error, why->text);
 	snprintf(path, sizeof(path), "topics/%s/%u.batch", a->partition->topic->name,
 		 a->partition->number);
-	if (r->host->fs)
-		fs_tell(r->host->fs, err, r->who.uid, path, why->text);
+	r->host->ops->note(r->host, err, r->who.uid, path, why->text);
 }
 
 /* A consumer gets no producer ID from the log, so it must not get one from the cache. */

@@ -184,8 +184,8 @@ static void reject(struct request *r, struct produce_job *p, uint32_t idx, int e
 	produce_fail(&p->produce.parts[idx], error, why->text);
 	snprintf(path, sizeof(path), "transactions/%s/topics/%s/%u.batch", p->job.client.name,
 		 part->topic->name, part->number);
-	if (r->host->fs && *why->text)
-		fs_tell(r->host->fs, err, r->who.uid, path, why->text);
+	if (*why->text)
+		r->host->ops->note(r->host, err, r->who.uid, path, why->text);
 }
 
 static void take_result(struct request *r, struct produce_job *p, uint32_t idx, int err,

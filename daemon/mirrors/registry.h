@@ -2,7 +2,7 @@
 #ifndef TOPICFS_DAEMON_MIRROR_REGISTRY_H
 #define TOPICFS_DAEMON_MIRROR_REGISTRY_H
 
-#include "fusefs/backend_schemas.h"
+#include "daemon/core/backend/backend_schemas.h"
 #include "lib/record/json_tree.h"
 #include "programs/mirror/core/mirror_message.h"
 #include "raft/metadata/metadata_cmd.h"

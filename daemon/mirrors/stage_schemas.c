@@ -113,7 +113,7 @@ static struct subject *current_subject(const struct importing *s)
 
 static const struct schema_backend *registry_of(const struct run *r)
 {
-	return run_host(r)->fs->schemas;
+	return run_host(r)->registry;
 }
 
 static const struct metadata *metadata_of(const struct run *r)

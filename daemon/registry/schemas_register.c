@@ -8,7 +8,6 @@
  */
 #include "daemon/registry/schemas_impl.h"
 
-#include "fusefs/session.h"
 #include "lib/base/hash.h"
 #include "lib/base/identity.h"
 #include "lib/schema/contract.h"

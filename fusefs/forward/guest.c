@@ -5,8 +5,8 @@
  */
 #include "fusefs/forward/guest.h"
 
-#include "fusefs/backend_queues.h"
-#include "fusefs/caller.h"
+#include "daemon/core/backend/backend_queues.h"
+#include "daemon/core/callers/caller.h"
 #include "fusefs/forward/guest_scope.h"
 #include "fusefs/fs_wire.h"
 #include "fusefs/groups/member_state.h"

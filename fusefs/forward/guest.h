@@ -7,7 +7,6 @@
 #include "fusefs/forward/remote.h"
 
 /* The size of a host name. */
-#define GUEST_HOST_LEN 65
 
 struct guest {
 	struct list link; /* fs->guests */

@@ -1,5 +1,5 @@
 /* The host names of the mounts whose processes use this broker. */
-#include "fusefs/caller.h"
+#include "daemon/core/callers/caller.h"
 #include "fusefs/forward/guest.h"
 
 #include <stdio.h>

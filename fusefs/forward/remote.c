@@ -1,8 +1,8 @@
 /* The sending side of forwarding (remote.h): queueing, retries, failover and replies. */
 #include "fusefs/forward/remote_impl.h"
 
-#include "fusefs/backend_groups.h"
-#include "fusefs/caller.h"
+#include "daemon/core/backend/backend_groups.h"
+#include "daemon/core/callers/caller.h"
 #include "fusefs/fs_wire.h"
 #include "fusefs/groups/group.h"
 #include "fusefs/restart/relay.h"

@@ -21,11 +21,6 @@
 struct id_scope;
 struct remote;
 
-/* A session number includes its *role*. The lowest bit is an enum remote_for. The highest bits are
- * the shard plus 1, or 0 while there is only one shard. */
-enum remote_for { REMOTE_FOR_GROUPS, REMOTE_FOR_PRODUCERS, REMOTE_FOR_CNT };
-#define REMOTE_SHARD_SHIFT 50
-#define REMOTE_ROLE_MASK (UINT64_MAX << REMOTE_SHARD_SHIFT | 1)
 /* Follows the reply to the OPEN of a worker's file. */
 #define REMOTE_HAS_TRAILERS 'q'
 /* The node ID of the coordinator for that session, or 0 if there is none at the moment. is_asked

@@ -7,7 +7,7 @@
 #include "fusefs/forward/guest.h"
 #include "fusefs/forward/remote_impl.h"
 
-#include "fusefs/backend_groups.h"
+#include "daemon/core/backend/backend_groups.h"
 #include "fusefs/groups/group.h"
 
 #include <fcntl.h>

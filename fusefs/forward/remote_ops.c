@@ -3,9 +3,9 @@
  */
 #include "fusefs/forward/remote_impl.h"
 
-#include "fusefs/backend_groups.h"
-#include "fusefs/backend_topics.h"
-#include "fusefs/caller.h"
+#include "daemon/core/backend/backend_groups.h"
+#include "daemon/core/backend/backend_topics.h"
+#include "daemon/core/callers/caller.h"
 #include "fusefs/groups/group.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/session.h"

@@ -4,7 +4,7 @@
  */
 #include "fusefs/forward/remote_impl.h"
 
-#include "fusefs/backend_transactions.h"
+#include "daemon/core/backend/backend_transactions.h"
 #include "fusefs/session.h"
 #include "fusefs/transactions/transaction_file.h"
 #include "fusefs/transactions/transaction_guard.h"

@@ -2,7 +2,7 @@
  * Control files of a group. In commit, seek, reject, config and offsets/T/P each write stands
  * alone, and is applied whole or not at all.
  */
-#include "fusefs/backend_queues.h"
+#include "daemon/core/backend/backend_queues.h"
 #include "fusefs/forward/guest.h"
 #include "fusefs/groups/group.h"
 #include "fusefs/groups/member.h"

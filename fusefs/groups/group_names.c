@@ -10,8 +10,8 @@
  */
 #include "fusefs/groups/group.h"
 
-#include "fusefs/backend_groups.h"
-#include "fusefs/backend_topics.h"
+#include "daemon/core/backend/backend_groups.h"
+#include "daemon/core/backend/backend_topics.h"
 #include "fusefs/groups/member.h"
 #include "fusefs/listing.h"
 #include "fusefs/session.h"

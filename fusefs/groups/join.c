@@ -2,7 +2,7 @@
  * The file `join` of a group. A client writes requests to it. Each read waits for the next
  * generation and returns its assignment as one line.
  */
-#include "fusefs/backend_groups.h"
+#include "daemon/core/backend/backend_groups.h"
 #include "fusefs/file_memory.h"
 #include "fusefs/forward/remote.h"
 #include "fusefs/groups/member.h"

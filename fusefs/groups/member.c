@@ -1,6 +1,6 @@
 #include "fusefs/groups/member.h"
 
-#include "fusefs/backend_groups.h"
+#include "daemon/core/backend/backend_groups.h"
 #include "fusefs/forward/remote.h"
 #include "fusefs/groups/stream_commit.h"
 #include "fusefs/groups/stream_end.h"

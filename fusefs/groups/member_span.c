@@ -3,8 +3,8 @@
  */
 #include "fusefs/groups/member.h"
 
-#include "fusefs/backend_groups.h"
-#include "fusefs/backend_topics.h"
+#include "daemon/core/backend/backend_groups.h"
+#include "daemon/core/backend/backend_topics.h"
 
 #include <errno.h>
 #include <stdlib.h>

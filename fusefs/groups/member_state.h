@@ -13,7 +13,7 @@
 #ifndef TOPICFS_FUSEFS_MEMBER_STATE_H
 #define TOPICFS_FUSEFS_MEMBER_STATE_H
 
-#include "fusefs/backend_groups.h"
+#include "daemon/core/backend/backend_groups.h"
 #include "fusefs/file_ops.h"
 
 #define MEMBER_HAS_STATE 'm'

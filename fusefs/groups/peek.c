@@ -7,8 +7,8 @@
  * offsets of that block, so another process or coordinator renders it again. A forwarding mount
  * keeps the state as it keeps a worker's (forward/remote_workers.c).
  */
-#include "fusefs/backend_queues.h"
-#include "fusefs/backend_topics.h"
+#include "daemon/core/backend/backend_queues.h"
+#include "daemon/core/backend/backend_topics.h"
 #include "fusefs/forward/remote.h"
 #include "fusefs/groups/member.h"
 #include "fusefs/read/render.h"

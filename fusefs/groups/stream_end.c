@@ -1,6 +1,6 @@
 #include "fusefs/groups/stream_end.h"
 
-#include "fusefs/backend_topics.h"
+#include "daemon/core/backend/backend_topics.h"
 
 #include <fcntl.h>
 #include <stdio.h>

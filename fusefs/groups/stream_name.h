@@ -10,8 +10,8 @@
 #ifndef TOPICFS_FUSEFS_STREAM_NAME_H
 #define TOPICFS_FUSEFS_STREAM_NAME_H
 
-#include "fusefs/backend.h"
-#include "fusefs/view.h"
+#include "daemon/core/backend/backend.h"
+#include "daemon/core/backend/view.h"
 
 #define STREAM_NAME_WHY_LEN 256U
 #define STREAM_TAKE_MAX 65536U

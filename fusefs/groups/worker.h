@@ -14,7 +14,7 @@
 #ifndef TOPICFS_FUSEFS_WORKER_H
 #define TOPICFS_FUSEFS_WORKER_H
 
-#include "fusefs/backend_queues.h"
+#include "daemon/core/backend/backend_queues.h"
 #include "fusefs/file_ops.h"
 
 struct worker_file {

@@ -1,6 +1,6 @@
 #include "fusefs/permission/permission.h"
 
-#include "fusefs/backend_access.h"
+#include "daemon/core/backend/backend_access.h"
 #include "fusefs/forward/guest.h"
 #include "fusefs/keys/key_files.h"
 #include "fusefs/session.h"

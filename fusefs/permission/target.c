@@ -1,11 +1,11 @@
 /* Maps each file in the mount to a resource, and its read, write and search to operations. */
-#include "fusefs/backend_topics.h"
+#include "daemon/core/backend/backend_topics.h"
 #include "fusefs/permission/permission.h"
 
-#include "fusefs/backend_groups.h"
-#include "fusefs/backend_schemas.h"
-#include "fusefs/backend_topics.h"
-#include "fusefs/backend_transactions.h"
+#include "daemon/core/backend/backend_groups.h"
+#include "daemon/core/backend/backend_schemas.h"
+#include "daemon/core/backend/backend_topics.h"
+#include "daemon/core/backend/backend_transactions.h"
 #include "fusefs/forward/remote.h"
 #include "fusefs/write/schema_file.h"
 

@@ -1,6 +1,6 @@
 #include "fusefs/permission/viewer.h"
 
-#include "fusefs/backend_access.h"
+#include "daemon/core/backend/backend_access.h"
 #include "fusefs/permission/permission.h"
 #include "fusefs/session.h"
 #include "fusefs/write/schema_file.h"

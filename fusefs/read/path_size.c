@@ -1,6 +1,6 @@
 #include "fusefs/read/path_size.h"
 
-#include "fusefs/caller.h"
+#include "daemon/core/callers/caller.h"
 #include "fusefs/kernel/inode_size.h"
 #include "fusefs/read/range.h"
 

@@ -3,7 +3,7 @@
  */
 #include "fusefs/read/range_impl.h"
 
-#include "fusefs/backend_values.h"
+#include "daemon/core/backend/backend_values.h"
 #include "fusefs/read/render.h"
 #include "lib/base/hash.h"
 

@@ -1,6 +1,6 @@
 #include "fusefs/read/reader.h"
 
-#include "fusefs/caller.h"
+#include "daemon/core/callers/caller.h"
 #include "fusefs/groups/stream_commit.h"
 #include "fusefs/kernel/inode_size.h"
 #include "fusefs/read/range.h"

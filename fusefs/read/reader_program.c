@@ -1,7 +1,7 @@
 /*
  * Identifies the program that reads a file.
  */
-#include "fusefs/caller.h"
+#include "daemon/core/callers/caller.h"
 #include "fusefs/read/reader.h"
 
 #include "fusefs/session.h"

@@ -1,6 +1,6 @@
 #include "fusefs/read/render.h"
 
-#include "fusefs/backend_values.h"
+#include "daemon/core/backend/backend_values.h"
 #include "fusefs/session.h"
 
 #include <stdlib.h>

@@ -3,7 +3,7 @@
  * as it was at open; of errors, what was added since is read on at the end, so that tail -f works.
  */
 #include "fusefs/read/text.h"
-#include "fusefs/backend_access.h"
+#include "daemon/core/backend/backend_access.h"
 #include "fusefs/forward/remote.h"
 #include "fusefs/groups/group.h"
 #include "fusefs/groups/member.h"

@@ -2,7 +2,7 @@
  * The file cluster/verifiers, from which gateways get the users and their credentials. A gateway
  * polls its header, so the rest is produced only for a read that goes past the header.
  */
-#include "fusefs/backend_access.h"
+#include "daemon/core/backend/backend_access.h"
 #include "fusefs/file_ops.h"
 
 #include <stdio.h>

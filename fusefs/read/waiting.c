@@ -2,7 +2,7 @@
  * Reads that cannot be answered yet, because they wait for new records, for the page cache, or for
  * other requests to have a turn. Each is parked until fs.c retries it or a signal interrupts it.
  */
-#include "fusefs/backend_groups.h"
+#include "daemon/core/backend/backend_groups.h"
 #include "fusefs/file_memory.h"
 #include "fusefs/file_ops.h"
 #include "fusefs/keys/key_files.h"

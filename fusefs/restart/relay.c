@@ -1,6 +1,6 @@
 #include "fusefs/restart/relay.h"
 
-#include "fusefs/backend_topics.h"
+#include "daemon/core/backend/backend_topics.h"
 #include "fusefs/transactions/transaction_file.h"
 #include "fusefs/write/conditional.h"
 #include "fusefs/write/produce.h"

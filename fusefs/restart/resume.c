@@ -5,8 +5,8 @@
  * those whose OPEN was never answered. Finally it replays the requests. The request that was in
  * progress may be partly done, which its saved appends and lines reveal.
  */
-#include "fusefs/backend_queues.h"
-#include "fusefs/backend_topics.h"
+#include "daemon/core/backend/backend_queues.h"
+#include "daemon/core/backend/backend_topics.h"
 #include "fusefs/file_memory.h"
 #include "fusefs/file_ops.h"
 #include "fusefs/forward/remote.h"

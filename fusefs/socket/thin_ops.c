@@ -30,6 +30,16 @@ int thin_refuse(struct client *c, int err, const char *message)
 
 /* ---- Callers ---- */
 
+/* With another ID, this process would pass the guard against `rm -r`. */
+static bool is_remover(const struct fs *fs, int32_t pid)
+{
+	for (unsigned i = 0; i < REMOVER_CNT; i++) {
+		if (fs->removers[i].tgid == pid)
+			return true;
+	}
+	return false;
+}
+
 static int set_process(struct client *c, label_pid_check *is_taken)
 {
 	struct thin_channel *t = c->thin;
@@ -41,7 +51,7 @@ static int set_process(struct client *c, label_pid_check *is_taken)
 	if (c->q.op == FILES_CLOSE)
 		l = t->pins[PIN_WRITER] ?: t->pins[PIN_OPENER];
 	else if (key.process)
-		r = labels_get(c->fs, &key, is_taken, &l);
+		r = labels_get(c->fs, &key, is_taken, is_remover, &l);
 	if (r)
 		return r;
 	labels_pin(&t->pins[PIN_CALLER], l);

@@ -10,8 +10,8 @@
  */
 #include "fusefs/socket/service_impl.h"
 
-#include "fusefs/backend_access.h"
-#include "fusefs/backend_producers.h"
+#include "daemon/core/backend/backend_access.h"
+#include "daemon/core/backend/backend_producers.h"
 #include "fusefs/file_memory.h"
 #include "fusefs/forward/remote_impl.h"
 #include "fusefs/groups/stream_commit.h"

@@ -1,6 +1,6 @@
 #include "fusefs/transactions/transaction_file.h"
 
-#include "fusefs/backend_transactions.h"
+#include "daemon/core/backend/backend_transactions.h"
 #include "fusefs/forward/guest.h"
 #include "fusefs/read/text.h"
 #include "fusefs/restart/relay.h"

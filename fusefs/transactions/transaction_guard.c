@@ -3,7 +3,7 @@
  */
 #include "fusefs/transactions/transaction_guard.h"
 
-#include "fusefs/backend_transactions.h"
+#include "daemon/core/backend/backend_transactions.h"
 #include "fusefs/transactions/transaction_file.h"
 #include "fusefs/write/held_line.h"
 #include "lib/base/log.h"

@@ -1,9 +1,9 @@
 #include "fusefs/transactions/transaction_file.h"
 
-#include "fusefs/backend_groups.h"
-#include "fusefs/backend_producers.h"
-#include "fusefs/backend_topics.h"
-#include "fusefs/backend_transactions.h"
+#include "daemon/core/backend/backend_groups.h"
+#include "daemon/core/backend/backend_producers.h"
+#include "daemon/core/backend/backend_topics.h"
+#include "daemon/core/backend/backend_transactions.h"
 #include "fusefs/forward/guest.h"
 #include "fusefs/listing.h"
 #include "fusefs/restart/relay.h"

@@ -2,7 +2,7 @@
 #ifndef TOPICFS_FUSEFS_WATCH_IMPL_H
 #define TOPICFS_FUSEFS_WATCH_IMPL_H
 
-#include "fusefs/backend_topics.h"
+#include "daemon/core/backend/backend_topics.h"
 #include "fusefs/watch/watch.h"
 
 /* The size of the table in the relay. */

@@ -5,7 +5,7 @@
  *
  * Only a `remove` line removes an entry, so the files are append-only (append_only.h).
  */
-#include "fusefs/backend_access.h"
+#include "daemon/core/backend/backend_access.h"
 #include "fusefs/file_ops.h"
 
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 #include "fusefs/write/append_only.h"
 
-#include "fusefs/backend_topics.h"
-#include "fusefs/caller.h"
+#include "daemon/core/backend/backend_topics.h"
+#include "daemon/core/callers/caller.h"
 #include "fusefs/session.h"
 #include "lib/protocol/stream.h"
 #include "replication/part_keys.h"

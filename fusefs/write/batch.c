@@ -6,7 +6,7 @@
  */
 #include "fusefs/write/produce.h"
 
-#include "fusefs/backend_transactions.h"
+#include "daemon/core/backend/backend_transactions.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/write/conditional.h"
 #include "fusefs/write/json_line.h"
@@ -55,31 +55,6 @@ static int batch_init(struct batch_of *b, uint32_t cnt, bool json)
 	return -ENOMEM;
 }
 
-/* Validates a timestamp. With LogAppendTime the broker replaces it, so any value is accepted. */
-static int check_time(const struct be_topic *t, int64_t now, int64_t ts, bool is_loose,
-		      struct be_why *why)
-{
-	const char *unit = is_loose ? json_time_unit(ts) : NULL;
-
-	if (ts == RECORD_NO_TIMESTAMP || t->log_append_time)
-		return 0;
-	if (unit) {
-		snprintf(why->text, sizeof(why->text),
-			 "timestamp %lld appears to be in %s: use milliseconds since 1970 (now "
-			 "%lld)",
-			 (long long)ts, unit, (long long)now);
-		return -EINVAL;
-	}
-	if (ts >= now ? ts - now <= t->ts_after_max_ms
-		      : (uint64_t)now - (uint64_t)ts <= (uint64_t)t->ts_before_max_ms)
-		return 0;
-	snprintf(why->text, sizeof(why->text),
-		 "timestamp %lld is further from the broker's clock than "
-		 "message.timestamp.before.max.ms or .after.max.ms allow",
-		 (long long)ts);
-	return -EINVAL;
-}
-
 /* Whether the JSON names another topic. A copied record is partitioned by its key. Without a
  * key, it stays with the other records of its original partition. */
 static bool is_copy(const struct be_topic *t, const struct json_record *j, const struct buf *arena)
@@ -88,49 +63,13 @@ static bool is_copy(const struct be_topic *t, const struct json_record *j, const
 				memcmp(arena->data + j->topic.pos, t->name, j->topic.len) != 0);
 }
 
-int batch_check_size(const struct record *r, uint32_t max, struct be_why *why)
-{
-	size_t key_len = r->key_len == RECORD_NULL ? 0 : r->key_len;
-	size_t value_len = r->value_len == RECORD_NULL ? 0 : r->value_len;
-
-	if (value_len + key_len + r->headers_len <= max)
-		return 0;
-	snprintf(why->text, sizeof(why->text), "the record is larger than max.message.bytes (%u)",
-		 max);
-	return -EMSGSIZE;
-}
-
-/* A tombstone has no value to validate. */
-static int check_value(const struct be_topic *t, const struct record *r, struct be_why *why)
-{
-	return r->value_len == RECORD_NULL ? 0 : part_check_value(t, r->value, r->value_len, why);
-}
-
 static int check_values(const struct be_topic *t, const struct batch_of *b, struct be_why *why)
 {
 	int r = 0;
 
 	for (uint32_t i = 0; t->schema && !r && i < b->cnt; i++)
-		r = check_value(t, &b->recs[i], why);
+		r = batch_check_value(t, &b->recs[i], why);
 	return r;
-}
-
-int batch_check_content(const struct be_topic *t, const struct record *r, bool is_loose_time,
-			int64_t now_ms, struct be_why *why)
-{
-	int err = r->key_len == RECORD_NULL ? produce_check_keyless(t, why) : 0;
-
-	if (!err)
-		err = check_time(t, now_ms, r->timestamp_ms, is_loose_time, why);
-	return err ? err : check_value(t, r, why);
-}
-
-int batch_check_record(const struct be_topic *t, const struct record *r, bool is_loose_time,
-		       int64_t now_ms, struct be_why *why)
-{
-	int err = batch_check_size(r, t->max_message_bytes, why);
-
-	return err ? err : batch_check_content(t, r, is_loose_time, now_ms, why);
 }
 
 /* Returns UINT32_MAX for a record without a key, which may go to any partition. */
@@ -197,8 +136,9 @@ static int place_json(struct fs *fs, struct handle *h, const struct buf *arena,
 		*ret_part = part_of_key(t, r);
 	if (topic_check_home(t, *ret_part, r, why))
 		return -EINVAL;
-	err = check_time(t, fs->be.now_ms(fs->be.ctx), j->timestamp_ms, j->is_loose_time, why);
-	return err ? err : check_value(t, r, why);
+	err = batch_check_time(t, fs->be.now_ms(fs->be.ctx), j->timestamp_ms, j->is_loose_time,
+			       why);
+	return err ? err : batch_check_value(t, r, why);
 }
 
 int batch_check_json(struct fs *fs, struct handle *h, const char *line, size_t len,
@@ -535,7 +475,7 @@ int batch_append_msg(struct fs *fs, struct handle *h, const char *data, size_t l
 	else
 		r = produce_check_keyless(h->topic, why);
 	if (!r)
-		r = check_value(h->topic, &rec, why);
+		r = batch_check_value(h->topic, &rec, why);
 	if (r)
 		return r;
 	p = produce_open_part(fs, h,
@@ -662,8 +602,8 @@ static int decode_wire(struct fs *fs, struct handle *h, const struct wire_batch 
 		if (!r && rec->key_len == RECORD_NULL)
 			r = produce_check_keyless(h->topic, why);
 		if (!r)
-			r = check_time(h->topic, fs->be.now_ms(fs->be.ctx), rec->timestamp_ms,
-				       is_new, why);
+			r = batch_check_time(h->topic, fs->be.now_ms(fs->be.ctx), rec->timestamp_ms,
+					     is_new, why);
 		if (!r && h->part)
 			r = topic_check_home(h->topic, h->part->number, rec, why);
 		if (!r && !is_new && !h->part && rec->key_len == RECORD_NULL)

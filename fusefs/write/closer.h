@@ -5,7 +5,7 @@
 #ifndef TOPICFS_FUSEFS_CLOSER_H
 #define TOPICFS_FUSEFS_CLOSER_H
 
-#include "fusefs/caller.h"
+#include "daemon/core/callers/caller.h"
 #include "fusefs/fs.h"
 #include "fusefs/session.h"
 

@@ -1,7 +1,7 @@
 /*
  * Writes to cluster/control and to a topic's config. Each write is one metadata change.
  */
-#include "fusefs/backend_topics.h"
+#include "daemon/core/backend/backend_topics.h"
 #include "fusefs/read/text.h"
 
 #include <errno.h>

@@ -1,6 +1,6 @@
 #include "fusefs/write/json_line.h"
 
-#include "fusefs/backend_values.h"
+#include "daemon/core/backend/backend_values.h"
 #include "lib/record/json_scan.h"
 #include "lib/record/jsonl.h"
 

@@ -11,7 +11,7 @@
  */
 #include "fusefs/write/produce.h"
 
-#include "fusefs/backend_transactions.h"
+#include "daemon/core/backend/backend_transactions.h"
 #include "fusefs/file_memory.h"
 #include "fusefs/keys/key_files.h"
 #include "fusefs/permission/permission.h"
@@ -94,15 +94,6 @@ struct be_partition *produce_open_part(struct fs *fs, struct handle *h, uint32_t
 	if (*ret_err)
 		return NULL;
 	return p;
-}
-
-int produce_check_keyless(const struct be_topic *t, struct be_why *why)
-{
-	if (!t->wants_keys)
-		return 0;
-	snprintf(why->text, sizeof(why->text),
-		 "the topic is compacted (cleanup.policy), so every record needs a key");
-	return -EINVAL;
 }
 
 /* Whether what is written here are lines, which have no keys. */

@@ -165,11 +165,4 @@ void refused_expect(struct handle *h, unsigned minds, const char *cause);
 /* Clears the state about rejected writes. */
 void refused_forget(struct handle *h);
 
-/* The most records in one write or batch. Each line takes at least its newline. */
-#define BATCH_RECORD_CNT_MAX (2 * MIB)
-/* The two halves of batch_check_record(): the size, and the key, timestamp and schema. */
-MUST_CHECK int batch_check_size(const struct record *r, uint32_t max, struct be_why *why);
-MUST_CHECK int batch_check_content(const struct be_topic *t, const struct record *r,
-				   bool is_loose_time, int64_t now_ms, struct be_why *why);
-
 #endif

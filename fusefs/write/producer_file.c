@@ -1,7 +1,7 @@
 #include "fusefs/write/producer_file.h"
 
-#include "fusefs/backend_producers.h"
-#include "fusefs/caller.h"
+#include "daemon/core/backend/backend_producers.h"
+#include "daemon/core/callers/caller.h"
 #include "fusefs/file_memory.h"
 #include "fusefs/forward/remote.h"
 #include "fusefs/restart/relay.h"

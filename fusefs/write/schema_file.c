@@ -1,6 +1,6 @@
 #include "fusefs/write/schema_file.h"
 
-#include "fusefs/backend_schemas.h"
+#include "daemon/core/backend/backend_schemas.h"
 #include "fusefs/listing.h"
 #include "fusefs/read/text.h"
 #include "fusefs/restart/relay.h"

@@ -11,7 +11,7 @@
 #ifndef TOPICFS_FUSEFS_SCHEMA_TEXT_H
 #define TOPICFS_FUSEFS_SCHEMA_TEXT_H
 
-#include "fusefs/backend_schemas.h"
+#include "daemon/core/backend/backend_schemas.h"
 #include "lib/record/json_tree.h"
 
 /* The longest text, with its header. */

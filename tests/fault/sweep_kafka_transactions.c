@@ -9,9 +9,9 @@
  * succeed unless the power was lost before the commit was acknowledged. Afterwards, exactly the
  * committed transactions must be present, in both topics and in the offset.
  */
+#include "daemon/core/backend/backend_groups.h"
+#include "daemon/core/backend/backend_topics.h"
 #include "daemon/kafka/connection.h"
-#include "fusefs/backend_groups.h"
-#include "fusefs/backend_topics.h"
 #include "lib/record/record_wire.h"
 #include "tests/lib/add_original.h"
 #include "tests/lib/part.h"

@@ -9,9 +9,9 @@
  *
  * In a large transaction, two long records for the input topic put the others in different slices.
  */
-#include "fusefs/backend_groups.h"
-#include "fusefs/backend_topics.h"
-#include "fusefs/backend_transactions.h"
+#include "daemon/core/backend/backend_groups.h"
+#include "daemon/core/backend/backend_topics.h"
+#include "daemon/core/backend/backend_transactions.h"
 #include "tests/lib/part.h"
 #include "tests/sim/lib/simmount.h"
 

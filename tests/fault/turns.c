@@ -6,7 +6,7 @@
 #include "tests/sim/lib/simmemory.h"
 #include "tests/sim/lib/simmount.h"
 
-#include "fusefs/backend_topics.h"
+#include "daemon/core/backend/backend_topics.h"
 #include "fusefs/read/window.h"
 
 #include <errno.h>

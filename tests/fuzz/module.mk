@@ -8,15 +8,15 @@ fuzz_TESTS := $(addprefix tests/fuzz/, batch.c broker_config.c checkpoint.c copy
 	wire_compressed.c mirror_core.c mirror_source.c policy.c health.c report.c key_file.c \
 	websocket.c event_id.c fs_wire.c)
 # Individual decoders, listed here because building their whole folders with clang is slow.
-fuzz_SRC := daemon/config/config.c daemon/cluster/wire.c fusefs/view.c programs/http/message.c \
-	programs/http/filter/filter_match.c programs/http/filter/filter_parse.c \
-	programs/http/event_id.c programs/http/offsets.c fusefs/write/schema_text.c \
-	lib/net/frame.c daemon/coordinators/producers/producer.c \
+fuzz_SRC := daemon/config/config.c daemon/cluster/wire.c daemon/core/backend/view.c \
+	programs/http/message.c programs/http/filter/filter_match.c \
+	programs/http/filter/filter_parse.c programs/http/event_id.c programs/http/offsets.c \
+	fusefs/write/schema_text.c lib/net/frame.c daemon/coordinators/producers/producer.c \
 	daemon/coordinators/producers/producer_start.c fusefs/groups/stream_name.c \
 	daemon/coordinators/groups/hold_message.c daemon/access/user_text.c \
 	replication/part_key_log.c replication/part_payload.c daemon/cluster/wire_compressed.c \
-	fusefs/fs_wire.c fusefs/forward/guest_scope.c \
-	daemon/core/health_list.c daemon/coordinators/transactions/transactions_sequence.c \
+	fusefs/fs_wire.c fusefs/forward/guest_scope.c daemon/core/health_list.c \
+	daemon/coordinators/transactions/transactions_sequence.c \
 	daemon/coordinators/transactions/transactions_stage_record.c
 fuzz_USES := programs/mirror/source programs/bucket/aws programs/kafka raft/metadata lib/schema \
 	daemon/coordinators/core store

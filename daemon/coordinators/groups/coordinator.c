@@ -162,8 +162,7 @@ static void change_life(struct coordinator *c, struct coord_group *g,
 	coord_touch(c, g);
 	coord_roster_wake(g);
 	coord_on_events(c, g);
-	if (c->host->fs)
-		fs_on_group_deleted(c->host->fs, &g->be);
+	c->host->mount->on_group_deleted(c->host, &g->be);
 }
 
 /* Every group in the metadata must exist here, so a failed allocation stops the process. */
@@ -208,8 +207,7 @@ static void remove_group(struct coordinator *c, struct coord_group *g)
 	group_on_deleted(g->core);
 	coord_roster_wake(g);
 	coord_on_events(c, g);
-	if (c->host->fs)
-		fs_on_group_deleted(c->host->fs, &g->be);
+	c->host->mount->on_group_deleted(c->host, &g->be);
 	list_remove(&g->link);
 	take_out(c, g);
 	if (!g->be.refs)
@@ -542,7 +540,7 @@ void coord_wake(struct coordinator *c, struct coord_group *g)
 		return;
 	}
 	LIST_FOREACH_SAFE(pos, tmp, &g->members)
-		fs_on_member(c->host->fs, LIST_ENTRY(pos, struct be_member, link)->owner);
+		c->host->mount->on_member(c->host, LIST_ENTRY(pos, struct be_member, link)->owner);
 }
 
 /* Who has to wait again joins the list anew. */

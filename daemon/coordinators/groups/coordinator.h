@@ -19,8 +19,7 @@
 #ifndef TOPICFS_DAEMON_COORDINATOR_H
 #define TOPICFS_DAEMON_COORDINATOR_H
 
-#include "fusefs/backend_groups.h"
-#include "fusefs/fs.h"
+#include "daemon/core/backend/backend_groups.h"
 #include "lib/base/name.h"
 #include "lib/base/word.h"
 #include "raft/metadata/metadata.h"

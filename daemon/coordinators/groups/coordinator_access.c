@@ -115,8 +115,7 @@ static void tell(struct coordinator *c, struct be_member *m, const struct be_top
 		return;
 	/* Whoever waits for a topic that it may not read waits for ever: it is told. */
 	m->is_barred = is_barred;
-	if (c->host->fs)
-		fs_on_member(c->host->fs, m->owner);
+	c->host->mount->on_member(c->host, m->owner);
 }
 
 void access_on_member(struct coordinator *c, struct be_member *m)

@@ -28,7 +28,7 @@ static void on_read_kept(struct completion *token, int err, const struct be_why 
 	struct be_member *m = CONTAINER_OF(token, struct be_member, kept);
 
 	m->kept.done = NULL;
-	fs_on_member(m->g->c->host->fs, m->owner);
+	m->g->c->host->mount->on_member(m->g->c->host, m->owner);
 }
 
 int coord_keep_read(struct coordinator *c, struct be_member *m, bool has_written)

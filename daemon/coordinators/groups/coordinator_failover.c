@@ -111,8 +111,7 @@ static void unload_group(struct coordinator *c, struct coord_group *g)
 		m->expelled = true;
 		m->fenced = false;
 		m->why = "the group coordinator has moved to another broker";
-		if (c->host->fs)
-			fs_on_coordinator_lost(c->host->fs, m->owner);
+		c->host->mount->on_coordinator_lost(c->host, m->owner);
 	}
 	list_remove(&g->link);
 	coord_roster_wake(g);

@@ -54,7 +54,7 @@ static void seek(struct coordinator *c, struct coord_group *g, struct be_partiti
 		note_loss(g, p, off);
 		group_on_seek(g->core, slot, p->topic->id, p->number);
 		coord_touch(c, g);
-		fs_on_member_seek(c->host->fs, m->owner, p, off);
+		c->host->mount->on_member_seek(c->host, m->owner, p, off);
 		return;
 	}
 }

@@ -3,8 +3,7 @@
  */
 #include "daemon/coordinators/groups/coordinator_impl.h"
 
-#include "fusefs/caller.h"
-#include "fusefs/session.h"
+#include "daemon/core/callers/caller.h"
 #include "raft/metadata/versions/table.h"
 
 #include <errno.h>
@@ -400,8 +399,7 @@ void coord_on_events(struct coordinator *c, struct coord_group *g)
 		case GROUP_EVENT_NONE:
 			break;
 		}
-		if (c->host->fs)
-			fs_on_member(c->host->fs, m->owner);
+		c->host->mount->on_member(c->host, m->owner);
 	}
 }
 

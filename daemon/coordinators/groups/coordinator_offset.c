@@ -4,7 +4,6 @@
 #include "daemon/coordinators/groups/coordinator_offset.h"
 
 #include "daemon/coordinators/core/request.h"
-#include "fusefs/session.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -416,7 +415,7 @@ static void tell_seek(struct coordinator *c, struct coord_group *g, int32_t tgid
 		return;
 	group_on_seek(g->core, m->slot, part->topic->id, part->number);
 	if (m->is_stream)
-		fs_on_member_seek(c->host->fs, m->owner, part, off);
+		c->host->mount->on_member_seek(c->host, m->owner, part, off);
 }
 
 /* Appends the old and new offsets as lines for the log, each with a terminating NUL. */

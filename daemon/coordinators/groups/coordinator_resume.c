@@ -8,9 +8,6 @@
  */
 #include "daemon/coordinators/groups/coordinator_watch.h"
 
-#include "fusefs/forward/remote.h"
-#include "fusefs/session.h"
-
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -110,18 +107,17 @@ bool coord_await_members(struct coordinator *c, struct coord_group *g)
 bool coord_call_mount(struct coordinator *c, const struct coord_group *g, uint32_t node,
 		      struct buf *sent)
 {
-	const struct backend *be = &c->host->fs->be;
 	uint64_t tag = c->shard_cnt > 1 ? g->be.hash % c->shard_cnt + 1 : 0;
 	struct remote_head head = { .kind = REMOTE_ROLL_CALL,
 				    .session = tag << REMOTE_SHARD_SHIFT | REMOTE_FOR_GROUPS };
 
-	if (node != c->host->options->node && !be->broker_is_live(c->host, node))
+	if (node != c->host->options->node && !c->host->mount->is_live(c->host, node))
 		return false;
 	for (size_t pos = 0; pos < sent->len; pos += sizeof(uint64_t))
 		if (le64_load(sent->data + pos) == (head.session | node))
 			return true;
 	buf_put_le64(sent, head.session | node);
-	be->remote(be->ctx, node, &head, NULL, 0);
+	c->host->mount->send(c->host, node, &head, NULL, 0);
 	return true;
 }
 

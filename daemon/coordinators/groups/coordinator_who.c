@@ -1,8 +1,6 @@
 /* Identifies the members of a group: their process or address, and their last activity. */
 #include "daemon/coordinators/groups/coordinator_watch.h"
 
-#include "fusefs/forward/guest.h"
-#include "fusefs/session.h"
 #include "lib/record/json_text.h"
 
 #include <stdio.h>
@@ -160,8 +158,8 @@ void coord_list_parts(const struct coord_group *g, const struct coord_who *who, 
 static void get_host(const struct coordinator *c, uint32_t node, char ret[GUEST_HOST_LEN])
 {
 	*ret = '\0';
-	if (c->host->fs && node)
-		guest_host(c->host->fs, node == c->host->options->node ? 0 : node, ret);
+	if (node)
+		c->host->mount->host_name(c->host, node == c->host->options->node ? 0 : node, ret);
 }
 
 void coord_describe_process(const struct coordinator *c, int32_t pid, uint32_t node,

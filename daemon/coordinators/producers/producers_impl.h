@@ -8,6 +8,8 @@
 #include "daemon/core/tenure.h"
 #include "lib/base/time/backoff.h"
 #include "replication/part_cursor.h"
+#include "replication/partition.h"
+#include "replication/record_check.h"
 
 /* How far a producer's record may lag in time. This bounds the log scan after a crash. */
 #define PRODUCERS_WRITE_MS 5000

@@ -61,7 +61,7 @@ static struct coord_queue *queue_new(struct coordinator *c, struct coord_group *
  */
 static void queue_free(struct coord_queue *q, int err, const char *text)
 {
-	struct fs *fs = q->c->host->fs;
+	struct host *host = q->c->host;
 
 	LIST_FOREACH_SAFE(pos, tmp, &q->workers) {
 		struct be_worker *w = LIST_ENTRY(pos, struct be_worker, link);
@@ -70,8 +70,8 @@ static void queue_free(struct coord_queue *q, int err, const char *text)
 		list_remove(pos);
 		w->queue = NULL;
 		w->mount = NULL;
-		if (fs && err == -EHOSTUNREACH)
-			fs_on_coordinator_lost(fs, w->owner);
+		if (err == -EHOSTUNREACH)
+			host->mount->on_coordinator_lost(host, w->owner);
 	}
 	LIST_FOREACH_SAFE(pos, tmp, &q->feeds)
 		feed_free(LIST_ENTRY(pos, struct coord_feed, link));
@@ -125,7 +125,7 @@ static void fence_members(struct coordinator *c, struct coord_group *g, const ch
 		m->share_cnt = 0;
 		m->fenced = true;
 		m->why = text;
-		fs_on_member(c->host->fs, m->owner);
+		c->host->mount->on_member(c->host, m->owner);
 	}
 	coord_touch(c, g);
 }

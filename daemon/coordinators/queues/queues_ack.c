@@ -7,7 +7,6 @@
  */
 #include "daemon/coordinators/queues/queues_impl.h"
 
-#include "fusefs/session.h"
 #include "lib/base/assert.h"
 
 #include <errno.h>

@@ -272,10 +272,9 @@ void queue_note(struct coord_queue *q, enum queue_note kind, int err, const char
 
 void worker_wake(const struct be_worker *w)
 {
-	struct fs *fs = w->queue->c->host->fs;
+	struct host *host = w->queue->c->host;
 
-	if (fs)
-		fs_on_member(fs, w->owner);
+	host->mount->on_member(host, w->owner);
 }
 
 uint32_t worker_limit(const struct be_worker *w)

@@ -16,7 +16,7 @@
 #include "daemon/coordinators/core/queue_request.h"
 #include "daemon/coordinators/groups/coordinator_watch.h"
 #include "daemon/coordinators/queues/queues.h"
-#include "fusefs/backend_queues.h"
+#include "daemon/core/backend/backend_queues.h"
 #include "lib/base/identity.h"
 
 /* Acknowledgments by the next read are stored this much later, together. */

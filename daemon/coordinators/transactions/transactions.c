@@ -3,7 +3,6 @@
  */
 #include "daemon/coordinators/transactions/transactions_impl.h"
 
-#include "fusefs/session.h"
 #include "lib/base/array.h"
 #include "lib/base/log.h"
 #include "lib/base/name.h"

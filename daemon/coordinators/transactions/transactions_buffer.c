@@ -3,7 +3,6 @@
  */
 #include "daemon/coordinators/transactions/transactions_impl.h"
 
-#include "fusefs/session.h"
 #include "lib/record/json_text.h"
 
 #include <errno.h>

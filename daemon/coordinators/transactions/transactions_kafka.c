@@ -12,6 +12,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 /* How much of an id that is not a valid name is kept in its name. */
 #define NAME_PREFIX_MAX 200U
@@ -94,8 +95,8 @@ static int create_data_topic(struct host *host, uint32_t partition_cnt, struct c
 	struct metadata_cmd cmd = {
 		.kind = METADATA_CREATE_INTERNAL,
 		.partition_cnt = partition_cnt,
-		.uid = host->fs->uid,
-		.gid = host->fs->gid,
+		.uid = geteuid(),
+		.gid = getegid(),
 		.mode = 0600,
 		.changes = { { .setting = TOPIC_RETENTION_MS, .num = -1 },
 			     { .setting = TOPIC_RETENTION_BYTES, .num = -1 },

@@ -3,7 +3,7 @@
 #include "tests/sim/lib/simworkers.h"
 
 #include "daemon/cluster/cluster_impl.h"
-#include "fusefs/backend_topics.h"
+#include "daemon/core/backend/backend_topics.h"
 #include "raft/metalog/metalog.h"
 #include "raft/metalog/quorum.h"
 #include "replication/part_replica.h"

@@ -1,8 +1,8 @@
 #include "tests/sim/lib/simmount.h"
 
 #include "daemon/config/commands.h"
+#include "daemon/core/callers/caller.h"
 #include "daemon/process/notifier.h"
-#include "fusefs/caller.h"
 #include "fusefs/session.h"
 #include "lib/io/disk.h"
 

@@ -3,7 +3,7 @@
 #include "tests/sim/lib/simdamage.h"
 #include "tests/sim/mixed/mix.h"
 
-#include "fusefs/backend_transactions.h"
+#include "daemon/core/backend/backend_transactions.h"
 #include "replication/part_fitness.h"
 #include "store/log/segment.h"
 #include "store/store_impl.h"

@@ -4,8 +4,8 @@
 #ifndef TOPICFS_FUSEFS_BACKEND_QUEUES_H
 #define TOPICFS_FUSEFS_BACKEND_QUEUES_H
 
-#include "fusefs/backend_groups.h"
-#include "fusefs/view.h"
+#include "daemon/core/backend/backend_groups.h"
+#include "daemon/core/backend/view.h"
 #include "lib/base/identity.h"
 
 /* A queue's stream, or an open `receive` that has a request. Owned by the broker. */

@@ -5,7 +5,7 @@
 #ifndef TOPICFS_FUSEFS_BACKEND_VALUES_H
 #define TOPICFS_FUSEFS_BACKEND_VALUES_H
 
-#include "fusefs/backend.h"
+#include "daemon/core/backend/backend.h"
 #include "lib/base/identity.h"
 
 struct value_backend {

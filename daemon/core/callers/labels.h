@@ -29,12 +29,13 @@ struct label {
 	struct table_link by_key, by_pid;
 };
 
-/* Whether a process, with or without a label, has this ID. */
 typedef bool label_pid_check(const struct fs *fs, int32_t pid);
 
-/* Finds or adds a label, which the caller must pin at once. Fails with -ENFILE or -ENOMEM. */
+/* Finds or adds a label, which the caller must pin at once. Fails with -ENFILE or -ENOMEM.
+ * is_taken says whether any process has an ID, and must_stay whether an idle label must keep it. */
 MUST_CHECK int labels_get(const struct fs *fs, const struct label_key *key,
-			  label_pid_check *is_taken, struct label **ret);
+			  label_pid_check *is_taken, label_pid_check *must_stay,
+			  struct label **ret);
 /* Replaces *pin with l. Either may be NULL. A pinned label is never evicted. */
 void labels_pin(struct label **pin, struct label *l);
 /* Returns NULL if no label has this ID. */

@@ -4,7 +4,7 @@
 #ifndef TOPICFS_FUSEFS_BACKEND_SCHEMAS_H
 #define TOPICFS_FUSEFS_BACKEND_SCHEMAS_H
 
-#include "fusefs/backend.h"
+#include "daemon/core/backend/backend.h"
 #include "lib/base/word.h"
 
 struct metadata;

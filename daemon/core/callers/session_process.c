@@ -4,10 +4,10 @@
  * The kernel reports a caller by its ID in this process's PID namespace. That includes the callers
  * in child namespaces. All others are *hidden* (session_is_hidden()), and nothing is known of them.
  */
-#include "fusefs/session.h"
-#include "fusefs/socket/labels.h"
+#include "daemon/core/callers/session_process.h"
+#include "daemon/core/callers/labels.h"
 
-#include "fusefs/caller.h"
+#include "daemon/core/callers/caller.h"
 #include "lib/base/buf.h"
 
 #include <errno.h>

@@ -1,6 +1,6 @@
 /*
- * What the mount asks of the broker. The composition root (daemon/broker/broker.c) fills the
- * tables; fusefs never includes raft or replication.
+ * The interface between the broker and the file layer, and the types that the file layer, the Kafka
+ * requests and the coordinators share. daemon/broker/broker.c fills in the tables.
  *
  * Everything runs on the one thread that owns the mount. A change that cannot be answered at once
  * returns -EINPROGRESS and is answered later through fs_on_done() with the token that was given.
@@ -73,6 +73,25 @@ struct be_transaction {
 	struct list files;
 };
 
+/* These accept NULL. The backend's tables release the references. */
+static inline void topic_ref(struct be_topic *t)
+{
+	if (t)
+		t->refs++;
+}
+
+static inline void group_ref(struct be_group *g)
+{
+	if (g)
+		g->refs++;
+}
+
+static inline void transaction_ref(struct be_transaction *t)
+{
+	if (t)
+		t->refs++;
+}
+
 /* A subject of schemas. What it names is borrowed until the next change. */
 struct be_subject {
 	const char *name; /* NULL: none */
@@ -112,12 +131,21 @@ enum remote_kind {
 	REMOTE_KIND_LAST = REMOTE_ROLL_CALL,
 };
 
+/* A session number includes its *role*. The lowest bit is an enum remote_for. The highest bits are
+ * the shard plus 1, or 0 while there is only one shard. */
+enum remote_for { REMOTE_FOR_GROUPS, REMOTE_FOR_PRODUCERS, REMOTE_FOR_CNT };
+#define REMOTE_SHARD_SHIFT 50
+#define REMOTE_ROLE_MASK (UINT64_MAX << REMOTE_SHARD_SHIFT | 1)
+
 struct remote_head {
 	enum remote_kind kind;
 	uint64_t session; /* of the mount that hands on */
 	uint64_t serial;  /* of the request */
 	uint64_t oldest;  /* of its requests that are not answered yet */
 };
+
+/* The size of a mount's host name. */
+#define GUEST_HOST_LEN 65
 
 struct be_perm {
 	bool set_mode, set_uid, set_gid;

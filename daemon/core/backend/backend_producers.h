@@ -5,7 +5,7 @@
 #ifndef TOPICFS_FUSEFS_BACKEND_PRODUCERS_H
 #define TOPICFS_FUSEFS_BACKEND_PRODUCERS_H
 
-#include "fusefs/backend.h"
+#include "daemon/core/backend/backend.h"
 #include "lib/base/hash.h"
 
 /* A topic's producers belong to the shard with this hash modulo the number of shards. The hash is

@@ -9,7 +9,7 @@
  * than SPREAD_MAX partitions every n-th takes turns for a while, then those beside them: to write
  * into other files each time costs more than the write.
  */
-#include "fusefs/fs.h"
+#include "replication/partition.h"
 
 #include "lib/base/hash.h"
 

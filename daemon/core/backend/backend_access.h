@@ -2,7 +2,7 @@
 #ifndef TOPICFS_FUSEFS_BACKEND_ACCESS_H
 #define TOPICFS_FUSEFS_BACKEND_ACCESS_H
 
-#include "fusefs/backend.h"
+#include "daemon/core/backend/backend.h"
 #include "lib/base/acl.h"
 #include "lib/base/word.h"
 

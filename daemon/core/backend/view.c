@@ -1,4 +1,4 @@
-#include "fusefs/view.h"
+#include "daemon/core/backend/view.h"
 
 #include "lib/base/duration.h"
 #include "lib/base/limits.h"

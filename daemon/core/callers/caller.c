@@ -1,4 +1,4 @@
-#include "fusefs/caller.h"
+#include "daemon/core/callers/caller.h"
 
 #include <stddef.h>
 

@@ -5,7 +5,7 @@
 #ifndef TOPICFS_FUSEFS_BACKEND_GROUPS_H
 #define TOPICFS_FUSEFS_BACKEND_GROUPS_H
 
-#include "fusefs/backend.h"
+#include "daemon/core/backend/backend.h"
 
 /* A connected member: an open stream, or an open `join` that was written to. Owned by the
  * broker. */

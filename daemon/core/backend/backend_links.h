@@ -5,7 +5,7 @@
 #ifndef TOPICFS_FUSEFS_BACKEND_LINKS_H
 #define TOPICFS_FUSEFS_BACKEND_LINKS_H
 
-#include "fusefs/backend.h"
+#include "daemon/core/backend/backend.h"
 #include "lib/base/word.h"
 
 struct be_link {

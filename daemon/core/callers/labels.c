@@ -1,8 +1,8 @@
-#include "fusefs/socket/labels.h"
+#include "daemon/core/callers/labels.h"
 
-#include "fusefs/fs.h"
-#include "fusefs/session.h"
+#include "daemon/core/callers/session_process.h"
 #include "lib/base/hash.h"
+#include "lib/base/list.h"
 
 #include <stdlib.h>
 
@@ -98,22 +98,12 @@ void labels_free_idle(void)
 	hash_table_fini(&all.by_pid);
 }
 
-/* With another ID, this process would pass the guard against `rm -r`. */
-static bool is_remover(const struct fs *fs, int32_t pid)
-{
-	for (unsigned i = 0; i < REMOVER_CNT; i++) {
-		if (fs->removers[i].tgid == pid)
-			return true;
-	}
-	return false;
-}
-
-static bool evict(const struct fs *fs, struct label_user *u)
+static bool evict(const struct fs *fs, label_pid_check *must_stay, struct label_user *u)
 {
 	LIST_FOREACH(pos, &u->idle) {
 		struct label *l = LIST_ENTRY(pos, struct label, idle_link);
 
-		if (is_remover(fs, l->pid))
+		if (must_stay(fs, l->pid))
 			continue;
 		label_free(l);
 		return true;
@@ -121,9 +111,9 @@ static bool evict(const struct fs *fs, struct label_user *u)
 	return false;
 }
 
-static bool make_space(const struct fs *fs, struct label_user *u)
+static bool make_space(const struct fs *fs, label_pid_check *must_stay, struct label_user *u)
 {
-	if (u->cnt >= USER_LABELS_MAX && evict(fs, u))
+	if (u->cnt >= USER_LABELS_MAX && evict(fs, must_stay, u))
 		return true;
 	if (u->cnt >= LABELS_MAX / 2)
 		return false;
@@ -136,7 +126,7 @@ static bool make_space(const struct fs *fs, struct label_user *u)
 		if (other->idle_cnt > u->idle_cnt)
 			u = other;
 	}
-	return evict(fs, u);
+	return evict(fs, must_stay, u);
 }
 
 static struct label_user *get_user(uint32_t uid)
@@ -172,7 +162,7 @@ static int32_t choose_pid(const struct fs *fs, label_pid_check *is_taken)
 }
 
 int labels_get(const struct fs *fs, const struct label_key *key, label_pid_check *is_taken,
-	       struct label **ret)
+	       label_pid_check *must_stay, struct label **ret)
 {
 	const uint32_t hash = (uint32_t)hash_xxh3(key, sizeof(*key));
 	struct label_user *u;
@@ -187,7 +177,7 @@ int labels_get(const struct fs *fs, const struct label_key *key, label_pid_check
 	u = get_user(key->uid);
 	if (!u)
 		return -ENOMEM;
-	pid = make_space(fs, u) ? choose_pid(fs, is_taken) : 0;
+	pid = make_space(fs, must_stay, u) ? choose_pid(fs, is_taken) : 0;
 	if (!pid)
 		return -ENFILE;
 	l = malloc(sizeof(*l));

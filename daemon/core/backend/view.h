@@ -18,7 +18,7 @@
  * Numbers are decimal, without sign, spaces or leading zeros, so that a thing has one name. `all`
  * has no offsets: neither "all@5" nor "all@-5..5" resolves.
  *
- * Pure: whether the partition exists and where a position lies is decided by others.
+ * Parsing does not check whether the partition exists. view_position.c finds a position in one.
  */
 #ifndef TOPICFS_FUSEFS_VIEW_H
 #define TOPICFS_FUSEFS_VIEW_H
@@ -28,6 +28,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+
+struct be_partition;
 
 enum position_kind {
 	POSITION_NONE,	   /* left out */
@@ -106,6 +108,9 @@ size_t view_stem_len(const char *name, enum view_format format);
  */
 MUST_CHECK int position_parse(const char *text, size_t len, bool allow_offset,
 			      struct position *ret_position);
+/* Offsets of a position in one partition, as they stand now. */
+MUST_CHECK int consume_position(struct be_partition *part, const struct position *pos,
+				int64_t *ret_offset);
 /* Turns an age into a time, and leaves any other position unchanged. */
 void position_fix(struct position *p, int64_t now_ms);
 

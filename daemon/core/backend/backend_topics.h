@@ -4,7 +4,7 @@
 #ifndef TOPICFS_FUSEFS_BACKEND_TOPICS_H
 #define TOPICFS_FUSEFS_BACKEND_TOPICS_H
 
-#include "fusefs/backend.h"
+#include "daemon/core/backend/backend.h"
 #include "lib/base/acl.h"
 
 struct be_group;
