@@ -540,6 +540,9 @@ bool parts_are_read_only(const struct parts *all);
  * view keeps its end, and other appends wait. Both calls are harmless if repeated. */
 void part_hide(struct be_partition *p);
 void part_show(struct be_partition *p);
+/* An open, unreplicated log deletes and compacts no record from this offset on. It keeps the lowest
+ * of its pins, until INT64_MAX removes them all. */
+void part_pin(struct be_partition *p, int64_t offset);
 /* Call before an append that cannot wait, if it depends on the end of the view. */
 void part_hurry(const struct be_partition *p);
 /* Whether a client's append should wait for the disk or for a commit. If p is NULL, it concerns any
@@ -601,6 +604,8 @@ enum origin_kind {
 	 * resumable producer or a commit, and the sequence is a position in its stream
 	 * (replication/core/senders.h). A leader drops duplicates, and rejects older terms. */
 	ORIGIN_PRODUCER,
+	/* Only for an unreplicated partition: stored like ORIGIN_COMMIT, but without a check. */
+	ORIGIN_LABELED,
 	/* The next three are stored once, however often they are retried. This one follows Kafka's
 	 * rules, and fails with -EILSEQ for a gap, -ESRCH for an unknown producer and -EIDRM for an
 	 * old epoch. The sender is a sequence_client_id(). */
@@ -610,7 +615,7 @@ enum origin_kind {
 	/* These senders may skip numbers. If only the first records are stored already, the append
 	 * fails with -EHOSTUNREACH. */
 	ORIGIN_UNCHECKED,
-	ORIGIN_COMMIT, /* the commit of a staged transaction */
+	ORIGIN_COMMIT, /* the commit engine */
 };
 
 struct part_origin {

@@ -93,6 +93,13 @@ void part_show(struct be_partition *p)
 		all->events.on_risen(all->events.ctx, p, true);
 }
 
+void part_pin(struct be_partition *p, int64_t offset)
+{
+	if (p->log)
+		p->log->pinned_offset =
+			offset == INT64_MAX ? offset : MIN(p->log->pinned_offset, offset);
+}
+
 int64_t part_next_offset(struct be_partition *p)
 {
 	return p->shows_synced && !p->is_hidden ? part_written(p) : part_view(p)->end;
@@ -206,11 +213,13 @@ static struct plog_producer label_of(const struct part_payload *what,
 {
 	struct plog_producer label = { -1, -1, -1, PLOG_CODEC(part_payload_codec(what)) };
 
-	if (from->kind == ORIGIN_PRODUCER) {
-		label.id = from->sender;
-		label.base_sequence = (int32_t)from->sequence;
-		label.epoch = from->names_last_byte ? SEQUENCE_LAST_BYTE : SEQUENCE_BYTES;
-	}
+	if (from->kind != ORIGIN_PRODUCER && from->kind != ORIGIN_LABELED)
+		return label;
+	label.id = from->sender;
+	label.base_sequence = (int32_t)from->sequence;
+	label.epoch = from->names_last_byte ? SEQUENCE_LAST_BYTE : SEQUENCE_BYTES;
+	if (from->kind == ORIGIN_LABELED)
+		label.epoch = SEQUENCE_BROKER;
 	return label;
 }
 
@@ -281,6 +290,28 @@ void part_put_numbers(const struct be_partition *p, const struct part_origin *fr
 						    : APPEND_UNCHECKED;
 }
 
+static int append_own(struct be_partition *p, const struct part_payload *what,
+		      const struct plog_producer *label, struct part_appended *ret)
+{
+	struct parts *all = p->topic->all;
+	bool nowait = all->disk->nowait;
+	struct plog_appended done;
+	int r;
+
+	/* This append may block even if it is part of a non-blocking read. */
+	all->disk->nowait = false;
+	r = store_append_internal(all->store, p->log, all->events.now_ms(all->events.ctx),
+				  what->recs, what->cnt, label, &done);
+	all->disk->nowait = nowait;
+	/* Callers wait for part_written() to become durable. */
+	POST(r || done.base_offset + what->cnt == p->log->next_offset);
+	if (disk_is_full(r) && p->replica)
+		part_replica_on_full(p->replica);
+	if (!r)
+		appended(p, &done, true, ret);
+	return r;
+}
+
 /* Appends those records that an unreplicated partition does not have yet. */
 static int append_once(struct be_partition *p, const struct part_payload *what,
 		       const struct part_origin *from, struct part_appended *ret,
@@ -305,34 +336,13 @@ static int append_once(struct be_partition *p, const struct part_payload *what,
 	explain_error(p, r, why);
 	if (!r && stored.cnt < what->cnt) {
 		label = part_once_producer(&h, &stored);
-		r = append_locally(p, what, stored.cnt, &label, ret, why);
+		r = from->is_own ? append_own(p, what, &label, ret)
+				 : append_locally(p, what, stored.cnt, &label, ret, why);
 		if (!r)
 			part_once_put(p, &h, &stored, 0);
 	}
 	if (!r && stored.cnt)
 		*ret = stored.at;
-	return r;
-}
-
-static int append_own(struct be_partition *p, const struct part_payload *what,
-		      const struct plog_producer *label, struct part_appended *ret)
-{
-	struct parts *all = p->topic->all;
-	bool nowait = all->disk->nowait;
-	struct plog_appended done;
-	int r;
-
-	/* This append may block even if it is part of a non-blocking read. */
-	all->disk->nowait = false;
-	r = store_append_internal(all->store, p->log, all->events.now_ms(all->events.ctx),
-				  what->recs, what->cnt, label, &done);
-	all->disk->nowait = nowait;
-	/* Callers wait for part_written() to become durable. */
-	POST(r || done.base_offset + what->cnt == p->log->next_offset);
-	if (disk_is_full(r) && p->replica)
-		part_replica_on_full(p->replica);
-	if (!r)
-		appended(p, &done, true, ret);
 	return r;
 }
 
@@ -355,7 +365,8 @@ int part_append(struct be_partition *p, const struct part_payload *what,
 
 	from = from ? from : &new_origin;
 	ERGO(condition, what->recs && from->kind <= ORIGIN_RESENT);
-	ERGO(from->is_own, what->recs && !condition && !origin_is_numbered(from));
+	ERGO(from->is_own, what->recs && !condition);
+	ERGO(from->is_own && origin_is_numbered(from), !p->replica && from->kind == ORIGIN_COMMIT);
 	if (r)
 		return r;
 	for (uint32_t i = 0; from->is_own && i < what->cnt; i++)

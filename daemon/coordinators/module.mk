@@ -1,3 +1,9 @@
+# Appends the records of a stored decision to their partitions exactly once.
+FOLDERS += daemon/coordinators/commit
+daemon/coordinators/commit_SRC := commit.c
+daemon/coordinators/commit_USES := replication
+daemon/coordinators/commit_CHECKS := model_commit transaction_rules commit_rules steps
+
 # The group coordinator: offsets, members and dead letters.
 FOLDERS += daemon/coordinators/groups
 daemon/coordinators/groups_SRC := coordinator.c coordinator_access.c coordinator_acks.c \
@@ -47,8 +53,9 @@ daemon/coordinators/transactions_SRC := transactions_drain.c \
 	transactions_stage.c transactions_stage_record.c transactions_holds.c \
 	transactions_collect.c transactions_intent.c transactions_lookup.c transactions_slices.c \
 	transactions_shards.c transactions_switch.c transactions_verify.c
-daemon/coordinators/transactions_USES := lib/record daemon/coordinators/core replication \
-	daemon/core daemon/coordinators/groups daemon/coordinators/producers
+daemon/coordinators/transactions_USES := daemon/coordinators/commit lib/record \
+	daemon/coordinators/core replication daemon/core daemon/coordinators/groups \
+	daemon/coordinators/producers
 daemon/coordinators/transactions_CHECKS := transaction_rules kafka_transaction_corrupt \
 	commit_rules transaction_shards kafka_fenced kafka_transaction_epochs kafka_delayed_commit \
 	test_transactions acl_table exactly_once kafka_transactions mirror_reverse round_budget \

@@ -1,6 +1,6 @@
 # Models of single modules.
 sim_TESTS := $(addprefix tests/sim/, model_plog.c model_groups.c model_raft.c model_replica.c \
-	queue/model_queue.c)
+	queue/model_queue.c model_commit.c)
 # Several whole brokers.
 cluster_TESTS := $(addprefix tests/sim/, cluster.c cluster_net.c cluster_fleet.c known.c growth.c \
 	exactly_once.c coordinators.c producer_shards.c steps.c links.c idle.c kafka/mutations.c \

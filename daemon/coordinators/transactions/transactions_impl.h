@@ -30,6 +30,7 @@
 #ifndef TOPICFS_DAEMON_TRANSACTIONS_IMPL_H
 #define TOPICFS_DAEMON_TRANSACTIONS_IMPL_H
 
+#include "daemon/coordinators/commit/commit.h"
 #include "daemon/coordinators/core/group_record.h"
 #include "daemon/coordinators/groups/coordinator.h"
 #include "daemon/coordinators/groups/hold_message.h"
@@ -236,9 +237,8 @@ struct txn_corruption {
 
 /* The transactions of Kafka producers (transactions_stage.h). */
 struct txn_kafka {
-	/* struct txn_stage, in the order of its life. `abandoned` are those of an earlier term as
-	 * the coordinator that still have appends in flight. */
-	struct list open, commits, copied, discarded, abandoned;
+	/* struct txn_stage, in the order of its life. */
+	struct list open, commits, copied, discarded;
 	struct list uploads;
 	int64_t timeout_ms, retire_ms, trim_ms; /* monotonic; when these jobs are due */
 	bool may_trim, is_trimming;
@@ -261,6 +261,7 @@ struct txn_switch {
 
 struct txn_shards {
 	struct host *host;
+	struct commit_engine engine;
 	struct transactions **v; /* owned; by number; all but the first may be NULL */
 	uint32_t cnt;
 	/* By the owner of the transactional id. */

@@ -657,7 +657,7 @@ void txn_kafka_step(struct transactions *all, int64_t mono_ms)
 		return;
 	if (timers_is_due(timers, all->kafka.timeout_ms))
 		time_out(all, mono_ms);
-	timers_wake_at(timers, stages_copy(all, mono_ms));
+	stages_copy(all);
 	timers_wake_at(timers, stages_collect(all, mono_ms));
 }
 

@@ -237,6 +237,13 @@ static int restore_commit(struct txn_stage *st)
 	return stage_resume(st, &h);
 }
 
+/* An earlier coordinator may have copied some of the batches. */
+static void inherit(struct txn_stage *st)
+{
+	st->is_resumed = true;
+	commit_doubt(&st->commit);
+}
+
 /* The key of a corrupt decision shows that the transaction is committed, and the id's older record
  * has the rest. The decision is written again. */
 static int restore_decision(struct txn_stage *st)
@@ -247,11 +254,10 @@ static int restore_decision(struct txn_stage *st)
 	/* Earlier corruption may hide the last batch. Counting one more stops the commit. */
 	st->cnt += st->corrupt_before > p->changed_end;
 	r = restore_lanes(st, p, st->cnt);
-	if (!r)
-		r = stage_commit(st->all, st->id, false);
-	if (!r)
-		stage_inherit(st);
-	return r;
+	if (r)
+		return r;
+	inherit(st);
+	return stage_commit(st->all, st->id, false);
 }
 
 /* Corruption may have hidden the decision, so the partitions must show whether there was one. */
@@ -270,7 +276,7 @@ static int restore_in_doubt(struct txn_stage *st)
 	st->due_ms = INT64_MAX;
 	st->id->commit_cnt++;
 	st->all->kafka.doubt_cnt++;
-	stage_inherit(st);
+	inherit(st);
 	return 0;
 }
 
@@ -380,7 +386,6 @@ static int restore(struct txn_stage *st)
 int txn_kafka_recover(struct transactions *all)
 {
 	struct txn_kafka *k = &all->kafka;
-	int64_t mono_ms = all->host->mono_us / 1000;
 	int r = attach_ids(all);
 
 	buf_fini(&k->loading);
@@ -388,8 +393,7 @@ int txn_kafka_recover(struct transactions *all)
 	LIST_FOREACH_SAFE(pos, tmp, &k->open)
 		r = r ? r : restore(LIST_ENTRY(pos, struct txn_stage, link));
 	for (unsigned i = 0; !r && !all->host->cluster && i < STARTUP_SLICES; i++)
-		if (stages_copy(all, mono_ms) > mono_ms)
-			break;
+		stages_copy(all);
 	return r;
 }
 
@@ -409,12 +413,11 @@ void txn_kafka_init(struct txn_kafka *k)
 	list_init(&k->commits);
 	list_init(&k->copied);
 	list_init(&k->discarded);
-	list_init(&k->abandoned);
 	list_init(&k->uploads);
 	k->timeout_ms = INT64_MAX;
 }
 
-static void abandon(struct transactions *all, struct list *stages, bool is_shutdown)
+static void abandon(struct list *stages, bool is_shutdown)
 {
 	LIST_FOREACH_SAFE(pos, tmp, stages) {
 		struct txn_stage *st = LIST_ENTRY(pos, struct txn_stage, link);
@@ -423,21 +426,9 @@ static void abandon(struct transactions *all, struct list *stages, bool is_shutd
 			st->id->producer->stage = NULL;
 		st->id = NULL;
 		end_loading(st);
-		if (is_shutdown)
-			st->pending = 0;
-		else
+		if (!is_shutdown)
 			stage_wake(st, -EHOSTUNREACH);
-		part_cursor_cancel(&st->cursor);
-		if (!st->pending) {
-			stage_free(st);
-			continue;
-		}
-		for (uint32_t i = 0; i < st->lane_cnt; i++)
-			coordinator_settle_offsets(all->host->groups, &st->lanes[i]->offsets);
-		st->slot = UINT32_MAX;
-		st->is_gone = true;
-		list_remove(&st->link);
-		list_put(&all->kafka.abandoned, &st->link);
+		stage_free(st);
 	}
 }
 
@@ -445,17 +436,16 @@ void txn_kafka_clear(struct transactions *all, bool is_shutdown)
 {
 	struct txn_kafka *k = &all->kafka;
 
-	abandon(all, &k->open, is_shutdown);
-	abandon(all, &k->commits, is_shutdown);
-	abandon(all, &k->copied, is_shutdown);
-	abandon(all, &k->discarded, is_shutdown);
+	abandon(&k->open, is_shutdown);
+	abandon(&k->commits, is_shutdown);
+	abandon(&k->copied, is_shutdown);
+	abandon(&k->discarded, is_shutdown);
 	buf_fini(&k->loading);
 	k->corrupt = (struct txn_corruption){ 0 };
 	k->doubt_cnt = 0;
 	k->may_trim = k->has_trimmed = false;
 	if (!is_shutdown)
 		return;
-	abandon(all, &k->abandoned, true);
 	LIST_FOREACH_SAFE(pos, tmp, &k->uploads)
 		txn_upload_fini(LIST_ENTRY(pos, struct txn_upload, link));
 }

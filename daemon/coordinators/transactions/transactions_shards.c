@@ -20,10 +20,7 @@
 
 static void on_synced(struct completion *token, int err, const struct be_why *why)
 {
-	struct transactions *all = CONTAINER_OF(token, struct transactions, synced);
-
-	txn_wake(all);
-	txn_kafka_step(all, all->host->mono_us / 1000);
+	txn_wake(CONTAINER_OF(token, struct transactions, synced));
 }
 
 static struct transactions *txn_new(struct txn_shards *shards, uint32_t shard)
@@ -95,6 +92,7 @@ int transactions_open(struct host *host, struct txn_shards **ret, char *sentence
 	if (!shards)
 		return -ENOMEM;
 	shards->host = host;
+	commit_engine_init(&shards->engine, host->parts, &host->timers);
 	r = get_shard(shards, 0, &all);
 	if (!r && !host->cluster)
 		r = txn_load(all, sentence);
@@ -113,6 +111,7 @@ void transactions_free(struct txn_shards *shards)
 	txn_free(all);
 	if (!shards)
 		return;
+	commit_engine_fini(&shards->engine);
 	tally_fini(&shards->bytes);
 	tally_fini(&shards->staged_bytes);
 	tally_fini(&shards->staged_memory);

@@ -82,11 +82,6 @@ static void on_stage_due(struct part_cursor *cursor)
 	host_wake(st->all->host);
 }
 
-static void on_search_due(struct part_cursor *cursor)
-{
-	host_wake(CONTAINER_OF(cursor, struct txn_lane, search)->stage->all->host);
-}
-
 struct txn_stage *stage_new(struct transactions *all, uint32_t slot)
 {
 	struct txn_stage *st = calloc(1, sizeof(*st));
@@ -99,20 +94,27 @@ struct txn_stage *stage_new(struct transactions *all, uint32_t slot)
 	st->slot = slot;
 	st->data_from = INT64_MAX;
 	part_cursor_init(&st->cursor, CURSOR_TO_COMMITTED, on_stage_due);
+	commit_init(&st->commit, &all->shards->engine, &stage_commit_ops, 0, PART_COMMITTED);
 	list_put(&all->kafka.open, &st->link);
 	return st;
+}
+
+void stage_free_chunk(struct txn_stage *st)
+{
+	buf_fini(&st->chunk);
+	free(st->chunk_recs);
+	st->chunk_recs = NULL;
 }
 
 static void free_lanes(struct txn_stage *st)
 {
 	struct host *host = st->all->host;
 
-	PRE(!st->pending);
+	commit_fini(&st->commit);
 	part_cursor_cancel(&st->cursor);
 	for (uint32_t i = 0; i < st->lane_cnt; i++) {
 		struct txn_lane *l = st->lanes[i];
 
-		part_cursor_cancel(&l->search);
 		coordinator_settle_offsets(host->groups, &l->offsets);
 		if (l->group)
 			coordinator_unref(host->groups, l->group);
@@ -130,7 +132,7 @@ static void free_lanes(struct txn_stage *st)
 	tally_subtract(&st->all->shards->staged_bytes, st->uid, st->bytes);
 	tally_subtract(&st->all->shards->staged_memory, st->uid, st->memory);
 	st->bytes = st->memory = 0;
-	buf_fini(&st->chunk);
+	stage_free_chunk(st);
 }
 
 void txn_request_trim(struct transactions *all)
@@ -207,7 +209,6 @@ static struct txn_lane *lane_new(struct txn_stage *st, const uint8_t id[16], uin
 	memcpy(l->id, id, 16);
 	l->partition = partition;
 	l->from = INT64_MAX;
-	part_cursor_init(&l->search, CURSOR_TO_COMMITTED | CURSOR_PASSES_DAMAGE, on_search_due);
 	list_init(&l->offsets.link);
 	l->offsets.on_orphaned = on_orphaned;
 	list_init(&l->holds);
@@ -293,6 +294,11 @@ void lane_put(struct txn_lane *l, const struct stage_record *r, int64_t at)
 						      .is_compressed = r->expanded_len,
 						      .is_home = r->data_at < 0 };
 	l->record_cnt += r->cnt;
+	if (l->part && !l->target.cnt++) {
+		l->target.part = l->part;
+		l->target.from = r->offset;
+		commit_add(&st->commit, &l->target);
+	}
 	if (r->data_at < 0)
 		return;
 	st->data_from = MIN(st->data_from, r->data_at);

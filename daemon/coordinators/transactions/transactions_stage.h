@@ -44,6 +44,7 @@
 
 #include "daemon/coordinators/transactions/transactions_impl.h"
 #include "daemon/coordinators/transactions/transactions_kafka.h"
+#include "lib/record/compressed.h"
 
 /* Keeps the sequence numbers of one transaction comparable: each entry takes 20 bytes or more. */
 #define STAGE_BYTES_MAX (8 * GIB)
@@ -52,10 +53,8 @@
 /* The highest index of a STAGE record. Each one is charged at least this much memory. */
 #define STAGE_RECORD_COST 64U
 #define STAGE_RECORDS_MAX (STAGE_MEMORY_MAX / STAGE_RECORD_COST)
-/* The bytes that a commit verifies, searches or copies before the event loop continues. Each read
- * counts as at least STAGE_READ_COST bytes. */
-#define STAGE_SLICE_BYTES (4 * MIB)
-#define STAGE_READ_COST 1024U
+/* The budget of a commit for one round of the event loop. */
+#define STAGE_SLICE_BYTES ((int64_t)(4 * MIB))
 /* The partition of a lane that holds a group's offsets. */
 #define LANE_OF_GROUP UINT32_MAX
 #define SLOT_OF_SHARD UINT32_MAX
@@ -155,21 +154,14 @@ struct txn_lane {
 	struct txn_stage *stage;
 	uint8_t id[16];
 	uint32_t partition;
-	int64_t end; /* once it is copied: the offset after its records in `part` */
+	struct commit_target target; /* its batches, or the log with its offsets */
 	struct be_partition *part;
 	uint64_t life; /* of its topic, when the lane was added */
 	/* A partition. `part` is NULL if the topic was deleted, and otherwise holds a ref. */
 	struct staged_batch *batches;
 	uint32_t cnt, cap, record_cnt;
-	uint32_t verified_cnt;	       /* batches that this coordinator has found readable */
-	uint32_t copied_cnt, sent_cnt; /* batches that are stored, and that are in flight */
-	size_t sent_len;
-	struct completion stored;
-	unsigned pending;	   /* appends in flight; each one completes `stored` */
-	bool is_in_doubt;	   /* more batches may be stored than copied_cnt says */
-	struct part_cursor search; /* for those batches */
-	bool has_gaps;		   /* the search has found that records were removed from the log */
-	int64_t due_ms;		   /* monotonic; the next attempt */
+	uint32_t verified_cnt; /* batches that this coordinator has found readable */
+	uint32_t chunk_end;    /* a boundary between two chunks that a search has reached */
 	/* A group. `group` is NULL if it was deleted, and otherwise holds a ref. */
 	struct be_group *group;
 	struct pending_offsets offsets;
@@ -191,23 +183,23 @@ struct txn_stage {
 	uint64_t bytes, memory;
 	uint32_t uid;		     /* the user whom both count against */
 	int64_t data_from, data_end; /* its range in the data log; INT64_MAX and 0 if none */
-	int64_t due_ms;		     /* monotonic; the timeout, or the next step of the commit */
+	int64_t due_ms;		     /* monotonic; the timeout of the open transaction */
 	bool is_orphaned;	     /* see stage_orphan() */
 
 	/* The commit. */
 	char name[TOPIC_NAME_MAX + 1];
 	int64_t sender;
-	int64_t end; /* of the decision in the home log */
-	bool is_durable, is_late, is_delayed;
-	bool is_resumed;  /* it was decided by an earlier process or coordinator */
-	bool is_gone;	  /* freed as soon as no append is in flight */
-	unsigned pending; /* appends in flight */
-	size_t in_flight; /* their bytes */
-	int64_t since_ms, done_ms;
+	struct commit commit;
+	bool is_late, is_delayed; /* a failure after the decision, or before it, is logged */
+	bool is_resumed;	  /* it was decided by an earlier process or coordinator */
+	int64_t since_ms;
 	struct buf waiting; /* tokens (u64) */
-	uint32_t turn;	    /* the lane that is served next */
+	/* The chunk that is being read: its first batch, and the entries of chunk_cnt batches. */
+	const struct staged_batch *chunk_first;
 	uint32_t chunk_cnt;
-	struct buf chunk; /* the entries of that lane's next chunk_cnt batches */
+	struct buf chunk;
+	struct record *chunk_recs; /* owned; they point into `chunk` */
+	struct compressed chunk_compressed;
 
 	/* Unreadable batches (transactions_verify.c). */
 	struct part_cursor cursor; /* reads the staged batches */
@@ -283,6 +275,7 @@ static inline void stage_orphan(struct txn_stage *st)
 /* Releases the lanes, and schedules the removal of the stage's records. */
 void stage_discard(struct txn_stage *st);
 void stage_free(struct txn_stage *st);
+void stage_free_chunk(struct txn_stage *st);
 /* Makes a request wait for the stage. Returns -EINPROGRESS or -ENOMEM. */
 MUST_CHECK int stage_await(struct txn_stage *st, struct completion *token);
 /* Completes those requests. */
@@ -329,13 +322,12 @@ void stage_stop(struct txn_stage *st, const char *cause);
 void stage_restart(struct txn_stage *st);
 
 /* transactions_copy.c */
+extern const struct commit_ops stage_commit_ops;
 /* Persists the decision to commit the id's open transaction. */
 MUST_CHECK int stage_commit(struct transactions *all, struct txn_id *id, bool ends_epoch);
-/* Notes that an earlier coordinator may have copied some of the batches. */
-void stage_inherit(struct txn_stage *st);
 /* Continues a commit that was loaded from the log. */
 MUST_CHECK int stage_resume(struct txn_stage *st, const struct stage_head *h);
-/* Copies one slice of the decided transactions. Returns when to call again. */
-int64_t stages_copy(struct transactions *all, int64_t mono_ms);
+/* Copies one slice of each decided transaction, and requests a round for the next one. */
+void stages_copy(struct transactions *all);
 
 #endif

@@ -47,7 +47,8 @@ int stage_read(struct txn_stage *st, const struct staged_batch *sb, struct word 
 		return 0;
 	if (result == READ_NOT_YET)
 		return got.err;
-	if (result == READ_END && !st->is_durable && part_is_led(log) && at < part_written(log))
+	if (result == READ_END && st->commit.state < COMMIT_APPENDING && part_is_led(log) &&
+	    at < part_written(log))
 		return -EBUSY;
 	snprintf(why->text, sizeof(why->text), "%.64s-%u, offset %lld: %.280s", log->topic->name,
 		 log->number, (long long)at, got.err ? got.why.text : "the record is missing");
@@ -63,7 +64,7 @@ int lane_verify(struct txn_lane *l, int64_t *budget, struct be_why *why)
 {
 	if (!l->part || l->part->topic->deleted)
 		return 0;
-	for (l->verified_cnt = MAX(l->verified_cnt, l->copied_cnt); l->verified_cnt < l->cnt;
+	for (l->verified_cnt = MAX(l->verified_cnt, l->target.stored_cnt); l->verified_cnt < l->cnt;
 	     l->verified_cnt++) {
 		struct word entries = { 0 };
 		int r = *budget > 0
@@ -72,7 +73,7 @@ int lane_verify(struct txn_lane *l, int64_t *budget, struct be_why *why)
 
 		if (r)
 			return r;
-		*budget -= STAGE_READ_COST + (int64_t)entries.len;
+		*budget -= COMMIT_READ_COST + (int64_t)entries.len;
 	}
 	return 0;
 }
@@ -139,7 +140,7 @@ void stage_stop(struct txn_stage *st, const char *cause)
 	char text[TOPIC_NAME_MAX + 32];
 	struct be_partition *home;
 
-	PRE(st->is_durable && !st->skips);
+	PRE(st->commit.state >= COMMIT_APPENDING && !st->skips);
 	st->stopped_ms = host->mono_us / 1000 + BACKOFF_LONG_MS;
 	stage_wake(st, -EBUSY);
 	if (st->is_stopped)

@@ -362,7 +362,7 @@ static unsigned copy_a_part(struct program *p)
 
 	simcluster_program(p->c, request_commit, 0);
 	UNTIL(p, rules_log(p, TRANSACT_TOPIC, leader)->next_offset > 4);
-	MUST(p, !l->copied_cnt && l->pending > 1 && l->sent_cnt < l->cnt);
+	MUST(p, !l->target.stored_cnt && l->target.append_cnt > 1 && l->target.sent_cnt < l->cnt);
 	return leader;
 }
 
@@ -401,7 +401,7 @@ static void no_chunk_overtakes_a_rejected_one(struct program *p)
 	script_put(p, TRANSACT_TOPIC "/config", "min.insync.replicas=4\n");
 	program_sleep(p, SETTLE_US);
 	simcluster_program(p->c, request_commit, 0);
-	UNTIL(p, l->is_in_doubt);
+	UNTIL(p, l->target.is_in_doubt);
 	script_put(p, TRANSACT_TOPIC "/config",
 		   "min.insync.replicas=\ncompression.type=uncompressed\n");
 	check_mixed(p);
