@@ -31,9 +31,6 @@
  * is nested in a value that is kept as text, or in what is ignored, is checked for its syntax
  * only.) Encoding and decoding again gives the same record. A byte-order mark before the object,
  * and blanks (a carriage return is one) around it, are passed over.
- *
- * yajl is used in json.c and nowhere else. It accepts more than is wanted (overlong UTF-8, lone
- * surrogates), so that is checked before it sees the line.
  */
 #ifndef TOPICFS_STORE_JSON_H
 #define TOPICFS_STORE_JSON_H

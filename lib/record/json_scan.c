@@ -21,6 +21,7 @@ struct lexer {
 	uint64_t *names;
 	uint8_t *unescaped; /* space for one name */
 	const char *why;    /* NULL unless the error has a more specific cause than the syntax */
+	bool is_cut;	    /* more text could have avoided the error */
 	bool has_line_break;
 	bool has_escape; /* in the last string */
 };
@@ -28,6 +29,13 @@ struct lexer {
 static const uint8_t *fail(struct lexer *s, const char *why)
 {
 	s->why = why;
+	return NULL;
+}
+
+/* The syntax does not allow what is at p. */
+static const uint8_t *unexpected(struct lexer *s, const uint8_t *p)
+{
+	s->is_cut = p == s->end;
 	return NULL;
 }
 
@@ -95,6 +103,7 @@ static const uint8_t *scan_escape(const uint8_t *p, const uint8_t *end, uint32_t
 __attribute__((noinline)) static const uint8_t *scan_string_rest(struct lexer *s, const uint8_t *p)
 {
 	while ((p = skip_plain(p, s->end)) < s->end) {
+		const uint8_t *next;
 		uint32_t ignored;
 		size_t len;
 
@@ -104,9 +113,14 @@ __attribute__((noinline)) static const uint8_t *scan_string_rest(struct lexer *s
 			return fail(s, "unescaped control character in a string");
 		if (*p == '\\') {
 			s->has_escape = true;
-			p = scan_escape(p, s->end, &ignored);
-			if (!p)
-				return fail(s, "invalid escape or unpaired surrogate in a string");
+			next = scan_escape(p, s->end, &ignored);
+			s->is_cut =
+				!next && s->end - p < 12 && !memchr(p, '"', (size_t)(s->end - p));
+			if (!next)
+				return fail(
+					s,
+					"a string has an invalid escape or an unpaired surrogate");
+			p = next;
 			continue;
 		}
 		len = utf8_char_len(p, (size_t)(s->end - p));
@@ -115,6 +129,7 @@ __attribute__((noinline)) static const uint8_t *scan_string_rest(struct lexer *s
 				s, "a string is not valid UTF-8; use value_base64 for binary data");
 		p += len;
 	}
+	s->is_cut = true;
 	return fail(s, "unterminated string");
 }
 
@@ -172,35 +187,38 @@ static size_t unescape(const uint8_t *p, const uint8_t *end, uint8_t *to)
 	return (size_t)(out - to);
 }
 
-static inline const uint8_t *scan_digits(const uint8_t *p, const uint8_t *end)
+static inline const uint8_t *scan_digits(struct lexer *s, const uint8_t *p)
 {
 	const uint8_t *start = p;
 
-	while (p < end && *p >= '0' && *p <= '9')
+	while (p < s->end && *p >= '0' && *p <= '9')
 		p++;
-	return p > start ? p : NULL;
+	return p > start ? p : unexpected(s, p);
 }
 
-static inline const uint8_t *scan_number(const uint8_t *p, const uint8_t *end)
+static inline const uint8_t *scan_number(struct lexer *s, const uint8_t *p)
 {
+	const uint8_t *end = s->end;
+
 	p += *p == '-';
-	p = p < end && *p == '0' ? p + 1 : scan_digits(p, end);
+	p = p < end && *p == '0' ? p + 1 : scan_digits(s, p);
 	if (p && p < end && *p == '.')
-		p = scan_digits(p + 1, end);
+		p = scan_digits(s, p + 1);
 	if (p && p < end && (*p | 0x20) == 'e') {
 		p++;
-		p = scan_digits(p + (p < end && (*p == '+' || *p == '-')), end);
+		p = scan_digits(s, p + (p < end && (*p == '+' || *p == '-')));
 	}
 	return p;
 }
 
 static inline const uint8_t *scan_word(struct lexer *s, const uint8_t *p, const char *word)
 {
-	size_t len = strlen(word);
+	size_t len = strlen(word), left = (size_t)(s->end - p);
 
-	if ((size_t)(s->end - p) < len || memcmp(p, word, len) != 0)
-		return fail(s, "invalid literal; expected null, true or false");
-	return p + len;
+	if (left >= len && !memcmp(p, word, len))
+		return p + len;
+	s->is_cut = left < len && !memcmp(p, word, left);
+	return fail(s, "invalid literal; expected null, true or false");
 }
 
 static int compare_hashes(const void *a, const void *b)
@@ -229,7 +247,7 @@ static inline const uint8_t *scan_name(struct lexer *s, const uint8_t *p)
 	const uint8_t *name;
 
 	if (p == s->end || *p != '"')
-		return NULL;
+		return unexpected(s, p);
 	name = p + 1;
 	p = scan_string(s, name);
 	if (!p)
@@ -239,7 +257,7 @@ static inline const uint8_t *scan_name(struct lexer *s, const uint8_t *p)
 	else if (s->names)
 		*s->names++ = hash_name(name, (size_t)(p - 1 - name));
 	p = skip_space(s, p);
-	return p < s->end && *p == ':' ? skip_space(s, p + 1) : NULL;
+	return p < s->end && *p == ':' ? skip_space(s, p + 1) : unexpected(s, p);
 }
 
 static const uint8_t *scan_container(struct lexer *s, const uint8_t *p, unsigned depth_left);
@@ -248,14 +266,14 @@ static const uint8_t *scan_container(struct lexer *s, const uint8_t *p, unsigned
 static inline const uint8_t *scan_any(struct lexer *s, const uint8_t *p, unsigned depth_left)
 {
 	if (!p || p == s->end)
-		return NULL;
+		return p ? unexpected(s, p) : NULL;
 	switch (*p) {
 	case '"':
 		return scan_string(s, p + 1);
 	case '{':
 	case '[':
 		return depth_left ? scan_container(s, p, depth_left - 1)
-				  : fail(s, "objects and arrays are nested too deeply");
+				  : fail(s, "objects and arrays are nested deeper than 128");
 	case 't':
 		return scan_word(s, p, "true");
 	case 'f':
@@ -263,7 +281,7 @@ static inline const uint8_t *scan_any(struct lexer *s, const uint8_t *p, unsigne
 	case 'n':
 		return scan_word(s, p, "null");
 	default:
-		return scan_number(p, s->end);
+		return scan_number(s, p);
 	}
 }
 
@@ -289,7 +307,7 @@ __attribute__((noinline)) static const uint8_t *scan_container(struct lexer *s, 
 	}
 	cnt = (size_t)(s->names - names);
 	s->names = names;
-	return p < s->end && *p == close && are_distinct(names, cnt) ? p + 1 : NULL;
+	return p < s->end && *p == close && are_distinct(names, cnt) ? p + 1 : unexpected(s, p);
 }
 
 bool json_scan(const void *text, size_t len, unsigned depth_max, struct buf *scratch,
@@ -326,8 +344,11 @@ void scan_init(struct scan *s, const void *text, size_t len)
 
 bool scan_fail(struct scan *s, const char *why)
 {
-	if (!s->why)
+	if (!s->why) {
 		s->why = why;
+		s->error_at = s->pos;
+		s->is_cut |= s->pos == s->end;
+	}
 	s->pos = s->end;
 	return false;
 }
@@ -337,6 +358,8 @@ char scan_peek(struct scan *s)
 	struct lexer l = { .end = (const uint8_t *)s->end };
 
 	s->pos = (const char *)skip_space(&l, (const uint8_t *)s->pos);
+	while (s->is_lenient && s->pos < s->end && (*s->pos == '\f' || *s->pos == '\v'))
+		s->pos = (const char *)skip_space(&l, (const uint8_t *)s->pos + 1);
 	return (char)(s->pos < s->end ? *s->pos : 0);
 }
 
@@ -377,6 +400,7 @@ bool scan_value(struct scan *s, struct scan_value *ret)
 	if (s->pos == s->end)
 		return scan_fail(s, "unexpected end of input; expected a value");
 	after = (const char *)scan_any(&l, (const uint8_t *)s->pos, SCAN_DEPTH_MAX);
+	s->is_cut = l.is_cut;
 	if (!after)
 		return scan_fail(s, l.why ?: "a value is not valid JSON");
 	*ret = (struct scan_value){ .type = type,

@@ -1,7 +1,9 @@
 /*
  * Reads JSON text (RFC 8259) in place, without building anything. It accepts only strict UTF-8
  * without unpaired surrogates. It copies nothing and does not convert numbers, so values can be
- * forwarded byte for byte.
+ * forwarded byte for byte. The libraries that are maintained either round numbers or build a tree,
+ * which can take 12 times the memory of a request. This is therefore the only JSON grammar in
+ * topicfs: json.h and json_tree.h are built on it.
  *
  * json_scan() checks a whole text. The jsonl format uses it to decide whether a value can be
  * embedded in a line, so it accepts only what JSON parsers agree on.
@@ -54,6 +56,9 @@ struct scan_value {
 struct scan {
 	const char *pos, *end; /* borrowed */
 	const char *why;       /* the first error, or NULL */
+	const char *error_at;  /* the token in which that error is */
+	bool is_cut;	       /* the error is that the text ends too early */
+	bool is_lenient;       /* form feeds and vertical tabs may separate the steps */
 	bool is_first;	       /* just after an opening bracket */
 };
 

@@ -1,6 +1,5 @@
 #include "lib/record/json_text.h"
 
-#include "lib/base/hex.h"
 #include "lib/base/utf8.h"
 #include "lib/record/base64.h"
 
@@ -200,25 +199,4 @@ void json_text_put_i64(struct buf *b, int64_t v)
 	*--p = (uint8_t)('0' + u % 10);
 	if (u >= 10)
 		*--p = (uint8_t)('0' + u / 10);
-}
-
-bool json_text_is_paired(const void *text, size_t len)
-{
-	const uint8_t *p = text, *end = p + len;
-
-	while ((p = memchr(p, '\\', (size_t)(end - p)))) {
-		int unit = end - p >= 6 && p[1] == 'u' ? hex_get(p + 2, 4) : -1;
-
-		if (unit < 0xd800 || unit > 0xdfff) {
-			p += MIN(end - p, 2);
-			continue;
-		}
-		if (unit > 0xdbff || end - p < 12 || p[6] != '\\' || p[7] != 'u')
-			return false;
-		unit = hex_get(p + 8, 4);
-		if (unit < 0xdc00 || unit > 0xdfff)
-			return false;
-		p += 12;
-	}
-	return true;
 }

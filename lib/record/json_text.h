@@ -47,8 +47,4 @@ void json_text_put_i64(struct buf *out, int64_t v);
 /* Appends bytes as a JSON string of base64, with quotes and padding. */
 void json_text_put_base64(struct buf *out, const void *data, size_t len);
 
-/* Whether in a text of JSON each escaped half of a surrogate pair (\ud83d) has its other half
- * behind it. What else may be wrong with the text is not looked at. */
-bool json_text_is_paired(const void *text, size_t len);
-
 #endif

@@ -13,7 +13,7 @@
 #ifndef TOPICFS_STORE_JSON_TREE_H
 #define TOPICFS_STORE_JSON_TREE_H
 
-#include "lib/base/assert.h"
+#include "lib/base/buf.h"
 #include "lib/base/sentence.h"
 
 #include <stdbool.h>
@@ -42,10 +42,9 @@ struct json_node {
 struct json_tree {
 	struct json_node *nodes; /* owned; cnt nodes, the root first */
 	uint32_t cnt, cap;
-	size_t len;    /* length of the text */
-	char *decoded; /* owned; storage for unescaped strings */
-	size_t decoded_len, decoded_cap;
-	size_t error_pos; /* after a syntax error: its position in the text */
+	size_t len;	    /* length of the text */
+	struct buf decoded; /* the strings that have escapes */
+	size_t error_pos;   /* after a syntax error: its position in the text */
 };
 
 /*

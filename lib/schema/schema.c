@@ -224,7 +224,7 @@ static int check_text(struct schema *s, const void *text, size_t len, struct sch
 	if (!r && out && s->json)
 		buf_put(out, text, len);
 	buf_fini(&unused);
-	if (s->value.cap > REUSE_CNT_MAX || s->value.decoded_cap > REUSE_CNT_MAX)
+	if (s->value.cap > REUSE_CNT_MAX || s->value.decoded.cap > REUSE_CNT_MAX)
 		json_tree_fini(&s->value);
 	return r == -EINVAL || r == -ENODATA ? -EBADMSG : r;
 }

@@ -2,9 +2,19 @@
 #include "lib/record/json_text.h"
 #include "lib/base/utf8.h"
 #include "lib/record/base64.h"
+#include "lib/record/json_scan.h"
 #include "tests/lib/fuzz.h"
 
 #include <stdlib.h>
+
+static bool is_one_value(const struct buf *text)
+{
+	struct scan_value value;
+	struct scan s;
+
+	scan_init(&s, text->data, text->len);
+	return scan_value(&s, &value) && scan_end(&s);
+}
 
 static void check_string(const uint8_t *data, size_t len)
 {
@@ -20,7 +30,7 @@ static void check_string(const uint8_t *data, size_t len)
 	json_put_string(&lenient, data, len);
 	CHECK(lenient.len >= 2 && lenient.data[0] == '"' && lenient.data[lenient.len - 1] == '"');
 	CHECK(utf8_is_valid(lenient.data, lenient.len));
-	CHECK(json_text_is_paired(lenient.data, lenient.len));
+	CHECK(is_one_value(&lenient));
 	for (size_t i = 0; i < lenient.len; i++)
 		CHECK(lenient.data[i] >= ' ');
 	if (is_text)
@@ -56,7 +66,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 
 	check_string(copy, len);
 	check_base64(copy, len);
-	json_text_is_paired(copy, len);
 	free(copy);
 	return 0;
 }
