@@ -2,7 +2,7 @@
  * The operations of an open file. Each kind of file has one table, which file_ops_choose() selects
  * at open. ops_file.c makes the checks that apply to every file, and then calls the table.
  *
- * A kind keeps its state in handle.priv. A local kind must have open, resume and release. The
+ * A kind keeps its state in handle.priv. A local kind must have open and release. The
  * other operations are optional.
  * An operation that receives a request must reply to it, park it or forward it.
  */
@@ -23,14 +23,23 @@ struct file_write {
 	int flags;
 };
 
-/* The state with which a new group coordinator continues a file that was opened locally. */
+/* What the previous process has left of an open file. */
+struct saved_file {
+	const struct relay_file *record;
+	struct be_caller opener;
+	struct buf bytes; /* the last ones of relay_put_bytes(); empty: there are none */
+};
+
+/* What another broker needs to continue an open file. A kind sets only the fields that it has. */
 struct handover {
-	uint64_t next;		 /* the position at which the last read ended */
-	uint64_t base;		 /* the position that is 0 for the new coordinator */
-	bool is_torn;		 /* the last read ended inside a record */
-	struct buf *join;	 /* receives the last request that was written to `join` */
-	bool has_claim;		 /* the saved bytes are the state of a member that can be resumed */
-	struct be_caller opener; /* set by a worker's file */
+	uint64_t next;	  /* the position at which the last read ended, or a producer's size */
+	uint64_t base;	  /* the position that is 0 for the new coordinator */
+	uint64_t session; /* of a producer */
+	bool is_torn;	  /* the last read ended inside a record */
+	struct be_caller opener; /* of a worker's file */
+	/* The caller supplies the buffers that it wants to have filled. Either may be NULL. */
+	struct buf *join;   /* what must be written to the reopened file */
+	struct buf *member; /* the state of a member that can be resumed (groups/member_state.h) */
 };
 
 struct file_ops {
@@ -48,7 +57,7 @@ struct file_ops {
 	/* Runs at the last close, and at shutdown unless the file produces records. Returns 0 or
 	 * an errno with why. */
 	int (*drain)(struct fs *fs, struct handle *h, struct be_why *why);
-	/* Frees handle.priv. Also called after open() or resume() has failed. */
+	/* Frees handle.priv. Also called after open() or restore() has failed. */
 	void (*release)(struct fs *fs, struct handle *h);
 	/* The memory of handle.priv, if a client can make it large (file_memory.h). */
 	size_t (*bytes)(const struct handle *h);
@@ -73,7 +82,7 @@ struct file_ops {
 	/* Returns true if it has forwarded the read. p is NULL for a new request. */
 	bool (*forward_read)(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
 			     uint64_t off, unsigned flags, struct parked *p);
-	/* Opens the logs before the first read after resume(). Returns 0, -EAGAIN or an errno. */
+	/* Opens the logs before the first read after restore(). Returns 0, -EAGAIN or an errno. */
 	int (*reopen)(struct handle *h, struct be_why *why);
 	/* One attempt, which replies or parks. Required if the kind uses consume_read(). */
 	void (*try_read)(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
@@ -88,23 +97,15 @@ struct file_ops {
 	/* A signal has interrupted a waiting read. */
 	void (*interrupted)(struct fs *fs, struct handle *h);
 
-	/* ---- Restart of the broker (restart/relay.h) ---- */
-	/* Saves the initial state for the next process, before OPEN is answered. */
+	/* ---- Continuing in the next process (restart/relay.h) ---- */
+	/* Saves the initial state, before OPEN is answered. */
 	void (*save)(struct fs *fs, const struct handle *h);
-	/* Replaces open() in the next process. If it fails, the file is lost. */
-	int (*resume)(struct fs *fs, struct handle *h, const struct relay_file *saved,
-		      const struct be_caller *c);
+	/* Replaces open() in the next process. If it is missing or fails, the file is lost. */
+	int (*restore)(struct fs *fs, struct handle *h, const struct saved_file *saved);
 
-	/* ---- Forwarding (forward/remote.h) ---- */
-	/* Appends what the forwarding mount needs to know to the reply to its OPEN. */
-	void (*describe)(const struct handle *h, struct buf *out);
-	/* Appends the trailer of a reply to its READ or WRITE (forward/remote_workers.c). */
-	void (*put_trailer)(struct handle *h, struct buf *out);
-	/* Appends the state of a member's file (groups/member_state.h), if it can be resumed. */
-	void (*put_state)(struct fs *fs, const struct handle *h, struct buf *out);
-	/* The coordinator has moved. Adjusts *state from the open file, or from the bytes that the
-	 * previous process saved. */
-	void (*hand_over)(const struct handle *h, struct handover *state);
+	/* ---- Continuing on another broker (forward/remote.h, socket/thin_state.c) ---- */
+	/* Adjusts *state from the open file, or from the bytes that the previous process saved. */
+	void (*hand_over)(struct fs *fs, const struct handle *h, struct handover *state);
 	void (*hand_over_saved)(const struct buf *saved, struct handover *state);
 };
 

@@ -189,7 +189,10 @@ struct parked *park(struct fs *fs, struct fs_req *req, enum park_kind kind, stru
 
 void unpark(struct fs *fs, struct parked *p)
 {
-	PRE(p->magic == PARKED_MAGIC && !p->req);
+	if (!p)
+		return;
+	PRE(p->magic == PARKED_MAGIC);
+	p->req = NULL;
 	relay_unpark(fs, p->relay_place);
 	tally_subtract(&fs->user_parked, p->uid, 1);
 	file_memory_set(fs, p->uid, &p->charged, 0);

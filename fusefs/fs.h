@@ -571,7 +571,7 @@ void fs_caller(struct fs_req *req, struct be_caller *ret);
 bool fs_has_room(const struct fs *fs, const struct tally *t, uint32_t uid, uint32_t max);
 /* Parks a request; NULL where there are too many (answered with ENOMEM already). */
 struct parked *park(struct fs *fs, struct fs_req *req, enum park_kind kind, struct handle *h);
-/* Takes it out of every list and gives its memory back; it must have been answered. */
+/* Takes it out of every list and frees it. Its request is left to the caller. Accepts NULL. */
 void unpark(struct fs *fs, struct parked *p);
 /* PARK_SYNC: one of those that it waits for has refused; why may be NULL. */
 void fs_sync_failed(struct parked *p, int err, const struct be_why *why);
@@ -721,8 +721,6 @@ MUST_CHECK int consume_check_end(const struct handle *h, struct be_why *why);
 void consume_fail_stale(struct fs *fs, struct fs_req *req, struct handle *h, struct parked *p);
 /* Where the asked offset lies behind the end of the log, remembers that. */
 bool consume_is_beyond(struct handle *h, struct be_partition *part);
-/* Ends the parking of a read that is about to be answered. Takes NULL. */
-void consume_unpark(struct fs *fs, struct parked *p);
 /* Whether the handle is a range that ends at a time: of it each record counts by its own time. */
 bool consume_is_timed(const struct handle *h, struct time_span *ret);
 

@@ -34,7 +34,6 @@ static void shutdown_handle(struct fs *fs, struct handle *h)
 			if (p->kind == PARK_LOCK && !lock_cancel(fs->locks, (uint64_t)(uintptr_t)p))
 				ASSERT(!"a granted lock is acknowledged immediately");
 			fs_reply_err(p->req, -ENOTCONN);
-			p->req = NULL;
 			unpark(fs, p);
 		}
 	}
@@ -98,7 +97,6 @@ void fs_fini(struct fs *fs)
 
 			if (p->req)
 				fs_reply_err(p->req, may_be_stored ? -ECONNABORTED : -ENOTCONN);
-			p->req = NULL;
 			unpark(fs, p);
 		}
 		if (fs->ends)
@@ -110,7 +108,6 @@ void fs_fini(struct fs *fs)
 
 		if (p->req)
 			fs_reply_err(p->req, -ENOTCONN);
-		p->req = NULL;
 		unpark(fs, p);
 	}
 	watch_stop(fs);

@@ -127,7 +127,6 @@ static void finish_open(struct fs *fs, struct parked *p, int err, const struct b
 
 	if (!err) {
 		relay_open_parked(fs, h, p->relay_place, (int)p->flags);
-		p->req = NULL;
 		unpark(fs, p);
 		answer_open(fs, req, h);
 		return;
@@ -138,7 +137,6 @@ static void finish_open(struct fs *fs, struct parked *p, int err, const struct b
 	handle_free(fs, h);
 	if (redo_kept(fs, p, err))
 		return;
-	p->req = NULL;
 	unpark(fs, p);
 	fs_reply_err(req, err);
 }
@@ -160,7 +158,6 @@ static bool keep_open(struct fs *fs, struct fs_req *req, struct handle *h, int f
 		redo_keep(fs, p);
 		return true;
 	}
-	p->req = NULL;
 	unpark(fs, p);
 	return false;
 }
@@ -595,7 +592,6 @@ static void do_lock(struct fs *fs, struct fs_req *req, struct handle *h, const s
 	if (r == -EINPROGRESS) {
 		fs_req_on_interrupt(req, on_lock_interrupt, p);
 	} else {
-		p->req = NULL;
 		unpark(fs, p);
 		fs_reply_err(req, r);
 	}

@@ -312,7 +312,6 @@ static void finish_setattr(struct fs *fs, struct parked *p, int err, const struc
 	} else {
 		fs_reply_err(p->req, -ESTALE);
 	}
-	p->req = NULL;
 	unpark(fs, p);
 }
 
@@ -500,7 +499,6 @@ static void finish_mkdir(struct fs *fs, struct parked *p, int err, const struct 
 		reply_named(fs, p->req, &w);
 	else
 		fs_reply_err(p->req, -ENOENT);
-	p->req = NULL;
 	unpark(fs, p);
 }
 

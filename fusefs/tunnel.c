@@ -59,8 +59,7 @@ static int tunnel_open(struct fs *fs, struct handle *h, const struct where *w, s
 }
 
 /* The connection has ended with the previous process. */
-static int tunnel_resume(struct fs *fs, struct handle *h, const struct relay_file *saved,
-			 const struct be_caller *c)
+static int tunnel_resume(struct fs *fs, struct handle *h, const struct saved_file *saved)
 {
 	return 0;
 }
@@ -118,7 +117,7 @@ static void tunnel_poll(struct fs *fs, struct fs_req *req, struct handle *h)
 
 const struct file_ops tunnel_file_ops = {
 	.open = tunnel_open,
-	.resume = tunnel_resume,
+	.restore = tunnel_resume,
 	.release = tunnel_close,
 	.read = tunnel_read,
 	.write = tunnel_write,

@@ -60,8 +60,7 @@ static int open_file(struct fs *fs, struct handle *h, const struct where *w, str
 }
 
 /* A connection that was admitted stays, even if the quota has been lowered since. */
-static int resume_file(struct fs *fs, struct handle *h, const struct relay_file *saved,
-		       const struct be_caller *c)
+static int resume_file(struct fs *fs, struct handle *h, const struct saved_file *saved)
 {
 	struct usage_file *f = h->can_write ? calloc(1, sizeof(*f)) : NULL;
 
@@ -126,7 +125,7 @@ static void write_file(struct fs *fs, struct fs_req *req, struct handle *h,
 
 const struct file_ops usage_file_ops = {
 	.open = open_file,
-	.resume = resume_file,
+	.restore = resume_file,
 	.release = release_file,
 	.read = read_file,
 	.write = write_file,

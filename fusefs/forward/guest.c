@@ -12,6 +12,7 @@
 #include "fusefs/groups/member_state.h"
 #include "fusefs/session.h"
 
+#include "fusefs/transactions/transaction_file.h"
 #include "lib/base/log.h"
 
 #include <errno.h>
@@ -136,15 +137,37 @@ static bool is_here(const struct fs *fs, uint64_t session)
 	return remote_node(fs, session, false) == fs->be.node;
 }
 
+/* Appends what the guest needs in order to reopen the file on the next coordinator. */
 static void describe_file(struct fs *fs, struct handle *h, struct buf *out)
 {
-	if (h->ops->describe)
-		h->ops->describe(h, out);
-	if (!h->sends_state)
-		return;
-	buf_put_u8(out, MEMBER_HAS_STATE);
-	buf_put_u8(out, h->is_resumed ? MEMBER_RESUMED : MEMBER_RESTARTED);
-	member_put_trailer(fs, h, 0, out);
+	struct handover state = { 0 };
+
+	if (h->mode == READ_QUEUE) {
+		buf_put_u8(out, REMOTE_HAS_TRAILERS);
+	} else if (h->ops == &producer_file_ops) {
+		h->ops->hand_over(fs, h, &state);
+		buf_put_le64(out, state.session);
+		buf_put_le64(out, state.next);
+	} else if (h->ops == &transaction_control_ops && h->transaction &&
+		   transaction_file_is_owner(h)) {
+		buf_put_le64(out, h->transaction->session);
+	} else if (h->sends_state) {
+		buf_put_u8(out, MEMBER_HAS_STATE);
+		buf_put_u8(out, h->is_resumed ? MEMBER_RESUMED : MEMBER_RESTARTED);
+		member_put_trailer(fs, h, 0, out);
+	}
+}
+
+/* remote_workers.c has the layout. The state of a peek is short, so every reply has it. */
+static void put_worker_trailer(struct fs *fs, struct handle *h, struct buf *out)
+{
+	struct handover state = { .join = h->is_state_new || h->options.peeks ? out : NULL };
+	const size_t start = out->len;
+
+	h->ops->hand_over(fs, h, &state);
+	buf_put_le32(out, (uint32_t)(out->len - start));
+	buf_put_u8(out, state.is_torn);
+	h->is_state_new = false;
 }
 
 static void put_trailer(struct guest *g, struct task *t, int err, size_t data_len)
@@ -154,8 +177,8 @@ static void put_trailer(struct guest *g, struct task *t, int err, size_t data_le
 
 	if (h && h->sends_state && err != -EHOSTUNREACH)
 		member_put_trailer(g->fs, h, data_len, &t->answer);
-	else if (h && h->ops->put_trailer && !err)
-		h->ops->put_trailer(h, &t->answer);
+	else if (h && h->mode == READ_QUEUE && !err)
+		put_worker_trailer(g->fs, h, &t->answer);
 }
 
 /* Tracks the files and nodes that a reply opens or closes. Returns the error for the guest. */

@@ -141,8 +141,7 @@ void remote_member_open(const struct remote_file *f, struct remote_req *a);
 void remote_member_opened(struct remote_file *f, const uint8_t *extra, size_t len);
 /* Keeps a read that is sent again from starting its wait= again once that has passed. */
 void remote_member_check_wait(struct remote_req *a);
-/* As file_ops.put_state and file_ops.drain. */
-void remote_put_state(struct fs *fs, const struct handle *h, struct buf *out);
+/* As file_ops.drain. */
 int remote_drain(struct fs *fs, struct handle *h, struct be_why *why);
 /* Returns the length of the reply without a member's state. */
 size_t remote_take_state(const struct remote_req *a, int err, const uint8_t *body, size_t len);

@@ -46,13 +46,6 @@ void remote_member_check_wait(struct remote_req *a)
 		a->in.flags |= READ_HAS_WAITED;
 }
 
-void remote_put_state(struct fs *fs, const struct handle *h, struct buf *out)
-{
-	const struct remote_file *f = h->priv;
-
-	buf_put(out, f->state.data, f->state.len);
-}
-
 /* A mount that shuts down does not return, so the group must not wait for its members. */
 int remote_drain(struct fs *fs, struct handle *h, struct be_why *why)
 {

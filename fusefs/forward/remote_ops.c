@@ -156,10 +156,9 @@ struct remote_file *remote_file_of(struct fs *fs, struct fs_req *req, struct han
 	if (!f)
 		return NULL;
 	state.join = &f->join;
+	state.member = &f->state;
 	if (h->ops->hand_over)
-		h->ops->hand_over(h, &state);
-	if (h->ops->put_state)
-		h->ops->put_state(fs, h, &f->state);
+		h->ops->hand_over(fs, h, &state);
 	if (buf_err(&f->state))
 		buf_reset(&f->state);
 	if (h->mode == READ_QUEUE)
@@ -356,16 +355,11 @@ void remote_put(struct fs *fs, const struct remote_file *f)
 }
 
 /* Restores the saved state. A file that was opened locally has saved it in its own format. */
-static int restore_saved(struct fs *fs, struct remote_file *f)
+static int restore_saved(struct remote_file *f, const struct buf *b)
 {
-	const struct saved_remote *k;
-	struct buf b;
-	int r;
+	const struct saved_remote *k = (const void *)b->data;
 
-	buf_init(&b);
-	r = relay_get_bytes(fs->relay, f->h, &b);
-	k = (const void *)b.data;
-	if (!r && f->h->mode == READ_REMOTE) {
+	if (b->len && f->h->mode == READ_REMOTE) {
 		const size_t record_len = f->h->kind == NODE_STREAM ? k->pos : 0;
 
 		f->who = k->who;
@@ -376,33 +370,30 @@ static int restore_saved(struct fs *fs, struct remote_file *f)
 		f->pos = k->pos;
 		f->is_in_doubt = k->is_in_doubt;
 		buf_put(&f->join, k + 1, k->join_len);
-		buf_put(&f->state, b.data + sizeof(*k) + k->join_len,
-			b.len - sizeof(*k) - k->join_len - record_len);
+		buf_put(&f->state, b->data + sizeof(*k) + k->join_len,
+			b->len - sizeof(*k) - k->join_len - record_len);
 		/* A crash can come between saving the frontier and saving these bytes. */
 		if (k->unique == f->next)
-			buf_put(&f->record, b.data + b.len - record_len, record_len);
-	} else if (!r && f->h->ops->hand_over_saved) {
-		struct handover state = { .next = f->next, .join = &f->join };
+			buf_put(&f->record, b->data + b->len - record_len, record_len);
+	} else if (b->len && f->h->ops->hand_over_saved) {
+		struct handover state = { .next = f->next, .join = &f->join, .member = &f->state };
 
-		f->h->ops->hand_over_saved(&b, &state);
-		buf_put(&f->state, b.data, state.has_claim ? b.len : 0);
+		f->h->ops->hand_over_saved(b, &state);
 		f->is_stale_due = state.is_torn;
 	}
-	buf_fini(&b);
-	return r == -ENODATA ? buf_err(&f->join) : r ? r : buf_err(&f->join);
+	return buf_err(&f->join);
 }
 
-static int remote_resume(struct fs *fs, struct handle *h, const struct relay_file *saved,
-			 const struct be_caller *c)
+static int remote_resume(struct fs *fs, struct handle *h, const struct saved_file *saved)
 {
-	struct remote_file *f = remote_file_new(fs, h, (uint32_t)saved->flags);
+	struct remote_file *f = remote_file_new(fs, h, (uint32_t)saved->record->flags);
 	int r;
 
 	if (!f)
 		return -ENOMEM;
-	f->who = (struct fs_who){ c->uid, c->gid, c->tgid };
-	f->next = saved->frontier;
-	r = restore_saved(fs, f);
+	f->who = (struct fs_who){ saved->opener.uid, saved->opener.gid, saved->opener.tgid };
+	f->next = saved->record->frontier;
+	r = restore_saved(f, &saved->bytes);
 	/* A roll call reopens the file before its process makes a request. */
 	if (h->group && (h->group->is_queue || f->state.len) && f->who.pid)
 		put_thread(&f->caller, f->who.pid);
@@ -460,7 +451,7 @@ bool remote_takes_read(struct fs *fs, struct fs_req *req, struct handle *h, size
 	if (!remote_takes(fs, req, h))
 		return false;
 	relay_hand_over(fs, p);
-	consume_unpark(fs, p);
+	unpark(fs, p);
 	remote_read(fs, req, h, size, off, flags);
 	relay_take_back(fs);
 	return true;
@@ -476,18 +467,29 @@ static void read_file(struct fs *fs, struct fs_req *req, struct handle *h, size_
 		remote_read(fs, req, h, size, off, flags);
 }
 
+static void remote_hand_over(struct fs *fs, const struct handle *h, struct handover *state)
+{
+	const struct remote_file *f = h->priv;
+
+	state->next = f->next;
+	state->session = f->session;
+	state->is_torn = f->is_torn;
+	if (state->member)
+		buf_put(state->member, f->state.data, f->state.len);
+}
+
 /* There is no open(): remote_open() replies later, when the other broker has answered. */
 const struct file_ops remote_file_ops = {
 	.release = remote_close,
 	.drain = remote_drain,
-	.put_state = remote_put_state,
+	.hand_over = remote_hand_over,
 	.read = read_file,
 	.write = remote_write,
 	.fsync = remote_fsync,
 	.poll = remote_poll,
 	.lseek = remote_lseek,
 	.forward_read = remote_takes_read,
-	.resume = remote_resume,
+	.restore = remote_resume,
 };
 
 void remote_end(struct fs *fs)

@@ -134,7 +134,6 @@ static void group_write(struct fs *fs, struct fs_req *req, struct handle *h,
 	if (h->kind == NODE_SEEK)
 		save_seeks(fs);
 	if (r == -EAGAIN) {
-		p->req = NULL;
 		unpark(fs, p);
 		fs_redo(req);
 	} else if (r != -EINPROGRESS) {
@@ -187,7 +186,7 @@ const struct file_ops group_control_ops = {
 	.bytes = text_bytes,
 	.read = text_read,
 	.save = text_put,
-	.resume = text_resume,
+	.restore = text_resume,
 	.write = group_write,
 	.fsync = group_fsync,
 };
@@ -198,6 +197,6 @@ const struct file_ops group_config_ops = {
 	.bytes = text_bytes,
 	.read = text_read,
 	.save = text_put,
-	.resume = text_resume,
+	.restore = text_resume,
 	.write = config_write,
 };

@@ -92,16 +92,6 @@ static void put_join(struct fs *fs, struct handle *h)
 		relay_put_bytes(fs, h, &(struct iovec){ b->data, b->len }, 1);
 }
 
-static void join_put_state(struct fs *fs, const struct handle *h, struct buf *out)
-{
-	struct be_claim claim = { 0 };
-
-	if (h->member)
-		fs->groups->member_claim(fs->groups->ctx, h->member, &claim);
-	if (claim.token)
-		encode(fs, h, out);
-}
-
 /* Restores the requests and the line, which start at `text`. */
 static int take_texts(struct join *j, const struct saved_join *k, const char *text,
 		      struct be_joined *ret)
@@ -171,27 +161,20 @@ static void join_hand_over_saved(const struct buf *kept, struct handover *state)
 	const struct saved_join *k = (const void *)kept->data;
 	const char *first = (const char *)(k + 1) + k->id_len;
 
-	state->has_claim = memchr(k + 1, 0, k->id_len);
+	if (memchr(k + 1, 0, k->id_len))
+		buf_put(state->member, kept->data, kept->len);
 	if (k->last_len)
 		buf_put(state->join, first + k->first_len, k->last_len);
 	else
 		buf_put(state->join, first, k->first_len);
 }
 
-static int join_resume(struct fs *fs, struct handle *h, const struct relay_file *saved,
-		       const struct be_caller *c)
+static int join_resume(struct fs *fs, struct handle *h, const struct saved_file *saved)
 {
-	struct buf b;
-	int r = join_new(h);
+	const int r = join_new(h);
 
-	buf_init(&b);
-	if (!r)
-		r = relay_get_bytes(fs->relay, h, &b);
-	if (!r)
-		r = resume_join(fs, h, &b, *c);
-	buf_fini(&b);
-	/* No request was written yet. */
-	return r == -ENODATA ? 0 : r;
+	/* Without bytes, no request was written yet. */
+	return r || !saved->bytes.len ? r : resume_join(fs, h, &saved->bytes, saved->opener);
 }
 
 static void join_write(struct fs *fs, struct fs_req *req, struct handle *h,
@@ -256,7 +239,7 @@ static void join_read(struct fs *fs, struct fs_req *req, struct handle *h, size_
 	if (unique && unique == j->unique)
 		j->given = j->before;
 	if (j->given < j->line.len) {
-		consume_unpark(fs, p);
+		unpark(fs, p);
 		reply_line(fs, req, h, size, unique);
 		return;
 	}
@@ -282,7 +265,7 @@ static void join_read(struct fs *fs, struct fs_req *req, struct handle *h, size_
 	if (r) {
 		consume_fail(fs, req, h, p, r, *why.text ? why.text : "the read failed");
 	} else {
-		consume_unpark(fs, p);
+		unpark(fs, p);
 		reply_line(fs, req, h, size, unique);
 	}
 	member_read_ends(fs, h);
@@ -300,12 +283,18 @@ static bool join_ready(struct fs *fs, struct handle *h)
 			     fs->groups->member_has_line(fs->groups->ctx, h->member));
 }
 
-static void join_hand_over(const struct handle *h, struct handover *state)
+static void join_hand_over(struct fs *fs, const struct handle *h, struct handover *state)
 {
 	const struct join *j = h->priv;
 	const struct buf *request = j->last.len ? &j->last : &j->first;
+	struct be_claim claim = { 0 };
 
-	buf_put(state->join, request->data, request->len);
+	if (state->join)
+		buf_put(state->join, request->data, request->len);
+	if (state->member && h->member)
+		fs->groups->member_claim(fs->groups->ctx, h->member, &claim);
+	if (claim.token)
+		encode(fs, h, state->member);
 }
 
 static size_t join_bytes(const struct handle *h)
@@ -320,14 +309,13 @@ const struct file_ops join_file_ops = {
 	.release = join_close,
 	.bytes = join_bytes,
 	.drain = member_drain,
-	.put_state = join_put_state,
 	.write = join_write,
 	.is_readable = join_ready,
 	.read = consume_begin_read,
 	.forward_read = remote_takes_read,
 	.interrupted = member_interrupted,
 	.try_read = join_read,
-	.resume = join_resume,
+	.restore = join_resume,
 	.hand_over = join_hand_over,
 	.hand_over_saved = join_hand_over_saved,
 };

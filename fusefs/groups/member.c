@@ -562,7 +562,7 @@ static const char *sentence(const struct take *t, int err)
 
 static void reply_end(struct take *t)
 {
-	consume_unpark(t->fs, t->p);
+	unpark(t->fs, t->p);
 	member_put(t->fs, t->h);
 	fs_reply_buf(t->req, NULL, 0);
 	stream_rest(t->fs, t->h);
@@ -626,7 +626,7 @@ static bool has_more(struct fs *fs, struct handle *h, struct give *g)
 	return g->seek_to >= 0 ? has_from(g, g->seek_to) : has_next(fs, g);
 }
 
-static bool member_is_half(const struct handle *h)
+bool member_is_half(const struct handle *h)
 {
 	const struct stream *s = stream_of(h);
 
@@ -648,13 +648,6 @@ bool member_has_more(struct fs *fs, struct handle *h)
 	return fs->groups->member_idle(fs->groups->ctx, h->member, &s->due_why) != -ENOMSG;
 }
 
-static void hand_over(const struct handle *h, struct handover *state)
-{
-	state->next = h->frontier;
-	state->base = 0;
-	state->is_torn = member_is_half(h);
-}
-
 static size_t member_bytes(const struct handle *h)
 {
 	const struct stream *s = stream_of(h);
@@ -669,7 +662,6 @@ const struct file_ops stream_file_ops = {
 	.release = member_close,
 	.bytes = member_bytes,
 	.drain = member_drain,
-	.put_state = member_put_state,
 	.is_readable = member_has_more,
 	.read = stream_begin_read,
 	.forward_read = remote_takes_read,
@@ -678,7 +670,7 @@ const struct file_ops stream_file_ops = {
 	.reopen = member_open_again,
 	.try_read = member_read,
 	.save = member_put,
-	.resume = member_resume,
-	.hand_over = hand_over,
+	.restore = member_resume,
+	.hand_over = member_hand_over,
 	.hand_over_saved = member_hand_over_saved,
 };

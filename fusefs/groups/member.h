@@ -146,10 +146,11 @@ int member_overtaken(struct take *t, struct give *g);
 /* Tells the next process what was given and is not dealt with: before each answer. */
 void member_put(struct fs *fs, const struct handle *h);
 /* The process before has opened it, and h is as it was there; or why not. */
-MUST_CHECK int member_resume(struct fs *fs, struct handle *h, const struct relay_file *saved,
-			     const struct be_caller *c);
-/* As file_ops.put_state. */
-void member_put_state(struct fs *fs, const struct handle *h, struct buf *out);
+MUST_CHECK int member_resume(struct fs *fs, struct handle *h, const struct saved_file *saved);
+/* Whether the last read ended inside a record. */
+bool member_is_half(const struct handle *h);
+/* As file_ops.hand_over. */
+void member_hand_over(struct fs *fs, const struct handle *h, struct handover *state);
 /* Continues the stream from a state. Leaves h->member NULL if the state has no valid claim. */
 MUST_CHECK int member_reclaim(struct fs *fs, struct handle *h, const struct member_opening *o,
 			      const char *topic, const struct be_caller *c, struct be_why *why);

@@ -56,7 +56,7 @@ static int prepare(struct take *t, struct answer *a, struct be_partition *part, 
 
 static void reply(struct take *t, const struct answer *a, bool copied)
 {
-	consume_unpark(t->fs, t->p);
+	unpark(t->fs, t->p);
 	t->h->frontier = MAX(t->h->frontier, t->off + a->len);
 	member_put(t->fs, t->h);
 	throttle_on_read(t->fs, t->req, t->h, a->len);

@@ -87,7 +87,7 @@ void member_put_trailer(struct fs *fs, struct handle *h, size_t data_len, struct
 	size_t start = out->len;
 
 	if (h->is_state_new)
-		h->ops->put_state(fs, h, out);
+		h->ops->hand_over(fs, h, &(struct handover){ .member = out });
 	h->is_state_new = false;
 	if (buf_err(out))
 		return;

@@ -96,7 +96,7 @@ static void answer(struct take *t, size_t len)
 	struct handle *h = t->h;
 	struct stream *s = stream_of(h);
 
-	consume_unpark(t->fs, t->p);
+	unpark(t->fs, t->p);
 	h->frontier = MAX(h->frontier, t->off + len);
 	member_put(t->fs, h);
 	throttle_on_read(t->fs, t->req, t->h, len);

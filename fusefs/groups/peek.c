@@ -316,7 +316,7 @@ static void peek_read(struct fs *fs, struct fs_req *req, struct handle *h, size_
 
 		h->frontier = off + len;
 		relay_put_frontier(fs, h, h->frontier);
-		consume_unpark(fs, p);
+		unpark(fs, p);
 		throttle_on_read(fs, req, h, len);
 		fs_reply_buf(req, len ? k->text.data + (off - k->pos) : NULL, len);
 	}
@@ -324,17 +324,11 @@ static void peek_read(struct fs *fs, struct fs_req *req, struct handle *h, size_
 
 /* ---- Restarts and forwarding ---- */
 
-static int peek_resume(struct fs *fs, struct handle *h, const struct relay_file *saved,
-		       const struct be_caller *c)
+static int peek_resume(struct fs *fs, struct handle *h, const struct saved_file *saved)
 {
-	struct buf state = { 0 };
-	int r = peek_new(fs, h, c) ?: relay_get_bytes(fs->relay, h, &state);
-
-	if (!r)
-		r = decode(h->priv, state.data, state.len);
-	h->frontier = saved->frontier;
-	buf_fini(&state);
-	return r;
+	h->frontier = saved->record->frontier;
+	return peek_new(fs, h, &saved->opener)
+		       ?: decode(h->priv, saved->bytes.data, saved->bytes.len);
 }
 
 /* Only a forwarding mount writes to the file. It passes the state to a new coordinator. */
@@ -349,38 +343,23 @@ static void peek_write(struct fs *fs, struct fs_req *req, struct handle *h,
 		fs_reply_value(req, wr->len);
 }
 
-static void put_state(const struct handle *h, struct buf *out)
+/* It never reports a partly read record, because the next coordinator can finish that. */
+static void hand_over(struct fs *fs, const struct handle *h, struct handover *state)
 {
-	uint8_t state[STATE_LEN];
+	const struct peek *k = h->priv;
+	uint8_t bytes[STATE_LEN];
 
-	encode(h->priv, state);
-	buf_put(out, state, sizeof(state));
-}
-
-static void hand_over(const struct handle *h, struct handover *state)
-{
 	state->next = h->frontier;
 	state->base = 0;
-	state->opener = ((const struct peek *)h->priv)->opener;
-	put_state(h, state->join);
+	state->opener = k->opener;
+	encode(k, bytes);
+	if (state->join)
+		buf_put(state->join, bytes, sizeof(bytes));
 }
 
 static void hand_over_saved(const struct buf *saved, struct handover *state)
 {
 	buf_put(state->join, saved->data, saved->len);
-}
-
-static void describe(const struct handle *h, struct buf *out)
-{
-	buf_put_u8(out, REMOTE_HAS_TRAILERS);
-}
-
-/* It never reports a partly read record, because the next coordinator can finish that. */
-static void put_trailer(struct handle *h, struct buf *out)
-{
-	put_state(h, out);
-	buf_put_le32(out, STATE_LEN);
-	buf_put_u8(out, false);
 }
 
 static size_t peek_bytes(const struct handle *h)
@@ -397,9 +376,7 @@ const struct file_ops peek_file_ops = {
 	.forward_read = remote_takes_read,
 	.try_read = peek_read,
 	.save = save,
-	.resume = peek_resume,
-	.describe = describe,
-	.put_trailer = put_trailer,
+	.restore = peek_resume,
 	.hand_over = hand_over,
 	.hand_over_saved = hand_over_saved,
 };

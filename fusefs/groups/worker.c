@@ -67,7 +67,7 @@ static void update_state(struct fs *fs, struct handle *h)
 	/* Without its claims, the stream's records are redelivered after a failover. */
 	if (buf_err(&f->state))
 		buf_reset(&f->state);
-	f->is_state_new = true;
+	h->is_state_new = true;
 	save(fs, h);
 }
 
@@ -192,7 +192,7 @@ static int set_request(struct fs *fs, struct handle *h, const struct be_caller *
 	f->bytes_max = options.bytes;
 	buf_reset(&f->state);
 	buf_put(&f->state, text, len);
-	f->is_state_new = true;
+	h->is_state_new = true;
 	save(fs, h);
 	return 0;
 }
@@ -303,7 +303,7 @@ static int reply(struct fs *fs, struct fs_req *req, struct handle *h, size_t siz
 		return -EMSGSIZE;
 	data = (const char *)f->text.data + (pos - f->text_start);
 	f->is_torn = len < end - pos && (is_receive(h) || data[len - 1] != '\n');
-	consume_unpark(fs, p);
+	unpark(fs, p);
 	h->frontier = MAX(h->frontier, pos + len);
 	relay_put_frontier(fs, h, h->frontier);
 	if (is_receive(h) && f->is_torn != was_torn)
@@ -389,7 +389,7 @@ static void reply_end(struct fs *fs, struct fs_req *req, struct handle *h, uint6
 	if (!p && !f->is_taken && fs_awaits_topic(req, member_topic(h, topic)))
 		return;
 	f->is_taken |= h->options.take && !pos;
-	consume_unpark(fs, p);
+	unpark(fs, p);
 	fs_reply_buf(req, NULL, 0);
 }
 
@@ -450,9 +450,9 @@ static bool worker_is_readable(struct fs *fs, struct handle *h)
 
 /* ---- Restarts and forwarding ---- */
 
-static int resume_stream(struct fs *fs, struct handle *h, const struct buf *b,
-			 const struct relay_file *saved, const struct be_caller *c)
+static int resume_stream(struct fs *fs, struct handle *h, const struct saved_file *saved)
 {
+	const struct buf *b = &saved->bytes;
 	const struct saved_worker *k = (const void *)b->data;
 	const char *id_text = (const char *)(k + 1) + k->state_len;
 	struct worker_file *f = h->priv;
@@ -461,54 +461,50 @@ static int resume_stream(struct fs *fs, struct handle *h, const struct buf *b,
 	int r;
 
 	snprintf(id, sizeof(id), "%.*s", (int)k->id_len, id_text);
-	r = join(fs, h, *c, id, &why);
+	r = join(fs, h, saved->opener, id, &why);
 	if (!r)
 		r = reclaim(fs, h, k + 1, k->state_len);
 	if (r)
 		return r;
 	f->text_start = f->take_start = k->text_start;
 	buf_put(&f->text, id_text + k->id_len, b->len - sizeof(*k) - k->state_len - k->id_len);
-	h->frontier = MAX(saved->frontier, f->text_start);
+	h->frontier = MAX(saved->record->frontier, f->text_start);
 	update_state(fs, h);
 	return buf_err(&f->text);
 }
 
 /* A file without records makes its request again at its next read. */
-static int resume_take(struct handle *h, const struct buf *b, const struct relay_file *saved)
+static int resume_take(struct handle *h, const struct saved_file *saved)
 {
+	const struct buf *b = &saved->bytes;
 	struct worker_file *f = h->priv;
 	size_t skip = sizeof(struct saved_worker);
 
 	buf_put(&f->text, b->data + skip, b->len - skip);
 	f->is_taken = f->text.len;
-	h->frontier = saved->frontier;
+	h->frontier = saved->record->frontier;
 	return buf_err(&f->text);
 }
 
-static int worker_resume(struct fs *fs, struct handle *h, const struct relay_file *saved,
-			 const struct be_caller *c)
+static int worker_resume(struct fs *fs, struct handle *h, const struct saved_file *saved)
 {
-	const struct saved_worker *k;
-	struct buf b = { 0 };
+	const struct saved_worker *k = (const void *)saved->bytes.data;
+	const int r = saved->bytes.len ? file_new(fs, h, &saved->opener) : -ENODATA;
 	struct be_why why;
-	int r = file_new(fs, h, c);
 
-	if (!r)
-		r = relay_get_bytes(fs->relay, h, &b);
-	k = (const void *)b.data;
-	if (!r && is_stream(h)) {
-		r = resume_stream(fs, h, &b, saved, c);
-	} else if (!r && h->options.take) {
-		r = resume_take(h, &b, saved);
-	} else if (!r && k->state_len) {
-		((struct worker_file *)h->priv)->is_cut = k->is_torn;
-		r = set_request(fs, h, c, (const char *)(k + 1), k->state_len, &why);
-	}
-	buf_fini(&b);
-	return r;
+	if (r)
+		return r;
+	if (is_stream(h))
+		return resume_stream(fs, h, saved);
+	if (h->options.take)
+		return resume_take(h, saved);
+	if (!k->state_len)
+		return 0;
+	((struct worker_file *)h->priv)->is_cut = k->is_torn;
+	return set_request(fs, h, &saved->opener, (const char *)(k + 1), k->state_len, &why);
 }
 
-static void hand_over(const struct handle *h, struct handover *state)
+static void hand_over(struct fs *fs, const struct handle *h, struct handover *state)
 {
 	const struct worker_file *f = h->priv;
 
@@ -516,7 +512,8 @@ static void hand_over(const struct handle *h, struct handover *state)
 	state->base = 0;
 	state->opener = f->opener;
 	state->is_torn = f->is_torn || f->is_cut;
-	buf_put(state->join, f->state.data, f->state.len);
+	if (state->join)
+		buf_put(state->join, f->state.data, f->state.len);
 }
 
 static void hand_over_saved(const struct buf *saved, struct handover *state)
@@ -528,22 +525,6 @@ static void hand_over_saved(const struct buf *saved, struct handover *state)
 	buf_put(state->join, k + 1, k->state_len);
 	state->is_torn = k->is_torn || (read_len && read_len < saved->len - skip &&
 					saved->data[skip + read_len - 1] != '\n');
-}
-
-static void describe(const struct handle *h, struct buf *out)
-{
-	buf_put_u8(out, REMOTE_HAS_TRAILERS);
-}
-
-static void put_trailer(struct handle *h, struct buf *out)
-{
-	struct worker_file *f = h->priv;
-	size_t len = f->is_state_new ? f->state.len : 0;
-
-	buf_put(out, f->state.data, len);
-	buf_put_le32(out, (uint32_t)len);
-	buf_put_u8(out, f->is_torn);
-	f->is_state_new = false;
 }
 
 static size_t worker_bytes(const struct handle *h)
@@ -564,9 +545,7 @@ const struct file_ops worker_file_ops = {
 	.interrupted = stop_waiting,
 	.try_read = worker_read,
 	.save = save,
-	.resume = worker_resume,
-	.describe = describe,
-	.put_trailer = put_trailer,
+	.restore = worker_resume,
 	.hand_over = hand_over,
 	.hand_over_saved = hand_over_saved,
 };

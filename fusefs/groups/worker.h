@@ -32,7 +32,6 @@ struct worker_file {
 	bool is_torn;  /* the last read ended inside a record */
 	bool is_cut;   /* the rest of that record was lost in a restart */
 	struct buf state;
-	bool is_state_new; /* the forwarding mount does not have it yet */
 };
 
 static inline uint64_t worker_text_end(const struct worker_file *f)

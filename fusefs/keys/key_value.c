@@ -74,19 +74,20 @@ static void value_save(struct fs *fs, const struct handle *h)
 		relay_put_bytes(fs, h, iov, ARRAY_CNT(iov));
 }
 
-static int value_resume(struct fs *fs, struct handle *h, const struct relay_file *saved,
-			const struct be_caller *c)
+static int value_resume(struct fs *fs, struct handle *h, const struct saved_file *saved)
 {
-	struct buf *text = calloc(1, sizeof(*text));
-	const int r = text ? relay_get_bytes(fs->relay, h, text) : -ENOMEM;
+	const size_t skip = sizeof(h->node->value);
+	const struct buf *b = &saved->bytes;
 
-	h->priv = text;
-	if (r)
-		return r;
+	if (b->len < skip)
+		return -ENODATA;
+	h->priv = calloc(1, sizeof(struct buf));
+	if (!h->priv)
+		return -ENOMEM;
 	h->part = key_dir_part(h->key, h->topic);
-	memcpy(&h->node->value, text->data, sizeof(h->node->value));
-	buf_consume(text, sizeof(h->node->value));
-	return 0;
+	memcpy(&h->node->value, b->data, skip);
+	buf_put(h->priv, b->data + skip, b->len - skip);
+	return buf_err(h->priv);
 }
 
 static void value_release(struct fs *fs, struct handle *h)
@@ -110,5 +111,5 @@ const struct file_ops key_value_ops = {
 	.bytes = value_bytes,
 	.read = value_read,
 	.save = value_save,
-	.resume = value_resume,
+	.restore = value_resume,
 };

@@ -41,11 +41,10 @@ static int open_file(struct fs *fs, struct handle *h, const struct where *w, str
 	return h->priv ? rdwr_open(h) : -ENOMEM;
 }
 
-static int resume_file(struct fs *fs, struct handle *h, const struct relay_file *saved,
-		       const struct be_caller *c)
+static int resume_file(struct fs *fs, struct handle *h, const struct saved_file *saved)
 {
 	h->priv = calloc(1, sizeof(struct link_file));
-	return h->priv ? text_resume(fs, h, saved, c) : -ENOMEM;
+	return h->priv ? text_resume(fs, h, saved) : -ENOMEM;
 }
 
 /* ---- Reading ---- */
@@ -74,7 +73,6 @@ static void on_content(struct completion *token, int err, const struct be_why *w
 			rdwr_rewind_text(h);
 		text_read(p->fs, p->req, h, p->size, p->off, 0);
 	}
-	p->req = NULL;
 	unpark(p->fs, p);
 }
 
@@ -210,5 +208,5 @@ const struct file_ops link_file_ops = {
 	.read = read_file,
 	.write = write_file,
 	.save = text_put,
-	.resume = resume_file,
+	.restore = resume_file,
 };

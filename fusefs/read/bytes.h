@@ -47,8 +47,7 @@ static inline const char *bytes_stale_text(const struct handle *h, uint64_t pos,
 
 /* bytes_range.c */
 extern const struct range_reader bytes_range_reader;
-/* Save and restore h->range across a restart of the broker. */
+/* Saves h->range for a restart of the broker. */
 void bytes_save_range(struct fs *fs, const struct handle *h);
-MUST_CHECK int bytes_resume_range(struct fs *fs, struct handle *h, int32_t tid);
 
 #endif

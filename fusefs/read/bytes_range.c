@@ -46,15 +46,3 @@ void bytes_save_range(struct fs *fs, const struct handle *h)
 	relay_put_bytes(fs, h, &(struct iovec){ b.data, b.len }, 1);
 	buf_fini(&b);
 }
-
-int bytes_resume_range(struct fs *fs, struct handle *h, int32_t tid)
-{
-	struct buf b = { 0 };
-	int r = relay_get_bytes(fs->relay, h, &b);
-
-	bytes_of(h)->end_offset = -1;
-	if (!r)
-		r = range_resume(h, b.data, b.len, tid);
-	buf_fini(&b);
-	return r == -ENODATA ? 0 : r;
-}

@@ -291,10 +291,9 @@ static void consume_close(struct fs *fs, struct handle *h)
 	free(by);
 }
 
-static int consume_resume(struct fs *fs, struct handle *h, const struct relay_file *saved,
-			  const struct be_caller *c)
+static int consume_resume(struct fs *fs, struct handle *h, const struct saved_file *saved)
 {
-	const struct relay_place *at = &saved->places[saved->place];
+	const struct relay_place *at = &saved->record->places[saved->record->place];
 	int r = handle_resume_part(h);
 	struct bytes *by;
 
@@ -304,7 +303,7 @@ static int consume_resume(struct fs *fs, struct handle *h, const struct relay_fi
 	if (!by)
 		return -ENOMEM;
 	h->priv = by;
-	h->frontier = saved->frontier;
+	h->frontier = saved->record->frontier;
 	h->from = (struct position){ (enum position_kind)at->from_kind, at->from };
 	h->met_end = at->met_end;
 	h->is_beyond = at->is_beyond;
@@ -315,7 +314,12 @@ static int consume_resume(struct fs *fs, struct handle *h, const struct relay_fi
 	by->stale_due = at->stale_due;
 	by->end_plain = at->end_plain;
 	r = at->has_run ? run_begin(h, at->stream_pos, at->plain_pos) : 0;
-	return r || !h->is_range ? r : bytes_resume_range(fs, h, c->pid);
+	if (r || !h->is_range)
+		return r;
+	by->end_offset = -1;
+	return saved->bytes.len
+		       ? range_resume(h, saved->bytes.data, saved->bytes.len, saved->opener.pid)
+		       : 0;
 }
 
 static void consume_put_place(struct fs *fs, const struct handle *h)
@@ -414,7 +418,7 @@ static void finish(struct fs *fs, struct fs_req *req, struct handle *h, struct p
 	if (off <= h->frontier && bytes_of(h)->run_cnt && !(flags & READ_MAPPED))
 		h->frontier = MAX(h->frontier, off + a->len);
 	consume_put_place(fs, h);
-	consume_unpark(fs, p);
+	unpark(fs, p);
 	throttle_on_read(fs, req, h, a->len);
 	answer_send(fs, req, a, copy);
 	hold_all(h, a);
@@ -552,7 +556,7 @@ static void read_plain(struct fs *fs, struct fs_req *req, struct handle *h, size
 		} else if (r) {
 			consume_fail(fs, req, h, p, r, why.text);
 		} else {
-			consume_unpark(fs, p);
+			unpark(fs, p);
 			fs_reply_buf(req, NULL, 0);
 		}
 	} else {
@@ -627,7 +631,7 @@ static void read_lines(struct fs *fs, struct fs_req *req, struct handle *h, size
 			     : r == -ESPIPE ? "cannot seek back that far in a stream"
 					    : fs_log_fault(h->part, r));
 	} else if (!a.len) {
-		consume_unpark(fs, p);
+		unpark(fs, p);
 		fs_reply_buf(req, NULL, 0);
 	} else {
 		finish(fs, req, h, p, &a, plain, size, off, flags);
@@ -721,7 +725,7 @@ const struct file_ops plain_file_ops = {
 	.fsync = produce_fsync,
 	.reopen = reopen_logs,
 	.save = consume_put_place,
-	.resume = consume_resume,
+	.restore = consume_resume,
 	.try_read = try_plain,
 };
 
@@ -733,7 +737,7 @@ const struct file_ops lines_file_ops = {
 	.fsync = produce_fsync,
 	.reopen = reopen_logs,
 	.save = consume_put_place,
-	.resume = consume_resume,
+	.restore = consume_resume,
 	.try_read = try_lines,
 	.try_read_range = range_read,
 	.range = &bytes_range_reader,
@@ -748,7 +752,7 @@ const struct file_ops window_file_ops = {
 	.fsync = produce_fsync,
 	.reopen = reopen_logs,
 	.save = window_put,
-	.resume = window_resume,
+	.restore = window_resume,
 	.try_read = window_read,
 	.try_read_range = range_read,
 	.range = &window_range_reader,

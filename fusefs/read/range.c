@@ -254,7 +254,7 @@ static void count_read(const struct request *q, size_t len)
 	}
 	if (q->h->part)
 		q->h->part->bytes_out += len;
-	consume_unpark(q->fs, q->p);
+	unpark(q->fs, q->p);
 }
 
 /* A page cache read must be complete, because the kernel takes a short reply for the end of the
@@ -451,7 +451,7 @@ static void read_sized(const struct request *q)
 		consume_fail_stale(q->fs, q->req, q->h, q->p);
 	} else if (!len) {
 		range_on_read(q->fs, q->h, q->size, 0);
-		consume_unpark(q->fs, q->p);
+		unpark(q->fs, q->p);
 		fs_reply_buf(q->req, NULL, 0);
 	} else if (r->s.is_dense && q->h->part) {
 		read_bytes(q, MIN(len, (size_t)FUSE_WRITE_MAX));

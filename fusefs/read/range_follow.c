@@ -139,7 +139,7 @@ void range_read_followed(struct fs *fs, struct fs_req *req, struct handle *h, si
 	if (off > text_end(w) || (flags & READ_MAPPED && off >= w->text_start)) {
 		const struct iovec bytes = range_followed_bytes(h, off, size);
 
-		consume_unpark(fs, p);
+		unpark(fs, p);
 		fs_reply_buf(req, bytes.iov_base, bytes.iov_len);
 		return;
 	}

@@ -229,35 +229,28 @@ void text_put(struct fs *fs, const struct handle *h)
 		relay_put_bytes(fs, h, &(struct iovec){ &t->kept, sizeof(t->kept) }, 1);
 }
 
-static int resume_errors(struct fs *fs, struct handle *h)
+static int resume_errors(struct text *t, const struct buf *saved)
 {
-	struct text *t = h->priv;
-	struct buf b;
-	int r;
-
-	buf_init(&b);
-	r = relay_get_bytes(fs->relay, h, &b);
-	if (!r)
-		memcpy(&t->kept, b.data, sizeof(t->kept));
-	buf_fini(&b);
+	if (!saved->len)
+		return -ENODATA;
+	memcpy(&t->kept, saved->data, sizeof(t->kept));
 	t->start = t->kept.pos;
 	t->errors_seq = t->kept.seq;
-	return r;
+	return 0;
 }
 
-int text_resume(struct fs *fs, struct handle *h, const struct relay_file *saved,
-		const struct be_caller *c)
+int text_resume(struct fs *fs, struct handle *h, const struct saved_file *saved)
 {
 	struct text *t = text_new(h);
 
-	if (!t || rdwr_resume(h, saved->has_answers))
+	if (!t || rdwr_resume(h, saved->record->has_answers))
 		return -ENOMEM;
 	if (!h->can_read)
 		return 0;
 	if (h->kind == NODE_ERRORS)
-		return resume_errors(fs, h);
+		return resume_errors(t, &saved->bytes);
 	t->is_due = true;
-	t->old_end = saved->frontier;
+	t->old_end = saved->record->frontier;
 	return 0;
 }
 
@@ -417,5 +410,5 @@ const struct file_ops text_file_ops = {
 	.bytes = text_bytes,
 	.read = text_read,
 	.save = text_put,
-	.resume = text_resume,
+	.restore = text_resume,
 };

@@ -31,12 +31,6 @@ static int open_file(struct fs *fs, struct handle *h, const struct where *w, str
 	return buf_err(&f->bytes);
 }
 
-static int resume_file(struct fs *fs, struct handle *h, const struct relay_file *saved,
-		       const struct be_caller *c)
-{
-	return -ESTALE;
-}
-
 static void release_file(struct fs *fs, struct handle *h)
 {
 	struct verifiers_handle *f = h->priv;
@@ -66,7 +60,6 @@ static void read_file(struct fs *fs, struct fs_req *req, struct handle *h, size_
 
 const struct file_ops verifiers_file_ops = {
 	.open = open_file,
-	.resume = resume_file,
 	.release = release_file,
 	.read = read_file,
 };

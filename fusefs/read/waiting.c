@@ -15,18 +15,10 @@
 /* Many events can let a stream end, such as a rebalance or a partition that goes offline. */
 #define END_RECHECK_MS 100
 
-void consume_unpark(struct fs *fs, struct parked *p)
-{
-	if (!p)
-		return;
-	p->req = NULL;
-	unpark(fs, p);
-}
-
 void consume_fail(struct fs *fs, struct fs_req *req, struct handle *h, struct parked *p, int err,
 		  const char *sentence)
 {
-	consume_unpark(fs, p);
+	unpark(fs, p);
 	if (err == -EAGAIN || err == -EINTR)
 		fs_reply_err(req, err);
 	/* A broker that is stopping no longer asks the bucket or other brokers. */
@@ -160,7 +152,7 @@ static void wait_or_end(struct fs *fs, struct fs_req *req, struct handle *h, siz
 		flags |= READ_HAS_WAITED;
 	r = flags & READ_HAS_WAITED ? check_ends(h, &why) : -ENOMSG;
 	if (!r) {
-		consume_unpark(fs, p);
+		unpark(fs, p);
 		fs_reply_buf(req, NULL, 0);
 	} else if (r == -EAGAIN) {
 		consume_warm(fs, req, h, size, off, flags, p);

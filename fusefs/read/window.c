@@ -739,7 +739,7 @@ void window_read(struct fs *fs, struct fs_req *req, struct handle *h, size_t siz
 		consume_fail(fs, req, h, p, r, sentence(h, r));
 		return;
 	}
-	consume_unpark(fs, p);
+	unpark(fs, p);
 	range_on_read(fs, h, size, len);
 	relay_put_frontier(fs, h, MAX(h->frontier, off + len));
 	throttle_on_read(fs, req, h, len);

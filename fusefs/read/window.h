@@ -81,7 +81,6 @@ MUST_CHECK int window_extend(struct fs *fs, struct handle *h);
 /* Saves the unread text and each partition's next offset for the next process. */
 void window_put(struct fs *fs, const struct handle *h);
 /* Restores that state. Returns -ENODATA if it was not saved completely. */
-MUST_CHECK int window_resume(struct fs *fs, struct handle *h, const struct relay_file *saved,
-			     const struct be_caller *c);
+MUST_CHECK int window_resume(struct fs *fs, struct handle *h, const struct saved_file *saved);
 
 #endif

@@ -183,16 +183,20 @@ void member_put(struct fs *fs, const struct handle *h)
 	relay_put_bytes(fs, h, (struct iovec[]){ { b->data, b->len }, text }, 2);
 }
 
-void member_put_state(struct fs *fs, const struct handle *h, struct buf *out)
+void member_hand_over(struct fs *fs, const struct handle *h, struct handover *state)
 {
-	struct be_claim claim;
+	struct be_claim claim = { 0 };
 	struct iovec text;
 
-	fs->groups->member_claim(fs->groups->ctx, h->member, &claim);
+	state->next = h->frontier;
+	state->base = 0;
+	state->is_torn = member_is_half(h);
+	if (state->member)
+		fs->groups->member_claim(fs->groups->ctx, h->member, &claim);
 	if (!claim.token)
 		return;
-	text = encode(fs, h, out);
-	buf_put(out, text.iov_base, text.iov_len);
+	text = encode(fs, h, state->member);
+	buf_put(state->member, text.iov_base, text.iov_len);
 }
 
 /* Restores the saved state of a partition, whether or not it is still assigned. */
@@ -308,25 +312,19 @@ static int take_all(struct fs *fs, struct handle *h, const struct saved_head *he
 	return r;
 }
 
-int member_resume(struct fs *fs, struct handle *h, const struct relay_file *saved,
-		  const struct be_caller *c)
+int member_resume(struct fs *fs, struct handle *h, const struct saved_file *saved)
 {
 	char topic[NODE_NAME_MAX + 1];
-	struct buf b;
-	int r;
 
+	if (!saved->bytes.len)
+		return -ENODATA;
 	member_topic(h, topic);
 	h->is_resumed = true;
-	h->frontier = saved->frontier;
+	h->frontier = saved->record->frontier;
 	h->priv = calloc(1, sizeof(struct stream));
 	if (!h->priv)
 		return -ENOMEM;
-	buf_init(&b);
-	r = relay_get_bytes(fs->relay, h, &b);
-	if (!r)
-		r = take_all(fs, h, (const void *)b.data, topic, c);
-	buf_fini(&b);
-	return r;
+	return take_all(fs, h, (const void *)saved->bytes.data, topic, &saved->opener);
 }
 
 void member_hand_over_saved(const struct buf *kept, struct handover *state)
@@ -334,7 +332,8 @@ void member_hand_over_saved(const struct buf *kept, struct handover *state)
 	const struct saved_head *head = (const void *)kept->data;
 
 	state->is_torn = head->half || state->next < head->text_start + head->text_len;
-	state->has_claim = memchr(head + 1, 0, head->id_len);
+	if (memchr(head + 1, 0, head->id_len))
+		buf_put(state->member, kept->data, kept->len);
 }
 
 int member_open_again(struct handle *h, struct be_why *why)

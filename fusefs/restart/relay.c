@@ -672,13 +672,14 @@ int relay_get_bytes(struct relay *r, const struct handle *h, struct buf *out)
 	const struct relay_line *l = &f->lines[f->written & 1];
 
 	if (!f->written || !l->tail_len || l->tail_len > MESSAGE_MAX_LIMIT)
-		return -ENODATA;
+		return 0;
 	if (buf_reserve(out, l->tail_len))
 		return -ENOMEM;
+	if (l->tail_len <= RELAY_LINE_LEN)
+		memcpy(out->data, l->tail, l->tail_len);
+	else if (get_long(r, line_pos(r, f, f->written & 1), out->data, l->tail_len))
+		return -EIO;
 	out->len = l->tail_len;
-	if (l->tail_len > RELAY_LINE_LEN)
-		return get_long(r, line_pos(r, f, f->written & 1), out->data, out->len);
-	memcpy(out->data, l->tail, out->len);
 	return 0;
 }
 

@@ -253,7 +253,7 @@ bool relay_has_written(const struct fs *fs, const struct handle *h, int *ret_ans
 MUST_CHECK int relay_get_line(struct relay *r, struct handle *h, bool before);
 void relay_put_place(struct fs *fs, const struct handle *h, const struct relay_place *place);
 /* Saves opaque state for an open file atomically, in the slots that lines use. relay_get_bytes()
- * returns the last state saved, or -ENODATA. */
+ * fills an empty buffer with the last state saved, if there is one. */
 void relay_put_bytes(struct fs *fs, const struct handle *h, const struct iovec *iov, int cnt);
 MUST_CHECK int relay_get_bytes(struct relay *r, const struct handle *h, struct buf *out);
 void relay_put_poll(struct fs *fs, const struct handle *h);

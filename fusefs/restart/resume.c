@@ -117,23 +117,43 @@ static int find_requests(struct resume *re)
 	return 0;
 }
 
-static int begin(struct resume *re, const struct relay_file *f, struct handle *h)
+static int restore_kind(struct fs *fs, struct handle *h, const struct saved_file *saved)
 {
-	const struct be_caller c = { .uid = f->uid,
-				     .gid = f->gid,
-				     .pid = f->tid,
-				     .tgid = f->tgid,
-				     .commit = h->options.commit };
+	const struct relay_file *f = saved->record;
 
 	h->mode = (enum read_mode)f->mode;
 	/* A range of lines may have been opened as a window. */
 	h->ops = f->mode == READ_WINDOW ? &window_file_ops : file_ops_choose(h, false);
 	/* In a cluster the coordinator may have moved, so resume through forwarding. */
 	if (f->mode == READ_REMOTE ||
-	    (re->fs->remote &&
+	    (fs->remote &&
 	     (f->mode == READ_MEMBER || f->mode == READ_QUEUE || f->kind == NODE_JOIN)))
-		return remote_file_ops.resume(re->fs, h, f, &c);
-	return render_open(re->fs, h, &c) ? -ENOMEM : h->ops->resume(re->fs, h, f, &c);
+		return remote_file_ops.restore(fs, h, saved);
+	if (!h->ops->restore)
+		return -ESTALE;
+	return render_open(fs, h, &saved->opener) ? -ENOMEM : h->ops->restore(fs, h, saved);
+}
+
+/* If the file cannot be restored, it is left as one that fails every request. */
+static void restore_state(struct fs *fs, struct relay_file *f, struct handle *h, bool is_gone)
+{
+	struct saved_file saved = { .record = f,
+				    .opener = { .uid = f->uid,
+						.gid = f->gid,
+						.pid = f->tid,
+						.tgid = f->tgid,
+						.commit = h->options.commit } };
+	int r = relay_get_bytes(fs->relay, h, &saved.bytes) ?: held_line_resume(fs, h);
+
+	if (!r)
+		r = !is_gone && f->mode != READ_LOST ? restore_kind(fs, h, &saved) : -ECONNABORTED;
+	if (r) {
+		handle_set_ops(fs, h, &lost_file_ops, NULL);
+		h->mode = f->mode = READ_LOST;
+		transaction_file_lost(h, &saved.bytes);
+		LOG_AT(LOG_DEBUG, "mount", r, "cannot restore the open file %.200s", f->name);
+	}
+	buf_fini(&saved.bytes);
 }
 
 /* Returns false if the file is a key's, and its directory is no longer known. */
@@ -145,8 +165,7 @@ static bool find_key(const struct fs *fs, const struct view *view, struct where 
 	return w->key;
 }
 
-/* The kernel has the file open, so it always gets a handle. If it cannot be resumed, the handle
- * fails every request. */
+/* The kernel has the file open, so it always gets a handle. */
 static int restore_file(struct resume *re, struct relay_file *f)
 {
 	const struct fs *fs = re->fs;
@@ -175,15 +194,7 @@ static int restore_file(struct resume *re, struct relay_file *f)
 	h->is_allowed_by_rule = f->is_allowed_by_rule;
 	h->tid = f->tid;
 	h->tgid = f->tgid;
-	r = held_line_resume(re->fs, h);
-	if (!r)
-		r = !is_gone && f->mode != READ_LOST ? begin(re, f, h) : -ECONNABORTED;
-	if (r) {
-		handle_set_ops(re->fs, h, &lost_file_ops, NULL);
-		h->mode = f->mode = READ_LOST;
-		transaction_file_lost(re->fs, h);
-		LOG_AT(LOG_DEBUG, "mount", r, "cannot restore the open file %.200s", f->name);
-	}
+	restore_state(re->fs, f, h, is_gone);
 	file_memory_update(re->fs, h->fh);
 	return 0;
 }

@@ -128,11 +128,9 @@ static int take(struct handle *h, const struct buf *b, int32_t tid)
 	return buf_err(&w->text);
 }
 
-int window_resume(struct fs *fs, struct handle *h, const struct relay_file *saved,
-		  const struct be_caller *c)
+int window_resume(struct fs *fs, struct handle *h, const struct saved_file *saved)
 {
-	struct buf b;
-	int r = handle_resume_part(h);
+	int r = saved->bytes.len ? handle_resume_part(h) : -ENODATA;
 
 	if (r)
 		return r;
@@ -142,13 +140,9 @@ int window_resume(struct fs *fs, struct handle *h, const struct relay_file *save
 		return -ENOMEM;
 	h->from = h->view.from;
 	h->is_range = h->view.is_range;
-	h->frontier = saved->frontier;
-	buf_init(&b);
-	r = relay_get_bytes(fs->relay, h, &b);
+	h->frontier = saved->record->frontier;
+	r = take(h, &saved->bytes, saved->opener.pid) ?: key_feed_watch(fs, h);
 	if (!r)
-		r = take(h, &b, c->pid) ?: key_feed_watch(fs, h);
-	if (!r)
-		range_follow_open(fs, h, c->pid);
-	buf_fini(&b);
+		range_follow_open(fs, h, saved->opener.pid);
 	return r;
 }

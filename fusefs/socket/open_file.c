@@ -229,7 +229,7 @@ static void put_state(struct client *c)
 	const struct handle *h = slots_find(&c->fs->files, c->fh);
 
 	if (h && h->is_socket_member)
-		h->ops->put_state(c->fs, h, &c->data);
+		h->ops->hand_over(c->fs, h, &(struct handover){ .member = &c->data });
 	if (c->data.len > FILES_DATA_MAX)
 		buf_reset(&c->data);
 }

@@ -44,11 +44,6 @@ static struct handle *handle_of_client(const struct client *c)
 	return c->is_open && c->fh ? slots_find(&c->fs->files, c->fh) : NULL;
 }
 
-static struct remote_file *forwarded(const struct handle *h)
-{
-	return h->ops == &remote_file_ops ? h->priv : NULL;
-}
-
 static const uint8_t *id_of(const struct be_topic *t)
 {
 	static const uint8_t none[ID_LEN];
@@ -100,20 +95,6 @@ static enum thin_recovery recovery_of(const struct thin_file *f, const struct ha
 	return kind_of(h) == STATE_PRODUCER ? THIN_RESEND : THIN_RESUME;
 }
 
-/* Appends the session, and returns the size. */
-static uint64_t put_producer(const struct handle *h, struct buf *out)
-{
-	if (forwarded(h)) {
-		buf_put_le64(out, forwarded(h)->session);
-		return forwarded(h)->next;
-	}
-	h->ops->describe(h, out);
-	if (buf_err(out))
-		return 0;
-	out->len -= sizeof(uint64_t);
-	return le64_load(out->data + out->len);
-}
-
 static uint8_t appender_flags(const struct handle *h)
 {
 	return (h->rdwr && rdwr_has_answers(h) ? APPENDER_HAS_ANSWERS : 0) |
@@ -122,14 +103,25 @@ static uint8_t appender_flags(const struct handle *h)
 	       (h->marks.fails_close ? APPENDER_FAILS_CLOSE : 0);
 }
 
-static bool put_state(const struct handle *h, struct buf *out, uint64_t *ret_frontier)
+static struct handover hand_over(struct fs *fs, const struct handle *h)
+{
+	struct handover state = { 0 };
+
+	h->ops->hand_over(fs, h, &state);
+	return state;
+}
+
+static bool put_state(struct fs *fs, const struct handle *h, struct buf *out,
+		      uint64_t *ret_frontier)
 {
 	const enum state_kind kind = kind_of(h);
 
 	buf_put_u8(out, VERSION);
 	buf_put_u8(out, (uint8_t)kind);
 	buf_put(out, id_of(h->topic), ID_LEN);
-	*ret_frontier = kind == STATE_PRODUCER ? put_producer(h, out) : h->frontier;
+	*ret_frontier = kind == STATE_PRODUCER ? hand_over(fs, h).next : h->frontier;
+	if (kind == STATE_PRODUCER)
+		buf_put_le64(out, hand_over(fs, h).session);
 	if (kind == STATE_APPENDER) {
 		buf_put_le64(out, producer_of(h)->line_cnt);
 		buf_put_le64(out, producer_of(h)->left_cnt);
@@ -140,22 +132,15 @@ static bool put_state(const struct handle *h, struct buf *out, uint64_t *ret_fro
 	       !buf_err(out);
 }
 
-static bool is_torn(const struct handle *h, struct word data)
+static bool is_torn(struct fs *fs, const struct handle *h, struct word data)
 {
-	struct buf unused = { 0 };
-	struct handover state = { .join = &unused };
-
 	/* After a seek back, a read can end inside a record although the frontier does not. */
 	if (h->kind == NODE_STREAM && h->view.format != VIEW_MSG && h->view.format != VIEW_BATCH &&
 	    data.text[data.len - 1] != '\n')
 		return true;
-	if (forwarded(h))
-		return forwarded(h)->is_torn;
-	if (h->kind == NODE_JOIN)
+	if (h->kind == NODE_JOIN && h->ops != &remote_file_ops)
 		return data.text[data.len - 1] != '\n';
-	h->ops->hand_over(h, &state);
-	buf_fini(&unused);
-	return state.is_torn;
+	return hand_over(fs, h).is_torn;
 }
 
 static void note_read(struct client *c, struct handle *h)
@@ -166,7 +151,7 @@ static void note_read(struct client *c, struct handle *h)
 	if (!c->a.data.len)
 		return;
 	f->has_read = true;
-	f->is_torn = is_member(h) && is_torn(h, c->a.data);
+	f->is_torn = is_member(h) && is_torn(c->fs, h, c->a.data);
 	reader_note_read(h, c->q.pos, c->a.data);
 }
 
@@ -191,7 +176,7 @@ static void describe(struct client *c, struct handle *h, struct thin_response *a
 	if ((a->recovery != THIN_RESUME && a->recovery != THIN_RESEND) ||
 	    (h->mode == READ_VALUE && f->state_hash))
 		return;
-	if (!put_state(h, state, &a->frontier)) {
+	if (!put_state(c->fs, h, state, &a->frontier)) {
 		a->recovery = h->mode == READ_VALUE ? THIN_REFRESH : THIN_LOST;
 		return;
 	}
@@ -341,8 +326,8 @@ static int take_state(struct client *c, struct handle *h)
 		return -EBADMSG;
 	if (kind == STATE_PRODUCER) {
 		/* An fsync compares this size with the stored one. */
-		if (forwarded(h))
-			forwarded(h)->next = c->q.pos;
+		if (h->ops == &remote_file_ops)
+			((struct remote_file *)h->priv)->next = c->q.pos;
 		return 0;
 	}
 	cur_init(&state, text.text + HEADER_LEN, text.len - HEADER_LEN);

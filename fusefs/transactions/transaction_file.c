@@ -43,12 +43,6 @@ static bool get_session(const struct fs *fs, uint64_t *ret, uint64_t *ret_turn)
 	return *ret;
 }
 
-static void transaction_file_describe(const struct handle *h, struct buf *out)
-{
-	if (h->transaction && transaction_file_is_owner(h))
-		buf_put_le64(out, h->transaction->session);
-}
-
 static int transaction_file_open(struct fs *fs, struct handle *h, const struct where *w,
 				 struct be_caller *c, struct be_why *why)
 {
@@ -131,39 +125,34 @@ static void transaction_file_put(struct fs *fs, const struct handle *h, const st
 		(struct iovec[]){ { &f, sizeof(f) }, { (void *)(uintptr_t)name, f.name_len } }, 2);
 }
 
-void transaction_file_lost(struct fs *fs, struct handle *h)
+void transaction_file_lost(struct handle *h, const struct buf *saved)
 {
 	static const char dir[] = "transactions/";
-	struct buf b;
 
 	if (h->path || h->kind < NODE_TRANSACTION_CONTROL || h->kind > NODE_TRANSACTION_KEY)
 		return;
-	buf_init(&b);
 	/* Only a forwarded file has saved its path. */
-	if (!relay_get_bytes(fs->relay, h, &b) && b.len > strlen(dir) && !b.data[b.len - 1] &&
-	    !memcmp(b.data, dir, strlen(dir)))
-		h->path = strdup((const char *)b.data);
-	buf_fini(&b);
+	if (saved->len > strlen(dir) && !saved->data[saved->len - 1] &&
+	    !memcmp(saved->data, dir, strlen(dir)))
+		h->path = strdup((const char *)saved->data);
 }
 
-static int resume_session(struct fs *fs, struct handle *h, struct transaction_file *f)
+/* Only the `control` that owns a session survives a restart. */
+static int resume_session(struct fs *fs, struct handle *h, const struct buf *saved,
+			  struct transaction_file *f)
 {
 	char name[TOPIC_NAME_MAX + 1], path[sizeof(name) + 30];
-	struct buf b;
 	int r;
 
-	buf_init(&b);
-	r = transaction_file_is_owner(h) ? relay_get_bytes(fs->relay, h, &b) : -ESTALE;
-	if (!r) {
-		memcpy(f, b.data, sizeof(*f));
-		snprintf(name, sizeof(name), "%.*s", (int)f->name_len,
-			 (const char *)b.data + sizeof(*f));
-		snprintf(path, sizeof(path), "transactions/%s/control", name);
-		h->path = strdup(path);
-		r = fs->transactions->resume(fs->transactions->ctx, name, f->session, f->turn,
-					     f->tgid, &h->transaction);
-	}
-	buf_fini(&b);
+	if (!transaction_file_is_owner(h) || !saved->len)
+		return -ESTALE;
+	memcpy(f, saved->data, sizeof(*f));
+	snprintf(name, sizeof(name), "%.*s", (int)f->name_len,
+		 (const char *)saved->data + sizeof(*f));
+	snprintf(path, sizeof(path), "transactions/%s/control", name);
+	h->path = strdup(path);
+	r = fs->transactions->resume(fs->transactions->ctx, name, f->session, f->turn, f->tgid,
+				     &h->transaction);
 	if (!r)
 		list_put(&h->transaction->files, &h->of_transaction);
 	return r;
@@ -439,8 +428,7 @@ static void save_control(struct fs *fs, const struct handle *h)
 	transaction_file_put(fs, h, NULL, 0);
 }
 
-static int resume_control(struct fs *fs, struct handle *h, const struct relay_file *saved,
-			  const struct be_caller *c)
+static int resume_control(struct fs *fs, struct handle *h, const struct saved_file *saved)
 {
 	struct transaction_control *control = calloc(1, sizeof(*control));
 	int r;
@@ -448,15 +436,8 @@ static int resume_control(struct fs *fs, struct handle *h, const struct relay_fi
 	if (!control)
 		return -ENOMEM;
 	h->priv = control;
-	r = resume_session(fs, h, &control->redone);
-	return r ? r : text_resume(fs, h, saved, c);
-}
-
-/* Only the `control` that owns a session survives a restart. */
-static int resume_never(struct fs *fs, struct handle *h, const struct relay_file *saved,
-			const struct be_caller *c)
-{
-	return -ESTALE;
+	r = resume_session(fs, h, &saved->bytes, &control->redone);
+	return r ? r : text_resume(fs, h, saved);
 }
 
 static void write_offsets(struct fs *fs, struct fs_req *req, struct handle *h,
@@ -506,8 +487,7 @@ const struct file_ops transaction_control_ops = {
 	.read = text_read,
 	.write = command,
 	.save = save_control,
-	.resume = resume_control,
-	.describe = transaction_file_describe,
+	.restore = resume_control,
 };
 
 const struct file_ops transaction_state_ops = {
@@ -516,7 +496,6 @@ const struct file_ops transaction_state_ops = {
 	.bytes = text_bytes,
 	.read = text_read,
 	.save = text_put,
-	.resume = resume_never,
 };
 
 const struct file_ops transaction_offsets_ops = {
@@ -527,7 +506,6 @@ const struct file_ops transaction_offsets_ops = {
 	.read = text_read,
 	.write = write_offsets,
 	.save = text_put,
-	.resume = resume_never,
 };
 
 const struct file_ops transaction_data_ops = {
@@ -541,5 +519,4 @@ const struct file_ops transaction_data_ops = {
 	.fsync = produce_fsync,
 	.synced = produce_on_done,
 	.retry_open = transaction_file_redo,
-	.resume = resume_never,
 };

@@ -28,7 +28,7 @@ void transaction_rmdir(struct fs_req *req, const char *name);
 /* Maps w->kind to the kind of the open file. Returns false if its session is no longer known. */
 bool transaction_file_find(struct where *w);
 /* Restores the path of a file that could not be resumed, for messages in `errors`. */
-void transaction_file_lost(struct fs *fs, struct handle *h);
+void transaction_file_lost(struct handle *h, const struct buf *saved);
 /* Renders `state`, or the session number for `control`. */
 MUST_CHECK int transaction_file_text(struct fs *fs, const struct where *w, struct buf *out);
 

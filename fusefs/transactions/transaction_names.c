@@ -122,7 +122,6 @@ static void finish_mkdir(struct fs *fs, struct parked *p, int err, const struct 
 		fs_attr(fs, &w, 0, &st);
 		fs_reply_entry(p->req, node_dir_id(NODE_TRANSACTION, w.transaction->serial), &st);
 	}
-	p->req = NULL;
 	unpark(fs, p);
 }
 

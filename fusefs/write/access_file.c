@@ -28,13 +28,6 @@ static int open_file(struct fs *fs, struct handle *h, const struct where *w, str
 	return f ? buf_err(&f->text) : -ENOMEM;
 }
 
-/* The listing is not saved. */
-static int resume_file(struct fs *fs, struct handle *h, const struct relay_file *saved,
-		       const struct be_caller *c)
-{
-	return -ESTALE;
-}
-
 static void release_file(struct fs *fs, struct handle *h)
 {
 	struct access_handle *f = h->priv;
@@ -58,7 +51,6 @@ static void read_file(struct fs *fs, struct fs_req *req, struct handle *h, size_
 static void finish_write(struct fs *fs, struct parked *p, int err, const struct be_why *why)
 {
 	fs_reply_value(p->req, p->size);
-	p->req = NULL;
 	unpark(fs, p);
 }
 
@@ -119,7 +111,6 @@ static size_t file_bytes(const struct handle *h)
 
 const struct file_ops access_file_ops = {
 	.open = open_file,
-	.resume = resume_file,
 	.release = release_file,
 	.bytes = file_bytes,
 	.read = read_file,

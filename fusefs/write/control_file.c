@@ -10,7 +10,6 @@ static void finish_unique(struct fs *fs, struct parked *p, int err, const struct
 {
 	text_reply_unique(fs, slots_find(&fs->files, p->reply_fh), why->unique);
 	fs_reply_value(p->req, p->size);
-	p->req = NULL;
 	unpark(fs, p);
 }
 
@@ -41,7 +40,6 @@ static void write_control(struct fs *fs, struct fs_req *req, struct handle *h,
 	else
 		r = fs->be.cluster_control(fs->be.ctx, &c, wr->data, wr->len, token, &why);
 	if (r == -EAGAIN) {
-		p->req = NULL;
 		unpark(fs, p);
 		fs_redo(req);
 	} else if (r != -EINPROGRESS) {
@@ -55,6 +53,6 @@ const struct file_ops control_file_ops = {
 	.bytes = text_bytes,
 	.read = text_read,
 	.save = text_put,
-	.resume = text_resume,
+	.restore = text_resume,
 	.write = write_control,
 };

@@ -52,15 +52,14 @@ int produce_open(struct fs *fs, struct handle *h, const struct where *w, struct 
 	return 0;
 }
 
-static int produce_resume(struct fs *fs, struct handle *h, const struct relay_file *saved,
-			  const struct be_caller *c)
+static int produce_resume(struct fs *fs, struct handle *h, const struct saved_file *saved)
 {
 	int r;
 
-	if (rdwr_resume(h, saved->has_answers) || producer_new(h))
+	if (rdwr_resume(h, saved->record->has_answers) || producer_new(h))
 		return -ENOMEM;
 	producer_of(h)->is_inherited = true;
-	close_sync_resume(h, c);
+	close_sync_resume(h, &saved->opener);
 	r = relay_get_line(fs->relay, h, false);
 	return r ? r : handle_resume_part(h);
 }
@@ -472,7 +471,6 @@ static void write_and_wait(struct fs *fs, struct fs_req *req, struct handle *h, 
 	}
 	if (is_write && has_tail(h))
 		producer_of(h)->tail_err = r;
-	p->req = NULL;
 	unpark(fs, p);
 	fs_refuse_handle(req, r, h, "%s",
 			 *why.text  ? why.text
@@ -687,5 +685,5 @@ const struct file_ops produce_file_ops = {
 	.synced = produce_on_done,
 	.read = read_answers,
 	.is_readable = has_answers,
-	.resume = produce_resume,
+	.restore = produce_resume,
 };

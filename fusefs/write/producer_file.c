@@ -186,42 +186,36 @@ static int producer_file_open(struct fs *fs, struct handle *h, const struct wher
 	return 0;
 }
 
-static void producer_file_describe(const struct handle *h, struct buf *out)
+static void producer_file_hand_over(struct fs *fs, const struct handle *h, struct handover *state)
 {
 	const struct producer_file *f = h->priv;
 
-	buf_put_le64(out, f->session);
-	buf_put_le64(out, f->p->size);
+	state->session = f->session;
+	state->next = f->p->size;
 }
 
-static int producer_file_resume(struct fs *fs, struct handle *h, const struct relay_file *saved,
-				const struct be_caller *c)
+static int producer_file_resume(struct fs *fs, struct handle *h, const struct saved_file *saved)
 {
 	struct producer_file *f = calloc(1, sizeof(*f));
 	struct producer_name name;
 	const char *id = parse_name(h->name, &name);
-	struct buf b;
+	const uint8_t *kept = saved->bytes.data;
 	int r;
 
 	if (!f)
 		return -ENOMEM;
-	close_sync_resume(h, c);
-	buf_init(&b);
-	r = relay_get_bytes(fs->relay, h, &b);
-	if (!r && b.len < 4 * sizeof(uint64_t))
-		r = -ESTALE;
-	if (!r) {
-		f->session = le64_load(b.data);
-		f->unique = le64_load(b.data + 8);
-		f->pos = le64_load(b.data + 16);
-		r = fs->producers->resume(fs->producers->ctx, h->topic, id, le64_load(b.data + 24),
-					  &f->p);
-	}
-	buf_fini(&b);
+	close_sync_resume(h, &saved->opener);
+	r = saved->bytes.len < 4 * sizeof(uint64_t)
+		    ? -ESTALE
+		    : fs->producers->resume(fs->producers->ctx, h->topic, id, le64_load(kept + 24),
+					    &f->p);
 	if (r) {
 		free(f);
 		return r;
 	}
+	f->session = le64_load(kept);
+	f->unique = le64_load(kept + 8);
+	f->pos = le64_load(kept + 16);
 	f->skip_end = name.skip_end;
 	f->is_control = name.is_control;
 	f->p->file_cnt++;
@@ -370,7 +364,6 @@ static void write_durable(struct fs_req *req, struct handle *h, const char *data
 		wait_durable(fs, p);
 		return;
 	}
-	p->req = NULL;
 	unpark(fs, p);
 	refuse(req, r, h, &why);
 }
@@ -413,7 +406,6 @@ static void write_command(struct fs *fs, struct fs_req *req, struct handle *h,
 		r = deletes ? fs->producers->remove(fs->producers->ctx, f->p, &why)
 			    : fs->producers->start(fs->producers->ctx, f->p, size, &why);
 	if (r) {
-		p->req = NULL;
 		unpark(fs, p);
 		refuse(req, r, h, &why);
 		return;
@@ -551,6 +543,6 @@ const struct file_ops producer_file_ops = {
 	.fsync = producer_file_fsync,
 	.synced = producer_file_synced,
 	.save = producer_file_put,
-	.resume = producer_file_resume,
-	.describe = producer_file_describe,
+	.restore = producer_file_resume,
+	.hand_over = producer_file_hand_over,
 };

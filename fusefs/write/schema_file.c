@@ -414,21 +414,18 @@ static void keep(struct fs *fs, const struct handle *h)
 			2);
 }
 
-static int resume_written(struct fs *fs, struct handle *h)
+static int resume_written(struct handle *h, const struct buf *saved)
 {
 	struct schema_text *t = written_of(h);
 	struct saved_schema k;
-	int r = relay_get_bytes(fs->relay, h, &t->text);
 
-	if (r)
-		return r == -ENODATA ? 0 : r;
-	memcpy(&k, t->text.data, sizeof(k));
-	buf_consume(&t->text, sizeof(k));
+	memcpy(&k, saved->data, sizeof(k));
+	buf_put(&t->text, saved->data + sizeof(k), saved->len - sizeof(k));
 	t->unique = k.unique;
 	t->before = (size_t)k.before;
 	t->is_done = k.is_done;
 	t->tgid = k.tgid;
-	return 0;
+	return buf_err(&t->text);
 }
 
 static struct word text_of(const struct schema_text *t)
@@ -720,16 +717,15 @@ static int schema_file_open(struct fs *fs, struct handle *h, const struct where 
 	return h->priv ? text_open(fs, h, w, c, why) : -ENOMEM;
 }
 
-static int schema_file_resume(struct fs *fs, struct handle *h, const struct relay_file *saved,
-			      const struct be_caller *c)
+static int schema_file_resume(struct fs *fs, struct handle *h, const struct saved_file *saved)
 {
 	int r;
 
 	h->priv = calloc(1, sizeof(struct schema_file));
 	if (!h->priv)
 		return -ENOMEM;
-	r = h->can_write ? resume_written(fs, h) : 0;
-	return r ? r : text_resume(fs, h, saved, c);
+	r = h->can_write && saved->bytes.len ? resume_written(h, &saved->bytes) : 0;
+	return r ? r : text_resume(fs, h, saved);
 }
 
 static void schema_file_close(struct fs *fs, struct handle *h)
@@ -751,7 +747,7 @@ const struct file_ops schema_file_ops = {
 	.bytes = schema_file_bytes,
 	.read = schema_file_read,
 	.save = text_put,
-	.resume = schema_file_resume,
+	.restore = schema_file_resume,
 	.write = schema_file_write,
 	.flush = schema_file_flush,
 	.drain = schema_file_drain,
@@ -763,6 +759,6 @@ const struct file_ops subject_config_ops = {
 	.bytes = text_bytes,
 	.read = text_read,
 	.save = text_put,
-	.resume = text_resume,
+	.restore = text_resume,
 	.write = schema_file_write,
 };
