@@ -9,7 +9,7 @@
 #ifndef TOPICFS_FUSEFS_FILE_OPS_H
 #define TOPICFS_FUSEFS_FILE_OPS_H
 
-#include "fusefs/fs.h"
+#include "fusefs/read/waiting.h"
 
 struct range_reader;
 struct relay_file;

@@ -3,6 +3,7 @@
  */
 #include "fusefs/file_ops.h"
 #include "fusefs/forward/remote.h"
+#include "fusefs/listing.h"
 #include "fusefs/ops.h"
 #include "fusefs/permission/viewer.h"
 #include "fusefs/socket/service.h"

@@ -6,7 +6,7 @@
  * brokers, which are called guests (forward/). The operations (ops.h) serve them all alike.
  *
  * Every request gets exactly one reply. An operation that cannot reply at once keeps the request
- * in a struct parked (fs.h), forwards it (forward/remote.h), or has it run again from its start
+ * parked (parked.h), forwards it (forward/remote.h), or has it run again from its start
  * (redo.c). Each such run is an *attempt*.
  *
  * Names and data are borrowed from the transport for the first attempt. fs_req_keep() makes them
@@ -89,6 +89,12 @@ enum fs_op {
 #define FS_POLL_NOTIFY 1U
 #define FS_LOCK_FLOCK 1U
 #define FS_IOCTL_DIR (1U << 4)
+/* A READ has these besides the flags of open(). The kernel reads a page of a mapping. */
+#define READ_MAPPED (1U << 31)
+/* The read has waited for its stream's wait=, and returns 0 unless there is a record. */
+#define READ_HAS_WAITED (1U << 30)
+/* Another mount serves the bytes one at a time, so the read returns at most one record. */
+#define READ_ONE_RECORD (1U << 29)
 
 struct fs_who {
 	uint32_t uid, gid;

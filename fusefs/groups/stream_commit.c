@@ -1,5 +1,7 @@
 #include "fusefs/groups/stream_commit.h"
 
+#include "fusefs/read/waiting.h"
+
 void stream_begin_read(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
 		       uint64_t off, unsigned flags)
 {

@@ -1,5 +1,7 @@
 #include "fusefs/links/link_names.h"
 
+#include "fusefs/listing.h"
+
 /* In the order of enum be_link_file. */
 static const char *const file_names[] = { "config", "control", "report", "status" };
 

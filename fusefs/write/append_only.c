@@ -2,6 +2,7 @@
 
 #include "daemon/core/backend/backend_topics.h"
 #include "daemon/core/callers/caller.h"
+#include "fusefs/read/text.h"
 #include "fusefs/session.h"
 #include "lib/protocol/stream.h"
 #include "replication/part_keys.h"

@@ -4,6 +4,7 @@
 #include "daemon/core/callers/caller.h"
 #include "fusefs/file_memory.h"
 #include "fusefs/forward/remote.h"
+#include "fusefs/listing.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/write/close_sync.h"
 #include "fusefs/write/produce.h"
