@@ -668,6 +668,8 @@ uint64_t parts_own_bytes(const struct parts *all);
 bool part_answer(const struct be_partition *p, uint32_t ticket, struct part_appended *ret);
 /* The end of the local log, or 0 if it is not open. */
 int64_t part_written(const struct be_partition *p);
+/* The end of what the local log has synced to disk, or -1 if it is not open. */
+int64_t part_synced_end(const struct be_partition *p);
 /* Whether the local log's records before `end` are PART_COMMITTED or PART_STABLE, with or without
  * replicas. It is false on a broker that is not the leader. */
 bool part_is_durable(const struct be_partition *p, enum part_until until, int64_t end);

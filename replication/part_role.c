@@ -55,6 +55,11 @@ int64_t part_written(const struct be_partition *p)
 	return p->log ? p->log->next_offset : 0;
 }
 
+int64_t part_synced_end(const struct be_partition *p)
+{
+	return p->log ? p->log->synced.next_offset : -1;
+}
+
 bool part_is_current(const struct be_partition *p)
 {
 	const struct part_replica *pr = p->replica;

@@ -390,9 +390,8 @@ int producers_append_lines(struct producers *all, struct producer *p, const char
 	return part_append(p->be.part, &what, &from, NULL, &done, why);
 }
 
-/* The fast path of a single broker, which needs no step. */
-static int append(struct producers *all, struct producer *p, const char *data, size_t len,
-		  struct be_why *why)
+int producers_append_at_once(struct producers *all, struct producer *p, const char *data,
+			     size_t len, struct be_why *why)
 {
 	size_t whole = p->tail.len + len;
 	int r = producers_append_lines(all, p, data, len, true, why);
@@ -404,67 +403,11 @@ static int append(struct producers *all, struct producer *p, const char *data, s
 	producers_mark_current(p);
 	buf_reset(&p->tail);
 	producers_set_dirty(all, p);
+	if (whole > len)
+		producers_charge(p);
+	p->be.size = p->s.at.pos;
+	p->be.written_ms = all->host->now_ms;
 	return 0;
-}
-
-/* ---- New data ---- */
-
-/* Stores a prefix of the data and returns its length in *ret_len. The prefix ends early if the disk
- * is full, and at the start or end of bad lines. */
-static int take(struct producers *all, struct producer *p, const char *data, size_t len,
-		size_t *ret_len, struct be_why *why)
-{
-	size_t fit, complete, kept;
-	const char *nl;
-	bool skips;
-	int r = producers_next_lines(all, p, data, len, &fit, &skips, why);
-
-	if (r)
-		return r;
-	nl = memrchr(data, '\n', fit);
-	complete = nl ? (size_t)(nl - data) + 1 : 0;
-	/* An append makes this check itself. */
-	r = p->is_stored && complete && !skips ? 0 : part_check(p->be.part, why);
-	if (!r && !p->is_stored)
-		r = producers_put_bytes(all, p, NULL, 0);
-	if (!r && skips) {
-		r = producers_skip(all, p, data, fit);
-		*ret_len = r ? 0 : fit;
-		return r;
-	}
-	if (!r && complete)
-		r = append(all, p, data, complete, why);
-	if (r)
-		return r;
-	*ret_len = complete;
-	kept = p->tail.len;
-	if (complete == fit)
-		return 0;
-	/* An incomplete line is acknowledged only after it is in the producer's record. */
-	buf_put(&p->tail, data + complete, fit - complete);
-	r = buf_err(&p->tail);
-	if (!r)
-		r = producers_write_tail(all, p);
-	if (!r) {
-		*ret_len = fit;
-		return 0;
-	}
-	p->tail.len = kept;
-	p->tail.err = 0;
-	return complete ? 0 : r;
-}
-
-static int take_all(struct producers *all, struct producer *p, const char *data, size_t len,
-		    size_t *ret_len, struct be_why *why)
-{
-	size_t taken = 1;
-	int r = 0;
-
-	for (*ret_len = 0; !r && taken && *ret_len < len; *ret_len += taken) {
-		taken = 0;
-		r = take(all, p, data + *ret_len, len - *ret_len, &taken, why);
-	}
-	return r;
 }
 
 /* Checks a write's session and position. Its first *ret_known bytes are already stored. */
@@ -502,14 +445,17 @@ static int check_write(struct producer *p, uint64_t session, uint64_t pos, const
 	return 0;
 }
 
-/* The write path for clusters and JSON producers. Each retry of the request finds more of the data
- * stored (see producers_owner.c). */
-static int write_by_steps(struct producers *all, struct producer *p, uint64_t session, uint64_t pos,
-			  const char *data, size_t len, size_t *ret_len, struct be_why *why)
+/* Each step, and each retry of the request, finds more of the data stored (producers_owner.c). */
+static int write_some(void *ctx, struct be_producer *be, uint64_t session, uint64_t pos,
+		      const char *data, size_t len, size_t *ret_len, struct be_why *why)
 {
+	struct producer *p = CONTAINER_OF(be, struct producer, be);
+	struct producers *all = p->all;
 	size_t known;
 	int r;
 
+	if (pos == UINT64_MAX)
+		pos = be->size;
 	for (;;) {
 		r = p->is_gone ? -EHOSTUNREACH : producers_own(all, why);
 		if (!r)
@@ -525,7 +471,8 @@ static int write_by_steps(struct producers *all, struct producer *p, uint64_t se
 			p->new_to = pos + len;
 		}
 		r = producers_take_step(all, p, data + known, len - known, why);
-		if (r && r != -ENOMEM && !produce_is_for_bytes(r))
+		/* The step may still store more, so no length can be reported yet. */
+		if (r == -EINPROGRESS || r == -EHOSTUNREACH)
 			return r;
 		if (r)
 			break;
@@ -534,37 +481,6 @@ static int write_by_steps(struct producers *all, struct producer *p, uint64_t se
 	*ret_len = known;
 	/* Report a short write. The next write gets the error. */
 	if (!r || known)
-		return 0;
-	if (r != -ENOMEM)
-		producers_on_refused(all, p, data, len, why);
-	return r;
-}
-
-static int write_some(void *ctx, struct be_producer *be, uint64_t session, uint64_t pos,
-		      const char *data, size_t len, size_t *ret_len, struct be_why *why)
-{
-	struct producer *p = CONTAINER_OF(be, struct producer, be);
-	struct producers *all = p->all;
-	size_t known, taken = 0;
-	int r;
-
-	if (all->host->cluster || p->is_json)
-		return write_by_steps(all, p, session, pos == UINT64_MAX ? be->size : pos, data,
-				      len, ret_len, why);
-	if (p->step)
-		return producers_ready(all, p, why);
-	r = check_write(p, session, pos == UINT64_MAX ? be->size : pos, data, len, &known, why);
-	if (r)
-		return r;
-	if (known < len)
-		r = take_all(all, p, data + known, len - known, &taken, why);
-	be->size = p->s.at.pos + p->tail.len;
-	producers_charge(p);
-	if (taken)
-		be->written_ms = all->host->now_ms;
-	*ret_len = known + taken;
-	/* Report a short write. The next write gets the error. */
-	if (!r || *ret_len)
 		return 0;
 	if (produce_is_for_bytes(r))
 		producers_on_refused(all, p, data, len, why);
@@ -578,16 +494,12 @@ static bool append_one(void *ctx, struct be_producer *be, uint64_t session, uint
 	struct producers *all = p->all;
 	struct be_why why;
 
-	if (all->host->cluster || p->is_json || !p->is_stored || p->step || p->tail.len ||
+	if (be->part->replica || p->is_json || !p->is_stored || p->step || p->tail.len ||
 	    p->topic->schema || p->topic->wants_keys || session != be->session || pos != be->size ||
 	    !len || data[len - 1] != '\n' || len > p->topic->max_message_bytes)
 		return false;
 	why.text[0] = 0;
-	if (producers_admit(p, &why) || append(all, p, data, len, &why))
-		return false;
-	be->size = p->s.at.pos;
-	be->written_ms = all->host->now_ms;
-	return true;
+	return !producers_admit(p, &why) && !producers_append_at_once(all, p, data, len, &why);
 }
 
 int producers_delete(struct producers *all, struct producer *p, const struct producer *opened,

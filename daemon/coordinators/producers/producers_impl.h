@@ -307,6 +307,9 @@ MUST_CHECK int producers_load_piece(struct producers *all, const struct record *
 /* Appends the tail, followed by len bytes that end in a newline. */
 MUST_CHECK int producers_append_lines(struct producers *all, struct producer *p, const char *data,
 				      size_t len, bool may_defer, struct be_why *why);
+/* The same for an unreplicated partition, which needs no step. It also advances the producer. */
+MUST_CHECK int producers_append_at_once(struct producers *all, struct producer *p, const char *data,
+					size_t len, struct be_why *why);
 /* When a record that becomes outdated now must be written. */
 int64_t producers_write_due_ms(const struct producers *all);
 /* Opens all->home. */

@@ -13,6 +13,13 @@
 #define COMPARE_BYTES MIB
 #define COMPARE_BATCHES 64U
 
+/* Whether a partition's log is scanned for its producers as soon as it is opened. A replicated one
+ * is scanned only on demand, because its leader must first be fenced (producers_owner.c). */
+static bool is_scanned_at_open(const struct producers *all)
+{
+	return !all->host->cluster;
+}
+
 /* ---- Records ---- */
 
 int producers_open_home(struct producers *all)
@@ -34,9 +41,7 @@ void producers_mark_current(struct producer *p)
 /* An earlier checkpoint becomes `safe` once the log is durable up to it. */
 static void move_safe(struct producer *p)
 {
-	const struct plog *log = p->be.part->log;
-
-	if (p->is_json || !log || p->mark.end > log->synced.next_offset)
+	if (p->is_json || p->mark.end > part_synced_end(p->be.part))
 		return;
 	p->s.safe = p->mark;
 	p->mark = p->s.at;
@@ -81,7 +86,7 @@ int producers_write_record(struct producers *all, struct producer *p, bool is_en
 	if (!is_end) {
 		move_safe(p);
 		ASSERT(p->s.safe.pos <= p->s.at.pos && p->s.safe.end <= p->s.at.end);
-		if (all->host->cluster)
+		if (tenure_needs_proof(all->home))
 			p->s.session = MAX(p->s.session, p->be.session);
 		buf_reset(scratch);
 		if (p->epoch >= 0)
@@ -179,7 +184,7 @@ static int load_record(struct producers *all, const struct record *rec)
 	p->origin = headers.origin;
 	producers_get_uploaded(p, &headers);
 	producer_start_get(headers.start, &p->start);
-	p->epoch = all->host->cluster ? headers.epoch : -1;
+	p->epoch = is_scanned_at_open(all) ? -1 : headers.epoch;
 	p->mark = s.safe;
 	cur_init(&c, tail, len);
 	r = p->is_json ? producers_get_shares(p, &c) ?: producers_get_receipts(p, &headers.receipts)
@@ -195,7 +200,7 @@ static int load_record(struct producers *all, const struct record *rec)
 	all->session = MAX(all->session, s.session);
 	p->be.written_ms = rec->timestamp_ms;
 	p->is_stored = true;
-	p->is_behind = all->host->cluster;
+	p->is_behind = !is_scanned_at_open(all);
 	producers_forget_pieces(p);
 	producers_charge(p);
 	return buf_err(&p->tail);
@@ -256,7 +261,7 @@ int producers_load(struct producers *all, char *sentence)
 	else if (r == -ENOENT)
 		r = 0;
 	/* Scan the partitions that are already open. */
-	for (uint32_t i = 0; !r && !all->host->cluster && i < all->cnt; i++) {
+	for (uint32_t i = 0; !r && is_scanned_at_open(all) && i < all->cnt; i++) {
 		struct be_partition *part = all->v[i]->be.part;
 
 		/* One scan covers all producers of a partition. */
@@ -313,7 +318,7 @@ static void on_rewound(struct producer *p)
 	producer_limit(&p->backup.uploaded, &p->s.at);
 	p->backup.marked = p->backup.uploaded;
 	producer_start_truncate(&p->start, p->s.at.pos);
-	if (p->all->host->cluster)
+	if (!is_scanned_at_open(p->all))
 		list_remove(&p->dirty);
 	else
 		put_dirty(p->all, p);
@@ -334,7 +339,7 @@ static int collect(struct producers *all, struct be_partition *part, struct in_l
 		struct producer *p = LIST_ENTRY(pos, struct producer, by_part);
 
 		if (p->be.part != part || !p->is_stored || p->is_json ||
-		    (all->host->cluster && !p->is_behind))
+		    (!is_scanned_at_open(all) && !p->is_behind))
 			continue;
 		if (producer_on_log(&p->s, part_recovery_start(part), end))
 			on_rewound(p);
@@ -422,7 +427,7 @@ static void settle(struct producers *all, struct producer *p)
 	p->be.size = p->s.at.pos + p->tail.len;
 	p->is_behind = false;
 	producers_charge(p);
-	if (all->host->cluster || p->s.at.end != part_view(p->be.part)->end)
+	if (!is_scanned_at_open(all) || p->s.at.end != part_view(p->be.part)->end)
 		put_dirty(all, p);
 	producers_mark_current(p);
 }
@@ -472,7 +477,7 @@ int producers_on_opened(struct producer_shards *shards, struct be_partition *par
 
 	if (!all || !all->cnt || part->topic->internal)
 		return 0;
-	if (!all->host->cluster)
+	if (is_scanned_at_open(all))
 		return producers_scan(all, part, NULL);
 	detect_loss(all, part);
 	return 0;

@@ -287,7 +287,7 @@ static int wait_for_record(struct producer_step *s, bool is_first)
 	int r, stable;
 
 	/* A line that is synced before the record that accounts for it would be sent again. */
-	if (!all->host->cluster)
+	if (!tenure_needs_proof(all->home))
 		return topic_syncs_each(s->p->topic) && (is_first || s->p->share_cnt)
 			       ? part_wait(all->home, PART_STABLE, &s->done)
 			       : 0;
@@ -369,8 +369,11 @@ int producers_take_step(struct producers *all, struct producer *p, const char *d
 	if (p->is_json)
 		return producers_take_json(all, p, data, len, why);
 	nl = memrchr(data, '\n', len);
-	return nl ? send_lines(all, p, data, (size_t)(nl - data) + 1, why)
-		  : producers_put_bytes(all, p, data, len);
+	if (!nl)
+		return producers_put_bytes(all, p, data, len);
+	len = (size_t)(nl - data) + 1;
+	return p->be.part->replica ? send_lines(all, p, data, len, why)
+				   : producers_append_at_once(all, p, data, len, why);
 }
 
 /* ---- Completions and background work ---- */
