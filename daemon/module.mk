@@ -40,7 +40,7 @@ daemon/tiering_SRC := tiering.c tiering_collect.c tiering_job.c tiering_local.c 
 	tiering_upload.c tiering_check.c tiering_floor.c tiering_flush.c tiering_marker.c \
 	tiering_notice.c tiering_repair.c tiering_salvage.c tiering_batches.c
 daemon/tiering_USES := store store/tier raft/metadata daemon/coordinators/core replication \
-	daemon/core daemon/coordinators/producers daemon/coordinators/transactions
+	daemon/core daemon/coordinators/producers
 daemon/tiering_CHECKS := tier_rules tiered tier_restore lost_objects take_over \
 	tier_repair_sources commit_rules mixed tier_repair tier_repair_cluster \
 	tier_restore_histories tier_shutdown

@@ -307,9 +307,14 @@ static int append_own(struct be_partition *p, const struct part_payload *what,
 	POST(r || done.base_offset + what->cnt == p->log->next_offset);
 	if (disk_is_full(r) && p->replica)
 		part_replica_on_full(p->replica);
-	if (!r)
-		appended(p, &done, true, ret);
-	return r;
+	if (r)
+		return r;
+	if (!p->topic->internal) {
+		p->records_in += what->cnt;
+		p->bytes_in += p->log->end_pos - done.pos - what->cnt;
+	}
+	appended(p, &done, true, ret);
+	return 0;
 }
 
 /* Appends those records that an unreplicated partition does not have yet. */

@@ -395,7 +395,6 @@ int broker_step(struct broker *b)
 
 	broker_flush_notes(b);
 	producers_step(b->host.producers);
-	transactions_step(b->host.transactions);
 	while ((req = disk_reap(b->host.disk))) {
 		if (req->owner == STORE_OWNER)
 			store_on_disk(b->host.store, req);

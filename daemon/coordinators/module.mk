@@ -51,7 +51,7 @@ daemon/coordinators/transactions_SRC := transactions_drain.c \
 	transactions_copy.c transactions_describe.c transactions_kafka.c transactions_load.c \
 	transactions_owner.c transactions_record.c transactions_recover.c transactions_sequence.c \
 	transactions_stage.c transactions_stage_record.c transactions_holds.c \
-	transactions_collect.c transactions_intent.c transactions_lookup.c transactions_slices.c \
+	transactions_collect.c transactions_intent.c transactions_lookup.c \
 	transactions_shards.c transactions_switch.c transactions_verify.c
 daemon/coordinators/transactions_USES := daemon/coordinators/commit lib/record \
 	daemon/coordinators/core replication daemon/core daemon/coordinators/groups \

@@ -327,8 +327,6 @@ extern const struct tier_job_kind job_upload, job_replace, job_prune;
 
 /* tiering_local.c */
 extern const struct tier_job_kind job_evict, job_resume, job_trim, job_release;
-/* How much of the local log before this offset may be evicted. */
-int64_t tier_evictable_end(const struct tiering *all, struct tier_part *tp, int64_t offset);
 
 /* tiering_trim.c */
 void trims_step(struct tiering *all);

@@ -2,7 +2,6 @@
 #include "daemon/tiering/tiering_impl.h"
 
 #include "daemon/coordinators/producers/producers.h"
-#include "daemon/coordinators/transactions/transactions.h"
 #include "lib/base/assert.h"
 #include "replication/part_tier_log.h"
 #include "store/copy.h"
@@ -17,15 +16,6 @@ static struct job_reader *reader_of(struct tier_job *j)
 
 /* ---- Eviction ---- */
 
-/* A standalone broker recovers transactions and producers before it can read from the store. In a
- * cluster the coordinators read evicted records like any other remote ones. */
-int64_t tier_evictable_end(const struct tiering *all, struct tier_part *tp, int64_t offset)
-{
-	if (!all->host->cluster)
-		offset = MIN(offset, transactions_first_needed(all->host->transactions, tp->part));
-	return part_evictable_end(tp->part, offset);
-}
-
 struct eviction {
 	struct job_reader in; /* first */
 	int64_t to;
@@ -39,7 +29,7 @@ static void evict(struct tier_job *j)
 	int64_t to = MIN(CONTAINER_OF(j, struct eviction, in.job)->to, tp->evict_to);
 	int r;
 
-	to = tier_evictable_end(j->all, tp, to);
+	to = part_evictable_end(j->part, to);
 	/* The store has every record that is evicted. */
 	ERGO(to, to <= part_remote(j->part)->end);
 	r = to ? part_evict(j->part, to) : 0;
@@ -95,7 +85,7 @@ static void begin_evict(struct tier_job *j)
 	struct eviction *e = CONTAINER_OF(j, struct eviction, in.job);
 
 	PRE(!j->part->must_resume);
-	e->to = tier_evictable_end(j->all, j->tp, j->tp->evict_to);
+	e->to = part_evictable_end(j->part, j->tp->evict_to);
 	e->offset = MAX(j->part->log->start_offset, j->remote.extent.start);
 	reader_get_root(&e->in, find_ranges);
 }

@@ -267,7 +267,7 @@ static void use_store(struct tiering *all, struct tier_part *tp, const struct me
 	else if (p->must_resume)
 		job_start(all, tp, &job_resume, 0);
 	else if (tp->evict_to > start && !all->is_suspended && !tp->repair.is_wanted &&
-		 tier_evictable_end(all, tp, tp->evict_to) > start)
+		 part_evictable_end(tp->part, tp->evict_to) > start)
 		job_start(all, tp, &job_evict, 0);
 	else if (tp->must_prune && tier_is_leader(p) && !all->is_suspended &&
 		 !tp->repair.must_replace)

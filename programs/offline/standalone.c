@@ -8,7 +8,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
-/* A record of an intent or of a Kafka transaction. Each gets a tombstone at the end. */
+/* A record of an intent or of a staged transaction. Each gets a tombstone at the end. */
 struct entry {
 	uint8_t key[TRANSACTIONS_SLOT_KEY_LEN];
 	bool is_tombstone;

@@ -149,7 +149,7 @@ static void batch_in_the_first_data_partition_delays_the_switch(struct program *
 	transact_disconnect(&k);
 }
 
-/* A partition without a leader keeps an intent and a decision unfinished across the switch. */
+/* A partition without a leader keeps two commits unfinished across the switch. */
 static void unfinished_commits_survive_the_switch(struct program *p)
 {
 	struct simcluster *c = p->c;
@@ -182,7 +182,7 @@ static void unfinished_commits_survive_the_switch(struct program *p)
 	MUST(p, find_id(c, "small")->commit_cnt && find_id(c, "x")->commit_cnt);
 	script_start(p, lost);
 	UNTIL(p, find_id(c, "small") && !find_id(c, "small")->commit_cnt && find_id(c, "x") &&
-			 list_is_empty(&find_id(c, "x")->all->intents));
+			 list_is_empty(&find_id(c, "x")->all->kafka.commits));
 	UNTIL(p, simcluster_is_whole(c));
 	WHILE_MS(p, 1000, end_of(c, part) == 2 || end_of(c, part) < 0);
 	transact_disconnect(&k);

@@ -259,7 +259,6 @@ static int store_letter(struct coordinator *c, struct letter *l, struct part_rea
 			NULL, &done, &got->why);
 	} else if (!r) {
 		r = part_append_own(to, &letter, 1, &done);
-		to->records_in += !r;
 	}
 	buf_fini(&headers);
 	buf_fini(&copy);

@@ -340,7 +340,6 @@ static int append_share(struct producers *all, struct producer *p, struct be_par
 	for (uint32_t i = l->first[part->number]; i; i = l->next[i - 1])
 		room[cnt++] = l->recs[i - 1];
 	r = part_append(part, PART_RECORDS(room, cnt), &from, NULL, &done, why);
-	part->records_in += !r && from.is_own ? cnt : 0;
 	return r;
 }
 

@@ -257,8 +257,6 @@ static int sync_id(void *ctx, const char *name, struct completion *token)
 
 void txn_part_free(struct transactions *all, struct txn_part *p)
 {
-	if (p->search.part)
-		part_cursor_cancel(&p->search);
 	list_remove(&p->link);
 	if (p->topic)
 		host_topic_unref(all->host, p->topic);

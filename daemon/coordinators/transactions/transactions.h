@@ -7,12 +7,10 @@
  *                      +-- abort, timeout, end of the session: the buffer is discarded
  *
  * A transaction that consists of one batch for one partition is simply appended. Any other
- * transaction is first written in full to __transaction_state as an *intent*, and synced. Then each
- * part is appended, with the intent's number as the producer id of its batch. Recovery uses that
- * number to find the parts that the logs already have, and appends the rest. The intent is removed
- * when all parts are durable.
+ * transaction is first *staged*: written in full to the coordinator's log, followed by a decision.
+ * The commit engine then copies it to its partitions (transactions_copy.c).
  *
- * Kafka producers share the ids, but their transactions are durable (transactions_kafka.h).
+ * Kafka producers share the ids, but stage each batch at once (transactions_kafka.h).
  *
  * The ids are divided into *shards*, like the groups. Until a cluster spreads its coordinators
  * (transactions_switch.c), there is one shard. The leader of a shard's partition of
@@ -33,15 +31,10 @@ struct txn_shards;
 MUST_CHECK int transactions_open(struct host *host, struct txn_shards **ret, char *sentence);
 /* This function and those below accept NULL `shards`. */
 void transactions_free(struct txn_shards *shards);
-/* Call before handling the store's completed requests, because one of them may delete records. */
-void transactions_step(struct txn_shards *shards);
-/* Writes the rest of every large commit's intent, so that the next process completes the commit. */
+/* Stages the rest of every large commit, so that the next process completes the commit. */
 void transactions_seal(struct txn_shards *shards);
 /* As part_events.hurry. */
 void transactions_hurry(struct txn_shards *shards);
-/* On a standalone broker: the first offset that the recovery of an unfinished commit would search
- * in this partition, or INT64_MAX. */
-int64_t transactions_first_needed(const struct txn_shards *shards, const struct be_partition *p);
 /* On a standalone broker: whether a record with this key exists only while its transaction is
  * unfinished. These are staged records and the heads of intents. */
 #define TRANSACTIONS_SLOT_KEY_LEN 10

@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* An intent must fit into one replication message. */
+/* The limit in a cluster, where the replicas must receive a transaction within one timeout. */
 #define SHARED_BYTES_MAX (32U * 1024U * 1024U)
 
 /* The last batch for the partition, or NULL. */
@@ -28,10 +28,10 @@ static struct txn_part *last_for(const struct txn_session *s, const struct be_pa
  */
 static struct txn_part *part_for(struct txn_session *s, struct be_partition *p, uint64_t len)
 {
-	struct txn_head h = { .kind = TXN_RECORDS, .partition = p->number };
 	struct txn_part *part, *last = last_for(s, p);
 
-	if (last && last->value.len < SCALED(TXN_BATCH_BYTES) && len < SCALED(CLIENT_BATCH_MAX / 2))
+	if (last && last->value.len < STAGE_RECORD_LEN + SCALED(TXN_BATCH_BYTES) &&
+	    len < SCALED(CLIENT_BATCH_MAX / 2))
 		return last;
 	part = calloc(1, sizeof(*part));
 	if (!part)
@@ -39,10 +39,8 @@ static struct txn_part *part_for(struct txn_session *s, struct be_partition *p, 
 	part->kind = TXN_RECORDS;
 	part->part = p;
 	part->topic = p->topic;
-	part->end = -1;
 	topic_ref(part->topic);
-	memcpy(h.id, p->topic->id, 16);
-	txn_head_put(&part->value, &h);
+	buf_put_zero(&part->value, STAGE_RECORD_LEN);
 	list_put(&s->parts, &part->link);
 	return part;
 }
@@ -138,7 +136,7 @@ static int check_sequence(struct transactions *all, struct txn_session *s,
 	return r;
 }
 
-/* A commit cannot fail after its intent, so each write must fit in one batch. */
+/* A commit cannot fail after its decision, so each write must fit in one batch. */
 static int check_len(const struct record *recs, const struct iovec *iov, int iov_cnt, uint32_t cnt,
 		     uint64_t *ret, struct be_why *why)
 {
@@ -225,7 +223,6 @@ static struct txn_part *offsets_for(struct txn_session *s, struct be_group *g)
 		return NULL;
 	part->kind = TXN_OFFSETS;
 	part->group = g;
-	part->end = -1;
 	group_ref(g);
 	list_put(&s->parts, &part->link);
 	return part;

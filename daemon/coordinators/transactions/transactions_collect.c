@@ -1,4 +1,4 @@
-/* Removes the staged records of Kafka transactions that have ended, and trims the data log. */
+/* Removes the staged records of transactions that have ended, and trims the data log. */
 #include "daemon/coordinators/transactions/transactions_stage.h"
 
 #include <errno.h>
@@ -9,18 +9,17 @@
 /* The interval between trims of the data log, and between attempts to write tombstones. */
 #define COLLECT_MS 1000
 
-/* Writes tombstones for the stage's last records. */
-static int remove_records(struct txn_stage *st)
+int stage_remove_records(struct txn_stage *st, bool with_decision)
 {
 	uint32_t cnt = MIN(st->cnt, TOMBSTONES_MAX);
-	struct record *recs = calloc(cnt, sizeof(*recs));
-	uint8_t(*keys)[TXN_KEY_MAX] = reallocarray(NULL, cnt, sizeof(*keys));
+	struct record *recs = calloc(cnt + 1, sizeof(*recs));
+	uint8_t(*keys)[TXN_KEY_MAX] = reallocarray(NULL, cnt + 1, sizeof(*keys));
 	int r = recs && keys ? 0 : -ENOMEM;
 
-	for (uint32_t i = 0; !r && i < cnt; i++)
-		recs[i] = stage_keyed(st->all, st->slot, st->cnt - i, NULL, keys[i]);
+	for (uint32_t i = 0; !r && i <= cnt; i++)
+		recs[i] = stage_keyed(st, i < cnt ? st->cnt - i : 0, NULL, keys[i]);
 	if (!r)
-		r = txn_append_home(st->all, recs, cnt, NULL);
+		r = txn_append_home(st->all, recs, cnt + with_decision, NULL);
 	if (!r)
 		st->cnt -= cnt;
 	free(recs);
@@ -108,7 +107,8 @@ int64_t stages_collect(struct transactions *all, int64_t mono_ms)
 		struct txn_stage *st = LIST_ENTRY(pos, struct txn_stage, link);
 
 		written += st->cnt;
-		if (st->cnt && remove_records(st))
+		/* Without its OPEN part alone, an incomplete intent would look complete. */
+		if (st->cnt && stage_remove_records(st, st->is_intent))
 			return mono_ms + COLLECT_MS;
 		if (!st->cnt)
 			stage_free(st);

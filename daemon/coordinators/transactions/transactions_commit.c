@@ -1,19 +1,20 @@
 /*
- * Commits a transaction: validates it, writes its intent, and appends its parts. The commit cannot
- * be undone once the intent is durable.
+ * Commits the transaction of a session: validates its buffer, and stages it. transactions_copy.c
+ * does the rest. The commit cannot be undone once its decision is durable.
+ *
+ * A large commit is staged in slices, so that other clients are served meanwhile. If a write fails
+ * before the decision, the staged records are discarded and the transaction stays open.
  */
-#include "daemon/coordinators/transactions/transactions_impl.h"
+#include "daemon/coordinators/transactions/transactions_stage.h"
 
 #include "lib/base/log.h"
+#include "lib/base/sequence.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-/* How often to check whether committed parts are durable, and how long to wait before forcing a
- * sync. */
-#define POLL_MS 250
-#define SYNC_MS 1000
+#define SLICE_PARTS_MAX (TXN_SLICE_COST / TXN_PART_COST)
 
 /* ---- Validation ---- */
 
@@ -28,8 +29,6 @@ static int prepare_hold(struct transactions *all, const char *name, struct txn_p
 		r = txn_hold_result(p->hold, why);
 	if (r)
 		return r;
-	buf_reset(&p->value);
-	txn_head_put(&p->value, &(struct txn_head){ .kind = TXN_HELD });
 	txn_hold_put(&p->value, p->hold);
 	return buf_err(&p->value);
 }
@@ -51,36 +50,29 @@ static int release_holds(struct txn_session *s, int r)
 static int prepare_part(struct transactions *all, const char *name, struct txn_part *p,
 			struct be_why *why)
 {
-	struct txn_head h = { .kind = TXN_OFFSETS };
-
-	if (p->kind == TXN_OFFSETS && transactions_use_holds(all))
-		return prepare_hold(all, name, p, why);
 	if (p->kind == TXN_OFFSETS) {
-		memcpy(h.id, p->group->id, 16);
 		buf_reset(&p->value);
-		txn_head_put(&p->value, &h);
+		buf_put_zero(&p->value, STAGE_RECORD_LEN);
+		if (transactions_use_holds(all))
+			return prepare_hold(all, name, p, why);
 		p->cnt = 0;
 		return coordinator_check_offsets(all->host->groups, p->group,
 						 (const char *)p->lines.data, p->lines.len,
 						 &p->value, &p->cnt, why);
 	}
-	if (!topic_is_gone(p->topic) && p->topic->is_mirror) {
+	if (topic_is_gone(p->topic)) {
+		snprintf(why->text, sizeof(why->text), "the topic %s was deleted", p->topic->name);
+		return -ESTALE;
+	}
+	if (p->topic->is_mirror) {
 		snprintf(why->text, sizeof(why->text), MIRROR_TEXT);
 		return -EROFS;
 	}
-	if (!topic_is_gone(p->topic) && all->host->cluster) {
-		/* The commit needs an end offset, but a stale one will do. */
-		int r = part_has_ends(p->part) ? 0 : part_open(p->part, why);
-
-		return r ? r : part_check(p->part, why);
-	}
-	if (!topic_is_gone(p->topic))
-		return part_check(p->part, why);
-	snprintf(why->text, sizeof(why->text), "the topic %s was deleted", p->topic->name);
-	return -ESTALE;
+	/* The commit needs an end offset, but a stale one will do. */
+	return (part_has_ends(p->part) ? 0 : part_open(p->part, why)) ?: part_check(p->part, why);
 }
 
-/* The data is written twice, and cannot be rejected once the intent exists. A commit of offsets
+/* The data is written twice, and cannot be rejected after the decision. A commit of offsets
  * alone skips this check and uses the disk reserve, like all internal writes. */
 static int check_room(struct transactions *all, const struct txn_session *s, struct be_why *why)
 {
@@ -116,7 +108,7 @@ int txn_prepare(void *ctx, struct be_transaction *t, struct be_commit *ret, stru
 	}
 	if (only) {
 		r = disk_random(all->host->disk, &c.number, sizeof(c.number));
-		/* The index of each part is added to it, and the sum has to stay in the range. */
+		/* The sender of a staged commit is twice this number. */
 		c.number = (c.number & PRODUCER_ID_INTERNAL_MASK >> 1) | 1;
 	}
 	if (only && only->kind == TXN_RECORDS && only->link.prev == &s->parts &&
@@ -133,97 +125,31 @@ int txn_prepare(void *ctx, struct be_transaction *t, struct be_commit *ret, stru
 	return release_holds(s, r);
 }
 
-/* ---- Appending ---- */
+/* ---- A single batch ---- */
 
-int txn_records(struct cursor *entries, uint32_t cnt, struct record **ret)
+/* One append is atomic without a decision. txn_was_committed() finds it by its label. */
+static int append_directly(const struct txn_part *p, int64_t number)
 {
-	struct record *recs = calloc(cnt, sizeof(*recs));
-	int r = recs ? 0 : -ENOMEM;
-
-	for (uint32_t i = 0; !r && i < cnt; i++)
-		r = txn_record_get(entries, &recs[i]);
-	*ret = recs;
-	return r;
-}
-
-static int append_records(struct txn_part *p, const struct txn_head *h, struct cursor *entries)
-{
-	struct be_partition *part = p->part;
+	const struct part_origin from = {
+		.kind = ORIGIN_LABELED, .sender = number, .sequence = 1, .is_own = true
+	};
 	struct part_appended done;
-	struct record *recs;
-	uint64_t bytes = 0;
-	int r = txn_records(entries, h->cnt, &recs);
-
-	for (uint32_t i = 0; !r && i < h->cnt; i++)
-		bytes += recs[i].value_len == RECORD_NULL ? 0 : recs[i].value_len;
-	if (!r) {
-		const struct part_origin from = { .kind = ORIGIN_PRODUCER,
-						  .sender = h->number,
-						  .sequence = p->idx,
-						  .is_own = true };
-		struct be_why why = { 0 };
-
-		if (p->intent)
-			part_tie_add(&p->intent->tie, part);
-		r = part_append(part, PART_RECORDS(recs, h->cnt), &from, NULL, &done, &why);
-	}
-	free(recs);
-	if (r)
-		return r;
-	part->records_in += h->cnt;
-	part->bytes_in += bytes;
-	p->end = done.offset + h->cnt;
-	return 0;
-}
-
-/* A part whose topic or group was deleted succeeds without an append. */
-int txn_append_part(struct transactions *all, struct txn_part *p)
-{
+	struct be_why why = { 0 };
 	struct cursor entries;
-	struct txn_head h;
-	int r = txn_head_decode(p->value.data, p->value.len, &h, &entries);
+	struct record *recs;
+	int r;
 
-	/* A part is appended once, and only after its intent is durable. */
-	PRE(p->end < 0 && (!p->intent || p->intent->is_durable));
-	if (r)
-		return r;
-	if (p->kind == TXN_RECORDS) {
-		if (p->topic && !p->topic->deleted)
-			return append_records(p, &h, &entries);
-		p->end = 0;
-		return 0;
-	}
-	r = coordinator_put_offsets(
-		all->host->groups, h.id, &entries, h.cnt, p->group ? INT64_MAX : h.from,
-		&(struct part_origin){
-			.kind = ORIGIN_PRODUCER, .sender = h.number, .sequence = p->idx },
-		&p->part);
-	if (r)
-		return r;
-	p->end = p->part ? part_written(p->part) : 0;
-	if (p->group)
-		coordinator_hold_offsets(all->host->groups, p->group, false);
-	return 0;
-}
-
-static bool is_in(const struct batch *b, int64_t number, uint32_t idx)
-{
-	return b && b->head.producer_id == number && b->head.base_sequence == (int32_t)idx;
-}
-
-int txn_search(struct part_cursor *cursor, int64_t number, uint32_t idx, struct part_reading *ret)
-{
-	while (part_cursor_next(cursor, ret) != READ_END)
-		if (ret->err || is_in(ret->batch, number, idx))
-			break;
-	return ret->err;
+	cur_init(&entries, p->value.data + STAGE_RECORD_LEN, p->value.len - STAGE_RECORD_LEN);
+	r = txn_records(&entries, p->cnt, &recs)
+		    ?: part_append(p->part, PART_RECORDS(recs, p->cnt), &from, NULL, &done, &why);
+	free(recs);
+	return r;
 }
 
 int txn_find_batch(struct be_partition *p, int64_t from, int64_t number, uint32_t idx, bool *ret)
 {
 	struct part_cursor cursor;
 	struct part_reading got;
-	int r;
 
 	/* If the log starts past `from`, whatever was appended there has since been deleted. */
 	*ret = part_recovery_start(p) > from;
@@ -231,9 +157,13 @@ int txn_find_batch(struct be_partition *p, int64_t from, int64_t number, uint32_
 		return 0;
 	part_cursor_init(&cursor, CURSOR_PASSES_DAMAGE, NULL);
 	part_cursor_seek(&cursor, p, from, INT64_MAX);
-	r = txn_search(&cursor, number, idx, &got);
-	*ret = !r && got.batch;
-	return r;
+	while (!*ret && part_cursor_next(&cursor, &got) != READ_END) {
+		if (got.err)
+			return got.err;
+		*ret = got.batch && got.batch->head.producer_id == number &&
+		       got.batch->head.base_sequence == (int32_t)idx;
+	}
+	return 0;
 }
 
 bool txn_was_committed(void *ctx, struct be_transaction *t, const struct be_commit *c)
@@ -256,354 +186,237 @@ bool txn_was_committed(void *ctx, struct be_transaction *t, const struct be_comm
 	return found;
 }
 
-/* ---- Intents ---- */
+/* ---- Staging ---- */
 
-static bool is_stable(struct txn_part *p)
+static int64_t cost_of(const struct txn_part *p)
 {
-	if (p->end < 0)
-		return false;
-	return !p->part || (p->topic && p->topic->deleted) || !p->part->log ||
-	       p->end <= p->part->log->synced.next_offset;
+	return (int64_t)p->value.len + TXN_PART_COST;
 }
 
-const struct be_why txn_unknown = { .text = "the replicas did not acknowledge the commit within "
-					    "request.timeout.ms: the outcome is unknown" };
-
-void txn_answer(struct transactions *all, struct txn_intent *i, int err)
+static struct txn_lane *lane_of(struct txn_stage *st, const struct txn_part *p)
 {
-	struct txn_session *s = i->session;
-	struct completion *token = i->token;
-
-	PRE(s->state == TXN_COMMITTING);
-	/* Success is reported only for an intent that survives a crash or a failover. */
-	PRE(err || i->is_durable);
-	i->session = NULL;
-	i->token = NULL;
-	txn_drop(all, s);
-	txn_unref(all->host, &s->be);
-	if (token && all->host->fs)
-		complete(token, err, &txn_unknown);
-	txn_wake(all);
+	return p->group ? stage_lane(st, p->group->id, LANE_OF_GROUP)
+			: stage_lane(st, p->topic->id, p->part->number);
 }
 
-void txn_publish_commit(struct txn_intent *i)
+/* Makes the part's value the next STAGE record, which will get the offset `at`. */
+static int add_part(struct txn_stage *st, struct txn_part *p, int64_t at)
 {
-	if (!i->id)
-		return;
-	PRE(i->is_durable && i->id->commit_cnt);
-	i->id->commit_cnt--;
-	i->id->committed = i->id->done_session;
-	i->id = NULL;
-}
+	struct txn_lane *l = lane_of(st, p);
+	size_t len = p->value.len;
+	struct stage_record rec = { .kind = p->hold ? TXN_HELD : p->kind,
+				    .sequence = st->cnt + 1,
+				    .cnt = p->hold ? 1 : p->cnt,
+				    .len = (uint32_t)(len - STAGE_RECORD_LEN),
+				    .data_at = -1,
+				    .entries = p->value.data + STAGE_RECORD_LEN };
 
-void txn_answer_late(struct transactions *all, struct txn_intent *i)
-{
-	int64_t waited_ms = all->host->mono_us / 1000 - i->since_ms;
-
-	if (!i->id || waited_ms < all->host->options->config.request_timeout_ms)
-		return;
-	if (i->is_durable)
-		txn_publish_commit(i);
-	if (i->session)
-		txn_answer(all, i, i->is_durable ? 0 : -ETIMEDOUT);
-	else if (i->is_durable)
-		txn_wake(all);
-}
-
-void txn_done(struct transactions *all, struct txn_intent *i)
-{
-	const struct txn_session *s = i->session;
-
-	i->done_ms = all->host->mono_us / 1000;
-	i->due_ms = i->done_ms + POLL_MS;
-	LIST_FOREACH(pos, &i->parts) {
-		struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
-
-		/* A committed transaction has no holes. */
-		ASSERT(p->end >= 0);
-		buf_fini(&p->value);
+	if (!l || lane_reserve(l, &rec))
+		return -ENOMEM;
+	memcpy(rec.id, l->id, 16);
+	rec.partition = l->partition;
+	if (p->kind == TXN_RECORDS) {
+		rec.sequence = l->record_cnt & SEQUENCE_MASK;
+		rec.offset = part_next_offset(p->part);
+		rec.hash = hash_xxh3(rec.entries, rec.len);
 	}
-	txn_publish_commit(i);
-	if (!s) {
-		txn_wake(all);
-		return;
-	}
-	txn_answer(all, i, 0);
-}
-
-static void on_intent_synced(struct completion *token, int err, const struct be_why *why)
-{
-	struct txn_intent *i = CONTAINER_OF(token, struct txn_intent, synced);
-
-	txn_finish(i->all, i);
-}
-
-/* Returns the intent's parts to the session, which leaves the transaction open and unchanged. */
-static int restore_parts(struct transactions *all, struct txn_intent *i, int r)
-{
-	struct txn_session *s = i->session;
-
-	LIST_FOREACH_SAFE(pos, tmp, &i->parts) {
-		LIST_ENTRY(pos, struct txn_part, link)->is_removed = false;
-		LIST_ENTRY(pos, struct txn_part, link)->intent = NULL;
-		list_remove(pos);
-		list_put(&s->parts, pos);
-	}
-	txn_intent_free(all, i);
-	return r;
-}
-
-static struct txn_intent *intent_new(struct transactions *all, struct txn_session *s,
-				     const struct be_commit *c, struct completion *token)
-{
-	struct txn_intent *i = calloc(1, sizeof(*i));
-
-	if (!i)
-		return NULL;
-	list_init(&i->link);
-	list_init(&i->parts);
-	list_init(&i->delayed);
-	i->slot = txn_free_slot(all);
-	if (txn_take_slot(all, TXN_KEY_PART, i->slot)) {
-		free(i);
-		return NULL;
-	}
-	snprintf(i->name, sizeof(i->name), "%.*s", TOPIC_NAME_MAX, s->id->be.name);
-	i->number = c->number;
-	i->all = all;
-	i->synced.done = on_intent_synced;
-	i->token = token;
-	i->due_ms = INT64_MAX;
-	i->id = s->id;
-	i->session = s;
-	i->since_ms = all->host->mono_us / 1000;
-	s->be.refs++;
-	LIST_FOREACH_SAFE(pos, tmp, &s->parts) {
-		list_remove(pos);
-		list_put(&i->parts, pos);
-		i->part_cnt++;
-	}
-	i->next = i->parts.next;
-	i->step = txn_is_large(i) ? SLICE_WRITE : SLICE_NONE;
-	return i;
-}
-
-static int begin_intent(struct transactions *all, struct txn_session *s, const struct be_commit *c,
-			struct completion *token)
-{
-	struct txn_intent *i = intent_new(all, s, c, token);
-	struct be_partition *home;
-	int r = i ? txn_write_intent(all, i) : -ENOMEM;
-
-	if (r)
-		return i ? restore_parts(all, i, r) : r;
-	r = txn_home(all, &home);
-	if (i->step == SLICE_WRITE) {
-		txn_delay(i);
-		r = -EINPROGRESS;
-	} else if (!r && all->host->cluster) {
-		i->end = part_written(home);
-		i->due_ms = 0;
-		r = -EINPROGRESS;
-	} else if (!r) {
-		r = store_fsync(all->host->store, home->log, all->host->now_ms,
-				completion_id(&i->synced));
-	}
-	if (r && r != -EINPROGRESS) {
-		if (txn_remove_all(all, i))
-			LOG_AT(LOG_WARN, s->be.name, r,
-			       "cannot roll back the failed commit; the transaction will be "
-			       "committed at the next startup");
-		return restore_parts(all, i, r);
-	}
-	list_put(&all->intents, &i->link);
-	/* Its logs must keep their starts while the intent is synced. */
-	if (r && !all->host->cluster)
-		txn_delay(i);
-	if (i->step == SLICE_NONE) {
-		s->id->done_session = s->be.session;
-		s->id->done_turn = s->be.turn;
-	}
-	s->state = TXN_COMMITTING;
-	list_remove(&s->link);
-	timer_cancel(&s->timeout);
-	s->id->commit_cnt++;
-	LIST_FOREACH(pos, &i->parts) {
-		struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
-
-		p->intent = i;
-		if (p->hold)
-			p->hold->is_recorded = true;
-		else if (p->group)
-			coordinator_hold_offsets(all->host->groups, p->group, true);
-	}
-	if (!r)
-		txn_finish(all, i);
-	return -EINPROGRESS;
-}
-
-static int set_heads(struct transactions *all, struct txn_session *s, const struct be_commit *c)
-{
-	uint32_t idx = 0;
-
-	LIST_FOREACH(pos, &s->parts) {
-		struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
-		struct txn_head h;
-		struct cursor cur;
-		int r = 0;
-
-		p->idx = ++idx;
-		/* Rewrite the head, now that the count is final. */
-		h = (struct txn_head){ .kind = p->kind, .number = c->number, .cnt = p->cnt };
-		if (p->kind == TXN_RECORDS) {
-			memcpy(h.id, p->topic->id, 16);
-			h.partition = p->part->number;
-			h.from = p->from = part_next_offset(p->part);
-		} else if (p->hold) {
-			h = (struct txn_head){ .kind = TXN_HELD, .number = c->number, .cnt = 1 };
-			memcpy(h.id, p->group->id, 16);
-		} else {
-			memcpy(h.id, p->group->id, 16);
-			r = coordinator_offsets_end(all->host->groups, p->group, &h.from);
-		}
-		if (r)
-			return r;
-		txn_head_set(&p->value, &h);
-		ASSERT(!txn_head_decode(p->value.data, p->value.len, &h, &cur));
-	}
+	p->value.len = 0;
+	stage_record_put(&p->value, &rec);
+	ASSERT(p->value.len == STAGE_RECORD_LEN);
+	p->value.len = len;
+	lane_put(l, &rec, at);
+	if (p->hold)
+		lane_put_hold(l, p->hold);
+	p->hold = NULL;
+	st->cnt++;
 	return 0;
 }
 
-static int fail_commit(struct txn_session *s, int err, struct be_why *why)
+/* The id's record shows which transaction of the session this is. */
+static int decide(struct txn_stage *st)
+{
+	uint64_t session = st->id->done_session, turn = st->id->done_turn;
+	int r;
+
+	st->id->done_session = st->session->be.session;
+	st->id->done_turn = st->session->be.turn;
+	r = stage_decide(st, NULL);
+	if (r) {
+		st->id->done_session = session;
+		st->id->done_turn = turn;
+	}
+	return r;
+}
+
+static int write_slice(struct txn_stage *st)
+{
+	const struct list *end = &st->session->parts;
+	uint8_t keys[SLICE_PARTS_MAX][TXN_KEY_MAX];
+	struct record recs[SLICE_PARTS_MAX];
+	struct be_partition *home;
+	int64_t at = 0;
+	uint32_t cnt = 0;
+	int r = txn_home(st->all, &home);
+
+	PRE(st->commit.state == COMMIT_OPEN);
+	for (int64_t cost = 0; !r && st->next_part != end && cost < TXN_SLICE_COST; cnt++) {
+		struct txn_part *p = LIST_ENTRY(st->next_part, struct txn_part, link);
+
+		r = add_part(st, p, part_written(home) + cnt);
+		recs[cnt] = stage_keyed(st, st->cnt, &p->value, keys[cnt]);
+		cost += cost_of(p);
+		st->next_part = st->next_part->next;
+	}
+	if (!r)
+		r = txn_append_home(st->all, recs, cnt, &at);
+	ERGO(!r, at + cnt == part_written(home));
+	return r || st->next_part != end ? r : decide(st);
+}
+
+/* Leaves the transaction open and unchanged. Returns err. */
+static int explain_failure(struct txn_session *s, int err, struct be_why *why)
 {
 	snprintf(why->text, sizeof(why->text), "the transaction cannot be committed: %s",
 		 log_errno_name(err));
 	return release_holds(s, err);
 }
 
+static void reopen(struct txn_stage *st)
+{
+	struct txn_session *s = st->session;
+
+	PRE(st->commit.state == COMMIT_OPEN && s->state == TXN_COMMITTING);
+	st->id->commit_cnt--;
+	st->session = NULL;
+	stage_discard(st);
+	s->state = TXN_OPEN;
+	if (s->id)
+		txn_put_open(s);
+	else
+		txn_drop(st->all, s);
+}
+
+/* Takes the stage's reference to the session. */
+static void respond(struct txn_stage *st, struct txn_session *s, int err, const struct be_why *why)
+{
+	struct transactions *all = st->all;
+
+	txn_unref(all->host, &s->be);
+	if (all->host->fs)
+		complete(st->token, err, why);
+	txn_wake(all);
+}
+
+void stage_write_slice(struct txn_stage *st)
+{
+	struct txn_session *s = st->session;
+	struct be_why why = { 0 };
+	int r = write_slice(st);
+
+	if (!r)
+		return;
+	reopen(st);
+	respond(st, s, explain_failure(s, r, &why), &why);
+}
+
+void stage_answer(struct txn_stage *st, int err, const struct be_why *why)
+{
+	struct txn_session *s = st->session;
+
+	if (!s)
+		return;
+	/* Success is reported only for a decision that survives a crash or a failover. */
+	PRE(s->state == TXN_COMMITTING && (err || st->commit.state >= COMMIT_APPENDING));
+	st->session = NULL;
+	txn_drop(st->all, s);
+	respond(st, s, err, why);
+}
+
+/* The offsets were checked for the members of this moment, so they must not change hands now. */
+static int reserve_offsets(struct txn_stage *st, struct txn_part *p)
+{
+	struct txn_lane *l = lane_of(st, p);
+
+	if (!l)
+		return -ENOMEM;
+	l->delays_readers = !p->hold && l->group;
+	if (l->delays_readers)
+		coordinator_hold_offsets(st->all->host->groups, l->group, true);
+	if (p->hold)
+		p->hold->is_recorded = true;
+	return 0;
+}
+
+static int begin_stage(struct transactions *all, struct txn_session *s, int64_t number,
+		       struct completion *token)
+{
+	struct txn_stage *st = stage_new(all, txn_free_slot(all), false);
+	int64_t cost = 0;
+	int r = 0;
+
+	if (!st)
+		return -ENOMEM;
+	stage_set_of_session(st);
+	stage_set_id(st, s->id);
+	stage_begin_commit(st, s->id->be.name);
+	st->sender = 2 * number;
+	st->session = s;
+	st->token = token;
+	st->next_part = s->parts.next;
+	s->state = TXN_COMMITTING;
+	list_remove(&s->link);
+	timer_cancel(&s->timeout);
+	LIST_FOREACH(pos, &s->parts) {
+		struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
+
+		cost += cost_of(p);
+		if (!r && p->group)
+			r = reserve_offsets(st, p);
+	}
+	st->is_large = cost > TXN_SLICE_COST;
+	if (!r && !st->is_large)
+		r = write_slice(st);
+	if (r) {
+		reopen(st);
+		return r;
+	}
+	s->be.refs++;
+	if (st->is_large)
+		host_wake(all->host);
+	return -EINPROGRESS;
+}
+
 int txn_commit(void *ctx, struct be_transaction *t, const struct be_commit *c,
 	       struct completion *token, struct be_why *why)
 {
 	struct transactions *all = txn_shard_of(t);
-	struct txn_session *s = CONTAINER_OF(t, struct txn_session, be);
-	int r;
+	struct txn_session *s = txn_session_of(t);
+	int r = 0;
 
 	PRE(s->state == TXN_OPEN && s->id);
-	r = c->number ? set_heads(all, s, c) : 0;
-	if (!r && c->number && !c->topic)
-		r = begin_intent(all, s, c, token);
-	else if (!r && c->number)
-		r = txn_append_part(all, LIST_ENTRY(s->parts.next, struct txn_part, link));
-	if (!r) {
-		s->state = TXN_COMMITTING;
-		s->id->committed = t->session;
-		txn_drop(all, s);
-		return 0;
-	}
-	return r == -EINPROGRESS ? r : fail_commit(s, r, why);
+	if (c->topic)
+		r = append_directly(LIST_ENTRY(s->parts.next, struct txn_part, link), c->number);
+	else if (c->number)
+		r = begin_stage(all, s, c->number, token);
+	if (r)
+		return r == -EINPROGRESS ? r : explain_failure(s, r, why);
+	s->state = TXN_COMMITTING;
+	s->id->committed = t->session;
+	txn_drop(all, s);
+	return 0;
 }
 
-void txn_reopen(struct txn_intent *i, int err)
+void transactions_seal(struct txn_shards *shards)
 {
-	struct transactions *all = i->all;
-	struct completion *token = i->token;
-	struct txn_session *s = i->session;
-	struct be_why why = { 0 };
+	struct transactions *all;
 
-	PRE(i->step == SLICE_WRITE && s->state == TXN_COMMITTING);
-	txn_remove_unsealed(i);
-	LIST_FOREACH(pos, &i->parts) {
-		struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
+	EACH_SHARD(all, shards)
+	{
+		LIST_FOREACH_SAFE(pos, tmp, &all->kafka.commits) {
+			struct txn_stage *st = LIST_ENTRY(pos, struct txn_stage, link);
 
-		if (p->group && !p->hold)
-			coordinator_hold_offsets(all->host->groups, p->group, false);
-	}
-	i->id->commit_cnt--;
-	s->be.refs++;
-	s->state = TXN_OPEN;
-	err = fail_commit(s, restore_parts(all, i, err), &why);
-	if (s->id)
-		txn_put_open(s);
-	else
-		txn_drop(all, s);
-	txn_unref(all->host, &s->be);
-	if (token && all->host->fs)
-		complete(token, err, &why);
-	txn_wake(all);
-}
-
-/* ---- Removing finished intents ---- */
-
-int64_t transactions_first_needed(const struct txn_shards *shards, const struct be_partition *p)
-{
-	int64_t first = INT64_MAX;
-
-	LIST_FOREACH(i, &shards->v[0]->intents) {
-		LIST_FOREACH(pos, &LIST_ENTRY(i, struct txn_intent, link)->parts) {
-			const struct txn_part *part = LIST_ENTRY(pos, struct txn_part, link);
-			struct txn_head h;
-			struct cursor c;
-
-			if (part->part == p &&
-			    !txn_head_decode(part->value.data, part->value.len, &h, &c))
-				first = MIN(first, h.from);
+			while (st->session && st->commit.state == COMMIT_OPEN)
+				stage_write_slice(st);
 		}
-	}
-	return first;
-}
-
-void txn_remove_stable(struct transactions *all)
-{
-	if (list_is_empty(&all->intents) || !store_is_raising(all->host->store))
-		return;
-	LIST_FOREACH_SAFE(pos, tmp, &all->intents) {
-		struct txn_intent *i = LIST_ENTRY(pos, struct txn_intent, link);
-
-		if (!txn_remove_parts(all, i, is_stable) && i->done_ms)
-			txn_intent_free(all, i);
-	}
-}
-
-/* Forces a sync of the parts, because nothing else may sync their logs for a long time. */
-static void sync_parts(struct transactions *all, struct txn_intent *i)
-{
-	LIST_FOREACH(pos, &i->parts) {
-		struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
-		int r = is_stable(p) ? 0
-				     : store_fsync(all->host->store, p->part->log,
-						   all->host->now_ms, completion_id(&all->synced));
-
-		if (r && r != -EINPROGRESS)
-			LOG_AT(LOG_WARN, "transactions", r,
-			       "cannot sync committed transactions yet");
-	}
-}
-
-static bool all_stable(const struct txn_intent *i)
-{
-	LIST_FOREACH(pos, &i->parts)
-		if (!is_stable(LIST_ENTRY(pos, struct txn_part, link)))
-			return false;
-	return true;
-}
-
-void txn_remove_done(struct transactions *all, int64_t mono_ms)
-{
-	LIST_FOREACH_SAFE(pos, tmp, &all->intents) {
-		struct txn_intent *i = LIST_ENTRY(pos, struct txn_intent, link);
-
-		if (!timers_is_due(&all->host->timers, i->due_ms))
-			continue;
-		if (!i->done_ms) {
-			txn_finish(all, i);
-			continue;
-		}
-		if (all_stable(i) && !txn_remove_parts(all, i, is_stable)) {
-			txn_intent_free(all, i);
-			continue;
-		}
-		if (mono_ms - i->done_ms >= SYNC_MS)
-			sync_parts(all, i);
-		i->due_ms = mono_ms + POLL_MS;
 	}
 }

@@ -2,10 +2,11 @@
  * Commits a staged transaction: writes the decision, and lets the commit engine copy the staged
  * batches to their partitions.
  *
- * A chunk is one compressed batch or a run of plain ones. It has the producer's own sequence
- * numbers and the transaction's sender, and becomes exactly one batch of the partition. The chunks
- * depend only on the staged records, and not on the topic's settings, so every coordinator forms
- * the same ones. transactions_verify.c handles staged batches that cannot be read.
+ * A chunk is one batch of a session, one compressed batch, or a run of plain ones. It has the
+ * producer's own sequence numbers and the transaction's sender, and becomes exactly one batch of
+ * the partition. The chunks depend only on the staged records, and not on the topic's settings, so
+ * every coordinator forms the same ones. transactions_verify.c handles staged batches that cannot
+ * be read.
  */
 #include "daemon/coordinators/transactions/transactions_stage.h"
 
@@ -35,10 +36,9 @@ static int64_t now_of(const struct txn_stage *st)
 
 /* ---- The decision ---- */
 
-static void begin_commit(struct txn_stage *st, const struct stage_head *h)
+void stage_begin_commit(struct txn_stage *st, const char *name)
 {
-	memcpy(st->name, h->name, sizeof(st->name));
-	st->sender = h->sender;
+	snprintf(st->name, sizeof(st->name), "%.*s", TOPIC_NAME_MAX, name);
 	st->since_ms = now_of(st);
 	if (st->id)
 		st->id->commit_cnt++;
@@ -64,30 +64,40 @@ static int put_groups(const struct txn_stage *st, struct buf *out)
 	return buf_err(out);
 }
 
-int stage_commit(struct transactions *all, struct txn_id *id, bool ends_epoch)
+int stage_decide(struct txn_stage *st, const struct txn_status *s)
 {
-	struct txn_stage *st = id->producer->stage;
-	struct txn_status s = txn_ended_status(id, PHASE_COMMITTED, ends_epoch);
-	struct stage_head h = { .sender = s.sender, .cnt = st->cnt };
+	struct stage_head h = { .sender = st->sender, .cnt = st->cnt };
 	struct be_partition *home;
 	uint8_t key[TXN_KEY_MAX];
 	struct buf value = { 0 };
 	struct record head;
-	int r = txn_home(all, &home);
+	int r = txn_home(st->all, &home);
 
-	snprintf(h.name, sizeof(h.name), "%.*s", TOPIC_NAME_MAX, id->be.name);
+	snprintf(h.name, sizeof(h.name), "%.*s", TOPIC_NAME_MAX, st->id->be.name);
 	stage_head_put(&value, &h);
 	if (!r)
 		r = put_groups(st, &value);
-	head = stage_keyed(all, st->slot, 0, &value, key);
+	head = stage_keyed(st, 0, &value, key);
 	if (!r)
-		r = txn_set_status(all, id, &s, &head);
+		r = s ? txn_set_status(st->all, st->id, s, &head)
+		      : txn_write_id_with(st->all, st->id, &head);
 	buf_fini(&value);
-	if (r)
-		return r;
-	begin_commit(st, &h);
-	commit_decide(&st->commit, home, part_written(home));
-	return 0;
+	if (!r)
+		commit_decide(&st->commit, home, part_written(home));
+	return r;
+}
+
+int stage_commit(struct transactions *all, struct txn_id *id, bool ends_epoch)
+{
+	struct txn_stage *st = id->producer->stage;
+	struct txn_status s = txn_ended_status(id, PHASE_COMMITTED, ends_epoch);
+	int r;
+
+	st->sender = s.sender;
+	r = stage_decide(st, &s);
+	if (!r)
+		stage_begin_commit(st, id->be.name);
+	return r;
 }
 
 int transactions_await_commit(struct transactions *all, const char *name, struct completion *token)
@@ -107,29 +117,54 @@ int transactions_await_commit(struct transactions *all, const char *name, struct
 
 static void report_failure(struct txn_stage *st, const char *what, int err)
 {
-	if (!st->is_late && !st->is_stopped)
-		LOG_AT(LOG_WARN, st->name, err, "committed, but not fully written to %s; retrying",
-		       what);
-	st->is_late |= !st->is_stopped;
+	if (st->err || st->is_stopped)
+		return;
+	st->err = err;
+	LOG_AT(LOG_WARN, st->name, err, "committed, but not fully written to %s; retrying", what);
 }
 
-/* They are committed as soon as the decision is durable, and stay announced as pending until the
- * records are visible. */
+/* Sets *ret_log if it has the offsets of a resumed session. They must not be committed again, even
+ * if a user has deleted them since. */
+static int find_offsets(const struct txn_lane *l, struct be_partition **ret_log)
+{
+	const struct txn_stage *st = l->stage;
+	struct be_partition *log = NULL;
+	bool is_stored = false, was = part_may_block(st->all->host->parts, true);
+	int r = coordinator_offsets_log(st->all->host->groups, l->id, &log);
+
+	if (!r && log)
+		r = txn_find_batch(log, MAX(l->from, part_view(log)->start), st->sender,
+				   l->sequence, &is_stored);
+	part_may_block(st->all->host->parts, was);
+	*ret_log = is_stored ? log : NULL;
+	return r;
+}
+
+/* A Kafka producer's offsets stay announced as pending until the records are visible. */
 static int put_offsets(struct txn_lane *l)
 {
-	struct be_partition *log;
+	struct txn_stage *st = l->stage;
+	const struct part_origin label = { .kind = ORIGIN_PRODUCER,
+					   .sender = st->sender,
+					   .sequence = l->sequence };
+	struct be_partition *log = NULL;
 	struct cursor entries;
 	int r;
 
 	if (l->is_put || !l->offsets.cnt)
 		return 0;
 	cur_init(&entries, l->offsets.entries.data, l->offsets.entries.len);
-	r = coordinator_put_offsets(l->stage->all->host->groups, l->id, &entries, l->offsets.cnt,
-				    l->from, NULL, &log);
-	if (!r && log)
-		commit_include(&l->stage->commit, &l->target, log, part_written(log));
-	l->is_put = !r;
-	return r;
+	r = st->is_of_session && st->is_resumed ? find_offsets(l, &log) : 0;
+	if (!r && !log)
+		r = coordinator_put_offsets(st->all->host->groups, l->id, &entries, l->offsets.cnt,
+					    l->from, st->is_of_session ? &label : NULL, &log);
+	if (r)
+		return r;
+	if (log)
+		commit_include(&st->commit, &l->target, log, part_written(log));
+	l->is_put = true;
+	lane_release_readers(l);
+	return 0;
 }
 
 /* Returns whether the offsets of all groups are committed. */
@@ -147,15 +182,44 @@ static bool put_all_offsets(struct txn_stage *st)
 	return is_done;
 }
 
-/* Held offsets are committed once the records are visible, and one at a time for each group.
- * Returns whether all are committed. */
+static bool is_lane_unfinished(const struct txn_lane *l)
+{
+	return l->target.stored_cnt < l->target.cnt ||
+	       (!list_is_empty(&l->holds) &&
+		LIST_ENTRY(l->holds.prev, struct txn_hold, of_owner)->state != TXN_HOLD_OVER);
+}
+
+/* A session's commit can be acknowledged before it is complete (answer_late()). The commits that
+ * begin afterwards must not overtake it. */
+static bool would_overtake(const struct txn_lane *l)
+{
+	const struct txn_stage *st = l->stage;
+
+	if (!st->is_of_session || st->commit.flags & COMMIT_ATOMIC)
+		return false;
+	for (const struct list *pos = st->link.prev; pos != &st->all->kafka.commits;
+	     pos = pos->prev) {
+		const struct txn_stage *before = LIST_ENTRY(pos, struct txn_stage, link);
+		const struct txn_lane *other;
+
+		if (!before->is_of_session || before->session || before->is_stopped)
+			continue;
+		other = stage_find_lane(before, l->id, l->partition);
+		if (other && is_lane_unfinished(other))
+			return true;
+	}
+	return false;
+}
+
+/* Commits the held offsets, one at a time for each group. Returns whether all are committed. */
 static bool commit_holds(const struct txn_stage *st)
 {
 	bool is_done = true;
 
 	for (uint32_t i = 0; i < st->lane_cnt; i++) {
 		LIST_FOREACH(pos, &st->lanes[i]->holds) {
-			if (txn_hold_commit(st->all, LIST_ENTRY(pos, struct txn_hold, of_owner)))
+			if (!would_overtake(st->lanes[i]) &&
+			    txn_hold_commit(st->all, LIST_ENTRY(pos, struct txn_hold, of_owner)))
 				continue;
 			is_done = false;
 			break;
@@ -175,7 +239,7 @@ static uint32_t chunk_cnt(const struct txn_lane *l, uint32_t first)
 	for (; first + cnt < l->cnt && cnt < CHUNK_BATCHES_MAX; cnt++) {
 		const struct staged_batch *sb = &l->batches[first + cnt];
 
-		if (sb->is_compressed || sb[-1].is_compressed)
+		if (sb->is_compressed || sb[-1].is_compressed || l->stage->is_of_session)
 			break;
 		len += sb->len;
 		/* Sequence numbers are skipped only if corruption has destroyed a STAGE record. */
@@ -195,6 +259,8 @@ static bool may_send(const struct commit_target *t)
 
 	if (l->stage->is_stopped || part_cursor_is_waiting(&l->stage->cursor))
 		return false;
+	if (l->stage->is_of_session)
+		return !t->sent_cnt && !would_overtake(l);
 	return !t->sent_cnt ||
 	       (!l->stage->skips && t->sent_len + sb->plain_len <=
 					    (sb->is_compressed ? WINDOW_BYTES : TXN_BATCH_BYTES));
@@ -213,10 +279,14 @@ static uint32_t recognize(struct commit_target *t, enum part_result result,
 			l->chunk_end += chunk_cnt(l, l->chunk_end);
 		return l->chunk_end;
 	}
-	while (h && h->producer_id == l->stage->sender && cnt < l->cnt &&
-	       sequence_diff(l->batches[cnt].sequence, (uint32_t)h->base_sequence) <
-		       (int32_t)h->cnt)
-		cnt++;
+	if (h && l->stage->is_intent) {
+		while (cnt < l->cnt && l->batches[cnt].sequence <= intent_part_of(l->stage, h))
+			cnt++;
+	} else if (h && h->producer_id == l->stage->sender) {
+		while (cnt < l->cnt && sequence_diff(l->batches[cnt].sequence,
+						     (uint32_t)h->base_sequence) < (int32_t)h->cnt)
+			cnt++;
+	}
 	return cnt;
 }
 
@@ -239,7 +309,7 @@ static int read_entries(struct txn_lane *l, uint32_t first, int64_t *budget, str
 		if (r)
 			return r == -EIO && st->skips && st->chunk_cnt ? 0 : r;
 		buf_put(&st->chunk, entries.text, entries.len);
-		*budget -= COMMIT_READ_COST + (int64_t)sb->plain_len;
+		*budget -= (st->is_of_session ? TXN_PART_COST : COMMIT_READ_COST) + sb->plain_len;
 	}
 	return buf_err(&st->chunk);
 }
@@ -254,6 +324,10 @@ static int decode_chunk(struct txn_stage *st, struct commit_chunk *ret)
 	ret->from = (struct part_origin){ .kind = ORIGIN_COMMIT,
 					  .sender = st->sender,
 					  .sequence = first->sequence };
+	if (st->is_intent) {
+		ret->from.sender += first->sequence;
+		ret->from.sequence = 0;
+	}
 	for (uint32_t i = 0; i < st->chunk_cnt; i++) {
 		ret->what.cnt += first[i].cnt;
 		ret->len += first[i].plain_len;
@@ -359,11 +433,26 @@ static bool is_verified(struct txn_stage *st, int64_t budget)
 /* Removes the decision. The batches that remain belong to no transaction. */
 static void retire(struct txn_stage *st)
 {
-	uint8_t key[TXN_KEY_MAX];
-	struct record head = stage_keyed(st->all, st->slot, 0, NULL, key);
+	struct txn_id *id = st->is_intent ? txn_find(st->all, st->name) : NULL;
 
-	if (commit_is_durable(&st->commit) && !txn_append_home(st->all, &head, 1, NULL))
+	/* The head of an intent may be the only record of the id's last outcome. */
+	if (commit_is_durable(&st->commit) && !(id && txn_write_id(st->all, id, false)) &&
+	    !stage_remove_records(st, true))
 		stage_discard(st);
+}
+
+/* Shows the commit in the state of its id, which may then begin another session or transaction. */
+static void publish(struct txn_stage *st)
+{
+	if (!st->id)
+		return;
+	PRE(st->commit.state >= COMMIT_APPENDING && st->id->commit_cnt);
+	st->id->commit_cnt--;
+	if (st->is_of_session && !st->is_resumed)
+		st->id->committed = st->id->done_session;
+	st->id = NULL;
+	stage_answer(st, 0, NULL);
+	txn_wake(st->all);
 }
 
 static void finish(struct txn_stage *st)
@@ -371,57 +460,130 @@ static void finish(struct txn_stage *st)
 	for (uint32_t i = 0; i < st->lane_cnt; i++)
 		coordinator_settle_offsets(st->all->host->groups, &st->lanes[i]->offsets);
 	stage_free_chunk(st);
-	if (st->id) {
-		ASSERT(st->id->commit_cnt);
-		st->id->commit_cnt--;
-	}
-	st->id = NULL;
 	list_remove(&st->link);
 	list_put(&st->all->kafka.copied, &st->link);
+	publish(st);
 	stage_wake(st, 0);
-	txn_wake(st->all);
 	retire(st);
 }
 
-/* After a restart, one producer can have several commits to repeat. They keep their order. */
+/* A session's commit that has waited for request.timeout.ms succeeds if its decision is durable.
+ * Otherwise the outcome is unknown, and a new session of the id waits until it is known. A single
+ * broker's disk has no deadline, so there only a failed append leads to this. */
+static void answer_late(struct txn_stage *st)
+{
+	static const struct be_why unknown = { .text = "the replicas did not acknowledge the "
+						       "commit within request.timeout.ms: the "
+						       "outcome is unknown" };
+
+	if (st->commit.flags & COMMIT_ATOMIC && !st->err)
+		return;
+	if (st->commit.state >= COMMIT_APPENDING)
+		publish(st);
+	else if (st->commit.state == COMMIT_DECIDING)
+		stage_answer(st, -ETIMEDOUT, &unknown);
+}
+
+/* After a restart, one Kafka producer can have several commits to repeat. They keep their order. */
 static bool is_next(const struct txn_stage *st)
 {
 	for (const struct list *pos = st->link.prev;
-	     st->is_resumed && pos != &st->all->kafka.commits; pos = pos->prev)
+	     st->is_resumed && !st->is_of_session && pos != &st->all->kafka.commits;
+	     pos = pos->prev)
 		if (!strcmp(LIST_ENTRY(pos, struct txn_stage, link)->name, st->name))
 			return false;
 	return true;
 }
 
+/* A quarantine holds up the whole commit if that is atomic. */
+static bool is_quarantined(const struct txn_stage *st)
+{
+	for (uint32_t i = 0; st->is_resumed && st->commit.flags & COMMIT_ATOMIC && i < st->lane_cnt;
+	     i++) {
+		const struct txn_lane *l = st->lanes[i];
+
+		if ((l->group && quarantine_has(OF_GROUPS, l->group->name)) ||
+		    (l->part && part_is_quarantined(l->part, &(struct be_why){ 0 })))
+			return true;
+	}
+	return txn_is_quarantined(st->name);
+}
+
+/* Large commits share one slice per millisecond, which goes to the oldest one that needs it. */
+static bool take_slice(struct txn_stage *st)
+{
+	if (!timers_is_due(&st->all->host->timers, st->all->slice_ms))
+		return false;
+	st->all->slice_ms = now_of(st) + 1;
+	timers_wake_at(&st->all->host->timers, st->all->slice_ms);
+	return true;
+}
+
+/* Returns 0 if the commit has to wait for its turn. */
+static int64_t take_budget(struct txn_stage *st)
+{
+	if (!(st->commit.flags & COMMIT_ATOMIC))
+		return st->is_of_session ? TXN_SLICE_COST : STAGE_SLICE_BYTES;
+	if (!st->is_large || st->err || st->commit.state > COMMIT_APPENDING)
+		return COMMIT_UNLIMITED;
+	return take_slice(st) ? TXN_SLICE_COST : 0;
+}
+
 /* Does one slice of the commit. Returns whether its records and offsets are visible. */
 static bool copy(struct txn_stage *st)
 {
+	int64_t budget = commit_is_decided(&st->commit) && is_next(st) ? take_budget(st) : 0;
 	struct commit_failure failure;
 	enum commit_result result;
-	bool has_offsets;
+	bool is_done;
 
-	if (!commit_is_decided(&st->commit) || !is_next(st) || !is_verified(st, STAGE_SLICE_BYTES))
+	if (!budget || !is_verified(st, budget))
 		return false;
-	has_offsets = put_all_offsets(st);
-	result = commit_append(&st->commit, STAGE_SLICE_BYTES, &failure);
+	is_done = st->commit.flags & COMMIT_ATOMIC || put_all_offsets(st);
+	result = commit_append(&st->commit, budget, &failure);
 	if (result == COMMIT_FAILED)
 		report_failure(st, failure.target->part->topic->name, failure.err);
-	return result == COMMIT_DONE && has_offsets && commit_holds(st);
+	/* Offsets cannot be hidden, so they follow the last batch before any reader runs. */
+	if (st->commit.flags & COMMIT_ATOMIC && st->commit.state >= COMMIT_APPENDED) {
+		is_done = put_all_offsets(st);
+		result = commit_append(&st->commit, budget, &failure);
+	}
+	is_done &= result == COMMIT_DONE;
+	/* The hold of a Kafka producer also stands for its pending records. */
+	return (is_done || st->is_of_session) && commit_holds(st) && is_done;
 }
 
 static void advance(struct txn_stage *st)
 {
 	WORK_ON(OF_TRANSACTIONS, st->name);
 	struct host *host = st->all->host;
+	int64_t waited_ms = now_of(st) - st->since_ms;
 
-	if (txn_is_quarantined(st->name))
+	if (is_quarantined(st))
 		return;
-	if (now_of(st) - st->since_ms >= host->options->config.request_timeout_ms / 2)
-		stage_wake(st, 0);
-	if (copy(st))
+	if (st->commit.state == COMMIT_OPEN) {
+		if (take_slice(st))
+			stage_write_slice(st);
+		return;
+	}
+	if (copy(st)) {
 		finish(st);
-	else
-		timers_wake_at(&host->timers, now_of(st) + FALLBACK_MS);
+		return;
+	}
+	timers_wake_at(&host->timers, now_of(st) + FALLBACK_MS);
+	if (waited_ms >= host->options->config.request_timeout_ms / 2)
+		stage_wake(st, 0);
+	if (waited_ms >= host->options->config.request_timeout_ms && st->is_of_session)
+		answer_late(st);
+}
+
+/* The response can resume other requests, so the next round sends it. */
+void transactions_hurry(struct txn_shards *shards)
+{
+	struct commit *c = commit_engine_hurry(&shards->engine);
+
+	if (c && c->state == COMMIT_APPENDED)
+		put_all_offsets(CONTAINER_OF(c, struct txn_stage, commit));
 }
 
 /* A transaction whose decision may be lost was committed if any partition has a batch of it. */
@@ -475,11 +637,12 @@ void stages_copy(struct transactions *all)
 int stage_resume(struct txn_stage *st, const struct stage_head *h)
 {
 	WORK_ON(OF_TRANSACTIONS, h->name);
+	bool is_atomic = st->commit.flags & COMMIT_ATOMIC;
 	struct cursor groups = h->groups;
 	int r = 0;
 
-	begin_commit(st, h);
-	st->is_resumed = true;
+	st->sender = h->sender;
+	stage_begin_commit(st, h->name);
 	commit_resume(&st->commit);
 	/* No offset may be reported or committed before these are. */
 	while (!r && cur_left(&groups)) {
@@ -488,9 +651,14 @@ int stage_resume(struct txn_stage *st, const struct stage_head *h)
 		if (!l)
 			return -ENOMEM;
 		l->from = (int64_t)cur_get_le64(&groups);
-		r = txn_is_quarantined(h->name) ? 0 : put_offsets(l);
+		r = is_atomic || txn_is_quarantined(h->name) ? 0 : put_offsets(l);
 		/* The offsets of a quarantined group stay pending. */
 		r = r == -ENOTRECOVERABLE ? 0 : r;
 	}
-	return r;
+	if (r || !is_atomic)
+		return r;
+	/* No reader may see a part of this commit, so a failure ends the startup. Only a log that
+	 * has to be recovered from the object store needs a running broker. */
+	advance(st);
+	return st->err == -EHOSTUNREACH ? 0 : st->err;
 }

@@ -10,18 +10,6 @@ static bool is_affected(const struct be_partition *p)
 	return p && p->topic->is_mirror && !p->topic->deleted;
 }
 
-static bool has_intent(const struct transactions *all)
-{
-	LIST_FOREACH(pos, &all->intents) {
-		const struct txn_intent *intent = LIST_ENTRY(pos, struct txn_intent, link);
-
-		LIST_FOREACH(part_pos, &intent->parts)
-			if (is_affected(LIST_ENTRY(part_pos, struct txn_part, link)->part))
-				return true;
-	}
-	return false;
-}
-
 static bool has_stage(const struct list *stages)
 {
 	LIST_FOREACH(pos, stages) {
@@ -41,7 +29,7 @@ bool transactions_are_drained(struct transactions *all, uint64_t version)
 
 	if (!all || all->is_away)
 		return false;
-	if (has_intent(all) || has_stage(&all->kafka.commits) || has_stage(&all->kafka.copied)) {
+	if (has_stage(&all->kafka.commits) || has_stage(&all->kafka.copied)) {
 		all->drain.version = 0;
 		return false;
 	}
@@ -64,11 +52,11 @@ bool transactions_progress(struct transactions *all, int64_t *ret_end, int64_t *
 	*ret_end = part_written(home);
 	*ret_epoch = part_epoch(home);
 	*ret_oldest = INT64_MAX;
-	LIST_FOREACH(pos, &all->intents) {
-		const struct txn_intent *intent = LIST_ENTRY(pos, struct txn_intent, link);
+	LIST_FOREACH(pos, &all->kafka.commits) {
+		const struct txn_stage *st = LIST_ENTRY(pos, struct txn_stage, link);
 
-		if (intent->is_durable && !intent->done_ms)
-			*ret_oldest = MIN(*ret_oldest, intent->end ?: intent->loaded_at);
+		if (st->is_of_session && st->commit.state >= COMMIT_APPENDING)
+			*ret_oldest = MIN(*ret_oldest, st->commit.decision_end ?: st->head_at);
 	}
 	return true;
 }

@@ -3,29 +3,15 @@
  * __transaction_state. That topic also holds the producers' records
  * (daemon/coordinators/producers/producer.h). All numbers are little-endian.
  *
- *   key     u8 version (1), u8 type; ID (2): the name; PART (3): u32 slot, u32 index
- *   ID      u8 version (1), u64 serial, u64 last serial, u64 sessions, u32 uid, gid, mode,
- *           i64 creation time; u64 session, u64 turn of the last commit with an intent;
- *           u64 session: the last one that accepted batches of a Kafka producer
- *   PART 0  the head of an intent: u8 version (1), u64 session, u64 turn, the name
- *   PART n  u8 version (1), u8 kind, u64 number, 16 id, u32 partition, i64 from, u32 count,
- *           entries
+ *   key  u8 version (1), u8 type; ID (2): the name; PART (3) and STAGE (4): u32 slot, u32 index
+ *   ID   u8 version (1), u64 serial, u64 last serial, u64 sessions, u32 uid, gid, mode,
+ *        i64 creation time; u64 session, u64 turn of the last commit with a decision;
+ *        u64 session: the last one that accepted batches of a Kafka producer
  *
- * A turn is the number of a transaction within its session. A slot is reused after its intent is
- * removed. The records of an intent form one batch, unless it is large (transactions_slices.c).
- * Its head then repeats the id's previous session and turn, and the ID record in the batch of its
- * seal has the new ones. Its OPEN part has the highest index, and only a version and a kind.
+ * A turn is the number of a transaction within its session. In a cluster, the records are in the
+ * shard's partition of __consumer_offsets, and 8 (GROUP_KEY_OTHER) is added to their types.
  *
- * In a RECORDS part, the id is the topic's, and each entry is an i64 timestamp, the u32 lengths of
- * the key, value and headers, and their bytes. In an OFFSETS part, the id is the group's, and
- * coordinator.h describes the entries. If a part has been appended, it is at or after offset
- * `from`. A HELD part stands for offsets that the group's coordinator holds. Its only entry is u64
- * token, i64 instance, u32 number of offsets.
- *
- * In a cluster, the records are in the shard's partition of __consumer_offsets, and 8
- * (GROUP_KEY_OTHER) is added to their types.
- *
- * transactions_stage.h has the records of Kafka producers.
+ * transactions_stage.h has the STAGE records, and transactions_intent.c the PART records.
  */
 #ifndef TOPICFS_DAEMON_TRANSACTIONS_IMPL_H
 #define TOPICFS_DAEMON_TRANSACTIONS_IMPL_H
@@ -39,23 +25,17 @@
 #include "daemon/coordinators/transactions/transactions_sequence.h"
 #include "lib/base/producer_id.h"
 #include "lib/base/time/backoff.h"
-#include "replication/part_cursor.h"
-#include "replication/part_tie.h"
 
 /* Once a transaction's batch reaches this size, further records start a new batch. */
 #define TXN_BATCH_BYTES MIB
-/* The work of a commit in one round, and of one append besides its length, in bytes. */
-#define TXN_SLICE_COST ((size_t)TXN_BATCH_BYTES)
+/* The budget of a session's commit for one round, and the cost of a part besides its length. */
+#define TXN_SLICE_COST ((int64_t)TXN_BATCH_BYTES)
 #define TXN_PART_COST (TXN_SLICE_COST / 64)
+/* The length of a STAGE record of version 1 without its entries. */
+#define STAGE_RECORD_LEN 59U
 #define TXN_KEY_MAX (2 + TOPIC_NAME_MAX + 1)
 
 enum txn_key_type { TXN_KEY_ID = 2, TXN_KEY_PART, TXN_KEY_STAGE };
-
-/* Bitmaps of 64 slots. A new intent or stage takes a slot that is free in both. Loading the log
- * also replays a slot's earlier users, so an intent and a stage can then have the same slot. */
-struct txn_slots {
-	uint64_t intents, stages;
-};
 
 struct txn_key {
 	enum txn_key_type type;
@@ -65,27 +45,12 @@ struct txn_key {
 
 enum txn_kind { TXN_RECORDS = 1, TXN_OFFSETS, TXN_HELD, TXN_OPEN_PART };
 
-struct txn_head {
-	enum txn_kind kind;
-	int64_t number;
-	uint8_t id[16];
-	uint32_t partition;
-	int64_t from;
-	uint32_t cnt;
-};
-
 /* transactions_record.c */
 /* Returns the length of the key. */
 size_t txn_key_encode(const struct txn_key *k, uint8_t ret[TXN_KEY_MAX]);
 /* Returns -ENOENT for a key of another type. All decoders can fail with -EBADMSG or
  * -EPROTONOSUPPORT. */
 MUST_CHECK int txn_key_decode(const void *data, size_t len, struct txn_key *ret);
-/* A part starts with its head. txn_head_set() overwrites the head when its fields are final. */
-void txn_head_put(struct buf *b, const struct txn_head *h);
-void txn_head_set(struct buf *b, const struct txn_head *h);
-/* Leaves *ret_entries at the first entry. */
-MUST_CHECK int txn_head_decode(const void *data, size_t len, struct txn_head *ret,
-			       struct cursor *ret_entries);
 void txn_record_put(struct buf *b, const struct record *r);
 /* The number of bytes that txn_record_put() writes. */
 size_t txn_record_len(const struct record *r);
@@ -93,6 +58,8 @@ size_t txn_record_len(const struct record *r);
 void txn_lines_put(struct buf *b, const struct iovec *iov, int iov_cnt);
 /* *ret points into the cursor's data. */
 MUST_CHECK int txn_record_get(struct cursor *c, struct record *ret);
+/* Decodes cnt records. The caller frees *ret, even on failure. */
+MUST_CHECK int txn_records(struct cursor *entries, uint32_t cnt, struct record **ret);
 
 enum txn_hold_state { TXN_HOLD_ASKING, TXN_HOLD_HELD, TXN_HOLD_COMMITTING, TXN_HOLD_OVER };
 
@@ -116,34 +83,18 @@ struct txn_hold {
 	struct be_why why;
 };
 
-/* One batch that a transaction appends to one log. */
+/* One batch that a session has buffered for a partition, or its offsets for one group. */
 struct txn_part {
 	struct list link;
 	enum txn_kind kind;
 	struct be_topic *topic; /* holds a ref; RECORDS only */
-	struct be_group *group; /* holds a ref; OFFSETS only; NULL if loaded from an intent */
+	struct be_group *group; /* holds a ref; OFFSETS only */
 	struct be_partition *part;
-	struct buf value; /* encoded as the value of its PART record */
+	struct buf value; /* STAGE_RECORD_LEN bytes for the commit to fill in, and the entries */
 	struct buf lines; /* OFFSETS: the text as written, validated again at commit */
 	uint32_t cnt;
-	uint32_t idx;
-	int64_t from;	 /* as in its head; RECORDS only */
-	int64_t end;	 /* it was appended before this offset; -1: not appended yet */
-	bool is_removed; /* removed from the intent because it is durable */
-	struct txn_intent *intent;
-	/* In a cluster: */
 	struct txn_hold *hold; /* owned; OFFSETS only; NULL if they are committed directly */
-	struct completion committed;
-	bool is_sent;	  /* the append is in flight */
-	bool is_in_doubt; /* a previous coordinator or an unacknowledged append may have stored it
-			   */
-	struct part_cursor search; /* valid if `search.part` is set */
 };
-
-static inline size_t txn_part_cost(const struct txn_part *p)
-{
-	return p->value.len + TXN_PART_COST;
-}
 
 struct txn_id;
 struct txn_producer;
@@ -184,7 +135,7 @@ struct txn_id {
 	/* In a cluster: the end offset and time of the record of a new session that is not assigned
 	 * yet. new_end is 0 if there is no such session. */
 	int64_t new_end, new_ms;
-	/* The last transaction that was committed through an intent. */
+	/* The last transaction that was committed with a decision. */
 	uint64_t done_session, done_turn;
 	/* The session whose last transaction was committed; 0 if there is none or it is unknown.
 	 * The next coordinator must learn that a later transaction has begun. The record that says
@@ -197,37 +148,6 @@ struct txn_id {
 	struct state_charge charge;
 };
 
-/* A commit whose intent has been written. */
-struct txn_intent {
-	struct list link; /* all->intents */
-	struct transactions *all;
-	struct completion synced; /* without a cluster: the intent is durable */
-	uint32_t slot;
-	uint32_t part_cnt;
-	int64_t number;
-	struct list parts;
-	struct txn_session *session;   /* holds a ref until the commit is answered */
-	struct txn_id *id;	       /* NULL once the id's state shows the commit */
-	char name[TOPIC_NAME_MAX + 1]; /* the transactional id */
-	struct completion *token;
-	bool is_corrupt;  /* while the log is loaded: only its keys are readable */
-	bool is_late;	  /* an append has failed, and that was logged */
-	int64_t due_ms;	  /* monotonic; the time of the next check */
-	int64_t done_ms;  /* monotonic; when the last part was appended; 0: not yet */
-	int64_t since_ms; /* monotonic; when the wait for the commit began */
-	bool is_durable;  /* synced, in a cluster on all in-sync replicas: cannot be undone */
-	/* transactions_slices.c */
-	enum { SLICE_NONE, SLICE_WRITE, SLICE_SYNC, SLICE_APPEND } step;
-	struct list *next; /* the first part of the next slice */
-	struct list delayed;
-	struct part_tie *tie; /* owned until the parts are appended, or NULL */
-	/* In a cluster: */
-	int64_t end;	   /* the offset after the intent's records */
-	int64_t loaded_at; /* the offset of its head, if it was loaded */
-	unsigned pending;  /* appends in flight */
-	bool is_gone;	   /* another coordinator has taken over the commit */
-};
-
 /* The corrupt ranges that a scan has passed so far. */
 struct txn_corruption {
 	int64_t from, end;    /* the last one */
@@ -235,7 +155,7 @@ struct txn_corruption {
 	int64_t keyless_end;  /* of the last one whose keys are unknown too */
 };
 
-/* The transactions of Kafka producers (transactions_stage.h). */
+/* The staged transactions (transactions_stage.h). */
 struct txn_kafka {
 	/* struct txn_stage, in the order of its life. */
 	struct list open, commits, copied, discarded;
@@ -247,8 +167,8 @@ struct txn_kafka {
 	int64_t trim_to;
 	struct completion trimmed;
 	uint32_t doubt_cnt; /* open stages whose decision may be lost */
-	/* While the log is loaded: the stages by slot, and the corrupt ranges. */
-	struct buf loading;
+	/* While the log is loaded: the stages and the intents by slot, and the corrupt ranges. */
+	struct buf loading[2];
 	struct txn_corruption corrupt;
 };
 
@@ -283,16 +203,13 @@ struct transactions {
 	struct host *host;
 	struct txn_shards *shards;
 	uint32_t shard;
-	struct completion synced; /* for syncs that belong to no intent; wakes `waiting` */
+	struct completion synced; /* wakes `waiting` */
 	struct txn_id **ids;	  /* owned; sorted by name */
 	uint32_t id_cnt, id_cap;
 	struct serials serials; /* ids, and sessions that were looked up by ID@N */
 	struct list open;	/* sessions with an open transaction */
-	struct list intents;
-	struct list delayed; /* the intents that take several rounds */
-	int64_t slice_ms;    /* monotonic; when the next slice is due */
-	bool is_in_slice;
-	struct txn_slots *slots; /* owned; the slots in use */
+	int64_t slice_ms;	/* monotonic; when the next slice of a large commit is due */
+	uint64_t *slots;	/* owned; a bitmap of the slots in use */
 	uint32_t slot_words;
 	int64_t expiry_ms;  /* monotonic; the next expiry scan; 0: none has run yet */
 	struct buf waiting; /* tokens (u64) of requests that wait for a commit */
@@ -345,7 +262,7 @@ static inline bool txn_is_kafka(const struct txn_id *id, uint64_t session)
 /*
  * Whether the log must always show if the session's last transaction was committed. A new
  * coordinator needs that, and so does a Kafka producer, which retries a commit after any crash.
- * Every commit then has an intent, and every begin first clears the last outcome in the id's
+ * Every commit then has a decision, and every begin first clears the last outcome in the id's
  * record.
  */
 static inline bool txn_persists_outcome(const struct transactions *all, const struct txn_id *id,
@@ -413,67 +330,14 @@ MUST_CHECK int txn_prepare(void *ctx, struct be_transaction *t, struct be_commit
 MUST_CHECK int txn_commit(void *ctx, struct be_transaction *t, const struct be_commit *c,
 			  struct completion *token, struct be_why *why);
 bool txn_was_committed(void *ctx, struct be_transaction *t, const struct be_commit *c);
-/* Fails a commit whose intent is not sealed, and frees the intent. The transaction stays open. */
-void txn_reopen(struct txn_intent *i, int err);
-/* Appends one part to its log. */
-MUST_CHECK int txn_append_part(struct transactions *all, struct txn_part *p);
-/* Decodes the records of a part. The caller frees *ret, even on failure. */
-MUST_CHECK int txn_records(struct cursor *entries, uint32_t cnt, struct record **ret);
-/* Makes the commit visible in the state of its id. */
-void txn_publish_commit(struct txn_intent *i);
-/* Call when all parts are appended. Answers the commit. */
-void txn_done(struct transactions *all, struct txn_intent *i);
-/* The error message for a commit whose outcome is unknown. */
-extern const struct be_why txn_unknown;
-/* Answers the commit, which must still have its session. A nonzero err means that the outcome is
- * unknown. */
-void txn_answer(struct transactions *all, struct txn_intent *i, int err);
-/* Answers a commit that has waited for request.timeout.ms. It succeeds if the intent is durable,
- * and its missing parts are retried indefinitely. Otherwise the outcome is unknown, and a new
- * session of the id waits until it is known. */
-void txn_answer_late(struct transactions *all, struct txn_intent *i);
-/* As transactions_step(). */
-void txn_remove_stable(struct transactions *all);
-/* Retries failed appends, and removes the intents whose parts are all durable. */
-void txn_remove_done(struct transactions *all, int64_t mono_ms);
-/* Reads up to the batch. ret->batch is NULL if the log lacks it. Fails with the error of a read. */
-MUST_CHECK int txn_search(struct part_cursor *cursor, int64_t number, uint32_t idx,
-			  struct part_reading *ret);
-/* Sets *ret to whether a local log has the batch, or may have had it once. */
+/* Sets *ret to whether a local log has the batch with that label, or may have had it once. */
 MUST_CHECK int txn_find_batch(struct be_partition *p, int64_t from, int64_t number, uint32_t idx,
 			      bool *ret);
 
-/* transactions_intent.c */
-/* Writes the whole intent or, in SLICE_WRITE, only its head and its OPEN part. */
-MUST_CHECK int txn_write_intent(struct transactions *all, const struct txn_intent *i);
-/* Writes one slice of parts, and advances i->next. */
-MUST_CHECK int txn_write_parts(struct txn_intent *i);
-MUST_CHECK int txn_seal(struct txn_intent *i);
-/* For a loaded intent. */
-bool txn_is_unsealed(const struct txn_intent *i);
-/* A failure is harmless, because loading discards the intent too. */
-void txn_remove_unsealed(struct txn_intent *i);
-/* Writes tombstones for the parts that is_over() selects, and for the head once no part is left.
- * Returns -EBUSY if parts remain. */
-MUST_CHECK int txn_remove_parts(struct transactions *all, struct txn_intent *i,
-				bool (*is_over)(struct txn_part *));
-/* Writes tombstones for the whole intent. */
-MUST_CHECK int txn_remove_all(struct transactions *all, struct txn_intent *i);
-void txn_intent_free(struct transactions *all, struct txn_intent *i);
-uint32_t txn_free_slot(const struct transactions *all);
-MUST_CHECK int txn_take_slot(struct transactions *all, enum txn_key_type type, uint32_t slot);
-void txn_put_slot(struct transactions *all, enum txn_key_type type, uint32_t slot);
-
-/* transactions_slices.c */
-bool txn_is_large(const struct txn_intent *i);
-/* Call if the intent's parts will not be appended as soon as it is durable. */
-void txn_delay(struct txn_intent *i);
-/* Does one slice of the oldest large commit. */
-void txn_slice(struct transactions *all, int64_t mono_ms);
-/* Appends the intent's missing parts and answers the commit. A failed append is retried later. */
-void txn_finish(struct transactions *all, struct txn_intent *i);
-
 /* transactions_load.c */
+/* A record of the log, whose key is stored in `key`. A NULL value makes it a tombstone. */
+struct record txn_keyed(const struct transactions *all, const struct txn_key *k,
+			const struct buf *value, uint8_t key[TXN_KEY_MAX]);
 /* Appends one batch to the log. ret_offset may be NULL. */
 MUST_CHECK int txn_append_home(struct transactions *all, const struct record *recs, uint32_t cnt,
 			       int64_t *ret_offset);
@@ -495,8 +359,7 @@ static inline bool txn_is_corrupt(const struct record *rec)
  * each corrupt range. Fails with -EIO if another replica may repair that range. */
 MUST_CHECK int txn_scan(const struct transactions *all, struct be_partition *home,
 			txn_visit_fn *visit, void *ctx, struct txn_corruption *corrupt);
-struct txn_intent *txn_find_intent(const struct transactions *all, uint32_t slot);
-/* Loads the ids and intents from the log. */
+/* Loads the ids, and collects the records of the stages. */
 MUST_CHECK int txn_read(struct transactions *all, struct be_partition *home);
 
 /* transactions_owner.c */
@@ -510,7 +373,7 @@ MUST_CHECK int txn_await_records(const struct transactions *all, struct txn_sess
 /* Waits until all records written so far are synced on all in-sync replicas. Returns 0,
  * -EINPROGRESS or an errno. */
 MUST_CHECK int txn_wait_durable(struct transactions *all, struct completion *token);
-/* Requests a round for the next txn_look(), if requests or commits are waiting. */
+/* Requests a round for the next txn_look(), if requests are waiting. */
 void txn_schedule_look(const struct transactions *all, int64_t mono_ms);
 /* Clears the id's last outcome, so that no coordinator mistakes the new transaction for the one
  * committed before. Returns -EINPROGRESS until that is durable. */
@@ -558,10 +421,6 @@ void txn_kafka_init(struct txn_kafka *k);
 MUST_CHECK int txn_load_producer(struct txn_id *id, struct cursor *c, int64_t end);
 MUST_CHECK int txn_load_stage(struct transactions *all, const struct txn_key *k,
 			      const struct record *rec);
-/* Whether the STAGE record at that offset is the one that was loaded for its key. */
-bool txn_is_loaded(const struct transactions *all, const struct txn_key *k, int64_t offset);
-/* Whether the loaded records include a decision to commit. */
-bool txn_kafka_has_decisions(const struct transactions *all);
 /* Call after txn_read(). */
 MUST_CHECK int txn_kafka_recover(struct transactions *all);
 /* Removes all transactions from memory. */

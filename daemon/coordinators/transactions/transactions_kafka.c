@@ -470,7 +470,7 @@ int transactions_begin(struct transactions *all, const struct txn_client *c)
 		r = disk_random(all->host->disk, &s.sender, sizeof(s.sender));
 		s.sender = (s.sender & PRODUCER_ID_INTERNAL_MASK) | 1;
 	}
-	st = r ? NULL : stage_new(all, txn_free_slot(all));
+	st = r ? NULL : stage_new(all, txn_free_slot(all), false);
 	if (!st)
 		return r ? r : -ENOMEM;
 	s.phase = PHASE_OPEN;

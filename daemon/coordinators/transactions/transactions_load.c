@@ -1,7 +1,4 @@
-/*
- * Writes the records of transactional ids, loads ids and intents from the log, and completes
- * interrupted commits at startup.
- */
+/* Writes and loads the records of transactional ids, and scans the log for the other records. */
 #include "daemon/coordinators/transactions/transactions_stage.h"
 
 #include "daemon/coordinators/producers/producers.h"
@@ -12,6 +9,21 @@
 #include <stdlib.h>
 
 #define RECORD_VERSION 1
+
+struct record txn_keyed(const struct transactions *all, const struct txn_key *k,
+			const struct buf *value, uint8_t key[TXN_KEY_MAX])
+{
+	size_t key_len = txn_key_encode(k, key);
+
+	if (all->host->cluster)
+		key[1] |= GROUP_KEY_OTHER;
+	return (struct record){ .key = key,
+				.key_len = (uint32_t)key_len,
+				.value = value ? value->data : NULL,
+				.value_len = value ? (uint32_t)value->len : RECORD_NULL,
+				.timestamp_ms = RECORD_NO_TIMESTAMP,
+				.offset = -1 };
+}
 
 /* ---- Ids ---- */
 
@@ -57,24 +69,17 @@ static int write_id(struct transactions *all, struct txn_id *id, bool is_end,
 {
 	struct txn_key k = { .type = TXN_KEY_ID };
 	uint8_t key[TXN_KEY_MAX];
-	struct record recs[2] = { { .key = key,
-				    .value_len = RECORD_NULL,
-				    .timestamp_ms = RECORD_NO_TIMESTAMP,
-				    .offset = -1 } };
+	struct record recs[2];
 	int r = 0;
 
 	memcpy(k.name, id->be.name, strlen(id->be.name) + 1);
-	recs[0].key_len = (uint32_t)txn_key_encode(&k, key);
-	if (all->host->cluster)
-		key[1] |= GROUP_KEY_OTHER;
 	if (!is_end) {
 		buf_reset(&all->scratch);
 		put_id(all, id, &all->scratch);
 		r = buf_err(&all->scratch);
 		charge(id, all->scratch.len);
-		recs[0].value = all->scratch.data;
-		recs[0].value_len = (uint32_t)all->scratch.len;
 	}
+	recs[0] = txn_keyed(all, &k, is_end ? NULL : &all->scratch, key);
 	if (more)
 		recs[1] = *more;
 	if (!r)
@@ -174,126 +179,13 @@ static int number_ids(struct transactions *all)
 	return 0;
 }
 
-/* ---- Intents ---- */
-
-struct txn_intent *txn_find_intent(const struct transactions *all, uint32_t slot)
-{
-	LIST_FOREACH(pos, &all->intents) {
-		struct txn_intent *i = LIST_ENTRY(pos, struct txn_intent, link);
-
-		if (i->slot == slot)
-			return i;
-	}
-	return NULL;
-}
-
-static struct txn_intent *add_intent(struct transactions *all, uint32_t slot)
-{
-	struct txn_intent *i = calloc(1, sizeof(*i));
-
-	if (!i || txn_take_slot(all, TXN_KEY_PART, slot)) {
-		free(i);
-		return NULL;
-	}
-	i->all = all;
-	i->slot = slot;
-	list_init(&i->parts);
-	list_init(&i->delayed);
-	list_put(&all->intents, &i->link);
-	return i;
-}
-
-/* A commit cannot be completed from a corrupt intent. If the intent was never removed, the outcome
- * is unknown. */
-static void drop_incomplete_intents(struct transactions *all)
-{
-	LIST_FOREACH_SAFE(pos, tmp, &all->intents) {
-		struct txn_intent *i = LIST_ENTRY(pos, struct txn_intent, link);
-
-		if (i->is_corrupt)
-			host_tell(all->host, -EIO, 0, "transactions", TXN_CORRUPT_COMMIT_TEXT);
-		else if (txn_is_unsealed(i))
-			txn_remove_unsealed(i);
-		else
-			continue;
-		txn_intent_free(all, i);
-	}
-}
-
-static int load_head(struct transactions *all, uint32_t slot, const struct record *rec)
-{
-	struct txn_intent *i = txn_find_intent(all, slot);
-	uint64_t session, turn;
-	struct txn_id *id;
-	struct cursor c;
-	size_t len;
-
-	if (i)
-		txn_intent_free(all, i);
-	if (rec->value_len == RECORD_NULL)
-		return 0;
-	i = add_intent(all, slot);
-	if (!i)
-		return -ENOMEM;
-	i->is_corrupt = txn_is_corrupt(rec);
-	if (i->is_corrupt)
-		return 0;
-	cur_init(&c, rec->value, rec->value_len);
-	if (cur_get_u8(&c) != RECORD_VERSION)
-		return c.err ? c.err : -EPROTONOSUPPORT;
-	session = cur_get_le64(&c);
-	turn = cur_get_le64(&c);
-	len = cur_left(&c);
-	if (c.err || len > TOPIC_NAME_MAX)
-		return -EBADMSG;
-	i->loaded_at = rec->offset;
-	memcpy(i->name, cur_get(&c, len), len);
-	id = txn_find(all, i->name);
-	if (id) {
-		id->done_session = session;
-		id->done_turn = turn;
-	}
-	return 0;
-}
-
-static int load_part(struct transactions *all, const struct txn_key *k, const struct record *rec)
-{
-	struct txn_intent *i = txn_find_intent(all, k->slot);
-	struct txn_part *p;
-
-	if (!i)
-		return 0;
-	if (rec->value_len == RECORD_NULL) {
-		LIST_FOREACH_SAFE(pos, tmp, &i->parts) {
-			p = LIST_ENTRY(pos, struct txn_part, link);
-			if (p->idx == k->idx)
-				txn_part_free(all, p);
-		}
-		return 0;
-	}
-	i->is_corrupt |= txn_is_corrupt(rec);
-	if (i->is_corrupt)
-		return 0;
-	p = calloc(1, sizeof(*p));
-	if (!p)
-		return -ENOMEM;
-	p->idx = k->idx;
-	p->end = -1;
-	buf_put(&p->value, rec->value, rec->value_len);
-	list_put(&i->parts, &p->link);
-	i->part_cnt = MAX(i->part_cnt, k->idx);
-	return buf_err(&p->value);
-}
+/* ---- The log ---- */
 
 static int load_record(void *ctx, const struct txn_key *k, const struct record *rec)
 {
 	struct transactions *all = ctx;
 
-	if (k->type == TXN_KEY_ID)
-		return load_id(all, k->name, rec);
-	if (k->type == TXN_KEY_STAGE)
-		return txn_load_stage(all, k, rec);
-	return k->idx ? load_part(all, k, rec) : load_head(all, k->slot, rec);
+	return k->type == TXN_KEY_ID ? load_id(all, k->name, rec) : txn_load_stage(all, k, rec);
 }
 
 static int visit_record(const struct transactions *all, const struct record *rec,
@@ -342,115 +234,16 @@ int txn_scan(const struct transactions *all, struct be_partition *home, txn_visi
 	return tenure_replay(home, scan_reading, &(struct scan){ all, visit, ctx, corrupt }, NULL);
 }
 
-/* Finds and opens the log of a part. p->part stays NULL if the topic or group was deleted. */
-static int find_log(struct transactions *all, struct txn_part *p, struct txn_head *ret)
-{
-	struct cursor entries;
-	struct be_why why;
-	int r = txn_head_decode(p->value.data, p->value.len, ret, &entries);
-
-	if (r)
-		return r;
-	p->kind = ret->kind;
-	if (p->kind == TXN_OFFSETS)
-		return coordinator_offsets_log(all->host->groups, ret->id, &p->part);
-	p->topic = host_stored_topic(all->host, ret->id);
-	if (!p->topic)
-		return 0;
-	topic_ref(p->topic);
-	if (ret->partition >= p->topic->part_cnt)
-		return -EBADMSG;
-	p->part = p->topic->parts[ret->partition];
-	return part_open_now(p->part, &why);
-}
-
-/* Marks the parts that the logs already have, so that they are not appended twice. */
-static int find_stored_parts(struct transactions *all, struct txn_intent *i)
-{
-	LIST_FOREACH(pos, &i->parts) {
-		struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
-		bool is_there = false;
-		struct txn_head h;
-		int r = find_log(all, p, &h);
-
-		p->intent = i;
-		if (!r && p->part)
-			r = txn_find_batch(p->part, h.from, h.number, p->idx, &is_there);
-		if (r)
-			return r;
-		if (is_there || !p->part)
-			p->end = p->part ? part_view(p->part)->end : 0;
-	}
-	return 0;
-}
-
-/* Keeps an intent for a later process if it concerns anything that is quarantined. */
-static bool set_aside(struct transactions *all, struct txn_intent *i)
-{
-	bool waits = txn_is_quarantined(i->name);
-
-	LIST_FOREACH(pos, &i->parts) {
-		struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
-		const struct be_group *g;
-		const struct be_topic *t;
-		struct cursor entries;
-		struct txn_head h;
-
-		if (txn_head_decode(p->value.data, p->value.len, &h, &entries))
-			return false;
-		g = coordinator_group_by_id(all->host->groups, h.id);
-		t = host_stored_topic(all->host, h.id);
-		/* The log must keep the records among which recovery searches. */
-		p->part = t && h.partition < t->part_cnt ? t->parts[h.partition] : NULL;
-		waits |= (g && quarantine_has(OF_GROUPS, g->name)) ||
-			 (p->part && part_is_quarantined(p->part, &(struct be_why){ 0 }));
-	}
-	if (!waits)
-		return false;
-	i->due_ms = INT64_MAX;
-	i->id = txn_find(all, i->name);
-	if (i->id)
-		i->id->commit_cnt++;
-	return true;
-}
-
-/* Completes the intents in commit order. */
-static int finish_all(struct transactions *all, struct be_partition *home)
-{
-	unsigned cnt = 0;
-	bool has_commits = !list_is_empty(&all->intents) || txn_kafka_has_decisions(all);
-	int r = has_commits ? store_settle_log(all->host->store, home->log) : 0;
-
-	LIST_FOREACH(pos, &all->intents) {
-		struct txn_intent *i = LIST_ENTRY(pos, struct txn_intent, link);
-		WORK_ON(OF_TRANSACTIONS, i->name);
-
-		if (set_aside(all, i))
-			continue;
-		if (!r)
-			r = find_stored_parts(all, i);
-		if (r)
-			return r;
-		txn_finish(all, i);
-		if (!i->done_ms)
-			return -EIO;
-		cnt++;
-	}
-	if (cnt)
-		LOG_AT(LOG_INFO, "transactions", 0,
-		       "recovered %u transactions that were committed just before the broker "
-		       "stopped",
-		       cnt);
-	return r;
-}
-
 int txn_read(struct transactions *all, struct be_partition *home)
 {
 	int r = txn_scan(all, home, load_record, all, &all->kafka.corrupt);
 
-	/* After a failed scan, a seal may be in the rest of the log. */
-	if (!r)
-		drop_incomplete_intents(all);
+	LIST_FOREACH(pos, &all->kafka.open) {
+		struct txn_stage *st = LIST_ENTRY(pos, struct txn_stage, link);
+
+		if (!r && st->is_intent)
+			r = intent_decide(st);
+	}
 	if (!r && all->kafka.corrupt.keyless_end)
 		host_tell(
 			all->host, -EIO, 0, "transactions",
@@ -468,6 +261,14 @@ int txn_read(struct transactions *all, struct be_partition *home)
 	return r;
 }
 
+static bool has_decisions(const struct transactions *all)
+{
+	LIST_FOREACH(pos, &all->kafka.open)
+		if (LIST_ENTRY(pos, struct txn_stage, link)->head.len)
+			return true;
+	return false;
+}
+
 int txn_load(struct transactions *all, char *sentence)
 {
 	bool was = part_may_block(all->host->parts, true);
@@ -476,8 +277,9 @@ int txn_load(struct transactions *all, char *sentence)
 
 	if (!r)
 		r = txn_read(all, home);
-	if (!r)
-		r = finish_all(all, home);
+	/* The previous process may not have synced its last decisions. */
+	if (!r && has_decisions(all))
+		r = store_settle_log(all->host->store, home->log);
 	if (!r)
 		r = txn_kafka_recover(all);
 	part_may_block(all->host->parts, was);

@@ -3,9 +3,9 @@
 #include "lib/base/name.h"
 
 #include <errno.h>
+#include <stdlib.h>
 
 #define RECORD_VERSION 1
-#define HEAD_LEN 42
 /* The size of the timestamp and lengths that precede a record's bytes. */
 #define LENGTHS_LEN 20
 
@@ -60,55 +60,7 @@ bool transactions_is_slot_key(const void *key, size_t len)
 	       (k.type == TXN_KEY_STAGE || (k.type == TXN_KEY_PART && !k.idx));
 }
 
-/* ---- Parts ---- */
-
-void txn_head_put(struct buf *b, const struct txn_head *h)
-{
-	buf_put_u8(b, RECORD_VERSION);
-	buf_put_u8(b, (uint8_t)h->kind);
-	buf_put_le64(b, (uint64_t)h->number);
-	buf_put(b, h->id, 16);
-	buf_put_le32(b, h->partition);
-	buf_put_le64(b, (uint64_t)h->from);
-	buf_put_le32(b, h->cnt);
-}
-
-void txn_head_set(struct buf *b, const struct txn_head *h)
-{
-	size_t len = b->len;
-
-	PRE(len >= HEAD_LEN && !b->err);
-	b->len = 0;
-	txn_head_put(b, h);
-	POST(b->len == HEAD_LEN);
-	b->len = len;
-}
-
-int txn_head_decode(const void *data, size_t len, struct txn_head *ret, struct cursor *ret_entries)
-{
-	struct txn_head h;
-	const void *id;
-	struct cursor c;
-
-	cur_init(&c, data, len);
-	if (cur_get_u8(&c) != RECORD_VERSION)
-		return c.err ? c.err : -EPROTONOSUPPORT;
-	h.kind = (enum txn_kind)cur_get_u8(&c);
-	h.number = (int64_t)cur_get_le64(&c);
-	id = cur_get(&c, 16);
-	h.partition = cur_get_le32(&c);
-	h.from = (int64_t)cur_get_le64(&c);
-	h.cnt = cur_get_le32(&c);
-	if (c.err || h.kind < TXN_RECORDS || h.kind > TXN_HELD || h.number < 0 || h.from < 0 ||
-	    !h.cnt || h.cnt > cur_left(&c))
-		return -EBADMSG;
-	memcpy(h.id, id, 16);
-	*ret = h;
-	*ret_entries = c;
-	return 0;
-}
-
-/* ---- Records of a part ---- */
+/* ---- Entries ---- */
 
 static void put_lengths(struct buf *b, int64_t timestamp_ms, uint32_t key_len, uint32_t value_len,
 			uint32_t headers_len)
@@ -180,4 +132,15 @@ int txn_record_get(struct cursor *c, struct record *ret)
 		return -EBADMSG;
 	*ret = r;
 	return 0;
+}
+
+int txn_records(struct cursor *entries, uint32_t cnt, struct record **ret)
+{
+	struct record *recs = calloc(cnt, sizeof(*recs));
+	int r = recs ? 0 : -ENOMEM;
+
+	for (uint32_t i = 0; !r && i < cnt; i++)
+		r = txn_record_get(entries, &recs[i]);
+	*ret = recs;
+	return r;
 }

@@ -1,5 +1,5 @@
 /*
- * Restores Kafka producers and their transactions from the home log, at startup or after a
+ * Restores Kafka producers and staged transactions from the home log, at startup or after a
  * failover.
  *
  * Compaction leaves the records in no useful order, so the STAGE records are first collected by
@@ -18,11 +18,6 @@
 #define SLOT_MAX (1U << 28)
 /* At startup, a single broker copies this many slices before it serves reads. */
 #define STARTUP_SLICES 32U
-
-struct loaded_record {
-	struct stage_record rec; /* `entries` is owned, and set only for offsets */
-	int64_t at;		 /* -1: there is no such record */
-};
 
 int txn_load_producer(struct txn_id *id, struct cursor *c, int64_t end)
 {
@@ -49,35 +44,30 @@ int txn_load_producer(struct txn_id *id, struct cursor *c, int64_t end)
 
 /* ---- Collecting the records ---- */
 
-static struct txn_stage **slots_of(const struct transactions *all, size_t *ret_cnt)
+struct txn_stage *txn_loading_stage(const struct transactions *all, const struct txn_key *k)
 {
-	*ret_cnt = all->kafka.loading.len / sizeof(struct txn_stage *);
-	return (struct txn_stage **)(void *)all->kafka.loading.data;
+	const struct buf *slots = &all->kafka.loading[k->type == TXN_KEY_PART];
+
+	if (k->slot >= slots->len / sizeof(struct txn_stage *))
+		return NULL;
+	return ((struct txn_stage **)(void *)slots->data)[k->slot];
 }
 
-static struct loaded_record *records_of(const struct txn_stage *st, size_t *ret_cnt)
+static int get_stage(struct transactions *all, const struct txn_key *k, struct txn_stage **ret)
 {
-	*ret_cnt = st->loaded.len / sizeof(struct loaded_record);
-	return (struct loaded_record *)(void *)st->loaded.data;
-}
+	struct buf *slots = &all->kafka.loading[k->type == TXN_KEY_PART];
+	size_t len = ((size_t)k->slot + 1) * sizeof(struct txn_stage *);
 
-static int get_stage(struct transactions *all, uint32_t slot, struct txn_stage **ret)
-{
-	size_t cnt;
-	struct txn_stage **slots = slots_of(all, &cnt);
-
-	if (slot >= SLOT_MAX)
-		return -EBADMSG;
-	if (slot >= cnt) {
-		buf_put_zero(&all->kafka.loading, (slot + 1 - cnt) * sizeof(struct txn_stage *));
-		if (buf_err(&all->kafka.loading))
-			return -ENOMEM;
-		slots = slots_of(all, &cnt);
-	}
-	if (!slots[slot])
-		slots[slot] = stage_new(all, slot);
-	*ret = slots[slot];
-	return *ret ? 0 : -ENOMEM;
+	*ret = txn_loading_stage(all, k);
+	if (*ret || k->slot >= SLOT_MAX)
+		return *ret ? 0 : -EBADMSG;
+	if (len > slots->len)
+		buf_put_zero(slots, len - slots->len);
+	*ret = buf_err(slots) ? NULL : stage_new(all, k->slot, k->type == TXN_KEY_PART);
+	if (!*ret)
+		return -ENOMEM;
+	((struct txn_stage **)(void *)slots->data)[k->slot] = *ret;
+	return 0;
 }
 
 static void forget(struct loaded_record *l)
@@ -86,16 +76,29 @@ static void forget(struct loaded_record *l)
 	*l = (struct loaded_record){ .at = -1 };
 }
 
+void stage_forget_loaded(struct txn_stage *st)
+{
+	size_t cnt;
+	struct loaded_record *v = stage_loaded(st, &cnt);
+
+	for (size_t i = 0; i < cnt; i++)
+		forget(&v[i]);
+	buf_fini(&st->loaded);
+	buf_fini(&st->head);
+}
+
 static int load_batch(struct txn_stage *st, uint32_t idx, const struct record *rec)
 {
 	struct loaded_record now = { .at = -1 };
 	size_t cnt;
-	struct loaded_record *v = records_of(st, &cnt);
+	struct loaded_record *v = stage_loaded(st, &cnt);
 	uint8_t *entries = NULL;
 	int r;
 
 	if (idx <= cnt)
 		forget(&v[idx - 1]);
+	/* Nothing shows whether an intent's missing part is lost or was removed. */
+	st->has_corrupt_head |= st->is_intent && *st->name && txn_is_corrupt(rec);
 	if (rec->value_len == RECORD_NULL || txn_is_corrupt(rec))
 		return 0;
 	if (idx > STAGE_RECORDS_MAX)
@@ -104,10 +107,11 @@ static int load_batch(struct txn_stage *st, uint32_t idx, const struct record *r
 		buf_put(&st->loaded, &now, sizeof(now));
 	r = buf_err(&st->loaded);
 	if (!r)
-		r = stage_record_decode(rec->value, rec->value_len, &now.rec);
+		r = st->is_intent ? intent_decode_part(rec, idx, &now.rec, &st->sender)
+				  : stage_record_decode(rec->value, rec->value_len, &now.rec);
 	if (r)
 		return r;
-	if (now.rec.kind != TXN_RECORDS) {
+	if (now.rec.kind == TXN_OFFSETS || now.rec.kind == TXN_HELD) {
 		entries = malloc(now.rec.len);
 		if (!entries)
 			return -ENOMEM;
@@ -115,7 +119,7 @@ static int load_batch(struct txn_stage *st, uint32_t idx, const struct record *r
 	}
 	now.rec.entries = entries;
 	now.at = rec->offset;
-	records_of(st, &cnt)[idx - 1] = now;
+	stage_loaded(st, &cnt)[idx - 1] = now;
 	return 0;
 }
 
@@ -124,12 +128,13 @@ int txn_load_stage(struct transactions *all, const struct txn_key *k, const stru
 	struct txn_stage *st;
 	int r;
 
-	if (k->slot == SLOT_OF_SHARD)
+	if (k->slot == SLOT_OF_SHARD && k->type == TXN_KEY_STAGE)
 		return k->idx == SHARD_BASE ? txn_load_base(all, rec) : 0;
-	r = get_stage(all, k->slot, &st);
+	r = get_stage(all, k, &st);
 	if (r || k->idx)
 		return r ? r : load_batch(st, k->idx, rec);
 	buf_reset(&st->head);
+	*st->name = '\0';
 	st->head_at = rec->offset;
 	st->has_corrupt_head = txn_is_corrupt(rec);
 	st->corrupt_before = all->kafka.corrupt.end;
@@ -138,21 +143,18 @@ int txn_load_stage(struct transactions *all, const struct txn_key *k, const stru
 	/* Keep the list in the order of the decisions. */
 	list_remove(&st->link);
 	list_put(&all->kafka.open, &st->link);
+	if (st->is_intent)
+		return intent_load_head(st, rec);
 	buf_put(&st->head, rec->value, rec->value_len);
 	return buf_err(&st->head);
 }
 
-bool txn_is_loaded(const struct transactions *all, const struct txn_key *k, int64_t offset)
+bool stage_has_loaded(const struct txn_stage *st, uint32_t idx, int64_t offset)
 {
 	size_t cnt;
-	struct txn_stage **slots = slots_of(all, &cnt);
-	const struct txn_stage *st = k->slot < cnt ? slots[k->slot] : NULL;
-	const struct loaded_record *v;
+	const struct loaded_record *v = stage_loaded(st, &cnt);
 
-	if (!st || !k->idx)
-		return st && st->head.len && st->head_at == offset;
-	v = records_of(st, &cnt);
-	return k->idx <= cnt && v[k->idx - 1].at == offset;
+	return idx ? idx <= cnt && v[idx - 1].at == offset : st->head.len && st->head_at == offset;
 }
 
 bool txn_name_decision(struct txn_stage *st)
@@ -196,7 +198,7 @@ static int restore_hold(struct txn_lane *l, const struct stage_record *rec)
 static int restore_lanes(struct txn_stage *st, struct txn_producer *open, uint32_t last)
 {
 	size_t cnt;
-	const struct loaded_record *v = records_of(st, &cnt);
+	const struct loaded_record *v = stage_loaded(st, &cnt);
 	int r = 0;
 
 	st->missing_cnt = last;
@@ -222,14 +224,18 @@ static int restore_lanes(struct txn_stage *st, struct txn_producer *open, uint32
 static int restore_commit(struct txn_stage *st)
 {
 	size_t cnt;
-	const struct loaded_record *v = records_of(st, &cnt);
+	const struct loaded_record *v = stage_loaded(st, &cnt);
 	struct stage_head h;
 	int r = stage_head_decode(st->head.data, st->head.len, &h);
 
+	st->is_resumed = true;
+	if (!r && (st->is_intent || h.sender % 2 == 0))
+		stage_set_of_session(st);
 	if (!r)
 		r = restore_lanes(st, NULL, h.cnt);
 	if (r)
 		return r;
+	st->missing_cnt = st->is_intent ? 0 : st->missing_cnt;
 	for (size_t i = h.cnt; i < cnt; i++)
 		st->skips |= v[i].at >= 0 && stage_record_is_skip(&v[i].rec);
 	st->cnt = MAX(st->cnt, h.cnt);
@@ -324,7 +330,8 @@ static int attach_ids(struct transactions *all)
 			p->begun_end = p->status_end;
 		if (p->s.phase != PHASE_OPEN)
 			continue;
-		r = get_stage(all, p->s.slot, &st);
+		r = get_stage(all, &(struct txn_key){ .type = TXN_KEY_STAGE, .slot = p->s.slot },
+			      &st);
 		if (r)
 			return r;
 		/* Corruption may hide the transaction's last batches, or its end. */
@@ -347,21 +354,10 @@ static int attach_ids(struct transactions *all)
 	return 0;
 }
 
-static void end_loading(struct txn_stage *st)
-{
-	size_t cnt;
-	struct loaded_record *v = records_of(st, &cnt);
-
-	for (size_t i = 0; i < cnt; i++)
-		forget(&v[i]);
-	buf_fini(&st->loaded);
-	buf_fini(&st->head);
-}
-
 static int restore(struct txn_stage *st)
 {
 	size_t cnt;
-	const struct loaded_record *v = records_of(st, &cnt);
+	const struct loaded_record *v = stage_loaded(st, &cnt);
 	int r = 0;
 
 	while (cnt && v[cnt - 1].at < 0)
@@ -379,7 +375,7 @@ static int restore(struct txn_stage *st)
 		r = st->is_in_doubt ? restore_in_doubt(st) : restore_open(st);
 	else
 		stage_discard(st);
-	end_loading(st);
+	stage_forget_loaded(st);
 	return r;
 }
 
@@ -388,21 +384,14 @@ int txn_kafka_recover(struct transactions *all)
 	struct txn_kafka *k = &all->kafka;
 	int r = attach_ids(all);
 
-	buf_fini(&k->loading);
+	buf_fini(&k->loading[0]);
+	buf_fini(&k->loading[1]);
 	txn_request_trim(all);
 	LIST_FOREACH_SAFE(pos, tmp, &k->open)
 		r = r ? r : restore(LIST_ENTRY(pos, struct txn_stage, link));
 	for (unsigned i = 0; !r && !all->host->cluster && i < STARTUP_SLICES; i++)
 		stages_copy(all);
 	return r;
-}
-
-bool txn_kafka_has_decisions(const struct transactions *all)
-{
-	LIST_FOREACH(pos, &all->kafka.open)
-		if (LIST_ENTRY(pos, struct txn_stage, link)->head.len)
-			return true;
-	return false;
 }
 
 /* ---- Startup and shutdown ---- */
@@ -425,9 +414,12 @@ static void abandon(struct list *stages, bool is_shutdown)
 		if (st->id && st->id->producer && st->id->producer->stage == st)
 			st->id->producer->stage = NULL;
 		st->id = NULL;
-		end_loading(st);
-		if (!is_shutdown)
+		stage_forget_loaded(st);
+		if (is_shutdown)
+			st->token = NULL;
+		else
 			stage_wake(st, -EHOSTUNREACH);
+		stage_answer(st, -EHOSTUNREACH, NULL);
 		stage_free(st);
 	}
 }
@@ -440,7 +432,8 @@ void txn_kafka_clear(struct transactions *all, bool is_shutdown)
 	abandon(&k->commits, is_shutdown);
 	abandon(&k->copied, is_shutdown);
 	abandon(&k->discarded, is_shutdown);
-	buf_fini(&k->loading);
+	buf_fini(&k->loading[0]);
+	buf_fini(&k->loading[1]);
 	k->corrupt = (struct txn_corruption){ 0 };
 	k->doubt_cnt = 0;
 	k->may_trim = k->has_trimmed = false;

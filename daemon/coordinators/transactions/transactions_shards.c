@@ -34,11 +34,8 @@ static struct transactions *txn_new(struct txn_shards *shards, uint32_t shard)
 	all->shard = shard;
 	all->synced.done = on_synced;
 	list_init(&all->open);
-	list_init(&all->intents);
-	list_init(&all->delayed);
 	list_init(&all->holds);
 	list_init(&all->aborts);
-	all->slice_ms = INT64_MAX;
 	txn_kafka_init(&all->kafka);
 	buf_init(&all->waiting);
 	buf_init(&all->scratch);
@@ -48,8 +45,6 @@ static struct transactions *txn_new(struct txn_shards *shards, uint32_t shard)
 
 static void txn_free(struct transactions *all)
 {
-	LIST_FOREACH_SAFE(pos, tmp, &all->intents)
-		txn_intent_free(all, LIST_ENTRY(pos, struct txn_intent, link));
 	txn_holds_clear(all, true);
 	txn_kafka_clear(all, true);
 	txn_clear(all);
@@ -163,12 +158,6 @@ void transactions_look(struct txn_shards *shards)
 
 /* ---- Background work ---- */
 
-void transactions_step(struct txn_shards *shards)
-{
-	if (shards && !shards->host->cluster)
-		txn_remove_stable(shards->v[0]);
-}
-
 static void expire(struct transactions *all, int64_t now_ms, int64_t mono_ms)
 {
 	int64_t keep_ms = all->host->config.transactional_id_expiration_ms;
@@ -202,13 +191,10 @@ static void txn_tick(struct transactions *all, int64_t now_ms, int64_t mono_ms)
 	if (all->is_away)
 		return;
 	txn_kafka_step(all, mono_ms);
-	txn_slice(all, mono_ms);
 	if (all->id_cnt && timers_is_due(&all->host->timers, all->expiry_ms))
 		expire(all, now_ms, mono_ms);
 	if (all->host->cluster)
 		txn_schedule_look(all, mono_ms);
-	else
-		txn_remove_done(all, mono_ms);
 }
 
 void transactions_tick(struct txn_shards *shards, int64_t now_ms, int64_t mono_ms)

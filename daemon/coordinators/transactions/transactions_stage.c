@@ -29,28 +29,53 @@ struct be_partition *txn_data_log(struct transactions *all, uint32_t partition)
 	return t && partition < t->part_cnt ? t->parts[partition] : NULL;
 }
 
-struct record stage_keyed(const struct transactions *all, uint32_t slot, uint32_t idx,
-			  const struct buf *value, uint8_t key[TXN_KEY_MAX])
+struct record stage_keyed(const struct txn_stage *st, uint32_t idx, const struct buf *value,
+			  uint8_t key[TXN_KEY_MAX])
 {
-	const struct txn_key k = { .type = TXN_KEY_STAGE, .slot = slot, .idx = idx };
-	size_t key_len = txn_key_encode(&k, key);
+	const struct txn_key k = { .type = st->is_intent ? TXN_KEY_PART : TXN_KEY_STAGE,
+				   .slot = st->slot,
+				   .idx = idx };
 
-	if (all->host->cluster)
-		key[1] |= GROUP_KEY_OTHER;
-	return (struct record){ .key = key,
-				.key_len = (uint32_t)key_len,
-				.value = value ? value->data : NULL,
-				.value_len = value ? (uint32_t)value->len : RECORD_NULL,
-				.timestamp_ms = RECORD_NO_TIMESTAMP,
-				.offset = -1 };
+	return txn_keyed(st->all, &k, value, key);
 }
 
 int txn_write_marker(struct transactions *all)
 {
+	const struct txn_key k = { .type = TXN_KEY_STAGE,
+				   .slot = SLOT_OF_SHARD,
+				   .idx = SHARD_MARKER };
 	uint8_t key[TXN_KEY_MAX];
-	struct record rec = stage_keyed(all, SLOT_OF_SHARD, SHARD_MARKER, NULL, key);
+	struct record rec = txn_keyed(all, &k, NULL, key);
 
 	return txn_append_home(all, &rec, 1, NULL);
+}
+
+/* ---- Slots ---- */
+
+static int take_slot(struct transactions *all, uint32_t slot)
+{
+	uint32_t word = slot / 64;
+
+	if (word >= all->slot_words) {
+		uint32_t cnt = MAX(word + 1, all->slot_words * 2);
+		uint64_t *v = reallocarray(all->slots, cnt, sizeof(*v));
+
+		if (!v)
+			return -ENOMEM;
+		memset(v + all->slot_words, 0, (cnt - all->slot_words) * sizeof(*v));
+		all->slots = v;
+		all->slot_words = cnt;
+	}
+	all->slots[word] |= 1ULL << slot % 64;
+	return 0;
+}
+
+uint32_t txn_free_slot(const struct transactions *all)
+{
+	for (uint32_t i = 0; i < all->slot_words; i++)
+		if (~all->slots[i])
+			return i * 64 + (uint32_t)__builtin_ctzll(~all->slots[i]);
+	return all->slot_words * 64;
 }
 
 /* ---- Stages and lanes ---- */
@@ -82,21 +107,40 @@ static void on_stage_due(struct part_cursor *cursor)
 	host_wake(st->all->host);
 }
 
-struct txn_stage *stage_new(struct transactions *all, uint32_t slot)
+struct txn_stage *stage_new(struct transactions *all, uint32_t slot, bool is_intent)
 {
 	struct txn_stage *st = calloc(1, sizeof(*st));
 
-	if (!st || txn_take_slot(all, TXN_KEY_STAGE, slot)) {
+	/* An intent has keys of its own, and no new one takes its slot. */
+	if (!st || (!is_intent && take_slot(all, slot))) {
 		free(st);
 		return NULL;
 	}
 	st->all = all;
 	st->slot = slot;
+	st->is_intent = is_intent;
 	st->data_from = INT64_MAX;
 	part_cursor_init(&st->cursor, CURSOR_TO_COMMITTED, on_stage_due);
 	commit_init(&st->commit, &all->shards->engine, &stage_commit_ops, 0, PART_COMMITTED);
 	list_put(&all->kafka.open, &st->link);
 	return st;
+}
+
+/* The response to its writer waits only for the sync that flush.messages requires. */
+void stage_set_of_session(struct txn_stage *st)
+{
+	PRE(!st->lane_cnt);
+	st->is_of_session = true;
+	commit_init(&st->commit, &st->all->shards->engine, &stage_commit_ops,
+		    st->all->host->cluster ? 0 : COMMIT_ATOMIC | COMMIT_USES_RESERVE,
+		    st->is_resumed ? PART_TAKEN : PART_WRITTEN);
+}
+
+void lane_release_readers(struct txn_lane *l)
+{
+	if (l->delays_readers)
+		coordinator_hold_offsets(l->stage->all->host->groups, l->group, false);
+	l->delays_readers = false;
 }
 
 void stage_free_chunk(struct txn_stage *st)
@@ -116,6 +160,7 @@ static void free_lanes(struct txn_stage *st)
 		struct txn_lane *l = st->lanes[i];
 
 		coordinator_settle_offsets(host->groups, &l->offsets);
+		lane_release_readers(l);
 		if (l->group)
 			coordinator_unref(host->groups, l->group);
 		else if (l->part && l->partition != LANE_OF_GROUP)
@@ -157,7 +202,8 @@ void stage_discard(struct txn_stage *st)
 void stage_free(struct txn_stage *st)
 {
 	free_lanes(st);
-	txn_put_slot(st->all, TXN_KEY_STAGE, st->slot);
+	if (!st->is_intent)
+		st->all->slots[st->slot / 64] &= ~(1ULL << st->slot % 64);
 	list_remove(&st->link);
 	buf_fini(&st->waiting);
 	buf_fini(&st->loaded);
@@ -218,10 +264,13 @@ static struct txn_lane *lane_new(struct txn_stage *st, const uint8_t id[16], uin
 		l->life = t->life;
 	}
 	l->group = partition == LANE_OF_GROUP ? coordinator_group_by_id(host->groups, id) : NULL;
-	if (l->group) {
+	if (l->group)
 		group_ref(l->group);
+	if (l->group && !st->is_of_session)
 		coordinator_announce_offsets(l->group, &l->offsets);
-	}
+	/* Only an open log has a pin. The search reports a failure. */
+	if (l->part && st->commit.flags & COMMIT_ATOMIC)
+		(void)!part_open_now(l->part, &(struct be_why){ 0 });
 	charge(st, sizeof(*l));
 	return l;
 }
@@ -234,6 +283,14 @@ static struct txn_lane *find_lane(const struct txn_stage *st, const uint8_t id[1
 
 	*ret_idx = lo;
 	return lo < st->lane_cnt && !compare(st->lanes[lo], id, partition) ? st->lanes[lo] : NULL;
+}
+
+struct txn_lane *stage_find_lane(const struct txn_stage *st, const uint8_t id[16],
+				 uint32_t partition)
+{
+	uint32_t unused;
+
+	return find_lane(st, id, partition, &unused);
 }
 
 struct txn_lane *stage_lane(struct txn_stage *st, const uint8_t id[16], uint32_t partition)
@@ -268,24 +325,29 @@ void lane_put(struct txn_lane *l, const struct stage_record *r, int64_t at)
 	struct txn_stage *st = l->stage;
 	uint32_t plain_len = r->expanded_len ?: r->len;
 
-	st->stored_bytes += r->len;
-	st->bytes += plain_len;
-	tally_add(&st->all->shards->staged_bytes, st->uid, plain_len);
-	charge(st, STAGE_RECORD_COST);
-	if (st->id)
+	/* The buffer of a session is counted already. */
+	if (!st->is_of_session) {
+		st->stored_bytes += r->len;
+		st->bytes += plain_len;
+		tally_add(&st->all->shards->staged_bytes, st->uid, plain_len);
+	}
+	if (st->id && !st->is_of_session)
 		st->id->be.bytes = st->bytes;
+	charge(st, STAGE_RECORD_COST);
 	if (r->kind == TXN_HELD)
 		return;
 	if (r->kind == TXN_OFFSETS) {
 		coordinator_add_offsets(l->group, &l->offsets, r->entries, r->len, r->cnt);
 		charge(st, r->len);
 		l->offsets.member = r->hash ?: l->offsets.member;
+		l->sequence = r->sequence;
 		return;
 	}
 	PRE(l->cnt < l->cap);
 	l->batches[l->cnt++] = (struct staged_batch){ .at = r->data_at < 0 ? at : r->data_at,
 						      .offset = r->offset,
 						      .hash = r->hash,
+						      .buffered = st->session ? r->entries : NULL,
 						      .sequence = r->sequence,
 						      .cnt = r->cnt,
 						      .len = r->len,
@@ -330,7 +392,7 @@ static int add_record(struct txn_lane *l, const struct stage_record *rec)
 	stage_record_put(value, rec);
 	if (rec->entries)
 		buf_put(value, rec->entries, rec->len);
-	keyed = stage_keyed(st->all, st->slot, st->cnt + 1, value, key);
+	keyed = stage_keyed(st, st->cnt + 1, value, key);
 	if (!r)
 		r = buf_err(value);
 	if (!r)
@@ -449,9 +511,8 @@ bool transactions_has_batches(struct transactions *all, const struct txn_client 
 {
 	const struct txn_lane *l;
 	struct txn_stage *st;
-	uint32_t idx;
 
-	l = txn_find_stage(all, c, &st) ? NULL : find_lane(st, p->topic->id, p->number, &idx);
+	l = txn_find_stage(all, c, &st) ? NULL : stage_find_lane(st, p->topic->id, p->number);
 	return l && l->cnt;
 }
 

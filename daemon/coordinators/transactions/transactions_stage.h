@@ -1,6 +1,9 @@
 /*
- * The state of Kafka producers and their transactions, and its records. transactions_impl.h
+ * Staged transactions, the state of Kafka producers, and their records. transactions_impl.h
  * describes the log that holds them, the *home* log. All numbers are little-endian.
+ *
+ * A Kafka producer stages each batch when it arrives. A session of the mount buffers its batches,
+ * and stages them all at its commit.
  *
  * The ID record of a Kafka producer has more fields:
  *
@@ -25,10 +28,19 @@
  *   STAGE 0  the decision to commit: u8 version (1), i64 sender, u32 number of STAGE n records,
  *            u8 name length, the name, and for each group: 16 id, i64 the end of its log
  *
+ * The sender of a Kafka producer is odd, and that of a session is even. A session's sequence
+ * numbers start at 0 in each transaction. Its offsets have the index of their STAGE record as their
+ * sequence.
+ *
  * After the decision, an operator can add a *skip record*. It is the STAGE record after the last
  * one that the decision counts, and has one offset of one byte for a group whose id is zero.
  *
- * Entries are encoded as in a PART record. A small transaction keeps them in the home log. Beyond
+ * In a RECORDS record, the id is the topic's, and each entry is an i64 timestamp, the u32 lengths
+ * of the key, value and headers, and their bytes. In an OFFSETS record, the id is the group's, and
+ * coordinator.h describes the entries. A HELD record stands for offsets that the group's
+ * coordinator holds. Its only entry is u64 token, i64 instance, u32 number of offsets.
+ *
+ * A session and a small Kafka transaction keep the entries in the home log. Beyond
  * that, the entries of each batch are the value of one record in the *data log*, which is not
  * compacted and is trimmed when no transaction refers to its start. A slot is reused after all its
  * records have tombstones.
@@ -143,6 +155,7 @@ struct staged_batch {
 	int64_t at; /* the offset of its entries, in the home log or the data log */
 	int64_t offset;
 	uint64_t hash;
+	const uint8_t *buffered; /* its entries, borrowed while the stage has a session */
 	uint32_t sequence, cnt, len;
 	uint32_t plain_len; /* its length as entries, which all limits count */
 	uint8_t codec;
@@ -165,9 +178,11 @@ struct txn_lane {
 	/* A group. `group` is NULL if it was deleted, and otherwise holds a ref. */
 	struct be_group *group;
 	struct pending_offsets offsets;
-	int64_t from; /* offsets that were committed from here on are newer */
+	int64_t from;	   /* offsets that were committed from here on are newer */
+	uint32_t sequence; /* of a session's offsets */
 	bool is_put;
-	struct list holds; /* owned; struct txn_hold, in the order of their requests */
+	bool delays_readers; /* see coordinator_hold_offsets() */
+	struct list holds;   /* owned; struct txn_hold, in the order of their requests */
 };
 
 /* One transaction, from its begin until its records are removed. */
@@ -190,8 +205,9 @@ struct txn_stage {
 	char name[TOPIC_NAME_MAX + 1];
 	int64_t sender;
 	struct commit commit;
-	bool is_late, is_delayed; /* a failure after the decision, or before it, is logged */
-	bool is_resumed;	  /* it was decided by an earlier process or coordinator */
+	int err;	 /* the first failure after the decision, which is logged */
+	bool is_delayed; /* a failure before the decision is logged */
+	bool is_resumed; /* it was decided by an earlier process or coordinator */
 	int64_t since_ms;
 	struct buf waiting; /* tokens (u64) */
 	/* The chunk that is being read: its first batch, and the entries of chunk_cnt batches. */
@@ -200,6 +216,14 @@ struct txn_stage {
 	struct buf chunk;
 	struct record *chunk_recs; /* owned; they point into `chunk` */
 	struct compressed chunk_compressed;
+
+	/* The commit of a session (transactions_commit.c). */
+	bool is_of_session;
+	bool is_intent;		     /* an earlier release has stored it (transactions_intent.c) */
+	bool is_large;		     /* it is staged and copied in several rounds */
+	struct txn_session *session; /* holds a ref until the commit is answered, or NULL */
+	struct completion *token;
+	struct list *next_part; /* the first of the session's parts that is not staged yet */
 
 	/* Unreadable batches (transactions_verify.c). */
 	struct part_cursor cursor; /* reads the staged batches */
@@ -217,6 +241,17 @@ struct txn_stage {
 	bool has_corrupt_head;	/* only the key of the decision is readable */
 	int64_t corrupt_before; /* the end of the last corrupt range before that decision */
 };
+
+struct loaded_record {
+	struct stage_record rec; /* `entries` is owned, and set only for offsets */
+	int64_t at;		 /* -1: there is no such record */
+};
+
+static inline struct loaded_record *stage_loaded(const struct txn_stage *st, size_t *ret_cnt)
+{
+	*ret_cnt = st->loaded.len / sizeof(struct loaded_record);
+	return (struct loaded_record *)(void *)st->loaded.data;
+}
 
 /* Identifies a batch in a producer's sequence table, also across restarts. */
 static inline struct txn_batch txn_batch_of(const struct be_partition *p, uint32_t sequence,
@@ -259,7 +294,10 @@ MUST_CHECK int txn_find_stage(struct transactions *all, const struct txn_client 
 
 /* transactions_stage.c */
 /* Adds a stage to the list of open ones. Returns NULL if out of memory. */
-struct txn_stage *stage_new(struct transactions *all, uint32_t slot);
+struct txn_stage *stage_new(struct transactions *all, uint32_t slot, bool is_intent);
+uint32_t txn_free_slot(const struct transactions *all);
+/* Makes a stage without lanes the commit of a session. */
+void stage_set_of_session(struct txn_stage *st);
 /* Sets st->id, and makes the stage count against its owner. Accepts NULL. */
 void stage_set_id(struct txn_stage *st, struct txn_id *id);
 /* Makes the transaction expire now, unless it may be decided: its group member was replaced. */
@@ -280,6 +318,11 @@ void stage_free_chunk(struct txn_stage *st);
 MUST_CHECK int stage_await(struct txn_stage *st, struct completion *token);
 /* Completes those requests. */
 void stage_wake(struct txn_stage *st, int err);
+/* Returns NULL if there is no such lane. */
+struct txn_lane *stage_find_lane(const struct txn_stage *st, const uint8_t id[16],
+				 uint32_t partition);
+/* Ends the wait of the group's readers for the lane's offsets. */
+void lane_release_readers(struct txn_lane *l);
 /* Finds or adds a lane. Returns NULL if out of memory. */
 struct txn_lane *stage_lane(struct txn_stage *st, const uint8_t id[16], uint32_t partition);
 /* Makes room in the lane, so that lane_put() cannot fail. */
@@ -288,19 +331,43 @@ MUST_CHECK int lane_reserve(struct txn_lane *l, const struct stage_record *r);
 void lane_put(struct txn_lane *l, const struct stage_record *r, int64_t at);
 /* Takes the hold. */
 void lane_put_hold(struct txn_lane *l, struct txn_hold *h);
-/* A STAGE record. A NULL value makes it a tombstone. */
-struct record stage_keyed(const struct transactions *all, uint32_t slot, uint32_t idx,
-			  const struct buf *value, uint8_t key[TXN_KEY_MAX]);
+/* txn_keyed() for a record of the stage. */
+struct record stage_keyed(const struct txn_stage *st, uint32_t idx, const struct buf *value,
+			  uint8_t key[TXN_KEY_MAX]);
 /* A partition of the data log, or NULL. */
 struct be_partition *txn_data_log(struct transactions *all, uint32_t partition);
 /* Tells stages_collect() that the data log may have records that nothing uses. */
 void txn_request_trim(struct transactions *all);
 
 /* transactions_collect.c */
+/* Writes tombstones for the stage's last records and, if asked, for its decision. */
+MUST_CHECK int stage_remove_records(struct txn_stage *st, bool with_decision);
 /* Writes tombstones for discarded stages, and trims the data log. Returns when to call again. */
 int64_t stages_collect(struct transactions *all, int64_t mono_ms);
 
+/* transactions_commit.c */
+/* Stages one slice of the session's parts, and decides after the last one. A failure discards the
+ * stage and answers the commit, whose transaction stays open. */
+void stage_write_slice(struct txn_stage *st);
+/* Answers the session's commit, unless that is done. */
+void stage_answer(struct txn_stage *st, int err, const struct be_why *why);
+
+/* transactions_intent.c: while the log is loaded */
+MUST_CHECK int intent_load_head(struct txn_stage *st, const struct record *rec);
+/* Fails with -EBADMSG or -EPROTONOSUPPORT. Also sets *ret_number, unless it is the OPEN part. */
+MUST_CHECK int intent_decode_part(const struct record *rec, uint32_t idx, struct stage_record *ret,
+				  int64_t *ret_number);
+/* Call after the scan. Gives a complete intent the decision of a stage. */
+MUST_CHECK int intent_decide(struct txn_stage *st);
+/* The index of the part that a partition's batch holds, or 0. */
+uint32_t intent_part_of(const struct txn_stage *st, const struct batch_head *h);
+
 /* transactions_recover.c */
+/* While the log is loaded: the stage that a key belongs to, or NULL. */
+struct txn_stage *txn_loading_stage(const struct transactions *all, const struct txn_key *k);
+/* Whether its record at that offset is the one that was loaded for this index. */
+bool stage_has_loaded(const struct txn_stage *st, uint32_t idx, int64_t offset);
+void stage_forget_loaded(struct txn_stage *st);
 /* While the log is loaded: whether the stage has a decision. If so, sets st->name. */
 bool txn_name_decision(struct txn_stage *st);
 
@@ -325,6 +392,10 @@ void stage_restart(struct txn_stage *st);
 extern const struct commit_ops stage_commit_ops;
 /* Persists the decision to commit the id's open transaction. */
 MUST_CHECK int stage_commit(struct transactions *all, struct txn_id *id, bool ends_epoch);
+/* Makes the stage a commit in progress. */
+void stage_begin_commit(struct txn_stage *st, const char *name);
+/* Writes the decision, in one batch with the id's record. That gets the status `s`, if any. */
+MUST_CHECK int stage_decide(struct txn_stage *st, const struct txn_status *s);
 /* Continues a commit that was loaded from the log. */
 MUST_CHECK int stage_resume(struct txn_stage *st, const struct stage_head *h);
 /* Copies one slice of each decided transaction, and requests a round for the next one. */

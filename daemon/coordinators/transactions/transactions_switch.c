@@ -18,7 +18,7 @@
 #include "lib/base/log.h"
 
 #include <errno.h>
-#include <stdlib.h>
+#include <stdio.h>
 
 /* How often to check the conditions, to repeat a proposal, and to try again after a failure. */
 #define POLL_MS 20
@@ -59,6 +59,9 @@ int txn_load_base(struct transactions *all, const struct record *rec)
 /* cnt is the number of shards. */
 static int write_base(struct transactions *all, struct be_partition *to, uint32_t cnt)
 {
+	const struct txn_key k = { .type = TXN_KEY_STAGE,
+				   .slot = SLOT_OF_SHARD,
+				   .idx = SHARD_BASE };
 	struct buf *value = &all->scratch;
 	struct part_appended done;
 	uint8_t key[TXN_KEY_MAX];
@@ -74,7 +77,7 @@ static int write_base(struct transactions *all, struct be_partition *to, uint32_
 		    txn_block_of(sessions) % cnt == to->number)
 			buf_put_le32(value, txn_block_of(sessions));
 	}
-	rec = stage_keyed(all, SLOT_OF_SHARD, SHARD_BASE, value, key);
+	rec = txn_keyed(all, &k, value, key);
 	return buf_err(value) ? -ENOMEM : part_append_own(to, &rec, 1, &done);
 }
 
@@ -85,7 +88,6 @@ static int write_base(struct transactions *all, struct be_partition *to, uint32_
 struct copies {
 	struct transactions *all;
 	struct be_partition *log; /* the one that is being scanned */
-	const char **owners;	  /* owned; by slot: the transactional id, or NULL */
 	struct buf records;
 };
 
@@ -106,14 +108,12 @@ static int collect_tombstone(void *ctx, const struct txn_key *k, const struct re
 /* The id that a record belongs to, or NULL if a later record has superseded it. */
 static const char *owner_of(const struct copies *c, const struct txn_key *k, int64_t offset)
 {
-	const struct txn_intent *i;
+	const struct txn_stage *st;
 	const struct txn_id *id;
 
-	if (k->type == TXN_KEY_STAGE)
-		return txn_is_loaded(c->all, k, offset) ? c->owners[k->slot] : NULL;
-	if (k->type == TXN_KEY_PART) {
-		i = txn_find_intent(c->all, k->slot);
-		return i && offset >= i->loaded_at ? i->name : NULL;
+	if (k->type != TXN_KEY_ID) {
+		st = txn_loading_stage(c->all, k);
+		return st && *st->name && stage_has_loaded(st, k->idx, offset) ? st->name : NULL;
 	}
 	id = txn_find(c->all, k->name);
 	return id && offset == id->loaded_at ? id->be.name : NULL;
@@ -132,29 +132,26 @@ static int collect_copy(void *ctx, const struct txn_key *k, const struct record 
 	return buf_err(&c->records);
 }
 
-static int find_owners(struct copies *c)
+/* Gives a name to exactly those stages that are open or decided. */
+static int name_stages(struct transactions *all)
 {
-	struct transactions *all = c->all;
-
-	c->owners = calloc((size_t)all->slot_words * 64 + 1, sizeof(*c->owners));
-	if (!c->owners)
-		return -ENOMEM;
+	LIST_FOREACH(pos, &all->kafka.open)
+		if (!txn_name_decision(LIST_ENTRY(pos, struct txn_stage, link)))
+			*LIST_ENTRY(pos, struct txn_stage, link)->name = '\0';
 	for (uint32_t i = 0; i < all->id_cnt; i++) {
 		const struct txn_producer *p = all->ids[i]->producer;
+		struct txn_stage *st;
 
 		if (!p || p->s.phase != PHASE_OPEN)
 			continue;
 		/* The copy would hide the corruption. The next load aborts this transaction. */
 		if (all->kafka.corrupt.end > p->changed_end)
 			return -EIO;
-		if (p->s.slot / 64 < all->slot_words)
-			c->owners[p->s.slot] = all->ids[i]->be.name;
-	}
-	LIST_FOREACH(pos, &all->kafka.open) {
-		struct txn_stage *st = LIST_ENTRY(pos, struct txn_stage, link);
-
-		if (txn_name_decision(st))
-			c->owners[st->slot] = st->name;
+		st = txn_loading_stage(
+			all, &(struct txn_key){ .type = TXN_KEY_STAGE, .slot = p->s.slot });
+		if (st && !*st->name)
+			snprintf(st->name, sizeof(st->name), "%.*s", TOPIC_NAME_MAX,
+				 all->ids[i]->be.name);
 	}
 	return 0;
 }
@@ -194,14 +191,13 @@ static int copy(struct transactions *all, const struct be_topic *t)
 	if (!r)
 		r = txn_read(all, t->parts[0]);
 	if (!r)
-		r = find_owners(&c);
+		r = name_stages(all);
 	if (!r)
 		r = txn_scan(all, t->parts[0], collect_copy, &c, &corrupt);
 	if (!r)
 		r = append_copies(t, &c.records);
 	for (uint32_t i = 0; !r && i < t->part_cnt; i++)
 		r = write_base(all, t->parts[i], t->part_cnt);
-	free(c.owners);
 	buf_fini(&c.records);
 	txn_give_up(all);
 	part_may_block(all->host->parts, was);
@@ -222,14 +218,6 @@ int txn_drop_moved(struct transactions *all)
 	for (uint32_t i = all->id_cnt; !r && i--;)
 		if (has_moved(all, all->ids[i]->be.name))
 			r = txn_remove_id(all, all->ids[i]);
-	LIST_FOREACH_SAFE(pos, tmp, &all->intents) {
-		struct txn_intent *i = LIST_ENTRY(pos, struct txn_intent, link);
-
-		if (r || !has_moved(all, i->name))
-			continue;
-		r = txn_remove_all(all, i);
-		txn_intent_free(all, i);
-	}
 	/* Without its id and its decision, a stage is discarded like an aborted one. */
 	LIST_FOREACH(pos, &all->kafka.open) {
 		struct txn_stage *st = LIST_ENTRY(pos, struct txn_stage, link);
@@ -238,7 +226,7 @@ int txn_drop_moved(struct transactions *all)
 
 		if (r || !txn_name_decision(st) || !has_moved(all, st->name))
 			continue;
-		rec = stage_keyed(all, st->slot, 0, NULL, key);
+		rec = stage_keyed(st, 0, NULL, key);
 		r = txn_append_home(all, &rec, 1, NULL);
 		buf_reset(&st->head);
 	}
@@ -258,7 +246,7 @@ static bool can_move_stages(const struct transactions *all, const struct list *s
 		    data_partition(st->data_from) != txn_final_shard(all->host, name))
 			return false;
 		for (uint32_t i = 0; i < st->lane_cnt; i++)
-			if (st->lanes[i]->offsets.cnt)
+			if (st->lanes[i]->offsets.cnt || st->lanes[i]->delays_readers)
 				return false;
 	}
 	return true;
@@ -269,14 +257,6 @@ static bool is_drained(const struct transactions *all)
 	LIST_FOREACH(pos, &all->open)
 		if (LIST_ENTRY(pos, struct txn_session, link)->delays_switch)
 			return false;
-	LIST_FOREACH(at, &all->intents) {
-		LIST_FOREACH(pos, &LIST_ENTRY(at, struct txn_intent, link)->parts) {
-			const struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
-
-			if (p->kind == TXN_OFFSETS && !p->hold)
-				return false;
-		}
-	}
 	return can_move_stages(all, &all->kafka.open) &&
 	       can_move_stages(all, &all->kafka.commits) &&
 	       can_move_stages(all, &all->kafka.copied);

@@ -1,10 +1,10 @@
 /*
- * Reads the staged batches of a Kafka transaction, and decides what happens if one is unreadable.
+ * Reads the staged batches of a transaction, and decides what happens if one is unreadable.
  *
- * All batches are verified before the decision to commit, and again by a coordinator that resumes
- * the commit. Before the decision, an unreadable batch aborts the transaction unless another
- * replica can repair it. After the decision, it *stops* the commit: no partition receives further
- * records until the batch is readable again, or an operator chooses to skip it.
+ * A Kafka producer's batches are verified before the decision to commit, and again by a coordinator
+ * that resumes the commit. Before the decision, an unreadable batch aborts the transaction unless
+ * another replica can repair it. After the decision, it *stops* the commit: no partition receives
+ * further records until the batch is readable again, or an operator chooses to skip it.
  */
 #include "daemon/coordinators/transactions/transactions_stage.h"
 
@@ -18,12 +18,16 @@
 /* ---- Reading ---- */
 
 /* Whether the record has the entries that were staged. */
-static bool get_entries(const struct staged_batch *sb, const struct record *rec, struct word *ret)
+static bool get_entries(const struct txn_stage *st, const struct staged_batch *sb,
+			const struct record *rec, struct word *ret)
 {
 	struct stage_record staged = { .entries = rec->value, .len = rec->value_len };
+	int64_t number;
 
 	if (rec->value_len == RECORD_NULL ||
-	    (sb->is_home && stage_record_decode(rec->value, rec->value_len, &staged)))
+	    (st->is_intent
+		     ? intent_decode_part(rec, 0, &staged, &number)
+		     : sb->is_home && stage_record_decode(rec->value, rec->value_len, &staged)))
 		return false;
 	*ret = (struct word){ (const char *)staged.entries, staged.len };
 	return staged.entries && staged.len == sb->len &&
@@ -40,10 +44,14 @@ int stage_read(struct txn_stage *st, const struct staged_batch *sb, struct word 
 	enum part_result result;
 
 	*why->text = '\0';
+	if (st->session) {
+		*ret = (struct word){ (const char *)sb->buffered, sb->len };
+		return 0;
+	}
 	if (sb->is_home ? txn_home(st->all, &log) : !log)
 		return -EHOSTUNREACH;
 	result = part_cursor_get(&st->cursor, log, at, &got);
-	if (result == READ_RECORDS && get_entries(sb, got.recs, ret))
+	if (result == READ_RECORDS && get_entries(st, sb, got.recs, ret))
 		return 0;
 	if (result == READ_NOT_YET)
 		return got.err;
@@ -185,7 +193,7 @@ static int write_skip(struct txn_stage *st)
 
 	stage_record_put(&value, &skip);
 	buf_put_u8(&value, 0);
-	rec = stage_keyed(st->all, st->slot, st->cnt + 1, &value, key);
+	rec = stage_keyed(st, st->cnt + 1, &value, key);
 	r = buf_err(&value);
 	if (!r)
 		r = txn_append_home(st->all, &rec, 1, NULL);
@@ -253,7 +261,7 @@ int transactions_skip_corrupt(struct host *host, const char *name, uint32_t uid,
 			continue;
 		has_any = true;
 		if (applies)
-			r = write_skip(st);
+			r = st->is_intent ? 0 : write_skip(st);
 		else
 			r = st->missing_cnt ? check_still_missing(st, why) : 0;
 		if (r)

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # In a cluster, a transaction is fully visible on every mount when its commit is acknowledged, or it
-# is never visible. This also holds if the owner of transactions crashes after writing the intent,
+# is never visible. This also holds if the owner of transactions crashes after writing the decision,
 # or if the leader of one of the partitions crashes.
 from three import *
 

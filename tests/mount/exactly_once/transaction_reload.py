@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A reload completes large commits, including those whose intents are not fully written yet."""
+"""A reload completes large commits, including those that are not fully staged yet."""
 from t import *
 
 LINES = (b"x" * 999 + b"\n") * 500

@@ -28,7 +28,7 @@ def state_len():
 
 @contextlib.contextmanager
 def pending_commit(name):
-    """The commit's intent is written, but not synced until the block ends."""
+    """The commit's decision is written, but not synced until the block ends."""
     make_topic(name, 2)
     append(f"{name}/0", b"first\n")
     os.mkdir(f"{MNT}/transactions/{name}")
@@ -40,7 +40,7 @@ def pending_commit(name):
         before = state_len()
         with stopped_disk(f"{DATA}/{STATE}"):
             commit = children.enter_context(Child(os.write, control, b"commit"))
-            wait_until(lambda: state_len() > before, what="the intent")
+            wait_until(lambda: state_len() > before, what="the decision")
             yield
         assert_eq(len(b"commit"), commit.result(30))
 
@@ -91,7 +91,7 @@ def a_write_has_filled_the_disk():
 if os.geteuid():
     skip("strace cannot be attached here")
 allow_log("killed by signal 9|ENOSPC")
-# Without a journal, a commit waits for a sync of the intent's own files.
+# Without a journal, a commit waits for a sync of the decision's own files.
 NO_JOURNAL = {"TOPICFS_REFUSE": "io_uring,o_direct"}
 with GatedBroker(env=NO_JOURNAL) as broker:
     recovery_appends_to_the_same_partition()

@@ -1,7 +1,7 @@
 /* Scripts that act between the slices of a large commit through the mount. */
 #include "tests/sim/rules/simrules.h"
 
-#include "daemon/coordinators/transactions/transactions_impl.h"
+#include "daemon/coordinators/transactions/transactions_stage.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -25,13 +25,14 @@ static int64_t end_of(const char *topic)
 	return part_view(part_of(topic))->end;
 }
 
-/* Whether the commit is in this step, and past its first slice. */
-static bool is_in(unsigned step)
+/* Whether the commit is in this state, and past its first slice. */
+static bool is_in(enum commit_state state)
 {
 	const struct transactions *all = transactions_for(coordinator->m.fs->be.ctx, "x");
-	const struct txn_intent *i = txn_find_intent(all, 0);
+	const struct txn_stage *st = LIST_ENTRY(all->kafka.commits.next, struct txn_stage, link);
 
-	return i && i->step == step && i->next != i->parts.next;
+	return !list_is_empty(&all->kafka.commits) && st->commit.state == state &&
+	       (state == COMMIT_OPEN ? st->cnt > 0 : all->shards->engine.hiding == &st->commit);
 }
 
 static int say(struct program *p, const char *text)
@@ -73,10 +74,10 @@ static void set_up(struct program *p)
 	retries = false;
 }
 
-static void run_until(struct program *p, unsigned step)
+static void run_until(struct program *p, enum commit_state state)
 {
 	simcluster_program(p->c, commit_large, 0);
-	UNTIL(p, is_in(step));
+	UNTIL(p, is_in(state));
 }
 
 static int64_t size_of(struct program *p, const char *topic)
@@ -108,7 +109,7 @@ static void check_mine_is_last(struct program *p)
 static void all_partitions_show_it_at_once(struct program *p)
 {
 	MUST(p, !program_open(p, mount, "first", "0", O_RDONLY));
-	run_until(p, SLICE_APPEND);
+	run_until(p, COMMIT_APPENDING);
 	MUST(p, part_written(part_of("first")) == 1 && program_read(p, 0) == 0);
 	UNTIL(p, end_of("first") || end_of("bulk") || end_of("last"));
 	MUST(p, end_of("first") == 1 && end_of("bulk") == LINES && end_of("last") == 1);
@@ -117,7 +118,7 @@ static void all_partitions_show_it_at_once(struct program *p)
 static void append_mine(struct program *p)
 {
 	MUST(p, !program_open(p, mount, "bulk", "0", O_WRONLY));
-	UNTIL(p, is_in(SLICE_APPEND));
+	UNTIL(p, is_in(COMMIT_APPENDING));
 	MUST(p, !say(p, "mine\n"));
 }
 
@@ -125,16 +126,16 @@ static void only_appends_to_its_partitions_wait(struct program *p)
 {
 	simcluster_program(p->c, append_mine, 0);
 	MUST(p, !program_open(p, mount, "other", "0", O_WRONLY));
-	run_until(p, SLICE_APPEND);
+	run_until(p, COMMIT_APPENDING);
 	UNTIL(p, part_written(part_of("bulk")) >= LINES / 2);
-	MUST(p, !say(p, "one\n") && is_in(SLICE_APPEND));
+	MUST(p, !say(p, "one\n") && is_in(COMMIT_APPENDING));
 	check_mine_is_last(p);
 }
 
 static void a_line_that_a_close_ends_follows_it(struct program *p)
 {
 	MUST(p, !program_open(p, mount, "bulk", "0", O_WRONLY) && !say(p, "mine"));
-	run_until(p, SLICE_APPEND);
+	run_until(p, COMMIT_APPENDING);
 	program_close(p);
 	check_mine_is_last(p);
 }
@@ -145,7 +146,7 @@ static void a_small_commit_follows_it(struct program *p)
 	MUST(p, !program_open_at(p, mount, NODE_TRANSACTIONS, "y/control", O_RDWR));
 	MUST(p, !say(p, "begin"));
 	MUST(p, !program_tell(p, NODE_TRANSACTIONS, "y/topics/bulk/0", "mine\n"));
-	run_until(p, SLICE_APPEND);
+	run_until(p, COMMIT_APPENDING);
 	MUST(p, !say(p, "commit"));
 	check_mine_is_last(p);
 }
@@ -160,24 +161,24 @@ static void pause_slices(void)
 
 static void a_deleted_topic_does_not_stop_it(struct program *p)
 {
-	run_until(p, SLICE_APPEND);
+	run_until(p, COMMIT_APPENDING);
 	pause_slices();
-	MUST(p, !program_rmdir(p, mount, "bulk") && is_in(SLICE_APPEND));
+	MUST(p, !program_rmdir(p, mount, "bulk") && is_in(COMMIT_APPENDING));
 	UNTIL(p, outcome != PENDING);
 	MUST(p, !outcome && size_of(p, "first") && size_of(p, "last"));
 	MUST(p, end_of("first") == 1 && end_of("last") == 1);
 	MUST(p, !parts_have_backlog(mount->m.fs->parts));
 }
 
-/* Recovery would take a log start past the intent's offset as proof that the part was stored. */
+/* Recovery would take a log start past the staged offset as proof that the part was stored. */
 static void check_start_is_pinned(struct program *p, void (*deleter)(struct program *p))
 {
-	run_until(p, SLICE_APPEND);
+	run_until(p, COMMIT_APPENDING);
 	pause_slices();
 	script_put(p, "last/0", "old\n");
 	simcluster_program(p->c, deleter, 0);
 	program_sleep(p, SETTLE_US);
-	MUST(p, is_in(SLICE_APPEND));
+	MUST(p, is_in(COMMIT_APPENDING));
 	rules_restart(p, 0, false);
 	MUST(p, size_of(p, "last") == 8);
 }
@@ -202,7 +203,7 @@ static void deleting_records_waits_for_it(struct program *p)
 	check_start_is_pinned(p, trim_last);
 }
 
-/* The sync of the intent is held back. */
+/* The sync of the decision is held back. */
 static void commit_small(struct program *p)
 {
 	MUST(p, !program_open_at(p, mount, NODE_TRANSACTIONS, "x/control", O_RDWR));
@@ -253,6 +254,23 @@ static void a_read_waits_for_a_recovered_commit(struct program *p)
 	MUST(p, size_of(p, "last") == 4 && size_of(p, "first") == 4);
 }
 
+/* The power loss takes another writer's record, so recovery appends the commit's record before the
+ * offset from which the next recovery searches. */
+static void a_shortened_log_gets_it_once(struct program *p)
+{
+	MUST(p, !program_config(p, mount, "last", "sync=false\n"));
+	script_put(p, "last/0", "lost\n");
+	MUST(p, !program_open_at(p, mount, NODE_TRANSACTIONS, "x/control", O_RDWR));
+	MUST(p, !say(p, "begin"));
+	MUST(p, !program_tell(p, NODE_TRANSACTIONS, "x/topics/first/0", "one\n"));
+	MUST(p, !program_tell(p, NODE_TRANSACTIONS, "x/topics/last/0", "one\n"));
+	MUST(p, !say(p, "commit") && !program_close(p));
+	rules_restart(p, 0, true);
+	MUST(p, size_of(p, "last") == 4);
+	rules_restart(p, 0, false);
+	MUST(p, size_of(p, "first") == 4 && size_of(p, "last") == 4);
+}
+
 static void trim_both_of_last(struct program *p)
 {
 	MUST(p, !program_administer(p, "control", "delete-records last 0 2\n"));
@@ -262,12 +280,12 @@ static void trim_both_of_last(struct program *p)
 static void earlier_records_are_deleted_at_once(struct program *p)
 {
 	script_put(p, "last/0", "early\n");
-	run_until(p, SLICE_APPEND);
+	run_until(p, COMMIT_APPENDING);
 	pause_slices();
 	script_put(p, "last/0", "late\n");
 	simcluster_program(p->c, trim_both_of_last, 0);
 	UNTIL(p, part_view(part_of("last"))->start);
-	MUST(p, is_in(SLICE_APPEND) && part_view(part_of("last"))->start == 1);
+	MUST(p, is_in(COMMIT_APPENDING) && part_view(part_of("last"))->start == 1);
 	UNTIL(p, part_view(part_of("last"))->start == 2);
 }
 
@@ -276,7 +294,7 @@ static void hidden_records_are_not_uploaded(struct program *p)
 	MUST(p, !program_config(p, mount, "first",
 				"remote.storage.enable=true\nremote.upload.interval.ms=200\n"));
 	script_put(p, "first/0", "old\n");
-	run_until(p, SLICE_APPEND);
+	run_until(p, COMMIT_APPENDING);
 	pause_slices();
 	UNTIL(p, part_remote(part_of("first")) && part_remote(part_of("first"))->end);
 	WHILE_MS(p, 500, part_remote(part_of("first"))->end == 1);
@@ -286,7 +304,7 @@ static void hidden_records_are_not_uploaded(struct program *p)
 static void a_full_disk_leaves_it_open(struct program *p)
 {
 	retries = true;
-	run_until(p, SLICE_WRITE);
+	run_until(p, COMMIT_OPEN);
 	simdisk_fill_after(mount->sim, 0, true);
 	UNTIL(p, outcome != PENDING);
 	MUST(p, outcome == -ENOSPC);
@@ -300,9 +318,9 @@ static void a_full_disk_leaves_it_open(struct program *p)
 	check_stored(p, 1);
 }
 
-static void a_crash_before_the_seal_aborts_it(struct program *p)
+static void a_crash_before_the_decision_aborts_it(struct program *p)
 {
-	run_until(p, SLICE_WRITE);
+	run_until(p, COMMIT_OPEN);
 	pause_slices();
 	program_sleep(p, SETTLE_US);
 	rules_restart(p, coordinator->idx, false);
@@ -314,15 +332,105 @@ static void a_crash_before_the_seal_aborts_it(struct program *p)
 	check_stored(p, 1);
 }
 
-static void a_crash_after_the_seal_completes_it(struct program *p)
+static void a_crash_after_the_decision_completes_it(struct program *p)
 {
-	run_until(p, SLICE_WRITE);
+	run_until(p, COMMIT_OPEN);
 	UNTIL(p, part_written(part_of("bulk")));
 	rules_restart(p, coordinator->idx, true);
 	UNTIL(p, outcome != PENDING);
 	MUST(p, outcome == (mount == coordinator ? -ENOTCONN : 0));
 	UNTIL(p, size_of(p, "bulk") >= (int64_t)LINES * LINE_LEN);
 	check_stored(p, 1);
+}
+
+/* ---- Intents, as release 0.4.0 writes them ---- */
+
+#define NUMBER 1001
+
+static struct host *coordinator_host(void)
+{
+	return coordinator->m.fs->be.ctx;
+}
+
+static const struct record one = { .key_len = RECORD_NULL,
+				   .value = (const uint8_t *)"one",
+				   .value_len = 3,
+				   .timestamp_ms = RECORD_NO_TIMESTAMP,
+				   .offset = -1 };
+
+/* Takes the value. */
+static void put_intent_record(struct program *p, uint32_t idx, struct buf *value)
+{
+	struct transactions *shard = transactions_for(coordinator_host(), "x");
+	uint8_t key[TXN_KEY_MAX];
+	struct record rec =
+		txn_keyed(shard, &(struct txn_key){ .type = TXN_KEY_PART, .idx = idx }, value, key);
+
+	MUST(p, !txn_append_home(shard, &rec, 1, NULL));
+	buf_fini(value);
+}
+
+/* It has one record for "first", and two parts with one record each for "last". */
+static void put_intent(struct program *p, bool is_open)
+{
+	struct buf value = { 0 };
+
+	buf_put_u8(&value, 1);
+	buf_put_le64(&value, 7);
+	buf_put_le64(&value, 3);
+	buf_put_str(&value, "x");
+	put_intent_record(p, 0, &value);
+	for (uint32_t idx = 1; idx <= 3; idx++) {
+		buf_put(&value, (uint8_t[]){ 1, TXN_RECORDS }, 2);
+		buf_put_le64(&value, NUMBER);
+		buf_put(&value, part_of(idx == 1 ? "first" : "last")->topic->id, 16);
+		buf_put_zero(&value, 12);
+		buf_put_le32(&value, 1);
+		txn_record_put(&value, &one);
+		put_intent_record(p, idx, &value);
+	}
+	if (is_open) {
+		buf_put(&value, (uint8_t[]){ 1, TXN_OPEN_PART }, 2);
+		put_intent_record(p, 4, &value);
+	}
+	program_sleep(p, SETTLE_US);
+}
+
+/* The second load finds what the first one has left. */
+static void load_twice(struct program *p)
+{
+	for (unsigned i = 0; i < 2; i++) {
+		rules_restart(p, coordinator->idx, false);
+		program_sleep(p, 6LL * SETTLE_US);
+		coordinator = &p->c->fleet.v[p->c->cnt > 1 ? script_coordinator(p->c) : 0];
+	}
+}
+
+static void a_stored_intent_is_completed(struct program *p)
+{
+	const bool is_alone = p->c->cnt == 1;
+	const struct part_origin label = { .kind = is_alone ? ORIGIN_PRODUCER : ORIGIN_RESENT,
+					   .sender = is_alone ? NUMBER : NUMBER + 2,
+					   .sequence = is_alone ? 2 : 0 };
+	struct part_appended done;
+	struct be_why why = { 0 };
+	const struct transactions *shard;
+
+	MUST(p, !size_of(p, "last"));
+	MUST(p, !part_append(part_of("last"), PART_RECORDS(&one, 1), &label, NULL, &done, &why));
+	put_intent(p, false);
+	load_twice(p);
+	MUST(p, size_of(p, "first") == 4 && size_of(p, "last") == 8);
+	shard = transactions_for(coordinator_host(), "x");
+	MUST(p, list_is_empty(&shard->kafka.commits) && list_is_empty(&shard->kafka.copied));
+	MUST(p, txn_find(shard, "x")->done_session == 7 && txn_find(shard, "x")->done_turn == 3);
+}
+
+static void an_incomplete_intent_is_discarded(struct program *p)
+{
+	put_intent(p, true);
+	load_twice(p);
+	MUST(p, !size_of(p, "first") && !size_of(p, "last"));
 }
 
 static const struct script all[] = {
@@ -335,13 +443,18 @@ static const struct script all[] = {
 	RULE(deleting_records_waits_for_it, 1),
 	RULE(hidden_records_are_not_uploaded, 1),
 	RULE(a_full_disk_leaves_it_open, 1),
-	RULE(a_crash_before_the_seal_aborts_it, 1),
-	RULE(a_crash_before_the_seal_aborts_it, 3),
-	RULE(a_crash_after_the_seal_completes_it, 1),
-	RULE(a_crash_after_the_seal_completes_it, 3),
+	RULE(a_crash_before_the_decision_aborts_it, 1),
+	RULE(a_crash_before_the_decision_aborts_it, 3),
+	RULE(a_crash_after_the_decision_completes_it, 1),
+	RULE(a_crash_after_the_decision_completes_it, 3),
 	RULE(earlier_records_are_deleted_at_once, 1),
 	RULE(deleting_records_waits_for_a_small_commit, 1),
 	RULE(a_read_waits_for_a_recovered_commit, 1),
+	RULE(a_shortened_log_gets_it_once, 1),
+	RULE(a_stored_intent_is_completed, 1),
+	RULE(a_stored_intent_is_completed, 3),
+	RULE(an_incomplete_intent_is_discarded, 1),
+	RULE(an_incomplete_intent_is_discarded, 3),
 };
 
 int main(int argc, char **argv)

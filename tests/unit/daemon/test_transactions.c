@@ -1,5 +1,5 @@
 /* Tests that transaction records round-trip, and that malformed records are rejected. */
-#include "daemon/coordinators/transactions/transactions_impl.h"
+#include "daemon/coordinators/transactions/transactions_stage.h"
 
 #include <errno.h>
 #include <setjmp.h>
@@ -45,9 +45,19 @@ static void check_value(struct cursor *c, const char *want)
 	assert_int_equal(r.timestamp_ms, RECORD_NO_TIMESTAMP);
 }
 
+static int decode_part(const void *data, size_t len, struct stage_record *ret, int64_t *ret_number,
+		       struct cursor *ret_entries)
+{
+	const struct record rec = { .value = data, .value_len = (uint32_t)len };
+	int r = intent_decode_part(&rec, 1, ret, ret_number);
+
+	if (!r)
+		cur_init(ret_entries, ret->entries, ret->len);
+	return r;
+}
+
 static void test_lines_and_records(void **state)
 {
-	struct txn_head h = { .kind = TXN_RECORDS, .id = "0123456789abcde" }, got;
 	struct iovec iov[] = { { "be", 2 }, { "gin\n\nsecond\nlast\n", 17 } };
 	struct record r = { .value_len = RECORD_NULL,
 			    .key = (const uint8_t *)"key",
@@ -55,22 +65,25 @@ static void test_lines_and_records(void **state)
 			    .headers = (const uint8_t *)"hh",
 			    .headers_len = 2,
 			    .timestamp_ms = 12 };
+	struct stage_record got;
+	int64_t number;
 	struct cursor c;
 	struct buf b;
 
+	/* They follow the head of an intent's part. */
 	buf_init(&b);
-	txn_head_put(&b, &h);
+	buf_put(&b, (uint8_t[]){ 1, TXN_RECORDS }, 2);
+	buf_put_le64(&b, 99);
+	buf_put(&b, "0123456789abcde", 16);
+	buf_put_le32(&b, 3);
+	buf_put_le64(&b, 1234567890123);
+	buf_put_le32(&b, 5);
 	txn_lines_put(&b, iov, 2);
 	txn_record_put(&b, &r);
-	h.number = 99;
-	h.partition = 3;
-	h.from = 1234567890123;
-	h.cnt = 5;
-	txn_head_set(&b, &h);
-	assert_int_equal(txn_head_decode(b.data, b.len, &got, &c), 0);
-	assert_int_equal(got.number, 99);
-	assert_int_equal(got.from, 1234567890123);
-	assert_memory_equal(got.id, h.id, 16);
+	assert_int_equal(decode_part(b.data, b.len, &got, &number, &c), 0);
+	assert_int_equal(number, 99);
+	assert_int_equal(got.offset, 1234567890123);
+	assert_memory_equal(got.id, "0123456789abcde", 16);
 	check_value(&c, "begin");
 	check_value(&c, "");
 	check_value(&c, "second");
@@ -84,7 +97,7 @@ static void test_lines_and_records(void **state)
 	assert_int_equal(txn_record_get(&c, &r), -EBADMSG);
 	/* Truncation at any length is detected. */
 	for (size_t len = 0; len < b.len; len++) {
-		int err = txn_head_decode(b.data, len, &got, &c);
+		int err = decode_part(b.data, len, &got, &number, &c);
 
 		for (uint32_t i = 0; !err && i < got.cnt; i++)
 			err = txn_record_get(&c, &r);
