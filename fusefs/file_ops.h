@@ -14,9 +14,8 @@
 struct range_reader;
 struct relay_file;
 
-/* The arguments of a WRITE request. */
+/* A write as the file sees it. It differs from its request if it completes a held line. */
 struct file_write {
-	uint64_t ino;
 	const char *data;
 	size_t len;
 	uint64_t off;

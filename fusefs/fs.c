@@ -261,7 +261,9 @@ static void member_wake_feeds(struct fs *fs, struct be_partition *part, bool now
 	}
 }
 
-void fs_wake(struct fs *fs, struct be_partition *part)
+/* Group streams read again only in the next fs_step(), because their reads ask the coordinator,
+ * which may be the caller. */
+static void fs_wake(struct fs *fs, struct be_partition *part)
 {
 	fs_wake_list(fs, &part->waiting);
 	fs_wake_list(fs, &part->topic->waiting);
@@ -409,7 +411,7 @@ static void done_change(struct fs *fs, struct parked *p, int err, const struct b
 	}
 	if (err) {
 		p->req = NULL;
-		if (!node_find(fs, p->nodeid, &w))
+		if (!node_find(fs, req->in.node, &w))
 			w = (struct where){ .kind = NODE_ROOT };
 		fs_refuse(req, err, &w, *p->name ? p->name : NULL, "%s", text);
 	} else if (p->finish) {
@@ -417,10 +419,7 @@ static void done_change(struct fs *fs, struct parked *p, int err, const struct b
 		return;
 	} else {
 		p->req = NULL;
-		if (p->is_write)
-			fs_reply_value(req, p->size);
-		else
-			fs_reply_err(req, 0);
+		fs_reply_value(req, req->in.data.len);
 	}
 	unpark(fs, p);
 }

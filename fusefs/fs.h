@@ -145,19 +145,13 @@ void fs_tell(struct fs *fs, int err, uint32_t uid, const char *path, const char 
 void fs_caller(struct fs_req *req, struct be_caller *ret);
 /* Whether the user may take another of `max` places. Root and the broker's user may take all. */
 bool fs_has_room(const struct fs *fs, const struct tally *t, uint32_t uid, uint32_t max);
-/* More data in this partition: its waiting readers read again, poll handles are told. Group streams
- * do so in the next fs_step(), since their reads ask the groups' coordinator, who may be the
- * caller. */
-void fs_wake(struct fs *fs, struct be_partition *part);
-/* The same, of which nothing happens before the next fs_step(): for who may be in the middle of a
- * read, whose bytes and descriptors another read must not touch. */
+/* The partition's readers and pollers are woken in the next fs_step(). This is for a caller that
+ * may be in the middle of a read, whose bytes and descriptors another read must not touch. */
 void fs_wake_later(struct fs *fs, struct be_partition *part);
 void fs_wake_list(struct fs *fs, struct list *waiting);
 /* The requests in h->waiting are retried in the next fs_step(). */
 void fs_wake_handle(struct fs *fs, struct handle *h);
-/* More of this partition may be read: fs_wake() of everybody, group streams too, or
- * fs_wake_later().
- */
+/* More of this partition may be read. Wakes its readers now, or as fs_wake_later() does. */
 void fs_on_risen(struct fs *fs, struct be_partition *part, bool is_late);
 /* Goes on with what gave way to others. False: there is nothing of that kind. */
 bool fs_step(struct fs *fs);

@@ -323,6 +323,14 @@ void node_forget(struct fs *fs, uint64_t nodeid, uint64_t lookups)
 		release(fs, w.node);
 }
 
+void fs_reply_entry(struct fs_req *req, uint64_t node, const struct stat *attr)
+{
+	struct fs *fs = req->fs;
+
+	if (fs_reply(req, &(struct fs_reply){ .value = node, .attr = attr }))
+		node_forget(fs, node, 1);
+}
+
 void node_hold(struct fs *fs, struct node *n)
 {
 	if (n && !n->opens++)

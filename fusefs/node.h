@@ -20,6 +20,8 @@
 #include "fusefs/read/reader_state.h"
 
 struct fs;
+struct fs_req;
+struct stat;
 
 enum node_kind {
 	NODE_NONE,
@@ -200,6 +202,8 @@ bool node_find(struct fs *fs, uint64_t nodeid, struct where *ret);
 MUST_CHECK int node_new(struct fs *fs, const struct where *what, const struct view *view,
 			const char *name, uint64_t *ret_nodeid);
 void node_forget(struct fs *fs, uint64_t nodeid, uint64_t lookups);
+/* Replies with one lookup of the node, and forgets that if the client does not get the reply. */
+void fs_reply_entry(struct fs_req *req, uint64_t node, const struct stat *attr);
 /* One that the kernel knows from the process before, and when all are there: node_relink().
  * -ENOMEM, -EEXIST. */
 MUST_CHECK int node_restore(struct fs *fs, uint64_t nodeid, const struct where *what,

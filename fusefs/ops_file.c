@@ -352,8 +352,7 @@ void ops_write(struct fs_req *req, struct handle *h, const struct file_write *wr
 void op_write(struct fs_req *req, struct handle *h)
 {
 	const struct fs_args *in = &req->in;
-	const struct file_write wr = { in->node, in->data.text, in->data.len, in->pos,
-				       (int)in->flags };
+	const struct file_write wr = { in->data.text, in->data.len, in->pos, (int)in->flags };
 
 	if (in->write_flags & FS_WRITE_MAPPED) {
 		fs_refuse_handle(req, -EPERM, h,

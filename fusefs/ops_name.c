@@ -306,7 +306,7 @@ static void finish_setattr(struct fs *fs, struct parked *p, int err, const struc
 	struct where w;
 	struct stat st;
 
-	if (node_find(fs, p->nodeid, &w)) {
+	if (node_find(fs, p->req->in.node, &w)) {
 		fs_attr(fs, &w, p->req->caller.uid, &st);
 		fs_reply_attr(p->req, &st);
 	} else {
@@ -368,7 +368,6 @@ static void set_perm(struct fs_req *req, const struct where *w, const struct sta
 	p = park(fs, req, PARK_CHANGE, NULL);
 	if (!p)
 		return;
-	p->nodeid = in->node;
 	p->finish = finish_setattr;
 	fs_caller(req, &c);
 	if (w->group)
@@ -495,7 +494,7 @@ static void finish_mkdir(struct fs *fs, struct parked *p, int err, const struct 
 	struct where w;
 
 	/* It may be deleted again before this was answered. */
-	if (find_named(fs, (enum node_kind)p->nodeid, p->name, &w))
+	if (find_named(fs, (enum node_kind)p->req->in.node, p->name, &w))
 		reply_named(fs, p->req, &w);
 	else
 		fs_reply_err(p->req, -ENOENT);
@@ -548,7 +547,6 @@ void op_mkdir(struct fs_req *req, const struct where *w)
 	if (!p)
 		return;
 	p->finish = finish_mkdir;
-	p->nodeid = req->in.node;
 	snprintf(p->name, sizeof(p->name), "%s", name);
 	fs_caller(req, &c);
 	if (w->kind == NODE_GROUPS)
@@ -591,7 +589,6 @@ static void rmdir_named(struct fs_req *req, const char *name, const struct where
 	p = park(fs, req, PARK_CHANGE, NULL);
 	if (!p)
 		return;
-	p->nodeid = req->in.node;
 	snprintf(p->name, sizeof(p->name), "%s", name);
 	fs_caller(req, &c);
 	if (w->group)
@@ -652,7 +649,7 @@ void op_unlink(struct fs_req *req, const struct where *w)
 				"the caller failed to remove another file of the mount within the "
 				"last minute, like rm -r; delete schemas from another process");
 		else
-			schema_file_unlink(req, req->in.node, w, name);
+			schema_file_unlink(req, w, name);
 		return;
 	}
 	remember_remover(fs, req, w);

@@ -56,18 +56,16 @@ struct parked {
 	struct limiter_waiter turn; /* PARK_REDO: throttle.h */
 	struct timer timer;	    /* retries a read of a stream that can end */
 	int64_t wait_end_ms;	    /* of its wait=; 0: not started */
-	bool is_write, is_close;
-	bool is_repeated;   /* PARK_CHANGE: it may fail because of its own first attempt */
-	bool checks_losses; /* PARK_SYNC: lost_writes_check() follows */
-	bool can_redo;	    /* redo_keep() */
+	bool is_write, is_close;    /* PARK_SYNC */
+	bool is_repeated;	    /* PARK_CHANGE: it may fail because of its own first attempt */
+	bool checks_losses;	    /* PARK_SYNC: lost_writes_check() follows */
+	bool can_redo;		    /* redo_keep() */
 	/* Replaces the default reply, and unparks the request. PARK_CHANGE: optional, and called
 	 * only on success. PARK_OPEN: required. */
 	void (*finish)(struct fs *fs, struct parked *p, int err, const struct be_why *why);
 	/* PARK_CHANGE: */
 	char name[NODE_NAME_MAX + 1];
-	uint64_t nodeid;
 	uint64_t reply_fh; /* the handle that reads the reply to `unique`; 0: none */
-	int32_t pid;
 	const struct be_group
 		*group; /* it waits until that one is deleted; not to be looked into */
 };

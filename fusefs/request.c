@@ -136,11 +136,3 @@ void fs_reply_attr(struct fs_req *req, const struct stat *attr)
 {
 	fs_reply(req, &(struct fs_reply){ .attr = attr });
 }
-
-void fs_reply_entry(struct fs_req *req, uint64_t node, const struct stat *attr)
-{
-	struct fs *fs = req->fs;
-
-	if (fs_reply(req, &(struct fs_reply){ .value = node, .attr = attr }))
-		node_forget(fs, node, 1);
-}

@@ -228,8 +228,6 @@ void fs_reply_err(struct fs_req *req, int err); /* 0 or a negative errno */
 void fs_reply_value(struct fs_req *req, uint64_t value);
 int fs_reply_buf(struct fs_req *req, const void *data, size_t len);
 void fs_reply_attr(struct fs_req *req, const struct stat *attr);
-/* Takes over one lookup of the node, which it forgets if the client does not get the reply. */
-void fs_reply_entry(struct fs_req *req, uint64_t node, const struct stat *attr);
 /* As fs_transport.splice. After false, the request still needs its reply. */
 bool fs_reply_spliced(struct fs_req *req, const struct part_bytes *extents, unsigned cnt,
 		      size_t len);

@@ -74,7 +74,6 @@ void trash_rename(struct fs_req *req, const struct where *from, const char *name
 	p = park(fs, req, PARK_CHANGE, NULL);
 	if (!p)
 		return;
-	p->nodeid = from->kind;
 	snprintf(p->name, sizeof(p->name), "%s", name);
 	fs_caller(req, &c);
 	r = fs->topics->restore(fs->topics->ctx, name, new_name, &c, &p->done, &why);

@@ -501,9 +501,7 @@ static void reply_deleted(struct fs *fs, const struct remote_req *a, struct fs_r
 
 static void write_config(struct fs *fs, const struct remote_req *a, struct fs_req *req)
 {
-	struct file_write wr = { .ino = a->in.node,
-				 .data = (const char *)a->data.data,
-				 .len = a->data.len };
+	struct file_write wr = { .data = (const char *)a->data.data, .len = a->data.len };
 
 	/* The request may be freed before the change is done. */
 	fs_req_on_interrupt(req, NULL, NULL);

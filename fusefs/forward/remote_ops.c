@@ -267,7 +267,7 @@ static bool refuse_deleted(struct fs_req *req, struct handle *h)
 static void remote_write(struct fs *fs, struct fs_req *req, struct handle *h,
 			 const struct file_write *wr)
 {
-	struct fs_args in = { FS_WRITE, .node = wr->ino, .pos = wr->off,
+	struct fs_args in = { FS_WRITE, .node = req->in.node, .pos = wr->off,
 			      .flags = (uint32_t)wr->flags, .data = { wr->data, wr->len } };
 	struct remote_file *f = remote_file_of(fs, req, h, 0);
 

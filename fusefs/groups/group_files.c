@@ -117,7 +117,6 @@ static void group_write(struct fs *fs, struct fs_req *req, struct handle *h,
 	token = &p->done;
 	p->is_write = true;
 	p->size = wr->len;
-	p->nodeid = wr->ino;
 	p->is_repeated = req->is_repeated && group_is_unsafe_to_repeat(h->kind, wr->data, wr->len);
 	member_flush(fs);
 	fs_caller(req, &c);

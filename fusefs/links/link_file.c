@@ -183,9 +183,6 @@ static void write_file(struct fs *fs, struct fs_req *req, struct handle *h,
 	p = park(fs, req, PARK_CHANGE, NULL);
 	if (!p)
 		return;
-	p->is_write = true;
-	p->size = wr->len;
-	p->nodeid = wr->ino;
 	if (is_command) {
 		p->done.done = on_command_done;
 		p->reply_fh = h->fh;

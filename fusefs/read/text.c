@@ -15,7 +15,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
-const char text_readme[] =
+static const char text_readme[] =
 	"topicfs: a log you can cat\n"
 	"\n"
 	"topicfs is a Kafka-style message broker that you use through files. A topic is a "

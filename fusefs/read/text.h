@@ -25,7 +25,6 @@ struct text {
 
 /* The length that stat shows. */
 uint64_t text_len(struct fs *fs, const struct where *w, uint32_t uid);
-extern const char text_readme[];
 
 /* As in struct file_ops. */
 MUST_CHECK int text_open(struct fs *fs, struct handle *h, const struct where *w,

@@ -54,7 +54,8 @@ static void on_flushed(struct client *c)
 	release(c);
 }
 
-void open_file_close(struct client *c)
+/* Closes the file and finishes the request. */
+static void open_file_close(struct client *c)
 {
 	const struct fs_args in = { FS_FLUSH, .fh = c->fh, .owner = lock_owner(c) };
 

@@ -130,9 +130,7 @@ void open_file_take_entries(struct client *c, struct word entries);
 void open_file_begin(struct client *c);
 /* Continues FILES_WAIT after a notification, or when it must end. */
 void open_file_wait(struct client *c);
-/* Closes the file and finishes the request. */
-void open_file_close(struct client *c);
-/* The same after the connection has ended. It discards the file's incomplete input. */
+/* Closes the file after the connection has ended, and discards its incomplete input. */
 void open_file_abandon(struct client *c);
 
 /* thin_ops.c */

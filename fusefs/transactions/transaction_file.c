@@ -285,7 +285,7 @@ static bool was_committed(struct fs *fs, const struct handle *h)
 	       fs->transactions->was_committed(fs->transactions->ctx, h->transaction, &c);
 }
 
-static void commit(struct fs_req *req, uint64_t ino, struct handle *h, size_t len)
+static void commit(struct fs_req *req, struct handle *h, size_t len)
 {
 	struct fs *fs = req->fs;
 	struct be_why why = { 0 };
@@ -312,9 +312,6 @@ static void commit(struct fs_req *req, uint64_t ino, struct handle *h, size_t le
 	p = park(fs, req, PARK_CHANGE, h);
 	if (!p)
 		return;
-	p->is_write = true;
-	p->size = len;
-	p->nodeid = ino;
 	token = &p->done;
 	transaction_file_put(fs, h, &c, relay_unique(fs, NULL));
 	r = fs->transactions->commit(fs->transactions->ctx, h->transaction, &c, token, &why);
@@ -332,9 +329,6 @@ static void confirm_abort(struct fs *fs, struct fs_req *req, struct handle *h,
 
 	if (!p)
 		return;
-	p->is_write = true;
-	p->size = wr->len;
-	p->nodeid = wr->ino;
 	r = fs->transactions->confirm(fs->transactions->ctx, h->transaction, &p->done);
 	if (r != -EINPROGRESS)
 		fs_on_done(fs, &p->done, r, &unknown);
@@ -363,7 +357,7 @@ static void command(struct fs *fs, struct fs_req *req, struct handle *h,
 	}
 	switch (what) {
 	case COMMAND_COMMIT:
-		commit(req, wr->ino, h, wr->len);
+		commit(req, h, wr->len);
 		return;
 	case COMMAND_BEGIN:
 		r = fs->transactions->begin(fs->transactions->ctx, h->transaction, timeout_ms,

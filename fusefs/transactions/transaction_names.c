@@ -152,7 +152,6 @@ static void wait_durable(struct fs_req *req, const char *name, bool is_mkdir, in
 	token = &p->done;
 	p->finish = result ? finish_unchanged : is_mkdir ? finish_mkdir : NULL;
 	p->err = result;
-	p->nodeid = NODE_TRANSACTIONS;
 	snprintf(p->name, sizeof(p->name), "%s", name);
 	r = fs->transactions->sync(fs->transactions->ctx, name, token);
 	if (r != -EINPROGRESS)

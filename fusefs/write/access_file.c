@@ -50,7 +50,7 @@ static void read_file(struct fs *fs, struct fs_req *req, struct handle *h, size_
 
 static void finish_write(struct fs *fs, struct parked *p, int err, const struct be_why *why)
 {
-	fs_reply_value(p->req, p->size);
+	fs_reply_value(p->req, p->req->in.data.len);
 	unpark(fs, p);
 }
 
@@ -89,9 +89,6 @@ static void write_file(struct fs *fs, struct fs_req *req, struct handle *h,
 	p = park(fs, req, PARK_CHANGE, NULL);
 	if (!p)
 		return;
-	p->nodeid = h->kind;
-	p->is_write = true;
-	p->size = wr->len;
 	p->reply_fh = h->fh;
 	p->finish = finish_write;
 	r = fs->be.access->write(fs->be.access->ctx, h->kind - NODE_USERS, h->uid, text,

@@ -9,7 +9,7 @@
 static void finish_unique(struct fs *fs, struct parked *p, int err, const struct be_why *why)
 {
 	text_reply_unique(fs, slots_find(&fs->files, p->reply_fh), why->unique);
-	fs_reply_value(p->req, p->size);
+	fs_reply_value(p->req, p->req->in.data.len);
 	unpark(fs, p);
 }
 
@@ -25,9 +25,6 @@ static void write_control(struct fs *fs, struct fs_req *req, struct handle *h,
 	p = park(fs, req, PARK_CHANGE, NULL);
 	if (!p)
 		return;
-	p->is_write = true;
-	p->size = wr->len;
-	p->nodeid = wr->ino;
 	if (h->kind == NODE_CONTROL && be_is_unique(wr->data, wr->len)) {
 		p->reply_fh = h->fh;
 		p->finish = finish_unique;

@@ -487,7 +487,7 @@ bool held_line_write(struct fs_req *req, struct handle *h, const struct file_wri
 			.writer = { who->uid, who->gid, caller_thread(who->pid),
 				    handle_tgid(h, who->pid) },
 			.owner = req->in.owner,
-			.ino = wr->ino,
+			.ino = req->in.node,
 		};
 		track(l, req);
 		split_write(l, *wr);
@@ -508,7 +508,7 @@ static void apply(struct held_line *l, struct fs_req *req, int flags)
 	who->gid = l->state.writer.gid;
 	track(l, req);
 	l->continues = true;
-	submit(l, (struct file_write){ .ino = l->state.ino, .data = "", .flags = flags }, false);
+	submit(l, (struct file_write){ .data = "", .flags = flags }, false);
 }
 
 bool held_line_read(struct fs_req *req, struct handle *h)

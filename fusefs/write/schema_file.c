@@ -311,8 +311,7 @@ int schema_file_fill(struct fs *fs, const struct where *w, struct buf *out)
 
 /* ---- Changes ---- */
 
-void schema_file_unlink(struct fs_req *req, uint64_t parent, const struct where *dir,
-			const char *name)
+void schema_file_unlink(struct fs_req *req, const struct where *dir, const char *name)
 {
 	struct fs *fs = req->fs;
 	const char *subject = dir->subject.name;
@@ -351,7 +350,6 @@ void schema_file_unlink(struct fs_req *req, uint64_t parent, const struct where 
 	p = park(fs, req, PARK_CHANGE, NULL);
 	if (!p)
 		return;
-	p->nodeid = parent;
 	snprintf(p->name, sizeof(p->name), "%s", name);
 	token = &p->done;
 	fs_caller(req, &c);
@@ -381,7 +379,6 @@ struct schema_text {
 struct schema_file {
 	struct text text; /* first: see text.h */
 	struct schema_text written;
-	uint64_t nodeid; /* of the last write, for error messages */
 };
 
 static struct schema_text *written_of(const struct handle *h)
@@ -529,7 +526,6 @@ static int put(struct fs *fs, struct fs_req *req, struct handle *h, const struct
 	if (h->kind == NODE_SUBJECT_CONFIG)
 		return fs->schemas->subject_config(fs->schemas->ctx, h->uid, v.subject, wr->data,
 						   wr->len, token, why);
-	((struct schema_file *)h->priv)->nodeid = wr->ino;
 	t = written_of(h);
 	r = add(fs, t, wr->data, wr->len, why);
 	if (!r && strcmp(h->name, QUERY) != 0 &&
@@ -551,9 +547,6 @@ static void schema_file_write(struct fs *fs, struct fs_req *req, struct handle *
 
 	if (!p)
 		return;
-	p->is_write = true;
-	p->size = wr->len;
-	p->nodeid = wr->ino;
 	r = put(fs, req, h, wr, &p->done, &why);
 	if (r != -EINPROGRESS)
 		fs_on_done(fs, &p->done, r, &why);
@@ -592,7 +585,6 @@ static void schema_file_flush(struct fs *fs, struct fs_req *req, struct handle *
 	p = park(fs, req, PARK_CHANGE, h);
 	if (!p)
 		return;
-	p->nodeid = ((struct schema_file *)h->priv)->nodeid;
 	t->unique = unique;
 	t->before = t->text.len;
 	r = submit(fs, req, h, &p->done, &why);

@@ -39,8 +39,7 @@ bool schema_file_owner(struct fs *fs, const struct where *w, struct stat *st);
  * replied to the request. */
 MUST_CHECK int schema_file_make(struct fs_req *req, const struct where *dir, const char *name,
 				uint64_t *ret_id);
-void schema_file_unlink(struct fs_req *req, uint64_t parent, const struct where *dir,
-			const char *name);
+void schema_file_unlink(struct fs_req *req, const struct where *dir, const char *name);
 MUST_CHECK int schema_file_fill(struct fs *fs, const struct where *w, struct buf *out);
 /* Gets the name of the subject that a node belongs to. Returns false if there is none. */
 bool schema_file_subject(struct fs *fs, const struct where *w, char ret[NODE_NAME_MAX + 1]);
