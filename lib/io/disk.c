@@ -609,9 +609,10 @@ static bool io_is_warm(struct disk *d, int fd, uint64_t pos, size_t len)
 		return true;
 	if (!io->no_cachestat) {
 		/* It counts pages that are only being read in; the last of them comes last. */
+		/* On overlayfs it counts none, because the pages belong to the upper file. */
 		if (!syscall(IO_SYS_CACHESTAT, fd, &range, &st, 0))
 			return (st.nr_cache >= last - first + 1 ||
-				(st.nr_cache && io_has_pages(fd, &range, page))) &&
+				io_has_pages(fd, &range, page)) &&
 			       io_probe(fd, pos + len - 1);
 		io->no_cachestat = true;
 	}
