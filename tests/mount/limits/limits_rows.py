@@ -25,7 +25,7 @@ UNPROBED = {
             "A resumable producer and its incomplete line")),
         ("Waiting calls per mount", "needs 61,440 threads", None)),
     "cluster": (
-        ("Brokers per cluster", "needs 256 brokers", "unit/metadata/test_metadata_jobs.c"),
+        ("Brokers per cluster", "needs 256 brokers", "unit/raft/metadata/test_metadata_jobs.c"),
         ("Other brokers and client-only mounts connected to one broker", "needs 768 mounts", None),
         ("Partitions per cluster", "would open 65,536 replicas", "mount/limits/limits_alone.py"),
         ("Data directories per broker", "no option adds a second one", None)),
