@@ -28,6 +28,7 @@
 
 uint64_t parts_report_memory(struct parts *all, uint64_t spare_bytes)
 {
+	store_allow_cache(all->store, spare_bytes / 4);
 	all->lacks_memory = !spare_bytes;
 	all->pending_max = all->pending_bytes + MIN(spare_bytes, (uint64_t)INT64_MAX);
 	return all->pending_bytes + all->sender_cnt * (sizeof(struct sender) + 3 * sizeof(void *));

@@ -195,9 +195,8 @@ static int truncate_last(struct plog *p, const struct plog_point *at, bool syncs
 /* Invalidates the segment's cached batches, because their offsets will be reused. */
 static void forget_batches(struct plog *p, const struct segment *seg)
 {
-	for (unsigned i = 0; i < CACHE_SLOT_CNT && p->cache; i++)
-		if (p->cache->slots[i].seed == seg->seed)
-			p->cache->slots[i].valid = false;
+	if (p->cache)
+		read_cache_forget(&p->cache->batches, seg->seed);
 	if (p->cache && p->cache->last.seed == seg->seed)
 		p->cache->last.seed = 0;
 }

@@ -356,6 +356,11 @@ int store_append_internal(struct store *s, struct plog *p, int64_t now_ms,
 	return s->failed ? -EIO : append_records(s, p, now_ms, recs, cnt, producer, ret);
 }
 
+void store_allow_cache(struct store *s, uint64_t bytes)
+{
+	batch_cache_allow(s->cache, bytes);
+}
+
 bool store_is_idle(const struct store *s)
 {
 	return !s->reqs_under_way;

@@ -158,6 +158,8 @@ MUST_CHECK int store_append_internal(struct store *s, struct plog *p, int64_t no
 				     const struct record *recs, uint32_t cnt,
 				     const struct plog_producer *producer,
 				     struct plog_appended *ret);
+/* See batch_cache_allow(). */
+void store_allow_cache(struct store *s, uint64_t bytes);
 /* Measures the free space again if recent appends may have reached the reserve. Call this between
  * requests, so that a write to several partitions is not rejected halfway. */
 void store_update_space(struct store *s);

@@ -45,6 +45,7 @@ static int open_packed(struct walk *w)
 	if (r || w->data_fd < 0)
 		return r;
 	w->is_packed = true;
+	pack_cache_init(&w->frames);
 	r = pack_get(w->disk, w->data_fd, size, &w->pack);
 	if (!r)
 		w->data_size = pack_data_len(w->pack);
@@ -58,7 +59,7 @@ static int read_data(struct walk *w, void *buf, size_t len, uint64_t pos)
 
 	if (!w->is_packed)
 		return disk_read_full(w->disk, w->data_fd, buf, len, pos);
-	n = w->pack ? pack_read(&f, &w->slot, 1, buf, len, pos) : -EBADMSG;
+	n = w->pack ? pack_read(&f, &w->frames, buf, len, pos) : -EBADMSG;
 	return n < 0 ? (int)n : (size_t)n == len ? 0 : -EBADMSG;
 }
 
@@ -103,8 +104,9 @@ int walk_close(struct walk *w)
 	}
 	buf_fini(&w->meta);
 	free(w->chunk);
+	if (w->pack)
+		read_cache_clear(&w->frames);
 	free(w->pack);
-	pack_slots_fini(&w->slot, 1);
 	hash_run_free(w->run);
 	expansion_fini(&w->decoded);
 	*w = (struct walk){ .meta_fd = -1, .data_fd = -1 };

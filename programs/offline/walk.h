@@ -25,7 +25,7 @@ struct walk {
 	int meta_fd, data_fd;	       /* -1: the file is not there */
 	uint64_t meta_size, data_size; /* of compressed values: what they are without */
 	struct pack *pack;	       /* of compressed values; owned */
-	struct pack_slot slot;
+	struct read_cache frames;      /* valid while there is a pack */
 	bool is_packed;
 	int head_err; /* 0, -EBADMSG or -EPROTONOSUPPORT: what the head is */
 	struct segment_head head;

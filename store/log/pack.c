@@ -95,6 +95,13 @@ static void extend_prefetch(const struct pack_file *f)
 		d->cold.len = end - d->cold.pos;
 }
 
+/* One decompressed frame. Its positions are those of .data. */
+struct pack_slot {
+	struct cache_entry entry;
+	uint32_t cap;
+	uint8_t *data; /* owned */
+};
+
 static int fill(const struct pack_file *f, uint32_t idx, struct pack_slot *slot)
 {
 	const struct pack_frame *at = &f->pack->frames[idx];
@@ -102,7 +109,6 @@ static int fill(const struct pack_file *f, uint32_t idx, struct pack_slot *slot)
 	uint8_t *packed = malloc((size_t)len + 1);
 	int r;
 
-	slot->file = slot->len = 0;
 	if (slot->cap < data_len) {
 		free(slot->data);
 		slot->data = malloc(data_len);
@@ -114,65 +120,64 @@ static int fill(const struct pack_file *f, uint32_t idx, struct pack_slot *slot)
 	if (!r && ZSTD_decompress(slot->data, data_len, packed, len) != data_len)
 		r = -EBADMSG;
 	free(packed);
-	if (r)
-		return r;
-	slot->file = f->id;
-	slot->idx = idx;
-	slot->len = data_len;
-	return 0;
-}
-
-static int get_frame(const struct pack_file *f, struct pack_slot *slots, unsigned cnt, uint32_t idx,
-		     const struct pack_slot **ret)
-{
-	struct pack_slot *slot = &slots[0];
-	uint64_t tick = 0;
-	int r = 0;
-
-	for (unsigned i = 0; i < cnt; i++) {
-		tick = MAX(tick, slots[i].tick);
-		if (slots[i].tick < slot->tick)
-			slot = &slots[i];
-	}
-	for (unsigned i = 0; i < cnt; i++)
-		if (slots[i].len && slots[i].file == f->id && slots[i].idx == idx)
-			slot = &slots[i];
-	if (!slot->len || slot->file != f->id || slot->idx != idx)
-		r = fill(f, idx, slot);
-	slot->tick = tick + 1;
-	*ret = slot;
 	return r;
 }
 
-ssize_t pack_read(const struct pack_file *f, struct pack_slot *slots, unsigned cnt, void *buf,
-		  size_t len, uint64_t pos)
+static int get_frame(const struct pack_file *f, struct read_cache *frames, uint32_t idx,
+		     const struct pack_slot **ret)
+{
+	const struct pack_frame *at = &f->pack->frames[idx];
+	struct cache_entry *e = NULL;
+	struct pack_slot *slot;
+	int r;
+
+	while ((e = read_cache_next(frames, f->id, e)) && e->pos != at->data_pos)
+		continue;
+	if (e) {
+		read_cache_use(frames, e);
+		*ret = CONTAINER_OF(e, struct pack_slot, entry);
+		return 0;
+	}
+	e = read_cache_take(frames, f->id, at->data_pos);
+	if (!e)
+		return -ENOMEM;
+	*ret = slot = CONTAINER_OF(e, struct pack_slot, entry);
+	r = fill(f, idx, slot);
+	read_cache_charge(frames, e, slot->cap);
+	if (!r)
+		read_cache_put(frames, e, at[1].data_pos);
+	return r;
+}
+
+ssize_t pack_read(const struct pack_file *f, struct read_cache *frames, void *buf, size_t len,
+		  uint64_t pos)
 {
 	uint64_t end = pack_data_len(f->pack);
 	size_t done = 0;
 
-	PRE(cnt > 0);
 	while (done < len && pos < end) {
-		uint32_t idx = find_frame(f->pack, pos);
 		const struct pack_slot *slot;
-		size_t at = pos - f->pack->frames[idx].data_pos, n;
-		int r = get_frame(f, slots, cnt, idx, &slot);
+		int r = get_frame(f, frames, find_frame(f->pack, pos), &slot);
+		size_t n;
 
 		if (r)
 			return done && r != -EAGAIN && r != -ENOMEM ? (ssize_t)done : r;
-		n = MIN(slot->len - at, len - done);
-		memcpy((uint8_t *)buf + done, slot->data + at, n);
+		n = MIN(slot->entry.end - pos, len - done);
+		memcpy((uint8_t *)buf + done, slot->data + (pos - slot->entry.pos), n);
 		done += n;
 		pos += n;
 	}
 	return (ssize_t)done;
 }
 
-void pack_slots_fini(struct pack_slot *slots, unsigned cnt)
+static void slot_fini(struct cache_entry *e)
 {
-	for (unsigned i = 0; i < cnt; i++) {
-		free(slots[i].data);
-		slots[i] = (struct pack_slot){ 0 };
-	}
+	free(CONTAINER_OF(e, struct pack_slot, entry)->data);
+}
+
+void pack_cache_init(struct read_cache *frames)
+{
+	read_cache_init(frames, sizeof(struct pack_slot), slot_fini);
 }
 
 int pack_writer_init(struct pack_writer *w, int in_fd, uint64_t data_len, int out_fd, int level)

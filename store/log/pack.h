@@ -13,6 +13,7 @@
 #include "lib/base/buf.h"
 #include "lib/base/limits.h"
 #include "store/disk/disk.h"
+#include "store/log/read_cache.h"
 
 /* Larger frames would compress only slightly better and make random reads slower. */
 #define PACK_FRAME_LEN ((uint32_t)MIB)
@@ -40,14 +41,6 @@ static inline uint64_t pack_data_len(const struct pack *pk)
  * before the end of the data. */
 uint64_t pack_frame_end(const struct pack *pk, uint64_t pos);
 
-/* A cache slot for one decompressed frame. */
-struct pack_slot {
-	uint64_t file; /* pack_file.id */
-	uint32_t idx, len, cap;
-	uint64_t tick;
-	uint8_t *data; /* owned; NULL: the slot is free */
-};
-
 struct pack_file {
 	struct disk *disk;
 	int fd;
@@ -55,11 +48,11 @@ struct pack_file {
 	const struct pack *pack;
 };
 
-/* Like disk_read() on .data, using `slots` as an LRU cache of frames. Fails with -EBADMSG if the
+/* Like disk_read() on .data, with a cache of decompressed frames. Fails with -EBADMSG if the
  * first frame is corrupt. A later corrupt frame causes a short read. */
-MUST_CHECK ssize_t pack_read(const struct pack_file *f, struct pack_slot *slots, unsigned cnt,
-			     void *buf, size_t len, uint64_t pos);
-void pack_slots_fini(struct pack_slot *slots, unsigned cnt);
+MUST_CHECK ssize_t pack_read(const struct pack_file *f, struct read_cache *frames, void *buf,
+			     size_t len, uint64_t pos);
+void pack_cache_init(struct read_cache *frames);
 
 /* Writes a compressed file incrementally. */
 struct pack_writer {

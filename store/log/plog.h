@@ -213,6 +213,8 @@ struct batch_cache *batch_cache_new(void);
 void batch_cache_free(struct batch_cache *c);
 /* Frees what it holds, but not itself: for idle times. */
 void batch_cache_trim(struct batch_cache *c);
+/* Lets the decoded batches and frames grow beyond their minimum, up to about this size together. */
+void batch_cache_allow(struct batch_cache *c, uint64_t bytes);
 /* The damage that was met by all who share it. */
 struct damage *batch_cache_damage(struct batch_cache *c);
 

@@ -9,82 +9,54 @@
 
 /* A sequential reader of small compressed batches reads .data in pieces of this size. */
 #define STORED_AHEAD_LEN ((uint64_t)64 * KIB)
-/* A slot with more memory than this is freed after a whole period without use. */
-#define IDLE_SLOT_BYTES ((size_t)128 * KIB)
 #define AGE_PERIOD_MS 1000
 /* After freeing this much, the cache returns the heap's free memory to the kernel. */
 #define TRIM_BYTES ((size_t)8 * MIB)
 
+static struct cached_batch *batch_of(struct cache_entry *e)
+{
+	return CONTAINER_OF(e, struct cached_batch, entry);
+}
+
 static struct cached_batch *cache_get(struct batch_cache *c, uint64_t seed,
 				      const struct batch_head *h)
 {
-	for (unsigned i = 0; i < CACHE_SLOT_CNT; i++) {
-		struct cached_batch *b = &c->slots[i];
+	for (struct cache_entry *e = NULL; (e = read_cache_next(&c->batches, seed, e));) {
+		const struct batch_head *cached = &batch_of(e)->batch.head;
 
-		if (b->valid && b->seed == seed && b->meta_pos == h->meta_pos &&
-		    b->batch.head.base_offset == h->base_offset &&
-		    b->batch.head.values_hash == h->values_hash) {
-			b->tick = ++c->tick;
-			return b;
+		if (e->pos == h->meta_pos && cached->base_offset == h->base_offset &&
+		    cached->values_hash == h->values_hash) {
+			read_cache_use(&c->batches, e);
+			return batch_of(e);
 		}
 	}
 	return NULL;
 }
 
-/* Evicts the least recently used batches until the memory is within its limit. */
-static struct cached_batch *cache_take(struct batch_cache *c)
-{
-	struct cached_batch *oldest;
-	size_t mem = 0;
-
-	for (unsigned i = 0; i < CACHE_SLOT_CNT; i++)
-		mem += c->slots[i].mem;
-	for (;;) {
-		oldest = NULL;
-		for (unsigned i = 0; i < CACHE_SLOT_CNT; i++) {
-			struct cached_batch *b = &c->slots[i];
-
-			if ((b->mem || mem <= CACHE_BYTES_MAX) &&
-			    (!oldest || b->tick < oldest->tick))
-				oldest = b;
-		}
-		if (mem <= CACHE_BYTES_MAX)
-			break;
-		mem -= oldest->mem;
-		cached_batch_fini(oldest);
-	}
-	oldest->valid = false;
-	return oldest;
-}
-
 void plog_batch_done(struct plog *p, const struct batch *b)
 {
-	for (unsigned i = 0; p->cache && i < CACHE_SLOT_CNT; i++)
-		if (b == &p->cache->slots[i].batch)
-			p->cache->slots[i].tick = 0;
+	struct read_cache *c = p->cache ? &p->cache->batches : NULL;
+	struct cache_entry *newest = c ? read_cache_newest(c) : NULL;
+
+	/* The batch need not come from the cache. If it does, it was the last one to be read. */
+	if (newest && b == &batch_of(newest)->batch)
+		read_cache_release(c, newest);
 }
 
 void batch_cache_age(struct batch_cache *c, int64_t mono_ms)
 {
-	size_t freed = 0;
-
 	if (mono_ms < c->aged_ms + AGE_PERIOD_MS)
 		return;
-	for (struct cached_batch *b = c->slots; b < c->slots + CACHE_SLOT_CNT; b++) {
-		if (b->mem > IDLE_SLOT_BYTES && b->tick <= c->aged_tick) {
-			freed += b->mem;
-			cached_batch_fini(b);
-		}
-	}
-	if (freed >= TRIM_BYTES)
+	if (read_cache_age(&c->batches) + read_cache_age(&c->frames) >= TRIM_BYTES)
 		malloc_trim(0);
-	c->aged_tick = c->tick;
 	c->aged_ms = mono_ms;
 }
 
-static void count_memory(struct cached_batch *b)
+static void count_memory(struct batch_cache *c, struct cached_batch *b)
 {
-	b->mem = b->desc.cap + b->values.cap + b->cap * (sizeof(*b->recs) + sizeof(*b->value_pos));
+	read_cache_charge(&c->batches, &b->entry,
+			  b->desc.cap + b->values.cap +
+				  b->cap * (sizeof(*b->recs) + sizeof(*b->value_pos)));
 }
 
 static int cached_reserve(struct cached_batch *b, const struct batch_head *h)
@@ -101,10 +73,7 @@ static int cached_reserve(struct cached_batch *b, const struct batch_head *h)
 	}
 	buf_reset(&b->desc);
 	buf_reset(&b->values);
-	if (buf_reserve(&b->desc, h->total_len) || buf_reserve(&b->values, h->plain_len))
-		return -ENOMEM;
-	count_memory(b);
-	return 0;
+	return buf_reserve(&b->desc, h->total_len) ?: buf_reserve(&b->values, h->plain_len);
 }
 
 void plog_value_positions(const struct batch_head *h, const struct record *recs, uint32_t *ret)
@@ -188,7 +157,7 @@ static int fill_compressed(struct cached_batch *b, struct segment *seg, const st
 	c->codecs = x.codecs;
 	b->values = x.unpacked;
 	b->desc = x.headers;
-	count_memory(b);
+	count_memory(c, b);
 	return r == -EBADMSG ? plog_set_fault(seg->plog, seg, SEGMENT_DATA, h->data_pos,
 					      "the records do not match their batch metadata")
 			     : r;
@@ -209,14 +178,17 @@ static int fill_plain(struct cached_batch *b, const struct meta_scan *s, const s
 }
 
 /* Returns an invalid slot with room for the batch, or NULL without memory. */
-static struct cached_batch *new_slot(struct batch_cache *c, const struct batch_head *h)
+static struct cached_batch *new_slot(const struct segment *seg, const struct batch_head *h)
 {
-	struct cached_batch *b = cache_take(c);
+	struct batch_cache *c = seg->plog->cache;
+	struct cache_entry *e = read_cache_take(&c->batches, seg->seed, h->meta_pos);
+	struct cached_batch *b = e ? batch_of(e) : NULL;
+	int r = b ? cached_reserve(b, h) : -ENOMEM;
 
-	if (cached_reserve(b, h)) {
-		cached_batch_fini(b);
+	if (b)
+		count_memory(c, b);
+	if (r)
 		return NULL;
-	}
 	b->batch = (struct batch){ .head = *h, .recs = b->recs, .value_pos = b->value_pos };
 	return b;
 }
@@ -235,17 +207,14 @@ int segment_decode(const struct meta_scan *s, const struct batch_head *h, const 
 	if (r < 0)
 		return r;
 	c->work += h->cnt + h->plain_len / 64;
-	b = new_slot(c, h);
+	b = new_slot(s->seg, h);
 	if (!b)
 		return -ENOMEM;
 	r = h->attr & BATCH_COMPRESSED ? fill_compressed(b, s->seg, h) : fill_plain(b, s, h);
 	if (r)
 		return r;
 	plog_value_positions(h, b->recs, b->value_pos);
-	b->seed = s->seg->seed;
-	b->meta_pos = h->meta_pos;
-	b->tick = ++c->tick;
-	b->valid = true;
+	read_cache_put(&c->batches, &b->entry, h->meta_pos + h->total_len);
 	*ret = &b->batch;
 	return 0;
 }
@@ -259,7 +228,7 @@ int segment_decode_keys(const struct meta_scan *s, const struct batch_head *h,
 	*ret = NULL;
 	if (h->attr & (BATCH_PLAIN | BATCH_COMPRESSED | BATCH_SKIP))
 		return 0;
-	b = new_slot(s->seg->plog->cache, h);
+	b = new_slot(s->seg, h);
 	if (!b)
 		return -ENOMEM;
 	buf_put(&b->desc, s->desc, h->total_len);
@@ -280,14 +249,13 @@ static const struct batch *find_cached(const struct segment *seg, bool is_pos, u
 
 	if (!c || !seg->loaded || seg->bad_head)
 		return NULL;
-	for (struct cached_batch *b = c->slots; b < c->slots + CACHE_SLOT_CNT; b++) {
-		const struct batch_head *h = &b->batch.head;
+	for (struct cache_entry *e = NULL; (e = read_cache_next(&c->batches, seg->seed, e));) {
+		const struct batch_head *h = &batch_of(e)->batch.head;
 
-		if (b->seed == seg->seed && b->valid &&
-		    (is_pos ? h->attr & BATCH_COMPRESSED && at - h->plain_pos < h->plain_len
-			    : at - (uint64_t)h->base_offset < h->cnt)) {
-			b->tick = ++c->tick;
-			return &b->batch;
+		if (is_pos ? h->attr & BATCH_COMPRESSED && at - h->plain_pos < h->plain_len
+			   : at - (uint64_t)h->base_offset < h->cnt) {
+			read_cache_use(&c->batches, e);
+			return &batch_of(e)->batch;
 		}
 	}
 	return NULL;

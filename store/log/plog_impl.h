@@ -14,21 +14,15 @@
 #define CHUNK_LEN (256U * 1024U)
 /* Descriptions are read in pieces of so many bytes. */
 #define META_CHUNK_LEN (32U * 1024U)
-/* Readers at so many places, or so many partitions merged, decode no batch twice. */
-#define CACHE_SLOT_CNT 32U
-/* Decoded batches beyond this many bytes are let go, but for the newest. */
-#define CACHE_BYTES_MAX (32U * 1024U * 1024U)
 
 struct cached_batch {
-	uint64_t seed, meta_pos, tick;
-	size_t mem; /* bytes that it holds */
+	struct cache_entry entry; /* its positions are those of the batch metadata */
 	/* For a compressed batch, these are the records' headers and the decompressed bytes. */
 	struct buf desc, values;
 	struct record *recs;
 	uint32_t *value_pos;
 	uint32_t cap; /* of recs; value_pos has one more */
 	struct batch batch;
-	bool valid;
 };
 
 /* The batch that was found last: who walks along a log asks for what stands behind it. */
@@ -56,19 +50,16 @@ struct batch_cache {
 	struct buf out_desc, out_values; /* of an append */
 	uint8_t *chunk;			 /* CHUNK_LEN bytes, or NULL */
 	struct hash_run *run;
-	uint64_t tick;
-	uint64_t aged_tick; /* `tick` at aged_ms; see batch_cache_age() */
 	int64_t aged_ms;
 	uint64_t work; /* see plog_work() */
 	struct damage damage;
-	struct cached_batch slots[CACHE_SLOT_CNT];
-	struct pack_slot frames[CACHE_SLOT_CNT]; /* of packed values */
+	struct read_cache batches;
+	struct read_cache frames; /* of packed values */
 };
 
 /* The plog's cache; made where it has none. NULL: no memory. */
 struct batch_cache *plog_cache(struct plog *p);
-void cached_batch_fini(struct cached_batch *b);
-/* Frees the large decoded batches that have not been used for a while. */
+/* Frees the decoded batches and frames that have not been used for a while. */
 void batch_cache_age(struct batch_cache *c, int64_t mono_ms);
 /* The chunk and the running hash of a cache. -ENOMEM. */
 MUST_CHECK int batch_cache_scratch(struct batch_cache *c);

@@ -265,18 +265,35 @@ int plog_set_fault(struct plog *p, const struct segment *seg, enum segment_file 
 	return -EIO;
 }
 
-struct batch_cache *batch_cache_new(void)
+static void cached_batch_fini(struct cache_entry *e)
 {
-	return calloc(1, sizeof(struct batch_cache));
-}
+	struct cached_batch *b = CONTAINER_OF(e, struct cached_batch, entry);
 
-void cached_batch_fini(struct cached_batch *b)
-{
 	buf_fini(&b->desc);
 	buf_fini(&b->values);
 	free(b->recs);
 	free(b->value_pos);
-	*b = (struct cached_batch){ 0 };
+}
+
+static void batch_cache_init(struct batch_cache *c, struct damage damage)
+{
+	*c = (struct batch_cache){ .damage = damage };
+	read_cache_init(&c->batches, sizeof(struct cached_batch), cached_batch_fini);
+	pack_cache_init(&c->frames);
+}
+
+struct batch_cache *batch_cache_new(void)
+{
+	struct batch_cache *c = malloc(sizeof(*c));
+
+	if (c)
+		batch_cache_init(c, (struct damage){ 0 });
+	return c;
+}
+
+void batch_cache_allow(struct batch_cache *c, uint64_t bytes)
+{
+	c->batches.max_bytes = c->frames.max_bytes = MAX(bytes / 2, READ_CACHE_BYTES_MIN);
 }
 
 void batch_cache_trim(struct batch_cache *c)
@@ -289,10 +306,9 @@ void batch_cache_trim(struct batch_cache *c)
 	codecs_free(c->codecs);
 	free(c->chunk);
 	hash_run_free(c->run);
-	for (unsigned i = 0; i < CACHE_SLOT_CNT; i++)
-		cached_batch_fini(&c->slots[i]);
-	pack_slots_fini(c->frames, ARRAY_CNT(c->frames));
-	*c = (struct batch_cache){ .damage = c->damage };
+	read_cache_clear(&c->batches);
+	read_cache_clear(&c->frames);
+	batch_cache_init(c, c->damage);
 }
 
 struct damage *batch_cache_damage(struct batch_cache *c)

@@ -61,7 +61,7 @@ ssize_t segment_read(struct segment *seg, void *buf, size_t len, uint64_t pos)
 	if (r)
 		return r;
 	f.pack = seg->pack;
-	return pack_read(&f, c->frames, ARRAY_CNT(c->frames), buf, len, pos);
+	return pack_read(&f, &c->frames, buf, len, pos);
 }
 
 int segment_read_full(struct segment *seg, void *buf, size_t len, uint64_t pos)

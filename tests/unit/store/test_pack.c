@@ -285,7 +285,7 @@ static void test_damage_is_met_by_who_reads_there(void **state)
 static int get(struct fixture *f, uint32_t data_len, uint32_t cnt)
 {
 	static const char VALUE[] = "some values\n";
-	struct pack_slot slot = { 0 };
+	struct read_cache frames;
 	struct pack_file file = { .disk = f->d, .id = 1 };
 	struct pack *pk = NULL;
 	char got[sizeof(VALUE)];
@@ -294,6 +294,7 @@ static int get(struct fixture *f, uint32_t data_len, uint32_t cnt)
 	size_t len = ZSTD_compress(frame, sizeof(frame), VALUE, strlen(VALUE), 3);
 	int r;
 
+	pack_cache_init(&frames);
 	buf_init(&b);
 	buf_put(&b, frame, len);
 	buf_put_le32(&b, 0x184d2a5e);
@@ -311,7 +312,7 @@ static int get(struct fixture *f, uint32_t data_len, uint32_t cnt)
 		ssize_t n;
 
 		file.pack = pk;
-		n = pack_read(&file, &slot, 1, got, sizeof(got), 0);
+		n = pack_read(&file, &frames, got, sizeof(got), 0);
 		r = n < 0 ? (int)n : 0;
 		if (!r) {
 			assert_int_equal(n, strlen(VALUE));
@@ -319,7 +320,7 @@ static int get(struct fixture *f, uint32_t data_len, uint32_t cnt)
 		}
 	}
 	free(pk);
-	pack_slots_fini(&slot, 1);
+	read_cache_clear(&frames);
 	buf_fini(&b);
 	assert_int_equal(disk_close(f->d, file.fd), 0);
 	return r;

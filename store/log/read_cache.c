@@ -1,0 +1,180 @@
+#include "store/log/read_cache.h"
+
+#include "lib/base/assert.h"
+
+#include <stdlib.h>
+
+/* The most spent entries, and the most entries of one segment, which bounds a lookup. */
+#define FEW_CNT 32U
+/* Up to FEW_CNT entries of at most this size stay even if they are idle. */
+#define SMALL_BYTES ((size_t)128 * 1024)
+
+static struct cache_entry *entry_at(struct list *link)
+{
+	return LIST_ENTRY(link, struct cache_entry, link);
+}
+
+void read_cache_init(struct read_cache *c, size_t entry_size, void (*fini)(struct cache_entry *e))
+{
+	*c = (struct read_cache){ .max_bytes = READ_CACHE_BYTES_MIN,
+				  .entry_size = entry_size,
+				  .fini = fini };
+	list_init(&c->current);
+	list_init(&c->spent);
+}
+
+/* Inserts e before `place`, which is in the list that is_spent selects. */
+static void move(struct read_cache *c, struct cache_entry *e, bool is_spent, struct list *place)
+{
+	c->spent_cnt += (unsigned)is_spent - (unsigned)e->is_spent;
+	e->is_spent = is_spent;
+	if (place == &e->link)
+		return;
+	list_remove(&e->link);
+	list_put(place, &e->link);
+}
+
+struct cache_entry *read_cache_newest(const struct read_cache *c)
+{
+	return list_is_empty(&c->current) ? NULL : entry_at(c->current.prev);
+}
+
+void read_cache_use(struct read_cache *c, struct cache_entry *e)
+{
+	PRE(e->is_valid);
+	e->tick = ++c->tick;
+	move(c, e, false, &c->current);
+}
+
+void read_cache_release(struct read_cache *c, struct cache_entry *e)
+{
+	e->tick = 0;
+	move(c, e, true, c->spent.next);
+}
+
+static void invalidate(struct read_cache *c, struct cache_entry *e)
+{
+	if (e->is_valid)
+		hash_table_remove(&c->by_segment, &e->by_segment);
+	e->is_valid = false;
+	read_cache_release(c, e);
+}
+
+static void entry_free(struct read_cache *c, struct cache_entry *e)
+{
+	invalidate(c, e);
+	list_remove(&e->link);
+	c->spent_cnt--;
+	c->cnt--;
+	c->bytes -= e->bytes;
+	c->fini(e);
+	free(e);
+}
+
+static void free_oldest(struct read_cache *c)
+{
+	PRE(c->cnt);
+	// NOLINTNEXTLINE(clang-analyzer-unix.Malloc): a freed entry has left its list.
+	entry_free(c, entry_at(c->spent_cnt ? c->spent.next : c->current.next));
+}
+
+void read_cache_clear(struct read_cache *c)
+{
+	while (c->cnt)
+		free_oldest(c);
+	POST(!c->bytes && !c->spent_cnt);
+	hash_table_fini(&c->by_segment);
+}
+
+struct cache_entry *read_cache_next(const struct read_cache *c, uint64_t segment,
+				    const struct cache_entry *e)
+{
+	const struct hash_table *t = &c->by_segment;
+	struct table_link *pos = e	      ? e->by_segment.next
+				 : t->buckets ? t->buckets[(uint32_t)segment & t->mask]
+					      : t->only;
+
+	while (pos && CONTAINER_OF(pos, struct cache_entry, by_segment)->segment != segment)
+		pos = pos->next;
+	return pos ? CONTAINER_OF(pos, struct cache_entry, by_segment) : NULL;
+}
+
+void read_cache_forget(struct read_cache *c, uint64_t segment)
+{
+	for (struct cache_entry *e; (e = read_cache_next(c, segment, NULL));)
+		invalidate(c, e);
+}
+
+/* Marks the piece before pos as spent, and returns the entry that the new piece should replace. */
+static struct cache_entry *choose_victim(struct read_cache *c, uint64_t segment, uint64_t pos)
+{
+	struct cache_entry *oldest = NULL;
+	unsigned cnt = 0;
+
+	for (struct cache_entry *e = NULL; (e = read_cache_next(c, segment, e)); cnt++) {
+		if (e->end == pos && !e->is_spent)
+			move(c, e, true, &c->spent);
+		if (!oldest || e->tick < oldest->tick)
+			oldest = e;
+	}
+	if (cnt >= FEW_CNT)
+		return oldest;
+	if (c->spent_cnt && (c->spent_cnt >= FEW_CNT || !entry_at(c->spent.next)->tick))
+		return entry_at(c->spent.next);
+	return NULL;
+}
+
+struct cache_entry *read_cache_take(struct read_cache *c, uint64_t segment, uint64_t pos)
+{
+	struct cache_entry *e;
+
+	while (c->bytes > c->max_bytes)
+		free_oldest(c);
+	e = choose_victim(c, segment, pos);
+	if (!e) {
+		e = calloc(1, c->entry_size);
+		if (!e)
+			return NULL;
+		list_init(&e->link);
+		c->cnt++;
+	}
+	invalidate(c, e);
+	e->segment = segment;
+	e->pos = pos;
+	return e;
+}
+
+void read_cache_charge(struct read_cache *c, struct cache_entry *e, size_t bytes)
+{
+	c->bytes += c->entry_size + bytes - e->bytes;
+	e->bytes = c->entry_size + bytes;
+}
+
+void read_cache_put(struct read_cache *c, struct cache_entry *e, uint64_t end)
+{
+	PRE(!e->is_valid);
+	e->end = end;
+	e->is_valid = true;
+	hash_table_add(&c->by_segment, &e->by_segment, (uint32_t)e->segment);
+	read_cache_use(c, e);
+}
+
+static void free_idle(struct read_cache *c, struct list *entries)
+{
+	LIST_FOREACH_SAFE(pos, tmp, entries) {
+		struct cache_entry *e = entry_at(pos);
+
+		if (e->tick <= c->aged_tick && (e->bytes > SMALL_BYTES || c->cnt > FEW_CNT))
+			entry_free(c, e);
+	}
+}
+
+size_t read_cache_age(struct read_cache *c)
+{
+	const size_t before = c->bytes;
+
+	free_idle(c, &c->spent);
+	free_idle(c, &c->current);
+	c->aged_tick = c->tick;
+	return before - c->bytes;
+}
