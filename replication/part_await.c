@@ -7,6 +7,8 @@
  */
 #include "replication/part_replica.h"
 
+#include "lib/base/fund.h"
+
 #include <errno.h>
 #include <stdlib.h>
 
@@ -62,7 +64,8 @@ int part_await(struct be_partition *p, enum part_until until, int64_t end, struc
 	r = start_sync(p, until, end);
 	if (r != -EINPROGRESS || !token)
 		return r;
-	w = malloc(sizeof(*w));
+	/* The records are stored, so an error would wrongly deny that they took effect. */
+	w = fund_malloc(sizeof(*w));
 	if (!w)
 		return -ENOMEM;
 	/* A single broker has no deadline, because its sync either succeeds or stops the broker. */
