@@ -18,9 +18,9 @@ daemon/coordinators/groups_SRC := coordinator.c coordinator_access.c coordinator
 	coordinator_expiry.c coordinator_retain.c \
 	coordinator_age.c coordinator_problems.c coordinator_watch.c \
 	coordinator_who.c coordinator_lag.c
-daemon/coordinators/groups_USES := lib/record daemon/coordinators/core raft/metadata \
-	replication/part.h replication/part_cursor.h replication/part_import.h daemon/core \
-	lib/protocol
+daemon/coordinators/groups_USES := daemon/coordinators/commit lib/record daemon/coordinators/core \
+	raft/metadata replication/part.h replication/part_cursor.h replication/part_import.h \
+	daemon/core lib/protocol
 daemon/coordinators/groups_CHECKS := sweep_groups damage_groups resumed_members group_users \
 	kafka_commit_order members acl_copies cluster group_access group_grown group_join \
 	group_letters group_letters_refused group_reset group_seek_many group_streams group_unseen \

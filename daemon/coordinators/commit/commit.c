@@ -180,6 +180,9 @@ static enum commit_result fail(struct commit_target *t, enum commit_action actio
 	}
 	if (err == -EAGAIN)
 		return COMMIT_WAITING;
+	/* An earlier append may arrive during the pauses, and its sender be forgotten again. */
+	if (t->may_arrive && !t->window && !t->is_in_doubt)
+		doubt(t);
 	ret->target = t;
 	ret->action = action;
 	ret->err = err;
@@ -347,6 +350,10 @@ static int append_replicated(struct commit_target *t, const struct commit_chunk 
 	struct part_appended done;
 	int r = open_window(t) ?: part_append(t->part, &k->what, &k->from, NULL, &done, why);
 
+	if (r && t->window && !t->sent_cnt) {
+		window_free(t->window);
+		t->window = NULL;
+	}
 	if (r)
 		return r;
 	t->sent_cnt += k->batch_cnt;

@@ -706,6 +706,7 @@ int coordinator_open(struct host *host, bool clean, const struct queue_hooks *ho
 	hooks->init(c);
 	list_init(&c->unsettled);
 	list_init(&c->letters);
+	commit_engine_init(&c->engine, host->parts, &host->timers);
 	list_init(&c->chores);
 	list_init(&c->new_groups);
 	list_init(&c->rejects);
@@ -758,6 +759,7 @@ void coordinator_free(struct coordinator *c)
 	timer_cancel(&c->roll_call);
 	serials_fini(&c->by_serial);
 	tally_fini(&c->letter_owners);
+	commit_engine_fini(&c->engine);
 	free(c->groups);
 	free(c->shards);
 	buf_fini(&c->scratch);

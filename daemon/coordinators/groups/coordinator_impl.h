@@ -4,6 +4,7 @@
 #ifndef TOPICFS_DAEMON_COORDINATOR_IMPL_H
 #define TOPICFS_DAEMON_COORDINATOR_IMPL_H
 
+#include "daemon/coordinators/commit/commit.h"
 #include "daemon/coordinators/core/group.h"
 #include "daemon/coordinators/core/group_record.h"
 #include "daemon/coordinators/core/request.h"
@@ -128,30 +129,22 @@ static inline enum be_commit_mode coord_commit_mode(const struct be_member *m)
 	return mode == BE_COMMIT_SHELL ? BE_COMMIT_NEXT_READ : mode;
 }
 
-enum letter_step {
-	LETTER_LOOKS,	 /* somebody has begun it: whether it is there has to be found out */
-	LETTER_INTENT,	 /* the intent is being synced, then the letter is due */
-	LETTER_APPENDED, /* its sync is due */
-	LETTER_STORED,	 /* it is being synced, then the commit is due */
-};
-
+/* A record on its way to a dead-letter topic (coordinator_letter.c). */
 struct letter {
 	struct list link;
-	struct completion synced;
 	struct coordinator *c;
-	struct coord_group *g;	    /* NULL: it was deleted meanwhile */
+	struct coord_group *g;	    /* NULL: it was deleted or unloaded, and the letter ends */
 	struct be_topic *from, *to; /* refs */
 	uint32_t partition;
 	uint32_t uid; /* whose share it takes */
 	struct group_intent intent;
-	enum letter_step step;
-	bool is_due;  /* no sync is under way that it waits for: the loop goes on with it */
-	bool is_late; /* it has failed behind the letter, which was said */
-	/* An earlier append may still be committed, even if the search has not found it. */
-	bool may_be_in_flight;
-	bool was_rejected; /* a repeated append has failed, and that is logged */
-	/* They read the original record, and search for the dead-letter record. */
-	struct part_cursor source, search;
+	struct commit commit;
+	struct commit_target target;
+	struct part_cursor source; /* reads the original record */
+	struct record record;	   /* the dead-letter record; it points into these buffers */
+	struct buf original, headers;
+	uint64_t logged;	  /* a hash of the last reason to wait that was logged */
+	bool is_late;		  /* the offset commit has failed, and that is logged */
 	char *reason;		  /* owned; any bytes without a NUL */
 	struct completion *token; /* of a write to `reject` that waits; NULL: none */
 };
@@ -259,6 +252,7 @@ struct coordinator {
 	size_t *value_pos;
 	uint32_t room_cnt;
 	struct tally letter_owners;
+	struct commit_engine engine;
 	uint64_t rebalances, commits, letters_sent, rewound, fenced;
 };
 
@@ -664,7 +658,7 @@ bool letter_is_under_way(const struct coordinator *c, const struct coord_group *
 /* The topic for the group's letters; -EINPROGRESS where it is being made. */
 MUST_CHECK int letter_topic(struct coordinator *c, struct coord_group *g,
 			    const struct be_topic *from, struct be_topic **ret, struct be_why *why);
-/* Goes on with letters whose step is due. */
+/* Call in each round. Continues the dead letters in flight. */
 void letters_step(struct coordinator *c);
 /* A topic was made: members that wait for it as the topic of their letters go on. */
 void coord_wake_letters(struct coordinator *c, struct coord_group *g, const struct be_topic *t);

@@ -1,21 +1,16 @@
 /*
- * Dead letters: a record that a group gives up on goes to another topic, and its offset is
- * committed. Two partitions of two topics cannot be written in one step, so:
+ * Dead letters. A record that a group gives up on is copied to another topic, and the group's
+ * offset is committed past it. Those are two logs, so the copy goes through the commit engine:
  *
- *   1. intent   into __consumer_offsets: which record, and where its letter will stand; synced
- *   2. letter   appended there; synced
- *   3. commit   of the offset behind the record, in one batch with the intent's end
+ *   1. An *intent* in the group's log is the decision. It names the record, and the offset from
+ *      which the dead-letter topic has to be searched.
+ *   2. The engine appends the dead-letter record, and waits until it is synced.
+ *   3. The offset is committed, in one batch with the removal of the intent.
  *
- * A stop behind 1 or 2 leaves the intent. The next start looks whether the letter stands where the
- * intent says, and does 3; where it does not, it begins at 1 again, since the letter may stand
- * before that place now: a power loss can shorten the log of letters. Without the syncs a power
- * loss could keep the commit and lose the letter, or keep the letter and lose that there was an
- * intent.
- *
- * An intent that comes to nothing is ended: where 2 fails, where the record, its topic, its group
- * or the topic of letters is gone, where the record has been dealt with otherwise. Else a later
- * start would set aside what somebody has done, or what stands at that offset by then. Behind 2
- * there is no way back: what fails there is done again until it is done, and the partition waits.
+ * Unlike a transaction, a dead letter can still be given up in step 2: if it is rejected and no
+ * earlier append can arrive, or if its record is gone or has been processed otherwise. The intent
+ * is then removed, or a later coordinator would dead-letter whatever is at that offset by then.
+ * Step 3 is repeated until it succeeds, and the partition waits meanwhile.
  */
 #include "daemon/coordinators/groups/coordinator_impl.h"
 
@@ -26,6 +21,11 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+
+/* The bytes that a dead letter searches in one round. */
+#define SEARCH_BYTES ((int64_t)MIB)
+
+#define LETTER_OF(t) CONTAINER_OF(t, struct letter, target)
 
 bool letter_is_under_way(const struct coordinator *c, const struct coord_group *g,
 			 const struct be_partition *p)
@@ -53,20 +53,13 @@ void coord_wake_letters(struct coordinator *c, struct coord_group *g, const stru
 	coord_wake(c, g);
 }
 
-static void on_synced(struct completion *token, int err, const struct be_why *why);
-
-static int wait_stable(struct coordinator *c, struct letter *l, struct be_partition *p)
-{
-	l->c = c;
-	l->synced.done = on_synced;
-	return part_wait_internal(p, PART_STABLE, &l->synced);
-}
-
 void letter_free(struct coordinator *c, struct letter *l)
 {
 	list_remove(&l->link);
 	part_cursor_cancel(&l->source);
-	part_cursor_cancel(&l->search);
+	commit_fini(&l->commit);
+	buf_fini(&l->original);
+	buf_fini(&l->headers);
 	host_topic_unref(c->host, l->from);
 	host_topic_unref(c->host, l->to);
 	tally_subtract(&c->letter_owners, l->uid, 1);
@@ -107,10 +100,8 @@ void letters_forget(struct coordinator *c, struct coord_group *g, bool has_moved
 			drop_intent(c, l);
 		token = l->token;
 		l->token = NULL;
-		l->g = NULL; /* its sync comes back to it */
-		if (l->is_due || part_cursor_is_waiting(&l->source) ||
-		    part_cursor_is_waiting(&l->search))
-			letter_free(c, l);
+		l->g = NULL;
+		host_wake(c->host);
 		if (token)
 			complete(token, has_moved ? -EHOSTUNREACH : -ESTALE,
 				 has_moved ? &moved : &gone);
@@ -211,7 +202,7 @@ static int find_record(struct part_cursor *cursor, struct be_partition *p, int64
 	return got.err ? got.err : -ENODATA;
 }
 
-/* Of this letter alone, and the same for whoever goes on with its intent. */
+/* The sender of the dead-letter record. Every coordinator derives the same one from the intent. */
 static int64_t number_of(const struct letter *l)
 {
 	struct {
@@ -226,42 +217,25 @@ static int64_t number_of(const struct letter *l)
 	return (int64_t)(hash_xxh3(&about, sizeof(about)) & INT64_MAX);
 }
 
-/* Appends the letter, whatever the size and the schema of its topic. `got` describes the read of
- * the original record. */
-static int store_letter(struct coordinator *c, struct letter *l, struct part_reading *got)
+/* The record is appended whatever the size limit and the schema of its topic. */
+static int read_letter(struct commit_target *t, uint32_t first, int64_t *budget,
+		       struct commit_chunk *ret, struct be_why *why)
 {
-	struct be_partition *from = l->from->parts[l->partition];
-	struct be_partition *to = l->to->parts[l->intent.dlq_partition];
-	struct part_appended done;
-	struct record rec, letter;
-	struct buf headers, copy;
-	int r = part_open_to_append(to, &got->why);
+	struct letter *l = LETTER_OF(t);
+	struct record rec;
+	int r = find_record(&l->source, l->from->parts[l->partition], l->intent.offset, &rec, why);
 
-	/* In any other step, the dead letter may already be stored. */
-	PRE(l->step == LETTER_INTENT);
-	if (r)
-		return r;
-	if (part_cursor_get(&l->source, from, l->intent.offset, got) != READ_RECORDS)
-		return got->err ? got->err : -ENODATA;
-	rec = *got->recs;
-	buf_init(&headers);
-	buf_init(&copy);
+	buf_reset(&l->original);
+	buf_reset(&l->headers);
 	/* The record's bytes are the cache's, which the append may use. */
-	r = record_copy(&rec, &copy);
 	if (!r)
-		r = make_letter(l, &rec, deliveries_of(c, l->g, l), reason_of(c, l), &headers,
-				&letter);
-	if (!r && c->host->cluster) {
-		/* What the coordinator before sent may still come: one of the two is stored. */
-		r = part_append(
-			to, PART_RECORDS(&letter, 1),
-			&(struct part_origin){ .kind = ORIGIN_RESENT, .sender = number_of(l) },
-			NULL, &done, &got->why);
-	} else if (!r) {
-		r = part_append_own(to, &letter, 1, &done);
-	}
-	buf_fini(&headers);
-	buf_fini(&copy);
+		r = record_copy(&rec, &l->original);
+	if (!r)
+		r = make_letter(l, &rec, deliveries_of(l->c, l->g, l), reason_of(l->c, l),
+				&l->headers, &l->record);
+	*ret = (struct commit_chunk){ .batch_cnt = 1,
+				      .what = { .recs = &l->record, .cnt = 1 },
+				      .from = { .kind = ORIGIN_COMMIT, .sender = number_of(l) } };
 	return r;
 }
 
@@ -336,55 +310,46 @@ static void letter_end(struct coordinator *c, struct letter *l, int err)
 	wake_all(c, g);
 }
 
-/* The letter is there, and what comes behind it failed. */
-static void letter_delay(struct coordinator *c, struct letter *l, int err)
+/* Answers the write to `reject` although the letter continues. */
+static void answer_early(struct letter *l, int err, const struct be_why *why)
 {
 	struct completion *token = l->token;
+
+	l->token = NULL;
+	complete(token, err, why);
+}
+
+static void retry_offset_later(struct coordinator *c, struct letter *l, int err)
+{
 	struct be_why why;
 
 	if (!l->is_late)
 		LOG_AT(LOG_WARN, l->g->be.name, err,
 		       "dead-lettered %s %u %lld; the offset commit is pending", l->from->name,
 		       l->partition, (long long)l->intent.offset);
-	l->is_late = l->is_due = true;
-	l->token = NULL;
+	l->is_late = true;
 	timers_wake_at(&c->host->timers, c->host->mono_us / 1000 + BACKOFF_SHORT_MS);
-	if (!token)
-		return;
 	snprintf(why.text, sizeof(why.text),
 		 "the dead-letter record is stored, but the offset commit failed and will be "
 		 "retried: %s",
 		 log_errno_name(err));
-	complete(token, err, &why);
+	answer_early(l, err, &why);
 }
 
-/* Where the letter will stand at least, written and soon stable. Frees it where that fails. */
-static int write_intent(struct coordinator *c, struct letter *l, struct be_why *why)
+/* Starts the wait for the intent. A stored intent stays valid unless a power loss has cut the
+ * dead-letter topic before its offset. */
+static int decide(struct coordinator *c, struct letter *l, bool is_stored, struct be_why *why)
 {
-	struct be_partition *to = l->to->parts[l->intent.dlq_partition];
-	struct be_partition *home;
-	int r = part_open_now(to, why);
+	struct be_partition *to = l->target.part, *home;
+	int r = part_open_now(to, why) ?: coord_home(c, l->g, &home);
 
-	/* One that somebody else has begun counts, unless that log was cut since. */
-	if (!r && (l->step != LETTER_LOOKS || part_view(to)->end < l->intent.dlq_offset)) {
-		l->intent.dlq_offset = part_view(to)->end;
+	if (!r && (!is_stored || part_view(to)->end < l->intent.dlq_offset)) {
+		l->target.from = l->intent.dlq_offset = part_view(to)->end;
 		r = coord_write_intent(c, l->g, l->from, l->partition, &l->intent);
 	}
-	l->step = LETTER_INTENT;
-	if (r) {
-		letter_free(c, l);
-		return r;
-	}
-	r = coord_home(c, l->g, &home);
 	if (!r)
-		r = wait_stable(c, l, home);
-	if (r && r != -EINPROGRESS) {
-		drop_intent(c, l);
-		letter_free(c, l);
-		return r;
-	}
-	l->is_due = !r;
-	return 0;
+		commit_decide(&l->commit, home, part_written(home));
+	return r;
 }
 
 /* Whether a record is the letter about that one. */
@@ -415,30 +380,22 @@ static bool is_letter_about(const struct record *rec, const struct be_topic *fro
 	return found == 7;
 }
 
-/* Returns READ_RECORDS if the log has the dead-letter record, and READ_END if it does not. A
- * corrupt copy that cannot be repaired does not count. */
-static enum part_result look_for_letter(struct letter *l, struct part_reading *got)
+/* Releases up to 0.4.0 give the record no sender on a single broker, so its headers identify it. A
+ * corrupt copy does not count. */
+static uint32_t recognize(struct commit_target *t, enum part_result result,
+			  const struct part_reading *got)
 {
-	enum part_result result;
+	const struct letter *l = LETTER_OF(t);
 
-	while ((result = part_cursor_next(&l->search, got)) != READ_END && !got->err)
-		for (uint32_t k = 0; result == READ_RECORDS && k < got->cnt; k++)
-			if (is_letter_about(&got->recs[k], l->from, l->partition, l->intent.offset))
-				return READ_RECORDS;
-	return result;
+	for (uint32_t i = 0; result == READ_RECORDS && i < got->cnt; i++)
+		if (is_letter_about(&got->recs[i], l->from, l->partition, l->intent.offset))
+			return 1;
+	return 0;
 }
 
-/* The outcome of the append is unknown, so the dead-letter topic is searched from the intent's
- * offset on. */
-static void begin_search(const struct coordinator *c, struct letter *l)
+static bool may_send(const struct commit_target *t)
 {
-	l->may_be_in_flight = c->host->cluster;
-	l->step = LETTER_LOOKS;
-	part_cursor_seek(&l->source, l->from->parts[l->partition], l->intent.offset, INT64_MAX);
-	part_cursor_seek(&l->search, l->to->parts[l->intent.dlq_partition], l->intent.dlq_offset,
-			 INT64_MAX);
-	part_cursor_refresh(&l->source);
-	part_cursor_refresh(&l->search);
+	return !part_cursor_is_waiting(&LETTER_OF(t)->source);
 }
 
 /* Whether there is still a letter to be written for the intent. */
@@ -452,149 +409,108 @@ static bool is_moot(const struct coordinator *c, const struct coord_group *g,
 	       (g->queue && !c->hooks->find_dead(g->queue, p, i->offset));
 }
 
-/* Returns false. */
-static bool report_wait(const struct letter *l, const struct part_reading *got)
+static void report_wait(struct letter *l, int err, const struct be_why *why)
 {
-	if (got->is_new)
-		LOG_AT(LOG_WARN, l->g->be.name, got->err,
-		       "dead-lettering %s %u %lld has to wait: %s", l->from->name, l->partition,
-		       (long long)l->intent.offset, got->why.text);
-	return false;
+	uint64_t hash = hash_xxh3(why->text, strlen(why->text));
+
+	if (err != -EAGAIN && hash != l->logged)
+		LOG_AT(LOG_WARN, l->g->be.name, err, "dead-lettering %s %u %lld has to wait: %s",
+		       l->from->name, l->partition, (long long)l->intent.offset, why->text);
+	l->logged = err == -EAGAIN ? l->logged : hash;
 }
 
-/* Finds the outcome of a letter that was begun earlier, and ends or continues it. Returns false if
- * a cursor has to wait. Sets *ret_err if the letter has ended with an error. */
-static bool look(struct coordinator *c, struct letter *l, int *ret_err)
+/* Finds out whether a letter in doubt is stored, or is still needed. Returns false if it has to be
+ * freed, and sets *ret_err if its intent stays for the next coordinator. */
+static bool resolve_doubt(struct coordinator *c, struct letter *l, int *ret_err)
 {
 	struct be_partition *p = l->from->parts[l->partition];
+	struct commit_failure failure;
+	int64_t budget = SEARCH_BYTES;
+	enum commit_result result;
 	struct part_reading got;
-	enum part_result result;
 
 	*ret_err = 0;
-	if (part_cursor_open(&l->source, &got) != READ_END)
-		return report_wait(l, &got);
+	if (part_cursor_is_waiting(&l->source))
+		return true;
+	if (part_cursor_open(&l->source, &got) != READ_END) {
+		report_wait(l, got.err, &got.why);
+		return true;
+	}
 	if (is_moot(c, l->g, p, &l->intent)) {
 		*ret_err = coord_drop_intent(c, l->g, l->from->id, l->partition);
-		letter_free(c, l);
-		return true;
-	}
-	result = look_for_letter(l, &got);
-	if (result == READ_END) {
-		*ret_err = write_intent(c, l, &got.why);
-		return true;
-	}
-	if (result != READ_RECORDS)
-		return report_wait(l, &got);
-	if (part_cursor_require_synced(&l->search, &got))
 		return false;
-	LOG_AT(LOG_INFO, l->g->be.name, 0,
-	       "%s %u %lld was already dead-lettered when the broker stopped", l->from->name,
-	       l->partition, (long long)l->intent.offset);
-	*ret_err = commit_letter(c, l->g, p, l->intent.offset);
-	letter_free(c, l);
-	return true;
+	}
+	result = commit_search(&l->target, &budget, &failure);
+	if (result == COMMIT_FAILED)
+		report_wait(l, failure.err, &failure.why);
+	if (result == COMMIT_DONE)
+		*ret_err = decide(c, l, true, &failure.why);
+	return !*ret_err;
 }
 
-/* The leader lacks disk space or replicas now, but may still accept an earlier append later. The
- * intent then stays, and the search is repeated after a pause. Returns false in any other case. */
-static bool retry_later(struct coordinator *c, struct letter *l, int err, const struct be_why *why)
+/* While an earlier append may arrive, only this intent identifies it. The letter then outlasts the
+ * failures that can pass. */
+static bool must_continue(const struct letter *l, const struct commit_failure *f)
 {
-	struct part_reading got = { 0 };
+	struct be_why unused;
 
-	if (!l->may_be_in_flight || (err != -ENOSPC && err != -EROFS) || topic_is_gone(l->to) ||
-	    l->from->deleted || part_check_writer(l->to->parts[l->intent.dlq_partition], &got.why))
+	if (!l->target.may_arrive)
 		return false;
-	begin_search(c, l);
-	part_cursor_fail(&l->search, err, &got);
-	if (why)
-		got.why = *why;
-	got.is_new = !l->was_rejected;
-	l->was_rejected = true;
-	report_wait(l, &got);
-	return true;
+	if (f->action != COMMIT_APPEND)
+		return f->err != -ENODATA;
+	return f->err == -EHOSTUNREACH || ((f->err == -ENOSPC || f->err == -EROFS) &&
+					   !part_check_writer(l->target.part, &unused));
 }
 
-/* What its step waited for is stable, or is tried again. */
+static void on_failure(struct coordinator *c, struct letter *l, const struct commit_failure *f)
+{
+	if (!must_continue(l, f)) {
+		letter_end(c, l, f->err);
+		return;
+	}
+	part_cursor_refresh(&l->source);
+	if (f->action == COMMIT_APPEND && f->err == -EHOSTUNREACH)
+		answer_early(l, f->err, NULL);
+	else
+		report_wait(l, f->err, &f->why);
+}
+
 static void letter_step(struct coordinator *c, struct letter *l)
 {
-	struct be_partition *to = l->to->parts[l->intent.dlq_partition];
-	struct part_reading got = { 0 };
-	int r = 0;
+	struct coord_group *g = l->g;
+	struct commit_failure failure;
+	enum commit_result result;
+	int r;
 
-	if (!l->g || topic_is_gone(l->to) || l->from->deleted) {
+	if (!g || topic_is_gone(l->to) || l->from->deleted) {
 		letter_end(c, l, -ESTALE);
 		return;
 	}
-	if (l->step == LETTER_LOOKS) {
-		struct coord_group *g = l->g;
-
-		if (!look(c, l, &r))
-			return;
+	if (l->target.is_in_doubt && !resolve_doubt(c, l, &r)) {
 		if (r)
 			LOG_AT(LOG_WARN, g->be.name, r,
 			       "dead-lettering a record will be retried at the next startup");
+		letter_free(c, l);
 		wake_all(c, g);
 		return;
 	}
-	if (l->step == LETTER_INTENT) {
-		/* Others may have appended meanwhile: the letter stands here or behind. */
-		r = store_letter(c, l, &got);
-		if (r == -EAGAIN) {
-			l->is_due = !part_cursor_is_waiting(&l->source);
-			if (l->is_due)
-				timers_wake_at(&c->host->timers, c->host->mono_us / 1000 + 1);
-			return;
-		}
-		/* Only this intent identifies the earlier append, so it outlasts a failed read. */
-		if (got.err && l->may_be_in_flight) {
-			report_wait(l, &got);
-			begin_search(c, l);
-			return;
-		}
-		if (r) {
-			if (!retry_later(c, l, r, &got.why))
-				letter_end(c, l, r);
-			return;
-		}
-		l->step = LETTER_APPENDED;
-	}
-	if (l->step == LETTER_APPENDED) {
-		r = wait_stable(c, l, to);
-		if (!r || r == -EINPROGRESS)
-			l->step = LETTER_STORED;
-		if (r == -EINPROGRESS)
-			return;
-	}
-	/* The offset is committed only after the dead letter is durable. */
-	ERGO(!r, l->step == LETTER_STORED);
-	if (!r)
-		r = commit_letter(c, l->g, l->from->parts[l->partition], l->intent.offset);
-	if (r)
-		letter_delay(c, l, r);
-	else
-		letter_end(c, l, 0);
-}
-
-static void on_synced(struct completion *token, int err, const struct be_why *why)
-{
-	struct letter *l = CONTAINER_OF(token, struct letter, synced);
-	struct coordinator *c = l->c;
-	struct completion *waits = NULL;
-
-	if (err && err != -EHOSTUNREACH && l->g) {
-		if (!retry_later(c, l, err, why))
-			letter_end(c, l, err);
+	if (l->target.is_in_doubt || !commit_is_decided(&l->commit)) {
+		if (l->commit.sync_err)
+			answer_early(l, -EHOSTUNREACH, NULL);
 		return;
 	}
-	/* Nobody has answered: the letter may be there. */
-	if (err && l->g) {
-		waits = l->token;
-		l->token = NULL;
-		begin_search(c, l);
-	}
-	letter_step(c, l);
-	if (waits)
-		complete(waits, err, NULL);
+	result = commit_append(&l->commit, SEARCH_BYTES, &failure);
+	if (result == COMMIT_FAILED)
+		on_failure(c, l, &failure);
+	if (result != COMMIT_DONE)
+		return;
+	/* The offset is committed only after the dead letter is durable. */
+	ASSERT(l->commit.state == COMMIT_ACKNOWLEDGED && l->target.stored_cnt);
+	r = commit_letter(c, g, l->from->parts[l->partition], l->intent.offset);
+	if (r)
+		retry_offset_later(c, l, r);
+	else
+		letter_end(c, l, 0);
 }
 
 void letters_step(struct coordinator *c)
@@ -603,9 +519,6 @@ void letters_step(struct coordinator *c)
 		struct letter *l = LIST_ENTRY(pos, struct letter, link);
 		WORK_ON_GROUP(l->g);
 
-		if (!l->is_due)
-			continue;
-		l->is_due = false;
 		letter_step(c, l);
 	}
 }
@@ -620,36 +533,41 @@ static uint32_t partition_for(const struct be_topic *to, const struct record *re
 
 static void on_source_due(struct part_cursor *cursor)
 {
-	CONTAINER_OF(cursor, struct letter, source)->is_due = true;
-}
-
-static void on_search_due(struct part_cursor *cursor)
-{
-	CONTAINER_OF(cursor, struct letter, search)->is_due = true;
+	host_wake(CONTAINER_OF(cursor, struct letter, source)->c->host);
 }
 
 static struct letter *letter_new(struct coordinator *c, struct coord_group *g,
-				 struct be_topic *from, uint32_t partition, struct be_topic *to,
-				 const char *reason, size_t reason_len)
+				 struct be_partition *p, struct be_topic *to,
+				 const struct group_intent *intent, struct word reason)
 {
-	struct letter *l = calloc(1, sizeof(*l));
+	static const struct commit_ops ops = { read_letter, recognize, may_send };
+	struct letter *l = malloc(sizeof(*l));
+	char *text = strndup(reason.text, reason.len);
 
-	if (l)
-		l->reason = strndup(reason, reason_len);
-	if (!l || !l->reason) {
+	if (!l || !text) {
 		free(l);
+		free(text);
 		return NULL;
 	}
-	l->g = g;
-	l->from = from;
-	l->to = to;
-	from->refs++;
+	*l = (struct letter){ .c = c,
+			      .g = g,
+			      .from = p->topic,
+			      .to = to,
+			      .partition = p->number,
+			      .uid = g->be.uid,
+			      .intent = *intent,
+			      .target = { .part = to->parts[intent->dlq_partition],
+					  .from = intent->dlq_offset,
+					  .cnt = 1 },
+			      .reason = text };
+	l->from->refs++;
 	to->refs++;
-	l->partition = partition;
 	part_cursor_init(&l->source, CURSOR_TO_COMMITTED, on_source_due);
-	part_cursor_init(&l->search, CURSOR_TO_COMMITTED | CURSOR_PASSES_DAMAGE, on_search_due);
+	part_cursor_seek(&l->source, p, intent->offset, INT64_MAX);
+	/* letter_begin() has checked the disk reserve, while the rejection could still fail. */
+	commit_init(&l->commit, &c->engine, &ops, COMMIT_USES_RESERVE, PART_STABLE);
+	commit_add(&l->commit, &l->target);
 	list_put(&c->letters, &l->link);
-	l->uid = g->be.uid;
 	tally_add(&c->letter_owners, l->uid, 1);
 	return l;
 }
@@ -661,7 +579,7 @@ int letter_begin(struct coordinator *c, struct coord_group *g, struct be_partiti
 	struct be_topic *to = NULL;
 	struct part_cursor cursor;
 	struct record rec;
-	uint32_t to_part;
+	struct group_intent intent = { .offset = off };
 	struct letter *l;
 	int r = letter_topic(c, g, p->topic, &to, why);
 
@@ -683,9 +601,9 @@ int letter_begin(struct coordinator *c, struct coord_group *g, struct be_partiti
 		r = find_record(&cursor, p, off, &rec, why);
 	if (r)
 		return r;
-	to_part = partition_for(to, &rec, p->number);
+	intent.dlq_partition = partition_for(to, &rec, p->number);
 	/* A copy of a record is no record of the broker's own: the reserve is not for it. */
-	r = part_check(to->parts[to_part], why);
+	r = part_check(to->parts[intent.dlq_partition], why);
 	if (!r && to->wants_keys && rec.key_len == RECORD_NULL) {
 		snprintf(why->text, sizeof(why->text),
 			 "the record has no key, but the dead-letter topic %.250s is compacted",
@@ -694,14 +612,14 @@ int letter_begin(struct coordinator *c, struct coord_group *g, struct be_partiti
 	}
 	if (r)
 		return r;
-	l = letter_new(c, g, p->topic, p->number, to, reason, reason_len);
+	memcpy(intent.dlq_topic_id, to->id, 16);
+	l = letter_new(c, g, p, to, &intent, (struct word){ reason, reason_len });
 	if (!l)
 		return -ENOMEM;
 	l->token = token;
-	l->step = LETTER_INTENT;
-	l->intent = (struct group_intent){ .offset = off, .dlq_partition = to_part };
-	memcpy(l->intent.dlq_topic_id, to->id, 16);
-	r = write_intent(c, l, why);
+	r = decide(c, l, false, why);
+	if (r)
+		letter_free(c, l);
 	return r ? r : -EINPROGRESS;
 }
 
@@ -716,10 +634,12 @@ int letter_resume(struct coordinator *c, struct coord_group *g, struct be_topic 
 	/* Without the topic of its letters the record is delivered again, and then a letter. */
 	if (!to || i->dlq_partition >= to->part_cnt)
 		return coord_drop_intent(c, g, t->id, partition);
-	l = letter_new(c, g, t, partition, to, why_again, strlen(why_again));
+	l = letter_new(c, g, t->parts[partition], to, i, word_of(why_again));
 	if (!l)
 		return -ENOMEM;
-	l->intent = *i;
-	begin_search(c, l);
-	return look(c, l, &r) ? r : 0;
+	commit_doubt(&l->commit);
+	if (resolve_doubt(c, l, &r))
+		return 0;
+	letter_free(c, l);
+	return r;
 }
