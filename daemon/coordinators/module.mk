@@ -41,7 +41,8 @@ FOLDERS += daemon/coordinators/producers
 daemon/coordinators/producers_SRC := producer.c producer_start.c producers.c producers_backup.c \
 	producers_failover.c producers_import.c producers_json.c producers_log.c producers_owner.c \
 	producers_receipts.c producers_refused.c producers_shards.c producers_tail.c
-daemon/coordinators/producers_USES := lib/record raft/metadata replication daemon/core
+daemon/coordinators/producers_USES := daemon/coordinators/commit lib/record raft/metadata \
+	replication daemon/core
 daemon/coordinators/producers_CHECKS := producer_kept cluster_producers fsync_rules producer_shards
 
 # The transaction coordinator.

@@ -50,6 +50,11 @@ static void wake_at(const struct commit *c, int64_t due_ms)
 	timers_wake_at(c->engine->timers, due_ms);
 }
 
+static bool awaits_replica_syncs(const struct commit_target *t)
+{
+	return t->part->replica && !(t->commit->flags & COMMIT_HAS_RECEIPTS);
+}
+
 static bool is_complete(const struct commit_target *t)
 {
 	return !t->window && (t->stored_cnt == t->cnt || t->part->topic->deleted);
@@ -195,6 +200,7 @@ static enum commit_result search(struct commit_target *t, int64_t *budget,
 	enum part_result result = READ_RECORDS;
 	struct part_reading got;
 
+	part_cursor_seek(&t->search, t->part, MAX(t->search.offset, t->from), INT64_MAX);
 	while (result != READ_END && t->stored_cnt < t->cnt) {
 		uint32_t cnt;
 
@@ -216,13 +222,14 @@ static enum commit_result search(struct commit_target *t, int64_t *budget,
 		ASSERT(cnt <= t->cnt);
 		if (cnt <= t->stored_cnt)
 			continue;
-		/* Nobody would send these records again if a power loss took them now. */
-		if (got.batch && part_cursor_require_synced(&t->search, &got))
-			return COMMIT_WAITING;
-		t->stored_cnt = cnt;
-		/* The log is durable up to here, so a later search need not return. */
-		if (got.batch && t->part->replica)
+		if (got.batch && awaits_replica_syncs(t)) {
+			/* Nobody would send these records again if a power loss took them now. */
+			if (part_cursor_require_synced(&t->search, &got))
+				return COMMIT_WAITING;
+			/* The log is durable up to here, so a later search need not return. */
 			t->from = got.to;
+		}
+		t->stored_cnt = cnt;
 	}
 	t->is_in_doubt = false;
 	/* After a crash of the process alone, an unreplicated log has records that are not synced.
@@ -361,7 +368,8 @@ static int append_replicated(struct commit_target *t, const struct commit_chunk 
 	t->commit->sent_len += k->len;
 	t->append_cnt++;
 	t->window->pending++;
-	r = part_wait_internal(t->part, PART_STABLE, &t->window->done);
+	r = part_wait_internal(t->part, awaits_replica_syncs(t) ? PART_STABLE : t->commit->until,
+			       &t->window->done);
 	if (r != -EINPROGRESS)
 		on_stored(&t->window->done, r, NULL);
 	return 0;
@@ -514,12 +522,12 @@ bool commit_is_durable(struct commit *c)
 
 void commit_decide(struct commit *c, struct be_partition *log, int64_t end)
 {
-	PRE(c->state <= COMMIT_APPENDING && !c->sent_len && end > 0);
+	PRE(c->state <= COMMIT_APPENDING && !c->sent_len && !log == !end);
 	c->state = COMMIT_DECIDING;
 	c->decision_log = log;
 	c->decision_end = end;
 	/* The sync starts in this round. */
-	if (commit_is_decided(c))
+	if (commit_is_decided(c) && log)
 		wake_at(c, 0);
 }
 

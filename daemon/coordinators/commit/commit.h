@@ -99,15 +99,17 @@ struct commit_ops {
 	bool (*may_send)(const struct commit_target *t);
 };
 
-/* These flags and the level in commit_init() concern only unreplicated partitions. A replicated
- * append always waits until it is synced: if all replicas lose power while the coordinator keeps
- * running, only a pending append is sent again. */
 enum commit_flags {
-	/* Readers get the batches of all partitions at once, unless an append fails. No record past
-	 * `from` is deleted or compacted until all batches are appended. */
+	/* For unreplicated partitions. Readers get the batches of all partitions at once, unless an
+	 * append fails. No record past `from` is deleted or compacted until all batches are
+	 * appended. */
 	COMMIT_ATOMIC = 1,
-	/* The appends may use the disk reserve. */
+	/* Appends to unreplicated partitions may use the disk reserve. */
 	COMMIT_USES_RESERVE = 2,
+	/* The owner itself detects a loss in a replicated partition (part_receipts.h). Otherwise
+	 * each append stays pending until it is synced. If all replicas lose power while the
+	 * coordinator keeps running, only a pending append is sent again. */
+	COMMIT_HAS_RECEIPTS = 4,
 };
 
 enum commit_state {
@@ -161,7 +163,7 @@ void commit_engine_fini(struct commit_engine *e);
  * commit, or NULL if the append that cannot wait is the commit's own. */
 struct commit *commit_engine_hurry(struct commit_engine *e);
 
-/* `until` is the durability that the acknowledgment requires. */
+/* `until` is the durability that the acknowledgment requires at least. */
 void commit_init(struct commit *c, struct commit_engine *e, const struct commit_ops *ops,
 		 unsigned flags, enum part_until until);
 /* Allowed in any state, and harmless if repeated. Appends in flight may still be stored. Call it
@@ -175,7 +177,8 @@ void commit_include(struct commit *c, struct commit_target *t, struct be_partiti
 		    int64_t end);
 
 /* The owner has written the decision to its state log, before offset `end`. It may do so again
- * while nothing is in flight, to lower a target's `from`. */
+ * while nothing is in flight, to lower a target's `from`. An owner that has itself waited for its
+ * decision passes NULL and 0. */
 void commit_decide(struct commit *c, struct be_partition *log, int64_t end);
 /* Whether the decision is durable. */
 bool commit_is_decided(struct commit *c);

@@ -104,7 +104,6 @@ static void producer_free(struct producer *p)
 	host_set_state(p->all->host, &p->charge, 0, 0);
 	buf_fini(&p->tail);
 	buf_fini(&p->receipts);
-	free(p->shares);
 	free(p->backup.needs);
 	free(p);
 }
@@ -116,7 +115,7 @@ static void remove_range(struct producers *all, uint32_t first, uint32_t end)
 		struct producer *p = all->v[i];
 
 		list_remove(&p->dirty);
-		list_remove(&p->unsure);
+		producers_drop_shares(p);
 		list_remove(&p->by_part);
 		p->is_gone = true;
 		if (!p->opens)

@@ -2,6 +2,7 @@
 #ifndef TOPICFS_DAEMON_PRODUCERS_IMPL_H
 #define TOPICFS_DAEMON_PRODUCERS_IMPL_H
 
+#include "daemon/coordinators/commit/commit.h"
 #include "daemon/coordinators/producers/producer.h"
 #include "daemon/coordinators/producers/producer_start.h"
 #include "daemon/coordinators/producers/producers.h"
@@ -62,12 +63,11 @@ struct producer {
 	int32_t epoch; /* the partition's leader epoch in which s.at was valid; -1: unknown */
 	/* A JSON producer has a share for each partition that gets some of its pending lines. */
 	bool is_json;
-	struct producer_share *shares; /* owned */
-	uint32_t share_cnt;
-	struct buf receipts;	   /* see producers_receipts.c */
-	bool has_inherited;	   /* the mount does not have the loaded receipts yet */
-	bool is_fenced;		   /* no writer from an earlier term can pass for the newest */
-	uint64_t new_from, new_to; /* the range that the write in progress adds */
+	struct producer_shares *shares; /* owned; NULL if there are none */
+	struct buf receipts;		/* see producers_receipts.c */
+	bool has_inherited;		/* the mount does not have the loaded receipts yet */
+	bool is_fenced;			/* no writer from an earlier term can pass for the newest */
+	uint64_t new_from, new_to;	/* the range that the write in progress adds */
 	char name[];
 };
 
@@ -84,7 +84,7 @@ struct producer_step {
 	struct part_cursor cursor; /* of the scan */
 	int32_t term;		   /* all->term when the step began */
 	int32_t epoch;		   /* part_leader_epoch() when the step began */
-	bool has_shares;	   /* it appends shares, so several completions may be pending */
+	bool has_shares;	   /* it appends shares, and is polled like a scan */
 	unsigned pending;
 	int err;
 	struct be_why why;
@@ -142,6 +142,7 @@ struct producer_shards {
 	struct producers *v;	/* &first, or owned */
 	uint32_t cnt;
 	struct producer_import import;
+	struct commit_engine engine;
 	struct producer_step *blocked; /* the step that blocked the last request */
 	struct buf scratch;
 	struct buf waiting; /* tokens (u64) that wait for __transaction_state to exist */
@@ -252,14 +253,14 @@ MUST_CHECK int producers_check_json(struct producers *all, const struct producer
 MUST_CHECK int producers_take_json(struct producers *all, struct producer *p, const char *data,
 				   size_t len, struct be_why *why);
 /* Scans the partition's log to resolve each share whose state is unknown. */
-MUST_CHECK int producers_find_shares(struct producers *all, struct be_partition *part,
-				     struct part_cursor *cursor);
+MUST_CHECK int producers_find_shares(struct producers *all, struct be_partition *part);
 /* Appends the pending lines to their partitions. Returns 0 if none are left, and may return
  * -EINPROGRESS or -EAGAIN. */
 MUST_CHECK int producers_flush_shares(struct producers *all, struct producer *p,
 				      struct be_why *why);
-/* Records the result of appending the shares. */
-void producers_end_shares(struct producers *all, struct producer *p, int err);
+/* Continues the step that appends the shares. Returns -EAGAIN while it waits. */
+MUST_CHECK int producers_append_shares(struct producer *p, struct be_why *why);
+void producers_drop_shares(struct producer *p);
 
 /* producers_owner.c */
 /* Discards the state of a shard, and retries the requests that wait for its steps. */

@@ -2,10 +2,13 @@
  * Producers of JSON lines (ID.json). Keys select the partition, so one write may span several.
  *
  * To make such a write atomic, its lines are first stored in the producer's record, like an
- * incomplete line. From then on they count as received. Each partition then gets its *share* of the
- * lines as one batch, which carries the producer's number and the position of the last byte of the
- * lines. A broker that finds lines in a record, at startup or after a failover, checks which logs
- * have their share. It appends the missing shares before it reports anything about the producer.
+ * incomplete line. From then on they count as received, and that record is a decision for the
+ * commit engine. Each partition gets its *share* of the lines as one batch, which carries the
+ * producer's number and the position of the last byte of the lines.
+ *
+ * The engine runs only for a request about the producer, and that request gets any failure. A
+ * broker that has loaded lines completes their commit before it reports anything about the
+ * producer.
  *
  * In the record, the tail is preceded by a u32 share count and, for each share, a u32 partition and
  * the i64 offset from which to search the log for it.
@@ -22,67 +25,6 @@
 #include <stdlib.h>
 
 #define SHARE_LEN 12U
-
-enum share_state { SHARE_UNKNOWN, SHARE_MISSING, SHARE_STORED };
-
-struct producer_share {
-	uint32_t partition;
-	int64_t from;
-	enum share_state state;
-	int32_t epoch; /* the leader epoch in which it was sent or found */
-};
-
-/* ---- Encoding ---- */
-
-void producers_put_shares(const struct producer *p, struct buf *out)
-{
-	buf_put_le32(out, p->share_cnt);
-	for (uint32_t i = 0; i < p->share_cnt; i++) {
-		buf_put_le32(out, p->shares[i].partition);
-		buf_put_le64(out, (uint64_t)p->shares[i].from);
-	}
-}
-
-static int reserve(struct producer *p, uint32_t cnt)
-{
-	struct producer_share *v = reallocarray(p->shares, cnt + 1, sizeof(*v));
-
-	if (!v)
-		return -ENOMEM;
-	p->shares = v;
-	return 0;
-}
-
-static void set_unknown(struct producer *p)
-{
-	for (uint32_t i = 0; i < p->share_cnt; i++)
-		p->shares[i].state = SHARE_UNKNOWN;
-	if (p->share_cnt && list_is_empty(&p->unsure))
-		list_put(&p->all->unsure, &p->unsure);
-}
-
-int producers_get_shares(struct producer *p, struct cursor *c)
-{
-	uint32_t cnt = cur_get_le32(c);
-	int r;
-
-	if (c->err || cnt > p->topic->part_cnt || cur_left(c) < cnt * (size_t)SHARE_LEN)
-		return -EBADMSG;
-	r = reserve(p, cnt);
-	if (r)
-		return r;
-	p->share_cnt = cnt;
-	for (uint32_t i = 0; i < cnt; i++) {
-		p->shares[i].partition = cur_get_le32(c);
-		p->shares[i].from = (int64_t)cur_get_le64(c);
-		if (p->shares[i].partition >= p->topic->part_cnt)
-			return -EBADMSG;
-	}
-	set_unknown(p);
-	return 0;
-}
-
-/* ---- Lines ---- */
 
 struct lines {
 	struct record *recs; /* owned, like all the arrays here */
@@ -101,7 +43,106 @@ static void lines_fini(struct lines *l)
 	free(l->first);
 	free(l->next);
 	buf_fini(&l->arena);
+	*l = (struct lines){ 0 };
 }
+
+struct share {
+	struct commit_target target;
+	int32_t epoch; /* the leader epoch in which it was sent or found */
+};
+
+struct producer_shares {
+	struct producer *p;
+	struct commit commit;
+	struct lines lines;  /* decoded by the first append */
+	struct record *room; /* owned; for the records of one share, or NULL until then */
+	uint32_t cnt;
+	struct share v[];
+};
+
+static const struct commit_ops share_ops;
+
+/* Replaces the producer's shares with an empty set that has room for `cap`. */
+static int reset_shares(struct producer *p, uint32_t cap)
+{
+	producers_drop_shares(p);
+	if (!cap)
+		return 0;
+	p->shares = calloc(1, sizeof(*p->shares) + cap * sizeof(struct share));
+	if (!p->shares)
+		return -ENOMEM;
+	p->shares->p = p;
+	commit_init(&p->shares->commit, &p->all->shards->engine, &share_ops,
+		    COMMIT_USES_RESERVE | COMMIT_HAS_RECEIPTS, PART_COMMITTED);
+	return 0;
+}
+
+static void add_share(struct producer_shares *s, struct be_partition *part, int64_t from)
+{
+	s->v[s->cnt].target = (struct commit_target){ .part = part, .from = from, .cnt = 1 };
+	commit_add(&s->commit, &s->v[s->cnt++].target);
+}
+
+void producers_drop_shares(struct producer *p)
+{
+	list_remove(&p->unsure);
+	if (!p->shares)
+		return;
+	commit_fini(&p->shares->commit);
+	lines_fini(&p->shares->lines);
+	free(p->shares->room);
+	free(p->shares);
+	p->shares = NULL;
+}
+
+/* Starts the commit over, so that the next request finds out which logs have their share. */
+static void doubt_shares(struct producer *p)
+{
+	struct producer_shares *s = p->shares;
+	uint32_t cnt = s->cnt;
+
+	commit_fini(&s->commit);
+	commit_init(&s->commit, &p->all->shards->engine, &share_ops, s->commit.flags,
+		    PART_COMMITTED);
+	for (s->cnt = 0; s->cnt < cnt;)
+		add_share(s, s->v[s->cnt].target.part, s->v[s->cnt].target.from);
+	commit_resume(&s->commit);
+	list_set(&p->all->unsure, &p->unsure, true);
+}
+
+/* ---- Encoding ---- */
+
+void producers_put_shares(const struct producer *p, struct buf *out)
+{
+	buf_put_le32(out, p->shares ? p->shares->cnt : 0);
+	for (uint32_t i = 0; p->shares && i < p->shares->cnt; i++) {
+		buf_put_le32(out, p->shares->v[i].target.part->number);
+		buf_put_le64(out, (uint64_t)p->shares->v[i].target.from);
+	}
+}
+
+int producers_get_shares(struct producer *p, struct cursor *c)
+{
+	uint32_t cnt = cur_get_le32(c);
+	int r;
+
+	if (c->err || cnt > p->topic->part_cnt || cur_left(c) < cnt * (size_t)SHARE_LEN)
+		return -EBADMSG;
+	r = reset_shares(p, cnt);
+	if (r || !cnt)
+		return r;
+	for (uint32_t i = 0; i < cnt; i++) {
+		uint32_t partition = cur_get_le32(c);
+
+		if (partition >= p->topic->part_cnt)
+			return -EBADMSG;
+		add_share(p->shares, p->topic->parts[partition], (int64_t)cur_get_le64(c));
+	}
+	doubt_shares(p);
+	return 0;
+}
+
+/* ---- Lines ---- */
 
 /* Depends only on the record, so a retry that is split differently picks the same partitions. */
 static uint32_t partition_for(const struct producer *p, const struct json_record *j,
@@ -190,8 +231,7 @@ int producers_check_json(struct producers *all, const struct producer *p, const 
 /* Creates a share for each partition that gets records, noting the current end of its log. */
 static int assign_shares(struct producer *p, const struct lines *l, struct be_why *why)
 {
-	uint32_t cnt = 0;
-	int r = reserve(p, MIN(l->cnt, p->topic->part_cnt));
+	int r = reset_shares(p, MIN(l->cnt, p->topic->part_cnt));
 
 	for (uint32_t i = 0; !r && i < l->cnt; i++) {
 		struct be_partition *part = p->topic->parts[l->parts[i]];
@@ -202,13 +242,8 @@ static int assign_shares(struct producer *p, const struct lines *l, struct be_wh
 		if (!r)
 			r = part_check(part, why);
 		if (!r)
-			p->shares[cnt++] = (struct producer_share){
-				.partition = part->number,
-				.from = part_next_offset(part),
-				.state = SHARE_MISSING,
-			};
+			add_share(p->shares, part, part_next_offset(part));
 	}
-	p->share_cnt = r ? 0 : cnt;
 	return r;
 }
 
@@ -235,11 +270,10 @@ int producers_take_json(struct producers *all, struct producer *p, const char *d
 		lines_fini(&l);
 	}
 	buf_fini(&b);
-	if (r)
-		return r;
-	r = producers_put_bytes(all, p, data, len);
+	if (!r)
+		r = producers_put_bytes(all, p, data, len);
 	if (r && r != -EINPROGRESS)
-		p->share_cnt = 0;
+		producers_drop_shares(p);
 	return r;
 }
 
@@ -259,161 +293,140 @@ static int32_t sequence_of(const struct producer *p)
 	return producer_sequence(p->s.at.pos + lines_len(p) - 1);
 }
 
-static int find_share(const struct producer *p, struct be_partition *part,
-		      struct part_cursor *cursor, struct producer_share *s)
+static uint32_t recognize(struct commit_target *t, enum part_result result,
+			  const struct part_reading *got)
 {
-	struct part_reading got;
+	const struct producer *p = CONTAINER_OF(t->commit, struct producer_shares, commit)->p;
+	const struct batch_head *h = got->batch ? &got->batch->head : NULL;
 
-	part_cursor_seek(cursor, part, MAX(s->from, part_recovery_start(part)),
-			 part_view(part)->end);
-	while (part_cursor_next(cursor, &got) != READ_END) {
-		const struct batch *b = got.batch;
+	if (!h || h->producer_id != p->s.number || h->base_sequence != sequence_of(p))
+		return 0;
+	CONTAINER_OF(t, struct share, target)->epoch = h->leader_epoch;
+	if (t->part->replica && h->leader_epoch >= 0)
+		receipts_add(t->part, h->leader_epoch, h->leader_epoch, h->base_offset + h->cnt);
+	return 1;
+}
 
-		if (got.err)
-			return got.err;
-		if (b && b->head.producer_id == p->s.number &&
-		    b->head.base_sequence == sequence_of(p)) {
-			s->state = SHARE_STORED;
-			s->epoch = b->head.leader_epoch;
-			if (p->all->host->cluster && s->epoch >= 0)
-				receipts_add(part, s->epoch, s->epoch,
-					     b->head.base_offset + b->head.cnt);
-			return 0;
-		}
+static int read_share(struct commit_target *t, uint32_t first, int64_t *budget,
+		      struct commit_chunk *ret, struct be_why *why)
+{
+	struct producer_shares *s = CONTAINER_OF(t->commit, struct producer_shares, commit);
+	const struct producer *p = s->p;
+
+	if (!s->room) {
+		int r = s->lines.cnt ? 0
+				     : decode(p, (const char *)p->tail.data, lines_len(p),
+					      &s->lines, why);
+
+		s->room = r ? NULL : calloc(s->lines.cnt + 1, sizeof(*s->room));
+		if (!s->room)
+			return r ?: -ENOMEM;
 	}
-	s->state = SHARE_MISSING;
+	*ret = (struct commit_chunk){ .batch_cnt = 1,
+				      .what.recs = s->room,
+				      .from = { .kind = ORIGIN_PRODUCER,
+						.sender = p->s.number,
+						.sequence = (uint32_t)sequence_of(p),
+						.term = p->all->term,
+						.names_last_byte = true } };
+	for (uint32_t i = s->lines.first[t->part->number]; i; i = s->lines.next[i - 1])
+		s->room[ret->what.cnt++] = s->lines.recs[i - 1];
+	CONTAINER_OF(t, struct share, target)->epoch = part_leader_epoch(t->part);
 	return 0;
 }
 
-int producers_find_shares(struct producers *all, struct be_partition *part,
-			  struct part_cursor *cursor)
+static const struct commit_ops share_ops = { .read = read_share, .recognize = recognize };
+
+static int errno_of(enum commit_result result, const struct commit_failure *failure)
 {
+	return result == COMMIT_FAILED ? failure->err : result == COMMIT_WAITING ? -EAGAIN : 0;
+}
+
+int producers_find_shares(struct producers *all, struct be_partition *part)
+{
+	int64_t budget = COMMIT_UNLIMITED;
+	struct commit_failure failure;
 	int r = 0;
 
-	LIST_FOREACH_SAFE(pos, tmp, &all->unsure) {
+	LIST_FOREACH(pos, &all->unsure) {
 		struct producer *p = LIST_ENTRY(pos, struct producer, unsure);
 
-		if (!p->share_cnt)
-			list_remove(pos);
-		for (uint32_t k = 0; !r && p->topic == part->topic && k < p->share_cnt; k++) {
-			if (p->shares[k].partition == part->number &&
-			    p->shares[k].state == SHARE_UNKNOWN)
-				r = find_share(p, part, cursor, &p->shares[k]);
+		for (uint32_t i = 0; !r && p->topic == part->topic && i < p->shares->cnt; i++) {
+			struct commit_target *t = &p->shares->v[i].target;
+
+			if (t->part != part || !t->is_in_doubt)
+				continue;
+			t->from = MAX(t->from, part_recovery_start(part));
+			r = errno_of(commit_search(t, &budget, &failure), &failure);
 		}
 	}
 	return r;
 }
 
-void producers_end_shares(struct producers *all, struct producer *p, int err)
+/* The producer's position passes the complete lines. */
+static void end_lines(struct producer *p)
 {
 	size_t len = lines_len(p);
 
-	for (uint32_t i = 0; !err && i < p->share_cnt; i++)
-		err = producers_note_share(p, p->shares[i].partition, p->shares[i].epoch);
-	if (err) {
-		set_unknown(p);
-		return;
-	}
-	for (uint32_t i = 0; i < p->share_cnt; i++)
-		producers_need(p, p->shares[i].partition);
 	producer_start_note(&p->start, p->s.at.pos, p->tail.data, len);
 	p->s.at.pos += len;
 	buf_consume(&p->tail, len);
-	p->share_cnt = 0;
-	producers_set_dirty(all, p);
+	producers_drop_shares(p);
+	producers_set_dirty(p->all, p);
 }
 
-/* Appends the records of `l` that belong to this partition as one batch. */
-static int append_share(struct producers *all, struct producer *p, struct be_partition *part,
-			const struct lines *l, struct record *room, struct be_why *why)
+int producers_append_shares(struct producer *p, struct be_why *why)
 {
-	const struct part_origin from = { .kind = ORIGIN_PRODUCER,
-					  .sender = p->s.number,
-					  .sequence = (uint32_t)sequence_of(p),
-					  .term = all->term,
-					  .names_last_byte = true,
-					  .is_own = !all->host->cluster };
-	struct part_appended done;
-	uint32_t cnt = 0;
+	struct producer_shares *s = p->shares;
+	struct commit_failure failure;
 	int r;
 
-	for (uint32_t i = l->first[part->number]; i; i = l->next[i - 1])
-		room[cnt++] = l->recs[i - 1];
-	r = part_append(part, PART_RECORDS(room, cnt), &from, NULL, &done, why);
-	return r;
-}
-
-/* Appends the missing shares. Each append may add a pending completion to the step. */
-static void append_shares(struct producer_step *s, const struct lines *l, struct record *room)
-{
-	struct producer *p = s->p;
-
-	for (uint32_t i = 0; !s->err && i < p->share_cnt; i++) {
-		struct be_partition *part = p->topic->parts[p->shares[i].partition];
-		int r;
-
-		if (p->shares[i].state != SHARE_MISSING)
-			continue;
-		p->shares[i].epoch = part_leader_epoch(part);
-		r = append_share(s->all, p, part, l, room, &s->why);
-		if (!r)
-			r = part_wait(part, PART_COMMITTED, &s->done);
-		if (r == -EINPROGRESS)
-			s->pending++;
-		else
-			s->err = r;
-	}
-}
-
-static int send_shares(struct producers *all, struct producer *p, struct be_why *why)
-{
-	struct producer_step *s;
-	struct record *room;
-	struct lines l;
-	int r = decode(p, (const char *)p->tail.data, lines_len(p), &l, why);
-
+	if (p->is_gone)
+		return -EHOSTUNREACH;
+	r = errno_of(commit_append(&s->commit, COMMIT_UNLIMITED, &failure), &failure);
+	if (r && r != -EAGAIN)
+		*why = failure.why;
+	for (uint32_t i = 0; !r && i < s->cnt; i++)
+		r = producers_note_share(p, s->v[i].target.part->number, s->v[i].epoch);
+	if (r && r != -EAGAIN)
+		doubt_shares(p);
 	if (r)
 		return r;
-	s = producers_step_new(all, p, p->be.part);
-	room = calloc(l.cnt, sizeof(*room));
-	if (s && room) {
-		s->has_shares = true;
-		append_shares(s, &l, room);
-		r = --s->pending ? -EINPROGRESS : s->err;
-		*why = s->why;
-		r = producers_step_begun(s, r);
-	} else {
-		r = -ENOMEM;
-		if (s)
-			producers_step_begun(s, r);
-	}
-	free(room);
-	lines_fini(&l);
-	return r;
+	for (uint32_t i = 0; i < s->cnt; i++)
+		producers_need(p, s->v[i].target.part->number);
+	end_lines(p);
+	return 0;
 }
 
 int producers_flush_shares(struct producers *all, struct producer *p, struct be_why *why)
 {
-	struct part_cursor cursor;
+	struct producer_step *step;
 	int r = 0;
 
-	part_cursor_init(&cursor, CURSOR_PASSES_DAMAGE, NULL);
-	for (uint32_t i = 0; !r && i < p->share_cnt; i++) {
-		struct be_partition *part = p->topic->parts[p->shares[i].partition];
-
-		if (p->shares[i].state != SHARE_UNKNOWN)
-			continue;
-		r = part_open(part, why);
-		if (!r)
-			r = all->host->cluster ? producers_begin_scan(all, part)
-					       : producers_find_shares(all, part, &cursor);
+	if (!p->shares) {
+		/* Blank lines belong to no share. */
+		if (lines_len(p) && !producers_is_skipping(p))
+			end_lines(p);
+		return 0;
 	}
-	if (r)
-		return r;
-	if (p->share_cnt)
-		return send_shares(all, p, why);
-	/* Blank lines belong to no share. */
-	if (lines_len(p) && !producers_is_skipping(p))
-		producers_end_shares(all, p, 0);
-	return 0;
+	for (uint32_t i = 0; !r && i < p->shares->cnt; i++) {
+		struct be_partition *part = p->shares->v[i].target.part;
+
+		if (!p->shares->v[i].target.is_in_doubt)
+			continue;
+		/* The scan of a replicated log first fences the previous coordinator. */
+		r = part_open(part, why)
+			    ?: (part->replica ? producers_begin_scan(all, part)
+					      : producers_find_shares(all, part));
+	}
+	step = r ? NULL : producers_step_new(all, p, p->be.part);
+	if (!step)
+		return r ?: -ENOMEM;
+	step->has_shares = true;
+	step->end = 0;
+	/* The step that wrote the lines has waited for their record. */
+	if (p->shares->commit.state == COMMIT_OPEN)
+		commit_decide(&p->shares->commit, NULL, 0);
+	r = producers_append_shares(p, why);
+	return producers_step_begun(step, r == -EAGAIN ? -EINPROGRESS : r);
 }

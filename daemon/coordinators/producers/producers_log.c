@@ -453,7 +453,7 @@ int producers_scan(struct producers *all, struct be_partition *part, struct part
 		settle(all, l.v[i].p);
 	free(l.v);
 	if (!r)
-		r = producers_find_shares(all, part, cursor);
+		r = producers_find_shares(all, part);
 	part_may_block(all->host->parts, was);
 	return r;
 }

@@ -157,8 +157,8 @@ static int finish(struct producer_step *s, int err)
 	if (p->is_gone)
 		return err ? err : -EHOSTUNREACH;
 	if (s->has_shares)
-		producers_end_shares(s->all, p, err);
-	else if (!err)
+		return err;
+	if (!err)
 		apply(s, s->len ? part_done_end(s->part) : 0);
 	else if (s->len)
 		p->is_behind = true;
@@ -288,7 +288,7 @@ static int wait_for_record(struct producer_step *s, bool is_first)
 
 	/* A line that is synced before the record that accounts for it would be sent again. */
 	if (!tenure_needs_proof(all->home))
-		return topic_syncs_each(s->p->topic) && (is_first || s->p->share_cnt)
+		return topic_syncs_each(s->p->topic) && (is_first || s->p->shares)
 			       ? part_wait(all->home, PART_STABLE, &s->done)
 			       : 0;
 	r = part_fence(all->home, all->term, &s->done);
@@ -406,7 +406,7 @@ static void end_all(struct list *ended)
 	LIST_FOREACH_SAFE(pos, tmp, ended) {
 		struct producer_step *s = LIST_ENTRY(pos, struct producer_step, link);
 
-		step_end(s, s->err, NULL);
+		step_end(s, s->err, &s->why);
 	}
 }
 
@@ -420,7 +420,7 @@ void producers_retry_scans(struct producers *all)
 
 		if (s->end < 0 || part_cursor_is_waiting(&s->cursor))
 			continue;
-		s->err = try_scan(s);
+		s->err = s->has_shares ? producers_append_shares(s->p, &s->why) : try_scan(s);
 		if (s->err == -EAGAIN)
 			continue;
 		list_remove(pos);

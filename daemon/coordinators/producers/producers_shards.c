@@ -325,6 +325,7 @@ int producers_open(struct host *host, struct producer_shards **ret, char *senten
 	if (!shards)
 		return -ENOMEM;
 	*shards = (struct producer_shards){ .host = host, .v = &shards->first, .cnt = 1 };
+	commit_engine_init(&shards->engine, host->parts, &host->timers);
 	buf_init(&shards->scratch);
 	buf_init(&shards->waiting);
 	shard_init(&shards->first, shards, &first_ops, 0);
@@ -348,6 +349,7 @@ void producers_free(struct producer_shards *shards)
 			shard_fini(&shards->v[i]);
 		free(shards->v);
 	}
+	commit_engine_fini(&shards->engine);
 	buf_fini(&shards->scratch);
 	buf_fini(&shards->waiting);
 	free(shards);

@@ -60,7 +60,7 @@ static bool can_continue(const struct producer *p)
 {
 	const struct producer_pieces *k = &p->pieces;
 
-	return p->is_stored && list_is_empty(&p->dirty) && !p->share_cnt &&
+	return p->is_stored && list_is_empty(&p->dirty) && !p->shares &&
 	       k->tail_pos == p->s.at.pos && k->len >= PIECE_LEN && k->len < p->tail.len &&
 	       k->cnt < PRODUCER_PIECES_MAX;
 }
@@ -109,7 +109,7 @@ int producers_write_tail(struct producers *all, struct producer *p)
 void producers_forget_pieces(struct producer *p)
 {
 	p->pieces = (struct producer_pieces){ .tail_pos = p->s.at.pos,
-					      .len = p->share_cnt ? 0 : p->tail.len };
+					      .len = p->shares ? 0 : p->tail.len };
 }
 
 int producers_replace_pieces(struct producer *p, const struct record *rec)
