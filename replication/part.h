@@ -694,6 +694,8 @@ void parts_cancel_await(struct parts *all, const struct completion *token);
 void part_fail_awaits(struct be_partition *p, int err);
 /* Completes the part_await() calls that have ended. Call it after the replicas' step. */
 void parts_check_awaits(struct parts *all);
+/* Syncs an open, unreplicated log, and blocks. */
+MUST_CHECK int part_sync_now(struct be_partition *p);
 /* Whether the records up to `end` must be synced before they count as PART_COMMITTED. It is
  * false for a replicated partition, whose leader decides. */
 bool part_must_flush(const struct be_partition *p, int64_t end);

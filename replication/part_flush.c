@@ -155,6 +155,11 @@ void part_flush_on_appended(struct be_partition *p, bool is_late)
 		all->events.on_risen(all->events.ctx, p, is_late);
 }
 
+int part_sync_now(struct be_partition *p)
+{
+	return store_settle_log(p->topic->all->store, p->log);
+}
+
 int part_flush_on_opened(struct be_partition *p)
 {
 	struct plog *log = p->log;
@@ -163,7 +168,7 @@ int part_flush_on_opened(struct be_partition *p)
 	/* A killed process has left records unsynced. Recovery of producers and transactions must
 	 * find them, so they cannot be hidden. */
 	if (topic_syncs_each(p->topic) && part_must_flush(p, log->next_offset)) {
-		int r = store_settle_log(p->topic->all->store, log);
+		int r = part_sync_now(p);
 
 		if (r)
 			return r;

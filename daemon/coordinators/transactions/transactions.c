@@ -207,7 +207,7 @@ static int create(void *ctx, const char *name, const struct be_caller *c, uint32
 		snprintf(why->text, sizeof(why->text), "the transactional id already exists");
 		return -EEXIST;
 	}
-	if (!all->host->cluster && !host_topic_find(ctx, "__transaction_state"))
+	if (!all->is_away && !host_topic_find(ctx, all->shards->mode->topic))
 		return -EINPROGRESS;
 	return txn_create(all, name, c, mode, &id);
 }
@@ -242,15 +242,8 @@ static int remove_id(void *ctx, struct be_transaction *t, const struct be_caller
 static int sync_id(void *ctx, const char *name, struct completion *token)
 {
 	struct transactions *all = transactions_for(ctx, name);
-	struct be_partition *home;
-	int r;
 
-	if (!all)
-		return -EHOSTUNREACH;
-	if (all->host->cluster)
-		return txn_wait_durable(all, token);
-	r = txn_home(all, &home);
-	return r ? r : part_wait(home, PART_STABLE, token);
+	return all ? txn_wait_durable(all, token) : -EHOSTUNREACH;
 }
 
 /* ---- Sessions ---- */
@@ -307,7 +300,7 @@ static int wait_for_commit(void *ctx, uint32_t shard, struct completion *token)
 	int r = all ? buf_reserve(&all->waiting, sizeof(uint64_t)) : -EHOSTUNREACH;
 
 	/* If records are not durable yet, wait for that instead. */
-	if (!r && all->host->cluster && txn_wait_durable(all, token) == -EINPROGRESS)
+	if (!r && txn_wait_durable(all, token) == -EINPROGRESS)
 		return -EINPROGRESS;
 	if (r)
 		return r;
@@ -442,11 +435,8 @@ static int resume_session(void *ctx, const char *name, uint64_t number, uint64_t
 	s->has_lost_sequences = turn;
 	if (turn && (id->done_session != number || id->done_turn != turn))
 		s->err = -ECONNABORTED;
-	snprintf(s->why, sizeof(s->why), "%s",
-		 all->host->cluster
-			 ? "the transaction was aborted because its coordinator stopped or "
-			   "changed: begin again"
-			 : "the transaction was aborted because the broker restarted: begin again");
+	snprintf(s->why, sizeof(s->why), "the transaction was aborted because %s: begin again",
+		 all->shards->mode->restart_text);
 	*ret = &s->be;
 	return 0;
 }
@@ -631,7 +621,7 @@ static int confirm(void *ctx, struct be_transaction *t, struct completion *token
 	struct transactions *all = txn_shard_of(t);
 	struct txn_id *id = t->session ? txn_session_of(t)->id : txn_id_of(t);
 
-	if (!all->host->cluster || !id || id->be.deleted)
+	if (!all->shards->mode->has_successors || !id || id->be.deleted)
 		return 0;
 	return txn_write_id(all, id, false) ? -EHOSTUNREACH : txn_wait_durable(all, token);
 }

@@ -9,9 +9,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* The limit in a cluster, where the replicas must receive a transaction within one timeout. */
-#define SHARED_BYTES_MAX (32U * 1024U * 1024U)
-
 /* The last batch for the partition, or NULL. */
 static struct txn_part *last_for(const struct txn_session *s, const struct be_partition *p)
 {
@@ -57,9 +54,10 @@ static int check_room(const struct transactions *all, const struct txn_session *
 			 (long long)all->host->options->config.transaction_bytes);
 		return -ENOBUFS;
 	}
-	if (all->host->cluster && s->be.bytes + more > SCALED(SHARED_BYTES_MAX)) {
+	if (s->be.bytes + more > SCALED(all->shards->mode->bytes_max)) {
 		snprintf(why->text, sizeof(why->text),
-			 "a transaction in a cluster is limited to %u bytes", SHARED_BYTES_MAX);
+			 "a transaction in a cluster is limited to %llu bytes",
+			 (unsigned long long)all->shards->mode->bytes_max);
 		return -ENOBUFS;
 	}
 	return 0;

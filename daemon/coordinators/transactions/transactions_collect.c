@@ -80,12 +80,11 @@ static void trim(struct transactions *all)
 			k->may_trim = false;
 		return;
 	}
-	if (all->host->cluster && txn_write_marker(all))
+	if (tenure_needs_proof(home) && txn_write_marker(all))
 		return;
 	k->is_trimming = true;
 	k->trimmed.done = on_trim_confirmed;
-	r = all->host->cluster ? txn_wait_durable(all, &k->trimmed)
-			       : part_wait_internal(home, PART_STABLE, &k->trimmed);
+	r = txn_wait_durable(all, &k->trimmed);
 	if (r != -EINPROGRESS)
 		on_trim_confirmed(&k->trimmed, r, NULL);
 }
@@ -95,7 +94,7 @@ static bool has_late_upload(struct transactions *all)
 {
 	struct be_partition *data = all->kafka.has_trimmed ? txn_data_log(all, all->shard) : NULL;
 
-	return data && data->log && data->log->start_offset < data->log->next_offset;
+	return data && part_written(data) && part_recovery_start(data) < part_written(data);
 }
 
 int64_t stages_collect(struct transactions *all, int64_t mono_ms)

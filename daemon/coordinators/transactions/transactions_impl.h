@@ -179,8 +179,20 @@ struct txn_switch {
 	int64_t since_ms, due_ms; /* monotonic */
 };
 
+/* How the transactions of a single broker differ from those of a cluster. */
+struct txn_mode {
+	const char *topic;	  /* of the coordinator's log */
+	uint8_t key_flag;	  /* sets the keys apart from those of the topic's other records */
+	unsigned commit_flags;	  /* for the commits of sessions */
+	uint64_t bytes_max;	  /* of a session's transaction */
+	const char *restart_text; /* why a session has lost its transaction */
+	/* Another broker can take over, so every response waits until its record is synced. */
+	bool has_successors;
+};
+
 struct txn_shards {
 	struct host *host;
+	const struct txn_mode *mode;
 	struct commit_engine engine;
 	struct transactions **v; /* owned; by number; all but the first may be NULL */
 	uint32_t cnt;
@@ -203,8 +215,7 @@ struct transactions {
 	struct host *host;
 	struct txn_shards *shards;
 	uint32_t shard;
-	struct completion synced; /* wakes `waiting` */
-	struct txn_id **ids;	  /* owned; sorted by name */
+	struct txn_id **ids; /* owned; sorted by name */
 	uint32_t id_cnt, id_cap;
 	struct serials serials; /* ids, and sessions that were looked up by ID@N */
 	struct list open;	/* sessions with an open transaction */
@@ -268,7 +279,7 @@ static inline bool txn_is_kafka(const struct txn_id *id, uint64_t session)
 static inline bool txn_persists_outcome(const struct transactions *all, const struct txn_id *id,
 					uint64_t session)
 {
-	return all->host->cluster || txn_is_kafka(id, session);
+	return all->shards->mode->has_successors || txn_is_kafka(id, session);
 }
 
 /* Such an ID is loaded, but nothing else happens to it or to its transactions. */
@@ -278,6 +289,8 @@ static inline bool txn_is_quarantined(const char *name)
 }
 
 /* transactions_lookup.c */
+/* Opens the coordinator's log. Fails with -EHOSTUNREACH if this broker is not the coordinator, and
+ * with -ENOENT if a single broker has not created the topic yet. */
 MUST_CHECK int txn_home(struct transactions *all, struct be_partition **ret);
 /* The id's shard after the spread. Only in a cluster. */
 uint32_t txn_final_shard(struct host *host, const char *name);
@@ -373,8 +386,8 @@ MUST_CHECK int txn_await_records(const struct transactions *all, struct txn_sess
 /* Waits until all records written so far are synced on all in-sync replicas. Returns 0,
  * -EINPROGRESS or an errno. */
 MUST_CHECK int txn_wait_durable(struct transactions *all, struct completion *token);
-/* Requests a round for the next txn_look(), if requests are waiting. */
-void txn_schedule_look(const struct transactions *all, int64_t mono_ms);
+/* Retries the waiting requests if that is due, and requests a round for the next time. */
+void txn_poll_waiting(struct transactions *all, int64_t mono_ms);
 /* Clears the id's last outcome, so that no coordinator mistakes the new transaction for the one
  * committed before. Returns -EINPROGRESS until that is durable. */
 MUST_CHECK int txn_clear_outcome(struct transactions *all, struct txn_id *id);

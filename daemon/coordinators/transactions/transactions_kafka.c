@@ -46,13 +46,13 @@ int transactions_now(struct transactions *all, struct txn_moment *ret)
 	struct be_partition *home;
 	int r = all ? txn_home(all, &home) : -EHOSTUNREACH;
 
-	if (r == -ENOENT && !all->host->cluster) {
+	if (r == -ENOENT) {
 		*ret = (struct txn_moment){ 0 };
 		return 0;
 	}
 	if (r)
 		return -EHOSTUNREACH;
-	*ret = (struct txn_moment){ all->host->cluster ? part_epoch(home) : 0, part_written(home) };
+	*ret = (struct txn_moment){ part_epoch(home), part_written(home) };
 	return 0;
 }
 
@@ -73,17 +73,12 @@ int transactions_confirm(struct transactions *all, const char *name, bool adds,
 	const struct txn_producer *p = id ? id->producer : NULL;
 	int64_t end = !p ? 0 : adds ? p->status_end : p->changed_end;
 	struct be_partition *home;
-	int r;
+	int r = txn_home(all, &home);
 
-	if (!all->host->cluster && !end)
-		return 0;
-	r = txn_home(all, &home);
 	if (r)
-		return r;
-	if (!all->host->cluster)
-		return end <= home->log->synced.next_offset
-			       ? 0
-			       : part_wait_internal(home, PART_STABLE, token);
+		return r == -ENOENT ? 0 : r;
+	if (!tenure_needs_proof(home))
+		return part_await(home, PART_STABLE, end, token);
 	/* A deposed coordinator may not have noticed yet, but it cannot replicate a new record. */
 	if (part_written(home) == began->offset)
 		r = txn_write_marker(all);
@@ -116,7 +111,7 @@ int transactions_create_topics(struct transactions *all, struct completion *toke
 {
 	struct host *host = all->host;
 
-	if (!host->cluster && !host_topic_find(host, PRODUCERS_TOPIC))
+	if (!all->is_away && !host_topic_find(host, all->shards->mode->topic))
 		return producers_create_topic(host->producers, token);
 	if (txn_data_log(all, 0))
 		return 0;
@@ -549,12 +544,10 @@ static int commit(struct transactions *all, struct txn_id *id, bool ends_epoch,
 						 : "one of its topics has become a mirror");
 		return r ? r : -ECONNABORTED;
 	}
-	/* A power loss must not keep the decision and lose the batches. */
-	if (!all->host->cluster && st->data_end) {
-		r = part_open_now(data, &why);
-		if (!r && st->data_end > data->log->synced.next_offset)
-			r = part_wait_internal(data, PART_STABLE, token);
-	}
+	/* A power loss must not keep the decision and lose the batches. Replicas have synced them.
+	 */
+	if (st->data_end && !data->replica)
+		r = part_open_now(data, &why) ?: part_await(data, PART_STABLE, st->data_end, token);
 	if (!r)
 		r = stage_verify(st, token);
 	if (r)

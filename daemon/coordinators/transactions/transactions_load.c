@@ -1,7 +1,6 @@
 /* Writes and loads the records of transactional ids, and scans the log for the other records. */
 #include "daemon/coordinators/transactions/transactions_stage.h"
 
-#include "daemon/coordinators/producers/producers.h"
 #include "lib/base/log.h"
 
 #include <errno.h>
@@ -9,14 +8,15 @@
 #include <stdlib.h>
 
 #define RECORD_VERSION 1
+/* At startup, a single broker copies this many slices of Kafka commits before it serves reads. */
+#define STARTUP_SLICES 32U
 
 struct record txn_keyed(const struct transactions *all, const struct txn_key *k,
 			const struct buf *value, uint8_t key[TXN_KEY_MAX])
 {
 	size_t key_len = txn_key_encode(k, key);
 
-	if (all->host->cluster)
-		key[1] |= GROUP_KEY_OTHER;
+	key[1] |= all->shards->mode->key_flag;
 	return (struct record){ .key = key,
 				.key_len = (uint32_t)key_len,
 				.value = value ? value->data : NULL,
@@ -196,7 +196,7 @@ static int visit_record(const struct transactions *all, const struct record *rec
 	int r;
 
 	if (rec->key_len < 2 || rec->key_len > sizeof(key) ||
-	    group_key_is_other(rec->key, rec->key_len) != !!all->host->cluster)
+	    group_key_is_other(rec->key, rec->key_len) != !!all->shards->mode->key_flag)
 		return 0;
 	memcpy(key, rec->key, rec->key_len);
 	key[1] &= (uint8_t)~GROUP_KEY_OTHER;
@@ -273,15 +273,19 @@ int txn_load(struct transactions *all, char *sentence)
 {
 	bool was = part_may_block(all->host->parts, true);
 	struct be_partition *home;
-	int r = txn_home(all, &home);
+	int r;
 
+	all->is_away = false;
+	r = txn_home(all, &home);
 	if (!r)
 		r = txn_read(all, home);
 	/* The previous process may not have synced its last decisions. */
 	if (!r && has_decisions(all))
-		r = store_settle_log(all->host->store, home->log);
+		r = part_sync_now(home);
 	if (!r)
 		r = txn_kafka_recover(all);
+	for (unsigned i = 0; !r && i < STARTUP_SLICES; i++)
+		stages_copy(all);
 	part_may_block(all->host->parts, was);
 	if (r == -ENOENT)
 		return 0;

@@ -1,8 +1,6 @@
 /* Finds an ID's shard, a shard's log, and a user's uncommitted bytes in all shards. */
 #include "daemon/coordinators/transactions/transactions_impl.h"
 
-#include "daemon/coordinators/producers/producers.h"
-
 #include <errno.h>
 #include <stdio.h>
 
@@ -41,14 +39,13 @@ struct be_transaction *txn_by_serial(void *ctx, uint64_t serial)
 
 int txn_home(struct transactions *all, struct be_partition **ret)
 {
-	struct be_topic *t =
-		host_topic_find(all->host, all->host->cluster ? OFFSETS_TOPIC : PRODUCERS_TOPIC);
+	struct be_topic *t = host_topic_find(all->host, all->shards->mode->topic);
 	struct be_why why;
 
-	if (!t)
-		return -ENOENT;
+	if (!t || all->is_away)
+		return all->is_away ? -EHOSTUNREACH : -ENOENT;
 	*ret = t->parts[all->shard];
-	return all->is_away || !tenure_may_write(*ret) ? -EHOSTUNREACH : part_open_now(*ret, &why);
+	return tenure_may_write(*ret) ? part_open_now(*ret, &why) : -EHOSTUNREACH;
 }
 
 uint64_t transactions_user_bytes(const struct txn_shards *shards, uint32_t uid)

@@ -45,10 +45,10 @@ int txn_new_session(struct transactions *all, struct txn_id *id)
 		else
 			txn_producer_free(fenced);
 		id->be.bytes = fenced && !r ? 0 : id->be.bytes;
-		id->new_end = r || !all->host->cluster ? 0 : part_written(home);
+		id->new_end = r || !tenure_needs_proof(home) ? 0 : part_written(home);
 		id->new_ms = all->host->mono_us / 1000;
 	}
-	if (r || !all->host->cluster)
+	if (r || !id->new_end)
 		return r;
 	/* The next coordinator must know the newest session, whichever client reaches it first. */
 	r = part_sync_copies(home, id->new_end) ? 0
@@ -78,14 +78,7 @@ int txn_clear_outcome(struct transactions *all, struct txn_id *id)
 		else
 			id->begun_end = part_written(home);
 	}
-	if (r)
-		return r;
-	if (all->host->cluster)
-		return part_sync_copies(home, id->begun_end) ? 0 : -EINPROGRESS;
-	if (id->begun_end <= home->log->synced.next_offset)
-		return 0;
-	return store_fsync(all->host->store, home->log, all->host->now_ms,
-			   completion_id(&all->synced));
+	return r ?: part_sync_copies(home, id->begun_end) ? 0 : -EINPROGRESS;
 }
 
 int txn_await_records(const struct transactions *all, struct txn_session *s, int r)
@@ -123,15 +116,16 @@ void txn_look(struct transactions *all)
 		return;
 	mono_ms = all->host->mono_us / 1000;
 	txn_kafka_step(all, mono_ms);
+	txn_poll_waiting(all, mono_ms);
+	txn_holds_step(all, home);
+}
+
+void txn_poll_waiting(struct transactions *all, int64_t mono_ms)
+{
 	if (all->waiting.len && mono_ms >= all->wake_ms) {
 		all->wake_ms = mono_ms + POLL_MS;
 		txn_wake(all);
 	}
-	txn_holds_step(all, home);
-}
-
-void txn_schedule_look(const struct transactions *all, int64_t mono_ms)
-{
 	if (all->waiting.len)
 		timers_wake_at(&all->host->timers, MAX(all->wake_ms, mono_ms + 1));
 }

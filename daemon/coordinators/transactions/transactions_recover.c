@@ -16,8 +16,6 @@
 
 /* More slots than this cannot be in use: each id has one open transaction. */
 #define SLOT_MAX (1U << 28)
-/* At startup, a single broker copies this many slices before it serves reads. */
-#define STARTUP_SLICES 32U
 
 int txn_load_producer(struct txn_id *id, struct cursor *c, int64_t end)
 {
@@ -303,7 +301,7 @@ static int restore_open(struct txn_stage *st)
 	all->kafka.timeout_ms = MIN(all->kafka.timeout_ms, st->due_ms);
 	if (st->missing_cnt)
 		return txn_producer_fail(all, st->id, "the coordinator's log is corrupt");
-	if (host->cluster || store_has_cache_of(host->store, s.boot_id))
+	if (all->shards->mode->has_successors || store_has_cache_of(host->store, s.boot_id))
 		return 0;
 	if (!host->report.clean)
 		return txn_producer_fail(all, st->id,
@@ -389,8 +387,6 @@ int txn_kafka_recover(struct transactions *all)
 	txn_request_trim(all);
 	LIST_FOREACH_SAFE(pos, tmp, &k->open)
 		r = r ? r : restore(LIST_ENTRY(pos, struct txn_stage, link));
-	for (unsigned i = 0; !r && !all->host->cluster && i < STARTUP_SLICES; i++)
-		stages_copy(all);
 	return r;
 }
 

@@ -4,6 +4,7 @@
  */
 #include "daemon/coordinators/transactions/transactions_stage.h"
 
+#include "daemon/coordinators/producers/producers.h"
 #include "daemon/core/health.h"
 #include "lib/base/clock.h"
 #include "lib/base/metrics.h"
@@ -18,10 +19,19 @@
 
 /* ---- Startup and shutdown ---- */
 
-static void on_synced(struct completion *token, int err, const struct be_why *why)
-{
-	txn_wake(CONTAINER_OF(token, struct transactions, synced));
-}
+static const struct txn_mode single_mode = {
+	.topic = PRODUCERS_TOPIC,
+	.commit_flags = COMMIT_ATOMIC | COMMIT_USES_RESERVE,
+	.bytes_max = UINT64_MAX,
+	.restart_text = "the broker restarted",
+};
+static const struct txn_mode cluster_mode = {
+	.topic = OFFSETS_TOPIC,
+	.key_flag = GROUP_KEY_OTHER,
+	.bytes_max = 32 * MIB,
+	.restart_text = "its coordinator stopped or changed",
+	.has_successors = true,
+};
 
 static struct transactions *txn_new(struct txn_shards *shards, uint32_t shard)
 {
@@ -32,14 +42,13 @@ static struct transactions *txn_new(struct txn_shards *shards, uint32_t shard)
 	all->host = shards->host;
 	all->shards = shards;
 	all->shard = shard;
-	all->synced.done = on_synced;
 	list_init(&all->open);
 	list_init(&all->holds);
 	list_init(&all->aborts);
 	txn_kafka_init(&all->kafka);
 	buf_init(&all->waiting);
 	buf_init(&all->scratch);
-	all->is_away = all->host->cluster;
+	all->is_away = true;
 	return all;
 }
 
@@ -87,9 +96,10 @@ int transactions_open(struct host *host, struct txn_shards **ret, char *sentence
 	if (!shards)
 		return -ENOMEM;
 	shards->host = host;
+	shards->mode = host->cluster ? &cluster_mode : &single_mode;
 	commit_engine_init(&shards->engine, host->parts, &host->timers);
 	r = get_shard(shards, 0, &all);
-	if (!r && !host->cluster)
+	if (!r && shards->mode == &single_mode)
 		r = txn_load(all, sentence);
 	if (r)
 		transactions_free(shards);
@@ -193,8 +203,7 @@ static void txn_tick(struct transactions *all, int64_t now_ms, int64_t mono_ms)
 	txn_kafka_step(all, mono_ms);
 	if (all->id_cnt && timers_is_due(&all->host->timers, all->expiry_ms))
 		expire(all, now_ms, mono_ms);
-	if (all->host->cluster)
-		txn_schedule_look(all, mono_ms);
+	txn_poll_waiting(all, mono_ms);
 }
 
 void transactions_tick(struct txn_shards *shards, int64_t now_ms, int64_t mono_ms)

@@ -132,7 +132,7 @@ void stage_set_of_session(struct txn_stage *st)
 	PRE(!st->lane_cnt);
 	st->is_of_session = true;
 	commit_init(&st->commit, &st->all->shards->engine, &stage_commit_ops,
-		    st->all->host->cluster ? 0 : COMMIT_ATOMIC | COMMIT_USES_RESERVE,
+		    st->all->shards->mode->commit_flags,
 		    st->is_resumed ? PART_TAKEN : PART_WRITTEN);
 }
 

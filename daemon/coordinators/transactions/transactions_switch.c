@@ -87,7 +87,7 @@ static int write_base(struct transactions *all, struct be_partition *to, uint32_
  * are collected first, because an append may invalidate the batch that a scan is reading. */
 struct copies {
 	struct transactions *all;
-	struct be_partition *log; /* the one that is being scanned */
+	struct be_partition *scanned;
 	struct buf records;
 };
 
@@ -97,7 +97,7 @@ static int collect_tombstone(void *ctx, const struct txn_key *k, const struct re
 
 	if (rec->value_len == RECORD_NULL)
 		return 0;
-	buf_put_le32(&c->records, c->log->number);
+	buf_put_le32(&c->records, c->scanned->number);
 	txn_record_put(&c->records, &(struct record){ .key = rec->key,
 						      .key_len = rec->key_len,
 						      .value_len = RECORD_NULL,
@@ -185,8 +185,8 @@ static int copy(struct transactions *all, const struct be_topic *t)
 
 	all->is_away = false;
 	for (uint32_t i = 1; !r && i < t->part_cnt; i++) {
-		c.log = t->parts[i];
-		r = txn_scan(all, c.log, collect_tombstone, &c, &corrupt);
+		c.scanned = t->parts[i];
+		r = txn_scan(all, c.scanned, collect_tombstone, &c, &corrupt);
 	}
 	if (!r)
 		r = txn_read(all, t->parts[0]);
@@ -333,8 +333,7 @@ static bool is_settled(const struct be_topic *t)
 	for (uint32_t i = 0; i < t->part_cnt; i++) {
 		struct be_partition *p = t->parts[i];
 
-		all &= p->log && part_sync_copies(p, part_written(p)) &&
-		       part_view(p)->end == part_written(p);
+		all &= part_sync_copies(p, part_written(p)) && part_view(p)->end == part_written(p);
 	}
 	return all;
 }
