@@ -96,9 +96,9 @@ daemon/kafka_CHECKS := kafka_topics kafka_sessions acl_copies epoch_rules \
 
 # The Kafka requests that administer topics, settings and replicas.
 FOLDERS += daemon/kafka/admin
-daemon/kafka/admin_SRC := admin_acls.c admin_alter.c admin_describe.c admin_features.c \
-	admin_job.c admin_quotas.c admin_replicas.c admin_topics.c admin_users.c describe_dirs.c \
-	settings.c
+daemon/kafka/admin_SRC := admin_acls.c admin_alter.c admin_control.c admin_describe.c \
+	admin_features.c admin_job.c admin_quotas.c admin_replicas.c admin_topics.c admin_users.c \
+	describe_dirs.c settings.c
 daemon/kafka/admin_USES := $(daemon/kafka_USES) daemon/kafka
 daemon/kafka/admin_CHECKS := kafka_topics kafka_settings kafka_broker_settings
 

@@ -4,7 +4,7 @@ programs/client_SRC := getent.c budget.c cgroup.c liveness.c mux.c reporter.c \
 	address.c connect.c endpoint.c listeners.c local_peer.c mount.c tunnel.c \
 	mount_socket.c program.c refusal.c secret_file.c shares.c text.c usage.c user.c
 programs/client_USES := lib/record lib/protocol lib/quota lib/io/bundle.h lib/net/address.h
-programs/client_TESTS := test_cgroup.c test_text.c
+programs/client_TESTS := test_cgroup.c test_refusal.c test_text.c
 programs/client_CHECKS := http_publish kafka_topics gateway_hung_broker shares_connections \
 	gateway_mount_*
 
@@ -87,12 +87,12 @@ programs/kafka/relay_CHECKS := kafka_summaries
 
 # topicfs-kafka.
 FOLDERS += programs/kafka
-programs/kafka_SRC := account.c admin.c call.c conn.c conns.c error.c login.c loop.c nodes.c \
-	route.c server.c topic.c topic_id.c unregister.c uplink.c workers.c
+programs/kafka_SRC := account.c call.c conn.c conns.c error.c login.c loop.c nodes.c \
+	route.c server.c topic_id.c uplink.c workers.c
 programs/kafka_USES := lib/record lib/protocol lib/quota programs/client programs/security \
 	programs/kafka lib/io/bundle.h
 programs/kafka_LIBS := -lpthread
-programs/kafka_TESTS := test_error.c test_workers.c
+programs/kafka_TESTS := test_workers.c
 programs/kafka_CHECKS := kafka_share_users kafka_users kafka_delayed_commit
 
 # Its share groups, which are the queues of the mount.

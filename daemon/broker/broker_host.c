@@ -3,10 +3,12 @@
  */
 #include "daemon/broker/broker.h"
 #include "daemon/broker/broker_health.h"
+#include "daemon/broker/control.h"
 #include "daemon/cluster/cluster.h"
 #include "daemon/coordinators/groups/coordinator.h"
 #include "daemon/coordinators/groups/hold_message.h"
 #include "daemon/coordinators/transactions/transactions.h"
+#include "daemon/core/callers/caller.h"
 #include "daemon/mirrors/mirrors.h"
 #include "daemon/registry/schemas.h"
 #include "fusefs/forward/guest.h"
@@ -49,6 +51,25 @@ static int dlq_create(struct host *host, const char *name, const struct be_calle
 	return mirrors_check_name(host->mirrors, name, why)
 		       ?: broker_topic_create_with(broker_of(host), name, c, mode, &unlimited, NULL,
 						   why);
+}
+
+static int control(struct host *host, const struct identity *who, const char *line,
+		   struct completion *token, struct be_why *why)
+{
+	struct be_caller caller = { .uid = who->uid, .gid = who->gid };
+	struct caller known = { 0 };
+	int r;
+
+	if (identity_copy(who, &known.who))
+		return -ENOMEM;
+	/* The permission checks find the user's groups through the registration. */
+	caller_register(&known);
+	caller.pid = known.tid;
+	r = control_write(broker_of(host), &caller, line, strlen(line), token, why);
+	caller_fini(&known);
+	if (r && r != -EINPROGRESS)
+		broker_note(broker_of(host), r, who->uid, "cluster/control", why->text);
+	return r;
 }
 
 static void note(struct host *host, int err, uint32_t uid, const char *path, const char *text)
@@ -203,6 +224,7 @@ const struct host_ops broker_host_ops = {
 	.rehearse = rehearse,
 	.topic_create = topic_create,
 	.dlq_create = dlq_create,
+	.control = control,
 	.note = note,
 	.gateway = gateway,
 	.last_gateway = last_gateway,

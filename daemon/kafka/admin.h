@@ -10,6 +10,8 @@ request_step admin_describe_acls, admin_change_acls;
 request_step admin_create_topics, admin_delete_topics, admin_create_partitions;
 /* admin_alter.c: AlterConfigs and IncrementalAlterConfigs. */
 request_step admin_alter_configs;
+/* admin_control.c */
+request_step admin_delete_records, admin_unregister_broker;
 /* admin_describe.c */
 request_step admin_describe_configs, admin_list_config_resources;
 /* admin_features.c */

@@ -395,6 +395,13 @@ bool request_permits_cluster(const struct request *r, enum acl_op op, unsigned w
 	return request_permits(r, &cluster, op, want);
 }
 
+struct be_topic *request_find_topic(const struct request *r, struct word name)
+{
+	char text[TOPIC_TEXT_LEN];
+
+	return topic_name_of(name, text) ? host_topic_find(r->host, text) : NULL;
+}
+
 int request_topic(const struct request *r, const struct topic_key *key, enum acl_op op,
 		  unsigned want, struct be_topic **ret)
 {

@@ -151,6 +151,8 @@ uint16_t request_umask(const struct request *r);
 bool request_permits(const struct request *r, const struct acl_object *on, enum acl_op op,
 		     unsigned want);
 bool request_permits_cluster(const struct request *r, enum acl_op op, unsigned want);
+/* Returns NULL if there is no topic of this name. Checks no permission. */
+struct be_topic *request_find_topic(const struct request *r, struct word name);
 /* Finds the topic and checks request_may(). Returns a Kafka error code. Takes no reference. */
 int request_topic(const struct request *r, const struct topic_key *key, enum acl_op op,
 		  unsigned want, struct be_topic **ret);

@@ -15,9 +15,7 @@ static void call_api_versions(struct call *q)
 static call_handler *const handlers[API_KEY_CNT] = {
 	[API_SASL_HANDSHAKE] = call_sasl_handshake,
 	[API_VERSIONS] = call_api_versions,
-	[API_DELETE_RECORDS] = call_delete_records,
 	[API_SASL_AUTHENTICATE] = call_sasl_authenticate,
-	[API_UNREGISTER_BROKER] = call_unregister_broker,
 	[API_SHARE_FETCH] = call_share_fetch,
 	[API_SHARE_ACKNOWLEDGE] = call_share_fetch,
 	[API_DESCRIBE_SHARE_GROUP_OFFSETS] = call_share_describe_offsets,

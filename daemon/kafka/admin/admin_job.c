@@ -79,6 +79,40 @@ int32_t admin_in_cnt(struct call *q)
 	return MAX(cnt, 0);
 }
 
+static void skip_partition(struct call *q)
+{
+	int32_t node_cnt = q->key == API_ALTER_PARTITION_REASSIGNMENTS ? in_cnt(q) : 0;
+
+	cur_get(&q->in, 4 * (size_t)MAX(node_cnt, 0));
+	if (q->key == API_DELETE_RECORDS)
+		in_i64(q);
+	if (q->key == API_DELETE_RECORDS || q->key == API_ALTER_PARTITION_REASSIGNMENTS)
+		in_tags(q);
+}
+
+void admin_in_partitions(struct admin_job *job, int32_t topic_cnt)
+{
+	struct call *q = &job->r->q;
+	struct admin_item *item;
+
+	job->topic_cnt = topic_cnt;
+	for (; topic_cnt > 0 && (item = admin_add(job)); topic_cnt--) {
+		struct topic_key key;
+
+		in_topic_key(q, false, &key);
+		item->key = key;
+		item->number = admin_in_cnt(q);
+		for (int32_t cnt = item->number; cnt > 0 && (item = admin_add(job)); cnt--) {
+			item->key = key;
+			item->type = ITEM_PARTITION;
+			item->number = in_i32(q);
+			item->pos = q->in.pos;
+			skip_partition(q);
+		}
+		in_tags(q);
+	}
+}
+
 static int compare_keys(const struct admin_item *a, const struct admin_item *b)
 {
 	size_t len = a->key.name.len;
@@ -318,7 +352,9 @@ static void take_error(struct admin_item *item, int err, const char *message)
 {
 	int error = request_change_error(err);
 
-	if (item->is_access && error_of_access(err))
+	if (item->error_of)
+		error = item->error_of(err);
+	else if (item->is_access && error_of_access(err))
 		error = error_of_access(err);
 	else if (err == -EINVAL || err == -EPERM || err == -EBUSY)
 		error = item->invalid_error;
@@ -334,7 +370,8 @@ static void on_applied(struct completion *token, int err, const struct be_why *w
 {
 	struct admin_item *item = CONTAINER_OF(token, struct admin_item, done);
 
-	if (err == -EAGAIN || (err == -ESTALE && item->is_election))
+	/* An item of admin_control() has written its `detail`, so it must not run again. */
+	if ((err == -EAGAIN && !item->error_of) || (err == -ESTALE && item->is_election))
 		list_put(&item->job->retries, &item->link);
 	else if (err)
 		take_error(item, err, why ? why->text : "");
@@ -378,6 +415,21 @@ void admin_propose_access(struct admin_job *job, struct admin_item *item,
 		return;
 	item->is_access = true;
 	err = request_count(job->r, access_propose(d, &item->done, &why));
+	if (err && err != -EINPROGRESS)
+		take_error(item, err, why.text);
+}
+
+void admin_control(struct admin_job *job, struct admin_item *item, const char *line,
+		   int (*error_of)(int err))
+{
+	struct request *r = job->r;
+	struct be_why why = { 0 };
+	int err;
+
+	if (!prepare(job, item, ERROR_INVALID_REQUEST))
+		return;
+	item->error_of = error_of;
+	err = request_count(r, r->host->ops->control(r->host, &r->who, line, &item->done, &why));
 	if (err && err != -EINPROGRESS)
 		take_error(item, err, why.text);
 }

@@ -14,6 +14,9 @@
 struct access_draft;
 struct admin_job;
 
+/* admin_item.type in a request about partitions */
+enum { ITEM_TOPIC, ITEM_PARTITION };
+
 struct admin_item {
 	struct topic_key key; /* borrows from the request */
 	int8_t type;	      /* of a resource with settings */
@@ -30,6 +33,7 @@ struct admin_item {
 	struct completion done;
 	struct list link;
 	int invalid_error;
+	int (*error_of)(int err);
 	bool is_election, is_access;
 };
 
@@ -64,6 +68,8 @@ struct admin_job *admin_begin(struct request *r, const struct admin_ops *ops);
 struct admin_item *admin_add(struct admin_job *job);
 /* Reads the length of an array of items, which must not be null. */
 int32_t admin_in_cnt(struct call *q);
+/* Reads an array of topics. The item of each topic is followed by the items of its partitions. */
+void admin_in_partitions(struct admin_job *job, int32_t topic_cnt);
 void admin_find_repeats(struct admin_job *job);
 /* Runs the items that have no error yet, unless the request was malformed. */
 void admin_start(struct admin_job *job);
@@ -99,5 +105,8 @@ void admin_propose(struct admin_job *job, struct admin_item *item, struct metada
 /* Proposes a change of users, ACLs or quotas. */
 void admin_propose_access(struct admin_job *job, struct admin_item *item,
 			  const struct access_draft *d);
+/* Runs a line of cluster/control. error_of() gives the Kafka error for a negative errno. */
+void admin_control(struct admin_job *job, struct admin_item *item, const char *line,
+		   int (*error_of)(int err));
 
 #endif

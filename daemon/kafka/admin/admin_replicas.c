@@ -1,6 +1,5 @@
 /*
- * ElectLeaders, AlterPartitionReassignments and ListPartitionReassignments. In the first two, the
- * item of a topic is followed by the items of its partitions.
+ * ElectLeaders, AlterPartitionReassignments and ListPartitionReassignments.
  *
  * All partitions of a topic have the same replication factor. A reassignment can therefore change
  * the number of replicas only if it does so for every partition of the topic.
@@ -12,40 +11,8 @@
 #include <stdlib.h>
 
 enum { ELECTION_PREFERRED, ELECTION_UNCLEAN };
-/* admin_item.type */
-enum { ITEM_TOPIC, ITEM_PARTITION };
 
 #define NOT_OPERATOR "only root and the broker's user can administer the cluster"
-
-/* Reads the topics and their partitions, with a list of replicas for each in a reassignment. */
-static void in_topics(struct admin_job *job, int32_t topic_cnt)
-{
-	struct call *q = &job->r->q;
-	struct admin_item *item;
-
-	job->topic_cnt = topic_cnt;
-	for (; topic_cnt > 0 && (item = admin_add(job)); topic_cnt--) {
-		struct topic_key key;
-
-		in_topic_key(q, false, &key);
-		item->key = key;
-		item->number = admin_in_cnt(q);
-		for (int32_t cnt = item->number; cnt > 0 && (item = admin_add(job)); cnt--) {
-			int32_t node_cnt;
-
-			item->key = key;
-			item->type = ITEM_PARTITION;
-			item->number = in_i32(q);
-			item->pos = q->in.pos;
-			if (q->key != API_ALTER_PARTITION_REASSIGNMENTS)
-				continue;
-			node_cnt = in_cnt(q);
-			cur_get(&q->in, 4 * (size_t)MAX(node_cnt, 0));
-			in_tags(q);
-		}
-		in_tags(q);
-	}
-}
 
 /* A partition without an error of its own has the result of its topic. */
 static void out_topics(struct admin_job *job)
@@ -175,7 +142,7 @@ void admin_elect_leaders(struct request *r)
 		job->election_type = in_i8(&r->q);
 	cnt = in_cnt(&r->q);
 	if (cnt >= 0)
-		in_topics(job, cnt);
+		admin_in_partitions(job, cnt);
 	else if (!election_error(job))
 		add_all_topics(job);
 	in_i32(&r->q); /* the timeout */
@@ -330,7 +297,7 @@ void admin_reassign(struct request *r)
 		return;
 	in_i32(&r->q); /* the timeout */
 	job->allows_factor_change = r->q.version < 1 || in_i8(&r->q);
-	in_topics(job, admin_in_cnt(&r->q));
+	admin_in_partitions(job, admin_in_cnt(&r->q));
 	for (uint32_t i = 0; i < job->cnt && !host_allows_cluster(r->host, &r->who, ACL_ALTER); i++)
 		job->items[i].error = ERROR_CLUSTER_AUTHORIZATION_FAILED;
 	admin_start(job);
@@ -400,7 +367,7 @@ void admin_list_reassignments(struct request *r)
 	if (!job)
 		return;
 	in_i32(q); /* the timeout */
-	in_topics(job, in_cnt(q));
+	admin_in_partitions(job, in_cnt(q));
 	if (q->in.err)
 		return;
 	nested.out = &topics;

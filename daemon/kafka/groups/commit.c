@@ -40,15 +40,9 @@ static void commit_fini(struct commit *c)
 static int find_topic(const struct request *r, const struct offset_list *l,
 		      const struct listed_topic *key, struct be_topic **ret)
 {
-	char name[TOPIC_TEXT_LEN];
-	struct be_topic *t;
+	struct be_topic *t =
+		l->has_ids ? host_topic_by_id(r->host, key->id) : request_find_topic(r, key->name);
 
-	if (l->has_ids)
-		t = host_topic_by_id(r->host, key->id);
-	else if (topic_name_of(key->name, name))
-		t = host_topic_find(r->host, name);
-	else
-		t = NULL;
 	if (!t || !topic_is_consumable(t))
 		return !t && l->has_ids ? ERROR_UNKNOWN_TOPIC_ID : ERROR_UNKNOWN_TOPIC_OR_PARTITION;
 	*ret = t;

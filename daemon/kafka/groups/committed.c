@@ -93,13 +93,12 @@ static void out_listed(struct group_job *j, const struct fetch *f, int error)
 	for (size_t i = 0; i < l->topic_cnt; i++) {
 		const struct listed_topic *key = &l->topics[i];
 		struct place at = { 0 };
-		char name[TOPIC_TEXT_LEN];
 		int topic_error = error;
 
 		if (l->has_ids)
 			at.topic = host_topic_by_id(j->r->host, key->id);
-		else if (topic_name_of(key->name, name))
-			at.topic = host_topic_find(j->r->host, name);
+		else
+			at.topic = request_find_topic(j->r, key->name);
 		if (l->has_ids && !at.topic)
 			topic_error = ERROR_UNKNOWN_TOPIC_ID;
 		if (at.topic && !host_shows_offsets(j->r->host, &j->r->who, at.topic)) {

@@ -2,7 +2,7 @@
 # Under a quota of connections, the gateway reconnects to the broker for an idle client. That client
 # may have failed to log in again.
 from clients import Kafka
-from kafka_wire import Connection, array, pack
+from kafka_wire import Connection, pack
 from quotas import *
 
 prepare_users()
@@ -10,7 +10,7 @@ with Broker():
     set_quotas(f"user={ANNA} connections=5")
     with Kafka("--tokens", TOKENS) as kafka:
         idle = Connection(kafka.port, str(ANNA), str(ANNA))
-        idle.ask(21, 0, array() + pack("i", 1000))  # DeleteRecords, which the gateway serves
+        idle.ask(79, 1, pack("bbbibb", 0, 1, 1, 1, 1, 0))  # The gateway serves ShareAcknowledge.
         assert idle.log_in(str(ANNA), "wrong")
         run(TOPICFS, "reload", MNT)
         assert_eq(b"", idle.responses.read())

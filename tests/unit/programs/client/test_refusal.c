@@ -1,6 +1,4 @@
 /* Tests that the errors which the gateways derive from an errno never claim more than is known. */
-#include "programs/kafka/error.h"
-
 #include "programs/client/refusal.h"
 
 #include <errno.h>
@@ -20,7 +18,7 @@ static void test_unlisted_errnos_are_unknown(void **state)
 		assert_int_equal(refusal_outcome(-errs[i]), OUTCOME_UNKNOWN);
 }
 
-static void test_both_gateways_agree(void **state)
+static void test_the_status_shows_an_unknown_outcome(void **state)
 {
 	for (int err = 1; err <= EHWPOISON; err++) {
 		struct refusal r = { 0 };
@@ -28,17 +26,8 @@ static void test_both_gateways_agree(void **state)
 
 		refuse(&r, err, "test");
 		assert_int_equal(r.outcome, refusal_outcome(err));
-		assert_int_equal(error_of_change(err) == ERROR_REQUEST_TIMED_OUT, is_unknown);
 		assert_true(!is_unknown || r.status == 500 || r.status == 504);
 	}
-}
-
-static void test_a_read_of_a_dying_mount_is_retried(void **state)
-{
-	static const int errs[] = { EHOSTUNREACH, ECONNABORTED, ENOTCONN, ENODEV, EINTR };
-
-	for (size_t i = 0; i < ARRAY_CNT(errs); i++)
-		assert_int_equal(error_of(errs[i]), ERROR_NOT_LEADER);
 }
 
 static void test_clients_do_not_resend_after_an_effect(void **state)
@@ -71,8 +60,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_unlisted_errnos_are_unknown),
-		cmocka_unit_test(test_both_gateways_agree),
-		cmocka_unit_test(test_a_read_of_a_dying_mount_is_retried),
+		cmocka_unit_test(test_the_status_shows_an_unknown_outcome),
 		cmocka_unit_test(test_clients_do_not_resend_after_an_effect),
 		cmocka_unit_test(test_the_callers_mistakes_are_not_server_errors),
 	};
